@@ -170,6 +170,8 @@ noinst_PROGRAMS += tests/verbs-peer
 tests_verbs_peer_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 tests_verbs_peer_CFLAGS = $(AM_CFLAGS)
 tests_verbs_peer_SOURCES = \
+	tests/programs/mix.c \
+	tests/programs/mix.h \
 	tests/programs/verbs-mix.c \
 	tests/programs/verbs-peer.c \
 	tests/programs/verbs-peer.h \
@@ -191,6 +193,8 @@ noinst_PROGRAMS += tests/verbs-traveller
 tests_verbs_traveller_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 tests_verbs_traveller_CFLAGS = $(AM_CFLAGS)
 tests_verbs_traveller_SOURCES = \
+	tests/programs/mix.c \
+	tests/programs/mix.h \
 	tests/programs/verbs-peer.h \
 	tests/programs/verbs-traveller.c
 tests_verbs_traveller_LDADD = libpvrdma.la

@@ -23,7 +23,7 @@ from far import (                                                # noqa: E402
     run_tests, wait_for, wait_until_free)
 from port_client import DISCONNECT, packet                       # noqa: E402
 from verbs_peer import (                                         # noqa: E402
-    DEPTH, RETRY_EXC, SUCCESS, Mix, Peer, connect)
+    SUCCESS, Mix, Peer, check_prefix, connect)
 
 SECONDS = 100                   # At most.
 TRAVELS = 1                     # PORT_DISCONNECT_TRAVELS
@@ -56,7 +56,7 @@ class Traveller(Peer):
 
 
 class Both:
-    """SENDs, WRITEs and fetch-adds in turn, both ways at once."""
+    """What tests/programs/mix.h has, both ways at once."""
 
     def __init__(self, a, b, size=4096, seconds=SECONDS):
         self.ends, self.size = (a, b), size
@@ -81,17 +81,12 @@ class Both:
             assert held["counter"] == other["adds"] > 0, (held, ends)
 
     def end_failed(self):
-        """Each end's requests failed past the retry budget; what was
-        acknowledged was done, in order and once, and nothing twice."""
+        """Each end's requests failed past the retry budget, as Mix has it."""
         ends = [e.answer(90) for e in self.ends]
         for e, it, other in zip(self.ends, ends, reversed(ends)):
-            counter = e("verify", 0, 0, self.size)["counter"]
-            most = other["posted"] // 3 + 1
-            print(it, counter)
-            assert it["status"] == RETRY_EXC, ends
             assert not it["wrong"] and not it["bad"], it
-            assert 0 < other["sends"] <= it["done"] <= most, ends
-            assert 0 < other["adds"] <= counter <= most, (counter, ends)
+            check_prefix(e, 0, self.size, other, it["done"],
+                         e("verify", 0, 0, self.size)["counter"])
 
 
 def n_pairs(path):

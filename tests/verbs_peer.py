@@ -8,6 +8,7 @@ import time
 
 SUCCESS, RETRY_EXC = 0, 12              # enum ibv_wc_status
 DEPTH = 64
+KINDS = 4                       # Of requests in a mix.
 
 
 def parse(line):
@@ -102,8 +103,8 @@ class Stream:
 
 
 class Mix:
-    """SENDs, WRITEs and fetch-adds in turn from a to b, for some seconds or
-    until they fail.  'before' is called when b has registered its memory."""
+    """What tests/programs/mix.h has, from a to b, for some seconds or until
+    it fails.  'before' is called when b has registered its memory."""
 
     def __init__(self, a, qa, b, qb, size=4096, seconds=6, before=None):
         self.a, self.b, self.qb, self.size = a, b, qb, size
@@ -140,21 +141,28 @@ class Mix:
         return sent
 
     def end_failed(self):
-        """It failed past the retry budget; what was acknowledged was done, in
-        order and once, and nothing twice that was not."""
+        """It failed past the retry budget.  What was acknowledged was done;
+        all that was done, in order and once."""
         sent = self.a_end or self.a.answer(90)
         got = self.receiver.end()
-        # As many WRITEs may have followed those that were acknowledged.
-        held = self.b("verify", self.qb, sent["writes"], self.size,
-                      sent["posted"] // 3 + 1 - sent["writes"])
-        added = held["counter"] - self.counter
-        print(sent, got, held, added)
-        assert sent["status"] == RETRY_EXC, sent
-        assert sent["writes"] > 0 and not held["bad"], (sent, held)
+        added = self.b("verify", self.qb, 0, self.size)["counter"] \
+            - self.counter
+        check_prefix(self.b, self.qb, self.size, sent, got["done"], added)
         assert not sent["wrong"] and not got["bad"], (sent, got)
-        assert sent["sends"] <= got["done"] <= sent["posted"] // 3 + 1
-        assert sent["adds"] <= added <= sent["posted"] // 3 + 1, (sent, added)
         return sent
+
+
+def check_prefix(b, qb, size, sent, received, added):
+    """What 'b' executed of a mix that failed is all that came before some
+    request, and nothing else: of each kind as many, or one SEND more than
+    fetch-adds, and perhaps the WRITE behind it."""
+    held = b("verify", qb, added, size, received - added)
+    print(sent, received, added, held)
+    assert sent["status"] == RETRY_EXC, sent
+    assert added <= received <= added + 1, (received, added)
+    assert 0 < sent["sends"] <= received, (sent, received)
+    assert 0 < sent["adds"] <= added <= sent["posted"] // KINDS, (sent, added)
+    assert not held["bad"], held
 
 
 def join(a, qa, b, qb, size=4096):

@@ -24,10 +24,11 @@
  *                           if the last one invalidated one
  *     window I              binds a memory window of type 2: rkey=K
  *     target I              memory for "mix": addr=A rkey=K
- *     mix I SIZE MS A K     SENDs, WRITEs and fetch-adds in turn, for MS ms:
- *                           sends=, writes=, adds= that were acknowledged,
- *                           posted=all kinds, wrong=adds whose result was not
- *                           the one before plus one, status=S ms=T
+ *     mix I SIZE MS A K     what mix.h has, for MS ms: sends=, writes=, adds=
+ *                           that were acknowledged, posted=all kinds, wrong=
+ *                           WRITEs that were not read back as they were, and
+ *                           adds whose result was not the one before plus one,
+ *                           status=S ms=T
  *     verify I N SIZE [M]   whether the memory holds the last of N WRITEs, if
  *                           up to M came after them: bad=B counter=C
  *     enough                ends a "mix" or a "wait" before its time
@@ -257,7 +258,8 @@ connect_peer(struct peer *p, uint32_t qpn, const char *gid)
 {
     struct ibv_qp_attr attr = {
         .qp_state = IBV_QPS_INIT, .port_num = 1,
-        .qp_access_flags = IBV_ACCESS_REMOTE_WRITE | IBV_ACCESS_REMOTE_ATOMIC,
+        .qp_access_flags = IBV_ACCESS_REMOTE_WRITE | IBV_ACCESS_REMOTE_READ
+                           | IBV_ACCESS_REMOTE_ATOMIC,
     };
     int error = ibv_modify_qp(p->qp, &attr,
                               IBV_QP_STATE | IBV_QP_PKEY_INDEX | IBV_QP_PORT
@@ -270,7 +272,7 @@ connect_peer(struct peer *p, uint32_t qpn, const char *gid)
         .qp_state = IBV_QPS_RTR,
         .path_mtu = IBV_MTU_4096,
         .dest_qp_num = qpn,
-        .max_dest_rd_atomic = 1,
+        .max_dest_rd_atomic = MIX_RD_ATOMIC,
         .min_rnr_timer = 12,
         .ah_attr = { .is_global = 1, .port_num = 1, .grh.hop_limit = 1 },
     };
@@ -289,7 +291,7 @@ connect_peer(struct peer *p, uint32_t qpn, const char *gid)
     attr = (struct ibv_qp_attr) { .qp_state = IBV_QPS_RTS,
                                   .timeout = timeout ? atoi(timeout) : 14,
                                   .retry_cnt = 7, .rnr_retry = 7,
-                                  .max_rd_atomic = 1 };
+                                  .max_rd_atomic = MIX_RD_ATOMIC };
     return ibv_modify_qp(p->qp, &attr,
                          IBV_QP_STATE | IBV_QP_TIMEOUT | IBV_QP_RETRY_CNT
                          | IBV_QP_RNR_RETRY | IBV_QP_SQ_PSN

@@ -9,10 +9,9 @@
 #include <infiniband/verbs.h>
 #include <stdbool.h>
 #include <stdint.h>
-#include <string.h>
 
-#define DEPTH 64
-#define MAX_SIZE 65536          /* With the header of a datagram. */
+#include "programs/mix.h"
+
 #define DRAIN_MS 10000          /* For the last requests to complete. */
 #define QUIET_MS 1000           /* After which nothing more is to come. */
 
@@ -39,17 +38,6 @@ uint64_t now_ms(void);
 void idle(void);
 bool had_enough(void);
 uint8_t *slot(struct peer *, bool received, uint64_t number);
-
-/* The bytes of WRITE number 'number': the number, then what follows from
- * it. */
-static inline void
-fill_write(uint8_t *data, uint32_t size, uint64_t number)
-{
-    for (uint32_t i = 0; i < size; i++) {
-        data[i] = number * 7 + i;
-    }
-    memcpy(data, &number, sizeof number);
-}
 
 /* Takes the commands "target", "mix" and "verify". */
 void peer_run_mix_command(struct peer *, const char *line);

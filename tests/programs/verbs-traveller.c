@@ -49,11 +49,10 @@
 #define ALL_ACCESS (ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE \
                     | ACCESS_REMOTE_READ | ACCESS_REMOTE_ATOMIC)
 
-enum { MIX_SEND, MIX_WRITE, MIX_ADD, MIX_KINDS };
-
 struct ram {
+    /* See mix.h. */
     uint8_t target[DEPTH][MAX_SIZE];
-    uint64_t counter;           /* Behind it, as verbs-peer has it. */
+    uint64_t counter;
     uint8_t send[DEPTH][MAX_SIZE];
     uint8_t recv[DEPTH][MAX_SIZE];
 
@@ -61,13 +60,7 @@ struct ram {
     uint32_t size;
     uint64_t until_ms;
 
-    /* Sender. */
-    uint64_t addr;              /* Of the peer's target. */
-    uint32_t rkey;
-    uint64_t n_posted, n_done;  /* Of all kinds. */
-    uint64_t done[MIX_KINDS];
-    uint64_t first_add;         /* What the first one found. */
-    uint64_t n_wrong;
+    struct mix mix;
     uint32_t send_status;
 
     /* Receiver. */
@@ -166,8 +159,8 @@ connect_qp(uint32_t qpn, const char *gid)
 {
     struct qp_attr attr = {
         .state = QPS_INIT, .port = 1, .access = ALL_ACCESS, .path_mtu = 5,
-        .dest_qpn = qpn, .has_grh = true, .max_dest_rd_atomic = 4,
-        .max_rd_atomic = 4, .min_rnr_timer = 12, .timeout = 18,
+        .dest_qpn = qpn, .has_grh = true, .max_dest_rd_atomic = MIX_RD_ATOMIC,
+        .max_rd_atomic = MIX_RD_ATOMIC, .min_rnr_timer = 12, .timeout = 18,
         .retry_cnt = 7, .rnr_retry = 7,
     };
 
@@ -212,34 +205,25 @@ post_recv(uint32_t size)
 static void
 fill_mixed(struct swqe *wqe)
 {
-    uint64_t round = ram->n_posted / MIX_KINDS;
-    uint8_t *data = ram->send[ram->n_posted % DEPTH];
+    static const uint8_t opcodes[MIX_KINDS] = {
+        [MIX_SEND] = WR_SEND,
+        [MIX_WRITE] = WR_RDMA_WRITE,
+        [MIX_READ] = WR_RDMA_READ,
+        [MIX_ADD] = WR_ATOMIC_FETCH_AND_ADD,
+    };
+    const struct mix *mix = &ram->mix;
+    uint8_t *data = ram->send[mix->n_posted % DEPTH];
+    struct mix_request next = mix_next(mix, data);
 
-    wqe->wr_id = ram->n_posted;
+    wqe->wr_id = mix->n_posted;
+    wqe->opcode = opcodes[next.kind];
     wqe->flags = WR_SIGNALED;
     wqe->n_sge = 1;
-    wqe->length = ram->size;
-    wqe->rkey = ram->rkey;
-    switch (ram->n_posted % MIX_KINDS) {
-    case MIX_SEND:
-        wqe->opcode = WR_SEND;
-        for (uint32_t i = 0; i < ram->size; i++) {
-            data[i] = round + i;
-        }
-        break;
-    case MIX_WRITE:
-        wqe->opcode = WR_RDMA_WRITE;
-        wqe->remote_addr = ram->addr + round % DEPTH * MAX_SIZE;
-        fill_write(data, ram->size, round);
-        break;
-    default:
-        wqe->opcode = WR_ATOMIC_FETCH_AND_ADD;
-        wqe->remote_addr = ram->addr + DEPTH * MAX_SIZE;
-        wqe->compare_add = 1;
-        wqe->length = sizeof(uint64_t);
-        break;
-    }
-    wqe->sge[0] = (struct sge) { (uintptr_t) data, wqe->length, KEY };
+    wqe->length = next.length;
+    wqe->remote_addr = next.remote_addr;
+    wqe->rkey = mix->rkey;
+    wqe->compare_add = 1;
+    wqe->sge[0] = (struct sge) { (uintptr_t) data, next.length, KEY };
 }
 
 static void
@@ -250,7 +234,7 @@ post_mixed(void)
     if (wqe) {
         fill_mixed(wqe);
         if (!sq_commit(qp)) {
-            ram->n_posted++;
+            ram->mix.n_posted++;
         }
     }
     qp_unlock(qp);
@@ -259,27 +243,16 @@ post_mixed(void)
 static void
 take_sent(const struct wc *wc)
 {
-    int kind = ram->n_done % MIX_KINDS;
+    struct mix *mix = &ram->mix;
 
     if (ram->send_status) {
         return;                 /* The first one counts. */
     }
-    ram->send_status = wc->wr_id == ram->n_done || wc->status ? wc->status
+    ram->send_status = wc->wr_id == mix->n_done || wc->status ? wc->status
                        : WC_GENERAL_ERR;
-    if (ram->send_status) {
-        return;
+    if (!ram->send_status) {
+        mix_executed(mix, ram->send[mix->n_done % DEPTH]);
     }
-    if (kind == MIX_ADD) {
-        uint64_t found;
-
-        memcpy(&found, ram->send[ram->n_done % DEPTH], sizeof found);
-        if (!ram->done[kind]) {
-            ram->first_add = found;
-        }
-        ram->n_wrong += found != ram->first_add + ram->done[kind];
-    }
-    ram->done[kind]++;
-    ram->n_done++;
 }
 
 static void
@@ -307,7 +280,7 @@ static void
 end_traffic(uint64_t now)
 {
     bool sent = !ram->mixes || ram->send_status
-                || (now >= ram->until_ms && ram->n_posted == ram->n_done)
+                || (now >= ram->until_ms && !mix_under_way(&ram->mix))
                 || now >= ram->until_ms + DRAIN_MS;
     bool received = !ram->waits || ram->recv_status
                     || (now >= ram->until_ms
@@ -318,12 +291,7 @@ end_traffic(uint64_t now)
     }
     printf("ok");
     if (ram->mixes) {
-        printf(" sends=%llu writes=%llu adds=%llu posted=%llu wrong=%llu",
-               (unsigned long long) ram->done[MIX_SEND],
-               (unsigned long long) ram->done[MIX_WRITE],
-               (unsigned long long) ram->done[MIX_ADD],
-               (unsigned long long) ram->n_posted,
-               (unsigned long long) ram->n_wrong);
+        mix_print(&ram->mix);
     }
     if (ram->waits) {
         printf(" done=%llu bad=%llu", (unsigned long long) ram->n_received,
@@ -342,7 +310,7 @@ run_traffic(void)
     struct wc wc[16];
 
     while (ram->mixes && now < ram->until_ms && !ram->send_status
-           && ram->n_posted - ram->n_done < DEPTH) {
+           && mix_under_way(&ram->mix) < DEPTH) {
         post_mixed();
     }
     int n = cq_poll(cq, 16, wc);
@@ -367,20 +335,6 @@ start_traffic(bool mixes, bool waits, uint32_t size, uint64_t ms)
     ram->size = size;
     ram->last_ms = clock_ms();
     ram->until_ms = ram->last_ms + ms;
-}
-
-static void
-verify(uint64_t n, uint32_t size)
-{
-    static uint8_t expected[MAX_SIZE];
-    uint64_t bad = 0;
-
-    for (uint64_t i = n > DEPTH ? n - DEPTH : 0; i < n; i++) {
-        fill_write(expected, size, i);
-        bad += memcmp(expected, ram->target[i % DEPTH], size) != 0;
-    }
-    printf("ok bad=%llu counter=%llu\n", (unsigned long long) bad,
-           (unsigned long long) ram->counter);
 }
 
 /* Another life. */
@@ -430,7 +384,7 @@ leave(const char *name, uint32_t *n_unpolled)
 static void
 freeze(const char *name)
 {
-    uint64_t outstanding = ram->n_posted - ram->n_done;
+    uint64_t outstanding = mix_under_way(&ram->mix);
     uint32_t n_unpolled = 0;
     int error = leave(name, &n_unpolled);
 
@@ -495,7 +449,7 @@ thaw(const char *name)
 static void
 run_qp_command(const char *line)
 {
-    unsigned int size, qpn, rkey;
+    unsigned int size, qpn, rkey, more = 0;
     unsigned long long n, ms, addr;
     char word[8], gid[64];
 
@@ -511,9 +465,9 @@ run_qp_command(const char *line)
     } else if (!strcmp(line, "target 0\n")) {
         printf("ok addr=%llu rkey=%u\n",
                (unsigned long long) (uintptr_t) ram->target, KEY);
-    } else if (sscanf(line, "verify 0 %llu %u", &n, &size) == 2
+    } else if (sscanf(line, "verify 0 %llu %u %u", &n, &size, &more) >= 2
                && size >= sizeof(uint64_t) && size <= MAX_SIZE) {
-        verify(n, size);
+        mix_verify((const uint8_t *) ram, n, size, more);
     } else if (sscanf(line, "wait 0 %llu %u %llu", &n, &size, &ms) == 3
                && size <= MAX_SIZE) {
         start_traffic(false, true, size, ms);
@@ -523,8 +477,7 @@ run_qp_command(const char *line)
                       &rkey) == 5
                && (!strcmp(word, "mix") || !strcmp(word, "both"))
                && size >= sizeof(uint64_t) && size <= MAX_SIZE) {
-        ram->addr = addr;
-        ram->rkey = rkey;
+        ram->mix = (struct mix) { .size = size, .rkey = rkey, .addr = addr };
         start_traffic(true, word[0] == 'b', size, ms);
     } else {
         puts("error no such command");
