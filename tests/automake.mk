@@ -39,6 +39,7 @@ TESTSUITE_HELPERS = \
 	tests/fill-database.py \
 	tests/far-descriptors.py \
 	tests/far-impostor.py \
+	tests/far-keys.py \
 	tests/far-reset.py \
 	tests/far-rows.py \
 	tests/far-travels.py \

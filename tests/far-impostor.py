@@ -13,10 +13,8 @@ import json
 import os
 import re
 import secrets
-import shutil
 import signal
 import socket
-import ssl
 import struct
 import subprocess
 import sys
@@ -24,17 +22,15 @@ import time
 
 sys.dont_write_bytecode = True
 from far import (   # noqa: E402
-    FULL, connect, datagrams, exact_meanwhile, kill, on, pair, path_of, peer,
-    pid_of, restart, run_tests, talk, ud, wait_for)
+    connect, datagrams, exact_meanwhile, on, pair, path_of, peer, pid_of,
+    run_tests, talk, ud, wait_for)
 from impostor import (  # noqa: E402
-    ADDRESS, CONTROL, DATA, GID, H1, QPN, Agent, become_h0, run_inside,
-    want_h0p1)
+    ADDRESS, CONTROL, DATA, GID, H1, QPN, REFUSED, Agent, become_h0, crowd_in,
+    run_inside, want_h0p1)
 
 H0P1, H1P1, H2P1 = "10.9.0.50", "10.9.0.1", "10.9.0.2"      # By rdma_cm.
 HELLO = struct.Struct("!8sHHI16s16sI12x")
 STREAM_VERSION = 4                      # CHAN_STREAM_VERSION.
-STRANGERS = 10000 if FULL else 500      # At each port.
-IMPATIENCE_S = 0.1                      # The kernel tries again after 1 s.
 EXPIRED_S = 6                           # They are good for five.
 SILENCE_S = 5                           # PEER_LINK_HELLO_MS
 MAX_CHANNELS = 8
@@ -173,7 +169,8 @@ def inside_claims():
                   peer_qpn=victim["peer_qpn"], peer_gid=wish["gid"],
                   qp_type=2)
         answer = agent.hear_of("answer")[1]
-        assert answer["port"] == port and answer["answer"] == 3, answer
+        assert answer["port"] == port and answer["answer"] == REFUSED, \
+            answer
     # The end of a channel, and of a binding, that it has no part in.
     for method in "close", "broken", "unbind", "refused", "want-lane":
         agent.say(method, channel=victim["channel"], generation=2 ** 32 - 1,
@@ -243,71 +240,6 @@ def inside_endless():
     is_cut_off(dialing.socket)
 
 
-def inside_itself():
-    keys = os.path.join(os.environ["PVRDMA_SANDBOX"], "pki", "h2")
-    agent = Agent("h2", keys)           # As itself, it is heard.
-    agent.say("wish", switch="dvs0", port="h2p1", session="05" * 16, qpn=QPN,
-              gid=GID, peer_qpn=1, peer_gid="fe80::99", qp_type=2)
-    assert agent.hear_of("answer")[1]["qpn"] == QPN
-    print("ready", flush=True)
-
-
-def inside_renewed():
-    """h1 shows its new certificate, whether its key is new or not, and however
-    long the files take to come."""
-    pki = os.path.join(os.environ["PVRDMA_SANDBOX"], "pki")
-    cert = os.path.join(pki, "h1-cert.pem")
-    apart = os.path.join(pki, "apart")
-    seen = set()
-
-    def shown():
-        agent = Agent("h2", os.path.join(pki, "h2"))
-        return agent.socket.getpeercert(True)
-
-    def is_shown():
-        with open(cert, encoding="ascii") as f:
-            text = f.read()
-        own = ssl.PEM_cert_to_DER_cert(text[text.index("-----BEGIN"):])
-        wait_for("the certificate of h1", lambda: shown() == own)
-        assert own not in seen
-        seen.add(own)
-
-    def make(*words, where=pki):
-        subprocess.run(["ovs-pki", "--dir=" + pki, "--log=pki.log", "--force",
-                        "--batch", "--unique", *words], cwd=where, check=True,
-                       stdout=subprocess.DEVNULL)
-
-    is_shown()
-    make("sign", "h1", "switch")
-    is_shown()
-    make("req", "h1")                   # A new key.
-    assert shown() in seen
-    make("sign", "h1", "switch")
-    is_shown()
-    os.mkdir(apart)
-    make("req", "h1", where=apart)
-    make("sign", "h1", "switch", where=apart)
-    shutil.copy(os.path.join(apart, "h1-cert.pem"), pki)
-    assert shown() in seen              # Its key is still to come.
-    assert shown() in seen
-    shutil.copy(os.path.join(apart, "h1-privkey.pem"), pki)
-    is_shown()
-    print("ready", flush=True)
-
-
-def inside_names():
-    keys = os.path.join(os.environ["PVRDMA_SANDBOX"], "pki", "h2")
-    for name in "h3", "h1":             # One that is free; h1's own.
-        agent = Agent(name, keys)
-        assert agent.hear_until_end(), name
-    try:                                # By an old protocol nobody is.
-        Agent("h2", keys, ssl.TLSVersion.TLSv1_1)
-        raise AssertionError("TLS 1.1 was accepted")
-    except OSError as error:
-        print(error, file=sys.stderr)
-    print("ready", flush=True)
-
-
 # --- Outside ---
 
 def is_closed(s):
@@ -327,30 +259,6 @@ def is_cut_off(s):
     raise AssertionError("64 MiB were taken")
 
 
-def crowd_in(hello, patient):
-    """So many come at once to each port that most are not let wait.  Those who
-    are 'patient' all come, however slow the agent is to turn them away."""
-    crowd = []
-    end = time.monotonic() + 90
-    came = 0
-    while came < 2 * STRANGERS and (patient or time.monotonic() < end):
-        try:
-            crowd.append(socket.create_connection(
-                (H1, DATA + came // 4 % 2), IMPATIENCE_S))
-            crowd[-1].sendall((os.urandom(64), hello, hello[:20],
-                               b"")[came % 4])
-        except TimeoutError:
-            continue                    # It did not get in: another one.
-        except OSError:
-            pass                        # Turned away already.
-        came += 1
-        if len(crowd) > 20:
-            crowd.pop(0).close()
-    assert came > 500, came
-    for s in crowd:
-        s.close()
-
-
 def is_heard_at_once():
     """Though so many wait at the control port that say nothing?"""
     started = time.monotonic()
@@ -368,10 +276,9 @@ def inside_strangers():
     """Connects to the other's ports in many ways."""
     hello = HELLO.pack(b"PVRDMAST", 1, STREAM_VERSION, 0, b"\1" * 16,
                        b"\2" * 16, 0)
-    with open("/proc/%d/exe" % pid_of("h1", "ovs-pvrdmad"), "rb") as f:
-        instrumented = b"__asan_init" in f.read()
     print("ready", flush=True)
-    crowd_in(hello, not instrumented)
+    crowd_in(DATA, hello, 10000)
+    crowd_in(CONTROL, hello, 1000)
     assert any(is_heard_at_once() for _ in range(3))
     # A ticket that nobody gave: closed without an answer.
     with socket.create_connection((H1, DATA), 20) as s:
@@ -526,46 +433,6 @@ def claim_all():
         child.stdin.flush()
 
     run_inside("claims", meanwhile)
-
-
-def test_renewed():
-    """Keys that are renewed in place."""
-    run_inside("renewed")
-    restart("h2", "ovs-pvrdmad")        # It connects anew.
-    a, b, qa, qb = pair()
-    talk(a, qa, b, qb)
-
-
-def test_given():
-    """Keys that agents have from their command lines."""
-    def end(host, daemon):
-        kill(host, daemon)
-        on(host, "ovs-vsctl", "--no-wait", "del-ssl")
-
-    pki = os.path.join(os.environ["PVRDMA_SANDBOX"], "pki")
-    for host in "h1", "h2":
-        restart(host, "ovs-pvrdmad", end, "--private-key={0}/{1}-privkey.pem "
-                "--certificate={0}/{1}-cert.pem "
-                "--ca-cert={0}/switchca/cacert.pem".format(pki, host))
-    a, b, qa, qb = pair()
-    talk(a, qa, b, qb)
-    shown = path_of("h1")
-    assert "host h2 reached" in shown and "unauth" not in shown, shown
-    with exact_meanwhile():
-        run_inside("names")
-
-
-def test_names():
-    """A host that says another's name than its certificate."""
-    run_inside("itself")
-    with exact_meanwhile():
-        run_inside("names")
-    with open("logs/h1-ovs-pvrdmad.log", encoding="utf-8") as f:
-        log = f.read()
-    assert re.search("says that it is host h3, but its certificate is for "
-                     "h2: refused", log)
-    assert re.search("says that it is host h1, but that is this host's name: "
-                     "refused", log)
 
 
 if __name__ == "__main__":

@@ -91,6 +91,12 @@ def writes(port):
         text=True).stdout.strip() == port, 60)
 
 
+def test_own_database_dies():
+    """A host's own database server, which has its ports."""
+    exact_over(lambda: restart("h1", "ovsdb-server"))
+    writes("h1p9")
+
+
 def test_database_dies():
     """The cluster's database server is killed, and comes back."""
     def event():

@@ -12,7 +12,6 @@ import contextlib
 import os
 import re
 import signal
-import socket
 import struct
 import subprocess
 import sys
@@ -117,7 +116,7 @@ def pair():
 
 def exact_over(event, seconds=4, between=pair):
     """Nothing is lost, doubled or damaged over what 'event' does: SENDs,
-    WRITEs and fetch-adds both ways."""
+    WRITEs, READs and fetch-adds both ways."""
     os.environ["PVRDMA_PEER_TIMEOUT"] = "18"    # Eight seconds in all.
     a, b, qa, qb = between()
     c, d, qc, qd = between()
@@ -337,14 +336,17 @@ def move_port(port, source, target, *settings):
 def test_port_moves():
     """A moved port's old QPs fail; on its new host it works."""
     a, b, qa, qb = pair()
-    stream = Stream(a, qa, b, qb, seconds=30)
+    Stream(a, qa, b, qb, seconds=30)
     time.sleep(0.5)
     on("h2", "ovs-vsctl", "del-port", "h2p1")
     started = time.monotonic()
-    sent = stream.a.answer()
+    got = b.answer()                    # What was the port's is flushed...
+    sent = a.answer()                   # ...and its peers hear of it.
     assert time.monotonic() - started < WITHIN_S, sent
-    b.kill()
+    assert got["status"] == FLUSHED and not got["bad"], got
     assert sent["status"] in (RETRY_EXC, FLUSHED), sent
+    assert sent["done"] <= got["done"], (sent, got)
+    b.kill()
     wait_until_free("h2p1", "h2")
     on("h1", "ovs-vsctl", "add-port", "dvs0", "h2p1", "--", "set",
        "Interface", "h2p1", "type=pvrdma")

@@ -9,12 +9,14 @@ import subprocess
 import sys
 import time
 
-from far import on, peer, wait_for
+from far import on, peer, pid_of, wait_for
 
 ADDRESS, H1 = "10.1.0.50", "10.1.0.1"
 DATA, CONTROL = 7471, 7472
 GID = "fe80::50"
 QPN = 77
+REFUSED = 3                             # PORT_ANSWER_REFUSED
+IMPATIENCE_S = 0.1                      # The kernel tries again after 1 s.
 
 
 class Agent:
@@ -121,3 +123,29 @@ def want_h0p1():
     q = p("qp")
     p("connect", q["qp"], QPN, GID)
     return p
+
+
+def crowd_in(port, hello, total):
+    """So many come to 'port' at once that most are not let wait: with garbage,
+    a hello, half of one, or nothing.  All come, unless a sanitizer makes the
+    agent slow to turn them away."""
+    with open("/proc/%d/exe" % pid_of("h1", "ovs-pvrdmad"), "rb") as f:
+        patient = b"__asan_init" not in f.read()
+    crowd = []
+    end = time.monotonic() + 45
+    came = 0
+    while came < total and (patient or time.monotonic() < end):
+        try:
+            crowd.append(socket.create_connection((H1, port), IMPATIENCE_S))
+            crowd[-1].sendall((os.urandom(64), hello, hello[:20],
+                               b"")[came % 4])
+        except TimeoutError:
+            continue                    # It did not get in: another one.
+        except OSError:
+            pass                        # Turned away already.
+        came += 1
+        if len(crowd) > 20:
+            crowd.pop(0).close()
+    assert came > 500, came
+    for s in crowd:
+        s.close()
