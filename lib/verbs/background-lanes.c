@@ -313,6 +313,24 @@ polled_timeout_ms(const struct lane *lane, uint64_t now)
            : ms < most ? ms : most;
 }
 
+/* Can the pollers of 'lane' do without us until our next look?  If it is time
+ * to see whether its stream is silent they are asked to, once: who moves much
+ * data hardly ever lets go of the lane. */
+static bool
+pollers_suffice(struct lane *lane, uint64_t now)
+{
+    struct lane_stream *s = &lane->stream;
+
+    if (atomic_load_explicit(&lane->may_lose, memory_order_relaxed)
+        || atomic_load_explicit(&lane->n_waiting, memory_order_relaxed)
+        || lane_stream_is_over(lane)) {
+        return false;
+    }
+    return now < atomic_load_explicit(&s->check_ns, memory_order_relaxed)
+           || !atomic_exchange_explicit(&s->check_asked, true,
+                                        memory_order_relaxed);
+}
+
 /* Takes 'lane'.  Returns false if others have it, who had it for less than
  * KEPT_NS each time that we wanted it. */
 static bool
@@ -341,11 +359,7 @@ background_prepare_lane(struct device *device, struct lane *lane, uint64_t now)
     /* Nobody wakes us when pollers leave. */
     bool tick = polled || atomic_load(&lane->visited);
 
-    if (polled
-        && !atomic_load_explicit(&lane->may_lose, memory_order_relaxed)
-        && now < atomic_load_explicit(&lane->stream.check_ns,
-                                      memory_order_relaxed)
-        && !atomic_load_explicit(&lane->n_waiting, memory_order_relaxed)) {
+    if (polled && pollers_suffice(lane, now)) {
         lane->guarded = false;
         return polled_timeout_ms(lane, now);    /* Without disturbing them. */
     }

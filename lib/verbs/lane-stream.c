@@ -102,6 +102,7 @@ lane_stream_run_timers(struct lane *lane, uint64_t now_ns)
     struct transport_lane *t = lane->transport;
     bool any;
 
+    atomic_store_explicit(&s->check_asked, false, memory_order_relaxed);
     if (now_ns < atomic_load_explicit(&s->check_ns, memory_order_relaxed)) {
         return;
     }

@@ -382,6 +382,19 @@ peek_failed(struct lane *lane, int error)
     return over;
 }
 
+/* Sends what a visit of 'lane' gathered, and looks at its stream if the
+ * background thread asked for that. */
+static inline void
+end_visit(struct lane *lane)
+{
+    if (PV_UNLIKELY(atomic_load_explicit(&lane->stream.check_asked,
+                                         memory_order_relaxed))
+        && lane->transport) {
+        lane_stream_run_timers(lane, clock_now_ns());
+    }
+    lane_push(lane);
+}
+
 /* Serves 'lane', which the caller holds: takes incoming messages, sends what
  * waited for room, acknowledges.  Completions go to 'poller', if not NULL and
  * where they fit, and else to their CQs.
@@ -456,7 +469,7 @@ lane_progress(struct lane *lane, struct cq_poller *poller)
     } else {
         lane_idle(lane, poller);
     }
-    lane_push(lane);
+    end_visit(lane);
     return n + n_turns;
 }
 

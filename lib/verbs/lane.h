@@ -84,6 +84,8 @@ struct lane_stream {
     uint64_t busy_ns;           /* When something was outstanding last; 0: it
                                  * is now. */
     _Atomic uint64_t check_ns;  /* When to look; UINT64_MAX: no stream. */
+    _Atomic bool check_asked;   /* It is time, and the next visitor is to do
+                                 * it for the background thread. */
 
     /* Guarded by device's mutex. */
     bool armed, armed_out;      /* Epoll watches for input, and for room. */
