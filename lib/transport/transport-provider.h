@@ -74,8 +74,8 @@ struct transport_rx {
 
 struct transport_ops {
     const char *name;
-    uint32_t max_segment;       /* Bytes of payload that send() takes of a SEND
-                                 * or WRITE: a multiple of CHAN_MAX_SEGMENT. */
+    uint32_t max_segment;       /* Bytes of payload that send() takes at most:
+                                 * a multiple of CHAN_MAX_SEGMENT. */
 
     /* Sends a message: 'ext_size' bytes at 'ext', then the 'length' bytes of
      * the 'n_iov' pieces at 'iov'.  The caller's 'hdr' lacks only the bits

@@ -65,13 +65,16 @@ may_read(const struct qp *qp, const struct chan_reth *reth)
 }
 
 static void
-add_read(struct qp *qp, const struct chan_reth *reth, uint32_t psn,
+add_read(struct qp *qp, const struct chan_reth *reth, struct chan_hdr hdr,
          bool repeated)
 {
+    uint32_t psn = chan_psn(hdr.w1);
+
     *add_reply(qp) = (struct reply) {
         .va = reth->va, .rkey = reth->rkey, .left = reth->length,
         .psn = psn, .psn_first = psn, .op = CHAN_OP_READ_RESP,
         .flags = CHAN_FIRST, .repeated = repeated,
+        .may_be_long = chan_flags(hdr.w0) & CHAN_LONG_RESP,
     };
 }
 
@@ -97,7 +100,7 @@ accept_read(struct qp *qp, const struct transport_rx *rx, uint32_t *n_psnsp)
     if (!may_read(qp, &peer_reth)) {
         return CHAN_NAK_ACCESS;
     }
-    add_read(qp, &peer_reth, chan_psn(rx->hdr.w1), false);
+    add_read(qp, &peer_reth, rx->hdr, false);
     *n_psnsp = chan_n_segments(peer_reth.length);
     return CHAN_ACK;
 }
@@ -253,7 +256,7 @@ reply_repeat(struct qp *qp, const struct transport_rx *rx,
         memcpy(&peer_reth, rx->ext, sizeof peer_reth);
         uint32_t n_known = chan_psn_diff(qp->resp.psn, psn);
         if (chan_n_segments(peer_reth.length) <= n_known) {
-            add_read(qp, &peer_reth, psn, true);
+            add_read(qp, &peer_reth, rx->hdr, true);
         }
     } else {
         /* The last first: PSNs come again. */
@@ -288,6 +291,16 @@ gather(const struct mr *mr, uint64_t addr, uint32_t size,
     return n;
 }
 
+/* Returns the payload of the reply behind the oldest; 0: there is none. */
+static uint32_t
+next_length(const struct qp *qp)
+{
+    const struct reply_queue *q = &qp->replies;
+
+    return qp->resp.n_replies > 1 ? q->ring[(q->first + 1) % REPLY_MAX].left
+                                  : 0;
+}
+
 /* Sends a response with 'hdr' and the 'size' > 0 bytes that 'reply', a READ's,
  * is to send next.  Returns 0, EAGAIN, or EACCES if the peer may not read
  * them any more. */
@@ -304,6 +317,9 @@ send_memory(const struct qp *qp, struct transport_lane *t,
         return EACCES;
     }
     size_t n = gather(remote.mr, remote.addr, size, iov);
+    if (n && size >= CHAN_MAX_SEGMENT) {
+        t->rest = reply->left - size + next_length(qp);
+    }
     int error = n ? t->ops->send(t, hdr, NULL, 0, iov, n, size) : EACCES;
     if (PV_UNLIKELY(remote.mw) && t->unsent) {
         t->ops->settle(t);      /* Once it is taken back nobody reads it. */
@@ -312,8 +328,8 @@ send_memory(const struct qp *qp, struct transport_lane *t,
     return error;
 }
 
-/* Sends the next response of the oldest reply.  Returns 0, EAGAIN if there is
- * no room, or EACCES. */
+/* Sends the next response of the oldest reply, or finds that it has to be
+ * shorter.  Returns 0, EAGAIN if there is no room, or EACCES. */
 static int
 send_response(struct qp *qp, struct lane *lane)
 {
@@ -321,7 +337,8 @@ send_response(struct qp *qp, struct lane *lane)
     struct transport_lane *t = lane->transport;
     bool read = reply->op == CHAN_OP_READ_RESP;
     uint32_t left = read ? reply->left : 0;
-    uint32_t size = left < CHAN_MAX_SEGMENT ? left : CHAN_MAX_SEGMENT;
+    uint32_t size = turn_segment_size(lane, &qp->replies.turn, left,
+                                      reply->may_be_long ? UINT32_MAX : 1);
     unsigned int flags = reply->flags | (size == left ? CHAN_LAST : 0);
 
     struct chan_hdr hdr = {
@@ -333,17 +350,20 @@ send_response(struct qp *qp, struct lane *lane)
     int error = size ? send_memory(qp, t, reply, hdr, size)
                 : t->ops->send(t, hdr, &ext, read ? 0 : sizeof ext, NULL, 0,
                                0);
-    if (error) {
+    if (PV_UNLIKELY(error == EACCES) && size > CHAN_MAX_SEGMENT) {
+        reply->may_be_long = false;     /* It has many pieces, perhaps. */
+        return 0;
+    } else if (error) {
         return error;
     }
     turn_charge(&qp->replies.turn, size);
     lane->sent_last = true;
-    qp->resp.acked = reply->psn;
+    qp->resp.acked = (reply->psn + chan_n_segments(size) - 1) & CHAN_PSN_MASK;
     if (flags & CHAN_LAST) {
         drop_first_reply(qp);
     } else {
         reply->flags = 0;
-        reply->psn = (reply->psn + 1) & CHAN_PSN_MASK;
+        reply->psn = (qp->resp.acked + 1) & CHAN_PSN_MASK;
         reply->va += size;
         reply->left -= size;
     }

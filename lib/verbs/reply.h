@@ -56,6 +56,7 @@ struct reply {
     uint32_t psn_first;         /* Of the request. */
     bool repeated;              /* Asked for again: not one of the requests
                                  * that max_dest_rd_atomic allows. */
+    bool may_be_long;           /* READ: see CHAN_LONG_RESP. */
     uint8_t op;                 /* enum chan_op, of the response. */
     uint8_t flags;              /* CHAN_FIRST: nothing is sent yet. */
 };

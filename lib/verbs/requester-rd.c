@@ -99,9 +99,10 @@ requester_rd_send(struct qp *qp, struct swqe *wqe)
     if (!is_writable(qp, wqe)) {
         return EACCES;
     }
+    unsigned int flags = CHAN_FIRST | CHAN_LAST
+                         | (wqe->opcode == WR_RDMA_READ ? CHAN_LONG_RESP : 0);
     struct chan_hdr hdr = {
-        .w0 = chan_w0(ops[wqe->opcode], 0, CHAN_FIRST | CHAN_LAST,
-                      qp->peer_qpn),
+        .w0 = chan_w0(ops[wqe->opcode], 0, flags, qp->peer_qpn),
         .w1 = chan_w1(first, CHAN_ACK, responder_ack_psn(qp)),
     };
     int error = lane->transport->ops->send(lane->transport, hdr, ext,
@@ -226,7 +227,8 @@ take_response(const struct qp *qp, const struct transport_rx *rx,
     if (wqe->opcode == WR_RDMA_READ) {
         uint32_t offset = index * CHAN_MAX_SEGMENT;
         uint32_t left = wqe->length - offset;
-        uint32_t size = left < CHAN_MAX_SEGMENT ? left : CHAN_MAX_SEGMENT;
+        uint32_t whole = chan_n_segments(rx->length) * CHAN_MAX_SEGMENT;
+        uint32_t size = left < whole ? left : whole;
         if (chan_op(rx->hdr.w0) != CHAN_OP_READ_RESP || rx->length != size
             || (index && offset >= wqe->length)) {
             return EBADMSG;
@@ -245,16 +247,18 @@ requester_rd_handle(struct qp *qp, const struct transport_rx *rx,
 {
     struct requester *r = &qp->rqst;
     uint32_t peer_psn = chan_psn(rx->hdr.w1);
+    uint32_t peer_last = (peer_psn + chan_n_segments(rx->length) - 1)
+                         & CHAN_PSN_MASK;
 
     requester_acked(qp, chan_acked(rx->hdr.w1), poller);
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
-    int32_t ahead = chan_psn_diff(peer_psn, r->acked);
-    if ((state != QPS_RTS && state != QPS_SQD) || !r->n_rd || ahead <= 0
+    if ((state != QPS_RTS && state != QPS_SQD) || !r->n_rd
+        || chan_psn_diff(peer_last, r->acked) <= 0
         || chan_psn_diff(peer_psn, r->psn_high) >= 0) {
         return true;            /* Too late, or never asked for. */
     }
-    if (ahead > 1) {
-        ask_again(qp, poller);
+    if (chan_psn_diff(peer_psn, r->acked) != 1) {
+        ask_again(qp, poller);  /* A gap, or a repetition cut otherwise. */
         return true;
     }
     const struct swqe *wqe = sq_entry(qp, r->tail);
@@ -272,7 +276,7 @@ requester_rd_handle(struct qp *qp, const struct transport_rx *rx,
     }
     r->rd_asked_again = false;
     qp_count(&qp->row->rx_bytes, rx->length);
-    requester_ack_to(qp, peer_psn, poller);
+    requester_ack_to(qp, peer_last, poller);
     if (r->sent != r->head) {
         requester_run(qp, poller);      /* What FENCE or the limit held. */
     }

@@ -133,25 +133,6 @@ put_ext(const struct swqe *wqe, enum chan_op op, unsigned int flags,
     return n;
 }
 
-/* Returns how many bytes of the 'left' ones of a message go out next, as one
- * segment: as many as its lane takes at once, its turn allows, and 'max_psns'
- * PSNs are enough for. */
-static inline uint32_t
-segment_size(const struct requester *r, const struct lane *lane,
-             uint32_t left, uint32_t max_psns)
-{
-    uint32_t most = lane->transport->ops->max_segment / CHAN_MAX_SEGMENT;
-    uint32_t n = r->turn.credit / (int32_t) TURN_BYTES;
-
-    if (PV_LIKELY(left <= CHAN_MAX_SEGMENT)) {
-        return left;
-    }
-    n = n < most ? n : most;
-    n = n < max_psns ? n : max_psns;
-    uint32_t size = (n ? n : 1) * CHAN_MAX_SEGMENT;
-    return left < size ? left : size;
-}
-
 /* Finds the memory of the next 'size' bytes of 'wqe''s payload: see gather().
  * Returns as that does. */
 static inline int
@@ -188,7 +169,7 @@ requester_send_segment(struct qp *qp, struct lane *lane, struct swqe *wqe,
     uint8_t ext[CHAN_MAX_EXT];
     size_t n_iov = 0;
     uint32_t left = wqe->length - r->sent_ofs;
-    uint32_t size = segment_size(r, lane, left, max_psns);
+    uint32_t size = turn_segment_size(lane, &r->turn, left, max_psns);
     int error = gather_segment(qp, wqe, size, iov, &n_iov);
 
     if (PV_UNLIKELY(error) && size > CHAN_MAX_SEGMENT) {

@@ -85,6 +85,25 @@ turn_begin(struct lane *lane, struct turn *turn)
     return true;
 }
 
+/* Returns how many bytes of the 'left' ones of a message go out next, as one
+ * segment: as many as 'lane' takes at once, 'turn' allows, and 'max_psns'
+ * PSNs are enough for. */
+static inline uint32_t
+turn_segment_size(const struct lane *lane, const struct turn *turn,
+                  uint32_t left, uint32_t max_psns)
+{
+    uint32_t most = lane->transport->ops->max_segment / CHAN_MAX_SEGMENT;
+    uint32_t n = turn->credit / (int32_t) TURN_BYTES;
+
+    if (PV_LIKELY(left <= CHAN_MAX_SEGMENT)) {
+        return left;
+    }
+    n = n < most ? n : most;
+    n = n < max_psns ? n : max_psns;
+    uint32_t size = (n ? n : 1) * CHAN_MAX_SEGMENT;
+    return left < size ? left : size;
+}
+
 /* A message or segment with 'size' bytes of payload went out. */
 static inline void
 turn_charge(struct turn *turn, uint32_t size)

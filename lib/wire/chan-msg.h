@@ -33,8 +33,8 @@
  *     UD*                      struct chan_deth       (40 bytes)
  *
  * A READ is one request and takes as many PSNs as its payload has segments;
- * it is answered by as many READ_RESP, which have these PSNs.  An atomic
- * operation takes one PSN and is answered by ATOMIC_RESP with it.  A response
+ * it is answered by READ_RESPs, which have these PSNs.  An atomic operation
+ * takes one PSN and is answered by ATOMIC_RESP with it.  A response
  * acknowledges what was sent before it, and itself (IBTA 9.7.5.1.9).
  *
  * A datagram is one message of at most CHAN_MAX_DATAGRAM bytes.  It is for
@@ -81,6 +81,8 @@ enum chan_flags {
     CHAN_FIRST = 1 << 0,        /* First segment of a verbs message. */
     CHAN_LAST = 1 << 1,         /* Last segment. */
     CHAN_SOLICITED = 1 << 2,    /* Last: solicited event. */
+    CHAN_LONG_RESP = 1 << 2,    /* READ_REQ: one response may stand for several
+                                 * segments, where the lane carries such. */
     CHAN_POOL = 1 << 3,         /* Payload lies in the pool (memcpy path). */
     CHAN_ACK_REQ = 1 << 4,      /* Last: the requester has a completion to give
                                  * for it, as BTH's AckReq (IBTA 9.2.2). */

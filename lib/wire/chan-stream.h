@@ -44,8 +44,8 @@
 /* What the agents call this format. */
 #define CHAN_STREAM_VERSION 4
 
-/* Largest payload of a segment of a SEND or WRITE, bytes.  It takes as many
- * PSNs as CHAN_MAX_SEGMENT fits into it, and has that of the first. */
+/* Largest payload of a segment of a SEND, WRITE or READ, bytes.  It takes as
+ * many PSNs as CHAN_MAX_SEGMENT fits into it, and has that of the first. */
 #define CHAN_STREAM_MAX_SEGMENT (1u << 20)
 
 #define CHAN_STREAM_UNIT (16u << 10)
@@ -94,10 +94,8 @@ chan_stream_check(struct chan_hdr hdr)
     case CHAN_OP_SEND_INV:
     case CHAN_OP_WRITE:
     case CHAN_OP_WRITE_IMM:
-        return 0;
-
     case CHAN_OP_READ_RESP:
-        return length > CHAN_MAX_SEGMENT ? EPROTO : 0;
+        return 0;
 
     case CHAN_OP_READ_REQ:
     case CHAN_OP_CMP_SWP:

@@ -44,8 +44,24 @@ test_stream_breaks_anywhere(void)
 #define N_LARGE 3
 #define LARGE (1u << 20)
 
-/* The same where several QPs take turns with large messages: what is sent
- * again is cut otherwise than it was. */
+/* Has the 'i'th LARGE bytes of a's buffer brought to b's, by a WRITE of a or
+ * by a READ of b. */
+static int
+bring_large(const struct conf_pair *p, int i, bool by_read)
+{
+    uint8_t *from = p->a->buf + i * LARGE, *to = p->b->buf + i * LARGE;
+    const struct conf_wr read = {
+        .wr_id = i, .opcode = WR_RDMA_READ, .flags = WR_SIGNALED,
+        .sge = { conf_sge(p->b, to, LARGE) }, .n_sge = 1,
+        .remote_addr = (uintptr_t) from, .rkey = p->a->mr->key,
+    };
+
+    return by_read ? conf_post(p->qb, &read)
+                   : conf_write(p->qa, i, from, LARGE, p->b, to);
+}
+
+/* The same where several QPs take turns with large WRITEs or READs: what is
+ * sent again is cut otherwise than it was. */
 static void
 test_stream_breaks_in_large_messages(void)
 {
@@ -63,13 +79,14 @@ test_stream_breaks_in_large_messages(void)
     unsigned int n = fake_agent_n_streams(conf_agent)
                      + (conf_is_sanitized() ? 50 : 400);
     for (int round = 0; !has_streams(&n); round++) {
+        bool by_read = round % 2;
         conf_fill(on.a->buf, N_LARGE * LARGE, round);
         for (int i = 0; i < N_LARGE; i++) {
-            REQUIRE(!conf_write(ps[i].qa, i, on.a->buf + i * LARGE, LARGE,
-                                on.b, on.b->buf + i * LARGE));
+            REQUIRE(!bring_large(&ps[i], i, by_read));
         }
         for (int i = 0; i < N_LARGE; i++) {
-            REQUIRE(conf_wait(on.a, &wc, conf_ms(5000)) && !wc.status);
+            REQUIRE(conf_wait(by_read ? on.b : on.a, &wc, conf_ms(5000))
+                    && !wc.status);
         }
         REQUIRE(conf_is_filled(on.b->buf, N_LARGE * LARGE, round));
     }
@@ -107,6 +124,51 @@ open_and_use(struct conf_pair *p, const struct conf_opts *opts)
            && !conf_write(p->qa, 0, p->a->buf, 8, p->b, p->b->buf)
            && conf_expect(p->a, 0, WC_SUCCESS)
            && has_stream_only(p->qa) && has_stream_only(p->qb);
+}
+
+/* Sends a READ of LARGE bytes with 'flags' in the name of 'qa', which is held.
+ * Returns the payload of the first response in bytes, 0 if none comes. */
+static uint32_t
+first_response(const struct conf_pair *p, unsigned int flags)
+{
+    struct transport_lane *t = atomic_load(&p->qa->lane)->transport;
+    uint64_t end = clock_now_ns() + conf_ms(1000) * CLOCK_NS_PER_MS;
+    struct chan_reth reth = { (uintptr_t) p->b->buf, p->b->mr->key, LARGE };
+    struct chan_hdr hdr = {
+        .w0 = chan_w0(CHAN_OP_READ_REQ, 0, CHAN_FIRST | CHAN_LAST | flags,
+                      p->qb->qpn),
+        .w1 = chan_w1(p->qa->rqst.psn, CHAN_ACK, p->qa->resp.acked),
+    };
+    struct transport_rx rx;
+
+    CU_ASSERT(!t->ops->send(t, hdr, &reth, sizeof reth, NULL, 0, 0));
+    t->ops->push(t);
+    while (clock_now_ns() < end) {
+        t->fresh = true;
+        if (t->ops->peek(t, &rx)) {
+            conf_pump();
+        } else if (chan_op(rx.hdr.w0) == CHAN_OP_READ_RESP) {
+            return rx.length;
+        } else {
+            t->ops->consume(t, &rx);
+        }
+    }
+    return 0;
+}
+
+/* Long responses go to who asks for them: older programs take none. */
+static void
+test_stream_long_responses(void)
+{
+    for (int asks = 0; asks < 2; asks++) {
+        struct conf_pair p;
+        REQUIRE(open_and_use(&p, NULL));
+        qp_lock(p.qa);
+        uint32_t size = first_response(&p, asks ? CHAN_LONG_RESP : 0);
+        qp_unlock(p.qa);
+        REQUIRE(size == (asks ? LARGE : CHAN_MAX_SEGMENT));
+        conf_cleanup();
+    }
 }
 
 /* Without a stream requests wait; with another one they go on. */
@@ -446,6 +508,7 @@ test_stream_older_clock(void)
 const struct conf_case stream_cases[] = {
     CASE(test_stream_breaks_anywhere, ON_STREAM),
     CASE(test_stream_breaks_in_large_messages, ON_STREAM),
+    CASE(test_stream_long_responses, ON_STREAM),
     CASE(test_stream_comes_back, ON_STREAM),
     CASE(test_stream_does_not_come_back, ON_STREAM),
     CASE(test_stream_slow_peer, ON_STREAM),

@@ -264,10 +264,9 @@ test_wire_stream_headers(void)
             hdr.w0 = chan_w0(op, CHAN_MAX_SEGMENT, flags, 5);
             CU_ASSERT_EQUAL(chan_stream_check(hdr),
                             ok && is_any ? 0 : EPROTO);
-            bool is_long = is_any && op != CHAN_OP_READ_RESP;
             hdr.w0 = chan_w0(op, CHAN_STREAM_MAX_SEGMENT, flags, 5);
             CU_ASSERT_EQUAL(chan_stream_check(hdr),
-                            ok && is_long ? 0 : EPROTO);
+                            ok && is_any ? 0 : EPROTO);
             hdr.w0 = chan_w0(op, CHAN_STREAM_MAX_SEGMENT + 1, flags, 5);
             CU_ASSERT_EQUAL(chan_stream_check(hdr), EPROTO);
             hdr.w0 = chan_w0(op, 0, flags, 5) | UINT64_C(1) << 63;
