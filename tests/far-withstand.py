@@ -30,6 +30,7 @@ from verbs_peer import (                                      # noqa: E402
 
 SANDBOX = os.environ["PVRDMA_SANDBOX"]
 PASSRIGHTS = 83                         # SO_PASSRIGHTS
+SNDBUF = socket.SOL_SOCKET, socket.SO_SNDBUF
 LIBC = ctypes.CDLL(None, use_errno=True)
 MANY = 50
 H2_HOLDS = "host h2 holds port h2p2"
@@ -427,6 +428,11 @@ def test_untrusted_holds():
         for s in sockets_of(each.pid):
             assert s.family == socket.AF_UNIX, s
             assert not tries(s, database), s
+    with socket.socket(socket.AF_UNIX) as plain:        # See agent/relay.c.
+        plain.setsockopt(*SNDBUF, 1 << 20)
+        stream, = streams_of(a.pid)
+        with stream:
+            assert stream.getsockopt(*SNDBUF) >= plain.getsockopt(*SNDBUF)
     for trust in "host", "none":        # It counts for live QPs, too.
         set_trust(trust)
         wait_for("streams for trust=" + trust, lambda trust=trust: all(

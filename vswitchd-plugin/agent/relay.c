@@ -22,6 +22,7 @@
 #include "openvswitch/vlog.h"
 #include "timeval.h"
 #include "util.h"
+#include "wire/chan-stream.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_relay);
 
@@ -29,6 +30,10 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
 /* How long a relay may take to start. */
 #define START_MS 2000
+
+/* SO_SNDBUF of a guest's stream, of which Linux makes twice as much: two of
+ * the largest segments.  Unlike TCP's buffers it does not grow by itself. */
+#define GUEST_BUFFER_SIZE CHAN_STREAM_MAX_SEGMENT
 
 static int relay_fd = -1;       /* Connected to the relay. */
 
@@ -152,6 +157,18 @@ send_pair(int stream_fd, int unix_fd)
            ? errno : 0;
 }
 
+/* Gives what is sent by 'fd' room.  Without privileges it gets as much as
+ * net.core.wmem_max allows: that works, if slower. */
+static void
+widen(int fd)
+{
+    const int size = GUEST_BUFFER_SIZE;
+
+    if (setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof size)) {
+        ignore(setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof size));
+    }
+}
+
 /* Has 'stream_fd', which stays the caller's, relayed, and stores the guest's
  * end, the caller's to close, in '*guest_fd'.  Returns 0 or a positive
  * errno. */
@@ -164,6 +181,8 @@ relay_start(int stream_fd, int *guest_fd)
     if (error) {
         return error;
     }
+    widen(pair[0]);
+    widen(pair[1]);
     error = relay_fd < 0 ? find_relay() : 0;
     if (!error) {
         error = send_pair(stream_fd, pair[1]);
