@@ -25,7 +25,7 @@
 /* Bytes of the receive buffer, and of the two send buffers. */
 #define TCP_RX_SIZE (64u << 10)
 #define TCP_SMALL_SIZE (68u << 10)
-#define TCP_SPILL_SIZE (2u << 20)
+#define TCP_SPILL_SIZE (5u << 20)
 
 /* Pieces that may wait to be sent, and large messages in them. */
 #define TCP_MAX_PIECES 128

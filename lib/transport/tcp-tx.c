@@ -25,8 +25,14 @@
 /* Payload of messages of which the peer is told what follows them. */
 #define MARK_MIN (16u << 10)
 
-/* Bytes that are sent without waiting for more. */
+/* Bytes that are sent without waiting for more; the same in segments of the
+ * largest size. */
 #define PUSH_AT (1u << 20)
+#define PUSH_LONG_AT (TCP_SPILL_SIZE - CHAN_STREAM_MAX_SEGMENT)
+
+/* Bytes of payload up to which more is taken while the socket is full: what is
+ * sent next has to wait for them. */
+#define BACKLOG_MAX (2u << 20)
 
 /* Who polls does not ask a full socket each time whether it has room again. */
 #define FULL_NS (10 * CLOCK_NS_PER_US)
@@ -232,11 +238,14 @@ tcp_acked(struct transport_lane *lane_, uint32_t qpn, uint32_t psn)
 static inline bool
 has_room(const struct tcp_tx *tx, size_t n_iov, uint32_t length)
 {
+    bool full = tx->spill_used || (tx->full_ns && !tx->waits);
+    uint32_t most = full && length > COPY_MAX ? BACKLOG_MAX : TCP_SPILL_SIZE;
+
     return tx->n + n_iov + 1 <= TCP_MAX_PIECES
            && tx->small_used + TCP_MAX_HEAD
               + (n_iov * COPY_MAX < length ? n_iov * COPY_MAX : length)
               <= TCP_SMALL_SIZE
-           && tx->spill_used + tx->foreign + length <= TCP_SPILL_SIZE;
+           && tx->spill_used + tx->foreign + length <= most;
 }
 
 static inline uint8_t *
@@ -323,7 +332,8 @@ tcp_send(struct transport_lane *lane_, struct chan_hdr hdr, const void *ext,
         }
     }
     lane->up.unsent = tx->bytes;
-    if (PV_UNLIKELY(tx->bytes >= PUSH_AT)) {
+    if (PV_UNLIKELY(tx->bytes >= PUSH_AT)
+        && (length < CHAN_STREAM_MAX_SEGMENT || tx->bytes >= PUSH_LONG_AT)) {
         tcp_push(lane_);
     }
     return 0;

@@ -44,10 +44,12 @@ struct cq_poller;
 #define TURN_BYTES (CHAN_MAX_SEGMENT + TURN_MESSAGE)
 
 /* Turns' bytes that are sent in one go by who is alone, before somebody else
- * gets the lane, or who sends looks what has come: on shared memory, and on a
- * stream, where each go has its price. */
+ * gets the lane, or who sends looks what has come: on shared memory; on a
+ * stream, where each go has its price; and on one to which no other QP is
+ * bound that could have to wait. */
 #define TURNS_ALONE 4
 #define TURNS_ALONE_STREAM 16
+#define TURNS_OWN_STREAM 64
 
 /* A QP has one as requester, and one as responder. */
 struct turn {
@@ -70,7 +72,8 @@ unsigned int turn_run(struct lane *, struct cq_poller *);
 static inline unsigned int
 turns_alone(const struct lane *lane)
 {
-    return lane->stream.fd >= 0 ? TURNS_ALONE_STREAM : TURNS_ALONE;
+    return lane->stream.fd < 0 ? TURNS_ALONE
+           : lane->map.n == 1 ? TURNS_OWN_STREAM : TURNS_ALONE_STREAM;
 }
 
 /* May the owner of 'turn' send on 'lane', as long as it has credit?  If not it

@@ -260,6 +260,48 @@ test_tcp_sends_full_packets(void)
     close_lane();
 }
 
+/* Returns how many of the largest segments the lane takes, up to 'most'. */
+static int
+send_longest(uint8_t *payload, int most)
+{
+    struct transport_iov iov = { payload, CHAN_STREAM_MAX_SEGMENT };
+    struct chan_hdr hdr = { chan_w0(CHAN_OP_SEND, iov.size, 0, 1),
+                            chan_w1(1, 0, 0) };
+    int n = 0;
+
+    while (n < most
+           && !lane->ops->send(lane, hdr, NULL, 0, &iov, 1, iov.size)) {
+        n++;
+    }
+    return n;
+}
+
+/* The largest segments go out four at a time.  While the socket is full fewer
+ * are taken, but always an acknowledgement. */
+static void
+test_tcp_gathers_longest(void)
+{
+    static uint8_t payload[CHAN_STREAM_MAX_SEGMENT];
+    struct chan_hdr ack = { chan_w0(CHAN_OP_ACK, 0, CHAN_FIRST | CHAN_LAST, 1),
+                            chan_w1(0, 0, 0) };
+    char c;
+
+    CU_ASSERT_FATAL(!open_lane());
+    CU_ASSERT_EQUAL(send_longest(payload, 3), 3);
+    CU_ASSERT(recv(peer, &c, 1, MSG_DONTWAIT) < 0);
+    CU_ASSERT_EQUAL(send_longest(payload, 9), 1);
+    CU_ASSERT_EQUAL(recv(peer, &c, 1, MSG_DONTWAIT), 1);
+    lane->ops->settle(lane);
+    CU_ASSERT(!lane->ops->send(lane, ack, NULL, 0, NULL, 0, 0));
+    close_lane();
+
+    CU_ASSERT_FATAL(!open_lane());
+    CU_ASSERT_EQUAL(send_longest(payload, 1), 1);
+    lane->ops->push(lane);
+    CU_ASSERT_EQUAL(send_longest(payload, 9), 1);
+    close_lane();
+}
+
 /* The end, between messages, in a head and in a payload; and what is no
  * stream. */
 static void
@@ -407,6 +449,7 @@ test_add_tcp(void)
     CU_ADD_TEST(suite, test_tcp_batch);
     CU_ADD_TEST(suite, test_tcp_tells_what_follows);
     CU_ADD_TEST(suite, test_tcp_sends_full_packets);
+    CU_ADD_TEST(suite, test_tcp_gathers_longest);
     CU_ADD_TEST(suite, test_tcp_ends);
     CU_ADD_TEST(suite, test_tcp_bad_memory);
     CU_ADD_TEST(suite, test_tcp_garbage);
