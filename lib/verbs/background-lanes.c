@@ -53,23 +53,28 @@
 #define REPLAY_NS (200 * CLOCK_NS_PER_MS)
 
 /* Lets epoll tell when there is something to be received from the stream of
- * 'lane', which is held, or, if that is wanted, room in it. */
-static void
+ * 'lane', which is held, or, if that is wanted, room in it.  Returns false if
+ * the kernel has no memory for that. */
+static bool
 watch_stream(struct device *device, struct lane *lane)
 {
     struct lane_stream *s = &lane->stream;
     bool out = lane->transport->unsent;
 
     lane->transport->ops->set_asleep(lane->transport, true);
-    if (!s->armed || s->armed_out != out) {
+    if (!s->listed || !s->armed || s->armed_out != out) {
         struct epoll_event event = {
             .events = EPOLLONESHOT | EPOLLIN | (out ? EPOLLOUT : 0),
             .data.ptr = lane->owner,
         };
-        epoll_ctl(device->epoll_fd, EPOLL_CTL_MOD, s->fd, &event);
-        s->armed = true;
+        int op = s->listed ? EPOLL_CTL_MOD : EPOLL_CTL_ADD;
+        if (epoll_ctl(device->epoll_fd, op, s->fd, &event)) {
+            return false;
+        }
+        s->listed = s->armed = true;
         s->armed_out = out;
     }
+    return true;
 }
 
 /* Notes that it may be us who have 'lane', or no longer: see spread.h. */
@@ -402,7 +407,7 @@ background_prepare_lane(struct device *device, struct lane *lane, uint64_t now)
         run_lane_timers(lane, now);
         lane_push(lane);
         if (!polled && lane->stream.fd >= 0 && !lane_stream_is_over(lane)) {
-            watch_stream(device, lane);
+            tick = !watch_stream(device, lane) || tick;
         }
         timeout = lane_timeout_ms(lane, tick);
     }

@@ -51,14 +51,6 @@ background_watch(struct device *device, int fd, void *ptr)
     epoll_ctl(device->epoll_fd, EPOLL_CTL_ADD, fd, &event);
 }
 
-/* The same of a stream, once each time that watch_stream() asks for it. */
-void
-background_watch_stream(struct device *device, int fd, void *ptr)
-{
-    struct epoll_event event = { .events = EPOLLONESHOT, .data.ptr = ptr };
-    epoll_ctl(device->epoll_fd, EPOLL_CTL_ADD, fd, &event);
-}
-
 /* Lets the background thread know, or no longer, when the peer of 'lane',
  * which is held, rings; in any case, when it hangs up. */
 void

@@ -46,7 +46,6 @@ channel_stream_open(struct device *device, struct channel *channel, int fd,
     lane->owner = channel;
     lane->stream = (struct lane_stream) { .fd = fd,
                                           .generation = generation };
-    background_watch_stream(device, fd, channel);
     spin_unlock(&lane->lock);
     channel->lanes[number] = lane;
     ud_add_lane(device, lane, channel);
@@ -118,18 +117,16 @@ channel_handle_stream(void *device_, const struct port_msg_stream *msg,
             do_without(lane, msg->generation);
         } else if (lane->transport && s->fd >= 0
                    && msg->generation > s->generation) {
-            background_unwatch(device, s->fd);
+            lane_stream_unlist(lane);
             ok = !lane->transport->ops->resume(lane->transport, fd);
             if (ok) {
                 s->fd = fd;
                 s->generation = msg->generation;
                 s->report_ns = clock_now_ns() + FRUITLESS_NS;
-                s->armed = false;
                 atomic_store_explicit(&lane->next, lane->transport->next,
                                       memory_order_relaxed);
                 lane_stream_resume(lane);
             }
-            background_watch_stream(device, s->fd, channel);
         }
         lane_unlock(lane);
     }

@@ -285,7 +285,6 @@ int background_init(struct device *);
 int background_start(struct device *);
 void background_stop(struct device *);
 void background_watch(struct device *, int fd, void *ptr);
-void background_watch_stream(struct device *, int fd, void *ptr);
 void background_watch_bell(struct device *, struct lane *, bool watch);
 void background_unwatch(struct device *, int fd);
 

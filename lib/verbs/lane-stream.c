@@ -73,6 +73,18 @@ lane_stream_over(struct lane *lane, int error)
     device_kick(lane->device);
 }
 
+/* Takes the stream of 'lane', which is held, out of the background thread's
+ * epoll set, until that sleeps over it again.  While it is there the kernel
+ * tells epoll of each packet, even if no event is wanted. */
+void
+lane_stream_unlist(struct lane *lane)
+{
+    if (lane->stream.listed) {
+        background_unwatch(lane->device, lane->stream.fd);
+        lane->stream.listed = false;
+    }
+}
+
 /* The transport of 'lane', which is held, has another stream: what may have
  * been lost with the old one is sent again, or asked for again by the peer.
  * The mutex is held. */

@@ -383,13 +383,14 @@ peek_failed(struct lane *lane, int error)
 }
 
 /* Sends what a visit of 'lane' gathered, and looks at its stream if the
- * background thread asked for that. */
+ * background thread asked for that: it has left the lane to pollers. */
 static inline void
 end_visit(struct lane *lane)
 {
     if (PV_UNLIKELY(atomic_load_explicit(&lane->stream.check_asked,
                                          memory_order_relaxed))
         && lane->transport) {
+        lane_stream_unlist(lane);
         lane_stream_run_timers(lane, clock_now_ns());
     }
     lane_push(lane);
@@ -508,7 +509,7 @@ lane_die(struct lane *lane)
     }
     lane->dead = true;
     if (lane->stream.fd >= 0) {
-        background_unwatch(lane->device, lane->stream.fd);
+        lane_stream_unlist(lane);
         lane->stream.fd = -1;
     }
     lane->bell = -1;

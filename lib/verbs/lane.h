@@ -70,6 +70,7 @@ struct lane_told {
 struct lane_stream {
     int fd;                     /* The transport's, for the background thread
                                  * to watch.  -1: the lane has no stream. */
+    bool listed;                /* In the background thread's epoll set. */
     uint32_t generation;        /* The agent's number of the stream. */
     _Atomic int error;          /* Why it is over; 0: it is not. */
     bool reported;              /* To the agent, since then... */
@@ -480,6 +481,7 @@ bool lane_unknown_qp(struct lane *, const struct transport_rx *,
 /* lane-stream.c */
 bool lane_stream_is_coming(struct lane *);
 void lane_stream_over(struct lane *, int error);
+void lane_stream_unlist(struct lane *);
 void lane_stream_resume(struct lane *);
 void lane_stream_run_timers(struct lane *, uint64_t now_ns);
 
