@@ -45,6 +45,9 @@
 #define PV_NO_ANALYSIS
 #endif
 
+/* What such a function calls in its own file becomes a part of it. */
+#define PV_FLATTEN __attribute__((flatten))
+
 #define PV_LIKELY(X) __builtin_expect(!!(X), 1)
 #define PV_UNLIKELY(X) __builtin_expect(!!(X), 0)
 

@@ -12,6 +12,7 @@
  *
  * As the C library's, with errno. */
 
+#include <errno.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -38,11 +39,38 @@ sys_write(int fd, const void *p, size_t size)
                          : syscall(SYS_write, fd, p, size);
 }
 
+/* recvfrom() or sendto(), as 'number' says, without an address.  Where the
+ * kernel guards against speculation the processor mispredicts each return from
+ * a function that was called before: here there is one less. */
+static inline ssize_t
+sys_transfer(long number, int fd, const void *p, size_t size, int flags)
+{
+#if defined(__x86_64__) && defined(__LP64__)
+    register long r10 __asm__("r10") = flags;
+    register long r8 __asm__("r8") = 0;
+    register long r9 __asm__("r9") = 0;
+    long n;
+
+    __asm__ volatile("syscall"
+                     : "=a"(n)
+                     : "0"(number), "D"((long) fd), "S"(p), "d"(size),
+                       "r"(r10), "r"(r8), "r"(r9)
+                     : "rcx", "r11", "memory");
+    if (n < 0) {
+        errno = -n;
+        return -1;
+    }
+    return n;
+#else
+    return syscall(number, fd, p, size, flags, NULL, NULL);
+#endif
+}
+
 static inline ssize_t
 sys_recv(int fd, void *p, size_t size, int flags)
 {
     return SYS_SANITIZED ? recv(fd, p, size, flags)
-           : syscall(SYS_recvfrom, fd, p, size, flags, NULL, NULL);
+           : sys_transfer(SYS_recvfrom, fd, p, size, flags);
 }
 
 static inline ssize_t
@@ -56,7 +84,7 @@ static inline ssize_t
 sys_send(int fd, const void *p, size_t size, int flags)
 {
     return SYS_SANITIZED ? send(fd, p, size, flags)
-           : syscall(SYS_sendto, fd, p, size, flags, NULL, 0);
+           : sys_transfer(SYS_sendto, fd, p, size, flags);
 }
 
 static inline ssize_t

@@ -218,7 +218,7 @@ parse(struct tcp_lane *lane, struct transport_rx *rx)
     return 0;
 }
 
-int
+PV_FLATTEN int
 tcp_peek(struct transport_lane *lane_, struct transport_rx *rx)
 {
     struct tcp_lane *lane = tcp_lane_cast(lane_);

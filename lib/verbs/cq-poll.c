@@ -87,7 +87,7 @@ let_others_run(struct cq *cq, const struct lane *lane)
 
 /* Serves the lanes of 'cq' until 'n' completions of it are in 'wc'.  Returns
  * how many are. */
-static int
+static PV_FLATTEN int
 serve_lanes(struct cq *cq, int n, struct wc *wc)
 {
     /* Acquire: pairs with the release in lanes_with_room(). */
