@@ -17,10 +17,8 @@
 #include "verbs/ud.h"
 
 /* Requests of a QP without an answer above which those posted next may wait
- * for more, and bytes for which they do: little less than a stream takes in
- * one call. */
+ * for more. */
 #define GATHER_AFTER 4
-#define GATHER_MAX (960u << 10)
 
 /* Takes the lock of the lane that 'qp' is bound to.  Returns false if the QP
  * moved meanwhile. */
@@ -70,14 +68,17 @@ qp_try_lock(struct qp *qp) PV_NO_ANALYSIS
 
 /* May what is sent on 'lane' wait for more of it, until its poller looks?  If
  * the peer has something to do meanwhile: 'n_under_way' requests.  Should
- * nobody poll any more, the background thread sends it. */
+ * nobody poll any more, the background thread sends it.  Little less waits
+ * than who is alone sends in one go. */
 static inline bool
 may_gather(const struct lane *lane, uint32_t n_under_way)
 {
     return lane->transport && lane->transport->unsent
-           && lane->transport->unsent < GATHER_MAX
+           && lane->transport->unsent < (turns_alone(lane) - 1) * TURN_BYTES
            && n_under_way >= GATHER_AFTER
-           && atomic_load_explicit(&lane->visited, memory_order_relaxed)
+           && (atomic_load_explicit(&lane->visited, memory_order_relaxed)
+               || atomic_load_explicit(&lane->left_to_pollers,
+                                       memory_order_relaxed))
            && !atomic_load_explicit(&lane->sleep.n, memory_order_relaxed);
 }
 
