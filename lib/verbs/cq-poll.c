@@ -110,7 +110,11 @@ serve_lanes(struct cq *cq, int n, struct wc *wc)
         atomic_store_explicit(&lane->polls, polls, memory_order_relaxed);
         lane_be_patient(lane);
         if (lane_has_message(lane) || !(polls % LANE_LOOK_EVERY)) {
-            if (!serve_lane(lane, cq, &poller) || poller.got) {
+            /* Who has a stream has it for long, and may have lost the
+             * processor to us. */
+            bool may_yield = serve_lane(lane, cq, &poller)
+                             || lane->path == PORT_PATH_TCP;
+            if (!may_yield || poller.got) {
                 atomic_store_explicit(&cq->n_idle, 0, memory_order_relaxed);
             } else if (!i) {
                 let_others_run(cq, lane);
