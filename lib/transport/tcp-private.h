@@ -100,7 +100,9 @@ struct tcp_lane {
     struct transport_lane up;
     int fd;                     /* Owned. */
     bool is_tcp;                /* Or a Unix stream. */
-    bool may_nap;               /* See tcp_may_nap(). */
+    bool is_elastic;            /* It has room for what a nap or a burst holds
+                                 * up, and is not paced. */
+    uint64_t one_way;           /* Payload accepted since a large one came. */
     uint32_t low;               /* SO_RCVLOWAT. */
     uint32_t packet;            /* Bytes that the kernel sends as one. */
     int error;                  /* Why nothing more comes; 0: it may. */

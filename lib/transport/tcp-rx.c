@@ -212,6 +212,7 @@ parse(struct tcp_lane *lane, struct transport_rx *rx)
     if (PV_UNLIKELY(!whole)) {
         expect(lane, in->need + length + more);
         in->start += in->need;
+        lane->one_way = 0;
         in->partial = true;
         in->cur = *rx;
     }
@@ -344,7 +345,7 @@ tcp_may_nap(struct transport_lane *lane_)
     uint64_t now_ns = clock_now_ns();
     uint64_t soon = come_in(&lane->rx, NAP_MAX_NS, now_ns);
 
-    if (!lane->may_nap || soon < NAP_MIN || lane->up.due < soon) {
+    if (!lane->is_elastic || soon < NAP_MIN || lane->up.due < soon) {
         return false;
     }
     note_sleep(&lane->rx, now_ns);

@@ -25,10 +25,14 @@
 /* Payload of messages of which the peer is told what follows them. */
 #define MARK_MIN (16u << 10)
 
-/* Bytes that are sent without waiting for more; the same in segments of the
- * largest size. */
+/* Bytes that are sent without waiting for more; the same in a burst of the
+ * largest segments. */
 #define PUSH_AT (1u << 20)
 #define PUSH_LONG_AT (TCP_SPILL_SIZE - CHAN_STREAM_MAX_SEGMENT)
+
+/* Bytes that go one way before they go in bursts: where the peer sends, too,
+ * what it sends meanwhile piles up, and falls out of the caches. */
+#define BURST_AFTER (32u << 20)
 
 /* Bytes of payload up to which more is taken while the socket is full: what is
  * sent next has to wait for them. */
@@ -271,6 +275,21 @@ append(struct tcp_tx *tx, uint32_t size)
     return p;
 }
 
+/* A message with 'length' bytes of payload was added to the pieces.  Sends
+ * them if they are enough. */
+static inline void
+accepted(struct tcp_lane *lane, uint32_t length)
+{
+    lane->up.unsent = lane->tx.bytes;
+    lane->one_way += length;
+    lane->up.may_burst = lane->is_elastic && lane->one_way >= BURST_AFTER;
+
+    bool bursts = lane->up.may_burst && length == CHAN_STREAM_MAX_SEGMENT;
+    if (PV_UNLIKELY(lane->tx.bytes >= (bursts ? PUSH_LONG_AT : PUSH_AT))) {
+        tcp_push(&lane->up);
+    }
+}
+
 int
 tcp_send(struct transport_lane *lane_, struct chan_hdr hdr, const void *ext,
          uint32_t ext_size, const struct transport_iov *iov, size_t n_iov,
@@ -331,10 +350,6 @@ tcp_send(struct transport_lane *lane_, struct chan_hdr hdr, const void *ext,
             tx->bytes += iov[i].size;
         }
     }
-    lane->up.unsent = tx->bytes;
-    if (PV_UNLIKELY(tx->bytes >= PUSH_AT)
-        && (length < CHAN_STREAM_MAX_SEGMENT || tx->bytes >= PUSH_LONG_AT)) {
-        tcp_push(lane_);
-    }
+    accepted(lane, length);
     return 0;
 }

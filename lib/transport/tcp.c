@@ -110,7 +110,8 @@ start(struct tcp_lane *lane, int fd)
 {
     lane->fd = fd;
     lane->is_tcp = set_options(fd);
-    lane->may_nap = lane->is_tcp && !is_paced(fd);
+    lane->is_elastic = lane->is_tcp && !is_paced(fd);
+    lane->one_way = 0;
     lane->error = lane->tx_error = 0;
     lane->low = 1;
     lane->packet = packet_size(fd);

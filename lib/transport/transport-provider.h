@@ -178,6 +178,8 @@ struct transport_lane {
     bool tick;                  /* Set by set_asleep(): messages may lie there
                                  * that it wakes nobody for.  Look again after
                                  * a tick. */
+    bool may_burst;             /* Of a stream: it pays to send several of the
+                                 * largest segments in one go. */
 
     uint32_t rest;              /* Set by the core before send(), which clears
                                  * it if it wants to know: bytes of payload

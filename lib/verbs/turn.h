@@ -45,11 +45,11 @@ struct cq_poller;
 
 /* Turns' bytes that are sent in one go by who is alone, before somebody else
  * gets the lane, or who sends looks what has come: on shared memory; on a
- * stream, where each go has its price; and on one to which no other QP is
- * bound that could have to wait. */
+ * stream, where each go has its price; and on one that may burst, if no other
+ * QP is bound to it that could have to wait. */
 #define TURNS_ALONE 4
 #define TURNS_ALONE_STREAM 16
-#define TURNS_OWN_STREAM 64
+#define TURNS_BURST 64
 
 /* A QP has one as requester, and one as responder. */
 struct turn {
@@ -73,7 +73,8 @@ static inline unsigned int
 turns_alone(const struct lane *lane)
 {
     return lane->stream.fd < 0 ? TURNS_ALONE
-           : lane->map.n == 1 ? TURNS_OWN_STREAM : TURNS_ALONE_STREAM;
+           : lane->map.n == 1 && lane->transport->may_burst ? TURNS_BURST
+           : TURNS_ALONE_STREAM;
 }
 
 /* May the owner of 'turn' send on 'lane', as long as it has credit?  If not it

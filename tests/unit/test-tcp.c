@@ -7,6 +7,7 @@
  * if it led us out of bounds. */
 
 #include <errno.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -260,13 +261,16 @@ test_tcp_sends_full_packets(void)
     close_lane();
 }
 
-/* Returns how many of the largest segments the lane takes, up to 'most'. */
+/* Returns how many of the largest messages the lane takes, up to 'most'. */
 static int
-send_longest(uint8_t *payload, int most)
+send_longest(int most)
 {
-    struct transport_iov iov = { payload, CHAN_STREAM_MAX_SEGMENT };
-    struct chan_hdr hdr = { chan_w0(CHAN_OP_SEND, iov.size, 0, 1),
-                            chan_w1(1, 0, 0) };
+    static uint8_t payload[CHAN_STREAM_MAX_SEGMENT];
+    struct transport_iov iov = { payload, sizeof payload };
+    struct chan_hdr hdr = {
+        chan_w0(CHAN_OP_SEND, iov.size, CHAN_FIRST | CHAN_LAST, 1),
+        chan_w1(1, 0, 0),
+    };
     int n = 0;
 
     while (n < most
@@ -276,29 +280,53 @@ send_longest(uint8_t *payload, int most)
     return n;
 }
 
-/* The largest segments go out four at a time.  While the socket is full fewer
- * are taken, but always an acknowledgement. */
+/* Has the peer read until the lane has sent all. */
 static void
-test_tcp_gathers_longest(void)
+read_all(void)
 {
-    static uint8_t payload[CHAN_STREAM_MAX_SEGMENT];
+    uint64_t end_ns = clock_now_ns() + 10000 * CLOCK_NS_PER_MS;
+
+    while ((recv(peer, bytes, CHAN_MAX_SEGMENT, MSG_DONTWAIT) > 0
+            || lane->unsent) && clock_now_ns() < end_ns) {
+        lane->ops->push(lane);
+    }
+}
+
+/* The largest segments go out several at a time as long as all goes one
+ * way. */
+static void
+test_tcp_bursts(void)
+{
+    struct transport_rx rx;
+    int fd = open_tcp_lane("reno");
+
+    CU_ASSERT_FATAL(fd >= 0);
+    for (int i = 0; i < 32; i++) {
+        CU_ASSERT(!lane->may_burst && send_longest(1));
+        read_all();
+    }
+    CU_ASSERT(lane->may_burst && send_longest(3) == 3);
+    CU_ASSERT(lane->unsent > 3 * CHAN_STREAM_MAX_SEGMENT);
+    read_all();
+
+    put_message(bytes, CHAN_OP_SEND, CHAN_FIRST, 50000, 1);
+    CU_ASSERT(send(peer, bytes, 1000, 0) == 1000);
+    CU_ASSERT(poll(&(struct pollfd) { fd, POLLIN, 0 }, 1, 10000) == 1);
+    CU_ASSERT(!look(&rx) && send_longest(1) && !lane->may_burst);
+    close_lane();
+}
+
+/* While the socket is full little more is taken, but an acknowledgement is. */
+static void
+test_tcp_backlog(void)
+{
     struct chan_hdr ack = { chan_w0(CHAN_OP_ACK, 0, CHAN_FIRST | CHAN_LAST, 1),
                             chan_w1(0, 0, 0) };
-    char c;
 
     CU_ASSERT_FATAL(!open_lane());
-    CU_ASSERT_EQUAL(send_longest(payload, 3), 3);
-    CU_ASSERT(recv(peer, &c, 1, MSG_DONTWAIT) < 0);
-    CU_ASSERT_EQUAL(send_longest(payload, 9), 1);
-    CU_ASSERT_EQUAL(recv(peer, &c, 1, MSG_DONTWAIT), 1);
-    lane->ops->settle(lane);
+    CU_ASSERT(send_longest(99) < 99);
+    CU_ASSERT(lane->unsent < 3 * CHAN_STREAM_MAX_SEGMENT);
     CU_ASSERT(!lane->ops->send(lane, ack, NULL, 0, NULL, 0, 0));
-    close_lane();
-
-    CU_ASSERT_FATAL(!open_lane());
-    CU_ASSERT_EQUAL(send_longest(payload, 1), 1);
-    lane->ops->push(lane);
-    CU_ASSERT_EQUAL(send_longest(payload, 9), 1);
     close_lane();
 }
 
@@ -449,7 +477,8 @@ test_add_tcp(void)
     CU_ADD_TEST(suite, test_tcp_batch);
     CU_ADD_TEST(suite, test_tcp_tells_what_follows);
     CU_ADD_TEST(suite, test_tcp_sends_full_packets);
-    CU_ADD_TEST(suite, test_tcp_gathers_longest);
+    CU_ADD_TEST(suite, test_tcp_bursts);
+    CU_ADD_TEST(suite, test_tcp_backlog);
     CU_ADD_TEST(suite, test_tcp_ends);
     CU_ADD_TEST(suite, test_tcp_bad_memory);
     CU_ADD_TEST(suite, test_tcp_garbage);
