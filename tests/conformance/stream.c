@@ -171,6 +171,47 @@ test_stream_long_responses(void)
     }
 }
 
+/* Has b READ LARGE bytes of a's, and hear 'n' responses before the true one:
+ * of these 'sizes', with the READ's first PSN, its second, and so on. */
+static bool
+answer_early(const struct conf_pair *p, const uint32_t sizes[], uint32_t n)
+{
+    struct transport_lane *t = atomic_load(&p->qa->lane)->transport;
+
+    qp_lock(p->qa);
+    bool ok = !bring_large(p, 0, true);
+    for (uint32_t i = 0; ok && i < n; i++) {
+        uint32_t psn = (p->qa->resp.psn + i) & CHAN_PSN_MASK;
+        struct transport_iov iov = { p->a->buf, sizes[i] };
+        struct chan_hdr hdr = {
+            .w0 = chan_w0(CHAN_OP_READ_RESP, sizes[i], 0, p->qb->qpn),
+            .w1 = chan_w1(psn, CHAN_ACK, (psn - 1) & CHAN_PSN_MASK),
+        };
+        ok = !t->ops->send(t, hdr, NULL, 0, &iov, 1, sizes[i]);
+    }
+    qp_unlock(p->qa);
+    return ok;
+}
+
+/* A response that repeats a part has the rest asked for again; one that goes
+ * beyond the READ's end fails it, and is not placed. */
+static void
+test_stream_odd_responses(void)
+{
+    static const uint32_t sizes[] = { CHAN_MAX_SEGMENT, LARGE };
+    struct conf_pair p;
+
+    REQUIRE(open_and_use(&p, NULL));
+    conf_fill(p.a->buf, LARGE, 5);
+    REQUIRE(answer_early(&p, sizes, 1) && conf_expect(p.b, 0, WC_SUCCESS));
+    REQUIRE(conf_is_filled(p.b->buf, LARGE, 5));
+
+    memset(p.b->buf, 0xee, 2 * LARGE);
+    REQUIRE(answer_early(&p, sizes, 2));
+    REQUIRE(conf_expect(p.b, 0, WC_BAD_RESP_ERR));
+    REQUIRE(conf_is_byte(p.b->buf + CHAN_MAX_SEGMENT, LARGE, 0xee));
+}
+
 /* Without a stream requests wait; with another one they go on. */
 static void
 test_stream_comes_back(void)
@@ -509,6 +550,7 @@ const struct conf_case stream_cases[] = {
     CASE(test_stream_breaks_anywhere, ON_STREAM),
     CASE(test_stream_breaks_in_large_messages, ON_STREAM),
     CASE(test_stream_long_responses, ON_STREAM),
+    CASE(test_stream_odd_responses, ON_STREAM),
     CASE(test_stream_comes_back, ON_STREAM),
     CASE(test_stream_does_not_come_back, ON_STREAM),
     CASE(test_stream_slow_peer, ON_STREAM),
