@@ -27,7 +27,7 @@ ROUNDS_8B, ROUNDS_LARGE = 20000, 1000
 FEW = 10                        # Messages of a run that measures the start.
 TIMEOUT_S = 100
 LISTEN_S = 20
-TESTS = ['lat', 'wlat', *SIZES, 'relayed', 'fair']
+TESTS = ['lat', 'wlat', *SIZES, 'rdma', 'relayed', 'fair']
 
 # Columns of perftest's only row of figures, and of 'ucx_perftest -v'.
 LAT_TYPICAL, BW_AVERAGE = 4, 3
@@ -46,6 +46,11 @@ def on(host, command, **options):
 
 def count_of(size):
     return min(BYTES // size, MESSAGES)
+
+
+def iperf3_title(size):
+    return ('iperf3 -l %d' % min(size, IPERF3_BLOCK)
+            + (', its largest' if size > IPERF3_BLOCK else ''))
 
 
 def relays_time():
@@ -275,9 +280,7 @@ class Bench:
         best = max(polling, sleeping, key=statistics.median)
         large = size >= 65536
         title = 'ib_send_bw %d B, ' % size
-        beside_iperf = ('iperf3 -l %d' % min(size, IPERF3_BLOCK)
-                        + (', its largest' if size > IPERF3_BLOCK else ''),
-                        iperf, '>= 0.95' if large else '')
+        beside_iperf = (iperf3_title(size), iperf, '>= 0.95' if large else '')
         self.line(title + 'polling', 'MiB/s', polling, [])
         self.line(title + 'sleeping (-e)', 'MiB/s', sleeping,
                   [beside_iperf] + ([('plain sockets, as large', sockets, '')]
@@ -287,6 +290,19 @@ class Bench:
                    ('UCX tcp', ucx_cpu, '')])
         self.line(title + 'the better of both', 'MiB/s', best,
                   [beside_iperf, ('UCX tcp, tag_bw', ucx, '>= 1')])
+
+    def test_rdma(self, rounds):
+        """WRITEs and READs: their target's program takes no part."""
+        for size in SIZES['bw-64k'], SIZES['bw-1m'], SIZES['bw-4m']:
+            options = ['-s', str(size), '-n', str(count_of(size))]
+            figures = [(self.perftest('ib_write_bw', options, BW_AVERAGE)[0],
+                        self.iperf3(size, count_of(size))[0],
+                        self.perftest('ib_read_bw', options, BW_AVERAGE)[0])
+                       for _ in range(rounds)]
+            writes, iperf, reads = zip(*figures)
+            for name, ours in ('ib_write_bw', writes), ('ib_read_bw', reads):
+                self.line('%s %d B' % (name, size), 'MiB/s', ours,
+                          [(iperf3_title(size), iperf, '>= 0.95')])
 
     def set_trust(self, trust):
         for host in SERVER, CLIENT:
