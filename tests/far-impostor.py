@@ -405,8 +405,11 @@ def test_given_back():
             "h1", "ovs-appctl", "pvrdma/trace", "h1p1", to, check=False))
 
     def rping(port, *options):
+        """Its status is what pair.sh makes of it."""
         return subprocess.Popen(
-            ["on", port[:2], "timeout", "50", "pvrdma-run", "--port", port,
+            ["sh", "-c", '. "$PVRDMA_TESTDIR/pair.sh"; "$@" 2>"$0"; status=$?;'
+             ' cat "$0" >&2; pv_cm_status $status "$0"', port + ".err",
+             "on", port[:2], "timeout", "50", "pvrdma-run", "--port", port,
              "--", "rping", "-C", "1", *options], stdin=subprocess.DEVNULL)
 
     # It takes the first that asks, and ends.

@@ -300,6 +300,25 @@ pv_cm_server() {
     pv_wait pv_cm_listens "$pv_port"
 }
 
+# pv_cm_status STATUS FILE: returns STATUS, that of a program which has written
+# FILE; but 0 for an rping that only stumbled on its way out.  Debian 12's closes
+# its event channel there while a thread may be about to read it again, with
+# the kernel's rdma_cm as with ours (mended by rdma-core's pull request 1622).
+pv_cm_status() {
+    if test "$1" = 255 && grep -q 'DISCONNECT EVENT' "$2" &&
+        grep -q 'rdma_get_cm_event: Bad file descriptor$' "$2" &&
+        ! grep -q 'rping [a-z]* failed' "$2"; then
+        return 0
+    fi
+    return "$1"
+}
+
+# pv_cm_wait: waits for the server, which must end well.
+pv_cm_wait() {
+    wait "$pv_server_pid"
+    pv_cm_status $? server.out
+}
+
 # pv_cm_client 'COMMAND': on p1 or h1p1.
 pv_cm_client() {
     if test -n "$PV_CM_FAR"; then
@@ -308,12 +327,15 @@ pv_cm_client() {
         set -- "" p1 "$1"
     fi
     # shellcheck disable=SC2086
-    $1 timeout 100 pvrdma-run --port "$2" -- $3
+    $1 timeout 100 pvrdma-run --port "$2" -- $3 2>client.err
+    set -- $?
+    cat client.err >&2
+    pv_cm_status "$1" client.err
 }
 
 # pv_cm_pair 'SERVER' 'CLIENT': both must end well.
 pv_cm_pair() {
-    pv_cm_server "$1" && pv_cm_client "$2" && wait "$pv_server_pid" && return
+    pv_cm_server "$1" && pv_cm_client "$2" && pv_cm_wait && return
     pv_status=$?
     echo "status $pv_status; the server said:"
     cat server.out
