@@ -21,6 +21,13 @@ BOOT_S = 120
 COMMAND_S = 60
 PR_SET_PDEATHSIG = 1
 
+# Emulation translates code anew for each address that it runs at, which with
+# random addresses is for each process; and it is slow at vector instructions
+# and at clearing memory.
+CPU = 'qemu64'
+FOR_SPEED = ('nokaslr norandmaps randomize_kstack_offset=0 init_on_alloc=0 '
+             'mitigations=off')
+
 
 class Failure(Exception):
     """Something was not as the test wants it."""
@@ -97,12 +104,12 @@ class Machine:
         return words
 
     def boot(self, qemu, n_machines):
-        append = ('console=ttyS0 quiet panic=-1 mitigations=off tsc=reliable '
-                  'no_timer_check nokaslr pv.name=%s pv.inside=%s'
-                  % (self.name, os.path.join(HERE, 'inside.py')))
+        append = ('console=ttyS0 quiet panic=-1 tsc=reliable no_timer_check '
+                  '%s pv.name=%s pv.inside=%s'
+                  % (FOR_SPEED, self.name, os.path.join(HERE, 'inside.py')))
         command = [
             qemu, '-name', self.name, '-machine', 'pc',
-            '-accel', 'tcg,thread=multi', '-cpu', 'max', '-m', '512',
+            '-accel', 'tcg,thread=multi', '-cpu', CPU, '-m', '512',
             '-smp', '1', '-nodefaults', '-display', 'none', '-no-reboot',
             '-serial', 'file:' + self.path('.console'),
             '-kernel', self.image.kernel, '-initrd', self.image.initramfs,
