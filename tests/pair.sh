@@ -301,9 +301,9 @@ pv_cm_server() {
 }
 
 # pv_cm_status STATUS FILE: returns STATUS, that of a program which has written
-# FILE; but 0 for an rping that only stumbled on its way out.  Debian 12's closes
-# its event channel there while a thread may be about to read it again, with
-# the kernel's rdma_cm as with ours (mended by rdma-core's pull request 1622).
+# FILE; but 0 for an rping that only stumbled on its way out.  Debian 12's
+# closes its event channel there while a thread may be about to read it again,
+# with the kernel's rdma_cm as with ours (rdma-core's pull request 1622).
 pv_cm_status() {
     if test "$1" = 255 && grep -q 'DISCONNECT EVENT' "$2" &&
         grep -q 'rdma_get_cm_event: Bad file descriptor$' "$2" &&
