@@ -43,17 +43,19 @@ def inside_strangers():
     """Who has no certificate of the cluster's, one from elsewhere, or no TLS
     at all, is not heard."""
     print("ready", flush=True)
-    crowd_in(CONTROL, client_hello(), 1000)
-    assert Agent().hear_until_end()
     foreign = os.path.join(PKI, "foreign")
     subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes",
                     "-subj", "/CN=h2", "-keyout", foreign + "-privkey.pem",
                     "-out", foreign + "-cert.pem"], check=True,
                    stderr=subprocess.DEVNULL)
     try:
-        assert Agent("h2", foreign).hear_until_end()
-    except OSError as error:            # Refused by TLS itself.
+        Agent("h2", foreign)
+    except (ssl.SSLError, ConnectionError) as error:
         print(error, file=sys.stderr)
+    else:
+        raise AssertionError("a foreign certificate got through the handshake")
+    crowd_in(CONTROL, client_hello(), 1000)
+    assert Agent().hear_until_end()
     with socket.create_connection((H1, CONTROL), 20) as s:
         s.sendall(client_hello()[:20])  # Silent from here on...
         assert Agent("h2", os.path.join(PKI, "h2")).hear()
