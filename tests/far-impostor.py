@@ -385,6 +385,7 @@ def test_endless():
 def test_claims():
     """A host that speaks for another's ports."""
     become_h0()
+    on("h1", "ovs-appctl", "-t", "ovs-pvrdmad", "vlog/set", "jsonrpc:file:dbg")
     with exact_meanwhile():
         claim_all()
 
@@ -422,12 +423,18 @@ def test_given_back():
         assert server.wait() == 0
 
 
+def overheard_channel():
+    """What h1 and h2 call one of their channels, by the log of h1."""
+    with open("logs/h1-ovs-pvrdmad.log", encoding="utf-8") as log:
+        return re.search(r'"channel":"(\w{32})"', log.read())[1]
+
+
 def claim_all():
     shown = json.loads(on("h1", "ovs-appctl", "-t", "ovs-pvrdmad",
                           "pvrdma/show", "h1p1", "--format=json"))
     qp = shown[0]["sessions"][0]["qp"][0]
     victim = {"gid": qp["peer_gid"], "qpn": qp["peer_qpn"],
-              "peer_qpn": qp["qpn"], "channel": "07" * 16}
+              "peer_qpn": qp["qpn"], "channel": overheard_channel()}
     peers = []
 
     def meanwhile(child):
