@@ -114,31 +114,6 @@ def pair():
     return (a, b) + connect(a, b)
 
 
-def exact_over(event, seconds=4, between=pair):
-    """Nothing is lost, doubled or damaged over what 'event' does: SENDs,
-    WRITEs, READs and fetch-adds both ways."""
-    os.environ["PVRDMA_PEER_TIMEOUT"] = "18"    # Eight seconds in all.
-    a, b, qa, qb = between()
-    c, d, qc, qd = between()
-    talk(a, qa, b, qb)
-    mixes = (Mix(a, qa, b, qb, seconds=seconds),
-             Mix(d, qd, c, qc, seconds=seconds))
-    time.sleep(1)                       # In the middle of it.
-    event()
-    try:
-        for mix in mixes:
-            mix.end_exact()
-    except AssertionError:
-        for host in "h1", "h2":
-            for command in "history", "show":
-                print(host, on(host, "ovs-appctl", "-t", "ovs-pvrdmad",
-                               "pvrdma/" + command, check=False))
-        raise
-    talk(a, qa, b, qb)                  # Both ways, still.
-    for each in a, b, c, d:
-        each.kill()
-
-
 @contextlib.contextmanager
 def exact_meanwhile(source="h1p1", target="h2p1", seconds=60):
     """Nothing between the two ports, whose QPs are up before, is lost, doubled
@@ -159,6 +134,23 @@ def exact_meanwhile(source="h1p1", target="h2p1", seconds=60):
     talk(a, qa, b, qb)
     for each in a, b, c, d:
         each.kill()
+
+
+def exact_over(event):
+    """The same over what 'event' does, however long that takes, and for a
+    second after it."""
+    os.environ["PVRDMA_PEER_TIMEOUT"] = "18"    # Eight seconds in all.
+    try:
+        with exact_meanwhile(seconds=150):
+            time.sleep(0.5)
+            event()
+            time.sleep(1)
+    except AssertionError:
+        for host in "h1", "h2":
+            for command in "history", "show":
+                print(host, on(host, "ovs-appctl", "-t", "ovs-pvrdmad",
+                               "pvrdma/" + command, check=False))
+        raise
 
 
 FAR_EDGE, NEAR_EDGE = ('"port dvs0/h1p1" -- "port dvs0/' + edge for edge in (
@@ -216,7 +208,7 @@ def test_agent_2_restarts():
 
 def test_agent_stops():
     """An ordinary stop withdraws nothing, either."""
-    exact_over(lambda: restart("h1", "ovs-pvrdmad", stop), seconds=4)
+    exact_over(lambda: restart("h1", "ovs-pvrdmad", stop))
 
 
 def test_switch_restarts():
@@ -228,7 +220,7 @@ def test_link_cut_for_a_second():
         subprocess.run(["link-cut", "h2"], check=True)
         time.sleep(1)
         subprocess.run(["link-restore", "h2"], check=True)
-    exact_over(event, 5)
+    exact_over(event)
 
 
 def test_slow_link():
@@ -236,7 +228,7 @@ def test_slow_link():
         subprocess.run(["link-slow", "h2", "100mbit"], check=True)
         time.sleep(2)
         subprocess.run(["link-restore", "h2"], check=True)
-    exact_over(event, 5)
+    exact_over(event)
 
 
 def relay_of(host):
