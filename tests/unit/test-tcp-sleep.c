@@ -154,17 +154,28 @@ test_tcp_no_naps_behind_relays(void)
     close_lane();
 }
 
-/* The kernel does not end the stream to a peer that reads nothing for long. */
-static void
-test_tcp_waits_for_readers(void)
+static int
+option_of(int fd, int level, int option)
 {
-    int fd = open_tcp_lane("reno"), timeout_ms = -1;
-    socklen_t size = sizeof timeout_ms;
+    int value = -1;
+    socklen_t size = sizeof value;
+
+    CU_ASSERT(!getsockopt(fd, level, option, &value, &size));
+    return value;
+}
+
+/* The kernel holds no small message back, and ends an idle stream to a host
+ * that is gone; but not one to a peer that reads nothing for long. */
+static void
+test_tcp_options(void)
+{
+    int fd = open_tcp_lane("reno");
     CU_ASSERT_FATAL(fd >= 0);
 
-    CU_ASSERT(!getsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms,
-                          &size));
-    CU_ASSERT_EQUAL(timeout_ms, 0);
+    CU_ASSERT_EQUAL(option_of(fd, IPPROTO_TCP, TCP_NODELAY), 1);
+    CU_ASSERT_EQUAL(option_of(fd, SOL_SOCKET, SO_KEEPALIVE), 1);
+    CU_ASSERT(option_of(fd, IPPROTO_TCP, TCP_KEEPIDLE) < 60);
+    CU_ASSERT_EQUAL(option_of(fd, IPPROTO_TCP, TCP_USER_TIMEOUT), 0);
     close_lane();
 }
 
@@ -176,5 +187,5 @@ test_add_tcp_sleep(void)
     CU_ADD_TEST(suite, test_tcp_naps);
     CU_ADD_TEST(suite, test_tcp_no_naps_with_bbr);
     CU_ADD_TEST(suite, test_tcp_no_naps_behind_relays);
-    CU_ADD_TEST(suite, test_tcp_waits_for_readers);
+    CU_ADD_TEST(suite, test_tcp_options);
 }
