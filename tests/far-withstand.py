@@ -20,7 +20,7 @@ import time
 
 sys.dont_write_bytecode = True
 from far import (    # noqa: E402
-    FULL, channel_of, ctl, ended, endpoint, exact_over, kill,
+    FULL, channel_of, ctl, ended, endpoint, exact_meanwhile, exact_over, kill,
     limit_descriptors, on, pair, path_of, peer, pid_of, processor_time,
     relay_of, restart, run_tests, rundir, test_link_cut_for_good, wait_for)
 from held_sockets import sockets_of, streams_of     # noqa: E402
@@ -313,16 +313,13 @@ def test_host_goes():
     wait_for("h2's claim", lambda: "port h2p1 of host h2 has gid" in on(
         "h3", "ovs-vsctl", "get", "Interface", "h3p2", "status"))
     a, b, qa, qb = pair()
-    c, d = peer("h1p1"), peer("h1p2")
-    qc, qd = connect(c, d)
-    far, near = Mix(a, qa, b, qb, seconds=60), Mix(c, qc, d, qd, seconds=3)
-    time.sleep(0.5)
-    subprocess.run(["host-kill", "h2"], check=True)
-    sent = a.answer(60)
-    assert sent["status"] == 12 and not sent["wrong"], sent
-    near.end_exact()                    # Who has no part in it goes on.
+    with exact_meanwhile("h1p1", "h3p1"):       # Who has no part in it.
+        Mix(a, qa, b, qb, seconds=60)
+        time.sleep(0.5)
+        subprocess.run(["host-kill", "h2"], check=True)
+        sent = a.answer(60)
+    assert sent["status"] == RETRY_EXC and not sent["wrong"], sent
     assert b.process.wait(20) == -signal.SIGKILL
-    del far
     wait_for("h2p2 on h1", lambda: "memcpy" in trace("h2p2"))
     wait_for("h3p2", lambda: "verdict: tcp" in trace("10.9.9.9"))
     b = Peer("h2p2", ["on", "h1", "pvrdma-run", "--port", "h2p2", "--"])
