@@ -33,6 +33,12 @@ sys_close(int fd)
 }
 
 static inline ssize_t
+sys_read(int fd, void *p, size_t size)
+{
+    return SYS_SANITIZED ? read(fd, p, size) : syscall(SYS_read, fd, p, size);
+}
+
+static inline ssize_t
 sys_write(int fd, const void *p, size_t size)
 {
     return SYS_SANITIZED ? write(fd, p, size)

@@ -120,12 +120,14 @@ start(struct tcp_lane *lane, int fd)
     tcp_rx_reset(lane);
     tcp_tx_reset(lane);
     lane->tx.offset = 0;
+    lane->flow = (struct tcp_flow) { .splice = NULL };
 }
 
 /* Ends the stream, for both ends, whoever else has a copy of it. */
 static void
 end(struct tcp_lane *lane)
 {
+    tcp_tx_stop_splicing(lane);
     lane->tx.full_ns = 0;
     tcp_push(&lane->up);
     shutdown(lane->fd, SHUT_WR);
@@ -157,12 +159,13 @@ tcp_resume(struct transport_lane *lane_, int fd)
 
 /* Returns for how long, in nanoseconds, the peer's kernel has been silent
  * although it was to answer; call this now and then.  A relay looks at its own
- * stream, and ends ours. */
+ * stream, and ends ours.  Also gives back what a quiet lane has no use for. */
 static uint64_t
 tcp_silent(struct transport_lane *lane_, uint64_t now_ns)
 {
     struct tcp_lane *lane = tcp_lane_cast(lane_);
 
+    tcp_tx_look(lane, now_ns);
     return lane->is_tcp && !lane->error
            ? tcp_silence_look(&lane->silence, lane->fd, now_ns) : 0;
 }

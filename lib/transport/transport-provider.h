@@ -180,6 +180,8 @@ struct transport_lane {
                                  * a tick. */
     bool may_burst;             /* Of a stream: it pays to send several of the
                                  * largest segments in one go. */
+    bool wants_looks;           /* Of a stream: silent() is to be called even
+                                 * if nothing is outstanding. */
 
     uint32_t rest;              /* Set by the core before send(), which clears
                                  * it if it wants to know: bytes of payload

@@ -250,7 +250,8 @@ lane_timeout_ms(const struct lane *lane, bool tick)
     if (tick || needs_tick(lane)) {
         return BACKGROUND_TICK_MS;
     } else if (lane->stream.fd >= 0) {
-        return lane->stream.watched ? STREAM_CHECK_MS : INT_MAX;
+        return lane->stream.watched || lane->transport->wants_looks
+               ? STREAM_CHECK_MS : INT_MAX;
     }
     /* What lies unread is looked at again when it is time to ring. */
     return lane->stuck_ns

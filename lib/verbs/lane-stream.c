@@ -118,9 +118,10 @@ lane_stream_run_timers(struct lane *lane, uint64_t now_ns)
     if (now_ns < atomic_load_explicit(&s->check_ns, memory_order_relaxed)) {
         return;
     }
+    uint64_t silent_ns = t->ops->silent(t, now_ns);     /* See wants_looks. */
     uint64_t since_ns = s->broken_ns;
     if (!lane_stream_is_over(lane)) {
-        since_ns = now_ns - t->ops->silent(t, now_ns);
+        since_ns = now_ns - silent_ns;
         if (now_ns - since_ns >= SILENT_MAX_NS) {
             lane_stream_over(lane, ETIMEDOUT);
             s->broken_ns = since_ns;    /* The budgets run since then. */

@@ -75,6 +75,8 @@ enum chan_op {
     CHAN_OP_MOVE_ASK = 24,
     CHAN_OP_MOVE_AGREE = 25,
     CHAN_OP_MOVE_DECLINE = 26,
+
+    CHAN_OP_RECEIPT = 27,       /* Of a stream itself: see chan-stream.h. */
 };
 
 enum chan_flags {

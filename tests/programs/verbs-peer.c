@@ -66,6 +66,7 @@ static struct ibv_context *context;
 struct ibv_pd *pd;
 static struct peer peers[MAX_QPS];
 static unsigned int n_peers;
+static size_t slot_size;        /* Of SENDs: PVRDMA_PEER_SIZE or MAX_SIZE. */
 
 /* What "get" holds. */
 static void *held[3][MAX_HELD];
@@ -239,9 +240,9 @@ make_peer(enum ibv_qp_type type)
         puts("error too many");
         return;
     }
-    p->buffer = malloc(2 * DEPTH * MAX_SIZE);
+    p->buffer = malloc(2 * DEPTH * slot_size);
     p->cq = ibv_create_cq(context, 2 * DEPTH, NULL, NULL, 0);
-    p->mr = p->buffer ? ibv_reg_mr(pd, p->buffer, 2 * DEPTH * MAX_SIZE,
+    p->mr = p->buffer ? ibv_reg_mr(pd, p->buffer, 2 * DEPTH * slot_size,
                                    IBV_ACCESS_LOCAL_WRITE) : NULL;
     p->qp = p->cq ? create_qp(p->cq, DEPTH, type) : NULL;
     if (!p->qp || !p->mr || ibv_query_gid(context, 1, 0, &gid)
@@ -301,7 +302,7 @@ connect_peer(struct peer *p, uint32_t qpn, const char *gid)
 uint8_t *
 slot(struct peer *p, bool received, uint64_t number)
 {
-    return p->buffer + (received * DEPTH + number % DEPTH) * MAX_SIZE;
+    return p->buffer + (received * DEPTH + number % DEPTH) * slot_size;
 }
 
 static int
@@ -504,7 +505,7 @@ run_peer(const char *line)
         int error = join_group(p, gid);
         printf(error ? "error %s\n" : "ok\n", strerror(error));
     } else if (sscanf(line, "recv %*u %llu %u", &n, &size) == 2
-               && size + p->grh <= MAX_SIZE) {
+               && size + p->grh <= slot_size) {
         int error = 0;
 
         while (n-- && !error) {
@@ -512,10 +513,10 @@ run_peer(const char *line)
         }
         printf(error ? "error %s\n" : "ok\n", strerror(error));
     } else if (sscanf(line, "send %*u %llu %u %llu %u", &n, &size, &ms,
-                      &p->key) >= 3 && size <= MAX_SIZE) {
+                      &p->key) >= 3 && size <= slot_size) {
         send_messages(p, n, size, ms);
     } else if (sscanf(line, "wait %*u %llu %u %llu", &n, &size, &ms) == 3
-               && size + p->grh <= MAX_SIZE) {
+               && size + p->grh <= slot_size) {
         wait_messages(p, n, size, ms);
     } else if (!strcmp(name, "window")) {
         peer_bind_window(p);
@@ -560,8 +561,10 @@ int
 main(void)
 {
     struct ibv_device **list = ibv_get_device_list(NULL);
+    const char *size = getenv("PVRDMA_PEER_SIZE");
     char line[256];
 
+    slot_size = size ? strtoul(size, NULL, 0) : MAX_SIZE;
     if (!list || !list[0] || !(context = ibv_open_device(list[0]))) {
         printf("error no device: %s\n", strerror(errno));
         return 1;

@@ -22,5 +22,6 @@ tests_unit_test_core_SOURCES = \
 	tests/unit/test-shadow-slot.c \
 	tests/unit/test-tcp.c \
 	tests/unit/test-tcp-sleep.c \
+	tests/unit/test-tcp-splice.c \
 	tests/unit/test-wire.c
 endif

@@ -32,6 +32,7 @@ main(void)
     test_add_shadow_slot();
     test_add_tcp();
     test_add_tcp_sleep();
+    test_add_tcp_splice();
     CU_basic_set_mode(CU_BRM_VERBOSE);
     CU_basic_run_tests();
     unsigned int n_failed = CU_get_number_of_failures();
