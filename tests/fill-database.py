@@ -11,6 +11,7 @@ all on one of the switches, in turn.  For measuring how servers, agents and
 pvrdma-ctl bear it; see Documentation/howto/cluster.rst.
 """
 import argparse
+import ipaddress
 import json
 import random
 import socket
@@ -65,7 +66,8 @@ class Server:
 
 
 def gid(host, port):
-    return 'fd00::%x:%x:%x' % (host >> 16, host & 0xffff, port + 1)
+    """In its shortest form: agents take no other."""
+    return str(ipaddress.IPv6Address(0xfd00 << 112 | host << 16 | port + 1))
 
 
 def host_rows(number, options, now):
