@@ -24,6 +24,7 @@ EXTRA_DIST += \
 	Documentation/ref/verbs.rst \
 	Documentation/ref/wire-format.rst \
 	Documentation/topics/design.rst \
+	Documentation/topics/speed.rst \
 	Documentation/topics/trust.rst \
 	NEWS \
 	README.rst \
