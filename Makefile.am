@@ -35,6 +35,7 @@ CLEAN_LOCAL =
 
 include lib/automake.mk
 include lib/frontend/libibverbs/automake.mk
+include lib/frontend/vm/automake.mk
 include ovsdb/automake.mk
 include vswitchd-plugin/automake.mk
 include utilities/automake.mk

@@ -60,6 +60,7 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/await.h \
 	lib/verbs/background-lanes.c \
 	lib/verbs/background.c \
+	lib/verbs/bus.h \
 	lib/verbs/channel-lanes.c \
 	lib/verbs/channel-stream.c \
 	lib/verbs/channel.c \

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef FRONTEND_VM_CM_PROXY_H
+#define FRONTEND_VM_CM_PROXY_H 1
+
+/* The guest's connection manager among the switch's endpoints.
+ * ============================================================
+ *
+ * A guest's kernel connects by management datagrams (MADs) on QP 1.  Endpoints
+ * of the switch connect by wire/cm-msg.h, through the agents.  The proxy
+ * translates between the two, whether the peer is a process or another VM.
+ *
+ * Place: gsi.c owns the proxy and moves its messages.  The proxy does no I/O.
+ *
+ * Thread-safety: none; the device's thread calls everything.
+ *
+ * Trust: MADs are the guest's and messages the peer's.  Both are private
+ * copies with unchecked contents. */
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define CM_PROXY_MAD_SIZE 256
+
+struct cm_proxy;
+struct port_msg_cm;
+
+struct cm_proxy_ops {
+    /* Delivers 'mad' from 'peer_gid' to the guest's 'own_gid'.  The MAD is
+     * lost if the guest has posted no receive. */
+    void (*to_guest)(void *aux, const uint8_t mad[CM_PROXY_MAD_SIZE],
+                     const uint8_t own_gid[16], const uint8_t peer_gid[16]);
+
+    /* Sends a message as cm_send() does. */
+    void (*to_peer)(void *aux, struct port_msg_cm *);
+};
+
+struct cm_proxy *cm_proxy_create(const struct cm_proxy_ops *, void *aux);
+void cm_proxy_destroy(struct cm_proxy *);
+
+void cm_proxy_from_guest(struct cm_proxy *,
+                         const uint8_t mad[CM_PROXY_MAD_SIZE],
+                         const uint8_t own_gid[16],
+                         const uint8_t peer_gid[16]);
+void cm_proxy_from_peer(struct cm_proxy *, const struct port_msg_cm *);
+bool cm_proxy_again(struct cm_proxy *, bool new_agent);
+void cm_proxy_reset(struct cm_proxy *);
+
+#endif /* lib/frontend/vm/cm-proxy.h */

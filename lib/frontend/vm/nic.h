@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef FRONTEND_VM_NIC_H
+#define FRONTEND_VM_NIC_H 1
+
+/* The back end of an RDMA-only vmxnet3.
+ * =====================================
+ *
+ * The guest's RDMA stack resolves a peer's address by ARP or neighbour
+ * discovery on its vmxnet3.  This back end takes the frames of QEMU's "stream"
+ * netdev, asks the agent about each solicited address, and answers for the
+ * ports that the guest may reach.  It drops all other frames.
+ *
+ * Place: vm-device.c owns it.
+ *
+ * Thread-safety: nic_answer() may run in any thread beside nic_run().
+ *
+ * Trust: frames are the guest's, their framing is QEMU's. */
+
+#include <stdint.h>
+
+struct device;
+struct nic;
+
+struct nic *nic_create(struct device *, int fd);
+void nic_destroy(struct nic *);
+int nic_run(struct nic *);
+void nic_answer(struct nic *, const uint8_t gid[16], const uint8_t mac[6]);
+
+#endif /* lib/frontend/vm/nic.h */

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef FRONTEND_VM_VM_DEVICE_H
+#define FRONTEND_VM_VM_DEVICE_H 1
+
+/* The PVRDMA device of one virtual machine.
+ * =========================================
+ *
+ * A vfio-user server that shows QEMU the PCI function which Linux's vmw_pvrdma
+ * drives, and an endpoint of a port that executes what the driver asks for.
+ *
+ * Place: utilities/pvrdma-vm.c owns the listening sockets and calls this; the
+ * device calls the verbs core.
+ *
+ * Life cycle: one device serves one QEMU.  Closing it ends the session with
+ * the agent, which reclaims everything that the guest had.
+ *
+ *     vm_device_open(&config, &dev);
+ *     vm_device_serve(dev, accept(...), nic_listen_fd, stop_fd);
+ *     vm_device_close(dev);
+ *
+ * Thread-safety: one thread calls all functions but vm_device_fault().  The
+ * core runs a second thread.
+ *
+ * Trust: the guest and QEMU are not trusted. */
+
+#include <stdbool.h>
+
+struct vm_device;
+
+struct vm_config {
+    const char *port_dir;       /* Directory of the port's socket. */
+    bool polled;                /* Poll the rings instead of trapping the
+                                 * doorbells of the guest's programs. */
+
+    /* Takes a line for the operator, without a newline.  Any thread may call
+     * it; the device limits the rate. */
+    void (*log)(void *aux, const char *line);
+    void *aux;
+};
+
+int vm_device_open(const struct vm_config *, struct vm_device **);
+int vm_device_serve(struct vm_device *, int fd, int nic_listen_fd,
+                    int stop_fd);
+void vm_device_close(struct vm_device *);
+
+struct device *vm_device_core(const struct vm_device *);
+bool vm_device_fault(struct vm_device *, void *addr);
+
+#endif /* lib/frontend/vm/vm-device.h */
