@@ -25,8 +25,11 @@ libpvrdma_base_la_SOURCES = \
 	lib/wire/port-msg-cm.h \
 	lib/wire/port-msg-hca.c \
 	lib/wire/port-msg-hca.h \
+	lib/wire/port-msg-vm.h \
 	lib/wire/port-msg.c \
 	lib/wire/port-msg.h \
+	lib/wire/solicit.c \
+	lib/wire/solicit.h \
 	lib/wire/tunnel-hello.h
 
 # The endpoint: all that a process needs to attach to a port.

@@ -21,6 +21,8 @@ libpvrdma_agent_la_SOURCES = \
 	lib/wire/port-msg-hca.h \
 	lib/wire/port-msg.c \
 	lib/wire/port-msg.h \
+	lib/wire/solicit.c \
+	lib/wire/solicit.h \
 	vswitchd-plugin/agent/channel-private.h \
 	vswitchd-plugin/agent/channel-stream.c \
 	vswitchd-plugin/agent/channel.c \
@@ -131,6 +133,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/port-socket.h \
 	vswitchd-plugin/agent/port.c \
 	vswitchd-plugin/agent/port.h \
+	vswitchd-plugin/agent/port/vm-session.c \
+	vswitchd-plugin/agent/port/vm-session.h \
 	vswitchd-plugin/agent/registry.c \
 	vswitchd-plugin/agent/registry.h \
 	vswitchd-plugin/agent/relay.c \
@@ -164,6 +168,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/tunnel-socket.h \
 	vswitchd-plugin/agent/tunnel.c \
 	vswitchd-plugin/agent/tunnel.h \
+	vswitchd-plugin/agent/ud/neighbour.c \
+	vswitchd-plugin/agent/ud/neighbour.h \
 	vswitchd-plugin/agent/uplinks.c \
 	vswitchd-plugin/agent/uplinks.h \
 	vswitchd-plugin/agent/wish.c \

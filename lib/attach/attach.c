@@ -71,6 +71,7 @@ attach_down(struct attach *attach)
     close(attach->fd);
     attach->fd = -1;
     attach->state = ATTACH_DOWN;
+    attach->vm_agreed = attach->vm_state_due = false;
     while (!list_is_empty(&attach->output)) {
         free_packet(LIST_ELEMENT(attach->output.next, struct attach_packet,
                                  node));
@@ -228,6 +229,9 @@ attach_request(struct attach *attach, struct port_msg_hdr *hdr,
     if (type == PORT_MSG_HELLO && attach->can_hca) {
         hdr->flags |= PORT_HELLO_HCA;
     }
+    if (type == PORT_MSG_HELLO && attach->is_vm) {
+        hdr->flags |= PORT_HELLO_VM;
+    }
     if (type == PORT_MSG_HELLO && attach->was_up) {
         hdr->flags |= PORT_HELLO_RESUMES;
     }
@@ -281,7 +285,48 @@ attach_connect(struct attach *attach)
 bool
 attach_wants_write(const struct attach *attach)
 {
-    return !list_is_empty(&attach->output);
+    return !list_is_empty(&attach->output) || attach->vm_state_due;
+}
+
+/* Asks for the MAC of the port that has 'gid'; if there is one, the answer
+ * goes to ops->neighbour.  The question is dropped if the agent is away, too
+ * old or behind: a guest repeats it, and must not fill the queue. */
+void
+attach_ask_neighbour(struct attach *attach, const uint8_t gid[16])
+{
+    struct port_msg_neighbour msg = { .reserved = { 0 } };
+
+    if (attach->vm_agreed && !attach_wants_write(attach)) {
+        memcpy(msg.gid, gid, sizeof msg.gid);
+        attach_notify(attach, &msg.hdr, PORT_MSG_NEIGHBOUR, sizeof msg);
+    }
+}
+
+/* Sends the latest report once nothing else waits, so that at most one is
+ * queued however many a guest causes. */
+static void
+send_vm_state(struct attach *attach)
+{
+    if (attach->vm_state_due && list_is_empty(&attach->output)) {
+        attach->vm_state_due = false;
+        attach_notify(attach, &attach->vm_state.hdr, PORT_MSG_VM_STATE,
+                      sizeof attach->vm_state);
+    }
+}
+
+/* Reports the 'device_version' of a VM and its 'problem', or NULL, to this
+ * agent and to its successors. */
+void
+attach_report_vm(struct attach *attach, uint32_t device_version,
+                 const char *problem)
+{
+    struct port_msg_vm_state *state = &attach->vm_state;
+
+    *state = (struct port_msg_vm_state) { .device_version = device_version };
+    snprintf(state->problem, sizeof state->problem, "%s",
+             problem ? problem : "");
+    attach->vm_state_due = attach->vm_agreed;
+    send_vm_state(attach);
 }
 
 /* Asks for a lease; of QP numbers, if 'first' is not 0, for those from
@@ -370,6 +415,9 @@ handle_reply(struct attach *attach, const struct port_msg_hdr *hdr,
             return EPROTO;
         }
         attach->state = ATTACH_ATTRS;
+        attach->vm_agreed = attach->is_vm && hdr->flags & PORT_HELLO_VM;
+        attach->vm_state_due = attach->vm_agreed;
+        send_vm_state(attach);
         attach->ops->hello(attach->aux, (const void *) hdr, fds);
         attach_request(attach, &attrs.hdr, PORT_MSG_ATTRS, sizeof attrs, -1,
                        0);
@@ -446,6 +494,11 @@ handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
         break;
     case PORT_MSG_CM:
         attach->ops->cm(attach->aux, (const void *) hdr);
+        break;
+    case PORT_MSG_NEIGHBOUR:
+        if (attach->vm_agreed) {
+            attach->ops->neighbour(attach->aux, (const void *) hdr);
+        }
         break;
     case PORT_MSG_CHANGED: {
         struct port_msg_attrs attrs = { .hdr = { 0 } };
@@ -578,6 +631,7 @@ attach_run(struct attach *attach)
         return;
     }
     flush_output(attach);
+    send_vm_state(attach);
     for (;;) {
         int error = receive_packet(attach);
         if (error == EAGAIN) {

@@ -32,6 +32,7 @@
 #include "base/list.h"
 #include "wire/port-msg-cm.h"
 #include "wire/port-msg-hca.h"
+#include "wire/port-msg-vm.h"
 
 struct attach;
 
@@ -73,6 +74,9 @@ struct attach_ops {
 
     void (*cm)(void *aux, const struct port_msg_cm *);
 
+    /* Answer to attach_ask_neighbour(); called only with 'is_vm'. */
+    void (*neighbour)(void *aux, const struct port_msg_neighbour *);
+
     /* The connection is gone. */
     void (*down)(void *aux);
 };
@@ -94,6 +98,13 @@ struct attach {
                                  * the last HELLO; 0: it did not refuse. */
     struct list requests;       /* struct attach_request: not answered. */
     struct list output;         /* struct attach_packet: not sent. */
+
+    /* The device of a VM. */
+    bool is_vm;                 /* Said in HELLO.  The owner sets it before
+                                 * attach_connect(). */
+    bool vm_agreed;             /* This agent takes a VM's messages. */
+    bool vm_state_due;          /* It has yet to be sent 'vm_state'. */
+    struct port_msg_vm_state vm_state;  /* The latest report. */
 };
 
 int attach_init(struct attach *, const char *port_dir,
@@ -112,6 +123,9 @@ void attach_group(struct attach *, enum port_msg_type, uint32_t qpn,
                   const uint8_t mgid[16], uintptr_t cookie);
 void attach_listen(struct attach *, const uint8_t own[PORT_CM_ID_SIZE],
                    uint32_t service, bool on, uintptr_t cookie);
+void attach_ask_neighbour(struct attach *, const uint8_t gid[16]);
+void attach_report_vm(struct attach *, uint32_t device_version,
+                      const char *problem);
 void attach_refuse_channel(struct attach *, uint32_t id);
 void attach_notify(struct attach *, struct port_msg_hdr *,
                    enum port_msg_type, size_t size);

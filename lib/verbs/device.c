@@ -253,6 +253,36 @@ device_get_attr(struct device *device, struct device_attr *attr)
     pthread_mutex_unlock(&device->mutex);
 }
 
+/* Asks for the MAC of the port that has 'gid'.  ops->neighbour gets the answer
+ * if it is another port, which this one may reach.  Does not wait for the
+ * agent: the question is dropped while that is away or behind.  Takes the
+ * mutex, so not for callbacks. */
+void
+device_ask_neighbour(struct device *device, const uint8_t gid[16])
+{
+    if (device_usable(device)) {
+        pthread_mutex_lock(&device->mutex);
+        attach_ask_neighbour(&device->attach, gid);
+        session_sent(device);
+        pthread_mutex_unlock(&device->mutex);
+    }
+}
+
+/* Tells the agent, and each later one, the VM's 'device_version' and its
+ * latest 'problem': a sentence for the operator, of which 255 bytes count, or
+ * NULL for none.  Takes the mutex, so not for callbacks. */
+void
+device_report_vm(struct device *device, uint32_t device_version,
+                 const char *problem)
+{
+    if (device_usable(device)) {
+        pthread_mutex_lock(&device->mutex);
+        attach_report_vm(&device->attach, device_version, problem);
+        session_sent(device);
+        pthread_mutex_unlock(&device->mutex);
+    }
+}
+
 /* When an agent was first seen to be away, since one was there; or 0. */
 static _Atomic uint64_t refused_ns;
 
@@ -429,7 +459,9 @@ device_open(const char *port_dir, const struct device_ops *ops, void *aux,
     if (!error) {
         error = attach_init(&device->attach, port_dir, &session_attach_ops,
                             device);
-        device->attach.can_hca = shadow_is_possible();
+        device->attach.is_vm = ops && ops->vm;
+        device->attach.can_hca = (!device->attach.is_vm
+                                  && shadow_is_possible());
     }
     if (!error) {
         device->kick_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);

@@ -75,6 +75,14 @@ struct device_ops {
      * else happens in it: device_usable() is false from now on.  NULL: the
      * front end asks that often enough. */
     void (*forked)(void *aux);
+
+    /* The endpoint is the device of a VM.  It never takes path hca. */
+    bool vm;
+
+    /* The port that has 'gid' has 'mac': the answer to device_ask_neighbour()
+     * for an address that was found.  The device's mutex is held: must not
+     * block nor call back.  May be NULL. */
+    void (*neighbour)(void *aux, const uint8_t gid[16], const uint8_t mac[6]);
 };
 
 #define DEVICE_MAX_GIDS 32
@@ -87,6 +95,8 @@ struct device_gid {
 struct device_attr {
     char port[64];              /* Port's name on the switch. */
     uint8_t guid[8];            /* Network order. */
+    uint8_t mac[6];             /* The port's. */
+    uint32_t hw_version;        /* The port's VM hardware version. */
     bool up;                    /* Port state. */
     uint8_t link_layer;         /* 1 InfiniBand, 2 Ethernet. */
     uint32_t active_mtu;        /* Bytes. */
@@ -119,5 +129,10 @@ device_usable(const struct device *device)
 }
 
 void device_get_attr(struct device *, struct device_attr *);
+
+/* For the device of a VM. */
+void device_ask_neighbour(struct device *, const uint8_t gid[16]);
+void device_report_vm(struct device *, uint32_t device_version,
+                      const char *problem);
 
 #endif /* lib/verbs/device.h */

@@ -168,6 +168,8 @@ handle_attrs(void *device_, const struct port_msg_attrs_reply *msg)
     bool gids_changed;
 
     memcpy(attr->guid, msg->guid, sizeof attr->guid);
+    memcpy(attr->mac, msg->mac, sizeof attr->mac);
+    attr->hw_version = msg->hw_version;
     attr->up = msg->up;
     if (!attr->n_gids) {        /* The first time: they are read unlocked. */
         set_constants(attr, msg);
@@ -308,6 +310,16 @@ handle_leased(void *device_, uintptr_t cookie, int error,
 }
 
 static void
+handle_neighbour(void *device_, const struct port_msg_neighbour *msg)
+{
+    struct device *device = device_;
+
+    if (device->ops->neighbour) {
+        device->ops->neighbour(device->aux, msg->gid, msg->mac);
+    }
+}
+
+static void
 handle_down(void *device_)
 {
     struct device *device = device_;
@@ -340,6 +352,7 @@ const struct attach_ops session_attach_ops = {
     .members = ud_handle_members,
     .answered = answer_handle,
     .cm = cm_handle,
+    .neighbour = handle_neighbour,
     .down = handle_down,
 };
 

@@ -8,6 +8,7 @@
 
 #include "wire/port-msg-cm.h"
 #include "wire/port-msg-hca.h"
+#include "wire/port-msg-vm.h"
 
 /* What a message may look like, by direction.  'size' 0: not in that
  * direction.  An error reply is a bare header. */
@@ -66,6 +67,11 @@ static const struct port_msg_rule rules[] = {
     { PORT_MSG_CM, "cm",
       { sizeof(struct port_msg_cm), 0, false },
       { sizeof(struct port_msg_cm), 0, false } },
+    { PORT_MSG_VM_STATE, "vm-state",
+      { sizeof(struct port_msg_vm_state), 0, false }, NONE },
+    { PORT_MSG_NEIGHBOUR, "neighbour",
+      { sizeof(struct port_msg_neighbour), 0, false },
+      { sizeof(struct port_msg_neighbour), 0, false } },
     { PORT_MSG_CHANNEL, "channel",      /* fds: n_channel_fds(). */
       NONE, { sizeof(struct port_msg_channel), 3, false } },
     { PORT_MSG_BOUND, "bound",

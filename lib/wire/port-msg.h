@@ -34,7 +34,7 @@
  *        | <- RESOLVED                               |
  *
  * What belongs to path hca is in port-msg-hca.h, connection messages are in
- * port-msg-cm.h.
+ * port-msg-cm.h, those of a VM's device in port-msg-vm.h.
  *
  * Place: lib/attach speaks the endpoint's side, vswitchd-plugin/agent the
  * agent's.  Layouts and checks only; no I/O here.
@@ -80,6 +80,10 @@ enum port_msg_type {
     PORT_MSG_HCA_KEY = 27,      /* What a memory key is on the device. */
     PORT_MSG_CM = 28,           /* A connection message. */
 
+    /* Notices of a VM's device; the agent answers NEIGHBOUR with the same. */
+    PORT_MSG_VM_STATE = 29,     /* Its device version and latest problem. */
+    PORT_MSG_NEIGHBOUR = 30,    /* The MAC of another port. */
+
     /* Notices of the agent. */
     PORT_MSG_CHANNEL = 32,      /* A channel to another endpoint. */
     PORT_MSG_BOUND = 33,        /* A QP's path is this channel. */
@@ -98,7 +102,7 @@ enum port_msg_type {
 struct port_msg_hdr {
     uint32_t size;              /* Of the whole packet, bytes. */
     uint16_t type;              /* enum port_msg_type. */
-    uint16_t flags;             /* 0, but for HELLO's and RESUME's requests,
+    uint16_t flags;             /* 0, but for HELLO, RESUME's request,
                                  * REVOKE and CHANGED. */
     uint32_t xid;               /* Of the request; 0: a notice. */
     uint32_t status;            /* Replies: 0 or a positive errno. */
@@ -121,6 +125,7 @@ struct port_ticket {
  * devices of the host.  Without, none of its QPs takes path hca. */
 #define PORT_HELLO_HCA 1
 #define PORT_HELLO_RESUMES 2    /* It has tickets of an earlier agent. */
+#define PORT_HELLO_VM 4         /* Also in the reply: see port-msg-vm.h. */
 struct port_msg_hello {
     struct port_msg_hdr hdr;
     uint32_t magic;             /* PORT_MSG_MAGIC. */

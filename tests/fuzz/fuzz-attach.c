@@ -150,6 +150,12 @@ handle_cm(void *aux, const struct port_msg_cm *msg)
 }
 
 static void
+handle_neighbour(void *aux, const struct port_msg_neighbour *msg)
+{
+    see(msg, sizeof *msg);
+}
+
+static void
 handle_word(void *aux)
 {
 }
@@ -164,6 +170,7 @@ static const struct attach_ops ops = {
     .hca_key = handle_hca_key, .hca_again = handle_hca_again,
     .peer_gids = handle_peer_gids, .members = handle_members,
     .answered = handle_answered, .cm = handle_cm, .down = handle_word,
+    .neighbour = handle_neighbour,
 };
 
 static void

@@ -20,9 +20,11 @@
 #include "agent/mcast.h"
 #include "agent/native.h"
 #include "agent/pins.h"
+#include "agent/port/vm-session.h"
 #include "agent/registry.h"
 #include "agent/resolve.h"
 #include "agent/session.h"
+#include "agent/ud/neighbour.h"
 #include "openvswitch/vlog.h"
 #include "util.h"
 #include "uuid.h"
@@ -136,6 +138,10 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
         .namespace_id = s->port->namespace_id,
     };
     port_msg_init(&reply.hdr, PORT_MSG_HELLO, sizeof reply, hdr->xid);
+    if (hdr->flags & PORT_HELLO_VM) {
+        vm_session_begin(s);
+        reply.hdr.flags = PORT_HELLO_VM;
+    }
     pages[1] = s->port->pins.fd;
     session_send(s, &reply, sizeof reply, pages, 2);
     close(pages[0]);
@@ -567,6 +573,8 @@ static const struct handler {
     { PORT_MSG_HCA_KEY, handle_hca_key },
     { PORT_MSG_CM_LISTEN, cm_handle_listen },
     { PORT_MSG_CM, cm_handle_message },
+    { PORT_MSG_VM_STATE, vm_session_handle_state },
+    { PORT_MSG_NEIGHBOUR, neighbour_handle },
 };
 
 /* Handles a message of valid form from 's'. */
@@ -595,4 +603,5 @@ handlers_session_gone(struct session *s)
     lease_release_all(&s->port->qps, s);
     s->port->n_cqs -= s->n_cqs;
     s->port->n_mrs -= s->n_mrs;
+    vm_session_end(s);
 }

@@ -86,6 +86,7 @@ struct port {
     /* Sessions and what they share. */
     struct ovs_list sessions;   /* Contains "struct session"s. */
     size_t n_sessions;
+    size_t n_vms;               /* Sessions that claim to be a VM. */
     size_t queued_bytes, queued_fds;    /* Waiting for them to read. */
     struct lease_space qps;
     uint32_t n_cqs, n_mrs;      /* Quota leased. */

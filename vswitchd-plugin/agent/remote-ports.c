@@ -19,6 +19,7 @@
 #include "openvswitch/shash.h"
 #include "ovsdb/pvrdma-idl.h"
 #include "smap.h"
+#include "packets.h"
 #include "util.h"
 
 /* All bindings of one port. */
@@ -345,6 +346,7 @@ add_port(const struct pvrec_port_binding *binding,
     sset_from_delimited_string(&port->allowed_peers, peers ? peers : "",
                                ",");
     port->namespace_id = lp ? lp->namespace_id : 0;
+    port->has_mac = eth_addr_from_string(binding->mac, &port->mac);
     port->path = (struct path_port) {
         .name = port->name, .bridge = port->bridge,
         .vlan = binding->vlan, .up = binding->up, .reason = port->reason,

@@ -24,6 +24,7 @@
 
 #include "agent/path.h"
 #include "openvswitch/hmap.h"
+#include "openvswitch/types.h"
 #include "sset.h"
 
 struct ovsdb_idl;
@@ -36,6 +37,8 @@ struct remote_port {
     char *reason;               /* Why it is down. */
     char *pinned_by;
     uint64_t namespace_id;
+    bool has_mac;               /* Did its host write a valid 'mac'? */
+    struct eth_addr mac;
     struct sset allowed_peers;
     uint8_t (*gids)[16];
     struct path_port path;      /* Borrows from the rest. */

@@ -178,6 +178,24 @@ format_service(const struct json *json, struct ds *ds)
     ds_put_format(ds, "    listens %s %"PRIu32"\n", name, service & 0xffff);
 }
 
+/* The lines of a session that is a VM's device; 'vm' is NULL for others. */
+static void
+format_vm(const struct json *vm, struct ds *ds)
+{
+    if (!vm) {
+        return;
+    }
+    ds_put_cstr(ds, "    vm");
+    if (get_int(vm, "device_version")) {
+        ds_put_format(ds, ", device version %"PRId64,
+                      get_int(vm, "device_version"));
+    }
+    ds_put_char(ds, '\n');
+    if (get(vm, "problem")) {
+        ds_put_format(ds, "    problem: %s\n", get_string(vm, "problem"));
+    }
+}
+
 void
 report_format_show(const struct json *json, struct ds *ds)
 {
@@ -204,6 +222,7 @@ report_format_show(const struct json *json, struct ds *ds)
                           get_int(session, "pid"),
                           get_string(session, "program"),
                           get_int(session, "qps"), get_int(session, "mrs"));
+            format_vm(get(session, "vm"), ds);
             FOR_EACH_ELEMENT (qp, get(session, "qp")) {
                 ds_put_format(ds, "    qp 0x%"PRIx64" %s %s",
                               get_int(qp, "qpn"), get_string(qp, "type"),

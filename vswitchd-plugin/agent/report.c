@@ -19,6 +19,7 @@
 #include "agent/mcast.h"
 #include "agent/peer-listener.h"
 #include "agent/peers.h"
+#include "agent/port/vm-session.h"
 #include "agent/registry.h"
 #include "agent/remote-hosts.h"
 #include "agent/resolve.h"
@@ -238,6 +239,18 @@ qps_of_session(const struct session *s)
 /* Ports and sessions. */
 
 static struct json *
+vm_to_json(const struct session *s)
+{
+    struct json *json = json_object_create();
+
+    put_int(json, "device_version", s->vm->device_version);
+    if (s->vm->problem[0]) {
+        json_object_put_string(json, "problem", s->vm->problem);
+    }
+    return json;
+}
+
+static struct json *
 session_to_json(const struct session *s, bool with_qps)
 {
     struct json *json = json_object_create();
@@ -252,6 +265,9 @@ session_to_json(const struct session *s, bool with_qps)
     put_int(json, "qps", n_qps);
     put_int(json, "cqs", n_cqs);
     put_int(json, "mrs", n_mrs);
+    if (s->vm) {
+        json_object_put(json, "vm", vm_to_json(s));
+    }
     if (with_qps) {
         json_object_put(json, "qp", qps_of_session(s));
         json_object_put(json, "listens", cm_services_to_json(s));

@@ -241,7 +241,9 @@ session_set_comm(struct session *s, const char guest_comm[16])
 const char *
 session_why_no_hca(const struct session *s)
 {
-    return s->hca ? NULL : "the guest's program cannot open RDMA devices";
+    return s->hca ? NULL
+           : s->vm ? "the device of a VM does not open RDMA devices"
+           : "the guest's program cannot open RDMA devices";
 }
 
 size_t

@@ -86,6 +86,7 @@ struct session {
     uint32_t n_attached;        /* QPs x groups. */
     int pins_slot;              /* See agent/pins.h; -1: none. */
     struct cm_end *cm;          /* See agent/cm.c; NULL: takes no part. */
+    struct vm_session *vm;      /* NULL unless it claims to be a VM. */
 
     /* Counters page, shared with the guest. */
     void *counters;             /* NULL before HELLO. */

@@ -8,6 +8,7 @@ libpvrdma_vm_la_CFLAGS = $(AM_CFLAGS)
 libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/abi.h \
 	lib/frontend/vm/cm-proxy.h \
+	lib/frontend/vm/nic.c \
 	lib/frontend/vm/nic.h \
 	lib/frontend/vm/vfio-user-msg.h \
 	lib/frontend/vm/vm-device.h

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef WIRE_PORT_MSG_VM_H
+#define WIRE_PORT_MSG_VM_H 1
+
+/* Messages of a VM's device on the port socket.
+ * =============================================
+ *
+ * The device of a virtual machine sets PORT_HELLO_VM in its HELLO.  An agent
+ * that knows these messages sets the same flag in its reply.  Neither side
+ * sends one of them unless both flags were set.  All are notices.
+ *
+ *     endpoint                                     agent
+ *        | VM_STATE -------------------------------> |
+ *        | NEIGHBOUR (an address) -----------------> |
+ *        | <--- NEIGHBOUR (its MAC), if it was found |
+ *
+ * Trust: any endpoint can set the flag, so it grants no privilege. */
+
+#include <stdint.h>
+
+#include "wire/port-msg.h"
+
+#define PORT_VM_PROBLEM_SIZE 256        /* With the final null. */
+
+/* VM_STATE.  Replaces what the session reported before. */
+struct port_msg_vm_state {
+    struct port_msg_hdr hdr;
+    uint32_t device_version;    /* PVRDMA device version; 0: not known. */
+    uint32_t reserved;
+    char problem[PORT_VM_PROBLEM_SIZE]; /* For the operator; empty: none. */
+};
+
+/* NEIGHBOUR.  The agent answers if 'gid' belongs to another port that is up
+ * and that the session's port may reach; otherwise it sends nothing. */
+struct port_msg_neighbour {
+    struct port_msg_hdr hdr;
+    uint8_t gid[16];            /* IPv4 as ::ffff:a.b.c.d. */
+    uint8_t mac[6];             /* Of the port found; zeros in a question. */
+    uint8_t reserved[2];
+};
+
+_Static_assert(sizeof(struct port_msg_vm_state) == 280, "wire format");
+_Static_assert(sizeof(struct port_msg_neighbour) == 40, "wire format");
+
+#endif /* lib/wire/port-msg-vm.h */

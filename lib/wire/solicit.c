@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "wire/solicit.h"
+
+#include <string.h>
+
+/* Offsets in a frame. */
+enum {
+    AT_ETH_DST = 0,
+    AT_ETH_SRC = 6,
+    AT_ETH_TYPE = 12,
+
+    AT_ARP_OPERATION = 20,
+    AT_ARP_SENDER_MAC = 22,
+    AT_ARP_SENDER = 28,
+    AT_ARP_TARGET_MAC = 32,
+    AT_ARP_TARGET = 38,
+    AT_ARP_END = 42,
+
+    AT_IP6_VERSION = 14,
+    AT_IP6_LENGTH = 18,
+    AT_IP6_NEXT_HEADER = 20,
+    AT_IP6_HOP_LIMIT = 21,
+    AT_IP6_SRC = 22,
+    AT_IP6_DST = 38,
+    AT_ND_TYPE = 54,
+    AT_ND_CODE = 55,
+    AT_ND_CHECKSUM = 56,
+    AT_ND_FLAGS = 58,
+    AT_ND_TARGET = 62,
+    AT_ND_OPTIONS = 78,
+};
+
+#define MIN_FRAME 60
+#define TYPE_IP6 0x86dd
+#define PROTOCOL_ICMP6 58
+#define ARP_REQUEST 1
+#define ARP_REPLY 2
+#define ND_SOLICITATION 135
+#define ND_ADVERTISEMENT 136
+#define ND_HOP_LIMIT 255
+#define ND_FLAG_SOLICITED 0x40
+#define ND_OPTION_TARGET_MAC 2
+#define ND_OPTION_UNIT 8
+
+/* The Ethernet type and the fixed fields of ARP for IPv4 over Ethernet. */
+static const uint8_t arp_head[8] = { 0x08, 0x06, 0, 1, 0x08, 0x00, 6, 4 };
+
+static const uint8_t ip4_prefix[12] = { [10] = 0xff, [11] = 0xff };
+
+static unsigned int
+get16(const uint8_t *p)
+{
+    return (unsigned int) p[0] << 8 | p[1];
+}
+
+static void
+put16(uint8_t *p, unsigned int value)
+{
+    p[0] = (uint8_t) (value >> 8);
+    p[1] = (uint8_t) value;
+}
+
+static bool
+is_ip4(const uint8_t gid[16])
+{
+    return !memcmp(gid, ip4_prefix, sizeof ip4_prefix);
+}
+
+static void
+get_ip4(const uint8_t *p, uint8_t gid[16])
+{
+    memcpy(gid, ip4_prefix, sizeof ip4_prefix);
+    memcpy(&gid[12], p, 4);
+}
+
+/* Is 'gid' neither unspecified nor multicast? */
+static bool
+is_unicast(const uint8_t gid[16])
+{
+    static const uint8_t zeros[16];
+
+    return is_ip4(gid) ? memcmp(&gid[12], zeros, 4) != 0 && gid[12] < 224
+                       : memcmp(gid, zeros, 16) != 0 && gid[0] != 0xff;
+}
+
+/* Returns the ICMPv6 checksum of 'frame', whose message has an even number of
+ * bytes and ends at offset 'end'.  It is 0 if the frame holds the right
+ * one. */
+static unsigned int
+nd_checksum(const uint8_t *frame, size_t end)
+{
+    uint32_t sum = PROTOCOL_ICMP6 + (uint32_t) (end - AT_ND_TYPE);
+
+    for (size_t i = AT_IP6_SRC; i < end; i += 2) {
+        sum += get16(&frame[i]);
+    }
+    sum = (sum & 0xffff) + (sum >> 16);
+    sum = (sum & 0xffff) + (sum >> 16);
+    return ~sum & 0xffff;
+}
+
+static bool
+is_arp(const uint8_t *frame, size_t size, unsigned int operation)
+{
+    return size >= AT_ARP_END && size <= SOLICIT_MAX_FRAME
+           && !memcmp(&frame[AT_ETH_TYPE], arp_head, sizeof arp_head)
+           && get16(&frame[AT_ARP_OPERATION]) == operation;
+}
+
+/* Is 'frame' a message of 'type' that is valid by RFC 4861, 7.1? */
+static bool
+is_nd(const uint8_t *frame, size_t size, uint8_t type)
+{
+    if (size < AT_ND_OPTIONS || size > SOLICIT_MAX_FRAME
+        || get16(&frame[AT_ETH_TYPE]) != TYPE_IP6
+        || frame[AT_IP6_VERSION] >> 4 != 6
+        || frame[AT_IP6_NEXT_HEADER] != PROTOCOL_ICMP6
+        || frame[AT_IP6_HOP_LIMIT] != ND_HOP_LIMIT
+        || frame[AT_ND_TYPE] != type || frame[AT_ND_CODE]
+        || is_ip4(&frame[AT_IP6_SRC]) || is_ip4(&frame[AT_ND_TARGET])) {
+        return false;
+    }
+
+    size_t end = AT_ND_TYPE + (size_t) get16(&frame[AT_IP6_LENGTH]);
+    size_t at = AT_ND_OPTIONS;
+
+    if (end > size) {
+        return false;
+    }
+    while (at + ND_OPTION_UNIT <= end && frame[at + 1]) {
+        at += (size_t) frame[at + 1] * ND_OPTION_UNIT;
+    }
+    return at == end && !nd_checksum(frame, end);
+}
+
+/* Returns true, and fills '*solicit', if the 'size' bytes at 'frame' ask for
+ * the MAC of an address.  Probes for duplicate addresses (RFC 5227, RFC 4862)
+ * and announcements are not such questions: an answer would make the guest
+ * give up its address. */
+bool
+solicit_decode(const uint8_t *frame, size_t size, struct solicit *solicit)
+{
+    if (is_arp(frame, size, ARP_REQUEST)) {
+        get_ip4(&frame[AT_ARP_TARGET], solicit->target);
+        get_ip4(&frame[AT_ARP_SENDER], solicit->sender);
+        memcpy(solicit->sender_mac, &frame[AT_ARP_SENDER_MAC], 6);
+    } else if (is_nd(frame, size, ND_SOLICITATION)) {
+        memcpy(solicit->target, &frame[AT_ND_TARGET], 16);
+        memcpy(solicit->sender, &frame[AT_IP6_SRC], 16);
+        memcpy(solicit->sender_mac, &frame[AT_ETH_SRC], 6);
+    } else {
+        return false;
+    }
+    return is_unicast(solicit->target) && is_unicast(solicit->sender)
+           && !(solicit->sender_mac[0] & 1)
+           && memcmp(solicit->target, solicit->sender, 16) != 0;
+}
+
+/* Returns true if the 'size' bytes at 'frame' are an ARP reply or a neighbour
+ * advertisement, and stores the address that it resolves in 'target'. */
+bool
+solicit_decode_answer(const uint8_t *frame, size_t size, uint8_t target[16])
+{
+    if (is_arp(frame, size, ARP_REPLY)) {
+        get_ip4(&frame[AT_ARP_SENDER], target);
+        return true;
+    }
+    if (is_nd(frame, size, ND_ADVERTISEMENT)) {
+        memcpy(target, &frame[AT_ND_TARGET], 16);
+        return true;
+    }
+    return false;
+}
+
+/* Writes to 'frame' the answer that the target of '*solicit' has 'mac'.
+ * Returns its size in bytes. */
+size_t
+solicit_encode_answer(const struct solicit *solicit, const uint8_t mac[6],
+                      uint8_t frame[SOLICIT_MAX_ANSWER])
+{
+    memset(frame, 0, SOLICIT_MAX_ANSWER);
+    memcpy(&frame[AT_ETH_DST], solicit->sender_mac, 6);
+    memcpy(&frame[AT_ETH_SRC], mac, 6);
+    if (is_ip4(solicit->target)) {
+        memcpy(&frame[AT_ETH_TYPE], arp_head, sizeof arp_head);
+        put16(&frame[AT_ARP_OPERATION], ARP_REPLY);
+        memcpy(&frame[AT_ARP_SENDER_MAC], mac, 6);
+        memcpy(&frame[AT_ARP_SENDER], &solicit->target[12], 4);
+        memcpy(&frame[AT_ARP_TARGET_MAC], solicit->sender_mac, 6);
+        memcpy(&frame[AT_ARP_TARGET], &solicit->sender[12], 4);
+        return MIN_FRAME;
+    }
+
+    put16(&frame[AT_ETH_TYPE], TYPE_IP6);
+    frame[AT_IP6_VERSION] = 6 << 4;
+    put16(&frame[AT_IP6_LENGTH], SOLICIT_MAX_ANSWER - AT_ND_TYPE);
+    frame[AT_IP6_NEXT_HEADER] = PROTOCOL_ICMP6;
+    frame[AT_IP6_HOP_LIMIT] = ND_HOP_LIMIT;
+    memcpy(&frame[AT_IP6_SRC], solicit->target, 16);
+    memcpy(&frame[AT_IP6_DST], solicit->sender, 16);
+    frame[AT_ND_TYPE] = ND_ADVERTISEMENT;
+    /* Without the override flag the owner's own answer takes precedence. */
+    frame[AT_ND_FLAGS] = ND_FLAG_SOLICITED;
+    memcpy(&frame[AT_ND_TARGET], solicit->target, 16);
+    frame[AT_ND_OPTIONS] = ND_OPTION_TARGET_MAC;
+    frame[AT_ND_OPTIONS + 1] = 1;
+    memcpy(&frame[AT_ND_OPTIONS + 2], mac, 6);
+    put16(&frame[AT_ND_CHECKSUM], nd_checksum(frame, SOLICIT_MAX_ANSWER));
+    return SOLICIT_MAX_ANSWER;
+}

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_PORT_VM_SESSION_H
+#define AGENT_PORT_VM_SESSION_H 1
+
+/* Sessions of VMs' devices.
+ * =========================
+ *
+ * Keeps what the device of a virtual machine reports about itself, for the log
+ * and for pvrdma/show.
+ *
+ * Place: agent/handlers.c begins and ends it, agent/report.c reads it.
+ *
+ * Life cycle: from a HELLO with PORT_HELLO_VM to the end of the session.
+ *
+ * Trust: all of it is the endpoint's claim and grants no privilege; see
+ * agent/config/vm-user.h for what does. */
+
+#include <stdint.h>
+
+#include "wire/port-msg-vm.h"
+
+struct session;
+
+struct vm_session {
+    uint32_t device_version;    /* As reported; 0: not yet. */
+    char problem[PORT_VM_PROBLEM_SIZE]; /* Printable ASCII; empty: none. */
+};
+
+void vm_session_begin(struct session *);
+void vm_session_end(struct session *);
+void vm_session_handle_state(struct session *, const struct port_msg_hdr *,
+                             int fds[]);
+
+#endif /* agent/port/vm-session.h */

@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/ud/neighbour.h"
+
+#include <string.h>
+
+#include "agent/registry.h"
+#include "agent/remote-ports.h"
+#include "agent/session.h"
+#include "util.h"
+#include "wire/port-msg-vm.h"
+
+/* Returns true, and stores the MAC, if 'gid' belongs to a port other than
+ * 'port' that is up, on the same switch and VLAN, and an allowed peer.  The
+ * answer does not depend on whether a path leads there at the moment. */
+bool
+neighbour_lookup(const struct port *port, const uint8_t gid[16],
+                 uint8_t mac[6])
+{
+    struct path_decision d;
+
+    path_decide(registry_get_view(), &port->path, gid, PORT_QP_RC, &d);
+    if (!d.dst || !d.dst->up || d.dst == &port->path) {
+        return false;
+    }
+    if (d.dst->host->local) {
+        memcpy(mac, &CONTAINER_OF(d.dst, struct port, path)->id.mac, 6);
+        return true;
+    }
+
+    const struct remote_port *remote = remote_port_from_path(d.dst);
+    memcpy(mac, &remote->mac, 6);
+    return remote->has_mac;
+}
+
+/* Handles NEIGHBOUR from 's'. */
+void
+neighbour_handle(struct session *s, const struct port_msg_hdr *hdr,
+                 int fds[] OVS_UNUSED)
+{
+    const struct port_msg_neighbour *msg
+        = (const struct port_msg_neighbour *) hdr;
+    struct port_msg_neighbour answer = { .reserved = { 0 } };
+
+    if (!s->vm) {
+        session_violation(s, "neighbour, though its hello named no VM");
+    } else if (neighbour_lookup(s->port, msg->gid, answer.mac)) {
+        port_msg_init(&answer.hdr, PORT_MSG_NEIGHBOUR, sizeof answer, 0);
+        memcpy(answer.gid, msg->gid, sizeof answer.gid);
+        session_send(s, &answer, sizeof answer, NULL, 0);
+    }
+}
