@@ -74,6 +74,7 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/cq-poll.c \
 	lib/verbs/cq.c \
 	lib/verbs/cq.h \
+	lib/verbs/cursor.h \
 	lib/verbs/device-private.h \
 	lib/verbs/device.c \
 	lib/verbs/device.h \
@@ -89,6 +90,8 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/lane.h \
 	lib/verbs/mcast.c \
 	lib/verbs/mcast.h \
+	lib/verbs/mr-fast.c \
+	lib/verbs/mr-fast.h \
 	lib/verbs/mr-private.h \
 	lib/verbs/mr.c \
 	lib/verbs/mr.h \

@@ -225,7 +225,6 @@ void device_want_control(struct device *);
 void device_run_control(struct device *);
 bool device_wait(struct device *, uint64_t end_ns);
 void device_pass_lanes(struct device *);
-void device_quiesce(struct device *);
 void device_count_mr(struct device *, uint64_t size, bool add);
 int device_new_lane(struct device *, struct lane **);
 

@@ -11,6 +11,7 @@
 
 #include "verbs/device-private.h"
 #include "verbs/mr.h"
+#include "verbs/mr-fast.h"
 #include "verbs/mw.h"
 #include "verbs/qp.h"
 
@@ -34,83 +35,90 @@ mr_covers(const struct mr *mr, const struct pd *pd, uint64_t addr,
            && addr - mr->iova <= mr->size - length;
 }
 
-/* Memory that a peer may access, found by its rkey: a region's, or through a
- * window. */
-struct mr_remote {
-    const struct mr *mr;
-    uint64_t addr;              /* In the region's iova space. */
-    struct mw *mw;              /* Entered; or NULL. */
+/* The windows and fast regions that one access has entered.  Invalidating one
+ * of them waits until mr_holds_release(), which must come before the lane is
+ * released and before any other lock is taken.  Ordinary regions need no hold:
+ * the lane protects them. */
+#define MR_MAX_HOLDS WR_MAX_SGE
+struct mr_holds {
+    unsigned int n;                             /* Entries in 'counts'. */
+    _Atomic uint32_t *counts[MR_MAX_HOLDS];     /* Each one's 'n_inside'. */
 };
 
-/* Finds what the peer of 'qp', whose lane is held, means by the 'length' bytes
- * at 'addr' of 'rkey', if it has the right 'access' there.  Returns false if
- * not; else mr_remote_end() follows when the access is over, before the lane
- * is released. */
-static inline bool
-mr_remote_begin(const struct qp *qp, uint32_t rkey, uint64_t addr,
-                uint64_t length, uint32_t access, struct mr_remote *remote)
+static inline void
+mr_holds_init(struct mr_holds *holds)
 {
-    remote->mr = mr_lookup(qp->device, rkey);
-    remote->addr = addr;
-    remote->mw = NULL;
-    if (PV_LIKELY(remote->mr != NULL)) {
-        return mr_covers(remote->mr, qp->pd, addr, length, access);
-    }
-    remote->mw = mw_enter(qp, rkey, &remote->addr, length, access);
-    if (remote->mw) {
-        remote->mr = remote->mw->mr;
-    }
-    return remote->mw != NULL;
+    holds->n = 0;
 }
 
 static inline void
-mr_remote_end(const struct mr_remote *remote)
+mr_holds_release(struct mr_holds *holds)
 {
-    if (PV_UNLIKELY(remote->mw != NULL)) {
-        mw_leave(remote->mw);
+    while (PV_UNLIKELY(holds->n)) {
+        /* Release: pairs with the loads that wait in mw.c and mr-fast.c. */
+        atomic_fetch_sub_explicit(holds->counts[--holds->n], 1,
+                                  memory_order_release);
     }
 }
 
-/* Returns the extent of 'mr', which has several, that the byte at '*offsetp'
- * lies in, and makes '*offsetp' relative to it. */
-static inline const struct mr_extent *
-mr_extent_at(const struct mr *mr, uint64_t *offsetp)
+/* Returns the region of 'sge' if it grants a QP of 'pd' 'access' to all of the
+ * SGE, otherwise NULL.  May add to 'holds'. */
+static inline const struct mr *
+mr_find_local(const struct pd *pd, const struct sge *sge, uint32_t access,
+              struct mr_holds *holds)
 {
-    size_t low = 0, high = mr->n_extents - 1;
+    const struct mr *mr = mr_lookup(pd->device, sge->lkey);
 
-    if (mr->shift) {
-        uint64_t at = *offsetp + mr->skip;
-        low = at >> mr->shift;
-        *offsetp = low ? at & ((UINT64_C(1) << mr->shift) - 1) : *offsetp;
-        return &mr->extents[low];
-    }
-    while (low < high) {
-        size_t mid = low + (high - low) / 2;
-        if (mr->ends[mid] > *offsetp) {
-            high = mid;
-        } else {
-            low = mid + 1;
-        }
-    }
-    *offsetp -= low ? mr->ends[low - 1] : 0;
-    return &mr->extents[low];
+    return PV_LIKELY(mr && mr_covers(mr, pd, sge->addr, sge->length, access))
+           ? mr : mr_fast_enter(pd, sge->lkey, sge->addr, sge->length, access,
+                                holds);
 }
+
+/* Returns the region behind 'rkey' if the peer of 'qp' has the right 'access'
+ * to the 'length' > 0 bytes at '*addrp', otherwise NULL.  For a window it
+ * converts '*addrp' to the region's iova space.  May add to 'holds', which
+ * must be empty; adds nothing on failure. */
+static inline const struct mr *
+mr_find_remote(const struct qp *qp, uint32_t rkey, uint64_t *addrp,
+               uint64_t length, uint32_t access, struct mr_holds *holds)
+{
+    const struct mr *mr = mr_lookup(qp->device, rkey);
+
+    if (PV_LIKELY(mr && mr_covers(mr, qp->pd, *addrp, length, access))) {
+        return mr;
+    }
+    uint64_t addr = *addrp;
+    struct mw *mw = mw_enter(qp, rkey, &addr, length, access);
+    if (!mw) {
+        return mr_fast_enter(qp->pd, rkey, *addrp, length, access, holds);
+    }
+    holds->counts[holds->n++] = &mw->n_inside;
+    *addrp = addr;
+    return mw->mr;
+}
+
+bool mr_pages_are_valid(const uint64_t *pages, size_t n_pages,
+                        unsigned int shift, uint64_t iova, uint64_t size);
+struct mr_extent mr_scattered_piece(const struct mr *, uint64_t offset,
+                                    size_t length, bool write);
 
 /* Returns the size of the first contiguous piece of the 'length' > 0 bytes at
  * 'addr' of 'mr', which mr_covers() must have allowed, and stores where it is
- * in '*basep'. */
+ * in '*basep'.  Returns 0 if 'mr' is on a bus that has no memory there, or
+ * only read-only memory and 'write' is set. */
 static inline size_t
-mr_piece_at(const struct mr *mr, uint64_t addr, size_t length,
+mr_piece_at(const struct mr *mr, uint64_t addr, size_t length, bool write,
             uint8_t **basep)
 {
     uint64_t offset = addr - mr->iova;
-    const struct mr_extent *e = mr->extents;
 
-    if (PV_UNLIKELY(mr->n_extents > 1)) {
-        e = mr_extent_at(mr, &offset);
+    if (PV_UNLIKELY(mr->n_extents != 1)) {
+        struct mr_extent piece = mr_scattered_piece(mr, offset, length, write);
+        *basep = piece.base;
+        return piece.size;
     }
-    *basep = e->base + offset;
-    return length < e->size - offset ? length : e->size - offset;
+    *basep = mr->extents[0].base + offset;
+    return length;
 }
 
 #endif /* lib/verbs/mr-private.h */

@@ -7,13 +7,18 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "verbs/bus.h"
 #include "verbs/device-private.h"
+#include "verbs/mr-private.h"
 #include "verbs/shadow.h"
 #include "verbs/wr.h"
 #include "wire/counters.h"
 
 /* Least size of the extents between a region's first and last. */
 #define MR_MIN_EXTENT 4096
+
+/* Most pages of a fast region.  A registration copies them under a lane. */
+#define MR_MAX_FAST_PAGES 65536
 
 /* Makes a protection domain.  Returns 0, EIO or ENOMEM. */
 int
@@ -142,34 +147,220 @@ init_extents(struct mr *mr, const struct mr_extent *extents, size_t n)
     mr->ends = ends;
 }
 
+/* Returns the rest of the extent of 'mr', which has several, from the byte at
+ * 'offset' on. */
+static struct mr_extent
+extent_at(const struct mr *mr, uint64_t offset)
+{
+    size_t low = 0;
+
+    if (mr->shift) {
+        uint64_t at = offset + mr->skip;
+        low = at >> mr->shift;
+        offset = low ? at & ((UINT64_C(1) << mr->shift) - 1) : offset;
+    } else {
+        for (size_t high = mr->n_extents - 1; low < high; ) {
+            size_t mid = low + (high - low) / 2;
+            if (mr->ends[mid] > offset) {
+                high = mid;
+            } else {
+                low = mid + 1;
+            }
+        }
+        offset -= low ? mr->ends[low - 1] : 0;
+    }
+    return (struct mr_extent) { mr->extents[low].base + offset,
+                                mr->extents[low].size - offset };
+}
+
+/* As mr_scattered_piece(), for MR_PAGES.  The piece is a run of pages that are
+ * adjacent on the bus, within one range of the bus. */
+static struct mr_extent
+run_at(const struct mr *mr, uint64_t offset, size_t length, bool write)
+{
+    uint64_t page_size = UINT64_C(1) << mr->shift;
+    uint64_t at = offset + mr->skip;
+    const uint64_t *page = &mr->pages[at >> mr->shift];
+    uint64_t in_page = at & (page_size - 1);
+    uint8_t *base = NULL;
+    size_t most = bus_piece_at(mr->bus, *page + in_page, length, write, &base);
+    uint64_t run = page_size - in_page;
+
+    /* While 'run' < 'length' the region has another page. */
+    for (; run < most && page[1] == page[0] + page_size; page++) {
+        run += page_size;
+    }
+    return (struct mr_extent) { base, run < most ? run : most };
+}
+
+/* The part of mr_piece_at() for regions that are not a single extent.
+ * 'offset' counts from the start of 'mr'. */
+struct mr_extent
+mr_scattered_piece(const struct mr *mr, uint64_t offset, size_t length,
+                   bool write)
+{
+    struct mr_extent piece = { NULL, 0 };
+
+    if (mr->kind == MR_PAGES) {
+        piece = run_at(mr, offset, length, write);
+    } else if (mr->kind == MR_DMA) {
+        piece.size = bus_piece_at(mr->bus, offset, length, write, &piece.base);
+    } else if (mr->n_extents) {
+        piece = extent_at(mr, offset);
+        piece.size = length < piece.size ? length : piece.size;
+    }
+    return piece;
+}
+
+/* Returns whether the 'n_pages' pages of 2**'shift' bytes at 'pages' are
+ * aligned and cover 'size' bytes that start at the offset that 'iova' has in
+ * its page. */
+bool
+mr_pages_are_valid(const uint64_t *pages, size_t n_pages, unsigned int shift,
+                   uint64_t iova, uint64_t size)
+{
+    uint64_t mask = (UINT64_C(1) << shift) - 1;
+
+    if (iova + size < iova
+        || (size && ((iova & mask) + size - 1) >> shift >= n_pages)) {
+        return false;
+    }
+    for (size_t i = 0; i < n_pages; i++) {
+        if (pages[i] & mask) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Returns a region with the members that all kinds take from 'args', followed
+ * by room for 'n' elements of 'size' bytes; or NULL. */
+static struct mr *
+alloc_mr(const struct mr_args *args, size_t n, size_t size)
+{
+    struct mr *mr = n <= SIZE_MAX / 64 ? malloc(sizeof *mr + n * size) : NULL;
+
+    if (mr) {
+        *mr = (struct mr) { .pd = args->pd, .iova = args->iova,
+                            .access = args->access, .key = args->key,
+                            .aux = args->aux, .replaces = args->replaces,
+                            .kind = args->kind, .bus = args->bus };
+    }
+    return mr;
+}
+
+static int
+create_extents_mr(const struct mr_args *args, struct mr **mrp)
+{
+    size_t n = args->n_extents;
+    uint64_t size;
+
+    if (sum_extents(args->extents, n, &size)
+        || args->iova + size < args->iova) {
+        return EINVAL;
+    }
+    struct mr *mr = alloc_mr(args, n,
+                             sizeof mr->extents[0] + sizeof mr->ends[0]);
+    if (!mr) {
+        return ENOMEM;
+    }
+    mr->size = size;
+    init_extents(mr, args->extents, n);
+    *mrp = mr;
+    return 0;
+}
+
+static int
+create_pages_mr(const struct mr_args *args, struct mr **mrp)
+{
+    size_t n = args->n_pages;
+    struct mr *mr = alloc_mr(args, n, sizeof mr->pages[0]);
+
+    if (!mr) {
+        return ENOMEM;
+    }
+    uint64_t *pages = (uint64_t *) (void *) mr->extents;
+    if (n) {
+        memcpy(pages, args->pages, n * sizeof *pages);
+    }
+    if (!mr_pages_are_valid(pages, n, MR_PAGE_SHIFT, args->iova, args->size)) {
+        free(mr);
+        return EINVAL;
+    }
+    mr->size = args->size;
+    mr->pages = pages;
+    mr->shift = MR_PAGE_SHIFT;
+    mr->skip = args->iova % MR_PAGE_SIZE;
+    *mrp = mr;
+    return 0;
+}
+
+static int
+create_dma_mr(const struct mr_args *args, struct mr **mrp)
+{
+    /* A window would give the peer the rights that are refused here. */
+    if (args->access & (ACCESS_REMOTE_WRITE | ACCESS_REMOTE_READ
+                        | ACCESS_REMOTE_ATOMIC | ACCESS_MW_BIND)) {
+        return EINVAL;
+    }
+    struct mr *mr = alloc_mr(args, 0, 0);
+    if (!mr) {
+        return ENOMEM;
+    }
+    mr->iova = 0;
+    mr->size = UINT64_MAX;
+    *mrp = mr;
+    return 0;
+}
+
+static int
+create_fast_mr(const struct mr_args *args, struct mr **mrp)
+{
+    if (args->n_pages > MR_MAX_FAST_PAGES) {
+        return EINVAL;
+    }
+    struct mr *mr = alloc_mr(args, 0, 0);
+    if (!mr) {
+        return ENOMEM;
+    }
+    mr->access = 0;
+    mr->fast = mr_fast_create(mr, args->n_pages);
+    if (!mr->fast) {
+        free(mr);
+        return ENOMEM;
+    }
+    *mrp = mr;
+    return 0;
+}
+
 static int
 prepare_mr(const struct mr_args *args, struct mr **mrp)
 {
     const uint32_t remote = ACCESS_REMOTE_WRITE | ACCESS_REMOTE_ATOMIC;
-    size_t n = args->n_extents;
-    uint64_t size;
 
     if (!device_usable(args->pd->device)) {
         return EIO;
     }
-    int error = sum_extents(args->extents, n, &size);
-    if (error || args->iova + size < args->iova
-        || (args->access & remote && !(args->access & ACCESS_LOCAL_WRITE))) {
+    if ((args->kind != MR_EXTENTS && !args->bus)
+        || (args->kind != MR_FAST && args->access & remote
+            && !(args->access & ACCESS_LOCAL_WRITE))) {
         return EINVAL;
     }
-    struct mr *mr = n <= SIZE_MAX / 64
-                    ? malloc(sizeof *mr + n * (sizeof mr->extents[0]
-                                               + sizeof mr->ends[0])) : NULL;
-    if (!mr) {
-        return ENOMEM;
+    int error = args->kind == MR_EXTENTS ? create_extents_mr(args, mrp)
+                : args->kind == MR_PAGES ? create_pages_mr(args, mrp)
+                : args->kind == MR_DMA ? create_dma_mr(args, mrp)
+                : args->kind == MR_FAST ? create_fast_mr(args, mrp) : EINVAL;
+    if (!error) {
+        atomic_fetch_add(&args->pd->n_users, 1);
     }
-    *mr = (struct mr) { .pd = args->pd, .iova = args->iova, .size = size,
-                        .access = args->access, .key = args->key,
-                        .aux = args->aux, .replaces = args->replaces };
-    init_extents(mr, args->extents, n);
-    atomic_fetch_add(&args->pd->n_users, 1);
-    *mrp = mr;
-    return 0;
+    return error;
+}
+
+/* Returns the bytes that 'mr' adds to the port's counters. */
+static uint64_t
+counted_size(const struct mr *mr)
+{
+    return mr->kind == MR_DMA ? 0 : mr->size;
 }
 
 /* Puts 'mr' in the place of the region that it replaces.  The keys' lock is
@@ -204,7 +395,7 @@ finish_mr(struct control_op *op)
     if (error) {
         return error == ENOSPC ? ENOMEM : error;
     }
-    device_count_mr(device, mr->size, true);
+    device_count_mr(device, counted_size(mr), true);
     shadow_announce(mr);
     return 0;
 }
@@ -215,11 +406,13 @@ abandon_mr(struct control_op *op)
     struct mr *mr = op->object;
     shadow_forget_mr(mr, NULL);
     atomic_fetch_sub(&mr->pd->n_users, 1);
+    mr_fast_destroy(mr->fast);
     free(mr);
 }
 
 /* Registers a region as '*args' (copied) has it.  The region, or an error as
- * of mr_reg(), goes to op->done(). */
+ * of mr_reg(), goes to op->done().  EINVAL is also for pages that are
+ * unaligned or too few, and for remote rights on MR_DMA. */
 void
 mr_reg_async(const struct mr_args *args, struct control_op *op)
 {
@@ -264,8 +457,10 @@ mr_reg(struct pd *pd, const struct mr_extent *extents, size_t n_extents,
        uint64_t iova, uint32_t access, uint32_t key, void *aux,
        struct mr **mrp)
 {
-    const struct mr_args args = { pd, extents, n_extents, iova, access, key,
-                                  NULL, aux };
+    const struct mr_args args = {
+        .pd = pd, .extents = extents, .n_extents = n_extents, .iova = iova,
+        .access = access, .key = key, .aux = aux,
+    };
     void *object;
     int error = control_wait(pd->device, start_mr, &args, &object);
 
@@ -311,8 +506,9 @@ free_mr(struct mr *mr, struct shadow_ghost *ghost)
 
     shadow_forget_mr(mr, ghost);
     atomic_fetch_sub(&mr->pd->n_users, 1);
-    device_count_mr(device, mr->size, false);
+    device_count_mr(device, counted_size(mr), false);
     device_put_quota(device, PORT_LEASE_MR);
+    mr_fast_destroy(mr->fast);
     free(mr);
 }
 

@@ -9,8 +9,7 @@
  *
  * A region is a list of extents of this process's memory that appears to its
  * users as one range [iova, iova + size).  A process's ordinary region has
- * one extent; a VM's has one per stretch of guest-physical memory, mostly
- * pages of one size:
+ * one extent; others have many, mostly pages of one size:
  *
  *     iova                                    iova + size
  *      |-- first --|--- page ---|--- page ---|- last -|
@@ -19,6 +18,11 @@
  * Where all have one size, but the first and the last, which may be shorter,
  * the extent that an address lies in is found by a shift; in other lists by
  * bisection.
+ *
+ * A guest's regions have no extents.  They store addresses on its bus (bus.h)
+ * and translate them at each access, which fails where nothing is mapped, so
+ * unmapping revokes nothing.  Pages that are adjacent on the bus and in this
+ * process are accessed as one piece.  The hca path refuses these regions.
  *
  * Keys are the endpoint's own (its port's namespace): index << 8 | tag, where
  * the tag changes each time an index is used again, so that a stale key
@@ -44,8 +48,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct bus;
 struct control_op;
 struct device;
+struct mr_fast;
 struct shadow_mr;
 struct shadow_pd;
 struct shadow_told;
@@ -56,6 +62,17 @@ struct pd {
     void *aux;                  /* The front end's. */
     struct shadow_pd *shadows;  /* On devices; the device's mutex's. */
 };
+
+enum mr_kind {
+    MR_EXTENTS,                 /* Extents of this process's memory. */
+    MR_PAGES,                   /* A list of pages on a bus. */
+    MR_DMA,                     /* A whole bus, with local rights only. */
+    MR_FAST,                    /* Bound to pages by WR_REG_MR: mr-fast.h. */
+};
+
+/* The pages of MR_PAGES, and the smallest ones of MR_FAST. */
+#define MR_PAGE_SHIFT 12
+#define MR_PAGE_SIZE (1u << MR_PAGE_SHIFT)
 
 struct mr_extent {
     uint8_t *base;
@@ -86,12 +103,17 @@ struct mr {
                                          * device's 'shadow_epoch' << 16. */
 
     /* Immutable after creation. */
-    uint8_t shift;              /* Log2 of the extents' size; 0: various. */
+    enum mr_kind kind;
+    const struct bus *bus;      /* NULL for MR_EXTENTS. */
+    const uint64_t *pages;      /* MR_PAGES: bus addresses. */
+    struct mr_fast *fast;       /* MR_FAST: its state; otherwise NULL. */
+    uint8_t shift;              /* Log2 of the size of the extents or pages;
+                                 * 0: various. */
     uint64_t skip;              /* With 'shift': what the first is short of
                                  * that. */
     const uint64_t *ends;       /* Without, of several: offsets where they
                                  * end. */
-    size_t n_extents;
+    size_t n_extents;           /* 0 on a bus. */
     struct mr_extent extents[];
 };
 
@@ -106,6 +128,17 @@ struct mr_args {
     struct mr *replaces;        /* Or that of this region: see
                                  * mr_replace(). */
     void *aux;                  /* The front end's. */
+
+    /* Kinds other than MR_EXTENTS ignore 'extents'.  MR_DMA and MR_FAST also
+     * ignore 'iova', and MR_FAST ignores 'access'. */
+    enum mr_kind kind;
+    const struct bus *bus;      /* Must outlive the region. */
+    const uint64_t *pages;      /* MR_PAGES: bus addresses, copied.  The region
+                                 * starts iova % MR_PAGE_SIZE bytes into the
+                                 * first page. */
+    size_t n_pages;             /* MR_PAGES: entries of 'pages'.  MR_FAST: the
+                                 * most that it can be bound to. */
+    uint64_t size;              /* MR_PAGES: bytes. */
 };
 
 int pd_alloc(struct device *, void *aux, struct pd **);

@@ -55,7 +55,8 @@ wqe_is_rd(const struct swqe *wqe)
 static inline bool
 wqe_is_local(const struct swqe *wqe)
 {
-    return wqe->opcode == WR_BIND_MW || wqe->opcode == WR_LOCAL_INV;
+    return wqe->opcode == WR_BIND_MW || wqe->opcode == WR_LOCAL_INV
+           || wqe->opcode == WR_REG_MR;
 }
 
 /* Returns the number of PSNs that 'wqe' takes. */

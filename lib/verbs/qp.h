@@ -129,6 +129,12 @@ struct qp_source {
      * must not block nor call back. */
     bool (*pull_send)(struct qp *, struct swqe *wqe);
     bool (*pull_recv)(struct qp *, struct rwqe *wqe);
+
+    /* Copies the bus addresses of the 'n_pages' pages that 'page_list' of a
+     * WR_REG_MR names into 'pages'.  Called as the others, when the request is
+     * executed.  The request fails if this returns false or is NULL. */
+    bool (*read_pages)(struct qp *, uint64_t page_list, uint32_t n_pages,
+                       uint64_t pages[]);
 };
 
 struct qp_init {

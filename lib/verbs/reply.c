@@ -7,16 +7,13 @@
 #include <string.h>
 
 #include "transport/transport-provider.h"
+#include "verbs/cursor.h"
 #include "verbs/device-private.h"
-#include "verbs/mr-private.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
 #include "verbs/responder.h"
 #include "verbs/shadow.h"
 #include "verbs/wr.h"
-
-/* Pieces of memory that a segment may lie in, see requester.c. */
-#define MAX_IOV 64
 
 static inline struct lane *
 qp_lane(const struct qp *qp)
@@ -45,23 +42,31 @@ drop_first_reply(struct qp *qp)
     qp->resp.n_replies--;
 }
 
+/* As mr_find_remote(), but the QP must grant 'access', too.  Initializes
+ * 'holds'. */
+static inline const struct mr *
+find_region(const struct qp *qp, uint32_t rkey, uint64_t *addrp,
+            uint32_t length, uint32_t access, struct mr_holds *holds)
+{
+    mr_holds_init(holds);
+    return qp->attr.access & access
+           ? mr_find_remote(qp, rkey, addrp, length, access, holds) : NULL;
+}
+
 /* May the peer read what '*reth' names?  No bytes need no region. */
 static bool
 may_read(const struct qp *qp, const struct chan_reth *reth)
 {
-    struct mr_remote remote;
+    uint64_t addr = reth->va;
+    struct mr_holds holds;
 
-    if (!(qp->attr.access & ACCESS_REMOTE_READ)) {
-        return false;
+    if (!reth->length) {
+        return qp->attr.access & ACCESS_REMOTE_READ;
     }
-    if (reth->length) {
-        if (!mr_remote_begin(qp, reth->rkey, reth->va, reth->length,
-                             ACCESS_REMOTE_READ, &remote)) {
-            return false;
-        }
-        mr_remote_end(&remote);
-    }
-    return true;
+    bool ok = find_region(qp, reth->rkey, &addr, reth->length,
+                          ACCESS_REMOTE_READ, &holds) != NULL;
+    mr_holds_release(&holds);
+    return ok;
 }
 
 static void
@@ -105,23 +110,23 @@ accept_read(struct qp *qp, const struct transport_rx *rx, uint32_t *n_psnsp)
     return CHAN_ACK;
 }
 
-/* Executes an atomic operation on 'target', which is what 'remote' means, and
+/* Executes an atomic operation on 'target', which is at 'addr' of 'mr', and
  * returns the value before in '*resultp'.  Returns 0, or what a device says
  * that all atomic operations of the region are to be executed by. */
 static int
-execute_atomic(unsigned int op, const struct mr_remote *remote,
+execute_atomic(unsigned int op, const struct mr *mr, uint64_t addr,
                uint64_t *target, const struct chan_atomic_eth *eth,
                uint64_t *resultp)
 {
     bool add = op == CHAN_OP_FETCH_ADD;
     /* Acquire: pairs with the release in shadow_atomic_take(). */
     const struct shadow_mr *executor
-        = atomic_load_explicit(&remote->mr->executor, memory_order_acquire);
+        = atomic_load_explicit(&mr->executor, memory_order_acquire);
 
     if (PV_UNLIKELY(executor != NULL)) {
         return shadow_atomic(executor, add ? WR_ATOMIC_FETCH_AND_ADD
                                            : WR_ATOMIC_CMP_AND_SWP,
-                             remote->addr, add ? eth->swap_add : eth->compare,
+                             addr, add ? eth->swap_add : eth->compare,
                              eth->swap_add, resultp);
     } else if (add) {
         *resultp = __atomic_fetch_add(target, eth->swap_add,
@@ -141,27 +146,27 @@ atomic_on_memory(struct qp *qp, unsigned int op,
                  const struct chan_atomic_eth *eth, uint64_t *resultp)
 {
     unsigned int syndrome = CHAN_ACK;
-    struct mr_remote remote;
+    uint64_t addr = eth->va;
+    struct mr_holds holds;
     uint8_t *target;
+    const struct mr *mr = find_region(qp, eth->rkey, &addr, sizeof(uint64_t),
+                                      ACCESS_REMOTE_ATOMIC, &holds);
+    size_t n = mr ? mr_piece_at(mr, addr, sizeof(uint64_t), true, &target) : 0;
 
-    if (!(qp->attr.access & ACCESS_REMOTE_ATOMIC)
-        || !mr_remote_begin(qp, eth->rkey, eth->va, sizeof(uint64_t),
-                            ACCESS_REMOTE_ATOMIC, &remote)) {
-        return CHAN_NAK_ACCESS;
-    }
-    if (mr_piece_at(remote.mr, remote.addr, sizeof(uint64_t), &target)
-        < sizeof(uint64_t) || (uintptr_t) target % sizeof(uint64_t)) {
+    if (!n) {
+        syndrome = CHAN_NAK_ACCESS;
+    } else if (n < sizeof(uint64_t) || (uintptr_t) target % sizeof(uint64_t)) {
         syndrome = CHAN_NAK_OPERATIONAL;        /* Its iova is aligned, not
                                                  * it. */
     } else {
-        int error = execute_atomic(op, &remote, (uint64_t *) (void *) target,
+        int error = execute_atomic(op, mr, addr, (uint64_t *) (void *) target,
                                    eth, resultp);
         syndrome = !error ? CHAN_ACK
                    : error == EAGAIN
                    ? CHAN_RNR_NAK | (qp->attr.min_rnr_timer & 31)
                    : CHAN_NAK_OPERATIONAL;
     }
-    mr_remote_end(&remote);
+    mr_holds_release(&holds);
     return syndrome;
 }
 
@@ -272,25 +277,6 @@ reply_repeat(struct qp *qp, const struct transport_rx *rx,
     reply_run(qp, poller);
 }
 
-/* Finds the memory of the 'size' bytes at 'addr' of 'mr'.  Returns the number
- * of pieces in 'iov', 0 if they are too many. */
-static size_t
-gather(const struct mr *mr, uint64_t addr, uint32_t size,
-       struct transport_iov *iov)
-{
-    size_t n = 0;
-
-    for (; size; n++) {
-        if (n == MAX_IOV) {
-            return 0;
-        }
-        iov[n].size = mr_piece_at(mr, addr, size, &iov[n].base);
-        addr += iov[n].size;
-        size -= iov[n].size;
-    }
-    return n;
-}
-
 /* Returns the payload of the reply behind the oldest; 0: there is none. */
 static uint32_t
 next_length(const struct qp *qp)
@@ -308,23 +294,26 @@ static int
 send_memory(const struct qp *qp, struct transport_lane *t,
             const struct reply *reply, struct chan_hdr hdr, uint32_t size)
 {
-    struct transport_iov iov[MAX_IOV];
-    struct mr_remote remote;
+    struct transport_iov iov[CURSOR_MAX_IOV];
+    uint64_t addr = reply->va;
+    struct mr_holds holds;
+    struct cursor cursor;
+    size_t n;
+    const struct mr *mr = find_region(qp, reply->rkey, &addr, size,
+                                      ACCESS_REMOTE_READ, &holds);
 
-    if (!(qp->attr.access & ACCESS_REMOTE_READ)
-        || !mr_remote_begin(qp, reply->rkey, reply->va, size,
-                            ACCESS_REMOTE_READ, &remote)) {
+    if (!mr) {
         return EACCES;
     }
-    size_t n = gather(remote.mr, remote.addr, size, iov);
-    if (n && size >= CHAN_MAX_SEGMENT) {
-        t->rest = reply->left - size + next_length(qp);
+    cursor_init_range(&cursor, mr, addr, size, 0);
+    int error = cursor_gather(&cursor, size, iov, &n);
+    if (!error) {
+        if (size >= CHAN_MAX_SEGMENT) {
+            t->rest = reply->left - size + next_length(qp);
+        }
+        error = t->ops->send(t, hdr, NULL, 0, iov, n, size);
     }
-    int error = n ? t->ops->send(t, hdr, NULL, 0, iov, n, size) : EACCES;
-    if (PV_UNLIKELY(remote.mw) && t->unsent) {
-        t->ops->settle(t);      /* Once it is taken back nobody reads it. */
-    }
-    mr_remote_end(&remote);
+    cursor_release_sent(&holds, t);
     return error;
 }
 

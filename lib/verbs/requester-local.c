@@ -3,7 +3,7 @@
  */
 
 /* Work requests that the requester executes itself: binding a memory window,
- * and invalidating its key.
+ * registering a fast region, and invalidating the key of either.
  *
  * They are executed in their turn: after what was posted before has been sent
  * (with FENCE: after READs and atomic operations before have completed), and
@@ -16,10 +16,23 @@
 
 #include <errno.h>
 
+#include "verbs/mr-fast.h"
 #include "verbs/mw.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
 #include "verbs/requester.h"
+
+static int
+execute(struct qp *qp, const struct swqe *wqe)
+{
+    if (wqe->opcode == WR_BIND_MW) {
+        return mw_bind(qp, wqe);
+    } else if (wqe->opcode == WR_REG_MR) {
+        return mr_fast_register(qp, wqe);
+    }
+    int error = mr_fast_invalidate(qp, wqe->imm, false);
+    return error == ENOENT ? mw_invalidate(qp, wqe->imm) : error;
+}
 
 /* Executes 'wqe', a local one, the one at 'sent'.  Returns 0, or EKEYREJECTED
  * if it is to fail. */
@@ -29,8 +42,7 @@ requester_local_run(struct qp *qp, struct swqe *wqe, struct cq_poller *poller)
     struct requester *r = &qp->rqst;
 
     if (!(wqe->flags & WR_DONE)) {
-        int error = wqe->opcode == WR_BIND_MW ? mw_bind(qp, wqe)
-                                              : mw_invalidate(qp, wqe->imm);
+        int error = execute(qp, wqe);
         if (error) {
             return error;
         }

@@ -14,8 +14,8 @@
 
 #include "base/copy.h"
 #include "transport/transport-provider.h"
+#include "verbs/cursor.h"
 #include "verbs/device-private.h"
-#include "verbs/mr-private.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
 #include "verbs/requester.h"
@@ -40,22 +40,6 @@ requester_rd_may_start(const struct qp *qp, const struct swqe *wqe)
     return !r->n_rd || (!(wqe->flags & WR_FENCE)
                         && (!wqe_is_rd(wqe)
                             || r->n_rd < qp->attr.max_rd_atomic));
-}
-
-/* May 'qp' write to all of 'wqe''s memory? */
-static bool
-is_writable(const struct qp *qp, const struct swqe *wqe)
-{
-    for (unsigned int i = 0; i < wqe->n_sge; i++) {
-        const struct sge *sge = &wqe->sge[i];
-        const struct mr *mr = mr_lookup(qp->device, sge->lkey);
-        if (sge->length && (!mr || !mr_covers(mr, qp->pd, sge->addr,
-                                              sge->length,
-                                              ACCESS_LOCAL_WRITE))) {
-            return false;
-        }
-    }
-    return true;
 }
 
 static uint32_t
@@ -96,7 +80,7 @@ requester_rd_send(struct qp *qp, struct swqe *wqe)
     if (!qp->attr.max_rd_atomic) {
         return EINVAL;
     }
-    if (!is_writable(qp, wqe)) {
+    if (!cursor_check(qp->pd, wqe->sge, wqe->n_sge, ACCESS_LOCAL_WRITE)) {
         return EACCES;
     }
     unsigned int flags = CHAN_FIRST | CHAN_LAST
@@ -183,38 +167,29 @@ scatter(const struct qp *qp, const struct transport_rx *rx,
         const uint8_t *bytes, const struct swqe *wqe, uint32_t offset,
         uint32_t size)
 {
-    struct transport_lane *t = qp_lane(qp)->transport;
     uint32_t done = bytes ? 0 : rx->taken;
+    struct mr_holds holds;
+    struct cursor cursor;
+    int error = 0;
 
-    offset += done;
-    for (unsigned int i = 0; i < wqe->n_sge && done < size; i++) {
-        const struct sge *sge = &wqe->sge[i];
-        if (offset >= sge->length) {
-            offset -= sge->length;
-            continue;
-        }
-        const struct mr *mr = mr_lookup(qp->device, sge->lkey);
-        if (!mr || !mr_covers(mr, qp->pd, sge->addr, sge->length,
-                              ACCESS_LOCAL_WRITE)) {
-            return EACCES;
-        }
-        uint32_t n = sge->length - offset;
-        n = n < size - done ? n : size - done;
-        uint64_t addr = sge->addr + offset;
-        for (offset = 0; n; ) {
-            uint8_t *base;
-            uint32_t here = mr_piece_at(mr, addr, n, &base);
-            if (bytes) {
-                copy_large(base, bytes + done, here);
-            } else if (t->ops->copy(t, rx, done, base, here) < here) {
-                return EAGAIN;
-            }
-            addr += here;
-            done += here;
-            n -= here;
-        }
+    mr_holds_init(&holds);
+    cursor_init(&cursor, qp->pd, wqe->sge, wqe->n_sge, offset + done,
+                ACCESS_LOCAL_WRITE, &holds);
+    if (!bytes) {
+        error = cursor_place(&cursor, qp_lane(qp)->transport, rx, done, size);
     }
-    return 0;
+    while (bytes && done < size) {
+        uint8_t *base;
+        uint32_t n = cursor_next(&cursor, size - done, &base);
+        if (!n) {
+            error = EACCES;
+            break;
+        }
+        copy_large(base, bytes + done, n);
+        done += n;
+    }
+    mr_holds_release(&holds);
+    return error;
 }
 
 /* Takes the response 'rx' for 'wqe', whose first PSN is 'index' PSNs before

@@ -10,51 +10,29 @@
 #include <string.h>
 
 #include "transport/transport-provider.h"
-#include "verbs/mr-private.h"
+#include "verbs/cursor.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
 #include "verbs/turn.h"
 
 /* Finds the memory of bytes [offset, offset + size) of 'wqe''s payload.
- * Returns 0 and fills 'iov', '*np'; or EACCES if a key, a range or a right is
- * wrong. */
+ * Returns as cursor_gather().  Adds to 'holds', also on failure. */
 static int
 gather(const struct qp *qp, const struct swqe *wqe, uint32_t offset,
-       uint32_t size, struct transport_iov *iov, size_t *np)
+       uint32_t size, struct transport_iov *iov, size_t *np,
+       struct mr_holds *holds)
 {
-    size_t n = 0;
+    struct cursor cursor;
 
-    for (unsigned int i = 0; i < wqe->n_sge && size; i++) {
-        const struct sge *sge = &wqe->sge[i];
-        if (offset >= sge->length) {
-            offset -= sge->length;
-            continue;
-        }
-        const struct mr *mr = mr_lookup(qp->device, sge->lkey);
-        if (!mr || !mr_covers(mr, qp->pd, sge->addr, sge->length, 0)) {
-            return EACCES;
-        }
-        uint32_t here = sge->length - offset;
-        here = here < size ? here : size;
-        size -= here;
-        for (uint64_t addr = sge->addr + offset; here; n++) {
-            if (n == REQUESTER_MAX_IOV) {
-                return EACCES;
-            }
-            iov[n].size = mr_piece_at(mr, addr, here, &iov[n].base);
-            addr += iov[n].size;
-            here -= iov[n].size;
-        }
-        offset = 0;
-    }
-    *np = n;
-    return 0;
+    cursor_init(&cursor, qp->pd, wqe->sge, wqe->n_sge, offset, 0, holds);
+    return cursor_gather(&cursor, size, iov, np);
 }
 
-/* The common case of gather(): one SGE, all of it, in one extent. */
+/* The common case of gather(): one SGE, all of it, in one piece of an ordinary
+ * region. */
 static inline int
 gather_fast(const struct qp *qp, const struct swqe *wqe,
-            struct transport_iov *iov, size_t *np)
+            struct transport_iov *iov, size_t *np, struct mr_holds *holds)
 {
     *np = 1;
     if (wqe->flags & WR_INLINE) {
@@ -64,24 +42,25 @@ gather_fast(const struct qp *qp, const struct swqe *wqe,
     if (wqe->n_sge == 1) {
         const struct sge *sge = &wqe->sge[0];
         const struct mr *mr = mr_lookup(qp->device, sge->lkey);
-        if (!mr || !mr_covers(mr, qp->pd, sge->addr, sge->length, 0)) {
-            return EACCES;
-        }
-        iov[0].size = mr_piece_at(mr, sge->addr, sge->length, &iov[0].base);
-        if (iov[0].size == sge->length) {
-            return 0;
+        if (PV_LIKELY(mr
+                      && mr_covers(mr, qp->pd, sge->addr, sge->length, 0))) {
+            iov[0].size = mr_piece_at(mr, sge->addr, sge->length, false,
+                                      &iov[0].base);
+            if (iov[0].size == sge->length) {
+                return 0;
+            }
         }
     }
-    return gather(qp, wqe, 0, wqe->length, iov, np);
+    return gather(qp, wqe, 0, wqe->length, iov, np, holds);
 }
 
 /* Finds the memory of all of 'wqe''s payload: see gather().  'iov' has room
- * for REQUESTER_MAX_IOV. */
+ * for CURSOR_MAX_IOV. */
 int
 requester_gather(const struct qp *qp, const struct swqe *wqe,
-                 struct transport_iov *iov, size_t *np)
+                 struct transport_iov *iov, size_t *np, struct mr_holds *holds)
 {
-    return gather_fast(qp, wqe, iov, np);
+    return gather_fast(qp, wqe, iov, np, holds);
 }
 
 /* Returns whether keys, ranges and rights allow all of 'wqe''s payload to be
@@ -89,15 +68,7 @@ requester_gather(const struct qp *qp, const struct swqe *wqe,
 bool
 requester_may_read(const struct qp *qp, const struct swqe *wqe)
 {
-    for (unsigned int i = 0; i < wqe->n_sge && wqe->length; i++) {
-        const struct sge *sge = &wqe->sge[i];
-        const struct mr *mr = mr_lookup(qp->device, sge->lkey);
-        if (sge->length
-            && (!mr || !mr_covers(mr, qp->pd, sge->addr, sge->length, 0))) {
-            return false;
-        }
-    }
-    return true;
+    return cursor_check(qp->pd, wqe->sge, wqe->n_sge, 0);
 }
 
 static enum chan_op
@@ -137,12 +108,12 @@ put_ext(const struct swqe *wqe, enum chan_op op, unsigned int flags,
  * Returns as that does. */
 static inline int
 gather_segment(const struct qp *qp, const struct swqe *wqe, uint32_t size,
-               struct transport_iov *iov, size_t *np)
+               struct transport_iov *iov, size_t *np, struct mr_holds *holds)
 {
     if (PV_LIKELY(size == wqe->length)) {
-        return size ? gather_fast(qp, wqe, iov, np) : 0;
+        return size ? gather_fast(qp, wqe, iov, np, holds) : 0;
     }
-    return gather(qp, wqe, qp->rqst.sent_ofs, size, iov, np);
+    return gather(qp, wqe, qp->rqst.sent_ofs, size, iov, np, holds);
 }
 
 /* Returns the payload of the message that goes out behind the one at 'sent';
@@ -165,18 +136,22 @@ requester_send_segment(struct qp *qp, struct lane *lane, struct swqe *wqe,
                        uint32_t max_psns)
 {
     struct requester *r = &qp->rqst;
-    struct transport_iov iov[REQUESTER_MAX_IOV];
+    struct transport_iov iov[CURSOR_MAX_IOV];
+    struct mr_holds holds;
     uint8_t ext[CHAN_MAX_EXT];
     size_t n_iov = 0;
     uint32_t left = wqe->length - r->sent_ofs;
     uint32_t size = turn_segment_size(lane, &r->turn, left, max_psns);
-    int error = gather_segment(qp, wqe, size, iov, &n_iov);
 
+    mr_holds_init(&holds);
+    int error = gather_segment(qp, wqe, size, iov, &n_iov, &holds);
     if (PV_UNLIKELY(error) && size > CHAN_MAX_SEGMENT) {
+        mr_holds_release(&holds);
         size = CHAN_MAX_SEGMENT;        /* It has many pieces, perhaps. */
-        error = gather_segment(qp, wqe, size, iov, &n_iov);
+        error = gather_segment(qp, wqe, size, iov, &n_iov, &holds);
     }
     if (PV_UNLIKELY(error)) {
+        mr_holds_release(&holds);
         return error;
     }
     unsigned int flags = (r->sent_ofs ? 0 : CHAN_FIRST)
@@ -199,6 +174,7 @@ requester_send_segment(struct qp *qp, struct lane *lane, struct swqe *wqe,
     }
     error = lane->transport->ops->send(lane->transport, hdr, ext, ext_size,
                                        iov, n_iov, size);
+    cursor_release_sent(&holds, lane->transport);
     if (error) {
         return error;
     }

@@ -155,6 +155,7 @@ requester_complete(struct qp *qp, unsigned int status, uint32_t vendor_err,
         [WR_ATOMIC_FETCH_AND_ADD] = WC_FETCH_ADD,
         [WR_LOCAL_INV] = WC_LOCAL_INV,
         [WR_BIND_MW] = WC_BIND_MW,
+        [WR_REG_MR] = WC_REG_MR,
         [WR_MALFORMED] = WC_SEND,
     };
     struct requester *r = &qp->rqst;

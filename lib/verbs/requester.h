@@ -30,12 +30,9 @@
 #include "wire/chan-msg.h"
 
 struct cq_poller;
+struct mr_holds;
 struct transport_iov;
 struct transport_rx;
-
-/* Pieces of memory that a segment's payload may lie in: extents other than
- * a region's first and last have at least MR_MIN_EXTENT bytes. */
-#define REQUESTER_MAX_IOV 64
 
 /* Segments under way at most, half of half of what PSNs can tell apart. */
 #define REQUESTER_MAX_IN_FLIGHT (1 << 21)
@@ -59,7 +56,7 @@ void requester_start(struct qp *, uint32_t psn);
 
 /* requester-send.c */
 int requester_gather(const struct qp *, const struct swqe *,
-                     struct transport_iov *, size_t *np);
+                     struct transport_iov *, size_t *np, struct mr_holds *);
 bool requester_may_read(const struct qp *, const struct swqe *);
 int requester_send_segment(struct qp *, struct lane *, struct swqe *,
                            uint32_t max_psns);

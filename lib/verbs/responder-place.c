@@ -7,8 +7,8 @@
 
 #include "base/copy.h"
 #include "transport/transport-provider.h"
+#include "verbs/cursor.h"
 #include "verbs/device-private.h"
-#include "verbs/mr-private.h"
 #include "verbs/qp.h"
 #include "verbs/srq.h"
 
@@ -18,75 +18,42 @@ qp_transport(const struct qp *qp)
     return atomic_load_explicit(&qp->lane, memory_order_relaxed)->transport;
 }
 
-/* Copies 'size' bytes of the payload, from 'from' on, to 'mr' at 'addr'.
- * Returns 0, or EAGAIN if some of them have not come yet. */
-static int
-place_in_mr(struct transport_lane *t, const struct transport_rx *rx,
-            const struct mr *mr, uint64_t addr, uint32_t from, uint32_t size)
-{
-    while (size) {
-        uint8_t *base;
-        uint32_t n = mr_piece_at(mr, addr, size, &base);
-        if (PV_UNLIKELY(t->ops->copy(t, rx, from, base, n) < n)) {
-            return EAGAIN;
-        }
-        addr += n;
-        from += n;
-        size -= n;
-    }
-    return 0;
-}
-
 /* Scatters the payload of 'rx' to the receive 'rwqe', behind the bytes that
  * earlier segments of the message placed.
  *
- * Returns 0; EAGAIN, see above; EMSGSIZE if the receive is too short; EACCES
- * if we may not write where it points. */
+ * Returns 0; EAGAIN if some bytes have not come yet; EMSGSIZE if the receive
+ * is too short; EACCES if we may not write where it points. */
 int
 place_recv(struct qp *qp, const struct transport_rx *rx,
            const struct rwqe *rwqe)
 {
     const struct pd *pd = PV_UNLIKELY(qp->srq) ? qp->srq->pd : qp->pd;
     uint32_t offset = qp->resp.offset;
-    uint32_t done = rx->taken;
+    struct mr_holds holds;
+    struct cursor cursor;
 
     if (rx->length > rwqe->length || offset > rwqe->length - rx->length) {
         return EMSGSIZE;
     }
-    offset += done;
-    for (uint32_t i = 0; i < rwqe->n_sge && done < rx->length; i++) {
-        const struct sge *sge = &rwqe->sge[i];
-        if (offset >= sge->length) {
-            offset -= sge->length;
-            continue;
-        }
-        const struct mr *mr = mr_lookup(qp->device, sge->lkey);
-        if (!mr || !mr_covers(mr, pd, sge->addr, sge->length,
-                              ACCESS_LOCAL_WRITE)) {
-            return EACCES;
-        }
-        uint32_t n = sge->length - offset;
-        n = n < rx->length - done ? n : rx->length - done;
-        int error = place_in_mr(qp_transport(qp), rx, mr, sge->addr + offset,
-                                done, n);
-        if (PV_UNLIKELY(error)) {
-            return error;
-        }
-        done += n;
-        offset = 0;
-    }
-    return 0;
+    mr_holds_init(&holds);
+    cursor_init(&cursor, pd, rwqe->sge, rwqe->n_sge, offset + rx->taken,
+                ACCESS_LOCAL_WRITE, &holds);
+    int error = cursor_place(&cursor, qp_transport(qp), rx, rx->taken,
+                             rx->length);
+    mr_holds_release(&holds);
+    return error;
 }
 
-/* Finds the memory that the WRITE under way goes to, for the 'length' bytes
- * at 'va'.  Returns false if the peer has no right to write there. */
-static inline bool
-write_begin(const struct qp *qp, uint64_t va, uint32_t length,
-            struct mr_remote *remote)
+/* Finds the region that the WRITE under way goes to, for the 'length' bytes at
+ * '*vap'.  Initializes 'holds', and returns as mr_find_remote(). */
+static inline const struct mr *
+write_begin(const struct qp *qp, uint64_t *vap, uint32_t length,
+            struct mr_holds *holds)
 {
+    mr_holds_init(holds);
     return qp->attr.access & ACCESS_REMOTE_WRITE
-           && mr_remote_begin(qp, qp->resp.rkey, va, length,
-                              ACCESS_REMOTE_WRITE, remote);
+           ? mr_find_remote(qp, qp->resp.rkey, vap, length,
+                            ACCESS_REMOTE_WRITE, holds) : NULL;
 }
 
 /* May the peer write 'length' bytes at 'va', with the key of the WRITE under
@@ -94,34 +61,33 @@ write_begin(const struct qp *qp, uint64_t va, uint32_t length,
 bool
 place_may_write(const struct qp *qp, uint64_t va, uint32_t length)
 {
-    struct mr_remote remote;
+    struct mr_holds holds;
 
     if (!length) {
         return qp->attr.access & ACCESS_REMOTE_WRITE;
     }
-    bool ok = write_begin(qp, va, length, &remote);
-    if (PV_LIKELY(ok)) {
-        mr_remote_end(&remote);
-    }
+    bool ok = write_begin(qp, &va, length, &holds) != NULL;
+    mr_holds_release(&holds);
     return ok;
 }
 
 /* Returns how many bytes at the end of the range of 'length' > 0 bytes of
- * 'mr' that ends at 'end' are to be stored last, and where the range ends in
- * '*lastp'. */
-static uint32_t
-tail_size(const struct mr *mr, uint64_t end, uint32_t length,
-          uint8_t **lastp)
+ * 'mr' that ends at 'end' are to be stored last, and where they go in
+ * '*tailp'.  Returns 0 if the last byte cannot be written. */
+static inline uint32_t
+tail_size(const struct mr *mr, uint64_t end, uint32_t length, uint8_t **tailp)
 {
-    uint8_t *first, *last;
     uint32_t most = length < TRANSPORT_TAIL ? length : TRANSPORT_TAIL;
+    uint8_t *last;
 
-    mr_piece_at(mr, end - 1, 1, &last);
-    uint32_t n = copy_tail_size(last + 1 - most, most);
-    if (mr_piece_at(mr, end - n, n, &first) < n) {
-        n = 1;                  /* They lie in two extents. */
+    if (PV_UNLIKELY(!mr_piece_at(mr, end - 1, 1, true, &last))) {
+        return 0;
     }
-    *lastp = last + 1;
+    uint32_t n = copy_tail_size(last + 1 - most, most);
+    if (mr_piece_at(mr, end - n, n, true, tailp) < n) {
+        *tailp = last;          /* They lie in two pieces. */
+        return 1;
+    }
     return n;
 }
 
@@ -132,22 +98,24 @@ write_in_mr(struct transport_lane *t, const struct transport_rx *rx,
             const struct mr *mr, uint64_t va)
 {
     uint8_t tail[TRANSPORT_TAIL];
-    uint8_t *last;
+    struct cursor cursor;
+    uint8_t *to;
 
-    uint32_t n = tail_size(mr, va + rx->length, rx->length, &last);
+    uint32_t n = tail_size(mr, va + rx->length, rx->length, &to);
     uint32_t body = rx->length - n;
-    if (PV_UNLIKELY(rx->taken > body)) {
-        return EACCES;          /* Another region than when we began. */
+    if (PV_UNLIKELY(!n || rx->taken > body)) {
+        return EACCES;          /* Or another region than when we began. */
     }
-    int error = place_in_mr(t, rx, mr, va + rx->taken, rx->taken,
-                            body - rx->taken);
+    cursor_init_range(&cursor, mr, va + rx->taken, body - rx->taken,
+                      ACCESS_LOCAL_WRITE);
+    int error = cursor_place(&cursor, t, rx, rx->taken, body);
     if (PV_UNLIKELY(error)) {
         return error;
     }
     if (PV_UNLIKELY(t->ops->copy(t, rx, body, tail, n) < n)) {
         return EAGAIN;
     }
-    copy_tail(last - n, tail, n);
+    copy_tail(to, tail, n);
     return 0;
 }
 
@@ -157,12 +125,13 @@ write_in_mr(struct transport_lane *t, const struct transport_rx *rx,
 int
 place_write(struct qp *qp, const struct transport_rx *rx, uint64_t va)
 {
-    struct mr_remote remote;
+    struct mr_holds holds;
+    const struct mr *mr = write_begin(qp, &va, rx->length, &holds);
 
-    if (PV_UNLIKELY(!write_begin(qp, va, rx->length, &remote))) {
+    if (PV_UNLIKELY(!mr)) {
         return EACCES;
     }
-    int error = write_in_mr(qp_transport(qp), rx, remote.mr, remote.addr);
-    mr_remote_end(&remote);
+    int error = write_in_mr(qp_transport(qp), rx, mr, va);
+    mr_holds_release(&holds);
     return error;
 }

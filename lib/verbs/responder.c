@@ -9,6 +9,7 @@
 #include "transport/transport-provider.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
+#include "verbs/mr-fast.h"
 #include "verbs/mw.h"
 #include "verbs/pull.h"
 #include "verbs/qp.h"
@@ -197,15 +198,17 @@ take_recv(struct qp *qp)
 }
 
 /* Invalidates the key that the SEND with invalidate 'rx', the last segment,
- * names.  Returns false if the peer may not: only type 2 windows that are
- * bound to this QP can be (IBTA 9.4.1.1.3). */
+ * names.  Returns false if the peer may not: only fast regions of the QP's
+ * domain and type 2 windows that are bound to the QP can be (IBTA
+ * 9.4.1.1.3). */
 static bool
 invalidate(struct qp *qp, const struct transport_rx *rx)
 {
     uint32_t peer_rkey;
 
     memcpy(&peer_rkey, rx->ext, sizeof peer_rkey);
-    return !mw_invalidate(qp, peer_rkey);
+    int error = mr_fast_invalidate(qp, peer_rkey, true);
+    return !(error == ENOENT ? mw_invalidate(qp, peer_rkey) : error);
 }
 
 /* The payload of the SEND 'rx' could not be placed: 'error' is what

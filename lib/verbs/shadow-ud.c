@@ -9,6 +9,7 @@
 
 #include "base/copy.h"
 #include "transport/transport-provider.h"
+#include "verbs/cursor.h"
 #include "verbs/grh.h"
 #include "verbs/qp-private.h"
 #include "verbs/requester.h"
@@ -363,14 +364,17 @@ shadow_ah_end(struct shadow_lane *sl)
 static int
 copy_payload(const struct qp *qp, const struct swqe *wqe, uint8_t *p)
 {
-    struct transport_iov iov[REQUESTER_MAX_IOV];
+    struct transport_iov iov[CURSOR_MAX_IOV];
+    struct mr_holds holds;
     size_t n = 0;
-    int error = wqe->length ? ud_gather(qp, wqe, iov, &n) : 0;
 
+    mr_holds_init(&holds);
+    int error = wqe->length ? ud_gather(qp, wqe, iov, &n, &holds) : 0;
     for (size_t i = 0; i < n && !error; i++) {
         copy_large(p, iov[i].base, iov[i].size);
         p += iov[i].size;
     }
+    mr_holds_release(&holds);
     return error;
 }
 

@@ -32,7 +32,8 @@ place(const struct qp *qp, const uint8_t *body, uint32_t length)
     uint8_t *base;
     if (PV_UNLIKELY(!mr || !mr_covers(mr, qp->pd, sge->addr, sge->length,
                                       ACCESS_LOCAL_WRITE)
-                    || mr_piece_at(mr, sge->addr, length, &base) != length)) {
+                    || mr_piece_at(mr, sge->addr, length, true, &base)
+                       != length)) {
         return NULL;
     }
     copy_small(base, body, length);

@@ -80,7 +80,8 @@ shortcut_fill(const struct qp *qp, struct swqe *wqe, unsigned int flags,
     uint8_t *base;
     if (PV_UNLIKELY(!mr || !qp->rqst.wq.max_sge
                     || !mr_covers(mr, qp->pd, sge->addr, length, 0)
-                    || mr_piece_at(mr, sge->addr, length, &base) != length)) {
+                    || mr_piece_at(mr, sge->addr, length, false, &base)
+                       != length)) {
         return false;
     }
     copy_small(body, base, length);

@@ -16,6 +16,7 @@
 #include "verbs/ud.h"
 #include "verbs/wr.h"
 
+struct mr_holds;
 struct shadow_ah;
 
 /* A work request's Q_Key with this bit stands for the QP's own (IBTA
@@ -84,7 +85,7 @@ ud_qkey_of(const struct qp *qp, const struct swqe *wqe)
 struct ud_dest *ud_dest_lookup(struct ud *, const struct wr_address *);
 struct ud_dest *ud_dest_get(struct ud *, const struct wr_address *);
 int ud_gather(const struct qp *, const struct swqe *, struct transport_iov *,
-              size_t *np);
+              size_t *np, struct mr_holds *);
 void ud_stop_waiting(struct qp *, struct lane *held);
 void ud_dest_ask(struct ud *, struct ud_dest *);
 void ud_dest_free_all(struct ud *);

@@ -14,9 +14,9 @@
 #include "transport/transport-provider.h"
 #include "verbs/ah.h"
 #include "verbs/cq.h"
+#include "verbs/cursor.h"
 #include "verbs/device-private.h"
 #include "verbs/grh.h"
-#include "verbs/mr-private.h"
 #include "verbs/pull.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
@@ -119,25 +119,23 @@ scatter(const struct qp *qp, const struct datagram *d,
     const struct pd *pd = PV_UNLIKELY(qp->srq) ? qp->srq->pd : qp->pd;
     uint32_t size = GRH_SIZE + d->length;
     uint32_t done = 0;
+    struct mr_holds holds;
+    struct cursor cursor;
 
-    for (uint32_t i = 0; i < rwqe->n_sge && done < size; i++) {
-        const struct sge *sge = &rwqe->sge[i];
-        const struct mr *mr = mr_lookup(qp->device, sge->lkey);
-        if (!mr || !mr_covers(mr, pd, sge->addr, sge->length,
-                              ACCESS_LOCAL_WRITE)) {
-            return EACCES;
+    mr_holds_init(&holds);
+    cursor_init(&cursor, pd, rwqe->sge, rwqe->n_sge, 0, ACCESS_LOCAL_WRITE,
+                &holds);
+    while (done < size) {
+        uint8_t *base;
+        uint32_t n = cursor_next(&cursor, size - done, &base);
+        if (PV_UNLIKELY(!n)) {
+            break;
         }
-        uint32_t left = sge->length < size - done ? sge->length : size - done;
-        for (uint64_t addr = sge->addr; left; ) {
-            uint8_t *base;
-            uint32_t n = mr_piece_at(mr, addr, left, &base);
-            copy_out(d, done, base, n);
-            addr += n;
-            done += n;
-            left -= n;
-        }
+        copy_out(d, done, base, n);
+        done += n;
     }
-    return 0;
+    mr_holds_release(&holds);
+    return done < size ? EACCES : 0;
 }
 
 /* Completes the receive 'rwqe' of 'qp', which take_recv() returned. */

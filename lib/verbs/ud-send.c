@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "transport/transport-provider.h"
 #include "verbs/ah.h"
+#include "verbs/cursor.h"
 #include "verbs/device-private.h"
 #include "verbs/pull.h"
 #include "verbs/qp.h"
@@ -121,33 +122,38 @@ keep_payloads(struct qp *qp)
     }
     for (; ud->kept && ud->kept_to != r->head; ud->kept_to++) {
         struct swqe *wqe = sq_entry(qp, ud->kept_to);
-        struct transport_iov iov[REQUESTER_MAX_IOV];
+        struct transport_iov iov[CURSOR_MAX_IOV];
+        struct mr_holds holds;
         size_t n = 0;
 
         if (wqe->flags & WR_INLINE || wqe->opcode == WR_MALFORMED
-            || !wqe->length || requester_gather(qp, wqe, iov, &n)) {
+            || !wqe->length) {
             continue;
         }
-        uint8_t *to = kept_payload(qp, wqe);
-        for (size_t i = 0; i < n; i++) {
-            memcpy(to, iov[i].base, iov[i].size);
-            to += iov[i].size;
+        mr_holds_init(&holds);
+        if (!requester_gather(qp, wqe, iov, &n, &holds)) {
+            uint8_t *to = kept_payload(qp, wqe);
+            for (size_t i = 0; i < n; i++) {
+                memcpy(to, iov[i].base, iov[i].size);
+                to += iov[i].size;
+            }
+            wqe->flags |= WR_KEPT;
         }
-        wqe->flags |= WR_KEPT;
+        mr_holds_release(&holds);
     }
 }
 
 /* Finds the memory of 'wqe''s payload, as requester_gather() does. */
 int
 ud_gather(const struct qp *qp, const struct swqe *wqe,
-          struct transport_iov *iov, size_t *np)
+          struct transport_iov *iov, size_t *np, struct mr_holds *holds)
 {
     if (PV_UNLIKELY(wqe->flags & WR_KEPT)) {
         iov[0] = (struct transport_iov) { kept_payload(qp, wqe), wqe->length };
         *np = 1;
         return 0;
     }
-    return requester_gather(qp, wqe, iov, np);
+    return requester_gather(qp, wqe, iov, np, holds);
 }
 
 /* Puts 'wqe' into 'lane', which is held.  Returns 0, EAGAIN if there is no
@@ -155,13 +161,16 @@ ud_gather(const struct qp *qp, const struct swqe *wqe,
 static int
 transmit(struct qp *qp, struct lane *lane, const struct swqe *wqe)
 {
-    struct transport_iov iov[REQUESTER_MAX_IOV];
+    struct transport_iov iov[CURSOR_MAX_IOV];
     struct requester *r = &qp->rqst;
     bool imm = wqe->opcode == WR_SEND_WITH_IMM;
     size_t n_iov = 0;
-    int error = wqe->length ? ud_gather(qp, wqe, iov, &n_iov) : 0;
+    struct mr_holds holds;
 
+    mr_holds_init(&holds);
+    int error = wqe->length ? ud_gather(qp, wqe, iov, &n_iov, &holds) : 0;
     if (PV_UNLIKELY(error)) {
+        mr_holds_release(&holds);
         return error;
     }
     struct chan_deth deth = {
@@ -188,6 +197,7 @@ transmit(struct qp *qp, struct lane *lane, const struct swqe *wqe)
         lane->sent_last = true;
         lane_settle(lane);      /* It completes: the bytes are on their way. */
     }
+    mr_holds_release(&holds);
     return error;
 }
 

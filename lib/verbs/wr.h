@@ -38,6 +38,7 @@ enum wr_opcode {                /* As enum ibv_wr_opcode. */
     WR_BIND_MW = 8,
     WR_SEND_WITH_INV = 9,
 
+    WR_REG_MR = 12,             /* The core's: see mr-fast.h. */
     WR_MALFORMED = 15,          /* The core's: see pull.h. */
 };
 
@@ -70,7 +71,10 @@ struct wr_address {
 };
 
 /* A send queue's entry.  The front end fills the first group between
- * sq_next() and sq_commit(); the entry stays until the request completed. */
+ * sq_next() and sq_commit(); the entry stays until the request completed.
+ *
+ * WR_REG_MR has the key with its new tag in 'rkey', the iova in 'remote_addr',
+ * the size in 'mw_length' and the number of pages in 'imm'. */
 struct swqe {
     uint64_t wr_id;
     union {
@@ -102,7 +106,11 @@ struct swqe {
                     uint32_t mw_access; /* ...and the window's
                                          * access_flags. */
                 };
+                uint64_t page_list;     /* WR_REG_MR: for read_pages() of the
+                                         * QP's source. */
             };
+            uint16_t reg_access;        /* WR_REG_MR: enum access_flags. */
+            uint8_t page_shift;         /* WR_REG_MR: log2 of a page's size. */
         };
         struct wr_address to;   /* UD. */
     };
@@ -152,6 +160,7 @@ enum wc_opcode {                /* As enum ibv_wc_opcode. */
     WC_FETCH_ADD = 4,
     WC_BIND_MW = 5,
     WC_LOCAL_INV = 6,
+    WC_REG_MR = 16,             /* The core's: libibverbs has none. */
     WC_RECV = 1 << 7,
     WC_RECV_RDMA_WITH_IMM = (1 << 7) + 1,
 };

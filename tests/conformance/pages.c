@@ -233,7 +233,7 @@ check_lookup(struct conf_ep *ep, size_t n, bool pages, bool near)
         size_t at = k < 2 ? (k ? size - 1 : 0) : rnd(size);
         size_t length = 1 + rnd(size - at), offset = at, i = 0;
         uint8_t *base;
-        size_t got = mr_piece_at(mr, 0x7000 + at, length, &base);
+        size_t got = mr_piece_at(mr, 0x7000 + at, length, false, &base);
         while (offset >= extents[i].size) {
             offset -= extents[i++].size;
         }

@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef VERBS_CURSOR_H
+#define VERBS_CURSOR_H 1
+
+/* A cursor over SGEs and regions.
+ * ===============================
+ *
+ * A cursor turns a scatter/gather list, or a range that a peer names, into
+ * contiguous pieces of this process's memory.  It checks the key, the range
+ * and the rights of an SGE when it reaches the SGE, and it hides how the
+ * region is built: from extents, from a guest's pages, or from the whole bus.
+ * Any piece can fail, because a guest's bus has holes and read-only ranges.
+ *
+ * Place: the requester, the responder and UD use it for each payload.  It is
+ * inline so that the compiler keeps it in registers.
+ *
+ * Thread-safety: the caller holds a lane, or a UD QP's 'rx_lock'.  Pieces are
+ * valid until the caller releases that lock or the cursor's holds (see
+ * mr-private.h), whichever comes first.
+ *
+ * Trust: the SGEs are private copies with a guest's values.
+ *
+ * Example:
+ *
+ *     mr_holds_init(&holds);
+ *     cursor_init(&cursor, pd, wqe->sge, wqe->n_sge, offset, access, &holds);
+ *     while (size && (n = cursor_next(&cursor, size, &base))) {
+ *         ...copy 'n' bytes at 'base'...
+ *         size -= n;
+ *     }
+ *     mr_holds_release(&holds);
+ *     return size ? EACCES : 0;
+ */
+
+#include <errno.h>
+
+#include "transport/transport-provider.h"
+#include "verbs/mr-private.h"
+#include "verbs/wr.h"
+
+/* The most pieces that cursor_gather() returns.  CHAN_MAX_SEGMENT bytes always
+ * fit: each SGE adds at most two partial pages to the whole ones. */
+#define CURSOR_MAX_IOV 64
+_Static_assert(CHAN_MAX_SEGMENT / MR_PAGE_SIZE + 2 * WR_MAX_SGE
+               <= CURSOR_MAX_IOV, "a segment over scattered pages must fit");
+
+struct cursor {
+    const struct pd *pd;        /* The domain that the keys must be in. */
+    uint32_t access;            /* The rights that the regions must have. */
+    struct mr_holds *holds;     /* Receives the fast regions entered. */
+
+    const struct sge *sge;      /* The next SGE to open. */
+    uint32_t n_sge;             /* SGEs from 'sge' on. */
+    uint32_t skip;              /* Bytes to pass over from 'sge' on. */
+
+    const struct mr *mr;        /* The region of the open range. */
+    uint64_t addr;              /* The next byte, in the iova space of 'mr'. */
+    uint32_t left;              /* Bytes left in the open range. */
+};
+
+/* Places 'cursor' 'offset' bytes into the 'n_sge' SGEs at 'sge', whose regions
+ * must be in 'pd' and grant 'access': 0 to read, ACCESS_LOCAL_WRITE to
+ * write. */
+static inline void
+cursor_init(struct cursor *cursor, const struct pd *pd, const struct sge *sge,
+            uint32_t n_sge, uint32_t offset, uint32_t access,
+            struct mr_holds *holds)
+{
+    *cursor = (struct cursor) { .pd = pd, .access = access, .holds = holds,
+                                .sge = sge, .n_sge = n_sge, .skip = offset };
+}
+
+/* Places 'cursor' on the 'length' bytes at 'addr' of 'mr', which the caller
+ * has checked.  'access' is as for cursor_init(). */
+static inline void
+cursor_init_range(struct cursor *cursor, const struct mr *mr, uint64_t addr,
+                  uint32_t length, uint32_t access)
+{
+    *cursor = (struct cursor) { .access = access, .mr = mr, .addr = addr,
+                                .left = length };
+}
+
+/* Opens the next SGE that has bytes to offer.  Returns false if there is none,
+ * or if its key, range or rights are wrong. */
+static inline bool
+cursor_open_sge(struct cursor *cursor)
+{
+    while (cursor->n_sge) {
+        const struct sge *sge = cursor->sge++;
+
+        cursor->n_sge--;
+        if (PV_LIKELY(cursor->skip < sge->length)) {
+            cursor->mr = mr_find_local(cursor->pd, sge, cursor->access,
+                                       cursor->holds);
+            cursor->addr = sge->addr + cursor->skip;
+            cursor->left = sge->length - cursor->skip;
+            cursor->skip = 0;
+            return cursor->mr != NULL;
+        }
+        cursor->skip -= sge->length;
+    }
+    return false;
+}
+
+/* Returns the size of the next piece, at most 'max' > 0 bytes, and stores its
+ * location in '*basep'.  Returns 0 for a protection error or at the end of the
+ * list; the cursor must not be used after that. */
+static inline __attribute__((always_inline)) uint32_t
+cursor_next(struct cursor *cursor, uint32_t max, uint8_t **basep)
+{
+    if (!cursor->left && PV_UNLIKELY(!cursor_open_sge(cursor))) {
+        return 0;
+    }
+    uint32_t n = mr_piece_at(cursor->mr, cursor->addr,
+                             max < cursor->left ? max : cursor->left,
+                             cursor->access != 0, basep);
+    cursor->addr += n;
+    cursor->left -= n;
+    return n;
+}
+
+/* Stores the pieces of the next 'size' bytes in 'iov', which has room for
+ * CURSOR_MAX_IOV, and their number in '*np'.  Returns 0, or EACCES for a
+ * protection error or too many pieces. */
+static inline __attribute__((always_inline)) int
+cursor_gather(struct cursor *cursor, uint32_t size, struct transport_iov *iov,
+              size_t *np)
+{
+    size_t n = 0;
+
+    for (; size; n++) {
+        uint32_t here = n < CURSOR_MAX_IOV
+                        ? cursor_next(cursor, size, &iov[n].base) : 0;
+        if (PV_UNLIKELY(!here)) {
+            return EACCES;
+        }
+        iov[n].size = here;
+        size -= here;
+    }
+    *np = n;
+    return 0;
+}
+
+/* Copies bytes ['from', 'to') of the payload of 'rx' from 't' to the cursor.
+ * Returns 0, EACCES for a protection error, or EAGAIN if some of the bytes
+ * have not arrived yet. */
+static inline __attribute__((always_inline)) int
+cursor_place(struct cursor *cursor, struct transport_lane *t,
+             const struct transport_rx *rx, uint32_t from, uint32_t to)
+{
+    while (from < to) {
+        uint8_t *base;
+        uint32_t n = cursor_next(cursor, to - from, &base);
+
+        if (PV_UNLIKELY(!n)) {
+            return EACCES;
+        }
+        if (PV_UNLIKELY(t->ops->copy(t, rx, from, base, n) < n)) {
+            return EAGAIN;
+        }
+        from += n;
+    }
+    return 0;
+}
+
+/* Returns whether the keys, ranges and rights of the 'n_sge' SGEs at 'sge'
+ * allow 'access' to a QP of 'pd'.  Holes in a bus are not looked for. */
+static inline bool
+cursor_check(const struct pd *pd, const struct sge *sge, uint32_t n_sge,
+             uint32_t access)
+{
+    struct mr_holds holds;
+    bool ok = true;
+
+    mr_holds_init(&holds);
+    for (uint32_t i = 0; i < n_sge && ok; i++) {
+        ok = !sge[i].length || mr_find_local(pd, &sge[i], access, &holds);
+    }
+    mr_holds_release(&holds);
+    return ok;
+}
+
+/* Releases 'holds' after their pieces were passed to the send() of 't'.  A
+ * stream may still point to them, and an invalidation on another lane cannot
+ * reach it, so the stream lets go of them first. */
+static inline void
+cursor_release_sent(struct mr_holds *holds, struct transport_lane *t)
+{
+    if (PV_UNLIKELY(holds->n)) {
+        if (t->unsent) {
+            t->ops->settle(t);
+        }
+        mr_holds_release(holds);
+    }
+}
+
+#endif /* lib/verbs/cursor.h */

@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "verbs/mr-fast.h"
+
+#include <errno.h>
+#include <sched.h>
+#include <stdlib.h>
+
+#include "verbs/mr-private.h"
+
+#define RIGHTS (ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE | ACCESS_REMOTE_READ \
+                | ACCESS_REMOTE_ATOMIC)
+
+/* Log2 of the largest page that a registration may name. */
+#define MAX_PAGE_SHIFT 30
+
+struct mr_fast {
+    size_t max_pages;           /* Room in 'pages'; immutable. */
+    struct spinlock lock;       /* Serializes changes of state. */
+    _Atomic bool valid;         /* The region is bound and may be entered. */
+    _Atomic uint32_t n_inside;  /* Accesses in progress. */
+
+    /* Written with 'lock' held while the region is free. */
+    struct mr *binding;         /* Key, range and rights as bound last. */
+    uint64_t pages[];           /* The page list of 'binding'. */
+};
+
+/* Returns the state of 'mr', a new fast region that can be bound to up to
+ * 'max_pages' pages, or NULL if there is no memory. */
+struct mr_fast *
+mr_fast_create(const struct mr *mr, size_t max_pages)
+{
+    struct mr_fast *fast = calloc(1, sizeof *fast
+                                     + max_pages * sizeof fast->pages[0]);
+    struct mr *binding = calloc(1, sizeof *binding);
+
+    if (!fast || !binding) {
+        free(binding);
+        free(fast);
+        return NULL;
+    }
+    binding->pd = mr->pd;
+    binding->kind = MR_PAGES;
+    binding->bus = mr->bus;
+    binding->pages = fast->pages;
+    fast->max_pages = max_pages;
+    fast->binding = binding;
+    spin_init(&fast->lock);
+    return fast;
+}
+
+/* Frees 'fast', which no lane can reach any more; takes NULL. */
+void
+mr_fast_destroy(struct mr_fast *fast)
+{
+    if (fast) {
+        free(fast->binding);
+        free(fast);
+    }
+}
+
+/* Returns the fast region of 'pd' that has the index of 'key', or NULL. */
+static struct mr_fast *
+lookup(const struct pd *pd, uint32_t key)
+{
+    const struct mr *mr = id_table_use(&pd->device->keys, key >> 8);
+
+    return mr && mr->pd == pd ? mr->fast : NULL;
+}
+
+/* Binds 'fast', which is free and locked, as 'wqe' of 'qp' says.  Returns
+ * false if the request or its page list is invalid. */
+static bool
+bind_pages(struct mr_fast *fast, struct qp *qp, const struct swqe *wqe)
+{
+    struct mr *binding = fast->binding;
+    uint32_t n_pages = wqe->imm;
+
+    if (n_pages > fast->max_pages
+        || wqe->page_shift < MR_PAGE_SHIFT || wqe->page_shift > MAX_PAGE_SHIFT
+        || wqe->reg_access & ACCESS_ZERO_BASED
+        || !qp->source || !qp->source->read_pages
+        || !qp->source->read_pages(qp, wqe->page_list, n_pages, fast->pages)
+        || !mr_pages_are_valid(fast->pages, n_pages, wqe->page_shift,
+                               wqe->remote_addr, wqe->mw_length)) {
+        return false;
+    }
+    binding->key = wqe->rkey;
+    binding->access = wqe->reg_access & RIGHTS;
+    binding->iova = wqe->remote_addr;
+    binding->size = wqe->mw_length;
+    binding->shift = wqe->page_shift;
+    binding->skip = binding->iova % (UINT64_C(1) << binding->shift);
+
+    /* Publishes the binding: pairs with the load in mr_fast_enter(). */
+    atomic_store(&fast->valid, true);
+    return true;
+}
+
+/* Executes 'wqe', a WR_REG_MR of 'qp'.  Returns 0, or EKEYREJECTED if the key
+ * is not that of a free fast region in the QP's domain, or if the request is
+ * invalid.  The region keeps its state on failure. */
+int
+mr_fast_register(struct qp *qp, const struct swqe *wqe)
+{
+    struct mr_fast *fast = lookup(qp->pd, wqe->rkey);
+
+    if (!fast) {
+        return EKEYREJECTED;
+    }
+    spin_lock(&fast->lock);
+    bool ok = !atomic_load(&fast->valid) && bind_pages(fast, qp, wqe);
+    spin_unlock(&fast->lock);
+    return ok ? 0 : EKEYREJECTED;
+}
+
+/* Makes 'fast', which is locked, free, and waits for accesses in progress. */
+static void
+close_and_drain(struct mr_fast *fast)
+{
+    /* Store, then load: pairs with the reverse order in mr_fast_enter(). */
+    atomic_store(&fast->valid, false);
+    for (unsigned int i = 1; atomic_load(&fast->n_inside); i++) {
+        if (i % 128) {
+            spin_pause();
+        } else {
+            sched_yield();
+        }
+    }
+}
+
+/* Invalidates 'key' for 'qp', or for its peer if 'by_peer'.  The tag must be
+ * the one bound last.  The owner may also invalidate a free region under any
+ * tag, because Linux advances the tag before it posts a registration and may
+ * then never post it.
+ *
+ * Returns 0; ENOENT if the index is not that of a fast region in the QP's
+ * domain; EKEYREJECTED for a wrong tag. */
+int
+mr_fast_invalidate(const struct qp *qp, uint32_t key, bool by_peer)
+{
+    struct mr_fast *fast = lookup(qp->pd, key);
+    int error = 0;
+
+    if (!fast) {
+        return ENOENT;
+    }
+    spin_lock(&fast->lock);
+    if (fast->binding->key == key) {
+        close_and_drain(fast);
+    } else if (by_peer || atomic_load(&fast->valid)) {
+        error = EKEYREJECTED;
+    }
+    spin_unlock(&fast->lock);
+    return error;
+}
+
+/* Returns the binding of the valid fast region with 'key' if it grants a QP of
+ * 'pd' 'access' to the 'length' bytes at 'addr', and adds the region to
+ * 'holds'.  Otherwise returns NULL. */
+const struct mr *
+mr_fast_enter(const struct pd *pd, uint32_t key, uint64_t addr,
+              uint64_t length, uint32_t access, struct mr_holds *holds)
+{
+    struct mr_fast *fast = lookup(pd, key);
+
+    /* The first test of 'valid' keeps a stream of refused accesses from
+     * delaying close_and_drain(). */
+    if (!fast || !atomic_load(&fast->valid) || holds->n == MR_MAX_HOLDS) {
+        return NULL;
+    }
+    /* Add, then load: pairs with the reverse order in close_and_drain(). */
+    atomic_fetch_add(&fast->n_inside, 1);
+    if (atomic_load(&fast->valid) && fast->binding->key == key
+        && mr_covers(fast->binding, pd, addr, length, access)) {
+        holds->counts[holds->n++] = &fast->n_inside;
+        return fast->binding;
+    }
+    atomic_fetch_sub(&fast->n_inside, 1);
+    return NULL;
+}
