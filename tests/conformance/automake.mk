@@ -47,6 +47,7 @@ CONFORMANCE_SOURCES = \
 	lib/transport/dummy.c \
 	lib/transport/dummy.h \
 	tests/conformance/agent.c \
+	tests/conformance/bus.c \
 	tests/conformance/conf-lanes.c \
 	tests/conformance/conf-mw.c \
 	tests/conformance/conf-mw.h \
