@@ -11,7 +11,11 @@ utilities_pvrdma_run_CFLAGS = $(AM_CFLAGS)
 utilities_pvrdma_run_SOURCES = \
 	utilities/elf-info.c \
 	utilities/elf-info.h \
-	utilities/pvrdma-run.c
+	utilities/port-dir.c \
+	utilities/port-dir.h \
+	utilities/pvrdma-run.c \
+	utilities/tool.c \
+	utilities/tool.h
 
 bin_PROGRAMS += utilities/pvrdma-ctl
 utilities_pvrdma_ctl_CPPFLAGS = $(AGENT_CPPFLAGS) \

@@ -10,15 +10,15 @@
  * dynamic linker does not preload into) is an error here. */
 
 #include "elf-info.h"
+#include "port-dir.h"
+#include "tool.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <getopt.h>
 #include <grp.h>
 #include <libgen.h>
 #include <limits.h>
 #include <pwd.h>
-#include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -53,131 +53,10 @@ static const char usage_text[] =
     "With neither, the only port that there is.  Ports are looked up in\n"
     "$PVRDMA_RUNDIR, else $OVS_RUNDIR, else " PVRDMA_DEFAULT_RUNDIR ".\n";
 
-static void fatal(int status, const char *format, ...)
-    __attribute__((format(printf, 2, 3), noreturn));
-
-static void
-fatal(int status, const char *format, ...)
-{
-    va_list args;
-
-    va_start(args, format);
-    fputs("pvrdma-run: ", stderr);
-    vfprintf(stderr, format, args);
-    fputc('\n', stderr);
-    va_end(args);
-    exit(status);
-}
-
-/* Returns a new string; ends the program where there is no memory. */
-static char *xasprintf(const char *format, ...)
-    __attribute__((format(printf, 1, 2)));
-
-static char *
-xasprintf(const char *format, ...)
-{
-    va_list args;
-    char *string;
-
-    va_start(args, format);
-    if (vasprintf(&string, format, args) < 0) {
-        fatal(EXIT_OURS, "out of memory");
-    }
-    va_end(args);
-    return string;
-}
+const char tool_name[] = "pvrdma-run";
+const int tool_failure = EXIT_OURS;
 
 /* --- Ports --- */
-
-static const char *
-run_dir(void)
-{
-    static const char *const names[] = { "PVRDMA_RUNDIR", "OVS_RUNDIR" };
-
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        const char *value = getenv(names[i]);
-
-        if (value && value[0]) {
-            return value;
-        }
-    }
-    return PVRDMA_DEFAULT_RUNDIR;
-}
-
-/* Returns the names of the ports there are, sorted, and their number in
- * '*np'.  Ends the program if the directory of ports cannot be read. */
-static struct dirent **
-list_ports(int *np)
-{
-    char *dir = xasprintf("%s/pvrdma", run_dir());
-    struct dirent **all = NULL;
-    int n = scandir(dir, &all, NULL, alphasort);
-    int n_ports = 0;
-
-    if (n < 0 && errno != ENOENT) {
-        fatal(EXIT_OURS, "%s: %s", dir, strerror(errno));
-    }
-    for (int i = 0; i < n; i++) {
-        char *path = xasprintf("%s/%s", dir, all[i]->d_name);
-        struct stat st;
-
-        if (all[i]->d_name[0] != '.' && !stat(path, &st)
-            && S_ISDIR(st.st_mode)) {
-            all[n_ports++] = all[i];
-        }
-        free(path);
-    }
-    free(dir);
-    *np = n_ports;
-    return all;
-}
-
-/* Returns "p1, p2", or what to do where there is no port. */
-static char *
-format_ports(void)
-{
-    int n;
-    struct dirent **ports = list_ports(&n);
-    char *text = n ? xasprintf("ports there: ") :
-        xasprintf("there is none in %s/pvrdma; is ovs-pvrdmad running, and "
-                  "has a bridge an interface of type pvrdma?", run_dir());
-
-    for (int i = 0; i < n; i++) {
-        char *longer = xasprintf("%s%s%s", text, i ? ", " : "",
-                                 ports[i]->d_name);
-        free(text);
-        text = longer;
-    }
-    return text;
-}
-
-static char *
-port_dir(const char *name)
-{
-    struct stat st;
-
-    if (!name[0] || name[0] == '.' || strchr(name, '/')) {
-        fatal(EXIT_OURS, "\"%s\" is no port name", name);
-    }
-    char *dir = xasprintf("%s/pvrdma/%s", run_dir(), name);
-    if (stat(dir, &st) && errno == ENOENT) {
-        fatal(EXIT_OURS, "no port %s: %s", name, format_ports());
-    }
-    return dir;
-}
-
-static char *
-only_port_dir(void)
-{
-    int n;
-    struct dirent **ports = list_ports(&n);
-
-    if (n != 1) {
-        fatal(EXIT_OURS, "%s: %s", n ? "name a port with --port" : "no port",
-              format_ports());
-    }
-    return port_dir(ports[0]->d_name);
-}
 
 /* Says who may open 'path', which we may not. */
 static void
@@ -437,13 +316,13 @@ parse_options(int argc, char *argv[])
         } else if (n_dirs == MAX_PORTS) {
             fatal(EXIT_OURS, "more than %d ports", MAX_PORTS);
         }
-        dirs[n_dirs++] = c == 'p' ? port_dir(optarg) : optarg;
+        dirs[n_dirs++] = c == 'p' ? port_dir_find(optarg) : optarg;
     }
     if (optind == argc) {
         fatal(EXIT_OURS, "no command; try pvrdma-run --help");
     }
     if (!n_dirs) {
-        dirs[n_dirs++] = only_port_dir();
+        dirs[n_dirs++] = port_dir_find_only();
     }
     for (int i = 0; i < n_dirs; i++) {
         add_port(&list, dirs[i]);
