@@ -322,8 +322,11 @@ background_start(struct device *device)
     background_watch(device, device->kick_fd, &device->kick_fd);
     background_watch(device, device->attach.fd, &device->attach);
 
-    /* The program's signals are for its own threads. */
+    /* The program's signals are for its own threads.  But a fault goes to the
+     * thread that caused it, and kills the process if it is blocked there. */
     sigfillset(&all);
+    sigdelset(&all, SIGBUS);
+    sigdelset(&all, SIGSYS);
     pthread_sigmask(SIG_SETMASK, &all, &old);
     int error = pthread_create(&device->thread, NULL, background_main,
                                device);
