@@ -2,12 +2,15 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 
 EXTRA_DIST += \
+	.clang-tidy \
 	build-aux/check-includes \
 	build-aux/check-packages \
 	build-aux/check-proof \
 	build-aux/check-schema \
 	build-aux/check-style \
 	build-aux/count-tests \
+	build-aux/lint \
+	build-aux/lint-exempt \
 	build-aux/show-failed \
 	build-aux/show-reports
 

@@ -12,6 +12,7 @@ TESTSUITE_AT = \
 	tests/hosts.at \
 	tests/install.at \
 	tests/lanes.at \
+	tests/lint.at \
 	tests/macros.at \
 	tests/misbehave.at \
 	tests/paths.at \
