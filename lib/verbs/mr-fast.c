@@ -60,6 +60,16 @@ mr_fast_destroy(struct mr_fast *fast)
     }
 }
 
+/* Returns whether 'key' has the index of a fast region.  The caller holds a
+ * lane or the device's mutex. */
+bool
+mr_fast_is_key(const struct device *device, uint32_t key)
+{
+    const struct mr *mr = id_table_use(&device->keys, key >> 8);
+
+    return mr && mr->fast;
+}
+
 /* Returns the fast region of 'pd' that has the index of 'key', or NULL. */
 static struct mr_fast *
 lookup(const struct pd *pd, uint32_t key)

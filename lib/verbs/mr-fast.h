@@ -22,7 +22,8 @@
  * page list is allocated with the region: registering allocates nothing.
  *
  * Place: mr.c creates and destroys; the requester registers and invalidates;
- * the responder invalidates; mr-private.h enters.
+ * the responder invalidates; mr-private.h enters.  The hca path cannot carry a
+ * fast region: a QP that meets one asks for another path (shadow-unfit.c).
  *
  * Thread-safety: the caller holds a lane, any lane.  An access counts itself
  * in for one segment.  An invalidation closes the region and waits until the
@@ -39,6 +40,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct device;
 struct mr;
 struct mr_fast;
 struct mr_holds;
@@ -49,6 +51,7 @@ struct swqe;
 struct mr_fast *mr_fast_create(const struct mr *, size_t max_pages);
 void mr_fast_destroy(struct mr_fast *);
 
+bool mr_fast_is_key(const struct device *, uint32_t key);
 int mr_fast_register(struct qp *, const struct swqe *);
 int mr_fast_invalidate(const struct qp *, uint32_t key, bool by_peer);
 const struct mr *mr_fast_enter(const struct pd *, uint32_t key, uint64_t addr,

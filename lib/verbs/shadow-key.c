@@ -276,7 +276,7 @@ handle_ask(struct shadow_lane *sl, uint32_t key)
     uint32_t hca_rkey = 0;
     int error = EINVAL;
 
-    if (mw_is_key(sl->device, key)) {
+    if (mw_is_key(sl->device, key) || mr_fast_is_key(sl->device, key)) {
         error = EOPNOTSUPP;
     } else if (mr && mr->access & REMOTE_ACCESS) {
         error = translate(sl, mr, &hca_rkey);

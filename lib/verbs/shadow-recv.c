@@ -49,6 +49,9 @@ shadow_translate_recv(const struct pd *pd, const struct shadow_link *link,
         out[i] = (struct hca_sge) { sge->addr, sge->length, SHADOW_BAD_KEY };
         if (!mr || !mr_covers(mr, pd, sge->addr, sge->length,
                               ACCESS_LOCAL_WRITE)) {
+            if (mr_fast_is_key(pd->device, sge->lkey)) {
+                unfit = SHADOW_UNFIT | EOPNOTSUPP;
+            }
             continue;
         }
         const struct shadow_mr *m = shadow_mr_find(mr, link);

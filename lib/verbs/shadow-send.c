@@ -46,7 +46,8 @@ translate_sges(const struct qp *qp, const struct shadow_qp *s,
         if (PV_UNLIKELY(!mr || !mr_covers(mr, qp->pd, sge->addr, sge->length,
                                           access))) {
             if (sge->length) {
-                return EACCES;
+                return mr_fast_is_key(qp->device, sge->lkey)
+                       ? SHADOW_UNFIT | EOPNOTSUPP : EACCES;
             }
             out[i].lkey = SHADOW_BAD_KEY;
             continue;

@@ -5,7 +5,8 @@
 /* Regions over a guest's bus, and fast registration.
  *
  * The guest is an endpoint whose send queues are pulled.  Its bus maps the
- * endpoint's buffer as RAM, then ROM, then a hole.  The peer is a process. */
+ * endpoint's buffer as RAM, then ROM, then a hole.  The peer is a process.
+ * In mode "hca" a pair leaves the HCA when it meets one of these regions. */
 
 #include <errno.h>
 #include <pthread.h>
@@ -869,7 +870,7 @@ const struct conf_case bus_cases[] = {
     CASE(test_bus_dma_region, NOT_LOSSY),
     CASE(test_bus_holes_and_rom, NOT_LOSSY),
     CASE(test_bus_atomics, ON_ALL),
-    CASE(test_bus_datagrams, NOT_LOSSY),
+    CASE(test_bus_datagrams, NOT_LOSSY | NOT_HCA),
     CASE(test_bus_fast_registration, ON_ALL),
     CASE(test_bus_fast_large_pages, ON_MEMCPY),
     CASE(test_bus_fast_registered_once, ON_ALL),

@@ -71,7 +71,7 @@ static const struct {
     { "guest", guest_cases, .by_device = true },
     { "export", export_cases, .not_by_hca = true },
     { "pages", pages_cases },
-    { "bus", bus_cases, .not_by_hca = true },
+    { "bus", bus_cases },
     { "threads", thread_cases },
     { "lanes", lane_cases, .not_by_hca = true },
     { "moves", move_cases, .not_by_hca = true },
