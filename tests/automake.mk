@@ -222,4 +222,5 @@ tests_verbs_dlopen_SOURCES = tests/programs/verbs-dlopen.c
 
 include tests/conformance/automake.mk
 include tests/fuzz/automake.mk
+include tests/support/automake.mk
 include tests/unit/automake.mk

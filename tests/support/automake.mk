@@ -1,0 +1,14 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+
+# A vfio-user client that plays a guest's PVRDMA driver (see vm-driver.h).
+noinst_LTLIBRARIES += tests/libvmdriver.la
+tests_libvmdriver_la_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
+tests_libvmdriver_la_CFLAGS = $(AM_CFLAGS)
+tests_libvmdriver_la_SOURCES = \
+	tests/support/vm-client.c \
+	tests/support/vm-client.h \
+	tests/support/vm-driver.c \
+	tests/support/vm-driver.h \
+	tests/support/vm-ram.c \
+	tests/support/vm-ram.h

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef SUPPORT_VM_CLIENT_H
+#define SUPPORT_VM_CLIENT_H 1
+
+/* A vfio-user client for tests.
+ * =============================
+ *
+ * Plays QEMU's part on a connected Unix stream: one request at a time, each
+ * with a time limit.
+ *
+ * Place: vm-driver.h builds on it; tests of the protocol call it directly.
+ *
+ * Errors: functions return 0, the errno of the server's error reply,
+ * ECONNRESET if the server has closed the connection, ETIMEDOUT if it does not
+ * answer, or EBADMSG if its reply does not fit the request.
+ *
+ * Thread-safety: any thread may make requests; vm_client_send() and
+ * vm_client_receive() need the client to themselves. */
+
+#include <pthread.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "frontend/vm/vfio-user-msg.h"
+
+#define VM_CLIENT_MAX_FDS 32
+#define VM_CLIENT_MAX_PAYLOAD 8192
+
+struct vm_client {
+    int fd;                     /* The connection. */
+    pthread_mutex_t mutex;      /* Held from a request to its reply. */
+    uint16_t last_id;           /* Of the last request. */
+};
+
+struct vm_reply {
+    struct vfu_header header;
+    int fd;                     /* The caller's to close; -1 if none came. */
+    size_t size;                /* Of 'payload', bytes. */
+    uint8_t payload[VM_CLIENT_MAX_PAYLOAD];
+};
+
+/* A region of the device, and the part of it that the client has mapped. */
+struct vm_region {
+    uint64_t size;              /* Bytes; 0 if the device has none. */
+    uint8_t *map;               /* NULL if the device offers no mapping. */
+    uint64_t map_offset;        /* Of 'map' in the region. */
+    uint64_t map_size;          /* Bytes. */
+};
+
+int vm_client_connect(const char *path, int *fdp);
+void vm_client_init(struct vm_client *, int fd);
+void vm_client_uninit(struct vm_client *);
+
+int vm_client_send(struct vm_client *, const void *, size_t, const int *fds,
+                   size_t n_fds);
+int vm_client_receive(struct vm_client *, struct vm_reply *);
+int vm_client_call(struct vm_client *, uint16_t command, const void *, size_t,
+                   const int *fds, size_t n_fds, struct vm_reply *);
+
+int vm_client_version(struct vm_client *);
+int vm_client_dma_map(struct vm_client *, int fd, uint64_t offset,
+                      uint64_t addr, uint64_t size, uint32_t flags);
+int vm_client_dma_unmap(struct vm_client *, uint64_t addr, uint64_t size);
+int vm_client_region_open(struct vm_client *, uint32_t index,
+                          struct vm_region *);
+void vm_client_region_close(struct vm_region *);
+int vm_client_set_irqs(struct vm_client *, const int *fds, uint32_t n_fds);
+int vm_client_read32(struct vm_client *, uint32_t region, uint64_t offset,
+                     uint32_t *valuep);
+int vm_client_write32(struct vm_client *, uint32_t region, uint64_t offset,
+                      uint32_t value);
+int vm_client_reset(struct vm_client *);
+
+#endif /* tests/support/vm-client.h */

@@ -1,0 +1,892 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "support/vm-driver.h"
+
+#include <errno.h>
+#include <linux/pci_regs.h>
+#include <linux/vfio.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "verbs/qp.h"
+
+#define PAGE ((size_t) ABI_PAGE_SIZE)
+#define UAR_ADDR 0xe0000000U    /* Where the firmware puts the BAR. */
+#define EVENT_RING_PAGES 3      /* Of entries, as in Linux. */
+#define RESPONSE_TIMEOUT_MS 10000
+
+static uint32_t
+pages_for(uint64_t size)
+{
+    return (size + PAGE - 1) / PAGE;
+}
+
+/* Queue memory. */
+
+static void
+free_pages(struct vm_driver *d, struct drv_pages *pages)
+{
+    vm_ram_free(&d->ram, pages->directory);
+    vm_ram_free(&d->ram, pages->buffer);
+    *pages = (struct drv_pages) { NULL, NULL };
+}
+
+/* Allocates a page of indices and 'n_pages' for entries. */
+static int
+alloc_pages(struct vm_driver *d, uint32_t n_pages, struct drv_pages *pages)
+{
+    pages->buffer = vm_ram_alloc(&d->ram, (1 + n_pages) * PAGE);
+    pages->directory = pages->buffer
+                       ? vm_ram_directory(&d->ram, pages->buffer->pages,
+                                          1 + n_pages)
+                       : NULL;
+    if (!pages->directory) {
+        free_pages(d, pages);
+        return ENOMEM;
+    }
+    return 0;
+}
+
+/* Returns the ring in 'pages' whose indices are at the offset 'indices' and
+ * whose entries begin at page 'first'. */
+static struct drv_ring
+ring_in(const struct drv_pages *pages, size_t indices, uint32_t first,
+        uint32_t n_entries, uint32_t stride)
+{
+    _Atomic uint32_t *tail = (void *) (pages->buffer->va + indices);
+
+    return (struct drv_ring) { tail, tail + 1,
+                               pages->buffer->va + first * PAGE, n_entries,
+                               stride };
+}
+
+/* The machine. */
+
+static int
+write_reg(struct vm_driver *d, enum abi_reg reg, uint32_t value)
+{
+    return vm_client_write32(&d->client, ABI_BAR_REGS, reg, value);
+}
+
+/* Writes a register whose result shows in ERR. */
+static int
+write_reg_checked(struct vm_driver *d, enum abi_reg reg, uint32_t value)
+{
+    uint32_t result = 0;
+    int error = write_reg(d, reg, value);
+
+    if (!error) {
+        error = vm_client_read32(&d->client, ABI_BAR_REGS, ABI_REG_ERR,
+                                 &result);
+    }
+    return error ? error : result ? EREMOTEIO : 0;
+}
+
+int
+vm_driver_control(struct vm_driver *d, enum abi_ctl ctl)
+{
+    return write_reg_checked(d, ABI_REG_CTL, ctl);
+}
+
+/* Gives 'bank' of the RAM to the device. */
+int
+vm_driver_map_bank(struct vm_driver *d, unsigned int bank)
+{
+    return vm_client_dma_map(&d->client, d->ram.fd,
+                             vm_ram_bank_offset(&d->ram, bank),
+                             vm_ram_bank_addr(bank), d->ram.bank_size,
+                             VFU_DMA_READ | VFU_DMA_WRITE);
+}
+
+/* Does what QEMU does before the guest runs.  Takes ownership of the
+ * connection 'fd', also on failure. */
+int
+vm_driver_attach(int fd, const struct drv_config *config,
+                 struct vm_driver **dp)
+{
+    struct vm_driver *d = calloc(1, sizeof *d);
+
+    *dp = NULL;
+    if (!d || vm_ram_init(&d->ram, config->ram_size, config->contiguous)) {
+        free(d);
+        close(fd);
+        return ENOMEM;
+    }
+    vm_client_init(&d->client, fd);
+    d->kernel.driver = d;
+
+    int error = 0;
+    for (int i = 0; i < ABI_N_VECTORS; i++) {
+        d->irq_fds[i] = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+        error = d->irq_fds[i] < 0 ? errno : error;
+    }
+    if (!error) {
+        error = vm_client_version(&d->client);
+    }
+    if (!error) {
+        error = vm_client_region_open(&d->client, ABI_BAR_UAR, &d->uar);
+    }
+    for (unsigned int i = 0; !error && i < VM_RAM_N_BANKS; i++) {
+        error = vm_driver_map_bank(d, i);
+    }
+    if (error) {
+        vm_driver_close(d);
+        return error;
+    }
+    *dp = d;
+    return 0;
+}
+
+/* Identifies the PCI function, and enables it and its interrupts. */
+static int
+enable_function(struct vm_driver *d)
+{
+    const uint32_t config = VFIO_PCI_CONFIG_REGION_INDEX;
+    uint32_t id;
+
+    int error = vm_client_read32(&d->client, config, PCI_VENDOR_ID, &id);
+    if (!error && id != (ABI_DEVICE_ID << 16 | ABI_VENDOR_ID)) {
+        error = ENODEV;
+    }
+    if (!error) {
+        error = vm_client_write32(&d->client, config, PCI_BASE_ADDRESS_2,
+                                  UAR_ADDR);
+    }
+    if (!error) {
+        error = vm_client_write32(&d->client, config, PCI_COMMAND,
+                                  PCI_COMMAND_MEMORY | PCI_COMMAND_MASTER);
+    }
+    return error ? error
+                 : vm_client_set_irqs(&d->client, d->irq_fds, ABI_N_VECTORS);
+}
+
+/* Allocates and fills the shared region and what it points to. */
+static int
+make_shared_region(struct vm_driver *d)
+{
+    vm_ram_free(&d->ram, d->slots);
+    free_pages(d, &d->async_pages);
+    free_pages(d, &d->notice_pages);
+
+    d->slots = vm_ram_alloc(&d->ram, 3 * PAGE);
+    if (!d->slots || alloc_pages(d, EVENT_RING_PAGES, &d->async_pages)
+        || alloc_pages(d, EVENT_RING_PAGES, &d->notice_pages)) {
+        return ENOMEM;
+    }
+    d->shared = (void *) d->slots->va;
+    d->command = (void *) (d->slots->va + PAGE);
+    d->response = (void *) (d->slots->va + 2 * PAGE);
+    *d->shared = (struct abi_shared) {
+        .driver_version = ABI_VERSION_QP_HANDLE,
+        .command_slot = d->slots->pages[1],
+        .response_slot = d->slots->pages[2],
+        .async_ring = { .n_pages = 1 + EVENT_RING_PAGES,
+                        .directory = d->async_pages.directory->pages[0] },
+        .cq_ring = { .n_pages = 1 + EVENT_RING_PAGES,
+                     .directory = d->notice_pages.directory->pages[0] },
+        .uar_pfn = UAR_ADDR / PAGE,
+    };
+    d->async_ring = ring_in(&d->async_pages, ABI_RX_INDICES, 1,
+                            EVENT_RING_PAGES * PAGE / sizeof(struct abi_event),
+                            sizeof(struct abi_event));
+    d->notice_ring = ring_in(&d->notice_pages, ABI_RX_INDICES, 1,
+                             EVENT_RING_PAGES * PAGE / sizeof(uint32_t),
+                             sizeof(uint32_t));
+    return 0;
+}
+
+/* Does what the kernel does when it loads the driver, also after a reset. */
+int
+vm_driver_probe(struct vm_driver *d)
+{
+    int error = enable_function(d);
+
+    if (!error) {
+        error = vm_client_read32(&d->client, ABI_BAR_REGS, ABI_REG_VERSION,
+                                 &d->version);
+    }
+    if (!error) {
+        error = make_shared_region(d);
+    }
+    if (!error) {
+        error = write_reg(d, ABI_REG_DSR_LOW, (uint32_t) d->slots->pages[0]);
+    }
+    if (!error) {
+        error = write_reg(d, ABI_REG_DSR_HIGH, d->slots->pages[0] >> 32);
+    }
+    if (!error && !d->shared->caps.gid_types) {
+        error = ENODEV;
+    }
+    if (!error) {
+        error = write_reg(d, ABI_REG_IMR, 0);
+    }
+    d->last_uar_page = 0;
+    return error ? error : vm_driver_control(d, ABI_CTL_ACTIVATE);
+}
+
+/* Attaches and probes.  Takes ownership of 'fd', also on failure. */
+int
+vm_driver_open(int fd, const struct drv_config *config, struct vm_driver **dp)
+{
+    int error = vm_driver_attach(fd, config, dp);
+
+    if (!error) {
+        error = vm_driver_probe(*dp);
+        if (error) {
+            vm_driver_close(*dp);
+            *dp = NULL;
+        }
+    }
+    return error;
+}
+
+/* Closes the connection and frees 'd', which may be NULL. */
+void
+vm_driver_close(struct vm_driver *d)
+{
+    if (!d) {
+        return;
+    }
+    vm_client_uninit(&d->client);
+    vm_client_region_close(&d->uar);
+    for (int i = 0; i < ABI_N_VECTORS; i++) {
+        if (d->irq_fds[i] >= 0) {
+            close(d->irq_fds[i]);
+        }
+    }
+    vm_ram_uninit(&d->ram);
+    free(d);
+}
+
+/* Waits up to 'timeout_ms' for 'vector'.  Returns how often the device has
+ * raised it since the last call. */
+uint64_t
+vm_driver_wait_irq(struct vm_driver *d, enum abi_vector vector, int timeout_ms)
+{
+    struct pollfd pfd = { .fd = d->irq_fds[vector], .events = POLLIN };
+    eventfd_t n;
+
+    if ((timeout_ms && poll(&pfd, 1, timeout_ms) <= 0)
+        || eventfd_read(pfd.fd, &n)) {
+        return 0;
+    }
+    atomic_fetch_add(&d->n_interrupts[vector], n);
+    return n;
+}
+
+/* Commands. */
+
+static bool
+has_response(uint32_t opcode)
+{
+    switch (opcode) {
+    case ABI_DESTROY_PD:
+    case ABI_DESTROY_MR:
+    case ABI_DESTROY_CQ:
+    case ABI_DESTROY_UC:
+    case ABI_DESTROY_SRQ:
+    case ABI_CREATE_BIND:
+    case ABI_DESTROY_BIND:
+        return false;
+    default:
+        return true;
+    }
+}
+
+/* Executes '*command' under a cookie of its own.  Stores the response, if the
+ * command has one, in '*response' unless that is NULL. */
+int
+vm_driver_command(struct vm_driver *d, const struct abi_command *command,
+                  struct abi_response *response)
+{
+    struct abi_response copy;
+
+    memcpy(d->command, command, sizeof *command);
+    d->command->cookie = ++d->last_cookie;
+
+    int error = write_reg_checked(d, ABI_REG_REQUEST, 0);
+    if (error || !has_response(command->opcode)) {
+        return error;
+    }
+    if (!vm_driver_wait_irq(d, ABI_VECTOR_RESPONSE, RESPONSE_TIMEOUT_MS)) {
+        return ETIMEDOUT;
+    }
+    memcpy(&copy, d->response, sizeof copy);
+    if (response) {
+        *response = copy;
+    }
+    if (copy.cookie != d->last_cookie) {
+        return EBADMSG;
+    }
+    return (copy.ack != (ABI_ACK | command->opcode)
+            || (command->opcode == ABI_MODIFY_QP && copy.error))
+           ? EREMOTEIO : 0;
+}
+
+/* Sends the command 'opcode', which takes only a handle. */
+int
+vm_driver_destroy(struct vm_driver *d, enum abi_opcode opcode, uint32_t handle)
+{
+    const struct abi_command command = { .opcode = opcode, .handle = handle };
+
+    return vm_driver_command(d, &command, NULL);
+}
+
+/* Makes 'gid' entry 'index' of the guest's table of GIDs. */
+int
+vm_driver_bind(struct vm_driver *d, uint32_t index, const uint8_t gid[16])
+{
+    struct abi_command command = {
+        .opcode = ABI_CREATE_BIND,
+        .create_bind = { .mtu = 1024, .vlan = 0xfff, .index = index,
+                         .type = d->shared->caps.gid_types },
+    };
+
+    memcpy(command.create_bind.gid, gid, sizeof command.create_bind.gid);
+    return vm_driver_command(d, &command, NULL);
+}
+
+/* Makes a user context on the next UAR page. */
+int
+vm_driver_create_context(struct vm_driver *d, struct drv_context *context)
+{
+    uint32_t page = d->last_uar_page + 1;
+    const struct abi_command command = { .opcode = ABI_CREATE_UC,
+                                         .uar_pfn = UAR_ADDR / PAGE + page };
+    struct abi_response response;
+
+    int error = vm_driver_command(d, &command, &response);
+    if (!error) {
+        *context = (struct drv_context) { d, response.handle, page };
+        d->last_uar_page = page;
+    }
+    return error;
+}
+
+int
+vm_driver_create_pd(struct drv_context *context, struct drv_pd *pd)
+{
+    const struct abi_command command = { .opcode = ABI_CREATE_PD,
+                                         .handle = context->handle };
+    struct abi_response response;
+
+    int error = vm_driver_command(context->driver, &command, &response);
+    if (!error) {
+        *pd = (struct drv_pd) { context, response.handle };
+    }
+    return error;
+}
+
+/* Sends '*create' for 'pd'.  Takes ownership of 'directory'. */
+static int
+create_mr(const struct drv_pd *pd, const struct abi_create_mr *create,
+          struct vm_buffer *directory, struct drv_mr *mr)
+{
+    struct abi_command command = { .opcode = ABI_CREATE_MR,
+                                   .create_mr = *create };
+    struct vm_driver *d = pd->context->driver;
+    struct abi_response response;
+
+    command.create_mr.pd = pd->handle;
+
+    int error = vm_driver_command(d, &command, &response);
+    if (error) {
+        vm_ram_free(&d->ram, directory);
+        return error;
+    }
+    *mr = (struct drv_mr) { d, response.create_mr.handle,
+                            response.create_mr.lkey, response.create_mr.rkey,
+                            directory };
+    return 0;
+}
+
+/* Registers the 'size' bytes at 'p' under their own addresses.  Returns EFAULT
+ * if they are not within a buffer of the RAM. */
+int
+vm_driver_create_mr(const struct drv_pd *pd, const void *p, size_t size,
+                    uint32_t access, struct drv_mr *mr)
+{
+    struct vm_ram *ram = &pd->context->driver->ram;
+    const uint64_t *pages = vm_ram_pages(ram, p, size);
+    uint32_t n_pages = pages_for((uintptr_t) p % PAGE + size);
+
+    if (!pages) {
+        return EFAULT;
+    }
+
+    struct vm_buffer *directory = vm_ram_directory(ram, pages, n_pages);
+    if (!directory) {
+        return ENOMEM;
+    }
+    return create_mr(pd, &(struct abi_create_mr) {
+                         .start = (uintptr_t) p, .length = size,
+                         .directory = directory->pages[0], .access = access,
+                         .n_pages = n_pages }, directory, mr);
+}
+
+/* Makes the region whose addresses are those of the bus. */
+int
+vm_driver_create_dma_mr(const struct drv_pd *pd, struct drv_mr *mr)
+{
+    return create_mr(pd, &(struct abi_create_mr) {
+                         .access = ACCESS_LOCAL_WRITE, .flags = ABI_MR_DMA },
+                     NULL, mr);
+}
+
+/* Makes a region for vm_driver_reg_mr(). */
+int
+vm_driver_create_fast_mr(const struct drv_pd *pd, uint32_t max_pages,
+                         struct drv_mr *mr)
+{
+    static const uint64_t none[ABI_MAX_FAST_PAGES];
+    struct vm_buffer *directory = vm_ram_directory(&pd->context->driver->ram,
+                                                   none, ABI_MAX_FAST_PAGES);
+
+    if (!directory) {
+        return ENOMEM;
+    }
+    return create_mr(pd, &(struct abi_create_mr) {
+                         .flags = ABI_MR_FAST, .n_pages = max_pages },
+                     directory, mr);
+}
+
+int
+vm_driver_destroy_mr(struct drv_mr *mr)
+{
+    int error = vm_driver_destroy(mr->driver, ABI_DESTROY_MR, mr->handle);
+
+    if (!error) {
+        vm_ram_free(&mr->driver->ram, mr->directory);
+        mr->directory = NULL;
+    }
+    return error;
+}
+
+/* Sends '*command', which makes a queue in 'pages'; frees them on failure. */
+static int
+create_queue(struct vm_driver *d, const struct abi_command *command,
+             struct drv_pages *pages, struct abi_response *response)
+{
+    int error = vm_driver_command(d, command, response);
+
+    if (error) {
+        free_pages(d, pages);
+    }
+    return error;
+}
+
+static int
+destroy_queue(struct drv_context *context, enum abi_opcode opcode,
+              uint32_t handle, struct drv_pages *pages)
+{
+    int error = vm_driver_destroy(context->driver, opcode, handle);
+
+    if (!error) {
+        free_pages(context->driver, pages);
+    }
+    return error;
+}
+
+int
+vm_driver_create_cq(struct drv_context *context, uint32_t depth,
+                    struct drv_cq *cq)
+{
+    const uint32_t stride = sizeof(struct abi_cqe);
+    uint32_t n = abi_pow2(depth);
+    struct abi_response response;
+
+    *cq = (struct drv_cq) { .context = context };
+    if (alloc_pages(context->driver, pages_for((uint64_t) n * stride),
+                    &cq->pages)) {
+        return ENOMEM;
+    }
+
+    const struct abi_command command = {
+        .opcode = ABI_CREATE_CQ,
+        .create_cq = { cq->pages.directory->pages[0], context->handle, n,
+                       cq->pages.buffer->n_pages },
+    };
+    int error = create_queue(context->driver, &command, &cq->pages, &response);
+    if (!error) {
+        cq->handle = response.create_cq.handle;
+        cq->ring = ring_in(&cq->pages, ABI_RX_INDICES, 1, n, stride);
+    }
+    return error;
+}
+
+int
+vm_driver_destroy_cq(struct drv_cq *cq)
+{
+    return destroy_queue(cq->context, ABI_DESTROY_CQ, cq->handle, &cq->pages);
+}
+
+int
+vm_driver_create_srq(const struct drv_pd *pd, uint32_t max_wr,
+                     uint32_t max_sge, struct drv_srq *srq)
+{
+    uint32_t stride = abi_stride(sizeof(struct abi_recv), max_sge);
+    struct vm_driver *d = pd->context->driver;
+    uint32_t n = abi_pow2(max_wr);
+    struct abi_response response;
+
+    *srq = (struct drv_srq) { .context = pd->context,
+                              .max_sge = abi_pow2(max_sge) };
+    if (alloc_pages(d, pages_for((uint64_t) n * stride), &srq->pages)) {
+        return ENOMEM;
+    }
+
+    const struct abi_command command = {
+        .opcode = ABI_CREATE_SRQ,
+        .create_srq = { .directory = srq->pages.directory->pages[0],
+                        .pd = pd->handle,
+                        .n_pages = srq->pages.buffer->n_pages,
+                        .attr = { .max_wr = n, .max_sge = srq->max_sge } },
+    };
+    int error = create_queue(d, &command, &srq->pages, &response);
+    if (!error) {
+        srq->handle = response.handle;
+        srq->ring = ring_in(&srq->pages, ABI_RX_INDICES, 1, n, stride);
+    }
+    return error;
+}
+
+int
+vm_driver_arm_srq(struct drv_srq *srq, uint32_t limit)
+{
+    const struct abi_command command = {
+        .opcode = ABI_MODIFY_SRQ,
+        .modify_srq = { srq->handle, ABI_SRQ_LIMIT, { .limit = limit } },
+    };
+
+    return vm_driver_command(srq->context->driver, &command, NULL);
+}
+
+int
+vm_driver_destroy_srq(struct drv_srq *srq)
+{
+    return destroy_queue(srq->context, ABI_DESTROY_SRQ, srq->handle,
+                         &srq->pages);
+}
+
+int
+vm_driver_create_qp(const struct drv_pd *pd, const struct drv_qp_init *init,
+                    struct drv_qp *qp)
+{
+    uint32_t max_sge = abi_pow2(init->max_sge);
+    uint32_t n_send = abi_pow2(init->max_send_wr);
+    uint32_t n_recv = init->srq ? 0 : abi_pow2(init->max_recv_wr);
+    uint32_t send_stride = abi_stride(sizeof(struct abi_send), max_sge);
+    uint32_t recv_stride = abi_stride(sizeof(struct abi_recv), max_sge);
+    uint32_t n_send_pages = pages_for((uint64_t) n_send * send_stride);
+    uint32_t n_recv_pages = pages_for((uint64_t) n_recv * recv_stride);
+    struct vm_driver *d = pd->context->driver;
+    struct abi_response response;
+
+    *qp = (struct drv_qp) { .context = pd->context, .max_sge = max_sge };
+    if (alloc_pages(d, n_send_pages + n_recv_pages, &qp->pages)) {
+        return ENOMEM;
+    }
+
+    const struct abi_command command = {
+        .opcode = ABI_CREATE_QP,
+        .create_qp = {
+            .directory = qp->pages.directory->pages[0], .pd = pd->handle,
+            .send_cq = init->send_cq->handle, .recv_cq = init->recv_cq->handle,
+            .srq = init->srq ? init->srq->handle : 0,
+            .cap = { n_send, n_recv, max_sge, init->srq ? 0 : max_sge, 0 },
+            .access = ACCESS_LOCAL_WRITE, .n_pages = qp->pages.buffer->n_pages,
+            .n_send_pages = n_send_pages, .sig_all = init->sig_all,
+            .type = init->type, .has_srq = init->srq != NULL,
+        },
+    };
+    int error = create_queue(d, &command, &qp->pages, &response);
+    if (!error) {
+        qp->qpn = response.create_qp.qpn;
+        qp->handle = d->version >= ABI_VERSION_QP_HANDLE
+                     ? response.create_qp.handle : qp->qpn;
+        qp->send = ring_in(&qp->pages, ABI_TX_INDICES, 1, n_send, send_stride);
+        qp->recv = ring_in(&qp->pages, ABI_RX_INDICES, 1 + n_send_pages,
+                           n_recv, recv_stride);
+    }
+    return error;
+}
+
+/* 'mask' has the bits of enum qp_attr_mask.  Empties the rings of a QP that
+ * goes to RESET, as the drivers do. */
+int
+vm_driver_modify_qp(struct drv_qp *qp, const struct abi_qp_attr *attr,
+                    uint32_t mask)
+{
+    const struct abi_command command = {
+        .opcode = ABI_MODIFY_QP, .modify_qp = { qp->handle, mask, *attr },
+    };
+
+    int error = vm_driver_command(qp->context->driver, &command, NULL);
+    if (!error && mask & QP_STATE && attr->state == QPS_RESET) {
+        atomic_store(qp->recv.head, 0);
+        atomic_store(qp->recv.tail, 0);
+        atomic_store(qp->send.head, 0);
+        atomic_store(qp->send.tail, 0);
+    }
+    return error;
+}
+
+int
+vm_driver_query_qp(struct drv_qp *qp, struct abi_qp_attr *attr)
+{
+    const struct abi_command command = { .opcode = ABI_QUERY_QP,
+                                         .handle = qp->handle };
+    struct abi_response response;
+
+    int error = vm_driver_command(qp->context->driver, &command, &response);
+    if (!error) {
+        *attr = response.qp_attr;
+    }
+    return error;
+}
+
+/* Brings the RC QP 'qp' from RESET to RTS, towards 'qpn' at 'gid', with all
+ * remote rights and GID 0 as its source. */
+int
+vm_driver_connect(struct drv_qp *qp, const uint8_t gid[16], uint32_t qpn)
+{
+    static const uint32_t masks[] = {
+        [QPS_INIT] = QP_PKEY_INDEX | QP_PORT | QP_ACCESS_FLAGS,
+        [QPS_RTR] = QP_AV | QP_PATH_MTU | QP_DEST_QPN | QP_RQ_PSN
+                    | QP_MAX_DEST_RD_ATOMIC | QP_MIN_RNR_TIMER,
+        [QPS_RTS] = QP_SQ_PSN | QP_TIMEOUT | QP_RETRY_CNT | QP_RNR_RETRY
+                    | QP_MAX_QP_RD_ATOMIC,
+    };
+    struct abi_qp_attr attr = {
+        .path_mtu = 5, .dest_qpn = qpn, .port = 1,
+        .access = ACCESS_REMOTE_WRITE | ACCESS_REMOTE_READ
+                  | ACCESS_REMOTE_ATOMIC,
+        .max_rd_atomic = 16, .max_dest_rd_atomic = 16, .min_rnr_timer = 12,
+        .timeout = 14, .retry_cnt = 7, .rnr_retry = 7,
+        .ah = { .hop_limit = 64, .flags = ABI_AH_GRH, .port = 1 },
+    };
+    int error = 0;
+
+    memcpy(attr.ah.dgid, gid, sizeof attr.ah.dgid);
+    for (attr.state = QPS_INIT; !error && attr.state <= QPS_RTS;
+         attr.state++) {
+        error = vm_driver_modify_qp(qp, &attr, QP_STATE | masks[attr.state]);
+    }
+    return error;
+}
+
+int
+vm_driver_destroy_qp(struct drv_qp *qp)
+{
+    return destroy_queue(qp->context, ABI_DESTROY_QP, qp->handle, &qp->pages);
+}
+
+/* Rings and doorbells.  The masks are Linux's, which also applies them to its
+ * event rings, whose sizes are not powers of two. */
+
+static uint8_t *
+entry_at(const struct drv_ring *ring, uint32_t index)
+{
+    return ring->entries
+           + (size_t) (index & (ring->n_entries - 1)) * ring->stride;
+}
+
+static void
+advance(const struct drv_ring *ring, _Atomic uint32_t *index)
+{
+    uint32_t old = atomic_load_explicit(index, memory_order_relaxed);
+
+    /* Release: pairs with the device's acquire of the index. */
+    atomic_store_explicit(index, (old + 1) & (2 * ring->n_entries - 1),
+                          memory_order_release);
+}
+
+/* Returns the entry of 'ring' to fill next, or NULL if the ring is full. */
+void *
+vm_driver_next_free(const struct drv_ring *ring)
+{
+    uint32_t tail = atomic_load_explicit(ring->tail, memory_order_relaxed);
+    /* Acquire: pairs with the device's release after it copied an entry. */
+    uint32_t head = atomic_load_explicit(ring->head, memory_order_acquire);
+
+    return ring->n_entries && tail != (head ^ ring->n_entries)
+           ? entry_at(ring, tail) : NULL;
+}
+
+/* Gives the entry of vm_driver_next_free() to the device. */
+void
+vm_driver_produce(struct drv_ring *ring)
+{
+    advance(ring, ring->tail);
+}
+
+/* Moves the oldest entry of 'ring', which the device fills, to 'entry'.
+ * Returns false if there is none. */
+bool
+vm_driver_consume(struct drv_ring *ring, void *entry)
+{
+    /* Acquire: pairs with the device's release after it wrote an entry. */
+    uint32_t tail = atomic_load_explicit(ring->tail, memory_order_acquire);
+    uint32_t head = atomic_load_explicit(ring->head, memory_order_relaxed);
+
+    if (tail == head || (tail | head) & ~(2 * ring->n_entries - 1)) {
+        return false;
+    }
+    memcpy(entry, entry_at(ring, head), ring->stride);
+    advance(ring, ring->head);
+    return true;
+}
+
+/* Writes 'value' at 'offset' in the UAR page of 'context': to memory if the
+ * device lets that page be mapped, otherwise by a message. */
+int
+vm_driver_doorbell(struct drv_context *context, uint32_t offset,
+                   uint32_t value)
+{
+    struct vm_driver *d = context->driver;
+    uint64_t at = context->uar_page * PAGE + offset;
+
+    if (d->uar.map && at - d->uar.map_offset < d->uar.map_size) {
+        _Atomic uint32_t *bell = (void *) &d->uar.map[at - d->uar.map_offset];
+
+        /* Release: pairs with the device's read of the doorbell. */
+        atomic_store_explicit(bell, value, memory_order_release);
+        return 0;
+    }
+    atomic_fetch_add_explicit(&d->n_traps, 1, memory_order_relaxed);
+    return vm_client_write32(&d->client, ABI_BAR_UAR, at, value);
+}
+
+/* Puts '*send' and its 'send->n_sge' entries of 'sge' into the send ring,
+ * without a doorbell.  Returns 0, ENOMEM if the ring is full, or EINVAL. */
+int
+vm_driver_queue_send(struct drv_qp *qp, const struct abi_send *send,
+                     const struct sge *sge)
+{
+    struct abi_send *entry = vm_driver_next_free(&qp->send);
+
+    if (!entry || send->n_sge > qp->max_sge) {
+        return entry ? EINVAL : ENOMEM;
+    }
+    *entry = *send;
+    if (send->n_sge) {
+        memcpy(entry + 1, sge, send->n_sge * sizeof *sge);
+    }
+    vm_driver_produce(&qp->send);
+    return 0;
+}
+
+int
+vm_driver_ring_send(struct drv_qp *qp)
+{
+    return vm_driver_doorbell(qp->context, ABI_UAR_QP,
+                              ABI_UAR_QP_SEND | qp->handle);
+}
+
+int
+vm_driver_post_send(struct drv_qp *qp, const struct abi_send *send,
+                    const struct sge *sge)
+{
+    int error = vm_driver_queue_send(qp, send, sge);
+
+    return error ? error : vm_driver_ring_send(qp);
+}
+
+static int
+queue_recv(struct drv_ring *ring, uint32_t max_sge, uint64_t wr_id,
+           const struct sge *sge, uint32_t n_sge)
+{
+    struct abi_recv *entry = vm_driver_next_free(ring);
+
+    if (!entry || n_sge > max_sge) {
+        return entry ? EINVAL : ENOMEM;
+    }
+    *entry = (struct abi_recv) { .wr_id = wr_id, .n_sge = n_sge };
+    if (n_sge) {
+        memcpy(entry + 1, sge, n_sge * sizeof *sge);
+    }
+    vm_driver_produce(ring);
+    return 0;
+}
+
+int
+vm_driver_post_recv(struct drv_qp *qp, uint64_t wr_id, const struct sge *sge,
+                    uint32_t n_sge)
+{
+    int error = queue_recv(&qp->recv, qp->max_sge, wr_id, sge, n_sge);
+
+    return error ? error : vm_driver_doorbell(qp->context, ABI_UAR_QP,
+                                              ABI_UAR_QP_RECV | qp->handle);
+}
+
+int
+vm_driver_post_srq(struct drv_srq *srq, uint64_t wr_id, const struct sge *sge,
+                   uint32_t n_sge)
+{
+    int error = queue_recv(&srq->ring, srq->max_sge, wr_id, sge, n_sge);
+
+    return error ? error : vm_driver_doorbell(srq->context, ABI_UAR_SRQ,
+                                              ABI_UAR_SRQ_RECV | srq->handle);
+}
+
+/* Lists the pages of the 'size' bytes at 'p', at most ABI_MAX_FAST_PAGES of
+ * one buffer, in the directory of the fast region 'mr', and changes the last
+ * byte of its keys to 'tag'.  Returns the signaled REG_MR request that binds
+ * the bytes under their own addresses. */
+struct abi_send
+vm_driver_reg_mr(struct drv_mr *mr, const void *p, size_t size,
+                 uint32_t access, uint8_t tag)
+{
+    const uint64_t *pages = vm_ram_pages(&mr->driver->ram, p, size);
+    uint32_t n_pages = pages_for((uintptr_t) p % PAGE + size);
+
+    if (!pages || n_pages > ABI_MAX_FAST_PAGES) {
+        abort();
+    }
+    memcpy(mr->directory->va + PAGE, pages, n_pages * sizeof *pages);
+    mr->lkey = (mr->lkey & ~0xffU) | tag;
+    mr->rkey = (mr->rkey & ~0xffU) | tag;
+    return (struct abi_send) {
+        .opcode = ABI_WR_REG_MR, .flags = WR_SIGNALED,
+        .reg = { .iova = (uintptr_t) p, .directory = mr->directory->pages[0],
+                 .page_shift = ABI_PAGE_SHIFT, .n_pages = n_pages,
+                 .length = size, .access = access, .key = mr->rkey },
+    };
+}
+
+static int
+take_completions(struct drv_cq *cq, int n, struct abi_cqe *cqes)
+{
+    int got = 0;
+
+    while (got < n && vm_driver_consume(&cq->ring, &cqes[got])) {
+        got++;
+    }
+    return got;
+}
+
+/* Moves up to 'n' completions to 'cqes' and returns their number.  If there is
+ * none, it rings the poll doorbell and looks once more. */
+int
+vm_driver_poll(struct drv_cq *cq, int n, struct abi_cqe *cqes)
+{
+    int got = take_completions(cq, n, cqes);
+
+    if (!got && !vm_driver_doorbell(cq->context, ABI_UAR_CQ,
+                                    ABI_UAR_CQ_POLL | cq->handle)) {
+        got = take_completions(cq, n, cqes);
+    }
+    return got;
+}
+
+int
+vm_driver_arm(struct drv_cq *cq, bool solicited_only)
+{
+    uint32_t bit = solicited_only ? ABI_UAR_CQ_ARM_SOLICITED : ABI_UAR_CQ_ARM;
+
+    return vm_driver_doorbell(cq->context, ABI_UAR_CQ, bit | cq->handle);
+}
