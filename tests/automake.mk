@@ -71,7 +71,13 @@ GUESTS = \
 	tests/guests/run \
 	tests/guests/speed.py \
 	tests/guests/uplinks.py \
-	tests/guests/windows.py
+	tests/guests/windows.py \
+	tests/vms/bed.py \
+	tests/vms/faults.py \
+	tests/vms/programs.py \
+	tests/vms/run \
+	tests/vms/setups.py \
+	tests/vms/storage.py
 EXTRA_DIST += $(TESTSUITE_AT) $(TESTSUITE_HELPERS) $(GUESTS) \
 	tests/allowed-skips \
 	tests/atlocal.in \

@@ -53,6 +53,17 @@ EXTRA_DIST += \
 	utilities/pvrdma-cluster.in \
 	utilities/pvrdma-sandbox.in
 
+# The demo with virtual machines; tests/vms uses its parts.
+EXTRA_DIST += \
+	utilities/demo/cache.py \
+	utilities/demo/guest.py \
+	utilities/demo/image.py \
+	utilities/demo/init \
+	utilities/demo/lan.py \
+	utilities/demo/switch.py \
+	utilities/demo/vms.py \
+	utilities/demo/workloads.py
+
 # The parts of pvrdma-sandbox.
 sandboxdir = $(pkgdatadir)/sandbox
 dist_sandbox_DATA = \

@@ -1,0 +1,144 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""The test bed: a sandbox with two hosts, and guests that tests share.
+
+    h1: guests a and b, and the process port h1p3
+    h2: guest c, and the process port h2p3
+
+A test asks for the guests that it needs.  A guest that runs with the requested
+settings is reused, so tests leave a guest as they found it, or stop it.
+"""
+import collections
+import contextlib
+import re
+
+from cache import Failure
+from guest import Guest
+from switch import Port, spawn
+
+SANDBOX = ('--hosts', '2', '--ports', 'p1,p2,p3')
+GUEST_PORTS = {'a': Port('h1p1', 1, 'h1'), 'b': Port('h1p2', 2, 'h1'),
+               'c': Port('h2p1', 3, 'h2')}
+PROCESS_PORTS = (Port('h1p3', 11, 'h1'), Port('h2p3', 12, 'h2'))
+KERNEL_TROUBLE = re.compile(r'.*(?:BUG:|WARNING:|Oops|Kernel panic).*')
+
+ALWAYS, LONG, NAMED = '', ' (with --all)', ' (only if it is named)'
+Case = collections.namedtuple('Case', 'name title when function')
+CASES = []
+
+
+class Skip(Exception):
+    """The reason why one test cannot run here."""
+
+
+def case(name, title, when=ALWAYS):
+    def register(function):
+        CASES.append(Case(name, title, when, function))
+        return function
+    return register
+
+
+def expect(condition, problem):
+    if not condition:
+        raise Failure(problem)
+
+
+def path_between(one, other):
+    return 'memcpy' if one.host == other.host else 'tcp'
+
+
+def expect_path(port, peer):
+    """Checks that pvrdma/show has RC QPs of 'port' to 'peer', all of them on
+    the path that their hosts call for."""
+    paths = {qp.get('path') for qp in port.qps()
+             if qp['type'] == 'RC' and qp['state'] == 'RTS'
+             and qp.get('peer_gid') == f'::ffff:{peer.ip}'}
+    expect(paths == {path_between(port, peer)},
+           f'{port.name} reaches {peer.name} by {paths}:\n{port.show()}')
+
+
+class Bed:
+    def __init__(self, site):
+        self.site = site
+        self.running = {}               # Name -> (Guest, its settings).
+        self.notes = []                 # Figures that a test reports.
+        self.n_processes = 0
+        for port in PROCESS_PORTS:
+            port.configure()
+
+        # The default, with a relay, on one end of the streams.
+        GUEST_PORTS['c'].configure('trust=none')
+
+    def guests(self, names, doorbells='trapped', hw_version=18):
+        """Returns the running guests with the one-letter 'names'."""
+        settings = (doorbells, hw_version)
+        new = [self.unbooted(name, *settings, shared=True) for name in names
+               if self.running.get(name, (None, None))[1] != settings]
+        for guest in new:
+            guest.start_qemu()
+        for guest in new:
+            guest.wait_ready()
+        return [self.running[name][0] for name in names]
+
+    def unbooted(self, name, doorbells='trapped', hw_version=18, shared=False):
+        """Returns a guest with a device and without a QEMU.  Unless it is
+        'shared', it is stopped after the test."""
+        self.stop(name)
+        guest = Guest(self.site, name, GUEST_PORTS[name])
+        self.running[name] = (guest, shared and (doorbells, hw_version))
+        guest.port.configure(
+            f'hw-version={hw_version}',
+            'protocol=' + ('rocev1' if hw_version == 13 else 'rocev2'))
+        guest.start_device(f'--doorbells={doorbells}')
+        return guest
+
+    def pairs(self, **settings):
+        """Returns a pair of guests on one host, and one across hosts."""
+        a, b, c = self.guests('abc', **settings)
+        return (a, b), (a, c)
+
+    def stop(self, name):
+        if name in self.running:
+            self.running.pop(name)[0].stop()
+
+    @contextlib.contextmanager
+    def process(self, port, *command):
+        """Runs 'command' on a process port.  Yields the process, with its
+        output's file in 'log'."""
+        self.n_processes += 1
+        log = self.site.directory / f'process{self.n_processes}.log'
+        process = spawn(port.on_host('pvrdma-run', '--port', port.name, '--',
+                                     *command), log)
+        process.log = log
+        try:
+            yield process
+        finally:
+            process.kill()
+            process.wait()
+
+    def after_test(self):
+        """Checks that no kernel has complained and no device has died."""
+        for name, (guest, settings) in list(self.running.items()):
+            trouble = KERNEL_TROUBLE.search(guest.log('console'))
+            expect(not trouble, f'kernel of {name}: {trouble and trouble[0]}')
+            expect(guest.device.poll() is None, f'the device of {name} died')
+            if not settings:
+                self.stop(name)
+
+    def after_failure(self, label):
+        """Stops all guests, and moves their files to the directory 'label'.
+        Returns their last words."""
+        kept = self.site.directory / label
+        kept.mkdir()
+        words = []
+        for name, (guest, _) in list(self.running.items()):
+            with contextlib.suppress(Failure):
+                guest.path('show').write_text(guest.port.show())
+                if guest.channels:
+                    guest.attempt('dmesg | tail -n 40', timeout_s=10)
+            words.append(guest.last_words())
+            with contextlib.suppress(Failure):
+                self.stop(name)
+            for file in self.site.directory.glob(f'{name}.*'):
+                file.rename(kept / file.name)
+        return '\n'.join(filter(None, words))

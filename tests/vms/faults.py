@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Tests in which a part fails, or goes away, under traffic."""
+import os
+import signal
+import subprocess
+import time
+from pathlib import Path
+
+import programs
+import storage
+import workloads
+from bed import Skip, case, expect, expect_path
+from cache import Failure, output
+from switch import spawn, wait_for
+
+SANDBOX = Path(os.environ.get('PVRDMA_SANDBOX', ''))
+
+
+def restart_agent(bed, guest, traffic):
+    """Kills the agent of the guest's host, lets the traffic go on without it,
+    and starts another."""
+    host = SANDBOX / guest.port.host
+    pid = int((host / 'ovs-pvrdmad.pid').read_text())
+    os.kill(pid, signal.SIGKILL)
+    try:
+        traffic.wait_rounds(1)
+    finally:
+        wait_for('the end of the agent',
+                 lambda: not os.path.exists(f'/proc/{pid}'))
+        spawn([str(host / 'ovs-pvrdmad.start')],
+              bed.site.directory / 'restarted-agent.err')
+
+    def is_back():
+        try:
+            return ('vm, device version 20' in guest.port.show()
+                    and any(qp.get('path') for qp in guest.port.qps()))
+        except Failure:
+            return False
+
+    wait_for('the device to return to the agent', is_back)
+
+
+@case('agent', 'kill -9 of the agent under NVMe traffic')
+def agent(bed):
+    for target, guest in bed.pairs():
+        with storage.disk(target, guest):
+            guest.run('dmesg -c >/dev/null')
+            traffic = storage.Traffic(target, guest)
+            restart_agent(bed, guest, traffic)
+            traffic.finish()
+            text = guest.run('dmesg')
+            expect('nvme' not in text, f'NVMe noticed:\n{text}')
+
+
+@case('link', 'a link cut for 1 s under NVMe traffic')
+def link(bed):
+    if subprocess.run(['link-restore', 'h2'], capture_output=True,
+                      check=False).returncode == 77:
+        raise Skip('no network namespaces')
+    target, guest = bed.guests('ac')
+    with storage.disk(target, guest):
+        traffic = storage.Traffic(target, guest)
+        output('link-cut', 'h2')
+        time.sleep(1)                   # The length of the cut.
+        output('link-restore', 'h2')
+        traffic.finish()
+        expect_path(guest.port, target.port)
+
+
+def expect_reclaimed(guest, n_qps):
+    """Waits until the agent knows only 'n_qps' QPs of the guest, none RC."""
+    def is_reclaimed():
+        qps = guest.port.qps()
+        return len(qps) <= n_qps and all(qp['type'] != 'RC' for qp in qps)
+
+    wait_for(f'the QPs of {guest.name} to go', is_reclaimed)
+
+
+def expect_error(job):
+    status, text = job.result()
+    expect(status and 'Completion with error' in text,
+           f'the peer ended with status {status}:\n{text}')
+
+
+@case('rmmod', 'rmmod of the driver under NVMe traffic')
+def rmmod(bed):
+    """A program's open device pins the module, so the traffic is the kernel's.
+    The initiator reconnects and repeats what was lost."""
+    target, guest = bed.guests('ab')
+    with storage.disk(target, guest):
+        guest.run('dmesg -c >/dev/null')
+        traffic = storage.Traffic(target, guest)
+        target.run('rmmod vmw_pvrdma')
+        expect_reclaimed(target, 0)
+        guest.wait_until('dmesg | grep -q "nvme0: Reconnecting"')
+        target.run('modprobe vmw_pvrdma')
+        traffic.finish()
+
+
+@case('reboot', 'a reset of the guest under traffic')
+def reboot(bed):
+    victim, peer = bed.guests('ca')
+    n_qps = len(victim.port.qps())
+    job = programs.start_stream(victim, peer)[1]
+    victim.qmp('system_reset')
+    expect_error(job)
+    expect_reclaimed(victim, n_qps)
+    victim.wait_ready()
+    programs.rping(victim, peer)
+
+
+def holds_ram(guest):
+    """Whether the device has the guest's RAM mapped; None if it is not ours to
+    look at."""
+    try:
+        return 'memory-backend-memfd' in Path(
+            f'/proc/{guest.device.pid}/maps').read_text()
+    except PermissionError:
+        return None
+
+
+@case('kill', 'kill -9 of QEMU under traffic')
+def kill(bed):
+    victim, peer = bed.guests('ba')
+    job = programs.start_stream(victim, peer)[1]
+    expect(holds_ram(victim) is not False, 'the device has no RAM mapped')
+    victim.kill_qemu()
+    expect_error(job)
+    expect_reclaimed(victim, 0)
+    wait_for('the device to unmap the RAM', lambda: not holds_ram(victim))
+    victim.start_qemu()
+    victim.wait_ready()
+    programs.pingpong(victim, peer, 'rc', '-e')
+    with storage.disk(peer, victim):
+        workloads.write_and_compare(victim, peer, 1)

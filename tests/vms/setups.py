@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Tests of the ways to set a guest up, and of mistakes in doing so."""
+import re
+
+import programs
+import storage
+from bed import LONG, case, expect
+from switch import wait_for
+
+
+def wait_logged(guest, offset, pattern):
+    wait_for(f'"{pattern}" in the log of the device',
+             lambda: re.search(pattern, guest.log('device')[offset:]))
+
+
+@case('gid', 'an address that the port lacks is refused')
+def gid(bed):
+    guest, peer = bed.guests('ba')
+    offset = len(guest.log('device'))
+    guest.run('ip address add 10.0.0.99/32 dev eth0')
+    wait_logged(guest, offset, r'10\.0\.0\.99.*options:ip')
+    wait_for('the refusal in pvrdma/show', lambda: re.search(
+        r'10\.0\.0\.99.*options:ip', guest.port.show()))
+    expect(not guest.succeeds('grep -qs ffff:0a00:0063 '
+                              '/sys/class/infiniband/*/ports/1/gids/?'),
+           'the guest has the GID')
+    guest.run('ip address del 10.0.0.99/32 dev eth0')
+    programs.pingpong(guest, peer, 'rc', '-e')
+
+
+@case('migrate', 'QEMU refuses to migrate')
+def migrate(bed):
+    guest, = bed.guests('b')
+    answer = guest.qmp('migrate', uri=f'file:{guest.path("migrated")}')
+    expect('Migration is disabled' in str(answer.get('error')), answer)
+
+
+def replaced(arguments, old, new):
+    changed = [argument.replace(old, new) for argument in arguments]
+    expect(changed != arguments, f'no "{old}" in {arguments}')
+    return changed
+
+
+@case('unshared', 'RAM that is not shared is reported')
+def unshared(bed):
+    guest = bed.unbooted('c')
+    offset = len(guest.log('device'))
+    guest.start_qemu(replaced(guest.device_arguments(), 'M,share=on',
+                              'M,share=off'))
+    wait_logged(guest, offset, 'share=on')
+
+
+@case('mac', 'a wrong MAC is reported')
+def mac(bed):
+    guest = bed.unbooted('c')
+    offset = len(guest.log('device'))
+    guest.start_qemu(replaced(guest.device_arguments(), guest.port.mac,
+                              '52:54:00:00:00:77'))
+    wait_logged(guest, offset, 'options:mac|mac=')
+
+
+@case('polled', 'polled doorbells, also with events')
+def polled(bed):
+    """The peer across hosts is polled, the one on the same host is not."""
+    a, c = bed.guests('ac', doorbells='polled')
+    b, = bed.guests('b')
+    for kind in 'rc', 'ud', 'srq':
+        programs.pingpongs([(a, c)], kind)
+    programs.pingpongs([(b, a)], 'rc')
+    programs.rping(a, c)
+    programs.mix(a, c)
+    storage.nvme(a, c)
+
+
+def old_version(bed, hw_version, version):
+    a, c = bed.guests('ac', hw_version=hw_version)
+    for guest in a, c:
+        text = guest.port.show()
+        expect(f'vm, device version {version}' in text, text)
+    programs.pingpongs([(a, c)], 'rc')
+    programs.pingpong(a, c, 'ud', '-e')
+    programs.perftest(a, c, 'read')
+    programs.rping(a, c)
+    storage.nvme(a, c)
+
+
+for _hw_version, _version in (13, 17), (14, 18), (15, 19):
+    case(f'v{_version}', f'hw-version {_hw_version}: device version '
+         f'{_version}', LONG)(
+             lambda bed, h=_hw_version, v=_version: old_version(bed, h, v))
+
+
+@case('iommu', 'a guest with a virtual IOMMU', LONG)
+def iommu(bed):
+    guest = bed.unbooted('b')
+    guest.start_qemu(['-machine', 'q35', '-device',
+                      'intel-iommu,caching-mode=on']
+                     + guest.device_arguments(), 'intel_iommu=on')
+    peer, = bed.guests('a')
+    guest.wait_ready()
+    kind = guest.run('cat /sys/class/infiniband/*/device/iommu_group/type')
+    expect(kind.startswith('DMA'), f'the IOMMU does not translate: {kind}')
+    programs.pingpong(peer, guest, 'rc', '-e')
+    programs.rping(peer, guest)
+    storage.nvme(peer, guest)

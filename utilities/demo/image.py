@@ -1,0 +1,275 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""What a guest is made of: a QEMU with vfio-user, Debian's kernel, the stock
+vmw_pvrdma built from Debian's kernel source, and an initramfs with this
+machine's RDMA programs.  All of it is kept in the cache.
+"""
+import dataclasses
+import lzma
+import os
+import platform
+import re
+import shutil
+import subprocess
+from pathlib import Path
+from typing import Sequence
+
+import cache
+from cache import Failure, Unavailable, find_tool, output, step
+
+QEMU_OLDEST = (10, 1)           # The first with vfio-user-pci.
+QEMU_SUITES = ('trixie', 'trixie-backports')
+DRIVER = 'drivers/infiniband/hw/vmw_pvrdma'
+LIBRARIES = 'usr/lib/x86_64-linux-gnu'
+MODULES = '''vmxnet3 virtio_pci virtio_net ib_uverbs rdma_ucm nvme_rdma
+    nvmet_rdma brd rpcrdma nfsd nfsv4 crc32c_generic'''.split()
+NFS_PACKAGES = ('nfs-kernel-server', 'libwrap0')
+NFS_FILES = ('usr/sbin/exportfs', 'usr/sbin/rpc.mountd',
+             LIBRARIES + '/libwrap.so.0')
+PROGRAMS = {
+    'iproute2': 'ip rdma',
+    'ibverbs-utils': 'ibv_devinfo ibv_rc_pingpong ibv_ud_pingpong '
+                     'ibv_srq_pingpong',
+    'rdmacm-utils': 'rping',
+    'perftest': 'ib_send_bw ib_write_bw ib_read_bw ib_atomic_bw ib_send_lat '
+                'ib_write_lat ib_read_lat ib_atomic_lat',
+}
+KERNEL_OPTIONS = ('console=ttyS0 quiet nokaslr norandmaps mitigations=off '
+                  'tsc=reliable no_timer_check init_on_alloc=0 '
+                  'cryptomgr.notests')
+KVM_PROBE_S = 10
+
+
+@dataclasses.dataclass
+class Image:
+    qemu: list[str]             # The command that starts QEMU.
+    kernel: Path                # An ELF file, which boots without unpacking.
+    initramfs: Path
+    version: str                # As "uname -r" prints it.
+    kvm: bool = False           # Whether this kernel boots under KVM here.
+
+    def command(self, kernel_options: str = '') -> list[str]:
+        """Returns QEMU's command for a machine without RAM and devices."""
+        return self.qemu + [
+            '-accel', 'kvm' if self.kvm else 'tcg',
+            '-cpu', 'host' if self.kvm else 'qemu64',
+            '-nodefaults', '-no-user-config', '-display', 'none',
+            '-kernel', str(self.kernel), '-initrd', str(self.initramfs),
+            '-append', f'{KERNEL_OPTIONS} {kernel_options}']
+
+
+# --- QEMU -------------------------------------------------------------------
+
+def fetch_qemu(target: Path, scratch: Path) -> None:
+    with step(f"Fetching QEMU from Debian's {QEMU_SUITES[-1]} (once)"):
+        apt = cache.Apt(scratch, QEMU_SUITES)
+        apt.get('install', '-y', '--download-only', '--no-install-recommends',
+                '-t', QEMU_SUITES[-1], 'qemu-system-x86')
+        apt.unpack(target)
+
+
+def is_new_enough(qemu: Sequence[str]) -> bool:
+    try:
+        match = re.search(r'version (\d+)\.(\d+)', output(*qemu, '--version'))
+    except Failure:
+        return False
+    return match is not None and (int(match[1]), int(match[2])) >= QEMU_OLDEST
+
+
+def find_qemu() -> list[str]:
+    system = shutil.which('qemu-system-x86_64')
+    if system and is_new_enough([system]):
+        return [system]
+
+    # That QEMU is of a newer Debian, so it runs on the libraries beside it.
+    root = cache.entry('qemu', QEMU_SUITES, fetch_qemu)
+    libraries = root / LIBRARIES
+    qemu = ['env', f'QEMU_MODULE_DIR={libraries}/qemu',
+            f'{libraries}/ld-linux-x86-64.so.2',
+            '--library-path', str(libraries),
+            f'{root}/usr/bin/qemu-system-x86_64',
+            '-L', f'{root}/usr/share/qemu', '-L', f'{root}/usr/share/seabios']
+    if not is_new_enough(qemu):
+        raise Unavailable(f'{root}: this QEMU does not run or is older than '
+                          '10.1; remove the directory to fetch another')
+    return qemu
+
+
+# --- The kernel and the driver ----------------------------------------------
+
+def extract_kernel(source: Path, target: Path) -> None:
+    """Takes the ELF file out of a bzImage, by the fields payload_offset and
+    setup_sects of the x86 boot protocol."""
+    data = source.read_bytes()
+    start = (data[0x1f1] + 1) * 512 + int.from_bytes(data[0x248:0x24c],
+                                                     'little')
+    target.write_bytes(lzma.LZMADecompressor().decompress(data[start:]))
+
+
+def build_driver(root: Path, version: str, scratch: Path) -> Path:
+    """Returns vmw_pvrdma.ko, which Debian's kernels do not have."""
+    source = next(root.glob('usr/src/linux-source-*.tar.xz'))
+    output('tar', '-xf', source, '--strip-components=1', '--wildcards',
+           f'*/{DRIVER}', cwd=scratch)
+    headers = root / f'usr/src/linux-headers-{version}'
+    makefile = headers / 'Makefile'
+    makefile.write_text(makefile.read_text().replace(
+        'include /usr/src', f'include {root}/usr/src'))
+    output('make', '-s', f'-j{os.cpu_count() or 1}', '-C', headers,
+           f'M={scratch / DRIVER}', 'CONFIG_INFINIBAND_VMWARE_PVRDMA=m',
+           'modules')
+    module = scratch / DRIVER / 'vmw_pvrdma.ko'
+    output('strip', '--strip-debug', module)
+    return module
+
+
+def install(source: Path, target: Path) -> None:
+    target.parent.mkdir(parents=True, exist_ok=True)
+    shutil.copy(source, target)
+
+
+def install_modules(root: Path, version: str, target: Path) -> None:
+    """Copies MODULES, and the modules that they need, from 'root'."""
+    output(find_tool('depmod', 'kmod'), '-b', root, version)
+    needed = output(find_tool('modprobe', 'kmod'), '-d', root, '-S', version,
+                    '-C', '/dev/null', '--show-depends', '-a', *MODULES)
+    files = {Path(name.strip())
+             for name in re.findall(r'^insmod (.*)', needed, re.M)}
+    for pattern in 'modules.order', 'modules.builtin*':
+        files.update(root.glob(f'lib/modules/{version}/{pattern}'))
+    for file in files:
+        install(file, target / file.relative_to(root))
+
+
+def fetch_kernel(target: Path, scratch: Path) -> None:
+    for tool, package in (('make', 'make'), ('gcc', 'gcc'), ('xz', 'xz-utils'),
+                          ('depmod', 'kmod')):
+        find_tool(tool, package)
+    root = scratch / 'root'
+    with step("Fetching Debian's kernel and its source (once, 220 MB)"):
+        apt = cache.Apt(scratch / 'apt', [cache.RELEASE])
+        match = re.search(r'Depends: linux-image-(((\d+\.\d+)\S*)-amd64)',
+                          apt.depends('linux-image-amd64'))
+        if match is None:
+            raise Unavailable('the package linux-image-amd64 names no kernel')
+        version, abi, series = match.groups()
+        apt.get('download', f'linux-image-{version}', f'linux-source-{series}',
+                f'linux-headers-{version}', f'linux-headers-{abi}-common',
+                f'linux-kbuild-{series}', *NFS_PACKAGES)
+        apt.unpack(root)
+    with step(f'Building vmw_pvrdma for Linux {version} (once)'):
+        files = target / 'root'
+        install(build_driver(root, version, scratch),
+                files / f'lib/modules/{version}/vmw_pvrdma.ko')
+        install_modules(root, version, files)
+        output(find_tool('depmod', 'kmod'), '-b', files, version)
+        for name in NFS_FILES:
+            install(root / name, files / name)
+        extract_kernel(root / f'boot/vmlinuz-{version}', target / 'vmlinux')
+        (target / 'version').write_text(version)
+
+
+# --- The initramfs ----------------------------------------------------------
+
+def host_files() -> list[Path]:
+    """Returns the files of this machine that a guest has, too."""
+    files = [Path(find_tool(name, package))
+             for package, names in PROGRAMS.items() for name in names.split()]
+    provider = sorted(Path('/', LIBRARIES).glob('libibverbs/libvmw_pvrdma-*'))
+    if not provider:
+        raise Unavailable('libvmw_pvrdma is missing: install the package '
+                          'ibverbs-providers')
+    return files + provider + [
+        Path('/etc/libibverbs.d/vmw_pvrdma.driver'), Path('/etc/netconfig'),
+        Path('/', LIBRARIES, 'libgcc_s.so.1')]
+
+
+def libraries_of(file: Path) -> list[Path]:
+    """Returns those that this machine has; none if 'file' is not dynamic."""
+    try:
+        text = output('ldd', file)
+    except Failure:
+        return []
+    return [Path(name) for name in re.findall(r'(/\S+) \(0x', text)]
+
+
+def make_initramfs(kernel: Path, files: dict[Path, str], root: Path,
+                   target: Path) -> None:
+    """'files' maps files of this machine to their names in the guest."""
+    shutil.copytree(kernel / 'root', root, dirs_exist_ok=True)
+    for name in 'bin sbin proc sys dev tmp mnt run'.split():
+        (root / name).mkdir(exist_ok=True)
+    for file, name in files.items():
+        install(file, root / name.lstrip('/'))
+    for file in [*files, *(root / name for name in NFS_FILES)]:
+        for library in libraries_of(file):
+            install(library, root / library.relative_to('/'))
+    for applet in output(root / 'bin/busybox', '--list').split():
+        if not os.path.lexists(root / 'bin' / applet):
+            (root / 'bin' / applet).symlink_to('busybox')
+    (root / 'sbin/modprobe').symlink_to('../bin/busybox')
+    output('sh', '-c', 'find . | "$0" -o -H newc --quiet -R 0:0 >"$1"',
+           find_tool('cpio', 'cpio'), target, cwd=root)
+
+
+def find_initramfs(kernel: Path, extras: Sequence[Path]) -> Path:
+    files = {file: str(file) for file in host_files()}
+    files.update({file: f'/bin/{file.name}' for file in extras})
+    files[Path(find_tool('busybox', 'busybox-static'))] = '/bin/busybox'
+    files[Path(__file__).with_name('init')] = '/init'
+
+    def make(target: Path, scratch: Path) -> None:
+        with step("Making the guests' initramfs"):
+            make_initramfs(kernel, files, scratch, target / 'initramfs')
+
+    try:
+        recipe = [kernel.name] + [(name, file.read_bytes())
+                                  for file, name in files.items()]
+    except OSError as error:
+        raise Unavailable(f'{error.filename}: {error.strerror}; reinstall its '
+                          'package') from None
+    path = cache.entry('initramfs', recipe, make)
+    cache.remove_unused('initramfs', path)
+    return path / 'initramfs'
+
+
+# --- Together ---------------------------------------------------------------
+
+def kvm_works(image: Image) -> bool:
+    """/dev/kvm may open and still not run a guest, as in some nested
+    machines, so this boots one.  The answer holds until the host reboots."""
+    if not os.access('/dev/kvm', os.R_OK | os.W_OK):
+        return False
+
+    def probe(target: Path, _scratch: Path) -> None:
+        command = dataclasses.replace(image, kvm=True).command(
+            'panic=-1 rdinit=/bin/sh -- -c "echo KVM-$((6*7)); reboot -f"')
+        with step('Trying KVM'):
+            try:
+                console = subprocess.run(
+                    command + ['-m', '512M', '-no-reboot', '-serial', 'stdio'],
+                    stdin=subprocess.DEVNULL, capture_output=True, check=False,
+                    timeout=KVM_PROBE_S).stdout
+            except subprocess.TimeoutExpired:
+                console = b''
+        if b'KVM-42' in console:
+            (target / 'works').touch()
+
+    boot = Path('/proc/sys/kernel/random/boot_id').read_text()
+    return (cache.entry('kvm', (boot, image.qemu), probe) / 'works').exists()
+
+
+def find(extras: Sequence[Path] = ()) -> Image:
+    """Returns the image, after making the parts that the cache lacks.  The
+    guests have the programs 'extras' besides PROGRAMS."""
+    if platform.machine() != 'x86_64':
+        raise Unavailable('guests are x86_64, this machine is '
+                          + platform.machine())
+    host_files()                # Reports a missing package before downloads.
+    qemu = find_qemu()
+    kernel = cache.entry('kernel', (cache.RELEASE, MODULES, NFS_FILES),
+                         fetch_kernel)
+    image = Image(qemu, kernel / 'vmlinux', find_initramfs(kernel, extras),
+                  (kernel / 'version').read_text())
+    image.kvm = os.environ.get('PVRDMA_KVM') != 'no' and kvm_works(image)
+    return image

@@ -1,0 +1,114 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""What ./quickstart demo --vms runs: two virtual machines with the stock
+vmw_pvrdma driver, a ping-pong between them, and an NVMe disk that one serves
+to the other."""
+import argparse
+import os
+import shlex
+import sys
+from pathlib import Path
+
+import image
+import switch
+import workloads
+from cache import Failure, Unavailable, step
+from guest import Guest, Site
+from switch import Port
+
+
+def say(title: str) -> None:
+    print(f'\n=== {title}', flush=True)
+
+
+def show(guest: Guest, command: str) -> None:
+    print(f'{guest.name}# {command}\n{guest.run(command)}', flush=True)
+
+
+def boot(guests: list[Guest]) -> None:
+    what = guests[0].site.image
+    say('A device for each virtual machine')
+    for guest in guests:
+        guest.port.configure()
+        guest.start_device()
+        words = ['pvrdma-vm'] + guest.device_command()[1:]
+        print(f'{guest.port.host or "host"}$ {shlex.join(words)}')
+    with step(f'Booting vm1 and vm2 with Linux {what.version}, '
+              + ('under KVM' if what.kvm else 'emulated')):
+        for guest in guests:
+            guest.start_qemu()
+        for guest in guests:
+            guest.wait_ready()
+    say('The device, as the stock driver sees it')
+    show(guests[0], 'ibv_devinfo')
+
+
+def demonstrate(vm1: Guest, vm2: Guest) -> None:
+    say('A ping-pong between the two')
+    jobs = workloads.start_pair(vm1, vm2, 'ibv_rc_pingpong -g {gid} -c -e')
+    for job in jobs:
+        print(f'{job.guest.name}# {job.command}', flush=True)
+    print(jobs[1].wait())
+    jobs[0].wait()
+
+    say('An NVMe disk that vm1 serves to vm2 over RDMA')
+    with step('Connecting'):
+        workloads.serve_disk(vm1)
+        workloads.connect_disk(vm2, vm1)
+    show(vm2, 'dmesg | grep "new ctrl"')
+    with step(f'Writing 16 MiB of random data to {workloads.DISK}, and '
+              'reading them back'):
+        digest = workloads.write_and_compare(vm2, vm1, 16)
+    print(f'Written, read back and held by vm1: the same, MD5 {digest}')
+
+    for guest in vm1, vm2:
+        say(f'The switch: ovs-appctl pvrdma/show {guest.port.name}')
+        print(guest.port.show(), end='')
+    workloads.disconnect_disk(vm2)
+
+
+def run(options: argparse.Namespace) -> None:
+    what = image.find()
+    several = options.hosts > 1
+    if not switch.is_inside():
+        print('Starting a switch ...')
+        switch.enter(options.build, *(
+            ('--hosts', str(options.hosts), '--ports', 'vm') if several
+            else ('--ports', 'vm1,vm2')))
+    site = Site(what, options.build, Path(os.environ['PVRDMA_SANDBOX']))
+    guests = [Guest(site, f'vm{n}', Port(f'h{n}vm', n, f'h{n}') if several
+                    else Port(f'vm{n}', n)) for n in (1, 2)]
+    try:
+        boot(guests)
+        demonstrate(*guests)
+    except Failure as failure:
+        raise Failure('\n'.join([str(failure)] + [
+            guest.last_words() for guest in guests])) from None
+    finally:
+        for guest in guests:
+            guest.stop()
+    say('Done: neither guest has any software of this project.')
+    if not what.kvm:
+        print('The processors were emulated, so the times above do not show '
+              "the switch's speed.")
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument('--build', type=Path, default='_build/gcc',
+                        metavar='DIR', help='the build (default: _build/gcc)')
+    parser.add_argument('--hosts', type=int, default=1, metavar='N',
+                        help='with 2 or more, the guests are on two hosts')
+    try:
+        run(parser.parse_args())
+    except (Failure, Unavailable) as error:
+        print(f'demo: {error}', file=sys.stderr)
+        return 1
+    except KeyboardInterrupt:
+        return 130
+    return 0
+
+
+if __name__ == '__main__':
+    sys.exit(main())

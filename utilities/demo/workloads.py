@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Stock programs and kernel users of RDMA, run between guests."""
+from cache import Failure
+from guest import Guest, Job
+from switch import wait_for
+
+TCP_PORT = 18515                # Of the ping-pongs and of perftest.
+DISK = '/dev/nvme0n1'
+DISK_MIB = 32
+NVMET = '/sys/kernel/config/nvmet'
+NQN = 'nqn.2026-01.org.example:disk'
+
+
+def start_server(guest: Guest, command: str, listens: str) -> Job:
+    """Starts 'command' and waits until the command 'listens' succeeds."""
+    job = guest.start(command)
+    wait_for(f'"{command}" to listen in {guest.name}',
+             lambda: guest.succeeds(f'{listens} || test -s {job.file}.status'))
+    if not job.is_running():
+        raise Failure(f'{guest.name}: {command} ended:\n{job.result()[1]}')
+    return job
+
+
+def start_pair(server: Guest, client: Guest, command: str) -> tuple[Job, Job]:
+    """Starts a program whose two sides meet by TCP.  "{gid}" in 'command'
+    stands for the GID index."""
+    job = start_server(
+        server, command.format(gid=server.gid_index()),
+        f'grep -q ":{TCP_PORT:04X} 0*:0000 0A" /proc/net/tcp /proc/net/tcp6')
+    return job, client.start(
+        f'{command.format(gid=client.gid_index())} {server.lan_ip}')
+
+
+def run_pair(server: Guest, client: Guest, command: str) -> tuple[str, str]:
+    """As start_pair(); returns the server's output and the client's."""
+    server_job, client_job = start_pair(server, client, command)
+    text = client_job.wait()
+    return server_job.wait(), text
+
+
+def serve_disk(guest: Guest) -> None:
+    """Makes 'guest' an NVMe over RDMA target with a RAM disk."""
+    if guest.succeeds(f'test -e {NVMET}/ports/1'):
+        return
+    guest.run(f'modprobe brd rd_nr=1 rd_size={DISK_MIB * 1024}; '
+              'modprobe nvmet_rdma; mount -t configfs none /sys/kernel/config')
+    guest.run(f'mkdir {NVMET}/subsystems/{NQN}; cd {NVMET}/subsystems/{NQN}; '
+              'echo 1 >attr_allow_any_host; mkdir namespaces/1; '
+              'echo -n /dev/ram0 >namespaces/1/device_path; '
+              'echo 1 >namespaces/1/enable')
+    guest.run(f'mkdir {NVMET}/ports/1; cd {NVMET}/ports/1; '
+              'echo ipv4 >addr_adrfam; echo rdma >addr_trtype; '
+              f'echo {guest.port.ip} >addr_traddr; echo 4420 >addr_trsvcid; '
+              f'ln -s {NVMET}/subsystems/{NQN} subsystems/')
+
+
+def connect_disk(guest: Guest, target: Guest) -> None:
+    """Makes the disk of 'target' appear as DISK in 'guest'."""
+    guest.run('modprobe nvme_rdma; '
+              f'echo transport=rdma,traddr={target.port.ip},trsvcid=4420,'
+              f'nqn={NQN},reconnect_delay=1 >/dev/nvme-fabrics')
+    guest.wait_until(f'dd if={DISK} of=/dev/null bs=4k count=1 iflag=direct')
+
+
+def disconnect_disk(guest: Guest) -> None:
+    guest.run('echo 1 >/sys/class/nvme/nvme0/delete_controller')
+    guest.wait_until('test ! -e /sys/class/nvme/nvme0')
+
+
+def checksum(guest: Guest, file: str, mib: int) -> str:
+    """Returns the MD5 sum of the start of a disk, read past the cache."""
+    return guest.run(f'dd if={file} bs=1M count={mib} iflag=direct '
+                     '2>/dev/null | md5sum').split()[0]
+
+
+def write_and_compare(guest: Guest, target: Guest, mib: int,
+                      block: str = '1M') -> str:
+    """Writes random data to DISK, and compares it with what is read back and
+    with what the target holds.  Returns its MD5 sum."""
+    written = guest.run(f'head -c {mib << 20} /dev/urandom >/tmp/data; '
+                        'md5sum /tmp/data').split()[0]
+    guest.run(f'dd if=/tmp/data of={DISK} bs={block} oflag=direct')
+    read = checksum(guest, DISK, mib)
+    held = checksum(target, '/dev/ram0', mib)
+    if not written == read == held:
+        raise Failure(f'{DISK} of {guest.name}: wrote {written}, read {read}, '
+                      f'and {target.name} holds {held}')
+    return written
