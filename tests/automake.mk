@@ -26,6 +26,7 @@ TESTSUITE_AT = \
 	tests/schema.at \
 	tests/testsuite.at \
 	tests/ud.at \
+	tests/vm-agent.at \
 	tests/uplinks.at \
 	tests/native.at
 TESTSUITE_HELPERS = \
@@ -35,6 +36,7 @@ TESTSUITE_HELPERS = \
 	tests/agent-mounts.py \
 	tests/agent-peers.py \
 	tests/agent-ud.py \
+	tests/vm-agent.py \
 	tests/database.sh \
 	tests/esp-count.py \
 	tests/fill-database.py \

@@ -41,6 +41,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/cm.h \
 	vswitchd-plugin/agent/commands.c \
 	vswitchd-plugin/agent/commands.h \
+	vswitchd-plugin/agent/config/vm-user.c \
+	vswitchd-plugin/agent/config/vm-user.h \
 	vswitchd-plugin/agent/connect-msg.c \
 	vswitchd-plugin/agent/connect-private.h \
 	vswitchd-plugin/agent/connect.c \
@@ -168,6 +170,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/tunnel-socket.h \
 	vswitchd-plugin/agent/tunnel.c \
 	vswitchd-plugin/agent/tunnel.h \
+	vswitchd-plugin/agent/ud/companion.c \
+	vswitchd-plugin/agent/ud/companion.h \
 	vswitchd-plugin/agent/ud/neighbour.c \
 	vswitchd-plugin/agent/ud/neighbour.h \
 	vswitchd-plugin/agent/uplinks.c \

@@ -58,7 +58,7 @@ static bool
 is_to_be_relayed(const struct channel *c)
 {
     return (c->path == PORT_PATH_TCP
-            && !far_own_session(c)->port->options.trust_host);
+            && !session_may_hold_tcp(far_own_session(c)));
 }
 
 /* An earlier agent opened 'c'.  Our endpoint has a stream for each lane, or
@@ -380,8 +380,8 @@ run_lane(struct channel *c, unsigned int lane, long long int now)
         }
     } else if (s->open && !s->broken && c->path == PORT_PATH_TCP
                && s->relayed != is_to_be_relayed(c)) {
-        /* options:trust has changed.  After our restart nobody here knows the
-         * stream's generation. */
+        /* options:trust or the VM user has changed.  After our restart nobody
+         * here knows the stream's generation. */
         far_stream_broken(c, lane, MAX(c->generations[lane], get_clock()));
     }
 }

@@ -21,6 +21,7 @@
 #include "agent/channel.h"
 #include "agent/cluster.h"
 #include "agent/commands.h"
+#include "agent/config/vm-user.h"
 #include "agent/connect.h"
 #include "agent/events.h"
 #include "agent/far.h"
@@ -29,6 +30,7 @@
 #include "agent/registry.h"
 #include "agent/session.h"
 #include "agent/top.h"
+#include "agent/ud/companion.h"
 #include "agent/uplinks.h"
 #include "command-line.h"
 #include "common/stall-guard.h"
@@ -322,6 +324,7 @@ run_once(struct ovs_view *view, struct host_config *hc)
         struct shash configs = SHASH_INITIALIZER(&configs);
 
         configure_host(view, hc);
+        vm_user_configure(ovs_view_get_vm_user(view));
         ovs_view_get_uplinks(view, &configs);
         uplinks_configure(&configs);
         uplink_configs_clear(&configs);
@@ -331,6 +334,7 @@ run_once(struct ovs_view *view, struct host_config *hc)
         shash_destroy(&configs);
     }
     read_keys(hc, false);
+    vm_user_run();
     bool changed = uplinks_run();
     if ((hc->name && cluster_run(hc)) || changed) {
         registry_refresh();
@@ -341,6 +345,7 @@ run_once(struct ovs_view *view, struct host_config *hc)
     events_run();
     session_reap();
     connect_run();
+    companion_run();
     top_run();
 }
 
@@ -355,6 +360,8 @@ wait_once(const struct agent_exit *exit, struct ovs_view *view,
     channel_stream_wait();
     registry_wait();
     session_wait();
+    companion_wait();
+    vm_user_wait();
     top_wait();
     events_wait();
     unixctl_server_wait(unixctl);
@@ -425,6 +432,7 @@ main(int argc, char *argv[])
     if (!exit_request.cleanup) {
         far_let_go();
     }
+    companion_clear();
     registry_destroy(exit_request.cleanup);
     uplinks_destroy();
     far_destroy();

@@ -210,6 +210,16 @@ ovs_view_get_host(const struct ovs_view *view, struct host_config *hc)
     host_config_init(hc, ovsrec_open_vswitch_first(view->idl), view->remote);
 }
 
+/* Returns external_ids:pvrdma-vm-user, valid until ovs_view_run(), or NULL. */
+const char *
+ovs_view_get_vm_user(const struct ovs_view *view)
+{
+    const struct ovsrec_open_vswitch *row
+        = ovsrec_open_vswitch_first(view->idl);
+
+    return row ? smap_get(&row->external_ids, "pvrdma-vm-user") : NULL;
+}
+
 static void *
 make_port_config(const struct ovsrec_bridge *br,
                  const struct ovsrec_port *port,

@@ -6,16 +6,23 @@
 #include "agent/port-socket.h"
 
 #include <dirent.h>
+#include <endian.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <grp.h>
+#include <linux/posix_acl.h>
+#include <linux/posix_acl_xattr.h>
 #include <pwd.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
+#include "agent/config/vm-user.h"
 #include "openvswitch/vlog.h"
 #include "sset.h"
 #include "util.h"
@@ -119,6 +126,65 @@ change_owner(const char *path, const char *owner)
     return error;
 }
 
+/* Gives the file 'name' SOCKET_MODE and an ACL that admits 'uid', or with
+ * VM_USER_NONE no ACL.  Returns 0 or a positive errno. */
+static int
+write_acl(const char *name, uid_t uid)
+{
+    static const char key[] = "system.posix_acl_access";
+    const uint16_t rw = htole16(ACL_READ | ACL_WRITE);
+    const uint32_t no_id = (uint32_t) ACL_UNDEFINED_ID;
+    const struct {
+        struct posix_acl_xattr_header header;
+        struct posix_acl_xattr_entry entries[5];
+    } acl = {
+        { htole32(POSIX_ACL_XATTR_VERSION) },
+        { { htole16(ACL_USER_OBJ), rw, no_id },
+          { htole16(ACL_USER), rw, htole32(uid) },
+          { htole16(ACL_GROUP_OBJ), rw, no_id },
+          { htole16(ACL_MASK), rw, no_id },
+          { htole16(ACL_OTHER), 0, no_id } },
+    };
+
+    if (uid != VM_USER_NONE) {
+        return setxattr(name, key, &acl, sizeof acl, 0) ? errno : 0;
+    }
+    return (getxattr(name, key, NULL, 0) >= 0 && removexattr(name, key)
+            ? errno : 0);
+}
+
+/* Opens the socket at 'path' to the VM user if it has no 'owner', and to no
+ * earlier VM user.  A guest that may write to the directory may have put
+ * another file there, so only a socket with one name is changed.  Returns 0 or
+ * a positive errno. */
+static int
+admit_vm_user(const char *path, const char *owner)
+{
+    uid_t uid = vm_user_get();
+    struct stat s;
+    char name[32];
+
+    if (owner || !uid || uid == geteuid()) {
+        uid = VM_USER_NONE;
+    }
+    int fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    int error = (fd < 0 || fstat(fd, &s) ? errno
+                 : !S_ISSOCK(s.st_mode) || s.st_nlink != 1 ? ENOTSOCK : 0);
+    if (error) {
+        error = uid == VM_USER_NONE ? 0 : error;
+    } else {
+        snprintf(name, sizeof name, "/proc/self/fd/%d", fd);
+        error = write_acl(name, uid);
+        if (error) {
+            write_acl(name, VM_USER_NONE);
+        }
+    }
+    if (fd >= 0) {
+        close(fd);
+    }
+    return error;
+}
+
 /* Makes a socket that listens at 'path', which must be free.  It has its mode
  * from the start: by its name a guest that may write to the directory could
  * have another file's mode changed. */
@@ -176,6 +242,8 @@ port_socket_open(const char *port, const char *owner, int *fdp)
         error = xasprintf("%s: %s", path, ovs_strerror(-fd));
         goto out;
     }
+    /* port_socket_admit_vm_user() reports a failure. */
+    admit_vm_user(new, owner);
     error = change_owner(new, owner);
     if (!error && rename(new, path)) {
         error = xasprintf("%s: %s", path, ovs_strerror(errno));
@@ -209,6 +277,26 @@ port_socket_set_owner(const char *port, const char *owner)
     }
     free(path);
     return error;
+}
+
+/* Lets the present VM user, and no earlier one, open the socket of 'port',
+ * unless that has an 'owner'.  Returns NULL or a malloc()ed sentence. */
+char *
+port_socket_admit_vm_user(const char *port, const char *owner)
+{
+    char *path = xasprintf("%s/%s/" SOCKET_NAME, base_dir, port);
+    int error = admit_vm_user(path, owner);
+    char *problem = NULL;
+
+    /* EINVAL: the user has no id in this user namespace.  For the default
+     * user that is the rule in a sandbox, and no fault. */
+    if (error && (error != EINVAL || vm_user_is_named())) {
+        problem = xasprintf("%s: cannot set the ACL for the user that runs "
+                            "pvrdma-vm: %s; set options:socket-owner to that "
+                            "user", path, ovs_strerror(error));
+    }
+    free(path);
+    return problem;
 }
 
 /* Removes the socket and directory of 'port'. */

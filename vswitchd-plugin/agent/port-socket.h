@@ -12,6 +12,9 @@
  * guest.  The socket appears under its name only once it listens and belongs
  * to its owner, and replaces what an earlier agent left there.
  *
+ * A socket without an owner of its own is also open to the VM user
+ * (agent/config/vm-user.h), by a POSIX ACL.
+ *
  * Place: agent/port.c.  Pure file system work, no knowledge of ports.
  *
  * Life cycle: an ordinary stop leaves everything; endpoints come back by the
@@ -24,6 +27,7 @@ struct sset;
 int port_socket_init(const char *rundir, char **dirp);
 char *port_socket_open(const char *port, const char *owner, int *fdp);
 char *port_socket_set_owner(const char *port, const char *owner);
+char *port_socket_admit_vm_user(const char *port, const char *owner);
 void port_socket_remove(const char *port);
 void port_socket_reconcile(const struct sset *ports);
 

@@ -11,11 +11,13 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include "agent/config/vm-user.h"
 #include "agent/ovs-view.h"
 #include "agent/port-memory.h"
 #include "agent/port-socket.h"
 #include "agent/logical-ports.h"
 #include "agent/native.h"
+#include "agent/port/vm-session.h"
 #include "agent/session.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/poll-loop.h"
@@ -181,11 +183,27 @@ open_socket(struct port *port)
 static bool
 update_socket(struct port *port, bool owner_changed)
 {
-    return port->listen_fd < 0
-           ? set_socket_error(port, open_socket(port))
-           : owner_changed
-             && set_socket_error(port, port_socket_set_owner(
-                 port->name, port->options.socket_owner));
+    const char *owner = port->options.socket_owner;
+    char *error;
+
+    if (port->listen_fd < 0) {
+        error = open_socket(port);
+    } else if (owner_changed) {
+        error = port_socket_set_owner(port->name, owner);
+    } else {
+        return false;
+    }
+    port->vm_user = vm_user_get();
+    if (port->listen_fd >= 0) {
+        char *acl_error = port_socket_admit_vm_user(port->name, owner);
+
+        if (error) {
+            free(acl_error);
+        } else {
+            error = acl_error;
+        }
+    }
+    return set_socket_error(port, error);
 }
 
 /* Takes the options of 'config' in force if they are all right.  Returns
@@ -218,6 +236,7 @@ update_options(struct port *port, const struct port_config *config)
             port->options = options;
             port->configured = true;
             pins_set_limit(&port->pins, options.max_pinned);
+            vm_session_check_port(port);
         }
     }
     if (port->config_error) {
@@ -467,12 +486,14 @@ port_run(struct port *port)
     }
 }
 
-/* Tries again what could not be done with the socket.  Returns true if the
- * port's state has to be derived anew. */
+/* Tries again what could not be done with the socket, and follows a change of
+ * the VM user.  Returns true if the port's state has to be derived anew. */
 bool
 port_mend_socket(struct port *port)
 {
-    if (!port->socket_error || time_msec() < port->mend_at) {
+    bool other_user = port->listen_fd >= 0 && port->vm_user != vm_user_get();
+
+    if (!other_user && (!port->socket_error || time_msec() < port->mend_at)) {
         return false;
     }
     port->mend_at = time_msec() + MEND_MS;

@@ -19,6 +19,8 @@
  * Configuration: the last options that were all right stay in force when a
  * change is not; 'config_error' says what is wrong then. */
 
+#include <sys/types.h>
+
 #include "agent/events.h"
 #include "agent/identity.h"
 #include "agent/lease.h"
@@ -79,6 +81,7 @@ struct port {
     /* Sockets. */
     struct event_group calls_group;     /* The listening one's, sessions'. */
     bool throttled;             /* Paused for want of budget. */
+    uid_t vm_user;              /* That the socket was last opened to. */
     int listen_fd;              /* -1: none. */
     struct event_source listen_source;
     long long int accept_after; /* Paused for want of descriptors; msec. */

@@ -182,6 +182,10 @@ format_service(const struct json *json, struct ds *ds)
 static void
 format_vm(const struct json *vm, struct ds *ds)
 {
+    static const char *const problems[] = {
+        "problem", "port_problem", "companion_problem",
+    };
+
     if (!vm) {
         return;
     }
@@ -190,9 +194,13 @@ format_vm(const struct json *vm, struct ds *ds)
         ds_put_format(ds, ", device version %"PRId64,
                       get_int(vm, "device_version"));
     }
-    ds_put_char(ds, '\n');
-    if (get(vm, "problem")) {
-        ds_put_format(ds, "    problem: %s\n", get_string(vm, "problem"));
+    ds_put_cstr(ds, json_boolean(get(vm, "relayed")) ? ", tcp by a relay\n"
+                                                     : "\n");
+    for (size_t i = 0; i < ARRAY_SIZE(problems); i++) {
+        if (get(vm, problems[i])) {
+            ds_put_format(ds, "    problem: %s\n",
+                          get_string(vm, problems[i]));
+        }
     }
 }
 

@@ -12,6 +12,7 @@
 #include "agent/channel.h"
 #include "agent/cluster.h"
 #include "agent/cm.h"
+#include "agent/config/vm-user.h"
 #include "agent/connect.h"
 #include "agent/counters-page.h"
 #include "agent/far-channel.h"
@@ -26,6 +27,7 @@
 #include "agent/session.h"
 #include "agent/translations.h"
 #include "agent/tunnel.h"
+#include "agent/ud/companion.h"
 #include "agent/uplinks.h"
 #include "hash.h"
 #include "openvswitch/dynamic-string.h"
@@ -244,8 +246,18 @@ vm_to_json(const struct session *s)
     struct json *json = json_object_create();
 
     put_int(json, "device_version", s->vm->device_version);
+    json_object_put(json, "relayed",
+                    json_boolean_create(!session_may_hold_tcp(s)));
     if (s->vm->problem[0]) {
         json_object_put_string(json, "problem", s->vm->problem);
+    }
+    if (vm_session_get_port_problem(s->port)) {
+        json_object_put_string(json, "port_problem",
+                               vm_session_get_port_problem(s->port));
+    }
+    if (companion_get_problem(s->port)) {
+        json_object_put_string(json, "companion_problem",
+                               companion_get_problem(s->port));
     }
     return json;
 }
@@ -340,6 +352,7 @@ report_problems(struct json *array)
         host_claim_get_loss(), host_claim_get_rival(),
         remote_hosts_get_clash(), cluster_get_problem(),
         peer_listener_get_problem(), tunnel_get_problem(),
+        vm_user_get_problem(),
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(problems); i++) {

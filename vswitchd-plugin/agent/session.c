@@ -17,6 +17,7 @@
 
 #include "agent/channel.h"
 #include "agent/cm.h"
+#include "agent/config/vm-user.h"
 #include "agent/connect.h"
 #include "agent/counters-page.h"
 #include "agent/handlers.h"
@@ -235,6 +236,16 @@ session_set_comm(struct session *s, const char guest_comm[16])
     if (!s->comm[0]) {
         strcpy(s->comm, "?");
     }
+}
+
+/* May 's' hold a socket of the host's network, or does it get a relay? */
+bool
+session_may_hold_tcp(const struct session *s)
+{
+    const struct port_options *o = &s->port->options;
+
+    return o->trust_host || (!o->trust_none && s->uid != VM_USER_NONE
+                             && s->uid == vm_user_get());
 }
 
 /* Returns why 's' cannot use an HCA, a constant, or NULL if it can. */

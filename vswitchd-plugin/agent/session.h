@@ -120,6 +120,7 @@ void session_violation(struct session *, const char *format, ...)
 void session_reap(void);
 void session_wait(void);
 
+bool session_may_hold_tcp(const struct session *);
 const char *session_why_no_hca(const struct session *);
 size_t session_count(void);
 struct session *session_lookup(uint32_t id);

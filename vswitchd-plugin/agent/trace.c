@@ -140,6 +140,21 @@ parse_arguments(int argc, const char *argv[], struct trace *t)
 
 /* Output. */
 
+/* Does any session of 'port' get relays?  Without a session: would one that
+ * is not of the VM user? */
+static bool
+gets_relays(const struct port *port)
+{
+    const struct session *s;
+
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        if (!session_may_hold_tcp(s)) {
+            return true;
+        }
+    }
+    return !port->n_sessions && !port->options.trust_host;
+}
+
 /* Does the guest get a relay instead of the tunnel's socket? */
 static bool
 is_relayed(const struct trace *t)
@@ -147,7 +162,7 @@ is_relayed(const struct trace *t)
     const struct path_decision *d = &t->decision;
 
     return d->path == PORT_PATH_TCP && d->dst && d->dst->host
-           && !d->dst->host->local && !t->src->options.trust_host;
+           && !d->dst->host->local && gets_relays(t->src);
 }
 
 /* Returns why 'w', of the port that 't' is about, is not on the path that was

@@ -177,6 +177,7 @@ parse_trust(const struct port_option *option OVS_UNUSED, const char *value,
     static const char *const words[] = { "none", "host", NULL };
     char *error = NULL;
     o->trust_host = parse_word(value, words, &error) == 1;
+    o->trust_none = !o->trust_host;
     return error;
 }
 

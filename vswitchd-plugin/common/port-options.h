@@ -53,6 +53,7 @@ struct port_options {
 
     /* Trust. */
     bool trust_host;            /* May hold a socket of the host's network. */
+    bool trust_none;            /* Is trust=none given, not the default? */
     bool hca_trusted;           /* May open the uplink's device. */
     char *direct_group;         /* Ports that may map each other, or NULL. */
     char *socket_owner;         /* "user[:group]", or NULL. */

@@ -16,12 +16,34 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_vm);
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
+/* Returns what the options of 'port' promise and a VM does not get, or
+ * NULL. */
+const char *
+vm_session_get_port_problem(const struct port *port)
+{
+    return port->options.ids != PORT_IDS_NATIVE ? NULL
+           : "options:ids=native has no effect for a VM, which reaches ports "
+             "but no native endpoints; remove the option";
+}
+
+/* Logs that problem if 'port' has a VM. */
+void
+vm_session_check_port(const struct port *port)
+{
+    const char *problem = vm_session_get_port_problem(port);
+
+    if (problem && port->n_vms) {
+        VLOG_WARN_RL(&rl, "%s: %s", port->name, problem);
+    }
+}
+
 /* Notes that 's' is the device of a VM. */
 void
 vm_session_begin(struct session *s)
 {
     s->vm = xzalloc(sizeof *s->vm);
     s->port->n_vms++;
+    vm_session_check_port(s->port);
 }
 
 /* Frees what 's', which need not be a VM's, reported. */

@@ -21,6 +21,7 @@
 
 #include "wire/port-msg-vm.h"
 
+struct port;
 struct session;
 
 struct vm_session {
@@ -30,6 +31,8 @@ struct vm_session {
 
 void vm_session_begin(struct session *);
 void vm_session_end(struct session *);
+const char *vm_session_get_port_problem(const struct port *);
+void vm_session_check_port(const struct port *);
 void vm_session_handle_state(struct session *, const struct port_msg_hdr *,
                              int fds[]);
 
