@@ -7,6 +7,7 @@ FUZZ_SECONDS = 30
 FUZZERS = \
 	tests/fuzz/fuzz-attach \
 	tests/fuzz/fuzz-memcpy \
+	tests/fuzz/fuzz-nic \
 	tests/fuzz/fuzz-peer \
 	tests/fuzz/fuzz-port-options \
 	tests/fuzz/fuzz-session \
@@ -45,6 +46,12 @@ tests_fuzz_fuzz_memcpy_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
 tests_fuzz_fuzz_memcpy_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_memcpy_LDADD = libpvrdma.la
 tests_fuzz_fuzz_memcpy_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-memcpy.c
+
+tests_fuzz_fuzz_nic_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
+tests_fuzz_fuzz_nic_LDFLAGS = $(FUZZER_LINK)
+tests_fuzz_fuzz_nic_LDADD = libpvrdma-base.la
+tests_fuzz_fuzz_nic_SOURCES = lib/frontend/vm/nic.c tests/fuzz/fuzz.h \
+	tests/fuzz/fuzz-nic.c
 
 # The whole harness of the conformance suite, but for its main().
 tests_fuzz_fuzz_peer_CPPFLAGS = $(FUZZ_CORE_INCLUDES) -Dmain=conformance_main

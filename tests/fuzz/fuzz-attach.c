@@ -274,6 +274,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     last_xid = 0;
     FUZZ_CHECK(!attach_init(&attach, dir, &ops, NULL));
+    attach.is_vm = true;
     FUZZ_CHECK(!attach_connect(&attach));
     int sock = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
     FUZZ_CHECK(sock >= 0);

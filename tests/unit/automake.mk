@@ -1,6 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 
+# The back end of an RDMA-only vmxnet3, without a device.
+if HAVE_CUNIT
+check_PROGRAMS += tests/unit/test-nic
+TESTS += tests/unit/test-nic
+tests_unit_test_nic_CPPFLAGS = $(PV_CPPFLAGS)
+tests_unit_test_nic_CFLAGS = $(AM_CFLAGS)
+tests_unit_test_nic_LDADD = libpvrdma-base.la -lcunit
+tests_unit_test_nic_SOURCES = lib/frontend/vm/nic.c tests/unit/test-nic.c
+endif
+
 # The core's modules, one suite each.
 if HAVE_CUNIT
 check_PROGRAMS += tests/unit/test-core

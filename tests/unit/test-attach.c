@@ -2,14 +2,16 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* The endpoint's side of the port socket in a process that has as many open
- * files as it may. */
+/* The endpoint's side of the port socket: in a process that has as many open
+ * files as it may, and in the device of a VM. */
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "attach/attach.h"
@@ -36,8 +38,40 @@ handle_down(void *aux)
     n_down++;
 }
 
+static void
+handle_hello(void *aux, const struct port_msg_hello_reply *reply,
+             const int fds[2])
+{
+    (void) aux;
+    (void) reply;
+    CU_ASSERT(!close(fds[0]) && !close(fds[1]));
+}
+
 static const struct attach_ops ops = { .channel = handle_channel,
+                                       .hello = handle_hello,
                                        .down = handle_down };
+
+/* Sends the message that begins with '*hdr', and two descriptors. */
+static void
+send_with_fds(int sock, struct port_msg_hdr *hdr)
+{
+    const int fds[2] = { sock, sock };
+    union {
+        char buf[CMSG_SPACE(sizeof fds)];
+        struct cmsghdr align;
+    } control = { { 0 } };
+    struct iovec iov = { hdr, hdr->size };
+    struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1,
+                          .msg_control = control.buf,
+                          .msg_controllen = sizeof control.buf };
+    struct cmsghdr *cmsg = CMSG_FIRSTHDR(&msg);
+
+    cmsg->cmsg_level = SOL_SOCKET;
+    cmsg->cmsg_type = SCM_RIGHTS;
+    cmsg->cmsg_len = CMSG_LEN(sizeof fds);
+    memcpy(CMSG_DATA(cmsg), fds, sizeof fds);
+    CU_ASSERT_EQUAL(sendmsg(sock, &msg, MSG_NOSIGNAL), hdr->size);
+}
 
 /* Sends what a new channel comes with. */
 static void
@@ -45,23 +79,9 @@ send_channel(int sock)
 {
     struct port_msg_channel channel = { .path = PORT_PATH_MEMCPY,
                                         .channel = CHANNEL };
-    const int fds[2] = { sock, sock };
-    union {
-        char buf[CMSG_SPACE(sizeof fds)];
-        struct cmsghdr align;
-    } control = { { 0 } };
-    struct iovec iov = { &channel, sizeof channel };
-    struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1,
-                          .msg_control = control.buf,
-                          .msg_controllen = sizeof control.buf };
-    struct cmsghdr *cmsg = CMSG_FIRSTHDR(&msg);
 
     port_msg_init(&channel.hdr, PORT_MSG_CHANNEL, sizeof channel, 0);
-    cmsg->cmsg_level = SOL_SOCKET;
-    cmsg->cmsg_type = SCM_RIGHTS;
-    cmsg->cmsg_len = CMSG_LEN(sizeof fds);
-    memcpy(CMSG_DATA(cmsg), fds, sizeof fds);
-    CU_ASSERT_EQUAL(sendmsg(sock, &msg, MSG_NOSIGNAL), sizeof channel);
+    send_with_fds(sock, &channel.hdr);
 }
 
 /* Did the endpoint tell the agent so? */
@@ -107,10 +127,95 @@ test_attach_without_descriptors(void)
     close(socks[1]);
 }
 
+/* Connects 'attach' to an agent that replies to HELLO with 'flags'.  Returns
+ * the agent's socket. */
+static int
+greet(struct attach *attach, int listener, uint16_t flags)
+{
+    struct port_msg_hello_reply reply = { .magic = PORT_MSG_MAGIC };
+    struct port_msg_hello hello;
+
+    CU_ASSERT_FATAL(!attach_connect(attach));
+    int sock = accept(listener, NULL, NULL);
+    CU_ASSERT_FATAL(recv(sock, &hello, sizeof hello, 0) == sizeof hello);
+    CU_ASSERT_EQUAL(hello.hdr.flags, PORT_HELLO_VM);
+    port_msg_init(&reply.hdr, PORT_MSG_HELLO, sizeof reply, hello.hdr.xid);
+    reply.hdr.flags = flags;
+    send_with_fds(sock, &reply.hdr);
+    attach_run(attach);
+    return sock;
+}
+
+#define FLOOD 20000
+
+/* Reads all that 'attach' has to say.  Returns the number of a VM's messages,
+ * and stores the last report in '*state'. */
+static unsigned int
+read_vm_messages(struct attach *attach, int sock,
+                 struct port_msg_vm_state *state)
+{
+    struct port_msg_vm_state msg;
+    unsigned int n = 0;
+
+    while (recv(sock, &msg, sizeof msg, MSG_DONTWAIT) > 0) {
+        n += msg.hdr.type != PORT_MSG_ATTRS;
+        if (msg.hdr.type == PORT_MSG_VM_STATE) {
+            *state = msg;
+        }
+        attach_run(attach);
+    }
+    return n;
+}
+
+/* An old agent gets none of a VM's messages, a new one the latest report, and
+ * one that does not read no more than its socket holds. */
+static void
+test_attach_vm(void)
+{
+    static const uint8_t gid[16];
+    struct sockaddr_un un = { .sun_family = AF_UNIX };
+    struct port_msg_vm_state state = { .device_version = 0 };
+    char dir[] = "/tmp/pvrdma-attach-XXXXXX";
+    struct attach attach;
+
+    CU_ASSERT_FATAL(mkdtemp(dir) && !attach_init(&attach, dir, &ops, NULL));
+    attach.is_vm = true;
+    snprintf(un.sun_path, sizeof un.sun_path, "%s/sock", dir);
+    int listener = socket(AF_UNIX, SOCK_SEQPACKET, 0);
+    CU_ASSERT_FATAL(!bind(listener, (struct sockaddr *) &un, sizeof un)
+                    && !listen(listener, 1));
+
+    int sock = greet(&attach, listener, 0);
+    attach_report_vm(&attach, 19, "refused");
+    attach_ask_neighbour(&attach, gid);
+    CU_ASSERT_EQUAL(read_vm_messages(&attach, sock, &state), 0);
+    CU_ASSERT(!attach_wants_write(&attach));
+    close(sock);
+    attach_run(&attach);
+
+    sock = greet(&attach, listener, PORT_HELLO_VM);
+    attach_ask_neighbour(&attach, gid);
+    CU_ASSERT_EQUAL(read_vm_messages(&attach, sock, &state), 2);
+    CU_ASSERT(state.device_version == 19 && !strcmp(state.problem, "refused"));
+
+    for (uint32_t i = 1; i <= FLOOD; i++) {
+        attach_ask_neighbour(&attach, gid);
+        attach_report_vm(&attach, i, NULL);
+    }
+    CU_ASSERT(read_vm_messages(&attach, sock, &state) < FLOOD / 2);
+    CU_ASSERT(state.device_version == FLOOD && !state.problem[0]);
+
+    attach_uninit(&attach);
+    close(sock);
+    close(listener);
+    CU_ASSERT(!unlink(un.sun_path) && !rmdir(dir));
+}
+
 void
 test_add_attach(void)
 {
     CU_pSuite suite = CU_add_suite("attach", NULL, NULL);
 
     CU_ADD_TEST(suite, test_attach_without_descriptors);
+    CU_ADD_TEST(suite, test_attach_vm);
 }
