@@ -20,6 +20,7 @@ from port_client import (   # noqa: E402
 LISTEN, CM = 7, 28
 GONE = 1
 SERVICE = 0x01061c06
+ANY = 0xffffffff
 NOBODY = bytes(16)
 CALL = struct.Struct("=16s16s16s16sIIII384s")
 
@@ -76,6 +77,29 @@ def test_cm_services():
     a.say(b.own_gid, service=SERVICE + 2, text=b"soon")
     assert other.listen(SERVICE + 2) == 0
     assert other.hear()[3] == b"soon"
+
+
+def test_cm_any():
+    """The catch-all listener gets what no other listener of its port does."""
+    a, b = meet()
+    vm = End(Place.port2)
+    assert vm.listen(ANY) == 0
+    assert End(Place.port2).listen(ANY) == errno.EADDRINUSE
+    a.say(b.own_gid, service=SERVICE + 1, text=b"other")
+    fields = CALL.unpack(vm.notice(CM)[3])
+    assert (fields[3], fields[4]) == (a.name, SERVICE + 1)
+    a.say(b.own_gid, service=SERVICE, text=b"specific")
+    assert b.hear()[3] == b"specific"
+    # Not for no service, for an unknown session, or at another port.
+    a.say(b.own_gid)
+    a.say(b.own_gid, os.urandom(16), service=SERVICE + 1)
+    a.say(a.own_gid, service=SERVICE + 1)
+    for _ in range(3):
+        assert a.hear()[2] in (errno.ECONNREFUSED, errno.ENOBUFS)
+    assert vm.silent()
+    assert vm.listen(ANY, 0) == 0
+    a.say(b.own_gid, service=SERVICE + 1)
+    assert a.hear()[2] == errno.ECONNREFUSED
 
 
 def test_cm_ends():

@@ -38,6 +38,11 @@
 #define PORT_CM_MAX_SERVICES 1024       /* Of a session. */
 #define PORT_CM_ID_SIZE 16
 
+/* A session that listens for this service gets the requests for every service
+ * that has no listener of its own at the port.  A VM needs that, because a
+ * guest does not tell its device what it listens for. */
+#define CM_SERVICE_ANY UINT32_MAX
+
 struct port_msg_cm_listen {     /* The reply is a bare header. */
     struct port_msg_hdr hdr;
     uint8_t own[PORT_CM_ID_SIZE];

@@ -267,6 +267,10 @@ deliver(const struct port *port, const struct port_msg_cm *msg)
         end = find_end(port, msg->peer);
     } else {
         struct service *service = find_service(port, msg->service);
+
+        if (!service && msg->service) {
+            service = find_service(port, CM_SERVICE_ANY);
+        }
         end = service ? service->end : NULL;
     }
     if (!end) {

@@ -12,6 +12,7 @@
 #include "openvswitch/json.h"
 #include "openvswitch/shash.h"
 #include "util.h"
+#include "wire/port-msg-cm.h"
 
 /* Shown of each QP. */
 #define MAX_DESTINATIONS 8
@@ -175,7 +176,12 @@ format_service(const struct json *json, struct ds *ds)
     uint32_t space = service >> 16;
     const char *name = space == 0x106 ? "tcp" : space == 0x111 ? "udp" : "ib";
 
-    ds_put_format(ds, "    listens %s %"PRIu32"\n", name, service & 0xffff);
+    if (service == CM_SERVICE_ANY) {
+        ds_put_cstr(ds, "    listens any\n");
+    } else {
+        ds_put_format(ds, "    listens %s %"PRIu32"\n", name,
+                      service & 0xffff);
+    }
 }
 
 /* The lines of a session that is a VM's device; 'vm' is NULL for others. */
