@@ -65,7 +65,8 @@ struct cm_msg {
     uint8_t flow_control;
     uint8_t srq;
     uint8_t traffic_class;      /* REQ: of both ways (IBTA 12.6.5). */
-    uint8_t reserved[2];
+    uint8_t path_mtu;           /* REQ of a VM: as enum ibv_mtu; else 0. */
+    uint8_t ack_timeout;        /* REQ of a VM: 4.096 us << this; else 0. */
     uint8_t private_size;       /* Bytes of: */
     uint8_t private_data[CM_MSG_MAX_PRIVATE];
     uint8_t end;                /* 0. */

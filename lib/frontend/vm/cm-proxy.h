@@ -11,6 +11,12 @@
  * of the switch connect by wire/cm-msg.h, through the agents.  The proxy
  * translates between the two, whether the peer is a process or another VM.
  *
+ * PSNs: a MAD names the first PSN that its sender expects to receive, and a
+ * cm_msg the first that its sender sends.  The proxy chooses the guest's send
+ * PSN, but guest and peer each pick one for the other direction.  The peer's
+ * counts: the device passes the receive PSN of each RC QP that goes to RTR
+ * through cm_proxy_rq_psn().
+ *
  * Place: gsi.c owns the proxy and moves its messages.  The proxy does no I/O.
  *
  * Thread-safety: none; the device's thread calls everything.
@@ -22,6 +28,14 @@
 #include <stdint.h>
 
 #define CM_PROXY_MAD_SIZE 256
+
+/* Connections in any state.  A request beyond that is rejected. */
+#define CM_PROXY_MAX_CONNS 8192
+
+/* Requests of peers that are not established yet, in all and from one address.
+ * A request beyond that is dropped, and the peer repeats it. */
+#define CM_PROXY_MAX_PENDING 1024
+#define CM_PROXY_MAX_PENDING_PER_GID 256
 
 struct cm_proxy;
 struct port_msg_cm;
@@ -40,11 +54,15 @@ struct cm_proxy *cm_proxy_create(const struct cm_proxy_ops *, void *aux);
 void cm_proxy_destroy(struct cm_proxy *);
 
 void cm_proxy_from_guest(struct cm_proxy *,
-                         const uint8_t mad[CM_PROXY_MAD_SIZE],
+                         const uint8_t raw[CM_PROXY_MAD_SIZE],
                          const uint8_t own_gid[16],
                          const uint8_t peer_gid[16]);
 void cm_proxy_from_peer(struct cm_proxy *, const struct port_msg_cm *);
 bool cm_proxy_again(struct cm_proxy *, bool new_agent);
 void cm_proxy_reset(struct cm_proxy *);
+
+uint32_t cm_proxy_rq_psn(const struct cm_proxy *, uint32_t qpn,
+                         const uint8_t peer_gid[16], uint32_t dest_qpn,
+                         uint32_t guest_psn);
 
 #endif /* lib/frontend/vm/cm-proxy.h */
