@@ -11,7 +11,8 @@ FUZZERS = \
 	tests/fuzz/fuzz-peer \
 	tests/fuzz/fuzz-port-options \
 	tests/fuzz/fuzz-session \
-	tests/fuzz/fuzz-ticket
+	tests/fuzz/fuzz-ticket \
+	tests/fuzz/fuzz-vm-cm
 EXTRA_DIST += tests/fuzz/corpus tests/fuzz/run-fuzzers
 FUZZER_LINK = $(AM_LDFLAGS) -fsanitize=fuzzer
 FUZZ_CORE_INCLUDES = $(PV_CPPFLAGS) -I$(srcdir)/tests
@@ -77,3 +78,8 @@ tests_fuzz_fuzz_ticket_CPPFLAGS = $(FUZZ_AGENT_INCLUDES)
 tests_fuzz_fuzz_ticket_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_ticket_LDADD = $(FUZZ_AGENT_LIBS)
 tests_fuzz_fuzz_ticket_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-ticket.c
+
+tests_fuzz_fuzz_vm_cm_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
+tests_fuzz_fuzz_vm_cm_LDFLAGS = $(FUZZER_LINK)
+tests_fuzz_fuzz_vm_cm_LDADD = libpvrdma-vm.la
+tests_fuzz_fuzz_vm_cm_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-vm-cm.c

@@ -35,3 +35,12 @@ tests_unit_test_core_SOURCES = \
 	tests/unit/test-tcp-splice.c \
 	tests/unit/test-wire.c
 endif
+
+# The proxy for a guest's connection manager.
+if HAVE_CUNIT
+check_PROGRAMS += tests/unit/test-vm-cm
+TESTS += tests/unit/test-vm-cm
+tests_unit_test_vm_cm_CPPFLAGS = $(PV_CPPFLAGS)
+tests_unit_test_vm_cm_LDADD = libpvrdma-vm.la -lcunit
+tests_unit_test_vm_cm_SOURCES = tests/unit/test-vm-cm.c
+endif

@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* The CM proxy between a hostile guest and hostile peers: it sends only
+ * well-formed messages, at most a few for each one that it gets, and is empty
+ * some time after its peers are gone. */
+
+#include "fuzz/fuzz.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+
+#include "frontend/vm/cm-mad.h"
+#include "frontend/vm/cm-proxy.h"
+#include "wire/cm-msg.h"
+#include "wire/port-msg-cm.h"
+
+#define MAX_STEPS 200
+
+/* Addresses, and the names of sessions. */
+static const uint8_t ids[2][16] = {
+    { [10] = 0xff, 0xff, 10, 0, 0, 1 },
+    { 0xfd, [15] = 2 },
+};
+
+static struct port_msg_cm last;         /* To a peer. */
+static unsigned int n_sent;
+
+static void
+to_guest(void *aux, const uint8_t raw[CM_PROXY_MAD_SIZE],
+         const uint8_t own_gid[16], const uint8_t peer_gid[16])
+{
+    struct cm_mad mad;
+
+    (void) aux;
+    FUZZ_CHECK(cm_mad_decode(raw, &mad));
+    FUZZ_CHECK(!memcmp(own_gid, ids[0], 16));
+    FUZZ_CHECK(!memcmp(peer_gid, ids[0], 16) || !memcmp(peer_gid, ids[1], 16));
+    n_sent++;
+}
+
+static void
+to_peer(void *aux, struct port_msg_cm *out)
+{
+    struct cm_msg msg;
+
+    (void) aux;
+    memcpy(&msg, out->data, sizeof msg);
+    FUZZ_CHECK(cm_msg_check(&msg, out->size) && !out->error);
+    FUZZ_CHECK(!out->service == (msg.kind != CM_MSG_REQ));
+    FUZZ_CHECK(out->service != CM_SERVICE_ANY);
+    last = *out;
+    n_sent++;
+}
+
+/* Overwrites up to 3 bytes of the 'size' at 'p'. */
+static void
+damage(struct fuzz_input *in, void *p, size_t size)
+{
+    for (int n = fuzz_u8(in) % 4; n > 0; n--) {
+        size_t at = fuzz_u8(in) % size;
+
+        ((uint8_t *) p)[at] = fuzz_u8(in);
+    }
+}
+
+static void
+from_guest(struct cm_proxy *proxy, struct fuzz_input *in, uint8_t how)
+{
+    struct cm_mad mad = { .service_id = 0x01060001 };
+    const uint8_t *gid = ids[how & 1];
+    uint8_t raw[CM_MAD_SIZE];
+
+    if (how & 2) {
+        fuzz_bytes(in, raw, sizeof raw);
+    } else {
+        mad.kind = CM_MAD_REQ + fuzz_u8(in) % 9;
+        mad.local_id = fuzz_u8(in) % 4;
+        mad.remote_id = fuzz_u8(in) % 8;
+        cm_mad_encode(&mad, ids[0], gid, raw);
+        damage(in, raw, sizeof raw);
+    }
+    cm_proxy_from_guest(proxy, raw, ids[0], gid);
+}
+
+static struct port_msg_cm
+envelope(uint8_t how)
+{
+    struct port_msg_cm msg = { .service = 0x01060001,
+                               .size = sizeof(struct cm_msg) };
+
+    memcpy(msg.own_gid, ids[0], 16);
+    memcpy(msg.peer_gid, ids[how & 1], 16);
+    memcpy(msg.peer, ids[how >> 1 & 1], 16);
+    return msg;
+}
+
+static void
+from_peer(struct cm_proxy *proxy, struct fuzz_input *in, uint8_t how)
+{
+    struct cm_msg msg = { .version = CM_MSG_VERSION,
+                          .qp_type = how & 4 ? 4 : 2 };
+    struct port_msg_cm outer = envelope(how);
+
+    if (how & 8) {
+        outer.service = fuzz_u32(in);
+        fuzz_bytes(in, &msg, sizeof msg);
+    } else {
+        msg.kind = fuzz_u8(in) % 8;
+        msg.from = htonl(fuzz_u8(in) % 4);
+        msg.to = htonl(fuzz_u8(in) % 8);
+        damage(in, &msg, sizeof msg);
+    }
+    memcpy(outer.data, &msg, sizeof msg);
+    cm_proxy_from_peer(proxy, &outer);
+}
+
+static void
+peer_gone(struct cm_proxy *proxy, uint8_t how)
+{
+    struct port_msg_cm msg = envelope(how);
+
+    msg.hdr.flags = PORT_CM_GONE;
+    cm_proxy_from_peer(proxy, &msg);
+}
+
+static void
+step(struct cm_proxy *proxy, struct fuzz_input *in)
+{
+    static const int errors[] = { ECONNREFUSED, ENOBUFS, EHOSTUNREACH };
+    uint8_t op = fuzz_u8(in);
+    uint8_t how = op >> 3;
+    struct port_msg_cm back = last;
+
+    n_sent = 0;
+    switch (op % 8) {
+    case 0:
+    case 1:
+        from_guest(proxy, in, how);
+        FUZZ_CHECK(n_sent <= 1);
+        break;
+    case 2:
+    case 3:
+        from_peer(proxy, in, how);
+        FUZZ_CHECK(n_sent <= 3);
+        break;
+    case 4:
+        back.error = errors[how % 3];
+        cm_proxy_from_peer(proxy, &back);
+        FUZZ_CHECK(n_sent <= 1);
+        break;
+    case 5:
+        for (int i = 0; i <= how; i++) {
+            cm_proxy_again(proxy, !how);
+        }
+        break;
+    case 6:
+        peer_gone(proxy, how);
+        break;
+    default:
+        if (how) {
+            FUZZ_CHECK(cm_proxy_rq_psn(proxy, 0, ids[how & 1], 0, 0)
+                       < 1 << 24);
+        } else {
+            cm_proxy_reset(proxy);
+            FUZZ_CHECK(!cm_proxy_again(proxy, false));
+        }
+        break;
+    }
+}
+
+int
+LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    static const struct cm_proxy_ops ops = { to_guest, to_peer };
+    struct cm_proxy *proxy = cm_proxy_create(&ops, NULL);
+    struct fuzz_input in = { data, size };
+
+    memset(&last, 0, sizeof last);
+    for (int i = 0; i < MAX_STEPS && in.left; i++) {
+        step(proxy, &in);
+    }
+    for (uint8_t how = 0; how < 4; how++) {
+        peer_gone(proxy, how);
+    }
+    for (int i = 0; cm_proxy_again(proxy, false); i++) {
+        FUZZ_CHECK(i < 30);
+    }
+    cm_proxy_destroy(proxy);
+    return 0;
+}

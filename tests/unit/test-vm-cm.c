@@ -1,0 +1,804 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* The CM proxy between a scripted guest and a scripted peer.  MADs are written
+ * and read at the IBTA's offsets, not through cm-mad.c. */
+
+#include <CUnit/Basic.h>
+#include <arpa/inet.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "frontend/vm/cm-proxy.h"
+#include "wire/cm-msg.h"
+#include "wire/port-msg-cm.h"
+
+enum { REQ = 0x10, MRA, REJ, REP, RTU, DREQ, DREP, SIDR_REQ, SIDR_REP };
+
+#define TCP_SERVICE 0x01061c06
+#define UDP_SERVICE 0x01111c06
+#define GUEST_ID 0xa1a2a3a4
+#define GUEST_QPN 0x111213
+#define GUEST_PSN 0x212223
+#define PEER_ID 0xb1b2b3b4
+#define PEER_QPN 0x313233
+#define PEER_PSN 0x414243
+
+static const uint8_t own4[16] = { [10] = 0xff, 0xff, 10, 0, 0, 1 };
+static const uint8_t peer4[16] = { [10] = 0xff, 0xff, 10, 0, 0, 2 };
+static const uint8_t own6[16] = { 0xfd, [15] = 1 };
+static const uint8_t peer6[16] = { 0xfd, [15] = 2 };
+static const uint8_t name[16] = "peer";
+
+static struct cm_proxy *proxy;
+static const uint8_t *own, *peer;       /* The GIDs in use. */
+
+/* What the proxy has sent and the test has not looked at. */
+#define QUEUE 32
+static uint8_t mads[QUEUE][256];
+static struct port_msg_cm msgs[QUEUE];
+static unsigned int n_mads, n_mads_seen, n_msgs, n_msgs_seen;
+
+static uint8_t mad[256];        /* The MAD being written, or the last taken. */
+static uint8_t *const body = mad + 24;
+static struct port_msg_cm out;  /* The last message taken... */
+static struct cm_msg msg;       /* ...and its data. */
+static uint32_t number;         /* The proxy's ID of the connection. */
+
+static void
+to_guest(void *aux, const uint8_t raw[256], const uint8_t own_gid[16],
+         const uint8_t peer_gid[16])
+{
+    (void) aux;
+    CU_ASSERT(!memcmp(own_gid, own, 16) && !memcmp(peer_gid, peer, 16));
+    memcpy(mads[n_mads++ % QUEUE], raw, 256);
+}
+
+static void
+to_peer(void *aux, struct port_msg_cm *m)
+{
+    (void) aux;
+    msgs[n_msgs++ % QUEUE] = *m;
+}
+
+static void
+drain(void)
+{
+    n_mads_seen = n_mads;
+    n_msgs_seen = n_msgs;
+}
+
+static bool
+quiet(void)
+{
+    return n_mads_seen == n_mads && n_msgs_seen == n_msgs;
+}
+
+static void
+start(void)
+{
+    static const struct cm_proxy_ops ops = { to_guest, to_peer };
+
+    cm_proxy_destroy(proxy);
+    proxy = cm_proxy_create(&ops, NULL);
+    own = own4;
+    peer = peer4;
+    drain();
+}
+
+static void
+put(int at, int size, uint64_t value)
+{
+    for (int i = size - 1; i >= 0; i--, value >>= 8) {
+        body[at + i] = value;
+    }
+}
+
+static uint64_t
+get(int at, int size)
+{
+    uint64_t value = 0;
+
+    for (int i = 0; i < size; i++) {
+        value = value << 8 | body[at + i];
+    }
+    return value;
+}
+
+/* Takes the next MAD and returns whether it is of 'kind'. */
+static bool
+guest_gets(int kind)
+{
+    if (n_mads_seen == n_mads) {
+        return false;
+    }
+    memcpy(mad, mads[n_mads_seen++ % QUEUE], sizeof mad);
+    return get(-24, 4) == 0x01070203 && mad[16] == 0 && mad[17] == kind;
+}
+
+/* Takes the next message and returns whether it is of 'kind'. */
+static bool
+peer_gets(int kind)
+{
+    if (n_msgs_seen == n_msgs) {
+        return false;
+    }
+    out = msgs[n_msgs_seen++ % QUEUE];
+    memcpy(&msg, out.data, sizeof msg);
+    return cm_msg_check(&msg, out.size) && msg.kind == kind
+           && !memcmp(out.own_gid, own, 16) && !memcmp(out.peer_gid, peer, 16);
+}
+
+static void
+begin_mad(int kind, uint32_t first, uint32_t second)
+{
+    memset(mad, 0, sizeof mad);
+    put(-24, 4, 0x01070203);
+    mad[15] = 77;               /* Transaction ID. */
+    mad[17] = kind;
+    put(0, 4, first);
+    put(4, 4, second);
+}
+
+static void
+send_mad(void)
+{
+    cm_proxy_from_guest(proxy, mad, own, peer);
+}
+
+static void
+guest_says(int kind)
+{
+    begin_mad(kind, GUEST_ID, number);
+    send_mad();
+}
+
+static void
+begin_req(uint32_t id)
+{
+    begin_mad(REQ, id, 0);
+    put(8, 8, TCP_SERVICE);
+    put(32, 4, GUEST_QPN << 8 | 3);
+    body[39] = 5;
+    body[43] = 20 << 3 | 1;
+    put(44, 4, GUEST_PSN << 8 | 20 << 3 | 6);
+    body[50] = 4 << 4 | 2;
+    body[51] = 15 << 4 | 8;
+    body[92] = 0x68;
+    body[95] = 19 << 3;
+    body[141] = 4 << 4;
+    put(142, 2, 40000);
+    body[176] = 'a';
+    body[231] = 'z';
+}
+
+static void
+guest_requests(void)
+{
+    begin_req(GUEST_ID);
+    send_mad();
+}
+
+static void
+guest_replies(void)
+{
+    begin_mad(REP, GUEST_ID, number);
+    put(12, 3, GUEST_QPN);
+    put(20, 3, GUEST_PSN);
+    put(24, 4, 0x030501d0);     /* Also flow control, 6 RNR retries, SRQ. */
+    body[36] = 'a';
+    body[231] = 'z';
+    send_mad();
+}
+
+static struct cm_msg
+peer_msg(int kind)
+{
+    return (struct cm_msg) {
+        .version = CM_MSG_VERSION, .kind = kind, .qp_type = 2,
+        .from = htonl(PEER_ID), .to = kind == CM_MSG_REQ ? 0 : htonl(number),
+        .qpn = htonl(PEER_QPN), .psn = htonl(PEER_PSN),
+        .qkey = htonl(0x01234567), .port = htons(50000),
+        .responder_resources = 2, .initiator_depth = 9, .retry_count = 200,
+        .rnr_retry_count = 3, .flow_control = 1, .srq = 1,
+        .traffic_class = 0x20, .private_size = 2, .private_data = "hi!",
+    };
+}
+
+static struct port_msg_cm
+wrap(struct cm_msg m)
+{
+    struct port_msg_cm in = {
+        .size = sizeof m,
+        .service = m.qp_type == 4 ? UDP_SERVICE : TCP_SERVICE,
+    };
+
+    memcpy(in.own_gid, own, 16);
+    memcpy(in.peer_gid, peer, 16);
+    memcpy(in.peer, name, 16);
+    memcpy(in.data, &m, sizeof m);
+    return in;
+}
+
+static void
+peer_sends(struct cm_msg m)
+{
+    struct port_msg_cm in = wrap(m);
+
+    cm_proxy_from_peer(proxy, &in);
+}
+
+static void
+peer_says(int kind)
+{
+    peer_sends(peer_msg(kind));
+}
+
+/* The agent returns the last message taken. */
+static void
+bounce(int error)
+{
+    out.error = error;
+    cm_proxy_from_peer(proxy, &out);
+}
+
+static void
+tick(int n)
+{
+    for (int i = 0; i < n; i++) {
+        drain();
+        cm_proxy_again(proxy, false);
+    }
+}
+
+static void
+start_active(void)
+{
+    start();
+    guest_requests();
+    CU_ASSERT(peer_gets(CM_MSG_REQ));
+    number = ntohl(msg.from);
+}
+
+static void
+start_passive(void)
+{
+    start();
+    peer_says(CM_MSG_REQ);
+    CU_ASSERT(peer_gets(CM_MSG_KEEP) && guest_gets(REQ));
+    number = get(0, 4);
+}
+
+static void
+start_established(void)
+{
+    start_active();
+    peer_says(CM_MSG_REP);
+    guest_says(RTU);
+    CU_ASSERT(guest_gets(REP) && peer_gets(CM_MSG_RTU) && quiet());
+}
+
+static bool
+has_ids(void)
+{
+    return get(0, 4) == number && get(4, 4) == GUEST_ID;
+}
+
+static uint32_t
+rq_psn(uint32_t qpn, uint32_t dest_qpn, uint32_t psn)
+{
+    return cm_proxy_rq_psn(proxy, qpn, peer, dest_qpn, psn);
+}
+
+static void
+test_cm_active(void)
+{
+    start_active();
+    CU_ASSERT(out.service == TCP_SERVICE && !out.peer[0] && !msg.to);
+    CU_ASSERT(msg.qp_type == 2 && ntohl(msg.qpn) == GUEST_QPN);
+    CU_ASSERT(msg.responder_resources == 3 && msg.initiator_depth == 5);
+    CU_ASSERT(msg.retry_count == 6 && msg.rnr_retry_count == 2);
+    CU_ASSERT(msg.flow_control == 1 && msg.srq == 1);
+    CU_ASSERT(msg.path_mtu == 4 && msg.ack_timeout == 19);
+    CU_ASSERT(msg.traffic_class == 0x68 && ntohs(msg.port) == 40000);
+    CU_ASSERT(msg.private_size == 56 && msg.private_data[0] == 'a'
+              && msg.private_data[55] == 'z');
+    uint32_t announced_psn = ntohl(msg.psn);
+
+    peer_says(CM_MSG_KEEP);
+    CU_ASSERT(guest_gets(MRA) && has_ids() && !body[8] && body[9] >> 3 == 24);
+    peer_says(CM_MSG_REP);
+    CU_ASSERT(guest_gets(REP) && has_ids() && mad[15] == 77);
+    CU_ASSERT(get(12, 3) == PEER_QPN && get(20, 3) == announced_psn);
+    CU_ASSERT(get(24, 4) == 0x02090170 && !memcmp(body + 36, "hi", 3));
+
+    CU_ASSERT(rq_psn(GUEST_QPN, PEER_QPN, GUEST_PSN) == PEER_PSN);
+    CU_ASSERT(rq_psn(GUEST_QPN + 1, PEER_QPN, GUEST_PSN) == GUEST_PSN);
+    CU_ASSERT(rq_psn(GUEST_QPN, PEER_QPN + 1, GUEST_PSN) == GUEST_PSN);
+    CU_ASSERT(rq_psn(GUEST_QPN, PEER_QPN, 7) == 7);
+
+    guest_says(RTU);
+    CU_ASSERT(peer_gets(CM_MSG_RTU) && ntohl(msg.to) == PEER_ID
+              && !memcmp(out.peer, name, 16));
+    guest_says(DREQ);
+    CU_ASSERT(peer_gets(CM_MSG_DREQ) && quiet());
+    peer_says(CM_MSG_DREP);
+    CU_ASSERT(guest_gets(DREP) && has_ids() && quiet());
+    CU_ASSERT(rq_psn(GUEST_QPN, PEER_QPN, GUEST_PSN) == GUEST_PSN);
+    CU_ASSERT(cm_proxy_again(proxy, false));
+    tick(10);
+    CU_ASSERT(!cm_proxy_again(proxy, false));
+}
+
+static void
+test_cm_passive(void)
+{
+    static const uint8_t ips[32] = { [12] = 10, 0, 0, 2, [28] = 10, 0, 0, 1 };
+
+    start_passive();
+    CU_ASSERT(ntohl(msg.from) == number && ntohl(msg.to) == PEER_ID);
+    CU_ASSERT(get(8, 8) == TCP_SERVICE && get(32, 4) == (PEER_QPN << 8 | 2));
+    CU_ASSERT(body[39] == 9 && body[43] == (20 << 3 | 1));
+    CU_ASSERT(body[47] == (20 << 3 | 7) && get(48, 4) == 0xffff33f8);
+    CU_ASSERT(!memcmp(body + 56, peer, 16) && !memcmp(body + 72, own, 16));
+    CU_ASSERT(body[92] == 0x20 && body[93] > 1 && body[95] == 14 << 3);
+    CU_ASSERT(get(140, 4) == (0x40 << 16 | 50000));
+    CU_ASSERT(!memcmp(body + 144, ips, 32) && !memcmp(body + 176, "hi", 3));
+    uint32_t sq_psn = get(44, 3);
+
+    CU_ASSERT(rq_psn(GUEST_QPN, PEER_QPN, GUEST_PSN) == PEER_PSN);
+    guest_replies();
+    CU_ASSERT(peer_gets(CM_MSG_REP) && ntohl(msg.qpn) == GUEST_QPN);
+    CU_ASSERT(ntohl(msg.psn) == sq_psn && msg.rnr_retry_count == 6);
+    CU_ASSERT(msg.responder_resources == 3 && msg.initiator_depth == 5);
+    CU_ASSERT(msg.srq && msg.flow_control && msg.private_size == 196);
+    CU_ASSERT(msg.private_data[0] == 'a' && msg.private_data[195] == 'z');
+    peer_says(CM_MSG_RTU);
+    CU_ASSERT(guest_gets(RTU) && has_ids());
+    peer_says(CM_MSG_KEEP);
+    CU_ASSERT(quiet());
+
+    peer_says(CM_MSG_DREQ);
+    CU_ASSERT(peer_gets(CM_MSG_DREP) && guest_gets(DREQ) && has_ids());
+    CU_ASSERT(get(8, 3) == GUEST_QPN);
+    tick(2);
+    CU_ASSERT(guest_gets(DREQ));
+    guest_says(DREP);
+    tick(2);
+    CU_ASSERT(quiet());
+}
+
+/* Also: a VM's path attributes, and a QPN that the peer reuses. */
+static void
+test_cm_ipv6(void)
+{
+    struct cm_msg m = peer_msg(CM_MSG_REQ);
+
+    start();
+    own = own6;
+    peer = peer6;
+    m.path_mtu = 5;
+    m.ack_timeout = 19;
+    peer_sends(m);
+    CU_ASSERT(guest_gets(REQ) && body[141] == 0x60);
+    CU_ASSERT(!memcmp(body + 144, peer, 16) && !memcmp(body + 160, own, 16));
+    CU_ASSERT(body[50] >> 4 == 5 && body[95] >> 3 == 19);
+
+    uint64_t guid = get(16, 8);
+    m.psn = htonl(5);
+    peer_sends(m);
+    CU_ASSERT(guest_gets(REQ) && get(16, 8) != guid);
+    CU_ASSERT(rq_psn(GUEST_QPN, PEER_QPN, GUEST_PSN) == 5);
+}
+
+static void
+test_cm_reject(void)
+{
+    start_active();
+    struct cm_msg m = peer_msg(CM_MSG_REJ);
+    m.reason = 28;
+    m.private_size = 255;
+    m.private_data[147] = 'y';
+    m.private_data[148] = 'z';
+    peer_sends(m);
+    for (int i = 0; i < 2; i++) {
+        CU_ASSERT(guest_gets(REJ) && has_ids() && get(8, 4) == 28);
+        CU_ASSERT(body[84] == 'h' && body[231] == 'y' && quiet());
+        guest_requests();
+    }
+
+    start_passive();
+    begin_mad(REJ, 0, number);
+    put(10, 2, 8);
+    body[84] = 'n';
+    send_mad();
+    for (int i = 0; i < 2; i++) {
+        CU_ASSERT(peer_gets(CM_MSG_REJ) && msg.reason == 8 && quiet());
+        CU_ASSERT(msg.private_size == 148 && msg.private_data[0] == 'n');
+        peer_says(CM_MSG_REQ);
+    }
+}
+
+static void
+test_cm_cancel(void)
+{
+    /* The guest finds the request by the GUID. */
+    start_passive();
+    uint64_t guid = get(16, 8);
+    peer_says(CM_MSG_REJ);
+    CU_ASSERT(guest_gets(REJ) && get(0, 4) == number && get(10, 2) == 4);
+    CU_ASSERT(body[9] >> 1 == 8 && get(12, 8) == guid);
+    guest_replies();
+    CU_ASSERT(guest_gets(REJ) && has_ids() && body[8] >> 6 == 1 && quiet());
+
+    /* The peer is told as soon as it has a name. */
+    start_active();
+    begin_mad(REJ, GUEST_ID, 0);
+    put(10, 2, 4);
+    send_mad();
+    CU_ASSERT(quiet());
+    peer_says(CM_MSG_KEEP);
+    CU_ASSERT(peer_gets(CM_MSG_REJ) && ntohl(msg.to) == PEER_ID && quiet());
+
+    /* A DREQ that comes before the guest's RTU. */
+    start_active();
+    peer_says(CM_MSG_REP);
+    peer_says(CM_MSG_DREQ);
+    drain();
+    guest_says(RTU);
+    CU_ASSERT(guest_gets(DREQ) && quiet());
+
+    /* DREQs that cross. */
+    start_established();
+    guest_says(DREQ);
+    drain();
+    peer_says(CM_MSG_DREQ);
+    CU_ASSERT(guest_gets(DREP) && peer_gets(CM_MSG_DREP) && quiet());
+}
+
+static void
+test_cm_private_data_too_long(void)
+{
+    struct cm_msg m = peer_msg(CM_MSG_REQ);
+
+    start();
+    m.private_size = 255;
+    m.private_data[55] = 1;
+    peer_sends(m);
+    CU_ASSERT(guest_gets(REQ) && body[231] == 1);
+    start();
+    m.private_data[56] = 1;
+    peer_sends(m);
+    CU_ASSERT(peer_gets(CM_MSG_REJ) && msg.reason == 5 && quiet());
+
+    start_active();
+    m = peer_msg(CM_MSG_REP);
+    m.private_size = 197;
+    m.private_data[196] = 1;
+    peer_sends(m);
+    CU_ASSERT(peer_gets(CM_MSG_REJ) && guest_gets(REJ) && get(8, 4) == 5);
+}
+
+static void
+test_cm_datagrams(void)
+{
+    for (int refuse = 0; refuse < 2; refuse++) {
+        start();
+        begin_mad(SIDR_REQ, GUEST_ID, 0xffff0000);
+        put(8, 8, UDP_SERVICE);
+        put(16, 4, 0x40 << 16 | 40000);
+        body[52] = 'a';
+        send_mad();
+        CU_ASSERT(peer_gets(CM_MSG_REQ) && msg.qp_type == 4);
+        CU_ASSERT(out.service == UDP_SERVICE && ntohs(msg.port) == 40000);
+        CU_ASSERT(msg.private_size == 180 && msg.private_data[0] == 'a');
+        number = ntohl(msg.from);
+        if (refuse) {
+            bounce(ECONNREFUSED);
+        } else {
+            peer_says(CM_MSG_KEEP);
+            peer_says(CM_MSG_REP);
+        }
+        CU_ASSERT(guest_gets(SIDR_REP) && get(0, 4) == GUEST_ID);
+        CU_ASSERT(body[4] == refuse && get(12, 8) == UDP_SERVICE && quiet());
+        CU_ASSERT(refuse || (get(8, 3) == PEER_QPN && body[96] == 'h'
+                             && get(20, 4) == 0x01234567));
+
+        struct cm_msg m = peer_msg(CM_MSG_REQ);
+        m.qp_type = 4;
+        peer_sends(m);
+        CU_ASSERT(peer_gets(CM_MSG_KEEP) && guest_gets(SIDR_REQ));
+        CU_ASSERT(get(8, 8) == UDP_SERVICE && body[17] == 0x40);
+        CU_ASSERT(get(32, 4) == 0x0a000002 && body[52] == 'h');
+        begin_mad(SIDR_REP, get(0, 4), refuse << 24);
+        put(8, 3, GUEST_QPN);
+        put(20, 4, 99);
+        send_mad();
+        for (int i = 0; i < 2; i++) {
+            CU_ASSERT(refuse ? peer_gets(CM_MSG_REJ) && msg.reason == 8
+                      : peer_gets(CM_MSG_REP) && ntohl(msg.qkey) == 99
+                        && ntohl(msg.qpn) == GUEST_QPN);
+            CU_ASSERT(quiet());
+            peer_sends(m);
+        }
+    }
+}
+
+static void
+test_cm_repeats(void)
+{
+    start_active();
+    guest_requests();
+    tick(1);
+    CU_ASSERT(quiet());
+    tick(1);
+    CU_ASSERT(peer_gets(CM_MSG_REQ) && ntohl(msg.from) == number);
+    peer_says(CM_MSG_KEEP);
+    drain();
+    guest_requests();
+    CU_ASSERT(guest_gets(MRA));
+    cm_proxy_again(proxy, true);
+    CU_ASSERT(peer_gets(CM_MSG_REQ) && ntohl(msg.to) == PEER_ID);
+    peer_says(CM_MSG_REP);
+    tick(2);
+    CU_ASSERT(guest_gets(REP) && quiet());
+    guest_says(RTU);
+    drain();
+    peer_says(CM_MSG_REP);
+    CU_ASSERT(peer_gets(CM_MSG_RTU) && quiet());
+    tick(8);
+    CU_ASSERT(peer_gets(CM_MSG_KEEP));
+    cm_proxy_again(proxy, true);
+    CU_ASSERT(peer_gets(CM_MSG_KEEP) && quiet());
+
+    start_passive();
+    peer_says(CM_MSG_REQ);
+    CU_ASSERT(peer_gets(CM_MSG_KEEP) && quiet());
+    tick(2);
+    CU_ASSERT(guest_gets(REQ) && get(0, 4) == number);
+    guest_replies();
+    drain();
+    peer_says(CM_MSG_REQ);
+    CU_ASSERT(peer_gets(CM_MSG_REP));
+    peer_says(CM_MSG_KEEP);     /* Stands for a lost RTU. */
+    CU_ASSERT(guest_gets(RTU));
+    guest_replies();
+    CU_ASSERT(guest_gets(RTU) && quiet());
+}
+
+static void
+test_cm_expiry(void)
+{
+    start_active();
+    tick(16);
+    CU_ASSERT(guest_gets(REJ) && get(8, 4) == 12);
+
+    start_active();
+    peer_says(CM_MSG_KEEP);
+    tick(61);
+    CU_ASSERT(peer_gets(CM_MSG_REJ));
+
+    start_passive();
+    tick(15);
+    guest_says(MRA);
+    tick(15);
+    CU_ASSERT(guest_gets(REQ) && quiet());
+    tick(1);
+    CU_ASSERT(peer_gets(CM_MSG_REJ) && msg.reason == 4);
+
+    start_established();
+    tick(1000);
+    guest_says(DREQ);
+    CU_ASSERT(peer_gets(CM_MSG_KEEP) && peer_gets(CM_MSG_DREQ));
+    tick(5);
+    CU_ASSERT(guest_gets(DREP));
+}
+
+static void
+test_cm_peer_lost(void)
+{
+    start_active();
+    bounce(ENOBUFS);
+    CU_ASSERT(quiet());
+    bounce(ECONNREFUSED);
+    CU_ASSERT(guest_gets(REJ) && get(8, 4) == 8);
+    start_active();
+    bounce(EACCES);
+    CU_ASSERT(guest_gets(REJ) && get(8, 4) == 12);
+
+    start_established();
+    for (int i = 0; i < 14; i++) {
+        bounce(EHOSTUNREACH);
+    }
+    CU_ASSERT(quiet());
+    bounce(EHOSTUNREACH);
+    CU_ASSERT(guest_gets(DREQ));
+
+    start_established();
+    peer_says(CM_MSG_REJ);
+    CU_ASSERT(guest_gets(DREQ) && has_ids());
+
+    start_established();
+    struct port_msg_cm gone = wrap(peer_msg(0));
+    gone.hdr.flags = PORT_CM_GONE;
+    gone.peer[15] ^= 1;
+    cm_proxy_from_peer(proxy, &gone);
+    CU_ASSERT(quiet());
+    gone.peer[15] ^= 1;
+    cm_proxy_from_peer(proxy, &gone);
+    CU_ASSERT(guest_gets(DREQ) && quiet());
+}
+
+/* Another session cannot end a connection, nor can the return of the answer
+ * that it gets. */
+static void
+test_cm_stranger(void)
+{
+    start_established();
+    struct port_msg_cm in = wrap(peer_msg(CM_MSG_DREQ));
+    in.peer[0] ^= 1;
+    cm_proxy_from_peer(proxy, &in);
+    CU_ASSERT(peer_gets(CM_MSG_DREP) && out.peer[0] == in.peer[0]);
+    bounce(ECONNREFUSED);
+    CU_ASSERT(quiet());
+
+    /* The same with a request of its own, while the peer has no name. */
+    start_active();
+    struct cm_msg m = peer_msg(CM_MSG_REQ);
+    m.to = htonl(number);
+    peer_sends(m);
+    CU_ASSERT(peer_gets(CM_MSG_REJ));
+    bounce(ECONNREFUSED);
+    peer = peer6;
+    peer_says(CM_MSG_REP);
+    CU_ASSERT(peer_gets(CM_MSG_REJ) && quiet());
+}
+
+static void
+test_cm_unsupported(void)
+{
+    start();
+    begin_req(1);
+    body[43] |= 3 << 1;         /* XRC. */
+    send_mad();
+    CU_ASSERT(guest_gets(REJ) && get(4, 4) == 1 && get(8, 4) == 9);
+    begin_req(2);
+    body[8] = 0x10;             /* No service of rdma_cm. */
+    send_mad();
+    CU_ASSERT(guest_gets(REJ) && get(8, 4) == 8);
+    begin_req(3);
+    mad[1] = 3;                 /* Subnet administration. */
+    send_mad();
+    guest_says(DREQ);
+    CU_ASSERT(guest_gets(DREP) && has_ids());
+
+    struct cm_msg m = peer_msg(CM_MSG_REQ);
+    m.qp_type = 3;              /* UC. */
+    peer_sends(m);
+    CU_ASSERT(peer_gets(CM_MSG_REJ) && msg.reason == 9 && quiet());
+}
+
+/* Delivers what the proxy has sent to its own session. */
+static void
+loop_back(void)
+{
+    for (int i = 0; i < QUEUE && n_msgs_seen != n_msgs; i++) {
+        struct port_msg_cm in = msgs[n_msgs_seen++ % QUEUE];
+
+        memcpy(in.peer, name, 16);
+        cm_proxy_from_peer(proxy, &in);
+    }
+}
+
+static void
+test_cm_own_address(void)
+{
+    start();
+    peer = own;
+    begin_req(GUEST_ID + 1);
+    put(32, 3, PEER_QPN);
+    put(44, 3, PEER_PSN);
+    send_mad();
+    loop_back();
+    CU_ASSERT(guest_gets(REQ));
+    number = get(0, 4);
+    uint32_t server_sq_psn = get(44, 3);
+    uint32_t server_rq_psn = rq_psn(GUEST_QPN, PEER_QPN, GUEST_PSN);
+    guest_replies();
+    loop_back();
+    CU_ASSERT(guest_gets(MRA) && guest_gets(REP) && get(4, 4) == GUEST_ID + 1);
+    CU_ASSERT(get(20, 3) == server_rq_psn);
+    CU_ASSERT(rq_psn(PEER_QPN, GUEST_QPN, PEER_PSN) == server_sq_psn);
+    begin_mad(RTU, GUEST_ID + 1, get(0, 4));
+    send_mad();
+    loop_back();
+    CU_ASSERT(guest_gets(RTU) && has_ids() && quiet());
+}
+
+static void
+test_cm_limits(void)
+{
+    struct cm_msg m = peer_msg(CM_MSG_REQ);
+    uint8_t gid[16] = { 0xfd };
+
+    start();
+    peer = gid;
+    for (unsigned int g = 0; g < 5; g++) {
+        unsigned int before = n_mads;
+
+        gid[15] = g;
+        for (int i = 0; i < CM_PROXY_MAX_PENDING_PER_GID + 9; i++) {
+            m.from++;
+            peer_sends(m);
+        }
+        CU_ASSERT(n_mads - before == (g < 4 ? CM_PROXY_MAX_PENDING / 4 : 0));
+    }
+
+    start_active();
+    struct port_msg_cm first = out;
+    for (uint32_t id = 1; id < CM_PROXY_MAX_CONNS; id++) {
+        begin_req(id);
+        send_mad();
+    }
+    CU_ASSERT(n_mads == n_mads_seen);
+    drain();
+    begin_req(GUEST_ID + 1);
+    send_mad();
+    CU_ASSERT(guest_gets(REJ) && get(8, 4) == 3);
+    peer_says(CM_MSG_REQ);
+    CU_ASSERT(peer_gets(CM_MSG_REJ) && msg.reason == 3);
+
+    /* A closed connection gives way. */
+    out = first;
+    bounce(ECONNREFUSED);
+    drain();
+    peer_says(CM_MSG_REQ);
+    CU_ASSERT(guest_gets(REQ));
+}
+
+static void
+test_cm_reset(void)
+{
+    start_established();
+    peer_says(CM_MSG_REQ);
+    drain();
+    cm_proxy_reset(proxy);
+    CU_ASSERT(peer_gets(CM_MSG_DREQ) && peer_gets(CM_MSG_REJ) && quiet());
+    CU_ASSERT(!cm_proxy_again(proxy, false));
+    peer_says(CM_MSG_KEEP);
+    CU_ASSERT(peer_gets(CM_MSG_REJ) && quiet());
+}
+
+int
+main(void)
+{
+    if (CU_initialize_registry() != CUE_SUCCESS) {
+        return EXIT_FAILURE;
+    }
+
+    CU_pSuite suite = CU_add_suite("vm-cm", NULL, NULL);
+    CU_ADD_TEST(suite, test_cm_active);
+    CU_ADD_TEST(suite, test_cm_passive);
+    CU_ADD_TEST(suite, test_cm_ipv6);
+    CU_ADD_TEST(suite, test_cm_reject);
+    CU_ADD_TEST(suite, test_cm_cancel);
+    CU_ADD_TEST(suite, test_cm_private_data_too_long);
+    CU_ADD_TEST(suite, test_cm_datagrams);
+    CU_ADD_TEST(suite, test_cm_repeats);
+    CU_ADD_TEST(suite, test_cm_expiry);
+    CU_ADD_TEST(suite, test_cm_peer_lost);
+    CU_ADD_TEST(suite, test_cm_stranger);
+    CU_ADD_TEST(suite, test_cm_unsupported);
+    CU_ADD_TEST(suite, test_cm_own_address);
+    CU_ADD_TEST(suite, test_cm_limits);
+    CU_ADD_TEST(suite, test_cm_reset);
+    CU_basic_set_mode(CU_BRM_VERBOSE);
+    CU_basic_run_tests();
+
+    unsigned int n_failed = CU_get_number_of_failures();
+    CU_cleanup_registry();
+    cm_proxy_destroy(proxy);
+    return n_failed ? EXIT_FAILURE : EXIT_SUCCESS;
+}
