@@ -98,7 +98,7 @@ struct cm_proxy {
 
 /* Iterates over the connections of PROXY.  The body may destroy CONN. */
 #define FOR_EACH_CONN(CONN, PROXY)                                      \
-    for (struct conn *CONN = conn_after(PROXY, &(PROXY)->conns), *next_; \
+    for (struct conn *(CONN) = conn_after(PROXY, &(PROXY)->conns), *next_; \
          (CONN) && (next_ = conn_after(PROXY, &(CONN)->node), true);    \
          (CONN) = next_)
 
