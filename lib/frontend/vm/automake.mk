@@ -11,7 +11,28 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/cm-mad.h \
 	lib/frontend/vm/cm-proxy.c \
 	lib/frontend/vm/cm-proxy.h \
+	lib/frontend/vm/command.c \
+	lib/frontend/vm/gsi.c \
+	lib/frontend/vm/guest-memory.c \
+	lib/frontend/vm/guest-memory.h \
+	lib/frontend/vm/interrupt.c \
 	lib/frontend/vm/nic.c \
 	lib/frontend/vm/nic.h \
+	lib/frontend/vm/pci.c \
+	lib/frontend/vm/poller.c \
 	lib/frontend/vm/vfio-user-msg.h \
-	lib/frontend/vm/vm-device.h
+	lib/frontend/vm/vfio-user.c \
+	lib/frontend/vm/vfio-user.h \
+	lib/frontend/vm/vm-cq.c \
+	lib/frontend/vm/vm-device.c \
+	lib/frontend/vm/vm-device.h \
+	lib/frontend/vm/vm-mr.c \
+	lib/frontend/vm/vm-object.c \
+	lib/frontend/vm/vm-port.c \
+	lib/frontend/vm/vm-private.h \
+	lib/frontend/vm/vm-qp.c \
+	lib/frontend/vm/vm-ring.h \
+	lib/frontend/vm/vm-srq.c \
+	lib/frontend/vm/vm-table.c \
+	lib/frontend/vm/vm-table.h \
+	lib/frontend/vm/vm-wqe.c

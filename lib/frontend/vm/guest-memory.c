@@ -1,0 +1,310 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "frontend/vm/guest-memory.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+
+#include "frontend/vm/abi.h"
+#include "verbs/device.h"
+
+static struct bus_map *
+alloc_map(size_t n_ranges)
+{
+    struct bus_map *map = malloc(sizeof *map
+                                 + n_ranges * sizeof map->ranges[0]);
+    if (map) {
+        map->n_ranges = n_ranges;
+    }
+    return map;
+}
+
+/* Makes 'memory' empty.  Returns 0 or ENOMEM. */
+int
+guest_memory_init(struct guest_memory *memory)
+{
+    struct bus_map *map = alloc_map(0);
+
+    atomic_store(&memory->bus.map, map);
+    return map ? 0 : ENOMEM;
+}
+
+static void
+close_file(struct guest_file *file)
+{
+    uint8_t *base = atomic_exchange(&file->base, NULL);
+
+    if (base) {
+        munmap(base, file->size);
+    }
+}
+
+/* Unmaps everything.  No thread reads the bus any more. */
+void
+guest_memory_uninit(struct guest_memory *memory)
+{
+    for (size_t i = 0; i < GUEST_MEMORY_MAX_FILES; i++) {
+        close_file(&memory->files[i]);
+    }
+    free((void *) atomic_exchange(&memory->bus.map, NULL));
+}
+
+/* Returns the file whose mapping contains 'p', or NULL. */
+static struct guest_file *
+file_at(struct guest_memory *memory, const void *p)
+{
+    for (size_t i = 0; i < GUEST_MEMORY_MAX_FILES; i++) {
+        struct guest_file *file = &memory->files[i];
+        const uint8_t *base = atomic_load(&file->base);
+
+        if (base && (uintptr_t) p - (uintptr_t) base < file->size) {
+            return file;
+        }
+    }
+    return NULL;
+}
+
+/* Finds or makes a mapping of the file 'fd' that reaches up to 'end'.  Returns
+ * it, or NULL with errno set. */
+static struct guest_file *
+open_file(struct guest_memory *memory, int fd, uint64_t end, bool writable)
+{
+    struct guest_file *unused = NULL;
+    struct stat st;
+
+    if (fstat(fd, &st) || !S_ISREG(st.st_mode)
+        || end > (uint64_t) st.st_size) {
+        errno = EINVAL;
+        return NULL;
+    }
+    for (size_t i = 0; i < GUEST_MEMORY_MAX_FILES; i++) {
+        struct guest_file *file = &memory->files[i];
+
+        if (!file->base) {
+            unused = unused ? unused : file;
+        } else if (file->st_dev == st.st_dev && file->st_ino == st.st_ino
+                   && file->size >= end && (file->writable || !writable)) {
+            return file;
+        }
+    }
+    if (!unused) {
+        errno = ENOSPC;
+        return NULL;
+    }
+
+    void *base = mmap(NULL, st.st_size,
+                      writable ? PROT_READ | PROT_WRITE : PROT_READ,
+                      MAP_SHARED, fd, 0);
+    if (base == MAP_FAILED) {
+        return NULL;
+    }
+    madvise(base, st.st_size, MADV_DONTDUMP);
+    unused->st_dev = st.st_dev;
+    unused->st_ino = st.st_ino;
+    unused->writable = writable;
+    unused->size = st.st_size;
+    atomic_store(&unused->base, base);
+    return unused;
+}
+
+/* Returns the index of the first range of 'map' that ends after 'addr'. */
+static size_t
+first_after(const struct bus_map *map, uint64_t addr)
+{
+    size_t low = 0;
+    size_t high = map->n_ranges;
+
+    while (low < high) {
+        size_t mid = low + (high - low) / 2;
+
+        if (map->ranges[mid].addr + map->ranges[mid].size > addr) {
+            high = mid;
+        } else {
+            low = mid + 1;
+        }
+    }
+    return low;
+}
+
+/* Makes 'map' the current one.  Returns when no thread of 'device' uses its
+ * predecessor or a pointer that it gave. */
+static void
+publish(struct guest_memory *memory, struct device *device,
+        const struct bus_map *map)
+{
+    /* Release: pairs with the load in bus_piece_at(). */
+    atomic_store_explicit(&memory->bus.map, map, memory_order_release);
+    device_quiesce(device);
+}
+
+/* Maps 'size' bytes of 'fd', from 'offset' on, at bus address 'addr'.  'fd'
+ * stays the caller's.
+ *
+ * Returns 0; EINVAL for a range that is not whole pages of a regular file;
+ * EEXIST if it overlaps another; ENOSPC at the limits; or mmap()'s error. */
+int
+guest_memory_map(struct guest_memory *memory, struct device *device,
+                 uint64_t addr, uint64_t size, int fd, uint64_t offset,
+                 bool writable)
+{
+    const struct bus_map *old = memory->bus.map;
+
+    if (!size || addr + size < addr || offset + size < offset
+        || (addr | size | offset) % ABI_PAGE_SIZE) {
+        return EINVAL;
+    }
+    size_t at = first_after(old, addr);
+    if (at < old->n_ranges && old->ranges[at].addr < addr + size) {
+        return EEXIST;
+    }
+    if (old->n_ranges >= GUEST_MEMORY_MAX_RANGES) {
+        return ENOSPC;
+    }
+    struct bus_map *map = alloc_map(old->n_ranges + 1);
+    if (!map) {
+        return ENOMEM;
+    }
+    struct guest_file *file = open_file(memory, fd, offset + size, writable);
+    if (!file) {
+        int error = errno;
+        free(map);
+        return error;
+    }
+
+    file->n_ranges++;
+    memcpy(map->ranges, old->ranges, at * sizeof map->ranges[0]);
+    map->ranges[at] = (struct bus_range) { addr, size, file->base + offset,
+                                           writable };
+    memcpy(map->ranges + at + 1, old->ranges + at,
+           (old->n_ranges - at) * sizeof map->ranges[0]);
+    publish(memory, device, map);
+    free((void *) old);
+    return 0;
+}
+
+/* Removes the ranges inside the 'size' bytes at 'addr'.  There may be none:
+ * memory that is not shared has no range.  On return no thread accesses them.
+ *
+ * Returns 0, ENOMEM, or EINVAL if a range would be cut. */
+int
+guest_memory_unmap(struct guest_memory *memory, struct device *device,
+                   uint64_t addr, uint64_t size)
+{
+    const struct bus_map *old = memory->bus.map;
+    uint64_t end = addr + size < addr ? UINT64_MAX : addr + size;
+    size_t first = first_after(old, addr);
+    size_t last = first_after(old, end);
+
+    if ((first < old->n_ranges && old->ranges[first].addr < addr)
+        || (last < old->n_ranges && old->ranges[last].addr < end)) {
+        return EINVAL;
+    }
+    if (first == last) {
+        return 0;
+    }
+    struct bus_map *map = alloc_map(old->n_ranges - (last - first));
+    if (!map) {
+        return ENOMEM;
+    }
+    memcpy(map->ranges, old->ranges, first * sizeof map->ranges[0]);
+    memcpy(map->ranges + first, old->ranges + last,
+           (old->n_ranges - last) * sizeof map->ranges[0]);
+    publish(memory, device, map);
+
+    for (size_t i = first; i < last; i++) {
+        struct guest_file *file = file_at(memory, old->ranges[i].base);
+
+        if (file && !--file->n_ranges) {
+            close_file(file);
+        }
+    }
+    free((void *) old);
+    return 0;
+}
+
+/* Handles SIGBUS at 'p'.  If 'p' is in a file of the guest, which then has
+ * shrunk, puts zeros in the place of the file, so that the access can finish,
+ * and returns true.  Async-signal-safe. */
+bool
+guest_memory_fault(struct guest_memory *memory, const void *p)
+{
+    struct guest_file *file = file_at(memory, p);
+
+    if (!file
+        || mmap(file->base, file->size, PROT_READ | PROT_WRITE,
+                MAP_FIXED | MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE,
+                -1, 0) == MAP_FAILED) {
+        return false;
+    }
+    atomic_store(&memory->shrunk, true);
+    return true;
+}
+
+/* Copies 'size' bytes at 'addr' to 'dst'.  Returns false if some of them are
+ * not mapped. */
+bool
+guest_memory_read(const struct bus *bus, uint64_t addr, void *dst, size_t size)
+{
+    for (size_t done = 0; done < size;) {
+        uint8_t *base = NULL;
+        size_t n = bus_piece_at(bus, addr + done, size - done, false, &base);
+
+        if (!n) {
+            return false;
+        }
+        memcpy((uint8_t *) dst + done, base, n);
+        done += n;
+    }
+    /* The compiler must use the copy, and not read the guest's again. */
+    atomic_signal_fence(memory_order_seq_cst);
+    return true;
+}
+
+/* Copies 'size' bytes from 'src' to 'addr'.  Returns false if some of them are
+ * not mapped for writing. */
+bool
+guest_memory_write(const struct bus *bus, uint64_t addr, const void *src,
+                   size_t size)
+{
+    for (size_t done = 0; done < size;) {
+        uint8_t *base = NULL;
+        size_t n = bus_piece_at(bus, addr + done, size - done, true, &base);
+
+        if (!n) {
+            return false;
+        }
+        memcpy(base, (const uint8_t *) src + done, n);
+        done += n;
+    }
+    return true;
+}
+
+/* Copies the first 'n_pages' <= ABI_MAX_PAGES addresses of the page directory
+ * at 'directory' to 'pages'.  Returns false if a table is not mapped or an
+ * address is not a page's. */
+bool
+guest_memory_read_pages(const struct bus *bus, uint64_t directory,
+                        uint32_t n_pages, uint64_t pages[])
+{
+    uint64_t all_bits = 0;
+
+    for (uint32_t i = 0; i < n_pages; i += ABI_TABLE_PAGES) {
+        size_t n = n_pages - i < ABI_TABLE_PAGES ? n_pages - i
+                                                 : ABI_TABLE_PAGES;
+        uint64_t entry = directory + i / ABI_TABLE_PAGES * sizeof(uint64_t);
+        uint64_t table = 0;
+
+        if (!guest_memory_read(bus, entry, &table, sizeof table)
+            || !guest_memory_read(bus, table, pages + i, n * sizeof *pages)) {
+            return false;
+        }
+    }
+    for (uint32_t i = 0; i < n_pages; i++) {
+        all_bits |= pages[i];
+    }
+    return all_bits % ABI_PAGE_SIZE == 0;
+}

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef FRONTEND_VM_GUEST_MEMORY_H
+#define FRONTEND_VM_GUEST_MEMORY_H 1
+
+/* The guest's memory, as QEMU maps it.
+ * ====================================
+ *
+ * QEMU passes a file and a range of it for each range of bus addresses.  With
+ * a virtual IOMMU that is one message for each page, so each file is mapped
+ * once, whole, and the ranges point into that mapping.
+ *
+ * Place: the device feeds it DMA_MAP and DMA_UNMAP.  Rings, commands and the
+ * core's regions read 'bus'.
+ *
+ * Thread-safety: one thread maps and unmaps.  Readers follow verbs/bus.h.
+ *
+ * Trust: addresses are the guest's; files, offsets and sizes are QEMU's, and a
+ * file may shrink at any time. */
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "verbs/bus.h"
+
+#define GUEST_MEMORY_MAX_FILES 512
+#define GUEST_MEMORY_MAX_RANGES 65535
+
+struct device;
+
+/* The mapping of one file. */
+struct guest_file {
+    uint8_t *_Atomic base;      /* NULL: this entry is free. */
+    _Atomic size_t size;        /* Bytes. */
+    dev_t st_dev;               /* The file system... */
+    ino_t st_ino;               /* ...and the file in it. */
+    bool writable;              /* The mapping allows writes. */
+    size_t n_ranges;            /* Ranges of the bus that point into it. */
+};
+
+struct guest_memory {
+    struct bus bus;
+    struct guest_file files[GUEST_MEMORY_MAX_FILES];
+    _Atomic bool shrunk;        /* An access went past the end of a file. */
+};
+
+int guest_memory_init(struct guest_memory *);
+void guest_memory_uninit(struct guest_memory *);
+
+int guest_memory_map(struct guest_memory *, struct device *, uint64_t addr,
+                     uint64_t size, int fd, uint64_t offset, bool writable);
+int guest_memory_unmap(struct guest_memory *, struct device *, uint64_t addr,
+                       uint64_t size);
+bool guest_memory_fault(struct guest_memory *, const void *);
+
+bool guest_memory_read(const struct bus *, uint64_t addr, void *, size_t);
+bool guest_memory_write(const struct bus *, uint64_t addr, const void *,
+                        size_t);
+bool guest_memory_read_pages(const struct bus *, uint64_t directory,
+                             uint32_t n_pages, uint64_t pages[]);
+
+#endif /* lib/frontend/vm/guest-memory.h */

@@ -1,0 +1,315 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* The PCI function: configuration space, registers and doorbells.
+ *
+ * QEMU emulates the MSI-X table in BAR 0 itself and passes an eventfd for each
+ * vector. */
+
+#include <errno.h>
+#include <inttypes.h>
+#include <linux/pci_regs.h>
+#include <string.h>
+
+#include "frontend/vm/vm-private.h"
+#include "verbs/srq.h"
+
+#define MSIX_BAR_SIZE 0x4000
+#define MSIX_PBA_OFFSET 0x2000
+#define MSIX_CAPABILITY 0x40    /* Offset in the configuration space. */
+#define CLASS_NETWORK_OTHER 0x0280
+
+/* Configuration space. */
+
+static void
+put16(uint8_t *p, uint16_t value)
+{
+    memcpy(p, &value, sizeof value);
+}
+
+/* Returns the bits of the byte at 'offset' that a write changes. */
+static uint8_t
+writable_bits(const struct vm_device *dev, unsigned int offset)
+{
+    unsigned int word = offset & ~3U;
+    unsigned int bar = (word - PCI_BASE_ADDRESS_0) / 4;
+    uint32_t bits = 0;
+
+    if (word == PCI_COMMAND) {
+        bits = PCI_COMMAND_MEMORY | PCI_COMMAND_MASTER | PCI_COMMAND_PARITY
+               | PCI_COMMAND_SERR | PCI_COMMAND_INTX_DISABLE;
+    } else if (word >= PCI_BASE_ADDRESS_0 && bar <= ABI_BAR_UAR) {
+        bits = -(uint32_t) dev->server.regions[bar].size;
+    } else if (word == MSIX_CAPABILITY) {
+        bits = (uint32_t) (PCI_MSIX_FLAGS_ENABLE | PCI_MSIX_FLAGS_MASKALL)
+               << 16;
+    }
+    return bits >> offset % 4 * 8;
+}
+
+static void
+init_config(uint8_t *config)
+{
+    put16(config + PCI_VENDOR_ID, ABI_VENDOR_ID);
+    put16(config + PCI_DEVICE_ID, ABI_DEVICE_ID);
+    put16(config + PCI_STATUS, PCI_STATUS_CAP_LIST);
+    config[PCI_REVISION_ID] = 1;
+    put16(config + PCI_CLASS_DEVICE, CLASS_NETWORK_OTHER);
+    put16(config + PCI_SUBSYSTEM_VENDOR_ID, ABI_VENDOR_ID);
+    put16(config + PCI_SUBSYSTEM_ID, ABI_DEVICE_ID);
+    config[PCI_CAPABILITY_LIST] = MSIX_CAPABILITY;
+    config[MSIX_CAPABILITY] = PCI_CAP_ID_MSIX;
+    put16(config + MSIX_CAPABILITY + PCI_MSIX_FLAGS, ABI_N_VECTORS - 1);
+    put16(config + MSIX_CAPABILITY + PCI_MSIX_PBA, MSIX_PBA_OFFSET);
+}
+
+/* Registers. */
+
+/* The driver has told where its shared region is.  A driver that starts while
+ * the device is active, as after kexec, finds none of the old objects. */
+static void
+publish_caps(struct vm_device *dev)
+{
+    uint64_t addr = dev->shared_addr;
+
+    if (dev->active) {
+        vm_device_reset(dev);
+        dev->shared_addr = addr;
+    }
+    if (!guest_memory_write(&dev->memory.bus,
+                            addr + offsetof(struct abi_shared, caps),
+                            &dev->caps, sizeof dev->caps)) {
+        vm_device_log(dev, "the guest's memory at %#"PRIx64" is not shared; "
+                      "give QEMU -object memory-backend-memfd,share=on and "
+                      "-machine memory-backend, as --print qemu shows", addr);
+    }
+}
+
+static int
+activate(struct vm_device *dev)
+{
+    if (dev->active) {
+        return 0;
+    }
+    if (!guest_memory_read(&dev->memory.bus, dev->shared_addr, &dev->shared,
+                           sizeof dev->shared)) {
+        return EFAULT;
+    }
+    int error = interrupt_activate(dev);
+    dev->active = !error;
+    return error;
+}
+
+static int
+control(struct vm_device *dev, uint32_t value)
+{
+    switch (value) {
+    case ABI_CTL_ACTIVATE:
+        return activate(dev);
+    case ABI_CTL_UNQUIESCE:
+        return 0;
+    case ABI_CTL_RESET:
+        vm_device_reset(dev);
+        return 0;
+    default:
+        return EINVAL;
+    }
+}
+
+static void
+write_register(struct vm_device *dev, uint64_t offset, uint32_t value)
+{
+    switch (offset) {
+    case ABI_REG_DSR_LOW:
+        dev->shared_addr = value;
+        break;
+    case ABI_REG_DSR_HIGH:
+        dev->shared_addr = (uint32_t) dev->shared_addr
+                           | (uint64_t) value << 32;
+        publish_caps(dev);
+        break;
+    case ABI_REG_CTL:
+        dev->error = control(dev, value);
+        break;
+    case ABI_REG_REQUEST:
+        dev->error = command_execute(dev);
+        break;
+    case ABI_REG_IMR:
+        interrupt_set_mask(&dev->interrupts, value);
+        break;
+    default:
+        break;
+    }
+}
+
+static uint32_t
+read_register(struct vm_device *dev, uint64_t offset)
+{
+    struct device_attr attr;
+    uint64_t mac = 0;
+
+    switch (offset) {
+    case ABI_REG_VERSION:
+        return dev->version;
+    case ABI_REG_ERR:
+        return dev->error;
+    case ABI_REG_ICR:
+        return interrupt_take_causes(&dev->interrupts);
+    case ABI_REG_IMR:
+        return dev->interrupts.mask;    /* Only this thread writes it. */
+    case ABI_REG_MAC_LOW:
+    case ABI_REG_MAC_HIGH:
+        device_get_attr(dev->core, &attr);
+        memcpy(&mac, attr.mac, sizeof attr.mac);
+        return offset == ABI_REG_MAC_LOW ? (uint32_t) mac : mac >> 32;
+    default:
+        return 0;
+    }
+}
+
+/* Doorbells. */
+
+/* Returns the object of 'table' that 'value' names, if UAR 'page' may ring for
+ * it: a program rings for its own objects only. */
+static void *
+find_rung(const struct vm_table *table, uint64_t page, uint32_t value)
+{
+    struct vm_object *object = vm_table_get(table,
+                                            value & ABI_UAR_HANDLE_MASK);
+
+    return object && (!page || object->context == page) ? object : NULL;
+}
+
+static void
+write_doorbell(struct vm_device *dev, uint64_t offset, uint32_t value)
+{
+    uint64_t page = offset / ABI_PAGE_SIZE;
+
+    if (offset % ABI_PAGE_SIZE == ABI_UAR_QP) {
+        struct vm_qp *qp = find_rung(&dev->qps, page, value);
+        if (qp) {
+            vm_qp_doorbell(qp, value);
+        }
+    } else if (offset % ABI_PAGE_SIZE == ABI_UAR_CQ) {
+        struct vm_cq *cq = find_rung(&dev->cqs, page, value);
+        if (cq) {
+            vm_cq_doorbell(cq, value);
+        }
+    } else if (offset % ABI_PAGE_SIZE == ABI_UAR_SRQ) {
+        struct vm_srq *srq = find_rung(&dev->srqs, page, value);
+        if (srq) {
+            srq_posted(srq->core);
+        }
+    }
+}
+
+/* The server's operations.  As on a bus, an access that means nothing reads
+ * zeros and writes nothing. */
+
+static int
+pci_read(void *dev_, const struct vfu_access *access, uint8_t *data)
+{
+    struct vm_device *dev = dev_;
+
+    memset(data, 0, access->count);
+    if (access->region == VFIO_PCI_CONFIG_REGION_INDEX) {
+        memcpy(data, dev->pci_config + access->offset, access->count);
+    } else if (access->region == ABI_BAR_REGS && access->count == 4) {
+        uint32_t value = read_register(dev, access->offset);
+
+        memcpy(data, &value, sizeof value);
+    }
+    return 0;
+}
+
+static int
+pci_write(void *dev_, const struct vfu_access *access, const uint8_t *data)
+{
+    struct vm_device *dev = dev_;
+    uint32_t value = 0;
+
+    if (access->region == VFIO_PCI_CONFIG_REGION_INDEX) {
+        for (uint32_t i = 0; i < access->count; i++) {
+            uint8_t *byte = &dev->pci_config[access->offset + i];
+            uint8_t bits = writable_bits(dev, access->offset + i);
+
+            *byte = (*byte & ~bits) | (data[i] & bits);
+        }
+    } else if (access->count == sizeof value) {
+        memcpy(&value, data, sizeof value);
+        if (access->region == ABI_BAR_UAR) {
+            write_doorbell(dev, access->offset, value);
+        } else if (access->region == ABI_BAR_REGS) {
+            write_register(dev, access->offset, value);
+        }
+    }
+    return 0;
+}
+
+/* ROM and RAM that is not shared come without a descriptor, and stay holes. */
+static int
+pci_dma_map(void *dev_, const struct vfu_dma_map *map, int fd)
+{
+    struct vm_device *dev = dev_;
+
+    return fd < 0 ? 0
+                  : guest_memory_map(&dev->memory, dev->core, map->addr,
+                                     map->size, fd, map->offset,
+                                     map->flags & VFU_DMA_WRITE);
+}
+
+static int
+pci_dma_unmap(void *dev_, uint64_t addr, uint64_t size)
+{
+    struct vm_device *dev = dev_;
+
+    return guest_memory_unmap(&dev->memory, dev->core, addr, size);
+}
+
+static void
+pci_set_vector(void *dev, unsigned int vector, int fd)
+{
+    interrupt_set_fd(&((struct vm_device *) dev)->interrupts, vector, fd);
+}
+
+static void
+pci_reset(void *dev)
+{
+    vm_device_reset(dev);
+}
+
+static void
+pci_complain(void *dev, const char *line)
+{
+    vm_device_log(dev, "%s", line);
+}
+
+/* Describes the function to the device's vfio-user server. */
+void
+pci_init(struct vm_device *dev)
+{
+    static const struct vfu_ops ops = {
+        .dma_map = pci_dma_map,
+        .dma_unmap = pci_dma_unmap,
+        .read = pci_read,
+        .write = pci_write,
+        .set_vector = pci_set_vector,
+        .reset = pci_reset,
+        .complain = pci_complain,
+    };
+    struct vfu_server *server = &dev->server;
+
+    server->ops = &ops;
+    server->aux = dev;
+    server->n_vectors = ABI_N_VECTORS;
+    for (int i = 0; i < VFIO_PCI_NUM_REGIONS; i++) {
+        server->regions[i].fd = -1;
+    }
+    server->regions[ABI_BAR_MSIX].size = MSIX_BAR_SIZE;
+    server->regions[ABI_BAR_REGS].size = ABI_PAGE_SIZE;
+    server->regions[ABI_BAR_UAR].size = (uint64_t) VM_N_UARS * ABI_PAGE_SIZE;
+    server->regions[VFIO_PCI_CONFIG_REGION_INDEX].size
+        = sizeof dev->pci_config;
+    init_config(dev->pci_config);
+}

@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* Completion queues.  The core writes each completion straight into the
+ * guest's ring.  One that finds the ring full or broken is a CQ error: the
+ * guest gets the event, and the QPs that use the CQ go to the error state. */
+
+#include <errno.h>
+
+#include "frontend/vm/vm-private.h"
+#include "verbs/cq.h"
+
+static uint32_t
+encode_opcode(uint32_t opcode)
+{
+    return opcode == WC_LOCAL_INV ? ABI_WC_LOCAL_INV
+           : opcode == WC_REG_MR ? ABI_WC_REG_MR : opcode;
+}
+
+static bool
+push(struct cq *core, const struct wc *wc, bool solicited)
+{
+    struct vm_cq *cq = core->aux;
+    const struct vm_device *dev = cq->up.dev;
+    const struct vm_qp *qp = id_table_lookup(&dev->qps_by_qpn, wc->qp_num);
+    struct abi_cqe cqe = {
+        .wr_id = wc->wr_id,
+        .qp = qp ? qp->up.handle : 0,
+        .opcode = encode_opcode(wc->opcode),
+        .status = wc->status,
+        .byte_len = wc->byte_len,
+        .imm = wc->imm,
+        .src_qpn = wc->src_qp,
+        .flags = (wc->wc_flags & (WC_GRH | WC_WITH_IMM))
+                 | (wc->wc_flags & WC_WITH_INV ? ABI_WC_WITH_INV : 0),
+        .vendor_err = wc->vendor_err,
+        .port = 1,
+    };
+
+    if (wc->qp_num == VM_GSI && wc->wc_flags & WC_GRH) {
+        cqe.flags |= ABI_WC_WITH_NETWORK;
+        cqe.network = dev->gsi.network;
+    }
+    if (!vm_ring_push(&cq->ring, &cqe, sizeof cqe)) {
+        return false;
+    }
+    if (solicited) {
+        cq->n_unsolicited = 0;
+    } else if (cq->n_unsolicited < cq->ring.n_entries) {
+        cq->n_unsolicited++;
+    }
+    /* Release: the poller that reads the count finds the entry. */
+    atomic_store_explicit(
+        &cq->n_pushed,
+        atomic_load_explicit(&cq->n_pushed, memory_order_relaxed) + 1,
+        memory_order_release);
+    return true;
+}
+
+static bool
+pending(struct cq *core, bool solicited_only)
+{
+    const struct vm_cq *cq = core->aux;
+    int n = vm_ring_count(&cq->ring, false);
+
+    return n > (solicited_only ? (int) cq->n_unsolicited : 0);
+}
+
+static void
+notify(struct cq *core)
+{
+    const struct vm_cq *cq = core->aux;
+
+    interrupt_notify_cq(cq->up.dev, cq->up.handle);
+}
+
+static const struct cq_ops cq_ops = {
+    .event = notify,
+    .push = push,
+    .pending = pending,
+};
+
+int
+vm_cq_create(struct vm_device *dev)
+{
+    const struct abi_create_cq *create = &dev->request.command.create_cq;
+    uint32_t n = create->n_entries;
+    uint64_t n_pages = 1 + vm_ring_n_pages(n, sizeof(struct abi_cqe));
+
+    if (!n || n > dev->caps.max_cqe || n != abi_pow2(n)
+        || create->n_pages < n_pages || create->context >= VM_N_UARS
+        || (create->context && !dev->contexts[create->context])) {
+        return EINVAL;
+    }
+    struct vm_cq *cq = vm_object_create(dev, &dev->cqs, sizeof *cq, 0);
+    if (!cq) {
+        return ENOMEM;
+    }
+    int error = vm_object_read_pages(&cq->up, create->directory, n_pages);
+    if (error) {
+        return vm_cq_finish(&cq->up, NULL, error);
+    }
+    cq->up.context = create->context;
+    cq->n_unsolicited = n;
+    vm_ring_init(&cq->ring, &dev->memory.bus, cq->up.pages[0] + ABI_RX_INDICES,
+                 cq->up.pages + 1, n, sizeof(struct abi_cqe));
+
+    /* The core's own ring stays empty. */
+    cq_create_async(dev->core, 1, &cq_ops, cq, command_defer(&cq->up));
+    return EINPROGRESS;
+}
+
+int
+vm_cq_finish(struct vm_object *object, void *core, int error)
+{
+    struct vm_device *dev = object->dev;
+    struct vm_cq *cq = (struct vm_cq *) object;
+
+    if (error) {
+        vm_object_destroy(object, &dev->cqs);
+        return error;
+    }
+    cq->core = core;
+    poller_add(&dev->poller.cqs, object);
+    dev->request.response.create_cq.handle = object->handle;
+    dev->request.response.create_cq.n_entries = cq->ring.n_entries;
+    return 0;
+}
+
+int
+vm_cq_destroy(struct vm_object *object)
+{
+    int error = cq_destroy(((struct vm_cq *) object)->core);
+
+    if (!error) {
+        vm_object_destroy(object, &object->dev->cqs);
+    }
+    return error;
+}
+
+/* The guest rang the doorbell of 'cq' with the ABI_UAR_CQ_* 'bits'. */
+void
+vm_cq_doorbell(struct vm_cq *cq, uint32_t bits)
+{
+    bool arm = bits & (ABI_UAR_CQ_ARM | ABI_UAR_CQ_ARM_SOLICITED);
+
+    if (!cq->core) {
+        return;                 /* Its creation waits for the agent. */
+    }
+    if (poller_has(&cq->up)) {
+        cq->armed = cq->armed || arm;
+    } else if (arm) {
+        cq_arm(cq->core, !(bits & ABI_UAR_CQ_ARM));
+    } else if (bits & ABI_UAR_CQ_POLL && cq->up.context) {
+        /* A program that spins lends its time to the transport.  The kernel
+         * rings when it has drained a CQ and is about to arm it. */
+        struct wc unused;
+
+        cq_poll(cq->core, 1, &unused);
+    }
+}

@@ -1,0 +1,360 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "frontend/vm/vm-device.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "frontend/vm/nic.h"
+#include "frontend/vm/vm-private.h"
+#include "verbs/cm.h"
+#include "verbs/cq.h"
+#include "verbs/qp.h"
+#include "verbs/srq.h"
+#include "wire/port-msg-cm.h"
+
+/* The guest can cause log lines at will: one a second passes, after a burst of
+ * this many. */
+#define LOG_BURST 30
+#define LOG_INTERVAL_NS (1000 * CLOCK_NS_PER_MS)
+
+/* Between two attempts at notifications that found their ring full. */
+#define DEFERRED_MS 5
+
+/* Logs a line for the operator, if the rate allows.  Any thread may call. */
+void
+vm_device_log(struct vm_device *dev, const char *format, ...)
+{
+    uint64_t now_ns = clock_now_ns();
+    char line[320];
+    va_list args;
+
+    pthread_mutex_lock(&dev->misc_lock);
+    dev->log_ns = dev->log_ns > now_ns ? dev->log_ns : now_ns;
+    bool allowed = dev->log_ns - now_ns < LOG_BURST * LOG_INTERVAL_NS;
+    dev->log_ns += allowed ? LOG_INTERVAL_NS : 0;
+    pthread_mutex_unlock(&dev->misc_lock);
+
+    if (allowed && dev->config.log) {
+        va_start(args, format);
+        vsnprintf(line, sizeof line, format, args);
+        va_end(args);
+        dev->config.log(dev->config.aux, line);
+    }
+}
+
+/* Wakes the main loop.  Async-signal-safe. */
+void
+vm_device_wake(struct vm_device *dev)
+{
+    eventfd_write(dev->wake_fd, 1);
+}
+
+/* The core's callbacks. */
+
+static void
+handle_event(void *dev_, enum device_event event, void *core)
+{
+    struct vm_device *dev = dev_;
+    const struct vm_object *object = NULL;
+
+    switch (event) {
+    case EVENT_GID_CHANGE:      /* The guest's own table has not changed. */
+        atomic_store(&dev->gids_changed, true);
+        vm_device_wake(dev);
+        return;
+    case EVENT_CQ_ERR:
+        object = ((struct cq *) core)->aux;
+        break;
+    case EVENT_SRQ_ERR:
+    case EVENT_SRQ_LIMIT_REACHED:
+        object = ((struct srq *) core)->aux;
+        break;
+    default:
+        object = core ? ((struct qp *) core)->aux : NULL;
+        break;
+    }
+    interrupt_event(dev, event, object ? object->handle : 1);
+}
+
+static void
+handle_neighbour(void *dev_, const uint8_t gid[16], const uint8_t mac[6])
+{
+    struct vm_device *dev = dev_;
+
+    pthread_mutex_lock(&dev->misc_lock);
+    if (dev->nic) {
+        nic_answer(dev->nic, gid, mac);
+    }
+    pthread_mutex_unlock(&dev->misc_lock);
+}
+
+static const struct device_ops core_ops = {
+    .event = handle_event,
+    .cm = gsi_handle_message,
+    .cm_again = gsi_handle_again,
+    .neighbour = handle_neighbour,
+    .vm = true,
+};
+
+/* Life cycle. */
+
+static void
+destroy_all(struct vm_table *table, int (*destroy)(struct vm_object *))
+{
+    for (uint32_t i = 0; i < table->size && table->n_used; i++) {
+        struct vm_object *object = vm_table_get(table, i);
+
+        if (object) {
+            destroy(object);
+        }
+    }
+}
+
+/* Destroys all objects of the guest.  On return the device does not access the
+ * guest's memory until it is activated again. */
+void
+vm_device_reset(struct vm_device *dev)
+{
+    dev->active = false;
+    interrupt_reset(&dev->interrupts);
+    command_cancel(dev);
+    destroy_all(&dev->qps, vm_qp_destroy);
+    destroy_all(&dev->srqs, vm_srq_destroy);
+    destroy_all(&dev->mrs, vm_mr_destroy);
+    destroy_all(&dev->cqs, vm_cq_destroy);
+    destroy_all(&dev->pds, vm_pd_destroy);
+    memset(dev->contexts, 0, sizeof dev->contexts);
+    vm_port_reset(dev);
+    dev->shared_addr = 0;
+    dev->error = 0;
+}
+
+/* Opens the session and sizes the tables by the port's limits. */
+static int
+attach(struct vm_device *dev)
+{
+    const struct abi_caps *caps = &dev->caps;
+    int error = device_open(dev->config.port_dir, &core_ops, dev, &dev->core);
+
+    if (error) {
+        return error;
+    }
+    vm_port_init(dev);
+    if (vm_table_init(&dev->pds, 1, caps->max_pd)
+        || vm_table_init(&dev->mrs, 1, caps->max_mr)
+        || vm_table_init(&dev->cqs, 1, caps->max_cq)
+        || vm_table_init(&dev->qps, VM_GSI + 1, caps->max_qp)
+        || vm_table_init(&dev->srqs, 1, caps->max_srq)) {
+        return ENOMEM;
+    }
+
+    /* The guest does not tell where it listens. */
+    error = cm_open(dev->core);
+    return error ? error : cm_listen(dev->core, CM_SERVICE_ANY);
+}
+
+/* Makes a device on the port of 'config', whose strings must outlive it.
+ * Returns 0; EADDRINUSE if the port has a VM already; or as device_open(). */
+int
+vm_device_open(const struct vm_config *config, struct vm_device **devp)
+{
+    struct vm_device *dev = calloc(1, sizeof *dev);
+
+    *devp = NULL;
+    if (!dev) {
+        return ENOMEM;
+    }
+    dev->config = *config;
+    pthread_mutex_init(&dev->lock, NULL);
+    pthread_mutex_init(&dev->misc_lock, NULL);
+    id_table_init(&dev->qps_by_qpn);
+    interrupt_init(&dev->interrupts);
+    pci_init(dev);
+
+    /* Each of these is undone by vm_device_close(), whatever its result. */
+    dev->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    int error = dev->wake_fd < 0 ? errno : guest_memory_init(&dev->memory);
+    int gsi_error = gsi_init(dev);
+    int poller_error = poller_init(dev);
+
+    error = error ? error : gsi_error ? gsi_error : poller_error;
+    if (!error) {
+        error = attach(dev);
+    }
+    if (error) {
+        vm_device_close(dev);
+        return error;
+    }
+    *devp = dev;
+    return 0;
+}
+
+/* Ends the session and frees 'dev', which serves no client; takes NULL. */
+void
+vm_device_close(struct vm_device *dev)
+{
+    if (!dev) {
+        return;
+    }
+    poller_uninit(dev);
+    device_close(dev->core);
+    gsi_uninit(dev);
+    interrupt_uninit(&dev->interrupts);
+    guest_memory_uninit(&dev->memory);
+    vm_table_uninit(&dev->pds);
+    vm_table_uninit(&dev->mrs);
+    vm_table_uninit(&dev->cqs);
+    vm_table_uninit(&dev->qps);
+    vm_table_uninit(&dev->srqs);
+    id_table_uninit(&dev->qps_by_qpn);
+    if (dev->wake_fd >= 0) {
+        close(dev->wake_fd);
+    }
+    pthread_mutex_destroy(&dev->misc_lock);
+    pthread_mutex_destroy(&dev->lock);
+    free(dev);
+}
+
+/* Returns the endpoint of 'dev'. */
+struct device *
+vm_device_core(const struct vm_device *dev)
+{
+    return dev->core;
+}
+
+/* Handles SIGBUS at 'addr', in any thread.  Returns true if a file of the
+ * guest's memory has shrunk: the access can be repeated, and the device ends
+ * the connection.  Async-signal-safe. */
+bool
+vm_device_fault(struct vm_device *dev, void *addr)
+{
+    bool handled = guest_memory_fault(&dev->memory, addr);
+
+    if (handled) {
+        vm_device_wake(dev);
+    }
+    return handled;
+}
+
+/* The main loop. */
+
+enum source { CLIENT, WAKE, STOP, NIC_LISTENER, NIC, N_SOURCES };
+
+/* Replaces the vmxnet3's back end by one on 'fd', or by none if it is -1. */
+static void
+set_nic(struct vm_device *dev, struct pollfd *source, int fd)
+{
+    struct nic *nic = fd >= 0 ? nic_create(dev->core, fd) : NULL;
+
+    pthread_mutex_lock(&dev->misc_lock);
+    struct nic *old = dev->nic;
+    dev->nic = nic;
+    pthread_mutex_unlock(&dev->misc_lock);
+    if (old) {
+        nic_destroy(old);
+    }
+    source->fd = nic ? fd : -1;
+}
+
+static void
+run_nic(struct vm_device *dev, struct pollfd sources[N_SOURCES])
+{
+    if (sources[NIC].revents && nic_run(dev->nic)) {
+        set_nic(dev, &sources[NIC], -1);
+    }
+    if (sources[NIC_LISTENER].revents) {
+        int fd = accept4(sources[NIC_LISTENER].fd, NULL, NULL,
+                         SOCK_CLOEXEC | SOCK_NONBLOCK);
+        if (fd >= 0) {
+            set_nic(dev, &sources[NIC], fd);
+        }
+    }
+}
+
+/* Does what other threads have left.  Returns 0, or EFAULT if the connection
+ * is to end. */
+static int
+run_woken(struct vm_device *dev)
+{
+    eventfd_t unused = 0;
+
+    eventfd_read(dev->wake_fd, &unused);
+    if (atomic_load(&dev->memory.shrunk)) {
+        vm_device_log(dev, "a file of the guest's memory has shrunk; closing "
+                      "the connection (a memory-backend-memfd cannot)");
+        return EFAULT;
+    }
+    if (atomic_exchange(&dev->gids_changed, false)) {
+        vm_port_map_gids(dev);
+    }
+    if (atomic_exchange(&dev->rings_broken, false)) {
+        vm_qp_fail_broken(dev);
+    }
+    command_run(dev);
+    gsi_run(dev);
+    return 0;
+}
+
+/* Takes the lock ahead of the poller. */
+static void
+lock(struct vm_device *dev)
+{
+    atomic_store(&dev->lock_wanted, true);
+    pthread_mutex_lock(&dev->lock);
+    atomic_store(&dev->lock_wanted, false);
+}
+
+/* Serves the vfio-user client on the connected socket 'fd', which it closes,
+ * and the vmxnet3 that connects to 'nic_listen_fd'.  That and 'stop_fd' may be
+ * -1.  On return the guest's objects and memory are gone.
+ *
+ * Returns 0 when the client has left; ECANCELED when 'stop_fd' is readable; or
+ * another positive errno, which it has logged, if the client is broken. */
+int
+vm_device_serve(struct vm_device *dev, int fd, int nic_listen_fd, int stop_fd)
+{
+    struct pollfd sources[N_SOURCES] = {
+        [CLIENT] = { fd, POLLIN },
+        [WAKE] = { dev->wake_fd, POLLIN },
+        [STOP] = { stop_fd, POLLIN },
+        [NIC_LISTENER] = { nic_listen_fd, POLLIN },
+        [NIC] = { -1, POLLIN },
+    };
+    int timeout_ms = -1;
+    int error = 0;
+
+    vfu_init(&dev->server, fd);
+    while (!error) {
+        if (poll(sources, N_SOURCES, timeout_ms) < 0) {
+            continue;           /* Interrupted, or short of memory. */
+        }
+        run_nic(dev, sources);
+        lock(dev);
+        error = sources[STOP].revents ? ECANCELED
+                : sources[WAKE].revents ? run_woken(dev) : 0;
+        if (!error && sources[CLIENT].revents) {
+            error = vfu_run(&dev->server);
+        }
+        timeout_ms = interrupt_run(&dev->interrupts) ? DEFERRED_MS : -1;
+        pthread_mutex_unlock(&dev->lock);
+    }
+
+    lock(dev);
+    vm_device_reset(dev);
+    guest_memory_unmap(&dev->memory, dev->core, 0, UINT64_MAX);
+    atomic_store(&dev->memory.shrunk, false);
+    pthread_mutex_unlock(&dev->lock);
+    set_nic(dev, &sources[NIC], -1);
+    vfu_uninit(&dev->server);
+    return error == ECONNRESET ? 0 : error;
+}

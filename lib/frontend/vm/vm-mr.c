@@ -1,0 +1,184 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* User contexts, protection domains and memory regions.
+ *
+ * A key is valid only on QPs of its domain.  The DMA region and fast
+ * registration name memory by bus address, so only the kernel's domains may
+ * have them: a program writes its own work requests and could otherwise reach
+ * all of the guest's memory. */
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "frontend/vm/vm-private.h"
+#include "verbs/mr.h"
+#include "verbs/wr.h"
+
+#define RIGHTS (ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE \
+                | ACCESS_REMOTE_READ | ACCESS_REMOTE_ATOMIC)
+
+/* What the core keeps for each page of a region, at most. */
+#define BYTES_PER_PAGE 24
+
+/* A context's handle is the index of its UAR page. */
+int
+vm_context_create(struct vm_device *dev)
+{
+    uint64_t page = dev->request.command.uar_pfn - dev->shared.uar_pfn;
+
+    if (dev->version < ABI_VERSION_PFN64) {
+        page = (uint32_t) page;
+    }
+    if (!page || page >= VM_N_UARS) {
+        return EINVAL;
+    }
+    /* The page may be marked already: a driver whose wait for the response is
+     * interrupted frees it without a command. */
+    dev->contexts[page] = true;
+    dev->request.response.handle = page;
+    return 0;
+}
+
+int
+vm_context_destroy(struct vm_device *dev)
+{
+    uint32_t handle = dev->request.command.handle;
+
+    if (handle >= VM_N_UARS || !dev->contexts[handle]) {
+        return EINVAL;
+    }
+    dev->contexts[handle] = false;
+    return 0;
+}
+
+int
+vm_pd_create(struct vm_device *dev)
+{
+    uint32_t context = dev->request.command.handle;
+
+    if (context && (context >= VM_N_UARS || !dev->contexts[context])) {
+        return EINVAL;
+    }
+    struct vm_pd *pd = vm_object_create(dev, &dev->pds, sizeof *pd, 0);
+    if (!pd) {
+        return ENOMEM;
+    }
+    int error = pd_alloc(dev->core, pd, &pd->core);
+    if (error) {
+        vm_object_destroy(&pd->up, &dev->pds);
+        return error;
+    }
+    pd->up.context = context;
+    dev->request.response.handle = pd->up.handle;
+    return 0;
+}
+
+int
+vm_pd_destroy(struct vm_object *object)
+{
+    int error = pd_dealloc(((struct vm_pd *) object)->core);
+
+    if (!error) {
+        vm_object_destroy(object, &object->dev->pds);
+    }
+    return error;
+}
+
+/* Completes '*args' from 'create', for 'mr'.  Returns 0 or a positive
+ * errno. */
+static int
+describe_mr(struct vm_mr *mr, const struct abi_create_mr *create,
+            struct mr_args *args)
+{
+    int error = 0;
+
+    if (create->flags && mr->up.context) {
+        return EPERM;
+    }
+    if (create->flags == ABI_MR_DMA) {
+        args->kind = MR_DMA;
+    } else if (create->flags == ABI_MR_FAST) {
+        args->kind = MR_FAST;
+        args->n_pages = create->n_pages;
+        error = create->n_pages <= ABI_MAX_FAST_PAGES ? 0 : EINVAL;
+    } else if (!create->flags) {
+        error = vm_object_read_pages(&mr->up, create->directory,
+                                     create->n_pages);
+        args->kind = MR_PAGES;
+        args->pages = mr->up.pages;
+        args->n_pages = create->n_pages;
+        args->iova = create->start;
+        args->size = create->length;
+    } else {
+        error = EINVAL;
+    }
+    return error ? error
+                 : vm_object_charge(&mr->up, args->n_pages * BYTES_PER_PAGE);
+}
+
+int
+vm_mr_create(struct vm_device *dev)
+{
+    const struct abi_create_mr *create = &dev->request.command.create_mr;
+    struct vm_pd *pd = vm_table_get(&dev->pds, create->pd);
+
+    if (!pd) {
+        return EINVAL;
+    }
+    struct vm_mr *mr = vm_object_create(dev, &dev->mrs, sizeof *mr, 0);
+    if (!mr) {
+        return ENOMEM;
+    }
+    mr->pd = pd;
+    mr->up.context = pd->up.context;
+
+    /* The driver passes on flags that only concern the guest's kernel. */
+    struct mr_args args = { .pd = pd->core, .bus = &dev->memory.bus,
+                            .access = create->access & RIGHTS, .aux = mr };
+    int error = describe_mr(mr, create, &args);
+    if (error) {
+        return vm_mr_finish(&mr->up, NULL, error);
+    }
+    mr_reg_async(&args, command_defer(&mr->up));
+    free(mr->up.pages);         /* The core has a copy. */
+    mr->up.pages = NULL;
+    return EINPROGRESS;
+}
+
+int
+vm_mr_finish(struct vm_object *object, void *core, int error)
+{
+    struct vm_request *request = &object->dev->request;
+    struct vm_mr *mr = (struct vm_mr *) object;
+
+    if (error) {
+        vm_object_destroy(object, &object->dev->mrs);
+        return error;
+    }
+    mr->core = core;
+    mr->key = mr->core->key;
+    if (request->command.create_mr.flags == ABI_MR_DMA && !mr->pd->dma_key) {
+        mr->pd->dma_key = mr->key;
+    }
+    request->response.create_mr.handle = object->handle;
+    request->response.create_mr.lkey = mr->key;
+    request->response.create_mr.rkey = mr->key;
+    return 0;
+}
+
+int
+vm_mr_destroy(struct vm_object *object)
+{
+    struct vm_mr *mr = (struct vm_mr *) object;
+    int error = mr_dereg(mr->core);
+
+    if (!error) {
+        if (mr->pd->dma_key == mr->key) {
+            mr->pd->dma_key = 0;
+        }
+        vm_object_destroy(object, &object->dev->mrs);
+    }
+    return error;
+}

@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* What the guest's objects have in common: a handle, pages, and a share of the
+ * device's memory. */
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "frontend/vm/vm-private.h"
+
+/* Returns a zeroed object of 'size' bytes, which begins with a struct
+ * vm_object, with 'handle' in 'table'; 0 asks for any handle.  Returns NULL if
+ * there is no memory or no handle. */
+void *
+vm_object_create(struct vm_device *dev, struct vm_table *table, size_t size,
+                 uint32_t handle)
+{
+    if (!handle) {
+        handle = vm_table_find_free(table);
+    }
+    struct vm_object *object = handle && !vm_table_get(table, handle)
+                               ? calloc(1, size) : NULL;
+    if (object) {
+        object->dev = dev;
+        object->handle = handle;
+        list_init(&object->poll_node);
+        vm_table_set(table, handle, object);
+    }
+    return object;
+}
+
+/* Frees 'object' of 'table'.  The core has nothing of it any more. */
+void
+vm_object_destroy(struct vm_object *object, struct vm_table *table)
+{
+    vm_table_set(table, object->handle, NULL);
+    list_remove(&object->poll_node);
+    object->dev->n_bytes -= object->n_bytes;
+    free(object->pages);
+    free(object);
+}
+
+/* Accounts 'n_bytes' of the device's memory to 'object'.  Returns 0, or ENOMEM
+ * at the limit. */
+int
+vm_object_charge(struct vm_object *object, uint64_t n_bytes)
+{
+    struct vm_device *dev = object->dev;
+
+    if (n_bytes > VM_MAX_BYTES - dev->n_bytes) {
+        vm_device_log(dev, "the guest's queues and regions would take more "
+                      "than %"PRIu64" MiB of the device's memory; use fewer "
+                      "or smaller ones", VM_MAX_BYTES >> 20);
+        return ENOMEM;
+    }
+    dev->n_bytes += n_bytes;
+    object->n_bytes += n_bytes;
+    return 0;
+}
+
+/* Copies the first 'n_pages' addresses of a page directory to the 'pages' of
+ * 'object'.  Returns 0, EINVAL, EFAULT or ENOMEM. */
+int
+vm_object_read_pages(struct vm_object *object, uint64_t directory,
+                     uint32_t n_pages)
+{
+    if (!n_pages || n_pages > ABI_MAX_PAGES) {
+        return EINVAL;
+    }
+    int error = vm_object_charge(object, n_pages * sizeof *object->pages);
+    if (error) {
+        return error;
+    }
+    object->pages = malloc(n_pages * sizeof *object->pages);
+    if (!object->pages) {
+        return ENOMEM;
+    }
+    return guest_memory_read_pages(&object->dev->memory.bus, directory,
+                                   n_pages, object->pages) ? 0 : EFAULT;
+}

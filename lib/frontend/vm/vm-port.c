@@ -1,0 +1,250 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* What the guest sees of its port: capabilities, attributes, GIDs.
+ *
+ * The guest fills its GID table from its vmxnet3's addresses, in an order of
+ * its own.  An entry is admitted only if the port has that GID. */
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "frontend/vm/vm-private.h"
+#include "verbs/reply.h"
+
+#define MAX_CQE (1U << 20)
+#define DEFAULT_PKEY 0xffff
+
+/* Values of struct abi_port_attr (IBTA 14.2.5.6). */
+#define PORT_DOWN 1
+#define PORT_ACTIVE 4
+#define PHYS_DISABLED 3
+#define PHYS_LINK_UP 5
+#define CAP_CM (1U << 16)
+#define CAP_IP_BASED_GIDS (1U << 26)
+#define WIDTH_4X 2
+#define SPEED_EDR 32
+#define MTU_4096 5
+
+static const uint8_t no_gid[16];
+
+static uint32_t
+min32(uint32_t a, uint32_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint32_t
+version_of(uint32_t hw_version)
+{
+    return hw_version <= 13 ? ABI_VERSION_ROCE_V1
+           : hw_version == 14 ? ABI_VERSION_ROCE_V2
+           : hw_version <= 16 ? ABI_VERSION_PFN64 : ABI_VERSION_QP_HANDLE;
+}
+
+/* Derives the device's version and capabilities from the port. */
+void
+vm_port_init(struct vm_device *dev)
+{
+    struct device_attr attr;
+
+    device_get_attr(dev->core, &attr);
+    dev->version = version_of(attr.hw_version);
+
+    /* The driver takes the counts as sizes of tables.  Handle 0 is not used,
+     * and QP 1 takes no number of the port's. */
+    uint32_t max_qp = min32(attr.max_qp, VM_MAX_QUEUES - 2) + 2;
+    bool v2 = dev->version > ABI_VERSION_ROCE_V1 && attr.gids[0].type;
+    dev->caps = (struct abi_caps) {
+        .fw_ver = UINT64_C(1) << 32,
+        .max_mr_size = (uint64_t) ABI_MAX_PAGES * ABI_PAGE_SIZE,
+        .page_size_cap = ABI_PAGE_SIZE,
+        .vendor_id = ABI_VENDOR_ID,
+        .vendor_part_id = ABI_DEVICE_ID,
+        .hw_ver = dev->version,
+        .max_qp = max_qp,
+        .max_qp_wr = attr.max_qp_wr,
+        .max_sge = attr.max_sge,
+        .max_sge_rd = attr.max_sge,
+        .max_cq = min32(attr.max_cq, VM_MAX_QUEUES - 1) + 1,
+        .max_cqe = min32(abi_pow2(attr.max_cqe + 1) / 2, MAX_CQE),
+        .max_mr = min32(attr.max_mr, (1U << 20) - 1) + 1,
+        .max_pd = max_qp,
+        .max_qp_rd_atom = REPLY_MAX,
+        .max_res_rd_atom = REPLY_MAX * max_qp,
+        .max_qp_init_rd_atom = REPLY_MAX,
+        .max_ah = INT32_MAX,    /* They live in the driver alone. */
+        .max_srq = max_qp,
+        .max_srq_wr = attr.max_qp_wr,
+        .max_srq_sge = attr.max_sge,
+        .max_uar = VM_N_UARS,
+        .gid_tbl_len = VM_N_GIDS,
+        .max_pkeys = 1,
+        .local_ca_ack_delay = 15,
+        .phys_port_cnt = 1,
+        .atomic_ops = ABI_ATOMICS_BOTH,
+        .bmme_flags = ABI_BMME_ALL,
+        .gid_types = v2 ? ABI_GID_ROCE_V2 : ABI_GID_ROCE_V1,
+        .max_fast_reg_pages = ABI_MAX_FAST_PAGES,
+    };
+    memcpy(dev->caps.node_guid, attr.guid, sizeof attr.guid);
+    memcpy(dev->caps.sys_image_guid, attr.guid, sizeof attr.guid);
+    vm_port_map_gids(dev);
+    device_report_vm(dev->core, dev->version, NULL);
+}
+
+/* Returns the index of 'gid' at the port, or VM_NO_GID. */
+static uint8_t
+find_gid(const struct device_attr *attr, const uint8_t gid[16])
+{
+    for (uint32_t i = 0; i < attr->n_gids; i++) {
+        if (!memcmp(attr->gids[i].raw, gid, 16)) {
+            return i;
+        }
+    }
+    return VM_NO_GID;
+}
+
+/* Finds the guest's GIDs among the port's, after either have changed. */
+void
+vm_port_map_gids(struct vm_device *dev)
+{
+    struct device_attr attr;
+
+    device_get_attr(dev->core, &attr);
+    for (size_t i = 0; i < VM_N_GIDS; i++) {
+        atomic_store(&dev->port_gids[i], find_gid(&attr, dev->gids[i]));
+    }
+}
+
+static void
+forget_refusal(struct vm_device *dev)
+{
+    if (memcmp(dev->refused_gid, no_gid, sizeof no_gid) != 0) {
+        memset(dev->refused_gid, 0, sizeof dev->refused_gid);
+        device_report_vm(dev->core, dev->version, NULL);
+    }
+}
+
+/* Empties the guest's GID table. */
+void
+vm_port_reset(struct vm_device *dev)
+{
+    memset(dev->gids, 0, sizeof dev->gids);
+    vm_port_map_gids(dev);
+    forget_refusal(dev);
+}
+
+int
+vm_port_query(struct vm_device *dev)
+{
+    struct device_attr attr;
+
+    if (dev->request.command.query.port != 1) {
+        return EINVAL;
+    }
+    device_get_attr(dev->core, &attr);
+    dev->request.response.port = (struct abi_port_attr) {
+        .state = attr.up ? PORT_ACTIVE : PORT_DOWN,
+        .max_mtu = MTU_4096,
+        .active_mtu = __builtin_ctz(abi_pow2(attr.active_mtu) | 8192) - 7,
+        .gid_tbl_len = VM_N_GIDS,
+        .cap_flags = CAP_CM | CAP_IP_BASED_GIDS,
+        .max_msg_size = attr.max_msg_size,
+        .pkey_tbl_len = 1,
+        .max_vl_num = 1,
+        .active_width = WIDTH_4X,
+        .active_speed = SPEED_EDR,
+        .phys_state = attr.up ? PHYS_LINK_UP : PHYS_DISABLED,
+    };
+    return 0;
+}
+
+int
+vm_port_query_pkey(struct vm_device *dev)
+{
+    const struct abi_command *command = &dev->request.command;
+
+    dev->request.response.pkey = DEFAULT_PKEY;
+    return command->query.port == 1 && !command->query.index ? 0 : EINVAL;
+}
+
+/* Is 'gid' the link-local address that a MAC gives (RFC 4291, appendix A)? */
+static bool
+is_from_mac(const uint8_t gid[16])
+{
+    static const uint8_t prefix[8] = { 0xfe, 0x80 };
+
+    return !memcmp(gid, prefix, sizeof prefix) && gid[11] == 0xff
+           && gid[12] == 0xfe;
+}
+
+/* Tells the operator that the port lacks 'gid', and what to set. */
+static void
+refuse(struct vm_device *dev, const struct device_attr *attr,
+       const uint8_t gid[16])
+{
+    static const uint8_t ipv4[12] = { [10] = 0xff, [11] = 0xff };
+    const uint8_t *mac = attr->mac;
+    char text[INET6_ADDRSTRLEN];
+    char line[192];
+
+    if (is_from_mac(gid)) {
+        snprintf(line, sizeof line, "the vmxnet3 has MAC "
+                 "%02x:%02x:%02x:%02x:%02x:%02x; give it "
+                 "mac=%02x:%02x:%02x:%02x:%02x:%02x, or set the port's "
+                 "options:mac", gid[8] ^ 2, gid[9], gid[10], gid[13], gid[14],
+                 gid[15], mac[0], mac[1], mac[2], mac[3], mac[4], mac[5]);
+    } else {
+        bool v4 = !memcmp(gid, ipv4, sizeof ipv4);
+
+        inet_ntop(v4 ? AF_INET : AF_INET6, v4 ? gid + sizeof ipv4 : gid, text,
+                  sizeof text);
+        snprintf(line, sizeof line, "GID %s refused; add it to the port's "
+                 "options:ip, then add it in the guest again", text);
+    }
+    vm_device_log(dev, "%s", line);
+    if (memcmp(dev->refused_gid, gid, sizeof dev->refused_gid) != 0) {
+        memcpy(dev->refused_gid, gid, sizeof dev->refused_gid);
+        device_report_vm(dev->core, dev->version, line);
+    }
+}
+
+int
+vm_port_bind(struct vm_device *dev)
+{
+    const struct abi_create_bind *bind = &dev->request.command.create_bind;
+    struct device_attr attr;
+
+    if (bind->index >= VM_N_GIDS) {
+        return EINVAL;
+    }
+    device_get_attr(dev->core, &attr);
+    uint8_t index = find_gid(&attr, bind->gid);
+    if (index == VM_NO_GID) {
+        refuse(dev, &attr, bind->gid);
+        return EACCES;
+    }
+    if (!memcmp(dev->refused_gid, bind->gid, sizeof bind->gid)) {
+        forget_refusal(dev);
+    }
+    memcpy(dev->gids[bind->index], bind->gid, sizeof bind->gid);
+    atomic_store(&dev->port_gids[bind->index], index);
+    return 0;
+}
+
+int
+vm_port_unbind(struct vm_device *dev)
+{
+    uint32_t index = dev->request.command.handle;
+
+    if (index >= VM_N_GIDS) {
+        return EINVAL;
+    }
+    memset(dev->gids[index], 0, sizeof dev->gids[index]);
+    atomic_store(&dev->port_gids[index], VM_NO_GID);
+    return 0;
+}

@@ -1,0 +1,336 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef FRONTEND_VM_VM_PRIVATE_H
+#define FRONTEND_VM_VM_PRIVATE_H 1
+
+/* The inside of the PVRDMA device.
+ * ================================
+ *
+ *     vm-device.c    life cycle and main loop
+ *     pci.c          configuration space, registers, doorbells
+ *     command.c      the command slot
+ *     vm-port.c      capabilities, port attributes, GIDs
+ *     vm-mr.c        user contexts, protection domains, regions
+ *     vm-cq.c, vm-qp.c, vm-srq.c    those objects and their rings
+ *     vm-wqe.c       work requests, from the guest's form to the core's
+ *     gsi.c          QP 1
+ *     interrupt.c    event rings and interrupts
+ *     poller.c       polled doorbells
+ *
+ * Thread-safety: the device's thread and the poller take turns under 'lock',
+ * and only they create, find or destroy objects.  The core's progress thread
+ * reaches an object through its callbacks, with a lane or the core's mutex
+ * held.  Order of locks: 'lock', the core's, the interrupts' lock.
+ *
+ * Trust: a command is copied once, and the copy is checked.  The guest's
+ * kernel sends commands; its programs write their own rings and UAR pages, and
+ * must not reach the objects or the memory of the kernel or of each other. */
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/id-table.h"
+#include "base/list.h"
+#include "frontend/vm/abi.h"
+#include "frontend/vm/guest-memory.h"
+#include "frontend/vm/vfio-user.h"
+#include "frontend/vm/vm-device.h"
+#include "frontend/vm/vm-ring.h"
+#include "frontend/vm/vm-table.h"
+#include "verbs/control.h"
+#include "verbs/device.h"
+
+#define VM_N_UARS 512           /* UAR pages; page 0 is the kernel's. */
+#define VM_MAX_QUEUES 32768     /* QPs, CQs, SRQs and PDs, each. */
+#define VM_N_GIDS 32            /* Entries of the guest's GID table. */
+#define VM_NO_GID 0xff
+#define VM_GSI 1                /* Number and handle of QP 1. */
+
+/* The device's own memory that a guest's queues and page lists may take. */
+#define VM_MAX_BYTES (UINT64_C(1) << 30)
+
+struct rwqe;
+struct swqe;
+struct wc;
+
+/* What every object of the guest begins with. */
+struct vm_object {
+    struct vm_device *dev;
+    uint32_t handle;
+    uint32_t context;           /* Its UAR page; 0: it is the kernel's. */
+    uint64_t n_bytes;           /* Its share of the device's 'n_bytes'. */
+    uint64_t *pages;            /* Of its rings, or NULL. */
+    struct list poll_node;      /* In a list of the poller, or empty. */
+};
+
+struct vm_pd {
+    struct vm_object up;
+    struct pd *core;
+    uint32_t dma_key;           /* Of its DMA region; 0: it has none. */
+};
+
+struct vm_mr {
+    struct vm_object up;
+    struct mr *core;
+    struct vm_pd *pd;
+    uint32_t key;               /* As the guest was told. */
+};
+
+struct vm_cq {
+    struct vm_object up;
+    struct cq *core;
+
+    /* Guarded by the lock of 'core'. */
+    struct vm_ring ring;
+    uint32_t n_unsolicited;     /* Completions since the last solicited one;
+                                 * stops at the ring's size. */
+
+    /* For polled doorbells, see poller.c. */
+    _Atomic uint32_t n_pushed;  /* Completions so far, free-running. */
+    uint32_t n_notified;        /* 'n_pushed' at the last notification. */
+    uint32_t seen_pushed;       /* 'n_pushed' at the last tick. */
+    uint32_t seen_taken;        /* What the guest had taken of those. */
+    uint32_t n_quiet;           /* Ticks since the last completion. */
+    bool armed;                 /* The poller saw the guest arm it. */
+};
+
+struct vm_srq {
+    struct vm_object up;
+    struct srq *core;
+    uint32_t max_sge;
+
+    /* Guarded by the consumer lock of 'core'. */
+    struct vm_ring ring;
+    bool broken;                /* The ring failed, and the guest was told. */
+};
+
+struct vm_qp {
+    struct vm_object up;
+    struct qp *core;            /* NULL for QP 1. */
+    struct vm_pd *pd;
+    struct vm_cq *send_cq, *recv_cq;
+    uint8_t type;               /* enum abi_qp_type. */
+    bool sig_all;               /* Every send completes. */
+    struct abi_qp_attr attr;    /* What the core does not keep; of QP 1, all
+                                 * attributes. */
+    struct vm_ring sq, rq;      /* Guarded by the lane of 'core'. */
+    _Atomic bool broken;        /* A ring failed; the QP is to go to ERR. */
+};
+
+/* The command that is being executed. */
+struct vm_request {
+    struct abi_command command; /* The device's copy. */
+    struct abi_response response;
+
+    /* For a command that has to ask the agent. */
+    struct control_op op;
+    struct vm_object *object;   /* As far as it is made; NULL: none waits. */
+    void *core;                 /* The core's object, with 'done'. */
+    int error;                  /* The core's result, with 'done'. */
+    _Atomic bool done;          /* The core has ended 'op'. */
+    unsigned int n_tries;       /* QP numbers that were in use. */
+};
+
+/* One of the two rings by which the guest is told why it was interrupted. */
+struct vm_event_ring {
+    struct vm_ring ring;
+    uint64_t pages[8];          /* The indices' page, then the entries'. */
+};
+
+struct vm_interrupts {
+    pthread_mutex_t lock;       /* Guards all members. */
+    int fds[ABI_N_VECTORS];     /* QEMU's eventfds; -1: none. */
+    uint32_t mask;              /* The IMR register. */
+    uint32_t held;              /* Vectors that were raised while masked. */
+    uint32_t causes;            /* The ICR register. */
+    struct vm_event_ring async, cq;
+    uint64_t deferred[VM_MAX_QUEUES / 64];      /* CQs whose notification
+                                                 * found no room. */
+    _Atomic bool any_deferred;  /* May be read without the lock. */
+};
+
+struct vm_gsi {
+    struct cm_proxy *proxy;
+    uint8_t network;            /* enum abi_network of the MAD that is being
+                                 * delivered. */
+    _Atomic bool wants_again;   /* The proxy has messages to repeat. */
+    _Atomic unsigned int due;   /* GSI_DUE_* of gsi.c. */
+    pthread_mutex_t lock;       /* Guards the next two. */
+    struct list inbox;          /* Peers' messages for the proxy. */
+    size_t n_inbox;
+};
+
+struct vm_poller {
+    pthread_t thread;
+    bool started;               /* 'thread' runs. */
+    bool stop;                  /* 'thread' is to end. */
+    pthread_cond_t cond;        /* Signals 'stop', or a first QP. */
+    struct list qps, cqs, srqs; /* The programs' objects. */
+    uint32_t *uar;              /* The UAR pages that QEMU maps, or NULL. */
+};
+
+struct vm_device {
+    /* Immutable after vm_device_open(). */
+    struct vm_config config;
+    struct device *core;
+    uint32_t version;           /* enum abi_version. */
+    struct abi_caps caps;
+    int wake_fd;                /* An eventfd that wakes the main loop. */
+
+    pthread_mutex_t lock;       /* Guards all but what says otherwise. */
+    _Atomic bool lock_wanted;   /* The device's thread waits for it. */
+
+    struct vfu_server server;
+    struct guest_memory memory;
+    uint8_t pci_config[256];
+    uint64_t shared_addr;       /* The DSR registers. */
+    uint32_t error;             /* The ERR register. */
+    bool active;                /* The driver has activated the device... */
+    struct abi_shared shared;   /* ...with this shared region. */
+    struct vm_request request;
+
+    /* The guest's objects. */
+    bool contexts[VM_N_UARS];   /* By UAR page: a user context has it. */
+    struct vm_table pds, mrs, cqs, qps, srqs;
+    struct id_table qps_by_qpn; /* Read by any thread. */
+    uint64_t n_bytes;           /* At most VM_MAX_BYTES. */
+
+    /* The guest's GID table. */
+    uint8_t gids[VM_N_GIDS][16];        /* Zeros: the entry is free. */
+    _Atomic uint8_t port_gids[VM_N_GIDS];       /* Each one's index at the
+                                                 * port, or VM_NO_GID. */
+    uint8_t refused_gid[16];    /* What the agent shows as the problem. */
+
+    /* Work that other threads leave to the main loop. */
+    _Atomic bool gids_changed;  /* The port's GIDs. */
+    _Atomic bool rings_broken;  /* Some QP is 'broken'. */
+
+    struct vm_interrupts interrupts;
+    struct vm_gsi gsi;
+    struct vm_poller poller;
+
+    /* These have a lock of their own, since any thread uses them. */
+    pthread_mutex_t misc_lock;
+    struct nic *nic;            /* NULL: QEMU has not connected one. */
+    uint64_t log_ns;            /* The rate limit's clock. */
+};
+
+/* A command's handler returns 0, a positive errno, or EINPROGRESS after
+ * command_defer().  It finds the command and fills the response in the
+ * device's 'request'. */
+
+/* vm-device.c */
+void vm_device_log(struct vm_device *, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void vm_device_wake(struct vm_device *);
+void vm_device_reset(struct vm_device *);
+
+/* vm-object.c */
+void *vm_object_create(struct vm_device *, struct vm_table *, size_t size,
+                       uint32_t handle);
+void vm_object_destroy(struct vm_object *, struct vm_table *);
+int vm_object_charge(struct vm_object *, uint64_t n_bytes);
+int vm_object_read_pages(struct vm_object *, uint64_t directory,
+                         uint32_t n_pages);
+
+/* pci.c */
+void pci_init(struct vm_device *);
+
+/* command.c */
+int command_execute(struct vm_device *);
+struct control_op *command_defer(struct vm_object *);
+void command_run(struct vm_device *);
+void command_cancel(struct vm_device *);
+
+/* vm-port.c */
+void vm_port_init(struct vm_device *);
+void vm_port_reset(struct vm_device *);
+void vm_port_map_gids(struct vm_device *);
+int vm_port_query(struct vm_device *);
+int vm_port_query_pkey(struct vm_device *);
+int vm_port_bind(struct vm_device *);
+int vm_port_unbind(struct vm_device *);
+
+/* Returns the port's index for the guest's GID index, or VM_NO_GID. */
+static inline uint8_t
+vm_port_gid(const struct vm_device *dev, uint32_t guest_index)
+{
+    return guest_index < VM_N_GIDS
+           ? atomic_load_explicit(&dev->port_gids[guest_index],
+                                  memory_order_relaxed)
+           : VM_NO_GID;
+}
+
+/* vm-mr.c */
+int vm_context_create(struct vm_device *);
+int vm_context_destroy(struct vm_device *);
+int vm_pd_create(struct vm_device *);
+int vm_pd_destroy(struct vm_object *);
+int vm_mr_create(struct vm_device *);
+int vm_mr_finish(struct vm_object *, void *core, int error);
+int vm_mr_destroy(struct vm_object *);
+
+/* vm-cq.c */
+int vm_cq_create(struct vm_device *);
+int vm_cq_finish(struct vm_object *, void *core, int error);
+int vm_cq_destroy(struct vm_object *);
+void vm_cq_doorbell(struct vm_cq *, uint32_t bits);
+
+/* vm-srq.c */
+int vm_srq_create(struct vm_device *);
+int vm_srq_modify(struct vm_object *);
+int vm_srq_query(struct vm_object *);
+int vm_srq_destroy(struct vm_object *);
+
+/* vm-qp.c */
+int vm_qp_create(struct vm_device *);
+int vm_qp_finish(struct vm_object *, void *core, int error);
+int vm_qp_modify(struct vm_object *);
+int vm_qp_query(struct vm_object *);
+int vm_qp_destroy(struct vm_object *);
+void vm_qp_doorbell(struct vm_qp *, uint32_t bits);
+void vm_qp_fail_broken(struct vm_device *);
+
+/* vm-wqe.c */
+int vm_wqe_pull_send(struct vm_qp *, struct swqe *);
+int vm_wqe_pull_recv(struct vm_ring *, uint32_t max_sge, struct rwqe *);
+
+/* gsi.c */
+int gsi_init(struct vm_device *);
+void gsi_uninit(struct vm_device *);
+int gsi_modify(struct vm_qp *, const struct abi_qp_attr *, uint32_t mask);
+void gsi_doorbell(struct vm_qp *);
+void gsi_destroy(struct vm_qp *);
+void gsi_handle_message(void *dev, const struct port_msg_cm *);
+bool gsi_handle_again(void *dev, bool new_agent);
+void gsi_run(struct vm_device *);
+
+/* interrupt.c */
+void interrupt_init(struct vm_interrupts *);
+void interrupt_uninit(struct vm_interrupts *);
+int interrupt_activate(struct vm_device *);
+void interrupt_reset(struct vm_interrupts *);
+void interrupt_set_fd(struct vm_interrupts *, unsigned int vector, int fd);
+void interrupt_set_mask(struct vm_interrupts *, uint32_t mask);
+uint32_t interrupt_take_causes(struct vm_interrupts *);
+void interrupt_respond(struct vm_interrupts *);
+void interrupt_event(struct vm_device *, enum device_event, uint32_t info);
+void interrupt_notify_cq(struct vm_device *, uint32_t handle);
+bool interrupt_run(struct vm_interrupts *);
+
+/* poller.c */
+int poller_init(struct vm_device *);
+void poller_uninit(struct vm_device *);
+void poller_add(struct list *, struct vm_object *);
+
+/* Does the poller serve 'object'? */
+static inline bool
+poller_has(const struct vm_object *object)
+{
+    return object->context && object->dev->config.polled;
+}
+
+#endif /* lib/frontend/vm/vm-private.h */

@@ -1,0 +1,394 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* Queue pairs.  The core pulls work requests from the guest's rings.  A ring
+ * with an impossible index or without memory is a fatal error of its QP. */
+
+#include <errno.h>
+#include <string.h>
+
+#include "frontend/vm/vm-private.h"
+#include "verbs/cq.h"
+#include "verbs/mr.h"
+#include "verbs/qp.h"
+#include "verbs/ud.h"
+
+/* Before version 20 the handle is the QP's number, which a process on the same
+ * port may have.  The device then tries this many others, each in the next
+ * block that the agent leases. */
+#define MAX_TRIES 16
+#define QPN_BLOCK 256
+
+/* Rings. */
+
+/* Interprets 'n', the result of a pull from a ring of 'qp'. */
+static inline bool
+pulled(struct vm_qp *qp, int n)
+{
+    if (n == RING_BROKEN && !atomic_exchange(&qp->broken, true)) {
+        atomic_store(&qp->up.dev->rings_broken, true);
+        vm_device_wake(qp->up.dev);
+    }
+    return n > 0;
+}
+
+static bool
+pull_send(struct qp *core, struct swqe *wqe)
+{
+    struct vm_qp *qp = core->aux;
+
+    return pulled(qp, vm_wqe_pull_send(qp, wqe));
+}
+
+static bool
+pull_recv(struct qp *core, struct rwqe *wqe)
+{
+    struct vm_qp *qp = core->aux;
+
+    return qp->rq.n_entries
+           && pulled(qp, vm_wqe_pull_recv(&qp->rq, qp->attr.cap.max_recv_sge,
+                                          wqe));
+}
+
+static bool
+read_pages(struct qp *core, uint64_t directory, uint32_t n_pages,
+           uint64_t pages[])
+{
+    const struct vm_qp *qp = core->aux;
+
+    return guest_memory_read_pages(qp->sq.bus, directory, n_pages, pages);
+}
+
+static const struct qp_source source = {
+    .pull_send = pull_send,
+    .pull_recv = pull_recv,
+    .read_pages = read_pages,
+};
+
+/* The guest rang the doorbell of 'qp' with the ABI_UAR_QP_* 'bits'. */
+void
+vm_qp_doorbell(struct vm_qp *qp, uint32_t bits)
+{
+    if (qp->type == ABI_QP_GSI) {
+        gsi_doorbell(qp);
+    } else if (qp->core) {
+        if (bits & ABI_UAR_QP_SEND) {
+            qp_doorbell(qp->core);
+        }
+        if (bits & ABI_UAR_QP_RECV) {
+            rq_posted(qp->core);
+        }
+    }
+}
+
+/* Moves the QPs whose rings have failed to the error state. */
+void
+vm_qp_fail_broken(struct vm_device *dev)
+{
+    const struct qp_attr attr = { .state = QPS_ERR };
+
+    for (uint32_t handle = 0; handle < dev->qps.size; handle++) {
+        struct vm_qp *qp = vm_table_get(&dev->qps, handle);
+
+        if (qp && qp->core && atomic_load(&qp->broken)
+            && atomic_load(&qp->core->state) != QPS_ERR
+            && !qp_modify(qp->core, &attr, QP_STATE)) {
+            vm_device_log(dev, "QP %#x: its ring has an impossible index or "
+                          "no memory; it is in the error state",
+                          qp->core->qpn);
+            interrupt_event(dev, EVENT_QP_FATAL, handle);
+        }
+    }
+}
+
+/* Creation. */
+
+/* Sizes the queues of 'qp' as the driver has, and finds its rings.  Returns 0
+ * or a positive errno. */
+static int
+init_rings(struct vm_qp *qp, const struct abi_create_qp *create)
+{
+    const struct abi_caps *caps = &qp->up.dev->caps;
+    const struct bus *bus = &qp->up.dev->memory.bus;
+    const struct abi_qp_cap *asked = &create->cap;
+    struct abi_qp_cap *cap = &qp->attr.cap;
+
+    if (asked->max_send_wr > caps->max_qp_wr
+        || asked->max_send_sge > caps->max_sge
+        || (!create->has_srq && (asked->max_recv_wr > caps->max_qp_wr
+                                 || asked->max_recv_sge > caps->max_sge))) {
+        return EINVAL;
+    }
+    cap->max_send_wr = abi_pow2(asked->max_send_wr);
+    cap->max_send_sge = abi_pow2(asked->max_send_sge);
+    cap->max_recv_wr = create->has_srq ? 0 : abi_pow2(asked->max_recv_wr);
+    cap->max_recv_sge = create->has_srq ? 0 : abi_pow2(asked->max_recv_sge);
+
+    uint32_t send_stride = abi_stride(sizeof(struct abi_send),
+                                      cap->max_send_sge);
+    uint32_t recv_stride = abi_stride(sizeof(struct abi_recv),
+                                      cap->max_recv_sge);
+    uint32_t recv_page = 1U + create->n_send_pages;
+    uint64_t n_pages = recv_page
+                       + vm_ring_n_pages(cap->max_recv_wr, recv_stride);
+    if (create->n_send_pages < vm_ring_n_pages(cap->max_send_wr, send_stride)
+        || create->n_pages < n_pages) {
+        return EINVAL;
+    }
+    int error = vm_object_read_pages(&qp->up, create->directory, n_pages);
+    if (error) {
+        return error;
+    }
+    const uint64_t *pages = qp->up.pages;
+    vm_ring_init(&qp->sq, bus, pages[0] + ABI_TX_INDICES, pages + 1,
+                 cap->max_send_wr, send_stride);
+    vm_ring_init(&qp->rq, bus, pages[0] + ABI_RX_INDICES, pages + recv_page,
+                 cap->max_recv_wr, recv_stride);
+
+    /* The core has queues of about this size, and may keep a copy of each
+     * datagram until it knows where that goes. */
+    uint64_t kept = qp->type == ABI_QP_UD ? ABI_PAGE_SIZE : 0;
+    return vm_object_charge(&qp->up,
+                            cap->max_send_wr * (send_stride + kept)
+                            + (uint64_t) cap->max_recv_wr * recv_stride);
+}
+
+/* Asks the core for its part of 'qp'.  Returns EINPROGRESS. */
+static int
+create_core(struct vm_qp *qp)
+{
+    struct vm_device *dev = qp->up.dev;
+    const struct abi_create_qp *create = &dev->request.command.create_qp;
+    const struct vm_srq *srq = create->has_srq
+                               ? vm_table_get(&dev->srqs, create->srq) : NULL;
+    const struct qp_init init = {
+        .type = qp->type == ABI_QP_RC ? QP_RC : QP_UD,
+        .send_cq = qp->send_cq->core,
+        .recv_cq = qp->recv_cq->core,
+        .max_send_wr = qp->attr.cap.max_send_wr,
+        .max_recv_wr = qp->attr.cap.max_recv_wr,
+        .max_send_sge = qp->attr.cap.max_send_sge,
+        .max_recv_sge = qp->attr.cap.max_recv_sge,
+        .sig_all = qp->sig_all,
+        .qpn = dev->version < ABI_VERSION_QP_HANDLE ? qp->up.handle : 0,
+        .source = &source,
+        .srq = srq ? srq->core : NULL,
+        .aux = qp,
+    };
+
+    qp_create_async(qp->pd->core, &init, command_defer(&qp->up));
+    return EINPROGRESS;
+}
+
+/* QP 1 has no part in the core, so the device marks its PD and CQs as used. */
+static void
+use_parts(const struct vm_qp *qp, int n)
+{
+    atomic_fetch_add(&qp->pd->core->n_users, n);
+    atomic_fetch_add(&qp->send_cq->core->n_users, n);
+    atomic_fetch_add(&qp->recv_cq->core->n_users, n);
+}
+
+int
+vm_qp_create(struct vm_device *dev)
+{
+    const struct abi_create_qp *create = &dev->request.command.create_qp;
+    struct vm_pd *pd = vm_table_get(&dev->pds, create->pd);
+    struct vm_cq *send_cq = vm_table_get(&dev->cqs, create->send_cq);
+    struct vm_cq *recv_cq = vm_table_get(&dev->cqs, create->recv_cq);
+    bool gsi = create->type == ABI_QP_GSI;
+
+    if (!gsi && create->type != ABI_QP_RC && create->type != ABI_QP_UD) {
+        return EOPNOTSUPP;
+    }
+    if (!pd || !send_cq || !recv_cq
+        || (create->has_srq && !vm_table_get(&dev->srqs, create->srq))
+        || (gsi && (pd->up.context || create->has_srq
+                    || vm_table_get(&dev->qps, VM_GSI)))) {
+        return EINVAL;
+    }
+    struct vm_qp *qp = vm_object_create(dev, &dev->qps, sizeof *qp,
+                                        gsi ? VM_GSI : 0);
+    if (!qp) {
+        return ENOMEM;
+    }
+    qp->up.context = pd->up.context;
+    qp->pd = pd;
+    qp->send_cq = send_cq;
+    qp->recv_cq = recv_cq;
+    qp->type = create->type;
+    qp->sig_all = create->sig_all;
+
+    int error = init_rings(qp, create);
+    return error || gsi ? vm_qp_finish(&qp->up, NULL, error) : create_core(qp);
+}
+
+/* Gives 'qp' another handle.  Returns false if there is none. */
+static bool
+change_handle(struct vm_qp *qp)
+{
+    struct vm_table *table = &qp->up.dev->qps;
+
+    table->next = qp->up.handle + QPN_BLOCK;
+    uint32_t handle = vm_table_find_free(table);
+    if (handle) {
+        vm_table_set(table, qp->up.handle, NULL);
+        vm_table_set(table, handle, qp);
+        qp->up.handle = handle;
+    }
+    return handle != 0;
+}
+
+int
+vm_qp_finish(struct vm_object *object, void *core, int error)
+{
+    struct vm_device *dev = object->dev;
+    struct abi_response *response = &dev->request.response;
+    struct vm_qp *qp = (struct vm_qp *) object;
+
+    if (error == EEXIST && ++dev->request.n_tries < MAX_TRIES
+        && change_handle(qp)) {
+        return create_core(qp);
+    }
+    qp->core = core;
+    uint32_t qpn = qp->core ? qp->core->qpn : VM_GSI;
+    if (!error) {
+        error = id_table_add_at(&dev->qps_by_qpn, qpn, qp);
+    }
+    if (error) {
+        qp_destroy(qp->core);
+        vm_object_destroy(object, &dev->qps);
+        return error;
+    }
+    if (qp->core) {
+        poller_add(&dev->poller.qps, object);
+    } else {
+        use_parts(qp, 1);
+    }
+    if (dev->version >= ABI_VERSION_QP_HANDLE) {
+        response->create_qp.qpn = qpn;
+        response->create_qp.handle = object->handle;
+        response->create_qp.cap = qp->attr.cap;
+    } else {
+        response->create_qp_v1.qpn = qpn;
+        response->create_qp_v1.cap = qp->attr.cap;
+    }
+    return 0;
+}
+
+int
+vm_qp_destroy(struct vm_object *object)
+{
+    struct vm_device *dev = object->dev;
+    struct vm_qp *qp = (struct vm_qp *) object;
+    uint32_t qpn = qp->core ? qp->core->qpn : VM_GSI;
+
+    if (!qp->core) {
+        gsi_destroy(qp);
+        use_parts(qp, -1);
+    } else if (qp->type == ABI_QP_UD && dev->active) {
+        ud_finish(qp->core);
+    }
+    qp_destroy(qp->core);
+    id_table_remove(&dev->qps_by_qpn, qpn);
+    vm_object_destroy(object, &dev->qps);
+    return 0;
+}
+
+/* Attributes. */
+
+/* Returns 'guest_value', or a value that no attribute of one byte has. */
+static uint8_t
+narrow(uint32_t guest_value)
+{
+    return guest_value < UINT8_MAX ? guest_value : UINT8_MAX;
+}
+
+static int
+modify_core(struct vm_qp *qp, const struct abi_qp_attr *guest, uint32_t mask)
+{
+    struct qp_attr attr = {
+        .state = narrow(guest->state),
+        .cur_state = narrow(guest->cur_state),
+        .timeout = guest->timeout,
+        .retry_cnt = guest->retry_cnt,
+        .rnr_retry = guest->rnr_retry,
+        .min_rnr_timer = guest->min_rnr_timer,
+        .max_rd_atomic = guest->max_rd_atomic,
+        .max_dest_rd_atomic = guest->max_dest_rd_atomic,
+        .port = guest->port,
+        .path_mtu = narrow(guest->path_mtu),
+        .pkey_index = guest->pkey_index,
+        .access = guest->access,
+        .qkey = guest->qkey,
+        .rq_psn = guest->rq_psn,
+        .sq_psn = guest->sq_psn,
+        .dest_qpn = guest->dest_qpn,
+        .sgid_index = vm_port_gid(qp->up.dev, guest->ah.sgid_index),
+        .has_grh = guest->ah.flags & ABI_AH_GRH,
+        .sl = guest->ah.sl,
+        .traffic_class = guest->ah.traffic_class,
+        .flow_label = guest->ah.flow_label,
+        .path_mig_state = narrow(guest->path_mig_state),
+        .en_sqd_async_notify = guest->en_sqd_async_notify,
+    };
+
+    memcpy(attr.dgid, guest->ah.dgid, sizeof attr.dgid);
+    return qp_modify(qp->core, &attr, mask);
+}
+
+/* A refusal goes into the response, so that the guest's verb says EINVAL. */
+int
+vm_qp_modify(struct vm_object *object)
+{
+    struct vm_request *request = &object->dev->request;
+    const struct abi_qp_attr *guest = &request->command.modify_qp.attr;
+    uint32_t mask = request->command.modify_qp.mask;
+    struct vm_qp *qp = (struct vm_qp *) object;
+    int error = qp->core ? modify_core(qp, guest, mask)
+                         : gsi_modify(qp, guest, mask);
+
+    request->response.error = error;
+    if (!error && mask & QP_AV) {
+        qp->attr.ah = guest->ah;
+    }
+    if (!error && mask & QP_STATE && guest->state == QPS_RESET) {
+        /* Nothing pulls in this state.  The driver zeroes the indices. */
+        atomic_store(&qp->sq.index, 0);
+        atomic_store(&qp->rq.index, 0);
+        atomic_store(&qp->broken, false);
+    }
+    return 0;
+}
+
+int
+vm_qp_query(struct vm_object *object)
+{
+    struct abi_qp_attr *guest = &object->dev->request.response.qp_attr;
+    const struct vm_qp *qp = (struct vm_qp *) object;
+    struct qp_attr attr;
+
+    *guest = qp->attr;
+    if (qp->core) {
+        qp_query(qp->core, &attr);
+        guest->state = attr.state;
+        guest->path_mtu = attr.path_mtu;
+        guest->qkey = attr.qkey;
+        guest->rq_psn = attr.rq_psn;
+        guest->sq_psn = attr.sq_psn;
+        guest->dest_qpn = attr.dest_qpn;
+        guest->access = attr.access;
+        guest->en_sqd_async_notify = attr.en_sqd_async_notify;
+        guest->sq_draining = attr.sq_draining;
+        guest->max_rd_atomic = attr.max_rd_atomic;
+        guest->max_dest_rd_atomic = attr.max_dest_rd_atomic;
+        guest->min_rnr_timer = attr.min_rnr_timer;
+        guest->port = attr.port;
+        guest->timeout = attr.timeout;
+        guest->retry_cnt = attr.retry_cnt;
+        guest->rnr_retry = attr.rnr_retry;
+    }
+    guest->cur_state = guest->state;
+    return 0;
+}

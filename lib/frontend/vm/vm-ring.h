@@ -1,0 +1,154 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef FRONTEND_VM_VM_RING_H
+#define FRONTEND_VM_VM_RING_H 1
+
+/* The device's end of a ring in the guest's memory.
+ * =================================================
+ *
+ * The device either consumes a ring (work requests) or produces into it
+ * (completions, events).  It keeps its own index privately and only writes it
+ * to the guest.  Each access translates through the bus, so a ring whose pages
+ * were unmapped fails like one with an impossible index.
+ *
+ * Thread-safety: one thread at a time moves a ring's index, under the lock
+ * that its user names; any thread may look.  All follow verbs/bus.h.
+ *
+ * Trust: the guest's index is read once per call and checked.  The caller
+ * copies an entry before it looks into it. */
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "frontend/vm/abi.h"
+#include "verbs/bus.h"
+
+#define RING_BROKEN (-1)
+
+struct vm_ring {
+    /* Immutable after vm_ring_init(). */
+    const struct bus *bus;
+    uint64_t indices;           /* Bus address of the struct abi_indices. */
+    const uint64_t *pages;      /* Of the entries; the user's memory. */
+    uint32_t n_entries;         /* A power of two; 0: there is no ring. */
+    uint32_t stride;            /* Bytes; a power of two up to a page. */
+
+    _Atomic uint32_t index;     /* The device's, modulo 2 * 'n_entries'. */
+};
+
+/* Returns the number of pages that 'n_entries' of 'stride' bytes take. */
+static inline uint64_t
+vm_ring_n_pages(uint32_t n_entries, uint32_t stride)
+{
+    return ((uint64_t) n_entries * stride + ABI_PAGE_SIZE - 1) / ABI_PAGE_SIZE;
+}
+
+static inline void
+vm_ring_init(struct vm_ring *ring, const struct bus *bus, uint64_t indices,
+             const uint64_t *pages, uint32_t n_entries, uint32_t stride)
+{
+    ring->bus = bus;
+    ring->indices = indices;
+    ring->pages = pages;
+    ring->n_entries = n_entries;
+    ring->stride = stride;
+    atomic_store_explicit(&ring->index, 0, memory_order_relaxed);
+}
+
+static inline uint32_t
+vm_ring_index(const struct vm_ring *ring)
+{
+    return atomic_load_explicit(&ring->index, memory_order_relaxed);
+}
+
+/* Returns how far index 'a' is ahead of 'b'. */
+static inline uint32_t
+vm_ring_distance(const struct vm_ring *ring, uint32_t a, uint32_t b)
+{
+    return (a - b) & (2 * ring->n_entries - 1);
+}
+
+/* Returns where the indices of 'ring' are, or NULL.  Ranges of the bus are
+ * whole pages, so nothing here spans two. */
+static inline struct abi_indices *
+vm_ring_indices(const struct vm_ring *ring)
+{
+    uint8_t *base = NULL;
+
+    return ring->n_entries
+           && bus_piece_at(ring->bus, ring->indices,
+                           sizeof(struct abi_indices), true, &base)
+           ? (struct abi_indices *) (void *) base : NULL;
+}
+
+/* Returns the number of entries in 'ring', or RING_BROKEN.  'consumer' is the
+ * device's role. */
+static inline int
+vm_ring_count(const struct vm_ring *ring, bool consumer)
+{
+    struct abi_indices *indices = vm_ring_indices(ring);
+
+    if (!indices) {
+        return RING_BROKEN;
+    }
+    /* Acquire: pairs with the driver's barrier before it moves its index. */
+    uint32_t guest_index = __atomic_load_n(consumer ? &indices->tail
+                                                    : &indices->head,
+                                           __ATOMIC_ACQUIRE);
+    uint32_t index = vm_ring_index(ring);
+    uint32_t n = consumer ? vm_ring_distance(ring, guest_index, index)
+                          : vm_ring_distance(ring, index, guest_index);
+
+    return guest_index < 2 * ring->n_entries && n <= ring->n_entries
+           ? (int) n : RING_BROKEN;
+}
+
+/* Returns the entry at the device's index, or NULL if it is not mapped. */
+static inline uint8_t *
+vm_ring_entry(const struct vm_ring *ring, bool write)
+{
+    size_t offset = (size_t) (vm_ring_index(ring) & (ring->n_entries - 1))
+                    * ring->stride;
+    uint64_t addr = ring->pages[offset / ABI_PAGE_SIZE]
+                    + offset % ABI_PAGE_SIZE;
+    uint8_t *base = NULL;
+
+    return bus_piece_at(ring->bus, addr, ring->stride, write, &base) ? base
+                                                                     : NULL;
+}
+
+/* Moves the device's index past the entry that it has read or written. */
+static inline void
+vm_ring_advance(struct vm_ring *ring, bool consumer)
+{
+    struct abi_indices *indices = vm_ring_indices(ring);
+    uint32_t index = vm_ring_distance(ring, vm_ring_index(ring) + 1, 0);
+
+    atomic_store_explicit(&ring->index, index, memory_order_relaxed);
+    if (indices) {
+        /* Release: pairs with the driver's barrier after it reads it. */
+        __atomic_store_n(consumer ? &indices->head : &indices->tail, index,
+                         __ATOMIC_RELEASE);
+    }
+}
+
+/* Appends the 'size' <= 'stride' bytes at 'entry'.  Returns false if 'ring' is
+ * full or broken. */
+static inline bool
+vm_ring_push(struct vm_ring *ring, const void *entry, size_t size)
+{
+    int n = vm_ring_count(ring, false);
+    uint8_t *slot = n != RING_BROKEN && (uint32_t) n < ring->n_entries
+                    ? vm_ring_entry(ring, true) : NULL;
+
+    if (slot) {
+        __builtin_memcpy(slot, entry, size);
+        vm_ring_advance(ring, false);
+    }
+    return slot != NULL;
+}
+
+#endif /* lib/frontend/vm/vm-ring.h */
