@@ -75,6 +75,7 @@ GUESTS = \
 	tests/guests/uplinks.py \
 	tests/guests/windows.py \
 	tests/vms/bed.py \
+	tests/vms/connections.py \
 	tests/vms/faults.py \
 	tests/vms/programs.py \
 	tests/vms/run \

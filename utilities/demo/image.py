@@ -30,7 +30,7 @@ PROGRAMS = {
     'iproute2': 'ip rdma',
     'ibverbs-utils': 'ibv_devinfo ibv_rc_pingpong ibv_ud_pingpong '
                      'ibv_srq_pingpong',
-    'rdmacm-utils': 'rping',
+    'rdmacm-utils': 'rping ucmatose udaddy',
     'perftest': 'ib_send_bw ib_write_bw ib_read_bw ib_atomic_bw ib_send_lat '
                 'ib_write_lat ib_read_lat ib_atomic_lat',
 }
