@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "frontend/vm/cm-proxy.h"
 #include "frontend/vm/vm-private.h"
 #include "verbs/cq.h"
 #include "verbs/mr.h"
@@ -335,6 +336,10 @@ modify_core(struct vm_qp *qp, const struct abi_qp_attr *guest, uint32_t mask)
     };
 
     memcpy(attr.dgid, guest->ah.dgid, sizeof attr.dgid);
+    if (mask & QP_RQ_PSN) {
+        attr.rq_psn = cm_proxy_rq_psn(qp->up.dev->gsi.proxy, qp->core->qpn,
+                                      attr.dgid, attr.dest_qpn, attr.rq_psn);
+    }
     return qp_modify(qp->core, &attr, mask);
 }
 
