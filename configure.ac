@@ -71,6 +71,8 @@ AM_CONDITIONAL([HAVE_FUZZER], [test "$have_fuzzer" = yes])
 
 AC_CHECK_HEADERS([infiniband/verbs.h], [],
   [AC_MSG_ERROR([infiniband/verbs.h is missing: install libibverbs-dev])])
+AC_CHECK_HEADER([seccomp.h], [],
+  [AC_MSG_ERROR([seccomp.h is missing: install libseccomp-dev])])
 AC_CHECK_HEADER([CUnit/CUnit.h], [have_cunit=yes], [have_cunit=no])
 AM_CONDITIONAL([HAVE_CUNIT], [test "$have_cunit" = yes])
 AC_SEARCH_LIBS([pthread_create], [pthread], [],

@@ -19,8 +19,9 @@ Source1:        https://www.openvswitch.org/releases/openvswitch-%{ovs_version}.
 
 BuildRequires:  autoconf automake libtool make gcc pkgconfig
 BuildRequires:  libatomic libcap-ng-devel openssl-devel unbound-devel
-BuildRequires:  python3 rdma-core-devel userspace-rcu-devel
+BuildRequires:  libseccomp-devel python3 rdma-core-devel userspace-rcu-devel
 BuildRequires:  systemd-rpm-macros
+Requires(post): systemd
 Requires:       openvswitch python3
 Requires:       pvrdma-run%{?_isa} = %{version}-%{release}
 
@@ -28,7 +29,8 @@ Requires:       pvrdma-run%{?_isa} = %{version}-%{release}
 Ports of type pvrdma on any Open vSwitch bridge give unmodified verbs programs
 an RDMA device: through shared memory within a host, by TCP or an RDMA device
 between hosts.  This package has what a host needs: the agent ovs-pvrdmad, the
-commands, and an ovs-vswitchd that knows such ports, beside the stock one.
+device of virtual machines pvrdma-vm, the commands, and an ovs-vswitchd that
+knows such ports, beside the stock one.
 
 %package -n pvrdma-run
 Summary:        Run verbs programs on a para-virtual RDMA port of Open vSwitch
@@ -58,12 +60,18 @@ install -D -m 644 debian/ovs-pvrdma.ovs-pvrdmad.service \
 sed -i 's/ --log-file / /' %{buildroot}%{_unitdir}/ovs-pvrdmad.service
 install -D -m 644 debian/ovs-pvrdma.pvrdma-cluster.service \
     %{buildroot}%{_unitdir}/pvrdma-cluster.service
+install -D -m 644 debian/ovs-pvrdma.pvrdma-vm@.service \
+    %{buildroot}%{_unitdir}/pvrdma-vm@.service
+install -D -m 644 debian/ovs-pvrdma.sysusers \
+    %{buildroot}%{_sysusersdir}/ovs-pvrdma.conf
 
 %post
+systemd-sysusers %{_sysusersdir}/ovs-pvrdma.conf || :
 %systemd_post ovs-pvrdmad.service pvrdma-cluster.service
 
 %preun
 %systemd_preun ovs-pvrdmad.service pvrdma-cluster.service
+[ $1 != 0 ] || systemctl stop 'pvrdma-vm@*.service' || :
 
 %postun
 %systemd_postun_with_restart ovs-pvrdmad.service
@@ -77,6 +85,7 @@ install -D -m 644 debian/ovs-pvrdma.pvrdma-cluster.service \
 %{_bindir}/pvrdma-cluster
 %{_bindir}/pvrdma-ctl
 %{_bindir}/pvrdma-sandbox
+%{_bindir}/pvrdma-vm
 %{_datadir}/bash-completion/completions/pvrdma-ctl
 %{_datadir}/ovs-pvrdma
 %{_libexecdir}/ovs-pvrdma
@@ -85,9 +94,12 @@ install -D -m 644 debian/ovs-pvrdma.pvrdma-cluster.service \
 %{_mandir}/man5/pvrdma.5*
 %{_mandir}/man8/pvrdma-cluster.8*
 %{_mandir}/man8/pvrdma-ctl.8*
+%{_mandir}/man8/pvrdma-vm.8*
 %{_sbindir}/ovs-pvrdmad
+%{_sysusersdir}/ovs-pvrdma.conf
 %{_unitdir}/ovs-pvrdmad.service
 %{_unitdir}/pvrdma-cluster.service
+%{_unitdir}/pvrdma-vm@.service
 
 %files -n pvrdma-run
 %{_bindir}/pvrdma-run

@@ -28,6 +28,7 @@ TESTSUITE_AT = \
 	tests/ud.at \
 	tests/vm-agent.at \
 	tests/uplinks.at \
+	tests/vm-program.at \
 	tests/native.at
 TESTSUITE_HELPERS = \
 	tests/agent-abuse.py \
@@ -58,6 +59,7 @@ TESTSUITE_HELPERS = \
 	tests/port-garbage.py \
 	tests/port_client.py \
 	tests/tcp-probe.py \
+	tests/vm-program.py \
 	tests/verbs_peer.py
 GUESTS = \
 	tests/guests/cases.py \

@@ -17,6 +17,26 @@ utilities_pvrdma_run_SOURCES = \
 	utilities/tool.c \
 	utilities/tool.h
 
+bin_PROGRAMS += utilities/pvrdma-vm
+utilities_pvrdma_vm_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/utilities \
+	-DPVRDMA_VERSION='"$(VERSION)"' \
+	-DPVRDMA_DEFAULT_RUNDIR='"$(OVS_RUNDIR_DEFAULT)"'
+utilities_pvrdma_vm_SOURCES = \
+	utilities/port-dir.c \
+	utilities/port-dir.h \
+	utilities/pvrdma-vm.c \
+	utilities/tool.c \
+	utilities/tool.h \
+	utilities/vm/confine.c \
+	utilities/vm/confine.h \
+	utilities/vm/identity.c \
+	utilities/vm/identity.h \
+	utilities/vm/listener.c \
+	utilities/vm/listener.h \
+	utilities/vm/print.c \
+	utilities/vm/print.h
+utilities_pvrdma_vm_LDADD = libpvrdma-vm.la libpvrdma.la -lseccomp
+
 bin_PROGRAMS += utilities/pvrdma-ctl
 utilities_pvrdma_ctl_CPPFLAGS = $(AGENT_CPPFLAGS) \
 	-DPVRDMA_VERSION='"$(VERSION)"' \
@@ -119,4 +139,5 @@ dist_man_MANS += \
 	utilities/pvrdma-cluster.8 \
 	utilities/pvrdma-ctl.8 \
 	utilities/pvrdma-run.1 \
-	utilities/pvrdma-sandbox.1
+	utilities/pvrdma-sandbox.1 \
+	utilities/pvrdma-vm.8

@@ -44,3 +44,15 @@ tests_unit_test_vm_cm_CPPFLAGS = $(PV_CPPFLAGS)
 tests_unit_test_vm_cm_LDADD = libpvrdma-vm.la -lcunit
 tests_unit_test_vm_cm_SOURCES = tests/unit/test-vm-cm.c
 endif
+
+# The system call filter of pvrdma-vm.
+if HAVE_CUNIT
+check_PROGRAMS += tests/unit/test-vm-confine
+TESTS += tests/unit/test-vm-confine
+tests_unit_test_vm_confine_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/utilities
+tests_unit_test_vm_confine_LDADD = -lseccomp -lcunit
+tests_unit_test_vm_confine_SOURCES = \
+	tests/unit/test-vm-confine.c \
+	utilities/tool.c \
+	utilities/vm/confine.c
+endif

@@ -12,7 +12,7 @@ from processes import stock
 BRIDGE = 'dvs0'
 SOCKET_PATH_MAX = 107           # sizeof sun_path, less the final null.
 PROGRAMS = ('pvrdma-run', 'pvrdma-ctl', 'pvrdma-bench', 'pvrdma-sandbox',
-            'pvrdma-cluster')
+            'pvrdma-cluster', 'pvrdma-vm')
 
 
 class Places:

@@ -1,0 +1,228 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* The limits of pvrdma-vm: each case runs in a child that has confined itself,
+ * on files and processes of this test. */
+
+#include <CUnit/Basic.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/landlock.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/syscalls.h"
+#include "tool.h"
+#include "vm/confine.h"
+
+const char tool_name[] = "test-vm-confine";
+const int tool_failure = 99;
+
+/* What run_confined() returns if the filter ended the child. */
+#define REFUSED (-SIGSYS)
+
+static pid_t parent;
+
+/* Returns what 'action' returns in a confined child, which is 0 or an errno,
+ * or the negated number of the signal that ended the child. */
+static int
+run_confined(int (*action)(void))
+{
+    int status = 0;
+    pid_t pid = fork();
+
+    if (!pid) {
+        setrlimit(RLIMIT_CORE, &(struct rlimit) { 0, 0 });
+        confine_process("sockets/vm");
+        _exit(action());
+    }
+    CU_ASSERT(pid > 0 && waitpid(pid, &status, 0) == pid);
+    return WIFSIGNALED(status) ? -WTERMSIG(status) : WEXITSTATUS(status);
+}
+
+static int
+errno_of(long result)
+{
+    return result < 0 ? errno : 0;
+}
+
+static int
+make_port_socket(void)
+{
+    return errno_of(socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0));
+}
+
+static int
+make_stream_socket(void)
+{
+    return errno_of(socket(AF_UNIX, SOCK_STREAM, 0));
+}
+
+static int
+make_network_socket(void)
+{
+    return errno_of(socket(AF_INET, SOCK_SEQPACKET, 0));
+}
+
+static void *
+make_sockets_in_thread(void *aux)
+{
+    make_network_socket();
+    return NULL;
+}
+
+static void *
+do_nothing(void *aux)
+{
+    return NULL;
+}
+
+static int
+run_thread(void *(*start)(void *))
+{
+    pthread_t thread;
+    int error = pthread_create(&thread, NULL, start, NULL);
+
+    return error ? error : pthread_join(thread, NULL);
+}
+
+static int
+start_harmless_thread(void)
+{
+    return run_thread(do_nothing);
+}
+
+static int
+start_network_thread(void)
+{
+    return run_thread(make_sockets_in_thread);
+}
+
+static int
+run_program(void)
+{
+    return errno_of(execl("none", "none", (char *) NULL));
+}
+
+static int
+start_process(void)
+{
+    return errno_of(fork());
+}
+
+static int
+signal_parent(void)
+{
+    return errno_of(syscall(SYS_tgkill, parent, parent, 0));
+}
+
+static int
+open_directory(void)
+{
+    return errno_of(open("sockets", O_RDONLY));
+}
+
+static int
+map_code(void)
+{
+    return mmap(NULL, 4096, PROT_READ | PROT_EXEC, MAP_PRIVATE | MAP_ANONYMOUS,
+                -1, 0) == MAP_FAILED ? errno : 0;
+}
+
+static int
+remove_socket(void)
+{
+    return errno_of(unlink("sockets/vm"));
+}
+
+static int
+remove_other_file(void)
+{
+    return errno_of(unlink("other"));
+}
+
+static void
+test_confine_sockets(void)
+{
+    CU_ASSERT_EQUAL(run_confined(make_port_socket), 0);
+    CU_ASSERT_EQUAL(run_confined(make_stream_socket), REFUSED);
+    CU_ASSERT_EQUAL(run_confined(make_network_socket), REFUSED);
+}
+
+static void
+test_confine_threads(void)
+{
+    CU_ASSERT_EQUAL(run_confined(start_harmless_thread), 0);
+    CU_ASSERT_EQUAL(run_confined(start_network_thread), REFUSED);
+}
+
+static void
+test_confine_processes(void)
+{
+    CU_ASSERT_EQUAL(run_confined(run_program), REFUSED);
+    CU_ASSERT_EQUAL(run_confined(signal_parent), REFUSED);
+}
+
+/* A sanitizer's runtime needs these calls. */
+static void
+test_confine_runtime_calls(void)
+{
+    CU_ASSERT_EQUAL(run_confined(open_directory), SYS_SANITIZED ? 0 : EACCES);
+    CU_ASSERT_EQUAL(run_confined(map_code), SYS_SANITIZED ? 0 : REFUSED);
+    CU_ASSERT_EQUAL(run_confined(start_process), SYS_SANITIZED ? 0 : REFUSED);
+}
+
+static void
+test_confine_removal(void)
+{
+    bool has_landlock = syscall(SYS_landlock_create_ruleset, NULL, 0,
+                                LANDLOCK_CREATE_RULESET_VERSION) > 0;
+
+    CU_ASSERT(!mknod("sockets/vm", S_IFREG | 0600, 0));
+    CU_ASSERT(!mknod("other", S_IFREG | 0600, 0));
+    CU_ASSERT_EQUAL(run_confined(remove_socket), 0);
+    CU_ASSERT_EQUAL(run_confined(remove_other_file),
+                    has_landlock ? EACCES : 0);
+    unlink("sockets/vm");
+    unlink("other");
+}
+
+int
+main(void)
+{
+    char dir[] = "/tmp/test-vm-confine.XXXXXX";
+
+    if (!mkdtemp(dir) || chdir(dir) || mkdir("sockets", 0700)
+        || CU_initialize_registry()) {
+        perror(dir);
+        return EXIT_FAILURE;
+    }
+    parent = getpid();
+
+    CU_pSuite suite = CU_add_suite("confine", NULL, NULL);
+    CU_ADD_TEST(suite, test_confine_sockets);
+    CU_ADD_TEST(suite, test_confine_threads);
+    CU_ADD_TEST(suite, test_confine_processes);
+    CU_ADD_TEST(suite, test_confine_runtime_calls);
+    CU_ADD_TEST(suite, test_confine_removal);
+    CU_basic_set_mode(CU_BRM_VERBOSE);
+    setvbuf(stdout, NULL, _IONBF, 0);
+    CU_basic_run_tests();
+
+    unsigned int n_failures = CU_get_number_of_failures();
+    CU_cleanup_registry();
+    rmdir("sockets");
+    rmdir(dir);
+    return n_failures ? EXIT_FAILURE : EXIT_SUCCESS;
+}

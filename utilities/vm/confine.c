@@ -1,0 +1,261 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "vm/confine.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <linux/landlock.h>
+#include <linux/sockios.h>
+#include <sched.h>
+#include <seccomp.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "base/syscalls.h"
+#include "tool.h"
+
+#define N_ELEMENTS(ARRAY) (sizeof (ARRAY) / sizeof (ARRAY)[0])
+
+/* The calls that may have any arguments.  An architecture has only some of
+ * the variants; libseccomp leaves the others out. */
+static const char *const plain_calls[] = {
+    /* Descriptors. */
+    "close", "dup", "eventfd2", "fstat", "fstat64", "fstatat64", "fstatfs",
+    "fstatfs64", "lseek", "_llseek", "lstat", "lstat64", "newfstatat",
+    "pread64", "pwrite64", "read", "readv", "statx", "write", "writev",
+
+    /* Sockets: QEMU's, the agent's and the streams that the agent passes. */
+    "accept", "accept4", "connect", "getsockopt", "recv", "recvfrom",
+    "recvmsg", "send", "sendmsg", "sendto", "setsockopt", "shutdown",
+
+    /* The tcp transport's zero-copy path. */
+    "pipe2", "splice", "vmsplice",
+
+    /* Waiting and time. */
+    "clock_gettime", "clock_gettime64", "clock_nanosleep",
+    "clock_nanosleep_time64", "epoll_create1", "epoll_ctl", "epoll_pwait",
+    "epoll_wait", "futex", "futex_time64", "gettimeofday", "nanosleep", "poll",
+    "ppoll", "ppoll_time64", "restart_syscall", "sched_yield", "time",
+
+    /* Memory.  The UAR pages of polled doorbells are a memfd. */
+    "brk", "ftruncate", "ftruncate64", "madvise", "memfd_create", "mremap",
+    "munmap",
+
+    /* Threads and signals. */
+    "exit", "exit_group", "getpid", "gettid", "rseq", "rt_sigaction",
+    "rt_sigprocmask", "rt_sigreturn", "rt_sigtimedwait",
+    "rt_sigtimedwait_time64", "sched_getaffinity", "set_robust_list",
+    "sigaltstack", "sigreturn",
+
+    /* Initial keys and sequence numbers; qsort() asks for the size of RAM. */
+    "getrandom", "sysinfo",
+
+    /* Removal of the sockets at exit; see confine_removal(). */
+    "unlink", "unlinkat",
+};
+
+/* What a sanitizer's runtime needs to set up threads, to symbolize a report
+ * and to stop the threads for its leak check. */
+static const char *const sanitizer_calls[] = {
+    "clone", "fcntl", "getcwd", "getdents", "getdents64", "getppid",
+    "getrlimit", "getrusage", "ioctl", "mmap", "mprotect", "open", "openat",
+    "prctl", "prlimit64", "ptrace", "readlink", "readlinkat", "stat", "wait4",
+};
+
+/* A call that is allowed if (argument & mask) == value. */
+struct rule {
+    const char *call;
+    unsigned int argument;      /* Index, from 0. */
+    uint32_t mask;
+    uint32_t value;
+};
+
+#ifdef __s390__
+#define CLONE_FLAGS_ARGUMENT 1
+#else
+#define CLONE_FLAGS_ARGUMENT 0
+#endif
+
+static const struct rule rules[] = {
+    { "clone", CLONE_FLAGS_ARGUMENT, CLONE_THREAD, CLONE_THREAD },
+    { "mmap", 2, PROT_EXEC, 0 },
+    { "mmap2", 2, PROT_EXEC, 0 },
+    { "mprotect", 2, PROT_EXEC, 0 },
+    { "ioctl", 1, UINT32_MAX, FIONREAD },
+    { "ioctl", 1, UINT32_MAX, SIOCOUTQ },
+    { "prctl", 0, UINT32_MAX, PR_GET_NAME },
+};
+
+/* Not F_SETOWN, which would direct signals at other processes. */
+static const int fcntl_commands[] = {
+    F_ADD_SEALS, F_DUPFD_CLOEXEC, F_GETFD, F_GETFL, F_GET_SEALS, F_SETFD,
+    F_SETFL, F_SETPIPE_SZ,
+};
+
+static void
+check(int result, const char *what)
+{
+    if (result < 0) {
+        fatal(tool_failure, "seccomp filter: %s: %s", what, strerror(-result));
+    }
+}
+
+static bool
+is_sanitizer_call(const char *call)
+{
+    for (size_t i = 0; i < N_ELEMENTS(sanitizer_calls); i++) {
+        if (!strcmp(call, sanitizer_calls[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Gives 'call' the 'action' if its arguments pass the 'n' 'tests'. */
+static void
+add(scmp_filter_ctx filter, uint32_t action, const char *call, unsigned int n,
+    const struct scmp_arg_cmp *tests)
+{
+    if (SYS_SANITIZED && is_sanitizer_call(call)) {
+        action = SCMP_ACT_ALLOW;
+        n = 0;
+    }
+    check(seccomp_rule_add_array(filter, action,
+                                 seccomp_syscall_resolve_name(call), n, tests),
+          call);
+}
+
+static void
+add_rule(scmp_filter_ctx filter, struct rule rule)
+{
+    add(filter, SCMP_ACT_ALLOW, rule.call, 1,
+        &SCMP_CMP(rule.argument, SCMP_CMP_MASKED_EQ, rule.mask, rule.value));
+}
+
+static void
+confine_calls(void)
+{
+    scmp_filter_ctx filter = seccomp_init(SCMP_ACT_TRAP);
+    const uint32_t pid = getpid();
+
+    if (!filter) {
+        fatal(tool_failure, "seccomp filter: the kernel does not support it; "
+              "use one with CONFIG_SECCOMP_FILTER");
+    }
+    for (size_t i = 0; i < N_ELEMENTS(plain_calls); i++) {
+        add(filter, SCMP_ACT_ALLOW, plain_calls[i], 0, NULL);
+    }
+    for (size_t i = 0; SYS_SANITIZED && i < N_ELEMENTS(sanitizer_calls); i++) {
+        add(filter, SCMP_ACT_ALLOW, sanitizer_calls[i], 0, NULL);
+    }
+    for (size_t i = 0; i < N_ELEMENTS(rules); i++) {
+        add_rule(filter, rules[i]);
+    }
+    for (size_t i = 0; i < N_ELEMENTS(fcntl_commands); i++) {
+        uint32_t command = fcntl_commands[i];
+
+        add_rule(filter, (struct rule) { "fcntl", 1, UINT32_MAX, command });
+        add_rule(filter, (struct rule) { "fcntl64", 1, UINT32_MAX, command });
+    }
+    add_rule(filter, (struct rule) { "pidfd_open", 0, UINT32_MAX, pid });
+    add_rule(filter, (struct rule) { "tgkill", 0, UINT32_MAX, pid });
+
+    /* Only the type of a port's socket, which keeps the stream sockets of the
+     * database, the switch and other VMs out of reach. */
+    const struct scmp_arg_cmp port_socket[] = {
+        SCMP_A0(SCMP_CMP_EQ, AF_UNIX),
+        SCMP_A1(SCMP_CMP_MASKED_EQ, ~(uint32_t) (SOCK_CLOEXEC | SOCK_NONBLOCK),
+                SOCK_SEQPACKET),
+    };
+    add(filter, SCMP_ACT_ALLOW, "socket", 2, port_socket);
+
+    /* The C library tries these and has a fallback: malloc() reads files in
+     * /proc and /sys, and a filter cannot see the flags of clone3(). */
+    add(filter, SCMP_ACT_ERRNO(EACCES), "open", 0, NULL);
+    add(filter, SCMP_ACT_ERRNO(EACCES), "openat", 0, NULL);
+    add(filter, SCMP_ACT_ERRNO(ENOSYS), "clone3", 0, NULL);
+
+    /* A search tree, since the data path makes system calls. */
+    check(seccomp_attr_set(filter, SCMP_FLTATR_CTL_OPTIMIZE, 2), "optimize");
+    check(seccomp_load(filter), "load");
+    seccomp_release(filter);
+}
+
+/* Limits the removal of files to the directory of 'socket_path', if the kernel
+ * has Landlock.  A seccomp filter cannot see a path. */
+static void
+confine_removal(const char *socket_path)
+{
+    const struct landlock_ruleset_attr attr = {
+        .handled_access_fs = LANDLOCK_ACCESS_FS_REMOVE_FILE
+                             | LANDLOCK_ACCESS_FS_REMOVE_DIR,
+    };
+    int ruleset = (int) syscall(SYS_landlock_create_ruleset, &attr,
+                                sizeof attr, 0);
+
+    if (ruleset < 0) {
+        return;
+    }
+
+    /* A directory that this user cannot reach needs no exception. */
+    char *copy = xasprintf("%s", socket_path);
+    const struct landlock_path_beneath_attr beneath = {
+        .allowed_access = LANDLOCK_ACCESS_FS_REMOVE_FILE,
+        .parent_fd = open(dirname(copy), O_PATH | O_CLOEXEC),
+    };
+    if (beneath.parent_fd >= 0) {
+        syscall(SYS_landlock_add_rule, ruleset, LANDLOCK_RULE_PATH_BENEATH,
+                &beneath, 0);
+        close(beneath.parent_fd);
+    }
+    free(copy);
+    if (syscall(SYS_landlock_restrict_self, ruleset, 0)) {
+        fatal(tool_failure, "cannot apply Landlock: %s", strerror(errno));
+    }
+    close(ruleset);
+}
+
+/* Reports the call that the filter refused, and ends the process. */
+static void
+handle_sigsys(int signal_number, siginfo_t *info, void *context)
+{
+    char line[] = "pvrdma-vm: the seccomp filter refused system call ####; "
+                  "report this as a bug\n";
+    unsigned int number = info->si_syscall;
+
+    for (char *digit = strrchr(line, '#'); *digit == '#'; digit--) {
+        *digit = (char) ('0' + number % 10);
+        number /= 10;
+    }
+    if (info->si_code > 0) {    /* From the kernel, not from kill(). */
+        ssize_t n = write(STDERR_FILENO, line, sizeof line - 1);
+        (void) n;
+    }
+    raise(signal_number);
+}
+
+/* Confines the process for good, or exits.  It can still remove the sockets
+ * beside 'socket_path'. */
+void
+confine_process(const char *socket_path)
+{
+    const struct sigaction action = { .sa_sigaction = handle_sigsys,
+                                      .sa_flags = SA_SIGINFO | SA_RESETHAND };
+
+    sigaction(SIGSYS, &action, NULL);
+    if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)) {
+        fatal(tool_failure, "cannot set no_new_privs: %s", strerror(errno));
+    }
+    confine_removal(socket_path);
+    confine_calls();
+}

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef UTILITIES_VM_CONFINE_H
+#define UTILITIES_VM_CONFINE_H 1
+
+/* The limits of the device process.
+ * =================================
+ *
+ * The device parses what a guest writes, so the process is confined to the
+ * system calls that the device and the verbs core make.  It can use the
+ * descriptors that it has or receives, connect to the agent and start threads.
+ * It cannot open files, run programs, map executable memory, signal other
+ * processes or make network sockets.
+ *
+ * A new system call in lib/ needs a line in confine.c.  Without one the
+ * process ends with a message that has the call's number.
+ *
+ * Place: pvrdma-vm.c, after it has dropped its privileges.
+ *
+ * Thread-safety: the process must have one thread; later ones inherit the
+ * limits. */
+
+void confine_process(const char *socket_path);
+
+#endif /* utilities/vm/confine.h */

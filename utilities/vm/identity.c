@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "vm/identity.h"
+
+#include <errno.h>
+#include <grp.h>
+#include <linux/capability.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "tool.h"
+
+enum capabilities {
+    CAPS_SUSPENDED,             /* None is effective; they can come back. */
+    CAPS_RESTORED,              /* All permitted ones are effective. */
+    CAPS_DROPPED,               /* None is left in any set. */
+};
+
+static void
+set_capabilities(enum capabilities state)
+{
+    struct __user_cap_header_struct header = { _LINUX_CAPABILITY_VERSION_3 };
+    struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = { { 0 } };
+
+    if (state != CAPS_DROPPED && syscall(SYS_capget, &header, sets)) {
+        fatal(tool_failure, "cannot read capabilities: %s", strerror(errno));
+    }
+    for (int i = 0; i < _LINUX_CAPABILITY_U32S_3; i++) {
+        sets[i].effective = state == CAPS_RESTORED ? sets[i].permitted : 0;
+    }
+    if (syscall(SYS_capset, &header, sets)) {
+        fatal(tool_failure, "cannot set capabilities: %s", strerror(errno));
+    }
+}
+
+static gid_t *
+alloc_groups(int n)
+{
+    gid_t *groups = calloc((size_t) n + 1, sizeof *groups);
+
+    if (!groups) {
+        fatal(tool_failure, "out of memory");
+    }
+    return groups;
+}
+
+/* Initializes '*id' with the effective user and the groups of the process. */
+void
+identity_init_current(struct identity *id)
+{
+    int n = getgroups(0, NULL);
+
+    id->uid = geteuid();
+    id->gid = getegid();
+    id->groups = alloc_groups(n);
+    id->n_groups = getgroups(n, id->groups);
+}
+
+/* Initializes '*id' with the user 'name'.  Returns false if there is none. */
+bool
+identity_init_user(struct identity *id, const char *name)
+{
+    const struct passwd *user = getpwnam(name);
+    gid_t first;
+
+    if (!user) {
+        return false;
+    }
+    id->uid = user->pw_uid;
+    id->gid = user->pw_gid;
+    id->n_groups = 1;
+    getgrouplist(name, id->gid, &first, &id->n_groups);
+    id->groups = alloc_groups(id->n_groups);
+    if (getgrouplist(name, id->gid, id->groups, &id->n_groups) < 0) {
+        fatal(tool_failure, "cannot list the groups of user %s", name);
+    }
+    return true;
+}
+
+void
+identity_uninit(struct identity *id)
+{
+    free(id->groups);
+}
+
+/* Sets the supplementary groups, unless the process has them already: an
+ * ordinary user and a user namespace may not call setgroups() at all.  Returns
+ * 0, or -1 with errno set. */
+static int
+set_groups(const struct identity *id)
+{
+    struct identity now;
+
+    identity_init_current(&now);
+    bool same = now.n_groups == id->n_groups
+                && !memcmp(now.groups, id->groups,
+                           id->n_groups * sizeof *id->groups);
+    identity_uninit(&now);
+    return same ? 0 : setgroups(id->n_groups, id->groups);
+}
+
+/* Gives the process the access that it will have after identity_assume().
+ * Returns 0 or a positive errno; identity_return() must follow in any case. */
+int
+identity_borrow(const struct identity *id)
+{
+    if (set_groups(id) || setegid(id->gid) || seteuid(id->uid)) {
+        return errno;
+    }
+    set_capabilities(CAPS_SUSPENDED);
+    return 0;
+}
+
+/* Undoes identity_borrow(). */
+void
+identity_return(const struct identity *original)
+{
+    set_capabilities(CAPS_RESTORED);
+    if (seteuid(original->uid) || setegid(original->gid)
+        || set_groups(original)) {
+        fatal(tool_failure, "cannot return to user id %u: %s",
+              (unsigned) original->uid, strerror(errno));
+    }
+}
+
+/* Makes 'id' the only identity of the process, without any capability. */
+void
+identity_assume(const struct identity *id)
+{
+    /* This fails after the last capability, and without CAP_SETPCAP; then
+     * no_new_privs alone keeps the bounding set out of reach. */
+    for (unsigned long cap = 0; !prctl(PR_CAPBSET_DROP, cap, 0, 0, 0); cap++) {
+        continue;
+    }
+    if (set_groups(id) || setresgid(id->gid, id->gid, id->gid)
+        || setresuid(id->uid, id->uid, id->uid)) {
+        fatal(tool_failure, "cannot become user id %u: %s", (unsigned) id->uid,
+              strerror(errno));
+    }
+    set_capabilities(CAPS_DROPPED);
+}
