@@ -42,7 +42,7 @@ static struct {
     uint64_t pages[MAX_PAGES];  /* The page list of the next registration. */
 
     /* The send ring, of one entry. */
-    struct qp *ring_qp;         /* NULL if the ring is empty. */
+    struct qp *_Atomic ring_qp; /* NULL if the ring is empty. */
     const struct swqe *ring_wqe;
     const struct sge *ring_sge;
 } g;
