@@ -21,6 +21,7 @@
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "frontend/vm/vm-device.h"
@@ -269,6 +270,7 @@ init_signals(void)
     sigset_t set;
 
     sigaction(SIGBUS, &sigbus, NULL);
+    signal(SIGCHLD, SIG_DFL);
     signal(SIGPIPE, SIG_IGN);
 
     sigemptyset(&set);
@@ -390,21 +392,34 @@ close_device(void)
 
 /* --- Start-up --- */
 
-/* Tries whether 'id' can open the device; 'self' is the present identity.
- * Returns 0 or a positive errno, EACCES if the process cannot become 'id'. */
+/* Tries whether 'id' can open the device.  A child does that, since this
+ * process must keep its privileges and stay without threads.  Returns 0 or a
+ * positive errno, EACCES if the process cannot become 'id'. */
 static int
-probe_as(const struct identity *id, const struct identity *self)
+probe_as(const struct identity *id)
 {
-    int error = identity_borrow(id);
+    enum { CANNOT_BECOME = 255 };       /* An exit status that is no errno. */
+    int status;
+    pid_t pid = fork();
 
-    if (error && options.user) {
-        fatal(tool_failure, "--user: cannot become %s (%s); start as root",
-              options.user, strerror(error));
+    if (!pid) {
+        int error = identity_assume(id) ? CANNOT_BECOME : try_open_device();
+
+        close_device();
+        _exit(error);
     }
-    error = error ? EACCES : try_open_device();
-    close_device();
-    identity_return(self);
-    return error;
+    if (pid < 0 || waitpid(pid, &status, 0) < 0) {
+        return errno;
+    }
+    if (!WIFEXITED(status)) {
+        fatal(tool_failure, "port %s: opening it ended with signal %d",
+              options.port, WTERMSIG(status));
+    }
+    if (WEXITSTATUS(status) == CANNOT_BECOME && options.user) {
+        fatal(tool_failure, "--user: this process may not become %s; start it "
+              "as root", options.user);
+    }
+    return WEXITSTATUS(status) == CANNOT_BECOME ? EACCES : WEXITSTATUS(status);
 }
 
 /* Waits until the port admits 'user' or, if that is NULL or only the default,
@@ -418,12 +433,12 @@ wait_for_port(const struct identity *user, const struct identity *self)
     int error;
 
     do {
-        error = probe_as(wanted, self);
+        error = probe_as(wanted);
         if (error == EACCES && user && !options.user) {
-            error = probe_as(self, self);
+            error = probe_as(self);
 
             /* The agent may just have been setting the socket's owner. */
-            if (!error && probe_as(user, self) == EACCES) {
+            if (!error && probe_as(user) == EACCES) {
                 return self;
             }
         }
@@ -501,7 +516,12 @@ start(int *notify_fdp)
         listener_open(&nic_listener, nic_path, &options.owner);
         listener_open(&vfio_listener, options.socket_path, &options.owner);
         *notify_fdp = connect_notify_socket();
-        identity_assume(id);
+
+        int error = identity_assume(id);
+        if (error) {
+            fatal(tool_failure, "cannot become user id %u: %s",
+                  (unsigned) id->uid, strerror(error));
+        }
         confine_process(options.socket_path);
     }
     free(nic_path);

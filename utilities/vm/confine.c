@@ -187,6 +187,9 @@ confine_calls(void)
 
     /* A search tree, since the data path makes system calls. */
     check(seccomp_attr_set(filter, SCMP_FLTATR_CTL_OPTIMIZE, 2), "optimize");
+
+    /* Also for a thread that a library, such as a name service, started. */
+    check(seccomp_attr_set(filter, SCMP_FLTATR_CTL_TSYNC, 1), "all threads");
     check(seccomp_load(filter), "load");
     seccomp_release(filter);
 }

@@ -18,8 +18,8 @@
  *
  * Place: pvrdma-vm.c, after it has dropped its privileges.
  *
- * Thread-safety: the process must have one thread; later ones inherit the
- * limits. */
+ * Thread-safety: the process should have one thread, since others get only the
+ * seccomp filter.  Later ones inherit all limits. */
 
 void confine_process(const char *socket_path);
 

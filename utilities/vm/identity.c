@@ -15,29 +15,6 @@
 
 #include "tool.h"
 
-enum capabilities {
-    CAPS_SUSPENDED,             /* None is effective; they can come back. */
-    CAPS_RESTORED,              /* All permitted ones are effective. */
-    CAPS_DROPPED,               /* None is left in any set. */
-};
-
-static void
-set_capabilities(enum capabilities state)
-{
-    struct __user_cap_header_struct header = { _LINUX_CAPABILITY_VERSION_3 };
-    struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3] = { { 0 } };
-
-    if (state != CAPS_DROPPED && syscall(SYS_capget, &header, sets)) {
-        fatal(tool_failure, "cannot read capabilities: %s", strerror(errno));
-    }
-    for (int i = 0; i < _LINUX_CAPABILITY_U32S_3; i++) {
-        sets[i].effective = state == CAPS_RESTORED ? sets[i].permitted : 0;
-    }
-    if (syscall(SYS_capset, &header, sets)) {
-        fatal(tool_failure, "cannot set capabilities: %s", strerror(errno));
-    }
-}
-
 static gid_t *
 alloc_groups(int n)
 {
@@ -104,43 +81,23 @@ set_groups(const struct identity *id)
     return same ? 0 : setgroups(id->n_groups, id->groups);
 }
 
-/* Gives the process the access that it will have after identity_assume().
- * Returns 0 or a positive errno; identity_return() must follow in any case. */
+/* Makes 'id' the only identity of the process, without any capability.
+ * Returns 0 or a positive errno, after which the process must exit. */
 int
-identity_borrow(const struct identity *id)
-{
-    if (set_groups(id) || setegid(id->gid) || seteuid(id->uid)) {
-        return errno;
-    }
-    set_capabilities(CAPS_SUSPENDED);
-    return 0;
-}
-
-/* Undoes identity_borrow(). */
-void
-identity_return(const struct identity *original)
-{
-    set_capabilities(CAPS_RESTORED);
-    if (seteuid(original->uid) || setegid(original->gid)
-        || set_groups(original)) {
-        fatal(tool_failure, "cannot return to user id %u: %s",
-              (unsigned) original->uid, strerror(errno));
-    }
-}
-
-/* Makes 'id' the only identity of the process, without any capability. */
-void
 identity_assume(const struct identity *id)
 {
+    struct __user_cap_header_struct header = { _LINUX_CAPABILITY_VERSION_3 };
+    struct __user_cap_data_struct none[_LINUX_CAPABILITY_U32S_3] = { { 0 } };
+
     /* This fails after the last capability, and without CAP_SETPCAP; then
      * no_new_privs alone keeps the bounding set out of reach. */
     for (unsigned long cap = 0; !prctl(PR_CAPBSET_DROP, cap, 0, 0, 0); cap++) {
         continue;
     }
     if (set_groups(id) || setresgid(id->gid, id->gid, id->gid)
-        || setresuid(id->uid, id->uid, id->uid)) {
-        fatal(tool_failure, "cannot become user id %u: %s", (unsigned) id->uid,
-              strerror(errno));
+        || setresuid(id->uid, id->uid, id->uid)
+        || syscall(SYS_capset, &header, none)) {
+        return errno;
     }
-    set_capabilities(CAPS_DROPPED);
+    return 0;
 }

@@ -8,13 +8,13 @@
  * =================================
  *
  * The agent judges a session by the user that connects, and the sockets for
- * QEMU may need root.  So the program first borrows an identity to try the
- * port, returns to make the sockets, and then assumes the identity for good.
+ * QEMU may need root.  So a child assumes the identity and tries the port; the
+ * program then makes the sockets and assumes the identity itself.
  *
  * Place: pvrdma-vm.c.
  *
  * Thread-safety: capabilities belong to a thread, so the process must have
- * only one during each call. */
+ * only one during identity_assume(). */
 
 #include <stdbool.h>
 #include <sys/types.h>
@@ -30,8 +30,6 @@ void identity_init_current(struct identity *);
 bool identity_init_user(struct identity *, const char *name);
 void identity_uninit(struct identity *);
 
-int identity_borrow(const struct identity *);
-void identity_return(const struct identity *original);
-void identity_assume(const struct identity *);
+int identity_assume(const struct identity *);
 
 #endif /* utilities/vm/identity.h */
