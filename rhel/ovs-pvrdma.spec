@@ -60,7 +60,7 @@ install -D -m 644 debian/ovs-pvrdma.ovs-pvrdmad.service \
 sed -i 's/ --log-file / /' %{buildroot}%{_unitdir}/ovs-pvrdmad.service
 install -D -m 644 debian/ovs-pvrdma.pvrdma-cluster.service \
     %{buildroot}%{_unitdir}/pvrdma-cluster.service
-install -D -m 644 debian/ovs-pvrdma.pvrdma-vm@.service \
+install -D -m 644 debian/ovs-pvrdma@.pvrdma-vm.service \
     %{buildroot}%{_unitdir}/pvrdma-vm@.service
 install -D -m 644 debian/ovs-pvrdma.sysusers \
     %{buildroot}%{_sysusersdir}/ovs-pvrdma.conf
