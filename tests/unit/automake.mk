@@ -50,7 +50,7 @@ if HAVE_CUNIT
 check_PROGRAMS += tests/unit/test-vm-confine
 TESTS += tests/unit/test-vm-confine
 tests_unit_test_vm_confine_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/utilities
-tests_unit_test_vm_confine_LDADD = -lseccomp -lcunit
+tests_unit_test_vm_confine_LDADD = libpvrdma.la -lseccomp -lcunit
 tests_unit_test_vm_confine_SOURCES = \
 	tests/unit/test-vm-confine.c \
 	utilities/tool.c \

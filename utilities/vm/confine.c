@@ -39,7 +39,7 @@ static const char *const plain_calls[] = {
     "recvmsg", "send", "sendmsg", "sendto", "setsockopt", "shutdown",
 
     /* The tcp transport's zero-copy path. */
-    "pipe2", "splice", "vmsplice",
+    "pipe2", "rt_sigpending", "splice", "vmsplice",
 
     /* Waiting and time. */
     "clock_gettime", "clock_gettime64", "clock_nanosleep",
