@@ -44,7 +44,7 @@
 #define UAR_SIZE ((size_t) VM_N_UARS * ABI_PAGE_SIZE)
 
 #define FOR_EACH_OBJECT(NODE, LIST) \
-    for (struct list *NODE = (LIST)->next; (NODE) != (LIST); \
+    for (struct list *(NODE) = (LIST)->next; (NODE) != (LIST); \
          (NODE) = (NODE)->next)
 
 static void *
