@@ -287,7 +287,9 @@ has_response(uint32_t opcode)
     case ABI_DESTROY_PD:
     case ABI_DESTROY_MR:
     case ABI_DESTROY_CQ:
+    case ABI_DESTROY_QP:
     case ABI_DESTROY_UC:
+    case ABI_MODIFY_SRQ:
     case ABI_DESTROY_SRQ:
     case ABI_CREATE_BIND:
     case ABI_DESTROY_BIND:
