@@ -78,7 +78,9 @@ GUESTS = \
 	tests/guests/windows.py \
 	tests/vms/bed.py \
 	tests/vms/connections.py \
+	tests/vms/companion.py \
 	tests/vms/faults.py \
+	tests/vms/managed.py \
 	tests/vms/programs.py \
 	tests/vms/run \
 	tests/vms/setups.py \

@@ -10,7 +10,9 @@ settings is reused, so tests leave a guest as they found it, or stop it.
 """
 import collections
 import contextlib
+import os
 import re
+from pathlib import Path
 
 from cache import Failure
 from guest import Guest
@@ -41,6 +43,15 @@ def case(name, title, when=ALWAYS):
 def expect(condition, problem):
     if not condition:
         raise Failure(problem)
+
+
+def sandbox():
+    return Path(os.environ['PVRDMA_SANDBOX'])
+
+
+def need_namespaces():
+    if not (sandbox() / 'fabric').read_text():
+        raise Skip('no network namespaces')
 
 
 def path_between(one, other):

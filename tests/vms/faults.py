@@ -3,24 +3,21 @@
 """Tests in which a part fails, or goes away, under traffic."""
 import os
 import signal
-import subprocess
 import time
 from pathlib import Path
 
 import programs
 import storage
 import workloads
-from bed import Skip, case, expect, expect_path
+from bed import case, expect, expect_path, need_namespaces, sandbox
 from cache import Failure, output
 from switch import spawn, wait_for
-
-SANDBOX = Path(os.environ.get('PVRDMA_SANDBOX', ''))
 
 
 def restart_agent(bed, guest, traffic):
     """Kills the agent of the guest's host, lets the traffic go on without it,
     and starts another."""
-    host = SANDBOX / guest.port.host
+    host = sandbox() / guest.port.host
     pid = int((host / 'ovs-pvrdmad.pid').read_text())
     os.kill(pid, signal.SIGKILL)
     try:
@@ -55,9 +52,7 @@ def agent(bed):
 
 @case('link', 'a link cut for 1 s under NVMe traffic')
 def link(bed):
-    if subprocess.run(['link-restore', 'h2'], capture_output=True,
-                      check=False).returncode == 77:
-        raise Skip('no network namespaces')
+    need_namespaces()
     target, guest = bed.guests('ac')
     with storage.disk(target, guest):
         traffic = storage.Traffic(target, guest)

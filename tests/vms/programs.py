@@ -163,20 +163,24 @@ def finish(process):
     return text
 
 
+def rping_with_process(bed, guest, port):
+    job = rping_server(guest)
+    with bed.process(port, *RPING, '-c', '-a', guest.port.ip) as client:
+        expect_pings(finish(client))
+    job.wait()
+
+    with bed.process(port, 'rping', '-s', '-S', '2000', '-C', str(N_PINGS),
+                     '-a', port.ip) as server:
+        wait_for('rping to listen', lambda: 'listens' in port.show())
+        rping_client(guest, port)
+        finish(server)
+
+
 @case('process', 'rping between a guest and a process, both ways')
 def rping_process(bed):
     guest, = bed.guests('a')
     for port in PROCESS_PORTS:
-        job = rping_server(guest)
-        with bed.process(port, *RPING, '-c', '-a', guest.port.ip) as client:
-            expect_pings(finish(client))
-        job.wait()
-
-        with bed.process(port, 'rping', '-s', '-S', '2000', '-C', str(N_PINGS),
-                         '-a', port.ip) as server:
-            wait_for('rping to listen', lambda: 'listens' in port.show())
-            rping_client(guest, port)
-            finish(server)
+        rping_with_process(bed, guest, port)
 
 
 def start_stream(server, client):

@@ -35,12 +35,14 @@ class Site:
 class Channel:
     """Lines to and from a socket on which QEMU listens."""
 
-    def __init__(self, path: Path, qemu: 'subprocess.Popen[bytes]') -> None:
+    def __init__(self, path: Path,
+                 qemu: 'Optional[subprocess.Popen[bytes]]') -> None:
+        """Waits for the socket, or for the end of 'qemu'."""
         self.name = path.name
         self.socket = socket.socket(socket.AF_UNIX)
         self.pending = b''
         wait_for(f"QEMU's socket {path}",
-                 lambda: qemu.poll() is not None
+                 lambda: (qemu is not None and qemu.poll() is not None)
                  or not self.socket.connect_ex(str(path)))
 
     def write(self, line: str) -> None:
@@ -255,7 +257,6 @@ class Guest:
         """Returns QEMU's answer, which has "return" or "error"."""
         deadline = time.monotonic() + TIMEOUT_S
         if 'qmp' not in self.channels:
-            assert self.qemu
             self.channels['qmp'] = Channel(self.path('qmp'), self.qemu)
             self.qmp('qmp_capabilities')
         channel = self.channels['qmp']

@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""A guest that libvirt starts from the XML of "pvrdma-vm --print libvirt".
+
+virsh embeds libvirt's QEMU driver, with its state in a directory of the test,
+so no daemon of the machine is involved.
+"""
+import contextlib
+import shlex
+import shutil
+from xml.etree import ElementTree
+
+import programs
+import storage
+from bed import LONG, Skip, case, expect
+from cache import Failure
+from guest import MEMORY, Channel
+from image import KERNEL_OPTIONS
+
+QEMU_NAMESPACE = 'http://libvirt.org/schemas/domain/qemu/1.0'
+QEMU_CONF = '''user = "+0"
+group = "+0"
+dynamic_ownership = 0
+security_driver = "none"
+stdio_handler = "file"
+namespaces = []
+cgroup_controllers = []
+'''
+
+
+def domain(guest, emulator):
+    """Returns pvrdma-vm's XML, with what any domain needs besides."""
+    image = guest.site.image
+    ElementTree.register_namespace('qemu', QEMU_NAMESPACE)
+    root = ElementTree.fromstring(guest.port.tool(*guest.device_command(
+        '--memory', MEMORY, '--print', 'libvirt')))
+    root.set('type', 'qemu')
+    root.extend(ElementTree.fromstring(f'''<rest>
+      <name>guest</name>
+      <os>
+        <type arch='x86_64' machine='pc'>hvm</type>
+        <kernel>{image.kernel}</kernel>
+        <initrd>{image.initramfs}</initrd>
+        <cmdline>{KERNEL_OPTIONS} {guest.kernel_options()}</cmdline>
+      </os>
+      <features><acpi/></features>
+      <devices>
+        <emulator>{emulator}</emulator>
+        <serial type='file'>
+          <source path='{guest.path("console")}' append='on'/>
+        </serial>
+        <serial type='unix'>
+          <source mode='bind' path='{guest.path("shell")}'/>
+        </serial>
+        <controller type='usb' model='none'/>
+        <memballoon model='none'/>
+      </devices></rest>'''))
+    for argument in guest.lan_arguments():
+        ElementTree.SubElement(root.find(f'{{{QEMU_NAMESPACE}}}commandline'),
+                               f'{{{QEMU_NAMESPACE}}}arg', value=argument)
+    return ElementTree.tostring(root)
+
+
+@case('libvirt', 'a guest that libvirt manages', LONG)
+def libvirt(bed):
+    if not shutil.which('virsh'):
+        raise Skip('no libvirt')
+    peer, = bed.guests('a')
+    guest = bed.unbooted('b')
+    state = bed.site.directory / 'libvirt'
+    (state / 'etc').mkdir(parents=True)
+    (state / 'etc/qemu.conf').write_text(QEMU_CONF)
+    emulator = state / 'qemu'
+    emulator.write_text(
+        f'#!/bin/sh\nexec {shlex.join(bed.site.image.qemu)} "$@"\n')
+    emulator.chmod(0o755)
+    (state / 'guest.xml').write_bytes(domain(guest, emulator))
+
+    def virsh(*words):
+        return guest.port.tool('virsh', '-c', f'qemu:///embed?root={state}',
+                               *words)
+
+    virsh('create', '--paused', str(state / 'guest.xml'))
+    try:
+        guest.channels['shell'] = Channel(guest.path('shell'), None)
+        virsh('resume', 'guest')
+        guest.wait_ready()
+        programs.pingpong(peer, guest, 'rc', '-e')
+        try:
+            refusal = virsh('save', 'guest', str(state / 'saved'))
+        except Failure as failure:
+            refusal = str(failure)
+        expect('Migration is disabled' in refusal, refusal)
+        storage.nvme(peer, guest)
+    finally:
+        with contextlib.suppress(Failure):
+            virsh('destroy', 'guest')
