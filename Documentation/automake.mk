@@ -12,6 +12,7 @@ EXTRA_DIST += \
 	Documentation/howto/ipsec.rst \
 	Documentation/howto/native.rst \
 	Documentation/howto/packages.rst \
+	Documentation/howto/virtual-machines.rst \
 	Documentation/internals/guests.rst \
 	Documentation/internals/message.rst \
 	Documentation/internals/one-host.rst \
