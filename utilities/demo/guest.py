@@ -213,7 +213,7 @@ class Guest:
         with open(self.path('commands'), 'a', encoding='utf-8') as log:
             print(f'$ {command}', file=log, flush=True)
             try:
-                shell.write(f'({command})')
+                shell.write(command)
                 while not (line := shell.read(deadline)).startswith('@@ '):
                     lines.append(line)
                     print(line, file=log, flush=True)

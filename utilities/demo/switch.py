@@ -12,7 +12,8 @@ from typing import Any, Callable, NoReturn, Optional, Sequence, TypeVar
 
 from cache import Failure, output
 
-TIMEOUT_S = 120                 # Generous: emulated guests share processors.
+# Generous, since emulated guests share the processors.
+TIMEOUT_S = int(os.environ.get('PVRDMA_VMS_TIMEOUT', '120'))
 INSIDE = 'PVRDMA_VMS_INSIDE'
 
 T = TypeVar('T')
