@@ -61,7 +61,8 @@ def udaddy(bed):
 @case('ipv6', 'rping over IPv6')
 def ipv6(bed):
     for guest in bed.guests('abc'):
-        guest.wait_until('ip -6 address show dev eth0 -tentative | grep fe80')
+        guest.wait_until('ip address show dev eth0 | grep fe80 '
+                         '| grep -v tentative')
     everywhere(bed, f'rping -s -C {N_PINGS} -a ::',
                lambda port, scope: f'rping -c -V -v -C {N_PINGS} '
                f'-a fe80::5054:ff:fe00:{port.number:x}{scope}', expect_pings)
