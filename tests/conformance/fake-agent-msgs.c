@@ -551,6 +551,13 @@ fake_handle(struct fake_agent *agent, struct fake_session *s,
     case PORT_MSG_RESOLVE:
         fake_handle_resolve(agent, s, (const void *) hdr);
         break;
+    case PORT_MSG_CM_LISTEN: {
+        struct port_msg_hdr reply;
+
+        port_msg_init(&reply, hdr->type, sizeof reply, hdr->xid);
+        fake_session_send(s, &reply, sizeof reply, NULL, 0);
+        break;
+    }
     default:
         break;
     }
