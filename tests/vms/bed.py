@@ -61,7 +61,8 @@ def path_between(one, other):
 def expect_path(port, peer):
     """Checks that pvrdma/show has RC QPs of 'port' to 'peer', all of them on
     the path that their hosts call for."""
-    paths = {qp.get('path') for qp in port.qps()
+    paths = {qp.get('path', '').removesuffix(' (relayed)')
+             for qp in port.qps()
              if qp['type'] == 'RC' and qp['state'] == 'RTS'
              and qp.get('peer_gid') == f'::ffff:{peer.ip}'}
     expect(paths == {path_between(port, peer)},
