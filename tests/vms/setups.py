@@ -6,6 +6,7 @@ import re
 import programs
 import storage
 from bed import LONG, case, expect
+from guest import MEMORY
 from switch import wait_for
 
 
@@ -44,11 +45,15 @@ def replaced(arguments, old, new):
 
 @case('unshared', 'RAM that is not shared is reported')
 def unshared(bed):
-    guest = bed.unbooted('c')
-    offset = len(guest.log('device'))
-    guest.start_qemu(replaced(guest.device_arguments(), 'M,share=on',
-                              'M,share=off'))
-    wait_logged(guest, offset, 'share=on')
+    """QEMU sends a descriptor for a private memfd, and none for plain RAM."""
+    for backend in 'memfd', 'ram':
+        guest = bed.unbooted('c')
+        offset = len(guest.log('device'))
+        guest.start_qemu(replaced(
+            guest.device_arguments(),
+            f'memfd,id=pvrdma-ram,size={MEMORY},share=on',
+            f'{backend},id=pvrdma-ram,size={MEMORY},share=off'))
+        wait_logged(guest, offset, 'share=on')
 
 
 @case('mac', 'a wrong MAC is reported')

@@ -72,14 +72,21 @@ static void
 publish_caps(struct vm_device *dev)
 {
     uint64_t addr = dev->shared_addr;
+    struct abi_shared guest_shared;
 
     if (dev->active) {
         vm_device_reset(dev);
         dev->shared_addr = addr;
     }
+
+    /* QEMU also sends the file of RAM that it maps privately.  That file lacks
+     * the version that the driver has just stored. */
     if (!guest_memory_write(&dev->memory.bus,
                             addr + offsetof(struct abi_shared, caps),
-                            &dev->caps, sizeof dev->caps)) {
+                            &dev->caps, sizeof dev->caps)
+        || !guest_memory_read(&dev->memory.bus, addr, &guest_shared,
+                              sizeof guest_shared)
+        || !guest_shared.driver_version) {
         vm_device_log(dev, "the guest's memory at %#"PRIx64" is not shared; "
                       "give QEMU -object memory-backend-memfd,share=on and "
                       "-machine memory-backend, as --print qemu shows", addr);
