@@ -12,11 +12,13 @@ import collections
 import contextlib
 import os
 import re
+import select
+import signal
 from pathlib import Path
 
 from cache import Failure
 from guest import Guest
-from switch import Port, spawn
+from switch import TIMEOUT_S, Port, spawn
 
 SANDBOX = ('--hosts', '2', '--ports', 'p1,p2,p3')
 GUEST_PORTS = {'a': Port('h1p1', 1, 'h1'), 'b': Port('h1p2', 2, 'h1'),
@@ -52,6 +54,19 @@ def sandbox():
 def need_namespaces():
     if not (sandbox() / 'fabric').read_text():
         raise Skip('no network namespaces')
+
+
+def end_daemon(port, name, signal_number):
+    """Ends a daemon of the port's host.  Returns its start script."""
+    host = sandbox() / port.host
+    pidfd = os.pidfd_open(int((host / f'{name}.pid').read_text()))
+    try:
+        signal.pidfd_send_signal(pidfd, signal_number)
+        expect(select.select([pidfd], [], [], TIMEOUT_S)[0],
+               f'{name} does not end')
+    finally:
+        os.close(pidfd)
+    return host / f'{name}.start'
 
 
 def path_between(one, other):

@@ -7,27 +7,24 @@ import signal
 
 import programs
 import storage
-from bed import (LONG, PROCESS_PORTS, Skip, case, expect, need_namespaces,
-                 sandbox)
-from switch import spawn, wait_for
+from bed import (LONG, PROCESS_PORTS, Skip, case, end_daemon, expect,
+                 need_namespaces)
+from switch import spawn
 
 
 def restart_switch(bed, port, datapath):
     """The sandbox's ovs-vswitchd makes every interface a dummy.  With the
     datapath "netdev" this starts one that opens real interfaces."""
-    host = sandbox() / port.host
-    pid = int((host / 'ovs-vswitchd.pid').read_text())
-    os.kill(pid, signal.SIGTERM)
-    wait_for('the end of ovs-vswitchd',
-             lambda: not os.path.exists(f'/proc/{pid}'))
-    script = (host / 'ovs-vswitchd.start').read_text()
+    script = end_daemon(port, 'ovs-vswitchd', signal.SIGTERM).read_text()
     if datapath == 'netdev':
         script = script.replace("'--enable-dummy=override'", '')
     port.tool('ovs-vsctl', '--no-wait', 'set', 'Bridge', 'dvs0',
               f'datapath_type={datapath}')
     spawn(['sh', '-c', script], bed.site.directory / 'restarted-switch.err')
+
+    # ovs-vsctl returns when ovs-vswitchd has applied the change.
     port.tool('ovs-vsctl', 'set', 'Bridge', 'dvs0',
-              f'external_ids:restarted={pid}')
+              f'external_ids:datapath={datapath}')
 
 
 @contextlib.contextmanager

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Tests in which a part fails, or goes away, under traffic."""
-import os
 import signal
 import time
 from pathlib import Path
@@ -9,24 +8,20 @@ from pathlib import Path
 import programs
 import storage
 import workloads
-from bed import case, expect, expect_path, need_namespaces, sandbox
+from bed import case, end_daemon, expect, expect_path, need_namespaces
 from cache import Failure, output
 from switch import spawn, wait_for
+from workloads import NQN, NVMET
 
 
 def restart_agent(bed, guest, traffic):
     """Kills the agent of the guest's host, lets the traffic go on without it,
     and starts another."""
-    host = sandbox() / guest.port.host
-    pid = int((host / 'ovs-pvrdmad.pid').read_text())
-    os.kill(pid, signal.SIGKILL)
+    script = end_daemon(guest.port, 'ovs-pvrdmad', signal.SIGKILL)
     try:
         traffic.wait_rounds(1)
     finally:
-        wait_for('the end of the agent',
-                 lambda: not os.path.exists(f'/proc/{pid}'))
-        spawn([str(host / 'ovs-pvrdmad.start')],
-              bed.site.directory / 'restarted-agent.err')
+        spawn([str(script)], bed.site.directory / 'restarted-agent.err')
 
     def is_back():
         try:
@@ -90,6 +85,11 @@ def rmmod(bed):
         expect_reclaimed(target, 0)
         guest.wait_until('dmesg | grep -q "nvme0: Reconnecting"')
         target.run('modprobe vmw_pvrdma')
+        target.gid_index()
+
+        # The target's listener went with the device.
+        target.run(f'cd {NVMET}/ports/1/subsystems; rm {NQN}; '
+                   f'ln -s {NVMET}/subsystems/{NQN} .')
         traffic.finish()
 
 

@@ -12,19 +12,17 @@ from xml.etree import ElementTree
 
 import programs
 import storage
-from bed import LONG, Skip, case, expect
+from bed import LONG, Skip, case, expect, need_namespaces
 from cache import Failure
 from guest import MEMORY, Channel
 from image import KERNEL_OPTIONS
 
 QEMU_NAMESPACE = 'http://libvirt.org/schemas/domain/qemu/1.0'
-QEMU_CONF = '''user = "+0"
-group = "+0"
-dynamic_ownership = 0
-security_driver = "none"
+
+# As user 0, libvirt wants the accounts and cgroups of a system installation.
+UNPRIVILEGED = ('unshare', '--map-user=65534', '--map-group=65534')
+QEMU_CONF = '''security_driver = "none"
 stdio_handler = "file"
-namespaces = []
-cgroup_controllers = []
 '''
 
 
@@ -65,6 +63,7 @@ def domain(guest, emulator):
 def libvirt(bed):
     if not shutil.which('virsh'):
         raise Skip('no libvirt')
+    need_namespaces()
     peer, = bed.guests('a')
     guest = bed.unbooted('b')
     state = bed.site.directory / 'libvirt'
@@ -77,8 +76,8 @@ def libvirt(bed):
     (state / 'guest.xml').write_bytes(domain(guest, emulator))
 
     def virsh(*words):
-        return guest.port.tool('virsh', '-c', f'qemu:///embed?root={state}',
-                               *words)
+        return guest.port.tool(*UNPRIVILEGED, 'env', f'HOME={state}', 'virsh',
+                               '-c', f'qemu:///embed?root={state}', *words)
 
     virsh('create', '--paused', str(state / 'guest.xml'))
     try:

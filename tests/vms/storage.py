@@ -80,8 +80,8 @@ class Traffic:
 def nfs(bed):
     server, *clients = bed.guests('abc')
     server.run('modprobe -a rpcrdma nfsd; mkdir -p /var/lib/nfs/v4recovery '
-               '/export; touch /var/lib/nfs/etab; mount -t tmpfs x /export; '
-               'mount -t nfsd x /proc/fs/nfsd')
+               '/export; touch /var/lib/nfs/etab /etc/exports; '
+               'mount -t tmpfs x /export; mount -t nfsd x /proc/fs/nfsd')
     server.run('exportfs -o rw,fsid=0,insecure,no_root_squash '
                '10.0.0.0/24:/export; rpc.mountd -N 3; cd /proc/fs/nfsd; '
                'echo -3 >versions; echo 10 >nfsv4gracetime; '

@@ -7,6 +7,7 @@ A guest writes these files, behind its name, into the directory of its Site:
 """
 import dataclasses
 import json
+import re
 import shlex
 import socket
 import subprocess
@@ -20,6 +21,7 @@ from lan import Lan
 from switch import TIMEOUT_S, Port, spawn, wait_for
 
 MEMORY = '512M'
+ROUTINE = re.compile('waiting for connection|Could not enable error recovery')
 
 
 class Site:
@@ -200,7 +202,8 @@ class Guest:
     def last_words(self) -> str:
         return '\n'.join(f'{self.name}.{suffix}: {line}'
                          for suffix in ('device', 'qemu', 'console')
-                         for line in self.log(suffix).splitlines()[-8:])
+                         for line in self.log(suffix).splitlines()[-8:]
+                         if not ROUTINE.search(line))
 
     # --- Commands ---
 
