@@ -61,7 +61,7 @@ def companion(bed):
         for guest in a, b:
             guest.wait_ready()
         b.wait_until(f'ping -c 1 -W 2 {a.port.ip}')
-        expect(a.port.mac in b.run(f'ip neighbour show {a.port.ip}'),
+        expect(a.port.mac in b.run(f'ip neigh show {a.port.ip}'),
                'b has another MAC for a')
         programs.pingpong(a, b, 'rc', '-e')
         programs.rping(a, b)

@@ -21,6 +21,12 @@ QEMU_NAMESPACE = 'http://libvirt.org/schemas/domain/qemu/1.0'
 
 # As user 0, libvirt wants the accounts and cgroups of a system installation.
 UNPRIVILEGED = ('unshare', '--map-user=65534', '--map-group=65534')
+
+# libvirt has QEMU load all modules.  The cache's QEMU then finds those of the
+# machine's older one, and aborts.
+WITHOUT_MODULES = ('unshare', '--mount', 'sh', '-c',
+                   'test ! -d "$0" || mount -t tmpfs none "$0"; exec "$@"',
+                   '/usr/lib/x86_64-linux-gnu/qemu')
 QEMU_CONF = '''security_driver = "none"
 stdio_handler = "file"
 '''
@@ -76,8 +82,11 @@ def libvirt(bed):
     (state / 'guest.xml').write_bytes(domain(guest, emulator))
 
     def virsh(*words):
-        return guest.port.tool(*UNPRIVILEGED, 'env', f'HOME={state}', 'virsh',
-                               '-c', f'qemu:///embed?root={state}', *words)
+        is_cached = len(bed.site.image.qemu) > 1
+        return guest.port.tool(
+            *(WITHOUT_MODULES if is_cached else ()), *UNPRIVILEGED, 'env',
+            f'HOME={state}', 'virsh', '-c', f'qemu:///embed?root={state}',
+            *words)
 
     virsh('create', '--paused', str(state / 'guest.xml'))
     try:

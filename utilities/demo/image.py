@@ -27,7 +27,7 @@ NFS_PACKAGES = ('nfs-kernel-server', 'libwrap0')
 NFS_FILES = ('usr/sbin/exportfs', 'usr/sbin/rpc.mountd',
              LIBRARIES + '/libwrap.so.0')
 PROGRAMS = {
-    'iproute2': 'ip rdma',
+    'iproute2': 'rdma',
     'ibverbs-utils': 'ibv_devinfo ibv_rc_pingpong ibv_ud_pingpong '
                      'ibv_srq_pingpong',
     'rdmacm-utils': 'rping ucmatose udaddy',
