@@ -155,6 +155,16 @@ tests_bench_shm_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
 tests_bench_shm_path_LDADD = $(HCA_ENDS_LDADD)
 tests_bench_shm_path_SOURCES = tests/bench/shm-path.c
 
+# What the PVRDMA device costs; run by tests/bench/vm.
+noinst_PROGRAMS += tests/bench/vm-path
+EXTRA_DIST += tests/bench/vm
+tests_bench_vm_path_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
+tests_bench_vm_path_CFLAGS = $(AM_CFLAGS)
+tests_bench_vm_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
+tests_bench_vm_path_LDADD = tests/libvmdriver.la tests/libstandin.la \
+	libpvrdma-vm.la libpvrdma.la
+tests_bench_vm_path_SOURCES = tests/bench/vm-path.c
+
 # What QPs and regions cost with peers; run by tests/bench/resources.
 noinst_PROGRAMS += tests/bench/make-resources
 EXTRA_DIST += tests/bench/resources
