@@ -27,6 +27,7 @@ EXTRA_DIST += \
 	Documentation/topics/design.rst \
 	Documentation/topics/speed.rst \
 	Documentation/topics/trust.rst \
+	Documentation/topics/vm-device.rst \
 	NEWS \
 	README.rst \
 	boot.sh \
