@@ -93,12 +93,12 @@ def rmmod(bed):
         traffic.finish()
 
 
-@case('reboot', 'a reset of the guest under traffic')
+@case('reboot', 'a reboot of the guest under traffic')
 def reboot(bed):
     victim, peer = bed.guests('ca')
     n_qps = len(victim.port.qps())
     job = programs.start_stream(victim, peer)[1]
-    victim.qmp('system_reset')
+    victim.channels['shell'].write('reboot -f')
     expect_error(job)
     expect_reclaimed(victim, n_qps)
     victim.wait_ready()
