@@ -10,17 +10,24 @@
 #include "frontend/vm/vm-private.h"
 #include "verbs/srq.h"
 
+/* A ring that has failed is reported once.  From then on it yields receives
+ * that no byte fits into, so that a sender gets an error instead of endless
+ * RNR NAKs. */
 static bool
 pull(struct srq *core, struct rwqe *wqe)
 {
     struct vm_srq *srq = core->aux;
-    int n = vm_wqe_pull_recv(&srq->ring, srq->max_sge, wqe);
+    int n = srq->broken ? RING_BROKEN
+                        : vm_wqe_pull_recv(&srq->ring, srq->max_sge, wqe);
 
-    if (n == RING_BROKEN && !srq->broken) {
-        srq->broken = true;
-        srq_failed(core);
+    if (n == RING_BROKEN) {
+        if (!srq->broken) {
+            srq->broken = true;
+            srq_failed(core);
+        }
+        *wqe = (struct rwqe) { .n_sge = UINT32_MAX };
     }
-    return n > 0;
+    return n != 0;
 }
 
 static uint32_t
