@@ -65,7 +65,9 @@ poll_qp(struct vm_qp *qp)
     if (atomic_load_explicit(&qp->broken, memory_order_relaxed)) {
         return false;
     }
-    if (state >= QPS_RTS && vm_ring_count(&qp->sq, true)) {
+    /* QEMU may unmap a ring for a moment, which must not fail an idle QP. */
+    if (state >= QPS_RTS && vm_ring_count(&qp->sq, true)
+        && vm_ring_indices(&qp->sq)) {
         qp_doorbell(qp->core);
     }
     if (rq_is_awaited(qp->core) && vm_ring_count(&qp->rq, true) > 0) {
