@@ -168,8 +168,8 @@ test_revoked_channel_fails_outstanding(void)
     REQUIRE(conf_expect(p.a, 8, WC_WR_FLUSH_ERR));
     /* Connected anew they get a new channel. */
     struct qp_attr reset = { .state = QPS_RESET };
-    REQUIRE(!qp_modify(p.qa, &reset, QP_STATE));
-    REQUIRE(!qp_modify(p.qb, &reset, QP_STATE));
+    REQUIRE(!conf_modify(p.qa, &reset, QP_STATE));
+    REQUIRE(!conf_modify(p.qb, &reset, QP_STATE));
     REQUIRE(conf_connect(p.qa, 1, p.qb->qpn, NULL));
     REQUIRE(conf_connect(p.qb, 0, p.qa->qpn, NULL));
     REQUIRE(conf_roundtrip(&p));
@@ -254,7 +254,7 @@ test_notices_to_a_busy_agent(void)
     usleep(20000);
     pthread_mutex_lock(&conf_agent->mutex);
     for (int i = 0; i < N; i++) {
-        qp_modify(qps[i], &reset, QP_STATE);
+        conf_modify(qps[i], &reset, QP_STATE);
     }
     usleep(20000);
     pthread_mutex_unlock(&conf_agent->mutex);
@@ -382,11 +382,13 @@ test_target_comes_late(void)
 static void
 test_idle_leases_go_back(void)
 {
+    struct conf_opts opts = conf_default_opts();
     struct conf_ep *ep = conf_ep_open(0, 4096);
     REQUIRE(ep != NULL);
+    opts.max_send_wr = opts.max_recv_wr = opts.max_sge = 1;
     for (int round = 0; round < 2; round++) {
         for (int i = 0; i < 3 * LEASE_MAX_QPNS; i++) {
-            REQUIRE(conf_qp_create(ep, NULL) != NULL);
+            REQUIRE(conf_qp_create(ep, &opts) != NULL);
         }
         pthread_mutex_lock(&ep->device->mutex);
         uint32_t most = ep->device->quotas[PORT_LEASE_QP].granted;

@@ -6,23 +6,17 @@ if HAVE_CUNIT
 CONFORMANCE_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 
 # What stands in for the world in more than one program: an agent, a libibverbs
-# without a device, and a test device with its guest (see devfe.h).
+# without a device, and virtual machines (see conf-vm.h).
 noinst_LTLIBRARIES += tests/libstandin.la
 tests_libstandin_la_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
 tests_libstandin_la_CFLAGS = $(AM_CFLAGS)
+tests_libstandin_la_LIBADD = tests/libvmdriver.la libpvrdma-vm.la
 tests_libstandin_la_SOURCES = \
 	tests/conformance/conf-io.c \
+	tests/conformance/conf-vm.c \
+	tests/conformance/conf-vm.h \
 	tests/conformance/conf.c \
 	tests/conformance/conf.h \
-	tests/conformance/devfe-abi.h \
-	tests/conformance/devfe-cmd.c \
-	tests/conformance/devfe-dev.c \
-	tests/conformance/devfe-dev.h \
-	tests/conformance/devfe-post.c \
-	tests/conformance/devfe-private.h \
-	tests/conformance/devfe-queue.c \
-	tests/conformance/devfe.c \
-	tests/conformance/devfe.h \
 	tests/conformance/ends-main.c \
 	tests/conformance/ends-main.h \
 	tests/conformance/fake-agent-channels.c \
@@ -41,7 +35,9 @@ tests_libstandin_la_SOURCES = \
 	tests/fake-ibverbs/post.c \
 	tests/fake-ibverbs/faults.c \
 	tests/fake-ibverbs/fake.h \
-	tests/fake-ibverbs/objects.c
+	tests/fake-ibverbs/objects.c \
+	tests/support/vm-host.c \
+	tests/support/vm-host.h
 
 CONFORMANCE_SOURCES = \
 	lib/transport/dummy.c \
@@ -55,7 +51,6 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/control.c \
 	tests/conformance/cq.c \
 	tests/conformance/data.c \
-	tests/conformance/devfe-hostile.c \
 	tests/conformance/errors.c \
 	tests/conformance/export.c \
 	tests/conformance/events.c \
@@ -100,7 +95,14 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/ud-errors.c \
 	tests/conformance/ud-native.c \
 	tests/conformance/ud.c \
-	tests/conformance/ud.h
+	tests/conformance/ud.h \
+	tests/conformance/vm-arena.c \
+	tests/conformance/vm-arena.h \
+	tests/conformance/vm-commands.c \
+	tests/conformance/vm-events.c \
+	tests/conformance/vm-memory.c \
+	tests/conformance/vm-protocol.c \
+	tests/conformance/vm-rings.c
 CONFORMANCE_WRAP = -Wl,--wrap=memcpy_lane_open
 CONFORMANCE_LDADD = tests/libstandin.la libpvrdma.la -lcunit
 

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "conformance/conf.h"
-#include "conformance/devfe.h"
+#include "conformance/conf-vm.h"
 #include "verbs/srq.h"
 
 struct sge
@@ -66,8 +66,8 @@ conf_post(struct qp *qp, const struct conf_wr *wr)
 {
     struct conf_ep *ep = conf_ep_of(qp);
 
-    if (ep && ep->fe) {
-        return devfe_post(ep->fe, qp, wr);
+    if (ep && ep->vm) {
+        return conf_vm_post(ep->vm, qp, wr);
     }
     qp_lock(qp);
     struct swqe *wqe = sq_next(qp);
@@ -107,8 +107,8 @@ conf_post_recv(struct qp *qp, uint64_t wr_id, const struct sge *sge,
         return EINVAL;          /* As the front end has it. */
     }
     struct conf_ep *ep = conf_ep_of(qp);
-    if (ep && ep->fe) {
-        return devfe_post_recv(ep->fe, qp, wr_id, sge, n_sge);
+    if (ep && ep->vm) {
+        return conf_vm_post_recv(ep->vm, qp, wr_id, sge, n_sge);
     }
     int error = post_to(qp->rq, wr_id, sge, n_sge);
     if (!error) {
@@ -124,8 +124,8 @@ conf_srq(struct conf_ep *ep, uint32_t max_wr, uint32_t max_sge)
 {
     struct srq *srq = NULL;
 
-    if (ep->fe) {
-        return devfe_srq_create(ep->fe, max_wr, max_sge);
+    if (ep->vm) {
+        return conf_vm_create_srq(ep->vm, max_wr, max_sge);
     }
     srq_create(ep->pd, max_wr, max_sge, ep, &srq);
     return srq;
@@ -134,21 +134,21 @@ conf_srq(struct conf_ep *ep, uint32_t max_wr, uint32_t max_sge)
 int
 conf_srq_arm(struct conf_ep *ep, struct srq *srq, uint32_t limit)
 {
-    return ep->fe ? devfe_srq_arm(ep->fe, srq, limit)
+    return ep->vm ? conf_vm_arm_srq(ep->vm, srq, limit)
                   : srq_arm_limit(srq, limit);
 }
 
 int
 conf_srq_destroy(struct conf_ep *ep, struct srq *srq)
 {
-    return ep->fe ? devfe_srq_destroy(ep->fe, srq) : srq_destroy(srq);
+    return ep->vm ? conf_vm_destroy(ep->vm, srq) : srq_destroy(srq);
 }
 
 int
 conf_post_srq(struct conf_ep *ep, struct srq *srq, uint64_t wr_id,
               const struct sge *sge, uint32_t n_sge)
 {
-    return ep->fe ? devfe_post_srq(ep->fe, srq, wr_id, sge, n_sge)
+    return ep->vm ? conf_vm_post_recv(ep->vm, srq, wr_id, sge, n_sge)
                   : post_to(&srq->rq, wr_id, sge, n_sge);
 }
 
@@ -182,17 +182,14 @@ conf_recv(struct qp *qp, uint64_t wr_id, void *p, size_t size)
 int
 conf_poll(struct conf_ep *ep, struct cq *cq, int n, struct wc *wc)
 {
-    return ep->fe ? devfe_poll(ep->fe, cq, n, wc) : cq_poll(cq, n, wc);
+    return ep->vm ? conf_vm_poll(ep->vm, cq, n, wc) : cq_poll(cq, n, wc);
 }
 
 int
 conf_arm(struct conf_ep *ep, struct cq *cq, bool solicited_only)
 {
-    if (ep->fe) {
-        devfe_arm(ep->fe, cq, solicited_only);
-        return 0;
-    }
-    return cq_arm(cq, solicited_only);
+    return ep->vm ? conf_vm_arm(ep->vm, cq, solicited_only)
+                  : cq_arm(cq, solicited_only);
 }
 
 /* Polls all endpoints once. */
@@ -375,13 +372,18 @@ conf_shared(size_t size)
     return p == MAP_FAILED ? NULL : p;
 }
 
-/* Runs 'run' in a process of its own, which exits with what it returns. */
+/* Runs 'run' in a process of its own, which exits with what it returns.  Its
+ * endpoints are never VMs, so that VMs meet process ports. */
 pid_t
 conf_fork(int (*run)(void *), void *aux)
 {
     fflush(NULL);
     pid_t pid = fork();
     if (!pid) {
+        struct conf_mode mode = *conf_mode;
+
+        mode.vm = mode.polled = false;
+        conf_mode = &mode;
         memset(conf_eps, 0, sizeof conf_eps);   /* Not the child's. */
         _exit(run(aux));
     }

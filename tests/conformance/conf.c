@@ -2,7 +2,7 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 #include "conformance/conf.h"
-#include "conformance/devfe.h"
+#include "conformance/conf-vm.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -54,8 +54,9 @@ conf_default_opts(void)
     };
 }
 
-static void
-ep_event(void *aux, enum device_event event, void *object)
+/* Counts an asynchronous event of the endpoint 'aux'. */
+void
+conf_note_event(void *aux, enum device_event event, void *object)
 {
     struct conf_ep *ep = aux;
     atomic_store(&ep->async_object, object);
@@ -74,48 +75,17 @@ ep_cq_event(struct cq *cq)
 #define EP_ACCESS (ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE \
                    | ACCESS_REMOTE_READ)
 
-static const struct device_ops ep_device_ops = { .event = ep_event };
+static const struct device_ops ep_device_ops = { .event = conf_note_event };
 static const struct cq_ops ep_cq_ops = { .event = ep_cq_event };
-
-/* A guest's interrupts. */
-
-static void
-guest_command(void *aux)
-{
-    (void) aux;                 /* Whoever waits for it looks. */
-}
-
-static void
-guest_completion(void *aux)
-{
-    struct conf_ep *ep = aux;
-    atomic_fetch_add(&ep->n_events, 1);
-}
-
-static void
-guest_event(void *aux, int event, void *object)
-{
-    ep_event(aux, event, object);
-}
-
-static const struct devfe_irq_ops ep_irq_ops = {
-    .command = guest_command,
-    .completion = guest_completion,
-    .event = guest_event,
-};
 
 /* Opens the device, PD, CQ and buffer of 'ep', a guest. */
 static int
 open_guest(struct conf_ep *ep)
 {
-    int error = devfe_open(fake_agent_dir(conf_agent, ep->port), ep->size,
-                           &ep_irq_ops, ep, &ep->fe);
+    int error = conf_vm_open(ep);
     if (!error) {
-        ep->device = devfe_dev_device(ep->fe->dev);
-        ep->pd = devfe_dev_pd(ep->fe->dev);
-        ep->buf = ep->fe->buf;
-        ep->cq = devfe_cq_create(ep->fe, CONF_QUEUE);
-        ep->mr = devfe_mr_create(ep->fe, ep->buf, ep->size, EP_ACCESS);
+        ep->cq = conf_vm_create_cq(ep->vm, CONF_QUEUE);
+        ep->mr = conf_vm_create_mr(ep->vm, ep->buf, ep->size, EP_ACCESS);
         error = ep->cq && ep->mr ? 0 : EIO;
     }
     return error;
@@ -158,7 +128,7 @@ conf_ep_open(unsigned int port, size_t size)
     conf_eps[i] = ep;
     ep->port = port;
     ep->size = size;
-    int error = conf_mode->device ? open_guest(ep) : open_here(ep);
+    int error = conf_mode->vm ? open_guest(ep) : open_here(ep);
     if (error) {
         fprintf(stderr, "conf_ep_open: %s\n", strerror(error));
         return NULL;
@@ -175,16 +145,8 @@ conf_ep_close(struct conf_ep *ep)
             conf_eps[i] = NULL;
         }
     }
-    if (ep->fe) {
-        for (size_t i = 0; i < ep->n_mws; i++) {
-            CU_ASSERT_EQUAL(mw_dealloc(ep->mws[i]), 0);
-        }
-        for (size_t i = 0; i < ep->n_mrs; i++) {
-            if (!ep->mrs[i]->aux) {
-                mr_dereg(ep->mrs[i]);   /* The case's own. */
-            }
-        }
-        devfe_close(ep->fe);    /* Which ends what is left. */
+    if (ep->vm) {
+        conf_vm_close(ep->vm);   /* Which ends what is left. */
         free(ep);
         return;
     }
@@ -248,8 +210,8 @@ conf_qp_create(struct conf_ep *ep, const struct conf_opts *opts_)
 
     if (ep->n_qps == CONF_MAX_QPS) {
         return NULL;
-    } else if (ep->fe) {
-        qp = devfe_qp_create(ep->fe, &init);
+    } else if (ep->vm) {
+        qp = conf_vm_create_qp(ep->vm, &ep->vm->pd, &init);
     } else {
         qp_create(ep->pd, &init, &qp);
     }
@@ -266,7 +228,7 @@ conf_qp_destroy(struct conf_ep *ep, struct qp *qp)
     for (size_t i = 0; i < ep->n_qps; i++) {
         if (ep->qps[i] == qp) {
             ep->qps[i] = ep->qps[--ep->n_qps];
-            int error = ep->fe ? devfe_qp_destroy(ep->fe, qp)
+            int error = ep->vm ? conf_vm_destroy(ep->vm, qp)
                                : qp_destroy(qp);
             CU_ASSERT_EQUAL(error, 0);
             return;
@@ -278,7 +240,7 @@ int
 conf_modify(struct qp *qp, const struct qp_attr *attr, uint32_t mask)
 {
     struct conf_ep *ep = conf_ep_of(qp);
-    return ep && ep->fe ? devfe_qp_modify(ep->fe, qp, attr, mask)
+    return ep && ep->vm ? conf_vm_modify(ep->vm, qp, attr, mask)
                         : qp_modify(qp, attr, mask);
 }
 
@@ -287,8 +249,12 @@ conf_modify(struct qp *qp, const struct qp_attr *attr, uint32_t mask)
 uint8_t
 conf_state(struct qp *qp)
 {
+    struct conf_ep *ep = conf_ep_of(qp);
     struct qp_attr attr;
 
+    if (ep && ep->vm) {
+        return conf_vm_state(ep->vm, qp);
+    }
     qp_query(qp, &attr);
     return attr.state;
 }
@@ -356,8 +322,8 @@ conf_mr(struct conf_ep *ep, void *base, size_t size, uint32_t access)
 
     if (ep->n_mrs == sizeof ep->mrs / sizeof ep->mrs[0]) {
         return NULL;
-    } else if (ep->fe) {
-        mr = devfe_mr_create(ep->fe, base, size, access);
+    } else if (ep->vm) {
+        mr = conf_vm_create_mr(ep->vm, base, size, access);
     } else {
         mr_reg(ep->pd, &extent, 1, (uintptr_t) base, access, 0, NULL, &mr);
     }
@@ -371,7 +337,7 @@ conf_mr(struct conf_ep *ep, void *base, size_t size, uint32_t access)
 int
 conf_mr_dereg(struct conf_ep *ep, struct mr *mr)
 {
-    int error = ep->fe ? devfe_mr_destroy(ep->fe, mr) : mr_dereg(mr);
+    int error = ep->vm ? conf_vm_destroy(ep->vm, mr) : mr_dereg(mr);
 
     for (size_t i = 0; !error && i < ep->n_mrs; i++) {
         if (ep->mrs[i] == mr) {
@@ -416,8 +382,8 @@ conf_cq(struct conf_ep *ep, uint32_t depth)
 
     if (ep->n_cqs == sizeof ep->cqs / sizeof ep->cqs[0]) {
         return NULL;
-    } else if (ep->fe) {
-        cq = devfe_cq_create(ep->fe, depth);
+    } else if (ep->vm) {
+        cq = conf_vm_create_cq(ep->vm, depth);
     } else {
         cq_create(ep->device, depth, &ep_cq_ops, ep, &cq);
     }

@@ -59,7 +59,8 @@ struct conf_mode {
     uint32_t delay_polls;
     uint32_t trickle;
     enum fake_streams streams;
-    bool device;                /* Each endpoint is a guest, see devfe.h. */
+    bool vm;                    /* Each endpoint is a VM, see conf-vm.h. */
+    bool polled;                /* The VMs' doorbells are polled. */
 };
 
 /* Where a case makes sense. */
@@ -72,22 +73,35 @@ enum conf_where {
     ON_DUMMY,                   /* The dummy without faults of its own. */
     IN_PROCESSES,               /* As NOT_LOSSY; forks. */
     IN_PROCESSES_ONCE,          /* As ON_MEMCPY; forks. */
-    ON_DEVICE,                  /* By the test device only. */
+    ON_VM,                      /* Between VMs over shared memory only. */
+    ON_ANY_VM,                  /* Between VMs only, on any path. */
     ON_HCA,                     /* By an HCA only. */
     NOWHERE,                    /* Not in this build. */
 
-    NOT_DEVICE = 1 << 4,        /* With one of the others: not by the test
-                                 * device, for the reason given there. */
-    NOT_HCA = 1 << 5,           /* The same for an HCA. */
+    NOT_HCA = 1 << 5,           /* With one of the others: not by an HCA. */
 };
 
 struct conf_case {
     const char *name;
     void (*run)(void);
     enum conf_where where;
+    const char *not_vm;         /* Why a VM cannot run it, or NULL. */
+    const char *not_polled;     /* The same for polled doorbells. */
 };
 
-#define CASE(FUNCTION, WHERE) { #FUNCTION, FUNCTION, WHERE }
+#define CASE(FUNCTION, WHERE) { #FUNCTION, FUNCTION, WHERE, NULL, NULL }
+#define CASE_NOT_VM(FUNCTION, WHERE, WHY) \
+    { #FUNCTION, FUNCTION, WHERE, WHY, NULL }
+#define CASE_NOT_POLLED(FUNCTION, WHERE, WHY) \
+    { #FUNCTION, FUNCTION, WHERE, NULL, WHY }
+
+/* Reasons that several cases have. */
+#define VM_NO_INLINE "the device has no inline data"
+#define VM_NO_UC "the device has no UC"
+#define VM_NO_RESIZE "the driver has no command that resizes a queue"
+#define VM_CALLS_CORE "it calls the core itself, which a guest cannot do"
+#define VM_HOLDS_LANE "it holds a lane, which the device needs"
+#define VM_ALWAYS_ARMED "a program's CQ counts as always armed"
 
 /* Arrays of cases, ended by an empty one. */
 extern const struct conf_case data_cases[], order_cases[], rnr_cases[],
@@ -108,7 +122,8 @@ extern const struct conf_case event_cases[];
 extern const struct conf_case rule_cases[];
 extern const struct conf_case ud_cases[], ud_error_cases[], mcast_cases[];
 extern const struct conf_case ud_native_cases[];
-extern const struct conf_case guest_cases[];
+extern const struct conf_case vm_command_cases[], vm_ring_cases[],
+    vm_protocol_cases[], vm_memory_cases[], vm_event_cases[];
 extern const struct conf_case export_cases[];
 extern const struct conf_case hca_cases[], hca_limit_cases[];
 extern const struct conf_case hca_pin_cases[], hca_key_cases[],
@@ -128,7 +143,7 @@ struct conf_ep {
     size_t size;
     unsigned int port;
     bool deaf;                  /* conf_wait() does not poll it. */
-    struct devfe *fe;           /* Its guest; NULL: it is this process. */
+    struct conf_vm *vm;         /* Its guest; NULL: it is this process. */
     _Atomic uint32_t n_events;  /* Of completion channels... */
     _Atomic uint32_t n_async;   /* ...and asynchronous ones. */
     _Atomic uint32_t last_async;        /* enum device_event. */
@@ -223,6 +238,7 @@ int conf_arm(struct conf_ep *, struct cq *, bool solicited_only);
 bool conf_pair_open(struct conf_pair *, const struct conf_opts *);
 bool conf_pair_more(const struct conf_pair *, struct conf_pair *,
                     const struct conf_opts *);
+void conf_note_event(void *ep, enum device_event, void *object);
 void conf_ep_close(struct conf_ep *);
 void conf_cleanup(void);
 

@@ -334,16 +334,17 @@ test_overrun_ignored(void)
 }
 
 const struct conf_case cq_cases[] = {
-    /* The core's own queue; the device has none in between. */
-    CASE(test_cq_keeps_times, NOT_HCA | ON_ALL | NOT_DEVICE),
-    CASE(test_overrun_ignored, NOT_LOSSY | NOT_DEVICE),
+    CASE_NOT_VM(test_cq_keeps_times, NOT_HCA | ON_ALL,
+                "the device has no timestamps"),
+    CASE_NOT_VM(test_overrun_ignored, NOT_LOSSY,
+                "the device has no CQ that ignores overruns"),
     CASE(test_event_after_arm, ON_ALL),
     CASE(test_no_wake_up_is_lost, ON_ALL),
-    CASE(test_unarmed_cq_is_silent, ON_ALL),
-    CASE(test_solicited_only, NOT_HCA | NOT_LOSSY),
+    CASE_NOT_POLLED(test_unarmed_cq_is_silent, ON_ALL, VM_ALWAYS_ARMED),
+    CASE_NOT_POLLED(test_solicited_only, NOT_HCA | NOT_LOSSY, VM_ALWAYS_ARMED),
     CASE(test_overflow_fails_the_qps, NOT_LOSSY),
-    /* The device has no such command. */
-    CASE(test_resize_keeps_completions, NOT_LOSSY | NOT_DEVICE),
-    CASE(test_no_completions_of_the_dead, NOT_LOSSY | NOT_DEVICE),
+    CASE_NOT_VM(test_resize_keeps_completions, NOT_LOSSY, VM_NO_RESIZE),
+    CASE_NOT_VM(test_no_completions_of_the_dead, NOT_LOSSY,
+                "the guest's driver removes these completions itself"),
     { 0 },
 };

@@ -333,12 +333,10 @@ const struct conf_case data_cases[] = {
     CASE(test_write_small_sizes, ON_ALL),
     CASE(test_send_edge_sizes, ON_ALL),
     CASE(test_write_edge_sizes, ON_ALL),
-    CASE(test_inline_all_sizes, ON_ALL),
+    CASE_NOT_VM(test_inline_all_sizes, ON_ALL, VM_NO_INLINE),
     CASE(test_send_several_pieces, NOT_LOSSY),
     CASE(test_immediate_arrives, ON_ALL),
-    /* Registers by itself, memory that a device would see elsewhere. */
-    CASE(test_write_across_extents, ON_MEMCPY | NOT_DEVICE),
-    /* Gives each endpoint numbers of its own. */
-    CASE(test_same_numbers_on_two_ports, ON_ALL | NOT_DEVICE),
+    CASE_NOT_VM(test_write_across_extents, ON_MEMCPY, VM_CALLS_CORE),
+    CASE_NOT_VM(test_same_numbers_on_two_ports, ON_ALL, VM_CALLS_CORE),
     { 0 },
 };

@@ -18,7 +18,7 @@ static int
 reset(struct qp *qp)
 {
     struct qp_attr attr = { .state = QPS_RESET };
-    return qp_modify(qp, &attr, QP_STATE);
+    return conf_modify(qp, &attr, QP_STATE);
 }
 
 /* Opens two endpoints whose QPs are connected, but b's is only in RTR. */
@@ -188,10 +188,11 @@ test_event_port_removed(void)
 
 const struct conf_case event_cases[] = {
     CASE(test_event_communication_established, ON_ALL),
-    CASE(test_event_communication_established_uc, NOT_LOSSY),
+    CASE_NOT_VM(test_event_communication_established_uc, NOT_LOSSY, VM_NO_UC),
     CASE(test_event_none_without_cause, ON_ALL),
     CASE(test_event_of_bad_request, NOT_LOSSY),
-    CASE(test_event_port_and_gids, ON_MEMCPY),
+    CASE_NOT_VM(test_event_port_and_gids, ON_MEMCPY,
+                "a guest has its own table of GIDs"),
     CASE(test_event_port_removed, ON_MEMCPY),
     { 0 },
 };

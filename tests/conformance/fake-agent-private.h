@@ -107,6 +107,7 @@ struct fake_agent {
     unsigned int n_resumed, n_resolves;
     unsigned int max_lanes;     /* Per channel. */
     bool native;                /* Port 0 is in native mode. */
+    unsigned int hw_version;    /* Of all ports. */
     bool refuse_leases;         /* As a port at its limits would. */
     unsigned int bound_gap_ms;  /* Between the BOUNDs of both ends. */
     uint64_t max_pinned;        /* Bytes, of each port. */

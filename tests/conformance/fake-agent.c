@@ -303,6 +303,7 @@ fake_agent_create(void)
     }
     pthread_mutex_init(&agent->mutex, NULL);
     agent->max_lanes = PORT_CHANNEL_MAX_LANES;
+    agent->hw_version = FAKE_HW_VERSION;
     agent->max_pinned = UINT64_MAX;
     list_init(&agent->sessions);
     list_init(&agent->channels);
@@ -337,6 +338,15 @@ fake_agent_gid(unsigned int port, uint8_t gid[16])
     gid[0] = 0xfe;
     gid[1] = 0x80;
     gid[15] = port + 1;
+}
+
+/* Gives all ports the VM hardware version 'hw_version'. */
+void
+fake_agent_set_hw_version(struct fake_agent *agent, unsigned int hw_version)
+{
+    pthread_mutex_lock(&agent->mutex);
+    agent->hw_version = hw_version;
+    pthread_mutex_unlock(&agent->mutex);
 }
 
 /* Tells all sessions that their port's attributes may have changed. */

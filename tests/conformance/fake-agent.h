@@ -31,6 +31,7 @@
 struct fake_agent;
 
 #define FAKE_AGENT_PORTS 4
+#define FAKE_HW_VERSION 18      /* Of the ports, unless it is changed. */
 #define FAKE_NATIVE_GID { 0xfe, 0x80, [8] = 2, [15] = 1 }
 
 /* What joins two endpoints. */
@@ -57,6 +58,7 @@ void fake_agent_set_port(struct fake_agent *, unsigned int port, bool up,
 void fake_agent_revoke_all(struct fake_agent *);
 void fake_agent_set_max_lanes(struct fake_agent *, unsigned int);
 void fake_agent_set_native(struct fake_agent *, bool);
+void fake_agent_set_hw_version(struct fake_agent *, unsigned int);
 void fake_agent_refuse_leases(struct fake_agent *, bool);
 void fake_agent_set_bound_gap(struct fake_agent *, unsigned int ms);
 void fake_agent_set_max_pinned(struct fake_agent *, uint64_t);

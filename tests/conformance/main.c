@@ -6,6 +6,8 @@
  *
  * usage: test-conformance [WORD]     only suites and cases with WORD in
  *                                    "MODE/SUITE/CASE"
+ *        test-conformance --not-vm   lists the cases that do not run through
+ *                                    the device of a VM, with the reasons
  *
  * Modes run in processes of their own, as many at once as there are
  * processors, unless one is all there is to run.
@@ -35,65 +37,79 @@ static const struct conf_mode modes[] = {
     { .name = "trickle", .dummy = true, .trickle = 20000 },
     { .name = "tcp", .streams = FAKE_TCP },
     { .name = "unix", .streams = FAKE_UNIX },
-    { .name = "devfe", .device = true },
+    { .name = "vm", .vm = true },
+    { .name = "vm-polled", .vm = true, .polled = true },
+    { .name = "vm-tcp", .vm = true, .streams = FAKE_TCP },
     { .name = "hca", .streams = FAKE_HCA },
 };
+
+#define VM_NO_WINDOWS "the device has no memory windows"
+#define VM_NO_HCA "a VM does not take path hca"
+#define VM_NO_LANES "it is about a program's threads that serve lanes"
 
 static const struct {
     const char *name;
     const struct conf_case *cases;
-    bool by_device;             /* Also through the test device. */
+    const char *not_vm;         /* Why a VM cannot run it, or NULL. */
     bool not_by_hca;            /* Datagrams do not go by an HCA, and moves
                                  * have cases of their own. */
 } suites[] = {
-    { "data", data_cases, .by_device = true },
-    { "order", order_cases, .by_device = true },
-    { "rnr", rnr_cases, .by_device = true },
-    { "access", access_cases, .by_device = true },
-    { "rd", rd_cases, .by_device = true },
-    { "srq", srq_cases, .by_device = true },
-    { "uc", uc_cases, .by_device = true },
-    { "mw", mw_cases, .by_device = true },
-    { "mw-rebind", mw_rebind_cases },
+    { "data", data_cases },
+    { "order", order_cases },
+    { "rnr", rnr_cases },
+    { "access", access_cases },
+    { "rd", rd_cases },
+    { "srq", srq_cases },
+    { "uc", uc_cases, .not_vm = VM_NO_UC },
+    { "mw", mw_cases, .not_vm = VM_NO_WINDOWS },
+    { "mw-rebind", mw_rebind_cases, .not_vm = VM_NO_WINDOWS },
     { "transitions", transition_cases },
-    { "sqd", sqd_cases, .by_device = true },
-    { "events", event_cases, .by_device = true },
-    { "rules", rule_cases, .by_device = true },
+    { "sqd", sqd_cases },
+    { "events", event_cases },
+    { "rules", rule_cases },
     { "ud", ud_cases, .not_by_hca = true },
     { "ud-errors", ud_error_cases, .not_by_hca = true },
-    { "ud-native", ud_native_cases, .not_by_hca = true },
-    { "mcast", mcast_cases, .not_by_hca = true },
-    { "state", state_cases, .by_device = true },
-    { "cq", cq_cases, .by_device = true },
+    { "ud-native", ud_native_cases, .not_by_hca = true, .not_vm = VM_NO_HCA },
+    { "mcast", mcast_cases, .not_by_hca = true,
+      .not_vm = "the device has no multicast attach" },
+    { "state", state_cases },
+    { "cq", cq_cases },
     { "peer", peer_cases },
     { "agent", agent_cases },
-    { "control", control_cases },
-    { "guest", guest_cases, .by_device = true },
-    { "export", export_cases, .not_by_hca = true },
-    { "pages", pages_cases },
-    { "bus", bus_cases },
+    { "control", control_cases, .not_vm = VM_CALLS_CORE },
+    { "vm-commands", vm_command_cases },
+    { "vm-rings", vm_ring_cases },
+    { "vm-protocol", vm_protocol_cases },
+    { "vm-memory", vm_memory_cases },
+    { "vm-events", vm_event_cases },
+    { "export", export_cases, .not_by_hca = true,
+      .not_vm = "the device has no migration" },
+    { "pages", pages_cases, .not_vm = VM_CALLS_CORE },
+    { "bus", bus_cases, .not_vm = VM_CALLS_CORE },
     { "threads", thread_cases },
-    { "lanes", lane_cases, .not_by_hca = true },
-    { "moves", move_cases, .not_by_hca = true },
-    { "moves-trouble", move_trouble_cases, .not_by_hca = true },
-    { "loop", loop_cases, .by_device = true },
-    { "manners", manners_cases },
+    { "lanes", lane_cases, .not_by_hca = true, .not_vm = VM_NO_LANES },
+    { "moves", move_cases, .not_by_hca = true, .not_vm = VM_NO_LANES },
+    { "moves-trouble", move_trouble_cases, .not_by_hca = true,
+      .not_vm = VM_NO_LANES },
+    { "loop", loop_cases },
+    { "manners", manners_cases,
+      .not_vm = "it is about a library in a program's process" },
     { "faults", fault_cases },
     { "partial", partial_cases },
     { "stream", stream_cases },
-    { "sleep", sleep_cases },
+    { "sleep", sleep_cases, .not_vm = VM_NO_LANES },
     { "path", path_cases },
-    { "path-hca", path_hca_cases },
-    { "path-back", path_back_cases },
+    { "path-hca", path_hca_cases, .not_vm = VM_NO_HCA },
+    { "path-back", path_back_cases, .not_vm = VM_NO_HCA },
     { "device", hca_cases },
     { "limits", hca_limit_cases },
     { "pins", hca_pin_cases },
     { "keys", hca_key_cases },
     { "ends", hca_error_cases },
     { "drivers", hca_driver_cases },
-    { "turns", turn_cases, .not_by_hca = true },
+    { "turns", turn_cases, .not_by_hca = true, .not_vm = VM_NO_LANES },
 #ifndef ONE_MAPPING                     /* It races by intent. */
-    { "hostile", hostile_cases },
+    { "hostile", hostile_cases, .not_vm = VM_CALLS_CORE },
 #endif
 };
 
@@ -140,6 +156,7 @@ set_up(void)
     atomic_store(&conf_dummy.trickle, conf_mode->trickle);
     fake_agent_set_streams(conf_agent, conf_mode->streams);
     fake_agent_set_native(conf_agent, false);
+    fake_agent_set_hw_version(conf_agent, FAKE_HW_VERSION);
     fake_agent_set_max_pinned(conf_agent, UINT64_MAX);
     fake_agent_set_translated(conf_agent, false);
     fake_agent_set_bound_gap(conf_agent, 0);
@@ -178,9 +195,12 @@ INIT(5)
 INIT(6)
 INIT(7)
 INIT(8)
+INIT(9)
+INIT(10)
 
 static int (*const inits[])(void) = { init_0, init_1, init_2, init_3, init_4,
-                                      init_5, init_6, init_7, init_8 };
+                                      init_5, init_6, init_7, init_8, init_9,
+                                      init_10 };
 _Static_assert(sizeof inits / sizeof inits[0] == N_MODES, "one each");
 
 /* Both ends are in one process: there is no device between two. */
@@ -190,24 +210,22 @@ is_for_hca(enum conf_where where)
     if (where & NOT_HCA) {
         return false;
     }
-    where &= ~NOT_DEVICE;
     return where == ON_ALL || where == NOT_LOSSY || where == ON_HCA;
 }
 
 static bool
-is_for(const struct conf_mode *mode, enum conf_where where, bool by_device)
+is_for(const struct conf_mode *mode, enum conf_where where)
 {
     if (where == NOWHERE) {
         return false;
     }
-    if (where == ON_DEVICE || mode->device) {
-        return mode->device && by_device && !(where & NOT_DEVICE)
-               && (where & ~NOT_HCA) != ON_DUMMY;
+    if (where == ON_VM || where == ON_ANY_VM) {
+        return mode->vm && (where == ON_ANY_VM || !mode->streams);
     }
     if (mode->streams == FAKE_HCA) {
         return is_for_hca(where);
     }
-    where &= ~(NOT_DEVICE | NOT_HCA);
+    where &= ~NOT_HCA;
 #if defined(ONE_MAPPING) || defined(__SANITIZE_THREAD__)
     if (where == IN_PROCESSES || where == IN_PROCESSES_ONCE) {
         return false;           /* ThreadSanitizer cannot follow a fork. */
@@ -223,6 +241,42 @@ is_for(const struct conf_mode *mode, enum conf_where where, bool by_device)
            || (where == IN_PROCESSES && !mode->drop_per_mille);
 }
 
+/* Returns why a VM, with 'polled' doorbells or trapped ones, cannot run 'c' of
+ * 'suite', or NULL if it can. */
+static const char *
+why_not_vm(size_t suite, const struct conf_case *c, bool polled)
+{
+    enum conf_where where = c->where & ~NOT_HCA;
+
+    return suites[suite].not_vm ? suites[suite].not_vm
+           : c->not_vm ? c->not_vm
+           : where == ON_HCA ? VM_NO_HCA
+           : where == ON_DUMMY ? "it needs the transport that injects faults"
+           : where == NOWHERE ? "it is not in this build"
+           : polled ? c->not_polled : NULL;
+}
+
+static void
+list_not_vm(void)
+{
+    unsigned int n_cases = 0, n_run = 0;
+
+    for (size_t suite = 0; suite < N_SUITES; suite++) {
+        for (const struct conf_case *c = suites[suite].cases; c->name; c++) {
+            const char *why = why_not_vm(suite, c, true);
+            bool runs = !why_not_vm(suite, c, false);
+
+            if (why) {
+                printf("%s/%s: %s%s\n", suites[suite].name, c->name,
+                       runs ? "with polled doorbells, " : "", why);
+            }
+            n_cases++;
+            n_run += runs;
+        }
+    }
+    printf("%u of %u cases run through the device.\n", n_run, n_cases);
+}
+
 /* Is 'c' of 'suite' to run in 'mode'?  'word' is the program's argument, or
  * NULL. */
 static bool
@@ -232,7 +286,8 @@ is_chosen(size_t mode, size_t suite, const struct conf_case *c,
     char name[400];
 
     if ((suites[suite].not_by_hca && modes[mode].streams == FAKE_HCA)
-        || !is_for(&modes[mode], c->where, suites[suite].by_device)) {
+        || (modes[mode].vm && why_not_vm(suite, c, modes[mode].polled))
+        || !is_for(&modes[mode], c->where)) {
         return false;
     }
     snprintf(name, sizeof name, "%s/%s/%s", modes[mode].name,
@@ -413,6 +468,10 @@ main(int argc, char *argv[])
     struct run runs[N_MODES];
     size_t n = 0;
 
+    if (word && !strcmp(word, "--not-vm")) {
+        list_not_vm();
+        return EXIT_SUCCESS;
+    }
     for (size_t mode = 0; mode < N_MODES; mode++) {
         if (is_wanted(modes[mode].name) && has_case(mode, word)) {
             runs[n++].mode = mode;

@@ -391,8 +391,7 @@ const struct conf_case order_cases[] = {
     CASE(test_ring_full_waits, NOT_LOSSY),
     CASE(test_pool_full_waits, NOT_LOSSY),
     CASE(test_both_directions_full, NOT_LOSSY),
-    /* Posts to the core's queues by itself. */
-    CASE(test_errors_with_both_rings_full, NOT_LOSSY | NOT_DEVICE),
+    CASE_NOT_VM(test_errors_with_both_rings_full, NOT_LOSSY, VM_CALLS_CORE),
     CASE(test_write_last_byte_is_last, SPINNER),
     { 0 },
 };

@@ -173,8 +173,7 @@ const struct conf_case rule_cases[] = {
     CASE(test_rule_rnr_retry_seven_is_for_ever, NOT_HCA | NOT_LOSSY),
     CASE(test_rule_nothing_needs_no_key, ON_ALL),
     CASE(test_rule_rights_at_registration, ON_MEMCPY),
-    /* The device has no such command. */
-    CASE(test_rule_cq_resize_under_traffic, ON_ALL | NOT_DEVICE),
+    CASE_NOT_VM(test_rule_cq_resize_under_traffic, ON_ALL, VM_NO_RESIZE),
     CASE(test_rule_check_before_posting, ON_MEMCPY),
     { 0 },
 };

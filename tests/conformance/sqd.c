@@ -19,7 +19,7 @@ static int
 set_state(struct qp *qp, enum qp_state state)
 {
     struct qp_attr attr = { .state = state };
-    return qp_modify(qp, &attr, QP_STATE);
+    return conf_modify(qp, &attr, QP_STATE);
 }
 
 /* To SQD, with the event wished for. */
@@ -27,7 +27,7 @@ static int
 drain(struct qp *qp)
 {
     struct qp_attr attr = { .state = QPS_SQD, .en_sqd_async_notify = true };
-    return qp_modify(qp, &attr, QP_STATE | QP_EN_SQD_ASYNC_NOTIFY);
+    return conf_modify(qp, &attr, QP_STATE | QP_EN_SQD_ASYNC_NOTIFY);
 }
 
 static bool
@@ -293,10 +293,10 @@ test_sqd_attributes_take_effect(void)
     REQUIRE(conf_pair_open(&p, &opts));
     REQUIRE(!set_state(p.qa, QPS_SQD));
     fake_agent_gid(2, attr.dgid);
-    REQUIRE(qp_modify(p.qa, &attr, QP_AV) == EINVAL);
+    REQUIRE(conf_modify(p.qa, &attr, QP_AV) == EINVAL);
     fake_agent_gid(1, attr.dgid);
-    REQUIRE(!qp_modify(p.qa, &attr, QP_AV | QP_RNR_RETRY));
-    REQUIRE(!qp_modify(p.qb, &attr, QP_MIN_RNR_TIMER));         /* In RTS. */
+    REQUIRE(!conf_modify(p.qa, &attr, QP_AV | QP_RNR_RETRY));
+    REQUIRE(!conf_modify(p.qb, &attr, QP_MIN_RNR_TIMER));       /* In RTS. */
     REQUIRE(!set_state(p.qa, QPS_RTS));
     REQUIRE(!conf_send(p.qa, 1, p.a->buf, 8));
     REQUIRE(conf_expect(p.a, 1, WC_RNR_RETRY_EXC_ERR));
@@ -310,7 +310,7 @@ test_rts_access_flags_take_effect(void)
     REQUIRE(conf_pair_open(&p, NULL));
     REQUIRE(!conf_write(p.qa, 1, p.a->buf, 8, p.b, p.b->buf));
     REQUIRE(conf_expect(p.a, 1, WC_SUCCESS));
-    REQUIRE(!qp_modify(p.qb, &attr, QP_ACCESS_FLAGS));
+    REQUIRE(!conf_modify(p.qb, &attr, QP_ACCESS_FLAGS));
     REQUIRE(!conf_write(p.qa, 2, p.a->buf, 8, p.b, p.b->buf));
     REQUIRE(conf_expect(p.a, 2, WC_REM_ACCESS_ERR));
 }
@@ -365,7 +365,7 @@ test_uc_local_error_is_sqe(void)
         REQUIRE(!conf_send(p.qb, 5, p.b->buf, 8));
         REQUIRE(conf_expect(p.b, 5, WC_SUCCESS));
         REQUIRE(conf_expect(p.a, 9, WC_SUCCESS));
-        REQUIRE(!qp_modify(p.qa, &attr, QP_STATE | QP_CUR_STATE));
+        REQUIRE(!conf_modify(p.qa, &attr, QP_STATE | QP_CUR_STATE));
         conf_fill(p.a->buf, 64, round);
         REQUIRE(!conf_recv(p.qb, 6, p.b->buf, 64));
         REQUIRE(!conf_send(p.qa, 7, p.a->buf, 64));
@@ -386,7 +386,8 @@ const struct conf_case sqd_cases[] = {
     CASE(test_sqd_held_requests_outlive_the_peer, NOT_LOSSY),
     CASE(test_sqd_attributes_take_effect, NOT_HCA | NOT_LOSSY),
     CASE(test_rts_access_flags_take_effect, NOT_LOSSY),
-    CASE(test_uc_sqd, ON_MEMCPY),       /* A stream may take it all at once. */
-    CASE(test_uc_local_error_is_sqe, NOT_LOSSY),
+    /* A stream may take it all at once. */
+    CASE_NOT_VM(test_uc_sqd, ON_MEMCPY, VM_NO_UC),
+    CASE_NOT_VM(test_uc_local_error_is_sqe, NOT_LOSSY, VM_NO_UC),
     { 0 },
 };

@@ -285,8 +285,7 @@ const struct conf_case srq_cases[] = {
     CASE(test_srq_long_messages, ON_ALL),
     CASE(test_srq_empty_waits, ON_ALL),
     CASE(test_srq_limit, ON_ALL),
-    /* The device has no such command. */
-    CASE(test_srq_resize, ON_ALL | NOT_DEVICE),
+    CASE_NOT_VM(test_srq_resize, ON_ALL, VM_NO_RESIZE),
     CASE(test_srq_one_qp_fails, NOT_LOSSY),
     CASE(test_send_with_invalidate_refused, NOT_LOSSY),
     { 0 },

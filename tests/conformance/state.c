@@ -36,7 +36,7 @@ qp_in(struct conf_ep *ep, enum qp_state state)
         ok = !conf_qp_rts(qp, &opts);
     }
     if (ok && (state == QPS_SQD || state == QPS_ERR)) {
-        ok = !qp_modify(qp, &attr, QP_STATE);
+        ok = !conf_modify(qp, &attr, QP_STATE);
     }
     return ok && conf_state(qp) == state ? qp : NULL;
 }
@@ -65,7 +65,7 @@ test_impossible_values(void)
         REQUIRE(qp != NULL);                                            \
         attr = good_attr(TO);                                           \
         attr.MEMBER = VALUE;                                            \
-        REQUIRE(qp_modify(qp, &attr, QP_STATE | (MASK)) == EINVAL);     \
+        REQUIRE(conf_modify(qp, &attr, QP_STATE | (MASK)) == EINVAL);   \
         conf_qp_destroy(ep, qp);                                        \
     } while (0)
     REFUSED(QPS_RESET, QPS_INIT, INIT_MASK, port, 2);
@@ -150,7 +150,7 @@ test_error_flushes_in_order(void)
         REQUIRE(!conf_post(p.qa, &(struct conf_wr) {
             .wr_id = i, .opcode = WR_SEND }));
     }
-    REQUIRE(!qp_modify(p.qa, &err, QP_STATE));
+    REQUIRE(!conf_modify(p.qa, &err, QP_STATE));
     for (uint32_t i = 0; i < 20; i++) {
         REQUIRE(conf_expect(p.a, i, WC_WR_FLUSH_ERR));
     }
@@ -376,17 +376,16 @@ test_reset_owes_no_answer(void)
 }
 
 const struct conf_case state_cases[] = {
-    /* With the lane held, which the device needs. */
-    CASE(test_reset_owes_no_answer, ON_MEMCPY | NOT_DEVICE),
+    CASE_NOT_VM(test_reset_owes_no_answer, ON_MEMCPY, VM_HOLDS_LANE),
     CASE(test_impossible_values, ON_MEMCPY),
     CASE(test_query_tells_attributes, ON_MEMCPY),
     CASE(test_post_in_wrong_state, ON_MEMCPY),
-    /* A guest has its ring besides. */
-    CASE(test_send_queue_full, ON_MEMCPY | NOT_DEVICE),
+    CASE_NOT_VM(test_send_queue_full, ON_MEMCPY,
+                "a guest's ring adds to the depth of the queue"),
     CASE(test_error_flushes_in_order, NOT_LOSSY),
     CASE(test_reset_and_reuse, NOT_LOSSY),
     CASE(test_destroy_under_traffic, NOT_LOSSY),
-    CASE(test_first_message_waits, NOT_LOSSY | NOT_HCA),
+    CASE_NOT_VM(test_first_message_waits, NOT_LOSSY | NOT_HCA, VM_NO_UC),
     CASE(test_first_message_comes_again, NOT_LOSSY | NOT_HCA),
     CASE(test_old_message_is_not_taken, NOT_LOSSY | NOT_HCA),
     CASE(test_old_ack_is_not_taken, NOT_LOSSY | NOT_HCA),

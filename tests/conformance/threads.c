@@ -42,7 +42,7 @@ crowd_main(void *crowd_)
             n++;
         }
         do {
-            int got = cq_poll(p->a->cq, 4, wc);
+            int got = conf_poll(p->a, p->a->cq, 4, wc);
             for (int i = 0; i < got; i++) {
                 if (wc[i].status || wc[i].wr_id >= N_THREADS * PER_THREAD
                     || atomic_fetch_add(&c->seen[wc[i].wr_id], 1)) {
@@ -324,7 +324,8 @@ test_tail_loss_beside_busy_neighbour(void)
 
 const struct conf_case thread_cases[] = {
     CASE(test_threads_share_qp_and_cq, NOT_LOSSY),
-    CASE(test_objects_come_and_go_beside_traffic, NOT_LOSSY),
+    CASE_NOT_VM(test_objects_come_and_go_beside_traffic, NOT_LOSSY,
+                VM_CALLS_CORE),
     CASE(test_many_qps_on_one_channel, ON_ALL),
     CASE(test_qps_take_turns, NOT_HCA | NOT_LOSSY),
     { 0 },

@@ -107,7 +107,7 @@ qp_in(struct conf_ep *ep, enum qp_type type, enum qp_state state)
     if (ok && state == QPS_SQE) {
         ok = fail_locally(ep, qp);
     } else if (ok && (state == QPS_SQD || state == QPS_ERR)) {
-        ok = !qp_modify(qp, &attr, QP_STATE);
+        ok = !conf_modify(qp, &attr, QP_STATE);
     }
     return ok && conf_state(qp) == state ? qp : NULL;
 }
@@ -129,7 +129,7 @@ goes(struct conf_ep *ep, enum qp_type type, enum qp_state from,
         return false;
     }
     fake_agent_gid(0, attr.dgid);
-    int error = qp_modify(qp, &attr, mask | QP_STATE);
+    int error = conf_modify(qp, &attr, mask | QP_STATE);
     bool right = error == (ok ? 0 : EINVAL)
                  && conf_state(qp) == (ok ? to : from);
     conf_qp_destroy(ep, qp);
@@ -187,7 +187,7 @@ test_transitions_check_current_state(void)
         struct qp_attr attr = { .state = QPS_RTS, .cur_state = current };
         struct qp *qp = qp_in(ep, QP_UC, QPS_SQE);
         REQUIRE(qp != NULL);
-        REQUIRE(qp_modify(qp, &attr, QP_STATE | QP_CUR_STATE)
+        REQUIRE(conf_modify(qp, &attr, QP_STATE | QP_CUR_STATE)
                 == (current == QPS_SQE ? 0 : EINVAL));
         conf_qp_destroy(ep, qp);
     }
@@ -222,7 +222,7 @@ test_transitions_give_rights(void)
 const struct conf_case transition_cases[] = {
     CASE(test_transitions_give_rights, ON_ALL),
     CASE(test_transitions_of_rc, ON_MEMCPY),
-    CASE(test_transitions_of_uc, ON_MEMCPY),
-    CASE(test_transitions_check_current_state, ON_MEMCPY),
+    CASE_NOT_VM(test_transitions_of_uc, ON_MEMCPY, VM_NO_UC),
+    CASE_NOT_VM(test_transitions_check_current_state, ON_MEMCPY, VM_NO_UC),
     { 0 },
 };

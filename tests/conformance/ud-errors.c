@@ -90,12 +90,12 @@ test_ud_privileged_qkey(void)
 
     /* The QP's own changes, on either side. */
     struct qp_attr attr = { .qkey = PRIVILEGED | 99 };
-    REQUIRE(!qp_modify(p.qb, &attr, QP_QKEY));
+    REQUIRE(!conf_modify(p.qb, &attr, QP_QKEY));
     REQUIRE(!conf_recv(p.qb, 3, p.b->buf, 4096));
     REQUIRE(!ud_send(p.qa, 4, p.a->buf, 100, &to));
     REQUIRE(conf_expect(p.a, 4, WC_SUCCESS));
     REQUIRE(ud_drops_reach(&p.qb->row->rx_drops, 1));
-    REQUIRE(!qp_modify(p.qa, &attr, QP_QKEY));
+    REQUIRE(!conf_modify(p.qa, &attr, QP_QKEY));
     REQUIRE(!ud_send(p.qa, 5, p.a->buf, 100, &to));
     REQUIRE(conf_expect(p.a, 5, WC_SUCCESS));
     REQUIRE(conf_expect(p.b, 3, WC_SUCCESS));
@@ -246,10 +246,10 @@ test_ud_no_target(void)
     REQUIRE(!qp_create(p.b->pd, &init, &p.qb));
     p.b->qps[p.b->n_qps++] = p.qb;
     struct qp_attr attr = { .state = QPS_INIT, .port = 1, .qkey = UD_QKEY };
-    REQUIRE(!qp_modify(p.qb, &attr, QP_STATE | QP_PKEY_INDEX | QP_PORT
-                                    | QP_QKEY));
+    REQUIRE(!conf_modify(p.qb, &attr, QP_STATE | QP_PKEY_INDEX | QP_PORT
+                                      | QP_QKEY));
     attr.state = QPS_RTR;
-    REQUIRE(!qp_modify(p.qb, &attr, QP_STATE));
+    REQUIRE(!conf_modify(p.qb, &attr, QP_STATE));
     REQUIRE(reaches(&p));
 }
 
@@ -322,7 +322,7 @@ test_ud_forged(void)
     bad[4].qpn = rc->qpn;
     bad[5].length = CHAN_MAX_DATAGRAM + 1;
     size_t n = sizeof bad / sizeof bad[0];
-    if (!strcmp(conf_mode->name, "tcp") || !strcmp(conf_mode->name, "unix")) {
+    if (conf_mode->streams) {
         n--;                            /* Ends a stream. */
     }
     uint32_t strays = atomic_load(&p.b->device->n_strays);
@@ -398,7 +398,7 @@ test_ud_bad_lkey_is_sqe(void)
     struct ud_pair back = { p.b, p.a, p.qb, p.qa };
     REQUIRE(reaches(&back));
     struct qp_attr attr = { .state = QPS_RTS, .cur_state = QPS_SQE };
-    REQUIRE(!qp_modify(p.qa, &attr, QP_STATE | QP_CUR_STATE));
+    REQUIRE(!conf_modify(p.qa, &attr, QP_STATE | QP_CUR_STATE));
     REQUIRE(reaches(&p));
 }
 
@@ -431,29 +431,29 @@ test_ud_transitions(void)
     REQUIRE(qp != NULL);
     struct qp_attr attr = { .state = QPS_INIT, .port = 1, .qkey = 1 };
     const uint32_t init = QP_STATE | QP_PKEY_INDEX | QP_PORT | QP_QKEY;
-    REQUIRE(qp_modify(qp, &attr, init & ~QP_QKEY) == EINVAL);
-    REQUIRE(qp_modify(qp, &attr, init | QP_ACCESS_FLAGS) == EINVAL);
-    REQUIRE(!qp_modify(qp, &attr, init));
-    REQUIRE(!qp_modify(qp, &attr, QP_QKEY));
+    REQUIRE(conf_modify(qp, &attr, init & ~QP_QKEY) == EINVAL);
+    REQUIRE(conf_modify(qp, &attr, init | QP_ACCESS_FLAGS) == EINVAL);
+    REQUIRE(!conf_modify(qp, &attr, init));
+    REQUIRE(!conf_modify(qp, &attr, QP_QKEY));
     attr.state = QPS_RTR;
-    REQUIRE(qp_modify(qp, &attr, QP_STATE | QP_DEST_QPN) == EINVAL);
-    REQUIRE(!qp_modify(qp, &attr, QP_STATE | QP_QKEY));
+    REQUIRE(conf_modify(qp, &attr, QP_STATE | QP_DEST_QPN) == EINVAL);
+    REQUIRE(!conf_modify(qp, &attr, QP_STATE | QP_QKEY));
     struct wr_address to = ud_to(1, p.qb->qpn, UD_QKEY);
     REQUIRE(ud_send(qp, 1, p.a->buf, 8, &to) == EINVAL);
     attr.state = QPS_RTS;
-    REQUIRE(qp_modify(qp, &attr, QP_STATE) == EINVAL);
-    REQUIRE(qp_modify(qp, &attr, QP_STATE | QP_SQ_PSN | QP_TIMEOUT)
+    REQUIRE(conf_modify(qp, &attr, QP_STATE) == EINVAL);
+    REQUIRE(conf_modify(qp, &attr, QP_STATE | QP_SQ_PSN | QP_TIMEOUT)
             == EINVAL);
-    REQUIRE(!qp_modify(qp, &attr, QP_STATE | QP_SQ_PSN));
+    REQUIRE(!conf_modify(qp, &attr, QP_STATE | QP_SQ_PSN));
 
     attr.state = QPS_ERR;
     REQUIRE(!conf_recv(qp, 1, p.a->buf, 64));
-    REQUIRE(!qp_modify(qp, &attr, QP_STATE));
+    REQUIRE(!conf_modify(qp, &attr, QP_STATE));
     REQUIRE(conf_expect(p.a, 1, WC_WR_FLUSH_ERR));
     REQUIRE(!ud_send(qp, 2, p.a->buf, 8, &to));
     REQUIRE(conf_expect(p.a, 2, WC_WR_FLUSH_ERR));
     attr.state = QPS_RESET;
-    REQUIRE(!qp_modify(qp, &attr, QP_STATE));
+    REQUIRE(!conf_modify(qp, &attr, QP_STATE));
     REQUIRE(conf_post_recv(qp, 1, NULL, 0) == EINVAL);
 }
 
@@ -512,9 +512,10 @@ const struct conf_case ud_error_cases[] = {
     CASE(test_ud_privileged_qkey, NOT_LOSSY),
     CASE(test_ud_missing_receive, NOT_LOSSY),
     CASE(test_ud_flood_without_receives, NOT_LOSSY),
-    CASE(test_ud_bad_requests_are_refused, NOT_LOSSY),
+    CASE_NOT_VM(test_ud_bad_requests_are_refused, NOT_LOSSY,
+                "a guest learns of a bad request from its completion"),
     CASE(test_ud_too_long_for_receive, NOT_LOSSY),
-    CASE(test_ud_no_target, NOT_LOSSY),
+    CASE_NOT_VM(test_ud_no_target, NOT_LOSSY, VM_CALLS_CORE),
     CASE(test_ud_target_destroyed, NOT_LOSSY),
     CASE(test_ud_network_gone, ON_STREAM),
     CASE(test_ud_forged, NOT_LOSSY),

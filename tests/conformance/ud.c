@@ -26,15 +26,15 @@ ud_ready(struct qp *qp, uint32_t qkey)
 {
     struct qp_attr attr = { .state = QPS_INIT, .port = 1, .qkey = qkey };
 
-    if (qp_modify(qp, &attr, QP_STATE | QP_PKEY_INDEX | QP_PORT | QP_QKEY)) {
+    if (conf_modify(qp, &attr, QP_STATE | QP_PKEY_INDEX | QP_PORT | QP_QKEY)) {
         return false;
     }
     attr.state = QPS_RTR;
-    if (qp_modify(qp, &attr, QP_STATE)) {
+    if (conf_modify(qp, &attr, QP_STATE)) {
         return false;
     }
     attr.state = QPS_RTS;
-    return !qp_modify(qp, &attr, QP_STATE | QP_SQ_PSN);
+    return !conf_modify(qp, &attr, QP_STATE | QP_SQ_PSN);
 }
 
 /* Makes a UD QP of 'ep' in RTS with 'qkey', or returns NULL. */
@@ -168,7 +168,7 @@ test_ud_data_with_grh(void)
     for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
         REQUIRE(exchange(p.a, p.qa, p.b, p.qb, sizes[i], 0, 0));
         REQUIRE(exchange(p.b, p.qb, p.a, p.qa, sizes[i], 0, 77));
-        if (sizes[i] <= WR_MAX_INLINE) {
+        if (sizes[i] <= WR_MAX_INLINE && !conf_mode->vm) {
             REQUIRE(exchange(p.a, p.qa, p.b, p.qb, sizes[i], WR_INLINE, 5));
         }
     }
@@ -221,7 +221,7 @@ test_ud_solicited(void)
     }
     REQUIRE(!ud_send(p.qa, 1, p.a->buf, 8, &to));
     REQUIRE(conf_expect(p.b, 0, WC_SUCCESS));
-    REQUIRE(!cq_arm(p.b->cq, true));
+    REQUIRE(!conf_arm(p.b, p.b->cq, true));
     REQUIRE(!ud_send(p.qa, 2, p.a->buf, 8, &to));
     REQUIRE(conf_expect(p.b, 1, WC_SUCCESS));
     REQUIRE(!atomic_load(&p.b->n_events));
@@ -392,7 +392,8 @@ test_ud_shared_receive_queue(void)
     struct wc wc;
 
     REQUIRE(ud_open(&p));
-    REQUIRE(!srq_create(p.b->pd, 64, 2, NULL, &srq));
+    srq = conf_srq(p.b, 64, 2);
+    REQUIRE(srq != NULL);
     opts.srq = srq;
     struct qp *qs[2] = { ud_qp(p.b, &opts, UD_QKEY),
                          ud_qp(p.b, &opts, UD_QKEY) };
@@ -400,12 +401,8 @@ test_ud_shared_receive_queue(void)
     conf_fill(p.a->buf, 500, 3);
     for (uint32_t i = 0; i < 40; i++) {
         struct wr_address to = ud_to(1, qs[i % 2]->qpn, UD_QKEY);
-        spin_lock(&srq->rq.lock);
-        struct rwqe *rwqe = rq_next(&srq->rq);
-        *rwqe = (struct rwqe) { .wr_id = i, .n_sge = 1, .length = 540 };
-        rwqe->sge[0] = conf_sge(p.b, p.b->buf + i * 1024, 540);
-        rq_commit(&srq->rq);
-        spin_unlock(&srq->rq.lock);
+        struct sge sge = conf_sge(p.b, p.b->buf + i * 1024, 540);
+        REQUIRE(!conf_post_srq(p.b, srq, i, &sge, 1));
         srq_posted(srq);
         REQUIRE(!ud_send(p.qa, i, p.a->buf, 500, &to));
         REQUIRE(conf_expect(p.a, i, WC_SUCCESS));
@@ -416,7 +413,7 @@ test_ud_shared_receive_queue(void)
     }
     conf_qp_destroy(p.b, qs[0]);
     conf_qp_destroy(p.b, qs[1]);
-    REQUIRE(!srq_destroy(srq));
+    REQUIRE(!conf_srq_destroy(p.b, srq));
 }
 
 /* A receiver that takes nothing costs the sender time, never a datagram. */
@@ -490,13 +487,14 @@ test_ud_keeps_payload(void)
 const struct conf_case ud_cases[] = {
     CASE(test_ud_data_with_grh, NOT_LOSSY),
     CASE(test_ud_scatter_gather, NOT_LOSSY),
-    CASE(test_ud_solicited, NOT_LOSSY),
-    CASE(test_ud_answer_from_completion, NOT_LOSSY),
+    CASE_NOT_POLLED(test_ud_solicited, NOT_LOSSY, VM_ALWAYS_ARMED),
+    CASE_NOT_VM(test_ud_answer_from_completion, NOT_LOSSY, VM_CALLS_CORE),
     CASE(test_ud_loops, NOT_LOSSY),
     CASE(test_ud_many_destinations, ON_MEMCPY),
     CASE(test_ud_none_doubled, ON_ALL),
     CASE(test_ud_shared_receive_queue, NOT_LOSSY),
-    CASE(test_ud_waits_for_room, ON_MEMCPY),
-    CASE(test_ud_keeps_payload, NOT_LOSSY | NOT_DEVICE),
+    CASE_NOT_VM(test_ud_waits_for_room, ON_MEMCPY, VM_HOLDS_LANE),
+    CASE_NOT_VM(test_ud_keeps_payload, NOT_LOSSY,
+                "a guest's request is read after the post has returned"),
     { 0 },
 };

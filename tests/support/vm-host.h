@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef SUPPORT_VM_HOST_H
+#define SUPPORT_VM_HOST_H 1
+
+/* A VM's device in a thread of the test.
+ * ======================================
+ *
+ * Does what pvrdma-vm does for one QEMU, on a socketpair: it serves the device
+ * until the connection ends, closes the device, keeps its log, and passes
+ * SIGBUS to vm_device_fault().
+ *
+ *     vm_host_start(port_dir, false, &host, &fd);
+ *     vm_driver_open(fd, &config, &driver);
+ *     ...
+ *     vm_driver_close(driver);
+ *     vm_host_stop(host);
+ *
+ * With PVRDMA_TEST_VM_LOG in the environment, the log also goes to stderr.
+ *
+ * Thread-safety: one thread per host. */
+
+#include <stdbool.h>
+
+struct vm_device;
+struct vm_host;
+
+int vm_host_start(const char *port_dir, bool polled, struct vm_host **,
+                  int *fdp);
+void vm_host_stop(struct vm_host *);
+
+struct vm_device *vm_host_device(struct vm_host *);
+bool vm_host_wait_for_end(struct vm_host *, int timeout_ms);
+bool vm_host_has_logged(struct vm_host *, const char *text);
+
+#endif /* tests/support/vm-host.h */
