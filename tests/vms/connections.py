@@ -3,7 +3,7 @@
 """Tests of rdma_cm beyond one successful connection over IPv4."""
 import workloads
 from bed import PROCESS_PORTS, case, expect
-from programs import N_PINGS, RPING, expect_pings, finish, rping
+from programs import N_PINGS, RPING, expect_pings, finish, finish_job, rping
 from switch import wait_for
 
 LISTENS = 'rdma resource show cm_id | grep -q "LISTEN.*{}"'
@@ -24,19 +24,19 @@ def everywhere(bed, server, client, check):
     and the scope of link-local addresses; check() gets its output."""
     for one, other in bed.pairs():
         job = serve(one, server)
-        check(other.start(client(one.port, '%eth0')).wait())
-        job.wait()
+        check(finish_job(other.start(client(one.port, '%eth0'))))
+        finish_job(job)
 
     guest, = bed.guests('a')
     for port in PROCESS_PORTS:
         job = serve(guest, server)
         with bed.process(port, *client(guest.port, '').split()) as process:
             check(finish(process))
-        job.wait()
+        finish_job(job)
 
         with bed.process(port, *server.split()) as process:
             wait_listening(port)
-            check(guest.start(client(port, '%eth0')).wait())
+            check(finish_job(guest.start(client(port, '%eth0'))))
             finish(process)
 
 

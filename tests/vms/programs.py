@@ -128,6 +128,28 @@ def data(bed):
         mix(server, client)
 
 
+def expect_success(status, text):
+    """Returns 'text', the output of a program that must have ended well.
+    Debian 12's rping may close its event channel at exit while a thread is
+    about to read it, with any rdma_cm; that counts as success."""
+    expect(not status or (
+        status == 255 and 'DISCONNECT EVENT' in text
+        and 'rdma_get_cm_event: Bad file descriptor' in text
+        and not re.search(r'rping \w+ failed', text)),
+        f'status {status}\n{text}')
+    return text
+
+
+def finish(process):
+    wait_for('the end of the program', lambda: process.poll() is not None)
+    return expect_success(process.returncode,
+                          process.log.read_text(errors='replace'))
+
+
+def finish_job(job):
+    return expect_success(*job.result())
+
+
 def expect_pings(text):
     """rping -V ends its loop at a mismatch, but may still exit with 0."""
     expect(text.count('ping data: rdma-ping-') == N_PINGS
@@ -147,7 +169,7 @@ def rping_client(guest, port):
 def rping(server, client):
     job = rping_server(server)
     rping_client(client, server.port)
-    job.wait()
+    finish_job(job)
 
 
 @case('rping', 'rping between guests')
@@ -156,18 +178,11 @@ def rpings(bed):
         rping(server, client)
 
 
-def finish(process):
-    wait_for('the end of rping', lambda: process.poll() is not None)
-    text = process.log.read_text(errors='replace')
-    expect(process.returncode == 0, f'rping: {process.returncode}\n{text}')
-    return text
-
-
 def rping_with_process(bed, guest, port):
     job = rping_server(guest)
     with bed.process(port, *RPING, '-c', '-a', guest.port.ip) as client:
         expect_pings(finish(client))
-    job.wait()
+    finish_job(job)
 
     with bed.process(port, 'rping', '-s', '-S', '2000', '-C', str(N_PINGS),
                      '-a', port.ip) as server:
