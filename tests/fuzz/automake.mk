@@ -12,7 +12,9 @@ FUZZERS = \
 	tests/fuzz/fuzz-port-options \
 	tests/fuzz/fuzz-session \
 	tests/fuzz/fuzz-ticket \
-	tests/fuzz/fuzz-vm-cm
+	tests/fuzz/fuzz-vfio-user \
+	tests/fuzz/fuzz-vm-cm \
+	tests/fuzz/fuzz-vm-driver
 EXTRA_DIST += tests/fuzz/corpus tests/fuzz/run-fuzzers
 FUZZER_LINK = $(AM_LDFLAGS) -fsanitize=fuzzer
 FUZZ_CORE_INCLUDES = $(PV_CPPFLAGS) -I$(srcdir)/tests
@@ -83,3 +85,15 @@ tests_fuzz_fuzz_vm_cm_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
 tests_fuzz_fuzz_vm_cm_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_vm_cm_LDADD = libpvrdma-vm.la
 tests_fuzz_fuzz_vm_cm_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-vm-cm.c
+
+tests_fuzz_fuzz_vfio_user_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
+tests_fuzz_fuzz_vfio_user_LDFLAGS = $(FUZZER_LINK)
+tests_fuzz_fuzz_vfio_user_LDADD = tests/libstandin.la libpvrdma.la
+tests_fuzz_fuzz_vfio_user_SOURCES = tests/fuzz/fuzz.h \
+	tests/fuzz/fuzz-vfio-user.c
+
+tests_fuzz_fuzz_vm_driver_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
+tests_fuzz_fuzz_vm_driver_LDFLAGS = $(FUZZER_LINK)
+tests_fuzz_fuzz_vm_driver_LDADD = tests/libstandin.la libpvrdma.la
+tests_fuzz_fuzz_vm_driver_SOURCES = tests/fuzz/fuzz.h \
+	tests/fuzz/fuzz-vm-driver.c
