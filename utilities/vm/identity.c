@@ -38,11 +38,38 @@ identity_init_current(struct identity *id)
     id->n_groups = getgroups(n, id->groups);
 }
 
+/* Returns the id that 'name' spells in decimal, or -1. */
+static id_t
+parse_id(const char *name)
+{
+    size_t n = strspn(name, "0123456789");
+
+    return n && n < 10 && !name[n] ? strtoul(name, NULL, 10) : (id_t) -1;
+}
+
+/* Returns the user with the name or number 'name', or NULL. */
+const struct passwd *
+identity_find_user(const char *name)
+{
+    const struct passwd *user = getpwnam(name);
+
+    return user ? user : getpwuid(parse_id(name));
+}
+
+/* Returns the group with the name or number 'name', or NULL. */
+const struct group *
+identity_find_group(const char *name)
+{
+    const struct group *group = getgrnam(name);
+
+    return group ? group : getgrgid(parse_id(name));
+}
+
 /* Initializes '*id' with the user 'name'.  Returns false if there is none. */
 bool
 identity_init_user(struct identity *id, const char *name)
 {
-    const struct passwd *user = getpwnam(name);
+    const struct passwd *user = identity_find_user(name);
     gid_t first;
 
     if (!user) {
@@ -51,11 +78,13 @@ identity_init_user(struct identity *id, const char *name)
     id->uid = user->pw_uid;
     id->gid = user->pw_gid;
     id->n_groups = 1;
-    getgrouplist(name, id->gid, &first, &id->n_groups);
+    char *login = xasprintf("%s", user->pw_name);
+    getgrouplist(login, id->gid, &first, &id->n_groups);
     id->groups = alloc_groups(id->n_groups);
-    if (getgrouplist(name, id->gid, id->groups, &id->n_groups) < 0) {
+    if (getgrouplist(login, id->gid, id->groups, &id->n_groups) < 0) {
         fatal(tool_failure, "cannot list the groups of user %s", name);
     }
+    free(login);
     return true;
 }
 

@@ -26,6 +26,9 @@ struct identity {
     int n_groups;
 };
 
+const struct passwd *identity_find_user(const char *name);
+const struct group *identity_find_group(const char *name);
+
 void identity_init_current(struct identity *);
 bool identity_init_user(struct identity *, const char *name);
 void identity_uninit(struct identity *);

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "tool.h"
+#include "vm/identity.h"
 
 /* Follows a socket's name until the socket is ready. */
 #define TEMPORARY_SUFFIX "~"
@@ -26,7 +27,7 @@ listener_owner_from_string(const char *string, struct listener_owner *owner)
 {
     const char *colon = strchrnul(string, ':');
     char *name = xasprintf("%.*s", (int) (colon - string), string);
-    const struct passwd *user = getpwnam(name);
+    const struct passwd *user = identity_find_user(name);
 
     if (!user) {
         fatal(tool_failure, "--socket-owner: there is no user \"%s\"", name);
@@ -34,7 +35,7 @@ listener_owner_from_string(const char *string, struct listener_owner *owner)
     free(name);
     *owner = (struct listener_owner) { user->pw_uid, (gid_t) -1 };
     if (*colon) {
-        const struct group *group = getgrnam(colon + 1);
+        const struct group *group = identity_find_group(colon + 1);
 
         if (!group) {
             fatal(tool_failure, "--socket-owner: there is no group \"%s\"",
