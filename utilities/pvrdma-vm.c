@@ -621,7 +621,8 @@ serve(void)
         return;
     }
 
-    tool_log("port %s: ready at %s", options.port, options.socket_path);
+    tool_log("port %s: ready at %s for -device vfio-user-pci, which needs "
+             "QEMU 10.1 or later", options.port, options.socket_path);
     if (notify_fd >= 0) {
         send(notify_fd, "READY=1", strlen("READY=1"), 0);
         close(notify_fd);

@@ -50,7 +50,7 @@ print_nic(const struct print_vm *vm, print_option_func *print)
                                    "downscript=no", name));
     } else {
         print("-netdev", xasprintf("stream,id=pvrdma-net,server=off,"
-                                   "reconnect-ms=1000,addr.type=unix,"
+                                   "addr.type=unix,"
                                    "addr.path=%s" LISTENER_NIC_SUFFIX, name));
     }
     free(name);
