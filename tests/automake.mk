@@ -29,6 +29,7 @@ TESTSUITE_AT = \
 	tests/vm-agent.at \
 	tests/uplinks.at \
 	tests/vm-program.at \
+	tests/vm-switch.at \
 	tests/native.at
 TESTSUITE_HELPERS = \
 	tests/agent-abuse.py \
