@@ -107,6 +107,12 @@ session_send(struct session *s OVS_UNUSED, const void *msg OVS_UNUSED,
 {
 }
 
+bool
+session_may_hold_tcp(const struct session *s)
+{
+    return s->port->options.trust_host;
+}
+
 const struct host_key *
 registry_get_key(void)
 {

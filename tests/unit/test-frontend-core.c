@@ -597,3 +597,15 @@ rq_posted(struct qp *qp)
 {
     fake.n_rq_posted++;
 }
+
+/* The front end's regions have one extent, so nothing asks for another.
+ * verbs/mr-private.h declares this, and the real struct device, too. */
+struct mr_extent mr_scattered_piece(const struct mr *, uint64_t offset,
+                                    size_t length, bool write);
+
+struct mr_extent
+mr_scattered_piece(const struct mr *mr, uint64_t offset, size_t length,
+                   bool write)
+{
+    return (struct mr_extent) { NULL, 0 };
+}
