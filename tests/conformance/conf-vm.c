@@ -101,6 +101,17 @@ conf_vm_mr(struct conf_vm *vm, const struct mr *mr)
     return &get_object(vm, mr)->mr;
 }
 
+/* Makes a round trip to the device's thread, which orders its accesses to the
+ * core's objects with the case's in a way that ThreadSanitizer sees. */
+static void
+meet_device(struct conf_vm *vm)
+{
+    uint32_t version;
+
+    vm_client_read32(&vm->driver->client, ABI_BAR_REGS, ABI_REG_VERSION,
+                     &version);
+}
+
 /* Takes the mutex and returns an object for end_create(). */
 static struct conf_vm_object *
 begin_create(struct conf_vm *vm, enum kind kind)
@@ -127,6 +138,7 @@ end_create(struct conf_vm *vm, struct conf_vm_object *object, int error)
         free(object);
         return NULL;
     }
+    meet_device(vm);
     if (object->kind == KIND_MR) {
         object->handle = object->mr.handle;
         const struct vm_mr *mr = vm_table_get(&dev->mrs, object->handle);
@@ -506,6 +518,9 @@ void
 conf_vm_close(struct conf_vm *vm)
 {
     conf_vm_stop_interrupts(vm);
+    if (vm->driver) {
+        meet_device(vm);
+    }
     vm_host_stop(vm->host);
     CU_ASSERT(!vm->driver || vm_ram_guards_are_intact(&vm->driver->ram));
     vm_driver_close(vm->driver);

@@ -32,6 +32,13 @@ bool arena_witness_works(struct arena *);
 bool arena_qp_fails(struct qp *);
 uint32_t arena_random(uint32_t *seed);
 
+/* Where a case that races by intent runs. */
+#ifdef __SANITIZE_THREAD__
+#define RACING(WHERE) NOWHERE
+#else
+#define RACING(WHERE) (WHERE)
+#endif
+
 /* A thread that writes plausible and absurd words into the guest's memory. */
 struct scribbler {
     void *va;

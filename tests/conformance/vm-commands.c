@@ -377,7 +377,7 @@ const struct conf_case vm_command_cases[] = {
     CASE(test_guest_wrong_handles, ON_VM),
     CASE(test_guest_changes_directory, ON_ANY_VM),
     CASE(test_guest_wild_commands, ON_VM),
-    CASE(test_guest_changes_commands, ON_VM),
+    CASE(test_guest_changes_commands, RACING(ON_VM)),
     CASE(test_guest_memory_is_bounded, ON_VM),
     { 0 },
 };
