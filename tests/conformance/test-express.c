@@ -256,8 +256,8 @@ test_express_refuses(void)
 }
 
 /* A full queue says so, and its completions come in order, many at once;
- * those that the program does not want to hear of do not.  What is complete
- * leaves its place to another, should the library look meanwhile. */
+ * those that the program does not want to hear of do not.  The wire is cut
+ * while the queue fills, or the progress thread could keep making room. */
 static void
 check_full(int sig_all)
 {
@@ -270,6 +270,7 @@ check_full(int sig_all)
     for (int round = 0; round < 4; round++) {
         uint64_t first = next_id;
         int posted = 0, error = 0;
+        fake_set_wire(FAKE_WIRE_CUT);
         while (!error && posted < MOST) {
             init_write(&q, f.mr, 0, 8, f.remote,
                        8 * (posted % HCA_ENDS_DEPTH));
@@ -277,6 +278,7 @@ check_full(int sig_all)
             error = post(f.qp, &q);
             posted += !error;
         }
+        fake_set_wire(FAKE_WIRE_UP);
         CU_ASSERT_EQUAL(error, ENOMEM);
         CU_ASSERT(posted >= HCA_ENDS_DEPTH);
         int n = sig_all ? posted : (posted + 2) / 3;
