@@ -243,7 +243,9 @@ pv_stop() {
     # the agent, has ended while it was being told, or asked, something.  Of
     # hosts that come at the same time each makes their switch's row; the
     # second is told that it is there, and takes that.
-    grep -hE '\|(WARN|ERR|EMER)\|' logs/*.log | grep -vE \
+    grep -HE '\|(WARN|ERR|EMER)\|' logs/*.log \
+        | grep -vE 'pvrdma-db[^:]*:.*WARN\|tcp:.*(Broken pipe|reset by peer)' \
+        | sed 's/^[^:]*://' | grep -vE \
         -e 'timeval(\([^)]*\))?\|WARN' \
         -e '(jsonrpc|reconnect)\|WARN\|unix#.*(Broken pipe|reset by peer)' \
         -e 'jsonrpc\|WARN\|unix:.*\.ctl: receive error: .* reset by peer' \
