@@ -54,7 +54,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/pvrdma-ctl.c \
 	vswitchd-plugin/agent/claims.c \
 	vswitchd-plugin/agent/claims.h
-utilities_pvrdma_ctl_LDADD = libpvrdma-idl.la \
+utilities_pvrdma_ctl_LDADD = libpvrdma-idl.la libpvrdma-settings.la \
 	$(OVS_LIBOPENVSWITCH) $(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA)
 
 bin_SCRIPTS += \

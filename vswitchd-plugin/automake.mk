@@ -8,13 +8,26 @@ AGENT_CPPFLAGS = -I$(srcdir)/lib -I$(srcdir)/vswitchd-plugin -I$(builddir) \
 	-isystem $(OVSBUILDDIR)/lib -isystem $(OVSDIR)/include \
 	-isystem $(OVSDIR)/lib -isystem $(OVSDIR)
 
+# The parsers of settings, for the agent, the switch and pvrdma-ctl.
+noinst_LTLIBRARIES += libpvrdma-settings.la
+libpvrdma_settings_la_CPPFLAGS = $(AGENT_CPPFLAGS)
+libpvrdma_settings_la_SOURCES = \
+	vswitchd-plugin/common/port-options.c \
+	vswitchd-plugin/common/port-options.h \
+	vswitchd-plugin/common/setting.c \
+	vswitchd-plugin/common/setting.h \
+	vswitchd-plugin/common/uplink-options.c \
+	vswitchd-plugin/common/uplink-options.h \
+	vswitchd-plugin/common/value.c \
+	vswitchd-plugin/common/value.h
+
 # All of the agent but its main(), for the daemon and for unit tests.
 noinst_LTLIBRARIES += libpvrdma-agent.la
 libpvrdma_agent_la_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(builddir) \
 	-DPVRDMA_AGENT_VERSION='"$(VERSION)"' \
 	-DPVRDMA_PKGLIBEXECDIR='"$(pkglibexecdir)"' \
 	-DPVRDMA_SBINDIR='"$(sbindir)"'
-libpvrdma_agent_la_LIBADD = libpvrdma-idl.la
+libpvrdma_agent_la_LIBADD = libpvrdma-idl.la libpvrdma-settings.la
 libpvrdma_agent_la_SOURCES = \
 	lib/wire/port-msg-cm.h \
 	lib/wire/port-msg-hca.c \
@@ -178,12 +191,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/uplinks.h \
 	vswitchd-plugin/agent/wish.c \
 	vswitchd-plugin/agent/wish.h \
-	vswitchd-plugin/common/port-options.c \
-	vswitchd-plugin/common/port-options.h \
 	vswitchd-plugin/common/stall-guard.c \
-	vswitchd-plugin/common/stall-guard.h \
-	vswitchd-plugin/common/uplink-options.c \
-	vswitchd-plugin/common/uplink-options.h
+	vswitchd-plugin/common/stall-guard.h
 
 sbin_PROGRAMS += vswitchd-plugin/ovs-pvrdmad
 vswitchd_plugin_ovs_pvrdmad_CPPFLAGS = $(AGENT_CPPFLAGS)
@@ -210,10 +219,6 @@ vswitchd_plugin_ovs_pvrdma_relay_LDADD = libpvrdma-base.la
 pkglibexec_PROGRAMS += vswitchd-plugin/ovs-vswitchd
 vswitchd_plugin_ovs_vswitchd_CPPFLAGS = $(AGENT_CPPFLAGS)
 vswitchd_plugin_ovs_vswitchd_SOURCES = \
-	vswitchd-plugin/common/port-options.c \
-	vswitchd-plugin/common/port-options.h \
-	vswitchd-plugin/common/uplink-options.c \
-	vswitchd-plugin/common/uplink-options.h \
 	vswitchd-plugin/switch/agent-call.c \
 	vswitchd-plugin/switch/agent-call.h \
 	vswitchd-plugin/switch/agent-status.c \
@@ -229,6 +234,7 @@ vswitchd_plugin_ovs_vswitchd_LDADD = \
 	$(OVSBUILDDIR)/vswitchd/ovs-vswitchd.o \
 	$(OVSBUILDDIR)/vswitchd/bridge.o \
 	$(OVSBUILDDIR)/vswitchd/system-stats.o \
+	libpvrdma-settings.la \
 	$(OVSBUILDDIR)/ofproto/libofproto.la \
 	$(OVSBUILDDIR)/lib/libsflow.la \
 	$(OVS_LIBOPENVSWITCH) $(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA)

@@ -25,7 +25,8 @@ tests_unit_test_agent_SOURCES = \
 	tests/unit/test-port-options.c \
 	tests/unit/test-stall-guard.c \
 	tests/unit/test-ticket.c \
-	tests/unit/test-uplink-options.c
+	tests/unit/test-uplink-options.c \
+	tests/unit/agent/test-value.c
 tests_unit_test_agent_LDADD = $(AGENT_UNIT_LIBS)
 
 # Plays the rest of the agent itself.

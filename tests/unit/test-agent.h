@@ -23,5 +23,6 @@ extern CU_TestInfo port_options_tests[];
 extern CU_TestInfo stall_guard_tests[];
 extern CU_TestInfo ticket_tests[];
 extern CU_TestInfo uplink_options_tests[];
+extern CU_TestInfo value_tests[];
 
 #endif /* tests/unit/test-agent.h */

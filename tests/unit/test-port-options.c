@@ -48,7 +48,7 @@ test_port_options_mistakes(void)
 {
     static const char *const bad[][2] = {
         { "foo", "1" }, { "mac", "x" }, { "mac", "01:00:00:00:00:01" },
-        { "mac", "00:00:00:00:00:00" }, { "ip", "" }, { "ip", "10.0.0.1/24" },
+        { "mac", "00:00:00:00:00:00" }, { "ip", "" }, { "ip", "10.0.0.0/24" },
         { "ip", "10.0.0.1,10.0.0.1" }, { "ip", "ff02::1" }, { "ip", "::" },
         { "hw-version", "12" }, { "hw-version", "-1" },
         { "ids", "mine" }, { "protocol", "ib" }, { "trust", "all" },

@@ -5,12 +5,11 @@
 
 #include "common/port-options.h"
 
-#include <arpa/inet.h>
-#include <ctype.h>
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/setting.h"
+#include "common/value.h"
 #include "openvswitch/dynamic-string.h"
 #include "packets.h"
 #include "smap.h"
@@ -33,26 +32,13 @@ static char *
 parse_number(const struct port_option *option, const char *value,
              struct port_options *o)
 {
-    static const char suffixes[] = "kmgt";
-    char *end;
+    uint64_t n = 0;
+    char *must = (option->wide
+                  ? value_parse_size(value, option->min, option->max, &n)
+                  : value_parse_number(value, option->min, option->max, &n));
 
-    errno = 0;
-    unsigned long long int n = strtoull(value, &end, 10);
-    bool bad = errno || end == value || !isdigit((unsigned char) value[0]);
-    if (!bad && option->wide && *end) {
-        const char *s = strchr(suffixes, tolower((unsigned char) *end));
-        unsigned int shift = s ? 10 * (s - suffixes + 1) : 0;
-
-        bad = !s || end[1] || n > UINT64_MAX >> shift;
-        n = bad ? 0 : n << shift;
-    } else {
-        bad = bad || *end;
-    }
-    if (bad || n < option->min || n > option->max) {
-        return xasprintf("must be a number from %"PRIu64" to %"PRIu64"%s",
-                         option->min, option->max,
-                         option->wide ? " (bytes; K, M, G, T may follow)"
-                                      : "");
+    if (must) {
+        return must;
     }
     if (option->wide) {
         *(uint64_t *) ((char *) o + option->offset) = n;
@@ -66,28 +52,17 @@ static char *
 parse_mac(const struct port_option *option OVS_UNUSED, const char *value,
           struct port_options *o)
 {
-    if (!eth_addr_from_string(value, &o->mac)
-        || eth_addr_is_multicast(o->mac) || eth_addr_is_zero(o->mac)) {
-        return xstrdup("must be a unicast Ethernet address such as "
-                       "02:00:00:00:00:01");
-    }
-    o->has_mac = true;
-    return NULL;
+    char *must = value_parse_mac(value, &o->mac);
+
+    o->has_mac = !must;
+    return must;
 }
 
-static bool
-ip_from_string(const char *s, struct in6_addr *ip)
+static char *
+parse_hw_version(const struct port_option *option OVS_UNUSED,
+                 const char *value, struct port_options *o)
 {
-    struct in_addr ip4;
-
-    if (inet_pton(AF_INET, s, &ip4) == 1) {
-        memset(ip, 0, 10);
-        memset(&ip->s6_addr[10], 0xff, 2);
-        memcpy(&ip->s6_addr[12], &ip4, 4);
-        return ip4.s_addr && !IN_MULTICAST(ntohl(ip4.s_addr));
-    }
-    return (inet_pton(AF_INET6, s, ip) == 1
-            && !IN6_IS_ADDR_UNSPECIFIED(ip) && !IN6_IS_ADDR_MULTICAST(ip));
+    return value_parse_hw_version(value, &o->hw_version);
 }
 
 static char *
@@ -98,13 +73,12 @@ parse_ip(const struct port_option *option OVS_UNUSED, const char *value,
     char *save = NULL;
     char *error = NULL;
 
-    for (char *s = strtok_r(copy, ", \t", &save); s && !error;
-         s = strtok_r(NULL, ", \t", &save)) {
+    for (char *s = strtok_r(copy, VALUE_SEPARATORS, &save); s && !error;
+         s = strtok_r(NULL, VALUE_SEPARATORS, &save)) {
         struct in6_addr ip;
 
-        if (!ip_from_string(s, &ip)) {
-            error = xasprintf("must list unicast IPv4 or IPv6 addresses "
-                              "without prefix length; \"%s\" is none", s);
+        error = value_parse_ip(s, &ip);
+        if (error) {
             break;
         }
         for (size_t i = 0; i < o->n_ips; i++) {
@@ -133,17 +107,10 @@ parse_ip(const struct port_option *option OVS_UNUSED, const char *value,
 static int
 parse_word(const char *value, const char *const words[], char **errorp)
 {
-    struct ds ds = DS_EMPTY_INITIALIZER;
+    int index = -1;
 
-    for (int i = 0; words[i]; i++) {
-        if (!strcmp(value, words[i])) {
-            ds_destroy(&ds);
-            return i;
-        }
-        ds_put_format(&ds, "%s%s", i ? " or " : "must be ", words[i]);
-    }
-    *errorp = ds_steal_cstr(&ds);
-    return -1;
+    *errorp = value_parse_word(value, words, &index);
+    return index;
 }
 
 static char *
@@ -235,7 +202,7 @@ static const struct port_option port_option_table[] = {
     { .name = "companion", .parse = parse_companion },
     { .name = "mac", .parse = parse_mac },
     { .name = "ip", .parse = parse_ip },
-    NUMBER("hw-version", hw_version, 13, 99),
+    { .name = "hw-version", .parse = parse_hw_version },
     { .name = "ids", .parse = parse_ids },
     { .name = "protocol", .parse = parse_protocol },
     { .name = "trust", .parse = parse_trust },
@@ -298,6 +265,70 @@ check_together(const char *port, const struct port_options *o)
     return NULL;
 }
 
+/* Returns the name of the port option that is most like 'key'. */
+const char *
+port_option_nearest(const char *key)
+{
+    const char *names[ARRAY_SIZE(port_option_table) + 1] = { NULL };
+
+    for (size_t i = 0; i < ARRAY_SIZE(port_option_table); i++) {
+        names[i] = port_option_table[i].name;
+    }
+    return value_nearest(key, names);
+}
+
+static char *
+describe_unknown(const char *port, const char *key)
+{
+    const char *meant = setting_meant(key);
+    struct ds ds = DS_EMPTY_INITIALIZER;
+
+    ds_put_format(&ds, "%s: unknown option \"%s\"", port, key);
+    if (meant) {
+        ds_put_cstr(&ds, " (the nearest is ");
+        setting_format_places(meant, &ds);
+        ds_put_char(&ds, ')');
+    }
+    ds_put_cstr(&ds, "; a pvrdma port takes");
+    for (size_t i = 0; i < ARRAY_SIZE(port_option_table); i++) {
+        ds_put_format(&ds, "%s %s", i ? "," : "", port_option_table[i].name);
+    }
+    return ds_steal_cstr(&ds);
+}
+
+/* Stores one option into '*o'.  Returns NULL or a malloc()ed sentence. */
+static char *
+parse_option(const char *port, const char *key, const char *value,
+             struct port_options *o)
+{
+    const struct port_option *option = find_option(key);
+
+    if (!option) {
+        return describe_unknown(port, key);
+    }
+
+    char *trimmed = value_trim(value);
+    char *must = option->parse(option, trimmed, o);
+    char *error = must ? xasprintf("%s: options:%s %s, not \"%s\"", port, key,
+                                   must, value) : NULL;
+    free(must);
+    free(trimmed);
+    return error;
+}
+
+/* Checks the option 'key'='value' of 'port' alone.  Returns NULL or a
+ * malloc()ed sentence. */
+char *
+port_option_check(const char *port, const char *key, const char *value)
+{
+    struct port_options o;
+
+    set_defaults(&o);
+    char *error = parse_option(port, key, value, &o);
+    port_options_uninit(&o);
+    return error;
+}
+
 /* Fills '*o' from 'args', the options of port 'port'.
  *
  * Returns NULL, or a malloc()ed sentence about the first mistake found; '*o'
@@ -313,26 +344,7 @@ port_options_parse(const char *port, const struct smap *args,
 
     set_defaults(o);
     for (size_t i = 0; i < n && !error; i++) {
-        const struct port_option *option = find_option(nodes[i]->key);
-
-        if (option) {
-            char *must = option->parse(option, nodes[i]->value, o);
-            if (must) {
-                error = xasprintf("%s: options:%s %s, not \"%s\"", port,
-                                  option->name, must, nodes[i]->value);
-                free(must);
-            }
-            continue;
-        }
-
-        struct ds ds = DS_EMPTY_INITIALIZER;
-        ds_put_format(&ds, "%s: unknown option \"%s\"; a pvrdma port takes",
-                      port, nodes[i]->key);
-        for (size_t j = 0; j < ARRAY_SIZE(port_option_table); j++) {
-            ds_put_format(&ds, "%s %s", j ? "," : "",
-                          port_option_table[j].name);
-        }
-        error = ds_steal_cstr(&ds);
+        error = parse_option(port, nodes[i]->key, nodes[i]->value, o);
     }
     free(nodes);
     return error ? error : check_together(port, o);

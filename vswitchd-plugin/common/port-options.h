@@ -73,6 +73,9 @@ char *port_options_parse(const char *port, const struct smap *,
                          struct port_options *);
 void port_options_uninit(struct port_options *);
 
+char *port_option_check(const char *port, const char *key, const char *value);
+const char *port_option_nearest(const char *key);
+
 char *port_name_check(const char *name);
 const char *port_ids_name(const struct port_options *);
 bool port_ids_are_translated(const struct port_options *);

@@ -6,8 +6,10 @@
 #include "common/uplink-options.h"
 
 #include <ctype.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "common/value.h"
 #include "smap.h"
 #include "util.h"
 
@@ -55,7 +57,7 @@ parse_option(const char *key, const char *value, struct uplink_options *o)
         }
         o->port = n;
     } else if (!strcmp(key, "gid-index")) {
-        if (!strcmp(value, "auto")) {
+        if (value_is_word(value, "auto")) {
             o->gid_index = UPLINK_GID_AUTO;
         } else if (parse_number(value, 0, 255, &n)) {
             o->gid_index = n;
@@ -86,8 +88,10 @@ uplink_options_parse(const char *uplink, const struct smap *args,
     *o = (struct uplink_options) { .port = 1,
                                    .gid_index = UPLINK_GID_AUTO };
     for (size_t i = 0; i < n && !error; i++) {
-        const char *must = parse_option(nodes[i]->key, nodes[i]->value, o);
+        char *value = value_trim(nodes[i]->value);
+        const char *must = parse_option(nodes[i]->key, value, o);
 
+        free(value);
         if (must && must[0]) {
             error = xasprintf("%s: options:%s %s, not \"%s\"", uplink,
                               nodes[i]->key, must, nodes[i]->value);
