@@ -86,6 +86,13 @@ GUESTS = \
 	tests/vms/run \
 	tests/vms/setups.py \
 	tests/vms/storage.py
+EXTRA_DIST += \
+	tests/release/exchange.py \
+	tests/release/released.py \
+	tests/release/run \
+	tests/release/scenarios.py \
+	tests/release/stored.py \
+	tests/release/versions.py
 EXTRA_DIST += $(TESTSUITE_AT) $(TESTSUITE_HELPERS) $(GUESTS) \
 	tests/allowed-skips \
 	tests/atlocal.in \

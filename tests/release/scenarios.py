@@ -1,0 +1,280 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""What the release and today's programs must do together.
+
+A scenario has one sandbox, and its steps run in order in that sandbox.  An
+upgrade uses only the commands that the documentation gives to operators.
+"""
+import contextlib
+import json
+from typing import Callable, NamedTuple
+
+import stored
+from exchange import (End, address_of, compare_all, compare_verbs, peers,
+                      traffic, wait_for_path)
+from far import wait_for
+from versions import (agent, check_agent, from_environment, host_of,
+                      in_rundir, read, restart, run, start, stop, vsctl)
+
+OLD = from_environment('PVRDMA_RELEASED')
+NEW = from_environment('PVRDMA_TODAY')
+
+COMPANION_MAC = '52:54:00:00:00:01'
+COMPANION_GID = 'fe80::5054:ff:fe00:1'
+
+# What a step has recorded for the steps after it.
+saved = {}
+
+
+def give_addresses(*ports):
+    for port in ports:
+        vsctl(host_of(port), 'set Interface %s options:ip=%s'
+              % (port, address_of(port)))
+    for port in ports:
+        wait_for('the address of ' + port, lambda p=port: address_of(p)
+                 in agent(host_of(p), 'pvrdma/show', p))
+
+
+def sync():
+    OLD.run('', 'pvrdma-ctl', '--timeout=60', '--wait=hosts', 'sync')
+
+
+def prepare_hosts():
+    """The ports named p2 are untrusted: their streams go through the relay."""
+    for host in 'h1', 'h2':
+        vsctl(host, 'set Interface %sp2 options:trust=none' % host)
+    give_addresses('h1p1', 'h1p2', 'h2p1', 'h2p2')
+    wait_for('the addresses in the database', lambda: OLD.run(
+        '', 'pvrdma-ctl', 'list', 'Port_Gid').count('::ffff:10.9.') == 4)
+    sync()
+
+
+def compare_paths(one, other):
+    """Two libraries on memcpy, on tcp, and on tcp through the relay."""
+    compare_all(End('h1p1', one), End('h1p2', other))
+    compare_across(one, other)
+
+
+def compare_across(on_h1, on_h2):
+    compare_all(End('h1p1', on_h1), End('h2p1', on_h2))
+    wait_for_path('h1p2', 'h2p2', 'tcp (relayed)')
+    compare_verbs(End('h1p2', on_h1), End('h2p2', on_h2), 'tcp')
+
+
+def released_traffic():
+    return traffic((End('h1p1', OLD), End('h1p2', OLD)),
+                   (End('h1p1', OLD), End('h2p1', NEW)),
+                   (End('h2p2', OLD), End('h1p2', OLD)))
+
+
+def save_rows():
+    stored.fill(OLD, '')
+    assert stored.served_version() == '1.1.0'
+    saved['rows'] = stored.pvrdma_rows(OLD)
+
+
+def check_rows():
+    """Waits until the database has the saved rows, and no others."""
+    def differences():
+        return stored.differences(saved['rows'], stored.pvrdma_rows(OLD))
+
+    with contextlib.suppress(AssertionError):
+        wait_for('the saved rows', lambda: not differences())
+    assert not differences(), '\n'.join(differences())
+
+
+def check_converted():
+    """The database has today's schema, and both pvrdma-ctl read it."""
+    wait_for("today's schema",
+             lambda: stored.served_version() == NEW.schema()['version'])
+    check_rows()
+    for version in OLD, NEW:
+        for command, row in ('port-list', 'vm1'), ('native-list', 'a box'):
+            assert row in version.run('', 'pvrdma-ctl', command), command
+
+
+def upgrade_agent(host):
+    check_agent(host, OLD)
+    restart(host, 'ovs-pvrdmad', NEW)
+    check_agent(host, NEW)
+
+
+# --- Today's agents ---
+
+def released_library_with_todays():
+    prepare_hosts()
+    check_agent('h1', NEW)
+    compare_paths(OLD, NEW)
+
+
+def released_library_with_itself():
+    compare_paths(OLD, OLD)
+
+
+# --- Two hosts and a standalone database; the agents are upgraded first ---
+
+def todays_library_under_released_agent():
+    prepare_hosts()
+    save_rows()
+    check_agent('h1', OLD)
+    compare_paths(NEW, OLD)
+    compare_all(End('h1p1', NEW), End('h1p2', NEW))
+    compare_all(End('h1p1', NEW), End('h2p1', NEW))
+
+
+def first_agent_upgraded():
+    with released_traffic():
+        upgrade_agent('h1')
+    check_rows()
+
+
+def agents_side_by_side():
+    check_agent('h1', NEW)
+    check_agent('h2', OLD)
+    compare_across(NEW, OLD)
+    compare_across(OLD, NEW)
+
+
+def standalone_converted():
+    with released_traffic():
+        restart('', 'pvrdma-db', NEW)
+        NEW.run('', 'pvrdma-cluster', 'convert')
+        upgrade_agent('h2')
+    check_converted()
+    compare_all(End('h1p1', OLD), End('h2p1', NEW))
+
+
+# --- Three servers with keys and roles; the database is upgraded first ---
+
+def cluster_converted():
+    give_addresses('h1p1', 'h2p1', 'h3p1')
+    wait_for('the addresses in the database', lambda: OLD.run(
+        '', 'pvrdma-ctl', 'list', 'Port_Gid').count('::ffff:10.9.') == 3)
+    save_rows()
+    with traffic((End('h1p1', OLD), End('h2p1', OLD))):
+        for host in 'h1', 'h2', 'h3':
+            restart(host, 'pvrdma-db', NEW)
+            run(host, 'ovsdb-client', '--timeout=60', 'wait',
+                'unix:' + in_rundir(host, 'pvrdma-db.sock'), 'Pvrdma',
+                'connected')
+        NEW.run('h1', 'pvrdma-cluster', 'convert')
+    check_converted()
+
+
+def both_agents_write_the_cluster():
+    upgrade_agent('h1')
+    restart('h2', 'ovs-pvrdmad', OLD)
+    check_rows()
+    for host in 'h1', 'h2':
+        port = host + 'p2'
+        vsctl(host, 'add-port dvs0 %s -- set Interface %s type=pvrdma '
+              'options:ip=%s' % (port, port, address_of(port)))
+    wait_for_path('h1p2', 'h2p2', 'tcp')
+    NEW.run('', 'pvrdma-ctl', '--timeout=60', '--wait=hosts', 'sync')
+    compare_all(End('h1p2', NEW), End('h2p2', OLD))
+
+
+# --- One host: conf.db, the local database and the run directory ---
+
+def identities():
+    """Returns what programs see of each port's device."""
+    seen = {}
+    for port in 'p1', 'p2', 'p3':
+        shown = run('', *OLD.on_port(port), 'ibv_devinfo', '-v')
+        seen[port] = [line.split() for line in shown.splitlines()
+                      if 'GID[' in line or '_guid:' in line]
+        assert seen[port], shown
+    return seen
+
+
+def check_policy():
+    wait_for_path('p1', 'p2', 'memcpy')
+    wait_for_path('p1', 'p3', 'no path (peer not allowed)')
+    wait_for_path('p2', 'p4', 'no path')
+
+
+def configure_host():
+    give_addresses('p1', 'p2')
+    vsctl('', 'set Port p4 tag=20 -- set Interface p1 '
+          'other_config:pvrdma-allowed-peers=p2,p4 -- set Interface p2 '
+          'options:mac=\'"02:00:00:00:12:34"\' -- add-port dvs0 tap1 -- '
+          'set Interface tap1 type=absent external_ids:attached-mac=%s -- '
+          'set Interface p3 options:companion=tap1' % COMPANION_MAC)
+    wait_for('the MAC of the companion',
+             lambda: COMPANION_GID in agent('', 'pvrdma/show', 'p3'))
+    # The companion has no device, so from here on only .p3.json has the MAC.
+    vsctl('', 'clear Interface tap1 external_ids')
+    memory = json.loads(read(in_rundir('', 'pvrdma', '.p3.json')))
+    assert memory['companion_mac'] == COMPANION_MAC, memory
+    check_policy()
+    wait_for('the ports in the database', lambda: all(
+        word in OLD.run('', 'pvrdma-ctl', 'list', 'Port_Gid') for word
+        in (COMPANION_GID, 'fe80::ff:fe00:1234', address_of('p2'))))
+    save_rows()
+    saved['switch'] = stored.switch_rows('')
+    saved['identities'] = identities()
+
+
+def run_directory_opened():
+    configure_host()
+    key = read(in_rundir('', 'pvrdma', 'host.key'))
+    one, other = End('p1', OLD), End('p2', OLD)
+    with peers(one) as (holder,), traffic((one, other)):
+        held = holder('qp')['qpn']
+        upgrade_agent('')
+        wait_for('the resumed session', lambda: 'pid %d' % holder.pid
+                 in agent('', 'pvrdma/show', 'p1'))
+        # The ticket of the lease keeps its QP numbers from newcomers.
+        with peers(*[End('p1', NEW)] * 3) as newcomers:
+            assert held not in [peer('qp')['qpn'] for peer in newcomers]
+    assert read(in_rundir('', 'pvrdma', 'host.key')) == key
+    assert identities() == saved['identities']
+    # An upgrade of the packages leaves the released ovs-vswitchd running.
+    wait_for('the released switch', lambda: COMPANION_GID in run(
+        '', 'ovs-appctl', 'pvrdma/show', 'p3', check=False))
+
+
+def databases_opened():
+    for daemon in 'ovs-pvrdmad', 'ovs-vswitchd', 'ovsdb-server':
+        stop('', daemon)
+    for daemon in 'ovsdb-server', 'ovs-vswitchd', 'ovs-pvrdmad':
+        start('', daemon, NEW)
+    NEW.run('', 'pvrdma-ctl', 'init-local')
+    check_converted()
+    check_policy()
+    changes = stored.differences(saved['switch'], stored.switch_rows(''))
+    assert not changes, changes
+    assert identities() == saved['identities']
+    compare_all(End('p1', NEW), End('p2', OLD))
+
+
+class Scenario(NamedTuple):
+    name: str
+    sandbox: list[str]                  # Command, up to its COMMAND.
+    steps: dict[str, Callable]          # By title.
+
+
+def sandbox(version, options):
+    return [version.path('utilities', 'pvrdma-sandbox'), *options.split()]
+
+
+ALL = [
+    Scenario('library', sandbox(NEW, '--hosts 2'), {
+        "its library with today's agent and peers":
+            released_library_with_todays,
+        "its library at both ends, with today's agent":
+            released_library_with_itself}),
+    Scenario('agents', sandbox(OLD, '--hosts 2'), {
+        "today's library under its agent":
+            todays_library_under_released_agent,
+        'an agent is upgraded under traffic': first_agent_upgraded,
+        "its agent beside today's": agents_side_by_side,
+        'its standalone database is converted': standalone_converted}),
+    Scenario('cluster', sandbox(OLD, '--hosts 3 --raft 3 --ssl --ports p1'), {
+        'its clustered database is converted': cluster_converted,
+        'both agents write to the converted cluster':
+            both_agents_write_the_cluster}),
+    Scenario('host', sandbox(OLD, '--ports p1,p2,p3,p4'), {
+        'its run directory and tickets are opened': run_directory_opened,
+        'its conf.db and local database are opened': databases_opened}),
+]
