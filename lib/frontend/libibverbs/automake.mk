@@ -49,7 +49,7 @@ libpvrdma_frontend_la_SOURCES = \
 # The module, for LD_PRELOAD.  nodelete: a thread of ours runs.
 FE_MAP = lib/frontend/libibverbs/libibverbs.map
 pkglib_LTLIBRARIES += libpvrdma-ibverbs.la
-libpvrdma_ibverbs_la_SOURCES =
+libpvrdma_ibverbs_la_SOURCES = lib/frontend/libibverbs/old-glibc.c
 libpvrdma_ibverbs_la_LIBADD = libpvrdma-frontend.la libpvrdma.la
 libpvrdma_ibverbs_la_LDFLAGS = $(AM_LDFLAGS) \
 	-module -avoid-version -shared -Wl,-z,nodelete \
