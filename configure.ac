@@ -85,5 +85,6 @@ AC_SUBST([OVS_LIBS_EXTRA])
 AC_SUBST([OVS_SSL_LIBS])
 
 AC_CONFIG_FILES([Makefile])
+m4_include([vswitchd-plugin/configure.m4])
 m4_include([tests/configure.m4])
 AC_OUTPUT

@@ -24,6 +24,7 @@ TESTSUITE_AT = \
 	tests/run.at \
 	tests/sandbox.at \
 	tests/schema.at \
+	tests/system/agent/ovs-versions.at \
 	tests/testsuite.at \
 	tests/ud.at \
 	tests/vm-agent.at \
@@ -59,6 +60,8 @@ TESTSUITE_HELPERS = \
 	tests/pair.sh \
 	tests/port-garbage.py \
 	tests/port_client.py \
+	tests/system/agent/appctl-json.py \
+	tests/system/agent/tls-versions.py \
 	tests/tcp-probe.py \
 	tests/vm-program.py \
 	tests/verbs_peer.py
@@ -96,7 +99,8 @@ EXTRA_DIST += \
 EXTRA_DIST += $(TESTSUITE_AT) $(TESTSUITE_HELPERS) $(GUESTS) \
 	tests/allowed-skips \
 	tests/atlocal.in \
-	tests/configure.m4
+	tests/configure.m4 \
+	tests/distributions/run
 CLEANFILES += tests/package.m4 tests/testsuite
 DISTCLEANFILES = tests/atconfig
 

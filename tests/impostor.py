@@ -36,7 +36,7 @@ class Agent:
                 context.minimum_version = ssl.TLSVersion.TLSv1
                 context.maximum_version = newest
             raw = context.wrap_socket(raw)
-            assert raw.version() == "TLSv1.2", raw.version()
+            assert raw.version() in ("TLSv1.2", "TLSv1.3"), raw.version()
         self.socket = raw
         self.text = ""
         self.say("hello", version=2, host=name)

@@ -19,6 +19,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/ovs-compat.h"
 #include "daemon.h"
 #include "dirs.h"
 #include "jsonrpc.h"
@@ -105,7 +106,7 @@ call_server(const char *socket, const char *method, char *arg, char **replyp)
     int error = unixctl_client_create(socket, &client);
 
     if (!error) {
-        error = unixctl_client_transact(client, method, arg ? 1 : 0, &arg,
+        error = compat_unixctl_transact(client, method, arg ? 1 : 0, &arg,
                                         &reply, &refusal);
         jsonrpc_close(client);
     }

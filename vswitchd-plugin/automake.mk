@@ -12,6 +12,9 @@ AGENT_CPPFLAGS = -I$(srcdir)/lib -I$(srcdir)/vswitchd-plugin -I$(builddir) \
 noinst_LTLIBRARIES += libpvrdma-settings.la
 libpvrdma_settings_la_CPPFLAGS = $(AGENT_CPPFLAGS)
 libpvrdma_settings_la_SOURCES = \
+	vswitchd-plugin/common/appctl.c \
+	vswitchd-plugin/common/appctl.h \
+	vswitchd-plugin/common/ovs-compat.h \
 	vswitchd-plugin/common/port-options.c \
 	vswitchd-plugin/common/port-options.h \
 	vswitchd-plugin/common/setting.c \
@@ -54,6 +57,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/cm.h \
 	vswitchd-plugin/agent/commands.c \
 	vswitchd-plugin/agent/commands.h \
+	vswitchd-plugin/agent/config/tls-versions.c \
+	vswitchd-plugin/agent/config/tls-versions.h \
 	vswitchd-plugin/agent/config/vm-user.c \
 	vswitchd-plugin/agent/config/vm-user.h \
 	vswitchd-plugin/agent/connect-msg.c \
@@ -219,6 +224,8 @@ vswitchd_plugin_ovs_pvrdma_relay_LDADD = libpvrdma-base.la
 pkglibexec_PROGRAMS += vswitchd-plugin/ovs-vswitchd
 vswitchd_plugin_ovs_vswitchd_CPPFLAGS = $(AGENT_CPPFLAGS)
 vswitchd_plugin_ovs_vswitchd_SOURCES = \
+	vswitchd-plugin/common/appctl.c \
+	vswitchd-plugin/common/appctl.h \
 	vswitchd-plugin/switch/agent-call.c \
 	vswitchd-plugin/switch/agent-call.h \
 	vswitchd-plugin/switch/agent-status.c \

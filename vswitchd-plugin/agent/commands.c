@@ -14,6 +14,7 @@
 #include "agent/report.h"
 #include "agent/top.h"
 #include "agent/trace.h"
+#include "common/appctl.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
 #include "unixctl.h"
@@ -86,7 +87,7 @@ reply_json(struct unixctl_conn *conn, struct json *json)
 {
     char *body = json_to_string(json, JSSF_SORT);
 
-    unixctl_command_reply(conn, body);
+    appctl_reply(conn, body);
     free(body);
     json_destroy(json);
 }
@@ -119,7 +120,7 @@ run_command(struct unixctl_conn *conn, int argc, const char *argv[],
         struct ds ds = DS_EMPTY_INITIALIZER;
 
         command->format(json, &ds);
-        unixctl_command_reply(conn, ds_cstr(&ds));
+        appctl_reply(conn, ds_cstr(&ds));
         ds_destroy(&ds);
         json_destroy(json);
     }
@@ -140,12 +141,12 @@ commands_init(const struct ovs_view *view_)
     for (size_t i = 0; i < ARRAY_SIZE(commands); i++) {
         const struct command *c = &commands[i];
 
-        unixctl_command_register(c->name, c->usage, 0, c->max_args,
-                                 run_command,
-                                 CONST_CAST(struct command *, c));
+        appctl_register(c->name, c->usage, 0, c->max_args,
+                        run_command,
+                        CONST_CAST(struct command *, c));
     }
-    unixctl_command_register("pvrdma/port-status", "", 0, 0,
-                             run_port_status, NULL);
+    appctl_register("pvrdma/port-status", "", 0, 0,
+                    run_port_status, NULL);
     top_init();
     trace_init();
 }

@@ -20,6 +20,7 @@
 #include "agent/remote-hosts.h"
 #include "agent/remote-ports.h"
 #include "agent/session.h"
+#include "common/ovs-compat.h"
 #include "hash.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/shash.h"
@@ -443,12 +444,12 @@ find_sender(const uint8_t session[TICKET_ID_SIZE], const uint8_t mgid[16])
 static void
 read_members(const struct json *array, struct far_host *fh)
 {
-    size_t n = MIN(json_array(array)->n, PORT_MAX_MEMBERS);
+    size_t n = MIN(json_array_size(array), PORT_MAX_MEMBERS);
 
     free_members(fh);
     fh->members = xcalloc(n + 1, sizeof *fh->members);
     for (size_t i = 0; i < n; i++) {
-        const struct json *json = json_array(array)->elems[i];
+        const struct json *json = json_array_at(array, i);
         struct far_member *m = &fh->members[fh->n_members];
         const char *port = json->type == JSON_OBJECT
                            ? far_get_string(json, "port") : NULL;

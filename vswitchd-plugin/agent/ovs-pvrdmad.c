@@ -21,6 +21,7 @@
 #include "agent/channel.h"
 #include "agent/cluster.h"
 #include "agent/commands.h"
+#include "agent/config/tls-versions.h"
 #include "agent/config/vm-user.h"
 #include "agent/connect.h"
 #include "agent/events.h"
@@ -33,6 +34,8 @@
 #include "agent/ud/companion.h"
 #include "agent/uplinks.h"
 #include "command-line.h"
+#include "common/appctl.h"
+#include "common/ovs-compat.h"
 #include "common/stall-guard.h"
 #include "daemon.h"
 #include "dirs.h"
@@ -109,6 +112,13 @@ parse_options(int argc, char *argv[], char **unixctl_pathp)
         if (c == -1) {
             break;
         }
+        if (c == OPT_SSL_PROTOCOLS) {
+            char *error = tls_versions_set(optarg);
+            if (error) {
+                ovs_fatal(0, "%s", error);
+            }
+            continue;
+        }
 
         switch (c) {
         case 'h':
@@ -160,7 +170,7 @@ handle_exit(struct unixctl_conn *conn, int argc, const char *argv[],
     }
     exit->exiting = true;
     exit->cleanup = argc > 1;
-    unixctl_command_reply(conn, NULL);
+    appctl_reply(conn, NULL);
 }
 
 /* May others than root put a symbolic link where the log is?  With the
@@ -383,18 +393,15 @@ main(int argc, char *argv[])
 
     ovs_cmdl_proctitle_init(argc, argv);
     set_program_name(argv[0]);
-    service_start(&argc, &argv);
-    /* OVS's default has TLS 1.0, too.  It knows no way to say "1.2 or later",
-     * only lists that end with 1.2; --ssl-protocols has another one. */
-    stream_ssl_set_protocols("TLSv1.2");
+    tls_versions_init();
     char *remote = parse_options(argc, argv, &unixctl_path);
     fatal_ignore_sigpipe();
 
-    daemonize_start(false);
+    compat_daemonize_start();
     raise_limits();
     struct unixctl_server *unixctl = create_control(unixctl_path);
-    unixctl_command_register("exit", "[--cleanup]", 0, 1, handle_exit,
-                             &exit_request);
+    appctl_register("exit", "[--cleanup]", 0, 1, handle_exit,
+                    &exit_request);
 
     int error = events_init();
     if (error) {
@@ -420,9 +427,6 @@ main(int argc, char *argv[])
         run_once(view, &host_config);
         unixctl_server_run(unixctl);
         wait_once(&exit_request, view, unixctl);
-        if (should_service_stop()) {
-            exit_request.exiting = true;
-        }
     }
 
     if (exit_request.cleanup) {
@@ -440,7 +444,6 @@ main(int argc, char *argv[])
     host_config_uninit(&host_config);
     ovs_view_destroy(view);
     unixctl_server_destroy(unixctl);
-    service_stop();
     free(remote);
     return 0;
 }

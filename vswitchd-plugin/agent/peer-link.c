@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/ovs-compat.h"
 #include "jsonrpc.h"
 #include "openvswitch/shash.h"
 #include "timeval.h"
@@ -162,9 +163,9 @@ peer_link_params(const struct jsonrpc_msg *msg)
     const struct json *params = msg->params;
 
     if (msg->type != JSONRPC_NOTIFY || !params || params->type != JSON_ARRAY
-        || json_array(params)->n != 1
-        || json_array(params)->elems[0]->type != JSON_OBJECT) {
+        || json_array_size(params) != 1
+        || json_array_at(params, 0)->type != JSON_OBJECT) {
         return NULL;
     }
-    return json_array(params)->elems[0];
+    return json_array_at(params, 0);
 }

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "agent/guest-pair.h"
+#include "common/ovs-compat.h"
 #include "dirs.h"
 #include "openvswitch/vlog.h"
 #include "timeval.h"
@@ -165,7 +166,7 @@ widen(int fd)
     const int size = GUEST_BUFFER_SIZE;
 
     if (setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof size)) {
-        ignore(setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof size));
+        ovs_ignore(setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof size));
     }
 }
 

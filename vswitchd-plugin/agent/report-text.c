@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/ovs-compat.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
 #include "openvswitch/shash.h"
@@ -39,8 +40,8 @@ get_int(const struct json *json, const char *name)
 
 #define FOR_EACH_ELEMENT(ELEM, JSON)                                    \
     for (size_t ELEM##_i = 0;                                           \
-         (ELEM##_i < json_array(JSON)->n                                \
-          && ((ELEM) = json_array(JSON)->elems[ELEM##_i], true));       \
+         (ELEM##_i < json_array_size(JSON)                              \
+          && ((ELEM) = json_array_at(JSON, ELEM##_i), true));           \
          ELEM##_i++)
 
 static void
@@ -66,10 +67,10 @@ static void
 format_destinations(const struct json *qp, struct ds *ds)
 {
     const struct json *all = get(qp, "destinations");
-    size_t n = all ? json_array(all)->n : 0;
+    size_t n = all ? json_array_size(all) : 0;
 
     for (size_t i = 0; i < n; i++) {
-        const struct json *dest = json_array(all)->elems[i];
+        const struct json *dest = json_array_at(all, i);
 
         if (i == MAX_DESTINATIONS) {
             ds_put_format(ds, "      -> %"PRIuSIZE" more\n", n - i);
@@ -305,16 +306,16 @@ report_format_channels(const struct json *json, struct ds *ds)
     const struct json *c;
 
     FOR_EACH_ELEMENT (c, json) {
-        const struct json_array *ends = json_array(get(c, "ends"));
+        const struct json *ends = get(c, "ends");
 
         ds_put_format(ds, "channel %"PRId64" %s ", get_int(c, "channel"),
                       get_string(c, "path"));
-        format_end(ends->elems[0], ds);
+        format_end(json_array_at(ends, 0), ds);
         ds_put_cstr(ds, " - ");
         if (json_boolean(get(c, "loop"))) {
             ds_put_cstr(ds, "itself");
         } else {
-            format_end(ends->elems[1], ds);
+            format_end(json_array_at(ends, 1), ds);
         }
         ds_put_format(ds, "  qps %"PRId64" lanes %"PRId64" bytes %"PRId64
                       " since %"PRId64" s%s\n", get_int(c, "qps"),

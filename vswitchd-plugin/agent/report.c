@@ -29,6 +29,7 @@
 #include "agent/tunnel.h"
 #include "agent/ud/companion.h"
 #include "agent/uplinks.h"
+#include "common/ovs-compat.h"
 #include "hash.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
@@ -407,8 +408,8 @@ report_qps(const struct port *only)
         LIST_FOR_EACH (s, node, &sorted[i]->sessions) {
             struct json *qps = qps_of_session(s);
 
-            for (size_t j = 0; j < json_array(qps)->n; j++) {
-                struct json *qp = json_clone(json_array(qps)->elems[j]);
+            for (size_t j = 0; j < json_array_size(qps); j++) {
+                struct json *qp = json_clone(json_array_at(qps, j));
 
                 json_object_put_string(qp, "port", sorted[i]->name);
                 put_int(qp, "session", s->id);

@@ -15,6 +15,8 @@
 #include "agent/registry.h"
 #include "agent/report.h"
 #include "agent/session.h"
+#include "common/appctl.h"
+#include "common/ovs-compat.h"
 #include "hash.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
@@ -266,8 +268,8 @@ format_text(const struct json *rows)
     ds_put_format(&ds, "%-15s %-15s %-13s %6s %14s %12s %14s %12s\n", "port",
                   "peer", "path", "qps", "-> bytes/s", "-> msgs/s",
                   "<- bytes/s", "<- msgs/s");
-    for (size_t i = 0; i < json_array(rows)->n; i++) {
-        const struct json *row = json_array(rows)->elems[i];
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const struct json *row = json_array_at(rows, i);
 
         ds_put_format(&ds, "%-15s %-15s %-13s %6"PRId64" %14"PRId64" %12"PRId64
                       " %14"PRId64" %12"PRId64"\n", get_string(row, "port"),
@@ -333,7 +335,7 @@ finish(struct top *top)
     char *text = top->as_json ? json_to_string(rows, JSSF_SORT)
                               : format_text(rows);
 
-    unixctl_command_reply(top->conn, text);
+    appctl_reply(top->conn, text);
     free(text);
     json_destroy(rows);
     free_top(top);
@@ -404,9 +406,9 @@ run_command(struct unixctl_conn *conn, int argc, const char *argv[],
 void
 top_init(void)
 {
-    unixctl_command_register("pvrdma/top",
-                             "[port] [--interval=ms] [--format=json]", 0, 8,
-                             run_command, NULL);
+    appctl_register("pvrdma/top",
+                    "[port] [--interval=ms] [--format=json]", 0, 8,
+                    run_command, NULL);
 }
 
 /* Answers those whose time has come. */

@@ -16,6 +16,7 @@
 #include "agent/remote-ports.h"
 #include "agent/session.h"
 #include "agent/wish.h"
+#include "common/appctl.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
 #include "unixctl.h"
@@ -281,14 +282,14 @@ run_trace(struct unixctl_conn *conn, int argc, const char *argv[],
     t.n_steps = path_trace(registry_get_view(), &t.src->path, t.gid,
                            t.qp_type, &t.decision, t.steps);
     char *text = t.as_json ? format_json(&t) : format_text(&t);
-    unixctl_command_reply(conn, text);
+    appctl_reply(conn, text);
     free(text);
 }
 
 void
 trace_init(void)
 {
-    unixctl_command_register("pvrdma/trace", "src-port dst "
-                             "[--qp-type=RC|UC|UD] [--format=json]", 1, 8,
-                             run_trace, NULL);
+    appctl_register("pvrdma/trace", "src-port dst "
+                    "[--qp-type=RC|UC|UD] [--format=json]", 1, 8,
+                    run_trace, NULL);
 }

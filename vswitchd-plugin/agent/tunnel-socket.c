@@ -12,6 +12,7 @@
 #include <netinet/tcp.h>
 #include <unistd.h>
 
+#include "common/ovs-compat.h"
 #include "openvswitch/vlog.h"
 #include "socket-util.h"
 #include "util.h"
@@ -102,7 +103,7 @@ align_segments(int fd, const struct sockaddr_storage *target)
     if (payload > 0) {
         int mss = payload + TIMESTAMPS_SIZE;
         /* It works without, if slower. */
-        ignore(setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &mss, sizeof mss));
+        ovs_ignore(setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &mss, sizeof mss));
     }
 }
 

@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "common/appctl.h"
 #include "openvswitch/list.h"
 #include "switch/agent-call.h"
 #include "unixctl.h"
@@ -53,8 +54,8 @@ forward_init(void)
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(commands); i++) {
-        unixctl_command_register(commands[i].name, commands[i].usage, 0, 8,
-                                 start_forward, NULL);
+        appctl_register(commands[i].name, commands[i].usage, 0, 8,
+                        start_forward, NULL);
     }
 }
 
@@ -73,7 +74,7 @@ forward_run(void)
         if (error) {
             unixctl_command_reply_error(f->conn, error);
         } else {
-            unixctl_command_reply(f->conn, result);
+            appctl_reply(f->conn, result);
         }
         free(result);
         free(error);

@@ -1,0 +1,45 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Prints the TLS versions that the agent speaks.
+
+usage: tls-versions.py AGENT [OPTION...]
+
+The agent dials a database server of this script, which offers one version at
+a time.  key.pem and cert.pem in the current directory serve both sides.
+"""
+import socket
+import ssl
+import subprocess
+import sys
+import warnings
+
+CIPHERS = 'ALL:@SECLEVEL=0'     # OpenSSL's default level forbids TLS 1.1.
+TIMEOUT_S = 60
+
+
+def speaks(agent, version):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain('cert.pem', 'key.pem')
+    context.set_ciphers(CIPHERS)
+    context.minimum_version = context.maximum_version = version
+    with socket.create_server(('127.0.0.1', 0)) as listener:
+        listener.settimeout(TIMEOUT_S)
+        with subprocess.Popen(agent + [
+                '-p', 'key.pem', '-c', 'cert.pem', '-C', 'cert.pem',
+                '--ssl-ciphers=' + CIPHERS, '--unixctl=none', '-vsyslog:off',
+                'ssl:127.0.0.1:%d' % listener.getsockname()[1]]) as process:
+            try:
+                connection = listener.accept()[0]
+                connection.settimeout(TIMEOUT_S)
+                with context.wrap_socket(connection, server_side=True) as tls:
+                    return tls.recv(1) == b'{'
+            except (ssl.SSLError, ConnectionError):
+                return False
+            finally:
+                process.kill()
+
+
+warnings.simplefilter('ignore', DeprecationWarning)
+print(*(name for name in ('TLSv1', 'TLSv1_1', 'TLSv1_2', 'TLSv1_3')
+        if speaks(sys.argv[1:], ssl.TLSVersion[name])))

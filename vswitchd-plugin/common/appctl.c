@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "common/appctl.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/ovs-compat.h"
+#include "openvswitch/json.h"
+#include "util.h"
+
+#define JSON_OPTION "--format=json"
+
+/* A command that takes JSON_OPTION.  It lasts as long as the process. */
+struct appctl_command {
+    unixctl_cb_func *run;       /* The handler. */
+    void *aux;                  /* The handler's last argument. */
+};
+
+static void
+run_command(struct unixctl_conn *conn, int argc, const char *argv[],
+            void *command_)
+{
+    const struct appctl_command *command = command_;
+
+    if (!compat_unixctl_wants_json(conn)) {
+        command->run(conn, argc, argv, command->aux);
+        return;
+    }
+
+    /* The option replaces any format among the arguments, so that a forwarded
+     * command stays within the agent's number of arguments. */
+    const char **args = xcalloc(argc + 2, sizeof *args);
+    int n_args = 0;
+
+    for (int i = 0; i < argc; i++) {
+        if (strcmp(argv[i], JSON_OPTION) != 0
+            && strcmp(argv[i], "--format=text") != 0) {
+            args[n_args++] = argv[i];
+        }
+    }
+    args[n_args++] = JSON_OPTION;
+    command->run(conn, n_args, args, command->aux);
+    free((void *) args);
+}
+
+/* Registers a command, with the arguments of unixctl_command_register(). */
+void
+appctl_register(const char *name, const char *usage, int min_args,
+                int max_args, unixctl_cb_func *run, void *aux)
+{
+    if (usage && strstr(usage, JSON_OPTION)) {
+        struct appctl_command *command = xmalloc(sizeof *command);
+
+        *command = (struct appctl_command) { .run = run, .aux = aux };
+        run = run_command;
+        aux = command;
+    }
+    unixctl_command_register(name, usage, min_args, max_args, run, aux);
+}
+
+/* Reports success, with 'text', which may be NULL. */
+void
+appctl_reply(struct unixctl_conn *conn, const char *text)
+{
+    if (text && compat_unixctl_wants_json(conn)) {
+        struct json *json = json_from_string(text);
+
+        if (json->type == JSON_OBJECT || json->type == JSON_ARRAY) {
+            compat_unixctl_reply_json(conn, json);
+            return;
+        }
+        json_destroy(json);
+    }
+    unixctl_command_reply(conn, text);
+}
