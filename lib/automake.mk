@@ -20,6 +20,7 @@ libpvrdma_base_la_SOURCES = \
 	lib/wire/chan-shm.h \
 	lib/wire/chan-stream.h \
 	lib/wire/counters.h \
+	lib/wire/marks.h \
 	lib/wire/pins.h \
 	lib/wire/cm-msg.h \
 	lib/wire/port-msg-cm.h \
@@ -55,6 +56,8 @@ libpvrdma_la_SOURCES = \
 	lib/transport/tcp-tx.c \
 	lib/transport/tcp.c \
 	lib/transport/transport-provider.h \
+	lib/rc/marks.c \
+	lib/rc/marks.h \
 	lib/verbs/ah.c \
 	lib/verbs/ah.h \
 	lib/verbs/answer.c \

@@ -5,6 +5,7 @@ TESTSUITE_AT = \
 	tests/agent.at \
 	tests/cluster.at \
 	tests/cm.at \
+	tests/system/lib/last-send.at \
 	tests/config.at \
 	tests/containers.at \
 	tests/ctl.at \
@@ -214,6 +215,13 @@ tests_native_peer_SOURCES = \
 	tests/programs/native-peer.c \
 	tests/programs/native-peer.h
 tests_native_peer_LDADD = -libverbs
+
+# A receiver that stops right after a message, and its sender.
+noinst_PROGRAMS += tests/last-send
+tests_last_send_CPPFLAGS = $(PV_CPPFLAGS)
+tests_last_send_CFLAGS = $(AM_CFLAGS)
+tests_last_send_SOURCES = tests/programs/last-send.c
+tests_last_send_LDADD = -lrdmacm -libverbs
 
 # A guest that goes on in another process.
 noinst_PROGRAMS += tests/verbs-traveller

@@ -179,6 +179,8 @@ def inside_claims():
                   peer_qpn=victim["peer_qpn"])
     agent.say("unwish", switch="dvs0", port="h2p1", qpn=victim["qpn"])
     ask_to_connect(agent, wish, victim)
+    for count, marks in (1, "00" * 12), (128, "ff" * 12), (129, "ff" * 1548):
+        agent.say("marks", channel=victim["channel"], count=count, marks=marks)
     agent.say("nonsense")
     agent.say("wish")
     agent.say("wish", switch="dvs0", port="x" * 10000, session="05" * 16,

@@ -43,6 +43,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/channel-stream.c \
 	vswitchd-plugin/agent/channel.c \
 	vswitchd-plugin/agent/channel.h \
+	vswitchd-plugin/agent/channel/marks.c \
+	vswitchd-plugin/agent/channel/marks.h \
 	vswitchd-plugin/agent/claims.c \
 	vswitchd-plugin/agent/claims.h \
 	vswitchd-plugin/agent/cluster-bindings.c \

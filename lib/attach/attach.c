@@ -72,6 +72,7 @@ attach_down(struct attach *attach)
     attach->fd = -1;
     attach->state = ATTACH_DOWN;
     attach->vm_agreed = attach->vm_state_due = false;
+    attach->marks_agreed = false;
     while (!list_is_empty(&attach->output)) {
         free_packet(LIST_ELEMENT(attach->output.next, struct attach_packet,
                                  node));
@@ -226,6 +227,9 @@ attach_request(struct attach *attach, struct port_msg_hdr *hdr,
     list_push_back(&attach->requests, &rq->node);
     port_msg_init(hdr, type, size, rq->xid);
     hdr->flags = flags;
+    if (type == PORT_MSG_HELLO) {
+        hdr->flags |= PORT_HELLO_MARKS;
+    }
     if (type == PORT_MSG_HELLO && attach->can_hca) {
         hdr->flags |= PORT_HELLO_HCA;
     }
@@ -415,6 +419,7 @@ handle_reply(struct attach *attach, const struct port_msg_hdr *hdr,
             return EPROTO;
         }
         attach->state = ATTACH_ATTRS;
+        attach->marks_agreed = hdr->flags & PORT_HELLO_MARKS;
         attach->vm_agreed = attach->is_vm && hdr->flags & PORT_HELLO_VM;
         attach->vm_state_due = attach->vm_agreed;
         send_vm_state(attach);
@@ -494,6 +499,11 @@ handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
         break;
     case PORT_MSG_CM:
         attach->ops->cm(attach->aux, (const void *) hdr);
+        break;
+    case PORT_MSG_MARKS:
+        if (attach->marks_agreed) {
+            attach->ops->marks(attach->aux, (const void *) hdr);
+        }
         break;
     case PORT_MSG_NEIGHBOUR:
         if (attach->vm_agreed) {

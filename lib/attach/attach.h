@@ -30,6 +30,7 @@
 #include <stdint.h>
 
 #include "base/list.h"
+#include "wire/marks.h"
 #include "wire/port-msg-cm.h"
 #include "wire/port-msg-hca.h"
 #include "wire/port-msg-vm.h"
@@ -74,6 +75,9 @@ struct attach_ops {
 
     void (*cm)(void *aux, const struct port_msg_cm *);
 
+    /* Called only with 'marks_agreed'. */
+    void (*marks)(void *aux, const struct port_msg_marks *);
+
     /* Answer to attach_ask_neighbour(); called only with 'is_vm'. */
     void (*neighbour)(void *aux, const struct port_msg_neighbour *);
 
@@ -94,6 +98,7 @@ struct attach {
     bool can_hca;               /* Said in HELLO.  The owner sets it before
                                  * attach_connect(). */
     bool was_up;                /* Said in HELLO, too: it has been UP. */
+    bool marks_agreed;          /* This agent knows execution marks. */
     int refused;                /* Errno value with which the agent answered
                                  * the last HELLO; 0: it did not refuse. */
     struct list requests;       /* struct attach_request: not answered. */

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "rc/marks.h"
 #include "transport/transport-provider.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
@@ -483,6 +484,7 @@ channel_handle_revoke(void *device_, const struct port_msg_revoke *msg)
         spin_lock(&lane->lock);
         if (qp->bound && lane->channel == msg->channel
             && (!msg->qpn || msg->qpn == qp->qpn)) {
+            marks_read(qp);
             requester_peer_died(qp, NULL);
             qp_set_error(qp, NULL);
         }

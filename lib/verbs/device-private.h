@@ -140,6 +140,7 @@ struct device {
     size_t counters_size;
     uint32_t n_rows;
     struct counters_row spare_row;      /* For QPs without one. */
+    _Atomic uint64_t spare_mark;        /* For QPs without a mark's word. */
 
     /* Memory keys: changes under 'keys_lock', lookups under any lane. */
     struct spinlock keys_lock;
@@ -241,6 +242,7 @@ void session_put_back(struct device *, const struct control_op *);
 void session_put_qpn(struct device *, uint32_t qpn);
 bool session_owns_qpn(const struct device *, uint32_t qpn);
 struct counters_row *session_row(struct device *, uint32_t qpn);
+_Atomic uint64_t *session_mark(struct device *, const struct counters_row *);
 
 /* channel.c */
 struct channel *channel_find(const struct device *, uint32_t id);

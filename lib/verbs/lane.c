@@ -10,6 +10,7 @@
 #include <sys/mman.h>
 
 #include "base/clock.h"
+#include "rc/marks.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
 #include "verbs/offload.h"
@@ -193,6 +194,7 @@ lane_remove_qp(struct lane *lane, struct qp *qp)
         }
     }
     map->n--;
+    marks_leave_lane(lane, qp);
 
     /* Close the gap, so that probing needs no tombstones. */
     uint32_t gap = i;
@@ -506,6 +508,11 @@ lane_die(struct lane *lane)
     }
     if (!t) {
         return;
+    }
+    for (uint32_t i = 0; i <= lane->map.mask; i++) {
+        if (lane->map.slots[i]) {
+            marks_read(lane->map.slots[i]);
+        }
     }
     lane->dead = true;
     if (lane->stream.fd >= 0) {

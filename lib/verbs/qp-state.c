@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "rc/marks.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
 #include "verbs/offload.h"
@@ -259,6 +260,7 @@ enter_state(struct qp *qp, uint8_t from, uint8_t to)
     if (from == QPS_INIT && to == QPS_RTR) {
         qp->peer_qpn = qp->attr.dest_qpn;
         qp->resp.psn = qp->attr.rq_psn;
+        marks_set_word(qp, qp->mark);
         qp->resp.acked = (qp->attr.rq_psn - 1) & CHAN_PSN_MASK;
         atomic_store(&qp->awaited_psn,
                      qp->type == QP_UC ? QP_ANY_PSN : qp->attr.rq_psn);
@@ -323,6 +325,10 @@ qp_modify(struct qp *qp, const struct qp_attr *attr, uint32_t mask)
         return EIO;
     }
     pthread_mutex_lock(&device->mutex);
+    if (mask & QP_STATE
+        && (attr->state == QPS_ERR || attr->state == QPS_RESET)) {
+        marks_before_stop(qp);
+    }
     qp_lock(qp);
     uint8_t from = atomic_load(&qp->state);
     uint8_t to = mask & QP_STATE ? attr->state : from;

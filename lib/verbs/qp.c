@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "rc/marks.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
 #include "verbs/mr.h"
@@ -125,6 +126,7 @@ static int
 enter_qp(struct device *device, struct qp *qp)
 {
     qp->row = session_row(device, qp->qpn);
+    marks_set_word(qp, session_mark(device, qp->row));
     memset((void *) qp->row, 0, sizeof *qp->row);
     struct lane *limbo = device_limbo(device);
     atomic_init(&qp->lane, qp->ud ? &qp->ud->home : limbo);
@@ -398,6 +400,7 @@ qp_destroy(struct qp *qp)
     }
     pthread_mutex_lock(&device->mutex);
     bool travels = qp->travels;
+    marks_before_stop(qp);
     channel_unwish(device, qp);
     qp_unbind(qp);
     id_table_remove(&device->qps, qp->qpn);

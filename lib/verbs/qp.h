@@ -249,6 +249,7 @@ struct responder {
                                  * event need say so. */
     bool established;           /* A message came before RTS, and the event
                                  * was reported. */
+    bool mark_reported;         /* The agent was sent the last mark. */
     struct list ack_node;       /* In lane's ack_list: an answer is due. */
 
     /* The message under way. */
@@ -287,6 +288,7 @@ struct qp {
     _Atomic uint32_t awaited_psn;       /* Of the first message, from RTR until
                                  * there is a lane for it.  Else QP_NO_PSN. */
     struct counters_row *row;   /* Lane's. */
+    _Atomic uint64_t *mark;     /* On path tcp: see rc/marks.h.  Lane's. */
     struct rq *rq;              /* 'own_rq'. */
     struct rq own_rq;           /* Without entries if there is 'srq'. */
     struct srq *srq;            /* NULL: none.  Immutable. */

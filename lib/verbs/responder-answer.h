@@ -7,6 +7,7 @@
 /* When the requester is told that its requests were executed: for every one of
  * them, hence inline. */
 
+#include "rc/marks.h"
 #include "verbs/lane.h"
 #include "verbs/qp-private.h"
 #include "verbs/responder.h"
@@ -60,6 +61,17 @@ responder_must_answer(struct qp *qp, uint32_t length, unsigned int flags)
         return true;
     }
     return n >= ACK_EVERY_UNASKED;
+}
+
+/* Marks the expected request, a segment of 'length' bytes that is placed, as
+ * executed.  This must precede its receive completion. */
+static inline void
+responder_mark(const struct qp *qp, uint32_t length)
+{
+    if (PV_LIKELY(qp->type == QP_RC)) {
+        marks_store(answer_lane(qp), qp,
+                    qp->resp.psn + chan_n_segments(length) - 1);
+    }
 }
 
 /* The request, a segment with 'flags', is executed.  With 'in_turn' it is the

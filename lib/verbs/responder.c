@@ -259,6 +259,7 @@ handle_send(struct qp *qp, const struct transport_rx *rx,
             refuse(qp, CHAN_NAK_ACCESS, poller);
             return true;
         }
+        responder_mark(qp, rx->length);
         complete_recv(qp, rx, WC_SUCCESS, resp->offset, poller);
     }
     responder_executed(qp, rx->length, flags, false);
@@ -309,6 +310,9 @@ handle_write(struct qp *qp, const struct transport_rx *rx,
         }
     }
     resp->offset += rx->length;
+    if (flags & CHAN_LAST) {
+        responder_mark(qp, rx->length);
+    }
     if (imm && flags & CHAN_LAST) {
         complete_recv(qp, rx, WC_SUCCESS, resp->length, poller);
     } else if (!imm) {

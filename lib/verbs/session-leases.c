@@ -278,3 +278,19 @@ session_row(struct device *device, uint32_t qpn)
     return (struct counters_row *) (void *)
            ((char *) counters + COUNTERS_HEAD_SIZE) + row;
 }
+
+/* Returns the word for the execution mark of the QP that has 'row', a result
+ * of session_row(). */
+_Atomic uint64_t *
+session_mark(struct device *device, const struct counters_row *row)
+{
+    struct counters_head *counters = atomic_load(&device->counters);
+
+    if (row == &device->spare_row
+        || device->counters_size < counters_size_with_marks(device->n_rows)) {
+        return &device->spare_mark;
+    }
+    size_t offset = (const char *) row - (char *) counters;
+    return &counters_marks(counters, device->n_rows)
+                [(offset - COUNTERS_HEAD_SIZE) / sizeof *row];
+}

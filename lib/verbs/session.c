@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "rc/marks.h"
 #include "verbs/answer.h"
 #include "verbs/cm.h"
 #include "verbs/device-private.h"
@@ -39,6 +40,7 @@ move_row(struct device *device, struct qp *qp)
 
     spin_lock(&lane->lock);
     qp_set_row(qp, row);
+    marks_set_word(qp, session_mark(device, row));
     qp_set_state(qp, atomic_load(&qp->state));
     spin_unlock(&lane->lock);
 }
@@ -48,7 +50,9 @@ handle_hello(void *device_, const struct port_msg_hello_reply *reply,
              const int fds[2])
 {
     struct device *device = device_;
-    size_t size = counters_size(reply->counters_rows);
+    size_t size = device->attach.marks_agreed
+                  ? counters_size_with_marks(reply->counters_rows)
+                  : counters_size(reply->counters_rows);
     void *p = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fds[0],
                    0);
 
@@ -352,6 +356,7 @@ const struct attach_ops session_attach_ops = {
     .members = ud_handle_members,
     .answered = answer_handle,
     .cm = cm_handle,
+    .marks = marks_handle,
     .neighbour = handle_neighbour,
     .down = handle_down,
 };

@@ -128,6 +128,7 @@ receive_one(struct lane *lane, struct qp *qp, struct cq_poller *poller)
         return false;
     }
 
+    marks_store(lane, qp, resp->psn);
     poller->wc[poller->got++] = (struct wc) {
         .wr_id = rwqe->wr_id,
         .opcode = WC_RECV,

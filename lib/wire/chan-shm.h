@@ -17,6 +17,7 @@
  *     +--------------------------+ CHAN_CTL_OFS
  *     | consumed  (own line)     |  written by the consumer
  *     | asleep    (own line)     |  set by the consumer, cleared by producer
+ *     | marks     (own lines)    |  written by the consumer: see marks.h
  *     +--------------------------+ CHAN_POOL_OFS
  *     | pool: POOL_SIZE bytes    |  written by the producer
  *     +--------------------------+
@@ -52,6 +53,7 @@
 #define CHAN_N_SLOTS 1024               /* Power of two. */
 #define CHAN_HEAD_BODY 48               /* Body bytes of a head slot. */
 #define CHAN_CONT_BODY 56               /* Body bytes of a continuation. */
+#define CHAN_N_MARKS 256
 #define CHAN_POOL_SIZE (1u << 20)       /* Power of two. */
 #define CHAN_POOL_GRANULE 64
 #define CHAN_POOL_GRANULES (CHAN_POOL_SIZE / CHAN_POOL_GRANULE)
@@ -68,7 +70,7 @@ struct chan_dir {
     /* Consumer to producer. */
     _Atomic uint64_t consumed __attribute__((aligned(128)));
     _Atomic uint32_t asleep __attribute__((aligned(128)));
-    uint8_t pad[4096 - 256 + 128 - 4];
+    _Atomic uint64_t marks[CHAN_N_MARKS] __attribute__((aligned(2048)));
 
     uint8_t pool[CHAN_POOL_SIZE] __attribute__((aligned(4096)));
 };
@@ -81,6 +83,8 @@ _Static_assert(sizeof(struct chan_slot) == CHAN_SLOT_SIZE, "slot");
 _Static_assert(offsetof(struct chan_slot, body) == 16, "head body");
 _Static_assert(offsetof(struct chan_dir, consumed)
                == CHAN_N_SLOTS * CHAN_SLOT_SIZE, "control line");
+_Static_assert(offsetof(struct chan_dir, marks)
+               == CHAN_N_SLOTS * CHAN_SLOT_SIZE + 2048, "marks");
 _Static_assert(offsetof(struct chan_dir, pool)
                == CHAN_N_SLOTS * CHAN_SLOT_SIZE + 4096, "pool");
 _Static_assert(sizeof(struct chan_dir) % 4096 == 0, "whole pages");

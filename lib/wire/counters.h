@@ -14,6 +14,8 @@
  *
  *     0      struct counters_head   (one page)
  *     4096   struct counters_row    x n_rows, 64 bytes each
+ *     then   execution marks        x n_rows, 8 bytes each (marks.h), if the
+ *                                   agent's HELLO has PORT_HELLO_MARKS
  *
  * Row r of a QP follows from its lease: row + (qpn - first).
  *
@@ -64,6 +66,21 @@ counters_size(uint32_t n_rows)
 {
     return COUNTERS_HEAD_SIZE
            + (uint64_t) n_rows * sizeof(struct counters_row);
+}
+
+/* As counters_size(), of a page that has marks. */
+static inline uint64_t
+counters_size_with_marks(uint32_t n_rows)
+{
+    return counters_size(n_rows) + (uint64_t) n_rows * sizeof(uint64_t);
+}
+
+/* Returns the marks of the page 'head', which has them and 'n_rows' rows. */
+static inline _Atomic uint64_t *
+counters_marks(struct counters_head *head, uint32_t n_rows)
+{
+    return (_Atomic uint64_t *) (void *) ((char *) head
+                                          + counters_size(n_rows));
 }
 
 /* Adds to a word that has one writer. */

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "wire/marks.h"
 #include "wire/port-msg-cm.h"
 #include "wire/port-msg-hca.h"
 #include "wire/port-msg-vm.h"
@@ -67,6 +68,9 @@ static const struct port_msg_rule rules[] = {
     { PORT_MSG_CM, "cm",
       { sizeof(struct port_msg_cm), 0, false },
       { sizeof(struct port_msg_cm), 0, false } },
+    { PORT_MSG_MARKS, "marks",
+      { sizeof(struct port_msg_marks), 0, false },
+      { sizeof(struct port_msg_marks), 0, false } },
     { PORT_MSG_VM_STATE, "vm-state",
       { sizeof(struct port_msg_vm_state), 0, false }, NONE },
     { PORT_MSG_NEIGHBOUR, "neighbour",

@@ -79,6 +79,7 @@ enum port_msg_type {
     PORT_MSG_HCA_QP = 26,       /* Where a QP's physical one stands. */
     PORT_MSG_HCA_KEY = 27,      /* What a memory key is on the device. */
     PORT_MSG_CM = 28,           /* A connection message. */
+    PORT_MSG_MARKS = 48,        /* What responders executed: marks.h. */
 
     /* Notices of a VM's device; the agent answers NEIGHBOUR with the same. */
     PORT_MSG_VM_STATE = 29,     /* Its device version and latest problem. */
@@ -126,6 +127,7 @@ struct port_ticket {
 #define PORT_HELLO_HCA 1
 #define PORT_HELLO_RESUMES 2    /* It has tickets of an earlier agent. */
 #define PORT_HELLO_VM 4         /* Also in the reply: see port-msg-vm.h. */
+#define PORT_HELLO_MARKS 128    /* Also in the reply: see marks.h. */
 struct port_msg_hello {
     struct port_msg_hdr hdr;
     uint32_t magic;             /* PORT_MSG_MAGIC. */

@@ -46,7 +46,7 @@ int
 counters_page_init(struct session *s, int *fdp)
 {
     uint32_t n_rows = MIN(s->port->options.max_qp, SESSION_MAX_ROWS);
-    size_t size = counters_size(n_rows);
+    size_t size = counters_size_with_marks(n_rows);
     int error = memfd_create_sealed("pvrdma-counters", size, fdp);
 
     if (error) {
@@ -78,7 +78,7 @@ void
 counters_page_uninit(struct session *s)
 {
     if (s->counters) {
-        munmap(s->counters, counters_size(s->n_rows));
+        munmap(s->counters, counters_size_with_marks(s->n_rows));
         munmap(s->seen, s->n_rows * sizeof *s->seen);
         free(s->rows_used);
         s->counters = NULL;
@@ -136,6 +136,21 @@ counters_page_get_qp(const struct session *s, const struct lease *lease,
         traffic->rx_drops = READ(row->rx_drops);
     }
     return qp->qpn == qpn;
+}
+
+/* Returns what 's' has stored as the execution mark of its QP 'qpn', or 0. */
+uint64_t
+counters_page_get_mark(const struct session *s, uint32_t qpn)
+{
+    const struct lease *lease = lease_lookup(&s->port->qps, qpn);
+
+    if (!s->counters || !lease || lease->owner != s) {
+        return 0;
+    }
+    /* Acquire: pairs with the release in marks_store(). */
+    return atomic_load_explicit(&counters_marks(s->counters, s->n_rows)
+                                     [lease->row + (qpn - lease->first)],
+                                memory_order_acquire);
 }
 
 /* Can 'qp' take requests, as its endpoint shows it? */

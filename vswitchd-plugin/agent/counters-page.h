@@ -40,6 +40,7 @@ void counters_page_release_rows(struct session *, const struct lease *);
 bool counters_page_get_qp(const struct session *, const struct lease *,
                           uint32_t qpn, struct counters_qp *,
                           struct traffic *);
+uint64_t counters_page_get_mark(const struct session *, uint32_t qpn);
 bool counters_page_is_alive(const struct counters_qp *);
 void counters_page_set_path(struct session *, uint32_t qpn,
                             enum port_path);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "agent/channel.h"
+#include "agent/channel/marks.h"
 #include "agent/cm.h"
 #include "agent/dead-hosts.h"
 #include "agent/far-back.h"
@@ -76,6 +77,7 @@ message(const char *host, const char *method, const struct json *params)
         && !far_wish_handle(host, method, params)
         && !far_resolve_handle(host, method, params)
         && !far_mcast_handle(host, method, params)
+        && !marks_handle_far(host, method, params)
         && !cm_far_handle(host, method, params)) {
         VLOG_INFO_RL(&rl, "host %s: does not understand \"%s\"", host,
                      method);

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "agent/channel.h"
+#include "agent/channel/marks.h"
 #include "agent/cm.h"
 #include "agent/connect.h"
 #include "agent/counters-page.h"
@@ -142,6 +143,8 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
         vm_session_begin(s);
         reply.hdr.flags = PORT_HELLO_VM;
     }
+    s->marks = (hdr->flags & PORT_HELLO_MARKS) != 0;
+    reply.hdr.flags |= hdr->flags & PORT_HELLO_MARKS;
     pages[1] = s->port->pins.fd;
     session_send(s, &reply, sizeof reply, pages, 2);
     close(pages[0]);
@@ -573,6 +576,7 @@ static const struct handler {
     { PORT_MSG_HCA_KEY, handle_hca_key },
     { PORT_MSG_CM_LISTEN, cm_handle_listen },
     { PORT_MSG_CM, cm_handle_message },
+    { PORT_MSG_MARKS, marks_handle },
     { PORT_MSG_VM_STATE, vm_session_handle_state },
     { PORT_MSG_NEIGHBOUR, neighbour_handle },
 };

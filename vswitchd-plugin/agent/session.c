@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "agent/channel.h"
+#include "agent/channel/marks.h"
 #include "agent/cm.h"
 #include "agent/config/vm-user.h"
 #include "agent/connect.h"
@@ -143,6 +144,7 @@ session_destroy(struct session *s)
     if (!s->closing) {
         connect_hear_last_words(s);
     }
+    marks_session_gone(s);
     connect_session_gone(s);
     cm_session_gone(s);
     resolve_session_gone(s);

@@ -65,6 +65,7 @@ struct session {
     bool greeted;               /* HELLO done. */
     bool hca;                   /* Can it open RDMA devices? */
     bool resumes;               /* It has tickets of an earlier agent. */
+    bool marks;                 /* It knows execution marks. */
     bool closing;               /* Ends when the queue is empty. */
     bool dead;                  /* Waits for session_reap(). */
     struct ovs_list reap_node;  /* In the list of the dead, if dead. */

@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "rc/marks.h"
+
+#include "verbs/device-private.h"
+#include "verbs/qp-private.h"
+#include "verbs/requester.h"
+#include "verbs/responder.h"
+
+/* The responder. */
+
+static void
+send_owed_ack(struct qp *qp)
+{
+    if (!list_is_empty(&qp->resp.ack_node)) {
+        responder_send_ack(qp);
+    }
+}
+
+/* Prepares for overwriting 'peer_mark', read from the memory of 'lane'. */
+void
+marks_evict(struct lane *lane, uint64_t peer_mark)
+{
+    struct qp *last_qp = lane->last_qp;
+    struct qp *owner = peer_mark ? lane_lookup_qp(lane, mark_qpn(peer_mark))
+                                 : NULL;
+
+    lane->last_qp = last_qp;
+    if (owner) {
+        send_owed_ack(owner);
+    }
+}
+
+/* Makes 'word', in a counters page, the place of the marks of 'qp' on path
+ * tcp.  The word is cleared unless the QP is in the middle of a connection. */
+void
+marks_set_word(struct qp *qp, _Atomic uint64_t *word)
+{
+    bool connected = qp->type == QP_RC && qp->bound
+                     && qp->bound != QP_OFFLOADED;
+
+    qp->mark = word;
+    atomic_store_explicit(word,
+                          connected ? mark_encode(qp->qpn, qp->resp.psn - 1)
+                                    : 0,
+                          memory_order_relaxed);
+}
+
+/* Removes the mark of 'qp' from the memory of 'lane', which the QP leaves.
+ * Its next connection may use the same PSNs. */
+void
+marks_leave_lane(struct lane *lane, const struct qp *qp)
+{
+    if (lane->ring) {
+        _Atomic uint64_t *word
+            = &lane->ring->rx->marks[qp->qpn % CHAN_N_MARKS];
+
+        if (mark_qpn(atomic_load_explicit(word, memory_order_relaxed))
+            == qp->qpn) {
+            atomic_store_explicit(word, 0, memory_order_relaxed);
+        }
+    }
+}
+
+/* Sends the mark of 'qp' by way of the agents, once.  They also carry what the
+ * application does next, an rdma_cm disconnect or its own end, and that can
+ * overtake an acknowledgement on the stream. */
+static void
+report(struct qp *qp, const struct lane *lane)
+{
+    struct device *device = qp->device;
+    uint64_t mark = atomic_load_explicit(qp->mark, memory_order_relaxed);
+
+    if (mark_qpn(mark) == qp->qpn && !qp->resp.mark_reported
+        && device->attach.marks_agreed && !device->down
+        && lane->stream.fd >= 0 && lane->owner && lane->owner->id) {
+        struct port_msg_marks msg = {
+            .channel = lane->owner->id,
+            .n_marks = 1,
+            .marks = { { qp->peer_qpn, qp->qpn, mark_psn(mark) } },
+        };
+
+        qp->resp.mark_reported = true;
+        attach_notify(&device->attach, &msg.hdr, PORT_MSG_MARKS, sizeof msg);
+        session_sent(device);
+    }
+}
+
+/* The requester. */
+
+static void
+take(struct qp *qp, uint32_t peer_psn)
+{
+    uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
+
+    if (qp->type == QP_RC && qp->bound != QP_OFFLOADED
+        && (state == QPS_RTS || state == QPS_SQD)) {
+        requester_acked(qp, peer_psn, NULL);
+    }
+}
+
+/* Completes the requests of 'qp' that its peer has marked in shared memory. */
+void
+marks_read(struct qp *qp)
+{
+    const struct ring_end *ring = atomic_load(&qp->lane)->ring;
+
+    if (ring) {
+        /* Acquire: pairs with the release in marks_store(). */
+        uint64_t peer_mark = atomic_load_explicit(
+            &ring->tx->marks[qp->peer_qpn % CHAN_N_MARKS],
+            memory_order_acquire);
+
+        if (peer_mark && mark_qpn(peer_mark) == qp->peer_qpn) {
+            take(qp, mark_psn(peer_mark));
+        }
+    }
+}
+
+/* Handles MARKS from the agent.  The caller holds the device's mutex and no
+ * lane. */
+void
+marks_handle(void *device_, const struct port_msg_marks *msg)
+{
+    struct device *device = device_;
+    const struct channel *channel = channel_find(device, msg->channel);
+
+    if (!channel) {
+        return;
+    }
+    /* Responses come first: a mark does not complete a READ. */
+    for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
+        if (channel->lanes[i]) {
+            lane_drain(channel->lanes[i]);
+        }
+    }
+    for (uint32_t i = 0; i < msg->n_marks && i < PORT_MSG_MAX_MARKS; i++) {
+        const struct port_mark *mark = &msg->marks[i];
+        struct qp *qp = id_table_lookup(&device->qps, mark->requester_qpn);
+        struct lane *lane = qp ? atomic_load(&qp->lane) : NULL;
+
+        if (!lane || lane->owner != channel) {
+            continue;
+        }
+        spin_lock(&lane->lock);
+        if (qp->peer_qpn == mark->responder_qpn) {
+            take(qp, mark->psn & CHAN_PSN_MASK);
+        }
+        lane_unlock(lane);
+    }
+}
+
+/* Both. */
+
+/* Settles what each end knows of the other's requests before the application
+ * moves 'qp' to ERR or RESET, or destroys it.  The caller holds the device's
+ * mutex and no lane. */
+void
+marks_before_stop(struct qp *qp)
+{
+    struct lane *lane = atomic_load(&qp->lane);
+
+    if (qp->type != QP_RC || !qp->bound || qp->bound == QP_OFFLOADED) {
+        return;
+    }
+    spin_lock(&lane->lock);
+    marks_read(qp);
+    send_owed_ack(qp);
+    report(qp, lane);
+    lane_unlock(lane);
+}

@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/channel/marks.h"
+
+#include <arpa/inet.h>
+#include <string.h>
+
+#include "agent/channel.h"
+#include "agent/counters-page.h"
+#include "agent/far-binding.h"
+#include "agent/far-channel.h"
+#include "agent/far-json.h"
+#include "agent/peers.h"
+#include "agent/session.h"
+#include "agent/wish.h"
+#include "util.h"
+#include "wire/marks.h"
+
+/* An endpoint for which this many packets wait gets no marks, so that its peer
+ * cannot fill its queue.  The marks of a whole session take half as many. */
+#define MAX_QUEUED (2 * SESSION_MAX_ROWS / PORT_MSG_MAX_MARKS)
+
+/* Converts the marks in 'msg' between host and network order. */
+static void
+swap_marks(struct port_msg_marks *msg)
+{
+    for (uint32_t i = 0; i < msg->n_marks; i++) {
+        struct port_mark *mark = &msg->marks[i];
+
+        mark->requester_qpn = htonl(mark->requester_qpn);
+        mark->responder_qpn = htonl(mark->responder_qpn);
+        mark->psn = htonl(mark->psn);
+    }
+}
+
+/* Sends 'msg' to the endpoint 'to' of 'c', which may be NULL. */
+static void
+deliver(const struct channel *c, struct session *to,
+        struct port_msg_marks *msg)
+{
+    if (to && to->marks && to->n_queued < MAX_QUEUED) {
+        port_msg_init(&msg->hdr, PORT_MSG_MARKS, sizeof *msg, 0);
+        msg->channel = c->id;
+        session_send(to, msg, sizeof *msg, NULL, 0);
+    }
+}
+
+/* Passes the marks of 'from' in 'msg' to the other end of 'c'.  If 'from' has
+ * ended, they are repeated should the other host's connection break. */
+static void
+forward(const struct channel *c, const struct session *from,
+        struct port_msg_marks *msg)
+{
+    if (!c->far) {
+        deliver(c, c->ends[!channel_side(c, from)].session, msg);
+        return;
+    }
+
+    struct json *json = json_object_create();
+    swap_marks(msg);
+    far_put_bytes(json, "channel", c->uuid, sizeof c->uuid);
+    far_put_number(json, "count", msg->n_marks);
+    far_put_bytes(json, "marks", (const uint8_t *) msg->marks,
+                  msg->n_marks * sizeof *msg->marks);
+    if (from->dead) {
+        far_binding_send_end(far_channel_get_host(c), "marks", c, json);
+    } else {
+        peers_send(far_channel_get_host(c), "marks", json);
+    }
+}
+
+/* Returns the tcp channel of 's' that has 'id', or NULL. */
+static const struct channel *
+find_channel(const struct session *s, uint32_t id)
+{
+    const struct channel *c = channel_lookup(id);
+
+    return c && c->path == PORT_PATH_TCP && channel_has_session(c, s) ? c
+                                                                      : NULL;
+}
+
+/* Handles MARKS from 's'. */
+void
+marks_handle(struct session *s, const struct port_msg_hdr *hdr,
+             int fds[] OVS_UNUSED)
+{
+    const struct port_msg_marks *guest = (const struct port_msg_marks *) hdr;
+
+    if (!s->marks || !guest->n_marks || guest->n_marks > PORT_MSG_MAX_MARKS) {
+        session_violation(s, "%"PRIu32" marks in one message%s",
+                          guest->n_marks,
+                          s->marks ? "" : ", and its hello named none");
+        return;
+    }
+
+    const struct channel *c = find_channel(s, guest->channel);
+    if (c) {                    /* It may have been revoked just now. */
+        struct port_msg_marks msg = { .n_marks = guest->n_marks };
+
+        memcpy(msg.marks, guest->marks, msg.n_marks * sizeof *msg.marks);
+        forward(c, s, &msg);
+    }
+}
+
+/* Handles "marks" from 'host'.  Returns false for any other 'method'. */
+bool
+marks_handle_far(const char *host, const char *method,
+                 const struct json *params)
+{
+    struct port_msg_marks msg = { .n_marks = 0 };
+    uint8_t uuid[TICKET_ID_SIZE];
+
+    if (strcmp(method, "marks")) {
+        return false;
+    }
+    if (far_get_bytes(params, "channel", uuid, sizeof uuid)
+        && far_get_number(params, "count", PORT_MSG_MAX_MARKS, &msg.n_marks)
+        && far_get_bytes(params, "marks", (uint8_t *) msg.marks,
+                         msg.n_marks * sizeof *msg.marks)) {
+        const struct channel *c = channel_lookup_uuid(uuid);
+
+        if (c && c->far && c->path == PORT_PATH_TCP && msg.n_marks
+            && !strcmp(far_channel_get_host(c), host)) {
+            swap_marks(&msg);
+            deliver(c, c->ends[c->ends[0].session ? 0 : 1].session, &msg);
+        }
+    }
+    return true;
+}
+
+/* Marks of one session that are collected for one channel. */
+struct batch {
+    const struct session *session;
+    const struct channel *channel;      /* Of the marks in 'msg'. */
+    struct port_msg_marks msg;
+};
+
+static void
+batch_flush(struct batch *batch)
+{
+    if (batch->msg.n_marks) {
+        forward(batch->channel, batch->session, &batch->msg);
+        memset(&batch->msg, 0, sizeof batch->msg);
+    }
+}
+
+/* Adds the mark of the QP of 'w', if it has one, for the channel with 'id'. */
+static void
+batch_add(struct batch *batch, const struct wish *w, uint32_t id)
+{
+    const struct channel *c = find_channel(batch->session, id);
+    uint64_t mark = c ? counters_page_get_mark(batch->session, w->qpn) : 0;
+
+    if (!mark || mark_qpn(mark) != w->qpn) {
+        return;
+    }
+    if (c != batch->channel || batch->msg.n_marks == PORT_MSG_MAX_MARKS) {
+        batch_flush(batch);
+        batch->channel = c;
+    }
+    batch->msg.marks[batch->msg.n_marks++] = (struct port_mark) {
+        .requester_qpn = w->peer_qpn,
+        .responder_qpn = w->qpn,
+        .psn = mark_psn(mark),
+    };
+}
+
+/* Sends the marks that 's', which has ended, left in its counters page. */
+void
+marks_session_gone(struct session *s)
+{
+    struct batch batch = { .session = s };
+    const struct channel_end *end;
+    const struct wish *w;
+
+    LIST_FOR_EACH (end, node, &s->ends) {
+        LIST_FOR_EACH (w, channel_node, &end->channel->wishes) {
+            if (w->session == s) {
+                batch_add(&batch, w, end->channel->id);
+            }
+        }
+    }
+    /* A QP may be on a channel that it is leaving, or on one that it had
+     * before the agent restarted. */
+    HMAP_FOR_EACH (w, node, &s->wishes) {
+        batch_add(&batch, w, w->from ? w->from : w->claimed);
+    }
+    batch_flush(&batch);
+}
