@@ -7,6 +7,8 @@ libpvrdma_base_la_CPPFLAGS = $(PV_CPPFLAGS)
 libpvrdma_base_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
 libpvrdma_base_la_SOURCES = \
 	lib/base/clock.h \
+	lib/base/complain.c \
+	lib/base/complain.h \
 	lib/base/copy.h \
 	lib/base/cpu.h \
 	lib/base/id-table.c \

@@ -54,6 +54,7 @@ cm_open(struct device *device)
         ssize_t n = getrandom(device->cm_id, sizeof device->cm_id, 0);
         device->has_cm_id = n == sizeof device->cm_id;
         error = device->has_cm_id ? tell(device, 0, true) : EIO;
+        device->has_cm_id = !error;     /* The caller may try again. */
     }
     pthread_mutex_unlock(&device->mutex);
     return error;

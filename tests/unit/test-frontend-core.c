@@ -29,18 +29,18 @@ fake_lane_is_held(void)
     return atomic_load(&the_lane.lock.taken);
 }
 
-/* Makes the device opened last look, or no longer look, inherited by a child
- * process. */
+/* Makes 'context', which was opened last, look, or no longer look, inherited
+ * by a child process. */
 void
-fake_set_forked(bool forked)
+fake_set_forked(struct ibv_context *context, bool forked)
 {
     static struct ibv_context_ops before;
-    struct fe_context *fc = last_device->aux;
+    struct fe_context *fc = fe_context(context);
 
     atomic_store(&last_device->base.forked, forked);
     if (forked) {
         before = fc->verbs.context.ops;
-        last_device->ops->forked(fc);
+        last_device->ops->forked(last_device->aux);
     } else {
         fc->verbs.context.ops = before;
     }

@@ -59,7 +59,7 @@ void test_add_ud(void);
 void test_add_cm(void);
 void test_add_cm_listen(void);
 
-void fake_set_forked(bool);
+void fake_set_forked(struct ibv_context *, bool);
 bool fake_lane_is_held(void);
 
 #endif /* tests/unit/test-frontend-core.h */

@@ -176,10 +176,10 @@ test_frontend_post_send_errors(void)
         CU_ASSERT_EQUAL(ibv_post_send(qp, &good, &bad), 0);
     }
     check_bad_send(qp, good, ENOMEM);
-    fake_set_forked(true);
+    fake_set_forked(qp->context, true);
     check_bad_send(qp, good, EIO);
     CU_ASSERT_EQUAL(ibv_destroy_qp(qp), EIO);
-    fake_set_forked(false);
+    fake_set_forked(qp->context, false);
     destroy_qp(qp);
 }
 

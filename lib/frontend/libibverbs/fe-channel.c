@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 
+#include "base/complain.h"
 #include "real.h"
 
 FE_EXPORT struct ibv_comp_channel *
@@ -28,6 +29,8 @@ ibv_create_comp_channel(struct ibv_context *context)
     }
     error = evqueue_init(&channel->queue);
     if (error) {
+        complain_resource(context->device->name,
+                          "create a completion channel", error);
         free(channel);
         return fe_null(error);
     }

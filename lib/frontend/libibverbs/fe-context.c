@@ -10,9 +10,9 @@
 #include "frontend.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
+#include "base/complain.h"
 #include "real.h"
 
 /* Puts the object whose 'node' it is on 'context''s list. */
@@ -135,24 +135,6 @@ set_ops(struct verbs_context *verbs)
     verbs->alloc_parent_domain = fe_parent_domain_alloc;
 }
 
-/* Says why 'device' cannot be opened: programs tell only that it cannot.
- * Returns what they get as errno. */
-static int
-explain(const struct fe_device *device, int error)
-{
-    if (error == EUSERS) {
-        fprintf(stderr, "pvrdma: %s: the port has as many programs as it may "
-                "have: end one, or raise options:max-sessions of its "
-                "Interface\n", device->dir);
-        return EAGAIN;          /* Verbs know no other for limits. */
-    }
-    errno = error;
-    fprintf(stderr, "pvrdma: %s: %m (\"ovs-appctl -t ovs-pvrdmad "
-            "pvrdma/show\" tells whether the port is served)\n",
-            device->dir);
-    return error;
-}
-
 FE_EXPORT struct ibv_context *
 ibv_open_device(struct ibv_device *ibv)
 {
@@ -170,6 +152,7 @@ ibv_open_device(struct ibv_device *ibv)
     }
     error = evqueue_init(&fc->async);
     if (error) {
+        complain_resource(ibv->name, "open the device", error);
         goto free;
     }
     fe_async_source_init(&fc->port, NULL, NULL);
@@ -189,9 +172,8 @@ ibv_open_device(struct ibv_device *ibv)
 
     /* Last: events may come before it returns. */
     device = FE_CONTAINER(ibv, struct fe_device, ibv);
-    error = device_open(device->dir, &fe_async_ops, fc, &fc->core);
+    error = fe_session_open(device, fc);
     if (error) {
-        error = explain(device, error);
         goto uninit;
     }
     device_get_attr(fc->core, &fc->limits);
@@ -264,7 +246,7 @@ ibv_close_device(struct ibv_context *context)
             continue;
         }
     }
-    device_close(fc->core);
+    fe_session_close(FE_CONTAINER(context->device, struct fe_device, ibv), fc);
     pthread_mutex_destroy(&context->mutex);
     pthread_mutex_destroy(&fc->objects_lock);
     evqueue_uninit(&fc->async);

@@ -234,7 +234,9 @@ fe_device_get_attr(struct fe_device *device, struct device_attr *attr)
     static const struct device_ops ops = { .event = ignore_event };
     struct device *core;
 
-    if (device_open(device->dir, &ops, NULL, &core)) {
+    if (fe_session_get_attr(device, attr)) {
+        return true;
+    } else if (device_open(device->dir, &ops, NULL, &core)) {
         return false;
     }
     device_get_attr(core, attr);

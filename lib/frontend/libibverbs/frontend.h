@@ -97,6 +97,7 @@ struct fe_device {
     char zeros[4096];
 
     const char *dir;            /* Port directory. */
+    struct fe_session *session; /* The shared one, or NULL: fe-session.c. */
     _Atomic uint64_t guid;      /* That the program was told, in network order;
                                  * 0: none yet. */
 };
@@ -349,6 +350,13 @@ void fe_context_add(struct ibv_context *, enum fe_kind, struct list *node);
 void fe_context_remove(struct ibv_context *, struct list *node);
 uint32_t fe_context_new_handle(void);
 void fe_context_forked(void *);
+
+/* fe-session.c */
+int fe_session_open(struct fe_device *, struct fe_context *);
+void fe_session_close(struct fe_device *, struct fe_context *);
+int fe_session_open_cm(struct fe_device *, const struct device_ops *,
+                       void *aux, struct device **);
+bool fe_session_get_attr(struct fe_device *, struct device_attr *);
 
 /* fe-domain.c */
 struct ibv_td *fe_td_alloc(struct ibv_context *, struct ibv_td_init_attr *);

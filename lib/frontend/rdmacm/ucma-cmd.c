@@ -460,6 +460,17 @@ static const struct {
                                       join_mcast },
 };
 
+/* Does 'command' choose a port, or use the addresses of one? */
+static bool
+needs_port(uint32_t command)
+{
+    return command == RDMA_USER_CM_CMD_BIND_IP
+           || command == RDMA_USER_CM_CMD_BIND
+           || command == RDMA_USER_CM_CMD_RESOLVE_IP
+           || command == RDMA_USER_CM_CMD_RESOLVE_ADDR
+           || command == RDMA_USER_CM_CMD_LISTEN;
+}
+
 /* Runs the command that a program writes to 'channel': 'size' bytes at
  * 'data'.  Returns 'size', or -1 and errno. */
 ssize_t
@@ -492,11 +503,12 @@ ucma_write(struct ucma_channel *channel, const void *data, size_t size)
     disconnected = 0;
     /* write() is a cancellation point; the lock must not go with a thread. */
     pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &call.cancel_state);
-    if (hdr.cmd != RDMA_USER_CM_CMD_GET_EVENT) {
-        ucma_open_ports();
-    }
+    int refusal = (hdr.cmd == RDMA_USER_CM_CMD_GET_EVENT ? 0
+                   : ucma_open_ports());
     ucma_lock();
-    int error = channel->closed ? EBADF : commands[hdr.cmd].run(&call);
+    int error = channel->closed ? EBADF
+                : refusal && needs_port(hdr.cmd) ? refusal
+                : commands[hdr.cmd].run(&call);
     ucma_unlock();
     pthread_setcancelstate(call.cancel_state, NULL);
     if (error) {

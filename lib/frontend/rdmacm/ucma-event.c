@@ -32,7 +32,9 @@ ucma_event_new(struct ucma_id *id, enum ucma_event_type event, int status)
 static void
 ring(const struct ucma_channel *channel)
 {
-    send(channel->bell, "", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+    if (ucma_channel_has_fd(channel)) {
+        send(channel->fd, "", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+    }
 }
 
 /* Gives 'event' (no-op for NULL) to who reads the channel of its id. */
@@ -61,7 +63,9 @@ remove_event(struct ucma_channel *channel, struct ucma_event *event)
     if (!list_is_empty(&channel->events)) {
         ring(channel);
     }
-    recv(channel->ear, &byte, 1, MSG_DONTWAIT);
+    if (ucma_channel_has_fd(channel)) {
+        recv(channel->fd, &byte, 1, MSG_DONTWAIT);
+    }
 }
 
 /* Takes the next event of 'channel', which the caller frees; NULL: none. */
@@ -105,11 +109,14 @@ ucma_event_wait(struct ucma_channel *channel, int cancel_state)
     pthread_cleanup_push(stop_waiting, channel);
     char byte;
     pthread_setcancelstate(cancel_state, NULL);
-    error = recv(channel->ear, &byte, 1, MSG_PEEK) < 0 ? errno : 0;
+    error = recv(channel->fd, &byte, 1, MSG_PEEK) < 0 ? errno : 0;
     pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, NULL);
     pthread_cleanup_pop(0);
     ucma_lock();
     channel->n_waiting--;
+    if (!error && (channel->closed || !ucma_channel_has_fd(channel))) {
+        error = EBADF;
+    }
     if (error) {
         ucma_channel_put(channel);
     }

@@ -4,9 +4,11 @@
 
 /* Descriptors that a program takes for /dev/infiniband/rdma_cm.
  *
- * A descriptor is one end of a pair of sockets.  It has an inode of its own,
- * by which we know that it is still what it was: programs also close
- * descriptors where we do not see it, and use their numbers again. */
+ * A channel costs one descriptor, as the kernel's does: a datagram socket that
+ * is connected to itself, so that a byte sent on it makes it readable.  Unlike
+ * an eventfd it has an inode of its own, by which we know that it is still
+ * what it was: programs also close descriptors where we do not see it, and use
+ * their numbers again. */
 
 #undef _FORTIFY_SOURCE
 #undef _FILE_OFFSET_BITS        /* It would rename fstat(). */
@@ -23,8 +25,10 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
+#include <sys/un.h>
 #include <unistd.h>
 
+#include "base/complain.h"
 #include "frontend/libibverbs/frontend.h"
 #include "frontend/libibverbs/next.h"
 #include "ucma-open.h"
@@ -33,7 +37,7 @@
 
 /* By descriptor.  No lock is taken for others: write() is called in signal
  * handlers, too. */
-#define MAX_FD 65536
+#define MAX_FD (1 << 20)        /* The default of fs.nr_open. */
 static struct ucma_channel *_Atomic channels[MAX_FD];
 
 struct next_functions next_functions;
@@ -79,6 +83,16 @@ look_up(int fd)
            ? atomic_load_explicit(&channels[fd], memory_order_acquire) : NULL;
 }
 
+/* Is the descriptor of 'channel' still its socket? */
+bool
+ucma_channel_has_fd(const struct ucma_channel *channel)
+{
+    struct stat st;
+
+    return !syscall(SYS_fstat, channel->fd, &st)
+           && st.st_ino == channel->inode;
+}
+
 /* Channels to be used again.  Guarded by the lock. */
 static struct ucma_channel *unused;
 
@@ -88,8 +102,6 @@ void
 ucma_channel_put(struct ucma_channel *channel)
 {
     if (channel->closed && !channel->n_waiting) {
-        real_close(channel->bell);
-        real_close(channel->ear);
         channel->next = unused;
         unused = channel;
     }
@@ -114,15 +126,37 @@ destroy(struct ucma_channel *channel, int fd)
     }
 }
 
-/* Returns a channel for 'fds', the program's and ours, or NULL and errno. */
+/* Connects the datagram socket 'fd' to itself, by an abstract name that the
+ * kernel chooses.  No other socket can send to it afterwards.  Returns 0, or
+ * -1 and errno. */
+static int
+connect_to_self(int fd)
+{
+    struct sockaddr_un un = { .sun_family = AF_UNIX };
+    socklen_t size = sizeof un;
+    char byte;
+
+    if (bind(fd, (struct sockaddr *) &un, sizeof un.sun_family)
+        || getsockname(fd, (struct sockaddr *) &un, &size)
+        || connect(fd, (struct sockaddr *) &un, size)) {
+        return -1;
+    }
+    while (recv(fd, &byte, 1, MSG_DONTWAIT) >= 0) {
+        continue;               /* Sent by another socket before that. */
+    }
+    return 0;
+}
+
+/* Returns a channel for the new socket 'fd', or NULL and errno. */
 static struct ucma_channel *
-create(const int fds[2])
+create(int fd)
 {
     struct stat st;
-    int ear = fds[0] < MAX_FD ? fcntl(fds[0], F_DUPFD_CLOEXEC, 0) : -1;
 
-    if (ear < 0 || syscall(SYS_fstat, fds[0], &st)) {
-        errno = fds[0] < MAX_FD ? errno : EMFILE;
+    if (fd >= MAX_FD) {
+        errno = EMFILE;
+        return NULL;
+    } else if (connect_to_self(fd) || syscall(SYS_fstat, fd, &st)) {
         return NULL;
     }
     ucma_lock();
@@ -135,12 +169,10 @@ create(const int fds[2])
         channel = malloc(sizeof *channel);
     }
     if (!channel) {
-        real_close(ear);
         return NULL;
     }
     *channel = (struct ucma_channel) {
-        .fd = fds[0], .bell = fds[1], .ear = ear,
-        .inode = st.st_ino, .pid = owner,
+        .fd = fd, .inode = st.st_ino, .pid = owner,
     };
     list_init(&channel->events);
     return channel;
@@ -152,13 +184,12 @@ struct ucma_channel *
 ucma_find_channel(int fd)
 {
     struct ucma_channel *channel = look_up(fd);
-    struct stat st;
 
     if (PV_LIKELY(!channel) || getpid() != owner) {
         return NULL;
     }
     bool ours = channel->pid == owner;
-    if (!syscall(SYS_fstat, fd, &st) && st.st_ino == channel->inode) {
+    if (ucma_channel_has_fd(channel)) {
         return ours ? channel : NULL;
     } else if (ours) {
         destroy(channel, fd);
@@ -179,27 +210,24 @@ ucma_is_path(const char *path)
 int
 ucma_open(int flags)
 {
-    int type = SOCK_STREAM | SOCK_CLOEXEC
-               | (flags & O_NONBLOCK ? SOCK_NONBLOCK : 0);
-    int fds[2];
+    int fd = socket(AF_UNIX, SOCK_DGRAM
+                             | (flags & O_CLOEXEC ? SOCK_CLOEXEC : 0)
+                             | (flags & O_NONBLOCK ? SOCK_NONBLOCK : 0), 0);
+    struct ucma_channel *channel = fd >= 0 ? create(fd) : NULL;
 
-    if (socketpair(AF_UNIX, type, 0, fds)) {
-        return -1;
-    }
-    struct ucma_channel *channel = create(fds);
     if (!channel) {
-        int saved_errno = errno;
+        int error = errno;
 
-        real_close(fds[0]);
-        real_close(fds[1]);
-        errno = saved_errno;
+        complain_resource("rdma_cm", "create an event channel", error);
+        if (fd >= 0) {
+            real_close(fd);
+        }
+        errno = error;
         return -1;
     }
-    if (!(flags & O_CLOEXEC)) {
-        fcntl(fds[0], F_SETFD, 0);
-    }
-    atomic_store(&channels[fds[0]], channel);
-    return fds[0];
+    ucma_find_channel(fd);      /* Ends one that was closed unseen. */
+    atomic_store(&channels[fd], channel);
+    return fd;
 }
 
 FE_EXPORT ssize_t

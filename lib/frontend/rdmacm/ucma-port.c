@@ -2,8 +2,9 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* Our ports as rdma_cm uses them: each has a session for connection messages
- * alone.  And the lock, at whose end is said what was noted meanwhile. */
+/* Our ports as rdma_cm uses them: each by the session that it shares with a
+ * context (fe-session.c).  And the lock, at whose end is said what was noted
+ * meanwhile. */
 
 #include "ucma.h"
 
@@ -11,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/complain.h"
 #include "frontend/libibverbs/frontend.h"
 #include "verbs/cm.h"
 
@@ -169,14 +171,6 @@ register_fork_handlers(void)
     pthread_atfork(before_fork, after_fork_in_parent, after_fork_in_child);
 }
 
-static void
-ignore_event(void *aux, enum device_event event, void *object)
-{
-    (void) aux;
-    (void) event;
-    (void) object;
-}
-
 static struct ucma_port *
 make_ports(size_t *np)
 {
@@ -233,14 +227,39 @@ set_device(struct ucma_port *port, struct device *device)
     ucma_unlock_listeners();
 }
 
+/* Opens the session of 'port' for connection messages, in '*devicep'.  Returns
+ * 0, or an errno value after a line on stderr. */
+static int
+open_port(struct ucma_port *port, struct device **devicep)
+{
+    static const struct device_ops ops = { .cm = handle_message,
+                                           .cm_again = say_again };
+    struct device *device;
+    int error = fe_session_open_cm(port->fe, &ops, port, &device);
+
+    if (error) {
+        return error;
+    }
+    error = cm_open(device);
+    if (error) {
+        complain(port->fe->dir, "the agent did not register the process for "
+                 "rdma_cm: %s; see the log of ovs-pvrdmad", strerror(error));
+        return error;
+    }
+    *devicep = device;
+    return 0;
+}
+
 /* Sees to it that there is a session for each port whose agent is there, and
- * reads the ports' addresses.  Not with the lock held. */
-void
+ * reads the ports' addresses.  Not with the lock held.
+ *
+ * Returns an errno value if no port has a session and a limit or a permission
+ * refused one, otherwise 0: an agent that is absent may yet come. */
+int
 ucma_open_ports(void)
 {
-    static const struct device_ops ops = { .event = ignore_event,
-                                           .cm = handle_message,
-                                           .cm_again = say_again };
+    bool any = false;
+    int refusal = 0;
 
     pthread_mutex_lock(&ports_lock);
     if (!ports) {
@@ -254,12 +273,15 @@ ucma_open_ports(void)
         if (device && !device_usable(device)) {
             device = NULL;              /* Our parent's. */
         }
-        if (!device && !device_open(port->fe->dir, &ops, port, &device)
-            && cm_open(device)) {
-            device_close(device);
-            device = NULL;
+        if (!device) {
+            int error = open_port(port, &device);
+
+            if (error && error != ENOENT && error != ECONNREFUSED) {
+                refusal = error;
+            }
         }
         if (device) {
+            any = true;
             device_get_attr(device, &attr);
             ucma_lock();
             port->attr = attr;
@@ -270,6 +292,7 @@ ucma_open_ports(void)
         }
     }
     pthread_mutex_unlock(&ports_lock);
+    return any ? 0 : refusal;
 }
 
 /* Returns all ports, '*np' of them. */

@@ -53,8 +53,8 @@ struct fe_device;
 
 /* One of our ports. */
 struct ucma_port {
-    struct device *device;      /* A session for connection messages alone;
-                                 * NULL: there is no agent. */
+    struct device *device;      /* Its session, shared with a context; NULL:
+                                 * there is no agent, or it refused. */
     struct fe_device *fe;
     struct device_attr attr;    /* As of the present command or message. */
     unsigned int n_looks;       /* For what has to be said again. */
@@ -65,10 +65,7 @@ struct ucma_port {
 struct ucma_channel {
     struct ucma_channel *next;  /* Of those to be used again. */
     int fd;                     /* The program's, readable while there are
-                                 * events... */
-    int bell;                   /* ...by a byte that is written here. */
-    int ear;                    /* As 'fd', and still there for those who wait
-                                 * when the program closes that. */
+                                 * events. */
     unsigned int n_waiting;
     bool closed;
     ino_t inode;                /* Of 'fd': is it still that? */
@@ -167,6 +164,7 @@ struct ucma_event {
 
 /* ucma-fd.c */
 struct ucma_channel *ucma_find_channel(int fd);
+bool ucma_channel_has_fd(const struct ucma_channel *);
 void ucma_channel_put(struct ucma_channel *);
 
 /* ucma-port.c */
@@ -175,7 +173,7 @@ void ucma_unlock(void);
 void ucma_say(struct ucma_port *, const struct port_msg_cm *);
 void ucma_unlisten(struct ucma_port *, uint32_t service);
 struct ucma_port *ucma_get_ports(size_t *np);
-void ucma_open_ports(void);
+int ucma_open_ports(void);
 void ucma_lock_listeners(void);
 void ucma_unlock_listeners(void);
 
