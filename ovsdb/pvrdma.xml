@@ -22,7 +22,8 @@
   <h2>Logical and physical</h2>
 
   <p>
-    <ref table="Switch"/>, <ref table="Port"/> and <ref
+    <ref table="Switch"/>, <ref table="Port"/>, <ref table="Port_Group"/>,
+    <ref table="Uplink_Definition"/> and <ref
     table="Native_Endpoint"/> are logical: they say what should be, and
     survive a port's move.  <ref table="Port_Binding"/>, <ref
     table="Port_Gid"/>, <ref table="Host"/>, <ref table="Host_Private"/>, <ref
@@ -31,6 +32,19 @@
     belongs to the host that it names, which alone writes it.  Physical rows
     refer to others by name, not by UUID, so that a host may write its rows
     before others have written theirs.
+  </p>
+
+  <h2>Central definition</h2>
+
+  <p>
+    The agent of each host in <ref table="Switch" column="hosts"/> realises the
+    switch: it creates the bridge, the ports whose <ref table="Port"
+    column="requested_host"/> it is, and its <ref table="Uplink_Definition"/>s
+    in the host's Open_vSwitch database.  It reads only rows of operators:
+    a <ref table="Switch"/> or <ref table="Port"/> with a <code>created_by</code>
+    defines nothing, and the role <code>pvrdma-host</code> cannot write the
+    other two tables.  It reports the outcome in <ref table="Host"
+    column="features"/> and <ref table="Port_Binding" column="options"/>.
   </p>
 
   <h2>Who may write</h2>
@@ -138,11 +152,18 @@
       there is none.
     </column>
 
+    <column name="hosts">
+      The hosts that realise the switch (<code>pvrdma-ctl
+      switch-add-host</code>).  Other hosts take part with the bridge and ports
+      that were made on them by hand.
+    </column>
+
     <column name="created_by">
-      The host that inserted the row, which alone of all hosts may delete it;
-      empty if an operator did, or changed it with <code>pvrdma-ctl</code>.
-      As long as it is a host's, what operators alone decide does not count in
-      it.
+      The host that inserted the row; empty if an operator did, or changed it
+      with <code>pvrdma-ctl</code>, which then discards what the host wrote
+      into the columns for operators.  Those columns do not count in a host's
+      row.  The host deletes the row five seconds after the switch has lost its
+      last port, uplink and native endpoint.
     </column>
 
     <column name="external_ids">See above.</column>
@@ -150,8 +171,8 @@
 
   <table name="Port" title="A port of a switch">
     A guest's identity.  Inserted by the first host that binds the port, or by
-    an operator beforehand; it stays when the port moves and when it is
-    nowhere.  Hosts never change it.
+    an operator beforehand.  It stays when the port moves, and an operator's
+    row stays when the port is nowhere.  Hosts never change it.
 
     <column name="switch">Name of the <ref table="Switch"/>.</column>
 
@@ -163,7 +184,8 @@
       The VLAN that an operator wants the port to be in: a binding with
       another one does not hold the port, and its host says so and leaves the
       port down.  Empty, as hosts leave it: the binding's <ref
-      table="Port_Binding" column="vlan"/> decides.
+      table="Port_Binding" column="vlan"/> decides.  A port that an agent
+      realised follows this column at once.
     </column>
 
     <column name="namespace">
@@ -174,7 +196,8 @@
 
     <column name="requested_host">
       The host that should have the port.  Set by operators alone; it decides
-      claims, see above.
+      claims, see above.  If the host is in <ref table="Switch"
+      column="hosts"/>, its agent creates the port.
     </column>
 
     <column name="allowed_gids">
@@ -191,13 +214,64 @@
       list and not widen it.
     </column>
 
-    <column name="created_by">
-      The host that inserted the row, which alone of all hosts may delete it;
-      empty if an operator did, or changed it with <code>pvrdma-ctl</code>.
-      As long as it is a host's, what operators alone decide does not count in
-      it.
+    <column name="port_group">
+      Name of the <ref table="Port_Group"/> of the same switch that the port
+      takes its settings from.
     </column>
 
+    <column name="options">
+      The options of the Interface that realises the port (<code>ip</code>,
+      <code>max-pinned</code> and so on, see
+      <code>ovs-pvrdmad</code>(8)), and <code>path</code>.  Each key overrides
+      the group's.
+    </column>
+
+    <column name="inherited">
+      The values that <code>pvrdma-ctl</code> last copied from the group into
+      <ref column="vlan"/> and <ref column="allowed_peers"/>, under the keys
+      <code>vlan</code> and <code>peers</code>.  A column with another value
+      overrides the group.
+    </column>
+
+    <column name="created_by">
+      As in <ref table="Switch"/>.  The host deletes the row five seconds after
+      the port has lost its last binding.
+    </column>
+
+    <column name="external_ids">See above.</column>
+  </table>
+
+  <table name="Port_Group" title="Settings that ports share">
+    Written by operators alone (<code>pvrdma-ctl portgroup-add</code>).
+    <code>pvrdma-ctl</code> copies <ref column="vlan"/> and <ref
+    column="allowed_peers"/> into the group's <ref table="Port"/> rows in the
+    transaction that changes them, so agents of every version enforce them.
+    Another client that changes these two columns has to do the same.
+
+    <column name="switch">Name of the <ref table="Switch"/>.</column>
+    <column name="name">The group's name.</column>
+    <column name="vlan">The VLAN of its ports.</column>
+    <column name="allowed_peers">As in <ref table="Port"/>.</column>
+    <column name="options">As in <ref table="Port"/>.</column>
+    <column name="generation">
+      Verified and incremented by each transaction that changes the group or
+      one of its ports.  A port that joins during a change of the group
+      therefore cannot keep the old values.
+    </column>
+    <column name="external_ids">See above.</column>
+  </table>
+
+  <table name="Uplink_Definition" title="An uplink that a host is to have">
+    Written by operators alone (<code>pvrdma-ctl uplink-add</code>).  The
+    uplink's state is in <ref table="Uplink"/>.
+
+    <column name="switch">Name of the <ref table="Switch"/>.</column>
+    <column name="host">Name of the host.</column>
+    <column name="name">Name of the Interface.</column>
+    <column name="options">
+      The Interface's options: <code>device</code>, <code>port</code>,
+      <code>gid-index</code>, <code>priority</code>.
+    </column>
     <column name="external_ids">See above.</column>
   </table>
 
@@ -235,7 +309,11 @@
       What the host tells others of its port: <code>trust</code>,
       <code>hca</code>, <code>pin</code> and <code>pinned-by</code>,
       <code>allowed-peers</code>; with <code>idle</code> it is down for a
-      reason of its own, and lets others have its GIDs.
+      reason of its own, and lets others have its GIDs.  With
+      <code>defined</code> the agent created the port from its <ref
+      table="Port"/> row, whose VLAN counts even while <ref column="vlan"/>
+      lags behind; <code>note</code> names what of that definition is not in
+      force.
     </column>
   </table>
 
@@ -279,7 +357,14 @@
       whether that one is alive; see <ref column="features" key="rival"/>.
     </column>
     <column name="version">Version of the agent.</column>
-    <column name="features">What the agent can do.</column>
+    <column name="features">
+      What the agent can do.  The key <code>definitions</code> is present if it
+      realises central definitions.  Then <code>bridge/</code><var>switch</var>
+      is present for each bridge that is realised, with a remark or empty.  The
+      keys <code>failed/</code><var>switch</var> and
+      <code>failed/</code><var>switch</var><code>/</code><var>name</var> give
+      the reason why a bridge, or a port or an uplink, is not.
+    </column>
     <column name="features" key="rival">
       Set for a moment by a host that finds this row to be another's: its
       instance, host name and address.  The one whose row it is takes it away

@@ -38,10 +38,20 @@ utilities_pvrdma_vm_SOURCES = \
 utilities_pvrdma_vm_LDADD = libpvrdma-vm.la libpvrdma.la -lseccomp
 
 bin_PROGRAMS += utilities/pvrdma-ctl
-utilities_pvrdma_ctl_CPPFLAGS = $(AGENT_CPPFLAGS) \
+utilities_pvrdma_ctl_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/utilities \
 	-DPVRDMA_VERSION='"$(VERSION)"' \
 	-DPVRDMA_PKGDATADIR='"$(pkgdatadir)"'
 utilities_pvrdma_ctl_SOURCES = \
+	utilities/ctl/define.c \
+	utilities/ctl/define.h \
+	utilities/ctl/inherit.c \
+	utilities/ctl/inherit.h \
+	utilities/ctl/leftovers.c \
+	utilities/ctl/leftovers.h \
+	utilities/ctl/outcome.c \
+	utilities/ctl/outcome.h \
+	utilities/ctl/settings.c \
+	utilities/ctl/settings.h \
 	utilities/pvctl.c \
 	utilities/pvctl.h \
 	utilities/pvctl-host.c \

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "ctl/leftovers.h"
 #include "table.h"
 #include "util.h"
 
@@ -33,7 +34,8 @@ pre_host_del(struct ctl_context *ctx)
     pvctl_pre(ctx, &pvrec_table_host, &pvrec_table_host_private,
               &pvrec_table_port_binding, &pvrec_table_port_gid,
               &pvrec_table_uplink, &pvrec_table_translation,
-              &pvrec_table_live_path);
+              &pvrec_table_live_path, &pvrec_table_switch, &pvrec_table_port,
+              &pvrec_table_native_endpoint);
 }
 
 static void
@@ -191,6 +193,7 @@ cmd_host_del(struct ctl_context *ctx)
     }
     delete_host_rows(ctx, name);
     pvrec_host_delete(host);
+    leftovers_collect(ctx);
 }
 
 static void

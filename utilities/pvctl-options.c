@@ -38,8 +38,19 @@ Switches:\n\
   switch-add SWITCH           make a switch\n\
   switch-del SWITCH           delete a switch and all that belongs to it\n\
   switch-list                 list the switches\n\
-  port-add SWITCH PORT [vlan=VLAN] [host=HOST]\n\
-                              make a port before any host binds it\n\
+  switch-add-host SWITCH HOST...\n\
+                              have these hosts create the bridge and ports\n\
+  switch-del-host SWITCH HOST...\n\
+  definition-list [SWITCH]    list definitions and what became of each\n\
+  portgroup-add|portgroup-set SWITCH GROUP [KEY=VALUE]...\n\
+                              vlan, path, peers, or any option of a port\n\
+  portgroup-unset SWITCH GROUP KEY...\n\
+  portgroup-del SWITCH GROUP, portgroup-list [SWITCH]\n\
+  uplink-add SWITCH HOST DEVICE [KEY=VALUE]...\n\
+  uplink-del SWITCH HOST UPLINK\n\
+  port-add|port-set SWITCH PORT [KEY=VALUE]...\n\
+                              host, portgroup, or what overrides the group\n\
+  port-unset SWITCH PORT KEY...\n\
   port-del SWITCH PORT        delete a port\n\
   port-list [SWITCH]          list ports, and the hosts that have them\n\
   native-add SWITCH GID [VLAN] [DESCRIPTION]\n\

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "ctl/outcome.h"
 #include "openvswitch/dynamic-string.h"
 #include "svec.h"
 #include "util.h"
@@ -23,6 +24,7 @@ pre_show(struct ctl_context *ctx)
               &pvrec_table_native_endpoint, &pvrec_table_host,
               &pvrec_table_host_private, &pvrec_table_uplink,
               &pvrec_table_live_path);
+    outcome_pre(ctx);
 }
 
 /* --- show --- */
@@ -135,9 +137,11 @@ cmd_show(struct ctl_context *ctx)
 
     PVREC_SWITCH_FOR_EACH (sw, ctx->idl) {
         ds_put_format(&ctx->output, "switch %s\n", sw->name);
+        outcome_show_switch(ctx, sw);
         PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
             if (!strcmp(port->switch_, sw->name)) {
                 show_port(ctx, port);
+                outcome_show_port(ctx, sw, port);
             }
         }
         PVREC_NATIVE_ENDPOINT_FOR_EACH (native, ctx->idl) {

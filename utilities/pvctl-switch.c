@@ -12,8 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "ctl/define.h"
 #include "openvswitch/dynamic-string.h"
-#include "random.h"
 #include "table.h"
 #include "util.h"
 
@@ -24,8 +24,8 @@ has_option(const struct ctl_context *ctx, const char *name)
 }
 
 /* Sets ctx->error if there is no switch 'name', and tells what there is. */
-static bool
-check_switch(struct ctl_context *ctx, const char *name)
+bool
+pvctl_check_switch(struct ctl_context *ctx, const char *name)
 {
     const struct pvrec_switch *sw;
     struct ds names = DS_EMPTY_INITIALIZER;
@@ -50,7 +50,8 @@ pre_switch(struct ctl_context *ctx)
     pvctl_pre(ctx, &pvrec_table_switch, &pvrec_table_port,
               &pvrec_table_port_binding, &pvrec_table_port_gid,
               &pvrec_table_uplink, &pvrec_table_translation,
-              &pvrec_table_live_path,
+              &pvrec_table_live_path, &pvrec_table_port_group,
+              &pvrec_table_uplink_definition,
               &pvrec_table_native_endpoint, &pvrec_table_host,
               &pvrec_table_host_private);
 }
@@ -66,22 +67,23 @@ pre_switch_list(struct ctl_context *ctx)
 static void
 pre_switch_add(struct ctl_context *ctx)
 {
-    pvctl_pre(ctx, &pvrec_table_switch, &pvrec_table_port);
+    pvctl_pre(ctx, &pvrec_table_switch);
 }
 
 static void
 cmd_switch_add(struct ctl_context *ctx)
 {
     const char *name = ctx->argv[1];
+    const struct pvrec_switch *sw = pvctl_switch_find(ctx, name);
 
-    if (pvctl_switch_find(ctx, name)) {
-        if (!has_option(ctx, "--may-exist")) {
-            ctl_error(ctx, "there is a switch %s already", name);
-        }
-        return;
+    if (!sw) {
+        sw = pvrec_switch_insert(ctx->txn);
+        pvrec_switch_set_name(sw, name);
+    } else if (sw->created_by[0]) {
+        pvctl_take_over_switch(sw);
+    } else if (!has_option(ctx, "--may-exist")) {
+        ctl_error(ctx, "there is a switch %s already", name);
     }
-    const struct pvrec_switch *sw = pvrec_switch_insert(ctx->txn);
-    pvrec_switch_set_name(sw, name);
 }
 
 /* Deletes all rows of a port but its own. */
@@ -116,7 +118,13 @@ live_binding(struct ctl_context *ctx, const char *switch_, const char *port)
         if (!strcmp(b->switch_, switch_)
             && (!port || !strcmp(b->port, port))
             && pvctl_host_alive(b->host)) {
-            return b->host;
+            const struct pvrec_port *row = pvctl_port_find(switch_, b->port);
+
+            /* An agent removes the ports that it made from a definition. */
+            if (!smap_get(&b->options, "defined")
+                || (row && row->created_by[0])) {
+                return b->host;
+            }
         }
     }
     return NULL;
@@ -168,7 +176,7 @@ cmd_switch_del(struct ctl_context *ctx)
 
     if (!sw) {
         if (!has_option(ctx, "--if-exists")) {
-            check_switch(ctx, name);
+            pvctl_check_switch(ctx, name);
         }
         return;
     }
@@ -180,6 +188,7 @@ cmd_switch_del(struct ctl_context *ctx)
         return;
     }
     delete_switch_rows(ctx, name);
+    define_delete_switch(ctx, name);
     pvrec_switch_delete(sw);
 }
 
@@ -219,71 +228,24 @@ cmd_switch_list(struct ctl_context *ctx)
 
 /* --- Ports --- */
 
-/* Returns a number that no port has, and that nobody can guess. */
-static int64_t
-random_namespace(void)
-{
-    uint64_t n;
-
-    do {
-        n = random_uint64();
-    } while (!n);
-    return (int64_t) n;
-}
-
-/* Takes "vlan=N" and "host=HOST". */
-static void
-set_port(struct ctl_context *ctx, const struct pvrec_port *port,
-         const char *arg)
-{
-    if (!strncmp(arg, "vlan=", 5)) {
-        int64_t vlan;
-
-        if (pvctl_parse_vlan(ctx, arg + 5, &vlan)) {
-            pvrec_port_set_vlan(port, &vlan, 1);
-        }
-    } else if (!strncmp(arg, "host=", 5) && arg[5]) {
-        pvrec_port_set_requested_host(port, arg + 5);
-    } else {
-        ctl_error(ctx, "%s: only vlan=VLAN and host=HOST can be given; set "
-                  "other columns with \"set Port\"", arg);
-    }
-}
-
-static void
-cmd_port_add(struct ctl_context *ctx)
-{
-    const char *switch_ = ctx->argv[1];
-    const char *name = ctx->argv[2];
-    const struct pvrec_port *port = pvctl_port_find(switch_, name);
-
-    if (!check_switch(ctx, switch_)) {
-        return;
-    }
-    if (!port) {
-        port = pvrec_port_insert(ctx->txn);
-        pvrec_port_set_switch_(port, switch_);
-        pvrec_port_set_name(port, name);
-        pvrec_port_set_namespace_(port, random_namespace());
-    } else if (!has_option(ctx, "--may-exist")) {
-        ctl_error(ctx, "switch %s has a port %s already", switch_, name);
-        return;
-    }
-    for (int i = 3; i < ctx->argc && !ctx->error; i++) {
-        set_port(ctx, port, ctx->argv[i]);
-    }
-}
-
 static void
 cmd_port_del(struct ctl_context *ctx)
 {
-    const char *switch_ = ctx->argv[1];
-    const char *name = ctx->argv[2];
+    const char *switch_, *name;
+    int next = define_parse_target(ctx, &switch_, &name);
+
+    if (next && next < ctx->argc) {
+        ctl_error(ctx, "%s: port-del takes one port", ctx->argv[next]);
+    }
+    if (ctx->error) {
+        return;
+    }
     const struct pvrec_port *port = pvctl_port_find(switch_, name);
     const char *host = live_binding(ctx, switch_, name);
 
     if (!port) {
-        if (!has_option(ctx, "--if-exists") && check_switch(ctx, switch_)) {
+        if (!has_option(ctx, "--if-exists")
+            && pvctl_check_switch(ctx, switch_)) {
             ctl_error(ctx, "switch %s has no port %s; \"port-list %s\" shows "
                       "what it has", switch_, name, switch_);
         }
@@ -345,7 +307,7 @@ cmd_port_list(struct ctl_context *ctx)
     const char *switch_ = ctx->argc > 1 ? ctx->argv[1] : NULL;
     const struct pvrec_port *port;
 
-    if (switch_ && !check_switch(ctx, switch_)) {
+    if (switch_ && !pvctl_check_switch(ctx, switch_)) {
         return;
     }
     ctx->table = pvctl_table_create(headings);
@@ -416,7 +378,7 @@ cmd_native_add(struct ctl_context *ctx)
     int64_t vlan;
     char *gid;
 
-    if (!check_switch(ctx, switch_)
+    if (!pvctl_check_switch(ctx, switch_)
         || !parse_native(ctx, &vlan, &description)
         || !(gid = pvctl_parse_gid(ctx, ctx->argv[2]))) {
         return;
@@ -468,7 +430,7 @@ cmd_native_list(struct ctl_context *ctx)
     const char *switch_ = ctx->argc > 1 ? ctx->argv[1] : NULL;
     const struct pvrec_native_endpoint *native;
 
-    if (switch_ && !check_switch(ctx, switch_)) {
+    if (switch_ && !pvctl_check_switch(ctx, switch_)) {
         return;
     }
     ctx->table = pvctl_table_create(headings);
@@ -490,9 +452,7 @@ const struct ctl_command_syntax pvctl_switch_commands[] = {
       "--if-exists,--force", RW },
     { "switch-list", 0, 0, "", pre_switch_list, cmd_switch_list, NULL, "",
       RO },
-    { "port-add", 2, 4, "SWITCH PORT [vlan=VLAN] [host=HOST]", pre_switch_add,
-      cmd_port_add, NULL, "--may-exist", RW },
-    { "port-del", 2, 2, "SWITCH PORT", pre_switch, cmd_port_del, NULL,
+    { "port-del", 1, 2, "SWITCH PORT", pre_switch, cmd_port_del, NULL,
       "--if-exists,--force", RW },
     { "port-list", 0, 1, "[SWITCH]", pre_switch, cmd_port_list, NULL, "",
       RO },

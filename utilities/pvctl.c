@@ -11,6 +11,8 @@
 #include <string.h>
 
 #include "agent/claims.h"
+#include "bitmap.h"
+#include "ctl/inherit.h"
 #include "openvswitch/json.h"
 #include "ovsdb-data.h"
 #include "ovsdb-idl-provider.h"
@@ -47,6 +49,14 @@ create_indexes(struct ovsdb_idl *idl,
     } else if (table == &pvrec_table_uplink && !indexes->uplink) {
         indexes->uplink = ovsdb_idl_index_create1(
             idl, &pvrec_uplink_col_host);
+    } else if (table == &pvrec_table_port_group && !indexes->group) {
+        indexes->group = ovsdb_idl_index_create2(
+            idl, &pvrec_port_group_col_switch_, &pvrec_port_group_col_name);
+    } else if (table == &pvrec_table_uplink_definition
+               && !indexes->uplink_definition) {
+        indexes->uplink_definition = ovsdb_idl_index_create2(
+            idl, &pvrec_uplink_definition_col_host,
+            &pvrec_uplink_definition_col_name);
     }
 }
 
@@ -65,32 +75,85 @@ pvctl_pre__(struct ctl_context *ctx,
     }
 }
 
-/* Commands that 'command' is one of change rows of the table that is their
- * first argument, maybe abbreviated: asks for what pvctl_take_over() looks
- * at. */
+/* A generic 'command' changes rows of the table that its first argument names,
+ * maybe abbreviated.  Asks for what pvctl_take_over() and inherit_run() then
+ * look at. */
 void
-pvctl_pre_take_over(const struct ctl_command *command, struct ovsdb_idl *idl)
+pvctl_pre_take_over(struct ctl_context *ctx, const struct ctl_command *command)
 {
     const char *table = command->argc > 1 ? command->argv[1] : "-";
 
-    if (command->syntax->mode == RW) {
-        if (!strncasecmp(table, "Port", strlen(table))) {
-            ovsdb_idl_add_column(idl, &pvrec_port_col_created_by);
-        } else if (!strncasecmp(table, "Switch", strlen(table))) {
-            ovsdb_idl_add_column(idl, &pvrec_switch_col_created_by);
+    if (command->syntax->mode != RW) {
+        return;
+    }
+    if (!strncasecmp(table, "Switch", strlen(table))) {
+        pvctl_pre(ctx, &pvrec_table_switch);
+    } else if (!strncasecmp(table, "Port", MIN(strlen(table), 4))
+               || !strncasecmp(table, "Uplink", 6)) {
+        inherit_pre(ctx);
+    }
+}
+
+/* Returns true if the transaction inserts or changes 'row'. */
+bool
+pvctl_row_is_written(const struct ovsdb_idl_row *row)
+{
+    return row->written || row->map_op_written || row->set_op_written;
+}
+
+/* Clears those of 'columns', which end with NULL, that have a value in 'row'
+ * which the transaction did not write. */
+static void
+clear_unwritten(const struct ovsdb_idl_row *row,
+                const struct ovsdb_idl_column *const columns[])
+{
+    for (; *columns; columns++) {
+        size_t index = *columns - row->table->class_->columns;
+        struct ovsdb_datum empty;
+
+        if (ovsdb_idl_read(row, *columns)->n
+            && !(row->written && bitmap_is_set(row->written, index))) {
+            ovsdb_datum_init_empty(&empty);
+            ovsdb_idl_txn_write(row, *columns, &empty);
         }
     }
 }
 
-static bool
-is_changed(const struct ovsdb_idl_row *row)
+/* Makes 'sw' an operator's row.  What a host wrote into the columns for
+ * operators is discarded: it would count from now on. */
+void
+pvctl_take_over_switch(const struct pvrec_switch *sw)
 {
-    return row->old_datum && (row->written || row->map_op_written
-                              || row->set_op_written);
+    static const struct ovsdb_idl_column *const columns[] = {
+        &pvrec_switch_col_options, &pvrec_switch_col_hosts, NULL
+    };
+
+    if (sw->created_by[0]) {
+        clear_unwritten(&sw->header_, columns);
+        pvrec_switch_verify_created_by(sw);     /* It may be collected. */
+        pvrec_switch_set_created_by(sw, "");
+    }
 }
 
-/* Rows that hosts made and that this transaction changes are the operator's
- * from now on: what he decides must not go with a host's row. */
+/* The same for 'port'. */
+void
+pvctl_take_over_port(const struct pvrec_port *port)
+{
+    static const struct ovsdb_idl_column *const columns[] = {
+        &pvrec_port_col_vlan, &pvrec_port_col_requested_host,
+        &pvrec_port_col_allowed_gids, &pvrec_port_col_allowed_peers,
+        &pvrec_port_col_port_group, &pvrec_port_col_options,
+        &pvrec_port_col_inherited, NULL
+    };
+
+    if (port->created_by[0]) {
+        clear_unwritten(&port->header_, columns);
+        pvrec_port_verify_created_by(port);
+        pvrec_port_set_created_by(port, "");
+    }
+}
+
+/* Takes over the rows that hosts made and that this transaction changes. */
 void
 pvctl_take_over(struct ovsdb_idl *idl)
 {
@@ -98,13 +161,13 @@ pvctl_take_over(struct ovsdb_idl *idl)
     const struct pvrec_port *port;
 
     PVREC_SWITCH_FOR_EACH (sw, idl) {
-        if (sw->created_by[0] && is_changed(&sw->header_)) {
-            pvrec_switch_set_created_by(sw, "");
+        if (sw->header_.old_datum && pvctl_row_is_written(&sw->header_)) {
+            pvctl_take_over_switch(sw);
         }
     }
     PVREC_PORT_FOR_EACH (port, idl) {
-        if (port->created_by[0] && is_changed(&port->header_)) {
-            pvrec_port_set_created_by(port, "");
+        if (port->header_.old_datum && pvctl_row_is_written(&port->header_)) {
+            pvctl_take_over_port(port);
         }
     }
 }

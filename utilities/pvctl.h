@@ -56,8 +56,14 @@ bool pvctl_local_use_keys(void);
 void pvctl_pre__(struct ctl_context *,
                  const struct ovsdb_idl_table_class *const tables[]);
 
-void pvctl_pre_take_over(const struct ctl_command *, struct ovsdb_idl *);
+void pvctl_pre_take_over(struct ctl_context *, const struct ctl_command *);
 void pvctl_take_over(struct ovsdb_idl *);
+void pvctl_take_over_switch(const struct pvrec_switch *);
+void pvctl_take_over_port(const struct pvrec_port *);
+bool pvctl_row_is_written(const struct ovsdb_idl_row *);
+
+/* pvctl-switch.c. */
+bool pvctl_check_switch(struct ctl_context *, const char *name);
 
 struct table *pvctl_table_create(const char *const headings[]);
 void pvctl_cell_string(struct table *, const char *);
@@ -77,6 +83,8 @@ struct pvctl_indexes {
     struct ovsdb_idl_index *binding_host;   /* Port_Binding by host. */
     struct ovsdb_idl_index *gid;            /* Port_Gid by switch, port. */
     struct ovsdb_idl_index *uplink;         /* Uplink by host. */
+    struct ovsdb_idl_index *group;          /* Port_Group by switch, name. */
+    struct ovsdb_idl_index *uplink_definition;      /* By host, name. */
 };
 extern struct pvctl_indexes pvctl_indexes;
 

@@ -18,11 +18,23 @@ _pvrdma_ctl_argument() {
     HOST) _pvrdma_ctl_names Host name ;;
     GID) _pvrdma_ctl_names Native_Endpoint gid ;;
     VLAN) _pvrdma_ctl_names Native_Endpoint vlan ;;
-    host=HOST) _pvrdma_ctl_names Host name | sed 's/^/host=/' ;;
+    GROUP) _pvrdma_ctl_names Port_Group name ;;
+    UPLINK) _pvrdma_ctl_names Uplink_Definition name ;;
+    OPTION) echo name= port= gid-index= priority= ;;
+    KEY)
+        echo host portgroup vlan path peers ip mac companion hw-version ids \
+            protocol trust direct-group hca socket-owner calls-per-second \
+            max-{sessions,qp,cq,mr,pinned,shm,channels} ;;
+    SETTING)
+        _pvrdma_ctl_names Host name | sed 's/^/host=/'
+        _pvrdma_ctl_names Port_Group name | sed 's/^/portgroup=/'
+        echo path={auto,memcpy,hca,tcp}
+        _pvrdma_ctl_argument KEY | tr ' ' '\n' \
+            | sed -E '/^(host|portgroup|path)$/d; s/$/=/' ;;
     TABLE)
         echo Global Switch Port Port_Binding Port_Gid Host Host_Private \
             Uplink Translation Live_Path Native_Endpoint Connection SSL \
-            RBAC_Role RBAC_Permission ;;
+            RBAC_Role RBAC_Permission Port_Group Uplink_Definition ;;
     RECORD) _pvrdma_ctl_names "$2" name ;;
     esac
 }

@@ -13,6 +13,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "ctl/define.h"
+#include "ctl/inherit.h"
+#include "ctl/outcome.h"
 #include "db-ctl-base.h"
 #include "dirs.h"
 #include "fatal-signal.h"
@@ -36,6 +39,10 @@ static struct ovsdb_idl_txn *the_txn;
 static const struct ctl_table_class tables[PVREC_N_TABLES] = {
     [PVREC_TABLE_SWITCH].row_ids = { { &pvrec_switch_col_name, NULL, NULL } },
     [PVREC_TABLE_PORT].row_ids = { { &pvrec_port_col_name, NULL, NULL } },
+    [PVREC_TABLE_PORT_GROUP].row_ids
+        = { { &pvrec_port_group_col_name, NULL, NULL } },
+    [PVREC_TABLE_UPLINK_DEFINITION].row_ids
+        = { { &pvrec_uplink_definition_col_name, NULL, NULL } },
     [PVREC_TABLE_PORT_BINDING].row_ids
         = { { &pvrec_port_binding_col_port, NULL, NULL } },
     [PVREC_TABLE_PORT_GID].row_ids
@@ -131,6 +138,8 @@ register_commands(void)
     ctl_init(&pvrec_idl_class, pvrec_table_classes, tables, NULL,
              pvrdma_ctl_exit);
     ctl_register_commands(own_commands);
+    ctl_register_commands(define_commands);
+    ctl_register_commands(outcome_commands);
     ctl_register_commands(pvctl_host_commands);
     ctl_register_commands(pvctl_server_commands);
     ctl_register_commands(pvctl_show_commands);
@@ -151,9 +160,9 @@ run_prerequisites(struct ctl_command *commands, size_t n,
     for (struct ctl_command *c = commands; c < &commands[n]; c++) {
         ds_init(&c->output);
         c->table = NULL;
-        pvctl_pre_take_over(c, idl);
         if (c->syntax->prerequisites) {
             ctl_context_init(&ctx, c, idl, NULL, NULL, NULL);
+            pvctl_pre_take_over(&ctx, c);
             c->syntax->prerequisites(&ctx);
             if (ctx.error) {
                 ctl_fatal("%s", ctx.error);
@@ -186,6 +195,10 @@ run_commands(struct ctl_command *commands, size_t n, struct ovsdb_idl *idl,
     }
     if (done) {
         pvctl_take_over(idl);
+        inherit_run(&ctx);
+        if (ctx.error) {
+            ctl_fatal("%s", ctx.error);
+        }
     }
     if (done && pvctl_options.wait_hosts) {
         const struct pvrec_global *global = pvctl_global(&ctx);
@@ -249,6 +262,10 @@ check_status(enum ovsdb_idl_txn_status status, const struct ovsdb_idl_txn *txn)
             ctl_fatal("%s: this connection may not do that (%s).  Use one "
                       "without a role, as the Unix socket on a server is",
                       pvctl_options.db, error);
+        }
+        if (strstr(error, "unknown column") || strstr(error, "No table")) {
+            ctl_fatal("%s: the database has an older schema (%s); "
+                      DEFINE_CONVERT_REMEDY, pvctl_options.db, error);
         }
         ctl_fatal("transaction error: %s", error);
     case TXN_UNCOMMITTED:
@@ -484,6 +501,8 @@ main(int argc, char *argv[])
     vlog_set_levels_from_string_assert("reconnect:warn");
     /* A slow server is no fault of ours, nor the caller's. */
     vlog_set_levels_from_string_assert("timeval:console:err");
+    /* The commands that need a newer schema say so themselves. */
+    vlog_set_levels_from_string_assert("ovsdb_idl:console:err");
 
     register_commands();
     pvctl_options.db = default_db();

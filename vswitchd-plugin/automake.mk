@@ -12,6 +12,8 @@ AGENT_CPPFLAGS = -I$(srcdir)/lib -I$(srcdir)/vswitchd-plugin -I$(builddir) \
 noinst_LTLIBRARIES += libpvrdma-settings.la
 libpvrdma_settings_la_CPPFLAGS = $(AGENT_CPPFLAGS)
 libpvrdma_settings_la_SOURCES = \
+	vswitchd-plugin/common/definition.c \
+	vswitchd-plugin/common/definition.h \
 	vswitchd-plugin/common/appctl.c \
 	vswitchd-plugin/common/appctl.h \
 	vswitchd-plugin/common/ovs-compat.h \

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef CTL_DEFINE_H
+#define CTL_DEFINE_H 1
+
+/* The commands that define a switch centrally.
+ * ============================================
+ *
+ * They write the hosts of a switch, port groups, ports and uplinks.  The
+ * agents of those hosts create the rest (agent/cluster/realise.h).
+ *
+ * Place: registered by pvrdma-ctl.c.
+ *
+ * Thread-safety: one thread. */
+
+#include "db-ctl-base.h"
+
+/* How to get a database that has the tables and columns of definitions. */
+#define DEFINE_CONVERT_REMEDY                                           \
+    "convert it with \"pvrdma-cluster convert\" on one of its servers, " \
+    "or a host's own with \"pvrdma-ctl init-local\""
+
+extern const struct ctl_command_syntax define_commands[];
+
+int define_parse_target(struct ctl_context *, const char **switchp,
+                        const char **namep);
+void define_delete_switch(struct ctl_context *, const char *name);
+
+#endif /* ctl/define.h */

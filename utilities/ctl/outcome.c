@@ -1,0 +1,475 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "ctl/outcome.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "ctl/inherit.h"
+#include "openvswitch/dynamic-string.h"
+#include "pvctl.h"
+#include "smap.h"
+#include "table.h"
+#include "util.h"
+
+/* One definition, and what became of it. */
+struct outcome {
+    const char *kind;           /* "host", "portgroup", "uplink" or "port". */
+    const char *name;           /* Of the definition. */
+    const char *host;           /* That is to realise it, or "". */
+    struct ds settings;         /* As the commands take them. */
+    const char *state;          /* "realised", "pending", "failed" or "". */
+    struct ds detail;           /* Cause and remedy, a remark, or empty. */
+};
+
+typedef void outcome_func(struct ctl_context *, const struct pvrec_switch *,
+                          struct outcome *);
+
+/* Returns 's', malloc()ed, with the bytes of control characters as \xNN. */
+char *
+outcome_escape(const char *s)
+{
+    struct ds text = DS_EMPTY_INITIALIZER;
+
+    for (const unsigned char *p = (const unsigned char *) s; *p; p++) {
+        if (p[0] == 0xc2 && p[1] >= 0x80 && p[1] <= 0x9f) {
+            ds_put_format(&text, "\\xc2\\x%02x", *++p);
+        } else if (*p < 0x20 || *p == 0x7f) {
+            ds_put_format(&text, "\\x%02x", *p);
+        } else {
+            ds_put_char(&text, (char) *p);
+        }
+    }
+    return ds_steal_cstr(&text);
+}
+
+/* Returns true if an operator added 'host' to 'sw'. */
+bool
+outcome_has_host(const struct pvrec_switch *sw, const char *host)
+{
+    for (size_t i = 0; i < sw->n_hosts && !sw->created_by[0]; i++) {
+        if (!strcmp(sw->hosts[i], host)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool
+outcome_port_is_in(const struct pvrec_port *port,
+                   const struct pvrec_port_group *group)
+{
+    return !port->created_by[0] && port->port_group
+           && !strcmp(port->port_group, group->name)
+           && !strcmp(port->switch_, group->switch_);
+}
+
+/* Asks for the tables that this file reads. */
+void
+outcome_pre(struct ctl_context *ctx)
+{
+    pvctl_pre(ctx, &pvrec_table_switch, &pvrec_table_port,
+              &pvrec_table_port_group, &pvrec_table_uplink_definition,
+              &pvrec_table_port_binding, &pvrec_table_uplink,
+              &pvrec_table_host, &pvrec_table_host_private);
+}
+
+/* --- Settings --- */
+
+static void
+put_setting(struct ds *settings, const char *key, const char *value)
+{
+    ds_put_format(settings, "%s%s=%s", settings->length ? " " : "", key,
+                  value);
+}
+
+static void
+put_vlan(struct ds *settings, int64_t vlan)
+{
+    put_setting(settings, "vlan", "");
+    ds_put_format(settings, "%"PRId64, vlan);
+}
+
+static void
+put_peers(struct ds *settings, char *const *peers, size_t n)
+{
+    if (n) {
+        char *list = inherit_join(peers, n);
+
+        put_setting(settings, "peers", list);
+        free(list);
+    }
+}
+
+static void
+put_options(struct ds *settings, const struct smap *options)
+{
+    const struct smap_node **nodes = smap_sort(options);
+
+    for (size_t i = 0; i < smap_count(options); i++) {
+        put_setting(settings, nodes[i]->key, nodes[i]->value);
+    }
+    free((void *) nodes);
+}
+
+/* --- States --- */
+
+static void
+outcome_init(struct outcome *o, const char *kind, const char *name,
+             const char *host)
+{
+    *o = (struct outcome) { .kind = kind, .name = name, .host = host,
+                            .state = "" };
+    ds_init(&o->settings);
+    ds_init(&o->detail);
+}
+
+static void
+outcome_uninit(struct outcome *o)
+{
+    ds_destroy(&o->settings);
+    ds_destroy(&o->detail);
+}
+
+/* Returns what 'host' reports under "PREFIX/SWITCH", or with a 'name' under
+ * "PREFIX/SWITCH/NAME"; NULL if nothing. */
+static const char *
+get_report(const struct pvrec_host *host, const char *prefix,
+           const struct pvrec_switch *sw, const char *name)
+{
+    char *key = xasprintf("%s/%s%s%s", prefix, sw->name, name ? "/" : "",
+                          name ? name : "");
+    const char *report = smap_get(&host->features, key);
+
+    free(key);
+    return report;
+}
+
+/* Sets the state of 'o' to "failed" if its host cannot realise 'name', or with
+ * NULL the bridge.  Otherwise sets it to "pending" and returns the host. */
+static const struct pvrec_host *
+check_host(struct outcome *o, const struct pvrec_switch *sw, const char *name)
+{
+    const struct pvrec_host *host = pvctl_host_find(o->host);
+
+    o->state = "failed";
+    if (!outcome_has_host(sw, o->host)) {
+        ds_put_format(&o->detail, "host %s was not added to the switch "
+                      "(pvrdma-ctl switch-add-host %s %s)", o->host, sw->name,
+                      o->host);
+    } else if (!host) {
+        ds_put_format(&o->detail, "no agent has reported as host %s; check "
+                      "external_ids:system-id and pvrdma-remote there",
+                      o->host);
+    } else if (!pvctl_host_alive(o->host)) {
+        ds_put_format(&o->detail, "host %s is dead; start its agent", o->host);
+    } else if (!smap_get(&host->features, "definitions")) {
+        ds_put_format(&o->detail, "the agent of host %s does not know central "
+                      "definitions; upgrade it", o->host);
+    } else {
+        const char *failure = get_report(host, "failed", sw, NULL);
+
+        failure = failure ? failure : get_report(host, "failed", sw, name);
+        if (!failure) {
+            o->state = "pending";
+            return host;
+        }
+        ds_put_cstr(&o->detail, failure);
+    }
+    return NULL;
+}
+
+static void
+describe_host(struct outcome *o, const struct pvrec_switch *sw,
+              const char *name)
+{
+    outcome_init(o, "host", name, name);
+
+    const struct pvrec_host *host = check_host(o, sw, NULL);
+    const char *remark = host ? get_report(host, "bridge", sw, NULL) : NULL;
+    if (remark) {
+        o->state = "realised";
+        ds_put_cstr(&o->detail, remark);
+    }
+}
+
+static void
+describe_group(struct outcome *o, const struct pvrec_port_group *group)
+{
+    outcome_init(o, "portgroup", group->name, "");
+    put_vlan(&o->settings, group->vlan);
+    put_peers(&o->settings, group->allowed_peers, group->n_allowed_peers);
+    put_options(&o->settings, &group->options);
+}
+
+static void
+describe_uplink(struct outcome *o, const struct pvrec_switch *sw,
+                const struct pvrec_uplink_definition *definition)
+{
+    const struct pvrec_uplink *u;
+
+    outcome_init(o, "uplink", definition->name, definition->host);
+    put_options(&o->settings, &definition->options);
+    if (!check_host(o, sw, o->name)) {
+        return;
+    }
+    struct pvrec_uplink *target = pvctl_uplinks_of(o->host);
+    PVREC_UPLINK_FOR_EACH_EQUAL (u, target, pvctl_indexes.uplink) {
+        if (!strcmp(u->name, o->name) && !strcmp(u->switch_, sw->name)) {
+            const char *reason = smap_get(&u->options, "reason");
+
+            o->state = "realised";
+            if (reason) {
+                ds_put_format(&o->detail, "down: %s", reason);
+            }
+        }
+    }
+    pvrec_uplink_index_destroy_row(target);
+}
+
+/* Sets the state of 'o' from the binding of 'port' on its host. */
+static void
+check_binding(struct outcome *o, const struct pvrec_port *port)
+{
+    struct pvrec_port_binding *target
+        = pvctl_bindings_of(port->switch_, port->name);
+    const struct pvrec_port_binding *b;
+
+    PVREC_PORT_BINDING_FOR_EACH_EQUAL (b, target, pvctl_indexes.binding) {
+        if (!strcmp(b->host, o->host) && smap_get(&b->options, "defined")) {
+            o->state = "realised";
+            ds_put_cstr(&o->detail, smap_get_def(&b->options, "note", ""));
+            if (!b->up) {
+                ds_put_format(&o->detail, "%sdown: %s",
+                              o->detail.length ? "; " : "", b->reason);
+            }
+        }
+    }
+    pvrec_port_binding_index_destroy_row(target);
+}
+
+/* Initializes '*o' and returns true if 'port' is a definition.  A port that
+ * only restricts one that was made by hand is none. */
+static bool
+describe_port(struct outcome *o, const struct pvrec_switch *sw,
+              const struct pvrec_port *port)
+{
+    const char *host = port->requested_host;
+
+    if (port->created_by[0]
+        || (!port->port_group && smap_is_empty(&port->options)
+            && !(host && outcome_has_host(sw, host)))) {
+        return false;
+    }
+    outcome_init(o, "port", port->name, host ? host : "");
+    if (port->port_group) {
+        put_setting(&o->settings, "portgroup", port->port_group);
+    }
+    if (inherit_owns_vlan(port)) {
+        put_vlan(&o->settings, *port->vlan);
+    }
+    if (inherit_owns_peers(port)) {
+        put_peers(&o->settings, port->allowed_peers, port->n_allowed_peers);
+    }
+    put_options(&o->settings, &port->options);
+    if (!host) {
+        o->state = "pending";
+        ds_put_format(&o->detail, "it has no host (pvrdma-ctl port-set %s %s "
+                      "host=HOST)", sw->name, port->name);
+    } else if (check_host(o, sw, port->name)) {
+        check_binding(o, port);
+    }
+    return true;
+}
+
+/* Calls 'func' for each host, port group and uplink of 'sw'. */
+static void
+visit_switch(struct ctl_context *ctx, const struct pvrec_switch *sw,
+             outcome_func *func)
+{
+    const struct pvrec_uplink_definition *uplink;
+    const struct pvrec_port_group *group;
+    struct outcome o;
+
+    for (size_t i = 0; i < sw->n_hosts && !sw->created_by[0]; i++) {
+        describe_host(&o, sw, sw->hosts[i]);
+        func(ctx, sw, &o);
+        outcome_uninit(&o);
+    }
+    PVREC_PORT_GROUP_FOR_EACH_BYINDEX (group, pvctl_indexes.group) {
+        if (!strcmp(group->switch_, sw->name)) {
+            describe_group(&o, group);
+            func(ctx, sw, &o);
+            outcome_uninit(&o);
+        }
+    }
+    PVREC_UPLINK_DEFINITION_FOR_EACH_BYINDEX (
+        uplink, pvctl_indexes.uplink_definition) {
+        if (!strcmp(uplink->switch_, sw->name)) {
+            describe_uplink(&o, sw, uplink);
+            func(ctx, sw, &o);
+            outcome_uninit(&o);
+        }
+    }
+}
+
+/* --- show --- */
+
+/* Prints 'title', then the host, settings and state of 'o', as one line. */
+static void
+show_line(struct ctl_context *ctx, const char *title, struct outcome *o)
+{
+    struct ds line = DS_EMPTY_INITIALIZER;
+
+    ds_put_cstr(&line, title);
+    if (o->host[0] && strcmp(o->kind, "host") != 0) {
+        ds_put_format(&line, " on %s", o->host);
+    }
+    if (o->settings.length) {
+        ds_put_format(&line, " (%s)", ds_cstr(&o->settings));
+    }
+    if (o->state[0]) {
+        ds_put_format(&line, ": %s", o->state);
+    }
+    if (o->detail.length) {
+        ds_put_format(&line, ": %s", ds_cstr(&o->detail));
+    }
+    char *text = outcome_escape(ds_cstr(&line));
+    ds_put_format(&ctx->output, "%s\n", text);
+    free(text);
+    ds_destroy(&line);
+}
+
+static void
+show_definition(struct ctl_context *ctx,
+                const struct pvrec_switch *sw OVS_UNUSED, struct outcome *o)
+{
+    char *title = xasprintf("    %s %s", o->kind, o->name);
+
+    show_line(ctx, title, o);
+    free(title);
+}
+
+/* Prints the hosts, port groups and uplinks that 'sw' defines. */
+void
+outcome_show_switch(struct ctl_context *ctx, const struct pvrec_switch *sw)
+{
+    visit_switch(ctx, sw, show_definition);
+}
+
+/* Prints the definition of 'port', if it is one. */
+void
+outcome_show_port(struct ctl_context *ctx, const struct pvrec_switch *sw,
+                  const struct pvrec_port *port)
+{
+    struct outcome o;
+
+    if (describe_port(&o, sw, port)) {
+        show_line(ctx, "        defined", &o);
+        outcome_uninit(&o);
+    }
+}
+
+/* --- Lists --- */
+
+static void
+add_text_cell(struct table *table, const char *s)
+{
+    pvctl_cell_nocopy(table, outcome_escape(s));
+}
+
+static void
+list_definition(struct ctl_context *ctx, const struct pvrec_switch *sw,
+                struct outcome *o)
+{
+    table_add_row(ctx->table);
+    add_text_cell(ctx->table, sw->name);
+    add_text_cell(ctx->table, o->kind);
+    add_text_cell(ctx->table, o->name);
+    add_text_cell(ctx->table, o->host);
+    add_text_cell(ctx->table, o->state);
+    add_text_cell(ctx->table, ds_cstr(&o->settings));
+    add_text_cell(ctx->table, ds_cstr(&o->detail));
+}
+
+static void
+cmd_definition_list(struct ctl_context *ctx)
+{
+    static const char *const headings[] = {
+        "switch", "kind", "name", "host", "state", "settings", "detail", NULL
+    };
+    const char *only = ctx->argc > 1 ? ctx->argv[1] : NULL;
+    const struct pvrec_switch *sw;
+    const struct pvrec_port *port;
+    struct outcome o;
+
+    if (only && !pvctl_check_switch(ctx, only)) {
+        return;
+    }
+    ctx->table = pvctl_table_create(headings);
+    PVREC_SWITCH_FOR_EACH (sw, ctx->idl) {
+        if (only && strcmp(sw->name, only) != 0) {
+            continue;
+        }
+        visit_switch(ctx, sw, list_definition);
+        PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
+            if (!strcmp(port->switch_, sw->name)
+                && describe_port(&o, sw, port)) {
+                list_definition(ctx, sw, &o);
+                outcome_uninit(&o);
+            }
+        }
+    }
+}
+
+static void
+list_group(struct ctl_context *ctx, const struct pvrec_port_group *group)
+{
+    struct ds settings = DS_EMPTY_INITIALIZER;
+    const struct pvrec_port *port;
+    int64_t n_ports = 0;
+
+    PVREC_PORT_FOR_EACH (port, ctx->idl) {
+        n_ports += outcome_port_is_in(port, group);
+    }
+    put_peers(&settings, group->allowed_peers, group->n_allowed_peers);
+    put_options(&settings, &group->options);
+    table_add_row(ctx->table);
+    add_text_cell(ctx->table, group->switch_);
+    add_text_cell(ctx->table, group->name);
+    pvctl_cell_integer(ctx->table, group->vlan);
+    pvctl_cell_integer(ctx->table, n_ports);
+    add_text_cell(ctx->table, ds_cstr(&settings));
+    ds_destroy(&settings);
+}
+
+static void
+cmd_portgroup_list(struct ctl_context *ctx)
+{
+    static const char *const headings[] = {
+        "switch", "portgroup", "vlan", "ports", "settings", NULL
+    };
+    const char *only = ctx->argc > 1 ? ctx->argv[1] : NULL;
+    const struct pvrec_port_group *group;
+
+    if (only && !pvctl_check_switch(ctx, only)) {
+        return;
+    }
+    ctx->table = pvctl_table_create(headings);
+    PVREC_PORT_GROUP_FOR_EACH_BYINDEX (group, pvctl_indexes.group) {
+        if (!only || !strcmp(group->switch_, only)) {
+            list_group(ctx, group);
+        }
+    }
+}
+
+const struct ctl_command_syntax outcome_commands[] = {
+    { "definition-list", 0, 1, "[SWITCH]", outcome_pre, cmd_definition_list,
+      NULL, "", RO },
+    { "portgroup-list", 0, 1, "[SWITCH]", outcome_pre, cmd_portgroup_list,
+      NULL, "", RO },
+    { NULL, 0, 0, NULL, NULL, NULL, NULL, NULL, RO },
+};

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef CTL_OUTCOME_H
+#define CTL_OUTCOME_H 1
+
+/* Central definitions and what became of each.
+ * ============================================
+ *
+ * Compares the definitions with what agents report in Host:features,
+ * Port_Binding and Uplink.
+ *
+ * Place: the commands "definition-list" and "portgroup-list"; "show" calls
+ * outcome_show_*().
+ *
+ * Thread-safety: one thread.
+ *
+ * Trust: hosts write the reports.  They are escaped before they are
+ * printed. */
+
+#include <stdbool.h>
+
+#include "db-ctl-base.h"
+
+struct pvrec_port;
+struct pvrec_port_group;
+struct pvrec_switch;
+
+extern const struct ctl_command_syntax outcome_commands[];
+
+void outcome_pre(struct ctl_context *);
+void outcome_show_switch(struct ctl_context *, const struct pvrec_switch *);
+void outcome_show_port(struct ctl_context *, const struct pvrec_switch *,
+                       const struct pvrec_port *);
+
+bool outcome_has_host(const struct pvrec_switch *, const char *host);
+bool outcome_port_is_in(const struct pvrec_port *,
+                        const struct pvrec_port_group *);
+char *outcome_escape(const char *);
+
+#endif /* ctl/outcome.h */

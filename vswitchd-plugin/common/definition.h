@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef COMMON_DEFINITION_H
+#define COMMON_DEFINITION_H 1
+
+/* The options of a centrally defined port.
+ * ========================================
+ *
+ * Port:options overrides Port_Group:options key by key.  The result is the
+ * Interface's options and the path.
+ *
+ * Place: pvrdma-ctl checks the result before it commits, and the agent writes
+ * it to the Open_vSwitch database.
+ *
+ * Thread-safety: pure functions. */
+
+struct smap;
+
+const char *definition_merge(const struct smap *group, const struct smap *port,
+                             struct smap *options);
+char *definition_check(const char *name, const struct smap *options,
+                       const char *path);
+
+#endif /* common/definition.h */
