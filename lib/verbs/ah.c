@@ -36,7 +36,7 @@ ah_create(struct pd *pd, const struct ah_attr *attr, void *aux,
     }
     ah->pd = pd;
     ah->aux = aux;
-    memcpy(ah->to.dgid, attr->dgid, sizeof ah->to.dgid);
+    gid_normalize(ah->to.dgid, attr->dgid);
     ah->to.class_flow = (uint32_t) attr->traffic_class << 20
                         | attr->flow_label;
     ah->to.sgid_index = attr->sgid_index;

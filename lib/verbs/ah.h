@@ -17,6 +17,7 @@
  * Thread-safety: immutable after creation. */
 
 #include <stdint.h>
+#include <string.h>
 
 #include "verbs/wr.h"
 
@@ -44,6 +45,29 @@ static inline bool
 gid_is_multicast(const uint8_t gid[16])
 {
     return gid[0] == 0xff;
+}
+
+/* Is 'gid' an IPv4 multicast address as RoCEv2 writes it, ::ffff:224.0.0.0 to
+ * ::ffff:239.255.255.255? */
+static inline bool
+gid_is_ipv4_multicast(const uint8_t gid[16])
+{
+    static const uint8_t mapped[12] = { [10] = 0xff, [11] = 0xff };
+
+    return !memcmp(gid, mapped, sizeof mapped) && gid[12] >> 4 == 0xe;
+}
+
+/* Copies 'gid', from a guest, to 'out' in the form that the core, the agents
+ * and peers use.  There the GID of every group begins with 0xff: an IPv4 group
+ * has the form of RoCEv1, ff0e::ffff:a.b.c.d. */
+static inline void
+gid_normalize(uint8_t out[16], const uint8_t gid[16])
+{
+    memcpy(out, gid, 16);
+    if (gid_is_ipv4_multicast(out)) {
+        out[0] = 0xff;
+        out[1] = 0x0e;
+    }
 }
 
 #endif /* lib/verbs/ah.h */

@@ -105,18 +105,20 @@ tell_and_wait(struct qp *qp, enum port_msg_type type, const uint8_t mgid[16])
     return answer_wait(device, &answer);
 }
 
-/* Attaches 'qp' to the group 'mgid'.  When this returns, all who send to it
+/* Attaches 'qp' to the group 'guest_mgid'.  When this returns, its senders
  * have been told, unless the agent is away: then they will be.
  *
  * Returns 0, also if it is attached already; EINVAL if 'qp' is no UD QP or
- * 'mgid' no multicast GID; ENOMEM, also at the device's limits; EAGAIN if the
+ * the GID is no group's; ENOMEM, also at the device's limits; EAGAIN if the
  * agent does not answer; EIO. */
 int
-mcast_attach(struct qp *qp, const uint8_t mgid[16])
+mcast_attach(struct qp *qp, const uint8_t guest_mgid[16])
 {
     struct device *device = qp->device;
+    uint8_t mgid[16];
     int error = 0;
 
+    gid_normalize(mgid, guest_mgid);
     if (!device_usable(device)) {
         return EIO;
     }
@@ -142,13 +144,15 @@ mcast_attach(struct qp *qp, const uint8_t mgid[16])
     return error;
 }
 
-/* Detaches 'qp' from the group 'mgid'.  Returns 0, EINVAL if it is not
+/* Detaches 'qp' from the group 'guest_mgid'.  Returns 0, EINVAL if it is not
  * attached, or EIO. */
 int
-mcast_detach(struct qp *qp, const uint8_t mgid[16])
+mcast_detach(struct qp *qp, const uint8_t guest_mgid[16])
 {
     struct device *device = qp->device;
+    uint8_t mgid[16];
 
+    gid_normalize(mgid, guest_mgid);
     if (!device_usable(device)) {
         return EIO;
     }

@@ -66,13 +66,24 @@ struct cm_msg {
     uint8_t srq;
     uint8_t traffic_class;      /* REQ: of both ways (IBTA 12.6.5). */
     uint8_t path_mtu;           /* REQ of a VM: as enum ibv_mtu; else 0. */
-    uint8_t ack_timeout;        /* REQ of a VM: 4.096 us << this; else 0. */
+    uint8_t ack_timeout;        /* REQ: 4.096 us << this; 0: the default. */
     uint8_t private_size;       /* Bytes of: */
     uint8_t private_data[CM_MSG_MAX_PRIVATE];
     uint8_t end;                /* 0. */
 };
 
 _Static_assert(sizeof(struct cm_msg) == 292, "no holes");
+
+/* Enhanced connection establishment (ECE): two numbers that the programs at
+ * the ends give each other in REQ and REP.  They stand at CM_MSG_ECE_OFS of
+ * 'private_data' if 'private_size' ends before that.  A sender that does not
+ * know ECE leaves zeros there, which mean "none". */
+struct cm_msg_ece {
+    uint32_t vendor_id;         /* 24 bits. */
+    uint32_t attr_mod;          /* The vendor's options. */
+};
+
+#define CM_MSG_ECE_OFS (CM_MSG_MAX_PRIVATE - sizeof(struct cm_msg_ece))
 
 /* Can the 'size' bytes at 'msg' be a message? */
 static inline bool

@@ -233,7 +233,8 @@ test_cm_edges(void)
     CU_ASSERT_EQUAL(close(fd), 0);
 }
 
-/* With RDMA_OPTION_ID_REUSEADDR ids have one address until one listens. */
+/* With RDMA_OPTION_ID_REUSEADDR ids share an address, but a listener has it
+ * alone. */
 static void
 test_cm_reuse(void)
 {
@@ -246,12 +247,13 @@ test_cm_reuse(void)
     }
     CU_ASSERT_EQUAL(bind_to(fd, ids[0], "10.0.0.1", PORT), 0);
     CU_ASSERT_EQUAL(bind_to(fd, ids[1], "10.0.0.1", PORT), 0);
+    CU_ASSERT_EQUAL(listen_by(fd, ids[0], 0), EADDRINUSE);
+    destroy_id(fd, ids[1]);
     CU_ASSERT_EQUAL(listen_by(fd, ids[0], 0), 0);
-    CU_ASSERT_EQUAL(listen_by(fd, ids[1], 0), EADDRINUSE);
     CU_ASSERT_EQUAL(bind_to(fd, ids[2], "10.0.0.1", PORT), EADDRINUSE);
     destroy_id(fd, ids[0]);
     CU_ASSERT_EQUAL(bind_to(fd, ids[2], "10.0.0.1", PORT), 0);
-    CU_ASSERT_EQUAL(listen_by(fd, ids[1], 0), 0);
+    CU_ASSERT_EQUAL(listen_by(fd, ids[2], 0), 0);
     CU_ASSERT_EQUAL(close(fd), 0);
 }
 
@@ -295,6 +297,7 @@ connect_by(int fd, uint32_t id)
     CU_ASSERT_EQUAL(command(fd, RDMA_USER_CM_CMD_RESOLVE_IP, &resolve,
                             sizeof resolve, 0), 0);
     take_event(fd, ADDR_RESOLVED);
+    resolve_route(fd, id);
     CU_ASSERT_EQUAL(command(fd, RDMA_USER_CM_CMD_CONNECT, &connect,
                             sizeof connect, 0), 0);
 }

@@ -89,6 +89,17 @@ query_route(int fd, uint32_t id)
     return resp;
 }
 
+/* Checks that the non-blocking channel 'fd' has no event. */
+void
+assert_no_event(int fd)
+{
+    struct rdma_ucm_event_resp resp;
+    struct rdma_ucm_get_event cmd = { .response = (uintptr_t) &resp };
+
+    CU_ASSERT_EQUAL(command(fd, RDMA_USER_CM_CMD_GET_EVENT, &cmd, sizeof cmd,
+                            sizeof resp), EAGAIN);
+}
+
 /* As what was built for an old glibc calls fstat(). */
 int __fxstat(int version, int fd, struct stat *);
 
@@ -104,10 +115,19 @@ open_channel(void)
     CU_ASSERT(S_ISCHR(st.st_mode));
     CU_ASSERT_EQUAL(__fxstat(0, fd, &st), 0);
     CU_ASSERT(S_ISCHR(st.st_mode));
-    struct rdma_ucm_get_event cmd = { 0 };
-    CU_ASSERT_EQUAL(command(fd, RDMA_USER_CM_CMD_GET_EVENT, &cmd, sizeof cmd,
-                            0), EAGAIN);
+    assert_no_event(fd);
     return fd;
+}
+
+/* Resolves the route of 'id', whose address is resolved. */
+void
+resolve_route(int fd, uint32_t id)
+{
+    struct rdma_ucm_resolve_route cmd = { .id = id, .timeout_ms = 1 };
+
+    CU_ASSERT_EQUAL(command(fd, RDMA_USER_CM_CMD_RESOLVE_ROUTE, &cmd,
+                            sizeof cmd, 0), 0);
+    take_event(fd, ROUTE_RESOLVED);
 }
 
 /* Returns a message of the other end's, for the id with 'number'. */
@@ -183,7 +203,8 @@ test_cm_passive(void)
     CU_ASSERT_EQUAL(memcmp(e.param.conn.private_data, "hi", 2), 0);
 
     struct rdma_ucm_accept accept = { .id = e.id, .uid = 2000,
-                                      .conn_param = { .qp_num = 9 } };
+                                      .conn_param = { .qp_num = 9,
+                                                      .valid = 1 } };
     CU_ASSERT_EQUAL(command(fd, RDMA_USER_CM_CMD_ACCEPT, &accept,
                             sizeof accept, 0), 0);
     CU_ASSERT_EQUAL(last_said().kind, CM_MSG_REP);
@@ -224,6 +245,9 @@ connect_by(int fd, uint32_t id)
     CU_ASSERT_EQUAL(command(fd, RDMA_USER_CM_CMD_RESOLVE_IP, &resolve,
                             sizeof resolve, 0), 0);
     take_event(fd, ADDR_RESOLVED);
+    CU_ASSERT_EQUAL(query_route(fd, id).num_paths, 0);
+    CU_ASSERT_EQUAL(query_route(fd, id).ib_route[0].dgid[15], 2);
+    resolve_route(fd, id);
     CU_ASSERT_EQUAL(command(fd, RDMA_USER_CM_CMD_CONNECT, &connect,
                             sizeof connect, 0), 0);
     CU_ASSERT_EQUAL(last_said().kind, CM_MSG_REQ);
@@ -260,7 +284,7 @@ test_cm_active(void)
     gone.hdr.flags = PORT_CM_GONE;
     fake_cm_say(fake_cm.device, &gone);
     take_event(fd, DISCONNECTED);
-    CU_ASSERT_EQUAL(destroy_id(fd, id), 3);
+    CU_ASSERT_EQUAL(destroy_id(fd, id), 4);
     CU_ASSERT_EQUAL(close(fd), 0);
 }
 
@@ -271,14 +295,8 @@ test_cm_paths(void)
 {
     int fd = open_channel();
     uint32_t id = create_id(fd, 1);
-    struct rdma_ucm_resolve_route resolve = { .id = id };
 
-    connect_by(fd, id);
-    CU_ASSERT_EQUAL(query_route(fd, id).num_paths, 0);
-    CU_ASSERT_EQUAL(query_route(fd, id).ib_route[0].dgid[15], 2);
-    CU_ASSERT_EQUAL(command(fd, RDMA_USER_CM_CMD_RESOLVE_ROUTE, &resolve,
-                            sizeof resolve, 0), 0);
-    take_event(fd, ROUTE_RESOLVED);
+    connect_by(fd, id);                 /* Has seen none before the route. */
     CU_ASSERT_EQUAL(query_route(fd, id).num_paths, 1);
     CU_ASSERT_EQUAL(close(fd), 0);
 }
@@ -376,6 +394,7 @@ test_cm_keeps(void)
     take_event(fd, DISCONNECTED);
     say(CM_MSG_KEEP, id);               /* It lives, after all: too late. */
     CU_ASSERT_EQUAL(last_said().kind, CM_MSG_REJ);
+    destroy_id(fd, id);
 
     /* The other end does not answer: a request... */
     id = create_id(fd, 2);
@@ -390,13 +409,16 @@ test_cm_keeps(void)
     connect_by(fd, id);
     say(CM_MSG_REP, id);
     take_event(fd, CONNECT_RESPONSE);
+    accept.id = id;
+    CU_ASSERT_EQUAL(command(fd, RDMA_USER_CM_CMD_ACCEPT, &accept,
+                            sizeof accept, 0), 0);
     struct rdma_ucm_disconnect disconnect = { .id = id };
     CU_ASSERT_EQUAL(command(fd, RDMA_USER_CM_CMD_DISCONNECT, &disconnect,
                             sizeof disconnect, 0), 0);
     for (int i = 0; i < 100 && fake_cm_look(); i++) {
         continue;
     }
-    take_event(fd, DISCONNECTED);
+    CU_ASSERT_EQUAL((int) take_event(fd, DISCONNECTED).status, -ETIMEDOUT);
     CU_ASSERT_EQUAL(close(fd), 0);
 }
 
@@ -413,6 +435,9 @@ test_cm_disconnects_late(void)
     connect_by(fd, disconnect.id);
     say(CM_MSG_REP, disconnect.id);
     take_event(fd, CONNECT_RESPONSE);
+    struct rdma_ucm_accept accept = { .id = disconnect.id };
+    CU_ASSERT_EQUAL(command(fd, RDMA_USER_CM_CMD_ACCEPT, &accept,
+                            sizeof accept, 0), 0);
     say(CM_MSG_DREQ, disconnect.id);
     take_event(fd, DISCONNECTED);
     for (int flags = O_NONBLOCK; flags >= 0; flags -= O_NONBLOCK) {

@@ -22,7 +22,7 @@
 /* As enum rdma_cm_event_type. */
 enum { ADDR_RESOLVED, ROUTE_RESOLVED = 2, CONNECT_REQUEST = 4,
        CONNECT_RESPONSE, UNREACHABLE = 7, REJECTED, ESTABLISHED,
-       DISCONNECTED };
+       DISCONNECTED, MULTICAST_JOIN = 12, TIMEWAIT_EXIT = 15, USER = 18 };
 
 int open_channel(void);
 int command(int fd, uint32_t number, const void *cmd, size_t size, size_t out);
@@ -30,6 +30,8 @@ uint32_t create_id(int fd, uint64_t uid);
 uint32_t destroy_id(int fd, uint32_t id);
 struct rdma_ucm_event_resp take_event(int fd, uint32_t event);
 struct rdma_ucm_query_route_resp query_route(int fd, uint32_t id);
+void assert_no_event(int fd);
+void resolve_route(int fd, uint32_t id);
 struct port_msg_cm make_msg(enum cm_msg_kind, uint32_t number);
 struct cm_msg last_said(void);
 

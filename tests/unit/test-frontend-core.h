@@ -57,6 +57,7 @@ void test_add_mw(void);
 void test_add_extended(void);
 void test_add_ud(void);
 void test_add_cm(void);
+void test_add_cm_kernel(void);
 void test_add_cm_listen(void);
 
 void fake_set_forked(struct ibv_context *, bool);

@@ -38,6 +38,7 @@ main(void)
     test_add_extended();
     test_add_ud();
     test_add_cm();
+    test_add_cm_kernel();
     test_add_cm_listen();
     CU_basic_set_mode(CU_BRM_VERBOSE);
     CU_basic_run_tests();

@@ -42,6 +42,7 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/rdmacm/ucma-fd.c \
 	lib/frontend/rdmacm/ucma-id.c \
 	lib/frontend/rdmacm/ucma-listen.c \
+	lib/frontend/rdmacm/ucma-option.c \
 	lib/frontend/rdmacm/ucma-open.h \
 	lib/frontend/rdmacm/ucma-peer.c \
 	lib/frontend/rdmacm/ucma-port.c \
@@ -89,6 +90,7 @@ tests_unit_test_frontend_SOURCES = \
 	lib/verbs/grh.c \
 	lib/verbs/grh.h \
 	tests/unit/test-frontend-cm-core.c \
+	tests/unit/test-frontend-cm-kernel.c \
 	tests/unit/test-frontend-cm-listen.c \
 	tests/unit/test-frontend-cm.c \
 	tests/unit/test-frontend-cm.h \

@@ -102,7 +102,7 @@ find_own_gid(const struct device_attr *attr, const struct grh *grh)
         const struct device_gid *gid = &attr->gids[i];
 
         if ((gid->type != 0) == grh->v2
-            && (gid_is_multicast(grh->dgid)
+            && (gid_is_multicast(grh->dgid) || gid_is_ipv4_multicast(grh->dgid)
                 ? is_ipv4(gid->raw) == is_ipv4(grh->sgid)
                 : !memcmp(gid->raw, grh->dgid, sizeof gid->raw))) {
             return i;
@@ -185,7 +185,7 @@ mac_of_gid(const uint8_t gid[16], uint8_t mac[ETHERNET_LL_SIZE])
 {
     static const uint8_t link_local[8] = { 0xfe, 0x80 };
 
-    if (gid_is_multicast(gid)) {
+    if (gid_is_multicast(gid) || gid_is_ipv4_multicast(gid)) {
         static const uint8_t ipv6[2] = { 0x33, 0x33 };
         static const uint8_t ipv4[3] = { 0x01, 0x00, 0x5e };
         bool v4 = gid[10] == 0xff && gid[11] == 0xff;

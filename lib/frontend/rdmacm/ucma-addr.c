@@ -58,8 +58,9 @@ ucma_addr_port(const union ucma_addr *addr)
     return addr->in.sin_port;
 }
 
-static bool
-is_any(const union ucma_addr *addr)
+/* Is 'addr' 0.0.0.0, ::, or no address? */
+bool
+ucma_addr_is_any(const union ucma_addr *addr)
 {
     return addr->sa.sa_family == AF_INET
            ? addr->in.sin_addr.s_addr == htonl(INADDR_ANY)
@@ -81,7 +82,7 @@ is_loopback(const union ucma_addr *addr)
 bool
 ucma_addr_is_wild(const union ucma_addr *addr)
 {
-    return is_any(addr) || is_loopback(addr);
+    return ucma_addr_is_any(addr) || is_loopback(addr);
 }
 
 /* Returns how agents call port number 'port' of 'port_space'. */
@@ -159,6 +160,10 @@ ucma_bind(struct ucma_id *id, const union ucma_addr *addr)
     }
     if (!error) {
         id->src = *addr;
+        id->dst.sa.sa_family = addr->sa.sa_family;
+        if (!id->afonly_set) {
+            id->afonly = addr->sa.sa_family == AF_INET;
+        }
         error = ucma_take_number(id);
     }
     if (error) {
@@ -174,36 +179,87 @@ ucma_unbind(struct ucma_id *id)
     memset(&id->src, 0, sizeof id->src);
 }
 
-/* Finds out how 'id' reaches 'dst', from 'src' unless that is none.  Returns
- * 0, EINVAL, or what ucma_bind() says, ENODEV if no port has an address of the
- * same kind. */
+/* Makes 'addr' the loopback address of its family. */
+static void
+set_loopback(union ucma_addr *addr)
+{
+    if (addr->sa.sa_family == AF_INET) {
+        addr->in.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    } else {
+        addr->in6.sin6_addr = in6addr_loopback;
+    }
+}
+
+/* Finds out how 'id' reaches 'dst', from 'src' unless that is none.  A
+ * loopback 'dst' is the id's own port.
+ *
+ * Returns 0; EINVAL if 'id' is past this step, 'dst' is a wildcard or the
+ * families differ; ENODEV if no port has an address of the family; or what
+ * ucma_bind() returns. */
 int
 ucma_resolve(struct ucma_id *id, const union ucma_addr *src,
              const union ucma_addr *dst)
 {
     union ucma_addr any = { .sa = { .sa_family = dst->sa.sa_family } };
-    int error = 0;
+    bool local = is_loopback(dst);
 
-    if (id->state != UCMA_IDLE || is_any(dst)) {
+    if (id->state != UCMA_IDLE || id->resolved || ucma_addr_is_any(dst)) {
         return EINVAL;
     }
     if (!id->src.sa.sa_family) {
-        error = ucma_bind(id, src->sa.sa_family ? src : &any);
+        int error = ucma_bind(id, src->sa.sa_family ? src : &any);
+        if (error) {
+            return error;
+        }
     }
-    if (error) {
-        return error;
+    if (id->src.sa.sa_family != dst->sa.sa_family) {
+        return EINVAL;
     }
+
     id->dst = *dst;
     ucma_addr_to_gid(dst, id->dgid);
     if (!id->port) {
-        error = choose_port(id, is_loopback(dst) ? NULL : id->dgid);
+        int error = choose_port(id, local ? NULL : id->dgid);
+        if (error) {
+            return error;
+        } else if (local) {
+            set_loopback(&id->src);
+        } else {
+            ucma_addr_from_gid(&id->src, id->sgid, ucma_addr_port(&id->src));
+        }
     }
-    if (error) {
-        return error;
-    }
-    if (is_loopback(dst)) {
+    if (local) {
         memcpy(id->dgid, id->sgid, sizeof id->dgid);
     }
-    ucma_addr_from_gid(&id->src, id->sgid, ucma_addr_port(&id->src));
+    id->resolved = true;
+    return 0;
+}
+
+/* Returns the ack timeout that the kernel's cm_ack_timeout() gives the other
+ * end if this end has chosen 'timeout'.  It adds the time that the device may
+ * delay an ack, which is 4.096 us << 15 on Soft-RoCE; the terms and the sum
+ * are powers of two. */
+static uint8_t
+add_ack_delay(unsigned int timeout)
+{
+    const unsigned int delay = 15;
+    unsigned int sum = (timeout > delay ? timeout : delay)
+                       + (timeout + 1 >= delay && timeout <= delay + 1);
+
+    return sum < 31 ? sum : 31;
+}
+
+/* Fixes the route of 'id' and posts ROUTE_RESOLVED.  Returns 0, or EINVAL if
+ * its address is not resolved or it has a route. */
+int
+ucma_resolve_route(struct ucma_id *id)
+{
+    if (!id->resolved || id->routed) {
+        return EINVAL;
+    }
+    id->routed = true;
+    id->path_timeout = id->ack_timeout ? add_ack_delay(id->ack_timeout)
+                                       : UCMA_ACK_TIMEOUT;
+    ucma_event_post(ucma_event_new(id, UCMA_ROUTE_RESOLVED, 0));
     return 0;
 }

@@ -15,11 +15,23 @@
 
 #include <infiniband/verbs.h>
 
+/* rdma_write_cm_event() is in Linux 6.18 and later, so the system's header may
+ * lack it.  This is the part of its command that the kernel uses. */
+#define CMD_WRITE_CM_EVENT 24
+struct write_cm_event {
+    uint32_t id;
+    uint32_t reserved;
+    uint32_t event;             /* UCMA_USER or UCMA_INTERNAL. */
+    uint32_t status;            /* The program's, for the event. */
+    uint64_t arg;               /* The program's, for the event. */
+};
+
 /* What a handler gets. */
 struct call {
     struct ucma_channel *channel;
     int cancel_state;           /* The thread's, outside. */
     const void *cmd;            /* As long as the handler's structure. */
+    struct ucma_id *id;         /* The id that the command names, or NULL. */
     size_t out;                 /* Room for the answer, bytes. */
     uint32_t disconnected;      /* By the thread's last command; or 0. */
 };
@@ -31,23 +43,44 @@ static void
 answer(const struct call *call, uint64_t response, const void *data,
        size_t size)
 {
-    if (call->out) {
-        memcpy((void *) (uintptr_t) response, data,
-               size < call->out ? size : call->out);
-    }
+    memcpy((void *) (uintptr_t) response, data,
+           size < call->out ? size : call->out);
 }
 
-/* Copies an address of 'size' bytes; one that is no internet address, or has
- * too many bytes, becomes none. */
-static union ucma_addr
-copy_addr(const void *data, size_t size)
+/* Returns the size of the address at 'data', by its family; 0 if rdma_cm does
+ * not know the family. */
+static size_t
+addr_size(const void *data)
 {
-    union ucma_addr addr = { .sa = { .sa_family = AF_UNSPEC } };
+    sa_family_t family;
 
-    if (size >= sizeof addr.in && size <= sizeof addr) {
-        memcpy(&addr, data, size);
+    memcpy(&family, data, sizeof family);
+    return family == AF_INET ? sizeof(struct sockaddr_in)
+           : family == AF_INET6 ? sizeof(struct sockaddr_in6)
+           : family == AF_IB ? sizeof(struct ucma_addr_ib) : 0;
+}
+
+/* Returns the size of 'addr' in a command that has room for IP addresses only;
+ * 0 if it is none. */
+static size_t
+ip_size(const struct sockaddr_in6 *addr)
+{
+    return addr->sin6_family == AF_IB ? 0 : addr_size(addr);
+}
+
+/* Copies the address at 'data', for which the program gives 'size' bytes, to
+ * '*addr'.  Returns 0, EINVAL, or EAFNOSUPPORT for AF_IB. */
+static int
+copy_addr(union ucma_addr *addr, const void *data, size_t size)
+{
+    memset(addr, 0, sizeof *addr);
+    if (!size || size != addr_size(data)) {
+        return EINVAL;
+    } else if (size > sizeof *addr) {
+        return EAFNOSUPPORT;
     }
-    return addr;
+    memcpy(addr, data, size);
+    return 0;
 }
 
 /* Handlers return 0 or a positive errno.  The lock is held. */
@@ -56,9 +89,15 @@ static int
 create_id(const struct call *call)
 {
     const struct rdma_ucm_create_id *cmd = call->cmd;
-    uint8_t qp_type = cmd->ps == RDMA_PS_UDP || cmd->ps == RDMA_PS_IPOIB
-                      ? IBV_QPT_UD : cmd->ps == RDMA_PS_TCP ? IBV_QPT_RC
-                      : cmd->qp_type;
+    uint8_t qp_type = cmd->qp_type;
+
+    if (cmd->ps == RDMA_PS_UDP || cmd->ps == RDMA_PS_IPOIB) {
+        qp_type = IBV_QPT_UD;
+    } else if (cmd->ps == RDMA_PS_TCP) {
+        qp_type = IBV_QPT_RC;
+    } else if (cmd->ps != RDMA_PS_IB) {
+        return EINVAL;
+    }
     struct ucma_id *id = ucma_id_new(call->channel, cmd->uid, cmd->ps,
                                      qp_type);
     if (!id) {
@@ -73,15 +112,11 @@ static int
 destroy_id(const struct call *call)
 {
     const struct rdma_ucm_destroy_id *cmd = call->cmd;
-    struct ucma_id *id = ucma_id_find(cmd->id);
-
-    if (!id) {
-        return ENOENT;
-    }
     struct rdma_ucm_destroy_id_resp resp = {
-        .events_reported = id->n_reported };
+        .events_reported = call->id->n_reported };
+
     answer(call, cmd->response, &resp, sizeof resp);
-    ucma_id_destroy(id);
+    ucma_id_destroy(call->id);
     return 0;
 }
 
@@ -89,30 +124,38 @@ static int
 bind_ip(const struct call *call)
 {
     const struct rdma_ucm_bind_ip *cmd = call->cmd;
-    union ucma_addr addr = copy_addr(&cmd->addr, sizeof cmd->addr);
+    union ucma_addr addr;
+    int error = copy_addr(&addr, &cmd->addr, ip_size(&cmd->addr));
 
-    return ucma_bind_number(cmd->id, &addr);
+    return error ? error : ucma_bind_number(cmd->id, &addr);
 }
 
 static int
 bind_addr(const struct call *call)
 {
     const struct rdma_ucm_bind *cmd = call->cmd;
-    union ucma_addr addr = copy_addr(&cmd->addr, cmd->addr_size);
+    union ucma_addr addr;
+    int error = cmd->reserved ? EINVAL
+                              : copy_addr(&addr, &cmd->addr, cmd->addr_size);
 
-    return ucma_bind_number(cmd->id, &addr);
+    return error ? error : ucma_bind_number(cmd->id, &addr);
 }
 
-/* Resolving takes no time here, but the answer is an event all the same. */
+/* Resolving takes no time here, but the answer is an event all the same.  A
+ * 'src_size' of 0 means that there is no source address. */
 static int
-resolve(uint32_t number, union ucma_addr src, union ucma_addr dst)
+resolve(struct ucma_id *id, const void *src_data, size_t src_size,
+        const void *dst_data, size_t dst_size)
 {
-    struct ucma_id *id = ucma_id_find(number);
+    union ucma_addr src = { .sa = { .sa_family = AF_UNSPEC } }, dst;
+    int error = copy_addr(&dst, dst_data, dst_size);
 
-    if (!id) {
-        return ENOENT;
+    if (!error && src_size) {
+        error = copy_addr(&src, src_data, src_size);
     }
-    int error = ucma_resolve(id, &src, &dst);
+    if (!error) {
+        error = ucma_resolve(id, &src, &dst);
+    }
     if (error && error != ENODEV) {
         return error;
     }
@@ -126,9 +169,11 @@ static int
 resolve_ip(const struct call *call)
 {
     const struct rdma_ucm_resolve_ip *cmd = call->cmd;
+    size_t src_size = ip_size(&cmd->src_addr);
 
-    return resolve(cmd->id, copy_addr(&cmd->src_addr, sizeof cmd->src_addr),
-                   copy_addr(&cmd->dst_addr, sizeof cmd->dst_addr));
+    return cmd->src_addr.sin6_family && !src_size
+           ? EINVAL : resolve(call->id, &cmd->src_addr, src_size,
+                              &cmd->dst_addr, ip_size(&cmd->dst_addr));
 }
 
 static int
@@ -136,38 +181,66 @@ resolve_addr(const struct call *call)
 {
     const struct rdma_ucm_resolve_addr *cmd = call->cmd;
 
-    return resolve(cmd->id, copy_addr(&cmd->src_addr, cmd->src_size),
-                   copy_addr(&cmd->dst_addr, cmd->dst_size));
+    return cmd->reserved ? EINVAL
+                         : resolve(call->id, &cmd->src_addr, cmd->src_size,
+                                   &cmd->dst_addr, cmd->dst_size);
 }
 
 static int
 resolve_route(const struct call *call)
 {
     const struct rdma_ucm_resolve_route *cmd = call->cmd;
-    struct ucma_id *id = ucma_id_find(cmd->id);
 
-    if (!id) {
-        return ENOENT;
-    } else if (!id->port || !id->dst.sa.sa_family) {
-        return EINVAL;
-    }
-    id->routed = true;
-    ucma_event_post(ucma_event_new(id, UCMA_ROUTE_RESOLVED, 0));
-    return 0;
+    return cmd->timeout_ms ? ucma_resolve_route(call->id) : EINVAL;
 }
 
 static int
 query_route(const struct call *call)
 {
     const struct rdma_ucm_query *cmd = call->cmd;
-    const struct ucma_id *id = ucma_id_find(cmd->id);
     struct rdma_ucm_query_route_resp resp;
 
-    if (!id) {
-        return ENOENT;
+    memset(&resp, 0, sizeof resp);
+    ucma_fill_route(call->id, &resp);
+    answer(call, cmd->response, &resp, sizeof resp);
+    return 0;
+}
+
+/* Answers with the number of paths, and with the path if there is room. */
+static void
+query_path(const struct call *call, uint64_t response)
+{
+    struct {
+        uint32_t num_paths;
+        uint32_t reserved;
+        struct ib_path_rec_data path;
+    } resp = { .num_paths = call->id->routed };
+    size_t size = sizeof(struct rdma_ucm_query_path_resp);
+
+    if (resp.num_paths && call->out >= sizeof resp) {
+        ucma_fill_path(call->id, &resp.path);
+        size = sizeof resp;
+    }
+    answer(call, response, &resp, size);
+}
+
+static int
+query(const struct call *call)
+{
+    const struct rdma_ucm_query *cmd = call->cmd;
+    struct rdma_ucm_query_addr_resp resp;
+
+    if (cmd->option == RDMA_USER_CM_QUERY_PATH) {
+        query_path(call, cmd->response);
+        return 0;
+    } else if (cmd->option > RDMA_USER_CM_QUERY_GID) {
+        return ENOSYS;
+    } else if (call->out < offsetof(struct rdma_ucm_query_addr_resp,
+                                    ibdev_index)) {
+        return ENOSPC;
     }
     memset(&resp, 0, sizeof resp);
-    ucma_fill_route(id, &resp);
+    ucma_fill_addr(call->id, cmd->option == RDMA_USER_CM_QUERY_GID, &resp);
     answer(call, cmd->response, &resp, sizeof resp);
     return 0;
 }
@@ -176,11 +249,8 @@ static int
 connect_id(const struct call *call)
 {
     const struct rdma_ucm_connect *cmd = call->cmd;
-    struct ucma_id *id = ucma_id_find(cmd->id);
 
-    return !id ? ENOENT
-           : !cmd->conn_param.valid ? EINVAL
-           : ucma_connect(id, &cmd->conn_param);
+    return ucma_connect(call->id, &cmd->conn_param, &cmd->ece);
 }
 
 static int
@@ -195,41 +265,34 @@ static int
 accept_id(const struct call *call)
 {
     const struct rdma_ucm_accept *cmd = call->cmd;
-    struct ucma_id *id = ucma_id_find(cmd->id);
 
-    return id ? ucma_accept(id, cmd->uid, &cmd->conn_param) : ENOENT;
+    return ucma_accept(call->id, cmd->uid, &cmd->conn_param, &cmd->ece);
 }
 
 static int
 reject_id(const struct call *call)
 {
     const struct rdma_ucm_reject *cmd = call->cmd;
-    struct ucma_id *id = ucma_id_find(cmd->id);
 
-    return id ? ucma_reject(id, cmd->private_data, cmd->private_data_len,
-                            cmd->reason)
-              : ENOENT;
+    return ucma_reject(call->id, cmd->private_data, cmd->private_data_len,
+                       cmd->reason);
 }
 
 static int
 disconnect_id(const struct call *call)
 {
-    const struct rdma_ucm_disconnect *cmd = call->cmd;
-    struct ucma_id *id = ucma_id_find(cmd->id);
-
-    disconnected = cmd->id;
-    return id ? ucma_disconnect(id) : ENOENT;
+    disconnected = call->id->number;
+    return ucma_disconnect(call->id);
 }
 
 static int
 init_qp_attr(const struct call *call)
 {
     const struct rdma_ucm_init_qp_attr *cmd = call->cmd;
-    const struct ucma_id *id = ucma_id_find(cmd->id);
     struct ib_uverbs_qp_attr resp;
 
     memset(&resp, 0, sizeof resp);
-    int error = id ? ucma_fill_qp_attr(id, cmd->qp_state, &resp) : ENOENT;
+    int error = ucma_fill_qp_attr(call->id, cmd->qp_state, &resp);
     if (!error) {
         answer(call, cmd->response, &resp, sizeof resp);
     }
@@ -237,9 +300,8 @@ init_qp_attr(const struct call *call)
 }
 
 /* rdma_disconnect() of a synchronous id waits for an event, even if the
- * program has read DISCONNECTED before; the kernel's is TIMEWAIT_EXIT, after
- * seconds.  Other programs have destroyed their ids by then, and are not to
- * see it. */
+ * program has read DISCONNECTED before.  That event is TIMEWAIT_EXIT, and
+ * there is no reason to make the thread wait seconds for it. */
 static void
 end_disconnect(const struct call *call)
 {
@@ -248,8 +310,7 @@ end_disconnect(const struct call *call)
     if (id && id->parted && id->channel == call->channel
         && list_is_empty(&call->channel->events)
         && !(fcntl(call->channel->fd, F_GETFL) & O_NONBLOCK)) {
-        id->parted = false;
-        ucma_event_post(ucma_event_new(id, UCMA_TIMEWAIT_EXIT, 0));
+        ucma_exit_timewait(id);
     }
 }
 
@@ -278,72 +339,54 @@ get_event(const struct call *call)
 }
 
 static int
+write_cm_event(const struct call *call)
+{
+    const struct write_cm_event *cmd = call->cmd;
+
+    if (cmd->event != UCMA_USER && cmd->event != UCMA_INTERNAL) {
+        return EINVAL;
+    }
+    struct ucma_event *event = ucma_event_new(call->id, cmd->event,
+                                              (int) cmd->status);
+    if (!event) {
+        return ENOMEM;
+    }
+    memcpy(&event->resp.param, &cmd->arg, sizeof cmd->arg);
+    ucma_event_post(event);
+    return 0;
+}
+
+static int
 set_option(const struct call *call)
 {
     const struct rdma_ucm_set_option *cmd = call->cmd;
-    struct ucma_id *id = ucma_id_find(cmd->id);
 
-    if (!id) {
-        return ENOENT;
-    } else if (cmd->level != RDMA_OPTION_ID) {
-        return ENOSYS;          /* A path of InfiniBand's. */
-    }
-    if (cmd->optlen == sizeof(int)) {
-        int on;
-
-        memcpy(&on, (const void *) (uintptr_t) cmd->optval, sizeof on);
-        if (cmd->optname == RDMA_OPTION_ID_REUSEADDR) {
-            id->reuses = on;
-        } else if (cmd->optname == RDMA_OPTION_ID_AFONLY) {
-            id->afonly = on;
-        }
-    } else if (cmd->optlen == sizeof id->traffic_class
-               && cmd->optname == RDMA_OPTION_ID_TOS) {
-        id->traffic_class = *(const uint8_t *) (uintptr_t) cmd->optval;
-    }
-    return 0;
+    return ucma_set_option(call->id, cmd->level, cmd->optname,
+                           (const void *) (uintptr_t) cmd->optval,
+                           cmd->optlen);
 }
 
 static int
 notify_id(const struct call *call)
 {
     const struct rdma_ucm_notify *cmd = call->cmd;
-    struct ucma_id *id = ucma_id_find(cmd->id);
 
-    if (!id) {
-        return ENOENT;
-    } else if (cmd->event == IBV_EVENT_COMM_EST) {
-        ucma_established(id);
-    }
-    return 0;
+    return ucma_notify(call->id, cmd->event);
 }
 
-/* The group of an IPv4 address is ff0e::ffff:a.b.c.d (RFC 4291, 2.7). */
-static void
-fill_mgid(const union ucma_addr *addr, uint8_t mgid[16])
-{
-    memset(mgid, 0, 16);
-    if (addr->sa.sa_family == AF_INET6) {
-        memcpy(mgid, &addr->in6.sin6_addr, 16);
-    } else {
-        mgid[0] = 0xff;
-        mgid[1] = 0x0e;
-        mgid[10] = mgid[11] = 0xff;
-        memcpy(mgid + 12, &addr->in.sin_addr, 4);
-    }
-}
-
+/* librdmacm attaches the QP when it reads the event, unless the id joins only
+ * to send. */
 static int
-join(const struct call *call, uint32_t number, uint64_t uid, uint64_t response,
-     union ucma_addr addr)
+join(const struct call *call, uint64_t uid, uint64_t response,
+     const void *addr_data, size_t size)
 {
-    struct ucma_id *id = ucma_id_find(number);
+    struct ucma_id *id = call->id;
+    union ucma_addr addr;
     uint8_t mgid[16];
 
-    fill_mgid(&addr, mgid);
-    if (!id) {
-        return ENOENT;
-    } else if (!id->port || id->qp_type != IBV_QPT_UD || mgid[0] != 0xff) {
+    if (!id->port || !ucma_is_datagram(id) || id->state != UCMA_IDLE
+        || id->routed || copy_addr(&addr, addr_data, size)
+        || ucma_fill_mgid(id, &addr, mgid)) {
         return EINVAL;
     }
     struct ucma_group *group = ucma_group_new(id, uid);
@@ -372,8 +415,8 @@ join_ip_mcast(const struct call *call)
 {
     const struct rdma_ucm_join_ip_mcast *cmd = call->cmd;
 
-    return join(call, cmd->id, cmd->uid, cmd->response,
-                copy_addr(&cmd->addr, sizeof cmd->addr));
+    return join(call, cmd->uid, cmd->response, &cmd->addr,
+                ip_size(&cmd->addr));
 }
 
 static int
@@ -381,8 +424,9 @@ join_mcast(const struct call *call)
 {
     const struct rdma_ucm_join_mcast *cmd = call->cmd;
 
-    return join(call, cmd->id, cmd->uid, cmd->response,
-                copy_addr(&cmd->addr, cmd->addr_size));
+    return cmd->join_flags >= RDMA_MC_JOIN_FLAG_RESERVED
+           ? EINVAL : join(call, cmd->uid, cmd->response, &cmd->addr,
+                           cmd->addr_size);
 }
 
 static int
@@ -393,6 +437,8 @@ leave_mcast(const struct call *call)
 
     if (!group) {
         return ENOENT;
+    } else if (group->id->channel != call->channel) {
+        return EINVAL;
     }
     struct rdma_ucm_destroy_id_resp resp = {
         .events_reported = group->n_reported };
@@ -409,6 +455,8 @@ migrate_id(const struct call *call)
 
     if (!id) {
         return ENOENT;
+    } else if (id->channel->fd != (int) cmd->fd) {
+        return EINVAL;
     }
     struct rdma_ucm_migrate_resp resp = { .events_reported = id->n_reported };
     ucma_events_move(id, call->channel);
@@ -416,49 +464,139 @@ migrate_id(const struct call *call)
     return 0;
 }
 
-/* Those that are not here, librdmacm asks only of a kernel that knows
- * addresses of InfiniBand's own. */
-static const struct {
-    size_t size;                /* Of the structure; 0: there is no such. */
-    int (*run)(const struct call *);
-} commands[] = {
-    [RDMA_USER_CM_CMD_CREATE_ID] = { sizeof(struct rdma_ucm_create_id),
-                                     create_id },
-    [RDMA_USER_CM_CMD_DESTROY_ID] = { sizeof(struct rdma_ucm_destroy_id),
-                                      destroy_id },
-    [RDMA_USER_CM_CMD_BIND_IP] = { sizeof(struct rdma_ucm_bind_ip), bind_ip },
-    [RDMA_USER_CM_CMD_RESOLVE_IP] = { sizeof(struct rdma_ucm_resolve_ip),
-                                      resolve_ip },
-    [RDMA_USER_CM_CMD_RESOLVE_ROUTE] = {
-        sizeof(struct rdma_ucm_resolve_route), resolve_route },
-    [RDMA_USER_CM_CMD_QUERY_ROUTE] = { sizeof(struct rdma_ucm_query),
-                                       query_route },
-    [RDMA_USER_CM_CMD_CONNECT] = { sizeof(struct rdma_ucm_connect),
-                                   connect_id },
-    [RDMA_USER_CM_CMD_LISTEN] = { sizeof(struct rdma_ucm_listen), listen_id },
-    [RDMA_USER_CM_CMD_ACCEPT] = { sizeof(struct rdma_ucm_accept), accept_id },
-    [RDMA_USER_CM_CMD_REJECT] = { sizeof(struct rdma_ucm_reject), reject_id },
-    [RDMA_USER_CM_CMD_DISCONNECT] = { sizeof(struct rdma_ucm_disconnect),
-                                      disconnect_id },
-    [RDMA_USER_CM_CMD_INIT_QP_ATTR] = { sizeof(struct rdma_ucm_init_qp_attr),
-                                        init_qp_attr },
-    [RDMA_USER_CM_CMD_GET_EVENT] = { sizeof(struct rdma_ucm_get_event),
-                                     get_event },
-    [RDMA_USER_CM_CMD_SET_OPTION] = { sizeof(struct rdma_ucm_set_option),
-                                      set_option },
-    [RDMA_USER_CM_CMD_NOTIFY] = { sizeof(struct rdma_ucm_notify), notify_id },
-    [RDMA_USER_CM_CMD_JOIN_IP_MCAST] = {
-        sizeof(struct rdma_ucm_join_ip_mcast), join_ip_mcast },
-    [RDMA_USER_CM_CMD_LEAVE_MCAST] = { sizeof(struct rdma_ucm_destroy_id),
-                                       leave_mcast },
-    [RDMA_USER_CM_CMD_MIGRATE_ID] = { sizeof(struct rdma_ucm_migrate_id),
-                                      migrate_id },
-    [RDMA_USER_CM_CMD_BIND] = { sizeof(struct rdma_ucm_bind), bind_addr },
-    [RDMA_USER_CM_CMD_RESOLVE_ADDR] = { sizeof(struct rdma_ucm_resolve_addr),
-                                        resolve_addr },
-    [RDMA_USER_CM_CMD_JOIN_MCAST] = { sizeof(struct rdma_ucm_join_mcast),
-                                      join_mcast },
+struct command {
+    int (*run)(const struct call *);    /* NULL: there is no such command. */
+    size_t size;                /* Of its structure. */
+    size_t min_in;              /* Bytes that the program must give. */
+    bool names_id;              /* It acts on an id of the channel. */
+    size_t id_ofs;              /* Of the id's number in the structure. */
+    size_t min_out;             /* Room that its answer needs; 0: none. */
+    size_t response_ofs;        /* Of the answer's address in the structure. */
 };
+
+#define COMMAND(TYPE) .size = sizeof(struct TYPE)
+#define FOR_ID(TYPE) \
+    COMMAND(TYPE), .names_id = true, .id_ofs = offsetof(struct TYPE, id)
+#define ANSWER(TYPE, MIN_OUT) \
+    .min_out = (MIN_OUT), .response_ofs = offsetof(struct TYPE, response)
+
+static const struct command commands[] = {
+    [RDMA_USER_CM_CMD_CREATE_ID] = {
+        .run = create_id, COMMAND(rdma_ucm_create_id),
+        ANSWER(rdma_ucm_create_id, sizeof(struct rdma_ucm_create_id_resp)),
+    },
+    [RDMA_USER_CM_CMD_DESTROY_ID] = {
+        .run = destroy_id, FOR_ID(rdma_ucm_destroy_id),
+        ANSWER(rdma_ucm_destroy_id, sizeof(struct rdma_ucm_destroy_id_resp)),
+    },
+    [RDMA_USER_CM_CMD_BIND_IP] = {
+        .run = bind_ip, FOR_ID(rdma_ucm_bind_ip),
+    },
+    [RDMA_USER_CM_CMD_RESOLVE_IP] = {
+        .run = resolve_ip, FOR_ID(rdma_ucm_resolve_ip),
+    },
+    [RDMA_USER_CM_CMD_RESOLVE_ROUTE] = {
+        .run = resolve_route, FOR_ID(rdma_ucm_resolve_route),
+    },
+    [RDMA_USER_CM_CMD_QUERY_ROUTE] = {
+        .run = query_route, FOR_ID(rdma_ucm_query),
+        ANSWER(rdma_ucm_query,
+               offsetof(struct rdma_ucm_query_route_resp, ibdev_index)),
+    },
+    [RDMA_USER_CM_CMD_CONNECT] = {
+        .run = connect_id, FOR_ID(rdma_ucm_connect),
+        .min_in = offsetof(struct rdma_ucm_connect, ece),
+    },
+    [RDMA_USER_CM_CMD_LISTEN] = {
+        .run = listen_id, FOR_ID(rdma_ucm_listen),
+    },
+    [RDMA_USER_CM_CMD_ACCEPT] = {
+        .run = accept_id, FOR_ID(rdma_ucm_accept),
+        .min_in = offsetof(struct rdma_ucm_accept, ece),
+    },
+    [RDMA_USER_CM_CMD_REJECT] = {
+        .run = reject_id, FOR_ID(rdma_ucm_reject),
+    },
+    [RDMA_USER_CM_CMD_DISCONNECT] = {
+        .run = disconnect_id, FOR_ID(rdma_ucm_disconnect),
+    },
+    [RDMA_USER_CM_CMD_INIT_QP_ATTR] = {
+        .run = init_qp_attr, FOR_ID(rdma_ucm_init_qp_attr),
+        ANSWER(rdma_ucm_init_qp_attr, sizeof(struct ib_uverbs_qp_attr)),
+    },
+    [RDMA_USER_CM_CMD_GET_EVENT] = {
+        .run = get_event, COMMAND(rdma_ucm_get_event),
+        ANSWER(rdma_ucm_get_event,
+               offsetof(struct rdma_ucm_event_resp, reserved)),
+    },
+    [RDMA_USER_CM_CMD_SET_OPTION] = {
+        .run = set_option, FOR_ID(rdma_ucm_set_option),
+    },
+    [RDMA_USER_CM_CMD_NOTIFY] = {
+        .run = notify_id, FOR_ID(rdma_ucm_notify),
+    },
+    [RDMA_USER_CM_CMD_JOIN_IP_MCAST] = {
+        .run = join_ip_mcast, FOR_ID(rdma_ucm_join_ip_mcast),
+        ANSWER(rdma_ucm_join_ip_mcast,
+               sizeof(struct rdma_ucm_create_id_resp)),
+    },
+    [RDMA_USER_CM_CMD_LEAVE_MCAST] = {
+        .run = leave_mcast, COMMAND(rdma_ucm_destroy_id),
+        ANSWER(rdma_ucm_destroy_id, sizeof(struct rdma_ucm_destroy_id_resp)),
+    },
+    [RDMA_USER_CM_CMD_MIGRATE_ID] = {
+        .run = migrate_id, COMMAND(rdma_ucm_migrate_id),
+        ANSWER(rdma_ucm_migrate_id, sizeof(struct rdma_ucm_migrate_resp)),
+    },
+    [RDMA_USER_CM_CMD_QUERY] = {
+        .run = query, FOR_ID(rdma_ucm_query),
+        ANSWER(rdma_ucm_query, sizeof(struct rdma_ucm_query_path_resp)),
+    },
+    [RDMA_USER_CM_CMD_BIND] = {
+        .run = bind_addr, FOR_ID(rdma_ucm_bind),
+    },
+    [RDMA_USER_CM_CMD_RESOLVE_ADDR] = {
+        .run = resolve_addr, FOR_ID(rdma_ucm_resolve_addr),
+    },
+    [RDMA_USER_CM_CMD_JOIN_MCAST] = {
+        .run = join_mcast, FOR_ID(rdma_ucm_join_mcast),
+        ANSWER(rdma_ucm_join_mcast, sizeof(struct rdma_ucm_create_id_resp)),
+    },
+    [CMD_WRITE_CM_EVENT] = {
+        .run = write_cm_event, FOR_ID(write_cm_event),
+    },
+};
+
+/* Makes the checks that all commands have in common, then runs 'command'.
+ * Returns 0 or a positive errno.  The lock is held. */
+static int
+run_command(const struct command *command, struct call *call)
+{
+    const uint8_t *cmd = call->cmd;
+
+    if (command->min_out) {
+        uint64_t response;
+
+        memcpy(&response, cmd + command->response_ofs, sizeof response);
+        if (call->out < command->min_out) {
+            return ENOSPC;
+        } else if (!response) {
+            return EFAULT;
+        }
+    }
+    if (command->names_id) {
+        uint32_t number;
+
+        memcpy(&number, cmd + command->id_ofs, sizeof number);
+        call->id = ucma_id_find(number);
+        if (!call->id) {
+            return ENOENT;
+        } else if (call->id->channel != call->channel) {
+            return EINVAL;
+        }
+    }
+    return command->run(call);
+}
 
 /* Does 'command' choose a port, or use the addresses of one? */
 static bool
@@ -479,7 +617,7 @@ ucma_write(struct ucma_channel *channel, const void *data, size_t size)
     union {
         uint8_t bytes[512];
         uint64_t align;
-    } cmd = { .align = 0 };
+    } cmd = { .bytes = { 0 } };
     struct rdma_ucm_cmd_hdr hdr;
 
     if (size < sizeof hdr) {
@@ -488,7 +626,7 @@ ucma_write(struct ucma_channel *channel, const void *data, size_t size)
     }
     memcpy(&hdr, data, sizeof hdr);
     if (hdr.cmd >= sizeof commands / sizeof commands[0]
-        || hdr.in > size - sizeof hdr) {
+        || hdr.in > size - sizeof hdr || hdr.in < commands[hdr.cmd].min_in) {
         errno = EINVAL;
         return -1;
     } else if (!commands[hdr.cmd].run) {
@@ -508,7 +646,7 @@ ucma_write(struct ucma_channel *channel, const void *data, size_t size)
     ucma_lock();
     int error = channel->closed ? EBADF
                 : refusal && needs_port(hdr.cmd) ? refusal
-                : commands[hdr.cmd].run(&call);
+                : run_command(&commands[hdr.cmd], &call);
     ucma_unlock();
     pthread_setcancelstate(call.cancel_state, NULL);
     if (error) {

@@ -12,8 +12,9 @@
 
 #include <infiniband/verbs.h>
 
-/* What the kernel says there is of private data, at the least: programs look
- * at it without asking.  Its include/rdma/ib_cm.h, less rdma_cm's header. */
+/* The room for private data in each message: that of the kernel's
+ * include/rdma/ib_cm.h, less rdma_cm's header.  A sender may not exceed it.  A
+ * receiver is given all of it, padded with zeros. */
 #define REQ_DATA 56
 #define REP_DATA 196
 #define REJ_DATA 148
@@ -58,50 +59,85 @@ ucma_send_kind(struct ucma_id *id, enum cm_msg_kind kind)
 /* Sends REQ or REP with what the program says, and keeps it. */
 static void
 send_params(struct ucma_id *id, enum cm_msg_kind kind,
-            const struct rdma_ucm_conn_param *param)
+            const struct rdma_ucm_conn_param *param,
+            const struct rdma_ucm_ece *ece)
 {
+    struct cm_msg_ece wire_ece = { htonl(ece->vendor_id & 0xffffff),
+                                   htonl(ece->attr_mod) };
     struct cm_msg *msg = &id->sent;
 
     *msg = (struct cm_msg) {
         .kind = kind,
         .qp_type = id->qp_type,
-        .qpn = htonl(param->qp_num),
+        .qpn = htonl(param->qp_num & 0xffffff),
         .psn = htonl(id->psn),
         .qkey = htonl(UCMA_QKEY),
         .port = ucma_addr_port(&id->src),
         .responder_resources = param->responder_resources,
         .initiator_depth = param->initiator_depth,
-        .retry_count = param->retry_count,
-        .rnr_retry_count = param->rnr_retry_count,
-        .flow_control = param->flow_control,
-        .srq = param->srq,
+        .rnr_retry_count = ucma_clamp_retries(param->rnr_retry_count),
+        .flow_control = param->flow_control & 1,
+        .srq = param->srq != 0,
         .traffic_class = id->traffic_class,
         .private_size = param->private_data_len,
     };
     memcpy(msg->private_data, param->private_data, msg->private_size);
+    memcpy(msg->private_data + CM_MSG_ECE_OFS, &wire_ece, sizeof wire_ece);
     id->responder_resources = param->responder_resources;
     id->initiator_depth = param->initiator_depth;
     if (kind == CM_MSG_REQ) {
-        id->retry_count = param->retry_count & 7;
+        id->retry_count = ucma_clamp_retries(param->retry_count);
+        msg->retry_count = id->retry_count;
+        msg->ack_timeout = id->path_timeout;
     }
     ucma_send(id, msg);
 }
 
-/* Returns how many bytes of private data come with 'event' at the least. */
+/* Returns the room for private data in a message of 'kind' of 'id'. */
 static uint8_t
-data_size(const struct ucma_id *id, uint32_t event)
+data_size(const struct ucma_id *id, enum cm_msg_kind kind)
 {
-    switch (event) {
-    case UCMA_CONNECT_REQUEST:
-        return ucma_is_datagram(id) ? SIDR_REQ_DATA : REQ_DATA;
-    case UCMA_CONNECT_RESPONSE:
-    case UCMA_CONNECTED:
-        return ucma_is_datagram(id) ? SIDR_REP_DATA : REP_DATA;
-    case UCMA_REJECTED:
-        return REJ_DATA;
-    default:
-        return 0;
+    if (ucma_is_datagram(id)) {
+        return kind == CM_MSG_REQ ? SIDR_REQ_DATA : SIDR_REP_DATA;
     }
+    return kind == CM_MSG_REQ ? REQ_DATA
+           : kind == CM_MSG_REP ? REP_DATA : REJ_DATA;
+}
+
+/* Puts the private data of 'msg' into 'event' of 'id'.  A peer with an older
+ * library may have sent more than there is room for; all of it is kept. */
+static void
+put_private_data(struct ucma_event *event, const struct ucma_id *id,
+                 const struct cm_msg *msg)
+{
+    struct rdma_ucm_conn_param *conn = &event->resp.param.conn;
+    struct rdma_ucm_ud_param *ud = &event->resp.param.ud;
+    uint8_t size = data_size(id, msg->kind);
+
+    size = size > msg->private_size ? size : msg->private_size;
+    if (ucma_is_datagram(id)) {
+        ud->private_data_len = size;
+        memcpy(ud->private_data, msg->private_data, msg->private_size);
+    } else {
+        conn->private_data_len = size;
+        memcpy(conn->private_data, msg->private_data, msg->private_size);
+    }
+}
+
+/* Posts an event of 'type' that says why 'id' did not become a connection.  A
+ * positive 'status' is a refusal by the peer and comes with private data: that
+ * of 'rej', or zeros if 'rej' is NULL. */
+void
+ucma_post_refusal(struct ucma_id *id, enum ucma_event_type type, int status,
+                  const struct cm_msg *rej)
+{
+    static const struct cm_msg empty = { .kind = CM_MSG_REJ };
+    struct ucma_event *event = ucma_event_new(id, type, status);
+
+    if (event && (rej || status > 0)) {
+        put_private_data(event, id, rej ? rej : &empty);
+    }
+    ucma_event_post(event);
 }
 
 /* Puts what the other end of 'id' said into 'event' (no-op for NULL), and
@@ -114,15 +150,19 @@ ucma_post_heard(struct ucma_event *event, const struct ucma_id *id)
     if (!event) {
         return;
     }
-    uint8_t size = data_size(id, event->resp.event);
-    size = size > msg->private_size ? size : msg->private_size;
+    put_private_data(event, id, msg);
+    if (msg->private_size <= CM_MSG_ECE_OFS) {
+        struct cm_msg_ece ece;
+
+        memcpy(&ece, msg->private_data + CM_MSG_ECE_OFS, sizeof ece);
+        event->resp.ece.vendor_id = ntohl(ece.vendor_id);
+        event->resp.ece.attr_mod = ntohl(ece.attr_mod);
+    }
     if (ucma_is_datagram(id)) {
         struct rdma_ucm_ud_param *ud = &event->resp.param.ud;
         ud->qp_num = ntohl(msg->qpn);
         ud->qkey = ntohl(msg->qkey);
         ucma_fill_ah(id, id->dgid, &ud->ah_attr);
-        ud->private_data_len = size;
-        memcpy(ud->private_data, msg->private_data, msg->private_size);
     } else {
         struct rdma_ucm_conn_param *conn = &event->resp.param.conn;
         conn->qp_num = ntohl(msg->qpn);
@@ -133,8 +173,6 @@ ucma_post_heard(struct ucma_event *event, const struct ucma_id *id)
         conn->rnr_retry_count = msg->rnr_retry_count;
         conn->flow_control = msg->flow_control;
         conn->srq = msg->srq;
-        conn->private_data_len = size;
-        memcpy(conn->private_data, msg->private_data, msg->private_size);
         conn->valid = 1;
     }
     ucma_event_post(event);
@@ -143,32 +181,65 @@ ucma_post_heard(struct ucma_event *event, const struct ucma_id *id)
 /* The program's commands.  They return 0 or a positive errno. */
 
 int
-ucma_connect(struct ucma_id *id, const struct rdma_ucm_conn_param *param)
+ucma_connect(struct ucma_id *id, const struct rdma_ucm_conn_param *param,
+             const struct rdma_ucm_ece *ece)
 {
-    if (id->state != UCMA_IDLE || !id->port || !id->dst.sa.sa_family) {
+    if (!param->valid || id->state != UCMA_IDLE || !id->routed
+        || id->qp_type < IBV_QPT_RC || id->qp_type > IBV_QPT_UD
+        || param->private_data_len > data_size(id, CM_MSG_REQ)) {
         return EINVAL;
     }
     id->state = UCMA_REQ_SENT;
-    send_params(id, CM_MSG_REQ, param);
+    send_params(id, CM_MSG_REQ, param, ece);
     return 0;
 }
 
-/* Accepts a request, or what the other end answered to ours. */
+/* Is 'id' becoming a connection, in a state in which it can send REJ? */
+static bool
+can_reject(const struct ucma_id *id)
+{
+    return ucma_is_datagram(id)
+           ? id->state == UCMA_REQ_RECEIVED
+           : id->state >= UCMA_REQ_SENT && id->state <= UCMA_REP_RECEIVED;
+}
+
+/* Closes 'id' and sends REJ with 'size' bytes of 'private_data'. */
+static void
+send_reject(struct ucma_id *id, uint8_t reason, const void *private_data,
+            uint8_t size)
+{
+    id->sent = (struct cm_msg) { .kind = CM_MSG_REJ, .private_size = size,
+                                 .reason = reason };
+    if (size) {
+        memcpy(id->sent.private_data, private_data, size);
+    }
+    ucma_send(id, &id->sent);
+    id->state = UCMA_CLOSED;
+}
+
+/* Accepts a request or, without valid 'param', the answer to our own.  A
+ * failure rejects the peer, as in the kernel's rdma_accept(). */
 int
 ucma_accept(struct ucma_id *id, uint64_t uid,
-            const struct rdma_ucm_conn_param *param)
+            const struct rdma_ucm_conn_param *param,
+            const struct rdma_ucm_ece *ece)
 {
-    if (id->state == UCMA_REP_RECEIVED) {
+    if (id->state == UCMA_REP_RECEIVED && !param->valid) {
         id->state = UCMA_ESTABLISHED;
         ucma_send_kind(id, CM_MSG_RTU);
         return 0;
-    } else if (id->state != UCMA_REQ_RECEIVED) {
+    } else if (id->state != UCMA_REQ_RECEIVED
+               || (!param->valid && !ucma_is_datagram(id))
+               || param->private_data_len > data_size(id, CM_MSG_REP)) {
+        if (can_reject(id)) {
+            send_reject(id, REJ_CONSUMER, NULL, 0);
+        }
         return EINVAL;
     }
     id->uid = uid ? uid : id->uid;
     /* What datagrams need is known; nothing more is said. */
     id->state = ucma_is_datagram(id) ? UCMA_CLOSED : UCMA_REP_SENT;
-    send_params(id, CM_MSG_REP, param);
+    send_params(id, CM_MSG_REP, param, ece);
     return 0;
 }
 
@@ -176,44 +247,79 @@ int
 ucma_reject(struct ucma_id *id, const void *private_data, uint8_t size,
             uint8_t reason)
 {
-    if (id->state != UCMA_REQ_RECEIVED && id->state != UCMA_REP_RECEIVED) {
+    reason = reason ? reason : REJ_CONSUMER;
+    if ((reason != REJ_CONSUMER && reason != REJ_VENDOR_OPTION)
+        || !can_reject(id) || size > data_size(id, CM_MSG_REJ)) {
         return EINVAL;
     }
-    id->sent = (struct cm_msg) { .kind = CM_MSG_REJ, .private_size = size,
-                                 .reason = reason ? reason : REJ_CONSUMER };
-    memcpy(id->sent.private_data, private_data, size);
-    ucma_send(id, &id->sent);
-    id->state = UCMA_CLOSED;
+    send_reject(id, reason, private_data, size);
     return 0;
 }
 
+static void
+send_dreq(struct ucma_id *id)
+{
+    id->state = UCMA_DREQ_SENT;
+    id->n_failed = 0;
+    id->sent = (struct cm_msg) { .kind = CM_MSG_DREQ };
+    ucma_send(id, &id->sent);
+}
+
+/* Only an established connection has anything to do here.  In the other states
+ * after a request the kernel succeeds, too. */
 int
 ucma_disconnect(struct ucma_id *id)
 {
-    switch (id->state) {
-    case UCMA_REP_SENT:
-    case UCMA_REP_RECEIVED:
-    case UCMA_ESTABLISHED:
-        id->state = UCMA_DREQ_SENT;
-        id->n_failed = 0;
-        id->sent = (struct cm_msg) { .kind = CM_MSG_DREQ };
-        ucma_send(id, &id->sent);
-        return 0;
-    case UCMA_DREQ_SENT:
-    case UCMA_CLOSED:
-        return 0;
-    default:
+    if (id->state == UCMA_IDLE || !id->port) {
         return EINVAL;
+    } else if (id->state == UCMA_ESTABLISHED) {
+        send_dreq(id);
     }
+    if (!id->disconnects
+        && (id->state == UCMA_REP_SENT || id->state > UCMA_ESTABLISHED)) {
+        id->disconnects = true;
+        id->fresh = true;
+    }
+    return 0;
 }
 
-/* The other end is there: it said so, or a message came by the QP. */
+/* The other end is there: it said so, or a message came by the QP.
+ *
+ * Data can overtake the RTU, so the program may have served the connection and
+ * called rdma_disconnect() already.  That call takes effect now. */
 void
 ucma_established(struct ucma_id *id)
 {
     if (id->state == UCMA_REP_SENT) {
         id->state = UCMA_ESTABLISHED;
         ucma_event_post(ucma_event_new(id, UCMA_CONNECTED, 0));
+        if (id->disconnects) {
+            send_dreq(id);
+        }
+    }
+}
+
+/* rdma_notify() of 'event', an enum ibv_event_type. */
+int
+ucma_notify(struct ucma_id *id, uint32_t event)
+{
+    if (event == IBV_EVENT_COMM_EST && id->state == UCMA_REP_SENT) {
+        ucma_established(id);
+        return 0;
+    } else if (id->state != UCMA_ESTABLISHED) {
+        return EINVAL;
+    }
+    return event == IBV_EVENT_COMM_EST ? EISCONN
+           : event == IBV_EVENT_PATH_MIG ? 0 : EINVAL;
+}
+
+/* Posts TIMEWAIT_EXIT if 'id' is owed one. */
+void
+ucma_exit_timewait(struct ucma_id *id)
+{
+    if (id->timewait) {
+        id->timewait = false;
+        ucma_event_post(ucma_event_new(id, UCMA_TIMEWAIT_EXIT, 0));
     }
 }
 
@@ -224,18 +330,11 @@ ucma_leave(struct ucma_id *id)
     if (id->state == UCMA_LISTENING || id->held) {
         ucma_listen_no_more(id);
     }
-    switch (id->state) {
-    case UCMA_LISTENING:
-        break;
-    case UCMA_REQ_SENT:
-    case UCMA_REQ_RECEIVED:
-    case UCMA_REP_RECEIVED:
-        id->sent = (struct cm_msg) { .kind = CM_MSG_REJ,
-                                     .reason = REJ_CONSUMER };
-        ucma_send(id, &id->sent);
-        break;
-    default:
-        ucma_disconnect(id);
+    if (can_reject(id)) {
+        send_reject(id, id->state == UCMA_REQ_SENT ? REJ_TIMEOUT
+                                                   : REJ_CONSUMER, NULL, 0);
+    } else if (id->state == UCMA_ESTABLISHED) {
+        send_dreq(id);
     }
     id->state = UCMA_CLOSED;
 }

@@ -7,13 +7,18 @@
 #include "ucma.h"
 
 #include <errno.h>
+#include <linux/capability.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include "verbs/cm.h"
 
-/* Port numbers that are given to who asks for none (RFC 6335, 6). */
-#define FIRST_PORT 49152
+/* Ephemeral port numbers: the upper part of the kernel's default range, which
+ * is 32768 to 60999. */
+#define FIRST_PORT (61000 - N_PORTS)
 #define N_PORTS 16384
 
 /* So many of them may turn out to be another process's, one after another. */
@@ -36,13 +41,6 @@ shares_number(const struct ucma_id *id, const struct ucma_id *other)
            && ucma_addr_port(&other->src) == ucma_addr_port(&id->src);
 }
 
-/* Is 'id' never reached by addresses of another kind than its own? */
-static bool
-is_afonly(const struct ucma_id *id)
-{
-    return id->afonly || id->src.sa.sa_family == AF_INET;
-}
-
 /* May 'a' and 'b' have the same port number?  Returns 0, or what the kernel
  * says if not; the rule is that of its cma_check_port(). */
 static int
@@ -50,7 +48,7 @@ compare_addresses(const struct ucma_id *a, const struct ucma_id *b)
 {
     uint8_t gids[2][16];
 
-    if (is_afonly(a) && is_afonly(b)
+    if (a->afonly && b->afonly
         && a->src.sa.sa_family != b->src.sa.sa_family) {
         return 0;
     } else if (ucma_addr_is_wild(&a->src) || ucma_addr_is_wild(&b->src)) {
@@ -74,8 +72,8 @@ check_number(const struct ucma_id *id, bool listening)
         const struct ucma_id *other = LIST_ELEMENT(node, struct ucma_id,
                                                    node);
         if (shares_number(id, other) && has_number(other)
-            && (other->state == UCMA_LISTENING
-                || (!listening && !(id->reuses && other->reuses)))) {
+            && (other->state == UCMA_LISTENING || listening
+                || !(id->reuses && other->reuses))) {
             error = compare_addresses(id, other);
         }
     }
@@ -95,7 +93,8 @@ draw_from(struct ucma_id *id, bool shared)
         const struct ucma_id *other = LIST_ELEMENT(node, struct ucma_id,
                                                    node);
         int n = ntohs(ucma_addr_port(&other->src)) - FIRST_PORT;
-        if (n >= 0 && other->port_space == id->port_space && has_number(other)
+        if (n >= 0 && n < N_PORTS && other->port_space == id->port_space
+            && has_number(other)
             && (!shared || other->state <= UCMA_LISTENING)) {
             taken[n / 8] |= 1 << n % 8;
         }
@@ -113,22 +112,45 @@ draw_from(struct ucma_id *id, bool shared)
     return false;
 }
 
-/* Gives 'id' any port number that is free here.  Returns 0 or EADDRINUSE. */
+/* Gives 'id' any port number that is free here.  Returns 0 or
+ * EADDRNOTAVAIL. */
 static int
 draw_number(struct ucma_id *id)
 {
     id->drawn = true;
-    return draw_from(id, false) || draw_from(id, true) ? 0 : EADDRINUSE;
+    return draw_from(id, false) || draw_from(id, true) ? 0 : EADDRNOTAVAIL;
 }
 
-/* Gives 'id' the port number that it wants, or any.  Returns 0, EADDRINUSE, or
+/* Does this thread have CAP_NET_BIND_SERVICE? */
+static bool
+may_bind_reserved(void)
+{
+    struct __user_cap_header_struct header = {
+        .version = _LINUX_CAPABILITY_VERSION_3,
+    };
+    struct __user_cap_data_struct data[_LINUX_CAPABILITY_U32S_3] = { { 0 } };
+
+    return !syscall(SYS_capget, &header, data)
+           && data[0].effective & CAP_TO_MASK(CAP_NET_BIND_SERVICE);
+}
+
+/* Gives 'id' the port number that it wants, or any.  Returns 0; EADDRINUSE;
  * EADDRNOTAVAIL if another id has the number at any address, or 'id' wants
- * that. */
+ * that; EACCES for a privileged number. */
 int
 ucma_take_number(struct ucma_id *id)
 {
-    return ucma_addr_port(&id->src) ? check_number(id, false)
-                                    : draw_number(id);
+    unsigned int number = ntohs(ucma_addr_port(&id->src));
+
+    if (!number) {
+        return draw_number(id);
+    } else if (number < IPPORT_RESERVED && !may_bind_reserved()) {
+        fprintf(stderr, "pvrdma: rdma_cm port %u: numbers below %d need "
+                "CAP_NET_BIND_SERVICE; grant it or choose a higher number\n",
+                number, IPPORT_RESERVED);
+        return EACCES;
+    }
+    return check_number(id, false);
 }
 
 /* How well does 'id', which listens, suit the request 'in', which came for
@@ -144,27 +166,32 @@ suits(const struct ucma_id *id, const struct ucma_port *port,
     if (!id->port) {
         ucma_addr_from_gid(&addr, in->own_gid, 0);
         return addr.sa.sa_family == id->src.sa.sa_family ? 2
-               : loopback || !is_afonly(id);
+               : loopback || !id->afonly;
     } else if (id->port != port) {
         return 0;
     }
     return memcmp(in->own_gid, id->sgid, sizeof in->own_gid) ? 0 : 4;
 }
 
-/* Returns who listens for the request 'in', which came for 'port', or NULL. */
+/* Returns who listens for the request 'in', which came for 'port', or NULL.
+ * '*anyp' tells whether the port number has a listener at 'port' at all, if
+ * only for another address. */
 struct ucma_id *
-ucma_find_listener(const struct ucma_port *port, const struct port_msg_cm *in)
+ucma_find_listener(const struct ucma_port *port, const struct port_msg_cm *in,
+                   bool *anyp)
 {
     struct list *all = ucma_id_all();
     struct ucma_id *best = NULL;
     int most = 0;
 
+    *anyp = false;
     for (struct list *node = all->next; node != all; node = node->next) {
         struct ucma_id *id = LIST_ELEMENT(node, struct ucma_id, node);
         if (id->state == UCMA_LISTENING
             && ucma_service(id->port_space, ucma_addr_port(&id->src))
                == in->service) {
             int n = suits(id, port, in);
+            *anyp = *anyp || !id->port || id->port == port;
             if (n > most) {
                 most = n;
                 best = id;
@@ -274,7 +301,7 @@ listen_alone(uint32_t number, uint32_t backlog)
     if (!id) {
         return ENOENT;
     }
-    int error = id->state != UCMA_IDLE ? EINVAL
+    int error = id->state != UCMA_IDLE || id->resolved ? EINVAL
                 : id->src.sa.sa_family ? check_number(id, true)
                 : ucma_bind(id, &any);
     if (error) {

@@ -85,10 +85,15 @@ hear(struct ucma_id *id, const struct port_msg_cm *in,
 {
     memcpy(id->peer, in->peer, sizeof id->peer);
     id->heard = *msg;
+    id->heard.retry_count = msg->kind == CM_MSG_REQ
+                            ? ucma_clamp_retries(msg->retry_count) : 0;
+    id->heard.rnr_retry_count = ucma_clamp_retries(msg->rnr_retry_count);
     id->responder_resources = msg->initiator_depth;
     id->initiator_depth = msg->responder_resources;
     if (msg->kind == CM_MSG_REQ) {
-        id->retry_count = msg->retry_count & 7;
+        id->retry_count = id->heard.retry_count;
+        id->path_timeout = msg->ack_timeout && msg->ack_timeout <= 31
+                           ? msg->ack_timeout : UCMA_ACK_TIMEOUT;
         id->traffic_class = msg->traffic_class;
     }
 }
@@ -100,11 +105,21 @@ is_over(const struct ucma_id *id)
     return id->state == UCMA_CLOSED && !ucma_is_datagram(id);
 }
 
+/* A listener without a QP type takes every type that there is. */
+static bool
+takes_qp_type(const struct ucma_id *listener, uint8_t qp_type)
+{
+    return listener->qp_type
+           ? listener->qp_type == qp_type
+           : qp_type >= IBV_QPT_RC && qp_type <= IBV_QPT_UD;
+}
+
 static void
 handle_req(struct ucma_port *port, const struct port_msg_cm *in,
            const struct cm_msg *msg)
 {
-    struct ucma_id *listener = ucma_find_listener(port, in);
+    bool any_listener;
+    struct ucma_id *listener = ucma_find_listener(port, in, &any_listener);
     struct ucma_id *id = find_request(port, in, msg);
 
     if (id) {                           /* What was it answered? */
@@ -118,13 +133,14 @@ handle_req(struct ucma_port *port, const struct port_msg_cm *in,
     } else if (msg->to) {               /* That is gone. */
         answer(port, in, msg, CM_MSG_REJ, REJ_CONSUMER);
         return;
-    } else if (!listener || listener->qp_type != msg->qp_type) {
-        answer(port, in, msg, CM_MSG_REJ, REJ_INVALID_SERVICE_ID);
+    } else if (!listener || !takes_qp_type(listener, msg->qp_type)) {
+        answer(port, in, msg, CM_MSG_REJ,
+               any_listener ? REJ_CONSUMER : REJ_INVALID_SERVICE_ID);
         return;
     }
     if (listener->n_requests < listener->backlog) {
         id = ucma_id_new(listener->channel, 0, listener->port_space,
-                         listener->qp_type);
+                         msg->qp_type);
     }
     /* It counts for the listener, and brings the new id. */
     struct ucma_event *event
@@ -146,7 +162,7 @@ handle_req(struct ucma_port *port, const struct port_msg_cm *in,
     memcpy(id->dgid, in->peer_gid, sizeof id->dgid);
     ucma_addr_from_gid(&id->src, in->own_gid, ucma_addr_port(&listener->src));
     ucma_addr_from_gid(&id->dst, in->peer_gid, msg->port);
-    id->routed = true;
+    id->resolved = id->routed = true;
     hear(id, in, msg);
     ucma_post_heard(event, id);
     /* The program may take its time, and listen no longer. */
@@ -185,9 +201,10 @@ handle_keep(struct ucma_id *id, const struct port_msg_cm *in,
 }
 
 /* 'id' is no connection, or no more; 'event' and 'status' tell why if it was
- * about to become one. */
+ * about to become one.  'rej' is the peer's REJ, or NULL. */
 static void
-end(struct ucma_id *id, enum ucma_event_type event, int status)
+end(struct ucma_id *id, enum ucma_event_type event, int status,
+    const struct cm_msg *rej)
 {
     if (event == UCMA_REJECTED && ucma_is_datagram(id)) {
         event = UCMA_UNREACHABLE;
@@ -199,12 +216,13 @@ end(struct ucma_id *id, enum ucma_event_type event, int status)
     case UCMA_REP_RECEIVED:
     case UCMA_REP_SENT:
         id->state = UCMA_CLOSED;
-        ucma_post_heard(ucma_event_new(id, event, status), id);
+        ucma_post_refusal(id, event, status, rej);
         break;
     case UCMA_ESTABLISHED:
     case UCMA_DREQ_SENT:
         id->state = UCMA_CLOSED;
-        post(id, UCMA_DISCONNECTED, 0);
+        id->timewait = id->fresh = true;
+        post(id, UCMA_DISCONNECTED, event == UCMA_DISCONNECTED ? status : 0);
         break;
     case UCMA_REQ_RECEIVED:
         id->state = UCMA_CLOSED;        /* Who accepts it finds out. */
@@ -224,7 +242,7 @@ handle_gone(const struct ucma_port *port, const struct port_msg_cm *in)
     for (struct list *node = all->next; node != all; node = node->next) {
         struct ucma_id *id = LIST_ELEMENT(node, struct ucma_id, node);
         if (is_from_peer(id, port, in)) {
-            end(id, UCMA_REJECTED, REJ_CONSUMER);
+            end(id, UCMA_REJECTED, REJ_CONSUMER, NULL);
         } else if (id->port == port && id->state == UCMA_REQ_SENT
                    && !memcmp(id->dgid, in->peer_gid, sizeof id->dgid)
                    && !memcmp(id->peer, nobody, sizeof nobody)) {
@@ -247,19 +265,26 @@ ucma_say_again(struct ucma_port *port, bool new_agent)
         struct ucma_id *id = LIST_ELEMENT(node, struct ucma_id, node);
         bool waits = id->state == UCMA_REQ_SENT || id->state == UCMA_REP_SENT
                      || id->state == UCMA_DREQ_SENT;
-        if (id->port != port || (!waits && id->state != UCMA_ESTABLISHED)) {
+        if (id->port != port
+            || (!waits && id->state != UCMA_ESTABLISHED && !id->timewait)) {
             continue;
         }
         bool fresh = id->fresh;
         any = true;
         id->fresh = false;
-        if (waits && (new_agent || !fresh)) {
+        if (id->timewait) {
+            /* As in the kernel, the wait begins when both ends have
+             * disconnected.  It lasts one whole interval between looks. */
+            if (id->disconnects && !fresh) {
+                ucma_exit_timewait(id);
+            }
+        } else if (waits && (new_agent || !fresh)) {
             if (id->state == UCMA_DREQ_SENT && ++id->n_failed == MAX_DREQS) {
-                end(id, UCMA_DISCONNECTED, 0);
+                end(id, UCMA_DISCONNECTED, -ETIMEDOUT, NULL);
                 continue;
             } else if (id->state == UCMA_REQ_SENT && !id->heard.from
                        && ++id->n_failed == MAX_FAILED) {
-                end(id, UCMA_UNREACHABLE, -ETIMEDOUT);
+                end(id, UCMA_UNREACHABLE, -ETIMEDOUT, NULL);
                 continue;
             }
             ucma_send(id, &id->sent);
@@ -283,11 +308,11 @@ handle_failure(struct ucma_id *id, const struct port_msg_cm *in,
         return;
     }
     if (asked && in->error == ECONNREFUSED) {
-        end(id, UCMA_REJECTED, REJ_INVALID_SERVICE_ID);
+        end(id, UCMA_REJECTED, REJ_INVALID_SERVICE_ID, NULL);
     } else if (!heard || in->error == ECONNREFUSED
                || id->state == UCMA_DREQ_SENT
                || ++id->n_failed == MAX_FAILED) {
-        end(id, UCMA_UNREACHABLE, -(int) in->error);
+        end(id, UCMA_UNREACHABLE, -(int) in->error, NULL);
     }
 }
 
@@ -347,9 +372,7 @@ ucma_handle(struct ucma_port *port, const struct port_msg_cm *in)
         handle_rep(id, in, &msg);
         break;
     case CM_MSG_REJ:
-        memcpy(id->heard.private_data, msg.private_data, msg.private_size);
-        id->heard.private_size = msg.private_size;
-        end(id, UCMA_REJECTED, msg.reason);
+        end(id, UCMA_REJECTED, msg.reason, &msg);
         break;
     case CM_MSG_KEEP:
         handle_keep(id, in, &msg);
@@ -360,11 +383,11 @@ ucma_handle(struct ucma_port *port, const struct port_msg_cm *in)
     case CM_MSG_DREQ:
         ucma_send_kind(id, CM_MSG_DREP);
         ucma_established(id);
-        end(id, UCMA_DISCONNECTED, 0);
+        end(id, UCMA_DISCONNECTED, 0, NULL);
         break;
     case CM_MSG_DREP:
         if (id->state == UCMA_DREQ_SENT) {
-            end(id, UCMA_DISCONNECTED, 0);
+            end(id, UCMA_DISCONNECTED, 0, NULL);
         }
         break;
     default:

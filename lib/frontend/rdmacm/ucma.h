@@ -16,7 +16,8 @@
  *     librdmacm --> write() --> ucma-cmd.c --> ucma-addr.c   addresses
  *                                         |--> ucma-listen.c port numbers
  *                                         |--> ucma-conn.c   connections
- *                                         '--> ucma-attr.c   what it asks
+ *                                         |--> ucma-option.c options
+ *                                         '--> ucma-attr.c   queries
  *     agent --> verbs/cm.h --> ucma-peer.c --> events --> GET_EVENT
  *
  * An address is one of a port's GIDs: 10.0.0.1 is ::ffff:10.0.0.1.  A QP that
@@ -91,6 +92,17 @@ union ucma_addr {
     struct sockaddr_in6 in6;
 };
 
+/* An address of family AF_IB: the kernel's "struct sockaddr_ib". */
+struct ucma_addr_ib {
+    sa_family_t family;         /* AF_IB. */
+    __be16 pkey;                /* Partition key. */
+    __be32 flowinfo;            /* Traffic class and flow label. */
+    uint8_t gid[16];            /* The address itself. */
+    __be64 sid;                 /* Service ID. */
+    __be64 sid_mask;            /* The bits of 'sid' that are given. */
+    uint64_t scope_id;          /* Interface of a link-local 'gid'. */
+};
+
 /* What rdma_create_id() makes, or a request for a connection. */
 struct ucma_id {
     struct list node;           /* In the list of all. */
@@ -106,14 +118,24 @@ struct ucma_id {
     bool held;                  /* The agents keep that for it. */
     bool reuses;                /* Its address may be another's, too, until one
                                  * of them listens. */
-    bool afonly;                /* If it is any, then of IPv6 alone. */
+    bool afonly;                /* A wildcard matches its own family only. */
+    bool afonly_set;            /* The program chose 'afonly'. */
 
     uint8_t traffic_class;      /* RDMA_OPTION_ID_TOS. */
+    uint8_t ack_timeout;        /* RDMA_OPTION_ID_ACK_TIMEOUT. */
+    bool ack_timeout_set;       /* The program chose 'ack_timeout'. */
+    uint8_t path_timeout;       /* The ack timeout of the route, which holds
+                                 * for an end that has chosen none. */
+
+    bool disconnects;           /* The program has called rdma_disconnect(). */
+    bool timewait;              /* DISCONNECTED was posted, TIMEWAIT_EXIT was
+                                 * not. */
 
     struct ucma_port *port;     /* NULL: none, or any. */
     uint8_t sgid[16];           /* Of the port. */
     uint8_t dgid[16];
     union ucma_addr src, dst;
+    bool resolved;              /* 'port', 'dst' and 'dgid' are valid. */
     bool routed;                /* The program may know the path to 'dst'. */
 
     uint32_t n_requests;        /* Of a listener: not read yet. */
@@ -152,6 +174,8 @@ enum ucma_event_type {
     UCMA_DISCONNECTED = 10,
     UCMA_MULTICAST_JOIN = 12,
     UCMA_TIMEWAIT_EXIT = 15,
+    UCMA_USER = 18,             /* From rdma_write_cm_event(). */
+    UCMA_INTERNAL = 19,         /* The same, for librdmacm's own use. */
 };
 
 struct ucma_event {
@@ -206,6 +230,8 @@ int ucma_bind(struct ucma_id *, const union ucma_addr *);
 void ucma_unbind(struct ucma_id *);
 int ucma_resolve(struct ucma_id *, const union ucma_addr *src,
                  const union ucma_addr *dst);
+int ucma_resolve_route(struct ucma_id *);
+bool ucma_addr_is_any(const union ucma_addr *);
 void ucma_addr_from_gid(union ucma_addr *, const uint8_t gid[16],
                         in_port_t port);
 void ucma_addr_to_gid(const union ucma_addr *, uint8_t gid[16]);
@@ -219,12 +245,20 @@ int ucma_bind_number(uint32_t number, const union ucma_addr *);
 int ucma_listen(uint32_t number, uint32_t backlog);
 void ucma_listen_no_more(const struct ucma_id *);
 struct ucma_id *ucma_find_listener(const struct ucma_port *,
-                                   const struct port_msg_cm *);
+                                   const struct port_msg_cm *, bool *anyp);
+
+/* ucma-option.c */
+int ucma_set_option(struct ucma_id *, uint32_t level, uint32_t name,
+                    const void *value, size_t size);
 
 /* ucma-conn.c */
-int ucma_connect(struct ucma_id *, const struct rdma_ucm_conn_param *);
+int ucma_connect(struct ucma_id *, const struct rdma_ucm_conn_param *,
+                 const struct rdma_ucm_ece *);
 int ucma_accept(struct ucma_id *, uint64_t uid,
-                const struct rdma_ucm_conn_param *);
+                const struct rdma_ucm_conn_param *,
+                const struct rdma_ucm_ece *);
+int ucma_notify(struct ucma_id *, uint32_t event);
+void ucma_exit_timewait(struct ucma_id *);
 int ucma_reject(struct ucma_id *, const void *private_data, uint8_t size,
                 uint8_t reason);
 int ucma_disconnect(struct ucma_id *);
@@ -235,6 +269,8 @@ void ucma_leave(struct ucma_id *);
 void ucma_send(struct ucma_id *, struct cm_msg *);
 void ucma_send_kind(struct ucma_id *, enum cm_msg_kind);
 void ucma_post_heard(struct ucma_event *, const struct ucma_id *);
+void ucma_post_refusal(struct ucma_id *, enum ucma_event_type, int status,
+                       const struct cm_msg *rej);
 
 /* ucma-peer.c */
 void ucma_handle(struct ucma_port *, const struct port_msg_cm *);
@@ -243,6 +279,11 @@ bool ucma_say_again(struct ucma_port *, bool new_agent);
 /* ucma-attr.c */
 void ucma_fill_route(const struct ucma_id *,
                      struct rdma_ucm_query_route_resp *);
+void ucma_fill_addr(const struct ucma_id *, bool gids,
+                    struct rdma_ucm_query_addr_resp *);
+void ucma_fill_path(const struct ucma_id *, struct ib_path_rec_data *);
+int ucma_fill_mgid(const struct ucma_id *, const union ucma_addr *,
+                   uint8_t mgid[16]);
 int ucma_fill_qp_attr(const struct ucma_id *, uint32_t state,
                       struct ib_uverbs_qp_attr *);
 void ucma_fill_ah(const struct ucma_id *, const uint8_t dgid[16],
@@ -254,8 +295,24 @@ void ucma_fill_ah(const struct ucma_id *, const uint8_t dgid[16],
 #define UCMA_MAX_BACKLOG 1024
 
 /* Why a connection is refused (IBTA 12.6.7.2). */
+#define REJ_TIMEOUT 4
 #define REJ_INVALID_SERVICE_ID 8
 #define REJ_CONSUMER 28
+#define REJ_VENDOR_OPTION 35
+
+/* The kernel's ack timeout on RoCE, 4.096 us << 19 or 2.1 s: twice its
+ * CMA_IBOE_PACKET_LIFETIME. */
+#define UCMA_ACK_TIMEOUT 19
+
+/* The flags of a path record that serves a connection. */
+#define UCMA_PATH_FLAGS (IB_PATH_GMP | IB_PATH_PRIMARY | IB_PATH_BIDIRECTIONAL)
+
+/* Returns a retry count as its three bits hold it. */
+static inline uint8_t
+ucma_clamp_retries(uint8_t count)
+{
+    return count < 7 ? count : 7;
+}
 
 static inline bool
 ucma_is_datagram(const struct ucma_id *id)
