@@ -332,6 +332,9 @@ cq_forget_qp(struct cq *cq, uint32_t qpn)
 
     for (uint32_t i = head; i != tail; i--) {
         const struct wc *wc = &cq->ring[(i - 1) & cq->mask];
+        if (i == cq->solicited_head) {
+            cq->solicited_head = first;
+        }
         if (wc->qp_num != qpn) {
             first--;
             cq->ring[first & cq->mask] = *wc;
@@ -345,6 +348,16 @@ cq_forget_qp(struct cq *cq, uint32_t qpn)
     spin_unlock(&cq->lock);
 }
 
+/* Disarms 'cq', which is locked, for the event that the caller delivers. */
+static void
+disarm(struct cq *cq)
+{
+    atomic_store_explicit(&cq->armed, CQ_ARMED_NOT, memory_order_relaxed);
+    cq_set_detour(cq, CQ_DETOUR_ARMED, false);
+    cq->event_head = atomic_load_explicit(&cq->head, memory_order_relaxed);
+    cq->event_tail = atomic_load_explicit(&cq->tail, memory_order_relaxed);
+}
+
 /* Is a completion, 'solicited' or not, what 'cq' is armed for?  Disarms it if
  * so. */
 static bool
@@ -356,8 +369,7 @@ take_armed(struct cq *cq, bool solicited)
         || (armed == CQ_ARMED_SOLICITED && !solicited)) {
         return false;
     }
-    atomic_store_explicit(&cq->armed, CQ_ARMED_NOT, memory_order_relaxed);
-    cq_set_detour(cq, CQ_DETOUR_ARMED, false);
+    disarm(cq);
     return true;
 }
 
@@ -397,6 +409,9 @@ cq_end_slow(struct cq *cq, struct cq_poller *poller, const struct wc *wc,
         /* Release: pairs with the acquire in cq_is_empty(). */
         atomic_store_explicit(&cq->head, head + 1, memory_order_release);
         cq_set_detour(cq, CQ_DETOUR_QUEUED, true);
+        if (solicited) {
+            cq->solicited_head = head + 1;
+        }
     } else {
         ok = cq->ops->push && cq->ops->push(cq, wc, solicited);
     }
@@ -446,18 +461,39 @@ hand_over(struct lane *lane)
     return true;
 }
 
+/* Returns whether arming 'cq', which is locked, gives an event at once.
+ *
+ * A ring that is unchanged since the last event gives none.  Applications arm
+ * between an event and the poll that answers it, and would otherwise get a
+ * second event for each completion, or spin until another thread polls. */
+static bool
+event_is_due(struct cq *cq, bool solicited_only)
+{
+    if (cq->ops->pending) {
+        return cq->ops->pending(cq, solicited_only);
+    }
+    uint32_t head = atomic_load_explicit(&cq->head, memory_order_relaxed);
+    uint32_t tail = atomic_load_explicit(&cq->tail, memory_order_relaxed);
+    uint32_t n_ignored = solicited_only ? head - cq->solicited_head : 0;
+
+    return head - tail > n_ignored
+           && (head != cq->event_head || tail != cq->event_tail);
+}
+
 /* Asks for one call of the CQ's event operation at the next completion, or
- * only at the next solicited or failed one.  Completions that were there
- * before do not count: poll after arming; but with ops->pending those that
- * the guest did not take do, at once.  Returns 0. */
+ * only at the next solicited or failed one.  Completions that the CQ holds
+ * count too, see event_is_due(): UCX sleeps after arming without polling
+ * again.  Returns 0. */
 int
 cq_arm(struct cq *cq, bool solicited_only)
 {
     spin_lock(&cq->lock);
-    bool fire = cq->ops->pending && cq->ops->pending(cq, solicited_only);
-    /* Being armed for all is more than being armed for solicited ones. */
-    if (!fire && atomic_load_explicit(&cq->armed, memory_order_relaxed)
-                 != CQ_ARMED_ALL) {
+    bool fire = event_is_due(cq, solicited_only);
+    if (fire) {
+        disarm(cq);
+    } else if (atomic_load_explicit(&cq->armed, memory_order_relaxed)
+               != CQ_ARMED_ALL) {
+        /* Being armed for all is more than being armed for solicited ones. */
         atomic_store_explicit(&cq->armed,
                               solicited_only ? CQ_ARMED_SOLICITED
                                              : CQ_ARMED_ALL,

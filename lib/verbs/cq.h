@@ -20,7 +20,8 @@
  * into an array only when the ring was seen empty under that lane.
  *
  * Arming (cq_arm()) asks for one call of ops->event at the next completion
- * and hands the queue's lanes to the background thread.
+ * and hands the queue's lanes to the background thread.  If the queue already
+ * holds completions, the call is made at once.
  *
  * Thread-safety: any function, any thread; cq_destroy() last. */
 
@@ -127,6 +128,11 @@ struct cq {
     _Atomic uintptr_t idle_next;
     _Atomic uint32_t n_idle;
     _Atomic uint32_t first;     /* Which lane the next poll begins with. */
+
+    /* For cq_arm(); guarded by 'lock'. */
+    uint32_t solicited_head;    /* 'head' after the last solicited entry. */
+    uint32_t event_head;        /* 'head' at the last event. */
+    uint32_t event_tail;        /* 'tail' at the last event. */
 
     uint64_t *stamps;           /* When each in the ring was generated,
                                  * clock_now_ns(); or NULL.  With 'lock'. */

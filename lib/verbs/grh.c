@@ -61,6 +61,16 @@ encode_ipv4(uint8_t *p, const struct grh *grh, uint32_t length)
     put_be16(p + 10, ipv4_checksum(p));
 }
 
+enum grh_type
+grh_get_type(const struct grh *grh)
+{
+    if (!grh->v2) {
+        return GRH_TYPE_ROCE_V1;
+    }
+    return memcmp(grh->sgid, ipv4_prefix, sizeof ipv4_prefix) ? GRH_TYPE_IPV6
+                                                              : GRH_TYPE_IPV4;
+}
+
 /* Writes to 'p' what stands in front of a datagram of 'payload' bytes, with
  * an immediate if 'imm'. */
 void
@@ -71,7 +81,7 @@ grh_encode(uint8_t p[GRH_SIZE], const struct grh *grh, uint32_t payload,
                       + (imm ? IMM_SIZE : 0) + (payload + 3) / 4 * 4
                       + ICRC_SIZE;
 
-    if (grh->v2 && !memcmp(grh->sgid, ipv4_prefix, sizeof ipv4_prefix)) {
+    if (grh_get_type(grh) == GRH_TYPE_IPV4) {
         memset(p, 0, GRH_SIZE);
         encode_ipv4(p + IPV4_OFS, grh, length);
         return;

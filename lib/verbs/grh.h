@@ -24,6 +24,11 @@
 #define GRH_NEXT_IBA 27         /* IBTA's own: RoCEv1. */
 #define GRH_NEXT_UDP 17         /* RoCEv2. */
 
+/* The kind of header, as mlx5 reports it in the 'sl' of a datagram's
+ * completion.  UCX 1.11 to 1.18 reads it on every RoCE device to find the
+ * destination address, and drops the datagram if that is not its own. */
+enum grh_type { GRH_TYPE_ROCE_V1, GRH_TYPE_IPV6, GRH_TYPE_IPV4 };
+
 struct grh {
     bool v2;                    /* RoCEv2. */
     uint8_t sgid[16], dgid[16];
@@ -31,6 +36,7 @@ struct grh {
     uint8_t hop_limit;
 };
 
+enum grh_type grh_get_type(const struct grh *);
 void grh_encode(uint8_t p[GRH_SIZE], const struct grh *, uint32_t payload,
                 bool imm);
 bool grh_decode(const uint8_t p[GRH_SIZE], struct grh *);

@@ -33,6 +33,7 @@ struct datagram {
     uint32_t imm;               /* With 'has_imm'; network order. */
     bool has_imm;
     bool solicited;
+    uint8_t grh_type;           /* enum grh_type. */
 
     /* Its payload: at the head of this lane, or, NULL, at 'data'. */
     struct transport_lane *transport;
@@ -159,6 +160,7 @@ complete_recv(struct qp *qp, const struct rwqe *rwqe,
         .qp_num = qp->qpn,
         .src_qp = d->src_qpn,
         .wc_flags = WC_GRH | (d->has_imm ? WC_WITH_IMM : 0),
+        .sl = d->grh_type,
     };
     if (PV_LIKELY(!qp->srq)) {
         uint32_t tail = atomic_load_explicit(&qp->rq->tail,
@@ -369,6 +371,7 @@ parse(struct lane *lane, const struct transport_rx *rx,
     memcpy(grh.sgid, lane->peer_gids[gid_index], sizeof grh.sgid);
     memcpy(grh.dgid, deth->dgid, sizeof grh.dgid);
     grh_encode(d->grh, &grh, d->length, d->has_imm);
+    d->grh_type = grh_get_type(&grh);
     return true;
 }
 
@@ -456,6 +459,7 @@ ud_receive_native(struct qp *qp, const uint8_t *data, const struct hca_wc *wc,
     if (wc->wc_flags & WC_GRH && grh_decode(d.grh, &grh)
         && !gid_is_multicast(grh.dgid)
         && find_gid(qp->device, grh.dgid, &v2)) {
+        d.grh_type = grh_get_type(&grh);
         deliver(qp, atomic_load(&qp->ud->qkey), &d, poller);
     } else {
         stray(qp->device);

@@ -121,6 +121,87 @@ test_solicited_only(void)
     REQUIRE(events_come(p.b, 2));
 }
 
+/* Puts 'n' more completions into the CQ of p->b, which nobody polls. */
+static bool
+deliver(const struct conf_pair *p, uint32_t n, unsigned int flags)
+{
+    const struct conf_wr wr = { .opcode = WR_SEND,
+                                .flags = WR_SIGNALED | flags };
+
+    p->b->deaf = true;
+    for (uint32_t i = 0; i < n; i++) {
+        if (conf_recv(p->qb, i, p->b->buf, 64) || conf_post(p->qa, &wr)
+            || !conf_expect(p->a, 0, WC_SUCCESS)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void
+test_arm_late_gives_event(void)
+{
+    struct conf_pair p;
+    struct wc wc;
+
+    REQUIRE(conf_pair_open(&p, NULL) && deliver(&p, 2, 0));
+    for (uint32_t i = 1; i <= 2; i++) {
+        REQUIRE(!conf_arm(p.b, p.b->cq, false));
+        REQUIRE(events_come(p.b, i));
+        REQUIRE(conf_poll(p.b, p.b->cq, 1, &wc) == 1);
+    }
+    REQUIRE(!conf_arm(p.b, p.b->cq, false));
+    REQUIRE(conf_quiet(p.a, 5) && atomic_load(&p.b->n_events) == 2);
+}
+
+/* The completion may still be in the HCA's queue when the CQ is armed. */
+static void
+test_arm_late_by_hca(void)
+{
+    struct conf_pair p;
+
+    REQUIRE(conf_pair_open(&p, NULL) && deliver(&p, 1, 0));
+    REQUIRE(conf_quiet(p.a, 20));
+    REQUIRE(!conf_arm(p.b, p.b->cq, false));
+    REQUIRE(events_come(p.b, 1));
+}
+
+static void
+test_arm_late_for_solicited(void)
+{
+    struct conf_pair p;
+    struct wc wc[2];
+
+    REQUIRE(conf_pair_open(&p, NULL) && deliver(&p, 1, 0));
+    REQUIRE(deliver(&p, 1, WR_SOLICITED) && deliver(&p, 1, 0));
+    REQUIRE(!conf_arm(p.b, p.b->cq, true));
+    REQUIRE(events_come(p.b, 1));
+
+    /* Only an unsolicited completion is left. */
+    REQUIRE(conf_poll(p.b, p.b->cq, 2, wc) == 2);
+    REQUIRE(!conf_arm(p.b, p.b->cq, true));
+    REQUIRE(conf_quiet(p.a, 5) && atomic_load(&p.b->n_events) == 1);
+    REQUIRE(!conf_arm(p.b, p.b->cq, false));
+    REQUIRE(events_come(p.b, 2));
+}
+
+/* The loop of ibv_get_cq_event(3) gets one event for each completion. */
+static void
+test_arm_then_poll_gives_no_extra_event(void)
+{
+    struct conf_pair p;
+    struct wc wc;
+
+    REQUIRE(conf_pair_open(&p, NULL));
+    REQUIRE(!conf_arm(p.b, p.b->cq, false));
+    for (uint32_t i = 1; i <= 20; i++) {
+        REQUIRE(deliver(&p, 1, 0) && events_come(p.b, i));
+        REQUIRE(!conf_arm(p.b, p.b->cq, false));
+        REQUIRE(conf_poll(p.b, p.b->cq, 1, &wc) == 1);
+        REQUIRE(atomic_load(&p.b->n_events) == i);
+    }
+}
+
 /* Connects a fresh QP of p->a with one of p->b that has 'opts'. */
 static bool
 connect_fresh(struct conf_pair *p, const struct conf_opts *opts,
@@ -342,6 +423,13 @@ const struct conf_case cq_cases[] = {
     CASE(test_no_wake_up_is_lost, ON_ALL),
     CASE_NOT_POLLED(test_unarmed_cq_is_silent, ON_ALL, VM_ALWAYS_ARMED),
     CASE_NOT_POLLED(test_solicited_only, NOT_HCA | NOT_LOSSY, VM_ALWAYS_ARMED),
+    CASE_NOT_POLLED(test_arm_late_gives_event, NOT_HCA | NOT_LOSSY,
+                    VM_ALWAYS_ARMED),
+    CASE(test_arm_late_by_hca, ON_HCA),
+    CASE_NOT_POLLED(test_arm_late_for_solicited, NOT_HCA | NOT_LOSSY,
+                    VM_ALWAYS_ARMED),
+    CASE_NOT_VM(test_arm_then_poll_gives_no_extra_event, NOT_LOSSY,
+                "the device cannot tell when the guest armed"),
     CASE(test_overflow_fails_the_qps, NOT_LOSSY),
     CASE_NOT_VM(test_resize_keeps_completions, NOT_LOSSY, VM_NO_RESIZE),
     CASE_NOT_VM(test_no_completions_of_the_dead, NOT_LOSSY,

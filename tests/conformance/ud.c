@@ -144,7 +144,8 @@ exchange(struct conf_ep *a, struct qp *qa, struct conf_ep *b, struct qp *qb,
         } else {
             got = wc.wr_id == 7 && wc.opcode == WC_RECV
                   && wc.byte_len == GRH_SIZE + size && wc.qp_num == qb->qpn
-                  && wc.src_qp == qa->qpn && !wc.slid && !wc.sl
+                  && wc.src_qp == qa->qpn && !wc.slid
+                  && wc.sl == GRH_TYPE_IPV6
                   && wc.wc_flags == (WC_GRH | (imm ? WC_WITH_IMM : 0))
                   && wc.imm == imm;
             if (!got) {

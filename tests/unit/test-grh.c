@@ -41,6 +41,7 @@ test_grh_ipv6(void)
     CU_ASSERT(grh_decode(p, &back) && !memcmp(&grh, &back, sizeof grh));
 
     grh.v2 = false;
+    CU_ASSERT_EQUAL(grh_get_type(&grh), 0);
     grh_encode(p, &grh, 8, false);      /* 12 + 8 + 8 + 4. */
     static const uint8_t v1[8] = { 0x6a, 0xbc, 0xde, 0xf1, 0, 32, 27, 7 };
     CU_ASSERT(!memcmp(p, v1, 8));
@@ -61,6 +62,8 @@ test_grh_ipv4(void)
     };
     CU_ASSERT(!memcmp(p, expected, GRH_SIZE));
     CU_ASSERT(grh_decode(p, &back) && !memcmp(&grh, &back, sizeof grh));
+
+    CU_ASSERT_EQUAL(grh_get_type(&grh), 2);
 
     /* With a wrong checksum it is not taken for one. */
     p[30] ^= 1;

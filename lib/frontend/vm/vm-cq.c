@@ -41,6 +41,9 @@ push(struct cq *core, const struct wc *wc, bool solicited)
     if (wc->qp_num == VM_GSI && wc->wc_flags & WC_GRH) {
         cqe.flags |= ABI_WC_WITH_NETWORK;
         cqe.network = dev->gsi.network;
+    } else {
+        /* Not for QP 1: the guest's kernel would take it for a priority. */
+        cqe.sl = wc->sl;
     }
     if (!vm_ring_push(&cq->ring, &cqe, sizeof cqe)) {
         return false;
