@@ -42,9 +42,13 @@
 
 /* The most pieces that cursor_gather() returns.  CHAN_MAX_SEGMENT bytes always
  * fit: each SGE adds at most two partial pages to the whole ones. */
-#define CURSOR_MAX_IOV 64
+#define CURSOR_MAX_IOV 80
 _Static_assert(CHAN_MAX_SEGMENT / MR_PAGE_SIZE + 2 * WR_MAX_SGE
                <= CURSOR_MAX_IOV, "a segment over scattered pages must fit");
+
+/* The most pieces of a longer segment.  The tcp transport reserves buffer
+ * space for each piece, and would never have room for more. */
+#define CURSOR_MAX_LONG_IOV 64
 
 struct cursor {
     const struct pd *pd;        /* The domain that the keys must be in. */
@@ -128,10 +132,12 @@ static inline __attribute__((always_inline)) int
 cursor_gather(struct cursor *cursor, uint32_t size, struct transport_iov *iov,
               size_t *np)
 {
+    size_t max_iov = size > CHAN_MAX_SEGMENT ? CURSOR_MAX_LONG_IOV
+                                             : CURSOR_MAX_IOV;
     size_t n = 0;
 
     for (; size; n++) {
-        uint32_t here = n < CURSOR_MAX_IOV
+        uint32_t here = n < max_iov
                         ? cursor_next(cursor, size, &iov[n].base) : 0;
         if (PV_UNLIKELY(!here)) {
             return EACCES;

@@ -77,11 +77,34 @@ free_queues(struct qp *qp)
     ud_destroy(qp);
 }
 
+/* Prepares the send queue of 'qp'.  Inline data takes the place of an entry's
+ * SGEs, so the QP gets at least that much inline room, as on rxe and mlx5.
+ * Returns 0 or ENOMEM. */
+static int
+init_send_queue(struct qp *qp, const struct qp_init *init)
+{
+    struct wq *wq = &qp->rqst.wq;
+    uint32_t limit = qp->device->attr.max_inline;
+
+    /* An inline request names its data by an SGE. */
+    uint32_t max_sge = init->max_inline && !init->max_send_sge
+                       ? 1 : init->max_send_sge;
+    int error = wq_init(wq, sizeof(struct swqe), init->max_send_wr, max_sge,
+                        init->max_inline);
+
+    wq->asked_inline = init->max_inline;
+    if (!init->source) {        /* A VM's driver has no inline data. */
+        uint32_t room = wq->stride - sizeof(struct swqe);
+
+        wq->max_inline = room < limit ? room : limit;
+    }
+    return error;
+}
+
 static int
 init_queues(struct qp *qp, const struct qp_init *init)
 {
-    int error = wq_init(&qp->rqst.wq, sizeof(struct swqe), init->max_send_wr,
-                        init->max_send_sge, init->max_inline);
+    int error = init_send_queue(qp, init);
     if (!error) {
         error = wq_init(&qp->own_rq.wq, sizeof(struct rwqe),
                         init->srq ? 0 : init->max_recv_wr,

@@ -159,7 +159,8 @@ struct wq {
     uint32_t mask;
     uint32_t max_wr;            /* As asked for; <= mask + 1. */
     uint32_t max_sge;
-    uint32_t max_inline;
+    uint32_t max_inline;        /* Inline bytes that an entry has room for. */
+    uint32_t asked_inline;      /* Inline bytes that the creator asked for. */
 };
 
 /* Requester; lane's. */

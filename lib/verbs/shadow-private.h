@@ -209,6 +209,8 @@ struct shadow_qp {
     uint32_t hca_qpn;
     uint32_t psn;               /* Of our first request. */
     uint32_t max_send, max_recv;
+    uint32_t max_sge;           /* SGEs in a request to the device's QP. */
+    uint32_t max_inline;        /* Inline bytes in such a request. */
     uint32_t max_msg;           /* Bytes in one message of the device... */
     uint32_t max_piece;         /* ...and in whole packets of it. */
     uint32_t low;               /* Fewer receives lent: lend what there is. */
@@ -432,6 +434,7 @@ void shadow_received(struct shadow_qp *, const struct hca_wc *,
 void shadow_take_back(struct shadow_qp *);
 void shadow_complete_recv(struct shadow_qp *, const struct hca_wc *,
                           uint64_t wr_id, struct cq_poller *);
+uint32_t shadow_recv_n_sge(const struct shadow_link *, const struct rwqe *);
 int shadow_translate_recv(const struct pd *, const struct shadow_link *,
                           const struct rwqe *, struct hca_sge *);
 

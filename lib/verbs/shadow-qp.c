@@ -108,11 +108,44 @@ alloc_shadow(struct qp *qp, struct shadow_lane *sl, struct shadow_qp **sp)
     return 0;
 }
 
+/* Creates the device's QP for 's' in 'pd'.  Returns as hca_qp_create().
+ *
+ * Applications ask for as many SGEs as the port offers, and get inline room
+ * that they did not ask for.  A device that has less of either still takes the
+ * QP; only a request that does not fit makes the QP leave it. */
+static int
+create_hca_qp(struct shadow_qp *s, struct hca_pd *pd)
+{
+    const struct qp *qp = s->qp;
+    const struct wq *sq = &qp->rqst.wq;
+    const struct wq *rq = &qp->rq->wq;
+    uint32_t max_sge = hca_get_attr(s->sl->link->hca)->max_sge;
+    struct hca_cq *cq = s->sl->cqs[s->cq].cq;
+    struct hca_qp_init init = {
+        .type = qp->type,
+        .max_send_wr = s->max_send, .max_recv_wr = s->max_recv,
+        .max_send_sge = at_most(sq->max_sge ? sq->max_sge : 1, max_sge),
+        .max_recv_sge = at_most(rq->max_sge ? rq->max_sge : 1, max_sge),
+        .srq = s->srq ? shadow_srq_hca(s->srq) : NULL,
+        .max_inline = sq->max_inline,
+        .access = qp->attr.access & SHADOW_QP_ACCESS,
+    };
+    int error = hca_qp_create(pd, cq, &init, &s->hca);
+
+    /* No verb tells a device's limit on inline data. */
+    if (error && sq->asked_inline < sq->max_inline) {
+        init.max_inline = sq->asked_inline;
+        error = hca_qp_create(pd, cq, &init, &s->hca);
+    }
+    s->max_sge = init.max_send_sge;
+    s->max_inline = init.max_inline;
+    return error;
+}
+
 /* Makes the shadow of 'qp' on 'sl'.  The mutex is held, and no lane. */
 int
 shadow_qp_make(struct qp *qp, struct shadow_lane *sl, struct shadow_qp **sp)
 {
-    uint32_t max_sge = qp->rq->wq.max_sge;
     struct shadow_qp *s;
     struct hca_pd *pd;
 
@@ -128,16 +161,7 @@ shadow_qp_make(struct qp *qp, struct shadow_lane *sl, struct shadow_qp **sp)
         error = get_cq(sl, s->cq_share, &s->cq);
     }
     if (!error) {
-        const struct hca_qp_init init = {
-            .type = qp->type,
-            .max_send_wr = s->max_send, .max_recv_wr = s->max_recv,
-            .max_send_sge = qp->rqst.wq.max_sge ? qp->rqst.wq.max_sge : 1,
-            .max_recv_sge = max_sge ? max_sge : 1,
-            .srq = s->srq ? shadow_srq_hca(s->srq) : NULL,
-            .max_inline = qp->rqst.wq.max_inline,
-            .access = qp->attr.access & SHADOW_QP_ACCESS,
-        };
-        error = hca_qp_create(pd, sl->cqs[s->cq].cq, &init, &s->hca);
+        error = create_hca_qp(s, pd);
         if (error) {
             put_cq(s);
         }

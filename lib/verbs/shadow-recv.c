@@ -33,15 +33,27 @@ struct batch {
     unsigned int n_wrs, n_sges;
 };
 
+/* Returns how many SGEs of 'rwqe' the device of 'link' takes.  A native peer
+ * has no other path, so its messages must fit into these. */
+uint32_t
+shadow_recv_n_sge(const struct shadow_link *link, const struct rwqe *rwqe)
+{
+    uint32_t max_sge = hca_get_attr(link->hca)->max_sge;
+
+    return rwqe->n_sge < max_sge ? rwqe->n_sge : max_sge;
+}
+
 /* Finds what the pieces of 'rwqe', of a queue in 'pd', are on 'link'.  What
  * is wrong with them the device shall find when a message needs them.  Returns
  * 0; EAGAIN if a region has to be registered first; with SHADOW_UNFIT why one
- * cannot be: then, too, all of 'out' is filled. */
+ * cannot be, or that the device takes fewer SGEs: then, too, all of 'out' is
+ * filled. */
 int
 shadow_translate_recv(const struct pd *pd, const struct shadow_link *link,
                       const struct rwqe *rwqe, struct hca_sge *out)
 {
-    int unfit = 0;
+    int unfit = shadow_recv_n_sge(link, rwqe) < rwqe->n_sge
+                ? SHADOW_UNFIT | EMSGSIZE : 0;
 
     for (unsigned int i = 0; i < rwqe->n_sge; i++) {
         const struct sge *sge = &rwqe->sge[i];
@@ -83,7 +95,7 @@ translate(const struct shadow_qp *s, const struct rwqe *rwqe, uint32_t index,
     wr->wr_id = s->wr_id | SHADOW_RECV | index;
     wr->next = NULL;
     wr->sg_list = sges;
-    wr->num_sge = rwqe->n_sge;
+    wr->num_sge = shadow_recv_n_sge(s->sl->link, rwqe);
     if (batch->n_wrs) {
         wr[-1].next = wr;
     }

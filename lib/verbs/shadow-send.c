@@ -22,6 +22,7 @@
 /* Requests and pieces posted in one call. */
 #define BATCH_WRS 8
 #define BATCH_SGES 32
+_Static_assert(BATCH_SGES >= WR_MAX_SGE, "each request must fit");
 
 struct batch {
     struct hca_send_wr wrs[BATCH_WRS];
@@ -147,7 +148,11 @@ translate(struct qp *qp, struct shadow_qp *s, const struct swqe *wqe,
         sges->addr = (uintptr_t) wqe->data;
         sges->length = wqe->length;
         wr->num_sge = 1;
-        return 0;
+        return PV_LIKELY(wqe->length <= s->max_inline)
+               ? 0 : SHADOW_UNFIT | EMSGSIZE;
+    }
+    if (PV_UNLIKELY(wqe->n_sge > s->max_sge)) {
+        return SHADOW_UNFIT | EMSGSIZE;
     }
     error = translate_sges(qp, s, wqe, sges);
     return PV_UNLIKELY(wqe->length > s->max_msg) && !error ? EMSGSIZE : error;

@@ -138,8 +138,10 @@ shadow_srq_get(struct srq *srq, struct shadow_link *link,
         if (!ss) {
             return ENOMEM;
         }
-        error = hca_srq_create(pd, ss->max, srq->rq.wq.max_sge
-                                            ? srq->rq.wq.max_sge : 1,
+        uint32_t max_sge = srq->rq.wq.max_sge ? srq->rq.wq.max_sge : 1;
+        uint32_t limit = hca_get_attr(link->hca)->max_sge;
+
+        error = hca_srq_create(pd, ss->max, max_sge < limit ? max_sge : limit,
                                &ss->hca);
         if (error) {
             free_shadow(ss);
@@ -299,7 +301,7 @@ lend_one(struct shadow_srq *ss, struct srq_loan *loan)
     uint32_t number = ss->free_numbers[ss->max - ss->n_lent - 1];
     struct hca_recv_wr *bad, wr = {
         .wr_id = SHADOW_SHARED | SHADOW_RECV | number,
-        .sg_list = sges, .num_sge = loan->wqe.n_sge,
+        .sg_list = sges, .num_sge = shadow_recv_n_sge(ss->link, &loan->wqe),
     };
 
     int error = shadow_translate_recv(ss->srq->pd, ss->link, &loan->wqe,

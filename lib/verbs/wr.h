@@ -23,8 +23,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define WR_MAX_SGE 16           /* Per work request. */
-#define WR_MAX_INLINE 236       /* Bytes. */
+#define WR_MAX_SGE 32           /* Per work request. */
+#define WR_MAX_INLINE 512       /* Bytes. */
 
 enum wr_opcode {                /* As enum ibv_wr_opcode. */
     WR_RDMA_WRITE = 0,

@@ -402,7 +402,7 @@ test_bus_most_pieces(void)
         REQUIRE(!memcmp(got, flat + (sge[i].addr - IOVA), sge[i].length));
         got += sge[i].length;
     }
-    REQUIRE(!local_inv(key));   /* All 16 holds were released. */
+    REQUIRE(!local_inv(key));   /* All holds were released. */
 }
 
 static void

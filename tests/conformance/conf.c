@@ -45,7 +45,7 @@ struct conf_opts
 conf_default_opts(void)
 {
     return (struct conf_opts) {
-        .max_send_wr = 256, .max_recv_wr = 512, .max_sge = 16,
+        .max_send_wr = 256, .max_recv_wr = 512, .max_sge = WR_MAX_SGE,
         .access = ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE
                   | ACCESS_REMOTE_READ,
         .psn = 0xfffff0,        /* Wraps around soon. */
@@ -203,7 +203,8 @@ conf_qp_create(struct conf_ep *ep, const struct conf_opts *opts_)
         .recv_cq = opts.recv_cq ? opts.recv_cq : ep->cq,
         .max_send_wr = opts.max_send_wr, .max_recv_wr = opts.max_recv_wr,
         .max_send_sge = opts.max_sge, .max_recv_sge = opts.max_sge,
-        .max_inline = WR_MAX_INLINE, .sig_all = opts.sig_all,
+        .max_inline = opts.no_inline ? 0 : WR_MAX_INLINE,
+        .sig_all = opts.sig_all,
         .srq = opts.srq, .thread_domain = opts.thread_domain,
     };
     struct qp *qp = NULL;

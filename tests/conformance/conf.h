@@ -173,6 +173,7 @@ struct conf_opts {
     uint8_t sl, traffic_class;
     uint32_t flow_label;
     bool sig_all;
+    bool no_inline;             /* The QP asks for no inline room. */
     struct cq *send_cq, *recv_cq;       /* NULL: the endpoint's. */
     struct srq *srq;
     uint32_t thread_domain;

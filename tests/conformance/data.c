@@ -115,7 +115,7 @@ test_inline_all_sizes(void)
         };
         conf_fill(data, size, size);
         if (size & 1) {
-            REQUIRE(!conf_recv(p.qb, size, p.b->buf, 300));
+            REQUIRE(!conf_recv(p.qb, size, p.b->buf, WR_MAX_INLINE));
         }
         REQUIRE(!conf_post(p.qa, &wr));
         memset(data, 0, sizeof data);   /* It was copied when posted. */
@@ -173,16 +173,62 @@ static void
 test_send_several_pieces(void)
 {
     static const uint32_t sizes[] = { 0, 1, 15, 64, 250, 300, 5000, 70000,
-                                      140000 };
+                                      90000 };
     struct conf_pair p;
     REQUIRE(conf_pair_open(&p, NULL));
+    REQUIRE(transfer_pieces(&p, 16, 1, 140000));
     for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
-        for (uint32_t n = 1; n <= WR_MAX_SGE; n += 5) {
+        REQUIRE(transfer_pieces(&p, 1, 1, sizes[i]));
+        for (uint32_t n = 2; n <= WR_MAX_SGE; n += 10) {
             REQUIRE(transfer_pieces(&p, n, 1, sizes[i]));
             REQUIRE(transfer_pieces(&p, 1, n, sizes[i]));
-            REQUIRE(transfer_pieces(&p, n, 17 - n, sizes[i]));
+            REQUIRE(transfer_pieces(&p, n, WR_MAX_SGE + 1 - n, sizes[i]));
         }
     }
+}
+
+/* Full queues of the greatest depth. */
+static void
+test_deepest_queues(void)
+{
+    enum { DEPTH = 32768 };
+    struct conf_opts opts = conf_default_opts();
+    struct conf_pair p;
+
+    opts.max_send_wr = opts.max_recv_wr = DEPTH;
+    opts.max_sge = 1;
+    opts.no_inline = true;
+    opts.timeout = 0;
+    REQUIRE(conf_pair_open(&p, NULL));
+    opts.send_cq = opts.recv_cq = conf_cq(p.b, DEPTH);
+    p.qb = conf_qp_create(p.b, &opts);
+    struct cq *cq = opts.recv_cq;
+    opts.send_cq = opts.recv_cq = NULL;
+    p.qa = conf_qp_create(p.a, &opts);
+    REQUIRE(cq && p.qa && p.qb);
+    REQUIRE(conf_connect(p.qa, p.b->port, p.qb->qpn, &opts));
+    REQUIRE(conf_connect(p.qb, p.a->port, p.qa->qpn, &opts));
+
+    /* The sends wait for the receives, so all of them are in the queue. */
+    conf_fill(p.a->buf, (size_t) DEPTH * 8, 3);
+    for (size_t i = 0; i < DEPTH; i++) {
+        REQUIRE(!conf_post(p.qa, &(struct conf_wr) {
+            .opcode = WR_SEND, .flags = (i + 1) % 1024 ? 0 : WR_SIGNALED,
+            .sge = { conf_sge(p.a, p.a->buf + 8 * i, 8) }, .n_sge = 1 }));
+    }
+    for (size_t i = 0; i < DEPTH; i++) {
+        REQUIRE(!conf_recv(p.qb, i, p.b->buf + 8 * i, 8));
+    }
+    uint64_t deadline = clock_now_ns() + conf_ms(20000) * CLOCK_NS_PER_MS;
+    for (uint64_t n = 0; n < DEPTH; conf_pump()) {
+        struct wc wc;
+
+        while (conf_poll(p.b, cq, 1, &wc) == 1) {
+            REQUIRE(wc.wr_id == n++ && !wc.status);
+        }
+        REQUIRE(clock_now_ns() < deadline);
+    }
+    REQUIRE(conf_is_filled(p.b->buf, (size_t) DEPTH * 8, 3));
 }
 
 static void
@@ -335,6 +381,8 @@ const struct conf_case data_cases[] = {
     CASE(test_write_edge_sizes, ON_ALL),
     CASE_NOT_VM(test_inline_all_sizes, ON_ALL, VM_NO_INLINE),
     CASE(test_send_several_pieces, NOT_LOSSY),
+    CASE_NOT_VM(test_deepest_queues, NOT_LOSSY,
+                "the test's guests have too little memory"),
     CASE(test_immediate_arrives, ON_ALL),
     CASE_NOT_VM(test_write_across_extents, ON_MEMCPY, VM_CALLS_CORE),
     CASE_NOT_VM(test_same_numbers_on_two_ports, ON_ALL, VM_CALLS_CORE),

@@ -184,7 +184,7 @@ test_limits_of_queue_pairs(void)
         struct conf_pair p, q;
 
         if (i == 0) {
-            limits.max_sge = opts.max_sge - 1;
+            limits.max_sge = opts.max_sge - 1;  /* Until all are used. */
         } else if (i == 1) {
             limits.max_inline = 64;
         } else {
@@ -192,7 +192,7 @@ test_limits_of_queue_pairs(void)
         }
         fake_set_limits(&limits);
         REQUIRE(conf_pair_open(&p, &opts) && conf_roundtrip(&p));
-        REQUIRE(path_of(p.qa) == (i == 2 ? PORT_PATH_HCA : PORT_PATH_TCP));
+        REQUIRE(path_of(p.qa) == (i == 1 ? PORT_PATH_TCP : PORT_PATH_HCA));
         for (uint64_t id = 1; id <= opts.max_send_wr; id++) {
             REQUIRE(!conf_write(p.qa, id, p.a->buf, 8, p.b, p.b->buf));
         }
@@ -205,6 +205,83 @@ test_limits_of_queue_pairs(void)
         REQUIRE(path_of(q.qa) == PORT_PATH_HCA);
         conf_cleanup();
     }
+}
+
+/* Sends 'n_from' SGEs of 100 bytes into 'n_to' of them, and compares. */
+static bool
+send_sges(const struct conf_pair *p, struct srq *srq, uint32_t n_from,
+          uint32_t n_to)
+{
+    struct conf_wr wr = { .wr_id = 1, .opcode = WR_SEND, .flags = WR_SIGNALED,
+                          .n_sge = n_from };
+    struct sge to[WR_MAX_SGE];
+    uint32_t size = 100 * n_from;
+
+    for (size_t i = 0; i < WR_MAX_SGE; i++) {
+        wr.sge[i] = conf_sge(p->a, p->a->buf + 100 * i, 100);
+        to[i] = conf_sge(p->b, p->b->buf + 100 * i, n_to > 1 ? 100 : size);
+    }
+    conf_fill(p->a->buf, size, size);
+    return !(srq ? conf_post_srq(p->b, srq, 2, to, n_to)
+                 : conf_post_recv(p->qb, 2, to, n_to))
+           && !conf_post(p->qa, &wr) && conf_expect(p->a, 1, WC_SUCCESS)
+           && conf_expect(p->b, 2, WC_SUCCESS)
+           && conf_is_filled(p->b->buf, size, size);
+}
+
+/* A QP with more SGEs than the device's stays there until it uses them: in a
+ * send, in a receive, or in a receive of its SRQ. */
+static void
+test_limits_fewer_sges(void)
+{
+    for (int i = 0; i < 3; i++) {
+        struct fake_limits limits = fake_default_limits();
+        struct conf_opts opts = conf_default_opts();
+        struct conf_pair p;
+
+        limits.max_sge = 30;
+        REQUIRE(open_limited(&p, &limits));
+        if (i == 2) {
+            opts.srq = conf_srq(p.b, 16, WR_MAX_SGE);
+            p.qa = conf_qp_create(p.a, NULL);
+            p.qb = conf_qp_create(p.b, &opts);
+            REQUIRE(opts.srq && p.qa && p.qb);
+            REQUIRE(conf_connect(p.qa, p.b->port, p.qb->qpn, &opts));
+            REQUIRE(conf_connect(p.qb, p.a->port, p.qa->qpn, &opts));
+        }
+        REQUIRE(send_sges(&p, opts.srq, 30, 30));
+        REQUIRE(path_of(p.qa) == PORT_PATH_HCA);
+        REQUIRE(send_sges(&p, opts.srq, i ? 30 : 32, i ? 32 : 1));
+        REQUIRE(path_of(p.qa) == PORT_PATH_TCP);
+        conf_qp_destroy(p.b, p.qb);
+        REQUIRE(!opts.srq || !conf_srq_destroy(p.b, opts.srq));
+        conf_cleanup();
+    }
+}
+
+/* The same for inline room that a QP got without asking. */
+static void
+test_limits_less_inline_room(void)
+{
+    struct fake_limits limits = fake_default_limits();
+    struct conf_opts opts = conf_default_opts();
+    struct conf_pair p;
+
+    limits.max_inline = 0;
+    fake_set_limits(&limits);
+    opts.no_inline = true;
+    REQUIRE(conf_pair_open(&p, &opts) && conf_roundtrip(&p));
+    REQUIRE(path_of(p.qa) == PORT_PATH_HCA);
+
+    conf_fill(p.a->buf, 16, 5);
+    REQUIRE(!conf_recv(p.qb, 2, p.b->buf, 16));
+    REQUIRE(!conf_post(p.qa, &(struct conf_wr) {
+        .wr_id = 1, .opcode = WR_SEND, .flags = WR_SIGNALED | WR_INLINE,
+        .sge = { conf_sge(p.a, p.a->buf, 16) }, .n_sge = 1 }));
+    REQUIRE(conf_expect(p.a, 1, WC_SUCCESS));
+    REQUIRE(conf_expect(p.b, 2, WC_SUCCESS));
+    REQUIRE(conf_is_filled(p.b->buf, 16, 5));
+    REQUIRE(path_of(p.qa) == PORT_PATH_TCP);
 }
 
 /* A device without atomic operations. */
@@ -492,6 +569,8 @@ const struct conf_case hca_limit_cases[] = {
     CASE(test_limits_long_write_moves, ON_HCA),
     CASE(test_limits_long_send_takes_tcp, ON_HCA),
     CASE(test_limits_of_queue_pairs, ON_HCA),
+    CASE(test_limits_fewer_sges, ON_HCA),
+    CASE(test_limits_less_inline_room, ON_HCA),
     CASE(test_limits_no_atomics, ON_HCA),
     CASE(test_limits_unknown_psn, ON_HCA),
     CASE(test_limits_unknown_psn_of_slow_device, ON_HCA),

@@ -102,16 +102,16 @@ test_read_into_pieces(void)
         uint32_t size = 0;
         memset(p.a->buf, GUARD, 4 << 20);
         for (uint32_t i = 0; i < n; i++) {
-            uint32_t here = i % 3 == 2 ? 0 : 12000 * i + 3;
-            wr.sge[i] = conf_sge(p.a, p.a->buf + i * 262144, here);
+            uint32_t here = i % 3 == 2 ? 0 : 3000 * i + 3;
+            wr.sge[i] = conf_sge(p.a, p.a->buf + i * 131072, here);
             size += here;
         }
         conf_fill(p.b->buf, size, n);
         REQUIRE(!conf_post(p.qa, &wr));
         REQUIRE(conf_expect(p.a, n, WC_SUCCESS));
         for (uint32_t i = 0, at = 0; i < n; at += wr.sge[i++].length) {
-            memcpy(got + at, p.a->buf + i * 262144, wr.sge[i].length);
-            REQUIRE(conf_is_byte(p.a->buf + i * 262144 + wr.sge[i].length,
+            memcpy(got + at, p.a->buf + i * 131072, wr.sge[i].length);
+            REQUIRE(conf_is_byte(p.a->buf + i * 131072 + wr.sge[i].length,
                                  1000, GUARD));
         }
         REQUIRE(conf_is_filled(got, size, n));

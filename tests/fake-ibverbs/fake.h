@@ -100,7 +100,7 @@ struct ibv_mr *fake_ibv_reg_mr_iova(struct ibv_pd *, void *, size_t, uint64_t,
 #define FAKE_FIRST_QP 17        /* Numbers 0 and 1 are special. */
 #define FAKE_MAX_QPS 4096
 #define FAKE_MAX_MRS 16384
-#define FAKE_MAX_SGE 16
+#define FAKE_MAX_SGE 32
 #define FAKE_MAX_MSG_SIZE (4 << 20)
 
 /* What fake_break() makes fail. */

@@ -29,9 +29,9 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_port);
 
 /* Device attributes that no option changes. */
 #define PORT_MAX_MSG_SIZE (1u << 30)
-#define PORT_MAX_INLINE 236
-#define PORT_MAX_SGE 16
-#define PORT_MAX_QP_WR 16384
+#define PORT_MAX_INLINE 512
+#define PORT_MAX_SGE 32
+#define PORT_MAX_QP_WR 32768
 #define PORT_MAX_CQE 4194303
 #define PORT_MTU 4096
 
