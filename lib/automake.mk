@@ -14,10 +14,19 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/id-table.c \
 	lib/base/id-table.h \
 	lib/base/list.h \
+	lib/base/mappings.c \
+	lib/base/mappings.h \
+	lib/base/memory-room.c \
+	lib/base/memory-room.h \
+	lib/base/populate.c \
+	lib/base/populate.h \
+	lib/base/proc-text.h \
 	lib/base/spinlock.h \
 	lib/base/syscalls.h \
 	lib/base/tcp-silence.c \
 	lib/base/tcp-silence.h \
+	lib/base/thread-sched.c \
+	lib/base/thread-sched.h \
 	lib/wire/chan-msg.h \
 	lib/wire/chan-shm.h \
 	lib/wire/chan-stream.h \

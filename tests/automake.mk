@@ -18,6 +18,7 @@ TESTSUITE_AT = \
 	tests/misbehave.at \
 	tests/paths.at \
 	tests/mpi.at \
+	tests/system/lib/verbs-device.at \
 	tests/rdma-core.at \
 	tests/programs.at \
 	tests/quickstart.at \
@@ -176,6 +177,14 @@ tests_bench_fair_SOURCES = \
 	tests/bench/pair.c \
 	tests/bench/pair.h
 tests_bench_fair_LDADD = -libverbs
+noinst_PROGRAMS += tests/bench/verbs-device
+tests_bench_verbs_device_CPPFLAGS = $(BENCH_PAIR_CPPFLAGS)
+tests_bench_verbs_device_CFLAGS = $(AM_CFLAGS)
+tests_bench_verbs_device_SOURCES = \
+	tests/bench/pair.c \
+	tests/bench/pair.h \
+	tests/system/lib/verbs-device.c
+tests_bench_verbs_device_LDADD = -libverbs
 noinst_PROGRAMS += tests/bench/sums
 tests_bench_sums_CPPFLAGS = $(BENCH_PAIR_CPPFLAGS)
 tests_bench_sums_CFLAGS = $(AM_CFLAGS)

@@ -158,6 +158,29 @@ spin_try_longer(struct spinlock *lock) PV_TRY(lock) PV_NO_ANALYSIS
     return spin_wait(lock, true);
 }
 
+/* Sleeps for a moment.  Unlike sched_yield(), this lets a thread of a lower
+ * real-time priority run. */
+static inline void
+spin_nap(void)
+{
+    /* Not by the C library's call, in which a thread can be cancelled. */
+    syscall(SYS_nanosleep, &(struct timespec) { .tv_nsec = 20000 }, NULL);
+}
+
+/* Waits in the 'round'th round, from 1, of a loop that waits for another
+ * thread: spins at first, then yields, then sleeps. */
+static inline void
+spin_back_off(unsigned int round)
+{
+    if (round % 128) {
+        spin_pause();
+    } else if (round < 8 * 128) {
+        sched_yield();
+    } else {
+        spin_nap();
+    }
+}
+
 static inline void
 spin_lock(struct spinlock *lock) PV_ACQUIRES(lock) PV_NO_ANALYSIS
 {
@@ -167,8 +190,7 @@ spin_lock(struct spinlock *lock) PV_ACQUIRES(lock) PV_NO_ANALYSIS
     /* From now on those who only try leave it to us. */
     atomic_fetch_add(&lock->n_asleep, 1);
     do {
-        /* Not by the C library's call, in which a thread can be cancelled. */
-        syscall(SYS_nanosleep, &(struct timespec) { .tv_nsec = 20000 }, NULL);
+        spin_nap();
     } while (!spin_wait(lock, false));
     atomic_fetch_sub(&lock->n_asleep, 1);
 }

@@ -25,6 +25,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/thread-sched.h"
 #include "verbs/cm.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
@@ -276,6 +277,7 @@ background_main(void *device_)
     struct list ready;
     bool more = false;
 
+    thread_sched_reset_nice();
     list_init(&ready);
     begin_control(device);
     while (!atomic_load(&device->stop)) {
@@ -332,6 +334,9 @@ background_start(struct device *device)
                                device);
     pthread_sigmask(SIG_SETMASK, &old, NULL);
     device->has_thread = !error;
+    if (!error) {
+        thread_sched_detach(device->thread);
+    }
     return error;
 }
 

@@ -132,11 +132,7 @@ close_and_drain(struct mr_fast *fast)
     /* Store, then load: pairs with the reverse order in mr_fast_enter(). */
     atomic_store(&fast->valid, false);
     for (unsigned int i = 1; atomic_load(&fast->n_inside); i++) {
-        if (i % 128) {
-            spin_pause();
-        } else {
-            sched_yield();
-        }
+        spin_back_off(i);
     }
 }
 

@@ -121,11 +121,7 @@ shut(struct mw *mw)
     /* Store, then load: pairs with the reverse in mw_enter(). */
     atomic_store(&mw->open, false);
     for (unsigned int i = 1; atomic_load(&mw->n_inside); i++) {
-        if (i % 128) {
-            spin_pause();
-        } else {
-            sched_yield();
-        }
+        spin_back_off(i);
     }
 }
 

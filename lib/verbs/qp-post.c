@@ -131,8 +131,8 @@ qp_close(struct qp *qp)
     spin_lock(&qp->own_rq.lock);
     qp->own_rq.wq.max_wr = 0;
     spin_unlock(&qp->own_rq.lock);
-    while (atomic_load(&qp->n_callers)) {
-        sched_yield();
+    for (unsigned int i = 1; atomic_load(&qp->n_callers); i++) {
+        spin_back_off(i);
     }
     qp_lock(qp);                /* The last of them may have it still. */
     unlock_lane(qp);

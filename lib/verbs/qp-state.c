@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/thread-sched.h"
 #include "rc/marks.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
@@ -325,6 +326,11 @@ qp_modify(struct qp *qp, const struct qp_attr *attr, uint32_t mask)
         return EIO;
     }
     pthread_mutex_lock(&device->mutex);
+    if (device->has_thread) {
+        /* The application may have become real-time since it opened the
+         * device. */
+        thread_sched_outrank_caller(device->thread);
+    }
     if (mask & QP_STATE
         && (attr->state == QPS_ERR || attr->state == QPS_RESET)) {
         marks_before_stop(qp);

@@ -11,6 +11,17 @@ tests_unit_test_nic_LDADD = libpvrdma-base.la -lcunit
 tests_unit_test_nic_SOURCES = lib/frontend/vm/nic.c tests/unit/test-nic.c
 endif
 
+# What the library finds out about the process's memory.
+if HAVE_CUNIT
+check_PROGRAMS += tests/unit/test-memory
+TESTS += tests/unit/test-memory
+tests_unit_test_memory_CPPFLAGS = $(PV_CPPFLAGS)
+tests_unit_test_memory_CFLAGS = $(AM_CFLAGS)
+tests_unit_test_memory_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=ioctl
+tests_unit_test_memory_LDADD = libpvrdma-base.la -lcunit
+tests_unit_test_memory_SOURCES = tests/unit/base/test-memory.c
+endif
+
 # The core's modules, one suite each.
 if HAVE_CUNIT
 check_PROGRAMS += tests/unit/test-core

@@ -57,6 +57,9 @@ static const char *const plain_calls[] = {
     "rt_sigtimedwait_time64", "sched_getaffinity", "set_robust_list",
     "sigaltstack", "sigreturn",
 
+    /* The progress thread's scheduling; see confine_calls() for changes. */
+    "getpriority", "sched_getparam", "sched_getscheduler",
+
     /* Initial keys and sequence numbers; qsort() asks for the size of RAM. */
     "getrandom", "sysinfo",
 
@@ -184,6 +187,12 @@ confine_calls(void)
     add(filter, SCMP_ACT_ERRNO(EACCES), "open", 0, NULL);
     add(filter, SCMP_ACT_ERRNO(EACCES), "openat", 0, NULL);
     add(filter, SCMP_ACT_ERRNO(ENOSYS), "clone3", 0, NULL);
+
+    /* These could name another process.  The threads of this one keep what
+     * they inherit from the operator. */
+    add(filter, SCMP_ACT_ERRNO(EPERM), "sched_setaffinity", 0, NULL);
+    add(filter, SCMP_ACT_ERRNO(EPERM), "sched_setscheduler", 0, NULL);
+    add(filter, SCMP_ACT_ERRNO(EPERM), "setpriority", 0, NULL);
 
     /* A search tree, since the data path makes system calls. */
     check(seccomp_attr_set(filter, SCMP_FLTATR_CTL_OPTIMIZE, 2), "optimize");

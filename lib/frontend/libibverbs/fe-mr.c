@@ -7,15 +7,9 @@
 #include "frontend.h"
 
 #include <stdlib.h>
-#include <sys/mman.h>
-#include <unistd.h>
 
+#include "base/populate.h"
 #include "real.h"
-
-#ifndef MADV_POPULATE_READ
-#define MADV_POPULATE_READ 22   /* Linux 5.14. */
-#define MADV_POPULATE_WRITE 23
-#endif
 
 /* The core's access flags are libibverbs's. */
 #define CORE_ACCESS (IBV_ACCESS_LOCAL_WRITE | IBV_ACCESS_REMOTE_WRITE \
@@ -51,27 +45,14 @@ check_access(uint32_t access)
     return 0;
 }
 
-/* Returns 0 if the 'length' bytes at 'addr' are mapped and allow 'access',
- * else an errno value.  Brings the pages in, and breaks their sharing where
- * they are to be written, as pinning would: what follows is then spared page
- * faults.  Where the kernel cannot, we go without: it says EINVAL, as it does
- * of memory that can only be read. */
+/* Faults in the 'length' bytes at 'addr' for 'access', as pinning would.
+ * Returns 0, EFAULT or ENOMEM. */
 static int
 check_memory(void *addr, size_t length, uint32_t access)
 {
-    uintptr_t page_mask = ~((uintptr_t) sysconf(_SC_PAGESIZE) - 1);
-    uintptr_t first = (uintptr_t) addr & page_mask;
-    size_t size = (uintptr_t) addr + length - first;
-    bool writes = access & IBV_ACCESS_LOCAL_WRITE;
-    int advice = writes ? MADV_POPULATE_WRITE : MADV_POPULATE_READ;
-    int error = madvise((void *) first, size, advice) ? errno : 0;
+    uint64_t room;
 
-    if (error == EINVAL && writes
-        && !madvise((void *) first, size, MADV_POPULATE_READ)) {
-        return EFAULT;          /* It can only be read. */
-    }
-    return error == ENOMEM || error == EFAULT || error == EHWPOISON
-           ? EFAULT : 0;
+    return populate(addr, length, access & IBV_ACCESS_LOCAL_WRITE, &room);
 }
 
 /* Registers memory with the core, in the place of 'old' unless that is NULL:

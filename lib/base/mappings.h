@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef BASE_MAPPINGS_H
+#define BASE_MAPPINGS_H 1
+
+/* The process's own memory mappings.
+ * ==================================
+ *
+ * Linux 6.11 looks up one mapping by its address.  Older kernels only list all
+ * of them as text, which takes milliseconds in a process that has many, so the
+ * caller says whether the answer is worth that.
+ *
+ * Place: called by populate.c.
+ *
+ * Thread-safety: any thread.  Other threads may change the mappings meanwhile.
+ */
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* The part of one mapping that lies in the range being visited. */
+struct mapping {
+    uintptr_t start;            /* First byte. */
+    uintptr_t end;              /* One past the last byte. */
+    bool readable;              /* PROT_READ. */
+    bool writable;              /* PROT_WRITE. */
+    bool shared;                /* MAP_SHARED. */
+    bool has_file;              /* A file or shared memory is behind it. */
+    bool hugetlb;               /* Its pages come from a pool of huge pages. */
+};
+
+/* What mappings_visit() may read if the kernel has no look-up. */
+enum mappings_fallback {
+    MAPPINGS_NO_TEXT,           /* Nothing. */
+    MAPPINGS_MAPS,              /* "maps", which does not tell 'hugetlb'. */
+    MAPPINGS_SMAPS,             /* "smaps", which walks all page tables. */
+};
+
+/* Returns 0 to go on, or a positive errno to end the visit. */
+typedef int mapping_visitor(const struct mapping *mapping, void *aux);
+
+int mappings_visit(uintptr_t start, uintptr_t end,
+                   enum mappings_fallback fallback, mapping_visitor *visitor,
+                   void *aux);
+
+#endif /* lib/base/mappings.h */

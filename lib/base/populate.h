@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef BASE_POPULATE_H
+#define BASE_POPULATE_H 1
+
+/* Faulting in memory that is being registered.
+ * ============================================
+ *
+ * The kernel pins the pages of a region, and so refuses memory that cannot be
+ * accessed.  The library accesses regions with the processor, where the same
+ * memory would kill the process later.  populate() finds it at registration,
+ * and faults the pages in so that the data path does not have to.
+ *
+ * The cost of the checks follows the cost of the page faults that they
+ * precede.  A small range takes one system call and a resident range two.
+ * Only a range with absent pages has its mappings looked up, and only a large
+ * one is compared with the memory that is left.
+ *
+ * Place: called by the libibverbs front end.
+ *
+ * Thread-safety: any thread.  There are no cancellation points. */
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+int populate(const void *address, size_t size, bool write, uint64_t *roomp);
+
+#endif /* lib/base/populate.h */
