@@ -50,6 +50,14 @@ PV_WARNINGS="-Wall -Wextra -Wformat=2 -Wstrict-prototypes -Wmissing-prototypes"
 PV_WARNINGS="$PV_WARNINGS -Wold-style-definition -Wpointer-arith -Wshadow"
 PV_WARNINGS="$PV_WARNINGS -Wno-unused-parameter -Wno-sign-compare"
 PV_WARNINGS="$PV_WARNINGS -Wno-missing-field-initializers"
+AC_MSG_CHECKING([whether $CC checks lock annotations])
+pv_cflags=$CFLAGS
+CFLAGS="$CFLAGS -Werror -Wthread-safety"
+AC_COMPILE_IFELSE([AC_LANG_PROGRAM()], [checks_locks=yes], [checks_locks=no])
+CFLAGS=$pv_cflags
+AC_MSG_RESULT([$checks_locks])
+AS_IF([test "$checks_locks" = yes],
+  [PV_WARNINGS="$PV_WARNINGS -Wthread-safety"])
 AS_IF([test "$enable_Werror" = yes], [PV_WARNINGS="$PV_WARNINGS -Werror"])
 AC_SUBST([PV_WARNINGS])
 PV_SANITIZE=

@@ -145,6 +145,14 @@ print-tsan-tests:
 .PHONY: check-system check-system-maybe clean-testsuite print-tests \
 	print-tsan-tests
 
+# In a build by clang with --enable-Werror: does it refuse locking faults?
+EXTRA_DIST += tests/unit/lock-faults.c
+check-locks:
+	$(CC) $(PV_CPPFLAGS) $(AM_CFLAGS) -fsyntax-only -Xclang -verify \
+	-Xclang -verify-ignore-unexpected=note \
+	$(srcdir)/tests/unit/lock-faults.c
+.PHONY: check-locks
+
 # The tests' results are worth as much as their counting.
 TESTS += tests/unit/test-count-tests tests/unit/test-show-failed
 EXTRA_DIST += tests/unit/test-count-tests tests/unit/test-show-failed

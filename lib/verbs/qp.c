@@ -309,10 +309,10 @@ qp_set_row(struct qp *qp, struct counters_row *row)
 {
     if (qp->ud) {
         spin_lock(&qp->ud->rx_lock);
-    }
-    qp->row = row;
-    if (qp->ud) {
+        qp->row = row;
         spin_unlock(&qp->ud->rx_lock);
+    } else {
+        qp->row = row;
     }
 }
 

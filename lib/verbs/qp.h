@@ -382,7 +382,7 @@ rq_entry(const struct rq *rq, uint32_t index)
 
 /* Posting receives; 'rq->lock' held.  As sq_next(). */
 static inline struct rwqe *
-rq_next(struct rq *rq)
+rq_next(struct rq *rq) PV_REQUIRES(rq->lock)
 {
     uint32_t head = atomic_load_explicit(&rq->head, memory_order_relaxed);
     /* Pairs with the release in responder.c: the consumer is done with the
@@ -393,7 +393,7 @@ rq_next(struct rq *rq)
 
 /* As rq_next(), for the program: what is lent takes room. */
 static inline struct rwqe *
-rq_next_to_post(struct rq *rq)
+rq_next_to_post(struct rq *rq) PV_REQUIRES(rq->lock)
 {
     struct rwqe *wqe = rq_next(rq);
     uint32_t n = atomic_load_explicit(&rq->head, memory_order_relaxed)
@@ -419,25 +419,25 @@ void rq_posted(struct qp *);
 
 /* Posts the entry of the last rq_next(). */
 static inline void
-rq_commit(struct rq *rq)
+rq_commit(struct rq *rq) PV_REQUIRES(rq->lock)
 {
     uint32_t head = atomic_load_explicit(&rq->head, memory_order_relaxed);
     /* Pairs with the acquire in responder.c. */
     atomic_store_explicit(&rq->head, head + 1, memory_order_release);
 }
 
-/* Gives up the lock of 'qp''s own receive queue after posting. */
+/* Unlocks 'rq', the receive queue of 'qp', after posting. */
 static inline void
-rq_end_post(struct qp *qp) PV_NO_ANALYSIS
+rq_end_post(struct qp *qp, struct rq *rq) PV_RELEASES(rq->lock)
 {
     if (PV_UNLIKELY(rq_is_awaited(qp))) {
         atomic_fetch_add(&qp->n_callers, 1);
-        spin_unlock(&qp->rq->lock);
+        spin_unlock(&rq->lock);
         rq_posted(qp);
         atomic_fetch_sub(&qp->n_callers, 1);
         return;
     }
-    spin_unlock(&qp->rq->lock);
+    spin_unlock(&rq->lock);
 }
 
 #endif /* lib/verbs/qp.h */

@@ -159,10 +159,9 @@ shadow_srq_get(struct srq *srq, struct shadow_link *link,
     return 0;
 }
 
-/* The device uses no receive of 'ss' any more: they go back.  The consumer's
- * lock is held. */
+/* The device uses no receive of 'ss' any more: they go back. */
 static void
-retire(struct shadow_srq *ss)
+retire(struct shadow_srq *ss) PV_REQUIRES(ss->srq->consumer_lock)
 {
     struct srq *srq = ss->srq;
 
@@ -172,14 +171,14 @@ retire(struct shadow_srq *ss)
     ss->n_lent = 0;
     memset(ss->loans, 0, ss->max * sizeof *ss->loans);
     if (ss->stuck) {
-        srq_give_back(srq, ss->stuck);
+        srq_give_back(ss->srq, ss->stuck);
         ss->stuck = NULL;
     }
     while (!list_is_empty(&ss->lent)) {
         struct srq_loan *loan = LIST_ELEMENT(ss->lent.prev, struct srq_loan,
                                              node);
         list_remove(&loan->node);
-        srq_give_back(srq, loan);
+        srq_give_back(ss->srq, loan);
     }
 }
 
@@ -224,11 +223,11 @@ shadow_srq_put(struct shadow_srq *ss, bool sealed)
             break;
         }
     }
-    spin_lock(&srq->consumer_lock);
+    spin_lock(&ss->srq->consumer_lock);
     if (!ss->retired) {
         retire(ss);
     }
-    spin_unlock(&srq->consumer_lock);
+    spin_unlock(&ss->srq->consumer_lock);
     free_shadow(ss);
 }
 
@@ -270,7 +269,7 @@ may_lend(const struct shadow_srq *ss)
 /* Takes the next receive to be lent.  Returns NULL if there is none; posting
  * then makes us look again. */
 static struct srq_loan *
-next_loan(struct shadow_srq *ss)
+next_loan(struct shadow_srq *ss) PV_REQUIRES(ss->srq->consumer_lock)
 {
     struct srq *srq = ss->srq;
     struct srq_loan *loan = ss->stuck;
@@ -280,10 +279,10 @@ next_loan(struct shadow_srq *ss)
         return loan;
     }
     loan = LIST_ELEMENT(ss->pool.next, struct srq_loan, node);
-    if (!srq_take_locked(srq, &loan->wqe)) {
+    if (!srq_take_locked(ss->srq, &loan->wqe)) {
         /* Say so first, look again after. */
         atomic_store_explicit(&srq->rq.starved, true, memory_order_seq_cst);
-        if (!srq_take_locked(srq, &loan->wqe)) {
+        if (!srq_take_locked(ss->srq, &loan->wqe)) {
             return NULL;
         }
     }
@@ -322,7 +321,7 @@ lend_one(struct shadow_srq *ss, struct srq_loan *loan)
 }
 
 static int
-lend_some(struct shadow_srq *ss)
+lend_some(struct shadow_srq *ss) PV_REQUIRES(ss->srq->consumer_lock)
 {
     int error = 0;
 

@@ -80,10 +80,11 @@ void srq_posted(struct srq *);
 void srq_failed(struct srq *);
 bool srq_take(struct srq *, struct rwqe *);
 
-/* With the consumer's lock held. */
-bool srq_take_locked(struct srq *, struct rwqe *);
-void srq_check_limit(struct srq *);
-void srq_give_back(struct srq *, struct srq_loan *);
+bool srq_take_locked(struct srq *srq, struct rwqe *)
+    PV_REQUIRES(srq->consumer_lock);
+void srq_check_limit(struct srq *srq) PV_REQUIRES(srq->consumer_lock);
+void srq_give_back(struct srq *srq, struct srq_loan *)
+    PV_REQUIRES(srq->consumer_lock);
 
 struct srq_loan *srq_loan_alloc(const struct srq *);
 void srq_copy_recv(struct rwqe *, const struct rwqe *src);

@@ -27,10 +27,10 @@
 
 /* Sends 'wqe' of 'qp', whose home is held, to 'dest', which is native and
  * READY.  Returns as send_by(); 'held' is the lane that the caller holds, or
- * NULL. */
+ * NULL.  The analysis cannot follow a lock that depends on 'held'. */
 int
 ud_native_send(struct qp *qp, const struct swqe *wqe, struct ud_dest *dest,
-               struct lane *held)
+               struct lane *held) PV_NO_ANALYSIS
 {
     struct lane *lane = dest->route.lane;
 

@@ -60,11 +60,11 @@ ud_stop_waiting(struct qp *qp, struct lane *held)
     if (!lane) {
         return;
     }
-    if (lane != held) {
+    if (lane == held) {
+        turn_leave(&qp->rqst.turn);
+    } else {
         spin_lock(&lane->lock);
-    }
-    turn_leave(&qp->rqst.turn);
-    if (lane != held) {
+        turn_leave(&qp->rqst.turn);
         spin_unlock(&lane->lock);
     }
     qp->ud->waits_on = NULL;
@@ -242,10 +242,10 @@ leave(struct device *device, struct lane *lane) PV_NO_ANALYSIS
 
 /* Sends 'wqe' by 'route'.  Returns 0; EAGAIN if it has to wait for room;
  * ENETUNREACH if that makes no sense; ENOTCONN if the way is no more; EACCES
- * as transmit(). */
+ * as transmit().  The analysis cannot follow a lock that depends on 'held'. */
 static int
 send_by(struct qp *qp, const struct swqe *wqe, const struct ud_route *route,
-        struct lane *held)
+        struct lane *held) PV_NO_ANALYSIS
 {
     struct lane *lane = route->lane;
     int error;

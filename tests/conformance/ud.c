@@ -419,7 +419,7 @@ test_ud_shared_receive_queue(void)
 
 /* A receiver that takes nothing costs the sender time, never a datagram. */
 static void
-test_ud_waits_for_room(void)
+test_ud_waits_for_room(void) PV_NO_ANALYSIS     /* It locks in loops. */
 {
     const uint32_t n = 300;     /* More than a ring's memory holds. */
     struct conf_opts opts = conf_default_opts();

@@ -254,6 +254,7 @@ fe_post_send(struct ibv_qp *ibv, struct ibv_send_wr *wr,
  * Returns 0 or an errno value. */
 static inline int
 post_receive(struct rq *rq, const struct ibv_recv_wr *wr)
+    PV_REQUIRES(rq->lock)
 {
     uint32_t n_sge = wr->num_sge;       /* Negative ones are too many. */
     struct rwqe *wqe = rq_next_to_post(rq);
@@ -277,7 +278,7 @@ post_receive(struct rq *rq, const struct ibv_recv_wr *wr)
  * with '*badp' the first request that was not posted. */
 static inline int
 post_receives(struct rq *rq, struct ibv_recv_wr *wr,
-              struct ibv_recv_wr **badp)
+              struct ibv_recv_wr **badp) PV_REQUIRES(rq->lock)
 {
     int error = 0;
 
@@ -308,7 +309,7 @@ fe_post_recv(struct ibv_qp *ibv, struct ibv_recv_wr *wr,
     }
     spin_lock(&rq->lock);
     error = post_receives(rq, wr, badp);
-    rq_end_post(core);
+    rq_end_post(core, rq);
     return error;
 }
 
