@@ -9,7 +9,8 @@
  *
  * An endpoint (struct conf_ep) is a device with a PD, a CQ and a registered
  * buffer; a pair is two of them with a connected QP each.  Everything opened
- * is noted and closed after the case, so a case may return at any line.
+ * is noted and closed after the case, so REQUIRE and SKIP_IF may leave it at
+ * any line.
  *
  * Waiting polls all endpoints of the process, so one thread can play both
  * sides; completions are kept per endpoint until asked for.
@@ -29,10 +30,12 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <sys/types.h>
 
 #include "base/clock.h"
 #include "conformance/fake-agent.h"
+#include "support/skip.h"
 #include "transport/dummy.h"
 #include "verbs/cq.h"
 #include "verbs/device.h"
@@ -50,6 +53,10 @@
             return;                                                     \
         }                                                               \
     } while (0)
+
+/* Skips a case that needs the fake HCA's faults or limits if a real device is
+ * under test. */
+#define SKIP_ON_REAL_HCA() SKIP_IF(getenv("PVRDMA_TEST_HCA"), "a real device")
 
 /* Which transport the cases run over. */
 struct conf_mode {
@@ -70,6 +77,7 @@ enum conf_where {
                                  * NAK may be, too. */
     ON_MEMCPY,                  /* Does not depend on the transport. */
     ON_STREAM,                  /* Streams. */
+    ON_TCP,                     /* TCP streams. */
     ON_DUMMY,                   /* The dummy without faults of its own. */
     IN_PROCESSES,               /* As NOT_LOSSY; forks. */
     IN_PROCESSES_ONCE,          /* As ON_MEMCPY; forks. */

@@ -67,8 +67,9 @@ test_rnr_write_with_immediate(void)
     REQUIRE(conf_is_filled(p.b->buf, 200000, 1));
 }
 
-/* Who waits for a receive hears of it when it is posted, long before his timer
- * ends, also in the middle of a message. */
+/* A requester hears of a receive when it is posted, long before its RNR timer
+ * ends, also in the middle of a message.  The fastest of some tries counts: a
+ * busy machine may delay one, but the timer would delay each. */
 static void
 test_rnr_ends_with_the_receive(void)
 {
@@ -83,13 +84,17 @@ test_rnr_ends_with_the_receive(void)
         wr.sge[0] = conf_sge(p.a, p.a->buf, size);
         wr.remote_addr = (uintptr_t) p.b->buf;
         wr.rkey = p.b->mr->key;
-        uint64_t start_ns = clock_now_ns();
-        REQUIRE(!conf_post(p.qa, &wr));
-        REQUIRE(conf_quiet(p.a, 20));
-        REQUIRE(!conf_recv(p.qb, 3, NULL, 0));
-        REQUIRE(conf_expect(p.a, 1, WC_SUCCESS));
-        REQUIRE(clock_now_ns() - start_ns < 500 * CLOCK_NS_PER_MS);
-        REQUIRE(conf_expect(p.b, 3, WC_SUCCESS));
+        bool early = false;
+        for (int i = 0; i < 10 && !early; i++) {
+            uint64_t start_ns = clock_now_ns();
+            REQUIRE(!conf_post(p.qa, &wr));
+            REQUIRE(conf_quiet(p.a, 20));
+            REQUIRE(!conf_recv(p.qb, 3, NULL, 0));
+            REQUIRE(conf_expect(p.a, 1, WC_SUCCESS));
+            early = clock_now_ns() - start_ns < 500 * CLOCK_NS_PER_MS;
+            REQUIRE(conf_expect(p.b, 3, WC_SUCCESS));
+        }
+        REQUIRE(early);
     }
 }
 

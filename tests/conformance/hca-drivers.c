@@ -45,9 +45,7 @@ test_driver_tells_who_leaves(void)
 {
     struct conf_pair p;
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     REQUIRE(open_talkative(&p, NULL));
     REQUIRE(leave() && is_unharmed(&p));
 }
@@ -57,7 +55,8 @@ test_driver_tells_who_leaves(void)
 static void
 test_driver_tells_who_is_lost(void)
 {
-    for (int deaf = 0; deaf < 2 && !getenv("PVRDMA_TEST_HCA"); deaf++) {
+    SKIP_ON_REAL_HCA();
+    for (int deaf = 0; deaf < 2; deaf++) {
         struct conf_opts opts = conf_default_opts();
         struct conf_pair p;
 
@@ -86,7 +85,8 @@ test_driver_tells_who_is_lost(void)
 static void
 test_driver_tells_beside_status(void)
 {
-    for (int i = 0; i < 8 && !getenv("PVRDMA_TEST_HCA"); i++) {
+    SKIP_ON_REAL_HCA();
+    for (int i = 0; i < 8; i++) {
         struct conf_pair p;
 
         REQUIRE(open_talkative(&p, NULL));
@@ -130,9 +130,7 @@ test_driver_cannot_reuse(void)
     uint64_t end = clock_now_ns() + conf_ms(4000) * CLOCK_NS_PER_MS;
     struct conf_pair p;
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     REQUIRE(conf_pair_open(&p, NULL) && is_connected(p.qb));
     fake_break(FAKE_BREAK_REUSE);
     pthread_mutex_lock(&p.b->device->mutex);
@@ -165,9 +163,7 @@ test_driver_takes_new_ones(void)
     struct hca_cq *cq;
     struct hca_qp *qp;
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     fake_break(FAKE_BREAK_REUSE);
     REQUIRE(!hca_open(FAKE_DEVICE_NAME, 1, 1, &hca));
     REQUIRE(!hca_pd_alloc(hca, &pd) && !hca_cq_create(hca, 2, NULL, &cq));

@@ -143,9 +143,7 @@ test_end_in_a_message(void)
     struct conf_pair p, q;
     struct srq *srq;
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     REQUIRE(stop_with_receive(&p, &q, &srq));
     fake_agent_change_path(conf_agent, FAKE_UNIX);
     REQUIRE(conf_expect(p.b, 9, WC_SUCCESS));
@@ -154,15 +152,14 @@ test_end_in_a_message(void)
     close_shared(&p, &q, srq);
 }
 
-/* Has the device messages of at most 1,024 bytes?  Longer ones take tcp. */
-static bool
+/* Limits the device's messages to 1,024 bytes.  Longer ones take tcp. */
+static void
 shorten_messages(void)
 {
     struct fake_limits limits = fake_default_limits();
 
     limits.max_msg_size = 1024;
     fake_set_limits(&limits);
-    return !getenv("PVRDMA_TEST_HCA");
 }
 
 /* A QP that ended, and was not reset yet, keeps no receive from others. */
@@ -173,9 +170,8 @@ test_end_leaves_receives(void)
     struct conf_pair p, q;
     struct srq *srq;
 
-    if (!shorten_messages()) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
+    shorten_messages();
     REQUIRE(open_shared(&p, &q, &srq));
     REQUIRE(post_shared(p.b, srq, 9) && conf_quiet(p.b, 20));
     REQUIRE(!conf_modify(q.qb, &error, QP_STATE));
@@ -193,9 +189,8 @@ test_end_of_what_is_here(void)
     struct conf_pair p, q;
     struct srq *srq;
 
-    if (!shorten_messages()) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
+    shorten_messages();
     REQUIRE(open_shared(&p, &q, &srq));
     for (int i = 0; i < 16; i++) {
         REQUIRE(post_shared(p.b, srq, i));
@@ -216,9 +211,7 @@ test_end_of_a_message(void)
     struct conf_pair p, q;
     struct srq *srq;
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     REQUIRE(stop_with_receive(&p, &q, &srq));
     REQUIRE(!conf_modify(p.qb, &error, QP_STATE));
     REQUIRE(conf_expect(p.b, 9, WC_WR_FLUSH_ERR));

@@ -65,9 +65,7 @@ test_limits_long_write_and_read(void)
     struct conf_pair p;
     struct fake_counts before, after;
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     REQUIRE(open_short(&p));
     uint8_t *src = p.a->buf, *dst = p.b->buf;
     const struct sge pieces[] = {
@@ -100,9 +98,7 @@ test_limits_long_write_out_of_bounds(void)
 {
     struct conf_pair p;
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     REQUIRE(open_short(&p));
     const struct sge sge = conf_sge(p.a, p.a->buf, LONG);
     REQUIRE(post(&p, 1, WR_RDMA_WRITE, &sge, 1,
@@ -116,9 +112,7 @@ test_limits_long_write_moves(void)
 {
     struct conf_pair p;
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     REQUIRE(open_short(&p));
     const struct sge sge = conf_sge(p.a, p.a->buf, LONG);
     conf_fill(p.a->buf, LONG, 6);
@@ -141,9 +135,7 @@ test_limits_long_send_takes_tcp(void)
     static const enum wr_opcode opcodes[] = { WR_SEND,
                                               WR_RDMA_WRITE_WITH_IMM };
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     for (size_t i = 0; i < 2; i++) {
         struct conf_pair p;
         struct wc wc;
@@ -175,9 +167,7 @@ test_limits_long_send_takes_tcp(void)
 static void
 test_limits_of_queue_pairs(void)
 {
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     for (int i = 0; i < 3; i++) {
         struct fake_limits limits = fake_default_limits();
         struct conf_opts opts = conf_default_opts();
@@ -291,9 +281,7 @@ test_limits_no_atomics(void)
     struct fake_limits limits = fake_default_limits();
     struct conf_pair p;
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     limits.has_atomics = false;
     REQUIRE(open_limited(&p, &limits));
     REQUIRE(path_of(p.qa) == PORT_PATH_HCA);
@@ -337,9 +325,7 @@ test_limits_unknown_psn(void)
 {
     struct conf_pair p;
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     REQUIRE(open_intel(&p));
     fake_set_wire(FAKE_WIRE_ONE_WAY);
     REQUIRE(!conf_recv(p.qb, 1, p.b->buf, 64));
@@ -357,9 +343,7 @@ test_limits_unknown_psn_of_slow_device(void)
 {
     struct conf_pair p;
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     REQUIRE(open_intel(&p));
     fake_set_wire(FAKE_WIRE_ONE_WAY);
     for (uint64_t id = 1; id <= 4; id++) {
@@ -397,9 +381,7 @@ nothing_is_left(void)
 static void
 test_limits_no_more_pinned(void)
 {
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     for (int i = 0; i < 3; i++) {
         struct fake_limits limits = fake_default_limits();
         struct conf_pair p, q;
@@ -454,9 +436,7 @@ test_limits_device_refuses(void)
     static const enum fake_break breaks[] = { FAKE_BREAK_CREATE_QP,
                                               FAKE_BREAK_GID };
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     for (size_t i = 0; i < 2; i++) {
         const struct fake_limits limits = fake_default_limits();
         struct conf_pair p, q, r;
@@ -480,9 +460,7 @@ test_limits_device_cannot_be_opened(void)
 {
     struct conf_pair p;
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     fake_break(FAKE_BREAK_GID);
     REQUIRE(conf_pair_open(&p, NULL) && conf_roundtrip(&p));
     REQUIRE(path_of(p.qa) == PORT_PATH_TCP);

@@ -137,9 +137,7 @@ test_pins_of_what_the_device_refuses(void)
 {
     struct conf_pair p, q;
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     fake_agent_set_max_pinned(conf_agent, LIMIT);
     fake_break(FAKE_BREAK_REG_MR);
     REQUIRE(open_by(&p, PORT_PATH_TCP));
@@ -173,9 +171,7 @@ test_pins_of_datagrams(void)
 {
     struct fake_counts before, after;
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     fake_agent_set_native(conf_agent, true);
     fake_get_counts(&before);
     struct conf_ep *a = conf_ep_open(0, 4096);

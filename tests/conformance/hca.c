@@ -167,9 +167,7 @@ test_atomics_outlive_the_device(void)
     struct conf_ep *b = conf_ep_open(0, 4096);
     struct conf_pair pairs[N_PATHS];
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     REQUIRE(b != NULL);
     const _Atomic uint64_t *sum = (const void *) b->buf;
     struct mr *mr = conf_mr(b, b->buf, 4096, ALL_ACCESS);
@@ -472,9 +470,7 @@ test_send_with_invalidate_after_local_one(void)
 {
     struct windowed w;
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;                 /* Nothing can be done to its wire. */
-    }
+    SKIP_ON_REAL_HCA();
     REQUIRE(conf_windowed_open(&w, QP_RC, MW_TYPE_2));
     REQUIRE(conf_bind_usual(&w, RIGHTS) && conf_roundtrip(&w.p));
     uint32_t key = mw_key(w.mw);
@@ -517,7 +513,8 @@ test_traffic_class_reaches_the_device(void)
 {
     static const enum qp_type types[] = { QP_RC, QP_UC };
 
-    for (int i = 0; i < 2 && !getenv("PVRDMA_TEST_HCA"); i++) {
+    SKIP_ON_REAL_HCA();
+    for (int i = 0; i < 2; i++) {
         struct conf_opts opts = conf_default_opts();
         struct conf_pair p;
 

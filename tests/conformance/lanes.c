@@ -206,6 +206,24 @@ users_spread(struct user *users, unsigned int n)
     return true;
 }
 
+static uint64_t
+processor_ns(void)
+{
+    struct timespec t;
+
+    clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &t);
+    return (uint64_t) t.tv_sec * 1000000000 + t.tv_nsec;
+}
+
+/* Has the process had less than most of two processors since 'begin_ns', when
+ * processor_ns() was 'had_ns'?  Its threads then hardly ever meet at a lock,
+ * and need not be apart. */
+static bool
+was_starved(uint64_t begin_ns, uint64_t had_ns)
+{
+    return processor_ns() - had_ns < (clock_now_ns() - begin_ns) / 4 * 7;
+}
+
 static void
 spreading(unsigned int n, bool one_end)
 {
@@ -214,8 +232,11 @@ spreading(unsigned int n, bool one_end)
     struct conf_ep *b = conf_ep_open(1, 1 << 20);
     REQUIRE(a && b && open_users(users, n, a, b, one_end, NULL));
     start_users(users, n);
+    uint64_t begin_ns = clock_now_ns(), had_ns = processor_ns();
     bool ok = users_spread(users, n);
+    bool starved = was_starved(begin_ns, had_ns);
     REQUIRE(stop_users(users, n));
+    SKIP_IF(!ok && starved, "no two free processors");
     REQUIRE(ok);
 }
 
@@ -232,18 +253,8 @@ test_lanes_four_threads_settle(void)
     spreading(4, true);
 }
 
-static uint64_t
-processor_ns(void)
-{
-    struct timespec t;
-
-    clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &t);
-    return (uint64_t) t.tv_sec * 1000000000 + t.tv_nsec;
-}
-
 /* The same where each end has one of them: the other ends' QPs are served by
- * whoever is there.  Where others have the processors, our threads hardly ever
- * meet, and need not be apart. */
+ * whoever is there. */
 static void
 test_lanes_threads_at_both_ends(void)
 {
@@ -260,10 +271,10 @@ test_lanes_threads_at_both_ends(void)
              && conf_lane(users[1].qp) != conf_lane(users[3].qp);
         usleep(1000);
     }
-    had_ns = processor_ns() - had_ns;
-    bool busy = had_ns < (clock_now_ns() - begin_ns) / 4 * 7;
+    bool starved = was_starved(begin_ns, had_ns);
     REQUIRE(stop_users(users, 4));
-    REQUIRE(ok || busy);
+    SKIP_IF(!ok && starved, "no two free processors");
+    REQUIRE(ok);
 }
 
 /* More threads than lanes: nothing is lost, and there are no more lanes. */

@@ -8,6 +8,8 @@
  *                                    "MODE/SUITE/CASE"
  *        test-conformance --not-vm   lists the cases that do not run through
  *                                    the device of a VM, with the reasons
+ *        test-conformance --not-run  lists the cases that none of the modes in
+ *                                    PVRDMA_TEST_MODES runs; fails if any
  *
  * Modes run in processes of their own, as many at once as there are
  * processors, unless one is all there is to run.
@@ -143,12 +145,14 @@ __wrap_memcpy_lane_open(int shm_fd, uint64_t size, unsigned int side,
 }
 
 static uint64_t started_ns;
+static unsigned int n_asserts_before;
 
 /* Before each case. */
 static void
 set_up(void)
 {
     started_ns = clock_now_ns();
+    n_asserts_before = CU_get_number_of_asserts();
     atomic_store(&conf_dummy.cut, false);
     atomic_store(&conf_dummy.drop_every, 0);
     atomic_store(&conf_dummy.drop_per_mille, conf_mode->drop_per_mille);
@@ -177,6 +181,9 @@ set_up(void)
 static void
 tear_down(void)
 {
+    if (CU_get_number_of_asserts() == n_asserts_before) {
+        skip_report("no assertion");
+    }
     conf_cleanup();
     CU_ASSERT(!atomic_load(&conf_dummy.n_misread));
     uint64_t took_ms = (clock_now_ns() - started_ns) / CLOCK_NS_PER_MS;
@@ -235,6 +242,7 @@ is_for(const struct conf_mode *mode, enum conf_where where)
                      && !mode->trickle;
     return where == ON_ALL || (where == ON_DUMMY && mode->dummy && faultless)
            || (where == ON_STREAM && mode->streams)
+           || (where == ON_TCP && mode->streams == FAKE_TCP)
            || ((where == ON_MEMCPY || where == IN_PROCESSES_ONCE)
                && !mode->dummy && !mode->streams)
            || (where == NOT_LOSSY && !mode->drop_per_mille)
@@ -354,6 +362,35 @@ is_wanted(const char *mode)
         p += strspn(p, " ");
     }
     return false;
+}
+
+static bool
+runs_in_wanted_mode(size_t suite, const struct conf_case *c)
+{
+    for (size_t mode = 0; mode < N_MODES; mode++) {
+        if (is_wanted(modes[mode].name) && is_chosen(mode, suite, c, NULL)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Lists the cases that no wanted mode runs.  Returns an exit status. */
+static int
+list_not_run(void)
+{
+    unsigned int n = 0;
+
+    for (size_t suite = 0; suite < N_SUITES; suite++) {
+        for (const struct conf_case *c = suites[suite].cases; c->name; c++) {
+            if (!runs_in_wanted_mode(suite, c)) {
+                printf("%s/%s\n", suites[suite].name, c->name);
+                n++;
+            }
+        }
+    }
+    printf("%u cases run in none of the modes.\n", n);
+    return n ? EXIT_FAILURE : EXIT_SUCCESS;
 }
 
 /* Runs what 'word' names of 'mode'; NULL: all.  Returns an exit status. */
@@ -477,6 +514,9 @@ main(int argc, char *argv[])
     if (word && !strcmp(word, "--not-vm")) {
         list_not_vm();
         return EXIT_SUCCESS;
+    }
+    if (word && !strcmp(word, "--not-run")) {
+        return list_not_run();
     }
     for (size_t mode = 0; mode < N_MODES; mode++) {
         if (is_wanted(modes[mode].name) && has_case(mode, word)) {

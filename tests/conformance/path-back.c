@@ -141,9 +141,7 @@ test_back_refused(void)
     struct fake_counts counts;
     struct conf_pair p;
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     REQUIRE(open_away(&p, &opts));
     for (int i = 0; i < 2; i++) {
         REQUIRE(!conf_recv(p.qb, 1, p.b->buf, 64));

@@ -27,16 +27,14 @@ patient_opts(void)
     return opts;
 }
 
-/* Opens a pair that is on a device: where nothing can be done to the wire
- * there is nothing to be tested. */
+/* Opens a pair that is on a device. */
 static bool
-open_on_device(struct conf_pair *p, bool *skip)
+open_on_device(struct conf_pair *p)
 {
     struct conf_opts opts = patient_opts();
 
-    *skip = getenv("PVRDMA_TEST_HCA") != NULL;
-    return *skip || (conf_pair_open(p, &opts) && conf_roundtrip(p)
-                     && atomic_load(&p->qa->lane)->path == PORT_PATH_HCA);
+    return conf_pair_open(p, &opts) && conf_roundtrip(p)
+           && atomic_load(&p->qa->lane)->path == PORT_PATH_HCA;
 }
 
 /* Both ends are told to go to 'kind'.  Returns whether they are there. */
@@ -103,12 +101,9 @@ static void
 test_hca_leave_repeats(void)
 {
     struct conf_pair p;
-    bool skip;
 
-    REQUIRE(open_on_device(&p, &skip));
-    if (skip) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
+    REQUIRE(open_on_device(&p));
     fake_set_wire(FAKE_WIRE_CUT);
     REQUIRE(post_some(&p));
     REQUIRE(conf_quiet(p.b, 20));
@@ -127,12 +122,9 @@ static void
 test_hca_leave_doubles_nothing(void)
 {
     struct conf_pair p;
-    bool skip;
 
-    REQUIRE(open_on_device(&p, &skip));
-    if (skip) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
+    REQUIRE(open_on_device(&p));
     fake_set_wire(FAKE_WIRE_ONE_WAY);
     REQUIRE(post_some(&p));
     REQUIRE(conf_expect(p.b, 1, WC_SUCCESS));
@@ -152,12 +144,9 @@ static void
 test_hca_leave_in_the_middle(void)
 {
     struct conf_pair p;
-    bool skip;
 
-    REQUIRE(open_on_device(&p, &skip));
-    if (skip) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
+    REQUIRE(open_on_device(&p));
     fake_set_wire(FAKE_WIRE_ONE_WAY);
     REQUIRE(post_some(&p));
     REQUIRE(conf_expect(p.b, 1, WC_SUCCESS));
@@ -212,12 +201,9 @@ static void
 test_hca_leave_loses_no_atomic(void)
 {
     struct conf_pair p;
-    bool skip;
 
-    REQUIRE(open_on_device(&p, &skip));
-    if (skip) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
+    REQUIRE(open_on_device(&p));
     struct conf_wr wr = make_addition(&p);
     REQUIRE(!conf_post(p.qa, &wr));
     REQUIRE(conf_expect(p.a, 1, WC_SUCCESS));
@@ -236,12 +222,9 @@ static void
 test_hca_leave_slow_device(void)
 {
     struct conf_pair p;
-    bool skip;
 
-    REQUIRE(open_on_device(&p, &skip));
-    if (skip) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
+    REQUIRE(open_on_device(&p));
     struct conf_wr wr = make_addition(&p);
     fake_set_wire(FAKE_WIRE_ONE_WAY);
     for (wr.wr_id = 1; wr.wr_id <= 4; wr.wr_id++) {
@@ -299,7 +282,8 @@ test_hca_leave_with_invalidate(void)
     static const enum fake_wire wires[] = { FAKE_WIRE_CUT,
                                             FAKE_WIRE_ONE_WAY };
 
-    for (int i = 0; i < 2 && !getenv("PVRDMA_TEST_HCA"); i++) {
+    SKIP_ON_REAL_HCA();
+    for (int i = 0; i < 2; i++) {
         struct windowed w;
         struct wc wc;
         fake_set_wire(FAKE_WIRE_UP);
@@ -364,9 +348,7 @@ test_hca_lost_goes_on(void)
     struct conf_opts opts = patient_opts();
     struct conf_pair p;
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
     opts.timeout = 10;
     opts.retry_cnt = 1;
     REQUIRE(conf_pair_open(&p, &opts) && conf_roundtrip(&p));
@@ -399,12 +381,9 @@ static void
 test_hca_device_gone(void)
 {
     struct conf_pair p;
-    bool skip;
 
-    REQUIRE(open_on_device(&p, &skip));
-    if (skip) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
+    REQUIRE(open_on_device(&p));
     fake_set_wire(FAKE_WIRE_ONE_WAY);
     REQUIRE(post_some(&p));
     REQUIRE(conf_expect(p.b, 1, WC_SUCCESS));
@@ -437,12 +416,9 @@ static void
 test_hca_device_gone_with_unread(void)
 {
     struct conf_pair p;
-    bool skip;
 
-    REQUIRE(open_on_device(&p, &skip));
-    if (skip) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
+    REQUIRE(open_on_device(&p));
     conf_fill(p.a->buf, 20 * 64, 1);
     p.b->deaf = true;
     for (uint64_t i = 0; i < 20; i++) {
@@ -469,12 +445,9 @@ static void
 test_hca_dumb_device(void)
 {
     struct conf_pair p;
-    bool skip;
 
-    REQUIRE(open_on_device(&p, &skip));
-    if (skip) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
+    REQUIRE(open_on_device(&p));
     memset(p.b->buf, 0x77, SIZE);
     fake_set_wire(FAKE_WIRE_ONE_WAY);
     REQUIRE(post_rd(&p, 1, WR_RDMA_READ, p.a->buf, SIZE, p.b->buf));
@@ -492,12 +465,9 @@ static void
 test_hca_dumb_device_and_write(void)
 {
     struct conf_pair p;
-    bool skip;
 
-    REQUIRE(open_on_device(&p, &skip));
-    if (skip) {
-        return;
-    }
+    SKIP_ON_REAL_HCA();
+    REQUIRE(open_on_device(&p));
     uint64_t end = clock_now_ns() + conf_ms(1000) * CLOCK_NS_PER_MS;
     memset(p.a->buf, 0x55, SIZE);
     fake_set_wire(FAKE_WIRE_ONE_WAY);
@@ -540,13 +510,8 @@ test_hca_leave_for_silent_stream(void)
     struct conf_opts opts = patient_opts();
     struct conf_pair p, other;
 
-    if (getenv("PVRDMA_TEST_HCA")) {
-        return;
-    }
-    if (!conf_own_network) {
-        printf("(not in a network namespace of our own: skipped) ");
-        return;
-    }
+    SKIP_ON_REAL_HCA();
+    SKIP_IF(!conf_own_network, "no network namespaces");
     limits.max_msg_size = SIZE;
     fake_set_limits(&limits);
     fake_agent_set_streams(conf_agent, FAKE_TCP);

@@ -498,13 +498,8 @@ test_stream_silent_network(void)
 {
     struct conf_opts opts = conf_default_opts(), hasty;
     struct conf_pair p, patient;
-    if (conf_mode->streams != FAKE_TCP) {
-        return;
-    }
-    if (!conf_own_network) {
-        printf("(not in a network namespace of our own: skipped) ");
-        return;
-    }
+
+    SKIP_IF(!conf_own_network, "no network namespaces");
     opts.timeout = 14;
     opts.retry_cnt = 3;
     REQUIRE(open_and_use(&p, &opts));
@@ -557,7 +552,7 @@ const struct conf_case stream_cases[] = {
     CASE_NOT_VM(test_stream_acked_before_sent, ON_STREAM, VM_HOLDS_LANE),
     CASE_NOT_VM(test_stream_memory_taken_back, ON_STREAM, VM_HOLDS_LANE),
     CASE(test_stream_garbage, ON_STREAM),
-    CASE(test_stream_silent_network, ON_STREAM),
+    CASE(test_stream_silent_network, ON_TCP),
     CASE(test_stream_older_clock, ON_STREAM),
     { 0 },
 };

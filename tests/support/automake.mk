@@ -6,6 +6,7 @@ noinst_LTLIBRARIES += tests/libvmdriver.la
 tests_libvmdriver_la_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 tests_libvmdriver_la_CFLAGS = $(AM_CFLAGS)
 tests_libvmdriver_la_SOURCES = \
+	tests/support/skip.h \
 	tests/support/vm-client.c \
 	tests/support/vm-client.h \
 	tests/support/vm-driver.c \

@@ -8,7 +8,7 @@ AGENT_UNIT_LIBS = libpvrdma-agent.la $(OVS_LIBOPENVSWITCH) \
 	$(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA) -lcunit
 check_PROGRAMS += tests/unit/test-agent
 TESTS += tests/unit/test-agent
-tests_unit_test_agent_CPPFLAGS = $(AGENT_CPPFLAGS)
+tests_unit_test_agent_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/tests
 tests_unit_test_agent_SOURCES = \
 	tests/unit/test-agent.c \
 	tests/unit/test-agent.h \

@@ -28,7 +28,8 @@ check_PROGRAMS += tests/unit/test-core
 TESTS += tests/unit/test-core
 tests_unit_test_core_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 tests_unit_test_core_CFLAGS = $(AM_CFLAGS)
-tests_unit_test_core_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=calloc
+tests_unit_test_core_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=calloc \
+	-Wl,--wrap=clock_gettime
 tests_unit_test_core_LDADD = libpvrdma.la -lcunit
 tests_unit_test_core_SOURCES = \
 	tests/unit/tcp-peer.c \

@@ -14,7 +14,7 @@
 #include "unit/test-core.h"
 
 struct transport_lane *lane;
-int peer;
+int lane_fd, peer;
 uint8_t *bytes, *out;
 uint32_t offset;
 
@@ -30,6 +30,7 @@ open_lane(void)
         || tcp_lane_open(fds[0], &lane)) {
         return -1;
     }
+    lane_fd = fds[0];
     peer = fds[1];
     offset = 0;
     return 0;
@@ -144,6 +145,8 @@ open_tcp_lane(const char *congestion)
     close(listener);
     setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms,
                sizeof timeout_ms);
+    setsockopt(peer, IPPROTO_TCP, TCP_NODELAY, &(int) { 1 }, sizeof(int));
+    lane_fd = fd;
     offset = 0;
     if (fd < 0 || tcp_lane_open(fd, &lane)) {
         close(peer);

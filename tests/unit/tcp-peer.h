@@ -20,6 +20,7 @@
 #define LARGE_HEAD CHAN_STREAM_ALIGN
 
 extern struct transport_lane *lane;
+extern int lane_fd;             /* The socket of the lane, which owns it. */
 extern int peer;                /* The other end of its stream. */
 extern uint8_t *bytes, *out;    /* MAX_MESSAGE bytes each; what is taken comes
                                  * to 'out'. */

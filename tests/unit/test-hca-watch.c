@@ -4,6 +4,7 @@
 #include <config.h>
 
 #include "agent/hca-watch.h"
+#include "support/skip.h"
 #include "test-agent.h"
 
 #include <net/if.h>
@@ -47,11 +48,9 @@ test_hca_watch_link(void)
         _exit(watch_loopback());
     }
     CU_ASSERT_FATAL(pid > 0 && waitpid(pid, &status, 0) == pid);
-    if (WIFEXITED(status) && WEXITSTATUS(status) == FORBIDDEN) {
-        printf("(not tested: network namespaces are forbidden here) ");
-    } else {
-        CU_ASSERT_EQUAL(status, 0);
-    }
+    SKIP_IF(WIFEXITED(status) && WEXITSTATUS(status) == FORBIDDEN,
+            "no network namespaces");
+    CU_ASSERT_EQUAL(status, 0);
 }
 
 CU_TestInfo hca_watch_tests[] = {

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "support/skip.h"
 #include "transport/tcp-private.h"
 #include "unit/tcp-peer.h"
 #include "unit/test-core.h"
@@ -354,20 +355,32 @@ test_tcp_splice_no_signal(void)
     close_lane();
 }
 
+static void
+skip_without_vmsplice(void)
+{
+    skip_report("no vmsplice");
+}
+
+static bool
+has_vmsplice(void)
+{
+    return vmsplice(-1, NULL, 0, 0) >= 0
+           || (errno != EPERM && errno != ENOSYS);
+}
+
+#define ADD_TEST(SUITE, TEST) \
+    CU_add_test(SUITE, #TEST, has_vmsplice() ? (TEST) : skip_without_vmsplice)
+
 void
 test_add_tcp_splice(void)
 {
-    if (vmsplice(-1, NULL, 0, 0) < 0 && (errno == EPERM || errno == ENOSYS)) {
-        puts("tcp-splice is left out: vmsplice() is forbidden here");
-        return;
-    }
     CU_pSuite suite = CU_add_suite("tcp-splice", NULL, NULL);
-    CU_ADD_TEST(suite, test_tcp_splice_exact);
-    CU_ADD_TEST(suite, test_tcp_splice_late_reader);
-    CU_ADD_TEST(suite, test_tcp_splice_room);
-    CU_ADD_TEST(suite, test_tcp_splice_no_receipts);
-    CU_ADD_TEST(suite, test_tcp_splice_wrong_receipts);
-    CU_ADD_TEST(suite, test_tcp_splice_idle);
-    CU_ADD_TEST(suite, test_tcp_splice_refused);
-    CU_ADD_TEST(suite, test_tcp_splice_no_signal);
+    ADD_TEST(suite, test_tcp_splice_exact);
+    ADD_TEST(suite, test_tcp_splice_late_reader);
+    ADD_TEST(suite, test_tcp_splice_room);
+    ADD_TEST(suite, test_tcp_splice_no_receipts);
+    ADD_TEST(suite, test_tcp_splice_wrong_receipts);
+    ADD_TEST(suite, test_tcp_splice_idle);
+    ADD_TEST(suite, test_tcp_splice_refused);
+    ADD_TEST(suite, test_tcp_splice_no_signal);
 }
