@@ -226,9 +226,25 @@ pv_started() {
     test -f sandbox.env || pv_ended "$pv_sandbox_pid"
 }
 
+# pv_end_restarted: ends the daemons that the test has started again.  The
+# sandbox does not know them, and a daemon that outlives its ovsdb-server may
+# warn of the broken connection.
+pv_end_restarted() {
+    for pv_daemon in ovs-pvrdmad ovs-vswitchd; do
+        for pv_file in "$PVRDMA_SANDBOX/$pv_daemon.pid" \
+            "$PVRDMA_SANDBOX"/h*/"$pv_daemon.pid"; do
+            if pv_pid=$(cat "$pv_file" 2>/dev/null) &&
+                grep -qsx "$pv_pid" pids && kill "$pv_pid" 2>/dev/null; then
+                pv_wait pv_ended "$pv_pid"
+            fi
+        done
+    done
+}
+
 # pv_stop [ALLOWED]: ends the sandbox; fails on what the daemons complained
 # of, but for lines that match the extended regular expression ALLOWED.
 pv_stop() {
+    pv_end_restarted
     kill "$pv_sandbox_pid"
     pv_wait pv_ended "$pv_sandbox_pid" || return 1
     pv_status=0
