@@ -12,7 +12,8 @@ EXTRA_DIST += \
 	build-aux/lint \
 	build-aux/lint-exempt \
 	build-aux/show-failed \
-	build-aux/show-reports
+	build-aux/show-reports \
+	build-aux/unpack-rdma-core-tests
 
 # Layers are checked by every 'make', format by 'make check'.
 ALL_LOCAL += check-includes
