@@ -277,23 +277,39 @@ wake_up(void *await)
     await_end(await);
 }
 
-/* Sleeps, with 'signals' blocked (NULL: as the caller has it), until there is
- * something to be served, and returns 0; or until 'fd' can be read, and
- * returns EAGAIN; or until a signal was handled: EINTR. */
-int
-await_sleep(struct await *await, int fd, const sigset_t *signals)
+/* Sleeps for at most 'max_ns', which is less than a second, or until there is
+ * something to be served.  Returns false if 'fd' can be read or sleeping
+ * failed, otherwise true. */
+bool
+await_sleep(struct await *await, int fd, uint64_t max_ns)
 {
-    struct timespec timeout = { .tv_nsec = await->timeout_ns };
+    uint64_t timeout_ns = await->timeout_ns;    /* -1 is the longest. */
+    struct timespec timeout = {
+        .tv_nsec = timeout_ns < max_ns ? timeout_ns : max_ns,
+    };
     struct pollfd *last = &await->fds[await->n];
     int n;
 
     *last = (struct pollfd) { .fd = fd, .events = POLLIN };
     pthread_cleanup_push(wake_up, await);
-    n = ppoll(await->fds, await->n + 1,
-              await->timeout_ns < 0 ? NULL : &timeout, signals);
+    n = ppoll(await->fds, await->n + 1, &timeout, NULL);
     pthread_cleanup_pop(true);
-    if (n < 0) {
-        return errno == EINTR ? EINTR : EAGAIN;
+    return n < 0 ? errno == EINTR : !last->revents;
+}
+
+/* As await_end(), for a caller that stops serving: the background thread takes
+ * the lanes over now, not at its next tick. */
+void
+await_leave(struct await *await)
+{
+    await_end(await);
+    for (unsigned int i = 0; i < await->n; i++) {
+        struct lane *lane = await->lanes[i];
+
+        /* Sequentially consistent: pairs with judge_pollers(). */
+        atomic_store(&lane->armed, true);
+        if (atomic_load(&lane->left_to_pollers)) {
+            device_kick(lane->device);
+        }
     }
-    return last->revents ? EAGAIN : 0;
 }

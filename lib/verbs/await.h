@@ -26,13 +26,12 @@
  *         await_init(&await, away_ns);
  *         for each armed CQ:  await_add(&await, cq)
  *         await_serve(&await);         // May call the CQs' event operation.
- *     } while (no event && !await_sleep(&await, fd, NULL));
+ *     } while (no event && await_sleep(&await, fd, max_ns));
  *
  * Thread-safety: a struct await is its thread's; lanes live as long as the
  * device. */
 
 #include <poll.h>
-#include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -55,6 +54,7 @@ void await_init(struct await *, uint64_t away_ns);
 bool await_add(struct await *, const struct cq *);
 void await_serve(struct await *);
 void await_end(struct await *);
-int await_sleep(struct await *, int fd, const sigset_t *signals);
+bool await_sleep(struct await *, int fd, uint64_t max_ns);
+void await_leave(struct await *);
 
 #endif /* lib/verbs/await.h */

@@ -14,6 +14,7 @@
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
+#include <sys/syscall.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -287,6 +288,7 @@ struct waiter {
     struct sleepers *s;
     pthread_t thread;
     _Atomic int error;          /* -1: it waits. */
+    _Atomic pid_t tid;          /* Set just before it waits. */
 };
 
 static void *
@@ -295,8 +297,9 @@ wait_main(void *w_)
     struct waiter *w = w_;
     struct ibv_cq *fired;
     void *aux;
-    int error = ibv_get_cq_event(w->s->channel[1], &fired, &aux) ? errno : 0;
 
+    atomic_store(&w->tid, gettid());
+    int error = ibv_get_cq_event(w->s->channel[1], &fired, &aux) ? errno : 0;
     if (!error) {
         ibv_ack_cq_events(fired, 1);
     }
@@ -375,6 +378,90 @@ test_await_signals(void)
         CU_ASSERT_EQUAL(atomic_load(&w.error), i ? EINTR : 0);
         CU_ASSERT_EQUAL(sigaction(SIGUSR1, &old, NULL), 0);
     }
+    close_sleepers(&s);
+}
+
+static _Atomic int n_handled;
+
+static void
+count_signal(int number)
+{
+    (void) number;
+    atomic_fetch_add(&n_handled, 1);
+}
+
+static void
+set_handler(int number, int flags)
+{
+    struct sigaction action = { .sa_handler = count_signal,
+                                .sa_flags = flags };
+
+    CU_ASSERT_EQUAL(sigaction(number, &action, NULL), 0);
+}
+
+/* Waits until 'w' has returned or sleeps in read(), or, if 'early' is true, in
+ * ppoll(). */
+static void
+wait_until_asleep(struct waiter *w, bool early)
+{
+    for (int i = 0; atomic_load(&w->error) == -1; i++) {
+        char path[64], line[32] = "";
+
+        CU_ASSERT_FATAL(i < 1000000);
+        snprintf(path, sizeof path, "/proc/self/task/%d/syscall",
+                 atomic_load(&w->tid));
+        FILE *file = fopen(path, "re");
+        if (file) {
+            bool asleep = fgets(line, sizeof line, file) && line[0] != 'r';
+            long int call = strtol(line, NULL, 10);
+
+            fclose(file);
+            if (asleep && (call == SYS_read || (early && call == SYS_ppoll))) {
+                return;
+            }
+        }
+        usleep(50);
+    }
+}
+
+/* The handler that ran decides, early and late in a wait: not the other
+ * handlers, not its earlier flags, and not its absence afterwards. */
+static void
+test_await_handler_decides(void)
+{
+    static const int flags[] = { SA_RESTART, 0, SA_RESTART | SA_RESETHAND,
+                                 SA_RESETHAND };
+    struct sleepers s;
+    struct ibv_wc wc;
+
+    open_sleepers(&s);
+    for (int i = 0; i < 8; i++) {
+        struct waiter w = { .s = &s, .error = -1 };
+        int other = ~flags[i / 2] & SA_RESTART;
+
+        set_handler(SIGUSR1, other);
+        set_handler(SIGUSR2, other);
+        atomic_store(&n_handled, 0);
+        CU_ASSERT_EQUAL(ibv_req_notify_cq(s.cq[1], 0), 0);
+        CU_ASSERT_FATAL(!pthread_create(&w.thread, NULL, wait_main, &w));
+        wait_until_asleep(&w, i % 2);
+        set_handler(SIGUSR1, flags[i / 2]);
+        pthread_kill(w.thread, SIGUSR1);
+        for (int j = 0; !atomic_load(&n_handled); j++) {
+            CU_ASSERT_FATAL(j < 1000000);
+            usleep(50);
+        }
+        wait_until_asleep(&w, false);
+        if (atomic_load(&w.error) == -1) {
+            CU_ASSERT_EQUAL(post_recv(&s, 1, SIZE), 0);
+            CU_ASSERT_EQUAL(post_send(&s, 0, 8, 0), 0);
+        }
+        pthread_join(w.thread, NULL);
+        CU_ASSERT_EQUAL(atomic_load(&w.error), other ? EINTR : 0);
+        CU_ASSERT_EQUAL(ibv_poll_cq(s.cq[1], 1, &wc), !other);
+    }
+    signal(SIGUSR1, SIG_DFL);
+    signal(SIGUSR2, SIG_DFL);
     close_sleepers(&s);
 }
 
@@ -492,6 +579,7 @@ main(void)
         { "test_await_absent", test_await_absent },
         { "test_await_other_events", test_await_other_events },
         { "test_await_signals", test_await_signals },
+        { "test_await_handler_decides", test_await_handler_decides },
         { "test_await_busy_signal", test_await_busy_signal },
 #ifndef __SANITIZE_ADDRESS__    /* Which takes a thread's end for a fault. */
         { "test_await_cancelled", test_await_cancelled },

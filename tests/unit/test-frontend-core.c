@@ -345,13 +345,19 @@ await_end(struct await *await)
     (void) await;
 }
 
-int
-await_sleep(struct await *await, int fd, const sigset_t *signals)
+bool
+await_sleep(struct await *await, int fd, uint64_t max_ns)
 {
     (void) await;
-    (void) signals;
     (void) fd;
-    return EAGAIN;
+    (void) max_ns;
+    return false;
+}
+
+void
+await_leave(struct await *await)
+{
+    (void) await;
 }
 
 /* 'wc' is completed on 'ibv'. */

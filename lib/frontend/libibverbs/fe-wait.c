@@ -2,8 +2,16 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* Waiting for a completion event, as read() from the channel's descriptor
- * would: see verbs/await.h for what is done meanwhile. */
+/* Waiting for a completion event, with the semantics of read() on the
+ * channel's descriptor.
+ *
+ * A wait has two phases.  For the first SERVE_NS the thread sleeps in ppoll()
+ * on the lanes of its CQs and takes their messages itself (verbs/await.h),
+ * which saves a thread switch.  After that it calls read().
+ *
+ * read() restarts after a handler that has SA_RESTART.  ppoll() fails after
+ * any handler and does not report the signal.  So signals stay blocked in the
+ * first phase, and those that are pending at its end decide the result. */
 
 #include "frontend.h"
 
@@ -17,13 +25,9 @@
  * meanwhile. */
 #define MAX_CQS 64
 
-/* Rounds of sleeping after which a thread that waits for an event is taken for
- * one that works for its peers; it blocks signals then, but while it
- * sleeps. */
-#define FREE_ROUNDS 1
-
-/* Rounds after which it handles signals in any case. */
-#define SIGNAL_ROUNDS 64
+/* Length of the first phase, and so the longest delay of a signal.  It exceeds
+ * the scheduler's tick, so that a sleep need not reprogram the timer. */
+#define SERVE_NS (5 * CLOCK_NS_PER_MS)
 
 /* Can the caller, who is about to wait for an event of 'channel', and had one
  * 'away_ns' ago, see to it himself?  Fills '*await' if so. */
@@ -50,51 +54,20 @@ blocks(int fd)
     return flags >= 0 && !(flags & O_NONBLOCK);
 }
 
-/* Fills '*others' with the signals that others send: not those that a thread
- * raises by what it does. */
-static void
-fill_others(sigset_t *others)
-{
-    static const int own[] = { SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV,
-                               SIGSYS, SIGTRAP };
-
-    sigfillset(others);
-    for (size_t i = 0; i < sizeof own / sizeof own[0]; i++) {
-        sigdelset(others, own[i]);
-    }
-}
-
-/* read() goes on after a signal whose handler has SA_RESTART; poll() does not,
- * nor does it say which signal that was.  Looks at the handlers of all that
- * others send: returns whether there is, or was at an earlier look, one
- * without. */
-static bool
-signals_interrupt(struct fe_channel *channel)
-{
-    sigset_t others;
-
-    fill_others(&others);
-    for (int i = 1; i < NSIG; i++) {
-        struct sigaction action;
-
-        if (sigismember(&others, i) == 1 && !sigaction(i, NULL, &action)
-            && action.sa_handler != SIG_DFL && action.sa_handler != SIG_IGN
-            && !(action.sa_flags & SA_RESTART)) {
-            atomic_store(&channel->interrupted, true);
-        }
-    }
-    return atomic_load(&channel->interrupted);
-}
-
-/* Blocks the signals that others send: who is about to sleep would not know
- * that one was handled just before. */
+/* Blocks all signals but those of faults, for which the kernel would end the
+ * process. */
 static void
 block_signals(struct fe_signals *signals)
 {
-    sigset_t others;
+    static const int faults[] = { SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS,
+                                  SIGTRAP };
+    sigset_t set;
 
-    fill_others(&others);
-    pthread_sigmask(SIG_BLOCK, &others, &signals->before);
+    sigfillset(&set);
+    for (size_t i = 0; i < sizeof faults / sizeof faults[0]; i++) {
+        sigdelset(&set, faults[i]);
+    }
+    pthread_sigmask(SIG_BLOCK, &set, &signals->before);
     signals->blocked = true;
 }
 
@@ -108,14 +81,37 @@ fe_signals_unblock(struct fe_signals *signals)
     }
 }
 
-/* Lets those that are blocked be handled: a peer could see to it that sleeps
- * never are long enough for that.  Returns EINTR if one was, or 0. */
-static int
-admit_signals(const struct fe_signals *signals)
+/* Returns true if delivering signal 'number' now would make read() fail. */
+static bool
+interrupts_read(int number)
 {
-    const struct timespec none = { 0 };
+    struct sigaction action;
 
-    return ppoll(NULL, 0, &none, &signals->before) < 0 ? EINTR : 0;
+    return (!sigaction(number, NULL, &action)
+            && action.sa_handler != SIG_DFL && action.sa_handler != SIG_IGN
+            && !(action.sa_flags & SA_RESTART));
+}
+
+/* Unblocks signals, which delivers those that are pending.  Returns true if a
+ * handler without SA_RESTART ran in this thread. */
+static bool
+deliver_signals(struct fe_signals *signals)
+{
+    const struct timespec no_time = { 0 };
+    bool interrupted = false;
+    sigset_t pending;
+
+    if (!sigpending(&pending)) {
+        for (int i = 1; i < NSIG && !interrupted; i++) {
+            /* ppoll() returns 0 if another thread has taken the signal. */
+            interrupted = (sigismember(&pending, i) == 1
+                           && !sigismember(&signals->before, i)
+                           && interrupts_read(i)
+                           && ppoll(NULL, 0, &no_time, &signals->before) < 0);
+        }
+    }
+    fe_signals_unblock(signals);
+    return interrupted;
 }
 
 /* Takes what has come for 'await', in a thread that may be cancelled, but not
@@ -148,40 +144,26 @@ fe_wait(struct fe_channel *channel, struct list **nodep,
     struct evqueue *queue = &channel->queue;
     uint64_t event_ns = atomic_load_explicit(&channel->event_ns,
                                              memory_order_relaxed);
+    uint64_t now_ns = clock_now_ns();
+    uint64_t end_ns = now_ns + SERVE_NS;
     struct await await;
-    int error = 0;
 
-    if (!may_await(channel, clock_now_ns() - event_ns + 1, &await)
+    pthread_testcancel();
+    if (!may_await(channel, now_ns - event_ns + 1, &await)
         || !blocks(queue->fd)) {
         return evqueue_wait(queue, nodep);
-    } else if (!event_ns) {
-        signals_interrupt(channel);     /* Handlers may go with the signal. */
     }
-    for (unsigned int round = 0; !error; round++) {
-        if (round == FREE_ROUNDS) {
-            block_signals(signals);
-        }
+    block_signals(signals);
+    do {
         if (serve(queue, &await, nodep)) {
             return 0;
         }
-        if (round % SIGNAL_ROUNDS == SIGNAL_ROUNDS - 1) {
-            await_end(&await);
-            error = admit_signals(signals);
-        } else {
-            error = await_sleep(&await, queue->fd,
-                                signals->blocked ? &signals->before : NULL);
+        now_ns = clock_now_ns();
+        if (now_ns >= end_ns) {
+            await_leave(&await);
+            break;
         }
-        if (error == EINTR && !signals_interrupt(channel)) {
-            error = 0;
-        }
-        if (!error && !may_await(channel, 0, &await)) {
-            error = EAGAIN;
-        }
-    }
-    if (error == EAGAIN && signals->blocked && admit_signals(signals)
-        && signals_interrupt(channel)) {
-        error = EINTR;
-    }
-    fe_signals_unblock(signals);
-    return error == EINTR ? EINTR : evqueue_wait(queue, nodep);
+    } while (await_sleep(&await, queue->fd, end_ns - now_ns)
+             && may_await(channel, 0, &await));
+    return deliver_signals(signals) ? EINTR : evqueue_wait(queue, nodep);
 }
