@@ -52,6 +52,8 @@ libpvrdma_la_LIBADD = libpvrdma-base.la
 libpvrdma_la_SOURCES = \
 	lib/attach/attach.c \
 	lib/attach/attach.h \
+	lib/attach/snapshot.c \
+	lib/attach/snapshot.h \
 	lib/transport/hca.h \
 	lib/transport/hca/datagrams.c \
 	lib/transport/hca/device.c \

@@ -25,6 +25,7 @@ TESTSUITE_AT = \
 	tests/rbac.at \
 	tests/run.at \
 	tests/sandbox.at \
+	tests/system/lib/sysfs.at \
 	tests/schema.at \
 	tests/system/agent/ovs-versions.at \
 	tests/testsuite.at \
@@ -64,6 +65,8 @@ TESTSUITE_HELPERS = \
 	tests/port_client.py \
 	tests/system/agent/appctl-json.py \
 	tests/system/agent/tls-versions.py \
+	tests/system/lib/interrupt.py \
+	tests/system/lib/sysfs.py \
 	tests/tcp-probe.py \
 	tests/vm-program.py \
 	tests/verbs_peer.py

@@ -66,6 +66,7 @@ enum port_msg_type {
     PORT_MSG_ATTACH = 5,        /* A UD QP joins a multicast group... */
     PORT_MSG_DETACH = 6,        /* ...or leaves it. */
     PORT_MSG_CM_LISTEN = 7,     /* Takes connection messages. */
+    PORT_MSG_TRAFFIC = 12,      /* The port's counters. */
 
     /* Notices of the endpoint. */
     PORT_MSG_RELEASE = 16,      /* Gives a whole lease back. */
@@ -128,6 +129,7 @@ struct port_ticket {
 #define PORT_HELLO_RESUMES 2    /* It has tickets of an earlier agent. */
 #define PORT_HELLO_VM 4         /* Also in the reply: see port-msg-vm.h. */
 #define PORT_HELLO_MARKS 128    /* Also in the reply: see marks.h. */
+#define PORT_HELLO_TRAFFIC 64   /* Also in the reply: see TRAFFIC. */
 struct port_msg_hello {
     struct port_msg_hdr hdr;
     uint32_t magic;             /* PORT_MSG_MAGIC. */
@@ -182,6 +184,22 @@ struct port_msg_attrs_reply {
     uint32_t n_gids;            /* 1 ... PORT_MSG_MAX_GIDS. */
     struct port_msg_gid gids[PORT_MSG_MAX_GIDS];
 };
+
+/* TRAFFIC.  The request is a bare header.  An endpoint may send it only if it
+ * set PORT_HELLO_TRAFFIC in HELLO and the reply had that flag too.  The reply
+ * has sums over all sessions that the port has had under this agent. */
+struct port_msg_traffic_reply {
+    struct port_msg_hdr hdr;
+    uint64_t tx_bytes;          /* Payload of requests sent. */
+    uint64_t tx_messages;       /* Requests sent. */
+    uint64_t rx_bytes;          /* Payload of requests executed. */
+    uint64_t rx_messages;       /* Requests executed. */
+    uint64_t retries;           /* Replays after a NAK or time-out. */
+    uint64_t rnr_naks;          /* RNR NAKs sent. */
+    uint64_t tx_drops;          /* Datagrams without a target. */
+    uint64_t rx_drops;          /* Datagrams dropped on arrival. */
+};
+_Static_assert(sizeof(struct port_msg_traffic_reply) == 80, "wire format");
 
 /* LEASE.  QP numbers are leased as ranges; each number has one row of the
  * counters page: row + (qpn - first).  MR and CQ leases are quota: counts

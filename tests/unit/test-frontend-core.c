@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "attach/snapshot.h"
 #include "verbs/await.h"
 #include "verbs/mcast.h"
 #include "verbs/ud.h"
@@ -358,6 +359,15 @@ void
 await_leave(struct await *await)
 {
     (void) await;
+}
+
+/* No agent answers. */
+int
+snapshot_take(const char *port_dir, struct snapshot *snapshot)
+{
+    (void) port_dir;
+    (void) snapshot;
+    return ECONNREFUSED;
 }
 
 /* 'wc' is completed on 'ibv'. */

@@ -145,6 +145,7 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
     }
     s->marks = (hdr->flags & PORT_HELLO_MARKS) != 0;
     reply.hdr.flags |= hdr->flags & PORT_HELLO_MARKS;
+    reply.hdr.flags |= hdr->flags & PORT_HELLO_TRAFFIC;
     pages[1] = s->port->pins.fd;
     session_send(s, &reply, sizeof reply, pages, 2);
     close(pages[0]);
@@ -162,6 +163,40 @@ handle_attrs(struct session *s, const struct port_msg_hdr *hdr,
     port_msg_init(&reply.hdr, PORT_MSG_ATTRS, sizeof reply, hdr->xid);
     port_get_attrs(s->port, &reply);
     native_offer(s);
+    session_send(s, &reply, sizeof reply, NULL, 0);
+}
+
+/* Rows of counters pages whose reading costs as much as one message. */
+#define ROWS_PER_CALL 256
+
+static void
+handle_traffic(struct session *s, const struct port_msg_hdr *hdr,
+               int fds[] OVS_UNUSED)
+{
+    struct port *port = s->port;
+    struct traffic paths[N_TRAFFIC], sum = { 0 };
+    struct session *each;
+
+    memcpy(paths, port->past, sizeof paths);
+    LIST_FOR_EACH (each, node, &port->sessions) {
+        counters_page_sample(each, paths);
+    }
+    port_charge(port, (port->qps.n_qpns + port->n_sessions) / ROWS_PER_CALL);
+    for (size_t i = 0; i < N_TRAFFIC; i++) {
+        traffic_add(&sum, &paths[i]);
+    }
+
+    struct port_msg_traffic_reply reply = {
+        .tx_bytes = sum.tx_bytes,
+        .tx_messages = sum.tx_messages,
+        .rx_bytes = sum.rx_bytes,
+        .rx_messages = sum.rx_messages,
+        .retries = sum.retries,
+        .rnr_naks = sum.rnr_naks,
+        .tx_drops = sum.tx_drops,
+        .rx_drops = sum.rx_drops,
+    };
+    port_msg_init(&reply.hdr, PORT_MSG_TRAFFIC, sizeof reply, hdr->xid);
     session_send(s, &reply, sizeof reply, NULL, 0);
 }
 
@@ -562,6 +597,7 @@ static const struct handler {
 } handlers[] = {
     { PORT_MSG_HELLO, handle_hello },
     { PORT_MSG_ATTRS, handle_attrs },
+    { PORT_MSG_TRAFFIC, handle_traffic },
     { PORT_MSG_LEASE, handle_lease },
     { PORT_MSG_RESUME, handle_resume },
     { PORT_MSG_ATTACH, handle_attach },

@@ -34,6 +34,12 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/libibverbs/next.h \
 	lib/frontend/libibverbs/real.c \
 	lib/frontend/libibverbs/real.h \
+	lib/frontend/libibverbs/sysfs-attr.c \
+	lib/frontend/libibverbs/sysfs-attr.h \
+	lib/frontend/libibverbs/sysfs-path.c \
+	lib/frontend/libibverbs/sysfs-path.h \
+	lib/frontend/libibverbs/sysfs-tree.c \
+	lib/frontend/libibverbs/sysfs-tree.h \
 	lib/frontend/rdmacm/ucma-addr.c \
 	lib/frontend/rdmacm/ucma-attr.c \
 	lib/frontend/rdmacm/ucma-cmd.c \

@@ -15,10 +15,23 @@
 #include <string.h>
 
 #include "real.h"
+#include "sysfs-path.h"
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static size_t n_devices;
 static struct fe_device *_Atomic devices;       /* 'n_devices' of them. */
+
+/* Returns the real library's list of devices.  That library must not find ours
+ * in sysfs. */
+static struct ibv_device **
+get_real_list(int *np)
+{
+    bool was_suspended = sysfs_path_suspend(true);
+    struct ibv_device **list = REAL_CALL(ibv_get_device_list, NULL, np);
+
+    sysfs_path_suspend(was_suspended);
+    return list;
+}
 
 /* Returns true if 'list', or NULL, has a device called 'name'. */
 static bool
@@ -83,7 +96,7 @@ init_devices(void)
         return;
     }
 
-    list = REAL_CALL(ibv_get_device_list, NULL, NULL);
+    list = get_real_list(NULL);
     for (char *save, *dir = strtok_r(copy, ":", &save); dir;
          dir = strtok_r(NULL, ":", &save)) {
         if (dir[0] == '/') {
@@ -128,7 +141,7 @@ ibv_get_device_list(int *n_listp)
         return REAL_CALL(ibv_get_device_list, fe_null(ENOSYS), n_listp);
     }
 
-    real_list = REAL_CALL(ibv_get_device_list, NULL, &n_real);
+    real_list = get_real_list(&n_real);
     if (!real_list) {
         n_real = 0;             /* No RDMA in this kernel: ours remain. */
     }
@@ -205,25 +218,6 @@ fe_device_tell_guid(struct fe_device *device, const struct device_attr *attr)
 static void
 ignore_event(void *aux, enum device_event event, void *object)
 {
-}
-
-/* Returns the device of ours that is called 'name', or whose kernel device is
- * if 'dev_name' is true, or NULL. */
-struct fe_device *
-fe_device_find(const char *name, bool dev_name)
-{
-    /* Acquire: pairs with the release in init_devices(). */
-    struct fe_device *first = atomic_load_explicit(&devices,
-                                                   memory_order_acquire);
-
-    for (size_t i = 0; first && i < n_devices; i++) {
-        const struct ibv_device *ibv = &first[i].ibv;
-
-        if (!strcmp(dev_name ? ibv->dev_name : ibv->name, name)) {
-            return &first[i];
-        }
-    }
-    return NULL;
 }
 
 /* Stores the port's attributes, known to the agent alone, into '*attr'; opens

@@ -176,7 +176,6 @@ struct fe_channel {
     struct list cqs;            /* All; guarded by 'queue'. */
     _Atomic uint64_t event_ns;  /* When the program had an event last; 0:
                                  * never. */
-    _Atomic bool interrupted;   /* By signals, as handlers were seen to be. */
 };
 
 struct fe_cq {
@@ -336,7 +335,6 @@ fe_minus_one(int error)
 bool fe_device_is_ours(const struct ibv_device *);
 uint64_t fe_device_tell_guid(struct fe_device *, const struct device_attr *);
 struct fe_device *fe_device_get(size_t i);
-struct fe_device *fe_device_find(const char *name, bool dev_name);
 bool fe_device_get_attr(struct fe_device *, struct device_attr *);
 
 static inline bool

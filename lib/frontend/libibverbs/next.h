@@ -13,21 +13,43 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <stdatomic.h>
+#include <string.h>
 
 #define NEXT_FUNCTIONS \
     NEXT_FUNCTION(access) \
+    NEXT_FUNCTION(canonicalize_file_name) \
+    NEXT_FUNCTION(chdir) \
     NEXT_FUNCTION(close) \
+    NEXT_FUNCTION(euidaccess) \
+    NEXT_FUNCTION(faccessat) \
+    NEXT_FUNCTION(fopen) \
+    NEXT_FUNCTION(freopen) \
     NEXT_FUNCTION(fstat) \
     NEXT_FUNCTION(fstat64) \
+    NEXT_FUNCTION(fstatat) \
+    NEXT_FUNCTION(ftw) \
     NEXT_FUNCTION(__fxstat) \
     NEXT_FUNCTION(__fxstat64) \
+    NEXT_FUNCTION(getxattr) \
+    NEXT_FUNCTION(glob) \
+    NEXT_FUNCTION(lgetxattr) \
+    NEXT_FUNCTION(listxattr) \
+    NEXT_FUNCTION(llistxattr) \
+    NEXT_FUNCTION(lstat) \
+    NEXT_FUNCTION(nftw) \
     NEXT_FUNCTION(open) \
-    NEXT_FUNCTION(open64) \
+    NEXT_FUNCTION(openat) \
+    NEXT_FUNCTION(opendir) \
+    NEXT_FUNCTION(readlink) \
+    NEXT_FUNCTION(readlinkat) \
+    NEXT_FUNCTION(realpath) \
+    NEXT_FUNCTION(scandir) \
+    NEXT_FUNCTION(scandirat) \
     NEXT_FUNCTION(stat) \
-    NEXT_FUNCTION(stat64) \
-    NEXT_FUNCTION(write) \
-    NEXT_FUNCTION(__xstat) \
-    NEXT_FUNCTION(__xstat64)
+    NEXT_FUNCTION(statfs) \
+    NEXT_FUNCTION(statvfs) \
+    NEXT_FUNCTION(statx) \
+    NEXT_FUNCTION(write)
 
 /* NULL: not looked for yet, by a constructor that comes before ours. */
 struct next_functions {
@@ -49,7 +71,12 @@ next_symbol(void *_Atomic *cachep, const char *name)
     if (!symbol) {
         int saved_errno = errno;
 
-        symbol = dlsym(RTLD_NEXT, name);
+        /* Before glibc 2.36 dlsym() finds the oldest version of a symbol. */
+        const char *version = (!strcmp(name, "glob") ? "GLIBC_2.27"
+                               : !strcmp(name, "nftw") ? "GLIBC_2.3.3" : NULL);
+
+        symbol = version ? dlvsym(RTLD_NEXT, name, version) : NULL;
+        symbol = symbol ? symbol : dlsym(RTLD_NEXT, name);
         atomic_store_explicit(cachep, symbol, memory_order_relaxed);
         errno = saved_errno;
     }

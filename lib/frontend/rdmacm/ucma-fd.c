@@ -269,7 +269,7 @@ get_rdev(void)
     unsigned int numbers[2];
     struct stat real;
 
-    if (!stat(CDEV_PATH, &real)) {
+    if (!syscall(SYS_newfstatat, AT_FDCWD, CDEV_PATH, &real, 0)) {
         return real.st_rdev;
     }
     FILE *file = fopen("/sys/class/misc/rdma_cm/dev", "re");

@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "attach/snapshot.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+
+/* Time that a stopped or busy agent gets for the whole session. */
+#define TIMEOUT_NS (2000 * CLOCK_NS_PER_MS)
+
+struct query {
+    int fd;                     /* The port's socket. */
+    uint64_t deadline_ns;       /* When to give up. */
+};
+
+/* Sends 'request', with descriptor 'extra_fd' unless that is negative. */
+static int
+send_request(const struct query *q, struct port_msg_hdr *request, int extra_fd)
+{
+    union {
+        struct cmsghdr hdr;
+        char space[CMSG_SPACE(sizeof(int))];
+    } control = { .space = { 0 } };
+    struct iovec iov = { request, request->size };
+    struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1 };
+
+    if (extra_fd >= 0) {
+        control.hdr.cmsg_len = CMSG_LEN(sizeof extra_fd);
+        control.hdr.cmsg_level = SOL_SOCKET;
+        control.hdr.cmsg_type = SCM_RIGHTS;
+        memcpy(CMSG_DATA(&control.hdr), &extra_fd, sizeof extra_fd);
+        msg.msg_control = &control;
+        msg.msg_controllen = sizeof control;
+    }
+    return sendmsg(q->fd, &msg, MSG_NOSIGNAL) < 0 ? errno : 0;
+}
+
+/* Stores the next reply, which must have 'type' and 'size' bytes, in 'reply'.
+ * Skips notices.  The kernel closes the descriptors that come along. */
+static int
+receive_reply(const struct query *q, enum port_msg_type type, void *reply,
+              size_t size)
+{
+    for (uint64_t now = clock_now_ns(); now < q->deadline_ns;
+         now = clock_now_ns()) {
+        struct pollfd pollfd = { .fd = q->fd, .events = POLLIN };
+        struct port_msg_hdr hdr;
+
+        poll(&pollfd, 1, (int) ((q->deadline_ns - now) / CLOCK_NS_PER_MS + 1));
+        ssize_t n = recv(q->fd, reply, size, MSG_TRUNC);
+        if (n < 0 && errno == EAGAIN) {
+            continue;
+        }
+        if (n < (ssize_t) sizeof hdr) {
+            return ECONNRESET;
+        }
+        memcpy(&hdr, reply, sizeof hdr);
+        if (hdr.xid) {
+            return (hdr.status ? EBUSY
+                    : hdr.type != type || (size_t) n != size ? EPROTO : 0);
+        }
+    }
+    return ETIMEDOUT;
+}
+
+/* Makes a request of 'type' that is a bare header. */
+static int
+ask(const struct query *q, enum port_msg_type type, void *reply, size_t size)
+{
+    struct port_msg_hdr request;
+
+    port_msg_init(&request, type, sizeof request, type);
+    int error = send_request(q, &request, -1);
+    return error ? error : receive_reply(q, type, reply, size);
+}
+
+/* Begins the session and stores whether the agent knows TRAFFIC in
+ * '*has_trafficp'. */
+static int
+greet(const struct query *q, bool *has_trafficp)
+{
+    struct port_msg_hello hello = {
+        .magic = PORT_MSG_MAGIC,
+        .version_min = PORT_MSG_VERSION,
+        .version_max = PORT_MSG_VERSION,
+    };
+    struct port_msg_hello_reply reply = { 0 };
+    int pidfd = (int) syscall(SYS_pidfd_open, getpid(), 0);
+
+    if (pidfd < 0) {
+        return errno;
+    }
+    port_msg_init(&hello.hdr, PORT_MSG_HELLO, sizeof hello, PORT_MSG_HELLO);
+    hello.hdr.flags = PORT_HELLO_TRAFFIC;
+    prctl(PR_GET_NAME, hello.comm);
+    int error = send_request(q, &hello.hdr, pidfd);
+    close(pidfd);
+    if (!error) {
+        error = receive_reply(q, PORT_MSG_HELLO, &reply, sizeof reply);
+    }
+    *has_trafficp = reply.hdr.flags & PORT_HELLO_TRAFFIC;
+    return error;
+}
+
+/* Fills '*s' for the port in 'port_dir'.  Returns 0, EBUSY if the agent
+ * refuses another session, or another positive errno. */
+int
+snapshot_take(const char *port_dir, struct snapshot *s)
+{
+    struct sockaddr_un un = { .sun_family = AF_UNIX };
+    struct query q = { .deadline_ns = clock_now_ns() + TIMEOUT_NS };
+
+    memset(s, 0, sizeof *s);
+    if (snprintf(un.sun_path, sizeof un.sun_path, "%s/sock", port_dir)
+        >= (int) sizeof un.sun_path) {
+        return ENAMETOOLONG;
+    }
+    q.fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (q.fd < 0) {
+        return errno;
+    }
+
+    int error = (connect(q.fd, (struct sockaddr *) &un, sizeof un) ? errno
+                 : greet(&q, &s->has_traffic));
+    if (!error) {
+        error = ask(&q, PORT_MSG_ATTRS, &s->attrs, sizeof s->attrs);
+    }
+    if (!error && s->has_traffic) {
+        error = ask(&q, PORT_MSG_TRAFFIC, &s->traffic, sizeof s->traffic);
+    }
+    close(q.fd);
+    s->attrs.port[sizeof s->attrs.port - 1] = '\0';
+    s->attrs.bridge[sizeof s->attrs.bridge - 1] = '\0';
+    return error;
+}
