@@ -44,7 +44,7 @@ test_guest_malformed_sends(void)
         { .opcode = 7 }, { .opcode = 9 }, { .opcode = WR_REG_MR },
         { .opcode = WR_MALFORMED }, { .opcode = 0x100 | WR_SEND },
         { .opcode = UINT32_MAX },
-        { .opcode = WR_SEND, .n_sge = 17 },
+        { .opcode = WR_SEND, .n_sge = WR_MAX_SGE + 1 },
         { .opcode = WR_SEND, .n_sge = 0x10001 },
         { .opcode = WR_RDMA_WRITE, .n_sge = UINT32_MAX },
         { .opcode = WR_ATOMIC_FETCH_AND_ADD },
@@ -89,8 +89,8 @@ static void
 test_guest_malformed_receives(void)
 {
     static const struct { uint32_t n, length; } bad[] = {
-        { 17, 8 }, { 0x10001, 8 }, { UINT32_MAX, 8 }, { 16, UINT32_MAX },
-        { 1, UINT32_MAX },
+        { WR_MAX_SGE + 1, 8 }, { 0x10001, 8 }, { UINT32_MAX, 8 },
+        { 16, UINT32_MAX }, { 1, UINT32_MAX },
     };
     struct arena r;
 
