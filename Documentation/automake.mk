@@ -25,6 +25,7 @@ EXTRA_DIST += \
 	Documentation/ref/verbs.rst \
 	Documentation/ref/wire-format.rst \
 	Documentation/topics/design.rst \
+	Documentation/topics/policy.rst \
 	Documentation/topics/speed.rst \
 	Documentation/topics/trust.rst \
 	Documentation/topics/vm-device.rst \

@@ -211,7 +211,8 @@
       endpoints, by GID, that it may reach.  Both ends' lists must allow a
       pair, and so must what hosts say of their own ports
       (<code>other_config:pvrdma-allowed-peers</code>), which can narrow this
-      list and not widen it.
+      list and not widen it.  <code>nobody</code> admits no peer, and
+      <code>everybody</code>, alone, admits all.
     </column>
 
     <column name="port_group">
@@ -308,7 +309,8 @@
     <column name="options">
       What the host tells others of its port: <code>trust</code>,
       <code>hca</code>, <code>pin</code> and <code>pinned-by</code>,
-      <code>allowed-peers</code>; with <code>idle</code> it is down for a
+      <code>allowed-peers</code>, <code>protected</code>;
+      with <code>idle</code> it is down for a
       reason of its own, and lets others have its GIDs.  With
       <code>defined</code> the agent created the port from its <ref
       table="Port"/> row, whose VLAN counts even while <ref column="vlan"/>

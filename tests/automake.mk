@@ -28,6 +28,7 @@ TESTSUITE_AT = \
 	tests/system/lib/sysfs.at \
 	tests/schema.at \
 	tests/system/agent/ovs-versions.at \
+	tests/system/agent/policy.at \
 	tests/testsuite.at \
 	tests/ud.at \
 	tests/vm-agent.at \
@@ -64,6 +65,7 @@ TESTSUITE_HELPERS = \
 	tests/port-garbage.py \
 	tests/port_client.py \
 	tests/system/agent/appctl-json.py \
+	tests/system/agent/policy.py \
 	tests/system/agent/tls-versions.py \
 	tests/system/lib/interrupt.py \
 	tests/system/lib/sysfs.py \

@@ -44,6 +44,8 @@ utilities_pvrdma_ctl_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/utilities \
 utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/define.c \
 	utilities/ctl/define.h \
+	utilities/ctl/guard.c \
+	utilities/ctl/guard.h \
 	utilities/ctl/inherit.c \
 	utilities/ctl/inherit.h \
 	utilities/ctl/leftovers.c \

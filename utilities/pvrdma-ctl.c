@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "ctl/define.h"
+#include "ctl/guard.h"
 #include "ctl/inherit.h"
 #include "ctl/outcome.h"
 #include "db-ctl-base.h"
@@ -160,6 +161,7 @@ run_prerequisites(struct ctl_command *commands, size_t n,
     for (struct ctl_command *c = commands; c < &commands[n]; c++) {
         ds_init(&c->output);
         c->table = NULL;
+        guard_pre(c, idl);
         if (c->syntax->prerequisites) {
             ctl_context_init(&ctx, c, idl, NULL, NULL, NULL);
             pvctl_pre_take_over(&ctx, c);
@@ -181,9 +183,12 @@ run_commands(struct ctl_command *commands, size_t n, struct ovsdb_idl *idl,
     struct ctl_context ctx;
     bool done = true;
 
+    guard_begin(idl);
     ctl_context_init(&ctx, NULL, idl, txn, symtab, NULL);
     for (struct ctl_command *c = commands; c < &commands[n] && done; c++) {
-        ctl_context_init_command(&ctx, c, c == &commands[n - 1]);
+        /* None counts as the last one, whose "add" and "set" would be left to
+         * the server and hidden from the checks below. */
+        ctl_context_init_command(&ctx, c, false);
         if (c->syntax->run) {
             c->syntax->run(&ctx);
         }
@@ -199,6 +204,7 @@ run_commands(struct ctl_command *commands, size_t n, struct ovsdb_idl *idl,
         if (ctx.error) {
             ctl_fatal("%s", ctx.error);
         }
+        guard_end(idl, commands, n);
     }
     if (done && pvctl_options.wait_hosts) {
         const struct pvrec_global *global = pvctl_global(&ctx);

@@ -114,7 +114,8 @@ check_agent(const char *dir)
     free(path);
 }
 
-/* Adds the port directory 'dir' to '*listp', colon-separated. */
+/* Adds the port directory 'dir' to '*listp', colon-separated.  A colon in
+ * 'dir' gets a backslash. */
 static void
 add_port(char **listp, const char *dir)
 {
@@ -125,11 +126,15 @@ add_port(char **listp, const char *dir)
         }
         fatal(EXIT_OURS, "%s: %s", dir, strerror(errno));
     }
-    if (strchr(absolute, ':')) {
-        fatal(EXIT_OURS, "%s: a colon cannot stand in a port's directory",
-              absolute);
-    }
     check_agent(absolute);
+    for (char *p = strchr(absolute, ':'); p; p = strchr(p + 2, ':')) {
+        size_t n = p - absolute;
+        char *escaped = xasprintf("%.*s\\%s", (int) n, absolute, p);
+
+        free(absolute);
+        absolute = escaped;
+        p = absolute + n;
+    }
     char *list = *listp ? xasprintf("%s:%s", *listp, absolute)
         : xasprintf("%s", absolute);
     free(*listp);

@@ -21,6 +21,8 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/port-options.h \
 	vswitchd-plugin/common/setting.c \
 	vswitchd-plugin/common/setting.h \
+	vswitchd-plugin/common/state-file.c \
+	vswitchd-plugin/common/state-file.h \
 	vswitchd-plugin/common/uplink-options.c \
 	vswitchd-plugin/common/uplink-options.h \
 	vswitchd-plugin/common/value.c \
@@ -55,6 +57,10 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/cluster-rows.h \
 	vswitchd-plugin/agent/cluster.c \
 	vswitchd-plugin/agent/cluster.h \
+	vswitchd-plugin/agent/cluster/last-policy.c \
+	vswitchd-plugin/agent/cluster/last-policy.h \
+	vswitchd-plugin/agent/cluster/policy-rules.c \
+	vswitchd-plugin/agent/cluster/policy-rules.h \
 	vswitchd-plugin/agent/cm.c \
 	vswitchd-plugin/agent/cm-json.c \
 	vswitchd-plugin/agent/cm-json.h \
@@ -63,6 +69,12 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/commands.h \
 	vswitchd-plugin/agent/config/tls-versions.c \
 	vswitchd-plugin/agent/config/tls-versions.h \
+	vswitchd-plugin/agent/config/audit.c \
+	vswitchd-plugin/agent/config/audit.h \
+	vswitchd-plugin/agent/config/complaints.c \
+	vswitchd-plugin/agent/config/complaints.h \
+	vswitchd-plugin/agent/config/last-good.c \
+	vswitchd-plugin/agent/config/last-good.h \
 	vswitchd-plugin/agent/config/vm-user.c \
 	vswitchd-plugin/agent/config/vm-user.h \
 	vswitchd-plugin/agent/connect-msg.c \

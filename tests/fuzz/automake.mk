@@ -11,6 +11,7 @@ FUZZERS = \
 	tests/fuzz/fuzz-peer \
 	tests/fuzz/fuzz-port-options \
 	tests/fuzz/fuzz-session \
+	tests/fuzz/fuzz-state-file \
 	tests/fuzz/fuzz-ticket \
 	tests/fuzz/fuzz-vfio-user \
 	tests/fuzz/fuzz-vm-cm \
@@ -75,6 +76,12 @@ tests_fuzz_fuzz_session_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_session_LDADD = $(FUZZ_AGENT_LIBS)
 tests_fuzz_fuzz_session_SOURCES = tests/fuzz/forms.h tests/fuzz/fuzz.h \
 	tests/fuzz/fuzz-session.c
+
+tests_fuzz_fuzz_state_file_CPPFLAGS = $(FUZZ_AGENT_INCLUDES)
+tests_fuzz_fuzz_state_file_LDFLAGS = $(FUZZER_LINK)
+tests_fuzz_fuzz_state_file_LDADD = $(FUZZ_AGENT_LIBS)
+tests_fuzz_fuzz_state_file_SOURCES = tests/fuzz/fuzz.h \
+	tests/fuzz/fuzz-state-file.c
 
 tests_fuzz_fuzz_ticket_CPPFLAGS = $(FUZZ_AGENT_INCLUDES)
 tests_fuzz_fuzz_ticket_LDFLAGS = $(FUZZER_LINK)

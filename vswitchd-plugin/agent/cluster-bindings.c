@@ -55,6 +55,9 @@ fill_options(const struct port *port, struct smap *options)
         smap_add(options, "allowed-peers", peers);
         free(peers);
     }
+    if (policy->is_protected) {
+        smap_add(options, "protected", "true");
+    }
     if (port->options.hca_trusted) {
         smap_add(options, "hca", "trusted");
     }

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "agent/cluster-rows.h"
+#include "agent/cluster/last-policy.h"
 #include "agent/dead-hosts.h"
 #include "agent/host-claim.h"
 #include "agent/host-config.h"
@@ -295,7 +296,8 @@ cluster_run(const struct host_config *hc)
         finish_txn();
     }
 
-    bool changed = read_again || seqno != ovsdb_idl_get_seqno(idl);
+    bool changed = (read_again || seqno != ovsdb_idl_get_seqno(idl)
+                    || last_policy_is_stale());
     if (changed) {
         read_again = false;
         seqno = ovsdb_idl_get_seqno(idl);

@@ -353,7 +353,9 @@ route(const struct port *port, const struct port_msg_cm *msg,
     path_decide(registry_get_view(), &port->path, msg->peer_gid, PORT_QP_RC,
                 &d);
     bool waits = d.dst && d.answer == PORT_ANSWER_WAITING;  /* For a host. */
-    if (d.native) {
+    if (d.held_path && !memcmp(msg->peer, nobody, sizeof nobody)) {
+        return unless_new(ENETDOWN);    /* A request for a new connection. */
+    } else if (d.native) {
         return EOPNOTSUPP;
     } else if ((d.path == PORT_PATH_NONE && !waits) || !d.dst) {
         return d.error ? d.error : unless_new(EHOSTUNREACH);

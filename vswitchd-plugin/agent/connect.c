@@ -287,6 +287,9 @@ connect_evaluate(struct wish *w, bool asked)
     path_decide_qp(registry_get_view(), &port->path, w->peer_gid, w->qp_type,
                    wish_why_no_hca(w), &d);
     w->rule = d.rule;
+    if (w->claimed) {
+        path_decision_keep(&d);
+    }
     bool far = d.dst && d.dst->host && !d.dst->host->local;
     if (!far) {
         wish_set_far(w, NULL, NULL);

@@ -5,12 +5,13 @@
 
 #include "agent/host-config.h"
 
-#include <arpa/inet.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "common/value.h"
+#include "openvswitch/dynamic-string.h"
 #include "smap.h"
 #include "util.h"
 #include "vswitch-idl.h"
@@ -27,37 +28,83 @@ get_hostname(void)
     return xstrdup(name);
 }
 
+/* Unless 'must', which it takes over, is NULL, adds to the problems that the
+ * value of 'key' is wrong, with the 'result'.  Returns true if it is right. */
+static bool
+check(struct host_config *hc, const struct smap *ids, const char *key,
+      char *must, const char *result)
+{
+    char *old = hc->problem;
+
+    if (!must) {
+        return true;
+    }
+    hc->problem = xasprintf("%s%sexternal_ids:%s %s, not \"%s\": %s",
+                            old ? old : "", old ? ".  " : "", key, must,
+                            smap_get_def(ids, key, ""), result);
+    free(old);
+    free(must);
+    return false;
+}
+
 static void
 parse_encap(struct host_config *hc, const struct smap *ids)
 {
     const char *ip = smap_get(ids, "pvrdma-encap-ip");
-    int port = smap_get_int(ids, "pvrdma-encap-port", HOST_CONFIG_DATA_PORT);
+    const char *port = smap_get(ids, "pvrdma-encap-port");
 
-    if (port < 1 || port > 65534) {
-        hc->problem = xasprintf("external_ids:pvrdma-encap-port must be from "
-                                "1 to 65534, not %d; using %d", port,
-                                HOST_CONFIG_DATA_PORT);
-        port = HOST_CONFIG_DATA_PORT;
+    hc->encap_port = HOST_CONFIG_DATA_PORT;
+    if (port) {
+        check(hc, ids, "pvrdma-encap-port",
+              value_parse_tcp_port(port, UINT16_MAX - 1, &hc->encap_port),
+              "using " OVS_STRINGIZE(HOST_CONFIG_DATA_PORT));
     }
-    hc->encap_port = port;
-    if (!ip) {
-        return;
-    }
+    if (ip && check(hc, ids, "pvrdma-encap-ip",
+                    value_parse_ip(ip, &hc->encap_ip),
+                    "other hosts cannot reach this one")) {
+        char clean[INET6_ADDRSTRLEN];
 
-    struct in_addr ip4;
-    if (inet_pton(AF_INET, ip, &ip4) == 1) {
-        memset(&hc->encap_ip, 0, 10);
-        memset(&hc->encap_ip.s6_addr[10], 0xff, 2);
-        memcpy(&hc->encap_ip.s6_addr[12], &ip4, 4);
-    } else if (inet_pton(AF_INET6, ip, &hc->encap_ip) != 1) {
-        free(hc->problem);
-        hc->problem = xasprintf("external_ids:pvrdma-encap-ip must be an IPv4 "
-                                "or IPv6 address, not \"%s\": other hosts "
-                                "cannot reach this one", ip);
-        return;
+        value_format_ip(&hc->encap_ip, clean);
+        hc->has_encap = true;
+        hc->encap_ip_string = xstrdup(clean);
     }
-    hc->has_encap = true;
-    hc->encap_ip_string = xstrdup(ip);
+}
+
+/* Takes the list of remotes without blanks around them, and with their methods
+ * in lower case.  An empty list is the same as none. */
+static void
+parse_remote(struct host_config *hc, const struct smap *ids,
+             const char *default_remote)
+{
+    static const char *const methods[] = { "tcp:", "ssl:", "unix:", "cid:",
+                                           "ptcp:", "pssl:", "punix:" };
+    char *copy = xstrdup(smap_get_def(ids, "pvrdma-remote", ""));
+    struct ds clean = DS_EMPTY_INITIALIZER;
+    bool all_known = true;
+    char *save = NULL;
+
+    for (char *s = strtok_r(copy, VALUE_SEPARATORS, &save); s;
+         s = strtok_r(NULL, VALUE_SEPARATORS, &save)) {
+        bool known = false;
+
+        for (size_t i = 0; i < ARRAY_SIZE(methods); i++) {
+            if (!strncasecmp(s, methods[i], strlen(methods[i]))) {
+                memcpy(s, methods[i], strlen(methods[i]));
+                known = true;
+            }
+        }
+        all_known = all_known && known;
+        ds_put_format(&clean, "%s%s", clean.length ? "," : "", s);
+    }
+    free(copy);
+    if (!all_known) {
+        check(hc, ids, "pvrdma-remote",
+              xstrdup("must list remotes such as ssl:10.0.0.1:6647"),
+              "one without its method cannot be reached");
+    }
+    hc->has_remote = clean.length;
+    hc->remote = clean.length ? ds_steal_cstr(&clean)
+                              : xstrdup(default_remote);
 }
 
 /* Sees to it that the name is not too long for tickets (agent/ticket.h): after
@@ -97,8 +144,10 @@ host_config_init(struct host_config *hc,
     *hc = (struct host_config) { .problem = NULL };
     hc->hostname = hostname ? xstrdup(hostname) : get_hostname();
     hc->name = xstrdup(name && name[0] ? name : hc->hostname);
-    hc->remote = xstrdup(smap_get_def(ids, "pvrdma-remote", default_remote));
-    hc->monitor_all = smap_get_bool(ids, "pvrdma-monitor-all", false);
+    parse_remote(hc, ids, default_remote);
+    check(hc, ids, "pvrdma-monitor-all",
+          value_parse_bool(smap_get_def(ids, "pvrdma-monitor-all", "false"),
+                           &hc->monitor_all), "using false");
     parse_encap(hc, ids);
     limit_name(hc);
     if (ssl && ssl->private_key[0] && ssl->certificate[0]
@@ -135,6 +184,7 @@ host_config_equal(const struct host_config *a, const struct host_config *b)
            && nullable_string_is_equal(a->private_key, b->private_key)
            && nullable_string_is_equal(a->certificate, b->certificate)
            && nullable_string_is_equal(a->ca_cert, b->ca_cert)
+           && a->has_remote == b->has_remote
            && a->encap_port == b->encap_port
            && a->monitor_all == b->monitor_all;
 }

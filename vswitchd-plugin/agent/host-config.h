@@ -38,6 +38,7 @@ struct host_config {
     char *name;                 /* Never NULL once filled. */
     char *hostname;
     char *remote;
+    bool has_remote;            /* Is 'remote' given, not the default? */
     bool has_encap;
     struct in6_addr encap_ip;   /* IPv4 as ::ffff:a.b.c.d. */
     char *encap_ip_string;      /* As configured; NULL: none. */

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/claims.h"
 #include "agent/policy.h"
+#include "common/setting.h"
 #include "openvswitch/shash.h"
 #include "openvswitch/vlog.h"
 #include "ovsdb/pvrdma-idl.h"
@@ -78,62 +78,97 @@ is_operators(const char *created_by, const char *table, const char *name,
     return !created_by[0];
 }
 
+/* Returns the port that 'key', "SWITCH\tPORT", names; makes one without
+ * restrictions if there is none.  'with_gids': the caller may restrict its
+ * GIDs. */
+struct logical_port *
+logical_port_ensure(const char *key, bool with_gids)
+{
+    struct logical_port *lp = shash_find_data(&logical_ports, key);
+
+    if (!lp) {
+        lp = xzalloc(sizeof *lp);
+        sset_init(&lp->allowed_gids);
+        sset_init(&lp->allowed_peers);
+        lp->vlan = -1;
+        shash_add(&logical_ports, key, lp);
+    }
+    gids_are_restricted |= with_gids;
+    return lp;
+}
+
+/* Returns all "struct logical_port"s, by "SWITCH\tPORT". */
+const struct shash *
+logical_ports_get_all(void)
+{
+    return &logical_ports;
+}
+
+/* Adds the 'n' 'items' to 'list' in their clean form.  A wrong item stays as
+ * it is: it matches nothing, and keeps the list from being empty. */
+static void
+add_items(struct sset *list, char *const items[], size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        char *clean = NULL;
+
+        free(setting_parse_peer(items[i], &clean));
+        sset_add(list, clean ? clean : items[i]);
+        free(clean);
+    }
+    if (sset_count(list) > 1) {
+        sset_find_and_delete(list, SETTING_EVERYBODY);
+    }
+}
+
 static void
 add_row(const struct pvrec_port *row)
 {
-    struct logical_port *lp = xzalloc(sizeof *lp);
     char *key = port_key(row->switch_, row->name);
+    struct logical_port *lp = logical_port_ensure(key, false);
 
-    shash_add(&logical_ports, key, lp);
     free(key);
-    sset_init(&lp->allowed_gids);
-    sset_init(&lp->allowed_peers);
     lp->namespace_id = row->namespace_;
-    lp->vlan = -1;
     if (!is_operators(row->created_by, "Port", row->name,
                       row->n_vlan || row->requested_host
                       || row->n_allowed_gids || row->n_allowed_peers)) {
         return;
     }
     lp->vlan = row->n_vlan ? *row->vlan : -1;
+    free(lp->requested_host);
     lp->requested_host = nullable_xstrdup(row->requested_host);
-    for (size_t i = 0; i < row->n_allowed_gids; i++) {
-        char gid[CLAIMS_GID_SIZE];
-
-        sset_add(&lp->allowed_gids,
-                 claims_format_gid(row->allowed_gids[i], gid));
-        gids_are_restricted = true;
-    }
-    for (size_t i = 0; i < row->n_allowed_peers; i++) {
-        char peer[CLAIMS_GID_SIZE];
-
-        sset_add(&lp->allowed_peers,
-                 claims_format_gid(row->allowed_peers[i], peer));
-    }
+    add_items(&lp->allowed_gids, row->allowed_gids, row->n_allowed_gids);
+    add_items(&lp->allowed_peers, row->allowed_peers, row->n_allowed_peers);
+    gids_are_restricted |= row->n_allowed_gids > 0;
 }
 
+/* Demands 'path' of all pairs of 'bridge', which has no such demand yet. */
+void
+switch_pin_add(const char *bridge, enum port_path path)
+{
+    struct switch_pin *pin = xmalloc(sizeof *pin);
+
+    pin->path = path;
+    pin->by = xasprintf("Switch %s", bridge);
+    shash_add(&pins, bridge, pin);
+}
+
+/* Returns all "struct switch_pin"s, by switch. */
+const struct shash *
+switch_pins_get_all(void)
+{
+    return &pins;
+}
+
+/* agent/config/audit.c complains of a wrong value. */
 static void
 add_pin(const struct pvrec_switch *row)
 {
     const char *value = smap_get(&row->options, "pvrdma-path");
 
-    if (!is_operators(row->created_by, "Switch", row->name, value)) {
-        return;
-    }
-    enum port_path path = value ? policy_path_from_string(value)
-                                : PORT_PATH_NONE;
-
-    if (path) {
-        struct switch_pin *pin = xmalloc(sizeof *pin);
-
-        pin->path = path;
-        pin->by = xasprintf("Switch %s", row->name);
-        shash_add(&pins, row->name, pin);
-    } else if (value) {
-        VLOG_WARN_RL(&rl, "options:pvrdma-path of Switch %s must be memcpy, "
-                     "hca or tcp, not \"%s\" (pvrdma-ctl remove Switch %s "
-                     "options pvrdma-path lets the rules choose)", row->name,
-                     value, row->name);
+    if (is_operators(row->created_by, "Switch", row->name, value) && value
+        && policy_path_from_string(value)) {
+        switch_pin_add(row->name, policy_path_from_string(value));
     }
 }
 
@@ -165,8 +200,9 @@ logical_ports_update(struct ovsdb_idl *idl)
 const struct sset *
 logical_port_get_peers(const struct logical_port *lp)
 {
-    return lp && !sset_is_empty(&lp->allowed_peers) ? &lp->allowed_peers
-                                                    : NULL;
+    return (lp && !sset_is_empty(&lp->allowed_peers)
+            && !sset_contains(&lp->allowed_peers, SETTING_EVERYBODY)
+            ? &lp->allowed_peers : NULL);
 }
 
 /* Is there any port that may have certain GIDs only? */

@@ -16,7 +16,8 @@
  * which bindings count; agent/registry.c holds this host's own ports against
  * it.
  *
- * Life cycle: as agent/remote-ports.h's. */
+ * Life cycle: agent/cluster/last-policy.c decides when it is read anew, and
+ * restores it after a restart. */
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -26,9 +27,10 @@
 #include "wire/port-msg.h"
 
 struct ovsdb_idl;
+struct shash;
 
 struct logical_port {
-    uint64_t namespace_id;
+    uint64_t namespace_id;      /* 0: not known. */
     int vlan;                   /* -1: any. */
     struct sset allowed_gids;   /* In their one form.  Empty: any. */
     struct sset allowed_peers;  /* Empty: all. */
@@ -43,6 +45,11 @@ struct switch_pin {
 
 void logical_ports_update(struct ovsdb_idl *);
 void logical_ports_clear(void);
+
+struct logical_port *logical_port_ensure(const char *key, bool with_gids);
+void switch_pin_add(const char *bridge, enum port_path);
+const struct shash *logical_ports_get_all(void);
+const struct shash *switch_pins_get_all(void);
 
 const struct logical_port *logical_port_lookup(const char *bridge,
                                                const char *port);

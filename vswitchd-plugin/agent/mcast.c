@@ -155,7 +155,9 @@ find_way(const struct session *s, const struct port *port,
     }
     if (ways[i].port != port) {
         path_decide_ports(&s->port->path, &port->path, PORT_QP_UD, &d);
-        ways[i] = (struct way) { .port = port, .path = d.path };
+        /* While new connections are held, only existing channels serve. */
+        ways[i] = (struct way) { .port = port, .full = d.held_path != 0,
+                                 .path = d.held_path ? d.held_path : d.path };
     }
     return &ways[i];
 }

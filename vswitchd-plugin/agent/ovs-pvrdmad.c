@@ -20,6 +20,7 @@
 
 #include "agent/channel.h"
 #include "agent/cluster.h"
+#include "agent/cluster/last-policy.h"
 #include "agent/commands.h"
 #include "agent/config/tls-versions.h"
 #include "agent/config/vm-user.h"
@@ -317,9 +318,7 @@ configure_host(const struct ovs_view *view, struct host_config *hc)
         host_config_uninit(&new);
         return;
     }
-    if (new.problem) {
-        VLOG_WARN("%s", new.problem);
-    }
+    last_policy_configure(new.has_remote);
     read_keys(&new, true);
     registry_set_host_name(new.name);
     host_config_uninit(hc);
@@ -345,6 +344,7 @@ run_once(struct ovs_view *view, struct host_config *hc)
     }
     read_keys(hc, false);
     vm_user_run();
+    last_policy_run();
     bool changed = uplinks_run();
     if ((hc->name && cluster_run(hc)) || changed) {
         registry_refresh();
@@ -372,6 +372,7 @@ wait_once(const struct agent_exit *exit, struct ovs_view *view,
     session_wait();
     companion_wait();
     vm_user_wait();
+    last_policy_wait();
     top_wait();
     events_wait();
     unixctl_server_wait(unixctl);
@@ -411,6 +412,7 @@ main(int argc, char *argv[])
     if (problem) {
         VLOG_FATAL("%s", problem);
     }
+    last_policy_init();
     uplinks_init();
     far_init();
     struct ovs_view *view = ovs_view_create(remote);
@@ -441,6 +443,7 @@ main(int argc, char *argv[])
     uplinks_destroy();
     far_destroy();
     cluster_destroy();
+    last_policy_destroy();
     host_config_uninit(&host_config);
     ovs_view_destroy(view);
     unixctl_server_destroy(unixctl);

@@ -8,7 +8,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/config/audit.h"
+#include "agent/config/complaints.h"
+#include "agent/config/last-good.h"
 #include "agent/uplinks.h"
+#include "common/value.h"
 #include "ovsdb-idl.h"
 #include "packets.h"
 #include "util.h"
@@ -38,6 +42,7 @@ add_columns(struct ovsdb_idl *idl)
         &ovsrec_port_col_tag,
         &ovsrec_port_col_trunks,
         &ovsrec_port_col_vlan_mode,
+        &ovsrec_port_col_protected_,
         &ovsrec_interface_col_name,
         &ovsrec_interface_col_type,
         &ovsrec_interface_col_options,
@@ -57,6 +62,7 @@ add_columns(struct ovsdb_idl *idl)
     for (size_t i = 0; i < ARRAY_SIZE(columns); i++) {
         ovsdb_idl_add_column(idl, columns[i]);
     }
+    audit_add_columns(idl);
 }
 
 /* Creates a view of the database that listens on 'remote'. */
@@ -76,10 +82,26 @@ void
 ovs_view_destroy(struct ovs_view *view)
 {
     if (view) {
+        last_good_clear();
         ovsdb_idl_destroy(view->idl);
         free(view->remote);
         free(view);
     }
+}
+
+/* Decides which settings are in force, and complains of the others. */
+static void
+review(const struct ovs_view *view)
+{
+    struct host_config hc;
+
+    complaints_begin(COMPLAINTS_LOCAL);
+    ovs_view_get_host(view, &hc);
+    complaints_add(NULL, NULL, nullable_xstrdup(hc.problem));
+    host_config_uninit(&hc);
+    last_good_update(view->idl);
+    audit_local(view->idl);
+    complaints_end();
 }
 
 /* Takes in what the server sent.  Returns true if the view is complete and
@@ -94,6 +116,7 @@ ovs_view_run(struct ovs_view *view)
         return false;
     }
     view->seqno = seqno;
+    review(view);
     return true;
 }
 
@@ -141,8 +164,11 @@ follow_companion(const struct ovsrec_bridge *br, const char *name,
 
             const char *mac = smap_get(&iface->external_ids, "attached-mac");
             mac = mac ? mac : iface->mac_in_use;
-            config->has_companion_mac
-                = mac && eth_addr_from_string(mac, &config->companion_mac);
+            char *must = value_parse_mac(mac ? mac : "",
+                                         &config->companion_mac);
+            config->has_companion_mac = !must;
+            free(must);
+            config->policy.is_protected |= port->protected_;
             config->awaits_companion_mac = !mac;
             if (port->n_tag) {
                 config->vlan = port->tag[0];
@@ -166,17 +192,27 @@ port_config_create(const struct ovsrec_bridge *br,
                    const struct ovsrec_interface *iface)
 {
     struct port_config *config = xzalloc(sizeof *config);
-    const char *companion = smap_get(&iface->options, "companion");
+    const struct last_good *good = last_good_lookup(iface->name);
 
     config->name = xstrdup(iface->name);
     config->bridge = xstrdup(br->name);
-    smap_clone(&config->options, &iface->options);
-    if (companion && strcmp(companion, iface->name)) {
-        follow_companion(br, companion, config);
-    }
+    smap_clone(&config->options, good ? &good->options : &iface->options);
+    config->options_error = good ? nullable_xstrdup(good->error) : NULL;
+
     char *policy_problem = policy_init(&config->policy, iface->name,
                                        &iface->other_config, br->name,
                                        &br->other_config);
+    if (good && good->peers) {
+        policy_set_peers(&config->policy, good->peers);
+    }
+    config->policy.is_protected = port->protected_;
+
+    char *companion = value_trim(smap_get_def(&config->options, "companion",
+                                              ""));
+    if (companion[0] && strcmp(companion, iface->name)) {
+        follow_companion(br, companion, config);
+    }
+    free(companion);
     if (policy_problem) {
         set_problem(config, policy_problem);
     }
@@ -234,11 +270,13 @@ make_uplink_config(const struct ovsrec_bridge *br,
                    const struct ovsrec_interface *iface)
 {
     struct uplink_config *config = xzalloc(sizeof *config);
+    const struct last_good *good = last_good_lookup(iface->name);
 
     config->name = xstrdup(iface->name);
     config->bridge = xstrdup(br->name);
     config->options = xmalloc(sizeof *config->options);
-    smap_clone(config->options, &iface->options);
+    smap_clone(config->options, good ? &good->options : &iface->options);
+    config->options_error = good ? good->error : NULL;
     if (port->n_interfaces > 1) {
         config->problem = xasprintf("an uplink cannot be in a bond: give it "
                                     "a port of its own, not %s", port->name);
@@ -302,6 +340,7 @@ port_configs_clear(struct shash *configs)
         free(config->name);
         free(config->bridge);
         free(config->problem);
+        free(config->options_error);
         smap_destroy(&config->options);
         policy_uninit(&config->policy);
         free(config);

@@ -34,7 +34,8 @@ struct port_config {
     bool has_companion_mac;
     bool awaits_companion_mac;  /* ovs-vswitchd has not written it yet. */
     struct eth_addr companion_mac;
-    struct smap options;        /* As they stand, not validated. */
+    struct smap options;        /* In force; wrong if none ever were. */
+    char *options_error;        /* Why they are not the latest, or NULL. */
     struct policy policy;
 };
 

@@ -243,6 +243,14 @@ rule_peer_allowed(struct path_query *q, struct path_decision *d)
 {
     const struct path_port *src = q->src, *dst = q->dst;
 
+    if (dst && dst != src && src->is_protected && dst->is_protected) {
+        d->dst = NULL;
+        return refuse(q, d, PORT_ANSWER_REFUSED,
+                      "policy does not allow this peer",
+                      "%s and %s are both protected ports (ovs-vsctl set "
+                      "Port %s protected=false)", src->name, dst->name,
+                      src->name);
+    }
     if (dst ? refuse_peer(q, d, src, dst->name, dst->gids, dst->n_gids)
               || refuse_peer(q, d, dst, src->name, src->gids, src->n_gids)
         : refuse_peer(q, d, src, NULL, (const uint8_t (*)[16]) q->gid, 1)) {
@@ -537,4 +545,4 @@ const struct path_rule path_rules[] = {
 };
 
 const size_t n_path_rules = ARRAY_SIZE(path_rules);
-BUILD_ASSERT_DECL(ARRAY_SIZE(path_rules) <= PATH_MAX_STEPS);
+BUILD_ASSERT_DECL(ARRAY_SIZE(path_rules) < PATH_MAX_STEPS);

@@ -130,6 +130,39 @@ path_uplink_find_gid(const struct path_uplink *uplink,
     return NULL;
 }
 
+/* Holds back the path that the rules chose in '*d'.  Fills 'step' unless it is
+ * NULL. */
+static void
+hold_back(const char *reason, struct path_decision *d, struct path_step *step)
+{
+    d->held_path = d->path;
+    d->path = PORT_PATH_NONE;
+    d->answer = PORT_ANSWER_WAITING;
+    d->rule = "no policy";
+    ovs_strlcpy(d->reason, reason, sizeof d->reason);
+    ovs_strlcpy(d->guest_reason, "the host has no policy from its cluster yet",
+                sizeof d->guest_reason);
+    if (step) {
+        *step = (struct path_step) {
+            .rule = d->rule, .question = "is the cluster's policy known?",
+            .decided = true,
+        };
+        ovs_strlcpy(step->found, reason, sizeof step->found);
+    }
+}
+
+/* Makes '*d' the decision for a connection that exists, which a hold on new
+ * ones does not concern. */
+void
+path_decision_keep(struct path_decision *d)
+{
+    if (d->held_path) {
+        d->path = d->held_path;
+        d->held_path = PORT_PATH_NONE;
+        d->answer = 0;
+    }
+}
+
 /* Asks the rules.  Fills 'steps', unless that is NULL, and returns their
  * number. */
 static size_t
@@ -152,6 +185,13 @@ ask_rules(struct path_query *q, struct path_decision *d,
                                             .question = rule->question };
         }
         if (rule->decide(q, d)) {
+            const char *hold = (q->src->hold ? q->src->hold
+                                : q->dst ? q->dst->hold : NULL);
+
+            if (hold && d->path != PORT_PATH_NONE) {
+                hold_back(hold, d, steps ? &steps[i + 1] : NULL);
+                return i + 2;
+            }
             d->rule = rule->name;
             if (q->step) {
                 q->step->decided = true;

@@ -82,6 +82,8 @@ struct path_port {
                                          * everybody. */
     const struct sset *cluster_peers;   /* The same by the cluster's word,
                                          * which no host's replaces. */
+    bool is_protected;          /* Does not reach other protected ports. */
+    const char *hold;           /* Why it makes no new connection, or NULL. */
 };
 
 /* An RDMA endpoint that is no port of ours. */
@@ -104,6 +106,8 @@ struct path_decision {
     const struct path_port *dst;    /* Destination, or NULL. */
     const struct path_native *native;   /* Instead of 'dst', or NULL. */
     int error;                  /* With REFUSED: errno for it, or 0. */
+    enum port_path held_path;   /* With WAITING: the path of connections that
+                                 * exist, if only new ones are held back. */
     bool pinned;                /* Policy demands it. */
     const char *rule;           /* Name of the rule that decided. */
     char reason[256];           /* A sentence for the operator, with remedy. */
@@ -138,6 +142,7 @@ void path_decide_qp(const struct path_view *, const struct path_port *src,
 void path_decide_ports(const struct path_port *src,
                        const struct path_port *dst, enum port_qp_type,
                        struct path_decision *);
+void path_decision_keep(struct path_decision *);
 size_t path_trace(const struct path_view *, const struct path_port *src,
                   const uint8_t dst_gid[16], enum port_qp_type,
                   struct path_decision *,

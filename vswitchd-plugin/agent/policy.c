@@ -5,10 +5,11 @@
 
 #include "agent/policy.h"
 
-#include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/setting.h"
+#include "common/value.h"
 #include "smap.h"
 #include "util.h"
 
@@ -20,7 +21,7 @@ policy_path_from_string(const char *s)
                                             PORT_PATH_TCP };
 
     for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
-        if (!strcmp(s, port_path_name(paths[i]))) {
+        if (value_is_word(s, port_path_name(paths[i]))) {
             return paths[i];
         }
     }
@@ -42,34 +43,16 @@ parse_pin(struct policy *policy, const char *table, const char *record,
                      table, record, value, table, record);
 }
 
-/* Adds a peer: a GID or IPv4 address in its one form, or a port's name. */
-static void
-add_peer(struct policy *policy, const char *word)
+/* Makes 'value' the allowed peers.  A wrong item admits nobody;
+ * agent/config/audit.c complains of it. */
+void
+policy_set_peers(struct policy *policy, const char *value)
 {
-    char gid_string[INET6_ADDRSTRLEN];
-    uint8_t gid[16] = { [10] = 0xff, [11] = 0xff };
+    bool everybody;
 
-    if (inet_pton(AF_INET6, word, gid) == 1
-        || inet_pton(AF_INET, word, &gid[12]) == 1) {
-        inet_ntop(AF_INET6, gid, gid_string, sizeof gid_string);
-        sset_add(&policy->allowed_peers, gid_string);
-    } else {
-        sset_add(&policy->allowed_peers, word);
-    }
-}
-
-static void
-parse_peers(struct policy *policy, const char *value)
-{
-    char *copy = xstrdup(value);
-    char *save = NULL;
-
-    policy->restricted = true;
-    for (char *word = strtok_r(copy, ", \t", &save); word;
-         word = strtok_r(NULL, ", \t", &save)) {
-        add_peer(policy, word);
-    }
-    free(copy);
+    sset_clear(&policy->allowed_peers);
+    free(setting_parse_peers(value, &policy->allowed_peers, &everybody));
+    policy->restricted = !everybody;
 }
 
 /* Fills '*policy' from the other_config columns of an Interface and of its
@@ -88,10 +71,10 @@ policy_init(struct policy *policy, const char *interface,
     *policy = (struct policy) { .pin = PORT_PATH_NONE };
     sset_init(&policy->allowed_peers);
     if (peers) {
-        parse_peers(policy, peers);
+        policy_set_peers(policy, peers);
     }
-    policy->native_any = native && !strcmp(native, "any");
-    if (native && strcmp(native, "any") && strcmp(native, "listed")) {
+    policy->native_any = native && value_is_word(native, "any");
+    if (native && !policy->native_any && !value_is_word(native, "listed")) {
         return xasprintf("other_config:pvrdma-native of Bridge %s must be any "
                          "or listed, not \"%s\" (ovs-vsctl remove Bridge %s "
                          "other_config pvrdma-native admits those that "

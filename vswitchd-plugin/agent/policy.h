@@ -11,7 +11,8 @@
  * Bridge:
  *
  *     pvrdma-path=memcpy|hca|tcp      only this path
- *     pvrdma-allowed-peers=vm2,fe80::2    only these ports and GIDs; empty:
+ *     pvrdma-allowed-peers=vm2,fe80::2    only these ports and GIDs, or
+ *                                         "nobody", or "everybody"; empty:
  *                                         nobody (Interface only)
  *
  * Place: agent/ovs-view.c reads it, agent/port.c keeps it, agent/path-rules.c
@@ -31,6 +32,7 @@ struct policy {
     char *pinned_by;            /* "Interface vm1" or "Bridge dvs0". */
     bool native_any;            /* Is every GID that is no port's that of a
                                  * native endpoint?  (Bridge only.) */
+    bool is_protected;          /* Port:protected, or its companion's. */
     bool restricted;            /* Does 'allowed_peers' count? */
     struct sset allowed_peers;  /* Names, and GIDs as inet_ntop() has them. */
 };
@@ -39,6 +41,7 @@ enum port_path policy_path_from_string(const char *);
 char *policy_init(struct policy *, const char *interface,
                   const struct smap *interface_config, const char *bridge,
                   const struct smap *bridge_config);
+void policy_set_peers(struct policy *, const char *);
 void policy_uninit(struct policy *);
 void policy_clone(struct policy *, const struct policy *);
 

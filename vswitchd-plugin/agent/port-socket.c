@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 #include "agent/config/vm-user.h"
+#include "common/value.h"
 #include "openvswitch/vlog.h"
 #include "sset.h"
 #include "util.h"
@@ -67,7 +68,22 @@ port_socket_init(const char *rundir, char **dirp)
     return make_dir(base_dir);
 }
 
-/* Resolves "user[:group]".  Returns NULL or a malloc()ed sentence. */
+/* Is 's' a numeric user or group?  Then stores it. */
+static bool
+parse_id(const char *s, id_t *idp)
+{
+    uint64_t n = 0;
+    char *must = value_parse_number(s, 0, UINT32_MAX - 1, &n);
+    bool valid = !must;
+
+    free(must);
+    *idp = n;
+    return valid;
+}
+
+/* Resolves "user[:group]".  Without a group the socket has this daemon's, as
+ * it does without an owner: the user's own group is not admitted.  Returns
+ * NULL or a malloc()ed sentence. */
 static char *
 resolve_owner(const char *owner, uid_t *uid, gid_t *gid)
 {
@@ -81,14 +97,11 @@ resolve_owner(const char *owner, uid_t *uid, gid_t *gid)
         *group++ = '\0';
     }
     *uid = -1;
-    *gid = -1;
+    *gid = getegid();
     pw = getpwnam(user);
     if (pw) {
         *uid = pw->pw_uid;
-        *gid = pw->pw_gid;
-    } else if (user[strspn(user, "0123456789")] == '\0') {
-        *uid = strtoul(user, NULL, 10);
-    } else {
+    } else if (!parse_id(user, uid)) {
         error = xasprintf("options:socket-owner: this host has no user %s",
                           user);
     }
@@ -96,9 +109,7 @@ resolve_owner(const char *owner, uid_t *uid, gid_t *gid)
         gr = getgrnam(group);
         if (gr) {
             *gid = gr->gr_gid;
-        } else if (group[strspn(group, "0123456789")] == '\0') {
-            *gid = strtoul(group, NULL, 10);
-        } else {
+        } else if (!parse_id(group, gid)) {
             error = xasprintf("options:socket-owner: this host has no group "
                               "%s", group);
         }

@@ -11,6 +11,8 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
+#include "agent/cluster/last-policy.h"
+#include "agent/config/complaints.h"
 #include "agent/config/vm-user.h"
 #include "agent/ovs-view.h"
 #include "agent/port-memory.h"
@@ -20,6 +22,7 @@
 #include "agent/port/vm-session.h"
 #include "agent/session.h"
 #include "openvswitch/dynamic-string.h"
+#include "openvswitch/json.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
 #include "timeval.h"
@@ -119,14 +122,16 @@ port_destroy(struct port *port, bool remove_socket)
 }
 
 static char *
-options_to_key(const struct smap *options)
+options_to_key(const struct port_config *config)
 {
+    const struct smap *options = &config->options;
     const struct smap_node **nodes = smap_sort(options);
     struct ds ds = DS_EMPTY_INITIALIZER;
 
     for (size_t i = 0; i < smap_count(options); i++) {
         ds_put_format(&ds, "%s=%s\n", nodes[i]->key, nodes[i]->value);
     }
+    ds_put_cstr(&ds, config->options_error ? config->options_error : "");
     free(nodes);
     return ds_steal_cstr(&ds);
 }
@@ -211,7 +216,7 @@ update_socket(struct port *port, bool owner_changed)
 static bool
 update_options(struct port *port, const struct port_config *config)
 {
-    char *key = options_to_key(&config->options);
+    char *key = options_to_key(config);
     struct port_options options;
     bool owner_changed = false;
 
@@ -235,6 +240,7 @@ update_options(struct port *port, const struct port_config *config)
             port_options_uninit(&port->options);
             port->options = options;
             port->configured = true;
+            port->config_error = nullable_xstrdup(config->options_error);
             pins_set_limit(&port->pins, options.max_pinned);
             vm_session_check_port(port);
         }
@@ -251,7 +257,7 @@ update_options(struct port *port, const struct port_config *config)
 static void
 follow_companion(struct port *port, const struct port_config *config)
 {
-    const char *companion = smap_get(&config->options, "companion");
+    const char *companion = port->options.companion;
     bool other = !same_string(companion, port->companion);
 
     if (!other && (config->awaits_companion_mac
@@ -386,8 +392,26 @@ port_update_state(struct port *port, const struct path_host *host)
         .allowed_peers = (port->policy.restricted
                           ? &port->policy.allowed_peers : NULL),
         .cluster_peers = logical_port_get_peers(lp),
+        .is_protected = port->policy.is_protected,
+        .hold = last_policy_get_hold(port->bridge),
         .host = host,
     };
+}
+
+/* Adds "warning" to 'object' if there are complaints about 'port', or if its
+ * new connections are held. */
+void
+port_put_warning(const struct port *port, struct json *object)
+{
+    char *complaints = complaints_of_port(port->bridge, port->name);
+    const char *hold = port->path.hold;
+
+    if (complaints || hold) {
+        json_object_put_format(object, "warning", "%s%s%s", hold ? hold : "",
+                               hold && complaints ? ".  " : "",
+                               complaints ? complaints : "");
+    }
+    free(complaints);
 }
 
 /* Fills '*reply', but for its header, with what an endpoint shows. */

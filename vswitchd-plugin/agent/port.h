@@ -16,8 +16,8 @@
  * Life cycle: port_create(), port_configure() whenever the database changed,
  * port_destroy() when the Interface is gone, after its sessions.
  *
- * Configuration: the last options that were all right stay in force when a
- * change is not; 'config_error' says what is wrong then. */
+ * Configuration: a wrong option keeps its last good value (see
+ * agent/config/last-good.h); 'config_error' says what is wrong then. */
 
 #include <sys/types.h>
 
@@ -33,6 +33,7 @@
 #include "openvswitch/list.h"
 #include "openvswitch/token-bucket.h"
 
+struct json;
 struct port_config;
 struct port;
 
@@ -133,6 +134,7 @@ void port_set_refused(struct port *, bool refused);
 void port_set_loss(struct port *, const char *loss);
 void port_update_state(struct port *, const struct path_host *);
 
+void port_put_warning(const struct port *, struct json *object);
 void port_get_attrs(const struct port *, struct port_msg_attrs_reply *);
 void port_count_call(struct port *);
 void port_charge(struct port *, size_t n_calls);

@@ -421,10 +421,14 @@ update_states(struct sset *changed)
     for (size_t i = 0; i < n; i++) {
         struct port *port = CONST_CAST(struct port *, sorted[i]);
         bool was_up = port->path.up;
+        bool was_held = port->path.hold;
 
         update_loss(port);
         port_update_state(port, &own_host);
         path_view_add(&view, &port->path);
+        if (was_held && !port->path.hold) {
+            sset_add(changed, port->name);
+        }
         if (port->path.up != was_up) {
             VLOG_INFO("%s: %s%s%s", port->name, port->path.up ? "up" : "down",
                       port->path.up ? "" : ": ",
@@ -471,7 +475,7 @@ registry_refresh(void)
     HMAP_FOR_EACH (port, node, &ports) {
         const struct logical_port *lp = logical_port_lookup(port->bridge,
                                                             port->name);
-        if (lp) {
+        if (lp && lp->namespace_id) {
             port->namespace_id = lp->namespace_id;
         }
     }

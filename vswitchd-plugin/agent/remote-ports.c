@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "agent/claims.h"
+#include "agent/cluster/last-policy.h"
 #include "agent/logical-ports.h"
 #include "agent/policy.h"
 #include "agent/remote-hosts.h"
@@ -148,7 +149,6 @@ remote_ports_clear(void)
     shash_clear_free_data(&losses);
     sset_clear(&contenders);
     sset_clear(&rivals);
-    logical_ports_clear();
     remote_natives_clear();
 }
 
@@ -358,6 +358,7 @@ add_port(const struct pvrec_port_binding *binding,
         .pinned_by = port->pinned_by,
         .allowed_peers = peers ? &port->allowed_peers : NULL,
         .cluster_peers = logical_port_get_peers(lp),
+        .is_protected = smap_get_bool(options, "protected", false),
     };
     hmap_insert(&ports, &port->node, port_hash(port->bridge, port->name));
 }
@@ -369,7 +370,7 @@ read_ports(struct ovsdb_idl *idl, struct shash *contests,
     struct sset excess = SSET_INITIALIZER(&excess);
     struct shash_node *node;
 
-    logical_ports_update(idl);
+    last_policy_update(idl);
     find_excess_gids(idl, &excess);
     SHASH_FOR_EACH (node, contests) {
         struct contest *c = node->data;

@@ -48,6 +48,7 @@ put_status(struct json *status, const struct port *port,
         json_object_put_string(status, "config_error",
                                port_get_config_error(port));
     }
+    port_put_warning(port, status);
     if (gids.length) {
         json_object_put_string(status, "gids", ds_cstr(&gids));
     }

@@ -109,6 +109,9 @@ format_port(const struct json *port, struct ds *ds)
         ds_put_format(ds, "  not in force: %s\n",
                       get_string(port, "config_error"));
     }
+    if (get_string(port, "warning")) {
+        ds_put_format(ds, "  warning: %s\n", get_string(port, "warning"));
+    }
 }
 
 static void

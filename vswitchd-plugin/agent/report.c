@@ -11,7 +11,9 @@
 
 #include "agent/channel.h"
 #include "agent/cluster.h"
+#include "agent/cluster/last-policy.h"
 #include "agent/cm.h"
+#include "agent/config/complaints.h"
 #include "agent/config/vm-user.h"
 #include "agent/connect.h"
 #include "agent/counters-page.h"
@@ -317,6 +319,7 @@ port_to_json(const struct port *port)
         json_object_put_string(json, "config_error",
                                port_get_config_error(port));
     }
+    port_put_warning(port, json);
     return json;
 }
 
@@ -353,7 +356,7 @@ report_problems(struct json *array)
         host_claim_get_loss(), host_claim_get_rival(),
         remote_hosts_get_clash(), cluster_get_problem(),
         peer_listener_get_problem(), tunnel_get_problem(),
-        vm_user_get_problem(),
+        vm_user_get_problem(), last_policy_get_problem(),
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(problems); i++) {
@@ -388,6 +391,7 @@ report_show(const struct port *only)
         uplinks_report(array);
         peers_report(array);
         report_problems(array);
+        complaints_report(array);
     }
     return array;
 }

@@ -319,6 +319,7 @@ check_claim(const struct session *s, const struct port_msg_resolve *msg,
 
     path_decide(registry_get_view(), &s->port->path, msg->peer_gid,
                 PORT_QP_UD, d);
+    path_decision_keep(d);
     if (!c || !channel_has_session(c, s) || !channel_suits(c, d->path)
         || (c->far != NULL) != is_far(d)) {
         return false;
@@ -439,6 +440,7 @@ is_true(const struct port *port, const struct resolve *r,
         return true;
     }
     path_decide(registry_get_view(), &port->path, r->peer_gid, PORT_QP_UD, d);
+    path_decision_keep(d);
     *reason = d->path == PORT_PATH_NONE ? d->guest_reason
               : "the way to this GID changed";
     if (c->far && d->answer == PORT_ANSWER_WAITING) {

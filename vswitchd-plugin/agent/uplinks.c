@@ -278,6 +278,7 @@ configure(const struct uplink_config *config)
     if (!u->config_error) {
         u->options = options;
         u->configured = true;
+        u->config_error = nullable_xstrdup(config->options_error);
     }
 }
 

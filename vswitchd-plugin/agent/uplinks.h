@@ -40,6 +40,7 @@ struct uplink_config {
     char *bridge;
     char *problem;              /* Why it cannot be up, or NULL. */
     struct smap *options;       /* As they stand, not validated. */
+    const char *options_error;  /* Why they are not the latest, or NULL. */
 };
 
 struct uplink {

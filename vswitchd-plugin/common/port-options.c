@@ -265,6 +265,14 @@ check_together(const char *port, const struct port_options *o)
     return NULL;
 }
 
+/* Returns the name of the port option number 'i', or NULL past the last. */
+const char *
+port_option_name(size_t i)
+{
+    return i < ARRAY_SIZE(port_option_table) ? port_option_table[i].name
+                                             : NULL;
+}
+
 /* Returns the name of the port option that is most like 'key'. */
 const char *
 port_option_nearest(const char *key)
@@ -348,6 +356,70 @@ port_options_parse(const char *port, const struct smap *args,
     }
     free(nodes);
     return error ? error : check_together(port, o);
+}
+
+/* Gives 'key' in 'merged' the value that it has in 'good', or none. */
+static void
+keep_good(struct smap *merged, const struct smap *good, const char *key)
+{
+    const char *value = smap_get(good, key);
+
+    if (value) {
+        smap_replace(merged, key, value);
+    } else {
+        smap_remove(merged, key);
+    }
+}
+
+static bool
+are_valid(const char *port, const struct smap *args)
+{
+    struct port_options o;
+    char *error = port_options_parse(port, args, &o);
+    bool valid = !error;
+
+    port_options_uninit(&o);
+    free(error);
+    return valid;
+}
+
+/* Fills the empty 'merged' with the options that are to be in force on 'port'
+ * when 'asked' follows 'good', which port_options_parse() accepts.
+ *
+ * Each right option of 'asked' is taken.  One with a wrong value keeps its
+ * value from 'good', and so does one that is missing beside a misspelling of
+ * its name: a mistake neither lifts a limit nor holds back another option. */
+void
+port_options_merge(const char *port, const struct smap *asked,
+                   const struct smap *good, struct smap *merged)
+{
+    const struct smap_node *node;
+
+    SMAP_FOR_EACH (node, asked) {
+        char *error = port_option_check(port, node->key, node->value);
+        const char *meant = (!error ? NULL
+                             : find_option(node->key) ? node->key
+                             : setting_meant(node->key));
+
+        if (!error) {
+            smap_replace(merged, node->key, node->value);
+        } else if (meant && !smap_get(merged, meant)) {
+            keep_good(merged, good, meant);
+        }
+        free(error);
+    }
+
+    /* What remains is refused by check_together(). */
+    const char *companion = smap_get(merged, "companion");
+    char *trimmed = value_trim(companion ? companion : "");
+    if (!strcmp(trimmed, port)) {
+        keep_good(merged, good, "companion");
+    }
+    free(trimmed);
+    if (!are_valid(port, merged)) {
+        keep_good(merged, good, "ids");
+        keep_good(merged, good, "hw-version");
+    }
 }
 
 /* Frees what 'o' points to. */

@@ -71,9 +71,12 @@ struct port_options {
 
 char *port_options_parse(const char *port, const struct smap *,
                          struct port_options *);
+void port_options_merge(const char *port, const struct smap *asked,
+                        const struct smap *good, struct smap *merged);
 void port_options_uninit(struct port_options *);
 
 char *port_option_check(const char *port, const char *key, const char *value);
+const char *port_option_name(size_t i);
 const char *port_option_nearest(const char *key);
 
 char *port_name_check(const char *name);

@@ -204,18 +204,33 @@ nearest_name(const char *name)
     return value_nearest(name, names);
 }
 
-/* Does a key without the prefix look like one of ours?  Other software keeps
- * its keys in the same columns, so short, common words in external_ids and
- * words that are merely similar do not. */
+/* Does 'key', which has no prefix, look like the setting or option 'name'?
+ * Other software keeps its keys in the same columns, so single words in
+ * external_ids and words that are merely similar do not. */
+static bool
+is_unprefixed(const struct setting_place *place, const char *key,
+              const char *name)
+{
+    if (strlen(key) > strlen(name) + 1 || strlen(name) > strlen(key) + 1) {
+        return false;
+    }
+    return strchr(name, '-') ? value_distance(key, name) <= 1
+           : (value_is_word(key, name)
+              && strcmp(place->column, "external_ids") != 0);
+}
+
 static bool
 lacks_prefix(const struct setting_place *place, const char *key)
 {
-    const char *name = nearest_name(key);
+    bool found = false;
 
-    return strchr(name, '-')
-           ? value_distance(key, name) <= 1
-           : (!value_distance(key, name)
-              && strcmp(place->column, "external_ids") != 0);
+    for (size_t i = 0; i < ARRAY_SIZE(settings) && !found; i++) {
+        found = is_unprefixed(place, key, settings[i].name);
+    }
+    for (size_t i = 0; port_option_name(i) && !found; i++) {
+        found = is_unprefixed(place, key, port_option_name(i));
+    }
+    return found;
 }
 
 /* Returns the name, without prefix, of the setting or port option that 'key'
@@ -251,7 +266,8 @@ setting_format_places(const char *name, struct ds *ds)
 }
 
 /* Judges 'key'='value' in 'place'.  Returns NULL if it is right or is not
- * meant for pvrdma, otherwise a malloc()ed sentence. */
+ * meant for pvrdma, otherwise a malloc()ed sentence.  With a null 'value'
+ * judges the key alone. */
 char *
 setting_check(const struct setting_place *place, const char *key,
               const char *value)
@@ -269,7 +285,7 @@ setting_check(const struct setting_place *place, const char *key,
             && !strcmp(key + strlen(PREFIX), s->name)
             && !strcmp(place->table, s->table)
             && !strcmp(place->column, s->column)) {
-            char *must = s->check ? s->check(value) : NULL;
+            char *must = s->check && value ? s->check(value) : NULL;
             char *error = must ? xasprintf("%s:%s of %s %s %s, not \"%s\"",
                                            s->column, key, s->table,
                                            place->record, must, value) : NULL;

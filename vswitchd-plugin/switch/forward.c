@@ -47,6 +47,7 @@ forward_init(void)
         { "pvrdma/qps", "[port] [--format=json]" },
         { "pvrdma/channels", "[port] [--format=json]" },
         { "pvrdma/ids", "[port] [--format=json]" },
+        { "pvrdma/forget-policy", "" },
         { "pvrdma/history", "[--format=json]" },
         { "pvrdma/top", "[port] [--interval=ms] [--format=json]" },
         { "pvrdma/trace",

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "common/port-options.h"
+#include "common/state-file.h"
 #include "common/uplink-options.h"
 #include "netdev-provider.h"
 #include "openvswitch/list.h"
@@ -160,6 +161,23 @@ set_config_error(struct netdev_pvrdma *dev, const char *error)
     return !same;
 }
 
+/* Has the agent good options for 'netdev' from before this switch started? */
+static bool
+agent_has_options(const struct netdev *netdev)
+{
+    struct json *records;
+
+    free(state_file_read(STATE_FILE_OPTIONS, &records));
+
+    const struct json *type = state_file_member(
+        state_file_member(records, netdev_get_name(netdev), JSON_OBJECT),
+        "type", JSON_STRING);
+    bool has = type && !strcmp(json_string(type), netdev_get_type(netdev));
+
+    json_destroy(records);
+    return has;
+}
+
 /* Puts 'args' in force unless 'error', which it takes over, is a sentence
  * about a mistake in them.  'mac': the one that they give, or NULL. */
 static int
@@ -179,7 +197,9 @@ take_config(struct netdev *netdev, const struct smap *args, char *error,
         dev->has_mac = mac != NULL;
         dev->mac = mac ? *mac : eth_addr_zero;
         dev->configured = true;
-    } else if (!dev->configured) {
+    } else if (dev->configured || agent_has_options(netdev)) {
+        dev->configured = true;
+    } else {
         *errp = error;
         error = NULL;
         retval = EINVAL;

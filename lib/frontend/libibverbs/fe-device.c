@@ -69,6 +69,22 @@ init_device(struct fe_device *device, const char *dir, unsigned int *numberp,
     device->dir = dir;
 }
 
+/* Cuts the first directory off the list '*restp', which becomes NULL after the
+ * last.  Colons separate them; one after a backslash is part of a name. */
+static char *
+next_directory(char **restp)
+{
+    char *dir = *restp, *in = dir, *out = dir;
+
+    while (*in && *in != ':') {
+        in += in[0] == '\\' && in[1] == ':';
+        *out++ = *in++;
+    }
+    *restp = *in ? in + 1 : NULL;
+    *out = '\0';
+    return dir;
+}
+
 /* Makes our devices from PVRDMA_PORTS.  What is no absolute path is passed
  * over. */
 static void
@@ -97,8 +113,9 @@ init_devices(void)
     }
 
     list = get_real_list(NULL);
-    for (char *save, *dir = strtok_r(copy, ":", &save); dir;
-         dir = strtok_r(NULL, ":", &save)) {
+    for (char *rest = copy; rest;) {
+        char *dir = next_directory(&rest);
+
         if (dir[0] == '/') {
             init_device(&array[n++], dir, &number, list);
         }

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/value.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
 #include "socket-util.h"
@@ -80,18 +81,20 @@ resolve(void)
 void
 vm_user_configure(const char *setting)
 {
+    char *trimmed = setting ? value_trim(setting) : NULL;
     struct timespec mtime;
 
     get_mtime("/etc/passwd", &mtime);
-    if (configured && nullable_string_is_equal(setting, name)
+    if (configured && nullable_string_is_equal(trimmed, name)
         && mtime.tv_sec == passwd_mtime.tv_sec
         && mtime.tv_nsec == passwd_mtime.tv_nsec) {
+        free(trimmed);
         return;
     }
     configured = true;
     passwd_mtime = mtime;
     free(name);
-    name = nullable_xstrdup(setting);
+    name = trimmed;
     resolve();
 }
 

@@ -23,7 +23,7 @@ neighbour_lookup(const struct port *port, const uint8_t gid[16],
     struct path_decision d;
 
     path_decide(registry_get_view(), &port->path, gid, PORT_QP_RC, &d);
-    if (!d.dst || !d.dst->up || d.dst == &port->path) {
+    if (!d.dst || !d.dst->up || d.held_path || d.dst == &port->path) {
         return false;
     }
     if (d.dst->host->local) {

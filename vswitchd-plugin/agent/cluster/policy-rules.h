@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_CLUSTER_POLICY_RULES_H
+#define AGENT_CLUSTER_POLICY_RULES_H 1
+
+/* The cluster's restrictions as JSON.
+ * ===================================
+ *
+ * A rule is one restriction of agent/logical-ports.h.  A set of rules is a
+ * JSON object whose keys have three parts with a tab between:
+ *
+ *     "peers  SWITCH  PORT": ["vm2", "::ffff:10.0.0.3"]
+ *     "gids   SWITCH  PORT": ["::ffff:10.0.0.1"]
+ *     "vlan   SWITCH  PORT": ["20"]
+ *     "path   SWITCH      ": ["tcp"]
+ *
+ * Place: agent/cluster/last-policy.c.
+ *
+ * Thread-safety: one thread.
+ *
+ * Trust: policy_rules_are_valid() takes any JSON; the others need valid
+ * rules. */
+
+#include <stdbool.h>
+
+struct json;
+
+struct json *policy_rules_collect(void);
+bool policy_rules_are_valid(const struct json *);
+bool policy_rule_apply(const char *key, const struct json *values);
+
+#endif /* agent/cluster/policy-rules.h */

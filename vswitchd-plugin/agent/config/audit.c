@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/config/audit.h"
+
+#include <string.h>
+
+#include "agent/config/complaints.h"
+#include "common/setting.h"
+#include "ovsdb-idl.h"
+#include "ovsdb/pvrdma-idl.h"
+#include "smap.h"
+#include "util.h"
+#include "vswitch-idl.h"
+
+#define PEERS_KEY "pvrdma-allowed-peers"
+
+/* A row under audit, and whom its mistakes concern. */
+struct subject {
+    const char *table;          /* As in struct setting_place. */
+    const char *record;
+    const char *bridge;         /* As for complaints_add(). */
+    const char *port;
+    bool foreign;               /* The row has no part in RDMA. */
+    bool with_values;           /* No reader reports wrong values. */
+};
+
+/* Monitors the columns that only the audit reads. */
+void
+audit_add_columns(struct ovsdb_idl *ovs_idl)
+{
+    static const struct ovsdb_idl_column *const columns[] = {
+        &ovsrec_open_vswitch_col_other_config,
+        &ovsrec_bridge_col_external_ids,
+        &ovsrec_bridge_col_fail_mode,
+        &ovsrec_bridge_col_controller,
+        &ovsrec_controller_col_target,
+        &ovsrec_port_col_other_config,
+        &ovsrec_port_col_external_ids,
+        &ovsrec_port_col_cvlans,
+        &ovsrec_port_col_qos,
+        &ovsrec_qos_col_type,
+        &ovsrec_interface_col_ingress_policing_rate,
+        &ovsrec_interface_col_ingress_policing_kpkts_rate,
+        &ovsrec_interface_col_mtu_request,
+        &ovsrec_interface_col_mac,
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(columns); i++) {
+        ovsdb_idl_add_column(ovs_idl, columns[i]);
+    }
+}
+
+static void
+audit_keys(const struct subject *s, const char *column, const struct smap *map)
+{
+    const struct setting_place place = { s->table, s->record, column };
+    const struct smap_node *node;
+
+    SMAP_FOR_EACH (node, map) {
+        bool with_value = s->with_values || !strcmp(node->key, PEERS_KEY);
+
+        if (!s->foreign || strcasestr(node->key, "pvrdma")) {
+            complaints_add(s->bridge, s->port,
+                           setting_check(&place, node->key,
+                                         with_value ? node->value : NULL));
+        }
+    }
+}
+
+/* Complains of 'column' if it 'is_set'. */
+static void
+audit_column(const struct subject *s, bool is_set, const char *column,
+             const char *why)
+{
+    if (is_set && !s->foreign) {
+        complaints_add(s->bridge, s->port,
+                       xasprintf("%s of %s %s is not applied to RDMA "
+                                 "traffic: %s", column, s->table, s->record,
+                                 why));
+    }
+}
+
+static bool
+is_port(const struct ovsrec_interface *iface)
+{
+    return !strcmp(iface->type, "pvrdma");
+}
+
+static bool
+is_ours(const struct ovsrec_interface *iface)
+{
+    return is_port(iface) || !strcmp(iface->type, "hca");
+}
+
+static void
+audit_interface(const struct ovsrec_bridge *br,
+                const struct ovsrec_port *port,
+                const struct ovsrec_interface *iface)
+{
+    static const char no_rate[] = "it bypasses the datapath, and pvrdma has "
+                                  "no rate limit; remove the setting";
+    struct subject s = {
+        .table = "Port", .record = port->name, .foreign = !is_ours(iface),
+        .bridge = is_port(iface) ? br->name : NULL,
+        .port = is_port(iface) ? iface->name : NULL,
+    };
+
+    audit_keys(&s, "other_config", &port->other_config);
+    audit_keys(&s, "external_ids", &port->external_ids);
+    audit_column(&s, port->qos, "qos", no_rate);
+    audit_column(&s, port->n_cvlans, "cvlans", "only a port's tag counts");
+    if (!is_port(iface)) {
+        static const char by_port[] = "it counts on pvrdma ports only; set "
+                                      "it there";
+
+        audit_column(&s, port->n_tag, "tag", by_port);
+        audit_column(&s, port->n_trunks, "trunks", "an uplink carries all "
+                     "VLANs; remove the setting");
+        audit_column(&s, port->protected_, "protected", by_port);
+    }
+
+    s.table = is_port(iface) ? "Interface" : "the non-pvrdma Interface";
+    s.record = iface->name;
+    audit_keys(&s, "other_config", &iface->other_config);
+    audit_keys(&s, "external_ids", &iface->external_ids);
+    if (s.foreign) {
+        audit_keys(&s, "options", &iface->options);
+    }
+    s.table = "Interface";
+    audit_column(&s, iface->ingress_policing_rate > 0,
+                 "ingress_policing_rate", no_rate);
+    audit_column(&s, iface->ingress_policing_kpkts_rate > 0,
+                 "ingress_policing_kpkts_rate", no_rate);
+    audit_column(&s, iface->n_mtu_request, "mtu_request",
+                 "programs choose the path MTU; remove the setting");
+    audit_column(&s, iface->mac, "mac", "set options:mac of the pvrdma port");
+}
+
+static void
+audit_bridge(const struct ovsrec_bridge *br)
+{
+    static const char no_flows[] = "OpenFlow rules do not see it; restrict "
+                                   "it with tag, protected or other_config:"
+                                   PEERS_KEY;
+    struct subject s = { .table = "Bridge", .record = br->name,
+                         .foreign = true };
+
+    for (size_t i = 0; i < br->n_ports; i++) {
+        const struct ovsrec_port *port = br->ports[i];
+
+        for (size_t j = 0; j < port->n_interfaces; j++) {
+            audit_interface(br, port, port->interfaces[j]);
+            if (is_port(port->interfaces[j])) {
+                s.bridge = br->name;
+                s.foreign = false;
+            }
+        }
+    }
+    audit_keys(&s, "other_config", &br->other_config);
+    audit_keys(&s, "external_ids", &br->external_ids);
+    audit_column(&s, br->n_controller, "controller", no_flows);
+    audit_column(&s, br->fail_mode && !strcmp(br->fail_mode, "secure"),
+                 "fail_mode", no_flows);
+}
+
+/* Audits the Open_vSwitch database. */
+void
+audit_local(const struct ovsdb_idl *ovs_idl)
+{
+    const struct ovsrec_open_vswitch *ovs = ovsrec_open_vswitch_first(ovs_idl);
+    const struct subject s = { .table = "Open_vSwitch", .record = "." };
+    const struct ovsrec_bridge *br;
+
+    if (ovs) {
+        audit_keys(&s, "other_config", &ovs->other_config);
+        audit_keys(&s, "external_ids", &ovs->external_ids);
+    }
+    OVSREC_BRIDGE_FOR_EACH (br, ovs_idl) {
+        audit_bridge(br);
+    }
+}
+
+/* Audits the operators' rows of the Pvrdma database. */
+void
+audit_cluster(const struct ovsdb_idl *pvrdma_idl)
+{
+    const struct pvrec_switch *sw;
+    const struct pvrec_port *port;
+
+    PVREC_SWITCH_FOR_EACH (sw, pvrdma_idl) {
+        const struct subject s = { .table = "Switch", .record = sw->name,
+                                   .bridge = sw->name, .with_values = true };
+
+        if (!sw->created_by[0]) {
+            audit_keys(&s, "options", &sw->options);
+            audit_keys(&s, "external_ids", &sw->external_ids);
+        }
+    }
+    PVREC_PORT_FOR_EACH (port, pvrdma_idl) {
+        const struct subject s = { .table = "Pvrdma Port",
+                                   .record = port->name,
+                                   .bridge = port->switch_,
+                                   .port = port->name };
+
+        if (!port->created_by[0]) {
+            audit_keys(&s, "external_ids", &port->external_ids);
+        }
+    }
+}

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_CONFIG_AUDIT_H
+#define AGENT_CONFIG_AUDIT_H 1
+
+/* Settings that have no effect.
+ * =============================
+ *
+ * Finds misspelt and misplaced "pvrdma-*" keys, and those restrictions of
+ * Open vSwitch that act on packets in its datapath, which RDMA traffic does
+ * not pass.  Adds a complaint for each.
+ *
+ * Place: agent/ovs-view.c and agent/cluster/last-policy.c call it between
+ * complaints_begin() and complaints_end().
+ *
+ * Thread-safety: one thread. */
+
+struct ovsdb_idl;
+
+void audit_add_columns(struct ovsdb_idl *ovs_idl);
+void audit_local(const struct ovsdb_idl *ovs_idl);
+void audit_cluster(const struct ovsdb_idl *pvrdma_idl);
+
+#endif /* agent/config/audit.h */

@@ -1,0 +1,165 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "common/state-file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "dirs.h"
+#include "openvswitch/shash.h"
+#include "sha1.h"
+#include "socket-util.h"
+#include "util.h"
+
+#define MAGIC "PVRDMA STATE "
+#define HEADER_SIZE (sizeof MAGIC - 1 + SHA1_HEX_DIGEST_LEN + 1)
+#define MAX_SIZE (64 << 20)
+
+/* Returns the malloc()ed first line for the 'size' bytes of 'body'. */
+static char *
+make_header(const char *body, size_t size)
+{
+    uint8_t digest[SHA1_DIGEST_SIZE];
+    char hex[SHA1_HEX_DIGEST_LEN + 1];
+
+    sha1_bytes(body, size, digest);
+    sha1_to_hex(digest, hex);
+    return xasprintf(MAGIC "%s\n", hex);
+}
+
+/* Returns the object in the 'size' bytes of 'text', a whole file, or NULL if
+ * they are damaged. */
+struct json *
+state_file_decode(const char *text, size_t size)
+{
+    if (size < HEADER_SIZE) {
+        return NULL;
+    }
+
+    char *body = xmemdup0(text + HEADER_SIZE, size - HEADER_SIZE);
+    char *header = make_header(body, size - HEADER_SIZE);
+    struct json *json = (memcmp(text, header, HEADER_SIZE) != 0 ? NULL
+                         : json_from_string(body));
+
+    free(header);
+    free(body);
+    if (json && json->type != JSON_OBJECT) {
+        json_destroy(json);
+        return NULL;
+    }
+    return json;
+}
+
+/* Returns the member 'name' of 'json' if it has 'type', otherwise NULL.
+ * 'json' may be NULL or of any type. */
+const struct json *
+state_file_member(const struct json *json, const char *name,
+                  enum json_type type)
+{
+    const struct json *member = (json && json->type == JSON_OBJECT
+                                 ? shash_find_data(json_object(json), name)
+                                 : NULL);
+
+    return member && member->type == type ? member : NULL;
+}
+
+/* Stores the object in the file 'name' into '*jsonp', or NULL.  Returns a
+ * malloc()ed sentence if the file exists but cannot be used, otherwise
+ * NULL. */
+char *
+state_file_read(const char *name, struct json **jsonp)
+{
+    char *path = xasprintf("%s/%s", ovs_dbdir(), name);
+    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    int error = fd < 0 ? errno : 0;
+    char *problem = NULL;
+    struct stat s;
+
+    *jsonp = NULL;
+    if (!error && !fstat(fd, &s) && S_ISREG(s.st_mode)
+        && s.st_size <= MAX_SIZE) {
+        char *text = xmalloc(s.st_size);
+        size_t n = 0;
+
+        read_fully(fd, text, s.st_size, &n);
+        *jsonp = state_file_decode(text, n);
+        free(text);
+    }
+    if (!*jsonp && error != ENOENT) {
+        problem = xasprintf("%s: %s", path, error ? ovs_strerror(error)
+                                                  : "the file is damaged");
+    }
+    if (fd >= 0) {
+        close(fd);
+    }
+    free(path);
+    return problem;
+}
+
+/* Makes the file 'path', which holds 'json' on the disk when this returns 0.
+ * Otherwise returns a positive errno. */
+static int
+create(const char *path, const struct json *json)
+{
+    unlink(path);
+
+    /* The switch, which may run as another user, reads it too. */
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+    if (fd < 0) {
+        return errno;
+    }
+
+    char *object = json_to_string(json, JSSF_SORT);
+    char *body = xasprintf("%s\n", object);
+    char *header = make_header(body, strlen(body));
+    size_t n;
+    int error = write_fully(fd, header, HEADER_SIZE, &n);
+
+    if (!error) {
+        error = write_fully(fd, body, strlen(body), &n);
+    }
+    if (!error && (fchmod(fd, 0644) || fsync(fd))) {
+        error = errno;
+    }
+    close(fd);
+    free(header);
+    free(body);
+    free(object);
+    return error;
+}
+
+/* Replaces the file 'name' by one that holds 'json', or removes it if 'json'
+ * is NULL.  Returns NULL or a malloc()ed sentence.  After a failure the old
+ * file is removed if possible, because it may allow what 'json' forbids. */
+char *
+state_file_write(const char *name, const struct json *json)
+{
+    char *path = xasprintf("%s/%s", ovs_dbdir(), name);
+    char *temporary = xasprintf("%s.new", path);
+    int error = json ? create(temporary, json) : 0;
+    char *problem = NULL;
+
+    if (json && !error) {
+        error = rename(temporary, path) ? errno : fsync_parent_dir(path);
+    }
+    if (!json || error) {
+        unlink(temporary);
+        if (unlink(path) && errno != ENOENT && !error) {
+            error = errno;
+        }
+    }
+    if (error) {
+        problem = xasprintf("cannot write %s: %s", path, ovs_strerror(error));
+    }
+    free(temporary);
+    free(path);
+    return problem;
+}
