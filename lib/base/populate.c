@@ -29,6 +29,13 @@
  * pages may be the zero page, or shared with a parent, and need copies. */
 #define LARGE_SIZE (UINT64_C(64) << 20)
 
+/* Memory that registration leaves to the rest of the process. */
+#define RESERVE (UINT64_C(1) << 20)
+
+/* The most that smaller ranges take together between two readings of the
+ * limits. */
+#define MAX_CREDIT (UINT64_C(32) << 20)
+
 /* Pages that one system call examines. */
 #define MINCORE_BATCH 2048
 #define PAGEMAP_BATCH 512
@@ -50,6 +57,9 @@ struct demand {
     uint64_t room;              /* Counting stops beyond this many bytes. */
     uint64_t size;              /* Bytes counted so far. */
 };
+
+/* Bytes that may still be faulted in before the limits are read again. */
+static _Atomic int64_t credit;
 
 static void *
 pointer_to(uintptr_t address)
@@ -172,11 +182,17 @@ count_copies(struct range range, uint64_t enough)
                                  enough - size);
 }
 
-/* Returns the size of the page tables that map 'range'. */
+/* As count_absent(), for reading private anonymous memory: absent pages become
+ * the zero page, and take only page tables. */
 static uint64_t
-page_table_size(struct range range)
+count_page_tables(struct range range, uint64_t enough)
 {
-    return (range.end - range.start) / getpagesize() * sizeof(uint64_t);
+    const uint64_t ratio = getpagesize() / sizeof(uint64_t);
+
+    if ((range.end - range.start) / ratio <= enough) {
+        return (range.end - range.start) / ratio;
+    }
+    return count_absent(range, (enough + 1) * ratio) / ratio;
 }
 
 /* A mapping_visitor that adds to the struct demand 'aux'. */
@@ -195,20 +211,28 @@ add_demand(const struct mapping *mapping, void *aux)
     } else if (mapping->shared || mapping->has_file) {
         demand->size += count_absent(range, enough);
     } else {
-        demand->size += page_table_size(range);     /* For the zero page. */
+        demand->size += count_page_tables(range, enough);
     }
     return demand->size > demand->room ? ENOMEM : 0;
 }
 
-/* Returns ENOMEM if faulting in 'range' takes more than 'room' bytes, or 0. */
+/* Stores the bytes that the process has left in '*roomp'.  Returns ENOMEM if
+ * faulting in 'range' takes more, or 0. */
 static int
-check_room(struct range range, bool write, uint64_t room)
+check_room(struct range range, bool write, uint64_t *roomp)
 {
-    struct demand demand = { .write = write, .room = room };
+    uint64_t size = range.end - range.start;
+    uint64_t room = memory_room("");
 
-    if (range.end - range.start <= room) {
+    room = room > RESERVE ? room - RESERVE : 0;
+    *roomp = room;
+
+    uint64_t spare = room > size ? (room - size) / 2 : 0;
+    atomic_store(&credit, spare < MAX_CREDIT ? spare : MAX_CREDIT);
+    if (size <= room) {
         return 0;
     }
+    struct demand demand = { .write = write, .room = room };
     int error = mappings_visit(range.start, range.end, MAPPINGS_SMAPS,
                                add_demand, &demand);
     return error == ENOMEM ? ENOMEM : 0;
@@ -251,9 +275,9 @@ inspect(struct range range, bool write, uint64_t *roomp)
             return EFAULT;
         }
     }
-    if (many || range.end - range.start >= LARGE_SIZE) {
-        *roomp = memory_room("");
-        return check_room(range, write, *roomp);
+    if (many || range.end - range.start >= LARGE_SIZE
+        || (absent && atomic_fetch_sub(&credit, absent) < (int64_t) absent)) {
+        return check_room(range, write, roomp);
     }
     return 0;
 }

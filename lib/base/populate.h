@@ -14,8 +14,8 @@
  *
  * The cost of the checks follows the cost of the page faults that they
  * precede.  A small range takes one system call and a resident range two.
- * Only a range with absent pages has its mappings looked up, and only a large
- * one is compared with the memory that is left.
+ * Only a range with absent pages has its mappings looked up.  The memory that
+ * is left is read for a large range, and once for a series of smaller ones.
  *
  * Place: called by the libibverbs front end.
  *

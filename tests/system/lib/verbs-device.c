@@ -5,7 +5,7 @@
 /* Checks, through plain libibverbs, what applications take for granted of a
  * kernel's device.  verbs-device.at runs it.
  *
- *     verbs-device register|room|scheduling|register-cost
+ *     verbs-device register|register-full|room|scheduling|register-cost
  *     verbs-device sizes|spin-before|spin-after [-p TCP-PORT] [SERVER]
  *
  * The checks of the second form take two processes. */
@@ -164,6 +164,29 @@ check_register(void)
         CHECK(!try_register(p, 8 * MIB, IBV_ACCESS_LOCAL_WRITE));
         CHECK(!munmap(p, size));
     }
+}
+
+/* In a cgroup without room, only memory that takes none can be registered. */
+static void
+check_register_full(void)
+{
+    const int write = IBV_ACCESS_LOCAL_WRITE;
+    const size_t size = 64 * MIB;
+    char *p = map(size, READ_WRITE, SPARSE, -1);
+
+    open_alone();
+    CHECK(try_register(p, MIB, write) == ENOMEM);
+    CHECK(try_register(p, size, write) == ENOMEM);
+    CHECK(!is_resident(p));
+
+    /* Reading maps the zero page, which writing would have to replace. */
+    for (size_t i = 0; i < size; i += page) {
+        CHECK(!((volatile char *) p)[i]);
+    }
+    CHECK(!try_register(p, size, 0));
+    CHECK(try_register(p, size, write) == ENOMEM);
+    memset(p, 1, size);
+    CHECK(!try_register(p, size, write));
 }
 
 /* Prints the microseconds that registering and deregistering takes. */
@@ -488,6 +511,8 @@ main(int argc, char *argv[])
     page = getpagesize();
     if (!strcmp(name, "register")) {
         check_register();
+    } else if (!strcmp(name, "register-full")) {
+        check_register_full();
     } else if (!strcmp(name, "register-cost")) {
         measure_register();
     } else if (!strcmp(name, "room")) {
