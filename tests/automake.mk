@@ -25,6 +25,7 @@ TESTSUITE_AT = \
 	tests/rbac.at \
 	tests/run.at \
 	tests/sandbox.at \
+	tests/system/lib/run-like-env.at \
 	tests/system/lib/sysfs.at \
 	tests/schema.at \
 	tests/system/agent/ovs-versions.at \

@@ -14,6 +14,8 @@ utilities_pvrdma_run_SOURCES = \
 	utilities/port-dir.c \
 	utilities/port-dir.h \
 	utilities/pvrdma-run.c \
+	utilities/run/port-wait.c \
+	utilities/run/port-wait.h \
 	utilities/tool.c \
 	utilities/tool.h
 

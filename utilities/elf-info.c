@@ -95,6 +95,8 @@ read_dynamic(const struct image *image, const ElfW(Ehdr) *ehdr,
     for (size_t i = 0; i < n && dyn[i].d_tag != DT_NULL; i++) {
         if (dyn[i].d_tag == DT_STRTAB) {
             strings = offset_of(image, ehdr, dyn[i].d_un.d_ptr);
+        } else if (dyn[i].d_tag == DT_SONAME) {
+            info->is_dynamic = true;    /* The dynamic linker itself. */
         }
     }
     if (strings == UINT64_MAX) {
@@ -141,7 +143,7 @@ read_script(const struct image *image, struct elf_info *info)
     size_t i = 2;
     size_t n = 0;
 
-    while (i < image->size && (image->base[i] == ' ')) {
+    while (i < image->size && strchr(" \t", image->base[i])) {
         i++;
     }
     while (i < image->size && n < sizeof info->interpreter - 1

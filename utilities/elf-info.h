@@ -20,7 +20,7 @@
 struct elf_info {
     bool is_elf;                /* Else all others are unset. */
     bool is_foreign;            /* Not of this machine's word size. */
-    bool is_dynamic;            /* Has a dynamic linker to interpret it. */
+    bool is_dynamic;            /* Has a dynamic linker, or is one. */
     char sanitizer[64];         /* "libasan.so.8", or "". */
     char interpreter[256];      /* Of a "#!" script, or "". */
 };

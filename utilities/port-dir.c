@@ -26,12 +26,19 @@ run_dir(void)
     return PVRDMA_DEFAULT_RUNDIR;
 }
 
+/* Returns the directory that holds the ports' directories. */
+char *
+port_dir_base(void)
+{
+    return xasprintf("%s/pvrdma", run_dir());
+}
+
 /* Returns the sorted names of the ports, as "p1, p2", and stores their number
  * in '*np'. */
 static char *
 list_ports(int *np)
 {
-    char *dir = xasprintf("%s/pvrdma", run_dir());
+    char *dir = port_dir_base();
     char *list = xasprintf("%s", "");
     struct dirent **all = NULL;
     int n = scandir(dir, &all, NULL, alphasort);

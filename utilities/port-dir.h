@@ -14,6 +14,7 @@
  * Place: pvrdma-run and pvrdma-vm.  The functions return new strings, which
  * the caller frees, and exit with a message on error. */
 
+char *port_dir_base(void);
 char *port_dir_path(const char *name);
 char *port_dir_find(const char *name);
 char *port_dir_find_only(void);

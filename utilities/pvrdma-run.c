@@ -11,6 +11,7 @@
 
 #include "elf-info.h"
 #include "port-dir.h"
+#include "run/port-wait.h"
 #include "tool.h"
 
 #include <errno.h>
@@ -23,7 +24,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <sys/xattr.h>
@@ -38,19 +38,33 @@ enum {
 
 #define FRONT_END "libpvrdma-ibverbs.so"
 #define MAX_PORTS 64
+#define DEFAULT_WAIT_S 5
+
+struct options {
+    struct {
+        const char *arg;        /* NULL: the only port that there is. */
+        bool is_dir;            /* 'arg' is from --socket, not --port. */
+    } ports[MAX_PORTS];
+    int n_ports;
+    double wait_s;              /* Time left for an agent to start. */
+    bool force;                 /* Run a program that ignores LD_PRELOAD. */
+};
 
 static const char usage_text[] =
     "usage: pvrdma-run [--port NAME | --socket DIR]... [--] COMMAND...\n"
     "\n"
     "Runs COMMAND with the named switch ports as its RDMA devices pvrdma0,\n"
-    "pvrdma1, ... in the order given, next to real ones.\n"
+    "pvrdma1, ... in the order given, next to real ones.  COMMAND may begin\n"
+    "with NAME=VALUE words, as for env.\n"
     "\n"
     "  -p, --port NAME    a port of this host's switch\n"
     "  -s, --socket DIR   a port's directory (with the socket 'sock' in it)\n"
+    "  -w, --wait SECS    time for an agent to restart (default: 5)\n"
+    "  -f, --force        run a static or set-uid COMMAND, too\n"
     "  -h, --help         this text\n"
     "  -V, --version      version\n"
     "\n"
-    "With neither, the only port that there is.  Ports are looked up in\n"
+    "Without -p and -s, the only port there is.  Ports are looked up in\n"
     "$PVRDMA_RUNDIR, else $OVS_RUNDIR, else " PVRDMA_DEFAULT_RUNDIR ".\n";
 
 const char tool_name[] = "pvrdma-run";
@@ -78,68 +92,128 @@ fatal_access(const char *path)
           (unsigned) st.st_mode & 0777);
 }
 
-/* Ends the program unless an agent answers at the port in 'dir'. */
+/* Ends the program unless an agent answers at the port in 'dir', which is in
+ * the directory 'base'. */
 static void
-check_agent(const char *dir)
+check_agent(const char *base, const char *dir)
 {
-    struct sockaddr_un address = { .sun_family = AF_UNIX };
     char *path = xasprintf("%s/sock", dir);
+    int error = port_wait_connect(dir);
 
-    if (strlen(path) >= sizeof address.sun_path) {
+    if (error == ENAMETOOLONG) {
         fatal(EXIT_OURS, "%s: longer than the %zu bytes of a socket path",
-              path, sizeof address.sun_path - 1);
+              path, sizeof ((struct sockaddr_un *) 0)->sun_path - 1);
+    } else if (error == EACCES || error == EPERM) {
+        fatal_access(path);
+    } else if ((error == ENOENT || error == ECONNREFUSED)
+               && port_wait_agent_runs(base)) {
+        fatal(EXIT_OURS, "%s: ovs-pvrdmad runs but does not serve this port; "
+              "\"ovs-appctl -t ovs-pvrdmad pvrdma/show\" tells why", path);
+    } else if (error == ENOENT) {
+        fatal(EXIT_OURS, "%s is missing: no port has its socket there, "
+              "or ovs-pvrdmad is not running", path);
+    } else if (error == ECONNREFUSED) {
+        fatal(EXIT_OURS, "%s: nobody answers; ovs-pvrdmad is not "
+              "running: start it", path);
+    } else if (error) {
+        fatal(EXIT_OURS, "%s: %s", path, strerror(error));
     }
-    strcpy(address.sun_path, path);
-    int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
-    if (fd < 0) {
-        fatal(EXIT_OURS, "cannot make a socket: %s", strerror(errno));
-    }
-    if (connect(fd, (struct sockaddr *) &address, sizeof address)) {
-        switch (errno) {
-        case EACCES:
-        case EPERM:
-            fatal_access(path);
-            break;
-        case ENOENT:
-            fatal(EXIT_OURS, "%s is missing: no port has its socket there, "
-                  "or ovs-pvrdmad is not running", path);
-        case ECONNREFUSED:
-            fatal(EXIT_OURS, "%s: nobody answers; ovs-pvrdmad is not "
-                  "running: start it", path);
-        default:
-            fatal(EXIT_OURS, "%s: %s", path, strerror(errno));
-        }
-    }
-    close(fd);
     free(path);
 }
 
-/* Adds the port directory 'dir' to '*listp', colon-separated.  A colon in
- * 'dir' gets a backslash. */
-static void
-add_port(char **listp, const char *dir)
+/* Returns the absolute name of the port directory 'dir', which must exist. */
+static char *
+resolve_dir(const char *dir)
 {
     char *absolute = realpath(dir, NULL);
+
     if (!absolute) {
         if (errno == EACCES) {
             fatal_access(dir);
         }
         fatal(EXIT_OURS, "%s: %s", dir, strerror(errno));
     }
-    check_agent(absolute);
-    for (char *p = strchr(absolute, ':'); p; p = strchr(p + 2, ':')) {
-        size_t n = p - absolute;
-        char *escaped = xasprintf("%.*s\\%s", (int) n, absolute, p);
+    return absolute;
+}
 
-        free(absolute);
-        absolute = escaped;
-        p = absolute + n;
+/* Reports the agent's reason if the port in 'dir' is down.  That is fatal only
+ * without a socket: a program can wait for its device's port to come up. */
+static void
+report_down(const char *base, const char *dir)
+{
+    const char *name = strrchr(dir, '/') + 1;
+    char *reason = port_wait_down_reason(base, name);
+
+    if (reason) {
+        size_t n = strlen(name);
+        bool named = (!strncmp(reason, name, n)
+                      && !strncmp(reason + n, ": ", 2));
+
+        tool_log("port %s is down: %s", name, reason + (named ? n + 2 : 0));
+        if (port_wait_connect(dir)) {
+            exit(EXIT_OURS);
+        }
+        free(reason);
     }
-    char *list = *listp ? xasprintf("%s:%s", *listp, absolute)
-        : xasprintf("%s", absolute);
-    free(*listp);
-    free(absolute);
-    *listp = list;
+}
+
+/* Returns the absolute directory of port 'i' of 'options', at which an agent
+ * answers. */
+static char *
+find_port(struct options *options, int i)
+{
+    const char *arg = options->ports[i].arg;
+    bool is_dir = options->ports[i].is_dir;
+    char *base, *dir;
+
+    if (is_dir) {
+        dir = resolve_dir(arg);
+        base = xasprintf("%s/..", dir);
+    } else {
+        base = port_dir_base();
+        if (!arg) {
+            port_wait(base, NULL, &options->wait_s);
+        }
+        dir = arg ? port_dir_path(arg) : port_dir_find_only();
+    }
+
+    /* A port's directory keeps its socket while the agent restarts. */
+    if (!is_dir || port_wait_connect(dir) == ECONNREFUSED) {
+        port_wait(base, dir, &options->wait_s);
+    }
+    report_down(base, dir);
+    if (arg && !is_dir) {
+        free(port_dir_find(arg));       /* Lists the ports if it is none. */
+    }
+
+    char *absolute = resolve_dir(dir);
+    check_agent(base, absolute);
+    free(dir);
+    free(base);
+    return absolute;
+}
+
+/* Returns the value for PVRDMA_PORTS: directories, separated by colons. */
+static char *
+find_ports(struct options *options)
+{
+    char *list;
+    size_t size;
+    FILE *stream = open_memstream(&list, &size);
+
+    for (int i = 0; stream && i < options->n_ports; i++) {
+        char *dir = find_port(options, i);
+
+        fputs(i ? ":" : "", stream);
+        for (const char *p = dir; *p; p++) {
+            fprintf(stream, "%s%c", strchr(":\\", *p) ? "\\" : "", *p);
+        }
+        free(dir);
+    }
+    if (!stream || fclose(stream)) {
+        fatal(EXIT_OURS, "out of memory");
+    }
+    return list;
 }
 
 /* --- The front end --- */
@@ -221,58 +295,44 @@ configure_ucx(void)
 
 /* --- The program --- */
 
-/* Returns the path of the program 'name' as execvp() finds it. */
+static bool
+is_executable(const char *file)
+{
+    struct stat st;
+
+    return !stat(file, &st) && S_ISREG(st.st_mode) && !access(file, X_OK);
+}
+
+/* Returns the first file that execvp() can try for 'name', or NULL. */
 static char *
 find_program(const char *name)
 {
     const char *path = getenv("PATH");
-    int error = ENOENT;
 
     if (strchr(name, '/')) {
-        if (access(name, X_OK)) {
-            fatal(errno == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_EXEC,
-                  "%s: %s", name, strerror(errno));
-        }
-        return xasprintf("%s", name);
+        return is_executable(name) ? xasprintf("%s", name) : NULL;
     }
     for (const char *p = path ? path : "/bin:/usr/bin"; p;) {
         const char *end = strchrnul(p, ':');
         char *file = xasprintf("%.*s%s%s", (int) (end - p), p,
                                end > p ? "/" : "./", name);
-        struct stat st;
 
-        if (!stat(file, &st) && S_ISREG(st.st_mode)) {
-            if (!access(file, X_OK)) {
-                return file;
-            }
-            error = errno;
+        if (is_executable(file)) {
+            return file;
         }
         free(file);
         p = *end ? end + 1 : NULL;
     }
-    fatal(error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_EXEC,
-          "%s: %s", name, error == ENOENT ? "no such command in PATH"
-          : strerror(error));
+    return NULL;
 }
 
-/* Ends the program if the dynamic linker would ignore LD_PRELOAD in 'file',
- * as far as can be seen; fills '*info'. */
+/* Ends the program if the dynamic linker would ignore LD_PRELOAD in 'name',
+ * which '*info' describes. */
 static void
-check_program(const char *file, struct elf_info *info)
+check_program(const char *name, const struct elf_info *info)
 {
-    char name[sizeof info->interpreter];
     struct stat st;
 
-    snprintf(name, sizeof name, "%s", file);
-    if (elf_info_read(file, info)) {
-        return;
-    }
-    if (info->interpreter[0]) {         /* A script: what runs it counts. */
-        snprintf(name, sizeof name, "%s", info->interpreter);
-        if (elf_info_read(name, info)) {
-            return;
-        }
-    }
     if (!stat(name, &st)
         && ((st.st_mode & S_ISUID && st.st_uid != getuid())
             || (st.st_mode & S_ISGID && st.st_gid != getgid())
@@ -292,63 +352,134 @@ check_program(const char *file, struct elf_info *info)
     }
 }
 
-/* Reads the options; returns the list of port directories. */
-static char *
-parse_options(int argc, char *argv[])
+/* Fills '*info' for the program 'file', or for its interpreter if it is a
+ * script.  Checks the program unless 'force' is true.  Any interpreter is
+ * accepted, because the programs that a script starts have the devices. */
+static void
+inspect_program(const char *file, bool force, struct elf_info *info)
+{
+    char interpreter[sizeof info->interpreter];
+
+    if (elf_info_read(file, info)) {
+        return;
+    }
+    memcpy(interpreter, info->interpreter, sizeof interpreter);
+    if (is_executable(interpreter)) {
+        elf_info_read(interpreter, info);
+    } else if (info->is_elf && !force) {
+        check_program(file, info);
+    }
+}
+
+/* Returns true if 'arg' is NAME=VALUE, not a path with "=" in it. */
+static bool
+is_assignment(const char *arg)
+{
+    return arg[0] != '=' && arg[strcspn(arg, "=/")] == '=';
+}
+
+static void
+assign(char *arg)
+{
+    if (!strncmp(arg, "PVRDMA_PORTS=", strlen("PVRDMA_PORTS="))) {
+        fatal(EXIT_OURS, "%s: pvrdma-run sets this variable; name the ports "
+              "with --port or --socket", arg);
+    }
+    if (putenv(arg)) {
+        fatal(EXIT_OURS, "out of memory");
+    }
+}
+
+static double
+parse_seconds(const char *arg)
+{
+    char *end;
+    double seconds = strtod(arg, &end);
+
+    if (end == arg || (*end && strcmp(end, "s"))
+        || !(seconds >= 0 && seconds <= 86400)) {
+        fatal(EXIT_OURS, "--wait: \"%s\" is not a time; give 0 to 86400 "
+              "seconds", arg);
+    }
+    return seconds;
+}
+
+static void
+parse_options(int argc, char *argv[], struct options *o)
 {
     static const struct option options[] = {
         { "port", required_argument, NULL, 'p' },
         { "socket", required_argument, NULL, 's' },
+        { "wait", required_argument, NULL, 'w' },
+        { "force", no_argument, NULL, 'f' },
         { "help", no_argument, NULL, 'h' },
         { "version", no_argument, NULL, 'V' },
         { NULL, 0, NULL, 0 },
     };
-    char *dirs[MAX_PORTS];
-    int n_dirs = 0;
-    char *list = NULL;
     int c;
 
-    while ((c = getopt_long(argc, argv, "+p:s:hV", options, NULL)) != -1) {
+    *o = (struct options) { .wait_s = DEFAULT_WAIT_S };
+    while ((c = getopt_long(argc, argv, "+p:s:w:fhV", options, NULL)) != -1) {
         if (c == 'h') {
             fputs(usage_text, stdout);
             exit(0);
         } else if (c == 'V') {
             puts("pvrdma-run (ovs-pvrdma) " PVRDMA_VERSION);
             exit(0);
+        } else if (c == 'w') {
+            o->wait_s = parse_seconds(optarg);
+        } else if (c == 'f') {
+            o->force = true;
         } else if (c != 'p' && c != 's') {
             fputs("try pvrdma-run --help\n", stderr);
             exit(EXIT_OURS);
-        } else if (n_dirs == MAX_PORTS) {
+        } else if (o->n_ports == MAX_PORTS) {
             fatal(EXIT_OURS, "more than %d ports", MAX_PORTS);
+        } else {
+            o->ports[o->n_ports].arg = optarg;
+            o->ports[o->n_ports++].is_dir = c == 's';
         }
-        dirs[n_dirs++] = c == 'p' ? port_dir_find(optarg) : optarg;
     }
-    if (optind == argc) {
-        fatal(EXIT_OURS, "no command; try pvrdma-run --help");
-    }
-    if (!n_dirs) {
-        dirs[n_dirs++] = port_dir_find_only();
-    }
-    for (int i = 0; i < n_dirs; i++) {
-        add_port(&list, dirs[i]);
-    }
-    return list;
+    o->n_ports = o->n_ports ? o->n_ports : 1;
 }
 
 int
 main(int argc, char *argv[])
 {
-    struct elf_info info;
-    char *ports = parse_options(argc, argv);
-    char *file = find_program(argv[optind]);
+    struct elf_info info = { .is_elf = false };
+    struct options options;
 
-    check_program(file, &info);
+    parse_options(argc, argv, &options);
+    char **command = argv + optind;
+    while (*command && is_assignment(*command)) {
+        command++;
+    }
+    if (!*command) {
+        fatal(EXIT_OURS, "no command; try pvrdma-run --help");
+    }
+
+    char *ports = find_ports(&options);
+    for (char **arg = argv + optind; arg < command; arg++) {
+        assign(*arg);
+    }
+
+    char *file = find_program(*command);
+    if (file) {
+        inspect_program(file, options.force, &info);
+    }
     set_preload(&info);
     if (setenv("PVRDMA_PORTS", ports, 1)) {
         fatal(EXIT_OURS, "out of memory");
     }
     configure_ucx();
-    execv(file, argv + optind);
-    fatal(errno == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_EXEC, "%s: %s",
-          file, strerror(errno));
+
+    execvp(*command, command);
+    if (errno != ENOENT) {
+        fatal(EXIT_CANNOT_EXEC, "%s: %s", *command, strerror(errno));
+    }
+    fatal(EXIT_NOT_FOUND, "%s: %s", file ? file : *command,
+          file ? "its interpreter does not exist; check the \"#!\" line or "
+                 "the dynamic linker's path"
+          : strchr(*command, '/') ? strerror(ENOENT)
+          : "no such command in PATH");
 }

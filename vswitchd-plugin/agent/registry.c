@@ -22,6 +22,7 @@
 #include "agent/peers.h"
 #include "agent/port-memory.h"
 #include "agent/port-socket.h"
+#include "agent/port/down-list.h"
 #include "agent/remote-ports.h"
 #include "agent/resolve.h"
 #include "agent/session.h"
@@ -59,6 +60,7 @@ registry_init(const char *rundir)
     int error = port_socket_init(rundir, &dir);
 
     port_memory_init(dir);
+    down_list_init(dir);
     path_view_init(&view);
     generation = time_wall_msec();
     started = time_msec();
@@ -216,6 +218,8 @@ void
 registry_destroy(bool remove_sockets)
 {
     struct port *port;
+
+    down_list_uninit(remove_sockets);
 
     /* All at once, so that none is told that another has ended: their
      * channels outlive the agent. */
@@ -439,6 +443,9 @@ update_states(struct sset *changed)
                         port->path.up ? "" : port->path.reason);
             sset_add(changed, port->name);
         }
+    }
+    if (reconciled) {
+        down_list_update(sorted, n);
     }
     peers_refresh_reachability();
     remote_ports_add_to_view(&view);

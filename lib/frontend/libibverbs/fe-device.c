@@ -69,18 +69,24 @@ init_device(struct fe_device *device, const char *dir, unsigned int *numberp,
     device->dir = dir;
 }
 
-/* Cuts the first directory off the list '*restp', which becomes NULL after the
- * last.  Colons separate them; one after a backslash is part of a name. */
+/* Cuts the first directory off the list at '*listp' and returns it, or NULL at
+ * the end of the list.  Colons separate directories; a backslash quotes a
+ * colon or a backslash. */
 static char *
-next_directory(char **restp)
+next_dir(char **listp)
 {
-    char *dir = *restp, *in = dir, *out = dir;
+    char *dir = *listp;
+    char *in = dir;
+    char *out = dir;
 
+    if (!*dir) {
+        return NULL;
+    }
     while (*in && *in != ':') {
-        in += in[0] == '\\' && in[1] == ':';
+        in += in[0] == '\\' && (in[1] == ':' || in[1] == '\\');
         *out++ = *in++;
     }
-    *restp = *in ? in + 1 : NULL;
+    *listp = in + (*in == ':');
     *out = '\0';
     return dir;
 }
@@ -113,9 +119,7 @@ init_devices(void)
     }
 
     list = get_real_list(NULL);
-    for (char *rest = copy; rest;) {
-        char *dir = next_directory(&rest);
-
+    for (char *rest = copy, *dir; (dir = next_dir(&rest));) {
         if (dir[0] == '/') {
             init_device(&array[n++], dir, &number, list);
         }
