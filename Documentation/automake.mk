@@ -23,6 +23,7 @@ EXTRA_DIST += \
 	Documentation/ref/ovs-pvrdmad.8.rst \
 	Documentation/ref/ovs-vswitchd-pvrdma.8.rst \
 	Documentation/ref/verbs.rst \
+	Documentation/ref/versions.rst \
 	Documentation/ref/wire-format.rst \
 	Documentation/topics/design.rst \
 	Documentation/topics/policy.rst \

@@ -137,6 +137,8 @@ def make_initramfs(kernel_root, version, work, target):
     modules = os.path.join(kernel_root, 'lib/modules', version)
     busybox = find_tool('busybox', 'busybox-static')
     depmod = find_tool('depmod', 'kmod')
+    if not os.path.exists(modules):     # Debian 13 has only /usr/lib.
+        os.symlink('usr/lib', os.path.join(kernel_root, 'lib'))
     output(depmod, '-b', kernel_root, version)
     for name in ('bin', 'sbin', 'proc', 'sys', 'dev', 'run', 'root'):
         os.makedirs(os.path.join(root, name))
@@ -155,6 +157,8 @@ def make_initramfs(kernel_root, version, work, target):
         copy = os.path.join(root, 'lib/modules', version, path)
         os.makedirs(os.path.dirname(copy), exist_ok=True)
         shutil.copy(os.path.join(modules, path), copy)
+        if copy.endswith('.xz'):        # Slow to unpack under emulation.
+            output(find_tool('xz', 'xz-utils'), '-d', copy)
     for name in ('modules.builtin', 'modules.order',
                  'modules.builtin.modinfo'):
         shutil.copy(os.path.join(modules, name),

@@ -10,6 +10,7 @@ import contextlib
 import fcntl
 import hashlib
 import os
+import platform
 import shutil
 import subprocess
 import time
@@ -17,7 +18,7 @@ from pathlib import Path
 from typing import Callable, Iterator, Optional, Sequence, Union
 
 KEYRING = Path('/usr/share/keyrings/debian-archive-keyring.gpg')
-RELEASE = 'bookworm'
+RELEASES = ('bookworm', 'trixie')       # Debian 12 and 13.
 TOOL_TIMEOUT_S = 1800
 UNUSED_S = 7 * 24 * 3600
 
@@ -117,17 +118,30 @@ def remove_unused(name: str, used: Path) -> None:
                 shutil.rmtree(path.rename(path.with_name(f'{name}-removed')))
 
 
+def release() -> str:
+    """Returns this machine's release of Debian.  Guests get its kernel, since
+    they run this machine's programs and its compiler builds their driver."""
+    try:
+        name = platform.freedesktop_os_release().get('VERSION_CODENAME', '')
+    except OSError:
+        name = ''
+    if name not in RELEASES:
+        raise Unavailable('guests are made on Debian 12 or 13, and '
+                          '/etc/os-release names neither')
+    return name
+
+
 def mirror() -> str:
     """Returns the address from which this machine installs Debian."""
     targets = output(find_tool('apt-get', 'apt'), 'indextargets',
                      '--no-release-info', '--format', '$(RELEASE) $(REPO_URI)',
                      'Created-By: Packages')
     for line in targets.splitlines():
-        release, _, address = line.partition(' ')
-        if release == RELEASE:
+        suite, _, address = line.partition(' ')
+        if suite in (release(), 'stable', 'oldstable'):
             return address
-    raise Unavailable(f'apt has no source for {RELEASE}: guests are made on '
-                      'Debian 12')
+    raise Unavailable(f'apt has no source for {release()}: add one and run '
+                      '"apt-get update"')
 
 
 class Apt:

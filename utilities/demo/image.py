@@ -38,6 +38,7 @@ KERNEL_OPTIONS = ('console=ttyS0 quiet nokaslr norandmaps mitigations=off '
                   'tsc=reliable no_timer_check init_on_alloc=0 '
                   'cryptomgr.notests')
 KVM_PROBE_S = 10
+ZSTD_MAGIC = b'\x28\xb5\x2f\xfd'
 
 
 @dataclasses.dataclass
@@ -98,12 +99,19 @@ def find_qemu() -> list[str]:
 # --- The kernel and the driver ----------------------------------------------
 
 def extract_kernel(source: Path, target: Path) -> None:
-    """Takes the ELF file out of a bzImage, by the fields payload_offset and
-    setup_sects of the x86 boot protocol."""
+    """Takes the ELF file out of a bzImage, by the fields payload_offset,
+    payload_length and setup_sects of the x86 boot protocol."""
     data = source.read_bytes()
     start = (data[0x1f1] + 1) * 512 + int.from_bytes(data[0x248:0x24c],
                                                      'little')
-    target.write_bytes(lzma.LZMADecompressor().decompress(data[start:]))
+    if data.startswith(ZSTD_MAGIC, start):
+        # The payload ends with 4 bytes that give the unpacked size.
+        size = int.from_bytes(data[0x24c:0x250], 'little') - 4
+        packed = target.with_suffix('.zst')
+        packed.write_bytes(data[start:start + size])
+        output(find_tool('zstd', 'zstd'), '-dq', '--rm', packed, '-o', target)
+    else:
+        target.write_bytes(lzma.LZMADecompressor().decompress(data[start:]))
 
 
 def build_driver(root: Path, version: str, scratch: Path) -> Path:
@@ -117,7 +125,7 @@ def build_driver(root: Path, version: str, scratch: Path) -> Path:
         'include /usr/src', f'include {root}/usr/src'))
     output('make', '-s', f'-j{os.cpu_count() or 1}', '-C', headers,
            f'M={scratch / DRIVER}', 'CONFIG_INFINIBAND_VMWARE_PVRDMA=m',
-           'modules')
+           'CONFIG_DEBUG_INFO_BTF_MODULES=', 'modules')
     module = scratch / DRIVER / 'vmw_pvrdma.ko'
     output('strip', '--strip-debug', module)
     return module
@@ -130,6 +138,8 @@ def install(source: Path, target: Path) -> None:
 
 def install_modules(root: Path, version: str, target: Path) -> None:
     """Copies MODULES, and the modules that they need, from 'root'."""
+    if not (root / 'lib').exists():     # Debian 13 has only /usr/lib.
+        (root / 'lib').symlink_to('usr/lib')
     output(find_tool('depmod', 'kmod'), '-b', root, version)
     needed = output(find_tool('modprobe', 'kmod'), '-d', root, '-S', version,
                     '-C', '/dev/null', '--show-depends', '-a', *MODULES)
@@ -138,7 +148,10 @@ def install_modules(root: Path, version: str, target: Path) -> None:
     for pattern in 'modules.order', 'modules.builtin*':
         files.update(root.glob(f'lib/modules/{version}/{pattern}'))
     for file in files:
-        install(file, target / file.relative_to(root))
+        copy = target / file.relative_to(root)
+        install(file, copy)
+        if copy.suffix == '.xz':        # Slow to unpack under emulation.
+            output('xz', '-d', copy)
 
 
 def fetch_kernel(target: Path, scratch: Path) -> None:
@@ -147,15 +160,17 @@ def fetch_kernel(target: Path, scratch: Path) -> None:
         find_tool(tool, package)
     root = scratch / 'root'
     with step("Fetching Debian's kernel and its source (once, 220 MB)"):
-        apt = cache.Apt(scratch / 'apt', [cache.RELEASE])
+        apt = cache.Apt(scratch / 'apt', [cache.release()])
         match = re.search(r'Depends: linux-image-(((\d+\.\d+)\S*)-amd64)',
                           apt.depends('linux-image-amd64'))
         if match is None:
             raise Unavailable('the package linux-image-amd64 names no kernel')
         version, abi, series = match.groups()
+        kbuild = re.findall(r'Depends: (linux-kbuild-\S+)',
+                            apt.depends(f'linux-headers-{version}'))
         apt.get('download', f'linux-image-{version}', f'linux-source-{series}',
                 f'linux-headers-{version}', f'linux-headers-{abi}-common',
-                f'linux-kbuild-{series}', *NFS_PACKAGES)
+                *kbuild, *NFS_PACKAGES)
         apt.unpack(root)
     with step(f'Building vmw_pvrdma for Linux {version} (once)'):
         files = target / 'root'
@@ -267,7 +282,7 @@ def find(extras: Sequence[Path] = ()) -> Image:
                           + platform.machine())
     host_files()                # Reports a missing package before downloads.
     qemu = find_qemu()
-    kernel = cache.entry('kernel', (cache.RELEASE, MODULES, NFS_FILES),
+    kernel = cache.entry('kernel', (cache.release(), MODULES, NFS_FILES),
                          fetch_kernel)
     image = Image(qemu, kernel / 'vmlinux', find_initramfs(kernel, extras),
                   (kernel / 'version').read_text())
