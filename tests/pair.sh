@@ -58,6 +58,15 @@ pv_far_pair() {
     wait "$pv_server_pid"
 }
 
+# pv_input COMMAND...: prints the file that is its standard input.  Debian 13's
+# ucx_perftest expects mpirun unless that is a terminal.
+pv_input() {
+    case " $* " in
+    *" ucx_perftest "*) echo /dev/ptmx ;;
+    *) echo /dev/null ;;
+    esac
+}
+
 # pv_server PORT PROGRAM [OPTION...]: starts PROGRAM as a server on the switch
 # port PORT; sets pv_server_pid and pv_tcp_port.
 pv_server() {
@@ -65,7 +74,7 @@ pv_server() {
     shift
     pv_tcp_port=$(pv_free_port)
     pvrdma-run --port "$pv_port" -- "$@" -p "$pv_tcp_port" \
-        >"server-$pv_tcp_port.out" 2>&1 &
+        <"$(pv_input "$@")" >"server-$pv_tcp_port.out" 2>&1 &
     pv_server_pid=$!
     echo "$pv_server_pid" >>pids
     pv_wait pv_listening "$pv_tcp_port" "$pv_server_pid"
@@ -77,7 +86,7 @@ pv_client() {
     pv_port=$1
     shift
     timeout "${PV_RUN_S:-150}" pvrdma-run --port "$pv_port" -- "$@" \
-        -p "$pv_tcp_port" 127.0.0.1
+        -p "$pv_tcp_port" 127.0.0.1 <"$(pv_input "$@")"
 }
 
 # pv_finish STATUS: waits for the server; both must have ended well.

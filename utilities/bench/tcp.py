@@ -29,6 +29,9 @@ TIMEOUT_S = 100
 LISTEN_S = 20
 TESTS = ['lat', 'wlat', *SIZES, 'rdma', 'relayed', 'fair']
 
+# Debian 13's ucx_perftest expects mpirun unless its input is a terminal.
+UCX_PERFTEST = ['sh', '-c', 'exec ucx_perftest "$@" </dev/ptmx', 'sh']
+
 # Columns of perftest's only row of figures, and of 'ucx_perftest -v'.
 LAT_TYPICAL, BW_AVERAGE = 4, 3
 UCX_MEDIAN_US, UCX_MB_S = 1, 5
@@ -174,8 +177,8 @@ class Bench:
 
     def ucx(self, test, size, count, column, scale):
         self.port += 1
-        command = ['ucx_perftest', '-p', str(self.port), '-t', test, '-s',
-                   str(size), '-n', str(count)]
+        command = UCX_PERFTEST + ['-p', str(self.port), '-t', test, '-s',
+                                  str(size), '-n', str(count)]
         output, cpu = self.run_timed(
             command, command + ['-f', '-v', self.address],
             {'UCX_TLS': 'tcp', 'UCX_WARN_UNUSED_ENV_VARS': 'n'})

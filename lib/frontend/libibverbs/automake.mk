@@ -110,6 +110,12 @@ tests_unit_test_frontend_SOURCES = \
 	tests/unit/test-frontend-post.c \
 	tests/unit/test-frontend-ud.c
 
+check_PROGRAMS += tests/unit/test-old-glibc
+TESTS += tests/unit/test-old-glibc
+tests_unit_test_old_glibc_CPPFLAGS = $(PV_CPPFLAGS)
+tests_unit_test_old_glibc_LDADD = -lcunit
+tests_unit_test_old_glibc_SOURCES = tests/unit/frontend/test-old-glibc.c
+
 # And before a libibverbs that only takes notes.
 EXTRA_LTLIBRARIES = tests/unit/libibverbs.la
 tests_unit_libibverbs_la_CPPFLAGS = $(FE_CPPFLAGS)
