@@ -5,6 +5,7 @@ TESTSUITE_AT = \
 	tests/agent.at \
 	tests/cluster.at \
 	tests/cm.at \
+	tests/system/lib/cm-programs.at \
 	tests/system/lib/last-send.at \
 	tests/config.at \
 	tests/containers.at \
@@ -245,6 +246,18 @@ tests_last_send_CPPFLAGS = $(PV_CPPFLAGS)
 tests_last_send_CFLAGS = $(AM_CFLAGS)
 tests_last_send_SOURCES = tests/programs/last-send.c
 tests_last_send_LDADD = -lrdmacm -libverbs
+
+# Guests that use librdmacm: in children of fork(), and for UC and multicast.
+noinst_PROGRAMS += tests/cm-fork tests/cm-traffic
+CM_ECHO = tests/system/lib/cm-echo.c tests/system/lib/cm-echo.h
+tests_cm_fork_CPPFLAGS = $(PV_CPPFLAGS)
+tests_cm_fork_CFLAGS = $(AM_CFLAGS)
+tests_cm_fork_SOURCES = tests/system/lib/cm-fork.c $(CM_ECHO)
+tests_cm_fork_LDADD = -lrdmacm -libverbs
+tests_cm_traffic_CPPFLAGS = $(PV_CPPFLAGS)
+tests_cm_traffic_CFLAGS = $(AM_CFLAGS)
+tests_cm_traffic_SOURCES = tests/system/lib/cm-traffic.c $(CM_ECHO)
+tests_cm_traffic_LDADD = -lrdmacm -libverbs
 
 # A guest that goes on in another process.
 noinst_PROGRAMS += tests/verbs-traveller

@@ -15,8 +15,9 @@
  * Life cycle: device_open() .. device_close().  All objects must be gone
  * before device_close().
  *
- * Fork: in a child that did not exec every call returns EIO (device_usable()
- * is false) and the parent's traffic is untouched.
+ * Fork: in a child, every call on a device of the parent returns EIO
+ * (device_usable() is false) and the parent's traffic is untouched.  The child
+ * may open devices of its own.
  *
  * Thread-safety: every function may be called from any thread.
  *

@@ -280,34 +280,21 @@ child_is_refused(void)
                               .opcode = IBV_WR_SEND };
     struct ibv_recv_wr recv = { .sg_list = &sge, .num_sge = 1 };
     struct ibv_qp_attr attr = { .qp_state = IBV_QPS_ERR };
-    struct ibv_ah_attr ah = { .is_global = 1, .port_num = 1 };
     struct ibv_qp_init_attr init;
-    struct ibv_device_attr device;
-    struct ibv_async_event event;
     struct ibv_send_wr *bad;
     struct ibv_recv_wr *bad_recv;
     struct ibv_wc wc;
 
-#define IS_NULL(CALL) (errno = 0, (CALL) == NULL && errno == EIO)
     return ibv_post_send(a.qp, &wr, &bad) == EIO
            && ibv_post_recv(a.qp, &recv, &bad_recv) == EIO
            && ibv_poll_cq(a.cq, 1, &wc) < 0
            && ibv_req_notify_cq(a.cq, 0) == EIO
            && ibv_modify_qp(a.qp, &attr, IBV_QP_STATE) == EIO
            && ibv_query_qp(a.qp, &attr, IBV_QP_STATE, &init) == EIO
-           && ibv_query_device(a.context, &device) == EIO
-           && ibv_get_async_event(a.context, &event) == -1 && errno == EIO
-           && IS_NULL(ibv_alloc_pd(a.context))
-           && IS_NULL(ibv_reg_mr(a.pd, a.buffer, 8, 0))
-           && IS_NULL(ibv_create_cq(a.context, 1, NULL, NULL, 0))
-           && IS_NULL(ibv_create_comp_channel(a.context))
-           && IS_NULL(ibv_create_ah(a.pd, &ah))
-           && IS_NULL(ibv_alloc_mw(a.pd, IBV_MW_TYPE_1))
            && ibv_resize_cq(a.cq, 200) == EIO
-           && ibv_destroy_qp(a.qp) == EIO && ibv_destroy_cq(a.cq) == EIO
-           && ibv_dereg_mr(a.mr) == EIO && ibv_dealloc_pd(a.pd) == EIO
-           && ibv_close_device(a.context) == EIO;
-#undef IS_NULL
+           && !ibv_destroy_qp(a.qp) && !ibv_destroy_cq(a.cq)
+           && !ibv_dereg_mr(a.mr) && !ibv_dealloc_pd(a.pd)
+           && !ibv_close_device(a.context);
 }
 
 static void

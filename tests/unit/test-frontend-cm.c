@@ -582,7 +582,7 @@ test_cm_forked(void)
     pid_t pid = fork();
 
     if (!pid) {
-        bool good = write(fd, "", 1) < 0 && errno == EIO && !close(fd);
+        bool good = write(fd, "", 1) < 0 && errno == EACCES && !close(fd);
         int other = open("/dev/null", O_WRONLY);
         good = good && other == fd && write(other, "", 1) == 1;
         _exit(good ? 0 : 1);

@@ -44,6 +44,7 @@ fake_set_forked(struct ibv_context *context, bool forked)
         last_device->ops->forked(last_device->aux);
     } else {
         fc->verbs.context.ops = before;
+        fc->inherited = fc->async_is_stale = false;
     }
 }
 

@@ -132,7 +132,7 @@ test_frontend_query_port_speed(void)
     CU_ASSERT_EQUAL(ibv_query_port_speed(context, 0, &speed), EINVAL);
     CU_ASSERT_EQUAL(ibv_query_port_speed(context, 257, &speed), EINVAL);
     atomic_store(&base->forked, true);
-    CU_ASSERT_EQUAL(ibv_query_port_speed(context, 1, &speed), EIO);
+    CU_ASSERT_EQUAL(ibv_query_port_speed(context, 1, &speed), 0);
     atomic_store(&base->forked, false);
     CU_ASSERT_EQUAL(ibv_close_device(context), 0);
 }

@@ -178,7 +178,7 @@ test_frontend_post_send_errors(void)
     check_bad_send(qp, good, ENOMEM);
     fake_set_forked(qp->context, true);
     check_bad_send(qp, good, EIO);
-    CU_ASSERT_EQUAL(ibv_destroy_qp(qp), EIO);
+    CU_ASSERT_EQUAL(ibv_destroy_qp(qp), 0);     /* Does nothing. */
     fake_set_forked(qp->context, false);
     destroy_qp(qp);
 }

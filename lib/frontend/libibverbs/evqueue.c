@@ -50,17 +50,26 @@ clear_fd(struct evqueue *q)
 int
 evqueue_init(struct evqueue *q)
 {
-    q->fd = eventfd(0, EFD_CLOEXEC);
-    if (q->fd < 0) {
+    int fd = eventfd(0, EFD_CLOEXEC);
+
+    if (fd < 0) {
         return errno;
     }
+    evqueue_init_fd(q, fd);
+    return 0;
+}
+
+/* The same with 'fd', an eventfd whose count is 0, which 'q' then owns. */
+void
+evqueue_init_fd(struct evqueue *q, int fd)
+{
+    q->fd = fd;
     pthread_mutex_init(&q->lock, NULL);
     list_init(&q->ready);
     q->n_attending = 0;
     q->raise = false;
     q->pid = getpid();
     atomic_init(&q->n_raising, 0);
-    return 0;
 }
 
 void

@@ -52,6 +52,7 @@ struct evqueue {
 };
 
 int evqueue_init(struct evqueue *);
+void evqueue_init_fd(struct evqueue *, int fd);
 void evqueue_uninit(struct evqueue *);
 void evqueue_lock(struct evqueue *);
 void evqueue_unlock(struct evqueue *);

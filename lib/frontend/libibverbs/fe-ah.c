@@ -46,8 +46,9 @@ ibv_create_ah(struct ibv_pd *pd, struct ibv_ah_attr *attr)
     if (!fe_is_ours(pd->context)) {
         return REAL_CALL(ibv_create_ah, fe_null(EOPNOTSUPP), pd, attr);
     }
-    if (!device_usable(fe_context(pd->context)->core)) {
-        return fe_null(EIO);
+    error = fe_pd_adopt(pd);
+    if (error) {
+        return fe_null(error);
     }
     ah = calloc(1, sizeof *ah);
     if (!ah) {
@@ -76,6 +77,9 @@ ibv_destroy_ah(struct ibv_ah *ibv)
         return REAL_CALL(ibv_destroy_ah, EOPNOTSUPP, ibv);
     }
     ah = fe_ah(ibv);
+    if (!device_usable(ah->core->pd->device)) {
+        return 0;               /* It is the parent process's. */
+    }
     error = ah_destroy(ah->core);
     if (error) {
         return fe_error(error);
@@ -117,13 +121,13 @@ init_from_wc(struct ibv_context *context, uint8_t port_num,
              const struct ibv_wc *wc, const struct ibv_grh *ibv_grh,
              struct ibv_ah_attr *attr)
 {
-    struct device *device = fe_context(context)->core;
     struct device_attr device_attr;
     struct grh grh;
     int index;
 
-    if (!device_usable(device)) {
-        return fe_minus_one(EIO);
+    int error = fe_context_adopt(context);
+    if (error) {
+        return fe_minus_one(error);
     }
     if (port_num != FE_PORT_NUM || !(wc->wc_flags & IBV_WC_GRH)) {
         return fe_minus_one(EINVAL);
@@ -131,7 +135,7 @@ init_from_wc(struct ibv_context *context, uint8_t port_num,
     if (!grh_decode((const uint8_t *) ibv_grh, &grh)) {
         return fe_minus_one(EPROTONOSUPPORT);
     }
-    device_get_attr(device, &device_attr);
+    device_get_attr(fe_context(context)->core, &device_attr);
     index = find_own_gid(&device_attr, &grh);
     if (index < 0) {
         return fe_minus_one(ENODEV);

@@ -129,9 +129,10 @@ ibv_get_async_event(struct ibv_context *context,
                          event);
     }
     fc = fe_context(context);
-    error = (device_usable(fc->core)
-             ? evqueue_wait(&fc->async, &node)
-             : EIO);
+    error = fe_context_adopt(context);
+    if (!error) {
+        error = evqueue_wait(&fc->async, &node);
+    }
     if (error) {
         return fe_minus_one(error);
     }
@@ -155,10 +156,10 @@ ibv_get_async_event(struct ibv_context *context,
 
 /* Counts an acknowledgement in '*n_completedp'. */
 static void
-acknowledge(struct ibv_context *context, pthread_mutex_t *mutex,
+acknowledge(const struct device *device, pthread_mutex_t *mutex,
             pthread_cond_t *cond, uint32_t *n_completedp)
 {
-    if (!device_usable(fe_context(context)->core)) {
+    if (!device_usable(device)) {
         return;                 /* In a forked child the mutex may be held. */
     }
     pthread_mutex_lock(mutex);
@@ -175,7 +176,7 @@ ibv_ack_async_event(struct ibv_async_event *event)
         struct ibv_cq *cq = event->element.cq;
 
         if (fe_is_ours(cq->context)) {
-            acknowledge(cq->context, &cq->mutex, &cq->cond,
+            acknowledge(fe_cq(cq)->core->device, &cq->mutex, &cq->cond,
                         &cq->async_events_completed);
             return;
         }
@@ -193,7 +194,7 @@ ibv_ack_async_event(struct ibv_async_event *event)
         struct ibv_qp *qp = event->element.qp;
 
         if (fe_is_ours(qp->context)) {
-            acknowledge(qp->context, &qp->mutex, &qp->cond,
+            acknowledge(fe_qp(qp)->device, &qp->mutex, &qp->cond,
                         &qp->events_completed);
             return;
         }
@@ -205,7 +206,7 @@ ibv_ack_async_event(struct ibv_async_event *event)
         struct ibv_srq *srq = event->element.srq;
 
         if (fe_is_ours(srq->context)) {
-            acknowledge(srq->context, &srq->mutex, &srq->cond,
+            acknowledge(fe_srq(srq)->device, &srq->mutex, &srq->cond,
                         &srq->events_completed);
             return;
         }

@@ -7,6 +7,7 @@
 #include "frontend.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "base/complain.h"
 #include "real.h"
@@ -20,8 +21,9 @@ ibv_create_comp_channel(struct ibv_context *context)
     if (!fe_is_ours(context)) {
         return REAL_CALL(ibv_create_comp_channel, fe_null(ENOSYS), context);
     }
-    if (!device_usable(fe_context(context)->core)) {
-        return fe_null(EIO);
+    error = fe_context_adopt(context);
+    if (error) {
+        return fe_null(error);
     }
     channel = calloc(1, sizeof *channel);
     if (!channel) {
@@ -35,6 +37,7 @@ ibv_create_comp_channel(struct ibv_context *context)
         return fe_null(error);
     }
     list_init(&channel->cqs);
+    channel->device = fe_context(context)->core;
     channel->ibv.context = context;
     channel->ibv.fd = channel->queue.fd;
     return &channel->ibv;
@@ -50,8 +53,9 @@ ibv_destroy_comp_channel(struct ibv_comp_channel *ibv)
     if (!fe_is_ours(context)) {
         return REAL_CALL(ibv_destroy_comp_channel, ENOSYS, ibv);
     }
-    if (!device_usable(fe_context(context)->core)) {
-        return fe_error(EIO);
+    if (!device_usable(fe_channel(ibv)->device)) {
+        close(ibv->fd);         /* The rest is the parent process's. */
+        return 0;
     }
     pthread_mutex_lock(&context->mutex);
     in_use = ibv->refcnt != 0;
@@ -73,6 +77,8 @@ fe_channel_ref(struct ibv_comp_channel *ibv, struct ibv_context *context)
     if (ibv) {
         if (ibv->context != context) {
             return EINVAL;
+        } else if (!device_usable(fe_channel(ibv)->device)) {
+            return fe_refuse_inherited(context, "completion channel");
         }
         pthread_mutex_lock(&context->mutex);
         ibv->refcnt++;
@@ -151,7 +157,7 @@ ibv_get_cq_event(struct ibv_comp_channel *ibv, struct ibv_cq **cqp,
                          cq_contextp);
     }
     channel = fe_channel(ibv);
-    error = (device_usable(fe_context(ibv->context)->core)
+    error = (device_usable(channel->device)
              ? fe_wait(channel, &node, &signals)
              : EIO);
     if (error) {
@@ -176,7 +182,7 @@ ibv_ack_cq_events(struct ibv_cq *cq, unsigned int n)
         REAL_CALL(ibv_ack_cq_events, (void) 0, cq, n);
         return;
     }
-    if (!device_usable(fe_context(cq->context)->core)) {
+    if (fe_cq_is_inherited(cq)) {
         return;                 /* In a forked child the mutex may be held. */
     }
     pthread_mutex_lock(&cq->mutex);

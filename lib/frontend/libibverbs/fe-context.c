@@ -45,66 +45,6 @@ fe_context_new_handle(void)
     return atomic_fetch_add_explicit(&last, 1, memory_order_relaxed) + 1;
 }
 
-/* What is left of posting and polling in a child that was forked: what is so
- * often called does not ask.  Locks may have been somebody's in the parent. */
-static int
-gone_poll(struct ibv_cq *cq, int n, struct ibv_wc *wc)
-{
-    (void) cq;
-    (void) n;
-    (void) wc;
-    return -EIO;
-}
-
-static int
-gone_arm(struct ibv_cq *cq, int solicited_only)
-{
-    (void) cq;
-    (void) solicited_only;
-    return EIO;
-}
-
-static int
-gone_post_send(struct ibv_qp *qp, struct ibv_send_wr *wr,
-               struct ibv_send_wr **badp)
-{
-    (void) qp;
-    *badp = wr;
-    return EIO;
-}
-
-static int
-gone_post_recv(struct ibv_qp *qp, struct ibv_recv_wr *wr,
-               struct ibv_recv_wr **badp)
-{
-    (void) qp;
-    *badp = wr;
-    return EIO;
-}
-
-static int
-gone_post_srq_recv(struct ibv_srq *srq, struct ibv_recv_wr *wr,
-                   struct ibv_recv_wr **badp)
-{
-    (void) srq;
-    *badp = wr;
-    return EIO;
-}
-
-/* The core's call: this is a child of who opened the context 'fc_'. */
-void
-fe_context_forked(void *fc_)
-{
-    struct fe_context *fc = fc_;
-    struct ibv_context_ops *ops = &fc->verbs.context.ops;
-
-    ops->poll_cq = gone_poll;
-    ops->req_notify_cq = gone_arm;
-    ops->post_send = gone_post_send;
-    ops->post_recv = gone_post_recv;
-    ops->post_srq_recv = gone_post_srq_recv;
-}
-
 static void
 set_ops(struct verbs_context *verbs)
 {
@@ -156,6 +96,7 @@ ibv_open_device(struct ibv_device *ibv)
         goto free;
     }
     fe_async_source_init(&fc->port, NULL, NULL);
+    pthread_mutex_init(&fc->adopt_lock, NULL);
     pthread_mutex_init(&fc->objects_lock, NULL);
     for (int i = 0; i < FE_N_KINDS; i++) {
         list_init(&fc->objects[i]);
@@ -183,6 +124,7 @@ ibv_open_device(struct ibv_device *ibv)
 uninit:
     pthread_mutex_destroy(&context->mutex);
     pthread_mutex_destroy(&fc->objects_lock);
+    pthread_mutex_destroy(&fc->adopt_lock);
     evqueue_uninit(&fc->async);
 free:
     free(fc);
@@ -238,8 +180,10 @@ ibv_close_device(struct ibv_context *context)
         return REAL_CALL(ibv_close_device, ENOSYS, context);
     }
     fc = fe_context(context);
-    if (!device_usable(fc->core)) {
-        return fe_error(EIO);
+    if (fe_context_is_inherited(fc)) {
+        fe_context_disown(fc);
+        free(fc);
+        return 0;
     }
     for (int kind = 0; kind < FE_N_KINDS; kind++) {
         while (abandon_one(fc, kind)) {
@@ -249,6 +193,7 @@ ibv_close_device(struct ibv_context *context)
     fe_session_close(FE_CONTAINER(context->device, struct fe_device, ibv), fc);
     pthread_mutex_destroy(&context->mutex);
     pthread_mutex_destroy(&fc->objects_lock);
+    pthread_mutex_destroy(&fc->adopt_lock);
     evqueue_uninit(&fc->async);
     free(fc);
     return 0;

@@ -167,6 +167,9 @@ fe_cq_ex_create(struct ibv_context *context, struct ibv_cq_init_attr_ex *attr)
     struct fe_cq *cq;
     int error = check_attr(context, attr);
 
+    if (!error && attr->comp_mask & IBV_CQ_INIT_ATTR_MASK_PD) {
+        error = fe_pd_adopt(attr->parent_domain);
+    }
     if (!error) {
         error = fe_cq_create(context, attr->cqe, attr->cq_context,
                              attr->channel, attr->comp_vector, &cq);

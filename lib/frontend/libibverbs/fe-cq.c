@@ -64,8 +64,9 @@ fe_cq_create(struct ibv_context *context, uint32_t cqe, void *cq_context,
     struct fe_cq *cq;
     int error;
 
-    if (!device_usable(fc->core)) {
-        return EIO;
+    error = fe_context_adopt(context);
+    if (error) {
+        return error;
     }
     if (!cqe || cqe > fc->limits.max_cqe
         || comp_vector >= context->num_comp_vectors) {
@@ -136,7 +137,7 @@ ibv_resize_cq(struct ibv_cq *ibv, int cqe)
         return REAL_CALL(ibv_resize_cq, ENOSYS, ibv, cqe);
     }
     fc = fe_context(ibv->context);
-    if (!device_usable(fc->core)) {
+    if (fe_cq_is_inherited(ibv)) {
         return fe_error(EIO);
     }
     if (cqe < 1 || cqe > fc->limits.max_cqe) {
@@ -158,8 +159,8 @@ ibv_destroy_cq(struct ibv_cq *ibv)
     if (!fe_is_ours(ibv->context)) {
         return REAL_CALL(ibv_destroy_cq, ENOSYS, ibv);
     }
-    if (!device_usable(fe_context(ibv->context)->core)) {
-        return fe_error(EIO);
+    if (fe_cq_is_inherited(ibv)) {
+        return 0;               /* It is the parent process's. */
     }
     cq = fe_cq(ibv);
     if (cq_is_used(cq->core)) {

@@ -15,37 +15,46 @@ ibv_alloc_pd(struct ibv_context *context)
 {
     struct fe_context *fc;
     struct fe_pd *pd;
+    struct pd *core;
     int error;
 
     if (!fe_is_ours(context)) {
         return REAL_CALL(ibv_alloc_pd, fe_null(ENOSYS), context);
     }
     fc = fe_context(context);
-    if (!device_usable(fc->core)) {
-        return fe_null(EIO);
+    error = fe_context_adopt(context);
+    if (error) {
+        return fe_null(error);
     }
     pd = calloc(1, sizeof *pd);
     if (!pd) {
         return fe_null(ENOMEM);
     }
-    error = pd_alloc(fc->core, pd, &pd->core);
+    error = pd_alloc(fc->core, pd, &core);
     if (error) {
         free(pd);
         return fe_null(error);
     }
+    pd->core = core;
     pd->ibv.context = context;
     pd->ibv.handle = fe_context_new_handle();
     fe_context_add(context, FE_PD, &pd->context_node);
     return &pd->ibv;
 }
 
+static void
+unref_td(struct fe_td *td)
+{
+    if (td) {
+        atomic_fetch_sub_explicit(&td->n_users, 1, memory_order_relaxed);
+    }
+}
+
 static int
 dealloc_parent_domain(struct fe_pd *pd)
 {
     fe_pd_unref(pd->parent);
-    if (pd->td) {
-        atomic_fetch_sub_explicit(&pd->td->n_users, 1, memory_order_relaxed);
-    }
+    unref_td(pd->td);
     free(pd);
     return 0;
 }
@@ -60,10 +69,11 @@ ibv_dealloc_pd(struct ibv_pd *ibv)
     if (!fe_is_ours(ibv->context)) {
         return REAL_CALL(ibv_dealloc_pd, ENOSYS, ibv);
     }
-    if (!device_usable(fe_context(ibv->context)->core)) {
-        return fe_error(EIO);
-    }
     pd = fe_pd(ibv);
+    if (fe_pd_is_inherited(pd)) {
+        unref_td(pd->td);
+        return 0;               /* It is the parent process's. */
+    }
     if (atomic_load_explicit(&pd->n_users, memory_order_relaxed)) {
         return fe_error(EBUSY);
     }
@@ -86,9 +96,6 @@ fe_td_alloc(struct ibv_context *context, struct ibv_td_init_attr *attr)
 {
     struct fe_td *td;
 
-    if (!device_usable(fe_context(context)->core)) {
-        return fe_null(EIO);
-    }
     if (attr->comp_mask) {
         return fe_null(EOPNOTSUPP);
     }
@@ -122,9 +129,6 @@ fe_parent_domain_alloc(struct ibv_context *context,
 {
     struct fe_pd *pd, *parent;
 
-    if (!device_usable(fe_context(context)->core)) {
-        return fe_null(EIO);
-    }
     if (attr->comp_mask
         & ~(unsigned int) IBV_PARENT_DOMAIN_INIT_ATTR_PD_CONTEXT) {
         return fe_null(EOPNOTSUPP);
@@ -132,6 +136,10 @@ fe_parent_domain_alloc(struct ibv_context *context,
     if (!attr->pd || attr->pd->context != context || fe_pd(attr->pd)->parent
         || (attr->td && attr->td->context != context)) {
         return fe_null(EINVAL);
+    }
+    int error = fe_pd_adopt(attr->pd);
+    if (error) {
+        return fe_null(error);
     }
     pd = calloc(1, sizeof *pd);
     if (!pd) {

@@ -68,9 +68,6 @@ register_memory(struct ibv_pd *pd, void *addr, size_t length, uint64_t iova,
                             .access = access & CORE_ACCESS, .aux = mr };
     int error;
 
-    if (!device_usable(fe_context(pd->context)->core)) {
-        return EIO;
-    }
     if (!length || (uintptr_t) addr + length < (uintptr_t) addr
         || iova + length < iova) {
         return EINVAL;
@@ -106,6 +103,10 @@ reg_mr(struct ibv_pd *pd, void *addr, size_t length, uint64_t iova,
     struct mr *core;
     int error;
 
+    error = fe_pd_adopt(pd);
+    if (error) {
+        return fe_null(error);
+    }
     mr = calloc(1, sizeof *mr);
     if (!mr) {
         return fe_null(ENOMEM);
@@ -183,6 +184,10 @@ rereg_mr(struct fe_mr *mr, uint32_t flags, struct ibv_pd *pd, void *addr,
         iova = 0;
     }
 
+    error = device_usable(mr->core->pd->device) ? fe_pd_adopt(pd) : EIO;
+    if (error) {
+        return error;
+    }
     error = register_memory(pd, addr, length, iova, access, mr, mr->core,
                             &core);
     if (error == EXDEV) {
@@ -245,8 +250,8 @@ ibv_dereg_mr(struct ibv_mr *ibv)
     if (!fe_is_ours(ibv->context)) {
         return REAL_CALL(ibv_dereg_mr, ENOSYS, ibv);
     }
-    if (!device_usable(fe_context(ibv->context)->core)) {
-        return fe_error(EIO);
+    if (!device_usable(fe_mr(ibv)->core->pd->device)) {
+        return 0;               /* It is the parent process's. */
     }
     mr = fe_mr(ibv);
     error = mr_dereg(mr->core);

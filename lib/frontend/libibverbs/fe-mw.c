@@ -30,8 +30,9 @@ fe_mw_alloc(struct ibv_pd *pd, enum ibv_mw_type type)
     struct fe_mw *mw;
     int error;
 
-    if (!device_usable(fe_context(pd->context)->core)) {
-        return fe_null(EIO);
+    error = fe_pd_adopt(pd);
+    if (error) {
+        return fe_null(error);
     }
     mw = calloc(1, sizeof *mw);
     if (!mw) {
@@ -59,8 +60,8 @@ fe_mw_dealloc(struct ibv_mw *ibv)
     struct fe_mw *mw = fe_mw(ibv);
     int error;
 
-    if (!device_usable(fe_context(ibv->context)->core)) {
-        return fe_error(EIO);
+    if (!device_usable(mw->core->pd->device)) {
+        return 0;               /* It is the parent process's. */
     }
     error = mw_dealloc(mw->core);
     if (error) {

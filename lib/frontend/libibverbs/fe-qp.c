@@ -32,6 +32,12 @@ check_init(const struct ibv_pd *pd, const struct ibv_qp_init_attr *init)
         || (init->srq && init->srq->context != pd->context)) {
         return EINVAL;
     }
+    if (fe_cq_is_inherited(init->send_cq)
+        || fe_cq_is_inherited(init->recv_cq)) {
+        return fe_refuse_inherited(pd->context, "CQ");
+    } else if (init->srq && !device_usable(fe_srq(init->srq)->device)) {
+        return fe_refuse_inherited(pd->context, "SRQ");
+    }
     if (cap->max_send_wr > limits->max_qp_wr
         || cap->max_send_sge > limits->max_sge
         || cap->max_inline_data > limits->max_inline
@@ -114,10 +120,10 @@ create_qp(struct ibv_pd *pd, struct ibv_qp_init_attr *init,
     struct fe_qp *qp;
     int error;
 
-    if (!device_usable(fc->core)) {
-        return EIO;
-    }
     error = check_init(pd, init);
+    if (!error) {
+        error = fe_pd_adopt(pd);
+    }
     if (error) {
         return error;
     }
@@ -226,8 +232,8 @@ ibv_destroy_qp(struct ibv_qp *ibv)
     if (!fe_is_ours(ibv->context)) {
         return REAL_CALL(ibv_destroy_qp, ENOSYS, ibv);
     }
-    if (!device_usable(fe_context(ibv->context)->core)) {
-        return fe_error(EIO);
+    if (!device_usable(fe_qp(ibv)->device)) {
+        return 0;               /* It is the parent process's. */
     }
     qp = fe_qp(ibv);
     if (qp->core->ud) {

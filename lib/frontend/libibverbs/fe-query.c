@@ -98,15 +98,15 @@ fe_query_device(struct ibv_context *context,
 {
     struct ibv_device_attr_ex all;
     struct device_attr attr;
-    struct device *device = fe_context(context)->core;
 
-    if (!device_usable(device)) {
-        return fe_error(EIO);
+    int error = fe_context_adopt(context);
+    if (error) {
+        return fe_error(error);
     }
     if (input && input->comp_mask) {
         return fe_error(EINVAL);
     }
-    device_get_attr(device, &attr);
+    device_get_attr(fe_context(context)->core, &attr);
     memset(&all, 0, sizeof all);
     fill_device(&attr, &all.orig_attr);
     all.device_cap_flags_ex = all.orig_attr.device_cap_flags;
@@ -121,9 +121,7 @@ fe_query_device(struct ibv_context *context,
 int
 fe_query_rt_values(struct ibv_context *context, struct ibv_values_ex *values)
 {
-    if (!device_usable(fe_context(context)->core)) {
-        return fe_error(EIO);
-    }
+    (void) context;
     values->comp_mask &= IBV_VALUES_MASK_RAW_CLOCK;
     if (values->comp_mask) {
         values->raw_clock.tv_sec = 0;
@@ -182,17 +180,17 @@ int
 fe_query_port(struct ibv_context *context, uint8_t port_num,
               struct ibv_port_attr *ibv, size_t size)
 {
-    struct device *device = fe_context(context)->core;
     struct device_attr attr;
     struct ibv_port_attr all;
 
-    if (!device_usable(device)) {
-        return fe_error(EIO);
+    int error = fe_context_adopt(context);
+    if (error) {
+        return fe_error(error);
     }
     if (port_num != FE_PORT_NUM) {
         return fe_error(EINVAL);
     }
-    device_get_attr(device, &attr);
+    device_get_attr(fe_context(context)->core, &attr);
     fill_port(&attr, &all);
     copy_sized(ibv, size, &all, sizeof all);
     return 0;
@@ -221,9 +219,6 @@ ibv_query_port_speed(struct ibv_context *context, uint32_t port_num,
         return REAL_CALL(ibv_query_port_speed, EOPNOTSUPP, context, port_num,
                          speed);
     }
-    if (!device_usable(fe_context(context)->core)) {
-        return fe_error(EIO);
-    }
     if (port_num != FE_PORT_NUM) {
         return fe_error(EINVAL);
     }
@@ -237,16 +232,16 @@ static int
 get_gid(struct ibv_context *context, uint32_t port_num, uint32_t index,
         struct device_gid *gid)
 {
-    struct device *device = fe_context(context)->core;
     struct device_attr attr;
 
-    if (!device_usable(device)) {
-        return EIO;
+    int error = fe_context_adopt(context);
+    if (error) {
+        return error;
     }
     if (port_num != FE_PORT_NUM || index >= DEVICE_MAX_GIDS) {
         return EINVAL;
     }
-    device_get_attr(device, &attr);
+    device_get_attr(fe_context(context)->core, &attr);
     if (index < attr.n_gids) {
         *gid = attr.gids[index];
     } else {

@@ -34,8 +34,9 @@ ibv_create_srq(struct ibv_pd *pd, struct ibv_srq_init_attr *init)
     if (!fe_is_ours(pd->context)) {
         return REAL_CALL(ibv_create_srq, fe_null(EOPNOTSUPP), pd, init);
     }
-    if (!device_usable(fe_context(pd->context)->core)) {
-        return fe_null(EIO);
+    error = fe_pd_adopt(pd);
+    if (error) {
+        return fe_null(error);
     }
     srq = calloc(1, sizeof *srq);
     if (!srq) {
@@ -46,6 +47,7 @@ ibv_create_srq(struct ibv_pd *pd, struct ibv_srq_init_attr *init)
         free(srq);
         return fe_null(error);
     }
+    srq->device = fe_context(pd->context)->core;
     srq->ibv.context = pd->context;
     srq->ibv.srq_context = init->srq_context;
     srq->ibv.pd = pd;
@@ -129,6 +131,9 @@ ibv_destroy_srq(struct ibv_srq *ibv)
         return REAL_CALL(ibv_destroy_srq, EOPNOTSUPP, ibv);
     }
     srq = fe_srq(ibv);
+    if (!device_usable(srq->device)) {
+        return 0;               /* It is the parent process's. */
+    }
     error = srq_destroy(srq->core);
     if (error) {
         return fe_error(error);

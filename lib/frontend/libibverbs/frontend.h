@@ -48,8 +48,9 @@
  * Thread-safety: as in libibverbs: everything, but nothing may be done with
  * an object once its destruction began.
  *
- * Fork: in a child every call returns EIO, before it takes any lock.  Posting,
- * polling and arming do not look: the context's operations are exchanged.
+ * Fork: a child can make new objects with its parent's contexts and PDs
+ * (fe-fork.c).  A call on any other object of the parent returns EIO before it
+ * takes a lock, except that destroying the object succeeds and does nothing.
  *
  * Trust: the program is the guest; what it passes can hurt only itself.
  * Sizes are checked all the same, for errno's sake. */
@@ -122,13 +123,18 @@ struct fe_source {
 enum fe_kind { FE_QP, FE_SRQ, FE_MW, FE_MR, FE_CQ, FE_AH, FE_PD, FE_N_KINDS };
 
 struct fe_context {
-    struct device *core;
+    struct device *core;        /* See fe_context_adopt(). */
     struct device_attr limits;  /* As they were at opening. */
     struct evqueue async;       /* Of struct fe_source. */
     struct fe_source port;      /* Events of the port and the device. */
 
     pthread_mutex_t objects_lock;
     struct list objects[FE_N_KINDS];    /* Guarded by 'objects_lock'. */
+
+    /* In a child of fork().  Changed with 'adopt_lock' held. */
+    pthread_mutex_t adopt_lock;
+    _Atomic bool inherited;     /* 'core' and 'objects' are the parent's. */
+    bool async_is_stale;        /* 'async' and 'port' are the parent's. */
 
     struct verbs_context verbs;
 };
@@ -137,7 +143,8 @@ struct fe_context {
  * which thread domain what is made with it belongs to. */
 struct fe_pd {
     struct ibv_pd ibv;
-    struct pd *core;            /* A parent domain has that of its 'parent'. */
+    struct pd *_Atomic core;    /* A parent domain has that of its 'parent'.
+                                 * See fe_pd_adopt(). */
     struct fe_pd *parent;       /* Of a parent domain; else NULL. */
     struct fe_td *td;           /* Of a parent domain; or NULL. */
     _Atomic uint32_t n_users;   /* Objects made with it, parent domains. */
@@ -172,6 +179,7 @@ struct fe_mw {
 
 struct fe_channel {
     struct ibv_comp_channel ibv;
+    const struct device *device;        /* The session that it was made in. */
     struct evqueue queue;       /* Of struct fe_cq, by 'event_node'. */
     struct list cqs;            /* All; guarded by 'queue'. */
     _Atomic uint64_t event_ns;  /* When the program had an event last; 0:
@@ -235,6 +243,7 @@ struct fe_qp {
 struct fe_srq {
     struct ibv_srq ibv;
     struct srq *core;
+    const struct device *device;        /* That of 'core', and outlives it. */
     struct list context_node;
     struct fe_source async;
 };
@@ -347,7 +356,34 @@ fe_is_ours(const struct ibv_context *context)
 void fe_context_add(struct ibv_context *, enum fe_kind, struct list *node);
 void fe_context_remove(struct ibv_context *, struct list *node);
 uint32_t fe_context_new_handle(void);
+
+/* fe-fork.c */
 void fe_context_forked(void *);
+int fe_context_adopt(struct ibv_context *);
+int fe_pd_adopt(struct ibv_pd *);
+void fe_context_disown(struct fe_context *);
+int fe_refuse_inherited(const struct ibv_context *, const char *what);
+
+static inline bool
+fe_context_is_inherited(const struct fe_context *fc)
+{
+    /* Acquire: pairs with the release in adopt_context(). */
+    return atomic_load_explicit(&fc->inherited, memory_order_acquire);
+}
+
+static inline bool
+fe_pd_is_inherited(const struct fe_pd *pd)
+{
+    const struct pd *core = pd->core;
+
+    return !device_usable(core->device);
+}
+
+static inline bool
+fe_cq_is_inherited(const struct ibv_cq *cq)
+{
+    return !device_usable(fe_cq(cq)->core->device);
+}
 
 /* fe-session.c */
 int fe_session_open(struct fe_device *, struct fe_context *);

@@ -239,7 +239,10 @@ write(int fd, const void *data, size_t size)
         if (channel) {
             return ucma_write(channel, data, size);
         } else if (look_up(fd)) {       /* Of our parent. */
-            errno = EIO;
+            complain("rdma_cm", "the event channel and its ids were created "
+                     "before fork() and belong to the parent process; create "
+                     "new ones in the child");
+            errno = EACCES;
             return -1;
         }
     }

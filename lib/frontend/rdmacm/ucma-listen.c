@@ -8,12 +8,12 @@
 
 #include <errno.h>
 #include <linux/capability.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "base/complain.h"
 #include "verbs/cm.h"
 
 /* Ephemeral port numbers: the upper part of the kernel's default range, which
@@ -145,9 +145,8 @@ ucma_take_number(struct ucma_id *id)
     if (!number) {
         return draw_number(id);
     } else if (number < IPPORT_RESERVED && !may_bind_reserved()) {
-        fprintf(stderr, "pvrdma: rdma_cm port %u: numbers below %d need "
-                "CAP_NET_BIND_SERVICE; grant it or choose a higher number\n",
-                number, IPPORT_RESERVED);
+        complain("rdma_cm", "port numbers below %d need CAP_NET_BIND_SERVICE; "
+                 "grant it or choose a higher number", IPPORT_RESERVED);
         return EACCES;
     }
     return check_number(id, false);

@@ -31,7 +31,8 @@
  * messages come with a device's mutex held.  ucma_lock_listeners() comes
  * before it, for what has to wait for an agent.
  *
- * Fork: in a child commands fail with EIO.
+ * Fork: a child starts without ids.  Its commands on a channel of the parent
+ * fail with EACCES, as the kernel's do.
  *
  * Trust: as wire/cm-msg.h for what peers say; the program can hurt only
  * itself. */
