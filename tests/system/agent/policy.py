@@ -23,6 +23,7 @@ from far import (    # noqa: E402
 from verbs_peer import connect, talk    # noqa: E402
 
 SANDBOX = Path(os.environ["PVRDMA_SANDBOX"])
+GROUP = "ff12::7"
 HELD = "makes no new connection"
 PEERS = "other_config:pvrdma-allowed-peers"
 
@@ -152,6 +153,10 @@ def test_held():
     sends, receives = ud(a), ud(b)
     a("to", sends["qp"], receives["qpn"], receives["gid"])
     datagrams(a, sends["qp"], [(b, receives["qp"])])
+    to_group, member = ud(a), ud(b)
+    b("join", member["qp"], GROUP)
+    a("to", to_group["qp"], 0xffffff, GROUP)
+    datagrams(a, to_group["qp"], [(b, member["qp"])])
     stop_database()
 
     # Damage that leaves valid JSON; then no file, as after an upgrade.
@@ -171,6 +176,11 @@ def test_held():
     qc, qd = connect(c, b)
     wait_for("the new pair's reason, beside the port's",
              lambda: appctl("pvrdma/show", "h1p3").count(HELD) > 1)
+    late = ud(c)
+    c("join", late["qp"], GROUP)
+    datagrams(a, to_group["qp"], [(b, member["qp"])])
+    c("to", late["qp"], receives["qpn"], receives["gid"])
+    c("send", late["qp"], 1, 100, 20000)
     assert "h1p3" not in appctl("pvrdma/channels")
 
     start_database()
@@ -180,6 +190,33 @@ def test_held():
     assert HELD not in path_of("h1")
     for each in a, b, c:
         each.kill()
+
+
+def test_held_cm():
+    def rping(port, *options):
+        return ["on", "h1", "pvrdma-run", "--port", port, "--", "rping", "-d",
+                "-C", "1", "-a", "10.9.0.2", *options]
+
+    def client():
+        return subprocess.run(rping("h1p1", "-c"), capture_output=True,
+                              text=True, timeout=100, check=False)
+
+    vsctl("set Interface h1p1 options:ip=10.9.0.1 "
+          "-- set Interface h1p2 options:ip=10.9.0.2")
+    shown("10.9.0.2")
+    with subprocess.Popen(rping("h1p2", "-s", "-P"),
+                          stdout=subprocess.DEVNULL) as server:
+        try:
+            wait_for("a connection", lambda: not client().returncode)
+            stop_database()
+            restart_agent(policy_file().unlink)
+            verdict("no policy")
+            done = client()
+            assert done.returncode and "ESTABLISHED" not in done.stdout, done
+            start_database()
+            wait_for("a connection again", lambda: not client().returncode)
+        finally:
+            server.kill()
 
 
 def test_last_good():
@@ -284,6 +321,10 @@ def test_complaints():
         told(words)
     shown("the nearest is external_ids:pvrdma-remote of the Open_vSwitch")
     shown("non-pvrdma Interface dvs0 is ignored")
+
+    vsctl("set Interface h1p2 options:companion=dvs0 "
+          "-- set Port dvs0 trunks=5")
+    told("trunks of Port dvs0 is not applied", "h1p2")
 
     # A wrong value leaves the switch's last good path in force.
     ctl("set", "Switch", "dvs0", "options:pvrdma-path=tcp")

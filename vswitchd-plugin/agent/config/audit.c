@@ -9,6 +9,7 @@
 
 #include "agent/config/complaints.h"
 #include "common/setting.h"
+#include "common/value.h"
 #include "ovsdb-idl.h"
 #include "ovsdb/pvrdma-idl.h"
 #include "smap.h"
@@ -95,13 +96,54 @@ is_ours(const struct ovsrec_interface *iface)
     return is_port(iface) || !strcmp(iface->type, "hca");
 }
 
+/* Of 's' only those whom it concerns count. */
+static void
+audit_rates(struct subject s, const struct ovsrec_port *port,
+            const struct ovsrec_interface *iface)
+{
+    static const char why[] = "that bypasses the datapath, and pvrdma has no "
+                              "rate limit";
+
+    s.table = "Port";
+    s.record = port->name;
+    audit_column(&s, port->qos, "qos", why);
+    s.table = "Interface";
+    s.record = iface->name;
+    audit_column(&s, iface->ingress_policing_rate > 0,
+                 "ingress_policing_rate", why);
+    audit_column(&s, iface->ingress_policing_kpkts_rate > 0,
+                 "ingress_policing_kpkts_rate", why);
+}
+
+/* Audits the companions on 'br'.  'companions' maps their names to those of
+ * their pvrdma ports. */
+static void
+audit_companions(const struct ovsrec_bridge *br, const struct smap *companions)
+{
+    for (size_t i = 0; i < br->n_ports; i++) {
+        const struct ovsrec_port *port = br->ports[i];
+
+        for (size_t j = 0; j < port->n_interfaces; j++) {
+            const struct ovsrec_interface *iface = port->interfaces[j];
+            const struct subject s = {
+                .table = "Port", .record = port->name, .bridge = br->name,
+                .port = smap_get(companions, iface->name),
+            };
+
+            if (s.port) {
+                audit_rates(s, port, iface);
+                audit_column(&s, port->n_trunks, "trunks", "a pvrdma port is "
+                             "on one VLAN; set its tag, or its companion's");
+            }
+        }
+    }
+}
+
 static void
 audit_interface(const struct ovsrec_bridge *br,
                 const struct ovsrec_port *port,
                 const struct ovsrec_interface *iface)
 {
-    static const char no_rate[] = "it bypasses the datapath, and pvrdma has "
-                                  "no rate limit; remove the setting";
     struct subject s = {
         .table = "Port", .record = port->name, .foreign = !is_ours(iface),
         .bridge = is_port(iface) ? br->name : NULL,
@@ -110,7 +152,6 @@ audit_interface(const struct ovsrec_bridge *br,
 
     audit_keys(&s, "other_config", &port->other_config);
     audit_keys(&s, "external_ids", &port->external_ids);
-    audit_column(&s, port->qos, "qos", no_rate);
     audit_column(&s, port->n_cvlans, "cvlans", "only a port's tag counts");
     if (!is_port(iface)) {
         static const char by_port[] = "it counts on pvrdma ports only; set "
@@ -130,10 +171,7 @@ audit_interface(const struct ovsrec_bridge *br,
         audit_keys(&s, "options", &iface->options);
     }
     s.table = "Interface";
-    audit_column(&s, iface->ingress_policing_rate > 0,
-                 "ingress_policing_rate", no_rate);
-    audit_column(&s, iface->ingress_policing_kpkts_rate > 0,
-                 "ingress_policing_kpkts_rate", no_rate);
+    audit_rates(s, port, iface);
     audit_column(&s, iface->n_mtu_request, "mtu_request",
                  "programs choose the path MTU; remove the setting");
     audit_column(&s, iface->mac, "mac", "set options:mac of the pvrdma port");
@@ -147,18 +185,28 @@ audit_bridge(const struct ovsrec_bridge *br)
                                    PEERS_KEY;
     struct subject s = { .table = "Bridge", .record = br->name,
                          .foreign = true };
+    struct smap companions = SMAP_INITIALIZER(&companions);
 
     for (size_t i = 0; i < br->n_ports; i++) {
         const struct ovsrec_port *port = br->ports[i];
 
         for (size_t j = 0; j < port->n_interfaces; j++) {
-            audit_interface(br, port, port->interfaces[j]);
-            if (is_port(port->interfaces[j])) {
+            const struct ovsrec_interface *iface = port->interfaces[j];
+            const char *companion = smap_get(&iface->options, "companion");
+
+            audit_interface(br, port, iface);
+            if (is_port(iface)) {
                 s.bridge = br->name;
                 s.foreign = false;
             }
+            if (is_port(iface) && companion) {
+                smap_add_nocopy(&companions, value_trim(companion),
+                                xstrdup(iface->name));
+            }
         }
     }
+    audit_companions(br, &companions);
+    smap_destroy(&companions);
     audit_keys(&s, "other_config", &br->other_config);
     audit_keys(&s, "external_ids", &br->external_ids);
     audit_column(&s, br->n_controller, "controller", no_flows);
