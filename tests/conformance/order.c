@@ -131,7 +131,7 @@ test_both_directions_full(void)
     uint32_t posted[2] = { 0 }, done[2] = { 0 };
     const uint32_t n = 3000;
     REQUIRE(conf_pair_open(&p, NULL));
-    for (uint32_t i = 0; done[0] < n || done[1] < n; i++) {
+    while (done[0] < n || done[1] < n) {
         struct qp *qps[2] = { p.qa, p.qb };
         for (int s = 0; s < 2; s++) {
             struct conf_ep *from = s ? p.b : p.a, *to = s ? p.a : p.b;

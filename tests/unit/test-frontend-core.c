@@ -576,13 +576,13 @@ qp_query(struct qp *qp, struct qp_attr *attr)
 }
 
 void
-qp_lock(struct qp *qp)
+qp_lock(struct qp *qp) PV_NO_ANALYSIS
 {
     spin_lock(&the_lane.lock);
 }
 
 void
-qp_unlock(struct qp *qp)
+qp_unlock(struct qp *qp) PV_NO_ANALYSIS
 {
     spin_unlock(&the_lane.lock);
 }
