@@ -216,16 +216,15 @@ add_demand(const struct mapping *mapping, void *aux)
     return demand->size > demand->room ? ENOMEM : 0;
 }
 
-/* Stores the bytes that the process has left in '*roomp'.  Returns ENOMEM if
- * faulting in 'range' takes more, or 0. */
+/* Returns ENOMEM if faulting in 'range' takes more memory than the process has
+ * left, or 0. */
 static int
-check_room(struct range range, bool write, uint64_t *roomp)
+check_room(struct range range, bool write)
 {
     uint64_t size = range.end - range.start;
     uint64_t room = memory_room("");
 
     room = room > RESERVE ? room - RESERVE : 0;
-    *roomp = room;
 
     uint64_t spare = room > size ? (room - size) / 2 : 0;
     atomic_store(&credit, spare < MAX_CREDIT ? spare : MAX_CREDIT);
@@ -260,7 +259,7 @@ check_mapping(const struct mapping *mapping, void *aux)
 /* Looks for a reason to refuse 'range' without faulting it in.  Returns as
  * populate(). */
 static int
-inspect(struct range range, bool write, uint64_t *roomp)
+inspect(struct range range, bool write)
 {
     uint64_t absent = count_absent(range, MANY_ABSENT);
     bool many = absent >= MANY_ABSENT;
@@ -277,29 +276,27 @@ inspect(struct range range, bool write, uint64_t *roomp)
     }
     if (many || range.end - range.start >= LARGE_SIZE
         || (absent && atomic_fetch_sub(&credit, absent) < (int64_t) absent)) {
-        return check_room(range, write, roomp);
+        return check_room(range, write);
     }
     return 0;
 }
 
 /* Faults in the 'size' > 0 bytes at 'address', for writing if 'write'.
  * Returns 0; EFAULT if they are not all mapped with that permission, or lie
- * beyond the end of a file; or ENOMEM if they do not fit in memory, with the
- * bytes that are left in '*roomp'. */
+ * beyond the end of a file; or ENOMEM if they do not fit in memory. */
 int
-populate(const void *address, size_t size, bool write, uint64_t *roomp)
+populate(const void *address, size_t size, bool write)
 {
     const uintptr_t mask = (uintptr_t) getpagesize() - 1;
     const struct range range = { (uintptr_t) address & ~mask,
                                  ((uintptr_t) address + size + mask) & ~mask };
     int error = 0;
 
-    *roomp = 0;
     if (range.end <= range.start) {
         return EFAULT;
     }
     if (size > SMALL_SIZE || !kernel_can_populate()) {
-        error = inspect(range, write, roomp);
+        error = inspect(range, write);
     }
     return error || !kernel_can_populate() ? error : fault_in(range, write);
 }

@@ -23,8 +23,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
-#include <stdint.h>
 
-int populate(const void *address, size_t size, bool write, uint64_t *roomp);
+int populate(const void *address, size_t size, bool write);
 
 #endif /* lib/base/populate.h */

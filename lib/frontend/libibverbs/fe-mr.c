@@ -50,9 +50,7 @@ check_access(uint32_t access)
 static int
 check_memory(void *addr, size_t length, uint32_t access)
 {
-    uint64_t room;
-
-    return populate(addr, length, access & IBV_ACCESS_LOCAL_WRITE, &room);
+    return populate(addr, length, access & IBV_ACCESS_LOCAL_WRITE);
 }
 
 /* Registers memory with the core, in the place of 'old' unless that is NULL:

@@ -142,14 +142,13 @@ test_populate_without_query(void)
     char *p = mmap(NULL, size, PROT_READ | PROT_WRITE,
                    MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     unsigned char resident;
-    uint64_t room;
 
     CU_ASSERT_FATAL(p != MAP_FAILED);
     CU_ASSERT(!mprotect(p + size - page, page, PROT_NONE));
-    CU_ASSERT_EQUAL(populate(p, size, true, &room), EFAULT);
+    CU_ASSERT_EQUAL(populate(p, size, true), EFAULT);
     CU_ASSERT(!mincore(p, page, &resident) && !(resident & 1));
-    CU_ASSERT_EQUAL(populate(p + size / 8 * 7, size / 8, true, &room), EFAULT);
-    CU_ASSERT_EQUAL(populate(p, size - page, true, &room), 0);
+    CU_ASSERT_EQUAL(populate(p + size / 8 * 7, size / 8, true), EFAULT);
+    CU_ASSERT_EQUAL(populate(p, size - page, true), 0);
     munmap(p, size);
 }
 
