@@ -20,6 +20,7 @@ EXTRA_DIST += \
 	Documentation/internals/proof.rst \
 	Documentation/intro/what-is-ovs-pvrdma.rst \
 	Documentation/ref/agents.rst \
+	Documentation/ref/limits.rst \
 	Documentation/ref/ovs-pvrdmad.8.rst \
 	Documentation/ref/ovs-vswitchd-pvrdma.8.rst \
 	Documentation/ref/verbs.rst \

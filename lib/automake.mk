@@ -11,6 +11,8 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/complain.h \
 	lib/base/copy.h \
 	lib/base/cpu.h \
+	lib/base/high-fd.c \
+	lib/base/high-fd.h \
 	lib/base/id-table.c \
 	lib/base/id-table.h \
 	lib/base/list.h \
@@ -125,6 +127,8 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/qp-state.c \
 	lib/verbs/qp.c \
 	lib/verbs/qp.h \
+	lib/verbs/refusal.c \
+	lib/verbs/refusal.h \
 	lib/verbs/reply.c \
 	lib/verbs/reply.h \
 	lib/verbs/requester-drain.c \

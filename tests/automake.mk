@@ -7,6 +7,7 @@ TESTSUITE_AT = \
 	tests/cm.at \
 	tests/system/lib/cm-programs.at \
 	tests/system/lib/last-send.at \
+	tests/system/lib/limits.at \
 	tests/config.at \
 	tests/containers.at \
 	tests/ctl.at \
@@ -258,6 +259,13 @@ tests_cm_traffic_CPPFLAGS = $(PV_CPPFLAGS)
 tests_cm_traffic_CFLAGS = $(AM_CFLAGS)
 tests_cm_traffic_SOURCES = tests/system/lib/cm-traffic.c $(CM_ECHO)
 tests_cm_traffic_LDADD = -lrdmacm -libverbs
+
+# Programs that run into limits.
+noinst_PROGRAMS += tests/limits
+tests_limits_CPPFLAGS = $(PV_CPPFLAGS)
+tests_limits_CFLAGS = $(AM_CFLAGS)
+tests_limits_SOURCES = tests/programs/limits.c
+tests_limits_LDADD = -lrdmacm -libverbs
 
 # A guest that goes on in another process.
 noinst_PROGRAMS += tests/verbs-traveller

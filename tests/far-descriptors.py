@@ -33,10 +33,10 @@ def test_no_descriptors_left():
     on when it has."""
     a, b, qa, qb = pair()
     talk(a, qa, b, qb)
-    leave_none(a.process.pid)
+    a("hog")
     on("h1", "ovs-vsctl", "set", "Interface", "h1p1", "options:trust=none")
     time.sleep(1)                       # It is told several times.
-    limit_descriptors(a.process.pid, 1024)
+    a("unhog")
     talk(a, qa, b, qb)
 
 
@@ -63,12 +63,12 @@ def test_no_descriptors_left_nearby():
                                  re.MULTILINE)[1])
 
     a, b, qa, qb, stream = neighbours()
-    leave_none(a.pid)
+    a("hog")
     before = waits()
     stream.shutdown(socket.SHUT_RDWR)
     time.sleep(1)
     n = waits() - before
-    limit_descriptors(a.pid, 1024)
+    a("unhog")
     talk(a, qa, b, qb)
     assert n < 500, n
 

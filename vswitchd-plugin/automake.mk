@@ -171,6 +171,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/port.h \
 	vswitchd-plugin/agent/port/down-list.c \
 	vswitchd-plugin/agent/port/down-list.h \
+	vswitchd-plugin/agent/port/refusals.c \
+	vswitchd-plugin/agent/port/refusals.h \
 	vswitchd-plugin/agent/port/vm-session.c \
 	vswitchd-plugin/agent/port/vm-session.h \
 	vswitchd-plugin/agent/registry.c \

@@ -13,6 +13,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/high-fd.h"
 #include "base/syscalls.h"
 
 struct attach_request {
@@ -254,8 +255,11 @@ attach_connect(struct attach *attach)
     if (attach->fd >= 0) {
         return 0;
     }
-    int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK,
-                    0);
+    const int type = SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK;
+    int fd = socket(AF_UNIX, type, 0);
+    if (fd < 0 && errno == EMFILE) {
+        fd = high_fd_create(SYS_socket, AF_UNIX, type, 0);
+    }
     if (fd < 0) {
         return errno;
     }
@@ -265,7 +269,11 @@ attach_connect(struct attach *attach)
         close(fd);
         return error;
     }
+    fd = high_fd_move(fd);
     int pidfd = syscall(SYS_pidfd_open, getpid(), 0);
+    if (pidfd < 0 && errno == EMFILE) {
+        pidfd = high_fd_create(SYS_pidfd_open, getpid(), 0, 0);
+    }
     if (pidfd < 0) {
         int error = errno;
         close(fd);
@@ -575,6 +583,12 @@ lose_descriptors(struct attach *attach, const void *packet, size_t size)
     if (hdr.type == PORT_MSG_CHANNEL && size == sizeof channel) {
         memcpy(&channel, packet, sizeof channel);
         attach_refuse_channel(attach, channel.channel);
+        if (attach->ops->no_room) {
+            attach->ops->no_room(attach->aux);
+        }
+    } else if (hdr.type == PORT_MSG_HELLO && attach->state == ATTACH_HELLO) {
+        attach->refused = ATTACH_NO_ROOM;
+        return false;
     } else if (hdr.type == PORT_MSG_STREAM && size == sizeof stream) {
         memcpy(&stream, packet, sizeof stream);
         attach->ops->stream(attach->aux, &stream, -1);
@@ -606,8 +620,8 @@ receive_packet(struct attach *attach)
                           .msg_control = control.buf,
                           .msg_controllen = sizeof control.buf };
 
-    ssize_t n = sys_recvmsg(attach->fd, &msg,
-                            MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+    ssize_t n = high_fd_recvmsg(attach->fd, &msg,
+                                MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
     if (n < 0) {
         return errno == EINTR ? 0 : errno;
     }

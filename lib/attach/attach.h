@@ -53,6 +53,8 @@ struct attach_ops {
     /* 'fds' (memory, doorbell; or stream, -1) are the callee's. */
     void (*channel)(void *aux, const struct port_msg_channel *,
                     const int fds[2]);
+    /* A channel was refused for want of descriptors.  May be NULL. */
+    void (*no_room)(void *aux);
     /* So is 'fd'; -1: this process had no room for it. */
     void (*lane)(void *aux, const struct port_msg_lane *, int fd);
     /* 'fd' is the callee's; -1: this process has no room for it. */
@@ -87,6 +89,9 @@ struct attach_ops {
 
 enum attach_state { ATTACH_DOWN, ATTACH_HELLO, ATTACH_ATTRS, ATTACH_UP };
 
+/* This process had no room for the descriptors that came with HELLO. */
+#define ATTACH_NO_ROOM (-1)
+
 struct attach {
     char *path;                 /* Of the socket. */
     const struct attach_ops *ops;
@@ -100,7 +105,8 @@ struct attach {
     bool was_up;                /* Said in HELLO, too: it has been UP. */
     bool marks_agreed;          /* This agent knows execution marks. */
     int refused;                /* Errno value with which the agent answered
-                                 * the last HELLO; 0: it did not refuse. */
+                                 * the last HELLO; 0: it did not refuse;
+                                 * ATTACH_NO_ROOM. */
     struct list requests;       /* struct attach_request: not answered. */
     struct list output;         /* struct attach_packet: not sent. */
 

@@ -48,7 +48,8 @@ struct memcpy_lane {
     uint32_t pool_published;    /* ...as the producer was told last. */
 
     /* Immutable. */
-    int doorbell;               /* Owned.  A Unix stream, or, 'local', an
+    bool owns_doorbell;
+    int doorbell;               /* A Unix stream, or, 'local', an
                                  * eventfd. */
     bool local;
     struct chan_shm *shm;
@@ -423,7 +424,7 @@ memcpy_close(struct transport_lane *lane_)
     /* Others may be looking whether a message has come. */
     mmap(lane->shm, CHAN_SHM_SIZE, PROT_READ,
          MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_FIXED, -1, 0);
-    if (lane->doorbell >= 0) {
+    if (lane->owns_doorbell && lane->doorbell >= 0) {
         sys_close(lane->doorbell);
     }
     free(lane);
@@ -483,6 +484,7 @@ memcpy_lane_open(int shm_fd, uint64_t size, unsigned int side,
     lane->ring.rx = flags & MEMCPY_SELF ? lane->ring.tx
                                         : &lane->shm->dir[1 - side];
     lane->doorbell = doorbell_fd;
+    lane->owns_doorbell = !(flags & MEMCPY_BORROWS);
     lane->local = flags & MEMCPY_LOCAL;
     lane->up.ring = &lane->ring;
     lane->up.next = ring_next(&lane->ring);

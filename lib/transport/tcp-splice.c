@@ -12,6 +12,7 @@
 #include <time.h>
 
 #include "base/copy.h"
+#include "base/high-fd.h"
 #include "base/syscalls.h"
 
 /* Bytes that are copied in one go, at most: the peer waits for the first. */
@@ -83,6 +84,9 @@ equip(struct tcp_splice *s)
         || fcntl(s->pipe[1], F_SETPIPE_SZ, PIPE_SIZE) < 0) {
         return false;
     }
+    s->pipe[0] = high_fd_move(s->pipe[0]);
+    s->pipe[1] = high_fd_move(s->pipe[1]);
+
     /* Not malloc(), which would give the pages to others after us. */
     s->map = mmap(NULL, MAP_SIZE, PROT_READ | PROT_WRITE,
                   MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);

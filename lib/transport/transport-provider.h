@@ -204,6 +204,8 @@ struct transport_lane {
 enum memcpy_flags {
     MEMCPY_LOCAL = 1 << 0,      /* The peer is this process itself. */
     MEMCPY_SELF = 1 << 1,       /* So is the QP: what is sent comes back. */
+    MEMCPY_BORROWS = 1 << 2,    /* The doorbell stays the caller's, who keeps
+                                 * it open as long as the lane is. */
 };
 
 int memcpy_lane_open(int shm_fd, uint64_t size, unsigned int side,

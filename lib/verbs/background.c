@@ -25,6 +25,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/high-fd.h"
 #include "base/thread-sched.h"
 #include "verbs/cm.h"
 #include "verbs/cq.h"
@@ -311,7 +312,7 @@ background_main(void *device_)
 int
 background_init(struct device *device)
 {
-    device->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+    device->epoll_fd = high_fd_move(epoll_create1(EPOLL_CLOEXEC));
     return device->epoll_fd < 0 ? errno : 0;
 }
 

@@ -15,6 +15,7 @@
 
 #include "base/clock.h"
 #include "verbs/device-private.h"
+#include "verbs/refusal.h"
 #include "verbs/ud.h"
 
 /* Gives 'channel' the lane with 'number', which it lacks, over the stream 'fd'
@@ -115,6 +116,8 @@ channel_handle_stream(void *device_, const struct port_msg_stream *msg,
         if (lane->transport && s->fd >= 0 && msg->generation > s->generation
             && fd < 0) {
             do_without(lane, msg->generation);
+            refusal_report_resource(device, "renew a stream to a peer",
+                                    EMFILE);
         } else if (lane->transport && s->fd >= 0
                    && msg->generation > s->generation) {
             lane_stream_unlist(lane);

@@ -9,7 +9,6 @@
  * here runs with the device's mutex held. */
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -22,17 +21,12 @@
 #include "verbs/device-private.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
+#include "verbs/refusal.h"
 #include "verbs/requester.h"
 #include "verbs/shadow.h"
 #include "verbs/srq.h"
 #include "verbs/ud.h"
 #include "wire/chan-shm.h"
-
-static int
-dup_cloexec(int fd)
-{
-    return fcntl(fd, F_DUPFD_CLOEXEC, 0);
-}
 
 /* Returns the channel that the agent calls 'id', or NULL.  0 is none: many may
  * have that, which it does not know any more. */
@@ -85,8 +79,8 @@ channel_set_id(struct channel *channel, uint32_t id)
 
 /* Opens 'side' of the memory 'shm_fd' (-1: private; not taken), of 'size'
  * bytes, as the lane with 'number' of 'channel' (NULL: of none), in '*lanep'.
- * The peer is rung through the channel's doorbell, of which the lane has a
- * copy of its own.  Returns 0 or a positive errno. */
+ * The peer is rung through the channel's doorbell, which is closed only after
+ * the channel's lanes.  Returns 0 or a positive errno. */
 int
 channel_open_lane(struct device *device, struct channel *channel, int shm_fd,
                   uint64_t size, unsigned int side, unsigned int flags,
@@ -94,17 +88,13 @@ channel_open_lane(struct device *device, struct channel *channel, int shm_fd,
 {
     struct transport_lane *transport;
     struct lane *lane = NULL;
-    int doorbell = dup_cloexec(flags & MEMCPY_LOCAL ? device->kick_fd
-                                                    : channel->doorbell);
-    int error = doorbell < 0 ? errno : device_new_lane(device, &lane);
+    int doorbell = flags & MEMCPY_LOCAL ? device->kick_fd : channel->doorbell;
+    int error = device_new_lane(device, &lane);
     if (!error) {
-        error = memcpy_lane_open(shm_fd, size, side, flags, doorbell,
-                                 lane->va, &transport);
+        error = memcpy_lane_open(shm_fd, size, side, flags | MEMCPY_BORROWS,
+                                 doorbell, lane->va, &transport);
     }
     if (error) {
-        if (doorbell >= 0) {
-            close(doorbell);
-        }
         if (lane) {
             lane->dead = true;  /* To be used again. */
         }
@@ -181,6 +171,7 @@ channel_handle_new(void *device_, const struct port_msg_channel *msg,
     if (error) {
         device_log(device, "channel %u: %s", (unsigned) msg->channel,
                    strerror(error));
+        refusal_report_resource(device, "open a channel to a peer", error);
         attach_refuse_channel(&device->attach, msg->channel);
         channel_close(device, channel);
         return;
@@ -451,6 +442,11 @@ channel_handle_answer(void *device_, const struct port_msg_answer *msg)
     if (msg->answer == PORT_ANSWER_NO_TARGET && shadow_is_waiting(qp)) {
         qp_detach(qp);          /* It never came to more. */
     }
+    if (!qp->bound && !qp->refusal_reported
+        && (msg->answer == PORT_ANSWER_REFUSED || !device->attr.up)) {
+        qp->refusal_reported = true;
+        refusal_report_path(device, msg->reason);
+    }
     qp->answered = true;
     shadow_native_answered(qp);
     if (qp->bound || msg->answer == PORT_ANSWER_WAITING) {
@@ -475,6 +471,12 @@ channel_handle_revoke(void *device_, const struct port_msg_revoke *msg)
 
     device_log(device, "channel %u revoked: %.*s", (unsigned) msg->channel,
                (int) sizeof msg->reason, msg->reason);
+    /* A channel that this process could not open is reported already. */
+    if (port_reason_is_limit(msg->reason)
+        && (channel || strncmp(msg->reason, PORT_REASON_PEER_FULL,
+                               sizeof msg->reason))) {
+        refusal_report_path(device, msg->reason);
+    }
     for (struct list *node = device->qp_list.next;
          node != &device->qp_list
          && !(msg->hdr.flags & PORT_REVOKE_PEER_GONE);
@@ -543,7 +545,7 @@ channel_unwish(struct device *device, struct qp *qp)
 {
     if (qp->wished) {
         struct port_msg_disconnect msg = { .qpn = qp->qpn };
-        qp->wished = false;
+        qp->wished = qp->refusal_reported = false;
         if (!session_owns_qpn(device, qp->qpn)) {
             return;             /* The agent's successor never knew. */
         }

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "verbs/answer.h"
 #include "verbs/device-private.h"
+#include "verbs/refusal.h"
 
 /* How long after a message the front end is asked whether it has to be said
  * again. */
@@ -106,6 +107,16 @@ cm_listen(struct device *device, uint32_t number)
         error = tell(device, number, true);
         if (error) {
             remove_service(find(device, number));
+        }
+        if (error == ENOSPC) {
+            refusal_report(device, REFUSAL_LISTENERS,
+                           "a process can hold %d rdma_cm port numbers; "
+                           "destroy ids that are bound or listen",
+                           PORT_CM_MAX_SERVICES);
+        } else if (error == EAGAIN) {
+            refusal_report(device, REFUSAL_LISTENERS,
+                           "cannot take an rdma_cm port number: the agent "
+                           "does not answer; check that ovs-pvrdmad runs");
         }
     }
     pthread_mutex_unlock(&device->mutex);

@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "verbs/device-private.h"
+#include "verbs/refusal.h"
 
 /* How long an operation waits for the agent if its caller does not say. */
 #define TIMEOUT_MS 10000
@@ -200,6 +201,9 @@ control_collect(struct device *device, struct list *ready)
         }
         if (error == EAGAIN && op->error) {
             error = op->error;
+        }
+        if (error == EAGAIN || error == ENOMEM) {
+            refusal_report_lease(device, op->kind, error);
         }
         op->error = error;
         list_remove(&op->node);

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "verbs/device-private.h"
 #include "verbs/lane.h"
+#include "verbs/refusal.h"
 #include "wire/counters.h"
 
 static uint32_t
@@ -67,6 +68,7 @@ prepare_cq(struct device *device, uint32_t depth, const struct cq_ops *ops,
         free(cq);
         free(lanes);
         free(ring);
+        refusal_report_resource(device, "create a completion queue", ENOMEM);
         return ENOMEM;
     }
     *cq = (struct cq) { .device = device, .ops = ops, .aux = aux,

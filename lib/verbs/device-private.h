@@ -142,6 +142,10 @@ struct device {
     struct counters_row spare_row;      /* For QPs without one. */
     _Atomic uint64_t spare_mark;        /* For QPs without a mark's word. */
 
+    /* See refusal.h. */
+    struct spinlock refusals_lock;      /* No lock is taken under it. */
+    struct counters_head *refusals_page;        /* Guarded by it; or NULL. */
+
     /* Memory keys: changes under 'keys_lock', lookups under any lane. */
     struct spinlock keys_lock;
     struct id_table keys;

@@ -14,10 +14,12 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/high-fd.h"
 #include "base/syscalls.h"
 #include "verbs/cm.h"
 #include "verbs/device-private.h"
 #include "verbs/qp.h"
+#include "verbs/refusal.h"
 #include "verbs/shadow.h"
 #include "verbs/ud.h"
 
@@ -308,7 +310,8 @@ device_agent_is_there(void)
 
 /* Connects and waits until the session is up.  The mutex is held, the
  * background thread does not run yet.  Returns 0 or a positive errno; EUSERS
- * if the port has as many sessions as it may have. */
+ * if the port has as many sessions as it may have, ENOBUFS if the agent lacks
+ * descriptors or memory. */
 static int
 wait_for_session(struct device *device)
 {
@@ -327,8 +330,12 @@ wait_for_session(struct device *device)
     while (device->attach.state != ATTACH_UP) {
         uint64_t now = clock_now_ns();
         if (device->attach.state == ATTACH_DOWN) {
-            return device->attach.refused ? device->attach.refused
-                                          : ECONNRESET;
+            int refused = device->attach.refused;
+
+            return !refused ? ECONNRESET
+                   : refused == ATTACH_NO_ROOM ? EMFILE
+                   : refused == EMFILE || refused == ENFILE
+                     || refused == ENOMEM ? ENOBUFS : refused;
         } else if (now >= deadline) {
             return ETIMEDOUT;
         }
@@ -429,6 +436,7 @@ device_alloc(const struct device_ops *ops, void *aux)
     list_init(&device->closed_channels);
     device->next_serial = N_LEASE_KINDS;
     list_init(&device->all_node);
+    spin_init(&device->refusals_lock);
     spin_init(&device->keys_lock);
     id_table_init(&device->keys);
     id_table_init(&device->qps);
@@ -464,7 +472,8 @@ device_open(const char *port_dir, const struct device_ops *ops, void *aux,
                                   && shadow_is_possible());
     }
     if (!error) {
-        device->kick_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+        device->kick_fd = high_fd_move(eventfd(0, EFD_CLOEXEC
+                                                  | EFD_NONBLOCK));
         error = device->kick_fd < 0 ? errno : 0;
     }
     if (!error) {
@@ -476,6 +485,9 @@ device_open(const char *port_dir, const struct device_ops *ops, void *aux,
     pthread_mutex_unlock(&device->mutex);
     if (!error) {
         error = background_start(device);
+        if (error) {
+            refusal_count(device, REFUSAL_MEMORY);
+        }
     }
     if (error) {
         device_free(device);

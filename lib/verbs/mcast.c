@@ -11,6 +11,7 @@
 #include "verbs/answer.h"
 #include "verbs/device-private.h"
 #include "verbs/qp.h"
+#include "verbs/refusal.h"
 #include "verbs/ud.h"
 
 /* Returns the list that has the members of 'mgid', and others. */
@@ -131,6 +132,12 @@ mcast_attach(struct qp *qp, const uint8_t guest_mgid[16])
             error = ENOMEM;
         } else {
             error = tell_and_wait(qp, PORT_MSG_ATTACH, mgid);
+        }
+        if (error == ENOMEM) {
+            refusal_report(device, REFUSAL_GROUPS,
+                           "a context can attach %d times, to %d multicast "
+                           "groups; detach from some, or open another context",
+                           PORT_MAX_ATTACHED, PORT_MAX_GROUPS);
         }
         struct mcast_entry *e = error ? find(qp, mgid) : NULL;
         if (e) {

@@ -14,6 +14,7 @@
 #include "verbs/mw.h"
 #include "verbs/offload.h"
 #include "verbs/qp-private.h"
+#include "verbs/refusal.h"
 #include "verbs/requester.h"
 #include "verbs/responder.h"
 #include "verbs/shadow.h"
@@ -211,6 +212,7 @@ prepare_qp(struct pd *pd, const struct qp_init *init, struct qp **qpp)
                         .aux = init->aux };
     error = init_queues(qp, init);
     if (error) {
+        refusal_report_resource(device, "create a queue pair", error);
         free(qp);
         return error;
     }

@@ -324,6 +324,8 @@ struct qp {
     bool answered;              /* The agent answered the last wish... */
     int refused_error;          /* ...and, if not 0, refused it.  Device's
                                  * mutex's. */
+    bool refusal_reported;      /* The present wish was refused, and that was
+                                 * counted.  Guarded by the device's mutex. */
 
     struct ud *ud;              /* UD's own; else NULL.  Immutable. */
 };

@@ -18,6 +18,7 @@
 #include "verbs/device-private.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
+#include "verbs/refusal.h"
 #include "verbs/shadow.h"
 #include "verbs/ud.h"
 
@@ -68,6 +69,7 @@ handle_hello(void *device_, const struct port_msg_hello_reply *reply,
     struct counters_head *old = atomic_load(&device->counters);
     size_t old_size = device->counters_size;
     atomic_store(&device->counters, NULL);
+    refusal_set_page(device, new);
     for (struct list *node = device->qp_list.next;
          node != &device->qp_list; node = node->next) {
         move_row(device, LIST_ELEMENT(node, struct qp, device_node));
@@ -324,6 +326,12 @@ handle_neighbour(void *device_, const struct port_msg_neighbour *msg)
 }
 
 static void
+handle_no_room(void *device)
+{
+    refusal_report_resource(device, "open a channel to a peer", EMFILE);
+}
+
+static void
 handle_down(void *device_)
 {
     struct device *device = device_;
@@ -341,6 +349,7 @@ const struct attach_ops session_attach_ops = {
     .attrs = handle_attrs,
     .leased = handle_leased,
     .channel = channel_handle_new,
+    .no_room = handle_no_room,
     .lane = channel_lanes_handle_new,
     .stream = channel_handle_stream,
     .bound = channel_handle_bound,

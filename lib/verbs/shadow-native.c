@@ -31,6 +31,7 @@
 #include "base/clock.h"
 #include "verbs/mr-private.h"
 #include "verbs/qp-private.h"
+#include "verbs/refusal.h"
 #include "verbs/shadow-ud.h"
 
 /* Registrations made in search of a key that is free here. */
@@ -209,6 +210,12 @@ make_key(struct mr *mr, struct shadow_link *link)
         struct shadow_mr *next = kept->next;
         shadow_mr_unmake(kept);
         kept = next;
+    }
+    if (error == ENOMEM) {
+        refusal_report(device, REFUSAL_PINNED,
+                       "cannot pin a region for the HCA; deregister some, or "
+                       "raise options:max-pinned of the Interface and "
+                       "RLIMIT_MEMLOCK (\"ulimit -l\")");
     }
     return error ? error : mr->key ? 0 : ENOMEM;
 }

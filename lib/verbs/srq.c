@@ -11,6 +11,7 @@
 #include "verbs/mr.h"
 #include "verbs/pull.h"
 #include "verbs/qp-private.h"
+#include "verbs/refusal.h"
 #include "verbs/shadow.h"
 #include "verbs/ud.h"
 
@@ -37,6 +38,8 @@ srq_create(struct pd *pd, uint32_t max_wr, uint32_t max_sge, void *aux,
     int error = wq_init(&srq->rq.wq, sizeof(struct rwqe), max_wr, max_sge,
                         sizeof(struct sge));    /* See pull.c. */
     if (error) {
+        refusal_report_resource(pd->device, "create a shared receive queue",
+                                error);
         free(srq);
         return error;
     }

@@ -16,6 +16,7 @@
 #include "verbs/ah.h"
 #include "verbs/device-private.h"
 #include "verbs/qp.h"
+#include "verbs/refusal.h"
 #include "verbs/shadow-ud.h"
 #include "verbs/ud-private.h"
 
@@ -260,6 +261,9 @@ ud_handle_resolved(void *device_, const struct port_msg_resolved *msg)
         device_log(device, "qp %#x to qp %#x: %.*s", (unsigned) msg->qpn,
                    (unsigned) msg->peer_qpn, (int) sizeof msg->reason,
                    msg->reason);
+        if (port_reason_is_limit(msg->reason) || !device->attr.up) {
+            refusal_report_path(device, msg->reason);
+        }
     }
     memcpy(to.dgid, msg->peer_gid, sizeof to.dgid);
     spin_lock(&qp->ud->home.lock);

@@ -31,6 +31,24 @@
 
 #define COUNTERS_HEAD_SIZE 4096
 
+/* What a program was refused.  New kinds go to the end. */
+enum counters_refusal {
+    REFUSAL_QPS,                /* options:max-qp. */
+    REFUSAL_CQS,                /* options:max-cq. */
+    REFUSAL_MRS,                /* options:max-mr. */
+    REFUSAL_CHANNELS,           /* options:max-channels or max-shm, or the
+                                 * descriptors of the agent or the peer. */
+    REFUSAL_PINNED,             /* options:max-pinned, RLIMIT_MEMLOCK. */
+    REFUSAL_GROUPS,             /* PORT_MAX_ATTACHED, PORT_MAX_GROUPS. */
+    REFUSAL_LISTENERS,          /* PORT_CM_MAX_SERVICES. */
+    REFUSAL_DESCRIPTORS,        /* RLIMIT_NOFILE. */
+    REFUSAL_MEMORY,             /* RLIMIT_AS, RLIMIT_NPROC and their like. */
+    REFUSAL_ADDRESSES,          /* The port has none of the wanted family. */
+    REFUSAL_PATHS,              /* The switch forbids it, or the port is
+                                 * down. */
+    N_REFUSALS
+};
+
 struct counters_head {
     _Atomic uint32_t n_qps;     /* Live QPs. */
     _Atomic uint32_t n_cqs;
@@ -40,6 +58,7 @@ struct counters_head {
     _Atomic uint32_t n_strays;  /* Datagrams that no QP could be found for;
                                  * wraps around. */
     _Atomic uint64_t mr_bytes;  /* Registered now. */
+    _Atomic uint32_t n_refusals[N_REFUSALS];    /* In this session. */
 };
 
 /* QP states as enum ibv_qp_state counts (0 RESET ... 6 ERR). */

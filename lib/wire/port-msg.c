@@ -205,3 +205,13 @@ port_msg_init(struct port_msg_hdr *hdr, enum port_msg_type type, size_t size,
     hdr->xid = xid;
     hdr->status = 0;
 }
+
+/* Does 'reason' say that a limit refused a channel?  It is null-terminated or
+ * has PORT_MSG_REASON_SIZE bytes. */
+bool
+port_reason_is_limit(const char *reason)
+{
+    return !strncmp(reason, PORT_REASON_NO_ROOM, strlen(PORT_REASON_NO_ROOM))
+           || !strncmp(reason, PORT_REASON_PEER_FULL,
+                       strlen(PORT_REASON_PEER_FULL));
+}

@@ -409,6 +409,12 @@ struct port_msg_answer {
     char reason[PORT_MSG_REASON_SIZE];  /* Null-terminated, one sentence. */
 };
 
+/* Beginnings of the 'reason' in ANSWER, REVOKE and RESOLVED that stand for a
+ * limit.  They are part of the protocol, also between agents. */
+#define PORT_REASON_NO_ROOM "no room for another channel"
+#define PORT_REASON_PEER_FULL "an end could not open the channel"
+bool port_reason_is_limit(const char *reason);
+
 /* REVOKE.  'qpn' 0: the whole channel, which the endpoint unmaps.  Its QPs go
  * to ERR first; but with PORT_REVOKE_PEER_GONE in 'hdr.flags' nobody is to
  * blame and QPs with nothing to send stay as they are. */

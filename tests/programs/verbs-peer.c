@@ -36,6 +36,8 @@
  *     fail I                takes it to ERR
  *     reset I               to RESET: it may be connected again
  *     port                  state=S
+ *     hog                   takes every descriptor that is left
+ *     unhog                 closes those again
  *     fork                  a child that only sleeps: pid=P
  *
  * The bytes of message number K of a QP are K, K + 1 and so on, modulo 256; a
@@ -52,6 +54,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -529,6 +532,28 @@ run_peer(const char *line)
     }
 }
 
+/* Takes all free descriptors, under a limit that cannot be raised, or closes
+ * them again. */
+static void
+hog(bool take)
+{
+    static int fds[64];
+    static int n;
+    const struct rlimit limit = { 64, 64 };
+
+    if (take && setrlimit(RLIMIT_NOFILE, &limit)) {
+        printf("error setrlimit\n");
+        return;
+    }
+    while (take && (fds[n] = dup(STDIN_FILENO)) >= 0) {
+        n++;
+    }
+    while (!take && n) {
+        close(fds[--n]);
+    }
+    printf("ok\n");
+}
+
 static void
 run_command(const char *line)
 {
@@ -547,6 +572,8 @@ run_command(const char *line)
         make_peer(IBV_QPT_UD);
     } else if (!strcmp(line, "port\n")) {
         show_port();
+    } else if (!strcmp(line, "hog\n") || !strcmp(line, "unhog\n")) {
+        hog(line[0] == 'h');
     } else if (!strcmp(line, "fork\n")) {
         fork_child();
     } else if (!strcmp(line, "enough\n")) {

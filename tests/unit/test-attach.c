@@ -6,12 +6,14 @@
  * files as it may, and in the device of a VM. */
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "attach/attach.h"
@@ -99,30 +101,33 @@ was_refused(int sock)
 static void
 test_attach_without_descriptors(void)
 {
-    struct rlimit old, few;
     struct attach attach;
     int socks[2];
 
     CU_ASSERT_FATAL(!attach_init(&attach, "/nowhere", &ops, NULL));
     CU_ASSERT_FATAL(!socketpair(AF_UNIX, SOCK_SEQPACKET, 0, socks));
-    CU_ASSERT_FATAL(!getrlimit(RLIMIT_NOFILE, &old));
     attach.fd = socks[0];
 
     int next = dup(socks[0]);   /* The lowest that is free. */
     close(next);
     for (int n_free = 0; n_free <= 2; n_free++) {
-        few = (struct rlimit) { next + n_free, old.rlim_max };
-        CU_ASSERT(!setrlimit(RLIMIT_NOFILE, &few));
-        send_channel(socks[1]);
-        attach_run(&attach);
-        CU_ASSERT_EQUAL(n_channels, n_free == 2);
-        CU_ASSERT_EQUAL(was_refused(socks[1]), n_free < 2);
-        CU_ASSERT_EQUAL(n_down, 0);
+        /* In a child, because a hard limit cannot be raised again. */
+        pid_t pid = fork();
+        int status = -1;
+
+        if (!pid) {
+            const struct rlimit few = { next + n_free, next + n_free };
+            bool ok = !setrlimit(RLIMIT_NOFILE, &few);
+
+            send_channel(socks[1]);
+            attach_run(&attach);
+            _exit(!(ok && n_channels == (n_free == 2) && !n_down
+                    && was_refused(socks[1]) == (n_free < 2)
+                    && fcntl(next, F_GETFD) < 0));      /* Nothing is left. */
+        }
+        CU_ASSERT_EQUAL(waitpid(pid, &status, 0), pid);
+        CU_ASSERT_EQUAL(status, 0);
     }
-    CU_ASSERT(!setrlimit(RLIMIT_NOFILE, &old));
-    int after = dup(socks[0]);
-    CU_ASSERT_EQUAL(after, next);       /* Nothing was left open. */
-    close(after);
     attach_uninit(&attach);
     close(socks[1]);
 }

@@ -11,6 +11,7 @@
 #include <CUnit/CUnit.h>
 
 #include "verbs/cm.h"
+#include "verbs/refusal.h"
 
 struct fake_cm fake_cm;
 
@@ -81,4 +82,15 @@ void
 cm_get_attr_within(const struct device *device, struct device_attr *attr)
 {
     device_get_attr((struct device *) device, attr);
+}
+
+void
+refusal_report(struct device *device, enum counters_refusal kind,
+               const char *format, ...)
+{
+}
+
+void
+refusal_report_resource(struct device *device, const char *action, int error)
+{
 }

@@ -194,6 +194,10 @@ confine_calls(void)
     add(filter, SCMP_ACT_ERRNO(EPERM), "sched_setscheduler", 0, NULL);
     add(filter, SCMP_ACT_ERRNO(EPERM), "setpriority", 0, NULL);
 
+    /* The endpoint library then leaves its descriptors where they are, and
+     * starts no task to move them; see base/high-fd.h. */
+    add(filter, SCMP_ACT_ERRNO(EPERM), "prlimit64", 0, NULL);
+
     /* A search tree, since the data path makes system calls. */
     check(seccomp_attr_set(filter, SCMP_FLTATR_CTL_OPTIMIZE, 2), "optimize");
 

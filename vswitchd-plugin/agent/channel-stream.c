@@ -172,7 +172,7 @@ channel_handle_broken(struct session *s, const struct port_msg_broken *msg)
         return;                 /* It may have been revoked just now. */
     }
     if (msg->error == EMFILE) {
-        channel_revoke(c, "an end could not open the channel",
+        channel_revoke(c, PORT_REASON_PEER_FULL,
                        "a program has no descriptors, or memory, left: raise "
                        "its limits (ulimit -n)", true);
     } else if (msg->lane >= PORT_CHANNEL_MAX_LANES) {

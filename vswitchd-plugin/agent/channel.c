@@ -158,6 +158,23 @@ channel_check_limits(const struct port *port, uint64_t shm_size)
     return check_shm(port, shm_size);
 }
 
+/* Returns what a guest is told of 'problem', a sentence of this module about a
+ * channel that could not be made: the limit, but not the name of a port. */
+const char *
+channel_problem_for_guest(const char *problem)
+{
+    return strstr(problem, "its max-channels (")
+           ? PORT_REASON_NO_ROOM "; raise options:max-channels of this port "
+             "or the peer's"
+           : strstr(problem, "its max-shm (")
+           ? PORT_REASON_NO_ROOM "; raise options:max-shm of this port or the "
+             "peer's"
+           : strstr(problem, "the host cannot make")
+           ? PORT_REASON_NO_ROOM "; raise the descriptor or memory limit of "
+             "ovs-pvrdmad (LimitNOFILE=)"
+           : CHANNEL_NO_ROOM;
+}
+
 /* Adds the channel's costs to the port of end 'side', or takes them away.  A
  * channel within one port costs it once. */
 void

@@ -109,4 +109,10 @@ const struct hmap *channel_get_all(void);
 #define CHANNEL_FOR_EACH_SAFE(CHANNEL)                                  \
     HMAP_FOR_EACH_SAFE (CHANNEL, id_node, channel_get_all())
 
+/* What a guest is told where the limit is not known. */
+#define CHANNEL_NO_ROOM \
+    PORT_REASON_NO_ROOM "; raise options:max-channels and max-shm of this " \
+    "port or the peer's"
+const char *channel_problem_for_guest(const char *problem);
+
 #endif /* agent/channel.h */

@@ -92,10 +92,10 @@ bind_wishes(struct wish *w, struct wish *target,
 
     if (problem) {
         wish_answer(first, PORT_ANSWER_REFUSED, first == w,
-                    "no room for another channel", problem);
+                    channel_problem_for_guest(problem), problem);
         if (second != first) {
             wish_answer(second, PORT_ANSWER_REFUSED, second == w,
-                        "no room for another channel", problem);
+                        channel_problem_for_guest(problem), problem);
         }
         wish_set_no_room(first, true);
         wish_set_no_room(second, true);

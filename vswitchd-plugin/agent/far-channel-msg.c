@@ -259,7 +259,7 @@ accept_channel(const char *host, const struct json *params,
         || (!has_room(e.session)
             && !is_wanted(&e, hca ? PORT_PATH_HCA : PORT_PATH_TCP,
                           &awaits_wish))) {
-        *reasonp = "no room for another channel";
+        *reasonp = CHANNEL_NO_ROOM;
         return NULL;
     }
     struct channel *c = far_channel_create(uuid, e.session, e.gid, &e.far,
@@ -287,7 +287,7 @@ handle_want(const char *host, const struct json *params)
             VLOG_INFO_RL(&rl, "%s: no channel for datagrams: %s",
                          e.session->port->name, problem);
             free(problem);
-            reason = "no room for another channel";
+            reason = CHANNEL_NO_ROOM;
         }
     }
     if (reason) {
@@ -411,7 +411,10 @@ handle_close(const char *host, struct channel *c, const struct json *params)
     c->far->driver = false;     /* It knows: no need to tell it. */
     free(c->far->host);
     c->far->host = xstrdup("");
-    channel_revoke(c, peer_gone ? "the peer's session ended"
+    channel_revoke(c, !strcmp(get_reason(params), PORT_REASON_PEER_FULL)
+                   ? PORT_REASON_PEER_FULL
+                   : port_reason_is_limit(get_reason(params)) ? CHANNEL_NO_ROOM
+                   : peer_gone ? "the peer's session ended"
                    : "the peer's switch closed the channel", reason,
                    peer_gone);
     free(reason);

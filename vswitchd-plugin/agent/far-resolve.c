@@ -125,7 +125,7 @@ get_channel(struct resolve *r)
                                     &end, &c);
     if (problem) {
         history_add("%s: no channel for UD: %s", port->name, problem);
-        answer(r, NULL, "no room for another channel");
+        answer(r, NULL, CHANNEL_NO_ROOM);
         free(problem);
     } else if (c) {
         answer(r, c, "");

@@ -275,7 +275,7 @@ match(struct wish *w, const struct far_wish *fw, bool asked)
 
         if (problem) {
             wish_answer(w, PORT_ANSWER_REFUSED, asked,
-                        "no room for another channel", problem);
+                        channel_problem_for_guest(problem), problem);
             wish_set_no_room(w, true);
             free(problem);
         }

@@ -21,6 +21,7 @@
 #include "agent/mcast.h"
 #include "agent/native.h"
 #include "agent/pins.h"
+#include "agent/port/refusals.h"
 #include "agent/port/vm-session.h"
 #include "agent/registry.h"
 #include "agent/resolve.h"
@@ -36,10 +37,11 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
 /* HELLO. */
 
-/* Is 'fd' a pidfd of process 'pid'?  Others are not asked: some have so much
- * to say of themselves that it takes the kernel a second. */
-static bool
-is_pidfd_of(int fd, pid_t pid)
+/* Returns 0 if 'fd' is a pidfd of process 'pid', EPERM if it is not, or why
+ * that cannot be found out.  Others are not asked: some have so much to say of
+ * themselves that it takes the kernel a second. */
+static int
+check_pidfd(int fd, pid_t pid)
 {
     char name[32] = "", link[32];
 
@@ -47,10 +49,11 @@ is_pidfd_of(int fd, pid_t pid)
     if (readlink(link, name, sizeof name - 1) < 0
         || (strcmp(name, "anon_inode:[pidfd]")
             && strncmp(name, "pidfd:[", 7))) {  /* Since Linux 6.9. */
-        return false;
+        return EPERM;
     }
     char *path = xasprintf("/proc/self/fdinfo/%d", fd);
     FILE *stream = fopen(path, "re");
+    int error = stream ? EPERM : errno;
     bool match = false;
     char line[128];
     long int n;
@@ -62,7 +65,7 @@ is_pidfd_of(int fd, pid_t pid)
         fclose(stream);
     }
     free(path);
-    return match;
+    return match ? 0 : error;
 }
 
 /* Returns 0 if 's' may have the session that 'msg' asks for, else what its
@@ -78,8 +81,9 @@ check_hello(const struct session *s, const struct port_msg_hello *msg,
         || msg->version_max < PORT_MSG_VERSION) {
         return EPROTONOSUPPORT;
     }
-    if (!is_pidfd_of(pidfd, s->pid)) {
-        return EPERM;
+    int error = check_pidfd(pidfd, s->pid);
+    if (error) {
+        return error;
     }
     if (s->port->n_sessions > s->port->options.max_sessions) {
         return EUSERS;
@@ -640,6 +644,7 @@ void
 handlers_session_gone(struct session *s)
 {
     counters_page_sample(s, s->port->past);
+    refusals_session_gone(s);
     lease_release_all(&s->port->qps, s);
     s->port->n_cqs -= s->n_cqs;
     s->port->n_mrs -= s->n_mrs;

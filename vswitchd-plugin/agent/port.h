@@ -32,6 +32,7 @@
 #include "openvswitch/hmap.h"
 #include "openvswitch/list.h"
 #include "openvswitch/token-bucket.h"
+#include "wire/counters.h"
 
 struct json;
 struct port_config;
@@ -104,6 +105,7 @@ struct port {
     uint64_t n_refused;         /* HELLOs refused. */
     uint64_t n_violations;      /* Sessions closed for misbehaviour. */
     uint64_t n_tickets_refused; /* Forged, foreign, replayed, over limits. */
+    uint64_t past_refusals[N_REFUSALS]; /* Of sessions that ended. */
     struct traffic past[N_TRAFFIC];     /* Of sessions that ended. */
 };
 

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "agent/port/refusals.h"
 #include "common/ovs-compat.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
@@ -128,6 +129,7 @@ format_calls(const struct json *port, struct ds *ds)
                       get_int(port, "violations"));
     }
     ds_put_char(ds, '\n');
+    refusals_format(ds, port);
 }
 
 /* A line about another host. */

@@ -22,6 +22,7 @@
 #include "agent/mcast.h"
 #include "agent/peer-listener.h"
 #include "agent/peers.h"
+#include "agent/port/refusals.h"
 #include "agent/port/vm-session.h"
 #include "agent/registry.h"
 #include "agent/remote-hosts.h"
@@ -332,6 +333,7 @@ report_put_calls(struct json *json, const struct port *port)
     put_int(json, "refused", port->n_refused);
     put_int(json, "tickets_refused", port->n_tickets_refused);
     put_int(json, "violations", port->n_violations);
+    refusals_put(json, port);
 }
 
 static struct json *

@@ -233,8 +233,8 @@ resolve_get_channel(struct session *s, const uint8_t gid[16],
                             sessions, gids, &c));
     if (problem) {
         history_add("%s: no channel for UD: %s", s->port->name, problem);
+        *reason = channel_problem_for_guest(problem);
         free(problem);
-        *reason = "no room for another channel";
         return NULL;
     }
     history_add("%s - %s: channel %"PRIu32" (UD)", s->port->name,

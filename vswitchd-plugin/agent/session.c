@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -280,6 +281,58 @@ session_lookup(uint32_t id)
 
 /* Accepting. */
 
+/* Kept open so that a connection can be accepted, and refused with a reason,
+ * when the agent has no other descriptor. */
+static int spare_fd = -1;
+
+/* Answers the HELLO of the new connection 'fd' with 'error' without waiting
+ * for it, and closes 'fd'.  An endpoint's first request has xid 1. */
+static void
+refuse_connection(struct port *port, int fd, int error)
+{
+    struct port_msg_hdr reply;
+    char byte;
+
+    port->n_refused++;
+    port_msg_init(&reply, PORT_MSG_HELLO, sizeof reply, 1);
+    reply.status = error;
+
+    /* An unread packet would make close() reset the connection. */
+    shutdown(fd, SHUT_RD);
+    recv(fd, &byte, 1, MSG_DONTWAIT);
+    send(fd, &reply, sizeof reply, MSG_DONTWAIT | MSG_NOSIGNAL);
+    close(fd);
+}
+
+/* Refuses a connection to 'port', which accept() could not take for want of
+ * descriptors.  Returns false if even the spare one does not help. */
+static bool
+refuse_with_spare(struct port *port)
+{
+    if (spare_fd < 0) {
+        return false;
+    }
+    close(spare_fd);
+
+    int fd = accept4(port->listen_source.fd, NULL, NULL,
+                     SOCK_NONBLOCK | SOCK_CLOEXEC);
+    if (fd >= 0) {
+        port_count_call(port);
+        refuse_connection(port, fd, EMFILE);
+    }
+    spare_fd = eventfd(0, EFD_CLOEXEC);
+    return fd >= 0;
+}
+
+/* Sets a descriptor aside for refusals, unless there is one. */
+static void
+keep_spare(void)
+{
+    if (spare_fd < 0) {
+        spare_fd = eventfd(0, EFD_CLOEXEC);
+    }
+}
+
 /* Callback of a port's listening socket: accepts one connection. */
 void
 session_accept(struct event_source *listen_source,
@@ -293,16 +346,17 @@ session_accept(struct event_source *listen_source,
     if (fd >= 0) {
         port_count_call(port);
         if (port->n_sessions >= port->options.max_sessions + SLACK_SESSIONS) {
-            port->n_refused++;
-            close(fd);
+            refuse_connection(port, fd, EUSERS);
         } else {
             session_create(port, fd);
         }
     } else if (errno == EMFILE || errno == ENFILE || errno == ENOMEM
                || errno == ENOBUFS) {
         VLOG_WARN_RL(&rl, "%s: accept: %s", port->name, ovs_strerror(errno));
-        events_modify(listen_source, 0);
-        port->accept_after = time_msec() + 500;
+        if (!refuse_with_spare(port)) {
+            events_modify(listen_source, 0);
+            port->accept_after = time_msec() + 500;
+        }
     }
 }
 
@@ -557,7 +611,16 @@ receive(struct session *s)
                  : msg.msg_flags & MSG_CTRUNC ? EBADF
                  : port_msg_validate(&packet, size, n_fds,
                                      PORT_MSG_FROM_ENDPOINT));
-    if (error) {
+    if (msg.msg_flags & MSG_CTRUNC && !n_fds && !s->greeted
+        && size == sizeof(struct port_msg_hello)
+        && packet.hdr.type == PORT_MSG_HELLO) {
+        /* The agent had no room for the pidfd. */
+        s->port->n_refused++;
+        VLOG_WARN_RL(&rl, "%s: refusing pid %ld: %s", s->port->name,
+                     (long int) s->pid, ovs_strerror(EMFILE));
+        session_send_error(s, &packet.hdr, EMFILE);
+        session_close(s);
+    } else if (error) {
         session_violation(s, "malformed message of %"PRIdSIZE" bytes with "
                           "%"PRIuSIZE" descriptors (%s)", size, n_fds,
                           ovs_strerror(error));
@@ -603,6 +666,7 @@ socket_ready(struct event_source *source, uint32_t events)
 void
 session_wait(void)
 {
+    keep_spare();
     if (!ovs_list_is_empty(&dead_sessions)) {
         poll_immediate_wake();
     }

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/complain.h"
 #include "real.h"
+#include "verbs/refusal.h"
 
 FE_EXPORT struct ibv_comp_channel *
 ibv_create_comp_channel(struct ibv_context *context)
@@ -31,8 +31,8 @@ ibv_create_comp_channel(struct ibv_context *context)
     }
     error = evqueue_init(&channel->queue);
     if (error) {
-        complain_resource(context->device->name,
-                          "create a completion channel", error);
+        refusal_report_resource(fe_context(context)->core,
+                                "create a completion channel", error);
         free(channel);
         return fe_null(error);
     }

@@ -10,6 +10,7 @@
 
 #include "base/populate.h"
 #include "real.h"
+#include "verbs/refusal.h"
 
 /* The core's access flags are libibverbs's. */
 #define CORE_ACCESS (IBV_ACCESS_LOCAL_WRITE | IBV_ACCESS_REMOTE_WRITE \
@@ -73,6 +74,12 @@ register_memory(struct ibv_pd *pd, void *addr, size_t length, uint64_t iova,
     error = check_access(access);
     if (!error) {
         error = check_memory(addr, length, access);
+        if (error == ENOMEM) {
+            refusal_report(fe_context(pd->context)->core, REFUSAL_MEMORY,
+                           "cannot register a region whose pages do not fit "
+                           "in memory; register less, or raise the cgroup's "
+                           "memory.max");
+        }
     }
     return error ? error
            : old ? mr_replace(old, &args, corep)

@@ -125,11 +125,15 @@ explain(const struct fe_device *device, int error)
         return EAGAIN;          /* As at the limit of an rdma cgroup. */
 
     case EACCES:
-    case EPERM:
         complain(dir, "%s: this user may not open the port's socket; name "
                  "the user or its group in options:socket-owner of the "
                  "Interface", strerror(error));
         return error;
+
+    case ENOBUFS:
+        complain(dir, "the agent is out of file descriptors or memory; raise "
+                 "the RLIMIT_NOFILE of ovs-pvrdmad (LimitNOFILE=)");
+        return ENOMEM;
 
     case EMFILE:
     case ENFILE:

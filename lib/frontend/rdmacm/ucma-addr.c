@@ -128,6 +128,9 @@ choose_port(struct ucma_id *id, const uint8_t dst[16])
             }
         }
     }
+    if (best < 0 && dst) {
+        ucma_explain_no_address(gid_is_ipv4(dst) ? AF_INET : AF_INET6);
+    }
     return best < 0 ? ENODEV : 0;
 }
 

@@ -189,6 +189,10 @@ ucma_connect(struct ucma_id *id, const struct rdma_ucm_conn_param *param,
         || param->private_data_len > data_size(id, CM_MSG_REQ)) {
         return EINVAL;
     }
+    int no_room = ucma_reserve_channel(id);
+    if (no_room) {
+        return no_room;
+    }
     id->state = UCMA_REQ_SENT;
     send_params(id, CM_MSG_REQ, param, ece);
     return 0;
@@ -235,6 +239,11 @@ ucma_accept(struct ucma_id *id, uint64_t uid,
             send_reject(id, REJ_CONSUMER, NULL, 0);
         }
         return EINVAL;
+    }
+    int no_room = ucma_reserve_channel(id);
+    if (no_room) {
+        send_reject(id, REJ_CONSUMER, NULL, 0);
+        return no_room;
     }
     id->uid = uid ? uid : id->uid;
     /* What datagrams need is known; nothing more is said. */

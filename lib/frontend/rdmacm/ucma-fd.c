@@ -218,7 +218,7 @@ ucma_open(int flags)
     if (!channel) {
         int error = errno;
 
-        complain_resource("rdma_cm", "create an event channel", error);
+        ucma_explain_resource("create an event channel", error);
         if (fd >= 0) {
             real_close(fd);
         }

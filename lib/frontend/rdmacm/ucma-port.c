@@ -13,8 +13,10 @@
 #include <string.h>
 
 #include "base/complain.h"
+#include "base/high-fd.h"
 #include "frontend/libibverbs/frontend.h"
 #include "verbs/cm.h"
+#include "verbs/refusal.h"
 
 /* Something to be said when the lock is free. */
 struct word {
@@ -59,6 +61,9 @@ ucma_say(struct ucma_port *port, const struct port_msg_cm *msg)
 
     if (word) {
         word->msg = *msg;
+        if (msg->service && !port->attr.up) {
+            refusal_report(port->device, REFUSAL_PATHS, REFUSAL_PORT_DOWN);
+        }
     }
 }
 
@@ -293,6 +298,80 @@ ucma_open_ports(void)
     }
     pthread_mutex_unlock(&ports_lock);
     return any ? 0 : refusal;
+}
+
+/* Keeps descriptors free for the channel that the connection of 'id' may need,
+ * and for those of the other connections that are being set up.  Returns 0, or
+ * an errno value after a line on stderr.  The lock is held. */
+int
+ucma_reserve_channel(const struct ucma_id *id)
+{
+    const struct list *all = ucma_id_all();
+    unsigned int n = 1;
+
+    if (!id->port || !id->port->device) {
+        return 0;
+    }
+    for (struct list *node = all->next; node != all; node = node->next) {
+        uint8_t state = LIST_ELEMENT(node, struct ucma_id, node)->state;
+
+        n += (state == UCMA_REQ_SENT || state == UCMA_REP_SENT
+              || state == UCMA_REP_RECEIVED);
+    }
+    int error = high_fd_reserve(n);
+    if (error) {
+        refusal_report_resource(id->port->device, "take another connection",
+                                error);
+    }
+    return error;
+}
+
+/* Reports that 'action' failed for want of the resource that 'error' stands
+ * for, and has the agent count it if there is a session. */
+void
+ucma_explain_resource(const char *action, int error)
+{
+    struct device *device = NULL;
+
+    pthread_mutex_lock(&ports_lock);
+    for (size_t i = 0; i < n_ports && !device; i++) {
+        if (ports[i].device && device_usable(ports[i].device)) {
+            device = ports[i].device;
+        }
+    }
+    pthread_mutex_unlock(&ports_lock);
+    if (device) {
+        refusal_report_resource(device, action, error);
+    } else {
+        complain_resource("rdma_cm", action, error);
+    }
+}
+
+/* Explains why no port suits an address of 'family', if that is because none
+ * has an IPv4 address.  Programs try the addresses of all network interfaces,
+ * so a miss alone is no news.  The lock is held. */
+void
+ucma_explain_no_address(sa_family_t family)
+{
+    struct device *device = NULL;
+
+    for (size_t i = 0; family == AF_INET && i < n_ports; i++) {
+        for (uint32_t j = 0; ports[i].device && j < ports[i].attr.n_gids;
+             j++) {
+            union ucma_addr addr;
+
+            ucma_addr_from_gid(&addr, ports[i].attr.gids[j].raw, 0);
+            if (addr.sa.sa_family == family) {
+                return;
+            }
+            device = device ? device : ports[i].device;
+        }
+    }
+    if (device) {
+        refusal_report(device, REFUSAL_ADDRESSES,
+                       "the port has no IPv4 address for rdma_cm; set "
+                       "options:ip of its Interface");
+    }
 }
 
 /* Returns all ports, '*np' of them. */

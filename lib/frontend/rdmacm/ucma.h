@@ -199,6 +199,9 @@ void ucma_say(struct ucma_port *, const struct port_msg_cm *);
 void ucma_unlisten(struct ucma_port *, uint32_t service);
 struct ucma_port *ucma_get_ports(size_t *np);
 int ucma_open_ports(void);
+int ucma_reserve_channel(const struct ucma_id *);
+void ucma_explain_resource(const char *action, int error);
+void ucma_explain_no_address(sa_family_t);
 void ucma_lock_listeners(void);
 void ucma_unlock_listeners(void);
 
