@@ -30,6 +30,7 @@ TESTSUITE_AT = \
 	tests/system/lib/run-like-env.at \
 	tests/system/lib/sysfs.at \
 	tests/schema.at \
+	tests/system/agent/idle-ports.at \
 	tests/system/agent/ovs-versions.at \
 	tests/system/agent/policy.at \
 	tests/testsuite.at \

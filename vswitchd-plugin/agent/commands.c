@@ -133,6 +133,13 @@ run_port_status(struct unixctl_conn *conn, int argc OVS_UNUSED,
     reply_json(conn, report_port_status());
 }
 
+static void
+run_port_changes(struct unixctl_conn *conn, int argc, const char *argv[],
+                 void *aux OVS_UNUSED)
+{
+    reply_json(conn, report_port_changes(argc > 1 ? argv[1] : NULL));
+}
+
 /* Registers the commands, which tell of what 'view_' saw. */
 void
 commands_init(const struct ovs_view *view_)
@@ -147,6 +154,8 @@ commands_init(const struct ovs_view *view_)
     }
     appctl_register("pvrdma/port-status", "", 0, 0,
                     run_port_status, NULL);
+    appctl_register("pvrdma/port-changes", "[TOKEN]", 0, 1, run_port_changes,
+                    NULL);
     top_init();
     trace_init();
 }

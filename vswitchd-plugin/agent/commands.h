@@ -13,6 +13,7 @@
  *     pvrdma/ids [PORT]           namespaces and leased ids
  *     pvrdma/history              the last path changes
  *     pvrdma/port-status          for the switch plugin, JSON only
+ *     pvrdma/port-changes [TOKEN] the same without idle ports
  *
  * Each builds one JSON value, which '--format=json' prints; without it, a
  * text is made of that value, so the two never differ.

@@ -107,6 +107,7 @@ struct port {
     uint64_t n_tickets_refused; /* Forged, foreign, replayed, over limits. */
     uint64_t past_refusals[N_REFUSALS]; /* Of sessions that ended. */
     struct traffic past[N_TRAFFIC];     /* Of sessions that ended. */
+    uint64_t reported_activity; /* See report_port_changes(). */
 };
 
 /* Returns what of the configuration is not in force although 'port' may be up,

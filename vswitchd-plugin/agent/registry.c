@@ -41,6 +41,8 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_registry);
 /* How often all ports were checked anew, which takes time: coverage/show. */
 COVERAGE_DEFINE(registry_refresh);
 
+static uint64_t seqno;          /* See registry_get_seqno(). */
+
 static struct hmap ports = HMAP_INITIALIZER(&ports);
 static struct path_view view;
 static struct path_host own_host = { .name = "this host", .local = true };
@@ -460,6 +462,7 @@ refresh(struct sset *changed)
     const char *name;
 
     COVERAGE_INC(registry_refresh);
+    seqno++;
     update_states(changed);
     connect_recheck();
     native_recheck();
@@ -540,4 +543,12 @@ registry_wait(void)
     HMAP_FOR_EACH (port, node, &ports) {
         port_wait(port);
     }
+}
+
+/* Returns a number that grows whenever ports may have been added or removed,
+ * or have changed their configuration or state. */
+uint64_t
+registry_get_seqno(void)
+{
+    return seqno;
 }

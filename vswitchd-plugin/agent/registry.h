@@ -39,6 +39,7 @@ void registry_wait(void);
 
 const struct host_key *registry_get_key(void);
 uint64_t registry_get_generation(void);
+uint64_t registry_get_seqno(void);
 long long int registry_get_age_ms(void);
 bool registry_is_resuming(void);
 

@@ -16,8 +16,12 @@
 #include "agent/session.h"
 #include "agent/translations.h"
 #include "agent/uplinks.h"
+#include "coverage.h"
 #include "openvswitch/dynamic-string.h"
 #include "packets.h"
+#include "uuid.h"
+
+COVERAGE_DEFINE(port_status_built);
 
 static void
 put_status(struct json *status, const struct port *port,
@@ -118,6 +122,7 @@ port_status(const struct port *port)
     size_t n_bound[PORT_PATH_TCP + 1] = { 0 };
     struct session *s;
 
+    COVERAGE_INC(port_status_built);
     memcpy(traffic, port->past, sizeof traffic);
     LIST_FOR_EACH (s, node, &port->sessions) {
         uint32_t qps, cqs, mrs;
@@ -197,5 +202,59 @@ report_port_status(void)
         json_object_put(json, port->name, port_status(port));
     }
     uplinks_report_status(json, get_pinned);
+    return json;
+}
+
+/* Returns a number that changes with any counter of 'port' and when its last
+ * session ends. */
+static uint64_t
+get_activity(const struct port *port)
+{
+    uint64_t n = port->n_accepted + port->n_refused + port->n_violations
+                 + port->n_tickets_refused + port->calls_group.n_served;
+
+    for (size_t i = 0; i < ARRAY_SIZE(port->past_refusals); i++) {
+        n += port->past_refusals[i];
+    }
+    return 2 * n + (port->n_sessions != 0);
+}
+
+/* Returns what may have changed in report_port_status() since the answer that
+ * had 'token', which may be NULL, as an object with these members:
+ *
+ *     token    for the next call
+ *     whole    true if "ports" has all ports, false if it omits idle ones
+ *     ports    as report_port_status()
+ *
+ * Only the latest token is known; any other one gets a whole answer. */
+struct json *
+report_port_changes(const char *token)
+{
+    static char last_token[UUID_LEN + 1];
+    static uint64_t last_seqno;
+
+    bool whole = !token || !token[0] || strcmp(token, last_token)
+                 || last_seqno != registry_get_seqno();
+    struct json *ports = json_object_create();
+    struct port *port;
+
+    REGISTRY_FOR_EACH_PORT (port) {
+        uint64_t activity = get_activity(port);
+
+        if (whole || port->n_sessions || activity != port->reported_activity) {
+            json_object_put(ports, port->name, port_status(port));
+            port->reported_activity = activity;
+        }
+    }
+    uplinks_report_status(ports, get_pinned);
+
+    struct uuid uuid = uuid_random();
+    snprintf(last_token, sizeof last_token, UUID_FMT, UUID_ARGS(&uuid));
+    last_seqno = registry_get_seqno();
+
+    struct json *json = json_object_create();
+    json_object_put_string(json, "token", last_token);
+    json_object_put(json, "whole", json_boolean_create(whole));
+    json_object_put(json, "ports", ports);
     return json;
 }

@@ -26,18 +26,19 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_status);
 
 /* Main thread only. */
 static struct agent_call *call;         /* In progress, or NULL. */
+static bool call_is_old;                /* It is pvrdma/port-status. */
+static char *token;                     /* Of the last changes, or NULL. */
 static long long int next_poll;         /* time_msec(). */
 
 static struct ovs_mutex mutex = OVS_MUTEX_INITIALIZER;
 static struct json *latest OVS_GUARDED_BY(mutex);   /* By port, or NULL. */
 static char *problem OVS_GUARDED_BY(mutex);     /* Why there is none. */
 
-/* Keeps the answer 'result', or the reason 'error' that there is none.
- * Returns true if anything differs from before. */
+/* Keeps 'json', the status of all ports, which it takes, or the reason 'error'
+ * that there is none.  Returns true if anything differs from before. */
 static bool
-take_answer(const char *result, const char *error)
+take_whole(struct json *json, const char *error)
 {
-    struct json *json = result ? json_from_string(result) : NULL;
     bool changed;
 
     if (json && json->type != JSON_OBJECT) {
@@ -63,6 +64,66 @@ take_answer(const char *result, const char *error)
     return changed;
 }
 
+/* Replaces the status of the ports that the object 'ports' has.  Returns true
+ * if anything differs from before. */
+static bool
+take_some(const struct json *ports)
+{
+    const struct shash_node *node;
+    bool changed = false;
+
+    ovs_mutex_lock(&mutex);
+    SHASH_FOR_EACH (node, json_object(ports)) {
+        const struct json *old = shash_find_data(json_object(latest),
+                                                 node->name);
+
+        if (!old || !json_equal(old, node->data)) {
+            json_object_put(latest, node->name, json_clone(node->data));
+            changed = true;
+        }
+    }
+    ovs_mutex_unlock(&mutex);
+    return changed;
+}
+
+static const struct json *
+get_member(const struct json *object, const char *name, enum json_type type)
+{
+    const struct json *member = object->type == JSON_OBJECT
+                                ? shash_find_data(json_object(object), name)
+                                : NULL;
+
+    return member && member->type == type ? member : NULL;
+}
+
+/* Takes 'json', the answer to pvrdma/port-changes.  Returns true if anything
+ * differs from before. */
+static bool
+take_changes(struct json *json)
+{
+    const struct json *ports = get_member(json, "ports", JSON_OBJECT);
+    const struct json *next = get_member(json, "token", JSON_STRING);
+    bool changed = ports && token && get_member(json, "whole", JSON_FALSE)
+                   ? take_some(ports)
+                   : take_whole(ports ? json_clone(ports) : NULL,
+                                "the agent's answer is malformed");
+
+    free(token);
+    token = ports && next ? xstrdup(json_string(next)) : NULL;
+    json_destroy(json);
+    return changed;
+}
+
+static void
+start_call(bool old)
+{
+    const char *argv[] = { token };
+
+    call_is_old = old;
+    call = agent_call_start(old ? "pvrdma/port-status" : "pvrdma/port-changes",
+                            token != NULL, argv, POLL_TIMEOUT_MS);
+}
+
 /* Polls the agent if that is 'wanted', that is, if there are ports.  Returns
  * true if its answer changed. */
 bool
@@ -72,18 +133,30 @@ agent_status_run(bool wanted)
 
     if (!call && wanted && time_msec() >= next_poll) {
         next_poll = time_msec() + POLL_INTERVAL_MS;
-        call = agent_call_start("pvrdma/port-status", 0, NULL,
-                                POLL_TIMEOUT_MS);
+        start_call(false);
     }
     if (!call || !agent_call_run(call, &result, &error)) {
         return false;
     }
 
-    bool changed = take_answer(result, error);
-    free(result);
-    free(error);
     agent_call_destroy(call);
     call = NULL;
+
+    struct json *json = result ? json_from_string(result) : NULL;
+    bool changed = false;
+    if (json && !call_is_old) {
+        changed = take_changes(json);
+    } else {
+        free(token);
+        token = NULL;
+        if (!call_is_old && strstr(error, "pvrdma/port-changes")) {
+            start_call(true);   /* The agent of 0.1.0 lacks that command. */
+        } else {
+            changed = take_whole(json, error);
+        }
+    }
+    free(result);
+    free(error);
     return changed;
 }
 
