@@ -33,6 +33,7 @@ TESTSUITE_AT = \
 	tests/system/agent/idle-ports.at \
 	tests/system/agent/ovs-versions.at \
 	tests/system/agent/policy.at \
+	tests/system/multihost/central.at \
 	tests/testsuite.at \
 	tests/ud.at \
 	tests/vm-agent.at \
@@ -72,6 +73,7 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/policy.py \
 	tests/system/agent/tls-versions.py \
 	tests/system/lib/interrupt.py \
+	tests/system/multihost/central.py \
 	tests/system/lib/sysfs.py \
 	tests/tcp-probe.py \
 	tests/vm-program.py \

@@ -123,7 +123,8 @@ cmd_sync(struct ctl_context *ctx OVS_UNUSED)
 static void
 pre_sync(struct ctl_context *ctx)
 {
-    pvctl_pre(ctx, &pvrec_table_global, &pvrec_table_host_private);
+    pvctl_pre(ctx, &pvrec_table_global, &pvrec_table_host_private,
+              &pvrec_table_switch);
 }
 
 static const struct ctl_command_syntax own_commands[] = {
@@ -180,7 +181,7 @@ static bool
 run_commands(struct ctl_command *commands, size_t n, struct ovsdb_idl *idl,
              struct ovsdb_idl_txn *txn, struct ovsdb_symbol_table *symtab)
 {
-    struct ctl_context ctx;
+    struct ctl_context ctx = { .error = NULL };     /* Even if 'n' is 0. */
     bool done = true;
 
     guard_begin(idl);
@@ -431,6 +432,24 @@ wait_for_hosts(struct ovsdb_idl *idl, int64_t cfg)
     }
 }
 
+/* Hosts acknowledge a change together with the ports that they realised for
+ * it.  A second round has each host see the others' ports. */
+static void
+wait_for_realised_ports(struct ctl_command *commands, struct ovsdb_idl *idl)
+{
+    unsigned int seqno = ovsdb_idl_get_seqno(idl);
+    int64_t cfg = 0;
+
+    while (!transact("sync", commands, 0, idl, &cfg)) {
+        for (run_idl(idl); seqno == ovsdb_idl_get_seqno(idl); run_idl(idl)) {
+            ovsdb_idl_wait(idl);
+            poll_block();
+        }
+        seqno = ovsdb_idl_get_seqno(idl);
+    }
+    wait_for_hosts(idl, cfg);
+}
+
 static void
 run_all(const char *args, struct ctl_command *commands, size_t n)
 {
@@ -460,6 +479,12 @@ run_all(const char *args, struct ctl_command *commands, size_t n)
     print_output(commands, n);
     if (pvctl_options.wait_hosts && !pvctl_options.dry_run) {
         wait_for_hosts(idl, cfg);
+        if (outcome_hosts_define(idl)) {
+            wait_for_realised_ports(commands, idl);
+        }
+        if (!outcome_check(idl)) {
+            pvrdma_ctl_exit(EXIT_FAILURE);
+        }
     }
     ovsdb_idl_destroy(idl);
     the_idl = NULL;

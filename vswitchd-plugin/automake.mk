@@ -23,6 +23,8 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/setting.h \
 	vswitchd-plugin/common/state-file.c \
 	vswitchd-plugin/common/state-file.h \
+	vswitchd-plugin/common/uplink-device.c \
+	vswitchd-plugin/common/uplink-device.h \
 	vswitchd-plugin/common/uplink-options.c \
 	vswitchd-plugin/common/uplink-options.h \
 	vswitchd-plugin/common/value.c \
@@ -57,10 +59,18 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/cluster-rows.h \
 	vswitchd-plugin/agent/cluster.c \
 	vswitchd-plugin/agent/cluster.h \
+	vswitchd-plugin/agent/cluster/definitions.c \
+	vswitchd-plugin/agent/cluster/definitions.h \
 	vswitchd-plugin/agent/cluster/last-policy.c \
 	vswitchd-plugin/agent/cluster/last-policy.h \
+	vswitchd-plugin/agent/cluster/ovs-rows.c \
+	vswitchd-plugin/agent/cluster/ovs-rows.h \
 	vswitchd-plugin/agent/cluster/policy-rules.c \
 	vswitchd-plugin/agent/cluster/policy-rules.h \
+	vswitchd-plugin/agent/cluster/realise.c \
+	vswitchd-plugin/agent/cluster/realise.h \
+	vswitchd-plugin/agent/cluster/unused-rows.c \
+	vswitchd-plugin/agent/cluster/unused-rows.h \
 	vswitchd-plugin/agent/cm.c \
 	vswitchd-plugin/agent/cm-json.c \
 	vswitchd-plugin/agent/cm-json.h \

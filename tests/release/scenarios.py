@@ -136,6 +136,9 @@ def agents_side_by_side():
 
 
 def standalone_converted():
+    refusal = run('', 'sh', '-c', '"$0" switch-add-host dvs0 h1 2>&1; :',
+                      NEW.path('utilities', 'pvrdma-ctl'))
+    assert 'pvrdma-cluster convert' in refusal, refusal
     with released_traffic():
         restart('', 'pvrdma-db', NEW)
         NEW.run('', 'pvrdma-cluster', 'convert')
@@ -172,6 +175,23 @@ def both_agents_write_the_cluster():
     wait_for_path('h1p2', 'h2p2', 'tcp')
     NEW.run('', 'pvrdma-ctl', '--timeout=60', '--wait=hosts', 'sync')
     compare_all(End('h1p2', NEW), End('h2p2', OLD))
+
+
+def group_binds_released_agent():
+    """h1 has today's agent and h2 the released one."""
+    def define(words):
+        NEW.run('', 'pvrdma-ctl', '--timeout=60', '--wait=hosts',
+                *words.split())
+
+    def trace():
+        return agent('h2', 'pvrdma/trace', 'h2p2', '10.9.9.1')
+
+    define('--may-exist switch-add dvs0 -- switch-add-host dvs0 h1'
+           ' -- portgroup-add dvs0 g peers=nobody'
+           ' -- port-add dvs0 defined portgroup=g host=h1 ip=10.9.9.1')
+    assert 'allowed peers of defined' in trace(), trace()
+    define('portgroup-set dvs0 g peers=h2p2')
+    wait_for('the allowed pair', lambda: 'verdict: tcp' in trace())
 
 
 # --- One host: conf.db, the local database and the run directory ---
@@ -273,7 +293,9 @@ ALL = [
     Scenario('cluster', sandbox(OLD, '--hosts 3 --raft 3 --ssl --ports p1'), {
         'its clustered database is converted': cluster_converted,
         'both agents write to the converted cluster':
-            both_agents_write_the_cluster}),
+            both_agents_write_the_cluster,
+        "its agent enforces a port group's peers":
+            group_binds_released_agent}),
     Scenario('host', sandbox(OLD, '--ports p1,p2,p3,p4'), {
         'its run directory and tickets are opened': run_directory_opened,
         'its conf.db and local database are opened': databases_opened}),

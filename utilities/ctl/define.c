@@ -137,6 +137,8 @@ change_hosts(struct ctl_context *ctx, bool add)
                    && !has_flag(ctx, "--may-exist")) {
             ctl_error(ctx, "switch %s has host %s already; --may-exist "
                       "accepts that", sw->name, host);
+        } else {
+            outcome_expect(sw->name, "host", host, host);
         }
     }
     const char **names = sset_array(&hosts);
@@ -410,7 +412,7 @@ cmd_port_add(struct ctl_context *ctx)
         pvrec_port_set_switch_(port, switch_);
         pvrec_port_set_name(port, name);
         pvrec_port_set_namespace_(port, random_namespace());
-    } else if (!has_flag(ctx, "--may-exist")) {
+    } else if (!port->created_by[0] && !has_flag(ctx, "--may-exist")) {
         ctl_error(ctx, "switch %s has a port %s already", switch_, name);
         return;
     }

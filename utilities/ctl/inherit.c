@@ -10,7 +10,9 @@
 
 #include "common/definition.h"
 #include "common/uplink-options.h"
+#include "ctl/outcome.h"
 #include "openvswitch/dynamic-string.h"
+#include "pvctl-options.h"
 #include "pvctl.h"
 #include "smap.h"
 #include "util.h"
@@ -23,6 +25,9 @@ inherit_pre(struct ctl_context *ctx)
 {
     pvctl_pre(ctx, &pvrec_table_port, &pvrec_table_port_group,
               &pvrec_table_uplink_definition);
+    if (pvctl_options.wait_hosts) {
+        outcome_pre(ctx);
+    }
     enabled = true;
 }
 
@@ -164,6 +169,10 @@ run_port(struct ctl_context *ctx, const struct pvrec_port *port)
         if (group || !smap_is_empty(&port->inherited)) {
             copy_group(port, group);
         }
+        if (port->requested_host) {
+            outcome_expect(port->switch_, "port", port->requested_host,
+                           port->name);
+        }
     }
 }
 
@@ -185,6 +194,8 @@ check_definitions(struct ctl_context *ctx)
         if (!ctx->error && pvctl_row_is_written(&uplink->header_)) {
             ctx->error = uplink_options_parse(uplink->name, &uplink->options,
                                               &options);
+            outcome_expect(uplink->switch_, "uplink", uplink->host,
+                           uplink->name);
         }
     }
 }

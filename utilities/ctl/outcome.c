@@ -5,6 +5,7 @@
 
 #include "ctl/outcome.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,6 +13,7 @@
 #include "openvswitch/dynamic-string.h"
 #include "pvctl.h"
 #include "smap.h"
+#include "sset.h"
 #include "table.h"
 #include "util.h"
 
@@ -316,6 +318,100 @@ visit_switch(struct ctl_context *ctx, const struct pvrec_switch *sw,
     }
 }
 
+/* Calls 'func' for each definition of 'sw', ports included. */
+static void
+visit_all(struct ctl_context *ctx, const struct pvrec_switch *sw,
+          outcome_func *func)
+{
+    const struct pvrec_port *port;
+    struct outcome o;
+
+    visit_switch(ctx, sw, func);
+    PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
+        if (!strcmp(port->switch_, sw->name) && describe_port(&o, sw, port)) {
+            func(ctx, sw, &o);
+            outcome_uninit(&o);
+        }
+    }
+}
+
+/* --- --wait=hosts --- */
+
+static struct sset expected = SSET_INITIALIZER(&expected);
+static bool has_failed;         /* Is one of 'expected' not realised? */
+
+static char *
+expected_key(const char *switch_, const char *kind, const char *host,
+             const char *name)
+{
+    return xasprintf("%s %s of switch %s on host %s", kind, name, switch_,
+                     host);
+}
+
+/* Notes that this call defines or changes the 'kind' of object 'name'. */
+void
+outcome_expect(const char *switch_, const char *kind, const char *host,
+               const char *name)
+{
+    sset_add_and_free(&expected, expected_key(switch_, kind, host, name));
+}
+
+/* Returns true if any host was added to a switch. */
+bool
+outcome_hosts_define(const struct ovsdb_idl *idl)
+{
+    const struct pvrec_switch *sw;
+
+    PVREC_SWITCH_FOR_EACH (sw, idl) {
+        if (sw->n_hosts && !sw->created_by[0]) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void
+check_definition(struct ctl_context *ctx OVS_UNUSED,
+                 const struct pvrec_switch *sw, struct outcome *o)
+{
+    char *key = expected_key(sw->name, o->kind, o->host, o->name);
+    bool realised = !strcmp(o->state, "realised");
+    bool has_remark = o->detail.length && strcmp(o->kind, "host") != 0;
+
+    if (sset_contains(&expected, key) && (!realised || has_remark)) {
+        char *line = xasprintf(
+            "%s%s%s: %s", realised ? "warning: " : "", key,
+            realised ? "" : " is defined but not realised",
+            o->detail.length ? ds_cstr(&o->detail) : "see \"show\"");
+        char *text = outcome_escape(line);
+
+        fprintf(stderr, "%s: %s\n", program_name, text);
+        has_failed = has_failed || !realised;
+        free(text);
+        free(line);
+    }
+    free(key);
+}
+
+/* Prints what went wrong with the definitions that this call changed.  Returns
+ * false if one of them is not realised. */
+bool
+outcome_check(struct ovsdb_idl *idl)
+{
+    const struct pvrec_switch *sw;
+    struct ctl_context ctx;
+
+    if (sset_is_empty(&expected)) {
+        return true;
+    }
+    ctl_context_init(&ctx, NULL, idl, NULL, NULL, NULL);
+    PVREC_SWITCH_FOR_EACH (sw, idl) {
+        visit_all(&ctx, sw, check_definition);
+    }
+    ctl_context_done(&ctx, NULL);
+    return !has_failed;
+}
+
 /* --- show --- */
 
 /* Prints 'title', then the host, settings and state of 'o', as one line. */
@@ -403,24 +499,14 @@ cmd_definition_list(struct ctl_context *ctx)
     };
     const char *only = ctx->argc > 1 ? ctx->argv[1] : NULL;
     const struct pvrec_switch *sw;
-    const struct pvrec_port *port;
-    struct outcome o;
 
     if (only && !pvctl_check_switch(ctx, only)) {
         return;
     }
     ctx->table = pvctl_table_create(headings);
     PVREC_SWITCH_FOR_EACH (sw, ctx->idl) {
-        if (only && strcmp(sw->name, only) != 0) {
-            continue;
-        }
-        visit_switch(ctx, sw, list_definition);
-        PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
-            if (!strcmp(port->switch_, sw->name)
-                && describe_port(&o, sw, port)) {
-                list_definition(ctx, sw, &o);
-                outcome_uninit(&o);
-            }
+        if (!only || !strcmp(sw->name, only)) {
+            visit_all(ctx, sw, list_definition);
         }
     }
 }

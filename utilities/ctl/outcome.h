@@ -11,7 +11,8 @@
  * Port_Binding and Uplink.
  *
  * Place: the commands "definition-list" and "portgroup-list"; "show" calls
- * outcome_show_*().
+ * outcome_show_*().  Commands name what they define with outcome_expect(), and
+ * --wait=hosts ends with outcome_check().
  *
  * Thread-safety: one thread.
  *
@@ -22,6 +23,7 @@
 
 #include "db-ctl-base.h"
 
+struct ovsdb_idl;
 struct pvrec_port;
 struct pvrec_port_group;
 struct pvrec_switch;
@@ -32,6 +34,11 @@ void outcome_pre(struct ctl_context *);
 void outcome_show_switch(struct ctl_context *, const struct pvrec_switch *);
 void outcome_show_port(struct ctl_context *, const struct pvrec_switch *,
                        const struct pvrec_port *);
+
+void outcome_expect(const char *switch_, const char *kind, const char *host,
+                    const char *name);
+bool outcome_hosts_define(const struct ovsdb_idl *);
+bool outcome_check(struct ovsdb_idl *);
 
 bool outcome_has_host(const struct pvrec_switch *, const char *host);
 bool outcome_port_is_in(const struct pvrec_port *,

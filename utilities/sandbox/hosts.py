@@ -132,6 +132,8 @@ class Hosts:
                'external_ids:hostname=' + host.name,
                'external_ids:pvrdma-encap-ip=' + host.env['PVRDMA_ADDRESS'],
                'external_ids:pvrdma-remote="%s"' % self.database.remote()]
+        if self.options.bare:
+            ids.append('external_ids:pvrdma-allow-options=trust')
         host.tool('ovs-vsctl', '--no-wait', 'set', 'Open_vSwitch', '.', *ids)
         if self.options.ssl:
             host.tool('ovs-vsctl', '--no-wait', 'set-ssl',
@@ -153,7 +155,7 @@ class Hosts:
             host.start_database()
             self.configure_host(host)
             host.start_switch()
-        for host in self.hosts:
+        for host in [] if self.options.bare else self.hosts:
             host.add_ports([host.name + port for port in self.options.ports],
                            'options:trust=host')
         self.wait_for_hosts()
@@ -172,5 +174,7 @@ class Hosts:
         self.sandbox.daemons.wait_until(all_known, 'rows of all hosts')
 
     def describe(self):
-        return '%d hosts of switch dvs0, h1 to h%d' % (
-            self.options.hosts, self.options.hosts)
+        return '%d hosts %s, h1 to h%d' % (
+            self.options.hosts,
+            'without a switch' if self.options.bare else 'of switch dvs0',
+            self.options.hosts)

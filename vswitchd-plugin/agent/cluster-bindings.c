@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/cluster/realise.h"
 #include "agent/registry.h"
 #include "openvswitch/shash.h"
 #include "ovsdb-idl.h"
@@ -62,6 +63,14 @@ fill_options(const struct port *port, struct smap *options)
         smap_add(options, "hca", "trusted");
     }
     smap_add(options, "trust", port->options.trust_host ? "host" : "none");
+    if (port->defined) {
+        const char *note = realise_get_note(port->name);
+
+        smap_add(options, "defined", "true");
+        if (note) {
+            smap_add(options, "note", note);
+        }
+    }
     if (!port_wants_gids(port)) {
         smap_add(options, "idle", "true");
     }

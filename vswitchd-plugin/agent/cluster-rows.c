@@ -10,6 +10,9 @@
 #include <string.h>
 
 #include "agent/cluster-bindings.h"
+#include "agent/cluster/definitions.h"
+#include "agent/cluster/realise.h"
+#include "agent/cluster/unused-rows.h"
 #include "agent/dead-hosts.h"
 #include "agent/host-config.h"
 #include "agent/live-paths.h"
@@ -39,6 +42,7 @@ cluster_rows_add_columns(struct ovsdb_idl *idl)
         &pvrec_table_port_gid, &pvrec_table_host, &pvrec_table_host_private,
         &pvrec_table_native_endpoint, &pvrec_table_uplink,
         &pvrec_table_translation, &pvrec_table_live_path,
+        &pvrec_table_port_group, &pvrec_table_uplink_definition,
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(tables); i++) {
@@ -68,7 +72,8 @@ own_switches(struct sset *names)
 /* Limits what the server sends to what concerns this host: its own rows, and
  * those of its switches; or, with 'all', to nothing.  Returns the condition
  * sequence number (see ovsdb_idl_get_condition_seqno()) from which on it is
- * so. */
+ * so.  The tables that schema 1.1.0 lacks have no condition: such a server
+ * would refuse the whole request. */
 unsigned int
 cluster_rows_set_conditions(struct ovsdb_idl *idl, const char *host,
                             bool all)
@@ -94,6 +99,8 @@ cluster_rows_set_conditions(struct ovsdb_idl *idl, const char *host,
         ovsdb_idl_condition_add_clause_true(&uplinks);
     } else {
         own_switches(&switches);
+        definitions_add_switches(idl, host, &switches);
+        unused_rows_add_switches(idl, host, &switches);
         SSET_FOR_EACH (name, &switches) {
             pvrec_port_binding_add_clause_switch_(&bindings, OVSDB_F_EQ,
                                                   name);
@@ -103,6 +110,7 @@ cluster_rows_set_conditions(struct ovsdb_idl *idl, const char *host,
                                                      name);
             pvrec_uplink_add_clause_switch_(&uplinks, OVSDB_F_EQ, name);
         }
+        pvrec_port_add_clause_created_by(&ports, OVSDB_F_EQ, host);
         pvrec_uplink_add_clause_host(&uplinks, OVSDB_F_EQ, host);
         pvrec_port_binding_add_clause_host(&bindings, OVSDB_F_EQ, host);
         pvrec_port_gid_add_clause_host(&gids, OVSDB_F_EQ, host);
@@ -292,6 +300,7 @@ sync_host(const struct rows *rows, const struct host_config *hc,
     }
     smap_add_format(&features, "control-port", "%d", hc->encap_port + 1);
     smap_add(&features, "paths", "memcpy hca tcp");
+    realise_add_features(&features);
     pvrec_host_set_hostname(row, hc->hostname);
     pvrec_host_set_encap_ip(row, hc->has_encap ? hc->encap_ip_string : "");
     pvrec_host_set_encap_port(row, hc->encap_port);
@@ -336,6 +345,7 @@ cluster_rows_sync(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn,
     sync_uplinks(&rows);
     translations_sync(idl, txn, hc->name);
     live_paths_sync(idl, txn, hc->name);
+    unused_rows_collect(idl, hc->name, false);
 }
 
 /* Notes that 'host' was alive at 'now_ms' of the wall clock. */

@@ -9,7 +9,10 @@
 #include <string.h>
 
 #include "agent/cluster-rows.h"
+#include "agent/cluster/definitions.h"
 #include "agent/cluster/last-policy.h"
+#include "agent/cluster/realise.h"
+#include "agent/cluster/unused-rows.h"
 #include "agent/dead-hosts.h"
 #include "agent/host-claim.h"
 #include "agent/host-config.h"
@@ -59,6 +62,7 @@ static long long int not_before;        /* Of the next transaction, msec. */
 static unsigned int n_refused;  /* Transactions, in a row. */
 static long long int alive_after;       /* Of the next sign of life. */
 static bool undecided;          /* Others' changes were seen in part. */
+static bool unread;             /* The definitions may have changed. */
 static int64_t seen_cfg;        /* Global:cfg when rows were read last. */
 static int64_t acted_cfg;       /* The last one that was acted on. */
 static char *problem;           /* What keeps our rows from being true. */
@@ -122,6 +126,7 @@ drop_idl(void)
     free(own_name);
     own_name = NULL;
     host_claim_reset();
+    unused_rows_clear();
 }
 
 static void
@@ -209,6 +214,21 @@ get_next_sign(void)
     return time_msec() + ms * 4 / 5 + random_range(ms * 2 / 5);
 }
 
+/* Has the database a sign of this host's life?  One that was made anew has
+ * none. */
+static bool
+has_sign(void)
+{
+    const struct pvrec_host_private *row;
+
+    PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
+        if (!strcmp(row->host, own_name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Adds what this host's rows should be to the transaction. */
 static void
 fill_txn(const struct host_config *hc, bool alive)
@@ -236,7 +256,10 @@ begin_txn(const struct host_config *hc)
     bool ours = host_claim_is_ours();
     bool alive = time_msec() >= alive_after;
 
+    /* Ports that are about to change are not published first. */
+    dirty = dirty || time_msec() >= unused_rows_get_due();
     if (txn || time_msec() < not_before || !may_write()
+        || (ours && !alive && realise_is_busy())
         || !(ours ? dirty || alive : host_claim_must_ask())) {
         return;
     }
@@ -270,6 +293,27 @@ follow_ports(void)
     }
 }
 
+/* Has the Open_vSwitch database follow the definitions.  They are read only
+ * from a complete view, and not by a host that has another's name. */
+static void
+follow_definitions(void)
+{
+    bool changed = false;
+
+    if (unread && may_write() && host_claim_is_ours()) {
+        unread = false;
+        changed = definitions_read(idl, own_name);
+    }
+    dirty = realise_run(changed) || dirty;
+}
+
+/* Is there a Global:cfg to be acknowledged whose definitions are realised? */
+static bool
+may_acknowledge(void)
+{
+    return acted_cfg != seen_cfg && !unread && !realise_is_busy();
+}
+
 /* Reads and writes what there is to.  Only to be called when this host's ports
  * are known: those that are not there lose their rows.  Returns true if what
  * is known of other hosts has changed. */
@@ -283,7 +327,7 @@ cluster_run(const struct host_config *hc)
     follow_ports();
     dirty = translations_run() || dirty;
     dirty = live_paths_run() || dirty;
-    if (acted_cfg != seen_cfg) {
+    if (may_acknowledge()) {
         acted_cfg = seen_cfg;   /* One round of the main loop ago. */
         dirty = true;
     }
@@ -305,8 +349,10 @@ cluster_run(const struct host_config *hc)
         dead_hosts_read(idl);
         remote_ports_update(idl, own_name, instance);
         dead_hosts_watch();
+        ports_changed = true;   /* This host may be in other switches. */
+        unread = true;
         follow_ports();         /* Nothing is decided before they are heard. */
-        alive_after = MIN(alive_after, get_next_sign());
+        alive_after = has_sign() ? MIN(alive_after, get_next_sign()) : 0;
         seen_cfg = cluster_rows_get_cfg(idl);
     }
     if (cluster_is_complete() && !txn) {
@@ -318,6 +364,7 @@ cluster_run(const struct host_config *hc)
         undecided = false;
         changed = true;
     }
+    follow_definitions();
     begin_txn(hc);
     return changed;
 }
@@ -335,12 +382,17 @@ cluster_wait(void)
         ovsdb_idl_txn_wait(txn);
     } else if (may_write()
                && (host_claim_is_ours() || host_claim_must_ask())) {
-        poll_timer_wait_until(dirty || host_claim_must_ask() ? not_before
-                              : MAX(alive_after, not_before));
+        bool busy = realise_is_busy();
+        long long int next = busy ? alive_after
+                             : MIN(alive_after, unused_rows_get_due());
+
+        poll_timer_wait_until((dirty && !busy) || host_claim_must_ask()
+                              ? not_before : MAX(next, not_before));
     }
     host_claim_wait();
+    realise_wait();
     local_db_wait(idl_remote, cluster_is_connected());
-    if (ports_changed || read_again || acted_cfg != seen_cfg) {
+    if (ports_changed || read_again || may_acknowledge()) {
         poll_immediate_wake();
     }
 }
@@ -383,6 +435,9 @@ cluster_withdraw(void)
         ovsdb_idl_run(idl);
         txn = ovsdb_idl_txn_create(idl);
         cluster_rows_delete(idl, own_name);
+        if (cluster_is_complete()) {
+            unused_rows_collect(idl, own_name, true);
+        }
         status = commit_until(deadline);
     }
     if (status != TXN_SUCCESS && status != TXN_UNCHANGED) {
@@ -398,6 +453,7 @@ cluster_destroy(void)
         drop_idl();
     }
     local_db_destroy();
+    realise_destroy();
     remote_ports_clear();
     set_problem(NULL);
     free(instance);

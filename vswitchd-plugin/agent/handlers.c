@@ -431,7 +431,10 @@ check_ticket(struct session *s, const struct port_msg_resume *msg,
     if (memcmp(body->port, port->ticket_id, TICKET_ID_SIZE)) {
         return EACCES;
     }
-    if (body->kind == TICKET_CHANNEL && body->vlan != port->vlan) {
+    /* A central change of VLAN keeps connections, whose tickets then have the
+     * old one.  The path decision checks the pair's present VLANs. */
+    if (body->kind == TICKET_CHANNEL && body->vlan != port->vlan
+        && !port->defined) {
         return ENETUNREACH;
     }
     return adopt_ticket_id(s, body);

@@ -21,6 +21,7 @@
 #include "agent/channel.h"
 #include "agent/cluster.h"
 #include "agent/cluster/last-policy.h"
+#include "agent/cluster/realise.h"
 #include "agent/commands.h"
 #include "agent/config/tls-versions.h"
 #include "agent/config/vm-user.h"
@@ -416,6 +417,7 @@ main(int argc, char *argv[])
     uplinks_init();
     far_init();
     struct ovs_view *view = ovs_view_create(remote);
+    realise_init(ovs_view_get_idl(view));
     commands_init(view);
     daemonize_complete();
     error = stall_guard_init();

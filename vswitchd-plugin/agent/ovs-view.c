@@ -12,6 +12,7 @@
 #include "agent/config/complaints.h"
 #include "agent/config/last-good.h"
 #include "agent/uplinks.h"
+#include "common/definition.h"
 #include "common/value.h"
 #include "ovsdb-idl.h"
 #include "packets.h"
@@ -126,6 +127,13 @@ ovs_view_wait(struct ovs_view *view)
     ovsdb_idl_wait(view->idl);
 }
 
+/* Returns the IDL, for agent/cluster/realise.c, which writes through it. */
+struct ovsdb_idl *
+ovs_view_get_idl(struct ovs_view *view)
+{
+    return view->idl;
+}
+
 /* Has the whole database been seen once? */
 bool
 ovs_view_is_complete(const struct ovs_view *view)
@@ -196,6 +204,7 @@ port_config_create(const struct ovsrec_bridge *br,
 
     config->name = xstrdup(iface->name);
     config->bridge = xstrdup(br->name);
+    config->defined = smap_get(&iface->external_ids, DEFINITION_MARK);
     smap_clone(&config->options, good ? &good->options : &iface->options);
     config->options_error = good ? nullable_xstrdup(good->error) : NULL;
 

@@ -7,7 +7,7 @@
 /* The agent's own view of the Open_vSwitch database.
  * ==================================================
  *
- * Read-only, and only the columns that matter, so the agent works beside any
+ * It monitors only the columns that matter, so the agent works beside any
  * ovs-vswitchd.  What it yields is the wanted configuration of each Interface
  * of type "pvrdma", and of each of type "hca", on a bridge.
  *
@@ -30,6 +30,7 @@ struct port_config {
     char *name;
     char *bridge;
     uint16_t vlan;
+    bool defined;               /* Created from a central definition? */
     char *problem;              /* Why it cannot be up, or NULL. */
     bool has_companion_mac;
     bool awaits_companion_mac;  /* ovs-vswitchd has not written it yet. */
@@ -45,6 +46,7 @@ struct ovs_view *ovs_view_create(const char *remote);
 void ovs_view_destroy(struct ovs_view *);
 bool ovs_view_run(struct ovs_view *);
 void ovs_view_wait(struct ovs_view *);
+struct ovsdb_idl *ovs_view_get_idl(struct ovs_view *);
 
 bool ovs_view_is_complete(const struct ovs_view *);
 bool ovs_view_is_connected(const struct ovs_view *);

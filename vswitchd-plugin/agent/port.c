@@ -275,6 +275,22 @@ follow_companion(struct port *port, const struct port_config *config)
     remember(port);
 }
 
+/* Puts a centrally defined 'port' into the VLAN that the cluster has for it,
+ * without waiting for its tag.  Ports that change their VLAN together thus
+ * never lose each other.  Returns true if that is another VLAN. */
+bool
+port_follow_vlan(struct port *port)
+{
+    const struct logical_port *lp
+        = port->defined ? logical_port_lookup(port->bridge, port->name) : NULL;
+
+    if (!lp || lp->vlan < 0 || lp->vlan == port->vlan) {
+        return false;
+    }
+    port->vlan = lp->vlan;
+    return true;
+}
+
 /* Makes 'port' what 'config' wants.  Returns true if guests would see a
  * difference in its attributes, apart from its state; see
  * port_update_state(). */
@@ -296,7 +312,9 @@ port_configure(struct port *port, const struct port_config *config,
          * tickets: names are unique in a host. */
         host_key_port_id(key, "", port->name, port->ticket_id);
     }
+    port->defined = config->defined;
     port->vlan = config->vlan;
+    port_follow_vlan(port);
     free(port->problem);
     port->problem = nullable_xstrdup(config->problem);
     policy_uninit(&port->policy);

@@ -57,6 +57,7 @@ struct port {
     /* Configuration. */
     char *bridge;
     uint16_t vlan;
+    bool defined;               /* Created from a central definition? */
     bool configured;            /* Were the options ever all right? */
     struct port_options options;
     char *options_key;          /* The options as one string. */
@@ -132,6 +133,7 @@ void port_destroy(struct port *, bool remove_socket);
 
 bool port_configure(struct port *, const struct port_config *,
                     const struct host_key *);
+bool port_follow_vlan(struct port *);
 void port_set_conflict(struct port *, char *conflict);
 void port_set_refused(struct port *, bool refused);
 void port_set_loss(struct port *, const char *loss);

@@ -488,6 +488,9 @@ registry_refresh(void)
         if (lp && lp->namespace_id) {
             port->namespace_id = lp->namespace_id;
         }
+        if (port_follow_vlan(port)) {
+            sset_add(&changed, port->name);
+        }
     }
     refresh(&changed);
     sset_destroy(&changed);

@@ -217,12 +217,32 @@ find_excess_gids(struct ovsdb_idl *idl, struct sset *excess)
     }
 }
 
+/* Returns the VLAN of 'binding'.  A centrally defined port is in the cluster's
+ * VLAN before its host has rewritten the row; see port_follow_vlan(). */
+static int64_t
+get_vlan(const struct pvrec_port_binding *binding,
+         const struct logical_port *lp)
+{
+    return lp && lp->vlan >= 0 && smap_get(&binding->options, "defined")
+           ? lp->vlan : binding->vlan;
+}
+
+/* Returns the VLAN in which the GID of 'row' counts. */
+static int64_t
+get_gid_vlan(const struct pvrec_port_gid *row)
+{
+    const struct logical_port *lp = logical_port_lookup(row->switch_,
+                                                        row->port);
+
+    return lp && lp->vlan >= 0 ? lp->vlan : row->vlan;
+}
+
 /* Is 'binding' not what the port is to be? */
 static bool
 is_unfit(const struct pvrec_port_binding *binding,
          const struct logical_port *lp, const struct sset *excess)
 {
-    if (lp && lp->vlan >= 0 && lp->vlan != binding->vlan) {
+    if (lp && lp->vlan >= 0 && lp->vlan != get_vlan(binding, lp)) {
         return true;
     } else if (sset_is_empty(excess)) {
         return false;
@@ -349,7 +369,8 @@ add_port(const struct pvrec_port_binding *binding,
     port->has_mac = eth_addr_from_string(binding->mac, &port->mac);
     port->path = (struct path_port) {
         .name = port->name, .bridge = port->bridge,
-        .vlan = binding->vlan, .up = binding->up, .reason = port->reason,
+        .vlan = get_vlan(binding, lp),
+        .up = binding->up, .reason = port->reason,
         .host = &host->path, .hw_version = binding->hw_version,
         .native_ids = !strcmp(binding->ids, "native"),
         .hca_trusted = !strcmp(smap_get_def(options, "hca", ""), "trusted"),
@@ -422,7 +443,8 @@ add_gid(const struct pvrec_port_gid *row)
 static char *
 gid_key(const struct pvrec_port_gid *row)
 {
-    return xasprintf("%s\t%"PRId64"\t%s", row->switch_, row->vlan, row->gid);
+    return xasprintf("%s\t%"PRId64"\t%s", row->switch_, get_gid_vlan(row),
+                     row->gid);
 }
 
 /* A host's claim to a GID. */
@@ -442,7 +464,7 @@ make_gid_claim(const struct gid_claim *c, const struct gid_claim *rival,
                                     own_drained);
 
     claim.idle = smap_get_bool(&c->binding->options, "idle", false);
-    claim.first = !c->row->claim[0];
+    claim.first = !c->row->claim[0] && c->row->vlan == get_gid_vlan(c->row);
     claim.claimed_at = c->row->claimed_at;
     return claim;
 }

@@ -11,6 +11,7 @@
 
 #include "agent/hca-watch.h"
 #include "agent/history.h"
+#include "common/uplink-device.h"
 #include "openvswitch/json.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/shash.h"
@@ -186,6 +187,21 @@ refresh(struct uplink *u)
     return true;
 }
 
+static void find_conflicts(void);
+
+/* Looks for the device of 'u' if it has no options:device and none was found
+ * so far. */
+static void
+find_device(struct uplink *u)
+{
+    if (u->finds_device && !u->configured) {
+        free(u->config_error);
+        u->config_error = uplink_device_find(u->name, &u->options);
+        u->configured = !u->config_error;
+        find_conflicts();
+    }
+}
+
 /* Looks at all devices.  Returns true if anything differs from before. */
 static bool
 refresh_all(void)
@@ -195,6 +211,9 @@ refresh_all(void)
     last_look = time_msec();
     next_look = last_look + pause_ms;
     pause_ms = MIN(2 * pause_ms, POLL_MS);
+    for (size_t i = 0; i < n_uplinks; i++) {
+        find_device(uplinks[i]);
+    }
     for (size_t i = 0; i < n_uplinks; i++) {
         changed |= refresh(uplinks[i]);
     }
@@ -276,8 +295,14 @@ configure(const struct uplink_config *config)
     u->config_error = uplink_options_parse(u->name, config->options,
                                            &options);
     if (!u->config_error) {
+        bool finds_device = !options.device[0];
+
+        if (finds_device && u->finds_device) {
+            memcpy(options.device, u->options.device, sizeof options.device);
+        }
         u->options = options;
-        u->configured = true;
+        u->finds_device = finds_device;
+        u->configured = options.device[0];
         u->config_error = nullable_xstrdup(config->options_error);
     }
 }

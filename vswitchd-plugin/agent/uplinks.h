@@ -50,6 +50,7 @@ struct uplink {
     /* Configuration. */
     bool configured;            /* Are 'options' good? */
     struct uplink_options options;      /* The last good ones. */
+    bool finds_device;          /* Is options:device left out? */
     char *config_error;         /* Why the latest ones are not in force. */
     char *problem;              /* Why the database has it down, or NULL. */
     char *conflict;             /* Whose device it has, or NULL. */

@@ -10,8 +10,22 @@
 #include "common/port-options.h"
 #include "common/setting.h"
 #include "common/value.h"
+#include "openvswitch/dynamic-string.h"
 #include "smap.h"
+#include "sset.h"
 #include "util.h"
+
+/* The options that entrust something of a host to a port. */
+static const struct {
+    const char *key;
+    const char *harmless;       /* The value that entrusts nothing, or NULL. */
+} entrusting[] = {
+    { "companion", NULL },
+    { "direct-group", NULL },
+    { "hca", "off" },
+    { "socket-owner", NULL },
+    { "trust", "none" },
+};
 
 /* Initializes 'options' with the Interface options that result from 'group',
  * which may be NULL, and 'port'.  Returns the path, which points into one of
@@ -52,4 +66,82 @@ definition_check(const char *name, const struct smap *options,
     char *error = port_options_parse(name, options, &parsed);
     port_options_uninit(&parsed);
     return error;
+}
+
+/* Stores a bit for each element of entrusting[] that the list 'allowed' names.
+ * Returns false if the list has another word. */
+static bool
+parse_allowed(const char *allowed, unsigned int *bitsp)
+{
+    const char *word;
+    struct sset words;
+    bool ok = true;
+
+    *bitsp = 0;
+    sset_from_delimited_string(&words, allowed, VALUE_SEPARATORS);
+    SSET_FOR_EACH (word, &words) {
+        unsigned int bits = 0;
+
+        for (size_t i = 0; i < ARRAY_SIZE(entrusting); i++) {
+            if (value_is_word(word, "all")
+                || value_is_word(word, entrusting[i].key)) {
+                bits |= 1U << i;
+            }
+        }
+        ok = ok && (bits || value_is_word(word, "none"));
+        *bitsp |= bits;
+    }
+    sset_destroy(&words);
+    return ok;
+}
+
+/* Checks a value of DEFINITION_ALLOW_KEY.  Returns NULL, or a malloc()ed half
+ * sentence, "must ...". */
+char *
+definition_check_allowed(const char *allowed)
+{
+    unsigned int bits;
+
+    return parse_allowed(allowed, &bits) ? NULL
+           : xstrdup("must be all, none, or a list of companion, "
+                     "direct-group, hca, socket-owner and trust");
+}
+
+/* Removes from 'options' the entrusting ones that 'host' does not list in
+ * 'allowed'.  Returns NULL if there are none, else a malloc()ed sentence. */
+char *
+definition_withhold(struct smap *options, const char *allowed,
+                    const char *host)
+{
+    struct ds withheld = DS_EMPTY_INITIALIZER;
+    struct ds wanted = DS_EMPTY_INITIALIZER;
+    unsigned int bits;
+    char *note = NULL;
+
+    parse_allowed(allowed, &bits);
+    for (size_t i = 0; i < ARRAY_SIZE(entrusting); i++) {
+        const char *key = entrusting[i].key;
+        const char *harmless = entrusting[i].harmless;
+        const char *value = smap_get(options, key);
+        bool is_allowed = bits & 1U << i;
+        bool withhold = (value && !is_allowed
+                         && !(harmless && value_is_word(value, harmless)));
+
+        if (withhold) {
+            ds_put_format(&withheld, " %s=%s", key, value);
+            smap_remove(options, key);
+        }
+        if (withhold || is_allowed) {
+            ds_put_format(&wanted, "%s%s", wanted.length ? "," : "", key);
+        }
+    }
+    if (withheld.length) {
+        note = xasprintf("host %s does not allow%s, so the port goes without; "
+                         "allow it there (ovs-vsctl set Open_vSwitch . "
+                         "external_ids:"DEFINITION_ALLOW_KEY"=%s)", host,
+                         ds_cstr(&withheld), ds_cstr(&wanted));
+    }
+    ds_destroy(&withheld);
+    ds_destroy(&wanted);
+    return note;
 }

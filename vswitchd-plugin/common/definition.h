@@ -17,9 +17,20 @@
 
 struct smap;
 
+/* The key of external_ids that marks the rows which an agent created. */
+#define DEFINITION_MARK "pvrdma-defined"
+
+/* The key of Open_vSwitch:external_ids that lists the entrusting options which
+ * definitions may use on a host. */
+#define DEFINITION_ALLOW_KEY "pvrdma-allow-options"
+
 const char *definition_merge(const struct smap *group, const struct smap *port,
                              struct smap *options);
 char *definition_check(const char *name, const struct smap *options,
                        const char *path);
+
+char *definition_check_allowed(const char *allowed);
+char *definition_withhold(struct smap *options, const char *allowed,
+                          const char *host);
 
 #endif /* common/definition.h */

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/definition.h"
 #include "common/port-options.h"
 #include "common/value.h"
 #include "openvswitch/dynamic-string.h"
@@ -168,6 +169,9 @@ static const struct setting settings[] = {
     { "encap-ip", "Open_vSwitch", "external_ids", check_ip },
     { "encap-port", "Open_vSwitch", "external_ids", check_encap_port },
     { "monitor-all", "Open_vSwitch", "external_ids", check_bool },
+    { "allow-options", "Open_vSwitch", "external_ids",
+      definition_check_allowed },
+    { "datapath-type", "Open_vSwitch", "external_ids", NULL },
     { "vm-user", "Open_vSwitch", "external_ids", NULL },
 };
 

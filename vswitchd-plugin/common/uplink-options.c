@@ -102,10 +102,5 @@ uplink_options_parse(const char *uplink, const struct smap *args,
         }
     }
     free(nodes);
-    if (!error && !o->device[0]) {
-        error = xasprintf("%s: an hca port needs options:device, the name of "
-                          "an RDMA device, as \"rdma link\" shows them",
-                          uplink);
-    }
     return error;
 }

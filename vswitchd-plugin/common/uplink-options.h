@@ -7,7 +7,8 @@
 /* Options of a port of type "hca", an uplink.
  * ===========================================
  *
- *     options:device=rxe0        the RDMA device, as "rdma link" names it
+ *     options:device=rxe0        the RDMA device, as "rdma link" names it;
+ *                                without it, see common/uplink-device.h
  *     options:port=1             its port
  *     options:gid-index=auto     the GID that RoCE packets come from
  *     options:priority=0         of several uplinks that are up, the one with

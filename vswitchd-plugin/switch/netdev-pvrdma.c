@@ -11,6 +11,7 @@
 
 #include "common/port-options.h"
 #include "common/state-file.h"
+#include "common/uplink-device.h"
 #include "common/uplink-options.h"
 #include "netdev-provider.h"
 #include "openvswitch/list.h"
@@ -241,6 +242,11 @@ netdev_hca_set_config(struct netdev *netdev, const struct smap *args,
     char *error = uplink_options_parse(netdev_get_name(netdev), args,
                                        &options);
 
+    /* The agent keeps the device that it has found. */
+    if (!error && !options.device[0]
+        && !netdev_pvrdma_cast(netdev)->configured) {
+        error = uplink_device_find(netdev_get_name(netdev), &options);
+    }
     return take_config(netdev, args, error, NULL, errp);
 }
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "agent/config/complaints.h"
+#include "common/definition.h"
 #include "common/setting.h"
 #include "common/value.h"
 #include "ovsdb-idl.h"
@@ -63,6 +64,9 @@ audit_keys(const struct subject *s, const char *column, const struct smap *map)
     SMAP_FOR_EACH (node, map) {
         bool with_value = s->with_values || !strcmp(node->key, PEERS_KEY);
 
+        if (!strcmp(node->key, DEFINITION_MARK)) {
+            continue;           /* The agent's own, on any kind of row. */
+        }
         if (!s->foreign || strcasestr(node->key, "pvrdma")) {
             complaints_add(s->bridge, s->port,
                            setting_check(&place, node->key,

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_CLUSTER_DEFINITIONS_H
+#define AGENT_CLUSTER_DEFINITIONS_H 1
+
+/* What operators have defined for this host.
+ * ==========================================
+ *
+ * A copy of the switches that list this host, and of their ports and uplinks
+ * on it.  The copy outlives the connection to the cluster database.
+ *
+ * Place: agent/cluster.c has it read from a complete view of the database;
+ * agent/cluster/realise.c acts on it.
+ *
+ * Thread-safety: one thread.
+ *
+ * Trust: any host can insert Switch and Port rows, but only with its name in
+ * 'created_by'.  Such rows are skipped. */
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "smap.h"
+#include "sset.h"
+
+struct ovsdb_idl;
+
+/* A port or an uplink. */
+struct definition {
+    char *name;                 /* Of its Port and Interface. */
+    char *bridge;               /* Its switch. */
+    const char *type;           /* "pvrdma" or "hca". */
+    int64_t vlan;               /* 0: untagged. */
+    struct smap options;        /* Its own over its group's. */
+    char *path;                 /* NULL: the rules choose. */
+    char *peers;                /* With commas between; NULL: everybody. */
+    char *mistake;              /* A sentence about wrong options, or NULL. */
+    char *failure;              /* Why it cannot be realised, or NULL. */
+};
+
+struct definitions {
+    char *host;                 /* This host's name. */
+    char *source;               /* "HOST/UUID of the Global row"; NULL if no
+                                 * database with definitions was read. */
+    struct sset bridges;        /* The switches that list this host. */
+    struct definition **all;    /* Their ports and uplinks on this host. */
+    size_t n, allocated;        /* Of 'all'. */
+};
+
+void definitions_add_switches(const struct ovsdb_idl *, const char *host,
+                              struct sset *names);
+bool definitions_read(const struct ovsdb_idl *, const char *host);
+const struct definitions *definitions_get(void);
+void definitions_clear(void);
+
+#endif /* agent/cluster/definitions.h */

@@ -1,0 +1,548 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/cluster/ovs-rows.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/cluster/definitions.h"
+#include "agent/logical-ports.h"
+#include "common/definition.h"
+#include "common/setting.h"
+#include "hash.h"
+#include "openvswitch/dynamic-string.h"
+#include "openvswitch/shash.h"
+#include "util.h"
+#include "vswitch-idl.h"
+
+#define PATH_KEY "pvrdma-path"
+#define PEERS_KEY "pvrdma-allowed-peers"
+
+/* A name that a Port or an Interface has. */
+struct occupant {
+    const struct ovsrec_bridge *bridge;
+    const struct ovsrec_port *port;
+    bool marked;                /* Did an agent create it? */
+};
+
+/* One comparison. */
+struct pass {
+    struct ovsdb_idl_txn *txn;
+    const struct ovsrec_open_vswitch *root;
+    const struct definitions *definitions;
+    const struct simap *in_place;       /* As of the last comparison. */
+    struct ovs_rows_result *result;
+
+    struct shash bridges;       /* "struct ovsrec_bridge"s by name. */
+    struct shash occupants;     /* "struct occupant"s by name. */
+    struct shash chosen;        /* The "struct definition" for each name. */
+};
+
+void
+ovs_rows_result_init(struct ovs_rows_result *result)
+{
+    svec_init(&result->changes);
+    svec_init(&result->repairs);
+    smap_init(&result->reports);
+    smap_init(&result->notes);
+    simap_init(&result->in_place);
+}
+
+void
+ovs_rows_result_uninit(struct ovs_rows_result *result)
+{
+    svec_destroy(&result->changes);
+    svec_destroy(&result->repairs);
+    smap_destroy(&result->reports);
+    smap_destroy(&result->notes);
+    simap_destroy(&result->in_place);
+}
+
+/* Monitors the columns that agent/ovs-view.c does not. */
+void
+ovs_rows_add_columns(struct ovsdb_idl *idl)
+{
+    ovsdb_idl_add_column(idl, &ovsrec_bridge_col_external_ids);
+    ovsdb_idl_add_column(idl, &ovsrec_bridge_col_datapath_type);
+    ovsdb_idl_add_column(idl, &ovsrec_port_col_external_ids);
+}
+
+/* --- Marks and reports --- */
+
+static const char *
+get_mark(const struct smap *external_ids)
+{
+    return smap_get(external_ids, DEFINITION_MARK);
+}
+
+static bool
+has_present_mark(const struct pass *p, const struct smap *external_ids)
+{
+    const char *source = p->definitions->source;
+
+    return source && nullable_string_is_equal(get_mark(external_ids), source);
+}
+
+/* Sets 'key' of 'map' to 'value', or with NULL removes it. */
+static void
+set_key(struct smap *map, const char *key, const char *value)
+{
+    if (value) {
+        smap_replace(map, key, value);
+    } else {
+        smap_remove(map, key);
+    }
+}
+
+/* Reports 'sentence', which it takes over, under "PREFIX/BRIDGE[/NAME]". */
+static void
+report(struct pass *p, const char *prefix, const char *bridge,
+       const char *name, char *sentence)
+{
+    char *key = xasprintf("%s/%s%s%s", prefix, bridge, name ? "/" : "",
+                          name ? name : "");
+
+    smap_replace(&p->result->reports, key, sentence);
+    free(key);
+    free(sentence);
+}
+
+/* Records that the 'kind' of row 'name' was compared with the definition that
+ * has 'hash'.  'what' says what differed, or is empty.  A difference from a
+ * definition that was in place before is drift. */
+static void
+record(struct pass *p, const char *kind, const char *name, uint32_t hash,
+       const char *what)
+{
+    const struct simap_node *old = simap_find(p->in_place, name);
+    bool was_in_place = old && old->data == hash;
+
+    if (!what[0] || was_in_place) {
+        simap_put(&p->result->in_place, name, hash);
+    }
+    if (what[0] && was_in_place) {
+        svec_add_nocopy(&p->result->repairs, xasprintf(
+            "%s %s was changed by hand and is put back (%s): it is defined "
+            "centrally, so change it with pvrdma-ctl", kind, name, what));
+    } else if (what[0]) {
+        svec_add_nocopy(&p->result->changes, xasprintf(
+            "%s %s follows its definition (%s)", kind, name, what));
+    }
+}
+
+/* --- What there is --- */
+
+static void
+add_occupant(struct pass *p, const char *name, struct occupant occupant)
+{
+    struct occupant *old = shash_find_data(&p->occupants, name);
+
+    if (!old) {
+        shash_add(&p->occupants, name, xmemdup(&occupant, sizeof occupant));
+    } else if (old->port != occupant.port) {
+        old->marked = false;
+    }
+}
+
+static void
+take_stock(struct pass *p)
+{
+    for (size_t i = 0; i < p->root->n_bridges; i++) {
+        const struct ovsrec_bridge *br = p->root->bridges[i];
+
+        shash_add(&p->bridges, br->name, br);
+        for (size_t j = 0; j < br->n_ports; j++) {
+            const struct ovsrec_port *port = br->ports[j];
+            const struct occupant occupant = {
+                br, port, (port->n_interfaces == 1
+                           && !strcmp(port->name, port->interfaces[0]->name)
+                           && get_mark(&port->interfaces[0]->external_ids)),
+            };
+
+            add_occupant(p, port->name, occupant);
+            for (size_t k = 0; k < port->n_interfaces; k++) {
+                add_occupant(p, port->interfaces[k]->name, occupant);
+            }
+        }
+    }
+}
+
+/* --- Bridges --- */
+
+/* Returns a new Port of 'br', with one Interface of the same 'name'. */
+static const struct ovsrec_port *
+insert_port(struct pass *p, const struct ovsrec_bridge *br, const char *name)
+{
+    struct ovsrec_interface *iface = ovsrec_interface_insert(p->txn);
+    const struct ovsrec_port *port = ovsrec_port_insert(p->txn);
+
+    ovsrec_interface_set_name(iface, name);
+    ovsrec_port_set_name(port, name);
+    ovsrec_port_set_interfaces(port, &iface, 1);
+    ovsrec_bridge_update_ports_addvalue(br, port);
+    return port;
+}
+
+static const struct ovsrec_bridge *
+insert_bridge(struct pass *p, const char *name)
+{
+    const struct ovsrec_bridge *br = ovsrec_bridge_insert(p->txn);
+
+    ovsrec_bridge_set_name(br, name);
+    ovsrec_interface_set_type(insert_port(p, br, name)->interfaces[0],
+                              "internal");
+    ovsrec_open_vswitch_update_bridges_addvalue(p->root, br);
+    shash_add(&p->bridges, name, br);
+    return br;
+}
+
+static void
+sync_bridge(struct pass *p, const char *name)
+{
+    const struct ovsrec_bridge *br = shash_find_data(&p->bridges, name);
+    const char *type = smap_get(&p->root->external_ids,
+                                "pvrdma-datapath-type");
+    const char *source = p->definitions->source;
+    const char *what = "";
+
+    if (br && !get_mark(&br->external_ids)) {
+        report(p, "bridge", name, NULL, xstrdup(
+            "its bridge was made by hand; the agent only adds ports to it"));
+        return;
+    }
+    if (!br && shash_find(&p->occupants, name)) {
+        report(p, "failed", name, NULL, xasprintf(
+            "host %s has a port named %s, so it cannot have such a bridge; "
+            "delete the port there (ovs-vsctl del-port %s)",
+            p->definitions->host, name, name));
+        return;
+    }
+    if (!br) {
+        br = insert_bridge(p, name);
+        what = "created";
+    }
+    if (type && strcmp(br->datapath_type, type) != 0) {
+        ovsrec_bridge_set_datapath_type(br, type);
+        what = what[0] ? what : "datapath_type";
+    }
+    if (!has_present_mark(p, &br->external_ids)) {
+        ovsrec_bridge_update_external_ids_setkey(br, DEFINITION_MARK, source);
+        what = what[0] ? what : "adopted";
+    }
+    record(p, "bridge", name, hash_string(type ? type : "",
+                                          hash_string(source, 0)), what);
+    report(p, "bridge", name, NULL, xstrdup(""));
+}
+
+/* Deletes the bridges of this source that are no longer defined, once they
+ * have only their local port: deleting a bridge deletes its ports. */
+static void
+remove_bridges(struct pass *p)
+{
+    for (size_t i = 0; i < p->root->n_bridges; i++) {
+        const struct ovsrec_bridge *br = p->root->bridges[i];
+
+        if (has_present_mark(p, &br->external_ids)
+            && !sset_contains(&p->definitions->bridges, br->name)
+            && (!br->n_ports
+                || (br->n_ports == 1
+                    && !strcmp(br->ports[0]->name, br->name)))) {
+            ovsrec_bridge_verify_ports(br);
+            ovsrec_open_vswitch_update_bridges_delvalue(p->root, br);
+            svec_add_nocopy(&p->result->changes, xasprintf(
+                "bridge %s is removed: it is no longer defined", br->name));
+        }
+    }
+}
+
+/* --- Ports and uplinks --- */
+
+static void
+add_difference(struct ds *what, const char *column)
+{
+    ds_put_format(what, "%s%s", what->length ? ", " : "", column);
+}
+
+static void
+sync_port_row(const struct ovsrec_port *port, const struct definition *d,
+              struct ds *what)
+{
+    if ((port->n_tag ? *port->tag : 0) != d->vlan) {
+        ovsrec_port_set_tag(port, &d->vlan, d->vlan != 0);
+        add_difference(what, "tag");
+    }
+    if (port->n_trunks || port->vlan_mode) {
+        ovsrec_port_set_trunks(port, NULL, 0);
+        ovsrec_port_set_vlan_mode(port, NULL);
+        add_difference(what, "trunks and vlan_mode");
+    }
+}
+
+static void
+sync_interface_row(const struct ovsrec_interface *iface,
+                   const struct definition *d, const struct smap *options,
+                   struct ds *what)
+{
+    struct smap config;
+
+    if (strcmp(iface->type, d->type) != 0) {
+        ovsrec_interface_set_type(iface, d->type);
+        add_difference(what, "type");
+    }
+    if (!smap_equal(&iface->options, options)) {
+        ovsrec_interface_set_options(iface, options);
+        add_difference(what, "options");
+    }
+
+    /* The peers stand here too, so that they outlive the cluster database.  A
+     * list that ends says so: one that vanishes counts as a mistake. */
+    smap_clone(&config, &iface->other_config);
+    set_key(&config, PATH_KEY, d->path);
+    if (d->peers || smap_get(&config, PEERS_KEY)) {
+        set_key(&config, PEERS_KEY, d->peers ? d->peers : SETTING_EVERYBODY);
+    }
+    if (!smap_equal(&iface->other_config, &config)) {
+        ovsrec_interface_verify_other_config(iface);
+        ovsrec_interface_set_other_config(iface, &config);
+        add_difference(what, "other_config");
+    }
+    smap_destroy(&config);
+}
+
+static uint32_t
+hash_definition(const struct pass *p, const struct definition *d,
+                const struct smap *options)
+{
+    const char *const strings[] = { p->definitions->source, d->bridge, d->type,
+                                    d->path, d->peers };
+    const struct smap_node *node;
+    uint32_t hash = d->vlan;
+
+    SMAP_FOR_EACH (node, options) {
+        hash += hash_string(node->key, hash_string(node->value, 0));
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(strings); i++) {
+        hash = hash_string(strings[i] ? strings[i] : "", hash);
+    }
+    return hash;
+}
+
+/* Initializes 'options' with those of 'd' that this host allows. */
+static void
+choose_options(struct pass *p, const struct definition *d,
+               struct smap *options)
+{
+    const char *allowed = smap_get_def(&p->root->external_ids,
+                                       DEFINITION_ALLOW_KEY, "");
+
+    smap_clone(options, &d->options);
+
+    char *note = definition_withhold(options, allowed, p->definitions->host);
+    if (note || d->mistake) {
+        smap_add(&p->result->notes, d->name, note ? note : d->mistake);
+    }
+    free(note);
+}
+
+/* Creates or updates the rows of 'd' on 'br'.  'old' is NULL if it has
+ * none. */
+static void
+sync_definition(struct pass *p, const struct definition *d,
+                const struct ovsrec_bridge *br, const struct occupant *old)
+{
+    const struct ovsrec_port *port = old ? old->port
+                                         : insert_port(p, br, d->name);
+    const struct ovsrec_interface *iface = port->interfaces[0];
+    const char *source = p->definitions->source;
+    struct ds what = DS_EMPTY_INITIALIZER;
+    struct smap options;
+
+    if (old && old->bridge != br) {
+        ovsrec_bridge_update_ports_delvalue(old->bridge, port);
+        ovsrec_bridge_update_ports_addvalue(br, port);
+        add_difference(&what, "bridge");
+    }
+    if (!has_present_mark(p, &port->external_ids)
+        || !has_present_mark(p, &iface->external_ids)) {
+        const struct smap mark = SMAP_CONST1(&mark, DEFINITION_MARK, source);
+
+        if (old) {
+            ovsrec_port_update_external_ids_setkey(port, DEFINITION_MARK,
+                                                   source);
+            ovsrec_interface_update_external_ids_setkey(iface, DEFINITION_MARK,
+                                                        source);
+        } else {
+            ovsrec_port_set_external_ids(port, &mark);
+            ovsrec_interface_set_external_ids(iface, &mark);
+        }
+        add_difference(&what, "adopted");
+    }
+    choose_options(p, d, &options);
+    sync_port_row(port, d, &what);
+    sync_interface_row(iface, d, &options, &what);
+    record(p, strcmp(d->type, "hca") ? "port" : "uplink", d->name,
+           hash_definition(p, d, &options), old ? ds_cstr(&what) : "created");
+    smap_destroy(&options);
+    ds_destroy(&what);
+}
+
+/* Returns true if 'a' has a better right than 'b' to their common name: it has
+ * the rows already, or else it sorts first. */
+static bool
+is_preferred(const struct pass *p, const struct definition *a,
+             const struct definition *b)
+{
+    const struct occupant *old = shash_find_data(&p->occupants, a->name);
+    int order = strcmp(a->bridge, b->bridge);
+
+    if (!order) {
+        return strcmp(a->type, b->type) < 0;
+    }
+    if (old && !strcmp(old->bridge->name, a->bridge)) {
+        return true;
+    }
+    return order < 0 && !(old && !strcmp(old->bridge->name, b->bridge));
+}
+
+static void
+choose_definitions(struct pass *p)
+{
+    for (size_t i = 0; i < p->definitions->n; i++) {
+        const struct definition *d = p->definitions->all[i];
+        const struct definition *rival = shash_find_data(&p->chosen, d->name);
+
+        if (!rival || is_preferred(p, d, rival)) {
+            shash_replace(&p->chosen, d->name, d);
+        }
+    }
+}
+
+/* Returns a malloc()ed sentence about why 'd' cannot be realised, or NULL. */
+static char *
+find_obstacle(const struct pass *p, const struct definition *d)
+{
+    const struct definition *chosen = shash_find_data(&p->chosen, d->name);
+    const struct occupant *old = shash_find_data(&p->occupants, d->name);
+    const char *host = p->definitions->host;
+
+    if (d->failure) {
+        return xstrdup(d->failure);
+    }
+    if (shash_find(&p->bridges, d->name)) {
+        return xasprintf("host %s has a bridge named %s; choose another name",
+                         host, d->name);
+    }
+    if (chosen != d) {
+        return xasprintf("switch %s defines the name %s on host %s too; "
+                         "choose another name or host", chosen->bridge,
+                         d->name, host);
+    }
+    if (old && !old->marked) {
+        return xasprintf("host %s has a %s that was made by hand, on bridge "
+                         "%s; delete it there (ovs-vsctl del-port %s), or "
+                         "choose another name", host, d->name,
+                         old->bridge->name, old->port->name);
+    }
+    return NULL;
+}
+
+static void
+sync_definitions(struct pass *p)
+{
+    for (size_t i = 0; i < p->definitions->n; i++) {
+        const struct definition *d = p->definitions->all[i];
+        const struct ovsrec_bridge *br = shash_find_data(&p->bridges,
+                                                         d->bridge);
+        char *obstacle = find_obstacle(p, d);
+
+        if (obstacle) {
+            report(p, "failed", d->bridge, d->name, obstacle);
+        } else if (br) {
+            sync_definition(p, d, br, shash_find_data(&p->occupants, d->name));
+        }
+    }
+}
+
+/* Returns true if the present source has said that the marked rows of 'o',
+ * which it does not define here, are to go. */
+static bool
+is_withdrawn(const struct pass *p, const struct occupant *o)
+{
+    const struct smap *ids = &o->port->interfaces[0]->external_ids;
+    const struct logical_port *lp = logical_port_lookup(o->bridge->name,
+                                                        o->port->name);
+    const char *host = p->definitions->host;
+    const char *mark = get_mark(ids);
+
+    /* A port of an earlier database goes when this one places it elsewhere,
+     * but not because this host has another name now. */
+    return has_present_mark(p, ids)
+           || (lp && lp->requested_host
+               && strcmp(lp->requested_host, host) != 0
+               && !strncmp(mark, host, strlen(host))
+               && mark[strlen(host)] == '/');
+}
+
+static void
+remove_ports(struct pass *p)
+{
+    const struct shash_node *node;
+
+    SHASH_FOR_EACH (node, &p->occupants) {
+        const struct occupant *o = node->data;
+
+        if (!o->marked || shash_find(&p->chosen, node->name)) {
+            continue;
+        }
+        if (is_withdrawn(p, o)) {
+            ovsrec_port_verify_interfaces(o->port);
+            ovsrec_bridge_update_ports_delvalue(o->bridge, o->port);
+            svec_add_nocopy(&p->result->changes, xasprintf(
+                "%s is removed: it is no longer defined on this host",
+                node->name));
+        } else {
+            report(p, "bridge", o->bridge->name, NULL, xstrdup(
+                "ports that another database or host name defined are kept; "
+                "define them again, or delete them (ovs-vsctl del-port)"));
+        }
+    }
+}
+
+/* Makes the Open_vSwitch database 'idl' what 'definitions' say, by 'txn', and
+ * fills the empty 'result'.  'in_place' is from the last result. */
+void
+ovs_rows_sync(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn,
+              const struct definitions *definitions,
+              const struct simap *in_place, struct ovs_rows_result *result)
+{
+    struct pass p = {
+        .txn = txn, .root = ovsrec_open_vswitch_first(idl),
+        .definitions = definitions, .in_place = in_place, .result = result,
+    };
+    const char *name;
+
+    if (!p.root || !definitions->host) {
+        return;
+    }
+    shash_init(&p.bridges);
+    shash_init(&p.occupants);
+    shash_init(&p.chosen);
+
+    take_stock(&p);
+    choose_definitions(&p);
+    SSET_FOR_EACH (name, &definitions->bridges) {
+        sync_bridge(&p, name);
+    }
+    sync_definitions(&p);
+    remove_ports(&p);
+    if (svec_is_empty(&result->changes) && svec_is_empty(&result->repairs)) {
+        remove_bridges(&p);
+    }
+
+    shash_destroy(&p.bridges);
+    shash_destroy_free_data(&p.occupants);
+    shash_destroy(&p.chosen);
+}
