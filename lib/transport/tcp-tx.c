@@ -426,6 +426,7 @@ tcp_send(struct transport_lane *lane_, struct chan_hdr hdr, const void *ext,
     uint32_t rest = lane->up.rest;
 
     lane->up.rest = 0;
+    lane->up.quiet = false;
     if (PV_UNLIKELY(lane->error || lane->tx_error)) {
         return EAGAIN;          /* Until there is another stream. */
     }

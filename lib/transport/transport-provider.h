@@ -178,6 +178,9 @@ struct transport_lane {
     bool tick;                  /* Set by set_asleep(): messages may lie there
                                  * that it wakes nobody for.  Look again after
                                  * a tick. */
+    bool quiet;                 /* Of a stream: set by the core after a visit
+                                 * that found nothing; cleared by the next
+                                 * visit and by send(). */
     bool may_burst;             /* Of a stream: it pays to send several of the
                                  * largest segments in one go. */
     bool wants_looks;           /* Of a stream: silent() is to be called even

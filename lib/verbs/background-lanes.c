@@ -77,6 +77,32 @@ watch_stream(struct device *device, struct lane *lane)
     return true;
 }
 
+/* Is there something to be done on 'lane', which is held, that nothing will
+ * wake us for? */
+static bool
+needs_tick(const struct lane *lane)
+{
+    /* For room in a stream epoll wakes us; for another stream the agent. */
+    bool stuck = lane->transport->unsent || lane_stream_is_over(lane);
+
+    return lane->unknown || lane->n_waiting || lane->may_lose
+           || (lane->transport->tick && !lane_stream_is_over(lane))
+           || (!stuck && (lane->n_missing || !list_is_empty(&lane->turns)
+                          || !list_is_empty(&lane->ack_list)));
+}
+
+/* Returns true if 'lane', which is held, is a stream that needs no visit:
+ * nothing happened since the last one, and epoll reports the next byte.  A
+ * visit costs a system call, and a server may have thousands of streams. */
+static bool
+is_quiet(const struct lane *lane)
+{
+    const struct transport_lane *t = lane->transport;
+
+    return t && t->quiet && lane->stream.listed && lane->stream.armed
+           && !lane_stream_is_over(lane) && !t->unsent && !needs_tick(lane);
+}
+
 /* Notes that it may be us who have 'lane', or no longer: see spread.h. */
 static void
 set_served(struct lane *lane, bool served)
@@ -110,7 +136,7 @@ serve_lane(struct lane *lane, uint64_t start_ns, struct round *round)
     }
     set_served(lane, true);
     if (spin_trylock(&lane->lock)) {
-        work = lane_progress(lane, NULL);
+        work = !is_quiet(lane) && lane_progress(lane, NULL);
         if (work) {
             lane->guarded = false;
         }
@@ -226,20 +252,6 @@ guard(struct lane *lane)
     }
     lane->confirmed = true;
     return false;
-}
-
-/* Is there something to be done on 'lane', which is held, that nothing will
- * wake us for? */
-static bool
-needs_tick(const struct lane *lane)
-{
-    /* For room in a stream epoll wakes us; for another stream the agent. */
-    bool stuck = lane->transport->unsent || lane_stream_is_over(lane);
-
-    return lane->unknown || lane->n_waiting || lane->may_lose
-           || (lane->transport->tick && !lane_stream_is_over(lane))
-           || (!stuck && (lane->n_missing || !list_is_empty(&lane->turns)
-                          || !list_is_empty(&lane->ack_list)));
 }
 
 /* Returns how long we may sleep at most with respect to 'lane', which is held,
@@ -390,9 +402,10 @@ background_prepare_lane(struct device *device, struct lane *lane, uint64_t now)
         set_served(lane, false);
         return at_most;
     }
+    bool quiet = !polled && is_quiet(lane);
     if (polled) {
         lane->guarded = false;
-    } else {
+    } else if (!quiet) {
         lane->volley.answered = true;
         background_watch_bell(device, lane, true);
         tick = guard(lane) || tick;
@@ -401,11 +414,17 @@ background_prepare_lane(struct device *device, struct lane *lane, uint64_t now)
                                  * the end of a sleep. */
             lane->guarded = false;
             tick = true;
+        } else if (lane->transport && lane->stream.fd >= 0) {
+            struct transport_lane *t = lane->transport;
+
+            t->quiet = !t->got && !t->due && !lane->held_up;
         }
     }
     int timeout = INT_MAX;
     if (lane->transport) {
-        run_lane_timers(lane, now);
+        if (!quiet || lane->stream.watched || lane->transport->wants_looks) {
+            run_lane_timers(lane, now);
+        }
         lane_push(lane);
         if (!polled && lane->stream.fd >= 0 && !lane_stream_is_over(lane)) {
             tick = !watch_stream(device, lane) || tick;

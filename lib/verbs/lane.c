@@ -418,6 +418,7 @@ lane_progress(struct lane *lane, struct cq_poller *poller)
     }
     lane->held_up = false;
     t->fresh = true;
+    t->quiet = false;
     t->got = false;
     t->expected = 0;
     if (lane->n_one_way >= LANE_ONE_WAY && t->ops->expect_stream) {
