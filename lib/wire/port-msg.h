@@ -187,7 +187,9 @@ struct port_msg_attrs_reply {
 
 /* TRAFFIC.  The request is a bare header.  An endpoint may send it only if it
  * set PORT_HELLO_TRAFFIC in HELLO and the reply had that flag too.  The reply
- * has sums over all sessions that the port has had under this agent. */
+ * has sums over all sessions that the port has had under this agent.  Such a
+ * session only reads: it may send ATTRS and TRAFFIC, and does not count toward
+ * the port's max-sessions. */
 struct port_msg_traffic_reply {
     struct port_msg_hdr hdr;
     uint64_t tx_bytes;          /* Payload of requests sent. */

@@ -68,6 +68,24 @@ check_pidfd(int fd, pid_t pid)
     return match ? 0 : error;
 }
 
+/* Returns true if 'port' has as many programs as it may.  Connections that
+ * have not said hello and readers of sysfs are limited when they are accepted,
+ * and must not take a program's place. */
+static bool
+is_full(const struct port *port)
+{
+    const struct session *s;
+    size_t n = 0;
+
+    if (port->n_sessions <= port->options.max_sessions) {
+        return false;
+    }
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        n += s->greeted && !s->reader;
+    }
+    return n >= port->options.max_sessions;
+}
+
 /* Returns 0 if 's' may have the session that 'msg' asks for, else what its
  * guest is told. */
 static int
@@ -85,7 +103,7 @@ check_hello(const struct session *s, const struct port_msg_hello *msg,
     if (error) {
         return error;
     }
-    if (s->port->n_sessions > s->port->options.max_sessions) {
+    if (!(msg->hdr.flags & PORT_HELLO_TRAFFIC) && is_full(s->port)) {
         return EUSERS;
     }
     return 0;
@@ -149,6 +167,7 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
     }
     s->marks = (hdr->flags & PORT_HELLO_MARKS) != 0;
     reply.hdr.flags |= hdr->flags & PORT_HELLO_MARKS;
+    s->reader = (hdr->flags & PORT_HELLO_TRAFFIC) != 0;
     reply.hdr.flags |= hdr->flags & PORT_HELLO_TRAFFIC;
     pages[1] = s->port->pins.fd;
     session_send(s, &reply, sizeof reply, pages, 2);
@@ -630,6 +649,12 @@ handlers_handle(struct session *s, const struct port_msg_hdr *hdr, int fds[])
 {
     if (!s->greeted && hdr->type != PORT_MSG_HELLO) {
         session_violation(s, "%s before hello",
+                          port_msg_type_name(hdr->type));
+        return;
+    }
+    if (s->reader && hdr->type != PORT_MSG_ATTRS
+        && hdr->type != PORT_MSG_TRAFFIC) {
+        session_violation(s, "%s from a reader of sysfs",
                           port_msg_type_name(hdr->type));
         return;
     }

@@ -66,6 +66,8 @@ struct session {
     bool hca;                   /* Can it open RDMA devices? */
     bool resumes;               /* It has tickets of an earlier agent. */
     bool marks;                 /* It knows execution marks. */
+    bool reader;                /* It only reads the port's values for sysfs,
+                                 * and does not count toward max-sessions. */
     bool closing;               /* Ends when the queue is empty. */
     bool dead;                  /* Waits for session_reap(). */
     struct ovs_list reap_node;  /* In the list of the dead, if dead. */
