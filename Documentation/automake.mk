@@ -5,6 +5,7 @@ EXTRA_DIST += \
 	.ci/run \
 	.clang-format \
 	CONTRIBUTING.rst \
+	Documentation/conf.py \
 	Documentation/howto/getting-started.rst \
 	Documentation/howto/cluster.rst \
 	Documentation/howto/containers.rst \
@@ -13,25 +14,47 @@ EXTRA_DIST += \
 	Documentation/howto/native.rst \
 	Documentation/howto/packages.rst \
 	Documentation/howto/virtual-machines.rst \
+	Documentation/index.rst \
+	Documentation/internals/architecture.rst \
+	Documentation/internals/extending.rst \
 	Documentation/internals/guests.rst \
 	Documentation/internals/message.rst \
-	Documentation/internals/one-host.rst \
 	Documentation/internals/path-decision.rst \
-	Documentation/internals/proof.rst \
+	Documentation/internals/testing.rst \
 	Documentation/intro/what-is-ovs-pvrdma.rst \
 	Documentation/ref/agents.rst \
+	Documentation/ref/glossary.rst \
 	Documentation/ref/limits.rst \
 	Documentation/ref/ovs-pvrdmad.8.rst \
 	Documentation/ref/ovs-vswitchd-pvrdma.8.rst \
 	Documentation/ref/verbs.rst \
 	Documentation/ref/versions.rst \
 	Documentation/ref/wire-format.rst \
-	Documentation/topics/design.rst \
+	Documentation/topics/control-plane.rst \
+	Documentation/topics/datagrams.rst \
+	Documentation/topics/front-ends.rst \
+	Documentation/topics/hca.rst \
+	Documentation/topics/lanes.rst \
 	Documentation/topics/policy.rst \
+	Documentation/topics/progress.rst \
+	Documentation/topics/reliability.rst \
+	Documentation/topics/shared-memory.rst \
 	Documentation/topics/speed.rst \
+	Documentation/topics/tcp.rst \
 	Documentation/topics/trust.rst \
 	Documentation/topics/vm-device.rst \
+	LICENSE \
 	NEWS \
 	README.rst \
 	boot.sh \
 	quickstart
+
+# Builds the manual.  -E rereads every page, so that no warning is skipped.
+SPHINX_BUILD = sphinx-build
+html-docs:
+	$(AM_V_GEN)$(SPHINX_BUILD) -q -E -W --keep-going -b html \
+	    $(srcdir)/Documentation Documentation/html
+CLEAN_LOCAL += clean-docs
+clean-docs:
+	rm -rf Documentation/html
+.PHONY: clean-docs html-docs

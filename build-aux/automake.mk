@@ -3,9 +3,9 @@
 
 EXTRA_DIST += \
 	.clang-tidy \
+	build-aux/check-docs \
 	build-aux/check-includes \
 	build-aux/check-packages \
-	build-aux/check-proof \
 	build-aux/check-schema \
 	build-aux/check-style \
 	build-aux/count-tests \
@@ -22,11 +22,11 @@ check-includes:
 CHECK_LOCAL += check-style
 check-style:
 	$(AM_V_at)$(PYTHON3) $(srcdir)/build-aux/check-style $(srcdir)
-# What the documentation says is tested is.
-CHECK_LOCAL += check-proof
-check-proof:
-	$(AM_V_at)$(PYTHON3) $(srcdir)/build-aux/check-proof $(srcdir)
-.PHONY: check-includes check-proof check-style
+# The files and functions that the manual names must exist.
+CHECK_LOCAL += check-docs
+check-docs:
+	$(AM_V_at)$(PYTHON3) $(srcdir)/build-aux/check-docs $(srcdir)
+.PHONY: check-includes check-docs check-style
 
 AM_DISTCHECK_CONFIGURE_FLAGS = --with-ovs-source=$(OVSDIR) \
 	--with-ovs-build=$(OVSBUILDDIR)

@@ -79,7 +79,8 @@ systemd-sysusers %{_sysusersdir}/ovs-pvrdma.conf || :
 
 %files
 %doc Documentation/howto Documentation/internals Documentation/intro
-%doc Documentation/ref Documentation/topics
+%doc Documentation/index.rst Documentation/ref Documentation/topics
+%license LICENSE
 %doc NEWS README.rst
 %{_bindir}/pvrdma-bench
 %{_bindir}/pvrdma-cluster

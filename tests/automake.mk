@@ -16,6 +16,7 @@ TESTSUITE_AT = \
 	tests/install.at \
 	tests/lanes.at \
 	tests/lint.at \
+	tests/system/docs.at \
 	tests/macros.at \
 	tests/misbehave.at \
 	tests/paths.at \
