@@ -4,8 +4,8 @@
 
 /* The memcpy path: rings and pools in memory that two processes share.
  *
- * See wire/chan-shm.h for the layout, and Documentation/topics/design.rst
- * for what was measured on the way to it. */
+ * See wire/chan-shm.h for the layout, and
+ * Documentation/topics/shared-memory.rst for the reasons. */
 
 #include <errno.h>
 #include <stdlib.h>

@@ -86,7 +86,7 @@ ring_publish(struct ring_end *ring, struct chan_hdr hdr, uint32_t n)
     }
 
     /* No fence between the store above and this load: see "sleeping" in
-     * Documentation/topics/design.rst. */
+     * Documentation/topics/progress.rst. */
     if (PV_LIKELY(!atomic_load_explicit(&ring->tx->asleep,
                                         memory_order_relaxed))) {
         return false;

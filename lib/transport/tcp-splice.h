@@ -11,7 +11,7 @@
  * and frees them again, which is most of what a sender's processor does.  Here
  * the copy goes to a ring that is used again and again, and the socket gets
  * references to its pages, through a pipe.  The program's own pages are never
- * given away: see "Streams" in Documentation/topics/design.rst.
+ * given away: see "Splicing" in Documentation/topics/tcp.rst.
  *
  * The byte at offset N of the stream lies at N % TCP_SPLICE_RING_SIZE.  A
  * peer on the same kernel reads it there, however late, so its place is free

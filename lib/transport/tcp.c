@@ -4,8 +4,8 @@
 
 /* The tcp path: messages over a stream socket, TCP or, to a relay, Unix.
  *
- * See wire/chan-stream.h for the format, and Documentation/topics/design.rst
- * for what was measured on the way to it. */
+ * See wire/chan-stream.h for the format, and Documentation/topics/tcp.rst
+ * for the reasons. */
 
 #include "transport/tcp-private.h"
 

@@ -139,7 +139,7 @@ static int64_t
 prepare(struct lane *lane, struct pollfd *fd)
 {
     struct transport_lane *t = lane->transport;
-    /* See "Sleeping" in design.rst for why to look again after a tick. */
+    /* See "Sleeping" in progress.rst for why to look again after a tick. */
     bool sure = !lane->ring || lane->sleep.heard == lane->n_heard;
 
     if (!t->due || !lane_stream_is_coming(lane)) {

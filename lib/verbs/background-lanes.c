@@ -4,7 +4,7 @@
 
 /* The background thread and lanes: serves those that nobody polls, and sees to
  * it that it can sleep over all of them.  See "sleeping" in
- * Documentation/topics/design.rst. */
+ * Documentation/topics/progress.rst. */
 
 #include <limits.h>
 #include <sched.h>
@@ -271,8 +271,8 @@ lane_timeout_ms(const struct lane *lane, bool tick)
            : INT_MAX;
 }
 
-/* Finds out whether pollers have 'lane': see "The background thread" in
- * Documentation/topics/design.rst.  What they do in a tick says so; we may
+/* Finds out whether pollers have 'lane': see "The progress thread" in
+ * Documentation/topics/progress.rst.  What they do in a tick says so; we may
  * have been woken just now, and again, and they had no time since.  Returns
  * whether a CQ of it was armed meanwhile: then they have it not. */
 static bool

@@ -10,7 +10,7 @@
  * When there is nothing to do it sleeps without a time-out; before that it
  * asks every peer to ring (the 'asleep' flag), looks at the rings once more,
  * naps one tick and looks again: see "sleeping" in
- * Documentation/topics/design.rst for why this order needs no fence in the
+ * Documentation/topics/progress.rst for why this order needs no fence in the
  * peer's way of sending.
  *
  * What it does with lanes is in background-lanes.c. */

@@ -261,7 +261,7 @@ struct lane {
  * away that it is about to write, and both wait for lines more than they work.
  * After so many messages in a row that nothing went back between, a pause of
  * so many nanoseconds lets a few gather; see "Streams of small messages" in
- * design.rst. */
+ * shared-memory.rst. */
 #define LANE_ONE_WAY 16
 #define LANE_PATIENCE_NS 900
 
@@ -342,8 +342,8 @@ lane_fetch_more(const struct lane *lane)
 
 /* Waits a little after a look at 'lane', the one with number 'polls', that
  * found nothing: the peer may share our core, and who looks too often takes
- * the line away that the peer is about to write.  See "Looking without the
- * lock" in design.rst.  Needs no lock. */
+ * the line away that the peer is about to write.  See "Lock-free polling" in
+ * shared-memory.rst.  Needs no lock. */
 static inline void
 lane_pause(const struct lane *lane, uint32_t polls)
 {

@@ -17,7 +17,7 @@
  *   (volley_leave());
  * - if nothing is, he leaves a stream to the background thread.
  *
- * See "Who waits for a WRITE" in Documentation/topics/design.rst.
+ * See "Waiting for an RDMA WRITE" in Documentation/topics/progress.rst.
  *
  * Place: responder and requester note what comes and goes; pollers and the
  * background thread go by it.

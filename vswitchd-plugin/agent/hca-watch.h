@@ -11,7 +11,7 @@
  * and their addresses.  A hint to look, no more, and at times a little early:
  * GIDs follow addresses.  Where a socket cannot be had, those who poll do
  * without.  (Why no device is opened to hear its events:
- * Documentation/topics/design.rst, "Uplinks are watched from outside".)
+ * Documentation/topics/hca.rst, "Monitoring uplinks".)
  *
  * Trust: whatever arrives, from whomever, only makes the agent look. */
 
