@@ -43,8 +43,10 @@ def rundir(host):
 
 
 def limit_descriptors(pid, n):
+    """Runs as the process's user: root may lack CAP_SYS_RESOURCE."""
+    owner = os.stat("/proc/%d" % pid)
     subprocess.run(["prlimit", "--pid", str(pid), "--nofile=%d:" % n],
-                   check=True)
+                   check=True, user=owner.st_uid, group=owner.st_gid)
 
 
 def peer(port):

@@ -231,8 +231,11 @@ libpvrdma_agent_la_SOURCES = \
 
 sbin_PROGRAMS += vswitchd-plugin/ovs-pvrdmad
 vswitchd_plugin_ovs_pvrdmad_CPPFLAGS = $(AGENT_CPPFLAGS)
-vswitchd_plugin_ovs_pvrdmad_SOURCES = vswitchd-plugin/agent/ovs-pvrdmad.c
-vswitchd_plugin_ovs_pvrdmad_LDADD = libpvrdma-agent.la \
+vswitchd_plugin_ovs_pvrdmad_SOURCES = \
+	vswitchd-plugin/agent/ovs-pvrdmad.c \
+	vswitchd-plugin/agent/privileges.c \
+	vswitchd-plugin/agent/privileges.h
+vswitchd_plugin_ovs_pvrdmad_LDADD = libpvrdma-agent.la -lcap-ng \
 	$(OVS_LIBOPENVSWITCH) $(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA)
 
 # Moves bytes for guests that must not hold a socket of the host.
@@ -243,10 +246,12 @@ vswitchd_plugin_ovs_pvrdma_relay_CFLAGS = $(AM_CFLAGS)
 vswitchd_plugin_ovs_pvrdma_relay_SOURCES = \
 	vswitchd-plugin/common/stall-guard.c \
 	vswitchd-plugin/common/stall-guard.h \
+	vswitchd-plugin/relay/jail.c \
+	vswitchd-plugin/relay/jail.h \
 	vswitchd-plugin/relay/ovs-pvrdma-relay.c \
 	vswitchd-plugin/relay/relay-pair.c \
 	vswitchd-plugin/relay/relay-pair.h
-vswitchd_plugin_ovs_pvrdma_relay_LDADD = libpvrdma-base.la
+vswitchd_plugin_ovs_pvrdma_relay_LDADD = libpvrdma-base.la -lcap-ng -lseccomp
 
 # Open vSwitch's ovs-vswitchd with our glue.  Its control socket is named
 # after argv[0], so the name must stay; it is never installed over the stock

@@ -30,6 +30,7 @@
 #include "agent/far.h"
 #include "agent/host-config.h"
 #include "agent/ovs-view.h"
+#include "agent/privileges.h"
 #include "agent/registry.h"
 #include "agent/session.h"
 #include "agent/top.h"
@@ -401,6 +402,7 @@ main(int argc, char *argv[])
 
     compat_daemonize_start();
     raise_limits();
+    privileges_drop();
     struct unixctl_server *unixctl = create_control(unixctl_path);
     appctl_register("exit", "[--cleanup]", 0, 1, handle_exit,
                     &exit_request);

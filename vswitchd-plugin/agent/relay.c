@@ -21,6 +21,7 @@
 #include "common/ovs-compat.h"
 #include "dirs.h"
 #include "openvswitch/vlog.h"
+#include "relay/jail.h"
 #include "timeval.h"
 #include "util.h"
 #include "wire/chan-stream.h"
@@ -107,7 +108,14 @@ spawn_relay(const char *path)
         while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {
             continue;
         }
-        error = WIFEXITED(status) && !WEXITSTATUS(status) ? 0 : ECHILD;
+        if (WIFEXITED(status) && WEXITSTATUS(status) == JAIL_EXIT_INCOMPLETE) {
+            VLOG_WARN_RL(&rl, "%s: runs, but could not confine itself fully; "
+                         "allow seccomp(), and start the agent as an ordinary "
+                         "user or with CAP_SETUID, CAP_SETGID and CAP_SETPCAP",
+                         program);
+        } else if (!WIFEXITED(status) || WEXITSTATUS(status)) {
+            error = ECHILD;
+        }
     }
     if (error) {
         VLOG_WARN_RL(&rl, "%s: %s; ports without options:trust=host reach no "
@@ -168,6 +176,26 @@ widen(int fd)
     if (setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof size)) {
         ovs_ignore(setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof size));
     }
+}
+
+/* Returns true if the buffers of relayed streams are larger than
+ * net.core.wmem_max, so that setting them takes CAP_NET_ADMIN.  It asks a
+ * socket because not every network namespace shows that setting. */
+bool
+relay_exceeds_wmem_max(void)
+{
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int size = GUEST_BUFFER_SIZE;
+    socklen_t len = sizeof size;
+
+    if (fd < 0) {
+        return true;
+    }
+    bool exceeds = (setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &size, len)
+                    || getsockopt(fd, SOL_SOCKET, SO_SNDBUF, &size, &len)
+                    || size / 2 < (int) GUEST_BUFFER_SIZE);
+    close(fd);
+    return exceeds;
 }
 
 /* Has 'stream_fd', which stays the caller's, relayed, and stores the guest's

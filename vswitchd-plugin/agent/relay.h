@@ -15,6 +15,9 @@
  * Place: agent/far-channel.c.  The relay listens on
  * '<rundir>/pvrdma-relay.sock'; it is started when there is none. */
 
+#include <stdbool.h>
+
+bool relay_exceeds_wmem_max(void);
 int relay_start(int stream_fd, int *guest_fd);
 void relay_close(void);
 

@@ -22,6 +22,7 @@
 
 #include "base/clock.h"
 #include "common/stall-guard.h"
+#include "relay/jail.h"
 #include "relay/relay-pair.h"
 
 /* How long it waits for its first agent, in milliseconds. */
@@ -36,6 +37,7 @@
 static int epoll_fd = -1;
 static int listen_fd = -1;
 static int agent_fd = -1;       /* -1: none. */
+static uid_t agent_uid;         /* The user that started the relay. */
 static uint64_t accept_ns;      /* When to accept again; 0: we do. */
 static struct list pairs = { &pairs, &pairs };
 
@@ -110,7 +112,7 @@ accept_agent(void)
         return;
     }
     if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &cred, &len)
-        || (cred.uid != geteuid() && cred.uid != 0)
+        || (cred.uid != agent_uid && cred.uid != 0)
         || watch_tag(fd, &agent_tag)) {
         close(fd);
         return;
@@ -264,22 +266,49 @@ serve(void)
     }
 }
 
-/* Leaves the terminal and the parent: the first process ends. */
+/* Ends the first process, with the status that the relay writes to 'fd'. */
 static void
-detach(void)
+exit_as_told(int fd)
 {
-    int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    unsigned char status;
 
-    if (fork() != 0) {
-        _exit(EXIT_SUCCESS);
+    _exit(read(fd, &status, 1) == 1 ? status : EXIT_FAILURE);
+}
+
+/* Leaves the terminal and the parent, and confines the process.  The first
+ * process ends when that is done.  Returns 0 or a positive errno. */
+static int
+detach(const char *socket_path)
+{
+    int ready[2];
+
+    if (chdir("/") || pipe2(ready, O_CLOEXEC)) {
+        return errno;
     }
+    pid_t pid = fork();
+    if (pid < 0) {
+        return errno;
+    } else if (pid) {
+        close(ready[1]);
+        exit_as_told(ready[0]);
+    }
+    close(ready[0]);
     setsid();
+
+    int null = open("/dev/null", O_RDWR | O_CLOEXEC);
     for (int fd = 0; fd < 3 && null >= 0; fd++) {
         dup2(null, fd);
     }
-    if (chdir("/")) {
-        return;                 /* It only keeps a file system busy. */
+    if (null > STDERR_FILENO) {
+        close(null);
     }
+    stall_guard_init();         /* Without it, it works for the honest. */
+
+    unsigned char status = (jail_enter(socket_path) ? EXIT_SUCCESS
+                            : JAIL_EXIT_INCOMPLETE);
+    int error = write(ready[1], &status, 1) < 0 ? errno : 0;
+    close(ready[1]);
+    return error;
 }
 
 static void
@@ -317,14 +346,16 @@ main(int argc, char *argv[])
     raise_limits();
     epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     int error = epoll_fd < 0 ? errno : open_listener(argv[1]);
+    agent_uid = geteuid();
+    error = error ? error : detach(argv[1]);
     if (error) {
         fprintf(stderr, "ovs-pvrdma-relay: %s: %s\n", argv[1],
                 strerror(error));
         return EXIT_FAILURE;
     }
-    detach();
-    stall_guard_init();         /* Without it, it works for the honest. */
     serve();
-    unlink(argv[1]);
-    return EXIT_SUCCESS;
+
+    /* The socket's file stays until the next relay replaces it.  Exit handlers
+     * are skipped: those of sanitizers need calls that the filter refuses. */
+    _exit(EXIT_SUCCESS);
 }

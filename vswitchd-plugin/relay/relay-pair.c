@@ -6,24 +6,72 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/epoll.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "common/stall-guard.h"
 
-/* Asked for of each pipe; less is as well. */
+/* Asked for of each large pipe; less works too. */
 #define PIPE_SIZE (1 << 20)
 
 /* Moved in one go, so that pairs take turns. */
 #define BATCH (1 << 20)
 
+/* Half of the default of fs.pipe-user-pages-soft. */
+#define MAX_LARGE_PIPES 32
+
+static int spare_pipes[MAX_LARGE_PIPES][2];     /* Large and empty. */
+static size_t n_spare_pipes;
+static size_t n_large_pipes;                    /* Spare or borrowed. */
+
+static bool
+has_borrowed(const struct relay_flow *flow)
+{
+    return flow->pipe[0] != flow->own[0];
+}
+
+/* Gives 'flow' a large pipe, if its own is empty and one can be had. */
+static void
+borrow_pipe(struct relay_flow *flow)
+{
+    if (flow->n_bytes || has_borrowed(flow)) {
+        return;
+    }
+    if (!n_spare_pipes && n_large_pipes < MAX_LARGE_PIPES
+        && !pipe2(spare_pipes[0], O_CLOEXEC | O_NONBLOCK)) {
+        fcntl(spare_pipes[0][0], F_SETPIPE_SZ, PIPE_SIZE);
+        n_spare_pipes++;
+        n_large_pipes++;
+    }
+    if (n_spare_pipes) {
+        memcpy(flow->pipe, spare_pipes[--n_spare_pipes], sizeof flow->pipe);
+    }
+}
+
+/* Takes back the large pipe of 'flow', if it has one that is empty. */
+static void
+return_pipe(struct relay_flow *flow)
+{
+    if (!flow->n_bytes && has_borrowed(flow)) {
+        memcpy(spare_pipes[n_spare_pipes++], flow->pipe, sizeof flow->pipe);
+        memcpy(flow->pipe, flow->own, sizeof flow->pipe);
+    }
+}
+
 static void
 close_pipe(struct relay_flow *flow)
 {
+    return_pipe(flow);
+    if (has_borrowed(flow)) {   /* It holds bytes of this flow. */
+        close(flow->pipe[0]);
+        close(flow->pipe[1]);
+        n_large_pipes--;
+    }
     for (int i = 0; i < 2; i++) {
-        if (flow->pipe[i] >= 0) {
-            close(flow->pipe[i]);
+        if (flow->own[i] >= 0) {
+            close(flow->own[i]);
         }
     }
 }
@@ -76,19 +124,20 @@ relay_pair_create(int epoll_fd, const int fds[2], struct relay_pair **pairp)
         pair->sides[i] = (struct relay_side) { pair, i };
         pair->fds[i] = fds[i];
         pair->events[i] = EPOLLIN;
-        pair->flows[i].pipe[0] = pair->flows[i].pipe[1] = -1;
+        pair->flows[i] = (struct relay_flow) { .pipe = { -1, -1 },
+                                               .own = { -1, -1 } };
     }
     for (int i = 0; i < 2 && !error; i++) {
         struct epoll_event event = { .events = EPOLLIN,
                                      .data.ptr = &pair->sides[i] };
 
         if (fcntl(fds[i], F_SETFL, O_NONBLOCK)
-            || pipe2(pair->flows[i].pipe, O_CLOEXEC | O_NONBLOCK)
+            || pipe2(pair->flows[i].own, O_CLOEXEC | O_NONBLOCK)
             || epoll_ctl(epoll_fd, EPOLL_CTL_ADD, fds[i], &event)) {
             error = errno;
-        } else {
-            fcntl(pair->flows[i].pipe[0], F_SETPIPE_SZ, PIPE_SIZE);
         }
+        memcpy(pair->flows[i].pipe, pair->flows[i].own,
+               sizeof pair->flows[i].pipe);
     }
     if (error) {
         for (int i = 0; i < 2; i++) {
@@ -159,11 +208,13 @@ relay_pair_run(int epoll_fd, struct relay_side *side, uint32_t events)
     bool ok = true;
 
     if (events & (EPOLLIN | EPOLLHUP | EPOLLERR)) {
+        borrow_pipe(&pair->flows[i]);
         ok = fill(&pair->flows[i], pair->fds[i], events);
     }
     /* What has just come most often can go at once. */
     for (int j = 0; j < 2 && ok; j++) {
         ok = drain(&pair->flows[j], pair->fds[!j]);
+        return_pipe(&pair->flows[j]);
     }
     for (int j = 0; j < 2 && ok; j++) {
         ok = !pair->flows[j].ended || pair->flows[j].n_bytes;

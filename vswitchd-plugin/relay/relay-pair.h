@@ -15,6 +15,10 @@
  * own pair alone.  As soon as one stream ends, both do, after what was under
  * way: to an endpoint half a stream is of no use.
  *
+ * Linux limits the pipe memory of an unprivileged user (64 MiB by default), so
+ * a flow borrows a large pipe only while it holds bytes.  When all large pipes
+ * are in use, it works with a small one of its own.
+ *
  * Place: ovs-pvrdma-relay.c runs the loop.
  *
  * Thread-safety: none needed, one thread. */
@@ -37,7 +41,8 @@ struct relay_side {
 };
 
 struct relay_flow {
-    int pipe[2];
+    int pipe[2];                /* In use: 'own', or a borrowed large one. */
+    int own[2];                 /* Of the default size. */
     size_t n_bytes;             /* In the pipe. */
     bool full;                  /* The pipe took nothing the last time. */
     bool ended;                 /* The source has. */
