@@ -1,6 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 
+# The manual pages that are written in reStructuredText.
+RST2MAN = rst2man
+rst_pages = \
+	Documentation/ref/ovs-pvrdma-relay.8 \
+	Documentation/ref/ovs-pvrdmad.8 \
+	Documentation/ref/ovs-vswitchd-pvrdma.8
+man_MANS += $(rst_pages)
+CLEANFILES += $(rst_pages)
+$(rst_pages): %: %.rst
+	@command -v $(RST2MAN) >/dev/null || { \
+	  echo "$(RST2MAN) is missing: install python3-docutils" >&2; exit 1; }
+	$(AM_V_GEN)$(MKDIR_P) $(@D) && \
+	$(RST2MAN) --halt=warning $< $@.tmp && mv $@.tmp $@
+
 EXTRA_DIST += \
 	.ci/run \
 	.clang-format \
@@ -25,6 +39,7 @@ EXTRA_DIST += \
 	Documentation/ref/agents.rst \
 	Documentation/ref/glossary.rst \
 	Documentation/ref/limits.rst \
+	Documentation/ref/ovs-pvrdma-relay.8.rst \
 	Documentation/ref/ovs-pvrdmad.8.rst \
 	Documentation/ref/ovs-vswitchd-pvrdma.8.rst \
 	Documentation/ref/verbs.rst \

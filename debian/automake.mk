@@ -9,7 +9,6 @@ EXTRA_DIST += \
 	debian/ovs-pvrdma.docs \
 	debian/ovs-pvrdma.install \
 	debian/ovs-pvrdma.ovs-pvrdmad.service \
-	debian/ovs-pvrdma.manpages \
 	debian/ovs-pvrdma.postinst \
 	debian/ovs-pvrdma.postrm \
 	debian/ovs-pvrdma.prerm \

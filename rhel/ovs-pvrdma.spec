@@ -20,7 +20,7 @@ Source1:        https://www.openvswitch.org/releases/openvswitch-%{ovs_version}.
 BuildRequires:  autoconf automake libtool make gcc pkgconfig
 BuildRequires:  libatomic libcap-ng-devel openssl-devel unbound-devel
 BuildRequires:  libseccomp-devel python3 rdma-core-devel userspace-rcu-devel
-BuildRequires:  systemd-rpm-macros
+BuildRequires:  python3-docutils systemd-rpm-macros
 Requires(post): systemd
 Requires:       openvswitch python3
 Requires:       pvrdma-run%{?_isa} = %{version}-%{release}
@@ -93,6 +93,9 @@ systemd-sysusers %{_sysusersdir}/ovs-pvrdma.conf || :
 %{_mandir}/man1/pvrdma-bench.1*
 %{_mandir}/man1/pvrdma-sandbox.1*
 %{_mandir}/man5/pvrdma.5*
+%{_mandir}/man8/ovs-pvrdma-relay.8*
+%{_mandir}/man8/ovs-pvrdmad.8*
+%{_mandir}/man8/ovs-vswitchd-pvrdma.8*
 %{_mandir}/man8/pvrdma-cluster.8*
 %{_mandir}/man8/pvrdma-ctl.8*
 %{_mandir}/man8/pvrdma-vm.8*
