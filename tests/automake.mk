@@ -34,6 +34,7 @@ TESTSUITE_AT = \
 	tests/system/agent/idle-ports.at \
 	tests/system/agent/ovs-versions.at \
 	tests/system/agent/policy.at \
+	tests/system/agent/privileges.at \
 	tests/system/multihost/central.at \
 	tests/testsuite.at \
 	tests/ud.at \
@@ -72,6 +73,7 @@ TESTSUITE_HELPERS = \
 	tests/port_client.py \
 	tests/system/agent/appctl-json.py \
 	tests/system/agent/policy.py \
+	tests/system/agent/privileges.py \
 	tests/system/agent/tls-versions.py \
 	tests/system/lib/interrupt.py \
 	tests/system/multihost/central.py \
@@ -106,6 +108,9 @@ GUESTS = \
 EXTRA_DIST += \
 	tests/release/exchange.py \
 	tests/release/released.py \
+	tests/packages/booted.py \
+	tests/packages/init \
+	tests/packages/run \
 	tests/release/run \
 	tests/release/scenarios.py \
 	tests/release/stored.py \

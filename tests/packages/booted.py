@@ -1,0 +1,175 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""The steps that run in the booted machine, as root, each after the former.
+
+The machine is the host h1, whose daemons are all systemd's.  The host h2 is a
+network namespace in it, with a database server and an agent started by hand.
+"""
+import os
+import pwd
+import subprocess
+import time
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+H2 = ('ip netns exec h2 env OVS_RUNDIR=/run/h2 OVS_DBDIR=/run/h2 '
+      'OVS_LOGDIR=/run/h2 OVS_SYSCONFDIR=/run/h2 ')
+KEYS = '/etc/pvrdma/%s.key /etc/pvrdma/%s.pem /etc/pvrdma/ca.pem'
+WAIT_S = 120
+
+
+def sh(script):
+    return subprocess.run(['sh', '-ec', script], check=True, text=True,
+                          stdout=subprocess.PIPE).stdout
+
+
+def show(prefix=''):
+    return sh(prefix + 'ovs-appctl -t ovs-pvrdmad pvrdma/show')
+
+
+def wait_for(what, condition):
+    deadline = time.monotonic() + WAIT_S
+    while not condition():
+        assert time.monotonic() < deadline, 'waited in vain for ' + what
+        time.sleep(0.5)
+
+
+def agent_pid():
+    return int(sh('systemctl show -P MainPID ovs-pvrdmad'))
+
+
+def relay_pid():
+    with open('/sys/fs/cgroup/system.slice/ovs-pvrdmad.service/cgroup.procs',
+              encoding='ascii') as file:
+        (pid,) = set(map(int, file)) - {agent_pid()}
+    return pid
+
+
+def connected(*ports):
+    """Returns two programs of an ordinary user, each with its QP."""
+    from verbs_peer import Peer, connect
+    a, b = (Peer(port, ['setpriv', '--reuid=alice', '--regid=alice',
+                        '--clear-groups', 'pvrdma-run', '--socket',
+                        '%s/pvrdma/%s' % (rundir, port), '--'])
+            for port, rundir in ports)
+    qa, qb = connect(a, b)
+    return a, qa, b, qb
+
+
+def install():
+    """installing the packages starts the agent"""
+    sh('dpkg -i %s/*.deb >&2; useradd alice' % HERE)
+    for unit in 'ovsdb-server', 'ovs-vswitchd', 'ovs-pvrdmad':
+        sh('systemctl is-active ' + unit)
+
+
+def cluster():
+    """the cluster database serves two hosts, with keys"""
+    sh('''
+        ip netns add h2
+        ip link add lan type veth peer name lan netns h2
+        ip address add 10.0.0.1/24 dev lan; ip link set lan up
+        ip -n h2 address add 10.0.0.2/24 dev lan; ip -n h2 link set lan up
+        ip -n h2 link set lo up
+        mkdir /etc/pvrdma /run/h2; cd /etc/pvrdma
+        new="openssl req -x509 -nodes -newkey ec
+             -pkeyopt ec_paramgen_curve:P-256"
+        $new -subj /CN=ca -keyout ca.key -out ca.pem 2>/dev/null
+        for name in db h1 h2; do
+            $new -subj /CN=$name -keyout $name.key -out $name.pem \\
+                -CA ca.pem -CAkey ca.key 2>/dev/null
+        done
+        echo PVRDMA_CLUSTER=10.0.0.1 --private-key=$PWD/db.key \\
+            --certificate=$PWD/db.pem --ca-cert=$PWD/ca.pem \\
+            >/etc/default/pvrdma-cluster
+        systemctl start pvrdma-cluster''')
+    sh(H2 + '''sh -ec '
+        ovsdb-tool create /run/h2/conf.db
+        ovsdb-server --remote=punix:/run/h2/db.sock --pidfile --detach
+        ovs-vsctl --no-wait init
+        ovs-pvrdmad -vconsole:off --log-file --pidfile --detach' ''')
+    for number, prefix in (1, ''), (2, H2):
+        host = 'h%d' % number
+        sh(prefix + 'ovs-vsctl --no-wait set-ssl %s -- set Open_vSwitch . '
+           'external_ids:system-id=%s external_ids:pvrdma-encap-ip=10.0.0.%d '
+           'external_ids:pvrdma-remote=ssl:10.0.0.1:6646 -- add-br dvs0'
+           % (KEYS % (host, host), host, number)
+           + ''.join(' -- add-port dvs0 {0} -- set Interface {0} type=pvrdma '
+                     'options:socket-owner=alice'.format(host + port)
+                     for port in ('p1', 'p2')))
+    wait_for('the ports in the cluster database', lambda: all(
+        port in sh('pvrdma-ctl show') for port in ('h1p2', 'h2p2')))
+
+
+def traffic():
+    """a user's traffic is exact over restarts of the units"""
+    from verbs_peer import Mix, talk
+    h1, h2 = '/run/openvswitch', '/run/h2'
+    pairs = [connected(('h1p1', h1), ('h1p2', h1)),
+             connected(('h1p1', h1), ('h2p1', h2))]
+    for pair in pairs:
+        talk(*pair)
+    assert 'memcpy' in show() and 'tcp (relayed)' in show(), show()
+    agent, relay = agent_pid(), relay_pid()
+    mixes = [Mix(*pair, seconds=600) for pair in pairs]
+    sh('systemctl restart ovs-pvrdmad')
+    wait_for('the programs to return', lambda: 'tcp (relayed)' in show())
+    sh('systemctl restart pvrdma-cluster')
+    for mix in mixes:
+        mix.stop()
+    for mix in mixes:
+        mix.end_exact()
+
+    # The new agent hands a new stream to the relay of the former one.
+    talk(*connected(('h1p2', h1), ('h2p2', h2)))
+    assert agent_pid() != agent and relay_pid() == relay
+    assert os.path.exists('/etc/openvswitch/pvrdma-policy.state')
+
+
+def confinement():
+    """the agent and the relay are confined"""
+    import privileges
+    privileges.check_agent(agent_pid())
+    privileges.check_relay(relay_pid())
+    assert os.stat('/proc/%d' % relay_pid()).st_uid \
+        == pwd.getpwnam('pvrdma-relay').pw_uid
+    assert 'confine' not in sh('cat /var/log/openvswitch/ovs-pvrdmad.log')
+
+
+def vm_device():
+    """pvrdma-vm@ starts on a port with a companion"""
+    sh('''ip link add tap1 type veth peer name tap1-peer; ip link set tap1 up
+          ovs-vsctl --no-wait add-port dvs0 tap1 -- add-port dvs0 vm1 \\
+              -- set Interface vm1 type=pvrdma options:companion=tap1
+          systemctl start pvrdma-vm@vm1; test -S /run/pvrdma-vm/vm1.sock''')
+    wait_for('the session of pvrdma-vm', lambda: 'vm, device' in show())
+    wait_for("the companion's packet socket",
+             lambda: 'ovs-pvrdmad' in sh('ss --packet --processes'))
+
+
+def purge():
+    """purging the packages stops the units"""
+    sh('dpkg --purge ovs-pvrdma pvrdma-run >&2')
+    states = sh('systemctl is-active ovs-pvrdmad pvrdma-cluster '
+                'pvrdma-vm@vm1 || :').split()
+    assert states == ['inactive'] * 3, states
+
+
+STEPS = (install, cluster, traffic, confinement, vm_device, purge)
+
+
+def main():
+    os.environ['PVRDMA_PEER'] = os.path.join(HERE, 'verbs-peer')
+    os.environ['PVRDMA_PEER_TIMEOUT'] = '22'    # Emulation is slow.
+    try:
+        for step in STEPS:
+            step()
+            print('ok %s\n(%d s after boot)' % (step.__doc__,
+                                                time.monotonic()))
+    except Exception:
+        print(sh('journalctl -n 40; tail -n 25 /var/log/openvswitch/*pvrdma* '
+                 '/run/h2/*.log /tmp/*.err || :'))
+        raise
+
+
+if __name__ == '__main__':
+    main()
