@@ -113,5 +113,5 @@ systemd-sysusers %{_sysusersdir}/ovs-pvrdma.conf || :
 %{_mandir}/man1/pvrdma-run.1*
 
 %changelog
-* Thu Dec 17 2026 The ovs-pvrdma authors <ovs-pvrdma@localhost> - 0.1.0-1
+* Thu Dec 17 2026 The ovs-pvrdma authors <ovs-pvrdma@example.org> - 0.1.0-1
 - First version.
