@@ -27,6 +27,8 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/syscalls.h \
 	lib/base/tcp-silence.c \
 	lib/base/tcp-silence.h \
+	lib/base/text.c \
+	lib/base/text.h \
 	lib/base/thread-sched.c \
 	lib/base/thread-sched.h \
 	lib/wire/chan-msg.h \

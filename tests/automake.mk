@@ -35,6 +35,7 @@ TESTSUITE_AT = \
 	tests/system/agent/ovs-versions.at \
 	tests/system/agent/policy.at \
 	tests/system/agent/privileges.at \
+	tests/system/agent/diagnosis.at \
 	tests/system/multihost/central.at \
 	tests/testsuite.at \
 	tests/ud.at \
@@ -74,6 +75,7 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/appctl-json.py \
 	tests/system/agent/policy.py \
 	tests/system/agent/privileges.py \
+	tests/system/agent/diagnosis.py \
 	tests/system/agent/tls-versions.py \
 	tests/system/lib/interrupt.py \
 	tests/system/multihost/central.py \

@@ -2,13 +2,14 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 
 bin_PROGRAMS += utilities/pvrdma-run
-utilities_pvrdma_run_CPPFLAGS = -D_GNU_SOURCE \
+utilities_pvrdma_run_CPPFLAGS = -D_GNU_SOURCE -I$(srcdir)/lib \
 	-DPVRDMA_VERSION='"$(VERSION)"' \
 	-DPVRDMA_BINDIR='"$(bindir)"' \
 	-DPVRDMA_PKGLIBDIR='"$(pkglibdir)"' \
 	-DPVRDMA_DEFAULT_RUNDIR='"$(OVS_RUNDIR_DEFAULT)"'
 utilities_pvrdma_run_CFLAGS = $(AM_CFLAGS)
 utilities_pvrdma_run_SOURCES = \
+	lib/base/text.c \
 	utilities/elf-info.c \
 	utilities/elf-info.h \
 	utilities/port-dir.c \
@@ -68,6 +69,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/pvrdma-ctl.c \
 	vswitchd-plugin/agent/claims.c \
 	vswitchd-plugin/agent/claims.h
+utilities_pvrdma_ctl_LDFLAGS = $(AM_LDFLAGS) $(SINKS_LDFLAGS)
 utilities_pvrdma_ctl_LDADD = libpvrdma-idl.la libpvrdma-settings.la \
 	$(OVS_LIBOPENVSWITCH) $(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA)
 

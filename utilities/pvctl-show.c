@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/escape.h"
 #include "ctl/outcome.h"
 #include "openvswitch/dynamic-string.h"
 #include "svec.h"
@@ -44,11 +45,11 @@ show_other_claims(struct ctl_context *ctx, const struct pvrec_port *port,
         if (b == holder) {
             continue;
         }
-        ds_put_format(&ctx->output, "        claimed by %s, %s", b->host,
+        escape_format(&ctx->output, "        claimed by %s, %s", b->host,
                       !pvctl_host_alive(b->host) ? "which is dead"
                       : unfit ? unfit : "in vain");
         if (b->reason[0]) {
-            ds_put_format(&ctx->output, ": %s", b->reason);
+            escape_format(&ctx->output, ": %s", b->reason);
         }
         ds_put_char(&ctx->output, '\n');
     }
@@ -64,7 +65,7 @@ show_gids(struct ctl_context *ctx, const struct pvrec_port *port,
 
     PVREC_PORT_GID_FOR_EACH_EQUAL (g, target, pvctl_indexes.gid) {
         if (!strcmp(g->host, host)) {
-            ds_put_format(&ctx->output, "        gid %s (%s)\n", g->gid,
+            escape_format(&ctx->output, "        gid %s (%s)\n", g->gid,
                           g->type);
         }
     }
@@ -76,19 +77,19 @@ show_port(struct ctl_context *ctx, const struct pvrec_port *port)
 {
     const struct pvrec_port_binding *holder = pvctl_port_holder(port);
 
-    ds_put_format(&ctx->output, "    port %s: ", port->name);
+    escape_format(&ctx->output, "    port %s: ", port->name);
     if (holder) {
-        ds_put_format(&ctx->output, "%s on %s, vlan %"PRId64,
+        escape_format(&ctx->output, "%s on %s, vlan %"PRId64,
                       holder->up ? "up" : "down", holder->host, holder->vlan);
         if (!holder->up && holder->reason[0]) {
-            ds_put_format(&ctx->output, ": %s", holder->reason);
+            escape_format(&ctx->output, ": %s", holder->reason);
         }
     } else {
         ds_put_cstr(&ctx->output, "on no host");
     }
     if (port->requested_host
         && (!holder || strcmp(holder->host, port->requested_host))) {
-        ds_put_format(&ctx->output, " (requested: %s)", port->requested_host);
+        escape_format(&ctx->output, " (requested: %s)", port->requested_host);
     }
     ds_put_char(&ctx->output, '\n');
     if (holder) {
@@ -105,22 +106,22 @@ show_host(struct ctl_context *ctx, const struct pvrec_host *host)
     struct pvrec_uplink *target = pvctl_uplinks_of(host->name);
     const struct pvrec_uplink *u;
 
-    ds_put_format(&ctx->output, "host %s\n", host->name);
+    escape_format(&ctx->output, "host %s\n", host->name);
     if (host->hostname[0]) {
-        ds_put_format(&ctx->output, "    hostname %s\n", host->hostname);
+        escape_format(&ctx->output, "    hostname %s\n", host->hostname);
     }
-    ds_put_format(&ctx->output, "    address %s\n", address[0] ? address
+    escape_format(&ctx->output, "    address %s\n", address[0] ? address
                   : "unknown: its external_ids:pvrdma-encap-ip is not set");
     free(address);
     if (age < 0) {
         ds_put_cstr(&ctx->output, "    dead: it never said that it lives\n");
     } else {
-        ds_put_format(&ctx->output, "    %s, heard of %"PRId64" s ago%s\n",
+        escape_format(&ctx->output, "    %s, heard of %"PRId64" s ago%s\n",
                       pvctl_host_alive(host->name) ? "alive" : "dead",
                       age / 1000, host->drain ? ", draining" : "");
     }
     PVREC_UPLINK_FOR_EACH_EQUAL (u, target, pvctl_indexes.uplink) {
-        ds_put_format(&ctx->output, "    uplink %s of %s: %s port %"PRId64
+        escape_format(&ctx->output, "    uplink %s of %s: %s port %"PRId64
                       ", %s, mtu %"PRId64", %s\n", u->name, u->switch_,
                       u->device, u->port, u->link_layer, u->mtu, u->state);
     }
@@ -136,7 +137,7 @@ cmd_show(struct ctl_context *ctx)
     const struct pvrec_host *host;
 
     PVREC_SWITCH_FOR_EACH (sw, ctx->idl) {
-        ds_put_format(&ctx->output, "switch %s\n", sw->name);
+        escape_format(&ctx->output, "switch %s\n", sw->name);
         outcome_show_switch(ctx, sw);
         PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
             if (!strcmp(port->switch_, sw->name)) {
@@ -146,7 +147,7 @@ cmd_show(struct ctl_context *ctx)
         }
         PVREC_NATIVE_ENDPOINT_FOR_EACH (native, ctx->idl) {
             if (!strcmp(native->switch_, sw->name)) {
-                ds_put_format(&ctx->output,
+                escape_format(&ctx->output,
                               "    native %s, vlan %"PRId64"%s%s\n",
                               native->gid, native->vlan,
                               native->description[0] ? ": " : "",
@@ -165,13 +166,16 @@ cmd_show(struct ctl_context *ctx)
 static void
 put_quoted(struct ds *ds, const char *s)
 {
+    char *text = escape_string(s, TEXT_LINE);
+
     ds_put_char(ds, '"');
-    for (; *s; s++) {
+    for (s = text; *s; s++) {
         if (*s == '"' || *s == '\\') {
             ds_put_char(ds, '\\');
         }
-        ds_put_char(ds, *s == '\n' ? ' ' : *s);
+        ds_put_char(ds, *s);
     }
+    free(text);
     ds_put_char(ds, '"');
 }
 
@@ -222,6 +226,13 @@ graph_host(struct ctl_context *ctx, const struct pvrec_host *host)
         put_node(out, "port", b->switch_, b->port);
         ds_put_cstr(out, " [label=");
         put_quoted(out, b->port);
+        if (!b->up && b->reason[0]) {
+            char *why = xasprintf("down: %s", b->reason);
+
+            ds_put_cstr(out, ", xlabel=");
+            put_quoted(out, why);
+            free(why);
+        }
         ds_put_format(out, ", style=%s];\n", b->up ? "solid" : "dashed");
     }
     ds_put_cstr(out, "    }\n");
@@ -339,6 +350,28 @@ graph_live_paths(struct ctl_context *ctx)
     ds_destroy(&edges);
 }
 
+/* Nodes for the ports that no host holds because each claim is down. */
+static void
+graph_unheld_ports(struct ctl_context *ctx)
+{
+    const struct pvrec_port *port;
+
+    PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
+        char *why = pvctl_port_claim_reasons(port);
+
+        if (why[0] && !pvctl_port_holder(port)) {
+            ds_put_cstr(&ctx->output, "    ");
+            put_node(&ctx->output, "port", port->switch_, port->name);
+            ds_put_cstr(&ctx->output, " [label=");
+            put_quoted(&ctx->output, port->name);
+            ds_put_cstr(&ctx->output, ", xlabel=");
+            put_quoted(&ctx->output, why);
+            ds_put_cstr(&ctx->output, ", style=dashed];\n");
+        }
+        free(why);
+    }
+}
+
 static void
 cmd_graph(struct ctl_context *ctx)
 {
@@ -361,6 +394,7 @@ cmd_graph(struct ctl_context *ctx)
     PVREC_SWITCH_FOR_EACH (sw, ctx->idl) {
         graph_paths(ctx, sw);
     }
+    graph_unheld_ports(ctx);
     graph_live_paths(ctx);
     ds_put_cstr(&ctx->output, "}\n");
 }

@@ -295,7 +295,8 @@ add_port_row(struct table *table, const struct pvrec_port *port)
     pvctl_cell_string(table, !holder ? "unbound" : holder->up ? "up" : "down");
     pvctl_cell_nocopy(table, holder ? gid_list(port, holder->host)
                       : xstrdup(""));
-    pvctl_cell_string(table, holder ? holder->reason : "");
+    pvctl_cell_nocopy(table, holder ? xstrdup(holder->reason)
+                      : pvctl_port_claim_reasons(port));
 }
 
 static void

@@ -13,6 +13,7 @@
 #include "agent/claims.h"
 #include "bitmap.h"
 #include "ctl/inherit.h"
+#include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
 #include "ovsdb-data.h"
 #include "ovsdb-idl-provider.h"
@@ -408,6 +409,26 @@ pvctl_binding_is_unfit(const struct pvrec_port *port,
     }
     pvrec_port_gid_index_destroy_row(target);
     return n_allowed < n ? "with a gid that is not allowed" : NULL;
+}
+
+/* Returns, malloc()ed, the reasons of the live hosts that claim 'port' and
+ * have it down; "" if there are none. */
+char *
+pvctl_port_claim_reasons(const struct pvrec_port *port)
+{
+    struct pvrec_port_binding *target
+        = pvctl_bindings_of(port->switch_, port->name);
+    struct ds reasons = DS_EMPTY_INITIALIZER;
+    const struct pvrec_port_binding *b;
+
+    PVREC_PORT_BINDING_FOR_EACH_EQUAL (b, target, pvctl_indexes.binding) {
+        if (b->reason[0] && pvctl_host_alive(b->host)) {
+            ds_put_format(&reasons, "%sdown on %s: %s",
+                          reasons.length ? ".  " : "", b->host, b->reason);
+        }
+    }
+    pvrec_port_binding_index_destroy_row(target);
+    return ds_steal_cstr(&reasons);
 }
 
 /* Returns the binding that holds 'port', or NULL.  The agents compute the

@@ -108,6 +108,7 @@ bool pvctl_host_alive(const char *name);
 /* Who holds a port; the rows belong to the IDL. */
 const struct pvrec_port_binding *
 pvctl_port_holder(const struct pvrec_port *);
+char *pvctl_port_claim_reasons(const struct pvrec_port *);
 const char *pvctl_binding_is_unfit(const struct pvrec_port *,
                                    const struct pvrec_port_binding *);
 

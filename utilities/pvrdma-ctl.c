@@ -13,6 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/escape.h"
 #include "ctl/define.h"
 #include "ctl/guard.h"
 #include "ctl/inherit.h"
@@ -342,7 +343,7 @@ print_table(const struct ctl_command *c)
         && strcmp(c->syntax->name, "find")) {
         style.format = TF_TABLE;
     }
-    table_print(c->table, &style);
+    escape_print_table(c->table, &style);
 }
 
 static void
@@ -364,6 +365,10 @@ static void
 print_output(struct ctl_command *commands, size_t n)
 {
     for (struct ctl_command *c = commands; c < &commands[n]; c++) {
+        char *text = escape_string(ds_cstr(&c->output), TEXT_LINES);
+
+        ds_clear(&c->output);
+        ds_put_and_free_cstr(&c->output, text);
         if (c->table) {
             print_table(c);
         } else if (pvctl_options.oneline) {

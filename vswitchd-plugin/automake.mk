@@ -8,19 +8,29 @@ AGENT_CPPFLAGS = -I$(srcdir)/lib -I$(srcdir)/vswitchd-plugin -I$(builddir) \
 	-isystem $(OVSBUILDDIR)/lib -isystem $(OVSDIR)/include \
 	-isystem $(OVSDIR)/lib -isystem $(OVSDIR)
 
+# Sends Open vSwitch's output functions through common/sinks.c.
+SINKS_LDFLAGS = -Wl,--wrap=vlog,--wrap=vlog_rate_limit,--wrap=ovs_error \
+	-Wl,--wrap=ovs_fatal,--wrap=json_to_string \
+	-Wl,--wrap=unixctl_command_reply_error
+
 # The parsers of settings, for the agent, the switch and pvrdma-ctl.
 noinst_LTLIBRARIES += libpvrdma-settings.la
 libpvrdma_settings_la_CPPFLAGS = $(AGENT_CPPFLAGS)
 libpvrdma_settings_la_SOURCES = \
+	lib/base/text.c \
 	vswitchd-plugin/common/definition.c \
 	vswitchd-plugin/common/definition.h \
 	vswitchd-plugin/common/appctl.c \
 	vswitchd-plugin/common/appctl.h \
+	vswitchd-plugin/common/escape.c \
+	vswitchd-plugin/common/escape.h \
 	vswitchd-plugin/common/ovs-compat.h \
 	vswitchd-plugin/common/port-options.c \
 	vswitchd-plugin/common/port-options.h \
 	vswitchd-plugin/common/setting.c \
 	vswitchd-plugin/common/setting.h \
+	vswitchd-plugin/common/sinks.c \
+	vswitchd-plugin/common/sinks.h \
 	vswitchd-plugin/common/state-file.c \
 	vswitchd-plugin/common/state-file.h \
 	vswitchd-plugin/common/uplink-device.c \
@@ -65,6 +75,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/cluster/last-policy.h \
 	vswitchd-plugin/agent/cluster/ovs-rows.c \
 	vswitchd-plugin/agent/cluster/ovs-rows.h \
+	vswitchd-plugin/agent/cluster/outage.c \
+	vswitchd-plugin/agent/cluster/outage.h \
 	vswitchd-plugin/agent/cluster/policy-rules.c \
 	vswitchd-plugin/agent/cluster/policy-rules.h \
 	vswitchd-plugin/agent/cluster/realise.c \
@@ -81,6 +93,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/config/tls-versions.h \
 	vswitchd-plugin/agent/config/audit.c \
 	vswitchd-plugin/agent/config/audit.h \
+	vswitchd-plugin/agent/config/certificate.c \
+	vswitchd-plugin/agent/config/certificate.h \
 	vswitchd-plugin/agent/config/complaints.c \
 	vswitchd-plugin/agent/config/complaints.h \
 	vswitchd-plugin/agent/config/last-good.c \
@@ -179,6 +193,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/port-socket.h \
 	vswitchd-plugin/agent/port.c \
 	vswitchd-plugin/agent/port.h \
+	vswitchd-plugin/agent/port/denials.c \
+	vswitchd-plugin/agent/port/denials.h \
 	vswitchd-plugin/agent/port/down-list.c \
 	vswitchd-plugin/agent/port/down-list.h \
 	vswitchd-plugin/agent/port/refusals.c \
@@ -235,6 +251,7 @@ vswitchd_plugin_ovs_pvrdmad_SOURCES = \
 	vswitchd-plugin/agent/ovs-pvrdmad.c \
 	vswitchd-plugin/agent/privileges.c \
 	vswitchd-plugin/agent/privileges.h
+vswitchd_plugin_ovs_pvrdmad_LDFLAGS = $(AM_LDFLAGS) $(SINKS_LDFLAGS)
 vswitchd_plugin_ovs_pvrdmad_LDADD = libpvrdma-agent.la -lcap-ng \
 	$(OVS_LIBOPENVSWITCH) $(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA)
 
@@ -270,7 +287,8 @@ vswitchd_plugin_ovs_vswitchd_SOURCES = \
 	vswitchd-plugin/switch/hook.c \
 	vswitchd-plugin/switch/netdev-pvrdma.c \
 	vswitchd-plugin/switch/netdev-pvrdma.h
-vswitchd_plugin_ovs_vswitchd_LDFLAGS = $(AM_LDFLAGS) \
+vswitchd_plugin_ovs_vswitchd_LDFLAGS = $(AM_LDFLAGS) $(SINKS_LDFLAGS) \
+	-Wl,--wrap=ovsrec_interface_set_status \
 	-Wl,--wrap=bridge_init -Wl,--wrap=netdev_vport_is_patch
 vswitchd_plugin_ovs_vswitchd_LDADD = \
 	$(OVSBUILDDIR)/vswitchd/ovs-vswitchd.o \

@@ -13,6 +13,7 @@
 #include <sys/resource.h>
 
 #include "base/syscalls.h"
+#include "base/text.h"
 
 /* Hashes of the lines that were written; 0 marks a free slot. */
 static _Atomic uint64_t written[COMPLAIN_MAX];
@@ -45,13 +46,15 @@ void
 complain(const char *object, const char *format, ...)
 {
     int saved_errno = errno;
-    char line[640];
+    char raw[640];
+    char line[sizeof raw];
     va_list args;
-    int n = snprintf(line, sizeof line, "pvrdma: %.200s: ", object);
+    int n = snprintf(raw, sizeof raw, "pvrdma: %.200s: ", object);
 
     va_start(args, format);
-    vsnprintf(line + n, sizeof line - n - 1, format, args);
+    vsnprintf(raw + n, sizeof raw - n, format, args);
     va_end(args);
+    text_escape(line, sizeof line, raw, TEXT_LINE);
     if (is_new(line)) {
         size_t size = strlen(line);
 

@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "base/high-fd.h"
 #include "base/syscalls.h"
+#include "base/text.h"
 #include "verbs/cm.h"
 #include "verbs/device-private.h"
 #include "verbs/qp.h"
@@ -84,13 +85,16 @@ device_log(const struct device *device, const char *format, ...)
         atomic_store(&on, getenv("PVRDMA_DEBUG") != NULL);
     }
     if (atomic_load(&on) > 0) {
-        char line[512];
+        char raw[640];
+        char line[sizeof raw];
         va_list args;
+        int n = snprintf(raw, sizeof raw, "%.128s: ", device->attr.port);
 
         va_start(args, format);
-        vsnprintf(line, sizeof line, format, args);
+        vsnprintf(raw + n, sizeof raw - n, format, args);
         va_end(args);
-        fprintf(stderr, "pvrdma: %s: %s\n", device->attr.port, line);
+        text_escape(line, sizeof line, raw, TEXT_LINE);
+        fprintf(stderr, "pvrdma: %s\n", line);
     }
 }
 

@@ -26,6 +26,7 @@ tests_unit_test_agent_SOURCES = \
 	tests/unit/test-stall-guard.c \
 	tests/unit/test-ticket.c \
 	tests/unit/test-uplink-options.c \
+	tests/unit/agent/test-text.c \
 	tests/unit/agent/test-value.c
 tests_unit_test_agent_LDADD = $(AGENT_UNIT_LIBS)
 

@@ -25,6 +25,7 @@ main(void)
         { "stall-guard", NULL, NULL, NULL, NULL, stall_guard_tests },
         { "ticket", NULL, NULL, NULL, NULL, ticket_tests },
         { "uplink-options", NULL, NULL, NULL, NULL, uplink_options_tests },
+        { "text", NULL, NULL, NULL, NULL, text_tests },
         { "value", NULL, NULL, NULL, NULL, value_tests },
         CU_SUITE_INFO_NULL,
     };

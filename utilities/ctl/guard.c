@@ -177,7 +177,7 @@ object(bool refuse, char *sentence)
         ctl_fatal("nothing was changed, because afterwards %s", sentence);
     }
     if (sset_add(&warnings, sentence)) {
-        fprintf(stderr, "%s: warning: %s\n", program_name, sentence);
+        ovs_error(0, "warning: %s", sentence);
     }
     free(sentence);
 }

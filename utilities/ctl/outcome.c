@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/escape.h"
 #include "ctl/inherit.h"
 #include "openvswitch/dynamic-string.h"
 #include "pvctl.h"
@@ -34,18 +35,7 @@ typedef void outcome_func(struct ctl_context *, const struct pvrec_switch *,
 char *
 outcome_escape(const char *s)
 {
-    struct ds text = DS_EMPTY_INITIALIZER;
-
-    for (const unsigned char *p = (const unsigned char *) s; *p; p++) {
-        if (p[0] == 0xc2 && p[1] >= 0x80 && p[1] <= 0x9f) {
-            ds_put_format(&text, "\\xc2\\x%02x", *++p);
-        } else if (*p < 0x20 || *p == 0x7f) {
-            ds_put_format(&text, "\\x%02x", *p);
-        } else {
-            ds_put_char(&text, (char) *p);
-        }
-    }
-    return ds_steal_cstr(&text);
+    return escape_string(s, TEXT_LINE);
 }
 
 /* Returns true if an operator added 'host' to 'sw'. */

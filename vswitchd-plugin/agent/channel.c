@@ -23,6 +23,7 @@
 #include "agent/path.h"
 #include "agent/resolve.h"
 #include "agent/session.h"
+#include "base/text.h"
 #include "hash.h"
 #include "openvswitch/vlog.h"
 #include "timeval.h"
@@ -300,9 +301,9 @@ channel_send(struct channel *c, int side, const struct host_key *key,
 
     port_msg_init(&msg.hdr, PORT_MSG_CHANNEL, sizeof msg, 0);
     memcpy(msg.peer_gid, c->ends[!side].gid, 16);
-    ovs_strlcpy(msg.peer_port,
-                peer ? peer->port->name : far_channel_get_port(c),
-                sizeof msg.peer_port);
+    text_copy(msg.peer_port,
+              peer ? peer->port->name : far_channel_get_port(c),
+              sizeof msg.peer_port);
     channel_make_ticket(c, side, key, generation, &msg.ticket);
     c->ends[side].n_lanes = c->n_lanes;
     session_send(c->ends[side].session, &msg, sizeof msg, fds, n_fds);
@@ -573,7 +574,7 @@ channel_revoke(struct channel *c, const char *guest_reason,
 
     port_msg_init(&msg.hdr, PORT_MSG_REVOKE, sizeof msg, 0);
     msg.hdr.flags = peer_gone ? PORT_REVOKE_PEER_GONE : 0;
-    ovs_strlcpy(msg.reason, guest_reason, sizeof msg.reason);
+    text_copy(msg.reason, guest_reason, sizeof msg.reason);
     history_add("channel %"PRIu32" %s%s%s revoked: %s", c->id,
                 c->ends[0].session ? c->ends[0].session->port->name
                 : c->far ? c->ends[1].session->port->name : "?",

@@ -59,6 +59,7 @@ struct channel {
 
     uint8_t n_lanes;            /* 1 ... PORT_CHANNEL_MAX_LANES. */
     uint64_t shm_size;          /* Of all lanes, bytes. */
+    uint64_t n_carried;         /* Payload bytes of its connected QPs. */
     struct channel_end ends[2];
     struct ovs_list wishes;     /* Bound to it. */
     bool awaits_wish;           /* Another host got it, though room is scarce,

@@ -11,6 +11,7 @@
 #include "agent/cluster-rows.h"
 #include "agent/cluster/definitions.h"
 #include "agent/cluster/last-policy.h"
+#include "agent/cluster/outage.h"
 #include "agent/cluster/realise.h"
 #include "agent/cluster/unused-rows.h"
 #include "agent/dead-hosts.h"
@@ -137,6 +138,7 @@ connect_to(const struct host_config *hc)
         return;
     }
     drop_idl();
+    outage_reset();
     idl_remote = xstrdup(hc->remote);
     own_name = xstrdup(hc->name);
     monitor_all = hc->monitor_all;
@@ -161,6 +163,9 @@ finish_txn(void)
     if (status == TXN_INCOMPLETE) {
         return;
     }
+    if (status == TXN_SUCCESS || status == TXN_ERROR) {
+        outage_end();
+    }
     if (status == TXN_SUCCESS || status == TXN_UNCHANGED) {
         set_problem(NULL);
         n_refused = 0;
@@ -176,7 +181,9 @@ finish_txn(void)
         } else {
             not_before = time_msec() + BACKOFF_MS;
             set_problem(xasprintf("the cluster database refused this host's "
-                                  "rows: %s",
+                                  "rows; check that system-id is the name in "
+                                  "its certificate, and that the schema is "
+                                  "current: %s",
                                   ovsdb_idl_txn_get_error(txn)));
         }
     }
@@ -340,6 +347,13 @@ cluster_run(const struct host_config *hc)
         finish_txn();
     }
 
+    if (seqno != ovsdb_idl_get_seqno(idl) && may_write()) {
+        outage_end();
+    }
+    if (outage_run(idl, hc) && !txn) {
+        alive_after = 0;        /* A sign of life gets an answer. */
+    }
+
     bool changed = (read_again || seqno != ovsdb_idl_get_seqno(idl)
                     || last_policy_is_stale());
     if (changed) {
@@ -390,6 +404,7 @@ cluster_wait(void)
                               ? not_before : MAX(next, not_before));
     }
     host_claim_wait();
+    outage_wait();
     realise_wait();
     local_db_wait(idl_remote, cluster_is_connected());
     if (ports_changed || read_again || may_acknowledge()) {
@@ -453,6 +468,7 @@ cluster_destroy(void)
         drop_idl();
     }
     local_db_destroy();
+    outage_reset();
     realise_destroy();
     remote_ports_clear();
     set_problem(NULL);

@@ -15,6 +15,7 @@
 #include "agent/far-json.h"
 #include "agent/path.h"
 #include "agent/peers.h"
+#include "agent/port/denials.h"
 #include "agent/registry.h"
 #include "agent/session.h"
 #include "hash.h"
@@ -319,6 +320,32 @@ unless_new(int error)
     return registry_is_resuming() ? ENOBUFS : error;
 }
 
+/* Records that the switch refuses 'msg' with 'error', if it is a request for a
+ * connection.  It is from 'port', or else from 'host' for 'port'. */
+static void
+note_denial(const struct port *port, const char *host,
+            const struct port_msg_cm *msg, int error)
+{
+    if (memcmp(msg->peer, nobody, sizeof nobody) || error == ECONNREFUSED
+        || error == ENOBUFS) {
+        return;
+    }
+    denials_explain(&(struct denial) {
+        .port = port,
+        .kind = "rdma_cm",
+        .peer_gid = host ? msg->own_gid : msg->peer_gid,
+        .from_host = host,
+        .attempt = hash_bytes(msg->data, MIN(msg->size, sizeof msg->data),
+                              hash_id(msg->own)),
+    }, PORT_QP_RC,
+       error == EOPNOTSUPP ? "rdma_cm does not reach native endpoints; "
+                             "exchange QP numbers by other means"
+       : error == EADDRNOTAVAIL ? "the source address is not the port's; add "
+                                  "it to options:ip"
+       : "the peer's host refuses it or is not reached; see pvrdma/show here "
+         "and pvrdma/history there");
+}
+
 /* 'msg', which 'end' said, was not delivered. */
 static void
 give_back(struct cm_end *end, const struct port_msg_cm *msg, int error)
@@ -337,6 +364,7 @@ give_back(struct cm_end *end, const struct port_msg_cm *msg, int error)
     } else if (error == ECONNREFUSED) {
         remove_partner(end, find_partner(end, msg->peer, msg->peer_gid));
     }
+    note_denial(end->session->port, NULL, msg, error);
     port_msg_init(&out.hdr, PORT_MSG_CM, sizeof out, 0);
     out.error = error;
     session_send(end->session, &out, sizeof out, NULL, 0);
@@ -492,6 +520,9 @@ handle_cm(const char *host, const struct json *params)
     if (error && !(msg.hdr.flags & PORT_CM_GONE)) {
         struct json *json = json_deep_clone(params);
 
+        if (port) {
+            note_denial(port, host, &msg, error);
+        }
         far_put_number(json, "error", error);
         peers_send(host, "cm-failed", json);
     }

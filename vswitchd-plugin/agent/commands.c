@@ -15,6 +15,7 @@
 #include "agent/top.h"
 #include "agent/trace.h"
 #include "common/appctl.h"
+#include "common/escape.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
 #include "unixctl.h"
@@ -119,7 +120,11 @@ run_command(struct unixctl_conn *conn, int argc, const char *argv[],
     } else {
         struct ds ds = DS_EMPTY_INITIALIZER;
 
+        json = escape_json(json);
         command->format(json, &ds);
+        if (command->report != report_show && command->max_args > 1) {
+            report_format_down(only, &ds);
+        }
         appctl_reply(conn, ds_cstr(&ds));
         ds_destroy(&ds);
         json_destroy(json);

@@ -311,6 +311,9 @@ connect_evaluate(struct wish *w, bool asked)
     } else if (d.native) {
         native_evaluate(w, &d, asked);
     } else {
+        if (d.answer == PORT_ANSWER_NO_TARGET && !w->travels) {
+            wish_note_denial(w, d.reason);
+        }
         wish_answer(w, d.answer, asked, d.guest_reason, d.reason);
     }
 }

@@ -12,6 +12,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "agent/channel.h"
 #include "agent/memfd.h"
 #include "agent/session.h"
 #include "bitmap.h"
@@ -26,6 +27,7 @@
 struct counters_seen {
     struct traffic traffic;
     enum port_path path;        /* That its QP has taken since. */
+    uint32_t channel;           /* Id of its channel since then, or 0. */
 };
 
 #define READ(MEMBER) atomic_load_explicit(&(MEMBER), memory_order_relaxed)
@@ -184,6 +186,20 @@ growth(uint64_t *seen, uint64_t now)
     return n;
 }
 
+/* Adds a QP's payload since 'last' to 'c', which may be NULL.  What the QP
+ * received counts only if its peer, which counts it as sent, is elsewhere. */
+static void
+count_carried(struct channel *c, struct traffic last,
+              const struct traffic *now)
+{
+    if (c) {
+        c->n_carried += growth(&last.tx_bytes, now->tx_bytes);
+        if (c->far || c->native) {
+            c->n_carried += growth(&last.rx_bytes, now->rx_bytes);
+        }
+    }
+}
+
 /* Adds what happened in 'row' since the last time to the traffic of its QP's
  * path. */
 static void
@@ -196,6 +212,9 @@ count_row(struct session *s, uint32_t row)
     struct traffic now;
 
     counters_page_get_qp(s, &lease, 0, &qp, &now);
+    if (seen->channel && qp.type != PORT_QP_UD) {
+        count_carried(channel_lookup(seen->channel), *last, &now);
+    }
     traffic_add(&s->traffic[qp.type == PORT_QP_UD ? PORT_PATH_NONE
                             : seen->path],
                 &(struct traffic) {
@@ -212,9 +231,10 @@ count_row(struct session *s, uint32_t row)
                 });
 }
 
-/* QP 'qpn' of 's' takes 'path' from now on. */
+/* QP 'qpn' of 's' takes 'c' from now on. */
 void
-counters_page_set_path(struct session *s, uint32_t qpn, enum port_path path)
+counters_page_set_channel(struct session *s, uint32_t qpn,
+                          const struct channel *c)
 {
     const struct lease *lease = lease_lookup(&s->port->qps, qpn);
 
@@ -222,7 +242,8 @@ counters_page_set_path(struct session *s, uint32_t qpn, enum port_path path)
         uint32_t row = lease->row + (qpn - lease->first);
 
         count_row(s, row);
-        s->seen[row].path = path;
+        s->seen[row].path = c->path;
+        s->seen[row].channel = c->id;
     }
 }
 

@@ -21,6 +21,7 @@
 #include "agent/port.h"
 #include "wire/port-msg.h"
 
+struct channel;
 struct counters_row;
 struct lease;
 struct session;
@@ -42,8 +43,8 @@ bool counters_page_get_qp(const struct session *, const struct lease *,
                           struct traffic *);
 uint64_t counters_page_get_mark(const struct session *, uint32_t qpn);
 bool counters_page_is_alive(const struct counters_qp *);
-void counters_page_set_path(struct session *, uint32_t qpn,
-                            enum port_path);
+void counters_page_set_channel(struct session *, uint32_t qpn,
+                               const struct channel *);
 void counters_page_sample(struct session *, struct traffic sums[N_TRAFFIC]);
 void counters_page_get_objects(const struct session *, uint32_t *n_qps,
                                uint32_t *n_cqs, uint32_t *n_mrs);

@@ -19,6 +19,7 @@
 #include "agent/registry.h"
 #include "agent/session.h"
 #include "agent/uplinks.h"
+#include "base/text.h"
 #include "openvswitch/vlog.h"
 #include "util.h"
 
@@ -132,8 +133,8 @@ far_hca_hand_over(struct channel *c)
 
     port_msg_init(&msg.hdr, PORT_MSG_HCA_CHANNEL, sizeof msg, 0);
     ovs_strlcpy(msg.device, hca->device, sizeof msg.device);
-    ovs_strlcpy(msg.peer_port, far_channel_get_port(c),
-                sizeof msg.peer_port);
+    text_copy(msg.peer_port, far_channel_get_port(c),
+              sizeof msg.peer_port);
     memcpy(msg.gid, hca->gid, sizeof msg.gid);
     memcpy(msg.peer_hca_gid, hca->peer_gid, sizeof msg.peer_hca_gid);
     memcpy(msg.peer_gid, c->ends[!side].gid, sizeof msg.peer_gid);

@@ -16,6 +16,7 @@
 #include "agent/far-wish.h"
 #include "agent/mcast.h"
 #include "agent/peers.h"
+#include "agent/port/denials.h"
 #include "agent/registry.h"
 #include "agent/remote-hosts.h"
 #include "agent/remote-ports.h"
@@ -185,14 +186,25 @@ update_hosts(struct far_mcast *fm)
 
 /* May a port of this host have a channel for datagrams with the one called
  * 'name' of 'host', which says that it has 'gid'?  That the host is not
- * reached at the moment does not matter. */
+ * reached at the moment does not matter.  A refusal is recorded once for each
+ * 'attempt'; 'sends' tells whether 'port' is the sender's. */
 static bool
 may_reach(const struct port *port, const char *host, const char *name,
-          const uint8_t gid[16])
+          const uint8_t gid[16], bool sends, uint32_t attempt)
 {
     struct path_decision d;
 
     path_decide(registry_get_view(), &port->path, gid, PORT_QP_UD, &d);
+    if (d.answer == PORT_ANSWER_REFUSED
+        && remote_port_lookup(port->bridge, name)) {
+        denials_add(&(struct denial) {
+            .port = port,
+            .kind = "multicast",
+            .peer_gid = gid,
+            .from_host = sends ? NULL : host,
+            .attempt = attempt,
+        }, d.reason);
+    }
     return (d.path == PORT_PATH_TCP || d.answer == PORT_ANSWER_WAITING)
            && d.dst && d.dst->host && !strcmp(d.dst->host->name, host)
            && !strcmp(d.dst->name, name);
@@ -207,7 +219,7 @@ channel_to(struct session *s, const char *host, const struct far_member *m,
     const struct far_end end = { host, m->port, m->session, m->gid };
     struct channel *c;
 
-    if (!may_reach(s->port, host, m->port, m->gid)) {
+    if (!may_reach(s->port, host, m->port, m->gid, true, s->id)) {
         return NULL;
     }
     char *problem = far_channel_get(s, s->port->id.gids[0], &end, &c);
@@ -348,7 +360,8 @@ update_far_sender(struct far_sender *fs, bool asked)
     for (size_t i = 0; i < n && n_reached < PORT_MAX_MEMBERS; i++) {
         const struct port *port = members[i]->port;
 
-        if (port->id.n_gids && may_reach(port, fs->host, fs->port, fs->gid)) {
+        if (port->id.n_gids && may_reach(port, fs->host, fs->port, fs->gid,
+                                         false, members[i]->id)) {
             members[n_reached++] = members[i];
         }
     }

@@ -15,9 +15,11 @@
 #include "agent/far-wish.h"
 #include "agent/history.h"
 #include "agent/peers.h"
+#include "agent/port/denials.h"
 #include "agent/registry.h"
 #include "agent/resolve.h"
 #include "agent/session.h"
+#include "hash.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
 #include "timeval.h"
@@ -221,6 +223,9 @@ far_resolve_channel_gone(const struct channel *c)
 
 /* What the other host says. */
 
+/* The reason by which a host refuses a destination. */
+#define NO_PATH "the peer's switch has no such path"
+
 static void
 handle_resolve(const char *host, const struct json *params)
 {
@@ -244,7 +249,15 @@ handle_resolve(const char *host, const struct json *params)
     if (!port) {
         reason = "no port has this GID";
     } else if (!far_held_check(port, PORT_QP_UD, host, from, gid)) {
-        reason = "the peer's switch has no such path";
+        reason = NO_PATH;
+        denials_explain(&(struct denial) {
+            .port = port,
+            .kind = "UD",
+            .peer_gid = gid,
+            .from_host = host,
+            .attempt = hash_bytes(session, sizeof session,
+                                  hash_2words(qpn, peer_qpn)),
+        }, PORT_QP_UD, NULL);
     } else {
         target = resolve_find_target(port, peer_qpn);
         reason = "the peer has no such UD QP, or it is in RESET or ERR";
@@ -290,6 +303,10 @@ handle_resolved(const char *host, const struct json *params)
             r->found = true;
             get_channel(r);
         } else {
+            if (nullable_string_is_equal(reason, NO_PATH)) {
+                resolve_note_denial(r, "the peer's host refuses it: "
+                                    "pvrdma/history there has the reason");
+            }
             answer(r, NULL, reason ? reason : "the peer is not there");
         }
     }

@@ -19,6 +19,7 @@
 #include "agent/far-share.h"
 #include "agent/history.h"
 #include "agent/peers.h"
+#include "agent/port/denials.h"
 #include "agent/registry.h"
 #include "agent/session.h"
 #include "hash.h"
@@ -403,6 +404,16 @@ evaluate_far(const struct far_wish *fw)
         || !d.dst || !d.dst->host
         || strcmp(d.dst->host->name, fw->host)
         || strcmp(d.dst->name, fw->port)) {
+        if (d.answer != PORT_ANSWER_WAITING) {
+            denials_explain(&(struct denial) {
+                .port = port,
+                .kind = fw->qp_type == PORT_QP_UC ? "UC" : "RC",
+                .peer_gid = fw->gid,
+                .from_host = fw->host,
+                .attempt = hash_bytes(fw->session, TICKET_ID_SIZE, fw->qpn),
+            }, fw->qp_type, "the hosts do not agree on the path: compare "
+               "pvrdma/trace on both");
+        }
         send_answer(fw, d.answer ? d.answer : PORT_ANSWER_REFUSED,
                     d.guest_reason[0] ? d.guest_reason
                     : "the peer's switch has no such path",

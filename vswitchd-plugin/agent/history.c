@@ -9,6 +9,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
+#include "common/escape.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
 #include "timeval.h"
@@ -32,8 +33,10 @@ history_add(const char *format, ...)
     free(e->text);
     e->when = time_wall_msec();
     va_start(args, format);
-    e->text = xvasprintf(format, args);
+    char *raw = xvasprintf(format, args);
     va_end(args);
+    e->text = escape_string(raw, TEXT_LINE);
+    free(raw);
 }
 
 static uint64_t

@@ -11,6 +11,7 @@
 
 #include "agent/channel.h"
 #include "agent/far-mcast.h"
+#include "agent/port/denials.h"
 #include "agent/registry.h"
 #include "agent/resolve.h"
 #include "agent/session.h"
@@ -155,6 +156,15 @@ find_way(const struct session *s, const struct port *port,
     }
     if (ways[i].port != port) {
         path_decide_ports(&s->port->path, &port->path, PORT_QP_UD, &d);
+        if (d.answer == PORT_ANSWER_REFUSED
+            && !strcmp(s->port->bridge, port->bridge)) {
+            denials_add(&(struct denial) {
+                .port = s->port,
+                .kind = "multicast",
+                .peer_gid = port->id.gids[0],
+                .attempt = s->id,
+            }, d.reason);
+        }
         /* While new connections are held, only existing channels serve. */
         ways[i] = (struct way) { .port = port, .full = d.held_path != 0,
                                  .path = d.held_path ? d.held_path : d.path };

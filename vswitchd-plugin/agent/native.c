@@ -290,6 +290,7 @@ native_resolve(struct resolve *r, const struct path_decision *d)
     if (d->path != PORT_PATH_HCA || r->error) {
         VLOG_INFO_RL(&rl, "%s qp 0x%x (UD): no path to a native endpoint: %s",
                      s->port->name, r->qpn, reason);
+        resolve_note_denial(r, reason);
         resolve_answer(s, r, NULL, r->error ? guest_reason : d->guest_reason);
         return;
     }

@@ -23,6 +23,7 @@
 #include "agent/cluster/last-policy.h"
 #include "agent/cluster/realise.h"
 #include "agent/commands.h"
+#include "agent/config/certificate.h"
 #include "agent/config/tls-versions.h"
 #include "agent/config/vm-user.h"
 #include "agent/connect.h"
@@ -61,6 +62,8 @@ VLOG_DEFINE_THIS_MODULE(ovs_pvrdmad);
 #define KEYS_REST_MS 1000
 
 static long long int keys_due = LLONG_MAX;      /* When they are to be read. */
+
+static const char *certificate_option;  /* --certificate, or NULL. */
 
 struct agent_exit {
     bool exiting;
@@ -114,6 +117,9 @@ parse_options(int argc, char *argv[], char **unixctl_pathp)
         int c = getopt_long(argc, argv, short_options, long_options, NULL);
         if (c == -1) {
             break;
+        }
+        if (c == 'c') {
+            certificate_option = optarg;
         }
         if (c == OPT_SSL_PROTOCOLS) {
             char *error = tls_versions_set(optarg);
@@ -267,6 +273,15 @@ spell(const char *file, bool longer)
                      file);
 }
 
+/* A host that is alone may have keys for other purposes, under any name. */
+static void
+check_certificate(const struct host_config *hc)
+{
+    certificate_check(!hc->has_remote && !hc->has_encap ? NULL
+                      : hc->certificate ? hc->certificate : certificate_option,
+                      hc->name);
+}
+
 /* Reads the keys of '*hc', which is 'new', or whose files may have changed:
  * then once they rest.
  *
@@ -284,6 +299,9 @@ read_keys(const struct host_config *hc, bool new)
 
     if (!hc->private_key) {
         keys_due = LLONG_MAX;
+        if (new) {
+            check_certificate(hc);
+        }
         return;
     }
     for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
@@ -307,6 +325,7 @@ read_keys(const struct host_config *hc, bool new)
     free(key);
     free(cert);
     stream_ssl_set_ca_cert_file(hc->ca_cert, false);
+    check_certificate(hc);
 }
 
 /* Takes in what this host is to be in the cluster. */

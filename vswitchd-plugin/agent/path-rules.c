@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "sset.h"
 #include "util.h"
 
@@ -38,6 +39,7 @@ found(const struct path_query *q, const char *format, ...)
         va_start(args, format);
         vsnprintf(q->step->found, sizeof q->step->found, format, args);
         va_end(args);
+        text_trim(q->step->found);
     }
 }
 
@@ -52,10 +54,11 @@ refuse(const struct path_query *q, struct path_decision *d,
 
     d->path = PORT_PATH_NONE;
     d->answer = answer;
-    ovs_strlcpy(d->guest_reason, guest_reason, sizeof d->guest_reason);
+    text_copy(d->guest_reason, guest_reason, sizeof d->guest_reason);
     va_start(args, format);
     vsnprintf(d->reason, sizeof d->reason, format, args);
     va_end(args);
+    text_trim(d->reason);
     found(q, "%s", d->reason);
     return true;
 }
@@ -70,6 +73,7 @@ choose(const struct path_query *q, struct path_decision *d,
     va_start(args, format);
     vsnprintf(d->reason, sizeof d->reason, format, args);
     va_end(args);
+    text_trim(d->reason);
     found(q, "%s", d->reason);
     return true;
 }

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "agent/path-rules.h"
+#include "base/text.h"
 #include "hash.h"
 #include "util.h"
 
@@ -139,15 +140,15 @@ hold_back(const char *reason, struct path_decision *d, struct path_step *step)
     d->path = PORT_PATH_NONE;
     d->answer = PORT_ANSWER_WAITING;
     d->rule = "no policy";
-    ovs_strlcpy(d->reason, reason, sizeof d->reason);
-    ovs_strlcpy(d->guest_reason, "the host has no policy from its cluster yet",
-                sizeof d->guest_reason);
+    text_copy(d->reason, reason, sizeof d->reason);
+    text_copy(d->guest_reason, "the host has no policy from its cluster yet",
+              sizeof d->guest_reason);
     if (step) {
         *step = (struct path_step) {
             .rule = d->rule, .question = "is the cluster's policy known?",
             .decided = true,
         };
-        ovs_strlcpy(step->found, reason, sizeof step->found);
+        text_copy(step->found, reason, sizeof step->found);
     }
 }
 

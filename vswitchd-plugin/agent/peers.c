@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/history.h"
 #include "agent/host-claim.h"
 #include "agent/host-config.h"
 #include "agent/peer-link.h"
@@ -60,6 +61,12 @@ static uint64_t n_refused;      /* Peers that were not who they said. */
 static int wanted_ms = 60000;   /* A connection lives on without business. */
 static bool reasons_changed;    /* Since the path decision was told. */
 
+/* The last host that was refused for its certificate.  It is a problem for as
+ * long as that host keeps dialing. */
+#define MISNAMED_MS 10000
+static char *misnamed;
+static long long int misnamed_until;
+
 static struct peer *
 peer_lookup(const char *name)
 {
@@ -88,6 +95,11 @@ peer_set_why(struct peer *peer, const char *why)
 static void
 peer_down(struct peer *peer, const char *why)
 {
+    if (!peer->up && !peer->why && peer->link) {
+        VLOG_INFO_RL(&rl, "host %s: not reached (%s); see pvrdma/show",
+                     peer->name, why);
+        history_add("host %s not reached: %s", peer->name, why);
+    }
     peer_set_why(peer, why);
     if (peer->up) {
         peer->up = false;
@@ -251,6 +263,14 @@ handle_hello(struct peer_link *link, const struct json *params,
     if ((secure && !nullable_string_is_equal(cn, name))
         || !strcmp(name, own_name) || (known && strcmp(known->name, name))) {
         n_refused++;
+        if (secure && !nullable_string_is_equal(cn, name)) {
+            free(misnamed);
+            misnamed = xasprintf("host %s is refused: its certificate is for "
+                                 "\"%s\"; make its external_ids:system-id and "
+                                 "its certificate's CN the same", name,
+                                 cn ? cn : "");
+            misnamed_until = time_msec() + MISNAMED_MS;
+        }
         VLOG_WARN_RL(&rl, "%s: says that it is host %s, but %s%s: refused",
                      jsonrpc_session_get_name(link->session), name,
                      !strcmp(name, own_name) ? "that is this host's name"
@@ -529,8 +549,17 @@ peers_destroy(void)
     hmap_destroy(&peers);
     hmap_init(&peers);
     peer_listener_close();
+    free(misnamed);
+    misnamed = NULL;
     free(own_name);
     own_name = NULL;
+}
+
+/* Returns a sentence about a host that is being refused, or NULL. */
+const char *
+peers_get_problem(void)
+{
+    return time_msec() < misnamed_until ? misnamed : NULL;
 }
 
 /* Adds an object for each connection to 'array', for pvrdma/show. */
@@ -547,6 +576,15 @@ peers_report(struct json *array)
         json_object_put(json, "authenticated", json_boolean_create(secure));
         if (peer->why) {
             json_object_put_string(json, "reason", peer->why);
+        }
+        if (peer->why && peer->target) {
+            json_object_put_format(json, "remedy", "check that its "
+                                   "ovs-pvrdmad runs, that no firewall blocks "
+                                   "%s, and that %s; its pvrdma/show and log "
+                                   "tell if it refuses this host",
+                                   peer->target,
+                                   secure ? "both have keys of one CA"
+                                   : "both hosts have keys or neither");
         }
         json_array_add(array, json);
     }

@@ -66,6 +66,7 @@ bool peers_send(const char *host, const char *method, struct json *params);
 bool peers_is_up(const char *host);
 bool peers_is_silent(const char *host);
 void peers_refresh_reachability(void);
+const char *peers_get_problem(void);
 void peers_report(struct json *array);
 
 #endif /* agent/peers.h */

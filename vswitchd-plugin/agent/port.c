@@ -21,6 +21,7 @@
 #include "agent/native.h"
 #include "agent/port/vm-session.h"
 #include "agent/session.h"
+#include "base/text.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
 #include "openvswitch/poll-loop.h"
@@ -438,8 +439,8 @@ port_get_attrs(const struct port *port, struct port_msg_attrs_reply *reply)
 {
     const struct port_options *o = &port->options;
 
-    ovs_strlcpy(reply->port, port->name, sizeof reply->port);
-    ovs_strlcpy(reply->bridge, port->bridge, sizeof reply->bridge);
+    text_copy(reply->port, port->name, sizeof reply->port);
+    text_copy(reply->bridge, port->bridge, sizeof reply->bridge);
     memcpy(reply->mac, &port->id.mac, sizeof reply->mac);
     reply->vlan = port->vlan;
     memcpy(reply->guid, port->id.guid, sizeof reply->guid);

@@ -104,6 +104,7 @@ struct port {
     /* Counters. */
     uint64_t n_accepted;        /* Connections. */
     uint64_t n_refused;         /* HELLOs refused. */
+    uint64_t n_denied;          /* Connections refused: port/denials.h. */
     uint64_t n_violations;      /* Sessions closed for misbehaviour. */
     uint64_t n_tickets_refused; /* Forged, foreign, replayed, over limits. */
     uint64_t past_refusals[N_REFUSALS]; /* Of sessions that ended. */

@@ -211,6 +211,7 @@ static uint64_t
 get_activity(const struct port *port)
 {
     uint64_t n = port->n_accepted + port->n_refused + port->n_violations
+                 + port->n_denied
                  + port->n_tickets_refused + port->calls_group.n_served;
 
     for (size_t i = 0; i < ARRAY_SIZE(port->past_refusals); i++) {

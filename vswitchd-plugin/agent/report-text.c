@@ -118,17 +118,23 @@ format_port(const struct json *port, struct ds *ds)
 static void
 format_calls(const struct json *port, struct ds *ds)
 {
+    int64_t n_connections = get_int(port, "refused_connections");
+    int64_t n_attachments = get_int(port, "refused") - n_connections;
+
     ds_put_format(ds, "  calls %"PRId64" served, overtaken by %"PRId64,
                   get_int(port, "calls"), get_int(port, "calls_overtaken"));
-    if (get_int(port, "refused") || get_int(port, "tickets_refused")
+    if (n_attachments || get_int(port, "tickets_refused")
         || get_int(port, "violations")) {
         ds_put_format(ds, ", refused %"PRId64" attachments and %"PRId64
                       " tickets, closed %"PRId64" that misbehaved",
-                      get_int(port, "refused"),
-                      get_int(port, "tickets_refused"),
+                      n_attachments, get_int(port, "tickets_refused"),
                       get_int(port, "violations"));
     }
     ds_put_char(ds, '\n');
+    if (n_connections) {
+        ds_put_format(ds, "  refused %"PRId64" connections: pvrdma/history "
+                      "has the reasons\n", n_connections);
+    }
     refusals_format(ds, port);
 }
 
@@ -144,6 +150,9 @@ format_peer(const struct json *peer, struct ds *ds)
     }
     if (get(peer, "reason")) {
         ds_put_format(ds, ": %s", get_string(peer, "reason"));
+    }
+    if (get(peer, "remedy")) {
+        ds_put_format(ds, "; %s", get_string(peer, "remedy"));
     }
     ds_put_char(ds, '\n');
 }

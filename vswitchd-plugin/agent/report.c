@@ -12,7 +12,9 @@
 #include "agent/channel.h"
 #include "agent/cluster.h"
 #include "agent/cluster/last-policy.h"
+#include "agent/cluster/outage.h"
 #include "agent/cm.h"
+#include "agent/config/certificate.h"
 #include "agent/config/complaints.h"
 #include "agent/config/vm-user.h"
 #include "agent/connect.h"
@@ -32,6 +34,7 @@
 #include "agent/tunnel.h"
 #include "agent/ud/companion.h"
 #include "agent/uplinks.h"
+#include "common/escape.h"
 #include "common/ovs-compat.h"
 #include "hash.h"
 #include "openvswitch/dynamic-string.h"
@@ -330,7 +333,10 @@ report_put_calls(struct json *json, const struct port *port)
 {
     put_int(json, "calls", port->calls_group.n_served);
     put_int(json, "calls_overtaken", port->calls_group.n_overtaken);
-    put_int(json, "refused", port->n_refused);
+    put_int(json, "refused", port->n_refused + port->n_denied);
+    if (port->n_denied) {
+        put_int(json, "refused_connections", port->n_denied);
+    }
     put_int(json, "tickets_refused", port->n_tickets_refused);
     put_int(json, "violations", port->n_violations);
     refusals_put(json, port);
@@ -350,11 +356,28 @@ sessions_of_port(const struct port *port, bool with_qps)
     return array;
 }
 
+/* Appends a line for each port that is down, or only for 'only'. */
+void
+report_format_down(const struct port *only, struct ds *ds)
+{
+    size_t n;
+    const struct port **sorted = registry_get_sorted(&n);
+
+    for (size_t i = 0; i < n; i++) {
+        if (sorted[i]->path.reason && (!only || sorted[i] == only)) {
+            escape_format(ds, "port %s is down: %s\n", sorted[i]->name,
+                          sorted[i]->path.reason);
+        }
+    }
+    free(sorted);
+}
+
 /* Adds an object for each thing that is wrong with this host. */
 static void
 report_problems(struct json *array)
 {
     const char *const problems[] = {
+        outage_get_problem(), certificate_get_problem(), peers_get_problem(),
         host_claim_get_loss(), host_claim_get_rival(),
         remote_hosts_get_clash(), cluster_get_problem(),
         peer_listener_get_problem(), tunnel_get_problem(),
@@ -467,6 +490,19 @@ channel_is_of(const struct channel *c, const struct port *port)
             || (c->ends[1].session && c->ends[1].session->port == port));
 }
 
+/* Brings the count of bytes that 'c' has carried up to date. */
+static void
+count_carried(const struct channel *c)
+{
+    const struct wish *w;
+
+    LIST_FOR_EACH (w, channel_node, &c->wishes) {
+        if (!w->from) {
+            counters_page_set_channel(w->session, w->qpn, c);
+        }
+    }
+}
+
 struct json *
 report_channels(const struct port *only)
 {
@@ -487,6 +523,7 @@ report_channels(const struct port *only)
         struct json *json = json_object_create();
 
         c = sorted[i];
+        count_carried(c);
         put_int(json, "channel", c->id);
         json_object_put_string(json, "path", port_path_name(c->path));
         json_object_put(json, "ends",
@@ -497,7 +534,9 @@ report_channels(const struct port *only)
         json_object_put(json, "complete",
                         json_boolean_create(channel_is_complete(c)));
         put_int(json, "lanes", c->n_lanes);
-        put_int(json, "bytes", c->shm_size);
+        put_int(json, "bytes",
+                c->path == PORT_PATH_TCP ? c->n_carried : c->shm_size);
+        put_int(json, "carried_bytes", c->n_carried);
         put_int(json, "qps", ovs_list_size(&c->wishes));
         put_seconds(json, "since_s", c->since);
         json_array_add(array, json);

@@ -28,6 +28,7 @@ const char *report_path_name(const struct channel *);
 void report_format_show(const struct json *, struct ds *);
 void report_format_qps(const struct json *, struct ds *);
 void report_format_channels(const struct json *, struct ds *);
+void report_format_down(const struct port *only, struct ds *);
 void report_format_ids(const struct json *, struct ds *);
 
 #endif /* agent/report.h */

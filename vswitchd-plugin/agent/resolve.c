@@ -17,8 +17,10 @@
 #include "agent/identity.h"
 #include "agent/mcast.h"
 #include "agent/native.h"
+#include "agent/port/denials.h"
 #include "agent/registry.h"
 #include "agent/session.h"
+#include "base/text.h"
 #include "hash.h"
 #include "timeval.h"
 #include "util.h"
@@ -156,8 +158,20 @@ resolve_answer(struct session *s, struct resolve *r, const struct channel *c,
     set_reason(r, c ? NULL : reason);
     port_msg_init(&msg.hdr, PORT_MSG_RESOLVED, sizeof msg, 0);
     memcpy(msg.peer_gid, r->peer_gid, 16);
-    ovs_strlcpy(msg.reason, reason, sizeof msg.reason);
+    text_copy(msg.reason, reason, sizeof msg.reason);
     session_send(s, &msg, sizeof msg, NULL, 0);
+}
+
+/* Records that the switch refuses the destination 'r' for 'reason'. */
+void
+resolve_note_denial(const struct resolve *r, const char *reason)
+{
+    denials_add(&(struct denial) {
+        .port = r->session->port,
+        .kind = "UD",
+        .peer_gid = r->peer_gid,
+        .attempt = hash_3words(r->session->id, r->qpn, r->peer_qpn),
+    }, reason);
 }
 
 /* Is there still room on 'port' for channels that others want? */
@@ -232,7 +246,12 @@ resolve_get_channel(struct session *s, const uint8_t gid[16],
                             registry_get_key(), registry_get_generation(),
                             sessions, gids, &c));
     if (problem) {
-        history_add("%s: no channel for UD: %s", s->port->name, problem);
+        denials_add(&(struct denial) {
+            .port = s->port,
+            .kind = "a channel for UD",
+            .peer_gid = target_gid,
+            .attempt = hash_2words(s->id, target->id),
+        }, problem);
         *reason = channel_problem_for_guest(problem);
         free(problem);
         return NULL;
@@ -299,6 +318,9 @@ resolve(struct session *s, const struct port_msg_resolve *msg)
         return;
     } else if (d.path == PORT_PATH_NONE) {
         reason = d.guest_reason;
+        if (d.answer != PORT_ANSWER_WAITING) {
+            resolve_note_denial(keep(s, msg, 0, NULL), d.reason);
+        }
     } else if (is_far(&d)) {
         far_resolve_begin(keep(s, msg, 0, NULL), &d);
         return;

@@ -84,6 +84,7 @@ bool resolve_can_take(const struct session *);
 bool resolve_may_cost(const struct session *asker, const struct session *);
 void resolve_answer(struct session *, struct resolve *,
                     const struct channel *, const char *reason);
+void resolve_note_denial(const struct resolve *, const char *reason);
 void resolve_handle(struct session *, const struct port_msg_resolve *);
 void resolve_qp_gone(struct session *, uint32_t qpn);
 void resolve_session_gone(struct session *);

@@ -16,6 +16,7 @@
 #include "agent/report.h"
 #include "agent/session.h"
 #include "common/appctl.h"
+#include "common/escape.h"
 #include "common/ovs-compat.h"
 #include "hash.h"
 #include "openvswitch/dynamic-string.h"
@@ -33,6 +34,8 @@
 /* The peer, and the path, of datagrams: a QP's counters do not tell. */
 #define ANY_PEER "*"
 #define ANY_PATH "datagrams"
+
+#define DOWN_PATH "down"        /* In the row of a port that is down. */
 
 /* Somebody who waits for the second reading. */
 struct top {
@@ -271,6 +274,11 @@ format_text(const struct json *rows)
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const struct json *row = json_array_at(rows, i);
 
+        if (!strcmp(get_string(row, "path"), DOWN_PATH)) {
+            ds_put_format(&ds, "port %s is down: %s\n",
+                          get_string(row, "port"), get_string(row, "reason"));
+            continue;
+        }
         ds_put_format(&ds, "%-15s %-15s %-13s %6"PRId64" %14"PRId64" %12"PRId64
                       " %14"PRId64" %12"PRId64"\n", get_string(row, "port"),
                       get_string(row, "peer"), get_string(row, "path"),
@@ -312,6 +320,27 @@ compare_readings(const struct top *top)
     return rows;
 }
 
+/* Adds an idle row, with the reason, for each port that is down. */
+static void
+add_down_ports(struct json *rows, const char *only)
+{
+    size_t n;
+    const struct port **sorted = registry_get_sorted(&n);
+
+    for (size_t i = 0; i < n; i++) {
+        const struct pair pair = { .ports = { sorted[i]->name, ANY_PEER },
+                                   .path = DOWN_PATH };
+
+        if (sorted[i]->path.reason && pair_is_of(&pair, only)) {
+            struct json *row = pair_to_json(&pair, 1);
+
+            json_object_put_string(row, "reason", sorted[i]->path.reason);
+            json_array_add(rows, row);
+        }
+    }
+    free(sorted);
+}
+
 /* The command. */
 
 static void
@@ -332,6 +361,10 @@ static void
 finish(struct top *top)
 {
     struct json *rows = compare_readings(top);
+
+    add_down_ports(rows, top->only);
+    rows = top->as_json ? rows : escape_json(rows);
+
     char *text = top->as_json ? json_to_string(rows, JSSF_SORT)
                               : format_text(rows);
 

@@ -17,6 +17,7 @@
 #include "agent/session.h"
 #include "agent/wish.h"
 #include "common/appctl.h"
+#include "common/escape.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
 #include "unixctl.h"
@@ -28,6 +29,7 @@ struct trace {
     char gid_string[INET6_ADDRSTRLEN];
     enum port_qp_type qp_type;
     bool as_json;
+    const char *dst_down;       /* Why the port that was named is down. */
 
     struct path_decision decision;
     struct path_step steps[PATH_MAX_STEPS];
@@ -57,12 +59,14 @@ qp_type_name(enum port_qp_type type)
 /* Stores the first GID of the port 'name' in 'gid': one of this host, or one
  * of the switch of 't->src' on another host. */
 static bool
-find_port(const char *name, const struct trace *t, uint8_t gid[16])
+find_port(const char *name, struct trace *t, uint8_t gid[16])
 {
     const struct port *port = registry_lookup(name);
     const struct remote_port *remote
         = port ? NULL : remote_port_lookup(t->src->bridge, name);
 
+    t->dst_down = (port ? port->path.reason
+                   : remote && !remote->path.up ? remote->path.reason : NULL);
     if (port) {
         memcpy(gid, port->id.gids[0], 16);
     } else if (remote && remote->path.n_gids) {
@@ -80,6 +84,8 @@ parse_destination(const char *s, struct trace *t)
 
     if (find_port(s, t, t->gid)) {
         /* Done. */
+    } else if (t->dst_down) {
+        return xasprintf("port %s is down: %s", s, t->dst_down);
     } else if (inet_pton(AF_INET, s, &ip4) == 1) {
         memset(t->gid, 0, 10);
         memset(&t->gid[10], 0xff, 2);
@@ -210,14 +216,19 @@ format_text(const struct trace *t)
     const struct path_decision *d = &t->decision;
     struct ds ds = DS_EMPTY_INITIALIZER;
 
-    ds_put_format(&ds, "%s (bridge %s, vlan %u) -> %s, %s\n\n", t->src->name,
+    escape_format(&ds, "%s (bridge %s, vlan %u) -> %s, %s\n", t->src->name,
                   t->src->bridge, t->src->vlan, t->gid_string,
                   qp_type_name(t->qp_type));
+    if (t->dst_down) {
+        escape_format(&ds, "the destination is down: %s\n", t->dst_down);
+    }
+    ds_put_char(&ds, '\n');
     for (size_t i = 0; i < t->n_steps; i++) {
         const struct path_step *s = &t->steps[i];
 
-        ds_put_format(&ds, "%2"PRIuSIZE". %s\n    %s%s\n", i + 1, s->question,
-                      s->found, s->decided ? "  <- decides" : "");
+        ds_put_format(&ds, "%2"PRIuSIZE". %s\n", i + 1, s->question);
+        escape_format(&ds, "    %s%s\n", s->found,
+                      s->decided ? "  <- decides" : "");
     }
     ds_put_format(&ds, "\nverdict: %s (%s)\n",
                   d->path == PORT_PATH_NONE ? "no path"
@@ -225,7 +236,7 @@ format_text(const struct trace *t)
                   : port_path_name(d->path), d->rule);
     put_others(t, &ds, NULL);
     if (d->path == PORT_PATH_NONE) {
-        ds_put_format(&ds, "because: %s\n", d->reason);
+        escape_format(&ds, "because: %s\n", d->reason);
         ds_put_format(&ds, "the guest is told: %s\n", d->guest_reason);
     }
     return ds_steal_cstr(&ds);
@@ -257,6 +268,9 @@ format_json(const struct trace *t)
     json_object_put(top, "relayed", json_boolean_create(is_relayed(t)));
     json_object_put_string(top, "rule", d->rule);
     json_object_put_string(top, "reason", d->reason);
+    if (t->dst_down) {
+        json_object_put_string(top, "destination_down", t->dst_down);
+    }
     put_others(t, NULL, others);
     json_object_put(top, "others", others);
     if (d->path == PORT_PATH_NONE) {

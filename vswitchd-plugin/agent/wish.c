@@ -15,7 +15,9 @@
 #include "agent/counters-page.h"
 #include "agent/far-wish.h"
 #include "agent/history.h"
+#include "agent/port/denials.h"
 #include "agent/session.h"
+#include "base/text.h"
 #include "hash.h"
 #include "timeval.h"
 #include "util.h"
@@ -109,7 +111,19 @@ wish_set_state(struct wish *w, enum wish_state state, const char *format, ...)
     va_start(args, format);
     vsnprintf(reason, sizeof reason, format, args);
     va_end(args);
-    ovs_strlcpy(w->reason, reason, sizeof w->reason);
+    text_copy(w->reason, reason, sizeof w->reason);
+}
+
+/* Records that the switch refuses 'w' for 'reason', once for each wish. */
+void
+wish_note_denial(const struct wish *w, const char *reason)
+{
+    denials_add(&(struct denial) {
+        .port = w->session->port,
+        .kind = w->qp_type == PORT_QP_UC ? "UC" : "RC",
+        .peer_gid = w->peer_gid,
+        .attempt = hash_uint64(w->order),
+    }, reason);
 }
 
 /* Messages to the endpoint. */
@@ -126,6 +140,9 @@ wish_answer(struct wish *w, enum port_answer code, bool asked,
         && time_msec() < w->since + TRAVEL_MS) {
         code = PORT_ANSWER_WAITING;     /* It is on its way. */
     }
+    if (code == PORT_ANSWER_REFUSED) {
+        wish_note_denial(w, reason);
+    }
     msg.answer = code;
     msg.error = code == PORT_ANSWER_REFUSED ? w->error : 0;
     if (w->answer != code) {
@@ -136,7 +153,7 @@ wish_answer(struct wish *w, enum port_answer code, bool asked,
     w->answer = code;
     wish_set_state(w, WISH_PENDING, "%s", reason);
     port_msg_init(&msg.hdr, PORT_MSG_ANSWER, sizeof msg, 0);
-    ovs_strlcpy(msg.reason, guest_reason, sizeof msg.reason);
+    text_copy(msg.reason, guest_reason, sizeof msg.reason);
     session_send(w->session, &msg, sizeof msg, NULL, 0);
 }
 
@@ -155,7 +172,7 @@ wish_call_back(struct wish *w)
     w->answer = msg.answer;
     port_msg_init(&msg.hdr, PORT_MSG_ANSWER, sizeof msg, 0);
     msg.hdr.flags = PORT_ANSWER_AGAIN;
-    ovs_strlcpy(msg.reason, "the peer has connected again", sizeof msg.reason);
+    text_copy(msg.reason, "the peer has connected again", sizeof msg.reason);
     session_send(w->session, &msg, sizeof msg, NULL, 0);
 }
 
@@ -183,7 +200,7 @@ send_revoke(const struct wish *w, uint32_t channel, const char *reason)
     struct port_msg_revoke msg = { .channel = channel, .qpn = w->qpn };
 
     port_msg_init(&msg.hdr, PORT_MSG_REVOKE, sizeof msg, 0);
-    ovs_strlcpy(msg.reason, reason, sizeof msg.reason);
+    text_copy(msg.reason, reason, sizeof msg.reason);
     session_send(w->session, &msg, sizeof msg, NULL, 0);
 }
 
@@ -345,7 +362,7 @@ wish_join(struct wish *w, struct wish *peer, struct channel *c,
     w->answer = 0;
     w->travels = false;
     wish_set_no_room(w, false);
-    counters_page_set_path(w->session, w->qpn, c->path);
+    counters_page_set_channel(w->session, w->qpn, c);
     ovs_list_push_back(&c->wishes, &w->channel_node);
     c->awaits_wish = false;
     wish_set_state(w, WISH_BOUND, "%s", rule);
@@ -380,7 +397,7 @@ wish_has_moved(struct wish *w)
     if (moved) {
         w->since = time_msec();
         stop_leaving(w);
-        counters_page_set_path(w->session, w->qpn, w->channel->path);
+        counters_page_set_channel(w->session, w->qpn, w->channel);
     }
     return moved;
 }

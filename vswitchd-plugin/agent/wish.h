@@ -89,6 +89,7 @@ void wish_set_state(struct wish *, enum wish_state, const char *format, ...)
     OVS_PRINTF_FORMAT(3, 4);
 void wish_answer(struct wish *, enum port_answer, bool asked,
                  const char *guest_reason, const char *reason);
+void wish_note_denial(const struct wish *, const char *reason);
 void wish_call_back(struct wish *);
 void wish_send_bound(const struct wish *);
 void wish_send_revoke(const struct wish *, uint32_t channel,

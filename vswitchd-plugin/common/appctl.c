@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/escape.h"
 #include "common/ovs-compat.h"
 #include "openvswitch/json.h"
 #include "util.h"
@@ -70,10 +71,14 @@ appctl_reply(struct unixctl_conn *conn, const char *text)
         struct json *json = json_from_string(text);
 
         if (json->type == JSON_OBJECT || json->type == JSON_ARRAY) {
-            compat_unixctl_reply_json(conn, json);
+            /* The client serializes it, and leaves C1 controls raw. */
+            compat_unixctl_reply_json(conn, escape_json(json));
             return;
         }
         json_destroy(json);
     }
-    unixctl_command_reply(conn, text);
+
+    char *escaped = escape_string(text, TEXT_LINES);
+    unixctl_command_reply(conn, escaped);
+    free(escaped);
 }

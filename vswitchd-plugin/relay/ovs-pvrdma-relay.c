@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/text.h"
 #include "common/stall-guard.h"
 #include "relay/jail.h"
 #include "relay/relay-pair.h"
@@ -349,8 +350,10 @@ main(int argc, char *argv[])
     agent_uid = geteuid();
     error = error ? error : detach(argv[1]);
     if (error) {
-        fprintf(stderr, "ovs-pvrdma-relay: %s: %s\n", argv[1],
-                strerror(error));
+        char path[512];
+
+        text_escape(path, sizeof path, argv[1], TEXT_LINE);
+        fprintf(stderr, "ovs-pvrdma-relay: %s: %s\n", path, strerror(error));
         return EXIT_FAILURE;
     }
     serve();

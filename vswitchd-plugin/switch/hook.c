@@ -4,8 +4,8 @@
 
 /* Where our code enters ovs-vswitchd.
  *
- * Open vSwitch's own objects are linked unmodified; 'ld --wrap' sends two of
- * their calls here:
+ * Open vSwitch's own objects are linked unmodified; 'ld --wrap' sends three
+ * of their calls here:
  *
  *   - main() calls bridge_init() once, after daemonizing and after the
  *     control socket is up: the moment to register classes and commands.
@@ -15,17 +15,29 @@
  *     datapath.  Answering true for our types makes them ports without a
  *     datapath, as patch ports are, on any bridge.  No patch peer is ever
  *     found for them: that question is asked and answered within
- *     netdev-vport.c, which is not wrapped. */
+ *     netdev-vport.c, which is not wrapped.
+ *
+ *   - bridge.c writes an Interface's status.  "ovs-vsctl show" prints only the
+ *     "error" column, so the reason why a port is down goes there too.
+ *
+ * common/sinks.h has the wrapped output functions. */
 
 #include <config.h>
 
 #include <stdbool.h>
+#include <stdlib.h>
 
+#include "common/sinks.h"
 #include "switch/forward.h"
 #include "switch/netdev-pvrdma.h"
+#include "vswitch-idl.h"
 
 struct netdev;
 
+void __real_ovsrec_interface_set_status(const struct ovsrec_interface *,
+                                        const struct smap *);
+void __wrap_ovsrec_interface_set_status(const struct ovsrec_interface *,
+                                        const struct smap *);
 void __real_bridge_init(const char *remote);
 void __wrap_bridge_init(const char *remote);
 bool __real_netdev_vport_is_patch(const struct netdev *);
@@ -34,6 +46,7 @@ bool __wrap_netdev_vport_is_patch(const struct netdev *);
 void
 __wrap_bridge_init(const char *remote)
 {
+    sinks_keep_newlines();
     __real_bridge_init(remote);
     netdev_pvrdma_register();
     forward_init();
@@ -43,4 +56,17 @@ bool
 __wrap_netdev_vport_is_patch(const struct netdev *netdev)
 {
     return netdev_is_pvrdma(netdev) || __real_netdev_vport_is_patch(netdev);
+}
+
+void
+__wrap_ovsrec_interface_set_status(const struct ovsrec_interface *row,
+                                   const struct smap *status)
+{
+    char *error;
+
+    __real_ovsrec_interface_set_status(row, status);
+    if (status && netdev_pvrdma_get_error(row->name, &error)) {
+        ovsrec_interface_set_error(row, error);
+        free(error);
+    }
 }

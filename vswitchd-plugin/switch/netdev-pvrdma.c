@@ -6,21 +6,25 @@
 #include "switch/netdev-pvrdma.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/escape.h"
 #include "common/port-options.h"
 #include "common/state-file.h"
 #include "common/uplink-device.h"
 #include "common/uplink-options.h"
 #include "netdev-provider.h"
 #include "openvswitch/list.h"
+#include "openvswitch/poll-loop.h"
 #include "openvswitch/thread.h"
 #include "openvswitch/vlog.h"
 #include "packets.h"
 #include "smap.h"
 #include "switch/agent-status.h"
 #include "switch/forward.h"
+#include "timeval.h"
 #include "util.h"
 
 VLOG_DEFINE_THIS_MODULE(netdev_pvrdma);
@@ -37,7 +41,14 @@ struct netdev_pvrdma {
     struct eth_addr mac;
     enum netdev_flags flags;
     struct agent_port state;    /* Last published. */
+    long long int settles_at;   /* time_msec(); LLONG_MAX once it has. */
 };
+
+/* A new port is down until the agent has seen it, and "ovs-vsctl add-port"
+ * would take an error in that time for a failure. */
+#define SETTLE_MS 3000
+
+static long long int next_settle = LLONG_MAX;   /* Main thread only. */
 
 static struct ovs_mutex devices_mutex = OVS_MUTEX_INITIALIZER;
 static struct ovs_list devices OVS_GUARDED_BY(devices_mutex)
@@ -68,6 +79,28 @@ refresh(struct netdev_pvrdma *dev)
     }
 }
 
+/* Has the status of the ports published again that are no longer new. */
+static void
+settle_devices(void)
+{
+    struct netdev_pvrdma *dev;
+
+    next_settle = LLONG_MAX;
+    ovs_mutex_lock(&devices_mutex);
+    LIST_FOR_EACH (dev, node, &devices) {
+        ovs_mutex_lock(&dev->mutex);
+        if (time_msec() >= dev->settles_at) {
+            dev->settles_at = LLONG_MAX;
+            if (!dev->state.up) {
+                netdev_change_seq_changed(&dev->up);
+            }
+        }
+        next_settle = MIN(next_settle, dev->settles_at);
+        ovs_mutex_unlock(&dev->mutex);
+    }
+    ovs_mutex_unlock(&devices_mutex);
+}
+
 static bool
 have_devices(void)
 {
@@ -81,6 +114,9 @@ static void
 netdev_pvrdma_run(const struct netdev_class *class OVS_UNUSED)
 {
     forward_run();
+    if (time_msec() >= next_settle) {
+        settle_devices();
+    }
     if (agent_status_run(have_devices())) {
         struct netdev_pvrdma *dev;
 
@@ -96,6 +132,9 @@ static void
 netdev_pvrdma_wait(const struct netdev_class *class OVS_UNUSED)
 {
     forward_wait();
+    if (next_settle != LLONG_MAX) {
+        poll_timer_wait_until(next_settle);
+    }
     agent_status_wait(have_devices());
 }
 
@@ -116,6 +155,8 @@ netdev_pvrdma_construct(struct netdev *netdev)
     ovs_mutex_init(&dev->mutex);
     smap_init(&dev->config);
     dev->flags = NETDEV_UP;
+    dev->settles_at = time_msec() + SETTLE_MS;
+    next_settle = MIN(next_settle, dev->settles_at);
     agent_status_get(netdev_get_name(netdev), &dev->state);
     ovs_mutex_lock(&devices_mutex);
     ovs_list_push_back(&devices, &dev->node);
@@ -186,9 +227,12 @@ take_config(struct netdev *netdev, const struct smap *args, char *error,
             const struct eth_addr *mac, char **errp)
 {
     struct netdev_pvrdma *dev = netdev_pvrdma_cast(netdev);
+    char *raw = error;
     bool news;
     int retval = 0;
 
+    error = escape_string(raw, TEXT_LINE);
+    free(raw);
     ovs_mutex_lock(&dev->mutex);
     news = set_config_error(dev, error);
     if (!error) {
@@ -296,7 +340,8 @@ netdev_pvrdma_get_status(const struct netdev *netdev, struct smap *status)
 
     ovs_mutex_lock(&dev->mutex);
     SMAP_FOR_EACH (node, &dev->state.status) {
-        smap_add(status, node->key, node->value);
+        smap_add_nocopy(status, xstrdup(node->key),
+                        escape_string(node->value, TEXT_LINE));
     }
     if (dev->config_error) {
         smap_replace(status, "config_error", dev->config_error);
@@ -403,6 +448,32 @@ netdev_is_pvrdma(const struct netdev *netdev)
     const struct netdev_class *class = netdev_get_class(netdev);
 
     return class == &pvrdma_class || class == &hca_class;
+}
+
+/* Returns false unless 'name' is a pvrdma port.  Otherwise stores the text for
+ * its Interface's "error" column in '*errorp', malloc()ed, or NULL. */
+bool
+netdev_pvrdma_get_error(const char *name, char **errorp)
+{
+    struct netdev *netdev = netdev_from_name(name);
+    bool is_ours = netdev && netdev_get_class(netdev) == &pvrdma_class;
+
+    *errorp = NULL;
+    if (is_ours) {
+        struct netdev_pvrdma *dev = netdev_pvrdma_cast(netdev);
+
+        ovs_mutex_lock(&dev->mutex);
+        const char *reason = smap_get(&dev->state.status, "reason");
+        if (reason && !dev->state.up && dev->settles_at == LLONG_MAX) {
+            char *text = escape_string(reason, TEXT_LINE);
+
+            *errorp = xasprintf("down: %s", text);
+            free(text);
+        }
+        ovs_mutex_unlock(&dev->mutex);
+    }
+    netdev_close(netdev);
+    return is_ours;
 }
 
 void

@@ -25,6 +25,7 @@
 
 struct netdev;
 
+bool netdev_pvrdma_get_error(const char *name, char **errorp);
 void netdev_pvrdma_register(void);
 bool netdev_is_pvrdma(const struct netdev *);
 

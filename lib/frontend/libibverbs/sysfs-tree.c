@@ -18,6 +18,7 @@
 
 #include "attach/snapshot.h"
 #include "base/clock.h"
+#include "base/complain.h"
 #include "frontend.h"
 #include "pvrdma-config.h"
 #include "sysfs-attr.h"
@@ -320,8 +321,8 @@ sysfs_tree_get(char root[SYSFS_PATH_SIZE])
         }
     }
     if (!atomic_flag_test_and_set(&reported)) {
-        fprintf(stderr, "pvrdma: %s: cannot write the devices' sysfs files: "
-                "%m; set TMPDIR to a writable directory\n", home);
+        complain(home, "cannot write the devices' sysfs files: %m; set TMPDIR "
+                 "to a writable directory");
     }
     return false;
 }

@@ -51,11 +51,6 @@ complaints_add(const char *bridge, const char *port, char *sentence)
     if (!sentence) {
         return;
     }
-    for (char *p = sentence; *p; p++) {
-        if ((unsigned char) *p < ' ' || *p == 0x7f) {
-            *p = '?';
-        }
-    }
 
     char *subject = make_subject(bridge, port);
     const struct sset *old = shash_find_data(&previous, subject);
