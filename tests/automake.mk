@@ -32,6 +32,7 @@ TESTSUITE_AT = \
 	tests/system/lib/sysfs.at \
 	tests/schema.at \
 	tests/system/agent/idle-ports.at \
+	tests/system/agent/ctl-values.at \
 	tests/system/agent/ovs-versions.at \
 	tests/system/agent/policy.at \
 	tests/system/agent/privileges.at \
@@ -73,6 +74,8 @@ TESTSUITE_HELPERS = \
 	tests/port-garbage.py \
 	tests/port_client.py \
 	tests/system/agent/appctl-json.py \
+	tests/system/agent/ctl-values.py \
+	tests/system/agent/founding.py \
 	tests/system/agent/policy.py \
 	tests/system/agent/privileges.py \
 	tests/system/agent/diagnosis.py \

@@ -45,12 +45,20 @@ utilities_pvrdma_ctl_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/utilities \
 	-DPVRDMA_VERSION='"$(VERSION)"' \
 	-DPVRDMA_PKGDATADIR='"$(pkgdatadir)"'
 utilities_pvrdma_ctl_SOURCES = \
+	utilities/ctl/clean.c \
+	utilities/ctl/clean.h \
+	utilities/ctl/deadline.c \
+	utilities/ctl/deadline.h \
 	utilities/ctl/define.c \
 	utilities/ctl/define.h \
+	utilities/ctl/generic.c \
+	utilities/ctl/generic.h \
 	utilities/ctl/guard.c \
 	utilities/ctl/guard.h \
 	utilities/ctl/inherit.c \
 	utilities/ctl/inherit.h \
+	utilities/ctl/json-output.c \
+	utilities/ctl/json-output.h \
 	utilities/ctl/leftovers.c \
 	utilities/ctl/leftovers.h \
 	utilities/ctl/outcome.c \

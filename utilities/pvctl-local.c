@@ -225,8 +225,9 @@ static bool
 is_in_use(const char *file)
 {
     struct flock lock = { .l_type = F_WRLCK, .l_whence = SEEK_SET };
-    char *dir = dir_name(file);
-    char *base = base_name(file);
+    char *target = follow_symlinks(file);
+    char *dir = dir_name(target);
+    char *base = base_name(target);
     char *name = xasprintf("%s/.%s.~lock~", dir, base);
     int fd = open(name, O_RDWR | O_CLOEXEC);
     bool in_use = fd >= 0 && !fcntl(fd, F_GETLK, &lock)
@@ -238,6 +239,7 @@ is_in_use(const char *file)
     free(name);
     free(base);
     free(dir);
+    free(target);
     return in_use;
 }
 
@@ -281,7 +283,7 @@ convert_served(const char *socket, char *file, const char *schema,
 char *
 pvctl_local_init(const struct pvctl_local *local)
 {
-    char *file = (local->file ? xstrdup(local->file)
+    char *file = (local->file ? abs_file_name(NULL, local->file)
                   : xasprintf("%s/pvrdma.db", ovs_dbdir()));
     struct ds version = DS_EMPTY_INITIALIZER;
     char *problem, *socket = NULL;
@@ -300,7 +302,12 @@ pvctl_local_init(const struct pvctl_local *local)
         problem = RUN_TOOL(&version, "ovsdb-tool", "schema-version",
                            local->schema);
     }
-    if (!problem && served) {
+    if (!problem && served && local->file && !is_in_use(file)) {
+        problem = xasprintf("the server has the database from another file "
+                            "than %s: leave --file out, or first give "
+                            "\"ovs-appctl -t %s ovsdb-server/remove-db "
+                            DATABASE"\"", file, local->server);
+    } else if (!problem && served) {
         problem = convert_served(socket, file, local->schema,
                                  ds_cstr(&version));
     } else if (!problem) {

@@ -5,6 +5,7 @@
 
 #include "pvctl-options.h"
 
+#include <ctype.h>
 #include <getopt.h>
 #include <limits.h>
 #include <stdio.h>
@@ -12,6 +13,7 @@
 #include <string.h>
 
 #include "command-line.h"
+#include "common/value.h"
 #include "openvswitch/shash.h"
 #include "openvswitch/vlog.h"
 #include "stream-ssl.h"
@@ -82,7 +84,7 @@ Options:\n\
   --db=DATABASE               connect to DATABASE (default: $PVRDMA_DB, or\n\
                               %s)\n\
   --leader-only               talk to the leader of a cluster only\n\
-  --wait=none|hosts           wait until all hosts have acted on the change\n\
+  --wait[=none|hosts]         wait until all hosts have acted on the change\n\
   -t, --timeout=SECS          wait at most SECS seconds\n\
   --dry-run                   do not commit changes to database\n\
   --oneline                   print exactly one line of output per command\n\
@@ -150,10 +152,26 @@ static const struct option long_options[] = {
 static void
 set_wait(const char *arg)
 {
-    if (strcmp(arg, "none") && strcmp(arg, "hosts")) {
+    if (!value_is_word(arg, "none") && !value_is_word(arg, "hosts")) {
         ctl_fatal("--wait=%s: it is none or hosts", arg);
     }
-    pvctl_options.wait_hosts = !strcmp(arg, "hosts");
+    pvctl_options.wait_hosts = value_is_word(arg, "hosts");
+}
+
+/* Takes SECS, or a number with the unit "s" or "m". */
+static void
+set_timeout(const char *arg)
+{
+    size_t n = strspn(arg, "0123456789");
+    const char *unit = arg + n;
+    bool minutes = value_is_word(unit, "m") || value_is_word(unit, "min");
+    unsigned long count = strtoul(arg, NULL, 10);
+
+    if (!n || !count || count > UINT_MAX / (minutes ? 60 : 1)
+        || !(minutes || value_is_word(unit, "s") || value_is_word(unit, ""))) {
+        ctl_fatal("--timeout=%s: it is a number of seconds", arg);
+    }
+    pvctl_options.timeout = count * (minutes ? 60 : 1);
 }
 
 static void
@@ -220,10 +238,7 @@ handle_option(int c, const char *name, struct shash *command_options)
         set_wait(optarg);
         break;
     case 't':
-        if (!str_to_uint(optarg, 10, &pvctl_options.timeout)
-            || !pvctl_options.timeout) {
-            ctl_fatal("--timeout=%s: it is a number of seconds", optarg);
-        }
+        set_timeout(optarg);
         break;
     case 'h':
         usage();
@@ -269,6 +284,19 @@ pvctl_options_parse(int argc, char *argv[], struct shash *command_options)
 
         if (c == -1) {
             break;
+        }
+        if (c == OPT_WAIT && optarg == argv[optind - 1]
+            && !value_is_word(optarg, "none")
+            && !value_is_word(optarg, "hosts")) {
+            /* "--wait" stands alone, and getopt took the next word. */
+            pvctl_options.wait_hosts = true;
+            optind--;
+            continue;
+        }
+        if (c == 'f' || c == 'd') {
+            for (char *p = optarg; *p; p++) {
+                *p = tolower((unsigned char) *p);
+            }
         }
         handle_option(c, i >= 0 ? all[i].name : NULL, command_options);
     }

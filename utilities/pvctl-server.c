@@ -9,14 +9,20 @@
 
 #include "pvctl.h"
 
+#include <ctype.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/value.h"
+#include "ctl/json-output.h"
+#include "dirs.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/vconn.h"
+#include "pvctl-options.h"
 #include "stream.h"
 #include "svec.h"
+#include "table.h"
 #include "util.h"
 
 /* What hosts may write.  The authorization column never is among the columns
@@ -134,6 +140,9 @@ cmd_init(struct ctl_context *ctx)
     set_permissions(ctx, role_get(ctx, PVCTL_HOST_ROLE));
     if (ctx->argc > 1) {
         set_connections(ctx, PVCTL_HOST_ROLE);
+    } else if (shash_find(&ctx->options, "--inactivity-probe")) {
+        ctl_error(ctx, "--inactivity-probe is a setting of connections; name "
+                  "them after \"init\"");
     }
 }
 
@@ -144,6 +153,20 @@ struct connection_words {
     bool read_only;
 };
 
+/* Does 'target' have a TCP port where "ptcp:" and "pssl:" need one? */
+static bool
+has_valid_port(const char *target)
+{
+    if (strncmp(target, "ptcp:", 5) && strncmp(target, "pssl:", 5)) {
+        return true;
+    }
+
+    const char *port = target + 5;
+    size_t n = strspn(port, "0123456789");
+    return ((!port[n] || port[n] == ':')
+            && (!n || strtoul(port, NULL, 10) <= UINT16_MAX));
+}
+
 /* Inserts a Connection for 'target', or returns NULL with ctx->error set. */
 static struct pvrec_connection *
 connection_insert(struct ctl_context *ctx, const char *target,
@@ -153,7 +176,8 @@ connection_insert(struct ctl_context *ctx, const char *target,
     struct pvrec_connection *c;
     unsigned int probe_ms;
 
-    if (stream_verify_name(target) && pstream_verify_name(target)) {
+    if ((stream_verify_name(target) && pstream_verify_name(target))
+        || !has_valid_port(target)) {
         ctl_error(ctx, "%s: no connection; it should be like pssl:6646 (with "
                   "keys) or ptcp:6646 (in clear)", target);
         return NULL;
@@ -228,20 +252,31 @@ set_connections(struct ctl_context *ctx, const char *default_role)
 
     for (int i = 1; i < ctx->argc && !ctx->error; i++) {
         const char *arg = ctx->argv[i];
+        size_t n_before = n;
 
-        if (!strncmp(arg, "role=", 5)) {
-            words.role = arg + 5;
-        } else if (!strcmp(arg, "read-only")) {
+        if (!strncasecmp(arg, "role=", 5)) {
+            words.role = (value_is_word(arg + 5, PVCTL_HOST_ROLE)
+                          ? PVCTL_HOST_ROLE : arg + 5);
+        } else if (value_is_word(arg, "read-only")) {
             words.read_only = true;
-        } else if (!strcmp(arg, "read-write")) {
+        } else if (value_is_word(arg, "read-write")) {
             words.read_only = false;
         } else {
             struct connection_words w = words;
+            char *target = value_trim(arg);
 
-            if (!w.role) {
-                w.role = strstr(arg, "ssl:") ? default_role : "";
+            for (char *p = target; strchr(p, ':') && *p != ':'; p++) {
+                *p = tolower((unsigned char) *p);
             }
-            new[n++] = connection_insert(ctx, arg, &w);
+            if (!w.role) {
+                w.role = strstr(target, "ssl:") ? default_role : "";
+            }
+            new[n++] = connection_insert(ctx, target, &w);
+            free(target);
+        }
+        if (n && n == n_before && i == ctx->argc - 1) {
+            ctl_error(ctx, "%s applies to the targets after it, and there is "
+                      "none; put it before its target", arg);
         }
     }
     if (!ctx->error && !n) {
@@ -273,6 +308,18 @@ cmd_get_connection(struct ctl_context *ctx)
     const char *line;
     size_t i;
 
+    if (json_output_is_wanted()) {
+        ctx->table = pvctl_table_create(
+            (const char *const[]) { "target", "role", "access", NULL });
+        PVREC_CONNECTION_FOR_EACH (c, ctx->idl) {
+            table_add_row(ctx->table);
+            pvctl_cell_string(ctx->table, c->target);
+            pvctl_cell_string(ctx->table, c->role);
+            pvctl_cell_string(ctx->table,
+                              c->read_only ? "read-only" : "read-write");
+        }
+        return;
+    }
     PVREC_CONNECTION_FOR_EACH (c, ctx->idl) {
         svec_add_nocopy(&lines, xasprintf("%s role=\"%s\" %s", c->read_only
                                           ? "read-only" : "read-write",
@@ -307,7 +354,16 @@ cmd_set_ssl(struct ctl_context *ctx)
 {
     const struct pvrec_global *global = pvctl_global(ctx);
     struct pvrec_ssl *ssl;
+    char *member = xasprintf("unix:%s/pvrdma-db.sock", ovs_rundir());
+    bool is_member = !strcmp(pvctl_options.db, member);
 
+    free(member);
+    if (is_member) {
+        ctl_error(ctx, "set-ssl: a server of pvrdma-cluster does not read its "
+                  "keys from the database; give them to \"pvrdma-cluster "
+                  "start\"");
+        return;
+    }
     for (int i = 1; i <= 3; i++) {
         if (ctx->argv[i][0] != '/') {
             ctl_error(ctx, "%s: give the file's full name: the server, not "
@@ -337,7 +393,18 @@ cmd_get_ssl(struct ctl_context *ctx)
     const struct pvrec_global *global = pvrec_global_first(ctx->idl);
     const struct pvrec_ssl *ssl = global ? global->ssl : NULL;
 
-    if (ssl) {
+    if (json_output_is_wanted()) {
+        ctx->table = pvctl_table_create((const char *const[]) {
+            "private_key", "certificate", "ca_cert", "bootstrap", NULL });
+        if (ssl) {
+            table_add_row(ctx->table);
+            pvctl_cell_string(ctx->table, ssl->private_key);
+            pvctl_cell_string(ctx->table, ssl->certificate);
+            pvctl_cell_string(ctx->table, ssl->ca_cert);
+            pvctl_cell_string(ctx->table,
+                              ssl->bootstrap_ca_cert ? "true" : "false");
+        }
+    } else if (ssl) {
         ds_put_format(&ctx->output, "Private key: %s\n", ssl->private_key);
         ds_put_format(&ctx->output, "Certificate: %s\n", ssl->certificate);
         ds_put_format(&ctx->output, "CA Certificate: %s\n", ssl->ca_cert);

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "common/escape.h"
+#include "ctl/json-output.h"
 #include "ctl/outcome.h"
 #include "openvswitch/dynamic-string.h"
 #include "svec.h"
@@ -26,6 +27,7 @@ pre_show(struct ctl_context *ctx)
               &pvrec_table_host_private, &pvrec_table_uplink,
               &pvrec_table_live_path);
     outcome_pre(ctx);
+    json_output_pre_show(ctx);
 }
 
 /* --- show --- */
@@ -136,6 +138,10 @@ cmd_show(struct ctl_context *ctx)
     const struct pvrec_switch *sw;
     const struct pvrec_host *host;
 
+    if (json_output_is_wanted()) {
+        json_output_show(ctx);
+        return;
+    }
     PVREC_SWITCH_FOR_EACH (sw, ctx->idl) {
         escape_format(&ctx->output, "switch %s\n", sw->name);
         outcome_show_switch(ctx, sw);

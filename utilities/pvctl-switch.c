@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/value.h"
 #include "ctl/define.h"
 #include "openvswitch/dynamic-string.h"
 #include "table.h"
@@ -76,7 +77,11 @@ cmd_switch_add(struct ctl_context *ctx)
     const char *name = ctx->argv[1];
     const struct pvrec_switch *sw = pvctl_switch_find(ctx, name);
 
-    if (!sw) {
+    if (!sw && (!name[0] || name[0] == ' '
+                || strchr(" \r", name[strlen(name) - 1]))) {
+        ctl_error(ctx, "a switch's name cannot be empty or have a blank or a "
+                  "carriage return at its ends; give the name of its bridges");
+    } else if (!sw) {
         sw = pvrec_switch_insert(ctx->txn);
         pvrec_switch_set_name(sw, name);
     } else if (sw->created_by[0]) {
@@ -342,33 +347,56 @@ native_find(struct ctl_context *ctx, const char *switch_, int64_t vlan,
     return NULL;
 }
 
-/* Takes "[VLAN] [DESCRIPTION]", the words behind the GID: where there is one,
- * it is a VLAN if it consists of digits.  Returns false, with ctx->error set,
- * if they are something else. */
+/* Is 'word' meant as a VLAN, be it a wrong one?  A bare number is, unless
+ * 'named_only'. */
+static bool
+means_vlan(const char *word, bool named_only)
+{
+    const char *s = word + strspn(word, VALUE_BLANKS "-");
+    size_t n = !strncasecmp(s, "vlan", 4) ? 4
+               : !strncasecmp(s, "tag", 3) ? 3
+               : !strncasecmp(s, "vid", 3) ? 3 : 0;
+
+    if (n && s[n + strcspn(s + n, "= ")] == '=') {
+        return true;
+    }
+    return ((n || !named_only) && strpbrk(s + n, "0123456789")
+            && !s[n + strspn(s + n, "0123456789+-.,:=" VALUE_BLANKS)]
+            && (n || strchr(s, '.') == strrchr(s, '.')));
+}
+
+/* Takes "[VLAN] [DESCRIPTION]", the words behind the GID.  "vlan=VLAN" and
+ * "description=TEXT" may stand in any order.  Returns false, with ctx->error
+ * set, if the words are something else. */
 static bool
 parse_native(struct ctl_context *ctx, int64_t *vlanp,
              const char **descriptionp)
 {
-    char *const *words = &ctx->argv[3];
-    int n = ctx->argc - 3;
+    static const char prefix[] = "description=";
+    bool has_vlan = false;
 
     *vlanp = 0;
     *descriptionp = NULL;
-    if (n && words[0][0] && !words[0][strspn(words[0], "0123456789")]) {
-        if (!pvctl_parse_vlan(ctx, words[0], vlanp)) {
-            return false;
+    for (int i = 3; i < ctx->argc && !ctx->error; i++) {
+        const char *word = ctx->argv[i];
+
+        if (means_vlan(word, i > 3)) {
+            if (has_vlan) {
+                ctl_error(ctx, "%s: the VLAN is given twice; a description "
+                          "like it needs %s", word, prefix);
+            } else {
+                has_vlan = pvctl_parse_vlan(ctx, word, vlanp);
+            }
+        } else if (*descriptionp) {
+            ctl_error(ctx, "%s %s: a VLAN, which is a number, may stand "
+                      "before the description, and a description of several "
+                      "words needs quotation marks", *descriptionp, word);
+        } else {
+            *descriptionp = (strncasecmp(word, prefix, strlen(prefix)) ? word
+                             : word + strlen(prefix));
         }
-        words++;
-        n--;
     }
-    if (n > 1) {
-        ctl_error(ctx, "%s %s: a VLAN, which is a number, may stand before "
-                  "the description, and a description of several words needs "
-                  "quotation marks", words[0], words[1]);
-        return false;
-    }
-    *descriptionp = n ? words[0] : NULL;
-    return true;
+    return !ctx->error;
 }
 
 static void

@@ -5,13 +5,14 @@
 
 #include "pvctl.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "agent/claims.h"
 #include "bitmap.h"
+#include "common/value.h"
+#include "ctl/clean.h"
 #include "ctl/inherit.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
@@ -212,9 +213,11 @@ pvctl_cell_integer(struct table *table, int64_t n)
 bool
 pvctl_parse_vlan(struct ctl_context *ctx, const char *s, int64_t *vlanp)
 {
-    unsigned int vlan;
+    uint16_t vlan;
+    char *must = value_parse_vlan(s, &vlan);
 
-    if (!str_to_uint(s, 10, &vlan) || vlan > 4095) {
+    if (must) {
+        free(must);
         ctl_error(ctx, "%s: a VLAN is a number from 0, untagged, to 4095", s);
         return false;
     }
@@ -227,15 +230,13 @@ pvctl_parse_vlan(struct ctl_context *ctx, const char *s, int64_t *vlanp)
 char *
 pvctl_parse_gid(struct ctl_context *ctx, const char *s)
 {
-    uint8_t gid[16] = { [10] = 0xff, [11] = 0xff };
-    char text[INET6_ADDRSTRLEN];
+    char *gid = clean_gid(s);
 
-    if (inet_pton(AF_INET, s, &gid[12]) != 1
-        && inet_pton(AF_INET6, s, gid) != 1) {
-        ctl_error(ctx, "%s: a GID is an IPv6 or IPv4 address", s);
-        return NULL;
+    if (!gid) {
+        ctl_error(ctx, "%s: a GID is an IPv6 or IPv4 address%s", s,
+                  strchr(s, '/') ? " of one device, not a network" : "");
     }
-    return xstrdup(inet_ntop(AF_INET6, gid, text, sizeof text));
+    return gid;
 }
 
 /* Returns the Global row, made if there is none. */

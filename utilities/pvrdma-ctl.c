@@ -14,9 +14,13 @@
 #include <unistd.h>
 
 #include "common/escape.h"
+#include "ctl/clean.h"
+#include "ctl/deadline.h"
 #include "ctl/define.h"
+#include "ctl/generic.h"
 #include "ctl/guard.h"
 #include "ctl/inherit.h"
+#include "ctl/json-output.h"
 #include "ctl/outcome.h"
 #include "db-ctl-base.h"
 #include "dirs.h"
@@ -27,6 +31,7 @@
 #include "process.h"
 #include "pvctl-options.h"
 #include "pvctl.h"
+#include "sset.h"
 #include "stream-ssl.h"
 #include "table.h"
 #include "timeval.h"
@@ -164,6 +169,7 @@ run_prerequisites(struct ctl_command *commands, size_t n,
         ds_init(&c->output);
         c->table = NULL;
         guard_pre(c, idl);
+        generic_pre(c, idl);
         if (c->syntax->prerequisites) {
             ctl_context_init(&ctx, c, idl, NULL, NULL, NULL);
             pvctl_pre_take_over(&ctx, c);
@@ -192,17 +198,24 @@ run_commands(struct ctl_command *commands, size_t n, struct ovsdb_idl *idl,
          * the server and hidden from the checks below. */
         ctl_context_init_command(&ctx, c, false);
         if (c->syntax->run) {
-            c->syntax->run(&ctx);
+            generic_run(c, &ctx);
         }
         if (ctx.error) {
             ctl_fatal("%s", ctx.error);
         }
         ctl_context_done_command(&ctx, c);
         done = !ctx.try_again;
+        if (!done) {
+            deadline_describe(xasprintf("the condition of \"%s\" has not come "
+                                        "true", c->syntax->name));
+        }
     }
     if (done) {
         pvctl_take_over(idl);
-        inherit_run(&ctx);
+        clean_run(&ctx);
+        if (!ctx.error) {
+            inherit_run(&ctx);
+        }
         if (ctx.error) {
             ctl_fatal("%s", ctx.error);
         }
@@ -364,12 +377,17 @@ print_line(const char *s)
 static void
 print_output(struct ctl_command *commands, size_t n)
 {
+    if (json_output_is_wanted()) {
+        json_output_print(commands, n);
+    }
     for (struct ctl_command *c = commands; c < &commands[n]; c++) {
         char *text = escape_string(ds_cstr(&c->output), TEXT_LINES);
 
         ds_clear(&c->output);
         ds_put_and_free_cstr(&c->output, text);
-        if (c->table) {
+        if (json_output_is_wanted()) {
+            /* Printed above. */
+        } else if (c->table) {
             print_table(c);
         } else if (pvctl_options.oneline) {
             print_line(ds_cstr(&c->output));
@@ -407,24 +425,56 @@ run_idl(struct ovsdb_idl *idl)
     }
 }
 
-/* Waits until all hosts that are alive have acted on configuration 'cfg'. */
+/* Returns a malloc()ed sentence about the late 'hosts'. */
+static char *
+describe_late(const struct sset *hosts)
+{
+    const char **names = sset_sort(hosts);
+    char *list = inherit_join((char *const *) names, sset_count(hosts));
+    char *text = outcome_escape(list);
+    char *sentence = xasprintf(
+        "the change is stored, but these hosts have not acted on it: %s; "
+        "check that ovs-pvrdmad runs there and reaches the database", text);
+
+    free(text);
+    free(list);
+    free(names);
+    return sentence;
+}
+
+/* Waits until all hosts that are alive have acted on configuration 'cfg'.
+ * Ends the program if one dies before it has. */
 static void
 wait_for_hosts(struct ovsdb_idl *idl, int64_t cfg)
 {
+    struct sset awaited = SSET_INITIALIZER(&awaited);
+
     for (;;) {
+        struct sset late = SSET_INITIALIZER(&late);
         const struct pvrec_host_private *priv;
         unsigned int seqno = ovsdb_idl_get_seqno(idl);
         bool behind = false;
 
         PVREC_HOST_PRIVATE_FOR_EACH (priv, idl) {
-            if (priv->cfg < cfg && pvctl_host_alive(priv->host)) {
+            bool alive = pvctl_host_alive(priv->host);
+
+            if (priv->cfg < cfg
+                && (alive || sset_contains(&awaited, priv->host))) {
                 VLOG_DBG("waiting for host %s", priv->host);
-                behind = true;
+                sset_add(&late, priv->host);
+                behind = behind || alive;
             }
         }
-        if (!behind) {
+        sset_swap(&awaited, &late);
+        sset_destroy(&late);
+        if (sset_is_empty(&awaited)) {
+            sset_destroy(&awaited);
             return;
         }
+        if (!behind) {
+            ctl_fatal("%s", describe_late(&awaited));
+        }
+        deadline_describe(describe_late(&awaited));
         while (seqno == ovsdb_idl_get_seqno(idl)) {
             run_idl(idl);
             if (seqno == ovsdb_idl_get_seqno(idl)) {
@@ -468,6 +518,9 @@ run_all(const char *args, struct ctl_command *commands, size_t n)
 
     ovsdb_idl_set_leader_only(idl, pvctl_options.leader_only);
     run_prerequisites(commands, n, idl);
+    deadline_describe(xasprintf(
+        "%s does not answer, and a change may or may not be stored; check "
+        "that its servers run, most of them in a cluster", pvctl_options.db));
     for (;;) {
         run_idl(idl);
         if (seqno != ovsdb_idl_get_seqno(idl)) {
@@ -513,6 +566,10 @@ init_local(int argc, char *argv[])
     if (argc > 1) {
         ctl_fatal("init-local takes no arguments and no further commands");
     }
+    if (pvctl_options.dry_run) {
+        ctl_fatal("init-local has no dry run: it changes files and the "
+                  "server; leave --dry-run out");
+    }
     if (!pvctl_options.local.schema) {
         pvctl_options.local.schema = default_schema();
     }
@@ -544,9 +601,12 @@ main(int argc, char *argv[])
     pvctl_options.db = default_db();
     char *args = process_escape_args(argv);
     pvctl_options_parse(argc, argv, &command_options);
-    ctl_timeout_setup(pvctl_options.timeout);
+    deadline_start(pvctl_options.timeout);
     if (optind < argc && !strcmp(argv[optind], "init-local")) {
         init_local(argc - optind, argv + optind);
+    } else if (pvctl_options.local.schema || pvctl_options.local.file) {
+        ctl_fatal("--schema and --file are options of init-local; a database "
+                  "that is served is named with --db");
     } else if (pvctl_options.db == local_db) {
         follow_switch();
     }

@@ -10,7 +10,10 @@
 #include <string.h>
 
 #include "common/setting.h"
+#include "common/value.h"
+#include "ctl/clean.h"
 #include "ctl/outcome.h"
+#include "openvswitch/dynamic-string.h"
 #include "pvctl.h"
 #include "util.h"
 
@@ -62,12 +65,36 @@ settings_check_name(struct ctl_context *ctx, const char *kind,
     return ok;
 }
 
+/* Returns the malloc()ed list 'value' with clean items.  The command's first
+ * argument is SWITCH or SWITCH/NAME. */
+static char *
+clean_peers(const struct ctl_context *ctx, const char *value)
+{
+    char *switch_ = xmemdup0(ctx->argv[1], strcspn(ctx->argv[1], "/"));
+    struct ds list = DS_EMPTY_INITIALIZER;
+    char *copy = xstrdup(value);
+    char *save = NULL;
+
+    for (char *s = strtok_r(copy, VALUE_SEPARATORS, &save); s;
+         s = strtok_r(NULL, VALUE_SEPARATORS, &save)) {
+        char *peer = clean_peer(switch_, s);
+
+        ds_put_format(&list, "%s ", peer);
+        free(peer);
+    }
+    free(copy);
+    free(switch_);
+    return ds_steal_cstr(&list);
+}
+
 static void
 parse_peers(struct settings *s, struct ctl_context *ctx, const char *value)
 {
     bool everybody;
-    char *must = setting_parse_peers(value, &s->peers, &everybody);
+    char *list = clean_peers(ctx, value);
+    char *must = setting_parse_peers(list, &s->peers, &everybody);
 
+    free(list);
     s->has_peers = true;
     if (must) {
         ctl_error(ctx, "peers %s", must);

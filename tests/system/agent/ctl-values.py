@@ -1,0 +1,179 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Tests of pvrdma-ctl on an empty database; the argument names one."""
+import json
+import os
+import re
+import shlex
+import subprocess
+import sys
+import time
+
+
+def call(line):
+    return subprocess.run(['pvrdma-ctl', *shlex.split(line)], check=False,
+                          capture_output=True, text=True, timeout=120)
+
+
+def ctl(line):
+    done = call(line)
+    assert done.returncode == 0, (line, done.stderr)
+    return done.stdout
+
+
+def query(line):
+    return json.loads(ctl('--format=JSON ' + line))
+
+
+def refused(line, cause):
+    done = call(line)
+    assert done.returncode == 1 and cause in done.stderr, (line, done)
+
+
+def stores(line, where, expected):
+    ctl(line)
+    assert query('get ' + where) == expected, (line, query('get ' + where))
+
+
+def add_host(name, age_s=0):
+    ctl('create Host name=%s -- create Host_Private host=%s alive_at=%d'
+        % (name, name, (time.time() - age_s) * 1000))
+
+
+def values():
+    ctl('switch-add a -- switch-add b -- port-add a p -- port-add b p -- '
+        'portgroup-add a g')
+    refused('set Port p vlan=1', 'a/p or b/p')
+    stores('set Port a/p vlan=VLAN20', 'Port a/p vlan', 20)
+    assert query('get port b/p vlan') == []
+    stores('port-set b/p vlan=tag=7', 'Port b/p vlan', 7)
+    stores('set Switch a options:pvrdma-path=TCP', 'Switch a options',
+           {'pvrdma-path': 'tcp'})
+    refused('set Switch a options:pvrdma-path=tpc', 'memcpy, hca or tcp')
+    refused('add Switch a options pvrdma_path=tcp', 'options:pvrdma-path')
+    refused('set Global . options:pvrdma-path=tcp', 'of the Switch')
+    stores('set Port_Group a/g options:max-pinned=4GiB options:path=HCA '
+           'options:hw-version=vmx-18 options:protocol=RoCEv1',
+           'Port_Group a/g options',
+           {'max-pinned': '4G', 'path': 'hca', 'hw-version': '18',
+            'protocol': 'rocev1'})
+    stores('port-set a p "ip=10.0.0.1/24, FD00::1/64" mac=02-AA-00-00-00-01',
+           'Port a/p options',
+           {'ip': '10.0.0.1,fd00::1', 'mac': '02:aa:00:00:00:01'})
+    refused('set Port a/p options:max-pinned=4X', 'max-pinned must be')
+
+    peers = 'Port a/p allowed_peers'
+    stores('port-set a p peers=a/q,10.0.0.2/24', peers,
+           ['::ffff:10.0.0.2', 'q'])
+    stores('add %s a/r FD00::2/64' % peers, peers,
+           ['::ffff:10.0.0.2', 'fd00::2', 'q', 'r'])
+    stores('remove %s 10.0.0.2 a/q' % peers, peers, ['fd00::2', 'r'])
+    refused('add %s b/q' % peers, 'b/q')
+    stores('set Port a/p allowed_peers=NOBODY', peers, ['nobody'])
+    stores('set Port a/p allowed_gids=10.0.0.1/24', 'Port a/p allowed_gids',
+           ['::ffff:10.0.0.1'])
+    refused('set Port a/p allowed_gids=10.0.0.0/24', 'not a network')
+    refused('add Port a/p allowed_gids 10.0.0.256', 'a GID is')
+
+    for words in ('vlan=20 box', 'VLAN20 box', 'box vlan=20', '" 20" box',
+                  'tag=20 description=box'):
+        stores('native-add a 10.9.0.5/24 ' + words,
+               'Native_Endpoint a/10.9.0.5 vlan description', [20, 'box'])
+        ctl('native-del a 10.9.0.5 vlan=20')
+    for words in ('vlan=x', 'vlan=5000', '-1', '20,30', '20 vlan=30'):
+        refused('native-add a 10.9.0.5 ' + words, 'VLAN')
+    stores('create Native_Endpoint switch=a gid=FD00:0::9/64 vlan=vlan3',
+           'Native_Endpoint fd00::9 gid vlan', ['fd00::9', 3])
+    refused('create Native_Endpoint switch=a gid=box', 'a GID is')
+
+    add_host('h1')
+    stores('set Host h1 drain=Yes', 'Host h1 drain', True)
+    ctl('set-connection Read-Only PTCP:0:127.0.0.1')
+    assert ctl('get-connection') == 'read-only role="" ptcp:0:127.0.0.1\n'
+    refused('set-connection ptcp:0:127.0.0.1 read-only', 'before its target')
+    refused('set-connection ptcp:66466:127.0.0.1', 'no connection')
+    refused('--dry-run init-local', 'no dry run')
+    refused('--file=other.db init-local', 'from another file')
+    refused('--file=other.db show', 'options of init-local')
+
+
+# In an order in which each succeeds.
+COMMANDS = '''init-local; init; sync; switch-add s; switch-add-host s h;
+portgroup-add s g; portgroup-set s g max-qp=5; portgroup-list;
+portgroup-unset s g max-qp; port-add s p; port-set s p vlan=2;
+port-unset s p vlan; uplink-add s h d; native-add s 10.0.0.1;
+create Host name=h; host-drain h; host-undrain h; host-list; uplink-list;
+switch-list; port-list; native-list; definition-list; show; graph;
+set-connection ptcp:0:127.0.0.1; get-connection; del-connection;
+set-ssl /k /c /a; get-ssl; del-ssl; comment x; list Port; find Port name=p;
+get Port p name; set Host h hostname=x; add Host h external_ids a=b;
+remove Host h external_ids a; clear Host h external_ids; wait-until Host h;
+destroy Native_Endpoint 10.0.0.1; --if-exists native-del s 10.0.0.1;
+uplink-del s h d; port-del s p; portgroup-del s g; switch-del-host s h;
+host-del h; switch-del s'''
+
+
+def every_command():
+    walked = set()
+    for line in COMMANDS.split(';'):
+        query(line)
+        walked.update(line.split())
+    for line in ctl('--commands').splitlines():
+        name = line.split(',')[1]
+        assert name in walked, 'add %s to COMMANDS' % name
+
+    assert query('switch-add a -- port-add a p') == {}
+    ports = query('port-list')
+    assert ports['data'][0][:2] == ['a', 'p']
+    assert query('switch-add b -- port-list') == ports
+    assert query('show')['ports'] == ports
+    assert query('port-list -- get Port p name -- sync -- port-list') == [
+        ports, 'p', ports]
+    lines = ctl('-f json --oneline comment -- port-list').splitlines()
+    assert [json.loads(line) for line in lines] == [{}, ports]
+    stores(r"""set Switch a 'external_ids={"k 1"="a\"b, c", n="5"}'""",
+           'Switch a external_ids', {'k 1': 'a"b, c', 'n': '5'})
+
+
+def late_hosts():
+    for name in ('h1', 'h2', 'h3'):
+        add_host(name)
+    ctl('set Host_Private h2 cfg=100')
+    refused('--wait -t 2s switch-add a', 'acted on it: h1,h3;')
+    ctl('get Switch a name')
+    refused('-t 1 wait-until Switch b', 'timeout after 1 s')
+
+    # Without a timeout: hosts that die while they are waited for.
+    with subprocess.Popen(['pvrdma-ctl', 'sync'], text=True,
+                          stderr=subprocess.PIPE) as waiting:
+        ctl('-t 60 wait-until Global . cfg=2')
+        ctl('set Host_Private h1 alive_at=1 -- set Host_Private h3 cfg=100')
+        _, message = waiting.communicate(timeout=60)
+    assert waiting.returncode == 1 and 'on it: h1;' in message, message
+
+
+def vm_defaults():
+    """The check that pvrdma-vm's unit makes before it starts the program."""
+    with open(os.path.join(os.path.dirname(__file__), '../../../debian',
+                           'ovs-pvrdma@.pvrdma-vm.service')) as file:
+        unit = file.read().replace('\\\n', ' ').replace('$$', '$')
+    command = shlex.split(re.search('^ExecStartPre=(.*)', unit, re.M)[1]
+                          .replace('/etc/default/', '').replace('%i', 'vm1'))
+    line = 'OPTIONS=--doorbells=polled\n'
+    for data, found, status in ((line.encode(), True, 0),
+                                (b'# ' + line.encode(), False, 0),
+                                (b'export ' + line.encode(), False, 2),
+                                (line.encode('utf-8-sig'), False, 2),
+                                (line.encode('utf-16'), False, 2)):
+        with open('pvrdma-vm-vm1', 'wb') as file:
+            file.write(data)
+        env = {'PATH': os.environ['PATH']}
+        if found:
+            env['OPTIONS'] = '--doorbells=polled'
+        done = subprocess.run(command, env=env, capture_output=True,
+                              check=False)
+        assert done.returncode == status, (data, done)
+
+
+if __name__ == '__main__':
+    globals()[sys.argv[1]]()

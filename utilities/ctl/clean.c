@@ -1,0 +1,374 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "ctl/clean.h"
+
+#include <arpa/inet.h>
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "bitmap.h"
+#include "common/port-options.h"
+#include "common/setting.h"
+#include "common/value.h"
+#include "openvswitch/dynamic-string.h"
+#include "openvswitch/json.h"
+#include "ovsdb-data.h"
+#include "ovsdb-idl-provider.h"
+#include "packets.h"
+#include "pvctl.h"
+#include "smap.h"
+#include "sset.h"
+#include "util.h"
+
+/* Frees the complaint of a parser.  Returns true if there was none. */
+static bool
+parsed(char *must)
+{
+    bool ok = !must;
+
+    free(must);
+    return ok;
+}
+
+static bool
+is_plain_address(const char *s, struct in6_addr *ip)
+{
+    ovs_be32 ip4;
+
+    if (inet_pton(AF_INET, s, &ip4) == 1) {
+        *ip = in6_addr_mapped_ipv4(ip4);
+        return true;
+    }
+    return inet_pton(AF_INET6, s, ip) == 1;
+}
+
+/* Returns the malloc()ed canonical text of the GID 's', or NULL if 's' is not
+ * one address. */
+char *
+clean_gid(const char *s)
+{
+    char text[INET6_ADDRSTRLEN];
+    struct in6_addr ip;
+
+    if (!is_plain_address(s, &ip) && !parsed(value_parse_ip(s, &ip))) {
+        return NULL;
+    }
+    return xstrdup(inet_ntop(AF_INET6, &ip, text, sizeof text));
+}
+
+/* Returns the malloc()ed clean form of the allowed peer 's' of a port of
+ * 'switch_', or a copy of 's' if it has none. */
+char *
+clean_peer(const char *switch_, const char *s)
+{
+    size_t n = strlen(switch_);
+    char *clean = NULL;
+
+    if (!strncmp(s, switch_, n) && s[n] == '/') {
+        s += n + 1;
+    }
+    return parsed(setting_parse_peer(s, &clean)) ? clean : xstrdup(s);
+}
+
+static char *
+clean_size(uint64_t n)
+{
+    static const char *const units[] = { "", "K", "M", "G", "T" };
+    size_t i = 0;
+
+    for (; n && n % 1024 == 0 && i + 1 < ARRAY_SIZE(units); i++) {
+        n /= 1024;
+    }
+    return xasprintf("%"PRIu64"%s", n, units[i]);
+}
+
+static char *
+clean_ips(const char *value)
+{
+    struct ds list = DS_EMPTY_INITIALIZER;
+    char *copy = xstrdup(value);
+    char *save = NULL;
+
+    for (char *s = strtok_r(copy, VALUE_SEPARATORS, &save); s;
+         s = strtok_r(NULL, VALUE_SEPARATORS, &save)) {
+        char text[INET6_ADDRSTRLEN];
+        struct in6_addr ip;
+
+        if (parsed(value_parse_ip(s, &ip))) {
+            value_format_ip(&ip, text);
+            ds_put_format(&list, "%s%s", list.length ? "," : "", text);
+        }
+    }
+    free(copy);
+    return ds_steal_cstr(&list);
+}
+
+static char *
+clean_word(const char *value)
+{
+    char *word = value_trim(value);
+
+    for (char *p = word; *p; p++) {
+        *p = (char) tolower((unsigned char) *p);
+    }
+    return word;
+}
+
+/* Returns the malloc()ed clean form of an option of a port or group.  A wrong
+ * value is returned as it is. */
+static char *
+clean_port_option(const char *key, const char *value)
+{
+    static const char *const words[] = { "ids", "protocol", "trust", "hca",
+                                         NULL };
+    unsigned int version;
+    struct eth_addr mac;
+    uint64_t n;
+
+    if (!strcmp(key, "path")) {
+        return clean_word(value);
+    }
+    if (!parsed(port_option_check("", key, value))) {
+        return xstrdup(value);
+    }
+    if (parsed(value_parse_word(key, words, &(int) { 0 }))) {
+        return clean_word(value);
+    }
+    if (!strcmp(key, "ip")) {
+        return clean_ips(value);
+    }
+    if (!strcmp(key, "mac") && parsed(value_parse_mac(value, &mac))) {
+        return xasprintf(ETH_ADDR_FMT, ETH_ADDR_ARGS(mac));
+    }
+    if (!strcmp(key, "hw-version")
+        && parsed(value_parse_hw_version(value, &version))) {
+        return xasprintf("%u", version);
+    }
+    if ((!strcmp(key, "max-pinned") || !strcmp(key, "max-shm"))
+        && parsed(value_parse_size(value, 0, INT64_MAX, &n))) {
+        return clean_size(n);
+    }
+    return value_trim(value);
+}
+
+static bool
+is_written(const struct ovsdb_idl_row *row,
+           const struct ovsdb_idl_column *column)
+{
+    return row->written
+           && bitmap_is_set(row->written,
+                            column - row->table->class_->columns);
+}
+
+/* Did 'column' of 'row' lack the string 'key' before the transaction, or, if
+ * 'value' is nonnull, have another value for it? */
+static bool
+is_new(const struct ovsdb_idl_row *row, const struct ovsdb_idl_column *column,
+       const char *key, const char *value)
+{
+    if (!is_written(row, column)) {
+        return false;
+    }
+    if (!row->old_datum) {
+        return true;
+    }
+
+    const struct ovsdb_datum *old
+        = &row->old_datum[column - row->table->class_->columns];
+    for (size_t i = 0; i < old->n; i++) {
+        if (!strcmp(json_string(old->keys[i].s), key)) {
+            return value && strcmp(json_string(old->values[i].s), value) != 0;
+        }
+    }
+    return true;
+}
+
+/* Initializes 'clean' with the clean form of 'options', which are those of
+ * 'row'.  Returns true if the two differ. */
+static bool
+clean_port_options(const struct ovsdb_idl_row *row,
+                   const struct ovsdb_idl_column *column,
+                   const struct smap *options, struct smap *clean)
+{
+    const struct smap_node *node;
+
+    smap_init(clean);
+    SMAP_FOR_EACH (node, options) {
+        smap_add_nocopy(clean, xstrdup(node->key),
+                        is_new(row, column, node->key, node->value)
+                        ? clean_port_option(node->key, node->value)
+                        : xstrdup(node->value));
+    }
+    return !smap_equal(clean, options);
+}
+
+/* Rewrites the new items of 'column', a set of peers of a port of 'switch_',
+ * or of GIDs if 'switch_' is NULL.  Every agent reads a plain address in any
+ * spelling, so it stays as it was typed. */
+static void
+clean_list(struct ctl_context *ctx, const struct ovsdb_idl_row *row,
+           const struct ovsdb_idl_column *column, const char *switch_)
+{
+    if (!is_written(row, column) || !ovsdb_idl_read(row, column)->n) {
+        return;
+    }
+
+    const struct ovsdb_datum *typed = ovsdb_idl_read(row, column);
+    struct sset items = SSET_INITIALIZER(&items);
+    struct ds text = DS_EMPTY_INITIALIZER;
+    struct ovsdb_datum datum;
+    const char *item;
+
+    for (size_t i = 0; i < typed->n && !ctx->error; i++) {
+        const char *s = json_string(typed->keys[i].s);
+        struct in6_addr ip;
+        char *clean = (!is_new(row, column, s, NULL)
+                       || is_plain_address(s, &ip) ? xstrdup(s)
+                       : switch_ ? clean_peer(switch_, s)
+                       : pvctl_parse_gid(ctx, s));
+
+        if (clean) {
+            sset_add_and_free(&items, clean);
+        }
+    }
+    SSET_FOR_EACH (item, &items) {
+        json_string_escape(item, &text);
+        ds_put_char(&text, ' ');
+    }
+    if (!ctx->error) {
+        ctx->error = ovsdb_datum_from_string(&datum, &column->type,
+                                             ds_cstr(&text), NULL);
+    }
+    if (!ctx->error) {
+        ovsdb_idl_txn_write(row, column, &datum);
+    }
+    ds_destroy(&text);
+    sset_destroy(&items);
+}
+
+/* Judges the new "pvrdma-*" keys of 'map', which is 'column' of 'row'.  Other
+ * software may own a key in external_ids, which therefore gets a warning. */
+static void
+check_keys(struct ctl_context *ctx, const struct ovsdb_idl_row *row,
+           const struct ovsdb_idl_column *column, const struct smap *map,
+           const char *table, const char *record)
+{
+    const struct setting_place place = { table, record, column->name };
+    const struct smap_node *node;
+
+    SMAP_FOR_EACH (node, map) {
+        char *error = (!ctx->error
+                       && is_new(row, column, node->key, node->value)
+                       ? setting_check(&place, node->key, node->value) : NULL);
+
+        if (error && !strcmp(column->name, "external_ids")) {
+            ovs_error(0, "warning: %s", error);
+        } else if (error) {
+            ctl_error(ctx, "%s", error);
+        }
+        free(error);
+    }
+}
+
+static void
+clean_switch(struct ctl_context *ctx, const struct pvrec_switch *sw)
+{
+    static const char key[] = "pvrdma-path";
+    const struct ovsdb_idl_column *column = &pvrec_switch_col_options;
+    const char *typed = smap_get(&sw->options, key);
+    const char *path;
+
+    check_keys(ctx, &sw->header_, column, &sw->options, "Switch", sw->name);
+    check_keys(ctx, &sw->header_, &pvrec_switch_col_external_ids,
+               &sw->external_ids, "Switch", sw->name);
+    if (typed && is_written(&sw->header_, column)
+        && parsed(setting_parse_path(typed, &path))) {
+        struct smap options;
+
+        smap_clone(&options, &sw->options);
+        smap_replace(&options, key, path);
+        pvrec_switch_set_options(sw, &options);
+        smap_destroy(&options);
+    }
+}
+
+static void
+clean_port(struct ctl_context *ctx, const struct pvrec_port *port)
+{
+    const struct ovsdb_idl_row *row = &port->header_;
+    struct smap options;
+
+    if (clean_port_options(row, &pvrec_port_col_options, &port->options,
+                           &options)) {
+        pvrec_port_set_options(port, &options);
+    }
+    smap_destroy(&options);
+    clean_list(ctx, row, &pvrec_port_col_allowed_peers, port->switch_);
+    clean_list(ctx, row, &pvrec_port_col_allowed_gids, NULL);
+    check_keys(ctx, row, &pvrec_port_col_external_ids, &port->external_ids,
+               "Pvrdma Port", port->name);
+}
+
+static void
+clean_group(struct ctl_context *ctx, const struct pvrec_port_group *group)
+{
+    const struct ovsdb_idl_row *row = &group->header_;
+    struct smap options;
+
+    if (clean_port_options(row, &pvrec_port_group_col_options,
+                           &group->options, &options)) {
+        pvrec_port_group_set_options(group, &options);
+    }
+    smap_destroy(&options);
+    clean_list(ctx, row, &pvrec_port_group_col_allowed_peers, group->switch_);
+    check_keys(ctx, row, &pvrec_port_group_col_external_ids,
+               &group->external_ids, "Pvrdma Port_Group", group->name);
+}
+
+static void
+clean_native(struct ctl_context *ctx,
+             const struct pvrec_native_endpoint *native)
+{
+    if (!ctx->error
+        && is_written(&native->header_, &pvrec_native_endpoint_col_gid)) {
+        char *gid = pvctl_parse_gid(ctx, native->gid);
+
+        if (gid) {
+            pvrec_native_endpoint_set_gid(native, gid);
+        }
+        free(gid);
+    }
+}
+
+/* Cleans what the transaction has written.  Sets ctx->error on a mistake. */
+void
+clean_run(struct ctl_context *ctx)
+{
+    const struct pvrec_global *global = pvrec_global_first(ctx->idl);
+    const struct pvrec_native_endpoint *native;
+    const struct pvrec_port_group *group;
+    const struct pvrec_switch *sw;
+    const struct pvrec_port *port;
+
+    if (global) {
+        check_keys(ctx, &global->header_, &pvrec_global_col_options,
+                   &global->options, "Global", ".");
+    }
+    PVREC_SWITCH_FOR_EACH (sw, ctx->idl) {
+        clean_switch(ctx, sw);
+    }
+    PVREC_PORT_GROUP_FOR_EACH (group, ctx->idl) {
+        clean_group(ctx, group);
+    }
+    PVREC_PORT_FOR_EACH (port, ctx->idl) {
+        clean_port(ctx, port);
+    }
+    PVREC_NATIVE_ENDPOINT_FOR_EACH (native, ctx->idl) {
+        clean_native(ctx, native);
+    }
+}

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef CTL_CLEAN_H
+#define CTL_CLEAN_H 1
+
+/* The clean form of the values that pvrdma-ctl stores.
+ * ====================================================
+ *
+ * Agents of every version read the database, and older ones know one spelling
+ * of each value.  clean_run() therefore rewrites each value that a transaction
+ * adds, whichever command added it, or refuses it.  Values that were in the
+ * database before are left alone, so that a mistake can always be removed.
+ *
+ * Place: pvrdma-ctl.c, after the commands and before ctl/inherit.c, which
+ * refuses the options of ports and groups that have no clean form.
+ *
+ * Thread-safety: one thread. */
+
+struct ctl_context;
+
+void clean_run(struct ctl_context *);
+
+char *clean_gid(const char *);
+char *clean_peer(const char *switch_, const char *);
+
+#endif /* ctl/clean.h */
