@@ -58,12 +58,82 @@ libpvrdma_la_SOURCES = \
 	lib/attach/attach.h \
 	lib/attach/snapshot.c \
 	lib/attach/snapshot.h \
-	lib/transport/hca.h \
-	lib/transport/hca/datagrams.c \
-	lib/transport/hca/device.c \
-	lib/transport/hca/queues.c \
-	lib/transport/hca/real.c \
-	lib/transport/hca/real.h \
+	lib/endpoint/background.c \
+	lib/endpoint/cm.c \
+	lib/endpoint/cm.h \
+	lib/endpoint/session.c \
+	lib/hca/express-post.h \
+	lib/hca/express.h \
+	lib/hca/ibv/datagrams.c \
+	lib/hca/ibv/device.c \
+	lib/hca/ibv/hca.h \
+	lib/hca/ibv/queues.c \
+	lib/hca/ibv/real.c \
+	lib/hca/ibv/real.h \
+	lib/hca/shadow-atomic.c \
+	lib/hca/shadow-event.c \
+	lib/hca/shadow-express.c \
+	lib/hca/shadow-invalidate.c \
+	lib/hca/shadow-join.c \
+	lib/hca/shadow-key.c \
+	lib/hca/shadow-leave.c \
+	lib/hca/shadow-mr.c \
+	lib/hca/shadow-native.c \
+	lib/hca/shadow-piece.c \
+	lib/hca/shadow-pins.c \
+	lib/hca/shadow-poll.c \
+	lib/hca/shadow-private.h \
+	lib/hca/shadow-qp.c \
+	lib/hca/shadow-recv.c \
+	lib/hca/shadow-seal.c \
+	lib/hca/shadow-send.c \
+	lib/hca/shadow-settle.c \
+	lib/hca/shadow-slot.c \
+	lib/hca/shadow-srq.c \
+	lib/hca/shadow-ud.c \
+	lib/hca/shadow-ud.h \
+	lib/hca/shadow-unfit.c \
+	lib/hca/shadow.c \
+	lib/hca/shadow.h \
+	lib/path/channel-lanes.c \
+	lib/path/channel-stream.c \
+	lib/path/channel.c \
+	lib/path/export.c \
+	lib/path/export.h \
+	lib/path/qp-goal.c \
+	lib/path/qp-goal.h \
+	lib/path/qp-move.c \
+	lib/path/qp-move.h \
+	lib/path/spread.c \
+	lib/path/spread.h \
+	lib/progress/await.c \
+	lib/progress/await.h \
+	lib/progress/background-lanes.c \
+	lib/progress/cq-poll.c \
+	lib/progress/lane-stream.c \
+	lib/progress/lane-unknown.c \
+	lib/progress/volley.c \
+	lib/progress/volley.h \
+	lib/rc/marks.c \
+	lib/rc/marks.h \
+	lib/rc/reply.c \
+	lib/rc/reply.h \
+	lib/rc/requester-drain.c \
+	lib/rc/requester-local.c \
+	lib/rc/requester-rd.c \
+	lib/rc/requester-send.c \
+	lib/rc/requester-wait.c \
+	lib/rc/requester.c \
+	lib/rc/requester.h \
+	lib/rc/responder-answer.h \
+	lib/rc/responder-place.c \
+	lib/rc/responder-place.h \
+	lib/rc/responder.c \
+	lib/rc/responder.h \
+	lib/rc/shortcut.c \
+	lib/rc/shortcut.h \
+	lib/rc/turn.c \
+	lib/rc/turn.h \
 	lib/transport/memcpy.c \
 	lib/transport/ring.h \
 	lib/transport/tcp-private.h \
@@ -73,43 +143,32 @@ libpvrdma_la_SOURCES = \
 	lib/transport/tcp-tx.c \
 	lib/transport/tcp.c \
 	lib/transport/transport-provider.h \
-	lib/rc/marks.c \
-	lib/rc/marks.h \
+	lib/ud/grh.c \
+	lib/ud/grh.h \
+	lib/ud/mcast.c \
+	lib/ud/mcast.h \
+	lib/ud/ud-dest.c \
+	lib/ud/ud-native.c \
+	lib/ud/ud-private.h \
+	lib/ud/ud-recv.c \
+	lib/ud/ud-send.c \
+	lib/ud/ud.c \
+	lib/ud/ud.h \
 	lib/verbs/ah.c \
 	lib/verbs/ah.h \
 	lib/verbs/answer.c \
 	lib/verbs/answer.h \
-	lib/verbs/await.c \
-	lib/verbs/await.h \
-	lib/verbs/background-lanes.c \
-	lib/verbs/background.c \
 	lib/verbs/bus.h \
-	lib/verbs/channel-lanes.c \
-	lib/verbs/channel-stream.c \
-	lib/verbs/channel.c \
-	lib/verbs/cm.c \
-	lib/verbs/cm.h \
 	lib/verbs/control.c \
 	lib/verbs/control.h \
-	lib/verbs/cq-poll.c \
 	lib/verbs/cq.c \
 	lib/verbs/cq.h \
 	lib/verbs/cursor.h \
 	lib/verbs/device-private.h \
 	lib/verbs/device.c \
 	lib/verbs/device.h \
-	lib/verbs/grh.c \
-	lib/verbs/grh.h \
-	lib/verbs/lane-stream.c \
-	lib/verbs/lane-unknown.c \
-	lib/verbs/express-post.h \
-	lib/verbs/express.h \
-	lib/verbs/export.c \
-	lib/verbs/export.h \
 	lib/verbs/lane.c \
 	lib/verbs/lane.h \
-	lib/verbs/mcast.c \
-	lib/verbs/mcast.h \
 	lib/verbs/mr-fast.c \
 	lib/verbs/mr-fast.h \
 	lib/verbs/mr-private.h \
@@ -120,10 +179,6 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/offload.h \
 	lib/verbs/pull.c \
 	lib/verbs/pull.h \
-	lib/verbs/qp-goal.c \
-	lib/verbs/qp-goal.h \
-	lib/verbs/qp-move.c \
-	lib/verbs/qp-move.h \
 	lib/verbs/qp-post.c \
 	lib/verbs/qp-private.h \
 	lib/verbs/qp-state.c \
@@ -131,62 +186,7 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/qp.h \
 	lib/verbs/refusal.c \
 	lib/verbs/refusal.h \
-	lib/verbs/reply.c \
-	lib/verbs/reply.h \
-	lib/verbs/requester-drain.c \
-	lib/verbs/requester-local.c \
-	lib/verbs/requester-rd.c \
-	lib/verbs/requester-send.c \
-	lib/verbs/requester-wait.c \
-	lib/verbs/requester.c \
-	lib/verbs/requester.h \
-	lib/verbs/responder-place.c \
-	lib/verbs/responder-place.h \
-	lib/verbs/responder.c \
-	lib/verbs/responder.h \
-	lib/verbs/responder-answer.h \
-	lib/verbs/shortcut.c \
-	lib/verbs/shortcut.h \
-	lib/verbs/session.c \
 	lib/verbs/session-leases.c \
-	lib/verbs/shadow-atomic.c \
-	lib/verbs/shadow-event.c \
-	lib/verbs/shadow-key.c \
-	lib/verbs/shadow-invalidate.c \
-	lib/verbs/shadow-join.c \
-	lib/verbs/shadow-leave.c \
-	lib/verbs/shadow-mr.c \
-	lib/verbs/shadow-native.c \
-	lib/verbs/shadow-piece.c \
-	lib/verbs/shadow-pins.c \
-	lib/verbs/shadow-poll.c \
-	lib/verbs/shadow-private.h \
-	lib/verbs/shadow-qp.c \
-	lib/verbs/shadow-recv.c \
-	lib/verbs/shadow-express.c \
-	lib/verbs/shadow-seal.c \
-	lib/verbs/shadow-send.c \
-	lib/verbs/shadow-settle.c \
-	lib/verbs/shadow-slot.c \
-	lib/verbs/shadow-srq.c \
-	lib/verbs/shadow-ud.c \
-	lib/verbs/shadow-ud.h \
-	lib/verbs/shadow-unfit.c \
-	lib/verbs/shadow.c \
-	lib/verbs/shadow.h \
-	lib/verbs/spread.c \
-	lib/verbs/spread.h \
 	lib/verbs/srq.c \
 	lib/verbs/srq.h \
-	lib/verbs/turn.c \
-	lib/verbs/turn.h \
-	lib/verbs/ud-dest.c \
-	lib/verbs/ud-native.c \
-	lib/verbs/ud-private.h \
-	lib/verbs/ud-recv.c \
-	lib/verbs/ud-send.c \
-	lib/verbs/ud.c \
-	lib/verbs/ud.h \
-	lib/verbs/volley.c \
-	lib/verbs/volley.h \
 	lib/verbs/wr.h

@@ -3,10 +3,10 @@
  */
 #include "rc/marks.h"
 
+#include "rc/requester.h"
+#include "rc/responder.h"
 #include "verbs/device-private.h"
 #include "verbs/qp-private.h"
-#include "verbs/requester.h"
-#include "verbs/responder.h"
 
 /* The responder. */
 

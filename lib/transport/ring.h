@@ -9,7 +9,7 @@
  *
  * See wire/chan-shm.h for the layout.  memcpy.c is the transport; the verbs
  * core may send and take messages of one slot itself, which saves most of
- * what they cost: see verbs/shortcut.h.
+ * what they cost: see rc/shortcut.h.
  *
  * Thread-safety: all of it belongs to who holds the lane.
  *

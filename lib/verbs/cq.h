@@ -30,8 +30,8 @@
 #include <stdint.h>
 
 #include "base/spinlock.h"
-#include "verbs/express.h"
-#include "verbs/spread.h"
+#include "hca/express.h"
+#include "path/spread.h"
 #include "verbs/wr.h"
 
 struct control_op;

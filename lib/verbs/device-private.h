@@ -31,10 +31,10 @@
 #include "base/id-table.h"
 #include "base/list.h"
 #include "base/spinlock.h"
+#include "ud/mcast.h"
 #include "verbs/control.h"
 #include "verbs/device.h"
 #include "verbs/lane.h"
-#include "verbs/mcast.h"
 #include "wire/counters.h"
 
 #define LEASE_MAX_QPNS 256

@@ -17,12 +17,12 @@
 #include "base/high-fd.h"
 #include "base/syscalls.h"
 #include "base/text.h"
-#include "verbs/cm.h"
+#include "endpoint/cm.h"
+#include "hca/shadow.h"
+#include "ud/ud.h"
 #include "verbs/device-private.h"
 #include "verbs/qp.h"
 #include "verbs/refusal.h"
-#include "verbs/shadow.h"
-#include "verbs/ud.h"
 
 /* How long device_open() waits for the agent. */
 #define OPEN_TIMEOUT_MS 5000

@@ -11,15 +11,15 @@
 
 #include "base/clock.h"
 #include "rc/marks.h"
+#include "rc/requester.h"
+#include "rc/responder.h"
+#include "rc/shortcut.h"
+#include "rc/turn.h"
+#include "ud/ud.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
 #include "verbs/offload.h"
 #include "verbs/qp.h"
-#include "verbs/requester.h"
-#include "verbs/responder.h"
-#include "verbs/shortcut.h"
-#include "verbs/turn.h"
-#include "verbs/ud.h"
 #include "wire/chan-shm.h"
 
 /* Empty visits (real ones, see LANE_LOOK_EVERY) after which what is owed to

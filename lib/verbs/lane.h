@@ -32,11 +32,11 @@
 #include "base/cpu.h"
 #include "base/list.h"
 #include "base/spinlock.h"
+#include "hca/express.h"
+#include "path/spread.h"
+#include "progress/volley.h"
 #include "transport/ring.h"
 #include "transport/transport-provider.h"
-#include "verbs/express.h"
-#include "verbs/spread.h"
-#include "verbs/volley.h"
 #include "wire/chan-msg.h"
 
 struct channel;

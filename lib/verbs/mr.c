@@ -7,10 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "hca/shadow.h"
 #include "verbs/bus.h"
 #include "verbs/device-private.h"
 #include "verbs/mr-private.h"
-#include "verbs/shadow.h"
 #include "verbs/wr.h"
 #include "wire/counters.h"
 

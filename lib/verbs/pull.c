@@ -5,10 +5,10 @@
 
 #include <errno.h>
 
+#include "rc/requester.h"
 #include "verbs/device-private.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
-#include "verbs/requester.h"
 #include "verbs/srq.h"
 
 #define KNOWN_FLAGS (WR_FENCE | WR_SIGNALED | WR_SOLICITED | WR_INLINE)

@@ -9,12 +9,12 @@
 #include <errno.h>
 #include <sched.h>
 
+#include "rc/requester.h"
+#include "rc/responder.h"
+#include "ud/ud.h"
 #include "verbs/device-private.h"
 #include "verbs/offload.h"
 #include "verbs/qp-private.h"
-#include "verbs/requester.h"
-#include "verbs/responder.h"
-#include "verbs/ud.h"
 
 /* Requests of a QP without an answer above which those posted next may wait
  * for more. */

@@ -12,18 +12,18 @@
 #include <string.h>
 
 #include "base/thread-sched.h"
+#include "hca/shadow.h"
+#include "hca/shadow-ud.h"
 #include "rc/marks.h"
+#include "rc/requester.h"
+#include "rc/responder.h"
+#include "ud/ud.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
 #include "verbs/offload.h"
 #include "verbs/pull.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
-#include "verbs/requester.h"
-#include "verbs/responder.h"
-#include "verbs/shadow.h"
-#include "verbs/shadow-ud.h"
-#include "verbs/ud.h"
 #include "wire/counters.h"
 
 struct transition {

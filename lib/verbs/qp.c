@@ -7,7 +7,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "hca/shadow.h"
 #include "rc/marks.h"
+#include "rc/requester.h"
+#include "rc/responder.h"
+#include "ud/ud.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
 #include "verbs/mr.h"
@@ -15,11 +19,7 @@
 #include "verbs/offload.h"
 #include "verbs/qp-private.h"
 #include "verbs/refusal.h"
-#include "verbs/requester.h"
-#include "verbs/responder.h"
-#include "verbs/shadow.h"
 #include "verbs/srq.h"
-#include "verbs/ud.h"
 #include "wire/counters.h"
 
 /* Prepares '*wq' for 'max_wr' entries of 'base' bytes and what the limits

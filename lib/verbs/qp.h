@@ -36,11 +36,11 @@
 
 #include "base/list.h"
 #include "base/spinlock.h"
-#include "verbs/express.h"
+#include "hca/express.h"
+#include "path/qp-goal.h"
+#include "path/qp-move.h"
+#include "rc/reply.h"
 #include "verbs/lane.h"
-#include "verbs/qp-goal.h"
-#include "verbs/qp-move.h"
-#include "verbs/reply.h"
 #include "verbs/wr.h"
 
 struct control_op;

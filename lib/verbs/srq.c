@@ -7,13 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "hca/shadow.h"
+#include "ud/ud.h"
 #include "verbs/device-private.h"
 #include "verbs/mr.h"
 #include "verbs/pull.h"
 #include "verbs/qp-private.h"
 #include "verbs/refusal.h"
-#include "verbs/shadow.h"
-#include "verbs/ud.h"
 
 /* Makes a shared receive queue in 'pd' for 'max_wr' receives of up to
  * 'max_sge' pieces.  Returns 0; EINVAL beyond the device's limits; ENOMEM;

@@ -22,7 +22,7 @@
 #include <unistd.h>
 
 #include "bench/pair.h"
-#include "transport/hca.h"
+#include "hca/ibv/hca.h"
 
 #define N_OBJECTS 200           /* That are there at once. */
 #define MIN_S 0.02              /* For one figure. */

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "conformance/conf.h"
-#include "verbs/export.h"
+#include "path/export.h"
 
 #define QPN_A 0x600001u
 #define QPN_B 0x610001u

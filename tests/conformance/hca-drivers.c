@@ -10,7 +10,7 @@
 
 #include "conformance/conf-mw.h"
 #include "fake-ibverbs/fake.h"
-#include "verbs/shadow-private.h"
+#include "hca/shadow-private.h"
 
 #define SIZE 5000
 

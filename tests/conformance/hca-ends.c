@@ -9,7 +9,7 @@
 
 #include "conformance/fake-agent.h"
 #include "fake-ibverbs/fake.h"
-#include "transport/hca.h"
+#include "hca/ibv/hca.h"
 
 /* That one's; here the program's own calls are meant. */
 #undef ibv_get_device_list

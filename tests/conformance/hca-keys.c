@@ -12,12 +12,12 @@
 #include <unistd.h>
 
 #include "fake-ibverbs/fake.h"
-#include "verbs/shadow-private.h"
+#include "hca/shadow-private.h"
 #include "wire/port-msg-hca.h"
 
 #define REMOTE (ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE)
 
-/* As lib/verbs/shadow-key.c has it. */
+/* As lib/hca/shadow-key.c has it. */
 #define HEAR_MS 1000
 
 static unsigned int

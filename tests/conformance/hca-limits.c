@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "fake-ibverbs/fake.h"
-#include "verbs/shadow-private.h"
+#include "hca/shadow-private.h"
 
 #define MSG 65536               /* The device's longest message... */
 #define LONG (5 * MSG + 1234)   /* ...and one that it has not. */

@@ -9,8 +9,8 @@
 #include <sys/mman.h>
 
 #include "conformance/ud.h"
+#include "ud/mcast.h"
 #include "verbs/device-private.h"
-#include "verbs/mcast.h"
 
 #define PAGE 4096u
 #define GUARD 0xa6

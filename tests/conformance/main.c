@@ -28,7 +28,7 @@
 
 #include "conformance/conf.h"
 #include "fake-ibverbs/fake.h"
-#include "transport/hca.h"
+#include "hca/ibv/hca.h"
 #include "transport/transport-provider.h"
 
 static const struct conf_mode modes[] = {

@@ -8,9 +8,9 @@
 #include <string.h>
 
 #include "conformance/ud.h"
+#include "ud/mcast.h"
+#include "ud/ud.h"
 #include "verbs/device-private.h"
-#include "verbs/mcast.h"
-#include "verbs/ud.h"
 #include "wire/chan-msg.h"
 #include "wire/counters.h"
 

@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "conformance/conf.h"
+#include "rc/requester.h"
 #include "verbs/qp-private.h"
-#include "verbs/requester.h"
 
 static void
 test_completions_come_in_order(void)

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "conformance/conf.h"
+#include "rc/responder.h"
 #include "verbs/lane.h"
-#include "verbs/responder.h"
 
 #define GUARD 0xa6
 #define ALL_ACCESS (ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE \

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "conformance/conf.h"
+#include "rc/responder.h"
 #include "verbs/lane.h"
-#include "verbs/responder.h"
 
 #define INIT_MASK (QP_PKEY_INDEX | QP_PORT | QP_ACCESS_FLAGS)
 #define RTR_MASK (QP_AV | QP_PATH_MTU | QP_DEST_QPN | QP_RQ_PSN \

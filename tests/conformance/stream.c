@@ -10,9 +10,9 @@
 #include <unistd.h>
 
 #include "conformance/traffic.h"
+#include "rc/requester.h"
 #include "verbs/device-private.h"
 #include "verbs/mw.h"
-#include "verbs/requester.h"
 
 #define MEAN_BYTES 40000        /* Between two breaks. */
 

@@ -2,9 +2,9 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* Who sleeps in ibv_get_cq_event() serves his lanes himself (verbs/await.h),
- * and may be woken, interrupted, cancelled or joined by others as if he only
- * read the channel's descriptor.
+/* Who sleeps in ibv_get_cq_event() serves his lanes himself
+ * (progress/await.h), and may be woken, interrupted, cancelled or joined by
+ * others as if he only read the channel's descriptor.
  *
  * Through the front end, over shared memory and over TCP with small
  * buffers. */

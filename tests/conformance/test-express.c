@@ -2,7 +2,7 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* What goes express on path hca (verbs/express.h) is no less checked, and no
+/* What goes express on path hca (hca/express.h) is no less checked, and no
  * less in order, than what does not.
  *
  * Each case first makes the QP warm, by a WRITE that is like the next, and

@@ -2,7 +2,7 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* What takes the shortcut over shared memory (verbs/shortcut.h) is no less
+/* What takes the shortcut over shared memory (rc/shortcut.h) is no less
  * checked, and no less in order, than what does not.
  *
  * Through the front end, whose ibv_post_send() decides; each case mixes what

@@ -13,9 +13,9 @@
 #include <sys/socket.h>
 
 #include "conformance/ud.h"
+#include "rc/requester.h"
+#include "rc/turn.h"
 #include "verbs/device-private.h"
-#include "verbs/requester.h"
-#include "verbs/turn.h"
 
 #define MAX_FLOWS 8
 #define BUF_SIZE (17u << 20)

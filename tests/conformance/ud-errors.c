@@ -10,8 +10,8 @@
 
 #include "conformance/ud.h"
 #include "transport/transport-provider.h"
+#include "ud/ud.h"
 #include "verbs/device-private.h"
-#include "verbs/ud.h"
 #include "wire/chan-msg.h"
 #include "wire/counters.h"
 

@@ -12,9 +12,9 @@
 
 #include "conformance/ud.h"
 #include "fake-ibverbs/fake.h"
+#include "hca/shadow-private.h"
+#include "hca/shadow-ud.h"
 #include "verbs/ah.h"
-#include "verbs/shadow-private.h"
-#include "verbs/shadow-ud.h"
 #include "wire/counters.h"
 
 #define DEPTH 512

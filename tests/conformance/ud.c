@@ -9,9 +9,9 @@
 #include <unistd.h>
 
 #include "conformance/ud.h"
+#include "ud/ud.h"
 #include "verbs/ah.h"
 #include "verbs/srq.h"
-#include "verbs/ud.h"
 #include "wire/chan-msg.h"
 #include "wire/counters.h"
 

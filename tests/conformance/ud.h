@@ -7,7 +7,7 @@
 /* What the cases of UD share. */
 
 #include "conformance/conf.h"
-#include "verbs/grh.h"
+#include "ud/grh.h"
 
 #define UD_QKEY 0x11223344u
 

@@ -13,7 +13,7 @@
  * would.  Keys, ranges, rights and PDs are checked as a device checks them,
  * PSNs count packets of the path MTU, and FAKE_BREAK_* make calls fail.
  *
- * It has the public functions that lib/transport/hca/ calls, which finds them
+ * It has the public functions that lib/hca/ibv/ calls, which finds them
  * by fake_lookup(); they are not called as libibverbs' are, which may be in
  * the same process.
  *

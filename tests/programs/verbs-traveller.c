@@ -37,10 +37,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "path/export.h"
 #include "programs/verbs-peer.h"
 #include "verbs/cq.h"
 #include "verbs/device.h"
-#include "verbs/export.h"
 #include "verbs/mr.h"
 #include "verbs/qp.h"
 

@@ -10,7 +10,7 @@
 
 #include <CUnit/CUnit.h>
 
-#include "verbs/cm.h"
+#include "endpoint/cm.h"
 #include "verbs/refusal.h"
 
 struct fake_cm fake_cm;

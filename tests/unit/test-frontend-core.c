@@ -7,9 +7,9 @@
 #include <string.h>
 
 #include "attach/snapshot.h"
-#include "verbs/await.h"
-#include "verbs/mcast.h"
-#include "verbs/ud.h"
+#include "progress/await.h"
+#include "ud/mcast.h"
+#include "ud/ud.h"
 
 #include "base/clock.h"
 

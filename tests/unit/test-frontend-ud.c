@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "test-frontend-core.h"
-#include "verbs/grh.h"
+#include "ud/grh.h"
 
 static struct ibv_context *context;
 static struct ibv_pd *pd;

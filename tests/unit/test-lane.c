@@ -15,10 +15,10 @@
 #include <unistd.h>
 
 #include "base/syscalls.h"
+#include "rc/turn.h"
 #include "unit/test-core.h"
 #include "verbs/lane.h"
 #include "verbs/qp.h"
-#include "verbs/turn.h"
 #include "wire/chan-shm.h"
 
 #define N 600

@@ -2,14 +2,14 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* lib/verbs/shadow-slot: QPs are found by number, and still are when there is
+/* lib/hca/shadow-slot: QPs are found by number, and still are when there is
  * no memory for one more. */
 
 #include <errno.h>
 #include <stdlib.h>
 
+#include "hca/shadow-private.h"
 #include "unit/test-core.h"
-#include "verbs/shadow-private.h"
 
 #define N 4                     /* Slots, before there are more. */
 

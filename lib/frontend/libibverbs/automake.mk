@@ -94,8 +94,8 @@ tests_unit_test_frontend_CFLAGS = $(AM_CFLAGS)
 tests_unit_test_frontend_LDADD = \
 	libpvrdma-frontend.la libpvrdma-base.la -lcunit
 tests_unit_test_frontend_SOURCES = \
-	lib/verbs/grh.c \
-	lib/verbs/grh.h \
+	lib/ud/grh.c \
+	lib/ud/grh.h \
 	tests/unit/test-frontend-cm-core.c \
 	tests/unit/test-frontend-cm-kernel.c \
 	tests/unit/test-frontend-cm-listen.c \
@@ -134,8 +134,8 @@ tests_unit_test_frontend_real_LDADD = \
 	libpvrdma-frontend.la libpvrdma-base.la -lcunit
 EXTRA_tests_unit_test_frontend_real_DEPENDENCIES = tests/unit/libibverbs.la
 tests_unit_test_frontend_real_SOURCES = \
-	lib/verbs/grh.c \
-	lib/verbs/grh.h \
+	lib/ud/grh.c \
+	lib/ud/grh.h \
 	tests/unit/test-frontend-cm-core.c \
 	tests/unit/test-frontend-core.c \
 	tests/unit/test-frontend-core.h \

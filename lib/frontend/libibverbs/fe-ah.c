@@ -12,8 +12,8 @@
 #include <string.h>
 
 #include "real.h"
-#include "verbs/grh.h"
-#include "verbs/mcast.h"
+#include "ud/grh.h"
+#include "ud/mcast.h"
 
 #define NO_VLAN 0xffff          /* As libibverbs says it. */
 

@@ -12,8 +12,8 @@
 
 #include <string.h>
 
-#include "verbs/express-post.h"
-#include "verbs/shortcut.h"
+#include "hca/express-post.h"
+#include "rc/shortcut.h"
 
 #define SEND_FLAGS (IBV_SEND_FENCE | IBV_SEND_SIGNALED \
                     | IBV_SEND_SOLICITED | IBV_SEND_INLINE)

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 
 #include "real.h"
-#include "verbs/mcast.h"
-#include "verbs/ud.h"
+#include "ud/mcast.h"
+#include "ud/ud.h"
 
 _Static_assert((int) QP_RC == IBV_QPT_RC
                && (int) QP_UC == IBV_QPT_UC

@@ -6,7 +6,7 @@
  * channel's descriptor.
  *
  * A wait has two phases.  For the first SERVE_NS the thread sleeps in ppoll()
- * on the lanes of its CQs and takes their messages itself (verbs/await.h),
+ * on the lanes of its CQs and takes their messages itself (progress/await.h),
  * which saves a thread switch.  After that it calls read().
  *
  * read() restarts after a handler that has SA_RESTART.  ppoll() fails after
@@ -19,7 +19,7 @@
 #include <poll.h>
 #include <signal.h>
 
-#include "verbs/await.h"
+#include "progress/await.h"
 
 /* CQs of a channel that are looked at, for each wait: completions wait
  * meanwhile. */

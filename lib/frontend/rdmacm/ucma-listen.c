@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "base/complain.h"
-#include "verbs/cm.h"
+#include "endpoint/cm.h"
 
 /* Ephemeral port numbers: the upper part of the kernel's default range, which
  * is 32768 to 60999. */

@@ -14,8 +14,8 @@
 
 #include "base/complain.h"
 #include "base/high-fd.h"
+#include "endpoint/cm.h"
 #include "frontend/libibverbs/frontend.h"
-#include "verbs/cm.h"
 #include "verbs/refusal.h"
 
 /* Something to be said when the lock is free. */

@@ -18,7 +18,7 @@
  *                                         |--> ucma-conn.c   connections
  *                                         |--> ucma-option.c options
  *                                         '--> ucma-attr.c   queries
- *     agent --> verbs/cm.h --> ucma-peer.c --> events --> GET_EVENT
+ *     agent --> endpoint/cm.h --> ucma-peer.c --> events --> GET_EVENT
  *
  * An address is one of a port's GIDs: 10.0.0.1 is ::ffff:10.0.0.1.  A QP that
  * is connected so goes by the path that the switch chooses, as any other.

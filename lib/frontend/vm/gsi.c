@@ -13,11 +13,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "endpoint/cm.h"
 #include "frontend/vm/cm-proxy.h"
 #include "frontend/vm/vm-private.h"
-#include "verbs/cm.h"
+#include "ud/grh.h"
 #include "verbs/cq.h"
-#include "verbs/grh.h"
 #include "verbs/qp.h"
 #include "wire/port-msg-cm.h"
 

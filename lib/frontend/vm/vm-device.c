@@ -14,9 +14,9 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "endpoint/cm.h"
 #include "frontend/vm/nic.h"
 #include "frontend/vm/vm-private.h"
-#include "verbs/cm.h"
 #include "verbs/cq.h"
 #include "verbs/qp.h"
 #include "verbs/srq.h"

@@ -13,7 +13,7 @@
 #include <string.h>
 
 #include "frontend/vm/vm-private.h"
-#include "verbs/reply.h"
+#include "rc/reply.h"
 
 #define MAX_CQE (1U << 20)
 #define DEFAULT_PKEY 0xffff

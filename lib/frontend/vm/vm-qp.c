@@ -10,10 +10,10 @@
 
 #include "frontend/vm/cm-proxy.h"
 #include "frontend/vm/vm-private.h"
+#include "ud/ud.h"
 #include "verbs/cq.h"
 #include "verbs/mr.h"
 #include "verbs/qp.h"
-#include "verbs/ud.h"
 
 /* Before version 20 the handle is the QP's number, which a process on the same
  * port may have.  The device then tries this many others, each in the next

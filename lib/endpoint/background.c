@@ -1,0 +1,354 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* The background thread.
+ *
+ * It serves lanes that nobody polls, rings peers that sleep over what we
+ * sent, runs timers, listens to the agent, and notices when a peer dies.
+ * Polled lanes it leaves alone, but looks every tick whether they still are.
+ * When there is nothing to do it sleeps without a time-out; before that it
+ * asks every peer to ring (the 'asleep' flag), looks at the rings once more,
+ * naps one tick and looks again: see "sleeping" in
+ * Documentation/topics/progress.rst for why this order needs no fence in the
+ * peer's way of sending.
+ *
+ * What it does with lanes is in background-lanes.c. */
+
+#include <errno.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/high-fd.h"
+#include "base/thread-sched.h"
+#include "endpoint/cm.h"
+#include "hca/shadow.h"
+#include "path/qp-move.h"
+#include "ud/ud.h"
+#include "verbs/cq.h"
+#include "verbs/device-private.h"
+#include "verbs/qp.h"
+#include "verbs/qp-private.h"
+
+#define RECONNECT_NS (100 * CLOCK_NS_PER_MS)
+
+/* Between two looks at what QPs wait for. */
+#define ASK_MS 5
+
+/* Tries to connect that find no port's socket, after which the port counts as
+ * removed: an agent that restarts leaves it, but for a moment. */
+#define MAX_ABSENT 20
+
+/* Lets the background thread know, with 'ptr', when 'fd' is readable. */
+void
+background_watch(struct device *device, int fd, void *ptr)
+{
+    struct epoll_event event = { .events = EPOLLIN, .data.ptr = ptr };
+    epoll_ctl(device->epoll_fd, EPOLL_CTL_ADD, fd, &event);
+}
+
+/* Lets the background thread know, or no longer, when the peer of 'lane',
+ * which is held, rings; in any case, when it hangs up. */
+void
+background_watch_bell(struct device *device, struct lane *lane, bool watch)
+{
+    if (lane->bell >= 0 && lane->bell_watched != watch) {
+        struct epoll_event event = { .events = watch ? EPOLLIN : 0,
+                                     .data.ptr = lane->owner };
+        epoll_ctl(device->epoll_fd, EPOLL_CTL_MOD, lane->bell, &event);
+        lane->bell_watched = watch;
+    }
+}
+
+/* No longer.  Closing 'fd' is not enough: other processes have copies of it,
+ * and as long as one is open its events would come, with a stale 'ptr'. */
+void
+background_unwatch(struct device *device, int fd)
+{
+    epoll_ctl(device->epoll_fd, EPOLL_CTL_DEL, fd, NULL);
+}
+
+/* Takes what lies in the doorbell of 'channel', as much as it takes to be
+ * heard again: a peer could fill it as fast as we empty it.  Returns false if
+ * the peer has closed it: it ended its side of the channel. */
+static bool
+drain_doorbell(struct channel *channel)
+{
+    char buf[4096];
+    ssize_t n = recv(channel->doorbell, buf, sizeof buf, MSG_DONTWAIT);
+
+    if (!n || (n < 0 && errno != EAGAIN && errno != EINTR)) {
+        return false;
+    }
+    for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
+        if (channel->lanes[i]) {
+            channel->lanes[i]->guarded = false;
+            channel->lanes[i]->rung = true;
+        }
+    }
+    return true;
+}
+
+/* Handles epoll's 'events'; the mutex is held. */
+static void
+handle_events(struct device *device, const struct epoll_event *events, int n)
+{
+    for (int i = 0; i < n; i++) {
+        void *ptr = events[i].data.ptr;
+        if (ptr == &device->kick_fd) {
+            uint64_t count;
+            ssize_t m = read(device->kick_fd, &count, sizeof count);
+            (void) m;
+            atomic_store(&device->kicked, false);
+            for (size_t j = 1; j < device->n_lanes; j++) {
+                device->lanes[j]->rung = true;
+                /* Who kicks may have been rung instead of us: await.c. */
+                device->lanes[j]->guarded = false;
+            }
+        } else if (ptr != &device->attach && !shadow_is_link(device, ptr)) {
+            struct channel *channel = ptr;
+            if (channel->is_hca) {
+                shadow_channel_event(channel);
+            } else if (channel->doorbell >= 0 && !drain_doorbell(channel)) {
+                device_log(device, "channel %u: peer hung up",
+                           (unsigned) channel->id);
+                channel_hang_up(device, channel);
+            } else if (channel->stream) {
+                channel_stream_event(channel);
+            }
+        }
+    }
+    channel_reap(device);
+}
+
+/* Connects to the agent's successor when it is time. */
+static void
+reconnect(struct device *device, uint64_t now)
+{
+    if (device->attach.state == ATTACH_DOWN && now >= device->retry_ns) {
+        channel_close_hung_up(device);
+        int error = attach_connect(&device->attach);
+        if (!error) {
+            background_watch(device, device->attach.fd, &device->attach);
+        }
+        device->n_absent = error == ENOENT ? device->n_absent + 1 : 0;
+        if (device->n_absent == MAX_ABSENT) {
+            device_event(device, EVENT_DEVICE_FATAL, NULL);
+        }
+        device->retry_ns = now + RECONNECT_NS;
+    }
+}
+
+/* Moves QPs whose completions were lost to the error state.  The mutex is
+ * held. */
+static void
+fail_qps_of_failed_cqs(struct device *device)
+{
+    if (PV_LIKELY(!atomic_load(&device->cq_failed))
+        || !atomic_exchange(&device->cq_failed, false)) {
+        return;
+    }
+    for (struct list *node = device->qp_list.next; node != &device->qp_list;
+         node = node->next) {
+        struct qp *qp = LIST_ELEMENT(node, struct qp, device_node);
+        qp_lock(qp);
+        if ((atomic_load(&qp->send_cq->overflowed)
+             || atomic_load(&qp->recv_cq->overflowed))
+            && atomic_load(&qp->state) != QPS_RESET
+            && atomic_load(&qp->state) != QPS_ERR) {
+            device_event(device, EVENT_QP_FATAL, qp);
+            qp_set_error(qp, NULL);
+        }
+        qp_unlock(qp);
+    }
+}
+
+/* Talks with the agent.  The mutex is held. */
+static void
+run_control(struct device *device)
+{
+    atomic_store(&device->want_control, false);
+    attach_run(&device->attach);
+    atomic_fetch_add(&device->control_epoch, 1);
+}
+
+/* The lanes as the thread knows them: they live as long as the device, so
+ * they can be served without the mutex. */
+struct snapshot {
+    struct lane **lanes;
+    size_t n, allocated;
+};
+
+/* Brings '*snap' up to date.  The mutex is held. */
+static void
+take_snapshot(const struct device *device, struct snapshot *snap)
+{
+    if (device->n_lanes > snap->allocated) {
+        struct lane **lanes = realloc(snap->lanes, device->allocated_lanes
+                                                   * sizeof *lanes);
+        if (!lanes) {
+            return;             /* The newest have to wait. */
+        }
+        snap->lanes = lanes;
+        snap->allocated = device->allocated_lanes;
+    }
+    memcpy(snap->lanes, device->lanes, device->n_lanes * sizeof *snap->lanes);
+    snap->n = device->n_lanes;
+}
+
+/* Asks the agent again for what QPs wait for.  That looks at each QP, so not
+ * each time that we are woken, but soon after.  Returns the time-out for our
+ * sleep, in milliseconds. */
+static int
+ask_again(struct device *device, uint64_t now)
+{
+    if (!device_limbo(device)->map.n && list_is_empty(&device->links)) {
+        return INT_MAX;
+    } else if (now < device->ask_ns) {
+        return (device->ask_ns - now) / CLOCK_NS_PER_MS + 1;
+    }
+    device->ask_ns = now + ASK_MS * CLOCK_NS_PER_MS;
+    bool any = channel_ask_again(device, now);
+    return shadow_ask_again(device, now) || any ? ASK_MS : INT_MAX;
+}
+
+/* Prepares everything for our sleep.  Returns the time-out for it, in
+ * milliseconds. */
+static int
+prepare_sleep(struct device *device)
+{
+    uint64_t now = clock_now_ns();
+    int timeout = INT_MAX;
+
+    reconnect(device, now);
+    if (device->attach.state != ATTACH_UP) {
+        timeout = 20;
+    }
+    if (!list_is_empty(&device->moves) || !list_is_empty(&device->leaving)) {
+        timeout = BACKGROUND_TICK_MS;
+    } else if (spread_timeout(device) < timeout) {
+        timeout = spread_timeout(device);
+    }
+    int at_most = ask_again(device, now);
+    timeout = at_most < timeout ? at_most : timeout;
+    at_most = control_timeout_ms(device, now);
+    timeout = at_most < timeout ? at_most : timeout;
+    at_most = qp_goal_timeout_ms(device, now);
+    timeout = at_most < timeout ? at_most : timeout;
+    at_most = cm_timeout_ms(device, now);
+    timeout = at_most < timeout ? at_most : timeout;
+    for (size_t i = 1; i < device->n_lanes; i++) {
+        at_most = background_prepare_lane(device, device->lanes[i],
+                                          now);
+        timeout = at_most < timeout ? at_most : timeout;
+    }
+    if (ud_run_device(device) || attach_wants_write(&device->attach)) {
+        timeout = BACKGROUND_TICK_MS;   /* Nobody tells when there is room. */
+    }
+    return timeout == INT_MAX ? -1 : timeout;
+}
+
+/* Takes the mutex.  From here on we may have any lane: see spread.h. */
+static void
+begin_control(struct device *device)
+{
+    pthread_mutex_lock(&device->mutex);
+    atomic_store_explicit(&device->controlling, true, memory_order_relaxed);
+}
+
+static void
+end_control(struct device *device)
+{
+    atomic_store_explicit(&device->controlling, false, memory_order_relaxed);
+    pthread_mutex_unlock(&device->mutex);
+}
+
+static void *
+background_main(void *device_)
+{
+    struct device *device = device_;
+    struct snapshot snap = { 0 };
+    struct epoll_event events[32];
+    struct list ready;
+    bool more = false;
+
+    thread_sched_reset_nice();
+    list_init(&ready);
+    begin_control(device);
+    while (!atomic_load(&device->stop)) {
+        int timeout = prepare_sleep(device);
+        end_control(device);
+        int n = epoll_wait(device->epoll_fd, events,
+                           sizeof events / sizeof events[0],
+                           more ? 0 : timeout);
+        begin_control(device);
+        handle_events(device, events, n < 0 ? 0 : n);
+        run_control(device);
+        qp_move_run(device, clock_now_ns());
+        qp_goal_run(device, clock_now_ns());
+        spread_run(device, clock_now_ns());
+        ud_run_device(device);
+        shadow_run_device(device);
+        fail_qps_of_failed_cqs(device);
+        control_collect(device, &ready);
+        take_snapshot(device, &snap);
+        end_control(device);
+        control_end(&ready);
+        more = background_serve(device, snap.lanes, snap.n);
+        begin_control(device);
+    }
+    end_control(device);
+    free(snap.lanes);
+    return NULL;
+}
+
+/* Lets background_watch() work.  Returns 0 or a positive errno. */
+int
+background_init(struct device *device)
+{
+    device->epoll_fd = high_fd_move(epoll_create1(EPOLL_CLOEXEC));
+    return device->epoll_fd < 0 ? errno : 0;
+}
+
+/* Starts the background thread.  Returns 0 or a positive errno. */
+int
+background_start(struct device *device)
+{
+    sigset_t all, old;
+
+    background_watch(device, device->kick_fd, &device->kick_fd);
+    background_watch(device, device->attach.fd, &device->attach);
+
+    /* The program's signals are for its own threads.  But a fault goes to the
+     * thread that caused it, and kills the process if it is blocked there. */
+    sigfillset(&all);
+    sigdelset(&all, SIGBUS);
+    sigdelset(&all, SIGSYS);
+    pthread_sigmask(SIG_SETMASK, &all, &old);
+    int error = pthread_create(&device->thread, NULL, background_main,
+                               device);
+    pthread_sigmask(SIG_SETMASK, &old, NULL);
+    device->has_thread = !error;
+    if (!error) {
+        thread_sched_detach(device->thread);
+    }
+    return error;
+}
+
+/* Ends the background thread, if it runs. */
+void
+background_stop(struct device *device)
+{
+    if (device->has_thread) {
+        atomic_store(&device->stop, true);
+        device_kick(device);
+        pthread_join(device->thread, NULL);
+        device->has_thread = false;
+    }
+}

@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "endpoint/cm.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+
+#include "base/clock.h"
+#include "verbs/answer.h"
+#include "verbs/device-private.h"
+#include "verbs/refusal.h"
+
+/* How long after a message the front end is asked whether it has to be said
+ * again. */
+#define AGAIN_NS (2000 * CLOCK_NS_PER_MS)
+
+/* What is to be had at this endpoint. */
+struct cm_service {
+    struct list node;           /* In device's 'cm_services'. */
+    uint32_t number;
+};
+
+/* Tells the agent, if it is there, and waits for its answer.  The mutex is
+ * held, and released meanwhile.  Returns that; 0 if the agent is away: then it
+ * will be told; EAGAIN. */
+static int
+tell(struct device *device, uint32_t service, bool on)
+{
+    struct answer answer;
+
+    if (device->attach.state != ATTACH_UP) {
+        return 0;
+    }
+    answer_expect(device, &answer);
+    attach_listen(&device->attach, device->cm_id, service, on, answer.cookie);
+    session_sent(device);
+    return answer_wait(device, &answer);
+}
+
+/* Lets 'device' take part: others can reach it from now on.  Returns 0, or a
+ * positive errno. */
+int
+cm_open(struct device *device)
+{
+    if (!device_usable(device)) {
+        return EIO;
+    }
+    pthread_mutex_lock(&device->mutex);
+    int error = 0;
+    if (!device->has_cm_id) {
+        ssize_t n = getrandom(device->cm_id, sizeof device->cm_id, 0);
+        device->has_cm_id = n == sizeof device->cm_id;
+        error = device->has_cm_id ? tell(device, 0, true) : EIO;
+        device->has_cm_id = !error;     /* The caller may try again. */
+    }
+    pthread_mutex_unlock(&device->mutex);
+    return error;
+}
+
+static struct cm_service *
+find(const struct device *device, uint32_t number)
+{
+    for (struct list *node = device->cm_services.next;
+         node != &device->cm_services; node = node->next) {
+        struct cm_service *service = LIST_ELEMENT(node, struct cm_service,
+                                                  node);
+        if (service->number == number) {
+            return service;
+        }
+    }
+    return NULL;
+}
+
+static void
+remove_service(struct cm_service *service)
+{
+    if (service) {
+        list_remove(&service->node);
+        free(service);
+    }
+}
+
+/* Messages for 'service' (not 0) are to come to 'device'.  Returns 0;
+ * EADDRINUSE if they go elsewhere; ENOSPC at the agent's limit; ENOMEM; EAGAIN
+ * if the agent does not answer; EIO. */
+int
+cm_listen(struct device *device, uint32_t number)
+{
+    if (!device_usable(device)) {
+        return EIO;
+    }
+    struct cm_service *service = malloc(sizeof *service);
+    if (!service) {
+        return ENOMEM;
+    }
+    pthread_mutex_lock(&device->mutex);
+    int error = find(device, number) ? EADDRINUSE : 0;
+    if (error) {
+        free(service);
+    } else {
+        service->number = number;
+        list_push_back(&device->cm_services, &service->node);
+        error = tell(device, number, true);
+        if (error) {
+            remove_service(find(device, number));
+        }
+        if (error == ENOSPC) {
+            refusal_report(device, REFUSAL_LISTENERS,
+                           "a process can hold %d rdma_cm port numbers; "
+                           "destroy ids that are bound or listen",
+                           PORT_CM_MAX_SERVICES);
+        } else if (error == EAGAIN) {
+            refusal_report(device, REFUSAL_LISTENERS,
+                           "cannot take an rdma_cm port number: the agent "
+                           "does not answer; check that ovs-pvrdmad runs");
+        }
+    }
+    pthread_mutex_unlock(&device->mutex);
+    return error;
+}
+
+/* No longer. */
+void
+cm_unlisten(struct device *device, uint32_t number)
+{
+    if (!device_usable(device)) {
+        return;
+    }
+    pthread_mutex_lock(&device->mutex);
+    remove_service(find(device, number));
+    if (device->attach.state == ATTACH_UP) {
+        attach_listen(&device->attach, device->cm_id, number, false, 0);
+        session_sent(device);
+    }
+    pthread_mutex_unlock(&device->mutex);
+}
+
+/* Sends '*msg', of which only the header and 'own' are filled here.  Lost if
+ * the agent is away: see above. */
+void
+cm_send_within(struct device *device, struct port_msg_cm *msg)
+{
+    memcpy(msg->own, device->cm_id, sizeof msg->own);
+    attach_notify(&device->attach, &msg->hdr, PORT_MSG_CM, sizeof *msg);
+    session_sent(device);
+    if (!device->cm_again_ns) {
+        device->cm_again_ns = clock_now_ns() + AGAIN_NS;
+        device_kick(device);            /* It sleeps for longer. */
+    }
+}
+
+/* As device_get_attr(). */
+void
+cm_get_attr_within(const struct device *device, struct device_attr *attr)
+{
+    *attr = device->attr;
+}
+
+/* The same, from anywhere else. */
+void
+cm_send(struct device *device, struct port_msg_cm *msg)
+{
+    if (device_usable(device)) {
+        pthread_mutex_lock(&device->mutex);
+        cm_send_within(device, msg);
+        pthread_mutex_unlock(&device->mutex);
+    }
+}
+
+/* A message came.  The mutex is held. */
+void
+cm_handle(void *device_, const struct port_msg_cm *msg)
+{
+    struct device *device = device_;
+
+    if (device->ops->cm && msg->size <= sizeof msg->data) {
+        device->ops->cm(device->aux, msg);
+    }
+}
+
+/* Has the front end say again what was not answered. */
+static void
+ask_front_end(struct device *device, uint64_t now_ns, bool new_agent)
+{
+    device->cm_again_ns = now_ns + AGAIN_NS;
+    if (!device->ops->cm_again
+        || !device->ops->cm_again(device->aux, new_agent)) {
+        device->cm_again_ns = 0;
+    }
+}
+
+/* Tells a new agent who we are and what is to be had here.  The mutex is
+ * held. */
+void
+cm_tell_again(struct device *device)
+{
+    if (!device->has_cm_id) {
+        return;
+    }
+    attach_listen(&device->attach, device->cm_id, 0, true, 0);
+    for (struct list *node = device->cm_services.next;
+         node != &device->cm_services; node = node->next) {
+        const struct cm_service *service
+            = LIST_ELEMENT(node, struct cm_service, node);
+        attach_listen(&device->attach, device->cm_id, service->number, true,
+                      0);
+    }
+    session_sent(device);
+    ask_front_end(device, clock_now_ns(), true);
+}
+
+/* Asks the front end if it is time.  Returns in how many milliseconds it will
+ * be, INT_MAX: never.  The mutex is held. */
+int
+cm_timeout_ms(struct device *device, uint64_t now_ns)
+{
+    if (device->cm_again_ns && now_ns >= device->cm_again_ns) {
+        ask_front_end(device, now_ns, false);
+    }
+    return device->cm_again_ns
+           ? (device->cm_again_ns - now_ns) / CLOCK_NS_PER_MS + 1 : INT_MAX;
+}
+
+void
+cm_uninit(struct device *device)
+{
+    while (!list_is_empty(&device->cm_services)) {
+        remove_service(LIST_ELEMENT(device->cm_services.next,
+                                    struct cm_service, node));
+    }
+}

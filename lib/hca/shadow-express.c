@@ -1,0 +1,300 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "hca/express.h"
+
+#include <limits.h>
+
+#include "hca/shadow-private.h"
+#include "verbs/cq.h"
+#include "verbs/mr-private.h"
+#include "verbs/qp-private.h"
+
+/* Completions looked at in one go. */
+#define BATCH 16
+
+/* What slots without a QP name: a QP that no CQ has. */
+static struct qp nobody = { .express = { .expected = EXPRESS_NONE } };
+struct express *const express_nobody = &nobody.express;
+static struct express *only_nobody[] = { &nobody.express };
+
+/* Of a lane without a device, or with several CQs there. */
+#define NO_CQ INT_MIN
+
+static int
+poll_no_cq(struct ibv_cq *cq, int n, struct ibv_wc *wc)
+{
+    (void) cq;
+    (void) wc;
+    return n > 0 ? NO_CQ : 0;
+}
+
+/* Something that QPs of the lane of 'xl', which is held, keep does not hold
+ * any more. */
+void
+express_forget(struct express_lane *xl)
+{
+    static _Atomic uint64_t last;
+
+    atomic_store_explicit(&xl->warmth, atomic_fetch_add(&last, 1) + 1,
+                          memory_order_relaxed);
+}
+
+/* 'xl' is of a lane that has no device any more.  The lane is held. */
+void
+express_lane_reset(struct express_lane *xl)
+{
+    xl->direct = (struct hca_direct_cq) { NULL, poll_no_cq };
+    xl->by_slot = only_nobody;
+    xl->mask = 0;
+    express_forget(xl);
+}
+
+/* Makes '*xl' that of a lane without a device. */
+void
+express_lane_init(struct express_lane *xl)
+{
+    express_lane_reset(xl);
+}
+
+/* Slots or CQs of 'sl', whose lane is held, changed. */
+void
+express_lane_update(struct shadow_lane *sl)
+{
+    struct express_lane *xl = &sl->lane->express;
+
+    express_lane_reset(xl);
+    if (sl->n_cqs == 1 && sl->n_slots) {
+        xl->direct = hca_cq_direct(sl->cqs[0].cq);
+        xl->by_slot = sl->express;
+        xl->mask = sl->n_slots - 1;
+    }
+}
+
+/* 'qp' has got a shadow, and nothing is known yet. */
+void
+express_begin(struct qp *qp)
+{
+    const struct shadow_qp *s = shadow_of(qp);
+    struct express *x = &qp->express;
+
+    *x = (struct express) {
+        .wr_id = s->wr_id, .next_psn = s->psn, .max_send = s->max_send,
+        .wr = { .sg_list = &x->sge, .num_sge = 1 },
+        .direct = hca_qp_direct(s->hca),
+    };
+    express_chill(x);
+}
+
+/* Finds what the keys of 'wqe' are, if all that it takes is known. */
+static bool
+find(const struct qp *qp, const struct swqe *wqe,
+     const struct mr **mrp, const struct shadow_mr **mp, uint32_t *rkeyp)
+{
+    const struct shadow_lane *sl = shadow_of(qp)->sl;
+    const struct mr *mr = mr_lookup(qp->device, wqe->sge[0].lkey);
+
+    if (!mr || mr->pd != qp->pd) {
+        return false;
+    }
+    *rkeyp = 0;
+    if (wqe->opcode <= WR_RDMA_WRITE_WITH_IMM) {
+        const struct shadow_key *key
+            = wqe->rkey ? shadow_key_find(&sl->keys, wqe->rkey) : NULL;
+        if (key && key->state == SHADOW_KEY_KNOWN) {
+            *rkeyp = key->rkey;
+        } else if (!key && wqe->rkey && sl->native) {
+            *rkeyp = wqe->rkey;
+        } else {
+            return false;
+        }
+    }
+    *mrp = mr;
+    *mp = shadow_mr_find(mr, sl->link);
+    return *mp != NULL;
+}
+
+/* May requests of 'qp', all of which were just sent, go express? */
+static bool
+may_go(const struct qp *qp)
+{
+    const struct requester *r = &qp->rqst;
+
+    return atomic_load_explicit(&qp->state, memory_order_relaxed) == QPS_RTS
+           && shadow_of(qp)->rts && !shadow_of(qp)->sealed
+           && !qp->source && !qp->no_express && !r->fail_status && !r->held
+           && r->sent == r->head && r->sent != r->tail;
+}
+
+/* 'qp' has sent something: if it is something common, keeps what it took. */
+void
+express_warm(struct qp *qp)
+{
+    const struct swqe *wqe = sq_entry(qp, qp->rqst.sent - 1);
+    const uint32_t mtu = 128u << shadow_of(qp)->sl->mtu;
+    struct express *x = &qp->express;
+    const struct shadow_mr *m;
+    const struct mr *mr;
+    uint32_t rkey;
+
+    if (!may_go(qp) || wqe->n_sge != 1 || wqe->opcode > WR_SEND_WITH_IMM
+        || wqe->flags & WR_INLINE || !find(qp, wqe, &mr, &m, &rkey)) {
+        return;
+    }
+    x->lkey = mr->key;
+    x->rkey = wqe->rkey;
+    x->no_rkey = wqe->opcode > WR_RDMA_WRITE_WITH_IMM;
+    x->iova = mr->iova;
+    x->size = mr->size;
+    x->max_length = mr->size < mtu ? mr->size : mtu;
+    x->sge.lkey = m->lkey;
+    x->wr.opcode = wqe->opcode;
+    x->wr.rkey = rkey;
+    x->kind = (struct swqe) { .opcode = wqe->opcode, .n_sge = 1 }.kind;
+    atomic_store_explicit(&x->warmth, shadow_of(qp)->sl->lane->express.warmth,
+                          memory_order_relaxed);
+}
+
+/* Finds out whether the completion at the tail of 'qp''s send queue needs
+ * nothing else to be done. */
+void
+express_expect(struct qp *qp)
+{
+    const struct requester *r = &qp->rqst;
+    const struct shadow_qp *s = shadow_of(qp);
+    bool plain = !r->fail_status && !r->draining && !r->source_left
+                 && !r->n_rd && r->sent == r->head && s && !s->sealed
+                 && !s->leave && !s->piece_left;
+
+    qp->express.expected = plain ? qp->express.wr_id | r->tail : EXPRESS_NONE;
+}
+
+/* The device has not taken the last request of 'qp', whose lane is held: it
+ * waits as others do.  The lane is released.  Returns 0: it is posted. */
+int
+express_refused(struct qp *qp)
+{
+    struct express *x = &qp->express;
+    struct requester *r = &qp->rqst;
+
+    express_chill(x);
+    r->sent--;
+    x->next_psn--;
+    qp_count(&qp->row->tx_messages, -1);
+    qp_count(&qp->row->tx_bytes, -(uint64_t) sq_entry(qp, r->sent)->length);
+    qp_unlock(qp);
+    return 0;
+}
+
+/* Nothing, or 'got', came from the device for a poller of 'cq'.  The lane is
+ * released. */
+static int __attribute__((noinline))
+poll_none(struct cq *cq, int got, struct wc *wc, struct lane *lane)
+    PV_NO_ANALYSIS
+{
+    struct shadow_lane *sl = lane->shadow;
+
+    if (PV_UNLIKELY(got == NO_CQ || !sl)) {
+        spin_unlock(&lane->lock);
+        return got == NO_CQ ? cq_poll_lanes(cq, 1, wc) : 0;
+    }
+    count_loosely(&lane->polls);
+    if (PV_UNLIKELY(!list_is_empty(&sl->failing))) {
+        shadow_fail_all(sl, NULL);      /* Found at the next poll. */
+    }
+    shadow_look_around(sl);
+    spin_unlock(&lane->lock);
+    return 0;
+}
+
+static inline struct qp *
+qp_of(struct express *x)
+{
+    return (struct qp *) (void *) ((char *) x - offsetof(struct qp, express));
+}
+
+/* Completes what 'wc', of the device, says was executed, in place, if it is
+ * an expected one of a QP of 'cq' that its program wants to hear of.  Returns
+ * false if it is another. */
+static inline bool
+complete(const struct cq *cq, const struct lane *lane, struct wc *wc)
+{
+    uint64_t id = wc->wr_id, next = id + 1;
+    struct express *x
+        = lane->express.by_slot[id >> 48 & lane->express.mask];
+    struct qp *qp = qp_of(x);
+    const struct swqe *wqe;
+
+    if (PV_UNLIKELY(x->expected != id || wc->status || qp->send_cq != cq
+                    || (uint32_t) id == qp->rqst.sent)) {
+        return false;
+    }
+    wqe = sq_entry(qp, (uint32_t) id);
+    if (PV_UNLIKELY(!(wqe->flags & WR_SIGNALED) && !qp->sig_all)) {
+        return false;
+    }
+    wc->wr_id = wqe->wr_id;
+    wc->qp_num = qp->qpn;
+    x->expected = next;
+    qp->rqst.tail = (uint32_t) next;
+    return true;
+}
+
+/* Completes what the device says in 'done' ... 'n' - 1 of 'wc', an array of a
+ * poller of 'cq'; those before are complete.  The lane is released. */
+static int __attribute__((noinline))
+poll_rest(struct cq *cq, struct wc *wc, struct lane *lane, int done, int n)
+    PV_NO_ANALYSIS
+{
+    struct shadow_lane *sl = lane->shadow;
+    struct cq_poller poller = { .cq = cq, .wc = wc, .direct = true };
+    struct hca_wc wcs[BATCH];
+
+    while (done < n && complete(cq, lane, &wc[done])) {
+        done++;
+    }
+    poller.got = done;
+    while (done < n) {
+        int now = n - done < BATCH ? n - done : BATCH;
+        memcpy(wcs, &wc[done], now * sizeof wcs[0]);
+        done += now;
+        poller.n = done;        /* What follows is still to be looked at. */
+        for (int i = 0; i < now; i++) {
+            shadow_dispatch(sl, &wcs[i], &poller);
+        }
+        poller.direct = cq_is_direct(cq);
+    }
+    if (PV_UNLIKELY(!list_is_empty(&sl->failing))) {
+        shadow_fail_all(sl, &poller);
+    }
+    count_loosely(&lane->polls);
+    spin_unlock(&lane->lock);
+    return poller.got || cq_is_empty(cq) ? poller.got
+                                         : cq_poll_lanes(cq, n, wc);
+}
+
+/* Moves up to 'n' completions of 'cq', whose only lane is 'lane', to 'wc',
+ * as cq_poll(). */
+int
+express_poll(struct cq *cq, int n, struct wc *wc, struct lane *lane)
+    PV_NO_ANALYSIS
+{
+    if (PV_UNLIKELY(!spin_take(&lane->lock))) {
+        return cq_poll_lanes(cq, n, wc);
+    } else if (PV_UNLIKELY(!cq_is_direct(cq))) {
+        spin_unlock(&lane->lock);
+        return cq_poll_lanes(cq, n, wc);
+    }
+    int got = lane->express.direct.poll(lane->express.direct.cq, n,
+                                        (struct ibv_wc *) wc);
+    if (got <= 0) {
+        return poll_none(cq, got, wc, lane);
+    }
+    bool done = complete(cq, lane, wc);
+    if (PV_UNLIKELY(!done || got != 1)) {
+        return poll_rest(cq, wc, lane, done, got);
+    }
+    count_loosely(&lane->polls);
+    spin_unlock(&lane->lock);
+    return 1;
+}

@@ -1,0 +1,555 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* Live QPs leave a device, to go on on a software path.
+ *
+ *     STAYS --> HOLDS --> LEFT --> on the other lane
+ *
+ *     HOLDS  posts nothing more; what was posted is executed, if it can be;
+ *            LEAVING is said, and DRAINED when nothing is outstanding
+ *     LEFT   the physical QP is in ERR and polled dry; LEFT is said, with how
+ *            far its responder came.  When the peer's LEFT is there, too, it
+ *            is known what has to be repeated
+ *
+ * Usually both are drained before either leaves, and nothing is repeated.
+ *
+ * Everything here runs with the device's mutex held. */
+
+#include "hca/shadow-private.h"
+
+#include <errno.h>
+
+#include "base/clock.h"
+#include "rc/requester.h"
+#include "verbs/cq.h"
+#include "verbs/qp-private.h"
+
+/* How long what is under way may take; or get no further, if there is among it
+ * what in doubt costs the QP; and how long that, in all. */
+#define DRAIN_NS (300 * CLOCK_NS_PER_MS)
+#define DRAIN_MAX_NS (5000 * CLOCK_NS_PER_MS)
+
+/* When what was said is said again to a peer that seems not to have heard. */
+#define AGAIN_NS (200 * CLOCK_NS_PER_MS)
+
+/* How long a QP that has left waits for a word of its peer; and for it to
+ * leave, too, and to hear where to go. */
+#define ANSWER_NS (500 * CLOCK_NS_PER_MS)
+#define PARK_NS (20000 * CLOCK_NS_PER_MS)
+
+/* Is 'qp' on its way from a device, for good? */
+bool
+shadow_is_leaving(const struct qp *qp)
+{
+    return qp->bound == QP_OFFLOADED && qp->shadow->leave == SHADOW_LEFT;
+}
+
+/* Did 's', which is sealed, fail for more than that the peer, or the device,
+ * does not answer any more? */
+bool
+shadow_failed_itself(const struct shadow_qp *s)
+{
+    return s->sl->native
+           || (!s->sl->link->gone
+               && (s->blamed || !s->failed
+                   || s->fail_status != WC_RETRY_EXC_ERR));
+}
+
+/* 's', whose lane is held, can do nothing more on the device: it is to leave,
+ * wherever to. */
+void
+shadow_lose(struct shadow_qp *s)
+{
+    s->lost = true;
+    s->rts = false;
+    express_chill(&s->qp->express);
+    atomic_store(&s->sl->device->shadow_lost, true);
+    device_kick(s->sl->device);
+}
+
+/* Returns how the agent calls the channel with 'serial', or 0. */
+static uint32_t
+id_of(const struct device *device, uintptr_t serial)
+{
+    const struct channel *c = channel_find_serial(device, serial);
+    return c ? c->id : 0;
+}
+
+/* Tells the peer of 'qp', which is on its way from the device of 'channel', in
+ * which 'state' it is; LEFT with what was noted then. */
+static void
+tell(struct qp *qp, uintptr_t channel, uint32_t state, uintptr_t goal)
+{
+    struct device *device = qp->device;
+    bool left = state == PORT_HCA_QP_LEFT;
+    struct port_msg_hca_qp msg = {
+        .channel = id_of(device, channel), .qpn = qp->qpn,
+        .peer_qpn = qp->peer_qpn, .state = state,
+        .hca_qpn = qp->left.hca_qpn,
+        .psn = left ? qp->left.psn : 0, .error = left ? qp->left.error : 0,
+        .goal = id_of(device, goal),
+    };
+
+    if (msg.channel && (msg.goal || left)) {
+        attach_notify(&device->attach, &msg.hdr, PORT_MSG_HCA_QP, sizeof msg);
+        session_sent(device);
+    }
+}
+
+static bool
+is_drained(const struct shadow_qp *s)
+{
+    const struct requester *r = &s->qp->rqst;
+    struct lane *lane = s->sl->lane;
+
+    spin_lock(&lane->lock);
+    bool drained = r->tail == r->sent;
+    spin_unlock(&lane->lock);
+    return drained;
+}
+
+/* Says how 's', which is on its way, stands.  Its lane is not held. */
+void
+shadow_leave_tell(struct shadow_qp *s)
+{
+    uint32_t state = s->leave == SHADOW_LEFT ? PORT_HCA_QP_LEFT
+                     : is_drained(s) ? PORT_HCA_QP_DRAINED
+                     : PORT_HCA_QP_LEAVING;
+
+    tell(s->qp, s->sl->channel ? s->sl->channel->serial : 0, state, s->goal);
+    s->told_drained = state == PORT_HCA_QP_DRAINED;
+    s->again_ns = clock_now_ns() + AGAIN_NS;
+}
+
+/* The agents may have lost what was said on 'channel': says it again for
+ * 'qp', if that has left it and is elsewhere. */
+void
+shadow_leave_repeat(struct qp *qp, const struct channel *channel)
+{
+    if (!qp->shadow && qp->left.channel == channel->serial) {
+        tell(qp, channel->serial, PORT_HCA_QP_LEFT, qp->left.goal);
+    }
+}
+
+/* Returns the channel that 's' and its peer are to go to, or NULL if that is
+ * not known, yet: side 0's goal counts, unless it had none when it left. */
+static struct channel *
+destination(const struct shadow_qp *s)
+{
+    bool first = !s->sl->lane->side;
+    uintptr_t theirs = s->peer_leave == PORT_HCA_QP_LEFT ? s->peer_goal : 0;
+    uintptr_t goal = first ? s->goal : theirs;
+
+    if (!goal) {
+        goal = first ? theirs : s->goal;
+    }
+    return goal ? channel_find_serial(s->sl->device, goal) : NULL;
+}
+
+/* Notes that 's' does not come to the lane that awaits it, if one does. */
+static void
+stop_arriving(struct shadow_qp *s)
+{
+    struct lane *lane = s->arriving;
+
+    s->arriving = NULL;
+    if (lane) {
+        spin_lock(&lane->lock);
+        lane->n_arriving--;
+        spin_unlock(&lane->lock);
+    }
+}
+
+/* What the peer sends on the new lane before we are there is to wait.  It may
+ * be there before we hear what it says of that. */
+static void
+expect_arrival(struct shadow_qp *s)
+{
+    const struct channel *c = destination(s);
+    c = c ? c : s->qp->goal.channel;
+    struct lane *lane = c && c != s->sl->channel && !s->peer_gone
+                        ? c->lanes[0] : NULL;
+
+    if (lane == s->arriving) {
+        return;
+    }
+    stop_arriving(s);
+    if (lane && lane->transport) {
+        spin_lock(&lane->lock);
+        lane->n_arriving++;
+        spin_unlock(&lane->lock);
+        s->arriving = lane;
+    }
+}
+
+/* 's' is on its way no more.  Its lane may be held. */
+void
+shadow_leave_end(struct shadow_qp *s)
+{
+    list_remove(&s->leave_node);
+    stop_arriving(s);
+}
+
+/* The lanes of 'channel' are about to become others'. */
+void
+shadow_leave_end_channel(struct device *device, const struct channel *channel)
+{
+    for (struct list *node = device->leaving.next; node != &device->leaving;
+         node = node->next) {
+        struct shadow_qp *s = LIST_ELEMENT(node, struct shadow_qp,
+                                           leave_node);
+        if (s->arriving && s->arriving->owner == channel) {
+            stop_arriving(s);
+        }
+    }
+}
+
+/* Where 's' is told to go, for LEFT to say: nowhere if that is here. */
+static void
+note_goal(struct shadow_qp *s)
+{
+    const struct channel *goal = s->qp->goal.channel;
+    bool told = s->leave == SHADOW_LEFT && (s->goal || !s->sl->lane->side);
+
+    if (!told) {
+        s->goal = goal && goal != s->sl->channel ? goal->serial : 0;
+    }
+}
+
+/* From now on 's', whose lane is held, posts nothing. */
+static void
+hold(struct shadow_qp *s, uint64_t now_ns)
+{
+    s->leave = SHADOW_HOLDS;
+    s->had_rts = s->rts;
+    s->rts = false;             /* So that shadow_begin() is asked. */
+    express_chill(&s->qp->express);
+    s->qp->left = (struct qp_left) { .hca_qpn = s->hca_qpn };
+    s->told_drained = false;
+    s->held_ns = now_ns;
+    s->held_tail = s->qp->rqst.tail;
+    s->leave_ns = now_ns + DRAIN_NS;
+    list_push_back(&s->sl->device->leaving, &s->leave_node);
+}
+
+/* 's', whose lane is held, stays after all. */
+static void
+resume(struct shadow_qp *s)
+{
+    s->leave = SHADOW_STAYS;
+    s->rts = s->had_rts;
+    list_remove(&s->leave_node);
+    shadow_run(s->qp, NULL);
+}
+
+/* Asks the device how far the requests of the peer came. */
+static void
+note_progress(struct shadow_qp *s)
+{
+    struct qp_left *left = &s->qp->left;
+    uint32_t psn;
+
+    left->channel = s->sl->channel ? s->sl->channel->serial : 0;
+    left->goal = s->goal;
+    left->error = hca_qp_rq_psn(s->hca, &psn);
+    left->psn = left->error ? 0 : psn & CHAN_PSN_MASK;
+}
+
+/* Makes 'qp' one of 'target', where there is room reserved, from 'lane'; both
+ * are held. */
+static void
+change_lane(struct qp *qp, struct lane *lane, struct lane *target)
+{
+    lane_add_qp(target, qp);
+    lane->offload->leave(qp);
+    lane_remove_qp(lane, qp);
+    qp->bound = QP_BOUND;
+    qp->resp.syndrome = 0;
+    qp->resp.nak_sent = false;
+    if (qp->srq) {
+        qp->shares_here = true;
+        atomic_fetch_add(&qp->srq->n_here, 1);
+    }
+    atomic_store_explicit(&qp->lane, target, memory_order_release);
+}
+
+/* 's', both of whose ends have left, goes to 'target'.  Returns 0, ENOMEM, or
+ * EIO if it fails instead. */
+static int
+go_on(struct shadow_qp *s, struct lane *target)
+{
+    struct lane *lane = s->sl->lane;
+    struct qp *qp = s->qp;
+    int error;
+
+    spin_lock(&lane->lock);
+    spin_lock(&target->lock);
+    error = lane_reserve(target);
+    if (!error && atomic_load(&qp->state) == QPS_ERR) {
+        error = EIO;
+    } else if (!error && !shadow_settle(s)) {
+        requester_fail(qp, WC_RETRY_EXC_ERR, 0, NULL);
+        error = EIO;
+    } else if (!error) {
+        change_lane(qp, lane, target);
+        requester_run(qp, NULL);
+        if (target->stream.fd >= 0) {
+            target->stream.watched = true;
+        }
+    }
+    lane_unlock(target);
+    spin_unlock(&lane->lock);
+    return error;
+}
+
+/* Lets 's' arrive where it is to go, if that can be. */
+static void
+arrive(struct shadow_qp *s, uint64_t now_ns)
+{
+    struct channel *c = destination(s);
+    struct lane *target = c ? c->lanes[0] : NULL;
+    struct lane *lane = s->sl->lane;
+    struct lane *arriving = s->arriving;
+    struct qp *qp = s->qp;
+
+    if (!target || !target->transport || cq_add_lane(qp->send_cq, target)) {
+        return;
+    }
+    if (cq_add_lane(qp->recv_cq, target)) {
+        cq_remove_lane(qp->send_cq, target);
+        return;
+    }
+    s->arriving = NULL;         /* Until it is there, or is not. */
+    int error = go_on(s, target);
+    if (error) {
+        s->arriving = arriving;
+        cq_remove_lane(qp->send_cq, target);
+        cq_remove_lane(qp->recv_cq, target);
+        if (error == EIO) {
+            shadow_leave_end(s);
+        }
+        return;
+    }
+    if (arriving) {
+        spin_lock(&arriving->lock);
+        arriving->n_arriving--;
+        spin_unlock(&arriving->lock);
+    }
+    cq_remove_lane(qp->send_cq, lane);
+    cq_remove_lane(qp->recv_cq, lane);
+    qp->device->n_moved++;
+    spread_arrived(qp, target, now_ns);
+    qp_goal_arrived(qp);
+    device_kick(qp->device);
+}
+
+/* Seals 's', which holds and whose lane is held. */
+static void
+seal(struct shadow_qp *s, uint64_t now_ns)
+{
+    shadow_seal(s->qp, NULL);
+    /* Where it is stuck, what the peer knows to be received may be lost. */
+    if (s->stuck || ((s->failed || s->blamed) && shadow_failed_itself(s))) {
+        shadow_fail(s, NULL);
+        return;
+    }
+    s->leave = SHADOW_LEFT;
+    s->leave_ns = now_ns + PARK_NS;
+}
+
+/* Gives 's', which holds and whose lane is held, more time if it gets on with
+ * what cannot be repeated.  Who is done gives it to a peer that is not: that
+ * leaves, and says so, when it is stuck. */
+static void
+be_patient(struct shadow_qp *s, uint64_t now_ns)
+{
+    const struct requester *r = &s->qp->rqst;
+    bool more = r->tail == r->sent
+                ? s->peer_leave != 0
+                : r->tail != s->held_tail && shadow_needs_device(s);
+
+    if (more && now_ns - s->held_ns < DRAIN_MAX_NS) {
+        s->leave_ns = now_ns + DRAIN_NS;
+    }
+    s->held_tail = r->tail;
+}
+
+/* Goes on with 's', which holds. */
+static void
+run_holds(struct shadow_qp *s, uint64_t now_ns)
+{
+    const struct requester *r = &s->qp->rqst;
+    struct lane *lane = s->sl->lane;
+    bool say = now_ns >= s->again_ns;
+
+    note_goal(s);
+    spin_lock(&lane->lock);
+    be_patient(s, now_ns);
+    bool drained = r->tail == r->sent;
+    if (s->peer_leave == PORT_HCA_QP_LEFT || s->lost || s->sl->link->gone
+        || (drained && s->peer_leave == PORT_HCA_QP_DRAINED)
+        || (s->peer_leave && now_ns >= s->leave_ns)) {
+        seal(s, now_ns);
+    } else if (now_ns >= s->leave_ns || s->peer_gone) {
+        resume(s);
+    } else if (drained && !s->told_drained) {
+        say = true;
+    }
+    spin_unlock(&lane->lock);
+    if (s->leave == SHADOW_LEFT) {
+        note_progress(s);
+        expect_arrival(s);
+        say = true;
+    }
+    if (!s->leave && s->rtr && !s->sealed && !s->unfit) {
+        shadow_tell_qp(s->sl->device, s, PORT_HCA_QP_READY);
+    } else if (say && s->leave) {
+        shadow_leave_tell(s);
+    }
+}
+
+/* Goes on with 's', which has left. */
+static void
+run_left(struct shadow_qp *s, uint64_t now_ns)
+{
+    struct lane *lane = s->sl->lane;
+    uintptr_t goal = s->goal;
+
+    note_goal(s);
+    expect_arrival(s);
+    if (s->goal != goal) {
+        s->qp->left.goal = s->goal;
+        shadow_leave_tell(s);
+    }
+    if (s->peer_leave == PORT_HCA_QP_LEFT && !s->peer_gone) {
+        arrive(s, now_ns);
+    } else if ((now_ns >= s->leave_ns
+                || (!s->peer_leave
+                    && now_ns + PARK_NS >= s->leave_ns + ANSWER_NS))
+               && !s->peer_gone) {
+        spin_lock(&lane->lock);
+        s->peer_gone = true;
+        requester_peer_died(s->qp, NULL);
+        spin_unlock(&lane->lock);
+    }
+}
+
+static void
+run(struct shadow_qp *s, uint64_t now_ns)
+{
+    if (atomic_load(&s->qp->state) == QPS_ERR) {
+        shadow_leave_end(s);
+    } else if (s->leave == SHADOW_HOLDS) {
+        run_holds(s, now_ns);
+    }
+    if (atomic_load(&s->qp->state) != QPS_ERR && s->leave == SHADOW_LEFT) {
+        run_left(s, now_ns);
+    }
+}
+
+/* Makes those leave whose devices, or peers, do not answer any more. */
+static void
+find_lost(struct device *device)
+{
+    for (struct list *node = device->qp_list.next; node != &device->qp_list;
+         node = node->next) {
+        struct qp *qp = LIST_ELEMENT(node, struct qp, device_node);
+        struct shadow_qp *s = qp->shadow;
+        if (!s || s->sl->native || (!s->lost && !s->sl->link->gone)) {
+            continue;
+        }
+        spin_lock(&s->sl->lane->lock);
+        if (s->leave == SHADOW_STAYS && atomic_load(&qp->state) != QPS_ERR) {
+            hold(s, clock_now_ns());
+        }
+        spin_unlock(&s->sl->lane->lock);
+    }
+}
+
+/* Goes on with all QPs that are on their way from devices. */
+void
+shadow_leave_run(struct device *device)
+{
+    bool lost = PV_UNLIKELY(atomic_load_explicit(&device->shadow_lost,
+                                                 memory_order_relaxed))
+                && atomic_exchange(&device->shadow_lost, false);
+
+    if (lost) {
+        find_lost(device);
+    }
+    for (struct list *node = device->leaving.next, *next;
+         node != &device->leaving; node = next) {
+        next = node->next;
+        run(LIST_ELEMENT(node, struct shadow_qp, leave_node), clock_now_ns());
+    }
+    if (lost) {
+        shadow_atomic_give_up(device);
+    }
+}
+
+/* 'qp', which is on a device, is to be elsewhere.  Returns false if there is
+ * nothing to be done about it. */
+bool
+shadow_go(struct qp *qp, uint64_t now_ns)
+{
+    struct shadow_qp *s = qp->shadow;
+    struct lane *lane = atomic_load(&qp->lane);
+
+    spin_lock(&lane->lock);
+    bool can = s && !s->peer_gone && atomic_load(&qp->state) != QPS_ERR;
+    if (can && s->leave == SHADOW_STAYS && !s->sealed) {
+        hold(s, now_ns);
+        s->again_ns = now_ns;
+    }
+    spin_unlock(&lane->lock);
+    if (can) {
+        device_kick(qp->device);
+    }
+    return can;
+}
+
+/* Notes what the peer of 's' says of its way from the device. */
+static void
+note_peer(struct shadow_qp *s, const struct port_msg_hca_qp *msg)
+{
+    const struct channel *goal = msg->goal
+                                 ? channel_find(s->sl->device, msg->goal)
+                                 : NULL;
+
+    if (s->peer_leave != PORT_HCA_QP_LEFT) {
+        s->peer_leave = msg->state;     /* Until then it may also stay. */
+    }
+    if (msg->state == PORT_HCA_QP_LEFT) {
+        s->peer_psn = msg->psn;
+        s->peer_error = msg->error;
+        s->peer_goal = goal == s->sl->channel ? 0
+                       : goal ? goal->serial
+                       : msg->goal ? UINTPTR_MAX : 0;   /* None of ours. */
+    }
+}
+
+/* HCA_QP, from a peer that is on its way from the device, about 's'. */
+void
+shadow_leave_heard(struct shadow_qp *s, const struct port_msg_hca_qp *msg)
+{
+    struct device *device = s->sl->device;
+    struct lane *lane = s->sl->lane;
+    uint64_t now_ns = clock_now_ns();
+
+    if (atomic_load(&s->qp->state) == QPS_ERR) {
+        shadow_tell_qp(device, s, PORT_HCA_QP_SEALED);
+        return;
+    }
+    note_peer(s, msg);
+    spin_lock(&lane->lock);
+    if (s->leave == SHADOW_STAYS && msg->state == PORT_HCA_QP_LEFT
+        && !s->sealed) {
+        hold(s, now_ns);
+    }
+    spin_unlock(&lane->lock);
+    if (s->leave) {
+        run(s, now_ns);
+        shadow_reap(device);
+    }
+}

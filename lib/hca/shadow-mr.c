@@ -1,0 +1,508 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* Devices, and what protection domains and regions are there.  The device's
+ * mutex is held. */
+
+#include "hca/shadow-private.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "verbs/mr-private.h"
+#include "verbs/wr.h"
+
+#define MR_ACCESS (ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE \
+                   | ACCESS_REMOTE_READ | ACCESS_REMOTE_ATOMIC)
+
+/* Opens the device 'name', unless we have it open, and uses it in '*linkp'.
+ * Returns 0 or what hca_open() says. */
+int
+shadow_link_get(struct device *device, const char *name, unsigned int port,
+                int gid_index, struct shadow_link **linkp)
+{
+    for (struct list *node = device->links.next; node != &device->links;
+         node = node->next) {
+        struct shadow_link *link = LIST_ELEMENT(node, struct shadow_link,
+                                                node);
+        const struct hca_attr *attr = hca_get_attr(link->hca);
+        if (!link->gone && attr->port == port && attr->gid_index == gid_index
+            && !strcmp(attr->device, name)) {
+            link->n_users++;
+            *linkp = link;
+            return 0;
+        }
+    }
+    struct shadow_link *link = calloc(1, sizeof *link);
+    int error = link ? hca_open(name, port, gid_index, &link->hca) : ENOMEM;
+    if (error) {
+        free(link);
+        return error;
+    }
+    link->device = device;
+    list_init(&link->pds);
+    list_init(&link->mrs);
+    link->n_users = 1;
+    list_push_back(&device->links, &link->node);
+    background_watch(device, hca_async_fd(link->hca), link);
+    *linkp = link;
+    return 0;
+}
+
+/* Takes 's' out of its region's list. */
+static void
+unlink_mr(struct shadow_mr *s)
+{
+    struct mr *mr = s->owner;
+    struct shadow_mr *prev = atomic_load(&mr->shadows);
+
+    if (prev == s) {
+        atomic_store(&mr->shadows, s->next);
+    } else {
+        while (prev->next != s) {
+            prev = prev->next;
+        }
+        prev->next = s->next;
+    }
+    if (atomic_load(&mr->executor) == s) {
+        atomic_store(&mr->executor, NULL);
+    }
+}
+
+/* Ends the regions that are on 'link', where nobody can use them any more but
+ * for atomic operations. */
+static void
+end_mrs(struct shadow_link *link)
+{
+    for (struct list *node = link->mrs.next; node != &link->mrs;
+         node = node->next) {
+        unlink_mr(LIST_ELEMENT(node, struct shadow_mr, node));
+    }
+    device_pass_lanes(link->device);
+    while (!list_is_empty(&link->mrs)) {
+        struct shadow_mr *s = LIST_ELEMENT(link->mrs.next, struct shadow_mr,
+                                           node);
+        shadow_mr_unmake(s);
+    }
+}
+
+/* Ends what 's' is.  Returns 0, or why the device still has it, unless that
+ * 'closes'. */
+static int
+end_pd(struct shadow_pd *s, bool closes)
+{
+    struct shadow_pd **sp = &s->owner->shadows;
+
+    shadow_atomic_end(s);
+    int error = hca_pd_dealloc(s->pd);
+    if (error && !closes) {
+        return error;
+    }
+    while (*sp != s) {
+        sp = &(*sp)->next;
+    }
+    *sp = s->next;
+    list_remove(&s->node);
+    free(s);
+    return 0;
+}
+
+/* Takes one use back.  A device that nobody uses is closed, with the regions
+ * that are there: should they be needed again they are registered again. */
+void
+shadow_link_put(struct shadow_link *link)
+{
+    if (!--link->n_users) {
+        end_mrs(link);
+        while (!list_is_empty(&link->pds)) {
+            end_pd(LIST_ELEMENT(link->pds.next, struct shadow_pd, node), true);
+        }
+        background_unwatch(link->device, hca_async_fd(link->hca));
+        list_remove(&link->node);
+        hca_close(link->hca);
+        free(link);
+    }
+}
+
+/* Finds, or makes, what 'pd' is on 'link'.  Returns 0 or a positive errno. */
+int
+shadow_pd_get(struct pd *pd, struct shadow_link *link, struct hca_pd **pdp)
+{
+    struct shadow_pd *s = pd->shadows;
+
+    while (s && s->link != link) {
+        s = s->next;
+    }
+    if (!s) {
+        s = calloc(1, sizeof *s);
+        int error = s ? hca_pd_alloc(link->hca, &s->pd) : ENOMEM;
+        if (error) {
+            free(s);
+            return error;
+        }
+        s->link = link;
+        s->owner = pd;
+        list_push_back(&link->pds, &s->node);
+        s->next = pd->shadows;
+        pd->shadows = s;
+    }
+    *pdp = s->pd;
+    return 0;
+}
+
+/* Ends what 'pd', in which nothing is left, has on devices.  Returns 0 or
+ * EBUSY.  The mutex is not held. */
+int
+shadow_forget_pd(struct pd *pd)
+{
+    int error = 0;
+
+    pthread_mutex_lock(&pd->device->mutex);
+    shadow_reap(pd->device);
+    while (pd->shadows && !error) {
+        error = end_pd(pd->shadows, false);
+    }
+    pthread_mutex_unlock(&pd->device->mutex);
+    return error;
+}
+
+/* Registers 'mr' on 'link', unless it is.  Returns 0; EOPNOTSUPP for a region
+ * of several pieces of memory; ENOMEM if the port may not have so much pinned;
+ * what registering says. */
+int
+shadow_mr_make(struct mr *mr, struct shadow_link *link)
+{
+    struct hca_pd *pd;
+
+    if (shadow_mr_find(mr, link)) {
+        return 0;
+    } else if (mr->is_window || mr->n_extents != 1) {
+        return EOPNOTSUPP;
+    }
+    int error = shadow_pd_get(mr->pd, link, &pd);
+    struct shadow_mr *s = error ? NULL : calloc(1, sizeof *s);
+    if (!s) {
+        return error ? error : ENOMEM;
+    }
+    error = shadow_pin(link, mr->size);
+    if (!error) {
+        error = hca_mr_reg(pd, mr->extents[0].base, mr->size, mr->iova,
+                           mr->access & MR_ACCESS, &s->mr);
+        if (error) {
+            shadow_unpin(link, mr->size);
+        }
+    }
+    if (error) {
+        free(s);
+        return error;
+    }
+    s->link = link;
+    s->owner = mr;
+    list_push_back(&link->mrs, &s->node);
+    s->size = mr->size;
+    s->lkey = hca_mr_lkey(s->mr);
+    s->rkey = hca_mr_rkey(s->mr);
+    s->next = atomic_load(&mr->shadows);
+    /* Release: pairs with the acquire in shadow_mr_find(). */
+    atomic_store_explicit(&mr->shadows, s, memory_order_release);
+    return 0;
+}
+
+/* Ends the registration 's', which nothing refers to any more. */
+void
+shadow_mr_unmake(struct shadow_mr *s)
+{
+    int error = hca_mr_dereg(s->mr);
+
+    if (error) {
+        device_log(s->link->device, "device: cannot deregister key %#x: %s",
+                   (unsigned) s->rkey, strerror(error));
+    }
+    shadow_unpin(s->link, s->size);
+    list_remove(&s->node);
+    free(s);
+}
+
+/* The device of 'link' is gone: its QPs leave it, and so do their peers'. */
+void
+shadow_link_gone(struct shadow_link *link)
+{
+    link->gone = true;
+    atomic_store(&link->device->shadow_lost, true);
+}
+
+/* Registers the regions with these keys, as far as there are such, on
+ * 'link'. */
+void
+shadow_register(struct device *device, struct shadow_link *link,
+                const uint32_t *lkeys, unsigned int n)
+{
+    for (unsigned int i = 0; i < n; i++) {
+        /* Who deregisters takes the region out of the table, and frees it
+         * only after it had the mutex, which is ours. */
+        struct mr *mr = (struct mr *) mr_lookup(device, lkeys[i]);
+        int error = mr ? shadow_mr_make(mr, link) : 0;
+        if (error == ENODEV || error == EIO) {
+            shadow_link_gone(link);
+        } else if (error) {
+            device_log(device, "key %#x: device: %s", (unsigned) lkeys[i],
+                       strerror(error));
+            atomic_store(&mr->shadow_error,
+                         (uint64_t) atomic_load(&device->shadow_epoch) << 16
+                         | error);
+        }
+    }
+}
+
+/* Returns a ghost, for shadow_bury(), or NULL without memory.  The mutex is
+ * not held. */
+struct shadow_ghost *
+shadow_make_ghost(struct device *device)
+{
+    struct shadow_ghost *ghost = NULL;
+
+    pthread_mutex_lock(&device->mutex);
+    if (!list_is_empty(&device->free_ghosts)) {
+        ghost = LIST_ELEMENT(device->free_ghosts.next, struct shadow_ghost,
+                             node);
+        list_remove(&ghost->node);
+    }
+    pthread_mutex_unlock(&device->mutex);
+    if (!ghost) {
+        ghost = calloc(1, sizeof *ghost);
+        if (ghost) {
+            list_init(&ghost->node);
+        }
+    }
+    return ghost;
+}
+
+/* 'ghost' was not needed; takes NULL. */
+void
+shadow_keep_ghost(struct device *device, struct shadow_ghost *ghost)
+{
+    if (ghost) {
+        pthread_mutex_lock(&device->mutex);
+        list_push_back(&device->free_ghosts, &ghost->node);
+        pthread_mutex_unlock(&device->mutex);
+    }
+}
+
+/* Takes 'mr' out of the table of keys; the keys' lock is held.  If a peer
+ * knows what it is on a device, 'ghost' keeps its key taken.  Returns whether
+ * lanes have found it there. */
+bool
+shadow_bury(struct mr *mr, struct shadow_ghost *ghost)
+{
+    struct device *device = mr->pd->device;
+
+    if (ghost && mr->told) {
+        ghost->key = mr->key;
+        ghost->told = mr->told;
+        mr->told = NULL;
+        return id_table_replace(&device->keys, mr->key >> 8, &ghost->entry);
+    }
+    return id_table_remove(&device->keys, mr->key >> 8);
+}
+
+/* Tells the peer on 'channel' to forget the key of 'ghost'. */
+static void
+invalidate(struct device *device, const struct shadow_ghost *ghost,
+           const struct channel *channel)
+{
+    struct port_msg_hca_key msg = { .channel = channel->id,
+                                    .op = PORT_HCA_KEY_INVALIDATE,
+                                    .rkey = ghost->key };
+    if (channel->id) {
+        attach_notify(&device->attach, &msg.hdr, PORT_MSG_HCA_KEY,
+                      sizeof msg);
+    }
+}
+
+/* Says again what was not confirmed on 'channel'. */
+void
+shadow_repeat_ghosts(struct device *device, const struct channel *channel)
+{
+    for (struct list *node = device->ghosts.next; node != &device->ghosts;
+         node = node->next) {
+        struct shadow_ghost *ghost = LIST_ELEMENT(node, struct shadow_ghost,
+                                                  node);
+        for (struct shadow_told *t = ghost->told; t; t = t->next) {
+            if (t->channel == channel->serial) {
+                invalidate(device, ghost, channel);
+            }
+        }
+    }
+}
+
+/* The key of 'ghost', which nobody knows any more, can be given out again.
+ * The ghost's memory stays one: lookups may still be looking at it. */
+static void
+release_ghost(struct device *device, struct shadow_ghost *ghost)
+{
+    if (ghost->key) {
+        spin_lock(&device->keys_lock);
+        id_table_remove(&device->keys, ghost->key >> 8);
+        spin_unlock(&device->keys_lock);
+        ghost->key = 0;
+    }
+    device->n_ghosts--;
+    list_remove(&ghost->node);
+    list_push_back(&device->free_ghosts, &ghost->node);
+}
+
+static void
+remove_told(struct shadow_told **tp, uintptr_t serial)
+{
+    while (*tp) {
+        struct shadow_told *t = *tp;
+        if (t->channel == serial) {
+            *tp = t->next;
+            free(t);
+        } else {
+            tp = &t->next;
+        }
+    }
+}
+
+/* The channel with 'serial' is over: its peer was told nothing of regions. */
+static void
+forget_told(struct device *device, uintptr_t serial)
+{
+    for (struct list *i = device->links.next; i != &device->links;
+         i = i->next) {
+        struct shadow_link *link = LIST_ELEMENT(i, struct shadow_link, node);
+        for (struct list *j = link->mrs.next; j != &link->mrs; j = j->next) {
+            struct mr *mr = LIST_ELEMENT(j, struct shadow_mr, node)->owner;
+            spin_lock(&device->keys_lock);
+            remove_told(&mr->told, serial);
+            spin_unlock(&device->keys_lock);
+        }
+    }
+}
+
+/* The peer on the channel with 'serial' does not know 'key' any more, or, 0,
+ * none at all. */
+void
+shadow_untold(struct device *device, uintptr_t serial, uint32_t key)
+{
+    if (!key) {
+        forget_told(device, serial);
+    }
+    for (struct list *node = device->ghosts.next, *next;
+         node != &device->ghosts; node = next) {
+        struct shadow_ghost *ghost = LIST_ELEMENT(node, struct shadow_ghost,
+                                                  node);
+        next = node->next;
+        if (!key || ghost->key == key) {
+            remove_told(&ghost->told, serial);
+            if (!ghost->told) {
+                release_ghost(device, ghost);
+            }
+        }
+    }
+}
+
+/* Notes that the peer on 'channel' is told what 'mr' is on a device.  Returns
+ * 0; ENOMEM; ENOENT if its key is none any more: nobody would take back what
+ * is told now. */
+int
+shadow_tell(struct mr *mr, const struct channel *channel)
+{
+    struct device *device = mr->pd->device;
+    struct shadow_told *new = malloc(sizeof *new);
+
+    if (!new) {
+        return ENOMEM;
+    }
+    spin_lock(&device->keys_lock);
+    bool is_buried = id_table_lookup(&device->keys, mr->key >> 8) != mr;
+    struct shadow_told *t = mr->told;
+    while (t && t->channel != channel->serial) {
+        t = t->next;
+    }
+    if (!t && !is_buried) {
+        *new = (struct shadow_told) { .next = mr->told,
+                                      .channel = channel->serial };
+        mr->told = new;
+        new = NULL;
+    }
+    spin_unlock(&device->keys_lock);
+    free(new);
+    return is_buried ? ENOENT : 0;
+}
+
+/* Asks the peers that know the key of 'ghost', which is in the list, to forget
+ * it.  Those whose channels have ended do not know it any more. */
+static void
+ask_to_forget(struct device *device, struct shadow_ghost *ghost)
+{
+    struct shadow_told **tp = &ghost->told;
+
+    while (*tp) {
+        struct shadow_told *t = *tp;
+        const struct channel *channel = channel_find_serial(device,
+                                                            t->channel);
+        if (channel) {
+            invalidate(device, ghost, channel);
+            tp = &t->next;
+        } else {
+            *tp = t->next;
+            free(t);
+        }
+    }
+    session_sent(device);
+    if (!ghost->told) {
+        release_ghost(device, ghost);
+    }
+}
+
+/* Ends what 'mr', which was buried and which nobody uses any more, has on
+ * devices.  The mutex is not held. */
+void
+shadow_forget_mr(struct mr *mr, struct shadow_ghost *ghost)
+{
+    struct device *device = mr->pd->device;
+
+    if (!ghost && !atomic_load(&mr->shadows) && !mr->told) {
+        return;
+    }
+    pthread_mutex_lock(&device->mutex);
+    for (struct shadow_mr *s = atomic_load(&mr->shadows), *next; s; s = next) {
+        next = s->next;
+        shadow_mr_unmake(s);
+    }
+    atomic_store(&mr->shadows, NULL);
+    while (mr->told) {          /* There was no memory for a ghost. */
+        remove_told(&mr->told, mr->told->channel);
+    }
+    if (ghost && ghost->told) {
+        list_push_back(&device->ghosts, &ghost->node);
+        device->n_ghosts++;
+        ask_to_forget(device, ghost);
+    } else if (ghost) {
+        list_push_back(&device->free_ghosts, &ghost->node);
+    }
+    pthread_mutex_unlock(&device->mutex);
+}
+
+/* Frees all ghosts of 'device', which is about to go. */
+void
+shadow_free_ghosts(struct device *device)
+{
+    struct list *lists[] = { &device->ghosts, &device->free_ghosts };
+
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        while (!list_is_empty(lists[i])) {
+            struct shadow_ghost *ghost
+                = LIST_ELEMENT(lists[i]->next, struct shadow_ghost, node);
+            while (ghost->told) {
+                remove_told(&ghost->told, ghost->told->channel);
+            }
+            list_remove(&ghost->node);
+            free(ghost);
+        }
+    }
+}

@@ -1,0 +1,514 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef VERBS_SHADOW_PRIVATE_H
+#define VERBS_SHADOW_PRIVATE_H 1
+
+/* The inside of path hca, see shadow.h. */
+
+#include <errno.h>
+#include <stdatomic.h>
+
+#include "hca/ibv/hca.h"
+#include "hca/shadow.h"
+#include "verbs/device-private.h"
+#include "verbs/mr.h"
+#include "verbs/offload.h"
+#include "verbs/qp.h"
+#include "verbs/srq.h"
+
+/* Depth of a physical queue, and of a CQ, at most (unless one QP needs
+ * more). */
+#define SHADOW_MAX_WR 4096
+#define SHADOW_CQ_DEPTH 4096
+
+/* An rkey that no device takes: the request then fails as one with a bad key
+ * does. */
+#define SHADOW_BAD_KEY 0
+
+/* With an errno: the device is not to blame, it cannot carry such a thing. */
+#define SHADOW_UNFIT 0x10000
+
+#define SHADOW_QP_ACCESS (ACCESS_REMOTE_WRITE | ACCESS_REMOTE_READ \
+                          | ACCESS_REMOTE_ATOMIC)
+
+/* A device that this endpoint has open.  The mutex guards it. */
+struct shadow_link {
+    struct list node;           /* In device's 'links'. */
+    struct device *device;
+    struct hca *hca;
+    uint32_t n_users;           /* Lanes. */
+    struct list pds;            /* shadow_pd. */
+    struct list mrs;            /* shadow_mr. */
+    uint64_t pinned;            /* Bytes registered: shadow-pins.c... */
+    uint64_t max_pinned;        /* ...at most, where there are no pins. */
+    bool gone;                  /* It said that it is no more. */
+
+    /* Events that were taken and not handled; device's 'shadow_lock''s. */
+    struct shadow_event {
+        enum hca_event event;
+        uint32_t hca_qpn;
+    } events[64];
+    uint32_t n_events;
+    uint32_t n_running;         /* Of these, the first, which are being told
+                                 * just now. */
+    _Atomic uint8_t n_unsaid;   /* SRQs' QPs in a row of which the device did
+                                 * not say that they were flushed. */
+};
+
+/* Of a PD, in 'pd->shadows'.  The mutex guards it. */
+struct shadow_pd {
+    struct shadow_pd *next;
+    struct shadow_link *link;
+    struct hca_pd *pd;
+    struct pd *owner;
+    struct list node;           /* In the link's 'pds'. */
+    struct shadow_atomic *atomic;       /* Or NULL. */
+};
+
+/* What executes atomic operations for regions of a PD, see shadow-atomic.c. */
+struct shadow_atomic {
+    struct shadow_link *link;
+    struct hca_mr *mr;          /* Of 'result'. */
+    struct spinlock lock;       /* Guards what follows. */
+    struct hca_cq *cq;
+    struct hca_qp *qp;          /* Connected to itself. */
+    uint32_t psn;               /* That its next request takes. */
+    uint64_t result;
+    _Atomic bool broken;        /* To be made anew. */
+};
+
+/* Of an MR, in 'mr->shadows'.  Immutable once it is there, but for
+ * 'atomic'. */
+struct shadow_mr {
+    struct shadow_mr *next;
+    struct shadow_link *link;
+    struct list node;           /* In the link's 'mrs'; the mutex's. */
+    struct mr *owner;
+    struct hca_mr *mr;
+    uint64_t size;              /* Bytes that it pins. */
+    uint32_t lkey, rkey;
+    struct shadow_atomic *atomic;       /* If it is the MR's executor. */
+};
+
+/* A peer that was told an MR's physical key. */
+struct shadow_told {
+    struct shadow_told *next;
+    uintptr_t channel;          /* Its serial number. */
+    bool unheard;               /* It has not said yet that it heard. */
+};
+
+/* Keeps the key of an MR that is gone taken, until all peers let go of it. */
+struct shadow_ghost {
+    struct list node;           /* In device's 'ghosts' or 'free_ghosts';
+                                 * the mutex's, as what follows. */
+    uint32_t key;
+    struct shadow_told *told;   /* Who does not. */
+    struct mr entry;            /* In the table of keys; its own key is 0,
+                                 * which no lookup takes. */
+};
+
+/* See shadow-leave.c. */
+enum shadow_leave {
+    SHADOW_STAYS,
+    SHADOW_HOLDS,
+    SHADOW_LEFT,
+};
+
+enum shadow_key_state {
+    SHADOW_KEY_UNKNOWN,         /* Also: was invalidated. */
+    SHADOW_KEY_ASKED,
+    SHADOW_KEY_KNOWN,
+    SHADOW_KEY_REFUSED,         /* Said once; then it is unknown again. */
+    SHADOW_KEY_UNFIT,           /* The same: it cannot be on a device. */
+};
+
+/* A peer's key. */
+struct shadow_key {
+    uint32_t key;               /* The peer's; 0: free entry. */
+    uint32_t rkey;              /* On its device, if KNOWN; UNFIT: errno. */
+    uint8_t state;              /* enum shadow_key_state. */
+};
+
+struct shadow_keys {
+    struct shadow_key *entries; /* 'mask' + 1, open addressing. */
+    uint32_t mask, n;
+};
+
+/* A physical CQ of a lane. */
+struct shadow_cq {
+    struct hca_cq *cq;
+    uint32_t room;              /* For further QPs' requests. */
+};
+
+struct shadow_lane {
+    /* Immutable. */
+    struct lane *lane;
+    struct device *device;
+    struct channel *channel;    /* NULL: it is over; the mutex's. */
+    struct shadow_link *link;
+    struct hca_channel *events;
+    struct hca_address peer;    /* Without QPN and PSN. */
+    uint8_t mtu;                /* As enum ibv_mtu. */
+    bool native;                /* Its peers are no ports: shadow-native.c. */
+    bool tell_keys;             /* The peer is told of new regions... */
+
+    uint64_t tell_ns;           /* ...but not before that; the mutex's... */
+    uint64_t pause_ns;          /* ...as the last such pause... */
+    struct list natives;        /* ...as these shadow_qp, made with their
+                                 * QPs... */
+    struct list ahs;            /* ...as these, see shadow-ud.c. */
+
+    /* Lane's. */
+    struct shadow_cq *cqs;
+    uint32_t n_cqs;
+    struct shadow_qp **slots;   /* What wr_ids name; NULL: free... */
+    struct express **express;   /* ...and what is kept with these. */
+    uint16_t *generations;      /* Of each slot. */
+    uint32_t n_slots;
+    uint16_t *by_qpn;           /* Slots by number on the device, + 1, open
+                                 * addressing; only where there are SRQs:
+                                 * NULL. */
+    uint32_t by_qpn_mask;       /* Its size - 1. */
+    uint32_t look;              /* Slot to be looked at next for receives. */
+    struct shadow_keys keys;
+    struct list blocked;        /* shadow_qp: need something to go on. */
+    struct list awaiting;       /* shadow_qp: a key that was asked for. */
+    struct list failing;        /* shadow_qp: a completion said so. */
+    bool armed, confirmed;      /* For the background thread. */
+
+    _Atomic bool work;          /* shadow_run_device() is to look. */
+    struct list reap_node;      /* In device's 'dead_shadow_lanes'. */
+};
+
+enum shadow_inv_state {
+    SHADOW_INV_NONE,
+    SHADOW_INV_ASKED,           /* The peer was told, and... */
+    SHADOW_INV_MAY,             /* ...has agreed. */
+};
+
+/* SENDs with invalidate, see shadow-invalidate.c. */
+struct shadow_inv {
+    /* Ours, the next request to be sent. */
+    uint8_t state;              /* enum shadow_inv_state. */
+    uint32_t key;               /* What the peer was told... */
+    uint32_t number;            /* ...with this question, the last one. */
+
+    /* The peer's. */
+    uint32_t heard;             /* Its last question... */
+    int error;                  /* ...and what was answered. */
+    uint32_t expected;          /* The next immediate value that is this takes
+                                 * the key back; 0: none. */
+};
+
+struct shadow_qp {
+    /* Immutable. */
+    struct qp *qp;
+    struct shadow_lane *sl;
+    struct hca_qp *hca;
+    uint32_t hca_qpn;
+    uint32_t psn;               /* Of our first request. */
+    uint32_t max_send, max_recv;
+    uint32_t max_sge;           /* SGEs in a request to the device's QP. */
+    uint32_t max_inline;        /* Inline bytes in such a request. */
+    uint32_t max_msg;           /* Bytes in one message of the device... */
+    uint32_t max_piece;         /* ...and in whole packets of it. */
+    uint32_t low;               /* Fewer receives lent: lend what there is. */
+    uint32_t cq;                /* Index in the lane's 'cqs'... */
+    uint32_t cq_share;          /* ...and what it takes of the room. */
+    uint64_t wr_id;             /* Slot and generation, for wr_ids. */
+    uint32_t slot;
+    struct shadow_srq *srq;     /* NULL: it has receives of its own. */
+    struct shadow_ud *ud;       /* Of a UD QP, see shadow-ud.h; else NULL. */
+
+    /* The mutex's. */
+    uint32_t peer_hca_qpn;      /* What it is connected to, if 'rtr'... */
+    uint32_t peer_first_psn;    /* ...and that one's first request. */
+    struct list native_node;    /* In the lane's 'natives'. */
+    uint8_t gid_index;          /* With a native peer. */
+    uint32_t said;              /* enum port_hca_qp_state, last. */
+    int error;                  /* With FAILED. */
+    bool told_unfit;            /* The agents were, of 'unfit'. */
+
+    /* On its way from the device; the mutex's, but for 'leave', which is the
+     * lane's, and may be read without it. */
+    _Atomic uint8_t leave;      /* enum shadow_leave. */
+    uint8_t peer_leave;         /* enum port_hca_qp_state, LEAVING to LEFT, or
+                                 * 0; LEFT with... */
+    uint32_t peer_psn;          /* ...how far our requests came, unless... */
+    uint32_t peer_error;        /* ...this; and... */
+    uintptr_t peer_goal;        /* ...a channel's serial number, or 0. */
+    uintptr_t goal;             /* The same, ours. */
+    bool had_rts, told_drained;
+    uint64_t held_ns;           /* When it began to hold, and... */
+    uint32_t held_tail;         /* ...which request was next to complete, when
+                                 * that was last looked at. */
+    uint64_t leave_ns;          /* When this state has lasted too long. */
+    uint64_t again_ns;          /* When it is said again. */
+    struct lane *arriving;      /* Counts us in its n_arriving; or NULL. */
+    struct list leave_node;     /* In device's 'leaving'. */
+
+    /* Lane's. */
+    bool rtr, in_rts;           /* States of the physical QP... */
+    bool peer_ready;            /* ...and of the peer's, which... */
+    bool peer_gone;             /* ...takes requests no more. */
+    bool rts;                   /* It sends: in RTS, to a peer that is
+                                 * ready. */
+    _Atomic bool sealed;        /* It is in ERR, and polled dry; may be read
+                                 * without the lane. */
+    bool stuck;                 /* ...or not, in the time that it had. */
+    bool silent;                /* What completes is dropped: a reset. */
+    bool blamed;                /* A completion or an event tells why it
+                                 * failed. */
+    bool unexplained;           /* Not yet: see shadow-event.c.  The mutex's,
+                                 * but for being set... */
+    bool told;                  /* ...as this. */
+    bool flushed;               /* With an SRQ: the device said so. */
+    bool lost;                  /* Its peer, or the device, answers no more. */
+    bool lends;                 /* It has just come, and is to say READY. */
+    struct list blocked_node, awaiting_node, failing_node, reap_node;
+    uint64_t probe_ns;          /* When the device is to tell, next, whether
+                                 * the peer is there that we await. */
+    uint32_t n_probes;          /* How often it did. */
+
+    int unfit;                  /* Why it cannot go on there: errno, or 0. */
+    uint32_t piece_left;        /* Bytes of the last request sent that are
+                                 * still to be posted: shadow-piece.c. */
+    bool piece_out;             /* A piece of it, not the last, is under
+                                 * way. */
+
+    struct shadow_inv inv;
+
+    uint32_t n_lent;            /* Completions of receives to come. */
+    bool over_set;              /* Some sends did not succeed: completions
+                                 * came... */
+    uint32_t over;              /* ...of all up to here. */
+    uint32_t lent;              /* Own receive queue: up to here. */
+
+    bool refused;               /* The next request cannot be sent, which is
+                                 * not the device's fault. */
+    bool failed;                /* The request with index... */
+    uint32_t fail_index;        /* ...this... */
+    uint32_t fail_status;       /* ...failed so. */
+    uint32_t fail_vendor;       /* Also with 'refused'. */
+};
+
+/* wr_id: slot 16 bits, generation 15, receive 1, index 32.  A receive of an
+ * SRQ, which is no QP's, has a slot that there is not. */
+#define SHADOW_RECV (UINT64_C(1) << 32)
+#define SHADOW_SHARED (UINT64_C(0xffff) << 48)
+#define SHADOW_MAX_SLOTS 0x8000
+
+static inline struct shadow_qp *
+shadow_of(const struct qp *qp)
+{
+    return qp->shadow;
+}
+
+/* Returns how many completions of sends of 's' are still to come. */
+static inline uint32_t
+shadow_n_out(const struct shadow_qp *s)
+{
+    const struct requester *r = &s->qp->rqst;
+    return r->sent - (s->over_set ? s->over : r->tail);
+}
+
+/* Returns why 'mr' has no shadow: EAGAIN if it is to get one, or why it could
+ * not, with SHADOW_UNFIT. */
+static inline int
+shadow_mr_why_not(const struct mr *mr)
+{
+    uint64_t error = atomic_load(&mr->shadow_error);
+    return error && error >> 16 == atomic_load(&mr->pd->device->shadow_epoch)
+           ? SHADOW_UNFIT | (int) (error & 0xffff) : EAGAIN;
+}
+
+/* Returns the shadow of 'mr' on 'link', or NULL. */
+static inline const struct shadow_mr *
+shadow_mr_find(const struct mr *mr, const struct shadow_link *link)
+{
+    /* Acquire: pairs with the release in shadow_mr_make(). */
+    const struct shadow_mr *s = atomic_load_explicit(&mr->shadows,
+                                                     memory_order_acquire);
+    while (s && PV_UNLIKELY(s->link != link)) {
+        s = s->next;
+    }
+    return s;
+}
+
+static inline uint32_t
+shadow_key_hash(uint32_t key)
+{
+    return key * 0x9e3779b1u >> 12;
+}
+
+/* Returns the entry for 'key', which is not 0, of the peer, or NULL. */
+static inline struct shadow_key *
+shadow_key_find(const struct shadow_keys *keys, uint32_t key)
+{
+    for (uint32_t i = shadow_key_hash(key);; i++) {
+        struct shadow_key *e = &keys->entries[i & keys->mask];
+        if (PV_LIKELY(e->key == key)) {
+            return e;
+        } else if (!e->key) {
+            return NULL;
+        }
+    }
+}
+
+/* shadow.c */
+extern const struct offload_ops shadow_ops;
+void shadow_block(struct shadow_qp *);
+void shadow_lend_all(struct shadow_qp *);
+void shadow_tell_qp(struct device *, struct shadow_qp *, uint32_t state);
+void shadow_tell_again(struct device *, struct shadow_qp *);
+
+/* shadow-event.c */
+void shadow_run_events(struct device *);
+void shadow_forget_events(struct shadow_link *, uint32_t hca_qpn);
+bool shadow_explain(struct shadow_qp *);
+bool shadow_is_flushed(struct shadow_qp *);
+void shadow_established(struct shadow_qp *);
+
+/* shadow-qp.c */
+int shadow_qp_make(struct qp *, struct shadow_lane *, struct shadow_qp **);
+void shadow_qp_destroy(struct shadow_qp *);
+struct hca_qp_attr shadow_qp_attr(const struct shadow_qp *);
+bool shadow_begin(struct shadow_qp *);
+
+/* shadow-seal.c */
+void shadow_seal(struct qp *, struct cq_poller *);
+void shadow_leave(struct qp *);
+void shadow_fail_all(struct shadow_lane *, struct cq_poller *);
+void shadow_fail(struct shadow_qp *, struct cq_poller *);
+
+/* shadow-settle.c */
+bool shadow_needs_device(const struct shadow_qp *);
+bool shadow_settle(struct shadow_qp *);
+
+/* shadow-leave.c */
+bool shadow_failed_itself(const struct shadow_qp *);
+void shadow_lose(struct shadow_qp *);
+void shadow_leave_tell(struct shadow_qp *);
+void shadow_leave_heard(struct shadow_qp *, const struct port_msg_hca_qp *);
+void shadow_leave_repeat(struct qp *, const struct channel *);
+void shadow_leave_run(struct device *);
+void shadow_leave_end(struct shadow_qp *);
+
+/* shadow-join.c */
+void shadow_join_heard(struct device *, const struct port_msg_hca_qp *);
+void shadow_join_repeat(struct qp *, const struct channel *);
+void shadow_join_run(struct device *);
+
+/* shadow-native.c */
+int shadow_native_take(struct qp *, struct shadow_lane *, uint8_t gid_index,
+                       struct shadow_qp **);
+int shadow_native_connect(struct qp *);
+void shadow_native_end(struct shadow_lane *);
+
+/* shadow-slot.c */
+struct shadow_qp *shadow_by_qpn(const struct shadow_lane *, uint32_t hca_qpn);
+int shadow_enter_slot(struct shadow_lane *, struct shadow_qp *);
+void shadow_leave_slot(struct shadow_qp *);
+
+/* shadow-send.c */
+int shadow_translate(struct qp *, const struct swqe *, struct hca_send_wr *,
+                     struct hca_sge *);
+void shadow_run(struct qp *, struct cq_poller *);
+
+/* shadow-piece.c */
+int shadow_piece_begin(struct shadow_qp *);
+void shadow_piece_run(struct shadow_qp *);
+void shadow_piece_done(struct shadow_qp *);
+
+/* shadow-unfit.c */
+void shadow_unfit(struct shadow_qp *, int why);
+void shadow_unfit_tell(struct shadow_qp *);
+void shadow_unfit_run(struct device *);
+
+/* shadow-recv.c */
+void shadow_lend(struct qp *);
+void shadow_cannot_lend(struct shadow_qp *, int error);
+void shadow_received(struct shadow_qp *, const struct hca_wc *,
+                     struct cq_poller *);
+void shadow_take_back(struct shadow_qp *);
+void shadow_complete_recv(struct shadow_qp *, const struct hca_wc *,
+                          uint64_t wr_id, struct cq_poller *);
+uint32_t shadow_recv_n_sge(const struct shadow_link *, const struct rwqe *);
+int shadow_translate_recv(const struct pd *, const struct shadow_link *,
+                          const struct rwqe *, struct hca_sge *);
+
+/* shadow-srq.c */
+int shadow_srq_get(struct srq *, struct shadow_link *, struct shadow_srq **);
+void shadow_srq_sealed(struct shadow_srq *, bool stuck);
+void shadow_srq_put(struct shadow_srq *, bool sealed);
+struct hca_srq *shadow_srq_hca(const struct shadow_srq *);
+int shadow_srq_lend(struct shadow_srq *);
+unsigned int shadow_srq_needs(struct shadow_srq *, uint32_t *lkeys);
+void shadow_srq_received(struct shadow_qp *, const struct hca_wc *,
+                         struct cq_poller *);
+
+/* shadow-poll.c */
+void shadow_fail_request(struct shadow_qp *, uint32_t index, uint32_t status);
+void shadow_refuse(struct shadow_qp *);
+void shadow_dispatch(struct shadow_lane *, const struct hca_wc *,
+                     struct cq_poller *);
+void shadow_look_around(struct shadow_lane *);
+unsigned int shadow_progress(struct lane *, struct cq_poller *);
+unsigned int shadow_poll_all(struct shadow_lane *, struct cq_poller *);
+void shadow_poll_dry(struct shadow_lane *, struct cq_poller *);
+int shadow_prepare_sleep(struct lane *, bool polled);
+
+/* shadow-express.c */
+extern struct express *const express_nobody;
+void express_begin(struct qp *);
+void express_warm(struct qp *);
+void express_expect(struct qp *);
+void express_lane_update(struct shadow_lane *);
+
+/* shadow-key.c */
+int shadow_keys_init(struct shadow_keys *);
+struct shadow_key *shadow_key_add(struct shadow_keys *, uint32_t key);
+void shadow_key_say(struct shadow_lane *, const struct port_msg_hca_key *);
+int shadow_key_ask(struct shadow_lane *, uint32_t key);
+void shadow_key_await(struct shadow_qp *);
+bool shadow_key_probe(struct shadow_qp *, uint64_t now_ns);
+void shadow_key_repeat(struct shadow_lane *);
+
+/* shadow-invalidate.c */
+int shadow_inv_translate(struct shadow_qp *, const struct swqe *,
+                         struct hca_send_wr *);
+void shadow_inv_ask(struct shadow_qp *);
+void shadow_inv_repeat(struct shadow_qp *);
+void shadow_inv_heard(struct shadow_lane *, const struct port_msg_hca_key *);
+void shadow_inv_answered(struct shadow_lane *,
+                         const struct port_msg_hca_key *);
+bool shadow_inv_received(struct shadow_qp *, const struct hca_wc *);
+
+/* shadow-mr.c */
+int shadow_link_get(struct device *, const char *name, unsigned int port,
+                    int gid_index, struct shadow_link **);
+void shadow_link_put(struct shadow_link *);
+int shadow_pd_get(struct pd *, struct shadow_link *, struct hca_pd **);
+int shadow_mr_make(struct mr *, struct shadow_link *);
+void shadow_mr_unmake(struct shadow_mr *);
+void shadow_link_gone(struct shadow_link *);
+void shadow_register(struct device *, struct shadow_link *,
+                     const uint32_t *lkeys, unsigned int n);
+int shadow_tell(struct mr *, const struct channel *);
+void shadow_untold(struct device *, uintptr_t serial, uint32_t key);
+void shadow_repeat_ghosts(struct device *, const struct channel *);
+void shadow_free_ghosts(struct device *);
+
+/* shadow-pins.c */
+int shadow_pin(struct shadow_link *, uint64_t size);
+void shadow_unpin(struct shadow_link *, uint64_t size);
+void shadow_pins_close(struct device *);
+
+/* shadow-atomic.c */
+int shadow_atomic_take(struct mr *, struct shadow_link *);
+void shadow_atomic_mend(struct shadow_pd *);
+void shadow_atomic_give_up(struct device *);
+void shadow_atomic_end(struct shadow_pd *);
+
+#endif /* lib/hca/shadow-private.h */

@@ -1,0 +1,527 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* A QP's shadow: made, connected, gone.
+ *
+ *     shadow_bind()   INIT, and MADE is said
+ *     peer's MADE  -> RTR, and READY is said
+ *                     RTS, as soon as the virtual one is in RTS
+ *     peer's READY -> it sends
+ *
+ * Nothing is sent before the peer is ready: a device that sends to one which
+ * is not would run its retries. */
+
+#include "hca/shadow-private.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "hca/shadow-ud.h"
+#include "rc/requester.h"
+#include "verbs/cq.h"
+#include "verbs/qp-private.h"
+#include "verbs/wr.h"
+
+static uint32_t
+at_most(uint32_t x, uint32_t limit)
+{
+    return x < limit ? x : limit;
+}
+
+/* Finds a CQ of 'sl' with room for 'n' completions, or makes one.  The mutex
+ * is held, and no lane.  Returns 0 or a positive errno. */
+static int
+get_cq(struct shadow_lane *sl, uint32_t n, uint32_t *indexp)
+{
+    const struct hca_attr *attr = hca_get_attr(sl->link->hca);
+    uint32_t depth = n > SHADOW_CQ_DEPTH ? n : SHADOW_CQ_DEPTH;
+    struct hca_cq *cq;
+
+    for (uint32_t i = 0; i < sl->n_cqs; i++) {
+        if (sl->cqs[i].room >= n) {
+            sl->cqs[i].room -= n;
+            *indexp = i;
+            return 0;
+        }
+    }
+    depth = at_most(depth, attr->max_cqe);
+    struct shadow_cq *cqs = depth >= n ? malloc((sl->n_cqs + 1) * sizeof *cqs)
+                                       : NULL;
+    if (!cqs) {
+        return ENOMEM;
+    }
+    int error = hca_cq_create(sl->link->hca, depth, sl->events, &cq);
+    if (error) {
+        free(cqs);
+        return error;
+    }
+    if (sl->n_cqs) {
+        memcpy(cqs, sl->cqs, sl->n_cqs * sizeof *cqs);
+    }
+    cqs[sl->n_cqs] = (struct shadow_cq) { cq, depth - n };
+    spin_lock(&sl->lane->lock);
+    struct shadow_cq *old = sl->cqs;
+    sl->cqs = cqs;
+    *indexp = sl->n_cqs++;
+    sl->armed = false;
+    express_lane_update(sl);
+    spin_unlock(&sl->lane->lock);
+    free(old);
+    return 0;
+}
+
+static void
+put_cq(struct shadow_qp *s)
+{
+    s->sl->cqs[s->cq].room += s->cq_share;
+}
+
+static int
+alloc_shadow(struct qp *qp, struct shadow_lane *sl, struct shadow_qp **sp)
+{
+    const struct hca_attr *attr = hca_get_attr(sl->link->hca);
+    struct shadow_qp *s = calloc(1, sizeof *s);
+
+    if (!s) {
+        return ENOMEM;
+    }
+    s->qp = qp;
+    s->sl = sl;
+    list_init(&s->blocked_node);
+    list_init(&s->awaiting_node);
+    list_init(&s->failing_node);
+    list_init(&s->reap_node);
+    list_init(&s->leave_node);
+    list_init(&s->native_node);
+    uint32_t limit = at_most(attr->max_qp_wr,
+                             qp->ud ? SHADOW_UD_MAX_WR : SHADOW_MAX_WR);
+    s->max_send = at_most(qp->rqst.wq.max_wr ? qp->rqst.wq.max_wr : 1, limit);
+    uint32_t max_recv = qp->srq ? srq_max_wr(qp->srq) : qp->rq->wq.max_wr;
+    s->max_recv = at_most(max_recv ? max_recv : 1, limit);
+    s->max_msg = attr->max_msg_size;
+    s->max_piece = s->max_msg & -(128u << sl->mtu);
+    s->low = s->max_recv > 2 ? at_most(s->max_recv / 2, 32) : 1;
+    s->cq_share = s->max_send + s->max_recv;
+    *sp = s;
+    return 0;
+}
+
+/* Creates the device's QP for 's' in 'pd'.  Returns as hca_qp_create().
+ *
+ * Applications ask for as many SGEs as the port offers, and get inline room
+ * that they did not ask for.  A device that has less of either still takes the
+ * QP; only a request that does not fit makes the QP leave it. */
+static int
+create_hca_qp(struct shadow_qp *s, struct hca_pd *pd)
+{
+    const struct qp *qp = s->qp;
+    const struct wq *sq = &qp->rqst.wq;
+    const struct wq *rq = &qp->rq->wq;
+    uint32_t max_sge = hca_get_attr(s->sl->link->hca)->max_sge;
+    struct hca_cq *cq = s->sl->cqs[s->cq].cq;
+    struct hca_qp_init init = {
+        .type = qp->type,
+        .max_send_wr = s->max_send, .max_recv_wr = s->max_recv,
+        .max_send_sge = at_most(sq->max_sge ? sq->max_sge : 1, max_sge),
+        .max_recv_sge = at_most(rq->max_sge ? rq->max_sge : 1, max_sge),
+        .srq = s->srq ? shadow_srq_hca(s->srq) : NULL,
+        .max_inline = sq->max_inline,
+        .access = qp->attr.access & SHADOW_QP_ACCESS,
+    };
+    int error = hca_qp_create(pd, cq, &init, &s->hca);
+
+    /* No verb tells a device's limit on inline data. */
+    if (error && sq->asked_inline < sq->max_inline) {
+        init.max_inline = sq->asked_inline;
+        error = hca_qp_create(pd, cq, &init, &s->hca);
+    }
+    s->max_sge = init.max_send_sge;
+    s->max_inline = init.max_inline;
+    return error;
+}
+
+/* Makes the shadow of 'qp' on 'sl'.  The mutex is held, and no lane. */
+int
+shadow_qp_make(struct qp *qp, struct shadow_lane *sl, struct shadow_qp **sp)
+{
+    struct shadow_qp *s;
+    struct hca_pd *pd;
+
+    int error = alloc_shadow(qp, sl, &s);
+    if (error) {
+        return error;
+    }
+    error = shadow_pd_get(qp->pd, sl->link, &pd);
+    if (!error && qp->srq && !qp->ud) {
+        error = shadow_srq_get(qp->srq, sl->link, &s->srq);
+    }
+    if (!error) {
+        error = get_cq(sl, s->cq_share, &s->cq);
+    }
+    if (!error) {
+        error = create_hca_qp(s, pd);
+        if (error) {
+            put_cq(s);
+        }
+    }
+    if (error) {
+        shadow_srq_put(s->srq, false);
+        free(s);
+        return error;
+    }
+    s->hca_qpn = hca_qp_number(s->hca);
+    s->psn = s->hca_qpn * 0x9e3779b1u >> 8;
+    s->said = PORT_HCA_QP_MADE;
+    error = qp->ud ? shadow_ud_make(s) : 0;
+    if (error) {
+        shadow_qp_destroy(s);
+        return error;
+    }
+    atomic_fetch_add(&qp->device->shadow_epoch, 1);
+    *sp = s;
+    return 0;
+}
+
+/* Destroys the physical QP, and frees 's'.  The mutex is held, no lane. */
+void
+shadow_qp_destroy(struct shadow_qp *s)
+{
+    int error = hca_qp_destroy(s->hca);
+
+    if (error) {
+        device_log(s->sl->device, "device: cannot destroy QP %#x: %s",
+                   (unsigned) s->hca_qpn, strerror(error));
+    }
+    shadow_forget_events(s->sl->link, s->hca_qpn);      /* Another may get the
+                                                         * number. */
+    shadow_ud_unmake(s);
+    put_cq(s);
+    shadow_srq_put(s->srq, s->sealed);
+    free(s);
+}
+
+/* Moves 'qp' from the limbo to 'lane', with its shadow. */
+static int
+enter_lane(struct qp *qp, struct lane *lane, struct shadow_qp *s)
+{
+    struct lane *limbo = device_limbo(qp->device);
+
+    spin_lock(&limbo->lock);
+    spin_lock(&lane->lock);
+    int error = lane->shadow ? lane_add_qp(lane, qp) : ENODEV;
+    if (!error) {
+        error = shadow_enter_slot(lane->shadow, s);
+        if (error) {
+            lane_remove_qp(lane, qp);
+        }
+    }
+    if (!error) {
+        lane_remove_qp(limbo, qp);
+        s->lent = atomic_load(&qp->rq->tail);
+        qp->shadow = s;
+        express_begin(qp);
+        qp->bound = QP_OFFLOADED;
+        qp->peer_qpn = qp->attr.dest_qpn;
+        atomic_store(&qp->lane, lane);
+        if (atomic_load(&qp->state) == QPS_ERR) {
+            shadow_seal(qp, NULL);      /* It takes no request. */
+        }
+    }
+    spin_unlock(&lane->lock);
+    spin_unlock(&limbo->lock);
+    return error;
+}
+
+/* Binds 'qp', which is in the limbo, to 'lane', one with a device; with a
+ * native peer by the device's GID 'gid_index'.  The mutex is held.  Returns 0
+ * or a positive errno. */
+int
+shadow_bind(struct device *device, struct qp *qp, struct lane *lane,
+            uint8_t gid_index)
+{
+    struct shadow_lane *sl = lane->shadow;
+    struct shadow_qp *s;
+
+    int error = !sl ? ENODEV
+                : sl->native ? shadow_native_take(qp, sl, gid_index, &s)
+                : shadow_qp_make(qp, sl, &s);
+    if (error) {
+        return error;
+    }
+    error = cq_add_lane(qp->send_cq, lane);
+    if (!error) {
+        error = cq_add_lane(qp->recv_cq, lane);
+        if (error) {
+            cq_remove_lane(qp->send_cq, lane);
+        }
+    }
+    if (!error) {
+        error = enter_lane(qp, lane, s);
+        if (error) {
+            cq_remove_lane(qp->send_cq, lane);
+            cq_remove_lane(qp->recv_cq, lane);
+        }
+    }
+    if (sl->native) {
+        return error ? error : shadow_native_connect(qp);
+    } else if (error) {
+        shadow_qp_destroy(s);
+        return error;
+    }
+    shadow_tell_qp(device, s, s->sealed ? PORT_HCA_QP_SEALED
+                                        : PORT_HCA_QP_MADE);
+    device_kick(device);
+    return 0;
+}
+
+struct hca_qp_attr
+shadow_qp_attr(const struct shadow_qp *s)
+{
+    const struct hca_attr *hca = hca_get_attr(s->sl->link->hca);
+    const struct qp_attr *attr = &s->qp->attr;
+
+    return (struct hca_qp_attr) {
+        .access = attr->access & SHADOW_QP_ACCESS,
+        .path_mtu = s->sl->native ? attr->path_mtu : s->sl->mtu,
+        .max_rd_atomic = at_most(attr->max_rd_atomic, hca->max_rd_atomic),
+        .max_dest_rd_atomic = at_most(attr->max_dest_rd_atomic,
+                                      hca->max_dest_rd_atomic),
+        .min_rnr_timer = attr->min_rnr_timer,
+        .timeout = attr->timeout,
+        .retry_cnt = attr->retry_cnt,
+        .rnr_retry = attr->rnr_retry,
+        .sl = attr->sl,
+        .traffic_class = attr->traffic_class,
+        .flow_label = attr->flow_label,
+    };
+}
+
+/* Brings 's' to RTS.  Returns false if that fails. */
+static bool
+to_rts(struct shadow_qp *s)
+{
+    const struct hca_qp_attr attr = shadow_qp_attr(s);
+
+    if (s->sl->native) {
+        s->psn = s->qp->express.next_psn = s->qp->attr.sq_psn;
+    }
+    int error = hca_qp_to_rts(s->hca, s->psn, &attr);
+    if ((error == EIO || error == ENODEV) && !s->sl->native) {
+        shadow_lose(s);         /* The device is being unplugged. */
+        return false;
+    } else if (error) {
+        device_log(s->sl->device, "qp %#x: device: RTS: %s",
+                   (unsigned) s->qp->qpn, strerror(error));
+        requester_fail(s->qp, WC_GENERAL_ERR, error, NULL);
+        return false;
+    }
+    s->in_rts = true;
+    return true;
+}
+
+/* The virtual QP of 's' is in RTS: so is the physical one, for the rights that
+ * may come with that, and it sends if it is time.  The lane is held.  Returns
+ * whether it may. */
+bool
+shadow_begin(struct shadow_qp *s)
+{
+    if (s->peer_gone && (!s->sealed || s->leave)) {
+        requester_peer_died(s->qp, NULL);
+    }
+    if (!s->rtr || s->sealed || s->peer_gone || s->leave || s->lost
+        || (!s->in_rts && !to_rts(s))) {
+        return false;
+    }
+    s->rts = s->peer_ready;
+    return s->rts;
+}
+
+/* Returns the shadow that 'msg' is about, or NULL. */
+static struct shadow_qp *
+find_for(struct device *device, const struct port_msg_hca_qp *msg)
+{
+    struct channel *channel = channel_find(device, msg->channel);
+    struct qp *qp = id_table_lookup(&device->qps, msg->qpn);
+
+    return qp && qp->shadow && channel && qp->shadow->sl->channel == channel
+           && qp->peer_qpn == msg->peer_qpn ? qp->shadow : NULL;
+}
+
+/* Was 's', which is connected, never used?  Where the device does not say what
+ * came, what was sent decides. */
+static bool
+is_unused(const struct shadow_qp *s)
+{
+    uint32_t psn;
+    int error = hca_qp_rq_psn(s->hca, &psn);
+
+    return s->qp->express.next_psn == s->psn
+           && (error ? error == EOPNOTSUPP : psn == s->peer_first_psn);
+}
+
+/* The peer's QP is not the one that 's' is connected to: both were reset, and
+ * what we took for the new one's word was the old one's, which was still under
+ * way.  Makes 's' ready for the new one, unless it was in use: then it was the
+ * peer alone that was reset, and 's' fails when it sends.  Returns 0, or why
+ * the device cannot use 's' again. */
+static int
+disconnect(struct shadow_qp *s)
+{
+    struct lane *lane = s->sl->lane;
+    int error = 0;
+
+    spin_lock(&lane->lock);
+    if (!s->sealed && !s->leave && is_unused(s)) {
+        error = hca_qp_to_init(s->hca, s->qp->attr.access & SHADOW_QP_ACCESS);
+        if (error) {
+            s->silent = true;   /* What it flushes is not to count. */
+            shadow_seal(s->qp, NULL);
+        }
+        s->rtr = s->in_rts = s->rts = s->peer_ready = s->peer_gone = false;
+        express_chill(&s->qp->express);
+        shadow_take_back(s);
+    }
+    spin_unlock(&lane->lock);
+    return error;
+}
+
+/* 's' is none, for 'error', which the device said to a change to 'state'. */
+static void
+tell_failed(struct device *device, struct shadow_qp *s, const char *state,
+            int error)
+{
+    device_log(device, "qp %#x: device: %s: %s", (unsigned) s->qp->qpn, state,
+               strerror(error));
+    s->error = error;
+    shadow_tell_qp(device, s, PORT_HCA_QP_FAILED);
+}
+
+/* The peer's QP is there. */
+static void
+peer_made(struct device *device, struct shadow_qp *s,
+          const struct port_msg_hca_qp *msg)
+{
+    struct hca_address peer = s->sl->peer;
+    const struct hca_qp_attr attr = shadow_qp_attr(s);
+
+    if (s->rtr && (s->peer_hca_qpn != msg->hca_qpn
+                   || s->peer_first_psn != msg->psn)) {
+        int error = disconnect(s);
+        if (error) {
+            tell_failed(device, s, "INIT", error);
+            qp_detach(s->qp);
+            return;
+        }
+    }
+    if (s->rtr) {
+        if (msg->state == PORT_HCA_QP_MADE) {
+            shadow_tell_again(device, s);       /* It missed it. */
+        }
+        return;
+    }
+    peer.qpn = msg->hca_qpn;
+    peer.psn = msg->psn;
+    int error = hca_qp_to_rtr(s->hca, &peer, &attr);
+    if (error) {
+        tell_failed(device, s, "RTR", error);
+        return;
+    }
+    s->peer_hca_qpn = msg->hca_qpn;
+    s->peer_first_psn = msg->psn;
+    spin_lock(&s->sl->lane->lock);
+    s->rtr = true;
+    spin_unlock(&s->sl->lane->lock);
+    shadow_lend_all(s);         /* Before the first message comes. */
+    if (!s->unfit) {
+        shadow_tell_qp(device, s, PORT_HCA_QP_READY);
+    }
+}
+
+/* The agent says that 'qp' is bound to what it is bound to: it was asked why
+ * nothing is heard of the peer, which may have missed something, or be in
+ * error. */
+void
+shadow_bound_again(struct qp *qp)
+{
+    if (shadow_is_waiting(qp) && !qp->shadow->sealed) {
+        shadow_tell_again(qp->device, qp->shadow);
+    }
+}
+
+/* HCA_QP. */
+void
+shadow_handle_qp(void *device_, const struct port_msg_hca_qp *msg)
+{
+    struct device *device = device_;
+    struct shadow_qp *s = port_msg_hca_qp_is_valid(msg)
+                          && msg->state != PORT_HCA_QP_UNFIT
+                          ? find_for(device, msg) : NULL;
+
+    if (!s && port_msg_hca_qp_is_valid(msg)) {
+        shadow_join_heard(device, msg);
+    }
+    if (s && msg->state >= PORT_HCA_QP_LEAVING) {
+        shadow_leave_heard(s, msg);
+        return;
+    } else if (s && msg->state == PORT_HCA_QP_FAILED && !s->sealed) {
+        qp_detach(s->qp);       /* The agents give it another path. */
+        return;
+    } else if (s && s->sealed && !s->leave && !s->lost
+               && msg->state <= PORT_HCA_QP_READY) {
+        shadow_tell_qp(device, s, PORT_HCA_QP_SEALED);
+    }
+    if (!s || (s->sealed && !s->leave)) {
+        return;
+    } else if (msg->state <= PORT_HCA_QP_READY && s->sealed) {
+        shadow_tell_again(device, s);
+        return;
+    } else if (msg->state <= PORT_HCA_QP_READY) {
+        peer_made(device, s, msg);
+        if (!s->qp->shadow) {
+            return;
+        }
+    }
+    struct lane *lane = s->sl->lane;
+    spin_lock(&lane->lock);
+    if (msg->state == PORT_HCA_QP_READY && msg->to == s->hca_qpn && s->rtr) {
+        s->peer_ready = true;
+        if (s->peer_leave != PORT_HCA_QP_LEFT) {
+            s->peer_leave = 0;  /* If it was about to, it stays. */
+        }
+        shadow_run(s->qp, NULL);
+    } else if (msg->state > PORT_HCA_QP_READY) {
+        /* The agents may have been faster than who polls: what the device
+         * completed counts, and may say why the peer failed. */
+        shadow_poll_dry(s->sl, NULL);
+        shadow_fail_all(s->sl, NULL);
+        s->peer_gone = true;
+        requester_peer_died(s->qp, NULL);
+    }
+    spin_unlock(&lane->lock);
+    device_kick(device);
+}
+
+/* Destroys the shadows of QPs that left, and address handles.  The mutex is
+ * held, and no lane. */
+void
+shadow_reap(struct device *device)
+{
+    for (;;) {
+        struct shadow_qp *s = NULL;
+
+        spin_lock(&device->shadow_lock);
+        if (!list_is_empty(&device->dead_shadows)) {
+            s = LIST_ELEMENT(device->dead_shadows.next, struct shadow_qp,
+                             reap_node);
+            list_remove(&s->reap_node);
+        }
+        spin_unlock(&device->shadow_lock);
+        if (!s) {
+            break;
+        }
+        shadow_qp_destroy(s);
+    }
+    shadow_ah_reap(device);
+}

@@ -1,0 +1,356 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* Sends on a device: translated and posted, a few at a time.
+ *
+ * The virtual queue's 'sent' is how far it was posted, 'tail' how far it
+ * completed.  A request whose region is not registered there, or whose rkey
+ * the peer has not told, waits, and so do those behind it: order is kept. */
+
+#include "hca/shadow-private.h"
+
+#include <errno.h>
+
+#include "rc/requester.h"
+#include "verbs/cq.h"
+#include "verbs/mr-private.h"
+#include "verbs/pull.h"
+#include "verbs/qp-private.h"
+#include "wire/counters.h"
+
+/* Requests and pieces posted in one call. */
+#define BATCH_WRS 8
+#define BATCH_SGES 32
+_Static_assert(BATCH_SGES >= WR_MAX_SGE, "each request must fit");
+
+struct batch {
+    struct hca_send_wr wrs[BATCH_WRS];
+    struct hca_sge sges[BATCH_SGES];
+    unsigned int n_wrs, n_sges;
+};
+
+/* Finds what the pieces of 'wqe' are on the device.  Returns 0; EACCES if a
+ * key, a range or a right is wrong; EAGAIN if a region has to be registered
+ * there first; with SHADOW_UNFIT why it cannot be. */
+static inline int
+translate_sges(const struct qp *qp, const struct shadow_qp *s,
+               const struct swqe *wqe, struct hca_sge *out)
+{
+    uint32_t access = PV_UNLIKELY(wqe_is_rd(wqe)) ? ACCESS_LOCAL_WRITE : 0;
+
+    for (unsigned int i = 0; i < wqe->n_sge; i++) {
+        const struct sge *sge = &wqe->sge[i];
+        const struct mr *mr = mr_lookup(qp->device, sge->lkey);
+        out[i].addr = sge->addr;
+        out[i].length = sge->length;
+        if (PV_UNLIKELY(!mr || !mr_covers(mr, qp->pd, sge->addr, sge->length,
+                                          access))) {
+            if (sge->length) {
+                return mr_fast_is_key(qp->device, sge->lkey)
+                       ? SHADOW_UNFIT | EOPNOTSUPP : EACCES;
+            }
+            out[i].lkey = SHADOW_BAD_KEY;
+            continue;
+        }
+        const struct shadow_mr *m = shadow_mr_find(mr, s->sl->link);
+        if (PV_UNLIKELY(!m)) {
+            return shadow_mr_why_not(mr);
+        }
+        out[i].lkey = m->lkey;
+    }
+    return 0;
+}
+
+/* Finds what the key that 'wqe' names at the peer is there.  Returns 0; EAGAIN
+ * if the peer has to be asked, EALREADY if it was; with SHADOW_UNFIT why it is
+ * nothing there. */
+static inline int
+translate_rkey(struct shadow_lane *sl, uint32_t key, uint32_t *rkeyp)
+{
+    if (PV_UNLIKELY(!key)) {
+        *rkeyp = SHADOW_BAD_KEY;
+        return 0;
+    }
+    struct shadow_key *e = shadow_key_find(&sl->keys, key);
+    if (PV_LIKELY(e && e->state == SHADOW_KEY_KNOWN)) {
+        *rkeyp = e->rkey;
+        return 0;
+    } else if (e && e->state == SHADOW_KEY_REFUSED) {
+        *rkeyp = SHADOW_BAD_KEY;
+        e->state = SHADOW_KEY_UNKNOWN;  /* It may be one by then. */
+        return 0;
+    } else if (e && e->state == SHADOW_KEY_UNFIT) {
+        e->state = SHADOW_KEY_UNKNOWN;
+        return SHADOW_UNFIT | e->rkey;
+    } else if (sl->native) {
+        *rkeyp = key;           /* It is the device's. */
+        return 0;
+    }
+    return e && e->state == SHADOW_KEY_ASKED ? EALREADY : EAGAIN;
+}
+
+/* The same for READs, atomic operations and what else is rare. */
+static int
+translate_rare(struct qp *qp, const struct swqe *wqe, struct hca_send_wr *wr)
+{
+    if (wqe_is_rd(wqe) && !qp->attr.max_rd_atomic) {
+        return EINVAL;
+    } else if (wqe->opcode == WR_ATOMIC_CMP_AND_SWP
+               || wqe->opcode == WR_ATOMIC_FETCH_AND_ADD) {
+        uint32_t rkey = SHADOW_BAD_KEY;
+        if (!hca_get_attr(shadow_of(qp)->sl->link->hca)->has_atomics) {
+            return SHADOW_UNFIT | EOPNOTSUPP;
+        }
+        int error = translate_rkey(shadow_of(qp)->sl, wqe->rkey, &rkey);
+        wr->compare_add = wqe->compare_add;
+        wr->swap = wqe->swap;
+        wr->atomic_rkey = rkey;
+        return error;
+    } else if (wqe->opcode == WR_RDMA_READ) {
+        return wqe->length ? translate_rkey(shadow_of(qp)->sl, wqe->rkey,
+                                            &wr->rkey) : 0;
+    } else if (wqe->opcode == WR_SEND_WITH_INV) {
+        return shadow_inv_translate(shadow_of(qp), wqe, wr);
+    }
+    return EINVAL;
+}
+
+/* Makes 'wr' of 'wqe', the one at 'sent'.  Returns 0; EMSGSIZE if all is well,
+ * but the device has no messages as long as that; or as the above. */
+static inline int
+translate(struct qp *qp, struct shadow_qp *s, const struct swqe *wqe,
+          struct hca_send_wr *wr, struct hca_sge *sges)
+{
+    uint32_t opcode = wqe->opcode;
+    int error = 0;
+
+    wr->wr_id = s->wr_id | qp->rqst.sent;
+    wr->next = NULL;
+    wr->sg_list = sges;
+    wr->num_sge = wqe->n_sge;
+    wr->opcode = opcode;
+    wr->send_flags = wqe->flags | WR_SIGNALED;
+    wr->imm = wqe->imm;
+    wr->remote_addr = wqe->remote_addr;
+    if (PV_LIKELY(opcode <= WR_RDMA_WRITE_WITH_IMM)) {
+        wr->rkey = SHADOW_BAD_KEY;
+        if (PV_LIKELY(wqe->length)) {
+            error = translate_rkey(s->sl, wqe->rkey, &wr->rkey);
+        }
+    } else if (PV_UNLIKELY(opcode > WR_SEND_WITH_IMM)) {
+        error = translate_rare(qp, wqe, wr);
+    }
+    if (PV_UNLIKELY(error)) {
+        return error;
+    }
+    if (wqe->flags & WR_INLINE) {
+        sges->addr = (uintptr_t) wqe->data;
+        sges->length = wqe->length;
+        wr->num_sge = 1;
+        return PV_LIKELY(wqe->length <= s->max_inline)
+               ? 0 : SHADOW_UNFIT | EMSGSIZE;
+    }
+    if (PV_UNLIKELY(wqe->n_sge > s->max_sge)) {
+        return SHADOW_UNFIT | EMSGSIZE;
+    }
+    error = translate_sges(qp, s, wqe, sges);
+    return PV_UNLIKELY(wqe->length > s->max_msg) && !error ? EMSGSIZE : error;
+}
+
+int
+shadow_translate(struct qp *qp, const struct swqe *wqe,
+                 struct hca_send_wr *wr, struct hca_sge *sges)
+{
+    return translate(qp, shadow_of(qp), wqe, wr, sges);
+}
+
+/* The device has not taken the last 'n' of what was sent. */
+static void
+take_back(struct qp *qp, unsigned int n)
+{
+    struct requester *r = &qp->rqst;
+
+    while (n--) {
+        const struct swqe *wqe = sq_entry(qp, --r->sent);
+        qp->express.next_psn = wqe->psn_first;
+        qp_count(&qp->row->tx_messages, -1);
+        qp_count(&qp->row->tx_bytes, -(uint64_t) wqe->length);
+    }
+}
+
+/* Posts what is in 'batch'.  What the device does not take stays to be
+ * sent. */
+static int
+post(struct qp *qp, struct shadow_qp *s, struct batch *batch)
+{
+    struct hca_send_wr *bad = NULL;
+    int error = hca_post_send(s->hca, batch->wrs, &bad);
+
+    if (PV_UNLIKELY(error)) {
+        for (unsigned int i = 0; i < batch->n_wrs; i++) {
+            if (&batch->wrs[i] == bad) {
+                take_back(qp, batch->n_wrs - i);
+                break;
+            }
+        }
+    }
+    batch->n_wrs = batch->n_sges = 0;
+    return error;
+}
+
+/* The WQE at 'sent' fails with 'status', when those before completed. */
+static void
+refuse(struct qp *qp, enum wc_status status, int error)
+{
+    struct requester *r = &qp->rqst;
+
+    r->fail_status = status;
+    shadow_of(qp)->fail_vendor = error;
+    if (r->sent == r->tail) {
+        shadow_refuse(shadow_of(qp));
+    }
+}
+
+/* The WQE at 'sent' cannot be posted for 'error'. */
+static void
+cannot(struct qp *qp, int error)
+{
+    struct requester *r = &qp->rqst;
+
+    if (error == EINPROGRESS || (error == ENOMEM && r->sent != r->tail)) {
+        return;                 /* Who ends what it waits for comes here. */
+    } else if (error == EALREADY) {
+        shadow_key_await(shadow_of(qp));
+        return;
+    } else if (error == EAGAIN || error == ENOMEM) {
+        shadow_block(shadow_of(qp));
+        return;
+    } else if (error & SHADOW_UNFIT && !shadow_of(qp)->sl->native) {
+        shadow_unfit(shadow_of(qp), error);
+        return;
+    }
+    error &= ~SHADOW_UNFIT;
+    if ((error == EIO || error == ENODEV)
+               && !shadow_of(qp)->sl->native) {
+        shadow_lose(shadow_of(qp));
+        return;
+    }
+    refuse(qp, error == EINVAL || error == EOPNOTSUPP || error == EMSGSIZE
+               ? WC_LOC_QP_OP_ERR : WC_LOC_PROT_ERR, error);
+}
+
+static void
+run_local(struct qp *qp, struct swqe *wqe, struct cq_poller *poller)
+{
+    int error = requester_local_run(qp, wqe, poller);
+
+    if (error) {
+        refuse(qp, WC_MW_BIND_ERR, error);
+    }
+}
+
+/* Counts what is about to be posted, and gives it its numbers: the device
+ * counts packets of the path MTU. */
+static inline void
+count(struct qp *qp, struct shadow_qp *s, struct swqe *wqe)
+{
+    struct express *x = &qp->express;
+    uint32_t shift = s->sl->mtu + 7;
+    uint32_t mask = (1u << shift) - 1;
+
+    wqe->psn_first = x->next_psn;
+    x->next_psn += wqe->length > mask ? (wqe->length + mask) >> shift : 1;
+    wqe->psn_last = x->next_psn - 1;
+    qp_count(&qp->row->tx_messages, 1);
+    qp_count(&qp->row->tx_bytes, wqe->length);
+}
+
+/* Is 'qp' to send now? */
+static inline bool
+may_send(const struct qp *qp, struct shadow_qp *s)
+{
+    uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
+    return (PV_LIKELY(state == QPS_RTS) || state == QPS_SQD)
+           && PV_LIKELY(s->rts || shadow_begin(s)) && !qp->rqst.fail_status
+           && PV_LIKELY(!s->piece_left && !s->unfit);
+}
+
+static void run_all(struct qp *, struct shadow_qp *, struct cq_poller *);
+
+/* Sends what 'qp' has to send, as far as the device has room. */
+void
+shadow_run(struct qp *qp, struct cq_poller *poller)
+{
+    struct shadow_qp *s = shadow_of(qp);
+
+    express_chill(&qp->express);
+    if (PV_UNLIKELY(s->piece_left)) {
+        shadow_piece_run(s);
+    }
+    if (PV_LIKELY(may_send(qp, s))) {
+        run_all(qp, s, poller);
+    }
+    express_expect(qp);
+}
+
+/* The same of one that may send. */
+static void
+run_all(struct qp *qp, struct shadow_qp *s, struct cq_poller *poller)
+{
+    struct requester *r = &qp->rqst;
+    struct batch batch;
+    int error = 0;
+
+    batch.n_wrs = batch.n_sges = 0;
+    uint32_t end = requester_end(r);
+    while (r->sent != end && r->sent - r->tail < s->max_send && !error) {
+        struct swqe *wqe = sq_entry(qp, r->sent);
+        if (PV_UNLIKELY(wqe_is_local(wqe))) {
+            /* Executed by us, in its turn: what is before it comes first. */
+            error = batch.n_wrs ? post(qp, s, &batch) : 0;
+            if (r->sent != r->tail || error) {
+                break;
+            }
+            run_local(qp, wqe, poller);
+            if (PV_UNLIKELY(r->fail_status)) {
+                break;
+            }
+            continue;
+        }
+        uint32_t n_sge = wqe->n_sge ? wqe->n_sge : 1;
+        if (batch.n_wrs == BATCH_WRS || batch.n_sges + n_sge > BATCH_SGES) {
+            error = post(qp, s, &batch);
+            continue;
+        }
+        struct hca_send_wr *wr = &batch.wrs[batch.n_wrs];
+        int why = translate(qp, s, wqe, wr, &batch.sges[batch.n_sges]);
+        if (PV_UNLIKELY(why)) {
+            error = batch.n_wrs ? post(qp, s, &batch) : 0;
+            if (!error && why == EMSGSIZE) {
+                error = why = shadow_piece_begin(s);
+            }
+            if (!error && !why) {
+                count(qp, s, wqe);
+                r->sent++;
+                return;
+            }
+            cannot(qp, error ? error : why);
+            return;
+        }
+        if (batch.n_wrs++) {
+            wr[-1].next = wr;
+        }
+        batch.n_sges += n_sge;
+        count(qp, s, wqe);
+        r->sent++;
+    }
+    if (PV_LIKELY(batch.n_wrs)) {
+        error = post(qp, s, &batch);
+    }
+    if (PV_LIKELY(!error)) {
+        express_warm(qp);
+    } else {
+        cannot(qp, error);
+    }
+}

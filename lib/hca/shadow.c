@@ -1,0 +1,563 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* Lanes by a device, what their QPs wait for, and the device's events. */
+
+#include "hca/shadow-private.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "hca/shadow-ud.h"
+#include "rc/requester.h"
+#include "ud/ud.h"
+#include "verbs/cq.h"
+#include "verbs/mr-private.h"
+#include "verbs/qp-private.h"
+
+/* QPs looked after in one go. */
+#define BATCH 64
+
+/* Can this process open devices at all? */
+bool
+shadow_is_possible(void)
+{
+    return hca_is_possible();
+}
+
+static void
+free_lane(struct shadow_lane *sl)
+{
+    for (uint32_t i = 0; i < sl->n_cqs; i++) {
+        hca_cq_destroy(sl->cqs[i].cq);
+    }
+    hca_channel_destroy(sl->events);
+    if (sl->link) {
+        shadow_link_put(sl->link);
+    }
+    free(sl->cqs);
+    free(sl->slots);
+    free(sl->express);
+    free(sl->generations);
+    free(sl->by_qpn);
+    free(sl->keys.entries);
+    free(sl);
+}
+
+static uint8_t
+mtu_of(uint32_t bytes)
+{
+    uint8_t mtu = 1;            /* As enum ibv_mtu: 256. */
+
+    while (mtu < 5 && 128u << (mtu + 1) <= bytes) {
+        mtu++;
+    }
+    return mtu;
+}
+
+static int
+open_lane(struct device *device, struct channel *channel,
+          const struct port_msg_hca_channel *msg, struct shadow_lane **slp)
+{
+    char name[PORT_MSG_NAME_SIZE + 1];
+    struct shadow_lane *sl = calloc(1, sizeof *sl);
+
+    if (!sl) {
+        return ENOMEM;
+    }
+    sl->device = device;
+    sl->channel = channel;
+    sl->mtu = mtu_of(msg->mtu);
+    sl->native = msg->native;
+    sl->tell_keys = msg->tell_keys;
+    sl->peer.lid = msg->peer_lid;
+    memcpy(sl->peer.gid, msg->peer_hca_gid, sizeof sl->peer.gid);
+    list_init(&sl->blocked);
+    list_init(&sl->awaiting);
+    list_init(&sl->failing);
+    list_init(&sl->reap_node);
+    list_init(&sl->natives);
+    list_init(&sl->ahs);
+    memcpy(name, msg->device, sizeof msg->device);
+    name[sizeof msg->device] = '\0';
+    int error = shadow_keys_init(&sl->keys);
+    if (!error) {
+        error = shadow_link_get(device, name, msg->device_port,
+                                msg->gid_index, &sl->link);
+    }
+    if (!error) {
+        sl->link->max_pinned = msg->max_pinned;
+        sl->peer.gid_index = hca_get_attr(sl->link->hca)->gid_index;
+        error = hca_channel_create(sl->link->hca, &sl->events);
+    }
+    if (error) {
+        free_lane(sl);
+        return error;
+    }
+    *slp = sl;
+    return 0;
+}
+
+/* HCA_CHANNEL: there is a way to another endpoint, by a device.  One that
+ * cannot be opened leaves the channel without a lane: what is bound to it is
+ * said to have failed. */
+void
+shadow_handle_channel(void *device_, const struct port_msg_hca_channel *msg)
+{
+    struct device *device = device_;
+    struct channel *channel = calloc(1, sizeof *channel);
+    struct shadow_lane *sl = NULL;
+    struct lane *lane;
+
+    if (!channel || msg->side > 1 || (msg->native && device->native)) {
+        free(channel);
+        return;
+    }
+    channel->serial = device->next_serial++;
+    channel->id = msg->channel;
+    channel->ticket = msg->ticket;
+    channel->doorbell = -1;
+    channel->n_lanes = 1;
+    channel->is_hca = true;
+    channel->is_native = msg->native;
+    list_push_back(&device->channels, &channel->node);
+
+    int error = open_lane(device, channel, msg, &sl);
+    if (!error) {
+        error = device_new_lane(device, &lane);
+        if (error) {
+            free_lane(sl);
+        }
+    }
+    channel->error = error;
+    if (error) {
+        device_log(device, "channel %u: device %.*s: %s",
+                   (unsigned) msg->channel, (int) sizeof msg->device,
+                   msg->device, strerror(error));
+        return;
+    }
+    spin_lock(&lane->lock);
+    sl->lane = lane;
+    lane->shadow = sl;
+    lane->offload = &shadow_ops;
+    lane->channel = channel->id;
+    lane->path = PORT_PATH_HCA;
+    lane->side = msg->side;
+    lane->number = 0;
+    lane->owner = channel;
+    lane->stream = LANE_NO_STREAM;
+    lane->epoch++;
+    /* A word that never changes: pollers always look. */
+    atomic_store_explicit(&lane->next, (uintptr_t) lane->va,
+                          memory_order_relaxed);
+    spin_unlock(&lane->lock);
+    channel->lanes[0] = lane;
+    if (sl->tell_keys) {
+        atomic_store(&device->tell_keys, true);
+    }
+    if (sl->native) {
+        device->native = sl;
+        ud_add_lane(device, lane, channel);
+    }
+    background_watch(device, hca_channel_fd(sl->events), channel);
+    device_kick(device);
+}
+
+/* Tells the peer how 's' stands.  The mutex is held. */
+void
+shadow_tell_qp(struct device *device, struct shadow_qp *s, uint32_t state)
+{
+    bool failed = state == PORT_HCA_QP_FAILED;
+    uint32_t psn = s->psn;
+
+    if (state == PORT_HCA_QP_SEALED && hca_qp_rq_psn(s->hca, &psn)) {
+        psn = 0;
+    }
+    struct port_msg_hca_qp msg = {
+        .channel = s->sl->channel ? s->sl->channel->id : 0,
+        .qpn = s->qp->qpn, .peer_qpn = s->qp->peer_qpn, .state = state,
+        .hca_qpn = failed ? 0 : s->hca_qpn, .psn = failed ? 0 : psn,
+        .error = failed ? s->error : 0,
+        .to = state == PORT_HCA_QP_READY ? s->peer_hca_qpn : 0,
+    };
+
+    s->said = state;
+    if (msg.channel && !s->sl->native) {
+        attach_notify(&device->attach, &msg.hdr, PORT_MSG_HCA_QP, sizeof msg);
+        session_sent(device);
+    }
+}
+
+/* The same, as it was told last. */
+void
+shadow_tell_again(struct device *device, struct shadow_qp *s)
+{
+    if (s->leave) {
+        shadow_leave_tell(s);
+    } else {
+        shadow_tell_qp(device, s, s->said);
+        shadow_unfit_tell(s);
+    }
+    shadow_inv_repeat(s);       /* It may stay. */
+}
+
+/* 'qp' could not be bound to 'channel', for 'error'. */
+void
+shadow_tell_failed(struct device *device, const struct qp *qp,
+                   const struct channel *channel, int error)
+{
+    struct port_msg_hca_qp msg = {
+        .channel = channel->id, .qpn = qp->qpn,
+        .peer_qpn = qp->attr.dest_qpn, .state = PORT_HCA_QP_FAILED,
+        .error = error,
+    };
+    attach_notify(&device->attach, &msg.hdr, PORT_MSG_HCA_QP, sizeof msg);
+    session_sent(device);
+}
+
+/* HCA_AGAIN: says everything once more. */
+void
+shadow_handle_again(void *device_, const struct port_msg_hca_again *msg)
+{
+    struct device *device = device_;
+    struct channel *channel = channel_find(device, msg->channel);
+
+    if (!channel || !channel->lanes[0] || !channel->lanes[0]->shadow) {
+        return;
+    }
+    for (struct list *node = device->qp_list.next; node != &device->qp_list;
+         node = node->next) {
+        struct qp *qp = LIST_ELEMENT(node, struct qp, device_node);
+        if (!qp->shadow) {
+            shadow_leave_repeat(qp, channel);
+            shadow_join_repeat(qp, channel);
+        } else if (qp->shadow->sl->channel == channel) {
+            shadow_tell_again(device, qp->shadow);
+        }
+    }
+    shadow_key_repeat(channel->lanes[0]->shadow);
+}
+
+/* 's' cannot go on: the background thread is to see what it needs.  The lane
+ * is held. */
+void
+shadow_block(struct shadow_qp *s)
+{
+    if (list_is_empty(&s->blocked_node) && !s->sealed) {
+        list_push_back(&s->sl->blocked, &s->blocked_node);
+        atomic_store(&s->sl->work, true);
+        device_kick(s->sl->device);
+    }
+}
+
+/* What a QP waits for: regions to be registered and a key to be told. */
+struct needs {
+    uint32_t lkeys[2 * WR_MAX_SGE];
+    unsigned int n_lkeys;
+    uint32_t rkey;
+};
+
+static void
+need_sges(struct needs *needs, const struct sge *sge, unsigned int n)
+{
+    for (unsigned int i = 0; i < n; i++) {
+        if (needs->n_lkeys < sizeof needs->lkeys / sizeof needs->lkeys[0]) {
+            needs->lkeys[needs->n_lkeys++] = sge[i].lkey;
+        }
+    }
+}
+
+/* Finds what 'qp', whose lane is held, needs. */
+static void
+find_needs(const struct qp *qp, struct needs *needs)
+{
+    const struct shadow_qp *s = shadow_of(qp);
+    const struct requester *r = &qp->rqst;
+
+    *needs = (struct needs) { .n_lkeys = 0 };
+    if (r->sent != r->head) {
+        const struct swqe *wqe = sq_entry(qp, r->sent);
+        need_sges(needs, wqe->sge, wqe->n_sge);
+        if (wqe->length && (wqe->opcode <= WR_RDMA_WRITE_WITH_IMM
+                            || wqe_is_rd(wqe))) {
+            needs->rkey = wqe->rkey;
+        }
+    }
+    if (s->srq) {
+        needs->n_lkeys += shadow_srq_needs(s->srq,
+                                           &needs->lkeys[needs->n_lkeys]);
+    } else if (s->lent != atomic_load(&qp->rq->head)) {
+        const struct rwqe *rwqe = rq_entry(qp->rq, s->lent);
+        need_sges(needs, rwqe->sge, rwqe->n_sge);
+    }
+}
+
+/* Registers the regions, and asks for the key, of 'needs'.  Returns 0, or
+ * ENOMEM if the key cannot be asked for. */
+static int
+meet(struct shadow_lane *sl, const struct needs *needs)
+{
+    shadow_register(sl->device, sl->link, needs->lkeys, needs->n_lkeys);
+    return needs->rkey ? shadow_key_ask(sl, needs->rkey) : 0;
+}
+
+/* Lends 's' the receives that its QP has, also those whose regions are new to
+ * the device.  The mutex is held, and no lane. */
+void
+shadow_lend_all(struct shadow_qp *s)
+{
+    struct lane *lane = s->sl->lane;
+    bool again = true;
+
+    while (again && !s->sl->link->gone) {
+        struct needs needs;
+        spin_lock(&lane->lock);
+        shadow_lend(s->qp);
+        again = !list_is_empty(&s->blocked_node);
+        list_remove(&s->blocked_node);
+        find_needs(s->qp, &needs);
+        spin_unlock(&lane->lock);
+        if (again) {
+            meet(s->sl, &needs);
+        }
+    }
+}
+
+/* Looks after the QPs of 'sl' that wait for something.  The mutex is held, so
+ * they stay. */
+static void
+run_blocked(struct shadow_lane *sl)
+{
+    struct lane *lane = sl->lane;
+    struct qp *qps[BATCH];
+    size_t n = 0;
+
+    spin_lock(&lane->lock);
+    while (!list_is_empty(&sl->blocked) && n < BATCH) {
+        struct shadow_qp *s = LIST_ELEMENT(sl->blocked.next, struct shadow_qp,
+                                           blocked_node);
+        list_remove(&s->blocked_node);
+        qps[n++] = s->qp;
+    }
+    if (!list_is_empty(&sl->blocked)) {
+        atomic_store(&sl->work, true);  /* The others are next. */
+        device_kick(sl->device);
+    }
+    spin_unlock(&lane->lock);
+    for (size_t i = 0; i < n; i++) {
+        struct needs needs;
+        spin_lock(&lane->lock);
+        struct shadow_qp *s = qps[i]->shadow;
+        if (!s || s->sealed) {
+            spin_unlock(&lane->lock);
+            continue;
+        }
+        find_needs(qps[i], &needs);
+        spin_unlock(&lane->lock);
+        int error = meet(sl, &needs);
+        shadow_inv_ask(s);
+        spin_lock(&lane->lock);
+        if (error && qps[i]->shadow) {
+            shadow_unfit(qps[i]->shadow, error | SHADOW_UNFIT);
+        }
+        if (qps[i]->shadow && !qps[i]->shadow->sealed) {
+            shadow_run(qps[i], NULL);
+        }
+        if (qps[i]->shadow && !qps[i]->shadow->sealed) {
+            shadow_lend(qps[i]);
+        }
+        spin_unlock(&lane->lock);
+    }
+}
+
+/* The background thread's turn.  The mutex is held. */
+void
+shadow_run_device(struct device *device)
+{
+    if (PV_LIKELY(list_is_empty(&device->links))) {
+        return;
+    }
+    for (struct list *node = device->channels.next;
+         node != &device->channels; node = node->next) {
+        struct channel *channel = LIST_ELEMENT(node, struct channel, node);
+        struct lane *lane = channel->lanes[0];
+        struct shadow_lane *sl = lane ? lane->shadow : NULL;
+        if (sl && atomic_exchange(&sl->work, false)) {
+            run_blocked(sl);
+        }
+    }
+    shadow_run_events(device);
+    shadow_unfit_run(device);
+    shadow_join_run(device);
+    shadow_leave_run(device);
+    shadow_reap(device);
+}
+
+void
+offload_control(struct device *device)
+{
+    pthread_mutex_lock(&device->mutex);
+    shadow_run_device(device);
+    pthread_mutex_unlock(&device->mutex);
+}
+
+/* The completion channel of 'channel' has something for us. */
+void
+shadow_channel_event(struct channel *channel)
+{
+    struct lane *lane = channel->lanes[0];
+
+    if (lane && lane->shadow) {
+        hca_channel_drain(lane->shadow->events);
+        spin_lock(&lane->lock);
+        lane->shadow->armed = false;
+        spin_unlock(&lane->lock);
+        lane->rung = true;
+    }
+}
+
+/* As offload_ops has it. */
+static void
+die(struct lane *lane)
+{
+    struct shadow_lane *sl = lane->shadow;
+
+    for (uint32_t i = 0; i <= lane->map.mask; i++) {
+        struct qp *qp = lane->map.slots[i];
+        if (qp && qp->shadow) {
+            shadow_seal(qp, NULL);
+            shadow_leave(qp);
+            qp->bound = QP_BOUND;       /* To what is dead. */
+            requester_peer_died(qp, NULL);
+        }
+    }
+    shadow_ud_died(sl);
+    lane->offload = NULL;
+    lane->shadow = NULL;
+    express_lane_reset(&lane->express);
+    atomic_store_explicit(&lane->next, 0, memory_order_relaxed);
+    spin_lock(&lane->device->shadow_lock);
+    list_push_back(&lane->device->dead_shadow_lanes, &sl->reap_node);
+    spin_unlock(&lane->device->shadow_lock);
+}
+
+/* 'channel' is over, and so is its lane: what the peer knew it knows no
+ * more. */
+void
+shadow_channel_closed(struct device *device, const struct channel *channel)
+{
+    if (!channel->is_hca) {
+        return;
+    }
+    shadow_untold(device, channel->serial, 0);
+    pthread_cond_broadcast(&device->cond);      /* See shadow_await_heard(). */
+    shadow_reap(device);
+    for (;;) {
+        struct shadow_lane *sl = NULL;
+        spin_lock(&device->shadow_lock);
+        if (!list_is_empty(&device->dead_shadow_lanes)) {
+            sl = LIST_ELEMENT(device->dead_shadow_lanes.next,
+                              struct shadow_lane, reap_node);
+            list_remove(&sl->reap_node);
+        }
+        spin_unlock(&device->shadow_lock);
+        if (!sl) {
+            return;
+        }
+        background_unwatch(device, hca_channel_fd(sl->events));
+        shadow_native_end(sl);
+        free_lane(sl);
+    }
+}
+
+/* Frees what 'device', which has no QP left, holds of devices. */
+void
+shadow_uninit(struct device *device)
+{
+    for (struct list *node = device->channels.next;
+         node != &device->channels; node = node->next) {
+        struct channel *channel = LIST_ELEMENT(node, struct channel, node);
+        struct lane *lane = channel->lanes[0];
+        if (lane && lane->shadow) {
+            die(lane);
+            shadow_channel_closed(device, channel);
+        }
+    }
+    shadow_reap(device);
+    shadow_free_ghosts(device);
+    shadow_pins_close(device);
+}
+
+/* Does 'qp' wait for its peer's shadow? */
+bool
+shadow_is_waiting(const struct qp *qp)
+{
+    return qp->bound == QP_OFFLOADED && !qp->shadow->peer_ready
+           && !qp->shadow->leave;
+}
+
+/* Repeats the wishes of QPs that have something to send and whose peers' QPs
+ * do not turn up on the device: they may be gone, and the agent then says so.
+ * Also looks after those that await keys.  The mutex is held.  Returns true if
+ * there are such QPs. */
+bool
+shadow_ask_again(struct device *device, uint64_t now_ns)
+{
+    bool any = false;
+
+    if (list_is_empty(&device->links)) {
+        return false;
+    }
+    for (struct list *node = device->qp_list.next; node != &device->qp_list;
+         node = node->next) {
+        struct qp *qp = LIST_ELEMENT(node, struct qp, device_node);
+        if (!qp_try_lock(qp)) {
+            any = true;         /* A busy one: we look again. */
+            continue;
+        }
+        bool waits = shadow_is_waiting(qp) && qp->rqst.head != qp->rqst.tail;
+        bool awaits = qp->shadow && shadow_key_probe(qp->shadow, now_ns);
+        qp_unlock(qp);
+        any = any || waits || awaits;
+        if (waits && qp->wished && device->attach.state == ATTACH_UP
+            && !device->down
+            && now_ns - qp->asked_ns >= requester_ask_interval_ns(qp)) {
+            channel_ask(device, qp);
+        }
+    }
+    return any;
+}
+
+/* As offload_ops has it: a receive that a program posted before its peer
+ * sends is there when that arrives, also if its region is new to the
+ * device. */
+static bool
+take_receives(struct qp *qp)
+{
+    shadow_lend(qp);
+    return list_is_empty(&shadow_of(qp)->blocked_node);
+}
+
+static void
+set_access(struct qp *qp)
+{
+    struct shadow_qp *s = shadow_of(qp);
+
+    if (s->in_rts && !s->sealed) {      /* Else they come with RTS. */
+        hca_qp_set_access(s->hca, qp->attr.access & SHADOW_QP_ACCESS);
+    }
+}
+
+const struct offload_ops shadow_ops = {
+    .name = "hca",
+    .run = shadow_run,
+    .take_receives = take_receives,
+    .seal = shadow_seal,
+    .leave = shadow_leave,
+    .set_access = set_access,
+    .progress = shadow_progress,
+    .prepare_sleep = shadow_prepare_sleep,
+    .die = die,
+};

@@ -1,0 +1,590 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* Channels, and which QP is bound to which.
+ *
+ * A QP that goes to RTR wishes for a path (CONNECT).  The agent answers with
+ * a channel, if the two endpoints have none yet, and a binding.  Everything
+ * here runs with the device's mutex held. */
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "hca/shadow.h"
+#include "rc/marks.h"
+#include "rc/requester.h"
+#include "transport/transport-provider.h"
+#include "ud/ud.h"
+#include "verbs/cq.h"
+#include "verbs/device-private.h"
+#include "verbs/qp.h"
+#include "verbs/qp-private.h"
+#include "verbs/refusal.h"
+#include "verbs/srq.h"
+#include "wire/chan-shm.h"
+
+/* Returns the channel that the agent calls 'id', or NULL.  0 is none: many may
+ * have that, which it does not know any more. */
+struct channel *
+channel_find(const struct device *device, uint32_t id)
+{
+    if (!id) {
+        return NULL;
+    }
+    for (struct list *node = device->channels.next;
+         node != &device->channels; node = node->next) {
+        struct channel *channel = LIST_ELEMENT(node, struct channel, node);
+        if (channel->id == id) {
+            return channel;
+        }
+    }
+    return NULL;
+}
+
+/* Returns the channel with our serial number 'serial', or NULL. */
+struct channel *
+channel_find_serial(const struct device *device, uintptr_t serial)
+{
+    for (struct list *node = device->channels.next;
+         node != &device->channels; node = node->next) {
+        struct channel *channel = LIST_ELEMENT(node, struct channel, node);
+        if (channel->serial == serial) {
+            return channel;
+        }
+    }
+    return NULL;
+}
+
+/* Notes that the agent, a new one, calls 'channel' by 'id'; 0: that it does
+ * not know it. */
+void
+channel_set_id(struct channel *channel, uint32_t id)
+{
+    channel->id = id;
+    for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
+        struct lane *lane = channel->lanes[i];
+        if (lane) {
+            spin_lock(&lane->lock);
+            lane->channel = id ? id : UINT32_MAX;
+            lane->stream.reported = false;
+            spin_unlock(&lane->lock);
+        }
+    }
+}
+
+/* Opens 'side' of the memory 'shm_fd' (-1: private; not taken), of 'size'
+ * bytes, as the lane with 'number' of 'channel' (NULL: of none), in '*lanep'.
+ * The peer is rung through the channel's doorbell, which is closed only after
+ * the channel's lanes.  Returns 0 or a positive errno. */
+int
+channel_open_lane(struct device *device, struct channel *channel, int shm_fd,
+                  uint64_t size, unsigned int side, unsigned int flags,
+                  unsigned int number, struct lane **lanep)
+{
+    struct transport_lane *transport;
+    struct lane *lane = NULL;
+    int doorbell = flags & MEMCPY_LOCAL ? device->kick_fd : channel->doorbell;
+    int error = device_new_lane(device, &lane);
+    if (!error) {
+        error = memcpy_lane_open(shm_fd, size, side, flags | MEMCPY_BORROWS,
+                                 doorbell, lane->va, &transport);
+    }
+    if (error) {
+        if (lane) {
+            lane->dead = true;  /* To be used again. */
+        }
+        return error;
+    }
+    spin_lock(&lane->lock);
+    lane_set_transport(lane, transport);
+    lane->channel = channel ? channel->id : 0;
+    lane->path = PORT_PATH_MEMCPY;
+    lane->side = side;
+    lane->number = number;
+    lane->owner = channel;
+    lane->guarded = lane->confirmed = false;
+    lane->bell = channel && !channel->loop && !number ? channel->doorbell : -1;
+    lane->bell_watched = true;
+    lane->stream = LANE_NO_STREAM;
+    spin_unlock(&lane->lock);
+    if (channel) {
+        ud_add_lane(device, lane, channel);
+    }
+    *lanep = lane;
+    return 0;
+}
+
+/* Opens the memory 'fd', which becomes ours, as the lane of 'channel', which
+ * is new, or, of one with ourselves, as its two lanes.  Returns 0 or a
+ * positive errno. */
+static int
+open_memory(struct device *device, struct channel *channel, int fd,
+            const struct port_msg_channel *msg)
+{
+    unsigned int flags = channel->loop ? MEMCPY_LOCAL : 0;
+    unsigned int first = channel->loop ? msg->side : 0;
+    int error = channel_open_lane(device, channel, fd, msg->size, msg->side,
+                                  flags, first, &channel->lanes[first]);
+    if (!error && channel->loop) {
+        error = channel_open_lane(device, channel, fd, msg->size,
+                                  1 - msg->side, flags, 1 - first,
+                                  &channel->lanes[1 - first]);
+    }
+    close(fd);
+    return error;
+}
+
+/* CHANNEL: there is a way to another endpoint.  'fds' become ours. */
+void
+channel_handle_new(void *device_, const struct port_msg_channel *msg,
+                   const int fds[2])
+{
+    struct device *device = device_;
+    struct channel *channel = calloc(1, sizeof *channel);
+    bool stream = msg->path == PORT_PATH_TCP;
+
+    if (!channel || (msg->path != PORT_PATH_MEMCPY && !stream)
+        || msg->side > 1 || (stream && msg->loop)) {
+        free(channel);
+        for (int i = 0; i < 2 && fds[i] >= 0; i++) {
+            close(fds[i]);
+        }
+        return;
+    }
+    channel->serial = device->next_serial++;
+    channel->id = msg->channel;
+    channel->loop = msg->loop;
+    channel->side = msg->side;
+    channel->stream = stream;
+    channel->ticket = msg->ticket;
+    channel->doorbell = stream ? -1 : fds[1];
+    channel->n_lanes = 1;
+    list_push_back(&device->channels, &channel->node);
+
+    int error = stream ? channel_stream_open(device, channel, fds[0], 0, 0)
+                       : open_memory(device, channel, fds[0], msg);
+    if (error) {
+        device_log(device, "channel %u: %s", (unsigned) msg->channel,
+                   strerror(error));
+        refusal_report_resource(device, "open a channel to a peer", error);
+        attach_refuse_channel(&device->attach, msg->channel);
+        channel_close(device, channel);
+        return;
+    }
+    if (!channel->loop && !stream) {
+        background_watch(device, channel->doorbell, channel);
+    }
+    device_kick(device);
+}
+
+/* Ends the lanes of 'channel', after what came before the end: that counts.
+ * What QPs have outstanding on them fails. */
+static void
+end_lanes(const struct channel *channel)
+{
+    for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
+        struct lane *lane = channel->lanes[i];
+        if (lane) {
+            spin_lock(&lane->lock);
+            for (int j = 0; j < LANE_DRAIN_ROUNDS; j++) {
+                if (!lane_progress(lane, NULL)) {
+                    break;
+                }
+            }
+            lane_flush(lane);           /* Some may wait: see volley.h. */
+            lane_push(lane);
+            lane_die(lane);
+            lane->dead = true;
+            spin_unlock(&lane->lock);
+        }
+    }
+}
+
+static void
+close_watched(struct device *device, int *fdp)
+{
+    if (*fdp >= 0) {
+        background_unwatch(device, *fdp);
+        close(*fdp);
+        *fdp = -1;
+    }
+}
+
+/* The peer of 'channel' closed its doorbell, or died, so it has no lanes any
+ * more.  The agent will tell us the rest. */
+void
+channel_hang_up(struct device *device, struct channel *channel)
+{
+    end_lanes(channel);
+    close_watched(device, &channel->doorbell);
+    channel->hung_up = true;
+}
+
+/* Ends 'channel': what QPs have outstanding on it fails. */
+void
+channel_close(struct device *device, struct channel *channel)
+{
+    end_lanes(channel);
+    channel_lanes_end_moves(device, channel);
+    qp_goal_end_channel(device, channel);
+    shadow_leave_end_channel(device, channel);
+    shadow_join_end_channel(device, channel);
+    for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
+        struct lane *lane = channel->lanes[i];
+        if (lane) {
+            ud_remove_lane(device, lane);
+            spin_lock(&lane->lock);
+            lane->channel = 0;
+            lane->owner = NULL;
+            spin_unlock(&lane->lock);
+        }
+    }
+    close_watched(device, &channel->doorbell);
+    shadow_channel_closed(device, channel);
+    list_remove(&channel->node);
+    list_push_back(&device->closed_channels, &channel->node);
+}
+
+/* There is no agent, and its successor will not know the peers that are gone:
+ * closes the channels that they hung up. */
+void
+channel_close_hung_up(struct device *device)
+{
+    struct list *next;
+
+    for (struct list *node = device->channels.next;
+         node != &device->channels; node = next) {
+        struct channel *channel = LIST_ELEMENT(node, struct channel, node);
+        next = node->next;
+        if (channel->hung_up) {
+            channel_close(device, channel);
+        }
+    }
+}
+
+/* Frees closed channels.  Only for the background thread, between two looks
+ * at its events, and for the end: events may point at them. */
+void
+channel_reap(struct device *device)
+{
+    while (!list_is_empty(&device->closed_channels)) {
+        struct channel *channel = LIST_ELEMENT(device->closed_channels.next,
+                                               struct channel, node);
+        list_remove(&channel->node);
+        free(channel);
+    }
+}
+
+/* Ends 'lane' if it is one that a QP had with itself, and that QP is gone: no
+ * channel has it.  The limbo is none. */
+void
+channel_forget_lane(struct lane *lane)
+{
+    spin_lock(&lane->lock);
+    if (!lane->channel && !lane->map.n) {
+        lane_die(lane);
+        lane->dead = true;
+    }
+    spin_unlock(&lane->lock);
+}
+
+/* Moves 'qp' from the limbo to 'lane'. */
+static int
+bind_qp(struct device *device, struct qp *qp, struct lane *lane)
+{
+    struct lane *limbo = device_limbo(device);
+    uint64_t now_ns = clock_now_ns();
+    int error = cq_add_lane(qp->send_cq, lane);
+    if (error) {
+        return error;
+    }
+    error = cq_add_lane(qp->recv_cq, lane);
+    if (error) {
+        cq_remove_lane(qp->send_cq, lane);
+        return error;
+    }
+
+    spin_lock(&lane->lock);
+    bool again = lane_is_gone(lane, qp->qpn);
+    spin_unlock(&lane->lock);
+    if (again) {
+        lane_drain(lane);       /* What its last peer said is not for it. */
+    }
+    spin_lock(&limbo->lock);
+    spin_lock(&lane->lock);
+    error = lane_add_qp(lane, qp);
+    if (!error) {
+        lane_remove_qp(limbo, qp);
+        qp->bound = QP_BOUND;
+        qp->travels = false;
+        qp->rqst.mourned = false;
+        if (qp->srq) {
+            qp->shares_here = true;
+            atomic_fetch_add(&qp->srq->n_here, 1);
+        }
+        qp->peer_qpn = qp->attr.dest_qpn;
+        atomic_store(&qp->lane, lane);
+        atomic_store(&qp->awaited_psn, QP_NO_PSN);
+        requester_run(qp, NULL);
+    }
+    lane_unlock(lane);
+    spin_unlock(&limbo->lock);
+    if (!error) {
+        spread_bound(qp, now_ns);
+        qp_move_bound(qp, now_ns);
+        device_kick(device);
+    } else {
+        cq_remove_lane(qp->send_cq, lane);
+        cq_remove_lane(qp->recv_cq, lane);
+    }
+    return error;
+}
+
+/* Can 'qp' move, with its peer, from where it is bound to 'channel'? */
+static bool
+may_go_to(const struct qp *qp, const struct channel *channel)
+{
+    const struct channel *old = atomic_load(&qp->lane)->owner;
+
+    return qp->bound && old && !old->loop && !channel->loop
+           && (!channel->is_hca || qp->bound != QP_OFFLOADED);
+}
+
+/* BOUND: a QP's path is that channel. */
+void
+channel_handle_bound(void *device_, const struct port_msg_bound *msg)
+{
+    struct device *device = device_;
+    struct qp *qp = id_table_lookup(&device->qps, msg->qpn);
+    struct channel *channel = channel_find(device, msg->channel);
+    struct lane *lane = NULL;
+    int error = 0;
+
+    if (!qp || !qp->wished || msg->side > 1
+        || qp->attr.dest_qpn != msg->peer_qpn || (!channel && msg->channel)) {
+        return;                 /* Gone or changed meanwhile. */
+    }
+    if (!channel) {
+        if (qp->bound) {
+            qp->travels = true;
+            qp_detach(qp);
+        }
+        return;
+    }
+    if (may_go_to(qp, channel) && msg->hdr.flags & PORT_BOUND_MOVE) {
+        if (channel->lanes[0]) {
+            qp_goal_set(qp, channel, !msg->side);
+        } else if (channel->is_hca) {
+            shadow_tell_failed(device, qp, channel, channel->error);
+        }
+        return;
+    } else if (qp->bound && atomic_load(&qp->lane)->owner == channel) {
+        shadow_bound_again(qp);
+        return;
+    }
+    if (qp->bound) {
+        qp_detach(qp);          /* The peer has moved, see export.h. */
+    }
+    if (channel->is_hca) {
+        atomic_store(&qp->awaited_psn, QP_NO_PSN);
+        error = channel->error ? channel->error
+                               : shadow_bind(device, qp, channel->lanes[0],
+                                             msg->gid_index);
+        if (!error) {
+            shadow_native_answered(qp);
+        } else {
+            device_log(device, "qp %#x: device: %s", (unsigned) msg->qpn,
+                       strerror(error));
+            shadow_tell_failed(device, qp, channel, error);
+        }
+        return;
+    }
+    if (channel->loop && msg->qpn == msg->peer_qpn) {
+        error = channel_open_lane(device, NULL, -1, CHAN_SHM_SIZE, 0,
+                                  MEMCPY_LOCAL | MEMCPY_SELF, 0, &lane);
+    } else {
+        lane = channel->lanes[channel->loop ? msg->side : 0];
+    }
+    if (!error) {
+        error = bind_qp(device, qp, lane);
+        if (error) {
+            channel_forget_lane(lane);
+        }
+    }
+    if (error) {
+        device_log(device, "qp %#x: cannot bind: %s", (unsigned) msg->qpn,
+                   strerror(error));
+    }
+}
+
+/* ANSWER: why a QP has no path, or that it is to ask for one again.  Unlike
+ * slowness, a target that is not there runs the retry budget. */
+void
+channel_handle_answer(void *device_, const struct port_msg_answer *msg)
+{
+    struct device *device = device_;
+    struct qp *qp = id_table_lookup(&device->qps, msg->qpn);
+
+    if (!qp) {
+        return;
+    } else if (msg->hdr.flags & PORT_ANSWER_AGAIN) {
+        if (qp->wished && qp_is_untouched(qp)) {
+            qp_detach(qp);
+            channel_wish(device, qp);
+        }
+        return;
+    }
+    if (msg->answer == PORT_ANSWER_NO_TARGET && shadow_is_waiting(qp)) {
+        qp_detach(qp);          /* It never came to more. */
+    }
+    if (!qp->bound && !qp->refusal_reported
+        && (msg->answer == PORT_ANSWER_REFUSED || !device->attr.up)) {
+        qp->refusal_reported = true;
+        refusal_report_path(device, msg->reason);
+    }
+    qp->answered = true;
+    shadow_native_answered(qp);
+    if (qp->bound || msg->answer == PORT_ANSWER_WAITING) {
+        return;
+    }
+    device_log(device, "qp %#x: %.*s", (unsigned) msg->qpn,
+               (int) sizeof msg->reason, msg->reason);
+    qp->refused_error = msg->answer == PORT_ANSWER_REFUSED ? msg->error : 0;
+
+    struct lane *limbo = device_limbo(device);
+    spin_lock(&limbo->lock);
+    requester_no_target(qp);
+    spin_unlock(&limbo->lock);
+}
+
+/* REVOKE: a channel, or one QP's binding, ends. */
+void
+channel_handle_revoke(void *device_, const struct port_msg_revoke *msg)
+{
+    struct device *device = device_;
+    struct channel *channel = channel_find(device, msg->channel);
+
+    device_log(device, "channel %u revoked: %.*s", (unsigned) msg->channel,
+               (int) sizeof msg->reason, msg->reason);
+    /* A channel that this process could not open is reported already. */
+    if (port_reason_is_limit(msg->reason)
+        && (channel || strncmp(msg->reason, PORT_REASON_PEER_FULL,
+                               sizeof msg->reason))) {
+        refusal_report_path(device, msg->reason);
+    }
+    for (struct list *node = device->qp_list.next;
+         node != &device->qp_list
+         && !(msg->hdr.flags & PORT_REVOKE_PEER_GONE);
+         node = node->next) {
+        struct qp *qp = LIST_ELEMENT(node, struct qp, device_node);
+        struct lane *lane = atomic_load(&qp->lane);
+        spin_lock(&lane->lock);
+        if (qp->bound && lane->channel == msg->channel
+            && (!msg->qpn || msg->qpn == qp->qpn)) {
+            marks_read(qp);
+            requester_peer_died(qp, NULL);
+            qp_set_error(qp, NULL);
+        }
+        lane_unlock(lane);
+    }
+    if (channel && !msg->qpn) {
+        channel_close(device, channel);
+    }
+}
+
+/* Tells the agent which QP 'qp' wants as its peer; 'channel': that it is bound
+ * to that (0: asks). */
+static void
+wish(struct device *device, struct qp *qp, uint32_t channel)
+{
+    struct port_msg_connect msg = {
+        .qpn = qp->qpn,
+        .peer_qpn = qp->attr.dest_qpn,
+        .gid_index = qp->attr.sgid_index,
+        .qp_type = qp->type, .channel = channel,
+    };
+
+    memcpy(msg.peer_gid, qp->attr.dgid, sizeof msg.peer_gid);
+    qp->wished = true;
+    qp->answered = false;
+    qp->refused_error = 0;
+    qp->asked_ns = clock_now_ns();
+    if (!session_owns_qpn(device, qp->qpn)) {
+        return;                 /* See wish_everything() in session.c. */
+    }
+    attach_notify_flags(&device->attach, &msg.hdr, PORT_MSG_CONNECT,
+                        sizeof msg, qp->travels ? PORT_CONNECT_TRAVELS : 0);
+    session_sent(device);
+}
+
+/* Tells the agent which QP 'qp' wants as its peer, or, if it is bound, on
+ * which channel it is. */
+void
+channel_wish(struct device *device, struct qp *qp)
+{
+    const struct lane *lane = atomic_load(&qp->lane);
+    wish(device, qp, qp->bound && lane->owner ? lane->owner->id : 0);
+}
+
+/* Asks the agent for a path of 'qp' although it may have one: is the peer
+ * still there? */
+void
+channel_ask(struct device *device, struct qp *qp)
+{
+    wish(device, qp, 0);
+}
+
+/* Takes the wish of 'qp', or its binding, back. */
+void
+channel_unwish(struct device *device, struct qp *qp)
+{
+    if (qp->wished) {
+        struct port_msg_disconnect msg = { .qpn = qp->qpn };
+        qp->wished = qp->refusal_reported = false;
+        if (!session_owns_qpn(device, qp->qpn)) {
+            return;             /* The agent's successor never knew. */
+        }
+        attach_notify_flags(&device->attach, &msg.hdr, PORT_MSG_DISCONNECT,
+                            sizeof msg,
+                            qp->travels ? PORT_DISCONNECT_TRAVELS : 0);
+        session_sent(device);
+    }
+}
+
+/* Wishes repeated in one go. */
+#define ASK_BATCH 64
+
+/* Repeats the wishes of QPs that have something to send and no path.  Returns
+ * true if there are such QPs. */
+bool
+channel_ask_again(struct device *device, uint64_t now_ns)
+{
+    struct lane *limbo = device_limbo(device);
+    struct qp *ask[ASK_BATCH];
+    size_t n_ask = 0;
+    bool any = false;
+
+    spin_lock(&limbo->lock);
+    for (uint32_t i = 0; i <= limbo->map.mask && n_ask < ASK_BATCH; i++) {
+        struct qp *qp = limbo->map.slots[i];
+        if (qp && qp->wished && qp->rqst.head != qp->rqst.tail) {
+            any = true;
+            if (now_ns - qp->asked_ns >= requester_ask_interval_ns(qp)) {
+                ask[n_ask++] = qp;
+            }
+        }
+    }
+    spin_unlock(&limbo->lock);
+
+    /* They stay where they are: the mutex is ours. */
+    for (size_t i = 0; i < n_ask && device->attach.state == ATTACH_UP
+         && !device->down; i++) {
+        channel_wish(device, ask[i]);
+    }
+    return any;
+}

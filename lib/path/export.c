@@ -1,0 +1,587 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "path/export.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "rc/requester.h"
+#include "verbs/cq.h"
+#include "verbs/device-private.h"
+#include "verbs/pull.h"
+#include "verbs/qp.h"
+#include "verbs/qp-private.h"
+#include "verbs/srq.h"
+
+/* What is exported, in the byte order of the host: a structure, then so many
+ * entries behind it. */
+
+#define EXPORT_VERSION 1
+#define QP_MAGIC 0x50515650u    /* "PVQP" */
+#define CQ_MAGIC 0x51435650u    /* "PVCQ" */
+
+struct export_hdr {
+    uint32_t magic;
+    uint32_t version;
+    uint64_t size;              /* Of everything. */
+};
+
+struct export_record {
+    uint64_t result;
+    uint32_t psn;
+    uint32_t valid;
+};
+
+struct export_qp {
+    struct export_hdr hdr;
+    uint32_t qpn, peer_qpn;
+    uint32_t max_send_wr, max_recv_wr, max_send_sge, max_recv_sge;
+    uint32_t max_inline;
+    uint8_t type, state, sig_all, has_srq;
+
+    /* Attributes. */
+    uint8_t timeout, retry_cnt, rnr_retry, min_rnr_timer;
+    uint8_t max_rd_atomic, max_dest_rd_atomic, port, path_mtu;
+    uint32_t access, qkey, rq_psn, sq_psn, dest_qpn;
+    uint16_t pkey_index;
+    uint8_t sgid_index, has_grh;
+    uint8_t dgid[16];
+
+    /* Requester. */
+    uint32_t n_sends;           /* The first is the next to be sent... */
+    uint32_t sent_ofs;          /* ...from this byte on, with... */
+    uint32_t psn;               /* ...this; and it began with... */
+    uint32_t psn_first;         /* ...this. */
+    uint32_t psn_high;
+    uint8_t held, draining;
+    uint8_t retry_left, rnr_left;
+    uint32_t n_before_held;
+
+    /* Responder. */
+    uint32_t resp_psn;
+    uint32_t offset, length, rkey;
+    uint64_t va;
+    uint8_t op, has_rwqe, established, next_record;
+    uint32_t n_recvs;           /* Of an SRQ the one in use. */
+    uint32_t travels;           /* Its peer waits for it. */
+    uint32_t class_flow;        /* Service level << 28 | traffic class << 20 |
+                                 * flow label; old ones have 0. */
+    struct export_record records[REPLY_MAX];
+};
+
+/* n_sends of these, each followed by its pieces, or its data to a multiple of
+ * 8 bytes. */
+struct export_send {
+    uint64_t wr_id;
+    uint8_t opcode, flags;
+    uint16_t n_sge;
+    uint32_t imm;
+    uint32_t length;
+    uint32_t rkey;
+    uint64_t remote_addr, compare_add, swap;
+};
+
+/* n_recvs of these, each followed by its pieces. */
+struct export_recv {
+    uint64_t wr_id;
+    uint32_t n_sge;
+    uint32_t reserved;
+};
+
+struct export_cq {
+    struct export_hdr hdr;
+    uint32_t n;                 /* struct wc that follow. */
+    uint32_t reserved;
+};
+
+_Static_assert(sizeof(struct export_hdr) == 16, "no holes");
+_Static_assert(sizeof(struct export_send) == 48, "no holes");
+_Static_assert(sizeof(struct export_recv) == 16, "no holes");
+
+/* Output that may be too small, and counts on all the same; and input. */
+struct buffer {
+    uint8_t *p;
+    const uint8_t *in;
+    size_t size, used;
+};
+
+static void
+put(struct buffer *b, const void *src, size_t size)
+{
+    if (size && size <= b->size && b->used <= b->size - size) {
+        memcpy(b->p + b->used, src, size);
+    }
+    b->used += size;
+}
+
+static bool
+get(struct buffer *b, void *dst, size_t size)
+{
+    if (size > b->size - b->used) {
+        return false;
+    }
+    if (size) {
+        memcpy(dst, b->in + b->used, size);
+    }
+    b->used += size;
+    return true;
+}
+
+/* Takes 'qp', of type RC or UC, off its lane: it neither sends nor receives
+ * until qp_thaw().  Returns 0; EOPNOTSUPP for a UD QP; EBUSY if memory windows
+ * are bound to it or being so, or if it is on a device; EIO. */
+int
+qp_freeze(struct qp *qp)
+{
+    struct device *device = qp->device;
+    const struct requester *r = &qp->rqst;
+    bool busy = !list_is_empty(&qp->windows);
+
+    if (!device_usable(device)) {
+        return EIO;
+    } else if (qp->type == QP_UD) {
+        return EOPNOTSUPP;
+    }
+    pthread_mutex_lock(&device->mutex);
+    qp_lock(qp);
+    busy = busy || qp->bound == QP_OFFLOADED;
+    for (uint32_t i = r->tail; i != r->head; i++) {
+        busy = busy || wqe_is_local(sq_entry(qp, i));
+    }
+    qp_unlock(qp);
+    if (!busy) {
+        qp->travels = qp->travels || qp->bound;
+        channel_unwish(device, qp);
+        qp_detach(qp);
+    }
+    pthread_mutex_unlock(&device->mutex);
+    return busy ? EBUSY : 0;
+}
+
+/* Lets 'qp', which was frozen or imported, look for its peer and go on.
+ * Returns 0 or EIO. */
+int
+qp_thaw(struct qp *qp)
+{
+    struct device *device = qp->device;
+
+    if (!device_usable(device)) {
+        return EIO;
+    }
+    pthread_mutex_lock(&device->mutex);
+    uint8_t state = atomic_load(&qp->state);
+    if (state >= QPS_RTR && state != QPS_ERR && !qp->wished) {
+        channel_wish(device, qp);
+    }
+    pthread_mutex_unlock(&device->mutex);
+    return 0;
+}
+
+static void
+put_attrs(struct export_qp *x, const struct qp_attr *a)
+{
+    x->timeout = a->timeout;
+    x->retry_cnt = a->retry_cnt;
+    x->rnr_retry = a->rnr_retry;
+    x->min_rnr_timer = a->min_rnr_timer;
+    x->max_rd_atomic = a->max_rd_atomic;
+    x->max_dest_rd_atomic = a->max_dest_rd_atomic;
+    x->port = a->port;
+    x->path_mtu = a->path_mtu;
+    x->access = a->access;
+    x->qkey = a->qkey;
+    x->rq_psn = a->rq_psn;
+    x->sq_psn = a->sq_psn;
+    x->dest_qpn = a->dest_qpn;
+    x->pkey_index = a->pkey_index;
+    x->sgid_index = a->sgid_index;
+    x->has_grh = a->has_grh;
+    x->class_flow = (uint32_t) a->sl << 28 | (uint32_t) a->traffic_class << 20
+                    | a->flow_label;
+    memcpy(x->dgid, a->dgid, sizeof x->dgid);
+}
+
+/* Stores what 'qp', which is owned, is like, but for its queues. */
+static void
+put_qp(struct export_qp *x, const struct qp *qp)
+{
+    const struct requester *r = &qp->rqst;
+    const struct responder *resp = &qp->resp;
+
+    *x = (struct export_qp) {
+        .hdr = { QP_MAGIC, EXPORT_VERSION, 0 },
+        .qpn = qp->qpn, .peer_qpn = qp->peer_qpn, .type = qp->type,
+        .state = atomic_load(&qp->state), .sig_all = qp->sig_all,
+        .has_srq = qp->srq != NULL,
+        .max_send_wr = r->wq.max_wr, .max_send_sge = r->wq.max_sge,
+        .max_inline = r->wq.max_inline,
+        .max_recv_wr = qp->own_rq.wq.max_wr,
+        .max_recv_sge = qp->own_rq.wq.max_sge,
+        .n_sends = r->head - r->tail, .sent_ofs = r->sent_ofs,
+        .psn = r->psn, .psn_high = r->psn_high,
+        .psn_first = r->sent_ofs ? sq_entry(qp, r->tail)->psn_first : r->psn,
+        .held = r->held, .draining = r->draining,
+        .retry_left = r->retry_left, .rnr_left = r->rnr_left,
+        .n_before_held = r->held ? r->held_from - r->tail : 0,
+        .resp_psn = resp->psn, .op = resp->op, .offset = resp->offset,
+        .length = resp->length, .rkey = resp->rkey, .va = resp->va,
+        .has_rwqe = resp->has_rwqe, .established = resp->established,
+        .next_record = qp->replies.next_record,
+    };
+    put_attrs(x, &qp->attr);
+    x->travels = qp->travels;
+    x->n_recvs = qp->srq ? resp->has_rwqe
+                 : atomic_load(&qp->rq->head) - atomic_load(&qp->rq->tail);
+    for (unsigned int i = 0; i < REPLY_MAX; i++) {
+        const struct reply_record *record = &qp->replies.records[i];
+        x->records[i] = (struct export_record) { record->result, record->psn,
+                                                 record->valid };
+    }
+}
+
+static void
+put_send(struct buffer *b, const struct swqe *wqe)
+{
+    static const uint8_t zeros[8];
+    struct export_send x = {
+        .wr_id = wqe->wr_id, .opcode = wqe->opcode, .flags = wqe->flags,
+        .n_sge = wqe->n_sge, .imm = wqe->imm, .length = wqe->length,
+        .rkey = wqe->rkey, .remote_addr = wqe->remote_addr,
+        .compare_add = wqe->compare_add, .swap = wqe->swap,
+    };
+
+    put(b, &x, sizeof x);
+    if (wqe->flags & WR_INLINE) {
+        put(b, wqe->data, wqe->length);
+        put(b, zeros, -wqe->length & 7);
+    } else {
+        put(b, wqe->sge, wqe->n_sge * sizeof wqe->sge[0]);
+    }
+}
+
+static void
+put_recv(struct buffer *b, const struct rwqe *wqe)
+{
+    struct export_recv x = { .wr_id = wqe->wr_id, .n_sge = wqe->n_sge };
+
+    put(b, &x, sizeof x);
+    put(b, wqe->sge, wqe->n_sge * sizeof wqe->sge[0]);
+}
+
+/* Writes all of 'qp', which is frozen, to the 'size' bytes at 'bytes', and how
+ * many it took to '*usedp'.  Returns 0; ENOSPC if that is more than there
+ * is room for; EBUSY if it is not frozen. */
+int
+qp_export(struct qp *qp, void *bytes, size_t size, size_t *usedp)
+{
+    struct buffer b = { .p = bytes, .size = size };
+    struct requester *r = &qp->rqst;
+    struct export_qp x;
+
+    qp_lock(qp);
+    if (qp->bound || qp->wished || r->sent != r->tail) {
+        qp_unlock(qp);
+        return EBUSY;
+    }
+    put_qp(&x, qp);
+    put(&b, &x, sizeof x);
+    for (uint32_t i = 0; i < x.n_sends; i++) {
+        put_send(&b, sq_entry(qp, r->tail + i));
+    }
+    uint32_t tail = atomic_load(&qp->rq->tail);
+    for (uint32_t i = 0; i < x.n_recvs; i++) {
+        put_recv(&b, qp->srq ? qp->srq_wqe : rq_entry(qp->rq, tail + i));
+    }
+    qp_unlock(qp);
+    *usedp = b.used;
+    if (b.used > size) {
+        return ENOSPC;
+    }
+    x.hdr.size = b.used;
+    memcpy(bytes, &x.hdr, sizeof x.hdr);
+    return 0;
+}
+
+/* Reads the structure of 'size' bytes that 'b' begins with. */
+static int
+get_first(struct buffer *b, uint32_t magic, void *dst, size_t size)
+{
+    struct export_hdr hdr;
+
+    if (!get(b, dst, size)) {
+        return EINVAL;
+    }
+    memcpy(&hdr, dst, sizeof hdr);
+    return hdr.magic != magic || hdr.size != b->size ? EINVAL
+           : hdr.version != EXPORT_VERSION ? EPROTONOSUPPORT : 0;
+}
+
+/* Sets the members of '*init' that the QP exported to the 'size' bytes at
+ * 'bytes' had: number, type and limits; the others are the caller's.  Returns
+ * 0, EINVAL for bytes that are none, or EPROTONOSUPPORT. */
+int
+qp_import_init(const void *bytes, size_t size, struct qp_init *init)
+{
+    struct buffer b = { .in = bytes, .size = size };
+    struct export_qp x;
+    int error = get_first(&b, QP_MAGIC, &x, sizeof x);
+
+    if (!error) {
+        init->type = x.type;
+        init->qpn = x.qpn;
+        init->sig_all = x.sig_all != 0;
+        init->max_send_wr = x.max_send_wr;
+        init->max_send_sge = x.max_send_sge;
+        init->max_inline = x.max_inline;
+        init->max_recv_wr = x.max_recv_wr;
+        init->max_recv_sge = x.max_recv_sge;
+    }
+    return error;
+}
+
+static int
+get_attrs(struct qp *qp, const struct export_qp *x)
+{
+    uint32_t mask = QP_RETRY_CNT | QP_RNR_RETRY | QP_MIN_RNR_TIMER
+                    | QP_TIMEOUT | QP_MAX_QP_RD_ATOMIC
+                    | QP_MAX_DEST_RD_ATOMIC | QP_PKEY_INDEX;
+
+    qp->attr = (struct qp_attr) {
+        .timeout = x->timeout, .retry_cnt = x->retry_cnt,
+        .rnr_retry = x->rnr_retry, .min_rnr_timer = x->min_rnr_timer,
+        .max_rd_atomic = x->max_rd_atomic,
+        .max_dest_rd_atomic = x->max_dest_rd_atomic, .port = x->port,
+        .path_mtu = x->path_mtu, .access = x->access, .qkey = x->qkey,
+        .rq_psn = x->rq_psn & CHAN_PSN_MASK,
+        .sq_psn = x->sq_psn & CHAN_PSN_MASK,
+        .dest_qpn = x->dest_qpn & CHAN_QPN_MASK,
+        .pkey_index = x->pkey_index, .sgid_index = x->sgid_index,
+        .has_grh = x->has_grh != 0, .sl = x->class_flow >> 28,
+        .traffic_class = x->class_flow >> 20,
+        .flow_label = x->class_flow & 0xfffff,
+    };
+    memcpy(qp->attr.dgid, x->dgid, sizeof qp->attr.dgid);
+    mask |= x->state >= QPS_INIT ? QP_PORT : 0;
+    mask |= x->state >= QPS_RTR ? QP_AV | QP_PATH_MTU : 0;
+    return qp_values_are_valid(&qp->device->attr, &qp->attr,
+                               x->state == QPS_ERR ? 0 : mask) ? 0 : EINVAL;
+}
+
+/* Reads the send queue.  It begins with what is to be sent next. */
+static int
+get_sends(struct qp *qp, struct buffer *b, const struct export_qp *x)
+{
+    struct requester *r = &qp->rqst;
+
+    if (x->n_sends > r->wq.max_wr) {
+        return EINVAL;
+    }
+    for (uint32_t i = 0; i < x->n_sends; i++) {
+        struct swqe *wqe = sq_entry(qp, i);
+        struct export_send s;
+        uint8_t pad[8];
+
+        if (!get(b, &s, sizeof s) || s.n_sge > r->wq.max_sge
+            || (s.flags & WR_INLINE && s.length > r->wq.max_inline)) {
+            return EINVAL;
+        }
+        *wqe = (struct swqe) {
+            .wr_id = s.wr_id, .opcode = s.opcode, .flags = s.flags,
+            .n_sge = s.n_sge, .imm = s.imm, .length = s.length,
+            .rkey = s.rkey, .remote_addr = s.remote_addr,
+            .compare_add = s.compare_add, .swap = s.swap,
+        };
+        bool ok = s.flags & WR_INLINE
+                  ? get(b, wqe->data, s.length) && get(b, pad, -s.length & 7)
+                  : get(b, wqe->sge, s.n_sge * sizeof wqe->sge[0]);
+        if (!ok || !pull_check_send(qp, wqe) || wqe_is_local(wqe)) {
+            return EINVAL;
+        }
+    }
+    return 0;
+}
+
+/* Sets the requester's place in its queue, which was read. */
+static int
+get_requester(struct qp *qp, const struct export_qp *x)
+{
+    struct requester *r = &qp->rqst;
+    uint32_t psn = x->psn & CHAN_PSN_MASK;
+    uint32_t first = x->psn_first & CHAN_PSN_MASK;
+    /* Without requests there is nothing that was sent and is not known. */
+    uint32_t high = (x->n_sends ? x->psn_high : x->psn) & CHAN_PSN_MASK;
+    uint32_t n_ahead = (psn - first) & CHAN_PSN_MASK;
+    uint32_t end = first;
+
+    for (uint32_t i = 0; i < x->n_sends; i++) {
+        const struct swqe *wqe = sq_entry(qp, i);
+        r->n_rd += wqe_is_rd(wqe) && chan_psn_diff(end, high) < 0;
+        end = (end + wqe_n_psns(wqe)) & CHAN_PSN_MASK;
+    }
+    if (chan_psn_diff(high, psn) < 0 || chan_psn_diff(end, high) < 0
+        || x->sent_ofs != (uint64_t) n_ahead * CHAN_MAX_SEGMENT
+        || (x->sent_ofs && (!x->n_sends
+                            || x->sent_ofs >= sq_entry(qp, 0)->length))
+        || (x->held && x->n_before_held > x->n_sends)) {
+        return EINVAL;
+    }
+    r->head = x->n_sends;
+    r->psn = psn;
+    r->psn_high = high;
+    r->acked = (psn - 1) & CHAN_PSN_MASK;
+    r->sent_ofs = x->sent_ofs;
+    sq_entry(qp, 0)->psn_first = first;
+    r->retry_left = x->retry_left & 7;
+    r->rnr_left = x->rnr_left & 7;
+    r->held = x->held != 0;
+    r->draining = x->held && x->draining;
+    r->held_from = x->n_before_held;
+    return 0;
+}
+
+static int
+get_recvs(struct qp *qp, struct buffer *b, const struct export_qp *x)
+{
+    uint32_t max_sge = qp->srq ? qp->srq->rq.wq.max_sge : qp->rq->wq.max_sge;
+
+    if (x->n_recvs > (qp->srq ? 1 : qp->rq->wq.max_wr)
+        || (x->has_rwqe && !x->n_recvs)) {
+        return EINVAL;
+    }
+    for (uint32_t i = 0; i < x->n_recvs; i++) {
+        struct rwqe *wqe = qp->srq ? qp->srq_wqe : rq_entry(qp->rq, i);
+        struct export_recv recv;
+
+        if (!get(b, &recv, sizeof recv) || recv.n_sge > max_sge
+            || !get(b, wqe->sge, recv.n_sge * sizeof wqe->sge[0])) {
+            return EINVAL;
+        }
+        wqe->wr_id = recv.wr_id;
+        wqe->n_sge = recv.n_sge;
+        pull_check_recv(max_sge, wqe);
+    }
+    return 0;
+}
+
+static int
+get_responder(struct qp *qp, const struct export_qp *x)
+{
+    struct responder *resp = &qp->resp;
+
+    if ((x->op && (x->op > CHAN_OP_WRITE_IMM && x->op != CHAN_OP_SEND_INV))
+        || x->length > qp->device->attr.max_msg_size
+        || x->offset > (x->op == CHAN_OP_WRITE || x->op == CHAN_OP_WRITE_IMM
+                        ? x->length : qp->device->attr.max_msg_size)
+        || x->next_record >= REPLY_MAX) {
+        return EINVAL;
+    }
+    resp->psn = x->resp_psn & CHAN_PSN_MASK;
+    resp->acked = (resp->psn - 1) & CHAN_PSN_MASK;
+    resp->op = x->op;
+    resp->offset = x->offset;
+    resp->length = x->length;
+    resp->va = x->va;
+    resp->rkey = x->rkey;
+    resp->has_rwqe = x->has_rwqe != 0;
+    resp->established = x->established != 0;
+    qp->replies.next_record = x->next_record;
+    for (unsigned int i = 0; i < REPLY_MAX; i++) {
+        qp->replies.records[i] = (struct reply_record) {
+            .result = x->records[i].result,
+            .psn = x->records[i].psn & CHAN_PSN_MASK,
+            .valid = x->records[i].valid != 0,
+        };
+    }
+    return 0;
+}
+
+/* Makes 'qp', which is new and was made with what qp_import_init() said, the
+ * one that was exported to the 'size' bytes at 'bytes'; frozen.  Returns 0;
+ * EINVAL for bytes that cannot be, or that are of another QP; 'qp' is good
+ * for nothing but qp_destroy() then. */
+int
+qp_import(struct qp *qp, const void *bytes, size_t size)
+{
+    struct buffer b = { .in = bytes, .size = size };
+    struct export_qp x;
+    int error = get_first(&b, QP_MAGIC, &x, sizeof x);
+
+    if (error) {
+        return error;
+    }
+    qp_lock(qp);
+    if (atomic_load(&qp->state) != QPS_RESET || x.qpn != qp->qpn
+        || x.type != qp->type || x.state > QPS_ERR
+        || !x.has_srq != !qp->srq
+        || (x.n_sends && (x.state < QPS_RTS || x.state >= QPS_SQE))) {
+        error = EINVAL;
+    }
+    error = error ? error : get_attrs(qp, &x);
+    error = error ? error : get_sends(qp, &b, &x);
+    error = error ? error : get_requester(qp, &x);
+    error = error ? error : get_recvs(qp, &b, &x);
+    error = error ? error : get_responder(qp, &x);
+    if (!error && b.used == size) {
+        qp->peer_qpn = x.peer_qpn & CHAN_QPN_MASK;
+        qp->travels = x.travels;
+        atomic_store(&qp->rq->tail, 0);
+        atomic_store(&qp->rq->head, qp->srq ? 0 : x.n_recvs);
+        qp_set_state(qp, x.state);
+    } else {
+        error = error ? error : EINVAL;
+        requester_reset(qp, 0);
+        qp->resp.has_rwqe = false;
+    }
+    qp_unlock(qp);
+    return error;
+}
+
+/* Writes the completions of 'cq' that were not polled, as qp_export(). */
+int
+cq_export(struct cq *cq, void *bytes, size_t size, size_t *usedp)
+{
+    struct buffer b = { .p = bytes, .size = size };
+    struct export_cq x = { .hdr = { CQ_MAGIC, EXPORT_VERSION, 0 } };
+
+    spin_lock(&cq->lock);
+    uint32_t tail = atomic_load(&cq->tail);
+    x.n = atomic_load(&cq->head) - tail;
+    x.hdr.size = sizeof x + (size_t) x.n * sizeof cq->ring[0];
+    put(&b, &x, sizeof x);
+    for (uint32_t i = 0; i < x.n; i++) {
+        put(&b, &cq->ring[(tail + i) & cq->mask], sizeof cq->ring[0]);
+    }
+    spin_unlock(&cq->lock);
+    *usedp = b.used;
+    return b.used > size ? ENOSPC : 0;
+}
+
+/* Puts the completions exported to the 'size' bytes at 'bytes' into 'cq',
+ * which is new.  Returns 0; EINVAL for bytes that cannot be, or more
+ * completions than it has room for. */
+int
+cq_import(struct cq *cq, const void *bytes, size_t size)
+{
+    struct buffer b = { .in = bytes, .size = size };
+    struct export_cq x;
+    int error = get_first(&b, CQ_MAGIC, &x, sizeof x);
+
+    if (error || x.n > cq->depth
+        || size - sizeof x != (size_t) x.n * sizeof cq->ring[0]) {
+        return error ? error : EINVAL;
+    }
+    spin_lock(&cq->lock);
+    for (uint32_t i = 0; i < x.n; i++) {
+        get(&b, &cq->ring[i], sizeof cq->ring[0]);
+        if (cq->keeps_times) {
+            cq->stamps[i] = clock_now_ns();
+        }
+    }
+    atomic_store(&cq->tail, 0);
+    atomic_store(&cq->head, x.n);
+    cq_set_detour(cq, CQ_DETOUR_QUEUED, x.n);
+    spin_unlock(&cq->lock);
+    return 0;
+}

@@ -1,0 +1,120 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "path/qp-goal.h"
+
+#include <limits.h>
+#include <stddef.h>
+
+#include "base/clock.h"
+#include "hca/shadow.h"
+#include "verbs/device-private.h"
+#include "verbs/qp.h"
+
+/* Between two attempts. */
+#define AGAIN_NS (20 * CLOCK_NS_PER_MS)
+
+/* 'qp', which is bound, is to be on 'channel'; 'asks': it begins the move. */
+void
+qp_goal_set(struct qp *qp, struct channel *channel, bool asks)
+{
+    qp->goal.channel = channel;
+    qp->goal.asks = asks;
+    /* Where it is already, the agent waits to hear that: unless it is about
+     * to leave. */
+    qp->goal.arrived = false;
+    qp->goal.stays = atomic_load(&qp->lane)->owner == channel
+                     && !shadow_is_leaving(qp);
+    shadow_join(qp, qp_goal_lane(qp), clock_now_ns());
+    qp->device->goal_ns = 1;    /* At once. */
+    device_kick(qp->device);
+}
+
+/* 'qp' is on another channel now. */
+void
+qp_goal_arrived(struct qp *qp)
+{
+    qp->goal.arrived = true;
+    qp->device->goal_ns = 1;
+}
+
+/* Returns the lane that 'qp' is to go to, or NULL if it need not, or if there
+ * is none. */
+struct lane *
+qp_goal_lane(const struct qp *qp)
+{
+    const struct channel *goal = qp->goal.channel;
+
+    return goal && qp->bound && atomic_load(&qp->lane)->owner != goal
+           ? goal->lanes[0] : NULL;
+}
+
+/* Tells the agent that 'qp' has arrived, and begins to move it if it is to be
+ * elsewhere.  Returns true if it is. */
+static bool
+run_qp(struct qp *qp, uint64_t now_ns)
+{
+    struct lane *target = qp_goal_lane(qp);
+    bool ready = shadow_join(qp, target, now_ns);
+
+    if (qp->goal.stays && qp->move.state == QP_MOVE_NONE) {
+        qp->goal.stays = false;
+        qp->goal.arrived = !target;
+    }
+    if (qp->goal.arrived) {
+        qp->goal.arrived = false;
+        if (qp->wished && qp->bound) {
+            channel_wish(qp->device, qp);
+        }
+    }
+    if (!target) {
+        return qp->goal.stays;
+    } else if (qp->bound == QP_OFFLOADED) {
+        return shadow_go(qp, now_ns);   /* Both ends do. */
+    } else if (!qp->goal.asks) {
+        return !ready;
+    } else if (ready) {
+        qp_move_to(qp, target, now_ns); /* Or not yet. */
+    }
+    return true;
+}
+
+/* Goes on with all QPs that are to be elsewhere. */
+void
+qp_goal_run(struct device *device, uint64_t now_ns)
+{
+    bool any = false;
+
+    if (!device->goal_ns || now_ns < device->goal_ns) {
+        return;
+    }
+    for (struct list *node = device->qp_list.next; node != &device->qp_list;
+         node = node->next) {
+        struct qp *qp = LIST_ELEMENT(node, struct qp, device_node);
+        any = run_qp(qp, now_ns) || any;
+    }
+    device->goal_ns = any ? now_ns + AGAIN_NS : 0;
+}
+
+/* Returns in how many milliseconds qp_goal_run() is to be called, INT_MAX for
+ * as many as the caller likes. */
+int
+qp_goal_timeout_ms(const struct device *device, uint64_t now_ns)
+{
+    return !device->goal_ns ? INT_MAX
+           : device->goal_ns <= now_ns ? 0
+           : (device->goal_ns - now_ns) / CLOCK_NS_PER_MS + 1;
+}
+
+/* 'channel' is about to be freed. */
+void
+qp_goal_end_channel(struct device *device, const struct channel *channel)
+{
+    for (struct list *node = device->qp_list.next; node != &device->qp_list;
+         node = node->next) {
+        struct qp *qp = LIST_ELEMENT(node, struct qp, device_node);
+        if (qp->goal.channel == channel) {
+            qp->goal.channel = NULL;
+        }
+    }
+}

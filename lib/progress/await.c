@@ -1,0 +1,315 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "progress/await.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <stddef.h>
+#include <sys/socket.h>
+
+#include "verbs/cq.h"
+#include "verbs/device-private.h"
+#include "verbs/lane.h"
+
+/* Who is awake for longer than this for each look that he takes at a lane
+ * leaves it to the background thread meanwhile: peers may read and write his
+ * memory, and he would not hear of it. */
+#define MAX_AWAY_NS (100 * CLOCK_NS_PER_US)
+
+/* How often a CQ of a lane is armed, without anybody sleeping over the lane,
+ * until nobody is expected to do so any more. */
+#define ARMINGS 16
+
+/* How long a lane over which several threads slept is left to the background
+ * thread: each message would wake them all. */
+#define SHARED_NS (100 * CLOCK_NS_PER_MS)
+
+#define TICK_NS ((int64_t) (BACKGROUND_TICK_MS * CLOCK_NS_PER_MS))
+
+/* Looks in a row, some 20 us, for room that nobody tells of. */
+#define WAIT_LOOKS 32
+
+/* Makes '*await' one without CQs, for a thread that had an event 'away_ns' ago
+ * and wants another; 0: it has slept since. */
+void
+await_init(struct await *await, uint64_t away_ns)
+{
+    await->n = 0;
+    await->away_ns = away_ns;
+    await->timeout_ns = -1;
+}
+
+/* Notes that the caller, who had an event 'away_ns' ago, sleeps over 'lane',
+ * and whether he is expected to be back at once the next time. */
+static void
+note_sleeper(struct lane *lane, uint64_t away_ns)
+{
+    struct lane_sleep *sleep = &lane->sleep;
+    uint32_t n = atomic_load_explicit(&lane->polls, memory_order_relaxed)
+                 - atomic_load_explicit(&sleep->polls, memory_order_relaxed);
+    bool soon = away_ns <= (n + UINT64_C(1)) * MAX_AWAY_NS;
+
+    atomic_store_explicit(&sleep->sleeper, spread_self(),
+                          memory_order_relaxed);
+    atomic_store_explicit(&sleep->n_armings, soon ? ARMINGS : 0,
+                          memory_order_relaxed);
+}
+
+/* Adds the lanes of 'cq', which is armed, to what 'await' sleeps over.
+ * Returns false if that is not possible: there are too many. */
+bool
+await_add(struct await *await, const struct cq *cq)
+{
+    /* Acquire: pairs with the release in lanes_with_room(). */
+    const struct cq_lanes *lanes
+        = atomic_load_explicit(&cq->lanes, memory_order_acquire);
+    uint32_t n = atomic_load_explicit(&lanes->n, memory_order_acquire);
+
+    for (uint32_t i = 0; i < n; i++) {
+        struct lane *lane = atomic_load_explicit(&lanes->entries[i].lane,
+                                                 memory_order_acquire);
+        unsigned int j = 0;
+        while (j < await->n && await->lanes[j] != lane) {
+            j++;
+        }
+        if (j < await->n || lane->path == PORT_PATH_HCA) {
+            continue;
+        } else if (await->n == AWAIT_MAX_LANES) {
+            return false;
+        }
+        await->fds[await->n].fd = -1;
+        await->lanes[await->n++] = lane;
+    }
+    return true;
+}
+
+/* Is 'lane', which is held, one over which several threads slept lately? */
+static bool
+is_shared(struct lane *lane)
+{
+    struct lane_sleep *sleep = &lane->sleep;
+
+    if (PV_UNLIKELY(sleep->shared_ns) && clock_now_ns() >= sleep->shared_ns) {
+        sleep->shared_ns = 0;
+    }
+    return sleep->shared_ns;
+}
+
+/* Leaves 'lane', which is held, to the background thread for a while.  Returns
+ * whether that has to be woken. */
+static bool
+share(struct lane *lane)
+{
+    lane->sleep.shared_ns = clock_now_ns() + SHARED_NS;
+    atomic_store_explicit(&lane->sleep.n_armings, 0, memory_order_relaxed);
+    atomic_store_explicit(&lane->armed, true, memory_order_relaxed);
+    return true;
+}
+
+/* Returns what tells that there may be a message on 'lane', which is held; -1
+ * if only the background thread can know, or is to know. */
+static int
+sleep_fd(struct lane *lane)
+{
+    return !lane->transport || lane_stream_is_over(lane) || is_shared(lane)
+           ? -1 : lane->stream.fd >= 0 ? lane->stream.fd : lane->bell;
+}
+
+/* Is somebody asleep over 'lane', which is held? */
+static bool
+has_sleeper(const struct lane *lane)
+{
+    return atomic_load_explicit(&lane->sleep.n, memory_order_relaxed);
+}
+
+/* Takes what lies in the doorbell 'fd', so that it is heard again.  Returns
+ * false if the peer has closed it, of which the background thread hears. */
+static bool
+empty_bell(int fd)
+{
+    char buf[4096];
+
+    return recv(fd, buf, sizeof buf, MSG_DONTWAIT) != 0;
+}
+
+/* Prepares 'lane', which is held, for a sleep over it, until 'fd' says more.
+ * Returns how long that may take, in nanoseconds; -1: as long as it takes. */
+static int64_t
+prepare(struct lane *lane, struct pollfd *fd)
+{
+    struct transport_lane *t = lane->transport;
+    /* See "Sleeping" in progress.rst for why to look again after a tick. */
+    bool sure = !lane->ring || lane->sleep.heard == lane->n_heard;
+
+    if (!t->due || !lane_stream_is_coming(lane)) {
+        lane_flush(lane);
+    }
+    lane_push(lane);
+    if (lane->held_up) {
+        return TICK_NS;         /* What comes behind it has to wait. */
+    }
+    if (atomic_load_explicit(&lane->left_to_pollers, memory_order_relaxed)) {
+        background_watch_bell(lane->device, lane, false);
+    }
+    bool nap = t->ops->may_nap && t->ops->may_nap(t);
+    if (!nap) {
+        t->ops->set_asleep(t, true);
+    }
+    if (lane->ring && lane_has_message(lane)) {
+        return 0;
+    }
+    lane->sleep.heard = lane->n_heard;
+    atomic_fetch_add_explicit(&lane->sleep.n, 1, memory_order_relaxed);
+    *fd = (struct pollfd) {
+        .fd = sleep_fd(lane),
+        .events = (nap ? 0 : POLLIN) | (t->unsent ? POLLOUT : 0),
+    };
+    bool tick = !sure || t->tick || !list_is_empty(&lane->ack_list)
+                || ((lane->ring || !t->unsent)
+                    && !list_is_empty(&lane->turns));
+    return nap ? TRANSPORT_NAP_NS : tick ? TICK_NS : -1;
+}
+
+/* 'n' messages were taken or sent on 'lane', which is held.  Is there more to
+ * be done at once?  When there is room in a stream poll() tells it. */
+static bool
+has_more(struct lane *lane, unsigned int n)
+{
+    struct lane_sleep *sleep = &lane->sleep;
+
+    sleep->n_waits = n ? 0 : sleep->n_waits + 1;
+    return n >= LANE_BATCH
+           || (!list_is_empty(&lane->turns)
+               && (n || (lane->ring && sleep->n_waits < WAIT_LOOKS)));
+}
+
+/* Takes what has come on 'lane', which is held, until there is an event, and
+ * prepares the next sleep.  Returns as prepare(), or 0 if it is better to look
+ * again; and whether the background thread has to know, in '*kickp'. */
+static int64_t
+take(struct lane *lane, bool slept, struct pollfd *fd, bool *kickp)
+{
+    struct wc unused;
+    struct cq_poller poller = { .wc = &unused, .n = 1 };
+    bool alive = !slept || lane->bell < 0 || empty_bell(lane->bell);
+    unsigned int n = lane_progress(lane, &poller);
+
+    if (n || (lane->transport && lane->transport->got)) {
+        lane_note_asleep(lane);
+        /* It may not have heard of what came. */
+        *kickp = !atomic_load_explicit(&lane->left_to_pollers,
+                                       memory_order_relaxed);
+    }
+    atomic_store_explicit(&lane->sleep.polls,
+                          atomic_load_explicit(&lane->polls,
+                                               memory_order_relaxed),
+                          memory_order_relaxed);
+    if (poller.got) {
+        /* Others who sleep here may have been rung for more than that. */
+        *kickp = (has_sleeper(lane) && share(lane)) || *kickp;
+        return 0;
+    }
+    if (has_sleeper(lane)) {
+        *kickp = share(lane);
+        return -1;
+    }
+    return has_more(lane, n) ? 0
+           : alive && sleep_fd(lane) >= 0 ? prepare(lane, fd) : -1;
+}
+
+/* Takes what has come, until there is an event, and prepares the next sleep.
+ * Once: then 'await' is to be made anew, as lanes may have changed.  Before
+ * that, await_sleep() or await_end(). */
+void
+await_serve(struct await *await)
+{
+    for (unsigned int i = 0; i < await->n; i++) {
+        struct lane *lane = await->lanes[i];
+        if (!await->timeout_ns) {       /* Not now, but as before. */
+            if (await->away_ns
+                && atomic_load_explicit(&lane->sleep.n_armings,
+                                        memory_order_relaxed)) {
+                note_sleeper(lane, await->away_ns);
+            }
+            continue;
+        }
+        int64_t timeout_ns = -1;
+        bool kick = false;
+
+        spin_lock(&lane->lock);
+        if (sleep_fd(lane) >= 0) {
+            if (await->away_ns) {
+                note_sleeper(lane, await->away_ns);
+            }
+            timeout_ns = take(lane, !await->away_ns, &await->fds[i], &kick);
+        }
+        bool unknown = lane->unknown;
+        spin_unlock(&lane->lock);
+        if (PV_UNLIKELY(unknown)) {
+            device_run_control(lane->device);
+        }
+        if (PV_UNLIKELY(kick)) {
+            device_kick(lane->device);
+        }
+        if ((uint64_t) timeout_ns < (uint64_t) await->timeout_ns) {
+            await->timeout_ns = timeout_ns;     /* -1 is the longest. */
+        }
+    }
+}
+
+/* Ends what await_serve() prepared: the caller does not sleep, or no more. */
+void
+await_end(struct await *await)
+{
+    for (unsigned int i = 0; i < await->n; i++) {
+        if (await->fds[i].fd >= 0) {
+            atomic_fetch_sub_explicit(&await->lanes[i]->sleep.n, 1,
+                                      memory_order_relaxed);
+            await->fds[i].fd = -1;
+        }
+    }
+}
+
+static void
+wake_up(void *await)
+{
+    await_end(await);
+}
+
+/* Sleeps for at most 'max_ns', which is less than a second, or until there is
+ * something to be served.  Returns false if 'fd' can be read or sleeping
+ * failed, otherwise true. */
+bool
+await_sleep(struct await *await, int fd, uint64_t max_ns)
+{
+    uint64_t timeout_ns = await->timeout_ns;    /* -1 is the longest. */
+    struct timespec timeout = {
+        .tv_nsec = timeout_ns < max_ns ? timeout_ns : max_ns,
+    };
+    struct pollfd *last = &await->fds[await->n];
+    int n;
+
+    *last = (struct pollfd) { .fd = fd, .events = POLLIN };
+    pthread_cleanup_push(wake_up, await);
+    n = ppoll(await->fds, await->n + 1, &timeout, NULL);
+    pthread_cleanup_pop(true);
+    return n < 0 ? errno == EINTR : !last->revents;
+}
+
+/* As await_end(), for a caller that stops serving: the background thread takes
+ * the lanes over now, not at its next tick. */
+void
+await_leave(struct await *await)
+{
+    await_end(await);
+    for (unsigned int i = 0; i < await->n; i++) {
+        struct lane *lane = await->lanes[i];
+
+        /* Sequentially consistent: pairs with judge_pollers(). */
+        atomic_store(&lane->armed, true);
+        if (atomic_load(&lane->left_to_pollers)) {
+            device_kick(lane->device);
+        }
+    }
+}

@@ -1,0 +1,438 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* The background thread and lanes: serves those that nobody polls, and sees to
+ * it that it can sleep over all of them.  See "sleeping" in
+ * Documentation/topics/progress.rst. */
+
+#include <limits.h>
+#include <sched.h>
+#include <sys/epoll.h>
+
+#include "base/clock.h"
+#include "rc/requester.h"
+#include "transport/transport-provider.h"
+#include "verbs/device-private.h"
+#include "verbs/offload.h"
+#include "verbs/qp.h"
+
+/* Visits in a tick that make it one that pollers come to now and then: see
+ * may_gather(). */
+#define VISITS_PER_TICK 8
+
+/* Pollers may come seldom because of us: where we share their processor, and
+ * are rung for each message, they get little of it.  So now and then a lane is
+ * left to them for a tick all the same, which shows it. */
+#define TRUST_EVERY_NS (100 * CLOCK_NS_PER_MS)
+
+/* Pollers have a lane for up to this long, if they had it for twice as long
+ * before: a device's, since little of what they leave lying is not done by the
+ * device, and a stream's.  Each look of ours may take the processor from them:
+ * a sender by TCP loses up to a sixteenth by one in a millisecond. */
+#define DEVICE_TICK_MS 8
+#define STREAM_TICK_MS 4
+
+/* How long others may keep a lane from us before we insist: they do most of
+ * what there is to do, and sleeping for its lock, time and again, costs them
+ * more than all else of ours. */
+#define KEPT_NS (20 * CLOCK_NS_PER_MS)
+
+#define SPIN_NS (20 * CLOCK_NS_PER_US)
+#define TICK_NS (BACKGROUND_TICK_MS * CLOCK_NS_PER_MS)
+#define SERVE_NS (1 * CLOCK_NS_PER_MS)
+
+/* Who polled a lane in this time may be about to do it again. */
+#define SHARED_NS (20 * CLOCK_NS_PER_MS)
+
+/* How often we look whether a stream is silent, see lane-stream.c. */
+#define STREAM_CHECK_MS 50
+
+/* A QP that heard nothing for so long, although it has requests under way
+ * that the peer has consumed, sends them again, where messages get lost. */
+#define REPLAY_NS (200 * CLOCK_NS_PER_MS)
+
+/* Lets epoll tell when there is something to be received from the stream of
+ * 'lane', which is held, or, if that is wanted, room in it.  Returns false if
+ * the kernel has no memory for that. */
+static bool
+watch_stream(struct device *device, struct lane *lane)
+{
+    struct lane_stream *s = &lane->stream;
+    bool out = lane->transport->unsent;
+
+    lane->transport->ops->set_asleep(lane->transport, true);
+    if (!s->listed || !s->armed || s->armed_out != out) {
+        struct epoll_event event = {
+            .events = EPOLLONESHOT | EPOLLIN | (out ? EPOLLOUT : 0),
+            .data.ptr = lane->owner,
+        };
+        int op = s->listed ? EPOLL_CTL_MOD : EPOLL_CTL_ADD;
+        if (epoll_ctl(device->epoll_fd, op, s->fd, &event)) {
+            return false;
+        }
+        s->listed = s->armed = true;
+        s->armed_out = out;
+    }
+    return true;
+}
+
+/* Is there something to be done on 'lane', which is held, that nothing will
+ * wake us for? */
+static bool
+needs_tick(const struct lane *lane)
+{
+    /* For room in a stream epoll wakes us; for another stream the agent. */
+    bool stuck = lane->transport->unsent || lane_stream_is_over(lane);
+
+    return lane->unknown || lane->n_waiting || lane->may_lose
+           || (lane->transport->tick && !lane_stream_is_over(lane))
+           || (!stuck && (lane->n_missing || !list_is_empty(&lane->turns)
+                          || !list_is_empty(&lane->ack_list)));
+}
+
+/* Returns true if 'lane', which is held, is a stream that needs no visit:
+ * nothing happened since the last one, and epoll reports the next byte.  A
+ * visit costs a system call, and a server may have thousands of streams. */
+static bool
+is_quiet(const struct lane *lane)
+{
+    const struct transport_lane *t = lane->transport;
+
+    return t && t->quiet && lane->stream.listed && lane->stream.armed
+           && !lane_stream_is_over(lane) && !t->unsent && !needs_tick(lane);
+}
+
+/* Notes that it may be us who have 'lane', or no longer: see spread.h. */
+static void
+set_served(struct lane *lane, bool served)
+{
+    atomic_store_explicit(&lane->spread.background, served,
+                          memory_order_relaxed);
+}
+
+/* What a round of visits found. */
+struct round {
+    bool work;
+    bool ours;                  /* We had better go on looking. */
+    bool due;                   /* The rest of a message is due, for which we
+                                 * had better sleep... */
+    bool nap;                   /* ...for TRANSPORT_NAP_NS: see may_nap(). */
+    bool shared;                /* There was work on a lane that has pollers,
+                                 * or had just now. */
+};
+
+/* Serves one lane if that is for us to do.  'start_ns' is a time not long
+ * ago. */
+static void
+serve_lane(struct lane *lane, uint64_t start_ns, struct round *round)
+{
+    bool polled = atomic_load_explicit(&lane->polls, memory_order_relaxed)
+                  != lane->seen_polls;
+    bool work = false;
+
+    if (polled && !lane->rung) {
+        return;
+    }
+    set_served(lane, true);
+    if (spin_trylock(&lane->lock)) {
+        work = !is_quiet(lane) && lane_progress(lane, NULL);
+        if (work) {
+            lane->guarded = false;
+        }
+        if (!work || (polled && lane->left_to_pollers)) {
+            lane->rung = false;         /* Who rang has been heard. */
+        }
+        struct transport_lane *t = lane->transport;
+        if (t && t->due) {
+            round->due = true;
+            round->nap = round->nap || (!work && t->ops->may_nap(t));
+        }
+        if (PV_UNLIKELY(!lane->volley.answered) && !work) {
+            round->shared = true;       /* The program is about to answer. */
+        }
+        spin_unlock(&lane->lock);
+    }
+    set_served(lane, false);
+    round->ours = round->ours || !polled || lane->rung;
+    round->work = round->work || work;
+    round->shared = round->shared
+                    || (work && start_ns - lane->polled_ns < SHARED_NS);
+}
+
+/* Serves the 'n' 'lanes' but the first, which is the limbo, until nothing came
+ * for some time.  Returns true if there may be more to do: nobody else's
+ * messages may wait for long meanwhile. */
+bool
+background_serve(struct device *device, struct lane *const lanes[], size_t n)
+{
+    const struct timespec nap = { .tv_nsec = TRANSPORT_NAP_NS };
+    uint64_t start_ns = clock_now_ns();
+    uint64_t busy_ns = start_ns;
+
+    for (;;) {
+        struct round round = { 0 };
+        for (size_t i = 1; i < n; i++) {
+            serve_lane(lanes[i], start_ns, &round);
+        }
+
+        uint64_t now = clock_now_ns();
+        if (round.work) {
+            busy_ns = now;
+        } else if (round.nap) {
+            nanosleep(&nap, NULL);
+            busy_ns = now;
+        } else {
+            spin_pause();
+        }
+        if (round.shared) {
+            sched_yield();      /* It may be our processor that they want. */
+        }
+        if (!round.ours || now - busy_ns >= SPIN_NS
+            || (round.due && !round.work && !round.nap)
+            || atomic_load_explicit(&device->stop, memory_order_relaxed)) {
+            return false;
+        } else if (now - start_ns >= SERVE_NS
+                   || atomic_load_explicit(&device->want_control,
+                                           memory_order_relaxed)) {
+            return true;
+        }
+    }
+}
+
+static void
+run_qp_timers(struct lane *lane, uint64_t now, bool replay)
+{
+    for (uint32_t i = 0; i <= lane->map.mask; i++) {
+        struct qp *qp = lane->map.slots[i];
+        if (qp) {
+            requester_timer(qp, now);
+            if (replay) {
+                requester_replay(qp);
+            }
+        }
+    }
+}
+
+/* Runs the timers of a lane, which is held. */
+static void
+run_lane_timers(struct lane *lane, uint64_t now)
+{
+    bool replay = false;
+
+    lane_check_stuck(lane, now);
+    lane_stream_run_timers(lane, now);
+    if (!lane->replayed_ns) {
+        lane->replayed_ns = now;
+    } else if (lane->may_lose
+               && now - lane->replayed_ns >= REPLAY_NS) {
+        /* Not to a peer that reads nothing: it may only be slow. */
+        replay = !lane->stuck_ns || lane->n_heard != lane->replayed_heard;
+        lane->replayed_heard = lane->n_heard;
+        lane->replayed_ns = now;
+    }
+    if (lane->n_waiting || replay) {
+        run_qp_timers(lane, now, replay);
+    }
+}
+
+/* Asks the peer of 'lane', which is held and which nobody polls, to ring when
+ * it has sent something.  Returns true if it has to be confirmed, after a
+ * tick, that nothing came meanwhile. */
+static bool
+guard(struct lane *lane)
+{
+    if (lane->stream.fd >= 0) {
+        return false;           /* See watch_stream(). */
+    } else if (!lane->guarded) {
+        lane->guarded = true;
+        lane->confirmed = false;
+        lane->transport->ops->set_asleep(lane->transport, true);
+        return true;
+    }
+    lane->confirmed = true;
+    return false;
+}
+
+/* Returns how long we may sleep at most with respect to 'lane', which is held,
+ * in milliseconds; INT_MAX for as long as we like. */
+static int
+lane_timeout_ms(const struct lane *lane, bool tick)
+{
+    if (tick || needs_tick(lane)) {
+        return BACKGROUND_TICK_MS;
+    } else if (lane->stream.fd >= 0) {
+        return lane->stream.watched || lane->transport->wants_looks
+               ? STREAM_CHECK_MS : INT_MAX;
+    }
+    /* What lies unread is looked at again when it is time to ring. */
+    return lane->stuck_ns
+           ? lane->ring_after_ns / CLOCK_NS_PER_MS + BACKGROUND_TICK_MS
+           : INT_MAX;
+}
+
+/* Finds out whether pollers have 'lane': see "The progress thread" in
+ * Documentation/topics/progress.rst.  What they do in a tick says so; we may
+ * have been woken just now, and again, and they had no time since.  Returns
+ * whether a CQ of it was armed meanwhile: then they have it not. */
+static bool
+judge_pollers(struct lane *lane, uint64_t now)
+{
+    uint32_t polls = atomic_load_explicit(&lane->polls, memory_order_relaxed);
+    uint32_t n = polls - lane->judged_polls;
+    /* Who moves large messages comes seldom, and hardly ever leaves. */
+    bool left = n >= LANE_POLLS_PER_TICK || (n && spin_is_taken(&lane->lock));
+    bool visited = n >= VISITS_PER_TICK;
+    bool judged = left || now - lane->judged_ns >= TICK_NS;
+
+    if (polls != lane->seen_polls) {
+        lane->polled_ns = now;
+    }
+    lane->seen_polls = polls;
+    if (!judged) {              /* What was found last holds. */
+        left = atomic_load(&lane->left_to_pollers);
+        visited = visited || atomic_load(&lane->visited);
+    } else if (left) {
+        lane->trust_ns = now;
+    } else if (n && now >= lane->trust_ns) {
+        lane->trust_ns = now + TRUST_EVERY_NS;
+        left = true;
+    }
+    if (!left || !atomic_load(&lane->left_to_pollers)) {
+        lane->left_ns = now;
+    }
+    atomic_store(&lane->visited, visited);
+    atomic_store(&lane->left_to_pollers, left);
+    /* One of us sees what the other wrote: pairs with cq_arm(). */
+    bool armed = atomic_load(&lane->armed);
+    if (armed) {
+        atomic_store(&lane->armed, false);
+        atomic_store(&lane->left_to_pollers, false);
+        judged = true;
+    }
+    if (judged) {
+        lane->judged_polls = polls;
+        lane->judged_ns = now;
+    }
+    return armed;
+}
+
+/* Returns when we look again whether pollers still have 'lane', in
+ * milliseconds. */
+static int
+polled_timeout_ms(const struct lane *lane, uint64_t now)
+{
+    uint64_t ms = (now - lane->left_ns) / (2 * CLOCK_NS_PER_MS);
+    uint64_t most = lane->path == PORT_PATH_HCA ? DEVICE_TICK_MS
+                    : lane->path == PORT_PATH_TCP ? STREAM_TICK_MS
+                    : BACKGROUND_TICK_MS;
+
+    return ms < BACKGROUND_TICK_MS ? BACKGROUND_TICK_MS
+           : ms < most ? ms : most;
+}
+
+/* Can the pollers of 'lane' do without us until our next look?  If it is time
+ * to see whether its stream is silent they are asked to, once: who moves much
+ * data hardly ever lets go of the lane. */
+static bool
+pollers_suffice(struct lane *lane, uint64_t now)
+{
+    struct lane_stream *s = &lane->stream;
+
+    if (atomic_load_explicit(&lane->may_lose, memory_order_relaxed)
+        || atomic_load_explicit(&lane->n_waiting, memory_order_relaxed)
+        || lane_stream_is_over(lane)) {
+        return false;
+    }
+    return now < atomic_load_explicit(&s->check_ns, memory_order_relaxed)
+           || !atomic_exchange_explicit(&s->check_asked, true,
+                                        memory_order_relaxed);
+}
+
+/* Takes 'lane'.  Returns false if others have it, who had it for less than
+ * KEPT_NS each time that we wanted it. */
+static bool
+take_lane(struct lane *lane, uint64_t now) PV_TRY(lane->lock)
+{
+    if (!spin_try_longer(&lane->lock)) {
+        if (!lane->kept_ns) {
+            lane->kept_ns = now;
+        }
+        if (now - lane->kept_ns < KEPT_NS) {
+            return false;
+        }
+        spin_lock(&lane->lock);
+    }
+    lane->kept_ns = 0;
+    return true;
+}
+
+/* Prepares one lane for our sleep.  Returns how long we may sleep at most, in
+ * milliseconds; INT_MAX for as long as we like. */
+int
+background_prepare_lane(struct device *device, struct lane *lane, uint64_t now)
+{
+    bool armed = judge_pollers(lane, now);
+    bool polled = atomic_load(&lane->left_to_pollers);
+    /* Nobody wakes us when pollers leave. */
+    bool tick = polled || atomic_load(&lane->visited);
+
+    if (polled && pollers_suffice(lane, now)) {
+        lane->guarded = false;
+        return polled_timeout_ms(lane, now);    /* Without disturbing them. */
+    }
+
+    set_served(lane, true);
+    if (!take_lane(lane, now)) {
+        set_served(lane, false);
+        if (armed) {
+            atomic_store(&lane->armed, true);   /* It is ours next time. */
+        }
+        return BACKGROUND_TICK_MS;
+    }
+    channel_stream_report(device, lane);
+    if (!lane->transport) {
+        int at_most = lane->offload
+                      ? lane->offload->prepare_sleep(lane, polled) : INT_MAX;
+        if (lane->dead && lane->n_waiting) {
+            run_qp_timers(lane, now, false);
+            at_most = BACKGROUND_TICK_MS;
+        }
+        spin_unlock(&lane->lock);
+        set_served(lane, false);
+        return at_most;
+    }
+    bool quiet = !polled && is_quiet(lane);
+    if (polled) {
+        lane->guarded = false;
+    } else if (!quiet) {
+        lane->volley.answered = true;
+        background_watch_bell(device, lane, true);
+        tick = guard(lane) || tick;
+        if (lane_progress(lane, NULL)) {
+            lane_flush(lane);   /* Who waits for our word is not to wait for
+                                 * the end of a sleep. */
+            lane->guarded = false;
+            tick = true;
+        } else if (lane->transport && lane->stream.fd >= 0) {
+            struct transport_lane *t = lane->transport;
+
+            t->quiet = !t->got && !t->due && !lane->held_up;
+        }
+    }
+    int timeout = INT_MAX;
+    if (lane->transport) {
+        if (!quiet || lane->stream.watched || lane->transport->wants_looks) {
+            run_lane_timers(lane, now);
+        }
+        lane_push(lane);
+        if (!polled && lane->stream.fd >= 0 && !lane_stream_is_over(lane)) {
+            tick = !watch_stream(device, lane) || tick;
+        }
+        timeout = lane_timeout_ms(lane, tick);
+    }
+    spin_unlock(&lane->lock);
+    set_served(lane, false);
+    return timeout;
+}
+

@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* Messages for QPs that a lane does not have, or that take none, and what the
+ * peer is told of them. */
+
+#include <string.h>
+
+#include "base/clock.h"
+#include "ud/ud.h"
+#include "verbs/device-private.h"
+#include "verbs/lane.h"
+#include "verbs/qp.h"
+
+/* How long a message may come before we hear of its QP's binding: usually, and
+ * if the QP is there and waits for one.  Others of the lane wait meanwhile, so
+ * after the latter was in vain none is waited for that long for a while. */
+#define BINDING_NS (2 * CLOCK_NS_PER_MS)
+#define AWAITED_NS (10 * CLOCK_NS_PER_MS)
+#define IN_VAIN_NS (100 * CLOCK_NS_PER_MS)
+
+/* Has a QP numbered 'qpn' left 'lane' lately? */
+bool
+lane_is_gone(const struct lane *lane, uint32_t qpn)
+{
+    const struct lane_gone *gone = &lane->gone;
+
+    for (size_t i = 0; i < sizeof gone->qpns / sizeof gone->qpns[0]; i++) {
+        if (gone->qpns[i] == qpn) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Notes that one has, or that there is none. */
+void
+lane_note_gone(struct lane *lane, uint32_t qpn)
+{
+    struct lane_gone *gone = &lane->gone;
+
+    if (!lane_is_gone(lane, qpn)) {
+        gone->qpns[gone->next++ % (sizeof gone->qpns / sizeof gone->qpns[0])]
+            = qpn;
+    }
+}
+
+/* Tells the peer, which may wait for answers, that our QP 'qpn' is of no use
+ * to it.  Returns false if there is no room. */
+bool
+lane_send_no_qp(struct lane *lane, uint32_t qpn)
+{
+    struct chan_hdr hdr = {
+        .w0 = chan_w0(CHAN_OP_NO_QP, 0, CHAN_FIRST | CHAN_LAST, qpn),
+    };
+    return !lane->transport->ops->send(lane->transport, hdr, NULL, 0, NULL, 0,
+                                       0);
+}
+
+/* Tells the peer that its target 'qpn' does not take requests; where there is
+ * no room for that, later: a message must not wait for room in the other
+ * direction, or two ends whose rings are full would wait for each other.  What
+ * the peer is owed from before, a NAK of that target perhaps, goes first.
+ * Returns false if too many targets wait, never for a QP of 'lane'. */
+bool
+lane_owe_no_qp(struct lane *lane, uint32_t qpn)
+{
+    for (uint32_t i = 0; i < lane->n_missing; i++) {
+        if (lane->missing[i] == qpn) {
+            return true;
+        }
+    }
+    if (!lane->n_missing && list_is_empty(&lane->ack_list)
+        && lane_send_no_qp(lane, qpn)) {
+        return true;
+    }
+    if (lane->n_missing + lane->map.n > lane->map.mask
+        && !lane_lookup_qp(lane, qpn)) {
+        return false;
+    }
+    lane->missing[lane->n_missing++] = qpn;
+    return true;
+}
+
+/* Notes what the peer says in 'rx' about moving a QP, for qp_move_run().
+ * Returns false if it has to stay where it is for now. */
+bool
+lane_note_told(struct lane *lane, const struct transport_rx *rx)
+{
+    if (chan_op(rx->hdr.w0) > CHAN_OP_MOVE_DECLINE) {
+        return true;            /* Not of this version. */
+    }
+    bool room = lane->n_told < LANE_MAX_TOLD;
+    if (room) {
+        struct lane_told *told = &lane->told[lane->n_told++];
+        told->qpn = chan_qpn(rx->hdr.w0);
+        told->op = chan_op(rx->hdr.w0);
+        memcpy(&told->msg, rx->ext, sizeof told->msg);
+        told->msg.from = chan_qpn(told->msg.from);      /* We answer to it. */
+    }
+    atomic_store(&lane->device->told, true);
+    device_want_control(lane->device);
+    return room;
+}
+
+/* Returns the PSN of the message that our QP 'qpn', which has no lane yet,
+ * waits for, or QP_NO_PSN. */
+static uint32_t
+awaited_psn(const struct lane *lane, uint32_t qpn)
+{
+    const struct qp *qp = id_table_lookup(&lane->device->qps, qpn);
+    return qp ? atomic_load_explicit(&qp->awaited_psn, memory_order_relaxed)
+              : QP_NO_PSN;
+}
+
+/* A message came for a QP that is not bound to 'lane'.  Datagrams need not be.
+ * Else the two ends of a binding are told of it one after the other, so we may
+ * be about to be: read the agent's messages first, and give them a moment,
+ * unless a QP of that number was here before and none waits for the message.
+ * Returns true if the message is dealt with, false if it has to wait. */
+bool
+lane_unknown_qp(struct lane *lane, const struct transport_rx *rx,
+                struct cq_poller *poller)
+{
+    unsigned int op = chan_op(rx->hdr.w0);
+    if (op >= CHAN_OP_ACK) {
+        return op < CHAN_OP_MOVE_ASK || lane_note_told(lane, rx);
+    } else if (chan_is_datagram(op)) {
+        return ud_receive(lane, rx, poller);
+    } else if (lane->n_arriving) {
+        return false;
+    }
+
+    uint32_t epoch = device_control_epoch(lane->device);
+    uint32_t qpn = chan_qpn(rx->hdr.w0);
+    uint32_t psn = awaited_psn(lane, qpn);
+    uint64_t now_ns = clock_now_ns();
+    if (psn <= CHAN_PSN_MASK && psn != chan_psn(rx->hdr.w1)) {
+        lane->unknown = false;
+        return lane_owe_no_qp(lane, qpn);       /* Of its last connection. */
+    }
+    if (!lane->unknown) {
+        lane->unknown = true;
+        lane->unknown_epoch = epoch;
+        lane->unknown_ns = now_ns;
+        device_want_control(lane->device);
+        return false;
+    }
+    bool awaited = psn != QP_NO_PSN && now_ns >= lane->in_vain_ns;
+    uint64_t most_ns = awaited ? AWAITED_NS
+                       : lane_is_gone(lane, qpn) ? 0 : BINDING_NS;
+    if (epoch == lane->unknown_epoch
+        || now_ns - lane->unknown_ns < most_ns) {
+        return false;
+    } else if (awaited) {
+        lane->in_vain_ns = now_ns + IN_VAIN_NS;
+    }
+
+    lane_note_gone(lane, qpn);  /* What follows need not wait. */
+    lane->unknown = !lane_owe_no_qp(lane, qpn);
+    return !lane->unknown;
+}

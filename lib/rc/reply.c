@@ -1,0 +1,437 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "rc/reply.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "hca/shadow.h"
+#include "rc/responder.h"
+#include "transport/transport-provider.h"
+#include "verbs/cursor.h"
+#include "verbs/device-private.h"
+#include "verbs/qp.h"
+#include "verbs/qp-private.h"
+#include "verbs/wr.h"
+
+static inline struct lane *
+qp_lane(const struct qp *qp)
+{
+    return atomic_load_explicit(&qp->lane, memory_order_relaxed);
+}
+
+static struct reply *
+first_reply(struct qp *qp)
+{
+    return &qp->replies.ring[qp->replies.first];
+}
+
+/* Adds a reply, for which the caller knows that there is room. */
+static struct reply *
+add_reply(struct qp *qp)
+{
+    struct reply_queue *q = &qp->replies;
+    return &q->ring[(q->first + qp->resp.n_replies++) % REPLY_MAX];
+}
+
+static void
+drop_first_reply(struct qp *qp)
+{
+    qp->replies.first = (qp->replies.first + 1) % REPLY_MAX;
+    qp->resp.n_replies--;
+}
+
+/* As mr_find_remote(), but the QP must grant 'access', too.  Initializes
+ * 'holds'. */
+static inline const struct mr *
+find_region(const struct qp *qp, uint32_t rkey, uint64_t *addrp,
+            uint32_t length, uint32_t access, struct mr_holds *holds)
+{
+    mr_holds_init(holds);
+    return qp->attr.access & access
+           ? mr_find_remote(qp, rkey, addrp, length, access, holds) : NULL;
+}
+
+/* May the peer read what '*reth' names?  No bytes need no region. */
+static bool
+may_read(const struct qp *qp, const struct chan_reth *reth)
+{
+    uint64_t addr = reth->va;
+    struct mr_holds holds;
+
+    if (!reth->length) {
+        return qp->attr.access & ACCESS_REMOTE_READ;
+    }
+    bool ok = find_region(qp, reth->rkey, &addr, reth->length,
+                          ACCESS_REMOTE_READ, &holds) != NULL;
+    mr_holds_release(&holds);
+    return ok;
+}
+
+static void
+add_read(struct qp *qp, const struct chan_reth *reth, struct chan_hdr hdr,
+         bool repeated)
+{
+    uint32_t psn = chan_psn(hdr.w1);
+
+    *add_reply(qp) = (struct reply) {
+        .va = reth->va, .rkey = reth->rkey, .left = reth->length,
+        .psn = psn, .psn_first = psn, .op = CHAN_OP_READ_RESP,
+        .flags = CHAN_FIRST, .repeated = repeated,
+        .may_be_long = chan_flags(hdr.w0) & CHAN_LONG_RESP,
+    };
+}
+
+static void
+add_result(struct qp *qp, uint64_t result, uint32_t psn, bool repeated)
+{
+    *add_reply(qp) = (struct reply) {
+        .result = result, .psn = psn, .psn_first = psn,
+        .op = CHAN_OP_ATOMIC_RESP, .flags = CHAN_FIRST,
+        .repeated = repeated,
+    };
+}
+
+static enum chan_syndrome
+accept_read(struct qp *qp, const struct transport_rx *rx, uint32_t *n_psnsp)
+{
+    struct chan_reth peer_reth;
+
+    memcpy(&peer_reth, rx->ext, sizeof peer_reth);
+    if (peer_reth.length > qp->device->attr.max_msg_size) {
+        return CHAN_NAK_INV_REQ;
+    }
+    if (!may_read(qp, &peer_reth)) {
+        return CHAN_NAK_ACCESS;
+    }
+    add_read(qp, &peer_reth, rx->hdr, false);
+    *n_psnsp = chan_n_segments(peer_reth.length);
+    return CHAN_ACK;
+}
+
+/* Executes an atomic operation on 'target', which is at 'addr' of 'mr', and
+ * returns the value before in '*resultp'.  Returns 0, or what a device says
+ * that all atomic operations of the region are to be executed by. */
+static int
+execute_atomic(unsigned int op, const struct mr *mr, uint64_t addr,
+               uint64_t *target, const struct chan_atomic_eth *eth,
+               uint64_t *resultp)
+{
+    bool add = op == CHAN_OP_FETCH_ADD;
+    /* Acquire: pairs with the release in shadow_atomic_take(). */
+    const struct shadow_mr *executor
+        = atomic_load_explicit(&mr->executor, memory_order_acquire);
+
+    if (PV_UNLIKELY(executor != NULL)) {
+        return shadow_atomic(executor, add ? WR_ATOMIC_FETCH_AND_ADD
+                                           : WR_ATOMIC_CMP_AND_SWP,
+                             addr, add ? eth->swap_add : eth->compare,
+                             eth->swap_add, resultp);
+    } else if (add) {
+        *resultp = __atomic_fetch_add(target, eth->swap_add,
+                                      __ATOMIC_SEQ_CST);
+        return 0;
+    }
+    *resultp = eth->compare;
+    __atomic_compare_exchange_n(target, resultp, eth->swap_add, false,
+                                __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST);
+    return 0;
+}
+
+/* Executes the atomic operation 'op' that '*eth' describes.  Returns CHAN_ACK
+ * and the value before in '*resultp', or what is wrong with the memory. */
+static unsigned int
+atomic_on_memory(struct qp *qp, unsigned int op,
+                 const struct chan_atomic_eth *eth, uint64_t *resultp)
+{
+    unsigned int syndrome = CHAN_ACK;
+    uint64_t addr = eth->va;
+    struct mr_holds holds;
+    uint8_t *target;
+    const struct mr *mr = find_region(qp, eth->rkey, &addr, sizeof(uint64_t),
+                                      ACCESS_REMOTE_ATOMIC, &holds);
+    size_t n = mr ? mr_piece_at(mr, addr, sizeof(uint64_t), true, &target) : 0;
+
+    if (!n) {
+        syndrome = CHAN_NAK_ACCESS;
+    } else if (n < sizeof(uint64_t) || (uintptr_t) target % sizeof(uint64_t)) {
+        syndrome = CHAN_NAK_OPERATIONAL;        /* Its iova is aligned, not
+                                                 * it. */
+    } else {
+        int error = execute_atomic(op, mr, addr, (uint64_t *) (void *) target,
+                                   eth, resultp);
+        syndrome = !error ? CHAN_ACK
+                   : error == EAGAIN
+                   ? CHAN_RNR_NAK | (qp->attr.min_rnr_timer & 31)
+                   : CHAN_NAK_OPERATIONAL;
+    }
+    mr_holds_release(&holds);
+    return syndrome;
+}
+
+/* IBTA 9.4.5: the address must be aligned; how many requests are outstanding
+ * at most is agreed on (9.7.4.1.5). */
+static unsigned int
+accept_atomic(struct qp *qp, const struct transport_rx *rx)
+{
+    struct reply_queue *q = &qp->replies;
+    struct chan_atomic_eth peer_eth;
+    uint64_t result;
+
+    memcpy(&peer_eth, rx->ext, sizeof peer_eth);
+    if (peer_eth.va % sizeof(uint64_t)) {
+        return CHAN_NAK_INV_REQ;
+    }
+    unsigned int syndrome
+        = atomic_on_memory(qp, chan_op(rx->hdr.w0), &peer_eth, &result);
+    if (syndrome) {
+        return syndrome;
+    }
+
+    uint32_t psn = chan_psn(rx->hdr.w1);
+    q->records[q->next_record] = (struct reply_record) { result, psn, true };
+    q->next_record = (q->next_record + 1) % REPLY_MAX;
+    add_result(qp, result, psn, false);
+    return CHAN_ACK;
+}
+
+/* Returns how many replies wait that were asked for once. */
+static unsigned int
+n_not_repeated(const struct qp *qp)
+{
+    const struct reply_queue *q = &qp->replies;
+    unsigned int n = 0;
+
+    for (unsigned int i = 0; i < qp->resp.n_replies; i++) {
+        n += !q->ring[(q->first + i) % REPLY_MAX].repeated;
+    }
+    return n;
+}
+
+/* Accepts the READ or atomic request 'rx', which is the expected one.
+ * Returns CHAN_ACK and the number of PSNs it takes in '*n_psnsp', or the
+ * syndrome that it is to be refused with. */
+unsigned int
+reply_accept(struct qp *qp, const struct transport_rx *rx, uint32_t *n_psnsp)
+{
+    *n_psnsp = 1;
+    if (n_not_repeated(qp) >= qp->attr.max_dest_rd_atomic) {
+        return CHAN_NAK_INV_REQ;
+    } else if (qp->resp.n_replies >= REPLY_MAX) {
+        return CHAN_NAK_SEQUENCE;       /* Repeats are in the way. */
+    }
+    return chan_op(rx->hdr.w0) == CHAN_OP_READ_REQ
+           ? accept_read(qp, rx, n_psnsp) : accept_atomic(qp, rx);
+}
+
+/* Is a reply to the request with 'psn' still to go out, from its start? */
+static bool
+is_queued(const struct qp *qp, uint32_t psn)
+{
+    const struct reply_queue *q = &qp->replies;
+
+    for (unsigned int i = 0; i < qp->resp.n_replies; i++) {
+        const struct reply *reply = &q->ring[(q->first + i) % REPLY_MAX];
+        uint32_t n_left = reply->op == CHAN_OP_READ_RESP
+                          ? chan_n_segments(reply->left) : 1;
+        uint32_t end = (reply->psn + n_left) & CHAN_PSN_MASK;
+        if (chan_psn_diff(psn, reply->psn_first) >= 0
+            && chan_psn_diff(psn, end) < 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Answers 'rx', a READ or atomic request that was executed before, again.
+ * What cannot be a repetition of what was executed is passed over. */
+void
+reply_repeat(struct qp *qp, const struct transport_rx *rx,
+             struct cq_poller *poller)
+{
+    const struct reply_queue *q = &qp->replies;
+    uint32_t psn = chan_psn(rx->hdr.w1);
+
+    if (qp->resp.n_replies >= REPLY_MAX || is_queued(qp, psn)) {
+        return;                 /* It comes again, or is answered anyway. */
+    }
+    if (chan_op(rx->hdr.w0) == CHAN_OP_READ_REQ) {
+        struct chan_reth peer_reth;
+        memcpy(&peer_reth, rx->ext, sizeof peer_reth);
+        uint32_t n_known = chan_psn_diff(qp->resp.psn, psn);
+        if (chan_n_segments(peer_reth.length) <= n_known) {
+            add_read(qp, &peer_reth, rx->hdr, true);
+        }
+    } else {
+        /* The last first: PSNs come again. */
+        for (unsigned int i = 1; i <= REPLY_MAX; i++) {
+            const struct reply_record *record
+                = &q->records[(q->next_record + REPLY_MAX - i) % REPLY_MAX];
+            if (record->valid && record->psn == psn) {
+                add_result(qp, record->result, psn, true);
+                break;
+            }
+        }
+    }
+    reply_run(qp, poller);
+}
+
+/* Returns the payload of the reply behind the oldest; 0: there is none. */
+static uint32_t
+next_length(const struct qp *qp)
+{
+    const struct reply_queue *q = &qp->replies;
+
+    return qp->resp.n_replies > 1 ? q->ring[(q->first + 1) % REPLY_MAX].left
+                                  : 0;
+}
+
+/* Sends a response with 'hdr' and the 'size' > 0 bytes that 'reply', a READ's,
+ * is to send next.  Returns 0, EAGAIN, or EACCES if the peer may not read
+ * them any more. */
+static int
+send_memory(const struct qp *qp, struct transport_lane *t,
+            const struct reply *reply, struct chan_hdr hdr, uint32_t size)
+{
+    struct transport_iov iov[CURSOR_MAX_IOV];
+    uint64_t addr = reply->va;
+    struct mr_holds holds;
+    struct cursor cursor;
+    size_t n;
+    const struct mr *mr = find_region(qp, reply->rkey, &addr, size,
+                                      ACCESS_REMOTE_READ, &holds);
+
+    if (!mr) {
+        return EACCES;
+    }
+    cursor_init_range(&cursor, mr, addr, size, 0);
+    int error = cursor_gather(&cursor, size, iov, &n);
+    if (!error) {
+        if (size >= CHAN_MAX_SEGMENT) {
+            t->rest = reply->left - size + next_length(qp);
+        }
+        error = t->ops->send(t, hdr, NULL, 0, iov, n, size);
+    }
+    cursor_release_sent(&holds, t);
+    return error;
+}
+
+/* Sends the next response of the oldest reply, or finds that it has to be
+ * shorter.  Returns 0, EAGAIN if there is no room, or EACCES. */
+static int
+send_response(struct qp *qp, struct lane *lane)
+{
+    struct reply *reply = first_reply(qp);
+    struct transport_lane *t = lane->transport;
+    bool read = reply->op == CHAN_OP_READ_RESP;
+    uint32_t left = read ? reply->left : 0;
+    uint32_t size = turn_segment_size(lane, &qp->replies.turn, left,
+                                      reply->may_be_long ? UINT32_MAX : 1);
+    unsigned int flags = reply->flags | (size == left ? CHAN_LAST : 0);
+
+    struct chan_hdr hdr = {
+        .w0 = chan_w0(reply->op, size, flags, qp->peer_qpn),
+        .w1 = chan_w1(reply->psn, CHAN_ACK,
+                      (reply->psn - 1) & CHAN_PSN_MASK),
+    };
+    uint64_t ext = reply->result;
+    int error = size ? send_memory(qp, t, reply, hdr, size)
+                : t->ops->send(t, hdr, &ext, read ? 0 : sizeof ext, NULL, 0,
+                               0);
+    if (PV_UNLIKELY(error == EACCES) && size > CHAN_MAX_SEGMENT) {
+        reply->may_be_long = false;     /* It has many pieces, perhaps. */
+        return 0;
+    } else if (error) {
+        return error;
+    }
+    turn_charge(&qp->replies.turn, size);
+    lane->sent_last = true;
+    qp->resp.acked = (reply->psn + chan_n_segments(size) - 1) & CHAN_PSN_MASK;
+    if (flags & CHAN_LAST) {
+        drop_first_reply(qp);
+    } else {
+        reply->flags = 0;
+        reply->psn = (qp->resp.acked + 1) & CHAN_PSN_MASK;
+        reply->va += size;
+        reply->left -= size;
+    }
+    return 0;
+}
+
+/* 'qp' is leaving its lane, or RTS, for good: drops its replies and tells
+ * the peer. */
+void
+reply_abandon(struct qp *qp)
+{
+    struct lane *lane = qp_lane(qp);
+
+    if (qp->resp.n_replies && lane->transport) {
+        lane_owe_no_qp(lane, qp->qpn);
+    }
+    reply_reset(qp);
+}
+
+/* Sends replies of 'qp', as far as there is room and it is its turn; the rest
+ * waits for the next. */
+void
+reply_run(struct qp *qp, struct cq_poller *poller)
+{
+    struct lane *lane = qp_lane(qp);
+    struct turn *turn = &qp->replies.turn;
+    int error = 0;
+
+    if (!qp->resp.n_replies || !lane->transport) {
+        turn_leave(turn);
+        return;
+    } else if (!turn_begin(lane, turn)) {
+        return;
+    }
+    if (PV_UNLIKELY(atomic_load_explicit(&qp->state, memory_order_relaxed)
+                    == QPS_ERR)) {
+        if (lane_send_no_qp(lane, qp->qpn)) {
+            reply_reset(qp);
+        } else {
+            turn_blocked(lane, turn);
+        }
+        return;
+    }
+    while (qp->resp.n_replies && !turn_is_over(turn) && !error) {
+        error = send_response(qp, lane);
+    }
+    if (error == EAGAIN) {
+        turn_blocked(lane, turn);
+    } else if (error) {
+        uint32_t psn = first_reply(qp)->psn;
+        qp->resp.n_replies = 0;
+        responder_replies_failed(qp, psn, poller);
+    } else if (qp->resp.n_replies) {
+        turn_wait(lane, turn);
+    } else {
+        responder_replies_done(qp, poller);
+    }
+}
+
+/* What 'qp' answered last may be lost, and will be asked for again: drops the
+ * replies that wait, but not the records. */
+void
+reply_forget(struct qp *qp, struct cq_poller *poller)
+{
+    turn_leave(&qp->replies.turn);
+    qp->resp.n_replies = 0;
+    responder_replies_done(qp, poller);
+}
+
+/* Forgets all replies and records of 'qp'. */
+void
+reply_reset(struct qp *qp)
+{
+    struct reply_queue *q = &qp->replies;
+
+    turn_leave(&q->turn);
+    q->first = q->next_record = 0;
+    qp->resp.n_replies = 0;
+    for (unsigned int i = 0; i < REPLY_MAX; i++) {
+        q->records[i].valid = false;
+    }
+}

@@ -1,0 +1,289 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* What a requester waits for, and how often it tries: receivers without
+ * buffers, targets that are not there, lost messages. */
+
+#include <errno.h>
+
+#include "base/clock.h"
+#include "rc/requester.h"
+#include "verbs/device-private.h"
+#include "verbs/qp.h"
+#include "verbs/qp-private.h"
+#include "wire/counters.h"
+
+/* Between two attempts at a QP that the peer lacks: at first, and, without a
+ * time-out, at most. */
+#define NO_QP_RETRY_NS (1 * CLOCK_NS_PER_MS)
+#define NO_TIMEOUT_RETRY_NS (100 * CLOCK_NS_PER_MS)
+
+/* How long at most the end of a peer is kept from what is outstanding. */
+#define MOURN_NS (100 * CLOCK_NS_PER_MS)
+
+static inline struct lane *
+qp_lane(const struct qp *qp)
+{
+    return atomic_load_explicit(&qp->lane, memory_order_relaxed);
+}
+
+/* Returns the time that an RNR NAK's timer code stands for, in nanoseconds
+ * (IBTA table 45). */
+static uint64_t
+rnr_timer_ns(unsigned int code)
+{
+    static const uint32_t us[32] = {
+        655360, 10, 20, 30, 40, 60, 80, 120, 160, 240, 320, 480, 640, 960,
+        1280, 1920, 2560, 3840, 5120, 7680, 10240, 15360, 20480, 30720,
+        40960, 61440, 81920, 122880, 163840, 245760, 327680, 491520,
+    };
+    return us[code & 31] * CLOCK_NS_PER_US;
+}
+
+/* Returns the local ack time-out of 'qp', in nanoseconds; UINT64_MAX for
+ * never (IBTA 9.7.6.1.3). */
+static uint64_t
+ack_timeout_ns(const struct qp *qp)
+{
+    return qp->attr.timeout ? UINT64_C(4096) << qp->attr.timeout : UINT64_MAX;
+}
+
+/* Makes 'qp''s requester wait until 'resume_ns', or go on. */
+void
+requester_set_wait(struct qp *qp, enum requester_wait wait,
+                   uint64_t resume_ns)
+{
+    struct lane *lane = qp_lane(qp);
+
+    lane->n_waiting += (wait != REQUESTER_GO)
+                       - (qp->rqst.wait != REQUESTER_GO);
+    qp->rqst.wait = wait;
+    qp->rqst.resume_ns = resume_ns;
+    if (wait != REQUESTER_GO) {
+        device_kick(qp->device);        /* There is a timer now. */
+    }
+}
+
+/* The receiver has no buffer: waits as long as the NAK's 'code' says. */
+void
+requester_handle_rnr(struct qp *qp, unsigned int code,
+                     struct cq_poller *poller)
+{
+    struct requester *r = &qp->rqst;
+
+    if (r->rnr_left != 7 && !r->rnr_left--) {
+        r->rnr_left = 0;
+        requester_fail(qp, WC_RNR_RETRY_EXC_ERR, 0, poller);
+        return;
+    }
+    requester_rewind(qp);
+    requester_set_wait(qp, REQUESTER_RNR, clock_now_ns() + rnr_timer_ns(code));
+}
+
+/* Goes on after a wait. */
+void
+requester_resume(struct qp *qp, struct cq_poller *poller)
+{
+    requester_set_wait(qp, REQUESTER_GO, 0);
+    requester_run(qp, poller);
+}
+
+static uint64_t
+min_ns(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* The peer says that it has no such QP (any more, or yet).  Unlike slowness
+ * this runs the retry budget: as long as on a wire, but since the QP may be
+ * there in a moment, with more attempts, at growing intervals. */
+void
+requester_no_qp(struct qp *qp, struct cq_poller *poller)
+{
+    struct requester *r = &qp->rqst;
+    uint64_t timeout_ns = ack_timeout_ns(qp);
+    uint64_t now_ns = clock_now_ns();
+
+    if (!requester_is_outstanding(r) || r->wait == REQUESTER_NO_QP
+        || qp->type != QP_RC) {
+        return;
+    }
+    if (!r->missed_ns || r->missed_acked != r->acked) {
+        r->missed_ns = now_ns;
+        r->missed_acked = r->acked;
+    }
+    uint64_t waited_ns = now_ns - r->missed_ns;
+    uint64_t wait_ns = waited_ns > NO_QP_RETRY_NS ? waited_ns
+                                                  : NO_QP_RETRY_NS;
+    if (timeout_ns == UINT64_MAX) {
+        wait_ns = min_ns(wait_ns, NO_TIMEOUT_RETRY_NS);
+    } else {
+        uint64_t budget_ns = timeout_ns * (qp->attr.retry_cnt + 1u);
+        if (waited_ns >= budget_ns) {
+            requester_fail(qp, WC_RETRY_EXC_ERR, 0, poller);
+            return;
+        }
+        wait_ns = min_ns(wait_ns, min_ns(timeout_ns, budget_ns - waited_ns));
+    }
+    requester_rewind(qp);
+    requester_set_wait(qp, REQUESTER_NO_QP, now_ns + wait_ns);
+}
+
+/* The lane of 'qp' is dead, and so is the peer.  On a wire nobody would know:
+ * the retry budget would run.  Programs rely on it: of two that end when they
+ * have seen enough, the second must not see its surplus requests fail because
+ * the first has ended already.  So the budget runs here, too, but not for
+ * long. */
+void
+requester_mourn(struct qp *qp, struct cq_poller *poller)
+{
+    struct requester *r = &qp->rqst;
+    uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
+    uint64_t budget_ns = ack_timeout_ns(qp);
+
+    if (!requester_is_outstanding(r)) {
+        requester_local_run_all(qp, poller);
+    }
+    if (r->mourned || qp->type != QP_RC || r->tail == requester_end(r)
+        || (state != QPS_RTS && state != QPS_SQD)) {
+        requester_peer_died(qp, poller);
+        return;
+    }
+    r->mourned = true;
+    budget_ns = budget_ns < MOURN_NS ? budget_ns * (qp->attr.retry_cnt + 1u)
+                                     : MOURN_NS;
+    requester_set_wait(qp, REQUESTER_NO_QP,
+                       clock_now_ns() + (budget_ns < MOURN_NS ? budget_ns
+                                                              : MOURN_NS));
+}
+
+/* The agent says that 'qp', which has no path, has no target either. */
+void
+requester_no_target(struct qp *qp)
+{
+    struct requester *r = &qp->rqst;
+    uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
+
+    if (r->tail == r->head || state != QPS_RTS) {
+        return;
+    } else if (qp->type == QP_UC) {
+        requester_drop(qp, NULL);
+        return;
+    } else if (!qp->attr.timeout) {
+        return;
+    }
+    if (!r->retry_left--) {
+        r->retry_left = 0;
+        requester_fail(qp, WC_RETRY_EXC_ERR, qp->refused_error, NULL);
+    }
+}
+
+/* How often the agent is asked again for the path of 'qp', which has
+ * something to send, in nanoseconds. */
+uint64_t
+requester_ask_interval_ns(const struct qp *qp)
+{
+    uint64_t timeout_ns = ack_timeout_ns(qp);
+    return timeout_ns == UINT64_MAX ? NO_TIMEOUT_RETRY_NS : timeout_ns;
+}
+
+/* Goes on if 'qp' waited until 'now_ns' or before. */
+void
+requester_timer(struct qp *qp, uint64_t now_ns)
+{
+    if (qp->rqst.wait && now_ns >= qp->rqst.resume_ns) {
+        requester_resume(qp, NULL);
+    }
+}
+
+/* Nobody is there to receive what 'qp', a UC one, has to send: it is lost,
+ * which is no error (IBTA 9.8).  Its own faults are, as ever. */
+void
+requester_drop(struct qp *qp, struct cq_poller *poller)
+{
+    struct requester *r = &qp->rqst;
+    uint32_t budget = 2 * (r->wq.mask + 1);     /* A source may not end. */
+
+    for (; r->tail != requester_end(r) && budget; budget--) {
+        struct swqe *wqe = sq_entry(qp, r->tail);
+        if (wqe_is_local(wqe)) {
+            requester_local_run_all(qp, poller);
+            continue;
+        } else if (wqe->opcode == WR_MALFORMED) {
+            requester_fail(qp, WC_LOC_QP_OP_ERR, EINVAL, poller);
+            break;
+        } else if (!requester_may_read(qp, wqe)) {
+            requester_fail(qp, WC_LOC_PROT_ERR, EACCES, poller);
+            break;
+        }
+        uint32_t n = chan_n_segments(wqe->length - r->sent_ofs);
+
+        r->psn = (r->psn + n) & CHAN_PSN_MASK;
+        r->psn_high = r->hold_psn = r->psn;
+        r->sent_ofs = 0;
+        r->sent = r->tail + 1;
+        wqe->psn_last = (r->psn - 1) & CHAN_PSN_MASK;
+        requester_ack_to(qp, wqe->psn_last, poller);
+    }
+    turn_leave(&r->turn);
+}
+
+/* Sends again what the peer has consumed but not acknowledged, if it has
+ * acknowledged nothing since the last call: on a transport that loses
+ * messages it may never have seen it. */
+void
+requester_replay(struct qp *qp)
+{
+    struct requester *r = &qp->rqst;
+
+    if (requester_is_outstanding(r) && r->acked == r->seen_acked
+        && (requester_may_send(qp)
+            || (qp->bound == QP_MOVING && !requester_is_settled(r)
+                && !r->wait))) {
+        requester_rewind(qp);
+        requester_run(qp, NULL);
+    }
+    r->seen_acked = r->acked;
+}
+
+/* The lane of 'qp' has another stream: what the peer has not acknowledged may
+ * be lost. */
+void
+requester_restart(struct qp *qp)
+{
+    qp->rqst.rd_asked_again = false;
+    requester_go_back(qp, NULL);
+}
+
+/* Since 'since_ns' nothing gets through to the peer or, if that is 'now_ns',
+ * everything does.  Fails 'qp', if it has something to send, when that has
+ * lasted for its retry budget (time-out x (retry count + 1), IBTA 9.7.6.1.3;
+ * for ever without a time-out).
+ *
+ * Returns whether it has. */
+bool
+requester_stalled(struct qp *qp, uint64_t since_ns, uint64_t now_ns)
+{
+    struct requester *r = &qp->rqst;
+    uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
+    uint64_t timeout_ns = ack_timeout_ns(qp);
+
+    if (qp->type != QP_RC || r->tail == r->head
+        || (state != QPS_RTS && state != QPS_SQD)) {
+        r->stalled_ns = now_ns;         /* What it sends next begins here. */
+        return false;
+    }
+    if (r->stalled_ns < since_ns) {
+        /* What was posted later waits since then. */
+        r->stalled_ns = requester_is_outstanding(r) ? since_ns : now_ns;
+    }
+    /* Another thread may have looked at its clock after us: 'since_ns', or
+     * 'stalled_ns', may be later than 'now_ns'. */
+    if (timeout_ns != UINT64_MAX && now_ns > r->stalled_ns
+        && now_ns - r->stalled_ns >= timeout_ns * (qp->attr.retry_cnt + 1u)) {
+        requester_fail(qp, WC_RETRY_EXC_ERR, 0, NULL);
+        return false;
+    }
+    return true;
+}

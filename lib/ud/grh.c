@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "ud/grh.h"
+
+#include <string.h>
+
+/* Bytes that a wire has between the header and the payload, and behind it. */
+#define UDP_SIZE 8
+#define BTH_SIZE 12
+#define DETH_SIZE 8
+#define IMM_SIZE 4
+#define ICRC_SIZE 4
+
+#define IPV4_OFS 20             /* Of the IPv4 header in the 40 bytes. */
+#define IPV4_SIZE 20
+#define IPV4_DONT_FRAGMENT 0x4000
+
+static const uint8_t ipv4_prefix[12] = { [10] = 0xff, [11] = 0xff };
+
+static void
+put_be16(uint8_t *p, uint16_t value)
+{
+    p[0] = value >> 8;
+    p[1] = value;
+}
+
+static void
+put_be32(uint8_t *p, uint32_t value)
+{
+    put_be16(p, value >> 16);
+    put_be16(p + 2, value);
+}
+
+/* Returns the checksum of the IPv4 header at 'p' (RFC 791), 0 for one that
+ * has the right one. */
+static uint16_t
+ipv4_checksum(const uint8_t p[IPV4_SIZE])
+{
+    uint32_t sum = 0;
+
+    for (int i = 0; i < IPV4_SIZE; i += 2) {
+        sum += (uint32_t) p[i] << 8 | p[i + 1];
+    }
+    sum = (sum & 0xffff) + (sum >> 16);
+    sum = (sum & 0xffff) + (sum >> 16);
+    return ~sum;
+}
+
+static void
+encode_ipv4(uint8_t *p, const struct grh *grh, uint32_t length)
+{
+    p[0] = 0x45;
+    p[1] = grh->class_flow >> 20;
+    put_be16(p + 2, IPV4_SIZE + length);
+    put_be16(p + 6, IPV4_DONT_FRAGMENT);
+    p[8] = grh->hop_limit;
+    p[9] = GRH_NEXT_UDP;
+    memcpy(p + 12, grh->sgid + 12, 4);
+    memcpy(p + 16, grh->dgid + 12, 4);
+    put_be16(p + 10, ipv4_checksum(p));
+}
+
+enum grh_type
+grh_get_type(const struct grh *grh)
+{
+    if (!grh->v2) {
+        return GRH_TYPE_ROCE_V1;
+    }
+    return memcmp(grh->sgid, ipv4_prefix, sizeof ipv4_prefix) ? GRH_TYPE_IPV6
+                                                              : GRH_TYPE_IPV4;
+}
+
+/* Writes to 'p' what stands in front of a datagram of 'payload' bytes, with
+ * an immediate if 'imm'. */
+void
+grh_encode(uint8_t p[GRH_SIZE], const struct grh *grh, uint32_t payload,
+           bool imm)
+{
+    uint32_t length = (grh->v2 ? UDP_SIZE : 0) + BTH_SIZE + DETH_SIZE
+                      + (imm ? IMM_SIZE : 0) + (payload + 3) / 4 * 4
+                      + ICRC_SIZE;
+
+    if (grh_get_type(grh) == GRH_TYPE_IPV4) {
+        memset(p, 0, GRH_SIZE);
+        encode_ipv4(p + IPV4_OFS, grh, length);
+        return;
+    }
+    put_be32(p, 6u << 28 | (grh->class_flow & 0xfffffff));
+    put_be16(p + 4, length);
+    p[6] = grh->v2 ? GRH_NEXT_UDP : GRH_NEXT_IBA;
+    p[7] = grh->hop_limit;
+    memcpy(p + 8, grh->sgid, 16);
+    memcpy(p + 24, grh->dgid, 16);
+}
+
+static void
+decode_ipv4(const uint8_t *p, struct grh *grh)
+{
+    grh->v2 = true;
+    grh->class_flow = (uint32_t) p[1] << 20;
+    grh->hop_limit = p[8];
+    memcpy(grh->sgid, ipv4_prefix, sizeof ipv4_prefix);
+    memcpy(grh->sgid + 12, p + 12, 4);
+    memcpy(grh->dgid, ipv4_prefix, sizeof ipv4_prefix);
+    memcpy(grh->dgid + 12, p + 16, 4);
+}
+
+/* Finds out what the 40 bytes at 'p' say.  Returns false if they are no
+ * header. */
+bool
+grh_decode(const uint8_t p[GRH_SIZE], struct grh *grh)
+{
+    *grh = (struct grh) { .v2 = false };
+    if (p[IPV4_OFS] == 0x45 && !ipv4_checksum(p + IPV4_OFS)) {
+        decode_ipv4(p + IPV4_OFS, grh);
+        return true;
+    }
+    if (p[0] >> 4 != 6) {
+        return false;
+    }
+    grh->v2 = p[6] == GRH_NEXT_UDP;
+    grh->class_flow = ((uint32_t) p[0] << 24 | (uint32_t) p[1] << 16
+                       | (uint32_t) p[2] << 8 | p[3]) & 0xfffffff;
+    grh->hop_limit = p[7];
+    memcpy(grh->sgid, p + 8, 16);
+    memcpy(grh->dgid, p + 24, 16);
+    return true;
+}

@@ -1,0 +1,434 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* Destinations: where datagrams with an address go.
+ *
+ * A QP asks the agent when it has the first datagram for an address, and
+ * remembers the answer until the channel ends, the agent takes it back, or
+ * the other end says that it has no such QP.  Then it asks again, with the
+ * next datagram. */
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "hca/shadow-ud.h"
+#include "ud/ud-private.h"
+#include "verbs/ah.h"
+#include "verbs/device-private.h"
+#include "verbs/qp.h"
+#include "verbs/refusal.h"
+
+/* Destinations that the agent is told of in one go, with no lock held. */
+#define BATCH 16
+
+static uint32_t
+hash_address(const struct wr_address *to)
+{
+    uint64_t low;
+
+    memcpy(&low, to->dgid + 8, sizeof low);
+    uint64_t x = (low ^ (uint64_t) to->qpn << 32 ^ to->sgid_index)
+                 * UINT64_C(0x9e3779b97f4a7c15);
+    return x >> 40 & (UD_N_BUCKETS - 1);
+}
+
+/* Is it the same place, as the agent has it? */
+static inline bool
+is_at(const struct wr_address *a, const struct wr_address *b)
+{
+    return a->qpn == b->qpn && a->sgid_index == b->sgid_index
+           && !memcmp(a->dgid, b->dgid, sizeof a->dgid);
+}
+
+static inline bool
+is_same(const struct wr_address *a, const struct wr_address *b)
+{
+    return is_at(a, b) && a->class_flow == b->class_flow
+           && a->hop_limit == b->hop_limit;
+}
+
+/* Returns what 'ud', whose home is held, knows of 'to', or NULL. */
+struct ud_dest *
+ud_dest_lookup(struct ud *ud, const struct wr_address *to)
+{
+    if (PV_LIKELY(ud->last && is_same(&ud->last->to, to))) {
+        return ud->last;
+    }
+    struct ud_dest *dest = ud->buckets[hash_address(to)];
+    while (dest && !is_same(&dest->to, to)) {
+        dest = dest->next;
+    }
+    return dest;
+}
+
+static void
+forget(struct ud *ud, struct ud_dest *dest)
+{
+    struct ud_dest **p = &ud->buckets[hash_address(&dest->to)];
+
+    while (*p != dest) {
+        p = &(*p)->next;
+    }
+    *p = dest->next;
+    list_remove(&dest->node);
+    ud->n_dests--;
+    if (ud->last == dest) {
+        ud->last = NULL;
+    }
+    shadow_ah_put(dest->ah);
+    free(dest->routes);
+    free(dest);
+}
+
+/* Forgets all destinations of 'ud', whose home is held. */
+void
+ud_dest_free_all(struct ud *ud)
+{
+    while (!list_is_empty(&ud->dests)) {
+        forget(ud, LIST_ELEMENT(ud->dests.next, struct ud_dest, node));
+    }
+}
+
+/* Has the agent asked where 'dest' is. */
+void
+ud_dest_ask(struct ud *ud, struct ud_dest *dest)
+{
+    dest->state = UD_DEST_NEW;
+    ud_work(ud->qp->device);
+}
+
+/* Returns the destination with the address 'to', which becomes known if it is
+ * not yet: the one allocation on the way of a datagram, with the first.  The
+ * home is held.  Returns NULL if there is no memory. */
+struct ud_dest *
+ud_dest_get(struct ud *ud, const struct wr_address *to)
+{
+    struct ud_dest *dest = ud_dest_lookup(ud, to);
+
+    if (PV_LIKELY(dest)) {
+        ud->last = dest;
+        return dest;
+    }
+    if (ud->n_dests == UD_MAX_DESTS) {
+        forget(ud, LIST_ELEMENT(ud->dests.next, struct ud_dest, node));
+    }
+    dest = calloc(1, sizeof *dest);
+    if (!dest) {
+        return NULL;
+    }
+    memcpy(dest->to.dgid, to->dgid, sizeof dest->to.dgid);
+    dest->to.sgid_index = to->sgid_index;
+    dest->to.qpn = to->qpn;
+    dest->to.class_flow = to->class_flow;
+    dest->to.hop_limit = to->hop_limit;
+    dest->serial = to->serial;
+    uint32_t i = hash_address(to);
+    dest->next = ud->buckets[i];
+    ud->buckets[i] = dest;
+    list_push_back(&ud->dests, &dest->node);
+    ud->n_dests++;
+    ud->last = dest;
+    ud_dest_ask(ud, dest);
+    return dest;
+}
+
+/* Fills 'msgs' with what the agent does not know of 'ud's destinations.
+ * Returns how many. */
+static size_t
+collect(struct ud *ud, struct port_msg_resolve msgs[BATCH])
+{
+    size_t n = 0;
+
+    spin_lock(&ud->home.lock);
+    for (struct list *node = ud->dests.next;
+         node != &ud->dests && n < BATCH; node = node->next) {
+        struct ud_dest *dest = LIST_ELEMENT(node, struct ud_dest, node);
+        if (dest->state != UD_DEST_NEW
+            && (dest->state != UD_DEST_READY || dest->told)) {
+            continue;
+        }
+        msgs[n] = (struct port_msg_resolve) {
+            .qpn = ud->qp->qpn,
+            .peer_qpn = dest->to.qpn,
+            .gid_index = dest->to.sgid_index,
+        };
+        memcpy(msgs[n].peer_gid, dest->to.dgid, 16);
+        if (dest->state == UD_DEST_READY) {
+            const struct channel *channel
+                = dest->route.lane ? dest->route.lane->owner : NULL;
+            msgs[n].channel = channel ? channel->id : 0;
+        } else {
+            dest->state = UD_DEST_ASKED;
+        }
+        dest->told = true;
+        n++;
+    }
+    spin_unlock(&ud->home.lock);
+    return n;
+}
+
+/* Tells the agent of destinations that it does not know of.  The device's
+ * mutex is held, and nothing else. */
+void
+ud_resolve(struct ud *ud)
+{
+    struct device *device = ud->qp->device;
+    struct port_msg_resolve msgs[BATCH];
+    size_t n;
+
+    do {
+        if (device->attach.state != ATTACH_UP
+            || !session_owns_qpn(device, ud->qp->qpn)) {
+            return;             /* See ud_resolve_again(). */
+        }
+        n = collect(ud, msgs);
+        for (size_t i = 0; i < n; i++) {
+            attach_notify(&device->attach, &msgs[i].hdr, PORT_MSG_RESOLVE,
+                          sizeof msgs[i]);
+        }
+        session_sent(device);
+    } while (n == BATCH);
+}
+
+/* Tells a new agent of the destinations of every QP.  The device's mutex is
+ * held. */
+void
+ud_resolve_again(struct device *device)
+{
+    for (struct list *node = device->uds.next; node != &device->uds;
+         node = node->next) {
+        struct ud *ud = LIST_ELEMENT(node, struct ud, device_node);
+        spin_lock(&ud->home.lock);
+        for (struct list *d = ud->dests.next; d != &ud->dests; d = d->next) {
+            struct ud_dest *dest = LIST_ELEMENT(d, struct ud_dest, node);
+            dest->told = false;
+            if (dest->state == UD_DEST_ASKED) {
+                dest->state = UD_DEST_NEW;
+            }
+        }
+        spin_unlock(&ud->home.lock);
+        ud_resolve(ud);
+    }
+}
+
+/* Notes the agent's answer in 'dest'. */
+static void
+set_route(struct device *device, struct ud_dest *dest,
+          const struct port_msg_resolved *msg)
+{
+    const struct channel *channel
+        = msg->channel ? channel_find(device, msg->channel) : NULL;
+    struct lane *lane = channel && msg->side <= 1
+                        ? channel->lanes[channel->loop ? msg->side : 0]
+                        : NULL;
+
+    if (!lane) {
+        /* What it took back may be asked for again at once, and is no
+         * mistake of the program's. */
+        bool was_ready = dest->state == UD_DEST_READY;
+        dest->retry_ns = was_ready ? 0 : clock_now_ns() + UD_RETRY_NS;
+        dest->error = was_ready ? 0 : msg->error;
+        dest->state = UD_DEST_NONE;
+        return;
+    }
+    dest->state = UD_DEST_READY;
+    dest->is_native = dest->wants_ah = channel->is_hca;
+    dest->gid_index = msg->device_gid_index;
+    if (channel->is_hca) {
+        ud_work(device);
+    }
+    dest->route.lane = lane;
+    spin_lock(&lane->lock);
+    dest->route.epoch = lane->epoch;
+    spin_unlock(&lane->lock);
+}
+
+/* RESOLVED: where a destination is, or that it is not there (any more). */
+void
+ud_handle_resolved(void *device_, const struct port_msg_resolved *msg)
+{
+    struct device *device = device_;
+    struct qp *qp = id_table_lookup(&device->qps, msg->qpn);
+    struct wr_address to = { .qpn = msg->peer_qpn,
+                             .sgid_index = msg->gid_index };
+
+    if (!qp || !qp->ud || gid_is_multicast(msg->peer_gid)) {
+        return;
+    }
+    if (!msg->channel) {
+        device_log(device, "qp %#x to qp %#x: %.*s", (unsigned) msg->qpn,
+                   (unsigned) msg->peer_qpn, (int) sizeof msg->reason,
+                   msg->reason);
+        if (port_reason_is_limit(msg->reason) || !device->attr.up) {
+            refusal_report_path(device, msg->reason);
+        }
+    }
+    memcpy(to.dgid, msg->peer_gid, sizeof to.dgid);
+    spin_lock(&qp->ud->home.lock);
+    for (struct ud_dest *dest = qp->ud->buckets[hash_address(&to)]; dest;
+         dest = dest->next) {
+        if (is_at(&dest->to, &to)) {
+            set_route(device, dest, msg);
+        }
+    }
+    ud_run(qp, NULL);
+    spin_unlock(&qp->ud->home.lock);
+}
+
+/* Is 'route' one of the 'n' at 'routes'? */
+static bool
+has_route(const struct ud_route *routes, size_t n,
+          const struct ud_route *route)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (routes[i].lane == route->lane
+            && routes[i].epoch == route->epoch) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Gives the group 'dest' of 'ud' the 'n' ways at 'new', which become its.
+ * Those that the request under way was sent on come first. */
+static void
+set_routes(struct ud *ud, struct ud_dest *dest, struct ud_route *new,
+           uint32_t n)
+{
+    const struct swqe *wqe = ud->n_sent ? sq_entry(ud->qp, ud->qp->rqst.sent)
+                                        : NULL;
+    uint32_t n_sent = 0;
+
+    if (wqe && is_same(&wqe->to, &dest->to)) {
+        for (uint32_t i = 0; i < n; i++) {
+            if (has_route(dest->routes, ud->n_sent, &new[i])) {
+                struct ud_route first = new[i];
+                new[i] = new[n_sent];
+                new[n_sent++] = first;
+            }
+        }
+        ud->n_sent = n_sent;
+    }
+    free(dest->routes);
+    dest->routes = new;
+    dest->n_routes = n;
+    dest->state = UD_DEST_READY;
+}
+
+/* Stores the ways to the members that 'msg' tells in 'routes'.  Returns how
+ * many. */
+static uint32_t
+find_routes(struct device *device, const struct port_msg_members *msg,
+            struct ud_route routes[PORT_MAX_MEMBERS])
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < msg->n_channels && i < PORT_MAX_MEMBERS; i++) {
+        const struct channel *channel = channel_find(device,
+                                                     msg->channels[i]);
+        struct lane *lane = channel ? channel->lanes[0] : NULL;
+        if (lane) {
+            spin_lock(&lane->lock);
+            routes[n++] = (struct ud_route) { lane, lane->epoch };
+            spin_unlock(&lane->lock);
+        }
+    }
+    return n;
+}
+
+/* Sets the ways to the group 'mgid' for all destinations of 'ud' that are
+ * it. */
+static void
+set_members(struct ud *ud, const uint8_t mgid[16],
+            const struct ud_route *routes, uint32_t n)
+{
+    spin_lock(&ud->home.lock);
+    for (struct list *node = ud->dests.next; node != &ud->dests;
+         node = node->next) {
+        struct ud_dest *dest = LIST_ELEMENT(node, struct ud_dest, node);
+        if (!memcmp(dest->to.dgid, mgid, sizeof dest->to.dgid)) {
+            struct ud_route *copy = malloc(n * sizeof *copy + 1);
+            if (copy) {
+                memcpy(copy, routes, n * sizeof *copy);
+                set_routes(ud, dest, copy, n);
+            }
+        }
+    }
+    ud_run(ud->qp, NULL);
+    spin_unlock(&ud->home.lock);
+}
+
+/* MEMBERS: where the members of a group are. */
+void
+ud_handle_members(void *device_, const struct port_msg_members *msg)
+{
+    struct device *device = device_;
+    struct ud_route routes[PORT_MAX_MEMBERS];
+    uint32_t n = find_routes(device, msg, routes);
+
+    for (struct list *node = device->uds.next; node != &device->uds;
+         node = node->next) {
+        set_members(LIST_ELEMENT(node, struct ud, device_node), msg->mgid,
+                    routes, n);
+    }
+}
+
+/* The endpoint at the other end of 'lane', which is held, has no QP numbered
+ * 'qpn'.  What leads there is looked at by ud_forget_no_qps(). */
+void
+ud_no_qp(struct lane *lane, uint32_t qpn)
+{
+    for (uint32_t i = 0; i < lane->n_no_qps; i++) {
+        if (lane->no_qps[i] == qpn) {
+            return;
+        }
+    }
+    if (lane->n_no_qps < sizeof lane->no_qps / sizeof lane->no_qps[0]) {
+        lane->no_qps[lane->n_no_qps++] = qpn;
+        ud_work(lane->device);
+    }
+}
+
+static void
+forget_qpn(struct ud *ud, const struct lane *lane, uint32_t qpn,
+           uint64_t retry_ns)
+{
+    spin_lock(&ud->home.lock);
+    for (struct list *node = ud->dests.next; node != &ud->dests;
+         node = node->next) {
+        struct ud_dest *dest = LIST_ELEMENT(node, struct ud_dest, node);
+        if (dest->state == UD_DEST_READY && dest->to.qpn == qpn
+            && dest->route.lane == lane) {
+            dest->state = UD_DEST_NONE;
+            dest->retry_ns = retry_ns;
+        }
+    }
+    spin_unlock(&ud->home.lock);
+}
+
+/* Forgets the destinations of all QPs that ud_no_qp() was told of.  The
+ * device's mutex is held. */
+void
+ud_dest_forget_no_qps(struct device *device)
+{
+    for (size_t i = 1; i < device->n_lanes; i++) {
+        struct lane *lane = device->lanes[i];
+        uint32_t qpns[sizeof lane->no_qps / sizeof lane->no_qps[0]];
+
+        spin_lock(&lane->lock);
+        uint32_t n = lane->n_no_qps;
+        memcpy(qpns, lane->no_qps, sizeof qpns);
+        lane->n_no_qps = 0;
+        spin_unlock(&lane->lock);
+        uint64_t retry_ns = n ? clock_now_ns() + UD_RETRY_NS : 0;
+        for (uint32_t j = 0; j < n; j++) {
+            for (struct list *node = device->uds.next; node != &device->uds;
+                 node = node->next) {
+                forget_qpn(LIST_ELEMENT(node, struct ud, device_node), lane,
+                           qpns[j], retry_ns);
+            }
+        }
+    }
+}

@@ -1,0 +1,497 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* The receiving half of UD. */
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/copy.h"
+#include "hca/ibv/hca.h"
+#include "rc/responder.h"
+#include "transport/transport-provider.h"
+#include "ud/grh.h"
+#include "ud/ud-private.h"
+#include "verbs/ah.h"
+#include "verbs/cq.h"
+#include "verbs/cursor.h"
+#include "verbs/device-private.h"
+#include "verbs/pull.h"
+#include "verbs/qp.h"
+#include "verbs/qp-private.h"
+#include "verbs/srq.h"
+#include "wire/counters.h"
+
+/* A datagram on its way into a receive. */
+struct datagram {
+    uint8_t grh[GRH_SIZE];
+    uint32_t length;            /* Payload, bytes. */
+    uint32_t src_qpn;
+    uint32_t imm;               /* With 'has_imm'; network order. */
+    bool has_imm;
+    bool solicited;
+    uint8_t grh_type;           /* enum grh_type. */
+
+    /* Its payload: at the head of this lane, or, NULL, at 'data'. */
+    struct transport_lane *transport;
+    const struct transport_rx *rx;
+    const uint8_t *data;
+};
+
+/* One that waits for a receive. */
+struct waiting {
+    struct list node;           /* In ud's 'waiting'. */
+    uint64_t until_ns;
+    struct datagram d;
+    uint8_t data[];
+};
+
+/* Receives. */
+
+/* Returns the next receive of 'qp', whose rx_lock is held, or NULL if there
+ * is none. */
+static struct rwqe *
+next_recv(struct qp *qp)
+{
+    struct rq *rq = qp->rq;
+
+    if (PV_UNLIKELY(qp->srq)) {
+        return srq_take(qp->srq, qp->srq_wqe) ? qp->srq_wqe : NULL;
+    }
+    uint32_t tail = atomic_load_explicit(&rq->tail, memory_order_relaxed);
+    /* Acquire: pairs with the release in rq_commit(). */
+    if (PV_UNLIKELY(tail == atomic_load_explicit(&rq->head,
+                                                 memory_order_acquire))
+        && !pull_recv(qp)) {
+        return NULL;
+    }
+    return rq_entry(rq, tail);
+}
+
+/* The same; but who posts one after we found none calls
+ * ud_receives_posted(), or, for an SRQ, srq_posted(). */
+static struct rwqe *
+take_recv(struct qp *qp)
+{
+    struct rwqe *rwqe = next_recv(qp);
+
+    if (PV_UNLIKELY(!rwqe)) {
+        /* Say so first, look again after. */
+        atomic_store_explicit(qp->srq ? &qp->srq->rq.starved
+                                      : &qp->rq->starved,
+                              true, memory_order_seq_cst);
+        rwqe = next_recv(qp);
+    }
+    return rwqe;
+}
+
+/* Copies bytes [offset, offset + size) of 'd', GRH and all, to 'dst'. */
+static void
+copy_out(const struct datagram *d, uint32_t offset, uint8_t *dst,
+         uint32_t size)
+{
+    if (offset < GRH_SIZE) {
+        uint32_t n = size < GRH_SIZE - offset ? size : GRH_SIZE - offset;
+        memcpy(dst, d->grh + offset, n);
+        dst += n;
+        offset += n;
+        size -= n;
+    }
+    if (size && d->transport) {
+        /* In full: see TRANSPORT_WHOLE. */
+        d->transport->ops->copy(d->transport, d->rx, offset - GRH_SIZE, dst,
+                                size);
+    } else if (size) {
+        copy_large(dst, d->data + (offset - GRH_SIZE), size);
+    }
+}
+
+_Static_assert(CHAN_MAX_DATAGRAM <= TRANSPORT_WHOLE, "never in pieces");
+
+/* Scatters 'd' to 'rwqe', which is long enough.  Returns 0, or EACCES if we
+ * may not write there. */
+static int
+scatter(const struct qp *qp, const struct datagram *d,
+        const struct rwqe *rwqe)
+{
+    const struct pd *pd = PV_UNLIKELY(qp->srq) ? qp->srq->pd : qp->pd;
+    uint32_t size = GRH_SIZE + d->length;
+    uint32_t done = 0;
+    struct mr_holds holds;
+    struct cursor cursor;
+
+    mr_holds_init(&holds);
+    cursor_init(&cursor, pd, rwqe->sge, rwqe->n_sge, 0, ACCESS_LOCAL_WRITE,
+                &holds);
+    while (done < size) {
+        uint8_t *base;
+        uint32_t n = cursor_next(&cursor, size - done, &base);
+        if (PV_UNLIKELY(!n)) {
+            break;
+        }
+        copy_out(d, done, base, n);
+        done += n;
+    }
+    mr_holds_release(&holds);
+    return done < size ? EACCES : 0;
+}
+
+/* Completes the receive 'rwqe' of 'qp', which take_recv() returned. */
+static void
+complete_recv(struct qp *qp, const struct rwqe *rwqe,
+              const struct datagram *d, int error, struct cq_poller *poller)
+{
+    if (poller && !cq_is_empty(qp->recv_cq)) {
+        poller = NULL;          /* What is there may be of this QP. */
+    }
+    struct wc *wc = cq_begin(qp->recv_cq, poller);
+
+    *wc = (struct wc) {
+        .wr_id = rwqe->wr_id,
+        .status = !error ? WC_SUCCESS
+                  : error == EMSGSIZE ? WC_LOC_LEN_ERR : WC_LOC_PROT_ERR,
+        .opcode = WC_RECV,
+        .vendor_err = error,
+        .byte_len = error ? 0 : GRH_SIZE + d->length,
+        .imm = d->imm,
+        .qp_num = qp->qpn,
+        .src_qp = d->src_qpn,
+        .wc_flags = WC_GRH | (d->has_imm ? WC_WITH_IMM : 0),
+        .sl = d->grh_type,
+    };
+    if (PV_LIKELY(!qp->srq)) {
+        uint32_t tail = atomic_load_explicit(&qp->rq->tail,
+                                             memory_order_relaxed);
+        /* Release: pairs with the acquire in rq_next(). */
+        atomic_store_explicit(&qp->rq->tail, tail + 1, memory_order_release);
+    }
+    cq_end(qp->recv_cq, poller, wc, d->solicited || error);
+}
+
+/* Puts 'd' into a receive of 'qp', whose rx_lock is held.  Returns false if
+ * there is none. */
+static bool
+place(struct qp *qp, const struct datagram *d, struct cq_poller *poller)
+{
+    struct rwqe *rwqe = take_recv(qp);
+
+    if (!rwqe) {
+        return false;
+    }
+    if (PV_UNLIKELY(rwqe->length < GRH_SIZE + d->length)) {
+        /* It is the sender's fault: the receive, but for an SRQ's, is for
+         * the next (IBTA 9.9.3, class D and E). */
+        qp_count(&qp->row->rx_drops, 1);
+        if (qp->srq) {
+            complete_recv(qp, rwqe, d, EMSGSIZE, poller);
+        }
+        return true;
+    }
+    int error = scatter(qp, d, rwqe);
+    complete_recv(qp, rwqe, d, error, poller);
+    if (PV_UNLIKELY(error)) {
+        qp->ud->rx_failed = true;
+        ud_work(qp->device);
+        return true;
+    }
+    qp_count(&qp->row->rx_messages, 1);
+    qp_count(&qp->row->rx_bytes, d->length);
+    return true;
+}
+
+/* Waiting. */
+
+static void
+free_waiting(struct ud *ud, struct waiting *w)
+{
+    list_remove(&w->node);
+    ud->waiting_bytes -= sizeof *w + w->d.length;
+    free(w);
+    if (list_is_empty(&ud->waiting)) {
+        atomic_fetch_sub(&ud->qp->device->n_ud_waiting, 1);
+    }
+}
+
+/* Lets 'd' wait for a receive of 'ud', whose rx_lock is held, if not too many
+ * bytes do so. */
+static void
+wait_for_recv(struct ud *ud, const struct datagram *d)
+{
+    struct waiting *w = NULL;
+
+    if (ud->waiting_bytes + sizeof *w + d->length <= UD_WAIT_BYTES) {
+        w = malloc(sizeof *w + d->length);
+    }
+    if (!w) {
+        qp_count(&ud->qp->row->rx_drops, 1);
+        return;
+    }
+    w->until_ns = clock_now_ns() + UD_WAIT_NS;
+    w->d = *d;
+    copy_out(d, GRH_SIZE, w->data, d->length);
+    w->d.data = w->data;
+    w->d.transport = NULL;
+    ud->waiting_bytes += sizeof *w + d->length;
+    if (list_is_empty(&ud->waiting)) {
+        atomic_fetch_add(&ud->qp->device->n_ud_waiting, 1);
+        device_kick(ud->qp->device);    /* There is a timer now. */
+    }
+    list_push_back(&ud->waiting, &w->node);
+}
+
+/* Gives what waits the receives that there are.  rx_lock is held. */
+static void
+place_waiting(struct ud *ud, struct cq_poller *poller)
+{
+    while (!list_is_empty(&ud->waiting) && !ud->rx_failed) {
+        struct waiting *w = LIST_ELEMENT(ud->waiting.next, struct waiting,
+                                         node);
+        if (!place(ud->qp, &w->d, poller)) {
+            break;
+        }
+        free_waiting(ud, w);
+    }
+}
+
+/* Drops what has waited until 'now_ns', or everything, UINT64_MAX. */
+static void
+expire(struct ud *ud, uint64_t now_ns)
+{
+    while (!list_is_empty(&ud->waiting)) {
+        struct waiting *w = LIST_ELEMENT(ud->waiting.next, struct waiting,
+                                         node);
+        if (w->until_ns > now_ns) {
+            break;
+        }
+        qp_count(&ud->qp->row->rx_drops, 1);
+        free_waiting(ud, w);
+    }
+}
+
+/* Does what is due for datagrams that wait for receives of 'ud'.  Returns
+ * true if there still are any. */
+bool
+ud_recv_run(struct ud *ud, uint64_t now_ns)
+{
+    spin_lock(&ud->rx_lock);
+    place_waiting(ud, NULL);
+    expire(ud, now_ns);
+    bool left = !list_is_empty(&ud->waiting);
+    spin_unlock(&ud->rx_lock);
+    return left;
+}
+
+/* Receives were posted to 'qp', which had found none. */
+void
+ud_receives_posted(struct qp *qp)
+{
+    struct ud *ud = qp->ud;
+
+    spin_lock(&ud->rx_lock);
+    place_waiting(ud, NULL);
+    spin_unlock(&ud->rx_lock);
+}
+
+/* Datagrams. */
+
+/* The Q_Key, the state, and who it is for are in order: gives 'd' to 'qp'. */
+static void
+deliver(struct qp *qp, uint32_t qkey, const struct datagram *d,
+        struct cq_poller *poller)
+{
+    struct ud *ud = qp->ud;
+
+    spin_lock(&ud->rx_lock);
+    uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
+    if (PV_UNLIKELY(state < QPS_RTR || state == QPS_ERR || ud->rx_failed
+                    || qkey != atomic_load_explicit(&ud->qkey,
+                                                    memory_order_relaxed))) {
+        qp_count(&qp->row->rx_drops, 1);
+    } else {
+        if (PV_UNLIKELY(!list_is_empty(&ud->waiting))) {
+            place_waiting(ud, poller);
+        }
+        if (!list_is_empty(&ud->waiting) || !place(qp, d, poller)) {
+            wait_for_recv(ud, d);
+        }
+    }
+    spin_unlock(&ud->rx_lock);
+}
+
+/* Finds 'dgid' among our GIDs.  Returns false if it is not ours; else stores
+ * whether it is a RoCEv2 one.  A multicast GID is what our first one is: all
+ * of a port are of one kind. */
+static bool
+find_gid(struct device *device, const uint8_t dgid[16], bool *v2p)
+{
+    /* Acquire: pairs with the release in ud_update_gids(). */
+    const struct ud_gids *gids
+        = atomic_load_explicit(&device->ud_gids, memory_order_acquire);
+
+    for (uint32_t i = 0; gids && i < gids->n; i++) {
+        if (gid_is_multicast(dgid) || !memcmp(gids->gids[i].raw, dgid, 16)) {
+            *v2p = gids->gids[i].v2;
+            return true;
+        }
+    }
+    return false;
+}
+
+static void
+stray(struct device *device)
+{
+    atomic_fetch_add_explicit(&device->n_strays, 1, memory_order_relaxed);
+}
+
+/* Fills '*d' with the datagram 'rx' at the head of 'lane'.  Returns false if
+ * what the peer says of it cannot be. */
+static bool
+parse(struct lane *lane, const struct transport_rx *rx,
+      const struct chan_deth *deth, struct datagram *d)
+{
+    uint32_t gid_index = deth->src >> 24;
+    struct grh grh = { .class_flow = deth->class_flow,
+                       .hop_limit = deth->hop_limit };
+
+    if (rx->length > CHAN_MAX_DATAGRAM || gid_index >= lane->n_peer_gids
+        || !find_gid(lane->device, deth->dgid, &grh.v2)) {
+        return false;
+    }
+    d->length = rx->length;
+    d->src_qpn = deth->src & CHAN_QPN_MASK;
+    d->has_imm = chan_op(rx->hdr.w0) == CHAN_OP_UD_IMM;
+    d->imm = d->has_imm ? deth->imm : 0;
+    d->solicited = chan_flags(rx->hdr.w0) & CHAN_SOLICITED;
+    d->transport = lane->transport;
+    d->rx = rx;
+    d->data = NULL;
+    memcpy(grh.sgid, lane->peer_gids[gid_index], sizeof grh.sgid);
+    memcpy(grh.dgid, deth->dgid, sizeof grh.dgid);
+    grh_encode(d->grh, &grh, d->length, d->has_imm);
+    d->grh_type = grh_get_type(&grh);
+    return true;
+}
+
+/* Gives 'd', which came on 'lane', to all QPs of the group 'mgid' but its
+ * sender. */
+static void
+deliver_to_group(struct lane *lane, const struct chan_deth *deth,
+                 const struct datagram *d, struct cq_poller *poller)
+{
+    struct device *device = lane->device;
+    const struct list *bucket = mcast_bucket(device, deth->dgid);
+    bool any = false;
+
+    spin_lock(&device->mcast_lock);
+    for (const struct list *node = bucket->next; node != bucket;
+         node = node->next) {
+        const struct mcast_entry *e = LIST_ELEMENT(node, struct mcast_entry,
+                                                   node);
+        if (!memcmp(e->mgid, deth->dgid, sizeof e->mgid)) {
+            any = true;
+            if (!lane->loop || e->qp->qpn != d->src_qpn) {
+                deliver(e->qp, deth->qkey, d, poller);
+            }
+        }
+    }
+    spin_unlock(&device->mcast_lock);
+    if (!any) {
+        stray(device);
+    }
+}
+
+/* Takes the datagram 'rx' that came on 'lane', which is held.  Returns false
+ * if it has to stay where it is for a moment. */
+bool
+ud_receive(struct lane *lane, const struct transport_rx *rx,
+           struct cq_poller *poller)
+{
+    struct device *device = lane->device;
+    uint32_t qpn = chan_qpn(rx->hdr.w0);
+    struct chan_deth deth;
+    struct datagram d;
+
+    if (PV_UNLIKELY(!lane->n_peer_gids)) {
+        device_want_control(device);    /* They follow CHANNEL. */
+        return false;
+    }
+    memcpy(&deth, rx->ext, sizeof deth);
+    if (PV_UNLIKELY(gid_is_multicast(deth.dgid))) {
+        if (qpn == CHAN_QPN_MCAST && parse(lane, rx, &deth, &d)) {
+            deliver_to_group(lane, &deth, &d, poller);
+        } else {
+            stray(device);
+        }
+        return true;
+    }
+    struct qp *qp = id_table_lookup(&device->qps, qpn);
+    if (PV_UNLIKELY(!qp)) {
+        stray(device);
+        lane_owe_no_qp(lane, qpn);
+    } else if (PV_UNLIKELY(!qp->ud || !parse(lane, rx, &deth, &d))) {
+        stray(device);
+    } else {
+        deliver(qp, deth.qkey, &d, poller);
+    }
+    return true;
+}
+
+/* Takes the datagram that '*wc' of a device tells of, GRH and all at 'data',
+ * for 'qp'.  The device has checked the Q_Key, but has other addresses than
+ * ours, too. */
+void
+ud_receive_native(struct qp *qp, const uint8_t *data, const struct hca_wc *wc,
+                  struct cq_poller *poller)
+{
+    struct datagram d = {
+        .length = wc->byte_len - GRH_SIZE, .src_qpn = wc->src_qp,
+        .imm = wc->imm, .has_imm = wc->wc_flags & WC_WITH_IMM,
+        .solicited = true,      /* It may be. */
+        .data = data + GRH_SIZE,
+    };
+    struct grh grh;
+    bool v2;
+
+    memcpy(d.grh, data, sizeof d.grh);
+    if (wc->wc_flags & WC_GRH && grh_decode(d.grh, &grh)
+        && !gid_is_multicast(grh.dgid)
+        && find_gid(qp->device, grh.dgid, &v2)) {
+        d.grh_type = grh_get_type(&grh);
+        deliver(qp, atomic_load(&qp->ud->qkey), &d, poller);
+    } else {
+        stray(qp->device);
+    }
+}
+
+/* State changes.  The home is held. */
+
+/* Completes all posted receives of 'qp' with a flush error, and drops what
+ * waits for more. */
+void
+ud_flush_recv(struct qp *qp)
+{
+    struct ud *ud = qp->ud;
+
+    spin_lock(&ud->rx_lock);
+    expire(ud, UINT64_MAX);
+    responder_flush(qp, NULL);
+    spin_unlock(&ud->rx_lock);
+}
+
+/* Forgets everything received. */
+void
+ud_reset_recv(struct qp *qp)
+{
+    struct ud *ud = qp->ud;
+
+    spin_lock(&ud->rx_lock);
+    expire(ud, UINT64_MAX);
+    ud->rx_failed = false;
+    atomic_store(&qp->rq->head, 0);
+    atomic_store(&qp->rq->tail, 0);
+    atomic_store(&qp->rq->starved, false);
+    spin_unlock(&ud->rx_lock);
+}

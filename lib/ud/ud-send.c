@@ -1,0 +1,530 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* The sending half of UD.  The QP's home is held throughout. */
+
+#include <errno.h>
+#include <linux/sockios.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+
+#include "base/clock.h"
+#include "rc/requester.h"
+#include "rc/turn.h"
+#include "transport/transport-provider.h"
+#include "ud/ud-private.h"
+#include "verbs/ah.h"
+#include "verbs/cursor.h"
+#include "verbs/device-private.h"
+#include "verbs/pull.h"
+#include "verbs/qp.h"
+#include "verbs/qp-private.h"
+#include "wire/counters.h"
+
+/* When their QP is destroyed, how long datagrams may wait to go out, and then
+ * to arrive. */
+#define FINISH_NS (1000 * CLOCK_NS_PER_MS)
+#define ARRIVE_NS (100 * CLOCK_NS_PER_MS)
+
+/* Is 'wqe' a datagram?  Returns 0; EINVAL if it is too long, names no QP
+ * number, or is no SEND. */
+int
+ud_check_wqe(const struct qp *qp, const struct swqe *wqe)
+{
+    return (wqe->opcode == WR_SEND || wqe->opcode == WR_SEND_WITH_IMM)
+           && wqe->length <= qp->ud->mtu && wqe->to.qpn <= CHAN_QPN_MASK
+           ? 0 : EINVAL;
+}
+
+/* Has 'qp' wait for room in 'lane', which is held: for its next turn, or, if
+ * it is 'blocked', for the rest of this one. */
+static void
+wait_for_room(struct qp *qp, struct lane *lane, bool blocked)
+{
+    (blocked ? turn_blocked : turn_wait)(lane, &qp->rqst.turn);
+    qp->ud->waits_on = lane;
+    if (lane_leave(lane)) {
+        device_kick(qp->device);
+    }
+}
+
+/* Takes 'qp' out of the list of the lane that it waits for, if any.  'held'
+ * is the lane that the caller holds, or NULL. */
+void
+ud_stop_waiting(struct qp *qp, struct lane *held)
+{
+    struct lane *lane = qp->ud->waits_on;
+
+    if (!lane) {
+        return;
+    }
+    if (lane == held) {
+        turn_leave(&qp->rqst.turn);
+    } else {
+        spin_lock(&lane->lock);
+        turn_leave(&qp->rqst.turn);
+        spin_unlock(&lane->lock);
+    }
+    qp->ud->waits_on = NULL;
+}
+
+/* The requests of 'qp' come to nothing. */
+void
+ud_abandon(struct qp *qp)
+{
+    ud_stop_waiting(qp, NULL);
+    qp->ud->n_sent = 0;
+}
+
+/* Returns the place of the GID with 'index' among those of 'device', by which
+ * a datagram names it: see chan_deth_src(). */
+static uint8_t
+place_of_gid(struct device *device, uint8_t index)
+{
+    /* Acquire: pairs with the release in ud_update_gids(). */
+    const struct ud_gids *gids
+        = atomic_load_explicit(&device->ud_gids, memory_order_acquire);
+    uint8_t place = 0;
+
+    for (uint32_t i = 0; gids && index < gids->n && i < gids->n; i++) {
+        place += memcmp(gids->gids[i].raw, gids->gids[index].raw, 16) < 0;
+    }
+    return place;
+}
+
+static uint8_t *
+kept_payload(const struct qp *qp, const struct swqe *wqe)
+{
+    size_t i = ((const uint8_t *) wqe - (const uint8_t *) qp->rqst.wq.entries)
+               / qp->rqst.wq.stride;
+
+    return qp->ud->kept + i * qp->ud->mtu;
+}
+
+/* Copies what was posted and waits to hear where it goes.  A device's
+ * datagrams leave at once, and UCX counts on that: it reuses the memory of
+ * some as soon as their peer has said what makes them needless.  They would go
+ * out with what is there next.  Without memory, or with a bad key, they stay
+ * as they are. */
+static void
+keep_payloads(struct qp *qp)
+{
+    const struct requester *r = &qp->rqst;
+    struct ud *ud = qp->ud;
+
+    if (!ud->kept) {
+        ud->kept = malloc((size_t) (r->wq.mask + 1) * ud->mtu);
+    }
+    if (r->head - ud->kept_to > r->head - r->sent) {
+        ud->kept_to = r->sent;
+    }
+    for (; ud->kept && ud->kept_to != r->head; ud->kept_to++) {
+        struct swqe *wqe = sq_entry(qp, ud->kept_to);
+        struct transport_iov iov[CURSOR_MAX_IOV];
+        struct mr_holds holds;
+        size_t n = 0;
+
+        if (wqe->flags & WR_INLINE || wqe->opcode == WR_MALFORMED
+            || !wqe->length) {
+            continue;
+        }
+        mr_holds_init(&holds);
+        if (!requester_gather(qp, wqe, iov, &n, &holds)) {
+            uint8_t *to = kept_payload(qp, wqe);
+            for (size_t i = 0; i < n; i++) {
+                memcpy(to, iov[i].base, iov[i].size);
+                to += iov[i].size;
+            }
+            wqe->flags |= WR_KEPT;
+        }
+        mr_holds_release(&holds);
+    }
+}
+
+/* Finds the memory of 'wqe''s payload, as requester_gather() does. */
+int
+ud_gather(const struct qp *qp, const struct swqe *wqe,
+          struct transport_iov *iov, size_t *np, struct mr_holds *holds)
+{
+    if (PV_UNLIKELY(wqe->flags & WR_KEPT)) {
+        iov[0] = (struct transport_iov) { kept_payload(qp, wqe), wqe->length };
+        *np = 1;
+        return 0;
+    }
+    return requester_gather(qp, wqe, iov, np, holds);
+}
+
+/* Puts 'wqe' into 'lane', which is held.  Returns 0, EAGAIN if there is no
+ * room, or EACCES for a bad local key or range. */
+static int
+transmit(struct qp *qp, struct lane *lane, const struct swqe *wqe)
+{
+    struct transport_iov iov[CURSOR_MAX_IOV];
+    struct requester *r = &qp->rqst;
+    bool imm = wqe->opcode == WR_SEND_WITH_IMM;
+    size_t n_iov = 0;
+    struct mr_holds holds;
+
+    mr_holds_init(&holds);
+    int error = wqe->length ? ud_gather(qp, wqe, iov, &n_iov, &holds) : 0;
+    if (PV_UNLIKELY(error)) {
+        mr_holds_release(&holds);
+        return error;
+    }
+    struct chan_deth deth = {
+        .qkey = ud_qkey_of(qp, wqe),
+        .src = chan_deth_src(qp->qpn, place_of_gid(qp->device,
+                                                   wqe->to.sgid_index)),
+        .imm = imm ? wqe->imm : 0,
+        .class_flow = wqe->to.class_flow,
+        .hop_limit = wqe->to.hop_limit,
+    };
+    memcpy(deth.dgid, wqe->to.dgid, sizeof deth.dgid);
+    struct chan_hdr hdr = {
+        .w0 = chan_w0(imm ? CHAN_OP_UD_IMM : CHAN_OP_UD, wqe->length,
+                      CHAN_FIRST | CHAN_LAST
+                      | (wqe->flags & WR_SOLICITED ? CHAN_SOLICITED : 0),
+                      gid_is_multicast(wqe->to.dgid) ? CHAN_QPN_MCAST
+                                                     : wqe->to.qpn),
+        .w1 = chan_w1(r->psn, 0, 0),
+    };
+    error = lane->transport->ops->send(lane->transport, hdr, &deth,
+                                       sizeof deth, iov, n_iov, wqe->length);
+    if (!error) {
+        turn_charge(&r->turn, wqe->length);
+        lane->sent_last = true;
+        lane_settle(lane);      /* It completes: the bytes are on their way. */
+    }
+    mr_holds_release(&holds);
+    return error;
+}
+
+/* Has nothing arrived at the other end of 'lane', which is held, for long? */
+static bool
+is_lost(const struct lane *lane, uint64_t now_ns)
+{
+    return lane->stream.lost_ns
+           && now_ns - lane->stream.lost_ns >= UD_LOST_NS;
+}
+
+/* May 'qp' send on 'lane', which is held, or do others wait there?  'held' is
+ * the lane that gives it a turn, or NULL. */
+static bool
+is_its_turn(struct qp *qp, const struct lane *lane, const struct lane *held)
+{
+    struct turn *turn = &qp->rqst.turn;
+
+    if (!held) {
+        turn->credit = (int32_t) TURN_BYTES;  /* Does not run out. */
+    }
+    return lane == held ? !turn_is_over(turn) : list_is_empty(&lane->turns);
+}
+
+/* Releases 'lane', which is not the QP's own: what did not go out is for
+ * pollers, or, where nobody polls, for the background thread. */
+static void
+leave(struct device *device, struct lane *lane) PV_NO_ANALYSIS
+{
+    lane_push(lane);
+    bool left = lane_is_left(lane);
+    if (PV_UNLIKELY(left)) {
+        lane->stream.watched = true;
+        lane->stream.busy_ns = 0;
+        left = lane_leave(lane);
+    }
+    spin_unlock(&lane->lock);
+    if (PV_UNLIKELY(left)) {
+        device_kick(device);
+    }
+}
+
+/* Sends 'wqe' by 'route'.  Returns 0; EAGAIN if it has to wait for room;
+ * ENETUNREACH if that makes no sense; ENOTCONN if the way is no more; EACCES
+ * as transmit().  The analysis cannot follow a lock that depends on 'held'. */
+static int
+send_by(struct qp *qp, const struct swqe *wqe, const struct ud_route *route,
+        struct lane *held) PV_NO_ANALYSIS
+{
+    struct lane *lane = route->lane;
+    int error;
+
+    if (held && held != lane && !spin_trylock(&lane->lock)) {
+        if (held->offload) {
+            ud_work(qp->device);        /* Nobody has turns there. */
+        } else {
+            wait_for_room(qp, held, false);     /* Of two lanes we wait for
+                                                 * one. */
+        }
+        return EAGAIN;
+    } else if (!held) {
+        spin_lock(&lane->lock);
+    }
+    if (PV_UNLIKELY(!lane->transport || lane->epoch != route->epoch)) {
+        error = ENOTCONN;
+    } else {
+        bool turn = is_its_turn(qp, lane, held);
+        error = turn ? transmit(qp, lane, wqe) : EAGAIN;
+        if (PV_UNLIKELY(error == EAGAIN) && is_lost(lane, clock_now_ns())) {
+            error = ENETUNREACH;
+        } else if (PV_UNLIKELY(error == EAGAIN)) {
+            lane->stream.watched = true;
+            wait_for_room(qp, lane, turn);
+        }
+    }
+    if (held != lane) {
+        leave(qp->device, lane);
+    }
+    return error;
+}
+
+/* Sends 'wqe' to all members of the group 'dest', but for those that have it.
+ * As send_by(), or ENOENT if there is none. */
+static int
+send_to_group(struct qp *qp, const struct swqe *wqe,
+              const struct ud_dest *dest, struct lane *held)
+{
+    struct ud *ud = qp->ud;
+
+    for (; ud->n_sent < dest->n_routes; ud->n_sent++) {
+        int error = send_by(qp, wqe, &dest->routes[ud->n_sent], held);
+        if (error && error != ENOTCONN && error != ENETUNREACH) {
+            return error;
+        }
+    }
+    ud->n_sent = 0;
+    return dest->n_routes ? 0 : ENOENT;
+}
+
+/* Sends 'wqe', or finds that nobody is there to get it.  Returns 0; EAGAIN if
+ * it has to wait for room, or for the agent; ENOENT if there is nobody; EACCES
+ * as transmit(); or, with '*refusedp' set, why the agent refuses it. */
+static int
+send_one(struct qp *qp, const struct swqe *wqe, struct lane *held,
+         bool *refusedp)
+{
+    struct ud_dest *dest = ud_dest_get(qp->ud, &wqe->to);
+
+    if (PV_UNLIKELY(!dest)) {
+        return ENOENT;
+    }
+    if (PV_UNLIKELY(dest->state == UD_DEST_NONE)) {
+        if (clock_now_ns() < dest->retry_ns) {
+            *refusedp = dest->error != 0;
+            return dest->error ? dest->error : ENOENT;
+        }
+        ud_dest_ask(qp->ud, dest);
+    }
+    if (PV_UNLIKELY(dest->state != UD_DEST_READY)) {
+        return EAGAIN;
+    } else if (PV_UNLIKELY(gid_is_multicast(dest->to.dgid))) {
+        return send_to_group(qp, wqe, dest, held);
+    }
+    int error = PV_UNLIKELY(dest->is_native)
+                ? ud_native_send(qp, wqe, dest, held)
+                : send_by(qp, wqe, &dest->route, held);
+    if (PV_UNLIKELY(error == ENOTCONN)) {
+        ud_dest_ask(qp->ud, dest);
+        error = EAGAIN;
+    }
+    return PV_UNLIKELY(error == ENETUNREACH) ? ENOENT : error;
+}
+
+/* Sends what 'qp' has to send, until something has to wait.  'held' is the
+ * lane that the caller holds, or NULL. */
+void
+ud_run(struct qp *qp, struct lane *held)
+{
+    struct requester *r = &qp->rqst;
+
+    if (atomic_load_explicit(&qp->state, memory_order_relaxed) != QPS_RTS) {
+        return;
+    }
+    ud_stop_waiting(qp, held);
+    if (PV_UNLIKELY(r->source_left)) {
+        pull_sends(qp);
+    }
+    while (r->sent != r->head) {
+        const struct swqe *wqe = sq_entry(qp, r->sent);
+        bool refused = wqe->opcode == WR_MALFORMED;
+        int error = PV_UNLIKELY(refused) ? EINVAL
+                                         : send_one(qp, wqe, held, &refused);
+
+        if (error == EAGAIN) {
+            return;
+        } else if (PV_UNLIKELY(error && error != ENOENT)) {
+            requester_fail(qp, refused ? WC_LOC_QP_OP_ERR : WC_LOC_PROT_ERR,
+                           error, NULL);
+            return;
+        }
+        qp_count(error ? &qp->row->tx_drops : &qp->row->tx_messages, 1);
+        if (!error) {
+            qp_count(&qp->row->tx_bytes, wqe->length);
+        }
+        r->psn = r->psn_high = (r->psn + 1) & CHAN_PSN_MASK;
+        r->sent++;
+        requester_complete(qp, WC_SUCCESS, 0, NULL);
+    }
+    if (PV_UNLIKELY(r->source_left)) {
+        ud_work(qp->device);    /* More, but now it is others' turn. */
+    }
+}
+
+/* Has 'qp' datagrams that did not go out yet? */
+static bool
+has_unsent(struct qp *qp)
+{
+    spin_lock(&qp->ud->home.lock);
+    bool has = atomic_load_explicit(&qp->state, memory_order_relaxed)
+               == QPS_RTS && qp->rqst.sent != qp->rqst.head;
+    spin_unlock(&qp->ud->home.lock);
+    return has;
+}
+
+/* Is something on its way by 'route', a stream? */
+static bool
+is_under_way(const struct ud_route *route)
+{
+    struct lane *lane = route->lane;
+    int n = 0;
+
+    if (lane) {
+        spin_lock(&lane->lock);
+        if (lane->epoch == route->epoch && lane->stream.fd >= 0
+            && ioctl(lane->stream.fd, SIOCOUTQ, &n)) {
+            n = 0;
+        }
+        spin_unlock(&lane->lock);
+    }
+    return n > 0;
+}
+
+/* Has something that 'qp' sent, or others by the same ways, not arrived? */
+static bool
+has_under_way(struct qp *qp)
+{
+    const struct list *dests = &qp->ud->dests;
+    bool has = false;
+
+    spin_lock(&qp->ud->home.lock);
+    for (struct list *node = dests->next; node != dests && !has;
+         node = node->next) {
+        const struct ud_dest *dest = LIST_ELEMENT(node, struct ud_dest, node);
+        has = dest->state == UD_DEST_READY && is_under_way(&dest->route);
+        for (uint32_t i = 0; i < dest->n_routes && !has; i++) {
+            has = is_under_way(&dest->routes[i]);
+        }
+    }
+    spin_unlock(&qp->ud->home.lock);
+    return has;
+}
+
+static void
+wait_while(bool (*condition)(struct qp *), struct qp *qp, uint64_t at_most_ns)
+{
+    uint64_t until_ns = clock_now_ns() + at_most_ns;
+
+    while (condition(qp) && clock_now_ns() < until_ns) {
+        nanosleep(&(struct timespec) { .tv_nsec = 100000 }, NULL);
+    }
+}
+
+/* 'qp' is about to be destroyed.  A device has sent by now what was posted: so
+ * what waits to hear where it goes gets a moment, and so does what is on its
+ * way to another host, where the news that we are gone could overtake it.  The
+ * caller holds nothing, and is not the device's thread. */
+void
+ud_finish(struct qp *qp)
+{
+    wait_while(has_unsent, qp, FINISH_NS);
+    wait_while(has_under_way, qp, ARRIVE_NS);
+}
+
+/* Does 'qp' wait for its turn, behind or before others? */
+static bool
+stands_in_line(const struct qp *qp)
+{
+    const struct turn *turn = &qp->rqst.turn;
+    struct lane *lane = qp->ud->waits_on;
+
+    if (PV_LIKELY(!lane)) {
+        return false;
+    }
+    spin_lock(&lane->lock);
+    bool stands = turn_is_in_line(turn)
+                  && (lane->turns.next != &turn->node
+                      || lane->turns.prev != &turn->node);
+    spin_unlock(&lane->lock);
+    return stands;
+}
+
+/* Sends what was posted to 'qp', unless what it has to send waits for its
+ * turn: it would lose its place. */
+void
+ud_posted(struct qp *qp)
+{
+    if (!stands_in_line(qp)) {
+        ud_run(qp, NULL);
+    }
+    if (PV_UNLIKELY(qp->rqst.sent != qp->rqst.head) && !qp->ud->waits_on) {
+        keep_payloads(qp);
+    }
+}
+
+/* 'lane', which is held and which has just taken 'qp' out of its line, may
+ * have room again. */
+void
+ud_run_waiting(struct lane *lane, struct qp *qp)
+{
+    if (spin_trylock(&qp->ud->home.lock)) {
+        ud_run(qp, lane);
+        spin_unlock(&qp->ud->home.lock);
+    } else {
+        /* Who posts may wait for the lane: it is not to miss turns for it. */
+        turn_blocked(lane, &qp->rqst.turn);
+    }
+}
+
+/* Lets those go that wait for room in 'lane', which is held.  Returns true if
+ * there are such. */
+static bool
+release_waiting(struct lane *lane)
+{
+    bool any = false;
+
+    for (struct list *node = lane->turns.next, *next;
+         node != &lane->turns; node = next) {
+        struct turn *turn = LIST_ELEMENT(node, struct turn, node);
+        struct qp *qp = LIST_ELEMENT(turn, struct qp, rqst.turn);
+        next = node->next;
+        if (!turn->replies && qp->type == QP_UD) {
+            turn_leave(turn);
+            ud_work(lane->device);
+            any = true;
+        }
+    }
+    return any;
+}
+
+/* 'lane', which is held, has no transport any more: what those have to send
+ * that wait for room finds another way, or none. */
+void
+ud_lane_died(struct lane *lane)
+{
+    release_waiting(lane);
+    lane->n_peer_gids = 0;
+    lane->n_no_qps = 0;
+}
+
+/* Nobody may wait for room in 'lane', which is held, when nothing arrives at
+ * its other end.  Returns true if somebody waits on. */
+bool
+ud_lane_stalled(struct lane *lane, uint64_t now_ns)
+{
+    if (is_lost(lane, now_ns)) {
+        release_waiting(lane);
+        return false;
+    }
+    return !list_is_empty(&lane->turns);
+}
