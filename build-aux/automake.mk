@@ -5,20 +5,28 @@ EXTRA_DIST += \
 	.clang-tidy \
 	build-aux/check-docs \
 	build-aux/check-includes \
+	build-aux/check-layers \
 	build-aux/check-packages \
 	build-aux/check-schema \
 	build-aux/check-style \
 	build-aux/count-tests \
+	build-aux/layers-allowed \
 	build-aux/lint \
 	build-aux/lint-exempt \
 	build-aux/show-failed \
 	build-aux/show-reports \
 	build-aux/unpack-rdma-core-tests
 
-# Layers are checked by every 'make', format by 'make check'.
+# Includes are checked by every 'make', calls and format by 'make check'.
 ALL_LOCAL += check-includes
 check-includes:
 	$(AM_V_at)$(PYTHON3) $(srcdir)/build-aux/check-includes $(srcdir)
+LAYER_OBJECTS = $(libpvrdma_base_la_OBJECTS) $(libpvrdma_la_OBJECTS) \
+	$(libpvrdma_frontend_la_OBJECTS) $(libpvrdma_vm_la_OBJECTS)
+CHECK_LOCAL += check-layers
+check-layers: $(LAYER_OBJECTS)
+	$(AM_V_at)$(PYTHON3) $(srcdir)/build-aux/check-layers \
+	    $(srcdir)/build-aux/layers-allowed $(LAYER_OBJECTS)
 CHECK_LOCAL += check-style
 check-style:
 	$(AM_V_at)$(PYTHON3) $(srcdir)/build-aux/check-style $(srcdir)
@@ -26,7 +34,7 @@ check-style:
 CHECK_LOCAL += check-docs
 check-docs:
 	$(AM_V_at)$(PYTHON3) $(srcdir)/build-aux/check-docs $(srcdir)
-.PHONY: check-includes check-docs check-style
+.PHONY: check-includes check-docs check-layers check-style
 
 AM_DISTCHECK_CONFIGURE_FLAGS = --with-ovs-source=$(OVSDIR) \
 	--with-ovs-build=$(OVSBUILDDIR)

@@ -6,6 +6,7 @@ TESTSUITE_AT = \
 	tests/cluster.at \
 	tests/cm.at \
 	tests/system/lib/cm-programs.at \
+	tests/system/layers.at \
 	tests/system/lib/last-send.at \
 	tests/system/lib/limits.at \
 	tests/config.at \
