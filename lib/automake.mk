@@ -167,6 +167,7 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/device-private.h \
 	lib/verbs/device.c \
 	lib/verbs/device.h \
+	lib/verbs/engine.h \
 	lib/verbs/lane.c \
 	lib/verbs/lane.h \
 	lib/verbs/mr-fast.c \

@@ -561,3 +561,10 @@ const struct offload_ops shadow_ops = {
     .prepare_sleep = shadow_prepare_sleep,
     .die = die,
 };
+
+const struct engine hca_engine = {
+    .device = {
+        .uninit = shadow_uninit,
+        .run = shadow_run_device,
+    },
+};

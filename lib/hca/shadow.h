@@ -67,6 +67,8 @@ struct shadow_ghost;
 struct shadow_mr;
 struct srq;
 
+extern const struct engine hca_engine;
+
 bool shadow_is_possible(void);
 
 /* With the device's mutex held. */

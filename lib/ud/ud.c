@@ -339,3 +339,12 @@ ud_handle_peer_gids(void *device_, const struct port_msg_peer_gids *msg)
         }
     }
 }
+
+const struct engine ud_engine = {
+    .device = {
+        .uninit = ud_free_gids,
+        .quiesce = ud_quiesce,
+        .lane_added = ud_add_lane,
+        .lane_died = ud_lane_died,
+    },
+};

@@ -114,6 +114,8 @@ struct ud {
     uint32_t waiting_bytes;
 };
 
+extern const struct engine ud_engine;
+
 int ud_create(struct qp *);
 void ud_enter(struct qp *);
 void ud_leave(struct qp *);

@@ -34,6 +34,7 @@
 #include "ud/mcast.h"
 #include "verbs/control.h"
 #include "verbs/device.h"
+#include "verbs/engine.h"
 #include "verbs/lane.h"
 #include "wire/counters.h"
 
@@ -101,6 +102,7 @@ struct device {
     /* Immutable after device_open(). */
     const struct device_ops *ops;
     void *aux;
+    const struct engine *const *engines;        /* Ends with NULL. */
     struct list all_node;       /* In 'all_devices'. */
 
     pthread_mutex_t mutex;

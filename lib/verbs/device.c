@@ -399,6 +399,8 @@ device_free(struct device *device)
 static struct device *
 device_alloc(const struct device_ops *ops, void *aux)
 {
+    static const struct engine *const engines[] = { &ud_engine, &hca_engine,
+                                                    NULL };
     struct device *device = calloc(1, sizeof *device);
 
     if (!device) {
@@ -407,6 +409,7 @@ device_alloc(const struct device_ops *ops, void *aux)
     pthread_condattr_t condattr;
     device->ops = ops;
     device->aux = aux;
+    device->engines = engines;
     device->epoll_fd = -1;
     device->kick_fd = -1;
     device->attach.fd = -1;
