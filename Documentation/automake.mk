@@ -27,6 +27,7 @@ EXTRA_DIST += \
 	Documentation/howto/ipsec.rst \
 	Documentation/howto/native.rst \
 	Documentation/howto/packages.rst \
+	Documentation/howto/troubleshooting.rst \
 	Documentation/howto/virtual-machines.rst \
 	Documentation/index.rst \
 	Documentation/internals/architecture.rst \

@@ -15,6 +15,7 @@ EXTRA_DIST += \
 	build-aux/lint-exempt \
 	build-aux/show-failed \
 	build-aux/show-reports \
+	build-aux/unpack-promtool \
 	build-aux/unpack-rdma-core-tests
 
 # Includes are checked by every 'make', calls and format by 'make check'.

@@ -13,6 +13,8 @@ EXTRA_DIST += \
 	debian/ovs-pvrdma.postrm \
 	debian/ovs-pvrdma.prerm \
 	debian/ovs-pvrdma.pvrdma-cluster.service \
+	debian/ovs-pvrdma.pvrdma-metrics.service \
+	debian/ovs-pvrdma.pvrdma-metrics.timer \
 	debian/ovs-pvrdma@.pvrdma-vm.service \
 	debian/ovs-pvrdma.sysusers \
 	debian/pvrdma-run.install \

@@ -62,15 +62,18 @@ install -D -m 644 debian/ovs-pvrdma.pvrdma-cluster.service \
     %{buildroot}%{_unitdir}/pvrdma-cluster.service
 install -D -m 644 debian/ovs-pvrdma@.pvrdma-vm.service \
     %{buildroot}%{_unitdir}/pvrdma-vm@.service
+for unit in pvrdma-metrics.service pvrdma-metrics.timer; do
+    install -D -m 644 debian/ovs-pvrdma.$unit %{buildroot}%{_unitdir}/$unit
+done
 install -D -m 644 debian/ovs-pvrdma.sysusers \
     %{buildroot}%{_sysusersdir}/ovs-pvrdma.conf
 
 %post
 systemd-sysusers %{_sysusersdir}/ovs-pvrdma.conf || :
-%systemd_post ovs-pvrdmad.service pvrdma-cluster.service
+%systemd_post ovs-pvrdmad.service pvrdma-cluster.service pvrdma-metrics.timer
 
 %preun
-%systemd_preun ovs-pvrdmad.service pvrdma-cluster.service
+%systemd_preun ovs-pvrdmad.service pvrdma-cluster.service pvrdma-metrics.timer
 [ $1 != 0 ] || systemctl stop 'pvrdma-vm@*.service' || :
 
 %postun
@@ -103,6 +106,8 @@ systemd-sysusers %{_sysusersdir}/ovs-pvrdma.conf || :
 %{_sysusersdir}/ovs-pvrdma.conf
 %{_unitdir}/ovs-pvrdmad.service
 %{_unitdir}/pvrdma-cluster.service
+%{_unitdir}/pvrdma-metrics.service
+%{_unitdir}/pvrdma-metrics.timer
 %{_unitdir}/pvrdma-vm@.service
 
 %files -n pvrdma-run

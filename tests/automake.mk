@@ -34,6 +34,7 @@ TESTSUITE_AT = \
 	tests/schema.at \
 	tests/system/agent/idle-ports.at \
 	tests/system/agent/ctl-values.at \
+	tests/system/agent/health.at \
 	tests/system/agent/ovs-versions.at \
 	tests/system/agent/policy.at \
 	tests/system/agent/privileges.at \
@@ -75,8 +76,11 @@ TESTSUITE_HELPERS = \
 	tests/port-garbage.py \
 	tests/port_client.py \
 	tests/system/agent/appctl-json.py \
+	tests/system/agent/cdi.py \
 	tests/system/agent/ctl-values.py \
+	tests/system/agent/doctor.py \
 	tests/system/agent/founding.py \
+	tests/system/agent/metrics.py \
 	tests/system/agent/policy.py \
 	tests/system/agent/privileges.py \
 	tests/system/agent/diagnosis.py \

@@ -15,6 +15,8 @@ utilities_pvrdma_run_SOURCES = \
 	utilities/port-dir.c \
 	utilities/port-dir.h \
 	utilities/pvrdma-run.c \
+	utilities/run/front-end.c \
+	utilities/run/front-end.h \
 	utilities/run/port-wait.c \
 	utilities/run/port-wait.h \
 	utilities/tool.c \
@@ -43,14 +45,23 @@ utilities_pvrdma_vm_LDADD = libpvrdma-vm.la libpvrdma.la -lseccomp
 bin_PROGRAMS += utilities/pvrdma-ctl
 utilities_pvrdma_ctl_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/utilities \
 	-DPVRDMA_VERSION='"$(VERSION)"' \
+	-DPVRDMA_BINDIR='"$(bindir)"' \
+	-DPVRDMA_PKGLIBDIR='"$(pkglibdir)"' \
 	-DPVRDMA_PKGDATADIR='"$(pkgdatadir)"'
 utilities_pvrdma_ctl_SOURCES = \
+	utilities/ctl/cdi.c \
+	utilities/ctl/cdi.h \
 	utilities/ctl/clean.c \
 	utilities/ctl/clean.h \
 	utilities/ctl/deadline.c \
 	utilities/ctl/deadline.h \
 	utilities/ctl/define.c \
 	utilities/ctl/define.h \
+	utilities/ctl/doctor-cluster.c \
+	utilities/ctl/doctor-keys.c \
+	utilities/ctl/doctor-ports.c \
+	utilities/ctl/doctor.c \
+	utilities/ctl/doctor.h \
 	utilities/ctl/generic.c \
 	utilities/ctl/generic.h \
 	utilities/ctl/guard.c \
@@ -63,6 +74,8 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/leftovers.h \
 	utilities/ctl/outcome.c \
 	utilities/ctl/outcome.h \
+	utilities/ctl/probe.c \
+	utilities/ctl/probe.h \
 	utilities/ctl/settings.c \
 	utilities/ctl/settings.h \
 	utilities/pvctl.c \
@@ -75,6 +88,8 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/pvctl-show.c \
 	utilities/pvctl-switch.c \
 	utilities/pvrdma-ctl.c \
+	utilities/run/front-end.c \
+	utilities/run/front-end.h \
 	vswitchd-plugin/agent/claims.c \
 	vswitchd-plugin/agent/claims.h
 utilities_pvrdma_ctl_LDFLAGS = $(AM_LDFLAGS) $(SINKS_LDFLAGS)
@@ -123,6 +138,9 @@ dist_bench_DATA = \
 	utilities/bench/aims.py \
 	utilities/bench/chart.py \
 	utilities/bench/tcp.py
+
+# For pvrdma-metrics.service.
+dist_pkglibexec_SCRIPTS = utilities/pvrdma-write-metrics
 
 # A sandbox needs ovs-vsctl, which Debian packages only together with a system
 # switch, and the schema.

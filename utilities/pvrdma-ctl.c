@@ -14,9 +14,11 @@
 #include <unistd.h>
 
 #include "common/escape.h"
+#include "ctl/cdi.h"
 #include "ctl/clean.h"
 #include "ctl/deadline.h"
 #include "ctl/define.h"
+#include "ctl/doctor.h"
 #include "ctl/generic.h"
 #include "ctl/guard.h"
 #include "ctl/inherit.h"
@@ -133,8 +135,19 @@ pre_sync(struct ctl_context *ctx)
               &pvrec_table_switch);
 }
 
+static void
+pre_standalone(struct ctl_context *ctx)
+{
+    ctl_error(ctx, "%s cannot be combined with other commands; run it alone",
+              ctx->argv[0]);
+}
+
 static const struct ctl_command_syntax own_commands[] = {
     { "sync", 0, 0, "", pre_sync, cmd_sync, NULL, "", RW },
+    /* These two need no database; main() runs them. */
+    { "cdi", 0, INT_MAX, "[PORT]...", pre_standalone, NULL, NULL, "--output=",
+      RO },
+    { "doctor", 0, 1, "[PORT]", pre_standalone, NULL, NULL, "", RO },
     /* Runs before there is a database; then "init" runs under its name. */
     { "init-local", 0, 0, "", NULL, NULL, NULL, "", RW },
     { NULL, 0, 0, NULL, NULL, NULL, NULL, NULL, RO },
@@ -601,6 +614,17 @@ main(int argc, char *argv[])
     pvctl_options.db = default_db();
     char *args = process_escape_args(argv);
     pvctl_options_parse(argc, argv, &command_options);
+    if (optind < argc && !strcmp(argv[optind], "cdi")
+        && shash_count(&command_options)
+           == (shash_find(&command_options, "--output") != NULL)) {
+        exit(cdi_main(argc - optind, argv + optind,
+                      shash_find_data(&command_options, "--output")));
+    } else if (optind < argc && !strcmp(argv[optind], "doctor")
+               && shash_is_empty(&command_options)) {
+        exit(doctor_main(argc - optind, argv + optind,
+                         pvctl_options.db == local_db ? NULL
+                                                      : pvctl_options.db));
+    }
     deadline_start(pvctl_options.timeout);
     if (optind < argc && !strcmp(argv[optind], "init-local")) {
         init_local(argc - optind, argv + optind);

@@ -11,13 +11,13 @@
 
 #include "elf-info.h"
 #include "port-dir.h"
+#include "run/front-end.h"
 #include "run/port-wait.h"
 #include "tool.h"
 
 #include <errno.h>
 #include <getopt.h>
 #include <grp.h>
-#include <libgen.h>
 #include <limits.h>
 #include <pwd.h>
 #include <stdbool.h>
@@ -36,7 +36,6 @@ enum {
     EXIT_NOT_FOUND = 127,
 };
 
-#define FRONT_END "libpvrdma-ibverbs.so"
 #define MAX_PORTS 64
 #define DEFAULT_WAIT_S 5
 
@@ -218,46 +217,17 @@ find_ports(struct options *options)
 
 /* --- The front end --- */
 
-/* Returns the front end's path: in the build tree that we stand in, else
- * where it is installed, also under a root that the whole was moved to. */
-static char *
-find_front_end(void)
-{
-    static const char *const built[] = {
-        ".libs", "lib/frontend/libibverbs/.libs", "lib/.libs",
-    };
-    const char *given = getenv("PVRDMA_FRONTEND");
-    char self[PATH_MAX];
-    ssize_t n = readlink("/proc/self/exe", self, sizeof self - 1);
-
-    if (given && given[0]) {
-        return xasprintf("%s", given);
-    }
-    self[n > 0 ? n : 0] = '\0';
-    char *dir = dirname(self);
-    for (size_t i = 0; i < sizeof built / sizeof built[0]; i++) {
-        char *path = xasprintf("%s/../%s/" FRONT_END, dir, built[i]);
-        char *absolute = realpath(path, NULL);
-        if (absolute) {
-            return absolute;
-        }
-        free(path);
-    }
-    size_t root = strlen(dir);
-    root = root >= strlen(PVRDMA_BINDIR)
-        && !strcmp(dir + root - strlen(PVRDMA_BINDIR), PVRDMA_BINDIR)
-        ? root - strlen(PVRDMA_BINDIR) : 0;
-    return xasprintf("%.*s" PVRDMA_PKGLIBDIR "/" FRONT_END, (int) root, dir);
-}
-
 /* Puts the front end first in LD_PRELOAD, but for a sanitizer's runtime. */
 static void
 set_preload(const struct elf_info *program)
 {
-    char *path = find_front_end();
+    char *path = front_end_find();
     struct elf_info info;
     const char *old = getenv("LD_PRELOAD");
 
+    if (!path) {
+        fatal(EXIT_OURS, "out of memory");
+    }
     int error = elf_info_read(path, &info);
     if (error) {
         fatal(EXIT_OURS, "the front end %s: %s; build or install ovs-pvrdma",

@@ -199,6 +199,10 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/port/down-list.h \
 	vswitchd-plugin/agent/port/refusals.c \
 	vswitchd-plugin/agent/port/refusals.h \
+	vswitchd-plugin/agent/report/health.c \
+	vswitchd-plugin/agent/report/health.h \
+	vswitchd-plugin/agent/report/metrics.c \
+	vswitchd-plugin/agent/report/metrics.h \
 	vswitchd-plugin/agent/port/vm-session.c \
 	vswitchd-plugin/agent/port/vm-session.h \
 	vswitchd-plugin/agent/registry.c \

@@ -12,6 +12,8 @@
 #include "agent/ovs-view.h"
 #include "agent/registry.h"
 #include "agent/report.h"
+#include "agent/report/health.h"
+#include "agent/report/metrics.h"
 #include "agent/top.h"
 #include "agent/trace.h"
 #include "common/appctl.h"
@@ -161,6 +163,8 @@ commands_init(const struct ovs_view *view_)
                     run_port_status, NULL);
     appctl_register("pvrdma/port-changes", "[TOKEN]", 0, 1, run_port_changes,
                     NULL);
+    health_init();
+    metrics_init(view);
     top_init();
     trace_init();
 }

@@ -162,17 +162,24 @@ counters_page_is_alive(const struct counters_qp *qp)
     return qp->state != QP_RESET && qp->state != QP_ERR;
 }
 
+/* A guest can claim any amount, and a sum must not wrap around. */
+static void
+add_saturating(uint64_t *sum, uint64_t n)
+{
+    *sum += MIN(n, UINT64_MAX - *sum);
+}
+
 void
 traffic_add(struct traffic *sum, const struct traffic *t)
 {
-    sum->tx_bytes += t->tx_bytes;
-    sum->tx_messages += t->tx_messages;
-    sum->rx_bytes += t->rx_bytes;
-    sum->rx_messages += t->rx_messages;
-    sum->retries += t->retries;
-    sum->rnr_naks += t->rnr_naks;
-    sum->tx_drops += t->tx_drops;
-    sum->rx_drops += t->rx_drops;
+    add_saturating(&sum->tx_bytes, t->tx_bytes);
+    add_saturating(&sum->tx_messages, t->tx_messages);
+    add_saturating(&sum->rx_bytes, t->rx_bytes);
+    add_saturating(&sum->rx_messages, t->rx_messages);
+    add_saturating(&sum->retries, t->retries);
+    add_saturating(&sum->rnr_naks, t->rnr_naks);
+    add_saturating(&sum->tx_drops, t->tx_drops);
+    add_saturating(&sum->rx_drops, t->rx_drops);
 }
 
 /* Returns how much a counter has grown to 'now' since it was '*seen'.  An

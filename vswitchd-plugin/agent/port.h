@@ -108,6 +108,7 @@ struct port {
     uint64_t n_violations;      /* Sessions closed for misbehaviour. */
     uint64_t n_tickets_refused; /* Forged, foreign, replayed, over limits. */
     uint64_t past_refusals[N_REFUSALS]; /* Of sessions that ended. */
+    uint64_t peak_refusals[N_REFUSALS]; /* See refusals_update_peaks(). */
     struct traffic past[N_TRAFFIC];     /* Of sessions that ended. */
     uint64_t reported_activity; /* See report_port_changes(). */
 };

@@ -174,8 +174,8 @@ uses_uplink(const struct session *s, const struct uplink *u)
 }
 
 /* Returns how many bytes programs have pinned on the device of 'u'. */
-static uint64_t
-get_pinned(const struct uplink *u)
+uint64_t
+report_get_pinned(const struct uplink *u)
 {
     const struct port *port;
     uint64_t bytes = 0;
@@ -201,7 +201,7 @@ report_port_status(void)
     REGISTRY_FOR_EACH_PORT (port) {
         json_object_put(json, port->name, port_status(port));
     }
-    uplinks_report_status(json, get_pinned);
+    uplinks_report_status(json, report_get_pinned);
     return json;
 }
 
@@ -247,7 +247,7 @@ report_port_changes(const char *token)
             port->reported_activity = activity;
         }
     }
-    uplinks_report_status(ports, get_pinned);
+    uplinks_report_status(ports, report_get_pinned);
 
     struct uuid uuid = uuid_random();
     snprintf(last_token, sizeof last_token, UUID_FMT, UUID_ARGS(&uuid));

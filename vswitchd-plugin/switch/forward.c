@@ -49,6 +49,7 @@ forward_init(void)
         { "pvrdma/ids", "[port] [--format=json]" },
         { "pvrdma/forget-policy", "" },
         { "pvrdma/history", "[--format=json]" },
+        { "pvrdma/metrics", "" },
         { "pvrdma/top", "[port] [--interval=ms] [--format=json]" },
         { "pvrdma/trace",
           "src-port dst [--qp-type=RC|UC|UD] [--format=json]" },

@@ -16,6 +16,8 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/libibverbs/fe-cq-ex.c \
 	lib/frontend/libibverbs/fe-cq.c \
 	lib/frontend/libibverbs/fe-device.c \
+	lib/frontend/libibverbs/port-list.c \
+	lib/frontend/libibverbs/port-list.h \
 	lib/frontend/libibverbs/fe-dlopen.c \
 	lib/frontend/libibverbs/fe-domain.c \
 	lib/frontend/libibverbs/fe-fork.c \

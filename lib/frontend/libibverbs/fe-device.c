@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "port-list.h"
 #include "real.h"
 #include "sysfs-path.h"
 
@@ -96,24 +97,21 @@ next_dir(char **listp)
 static void
 init_devices(void)
 {
-    const char *ports = getenv("PVRDMA_PORTS");
+    char *copy = port_list_get();       /* Stays: devices point into it. */
     struct ibv_device **list;
     struct fe_device *array;
     unsigned int number = 0;
     size_t n_max = 1;
     size_t n = 0;
-    char *copy;
 
-    if (!ports || !*ports) {
+    if (!copy) {
         return;
     }
-    for (const char *p = ports; *p; p++) {
+    for (const char *p = copy; *p; p++) {
         n_max += *p == ':';
     }
     array = calloc(n_max, sizeof *array);
-    copy = strdup(ports);       /* Stays: devices point into it. */
-    if (!array || !copy) {
-        free(array);
+    if (!array) {
         free(copy);
         return;
     }

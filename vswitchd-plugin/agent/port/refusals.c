@@ -48,6 +48,30 @@ refusals_session_gone(const struct session *s)
     add_session(s->port->past_refusals, s);
 }
 
+/* Raises the 'peak_refusals' of 'port' to its present counts.  The peaks never
+ * decrease, even if a guest lowers the numbers in its page. */
+void
+refusals_update_peaks(struct port *port)
+{
+    uint64_t sums[N_REFUSALS];
+    const struct session *s;
+
+    memcpy(sums, port->past_refusals, sizeof sums);
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        add_session(sums, s);
+    }
+    for (int i = 0; i < N_REFUSALS; i++) {
+        port->peak_refusals[i] = MAX(port->peak_refusals[i], sums[i]);
+    }
+}
+
+/* Returns the name of 'kind', one of REFUSAL_*. */
+const char *
+refusals_get_name(int kind)
+{
+    return keys[kind] + strlen(PREFIX);
+}
+
 /* Adds a member to the object 'json' for each kind of refusal that has
  * occurred on 'port'. */
 void

@@ -21,6 +21,8 @@ struct port;
 struct session;
 
 void refusals_session_gone(const struct session *);
+void refusals_update_peaks(struct port *);
+const char *refusals_get_name(int kind);
 void refusals_put(struct json *, const struct port *);
 void refusals_format(struct ds *, const struct json *port);
 

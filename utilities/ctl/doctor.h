@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef CTL_DOCTOR_H
+#define CTL_DOCTOR_H 1
+
+/* The command "doctor".
+ * =====================
+ *
+ * Checks what a working port needs and prints a line for each check.  It runs
+ * outside pvrdma-ctl's transaction, because any server may be down.  There are
+ * three rounds of probes, each with a deadline: this host's daemons, the
+ * database servers, the other hosts.  A check whose input is missing is
+ * skipped.
+ *
+ * Place: main() calls doctor_main().  doctor.c has the arguments, the output
+ * and the daemons; each doctor-SUBJECT.c the checks of one subject.
+ *
+ * Trust: names and messages come from any host, and are escaped on output. */
+
+#include <stdbool.h>
+
+#include "compiler.h"
+
+struct json;
+
+enum doctor_status {
+    DOCTOR_OK,
+    DOCTOR_SKIP,                /* Could not be checked. */
+    DOCTOR_WARN,                /* Ports work, but may not for long. */
+    DOCTOR_FAIL,                /* The exit status is 1. */
+};
+
+struct doctor {
+    /* From the command line. */
+    const char *port;           /* The only port to check, or NULL. */
+    const char *bridge;         /* The switch of "SWITCH/PORT", or NULL. */
+    const char *db;             /* For a host that names none, or NULL. */
+    int timeout_ms;             /* Of one round of probes. */
+
+    /* From the Open_vSwitch database; NULL where it did not answer. */
+    char *host;                 /* This host's name. */
+    const char *remote;         /* external_ids:pvrdma-remote, or "". */
+    const char *encap_ip;       /* external_ids:pvrdma-encap-ip, or "". */
+    const struct json *ssl;     /* The row of table SSL, if there is one. */
+    const struct json *interfaces;      /* Rows of type pvrdma. */
+
+    /* From the agent; NULL where it did not answer. */
+    const struct json *show;    /* pvrdma/show. */
+    const struct json *health;  /* pvrdma/health. */
+
+    /* Results. */
+    bool keys_closed;           /* This user may not read the host's keys. */
+    struct json *findings;      /* An array with an object for each line. */
+    bool failed;                /* A finding has DOCTOR_FAIL. */
+};
+
+int doctor_main(int argc, char *argv[], const char *db);
+
+void doctor_report(struct doctor *, enum doctor_status, const char *check,
+                   const char *remedy, const char *format, ...)
+    OVS_PRINTF_FORMAT(5, 6);
+
+void doctor_check_keys(struct doctor *);
+void doctor_check_cluster(struct doctor *);
+void doctor_check_ports(struct doctor *);
+void doctor_check_limits(struct doctor *);
+
+#endif /* ctl/doctor.h */

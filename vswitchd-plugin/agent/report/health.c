@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/report/health.h"
+
+#include <dirent.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+
+#include "agent/cluster.h"
+#include "agent/port.h"
+#include "agent/registry.h"
+#include "agent/remote-hosts.h"
+#include "agent/report-private.h"
+#include "agent/uplinks.h"
+#include "common/appctl.h"
+
+static void
+put_descriptors(struct json *json)
+{
+    DIR *dir = opendir("/proc/self/fd");
+    struct rlimit limit;
+    uint64_t n = 0;
+
+    if (dir) {
+        for (const struct dirent *entry; (entry = readdir(dir));) {
+            n += entry->d_name[0] != '.';
+        }
+        closedir(dir);
+    }
+    if (!getrlimit(RLIMIT_NOFILE, &limit)) {
+        put_int(json, "fds", n);
+        put_int(json, "max_fds", limit.rlim_cur);
+    }
+}
+
+static struct json *
+hosts_to_json(void)
+{
+    struct json *array = json_array_create_empty();
+    const struct remote_host *host;
+
+    REMOTE_HOST_FOR_EACH (host) {
+        struct json *json = json_object_create();
+
+        json_object_put_string(json, "name", host->name);
+        json_object_put_string(json, "encap_ip", host->encap_ip);
+        put_int(json, "encap_port", host->data_port);
+        json_array_add(array, json);
+    }
+    return array;
+}
+
+/* Adds the verdict of the path rules for 'port' and a native endpoint that is
+ * admitted and among the port's allowed peers. */
+static void
+put_native(struct json *native, const struct port *port)
+{
+    static const uint8_t any_gid[16] = { [10] = 0xff, 0xff, 192, 0, 2, 1 };
+    struct path_port source = port->path;
+    struct path_decision decision;
+    struct path_view empty;
+
+    source.native_any = true;
+    source.allowed_peers = source.cluster_peers = NULL;
+    source.hold = NULL;
+    path_view_init(&empty);
+    path_decide(&empty, &source, any_gid, PORT_QP_RC, &decision);
+    json_object_put_string(native, port->name,
+                           decision.path == PORT_PATH_HCA ? ""
+                           : decision.reason);
+    path_view_uninit(&empty);
+}
+
+static void
+run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
+           const char *argv[] OVS_UNUSED, void *aux OVS_UNUSED)
+{
+    struct json *json = json_object_create();
+    struct json *native = json_object_create();
+    struct json *pinning = json_object_create();
+    const struct port *port;
+
+    REGISTRY_FOR_EACH_PORT (port) {
+        if (port->path.native_ids && port->path.up) {
+            put_native(native, port);
+        }
+        if (port->path.hca_trusted && uplinks_get_active(port->bridge)) {
+            json_object_put(pinning, port->name, json_boolean_create(true));
+        }
+    }
+    json_object_put_string(json, "version", PVRDMA_AGENT_VERSION);
+    json_object_put(json, "database_connected",
+                    json_boolean_create(cluster_is_connected()));
+    json_object_put(json, "hosts", hosts_to_json());
+    json_object_put(json, "native", native);
+    json_object_put(json, "pinning", pinning);
+    put_descriptors(json);
+
+    char *text = json_to_string(json, JSSF_SORT);
+    appctl_reply(conn, text);
+    free(text);
+    json_destroy(json);
+}
+
+/* Registers the command. */
+void
+health_init(void)
+{
+    appctl_register("pvrdma/health", "", 0, 0, run_health, NULL);
+}

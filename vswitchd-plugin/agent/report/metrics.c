@@ -1,0 +1,310 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/report/metrics.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/channel.h"
+#include "agent/cluster.h"
+#include "agent/counters-page.h"
+#include "agent/far-hca.h"
+#include "agent/ovs-view.h"
+#include "agent/peers.h"
+#include "agent/pins.h"
+#include "agent/port/refusals.h"
+#include "agent/registry.h"
+#include "agent/remote-hosts.h"
+#include "agent/report.h"
+#include "agent/session.h"
+#include "agent/uplinks.h"
+#include "agent/wish.h"
+#include "common/appctl.h"
+#include "openvswitch/dynamic-string.h"
+#include "util.h"
+
+/* Identifier, name and help of each metric.  A name that ends in "_total" is
+ * a counter, any other a gauge. */
+#define METRICS                                                             \
+    METRIC(UP, "up", "1 if the agent answers.")                             \
+    METRIC(BUILD, "build_info", "The agent's version, as a label.")         \
+    METRIC(CONFIG, "config_loaded",                                         \
+           "1 if the agent has read the Open_vSwitch database.")            \
+    METRIC(DATABASE, "database_connected",                                  \
+           "1 if the agent is connected to the Pvrdma database.")           \
+    METRIC(PEER, "peer_connected",                                          \
+           "1 if a control connection to the host is open.")                \
+    METRIC(PEER_UNREACHABLE, "peer_unreachable",                            \
+           "1 if the agent knows that it cannot reach the host.")           \
+    METRIC(PORT_UP, "port_up", "1 if the port is up.")                      \
+    METRIC(PORT_ERROR, "port_config_error",                                 \
+           "1 if a setting of the port is not in force.")                   \
+    METRIC(SESSIONS, "port_sessions", "Programs and VMs on the port.")      \
+    METRIC(QPS, "port_qps", "Queue pairs.")                                 \
+    METRIC(CQS, "port_cqs", "Completion queues.")                           \
+    METRIC(MRS, "port_mrs", "Memory regions.")                              \
+    METRIC(CHANNELS, "port_channels", "Channels to other sessions.")        \
+    METRIC(SHM, "port_shm_bytes", "Shared memory of channels.")             \
+    METRIC(PINNED, "port_pinned_bytes", "Memory pinned on uplinks.")        \
+    METRIC(CALLS, "port_calls_total", "Messages served on the socket.")     \
+    METRIC(VIOLATIONS, "port_violations_total",                             \
+           "Sessions closed for a protocol violation.")                     \
+    METRIC(REFUSALS, "port_refusals_total",                                 \
+           "Requests refused, by the resource asked for.")                  \
+    METRIC(PATH_QPS, "port_connected_qps", "Queue pairs on the path.")      \
+    METRIC(TX_BYTES, "port_transmit_bytes_total", "Payload sent.")          \
+    METRIC(TX_MESSAGES, "port_transmit_messages_total", "Messages sent.")   \
+    METRIC(TX_DROPS, "port_transmit_drops_total",                           \
+           "Datagrams dropped by the sender.")                              \
+    METRIC(RX_BYTES, "port_receive_bytes_total", "Payload received.")       \
+    METRIC(RX_MESSAGES, "port_receive_messages_total",                      \
+           "Messages received.")                                            \
+    METRIC(RX_DROPS, "port_receive_drops_total",                            \
+           "Datagrams dropped by the receiver.")                            \
+    METRIC(RETRIES, "port_retries_total", "Retransmissions.")               \
+    METRIC(RNR_NAKS, "port_rnr_naks_total", "Receiver-not-ready NAKs.")     \
+    METRIC(UPLINK_UP, "uplink_up", "1 if the uplink is up.")                \
+    METRIC(UPLINK_ACTIVE, "uplink_active",                                  \
+           "1 if new channels use the uplink.")                             \
+    METRIC(UPLINK_CHANNELS, "uplink_channels", "Channels on the uplink.")   \
+    METRIC(UPLINK_QPS, "uplink_connected_qps",                              \
+           "Queue pairs on the uplink.")                                    \
+    METRIC(UPLINK_PINNED, "uplink_pinned_bytes",                            \
+           "Memory pinned on the uplink's device.")
+
+enum metric {
+#define METRIC(ID, NAME, HELP) M_##ID,
+    METRICS
+#undef METRIC
+    N_METRICS
+};
+
+static const struct {
+    const char *name;
+    const char *help;
+} metrics[N_METRICS] = {
+#define METRIC(ID, NAME, HELP) { "pvrdma_" NAME, HELP },
+    METRICS
+#undef METRIC
+};
+
+/* The reply in the making.  The format wants each metric's samples in one
+ * group, while the agent visits each object once. */
+struct page {
+    struct ds samples[N_METRICS];       /* Lines, by metric. */
+    struct ds labels;                   /* Of the samples that come next. */
+};
+
+/* Adds a label to the next samples.  The format has no escape for control
+ * characters other than newline, so their bytes become the text \xNN.  So does
+ * a backslash before an "x", which keeps different names different. */
+static void
+add_label(struct page *page, const char *name, const char *value)
+{
+    struct ds *ds = &page->labels;
+
+    ds_put_format(ds, "%s%s=\"", ds->length ? "," : "", name);
+    for (const uint8_t *p = (const uint8_t *) value; *p; p++) {
+        if (*p == '\n') {
+            ds_put_cstr(ds, "\\n");
+        } else if (*p == 0xc2 && p[1] >= 0x80 && p[1] < 0xa0) {
+            ds_put_format(ds, "\\\\xc2\\\\x%02x", *++p);
+        } else if (*p < ' ' || *p == 0x7f || (*p == '\\' && p[1] == 'x')) {
+            ds_put_format(ds, "\\\\x%02x", *p);
+        } else {
+            ds_put_format(ds, "%s%c", *p == '"' || *p == '\\' ? "\\" : "", *p);
+        }
+    }
+    ds_put_char(ds, '"');
+}
+
+static void
+put(struct page *page, enum metric metric, uint64_t value)
+{
+    bool labeled = page->labels.length;
+
+    ds_put_format(&page->samples[metric], "%s%s%s%s %"PRIu64"\n",
+                  metrics[metric].name, labeled ? "{" : "",
+                  ds_cstr(&page->labels), labeled ? "}" : "", value);
+}
+
+static void
+put_refusal(struct page *page, const char *resource, uint64_t n)
+{
+    size_t length = page->labels.length;
+
+    add_label(page, "resource", resource);
+    put(page, M_REFUSALS, n);
+    ds_truncate(&page->labels, length);
+}
+
+static void
+put_path(struct page *page, enum port_path path, const struct traffic *t,
+         size_t n_qps)
+{
+    size_t length = page->labels.length;
+
+    if (path == PORT_PATH_NONE) {
+        add_label(page, "path", "ud");
+        put(page, M_TX_DROPS, t->tx_drops);
+        put(page, M_RX_DROPS, t->rx_drops);
+    } else {
+        add_label(page, "path", port_path_name(path));
+        put(page, M_PATH_QPS, n_qps);
+        put(page, M_RETRIES, t->retries);
+        put(page, M_RNR_NAKS, t->rnr_naks);
+    }
+    put(page, M_TX_BYTES, t->tx_bytes);
+    put(page, M_TX_MESSAGES, t->tx_messages);
+    put(page, M_RX_BYTES, t->rx_bytes);
+    put(page, M_RX_MESSAGES, t->rx_messages);
+    ds_truncate(&page->labels, length);
+}
+
+static void
+put_sessions(struct page *page, const struct port *port)
+{
+    uint64_t n_sessions = 0, n_qps = 0, n_cqs = 0, n_mrs = 0, pinned = 0;
+    size_t n_connected[N_TRAFFIC] = { 0 };
+    struct traffic traffic[N_TRAFFIC];
+    struct session *s;
+
+    memcpy(traffic, port->past, sizeof traffic);
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        uint32_t guest_qps, guest_cqs, guest_mrs;
+        const struct wish *w;
+
+        counters_page_sample(s, traffic);
+        counters_page_get_objects(s, &guest_qps, &guest_cqs, &guest_mrs);
+        n_sessions += s->greeted && !s->dead;
+        n_qps += MIN(guest_qps, s->n_qps);
+        n_cqs += guest_cqs;
+        n_mrs += guest_mrs;
+        pinned += pins_get_bytes(s);
+        HMAP_FOR_EACH (w, node, &s->wishes) {
+            if (w->state == WISH_BOUND) {
+                n_connected[w->channel->path]++;
+            }
+        }
+    }
+    put(page, M_SESSIONS, n_sessions);
+    put(page, M_QPS, n_qps);
+    put(page, M_CQS, MIN(n_cqs, port->n_cqs));
+    put(page, M_MRS, MIN(n_mrs, port->n_mrs));
+    put(page, M_PINNED, pinned);
+    for (int i = 0; i < N_TRAFFIC; i++) {
+        put_path(page, i, &traffic[i], n_connected[i]);
+    }
+}
+
+static void
+put_port(struct page *page, struct port *port)
+{
+    ds_clear(&page->labels);
+    add_label(page, "switch", port->bridge);
+    add_label(page, "port", port->name);
+    put(page, M_PORT_UP, port->path.up);
+    put(page, M_PORT_ERROR, port->config_error || port->socket_error);
+    put(page, M_CHANNELS, port->n_channels);
+    put(page, M_SHM, port->shm_bytes);
+    put(page, M_CALLS, port->calls_group.n_served);
+    put(page, M_VIOLATIONS, port->n_violations);
+    put_sessions(page, port);
+
+    put_refusal(page, "sessions", port->n_refused);
+    put_refusal(page, "connections", port->n_denied);
+    put_refusal(page, "tickets", port->n_tickets_refused);
+    refusals_update_peaks(port);
+    for (int i = 0; i < N_REFUSALS; i++) {
+        put_refusal(page, refusals_get_name(i), port->peak_refusals[i]);
+    }
+}
+
+static void
+put_uplink(struct page *page, const struct uplink *uplink)
+{
+    uint64_t n_channels = 0, n_qps = 0;
+    const struct channel *c;
+
+    HMAP_FOR_EACH (c, id_node, channel_get_all()) {
+        if (uplink->configured && c->hca
+            && c->hca->port == uplink->options.port
+            && !strcmp(c->hca->device, uplink->options.device)) {
+            n_channels++;
+            n_qps += ovs_list_size(&c->wishes);
+        }
+    }
+    ds_clear(&page->labels);
+    add_label(page, "switch", uplink->bridge);
+    add_label(page, "uplink", uplink->name);
+    add_label(page, "device",
+              uplink->configured ? uplink->options.device : "");
+    put(page, M_UPLINK_UP, uplink->up);
+    put(page, M_UPLINK_ACTIVE, uplinks_get_active(uplink->bridge) == uplink);
+    put(page, M_UPLINK_CHANNELS, n_channels);
+    put(page, M_UPLINK_QPS, n_qps);
+    put(page, M_UPLINK_PINNED, report_get_pinned(uplink));
+}
+
+static void
+put_host(struct page *page, const struct ovs_view *view)
+{
+    const struct remote_host *host;
+
+    put(page, M_UP, 1);
+    put(page, M_CONFIG, ovs_view_is_complete(view));
+    put(page, M_DATABASE, cluster_is_connected());
+    add_label(page, "version", PVRDMA_AGENT_VERSION);
+    put(page, M_BUILD, 1);
+    REMOTE_HOST_FOR_EACH (host) {
+        ds_clear(&page->labels);
+        add_label(page, "host", host->name);
+        put(page, M_PEER, peers_is_up(host->name));
+        put(page, M_PEER_UNREACHABLE, host->path.unreachable != NULL);
+    }
+}
+
+static void
+run_metrics(struct unixctl_conn *conn, int argc OVS_UNUSED,
+            const char *argv[] OVS_UNUSED, void *view)
+{
+    struct page page = { .labels = DS_EMPTY_INITIALIZER };
+    struct ds reply = DS_EMPTY_INITIALIZER;
+    size_t n_ports;
+    const struct port **ports = registry_get_sorted(&n_ports);
+
+    put_host(&page, view);
+    for (size_t i = 0; i < n_ports; i++) {
+        put_port(&page, CONST_CAST(struct port *, ports[i]));
+    }
+    for (size_t i = 0; i < uplinks_count(); i++) {
+        put_uplink(&page, uplinks_get(i));
+    }
+    for (int i = 0; i < N_METRICS; i++) {
+        const char *name = metrics[i].name;
+
+        if (page.samples[i].length) {
+            ds_put_format(&reply, "# HELP %s %s\n# TYPE %s %s\n%s", name,
+                          metrics[i].help, name,
+                          strstr(name, "_total") ? "counter" : "gauge",
+                          ds_cstr(&page.samples[i]));
+        }
+        ds_destroy(&page.samples[i]);
+    }
+    appctl_reply(conn, ds_cstr(&reply));
+    ds_destroy(&reply);
+    ds_destroy(&page.labels);
+    free(ports);
+}
+
+/* Registers the command.  'view' must outlive it. */
+void
+metrics_init(const struct ovs_view *view)
+{
+    appctl_register("pvrdma/metrics", "", 0, 0, run_metrics,
+                    CONST_CAST(struct ovs_view *, view));
+}
