@@ -237,6 +237,15 @@ tests_bench_threads_SOURCES = \
 	tests/bench/threads.c
 tests_bench_threads_LDADD = -libverbs
 
+# Tries system calls under the confinement of the relay.
+noinst_PROGRAMS += tests/jail-probe
+tests_jail_probe_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/vswitchd-plugin
+tests_jail_probe_CFLAGS = $(AM_CFLAGS)
+tests_jail_probe_SOURCES = \
+	tests/system/agent/jail-probe.c \
+	vswitchd-plugin/relay/jail.c
+tests_jail_probe_LDADD = -lcap-ng -lseccomp
+
 # A verbs program under remote control.
 noinst_PROGRAMS += tests/verbs-peer
 tests_verbs_peer_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests

@@ -18,6 +18,7 @@ WAIT_S = 120
 
 
 def sh(script):
+    print('%4d s: %.60s' % (time.monotonic(), ' '.join(script.split())))
     return subprocess.run(['sh', '-ec', script], check=True, text=True,
                           stdout=subprocess.PIPE).stdout
 
@@ -45,11 +46,12 @@ def relay_pid():
 
 
 def connected(*ports):
-    """Returns two programs of an ordinary user, each with its QP."""
+    """Returns two programs of an ordinary user, each with its QP.  They poll,
+    so they get a low priority: the machine has one slow processor."""
     from verbs_peer import Peer, connect
-    a, b = (Peer(port, ['setpriv', '--reuid=alice', '--regid=alice',
-                        '--clear-groups', 'pvrdma-run', '--socket',
-                        '%s/pvrdma/%s' % (rundir, port), '--'])
+    a, b = (Peer(port, ['nice', '-n', '19', 'setpriv', '--reuid=alice',
+                        '--regid=alice', '--clear-groups', 'pvrdma-run',
+                        '--socket', '%s/pvrdma/%s' % (rundir, port), '--'])
             for port, rundir in ports)
     qa, qb = connect(a, b)
     return a, qa, b, qb
@@ -57,7 +59,7 @@ def connected(*ports):
 
 def install():
     """installing the packages starts the agent"""
-    sh('dpkg -i %s/*.deb >&2; useradd alice' % HERE)
+    sh('dpkg -i %s/*.deb; useradd alice' % HERE)
     for unit in 'ovsdb-server', 'ovs-vswitchd', 'ovs-pvrdmad':
         sh('systemctl is-active ' + unit)
 
@@ -163,8 +165,7 @@ def main():
     try:
         for step in STEPS:
             step()
-            print('ok %s\n(%d s after boot)' % (step.__doc__,
-                                                time.monotonic()))
+            print('ok ' + step.__doc__)
     except Exception:
         print(sh('journalctl -n 40; tail -n 25 /var/log/openvswitch/*pvrdma* '
                  '/run/h2/*.log /tmp/*.err || :'))
