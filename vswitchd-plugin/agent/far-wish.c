@@ -22,6 +22,7 @@
 #include "agent/port/denials.h"
 #include "agent/registry.h"
 #include "agent/session.h"
+#include "common/escape.h"
 #include "hash.h"
 #include "openvswitch/vlog.h"
 #include "util.h"
@@ -381,7 +382,9 @@ send_answer(const struct far_wish *fw, enum port_answer code,
     far_put_number(json, "qpn", fw->qpn);
     far_put_number(json, "answer", code);
     json_object_put_string(json, "guest_reason", guest_reason);
-    json_object_put_string(json, "reason", reason);
+    /* A part of it may have been cut, and the peer takes only UTF-8. */
+    json_object_put(json, "reason", json_string_create_nocopy(
+        escape_string(reason, TEXT_LINE)));
     peers_send(fw->host, "answer", json);
 }
 

@@ -236,7 +236,8 @@ def test_names():
         "on", "h1", "ovs-vsctl", "get", "Interface", "h1p2", "status"))
 
     for words in (["show"], ["graph"], ["--oneline", "show"], [EVIL],
-                  ["get", "Host", "h1", "hostname"],
+                  ["get", "Host", "h1", "hostname"], ["-fjson", "show"],
+                  ["-fjson", "graph"], ["host-list"], ["native-list"],
                   [b"port-list", EVIL.encode() + b"\xff"]):
         output("pvrdma-ctl", *words)
     assert 'FORGED\\"\\\\' in output("pvrdma-ctl", "graph")
