@@ -252,6 +252,7 @@ def test_names():
 
     output("on", "h1", "pvrdma-run", "--port", EVIL, "--", EVIL)
     output("on", "h1", "pvrdma-vm", "--port", EVIL + "?")
+    output("pvrdma-bench", "--" + EVIL.replace("\n", ""))
     for log in Path("logs").glob("*-ovs-pvrdmad.log"):
         scan(log, log.read_bytes())
     assert "evil\\x1b" in log_of()
