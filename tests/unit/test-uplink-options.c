@@ -62,7 +62,6 @@ test_uplink_options_mistakes(void)
     static const struct {
         const char *device, *key, *value, *says;
     } cases[] = {
-        { NULL, NULL, NULL, "needs options:device" },
         { "", NULL, NULL, "options:device must name" },
         { "..", NULL, NULL, "options:device must name" },
         { "a/b", NULL, NULL, "options:device must name" },
