@@ -6,7 +6,8 @@ RST2MAN = rst2man
 rst_pages = \
 	Documentation/ref/ovs-pvrdma-relay.8 \
 	Documentation/ref/ovs-pvrdmad.8 \
-	Documentation/ref/ovs-vswitchd-pvrdma.8
+	Documentation/ref/ovs-vswitchd-pvrdma.8 \
+	Documentation/ref/pvrdma-write-metrics.8
 man_MANS += $(rst_pages)
 CLEANFILES += $(rst_pages)
 $(rst_pages): %: %.rst
@@ -43,6 +44,7 @@ EXTRA_DIST += \
 	Documentation/ref/ovs-pvrdma-relay.8.rst \
 	Documentation/ref/ovs-pvrdmad.8.rst \
 	Documentation/ref/ovs-vswitchd-pvrdma.8.rst \
+	Documentation/ref/pvrdma-write-metrics.8.rst \
 	Documentation/ref/verbs.rst \
 	Documentation/ref/versions.rst \
 	Documentation/ref/wire-format.rst \

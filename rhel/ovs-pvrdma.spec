@@ -102,6 +102,7 @@ systemd-sysusers %{_sysusersdir}/ovs-pvrdma.conf || :
 %{_mandir}/man8/pvrdma-cluster.8*
 %{_mandir}/man8/pvrdma-ctl.8*
 %{_mandir}/man8/pvrdma-vm.8*
+%{_mandir}/man8/pvrdma-write-metrics.8*
 %{_sbindir}/ovs-pvrdmad
 %{_sysusersdir}/ovs-pvrdma.conf
 %{_unitdir}/ovs-pvrdmad.service

@@ -148,6 +148,15 @@ def vm_device():
              lambda: 'ovs-pvrdmad' in sh('ss --packet --processes'))
 
 
+def metrics():
+    """the timer writes the agent's metrics"""
+    path = '/var/lib/prometheus/node-exporter/pvrdma.prom'
+    os.makedirs(os.path.dirname(path))
+    sh('systemctl start pvrdma-metrics.timer')
+    wait_for('the metrics', lambda: os.path.exists(path))
+    assert '"h1p1"' in sh('cat ' + path)
+
+
 def purge():
     """purging the packages stops the units"""
     sh('dpkg --purge ovs-pvrdma pvrdma-run >&2')
@@ -156,7 +165,7 @@ def purge():
     assert states == ['inactive'] * 3, states
 
 
-STEPS = (install, cluster, traffic, confinement, vm_device, purge)
+STEPS = (install, cluster, traffic, confinement, vm_device, metrics, purge)
 
 
 def main():
