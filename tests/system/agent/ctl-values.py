@@ -110,11 +110,16 @@ get Port p name; set Host h hostname=x; add Host h external_ids a=b;
 remove Host h external_ids a; clear Host h external_ids; wait-until Host h;
 destroy Native_Endpoint 10.0.0.1; --if-exists native-del s 10.0.0.1;
 uplink-del s h d; port-del s p; portgroup-del s g; switch-del-host s h;
-host-del h; switch-del s'''
+host-del h; switch-del s; cdi'''
 
 
 def every_command():
-    walked = set()
+    # No switch runs here, so its checks fail.
+    done = call('--format=json doctor')
+    assert done.returncode == 1 and json.loads(done.stdout), done
+
+    os.makedirs(os.path.join(os.environ['OVS_RUNDIR'], 'pvrdma', 'p'))
+    walked = {'doctor'}
     for line in COMMANDS.split(';'):
         query(line)
         walked.update(line.split())
