@@ -200,27 +200,18 @@ print(struct json *json)
 void
 json_output_print(struct ctl_command *commands, size_t n)
 {
-    struct json *result = NULL;
-    size_t n_results = 0;
+    bool printed = false;
 
     for (size_t i = 0; i < n; i++) {
         struct json *json = json_from_command(&commands[i]);
 
-        if (pvctl_options.oneline) {
+        if (json || pvctl_options.oneline) {
             print(json);
-        } else if (json) {
-            n_results++;
-            if (n_results == 1) {
-                result = json;
-            } else if (n_results == 2) {
-                result = json_array_create_2(result, json);
-            } else {
-                json_array_add(result, json);
-            }
+            printed = true;
         }
     }
-    if (!pvctl_options.oneline) {
-        print(result);
+    if (!printed) {
+        print(NULL);
     }
 }
 

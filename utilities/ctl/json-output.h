@@ -7,9 +7,9 @@
 /* The output of pvrdma-ctl with --format=json.
  * ============================================
  *
- * One call prints one JSON text, whatever its commands are; pvrdma-ctl(8)
- * describes the shapes.  A command needs no code for it: a table is printed as
- * such, a JSON object as it is, and other text as a list of lines.
+ * Each command that has a result prints one JSON text; pvrdma-ctl(8) describes
+ * the shapes.  A command needs no code for it: a table is printed as such, a
+ * JSON object as it is, and other text as a list of lines.
  *
  * Place: pvrdma-ctl.c prints with it; "show" is made of the listing commands.
  *

@@ -132,8 +132,8 @@ def every_command():
     assert ports['data'][0][:2] == ['a', 'p']
     assert query('switch-add b -- port-list') == ports
     assert query('show')['ports'] == ports
-    assert query('port-list -- get Port p name -- sync -- port-list') == [
-        ports, 'p', ports]
+    lines = ctl('-f json port-list -- get Port p name -- sync -- port-list')
+    assert list(map(json.loads, lines.splitlines())) == [ports, 'p', ports]
     lines = ctl('-f json --oneline comment -- port-list').splitlines()
     assert [json.loads(line) for line in lines] == [{}, ports]
     stores(r"""set Switch a 'external_ids={"k 1"="a\"b, c", n="5"}'""",
