@@ -92,7 +92,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/run/front-end.h \
 	vswitchd-plugin/agent/claims.c \
 	vswitchd-plugin/agent/claims.h
-utilities_pvrdma_ctl_LDFLAGS = $(AM_LDFLAGS) $(SINKS_LDFLAGS)
+utilities_pvrdma_ctl_LDFLAGS = $(AM_LDFLAGS) $(WRAP_SINKS)
 utilities_pvrdma_ctl_LDADD = libpvrdma-idl.la libpvrdma-settings.la \
 	$(OVS_LIBOPENVSWITCH) $(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA)
 

@@ -9,7 +9,7 @@ AGENT_CPPFLAGS = -I$(srcdir)/lib -I$(srcdir)/vswitchd-plugin -I$(builddir) \
 	-isystem $(OVSDIR)/lib -isystem $(OVSDIR)
 
 # Sends Open vSwitch's output functions through common/sinks.c.
-SINKS_LDFLAGS = -Wl,--wrap=vlog,--wrap=vlog_rate_limit,--wrap=ovs_error \
+WRAP_SINKS = -Wl,--wrap=vlog,--wrap=vlog_rate_limit,--wrap=ovs_error \
 	-Wl,--wrap=ovs_fatal,--wrap=json_to_string \
 	-Wl,--wrap=unixctl_command_reply_error
 
@@ -255,7 +255,7 @@ vswitchd_plugin_ovs_pvrdmad_SOURCES = \
 	vswitchd-plugin/agent/ovs-pvrdmad.c \
 	vswitchd-plugin/agent/privileges.c \
 	vswitchd-plugin/agent/privileges.h
-vswitchd_plugin_ovs_pvrdmad_LDFLAGS = $(AM_LDFLAGS) $(SINKS_LDFLAGS)
+vswitchd_plugin_ovs_pvrdmad_LDFLAGS = $(AM_LDFLAGS) $(WRAP_SINKS)
 vswitchd_plugin_ovs_pvrdmad_LDADD = libpvrdma-agent.la -lcap-ng \
 	$(OVS_LIBOPENVSWITCH) $(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA)
 
@@ -291,7 +291,7 @@ vswitchd_plugin_ovs_vswitchd_SOURCES = \
 	vswitchd-plugin/switch/hook.c \
 	vswitchd-plugin/switch/netdev-pvrdma.c \
 	vswitchd-plugin/switch/netdev-pvrdma.h
-vswitchd_plugin_ovs_vswitchd_LDFLAGS = $(AM_LDFLAGS) $(SINKS_LDFLAGS) \
+vswitchd_plugin_ovs_vswitchd_LDFLAGS = $(AM_LDFLAGS) $(WRAP_SINKS) \
 	-Wl,--wrap=ovsrec_interface_set_status \
 	-Wl,--wrap=bridge_init -Wl,--wrap=netdev_vport_is_patch
 vswitchd_plugin_ovs_vswitchd_LDADD = \

@@ -7,7 +7,7 @@
 /* Escaping in Open vSwitch's output functions.
  * ============================================
  *
- * A program that is linked with $(SINKS_LDFLAGS) gets these functions in place
+ * A program that is linked with $(WRAP_SINKS) gets these functions in place
  * of Open vSwitch's, also for the calls of Open vSwitch's own objects.  Log
  * messages and errors become one escaped line, and serialized JSON is valid
  * UTF-8 without raw control characters (base/text.h).
