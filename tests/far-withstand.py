@@ -468,7 +468,7 @@ def test_untrusted_holds():
         for s in sockets_of(each.pid):
             assert s.family == socket.AF_UNIX, s
             assert not tries(s, database), s
-    with socket.socket(socket.AF_UNIX) as plain:        # See agent/relay.c.
+    with socket.socket(socket.AF_UNIX) as plain:        # See relay.c.
         plain.setsockopt(*SNDBUF, 1 << 20)
         stream, = streams_of(a.pid)
         with stream:

@@ -305,7 +305,7 @@ def test_ipv6():
         streams = on("h1", "ss", "-Htin", "state", "established",
                      "( sport = :7471 or dport = :7471 )")
         assert streams.count("fd00:1::2") >= 2, streams
-        # See agent/tunnel-socket.c.
+        # See agent/peer/tunnel-socket.c.
         segments = re.findall(r" mss:(\d+)", streams)
         assert segments and not any(int(n) % 32 for n in segments), streams
 

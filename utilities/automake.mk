@@ -90,8 +90,8 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/pvrdma-ctl.c \
 	utilities/run/front-end.c \
 	utilities/run/front-end.h \
-	vswitchd-plugin/agent/claims.c \
-	vswitchd-plugin/agent/claims.h
+	vswitchd-plugin/agent/cluster/claims.c \
+	vswitchd-plugin/agent/cluster/claims.h
 utilities_pvrdma_ctl_LDFLAGS = $(AM_LDFLAGS) $(WRAP_SINKS)
 utilities_pvrdma_ctl_LDADD = libpvrdma-idl.la libpvrdma-settings.la \
 	$(OVS_LIBOPENVSWITCH) $(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA)

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/claims.h"
+#include "agent/cluster/claims.h"
 #include "bitmap.h"
 #include "common/value.h"
 #include "ctl/clean.h"

@@ -55,197 +55,197 @@ libpvrdma_agent_la_SOURCES = \
 	lib/wire/port-msg.h \
 	lib/wire/solicit.c \
 	lib/wire/solicit.h \
-	vswitchd-plugin/agent/channel-private.h \
-	vswitchd-plugin/agent/channel-stream.c \
-	vswitchd-plugin/agent/channel.c \
-	vswitchd-plugin/agent/channel.h \
+	vswitchd-plugin/agent/channel/channel-private.h \
+	vswitchd-plugin/agent/channel/channel-stream.c \
+	vswitchd-plugin/agent/channel/channel.c \
+	vswitchd-plugin/agent/channel/channel.h \
+	vswitchd-plugin/agent/channel/far-channel-msg.c \
+	vswitchd-plugin/agent/channel/far-channel-private.h \
+	vswitchd-plugin/agent/channel/far-channel.c \
+	vswitchd-plugin/agent/channel/far-channel.h \
+	vswitchd-plugin/agent/channel/far-hca.c \
+	vswitchd-plugin/agent/channel/far-hca.h \
+	vswitchd-plugin/agent/channel/far-held.c \
+	vswitchd-plugin/agent/channel/far-held.h \
+	vswitchd-plugin/agent/channel/far-stream.c \
+	vswitchd-plugin/agent/channel/far-stream.h \
 	vswitchd-plugin/agent/channel/marks.c \
 	vswitchd-plugin/agent/channel/marks.h \
-	vswitchd-plugin/agent/claims.c \
-	vswitchd-plugin/agent/claims.h \
-	vswitchd-plugin/agent/cluster-bindings.c \
-	vswitchd-plugin/agent/cluster-bindings.h \
-	vswitchd-plugin/agent/cluster-rows.c \
-	vswitchd-plugin/agent/cluster-rows.h \
-	vswitchd-plugin/agent/cluster.c \
-	vswitchd-plugin/agent/cluster.h \
+	vswitchd-plugin/agent/cluster/claims.c \
+	vswitchd-plugin/agent/cluster/claims.h \
+	vswitchd-plugin/agent/cluster/cluster-bindings.c \
+	vswitchd-plugin/agent/cluster/cluster-bindings.h \
+	vswitchd-plugin/agent/cluster/cluster-rows.c \
+	vswitchd-plugin/agent/cluster/cluster-rows.h \
+	vswitchd-plugin/agent/cluster/cluster.c \
+	vswitchd-plugin/agent/cluster/cluster.h \
+	vswitchd-plugin/agent/cluster/dead-hosts.c \
+	vswitchd-plugin/agent/cluster/dead-hosts.h \
 	vswitchd-plugin/agent/cluster/definitions.c \
 	vswitchd-plugin/agent/cluster/definitions.h \
+	vswitchd-plugin/agent/cluster/host-claim.c \
+	vswitchd-plugin/agent/cluster/host-claim.h \
 	vswitchd-plugin/agent/cluster/last-policy.c \
 	vswitchd-plugin/agent/cluster/last-policy.h \
-	vswitchd-plugin/agent/cluster/ovs-rows.c \
-	vswitchd-plugin/agent/cluster/ovs-rows.h \
+	vswitchd-plugin/agent/cluster/local-db.c \
+	vswitchd-plugin/agent/cluster/local-db.h \
+	vswitchd-plugin/agent/cluster/logical-ports.c \
+	vswitchd-plugin/agent/cluster/logical-ports.h \
 	vswitchd-plugin/agent/cluster/outage.c \
 	vswitchd-plugin/agent/cluster/outage.h \
+	vswitchd-plugin/agent/cluster/ovs-rows.c \
+	vswitchd-plugin/agent/cluster/ovs-rows.h \
 	vswitchd-plugin/agent/cluster/policy-rules.c \
 	vswitchd-plugin/agent/cluster/policy-rules.h \
 	vswitchd-plugin/agent/cluster/realise.c \
 	vswitchd-plugin/agent/cluster/realise.h \
+	vswitchd-plugin/agent/cluster/remote-hosts.c \
+	vswitchd-plugin/agent/cluster/remote-hosts.h \
+	vswitchd-plugin/agent/cluster/remote-natives.c \
+	vswitchd-plugin/agent/cluster/remote-natives.h \
+	vswitchd-plugin/agent/cluster/remote-ports.c \
+	vswitchd-plugin/agent/cluster/remote-ports.h \
+	vswitchd-plugin/agent/cluster/remote-uplinks.c \
+	vswitchd-plugin/agent/cluster/remote-uplinks.h \
 	vswitchd-plugin/agent/cluster/unused-rows.c \
 	vswitchd-plugin/agent/cluster/unused-rows.h \
-	vswitchd-plugin/agent/cm.c \
-	vswitchd-plugin/agent/cm-json.c \
-	vswitchd-plugin/agent/cm-json.h \
-	vswitchd-plugin/agent/cm.h \
-	vswitchd-plugin/agent/commands.c \
-	vswitchd-plugin/agent/commands.h \
-	vswitchd-plugin/agent/config/tls-versions.c \
-	vswitchd-plugin/agent/config/tls-versions.h \
+	vswitchd-plugin/agent/cm/cm-json.c \
+	vswitchd-plugin/agent/cm/cm-json.h \
+	vswitchd-plugin/agent/cm/cm.c \
+	vswitchd-plugin/agent/cm/cm.h \
 	vswitchd-plugin/agent/config/audit.c \
 	vswitchd-plugin/agent/config/audit.h \
 	vswitchd-plugin/agent/config/certificate.c \
 	vswitchd-plugin/agent/config/certificate.h \
 	vswitchd-plugin/agent/config/complaints.c \
 	vswitchd-plugin/agent/config/complaints.h \
+	vswitchd-plugin/agent/config/host-config.c \
+	vswitchd-plugin/agent/config/host-config.h \
+	vswitchd-plugin/agent/config/identity.c \
+	vswitchd-plugin/agent/config/identity.h \
 	vswitchd-plugin/agent/config/last-good.c \
 	vswitchd-plugin/agent/config/last-good.h \
+	vswitchd-plugin/agent/config/ovs-view.c \
+	vswitchd-plugin/agent/config/ovs-view.h \
+	vswitchd-plugin/agent/config/policy.c \
+	vswitchd-plugin/agent/config/policy.h \
+	vswitchd-plugin/agent/config/tls-versions.c \
+	vswitchd-plugin/agent/config/tls-versions.h \
 	vswitchd-plugin/agent/config/vm-user.c \
 	vswitchd-plugin/agent/config/vm-user.h \
-	vswitchd-plugin/agent/connect-msg.c \
-	vswitchd-plugin/agent/connect-private.h \
-	vswitchd-plugin/agent/connect.c \
-	vswitchd-plugin/agent/connect.h \
-	vswitchd-plugin/agent/counters-page.c \
-	vswitchd-plugin/agent/counters-page.h \
-	vswitchd-plugin/agent/crowd.c \
-	vswitchd-plugin/agent/crowd.h \
-	vswitchd-plugin/agent/dead-hosts.c \
-	vswitchd-plugin/agent/dead-hosts.h \
-	vswitchd-plugin/agent/events.c \
-	vswitchd-plugin/agent/events.h \
-	vswitchd-plugin/agent/far-channel-msg.c \
-	vswitchd-plugin/agent/far-channel-private.h \
-	vswitchd-plugin/agent/far-channel.c \
-	vswitchd-plugin/agent/far-channel.h \
-	vswitchd-plugin/agent/far-back.c \
-	vswitchd-plugin/agent/far-back.h \
-	vswitchd-plugin/agent/far-binding.c \
-	vswitchd-plugin/agent/far-binding.h \
-	vswitchd-plugin/agent/far-hca.c \
-	vswitchd-plugin/agent/far-hca.h \
-	vswitchd-plugin/agent/far-held.c \
-	vswitchd-plugin/agent/far-held.h \
-	vswitchd-plugin/agent/far-move.c \
-	vswitchd-plugin/agent/far-move.h \
-	vswitchd-plugin/agent/far-json.c \
-	vswitchd-plugin/agent/far-json.h \
-	vswitchd-plugin/agent/far-mcast.c \
-	vswitchd-plugin/agent/far-mcast.h \
-	vswitchd-plugin/agent/far-resolve.c \
-	vswitchd-plugin/agent/far-resolve.h \
-	vswitchd-plugin/agent/far-share.c \
-	vswitchd-plugin/agent/far-share.h \
-	vswitchd-plugin/agent/far-stream.c \
-	vswitchd-plugin/agent/far-stream.h \
-	vswitchd-plugin/agent/far-wish.c \
-	vswitchd-plugin/agent/far-wish.h \
+	vswitchd-plugin/agent/connect/connect-msg.c \
+	vswitchd-plugin/agent/connect/connect-private.h \
+	vswitchd-plugin/agent/connect/connect.c \
+	vswitchd-plugin/agent/connect/connect.h \
+	vswitchd-plugin/agent/connect/far-back.c \
+	vswitchd-plugin/agent/connect/far-back.h \
+	vswitchd-plugin/agent/connect/far-binding.c \
+	vswitchd-plugin/agent/connect/far-binding.h \
+	vswitchd-plugin/agent/connect/far-move.c \
+	vswitchd-plugin/agent/connect/far-move.h \
+	vswitchd-plugin/agent/connect/far-wish.c \
+	vswitchd-plugin/agent/connect/far-wish.h \
+	vswitchd-plugin/agent/connect/native.c \
+	vswitchd-plugin/agent/connect/native.h \
+	vswitchd-plugin/agent/connect/wish.c \
+	vswitchd-plugin/agent/connect/wish.h \
 	vswitchd-plugin/agent/far.c \
 	vswitchd-plugin/agent/far.h \
-	vswitchd-plugin/agent/guest-pair.c \
-	vswitchd-plugin/agent/guest-pair.h \
 	vswitchd-plugin/agent/handlers.c \
 	vswitchd-plugin/agent/handlers.h \
-	vswitchd-plugin/agent/hca-state.c \
-	vswitchd-plugin/agent/hca-state.h \
-	vswitchd-plugin/agent/hca-watch.c \
-	vswitchd-plugin/agent/hca-watch.h \
-	vswitchd-plugin/agent/history.c \
-	vswitchd-plugin/agent/history.h \
-	vswitchd-plugin/agent/host-claim.c \
-	vswitchd-plugin/agent/host-claim.h \
-	vswitchd-plugin/agent/host-config.c \
-	vswitchd-plugin/agent/host-config.h \
-	vswitchd-plugin/agent/identity.c \
-	vswitchd-plugin/agent/identity.h \
-	vswitchd-plugin/agent/lease.c \
-	vswitchd-plugin/agent/lease.h \
-	vswitchd-plugin/agent/live-paths.c \
-	vswitchd-plugin/agent/live-paths.h \
-	vswitchd-plugin/agent/local-db.c \
-	vswitchd-plugin/agent/local-db.h \
-	vswitchd-plugin/agent/logical-ports.c \
-	vswitchd-plugin/agent/logical-ports.h \
-	vswitchd-plugin/agent/mcast.c \
-	vswitchd-plugin/agent/mcast.h \
-	vswitchd-plugin/agent/native.c \
-	vswitchd-plugin/agent/native.h \
-	vswitchd-plugin/agent/memfd.c \
-	vswitchd-plugin/agent/memfd.h \
-	vswitchd-plugin/agent/ovs-view.c \
-	vswitchd-plugin/agent/ovs-view.h \
-	vswitchd-plugin/agent/path-rules.c \
-	vswitchd-plugin/agent/path-rules.h \
-	vswitchd-plugin/agent/path.c \
-	vswitchd-plugin/agent/path.h \
-	vswitchd-plugin/agent/peer-link.c \
-	vswitchd-plugin/agent/peer-link.h \
-	vswitchd-plugin/agent/peer-listener.c \
-	vswitchd-plugin/agent/peer-listener.h \
-	vswitchd-plugin/agent/peers.c \
-	vswitchd-plugin/agent/peers.h \
-	vswitchd-plugin/agent/pins.c \
-	vswitchd-plugin/agent/pins.h \
-	vswitchd-plugin/agent/policy.c \
-	vswitchd-plugin/agent/policy.h \
-	vswitchd-plugin/agent/port-memory.c \
-	vswitchd-plugin/agent/port-memory.h \
-	vswitchd-plugin/agent/port-socket.c \
-	vswitchd-plugin/agent/port-socket.h \
-	vswitchd-plugin/agent/port.c \
-	vswitchd-plugin/agent/port.h \
+	vswitchd-plugin/agent/path/path-rules.c \
+	vswitchd-plugin/agent/path/path-rules.h \
+	vswitchd-plugin/agent/path/path.c \
+	vswitchd-plugin/agent/path/path.h \
+	vswitchd-plugin/agent/peer/crowd.c \
+	vswitchd-plugin/agent/peer/crowd.h \
+	vswitchd-plugin/agent/peer/far-json.c \
+	vswitchd-plugin/agent/peer/far-json.h \
+	vswitchd-plugin/agent/peer/far-share.c \
+	vswitchd-plugin/agent/peer/far-share.h \
+	vswitchd-plugin/agent/peer/peer-link.c \
+	vswitchd-plugin/agent/peer/peer-link.h \
+	vswitchd-plugin/agent/peer/peer-listener.c \
+	vswitchd-plugin/agent/peer/peer-listener.h \
+	vswitchd-plugin/agent/peer/peers.c \
+	vswitchd-plugin/agent/peer/peers.h \
+	vswitchd-plugin/agent/peer/relay.c \
+	vswitchd-plugin/agent/peer/relay.h \
+	vswitchd-plugin/agent/peer/tunnel-socket.c \
+	vswitchd-plugin/agent/peer/tunnel-socket.h \
+	vswitchd-plugin/agent/peer/tunnel.c \
+	vswitchd-plugin/agent/peer/tunnel.h \
+	vswitchd-plugin/agent/port/counters-page.c \
+	vswitchd-plugin/agent/port/counters-page.h \
 	vswitchd-plugin/agent/port/denials.c \
 	vswitchd-plugin/agent/port/denials.h \
 	vswitchd-plugin/agent/port/down-list.c \
 	vswitchd-plugin/agent/port/down-list.h \
+	vswitchd-plugin/agent/port/lease.c \
+	vswitchd-plugin/agent/port/lease.h \
+	vswitchd-plugin/agent/port/pins.c \
+	vswitchd-plugin/agent/port/pins.h \
+	vswitchd-plugin/agent/port/port-memory.c \
+	vswitchd-plugin/agent/port/port-memory.h \
+	vswitchd-plugin/agent/port/port-socket.c \
+	vswitchd-plugin/agent/port/port-socket.h \
+	vswitchd-plugin/agent/port/port.c \
+	vswitchd-plugin/agent/port/port.h \
 	vswitchd-plugin/agent/port/refusals.c \
 	vswitchd-plugin/agent/port/refusals.h \
-	vswitchd-plugin/agent/report/health.c \
-	vswitchd-plugin/agent/report/health.h \
-	vswitchd-plugin/agent/report/metrics.c \
-	vswitchd-plugin/agent/report/metrics.h \
+	vswitchd-plugin/agent/port/registry.c \
+	vswitchd-plugin/agent/port/registry.h \
+	vswitchd-plugin/agent/port/session.c \
+	vswitchd-plugin/agent/port/session.h \
 	vswitchd-plugin/agent/port/vm-session.c \
 	vswitchd-plugin/agent/port/vm-session.h \
-	vswitchd-plugin/agent/registry.c \
-	vswitchd-plugin/agent/registry.h \
-	vswitchd-plugin/agent/relay.c \
-	vswitchd-plugin/agent/relay.h \
-	vswitchd-plugin/agent/remote-hosts.c \
-	vswitchd-plugin/agent/remote-hosts.h \
-	vswitchd-plugin/agent/remote-natives.c \
-	vswitchd-plugin/agent/remote-natives.h \
-	vswitchd-plugin/agent/remote-ports.c \
-	vswitchd-plugin/agent/remote-ports.h \
-	vswitchd-plugin/agent/remote-uplinks.c \
-	vswitchd-plugin/agent/remote-uplinks.h \
-	vswitchd-plugin/agent/report-text.c \
-	vswitchd-plugin/agent/report-private.h \
-	vswitchd-plugin/agent/report-status.c \
-	vswitchd-plugin/agent/report.c \
-	vswitchd-plugin/agent/report.h \
-	vswitchd-plugin/agent/resolve.c \
-	vswitchd-plugin/agent/resolve.h \
-	vswitchd-plugin/agent/session.c \
-	vswitchd-plugin/agent/session.h \
-	vswitchd-plugin/agent/ticket.c \
-	vswitchd-plugin/agent/ticket.h \
-	vswitchd-plugin/agent/top.c \
-	vswitchd-plugin/agent/top.h \
-	vswitchd-plugin/agent/trace.c \
-	vswitchd-plugin/agent/trace.h \
-	vswitchd-plugin/agent/translations.c \
-	vswitchd-plugin/agent/translations.h \
-	vswitchd-plugin/agent/tunnel-socket.c \
-	vswitchd-plugin/agent/tunnel-socket.h \
-	vswitchd-plugin/agent/tunnel.c \
-	vswitchd-plugin/agent/tunnel.h \
+	vswitchd-plugin/agent/report/commands.c \
+	vswitchd-plugin/agent/report/commands.h \
+	vswitchd-plugin/agent/report/health.c \
+	vswitchd-plugin/agent/report/health.h \
+	vswitchd-plugin/agent/report/live-paths.c \
+	vswitchd-plugin/agent/report/live-paths.h \
+	vswitchd-plugin/agent/report/metrics.c \
+	vswitchd-plugin/agent/report/metrics.h \
+	vswitchd-plugin/agent/report/report-private.h \
+	vswitchd-plugin/agent/report/report-status.c \
+	vswitchd-plugin/agent/report/report-text.c \
+	vswitchd-plugin/agent/report/report.c \
+	vswitchd-plugin/agent/report/report.h \
+	vswitchd-plugin/agent/report/top.c \
+	vswitchd-plugin/agent/report/top.h \
+	vswitchd-plugin/agent/report/trace.c \
+	vswitchd-plugin/agent/report/trace.h \
+	vswitchd-plugin/agent/report/translations.c \
+	vswitchd-plugin/agent/report/translations.h \
 	vswitchd-plugin/agent/ud/companion.c \
 	vswitchd-plugin/agent/ud/companion.h \
+	vswitchd-plugin/agent/ud/far-mcast.c \
+	vswitchd-plugin/agent/ud/far-mcast.h \
+	vswitchd-plugin/agent/ud/far-resolve.c \
+	vswitchd-plugin/agent/ud/far-resolve.h \
+	vswitchd-plugin/agent/ud/mcast.c \
+	vswitchd-plugin/agent/ud/mcast.h \
 	vswitchd-plugin/agent/ud/neighbour.c \
 	vswitchd-plugin/agent/ud/neighbour.h \
-	vswitchd-plugin/agent/uplinks.c \
-	vswitchd-plugin/agent/uplinks.h \
-	vswitchd-plugin/agent/wish.c \
-	vswitchd-plugin/agent/wish.h \
+	vswitchd-plugin/agent/ud/resolve.c \
+	vswitchd-plugin/agent/ud/resolve.h \
+	vswitchd-plugin/agent/uplink/hca-state.c \
+	vswitchd-plugin/agent/uplink/hca-state.h \
+	vswitchd-plugin/agent/uplink/hca-watch.c \
+	vswitchd-plugin/agent/uplink/hca-watch.h \
+	vswitchd-plugin/agent/uplink/uplinks.c \
+	vswitchd-plugin/agent/uplink/uplinks.h \
+	vswitchd-plugin/agent/util/events.c \
+	vswitchd-plugin/agent/util/events.h \
+	vswitchd-plugin/agent/util/guest-pair.c \
+	vswitchd-plugin/agent/util/guest-pair.h \
+	vswitchd-plugin/agent/util/history.c \
+	vswitchd-plugin/agent/util/history.h \
+	vswitchd-plugin/agent/util/memfd.c \
+	vswitchd-plugin/agent/util/memfd.h \
+	vswitchd-plugin/agent/util/ticket.c \
+	vswitchd-plugin/agent/util/ticket.h \
 	vswitchd-plugin/common/stall-guard.c \
 	vswitchd-plugin/common/stall-guard.h
 

@@ -17,7 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/path.h"
+#include "agent/path/path.h"
 #include "random.h"
 #include "timeval.h"
 #include "util.h"

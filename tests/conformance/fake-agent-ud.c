@@ -2,7 +2,7 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* What the fake agent does for UD.  See vswitchd-plugin/agent/resolve.c for
+/* What the fake agent does for UD.  See vswitchd-plugin/agent/ud/resolve.c for
  * the real thing. */
 
 #include <errno.h>

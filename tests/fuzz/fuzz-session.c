@@ -18,11 +18,11 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "agent/connect.h"
-#include "agent/events.h"
-#include "agent/ovs-view.h"
-#include "agent/registry.h"
-#include "agent/session.h"
+#include "agent/config/ovs-view.h"
+#include "agent/connect/connect.h"
+#include "agent/port/registry.h"
+#include "agent/port/session.h"
+#include "agent/util/events.h"
 #include "fuzz/forms.h"
 #include "openvswitch/vlog.h"
 #include "util.h"

@@ -11,7 +11,7 @@
 
 #include <errno.h>
 
-#include "agent/ticket.h"
+#include "agent/util/ticket.h"
 
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -3,7 +3,7 @@
  */
 #include <config.h>
 
-#include "agent/claims.h"
+#include "agent/cluster/claims.h"
 #include "test-agent.h"
 
 #include <string.h>

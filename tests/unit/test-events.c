@@ -3,7 +3,7 @@
  */
 #include <config.h>
 
-#include "agent/events.h"
+#include "agent/util/events.h"
 #include "test-agent.h"
 
 #include <string.h>

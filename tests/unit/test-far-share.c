@@ -3,7 +3,7 @@
  */
 #include <config.h>
 
-#include "agent/far-share.h"
+#include "agent/peer/far-share.h"
 
 #include "test-agent.h"
 

@@ -3,11 +3,11 @@
  */
 
 /* The streams of a channel whose other end, another host's agent, is played by
- * the tests.  Takes the place of all that agent/far-stream.c calls. */
+ * the tests.  Takes the place of all that agent/channel/far-stream.c calls. */
 
 #include <config.h>
 
-#include "agent/far-stream.h"
+#include "agent/channel/far-stream.h"
 
 #include <errno.h>
 #include <string.h>
@@ -16,14 +16,14 @@
 
 #include <CUnit/Basic.h>
 
-#include "agent/far-channel-private.h"
-#include "agent/far-json.h"
-#include "agent/peers.h"
-#include "agent/registry.h"
-#include "agent/relay.h"
-#include "agent/remote-hosts.h"
-#include "agent/session.h"
-#include "agent/tunnel.h"
+#include "agent/channel/far-channel-private.h"
+#include "agent/cluster/remote-hosts.h"
+#include "agent/peer/far-json.h"
+#include "agent/peer/peers.h"
+#include "agent/peer/relay.h"
+#include "agent/peer/tunnel.h"
+#include "agent/port/registry.h"
+#include "agent/port/session.h"
 #include "timeval.h"
 #include "util.h"
 

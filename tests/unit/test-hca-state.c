@@ -3,7 +3,7 @@
  */
 #include <config.h>
 
-#include "agent/hca-state.h"
+#include "agent/uplink/hca-state.h"
 #include "test-agent.h"
 
 #include <ftw.h>

@@ -3,7 +3,7 @@
  */
 #include <config.h>
 
-#include "agent/hca-watch.h"
+#include "agent/uplink/hca-watch.h"
 #include "support/skip.h"
 #include "test-agent.h"
 

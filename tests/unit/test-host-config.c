@@ -3,7 +3,7 @@
  */
 #include <config.h>
 
-#include "agent/host-config.h"
+#include "agent/config/host-config.h"
 
 #include "test-agent.h"
 

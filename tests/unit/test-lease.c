@@ -3,7 +3,7 @@
  */
 #include <config.h>
 
-#include "agent/lease.h"
+#include "agent/port/lease.h"
 #include "test-agent.h"
 
 #include <errno.h>

@@ -8,8 +8,8 @@
 
 #include <config.h>
 
-#include "agent/path.h"
-#include "agent/policy.h"
+#include "agent/config/policy.h"
+#include "agent/path/path.h"
 #include "test-agent.h"
 
 #include <stdio.h>

@@ -3,7 +3,7 @@
  */
 #include <config.h>
 
-#include "agent/path.h"
+#include "agent/path/path.h"
 #include "test-agent.h"
 
 #include <string.h>

@@ -3,7 +3,7 @@
  */
 #include <config.h>
 
-#include "agent/identity.h"
+#include "agent/config/identity.h"
 #include "common/port-options.h"
 #include "test-agent.h"
 

@@ -3,7 +3,7 @@
  */
 #include <config.h>
 
-#include "agent/ticket.h"
+#include "agent/util/ticket.h"
 #include "test-agent.h"
 
 #include <errno.h>

@@ -6,8 +6,8 @@
 
 /* All that has to do with other hosts, for the main loop.
  *
- * Ties agent/peers.h (control connections), agent/tunnel.h (streams),
- * agent/far-wish.h and agent/far-channel.h together. */
+ * Ties peers.h (control connections), agent/peer/tunnel.h (streams),
+ * agent/connect/far-wish.h and agent/channel/far-channel.h together. */
 
 struct host_config;
 

@@ -9,7 +9,7 @@
  *
  * One function for each message of the port socket, in one table.
  *
- * Place: agent/session.c calls with messages of the right form; the values in
+ * Place: session.c calls with messages of the right form; the values in
  * them are checked here.  A request that asks too much is answered with an
  * errno; one that no honest endpoint sends ends the session. */
 

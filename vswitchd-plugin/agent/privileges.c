@@ -12,7 +12,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-#include "agent/relay.h"
+#include "agent/peer/relay.h"
 #include "openvswitch/vlog.h"
 #include "util.h"
 

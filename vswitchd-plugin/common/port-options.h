@@ -12,7 +12,7 @@
  * refuses a bad option in 'Interface:error') and the agent (who acts on good
  * ones) can never disagree.
  *
- * Place: called by switch/netdev-pvrdma.c and agent/port.c.  Pure: looks at
+ * Place: called by switch/netdev-pvrdma.c and port.c.  Pure: looks at
  * its arguments alone, resolves no name and touches no file.
  *
  * Life cycle: port_options_parse() fills a structure that the caller clears

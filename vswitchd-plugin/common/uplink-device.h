@@ -10,7 +10,7 @@
  * It is the RDMA device that the uplink is named after, or else the host's
  * only one.  Devices are read from sysfs, or from $PVRDMA_SYSFS.
  *
- * Place: the switch, for Interface:error, and agent/uplinks.c.
+ * Place: the switch, for Interface:error, and agent/uplink/uplinks.c.
  *
  * Thread-safety: no state. */
 

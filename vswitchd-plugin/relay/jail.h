@@ -14,7 +14,7 @@
  * allow-list that has no call to name a file, make a socket or start a
  * program.
  *
- * Place: ovs-pvrdma-relay.c, after it has opened everything.  agent/relay.c
+ * Place: ovs-pvrdma-relay.c, after it has opened everything.  relay.c
  * reads the exit status.
  *
  * Thread-safety: no other thread may exist. */

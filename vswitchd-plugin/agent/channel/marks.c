@@ -8,14 +8,14 @@
 #include <arpa/inet.h>
 #include <string.h>
 
-#include "agent/channel.h"
-#include "agent/counters-page.h"
-#include "agent/far-binding.h"
-#include "agent/far-channel.h"
-#include "agent/far-json.h"
-#include "agent/peers.h"
-#include "agent/session.h"
-#include "agent/wish.h"
+#include "agent/channel/channel.h"
+#include "agent/channel/far-channel.h"
+#include "agent/connect/far-binding.h"
+#include "agent/connect/wish.h"
+#include "agent/peer/far-json.h"
+#include "agent/peer/peers.h"
+#include "agent/port/counters-page.h"
+#include "agent/port/session.h"
 #include "util.h"
 #include "wire/marks.h"
 

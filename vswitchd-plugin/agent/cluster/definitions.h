@@ -10,7 +10,7 @@
  * A copy of the switches that list this host, and of their ports and uplinks
  * on it.  The copy outlives the connection to the cluster database.
  *
- * Place: agent/cluster.c has it read from a complete view of the database;
+ * Place: cluster.c has it read from a complete view of the database;
  * agent/cluster/realise.c acts on it.
  *
  * Thread-safety: one thread.

@@ -10,12 +10,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/cluster.h"
+#include "agent/cluster/cluster.h"
+#include "agent/cluster/logical-ports.h"
 #include "agent/cluster/policy-rules.h"
 #include "agent/config/audit.h"
 #include "agent/config/complaints.h"
-#include "agent/logical-ports.h"
-#include "agent/registry.h"
+#include "agent/port/registry.h"
 #include "common/appctl.h"
 #include "common/ovs-compat.h"
 #include "common/setting.h"

@@ -7,7 +7,7 @@
 /* The cluster's policy when its database is away.
  * ===============================================
  *
- * agent/logical-ports.h holds the restrictions in force.  This module replaces
+ * logical-ports.h holds the restrictions in force.  This module replaces
  * them only by a complete view of the database, and keeps them in
  * STATE_FILE_POLICY for the next agent:
  *
@@ -23,8 +23,8 @@
  * for them, or until "pvrdma/forget-policy".  Removing pvrdma-remote leaves
  * the cluster and drops its rules.
  *
- * Place: the main loop configures it, agent/remote-ports.c updates it, and
- * agent/port.c asks it whether a port is held.
+ * Place: the main loop configures it, remote-ports.c updates it, and
+ * agent/port/port.c asks it whether a port is held.
  *
  * Thread-safety: one thread.
  *

@@ -11,8 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/history.h"
-#include "agent/host-config.h"
+#include "agent/config/host-config.h"
+#include "agent/util/history.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
 #include "ovsdb-idl.h"

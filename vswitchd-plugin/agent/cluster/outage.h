@@ -12,7 +12,7 @@
  * hangs accepts connections too.  An outage that outlasts a server's restart
  * becomes a problem of the host and is logged once.
  *
- * Place: agent/cluster.c runs it; pvrdma/show has the problem.
+ * Place: agent/cluster/cluster.c runs it; pvrdma/show has the problem.
  *
  * Life cycle: outage_reset() for each new remote; outage_run() and
  * outage_wait() in each round; outage_end() when the database answers. */

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "agent/cluster/definitions.h"
-#include "agent/logical-ports.h"
+#include "agent/cluster/logical-ports.h"
 #include "common/definition.h"
 #include "common/setting.h"
 #include "hash.h"
@@ -61,7 +61,7 @@ ovs_rows_result_uninit(struct ovs_rows_result *result)
     simap_destroy(&result->in_place);
 }
 
-/* Monitors the columns that agent/ovs-view.c does not. */
+/* Monitors the columns that agent/config/ovs-view.c does not. */
 void
 ovs_rows_add_columns(struct ovsdb_idl *idl)
 {

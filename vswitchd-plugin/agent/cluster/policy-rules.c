@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/logical-ports.h"
-#include "agent/policy.h"
+#include "agent/cluster/logical-ports.h"
+#include "agent/config/policy.h"
 #include "common/ovs-compat.h"
 #include "common/value.h"
 #include "openvswitch/json.h"

@@ -7,7 +7,7 @@
 /* The cluster's restrictions as JSON.
  * ===================================
  *
- * A rule is one restriction of agent/logical-ports.h.  A set of rules is a
+ * A rule is one restriction of logical-ports.h.  A set of rules is a
  * JSON object whose keys have three parts with a tab between:
  *
  *     "peers  SWITCH  PORT": ["vm2", "::ffff:10.0.0.3"]

@@ -11,8 +11,8 @@
  * says.  It compares the two when either has changed, and at no other time.
  * The rest of the agent then finds the new rows as it finds any others.
  *
- * Place: agent/cluster.c runs it after reading the cluster database and before
- * writing to it.  It shares the IDL of agent/ovs-view.c, so the registry has
+ * Place: cluster.c runs it after reading the cluster database and before
+ * writing to it.  It shares the IDL of ovs-view.c, so the registry has
  * seen the rows of a transaction by the time that its outcome is known here.
  *
  * Life cycle: realise_init() before the IDL first runs; realise_run() and

@@ -13,7 +13,7 @@
  * too early does no harm: a host that needs a row inserts it.  A row that an
  * operator created or changed has no 'created_by' and is never collected.
  *
- * Place: agent/cluster-rows.c, within the transaction of agent/cluster.c.
+ * Place: cluster-rows.c, within the transaction of agent/cluster/cluster.c.
  *
  * Thread-safety: one thread. */
 

@@ -11,7 +11,7 @@
  * Open vSwitch that act on packets in its datapath, which RDMA traffic does
  * not pass.  Adds a complaint for each.
  *
- * Place: agent/ovs-view.c and agent/cluster/last-policy.c call it between
+ * Place: ovs-view.c and agent/cluster/last-policy.c call it between
  * complaints_begin() and complaints_end().
  *
  * Thread-safety: one thread. */

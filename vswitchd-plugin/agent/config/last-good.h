@@ -16,7 +16,7 @@
  *
  * The UUID keeps a new Interface from inheriting from one of the same name.
  *
- * Place: agent/ovs-view.c, which makes its configurations of these values.
+ * Place: ovs-view.c, which makes its configurations of these values.
  *
  * Thread-safety: one thread.
  *

@@ -15,8 +15,8 @@
  *                                     default: VM_USER_DEFAULT, if it exists
  *                                     and is not root
  *
- * Place: the main loop configures it.  agent/session.c compares it with a
- * session's SO_PEERCRED; agent/port-socket.c admits it to port sockets.
+ * Place: the main loop configures it.  agent/port/session.c compares it with a
+ * session's SO_PEERCRED; agent/port/port-socket.c admits it to port sockets.
  *
  * Trust: the setting is the operator's.  Nothing that an endpoint sends has a
  * part in it. */

@@ -8,8 +8,8 @@
 #include <arpa/inet.h>
 #include <stdlib.h>
 
-#include "agent/history.h"
-#include "agent/registry.h"
+#include "agent/port/registry.h"
+#include "agent/util/history.h"
 #include "hash.h"
 #include "openvswitch/hmap.h"
 #include "openvswitch/vlog.h"

@@ -13,7 +13,7 @@
  * agent holds an exclusive flock() on the file, which shows that it runs and
  * has made its ports' sockets.
  *
- * Place: written for agent/registry.c, read by utilities/run/port-wait.c.
+ * Place: written for agent/port/registry.c, read by utilities/run/port-wait.c.
  *
  * Thread-safety: main thread only. */
 

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/session.h"
+#include "agent/port/session.h"
 #include "openvswitch/vlog.h"
 #include "util.h"
 

@@ -10,7 +10,7 @@
  * Keeps what the device of a virtual machine reports about itself, for the log
  * and for pvrdma/show.
  *
- * Place: agent/handlers.c begins and ends it, agent/report.c reads it.
+ * Place: agent/handlers.c begins and ends it, agent/report/report.c reads it.
  *
  * Life cycle: from a HELLO with PORT_HELLO_VM to the end of the session.
  *

@@ -9,12 +9,12 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 
-#include "agent/cluster.h"
-#include "agent/port.h"
-#include "agent/registry.h"
-#include "agent/remote-hosts.h"
-#include "agent/report-private.h"
-#include "agent/uplinks.h"
+#include "agent/cluster/cluster.h"
+#include "agent/cluster/remote-hosts.h"
+#include "agent/port/port.h"
+#include "agent/port/registry.h"
+#include "agent/report/report-private.h"
+#include "agent/uplink/uplinks.h"
 #include "common/appctl.h"
 
 static void

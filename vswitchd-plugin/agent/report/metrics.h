@@ -10,7 +10,7 @@
  * The command "pvrdma/metrics"; ovs-pvrdmad(8) lists the metrics.  A counter
  * starts at 0 with the agent or the port and never decreases.
  *
- * Place: registered by agent/commands.c.
+ * Place: registered by agent/report/commands.c.
  *
  * Thread-safety: main thread only.
  *

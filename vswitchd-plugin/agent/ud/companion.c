@@ -18,9 +18,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "agent/events.h"
-#include "agent/registry.h"
+#include "agent/port/registry.h"
 #include "agent/ud/neighbour.h"
+#include "agent/util/events.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/shash.h"
 #include "openvswitch/token-bucket.h"

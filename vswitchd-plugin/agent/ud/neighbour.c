@@ -7,9 +7,9 @@
 
 #include <string.h>
 
-#include "agent/registry.h"
-#include "agent/remote-ports.h"
-#include "agent/session.h"
+#include "agent/cluster/remote-ports.h"
+#include "agent/port/registry.h"
+#include "agent/port/session.h"
 #include "util.h"
 #include "wire/port-msg-vm.h"
 

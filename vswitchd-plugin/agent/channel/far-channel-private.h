@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_FAR_CHANNEL_PRIVATE_H
+#define AGENT_FAR_CHANNEL_PRIVATE_H 1
+
+/* The inside of channels to other hosts, for agent/channel/far-channel.c,
+ * far-stream.c (their streams) and far-channel-msg.c (what the other agent
+ * says). */
+
+#include "agent/channel/channel-private.h"
+#include "agent/channel/far-channel.h"
+#include "agent/channel/far-stream.h"
+
+struct channel_far {
+    char *host;
+    char *port;                 /* "" after a resumption, until the
+                                 * database says it. */
+    uint8_t session[TICKET_ID_SIZE];
+    bool driver;                /* Do we open its streams? */
+    struct far_stream streams[PORT_CHANNEL_MAX_LANES];  /* By lane. */
+    long long int since;        /* time_msec() when it was asked for. */
+    long long int gone_at;      /* When its port's absence will count; 0: it
+                                 * is there. */
+
+    /* By what the far end may send, as our endpoint was told last. */
+    uint8_t gids[PORT_MSG_MAX_GIDS][16];
+    size_t n_gids;
+};
+
+int far_own_side(const struct channel *);
+struct session *far_own_session(const struct channel *);
+struct channel *far_channel_create(const uint8_t uuid[TICKET_ID_SIZE],
+                                   struct session *, const uint8_t gid[16],
+                                   const struct far_end *, bool driver);
+struct json *far_channel_about(const struct channel *);
+void far_channel_put(const struct channel *, struct json *);
+void far_channel_opened(struct channel *);
+
+#endif /* agent/channel/far-channel-private.h */

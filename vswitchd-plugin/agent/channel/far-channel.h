@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_FAR_CHANNEL_H
+#define AGENT_FAR_CHANNEL_H 1
+
+/* Channels to endpoints of other hosts.
+ * =====================================
+ *
+ * Both agents have a record of the channel, by one UUID; each has its own
+ * session at one end.  The agent whose host's name sorts first drives:
+ *
+ *     driver                                    other agent
+ *        open {channel, lane, generation, ends} ->  checks, makes a ticket
+ *        <------------------ opened {ticket}        (or refused, unknown)
+ *        tunnel_dial() =========================>   tunnel_expect()
+ *        CHANNEL, LANE or STREAM to its endpoint    the same to its endpoint
+ *
+ * The same again, with a larger generation, when a stream broke: whose
+ * endpoint noticed says so ("broken"), and the driver opens a new one until
+ * that succeeds or the channel is closed.  "close" ends it at both ends.
+ *
+ * For datagrams either end may want a channel: the one that does not drive
+ * asks the driver ("want", "unwanted").
+ *
+ * A guest that the host does not trust (options:trust=none) gets one end of a
+ * relay instead of the socket (agent/peer/relay.h).
+ *
+ * Place: far-wish.c asks for channels; channel.c for what differs
+ * where the other end is far.  Talks by peers.h and agent/peer/tunnel.h.
+ *
+ * Trust: the other host may speak for the ports that it holds, and for its
+ * ends of channels.  The rest of what it says is refused and logged. */
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "agent/path/path.h"
+#include "agent/util/ticket.h"
+#include "openvswitch/json.h"
+
+struct channel;
+struct session;
+
+/* An endpoint of another host. */
+struct far_end {
+    const char *host;
+    const char *port;
+    const uint8_t *session;     /* TICKET_ID_SIZE bytes. */
+    const uint8_t *gid;
+};
+
+struct channel *far_channel_find(const struct session *, const char *host,
+                                 const uint8_t session[TICKET_ID_SIZE],
+                                 enum port_path);
+char *far_channel_open(struct session *, const uint8_t gid[16],
+                       const struct far_end *, enum port_path);
+char *far_channel_get(struct session *, const uint8_t gid[16],
+                      const struct far_end *, struct channel **);
+struct session *far_find_session(const uint8_t id[TICKET_ID_SIZE]);
+void far_channel_tell_gids(void);
+bool far_channel_drives(const char *host);
+void far_channel_set_own_host(const char *name);
+bool far_channel_handle(const char *host, const char *method,
+                        const struct json *params);
+bool far_channel_awaits(struct channel *);
+void far_channel_host_up(const char *host);
+void far_channel_let_go(void);
+void far_channel_run(void);
+void far_channel_wait(void);
+
+/* For agent/channel/channel.c and channel-stream.c. */
+bool far_channel_is_open(const struct channel *);
+bool far_channel_is_relayed(const struct channel *);
+const char *far_channel_get_port(const struct channel *);
+const char *far_channel_get_host(const struct channel *);
+const uint8_t *far_channel_get_session(const struct channel *);
+unsigned int far_channel_count_fds(const struct channel *);
+void far_channel_fill_ticket(const struct channel *, struct ticket_body *);
+void far_channel_resume(struct channel *, const struct ticket_body *,
+                        bool tcp);
+void far_channel_revoked(struct channel *, const char *reason,
+                         bool peer_gone);
+void far_channel_uninit(struct channel *);
+void far_channel_decide(const struct channel *, struct path_decision *);
+
+#endif /* agent/channel/far-channel.h */

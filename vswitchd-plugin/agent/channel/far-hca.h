@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_FAR_HCA_H
+#define AGENT_FAR_HCA_H 1
+
+/* Channels of path hca, to endpoints of other hosts.
+ * ==================================================
+ *
+ * As far-channel.h has it, but no stream is made: the agents tell each
+ * other which device of theirs is the uplink, and each its endpoint.
+ *
+ *     driver                                    other agent
+ *        open {path hca, its uplink} ----------->  HCA_CHANNEL to its endpoint
+ *        <-------------- opened {path, its uplink}
+ *        HCA_CHANNEL to its endpoint
+ *
+ * What the endpoints then have to say to each other of QPs and keys goes by
+ * the agents ("hca-qp", "hca-key"), who look at whom it is about and pass it
+ * on.  What cannot be carried by the HCA comes back as a QP that failed: both
+ * agents then bind it anew, to another path.
+ *
+ * A channel stays by the two uplinks that it began with, and by their GIDs.
+ * When a host takes another one, since that one is down or a better one is up,
+ * or an address came back with another GID index, its agent says so
+ * ("stale"): the QPs leave by tcp, and come to a channel by the new one.
+ *
+ * Place: far-channel.c and far-channel-msg.c for channels of this path,
+ * agent/handlers.c for the endpoint's messages.
+ *
+ * Trust: what comes from the other host, or from the endpoint, is checked for
+ * its form, and passed on only for a QP that is bound to a QP of the other
+ * end, or for a channel that both are at. */
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/uplink-options.h"
+#include "openvswitch/json.h"
+#include "wire/port-msg-hca.h"
+
+struct channel;
+struct session;
+
+/* What a channel of path hca has besides. */
+struct channel_hca {
+    /* Of this host's uplink.  'device' is empty if that is unknown, after an
+     * agent's restart: it was removed meanwhile, or the ticket is an old
+     * one. */
+    char device[UPLINK_DEVICE_SIZE];
+    uint8_t port;
+    uint8_t gid_index;
+    uint8_t gid[16];
+    uint16_t lid;
+    uint16_t mtu;
+    /* Of the other's. */
+    uint8_t peer_gid[16];
+    uint16_t peer_lid;
+    uint16_t peer_mtu;
+
+    bool removed;               /* It was removed meanwhile. */
+    bool stale;                 /* Here or there another uplink is in use now:
+                                 * its QPs are to leave, and no other comes. */
+    bool closed;                /* The other end has left it, and ours not. */
+    long long int revoke_at;    /* time_msec(); 0: it is of use. */
+};
+
+char *far_hca_init(struct channel *);
+void far_hca_resume(struct channel *, uint64_t uplink);
+void far_hca_put(const struct channel *, struct json *);
+bool far_hca_take(struct channel *, const struct json *);
+void far_hca_hand_over(struct channel *);
+void far_hca_send_again(const struct channel *);
+void far_hca_host_up(const char *host);
+const char *far_hca_get_problem(const struct channel *);
+void far_hca_follow_uplink(struct channel *);
+
+void far_hca_handle_qp(struct session *, const struct port_msg_hca_qp *);
+void far_hca_handle_key(struct session *, const struct port_msg_hca_key *);
+bool far_hca_handle(const char *host, const char *method,
+                    const struct json *params);
+
+#endif /* agent/channel/far-hca.h */

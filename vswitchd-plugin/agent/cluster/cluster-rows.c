@@ -1,0 +1,440 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/cluster/cluster-rows.h"
+
+#include <arpa/inet.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/cluster/cluster-bindings.h"
+#include "agent/cluster/dead-hosts.h"
+#include "agent/cluster/definitions.h"
+#include "agent/cluster/realise.h"
+#include "agent/cluster/unused-rows.h"
+#include "agent/config/host-config.h"
+#include "agent/port/registry.h"
+#include "agent/report/live-paths.h"
+#include "agent/report/translations.h"
+#include "agent/uplink/uplinks.h"
+#include "openvswitch/shash.h"
+#include "ovsdb-idl.h"
+#include "ovsdb/pvrdma-idl.h"
+#include "smap.h"
+#include "sset.h"
+#include "util.h"
+
+/* What this host's rows are to be. */
+struct rows {
+    struct ovsdb_idl *idl;
+    struct ovsdb_idl_txn *txn;
+    const char *host;
+};
+
+/* Tables, but for those that only pvrdma-ctl reads. */
+void
+cluster_rows_add_columns(struct ovsdb_idl *idl)
+{
+    static const struct ovsdb_idl_table_class *const tables[] = {
+        &pvrec_table_switch, &pvrec_table_port, &pvrec_table_port_binding,
+        &pvrec_table_port_gid, &pvrec_table_host, &pvrec_table_host_private,
+        &pvrec_table_native_endpoint, &pvrec_table_uplink,
+        &pvrec_table_translation, &pvrec_table_live_path,
+        &pvrec_table_port_group, &pvrec_table_uplink_definition,
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(tables); i++) {
+        ovsdb_idl_add_table(idl, tables[i]);
+        for (size_t j = 0; j < tables[i]->n_columns; j++) {
+            ovsdb_idl_add_column(idl, &tables[i]->columns[j]);
+        }
+    }
+    ovsdb_idl_add_column(idl, &pvrec_global_col_cfg);
+    ovsdb_idl_set_write_changed_only_all(idl, true);
+}
+
+/* The names of the switches that this host has ports or uplinks on. */
+static void
+own_switches(struct sset *names)
+{
+    const struct port *port;
+
+    REGISTRY_FOR_EACH_PORT (port) {
+        sset_add(names, port->bridge);
+    }
+    for (size_t i = 0; i < uplinks_count(); i++) {
+        sset_add(names, uplinks_get(i)->bridge);
+    }
+}
+
+/* Limits what the server sends to what concerns this host: its own rows, and
+ * those of its switches; or, with 'all', to nothing.  Returns the condition
+ * sequence number (see ovsdb_idl_get_condition_seqno()) from which on it is
+ * so.  The tables that schema 1.1.0 lacks have no condition: such a server
+ * would refuse the whole request. */
+unsigned int
+cluster_rows_set_conditions(struct ovsdb_idl *idl, const char *host,
+                            bool all)
+{
+    struct ovsdb_idl_condition bindings, gids, ports, natives, uplinks, alive,
+        own_ids, own_paths;
+    struct sset switches = SSET_INITIALIZER(&switches);
+    const char *name;
+
+    ovsdb_idl_condition_init(&bindings);
+    ovsdb_idl_condition_init(&gids);
+    ovsdb_idl_condition_init(&ports);
+    ovsdb_idl_condition_init(&natives);
+    ovsdb_idl_condition_init(&uplinks);
+    ovsdb_idl_condition_init(&alive);
+    ovsdb_idl_condition_init(&own_ids);
+    ovsdb_idl_condition_init(&own_paths);
+    if (all) {
+        ovsdb_idl_condition_add_clause_true(&bindings);
+        ovsdb_idl_condition_add_clause_true(&gids);
+        ovsdb_idl_condition_add_clause_true(&ports);
+        ovsdb_idl_condition_add_clause_true(&natives);
+        ovsdb_idl_condition_add_clause_true(&uplinks);
+    } else {
+        own_switches(&switches);
+        definitions_add_switches(idl, host, &switches);
+        unused_rows_add_switches(idl, host, &switches);
+        SSET_FOR_EACH (name, &switches) {
+            pvrec_port_binding_add_clause_switch_(&bindings, OVSDB_F_EQ,
+                                                  name);
+            pvrec_port_gid_add_clause_switch_(&gids, OVSDB_F_EQ, name);
+            pvrec_port_add_clause_switch_(&ports, OVSDB_F_EQ, name);
+            pvrec_native_endpoint_add_clause_switch_(&natives, OVSDB_F_EQ,
+                                                     name);
+            pvrec_uplink_add_clause_switch_(&uplinks, OVSDB_F_EQ, name);
+        }
+        pvrec_port_add_clause_created_by(&ports, OVSDB_F_EQ, host);
+        pvrec_uplink_add_clause_host(&uplinks, OVSDB_F_EQ, host);
+        pvrec_port_binding_add_clause_host(&bindings, OVSDB_F_EQ, host);
+        pvrec_port_gid_add_clause_host(&gids, OVSDB_F_EQ, host);
+    }
+    pvrec_host_private_add_clause_host(&alive, OVSDB_F_EQ, host);
+    dead_hosts_add_conditions(&alive);
+    pvrec_translation_add_clause_host(&own_ids, OVSDB_F_EQ, host);
+    pvrec_live_path_add_clause_host(&own_paths, OVSDB_F_EQ, host);
+    unsigned int seqnos[] = {
+        pvrec_port_binding_set_condition(idl, &bindings),
+        pvrec_port_gid_set_condition(idl, &gids),
+        pvrec_port_set_condition(idl, &ports),
+        pvrec_native_endpoint_set_condition(idl, &natives),
+        pvrec_uplink_set_condition(idl, &uplinks),
+        pvrec_host_private_set_condition(idl, &alive),
+        pvrec_translation_set_condition(idl, &own_ids),
+        pvrec_live_path_set_condition(idl, &own_paths),
+    };
+    ovsdb_idl_condition_destroy(&bindings);
+    ovsdb_idl_condition_destroy(&gids);
+    ovsdb_idl_condition_destroy(&ports);
+    ovsdb_idl_condition_destroy(&natives);
+    ovsdb_idl_condition_destroy(&uplinks);
+    ovsdb_idl_condition_destroy(&alive);
+    ovsdb_idl_condition_destroy(&own_ids);
+    ovsdb_idl_condition_destroy(&own_paths);
+    sset_destroy(&switches);
+
+    unsigned int last = 0;
+    for (size_t i = 0; i < ARRAY_SIZE(seqnos); i++) {
+        last = MAX(last, seqnos[i]);
+    }
+    return last;
+}
+
+/* Switches and ports: made by whoever needs them first, then the cluster's. */
+
+static void
+sync_switches(const struct rows *rows)
+{
+    struct sset missing = SSET_INITIALIZER(&missing);
+    const struct pvrec_switch *row;
+    const char *name;
+
+    own_switches(&missing);
+    PVREC_SWITCH_FOR_EACH (row, rows->idl) {
+        sset_find_and_delete(&missing, row->name);
+    }
+    SSET_FOR_EACH (name, &missing) {
+        row = pvrec_switch_insert(rows->txn);
+        pvrec_switch_set_name(row, name);
+        pvrec_switch_set_created_by(row, rows->host);
+    }
+    sset_destroy(&missing);
+}
+
+static void
+sync_ports(const struct rows *rows)
+{
+    struct shash missing = SHASH_INITIALIZER(&missing);
+    const struct pvrec_port *row;
+    struct shash_node *node;
+    const struct port *port;
+
+    REGISTRY_FOR_EACH_PORT (port) {
+        shash_add(&missing, port->name, port);
+    }
+    PVREC_PORT_FOR_EACH (row, rows->idl) {
+        node = shash_find(&missing, row->name);
+        port = node ? node->data : NULL;
+        if (port && !strcmp(row->switch_, port->bridge)) {
+            shash_delete(&missing, node);
+        }
+    }
+    SHASH_FOR_EACH (node, &missing) {
+        port = node->data;
+        row = pvrec_port_insert(rows->txn);
+        pvrec_port_set_name(row, port->name);
+        pvrec_port_set_switch_(row, port->bridge);
+        pvrec_port_set_namespace_(row, port->namespace_id);
+        pvrec_port_set_created_by(row, rows->host);
+    }
+    shash_destroy(&missing);
+}
+
+/* Uplinks. */
+
+static void
+set_uplink(const struct pvrec_uplink *row, const struct uplink *u)
+{
+    struct smap options = SMAP_INITIALIZER(&options);
+    char gid[INET6_ADDRSTRLEN] = "";
+
+    if (u->state.has_gid) {
+        inet_ntop(AF_INET6, u->state.gid, gid, sizeof gid);
+    }
+    if (u->reason) {
+        smap_add(&options, "reason", u->reason);
+    }
+    pvrec_uplink_set_name(row, u->name);
+    pvrec_uplink_set_gid(row, gid);
+    pvrec_uplink_set_link_layer(row, u->state.link_layer
+                                     == HCA_LINK_INFINIBAND
+                                     ? "infiniband" : "ethernet");
+    pvrec_uplink_set_mtu(row, u->state.mtu);
+    pvrec_uplink_set_state(row, u->up ? "up" : "down");
+    pvrec_uplink_set_priority(row, u->options.priority);
+    pvrec_uplink_set_options(row, &options);
+    smap_destroy(&options);
+}
+
+static char *
+uplink_key(const char *bridge, const char *device, int64_t port)
+{
+    return xasprintf("%s\t%s\t%"PRId64, bridge, device, port);
+}
+
+static void
+sync_uplinks(const struct rows *rows)
+{
+    struct shash wanted = SHASH_INITIALIZER(&wanted);
+    const struct pvrec_uplink *row;
+    struct shash_node *node;
+
+    for (size_t i = 0; i < uplinks_count(); i++) {
+        const struct uplink *u = uplinks_get(i);
+
+        if (u->configured && !u->conflict) {
+            char *key = uplink_key(u->bridge, u->options.device,
+                                   u->options.port);
+            shash_add_once(&wanted, key, u);
+            free(key);
+        }
+    }
+    PVREC_UPLINK_FOR_EACH_SAFE (row, rows->idl) {
+        if (strcmp(row->host, rows->host)) {
+            continue;
+        }
+        char *key = uplink_key(row->switch_, row->device, row->port);
+        const struct uplink *u = shash_find_and_delete(&wanted, key);
+
+        free(key);
+        if (u) {
+            set_uplink(row, u);
+        } else {
+            pvrec_uplink_delete(row);
+        }
+    }
+    SHASH_FOR_EACH (node, &wanted) {
+        const struct uplink *u = node->data;
+
+        row = pvrec_uplink_insert(rows->txn);
+        pvrec_uplink_set_host(row, rows->host);
+        pvrec_uplink_set_switch_(row, u->bridge);
+        pvrec_uplink_set_device(row, u->options.device);
+        pvrec_uplink_set_port(row, u->options.port);
+        set_uplink(row, u);
+    }
+    shash_destroy(&wanted);
+}
+
+/* The host. */
+
+static const struct pvrec_host *
+find_host_row(const struct rows *rows)
+{
+    const struct pvrec_host *row;
+
+    PVREC_HOST_FOR_EACH (row, rows->idl) {
+        if (!strcmp(row->name, rows->host)) {
+            return row;
+        }
+    }
+    return NULL;
+}
+
+static void
+sync_host(const struct rows *rows, const struct host_config *hc,
+          const char *instance)
+{
+    struct smap features = SMAP_INITIALIZER(&features);
+    const struct pvrec_host *row = find_host_row(rows);
+
+    if (!row) {
+        row = pvrec_host_insert(rows->txn);
+        pvrec_host_set_name(row, rows->host);
+    }
+    smap_add_format(&features, "control-port", "%d", hc->encap_port + 1);
+    smap_add(&features, "paths", "memcpy hca tcp");
+    realise_add_features(&features);
+    pvrec_host_set_hostname(row, hc->hostname);
+    pvrec_host_set_encap_ip(row, hc->has_encap ? hc->encap_ip_string : "");
+    pvrec_host_set_encap_port(row, hc->encap_port);
+    pvrec_host_set_instance(row, instance);
+    pvrec_host_set_version(row, PVRDMA_AGENT_VERSION);
+    pvrec_host_set_features(row, &features);
+    smap_destroy(&features);
+}
+
+/* Rows that this host wrote under another name would keep its ports from it.
+ * With RBAC it may not delete them: they belong to the old name's key. */
+static void
+delete_former_names(const struct rows *rows, const char *instance)
+{
+    const struct pvrec_host *row;
+
+    PVREC_HOST_FOR_EACH_SAFE (row, rows->idl) {
+        if (!strcmp(row->instance, instance)
+            && strcmp(row->name, rows->host)) {
+            char *name = xstrdup(row->name);
+
+            cluster_rows_delete(rows->idl, name);
+            free(name);
+        }
+    }
+}
+
+/* Makes this host's rows in 'idl' what they should be, by 'txn'. */
+void
+cluster_rows_sync(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn,
+                  const struct host_config *hc, const char *instance)
+{
+    const struct rows rows = { idl, txn, hc->name };
+
+    if (!hc->private_key) {
+        delete_former_names(&rows, instance);
+    }
+    sync_host(&rows, hc, instance);
+    sync_switches(&rows);
+    sync_ports(&rows);
+    cluster_bindings_sync(idl, txn, hc->name);
+    sync_uplinks(&rows);
+    translations_sync(idl, txn, hc->name);
+    live_paths_sync(idl, txn, hc->name);
+    unused_rows_collect(idl, hc->name, false);
+}
+
+/* Notes that 'host' was alive at 'now_ms' of the wall clock. */
+void
+cluster_rows_sync_alive(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn,
+                        const char *host, int64_t now_ms)
+{
+    const struct pvrec_host_private *row;
+
+    PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
+        if (!strcmp(row->host, host)) {
+            break;
+        }
+    }
+    if (!row) {
+        row = pvrec_host_private_insert(txn);
+        pvrec_host_private_set_host(row, host);
+    }
+    pvrec_host_private_set_alive_at(row, now_ms);
+}
+
+/* Returns the number of the last configuration that somebody waits for, or 0
+ * if nobody ever did. */
+int64_t
+cluster_rows_get_cfg(const struct ovsdb_idl *idl)
+{
+    const struct pvrec_global *global = pvrec_global_first(idl);
+
+    return global ? global->cfg : 0;
+}
+
+/* Notes that 'host' has acted on configuration 'cfg'. */
+void
+cluster_rows_sync_cfg(struct ovsdb_idl *idl, const char *host, int64_t cfg)
+{
+    const struct pvrec_host_private *row;
+
+    PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
+        if (!strcmp(row->host, host) && row->cfg != cfg) {
+            pvrec_host_private_set_cfg(row, cfg);
+        }
+    }
+}
+
+/* Deletes all rows of 'host'. */
+void
+cluster_rows_delete(struct ovsdb_idl *idl, const char *host)
+{
+    const struct pvrec_port_binding *binding;
+    const struct pvrec_host_private *alive;
+    const struct pvrec_translation *translation;
+    const struct pvrec_live_path *live;
+    const struct pvrec_uplink *uplink;
+    const struct pvrec_port_gid *gid;
+    const struct pvrec_host *row;
+
+    PVREC_PORT_BINDING_FOR_EACH_SAFE (binding, idl) {
+        if (!strcmp(binding->host, host)) {
+            pvrec_port_binding_delete(binding);
+        }
+    }
+    PVREC_PORT_GID_FOR_EACH_SAFE (gid, idl) {
+        if (!strcmp(gid->host, host)) {
+            pvrec_port_gid_delete(gid);
+        }
+    }
+    PVREC_TRANSLATION_FOR_EACH_SAFE (translation, idl) {
+        if (!strcmp(translation->host, host)) {
+            pvrec_translation_delete(translation);
+        }
+    }
+    PVREC_LIVE_PATH_FOR_EACH_SAFE (live, idl) {
+        if (!strcmp(live->host, host)) {
+            pvrec_live_path_delete(live);
+        }
+    }
+    PVREC_UPLINK_FOR_EACH_SAFE (uplink, idl) {
+        if (!strcmp(uplink->host, host)) {
+            pvrec_uplink_delete(uplink);
+        }
+    }
+    PVREC_HOST_PRIVATE_FOR_EACH_SAFE (alive, idl) {
+        if (!strcmp(alive->host, host)) {
+            pvrec_host_private_delete(alive);
+        }
+    }
+    PVREC_HOST_FOR_EACH_SAFE (row, idl) {
+        if (!strcmp(row->name, host)) {
+            pvrec_host_delete(row);
+        }
+    }
+}

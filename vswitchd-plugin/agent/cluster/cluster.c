@@ -1,0 +1,477 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/cluster/cluster.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/cluster/cluster-rows.h"
+#include "agent/cluster/dead-hosts.h"
+#include "agent/cluster/definitions.h"
+#include "agent/cluster/host-claim.h"
+#include "agent/cluster/last-policy.h"
+#include "agent/cluster/local-db.h"
+#include "agent/cluster/outage.h"
+#include "agent/cluster/realise.h"
+#include "agent/cluster/remote-ports.h"
+#include "agent/cluster/unused-rows.h"
+#include "agent/config/host-config.h"
+#include "agent/port/registry.h"
+#include "agent/report/live-paths.h"
+#include "agent/report/translations.h"
+#include "openvswitch/poll-loop.h"
+#include "openvswitch/vlog.h"
+#include "ovsdb-idl.h"
+#include "ovsdb/pvrdma-idl.h"
+#include "random.h"
+#include "timeval.h"
+#include "util.h"
+#include "uuid.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_cluster);
+
+static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 5);
+
+/* How often a host says that it is alive, give or take a fifth, unless others
+ * want its ports. */
+#define ALIVE_MS 60000
+
+/* Between two attempts at a transaction that the server refused. */
+#define BACKOFF_MS 1000
+#define RETRY_MS 100            /* The first time: another host may have been
+                                 * the first with something. */
+
+/* How long the rows' withdrawal may take. */
+#define WITHDRAW_MS 3000
+
+static struct ovsdb_idl *idl;
+static char *idl_remote;
+static char *own_name;          /* As last read and written. */
+static char *instance;          /* Of all that have ever had it. */
+static bool monitor_all;
+static unsigned int seqno;      /* Last one that was read. */
+static unsigned int wanted_condition;   /* From which on all is seen. */
+static struct ovsdb_idl_txn *txn;       /* Under way, or NULL. */
+static bool asking;             /* Is it about this host's name? */
+static bool dirty;              /* Do the rows have to be compared? */
+static bool ports_changed;
+static bool read_again;         /* Somebody died, or came back. */
+static long long int not_before;        /* Of the next transaction, msec. */
+static unsigned int n_refused;  /* Transactions, in a row. */
+static long long int alive_after;       /* Of the next sign of life. */
+static bool undecided;          /* Others' changes were seen in part. */
+static bool unread;             /* The definitions may have changed. */
+static int64_t seen_cfg;        /* Global:cfg when rows were read last. */
+static int64_t acted_cfg;       /* The last one that was acted on. */
+static char *problem;           /* What keeps our rows from being true. */
+
+static void
+set_problem(char *problem_)
+{
+    if (problem_ && !nullable_string_is_equal(problem, problem_)) {
+        VLOG_WARN_RL(&rl, "%s", problem_);
+    }
+    free(problem);
+    problem = problem_;
+}
+
+/* Returns what is wrong with the cluster database, or NULL. */
+const char *
+cluster_get_problem(void)
+{
+    return problem;
+}
+
+bool
+cluster_is_connected(void)
+{
+    return idl && ovsdb_idl_is_connected(idl);
+}
+
+/* Has all that concerns this host been seen once? */
+bool
+cluster_is_complete(void)
+{
+    return idl && ovsdb_idl_has_ever_connected(idl)
+           && ovsdb_idl_get_condition_seqno(idl) >= wanted_condition;
+}
+
+/* Will it be, some time soon?  Not where no database is configured. */
+bool
+cluster_is_awaited(void)
+{
+    return idl && !cluster_is_complete();
+}
+
+/* This host's ports, or their states, are not what they were. */
+void
+cluster_ports_changed(void)
+{
+    ports_changed = true;
+}
+
+static void
+drop_idl(void)
+{
+    if (txn) {
+        ovsdb_idl_txn_destroy(txn);
+        txn = NULL;
+    }
+    ovsdb_idl_destroy(idl);
+    idl = NULL;
+    free(idl_remote);
+    idl_remote = NULL;
+    free(own_name);
+    own_name = NULL;
+    host_claim_reset();
+    unused_rows_clear();
+}
+
+static void
+connect_to(const struct host_config *hc)
+{
+    if (idl && !strcmp(idl_remote, hc->remote)
+        && !strcmp(own_name, hc->name) && monitor_all == hc->monitor_all) {
+        return;
+    }
+    drop_idl();
+    outage_reset();
+    idl_remote = xstrdup(hc->remote);
+    own_name = xstrdup(hc->name);
+    monitor_all = hc->monitor_all;
+    idl = ovsdb_idl_create_unconnected(&pvrec_idl_class, false);
+    cluster_rows_add_columns(idl);
+    ovsdb_idl_set_leader_only(idl, false);
+    wanted_condition = cluster_rows_set_conditions(idl, own_name,
+                                                   monitor_all);
+    ovsdb_idl_set_remote(idl, idl_remote, true);
+    seqno = ovsdb_idl_get_seqno(idl);
+    dirty = true;
+    alive_after = 0;
+    VLOG_INFO("host %s, database %s", own_name, idl_remote);
+}
+
+/* Takes the outcome of the transaction under way. */
+static void
+finish_txn(void)
+{
+    enum ovsdb_idl_txn_status status = ovsdb_idl_txn_commit(txn);
+
+    if (status == TXN_INCOMPLETE) {
+        return;
+    }
+    if (status == TXN_SUCCESS || status == TXN_ERROR) {
+        outage_end();
+    }
+    if (status == TXN_SUCCESS || status == TXN_UNCHANGED) {
+        set_problem(NULL);
+        n_refused = 0;
+        if (asking) {
+            host_claim_asked();
+        }
+    } else {
+        dirty = true;
+        alive_after = 0;        /* That was not said. */
+        if (status == TXN_TRY_AGAIN || !n_refused++) {
+            not_before = time_msec() + RETRY_MS;    /* The server may be
+                                                     * away. */
+        } else {
+            not_before = time_msec() + BACKOFF_MS;
+            set_problem(xasprintf("the cluster database refused this host's "
+                                  "rows; check that system-id is the name in "
+                                  "its certificate, and that the schema is "
+                                  "current: %s",
+                                  ovsdb_idl_txn_get_error(txn)));
+        }
+    }
+    ovsdb_idl_txn_destroy(txn);
+    txn = NULL;
+}
+
+/* Returns the name of this life of the host, malloc()ed: of its run directory,
+ * since the machine was booted.  A copy of the machine, which may have a copy
+ * of the directory, has another. */
+static char *
+get_instance(void)
+{
+    char boot_id[64] = "";
+    struct uuid uuid;
+
+    FILE *f = fopen("/proc/sys/kernel/random/boot_id", "r");
+    if (f) {
+        if (!fgets(boot_id, sizeof boot_id, f)) {
+            boot_id[0] = '\0';
+        }
+        fclose(f);
+    }
+    host_key_port_id(registry_get_key(), boot_id, "instance",
+                     (uint8_t *) &uuid);
+    return xasprintf(UUID_FMT, UUID_ARGS(&uuid));
+}
+
+/* Returns when this host has to say again that it is alive. */
+static long long int
+get_next_sign(void)
+{
+    int ms = remote_ports_has_rivals() ? dead_hosts_get_sign_ms() : ALIVE_MS;
+
+    return time_msec() + ms * 4 / 5 + random_range(ms * 2 / 5);
+}
+
+/* Has the database a sign of this host's life?  One that was made anew has
+ * none. */
+static bool
+has_sign(void)
+{
+    const struct pvrec_host_private *row;
+
+    PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
+        if (!strcmp(row->host, own_name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Adds what this host's rows should be to the transaction. */
+static void
+fill_txn(const struct host_config *hc, bool alive)
+{
+    cluster_rows_sync(idl, txn, hc, instance);
+    if (alive) {
+        cluster_rows_sync_alive(idl, txn, hc->name, time_wall_msec());
+        alive_after = get_next_sign();
+    }
+    cluster_rows_sync_cfg(idl, hc->name, acted_cfg);
+    dirty = false;
+}
+
+/* Is all there that a transaction takes?  What it writes is put together only
+ * then: with many ports that is work. */
+static bool
+may_write(void)
+{
+    return cluster_is_connected() && cluster_is_complete();
+}
+
+static void
+begin_txn(const struct host_config *hc)
+{
+    bool ours = host_claim_is_ours();
+    bool alive = time_msec() >= alive_after;
+
+    /* Ports that are about to change are not published first. */
+    dirty = dirty || time_msec() >= unused_rows_get_due();
+    if (txn || time_msec() < not_before || !may_write()
+        || (ours && !alive && realise_is_busy())
+        || !(ours ? dirty || alive : host_claim_must_ask())) {
+        return;
+    }
+    asking = !ours;
+    txn = ovsdb_idl_txn_create(idl);
+    ovsdb_idl_txn_add_comment(txn, "ovs-pvrdmad of %s", hc->name);
+    if (asking) {
+        host_claim_ask(idl, hc, instance);
+    } else {
+        fill_txn(hc, alive);
+    }
+    finish_txn();
+}
+
+/* Who holds what is to be decided anew. */
+void
+cluster_read_again(void)
+{
+    read_again = true;
+}
+
+/* Has the database show what concerns this host now. */
+static void
+follow_ports(void)
+{
+    if (ports_changed) {
+        ports_changed = false;
+        dirty = true;
+        wanted_condition = cluster_rows_set_conditions(idl, own_name,
+                                                       monitor_all);
+    }
+}
+
+/* Has the Open_vSwitch database follow the definitions.  They are read only
+ * from a complete view, and not by a host that has another's name. */
+static void
+follow_definitions(void)
+{
+    bool changed = false;
+
+    if (unread && may_write() && host_claim_is_ours()) {
+        unread = false;
+        changed = definitions_read(idl, own_name);
+    }
+    dirty = realise_run(changed) || dirty;
+}
+
+/* Is there a Global:cfg to be acknowledged whose definitions are realised? */
+static bool
+may_acknowledge(void)
+{
+    return acted_cfg != seen_cfg && !unread && !realise_is_busy();
+}
+
+/* Reads and writes what there is to.  Only to be called when this host's ports
+ * are known: those that are not there lose their rows.  Returns true if what
+ * is known of other hosts has changed. */
+bool
+cluster_run(const struct host_config *hc)
+{
+    if (!instance) {
+        instance = get_instance();
+    }
+    connect_to(hc);
+    follow_ports();
+    dirty = translations_run() || dirty;
+    dirty = live_paths_run() || dirty;
+    if (may_acknowledge()) {
+        acted_cfg = seen_cfg;   /* One round of the main loop ago. */
+        dirty = true;
+    }
+    ovsdb_idl_run(idl);
+    if (local_db_run(idl_remote, cluster_is_connected())) {
+        drop_idl();             /* It may be asleep for long. */
+        connect_to(hc);
+    }
+    if (txn) {
+        finish_txn();
+    }
+
+    if (seqno != ovsdb_idl_get_seqno(idl) && may_write()) {
+        outage_end();
+    }
+    if (outage_run(idl, hc) && !txn) {
+        alive_after = 0;        /* A sign of life gets an answer. */
+    }
+
+    bool changed = (read_again || seqno != ovsdb_idl_get_seqno(idl)
+                    || last_policy_is_stale());
+    if (changed) {
+        read_again = false;
+        seqno = ovsdb_idl_get_seqno(idl);
+        dirty = true;           /* Somebody may have touched ours. */
+        dead_hosts_read(idl);
+        remote_ports_update(idl, own_name, instance);
+        dead_hosts_watch();
+        ports_changed = true;   /* This host may be in other switches. */
+        unread = true;
+        follow_ports();         /* Nothing is decided before they are heard. */
+        alive_after = has_sign() ? MIN(alive_after, get_next_sign()) : 0;
+        seen_cfg = cluster_rows_get_cfg(idl);
+    }
+    if (cluster_is_complete() && !txn) {
+        changed = host_claim_run(idl, hc, instance) || changed;
+    }
+    /* What is decided by others' rows waits until all are there. */
+    undecided = undecided || changed;
+    if (undecided && cluster_is_complete()) {
+        undecided = false;
+        changed = true;
+    }
+    follow_definitions();
+    begin_txn(hc);
+    return changed;
+}
+
+void
+cluster_wait(void)
+{
+    if (!idl) {
+        return;
+    }
+    ovsdb_idl_wait(idl);
+    translations_wait();
+    live_paths_wait();
+    if (txn) {
+        ovsdb_idl_txn_wait(txn);
+    } else if (may_write()
+               && (host_claim_is_ours() || host_claim_must_ask())) {
+        bool busy = realise_is_busy();
+        long long int next = busy ? alive_after
+                             : MIN(alive_after, unused_rows_get_due());
+
+        poll_timer_wait_until((dirty && !busy) || host_claim_must_ask()
+                              ? not_before : MAX(next, not_before));
+    }
+    host_claim_wait();
+    outage_wait();
+    realise_wait();
+    local_db_wait(idl_remote, cluster_is_connected());
+    if (ports_changed || read_again || may_acknowledge()) {
+        poll_immediate_wake();
+    }
+}
+
+/* Commits 'txn', and destroys it.  Returns how that ended, TXN_INCOMPLETE if
+ * the server did not answer until 'deadline'. */
+static enum ovsdb_idl_txn_status
+commit_until(long long int deadline)
+{
+    enum ovsdb_idl_txn_status status;
+
+    while ((status = ovsdb_idl_txn_commit(txn)) == TXN_INCOMPLETE
+           && time_msec() < deadline) {
+        ovsdb_idl_run(idl);
+        ovsdb_idl_wait(idl);
+        ovsdb_idl_txn_wait(txn);
+        poll_timer_wait_until(deadline);
+        poll_block();
+    }
+    ovsdb_idl_txn_destroy(txn);
+    txn = NULL;
+    return status;
+}
+
+/* Takes this host's rows away, as far as the server answers in time. */
+void
+cluster_withdraw(void)
+{
+    long long int deadline = time_msec() + WITHDRAW_MS;
+    enum ovsdb_idl_txn_status status = TXN_TRY_AGAIN;
+
+    if (!cluster_is_connected() || !host_claim_is_ours()) {
+        return;
+    }
+    if (txn) {
+        commit_until(deadline);         /* What it adds is to go, too. */
+    }
+    while (status == TXN_TRY_AGAIN && cluster_is_connected()
+           && time_msec() < deadline) {
+        ovsdb_idl_run(idl);
+        txn = ovsdb_idl_txn_create(idl);
+        cluster_rows_delete(idl, own_name);
+        if (cluster_is_complete()) {
+            unused_rows_collect(idl, own_name, true);
+        }
+        status = commit_until(deadline);
+    }
+    if (status != TXN_SUCCESS && status != TXN_UNCHANGED) {
+        VLOG_WARN("this host's rows are still in the cluster database "
+                  "(pvrdma-ctl host-del %s)", own_name);
+    }
+}
+
+void
+cluster_destroy(void)
+{
+    if (idl) {
+        drop_idl();
+    }
+    local_db_destroy();
+    outage_reset();
+    realise_destroy();
+    remote_ports_clear();
+    set_problem(NULL);
+    free(instance);
+    instance = NULL;
+}

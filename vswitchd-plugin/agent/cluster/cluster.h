@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_CLUSTER_H
+#define AGENT_CLUSTER_H 1
+
+/* The agent's side of the cluster database, "Pvrdma".
+ * ===================================================
+ *
+ * Keeps this host's rows what they should be and reads the others'.  Writing:
+ * agent/cluster/cluster-rows.c compares the rows with the ports and puts the
+ * difference into one transaction, whenever either changed; so stale rows of
+ * an earlier life go too.  Reading: agent/cluster/remote-ports.c.
+ *
+ * An ordinary end of the agent withdraws nothing: its rows stay, as its
+ * endpoints' connections do.  cluster_withdraw() removes them.
+ *
+ * Place: main loop of ovs-pvrdmad.c.
+ *
+ * Life cycle: cluster_run() with the present configuration and
+ * cluster_wait() in each round; cluster_destroy(). */
+
+#include <stdbool.h>
+
+struct host_config;
+struct json;
+
+bool cluster_run(const struct host_config *);
+void cluster_read_again(void);
+void cluster_wait(void);
+void cluster_ports_changed(void);
+void cluster_withdraw(void);
+void cluster_destroy(void);
+
+bool cluster_is_connected(void);
+bool cluster_is_complete(void);
+bool cluster_is_awaited(void);
+const char *cluster_get_problem(void);
+
+#endif /* agent/cluster/cluster.h */

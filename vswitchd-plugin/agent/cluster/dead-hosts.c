@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/cluster/dead-hosts.h"
+
+#include <stdint.h>
+#include <stdlib.h>
+
+#include "agent/cluster/cluster.h"
+#include "agent/cluster/remote-ports.h"
+#include "agent/peer/peers.h"
+#include "agent/port/registry.h"
+#include "agent/util/history.h"
+#include "openvswitch/poll-loop.h"
+#include "openvswitch/shash.h"
+#include "openvswitch/vlog.h"
+#include "ovsdb/pvrdma-idl.h"
+#include "timeval.h"
+#include "util.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_dead_hosts);
+
+/* A host with a port that another one has bound, too. */
+struct watched {
+    int64_t alive_at;           /* As last read; 0: not yet. */
+    long long int since;        /* time_msec() of the last sign of life. */
+    bool answers;               /* Is its agent connected to this one? */
+    bool missed;                /* It was dialed in vain. */
+    bool dead;
+    bool unheard;               /* Since before this agent. */
+};
+
+static struct shash watched = SHASH_INITIALIZER(&watched);   /* By name. */
+static bool fresh = true;       /* Until the database was seen once. */
+static long long int last_run;
+static int dead_ms = 30000;     /* Without a sign of life. */
+
+/* Is 'own', this host's binding of a port or NULL, up since before this agent?
+ * The row alone does not say that: what is written may be older than what was
+ * read. */
+static bool
+is_kept(const struct pvrec_port_binding *own)
+{
+    const struct port *port = own && own->up ? registry_lookup(own->port)
+                                             : NULL;
+
+    return port && !port->loss;
+}
+
+/* Asked by the claims.  Who was not in the way of a port of ours for this
+ * agent's predecessor, or is not in another host's, is as dead as it was for
+ * that one, as long as nothing is heard of it. */
+static bool
+is_dead(const char *name, const struct pvrec_port_binding *own, bool is_lost)
+{
+    const struct watched *w = shash_find_data(&watched, name);
+
+    return (w && w->dead)
+           || ((w ? w->unheard : fresh) && (is_lost || is_kept(own)));
+}
+
+void
+dead_hosts_init(void)
+{
+    const char *other = getenv("PVRDMA_DEAD_MS");
+
+    if (other && atoi(other) > 0) {
+        dead_ms = atoi(other);
+    }
+    remote_ports_set_is_dead(is_dead);
+}
+
+/* Returns how often a host is to give a sign of life while another one wants
+ * a port of its. */
+int
+dead_hosts_get_sign_ms(void)
+{
+    return dead_ms / 3;
+}
+
+static void
+note(const char *name, const char *state)
+{
+    VLOG_INFO("host %s is %s", name, state);
+    history_add("host %s is %s", name, state);
+    cluster_read_again();
+}
+
+/* 'name' has given a sign of life. */
+static void
+hear(const char *name, struct watched *w)
+{
+    w->since = time_msec();
+    if (w->dead) {
+        note(name, "alive");
+    } else if (w->unheard) {
+        cluster_read_again();
+    }
+    w->dead = w->unheard = false;
+}
+
+/* Is 'alive_at', which is read for the first time, a sign of life?  The clock
+ * is another's and may be wrong: then a port that was kept is lost until that
+ * host is dead for this agent, too, or is kept until its next sign. */
+static bool
+is_recent(int64_t alive_at)
+{
+    return time_wall_msec() - alive_at < dead_ms * 2 / 3;
+}
+
+/* Takes in the signs of life in 'idl'. */
+void
+dead_hosts_read(struct ovsdb_idl *idl)
+{
+    const struct pvrec_host_private *row;
+
+    PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
+        struct watched *w = shash_find_data(&watched, row->host);
+
+        if (w && w->alive_at != row->alive_at) {
+            if (w->alive_at || is_recent(row->alive_at)) {
+                hear(row->host, w);
+            }
+            w->alive_at = row->alive_at;
+        }
+    }
+}
+
+/* Has the database show the rows of those that are watched. */
+void
+dead_hosts_add_conditions(struct ovsdb_idl_condition *host_private)
+{
+    const struct shash_node *node;
+
+    SHASH_FOR_EACH (node, &watched) {
+        pvrec_host_private_add_clause_host(host_private, OVSDB_F_EQ,
+                                           node->name);
+    }
+}
+
+/* Could signs of life have been overlooked since the last round?  While
+ * somebody is watched there is one for each sign that is due, unless this
+ * agent was stopped. */
+static bool
+was_blind(void)
+{
+    long long int before = last_run;
+
+    last_run = time_msec();
+    return !cluster_is_connected() || last_run - before > dead_ms / 2;
+}
+
+/* Begins to watch those hosts that are to be, and ends with others. */
+void
+dead_hosts_watch(void)
+{
+    const struct sset *names = remote_ports_get_contenders();
+    struct shash_node *node;
+    const char *name;
+
+    SHASH_FOR_EACH_SAFE (node, &watched) {
+        if (!sset_contains(names, node->name)) {
+            free(node->data);
+            shash_delete(&watched, node);
+            cluster_ports_changed();    /* Its row need not be seen. */
+        }
+    }
+    SSET_FOR_EACH (name, names) {
+        if (!shash_find(&watched, name)) {
+            struct watched *w = xzalloc(sizeof *w);
+
+            w->since = time_msec();
+            w->unheard = fresh;
+            shash_add(&watched, name, w);
+            cluster_ports_changed();
+        }
+    }
+    fresh = fresh && !cluster_is_complete();
+}
+
+/* Looks whether 'name' answers.  Whoever has bound a port of its dials it, and
+ * everybody who misses it. */
+static void
+look_after(const char *name, struct watched *w)
+{
+    bool answered = w->answers;
+
+    if (remote_ports_is_rival(name) || w->missed) {
+        peers_want(name);
+    }
+    w->answers = peers_is_up(name);
+    w->missed = !w->answers && (w->missed || peers_is_silent(name));
+    if (w->answers || answered) {
+        hear(name, w);
+    }
+}
+
+void
+dead_hosts_run(void)
+{
+    bool blind = was_blind();
+    struct shash_node *node;
+
+    dead_hosts_watch();
+    SHASH_FOR_EACH (node, &watched) {
+        struct watched *w = node->data;
+
+        look_after(node->name, w);
+        if (blind) {
+            w->since = time_msec();
+        } else if (w->missed && !w->dead
+                   && time_msec() >= w->since + dead_ms) {
+            w->dead = true;
+            note(node->name, "dead");
+        }
+    }
+}
+
+void
+dead_hosts_wait(void)
+{
+    const struct shash_node *node;
+
+    SHASH_FOR_EACH (node, &watched) {
+        const struct watched *w = node->data;
+
+        poll_timer_wait(dead_hosts_get_sign_ms());
+        if (w->missed && !w->dead) {
+            poll_timer_wait_until(w->since + dead_ms);
+        }
+    }
+}
+
+void
+dead_hosts_clear(void)
+{
+    shash_clear_free_data(&watched);
+}

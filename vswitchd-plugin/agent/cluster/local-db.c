@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/cluster/local-db.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "daemon.h"
+#include "dirs.h"
+#include "jsonrpc.h"
+#include "openvswitch/json.h"
+#include "openvswitch/poll-loop.h"
+#include "openvswitch/vlog.h"
+#include "socket-util.h"
+#include "stream.h"
+#include "timeval.h"
+#include "util.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_local_db);
+
+/* Between two requests, and how long an answer may take. */
+#define RETRY_MS 2000
+
+static struct jsonrpc *rpc;     /* A request is under way, or NULL. */
+static long long int not_before;        /* Of the next request, msec. */
+
+static bool
+is_local(const char *remote)
+{
+    return !strncmp(remote, "unix:", 5);
+}
+
+/* Returns the control socket of the local ovsdb-server, malloc()ed, or NULL
+ * if none runs. */
+static char *
+find_server(void)
+{
+    char *pidfile = xasprintf("%s/ovsdb-server.pid", ovs_rundir());
+    pid_t pid = access(pidfile, R_OK) ? -ENOENT : read_pidfile(pidfile);
+
+    free(pidfile);
+    return pid < 0 ? NULL : xasprintf("unix:%s/ovsdb-server.%ld.ctl",
+                                      ovs_rundir(), (long int) pid);
+}
+
+/* Asks the server to serve the host's database, if there is one. */
+static void
+ask(void)
+{
+    char *file = xasprintf("%s/pvrdma.db", ovs_dbdir());
+    char *server = access(file, R_OK) ? NULL : find_server();
+    struct stream *stream;
+
+    if (server && !stream_open(server, &stream, DSCP_DEFAULT)) {
+        struct json *params = json_array_create_1(json_string_create(file));
+
+        rpc = jsonrpc_open(stream);
+        jsonrpc_send(rpc, jsonrpc_create_request("ovsdb-server/add-db",
+                                                 params, NULL));
+    }
+    free(server);
+    free(file);
+}
+
+/* Takes the answer, if it is there.  Returns true if the server did it. */
+static bool
+take_answer(void)
+{
+    struct jsonrpc_msg *msg = NULL;
+    bool done = false;
+    int error;
+
+    jsonrpc_run(rpc);
+    error = jsonrpc_recv(rpc, &msg);
+    if (error == EAGAIN && time_msec() < not_before) {
+        return false;
+    }
+    if (!error && msg->type == JSONRPC_REPLY) {
+        VLOG_INFO("the local ovsdb-server serves this host's database again");
+        done = true;
+    }
+    jsonrpc_msg_destroy(msg);
+    jsonrpc_close(rpc);
+    rpc = NULL;
+    return done;
+}
+
+/* To be called in each round: 'remote' is where the cluster database should
+ * be, 'connected' whether it is.  Returns true if it has just come to be
+ * served, and is worth a new attempt at once. */
+bool
+local_db_run(const char *remote, bool connected)
+{
+    if (rpc) {
+        return take_answer();
+    }
+    if (!connected && is_local(remote) && time_msec() >= not_before) {
+        not_before = time_msec() + RETRY_MS;
+        ask();
+    }
+    return false;
+}
+
+void
+local_db_wait(const char *remote, bool connected)
+{
+    if (rpc) {
+        jsonrpc_wait(rpc);
+        jsonrpc_recv_wait(rpc);
+    }
+    if (rpc || (!connected && is_local(remote))) {
+        poll_timer_wait_until(not_before);
+    }
+}
+
+void
+local_db_destroy(void)
+{
+    jsonrpc_close(rpc);
+    rpc = NULL;
+}

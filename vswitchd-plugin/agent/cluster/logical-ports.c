@@ -1,0 +1,268 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/cluster/logical-ports.h"
+
+#include <arpa/inet.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/config/policy.h"
+#include "common/setting.h"
+#include "openvswitch/shash.h"
+#include "openvswitch/vlog.h"
+#include "ovsdb/pvrdma-idl.h"
+#include "util.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_logical_ports);
+
+static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 5);
+
+static struct shash logical_ports = SHASH_INITIALIZER(&logical_ports);
+static bool gids_are_restricted;        /* Of any of them? */
+static struct shash pins = SHASH_INITIALIZER(&pins);    /* By switch. */
+
+/* Ports are known by switch and name; neither has a tab. */
+static char *
+port_key(const char *bridge, const char *port)
+{
+    return xasprintf("%s\t%s", bridge, port);
+}
+
+/* Returns what the database says of 'port', or NULL. */
+const struct logical_port *
+logical_port_lookup(const char *bridge, const char *port)
+{
+    char *key = port_key(bridge, port);
+    const struct logical_port *lp = shash_find_data(&logical_ports, key);
+
+    free(key);
+    return lp;
+}
+
+void
+logical_ports_clear(void)
+{
+    struct shash_node *node;
+
+    SHASH_FOR_EACH (node, &logical_ports) {
+        struct logical_port *lp = node->data;
+
+        sset_destroy(&lp->allowed_gids);
+        sset_destroy(&lp->allowed_peers);
+        free(lp->requested_host);
+    }
+    shash_clear_free_data(&logical_ports);
+    SHASH_FOR_EACH (node, &pins) {
+        struct switch_pin *pin = node->data;
+
+        free(pin->by);
+    }
+    shash_clear_free_data(&pins);
+    gids_are_restricted = false;
+}
+
+/* What operators alone decide counts in rows that are theirs.  A host can
+ * delete one that it made, and make another that says what it likes. */
+static bool
+is_operators(const char *created_by, const char *table, const char *name,
+             bool decides)
+{
+    if (created_by[0] && decides) {
+        VLOG_WARN_RL(&rl, "%s %s: settings that host %s made are ignored "
+                     "(what pvrdma-ctl set %s %s sets is an operator's)",
+                     table, name, created_by, table, name);
+    }
+    return !created_by[0];
+}
+
+/* Returns the port that 'key', "SWITCH\tPORT", names; makes one without
+ * restrictions if there is none.  'with_gids': the caller may restrict its
+ * GIDs. */
+struct logical_port *
+logical_port_ensure(const char *key, bool with_gids)
+{
+    struct logical_port *lp = shash_find_data(&logical_ports, key);
+
+    if (!lp) {
+        lp = xzalloc(sizeof *lp);
+        sset_init(&lp->allowed_gids);
+        sset_init(&lp->allowed_peers);
+        lp->vlan = -1;
+        shash_add(&logical_ports, key, lp);
+    }
+    gids_are_restricted |= with_gids;
+    return lp;
+}
+
+/* Returns all "struct logical_port"s, by "SWITCH\tPORT". */
+const struct shash *
+logical_ports_get_all(void)
+{
+    return &logical_ports;
+}
+
+/* Adds the 'n' 'items' to 'list' in their clean form.  A wrong item stays as
+ * it is: it matches nothing, and keeps the list from being empty. */
+static void
+add_items(struct sset *list, char *const items[], size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        char *clean = NULL;
+
+        free(setting_parse_peer(items[i], &clean));
+        sset_add(list, clean ? clean : items[i]);
+        free(clean);
+    }
+    if (sset_count(list) > 1) {
+        sset_find_and_delete(list, SETTING_EVERYBODY);
+    }
+}
+
+static void
+add_row(const struct pvrec_port *row)
+{
+    char *key = port_key(row->switch_, row->name);
+    struct logical_port *lp = logical_port_ensure(key, false);
+
+    free(key);
+    lp->namespace_id = row->namespace_;
+    if (!is_operators(row->created_by, "Port", row->name,
+                      row->n_vlan || row->requested_host
+                      || row->n_allowed_gids || row->n_allowed_peers)) {
+        return;
+    }
+    lp->vlan = row->n_vlan ? *row->vlan : -1;
+    free(lp->requested_host);
+    lp->requested_host = nullable_xstrdup(row->requested_host);
+    add_items(&lp->allowed_gids, row->allowed_gids, row->n_allowed_gids);
+    add_items(&lp->allowed_peers, row->allowed_peers, row->n_allowed_peers);
+    gids_are_restricted |= row->n_allowed_gids > 0;
+}
+
+/* Demands 'path' of all pairs of 'bridge', which has no such demand yet. */
+void
+switch_pin_add(const char *bridge, enum port_path path)
+{
+    struct switch_pin *pin = xmalloc(sizeof *pin);
+
+    pin->path = path;
+    pin->by = xasprintf("Switch %s", bridge);
+    shash_add(&pins, bridge, pin);
+}
+
+/* Returns all "struct switch_pin"s, by switch. */
+const struct shash *
+switch_pins_get_all(void)
+{
+    return &pins;
+}
+
+/* agent/config/audit.c complains of a wrong value. */
+static void
+add_pin(const struct pvrec_switch *row)
+{
+    const char *value = smap_get(&row->options, "pvrdma-path");
+
+    if (is_operators(row->created_by, "Switch", row->name, value) && value
+        && policy_path_from_string(value)) {
+        switch_pin_add(row->name, policy_path_from_string(value));
+    }
+}
+
+/* Returns what the database demands of all pairs of 'bridge', or NULL. */
+const struct switch_pin *
+switch_pin_lookup(const char *bridge)
+{
+    return shash_find_data(&pins, bridge);
+}
+
+/* Reads all of them anew from 'idl'. */
+void
+logical_ports_update(struct ovsdb_idl *idl)
+{
+    const struct pvrec_switch *sw;
+    const struct pvrec_port *row;
+
+    logical_ports_clear();
+    PVREC_SWITCH_FOR_EACH (sw, idl) {
+        add_pin(sw);
+    }
+    PVREC_PORT_FOR_EACH (row, idl) {
+        add_row(row);
+    }
+}
+
+/* Returns whom alone the port may talk to, or NULL if that is everybody;
+ * 'lp' may be NULL. */
+const struct sset *
+logical_port_get_peers(const struct logical_port *lp)
+{
+    return (lp && !sset_is_empty(&lp->allowed_peers)
+            && !sset_contains(&lp->allowed_peers, SETTING_EVERYBODY)
+            ? &lp->allowed_peers : NULL);
+}
+
+/* Is there any port that may have certain GIDs only? */
+bool
+logical_ports_restrict_gids(void)
+{
+    return gids_are_restricted;
+}
+
+/* May the port have 'gid', which is in its one form? */
+bool
+logical_port_allows_gid(const struct logical_port *lp, const char *gid)
+{
+    return sset_is_empty(&lp->allowed_gids)
+           || sset_contains(&lp->allowed_gids, gid);
+}
+
+static char *
+check_vlan(const struct logical_port *lp, const char *name, uint16_t vlan)
+{
+    if (lp->vlan < 0 || lp->vlan == vlan) {
+        return NULL;
+    }
+    char *is = vlan ? xasprintf("its tag is %u", vlan)
+                    : xstrdup("it has no tag");
+    char *remedy = lp->vlan ? xasprintf("ovs-vsctl set Port %s tag=%d", name,
+                                        lp->vlan)
+                            : xasprintf("ovs-vsctl clear Port %s tag", name);
+    char *s = xasprintf("the cluster has port %s in VLAN %d, but here %s: "
+                        "change that (%s), or the cluster (pvrdma-ctl set "
+                        "Port %s vlan=%u)", name, lp->vlan, is, remedy, name,
+                        vlan);
+
+    free(is);
+    free(remedy);
+    return s;
+}
+
+/* Returns a malloc()ed sentence about why 'lp' does not let this host have
+ * the port 'name' with this VLAN and these GIDs, or NULL if it does. */
+char *
+logical_port_check(const struct logical_port *lp, const char *name,
+                   uint16_t vlan, const uint8_t (*gids)[16], size_t n_gids)
+{
+    char *problem = check_vlan(lp, name, vlan);
+
+    for (size_t i = 0; i < n_gids && !problem; i++) {
+        char gid[INET6_ADDRSTRLEN];
+
+        inet_ntop(AF_INET6, gids[i], gid, sizeof gid);
+        if (!logical_port_allows_gid(lp, gid)) {
+            char *allowed = sset_join(&lp->allowed_gids, ", ", "");
+
+            problem = xasprintf("the cluster allows port %s only the gids "
+                                "%s, but here it has %s: change that, or "
+                                "allow it (pvrdma-ctl add Port %s "
+                                "allowed_gids '\"%s\"')", name, allowed,
+                                gid, name, gid);
+            free(allowed);
+        }
+    }
+    return problem;
+}

@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/cluster/remote-hosts.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/cluster/remote-uplinks.h"
+#include "agent/config/host-config.h"
+#include "hash.h"
+#include "ovsdb/pvrdma-idl.h"
+#include "smap.h"
+#include "util.h"
+
+static struct hmap hosts = HMAP_INITIALIZER(&hosts);
+static char *encap_clash;       /* Who else has our address, or NULL. */
+
+struct remote_host *
+remote_host_lookup(const char *name)
+{
+    struct remote_host *host;
+
+    HMAP_FOR_EACH_WITH_HASH (host, node, hash_string(name, 0), &hosts) {
+        if (!strcmp(host->name, name)) {
+            return host;
+        }
+    }
+    return NULL;
+}
+
+const struct hmap *
+remote_hosts_get_all(void)
+{
+    return &hosts;
+}
+
+void
+remote_hosts_clear(void)
+{
+    struct remote_host *host;
+
+    HMAP_FOR_EACH_SAFE (host, node, &hosts) {
+        hmap_remove(&hosts, &host->node);
+        free(host->name);
+        free(host->encap_ip);
+        free(host->instance);
+        free(host->unreachable);
+        remote_uplinks_clear(host);
+        free(host);
+    }
+    free(encap_clash);
+    encap_clash = NULL;
+}
+
+static const struct pvrec_host *
+find_host_row(struct ovsdb_idl *idl, const char *name)
+{
+    const struct pvrec_host *row;
+
+    PVREC_HOST_FOR_EACH (row, idl) {
+        if (!strcmp(row->name, name)) {
+            return row;
+        }
+    }
+    return NULL;
+}
+
+/* Returns a sentence about another host with our address, or NULL. */
+const char *
+remote_hosts_get_clash(void)
+{
+    return encap_clash;
+}
+
+/* Looks whether 'row', another host's, says the address of 'own'. */
+static void
+check_encap(const struct pvrec_host *row, const struct pvrec_host *own)
+{
+    if (own && own->encap_ip[0] && !strcmp(row->encap_ip, own->encap_ip)
+        && row->encap_port == own->encap_port) {
+        free(encap_clash);
+        encap_clash = xasprintf(
+            "host %s has the same pvrdma-encap-ip %s and port as this one, "
+            "%s: correct the wrong one (ovs-vsctl set Open_vSwitch . "
+            "external_ids:pvrdma-encap-ip=ADDRESS), or delete the one that "
+            "is gone (pvrdma-ctl host-del NAME)", row->name, row->encap_ip,
+            own->name);
+    }
+}
+
+/* Reads all anew from 'idl', as the host 'own_name'.  Returns whether that one
+ * is drained. */
+bool
+remote_hosts_read(struct ovsdb_idl *idl, const char *own_name,
+                  const char *instance)
+{
+    const struct pvrec_host *own = find_host_row(idl, own_name);
+    const struct pvrec_host *row;
+
+    PVREC_HOST_FOR_EACH (row, idl) {
+        if (!strcmp(row->name, own_name) || !strcmp(row->instance, instance)) {
+            continue;           /* The second is what it was called. */
+        }
+        check_encap(row, own);
+
+        struct remote_host *host = xzalloc(sizeof *host);
+        uint16_t port = row->encap_port ? row->encap_port
+                                        : HOST_CONFIG_DATA_PORT;
+
+        host->name = xstrdup(row->name);
+        host->encap_ip = xstrdup(row->encap_ip);
+        host->data_port = port;
+        host->control_port = smap_get_int(&row->features, "control-port",
+                                          port + 1);
+        host->instance = xstrdup(row->instance);
+        host->drained = row->drain;
+        host->hca = remote_uplinks_has_word(
+            smap_get_def(&row->features, "paths", ""), "hca");
+        host->path.name = host->name;
+        host->path.unreachable
+            = row->encap_ip[0] ? NULL
+              : "it has no external_ids:pvrdma-encap-ip";
+        hmap_insert(&hosts, &host->node, hash_string(host->name, 0));
+    }
+    return own && own->drain;
+}

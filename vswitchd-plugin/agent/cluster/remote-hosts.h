@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_REMOTE_HOSTS_H
+#define AGENT_REMOTE_HOSTS_H 1
+
+/* The other hosts, as the cluster database tells of them.
+ * =======================================================
+ *
+ * Place: remote-ports.c has them read anew with the ports that they
+ * hold; agent/peer/peers.c finds their addresses here.
+ *
+ * Life cycle: remote_hosts_clear() ends all of them: pointers are good until
+ * then. */
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "agent/path/path.h"
+#include "openvswitch/hmap.h"
+
+struct ovsdb_idl;
+
+struct remote_host {
+    struct hmap_node node;      /* In all hosts, by name. */
+    char *name;
+    char *encap_ip;             /* Empty: none. */
+    uint16_t data_port;
+    uint16_t control_port;
+    char *instance;
+    bool drained;
+    bool hca;                   /* Does its agent know path hca? */
+    struct path_uplink *uplinks;        /* The best first. */
+    char *unreachable;          /* agent/peer/peers.c writes it... */
+    struct path_host path;      /* ...for this, of the same name. */
+};
+
+bool remote_hosts_read(struct ovsdb_idl *, const char *own_name,
+                       const char *instance);
+void remote_hosts_clear(void);
+
+const char *remote_hosts_get_clash(void);
+struct remote_host *remote_host_lookup(const char *name);
+
+const struct hmap *remote_hosts_get_all(void);
+#define REMOTE_HOST_FOR_EACH(HOST)                              \
+    HMAP_FOR_EACH (HOST, node, remote_hosts_get_all())
+
+#endif /* agent/cluster/remote-hosts.h */

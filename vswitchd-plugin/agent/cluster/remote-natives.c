@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/cluster/remote-natives.h"
+
+#include <arpa/inet.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/path/path.h"
+#include "ovsdb/pvrdma-idl.h"
+#include "util.h"
+
+static struct path_native *natives;
+static size_t n_natives;
+
+void
+remote_natives_clear(void)
+{
+    for (size_t i = 0; i < n_natives; i++) {
+        free(CONST_CAST(char *, natives[i].bridge));
+        free(CONST_CAST(char *, natives[i].description));
+    }
+    free(natives);
+    natives = NULL;
+    n_natives = 0;
+}
+
+/* Reads all anew from 'idl'. */
+void
+remote_natives_read(struct ovsdb_idl *idl)
+{
+    const struct pvrec_native_endpoint *row;
+    size_t allocated = 0;
+
+    PVREC_NATIVE_ENDPOINT_FOR_EACH (row, idl) {
+        uint8_t gid[16];
+
+        if (inet_pton(AF_INET6, row->gid, gid) != 1) {
+            continue;
+        }
+        if (n_natives == allocated) {
+            natives = x2nrealloc(natives, &allocated, sizeof *natives);
+        }
+        struct path_native *native = &natives[n_natives++];
+        native->bridge = xstrdup(row->switch_);
+        native->vlan = row->vlan;
+        native->description = xstrdup(row->description);
+        memcpy(native->gid, gid, sizeof native->gid);
+    }
+}
+
+/* Adds all to 'view', which must be made anew after each reading. */
+void
+remote_natives_add_to_view(struct path_view *view)
+{
+    for (size_t i = 0; i < n_natives; i++) {
+        path_view_add_native(view, &natives[i]);
+    }
+}

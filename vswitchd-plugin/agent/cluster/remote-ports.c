@@ -1,0 +1,600 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/cluster/remote-ports.h"
+
+#include <arpa/inet.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/cluster/claims.h"
+#include "agent/cluster/last-policy.h"
+#include "agent/cluster/logical-ports.h"
+#include "agent/cluster/remote-hosts.h"
+#include "agent/cluster/remote-natives.h"
+#include "agent/cluster/remote-uplinks.h"
+#include "agent/config/policy.h"
+#include "hash.h"
+#include "openvswitch/shash.h"
+#include "ovsdb/pvrdma-idl.h"
+#include "packets.h"
+#include "smap.h"
+#include "util.h"
+
+/* All bindings of one port. */
+struct contest {
+    const struct pvrec_port_binding **bindings;
+    size_t n, allocated;
+    const struct pvrec_port_binding *holder;    /* NULL: nobody. */
+};
+
+static struct hmap ports = HMAP_INITIALIZER(&ports);
+static struct shash losses = SHASH_INITIALIZER(&losses);
+static struct sset contenders = SSET_INITIALIZER(&contenders);
+static struct sset rivals = SSET_INITIALIZER(&rivals);
+static remote_host_is_dead_func *is_dead;
+
+/* Ports are known by switch and name; neither has a tab. */
+static char *
+port_key(const char *bridge, const char *port)
+{
+    return xasprintf("%s\t%s", bridge, port);
+}
+
+static uint32_t
+port_hash(const char *bridge, const char *port)
+{
+    return hash_string(bridge, hash_string(port, 0));
+}
+
+void
+remote_ports_set_is_dead(remote_host_is_dead_func *is_dead_)
+{
+    is_dead = is_dead_;
+}
+
+const struct remote_port *
+remote_port_lookup(const char *bridge, const char *name)
+{
+    const struct remote_port *port;
+
+    HMAP_FOR_EACH_WITH_HASH (port, node, port_hash(bridge, name), &ports) {
+        if (!strcmp(port->name, name) && !strcmp(port->bridge, bridge)) {
+            return port;
+        }
+    }
+    return NULL;
+}
+
+/* Returns the remote port that 'path' is part of; 'path' must be of one. */
+const struct remote_port *
+remote_port_from_path(const struct path_port *path)
+{
+    return CONTAINER_OF(path, struct remote_port, path);
+}
+
+/* Adds the names of the hosts with ports on 'bridge' and 'vlan' to
+ * 'names'. */
+void
+remote_ports_get_hosts(const char *bridge, uint16_t vlan, struct sset *names)
+{
+    const struct remote_port *port;
+
+    HMAP_FOR_EACH (port, node, &ports) {
+        if (port->path.vlan == vlan && !strcmp(port->bridge, bridge)) {
+            sset_add(names, port->path.host->name);
+        }
+    }
+}
+
+/* Returns why this host does not hold its port 'port', or NULL if it does. */
+const char *
+remote_ports_get_loss(const char *bridge, const char *port)
+{
+    char *key = port_key(bridge, port);
+    const char *loss = shash_find_data(&losses, key);
+
+    free(key);
+    return loss;
+}
+
+/* Returns the names of the hosts that have bound a port that another one has
+ * bound, too. */
+const struct sset *
+remote_ports_get_contenders(void)
+{
+    return &contenders;
+}
+
+/* Has another host bound a port of ours? */
+bool
+remote_ports_has_rivals(void)
+{
+    return !sset_is_empty(&rivals);
+}
+
+/* Is 'host' one of those, for a port of ours? */
+bool
+remote_ports_is_rival(const char *host)
+{
+    return sset_contains(&rivals, host);
+}
+
+/* Forgetting. */
+
+static void
+remote_port_destroy(struct remote_port *port)
+{
+    hmap_remove(&ports, &port->node);
+    free(port->name);
+    free(port->bridge);
+    free(port->reason);
+    free(port->pinned_by);
+    sset_destroy(&port->allowed_peers);
+    free(port->gids);
+    free(port);
+}
+
+void
+remote_ports_clear(void)
+{
+    struct remote_port *port;
+
+    HMAP_FOR_EACH_SAFE (port, node, &ports) {
+        remote_port_destroy(port);
+    }
+    remote_hosts_clear();
+    shash_clear_free_data(&losses);
+    sset_clear(&contenders);
+    sset_clear(&rivals);
+    remote_natives_clear();
+}
+
+/* Reading. */
+
+/* Puts all bindings into 'contests', by port. */
+static void
+gather_contests(struct ovsdb_idl *idl, struct shash *contests)
+{
+    const struct pvrec_port_binding *row;
+
+    PVREC_PORT_BINDING_FOR_EACH (row, idl) {
+        char *key = port_key(row->switch_, row->port);
+        struct contest *c = shash_find_data(contests, key);
+
+        if (!c) {
+            c = xzalloc(sizeof *c);
+            shash_add_once(contests, key, c);
+        }
+        free(key);
+        if (c->n == c->allocated) {
+            c->bindings = x2nrealloc(c->bindings, &c->allocated,
+                                     sizeof *c->bindings);
+        }
+        c->bindings[c->n++] = row;
+    }
+}
+
+static void
+free_contests(struct shash *contests)
+{
+    struct shash_node *node;
+
+    SHASH_FOR_EACH (node, contests) {
+        struct contest *c = node->data;
+
+        free(c->bindings);
+    }
+    shash_destroy_free_data(contests);
+}
+
+static char *
+claim_key(const char *bridge, const char *port, const char *host)
+{
+    return xasprintf("%s\t%s\t%s", bridge, port, host);
+}
+
+/* Adds the keys of the bindings with GIDs that their ports may not have to
+ * 'excess'. */
+static void
+find_excess_gids(struct ovsdb_idl *idl, struct sset *excess)
+{
+    const struct pvrec_port_gid *row;
+
+    if (!logical_ports_restrict_gids()) {
+        return;
+    }
+    PVREC_PORT_GID_FOR_EACH (row, idl) {
+        const struct logical_port *lp = logical_port_lookup(row->switch_,
+                                                            row->port);
+
+        if (lp && !logical_port_allows_gid(lp, row->gid)) {
+            sset_add_and_free(excess, claim_key(row->switch_, row->port,
+                                                row->host));
+        }
+    }
+}
+
+/* Returns the VLAN of 'binding'.  A centrally defined port is in the cluster's
+ * VLAN before its host has rewritten the row; see port_follow_vlan(). */
+static int64_t
+get_vlan(const struct pvrec_port_binding *binding,
+         const struct logical_port *lp)
+{
+    return lp && lp->vlan >= 0 && smap_get(&binding->options, "defined")
+           ? lp->vlan : binding->vlan;
+}
+
+/* Returns the VLAN in which the GID of 'row' counts. */
+static int64_t
+get_gid_vlan(const struct pvrec_port_gid *row)
+{
+    const struct logical_port *lp = logical_port_lookup(row->switch_,
+                                                        row->port);
+
+    return lp && lp->vlan >= 0 ? lp->vlan : row->vlan;
+}
+
+/* Is 'binding' not what the port is to be? */
+static bool
+is_unfit(const struct pvrec_port_binding *binding,
+         const struct logical_port *lp, const struct sset *excess)
+{
+    if (lp && lp->vlan >= 0 && lp->vlan != get_vlan(binding, lp)) {
+        return true;
+    } else if (sset_is_empty(excess)) {
+        return false;
+    }
+    char *key = claim_key(binding->switch_, binding->port, binding->host);
+    bool unfit = sset_contains(excess, key);
+
+    free(key);
+    return unfit;
+}
+
+/* Returns the binding of 'host' in 'c', or NULL. */
+static const struct pvrec_port_binding *
+find_binding(const struct contest *c, const char *host)
+{
+    for (size_t i = 0; i < c->n; i++) {
+        if (!strcmp(c->bindings[i]->host, host)) {
+            return c->bindings[i];
+        }
+    }
+    return NULL;
+}
+
+/* Returns what the host of 'binding' is to a claim.  'own' is this host's
+ * binding of the port that is at issue, or NULL.  'is_lost': another host,
+ * which was not the first, says that it has it. */
+static struct claim
+make_claim(const struct pvrec_port_binding *binding,
+           const struct pvrec_port_binding *own, bool is_lost,
+           const char *own_name, bool own_drained)
+{
+    const struct remote_host *host = remote_host_lookup(binding->host);
+    bool is_own = !strcmp(binding->host, own_name);
+
+    return (struct claim) {
+        .host = binding->host,
+        .dead = !is_own && (!host || (is_dead && is_dead(host->name, own,
+                                                         is_lost))),
+        .drained = is_own ? own_drained : host && host->drained,
+    };
+}
+
+/* Does another one than binding 'i' of 'c' have the port, as make_claim()
+ * wants to know? */
+static bool
+is_lost(const struct contest *c, size_t i, const char *own_name)
+{
+    for (size_t j = 0; j < c->n; j++) {
+        const struct pvrec_port_binding *b = c->bindings[j];
+
+        if (j != i && b->up && b->claim[0] && strcmp(b->host, own_name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Notes that 'host' has claimed what another one has, too, or 'is_ours'. */
+static void
+add_contender(const char *host, const char *own_name, bool is_ours)
+{
+    if (strcmp(host, own_name)) {
+        sset_add(&contenders, host);
+        if (is_ours) {
+            sset_add(&rivals, host);
+        }
+    }
+}
+
+/* Decides who holds the port of 'c'; notes it if that is a loss for us. */
+static void
+decide_contest(struct contest *c, const char *key,
+               const struct logical_port *lp, const struct sset *excess,
+               const char *own_name, bool own_drained)
+{
+    const struct pvrec_port_binding *own_binding = find_binding(c, own_name);
+    struct claim *claims = xcalloc(c->n, sizeof *claims);
+
+    for (size_t i = 0; i < c->n; i++) {
+        claims[i] = make_claim(c->bindings[i], own_binding,
+                               is_lost(c, i, own_name), own_name,
+                               own_drained);
+        claims[i].first = !c->bindings[i]->claim[0];
+        claims[i].claimed_at = c->bindings[i]->claimed_at;
+        claims[i].unfit = is_unfit(c->bindings[i], lp, excess);
+    }
+    const struct claim *holder
+        = claims_get_holder(claims, c->n, lp ? lp->requested_host : NULL);
+    c->holder = holder ? c->bindings[holder - claims] : NULL;
+    if (holder && own_binding && strcmp(holder->host, own_name)) {
+        shash_add(&losses, key, xasprintf(
+            "host %s holds port %s%s: remove it there, or let this host have "
+            "it (pvrdma-ctl set Port %s requested_host=%s)", holder->host,
+            c->holder->port,
+            own_drained ? ", this host is drained" : "", c->holder->port,
+            own_name));
+    }
+    for (size_t i = 0; c->n > 1 && i < c->n; i++) {
+        add_contender(claims[i].host, own_name, own_binding);
+    }
+    free(claims);
+}
+
+/* Adds the port that a remote host holds by 'binding'. */
+static void
+add_port(const struct pvrec_port_binding *binding,
+         const struct logical_port *lp, const struct remote_host *host)
+{
+    struct remote_port *port = xzalloc(sizeof *port);
+    const struct smap *options = &binding->options;
+    const struct switch_pin *pin = switch_pin_lookup(binding->switch_);
+    const char *peers = smap_get(options, "allowed-peers");
+
+    port->name = xstrdup(binding->port);
+    port->bridge = xstrdup(binding->switch_);
+    port->reason = xstrdup(binding->reason[0] ? binding->reason
+                           : "its host does not say why");
+    port->pinned_by = xstrdup(pin ? pin->by
+                              : smap_get_def(options, "pinned-by",
+                                             binding->port));
+    sset_from_delimited_string(&port->allowed_peers, peers ? peers : "",
+                               ",");
+    port->namespace_id = lp ? lp->namespace_id : 0;
+    port->has_mac = eth_addr_from_string(binding->mac, &port->mac);
+    port->path = (struct path_port) {
+        .name = port->name, .bridge = port->bridge,
+        .vlan = get_vlan(binding, lp),
+        .up = binding->up, .reason = port->reason,
+        .host = &host->path, .hw_version = binding->hw_version,
+        .native_ids = !strcmp(binding->ids, "native"),
+        .hca_trusted = !strcmp(smap_get_def(options, "hca", ""), "trusted"),
+        .pin = (pin ? pin->path
+                : policy_path_from_string(smap_get_def(options, "pin", ""))),
+        .pinned_by = port->pinned_by,
+        .allowed_peers = peers ? &port->allowed_peers : NULL,
+        .cluster_peers = logical_port_get_peers(lp),
+        .is_protected = smap_get_bool(options, "protected", false),
+    };
+    hmap_insert(&ports, &port->node, port_hash(port->bridge, port->name));
+}
+
+static void
+read_ports(struct ovsdb_idl *idl, struct shash *contests,
+           const char *own_name, bool own_drained)
+{
+    struct sset excess = SSET_INITIALIZER(&excess);
+    struct shash_node *node;
+
+    last_policy_update(idl);
+    find_excess_gids(idl, &excess);
+    SHASH_FOR_EACH (node, contests) {
+        struct contest *c = node->data;
+        const struct logical_port *lp
+            = logical_port_lookup(c->bindings[0]->switch_,
+                                  c->bindings[0]->port);
+
+        decide_contest(c, node->name, lp, &excess, own_name, own_drained);
+        const struct remote_host *host
+            = c->holder ? remote_host_lookup(c->holder->host) : NULL;
+        if (host) {
+            add_port(c->holder, lp, host);
+        }
+    }
+    sset_destroy(&excess);
+}
+
+/* Returns the binding that 'row' is of, if it holds its port, or NULL. */
+static const struct pvrec_port_binding *
+get_holder(const struct pvrec_port_gid *row, const struct shash *contests)
+{
+    char *key = port_key(row->switch_, row->port);
+    const struct contest *c = shash_find_data(contests, key);
+
+    free(key);
+    return c && c->holder && claims_gid_is_formatted(row->gid)
+           && !strcmp(c->holder->host, row->host)
+           && c->holder->vlan == row->vlan ? c->holder : NULL;
+}
+
+static void
+add_gid(const struct pvrec_port_gid *row)
+{
+    struct remote_port *port
+        = CONST_CAST(struct remote_port *,
+                     remote_port_lookup(row->switch_, row->port));
+    uint8_t gid[16];
+
+    if (!port || port->path.n_gids >= PORT_MSG_MAX_GIDS
+        || inet_pton(AF_INET6, row->gid, gid) != 1) {
+        return;
+    }
+    port->gids = xrealloc(port->gids,
+                          (port->path.n_gids + 1) * sizeof *port->gids);
+    memcpy(port->gids[port->path.n_gids++], gid, 16);
+    port->path.gids = (const uint8_t (*)[16]) port->gids;
+}
+
+static char *
+gid_key(const struct pvrec_port_gid *row)
+{
+    return xasprintf("%s\t%"PRId64"\t%s", row->switch_, get_gid_vlan(row),
+                     row->gid);
+}
+
+/* A host's claim to a GID. */
+struct gid_claim {
+    const struct pvrec_port_gid *row;
+    const struct pvrec_port_binding *binding;
+};
+
+static struct claim
+make_gid_claim(const struct gid_claim *c, const struct gid_claim *rival,
+               const struct pvrec_port_binding *own, const char *own_name,
+               bool own_drained)
+{
+    bool is_lost = rival->binding->up && rival->row->claim[0]
+                   && strcmp(rival->row->host, own_name);
+    struct claim claim = make_claim(c->binding, own, is_lost, own_name,
+                                    own_drained);
+
+    claim.idle = smap_get_bool(&c->binding->options, "idle", false);
+    claim.first = !c->row->claim[0] && c->row->vlan == get_gid_vlan(c->row);
+    claim.claimed_at = c->row->claimed_at;
+    return claim;
+}
+
+/* Who has a GID. */
+struct gid_owner {
+    struct gid_claim claim;
+    const struct pvrec_port_binding *own;       /* This host's port with it. */
+};
+
+/* Decides between 'owner' and 'rival'. */
+static void
+contest_gid(struct gid_owner *owner, const struct gid_claim *rival,
+            const char *own_name, bool own_drained)
+{
+    const struct claim claims[] = {
+        make_gid_claim(&owner->claim, rival, owner->own, own_name,
+                       own_drained),
+        make_gid_claim(rival, &owner->claim, owner->own, own_name,
+                       own_drained),
+    };
+
+    add_contender(owner->claim.row->host, own_name, owner->own);
+    add_contender(rival->row->host, own_name, owner->own);
+    if (claims_get_holder(claims, 2, NULL) == &claims[1]) {
+        owner->claim = *rival;
+    }
+}
+
+/* Adds 'row' to 'owners', if it is of the binding that holds its port. */
+static void
+gather_gid(struct shash *owners, const struct pvrec_port_gid *row,
+           const struct shash *contests, const char *own_name,
+           bool own_drained)
+{
+    const struct gid_claim claim = { row, get_holder(row, contests) };
+
+    if (!claim.binding) {
+        return;
+    }
+    char *key = gid_key(row);
+    struct gid_owner *owner = shash_find_data(owners, key);
+
+    if (owner) {
+        contest_gid(owner, &claim, own_name, own_drained);
+    } else {
+        owner = xmalloc(sizeof *owner);
+        *owner = (struct gid_owner) {
+            .claim = claim,
+            .own = strcmp(row->host, own_name) ? NULL : claim.binding,
+        };
+        shash_add(owners, key, owner);
+    }
+    free(key);
+}
+
+/* Notes that our port of 'row' lost its GID, if that is so. */
+static void
+check_own_gid(const struct pvrec_port_gid *row, const struct shash *owners,
+              const char *own_name)
+{
+    char *key = gid_key(row);
+    const struct gid_owner *owner = shash_find_data(owners, key);
+    char *port = port_key(row->switch_, row->port);
+
+    if (owner && strcmp(owner->claim.row->host, own_name)
+        && !shash_find(&losses, port)) {
+        shash_add(&losses, port, xasprintf(
+            "port %s of host %s has gid %s: give one of them another address",
+            owner->claim.row->port, owner->claim.row->host, row->gid));
+    }
+    free(port);
+    free(key);
+}
+
+/* Gives each GID to one port, by the rule for ports.  Ours are looked at
+ * first, so that it is known who is in our way. */
+static void
+read_gids(struct ovsdb_idl *idl, const struct shash *contests,
+          const char *own_name, bool own_drained)
+{
+    struct shash owners = SHASH_INITIALIZER(&owners);
+    const struct pvrec_port_gid *row;
+    struct shash_node *node;
+
+    for (int own = 1; own >= 0; own--) {
+        PVREC_PORT_GID_FOR_EACH (row, idl) {
+            if (own == !strcmp(row->host, own_name)) {
+                gather_gid(&owners, row, contests, own_name, own_drained);
+            }
+        }
+    }
+    PVREC_PORT_GID_FOR_EACH (row, idl) {
+        if (!strcmp(row->host, own_name)) {
+            check_own_gid(row, &owners, own_name);
+        }
+    }
+    SHASH_FOR_EACH (node, &owners) {
+        const struct gid_owner *owner = node->data;
+
+        add_gid(owner->claim.row);
+    }
+    shash_destroy_free_data(&owners);
+}
+
+/* Reads everything anew from 'idl', as the host 'own_name'. */
+void
+remote_ports_update(struct ovsdb_idl *idl, const char *own_name,
+                    const char *instance)
+{
+    struct shash contests = SHASH_INITIALIZER(&contests);
+
+    remote_ports_clear();
+    bool drained = remote_hosts_read(idl, own_name, instance);
+    remote_uplinks_read(idl);
+    gather_contests(idl, &contests);
+    read_ports(idl, &contests, own_name, drained);
+    read_gids(idl, &contests, own_name, drained);
+    remote_natives_read(idl);
+    free_contests(&contests);
+}
+
+/* Adds all to 'view', which must be made anew after each update. */
+void
+remote_ports_add_to_view(struct path_view *view)
+{
+    const struct remote_port *port;
+
+    HMAP_FOR_EACH (port, node, &ports) {
+        path_view_add(view, &port->path);
+    }
+    remote_natives_add_to_view(view);
+}

@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_REMOTE_PORTS_H
+#define AGENT_REMOTE_PORTS_H 1
+
+/* The ports that are elsewhere.
+ * =============================
+ *
+ * What the cluster database tells of other hosts, in the form that the path
+ * decision takes: the ports that they hold, native endpoints; and which of
+ * this host's own ports another host holds (claims.c) or has a GID of.
+ *
+ * Place: cluster.c has it made anew when the database changed, and
+ * remote-hosts.c with it; agent/port/registry.c adds it to its view and takes
+ * this host's ports down that it lost.
+ *
+ * Life cycle: remote_ports_update() replaces everything: pointers into it are
+ * good until then. */
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "agent/path/path.h"
+#include "openvswitch/hmap.h"
+#include "openvswitch/types.h"
+#include "sset.h"
+
+struct ovsdb_idl;
+struct pvrec_port_binding;
+
+struct remote_port {
+    struct hmap_node node;      /* In all ports, by switch and name. */
+    char *name;
+    char *bridge;
+    char *reason;               /* Why it is down. */
+    char *pinned_by;
+    uint64_t namespace_id;
+    bool has_mac;               /* Did its host write a valid 'mac'? */
+    struct eth_addr mac;
+    struct sset allowed_peers;
+    uint8_t (*gids)[16];
+    struct path_port path;      /* Borrows from the rest. */
+};
+
+void remote_ports_update(struct ovsdb_idl *, const char *own_name,
+                         const char *instance);
+void remote_ports_clear(void);
+void remote_ports_add_to_view(struct path_view *);
+
+const struct remote_port *remote_port_lookup(const char *bridge,
+                                             const char *name);
+const struct remote_port *remote_port_from_path(const struct path_port *);
+const struct sset *remote_ports_get_contenders(void);
+bool remote_ports_has_rivals(void);
+bool remote_ports_is_rival(const char *host);
+const char *remote_ports_get_loss(const char *bridge, const char *port);
+void remote_ports_get_hosts(const char *bridge, uint16_t vlan,
+                            struct sset *names);
+
+/* Is the host so named dead (dead-hosts.h)?  Asked by the claims, for a
+ * port that this host has bound by 'own', or has not if that is NULL, and that
+ * 'is_lost' to a third one, as that says. */
+typedef bool remote_host_is_dead_func(const char *name,
+                                      const struct pvrec_port_binding *own,
+                                      bool is_lost);
+void remote_ports_set_is_dead(remote_host_is_dead_func *);
+
+#endif /* agent/cluster/remote-ports.h */

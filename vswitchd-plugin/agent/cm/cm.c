@@ -1,0 +1,637 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/cm/cm.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/channel/far-held.h"
+#include "agent/cm/cm-json.h"
+#include "agent/path/path.h"
+#include "agent/peer/far-json.h"
+#include "agent/peer/peers.h"
+#include "agent/port/denials.h"
+#include "agent/port/registry.h"
+#include "agent/port/session.h"
+#include "hash.h"
+#include "openvswitch/hmap.h"
+#include "openvswitch/poll-loop.h"
+#include "openvswitch/vlog.h"
+#include "timeval.h"
+#include "util.h"
+#include "wire/port-msg-cm.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_cm);
+
+static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
+
+/* How long a message waits for the connection to another host, and how many of
+ * a session may. */
+#define WAIT_MS 5000
+#define MAX_WAITING 64
+
+/* Of two programs one may ask before the other listens, which a network's
+ * delay would hide: its request is tried again, at first after so long. */
+#define TRY_MS 25
+
+/* Partners of a session that are told of its end; others find out. */
+#define MAX_PARTNERS 2048
+
+/* Packets that wait for a session to read them; with more it gets no
+ * connection messages, so that others cannot make it lose its session. */
+#define MAX_UNREAD 1024
+
+/* A session that takes part. */
+struct cm_end {
+    struct hmap_node node;      /* In 'ends', by 'id'. */
+    struct session *session;
+    uint8_t id[PORT_CM_ID_SIZE];
+    struct hmap partners;       /* Contains "struct partner"s. */
+    struct ovs_list services;   /* Contains "struct service"s. */
+    uint32_t n_services;
+    uint32_t n_waiting;
+};
+
+/* Somebody who has exchanged messages with a session.  Its name alone says
+ * little: at another port, anybody may call himself so. */
+struct partner {
+    struct hmap_node node;      /* In an end's 'partners', by 'id'. */
+    uint8_t id[PORT_CM_ID_SIZE];
+    uint8_t own_gid[16], gid[16];
+};
+
+struct service {
+    struct hmap_node node;      /* In 'services', by 'number'. */
+    struct ovs_list end_node;   /* In the end's 'services'. */
+    struct cm_end *end;
+    uint32_t number;
+};
+
+/* A message to be sent again. */
+struct waiting {
+    struct ovs_list node;       /* In 'waiting', the oldest first. */
+    struct cm_end *end;
+    char *host;                 /* Not reached yet; NULL: nobody listened. */
+    long long int deadline;
+    struct port_msg_cm msg;
+};
+
+static struct hmap ends = HMAP_INITIALIZER(&ends);
+static struct hmap services = HMAP_INITIALIZER(&services);
+static struct ovs_list waiting = OVS_LIST_INITIALIZER(&waiting);
+static long long int due = LLONG_MAX;   /* When the first has waited. */
+
+static const uint8_t nobody[PORT_CM_ID_SIZE];
+
+/* Who takes part. */
+
+static uint32_t
+hash_id(const uint8_t id[PORT_CM_ID_SIZE])
+{
+    return hash_bytes(id, PORT_CM_ID_SIZE, 0);
+}
+
+/* Returns the end with 'id' at 'port', or NULL. */
+static struct cm_end *
+find_end(const struct port *port, const uint8_t id[PORT_CM_ID_SIZE])
+{
+    struct cm_end *end;
+
+    HMAP_FOR_EACH_WITH_HASH (end, node, hash_id(id), &ends) {
+        if (!memcmp(end->id, id, sizeof end->id)
+            && end->session->port == port) {
+            return end;
+        }
+    }
+    return NULL;
+}
+
+/* Returns the end of 's', which calls itself 'id', or NULL if that is
+ * another's name, or none. */
+static struct cm_end *
+get_end(struct session *s, const uint8_t id[PORT_CM_ID_SIZE])
+{
+    struct cm_end *end = find_end(s->port, id);
+
+    if (end) {
+        return end->session == s ? end : NULL;
+    } else if (!memcmp(id, nobody, sizeof nobody) || s->cm) {
+        return NULL;
+    }
+    end = xzalloc(sizeof *end);
+    end->session = s;
+    memcpy(end->id, id, sizeof end->id);
+    hmap_init(&end->partners);
+    ovs_list_init(&end->services);
+    hmap_insert(&ends, &end->node, hash_id(id));
+    s->cm = end;
+    return end;
+}
+
+static struct service *
+find_service(const struct port *port, uint32_t number)
+{
+    struct service *service;
+
+    HMAP_FOR_EACH_WITH_HASH (service, node, hash_int(number, 0), &services) {
+        if (service->number == number && service->end->session->port == port) {
+            return service;
+        }
+    }
+    return NULL;
+}
+
+static void
+remove_service(struct service *service)
+{
+    hmap_remove(&services, &service->node);
+    ovs_list_remove(&service->end_node);
+    service->end->n_services--;
+    free(service);
+}
+
+/* 's' says what it is called, and which service is to be had there.  Returns 0
+ * or a positive errno. */
+static int
+listen_to(struct session *s, const struct port_msg_cm_listen *msg)
+{
+    struct cm_end *end = get_end(s, msg->own);
+
+    if (!end) {
+        return EEXIST;
+    } else if (!msg->service) {
+        return 0;
+    }
+    struct service *service = find_service(s->port, msg->service);
+    if (!msg->on) {
+        if (service && service->end == end) {
+            remove_service(service);
+        }
+        return 0;
+    } else if (service) {
+        return service->end == end ? 0 : EADDRINUSE;
+    } else if (end->n_services >= PORT_CM_MAX_SERVICES) {
+        return ENOSPC;
+    }
+    service = xzalloc(sizeof *service);
+    service->end = end;
+    service->number = msg->service;
+    end->n_services++;
+    hmap_insert(&services, &service->node, hash_int(service->number, 0));
+    ovs_list_push_back(&end->services, &service->end_node);
+    return 0;
+}
+
+void
+cm_handle_listen(struct session *s, const struct port_msg_hdr *hdr,
+                 int fds[] OVS_UNUSED)
+{
+    session_send_error(s, hdr,
+                       listen_to(s, (const struct port_msg_cm_listen *) hdr));
+}
+
+/* Returns an array of the services that 's' listens for, in no order. */
+struct json *
+cm_services_to_json(const struct session *s)
+{
+    struct json *array = json_array_create_empty();
+    const struct service *service;
+
+    if (s->cm) {
+        LIST_FOR_EACH (service, end_node, &s->cm->services) {
+            json_array_add(array, json_integer_create(service->number));
+        }
+    }
+    return array;
+}
+
+/* Partners. */
+
+/* Returns who calls himself 'id' at 'gid', or NULL. */
+static struct partner *
+find_partner(const struct cm_end *end, const uint8_t id[PORT_CM_ID_SIZE],
+             const uint8_t gid[16])
+{
+    struct partner *p;
+
+    HMAP_FOR_EACH_WITH_HASH (p, node, hash_id(id), &end->partners) {
+        if (!memcmp(p->id, id, sizeof p->id)
+            && !memcmp(p->gid, gid, sizeof p->gid)) {
+            return p;
+        }
+    }
+    return NULL;
+}
+
+/* 'end' has to do with 'id' at 'gid', which it knows by its own 'own_gid'. */
+static void
+note_partner(struct cm_end *end, const uint8_t id[PORT_CM_ID_SIZE],
+             const uint8_t own_gid[16], const uint8_t gid[16])
+{
+    if (!memcmp(id, nobody, sizeof nobody) || find_partner(end, id, gid)
+        || hmap_count(&end->partners) >= MAX_PARTNERS) {
+        return;
+    }
+    struct partner *p = xzalloc(sizeof *p);
+    memcpy(p->id, id, sizeof p->id);
+    memcpy(p->own_gid, own_gid, sizeof p->own_gid);
+    memcpy(p->gid, gid, sizeof p->gid);
+    hmap_insert(&end->partners, &p->node, hash_id(id));
+}
+
+static void
+remove_partner(struct cm_end *end, struct partner *p)
+{
+    if (p) {
+        hmap_remove(&end->partners, &p->node);
+        free(p);
+    }
+}
+
+/* Delivering. */
+
+/* 'msg', from another port, is for 'port'.  Returns 0; ECONNREFUSED if nobody
+ * takes it; ENOBUFS if now is not the time. */
+static int
+deliver(const struct port *port, const struct port_msg_cm *msg)
+{
+    bool gone = msg->hdr.flags & PORT_CM_GONE;
+    struct port_msg_cm out = *msg;
+    struct cm_end *end;
+
+    if (memcmp(msg->peer, nobody, sizeof nobody)) {
+        end = find_end(port, msg->peer);
+    } else {
+        struct service *service = find_service(port, msg->service);
+
+        if (!service && msg->service) {
+            service = find_service(port, CM_SERVICE_ANY);
+        }
+        end = service ? service->end : NULL;
+    }
+    if (!end) {
+        return ECONNREFUSED;
+    } else if (gone && !find_partner(end, msg->own, msg->own_gid)) {
+        return 0;                       /* It never heard of that. */
+    } else if (!gone && end->session->n_queued >= MAX_UNREAD) {
+        return ENOBUFS;
+    }
+    memcpy(out.own_gid, msg->peer_gid, sizeof out.own_gid);
+    memcpy(out.peer_gid, msg->own_gid, sizeof out.peer_gid);
+    memcpy(out.own, end->id, sizeof out.own);
+    memcpy(out.peer, msg->own, sizeof out.peer);
+    out.error = 0;
+    port_msg_init(&out.hdr, PORT_MSG_CM, sizeof out, 0);
+    if (gone) {
+        out.hdr.flags = PORT_CM_GONE;
+        remove_partner(end, find_partner(end, out.peer, out.peer_gid));
+    } else {
+        note_partner(end, out.peer, out.own_gid, out.peer_gid);
+    }
+    session_send(end->session, &out, sizeof out, NULL, 0);
+    return 0;
+}
+
+/* 'msg', which 'end' said, waits: for 'host', or, NULL, to be tried again. */
+static void
+put_off(struct cm_end *end, const struct port_msg_cm *msg, const char *host)
+{
+    struct waiting *w = xmalloc(sizeof *w);
+
+    w->end = end;
+    w->host = nullable_xstrdup(host);
+    w->deadline = time_msec() + (host ? WAIT_MS : TRY_MS << msg->tries / 3);
+    w->msg = *msg;
+    end->n_waiting++;
+    ovs_list_push_back(&waiting, &w->node);
+    due = MIN(due, w->deadline);
+}
+
+/* Returns 'error', or ENOBUFS where it may come from this agent's being new:
+ * then it may be different soon. */
+static int
+unless_new(int error)
+{
+    return registry_is_resuming() ? ENOBUFS : error;
+}
+
+/* Records that the switch refuses 'msg' with 'error', if it is a request for a
+ * connection.  It is from 'port', or else from 'host' for 'port'. */
+static void
+note_denial(const struct port *port, const char *host,
+            const struct port_msg_cm *msg, int error)
+{
+    if (memcmp(msg->peer, nobody, sizeof nobody) || error == ECONNREFUSED
+        || error == ENOBUFS) {
+        return;
+    }
+    denials_explain(&(struct denial) {
+        .port = port,
+        .kind = "rdma_cm",
+        .peer_gid = host ? msg->own_gid : msg->peer_gid,
+        .from_host = host,
+        .attempt = hash_bytes(msg->data, MIN(msg->size, sizeof msg->data),
+                              hash_id(msg->own)),
+    }, PORT_QP_RC,
+       error == EOPNOTSUPP ? "rdma_cm does not reach native endpoints; "
+                             "exchange QP numbers by other means"
+       : error == EADDRNOTAVAIL ? "the source address is not the port's; add "
+                                  "it to options:ip"
+       : "the peer's host refuses it or is not reached; see pvrdma/show here "
+         "and pvrdma/history there");
+}
+
+/* 'msg', which 'end' said, was not delivered. */
+static void
+give_back(struct cm_end *end, const struct port_msg_cm *msg, int error)
+{
+    bool asks = !memcmp(msg->peer, nobody, sizeof nobody);
+    struct port_msg_cm out = *msg;
+
+    if (error == ECONNREFUSED && asks && msg->tries < CM_MAX_TRIES) {
+        if (end->n_waiting < MAX_WAITING) {
+            put_off(end, msg, NULL);
+            return;
+        }
+        error = ENOBUFS;
+    } else if (error == ECONNREFUSED && asks) {
+        error = unless_new(error);
+    } else if (error == ECONNREFUSED) {
+        remove_partner(end, find_partner(end, msg->peer, msg->peer_gid));
+    }
+    note_denial(end->session->port, NULL, msg, error);
+    port_msg_init(&out.hdr, PORT_MSG_CM, sizeof out, 0);
+    out.error = error;
+    session_send(end->session, &out, sizeof out, NULL, 0);
+}
+
+/* Sends 'msg', of a session of 'port', on its way.  Returns 0; EAGAIN, with
+ * the name in '*hostp', if a host is not reached yet; or another errno. */
+static int
+route(const struct port *port, const struct port_msg_cm *msg,
+      const char **hostp)
+{
+    struct path_decision d;
+
+    path_decide(registry_get_view(), &port->path, msg->peer_gid, PORT_QP_RC,
+                &d);
+    bool waits = d.dst && d.answer == PORT_ANSWER_WAITING;  /* For a host. */
+    if (d.held_path && !memcmp(msg->peer, nobody, sizeof nobody)) {
+        return unless_new(ENETDOWN);    /* A request for a new connection. */
+    } else if (d.native) {
+        return EOPNOTSUPP;
+    } else if ((d.path == PORT_PATH_NONE && !waits) || !d.dst) {
+        return d.error ? d.error : unless_new(EHOSTUNREACH);
+    } else if (!d.dst->host || d.dst->host->local) {
+        return deliver(CONTAINER_OF(CONST_CAST(struct path_port *, d.dst),
+                                    struct port, path), msg);
+    }
+    *hostp = d.dst->host->name;
+    peers_want(*hostp);
+    if (!peers_is_up(*hostp)) {
+        return EAGAIN;
+    }
+    peers_send(*hostp, "cm", cm_msg_to_json(msg, port));
+    return 0;
+}
+
+static bool
+has_gid(const struct port *port, const uint8_t gid[16])
+{
+    for (size_t i = 0; i < port->id.n_gids; i++) {
+        if (!memcmp(port->id.gids[i], gid, 16)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Sends 'msg', of 'end', to another endpoint. */
+static void
+send_message(struct cm_end *end, const struct port_msg_cm *msg)
+{
+    const struct port *port = end->session->port;
+    const char *host;
+    int error = has_gid(port, msg->own_gid) ? route(port, msg, &host)
+                                            : EADDRNOTAVAIL;
+
+    if (error == ECONNREFUSED && memcmp(msg->peer, nobody, sizeof nobody)) {
+        error = unless_new(error);
+    }
+    if (!error) {
+        note_partner(end, msg->peer, msg->own_gid, msg->peer_gid);
+    } else if (error == EAGAIN && end->n_waiting < MAX_WAITING) {
+        put_off(end, msg, host);
+    } else {
+        give_back(end, msg, error == EAGAIN ? ENOBUFS : error);
+    }
+}
+
+void
+cm_handle_message(struct session *s, const struct port_msg_hdr *hdr,
+                  int fds[] OVS_UNUSED)
+{
+    struct port_msg_cm msg = *(const struct port_msg_cm *) hdr;
+    struct cm_end *end = get_end(s, msg.own);
+
+    if (!end || msg.size > sizeof msg.data) {
+        session_violation(s, "a connection message that cannot be");
+        return;
+    }
+    msg.tries = 0;
+    msg.hdr.flags = 0;
+    send_message(end, &msg);
+}
+
+static void
+stop_waiting(struct waiting *w)
+{
+    ovs_list_remove(&w->node);
+    w->end->n_waiting--;
+    free(w->host);
+    free(w);
+}
+
+/* 's' is about to be destroyed: tells its partners. */
+void
+cm_session_gone(struct session *s)
+{
+    struct cm_end *end = s->cm;
+    struct service *service;
+    struct waiting *w;
+    struct partner *p;
+    const char *host;
+
+    if (!end) {
+        return;
+    }
+    HMAP_FOR_EACH_SAFE (p, node, &end->partners) {
+        struct port_msg_cm msg = { .hdr.flags = PORT_CM_GONE };
+
+        memcpy(msg.own_gid, p->own_gid, sizeof msg.own_gid);
+        memcpy(msg.peer_gid, p->gid, sizeof msg.peer_gid);
+        memcpy(msg.own, end->id, sizeof msg.own);
+        memcpy(msg.peer, p->id, sizeof msg.peer);
+        remove_partner(end, p);         /* It may be itself. */
+        if (memcmp(msg.peer, end->id, sizeof end->id)) {
+            route(s->port, &msg, &host);
+        }
+    }
+    hmap_destroy(&end->partners);
+    LIST_FOR_EACH_SAFE (service, end_node, &end->services) {
+        remove_service(service);
+    }
+    LIST_FOR_EACH_SAFE (w, node, &waiting) {
+        if (w->end == end) {
+            stop_waiting(w);
+        }
+    }
+    hmap_remove(&ends, &end->node);
+    free(end);
+    s->cm = NULL;
+}
+
+/* Other hosts. */
+
+static void
+handle_cm(const char *host, const struct json *params)
+{
+    const char *bridge = far_get_name(params, "switch");
+    const char *from = far_get_name(params, "port");
+    struct port_msg_cm msg;
+
+    if (!bridge || !from || !cm_msg_from_json(params, &msg)) {
+        VLOG_WARN_RL(&rl, "host %s: a connection message that is not "
+                     "understood", host);
+        return;
+    }
+    const struct port *port = far_held_find_port(bridge, from, msg.peer_gid);
+    int error = !port || !far_held_check(port, PORT_QP_RC, host, from,
+                                         msg.own_gid)
+                ? unless_new(EHOSTUNREACH) : deliver(port, &msg);
+    if (error == ECONNREFUSED && memcmp(msg.peer, nobody, sizeof nobody)) {
+        error = unless_new(error);
+    }
+    if (error && !(msg.hdr.flags & PORT_CM_GONE)) {
+        struct json *json = json_deep_clone(params);
+
+        if (port) {
+            note_denial(port, host, &msg, error);
+        }
+        far_put_number(json, "error", error);
+        peers_send(host, "cm-failed", json);
+    }
+}
+
+/* Is 'host' where messages of 'port' for 'gid' go?  What it gives back may be
+ * sent again in the name of whom it names: to nobody but 'host', then. */
+static bool
+is_way(const char *host, const struct port *port, const uint8_t gid[16])
+{
+    struct path_decision d;
+
+    path_decide(registry_get_view(), &port->path, gid, PORT_QP_RC, &d);
+    return d.dst && d.dst->host && !d.dst->host->local
+           && !strcmp(d.dst->host->name, host);
+}
+
+/* 'host' could not deliver what a session of ours said to a port there. */
+static void
+handle_failed(const char *host, const struct json *params)
+{
+    struct port_msg_cm msg;
+    struct cm_end *end;
+    uint32_t error;
+
+    if (!cm_msg_from_json(params, &msg)
+        || !far_get_number(params, "error", 4095, &error) || !error) {
+        return;
+    }
+    HMAP_FOR_EACH_WITH_HASH (end, node, hash_id(msg.own), &ends) {
+        const struct port *port = end->session->port;
+
+        if (!memcmp(end->id, msg.own, sizeof end->id)
+            && has_gid(port, msg.own_gid)
+            && is_way(host, port, msg.peer_gid)) {
+            give_back(end, &msg, error);
+        }
+    }
+}
+
+/* Handles a connection message of another host.  Returns false if it is
+ * none. */
+bool
+cm_far_handle(const char *host, const char *method, const struct json *params)
+{
+    if (!strcmp(method, "cm")) {
+        handle_cm(host, params);
+    } else if (!strcmp(method, "cm-failed")) {
+        handle_failed(host, params);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+/* Sends again what waits for 'host', or, NULL, what it is time for. */
+static void
+retry(const char *host)
+{
+    struct ovs_list old = OVS_LIST_INITIALIZER(&old);
+    long long int now = time_msec();
+    struct waiting *w;
+
+    LIST_FOR_EACH_SAFE (w, node, &waiting) {
+        if (host ? w->host && !strcmp(w->host, host) : now >= w->deadline) {
+            ovs_list_remove(&w->node);
+            ovs_list_push_back(&old, &w->node);
+        }
+    }
+    LIST_FOR_EACH_SAFE (w, node, &old) {
+        struct port_msg_cm msg = w->msg;
+        struct cm_end *end = w->end;
+        bool in_vain = w->host && !host;
+
+        msg.tries += !w->host;
+        stop_waiting(w);
+        if (in_vain) {
+            give_back(end, &msg, EHOSTUNREACH);
+        } else {
+            send_message(end, &msg);
+        }
+    }
+}
+
+/* The control connection to 'host' is up. */
+void
+cm_host_up(const char *host)
+{
+    retry(host);
+}
+
+void
+cm_run(void)
+{
+    const struct waiting *w;
+
+    if (time_msec() >= due) {
+        retry(NULL);
+        due = LLONG_MAX;
+        LIST_FOR_EACH (w, node, &waiting) {
+            due = MIN(due, w->deadline);
+        }
+    }
+}
+
+void
+cm_wait(void)
+{
+    if (due != LLONG_MAX) {
+        poll_timer_wait_until(due);
+    }
+}

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_CM_H
+#define AGENT_CM_H 1
+
+/* Connection messages.
+ * ====================
+ *
+ * Carries what programs say to each other by rdma_cm, from session to session
+ * and from host to host, along any path that the switch allows their ports;
+ * see wire/port-msg-cm.h.  Keeps who takes part, which services are to be had
+ * at a port, and who has exchanged messages with whom: a session that ends is
+ * gone for its partners, too, who may have nothing else by which to know.
+ *
+ * Place: agent/handlers.c and agent/far.c bring messages.
+ *
+ * Trust: a guest speaks by GIDs of its own port alone, and a host for ports
+ * that it holds; the sender's endpoint is taken from what the session said of
+ * itself.  What is inside is the endpoints' to check. */
+
+#include <stdbool.h>
+
+#include "openvswitch/json.h"
+
+struct port_msg_hdr;
+struct session;
+
+void cm_handle_listen(struct session *, const struct port_msg_hdr *,
+                      int fds[]);
+void cm_handle_message(struct session *, const struct port_msg_hdr *,
+                       int fds[]);
+void cm_session_gone(struct session *);
+
+struct json *cm_services_to_json(const struct session *);
+
+bool cm_far_handle(const char *host, const char *method,
+                   const struct json *params);
+void cm_host_up(const char *host);
+void cm_run(void);
+void cm_wait(void);
+
+#endif /* agent/cm/cm.h */

@@ -1,0 +1,358 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/config/ovs-view.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/config/audit.h"
+#include "agent/config/complaints.h"
+#include "agent/config/last-good.h"
+#include "agent/uplink/uplinks.h"
+#include "common/definition.h"
+#include "common/value.h"
+#include "ovsdb-idl.h"
+#include "packets.h"
+#include "util.h"
+#include "vswitch-idl.h"
+
+struct ovs_view {
+    struct ovsdb_idl *idl;
+    char *remote;
+    unsigned int seqno;         /* Last one that ovs_view_run() reported. */
+};
+
+static void
+add_columns(struct ovsdb_idl *idl)
+{
+    static const struct ovsdb_idl_column *const columns[] = {
+        &ovsrec_open_vswitch_col_bridges,
+        &ovsrec_open_vswitch_col_external_ids,
+        &ovsrec_open_vswitch_col_ssl,
+        &ovsrec_ssl_col_private_key,
+        &ovsrec_ssl_col_certificate,
+        &ovsrec_ssl_col_ca_cert,
+        &ovsrec_bridge_col_name,
+        &ovsrec_bridge_col_ports,
+        &ovsrec_bridge_col_other_config,
+        &ovsrec_port_col_name,
+        &ovsrec_port_col_interfaces,
+        &ovsrec_port_col_tag,
+        &ovsrec_port_col_trunks,
+        &ovsrec_port_col_vlan_mode,
+        &ovsrec_port_col_protected_,
+        &ovsrec_interface_col_name,
+        &ovsrec_interface_col_type,
+        &ovsrec_interface_col_options,
+        &ovsrec_interface_col_other_config,
+        &ovsrec_interface_col_external_ids,
+        &ovsrec_interface_col_admin_state,
+        &ovsrec_interface_col_mac_in_use,
+    };
+    static const struct ovsdb_idl_table_class *const tables[] = {
+        &ovsrec_table_open_vswitch, &ovsrec_table_bridge,
+        &ovsrec_table_port, &ovsrec_table_interface, &ovsrec_table_ssl,
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(tables); i++) {
+        ovsdb_idl_add_table(idl, tables[i]);
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(columns); i++) {
+        ovsdb_idl_add_column(idl, columns[i]);
+    }
+    audit_add_columns(idl);
+}
+
+/* Creates a view of the database that listens on 'remote'. */
+struct ovs_view *
+ovs_view_create(const char *remote)
+{
+    struct ovs_view *view = xzalloc(sizeof *view);
+
+    view->idl = ovsdb_idl_create(remote, &ovsrec_idl_class, false, true);
+    view->remote = xstrdup(remote);
+    ovsdb_idl_set_leader_only(view->idl, false);
+    add_columns(view->idl);
+    return view;
+}
+
+void
+ovs_view_destroy(struct ovs_view *view)
+{
+    if (view) {
+        last_good_clear();
+        ovsdb_idl_destroy(view->idl);
+        free(view->remote);
+        free(view);
+    }
+}
+
+/* Decides which settings are in force, and complains of the others. */
+static void
+review(const struct ovs_view *view)
+{
+    struct host_config hc;
+
+    complaints_begin(COMPLAINTS_LOCAL);
+    ovs_view_get_host(view, &hc);
+    complaints_add(NULL, NULL, nullable_xstrdup(hc.problem));
+    host_config_uninit(&hc);
+    last_good_update(view->idl);
+    audit_local(view->idl);
+    complaints_end();
+}
+
+/* Takes in what the server sent.  Returns true if the view is complete and
+ * has changed since the last call that returned true. */
+bool
+ovs_view_run(struct ovs_view *view)
+{
+    ovsdb_idl_run(view->idl);
+
+    unsigned int seqno = ovsdb_idl_get_seqno(view->idl);
+    if (seqno == view->seqno || !ovs_view_is_complete(view)) {
+        return false;
+    }
+    view->seqno = seqno;
+    review(view);
+    return true;
+}
+
+void
+ovs_view_wait(struct ovs_view *view)
+{
+    ovsdb_idl_wait(view->idl);
+}
+
+/* Returns the IDL, for agent/cluster/realise.c, which writes through it. */
+struct ovsdb_idl *
+ovs_view_get_idl(struct ovs_view *view)
+{
+    return view->idl;
+}
+
+/* Has the whole database been seen once? */
+bool
+ovs_view_is_complete(const struct ovs_view *view)
+{
+    return ovsdb_idl_has_ever_connected(view->idl);
+}
+
+bool
+ovs_view_is_connected(const struct ovs_view *view)
+{
+    return ovsdb_idl_is_connected(view->idl);
+}
+
+static void
+set_problem(struct port_config *config, char *problem)
+{
+    if (config->problem) {
+        free(problem);          /* The first one is the one to mend. */
+    } else {
+        config->problem = problem;
+    }
+}
+
+static void
+follow_companion(const struct ovsrec_bridge *br, const char *name,
+                 struct port_config *config)
+{
+    for (size_t i = 0; i < br->n_ports; i++) {
+        const struct ovsrec_port *port = br->ports[i];
+
+        for (size_t j = 0; j < port->n_interfaces; j++) {
+            const struct ovsrec_interface *iface = port->interfaces[j];
+            if (strcmp(iface->name, name)) {
+                continue;
+            }
+
+            const char *mac = smap_get(&iface->external_ids, "attached-mac");
+            mac = mac ? mac : iface->mac_in_use;
+            char *must = value_parse_mac(mac ? mac : "",
+                                         &config->companion_mac);
+            config->has_companion_mac = !must;
+            free(must);
+            config->policy.is_protected |= port->protected_;
+            config->awaits_companion_mac = !mac;
+            if (port->n_tag) {
+                config->vlan = port->tag[0];
+            }
+            if (iface->admin_state && !strcmp(iface->admin_state, "down")) {
+                set_problem(config, xasprintf(
+                    "its companion %s is administratively down (ovs-ofctl "
+                    "mod-port %s %s up)", name, br->name, name));
+            }
+            return;
+        }
+    }
+    set_problem(config, xasprintf("its companion %s is not on bridge %s: add "
+                                  "it, or remove options:companion", name,
+                                  br->name));
+}
+
+static struct port_config *
+port_config_create(const struct ovsrec_bridge *br,
+                   const struct ovsrec_port *port,
+                   const struct ovsrec_interface *iface)
+{
+    struct port_config *config = xzalloc(sizeof *config);
+    const struct last_good *good = last_good_lookup(iface->name);
+
+    config->name = xstrdup(iface->name);
+    config->bridge = xstrdup(br->name);
+    config->defined = smap_get(&iface->external_ids, DEFINITION_MARK);
+    smap_clone(&config->options, good ? &good->options : &iface->options);
+    config->options_error = good ? nullable_xstrdup(good->error) : NULL;
+
+    char *policy_problem = policy_init(&config->policy, iface->name,
+                                       &iface->other_config, br->name,
+                                       &br->other_config);
+    if (good && good->peers) {
+        policy_set_peers(&config->policy, good->peers);
+    }
+    config->policy.is_protected = port->protected_;
+
+    char *companion = value_trim(smap_get_def(&config->options, "companion",
+                                              ""));
+    if (companion[0] && strcmp(companion, iface->name)) {
+        follow_companion(br, companion, config);
+    }
+    free(companion);
+    if (policy_problem) {
+        set_problem(config, policy_problem);
+    }
+    if (port->n_tag) {
+        config->vlan = port->tag[0];
+    }
+    if (port->n_trunks
+        || (port->vlan_mode && strcmp(port->vlan_mode, "access"))) {
+        set_problem(config, xasprintf(
+            "a pvrdma port is on one VLAN: clear trunks and vlan_mode "
+            "(ovs-vsctl clear Port %s trunks vlan_mode) and set its tag",
+            port->name));
+    }
+    if (port->n_interfaces > 1) {
+        set_problem(config, xasprintf("a pvrdma port cannot be in a bond: "
+                                      "give it a port of its own, not %s",
+                                      port->name));
+    }
+    if (iface->admin_state && !strcmp(iface->admin_state, "down")) {
+        set_problem(config, xasprintf("administratively down (ovs-ofctl "
+                                      "mod-port %s %s up)", br->name,
+                                      iface->name));
+    }
+    return config;
+}
+
+/* Fills '*hc', which the caller must host_config_uninit(). */
+void
+ovs_view_get_host(const struct ovs_view *view, struct host_config *hc)
+{
+    host_config_init(hc, ovsrec_open_vswitch_first(view->idl), view->remote);
+}
+
+/* Returns external_ids:pvrdma-vm-user, valid until ovs_view_run(), or NULL. */
+const char *
+ovs_view_get_vm_user(const struct ovs_view *view)
+{
+    const struct ovsrec_open_vswitch *row
+        = ovsrec_open_vswitch_first(view->idl);
+
+    return row ? smap_get(&row->external_ids, "pvrdma-vm-user") : NULL;
+}
+
+static void *
+make_port_config(const struct ovsrec_bridge *br,
+                 const struct ovsrec_port *port,
+                 const struct ovsrec_interface *iface)
+{
+    return port_config_create(br, port, iface);
+}
+
+static void *
+make_uplink_config(const struct ovsrec_bridge *br,
+                   const struct ovsrec_port *port,
+                   const struct ovsrec_interface *iface)
+{
+    struct uplink_config *config = xzalloc(sizeof *config);
+    const struct last_good *good = last_good_lookup(iface->name);
+
+    config->name = xstrdup(iface->name);
+    config->bridge = xstrdup(br->name);
+    config->options = xmalloc(sizeof *config->options);
+    smap_clone(config->options, good ? &good->options : &iface->options);
+    config->options_error = good ? good->error : NULL;
+    if (port->n_interfaces > 1) {
+        config->problem = xasprintf("an uplink cannot be in a bond: give it "
+                                    "a port of its own, not %s", port->name);
+    } else if (iface->admin_state && !strcmp(iface->admin_state, "down")) {
+        config->problem = xasprintf("administratively down (ovs-ofctl "
+                                    "mod-port %s %s up)", br->name,
+                                    iface->name);
+    }
+    return config;
+}
+
+/* Adds what 'make' makes of each Interface of 'type' to 'configs', by name. */
+static void
+get_configs(const struct ovs_view *view, const char *type,
+            void *(*make)(const struct ovsrec_bridge *,
+                          const struct ovsrec_port *,
+                          const struct ovsrec_interface *),
+            struct shash *configs)
+{
+    const struct ovsrec_bridge *br;
+
+    OVSREC_BRIDGE_FOR_EACH (br, view->idl) {
+        for (size_t i = 0; i < br->n_ports; i++) {
+            const struct ovsrec_port *port = br->ports[i];
+
+            for (size_t j = 0; j < port->n_interfaces; j++) {
+                const struct ovsrec_interface *iface = port->interfaces[j];
+
+                if (!strcmp(iface->type, type)
+                    && !shash_find(configs, iface->name)) {
+                    shash_add(configs, iface->name, make(br, port, iface));
+                }
+            }
+        }
+    }
+}
+
+/* Adds a "struct port_config" for each port of ours to 'configs', by name. */
+void
+ovs_view_get_ports(const struct ovs_view *view, struct shash *configs)
+{
+    get_configs(view, "pvrdma", make_port_config, configs);
+}
+
+/* Adds a "struct uplink_config" for each uplink to 'configs', by name. */
+void
+ovs_view_get_uplinks(const struct ovs_view *view, struct shash *configs)
+{
+    get_configs(view, "hca", make_uplink_config, configs);
+}
+
+/* Frees all of 'configs', but not the shash itself. */
+void
+port_configs_clear(struct shash *configs)
+{
+    struct shash_node *node;
+
+    SHASH_FOR_EACH (node, configs) {
+        struct port_config *config = node->data;
+
+        free(config->name);
+        free(config->bridge);
+        free(config->problem);
+        free(config->options_error);
+        smap_destroy(&config->options);
+        policy_uninit(&config->policy);
+        free(config);
+    }
+    shash_clear(configs);
+}

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_POLICY_H
+#define AGENT_POLICY_H 1
+
+/* What an operator demands of a port's paths.
+ * ===========================================
+ *
+ * Read from 'other_config' of the Interface, and where that is silent of the
+ * Bridge:
+ *
+ *     pvrdma-path=memcpy|hca|tcp      only this path
+ *     pvrdma-allowed-peers=vm2,fe80::2    only these ports and GIDs, or
+ *                                         "nobody", or "everybody"; empty:
+ *                                         nobody (Interface only)
+ *
+ * Place: ovs-view.c reads it, port.c keeps it, agent/path/path-rules.c
+ * acts on it.
+ *
+ * Life cycle: policy_init() fills, policy_uninit() frees. */
+
+#include <stdbool.h>
+
+#include "sset.h"
+#include "wire/port-msg.h"
+
+struct smap;
+
+struct policy {
+    enum port_path pin;         /* PORT_PATH_NONE: the rules choose. */
+    char *pinned_by;            /* "Interface vm1" or "Bridge dvs0". */
+    bool native_any;            /* Is every GID that is no port's that of a
+                                 * native endpoint?  (Bridge only.) */
+    bool is_protected;          /* Port:protected, or its companion's. */
+    bool restricted;            /* Does 'allowed_peers' count? */
+    struct sset allowed_peers;  /* Names, and GIDs as inet_ntop() has them. */
+};
+
+enum port_path policy_path_from_string(const char *);
+char *policy_init(struct policy *, const char *interface,
+                  const struct smap *interface_config, const char *bridge,
+                  const struct smap *bridge_config);
+void policy_set_peers(struct policy *, const char *);
+void policy_uninit(struct policy *);
+void policy_clone(struct policy *, const struct policy *);
+
+#endif /* agent/config/policy.h */

@@ -1,0 +1,208 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/connect/connect-private.h"
+
+#include <errno.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "agent/channel/channel.h"
+#include "agent/port/lease.h"
+#include "agent/port/port.h"
+#include "agent/port/session.h"
+#include "agent/ud/resolve.h"
+#include "common/stall-guard.h"
+#include "timeval.h"
+#include "util.h"
+
+/* Messages: more than a socket holds. */
+#define MAX_LAST_WORDS 4096
+
+/* Of the stall guard, while they are heard: 50 ms. */
+#define MAX_RINGS 10
+
+static uint64_t last_order;
+
+/* Messages from the endpoint. */
+
+static bool
+same_wish(const struct wish *w, const struct port_msg_connect *msg)
+{
+    return (w->peer_qpn == msg->peer_qpn
+            && !memcmp(w->peer_gid, msg->peer_gid, 16)
+            && w->gid_index == msg->gid_index
+            && w->qp_type == msg->qp_type);
+}
+
+static bool
+check_connect(struct session *s, const struct port_msg_connect *msg)
+{
+    const struct lease *lease = lease_lookup(&s->port->qps, msg->qpn);
+
+    if (!lease || lease->owner != s) {
+        session_violation(s, "connect of QP 0x%x, which it does not have",
+                          msg->qpn);
+        return false;
+    }
+    if (msg->peer_qpn > 0xffffff || msg->gid_index > 0xffff
+        || (msg->qp_type != PORT_QP_RC && msg->qp_type != PORT_QP_UC)) {
+        session_violation(s, "connect with impossible values");
+        return false;
+    }
+    return true;
+}
+
+/* The QP of 'w', which is bound, says that it is on 'channel' instead.  If
+ * that joins the same two sessions it is to leave it. */
+static void
+note_elsewhere(struct wish *w, uint32_t channel)
+{
+    const struct channel *c = channel_lookup(channel);
+
+    if (c && w->peer && w->peer != w && connect_can_move(c, w->channel->path)
+        && channel_has_session(c, w->session)
+        && channel_has_session(c, w->peer->session)) {
+        wish_set_from(w, channel);
+    }
+}
+
+/* A QP of 's' wishes for a peer. */
+void
+connect_handle_connect(struct session *s, const struct port_msg_connect *msg)
+{
+    if (!check_connect(s, msg)) {
+        return;
+    }
+
+    struct wish *w = connect_lookup(s, msg->qpn);
+    w = w ? w : wish_create(s, msg->qpn);
+    if (w->state == WISH_BOUND && same_wish(w, msg)) {
+        if (msg->channel != w->channel->id) {
+            note_elsewhere(w, msg->channel);
+            wish_send_bound(w);
+        } else if (wish_has_moved(w)) {
+            connect_note_left();
+        }
+        return;
+    }
+    wish_unbind(w, "the peer connects anew");
+    if (w->state != WISH_PENDING || !same_wish(w, msg)) {
+        w->order = ++last_order;
+        w->no_hca = false;
+        w->hca_error = 0;
+        w->back = (struct far_back) { .at = 0 };
+        w->since = time_msec();
+        w->answer = 0;
+    }
+    w->peer_qpn = msg->peer_qpn;
+    memcpy(w->peer_gid, msg->peer_gid, 16);
+    w->gid_index = msg->gid_index;
+    w->qp_type = msg->qp_type;
+    w->claimed = msg->channel;
+    w->travels = msg->hdr.flags & PORT_CONNECT_TRAVELS && !w->claimed;
+    wish_set_state(w, w->claimed ? WISH_CLAIMED : WISH_PENDING, "%s",
+                   w->reason);
+    if (w->claimed) {
+        const struct channel *c = channel_lookup(w->claimed);
+
+        w->reason[0] = '\0';
+        if (!c || !channel_has_session(c, s)) {
+            connect_drop_claim(w, "no such channel", "no such channel");
+            return;
+        }
+    }
+    connect_evaluate(w, true);
+}
+
+/* A QP of 's' wishes for nothing any more. */
+void
+connect_handle_disconnect(struct session *s,
+                          const struct port_msg_disconnect *msg)
+{
+    struct wish *w = connect_lookup(s, msg->qpn);
+
+    resolve_qp_gone(s, msg->qpn);
+    if (w && msg->hdr.flags & PORT_DISCONNECT_TRAVELS) {
+        wish_let_travel(w);
+    }
+    if (w) {
+        wish_destroy(w, "the peer disconnected");
+    } else {
+        const struct lease *lease = lease_lookup(&s->port->qps, msg->qpn);
+
+        if (!lease || lease->owner != s) {
+            session_violation(s, "disconnect of QP 0x%x, which it does not "
+                              "have", msg->qpn);
+        }
+    }
+}
+
+/* What is gone. */
+
+/* 's' is about to be destroyed. */
+void
+connect_session_gone(struct session *s)
+{
+    struct wish *w;
+
+    while (!ovs_list_is_empty(&s->ends)) {
+        struct channel_end *end
+            = CONTAINER_OF(ovs_list_front(&s->ends), struct channel_end,
+                           node);
+        channel_revoke(end->channel, "the peer's session ended",
+                       "the peer's session ended", true);
+    }
+    HMAP_FOR_EACH_SAFE (w, node, &s->wishes) {
+        wish_destroy(w, "the peer's session ended");
+    }
+}
+
+/* 's' gives 'lease' back: its QPs are gone. */
+void
+connect_lease_gone(struct session *s, const struct lease *lease)
+{
+    for (uint32_t i = 0; i < lease->count; i++) {
+        struct wish *w = connect_lookup(s, lease->first + i);
+
+        resolve_qp_gone(s, lease->first + i);
+        if (w) {
+            wish_destroy(w, "the peer's QP was destroyed");
+        }
+    }
+}
+
+/* The guest of 's', or its port, is gone.  What it said before, and we have
+ * not read yet, is of no use any more, but for one thing: that a QP goes on
+ * elsewhere.  Nor is it heard to the end if it takes us long: it may have left
+ * descriptors that do. */
+void
+connect_hear_last_words(struct session *s)
+{
+    union {
+        struct port_msg_hdr hdr;
+        struct port_msg_disconnect disconnect;
+        char bytes[PORT_MSG_MAX_SIZE];
+    } packet;
+
+    for (int i = 0, n_rings = 0;
+         i < MAX_LAST_WORDS && s->greeted && n_rings < MAX_RINGS; i++) {
+        n_rings += stall_guard_rang();
+        /* Without room for descriptors: the kernel closes what comes. */
+        ssize_t size = recv(s->socket.fd, &packet, sizeof packet,
+                            MSG_DONTWAIT);
+        if (size < 0 && (errno == ECONNRESET || errno == EINTR)) {
+            continue;           /* It had not read all of ours. */
+        } else if (size <= 0) {
+            break;
+        } else if (!port_msg_validate(&packet, size, 0,
+                                      PORT_MSG_FROM_ENDPOINT)
+                   && packet.hdr.type == PORT_MSG_DISCONNECT
+                   && packet.hdr.flags & PORT_DISCONNECT_TRAVELS
+                   && connect_lookup(s, packet.disconnect.qpn)) {
+            connect_handle_disconnect(s, &packet.disconnect);
+        }
+    }
+}

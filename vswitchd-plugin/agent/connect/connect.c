@@ -1,0 +1,490 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/connect/connect-private.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/channel/channel.h"
+#include "agent/channel/far-channel.h"
+#include "agent/cluster/cluster.h"
+#include "agent/connect/far-move.h"
+#include "agent/connect/far-wish.h"
+#include "agent/connect/native.h"
+#include "agent/port/counters-page.h"
+#include "agent/port/registry.h"
+#include "agent/port/session.h"
+#include "agent/ud/resolve.h"
+#include "agent/util/history.h"
+#include "hash.h"
+#include "timeval.h"
+#include "util.h"
+
+static bool some_left;          /* Did a QP leave a channel for another? */
+static bool room_made;          /* Has a channel gone since it was false? */
+
+/* Returns the wish of QP 'qpn' of 's', or NULL. */
+struct wish *
+connect_lookup(const struct session *s, uint32_t qpn)
+{
+    struct wish *w;
+
+    HMAP_FOR_EACH_WITH_HASH (w, node, hash_int(qpn, 0), &s->wishes) {
+        if (w->qpn == qpn) {
+            return w;
+        }
+    }
+    return NULL;
+}
+
+/* Binds 'first' and 'second', which may be the same, to 'c'. */
+static void
+join_both(struct wish *first, struct wish *second, struct channel *c,
+          const char *rule)
+{
+    uint8_t side = c->loop ? 0 : channel_side(c, first->session);
+
+    wish_join(first, second, c, side, rule);
+    if (second != first) {
+        wish_join(second, first, c, !side, rule);
+    }
+    history_add("%s qp 0x%x - %s qp 0x%x: %s, channel %"PRIu32" (%s)",
+                first->session->port->name, first->qpn,
+                second->session->port->name, second->qpn,
+                port_path_name(c->path), c->id, rule);
+}
+
+/* Finds or makes the channel of 'path' between 'a' and 'b', in this order, and
+ * stores it in '*cp'.  Returns NULL or a malloc()ed sentence that says why
+ * there is none. */
+static char *
+get_channel(struct wish *a, struct wish *b, enum port_path path,
+            struct channel **cp)
+{
+    struct session *const sessions[2] = { a->session, b->session };
+    const uint8_t *const gids[2] = { a->gid, b->gid };
+
+    *cp = channel_find(a->session, b->session, path);
+    return (*cp ? NULL
+            : (path == PORT_PATH_TCP
+               ? channel_create_stream : channel_create)(
+                   registry_get_key(), registry_get_generation(), sessions,
+                   gids, cp));
+}
+
+/* Binds 'w' and 'target', which name each other.  All messages are queued
+ * before anything else happens, those of the older wish first: it has been
+ * waiting. */
+static void
+bind_wishes(struct wish *w, struct wish *target,
+            const struct path_decision *d)
+{
+    struct wish *first = target->order < w->order ? target : w;
+    struct wish *second = first == w ? target : w;
+    /* Within one process there is nothing that a switch could move. */
+    enum port_path path = (first->session == second->session
+                           ? PORT_PATH_MEMCPY : d->path);
+    struct channel *c;
+    char *problem = get_channel(first, second, path, &c);
+
+    if (problem) {
+        wish_answer(first, PORT_ANSWER_REFUSED, first == w,
+                    channel_problem_for_guest(problem), problem);
+        if (second != first) {
+            wish_answer(second, PORT_ANSWER_REFUSED, second == w,
+                        channel_problem_for_guest(problem), problem);
+        }
+        wish_set_no_room(first, true);
+        wish_set_no_room(second, true);
+        free(problem);
+        return;
+    }
+    join_both(first, second, c, d->rule);
+    wish_send_bound(first);
+    if (second != first) {
+        wish_send_bound(second);
+    }
+}
+
+/* May a QP pair that is bound to 'c' go to a channel of 'path' as it runs? */
+bool
+connect_can_move(const struct channel *c, enum port_path path)
+{
+    return (!c->far && !c->loop && channel_is_complete(c)
+            && (c->path == PORT_PATH_MEMCPY || c->path == PORT_PATH_TCP)
+            && (path == PORT_PATH_MEMCPY || path == PORT_PATH_TCP));
+}
+
+/* Policy wants the pair 'w', whose ends are both here and bound, on the path
+ * of 'd'.  Its QPs move by themselves; without room for another channel they
+ * stay where they are. */
+static void
+move_pair(struct wish *w, const struct path_decision *d)
+{
+    const char *old = port_path_name(w->channel->path);
+    struct wish *peer = w->peer;
+    struct channel *c;
+    char *problem = get_channel(w, peer, d->path, &c);
+
+    wish_set_no_room(w, problem != NULL);
+    if (problem) {
+        wish_set_state(w, WISH_BOUND, "%s, but stays: %s", w->rule, problem);
+        free(problem);
+        return;
+    }
+    uint8_t side = channel_side(c, w->session);
+    wish_move(w, c, side, d->rule);
+    wish_move(peer, c, !side, d->rule);
+    history_add("%s qp 0x%x - %s qp 0x%x: from %s to %s, channel %"PRIu32
+                " (%s)", w->session->port->name, w->qpn,
+                peer->session->port->name, peer->qpn, old,
+                port_path_name(c->path), c->id, d->rule);
+    wish_send_bound(w);
+    wish_send_bound(peer);
+}
+
+/* Matching. */
+
+static bool
+names_each_other(const struct wish *a, const struct wish *b)
+{
+    return (a->peer_qpn == b->qpn && b->peer_qpn == a->qpn
+            && !memcmp(a->peer_gid, b->gid, 16)
+            && !memcmp(b->peer_gid, a->gid, 16)
+            && a->qp_type == b->qp_type && a->travels == b->travels);
+}
+
+/* Returns the session that has QP number 'qpn' on 'port', and stores in
+ * '*alive' whether it claims that the QP can take requests. */
+struct session *
+connect_find_target(const struct port *port, uint32_t qpn, bool *alive)
+{
+    const struct lease *lease = lease_lookup(&port->qps, qpn);
+    struct counters_qp qp;
+
+    *alive = false;
+    if (!lease) {
+        return NULL;
+    }
+    struct session *s = lease->owner;
+    if (!s->dead && s->counters
+        && counters_page_get_qp(s, lease, qpn, &qp, NULL)) {
+        *alive = counters_page_is_alive(&qp);
+    }
+    return s;
+}
+
+/* A claim that came to nothing: the endpoint's QP has a binding that the
+ * switch does not know, or no longer allows. */
+void
+connect_drop_claim(struct wish *w, const char *guest_reason,
+                   const char *reason)
+{
+    wish_send_revoke(w, w->claimed, guest_reason);
+    history_add("%s qp 0x%x: resumed binding dropped: %s",
+                w->session->port->name, w->qpn, reason);
+    w->claimed = 0;
+    w->answer = 0;
+    wish_set_state(w, WISH_ORPHAN, "%s", reason);
+}
+
+/* 'w' and 'target' claim to be bound to two different channels.  Do both join
+ * their sessions?  Then they are on their way from the one to the other. */
+static bool
+are_moving(const struct wish *w, const struct wish *target)
+{
+    const struct channel *a = channel_lookup(w->claimed);
+    const struct channel *b = channel_lookup(target->claimed);
+
+    return a && b && channel_is_complete(a) && channel_is_complete(b)
+           && channel_has_session(a, target->session)
+           && channel_has_session(b, w->session);
+}
+
+/* 'w' and 'target' name each other, and at least one claims to be bound
+ * since before the agent's restart. */
+static void
+match_claims(struct wish *w, struct wish *target,
+             const struct path_decision *d)
+{
+    static const char reason[] = "the peer's QP is not bound any more";
+
+    if (w->claimed && target->claimed && w->claimed != target->claimed
+        && are_moving(w, target)) {
+        return;                 /* One will say that it has arrived. */
+    }
+    if (w->claimed == target->claimed) {
+        struct channel *c = channel_lookup(w->claimed);
+
+        if (c && channel_is_complete(c)) {
+            join_both(w, target, c, d->rule);
+            if (!channel_suits(c, d->path) && connect_can_move(c, d->path)) {
+                move_pair(w, d);
+            }
+        }
+        return;
+    }
+    struct wish *loser = w->claimed ? w : target;
+    connect_drop_claim(loser, reason, reason);
+    if (loser == target) {
+        wish_answer(w, PORT_ANSWER_WAITING, true, "the peer is not ready yet",
+               "the peer does not name this QP yet");
+    }
+}
+
+static void
+match_target(struct wish *w, const struct path_decision *d, bool asked)
+{
+    struct port *port = CONTAINER_OF(CONST_CAST(struct path_port *, d->dst),
+                                     struct port, path);
+    bool alive;
+    struct session *s = connect_find_target(port, w->peer_qpn, &alive);
+    struct wish *target = s ? connect_lookup(s, w->peer_qpn) : NULL;
+
+    if (target && names_each_other(w, target)
+        && (w->claimed || target->claimed)) {
+        match_claims(w, target, d);
+    } else if (w->claimed) {
+        /* Works without us; its peer is not back yet. */
+    } else if (!alive) {
+        char *reason = xasprintf("%s has no QP 0x%x that is ready%s",
+                                 port->name, w->peer_qpn,
+                                 s ? " (it is in RESET or ERR)" : "");
+        wish_answer(w, PORT_ANSWER_NO_TARGET, asked,
+               "the peer has no such QP, or it is in RESET or ERR", reason);
+        free(reason);
+    } else if (target && target->state == WISH_PENDING
+               && names_each_other(w, target)) {
+        bind_wishes(w, target, d);
+    } else {
+        if (target && target->state == WISH_ORPHAN
+            && names_each_other(w, target)) {
+            wish_call_back(target);
+        }
+        wish_answer(w, PORT_ANSWER_WAITING, asked, "the peer is not ready yet",
+               "the peer does not name this QP yet");
+    }
+}
+
+/* Looks for a path for 'w', which is not bound.  'asked': its endpoint just
+ * asked, so it gets an answer even if that is the old one. */
+void
+connect_evaluate(struct wish *w, bool asked)
+{
+    const struct port *port = w->session->port;
+    struct path_decision d;
+
+    wish_set_no_room(w, false);
+    if (w->gid_index >= port->id.n_gids) {
+        wish_answer(w, PORT_ANSWER_REFUSED, asked, "this port has no such GID",
+               "the guest uses a GID index that its port does not have");
+        return;
+    }
+    memcpy(w->gid, port->id.gids[w->gid_index], 16);
+    path_decide_qp(registry_get_view(), &port->path, w->peer_gid, w->qp_type,
+                   wish_why_no_hca(w), &d);
+    w->rule = d.rule;
+    if (w->claimed) {
+        path_decision_keep(&d);
+    }
+    bool far = d.dst && d.dst->host && !d.dst->host->local;
+    if (!far) {
+        wish_set_far(w, NULL, NULL);
+    }
+    const struct channel *claimed = channel_lookup(w->claimed);
+    if (w->claimed && claimed && claimed->far
+        && (!cluster_is_complete() || d.answer == PORT_ANSWER_WAITING)) {
+        return;                 /* It works without us, and without them. */
+    }
+    w->error = w->no_hca && d.error ? w->hca_error : d.error;
+    if (d.path == PORT_PATH_HCA && !far) {
+        native_evaluate(w, &d, asked);
+    } else if (far && d.path != PORT_PATH_NONE) {
+        far_wish_evaluate(w, &d, asked);
+    } else if (d.path != PORT_PATH_NONE) {
+        match_target(w, &d, asked);
+    } else if (w->claimed) {
+        connect_drop_claim(w, d.guest_reason, d.reason);
+    } else if (d.native) {
+        native_evaluate(w, &d, asked);
+    } else {
+        if (d.answer == PORT_ANSWER_NO_TARGET && !w->travels) {
+            wish_note_denial(w, d.reason);
+        }
+        wish_answer(w, d.answer, asked, d.guest_reason, d.reason);
+    }
+}
+
+/* 'c' is about to be destroyed, for 'reason'. */
+void
+connect_channel_gone(struct channel *c, const char *reason)
+{
+    while (!ovs_list_is_empty(&c->wishes)) {
+        wish_unbind(CONTAINER_OF(ovs_list_front(&c->wishes), struct wish,
+                            channel_node), reason);
+    }
+    room_made = true;
+}
+
+/* Revokes the binding of 'w' if its path is gone. */
+static void
+recheck_bound(struct wish *w)
+{
+    const struct port *port = w->session->port;
+    struct wish *peer = w->peer;
+    struct path_decision d;
+
+    if (!peer && !cluster_is_complete()) {
+        return;
+    }
+    path_decide_qp(registry_get_view(), &port->path, w->peer_gid, w->qp_type,
+                   wish_why_no_hca(w), &d);
+    bool same_gid = (w->gid_index < port->id.n_gids
+                     && !memcmp(w->gid, port->id.gids[w->gid_index], 16));
+    if (same_gid && d.answer == PORT_ANSWER_WAITING) {
+        return;
+    }
+    if (same_gid && !peer
+        && (far_move_pair(w, &d)
+            || (w->channel->far && far_channel_awaits(w->channel)))) {
+        return;
+    }
+    if (same_gid && channel_may_stay(w->channel, &d)
+        && (peer ? d.dst == &peer->session->port->path
+            : w->channel->native ? native_may_stay(w, &d)
+            : far_wish_is_at(w, d.dst))) {
+        return;
+    }
+
+    if (same_gid && peer && peer != w && d.dst == &peer->session->port->path
+        && connect_can_move(w->channel, d.path)) {
+        move_pair(w, &d);
+        return;
+    }
+
+    const char *reason = (!same_gid ? "the port's GIDs changed"
+                          : d.path == PORT_PATH_NONE ? d.reason
+                          : "the peer's GID moved to another port");
+    const char *guest_reason = (same_gid && d.path == PORT_PATH_NONE
+                                ? d.guest_reason : reason);
+    wish_send_revoke(w, w->channel->id, guest_reason);
+    if (peer && peer != w) {
+        wish_send_revoke(peer, w->channel->id, "the path to the peer is gone");
+    }
+    wish_unbind(w, reason);
+}
+
+/* What is known of 'w' has changed: if it is bound, it may be to be elsewhere,
+ * or nowhere. */
+void
+connect_recheck_wish(struct wish *w)
+{
+    if (w->state == WISH_BOUND) {
+        recheck_bound(w);
+    }
+}
+
+/* Revokes 'c', or not, by what was decided for its ports. */
+static void
+recheck_channel(struct channel *c, const struct path_decision *d)
+{
+    if (c->far && c->path == PORT_PATH_TCP && d->path == PORT_PATH_HCA) {
+        return;                 /* Its QPs go there, and may have to return. */
+    }
+    if (connect_can_move(c, d->path)
+        && (c->n_leaving || !ovs_list_is_empty(&c->wishes))) {
+        return;                 /* Its QPs are to leave, or will be. */
+    }
+    /* That the peer's host is not reached now cuts nobody off. */
+    if (!channel_may_stay(c, d) && d->answer != PORT_ANSWER_WAITING) {
+        bool none = d->path == PORT_PATH_NONE;
+
+        channel_revoke(c, none ? d->guest_reason : "another path is in force",
+                       none ? d->reason : "another path is in force", false);
+    }
+}
+
+static void
+recheck_channels(void)
+{
+    struct channel *c;
+
+    HMAP_FOR_EACH_SAFE (c, id_node, channel_get_all()) {
+        const struct session *a = c->ends[0].session;
+        const struct session *b = c->ends[1].session;
+        struct path_decision d;
+
+        if (c->path == PORT_PATH_HCA && far_move_recheck(c)) {
+            continue;
+        } else if (c->far && cluster_is_complete()) {
+            far_channel_decide(c, &d);
+            if (!far_channel_awaits(c)) {
+                recheck_channel(c, &d);
+            }
+        } else if (a && b && !c->far) {
+            path_decide_ports(&a->port->path, &b->port->path, PORT_QP_RC,
+                              &d);
+            recheck_channel(c, &d);
+        }
+    }
+}
+
+/* Looks anew at all bindings and wishes, or only at those that were refused
+ * for want of room. */
+static void
+recheck_wishes(bool only_no_room)
+{
+    const struct port *port;
+
+    REGISTRY_FOR_EACH_PORT (port) {
+        struct session *s;
+
+        LIST_FOR_EACH (s, node, &port->sessions) {
+            struct wish *w;
+
+            HMAP_FOR_EACH (w, node, &s->wishes) {
+                if (only_no_room && !w->no_room) {
+                    continue;
+                }
+                if (w->state == WISH_BOUND) {
+                    recheck_bound(w);
+                } else if (w->state != WISH_ORPHAN) {
+                    connect_evaluate(w, false);
+                }
+            }
+        }
+    }
+}
+
+/* A QP has left a channel for another one: looks whether it is to stay. */
+void
+connect_note_left(void)
+{
+    some_left = true;
+}
+
+/* The switch changed: looks at all bindings and wishes anew. */
+void
+connect_recheck(void)
+{
+    recheck_channels();
+    recheck_wishes(false);
+    recheck_channels();         /* Some may have lost all wishes. */
+}
+
+/* Gives those who were refused for want of room what others left. */
+void
+connect_run(void)
+{
+    if (room_made && wish_count_no_room()) {
+        recheck_wishes(true);
+    }
+    room_made = false;
+    if (some_left) {
+        some_left = false;
+        recheck_channels();
+    }
+}

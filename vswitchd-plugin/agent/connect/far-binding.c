@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/connect/far-binding.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/channel/channel.h"
+#include "agent/channel/far-channel.h"
+#include "agent/connect/connect.h"
+#include "agent/connect/wish.h"
+#include "agent/peer/far-json.h"
+#include "agent/peer/peers.h"
+#include "agent/port/registry.h"
+#include "openvswitch/list.h"
+#include "timeval.h"
+#include "util.h"
+
+/* Last words. */
+
+/* How long they are kept, and how many. */
+#define LAST_WORDS_MS 60000
+#define MAX_LAST_WORDS 1000
+
+/* What a host was told of the end of a channel. */
+struct last_word {
+    struct ovs_list node;       /* In 'last_words', eldest first. */
+    long long int until;
+    uint8_t channel[TICKET_ID_SIZE];
+    char *host;
+    const char *method;
+    struct json *params;
+};
+
+static struct ovs_list last_words = OVS_LIST_INITIALIZER(&last_words);
+static size_t n_last_words;
+
+/* Forgets the eldest. */
+static void
+forget_word(void)
+{
+    struct last_word *word = CONTAINER_OF(ovs_list_pop_front(&last_words),
+                                          struct last_word, node);
+
+    n_last_words--;
+    json_destroy(word->params);
+    free(word->host);
+    free(word);
+}
+
+/* Forgets those that are too many, or too old. */
+static void
+forget_words(void)
+{
+    while (n_last_words
+           && (n_last_words > MAX_LAST_WORDS
+               || time_msec() >= CONTAINER_OF(ovs_list_front(&last_words),
+                                              struct last_word,
+                                              node)->until)) {
+        forget_word();
+    }
+}
+
+/* Tells 'host' of an end: that of 'c', or that a QP has left it.  Takes
+ * 'params'.  'method' is a constant.
+ *
+ * Nobody knows whether what is said shortly before a connection is lost
+ * arrives.  Of this there is no other sign, and without it a QP fails whose
+ * peer only goes on elsewhere: see far_binding_host_up(). */
+void
+far_binding_send_end(const char *host, const char *method,
+                     const struct channel *c, struct json *params)
+{
+    struct last_word *word = xzalloc(sizeof *word);
+
+    word->until = time_msec() + LAST_WORDS_MS;
+    memcpy(word->channel, c->uuid, sizeof word->channel);
+    word->host = xstrdup(host);
+    word->method = method;
+    word->params = json_clone(params);
+    ovs_list_push_back(&last_words, &word->node);
+    n_last_words++;
+    forget_words();
+    peers_send(host, method, params);
+}
+
+/* Is what 'word' says still so: is the channel no more, or the QP that left it
+ * not there again? */
+static bool
+word_holds(const struct last_word *word)
+{
+    const struct channel *c = channel_lookup_uuid(word->channel);
+    uint32_t qpn;
+
+    if (!c) {
+        return true;
+    } else if (strcmp(word->method, "await") || !c->far
+               || !far_get_number(word->params, "qpn", 0xffffff, &qpn)) {
+        return false;
+    }
+    const struct wish *w = connect_lookup(c->ends[c->ends[0].session ? 0
+                                                  : 1].session, qpn);
+    return !w || w->state == WISH_PENDING || w->state == WISH_ORPHAN;
+}
+
+/* The control connection to 'host' is up again: repeats what it was told of
+ * ends, and still holds.  If it knows, none of its QPs is bound so, either. */
+void
+far_binding_host_up(const char *host)
+{
+    const struct last_word *word;
+
+    forget_words();
+    LIST_FOR_EACH (word, node, &last_words) {
+        if (!strcmp(word->host, host) && word_holds(word)) {
+            peers_send(host, word->method, json_clone(word->params));
+        }
+    }
+}
+
+void
+far_binding_clear(void)
+{
+    while (n_last_words) {
+        forget_word();
+    }
+}
+
+/* Bindings. */
+
+/* Returns what all messages about the binding of our QP 'qpn' to 'peer_qpn' on
+ * 'c' say. */
+static struct json *
+about(const struct channel *c, uint32_t qpn, uint32_t peer_qpn,
+      const char *reason)
+{
+    struct json *json = json_object_create();
+
+    far_put_bytes(json, "channel", c->uuid, sizeof c->uuid);
+    far_put_number(json, "qpn", qpn);
+    far_put_number(json, "peer_qpn", peer_qpn);
+    json_object_put_string(json, "reason", reason);
+    return json;
+}
+
+/* Tells 'host' something about the binding of our QP 'qpn' to its 'peer_qpn'
+ * on 'c'. */
+void
+far_binding_send(const char *host, const char *method,
+                 const struct channel *c, uint32_t qpn, uint32_t peer_qpn,
+                 const char *reason)
+{
+    struct json *json = about(c, qpn, peer_qpn, reason);
+
+    if (!strcmp(method, "await")) {
+        far_binding_send_end(host, method, c, json);
+    } else {
+        peers_send(host, method, json);
+    }
+}
+
+/* 'host' says that its QP 'far_qpn' is bound to our 'qpn', which is not, on
+ * the channel with 'uuid': that this is over was said, and lost.  'await':
+ * 'qpn' came from elsewhere, and is to be waited for. */
+void
+far_binding_refute(const char *host, const uint8_t uuid[TICKET_ID_SIZE],
+                   uint32_t qpn, uint32_t far_qpn, bool await)
+{
+    const struct channel *c = channel_lookup_uuid(uuid);
+
+    /* Shortly after an agent's start the QP may not be back yet. */
+    if (c && c->far && !strcmp(far_channel_get_host(c), host)
+        && registry_get_age_ms() >= REGISTRY_RESUME_MS) {
+        peers_send(host, await ? "await" : "unbind",
+                   about(c, qpn, far_qpn, "the peer is not bound any more"));
+    }
+}
+
+/* A message about a binding: finds the channel, which has an end at 'host',
+ * and our wish that is meant. */
+struct wish *
+far_binding_find(const char *host, const struct json *params,
+                 struct channel **cp, uint32_t *far_qpn)
+{
+    uint8_t uuid[TICKET_ID_SIZE];
+    uint32_t qpn;
+
+    if (!far_get_bytes(params, "channel", uuid, sizeof uuid)
+        || !far_get_number(params, "qpn", 0xffffff, far_qpn)
+        || !far_get_number(params, "peer_qpn", 0xffffff, &qpn)) {
+        return NULL;
+    }
+    struct channel *c = channel_lookup_uuid(uuid);
+    if (!c || !c->far || !far_channel_is_open(c)
+        || strcmp(far_channel_get_host(c), host)) {
+        return NULL;
+    }
+    *cp = c;
+    struct wish *w = connect_lookup(c->ends[c->ends[0].session ? 0
+                                            : 1].session, qpn);
+    return w && w->far_host && !strcmp(w->far_host, host)
+           && w->peer_qpn == *far_qpn ? w : NULL;
+}

@@ -1,0 +1,275 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/connect/far-move.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/channel/far-channel-private.h"
+#include "agent/channel/far-hca.h"
+#include "agent/cluster/cluster.h"
+#include "agent/connect/far-back.h"
+#include "agent/connect/far-binding.h"
+#include "agent/connect/far-wish.h"
+#include "agent/connect/wish.h"
+#include "agent/port/registry.h"
+#include "agent/port/session.h"
+#include "agent/util/history.h"
+#include "openvswitch/vlog.h"
+#include "timeval.h"
+#include "util.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_far_move);
+
+static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
+
+/* How long a channel without a device is kept for QPs that are to leave it. */
+#define LEAVE_MS 10000
+
+/* Returns the path that 'w', which is bound to a channel to another host, is
+ * to go to as it runs, where '*d' was decided for it; PORT_PATH_NONE if it
+ * stays. */
+static enum port_path
+wanted(const struct wish *w, const struct path_decision *d)
+{
+    const struct channel *c = w->channel;
+
+    if (!c->far || !far_channel_is_open(c)) {
+        return PORT_PATH_NONE;
+    } else if (c->path == PORT_PATH_TCP) {
+        return (d->path == PORT_PATH_HCA && far_wish_peer_can_hca(w)
+                ? PORT_PATH_HCA : PORT_PATH_NONE);
+    } else if (d->path == PORT_PATH_HCA) {
+        /* By another device: by tcp first. */
+        return (c->hca->stale || far_hca_get_problem(c) ? PORT_PATH_TCP
+                : PORT_PATH_NONE);
+    }
+    return d->path == PORT_PATH_TCP ? PORT_PATH_TCP : PORT_PATH_NONE;
+}
+
+/* Returns the open channel that 'w' is to go to, of 'path'; or NULL, and it is
+ * being opened. */
+static struct channel *
+get_channel(struct wish *w, enum port_path path)
+{
+    const struct channel *old = w->channel;
+    const uint8_t *session = far_channel_get_session(old);
+    struct channel *c = far_channel_find(w->session, w->far_host, session,
+                                         path);
+
+    if (!c) {
+        const struct far_end end = { w->far_host, w->far_port, session,
+                                     w->peer_gid };
+        char *problem = far_channel_open(w->session, w->gid, &end, path);
+        if (problem) {
+            VLOG_INFO_RL(&rl, "%s qp 0x%x stays: %s",
+                         w->session->port->name, w->qpn, problem);
+            free(problem);
+        }
+    }
+    return (c && far_channel_is_open(c)
+            && (path != PORT_PATH_HCA || !far_hca_get_problem(c))
+            ? c : NULL);
+}
+
+/* Decides anew about 'w', which is bound to a QP of another host.  Returns
+ * true if it, and its peer, are to be on another channel as they run: that is
+ * seen to. */
+bool
+far_move_pair(struct wish *w, const struct path_decision *d)
+{
+    enum port_path path = wanted(w, d);
+
+    if (path == PORT_PATH_NONE || !w->far_host
+        || !far_wish_is_at(w, d->dst)) {
+        far_back_stop(w);
+        return false;
+    }
+    if (path == PORT_PATH_HCA && !far_back_is_due(w)) {
+        return true;            /* Later. */
+    }
+    if (far_channel_drives(w->far_host)) {
+        const struct channel *c = get_channel(w, path);
+
+        if (c) {
+            far_binding_send(w->far_host, "move", c, w->qpn, w->peer_qpn,
+                             "");
+        }
+    }
+    return true;
+}
+
+/* Has 'c' QPs that are bound to it, or are still to leave it?  After a restart
+ * of the agent endpoints first present the channel, and then those. */
+static bool
+is_in_use(const struct channel *c)
+{
+    return (c->n_leaving || !ovs_list_is_empty(&c->wishes)
+            || (c->resumed && time_msec() < c->since + LEAVE_MS));
+}
+
+/* Ends 'c', of path hca, if it is of no more use and its QPs have left, or had
+ * the time to.  Returns true if there is nothing else to be decided. */
+bool
+far_move_recheck(struct channel *c)
+{
+    const char *problem = far_hca_get_problem(c);
+    struct path_decision d = { .path = PORT_PATH_NONE };
+
+    if (!c->far) {              /* To native endpoints: by no other path. */
+        if (problem) {
+            channel_revoke(c, problem, problem, false);
+        }
+        return problem;
+    }
+    far_hca_follow_uplink(c);
+    if (cluster_is_complete()) {
+        far_channel_decide(c, &d);
+    } else {
+        d.answer = PORT_ANSWER_WAITING;
+    }
+    bool elsewhere = d.path == PORT_PATH_TCP || d.path == PORT_PATH_HCA;
+    if (problem && is_in_use(c)
+        && (elsewhere || d.answer == PORT_ANSWER_WAITING)) {
+        if (!c->hca->revoke_at) {
+            c->hca->revoke_at = time_msec() + LEAVE_MS;
+        }
+        return true;
+    } else if (!problem) {
+        c->hca->revoke_at = 0;
+        if (is_in_use(c) || (d.path != PORT_PATH_TCP && !c->hca->stale)) {
+            return d.path == PORT_PATH_TCP;
+        }
+        problem = (c->hca->stale ? "another uplink is in use"
+                   : "another path is in force");
+    }
+    channel_revoke(c, problem, problem, false);
+    return true;
+}
+
+/* Does 'w', which is bound, have its peer at the far end of 'c'? */
+static bool
+is_between(const struct wish *w, const struct channel *c)
+{
+    return w->state == WISH_BOUND && w->channel->far && w->far_host
+           && channel_has_session(c, w->session)
+           && !strcmp(c->far->host, w->far_host)
+           && !memcmp(c->far->session, w->channel->far->session,
+                      TICKET_ID_SIZE);
+}
+
+static void
+decide(const struct wish *w, struct path_decision *d)
+{
+    path_decide_qp(registry_get_view(), &w->session->port->path, w->peer_gid,
+                   w->qp_type, wish_why_no_hca(w), d);
+}
+
+/* Decides anew about 'w', which is bound to a QP of another host. */
+void
+far_move_again(struct wish *w)
+{
+    struct path_decision d;
+
+    decide(w, &d);
+    far_move_pair(w, &d);
+}
+
+/* 'c', which we opened, is there: what waited for it goes there. */
+void
+far_move_channel_open(const struct channel *c)
+{
+    const struct session *s = far_own_session(c);
+    struct wish *w;
+
+    if (!far_channel_drives(c->far->host)) {
+        return;
+    }
+    HMAP_FOR_EACH (w, node, &s->wishes) {
+        struct path_decision d;
+
+        if (is_between(w, c) && w->channel != c) {
+            decide(w, &d);
+            if (wanted(w, &d) == c->path) {
+                far_move_pair(w, &d);
+            }
+        }
+    }
+}
+
+/* Binds 'w' to 'c' instead of what it is bound to. */
+static void
+go(struct wish *w, struct channel *c)
+{
+    const char *old = port_path_name(w->channel->path);
+    struct path_decision d;
+
+    decide(w, &d);
+    if (w->channel->path == PORT_PATH_HCA) {
+        far_back_note_left(w);
+    } else {
+        w->back.at = 0;
+    }
+    wish_move(w, c, channel_side(c, w->session), d.rule);
+    history_add("%s qp 0x%x - %s qp 0x%x of host %s: from %s to %s, channel "
+                "%"PRIu32" (%s)", w->session->port->name, w->qpn,
+                w->far_port, w->peer_qpn, w->far_host, old,
+                port_path_name(c->path), c->id, d.rule);
+    wish_send_bound(w);
+    if (c->path == PORT_PATH_TCP) {
+        far_move_again(w);      /* There may be another HCA already. */
+    }
+}
+
+/* 'w' cannot go to where it was to go, an HCA, for 'reason'; the other end's
+ * agent knows as well.  Returns true if it stays where it is, false if it is
+ * nowhere else. */
+bool
+far_move_return(struct wish *w, const char *reason)
+{
+    struct channel *c = w->from ? channel_lookup(w->from) : NULL;
+
+    if (!c || c->path != PORT_PATH_TCP || !is_between(w, c)) {
+        return false;
+    }
+    far_back_note_left(w);
+    wish_move(w, c, channel_side(c, w->session), w->rule);
+    wish_set_state(w, WISH_BOUND, "%s", reason);
+    history_add("%s qp 0x%x - %s qp 0x%x of host %s: stays by tcp, channel "
+                "%"PRIu32": %s", w->session->port->name, w->qpn, w->far_port,
+                w->peer_qpn, w->far_host, c->id, reason);
+    wish_send_bound(w);
+    far_move_again(w);          /* In a while. */
+    return true;
+}
+
+/* Handles a message about pairs that change their path.  Returns false if it
+ * is none. */
+bool
+far_move_handle(const char *host, const char *method,
+                const struct json *params)
+{
+    bool move = !strcmp(method, "move");
+    struct channel *c = NULL;
+    uint32_t far_qpn;
+
+    if (!move && strcmp(method, "moved")) {
+        return false;
+    }
+    struct wish *w = far_binding_find(host, params, &c, &far_qpn);
+    if (!w || !is_between(w, c) || move == far_channel_drives(host)
+        || (c->path == PORT_PATH_HCA
+            && (wish_why_no_hca(w) || (w->from && w->channel != c)))) {
+        return true;            /* It may have been unbound just now. */
+    }
+    if (w->channel != c) {
+        go(w, c);
+    }
+    if (move) {
+        far_binding_send(host, "moved", c, w->qpn, far_qpn, "");
+    }
+    return true;
+}

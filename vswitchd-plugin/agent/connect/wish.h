@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_WISH_H
+#define AGENT_WISH_H 1
+
+/* One QP's wish for a peer, and what it got.
+ * ==========================================
+ *
+ * The states, and what moves a wish from one to the other, are in
+ * connect.h.  Here are the steps themselves: answering the endpoint,
+ * joining a channel, leaving it.
+ *
+ * A bound wish's other end is either a wish of this host ('peer') or a QP of
+ * another one ('far'): then the channel says which host's.
+ *
+ * Place: connect.c for ports of one host, agent/connect/far-wish.c for others.
+ *
+ * Life cycle: wish_create() when a QP first connects, wish_destroy() when it
+ * disconnects or its session ends. */
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "agent/connect/far-back.h"
+#include "openvswitch/compiler.h"
+#include "openvswitch/hmap.h"
+#include "openvswitch/list.h"
+#include "wire/port-msg.h"
+
+struct channel;
+struct session;
+
+enum wish_state {
+    WISH_PENDING,
+    WISH_BOUND,
+    WISH_ORPHAN,
+    WISH_CLAIMED,
+};
+
+struct wish {
+    struct hmap_node node;      /* In session's 'wishes', by 'qpn'. */
+    struct session *session;    /* Immutable. */
+    uint32_t qpn;               /* Immutable. */
+
+    /* What it asks for. */
+    uint32_t peer_qpn;
+    uint8_t peer_gid[16];
+    uint32_t gid_index;
+    uint8_t gid[16];            /* The session's, by 'gid_index'. */
+    uint8_t qp_type;            /* enum port_qp_type. */
+    uint32_t claimed;           /* Channel's id, WISH_CLAIMED only. */
+    uint64_t order;             /* Grows with each new wish. */
+    bool travels;               /* It, or its peer, was bound before, and goes
+                                 * on in another session. */
+
+    /* Where that is, if on another host. */
+    char *far_host;             /* NULL: it is not, or not known yet. */
+    char *far_port;
+
+    /* What it got. */
+    enum wish_state state;
+    long long int since;        /* time_msec() of this state or answer. */
+    struct channel *channel;    /* WISH_BOUND only... */
+    struct ovs_list channel_node;       /* In channel's 'wishes'. */
+    uint32_t from;              /* Id of the channel that the QP is still
+                                 * to leave for it; 0: none. */
+    struct wish *peer;          /* May be the wish itself; NULL: far. */
+    uint8_t side;               /* Of the channel. */
+    enum port_answer answer;    /* Last sent, 0 for none. */
+    bool no_room;               /* Refused for want of room for a channel. */
+    bool no_hca;                /* An HCA could not carry it. */
+    struct far_back back;       /* When it may go to one. */
+    int error;                  /* With 'answer' REFUSED: errno, or 0. */
+    int hca_error;              /* With 'no_hca': what it said, or 0. */
+    uint8_t hca_gid_index;      /* The device's, with a native peer. */
+    uint32_t hca_qpn;           /* On the HCA that carries it, or 0... */
+    uint32_t peer_hca_qpn;      /* ...and its peer's. */
+    const char *rule;           /* That decided, a constant; may be NULL. */
+    char reason[256];           /* For the operator. */
+};
+
+struct wish *wish_create(struct session *, uint32_t qpn);
+void wish_destroy(struct wish *, const char *reason);
+void wish_set_far(struct wish *, const char *host, const char *port);
+
+void wish_set_state(struct wish *, enum wish_state, const char *format, ...)
+    OVS_PRINTF_FORMAT(3, 4);
+void wish_answer(struct wish *, enum port_answer, bool asked,
+                 const char *guest_reason, const char *reason);
+void wish_note_denial(const struct wish *, const char *reason);
+void wish_call_back(struct wish *);
+void wish_send_bound(const struct wish *);
+void wish_send_revoke(const struct wish *, uint32_t channel,
+                      const char *reason);
+void wish_join(struct wish *, struct wish *peer, struct channel *,
+               uint8_t side, const char *rule);
+void wish_move(struct wish *, struct channel *, uint8_t side,
+               const char *rule);
+void wish_set_from(struct wish *, uint32_t channel);
+bool wish_has_moved(struct wish *);
+void wish_unbind(struct wish *, const char *reason);
+void wish_lose_peer(struct wish *, const char *reason);
+void wish_await_peer(struct wish *);
+void wish_let_travel(struct wish *);
+void wish_set_no_room(struct wish *, bool no_room);
+size_t wish_count_no_room(void);
+const char *wish_peer_port(const struct wish *);
+const char *wish_why_no_hca(const struct wish *);
+
+#endif /* agent/connect/wish.h */

@@ -1,0 +1,552 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/path/path-rules.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/text.h"
+#include "sset.h"
+#include "util.h"
+
+/* Least hardware versions: for a port at all, and for native endpoints. */
+#define MIN_HW_VERSION 13
+#define NATIVE_HW_VERSION 18
+#define DEFAULT_HW_VERSION 18
+
+#define TUNNEL_REMEDY \
+    "(ovs-pvrdmad must run on both hosts and reach the other's " \
+    "external_ids:pvrdma-encap-ip, at pvrdma-encap-port and the next one)"
+
+/* Stands for whoever has a GID; its own is none. */
+static const struct path_native any_native = {
+    .description = "no port, and other_config:pvrdma-native=any",
+};
+
+/* Tells the operator what a rule saw, if somebody traces. */
+static void OVS_PRINTF_FORMAT(2, 3)
+found(const struct path_query *q, const char *format, ...)
+{
+    va_list args;
+
+    if (q->step) {
+        va_start(args, format);
+        vsnprintf(q->step->found, sizeof q->step->found, format, args);
+        va_end(args);
+        text_trim(q->step->found);
+    }
+}
+
+/* Decides that there is no path: to the guest 'guest_reason', to the operator
+ * the rest. */
+static bool OVS_PRINTF_FORMAT(5, 6)
+refuse(const struct path_query *q, struct path_decision *d,
+       enum port_answer answer, const char *guest_reason,
+       const char *format, ...)
+{
+    va_list args;
+
+    d->path = PORT_PATH_NONE;
+    d->answer = answer;
+    text_copy(d->guest_reason, guest_reason, sizeof d->guest_reason);
+    va_start(args, format);
+    vsnprintf(d->reason, sizeof d->reason, format, args);
+    va_end(args);
+    text_trim(d->reason);
+    found(q, "%s", d->reason);
+    return true;
+}
+
+static bool OVS_PRINTF_FORMAT(4, 5)
+choose(const struct path_query *q, struct path_decision *d,
+       enum port_path path, const char *format, ...)
+{
+    va_list args;
+
+    d->path = path;
+    va_start(args, format);
+    vsnprintf(d->reason, sizeof d->reason, format, args);
+    va_end(args);
+    text_trim(d->reason);
+    found(q, "%s", d->reason);
+    return true;
+}
+
+static const char *
+host_name(const struct path_port *port)
+{
+    return port->host ? port->host->name : "this host";
+}
+
+static bool
+same_host(const struct path_port *a, const struct path_port *b)
+{
+    bool a_local = !a->host || a->host->local;
+    bool b_local = !b->host || b->host->local;
+
+    return a_local || b_local ? a_local == b_local : a->host == b->host;
+}
+
+static unsigned int
+hw_version(const struct path_port *port)
+{
+    return port->hw_version ? port->hw_version : DEFAULT_HW_VERSION;
+}
+
+/* The rules. */
+
+static bool
+rule_source_up(struct path_query *q, struct path_decision *d)
+{
+    if (q->src->up) {
+        found(q, "%s is up", q->src->name);
+        return false;
+    }
+    return refuse(q, d, PORT_ANSWER_REFUSED, "this port is down",
+                  "%s is down: %s", q->src->name,
+                  q->src->reason ? q->src->reason : "no reason known");
+}
+
+static bool
+rule_destination_known(struct path_query *q, struct path_decision *d)
+{
+    if (!q->dst) {
+        q->dst = d->dst = path_find_port(q);
+    }
+    if (!q->dst) {
+        q->native = d->native = path_find_native(q);
+    }
+    if (!q->dst && !q->native && q->src->native_any && q->gid[0] != 0xff) {
+        q->native = d->native = &any_native;
+    }
+    if (q->dst) {
+        found(q, "gid %s belongs to %s on %s", q->gid_string, q->dst->name,
+              host_name(q->dst));
+        return false;
+    } else if (q->native) {
+        found(q, "gid %s is a native endpoint of switch %s: %s",
+              q->gid_string, q->src->bridge, q->native->description);
+        return false;
+    }
+    return refuse(q, d, PORT_ANSWER_NO_TARGET, "no port has this GID",
+                  "no port has gid %s: check the address that the program "
+                  "uses, or add it to options:ip of the port that should "
+                  "have it, or admit it as a native endpoint (pvrdma-ctl "
+                  "native-add)", q->gid_string);
+}
+
+static bool
+rule_same_switch(struct path_query *q, struct path_decision *d)
+{
+    if (!q->dst || !strcmp(q->src->bridge, q->dst->bridge)) {
+        found(q, "both are on %s", q->src->bridge);
+        return false;
+    }
+    d->dst = NULL;
+    return refuse(q, d, PORT_ANSWER_REFUSED,
+                  "this GID is not on the port's switch and VLAN",
+                  "gid %s belongs to %s on switch %s, %s is on switch %s: "
+                  "only ports of one switch reach each other (ovs-vsctl "
+                  "del-port and add-port put one elsewhere)", q->gid_string,
+                  q->dst->name, q->dst->bridge, q->src->name,
+                  q->src->bridge);
+}
+
+static bool
+rule_same_vlan(struct path_query *q, struct path_decision *d)
+{
+    if (!q->dst || q->src->vlan == q->dst->vlan) {
+        found(q, "both are on VLAN %u", q->src->vlan);
+        return false;
+    }
+    d->dst = NULL;
+    return refuse(q, d, PORT_ANSWER_REFUSED,
+                  "this GID is not on the port's switch and VLAN",
+                  "gid %s belongs to %s on VLAN %u, %s is on VLAN %u: give "
+                  "both ports one tag (ovs-vsctl set Port %s tag=%u)",
+                  q->gid_string, q->dst->name, q->dst->vlan, q->src->name,
+                  q->src->vlan, q->src->name, q->dst->vlan);
+}
+
+static bool
+rule_destination_up(struct path_query *q, struct path_decision *d)
+{
+    if (!q->dst) {
+        found(q, "a native endpoint has no state that the switch knows");
+        return false;
+    } else if (q->dst->up) {
+        found(q, "%s is up", q->dst->name);
+        return false;
+    }
+    return refuse(q, d, PORT_ANSWER_NO_TARGET,
+                  "the port of this GID is down",
+                  "gid %s belongs to %s, which is down: %s", q->gid_string,
+                  q->dst->name,
+                  q->dst->reason ? q->dst->reason : "no reason known");
+}
+
+/* Has 'allowed' the peer that is named 'name', or NULL, or has one of
+ * 'gids'? */
+static bool
+allows(const struct sset *allowed, const char *name,
+       const uint8_t (*gids)[16], size_t n_gids)
+{
+    if (!allowed || (name && sset_contains(allowed, name))) {
+        return true;
+    }
+    for (size_t i = 0; i < n_gids; i++) {
+        char gid[INET6_ADDRSTRLEN];
+
+        inet_ntop(AF_INET6, gids[i], gid, sizeof gid);
+        if (sset_contains(allowed, gid)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Refuses if 'by', or the cluster for it, does not allow that peer. */
+static bool
+refuse_peer(struct path_query *q, struct path_decision *d,
+            const struct path_port *by, const char *name,
+            const uint8_t (*gids)[16], size_t n_gids)
+{
+    static const char guest_reason[] = "policy does not allow this peer";
+    const char *whom = name ? name : q->gid_string;
+
+    if (!allows(by->cluster_peers, name, gids, n_gids)) {
+        d->dst = NULL;
+        return refuse(q, d, PORT_ANSWER_REFUSED, guest_reason,
+                      "the cluster's allowed peers of %s do not include %s "
+                      "(pvrdma-ctl add Port %s allowed_peers '\"%s\"')",
+                      by->name, whom, by->name, whom);
+    } else if (!allows(by->allowed_peers, name, gids, n_gids)) {
+        d->dst = NULL;
+        return refuse(q, d, PORT_ANSWER_REFUSED, guest_reason,
+                      "the allowed peers of %s do not include %s (ovs-vsctl "
+                      "set Interface %s other_config:pvrdma-allowed-peers="
+                      "...)", by->name, whom, by->name);
+    }
+    return false;
+}
+
+static bool
+restricts_peers(const struct path_port *port)
+{
+    return port->allowed_peers || port->cluster_peers;
+}
+
+static bool
+rule_peer_allowed(struct path_query *q, struct path_decision *d)
+{
+    const struct path_port *src = q->src, *dst = q->dst;
+
+    if (dst && dst != src && src->is_protected && dst->is_protected) {
+        d->dst = NULL;
+        return refuse(q, d, PORT_ANSWER_REFUSED,
+                      "policy does not allow this peer",
+                      "%s and %s are both protected ports (ovs-vsctl set "
+                      "Port %s protected=false)", src->name, dst->name,
+                      src->name);
+    }
+    if (dst ? refuse_peer(q, d, src, dst->name, dst->gids, dst->n_gids)
+              || refuse_peer(q, d, dst, src->name, src->gids, src->n_gids)
+        : refuse_peer(q, d, src, NULL, (const uint8_t (*)[16]) q->gid, 1)) {
+        return true;
+    }
+    found(q, "%s", restricts_peers(src) || (dst && restricts_peers(dst))
+          ? "each is an allowed peer of the other"
+          : "neither port restricts its peers");
+    return false;
+}
+
+static bool
+rule_hw_version(struct path_query *q, struct path_decision *d)
+{
+    const struct path_port *old
+        = hw_version(q->src) < MIN_HW_VERSION ? q->src
+          : q->dst && hw_version(q->dst) < MIN_HW_VERSION ? q->dst : NULL;
+
+    if (!old) {
+        found(q, "%u and %u, at least %d", hw_version(q->src),
+              q->dst ? hw_version(q->dst) : hw_version(q->src),
+              MIN_HW_VERSION);
+        return false;
+    }
+    return refuse(q, d, PORT_ANSWER_REFUSED,
+                  "the hardware version of a port is too old",
+                  "%s has hardware version %u, RDMA needs %d (ovs-vsctl set "
+                  "Interface %s options:hw-version=%d)", old->name,
+                  hw_version(old), MIN_HW_VERSION, old->name,
+                  DEFAULT_HW_VERSION);
+}
+
+/* Returns an uplink of 'port''s host that its switch can use now, or NULL
+ * with what is wrong in '*whyp'. */
+static const struct path_uplink *
+usable_uplink(const struct path_port *port, const char **whyp)
+{
+    const struct path_host *host = port->host;
+
+    *whyp = "has no uplink of this switch";
+    for (size_t i = 0; host && i < host->n_uplinks; i++) {
+        const struct path_uplink *uplink = &host->uplinks[i];
+
+        if (strcmp(uplink->bridge, port->bridge)) {
+            continue;
+        } else if (uplink->up) {
+            return uplink;
+        }
+        *whyp = uplink->reason ? uplink->reason : "has its uplink down";
+    }
+    return NULL;
+}
+
+/* Has 'src' a GID that the device of 'uplink' has? */
+static bool
+has_gid_on(const struct path_port *src, const struct path_uplink *uplink)
+{
+    for (size_t i = 0; i < src->n_gids; i++) {
+        if (path_uplink_find_gid(uplink, src, src->gids[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool OVS_PRINTF_FORMAT(4, 5)
+refuse_native(struct path_query *q, struct path_decision *d, int error,
+              const char *format, ...)
+{
+    char reason[sizeof d->reason];
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(reason, sizeof reason, format, args);
+    va_end(args);
+    d->error = error;
+    return refuse(q, d, PORT_ANSWER_REFUSED,
+                  "this port cannot reach native endpoints", "%s", reason);
+}
+
+/* Native endpoints are reached by an HCA, by ports whose guest knows physical
+ * ids, or not at all. */
+static bool
+rule_native(struct path_query *q, struct path_decision *d)
+{
+    const struct path_port *src = q->src;
+    const char *why = NULL;
+
+    if (!q->native) {
+        found(q, "%s is a port of the switch", q->dst->name);
+        return false;
+    }
+    const struct path_uplink *uplink = usable_uplink(src, &why);
+    if (hw_version(src) < NATIVE_HW_VERSION) {
+        return refuse_native(q, d, EPROTONOSUPPORT,
+                      "native endpoints need hardware version %d, %s has %u "
+                      "(ovs-vsctl set Interface %s options:hw-version=%d)",
+                      NATIVE_HW_VERSION, src->name, hw_version(src),
+                      src->name, NATIVE_HW_VERSION);
+    } else if (src->pin && src->pin != PORT_PATH_HCA) {
+        return refuse_native(q, d, EACCES,
+                      "pvrdma-path=%s of %s cannot be: native endpoints are "
+                      "reached by an HCA alone (set it to hca, or remove it)",
+                      port_path_name(src->pin), src->pinned_by);
+    } else if (!src->native_ids) {
+        return refuse_native(q, d, EOPNOTSUPP,
+                      "native endpoints need physical ids (ovs-vsctl set "
+                      "Interface %s options:ids=native)", src->name);
+    } else if (!src->hca_trusted) {
+        return refuse_native(q, d, EACCES,
+                      "native endpoints are reached by an HCA, which %s may "
+                      "not use (options:hca=trusted lets it)", src->name);
+    } else if (!uplink) {
+        return refuse_native(q, d, ENETDOWN,
+                      "native endpoints are reached by an HCA, and the host "
+                      "of %s %s", src->name, why);
+    } else if (uplink->device && !has_gid_on(src, uplink)) {
+        return refuse_native(q, d, EADDRNOTAVAIL,
+                      "no GID of %s is on %s, VLAN %u: give its Ethernet "
+                      "device %s%s an address of options:ip (ip address add)",
+                      src->name, uplink->device, src->vlan,
+                      uplink->netdev, src->vlan ? ", on that VLAN," : "");
+    } else if (q->no_hca) {
+        return refuse_native(q, d, ENODEV,
+                      "native endpoints are reached by an HCA: %s",
+                      q->no_hca);
+    }
+    return choose(q, d, PORT_PATH_HCA, "native endpoint, by uplink %s",
+                  uplink->name);
+}
+
+/* Can an HCA carry this?  If not, says why in 'why'. */
+static bool
+hca_can(const struct path_query *q, char *why, size_t size)
+{
+    const struct path_port *ports[] = { q->src, q->dst };
+
+    for (size_t i = 0; i < ARRAY_SIZE(ports); i++) {
+        const char *reason;
+
+        if (!usable_uplink(ports[i], &reason)) {
+            snprintf(why, size, "the host of %s (%s) %s", ports[i]->name,
+                     host_name(ports[i]), reason);
+            return false;
+        } else if (!ports[i]->hca_trusted) {
+            snprintf(why, size, "%s may not use the HCA "
+                     "(options:hca=trusted lets it)", ports[i]->name);
+            return false;
+        }
+    }
+    if (q->qp_type == PORT_QP_UD) {
+        snprintf(why, size, "UD between ports does not use an HCA");
+        return false;
+    } else if (q->no_hca) {
+        snprintf(why, size, "%s", q->no_hca);
+        return false;
+    }
+    return true;
+}
+
+/* Returns the host at the other end of a tunnel; NULL: there is none. */
+static const struct path_host *
+far_host(const struct path_query *q)
+{
+    return q->src->host && !q->src->host->local ? q->src->host : q->dst->host;
+}
+
+/* Can a tunnel carry this?  If not, says why in '*whyp'. */
+static bool
+tcp_can(const struct path_query *q, const char **whyp)
+{
+    const struct path_host *far = far_host(q);
+
+    *whyp = far ? far->unreachable : NULL;
+    return !*whyp;
+}
+
+static bool
+refuse_pin(struct path_query *q, struct path_decision *d,
+           const struct path_port *by, const char *why)
+{
+    bool by_switch = !strncmp(by->pinned_by, "Switch ", 7);
+
+    return refuse(q, d, PORT_ANSWER_REFUSED,
+                  "policy demands a path that there is not",
+                  "pvrdma-path=%s of %s cannot be: %s (%s remove %s %s "
+                  "pvrdma-path lets the rules choose)",
+                  port_path_name(by->pin), by->pinned_by, why,
+                  by_switch ? "pvrdma-ctl" : "ovs-vsctl", by->pinned_by,
+                  by_switch ? "options" : "other_config");
+}
+
+static bool
+rule_pinned(struct path_query *q, struct path_decision *d)
+{
+    const struct path_port *src = q->src, *dst = q->dst;
+    const struct path_port *by = src->pin ? src : dst;
+    char why[160];
+    const char *why_tcp;
+
+    if (!by->pin) {
+        found(q, "no policy demands one");
+        return false;
+    }
+    if (src->pin && dst->pin && src->pin != dst->pin) {
+        snprintf(why, sizeof why, "%s demands %s", dst->pinned_by,
+                 port_path_name(dst->pin));
+        return refuse_pin(q, d, src, why);
+    } else if (by->pin == PORT_PATH_MEMCPY && !same_host(src, dst)) {
+        snprintf(why, sizeof why, "%s is on %s, %s on %s", src->name,
+                 host_name(src), dst->name, host_name(dst));
+        return refuse_pin(q, d, by, why);
+    } else if (by->pin == PORT_PATH_HCA && same_host(src, dst)) {
+        snprintf(why, sizeof why, "%s and %s are both on %s", src->name,
+                 dst->name, host_name(src));
+        return refuse_pin(q, d, by, why);
+    } else if (by->pin == PORT_PATH_HCA && !hca_can(q, why, sizeof why)) {
+        return refuse_pin(q, d, by, why);
+    } else if (by->pin == PORT_PATH_TCP && !tcp_can(q, &why_tcp)) {
+        /* For the moment: that is to cut nobody off. */
+        return refuse(q, d, PORT_ANSWER_WAITING,
+                      "the peer's host is not reached",
+                      "pvrdma-path=tcp of %s has to wait: %s " TUNNEL_REMEDY,
+                      by->pinned_by, why_tcp);
+    }
+    d->pinned = true;
+    return choose(q, d, by->pin, "pinned by pvrdma-path of %s",
+                  by->pinned_by);
+}
+
+static bool
+rule_same_host(struct path_query *q, struct path_decision *d)
+{
+    if (!same_host(q->src, q->dst)) {
+        found(q, "%s is on %s, %s on %s", q->src->name, host_name(q->src),
+              q->dst->name, host_name(q->dst));
+        return false;
+    }
+    return choose(q, d, PORT_PATH_MEMCPY, "both are on %s",
+                  host_name(q->src));
+}
+
+static bool
+rule_both_uplinks(struct path_query *q, struct path_decision *d)
+{
+    char why[160];
+
+    if (!hca_can(q, why, sizeof why)) {
+        found(q, "%s", why);
+        return false;
+    }
+    return choose(q, d, PORT_PATH_HCA, "both hosts have an uplink");
+}
+
+static bool
+rule_tunnel(struct path_query *q, struct path_decision *d)
+{
+    const char *why;
+
+    if (tcp_can(q, &why)) {
+        const struct path_host *far = far_host(q);
+
+        return choose(q, d, PORT_PATH_TCP, far && !far->reached
+                      ? "whether a tunnel joins %s and %s is not known: no "
+                        "program has asked for one lately"
+                      : "%s and %s are joined by a tunnel",
+                      host_name(q->src), host_name(q->dst));
+    }
+    return refuse(q, d, PORT_ANSWER_WAITING, "the peer's host is not reached",
+                  "no tunnel between %s and %s: %s " TUNNEL_REMEDY,
+                  host_name(q->src), host_name(q->dst), why);
+}
+
+/* Asked in this order; the last always decides. */
+const struct path_rule path_rules[] = {
+    { "source port down", "is the source port up?", rule_source_up },
+    { "no such gid", "who has the destination GID?",
+      rule_destination_known },
+    { "other switch", "are both on one switch?", rule_same_switch },
+    { "other VLAN", "are both on one VLAN?", rule_same_vlan },
+    { "destination port down", "is the destination port up?",
+      rule_destination_up },
+    { "peer not allowed", "may they talk?", rule_peer_allowed },
+    { "hardware version", "are the hardware versions new enough?",
+      rule_hw_version },
+    { "native endpoint", "is the destination native?", rule_native },
+    { "pinned", "is a path demanded?", rule_pinned },
+    { "same host", "are both on one host?", rule_same_host },
+    { "both have an uplink", "has each host an HCA as uplink?",
+      rule_both_uplinks },
+    { "tunnel", "does a tunnel join the hosts?", rule_tunnel },
+};
+
+const size_t n_path_rules = ARRAY_SIZE(path_rules);
+BUILD_ASSERT_DECL(ARRAY_SIZE(path_rules) < PATH_MAX_STEPS);

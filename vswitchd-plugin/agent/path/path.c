@@ -1,0 +1,255 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/path/path.h"
+
+#include <arpa/inet.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/path/path-rules.h"
+#include "base/text.h"
+#include "hash.h"
+#include "util.h"
+
+struct path_gid {
+    struct hmap_node node;      /* In path_view's 'gids', by GID. */
+    const uint8_t *raw;         /* 16 bytes of 'port'. */
+    const struct path_port *port;
+};
+
+struct path_native_node {
+    struct hmap_node node;      /* In path_view's 'natives', by GID. */
+    const struct path_native *native;
+};
+
+void
+path_view_init(struct path_view *view)
+{
+    hmap_init(&view->gids);
+    hmap_init(&view->natives);
+}
+
+void
+path_view_uninit(struct path_view *view)
+{
+    struct path_native_node *n;
+    struct path_gid *g;
+
+    HMAP_FOR_EACH_POP (g, node, &view->gids) {
+        free(g);
+    }
+    hmap_destroy(&view->gids);
+    HMAP_FOR_EACH_POP (n, node, &view->natives) {
+        free(n);
+    }
+    hmap_destroy(&view->natives);
+}
+
+/* Adds 'port', which must outlive 'view'. */
+void
+path_view_add(struct path_view *view, const struct path_port *port)
+{
+    for (size_t i = 0; i < port->n_gids; i++) {
+        struct path_gid *g = xmalloc(sizeof *g);
+
+        g->raw = port->gids[i];
+        g->port = port;
+        hmap_insert(&view->gids, &g->node, hash_bytes(g->raw, 16, 0));
+    }
+}
+
+/* Adds 'native', which must outlive 'view'. */
+void
+path_view_add_native(struct path_view *view, const struct path_native *native)
+{
+    struct path_native_node *n = xmalloc(sizeof *n);
+
+    n->native = native;
+    hmap_insert(&view->natives, &n->node, hash_bytes(native->gid, 16, 0));
+}
+
+/* Of several ports that have the GID the one that can be reached is meant,
+ * and a port that is up before one that is down. */
+const struct path_port *
+path_find_port(const struct path_query *q)
+{
+    const struct path_port *best = NULL;
+    const struct path_gid *g;
+    int best_score = -1;
+
+    HMAP_FOR_EACH_WITH_HASH (g, node, hash_bytes(q->gid, 16, 0),
+                             &q->view->gids) {
+        if (memcmp(g->raw, q->gid, 16)) {
+            continue;
+        }
+        bool same_switch = !strcmp(g->port->bridge, q->src->bridge);
+        int score = (4 * same_switch
+                     + 2 * (same_switch && g->port->vlan == q->src->vlan)
+                     + g->port->up);
+        if (score > best_score) {
+            best_score = score;
+            best = g->port;
+        }
+    }
+    return best;
+}
+
+/* Native endpoints are known by switch and VLAN. */
+const struct path_native *
+path_find_native(const struct path_query *q)
+{
+    const struct path_native_node *n;
+
+    HMAP_FOR_EACH_WITH_HASH (n, node, hash_bytes(q->gid, 16, 0),
+                             &q->view->natives) {
+        if (!memcmp(n->native->gid, q->gid, 16)
+            && !strcmp(n->native->bridge, q->src->bridge)
+            && n->native->vlan == q->src->vlan) {
+            return n->native;
+        }
+    }
+    return NULL;
+}
+
+/* Returns the GID 'gid' of 'port' as the device of 'uplink' has it, on the
+ * port's VLAN, or NULL. */
+const struct hca_gid *
+path_uplink_find_gid(const struct path_uplink *uplink,
+                     const struct path_port *port, const uint8_t gid[16])
+{
+    for (size_t i = 0; i < uplink->n_gids; i++) {
+        const struct hca_gid *g = &uplink->gids[i];
+
+        if (!memcmp(g->raw, gid, 16) && g->vlan == port->vlan
+            && g->v2 == !port->roce_v1) {
+            return g;
+        }
+    }
+    return NULL;
+}
+
+/* Holds back the path that the rules chose in '*d'.  Fills 'step' unless it is
+ * NULL. */
+static void
+hold_back(const char *reason, struct path_decision *d, struct path_step *step)
+{
+    d->held_path = d->path;
+    d->path = PORT_PATH_NONE;
+    d->answer = PORT_ANSWER_WAITING;
+    d->rule = "no policy";
+    text_copy(d->reason, reason, sizeof d->reason);
+    text_copy(d->guest_reason, "the host has no policy from its cluster yet",
+              sizeof d->guest_reason);
+    if (step) {
+        *step = (struct path_step) {
+            .rule = d->rule, .question = "is the cluster's policy known?",
+            .decided = true,
+        };
+        text_copy(step->found, reason, sizeof step->found);
+    }
+}
+
+/* Makes '*d' the decision for a connection that exists, which a hold on new
+ * ones does not concern. */
+void
+path_decision_keep(struct path_decision *d)
+{
+    if (d->held_path) {
+        d->path = d->held_path;
+        d->held_path = PORT_PATH_NONE;
+        d->answer = 0;
+    }
+}
+
+/* Asks the rules.  Fills 'steps', unless that is NULL, and returns their
+ * number. */
+static size_t
+ask_rules(struct path_query *q, struct path_decision *d,
+          struct path_step *steps)
+{
+    memset(d, 0, sizeof *d);
+    d->dst = q->dst;
+    if (q->gid) {
+        inet_ntop(AF_INET6, q->gid, q->gid_string, sizeof q->gid_string);
+    } else {
+        strcpy(q->gid_string, "-");
+    }
+    for (size_t i = 0; i < n_path_rules; i++) {
+        const struct path_rule *rule = &path_rules[i];
+
+        q->step = steps ? &steps[i] : NULL;
+        if (q->step) {
+            *q->step = (struct path_step) { .rule = rule->name,
+                                            .question = rule->question };
+        }
+        if (rule->decide(q, d)) {
+            const char *hold = (q->src->hold ? q->src->hold
+                                : q->dst ? q->dst->hold : NULL);
+
+            if (hold && d->path != PORT_PATH_NONE) {
+                hold_back(hold, d, steps ? &steps[i + 1] : NULL);
+                return i + 2;
+            }
+            d->rule = rule->name;
+            if (q->step) {
+                q->step->decided = true;
+            }
+            return i + 1;
+        }
+    }
+    OVS_NOT_REACHED();          /* The last rule always decides. */
+}
+
+/* Decides how a QP of 'qp_type' of 'src' reaches 'dst_gid', as 'view' stands,
+ * and fills '*d'. */
+void
+path_decide(const struct path_view *view, const struct path_port *src,
+            const uint8_t dst_gid[16], enum port_qp_type qp_type,
+            struct path_decision *d)
+{
+    path_decide_qp(view, src, dst_gid, qp_type, NULL, d);
+}
+
+/* The same for one QP, which an HCA cannot carry because of 'no_hca', unless
+ * that is NULL. */
+void
+path_decide_qp(const struct path_view *view, const struct path_port *src,
+               const uint8_t dst_gid[16], enum port_qp_type qp_type,
+               const char *no_hca, struct path_decision *d)
+{
+    struct path_query q = { .view = view, .src = src, .gid = dst_gid,
+                            .qp_type = qp_type, .no_hca = no_hca };
+
+    ask_rules(&q, d, NULL);
+}
+
+/* The same where the destination's port is known, whichever of its GIDs is
+ * meant. */
+void
+path_decide_ports(const struct path_port *src, const struct path_port *dst,
+                  enum port_qp_type qp_type, struct path_decision *d)
+{
+    struct path_query q = {
+        .src = src, .dst = dst,
+        .gid = dst->n_gids ? dst->gids[0] : NULL,
+        .qp_type = qp_type,
+    };
+
+    ask_rules(&q, d, NULL);
+}
+
+/* As path_decide(), and tells what each rule that was asked found.  Returns
+ * the number of 'steps' filled; the last one decided. */
+size_t
+path_trace(const struct path_view *view, const struct path_port *src,
+           const uint8_t dst_gid[16], enum port_qp_type qp_type,
+           struct path_decision *d, struct path_step steps[PATH_MAX_STEPS])
+{
+    struct path_query q = { .view = view, .src = src, .gid = dst_gid,
+                            .qp_type = qp_type };
+
+    return ask_rules(&q, d, steps);
+}

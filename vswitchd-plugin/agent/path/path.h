@@ -1,0 +1,151 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_PATH_H
+#define AGENT_PATH_H 1
+
+/* The path decision.
+ * ==================
+ *
+ * How do bytes move from a port to a destination GID?  A pure function of the
+ * switch's state answers, by a table of rules that are asked in order; the
+ * first that decides wins, and its name is the answer's explanation.  The
+ * answer is the same from both ends, since both have to act on it.
+ *
+ * Place: connect.c asks when a QP connects, and again for what is bound
+ * whenever the state changed; trace.c shows each rule's finding to the
+ * operator.  agent/port/registry.c builds the state.  The rules are in
+ * agent/path/path-rules.c.
+ *
+ * Life cycle: path_view_init(), path_view_add() for each port and
+ * path_view_add_native() for each native endpoint, path_decide()...,
+ * path_view_uninit().  The view borrows what is added.
+ *
+ * Thread-safety: none needed, one thread. */
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "agent/uplink/hca-state.h"
+#include "openvswitch/hmap.h"
+#include "wire/port-msg.h"
+
+struct sset;
+
+/* An RDMA device of a host that a switch has as uplink. */
+struct path_uplink {
+    const char *name;           /* Of its Interface. */
+    const char *bridge;         /* The switch. */
+    bool up;
+    const char *reason;         /* Why it is down, or NULL. */
+
+    /* Of this host's alone. */
+    const char *device;
+    const char *netdev;         /* Its Ethernet device, or empty. */
+    const struct hca_gid *gids;
+    size_t n_gids;
+};
+
+/* What the rules may know about a host. */
+struct path_host {
+    const char *name;
+    bool local;                 /* This one. */
+    const char *unreachable;    /* Why no tunnel leads there; NULL: one can. */
+    const struct path_uplink *uplinks;
+    size_t n_uplinks;
+    bool reached;               /* Its agent answers: a tunnel does. */
+};
+
+/* What the rules may know about a port. */
+struct path_port {
+    const char *name;
+    const char *bridge;         /* The switch. */
+    uint16_t vlan;              /* 0: none. */
+    bool up;
+    const char *reason;         /* Why it is down, or NULL. */
+    const uint8_t (*gids)[16];
+    size_t n_gids;
+
+    const struct path_host *host;       /* NULL: this host, without
+                                         * uplinks. */
+    unsigned int hw_version;    /* VM hardware version; 0: the default. */
+    bool native_ids;            /* Shows its guest physical ids. */
+    bool native_any;            /* Every GID that is no port's is that of a
+                                 * native endpoint. */
+    bool roce_v1;               /* Its GIDs are for RoCE v1. */
+    bool hca_trusted;           /* Its guests may open the uplink's device. */
+    enum port_path pin;         /* Path that policy demands, or NONE. */
+    const char *pinned_by;      /* "Interface vm1", "Switch dvs0". */
+    const struct sset *allowed_peers;   /* Names of ports and GIDs, as
+                                         * inet_ntop() writes them; NULL:
+                                         * everybody. */
+    const struct sset *cluster_peers;   /* The same by the cluster's word,
+                                         * which no host's replaces. */
+    bool is_protected;          /* Does not reach other protected ports. */
+    const char *hold;           /* Why it makes no new connection, or NULL. */
+};
+
+/* An RDMA endpoint that is no port of ours. */
+struct path_native {
+    const char *bridge;         /* The switch. */
+    uint16_t vlan;
+    uint8_t gid[16];
+    const char *description;
+};
+
+/* State of the switch, as this host sees it. */
+struct path_view {
+    struct hmap gids;           /* Contains "struct path_gid"s. */
+    struct hmap natives;        /* Contains "struct path_native_node"s. */
+};
+
+struct path_decision {
+    enum port_path path;        /* PORT_PATH_NONE: there is none... */
+    enum port_answer answer;    /* ...and the guest is told so; 0 if some. */
+    const struct path_port *dst;    /* Destination, or NULL. */
+    const struct path_native *native;   /* Instead of 'dst', or NULL. */
+    int error;                  /* With REFUSED: errno for it, or 0. */
+    enum port_path held_path;   /* With WAITING: the path of connections that
+                                 * exist, if only new ones are held back. */
+    bool pinned;                /* Policy demands it. */
+    const char *rule;           /* Name of the rule that decided. */
+    char reason[256];           /* A sentence for the operator, with remedy. */
+    char guest_reason[PORT_MSG_REASON_SIZE];    /* Names no other port. */
+};
+
+/* What one rule found, for the trace. */
+struct path_step {
+    const char *rule;           /* Its name. */
+    const char *question;       /* What it asks. */
+    char found[256];            /* What it looked at and saw. */
+    bool decided;
+};
+
+#define PATH_MAX_STEPS 16
+
+void path_view_init(struct path_view *);
+void path_view_uninit(struct path_view *);
+void path_view_add(struct path_view *, const struct path_port *);
+void path_view_add_native(struct path_view *, const struct path_native *);
+
+const struct hca_gid *path_uplink_find_gid(const struct path_uplink *,
+                                           const struct path_port *,
+                                           const uint8_t gid[16]);
+
+void path_decide(const struct path_view *, const struct path_port *src,
+                 const uint8_t dst_gid[16], enum port_qp_type,
+                 struct path_decision *);
+void path_decide_qp(const struct path_view *, const struct path_port *src,
+                    const uint8_t dst_gid[16], enum port_qp_type,
+                    const char *no_hca, struct path_decision *);
+void path_decide_ports(const struct path_port *src,
+                       const struct path_port *dst, enum port_qp_type,
+                       struct path_decision *);
+void path_decision_keep(struct path_decision *);
+size_t path_trace(const struct path_view *, const struct path_port *src,
+                  const uint8_t dst_gid[16], enum port_qp_type,
+                  struct path_decision *,
+                  struct path_step steps[PATH_MAX_STEPS]);
+
+#endif /* agent/path/path.h */

@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/peer/peer-link.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/ovs-compat.h"
+#include "jsonrpc.h"
+#include "openvswitch/shash.h"
+#include "timeval.h"
+#include "util.h"
+
+#define PROBE_MS 2000           /* Silence after which a peer is probed. */
+#define MAX_BACKOFF_MS 1000
+
+/* Bytes that a peer may leave unread until he is cut off: he also has answers
+ * to what he asks. */
+#define MAX_UNREAD (32 << 20)
+
+/* Returns what to dial, malloc()ed: "ssl:1.2.3.4:7472", "tcp:[fd00::1]:7472".
+ */
+char *
+peer_link_format_target(const char *scheme, const char *ip, uint16_t port)
+{
+    return xasprintf(strchr(ip, ':') ? "%s:[%s]:%u" : "%s:%s:%u",
+                     scheme, ip, port);
+}
+
+static void
+set_limits(struct jsonrpc_session *session)
+{
+    jsonrpc_session_set_backlog_threshold(session, 0, MAX_UNREAD);
+    jsonrpc_session_set_probe_interval(session, PROBE_MS);
+    jsonrpc_session_set_max_backoff(session, MAX_BACKOFF_MS);
+}
+
+/* Makes a link of 'session', which it takes. */
+struct peer_link *
+peer_link_create(struct jsonrpc_session *session, bool dialed)
+{
+    struct peer_link *link = xzalloc(sizeof *link);
+
+    ovs_list_init(&link->member.node);
+    link->session = session;
+    link->dialed = dialed;
+    link->heard_at = time_msec();
+    link->deadline = link->heard_at + PEER_LINK_HELLO_MS;
+    set_limits(session);
+    return link;
+}
+
+/* Closes 'link'; takes NULL. */
+void
+peer_link_destroy(struct peer_link *link)
+{
+    if (link) {
+        ovs_list_remove(&link->member.node);
+        jsonrpc_session_close(link->session);
+        free(link);
+    }
+}
+
+/* Sends a notification; takes 'params'. */
+void
+peer_link_send(struct peer_link *link, const char *method,
+               struct json *params)
+{
+    jsonrpc_session_send(link->session, jsonrpc_create_notify(
+        method, json_array_create_1(params)));
+}
+
+/* Finds the 'rpc' of 'link', which has just been connected, by dialing.  The
+ * session does not show it: another one, which dials as well, gets it. */
+static void
+find_rpc(struct peer_link *link)
+{
+    link->rpc = jsonrpc_session_steal(link->session);
+    link->session = jsonrpc_session_open(jsonrpc_get_name(link->rpc), true);
+    jsonrpc_session_replace(link->session, link->rpc);
+    set_limits(link->session);
+}
+
+/* Says hello, as host 'own_name'. */
+void
+peer_link_greet(struct peer_link *link, const char *own_name)
+{
+    struct json *hello = json_object_create();
+
+    json_object_put(hello, "version", json_integer_create(PEERS_VERSION));
+    json_object_put_string(hello, "host", own_name);
+    peer_link_send(link, "hello", hello);
+}
+
+/* Begins the present connection, if that is still to be done.  Who accepted it
+ * says hello at once, as host 'own_name'.  Who dialed first hears whom it has
+ * reached: another host than it wants would give up their good connection for
+ * this one. */
+void
+peer_link_begin(struct peer_link *link, const char *own_name)
+{
+    if (jsonrpc_session_is_connected(link->session)
+        && jsonrpc_session_get_seqno(link->session) != link->seqno) {
+        if (link->dialed) {
+            find_rpc(link);
+        }
+        link->seqno = jsonrpc_session_get_seqno(link->session);
+        link->greeted = false;
+        link->n_bytes = 0;
+        link->heard_at = time_msec();
+        if (!link->dialed) {
+            peer_link_greet(link, own_name);
+        }
+    }
+}
+
+/* Returns the next message, or NULL if none is complete. */
+struct jsonrpc_msg *
+peer_link_receive(struct peer_link *link)
+{
+    struct jsonrpc_msg *msg = jsonrpc_session_recv(link->session);
+
+    if (msg) {
+        link->n_bytes = jsonrpc_get_received_bytes(link->rpc);
+        link->heard_at = time_msec();
+    }
+    return msg;
+}
+
+/* Has more than 'max_bytes' come of a message that is not complete?  Probes
+ * are not told from it: they may take some bytes a second. */
+bool
+peer_link_exceeds(const struct peer_link *link, unsigned int max_bytes)
+{
+    return (jsonrpc_session_is_connected(link->session)
+            && jsonrpc_session_get_seqno(link->session) == link->seqno
+            && jsonrpc_get_received_bytes(link->rpc) - link->n_bytes
+               > max_bytes + (time_msec() - link->heard_at) / 10);
+}
+
+/* Returns the name of the host that says hello by 'params', or NULL if that is
+ * not understood. */
+const char *
+peer_link_parse_hello(const struct json *params)
+{
+    const struct json *host = shash_find_data(json_object(params), "host");
+    const struct json *version = shash_find_data(json_object(params),
+                                                 "version");
+
+    return (host && host->type == JSON_STRING
+            && version && version->type == JSON_INTEGER
+            && json_integer(version) == PEERS_VERSION
+            ? json_string(host) : NULL);
+}
+
+/* Returns the object of a notification, or NULL if 'msg' is none. */
+const struct json *
+peer_link_params(const struct jsonrpc_msg *msg)
+{
+    const struct json *params = msg->params;
+
+    if (msg->type != JSONRPC_NOTIFY || !params || params->type != JSON_ARRAY
+        || json_array_size(params) != 1
+        || json_array_at(params, 0)->type != JSON_OBJECT) {
+        return NULL;
+    }
+    return json_array_at(params, 0);
+}

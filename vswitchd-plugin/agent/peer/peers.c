@@ -1,0 +1,591 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/peer/peers.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/cluster/host-claim.h"
+#include "agent/cluster/remote-hosts.h"
+#include "agent/config/host-config.h"
+#include "agent/peer/peer-link.h"
+#include "agent/peer/peer-listener.h"
+#include "agent/util/history.h"
+#include "hash.h"
+#include "jsonrpc.h"
+#include "openvswitch/hmap.h"
+#include "openvswitch/poll-loop.h"
+#include "openvswitch/vlog.h"
+#include "sset.h"
+#include "stream-ssl.h"
+#include "timeval.h"
+#include "util.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_peers);
+
+static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
+
+#define REDIAL_MS 1000
+#define MAX_BACKLOG (16 << 20)  /* Bytes that a peer may leave unread. */
+#define MAX_MESSAGE_BYTES (1 << 20)     /* The longest, "members" of a large
+                                         * group, take a tenth. */
+#define MESSAGES_PER_RUN 200
+
+/* What those may cost us that have proven nothing: bytes of a hello, and hosts
+ * that only they have heard of (without keys anybody may say any name). */
+#define MAX_HELLO_BYTES 65536
+#define MAX_UNKNOWN_PEERS 1024
+
+struct peer {
+    struct hmap_node node;      /* In 'peers', by name. */
+    char *name;
+    struct peer_link *link;     /* The one in use, or being dialed. */
+    char *target;               /* Dialed: "ssl:1.2.3.4:7472". */
+    bool up;
+    bool greeted;               /* In this round; up at its end. */
+    bool look;                  /* Has it moved?  See peers_want(). */
+    long long int wanted_until;
+    long long int dial_after;   /* It broke the protocol, or is another. */
+    char *why;                  /* Why it is not up, or NULL. */
+};
+
+static const struct peers_ops *ops;
+static struct hmap peers = HMAP_INITIALIZER(&peers);
+static char *own_name;
+static bool secure;             /* Do we have keys? */
+static bool keys_given;         /* As options. */
+static uint64_t n_refused;      /* Peers that were not who they said. */
+static int wanted_ms = 60000;   /* A connection lives on without business. */
+static bool reasons_changed;    /* Since the path decision was told. */
+
+/* The last host that was refused for its certificate.  It is a problem for as
+ * long as that host keeps dialing. */
+#define MISNAMED_MS 10000
+static char *misnamed;
+static long long int misnamed_until;
+
+static struct peer *
+peer_lookup(const char *name)
+{
+    struct peer *peer;
+
+    HMAP_FOR_EACH_WITH_HASH (peer, node, hash_string(name, 0), &peers) {
+        if (!strcmp(peer->name, name)) {
+            return peer;
+        }
+    }
+    return NULL;
+}
+
+/* Peers. */
+
+static void
+peer_set_why(struct peer *peer, const char *why)
+{
+    if (!nullable_string_is_equal(peer->why, why)) {
+        free(peer->why);
+        peer->why = nullable_xstrdup(why);
+        reasons_changed = true;
+    }
+}
+
+static void
+peer_down(struct peer *peer, const char *why)
+{
+    if (!peer->up && !peer->why && peer->link) {
+        VLOG_INFO_RL(&rl, "host %s: not reached (%s); see pvrdma/show",
+                     peer->name, why);
+        history_add("host %s not reached: %s", peer->name, why);
+    }
+    peer_set_why(peer, why);
+    if (peer->up) {
+        peer->up = false;
+        VLOG_INFO("host %s: control connection lost (%s)", peer->name, why);
+        ops->down(peer->name);
+    }
+}
+
+static void
+peer_destroy(struct peer *peer)
+{
+    peer_link_destroy(peer->link);
+    hmap_remove(&peers, &peer->node);   /* Who wants it now gets another. */
+    peer_down(peer, "closed");
+    free(peer->target);
+    free(peer->why);
+    free(peer->name);
+    free(peer);
+}
+
+static struct peer *
+peer_create(const char *name)
+{
+    struct peer *peer = xzalloc(sizeof *peer);
+
+    peer->name = xstrdup(name);
+    hmap_insert(&peers, &peer->node, hash_string(name, 0));
+    return peer;
+}
+
+/* Dials 'peer' no more.  Who has dialed this host stays. */
+static void
+peer_hang_up(struct peer *peer, const char *why)
+{
+    if (!peer->link || peer->link->dialed) {
+        peer_link_destroy(peer->link);
+        peer->link = NULL;
+        peer_down(peer, why);
+    }
+}
+
+/* Dials 'peer', or again where it has moved.  A host whose name is another's
+ * dials nobody: it would be taken for that one, whose link would go. */
+static void
+peer_dial(struct peer *peer)
+{
+    const struct remote_host *host = remote_host_lookup(peer->name);
+    char *target;
+
+    if (!host_claim_holds(own_name)) {
+        peer_hang_up(peer, "this host's name may be another's");
+        return;
+    }
+    if (!host || !host->encap_ip[0]) {
+        peer_hang_up(peer, host ? "it has no external_ids:pvrdma-encap-ip"
+                           : "the database does not know it");
+        return;
+    }
+    target = peer_link_format_target(secure ? "ssl" : "tcp", host->encap_ip,
+                                     host->control_port);
+    if (peer->link ? (!peer->link->dialed
+                      || nullable_string_is_equal(target, peer->target))
+        : time_msec() < peer->dial_after) {
+        free(target);
+        return;
+    }
+    peer_link_destroy(peer->link);
+    free(peer->target);
+    peer->target = target;
+    peer->link = peer_link_create(jsonrpc_session_open(target, true), true);
+}
+
+/* Keeps the control connection to 'name' for a while, and makes it if there
+ * is none.  Calls nobody back: callers hold what that could take away. */
+void
+peers_want(const char *name)
+{
+    struct peer *peer = peer_lookup(name);
+
+    if (!own_name || !strcmp(name, own_name)) {
+        return;
+    }
+    peer = peer ? peer : peer_create(name);
+    peer->wanted_until = time_msec() + wanted_ms;
+    peer->look = peer->link != NULL;
+    if (!peer->look) {
+        peer_dial(peer);
+    }
+}
+
+/* Sends a notification; takes 'params'.  Returns false if the connection is
+ * not up. */
+bool
+peers_send(const char *name, const char *method, struct json *params)
+{
+    struct peer *peer = peer_lookup(name);
+
+    if (!peer || !peer->up) {
+        json_destroy(params);
+        return false;
+    }
+    peer_link_send(peer->link, method, params);
+    if (jsonrpc_session_get_backlog(peer->link->session) > MAX_BACKLOG) {
+        VLOG_WARN_RL(&rl, "host %s: does not read what it is sent", name);
+        jsonrpc_session_force_reconnect(peer->link->session);
+    }
+    return true;
+}
+
+bool
+peers_is_up(const char *name)
+{
+    const struct peer *peer = peer_lookup(name);
+    return peer && peer->up;
+}
+
+/* Was it tried in vain to reach the host? */
+bool
+peers_is_silent(const char *name)
+{
+    const struct peer *peer = peer_lookup(name);
+    return peer && !peer->up && peer->why;
+}
+
+/* Tells the path decision which hosts do not answer. */
+void
+peers_refresh_reachability(void)
+{
+    struct remote_host *host;
+
+    REMOTE_HOST_FOR_EACH (host) {
+        const struct peer *peer = peer_lookup(host->name);
+
+        if (host->encap_ip[0]) {
+            free(host->unreachable);
+            host->unreachable = (peer && !peer->up
+                                 ? nullable_xstrdup(peer->why) : NULL);
+            host->path.unreachable = host->unreachable;
+            host->path.reached = peer && peer->up;
+        }
+    }
+    reasons_changed = false;
+}
+
+/* Who is it? */
+
+/* 'link' has said that it is 'name'.  Returns false if it has to go. */
+static bool
+handle_hello(struct peer_link *link, const struct json *params,
+             struct peer *known)
+{
+    const char *name = peer_link_parse_hello(params);
+
+    if (!name) {
+        VLOG_WARN_RL(&rl, "%s: a hello that is not understood; is its agent "
+                     "of another version?",
+                     jsonrpc_session_get_name(link->session));
+        return false;
+    }
+    const char *cn = jsonrpc_session_get_id(link->session);
+    if ((secure && !nullable_string_is_equal(cn, name))
+        || !strcmp(name, own_name) || (known && strcmp(known->name, name))) {
+        n_refused++;
+        if (secure && !nullable_string_is_equal(cn, name)) {
+            free(misnamed);
+            misnamed = xasprintf("host %s is refused: its certificate is for "
+                                 "\"%s\"; make its external_ids:system-id and "
+                                 "its certificate's CN the same", name,
+                                 cn ? cn : "");
+            misnamed_until = time_msec() + MISNAMED_MS;
+        }
+        VLOG_WARN_RL(&rl, "%s: says that it is host %s, but %s%s: refused",
+                     jsonrpc_session_get_name(link->session), name,
+                     !strcmp(name, own_name) ? "that is this host's name"
+                     : known ? "the database has another there: "
+                     : "its certificate is for ",
+                     !strcmp(name, own_name) ? ""
+                     : known ? known->name : cn ? cn : "nobody");
+        return false;
+    }
+    link->greeted = true;
+    if (known) {
+        return true;
+    }
+
+    /* A stranger: now it is one of ours, unless what we dialed is to stay. */
+    struct peer *peer = peer_lookup(name);
+    if (!peer && hmap_count(&peers) >= MAX_UNKNOWN_PEERS
+        && !remote_host_lookup(name)) {
+        n_refused++;
+        VLOG_WARN_RL(&rl, "%s: host %s is not in the database, and there are "
+                     "too many such: refused; \"ovs-vsctl set-ssl\" keeps "
+                     "strangers out",
+                     jsonrpc_session_get_name(link->session), name);
+        return false;
+    }
+    peer = peer ? peer : peer_create(name);
+    if (peer->link && peer->link->dialed && strcmp(own_name, name) < 0
+        && jsonrpc_session_is_connected(peer->link->session)) {
+        return false;
+    }
+    ovs_list_remove(&link->member.node);
+    ovs_list_init(&link->member.node);
+    peer_link_destroy(peer->link);
+    peer->link = link;
+    peer->wanted_until = time_msec() + wanted_ms;
+    if (peer->up) {
+        peer->up = false;       /* What was under way on the old one is. */
+        ops->down(peer->name);
+    }
+    return true;
+}
+
+/* Those that have said hello in this round are up. */
+static void
+greeted_up(void)
+{
+    struct sset names = SSET_INITIALIZER(&names);
+    struct peer *peer;
+
+    HMAP_FOR_EACH (peer, node, &peers) {
+        if (peer->greeted) {
+            peer->greeted = false;
+            peer->up = true;
+            peer_set_why(peer, NULL);
+            VLOG_INFO("host %s: control connection is up%s", peer->name,
+                      secure ? "" : ", unauthenticated");
+            sset_add(&names, peer->name);
+        }
+    }
+    if (!sset_is_empty(&names)) {
+        ops->up(&names);
+    }
+    sset_destroy(&names);
+}
+
+/* Running. */
+
+/* Takes what 'peer' sent; after its hello nothing more in this round.  Returns
+ * false if its connection has to go. */
+static bool
+peer_receive(struct peer *peer)
+{
+    for (int i = 0; i < MESSAGES_PER_RUN && !peer->greeted; i++) {
+        struct peer_link *link = peer->link;
+        struct jsonrpc_msg *msg = peer_link_receive(link);
+        bool ok = true;
+
+        if (!msg) {
+            return !peer_link_exceeds(link, MAX_MESSAGE_BYTES);
+        }
+        const struct json *params = peer_link_params(msg);
+        if (!params) {
+            ok = false;
+        } else if (!link->greeted) {
+            ok = !strcmp(msg->method, "hello")
+                 && handle_hello(link, params, peer);
+            if (ok) {
+                peer_link_greet(link, own_name);
+                peer->greeted = true;
+            }
+        } else {
+            ops->message(peer->name, msg->method, params);
+        }
+        jsonrpc_msg_destroy(msg);
+        if (!ok) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void
+peer_run(struct peer *peer)
+{
+    struct peer_link *link = peer->link;
+
+    jsonrpc_session_run(link->session);
+    if (peer->up && (!jsonrpc_session_is_connected(link->session)
+                     || jsonrpc_session_get_seqno(link->session)
+                        != link->seqno)) {
+        peer_down(peer, "the connection was closed");
+    }
+    if (!link->dialed && !jsonrpc_session_is_alive(link->session)) {
+        peer_link_destroy(link);
+        peer->link = NULL;
+        peer_down(peer, "it hung up");
+        return;
+    }
+    if (!peer->up && link->dialed
+        && !jsonrpc_session_is_connected(link->session)) {
+        int error = jsonrpc_session_get_last_error(link->session);
+
+        /* An attempt that was given up leaves no error, but it counts. */
+        if (error || jsonrpc_session_get_seqno(link->session)) {
+            peer_down(peer, error ? ovs_retval_to_string(error)
+                            : "it does not answer");
+        }
+    }
+    peer_link_begin(link, own_name);
+    if (!peer_receive(peer)) {
+        VLOG_WARN_RL(&rl, "host %s: broke the protocol", peer->name);
+        peer_link_destroy(peer->link);
+        peer->link = NULL;
+        peer->dial_after = time_msec() + REDIAL_MS;
+        peer_down(peer, "it broke the protocol");
+    }
+}
+
+/* Returns false if 'link', a stranger's, has to go. */
+static bool
+stranger_run(struct peer_link *link)
+{
+    jsonrpc_session_run(link->session);
+    if (!jsonrpc_session_is_alive(link->session)
+        || time_msec() >= link->deadline) {
+        return false;
+    }
+    if (peer_link_exceeds(link, MAX_HELLO_BYTES)) {
+        VLOG_WARN_RL(&rl, "%s: its hello has no end: dropped",
+                     jsonrpc_session_get_name(link->session));
+        return false;
+    }
+    peer_link_begin(link, own_name);
+
+    struct jsonrpc_msg *msg = peer_link_receive(link);
+    if (!msg) {
+        return true;
+    }
+    const struct json *params = peer_link_params(msg);
+    bool ok = params && !strcmp(msg->method, "hello")
+              && handle_hello(link, params, NULL);
+    if (ok) {
+        peer_lookup(peer_link_parse_hello(params))->greeted = true;
+    }
+    jsonrpc_msg_destroy(msg);
+    return ok;
+}
+
+/* Returns true if the path decision is to be told anew why hosts are not
+ * reached. */
+bool
+peers_run(void)
+{
+    struct peer *peer;
+    struct peer_link *link;
+
+    peer_listener_run();
+    STRANGER_FOR_EACH_SAFE (link) {
+        if (!stranger_run(link)) {
+            peer_link_destroy(link);
+        }
+    }
+    HMAP_FOR_EACH_SAFE (peer, node, &peers) {
+        if (peer->greeted) {
+            continue;
+        }
+        if (time_msec() >= peer->wanted_until) {
+            if (!ops->has_business(peer->name)) {
+                peer_destroy(peer);
+                continue;
+            }
+            peer->wanted_until = time_msec() + wanted_ms;
+        }
+        if (peer->look || !peer->up || !host_claim_holds(own_name)) {
+            peer->look = false;
+            peer_dial(peer);
+        }
+        if (peer->link) {
+            peer_run(peer);
+        }
+    }
+    greeted_up();
+    return reasons_changed;
+}
+
+void
+peers_wait(void)
+{
+    const struct peer *peer;
+
+    peer_listener_wait();
+    if (reasons_changed) {
+        poll_immediate_wake();
+    }
+    HMAP_FOR_EACH (peer, node, &peers) {
+        poll_timer_wait_until(peer->wanted_until);
+        if (peer->link) {
+            jsonrpc_session_wait(peer->link->session);
+            jsonrpc_session_recv_wait(peer->link->session);
+        } else {
+            poll_timer_wait(REDIAL_MS);
+        }
+    }
+}
+
+/* Configuring. */
+
+void
+peers_init(const struct peers_ops *ops_)
+{
+    const char *other = getenv("PVRDMA_WANTED_MS");
+
+    if (other && atoi(other) > 0) {
+        wanted_ms = atoi(other);
+    }
+    keys_given = stream_ssl_is_configured();
+    ops = ops_;
+}
+
+static void
+drop_everybody(void)
+{
+    while (!hmap_is_empty(&peers)) {
+        peer_destroy(CONTAINER_OF(hmap_first(&peers), struct peer, node));
+    }
+    peer_listener_drop_strangers();
+}
+
+/* Listens, and speaks, as 'hc' says; tries again what did not go. */
+void
+peers_configure(const struct host_config *hc)
+{
+    bool keys = hc->private_key || keys_given;
+    bool v6 = hc->has_encap && strchr(hc->encap_ip_string, ':');
+    char *name = hc->has_encap
+                 ? xasprintf(v6 ? "%s:%u:[%s]" : "%s:%u:%s",
+                             keys ? "pssl" : "ptcp",
+                             hc->encap_port + 1, hc->encap_ip_string)
+                 : NULL;
+
+    if (!nullable_string_is_equal(own_name, hc->name) || secure != keys
+        || !peer_listener_is_at(name)) {
+        drop_everybody();
+        free(own_name);
+        own_name = xstrdup(hc->name);
+        secure = keys;
+    }
+    peer_listener_configure(name);
+    free(name);
+}
+
+void
+peers_destroy(void)
+{
+    drop_everybody();
+    hmap_destroy(&peers);
+    hmap_init(&peers);
+    peer_listener_close();
+    free(misnamed);
+    misnamed = NULL;
+    free(own_name);
+    own_name = NULL;
+}
+
+/* Returns a sentence about a host that is being refused, or NULL. */
+const char *
+peers_get_problem(void)
+{
+    return time_msec() < misnamed_until ? misnamed : NULL;
+}
+
+/* Adds an object for each connection to 'array', for pvrdma/show. */
+void
+peers_report(struct json *array)
+{
+    const struct peer *peer;
+
+    HMAP_FOR_EACH (peer, node, &peers) {
+        struct json *json = json_object_create();
+
+        json_object_put_string(json, "peer_host", peer->name);
+        json_object_put(json, "up", json_boolean_create(peer->up));
+        json_object_put(json, "authenticated", json_boolean_create(secure));
+        if (peer->why) {
+            json_object_put_string(json, "reason", peer->why);
+        }
+        if (peer->why && peer->target) {
+            json_object_put_format(json, "remedy", "check that its "
+                                   "ovs-pvrdmad runs, that no firewall blocks "
+                                   "%s, and that %s; its pvrdma/show and log "
+                                   "tell if it refuses this host",
+                                   peer->target,
+                                   secure ? "both have keys of one CA"
+                                   : "both hosts have keys or neither");
+        }
+        json_array_add(array, json);
+    }
+}

@@ -1,0 +1,158 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/port/port-memory.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "openvswitch/json.h"
+#include "openvswitch/shash.h"
+#include "openvswitch/vlog.h"
+#include "sset.h"
+#include "util.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_port_memory);
+
+#define SUFFIX ".json"
+
+#define COMPANION "companion"
+#define COMPANION_MAC "companion_mac"
+#define REFUSED "refused"
+
+static const char *base_dir;
+
+/* From now on the files are in 'dir', which must stay. */
+void
+port_memory_init(const char *dir)
+{
+    base_dir = dir;
+}
+
+static char *
+path_of(const char *port)
+{
+    return xasprintf("%s/.%s" SUFFIX, base_dir, port);
+}
+
+static const char *
+get_string(const struct json *json, const char *key)
+{
+    const struct json *member = shash_find_data(json_object(json), key);
+
+    return member && member->type == JSON_STRING ? json_string(member) : "";
+}
+
+/* Fills '*memory', of which the caller frees 'companion', with what is known
+ * of 'port'. */
+void
+port_memory_load(const char *port, struct port_memory *memory)
+{
+    char *path = path_of(port);
+    struct json *json = access(path, F_OK) ? NULL : json_from_file(path);
+
+    memset(memory, 0, sizeof *memory);
+    if (json && json->type == JSON_OBJECT) {
+        const struct json *refused = shash_find_data(json_object(json),
+                                                     REFUSED);
+        memory->refused = refused && refused->type == JSON_TRUE;
+        if (eth_addr_from_string(get_string(json, COMPANION_MAC),
+                                 &memory->companion_mac)) {
+            memory->companion = xstrdup(get_string(json, COMPANION));
+        }
+    } else if (json) {
+        VLOG_WARN("%s: not read, and written anew when there is need: %s",
+                  path, json->type == JSON_STRING ? json_string(json)
+                                                  : "no object");
+    }
+    json_destroy(json);
+    free(path);
+}
+
+/* Writes 'text' to 'path' as a whole.  Returns 0 or a positive errno. */
+static int
+write_file(const char *path, const char *text)
+{
+    char *new = xasprintf("%s.new", path);
+    int fd = open(new, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW,
+                  0600);
+    int error = fd < 0 ? errno : 0;
+
+    if (!error) {
+        ssize_t n = write(fd, text, strlen(text));
+        error = n < 0 ? errno : n < strlen(text) ? ENOSPC : 0;
+        close(fd);
+    }
+    if (!error && rename(new, path)) {
+        error = errno;
+    }
+    if (error) {
+        unlink(new);
+    }
+    free(new);
+    return error;
+}
+
+/* Keeps '*memory' for the next agent.  Returns 0 or a positive errno. */
+int
+port_memory_save(const char *port, const struct port_memory *memory)
+{
+    char *path = path_of(port);
+    int error = 0;
+
+    if (memory->refused || memory->companion) {
+        struct json *json = json_object_create();
+        if (memory->refused) {
+            json_object_put(json, REFUSED, json_boolean_create(true));
+        }
+        if (memory->companion) {
+            json_object_put_string(json, COMPANION, memory->companion);
+            json_object_put_format(json, COMPANION_MAC, ETH_ADDR_FMT,
+                                   ETH_ADDR_ARGS(memory->companion_mac));
+        }
+        char *text = json_to_string(json, JSSF_SORT);
+        error = write_file(path, text);
+        free(text);
+        json_destroy(json);
+    } else if (unlink(path) && errno != ENOENT) {
+        error = errno;
+    }
+    if (error) {
+        static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(1, 5);
+        VLOG_WARN_RL(&rl, "%s: %s (port %s may have another address after "
+                     "the next restart: make room, or mend the directory)",
+                     path, ovs_strerror(error), port);
+    }
+    free(path);
+    return error;
+}
+
+/* Forgets ports that are not among 'ports': those that went while no agent was
+ * running. */
+void
+port_memory_reconcile(const struct sset *ports)
+{
+    DIR *dir = opendir(base_dir);
+    struct dirent *de;
+
+    while (dir && (de = readdir(dir))) {
+        size_t n = strlen(de->d_name);
+        if (de->d_name[0] == '.' && n > strlen(SUFFIX)
+            && !strcmp(de->d_name + n - strlen(SUFFIX), SUFFIX)) {
+            char *port = xmemdup0(de->d_name + 1, n - 1 - strlen(SUFFIX));
+            if (!sset_contains(ports, port)) {
+                port_memory_save(port, &(struct port_memory) { 0 });
+            }
+            free(port);
+        }
+    }
+    if (dir) {
+        closedir(dir);
+    }
+}

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_PORT_MEMORY_H
+#define AGENT_PORT_MEMORY_H 1
+
+/* What the next agent is to know of a port.
+ * =========================================
+ *
+ * Programs outlive an agent, and come back to a port with the addresses that
+ * it had.  Most of that follows from the database.  What does not is in
+ * '<rundir>/pvrdma/.<port>.json', beside the port's directory, where no guest
+ * can write:
+ *
+ *     {"companion": "tap1", "companion_mac": "02:...", "refused": true}
+ *
+ * Place: agent/port/port.c.  A file that is no such thing counts as none. */
+
+#include <stdbool.h>
+
+#include "packets.h"
+
+struct sset;
+
+struct port_memory {
+    bool refused;               /* Another port was left one of its GIDs. */
+    char *companion;            /* Owned; NULL: it had no MAC from one. */
+    struct eth_addr companion_mac;
+};
+
+void port_memory_init(const char *dir);
+void port_memory_load(const char *port, struct port_memory *);
+int port_memory_save(const char *port, const struct port_memory *);
+void port_memory_reconcile(const struct sset *ports);
+
+#endif /* agent/port/port-memory.h */

@@ -1,0 +1,558 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/port/port.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+#include "agent/cluster/last-policy.h"
+#include "agent/cluster/logical-ports.h"
+#include "agent/config/complaints.h"
+#include "agent/config/ovs-view.h"
+#include "agent/config/vm-user.h"
+#include "agent/connect/native.h"
+#include "agent/port/port-memory.h"
+#include "agent/port/port-socket.h"
+#include "agent/port/session.h"
+#include "agent/port/vm-session.h"
+#include "base/text.h"
+#include "openvswitch/dynamic-string.h"
+#include "openvswitch/json.h"
+#include "openvswitch/poll-loop.h"
+#include "openvswitch/vlog.h"
+#include "timeval.h"
+#include "util.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_port);
+
+/* Device attributes that no option changes. */
+#define PORT_MAX_MSG_SIZE (1u << 30)
+#define PORT_MAX_INLINE 512
+#define PORT_MAX_SGE 32
+#define PORT_MAX_QP_WR 32768
+#define PORT_MAX_CQE 4194303
+#define PORT_MTU 4096
+
+#define CALL_TOKENS 1000        /* Of the bucket, for one message. */
+#define MEND_MS 1000            /* Between two attempts at a socket. */
+
+static void port_ready(struct event_source *, uint32_t events);
+
+/* Creates an unconfigured port; its QP numbers begin at 'first_qpn'. */
+struct port *
+port_create(const char *name, uint32_t first_qpn)
+{
+    struct port *port = xzalloc(sizeof *port);
+
+    port->name = xstrdup(name);
+    port->bridge = xstrdup("");
+
+    struct port_memory memory = { 0 };
+    char *bad_name = port_name_check(name);     /* It is to be a file's. */
+    if (!bad_name) {
+        port_memory_load(name, &memory);
+    }
+    free(bad_name);
+    port->refused = memory.refused;
+    port->companion = memory.companion;
+    port->has_companion_mac = memory.companion;
+    port->companion_mac = memory.companion_mac;
+    port->listen_fd = -1;
+    port->listen_source.fd = -1;
+    port->calls_group.source.fd = -1;
+    ovs_list_init(&port->sessions);
+    sset_init(&port->policy.allowed_peers);
+    lease_space_init(&port->qps, first_qpn);
+    return port;
+}
+
+/* Tells the next agent what this one knows. */
+static void
+remember(struct port *port)
+{
+    port->forgetful = port_memory_save(port->name, &(struct port_memory) {
+        .refused = port->refused,
+        .companion = port->has_companion_mac ? port->companion : NULL,
+        .companion_mac = port->companion_mac });
+}
+
+static void
+close_socket(struct port *port)
+{
+    if (port->listen_fd >= 0) {
+        events_remove(&port->listen_source);
+        close(port->listen_fd);
+        port->listen_fd = -1;
+    }
+}
+
+/* Destroys 'port', which has no session any more.  'remove_socket': also
+ * takes its directory away. */
+void
+port_destroy(struct port *port, bool remove_socket)
+{
+    if (!port) {
+        return;
+    }
+    ovs_assert(!port->n_sessions);
+    close_socket(port);
+    events_group_uninit(&port->calls_group);
+    if (remove_socket && port->configured) {
+        port_socket_remove(port->name);
+        port_memory_save(port->name, &(struct port_memory) { 0 });
+    }
+    lease_space_uninit(&port->qps);
+    port_options_uninit(&port->options);
+    policy_uninit(&port->policy);
+    free(port->options_key);
+    free(port->companion);
+    free(port->config_error);
+    free(port->problem);
+    free(port->socket_error);
+    free(port->conflict);
+    free(port->loss);
+    free(port->bridge);
+    free(port->name);
+    free(port);
+}
+
+static char *
+options_to_key(const struct port_config *config)
+{
+    const struct smap *options = &config->options;
+    const struct smap_node **nodes = smap_sort(options);
+    struct ds ds = DS_EMPTY_INITIALIZER;
+
+    for (size_t i = 0; i < smap_count(options); i++) {
+        ds_put_format(&ds, "%s=%s\n", nodes[i]->key, nodes[i]->value);
+    }
+    ds_put_cstr(&ds, config->options_error ? config->options_error : "");
+    free(nodes);
+    return ds_steal_cstr(&ds);
+}
+
+static bool
+same_string(const char *a, const char *b)
+{
+    return a && b ? !strcmp(a, b) : a == b;
+}
+
+/* Returns true if that is something else than before: what the port's state
+ * borrows is gone then. */
+static bool
+set_socket_error(struct port *port, char *error)
+{
+    if (same_string(error, port->socket_error)) {
+        free(error);
+        return false;
+    }
+    if (error) {
+        VLOG_WARN("%s: %s", port->name, error);
+    }
+    free(port->socket_error);
+    port->socket_error = error;
+    return true;
+}
+
+/* Makes the socket and has it listened to.  Returns NULL or a malloc()ed
+ * sentence. */
+static char *
+open_socket(struct port *port)
+{
+    int err = 0;
+
+    if (port->calls_group.source.fd < 0) {
+        err = events_group_init(&port->calls_group, port_ready);
+    }
+    char *error = (err ? NULL
+                   : port_socket_open(port->name, port->options.socket_owner,
+                                      &port->listen_fd));
+    if (!err && !error) {
+        err = events_group_add(&port->calls_group, &port->listen_source,
+                               port->listen_fd, EPOLLIN, session_accept);
+    }
+    if (err) {
+        close_socket(port);
+        error = xasprintf("epoll: %s", ovs_strerror(err));
+    }
+    return error;
+}
+
+/* Makes the socket if there is none yet, or gives it to its new owner.
+ * Returns as set_socket_error(). */
+static bool
+update_socket(struct port *port, bool owner_changed)
+{
+    const char *owner = port->options.socket_owner;
+    char *error;
+
+    if (port->listen_fd < 0) {
+        error = open_socket(port);
+    } else if (owner_changed) {
+        error = port_socket_set_owner(port->name, owner);
+    } else {
+        return false;
+    }
+    port->vm_user = vm_user_get();
+    if (port->listen_fd >= 0) {
+        char *acl_error = port_socket_admit_vm_user(port->name, owner);
+
+        if (error) {
+            free(acl_error);
+        } else {
+            error = acl_error;
+        }
+    }
+    return set_socket_error(port, error);
+}
+
+/* Takes the options of 'config' in force if they are all right.  Returns
+ * true if the owner of the socket changed. */
+static bool
+update_options(struct port *port, const struct port_config *config)
+{
+    char *key = options_to_key(config);
+    struct port_options options;
+    bool owner_changed = false;
+
+    if (same_string(key, port->options_key)) {
+        free(key);
+        return false;
+    }
+    free(port->options_key);
+    port->options_key = key;
+    free(port->config_error);
+
+    port->config_error = port_name_check(port->name);
+    if (!port->config_error) {
+        port->config_error = port_options_parse(port->name, &config->options,
+                                                &options);
+        if (port->config_error) {
+            port_options_uninit(&options);
+        } else {
+            owner_changed = !same_string(options.socket_owner,
+                                         port->options.socket_owner);
+            port_options_uninit(&port->options);
+            port->options = options;
+            port->configured = true;
+            port->config_error = nullable_xstrdup(config->options_error);
+            pins_set_limit(&port->pins, options.max_pinned);
+            vm_session_check_port(port);
+        }
+    }
+    if (port->config_error) {
+        VLOG_WARN("%s", port->config_error);
+    }
+    return owner_changed;
+}
+
+/* Takes the MAC of the port's companion.  After a restart of ovsdb-server it
+ * takes a moment to be there: until then the old one counts, which may be one
+ * that an earlier agent heard. */
+static void
+follow_companion(struct port *port, const struct port_config *config)
+{
+    const char *companion = port->options.companion;
+    bool other = !same_string(companion, port->companion);
+
+    if (!other && (config->awaits_companion_mac
+                   || (config->has_companion_mac == port->has_companion_mac
+                       && eth_addr_equals(config->companion_mac,
+                                          port->companion_mac)))) {
+        return;
+    }
+    port->has_companion_mac = config->has_companion_mac;
+    port->companion_mac = config->companion_mac;
+    if (other) {
+        free(port->companion);
+        port->companion = nullable_xstrdup(companion);
+    }
+    remember(port);
+}
+
+/* Puts a centrally defined 'port' into the VLAN that the cluster has for it,
+ * without waiting for its tag.  Ports that change their VLAN together thus
+ * never lose each other.  Returns true if that is another VLAN. */
+bool
+port_follow_vlan(struct port *port)
+{
+    const struct logical_port *lp
+        = port->defined ? logical_port_lookup(port->bridge, port->name) : NULL;
+
+    if (!lp || lp->vlan < 0 || lp->vlan == port->vlan) {
+        return false;
+    }
+    port->vlan = lp->vlan;
+    return true;
+}
+
+/* Makes 'port' what 'config' wants.  Returns true if guests would see a
+ * difference in its attributes, apart from its state; see
+ * port_update_state(). */
+bool
+port_configure(struct port *port, const struct port_config *config,
+               const struct host_key *key)
+{
+    struct identity old_id = port->id;
+    uint16_t old_vlan = port->vlan;
+    bool moved = strcmp(port->bridge, config->bridge) != 0;
+    bool owner_changed = update_options(port, config);
+
+    if (moved) {
+        free(port->bridge);
+        port->bridge = xstrdup(config->bridge);
+        port->namespace_id = host_key_namespace(key, port->bridge,
+                                                port->name);
+        /* Its programs stay when it moves to another bridge, and so do their
+         * tickets: names are unique in a host. */
+        host_key_port_id(key, "", port->name, port->ticket_id);
+    }
+    port->defined = config->defined;
+    port->vlan = config->vlan;
+    port_follow_vlan(port);
+    free(port->problem);
+    port->problem = nullable_xstrdup(config->problem);
+    policy_uninit(&port->policy);
+    policy_clone(&port->policy, &config->policy);
+
+    if (port->configured) {
+        uint32_t rate = port->options.calls_per_second;
+        uint32_t burst = MAX(rate / 10, 64) * CALL_TOKENS;
+
+        follow_companion(port, config);
+        if (port->forgetful) {
+            remember(port);
+        }
+        identity_init(&port->id, port->bridge, port->name, &port->options,
+                      port->has_companion_mac ? &port->companion_mac : NULL);
+        if (port->calls.burst) {
+            token_bucket_set(&port->calls, rate, burst);
+        } else {
+            token_bucket_init(&port->calls, rate, burst);
+        }
+        update_socket(port, owner_changed);
+    }
+    return (moved || port->vlan != old_vlan
+            || memcmp(&old_id, &port->id, sizeof old_id));
+}
+
+/* Says who else has one of the GIDs of 'port', or, with NULL, that nobody
+ * has.  Takes 'conflict'. */
+void
+port_set_conflict(struct port *port, char *conflict)
+{
+    if (conflict && !same_string(conflict, port->conflict)) {
+        VLOG_WARN("%s: %s", port->name, conflict);
+    }
+    free(port->conflict);
+    port->conflict = conflict;
+}
+
+/* Notes whether 'port' had to leave an address to another one, for the next
+ * time that addresses are given. */
+void
+port_set_refused(struct port *port, bool refused)
+{
+    if (refused != port->refused) {
+        port->refused = refused;
+        remember(port);
+    }
+}
+
+/* Says why another host serves the port instead of this one, or, with NULL,
+ * that none does. */
+void
+port_set_loss(struct port *port, const char *loss)
+{
+    if (loss && !nullable_string_is_equal(loss, port->loss)) {
+        VLOG_WARN("%s: %s", port->name, loss);
+    }
+    if (!nullable_string_is_equal(loss, port->loss)) {
+        free(port->loss);
+        port->loss = nullable_xstrdup(loss);
+    }
+}
+
+/* Derives the port's state from all that can keep it down.  'host' is this
+ * one and must outlive the port's path. */
+void
+port_update_state(struct port *port, const struct path_host *host)
+{
+    const char *reason = (!port->configured ? port->config_error
+                          : port->problem ? port->problem
+                          : port->listen_fd < 0 && port->socket_error
+                          ? port->socket_error
+                          : port->conflict ? port->conflict : port->loss);
+    const struct logical_port *lp = logical_port_lookup(port->bridge,
+                                                        port->name);
+    const struct switch_pin *pin = switch_pin_lookup(port->bridge);
+
+    port->path = (struct path_port) {
+        .name = port->name,
+        .bridge = port->bridge,
+        .vlan = port->vlan,
+        .up = !reason,
+        .reason = reason,
+        .gids = (const uint8_t (*)[16]) port->id.gids,
+        .n_gids = port->id.n_gids,
+        .hw_version = port->options.hw_version,
+        .native_ids = port->options.ids == PORT_IDS_NATIVE,
+        .native_any = port->policy.native_any,
+        .roce_v1 = port->id.gid_type == PORT_GID_ROCE_V1,
+        .hca_trusted = port->options.hca_trusted,
+        .pin = pin ? pin->path : port->policy.pin,
+        .pinned_by = pin ? pin->by : port->policy.pinned_by,
+        .allowed_peers = (port->policy.restricted
+                          ? &port->policy.allowed_peers : NULL),
+        .cluster_peers = logical_port_get_peers(lp),
+        .is_protected = port->policy.is_protected,
+        .hold = last_policy_get_hold(port->bridge),
+        .host = host,
+    };
+}
+
+/* Adds "warning" to 'object' if there are complaints about 'port', or if its
+ * new connections are held. */
+void
+port_put_warning(const struct port *port, struct json *object)
+{
+    char *complaints = complaints_of_port(port->bridge, port->name);
+    const char *hold = port->path.hold;
+
+    if (complaints || hold) {
+        json_object_put_format(object, "warning", "%s%s%s", hold ? hold : "",
+                               hold && complaints ? ".  " : "",
+                               complaints ? complaints : "");
+    }
+    free(complaints);
+}
+
+/* Fills '*reply', but for its header, with what an endpoint shows. */
+void
+port_get_attrs(const struct port *port, struct port_msg_attrs_reply *reply)
+{
+    const struct port_options *o = &port->options;
+
+    text_copy(reply->port, port->name, sizeof reply->port);
+    text_copy(reply->bridge, port->bridge, sizeof reply->bridge);
+    memcpy(reply->mac, &port->id.mac, sizeof reply->mac);
+    reply->vlan = port->vlan;
+    memcpy(reply->guid, port->id.guid, sizeof reply->guid);
+    reply->up = port->path.up;
+    reply->link_layer = 2;
+    reply->active_mtu = native_limit_mtu(port, PORT_MTU);
+    reply->hw_version = o->hw_version;
+    reply->max_msg_size = PORT_MAX_MSG_SIZE;
+    reply->max_inline = PORT_MAX_INLINE;
+    reply->max_sge = PORT_MAX_SGE;
+    reply->max_qp_wr = PORT_MAX_QP_WR;
+    reply->max_cqe = PORT_MAX_CQE;
+    reply->max_qp = o->max_qp;
+    reply->max_cq = o->max_cq;
+    reply->max_mr = o->max_mr;
+    reply->n_gids = port->id.n_gids;
+    for (size_t i = 0; i < port->id.n_gids; i++) {
+        memcpy(reply->gids[i].raw, port->id.gids[i], 16);
+        reply->gids[i].type = port->id.gid_type;
+    }
+}
+
+/* Budget. */
+
+/* Is there budget for a message? */
+static bool
+may_call(struct port *port)
+{
+    if (!token_bucket_withdraw(&port->calls, CALL_TOKENS)) {
+        return false;
+    }
+    port->calls.tokens += CALL_TOKENS;
+    return true;
+}
+
+/* A message of a guest, or a new connection, was served: it comes out of the
+ * port's budget. */
+void
+port_count_call(struct port *port)
+{
+    token_bucket_withdraw(&port->calls, CALL_TOKENS);
+    events_group_count(&port->calls_group);
+}
+
+/* A message gave as much work as 'n_calls' do: that, too.  What it does not
+ * have is taken out of what it is to get. */
+void
+port_charge(struct port *port, size_t n_calls)
+{
+    token_bucket_withdraw(&port->calls, UINT_MAX);      /* Fills it. */
+    size_t cost = n_calls * CALL_TOKENS;
+    size_t paid = MIN(port->calls.tokens, cost);
+
+    port->calls.tokens -= paid;
+    if (cost > paid && port->calls.rate) {
+        port->calls.last_fill = time_msec()
+                                + (cost - paid) / port->calls.rate;
+    }
+}
+
+/* Callback of the group of the port's sockets. */
+static void
+port_ready(struct event_source *source, uint32_t events OVS_UNUSED)
+{
+    struct port *port = CONTAINER_OF(source, struct port, calls_group.source);
+
+    if (may_call(port)) {
+        events_group_run(&port->calls_group);
+    } else {
+        port->throttled = true;
+        events_group_pause(&port->calls_group, true);
+    }
+}
+
+/* Resumes what waits for time: budget, or descriptors. */
+void
+port_run(struct port *port)
+{
+    if (port->throttled && may_call(port)) {
+        port->throttled = false;
+        events_group_pause(&port->calls_group, false);
+    }
+    if (port->accept_after && time_msec() >= port->accept_after) {
+        port->accept_after = 0;
+        events_modify(&port->listen_source, EPOLLIN);
+    }
+}
+
+/* Tries again what could not be done with the socket, and follows a change of
+ * the VM user.  Returns true if the port's state has to be derived anew. */
+bool
+port_mend_socket(struct port *port)
+{
+    bool other_user = port->listen_fd >= 0 && port->vm_user != vm_user_get();
+
+    if (!other_user && (!port->socket_error || time_msec() < port->mend_at)) {
+        return false;
+    }
+    port->mend_at = time_msec() + MEND_MS;
+    return update_socket(port, true);
+}
+
+void
+port_wait(struct port *port)
+{
+    if (port->socket_error) {
+        poll_timer_wait_until(port->mend_at);
+    }
+    if (port->throttled) {
+        token_bucket_wait(&port->calls, CALL_TOKENS);
+    }
+    if (port->accept_after) {
+        poll_timer_wait_until(port->accept_after);
+    }
+}

@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_PORT_H
+#define AGENT_PORT_H 1
+
+/* One pvrdma port of this host.
+ * =============================
+ *
+ * Joins what the database wants (ovs-view.h) and what there is: the
+ * identity, the listening socket, the ids and budgets that its sessions
+ * share.
+ *
+ * Place: owned by registry.c; sessions (agent/port/session.h) hang on it.
+ *
+ * Life cycle: port_create(), port_configure() whenever the database changed,
+ * port_destroy() when the Interface is gone, after its sessions.
+ *
+ * Configuration: a wrong option keeps its last good value (see
+ * agent/config/last-good.h); 'config_error' says what is wrong then. */
+
+#include <sys/types.h>
+
+#include "agent/config/identity.h"
+#include "agent/config/policy.h"
+#include "agent/path/path.h"
+#include "agent/port/lease.h"
+#include "agent/port/pins.h"
+#include "agent/util/events.h"
+#include "agent/util/ticket.h"
+#include "common/port-options.h"
+#include "openvswitch/hmap.h"
+#include "openvswitch/list.h"
+#include "openvswitch/token-bucket.h"
+#include "wire/counters.h"
+
+struct json;
+struct port_config;
+struct port;
+
+/* Traffic, as endpoints claim it. */
+struct traffic {
+    uint64_t tx_bytes, tx_messages;
+    uint64_t rx_bytes, rx_messages;
+    uint64_t retries, rnr_naks;
+    uint64_t tx_drops, rx_drops;        /* Datagrams. */
+};
+
+/* It is summed up by path (enum port_path); under PORT_PATH_NONE that of UD
+ * QPs, which count all their destinations together. */
+#define N_TRAFFIC (PORT_PATH_TCP + 1)
+
+struct port {
+    struct hmap_node node;      /* In the registry, by name. */
+    char *name;                 /* Immutable. */
+
+    /* Configuration. */
+    char *bridge;
+    uint16_t vlan;
+    bool defined;               /* Created from a central definition? */
+    bool configured;            /* Were the options ever all right? */
+    struct port_options options;
+    char *options_key;          /* The options as one string. */
+    struct policy policy;
+    char *config_error;         /* Why the latest options are not in force. */
+    char *problem;              /* The database's reason to be down. */
+    char *socket_error;         /* Why there is no socket, or not its owner's;
+                                 * tried again at 'mend_at'. */
+    long long int mend_at;
+    char *conflict;             /* Which other port has one of our GIDs. */
+    bool refused;               /* One had when it was looked last, maybe by an
+                                 * earlier agent. */
+    bool forgetful;             /* What is to be remembered was not written. */
+    char *loss;                 /* Which other host has the port, or a GID. */
+    bool denied;                /* The cluster says that it may not be so. */
+    char *companion;            /* Its name, or NULL. */
+    bool has_companion_mac;     /* As in struct port_config, or before. */
+    struct eth_addr companion_mac;
+    struct identity id;
+    uint64_t namespace_id;
+    uint8_t ticket_id[TICKET_ID_SIZE];
+    struct path_port path;      /* For the path decision; borrows. */
+
+    /* Sockets. */
+    struct event_group calls_group;     /* The listening one's, sessions'. */
+    bool throttled;             /* Paused for want of budget. */
+    uid_t vm_user;              /* That the socket was last opened to. */
+    int listen_fd;              /* -1: none. */
+    struct event_source listen_source;
+    long long int accept_after; /* Paused for want of descriptors; msec. */
+
+    /* Sessions and what they share. */
+    struct ovs_list sessions;   /* Contains "struct session"s. */
+    size_t n_sessions;
+    size_t n_vms;               /* Sessions that claim to be a VM. */
+    size_t queued_bytes, queued_fds;    /* Waiting for them to read. */
+    struct lease_space qps;
+    uint32_t n_cqs, n_mrs;      /* Quota leased. */
+    uint32_t n_channels;
+    uint64_t shm_bytes;
+    struct port_pins pins;      /* What they have pinned. */
+    struct token_bucket calls;  /* In thousandths of a message. */
+
+    /* Counters. */
+    uint64_t n_accepted;        /* Connections. */
+    uint64_t n_refused;         /* HELLOs refused. */
+    uint64_t n_denied;          /* Connections refused: port/denials.h. */
+    uint64_t n_violations;      /* Sessions closed for misbehaviour. */
+    uint64_t n_tickets_refused; /* Forged, foreign, replayed, over limits. */
+    uint64_t past_refusals[N_REFUSALS]; /* Of sessions that ended. */
+    uint64_t peak_refusals[N_REFUSALS]; /* See refusals_update_peaks(). */
+    struct traffic past[N_TRAFFIC];     /* Of sessions that ended. */
+    uint64_t reported_activity; /* See report_port_changes(). */
+};
+
+/* Returns what of the configuration is not in force although 'port' may be up,
+ * or NULL. */
+static inline const char *
+port_get_config_error(const struct port *port)
+{
+    return port->config_error && port->configured ? port->config_error
+           : port->listen_fd >= 0 ? port->socket_error : NULL;
+}
+
+/* Does 'port' claim its GIDs?  One that is down for a reason of its own does
+ * not: others may have them. */
+static inline bool
+port_wants_gids(const struct port *port)
+{
+    return port->configured && !port->problem && port->listen_fd >= 0;
+}
+
+struct port *port_create(const char *name, uint32_t first_qpn);
+void port_destroy(struct port *, bool remove_socket);
+
+bool port_configure(struct port *, const struct port_config *,
+                    const struct host_key *);
+bool port_follow_vlan(struct port *);
+void port_set_conflict(struct port *, char *conflict);
+void port_set_refused(struct port *, bool refused);
+void port_set_loss(struct port *, const char *loss);
+void port_update_state(struct port *, const struct path_host *);
+
+void port_put_warning(const struct port *, struct json *object);
+void port_get_attrs(const struct port *, struct port_msg_attrs_reply *);
+void port_count_call(struct port *);
+void port_charge(struct port *, size_t n_calls);
+void port_run(struct port *);
+bool port_mend_socket(struct port *);
+void port_wait(struct port *);
+
+#endif /* agent/port/port.h */

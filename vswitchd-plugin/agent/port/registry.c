@@ -1,0 +1,557 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/port/registry.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/channel/channel.h"
+#include "agent/cluster/cluster.h"
+#include "agent/cluster/host-claim.h"
+#include "agent/cluster/logical-ports.h"
+#include "agent/cluster/remote-ports.h"
+#include "agent/config/ovs-view.h"
+#include "agent/connect/connect.h"
+#include "agent/connect/native.h"
+#include "agent/peer/peers.h"
+#include "agent/port/down-list.h"
+#include "agent/port/port-memory.h"
+#include "agent/port/port-socket.h"
+#include "agent/port/session.h"
+#include "agent/ud/mcast.h"
+#include "agent/ud/resolve.h"
+#include "agent/uplink/uplinks.h"
+#include "agent/util/history.h"
+#include "coverage.h"
+#include "hash.h"
+#include "openvswitch/shash.h"
+#include "openvswitch/vlog.h"
+#include "random.h"
+#include "sset.h"
+#include "timeval.h"
+#include "util.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_registry);
+
+/* How often all ports were checked anew, which takes time: coverage/show. */
+COVERAGE_DEFINE(registry_refresh);
+
+static uint64_t seqno;          /* See registry_get_seqno(). */
+
+static struct hmap ports = HMAP_INITIALIZER(&ports);
+static struct path_view view;
+static struct path_host own_host = { .name = "this host", .local = true };
+static char *own_name;
+static struct host_key host_key;
+static uint64_t generation;
+static long long int started;   /* time_msec(). */
+static bool fresh;              /* No agent ran here before. */
+static bool reconciled;         /* Were stale directories removed? */
+
+/* Prepares the run directory and the host's key.  Returns NULL or a
+ * malloc()ed sentence. */
+char *
+registry_init(const char *rundir)
+{
+    char *dir;
+    int error = port_socket_init(rundir, &dir);
+
+    port_memory_init(dir);
+    down_list_init(dir);
+    path_view_init(&view);
+    generation = time_wall_msec();
+    started = time_msec();
+    if (error) {
+        return xasprintf("%s: %s", dir, ovs_strerror(error));
+    }
+
+    char *key_path = xasprintf("%s/host.key", dir);
+    char *problem = NULL;
+    error = host_key_load(key_path, &host_key, &fresh);
+    if (error) {
+        problem = xasprintf(
+            "%s: %s%s", key_path, ovs_strerror(error),
+            error == EPERM ? " (it must belong to this daemon's user and be "
+            "accessible to nobody else)"
+            : error == EINVAL ? " (it is no key: remove it, and restart the "
+            "programs that use RDMA)" : "");
+    }
+    free(key_path);
+    return problem;
+}
+
+const struct host_key *
+registry_get_key(void)
+{
+    return &host_key;
+}
+
+/* Returns what tells this agent's tickets from another's. */
+uint64_t
+registry_get_generation(void)
+{
+    return generation;
+}
+
+/* Returns how long this agent has run, since it knows its ports. */
+long long int
+registry_get_age_ms(void)
+{
+    return time_msec() - started;
+}
+
+/* Did an agent run here before, and does this one perhaps not know yet what
+ * that knew? */
+bool
+registry_is_resuming(void)
+{
+    return !fresh && registry_get_age_ms() < REGISTRY_RESUME_MS;
+}
+
+const struct path_view *
+registry_get_view(void)
+{
+    return &view;
+}
+
+const struct hmap *
+registry_get_ports(void)
+{
+    return &ports;
+}
+
+struct port *
+registry_lookup(const char *name)
+{
+    struct port *port;
+
+    HMAP_FOR_EACH_WITH_HASH (port, node, hash_string(name, 0), &ports) {
+        if (!strcmp(port->name, name)) {
+            return port;
+        }
+    }
+    return NULL;
+}
+
+/* The same for an operator: stores the port, or NULL, in '*portp'.  Returns
+ * NULL or a malloc()ed sentence. */
+char *
+registry_find(const char *name, const struct port **portp)
+{
+    *portp = registry_lookup(name);
+    return *portp ? NULL
+           : !reconciled
+           ? xstrdup("the agent has not yet seen the Open_vSwitch database: "
+                     "is ovsdb-server running?")
+           : xasprintf("no pvrdma port named %s on this host; pvrdma/show "
+                       "lists them", name);
+}
+
+static int
+compare_ports(const void *a_, const void *b_)
+{
+    const struct port *const *a = a_;
+    const struct port *const *b = b_;
+
+    return strcmp((*a)->name, (*b)->name);
+}
+
+/* Returns the '*n' ports by name, in an array that the caller frees. */
+const struct port **
+registry_get_sorted(size_t *n)
+{
+    const struct port **sorted = xcalloc(hmap_count(&ports) + 1,
+                                         sizeof *sorted);
+    const struct port *port;
+
+    *n = 0;
+    HMAP_FOR_EACH (port, node, &ports) {
+        sorted[(*n)++] = port;
+    }
+    qsort(sorted, *n, sizeof *sorted, compare_ports);
+    return sorted;
+}
+
+static void
+kill_sessions(const struct port *port)
+{
+    struct session *s;
+
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        session_kill(s);
+    }
+}
+
+/* Tells the guests of 'port', and their peers, that it is no more: unlike
+ * the end of a guest, that fails QPs which only wait, too. */
+static void
+withdraw_port(const struct port *port)
+{
+    struct port_msg_changed msg;
+    struct session *s;
+
+    port_msg_init(&msg.hdr, PORT_MSG_CHANGED, sizeof msg, 0);
+    msg.hdr.flags = PORT_CHANGED_REMOVED;
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        if (s->greeted) {
+            connect_hear_last_words(s);
+            channel_revoke_all(s, "the port was removed");
+            session_send(s, &msg, sizeof msg, NULL, 0);
+        }
+    }
+}
+
+static void
+remove_port(struct port *port, bool remove_socket)
+{
+    kill_sessions(port);
+    session_reap();
+    hmap_remove(&ports, &port->node);
+    port_destroy(port, remove_socket);
+}
+
+/* Ends everything.  'remove_sockets': endpoints are not to come back. */
+void
+registry_destroy(bool remove_sockets)
+{
+    struct port *port;
+
+    down_list_uninit(remove_sockets);
+
+    /* All at once, so that none is told that another has ended: their
+     * channels outlive the agent. */
+    HMAP_FOR_EACH (port, node, &ports) {
+        kill_sessions(port);
+    }
+    HMAP_FOR_EACH_SAFE (port, node, &ports) {
+        remove_port(port, remove_sockets);
+    }
+    /* Peers that are still to be told goodbye look at them. */
+    hmap_destroy(&ports);
+    hmap_init(&ports);
+    path_view_uninit(&view);
+    path_view_init(&view);
+    free(own_name);
+    own_name = NULL;
+    own_host.name = "this host";
+    history_clear();
+}
+
+static struct port *
+add_port(const char *name)
+{
+    /* Endpoints that survived an earlier agent hold QP numbers and come back
+     * for them: begin where theirs hardly are. */
+    uint32_t first = (fresh ? LEASE_QPN_FIRST
+                      : LEASE_QPN_FIRST + random_range(LEASE_QPN_MAX / 2));
+    struct port *port = port_create(name, first);
+
+    hmap_insert(&ports, &port->node, hash_string(name, 0));
+    return port;
+}
+
+/* Duplicate GIDs. */
+
+/* Who has a GID on a switch and VLAN: "bridge/vlan/gid" to port. */
+static char *
+claim_key(const struct port *port, size_t i)
+{
+    char gid[INET6_ADDRSTRLEN];
+
+    inet_ntop(AF_INET6, port->id.gids[i], gid, sizeof gid);
+    return xasprintf("%s/%u/%s", port->bridge, port->vlan, gid);
+}
+
+static void
+claim_gids(struct port *port, struct shash *claims)
+{
+    char *conflict = NULL;
+
+    for (size_t i = 0; i < port->id.n_gids && !conflict; i++) {
+        char *key = claim_key(port, i);
+        const struct port *owner = shash_find_data(claims, key);
+
+        if (owner) {
+            conflict = xasprintf("port %s on the same switch and VLAN has "
+                                 "gid %s: give one of them another address",
+                                 owner->name, strrchr(key, '/') + 1);
+        }
+        free(key);
+    }
+    for (size_t i = 0; i < port->id.n_gids && !conflict; i++) {
+        char *key = claim_key(port, i);
+
+        shash_add_once(claims, key, port);
+        free(key);
+    }
+    port_set_conflict(port, conflict);
+}
+
+/* Who claims first: a port that is up with the GIDs it had, then one that is
+ * up with 'changed' ones, then the others, those behind that had to stand back
+ * before: so after a restart each has what it had.  Last are those that the
+ * cluster denies them.  (That another host has a GID is no reason: it shows in
+ * who claims it here, and they would take turns.) */
+static int
+claim_rank(const struct port *port, const struct sset *changed)
+{
+    return port->path.up ? sset_contains(changed, port->name)
+                         : 2 + port->refused + 2 * port->denied;
+}
+
+static void
+resolve_gids(const struct port **sorted, size_t n, const struct sset *changed)
+{
+    struct shash claims = SHASH_INITIALIZER(&claims);
+
+    for (int rank = 0; rank <= 5; rank++) {
+        for (size_t i = 0; i < n; i++) {
+            struct port *port = CONST_CAST(struct port *, sorted[i]);
+
+            if (claim_rank(port, changed) != rank) {
+                continue;
+            }
+            if (port_wants_gids(port)) {
+                claim_gids(port, &claims);
+            } else {
+                port_set_conflict(port, NULL);
+            }
+        }
+    }
+    for (size_t i = 0; i < n; i++) {
+        if (port_wants_gids(sorted[i])) {
+            port_set_refused(CONST_CAST(struct port *, sorted[i]),
+                             sorted[i]->conflict);
+        }
+    }
+    shash_destroy(&claims);
+}
+
+/* Following the database. */
+
+static void
+notify_sessions(const struct port *port)
+{
+    struct port_msg_changed msg;
+    struct session *s;
+
+    port_msg_init(&msg.hdr, PORT_MSG_CHANGED, sizeof msg, 0);
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        if (s->greeted) {
+            session_send(s, &msg, sizeof msg, NULL, 0);
+        }
+    }
+}
+
+static void
+reconcile_directories(const struct shash *configs)
+{
+    struct sset names = SSET_INITIALIZER(&names);
+    struct shash_node *node;
+
+    SHASH_FOR_EACH (node, configs) {
+        sset_add(&names, node->name);
+    }
+    port_socket_reconcile(&names);
+    port_memory_reconcile(&names);
+    sset_destroy(&names);
+    reconciled = true;
+}
+
+/* Adds and removes ports and configures all.  Adds those whose guests must
+ * be told to 'changed'. */
+static void
+configure_ports(const struct shash *configs, struct sset *changed)
+{
+    struct shash_node *node;
+    struct port *port;
+
+    /* All sessions first: they have to do with each other, and 'view' still
+     * shows their ports. */
+    HMAP_FOR_EACH (port, node, &ports) {
+        if (!shash_find(configs, port->name)) {
+            VLOG_INFO("%s: port removed", port->name);
+            history_add("port %s removed", port->name);
+            withdraw_port(port);
+            kill_sessions(port);
+        }
+    }
+    session_reap();
+    HMAP_FOR_EACH_SAFE (port, node, &ports) {
+        if (!shash_find(configs, port->name)) {
+            remove_port(port, true);
+        }
+    }
+    SHASH_FOR_EACH (node, configs) {
+        port = registry_lookup(node->name);
+        port = port ? port : add_port(node->name);
+        if (port_configure(port, node->data, &host_key)) {
+            sset_add(changed, port->name);
+        }
+    }
+}
+
+/* Finds out whether this host is to have 'port', as the cluster has it. */
+static void
+update_loss(struct port *port)
+{
+    const struct logical_port *lp = logical_port_lookup(port->bridge,
+                                                        port->name);
+    const uint8_t (*gids)[16] = (const uint8_t (*)[16]) port->id.gids;
+    char *denial = lp ? logical_port_check(lp, port->name, port->vlan, gids,
+                                           port->id.n_gids) : NULL;
+
+    port_set_loss(port, host_claim_get_loss() ? host_claim_get_loss()
+                  : denial ? denial
+                  : remote_ports_get_loss(port->bridge, port->name));
+    port->denied = denial;
+    free(denial);
+}
+
+/* Derives all ports' states and the view for path decisions. */
+static void
+update_states(struct sset *changed)
+{
+    size_t n;
+    const struct port **sorted = registry_get_sorted(&n);
+
+    own_host.uplinks = uplinks_get_paths(&own_host.n_uplinks);
+    resolve_gids(sorted, n, changed);
+    path_view_uninit(&view);
+    path_view_init(&view);
+    for (size_t i = 0; i < n; i++) {
+        struct port *port = CONST_CAST(struct port *, sorted[i]);
+        bool was_up = port->path.up;
+        bool was_held = port->path.hold;
+
+        update_loss(port);
+        port_update_state(port, &own_host);
+        path_view_add(&view, &port->path);
+        if (was_held && !port->path.hold) {
+            sset_add(changed, port->name);
+        }
+        if (port->path.up != was_up) {
+            VLOG_INFO("%s: %s%s%s", port->name, port->path.up ? "up" : "down",
+                      port->path.up ? "" : ": ",
+                      port->path.up ? "" : port->path.reason);
+            history_add("port %s %s%s%s", port->name,
+                        port->path.up ? "up" : "down",
+                        port->path.up ? "" : ": ",
+                        port->path.up ? "" : port->path.reason);
+            sset_add(changed, port->name);
+        }
+    }
+    if (reconciled) {
+        down_list_update(sorted, n);
+    }
+    peers_refresh_reachability();
+    remote_ports_add_to_view(&view);
+    free(sorted);
+}
+
+/* Takes in what changed of ports, here or elsewhere, and tells the guests of
+ * those that are in 'changed'. */
+static void
+refresh(struct sset *changed)
+{
+    const char *name;
+
+    COVERAGE_INC(registry_refresh);
+    seqno++;
+    update_states(changed);
+    connect_recheck();
+    native_recheck();
+    resolve_recheck();
+    mcast_recheck();
+    SSET_FOR_EACH (name, changed) {
+        notify_sessions(registry_lookup(name));
+        resolve_port_changed(registry_lookup(name));
+    }
+    cluster_ports_changed();
+}
+
+/* Other hosts' ports, or who holds ours, have changed. */
+void
+registry_refresh(void)
+{
+    struct sset changed = SSET_INITIALIZER(&changed);
+    struct port *port;
+
+    HMAP_FOR_EACH (port, node, &ports) {
+        const struct logical_port *lp = logical_port_lookup(port->bridge,
+                                                            port->name);
+        if (lp && lp->namespace_id) {
+            port->namespace_id = lp->namespace_id;
+        }
+        if (port_follow_vlan(port)) {
+            sset_add(&changed, port->name);
+        }
+    }
+    refresh(&changed);
+    sset_destroy(&changed);
+}
+
+/* Sets the name under which others know this host. */
+void
+registry_set_host_name(const char *name)
+{
+    free(own_name);
+    own_name = xstrdup(name);
+    own_host.name = own_name;
+}
+
+/* Makes the ports what 'configs', "struct port_config"s by name, want. */
+void
+registry_update(const struct shash *configs)
+{
+    struct sset changed = SSET_INITIALIZER(&changed);
+
+    if (!reconciled) {
+        reconcile_directories(configs);
+        started = time_msec();
+    }
+    /* Who loses a session tells its partners, by some path. */
+    own_host.uplinks = uplinks_get_paths(&own_host.n_uplinks);
+    configure_ports(configs, &changed);
+    refresh(&changed);
+    sset_destroy(&changed);
+}
+
+/* Resumes ports that waited for time. */
+void
+registry_run(void)
+{
+    bool mended = false;
+    struct port *port;
+
+    HMAP_FOR_EACH (port, node, &ports) {
+        port_run(port);
+        mended = port_mend_socket(port) || mended;
+    }
+    if (mended) {
+        registry_refresh();
+    }
+}
+
+void
+registry_wait(void)
+{
+    struct port *port;
+
+    HMAP_FOR_EACH (port, node, &ports) {
+        port_wait(port);
+    }
+}
+
+/* Returns a number that grows whenever ports may have been added or removed,
+ * or have changed their configuration or state. */
+uint64_t
+registry_get_seqno(void)
+{
+    return seqno;
+}

@@ -1,0 +1,673 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/port/session.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "agent/channel/channel.h"
+#include "agent/channel/marks.h"
+#include "agent/cm/cm.h"
+#include "agent/config/vm-user.h"
+#include "agent/connect/connect.h"
+#include "agent/handlers.h"
+#include "agent/port/counters-page.h"
+#include "agent/port/pins.h"
+#include "agent/ud/mcast.h"
+#include "agent/ud/resolve.h"
+#include "hash.h"
+#include "openvswitch/dynamic-string.h"
+#include "openvswitch/poll-loop.h"
+#include "openvswitch/vlog.h"
+#include "timeval.h"
+#include "util.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_session);
+
+/* A packet that waits for room in the socket. */
+struct session_packet {
+    struct ovs_list node;
+    size_t size;
+    size_t n_fds;
+    int fds[PORT_MSG_MAX_FDS];  /* Ours. */
+    uint8_t data[];
+};
+
+/* Connections beyond a port's max-sessions that may wait for a polite
+ * refusal. */
+#define SLACK_SESSIONS 16
+
+static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
+
+static struct hmap all_sessions = HMAP_INITIALIZER(&all_sessions);
+static struct ovs_list dead_sessions
+    = OVS_LIST_INITIALIZER(&dead_sessions);
+static uint32_t last_id;
+
+static void update_events(struct session *);
+static void socket_ready(struct event_source *, uint32_t events);
+
+/* Life cycle. */
+
+static void
+session_create(struct port *port, int fd)
+{
+    struct session *s = xzalloc(sizeof *s);
+    struct ucred cred = { .pid = 0 };
+    socklen_t cred_len = sizeof cred;
+
+    s->port = port;
+    s->since = time_msec();
+    s->process.fd = -1;
+    s->pins_slot = -1;
+    ovs_list_init(&s->queue);
+    ovs_list_init(&s->ends);
+    hmap_init(&s->wishes);
+    hmapx_init(&s->presented);
+    hmap_init(&s->resolves);
+    hmap_init(&s->resolves_by_qpn);
+    ovs_list_init(&s->resolve_ages);
+    ovs_list_init(&s->group_ages);
+    ovs_list_init(&s->mcast_roles);
+    ovs_strlcpy(s->comm, "?", sizeof s->comm);
+    if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &cred, &cred_len)
+        || events_group_add(&port->calls_group, &s->socket, fd, EPOLLIN,
+                            socket_ready)) {
+        hmap_destroy(&s->wishes);
+        hmapx_destroy(&s->presented);
+        hmap_destroy(&s->resolves);
+        hmap_destroy(&s->resolves_by_qpn);
+        free(s);
+        close(fd);
+        return;
+    }
+    s->pid = cred.pid;
+    s->uid = cred.uid;
+    do {
+        s->id = ++last_id;
+    } while (!s->id || session_lookup(s->id));
+    hmap_insert(&all_sessions, &s->id_node, hash_int(s->id, 0));
+    ovs_list_push_back(&port->sessions, &s->node);
+    port->n_sessions++;
+    port->n_accepted++;
+}
+
+/* Frees the first packet that waits for 's'. */
+static void
+drop_packet(struct session *s)
+{
+    struct session_packet *packet
+        = CONTAINER_OF(ovs_list_pop_front(&s->queue), struct session_packet,
+                       node);
+
+    for (size_t i = 0; i < packet->n_fds; i++) {
+        close(packet->fds[i]);
+    }
+    s->n_queued--;
+    s->port->queued_bytes -= sizeof *packet + packet->size;
+    s->port->queued_fds -= packet->n_fds;
+    free(packet);
+}
+
+static void
+drop_queue(struct session *s)
+{
+    while (s->n_queued) {
+        drop_packet(s);
+    }
+}
+
+static void
+close_source(struct event_source *source)
+{
+    int fd = source->fd;
+
+    if (fd >= 0) {
+        events_remove(source);
+        close(fd);
+    }
+}
+
+static void
+session_destroy(struct session *s)
+{
+    if (!s->closing) {
+        connect_hear_last_words(s);
+    }
+    marks_session_gone(s);
+    connect_session_gone(s);
+    cm_session_gone(s);
+    resolve_session_gone(s);
+    mcast_session_gone(s);
+    handlers_session_gone(s);
+    counters_page_uninit(s);
+    pins_leave(s);
+    close_source(&s->socket);
+    close_source(&s->process);
+    drop_queue(s);
+    hmap_destroy(&s->wishes);
+    hmapx_destroy(&s->presented);
+    hmap_remove(&all_sessions, &s->id_node);
+    ovs_list_remove(&s->node);
+    s->port->n_sessions--;
+    free(s);
+}
+
+/* Ends 's' as soon as the main loop comes round.  It sends and receives
+ * nothing any more. */
+void
+session_kill(struct session *s)
+{
+    if (!s->dead) {
+        s->dead = true;
+        ovs_list_push_back(&dead_sessions, &s->reap_node);
+        poll_immediate_wake();
+    }
+}
+
+/* Ends 's' once it has been sent what is queued for it. */
+void
+session_close(struct session *s)
+{
+    s->closing = true;
+    if (s->n_queued) {
+        update_events(s);
+    } else {
+        session_kill(s);
+    }
+}
+
+/* Ends 's' because its guest broke the rules, as the arguments say. */
+void
+session_violation(struct session *s, const char *format, ...)
+{
+    if (s->dead) {
+        return;
+    }
+    s->port->n_violations++;
+    if (!VLOG_DROP_WARN(&rl)) {
+        struct ds ds = DS_EMPTY_INITIALIZER;
+        va_list args;
+
+        va_start(args, format);
+        ds_put_format_valist(&ds, format, args);
+        va_end(args);
+        VLOG_WARN("%s: closing session %"PRIu32" of pid %ld (%s): %s",
+                  s->port->name, s->id, (long int) s->pid, s->comm,
+                  ds_cstr(&ds));
+        ds_destroy(&ds);
+    }
+    s->closing = true;
+    session_kill(s);
+}
+
+/* Destroys the sessions that were killed, those too that die of it. */
+void
+session_reap(void)
+{
+    struct session *s;
+
+    LIST_FOR_EACH_POP (s, reap_node, &dead_sessions) {
+        session_destroy(s);
+    }
+}
+
+/* Notes how the program calls itself. */
+void
+session_set_comm(struct session *s, const char guest_comm[16])
+{
+    for (size_t i = 0; i < sizeof s->comm - 1; i++) {
+        unsigned char c = guest_comm[i];
+
+        s->comm[i] = isgraph(c) || !c ? c : '_';
+        if (!c) {
+            break;
+        }
+    }
+    s->comm[sizeof s->comm - 1] = '\0';
+    if (!s->comm[0]) {
+        strcpy(s->comm, "?");
+    }
+}
+
+/* May 's' hold a socket of the host's network, or does it get a relay? */
+bool
+session_may_hold_tcp(const struct session *s)
+{
+    const struct port_options *o = &s->port->options;
+
+    return o->trust_host || (!o->trust_none && s->uid != VM_USER_NONE
+                             && s->uid == vm_user_get());
+}
+
+/* Returns why 's' cannot use an HCA, a constant, or NULL if it can. */
+const char *
+session_why_no_hca(const struct session *s)
+{
+    return s->hca ? NULL
+           : s->vm ? "the device of a VM does not open RDMA devices"
+           : "the guest's program cannot open RDMA devices";
+}
+
+size_t
+session_count(void)
+{
+    return hmap_count(&all_sessions);
+}
+
+struct session *
+session_lookup(uint32_t id)
+{
+    struct session *s;
+
+    HMAP_FOR_EACH_WITH_HASH (s, id_node, hash_int(id, 0), &all_sessions) {
+        if (s->id == id) {
+            return s;
+        }
+    }
+    return NULL;
+}
+
+/* Accepting. */
+
+/* Kept open so that a connection can be accepted, and refused with a reason,
+ * when the agent has no other descriptor. */
+static int spare_fd = -1;
+
+/* Answers the HELLO of the new connection 'fd' with 'error' without waiting
+ * for it, and closes 'fd'.  An endpoint's first request has xid 1. */
+static void
+refuse_connection(struct port *port, int fd, int error)
+{
+    struct port_msg_hdr reply;
+    char byte;
+
+    port->n_refused++;
+    port_msg_init(&reply, PORT_MSG_HELLO, sizeof reply, 1);
+    reply.status = error;
+
+    /* An unread packet would make close() reset the connection. */
+    shutdown(fd, SHUT_RD);
+    recv(fd, &byte, 1, MSG_DONTWAIT);
+    send(fd, &reply, sizeof reply, MSG_DONTWAIT | MSG_NOSIGNAL);
+    close(fd);
+}
+
+/* Refuses a connection to 'port', which accept() could not take for want of
+ * descriptors.  Returns false if even the spare one does not help. */
+static bool
+refuse_with_spare(struct port *port)
+{
+    if (spare_fd < 0) {
+        return false;
+    }
+    close(spare_fd);
+
+    int fd = accept4(port->listen_source.fd, NULL, NULL,
+                     SOCK_NONBLOCK | SOCK_CLOEXEC);
+    if (fd >= 0) {
+        port_count_call(port);
+        refuse_connection(port, fd, EMFILE);
+    }
+    spare_fd = eventfd(0, EFD_CLOEXEC);
+    return fd >= 0;
+}
+
+/* Sets a descriptor aside for refusals, unless there is one. */
+static void
+keep_spare(void)
+{
+    if (spare_fd < 0) {
+        spare_fd = eventfd(0, EFD_CLOEXEC);
+    }
+}
+
+/* Callback of a port's listening socket: accepts one connection. */
+void
+session_accept(struct event_source *listen_source,
+               uint32_t events OVS_UNUSED)
+{
+    struct port *port = CONTAINER_OF(listen_source, struct port,
+                                     listen_source);
+    int fd = accept4(listen_source->fd, NULL, NULL,
+                     SOCK_NONBLOCK | SOCK_CLOEXEC);
+
+    if (fd >= 0) {
+        port_count_call(port);
+        if (port->n_sessions >= port->options.max_sessions + SLACK_SESSIONS) {
+            refuse_connection(port, fd, EUSERS);
+        } else {
+            session_create(port, fd);
+        }
+    } else if (errno == EMFILE || errno == ENFILE || errno == ENOMEM
+               || errno == ENOBUFS) {
+        VLOG_WARN_RL(&rl, "%s: accept: %s", port->name, ovs_strerror(errno));
+        if (!refuse_with_spare(port)) {
+            events_modify(listen_source, 0);
+            port->accept_after = time_msec() + 500;
+        }
+    }
+}
+
+/* Sending. */
+
+static void
+update_events(struct session *s)
+{
+    bool read = !s->n_queued && !s->closing;
+
+    events_modify(&s->socket, ((read ? EPOLLIN : 0)
+                               | (s->n_queued || s->awaited ? EPOLLOUT : 0)));
+}
+
+/* Returns 0 or a positive errno, EAGAIN if there is no room. */
+static int
+send_packet(int fd, const void *packet, size_t size, const int fds[],
+            size_t n_fds)
+{
+    union {
+        struct cmsghdr align;
+        char space[CMSG_SPACE(PORT_MSG_MAX_FDS * sizeof(int))];
+    } control;
+    struct iovec iov = { .iov_base = CONST_CAST(void *, packet),
+                         .iov_len = size };
+    struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1 };
+
+    if (n_fds) {
+        memset(&control, 0, sizeof control);
+        msg.msg_control = &control;
+        msg.msg_controllen = CMSG_SPACE(n_fds * sizeof(int));
+
+        struct cmsghdr *cmsg = CMSG_FIRSTHDR(&msg);
+        cmsg->cmsg_level = SOL_SOCKET;
+        cmsg->cmsg_type = SCM_RIGHTS;
+        cmsg->cmsg_len = CMSG_LEN(n_fds * sizeof(int));
+        memcpy(CMSG_DATA(cmsg), fds, n_fds * sizeof(int));
+    }
+    for (;;) {
+        if (sendmsg(fd, &msg, MSG_DONTWAIT | MSG_NOSIGNAL) >= 0) {
+            return 0;
+        } else if (errno != EINTR) {
+            return errno == ENOBUFS || errno == ENOMEM ? EAGAIN : errno;
+        }
+    }
+}
+
+static void
+flush_queue(struct session *s)
+{
+    while (s->n_queued && !s->dead) {
+        struct session_packet *packet
+            = CONTAINER_OF(ovs_list_front(&s->queue), struct session_packet,
+                           node);
+        int error = send_packet(s->socket.fd, packet->data, packet->size,
+                                packet->fds, packet->n_fds);
+        if (error == EAGAIN) {
+            break;
+        } else if (error) {
+            session_kill(s);
+            return;
+        }
+        drop_packet(s);
+    }
+    if (!s->n_queued && s->closing) {
+        session_kill(s);
+    }
+    update_events(s);
+}
+
+/* Ends the session of 'port' for which most packets wait. */
+static void
+end_most_silent(struct port *port)
+{
+    struct session *most = NULL;
+    struct session *s;
+
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        if (!most || s->n_queued > most->n_queued) {
+            most = s;
+        }
+    }
+    session_violation(most, "%"PRIuSIZE" messages wait, more than for others "
+                      "of its port, which is at its limit", most->n_queued);
+    drop_queue(most);
+}
+
+static bool
+is_full(const struct port *port, size_t n_fds)
+{
+    return port->queued_bytes > SESSION_MAX_QUEUED_BYTES
+           || port->queued_fds + n_fds > SESSION_MAX_QUEUED_FDS;
+}
+
+/* Lets 'n_fds' more wait for sessions of 'port'.  Some may have read, and we
+ * have not looked. */
+static void
+make_room(struct port *port, size_t n_fds)
+{
+    struct session *s;
+
+    if (is_full(port, n_fds)) {
+        LIST_FOR_EACH (s, node, &port->sessions) {
+            flush_queue(s);
+        }
+    }
+    while (is_full(port, n_fds)) {
+        end_most_silent(port);
+    }
+}
+
+static void
+enqueue(struct session *s, const void *data, size_t size, const int fds[],
+        size_t n_fds)
+{
+    if (s->n_queued >= SESSION_MAX_QUEUE) {
+        session_violation(s, "%d messages wait and it does not read",
+                          SESSION_MAX_QUEUE);
+    }
+    make_room(s->port, n_fds);
+    if (s->dead) {
+        return;
+    }
+
+    struct session_packet *packet = xmalloc(sizeof *packet + size);
+
+    packet->size = size;
+    packet->n_fds = 0;
+    memcpy(packet->data, data, size);
+    for (size_t i = 0; i < n_fds; i++) {
+        int fd = fcntl(fds[i], F_DUPFD_CLOEXEC, 0);
+        if (fd < 0) {
+            VLOG_WARN_RL(&rl, "%s: session %"PRIu32": no descriptor left for "
+                         "its channel: %s", s->port->name, s->id,
+                         ovs_strerror(errno));
+            session_kill(s);
+            break;
+        }
+        packet->fds[packet->n_fds++] = fd;
+    }
+    ovs_list_push_back(&s->queue, &packet->node);
+    s->n_queued++;
+    s->port->queued_bytes += sizeof *packet + size;
+    s->port->queued_fds += packet->n_fds;
+    update_events(s);
+}
+
+/* Sends the 'size' bytes at 'packet' with the 'n_fds' descriptors in 'fds',
+ * which stay the caller's, now or when there is room. */
+void
+session_send(struct session *s, const void *packet, size_t size,
+             const int fds[], size_t n_fds)
+{
+    int error = EAGAIN;
+
+    if (s->dead) {
+        return;
+    }
+    if (!s->n_queued) {
+        error = send_packet(s->socket.fd, packet, size, fds, n_fds);
+    }
+    if (error == EAGAIN) {
+        enqueue(s, packet, size, fds, n_fds);
+    } else if (error) {
+        session_kill(s);
+    }
+}
+
+/* Answers 'request' with the positive errno 'error'. */
+void
+session_send_error(struct session *s, const struct port_msg_hdr *request,
+                   int error)
+{
+    struct port_msg_hdr reply;
+
+    port_msg_init(&reply, request->type, sizeof reply, request->xid);
+    reply.status = error;
+    session_send(s, &reply, sizeof reply, NULL, 0);
+}
+
+/* Has 's' much to read?  Then it catches up once it has. */
+bool
+session_is_behind(struct session *s)
+{
+    bool behind = s->n_queued >= SESSION_MAX_BEHIND;
+
+    s->awaited = s->awaited || behind;
+    return behind;
+}
+
+/* Receiving. */
+
+/* Moves the descriptors that came with 'msg' to 'fds'.  Returns how many. */
+static size_t
+take_fds(struct msghdr *msg, int fds[PORT_MSG_MAX_FDS])
+{
+    size_t n = 0;
+
+    for (struct cmsghdr *c = CMSG_FIRSTHDR(msg); c; c = CMSG_NXTHDR(msg, c)) {
+        if (c->cmsg_level != SOL_SOCKET || c->cmsg_type != SCM_RIGHTS) {
+            continue;
+        }
+        size_t n_here = (c->cmsg_len - CMSG_LEN(0)) / sizeof(int);
+        for (size_t i = 0; i < n_here; i++) {
+            int fd;
+
+            memcpy(&fd, CMSG_DATA(c) + i * sizeof fd, sizeof fd);
+            if (n < PORT_MSG_MAX_FDS) {
+                fds[n++] = fd;
+            } else {
+                close(fd);
+            }
+        }
+    }
+    return n;
+}
+
+/* Receives one packet, if there is one, and has it handled. */
+static void
+receive(struct session *s)
+{
+    union {
+        struct port_msg_hdr hdr;
+        char bytes[PORT_MSG_MAX_SIZE];
+        uint64_t align;
+    } packet;
+    union {
+        struct cmsghdr align;
+        char space[CMSG_SPACE(PORT_MSG_MAX_FDS * sizeof(int))];
+    } control;
+    struct iovec iov = { .iov_base = &packet, .iov_len = sizeof packet };
+    struct msghdr msg = {
+        .msg_iov = &iov, .msg_iovlen = 1,
+        .msg_control = &control, .msg_controllen = sizeof control,
+    };
+    int fds[PORT_MSG_MAX_FDS];
+
+    ssize_t size = recvmsg(s->socket.fd, &msg,
+                           MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+    if (size < 0) {
+        if (errno != EAGAIN && errno != EINTR) {
+            session_kill(s);
+        }
+        return;
+    }
+    port_count_call(s->port);
+
+    /* 0 is the end, or an empty packet: even that can bring descriptors. */
+    size_t n_fds = take_fds(&msg, fds);
+    int error = (!size ? 0
+                 : msg.msg_flags & MSG_TRUNC ? EMSGSIZE
+                 : msg.msg_flags & MSG_CTRUNC ? EBADF
+                 : port_msg_validate(&packet, size, n_fds,
+                                     PORT_MSG_FROM_ENDPOINT));
+    if (msg.msg_flags & MSG_CTRUNC && !n_fds && !s->greeted
+        && size == sizeof(struct port_msg_hello)
+        && packet.hdr.type == PORT_MSG_HELLO) {
+        /* The agent had no room for the pidfd. */
+        s->port->n_refused++;
+        VLOG_WARN_RL(&rl, "%s: refusing pid %ld: %s", s->port->name,
+                     (long int) s->pid, ovs_strerror(EMFILE));
+        session_send_error(s, &packet.hdr, EMFILE);
+        session_close(s);
+    } else if (error) {
+        session_violation(s, "malformed message of %"PRIdSIZE" bytes with "
+                          "%"PRIuSIZE" descriptors (%s)", size, n_fds,
+                          ovs_strerror(error));
+    } else if (size) {
+        handlers_handle(s, &packet.hdr, fds);
+    } else {
+        session_kill(s);
+    }
+    for (size_t i = 0; i < n_fds; i++) {
+        if (fds[i] >= 0) {
+            close(fds[i]);
+        }
+    }
+}
+
+/* Callback of a session's socket. */
+static void
+socket_ready(struct event_source *source, uint32_t events)
+{
+    struct session *s = CONTAINER_OF(source, struct session, socket);
+
+    if (s->dead) {
+        return;
+    }
+    if (events & (EPOLLHUP | EPOLLERR)) {
+        session_kill(s);
+        return;
+    }
+    if (events & EPOLLOUT) {
+        flush_queue(s);
+    }
+    if (s->awaited && !s->n_queued && !s->dead) {
+        s->awaited = false;
+        update_events(s);
+        channel_stream_catch_up(s);
+        mcast_catch_up(s);
+    }
+    if (events & EPOLLIN && !s->dead && !s->closing && !s->n_queued) {
+        receive(s);
+    }
+}
+
+void
+session_wait(void)
+{
+    keep_spare();
+    if (!ovs_list_is_empty(&dead_sessions)) {
+        poll_immediate_wake();
+    }
+}

@@ -1,0 +1,131 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_SESSION_H
+#define AGENT_SESSION_H 1
+
+/* One connection of an endpoint to its port.
+ * ==========================================
+ *
+ * Reads packets, checks their form, hands them to agent/handlers.c, and
+ * queues what the endpoint is too slow to take.  A session ends when its
+ * socket closes, when its process ends (its pidfd becomes readable), or when
+ * it misbehaves; everything it held is then reclaimed.
+ *
+ * Place: above port.c, below agent/connect/connect.c and agent/handlers.c,
+ * which it calls for messages and at the end.
+ *
+ * Life cycle: session_accept() creates; session_kill() marks as dead, at any
+ * time and from anywhere; session_reap(), from the main loop only, destroys.
+ * So a session that a function was given stays valid until the main loop.
+ *
+ * Budgets: one message each time it is the session's turn (events.h),
+ * the port's calls-per-second (port.h), and no reading while answers
+ * wait in the queue.  What other ports' guests can cause again and again is
+ * put off meanwhile, lest they fill the queue of one that is stopped.
+ *
+ * Trust: every byte read is the guest's.  Form is checked here, values by the
+ * handlers.  The counters page is written by the guest at any time: each word
+ * is copied once. */
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "agent/port/port.h"
+#include "agent/util/events.h"
+#include "hmapx.h"
+#include "openvswitch/compiler.h"
+#include "openvswitch/hmap.h"
+#include "openvswitch/list.h"
+
+#define SESSION_MAX_QUEUE 4096  /* Packets; then the endpoint is given up. */
+
+/* Of all sessions of a port together; then the one that reads least is. */
+#define SESSION_MAX_QUEUED_BYTES (64 << 20)
+#define SESSION_MAX_QUEUED_FDS 1024
+
+#define SESSION_MAX_ROWS 16384
+
+struct session {
+    struct ovs_list node;       /* In port's 'sessions'. */
+    struct hmap_node id_node;   /* In all sessions, by 'id'. */
+    struct port *port;          /* Immutable. */
+    uint32_t id;                /* Immutable, unique in the agent's life. */
+
+    /* The process. */
+    struct event_source socket;
+    struct event_source process;        /* Its pidfd. */
+    pid_t pid;
+    uid_t uid;
+    char comm[16];              /* The guest's claim, made printable. */
+    long long int since;        /* time_msec() of its arrival. */
+
+    /* State. */
+    bool greeted;               /* HELLO done. */
+    bool hca;                   /* Can it open RDMA devices? */
+    bool resumes;               /* It has tickets of an earlier agent. */
+    bool marks;                 /* It knows execution marks. */
+    bool reader;                /* It only reads the port's values for sysfs,
+                                 * and does not count toward max-sessions. */
+    bool closing;               /* Ends when the queue is empty. */
+    bool dead;                  /* Waits for session_reap(). */
+    struct ovs_list reap_node;  /* In the list of the dead, if dead. */
+    uint8_t ticket_id[TICKET_ID_SIZE];  /* In its tickets. */
+    bool granted;               /* Has any ticket been issued? */
+    struct hmapx presented;     /* Serial numbers of leases' tickets that
+                                 * were taken: each is good once. */
+
+    /* What it holds. */
+    uint32_t n_qps, n_cqs, n_mrs;       /* Leased. */
+    struct hmap wishes;         /* Contains "struct wish"es, by QPN. */
+    struct ovs_list ends;       /* Contains "struct channel_end"s. */
+    struct hmap resolves;       /* Contains "struct resolve"s... */
+    struct hmap resolves_by_qpn;        /* ...and so does this... */
+    struct ovs_list resolve_ages;       /* ...and this, the oldest first... */
+    struct ovs_list group_ages; /* ...or this, if they are for groups. */
+    struct ovs_list mcast_roles;        /* Contains "struct mcast_role"s. */
+    uint32_t n_mcast_roles;
+    uint32_t n_attached;        /* QPs x groups. */
+    int pins_slot;              /* See agent/port/pins.h; -1: none. */
+    struct cm_end *cm;          /* See agent/cm/cm.c; NULL: takes no part. */
+    struct vm_session *vm;      /* NULL unless it claims to be a VM. */
+
+    /* Counters page, shared with the guest. */
+    void *counters;             /* NULL before HELLO. */
+    uint32_t n_rows;
+    unsigned long *rows_used;
+    struct counters_seen *seen; /* By row: what was in it last time. */
+    struct traffic traffic[N_TRAFFIC];  /* Up to then. */
+
+    /* Packets that wait for room. */
+    struct ovs_list queue;
+    size_t n_queued;
+    bool awaited;               /* Something is put off until it has read. */
+};
+
+/* Packets that may wait for a program that has not read for long, so that it
+ * gets what its peers need; beyond that, what others can cause again and again
+ * is put off. */
+#define SESSION_MAX_BEHIND 16
+
+void session_set_comm(struct session *, const char guest_comm[16]);
+void session_accept(struct event_source *listen_source, uint32_t events);
+void session_send(struct session *, const void *packet, size_t size,
+                  const int fds[], size_t n_fds);
+void session_send_error(struct session *, const struct port_msg_hdr *request,
+                        int error);
+bool session_is_behind(struct session *);
+void session_kill(struct session *);
+void session_close(struct session *);
+void session_violation(struct session *, const char *format, ...)
+    OVS_PRINTF_FORMAT(2, 3);
+void session_reap(void);
+void session_wait(void);
+
+bool session_may_hold_tcp(const struct session *);
+const char *session_why_no_hca(const struct session *);
+size_t session_count(void);
+struct session *session_lookup(uint32_t id);
+
+#endif /* agent/port/session.h */

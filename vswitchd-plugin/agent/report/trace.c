@@ -1,0 +1,309 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/report/trace.h"
+
+#include <arpa/inet.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/channel/channel.h"
+#include "agent/cluster/remote-ports.h"
+#include "agent/connect/far-wish.h"
+#include "agent/connect/wish.h"
+#include "agent/path/path.h"
+#include "agent/port/registry.h"
+#include "agent/port/session.h"
+#include "common/appctl.h"
+#include "common/escape.h"
+#include "openvswitch/dynamic-string.h"
+#include "openvswitch/json.h"
+#include "unixctl.h"
+#include "util.h"
+
+struct trace {
+    const struct port *src;
+    uint8_t gid[16];
+    char gid_string[INET6_ADDRSTRLEN];
+    enum port_qp_type qp_type;
+    bool as_json;
+    const char *dst_down;       /* Why the port that was named is down. */
+
+    struct path_decision decision;
+    struct path_step steps[PATH_MAX_STEPS];
+    size_t n_steps;
+};
+
+static const struct qp_type_name {
+    const char *name;
+    enum port_qp_type type;
+} qp_types[] = {
+    { "RC", PORT_QP_RC }, { "UC", PORT_QP_UC }, { "UD", PORT_QP_UD },
+};
+
+static const char *
+qp_type_name(enum port_qp_type type)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(qp_types); i++) {
+        if (qp_types[i].type == type) {
+            return qp_types[i].name;
+        }
+    }
+    return "?";
+}
+
+/* Arguments. */
+
+/* Stores the first GID of the port 'name' in 'gid': one of this host, or one
+ * of the switch of 't->src' on another host. */
+static bool
+find_port(const char *name, struct trace *t, uint8_t gid[16])
+{
+    const struct port *port = registry_lookup(name);
+    const struct remote_port *remote
+        = port ? NULL : remote_port_lookup(t->src->bridge, name);
+
+    t->dst_down = (port ? port->path.reason
+                   : remote && !remote->path.up ? remote->path.reason : NULL);
+    if (port) {
+        memcpy(gid, port->id.gids[0], 16);
+    } else if (remote && remote->path.n_gids) {
+        memcpy(gid, remote->path.gids[0], 16);
+    }
+    return port || (remote && remote->path.n_gids);
+}
+
+/* A destination is a GID, an IPv4 address, or the name of a port, whose first
+ * GID is meant then. */
+static char *
+parse_destination(const char *s, struct trace *t)
+{
+    struct in_addr ip4;
+
+    if (find_port(s, t, t->gid)) {
+        /* Done. */
+    } else if (t->dst_down) {
+        return xasprintf("port %s is down: %s", s, t->dst_down);
+    } else if (inet_pton(AF_INET, s, &ip4) == 1) {
+        memset(t->gid, 0, 10);
+        memset(&t->gid[10], 0xff, 2);
+        memcpy(&t->gid[12], &ip4, 4);
+    } else if (inet_pton(AF_INET6, s, t->gid) != 1) {
+        return xasprintf("\"%s\" is neither a GID (as pvrdma/show has them), "
+                         "nor an IPv4 address, nor a port of this host or of "
+                         "switch %s that has a GID", s, t->src->bridge);
+    }
+    inet_ntop(AF_INET6, t->gid, t->gid_string, sizeof t->gid_string);
+    return NULL;
+}
+
+static char *
+parse_qp_type(const char *s, struct trace *t)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(qp_types); i++) {
+        if (!strcasecmp(qp_types[i].name, s)) {
+            t->qp_type = qp_types[i].type;
+            return NULL;
+        }
+    }
+    return xasprintf("--qp-type must be RC, UC or UD, not \"%s\"", s);
+}
+
+static char *
+parse_arguments(int argc, const char *argv[], struct trace *t)
+{
+    const char *words[2];
+    size_t n_words = 0;
+    char *error = NULL;
+
+    t->qp_type = PORT_QP_RC;
+    for (int i = 1; i < argc && !error; i++) {
+        if (!strcmp(argv[i], "--format=json")) {
+            t->as_json = true;
+        } else if (!strcmp(argv[i], "--format=text")) {
+            t->as_json = false;
+        } else if (!strncmp(argv[i], "--qp-type=", 10)) {
+            error = parse_qp_type(argv[i] + 10, t);
+        } else if (argv[i][0] == '-' || n_words == 2) {
+            error = xasprintf("pvrdma/trace: \"%s\" is too much; usage: "
+                              "pvrdma/trace src-port dst "
+                              "[--qp-type=RC|UC|UD] [--format=json]",
+                              argv[i]);
+        } else {
+            words[n_words++] = argv[i];
+        }
+    }
+    if (!error && n_words < 2) {
+        error = xstrdup("pvrdma/trace takes a port of this host and a "
+                        "destination: a GID, an IPv4 address or a port");
+    }
+    if (!error) {
+        error = registry_find(words[0], &t->src);
+    }
+    return error ? error : parse_destination(words[1], t);
+}
+
+/* Output. */
+
+/* Does any session of 'port' get relays?  Without a session: would one that
+ * is not of the VM user? */
+static bool
+gets_relays(const struct port *port)
+{
+    const struct session *s;
+
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        if (!session_may_hold_tcp(s)) {
+            return true;
+        }
+    }
+    return !port->n_sessions && !port->options.trust_host;
+}
+
+/* Does the guest get a relay instead of the tunnel's socket? */
+static bool
+is_relayed(const struct trace *t)
+{
+    const struct path_decision *d = &t->decision;
+
+    return d->path == PORT_PATH_TCP && d->dst && d->dst->host
+           && !d->dst->host->local && gets_relays(t->src);
+}
+
+/* Returns why 'w', of the port that 't' is about, is not on the path that was
+ * decided, though its peer is at the destination; or NULL. */
+static const char *
+why_elsewhere(const struct trace *t, const struct wish *w)
+{
+    return (t->decision.path == PORT_PATH_HCA && w->no_hca
+            && w->state == WISH_BOUND && far_wish_is_at(w, t->decision.dst)
+            ? wish_why_no_hca(w) : NULL);
+}
+
+/* Adds the queue pairs that take another path to 'ds' or, if that is NULL, to
+ * 'array'. */
+static void
+put_others(const struct trace *t, struct ds *ds, struct json *array)
+{
+    const struct session *s;
+    const struct wish *w;
+
+    LIST_FOR_EACH (s, node, &t->src->sessions) {
+        HMAP_FOR_EACH (w, node, &s->wishes) {
+            const char *why = why_elsewhere(t, w);
+            const char *path = why ? port_path_name(w->channel->path) : NULL;
+
+            if (why && ds) {
+                ds_put_format(ds, "but qp 0x%x by %s: %s\n", w->qpn, path,
+                              why);
+            } else if (why) {
+                struct json *json = json_object_create();
+
+                json_object_put(json, "qpn", json_integer_create(w->qpn));
+                json_object_put_string(json, "path", path);
+                json_object_put_string(json, "reason", why);
+                json_array_add(array, json);
+            }
+        }
+    }
+}
+
+static char *
+format_text(const struct trace *t)
+{
+    const struct path_decision *d = &t->decision;
+    struct ds ds = DS_EMPTY_INITIALIZER;
+
+    escape_format(&ds, "%s (bridge %s, vlan %u) -> %s, %s\n", t->src->name,
+                  t->src->bridge, t->src->vlan, t->gid_string,
+                  qp_type_name(t->qp_type));
+    if (t->dst_down) {
+        escape_format(&ds, "the destination is down: %s\n", t->dst_down);
+    }
+    ds_put_char(&ds, '\n');
+    for (size_t i = 0; i < t->n_steps; i++) {
+        const struct path_step *s = &t->steps[i];
+
+        ds_put_format(&ds, "%2"PRIuSIZE". %s\n", i + 1, s->question);
+        escape_format(&ds, "    %s%s\n", s->found,
+                      s->decided ? "  <- decides" : "");
+    }
+    ds_put_format(&ds, "\nverdict: %s (%s)\n",
+                  d->path == PORT_PATH_NONE ? "no path"
+                  : is_relayed(t) ? "tcp (relayed)"
+                  : port_path_name(d->path), d->rule);
+    put_others(t, &ds, NULL);
+    if (d->path == PORT_PATH_NONE) {
+        escape_format(&ds, "because: %s\n", d->reason);
+        ds_put_format(&ds, "the guest is told: %s\n", d->guest_reason);
+    }
+    return ds_steal_cstr(&ds);
+}
+
+static char *
+format_json(const struct trace *t)
+{
+    const struct path_decision *d = &t->decision;
+    struct json *top = json_object_create();
+    struct json *steps = json_array_create_empty();
+    struct json *others = json_array_create_empty();
+
+    for (size_t i = 0; i < t->n_steps; i++) {
+        const struct path_step *s = &t->steps[i];
+        struct json *step = json_object_create();
+
+        json_object_put_string(step, "rule", s->rule);
+        json_object_put_string(step, "question", s->question);
+        json_object_put_string(step, "found", s->found);
+        json_object_put(step, "decided", json_boolean_create(s->decided));
+        json_array_add(steps, step);
+    }
+    json_object_put_string(top, "port", t->src->name);
+    json_object_put_string(top, "gid", t->gid_string);
+    json_object_put_string(top, "qp_type", qp_type_name(t->qp_type));
+    json_object_put(top, "steps", steps);
+    json_object_put_string(top, "path", port_path_name(d->path));
+    json_object_put(top, "relayed", json_boolean_create(is_relayed(t)));
+    json_object_put_string(top, "rule", d->rule);
+    json_object_put_string(top, "reason", d->reason);
+    if (t->dst_down) {
+        json_object_put_string(top, "destination_down", t->dst_down);
+    }
+    put_others(t, NULL, others);
+    json_object_put(top, "others", others);
+    if (d->path == PORT_PATH_NONE) {
+        json_object_put_string(top, "guest_reason", d->guest_reason);
+    }
+    char *s = json_to_string(top, JSSF_SORT);
+    json_destroy(top);
+    return s;
+}
+
+static void
+run_trace(struct unixctl_conn *conn, int argc, const char *argv[],
+          void *aux OVS_UNUSED)
+{
+    struct trace t = { .as_json = false };
+    char *error = parse_arguments(argc, argv, &t);
+
+    if (error) {
+        unixctl_command_reply_error(conn, error);
+        free(error);
+        return;
+    }
+    t.n_steps = path_trace(registry_get_view(), &t.src->path, t.gid,
+                           t.qp_type, &t.decision, t.steps);
+    char *text = t.as_json ? format_json(&t) : format_text(&t);
+    appctl_reply(conn, text);
+    free(text);
+}
+
+void
+trace_init(void)
+{
+    appctl_register("pvrdma/trace", "src-port dst "
+                    "[--qp-type=RC|UC|UD] [--format=json]", 1, 8,
+                    run_trace, NULL);
+}

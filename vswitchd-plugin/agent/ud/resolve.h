@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_RESOLVE_H
+#define AGENT_RESOLVE_H 1
+
+/* Destinations of UD QPs.
+ * =======================
+ *
+ * A UD QP has no peer that must agree: it asks where a QP number of a GID is,
+ * and if there is a path, and a UD QP with that number that can receive, the
+ * two sessions get a channel, if they have none, and the asker is told which.
+ * What was answered is kept, to be shown, and to be taken back when the
+ * switch changes.  Where the GID is on another host, that one's agent is asked
+ * first (agent/ud/far-resolve.h).
+ *
+ * Place: agent/handlers.c brings messages, registry.c asks for a new
+ * look, connect.c says what is gone, agent/report/report.c shows.
+ *
+ * Limits: a session's latest RESOLVE_MAX are kept; an older one works on, but
+ * is neither shown nor taken back (its channel may still be revoked).  A
+ * channel that somebody else wants for UD takes no more than the first half
+ * of a port's channels and shared memory: its own QPs are to find room.  Nor
+ * does it take more than RESOLVE_MAX_FDS of a process's descriptors, of which
+ * there are 1,024 as a rule; and one that does not read gets none.
+ *
+ * Trust: whether the target exists is what its own endpoint claims. */
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "agent/path/path.h"
+#include "agent/util/ticket.h"
+#include "openvswitch/hmap.h"
+#include "openvswitch/list.h"
+#include "wire/port-msg.h"
+
+struct channel;
+struct port;
+struct session;
+
+#define RESOLVE_MAX 4096        /* Per session. */
+#define RESOLVE_MAX_FDS 512     /* The same. */
+
+/* One answer. */
+struct resolve {
+    struct hmap_node node;      /* In session's 'resolves', by all that the
+                                 * request said... */
+    struct hmap_node qpn_node;  /* ...and in 'resolves_by_qpn'. */
+    struct ovs_list age_node;   /* In session's 'resolve_ages', or
+                                 * 'group_ages'. */
+    uint32_t qpn;               /* The session's. */
+    uint32_t peer_qpn;
+    uint8_t peer_gid[16];
+    uint32_t gid_index;
+    uint32_t channel;           /* Id; may be gone.  0: there was no way... */
+    int error;                  /* ...and this is the errno for it; 0: nobody
+                                 * is there. */
+    char *reason;               /* Why there was no way; NULL: there is one,
+                                 * or nobody knows yet. */
+    long long int since;        /* time_msec(): so long it has been so. */
+    uint8_t device_gid_index;   /* With a native endpoint. */
+    const struct port *port;    /* That it leads to, on this host; only to be
+                                 * compared. */
+
+    /* Of another host, see agent/ud/far-resolve.h. */
+    char *far_host;             /* NULL: it is none. */
+    char *far_port;
+    uint8_t far_session[TICKET_ID_SIZE];
+    bool found;                 /* Is 'far_session' known? */
+    struct ovs_list wait_node;  /* In all that are not answered yet; empty
+                                 * if this one is. */
+    struct session *session;    /* Whose it is. */
+    long long int deadline;     /* Of the answer. */
+};
+
+struct channel *resolve_get_channel(struct session *, const uint8_t gid[16],
+                                    struct session *target,
+                                    const uint8_t target_gid[16],
+                                    enum port_path, const char **reason);
+struct session *resolve_find_target(const struct port *, uint32_t qpn);
+bool resolve_has_room(const struct port *);
+bool resolve_can_take(const struct session *);
+bool resolve_may_cost(const struct session *asker, const struct session *);
+void resolve_answer(struct session *, struct resolve *,
+                    const struct channel *, const char *reason);
+void resolve_note_denial(const struct resolve *, const char *reason);
+void resolve_handle(struct session *, const struct port_msg_resolve *);
+void resolve_qp_gone(struct session *, uint32_t qpn);
+void resolve_session_gone(struct session *);
+void resolve_recheck(void);
+void resolve_port_changed(const struct port *);
+void resolve_send_peer_gids(const struct channel *);
+
+#endif /* agent/ud/resolve.h */

@@ -1,0 +1,334 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/uplink/hca-state.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "openvswitch/compiler.h"
+#include "util.h"
+
+/* What RoCE v2 puts around a payload at most: headers, and a checksum. */
+#define ROCE_OVERHEAD 96
+
+/* Behind so many indexes without a GID no more are looked for. */
+#define GID_GAP 16
+#define MAX_GIDS 256
+
+/* What InfiniBand fabrics carry at least; sysfs does not tell. */
+#define INFINIBAND_MTU 2048
+
+/* Reads the first line of a file.  Returns true if it is there; 'line' is then
+ * without its end. */
+static bool OVS_PRINTF_FORMAT(3, 4)
+read_line(char *line, size_t size, const char *format, ...)
+{
+    char path[512];
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(path, sizeof path, format, args);
+    va_end(args);
+    line[0] = '\0';
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return false;
+    }
+    ssize_t n = read(fd, line, size - 1);
+    close(fd);
+    if (n < 0) {
+        return false;           /* As sysfs answers for a GID without type. */
+    }
+    line[n] = '\0';
+    line[strcspn(line, "\n")] = '\0';
+    return true;
+}
+
+/* Parses a GID as sysfs writes it: eight groups of four digits. */
+static bool
+parse_gid(const char *s, uint8_t gid[16])
+{
+    for (size_t i = 0; i < 16; i++) {
+        if (i && i % 2 == 0 && *s++ != ':') {
+            return false;
+        }
+        int high = hexit_value(s[0]);
+        int low = high < 0 ? -1 : hexit_value(s[1]);
+        if (low < 0) {
+            return false;
+        }
+        gid[i] = high << 4 | low;
+        s += 2;
+    }
+    return !*s;
+}
+
+/* Reads GID 'index' of the port whose directory is 'dir'.  Returns false if
+ * there is none. */
+static bool
+read_gid(const char *dir, unsigned int index, struct hca_state *state)
+{
+    static const uint8_t zeros[16];
+    char line[64];
+
+    if (!read_line(line, sizeof line, "%s/gids/%u", dir, index)
+        || !parse_gid(line, state->gid)
+        || !memcmp(state->gid, zeros, sizeof zeros)) {
+        return false;
+    }
+    read_line(state->gid_type, sizeof state->gid_type,
+              "%s/gid_attrs/types/%u", dir, index);
+    read_line(state->netdev, sizeof state->netdev, "%s/gid_attrs/ndevs/%u",
+              dir, index);
+    state->gid_index = index;
+    state->has_gid = true;
+    return true;
+}
+
+/* How good the GID of 'state' is for reaching other hosts: those that routers
+ * carry before those that they do not. */
+static int
+rank_gid(const struct hca_state *state)
+{
+    static const uint8_t ipv4[12] = { [10] = 0xff, [11] = 0xff };
+    bool v2 = !strcmp(state->gid_type, "RoCE v2");
+    bool link_local = state->gid[0] == 0xfe && (state->gid[1] & 0xc0) == 0x80;
+
+    if (state->link_layer == HCA_LINK_INFINIBAND) {
+        return 1;
+    }
+    return v2 * 4 + !link_local * 2 + !memcmp(state->gid, ipv4, sizeof ipv4);
+}
+
+/* Chooses the GID of '*state'. */
+static void
+choose_gid(const char *dir, struct hca_state *state)
+{
+    struct hca_state best = *state;
+    int best_rank = -1;
+
+    for (unsigned int i = 0, gap = 0; i < MAX_GIDS && gap < GID_GAP; i++) {
+        struct hca_state found = *state;
+
+        if (!read_gid(dir, i, &found)) {
+            gap++;
+            continue;
+        }
+        gap = 0;
+        if (rank_gid(&found) > best_rank) {
+            best_rank = rank_gid(&found);
+            best = found;
+        }
+    }
+    *state = best;
+}
+
+/* Returns the VLAN of Ethernet device 'netdev', 0 for none. */
+static uint16_t
+vlan_of(const char *sysfs, const char *netdev)
+{
+    const char *root = strcmp(sysfs, "/sys") ? sysfs : "";
+    unsigned int vlan = 0;
+    char line[128];
+
+    if (netdev[0] && read_line(line, sizeof line, "%s/proc/net/vlan/%s", root,
+                               netdev)) {
+        const char *vid = strstr(line, "VID: ");
+        vlan = vid ? strtoul(vid + 5, NULL, 10) : 0;
+    }
+    return vlan <= 4095 ? vlan : 0;
+}
+
+/* Reads all GIDs of the port whose directory is 'dir'. */
+static void
+read_all_gids(const char *sysfs, const char *dir, struct hca_state *state)
+{
+    for (unsigned int i = 0, gap = 0;
+         i < MAX_GIDS && gap < GID_GAP && state->n_gids < HCA_MAX_GIDS; i++) {
+        struct hca_state found = { .has_gid = false };
+
+        if (!read_gid(dir, i, &found)) {
+            gap++;
+            continue;
+        }
+        gap = 0;
+        struct hca_gid *gid = &state->gids[state->n_gids++];
+        memcpy(gid->raw, found.gid, sizeof gid->raw);
+        gid->index = i;
+        gid->v2 = !strcmp(found.gid_type, "RoCE v2");
+        gid->vlan = vlan_of(sysfs, found.netdev);
+    }
+}
+
+/* Returns the path MTU that RoCE has on an Ethernet device of 'netdev_mtu'
+ * bytes. */
+uint16_t
+hca_state_roce_mtu(unsigned int netdev_mtu)
+{
+    uint16_t mtu = 4096;
+
+    while (mtu > 256 && mtu + ROCE_OVERHEAD > netdev_mtu) {
+        mtu /= 2;
+    }
+    return mtu;
+}
+
+static void
+read_mtu(const char *sysfs, struct hca_state *state)
+{
+    char line[16];
+
+    if (state->link_layer == HCA_LINK_INFINIBAND) {
+        state->mtu = INFINIBAND_MTU;
+    } else if (state->netdev[0]
+               && read_line(line, sizeof line, "%s/class/net/%s/mtu", sysfs,
+                            state->netdev)) {
+        state->mtu = hca_state_roce_mtu(atoi(line));
+    } else {
+        state->mtu = 1024;      /* What an ordinary Ethernet carries. */
+    }
+}
+
+/* Fills what the device has, whatever its state. */
+static void
+read_attributes(const char *sysfs, const char *device, const char *port,
+                const struct uplink_options *options, struct hca_state *state)
+{
+    char line[64];
+
+    read_line(state->firmware, sizeof state->firmware, "%s/fw_ver", device);
+    read_line(state->guid, sizeof state->guid, "%s/node_guid", device);
+    read_line(state->rate, sizeof state->rate, "%s/rate", port);
+    read_line(line, sizeof line, "%s/link_layer", port);
+    state->link_layer = (!strcmp(line, "InfiniBand") ? HCA_LINK_INFINIBAND
+                         : HCA_LINK_ETHERNET);
+    if (read_line(line, sizeof line, "%s/lid", port)) {
+        state->lid = strtoul(line, NULL, 0);
+    }
+    if (options->gid_index == UPLINK_GID_AUTO) {
+        choose_gid(port, state);
+    } else {
+        read_gid(port, options->gid_index, state);
+    }
+    read_all_gids(sysfs, port, state);
+    if (!state->netdev[0]) {    /* Only software devices say it here. */
+        read_line(state->netdev, sizeof state->netdev, "%s/parent", device);
+    }
+    read_mtu(sysfs, state);
+}
+
+/* Can programs open 'device'?  When it is taken away that ends first: the
+ * kernel waits for the programs that hold a software device before the rest
+ * of it goes. */
+static bool
+has_uverbs(const char *sysfs, const char *device)
+{
+    char *path = xasprintf("%s/class/infiniband_verbs", sysfs);
+    DIR *dir = opendir(path);
+    struct dirent *entry;
+    bool found = false;
+
+    while (dir && !found && (entry = readdir(dir))) {
+        char line[UPLINK_DEVICE_SIZE];
+
+        found = entry->d_name[0] != '.'
+                && read_line(line, sizeof line, "%s/%s/ibdev", path,
+                             entry->d_name)
+                && !strcmp(line, device);
+    }
+    if (dir) {
+        closedir(dir);
+    }
+    free(path);
+    return found;
+}
+
+/* Returns a malloc()ed sentence about the device that 'options' name, which is
+ * not there. */
+static char *
+describe_absence(const char *sysfs, const struct uplink_options *options)
+{
+    char *path = xasprintf("%s/class/infiniband/%s", sysfs, options->device);
+    struct stat s;
+    bool device = !stat(path, &s);
+
+    free(path);
+    if (device) {
+        return xasprintf("RDMA device %s has no port %u: set options:port to "
+                         "one that it has", options->device, options->port);
+    }
+    return xasprintf("there is no RDMA device %s: \"rdma link\" shows those "
+                     "that there are; \"rdma link add %s type rxe netdev "
+                     "ETH\" makes one of an Ethernet device",
+                     options->device, options->device);
+}
+
+static char *
+describe_down(const struct uplink_options *options, const char *link,
+              const struct hca_state *state)
+{
+    const char *word = strchr(link, ' ');
+
+    word = word ? word + 1 : link;
+    if (state->netdev[0]) {
+        return xasprintf("port %u of %s is %s: is its Ethernet device %s up "
+                         "(ip link set %s up), and has it a carrier?",
+                         options->port, options->device, word,
+                         state->netdev, state->netdev);
+    }
+    return xasprintf("port %u of %s is %s", options->port, options->device,
+                     word);
+}
+
+/* Reads what 'sysfs', the directory where sysfs is, says of the device port
+ * that 'options' name, into '*state'.  Returns NULL if it can be used now,
+ * else a malloc()ed sentence that says why it cannot, with the remedy. */
+char *
+hca_state_read(const char *sysfs, const struct uplink_options *options,
+               struct hca_state *state)
+{
+    char *device = xasprintf("%s/class/infiniband/%s", sysfs,
+                             options->device);
+    char *port = xasprintf("%s/ports/%u", device, options->port);
+    char *problem = NULL;
+    char link[32];
+
+    memset(state, 0, sizeof *state);
+    state->present = read_line(link, sizeof link, "%s/state", port);
+    if (!state->present) {
+        problem = describe_absence(sysfs, options);
+        goto exit;
+    }
+    read_attributes(sysfs, device, port, options, state);
+    state->present = has_uverbs(sysfs, options->device);
+    if (!state->present) {
+        problem = xasprintf("programs cannot open %s: it is being removed, "
+                            "or the module ib_uverbs is missing (modprobe "
+                            "ib_uverbs)", options->device);
+    } else if (strncmp(link, "4:", 2)) {
+        problem = describe_down(options, link, state);
+    } else if (!state->has_gid && options->gid_index == UPLINK_GID_AUTO) {
+        problem = xasprintf("port %u of %s has no GID: give its Ethernet "
+                            "device an address", options->port,
+                            options->device);
+    } else if (!state->has_gid) {
+        problem = xasprintf("port %u of %s has no GID %d: set "
+                            "options:gid-index to one that it has, or to "
+                            "auto", options->port, options->device,
+                            options->gid_index);
+    }
+
+exit:
+    free(port);
+    free(device);
+    return problem;
+}

@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_HCA_STATE_H
+#define AGENT_HCA_STATE_H 1
+
+/* The state of one port of an RDMA device.
+ * ========================================
+ *
+ * Read from sysfs, where every kernel has it: nothing is opened, so the agent
+ * keeps no device from going away, and needs no right to use one.
+ *
+ * Place: agent/uplink/uplinks.c asks, again and again.
+ *
+ * Thread-safety: pure, but for the files that it reads. */
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/uplink-options.h"
+
+enum hca_link_layer {
+    HCA_LINK_ETHERNET,
+    HCA_LINK_INFINIBAND,
+};
+
+/* One of a device's GIDs. */
+struct hca_gid {
+    uint8_t raw[16];
+    uint8_t index;              /* In the device's table. */
+    bool v2;                    /* RoCE v2; else v1. */
+    uint16_t vlan;              /* Of its Ethernet device; 0: none. */
+};
+
+#define HCA_MAX_GIDS 64
+
+struct hca_state {
+    bool present;               /* Is there such a device, with that port,
+                                 * for programs to open? */
+    char firmware[64];
+    char guid[32];              /* Of the node, as the kernel writes it. */
+    char rate[64];              /* "100 Gb/sec (4X EDR)". */
+    char netdev[32];            /* Its Ethernet device, or empty. */
+    enum hca_link_layer link_layer;
+    uint16_t lid;               /* InfiniBand. */
+    uint16_t mtu;               /* Path MTU, bytes: 256 ... 4096. */
+    bool has_gid;
+    uint8_t gid_index;
+    uint8_t gid[16];
+    char gid_type[32];          /* "RoCE v2", "IB/RoCE v1". */
+
+    /* All there are, as far as there is room. */
+    struct hca_gid gids[HCA_MAX_GIDS];
+    size_t n_gids;
+};
+
+char *hca_state_read(const char *sysfs, const struct uplink_options *,
+                     struct hca_state *);
+uint16_t hca_state_roce_mtu(unsigned int netdev_mtu);
+
+#endif /* agent/uplink/hca-state.h */
