@@ -10,8 +10,8 @@ utilities_pvrdma_run_CPPFLAGS = -D_GNU_SOURCE -I$(srcdir)/lib \
 utilities_pvrdma_run_CFLAGS = $(AM_CFLAGS)
 utilities_pvrdma_run_SOURCES = \
 	lib/base/text.c \
-	utilities/elf-info.c \
-	utilities/elf-info.h \
+	utilities/run/elf-info.c \
+	utilities/run/elf-info.h \
 	utilities/port-dir.c \
 	utilities/port-dir.h \
 	utilities/pvrdma-run.c \
@@ -78,15 +78,15 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/probe.h \
 	utilities/ctl/settings.c \
 	utilities/ctl/settings.h \
-	utilities/pvctl.c \
-	utilities/pvctl.h \
-	utilities/pvctl-host.c \
-	utilities/pvctl-local.c \
-	utilities/pvctl-options.c \
-	utilities/pvctl-options.h \
-	utilities/pvctl-server.c \
-	utilities/pvctl-show.c \
-	utilities/pvctl-switch.c \
+	utilities/ctl/pvctl.c \
+	utilities/ctl/pvctl.h \
+	utilities/ctl/pvctl-host.c \
+	utilities/ctl/pvctl-local.c \
+	utilities/ctl/pvctl-options.c \
+	utilities/ctl/pvctl-options.h \
+	utilities/ctl/pvctl-server.c \
+	utilities/ctl/pvctl-show.c \
+	utilities/ctl/pvctl-switch.c \
 	utilities/pvrdma-ctl.c \
 	utilities/run/front-end.c \
 	utilities/run/front-end.h \
@@ -105,8 +105,8 @@ CLEANFILES += \
 	utilities/pvrdma-cluster \
 	utilities/pvrdma-sandbox
 EXTRA_DIST += \
-	utilities/demo-hosts.sh \
-	utilities/demo.sh \
+	utilities/demo/demo-hosts.sh \
+	utilities/demo/demo.sh \
 	utilities/pvrdma-ctl-completion.bash \
 	utilities/pvrdma-bench.in \
 	utilities/pvrdma-cluster.in \

@@ -9,8 +9,8 @@
  * What would make that fail silently later (no agent, a program that the
  * dynamic linker does not preload into) is an error here. */
 
-#include "elf-info.h"
 #include "port-dir.h"
+#include "run/elf-info.h"
 #include "run/front-end.h"
 #include "run/port-wait.h"
 #include "tool.h"

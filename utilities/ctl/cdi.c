@@ -13,10 +13,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "ctl/pvctl-options.h"
 #include "dirs.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
-#include "pvctl-options.h"
 #include "run/front-end.h"
 #include "sha1.h"
 #include "sset.h"

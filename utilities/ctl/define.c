@@ -13,8 +13,8 @@
 #include "common/uplink-options.h"
 #include "ctl/inherit.h"
 #include "ctl/outcome.h"
+#include "ctl/pvctl.h"
 #include "ctl/settings.h"
-#include "pvctl.h"
 #include "random.h"
 #include "util.h"
 

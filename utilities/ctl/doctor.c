@@ -16,10 +16,10 @@
 #include "common/escape.h"
 #include "common/ovs-compat.h"
 #include "ctl/probe.h"
+#include "ctl/pvctl-options.h"
 #include "dirs.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/vlog.h"
-#include "pvctl-options.h"
 #include "timeval.h"
 
 #define N_ROUNDS 3

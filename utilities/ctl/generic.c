@@ -11,11 +11,11 @@
 
 #include "common/value.h"
 #include "ctl/clean.h"
+#include "ctl/pvctl.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
 #include "ovsdb-data.h"
 #include "ovsdb-idl-provider.h"
-#include "pvctl.h"
 #include "svec.h"
 #include "util.h"
 #include "uuid.h"

@@ -11,9 +11,9 @@
 #include "common/definition.h"
 #include "common/uplink-options.h"
 #include "ctl/outcome.h"
+#include "ctl/pvctl.h"
+#include "ctl/pvctl-options.h"
 #include "openvswitch/dynamic-string.h"
-#include "pvctl-options.h"
-#include "pvctl.h"
 #include "smap.h"
 #include "util.h"
 

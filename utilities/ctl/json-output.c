@@ -11,11 +11,11 @@
 
 #include "common/escape.h"
 #include "ctl/outcome.h"
+#include "ctl/pvctl.h"
+#include "ctl/pvctl-options.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
 #include "ovsdb-data.h"
-#include "pvctl-options.h"
-#include "pvctl.h"
 #include "table.h"
 #include "util.h"
 

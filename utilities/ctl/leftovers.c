@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "pvctl.h"
+#include "ctl/pvctl.h"
 
 static bool
 is_left_over(const char *created_by)

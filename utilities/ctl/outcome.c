@@ -11,8 +11,8 @@
 
 #include "common/escape.h"
 #include "ctl/inherit.h"
+#include "ctl/pvctl.h"
 #include "openvswitch/dynamic-string.h"
-#include "pvctl.h"
 #include "smap.h"
 #include "sset.h"
 #include "table.h"

@@ -13,8 +13,8 @@
 #include "common/value.h"
 #include "ctl/clean.h"
 #include "ctl/outcome.h"
+#include "ctl/pvctl.h"
 #include "openvswitch/dynamic-string.h"
-#include "pvctl.h"
 #include "util.h"
 
 /* Returns the key of 'word', which ends at '=' if it has one, in the spelling

@@ -3,7 +3,7 @@
  */
 #include <config.h>
 
-#include "pvctl.h"
+#include "ctl/pvctl.h"
 
 #include <errno.h>
 #include <stdlib.h>

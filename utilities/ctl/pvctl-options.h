@@ -14,7 +14,7 @@
 
 #include <stdbool.h>
 
-#include "pvctl.h"
+#include "ctl/pvctl.h"
 #include "table.h"
 
 struct shash;

@@ -9,7 +9,7 @@
 
 #include <config.h>
 
-#include "pvctl.h"
+#include "ctl/pvctl.h"
 
 #include <errno.h>
 #include <fcntl.h>

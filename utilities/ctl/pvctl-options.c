@@ -3,7 +3,7 @@
  */
 #include <config.h>
 
-#include "pvctl-options.h"
+#include "ctl/pvctl-options.h"
 
 #include <ctype.h>
 #include <getopt.h>

@@ -27,4 +27,4 @@ struct elf_info {
 
 int elf_info_read(const char *path, struct elf_info *);
 
-#endif /* utilities/elf-info.h */
+#endif /* utilities/run/elf-info.h */

@@ -6,7 +6,7 @@
 
 #include <config.h>
 
-#include "pvctl.h"
+#include "ctl/pvctl.h"
 
 #include <stdlib.h>
 #include <string.h>

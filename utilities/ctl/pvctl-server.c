@@ -7,7 +7,7 @@
 
 #include <config.h>
 
-#include "pvctl.h"
+#include "ctl/pvctl.h"
 
 #include <ctype.h>
 #include <limits.h>
@@ -16,10 +16,10 @@
 
 #include "common/value.h"
 #include "ctl/json-output.h"
+#include "ctl/pvctl-options.h"
 #include "dirs.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/vconn.h"
-#include "pvctl-options.h"
 #include "stream.h"
 #include "svec.h"
 #include "table.h"
