@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#include "run/elf-info.h"
+#include "elf-info.h"
 
 #include <elf.h>
 #include <errno.h>
