@@ -34,6 +34,7 @@ TESTSUITE_AT = \
 	tests/schema.at \
 	tests/system/agent/idle-ports.at \
 	tests/system/agent/ctl-values.at \
+	tests/system/agent/health.at \
 	tests/system/agent/ovs-versions.at \
 	tests/system/agent/policy.at \
 	tests/system/agent/privileges.at \
@@ -75,8 +76,11 @@ TESTSUITE_HELPERS = \
 	tests/port-garbage.py \
 	tests/port_client.py \
 	tests/system/agent/appctl-json.py \
+	tests/system/agent/cdi.py \
 	tests/system/agent/ctl-values.py \
+	tests/system/agent/doctor.py \
 	tests/system/agent/founding.py \
+	tests/system/agent/metrics.py \
 	tests/system/agent/policy.py \
 	tests/system/agent/privileges.py \
 	tests/system/agent/diagnosis.py \
@@ -232,6 +236,15 @@ tests_bench_threads_SOURCES = \
 	tests/bench/pair.h \
 	tests/bench/threads.c
 tests_bench_threads_LDADD = -libverbs
+
+# Tries system calls under the confinement of the relay.
+noinst_PROGRAMS += tests/jail-probe
+tests_jail_probe_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/vswitchd-plugin
+tests_jail_probe_CFLAGS = $(AM_CFLAGS)
+tests_jail_probe_SOURCES = \
+	tests/system/agent/jail-probe.c \
+	vswitchd-plugin/relay/jail.c
+tests_jail_probe_LDADD = -lcap-ng -lseccomp
 
 # A verbs program under remote control.
 noinst_PROGRAMS += tests/verbs-peer

@@ -10,11 +10,13 @@ utilities_pvrdma_run_CPPFLAGS = -D_GNU_SOURCE -I$(srcdir)/lib \
 utilities_pvrdma_run_CFLAGS = $(AM_CFLAGS)
 utilities_pvrdma_run_SOURCES = \
 	lib/base/text.c \
-	utilities/elf-info.c \
-	utilities/elf-info.h \
+	utilities/run/elf-info.c \
+	utilities/run/elf-info.h \
 	utilities/port-dir.c \
 	utilities/port-dir.h \
 	utilities/pvrdma-run.c \
+	utilities/run/front-end.c \
+	utilities/run/front-end.h \
 	utilities/run/port-wait.c \
 	utilities/run/port-wait.h \
 	utilities/tool.c \
@@ -43,14 +45,23 @@ utilities_pvrdma_vm_LDADD = libpvrdma-vm.la libpvrdma.la -lseccomp
 bin_PROGRAMS += utilities/pvrdma-ctl
 utilities_pvrdma_ctl_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/utilities \
 	-DPVRDMA_VERSION='"$(VERSION)"' \
+	-DPVRDMA_BINDIR='"$(bindir)"' \
+	-DPVRDMA_PKGLIBDIR='"$(pkglibdir)"' \
 	-DPVRDMA_PKGDATADIR='"$(pkgdatadir)"'
 utilities_pvrdma_ctl_SOURCES = \
+	utilities/ctl/cdi.c \
+	utilities/ctl/cdi.h \
 	utilities/ctl/clean.c \
 	utilities/ctl/clean.h \
 	utilities/ctl/deadline.c \
 	utilities/ctl/deadline.h \
 	utilities/ctl/define.c \
 	utilities/ctl/define.h \
+	utilities/ctl/doctor-cluster.c \
+	utilities/ctl/doctor-keys.c \
+	utilities/ctl/doctor-ports.c \
+	utilities/ctl/doctor.c \
+	utilities/ctl/doctor.h \
 	utilities/ctl/generic.c \
 	utilities/ctl/generic.h \
 	utilities/ctl/guard.c \
@@ -63,21 +74,25 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/leftovers.h \
 	utilities/ctl/outcome.c \
 	utilities/ctl/outcome.h \
+	utilities/ctl/probe.c \
+	utilities/ctl/probe.h \
 	utilities/ctl/settings.c \
 	utilities/ctl/settings.h \
-	utilities/pvctl.c \
-	utilities/pvctl.h \
-	utilities/pvctl-host.c \
-	utilities/pvctl-local.c \
-	utilities/pvctl-options.c \
-	utilities/pvctl-options.h \
-	utilities/pvctl-server.c \
-	utilities/pvctl-show.c \
-	utilities/pvctl-switch.c \
+	utilities/ctl/pvctl.c \
+	utilities/ctl/pvctl.h \
+	utilities/ctl/pvctl-host.c \
+	utilities/ctl/pvctl-local.c \
+	utilities/ctl/pvctl-options.c \
+	utilities/ctl/pvctl-options.h \
+	utilities/ctl/pvctl-server.c \
+	utilities/ctl/pvctl-show.c \
+	utilities/ctl/pvctl-switch.c \
 	utilities/pvrdma-ctl.c \
-	vswitchd-plugin/agent/claims.c \
-	vswitchd-plugin/agent/claims.h
-utilities_pvrdma_ctl_LDFLAGS = $(AM_LDFLAGS) $(SINKS_LDFLAGS)
+	utilities/run/front-end.c \
+	utilities/run/front-end.h \
+	vswitchd-plugin/agent/cluster/claims.c \
+	vswitchd-plugin/agent/cluster/claims.h
+utilities_pvrdma_ctl_LDFLAGS = $(AM_LDFLAGS) $(WRAP_SINKS)
 utilities_pvrdma_ctl_LDADD = libpvrdma-idl.la libpvrdma-settings.la \
 	$(OVS_LIBOPENVSWITCH) $(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA)
 
@@ -90,8 +105,8 @@ CLEANFILES += \
 	utilities/pvrdma-cluster \
 	utilities/pvrdma-sandbox
 EXTRA_DIST += \
-	utilities/demo-hosts.sh \
-	utilities/demo.sh \
+	utilities/demo/demo-hosts.sh \
+	utilities/demo/demo.sh \
 	utilities/pvrdma-ctl-completion.bash \
 	utilities/pvrdma-bench.in \
 	utilities/pvrdma-cluster.in \
@@ -123,6 +138,9 @@ dist_bench_DATA = \
 	utilities/bench/aims.py \
 	utilities/bench/chart.py \
 	utilities/bench/tcp.py
+
+# For pvrdma-metrics.service.
+dist_pkglibexec_SCRIPTS = utilities/pvrdma-write-metrics
 
 # A sandbox needs ovs-vsctl, which Debian packages only together with a system
 # switch, and the schema.
