@@ -95,9 +95,8 @@ libpvrdma_la_SOURCES = \
 	lib/hca/shadow-unfit.c \
 	lib/hca/shadow.c \
 	lib/hca/shadow.h \
-	lib/path/channel-lanes.c \
-	lib/path/channel-stream.c \
 	lib/path/channel.c \
+	lib/path/channel.h \
 	lib/path/export.c \
 	lib/path/export.h \
 	lib/path/qp-goal.c \
@@ -110,10 +109,11 @@ libpvrdma_la_SOURCES = \
 	lib/progress/await.h \
 	lib/progress/background-lanes.c \
 	lib/progress/cq-poll.c \
+	lib/progress/lane-progress.c \
 	lib/progress/lane-stream.c \
 	lib/progress/lane-unknown.c \
+	lib/progress/progress.h \
 	lib/progress/volley.c \
-	lib/progress/volley.h \
 	lib/rc/marks.c \
 	lib/rc/marks.h \
 	lib/rc/reply.c \
@@ -159,6 +159,7 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/answer.c \
 	lib/verbs/answer.h \
 	lib/verbs/bus.h \
+	lib/verbs/channel-table.c \
 	lib/verbs/control.c \
 	lib/verbs/control.h \
 	lib/verbs/cq.c \
@@ -190,4 +191,5 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/session-leases.c \
 	lib/verbs/srq.c \
 	lib/verbs/srq.h \
+	lib/verbs/volley.h \
 	lib/verbs/wr.h

@@ -29,7 +29,10 @@
 #include "base/thread-sched.h"
 #include "endpoint/cm.h"
 #include "hca/shadow.h"
+#include "path/channel.h"
 #include "path/qp-move.h"
+#include "path/spread.h"
+#include "progress/progress.h"
 #include "ud/ud.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
@@ -44,35 +47,6 @@
 /* Tries to connect that find no port's socket, after which the port counts as
  * removed: an agent that restarts leaves it, but for a moment. */
 #define MAX_ABSENT 20
-
-/* Lets the background thread know, with 'ptr', when 'fd' is readable. */
-void
-background_watch(struct device *device, int fd, void *ptr)
-{
-    struct epoll_event event = { .events = EPOLLIN, .data.ptr = ptr };
-    epoll_ctl(device->epoll_fd, EPOLL_CTL_ADD, fd, &event);
-}
-
-/* Lets the background thread know, or no longer, when the peer of 'lane',
- * which is held, rings; in any case, when it hangs up. */
-void
-background_watch_bell(struct device *device, struct lane *lane, bool watch)
-{
-    if (lane->bell >= 0 && lane->bell_watched != watch) {
-        struct epoll_event event = { .events = watch ? EPOLLIN : 0,
-                                     .data.ptr = lane->owner };
-        epoll_ctl(device->epoll_fd, EPOLL_CTL_MOD, lane->bell, &event);
-        lane->bell_watched = watch;
-    }
-}
-
-/* No longer.  Closing 'fd' is not enough: other processes have copies of it,
- * and as long as one is open its events would come, with a stale 'ptr'. */
-void
-background_unwatch(struct device *device, int fd)
-{
-    epoll_ctl(device->epoll_fd, EPOLL_CTL_DEL, fd, NULL);
-}
 
 /* Takes what lies in the doorbell of 'channel', as much as it takes to be
  * heard again: a peer could fill it as fast as we empty it.  Returns false if
@@ -135,7 +109,7 @@ reconnect(struct device *device, uint64_t now)
         channel_close_hung_up(device);
         int error = attach_connect(&device->attach);
         if (!error) {
-            background_watch(device, device->attach.fd, &device->attach);
+            device_watch(device, device->attach.fd, &device->attach);
         }
         device->n_absent = error == ENOENT ? device->n_absent + 1 : 0;
         if (device->n_absent == MAX_ABSENT) {
@@ -308,7 +282,7 @@ background_main(void *device_)
     return NULL;
 }
 
-/* Lets background_watch() work.  Returns 0 or a positive errno. */
+/* Lets device_watch() work.  Returns 0 or a positive errno. */
 int
 background_init(struct device *device)
 {
@@ -322,8 +296,8 @@ background_start(struct device *device)
 {
     sigset_t all, old;
 
-    background_watch(device, device->kick_fd, &device->kick_fd);
-    background_watch(device, device->attach.fd, &device->attach);
+    device_watch(device, device->kick_fd, &device->kick_fd);
+    device_watch(device, device->attach.fd, &device->attach);
 
     /* The program's signals are for its own threads.  But a fault goes to the
      * thread that caused it, and kills the process if it is blocked there. */

@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "endpoint/cm.h"
 #include "hca/shadow.h"
+#include "path/channel.h"
 #include "rc/marks.h"
 #include "ud/ud.h"
 #include "verbs/answer.h"
@@ -21,16 +22,6 @@
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
 #include "verbs/refusal.h"
-
-/* Something was sent to the agent: if the socket is full, the rest is for the
- * background thread. */
-void
-session_sent(struct device *device)
-{
-    if (attach_wants_write(&device->attach)) {
-        device_kick(device);
-    }
-}
 
 /* Lets 'qp' count where the present session has its row; from zero. */
 static void

@@ -21,6 +21,7 @@
 #include <errno.h>
 
 #include "base/clock.h"
+#include "path/spread.h"
 #include "rc/requester.h"
 #include "verbs/cq.h"
 #include "verbs/qp-private.h"

@@ -46,7 +46,7 @@ shadow_link_get(struct device *device, const char *name, unsigned int port,
     list_init(&link->mrs);
     link->n_users = 1;
     list_push_back(&device->links, &link->node);
-    background_watch(device, hca_async_fd(link->hca), link);
+    device_watch(device, hca_async_fd(link->hca), link);
     *linkp = link;
     return 0;
 }
@@ -119,7 +119,7 @@ shadow_link_put(struct shadow_link *link)
         while (!list_is_empty(&link->pds)) {
             end_pd(LIST_ELEMENT(link->pds.next, struct shadow_pd, node), true);
         }
-        background_unwatch(link->device, hca_async_fd(link->hca));
+        device_unwatch(link->device, hca_async_fd(link->hca));
         list_remove(&link->node);
         hca_close(link->hca);
         free(link);

@@ -161,7 +161,7 @@ shadow_handle_channel(void *device_, const struct port_msg_hca_channel *msg)
         device->native = sl;
         ud_add_lane(device, lane, channel);
     }
-    background_watch(device, hca_channel_fd(sl->events), channel);
+    device_watch(device, hca_channel_fd(sl->events), channel);
     device_kick(device);
 }
 
@@ -466,7 +466,7 @@ shadow_channel_closed(struct device *device, const struct channel *channel)
         if (!sl) {
             return;
         }
-        background_unwatch(device, hca_channel_fd(sl->events));
+        device_unwatch(device, hca_channel_fd(sl->events));
         shadow_native_end(sl);
         free_lane(sl);
     }

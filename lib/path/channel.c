@@ -16,6 +16,9 @@
 
 #include "base/clock.h"
 #include "hca/shadow.h"
+#include "path/channel.h"
+#include "path/spread.h"
+#include "progress/progress.h"
 #include "rc/marks.h"
 #include "rc/requester.h"
 #include "transport/transport-provider.h"
@@ -27,38 +30,6 @@
 #include "verbs/refusal.h"
 #include "verbs/srq.h"
 #include "wire/chan-shm.h"
-
-/* Returns the channel that the agent calls 'id', or NULL.  0 is none: many may
- * have that, which it does not know any more. */
-struct channel *
-channel_find(const struct device *device, uint32_t id)
-{
-    if (!id) {
-        return NULL;
-    }
-    for (struct list *node = device->channels.next;
-         node != &device->channels; node = node->next) {
-        struct channel *channel = LIST_ELEMENT(node, struct channel, node);
-        if (channel->id == id) {
-            return channel;
-        }
-    }
-    return NULL;
-}
-
-/* Returns the channel with our serial number 'serial', or NULL. */
-struct channel *
-channel_find_serial(const struct device *device, uintptr_t serial)
-{
-    for (struct list *node = device->channels.next;
-         node != &device->channels; node = node->next) {
-        struct channel *channel = LIST_ELEMENT(node, struct channel, node);
-        if (channel->serial == serial) {
-            return channel;
-        }
-    }
-    return NULL;
-}
 
 /* Notes that the agent, a new one, calls 'channel' by 'id'; 0: that it does
  * not know it. */
@@ -177,7 +148,7 @@ channel_handle_new(void *device_, const struct port_msg_channel *msg,
         return;
     }
     if (!channel->loop && !stream) {
-        background_watch(device, channel->doorbell, channel);
+        device_watch(device, channel->doorbell, channel);
     }
     device_kick(device);
 }
@@ -209,7 +180,7 @@ static void
 close_watched(struct device *device, int *fdp)
 {
     if (*fdp >= 0) {
-        background_unwatch(device, *fdp);
+        device_unwatch(device, *fdp);
         close(*fdp);
         *fdp = -1;
     }
@@ -278,19 +249,6 @@ channel_reap(struct device *device)
         list_remove(&channel->node);
         free(channel);
     }
-}
-
-/* Ends 'lane' if it is one that a QP had with itself, and that QP is gone: no
- * channel has it.  The limbo is none. */
-void
-channel_forget_lane(struct lane *lane)
-{
-    spin_lock(&lane->lock);
-    if (!lane->channel && !lane->map.n) {
-        lane_die(lane);
-        lane->dead = true;
-    }
-    spin_unlock(&lane->lock);
 }
 
 /* Moves 'qp' from the limbo to 'lane'. */
@@ -497,65 +455,6 @@ channel_handle_revoke(void *device_, const struct port_msg_revoke *msg)
     }
 }
 
-/* Tells the agent which QP 'qp' wants as its peer; 'channel': that it is bound
- * to that (0: asks). */
-static void
-wish(struct device *device, struct qp *qp, uint32_t channel)
-{
-    struct port_msg_connect msg = {
-        .qpn = qp->qpn,
-        .peer_qpn = qp->attr.dest_qpn,
-        .gid_index = qp->attr.sgid_index,
-        .qp_type = qp->type, .channel = channel,
-    };
-
-    memcpy(msg.peer_gid, qp->attr.dgid, sizeof msg.peer_gid);
-    qp->wished = true;
-    qp->answered = false;
-    qp->refused_error = 0;
-    qp->asked_ns = clock_now_ns();
-    if (!session_owns_qpn(device, qp->qpn)) {
-        return;                 /* See wish_everything() in session.c. */
-    }
-    attach_notify_flags(&device->attach, &msg.hdr, PORT_MSG_CONNECT,
-                        sizeof msg, qp->travels ? PORT_CONNECT_TRAVELS : 0);
-    session_sent(device);
-}
-
-/* Tells the agent which QP 'qp' wants as its peer, or, if it is bound, on
- * which channel it is. */
-void
-channel_wish(struct device *device, struct qp *qp)
-{
-    const struct lane *lane = atomic_load(&qp->lane);
-    wish(device, qp, qp->bound && lane->owner ? lane->owner->id : 0);
-}
-
-/* Asks the agent for a path of 'qp' although it may have one: is the peer
- * still there? */
-void
-channel_ask(struct device *device, struct qp *qp)
-{
-    wish(device, qp, 0);
-}
-
-/* Takes the wish of 'qp', or its binding, back. */
-void
-channel_unwish(struct device *device, struct qp *qp)
-{
-    if (qp->wished) {
-        struct port_msg_disconnect msg = { .qpn = qp->qpn };
-        qp->wished = qp->refusal_reported = false;
-        if (!session_owns_qpn(device, qp->qpn)) {
-            return;             /* The agent's successor never knew. */
-        }
-        attach_notify_flags(&device->attach, &msg.hdr, PORT_MSG_DISCONNECT,
-                            sizeof msg,
-                            qp->travels ? PORT_DISCONNECT_TRAVELS : 0);
-        session_sent(device);
-    }
-}
-
 /* Wishes repeated in one go. */
 #define ASK_BATCH 64
 
@@ -587,4 +486,276 @@ channel_ask_again(struct device *device, uint64_t now_ns)
         channel_wish(device, ask[i]);
     }
     return any;
+}
+
+/* Further lanes of channels.
+ *
+ * A channel begins with lane 0.  Either end may ask the agent for another,
+ * and both get it; that it is there binds nobody to it.  An agent that cannot
+ * or will not give one says nothing. */
+
+/* Between two questions for a lane, at first and at most. */
+#define WANT_FIRST_NS (100 * CLOCK_NS_PER_MS)
+#define WANT_MAX_NS (60 * 1000 * CLOCK_NS_PER_MS)
+
+/* May 'channel' have several lanes, and is its peer there? */
+static bool
+takes_lanes(const struct channel *channel)
+{
+    return !channel->loop && channel->lanes[0]
+           && (channel->stream || channel->doorbell >= 0);
+}
+
+/* Asks the agent for one lane of 'channel' more, unless it has as many as may
+ * be, or was asked just now. */
+void
+channel_lanes_want(struct device *device, struct channel *channel,
+                   uint64_t now_ns)
+{
+    struct port_msg_want_lane msg = { .channel = channel->id,
+                                      .n_lanes = channel->n_lanes };
+
+    if (!takes_lanes(channel)
+        || channel->n_lanes >= PORT_CHANNEL_MAX_LANES
+        || !channel->id || device->down
+        || (channel->wanted_ns
+            && now_ns - channel->wanted_ns < channel->want_every_ns)) {
+        return;
+    }
+    channel->want_every_ns = !channel->wanted_ns ? WANT_FIRST_NS
+                             : channel->want_every_ns < WANT_MAX_NS / 2
+                             ? channel->want_every_ns * 2 : WANT_MAX_NS;
+    channel->wanted_ns = now_ns;
+    attach_notify(&device->attach, &msg.hdr, PORT_MSG_WANT_LANE, sizeof msg);
+    session_sent(device);
+}
+
+/* 'channel' is about to have more than one lane, and who is rung does not know
+ * for which: so only the background thread listens. */
+static void
+share_bell(struct device *device, struct channel *channel)
+{
+    struct lane *lane = channel->lanes[0];
+
+    spin_lock(&lane->lock);
+    if (lane->bell >= 0) {
+        lane_watch_bell(device, lane, true);
+        lane->bell = -1;
+    }
+    spin_unlock(&lane->lock);
+}
+
+/* Opens 'fd', which becomes ours, as the lane of 'channel' that 'msg' says.
+ * Returns 0 or a positive errno. */
+static int
+open_lane(struct device *device, struct channel *channel,
+          const struct port_msg_lane *msg, int fd)
+{
+    if (channel->stream) {
+        return channel_stream_open(device, channel, fd, msg->lane,
+                                   msg->generation);
+    }
+    share_bell(device, channel);
+    int error = channel_open_lane(device, channel, fd, msg->size,
+                                  channel->side, 0, msg->lane,
+                                  &channel->lanes[msg->lane]);
+    close(fd);
+    return error;
+}
+
+/* LANE: a channel has one lane more.  'fd' becomes ours; -1: there was no room
+ * for it, and we do without this one. */
+void
+channel_lanes_handle_new(void *device_, const struct port_msg_lane *msg,
+                         int fd)
+{
+    struct device *device = device_;
+    struct channel *channel = channel_find(device, msg->channel);
+
+    if (!channel || !takes_lanes(channel) || !msg->lane
+        || msg->lane >= PORT_CHANNEL_MAX_LANES
+        || channel->lanes[msg->lane]) {
+        if (fd >= 0) {
+            close(fd);
+        }
+        return;
+    }
+    int error = fd >= 0 ? open_lane(device, channel, msg, fd) : EMFILE;
+    if (error) {
+        device_log(device, "channel %u, lane %u: %s",
+                   (unsigned) channel->id, (unsigned) msg->lane,
+                   strerror(error));
+    }
+    if (channel->n_lanes <= msg->lane) {
+        channel->n_lanes = msg->lane + 1;
+    }
+    channel->wanted_ns = 0;
+    channel->ticket = msg->ticket;
+    device->spread_ns = 0;      /* Someone has been waiting for it. */
+    spread_want_tds(device, clock_now_ns());
+    device_kick(device);
+}
+
+/* The lanes of 'channel', which are dead, are about to become others'.  The
+ * mutex is held, no lane is. */
+void
+channel_lanes_end_moves(struct device *device, const struct channel *channel)
+{
+    for (struct list *node = device->moves.next, *next;
+         node != &device->moves; node = next) {
+        struct qp *qp = LIST_ELEMENT(node, struct qp, move.node);
+        next = node->next;
+        if (qp->move.target->owner == channel) {
+            struct lane *lane = atomic_load(&qp->lane);
+            qp_move_end(qp);
+            spin_lock(&lane->lock);
+            requester_run(qp, NULL);
+            lane_unlock(lane);
+        }
+    }
+}
+
+/* Channels over streams.
+ *
+ * Each lane of such a channel is a stream.  It has no doorbell: the peer is on
+ * another host, and what becomes of it the agent tells.  A stream that is over
+ * is reported to the agent, which brings another one. */
+
+/* Gives 'channel' the lane with 'number', which it lacks, over the stream 'fd'
+ * with 'generation', which becomes ours, also on failure.  Returns 0 or a
+ * positive errno. */
+int
+channel_stream_open(struct device *device, struct channel *channel, int fd,
+                    unsigned int number, uint32_t generation)
+{
+    struct transport_lane *transport;
+    struct lane *lane;
+
+    int error = tcp_lane_open(fd, &transport);
+    if (error) {
+        close(fd);
+        return error;
+    }
+    error = device_new_lane(device, &lane);
+    if (error) {
+        transport->ops->close(transport);
+        return error;
+    }
+    spin_lock(&lane->lock);
+    lane_set_transport(lane, transport);
+    lane->channel = channel->id;
+    lane->path = PORT_PATH_TCP;
+    lane->side = channel->side;
+    lane->number = number;
+    lane->owner = channel;
+    lane->stream = (struct lane_stream) { .fd = fd,
+                                          .generation = generation };
+    spin_unlock(&lane->lock);
+    channel->lanes[number] = lane;
+    ud_add_lane(device, lane, channel);
+    return 0;
+}
+
+/* Has 'channel' a stream that is a TCP socket, no relay's? */
+bool
+channel_has_tcp(const struct channel *channel)
+{
+    for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
+        const struct lane *lane = channel->lanes[i];
+        if (lane && tcp_is_socket(lane->stream.fd)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* How long we wait until we ask for another stream, since this process had no
+ * descriptor left for the last; and if the last was over at once, perhaps
+ * since the peer had none. */
+#define NO_ROOM_NS (100 * CLOCK_NS_PER_MS)
+#define FRUITLESS_NS (10 * CLOCK_NS_PER_MS)
+
+/* 'lane', which is held, cannot have the stream with 'generation', which
+ * stands in for its last one. */
+static void
+do_without(struct lane *lane, uint32_t generation)
+{
+    struct lane_stream *s = &lane->stream;
+
+    if (!lane_stream_is_over(lane)) {
+        lane_stream_over(lane, ECONNRESET);
+    }
+    s->generation = generation;
+    s->reported = false;
+    s->report_ns = clock_now_ns() + NO_ROOM_NS;
+    lane->transport->heard = false;
+}
+
+/* STREAM: a lane of a tcp channel goes on with 'fd', which becomes ours; -1:
+ * there was no room for it.  A lane that we lack, since there was no room for
+ * LANE, begins so. */
+void
+channel_handle_stream(void *device_, const struct port_msg_stream *msg,
+                      int fd)
+{
+    struct device *device = device_;
+    struct channel *channel = channel_find(device, msg->channel);
+    struct lane *lane = channel && msg->lane < PORT_CHANNEL_MAX_LANES
+                        ? channel->lanes[msg->lane] : NULL;
+    bool ok = false;
+
+    if (!lane && fd >= 0 && channel && channel->stream && msg->lane
+        && msg->lane < PORT_CHANNEL_MAX_LANES) {
+        channel_stream_open(device, channel, fd, msg->lane, msg->generation);
+        if (channel->n_lanes <= msg->lane) {
+            channel->n_lanes = msg->lane + 1;
+        }
+        device_kick(device);
+        return;
+    }
+    if (lane) {
+        spin_lock(&lane->lock);
+        struct lane_stream *s = &lane->stream;
+        if (lane->transport && s->fd >= 0 && msg->generation > s->generation
+            && fd < 0) {
+            do_without(lane, msg->generation);
+            refusal_report_resource(device, "renew a stream to a peer",
+                                    EMFILE);
+        } else if (lane->transport && s->fd >= 0
+                   && msg->generation > s->generation) {
+            lane_stream_unlist(lane);
+            ok = !lane->transport->ops->resume(lane->transport, fd);
+            if (ok) {
+                s->fd = fd;
+                s->generation = msg->generation;
+                s->report_ns = clock_now_ns() + FRUITLESS_NS;
+                atomic_store_explicit(&lane->next, lane->transport->next,
+                                      memory_order_relaxed);
+                lane_stream_resume(lane);
+            }
+        }
+        lane_unlock(lane);
+    }
+    if (!ok) {
+        device_log(device, "channel %u, lane %u: no use for stream %u",
+                   (unsigned) msg->channel, (unsigned) msg->lane,
+                   (unsigned) msg->generation);
+        if (fd >= 0) {
+            close(fd);
+        }
+    }
+    device_kick(device);
+}
+
+/* Some stream of 'channel' has something for us. */
+void
+channel_stream_event(struct channel *channel)
+{
+    for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
+        struct lane *lane = channel->lanes[i];
+        if (lane) {
+            lane->stream.armed = false;
+            lane->rung = true;
+        }
+    }
 }

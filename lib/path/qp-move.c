@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "hca/shadow.h"
+#include "path/spread.h"
 #include "rc/requester.h"
 #include "transport/transport-provider.h"
 #include "verbs/cq.h"

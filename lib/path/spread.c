@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/list.h"
+#include "path/channel.h"
 #include "path/qp-move.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
@@ -34,41 +35,6 @@
 
 /* Moves begun in one go. */
 #define BATCH 8
-
-/* Its address stands for this thread. */
-static __thread uint64_t self;
-
-/* Returns the user that the calling thread is. */
-spread_user
-spread_self(void)
-{
-    return (spread_user) &self;
-}
-
-/* The caller found 'lane' taken when it wanted it for the QP or CQ whose user
- * '*userp' is. */
-void
-spread_note_miss(struct lane *lane, _Atomic spread_user *userp)
-{
-    struct spread_lane *s = &lane->spread;
-    spread_user me = spread_self();
-    spread_user user = atomic_load_explicit(userp, memory_order_relaxed);
-
-    if (atomic_load_explicit(&s->background, memory_order_relaxed)
-        || atomic_load_explicit(&lane->device->controlling,
-                                memory_order_relaxed)) {
-        return;                 /* It is nobody who could be elsewhere. */
-    }
-    if (user != me) {
-        atomic_store_explicit(userp, user ? SPREAD_MANY : me,
-                              memory_order_relaxed);
-    }
-    /* Threads may lose each other's counts. */
-    atomic_store_explicit(&s->n_misses,
-                          atomic_load_explicit(&s->n_misses,
-                                               memory_order_relaxed) + 1,
-                          memory_order_relaxed);
-}
 
 /* Returns the user noted in '*userp', 0 if there are several, and then lets
  * them note themselves anew. */
@@ -338,12 +304,4 @@ spread_arrived(struct qp *qp, struct lane *lane, uint64_t now_ns)
         }
     }
     lane->owner->spread_after_ns = now_ns + PAUSE_NS;
-}
-
-/* The lane of '*s' is about to become another channel's. */
-void
-spread_lane_reset(struct spread_lane *s)
-{
-    s->score = s->n_periods = 0;
-    s->user = 0;
 }

@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <sys/socket.h>
 
+#include "progress/progress.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
 #include "verbs/lane.h"
@@ -150,7 +151,7 @@ prepare(struct lane *lane, struct pollfd *fd)
         return TICK_NS;         /* What comes behind it has to wait. */
     }
     if (atomic_load_explicit(&lane->left_to_pollers, memory_order_relaxed)) {
-        background_watch_bell(lane->device, lane, false);
+        lane_watch_bell(lane->device, lane, false);
     }
     bool nap = t->ops->may_nap && t->ops->may_nap(t);
     if (!nap) {

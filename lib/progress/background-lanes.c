@@ -11,6 +11,7 @@
 #include <sys/epoll.h>
 
 #include "base/clock.h"
+#include "progress/progress.h"
 #include "rc/requester.h"
 #include "transport/transport-provider.h"
 #include "verbs/device-private.h"
@@ -390,7 +391,7 @@ background_prepare_lane(struct device *device, struct lane *lane, uint64_t now)
         }
         return BACKGROUND_TICK_MS;
     }
-    channel_stream_report(device, lane);
+    lane_stream_report(device, lane);
     if (!lane->transport) {
         int at_most = lane->offload
                       ? lane->offload->prepare_sleep(lane, polled) : INT_MAX;
@@ -407,7 +408,7 @@ background_prepare_lane(struct device *device, struct lane *lane, uint64_t now)
         lane->guarded = false;
     } else if (!quiet) {
         lane->volley.answered = true;
-        background_watch_bell(device, lane, true);
+        lane_watch_bell(device, lane, true);
         tick = guard(lane) || tick;
         if (lane_progress(lane, NULL)) {
             lane_flush(lane);   /* Who waits for our word is not to wait for

@@ -9,6 +9,7 @@
 #include <sched.h>
 
 #include "base/clock.h"
+#include "progress/progress.h"
 #include "rc/shortcut.h"
 #include "verbs/device-private.h"
 #include "verbs/lane.h"

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "progress/progress.h"
 #include "rc/reply.h"
 #include "rc/requester.h"
 #include "ud/ud.h"
@@ -73,18 +74,6 @@ lane_stream_over(struct lane *lane, int error)
     device_kick(lane->device);
 }
 
-/* Takes the stream of 'lane', which is held, out of the background thread's
- * epoll set, until that sleeps over it again.  While it is there the kernel
- * tells epoll of each packet, even if no event is wanted. */
-void
-lane_stream_unlist(struct lane *lane)
-{
-    if (lane->stream.listed) {
-        background_unwatch(lane->device, lane->stream.fd);
-        lane->stream.listed = false;
-    }
-}
-
 /* The transport of 'lane', which is held, has another stream: what may have
  * been lost with the old one is sent again, or asked for again by the peer.
  * The mutex is held. */
@@ -139,4 +128,30 @@ lane_stream_run_timers(struct lane *lane, uint64_t now_ns)
     s->watched = now_ns - s->busy_ns < LINGER_NS;
     atomic_store_explicit(&s->check_ns, now_ns + CHECK_NS,
                           memory_order_relaxed);
+}
+
+/* Tells the agent, if it listens, that the stream of 'lane', which is held, is
+ * over, unless it knows, or it is too early. */
+void
+lane_stream_report(struct device *device, struct lane *lane)
+{
+    struct lane_stream *s = &lane->stream;
+    int error = atomic_load_explicit(&s->error, memory_order_relaxed);
+
+    if (!error || s->reported) {
+        return;
+    }
+    if (lane->transport && !lane->transport->heard
+        && clock_now_ns() < s->report_ns) {
+        s->watched = true;      /* So that somebody looks at the clock... */
+        s->busy_ns = 0;         /* ...for long enough. */
+    } else if (lane->owner && lane->owner->id
+               && device->attach.state == ATTACH_UP && !device->down) {
+        struct port_msg_broken msg = { .channel = lane->owner->id,
+                                       .generation = s->generation,
+                                       .error = error,
+                                       .lane = lane->number };
+        s->reported = true;
+        attach_notify(&device->attach, &msg.hdr, PORT_MSG_BROKEN, sizeof msg);
+    }
 }

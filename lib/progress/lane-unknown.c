@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "progress/progress.h"
 #include "ud/ud.h"
 #include "verbs/device-private.h"
 #include "verbs/lane.h"
@@ -19,69 +20,6 @@
 #define BINDING_NS (2 * CLOCK_NS_PER_MS)
 #define AWAITED_NS (10 * CLOCK_NS_PER_MS)
 #define IN_VAIN_NS (100 * CLOCK_NS_PER_MS)
-
-/* Has a QP numbered 'qpn' left 'lane' lately? */
-bool
-lane_is_gone(const struct lane *lane, uint32_t qpn)
-{
-    const struct lane_gone *gone = &lane->gone;
-
-    for (size_t i = 0; i < sizeof gone->qpns / sizeof gone->qpns[0]; i++) {
-        if (gone->qpns[i] == qpn) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Notes that one has, or that there is none. */
-void
-lane_note_gone(struct lane *lane, uint32_t qpn)
-{
-    struct lane_gone *gone = &lane->gone;
-
-    if (!lane_is_gone(lane, qpn)) {
-        gone->qpns[gone->next++ % (sizeof gone->qpns / sizeof gone->qpns[0])]
-            = qpn;
-    }
-}
-
-/* Tells the peer, which may wait for answers, that our QP 'qpn' is of no use
- * to it.  Returns false if there is no room. */
-bool
-lane_send_no_qp(struct lane *lane, uint32_t qpn)
-{
-    struct chan_hdr hdr = {
-        .w0 = chan_w0(CHAN_OP_NO_QP, 0, CHAN_FIRST | CHAN_LAST, qpn),
-    };
-    return !lane->transport->ops->send(lane->transport, hdr, NULL, 0, NULL, 0,
-                                       0);
-}
-
-/* Tells the peer that its target 'qpn' does not take requests; where there is
- * no room for that, later: a message must not wait for room in the other
- * direction, or two ends whose rings are full would wait for each other.  What
- * the peer is owed from before, a NAK of that target perhaps, goes first.
- * Returns false if too many targets wait, never for a QP of 'lane'. */
-bool
-lane_owe_no_qp(struct lane *lane, uint32_t qpn)
-{
-    for (uint32_t i = 0; i < lane->n_missing; i++) {
-        if (lane->missing[i] == qpn) {
-            return true;
-        }
-    }
-    if (!lane->n_missing && list_is_empty(&lane->ack_list)
-        && lane_send_no_qp(lane, qpn)) {
-        return true;
-    }
-    if (lane->n_missing + lane->map.n > lane->map.mask
-        && !lane_lookup_qp(lane, qpn)) {
-        return false;
-    }
-    lane->missing[lane->n_missing++] = qpn;
-    return true;
-}
 
 /* Notes what the peer says in 'rx' about moving a QP, for qp_move_run().
  * Returns false if it has to stay where it is for now. */

@@ -3,6 +3,7 @@
  */
 #include "rc/marks.h"
 
+#include "progress/progress.h"
 #include "rc/requester.h"
 #include "rc/responder.h"
 #include "verbs/device-private.h"
@@ -45,22 +46,6 @@ marks_set_word(struct qp *qp, _Atomic uint64_t *word)
                           connected ? mark_encode(qp->qpn, qp->resp.psn - 1)
                                     : 0,
                           memory_order_relaxed);
-}
-
-/* Removes the mark of 'qp' from the memory of 'lane', which the QP leaves.
- * Its next connection may use the same PSNs. */
-void
-marks_leave_lane(struct lane *lane, const struct qp *qp)
-{
-    if (lane->ring) {
-        _Atomic uint64_t *word
-            = &lane->ring->rx->marks[qp->qpn % CHAN_N_MARKS];
-
-        if (mark_qpn(atomic_load_explicit(word, memory_order_relaxed))
-            == qp->qpn) {
-            atomic_store_explicit(word, 0, memory_order_relaxed);
-        }
-    }
 }
 
 /* Sends the mark of 'qp' by way of the agents, once.  They also carry what the

@@ -27,7 +27,6 @@
 
 void marks_evict(struct lane *, uint64_t peer_mark);
 void marks_set_word(struct qp *, _Atomic uint64_t *word);
-void marks_leave_lane(struct lane *, const struct qp *);
 void marks_read(struct qp *);
 void marks_before_stop(struct qp *);
 void marks_handle(void *device, const struct port_msg_marks *);

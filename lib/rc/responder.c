@@ -543,3 +543,26 @@ responder_flush(struct qp *qp, struct cq_poller *poller)
         flush_recv(qp, wr_id, poller);
     }
 }
+
+/* Sends the acknowledgements that are owed, as far as there is room, and
+ * tells the peer what we have consumed.  'lane' is held. */
+void
+lane_flush(struct lane *lane)
+{
+    lane->flushed_heard = lane->n_heard;
+    lane->owed_ns = 0;
+    while (!list_is_empty(&lane->ack_list)) {
+        struct list *node = lane->ack_list.next;
+        responder_send_ack(LIST_ELEMENT(node, struct qp, resp.ack_node));
+        if (lane->ack_list.next == node) {
+            break;              /* No room. */
+        }
+    }
+    while (lane->n_missing && list_is_empty(&lane->ack_list)
+           && lane_send_no_qp(lane, lane->missing[lane->n_missing - 1])) {
+        lane->n_missing--;
+    }
+    if (lane->transport) {
+        lane->transport->ops->flush(lane->transport);
+    }
+}

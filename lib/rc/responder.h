@@ -22,6 +22,7 @@
 #include <stdint.h>
 
 struct cq_poller;
+struct lane;
 struct qp;
 struct transport_rx;
 
@@ -33,5 +34,6 @@ void responder_replies_failed(struct qp *, uint32_t psn, struct cq_poller *);
 void responder_leave(struct qp *);
 void responder_reset(struct qp *);
 void responder_flush(struct qp *, struct cq_poller *);
+void lane_flush(struct lane *);
 
 #endif /* lib/rc/responder.h */

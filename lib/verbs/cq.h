@@ -31,7 +31,7 @@
 
 #include "base/spinlock.h"
 #include "hca/express.h"
-#include "path/spread.h"
+#include "verbs/lane.h"
 #include "verbs/wr.h"
 
 struct control_op;

@@ -227,6 +227,9 @@ void device_event(struct device *, enum device_event, void *object);
 void device_log(const struct device *, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void device_kick(struct device *);
+void device_watch(struct device *, int fd, void *ptr);
+void device_unwatch(struct device *, int fd);
+void session_sent(struct device *);
 void device_agent_is_there(void);
 void device_want_control(struct device *);
 void device_run_control(struct device *);
@@ -237,7 +240,6 @@ int device_new_lane(struct device *, struct lane **);
 
 /* session.c */
 extern const struct attach_ops session_attach_ops;
-void session_sent(struct device *);
 void session_uninit(struct device *);
 
 /* session-leases.c */
@@ -250,54 +252,17 @@ bool session_owns_qpn(const struct device *, uint32_t qpn);
 struct counters_row *session_row(struct device *, uint32_t qpn);
 _Atomic uint64_t *session_mark(struct device *, const struct counters_row *);
 
-/* channel.c */
+/* channel-table.c */
 struct channel *channel_find(const struct device *, uint32_t id);
 struct channel *channel_find_serial(const struct device *, uintptr_t serial);
-void channel_set_id(struct channel *, uint32_t id);
-void channel_handle_new(void *device, const struct port_msg_channel *,
-                        const int fds[2]);
-void channel_handle_bound(void *device, const struct port_msg_bound *);
-void channel_handle_answer(void *device, const struct port_msg_answer *);
-void channel_handle_revoke(void *device, const struct port_msg_revoke *);
-void channel_close(struct device *, struct channel *);
-void channel_hang_up(struct device *, struct channel *);
-void channel_close_hung_up(struct device *);
-bool channel_has_tcp(const struct channel *);
-void channel_reap(struct device *);
 void channel_forget_lane(struct lane *);
 void channel_wish(struct device *, struct qp *);
 void channel_ask(struct device *, struct qp *);
 void channel_unwish(struct device *, struct qp *);
-bool channel_ask_again(struct device *, uint64_t now_ns);
-int channel_open_lane(struct device *, struct channel *, int shm_fd,
-                      uint64_t size, unsigned int side, unsigned int flags,
-                      unsigned int number, struct lane **);
-
-/* channel-lanes.c */
-void channel_lanes_handle_new(void *device, const struct port_msg_lane *,
-                              int fd);
-void channel_lanes_want(struct device *, struct channel *, uint64_t now_ns);
-void channel_lanes_end_moves(struct device *, const struct channel *);
-
-/* channel-stream.c */
-int channel_stream_open(struct device *, struct channel *, int fd,
-                        unsigned int number, uint32_t generation);
-void channel_handle_stream(void *device, const struct port_msg_stream *,
-                           int fd);
-void channel_stream_report(struct device *, struct lane *);
-void channel_stream_event(struct channel *);
 
 /* background.c */
 int background_init(struct device *);
 int background_start(struct device *);
 void background_stop(struct device *);
-void background_watch(struct device *, int fd, void *ptr);
-void background_watch_bell(struct device *, struct lane *, bool watch);
-void background_unwatch(struct device *, int fd);
-
-/* background-lanes.c */
-#define BACKGROUND_TICK_MS 1    /* Between two looks at what is under way. */
-bool background_serve(struct device *, struct lane *const lanes[], size_t n);
-int background_prepare_lane(struct device *, struct lane *, uint64_t now_ns);
 
 #endif /* lib/verbs/device-private.h */

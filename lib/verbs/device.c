@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -118,6 +119,32 @@ device_kick(struct device *device)
     }
 }
 
+/* Lets the background thread know, with 'ptr', when 'fd' is readable. */
+void
+device_watch(struct device *device, int fd, void *ptr)
+{
+    struct epoll_event event = { .events = EPOLLIN, .data.ptr = ptr };
+    epoll_ctl(device->epoll_fd, EPOLL_CTL_ADD, fd, &event);
+}
+
+/* No longer.  Closing 'fd' is not enough: other processes have copies of it,
+ * and as long as one is open its events would come, with a stale 'ptr'. */
+void
+device_unwatch(struct device *device, int fd)
+{
+    epoll_ctl(device->epoll_fd, EPOLL_CTL_DEL, fd, NULL);
+}
+
+/* Something was sent to the agent: if the socket is full, the rest is for the
+ * background thread. */
+void
+session_sent(struct device *device)
+{
+    if (attach_wants_write(&device->attach)) {
+        device_kick(device);
+    }
+}
+
 /* Asks that the agent's messages be read soon. */
 void
 device_want_control(struct device *device)
@@ -212,7 +239,8 @@ device_new_lane(struct device *device, struct lane **lanep)
             lane->gone = (struct lane_gone) { .next = 0 };
             lane->stuck_ns = 0;
             lane->n_arriving = lane->n_told = 0;
-            spread_lane_reset(&lane->spread);
+            lane->spread.score = lane->spread.n_periods = 0;
+            lane->spread.user = 0;
             volley_reset(&lane->volley);
         }
         spin_unlock(&lane->lock);

@@ -4,36 +4,14 @@
 #include "verbs/lane.h"
 
 #include <errno.h>
-#include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
+#include <sys/epoll.h>
 #include <sys/mman.h>
 
 #include "base/clock.h"
-#include "rc/marks.h"
-#include "rc/requester.h"
-#include "rc/responder.h"
-#include "rc/shortcut.h"
-#include "rc/turn.h"
-#include "ud/ud.h"
-#include "verbs/cq.h"
 #include "verbs/device-private.h"
-#include "verbs/offload.h"
 #include "verbs/qp.h"
 #include "wire/chan-shm.h"
-
-/* Empty visits (real ones, see LANE_LOOK_EVERY) after which what is owed to
- * the peer is sent: an application that answers at once saves us the
- * message. */
-#define FLUSH_AFTER 2
-
-/* Empty visits between two looks at whether the peer sleeps. */
-#define STUCK_EVERY 16
-
-/* How old what we sent must be before we ring the peer, and how long at most
- * between two rings that do not help. */
-#define RING_AFTER_NS (50 * CLOCK_NS_PER_US)
-#define RING_AFTER_MAX_NS (100 * CLOCK_NS_PER_MS)
 
 static void
 free_parts(struct lane *lane)
@@ -51,7 +29,7 @@ free_parts(struct lane *lane)
 int
 lane_init(struct lane *lane, struct device *device)
 {
-    *lane = (struct lane) { .device = device, .ring_after_ns = RING_AFTER_NS };
+    *lane = (struct lane) { .device = device };
     lane->stream = LANE_NO_STREAM;
     lane->bell = -1;
     volley_reset(&lane->volley);
@@ -83,6 +61,50 @@ lane_set_transport(struct lane *lane, struct transport_lane *transport)
     lane->may_lose = transport && transport->may_lose;
     atomic_store_explicit(&lane->next, transport ? transport->next : 0,
                           memory_order_relaxed);
+}
+
+/* Lets the background thread know, or no longer, when the peer of 'lane',
+ * which is held, rings; in any case, when it hangs up. */
+void
+lane_watch_bell(struct device *device, struct lane *lane, bool watch)
+{
+    if (lane->bell >= 0 && lane->bell_watched != watch) {
+        struct epoll_event event = { .events = watch ? EPOLLIN : 0,
+                                     .data.ptr = lane->owner };
+        epoll_ctl(device->epoll_fd, EPOLL_CTL_MOD, lane->bell, &event);
+        lane->bell_watched = watch;
+    }
+}
+
+/* Takes the stream of 'lane', which is held, out of the background thread's
+ * epoll set, until that sleeps over it again.  While it is there the kernel
+ * tells epoll of each packet, even if no event is wanted. */
+void
+lane_stream_unlist(struct lane *lane)
+{
+    if (lane->stream.listed) {
+        device_unwatch(lane->device, lane->stream.fd);
+        lane->stream.listed = false;
+    }
+}
+
+/* Closes the transport of 'lane', which is held, and marks the lane dead. */
+void
+lane_close(struct lane *lane)
+{
+    struct transport_lane *t = lane->transport;
+
+    lane->dead = true;
+    if (lane->stream.fd >= 0) {
+        lane_stream_unlist(lane);
+        lane->stream.fd = -1;
+    }
+    lane->bell = -1;
+    lane_settle(lane);
+    lane_set_transport(lane, NULL);
+    if (t) {
+        t->ops->close(t);
+    }
 }
 
 /* Frees what 'lane', which has no QP left, holds; not 'lane' itself. */
@@ -165,6 +187,22 @@ lane_add_qp(struct lane *lane, struct qp *qp)
     return error;
 }
 
+/* Removes the mark of 'qp' from the memory of 'lane', which the QP leaves.
+ * Its next connection may use the same PSNs. */
+static void
+marks_leave_lane(struct lane *lane, const struct qp *qp)
+{
+    if (lane->ring) {
+        _Atomic uint64_t *word
+            = &lane->ring->rx->marks[qp->qpn % CHAN_N_MARKS];
+
+        if (mark_qpn(atomic_load_explicit(word, memory_order_relaxed))
+            == qp->qpn) {
+            atomic_store_explicit(word, 0, memory_order_relaxed);
+        }
+    }
+}
+
 /* Takes 'qp' out of 'lane', which the caller holds.  No-op if it is not in
  * it. */
 void
@@ -231,303 +269,100 @@ lane_lookup_qp(struct lane *lane, uint32_t qpn)
     return NULL;
 }
 
-/* The peer has no QP numbered 'peer_qpn': tell those of ours that want it. */
-static void
-handle_no_qp(struct lane *lane, uint32_t peer_qpn, struct cq_poller *poller)
+/* Has a QP numbered 'qpn' left 'lane' lately? */
+bool
+lane_is_gone(const struct lane *lane, uint32_t qpn)
 {
-    for (uint32_t i = 0; i <= lane->map.mask; i++) {
-        struct qp *qp = lane->map.slots[i];
-        if (qp && qp->peer_qpn == peer_qpn) {
-            requester_no_qp(qp, poller);
+    const struct lane_gone *gone = &lane->gone;
+
+    for (size_t i = 0; i < sizeof gone->qpns / sizeof gone->qpns[0]; i++) {
+        if (gone->qpns[i] == qpn) {
+            return true;
         }
     }
-    if (atomic_load_explicit(&lane->device->n_uds, memory_order_relaxed)) {
-        ud_no_qp(lane, peer_qpn);
+    return false;
+}
+
+/* Notes that one has, or that there is none. */
+void
+lane_note_gone(struct lane *lane, uint32_t qpn)
+{
+    struct lane_gone *gone = &lane->gone;
+
+    if (!lane_is_gone(lane, qpn)) {
+        gone->qpns[gone->next++ % (sizeof gone->qpns / sizeof gone->qpns[0])]
+            = qpn;
     }
 }
 
-/* Notes whether the message at the head of 'lane' is 'done', or stays there
- * although all of it is here.  Returns 'done'. */
-static bool
-hold_up(struct lane *lane, bool done)
+/* Tells the peer, which may wait for answers, that our QP 'qpn' is of no use
+ * to it.  Returns false if there is no room. */
+bool
+lane_send_no_qp(struct lane *lane, uint32_t qpn)
 {
-    lane->held_up = !done;
-    return done;
+    struct chan_hdr hdr = {
+        .w0 = chan_w0(CHAN_OP_NO_QP, 0, CHAN_FIRST | CHAN_LAST, qpn),
+    };
+    return !lane->transport->ops->send(lane->transport, hdr, NULL, 0, NULL, 0,
+                                       0);
 }
 
-/* Handles one message.  Returns false if it has to stay where it is. */
-static bool
-lane_dispatch(struct lane *lane, const struct transport_rx *rx,
-              struct cq_poller *poller)
+/* Tells the peer that its target 'qpn' does not take requests; where there is
+ * no room for that, later: a message must not wait for room in the other
+ * direction, or two ends whose rings are full would wait for each other.  What
+ * the peer is owed from before, a NAK of that target perhaps, goes first.
+ * Returns false if too many targets wait, never for a QP of 'lane'. */
+bool
+lane_owe_no_qp(struct lane *lane, uint32_t qpn)
 {
-    unsigned int op = chan_op(rx->hdr.w0);
-    if (PV_UNLIKELY(op == CHAN_OP_NO_QP)) {
-        handle_no_qp(lane, chan_qpn(rx->hdr.w0), poller);
+    for (uint32_t i = 0; i < lane->n_missing; i++) {
+        if (lane->missing[i] == qpn) {
+            return true;
+        }
+    }
+    if (!lane->n_missing && list_is_empty(&lane->ack_list)
+        && lane_send_no_qp(lane, qpn)) {
         return true;
     }
-
-    struct qp *qp = lane_lookup_qp(lane, chan_qpn(rx->hdr.w0));
-    if (PV_UNLIKELY(!qp)) {
-        return hold_up(lane, lane_unknown_qp(lane, rx, poller));
+    if (lane->n_missing + lane->map.n > lane->map.mask
+        && !lane_lookup_qp(lane, qpn)) {
+        return false;
     }
-    lane->unknown = false;
-    if (PV_UNLIKELY(rx->taken && lane->partial_qp != qp)) {
-        return true;            /* Begun by one that is gone, or was reset. */
-    }
-
-    bool done;
-    if (op == CHAN_OP_ACK) {
-        requester_handle_ack(qp, rx->hdr.w1, poller);
-        return true;
-    } else if (PV_UNLIKELY(op > CHAN_OP_ACK)) {
-        if (op >= CHAN_OP_MOVE_ASK) {
-            return hold_up(lane, lane_note_told(lane, rx));
-        }
-        done = requester_rd_handle(qp, rx, poller);
-    } else {
-        uint32_t acked = chan_acked(rx->hdr.w1);
-        if (acked != qp->rqst.acked) {
-            requester_acked(qp, acked, poller);
-        }
-        uint8_t state = atomic_load_explicit(&qp->state,
-                                             memory_order_relaxed);
-        if (PV_UNLIKELY(state == QPS_ERR || state < QPS_RTR)) {
-            return hold_up(lane, lane_owe_no_qp(lane, qp->qpn));
-        }
-        done = responder_handle(qp, rx, poller);
-    }
-    if (PV_UNLIKELY(!done)) {
-        lane->partial_qp = qp;
-    }
-    return done;
+    lane->missing[lane->n_missing++] = qpn;
+    return true;
 }
 
-/* Sends the acknowledgements that are owed, as far as there is room, and
- * tells the peer what we have consumed.  'lane' is held. */
+/* Its address stands for this thread. */
+static __thread uint64_t self;
+
+/* Returns the user that the calling thread is. */
+spread_user
+spread_self(void)
+{
+    return (spread_user) &self;
+}
+
+/* The caller found 'lane' taken when it wanted it for the QP or CQ whose user
+ * '*userp' is. */
 void
-lane_flush(struct lane *lane)
+spread_note_miss(struct lane *lane, _Atomic spread_user *userp)
 {
-    lane->flushed_heard = lane->n_heard;
-    lane->owed_ns = 0;
-    while (!list_is_empty(&lane->ack_list)) {
-        struct list *node = lane->ack_list.next;
-        responder_send_ack(LIST_ELEMENT(node, struct qp, resp.ack_node));
-        if (lane->ack_list.next == node) {
-            break;              /* No room. */
-        }
-    }
-    while (lane->n_missing && list_is_empty(&lane->ack_list)
-           && lane_send_no_qp(lane, lane->missing[lane->n_missing - 1])) {
-        lane->n_missing--;
-    }
-    if (lane->transport) {
-        lane->transport->ops->flush(lane->transport);
-    }
-}
+    struct spread_lane *s = &lane->spread;
+    spread_user me = spread_self();
+    spread_user user = atomic_load_explicit(userp, memory_order_relaxed);
 
-/* Rings the peer if what we sent lies unread for some time. */
-void
-lane_check_stuck(struct lane *lane, uint64_t now_ns)
-{
-    struct transport_lane *t = lane->transport;
-
-    if (!t || !t->ops->pending(t)) {
-        lane->stuck_ns = 0;
-        lane->ring_after_ns = RING_AFTER_NS;
-    } else if (!lane->stuck_ns) {
-        lane->stuck_ns = now_ns;
-        lane->ring_after_ns = RING_AFTER_NS;    /* It was heard since. */
-    } else if (now_ns - lane->stuck_ns > lane->ring_after_ns) {
-        t->ops->ring(t);
-        lane->stuck_ns = now_ns;
-        if (lane->ring_after_ns < RING_AFTER_MAX_NS) {
-            lane->ring_after_ns *= 2;
-        }
+    if (atomic_load_explicit(&s->background, memory_order_relaxed)
+        || atomic_load_explicit(&lane->device->controlling,
+                                memory_order_relaxed)) {
+        return;                 /* It is nobody who could be elsewhere. */
     }
-}
-
-static void
-lane_idle(struct lane *lane, struct cq_poller *poller)
-{
-    if (PV_UNLIKELY(lane->transport->due) && lane_stream_is_coming(lane)) {
-        return;                 /* It is not idle. */
+    if (user != me) {
+        atomic_store_explicit(userp, user ? SPREAD_MANY : me,
+                              memory_order_relaxed);
     }
-    lane->idle_polls++;
-    if (!poller && PV_UNLIKELY(volley_may_wait(&lane->volley))) {
-        return;
-    }
-    if (!poller || lane->idle_polls == FLUSH_AFTER
-        || (lane->idle_polls > FLUSH_AFTER
-            && (!list_is_empty(&lane->ack_list) || lane->n_missing))) {
-        lane_flush(lane);       /* Also what found no room before. */
-    }
-    if (!(lane->idle_polls % STUCK_EVERY)) {
-        lane_check_stuck(lane, clock_now_ns());
-    }
-}
-
-/* The transport says that nothing more comes, for 'error'.  Returns true if
- * the lane lives on: it waits for another stream. */
-static bool
-peek_failed(struct lane *lane, int error)
-{
-    bool over = error != EPROTO && error != EFAULT;
-
-    if (error == EPROTO) {
-        device_log(lane->device, "channel %"PRIu32": peer broke the "
-                   "protocol, channel closed", lane->channel);
-    }
-    lane_stream_over(lane, error);
-    if (!over) {
-        lane_die(lane);
-    }
-    return over;
-}
-
-/* Sends what a visit of 'lane' gathered, and looks at its stream if the
- * background thread asked for that: it has left the lane to pollers. */
-static inline void
-end_visit(struct lane *lane)
-{
-    if (PV_UNLIKELY(atomic_load_explicit(&lane->stream.check_asked,
-                                         memory_order_relaxed))
-        && lane->transport) {
-        lane_stream_unlist(lane);
-        lane_stream_run_timers(lane, clock_now_ns());
-    }
-    lane_push(lane);
-}
-
-/* Serves 'lane', which the caller holds: takes incoming messages, sends what
- * waited for room, acknowledges.  Completions go to 'poller', if not NULL and
- * where they fit, and else to their CQs.
- *
- * Returns the number of messages taken and of QPs that sent something, 0 if
- * there was nothing. */
-unsigned int
-lane_progress(struct lane *lane, struct cq_poller *poller)
-{
-    struct transport_lane *t = lane->transport;
-    struct transport_rx rx;
-    unsigned int n = 0;
-
-    if (PV_UNLIKELY(!t)) {
-        return lane->offload ? lane->offload->progress(lane, poller) : 0;
-    } else if (PV_UNLIKELY(lane_stream_is_over(lane))) {
-        return 0;
-    }
-    lane->held_up = false;
-    t->fresh = true;
-    t->quiet = false;
-    t->got = false;
-    t->expected = 0;
-    if (lane->n_one_way >= LANE_ONE_WAY && t->ops->expect_stream) {
-        t->expected = lane->n_together;
-        t->ops->expect_stream(t);
-    }
-    if (lane->ring && poller) {
-        n = shortcut_receive(lane, poller, LANE_BATCH);
-        rx.slots = 1;
-    }
-    while (n < LANE_BATCH && !(poller && poller->got == poller->n)) {
-        int error = t->ops->peek(t, &rx);
-        if (error) {
-            if (PV_UNLIKELY(error != EAGAIN) && !peek_failed(lane, error)) {
-                return n;
-            }
-            break;
-        }
-        if (lane->sent_last) {
-            lane->sent_last = false;
-            lane->n_one_way = 0;
-            if (t->ops->expect_send) {
-                t->ops->expect_send(t, &rx);
-            }
-        }
-        if (!lane_dispatch(lane, &rx, poller)) {
-            break;
-        }
-        t->ops->consume(t, &rx);
-        atomic_store_explicit(&lane->next, t->next, memory_order_relaxed);
-        n += chan_n_segments(rx.length);        /* A long one counts more. */
-    }
-
-    if (PV_UNLIKELY(t->next != atomic_load_explicit(&lane->next,
-                                                    memory_order_relaxed))) {
-        atomic_store_explicit(&lane->next, t->next, memory_order_relaxed);
-    }
-    unsigned int n_turns = 0;
-    if (!list_is_empty(&lane->turns) && !turn_can_wait(lane, poller)) {
-        if (PV_UNLIKELY(lane->n_missing)) {
-            lane_flush(lane);   /* Turns would take all the room. */
-        }
-        n_turns = turn_run(lane, poller);
-    }
-    if (n) {
-        lane_took(lane, n, n < LANE_BATCH
-                           && !(poller && poller->got == poller->n));
-        if (lane->ring && poller && n == 1) {
-            atomic_store_explicit(&lane->more_slots, rx.slots - 1,
-                                  memory_order_relaxed);
-        }
-    } else {
-        lane_idle(lane, poller);
-    }
-    end_visit(lane);
-    return n + n_turns;
-}
-
-/* Takes what has come on 'lane' by now, unless its head has to wait.  The
- * caller does not hold it, and others get it in between. */
-void
-lane_drain(struct lane *lane)
-{
-    bool more = true;
-
-    for (int i = 0; more && i < LANE_DRAIN_ROUNDS; i++) {
-        spin_lock(&lane->lock);
-        uint32_t heard = lane->n_heard;
-        if (lane->transport) {
-            lane_progress(lane, NULL);
-        }
-        more = lane->n_heard != heard;
-        lane_unlock(lane);
-    }
-    device_kick(lane->device);  /* It may sleep until all of that is there. */
-}
-
-/* The peer is gone, or must not be talked to any more.  'lane' is held.  What
- * QPs have outstanding fails; those with nothing to send stay as they are. */
-void
-lane_die(struct lane *lane)
-{
-    struct transport_lane *t = lane->transport;
-
-    if (lane->offload) {
-        lane->dead = true;
-        lane->offload->die(lane);
-    }
-    if (!t) {
-        return;
-    }
-    for (uint32_t i = 0; i <= lane->map.mask; i++) {
-        if (lane->map.slots[i]) {
-            marks_read(lane->map.slots[i]);
-        }
-    }
-    lane->dead = true;
-    if (lane->stream.fd >= 0) {
-        lane_stream_unlist(lane);
-        lane->stream.fd = -1;
-    }
-    lane->bell = -1;
-    lane_settle(lane);
-    lane_set_transport(lane, NULL);
-    ud_lane_died(lane);
-    for (uint32_t i = 0; i <= lane->map.mask; i++) {
-        if (lane->map.slots[i]) {
-            requester_mourn(lane->map.slots[i], NULL);
-        }
-    }
-    t->ops->close(t);
+    /* Threads may lose each other's counts. */
+    atomic_store_explicit(&s->n_misses,
+                          atomic_load_explicit(&s->n_misses,
+                                               memory_order_relaxed) + 1,
+                          memory_order_relaxed);
 }

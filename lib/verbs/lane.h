@@ -29,24 +29,59 @@
 #include <stdint.h>
 
 #include "base/clock.h"
-#include "base/cpu.h"
 #include "base/list.h"
 #include "base/spinlock.h"
 #include "hca/express.h"
-#include "path/spread.h"
-#include "progress/volley.h"
 #include "transport/ring.h"
 #include "transport/transport-provider.h"
+#include "verbs/volley.h"
 #include "wire/chan-msg.h"
 
 struct channel;
 struct cq_poller;
 struct device;
+struct lane;
 struct offload_ops;
-struct ring_end;
 struct qp;
 struct shadow_lane;
 struct turn;
+
+/* Contention for a lane, by which path/spread.h moves QPs. */
+
+/* A thread (an address that stands for it) or a thread domain.  0: none. */
+typedef uintptr_t spread_user;
+
+/* A QP's part. */
+struct spread_qp {
+    spread_user td;             /* Its thread domain.  Immutable. */
+    _Atomic spread_user user;   /* Who found its lane taken; SPREAD_MANY. */
+    uint64_t not_before_ns;     /* It stays so long... */
+    uint8_t n_moves;            /* ...which grows with these. */
+};
+
+/* A lane's part. */
+struct spread_lane {
+    _Atomic uint32_t n_misses;  /* Times that it was found taken. */
+    _Atomic bool background;    /* It is the background thread that has it. */
+    uint32_t seen_misses;       /* 'n_misses' in the last period. */
+    uint32_t score;             /* Of misses, fading. */
+    uint32_t n_periods;         /* That this is too high. */
+    spread_user user;           /* Whose lane it is. */
+    uint64_t claimed_ns;        /* Since when. */
+};
+
+#define SPREAD_MANY ((spread_user) 1)
+
+/* Returns the user that thread domain 'id' stands for; threads are multiples
+ * of 8. */
+static inline spread_user
+spread_of_td(uint32_t id)
+{
+    return id ? (spread_user) id << 3 | 4 : 0;
+}
+
+spread_user spread_self(void);
+void spread_note_miss(struct lane *, _Atomic spread_user *userp);
 
 /* Open-addressing map of QPs by QPN; lane's. */
 struct lane_map {
@@ -247,16 +282,6 @@ struct lane {
  * leaves answers lying about. */
 #define LANE_POLLS_PER_TICK (4 * LANE_LOOK_EVERY)
 
-/* Messages handled in one go, so that no one else waits long for the lane. */
-#define LANE_BATCH 32
-
-/* Visits that take at least what a ring has room for. */
-#define LANE_DRAIN_ROUNDS 64
-
-/* Messages after which answers are sent in any case: a lane that one QP keeps
- * busy never has an empty visit, and the others wait for theirs. */
-#define LANE_FLUSH_EVERY 128
-
 /* Who reads messages right behind the peer that writes them takes cache lines
  * away that it is about to write, and both wait for lines more than they work.
  * After so many messages in a row that nothing went back between, a pause of
@@ -265,94 +290,12 @@ struct lane {
 #define LANE_ONE_WAY 16
 #define LANE_PATIENCE_NS 900
 
-void lane_flush(struct lane *);
-
-/* Notes that 'n' > 0 messages were taken from 'lane', which is held; with
- * 'all', that there were no more. */
-static inline void
-lane_took(struct lane *lane, unsigned int n, bool all)
-{
-    lane->n_one_way += n;
-    lane->n_together = n;
-    atomic_store_explicit(&lane->more_slots, 0, memory_order_relaxed);
-    if (PV_UNLIKELY(lane->n_one_way >= LANE_ONE_WAY) && all) {
-        atomic_store_explicit(&lane->patience, true,
-                              memory_order_relaxed);
-    }
-    lane->n_heard += n;
-    lane->idle_polls = 0;
-    lane->due_ns = 0;
-    lane->stuck_ns = 0;         /* Who talks does not sleep. */
-    if (PV_UNLIKELY(lane->n_heard - lane->flushed_heard
-                    >= LANE_FLUSH_EVERY)) {
-        lane_flush(lane);
-    }
-}
-
-/* Lets messages gather in 'lane' if they come in a stream. */
-static inline void
-lane_be_patient(struct lane *lane)
-{
-    if (PV_UNLIKELY(atomic_load_explicit(&lane->patience,
-                                         memory_order_relaxed))) {
-        atomic_store_explicit(&lane->patience, false, memory_order_relaxed);
-        /* Processors pause for different times: hence the clock. */
-        uint64_t until_ns = clock_now_ns() + LANE_PATIENCE_NS;
-        do {
-            spin_pause();
-        } while (clock_now_ns() < until_ns);
-    }
-}
-
-/* Notes a visit of 'lane' by one who slept over it: he would not have come
- * more often, so it counts for as many as make it a poller's. */
-static inline void
-lane_note_asleep(struct lane *lane)
-{
-    uint32_t polls = atomic_load_explicit(&lane->polls, memory_order_relaxed);
-    atomic_store_explicit(&lane->polls, polls + LANE_POLLS_PER_TICK,
-                          memory_order_relaxed);
-}
-
 /* A stream that 'lane', which is held, carries to the peer goes on. */
 static inline void
 lane_own_again(struct lane *lane)
 {
     if (lane->ring) {
         ring_own_again(lane->ring);
-    }
-}
-
-/* Fetches what the next message of 'lane', which has none, is likely to have
- * behind its first slot, so that all of it comes at once.  Needs no lock. */
-static inline void
-lane_fetch_more(const struct lane *lane)
-{
-    uint32_t n = atomic_load_explicit(&lane->more_slots, memory_order_relaxed);
-
-    if (PV_UNLIKELY(n)) {
-        uintptr_t next = atomic_load_explicit(&lane->next,
-                                              memory_order_relaxed);
-        /* 0: the lane is dead.  Bit 0 does not matter here. */
-        for (; next && n; n--) {
-            __builtin_prefetch((const void *) (next + n * CHAN_SLOT_SIZE));
-        }
-    }
-}
-
-/* Waits a little after a look at 'lane', the one with number 'polls', that
- * found nothing: the peer may share our core, and who looks too often takes
- * the line away that the peer is about to write.  See "Lock-free polling" in
- * shared-memory.rst.  Needs no lock. */
-static inline void
-lane_pause(const struct lane *lane, uint32_t polls)
-{
-    lane_fetch_more(lane);
-    if (!cpu_is_intel()) {
-        spin_pause();
-        spin_pause();
-    } else if (!(polls % 4)) {
-        spin_pause();
     }
 }
 
@@ -440,49 +383,21 @@ lane_leave(struct lane *lane)
     return true;
 }
 
-/* Is something left on 'lane', which is held by a poller, and nobody there to
- * do it should that be its last poll?  The background thread sleeps over a
- * stream until a certain amount can be received, and what pollers receive, or
- * what is to be sent for it, it does not hear of; over shared memory it is
- * rung. */
-static inline bool
-lane_is_unattended(const struct lane *lane)
-{
-    return PV_UNLIKELY(lane->stream.fd >= 0)
-           && (!list_is_empty(&lane->ack_list)
-               || (lane->transport && lane->transport->got))
-           && !atomic_load_explicit(&lane->left_to_pollers,
-                                    memory_order_relaxed);
-}
-
 void lane_set_transport(struct lane *, struct transport_lane *);
 int lane_init(struct lane *, struct device *);
+void lane_close(struct lane *);
 void lane_uninit(struct lane *);
+void lane_stream_unlist(struct lane *);
+void lane_watch_bell(struct device *, struct lane *, bool watch);
 
 int lane_reserve(struct lane *);
 int lane_add_qp(struct lane *, struct qp *);
 void lane_remove_qp(struct lane *, struct qp *);
 struct qp *lane_lookup_qp(struct lane *, uint32_t qpn);
 
-unsigned int lane_progress(struct lane *, struct cq_poller *);
-void lane_check_stuck(struct lane *, uint64_t now_ns);
-void lane_drain(struct lane *);
-void lane_die(struct lane *);
-
-/* lane-unknown.c */
 bool lane_is_gone(const struct lane *, uint32_t qpn);
 void lane_note_gone(struct lane *, uint32_t qpn);
 bool lane_send_no_qp(struct lane *, uint32_t qpn);
 bool lane_owe_no_qp(struct lane *, uint32_t qpn);
-bool lane_note_told(struct lane *, const struct transport_rx *);
-bool lane_unknown_qp(struct lane *, const struct transport_rx *,
-                     struct cq_poller *);
-
-/* lane-stream.c */
-bool lane_stream_is_coming(struct lane *);
-void lane_stream_over(struct lane *, int error);
-void lane_stream_unlist(struct lane *);
-void lane_stream_resume(struct lane *);
-void lane_stream_run_timers(struct lane *, uint64_t now_ns);
 
 #endif /* lib/verbs/lane.h */

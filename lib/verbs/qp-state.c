@@ -14,6 +14,7 @@
 #include "base/thread-sched.h"
 #include "hca/shadow.h"
 #include "hca/shadow-ud.h"
+#include "progress/progress.h"
 #include "rc/marks.h"
 #include "rc/requester.h"
 #include "rc/responder.h"

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "conformance/conf.h"
+#include "path/channel.h"
 #include "verbs/device-private.h"
 
 /* Returns how many lanes the channel of 'qp', which is bound, has. */

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "conformance/conf.h"
+#include "path/channel.h"
 #include "verbs/device-private.h"
 
 /* Both ends get what one asks for, up to four; nobody asks in vain for ever

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "conformance/conf.h"
+#include "progress/progress.h"
 #include "transport/transport-provider.h"
 #include "verbs/device-private.h"
 

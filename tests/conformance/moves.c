@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "conformance/conf.h"
+#include "progress/progress.h"
 #include "verbs/device-private.h"
 
 #define ALL_ACCESS (ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE \

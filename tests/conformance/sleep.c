@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "conformance/conf.h"
+#include "progress/progress.h"
 #include "verbs/device-private.h"
 #include "verbs/lane.h"
 

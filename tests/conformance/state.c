@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "conformance/conf.h"
+#include "progress/progress.h"
 #include "rc/responder.h"
 #include "verbs/lane.h"
 

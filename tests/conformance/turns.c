@@ -13,6 +13,7 @@
 #include <sys/socket.h>
 
 #include "conformance/ud.h"
+#include "progress/progress.h"
 #include "rc/requester.h"
 #include "rc/turn.h"
 #include "verbs/device-private.h"

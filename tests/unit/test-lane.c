@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/syscalls.h"
+#include "progress/progress.h"
 #include "rc/turn.h"
 #include "unit/test-core.h"
 #include "verbs/lane.h"

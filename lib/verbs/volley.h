@@ -28,8 +28,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct lane;
-
 /* Requests that go out at most before the other end's turn, if who sends them
  * waits for WRITEs: data and a flag, for instance. */
 #define VOLLEY_MAX 4
@@ -127,7 +125,4 @@ volley_is_ours(const struct lane_volley *v)
     return !v->n_sent && v->n_came >= v->n_expected;
 }
 
-bool volley_may_wait(struct lane_volley *);
-void volley_leave(struct lane *, bool left);
-
-#endif /* lib/progress/volley.h */
+#endif /* lib/verbs/volley.h */

@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef PROGRESS_PROGRESS_H
+#define PROGRESS_PROGRESS_H 1
+
+/* Serving lanes.
+ *
+ * Pollers, sleepers (await.h) and the progress thread take turns at a lane's
+ * receive loop: see Documentation/topics/progress.rst. */
+
+#include "base/cpu.h"
+#include "rc/responder.h"
+#include "verbs/lane.h"
+
+/* Messages handled in one go, so that no one else waits long for the lane. */
+#define LANE_BATCH 32
+
+/* Visits that take at least what a ring has room for. */
+#define LANE_DRAIN_ROUNDS 64
+
+/* Messages after which answers are sent in any case: a lane that one QP keeps
+ * busy never has an empty visit, and the others wait for theirs. */
+#define LANE_FLUSH_EVERY 128
+
+/* Notes that 'n' > 0 messages were taken from 'lane', which is held; with
+ * 'all', that there were no more. */
+static inline void
+lane_took(struct lane *lane, unsigned int n, bool all)
+{
+    lane->n_one_way += n;
+    lane->n_together = n;
+    atomic_store_explicit(&lane->more_slots, 0, memory_order_relaxed);
+    if (PV_UNLIKELY(lane->n_one_way >= LANE_ONE_WAY) && all) {
+        atomic_store_explicit(&lane->patience, true,
+                              memory_order_relaxed);
+    }
+    lane->n_heard += n;
+    lane->idle_polls = 0;
+    lane->due_ns = 0;
+    lane->stuck_ns = 0;         /* Who talks does not sleep. */
+    if (PV_UNLIKELY(lane->n_heard - lane->flushed_heard
+                    >= LANE_FLUSH_EVERY)) {
+        lane_flush(lane);
+    }
+}
+
+/* Lets messages gather in 'lane' if they come in a stream. */
+static inline void
+lane_be_patient(struct lane *lane)
+{
+    if (PV_UNLIKELY(atomic_load_explicit(&lane->patience,
+                                         memory_order_relaxed))) {
+        atomic_store_explicit(&lane->patience, false, memory_order_relaxed);
+        /* Processors pause for different times: hence the clock. */
+        uint64_t until_ns = clock_now_ns() + LANE_PATIENCE_NS;
+        do {
+            spin_pause();
+        } while (clock_now_ns() < until_ns);
+    }
+}
+
+/* Notes a visit of 'lane' by one who slept over it: he would not have come
+ * more often, so it counts for as many as make it a poller's. */
+static inline void
+lane_note_asleep(struct lane *lane)
+{
+    uint32_t polls = atomic_load_explicit(&lane->polls, memory_order_relaxed);
+    atomic_store_explicit(&lane->polls, polls + LANE_POLLS_PER_TICK,
+                          memory_order_relaxed);
+}
+
+/* Fetches what the next message of 'lane', which has none, is likely to have
+ * behind its first slot, so that all of it comes at once.  Needs no lock. */
+static inline void
+lane_fetch_more(const struct lane *lane)
+{
+    uint32_t n = atomic_load_explicit(&lane->more_slots, memory_order_relaxed);
+
+    if (PV_UNLIKELY(n)) {
+        uintptr_t next = atomic_load_explicit(&lane->next,
+                                              memory_order_relaxed);
+        /* 0: the lane is dead.  Bit 0 does not matter here. */
+        for (; next && n; n--) {
+            __builtin_prefetch((const void *) (next + n * CHAN_SLOT_SIZE));
+        }
+    }
+}
+
+/* Waits a little after a look at 'lane', the one with number 'polls', that
+ * found nothing: the peer may share our core, and who looks too often takes
+ * the line away that the peer is about to write.  See "Lock-free polling" in
+ * shared-memory.rst.  Needs no lock. */
+static inline void
+lane_pause(const struct lane *lane, uint32_t polls)
+{
+    lane_fetch_more(lane);
+    if (!cpu_is_intel()) {
+        spin_pause();
+        spin_pause();
+    } else if (!(polls % 4)) {
+        spin_pause();
+    }
+}
+
+/* Is something left on 'lane', which is held by a poller, and nobody there to
+ * do it should that be its last poll?  The background thread sleeps over a
+ * stream until a certain amount can be received, and what pollers receive, or
+ * what is to be sent for it, it does not hear of; over shared memory it is
+ * rung. */
+static inline bool
+lane_is_unattended(const struct lane *lane)
+{
+    return PV_UNLIKELY(lane->stream.fd >= 0)
+           && (!list_is_empty(&lane->ack_list)
+               || (lane->transport && lane->transport->got))
+           && !atomic_load_explicit(&lane->left_to_pollers,
+                                    memory_order_relaxed);
+}
+
+/* lane-progress.c */
+unsigned int lane_progress(struct lane *, struct cq_poller *);
+void lane_check_stuck(struct lane *, uint64_t now_ns);
+void lane_drain(struct lane *);
+void lane_die(struct lane *);
+
+/* lane-unknown.c */
+bool lane_note_told(struct lane *, const struct transport_rx *);
+bool lane_unknown_qp(struct lane *, const struct transport_rx *,
+                     struct cq_poller *);
+
+/* lane-stream.c */
+bool lane_stream_is_coming(struct lane *);
+void lane_stream_over(struct lane *, int error);
+void lane_stream_report(struct device *, struct lane *);
+void lane_stream_resume(struct lane *);
+void lane_stream_run_timers(struct lane *, uint64_t now_ns);
+
+/* volley.c */
+bool volley_may_wait(struct lane_volley *);
+void volley_leave(struct lane *, bool left);
+
+/* background-lanes.c */
+#define BACKGROUND_TICK_MS 1    /* Between two looks at what is under way. */
+bool background_serve(struct device *, struct lane *const lanes[], size_t n);
+int background_prepare_lane(struct device *, struct lane *, uint64_t now_ns);
+
+#endif /* lib/progress/progress.h */

@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* A device's channels, and what its QPs tell the agent about their peers.  The
+ * device's mutex is held. */
+
+#include <string.h>
+
+#include "verbs/device-private.h"
+#include "verbs/qp.h"
+
+/* Returns the channel that the agent calls 'id', or NULL.  0 is none: many may
+ * have that, which it does not know any more. */
+struct channel *
+channel_find(const struct device *device, uint32_t id)
+{
+    if (!id) {
+        return NULL;
+    }
+    for (struct list *node = device->channels.next;
+         node != &device->channels; node = node->next) {
+        struct channel *channel = LIST_ELEMENT(node, struct channel, node);
+        if (channel->id == id) {
+            return channel;
+        }
+    }
+    return NULL;
+}
+
+/* Returns the channel with our serial number 'serial', or NULL. */
+struct channel *
+channel_find_serial(const struct device *device, uintptr_t serial)
+{
+    for (struct list *node = device->channels.next;
+         node != &device->channels; node = node->next) {
+        struct channel *channel = LIST_ELEMENT(node, struct channel, node);
+        if (channel->serial == serial) {
+            return channel;
+        }
+    }
+    return NULL;
+}
+
+/* Ends 'lane' if it is one that a QP had with itself, and that QP is gone: no
+ * channel has it.  The limbo is none. */
+void
+channel_forget_lane(struct lane *lane)
+{
+    spin_lock(&lane->lock);
+    if (!lane->channel && !lane->map.n) {
+        lane_close(lane);
+    }
+    spin_unlock(&lane->lock);
+}
+
+/* Tells the agent which QP 'qp' wants as its peer; 'channel': that it is bound
+ * to that (0: asks). */
+static void
+wish(struct device *device, struct qp *qp, uint32_t channel)
+{
+    struct port_msg_connect msg = {
+        .qpn = qp->qpn,
+        .peer_qpn = qp->attr.dest_qpn,
+        .gid_index = qp->attr.sgid_index,
+        .qp_type = qp->type, .channel = channel,
+    };
+
+    memcpy(msg.peer_gid, qp->attr.dgid, sizeof msg.peer_gid);
+    qp->wished = true;
+    qp->answered = false;
+    qp->refused_error = 0;
+    qp->asked_ns = clock_now_ns();
+    if (!session_owns_qpn(device, qp->qpn)) {
+        return;                 /* See wish_everything() in session.c. */
+    }
+    attach_notify_flags(&device->attach, &msg.hdr, PORT_MSG_CONNECT,
+                        sizeof msg, qp->travels ? PORT_CONNECT_TRAVELS : 0);
+    session_sent(device);
+}
+
+/* Tells the agent which QP 'qp' wants as its peer, or, if it is bound, on
+ * which channel it is. */
+void
+channel_wish(struct device *device, struct qp *qp)
+{
+    const struct lane *lane = atomic_load(&qp->lane);
+    wish(device, qp, qp->bound && lane->owner ? lane->owner->id : 0);
+}
+
+/* Asks the agent for a path of 'qp' although it may have one: is the peer
+ * still there? */
+void
+channel_ask(struct device *device, struct qp *qp)
+{
+    wish(device, qp, 0);
+}
+
+/* Takes the wish of 'qp', or its binding, back. */
+void
+channel_unwish(struct device *device, struct qp *qp)
+{
+    if (qp->wished) {
+        struct port_msg_disconnect msg = { .qpn = qp->qpn };
+        qp->wished = qp->refusal_reported = false;
+        if (!session_owns_qpn(device, qp->qpn)) {
+            return;             /* The agent's successor never knew. */
+        }
+        attach_notify_flags(&device->attach, &msg.hdr, PORT_MSG_DISCONNECT,
+                            sizeof msg,
+                            qp->travels ? PORT_DISCONNECT_TRAVELS : 0);
+        session_sent(device);
+    }
+}
