@@ -173,11 +173,11 @@ print-tsan-tests:
 	print-tsan-tests
 
 # In a build by clang with --enable-Werror: does it refuse locking faults?
-EXTRA_DIST += tests/unit/lock-faults.c
+EXTRA_DIST += tests/unit/verbs/lock-faults.c
 check-locks:
 	$(CC) $(PV_CPPFLAGS) $(AM_CFLAGS) -fsyntax-only -Xclang -verify \
 	-Xclang -verify-ignore-unexpected=note \
-	$(srcdir)/tests/unit/lock-faults.c
+	$(srcdir)/tests/unit/verbs/lock-faults.c
 .PHONY: check-locks
 
 # The tests' results are worth as much as their counting.

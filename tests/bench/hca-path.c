@@ -19,8 +19,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "conformance/hca-ends.h"
-#include "fake-ibverbs/fake.h"
+#include "conformance/harness/hca-ends.h"
+#include "support/fake-ibverbs/fake.h"
 
 #define REAL_NS (20 * 1000 * 1000)
 

@@ -8,7 +8,7 @@
  *
  * PVRDMA_PORTS names the ports to measure, one for each N_PEERS, and then the
  * ports of their peers, each on a host of its own.  All are opened here, since
- * the device of tests/fake-ibverbs, which carries what they send, has the QPs
+ * the device of fake-ibverbs, which carries what they send, has the QPs
  * of one process.
  *
  * Connects each measured port to its first N_PEERS peers, sends each a

@@ -25,7 +25,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "conformance/hca-ends.h"
+#include "conformance/harness/hca-ends.h"
 
 #define N_RUNS 10
 #define POLL 16                 /* Completions, at most, of one call. */

@@ -22,7 +22,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "conformance/conf.h"
+#include "conformance/harness/conf.h"
 
 #define WARM_UP 2000
 #define N_ROUNDS 20000

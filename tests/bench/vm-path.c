@@ -34,8 +34,8 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "conformance/fake-agent.h"
 #include "frontend/vm/vm-device.h"
+#include "support/fake-agent/fake-agent.h"
 #include "support/vm-driver.h"
 
 #define DEPTH 256U              /* Of each queue. */

@@ -12,97 +12,97 @@ tests_libstandin_la_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
 tests_libstandin_la_CFLAGS = $(AM_CFLAGS)
 tests_libstandin_la_LIBADD = tests/libvmdriver.la libpvrdma-vm.la
 tests_libstandin_la_SOURCES = \
-	tests/conformance/conf-io.c \
-	tests/conformance/conf-vm.c \
-	tests/conformance/conf-vm.h \
-	tests/conformance/conf.c \
-	tests/conformance/conf.h \
-	tests/conformance/ends-main.c \
-	tests/conformance/ends-main.h \
-	tests/conformance/fake-agent-channels.c \
-	tests/conformance/fake-agent-hca.c \
-	tests/conformance/fake-agent-msgs.c \
-	tests/conformance/fake-agent-private.h \
-	tests/conformance/fake-agent-stream.c \
-	tests/conformance/fake-agent-ud.c \
-	tests/conformance/fake-agent.c \
-	tests/conformance/fake-agent.h \
-	tests/conformance/hca-ends.c \
-	tests/conformance/hca-ends.h \
-	tests/fake-ibverbs/datagrams.c \
-	tests/fake-ibverbs/events.c \
-	tests/fake-ibverbs/execute.c \
-	tests/fake-ibverbs/post.c \
-	tests/fake-ibverbs/faults.c \
-	tests/fake-ibverbs/fake.h \
-	tests/fake-ibverbs/objects.c \
+	tests/conformance/harness/conf-io.c \
+	tests/conformance/harness/conf-vm.c \
+	tests/conformance/harness/conf-vm.h \
+	tests/conformance/harness/conf.c \
+	tests/conformance/harness/conf.h \
+	tests/conformance/harness/ends-main.c \
+	tests/conformance/harness/ends-main.h \
+	tests/support/fake-agent/fake-agent-channels.c \
+	tests/support/fake-agent/fake-agent-hca.c \
+	tests/support/fake-agent/fake-agent-msgs.c \
+	tests/support/fake-agent/fake-agent-private.h \
+	tests/support/fake-agent/fake-agent-stream.c \
+	tests/support/fake-agent/fake-agent-ud.c \
+	tests/support/fake-agent/fake-agent.c \
+	tests/support/fake-agent/fake-agent.h \
+	tests/conformance/harness/hca-ends.c \
+	tests/conformance/harness/hca-ends.h \
+	tests/support/fake-ibverbs/datagrams.c \
+	tests/support/fake-ibverbs/events.c \
+	tests/support/fake-ibverbs/execute.c \
+	tests/support/fake-ibverbs/post.c \
+	tests/support/fake-ibverbs/faults.c \
+	tests/support/fake-ibverbs/fake.h \
+	tests/support/fake-ibverbs/objects.c \
 	tests/support/vm-host.c \
 	tests/support/vm-host.h
 
 CONFORMANCE_SOURCES = \
-	lib/transport/dummy.c \
-	lib/transport/dummy.h \
-	tests/conformance/agent.c \
-	tests/conformance/bus.c \
-	tests/conformance/conf-lanes.c \
-	tests/conformance/conf-mw.c \
-	tests/conformance/conf-mw.h \
-	tests/conformance/conf-network.c \
-	tests/conformance/control.c \
-	tests/conformance/cq.c \
-	tests/conformance/data.c \
-	tests/conformance/errors.c \
-	tests/conformance/export.c \
-	tests/conformance/events.c \
-	tests/conformance/hca-drivers.c \
-	tests/conformance/hca-errors.c \
-	tests/conformance/hca-keys.c \
-	tests/conformance/hca-limits.c \
-	tests/conformance/hca-pins.c \
-	tests/conformance/hca.c \
-	tests/conformance/hostile-end.c \
-	tests/conformance/hostile-witness.c \
-	tests/conformance/hostile.c \
-	tests/conformance/hostile.h \
-	tests/conformance/lanes.c \
-	tests/conformance/main.c \
-	tests/conformance/manners.c \
-	tests/conformance/mcast.c \
-	tests/conformance/mw-rebind.c \
-	tests/conformance/mw.c \
-	tests/conformance/moves-trouble.c \
-	tests/conformance/moves.c \
-	tests/conformance/order.c \
-	tests/conformance/pages.c \
-	tests/conformance/partial.c \
-	tests/conformance/rd.c \
-	tests/conformance/rules.c \
-	tests/conformance/sleep.c \
-	tests/conformance/sqd.c \
-	tests/conformance/srq.c \
-	tests/conformance/path.c \
-	tests/conformance/path-back.c \
-	tests/conformance/path-hca.c \
-	tests/conformance/stream.c \
-	tests/conformance/traffic.c \
-	tests/conformance/traffic.h \
-	tests/conformance/peer.c \
-	tests/conformance/state.c \
-	tests/conformance/threads.c \
-	tests/conformance/transitions.c \
-	tests/conformance/turns.c \
-	tests/conformance/uc.c \
-	tests/conformance/ud-errors.c \
-	tests/conformance/ud-native.c \
-	tests/conformance/ud.c \
-	tests/conformance/ud.h \
-	tests/conformance/vm-arena.c \
-	tests/conformance/vm-arena.h \
-	tests/conformance/vm-commands.c \
-	tests/conformance/vm-events.c \
-	tests/conformance/vm-memory.c \
-	tests/conformance/vm-protocol.c \
-	tests/conformance/vm-rings.c
+	tests/support/dummy.c \
+	tests/support/dummy.h \
+	tests/conformance/endpoint/agent.c \
+	tests/conformance/verbs/bus.c \
+	tests/conformance/harness/conf-lanes.c \
+	tests/conformance/harness/conf-mw.c \
+	tests/conformance/harness/conf-mw.h \
+	tests/conformance/harness/conf-network.c \
+	tests/conformance/endpoint/control.c \
+	tests/conformance/verbs/cq.c \
+	tests/conformance/verbs/data.c \
+	tests/conformance/verbs/errors.c \
+	tests/conformance/path/export.c \
+	tests/conformance/verbs/events.c \
+	tests/conformance/hca/hca-drivers.c \
+	tests/conformance/hca/hca-errors.c \
+	tests/conformance/hca/hca-keys.c \
+	tests/conformance/hca/hca-limits.c \
+	tests/conformance/hca/hca-pins.c \
+	tests/conformance/hca/hca.c \
+	tests/conformance/hostile/hostile-end.c \
+	tests/conformance/hostile/hostile-witness.c \
+	tests/conformance/hostile/hostile.c \
+	tests/conformance/hostile/hostile.h \
+	tests/conformance/path/lanes.c \
+	tests/conformance/harness/main.c \
+	tests/conformance/endpoint/manners.c \
+	tests/conformance/verbs/mcast.c \
+	tests/conformance/verbs/mw-rebind.c \
+	tests/conformance/verbs/mw.c \
+	tests/conformance/path/moves-trouble.c \
+	tests/conformance/path/moves.c \
+	tests/conformance/verbs/order.c \
+	tests/conformance/verbs/pages.c \
+	tests/conformance/progress/partial.c \
+	tests/conformance/verbs/rd.c \
+	tests/conformance/verbs/rules.c \
+	tests/conformance/progress/sleep.c \
+	tests/conformance/verbs/sqd.c \
+	tests/conformance/verbs/srq.c \
+	tests/conformance/path/path.c \
+	tests/conformance/path/path-back.c \
+	tests/conformance/path/path-hca.c \
+	tests/conformance/path/stream.c \
+	tests/conformance/harness/traffic.c \
+	tests/conformance/harness/traffic.h \
+	tests/conformance/endpoint/peer.c \
+	tests/conformance/verbs/state.c \
+	tests/conformance/progress/threads.c \
+	tests/conformance/verbs/transitions.c \
+	tests/conformance/progress/turns.c \
+	tests/conformance/verbs/uc.c \
+	tests/conformance/verbs/ud-errors.c \
+	tests/conformance/hca/ud-native.c \
+	tests/conformance/verbs/ud.c \
+	tests/conformance/verbs/ud.h \
+	tests/conformance/vm/vm-arena.c \
+	tests/conformance/vm/vm-arena.h \
+	tests/conformance/vm/vm-commands.c \
+	tests/conformance/vm/vm-events.c \
+	tests/conformance/vm/vm-memory.c \
+	tests/conformance/vm/vm-protocol.c \
+	tests/conformance/vm/vm-rings.c
 CONFORMANCE_WRAP = -Wl,--wrap=memcpy_lane_open
 CONFORMANCE_LDADD = tests/libstandin.la libpvrdma.la -lcunit
 
@@ -128,8 +128,8 @@ tests_conformance_test_conformance_tsan_LDFLAGS = $(AM_LDFLAGS) \
 	-Wl,--wrap=recv -Wl,--wrap=recvmsg
 tests_conformance_test_conformance_tsan_LDADD = $(CONFORMANCE_LDADD)
 tests_conformance_test_conformance_tsan_SOURCES = $(CONFORMANCE_SOURCES) \
-	tests/conformance/one-mapping.c \
-	tests/conformance/socket-order.c
+	tests/conformance/harness/one-mapping.c \
+	tests/conformance/harness/socket-order.c
 
 # How fast the tcp path is; not run as a test.
 noinst_PROGRAMS += tests/bench/tcp-path
@@ -184,7 +184,7 @@ TESTS += tests/conformance/test-express
 tests_conformance_test_express_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
 tests_conformance_test_express_CFLAGS = $(AM_CFLAGS)
 tests_conformance_test_express_LDADD = $(HCA_ENDS_LDADD) -lcunit
-tests_conformance_test_express_SOURCES = tests/conformance/test-express.c
+tests_conformance_test_express_SOURCES = tests/conformance/hca/test-express.c
 
 # What takes the shortcut on path memcpy.
 check_PROGRAMS += tests/conformance/test-shortcut
@@ -192,7 +192,8 @@ TESTS += tests/conformance/test-shortcut
 tests_conformance_test_shortcut_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
 tests_conformance_test_shortcut_CFLAGS = $(AM_CFLAGS)
 tests_conformance_test_shortcut_LDADD = $(HCA_ENDS_LDADD) -lcunit
-tests_conformance_test_shortcut_SOURCES = tests/conformance/test-shortcut.c
+tests_conformance_test_shortcut_SOURCES = \
+	tests/conformance/progress/test-shortcut.c
 
 # Who sleeps until there is a completion event.
 check_PROGRAMS += tests/conformance/test-await
@@ -200,7 +201,7 @@ TESTS += tests/conformance/test-await
 tests_conformance_test_await_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
 tests_conformance_test_await_CFLAGS = $(AM_CFLAGS)
 tests_conformance_test_await_LDADD = $(HCA_ENDS_LDADD) -lcunit
-tests_conformance_test_await_SOURCES = tests/conformance/test-await.c
+tests_conformance_test_await_SOURCES = tests/conformance/progress/test-await.c
 
 # Destroying what other threads use.
 check_PROGRAMS += tests/conformance/test-destroy
@@ -208,5 +209,5 @@ TESTS += tests/conformance/test-destroy
 tests_conformance_test_destroy_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
 tests_conformance_test_destroy_CFLAGS = $(AM_CFLAGS)
 tests_conformance_test_destroy_LDADD = $(HCA_ENDS_LDADD) -lcunit
-tests_conformance_test_destroy_SOURCES = tests/conformance/test-destroy.c
+tests_conformance_test_destroy_SOURCES = tests/conformance/verbs/test-destroy.c
 endif

@@ -3,8 +3,8 @@
  */
 
 /* The verbs core above the memcpy path, with a peer that puts any messages and
- * words where the core looks next: two honest ends (conformance/hostile.h)
- * work meanwhile.  No byte may change but those that were granted. */
+ * words where the core looks next: two honest ends (hostile.h) work
+ * meanwhile.  No byte may change but those that were granted. */
 
 #include "fuzz/fuzz.h"
 
@@ -12,7 +12,7 @@
 #include <stdatomic.h>
 #include <sys/mman.h>
 
-#include "conformance/hostile.h"
+#include "conformance/hostile/hostile.h"
 #include "verbs/device-private.h"
 #include "wire/chan-msg.h"
 #include "wire/chan-shm.h"

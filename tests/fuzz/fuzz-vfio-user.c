@@ -20,8 +20,8 @@
 #include <sys/mman.h>
 #include <sys/socket.h>
 
-#include "conformance/fake-agent.h"
 #include "frontend/vm/vm-device.h"
+#include "support/fake-agent/fake-agent.h"
 #include "support/vm-client.h"
 
 /* All requests and all replies must fit into the socket's buffers. */

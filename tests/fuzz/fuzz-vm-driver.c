@@ -12,8 +12,8 @@
 
 #include "fuzz/fuzz.h"
 
-#include "conformance/fake-agent.h"
 #include "frontend/vm/vm-private.h"
+#include "support/fake-agent/fake-agent.h"
 #include "support/vm-driver.h"
 #include "support/vm-host.h"
 #include "verbs/qp.h"

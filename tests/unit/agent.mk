@@ -10,22 +10,22 @@ check_PROGRAMS += tests/unit/test-agent
 TESTS += tests/unit/test-agent
 tests_unit_test_agent_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/tests
 tests_unit_test_agent_SOURCES = \
-	tests/unit/test-agent.c \
-	tests/unit/test-agent.h \
-	tests/unit/test-claims.c \
-	tests/unit/test-events.c \
-	tests/unit/test-far-share.c \
-	tests/unit/test-hca-state.c \
-	tests/unit/test-hca-watch.c \
-	tests/unit/test-host-config.c \
-	tests/unit/test-lease.c \
-	tests/unit/test-path-combos.c \
-	tests/unit/test-path.c \
-	tests/unit/test-port-msg.c \
-	tests/unit/test-port-options.c \
-	tests/unit/test-stall-guard.c \
-	tests/unit/test-ticket.c \
-	tests/unit/test-uplink-options.c \
+	tests/unit/agent/test-agent.c \
+	tests/unit/agent/test-agent.h \
+	tests/unit/agent/test-claims.c \
+	tests/unit/agent/test-events.c \
+	tests/unit/agent/test-far-share.c \
+	tests/unit/agent/test-hca-state.c \
+	tests/unit/agent/test-hca-watch.c \
+	tests/unit/agent/test-host-config.c \
+	tests/unit/agent/test-lease.c \
+	tests/unit/agent/test-path-combos.c \
+	tests/unit/agent/test-path.c \
+	tests/unit/agent/test-port-msg.c \
+	tests/unit/agent/test-port-options.c \
+	tests/unit/agent/test-stall-guard.c \
+	tests/unit/agent/test-ticket.c \
+	tests/unit/agent/test-uplink-options.c \
 	tests/unit/agent/test-text.c \
 	tests/unit/agent/test-value.c
 tests_unit_test_agent_LDADD = $(AGENT_UNIT_LIBS)
@@ -34,6 +34,6 @@ tests_unit_test_agent_LDADD = $(AGENT_UNIT_LIBS)
 check_PROGRAMS += tests/unit/test-far-stream
 TESTS += tests/unit/test-far-stream
 tests_unit_test_far_stream_CPPFLAGS = $(AGENT_CPPFLAGS)
-tests_unit_test_far_stream_SOURCES = tests/unit/test-far-stream.c
+tests_unit_test_far_stream_SOURCES = tests/unit/agent/test-far-stream.c
 tests_unit_test_far_stream_LDADD = $(AGENT_UNIT_LIBS)
 endif

@@ -8,7 +8,7 @@ TESTS += tests/unit/test-nic
 tests_unit_test_nic_CPPFLAGS = $(PV_CPPFLAGS)
 tests_unit_test_nic_CFLAGS = $(AM_CFLAGS)
 tests_unit_test_nic_LDADD = libpvrdma-base.la -lcunit
-tests_unit_test_nic_SOURCES = lib/frontend/vm/nic.c tests/unit/test-nic.c
+tests_unit_test_nic_SOURCES = lib/frontend/vm/nic.c tests/unit/vm/test-nic.c
 endif
 
 # What the library finds out about the process's memory.
@@ -32,20 +32,20 @@ tests_unit_test_core_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=calloc \
 	-Wl,--wrap=clock_gettime
 tests_unit_test_core_LDADD = libpvrdma.la -lcunit
 tests_unit_test_core_SOURCES = \
-	tests/unit/tcp-peer.c \
-	tests/unit/tcp-peer.h \
-	tests/unit/test-attach.c \
-	tests/unit/test-base.c \
+	tests/unit/transport/tcp-peer.c \
+	tests/unit/transport/tcp-peer.h \
+	tests/unit/attach/test-attach.c \
+	tests/unit/base/test-base.c \
 	tests/unit/test-core.c \
 	tests/unit/test-core.h \
-	tests/unit/test-grh.c \
-	tests/unit/test-lane.c \
-	tests/unit/test-memcpy.c \
-	tests/unit/test-shadow-slot.c \
-	tests/unit/test-tcp.c \
-	tests/unit/test-tcp-sleep.c \
-	tests/unit/test-tcp-splice.c \
-	tests/unit/test-wire.c
+	tests/unit/ud/test-grh.c \
+	tests/unit/verbs/test-lane.c \
+	tests/unit/transport/test-memcpy.c \
+	tests/unit/hca/test-shadow-slot.c \
+	tests/unit/transport/test-tcp.c \
+	tests/unit/transport/test-tcp-sleep.c \
+	tests/unit/transport/test-tcp-splice.c \
+	tests/unit/wire/test-wire.c
 endif
 
 # The proxy for a guest's connection manager.
@@ -54,7 +54,7 @@ check_PROGRAMS += tests/unit/test-vm-cm
 TESTS += tests/unit/test-vm-cm
 tests_unit_test_vm_cm_CPPFLAGS = $(PV_CPPFLAGS)
 tests_unit_test_vm_cm_LDADD = libpvrdma-vm.la -lcunit
-tests_unit_test_vm_cm_SOURCES = tests/unit/test-vm-cm.c
+tests_unit_test_vm_cm_SOURCES = tests/unit/vm/test-vm-cm.c
 endif
 
 # The system call filter of pvrdma-vm.
@@ -64,7 +64,7 @@ TESTS += tests/unit/test-vm-confine
 tests_unit_test_vm_confine_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/utilities
 tests_unit_test_vm_confine_LDADD = libpvrdma.la -lseccomp -lcunit
 tests_unit_test_vm_confine_SOURCES = \
-	tests/unit/test-vm-confine.c \
+	tests/unit/vm/test-vm-confine.c \
 	utilities/tool.c \
 	utilities/vm/confine.c
 endif

@@ -98,20 +98,20 @@ tests_unit_test_frontend_LDADD = \
 tests_unit_test_frontend_SOURCES = \
 	lib/ud/grh.c \
 	lib/ud/grh.h \
-	tests/unit/test-frontend-cm-core.c \
-	tests/unit/test-frontend-cm-kernel.c \
-	tests/unit/test-frontend-cm-listen.c \
-	tests/unit/test-frontend-cm.c \
-	tests/unit/test-frontend-cm.h \
-	tests/unit/test-frontend-core.c \
-	tests/unit/test-frontend-core.h \
-	tests/unit/test-frontend-events.c \
-	tests/unit/test-frontend-extended.c \
-	tests/unit/test-frontend-main.c \
-	tests/unit/test-frontend-mw.c \
-	tests/unit/test-frontend-objects.c \
-	tests/unit/test-frontend-post.c \
-	tests/unit/test-frontend-ud.c
+	tests/unit/frontend/test-frontend-cm-core.c \
+	tests/unit/frontend/test-frontend-cm-kernel.c \
+	tests/unit/frontend/test-frontend-cm-listen.c \
+	tests/unit/frontend/test-frontend-cm.c \
+	tests/unit/frontend/test-frontend-cm.h \
+	tests/unit/frontend/test-frontend-core.c \
+	tests/unit/frontend/test-frontend-core.h \
+	tests/unit/frontend/test-frontend-events.c \
+	tests/unit/frontend/test-frontend-extended.c \
+	tests/unit/frontend/test-frontend-main.c \
+	tests/unit/frontend/test-frontend-mw.c \
+	tests/unit/frontend/test-frontend-objects.c \
+	tests/unit/frontend/test-frontend-post.c \
+	tests/unit/frontend/test-frontend-ud.c
 
 check_PROGRAMS += tests/unit/test-old-glibc
 TESTS += tests/unit/test-old-glibc
@@ -123,7 +123,7 @@ tests_unit_test_old_glibc_SOURCES = tests/unit/frontend/test-old-glibc.c
 EXTRA_LTLIBRARIES = tests/unit/libibverbs.la
 tests_unit_libibverbs_la_CPPFLAGS = $(FE_CPPFLAGS)
 tests_unit_libibverbs_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
-tests_unit_libibverbs_la_SOURCES = tests/unit/test-frontend-fake.c
+tests_unit_libibverbs_la_SOURCES = tests/unit/frontend/test-frontend-fake.c
 tests_unit_libibverbs_la_LDFLAGS = $(AM_LDFLAGS) \
 	-version-info 1:0:0 -shared -rpath /nowhere \
 	-Wl,--version-script=$(srcdir)/$(FE_MAP)
@@ -138,8 +138,8 @@ EXTRA_tests_unit_test_frontend_real_DEPENDENCIES = tests/unit/libibverbs.la
 tests_unit_test_frontend_real_SOURCES = \
 	lib/ud/grh.c \
 	lib/ud/grh.h \
-	tests/unit/test-frontend-cm-core.c \
-	tests/unit/test-frontend-core.c \
-	tests/unit/test-frontend-core.h \
-	tests/unit/test-frontend-real.c
+	tests/unit/frontend/test-frontend-cm-core.c \
+	tests/unit/frontend/test-frontend-core.c \
+	tests/unit/frontend/test-frontend-core.h \
+	tests/unit/frontend/test-frontend-real.c
 endif

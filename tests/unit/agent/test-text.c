@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#include "../test-agent.h"
+#include "test-agent.h"
 #include "util.h"
 
 static void

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "../test-agent.h"
+#include "test-agent.h"
 #include "common/port-options.h"
 #include "common/setting.h"
 #include "packets.h"

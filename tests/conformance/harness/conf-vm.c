@@ -1,0 +1,535 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "conformance/harness/conf-vm.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <sched.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "frontend/vm/vm-private.h"
+
+#define RAM_FOR_QUEUES ((size_t) 96 << 20)      /* Costs only when touched. */
+#define POLL_BATCH 16
+
+enum kind { KIND_NONE, KIND_MR, KIND_CQ, KIND_SRQ, KIND_QP };
+
+struct conf_vm_object {
+    struct conf_vm_object *next;        /* In the VM's 'objects'. */
+    enum kind kind;
+    uint32_t handle;
+    void *core;                 /* The core's object in the device. */
+    union {
+        struct drv_mr mr;
+        struct drv_cq cq;
+        struct drv_srq srq;
+        struct drv_qp qp;
+    };
+};
+
+static void take_interrupts(struct conf_vm *);
+
+/* Objects. */
+
+/* Returns the object for 'core', which must exist, and moves it to the front
+ * of the list.  The mutex is held. */
+static struct conf_vm_object *
+find(struct conf_vm *vm, const void *core)
+{
+    for (struct conf_vm_object **p = &vm->objects; *p; p = &(*p)->next) {
+        struct conf_vm_object *object = *p;
+
+        if (object->core == core) {
+            *p = object->next;
+            object->next = vm->objects;
+            vm->objects = object;
+            return object;
+        }
+    }
+    abort();
+}
+
+static struct conf_vm_object *
+lock_object(struct conf_vm *vm, const void *core)
+{
+    pthread_mutex_lock(&vm->mutex);
+    return find(vm, core);
+}
+
+/* Releases the mutex and returns 'result'. */
+static int
+unlock(struct conf_vm *vm, int result)
+{
+    pthread_mutex_unlock(&vm->mutex);
+    return result;
+}
+
+static struct conf_vm_object *
+get_object(struct conf_vm *vm, const void *core)
+{
+    struct conf_vm_object *object = lock_object(vm, core);
+
+    pthread_mutex_unlock(&vm->mutex);
+    return object;
+}
+
+struct drv_qp *
+conf_vm_qp(const struct qp *qp)
+{
+    return &get_object(conf_ep_of(qp)->vm, qp)->qp;
+}
+
+struct drv_cq *
+conf_vm_cq(struct conf_vm *vm, const struct cq *cq)
+{
+    return &get_object(vm, cq)->cq;
+}
+
+struct drv_srq *
+conf_vm_srq(struct conf_vm *vm, const struct srq *srq)
+{
+    return &get_object(vm, srq)->srq;
+}
+
+struct drv_mr *
+conf_vm_mr(struct conf_vm *vm, const struct mr *mr)
+{
+    return &get_object(vm, mr)->mr;
+}
+
+/* Makes a round trip to the device's thread, which orders its accesses to the
+ * core's objects with the case's in a way that ThreadSanitizer sees. */
+static void
+meet_device(struct conf_vm *vm)
+{
+    uint32_t version;
+
+    vm_client_read32(&vm->driver->client, ABI_BAR_REGS, ABI_REG_VERSION,
+                     &version);
+}
+
+/* Takes the mutex and returns an object for end_create(). */
+static struct conf_vm_object *
+begin_create(struct conf_vm *vm, enum kind kind)
+{
+    struct conf_vm_object *object = calloc(1, sizeof *object);
+
+    if (!object) {
+        abort();
+    }
+    object->kind = kind;
+    pthread_mutex_lock(&vm->mutex);
+    return object;
+}
+
+/* Keeps 'object' if its command had no 'error', and releases the mutex.
+ * Returns the core's object, or NULL. */
+static void *
+end_create(struct conf_vm *vm, struct conf_vm_object *object, int error)
+{
+    struct vm_device *dev = vm_host_device(vm->host);
+
+    if (error) {
+        pthread_mutex_unlock(&vm->mutex);
+        free(object);
+        return NULL;
+    }
+    meet_device(vm);
+    if (object->kind == KIND_MR) {
+        object->handle = object->mr.handle;
+        const struct vm_mr *mr = vm_table_get(&dev->mrs, object->handle);
+        object->core = mr->core;
+    } else if (object->kind == KIND_CQ) {
+        object->handle = object->cq.handle;
+        const struct vm_cq *cq = vm_table_get(&dev->cqs, object->handle);
+        object->core = cq->core;
+    } else if (object->kind == KIND_SRQ) {
+        object->handle = object->srq.handle;
+        const struct vm_srq *srq = vm_table_get(&dev->srqs, object->handle);
+        object->core = srq->core;
+    } else {
+        object->handle = object->qp.handle;
+        const struct vm_qp *qp = vm_table_get(&dev->qps, object->handle);
+        object->core = qp->core;
+        vm->qpns[(uint16_t) object->handle] = object->qp.qpn;
+    }
+    object->next = vm->objects;
+    vm->objects = object;
+    pthread_mutex_unlock(&vm->mutex);
+    return object->core;
+}
+
+struct mr *
+conf_vm_create_mr(struct conf_vm *vm, const void *p, size_t size,
+                  uint32_t access)
+{
+    struct conf_vm_object *object = begin_create(vm, KIND_MR);
+
+    return end_create(vm, object, vm_driver_create_mr(&vm->pd, p, size, access,
+                                                      &object->mr));
+}
+
+struct cq *
+conf_vm_create_cq(struct conf_vm *vm, uint32_t depth)
+{
+    struct conf_vm_object *object = begin_create(vm, KIND_CQ);
+
+    return end_create(vm, object,
+                      vm_driver_create_cq(&vm->context, depth, &object->cq));
+}
+
+struct srq *
+conf_vm_create_srq(struct conf_vm *vm, uint32_t max_wr, uint32_t max_sge)
+{
+    struct conf_vm_object *object = begin_create(vm, KIND_SRQ);
+
+    return end_create(vm, object, vm_driver_create_srq(&vm->pd, max_wr,
+                                                       max_sge, &object->srq));
+}
+
+/* Makes a QP in 'pd', which is the program's or a PD of the kernel. */
+struct qp *
+conf_vm_create_qp(struct conf_vm *vm, struct drv_pd *pd,
+                  const struct qp_init *init)
+{
+    struct conf_vm_object *object = begin_create(vm, KIND_QP);
+    const struct drv_qp_init drv_init = {
+        .type = (enum abi_qp_type) init->type,
+        .send_cq = &find(vm, init->send_cq)->cq,
+        .recv_cq = &find(vm, init->recv_cq)->cq,
+        .srq = init->srq ? &find(vm, init->srq)->srq : NULL,
+        .max_send_wr = init->max_send_wr, .max_recv_wr = init->max_recv_wr,
+        .max_sge = init->max_send_sge, .sig_all = init->sig_all,
+    };
+
+    return end_create(vm, object,
+                      vm_driver_create_qp(pd, &drv_init, &object->qp));
+}
+
+/* Ends a command that had 'error': takes the interrupts that it caused, as a
+ * guest does before its program goes on, and releases the mutex.  Returns the
+ * error that the program gets. */
+static int
+end_command(struct conf_vm *vm, int error)
+{
+    if (vm->stop_fd >= 0) {
+        take_interrupts(vm);
+    }
+    return unlock(vm, error == EREMOTEIO ? EINVAL : error);
+}
+
+/* Destroys the region, CQ, SRQ or QP 'core'. */
+int
+conf_vm_destroy(struct conf_vm *vm, const void *core)
+{
+    struct conf_vm_object *object = lock_object(vm, core);
+    int error = object->kind == KIND_MR ? vm_driver_destroy_mr(&object->mr)
+                : object->kind == KIND_CQ ? vm_driver_destroy_cq(&object->cq)
+                : object->kind == KIND_QP ? vm_driver_destroy_qp(&object->qp)
+                : vm_driver_destroy_srq(&object->srq);
+
+    if (!error) {
+        vm->objects = object->next;
+        free(object);
+    }
+    return unlock(vm, error == EREMOTEIO ? EBUSY : error);
+}
+
+int
+conf_vm_modify(struct conf_vm *vm, struct qp *qp, const struct qp_attr *a,
+               uint32_t mask)
+{
+    struct abi_qp_attr attr = {
+        .state = a->state, .cur_state = a->cur_state, .path_mtu = a->path_mtu,
+        .path_mig_state = a->path_mig_state, .qkey = a->qkey,
+        .rq_psn = a->rq_psn, .sq_psn = a->sq_psn, .dest_qpn = a->dest_qpn,
+        .access = a->access, .pkey_index = a->pkey_index,
+        .en_sqd_async_notify = a->en_sqd_async_notify,
+        .max_rd_atomic = a->max_rd_atomic,
+        .max_dest_rd_atomic = a->max_dest_rd_atomic,
+        .min_rnr_timer = a->min_rnr_timer, .port = a->port,
+        .timeout = a->timeout, .retry_cnt = a->retry_cnt,
+        .rnr_retry = a->rnr_retry,
+        .ah = { .flow_label = a->flow_label, .sgid_index = a->sgid_index,
+                .traffic_class = a->traffic_class, .sl = a->sl,
+                .flags = a->has_grh ? ABI_AH_GRH : 0, .port = 1 },
+    };
+
+    memcpy(attr.ah.dgid, a->dgid, sizeof attr.ah.dgid);
+    return end_command(vm, vm_driver_modify_qp(&lock_object(vm, qp)->qp, &attr,
+                                               mask));
+}
+
+uint8_t
+conf_vm_state(struct conf_vm *vm, struct qp *qp)
+{
+    struct abi_qp_attr attr = { .state = UINT8_MAX };
+
+    end_command(vm, vm_driver_query_qp(&lock_object(vm, qp)->qp, &attr));
+    return attr.state;
+}
+
+int
+conf_vm_arm_srq(struct conf_vm *vm, struct srq *srq, uint32_t limit)
+{
+    return end_command(vm, vm_driver_arm_srq(&lock_object(vm, srq)->srq,
+                                             limit));
+}
+
+/* Work requests and completions. */
+
+static struct abi_send
+encode_send(const struct qp *qp, const struct conf_wr *wr)
+{
+    struct abi_send send = {
+        .wr_id = wr->wr_id, .n_sge = wr->n_sge, .flags = wr->flags,
+        .imm = wr->imm,
+        .opcode = wr->opcode == WR_SEND_WITH_INV ? ABI_WR_SEND_WITH_INV
+                  : wr->opcode == WR_LOCAL_INV ? ABI_WR_LOCAL_INV
+                  : (uint32_t) wr->opcode,
+    };
+
+    if (qp->type == QP_UD) {
+        send.ud.qpn = wr->to.qpn;
+        send.ud.qkey = wr->to.qkey;
+        send.ud.av = (struct abi_av) { .sl_class_flow = wr->to.class_flow,
+                                       .sgid_index = wr->to.sgid_index,
+                                       .hop_limit = wr->to.hop_limit };
+        memcpy(send.ud.av.dgid, wr->to.dgid, sizeof send.ud.av.dgid);
+    } else if (wr->opcode == WR_ATOMIC_CMP_AND_SWP
+               || wr->opcode == WR_ATOMIC_FETCH_AND_ADD) {
+        send.atomic.addr = wr->remote_addr;
+        send.atomic.compare_add = wr->compare_add;
+        send.atomic.swap = wr->swap;
+        send.atomic.rkey = wr->rkey;
+    } else {
+        send.rdma.addr = wr->remote_addr;
+        send.rdma.rkey = wr->rkey;
+    }
+    return send;
+}
+
+int
+conf_vm_post(struct conf_vm *vm, struct qp *qp, const struct conf_wr *wr)
+{
+    const struct abi_send send = encode_send(qp, wr);
+
+    if (atomic_load(&qp->state) < QPS_RTS) {
+        return EINVAL;          /* The drivers check this themselves. */
+    }
+    return unlock(vm, vm_driver_post_send(&lock_object(vm, qp)->qp, &send,
+                                          wr->sge));
+}
+
+int
+conf_vm_post_recv(struct conf_vm *vm, const void *qp_or_srq, uint64_t wr_id,
+                  const struct sge *sge, uint32_t n_sge)
+{
+    struct conf_vm_object *object = lock_object(vm, qp_or_srq);
+
+    return unlock(vm, object->kind == KIND_QP
+                      ? vm_driver_post_recv(&object->qp, wr_id, sge, n_sge)
+                      : vm_driver_post_srq(&object->srq, wr_id, sge, n_sge));
+}
+
+static struct wc
+decode_cqe(const struct conf_vm *vm, const struct abi_cqe *cqe)
+{
+    return (struct wc) {
+        .wr_id = cqe->wr_id, .status = cqe->status,
+        .opcode = cqe->opcode == ABI_WC_LOCAL_INV ? WC_LOCAL_INV
+                  : cqe->opcode == ABI_WC_REG_MR ? WC_REG_MR : cqe->opcode,
+        .vendor_err = cqe->vendor_err, .byte_len = cqe->byte_len,
+        .imm = cqe->imm, .qp_num = vm->qpns[(uint16_t) cqe->qp],
+        .src_qp = cqe->src_qpn,
+        .wc_flags = (cqe->flags & (ABI_WC_GRH | ABI_WC_WITH_IMM))
+                    | (cqe->flags & ABI_WC_WITH_INV ? WC_WITH_INV : 0),
+        .pkey_index = cqe->pkey_index, .slid = cqe->slid, .sl = cqe->sl,
+    };
+}
+
+int
+conf_vm_poll(struct conf_vm *vm, struct cq *cq, int n, struct wc *wc)
+{
+    struct abi_cqe cqes[POLL_BATCH];
+    int got = vm_driver_poll(&lock_object(vm, cq)->cq,
+                             n < POLL_BATCH ? n : POLL_BATCH, cqes);
+
+    for (int i = 0; i < got; i++) {
+        wc[i] = decode_cqe(vm, &cqes[i]);
+    }
+    if (got && vm->stop_fd >= 0) {
+        take_interrupts(vm);    /* A guest's would have come first. */
+    }
+    pthread_mutex_unlock(&vm->mutex);
+    if (!got && conf_mode->polled) {
+        sched_yield();          /* The device may need this processor. */
+    }
+    return got;
+}
+
+int
+conf_vm_arm(struct conf_vm *vm, struct cq *cq, bool solicited_only)
+{
+    return unlock(vm, vm_driver_arm(&lock_object(vm, cq)->cq, solicited_only));
+}
+
+/* Interrupts. */
+
+/* Returns the core's object that 'event' is about, or NULL. */
+static void *
+event_object(const struct conf_vm *vm, const struct abi_event *event)
+{
+    static const enum kind kinds[] = {
+        [EVENT_CQ_ERR] = KIND_CQ, [EVENT_QP_FATAL] = KIND_QP,
+        [EVENT_QP_REQ_ERR] = KIND_QP, [EVENT_QP_ACCESS_ERR] = KIND_QP,
+        [EVENT_COMM_EST] = KIND_QP, [EVENT_SQ_DRAINED] = KIND_QP,
+        [EVENT_SRQ_ERR] = KIND_SRQ, [EVENT_SRQ_LIMIT_REACHED] = KIND_SRQ,
+        [EVENT_QP_LAST_WQE_REACHED] = KIND_QP,
+    };
+    enum kind kind = event->type < sizeof kinds / sizeof kinds[0]
+                     ? kinds[event->type] : KIND_NONE;
+
+    for (const struct conf_vm_object *o = vm->objects; o; o = o->next) {
+        if (o->kind == kind && o->handle == event->info) {
+            return o->core;
+        }
+    }
+    return NULL;
+}
+
+/* Empties the rings whose vectors are raised.  The mutex is held. */
+static void
+take_interrupts(struct conf_vm *vm)
+{
+    struct vm_driver *d = vm->driver;
+    struct abi_event event;
+    uint32_t handle;
+
+    if (vm_driver_wait_irq(d, ABI_VECTOR_ASYNC, 0)) {
+        while (vm_driver_consume(&d->async_ring, &event)) {
+            conf_note_event(vm->ep, event.type, event_object(vm, &event));
+        }
+    }
+    if (vm_driver_wait_irq(d, ABI_VECTOR_CQ, 0)) {
+        while (vm_driver_consume(&d->notice_ring, &handle)) {
+            atomic_fetch_add(&vm->ep->n_events, 1);
+        }
+    }
+}
+
+static void *
+irq_main(void *vm_)
+{
+    struct conf_vm *vm = vm_;
+    struct pollfd pfds[] = {
+        { .fd = vm->stop_fd, .events = POLLIN },
+        { .fd = vm->driver->irq_fds[ABI_VECTOR_ASYNC], .events = POLLIN },
+        { .fd = vm->driver->irq_fds[ABI_VECTOR_CQ], .events = POLLIN },
+    };
+
+    while (!pfds[0].revents) {
+        if (poll(pfds, sizeof pfds / sizeof pfds[0], -1) > 0) {
+            pthread_mutex_lock(&vm->mutex);
+            take_interrupts(vm);
+            pthread_mutex_unlock(&vm->mutex);
+        }
+    }
+    return NULL;
+}
+
+/* Leaves the interrupts and the event rings to the case from now on. */
+void
+conf_vm_stop_interrupts(struct conf_vm *vm)
+{
+    if (vm->stop_fd >= 0) {
+        eventfd_write(vm->stop_fd, 1);
+        pthread_join(vm->irq_thread, NULL);
+        close(vm->stop_fd);
+        vm->stop_fd = -1;
+    }
+}
+
+/* Life cycle. */
+
+static int
+boot(struct conf_vm *vm)
+{
+    const struct conf_ep *ep = vm->ep;
+    const struct drv_config config = { .ram_size = ep->size + RAM_FOR_QUEUES };
+    uint8_t gid[16];
+    int fd;
+
+    int error = vm_host_start(fake_agent_dir(conf_agent, ep->port),
+                              conf_mode->polled, &vm->host, &fd);
+    if (!error) {
+        error = vm_driver_open(fd, &config, &vm->driver);
+    }
+    if (!error) {
+        fake_agent_gid(ep->port, gid);
+        error = vm_driver_bind(vm->driver, 0, gid);
+    }
+    if (!error) {
+        error = vm_driver_create_context(vm->driver, &vm->context);
+    }
+    return error ? error : vm_driver_create_pd(&vm->context, &vm->pd);
+}
+
+/* Boots a guest for 'ep' and sets its 'vm', also on failure, and its 'device',
+ * 'pd' and 'buf'. */
+int
+conf_vm_open(struct conf_ep *ep)
+{
+    struct conf_vm *vm = calloc(1, sizeof *vm);
+
+    if (!vm) {
+        abort();
+    }
+    ep->vm = vm;
+    vm->ep = ep;
+    vm->stop_fd = -1;
+    pthread_mutex_init(&vm->mutex, NULL);
+
+    int error = boot(vm);
+    if (error) {
+        return error;
+    }
+
+    struct vm_device *dev = vm_host_device(vm->host);
+    const struct vm_pd *pd = vm_table_get(&dev->pds, vm->pd.handle);
+    ep->device = vm_device_core(dev);
+    ep->pd = pd->core;
+    ep->buf = vm_ram_alloc(&vm->driver->ram, ep->size)->va;
+
+    vm->stop_fd = eventfd(0, EFD_CLOEXEC);
+    if (vm->stop_fd < 0
+        || pthread_create(&vm->irq_thread, NULL, irq_main, vm)) {
+        abort();
+    }
+    return 0;
+}
+
+/* Ends the guest as it is, and checks that the device kept within its RAM. */
+void
+conf_vm_close(struct conf_vm *vm)
+{
+    conf_vm_stop_interrupts(vm);
+    if (vm->driver) {
+        meet_device(vm);
+    }
+    vm_host_stop(vm->host);
+    CU_ASSERT(!vm->driver || vm_ram_guards_are_intact(&vm->driver->ram));
+    vm_driver_close(vm->driver);
+    while (vm->objects) {
+        struct conf_vm_object *object = vm->objects;
+
+        vm->objects = object->next;
+        free(object);
+    }
+    pthread_mutex_destroy(&vm->mutex);
+    free(vm);
+}

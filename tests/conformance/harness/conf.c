@@ -1,0 +1,418 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "conformance/harness/conf.h"
+#include "conformance/harness/conf-vm.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+struct fake_agent *conf_agent;
+struct dummy_control conf_dummy;
+const struct conf_mode *conf_mode;
+
+struct conf_ep *conf_eps[CONF_MAX_EPS];
+
+bool
+conf_is_sanitized(void)
+{
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+    return true;
+#else
+    return false;
+#endif
+}
+
+/* Are we to run what takes long, too ("quickstart check --full")? */
+bool
+conf_is_full(void)
+{
+    const char *full = getenv("PVRDMA_FULL");
+    return full && !strcmp(full, "yes");
+}
+
+/* Returns how long to wait for what is promised within 'promise_ms'. */
+uint64_t
+conf_ms(uint64_t promise_ms)
+{
+    return promise_ms * (conf_is_sanitized() ? 20 : 5);
+}
+
+struct conf_opts
+conf_default_opts(void)
+{
+    return (struct conf_opts) {
+        .max_send_wr = 256, .max_recv_wr = 512, .max_sge = WR_MAX_SGE,
+        .access = ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE
+                  | ACCESS_REMOTE_READ,
+        .psn = 0xfffff0,        /* Wraps around soon. */
+        .timeout = 14, .retry_cnt = 7, .rnr_retry = 7, .min_rnr_timer = 12,
+        .rd_atomic = 1, .dest_rd_atomic = 1,
+    };
+}
+
+/* Counts an asynchronous event of the endpoint 'aux'. */
+void
+conf_note_event(void *aux, enum device_event event, void *object)
+{
+    struct conf_ep *ep = aux;
+    atomic_store(&ep->async_object, object);
+    atomic_store(&ep->last_async, event);
+    atomic_fetch_add(&ep->async[event % 32], 1);
+    atomic_fetch_add(&ep->n_async, 1);
+}
+
+static void
+ep_cq_event(struct cq *cq)
+{
+    struct conf_ep *ep = cq->aux;
+    atomic_fetch_add(&ep->n_events, 1);
+}
+
+#define EP_ACCESS (ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE \
+                   | ACCESS_REMOTE_READ)
+
+static const struct device_ops ep_device_ops = { .event = conf_note_event };
+static const struct cq_ops ep_cq_ops = { .event = ep_cq_event };
+
+/* Opens the device, PD, CQ and buffer of 'ep', a guest. */
+static int
+open_guest(struct conf_ep *ep)
+{
+    int error = conf_vm_open(ep);
+    if (!error) {
+        ep->cq = conf_vm_create_cq(ep->vm, CONF_QUEUE);
+        ep->mr = conf_vm_create_mr(ep->vm, ep->buf, ep->size, EP_ACCESS);
+        error = ep->cq && ep->mr ? 0 : EIO;
+    }
+    return error;
+}
+
+static int
+open_here(struct conf_ep *ep)
+{
+    ep->buf = aligned_alloc(4096, (ep->size + 4095) / 4096 * 4096);
+    memset(ep->buf, 0, ep->size);
+    int error = device_open(fake_agent_dir(conf_agent, ep->port),
+                            &ep_device_ops, ep, &ep->device);
+    if (!error) {
+        error = pd_alloc(ep->device, NULL, &ep->pd);
+    }
+    if (!error) {
+        error = cq_create(ep->device, CONF_QUEUE, &ep_cq_ops, ep, &ep->cq);
+    }
+    if (!error) {
+        struct mr_extent extent = { ep->buf, ep->size };
+        error = mr_reg(ep->pd, &extent, 1, (uintptr_t) ep->buf, EP_ACCESS, 0,
+                       NULL, &ep->mr);
+    }
+    return error;
+}
+
+/* Opens an endpoint of 'port' with a buffer of 'size' bytes, or returns
+ * NULL. */
+struct conf_ep *
+conf_ep_open(unsigned int port, size_t size)
+{
+    size_t i = 0;
+    while (i < CONF_MAX_EPS && conf_eps[i]) {
+        i++;
+    }
+    struct conf_ep *ep = i < CONF_MAX_EPS ? calloc(1, sizeof *ep) : NULL;
+    if (!ep) {
+        return NULL;
+    }
+    conf_eps[i] = ep;
+    ep->port = port;
+    ep->size = size;
+    int error = conf_mode->vm ? open_guest(ep) : open_here(ep);
+    if (error) {
+        fprintf(stderr, "conf_ep_open: %s\n", strerror(error));
+        return NULL;
+    }
+    return ep;
+}
+
+/* Closes 'ep' and all that is in it. */
+void
+conf_ep_close(struct conf_ep *ep)
+{
+    for (size_t i = 0; i < CONF_MAX_EPS; i++) {
+        if (conf_eps[i] == ep) {
+            conf_eps[i] = NULL;
+        }
+    }
+    if (ep->vm) {
+        conf_vm_close(ep->vm);   /* Which ends what is left. */
+        free(ep);
+        return;
+    }
+    for (size_t i = 0; i < ep->n_qps; i++) {
+        qp_destroy(ep->qps[i]);
+    }
+    for (size_t i = 0; i < ep->n_mws; i++) {
+        CU_ASSERT_EQUAL(mw_dealloc(ep->mws[i]), 0);
+    }
+    for (size_t i = 0; i < ep->n_mrs; i++) {
+        CU_ASSERT_EQUAL(mr_dereg(ep->mrs[i]), 0);
+    }
+    for (size_t i = 0; i < ep->n_cqs; i++) {
+        CU_ASSERT_EQUAL(cq_destroy(ep->cqs[i]), 0);
+    }
+    mr_dereg(ep->mr);
+    CU_ASSERT_EQUAL(cq_destroy(ep->cq), 0);
+    CU_ASSERT_EQUAL(pd_dealloc(ep->pd), 0);
+    device_close(ep->device);
+    free(ep->buf);
+    free(ep);
+}
+
+/* Closes everything and ends all faults. */
+void
+conf_cleanup(void)
+{
+    for (size_t i = 0; i < CONF_MAX_EPS; i++) {
+        if (conf_eps[i]) {
+            conf_ep_close(conf_eps[i]);
+        }
+    }
+}
+
+/* Returns the endpoint that 'qp' belongs to. */
+struct conf_ep *
+conf_ep_of(const struct qp *qp)
+{
+    for (size_t i = 0; i < CONF_MAX_EPS; i++) {
+        if (conf_eps[i] && conf_eps[i]->device == qp->device) {
+            return conf_eps[i];
+        }
+    }
+    return NULL;
+}
+
+struct qp *
+conf_qp_create(struct conf_ep *ep, const struct conf_opts *opts_)
+{
+    struct conf_opts opts = opts_ ? *opts_ : conf_default_opts();
+    struct qp_init init = {
+        .type = opts.type ? opts.type : QP_RC,
+        .send_cq = opts.send_cq ? opts.send_cq : ep->cq,
+        .recv_cq = opts.recv_cq ? opts.recv_cq : ep->cq,
+        .max_send_wr = opts.max_send_wr, .max_recv_wr = opts.max_recv_wr,
+        .max_send_sge = opts.max_sge, .max_recv_sge = opts.max_sge,
+        .max_inline = opts.no_inline ? 0 : WR_MAX_INLINE,
+        .sig_all = opts.sig_all,
+        .srq = opts.srq, .thread_domain = opts.thread_domain,
+    };
+    struct qp *qp = NULL;
+
+    if (ep->n_qps == CONF_MAX_QPS) {
+        return NULL;
+    } else if (ep->vm) {
+        qp = conf_vm_create_qp(ep->vm, &ep->vm->pd, &init);
+    } else {
+        qp_create(ep->pd, &init, &qp);
+    }
+    if (!qp) {
+        return NULL;
+    }
+    ep->qps[ep->n_qps++] = qp;
+    return qp;
+}
+
+void
+conf_qp_destroy(struct conf_ep *ep, struct qp *qp)
+{
+    for (size_t i = 0; i < ep->n_qps; i++) {
+        if (ep->qps[i] == qp) {
+            ep->qps[i] = ep->qps[--ep->n_qps];
+            int error = ep->vm ? conf_vm_destroy(ep->vm, qp)
+                               : qp_destroy(qp);
+            CU_ASSERT_EQUAL(error, 0);
+            return;
+        }
+    }
+}
+
+int
+conf_modify(struct qp *qp, const struct qp_attr *attr, uint32_t mask)
+{
+    struct conf_ep *ep = conf_ep_of(qp);
+    return ep && ep->vm ? conf_vm_modify(ep->vm, qp, attr, mask)
+                        : qp_modify(qp, attr, mask);
+}
+
+/* Returns the state of 'qp', whose lane is not held, as its owner is told:
+ * when it had an error, all of that is over. */
+uint8_t
+conf_state(struct qp *qp)
+{
+    struct conf_ep *ep = conf_ep_of(qp);
+    struct qp_attr attr;
+
+    if (ep && ep->vm) {
+        return conf_vm_state(ep->vm, qp);
+    }
+    qp_query(qp, &attr);
+    return attr.state;
+}
+
+int
+conf_qp_init(struct qp *qp, const struct conf_opts *opts)
+{
+    struct qp_attr attr = { .state = QPS_INIT, .port = 1,
+                            .access = opts->access };
+    return conf_modify(qp, &attr, QP_STATE | QP_PKEY_INDEX | QP_PORT
+                                  | QP_ACCESS_FLAGS);
+}
+
+int
+conf_qp_rtr(struct qp *qp, unsigned int port, uint32_t qpn,
+            const struct conf_opts *opts)
+{
+    struct qp_attr attr = { .state = QPS_RTR, .path_mtu = 5,
+                            .dest_qpn = qpn, .rq_psn = opts->psn,
+                            .max_dest_rd_atomic = opts->dest_rd_atomic,
+                            .has_grh = true, .sl = opts->sl,
+                            .traffic_class = opts->traffic_class,
+                            .flow_label = opts->flow_label,
+                            .min_rnr_timer = opts->min_rnr_timer };
+    uint32_t mask = QP_STATE | QP_AV | QP_PATH_MTU | QP_DEST_QPN | QP_RQ_PSN;
+    fake_agent_gid(port, attr.dgid);
+    if (qp->type == QP_RC) {
+        mask |= QP_MAX_DEST_RD_ATOMIC | QP_MIN_RNR_TIMER;
+    }
+    return conf_modify(qp, &attr, mask);
+}
+
+int
+conf_qp_rts(struct qp *qp, const struct conf_opts *opts)
+{
+    struct qp_attr attr = { .state = QPS_RTS, .timeout = opts->timeout,
+                            .retry_cnt = opts->retry_cnt,
+                            .rnr_retry = opts->rnr_retry,
+                            .sq_psn = opts->psn,
+                            .max_rd_atomic = opts->rd_atomic };
+    uint32_t mask = QP_STATE | QP_SQ_PSN;
+    if (qp->type == QP_RC) {
+        mask |= QP_TIMEOUT | QP_RETRY_CNT | QP_RNR_RETRY
+                | QP_MAX_QP_RD_ATOMIC;
+    }
+    return conf_modify(qp, &attr, mask);
+}
+
+/* Brings 'qp' from RESET to RTS, towards QP 'qpn' of 'port'. */
+bool
+conf_connect(struct qp *qp, unsigned int port, uint32_t qpn,
+             const struct conf_opts *opts_)
+{
+    struct conf_opts opts = opts_ ? *opts_ : conf_default_opts();
+    return !conf_qp_init(qp, &opts) && !conf_qp_rtr(qp, port, qpn, &opts)
+           && !conf_qp_rts(qp, &opts);
+}
+
+/* Registers a further region, which lives as long as 'ep'. */
+struct mr *
+conf_mr(struct conf_ep *ep, void *base, size_t size, uint32_t access)
+{
+    struct mr_extent extent = { base, size };
+    struct mr *mr = NULL;
+
+    if (ep->n_mrs == sizeof ep->mrs / sizeof ep->mrs[0]) {
+        return NULL;
+    } else if (ep->vm) {
+        mr = conf_vm_create_mr(ep->vm, base, size, access);
+    } else {
+        mr_reg(ep->pd, &extent, 1, (uintptr_t) base, access, 0, NULL, &mr);
+    }
+    if (mr) {
+        ep->mrs[ep->n_mrs++] = mr;
+    }
+    return mr;
+}
+
+/* Ends the registration of 'mr', one of conf_mr()'s. */
+int
+conf_mr_dereg(struct conf_ep *ep, struct mr *mr)
+{
+    int error = ep->vm ? conf_vm_destroy(ep->vm, mr) : mr_dereg(mr);
+
+    for (size_t i = 0; !error && i < ep->n_mrs; i++) {
+        if (ep->mrs[i] == mr) {
+            ep->mrs[i] = ep->mrs[--ep->n_mrs];
+            break;
+        }
+    }
+    return error;
+}
+
+/* Makes a window, which lives as long as 'ep' or until conf_mw_dealloc(). */
+struct mw *
+conf_mw(struct conf_ep *ep, enum mw_type type)
+{
+    struct mw *mw;
+
+    if (ep->n_mws == sizeof ep->mws / sizeof ep->mws[0]
+        || mw_alloc(ep->pd, type, NULL, &mw)) {
+        return NULL;
+    }
+    ep->mws[ep->n_mws++] = mw;
+    return mw;
+}
+
+void
+conf_mw_dealloc(struct conf_ep *ep, struct mw *mw)
+{
+    for (size_t i = 0; i < ep->n_mws; i++) {
+        if (ep->mws[i] == mw) {
+            ep->mws[i] = ep->mws[--ep->n_mws];
+            CU_ASSERT_EQUAL(mw_dealloc(mw), 0);
+            return;
+        }
+    }
+}
+
+/* Makes a further CQ, which lives as long as 'ep' and which nobody polls. */
+struct cq *
+conf_cq(struct conf_ep *ep, uint32_t depth)
+{
+    struct cq *cq = NULL;
+
+    if (ep->n_cqs == sizeof ep->cqs / sizeof ep->cqs[0]) {
+        return NULL;
+    } else if (ep->vm) {
+        cq = conf_vm_create_cq(ep->vm, depth);
+    } else {
+        cq_create(ep->device, depth, &ep_cq_ops, ep, &cq);
+    }
+    if (cq) {
+        ep->cqs[ep->n_cqs++] = cq;
+    }
+    return cq;
+}
+
+/* Adds another pair of QPs between the endpoints of 'p'. */
+bool
+conf_pair_more(const struct conf_pair *p, struct conf_pair *more,
+               const struct conf_opts *opts)
+{
+    *more = (struct conf_pair) { .a = p->a, .b = p->b };
+    more->qa = conf_qp_create(p->a, opts);
+    more->qb = conf_qp_create(p->b, opts);
+    return more->qa && more->qb
+           && conf_connect(more->qa, p->b->port, more->qb->qpn, opts)
+           && conf_connect(more->qb, p->a->port, more->qa->qpn, opts);
+}
+
+/* Opens endpoints of ports 0 and 1, with buffers of 4 MiB, and connects a QP
+ * of each. */
+bool
+conf_pair_open(struct conf_pair *p, const struct conf_opts *opts)
+{
+    *p = (struct conf_pair) { .a = conf_ep_open(0, 4 << 20) };
+    p->b = conf_ep_open(1, 4 << 20);
+    return p->a && p->b && conf_pair_more(p, p, opts);
+}

@@ -1,0 +1,330 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* Broken vfio-user clients.  Each gets an error reply or a closed connection,
+ * and a line in the log; no descriptor stays behind. */
+
+#include <dirent.h>
+#include <errno.h>
+#include <linux/vfio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "conformance/vm/vm-arena.h"
+
+#define BOTH (VFU_DMA_READ | VFU_DMA_WRITE)
+
+/* Returns how many of the process's descriptors refer to the file of 'fd',
+ * which is a pipe or a memfd. */
+static int
+count_copies(int fd)
+{
+    DIR *dir = opendir("/proc/self/fd");
+    struct stat wanted;
+    int n = 0;
+
+    if (!dir || fstat(fd, &wanted)) {
+        abort();
+    }
+    for (const struct dirent *e = readdir(dir); e; e = readdir(dir)) {
+        struct stat st;
+
+        n += !fstatat(dirfd(dir), e->d_name, &st, 0)
+             && st.st_dev == wanted.st_dev && st.st_ino == wanted.st_ino;
+    }
+    closedir(dir);
+    return n;
+}
+
+static void
+test_client_wrong_sizes(void)
+{
+    static const struct {
+        uint16_t command;
+        size_t size;            /* The right one. */
+    } table[] = {
+        { VFU_DMA_MAP, sizeof(struct vfu_dma_map) },
+        { VFU_DMA_UNMAP, sizeof(struct vfu_dma_unmap) },
+        { VFU_DEVICE_GET_INFO, sizeof(struct vfu_device_info) },
+        { VFU_DEVICE_GET_REGION_INFO, sizeof(struct vfio_region_info) },
+        { VFU_DEVICE_GET_IRQ_INFO, sizeof(struct vfio_irq_info) },
+        { VFU_DEVICE_SET_IRQS, sizeof(struct vfio_irq_set) },
+        { VFU_REGION_READ, sizeof(struct vfu_access) },
+        { VFU_REGION_WRITE, sizeof(struct vfu_access) },
+        { VFU_REGION_WRITE_MULTI, sizeof(uint64_t) },
+    };
+    static const uint8_t zeros[4096];
+    struct arena r;
+
+    REQUIRE(arena_open(&r));
+    struct vm_client *c = &r.driver->client;
+    for (size_t i = 0; i < N_OF(table); i++) {
+        for (size_t size = 0; size < table[i].size; size++) {
+            REQUIRE(vm_client_call(c, table[i].command, zeros, size, NULL, 0,
+                                   NULL) == EMSGSIZE);
+        }
+    }
+    REQUIRE(vm_client_call(c, VFU_DMA_UNMAP, zeros, sizeof zeros, NULL, 0,
+                           NULL) == EMSGSIZE);
+    REQUIRE(vm_client_call(c, VFU_DEVICE_RESET, zeros, 1, NULL, 0, NULL)
+            == EMSGSIZE);
+    REQUIRE(vm_host_has_logged(r.vm->host, "refusing command 2 (DMA_MAP)"));
+    REQUIRE(conf_roundtrip(&r.p));
+}
+
+static void
+test_client_unknown_commands(void)
+{
+    static const uint16_t unknown[] = { 0, 6, 11, 12, 14, 16, UINT16_MAX };
+    const struct vfu_header reply = { .command = VFU_DEVICE_RESET,
+                                      .size = sizeof reply,
+                                      .flags = VFU_REPLY };
+    struct vm_reply answer;
+    struct arena r;
+
+    REQUIRE(arena_open(&r));
+    struct vm_client *c = &r.driver->client;
+    for (size_t i = 0; i < N_OF(unknown); i++) {
+        REQUIRE(vm_client_call(c, unknown[i], "x", 1, NULL, 0, NULL)
+                == ENOTSUP);
+    }
+    REQUIRE(vm_client_version(c) == EPROTO);
+    REQUIRE(!vm_client_send(c, &reply, sizeof reply, NULL, 0));
+    REQUIRE(vm_client_receive(c, &answer) == ENOTSUP);
+    REQUIRE(vm_host_has_logged(r.vm->host, "(unknown)"));
+    REQUIRE(conf_roundtrip(&r.p));
+}
+
+static void
+test_client_accesses_outside(void)
+{
+    static const struct vfu_access outside[] = {
+        { 0, 3, 4 }, { 0, VFIO_PCI_NUM_REGIONS, 4 }, { 0, UINT32_MAX, 4 },
+        { 253, VFIO_PCI_CONFIG_REGION_INDEX, 4 },
+        { UINT64_MAX - 1, VFIO_PCI_CONFIG_REGION_INDEX, 4 },
+        { 0, VFIO_PCI_CONFIG_REGION_INDEX, 257 },
+        { 0, ABI_BAR_UAR, 1U << 20 }, { 4, ABI_BAR_REGS, UINT32_MAX },
+    };
+    struct arena r;
+
+    REQUIRE(arena_open(&r));
+    struct vm_client *c = &r.driver->client;
+    for (size_t i = 0; i < N_OF(outside); i++) {
+        const struct {
+            uint64_t count;
+            struct vfu_write write;
+        } multi = { 1, { .access = outside[i] } };
+
+        REQUIRE(vm_client_call(c, VFU_REGION_READ, &outside[i],
+                               sizeof outside[i], NULL, 0, NULL) == EINVAL);
+        REQUIRE(vm_client_call(c, VFU_REGION_WRITE, &multi.write,
+                               sizeof outside[i] + 4, NULL, 0, NULL)
+                == EINVAL);
+        REQUIRE(vm_client_call(c, VFU_REGION_WRITE_MULTI, &multi, sizeof multi,
+                               NULL, 0, NULL) == EINVAL);
+    }
+    REQUIRE(conf_roundtrip(&r.p));
+}
+
+static void
+test_client_wrong_descriptors(void)
+{
+    const struct vfu_access access = { 0, ABI_BAR_REGS, 4 };
+    const struct vfu_dma_map map = { sizeof map, BOTH, 0, ARENA_HOLE, PAGE };
+    const struct vfio_irq_set set = {
+        .argsz = sizeof set, .index = VFIO_PCI_MSIX_IRQ_INDEX,
+        .flags = VFIO_IRQ_SET_DATA_EVENTFD | VFIO_IRQ_SET_ACTION_TRIGGER,
+        .count = ABI_N_VECTORS,
+    };
+    int fds[VM_CLIENT_MAX_FDS];
+    struct arena r;
+    int ends[2];
+
+    REQUIRE(arena_open(&r));
+    struct vm_client *c = &r.driver->client;
+    for (size_t i = 0; i < N_OF(fds); i++) {
+        fds[i] = r.driver->ram.fd;
+    }
+    for (size_t n = 1; n <= N_OF(fds); n++) {
+        REQUIRE(vm_client_call(c, VFU_REGION_READ, &access, sizeof access, fds,
+                               n, NULL) == EBADF);
+        REQUIRE(n == 1 || vm_client_call(c, VFU_DMA_MAP, &map, sizeof map, fds,
+                                         n, NULL) == EBADF);
+    }
+    REQUIRE(vm_client_call(c, VFU_DEVICE_SET_IRQS, &set, sizeof set,
+                           r.driver->irq_fds, ABI_N_VECTORS - 1, NULL)
+            == EINVAL);
+    REQUIRE(vm_client_set_irqs(c, fds, ABI_N_VECTORS) == EBADF);
+    REQUIRE(vm_client_set_irqs(c, fds, ABI_N_VECTORS + 1) == EINVAL);
+    REQUIRE(count_copies(r.driver->ram.fd) == 1);
+
+    REQUIRE(!pipe(ends));
+    CU_ASSERT(vm_client_set_irqs(c, &ends[1], 1) == EBADF);
+    CU_ASSERT(vm_client_dma_map(c, ends[0], 0, ARENA_HOLE, PAGE, BOTH)
+              == EINVAL);
+    CU_ASSERT(count_copies(ends[0]) == 2);
+    close(ends[0]);
+    close(ends[1]);
+
+    /* The vectors are as they were. */
+    REQUIRE(!vm_driver_destroy(r.driver, ABI_CREATE_PD, 0));
+    REQUIRE(conf_roundtrip(&r.p));
+}
+
+static void
+test_client_wrong_maps(void)
+{
+    struct arena r;
+
+    REQUIRE(arena_open(&r));
+    struct vm_client *c = &r.driver->client;
+    const struct vm_ram *ram = &r.driver->ram;
+    uint64_t bank = vm_ram_bank_addr(1);
+    uint64_t file_size = vm_ram_bank_offset(ram, VM_RAM_N_BANKS);
+    const struct {
+        uint64_t offset, addr, size;
+        int error;
+    } table[] = {
+        { 0, bank, ram->bank_size, EEXIST },
+        { 0, bank + PAGE, PAGE, EEXIST },
+        { 0, bank - PAGE, 2 * PAGE, EEXIST },
+        { 0, bank + ram->bank_size - PAGE, 2 * PAGE, EEXIST },
+        { 0, bank - PAGE, ram->bank_size + 2 * PAGE, EEXIST },
+        { 0, ARENA_HOLE, 0, EINVAL },
+        { 0, ARENA_HOLE + 1, PAGE, EINVAL },
+        { 0, -PAGE, 2 * PAGE, EINVAL },
+        { file_size, ARENA_HOLE, PAGE, EINVAL },
+        { -PAGE, ARENA_HOLE, 2 * PAGE, EINVAL },
+    };
+    for (size_t i = 0; i < N_OF(table); i++) {
+        REQUIRE(vm_client_dma_map(c, ram->fd, table[i].offset, table[i].addr,
+                                  table[i].size, BOTH) == table[i].error);
+    }
+    REQUIRE(vm_client_dma_unmap(c, bank, PAGE) == EINVAL);
+    REQUIRE(vm_client_dma_unmap(c, bank + PAGE, ram->bank_size) == EINVAL);
+    REQUIRE(count_copies(ram->fd) == 1);
+    REQUIRE(conf_roundtrip(&r.p));
+}
+
+/* Messages may come a byte at a time, or several in one piece. */
+static void
+test_client_splits_messages(void)
+{
+    struct {
+        struct vfu_header header;
+        struct vfu_access access;
+    } reads[3];
+    struct vm_reply reply;
+    struct arena r;
+
+    REQUIRE(arena_open(&r));
+    struct vm_client *c = &r.driver->client;
+    for (size_t i = 0; i < N_OF(reads); i++) {
+        reads[i].header = (struct vfu_header) { i, VFU_REGION_READ,
+                                                sizeof reads[i], 0, 0 };
+        reads[i].access = (struct vfu_access) { 0, ABI_BAR_REGS, 4 };
+    }
+    for (size_t cut = 1; cut < sizeof reads; cut++) {
+        size_t n_whole = cut / sizeof reads[0];
+
+        REQUIRE(!vm_client_send(c, reads, cut, NULL, 0));
+        for (size_t i = 0; i < N_OF(reads); i++) {
+            REQUIRE(i != n_whole || !vm_client_send(c, (char *) reads + cut,
+                                                    sizeof reads - cut, NULL,
+                                                    0));
+            REQUIRE(!vm_client_receive(c, &reply) && reply.header.id == i);
+            REQUIRE(reply.payload[sizeof(struct vfu_access)]
+                    == r.driver->version);
+        }
+    }
+}
+
+/* A message that cannot be framed ends the connection.  The port then takes
+ * the next VM. */
+static void
+test_client_cannot_be_framed(void)
+{
+    static const uint32_t sizes[] = { 0, 15, 1U << 20, UINT32_MAX, 100 };
+    struct arena r;
+
+    REQUIRE(arena_open(&r));
+    for (size_t i = 0; i < N_OF(sizes); i++) {
+        const struct vfu_header header = { .command = VFU_REGION_WRITE,
+                                           .size = sizes[i] };
+        struct vm_client *c = &r.p.a->vm->driver->client;
+        struct vm_host *host = r.p.a->vm->host;
+        struct vm_reply reply;
+
+        REQUIRE(!vm_client_send(c, &header, sizeof header, NULL, 0));
+        REQUIRE(sizes[i] != 100 || !shutdown(c->fd, SHUT_WR));
+        REQUIRE(vm_client_receive(c, &reply) == ECONNRESET);
+        REQUIRE(vm_host_has_logged(host, sizes[i] == 100
+                                         ? "middle of a message"
+                                         : "closing the connection"));
+        conf_ep_close(r.p.a);
+        r.p.a = conf_ep_open(0, PAGE);
+        REQUIRE(r.p.a && conf_pair_more(&r.p, &r.p, NULL));
+        REQUIRE(conf_roundtrip(&r.p));
+    }
+    REQUIRE(arena_witness_works(&r));
+}
+
+static void
+test_client_version_comes_first(void)
+{
+    const struct vfu_version future = { .major = 1 };
+    struct vm_client client;
+    struct vm_host *host;
+    int fd;
+
+    REQUIRE(!vm_host_start(fake_agent_dir(conf_agent, 0), conf_mode->polled,
+                           &host, &fd));
+    vm_client_init(&client, fd);
+    CU_ASSERT(vm_client_reset(&client) == EPROTO);
+    CU_ASSERT(vm_client_call(&client, VFU_VERSION, &future, sizeof future,
+                             NULL, 0, NULL) == ENOTSUP);
+    CU_ASSERT(vm_host_has_logged(host, "QEMU 10.1"));
+    CU_ASSERT(!vm_client_version(&client));
+    CU_ASSERT(!vm_client_reset(&client));
+    vm_client_uninit(&client);
+    CU_ASSERT(vm_host_wait_for_end(host, (int) conf_ms(1000)));
+    vm_host_stop(host);
+}
+
+/* The device queues no replies: it waits 5 s for room, then hangs up. */
+static void
+test_client_never_reads(void)
+{
+    const struct {
+        struct vfu_header header;
+        struct vfu_access access;
+    } request = { { 0, VFU_REGION_READ, sizeof request, 0, 0 },
+                  { 0, ABI_BAR_REGS, PAGE } };
+    struct arena r;
+
+    REQUIRE(arena_open(&r));
+    r.p.a->deaf = true;
+    while (send(r.driver->client.fd, &request, sizeof request,
+                MSG_DONTWAIT | MSG_NOSIGNAL) > 0) {
+        continue;               /* Until the socket is full. */
+    }
+    REQUIRE(arena_witness_works(&r));
+    REQUIRE(vm_host_wait_for_end(r.vm->host, (int) conf_ms(5000)));
+    REQUIRE(vm_host_has_logged(r.vm->host, "reads no replies"));
+}
+
+const struct conf_case vm_protocol_cases[] = {
+    CASE(test_client_wrong_sizes, ON_VM),
+    CASE(test_client_unknown_commands, ON_VM),
+    CASE(test_client_accesses_outside, ON_VM),
+    CASE(test_client_wrong_descriptors, ON_VM),
+    CASE(test_client_wrong_maps, ON_VM),
+    CASE(test_client_splits_messages, ON_VM),
+    CASE(test_client_cannot_be_framed, ON_VM),
+    CASE(test_client_version_comes_first, ON_VM),
+    CASE(test_client_never_reads, ON_VM),
+    { 0 },
+};

@@ -1,0 +1,564 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* What the fake agent answers.  See vswitchd-plugin/agent/handlers.c and
+ * connect.c for the real thing. */
+
+#include "support/fake-agent/fake-agent-private.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "wire/chan-shm.h"
+
+#define MAX_QPNS 256
+
+static void
+send_error(struct fake_session *s, const struct port_msg_hdr *request,
+           int error)
+{
+    struct port_msg_hdr hdr;
+    port_msg_init(&hdr, request->type, sizeof hdr, request->xid);
+    hdr.status = error;
+    fake_session_send(s, &hdr, sizeof hdr, NULL, 0);
+}
+
+static void
+handle_hello(struct fake_agent *agent, struct fake_session *s,
+             const struct port_msg_hdr *hdr, int pidfd)
+{
+    size_t size = counters_size(FAKE_MAX_ROWS);
+    const int fds[] = { fake_memory(size), agent->pins_fds[s->port] };
+    struct port_msg_hello_reply reply = {
+        .magic = PORT_MSG_MAGIC, .version = PORT_MSG_VERSION,
+        .pins_slot = fake_pins_join(agent, s),
+        .session = s->id, .counters_rows = FAKE_MAX_ROWS,
+        .namespace_id = s->port + 1,
+    };
+
+    s->pidfd = pidfd;
+    s->counters = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fds[0],
+                       0);
+    if (s->counters == MAP_FAILED) {
+        perror("mmap");
+        abort();
+    }
+    port_msg_init(&reply.hdr, PORT_MSG_HELLO, sizeof reply, hdr->xid);
+    fake_session_send(s, &reply, sizeof reply, fds, 2);
+    close(fds[0]);
+}
+
+static void
+handle_attrs(const struct fake_agent *agent, struct fake_session *s,
+             const struct port_msg_hdr *hdr)
+{
+    struct port_msg_attrs_reply reply = {
+        .mac = { 2, 0, 0, 0, 0, s->port + 1 },
+        .guid = { 2, 0, 0, 0xff, 0xfe, 0, 0, s->port + 1 },
+        .up = !agent->down[s->port], .link_layer = 2, .active_mtu = 4096,
+        .hw_version = agent->hw_version,
+        .max_msg_size = 1u << 30, .max_inline = 512, .max_sge = 32,
+        .max_qp_wr = 32768, .max_cqe = 65536, .max_qp = 16384,
+        .max_cq = 16384, .max_mr = 262144,
+        .n_gids = 1 + agent->n_more_gids[s->port],
+    };
+
+    snprintf(reply.port, sizeof reply.port, "p%u", s->port);
+    snprintf(reply.bridge, sizeof reply.bridge, "dvs0");
+    fake_agent_gid(s->port, reply.gids[0].raw);
+    reply.gids[0].type = PORT_GID_ROCE_V2;
+    for (uint32_t i = 1; i < reply.n_gids; i++) {
+        reply.gids[i] = reply.gids[0];
+        reply.gids[i].raw[14] = i;
+    }
+    port_msg_init(&reply.hdr, PORT_MSG_ATTRS, sizeof reply, hdr->xid);
+    fake_session_send(s, &reply, sizeof reply, NULL, 0);
+}
+
+/* Leases 'count' QP numbers from 'first' on to 's', and answers. */
+static void
+grant_lease(struct fake_session *s, const struct port_msg_hdr *hdr,
+            uint32_t kind, uint32_t first, uint32_t count)
+{
+    struct port_msg_lease_reply reply = { .kind = kind, .count = count };
+    struct fake_ticket body = { .magic = FAKE_TICKET_MAGIC, .kind = kind,
+                                .first = first, .count = count };
+
+    if (kind == PORT_LEASE_QP) {
+        if (s->next_row + count > FAKE_MAX_ROWS) {
+            send_error(s, hdr, ENOMEM);
+            return;
+        }
+        struct fake_lease *l = calloc(1, sizeof *l);
+        l->first = reply.first = first;
+        l->count = count;
+        l->row = reply.row = s->next_row;
+        s->next_row += count;
+        list_push_back(&s->leases, &l->node);
+    }
+    fake_make_ticket(&reply.ticket, &body);
+    port_msg_init(&reply.hdr, hdr->type, sizeof reply, hdr->xid);
+    fake_session_send(s, &reply, sizeof reply, NULL, 0);
+}
+
+/* Does somebody at 'port' have one of these QP numbers? */
+static bool
+is_leased(struct fake_agent *agent, unsigned int port, uint32_t first,
+          uint32_t count)
+{
+    for (struct list *node = agent->sessions.next; node != &agent->sessions;
+         node = node->next) {
+        struct fake_session *s = LIST_ELEMENT(node, struct fake_session,
+                                              node);
+        for (struct list *n = s->leases.next;
+             s->port == port && n != &s->leases; n = n->next) {
+            struct fake_lease *l = LIST_ELEMENT(n, struct fake_lease, node);
+            if (first < l->first + l->count && l->first < first + count) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static void
+handle_lease(struct fake_agent *agent, struct fake_session *s,
+             const struct port_msg_lease *msg)
+{
+    uint32_t *next = &agent->next_qpn[s->port];
+    uint32_t count = msg->count;
+    uint32_t first = msg->first;
+
+    if (agent->refuse_leases) {
+        send_error(s, &msg->hdr, ENOMEM);
+        return;
+    }
+    if (msg->kind == PORT_LEASE_QP && first) {
+        if (first + count > 0xffffff || is_leased(agent, s->port, first,
+                                                  count)) {
+            send_error(s, &msg->hdr, first + count > 0xffffff ? EINVAL
+                                                              : EADDRINUSE);
+            return;
+        }
+    } else if (msg->kind == PORT_LEASE_QP) {
+        count = count < MAX_QPNS ? count : MAX_QPNS;
+        while (is_leased(agent, s->port, *next, count)) {
+            *next += count;
+        }
+        first = *next;
+        *next += count;
+    }
+    grant_lease(s, &msg->hdr, msg->kind, first, count);
+}
+
+static struct fake_lease *
+find_lease(struct fake_session *s, uint32_t qpn)
+{
+    for (struct list *node = s->leases.next; node != &s->leases;
+         node = node->next) {
+        struct fake_lease *l = LIST_ELEMENT(node, struct fake_lease, node);
+        if (qpn - l->first < l->count) {
+            return l;
+        }
+    }
+    return NULL;
+}
+
+static void
+handle_release(struct fake_session *s, const struct port_msg_release *msg)
+{
+    struct fake_lease *l = msg->kind == PORT_LEASE_QP
+                           ? find_lease(s, msg->first) : NULL;
+    if (l) {
+        list_remove(&l->node);
+        free(l);
+    }
+}
+
+static struct fake_session *
+find_owner(struct fake_agent *agent, unsigned int port, uint32_t qpn)
+{
+    for (struct list *node = agent->sessions.next; node != &agent->sessions;
+         node = node->next) {
+        struct fake_session *s = LIST_ELEMENT(node, struct fake_session,
+                                              node);
+        if (s->port == port && find_lease(s, qpn)) {
+            return s;
+        }
+    }
+    return NULL;
+}
+
+static void
+resume_channel(struct fake_agent *agent, struct fake_session *s,
+               const struct port_msg_hdr *hdr, const struct fake_ticket *body)
+{
+    struct fake_channel *c = NULL;
+
+    for (struct list *node = agent->channels.next; node != &agent->channels;
+         node = node->next) {
+        struct fake_channel *d = LIST_ELEMENT(node, struct fake_channel,
+                                              node);
+        c = d->uuid == body->uuid ? d : c;
+    }
+    if (c && c->ends[body->side]) {
+        send_error(s, hdr, EEXIST);
+        return;
+    }
+    if (!c) {
+        c = calloc(1, sizeof *c);
+        c->id = ++agent->next_channel;
+        c->uuid = body->uuid;
+        c->loop = body->loop;
+        c->stream = body->stream;
+        c->hca = body->hca;
+        fake_streams_init(c);
+        list_push_back(&agent->channels, &c->node);
+    }
+    c->told[body->side] = body->n_lanes;
+    if (body->n_lanes > c->n_lanes) {
+        c->n_lanes = body->n_lanes;
+    }
+    c->ends[body->side] = s;
+    if (c->loop) {
+        c->ends[!body->side] = s;
+    }
+    struct port_msg_lease_reply reply = { .first = c->id, .count = 1 };
+    fake_make_ticket(&reply.ticket, body);
+    port_msg_init(&reply.hdr, hdr->type, sizeof reply, hdr->xid);
+    fake_session_send(s, &reply, sizeof reply, NULL, 0);
+    fake_send_peer_gids(c);
+    if (c->hca && c->ends[0] && c->ends[1]) {
+        fake_hca_again(c);
+    }
+}
+
+static void
+handle_resume(struct fake_agent *agent, struct fake_session *s,
+              const struct port_msg_resume *msg)
+{
+    struct fake_ticket body;
+
+    agent->n_resumed++;
+    memcpy(&body, msg->ticket.body, sizeof body);
+    if (body.magic != FAKE_TICKET_MAGIC) {
+        send_error(s, &msg->hdr, EACCES);
+    } else if (!body.kind) {
+        resume_channel(agent, s, &msg->hdr, &body);
+    } else if (body.kind == PORT_LEASE_QP
+               && find_owner(agent, s->port, body.first)) {
+        send_error(s, &msg->hdr, EEXIST);
+    } else {
+        grant_lease(s, &msg->hdr, body.kind, body.first, body.count);
+    }
+}
+
+/* Connecting. */
+
+static struct fake_wish *
+find_wish(struct fake_session *s, uint32_t qpn)
+{
+    for (struct list *node = s->wishes.next; node != &s->wishes;
+         node = node->next) {
+        struct fake_wish *w = LIST_ELEMENT(node, struct fake_wish, node);
+        if (w->msg.qpn == qpn) {
+            return w;
+        }
+    }
+    return NULL;
+}
+
+static void
+answer(struct fake_wish *w, enum port_answer code, const char *reason)
+{
+    struct port_msg_answer msg = { .qpn = w->msg.qpn, .answer = code };
+    snprintf(msg.reason, sizeof msg.reason, "%s", reason);
+    port_msg_init(&msg.hdr, PORT_MSG_ANSWER, sizeof msg, 0);
+    fake_session_send(w->session, &msg, sizeof msg, NULL, 0);
+}
+
+static void
+send_bound(const struct fake_wish *w, bool move)
+{
+    struct port_msg_bound msg = {
+        .qpn = w->msg.qpn, .peer_qpn = w->msg.peer_qpn,
+        .channel = w->channel, .path = w->path, .side = w->side,
+    };
+    port_msg_init(&msg.hdr, PORT_MSG_BOUND, sizeof msg, 0);
+    msg.hdr.flags = move ? PORT_BOUND_MOVE : 0;
+    fake_session_send(w->session, &msg, sizeof msg, NULL, 0);
+}
+
+static void
+bind_both(struct fake_agent *agent, struct fake_wish *first,
+          struct fake_wish *second, bool move)
+{
+    struct fake_channel *c = fake_channel_get(agent, first->session,
+                                              second->session);
+    first->bound = second->bound = true;
+    first->channel = second->channel = c->id;
+    first->path = second->path = c->hca ? PORT_PATH_HCA
+                                 : c->stream ? PORT_PATH_TCP
+                                 : PORT_PATH_MEMCPY;
+    first->side = c->loop || c->ends[0] == first->session ? 0 : 1;
+    if (second != first) {
+        second->side = !first->side;
+    }
+    first->arrived = second->arrived = !move;
+    send_bound(first, move);
+    usleep(agent->bound_gap_ms * 1000);
+    if (second != first) {
+        send_bound(second, move);
+    }
+}
+
+static bool
+name_each_other(const struct fake_wish *a, const struct fake_wish *b)
+{
+    uint8_t gid_a[16], gid_b[16];
+
+    fake_agent_gid(a->session->port, gid_a);
+    fake_agent_gid(b->session->port, gid_b);
+    return a->msg.peer_qpn == b->msg.qpn && b->msg.peer_qpn == a->msg.qpn
+           && !memcmp(a->msg.peer_gid, gid_b, 16)
+           && !memcmp(b->msg.peer_gid, gid_a, 16);
+}
+
+/* Binds all pairs on channels that are leaving to others, to which they are
+ * to move. */
+void
+fake_move_pairs(struct fake_agent *agent)
+{
+    for (struct list *n = agent->sessions.next; n != &agent->sessions;
+         n = n->next) {
+        struct fake_session *s = LIST_ELEMENT(n, struct fake_session, node);
+        for (struct list *m = s->wishes.next; m != &s->wishes; m = m->next) {
+            struct fake_wish *w = LIST_ELEMENT(m, struct fake_wish, node);
+            struct fake_session *t = fake_find_owner(agent, w->msg.peer_gid,
+                                                     w->msg.peer_qpn);
+            struct fake_wish *peer = t ? find_wish(t, w->msg.peer_qpn) : NULL;
+            if (w->bound && peer && peer->bound && s != t
+                && name_each_other(w, peer)
+                && fake_channel_is_leaving(agent, w->channel)) {
+                bind_both(agent, w, peer, true);
+            }
+        }
+    }
+}
+
+/* Have all that were to move said that they did? */
+bool
+fake_all_arrived(struct fake_agent *agent)
+{
+    for (struct list *n = agent->sessions.next; n != &agent->sessions;
+         n = n->next) {
+        struct fake_session *s = LIST_ELEMENT(n, struct fake_session, node);
+        for (struct list *m = s->wishes.next; m != &s->wishes; m = m->next) {
+            struct fake_wish *w = LIST_ELEMENT(m, struct fake_wish, node);
+            if (w->bound && !w->arrived) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/* The device cannot carry the QP 'qpn' of 's', and its peer: they get a stream
+ * instead; 'live': they move there. */
+void
+fake_not_by_hca(struct fake_agent *agent, struct fake_session *s,
+                uint32_t qpn, bool live)
+{
+    struct fake_wish *w = find_wish(s, qpn);
+    struct fake_session *t = w ? fake_find_owner(agent, w->msg.peer_gid,
+                                                 w->msg.peer_qpn) : NULL;
+    struct fake_wish *peer = t ? find_wish(t, w->msg.peer_qpn) : NULL;
+    enum fake_streams streams = agent->streams;
+
+    if (peer && w->bound && peer->bound && w->path == PORT_PATH_HCA
+        && name_each_other(w, peer)) {
+        agent->streams = FAKE_UNIX;
+        bind_both(agent, w, peer, live);
+        agent->streams = streams;
+    }
+}
+
+/* Does 's' say that its QP 'qpn' can take requests? */
+bool
+fake_is_alive(struct fake_session *s, uint32_t qpn)
+{
+    struct fake_lease *l = find_lease(s, qpn);
+    struct counters_row *rows = (struct counters_row *) (void *)
+        ((char *) s->counters + COUNTERS_HEAD_SIZE);
+    uint32_t word = atomic_load_explicit(&rows[l->row + qpn - l->first].qp,
+                                         memory_order_relaxed);
+    unsigned int state = word >> 24 & 15;
+
+    return (word & 0xffffff) == qpn && state != 0 && state != 6;
+}
+
+/* Returns the session that has QP number 'qpn' on the port with 'gid', or
+ * NULL. */
+struct fake_session *
+fake_find_owner(struct fake_agent *agent, const uint8_t gid[16],
+                uint32_t qpn)
+{
+    for (unsigned int port = 0; port < FAKE_AGENT_PORTS; port++) {
+        uint8_t port_gid[16];
+        fake_agent_gid(port, port_gid);
+        if (!memcmp(port_gid, gid, 16)) {
+            return find_owner(agent, port, qpn);
+        }
+    }
+    return NULL;
+}
+
+static void
+evaluate(struct fake_agent *agent, struct fake_wish *w)
+{
+    struct fake_session *s = fake_find_owner(agent, w->msg.peer_gid,
+                                             w->msg.peer_qpn);
+    struct fake_wish *target = s ? find_wish(s, w->msg.peer_qpn) : NULL;
+    if (!s || s->dead || !fake_is_alive(s, w->msg.peer_qpn)) {
+        answer(w, PORT_ANSWER_NO_TARGET, "no such QP");
+    } else if (target && !target->bound && name_each_other(w, target)) {
+        bind_both(agent, target, w, false);
+    } else {
+        answer(w, PORT_ANSWER_WAITING, "the peer is not ready yet");
+    }
+}
+
+static void
+handle_connect(struct fake_agent *agent, struct fake_session *s,
+               const struct port_msg_connect *msg)
+{
+    struct fake_wish *w = find_wish(s, msg->qpn);
+
+    if (w && w->bound && !msg->channel) {
+        send_bound(w, !w->arrived);     /* It only asks. */
+        return;
+    } else if (w && w->bound) {
+        if (msg->channel != w->channel) {
+            send_bound(w, true);
+        }
+        w->arrived = msg->channel == w->channel;
+        return;
+    }
+    if (!w) {
+        w = calloc(1, sizeof *w);
+        w->session = s;
+        list_push_back(&s->wishes, &w->node);
+    }
+    w->msg = *msg;
+    if (msg->channel) {
+        w->bound = true;        /* A claim; taken on trust. */
+        w->channel = msg->channel;
+        w->path = PORT_PATH_MEMCPY;     /* Nobody looks. */
+        return;
+    }
+    evaluate(agent, w);
+}
+
+/* The other end of 'w' stands alone from now on; 'waits': for a QP that goes
+ * on in another endpoint. */
+static void
+unbind_peer(struct fake_agent *agent, const struct fake_wish *w, bool waits)
+{
+    for (struct list *node = agent->sessions.next; node != &agent->sessions;
+         node = node->next) {
+        struct fake_session *s = LIST_ELEMENT(node, struct fake_session,
+                                              node);
+        struct fake_wish *peer = find_wish(s, w->msg.peer_qpn);
+        if (peer && peer != w && peer->bound && name_each_other(w, peer)) {
+            peer->bound = false;
+            peer->channel = 0;
+            if (waits) {
+                send_bound(peer, false);
+            }
+        }
+    }
+}
+
+static void
+handle_disconnect(struct fake_agent *agent, struct fake_session *s,
+                  const struct port_msg_disconnect *msg)
+{
+    struct fake_wish *w = find_wish(s, msg->qpn);
+
+    if (w) {
+        unbind_peer(agent, w, msg->hdr.flags & PORT_DISCONNECT_TRAVELS);
+        list_remove(&w->node);
+        free(w);
+    }
+}
+
+/* Handles a well-formed message. */
+void
+fake_handle(struct fake_agent *agent, struct fake_session *s,
+            const struct port_msg_hdr *hdr, const int *fds,
+            unsigned int n_fds)
+{
+    if (hdr->type == PORT_MSG_HELLO && s->pidfd < 0) {
+        handle_hello(agent, s, hdr, fds[0]);
+        return;
+    }
+    for (unsigned int i = 0; i < n_fds; i++) {
+        close(fds[i]);
+    }
+    switch (hdr->type) {
+    case PORT_MSG_ATTRS:
+        fake_native_offer(agent, s);
+        handle_attrs(agent, s, hdr);
+        break;
+    case PORT_MSG_LEASE:
+        handle_lease(agent, s, (const void *) hdr);
+        break;
+    case PORT_MSG_RELEASE:
+        handle_release(s, (const void *) hdr);
+        break;
+    case PORT_MSG_RESUME:
+        handle_resume(agent, s, (const void *) hdr);
+        break;
+    case PORT_MSG_CONNECT:
+        handle_connect(agent, s, (const void *) hdr);
+        break;
+    case PORT_MSG_WANT_LANE:
+        fake_channel_want_lane(agent, s, (const void *) hdr);
+        break;
+    case PORT_MSG_BROKEN:
+        fake_stream_handle_broken(agent, s, (const void *) hdr);
+        break;
+    case PORT_MSG_HCA_QP:
+        fake_hca_handle_qp(agent, s, (const void *) hdr);
+        break;
+    case PORT_MSG_HCA_KEY:
+        fake_hca_handle_key(agent, s, (const void *) hdr);
+        break;
+    case PORT_MSG_DISCONNECT:
+        handle_disconnect(agent, s, (const void *) hdr);
+        break;
+    case PORT_MSG_ATTACH:
+    case PORT_MSG_DETACH:
+        fake_handle_attach(agent, s, (const void *) hdr);
+        break;
+    case PORT_MSG_RESOLVE:
+        fake_handle_resolve(agent, s, (const void *) hdr);
+        break;
+    case PORT_MSG_CM_LISTEN: {
+        struct port_msg_hdr reply;
+
+        port_msg_init(&reply, hdr->type, sizeof reply, hdr->xid);
+        fake_session_send(s, &reply, sizeof reply, NULL, 0);
+        break;
+    }
+    default:
+        break;
+    }
+}
