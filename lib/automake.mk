@@ -61,6 +61,8 @@ libpvrdma_la_SOURCES = \
 	lib/endpoint/background.c \
 	lib/endpoint/cm.c \
 	lib/endpoint/cm.h \
+	lib/endpoint/endpoint.c \
+	lib/endpoint/endpoint.h \
 	lib/endpoint/session.c \
 	lib/hca/express-post.h \
 	lib/hca/express.h \
@@ -109,6 +111,7 @@ libpvrdma_la_SOURCES = \
 	lib/progress/await.h \
 	lib/progress/background-lanes.c \
 	lib/progress/cq-poll.c \
+	lib/progress/cq-poll.h \
 	lib/progress/lane-progress.c \
 	lib/progress/lane-stream.c \
 	lib/progress/lane-unknown.c \

@@ -393,10 +393,7 @@ attach_resume(struct attach *attach, const struct port_ticket *ticket,
 static struct attach_request *
 find_request(struct attach *attach, const struct port_msg_hdr *hdr)
 {
-    for (struct list *node = attach->requests.next;
-         node != &attach->requests; node = node->next) {
-        struct attach_request *rq = LIST_ELEMENT(node, struct attach_request,
-                                                 node);
+    LIST_FOR_EACH (struct attach_request, rq, node, &attach->requests) {
         if (rq->xid == hdr->xid && rq->type == hdr->type) {
             return rq;
         }

@@ -19,6 +19,21 @@ struct list {
 #define LIST_ELEMENT(NODE, TYPE, MEMBER) \
     ((TYPE *) (void *) ((char *) (NODE) - offsetof(TYPE, MEMBER)))
 
+/* Returns the element that has 'node' at 'offset', or NULL at the end of
+ * 'list'. */
+static inline void *
+list_element(const struct list *list, struct list *node, size_t offset)
+{
+    return node == list ? NULL : (char *) node - offset;
+}
+
+/* Declares VAR and runs it over LIST, whose elements are of TYPE and linked by
+ * MEMBER.  The body must not remove VAR and go on. */
+#define LIST_FOR_EACH(TYPE, VAR, MEMBER, LIST)                               \
+    for (__typeof__(TYPE) *VAR                                               \
+         = list_element(LIST, (LIST)->next, offsetof(TYPE, MEMBER)); VAR;    \
+         VAR = list_element(LIST, VAR->MEMBER.next, offsetof(TYPE, MEMBER)))
+
 static inline void
 list_init(struct list *list)
 {

@@ -25,17 +25,15 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/high-fd.h"
 #include "base/thread-sched.h"
 #include "endpoint/cm.h"
+#include "endpoint/endpoint.h"
 #include "hca/shadow.h"
-#include "path/channel.h"
 #include "path/qp-move.h"
 #include "path/spread.h"
 #include "progress/progress.h"
 #include "ud/ud.h"
 #include "verbs/cq.h"
-#include "verbs/device-private.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
 
@@ -47,6 +45,14 @@
 /* Tries to connect that find no port's socket, after which the port counts as
  * removed: an agent that restarts leaves it, but for a moment. */
 #define MAX_ABSENT 20
+
+/* The thread's own state. */
+struct background {
+    uint64_t retry_ns;          /* When to try again. */
+    uint32_t n_absent;          /* Tries in a row that found no port. */
+    uint64_t ask_ns;            /* When to look what QPs wait for,
+                                 * at the earliest. */
+};
 
 /* Takes what lies in the doorbell of 'channel', as much as it takes to be
  * heard again: a peer could fill it as fast as we empty it.  Returns false if
@@ -103,19 +109,19 @@ handle_events(struct device *device, const struct epoll_event *events, int n)
 
 /* Connects to the agent's successor when it is time. */
 static void
-reconnect(struct device *device, uint64_t now)
+reconnect(struct device *device, struct background *bg, uint64_t now)
 {
-    if (device->attach.state == ATTACH_DOWN && now >= device->retry_ns) {
+    if (device->attach.state == ATTACH_DOWN && now >= bg->retry_ns) {
         channel_close_hung_up(device);
         int error = attach_connect(&device->attach);
         if (!error) {
             device_watch(device, device->attach.fd, &device->attach);
         }
-        device->n_absent = error == ENOENT ? device->n_absent + 1 : 0;
-        if (device->n_absent == MAX_ABSENT) {
+        bg->n_absent = error == ENOENT ? bg->n_absent + 1 : 0;
+        if (bg->n_absent == MAX_ABSENT) {
             device_event(device, EVENT_DEVICE_FATAL, NULL);
         }
-        device->retry_ns = now + RECONNECT_NS;
+        bg->retry_ns = now + RECONNECT_NS;
     }
 }
 
@@ -128,9 +134,7 @@ fail_qps_of_failed_cqs(struct device *device)
         || !atomic_exchange(&device->cq_failed, false)) {
         return;
     }
-    for (struct list *node = device->qp_list.next; node != &device->qp_list;
-         node = node->next) {
-        struct qp *qp = LIST_ELEMENT(node, struct qp, device_node);
+    LIST_FOR_EACH (struct qp, qp, device_node, &device->qp_list) {
         qp_lock(qp);
         if ((atomic_load(&qp->send_cq->overflowed)
              || atomic_load(&qp->recv_cq->overflowed))
@@ -180,14 +184,14 @@ take_snapshot(const struct device *device, struct snapshot *snap)
  * each time that we are woken, but soon after.  Returns the time-out for our
  * sleep, in milliseconds. */
 static int
-ask_again(struct device *device, uint64_t now)
+ask_again(struct device *device, struct background *bg, uint64_t now)
 {
-    if (!device_limbo(device)->map.n && list_is_empty(&device->links)) {
+    if (!device_limbo(device)->map.n && !shadow_is_used(device)) {
         return INT_MAX;
-    } else if (now < device->ask_ns) {
-        return (device->ask_ns - now) / CLOCK_NS_PER_MS + 1;
+    } else if (now < bg->ask_ns) {
+        return (bg->ask_ns - now) / CLOCK_NS_PER_MS + 1;
     }
-    device->ask_ns = now + ASK_MS * CLOCK_NS_PER_MS;
+    bg->ask_ns = now + ASK_MS * CLOCK_NS_PER_MS;
     bool any = channel_ask_again(device, now);
     return shadow_ask_again(device, now) || any ? ASK_MS : INT_MAX;
 }
@@ -195,21 +199,21 @@ ask_again(struct device *device, uint64_t now)
 /* Prepares everything for our sleep.  Returns the time-out for it, in
  * milliseconds. */
 static int
-prepare_sleep(struct device *device)
+prepare_sleep(struct device *device, struct background *bg)
 {
     uint64_t now = clock_now_ns();
     int timeout = INT_MAX;
 
-    reconnect(device, now);
+    reconnect(device, bg, now);
     if (device->attach.state != ATTACH_UP) {
         timeout = 20;
     }
-    if (!list_is_empty(&device->moves) || !list_is_empty(&device->leaving)) {
+    if (!list_is_empty(&device->paths->moves) || shadow_any_leaving(device)) {
         timeout = BACKGROUND_TICK_MS;
     } else if (spread_timeout(device) < timeout) {
         timeout = spread_timeout(device);
     }
-    int at_most = ask_again(device, now);
+    int at_most = ask_again(device, bg, now);
     timeout = at_most < timeout ? at_most : timeout;
     at_most = control_timeout_ms(device, now);
     timeout = at_most < timeout ? at_most : timeout;
@@ -247,6 +251,7 @@ static void *
 background_main(void *device_)
 {
     struct device *device = device_;
+    struct background bg = { 0 };
     struct snapshot snap = { 0 };
     struct epoll_event events[32];
     struct list ready;
@@ -256,7 +261,7 @@ background_main(void *device_)
     list_init(&ready);
     begin_control(device);
     while (!atomic_load(&device->stop)) {
-        int timeout = prepare_sleep(device);
+        int timeout = prepare_sleep(device, &bg);
         end_control(device);
         int n = epoll_wait(device->epoll_fd, events,
                            sizeof events / sizeof events[0],
@@ -280,14 +285,6 @@ background_main(void *device_)
     end_control(device);
     free(snap.lanes);
     return NULL;
-}
-
-/* Lets device_watch() work.  Returns 0 or a positive errno. */
-int
-background_init(struct device *device)
-{
-    device->epoll_fd = high_fd_move(epoll_create1(EPOLL_CLOEXEC));
-    return device->epoll_fd < 0 ? errno : 0;
 }
 
 /* Starts the background thread.  Returns 0 or a positive errno. */

@@ -10,8 +10,8 @@
 #include <sys/random.h>
 
 #include "base/clock.h"
+#include "endpoint/endpoint.h"
 #include "verbs/answer.h"
-#include "verbs/device-private.h"
 #include "verbs/refusal.h"
 
 /* How long after a message the front end is asked whether it has to be said
@@ -20,9 +20,15 @@
 
 /* What is to be had at this endpoint. */
 struct cm_service {
-    struct list node;           /* In device's 'cm_services'. */
+    struct list node;           /* In cm_relay's 'services'. */
     uint32_t number;
 };
+
+static struct cm_relay *
+cm(const struct device *device)
+{
+    return &endpoint_of(device)->cm;
+}
 
 /* Tells the agent, if it is there, and waits for its answer.  The mutex is
  * held, and released meanwhile.  Returns that; 0 if the agent is away: then it
@@ -36,7 +42,7 @@ tell(struct device *device, uint32_t service, bool on)
         return 0;
     }
     answer_expect(device, &answer);
-    attach_listen(&device->attach, device->cm_id, service, on, answer.cookie);
+    attach_listen(&device->attach, cm(device)->id, service, on, answer.cookie);
     session_sent(device);
     return answer_wait(device, &answer);
 }
@@ -51,11 +57,11 @@ cm_open(struct device *device)
     }
     pthread_mutex_lock(&device->mutex);
     int error = 0;
-    if (!device->has_cm_id) {
-        ssize_t n = getrandom(device->cm_id, sizeof device->cm_id, 0);
-        device->has_cm_id = n == sizeof device->cm_id;
-        error = device->has_cm_id ? tell(device, 0, true) : EIO;
-        device->has_cm_id = !error;     /* The caller may try again. */
+    if (!cm(device)->has_id) {
+        ssize_t n = getrandom(cm(device)->id, sizeof cm(device)->id, 0);
+        cm(device)->has_id = n == sizeof cm(device)->id;
+        error = cm(device)->has_id ? tell(device, 0, true) : EIO;
+        cm(device)->has_id = !error;     /* The caller may try again. */
     }
     pthread_mutex_unlock(&device->mutex);
     return error;
@@ -64,10 +70,7 @@ cm_open(struct device *device)
 static struct cm_service *
 find(const struct device *device, uint32_t number)
 {
-    for (struct list *node = device->cm_services.next;
-         node != &device->cm_services; node = node->next) {
-        struct cm_service *service = LIST_ELEMENT(node, struct cm_service,
-                                                  node);
+    LIST_FOR_EACH (struct cm_service, service, node, &cm(device)->services) {
         if (service->number == number) {
             return service;
         }
@@ -103,7 +106,7 @@ cm_listen(struct device *device, uint32_t number)
         free(service);
     } else {
         service->number = number;
-        list_push_back(&device->cm_services, &service->node);
+        list_push_back(&cm(device)->services, &service->node);
         error = tell(device, number, true);
         if (error) {
             remove_service(find(device, number));
@@ -133,7 +136,7 @@ cm_unlisten(struct device *device, uint32_t number)
     pthread_mutex_lock(&device->mutex);
     remove_service(find(device, number));
     if (device->attach.state == ATTACH_UP) {
-        attach_listen(&device->attach, device->cm_id, number, false, 0);
+        attach_listen(&device->attach, cm(device)->id, number, false, 0);
         session_sent(device);
     }
     pthread_mutex_unlock(&device->mutex);
@@ -144,11 +147,11 @@ cm_unlisten(struct device *device, uint32_t number)
 void
 cm_send_within(struct device *device, struct port_msg_cm *msg)
 {
-    memcpy(msg->own, device->cm_id, sizeof msg->own);
+    memcpy(msg->own, cm(device)->id, sizeof msg->own);
     attach_notify(&device->attach, &msg->hdr, PORT_MSG_CM, sizeof *msg);
     session_sent(device);
-    if (!device->cm_again_ns) {
-        device->cm_again_ns = clock_now_ns() + AGAIN_NS;
+    if (!cm(device)->again_ns) {
+        cm(device)->again_ns = clock_now_ns() + AGAIN_NS;
         device_kick(device);            /* It sleeps for longer. */
     }
 }
@@ -186,10 +189,10 @@ cm_handle(void *device_, const struct port_msg_cm *msg)
 static void
 ask_front_end(struct device *device, uint64_t now_ns, bool new_agent)
 {
-    device->cm_again_ns = now_ns + AGAIN_NS;
+    cm(device)->again_ns = now_ns + AGAIN_NS;
     if (!device->ops->cm_again
         || !device->ops->cm_again(device->aux, new_agent)) {
-        device->cm_again_ns = 0;
+        cm(device)->again_ns = 0;
     }
 }
 
@@ -198,15 +201,13 @@ ask_front_end(struct device *device, uint64_t now_ns, bool new_agent)
 void
 cm_tell_again(struct device *device)
 {
-    if (!device->has_cm_id) {
+    if (!cm(device)->has_id) {
         return;
     }
-    attach_listen(&device->attach, device->cm_id, 0, true, 0);
-    for (struct list *node = device->cm_services.next;
-         node != &device->cm_services; node = node->next) {
-        const struct cm_service *service
-            = LIST_ELEMENT(node, struct cm_service, node);
-        attach_listen(&device->attach, device->cm_id, service->number, true,
+    attach_listen(&device->attach, cm(device)->id, 0, true, 0);
+    LIST_FOR_EACH (const struct cm_service, service, node,
+                   &cm(device)->services) {
+        attach_listen(&device->attach, cm(device)->id, service->number, true,
                       0);
     }
     session_sent(device);
@@ -218,18 +219,18 @@ cm_tell_again(struct device *device)
 int
 cm_timeout_ms(struct device *device, uint64_t now_ns)
 {
-    if (device->cm_again_ns && now_ns >= device->cm_again_ns) {
+    if (cm(device)->again_ns && now_ns >= cm(device)->again_ns) {
         ask_front_end(device, now_ns, false);
     }
-    return device->cm_again_ns
-           ? (device->cm_again_ns - now_ns) / CLOCK_NS_PER_MS + 1 : INT_MAX;
+    return cm(device)->again_ns
+           ? (cm(device)->again_ns - now_ns) / CLOCK_NS_PER_MS + 1 : INT_MAX;
 }
 
 void
 cm_uninit(struct device *device)
 {
-    while (!list_is_empty(&device->cm_services)) {
-        remove_service(LIST_ELEMENT(device->cm_services.next,
+    while (!list_is_empty(&cm(device)->services)) {
+        remove_service(LIST_ELEMENT(cm(device)->services.next,
                                     struct cm_service, node));
     }
 }

@@ -13,12 +13,11 @@
 
 #include "base/clock.h"
 #include "endpoint/cm.h"
+#include "endpoint/endpoint.h"
 #include "hca/shadow.h"
-#include "path/channel.h"
 #include "rc/marks.h"
 #include "ud/ud.h"
 #include "verbs/answer.h"
-#include "verbs/device-private.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
 #include "verbs/refusal.h"
@@ -143,9 +142,7 @@ handle_removed(void *device_)
 static void
 wish_everything(struct device *device)
 {
-    for (struct list *node = device->qp_list.next; node != &device->qp_list;
-         node = node->next) {
-        struct qp *qp = LIST_ELEMENT(node, struct qp, device_node);
+    LIST_FOR_EACH (struct qp, qp, device_node, &device->qp_list) {
         move_row(device, qp);
         if (qp->wished) {
             channel_wish(device, qp);
@@ -183,16 +180,12 @@ handle_attrs(void *device_, const struct port_msg_attrs_reply *msg)
     }
     device_agent_is_there();
     /* To an agent's successor: what its predecessor granted. */
-    for (struct list *node = device->leases.next; node != &device->leases;
-         node = node->next) {
-        struct lease *lease = LIST_ELEMENT(node, struct lease, node);
+    LIST_FOR_EACH (struct lease, lease, node, &device->leases) {
         device->n_resuming++;
         attach_resume(&device->attach, &lease->ticket, 0, lease->serial);
     }
     channel_close_hung_up(device);      /* Since then. */
-    for (struct list *node = device->channels.next;
-         node != &device->channels; node = node->next) {
-        struct channel *channel = LIST_ELEMENT(node, struct channel, node);
+    LIST_FOR_EACH (struct channel, channel, node, &device->channels) {
         device->n_resuming++;
         attach_resume(&device->attach, &channel->ticket,
                       channel_has_tcp(channel) ? PORT_RESUME_TCP : 0,
@@ -243,9 +236,7 @@ handle_new_lease(struct device *device, enum port_lease_kind kind,
 static struct lease *
 find_lease(const struct device *device, uintptr_t serial)
 {
-    for (struct list *node = device->leases.next; node != &device->leases;
-         node = node->next) {
-        struct lease *lease = LIST_ELEMENT(node, struct lease, node);
+    LIST_FOR_EACH (struct lease, lease, node, &device->leases) {
         if (lease->serial == serial) {
             return lease;
         }
@@ -356,7 +347,7 @@ const struct attach_ops session_attach_ops = {
     .members = ud_handle_members,
     .answered = answer_handle,
     .cm = cm_handle,
-    .marks = marks_handle,
+    .marks = channel_handle_marks,
     .neighbour = handle_neighbour,
     .down = handle_down,
 };

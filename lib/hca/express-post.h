@@ -90,4 +90,31 @@ express_post(struct qp *qp, const struct lane *lane,
            ? EXPRESS_POSTED : EXPRESS_REFUSED;
 }
 
+/* Completes what 'wc', of the device, says was executed, in place, if it is
+ * an expected one of a QP of 'cq' that its program wants to hear of.  Returns
+ * false if it is another. */
+static inline bool
+express_complete(const struct cq *cq, const struct lane *lane, struct wc *wc)
+{
+    uint64_t id = wc->wr_id, next = id + 1;
+    struct express *x
+        = lane->express.by_slot[id >> 48 & lane->express.mask];
+    struct qp *qp = LIST_ELEMENT(x, struct qp, express);
+    const struct swqe *wqe;
+
+    if (PV_UNLIKELY(x->expected != id || wc->status || qp->send_cq != cq
+                    || (uint32_t) id == qp->rqst.sent)) {
+        return false;
+    }
+    wqe = sq_entry(qp, (uint32_t) id);
+    if (PV_UNLIKELY(!(wqe->flags & WR_SIGNALED) && !qp->sig_all)) {
+        return false;
+    }
+    wc->wr_id = wqe->wr_id;
+    wc->qp_num = qp->qpn;
+    x->expected = next;
+    qp->rqst.tail = (uint32_t) next;
+    return true;
+}
+
 #endif /* lib/hca/express-post.h */

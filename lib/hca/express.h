@@ -14,7 +14,7 @@
  *
  *     shadow_run()    slow: checks and translates.  express_warm() keeps it
  *     express_post()  compares with what is kept, posts
- *     express_poll()  completes those that complete in turn
+ *     cq_poll_sole()  completes those that complete in turn
  *
  * What is kept is no longer trusted
  *
@@ -57,6 +57,9 @@ struct wc;
 /* Of a completion that never comes. */
 #define EXPRESS_NONE UINT64_MAX
 
+/* Result of a poll of a lane without a device, or with several CQs there. */
+#define EXPRESS_NO_CQ INT32_MIN
+
 /* A QP's part. */
 struct express {
     _Atomic uint64_t warmth;    /* Of the lane when this was kept; 0: it is
@@ -97,9 +100,10 @@ express_chill(struct express *x)
 }
 
 void express_forget(struct express_lane *);
-void express_lane_init(struct express_lane *);
 void express_lane_reset(struct express_lane *);
 int express_refused(struct qp *);
-int express_poll(struct cq *, int n, struct wc *, struct lane *);
+int express_poll_none(struct lane *);
+int express_poll_rest(struct cq *, struct wc *, struct lane *, int done,
+                      int n);
 
 #endif /* lib/hca/express.h */

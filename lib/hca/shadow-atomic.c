@@ -210,10 +210,7 @@ wait_for(struct shadow_atomic *a)
 void
 shadow_atomic_give_up(struct device *device)
 {
-    for (struct list *node = device->links.next; node != &device->links;
-         node = node->next) {
-        struct shadow_link *link = LIST_ELEMENT(node, struct shadow_link,
-                                                node);
+    LIST_FOR_EACH (struct shadow_link, link, node, &device->hca->links) {
         for (struct list *n = link->mrs.next; link->gone && n != &link->mrs;
              n = n->next) {
             struct shadow_mr *s = LIST_ELEMENT(n, struct shadow_mr, node);
@@ -277,7 +274,7 @@ shadow_atomic(const struct shadow_mr *s, uint32_t opcode, uint64_t addr,
     }
     spin_unlock(&a->lock);
     if (error) {
-        atomic_store(&a->link->device->shadow_event_due, true);
+        atomic_store(&a->link->device->hca->event_due, true);
         device_kick(a->link->device);
     }
     return error;

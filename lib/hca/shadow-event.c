@@ -19,9 +19,7 @@ find_qp(struct shadow_link *link, uint32_t hca_qpn)
 {
     struct device *device = link->device;
 
-    for (struct list *node = device->qp_list.next; node != &device->qp_list;
-         node = node->next) {
-        struct qp *qp = LIST_ELEMENT(node, struct qp, device_node);
+    LIST_FOR_EACH (struct qp, qp, device_node, &device->qp_list) {
         if (qp->shadow && qp->shadow->sl->link == link
             && qp->shadow->hca_qpn == hca_qpn) {
             return qp;
@@ -87,7 +85,7 @@ shadow_explain(struct shadow_qp *s)
     struct shadow_link *link = s->sl->link;
     enum hca_event event = HCA_EVENT_OTHER;
 
-    spin_lock(&s->sl->device->shadow_lock);
+    spin_lock(&s->sl->device->hca->lock);
     uint32_t n = link->n_events;
     take_events(link);
     bool others = link->n_events > n;
@@ -96,7 +94,7 @@ shadow_explain(struct shadow_qp *s)
             event = link->events[i].event;
         }
     }
-    spin_unlock(&s->sl->device->shadow_lock);
+    spin_unlock(&s->sl->device->hca->lock);
     if (others) {
         device_kick(s->sl->device);     /* It will not hear of them again. */
     }
@@ -117,7 +115,7 @@ shadow_is_flushed(struct shadow_qp *s)
 {
     struct shadow_link *link = s->sl->link;
 
-    spin_lock(&s->sl->device->shadow_lock);
+    spin_lock(&s->sl->device->hca->lock);
     uint32_t n = link->n_events;
     take_events(link);
     bool others = link->n_events > n;
@@ -130,7 +128,7 @@ shadow_is_flushed(struct shadow_qp *s)
             others = link->n_events > n;
         }
     }
-    spin_unlock(&s->sl->device->shadow_lock);
+    spin_unlock(&s->sl->device->hca->lock);
     if (others) {
         device_kick(s->sl->device);     /* It will not hear of them again. */
     }
@@ -157,7 +155,7 @@ shadow_forget_events(struct shadow_link *link, uint32_t hca_qpn)
 {
     uint32_t n = 0;
 
-    spin_lock(&link->device->shadow_lock);
+    spin_lock(&link->device->hca->lock);
     take_events(link);
     for (uint32_t i = 0; i < link->n_events; i++) {
         if (link->events[i].hca_qpn != hca_qpn || i < link->n_running) {
@@ -165,7 +163,7 @@ shadow_forget_events(struct shadow_link *link, uint32_t hca_qpn)
         }
     }
     link->n_events = n;
-    spin_unlock(&link->device->shadow_lock);
+    spin_unlock(&link->device->hca->lock);
 }
 
 static void
@@ -195,30 +193,28 @@ run_link(struct shadow_link *link)
 {
     struct shadow_event events[sizeof link->events / sizeof link->events[0]];
 
-    spin_lock(&link->device->shadow_lock);
+    spin_lock(&link->device->hca->lock);
     take_events(link);
     uint32_t n = link->n_running = link->n_events;
     memcpy(events, link->events, n * sizeof events[0]);
-    spin_unlock(&link->device->shadow_lock);
+    spin_unlock(&link->device->hca->lock);
     for (uint32_t i = 0; i < n; i++) {
         handle(link, &events[i]);
     }
     /* Only now: shadow_explain() shall find what is not told yet. */
-    spin_lock(&link->device->shadow_lock);
+    spin_lock(&link->device->hca->lock);
     link->n_running = 0;
     link->n_events -= n;
     memmove(link->events, link->events + n,
             link->n_events * sizeof events[0]);
-    spin_unlock(&link->device->shadow_lock);
+    spin_unlock(&link->device->hca->lock);
 }
 
 /* Tells of QPs that a device failed without a word. */
 static void
 tell_the_rest(struct device *device)
 {
-    for (struct list *node = device->qp_list.next; node != &device->qp_list;
-         node = node->next) {
-        struct qp *qp = LIST_ELEMENT(node, struct qp, device_node);
+    LIST_FOR_EACH (struct qp, qp, device_node, &device->qp_list) {
         if (qp->shadow && qp->shadow->unexplained) {
             qp->shadow->unexplained = false;
             if (!qp->shadow->told) {
@@ -232,9 +228,7 @@ tell_the_rest(struct device *device)
 static void
 mend_atomics(struct device *device)
 {
-    for (struct list *i = device->links.next; i != &device->links;
-         i = i->next) {
-        struct shadow_link *link = LIST_ELEMENT(i, struct shadow_link, node);
+    LIST_FOR_EACH (struct shadow_link, link, node, &device->hca->links) {
         for (struct list *j = link->pds.next; j != &link->pds; j = j->next) {
             shadow_atomic_mend(LIST_ELEMENT(j, struct shadow_pd, node));
         }
@@ -245,11 +239,10 @@ mend_atomics(struct device *device)
 void
 shadow_run_events(struct device *device)
 {
-    for (struct list *node = device->links.next; node != &device->links;
-         node = node->next) {
-        run_link(LIST_ELEMENT(node, struct shadow_link, node));
+    LIST_FOR_EACH (struct shadow_link, link, node, &device->hca->links) {
+        run_link(link);
     }
-    if (atomic_exchange(&device->shadow_event_due, false)) {
+    if (atomic_exchange(&device->hca->event_due, false)) {
         tell_the_rest(device);
         mend_atomics(device);
     }
@@ -259,8 +252,8 @@ shadow_run_events(struct device *device)
 bool
 shadow_is_link(const struct device *device, const void *ptr)
 {
-    for (const struct list *node = device->links.next;
-         node != &device->links; node = node->next) {
+    for (const struct list *node = device->hca->links.next;
+         node != &device->hca->links; node = node->next) {
         if (LIST_ELEMENT(node, struct shadow_link, node) == ptr) {
             return true;
         }

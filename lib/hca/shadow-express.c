@@ -3,8 +3,8 @@
  */
 #include "hca/express.h"
 
-#include <limits.h>
 
+#include "hca/express-post.h"
 #include "hca/shadow-private.h"
 #include "verbs/cq.h"
 #include "verbs/mr-private.h"
@@ -18,15 +18,12 @@ static struct qp nobody = { .express = { .expected = EXPRESS_NONE } };
 struct express *const express_nobody = &nobody.express;
 static struct express *only_nobody[] = { &nobody.express };
 
-/* Of a lane without a device, or with several CQs there. */
-#define NO_CQ INT_MIN
-
 static int
 poll_no_cq(struct ibv_cq *cq, int n, struct ibv_wc *wc)
 {
     (void) cq;
     (void) wc;
-    return n > 0 ? NO_CQ : 0;
+    return n > 0 ? EXPRESS_NO_CQ : 0;
 }
 
 /* Something that QPs of the lane of 'xl', which is held, keep does not hold
@@ -48,13 +45,6 @@ express_lane_reset(struct express_lane *xl)
     xl->by_slot = only_nobody;
     xl->mask = 0;
     express_forget(xl);
-}
-
-/* Makes '*xl' that of a lane without a device. */
-void
-express_lane_init(struct express_lane *xl)
-{
-    express_lane_reset(xl);
 }
 
 /* Slots or CQs of 'sl', whose lane is held, changed. */
@@ -186,17 +176,16 @@ express_refused(struct qp *qp)
     return 0;
 }
 
-/* Nothing, or 'got', came from the device for a poller of 'cq'.  The lane is
- * released. */
-static int __attribute__((noinline))
-poll_none(struct cq *cq, int got, struct wc *wc, struct lane *lane)
-    PV_NO_ANALYSIS
+/* Nothing came from the device for a poller.  Releases 'lane' and returns
+ * 0. */
+int __attribute__((noinline))
+express_poll_none(struct lane *lane) PV_NO_ANALYSIS
 {
     struct shadow_lane *sl = lane->shadow;
 
-    if (PV_UNLIKELY(got == NO_CQ || !sl)) {
+    if (PV_UNLIKELY(!sl)) {
         spin_unlock(&lane->lock);
-        return got == NO_CQ ? cq_poll_lanes(cq, 1, wc) : 0;
+        return 0;
     }
     count_loosely(&lane->polls);
     if (PV_UNLIKELY(!list_is_empty(&sl->failing))) {
@@ -207,50 +196,17 @@ poll_none(struct cq *cq, int got, struct wc *wc, struct lane *lane)
     return 0;
 }
 
-static inline struct qp *
-qp_of(struct express *x)
-{
-    return (struct qp *) (void *) ((char *) x - offsetof(struct qp, express));
-}
-
-/* Completes what 'wc', of the device, says was executed, in place, if it is
- * an expected one of a QP of 'cq' that its program wants to hear of.  Returns
- * false if it is another. */
-static inline bool
-complete(const struct cq *cq, const struct lane *lane, struct wc *wc)
-{
-    uint64_t id = wc->wr_id, next = id + 1;
-    struct express *x
-        = lane->express.by_slot[id >> 48 & lane->express.mask];
-    struct qp *qp = qp_of(x);
-    const struct swqe *wqe;
-
-    if (PV_UNLIKELY(x->expected != id || wc->status || qp->send_cq != cq
-                    || (uint32_t) id == qp->rqst.sent)) {
-        return false;
-    }
-    wqe = sq_entry(qp, (uint32_t) id);
-    if (PV_UNLIKELY(!(wqe->flags & WR_SIGNALED) && !qp->sig_all)) {
-        return false;
-    }
-    wc->wr_id = wqe->wr_id;
-    wc->qp_num = qp->qpn;
-    x->expected = next;
-    qp->rqst.tail = (uint32_t) next;
-    return true;
-}
-
 /* Completes what the device says in 'done' ... 'n' - 1 of 'wc', an array of a
  * poller of 'cq'; those before are complete.  The lane is released. */
-static int __attribute__((noinline))
-poll_rest(struct cq *cq, struct wc *wc, struct lane *lane, int done, int n)
-    PV_NO_ANALYSIS
+int
+express_poll_rest(struct cq *cq, struct wc *wc, struct lane *lane, int done,
+                  int n) PV_NO_ANALYSIS
 {
     struct shadow_lane *sl = lane->shadow;
     struct cq_poller poller = { .cq = cq, .wc = wc, .direct = true };
     struct hca_wc wcs[BATCH];
 
-    while (done < n && complete(cq, lane, &wc[done])) {
+    while (done < n && express_complete(cq, lane, &wc[done])) {
         done++;
     }
     poller.got = done;
@@ -269,32 +225,5 @@ poll_rest(struct cq *cq, struct wc *wc, struct lane *lane, int done, int n)
     }
     count_loosely(&lane->polls);
     spin_unlock(&lane->lock);
-    return poller.got || cq_is_empty(cq) ? poller.got
-                                         : cq_poll_lanes(cq, n, wc);
-}
-
-/* Moves up to 'n' completions of 'cq', whose only lane is 'lane', to 'wc',
- * as cq_poll(). */
-int
-express_poll(struct cq *cq, int n, struct wc *wc, struct lane *lane)
-    PV_NO_ANALYSIS
-{
-    if (PV_UNLIKELY(!spin_take(&lane->lock))) {
-        return cq_poll_lanes(cq, n, wc);
-    } else if (PV_UNLIKELY(!cq_is_direct(cq))) {
-        spin_unlock(&lane->lock);
-        return cq_poll_lanes(cq, n, wc);
-    }
-    int got = lane->express.direct.poll(lane->express.direct.cq, n,
-                                        (struct ibv_wc *) wc);
-    if (got <= 0) {
-        return poll_none(cq, got, wc, lane);
-    }
-    bool done = complete(cq, lane, wc);
-    if (PV_UNLIKELY(!done || got != 1)) {
-        return poll_rest(cq, wc, lane, done, got);
-    }
-    count_loosely(&lane->polls);
-    spin_unlock(&lane->lock);
-    return 1;
+    return poller.got;
 }

@@ -51,9 +51,7 @@ shadow_join_end(struct qp *qp)
 void
 shadow_join_end_channel(struct device *device, const struct channel *channel)
 {
-    for (struct list *node = device->qp_list.next; node != &device->qp_list;
-         node = node->next) {
-        struct qp *qp = LIST_ELEMENT(node, struct qp, device_node);
+    LIST_FOR_EACH (struct qp, qp, device_node, &device->qp_list) {
         if (qp->joining && qp->joining->sl->channel == channel) {
             shadow_join_end(qp);
         }
@@ -207,8 +205,7 @@ connect(struct shadow_qp *s, const struct port_msg_hca_qp *msg)
     s->peer_hca_qpn = msg->hca_qpn;
     s->peer_first_psn = msg->psn;
     s->rtr = true;
-    s->qp->device->goal_ns = 1;         /* It may go, now. */
-    device_kick(s->qp->device);
+    s->qp->device->observer->ready(s->qp);
 }
 
 /* HCA_QP, about a QP that has no shadow yet.  Does nothing unless it joins. */
@@ -299,9 +296,9 @@ shadow_enter(struct qp *qp)
     }
     s->lends = true;
     if (s->sl->link->gone) {
-        atomic_store(&qp->device->shadow_lost, true);   /* Since it asked. */
+        atomic_store(&qp->device->hca->lost, true);   /* Since it asked. */
     }
-    atomic_store(&qp->device->shadow_joined, true);
+    atomic_store(&qp->device->hca->joined, true);
     device_kick(qp->device);
 }
 
@@ -327,16 +324,14 @@ say_ready(struct shadow_qp *s)
 void
 shadow_join_run(struct device *device)
 {
-    if (PV_LIKELY(!atomic_load_explicit(&device->shadow_joined,
+    if (PV_LIKELY(!atomic_load_explicit(&device->hca->joined,
                                         memory_order_relaxed))
-        || !atomic_exchange(&device->shadow_joined, false)) {
+        || !atomic_exchange(&device->hca->joined, false)) {
         return;
     }
-    for (struct list *node = device->qp_list.next; node != &device->qp_list;
-         node = node->next) {
-        struct qp *qp = LIST_ELEMENT(node, struct qp, device_node);
+    LIST_FOR_EACH (struct qp, qp, device_node, &device->qp_list) {
         if (qp->shadow && qp->shadow->lends && !say_ready(qp->shadow)) {
-            atomic_store(&device->shadow_joined, true);
+            atomic_store(&device->hca->joined, true);
         }
     }
 }

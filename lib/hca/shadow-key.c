@@ -320,14 +320,14 @@ shadow_announce(struct mr *mr)
 {
     struct device *device = mr->pd->device;
 
-    if (PV_LIKELY(!atomic_load(&device->tell_keys))
+    if (PV_LIKELY(!atomic_load(&device->hca->tell_keys))
         || !(mr->access & REMOTE_ACCESS)) {
         return;
     }
     uint64_t now_ns = clock_now_ns();
     pthread_mutex_lock(&device->mutex);
     for (struct list *node = device->channels.next;
-         node != &device->channels && device->n_ghosts < MAX_GHOSTS;
+         node != &device->channels && device->hca->n_ghosts < MAX_GHOSTS;
          node = node->next) {
         const struct channel *channel = LIST_ELEMENT(node, struct channel,
                                                      node);
@@ -353,10 +353,7 @@ is_unheard(const struct mr *mr, bool give_up)
     uint64_t now_ns = clock_now_ns();
     bool unheard = false;
 
-    for (struct list *node = device->channels.next;
-         node != &device->channels; node = node->next) {
-        const struct channel *channel = LIST_ELEMENT(node, struct channel,
-                                                     node);
+    LIST_FOR_EACH (const struct channel, channel, node, &device->channels) {
         struct shadow_lane *sl = lane_to_tell(channel, now_ns);
 
         if (sl) {
@@ -382,7 +379,7 @@ shadow_await_heard(struct mr *mr)
     struct device *device = mr->pd->device;
     uint64_t end_ns = clock_now_ns() + HEAR_MS * CLOCK_NS_PER_MS;
 
-    if (PV_LIKELY(!atomic_load(&device->tell_keys))
+    if (PV_LIKELY(!atomic_load(&device->hca->tell_keys))
         || pthread_equal(pthread_self(), device->thread)) {
         return;
     }

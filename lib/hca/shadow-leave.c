@@ -21,7 +21,6 @@
 #include <errno.h>
 
 #include "base/clock.h"
-#include "path/spread.h"
 #include "rc/requester.h"
 #include "verbs/cq.h"
 #include "verbs/qp-private.h"
@@ -65,7 +64,7 @@ shadow_lose(struct shadow_qp *s)
     s->lost = true;
     s->rts = false;
     express_chill(&s->qp->express);
-    atomic_store(&s->sl->device->shadow_lost, true);
+    atomic_store(&s->sl->device->hca->lost, true);
     device_kick(s->sl->device);
 }
 
@@ -196,10 +195,7 @@ shadow_leave_end(struct shadow_qp *s)
 void
 shadow_leave_end_channel(struct device *device, const struct channel *channel)
 {
-    for (struct list *node = device->leaving.next; node != &device->leaving;
-         node = node->next) {
-        struct shadow_qp *s = LIST_ELEMENT(node, struct shadow_qp,
-                                           leave_node);
+    LIST_FOR_EACH (struct shadow_qp, s, leave_node, &device->hca->leaving) {
         if (s->arriving && s->arriving->owner == channel) {
             stop_arriving(s);
         }
@@ -231,7 +227,7 @@ hold(struct shadow_qp *s, uint64_t now_ns)
     s->held_ns = now_ns;
     s->held_tail = s->qp->rqst.tail;
     s->leave_ns = now_ns + DRAIN_NS;
-    list_push_back(&s->sl->device->leaving, &s->leave_node);
+    list_push_back(&s->sl->device->hca->leaving, &s->leave_node);
 }
 
 /* 's', whose lane is held, stays after all. */
@@ -339,9 +335,7 @@ arrive(struct shadow_qp *s, uint64_t now_ns)
     }
     cq_remove_lane(qp->send_cq, lane);
     cq_remove_lane(qp->recv_cq, lane);
-    qp->device->n_moved++;
-    spread_arrived(qp, target, now_ns);
-    qp_goal_arrived(qp);
+    qp->device->observer->moved(qp, lane, target);
     device_kick(qp->device);
 }
 
@@ -453,9 +447,7 @@ run(struct shadow_qp *s, uint64_t now_ns)
 static void
 find_lost(struct device *device)
 {
-    for (struct list *node = device->qp_list.next; node != &device->qp_list;
-         node = node->next) {
-        struct qp *qp = LIST_ELEMENT(node, struct qp, device_node);
+    LIST_FOR_EACH (struct qp, qp, device_node, &device->qp_list) {
         struct shadow_qp *s = qp->shadow;
         if (!s || s->sl->native || (!s->lost && !s->sl->link->gone)) {
             continue;
@@ -472,15 +464,15 @@ find_lost(struct device *device)
 void
 shadow_leave_run(struct device *device)
 {
-    bool lost = PV_UNLIKELY(atomic_load_explicit(&device->shadow_lost,
+    bool lost = PV_UNLIKELY(atomic_load_explicit(&device->hca->lost,
                                                  memory_order_relaxed))
-                && atomic_exchange(&device->shadow_lost, false);
+                && atomic_exchange(&device->hca->lost, false);
 
     if (lost) {
         find_lost(device);
     }
-    for (struct list *node = device->leaving.next, *next;
-         node != &device->leaving; node = next) {
+    for (struct list *node = device->hca->leaving.next, *next;
+         node != &device->hca->leaving; node = next) {
         next = node->next;
         run(LIST_ELEMENT(node, struct shadow_qp, leave_node), clock_now_ns());
     }

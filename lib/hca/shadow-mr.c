@@ -23,10 +23,7 @@ int
 shadow_link_get(struct device *device, const char *name, unsigned int port,
                 int gid_index, struct shadow_link **linkp)
 {
-    for (struct list *node = device->links.next; node != &device->links;
-         node = node->next) {
-        struct shadow_link *link = LIST_ELEMENT(node, struct shadow_link,
-                                                node);
+    LIST_FOR_EACH (struct shadow_link, link, node, &device->hca->links) {
         const struct hca_attr *attr = hca_get_attr(link->hca);
         if (!link->gone && attr->port == port && attr->gid_index == gid_index
             && !strcmp(attr->device, name)) {
@@ -45,7 +42,7 @@ shadow_link_get(struct device *device, const char *name, unsigned int port,
     list_init(&link->pds);
     list_init(&link->mrs);
     link->n_users = 1;
-    list_push_back(&device->links, &link->node);
+    list_push_back(&device->hca->links, &link->node);
     device_watch(device, hca_async_fd(link->hca), link);
     *linkp = link;
     return 0;
@@ -230,7 +227,7 @@ void
 shadow_link_gone(struct shadow_link *link)
 {
     link->gone = true;
-    atomic_store(&link->device->shadow_lost, true);
+    atomic_store(&link->device->hca->lost, true);
 }
 
 /* Registers the regions with these keys, as far as there are such, on
@@ -250,7 +247,7 @@ shadow_register(struct device *device, struct shadow_link *link,
             device_log(device, "key %#x: device: %s", (unsigned) lkeys[i],
                        strerror(error));
             atomic_store(&mr->shadow_error,
-                         (uint64_t) atomic_load(&device->shadow_epoch) << 16
+                         (uint64_t) atomic_load(&device->hca->epoch) << 16
                          | error);
         }
     }
@@ -264,9 +261,9 @@ shadow_make_ghost(struct device *device)
     struct shadow_ghost *ghost = NULL;
 
     pthread_mutex_lock(&device->mutex);
-    if (!list_is_empty(&device->free_ghosts)) {
-        ghost = LIST_ELEMENT(device->free_ghosts.next, struct shadow_ghost,
-                             node);
+    if (!list_is_empty(&device->hca->free_ghosts)) {
+        ghost = LIST_ELEMENT(device->hca->free_ghosts.next,
+                             struct shadow_ghost, node);
         list_remove(&ghost->node);
     }
     pthread_mutex_unlock(&device->mutex);
@@ -285,7 +282,7 @@ shadow_keep_ghost(struct device *device, struct shadow_ghost *ghost)
 {
     if (ghost) {
         pthread_mutex_lock(&device->mutex);
-        list_push_back(&device->free_ghosts, &ghost->node);
+        list_push_back(&device->hca->free_ghosts, &ghost->node);
         pthread_mutex_unlock(&device->mutex);
     }
 }
@@ -325,10 +322,7 @@ invalidate(struct device *device, const struct shadow_ghost *ghost,
 void
 shadow_repeat_ghosts(struct device *device, const struct channel *channel)
 {
-    for (struct list *node = device->ghosts.next; node != &device->ghosts;
-         node = node->next) {
-        struct shadow_ghost *ghost = LIST_ELEMENT(node, struct shadow_ghost,
-                                                  node);
+    LIST_FOR_EACH (struct shadow_ghost, ghost, node, &device->hca->ghosts) {
         for (struct shadow_told *t = ghost->told; t; t = t->next) {
             if (t->channel == channel->serial) {
                 invalidate(device, ghost, channel);
@@ -348,9 +342,9 @@ release_ghost(struct device *device, struct shadow_ghost *ghost)
         spin_unlock(&device->keys_lock);
         ghost->key = 0;
     }
-    device->n_ghosts--;
+    device->hca->n_ghosts--;
     list_remove(&ghost->node);
-    list_push_back(&device->free_ghosts, &ghost->node);
+    list_push_back(&device->hca->free_ghosts, &ghost->node);
 }
 
 static void
@@ -371,9 +365,7 @@ remove_told(struct shadow_told **tp, uintptr_t serial)
 static void
 forget_told(struct device *device, uintptr_t serial)
 {
-    for (struct list *i = device->links.next; i != &device->links;
-         i = i->next) {
-        struct shadow_link *link = LIST_ELEMENT(i, struct shadow_link, node);
+    LIST_FOR_EACH (struct shadow_link, link, node, &device->hca->links) {
         for (struct list *j = link->mrs.next; j != &link->mrs; j = j->next) {
             struct mr *mr = LIST_ELEMENT(j, struct shadow_mr, node)->owner;
             spin_lock(&device->keys_lock);
@@ -391,8 +383,8 @@ shadow_untold(struct device *device, uintptr_t serial, uint32_t key)
     if (!key) {
         forget_told(device, serial);
     }
-    for (struct list *node = device->ghosts.next, *next;
-         node != &device->ghosts; node = next) {
+    for (struct list *node = device->hca->ghosts.next, *next;
+         node != &device->hca->ghosts; node = next) {
         struct shadow_ghost *ghost = LIST_ELEMENT(node, struct shadow_ghost,
                                                   node);
         next = node->next;
@@ -479,11 +471,11 @@ shadow_forget_mr(struct mr *mr, struct shadow_ghost *ghost)
         remove_told(&mr->told, mr->told->channel);
     }
     if (ghost && ghost->told) {
-        list_push_back(&device->ghosts, &ghost->node);
-        device->n_ghosts++;
+        list_push_back(&device->hca->ghosts, &ghost->node);
+        device->hca->n_ghosts++;
         ask_to_forget(device, ghost);
     } else if (ghost) {
-        list_push_back(&device->free_ghosts, &ghost->node);
+        list_push_back(&device->hca->free_ghosts, &ghost->node);
     }
     pthread_mutex_unlock(&device->mutex);
 }
@@ -492,7 +484,7 @@ shadow_forget_mr(struct mr *mr, struct shadow_ghost *ghost)
 void
 shadow_free_ghosts(struct device *device)
 {
-    struct list *lists[] = { &device->ghosts, &device->free_ghosts };
+    struct list *lists[] = { &device->hca->ghosts, &device->hca->free_ghosts };
 
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         while (!list_is_empty(lists[i])) {

@@ -50,7 +50,7 @@ shadow_native_make(struct qp *qp, uint32_t *qpnp)
     int error = 0;
 
     pthread_mutex_lock(&device->mutex);
-    struct shadow_lane *sl = device->native;
+    struct shadow_lane *sl = device->hca->native;
     if (sl) {
         error = shadow_qp_make(qp, sl, &qp->native);
     }
@@ -82,8 +82,8 @@ shadow_native_unmake(struct qp *qp)
 void
 shadow_native_end(struct shadow_lane *sl)
 {
-    if (sl->device->native == sl) {
-        sl->device->native = NULL;
+    if (sl->device->hca->native == sl) {
+        sl->device->hca->native = NULL;
     }
     while (!list_is_empty(&sl->natives)) {
         struct shadow_qp *s = LIST_ELEMENT(sl->natives.next,
@@ -234,12 +234,12 @@ shadow_native_register(struct mr *mr)
         return 0;
     }
     pthread_mutex_lock(&device->mutex);
-    if (device->native) {
-        error = make_key(mr, device->native->link);
+    if (device->hca->native) {
+        error = make_key(mr, device->hca->native->link);
         /* Nobody asks for a key that endpoints can use as it is: the device
          * may be adding there any time. */
         error = error ? error
-                      : shadow_atomic_take(mr, device->native->link);
+                      : shadow_atomic_take(mr, device->hca->native->link);
     }
     pthread_mutex_unlock(&device->mutex);
     return error;

@@ -19,8 +19,9 @@
 static struct pins_slot *
 own_slot(const struct device *device)
 {
-    struct pins_slot *slot = device->pins
-                             ? &device->pins->slots[device->pins_slot] : NULL;
+    const struct shadow_device *hca = device->hca;
+    struct pins_slot *slot = hca->pins ? &hca->pins->slots[hca->pins_slot]
+                                       : NULL;
 
     return slot && atomic_load(&slot->session) == device->session ? slot
                                                                   : NULL;
@@ -33,10 +34,7 @@ show(const struct device *device)
     struct pins_slot *slot = own_slot(device);
     uint64_t most = 0;
 
-    for (struct list *node = device->links.next; node != &device->links;
-         node = node->next) {
-        const struct shadow_link *link = LIST_ELEMENT(node, struct shadow_link,
-                                                      node);
+    LIST_FOR_EACH (const struct shadow_link, link, node, &device->hca->links) {
         most = link->pinned > most ? link->pinned : most;
     }
     if (slot) {
@@ -49,7 +47,7 @@ show(const struct device *device)
 static bool
 others_fit(const struct device *device, uint64_t room)
 {
-    struct pins *pins = device->pins;
+    struct pins *pins = device->hca->pins;
     const struct pins_slot *own = own_slot(device);
     uint32_t n = pins ? atomic_load(&pins->n_slots) : 0;
 
@@ -69,7 +67,7 @@ others_fit(const struct device *device, uint64_t room)
 static uint64_t
 get_limit(const struct shadow_link *link)
 {
-    struct pins *pins = link->device->pins;
+    struct pins *pins = link->device->hca->pins;
     uint64_t limit = pins ? atomic_load(&pins->limit) : 0;
 
     return limit ? limit - 1 : link->max_pinned;
@@ -106,7 +104,7 @@ shadow_unpin(struct shadow_link *link, uint64_t size)
 void
 shadow_pins_open(struct device *device, int fd, uint32_t slot)
 {
-    void *p = mmap(NULL, sizeof *device->pins, PROT_READ | PROT_WRITE,
+    void *p = mmap(NULL, sizeof *device->hca->pins, PROT_READ | PROT_WRITE,
                    MAP_SHARED, fd, 0);
 
     close(fd);
@@ -115,20 +113,20 @@ shadow_pins_open(struct device *device, int fd, uint32_t slot)
         device_log(device, "max-pinned holds for this process alone: %s",
                    p == MAP_FAILED ? strerror(errno) : "no slot");
         if (p != MAP_FAILED) {
-            munmap(p, sizeof *device->pins);
+            munmap(p, sizeof *device->hca->pins);
         }
         return;
     }
-    device->pins = p;
-    device->pins_slot = slot;
+    device->hca->pins = p;
+    device->hca->pins_slot = slot;
     show(device);
 }
 
 void
 shadow_pins_close(struct device *device)
 {
-    if (device->pins) {
-        munmap(device->pins, sizeof *device->pins);
-        device->pins = NULL;
+    if (device->hca->pins) {
+        munmap(device->hca->pins, sizeof *device->hca->pins);
+        device->hca->pins = NULL;
     }
 }

@@ -17,6 +17,29 @@
 #include "verbs/qp.h"
 #include "verbs/srq.h"
 
+/* The engine's state of a device. */
+struct shadow_device {
+    /* Guarded by the device's mutex. */
+    struct pins *pins;          /* The port's pinned memory. */
+    uint32_t pins_slot;         /* This session's slot in 'pins'. */
+    struct list links;          /* Of struct shadow_link. */
+    struct list ghosts, free_ghosts;
+    uint32_t n_ghosts;          /* In 'ghosts'. */
+    struct list leaving;        /* Shadows of QPs: see shadow-leave.c. */
+    struct shadow_lane *native; /* In native mode; else NULL. */
+
+    struct spinlock lock;       /* Guards the lists for shadow_reap(). */
+    struct list dead_shadows, dead_lanes, dead_ahs;
+
+    _Atomic uint32_t epoch;     /* With each new shadow of a QP what failed for
+                                 * regions is tried anew. */
+    _Atomic bool tell_keys;     /* Some peer is told of new regions, or was. */
+    _Atomic bool event_due;
+    _Atomic bool lost;          /* Some QP has to leave a device. */
+    _Atomic bool unfit;         /* The same, as agents are to hear. */
+    _Atomic bool joined;        /* Some QP has come to one. */
+};
+
 /* Depth of a physical queue, and of a CQ, at most (unless one QP needs
  * more). */
 #define SHADOW_MAX_WR 4096
@@ -319,7 +342,7 @@ static inline int
 shadow_mr_why_not(const struct mr *mr)
 {
     uint64_t error = atomic_load(&mr->shadow_error);
-    return error && error >> 16 == atomic_load(&mr->pd->device->shadow_epoch)
+    return error && error >> 16 == atomic_load(&mr->pd->device->hca->epoch)
            ? SHADOW_UNFIT | (int) (error & 0xffff) : EAGAIN;
 }
 

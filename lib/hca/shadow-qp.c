@@ -179,7 +179,7 @@ shadow_qp_make(struct qp *qp, struct shadow_lane *sl, struct shadow_qp **sp)
         shadow_qp_destroy(s);
         return error;
     }
-    atomic_fetch_add(&qp->device->shadow_epoch, 1);
+    atomic_fetch_add(&qp->device->hca->epoch, 1);
     *sp = s;
     return 0;
 }
@@ -511,13 +511,13 @@ shadow_reap(struct device *device)
     for (;;) {
         struct shadow_qp *s = NULL;
 
-        spin_lock(&device->shadow_lock);
-        if (!list_is_empty(&device->dead_shadows)) {
-            s = LIST_ELEMENT(device->dead_shadows.next, struct shadow_qp,
+        spin_lock(&device->hca->lock);
+        if (!list_is_empty(&device->hca->dead_shadows)) {
+            s = LIST_ELEMENT(device->hca->dead_shadows.next, struct shadow_qp,
                              reap_node);
             list_remove(&s->reap_node);
         }
-        spin_unlock(&device->shadow_lock);
+        spin_unlock(&device->hca->lock);
         if (!s) {
             break;
         }

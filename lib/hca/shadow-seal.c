@@ -114,7 +114,7 @@ shadow_fail(struct shadow_qp *s, struct cq_poller *poller)
     if (!local && !s->blamed && !shadow_explain(s)) {
         /* A request of the peer was refused: the device may yet say why. */
         s->blamed = s->unexplained = true;
-        atomic_store(&s->sl->device->shadow_event_due, true);
+        atomic_store(&s->sl->device->hca->event_due, true);
         device_kick(s->sl->device);
     }
     qp_set_error(qp, poller);
@@ -148,7 +148,7 @@ shadow_leave(struct qp *qp)
     if (s == qp->native) {
         return;
     }
-    spin_lock(&qp->device->shadow_lock);
-    list_push_back(&qp->device->dead_shadows, &s->reap_node);
-    spin_unlock(&qp->device->shadow_lock);
+    spin_lock(&qp->device->hca->lock);
+    list_push_back(&qp->device->hca->dead_shadows, &s->reap_node);
+    spin_unlock(&qp->device->hca->lock);
 }

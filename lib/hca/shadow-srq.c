@@ -305,7 +305,7 @@ lend_one(struct shadow_srq *ss, struct srq_loan *loan)
 
     int error = shadow_translate_recv(ss->srq->pd, ss->link, &loan->wqe,
                                       sges);
-    if (error & SHADOW_UNFIT && ss->srq->device->native) {
+    if (error & SHADOW_UNFIT && ss->srq->device->hca->native) {
         error = 0;
     }
     if (!error && hca_post_srq_recv(ss->hca, &wr, &bad)) {

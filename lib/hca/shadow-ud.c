@@ -315,9 +315,9 @@ void
 shadow_ah_put(struct shadow_ah *ah)
 {
     if (ah && atomic_fetch_sub(&ah->n_users, 1) == 1) {
-        spin_lock(&ah->device->shadow_lock);
-        list_push_back(&ah->device->dead_ahs, &ah->reap_node);
-        spin_unlock(&ah->device->shadow_lock);
+        spin_lock(&ah->device->hca->lock);
+        list_push_back(&ah->device->hca->dead_ahs, &ah->reap_node);
+        spin_unlock(&ah->device->hca->lock);
     }
 }
 
@@ -328,13 +328,13 @@ shadow_ah_reap(struct device *device)
     for (;;) {
         struct shadow_ah *ah = NULL;
 
-        spin_lock(&device->shadow_lock);
-        if (!list_is_empty(&device->dead_ahs)) {
-            ah = LIST_ELEMENT(device->dead_ahs.next, struct shadow_ah,
+        spin_lock(&device->hca->lock);
+        if (!list_is_empty(&device->hca->dead_ahs)) {
+            ah = LIST_ELEMENT(device->hca->dead_ahs.next, struct shadow_ah,
                               reap_node);
             list_remove(&ah->reap_node);
         }
-        spin_unlock(&device->shadow_lock);
+        spin_unlock(&device->hca->lock);
         if (!ah) {
             return;
         }

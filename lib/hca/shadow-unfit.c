@@ -25,7 +25,7 @@ shadow_unfit(struct shadow_qp *s, int why)
     if (!s->unfit && !s->sealed) {
         s->unfit = why & ~SHADOW_UNFIT;
         express_chill(&s->qp->express);
-        atomic_store(&s->sl->device->shadow_unfit, true);
+        atomic_store(&s->sl->device->hca->unfit, true);
         device_kick(s->sl->device);
     }
 }
@@ -56,14 +56,12 @@ shadow_unfit_tell(struct shadow_qp *s)
 void
 shadow_unfit_run(struct device *device)
 {
-    if (PV_LIKELY(!atomic_load_explicit(&device->shadow_unfit,
+    if (PV_LIKELY(!atomic_load_explicit(&device->hca->unfit,
                                         memory_order_relaxed))
-        || !atomic_exchange(&device->shadow_unfit, false)) {
+        || !atomic_exchange(&device->hca->unfit, false)) {
         return;
     }
-    for (struct list *node = device->qp_list.next; node != &device->qp_list;
-         node = node->next) {
-        struct qp *qp = LIST_ELEMENT(node, struct qp, device_node);
+    LIST_FOR_EACH (struct qp, qp, device_node, &device->qp_list) {
         if (qp->shadow && !qp->shadow->told_unfit) {
             shadow_unfit_tell(qp->shadow);
         }

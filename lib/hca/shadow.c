@@ -111,7 +111,7 @@ shadow_handle_channel(void *device_, const struct port_msg_hca_channel *msg)
     struct shadow_lane *sl = NULL;
     struct lane *lane;
 
-    if (!channel || msg->side > 1 || (msg->native && device->native)) {
+    if (!channel || msg->side > 1 || (msg->native && device->hca->native)) {
         free(channel);
         return;
     }
@@ -155,10 +155,10 @@ shadow_handle_channel(void *device_, const struct port_msg_hca_channel *msg)
     spin_unlock(&lane->lock);
     channel->lanes[0] = lane;
     if (sl->tell_keys) {
-        atomic_store(&device->tell_keys, true);
+        atomic_store(&device->hca->tell_keys, true);
     }
     if (sl->native) {
-        device->native = sl;
+        device->hca->native = sl;
         ud_add_lane(device, lane, channel);
     }
     device_watch(device, hca_channel_fd(sl->events), channel);
@@ -227,9 +227,7 @@ shadow_handle_again(void *device_, const struct port_msg_hca_again *msg)
     if (!channel || !channel->lanes[0] || !channel->lanes[0]->shadow) {
         return;
     }
-    for (struct list *node = device->qp_list.next; node != &device->qp_list;
-         node = node->next) {
-        struct qp *qp = LIST_ELEMENT(node, struct qp, device_node);
+    LIST_FOR_EACH (struct qp, qp, device_node, &device->qp_list) {
         if (!qp->shadow) {
             shadow_leave_repeat(qp, channel);
             shadow_join_repeat(qp, channel);
@@ -376,12 +374,10 @@ run_blocked(struct shadow_lane *sl)
 void
 shadow_run_device(struct device *device)
 {
-    if (PV_LIKELY(list_is_empty(&device->links))) {
+    if (PV_LIKELY(list_is_empty(&device->hca->links))) {
         return;
     }
-    for (struct list *node = device->channels.next;
-         node != &device->channels; node = node->next) {
-        struct channel *channel = LIST_ELEMENT(node, struct channel, node);
+    LIST_FOR_EACH (struct channel, channel, node, &device->channels) {
         struct lane *lane = channel->lanes[0];
         struct shadow_lane *sl = lane ? lane->shadow : NULL;
         if (sl && atomic_exchange(&sl->work, false)) {
@@ -438,9 +434,9 @@ die(struct lane *lane)
     lane->shadow = NULL;
     express_lane_reset(&lane->express);
     atomic_store_explicit(&lane->next, 0, memory_order_relaxed);
-    spin_lock(&lane->device->shadow_lock);
-    list_push_back(&lane->device->dead_shadow_lanes, &sl->reap_node);
-    spin_unlock(&lane->device->shadow_lock);
+    spin_lock(&lane->device->hca->lock);
+    list_push_back(&lane->device->hca->dead_lanes, &sl->reap_node);
+    spin_unlock(&lane->device->hca->lock);
 }
 
 /* 'channel' is over, and so is its lane: what the peer knew it knows no
@@ -456,13 +452,13 @@ shadow_channel_closed(struct device *device, const struct channel *channel)
     shadow_reap(device);
     for (;;) {
         struct shadow_lane *sl = NULL;
-        spin_lock(&device->shadow_lock);
-        if (!list_is_empty(&device->dead_shadow_lanes)) {
-            sl = LIST_ELEMENT(device->dead_shadow_lanes.next,
+        spin_lock(&device->hca->lock);
+        if (!list_is_empty(&device->hca->dead_lanes)) {
+            sl = LIST_ELEMENT(device->hca->dead_lanes.next,
                               struct shadow_lane, reap_node);
             list_remove(&sl->reap_node);
         }
-        spin_unlock(&device->shadow_lock);
+        spin_unlock(&device->hca->lock);
         if (!sl) {
             return;
         }
@@ -470,24 +466,6 @@ shadow_channel_closed(struct device *device, const struct channel *channel)
         shadow_native_end(sl);
         free_lane(sl);
     }
-}
-
-/* Frees what 'device', which has no QP left, holds of devices. */
-void
-shadow_uninit(struct device *device)
-{
-    for (struct list *node = device->channels.next;
-         node != &device->channels; node = node->next) {
-        struct channel *channel = LIST_ELEMENT(node, struct channel, node);
-        struct lane *lane = channel->lanes[0];
-        if (lane && lane->shadow) {
-            die(lane);
-            shadow_channel_closed(device, channel);
-        }
-    }
-    shadow_reap(device);
-    shadow_free_ghosts(device);
-    shadow_pins_close(device);
 }
 
 /* Does 'qp' wait for its peer's shadow? */
@@ -507,12 +485,10 @@ shadow_ask_again(struct device *device, uint64_t now_ns)
 {
     bool any = false;
 
-    if (list_is_empty(&device->links)) {
+    if (list_is_empty(&device->hca->links)) {
         return false;
     }
-    for (struct list *node = device->qp_list.next; node != &device->qp_list;
-         node = node->next) {
-        struct qp *qp = LIST_ELEMENT(node, struct qp, device_node);
+    LIST_FOR_EACH (struct qp, qp, device_node, &device->qp_list) {
         if (!qp_try_lock(qp)) {
             any = true;         /* A busy one: we look again. */
             continue;
@@ -562,9 +538,70 @@ const struct offload_ops shadow_ops = {
     .die = die,
 };
 
+/* Does 'device' have an HCA open?  The mutex is held. */
+bool
+shadow_is_used(const struct device *device)
+{
+    return !list_is_empty(&device->hca->links);
+}
+
+/* Is a QP of 'device' leaving an HCA?  The mutex is held. */
+bool
+shadow_any_leaving(const struct device *device)
+{
+    return !list_is_empty(&device->hca->leaving);
+}
+
+static int
+shadow_init(struct device *device)
+{
+    struct shadow_device *hca = calloc(1, sizeof *hca);
+
+    if (!hca) {
+        return ENOMEM;
+    }
+    list_init(&hca->links);
+    list_init(&hca->ghosts);
+    list_init(&hca->free_ghosts);
+    list_init(&hca->leaving);
+    spin_init(&hca->lock);
+    list_init(&hca->dead_shadows);
+    list_init(&hca->dead_lanes);
+    list_init(&hca->dead_ahs);
+    device->hca = hca;
+    return 0;
+}
+
+/* All channels are closed. */
+static void
+shadow_uninit(struct device *device)
+{
+    if (device->hca) {
+        shadow_reap(device);
+        shadow_free_ghosts(device);
+        shadow_pins_close(device);
+        free(device->hca);
+    }
+}
+
+static void
+init_lane(struct lane *lane)
+{
+    express_lane_reset(&lane->express);
+}
+
+static void
+forget_keys(struct lane *lane)
+{
+    express_forget(&lane->express);
+}
+
 const struct engine hca_engine = {
     .device = {
+        .init = shadow_init,
         .uninit = shadow_uninit,
+        .lane_init = init_lane,
+        .lane_quiesce = forget_keys,
         .run = shadow_run_device,
     },
 };

@@ -96,7 +96,8 @@ int shadow_join_number(const struct qp *, bool peer);
 void shadow_join_end(struct qp *);
 void shadow_join_end_channel(struct device *, const struct channel *);
 void shadow_reap(struct device *);
-void shadow_uninit(struct device *);
+bool shadow_is_used(const struct device *);
+bool shadow_any_leaving(const struct device *);
 void shadow_native_answered(struct qp *);
 int shadow_native_await(struct qp *);
 

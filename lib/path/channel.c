@@ -24,7 +24,6 @@
 #include "transport/transport-provider.h"
 #include "ud/ud.h"
 #include "verbs/cq.h"
-#include "verbs/device-private.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
 #include "verbs/refusal.h"
@@ -218,7 +217,7 @@ channel_close(struct device *device, struct channel *channel)
     close_watched(device, &channel->doorbell);
     shadow_channel_closed(device, channel);
     list_remove(&channel->node);
-    list_push_back(&device->closed_channels, &channel->node);
+    list_push_back(&device->paths->closed_channels, &channel->node);
 }
 
 /* There is no agent, and its successor will not know the peers that are gone:
@@ -243,9 +242,11 @@ channel_close_hung_up(struct device *device)
 void
 channel_reap(struct device *device)
 {
-    while (!list_is_empty(&device->closed_channels)) {
-        struct channel *channel = LIST_ELEMENT(device->closed_channels.next,
-                                               struct channel, node);
+    struct list *closed = &device->paths->closed_channels;
+
+    while (!list_is_empty(closed)) {
+        struct channel *channel = LIST_ELEMENT(closed->next, struct channel,
+                                               node);
         list_remove(&channel->node);
         free(channel);
     }
@@ -591,7 +592,7 @@ channel_lanes_handle_new(void *device_, const struct port_msg_lane *msg,
     }
     channel->wanted_ns = 0;
     channel->ticket = msg->ticket;
-    device->spread_ns = 0;      /* Someone has been waiting for it. */
+    device->paths->spread_ns = 0;      /* Someone has been waiting for it. */
     spread_want_tds(device, clock_now_ns());
     device_kick(device);
 }
@@ -601,8 +602,8 @@ channel_lanes_handle_new(void *device_, const struct port_msg_lane *msg,
 void
 channel_lanes_end_moves(struct device *device, const struct channel *channel)
 {
-    for (struct list *node = device->moves.next, *next;
-         node != &device->moves; node = next) {
+    for (struct list *node = device->paths->moves.next, *next;
+         node != &device->paths->moves; node = next) {
         struct qp *qp = LIST_ELEMENT(node, struct qp, move.node);
         next = node->next;
         if (qp->move.target->owner == channel) {
@@ -757,5 +758,38 @@ channel_stream_event(struct channel *channel)
             lane->stream.armed = false;
             lane->rung = true;
         }
+    }
+}
+
+/* Handles MARKS from the agent.  The caller holds the device's mutex and no
+ * lane. */
+void
+channel_handle_marks(void *device_, const struct port_msg_marks *msg)
+{
+    struct device *device = device_;
+    const struct channel *channel = channel_find(device, msg->channel);
+
+    if (!channel) {
+        return;
+    }
+    /* Responses come first: a mark does not complete a READ. */
+    for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
+        if (channel->lanes[i]) {
+            lane_drain(channel->lanes[i]);
+        }
+    }
+    for (uint32_t i = 0; i < msg->n_marks && i < PORT_MSG_MAX_MARKS; i++) {
+        const struct port_mark *mark = &msg->marks[i];
+        struct qp *qp = id_table_lookup(&device->qps, mark->requester_qpn);
+        struct lane *lane = qp ? atomic_load(&qp->lane) : NULL;
+
+        if (!lane || lane->owner != channel) {
+            continue;
+        }
+        spin_lock(&lane->lock);
+        if (qp->peer_qpn == mark->responder_qpn) {
+            marks_take(qp, mark->psn & CHAN_PSN_MASK);
+        }
+        lane_unlock(lane);
     }
 }

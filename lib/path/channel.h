@@ -8,12 +8,26 @@
 
 #include "verbs/device-private.h"
 
+/* A device's state of path/.  Guarded by the device's mutex. */
+struct paths {
+    struct list moves;          /* QPs that are moving: qp-move.h. */
+    uint64_t n_moved, n_stayed; /* Moves that came about, or not. */
+    uint64_t goal_ns;           /* When qp_goal_run() looks; 0: no need. */
+    uint64_t spread_ns;         /* When spread_run() looks again. */
+    uint64_t td_ns;             /* When it looks for thread domains without
+                                 * a lane; 0: there are none. */
+    uint64_t td_every_ns;
+    struct list closed_channels;        /* To be freed by channel_reap(). */
+};
+
+void paths_init(struct paths *, struct device *);
 void channel_set_id(struct channel *, uint32_t id);
 void channel_handle_new(void *device, const struct port_msg_channel *,
                         const int fds[2]);
 void channel_handle_bound(void *device, const struct port_msg_bound *);
 void channel_handle_answer(void *device, const struct port_msg_answer *);
 void channel_handle_revoke(void *device, const struct port_msg_revoke *);
+void channel_handle_marks(void *device, const struct port_msg_marks *);
 void channel_close(struct device *, struct channel *);
 void channel_hang_up(struct device *, struct channel *);
 void channel_close_hung_up(struct device *);

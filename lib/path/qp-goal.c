@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "hca/shadow.h"
-#include "verbs/device-private.h"
+#include "path/channel.h"
 #include "verbs/qp.h"
 
 /* Between two attempts. */
@@ -26,7 +26,14 @@ qp_goal_set(struct qp *qp, struct channel *channel, bool asks)
     qp->goal.stays = atomic_load(&qp->lane)->owner == channel
                      && !shadow_is_leaving(qp);
     shadow_join(qp, qp_goal_lane(qp), clock_now_ns());
-    qp->device->goal_ns = 1;    /* At once. */
+    qp_goal_wake(qp);
+}
+
+/* Has the progress thread call qp_goal_run() at once. */
+void
+qp_goal_wake(struct qp *qp)
+{
+    qp->device->paths->goal_ns = 1;
     device_kick(qp->device);
 }
 
@@ -35,7 +42,7 @@ void
 qp_goal_arrived(struct qp *qp)
 {
     qp->goal.arrived = true;
-    qp->device->goal_ns = 1;
+    qp->device->paths->goal_ns = 1;
 }
 
 /* Returns the lane that 'qp' is to go to, or NULL if it need not, or if there
@@ -85,15 +92,13 @@ qp_goal_run(struct device *device, uint64_t now_ns)
 {
     bool any = false;
 
-    if (!device->goal_ns || now_ns < device->goal_ns) {
+    if (!device->paths->goal_ns || now_ns < device->paths->goal_ns) {
         return;
     }
-    for (struct list *node = device->qp_list.next; node != &device->qp_list;
-         node = node->next) {
-        struct qp *qp = LIST_ELEMENT(node, struct qp, device_node);
+    LIST_FOR_EACH (struct qp, qp, device_node, &device->qp_list) {
         any = run_qp(qp, now_ns) || any;
     }
-    device->goal_ns = any ? now_ns + AGAIN_NS : 0;
+    device->paths->goal_ns = any ? now_ns + AGAIN_NS : 0;
 }
 
 /* Returns in how many milliseconds qp_goal_run() is to be called, INT_MAX for
@@ -101,18 +106,16 @@ qp_goal_run(struct device *device, uint64_t now_ns)
 int
 qp_goal_timeout_ms(const struct device *device, uint64_t now_ns)
 {
-    return !device->goal_ns ? INT_MAX
-           : device->goal_ns <= now_ns ? 0
-           : (device->goal_ns - now_ns) / CLOCK_NS_PER_MS + 1;
+    return !device->paths->goal_ns ? INT_MAX
+           : device->paths->goal_ns <= now_ns ? 0
+           : (device->paths->goal_ns - now_ns) / CLOCK_NS_PER_MS + 1;
 }
 
 /* 'channel' is about to be freed. */
 void
 qp_goal_end_channel(struct device *device, const struct channel *channel)
 {
-    for (struct list *node = device->qp_list.next; node != &device->qp_list;
-         node = node->next) {
-        struct qp *qp = LIST_ELEMENT(node, struct qp, device_node);
+    LIST_FOR_EACH (struct qp, qp, device_node, &device->qp_list) {
         if (qp->goal.channel == channel) {
             qp->goal.channel = NULL;
         }

@@ -43,6 +43,7 @@ struct qp_goal {
 };
 
 void qp_goal_set(struct qp *, struct channel *, bool asks);
+void qp_goal_wake(struct qp *);
 void qp_goal_arrived(struct qp *);
 struct lane *qp_goal_lane(const struct qp *);
 void qp_goal_run(struct device *, uint64_t now_ns);

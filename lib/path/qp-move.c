@@ -8,11 +8,12 @@
 
 #include "base/clock.h"
 #include "hca/shadow.h"
+#include "path/channel.h"
 #include "path/spread.h"
+#include "progress/progress.h"
 #include "rc/requester.h"
 #include "transport/transport-provider.h"
 #include "verbs/cq.h"
-#include "verbs/device-private.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
 
@@ -25,13 +26,6 @@
  * elsewhere (the peer's QP may have gone without a word). */
 #define AGAIN_LOSSY_NS (10 * CLOCK_NS_PER_MS)
 #define AGAIN_NS (200 * CLOCK_NS_PER_MS)
-
-void
-qp_move_init(struct qp_move *move)
-{
-    *move = (struct qp_move) { .state = QP_MOVE_NONE };
-    list_init(&move->node);
-}
 
 static struct lane *
 qp_lane(const struct qp *qp)
@@ -105,7 +99,7 @@ begin(struct qp *qp, enum qp_move_state state, struct lane *target,
                                   ? DRAIN_NS : DRAIN_GOAL_NS);
     requester_hold(qp, target->offload != NULL);
     qp->bound = QP_MOVING;
-    list_push_back(&qp->device->moves, &move->node);
+    list_push_back(&qp->device->paths->moves, &move->node);
     return 0;
 }
 
@@ -131,7 +125,7 @@ release(struct qp *qp)
     }
     cq_remove_lane(qp->send_cq, target);
     cq_remove_lane(qp->recv_cq, target);
-    qp->device->n_stayed++;
+    qp->device->paths->n_stayed++;
     end(move);
     qp->bound = QP_BOUND;
 }
@@ -193,17 +187,23 @@ change_lane(struct qp *qp, struct lane *lane, struct lane *target)
     }
 }
 
+static void
+note_moved(struct qp *qp, const struct lane *from, struct lane *to)
+{
+    qp->device->paths->n_moved++;
+    spread_arrived(qp, to, clock_now_ns());
+    if (from->owner != to->owner) {
+        qp_goal_arrived(qp);
+    }
+}
+
 /* 'qp' has come from 'lane' to its target, which is held: it goes on. */
 static void
 arrive(struct qp *qp, struct lane *lane)
 {
     cq_remove_lane(qp->send_cq, lane);
     cq_remove_lane(qp->recv_cq, lane);
-    qp->device->n_moved++;
-    spread_arrived(qp, qp->move.target, clock_now_ns());
-    if (lane->owner != qp->move.target->owner) {
-        qp_goal_arrived(qp);
-    }
+    note_moved(qp, lane, qp->move.target);
     if (qp->move.target->stream.fd >= 0) {
         qp->move.target->stream.watched = true;
     }
@@ -523,8 +523,8 @@ qp_move_run(struct device *device, uint64_t now_ns)
             run_told(device->lanes[i], now_ns);
         }
     }
-    for (struct list *node = device->moves.next, *next;
-         node != &device->moves; node = next) {
+    for (struct list *node = device->paths->moves.next, *next;
+         node != &device->paths->moves; node = next) {
         struct qp *qp = LIST_ELEMENT(node, struct qp, move.node);
         struct lane *lane = qp_lane(qp);
         next = node->next;
@@ -598,4 +598,29 @@ qp_move_end(struct qp *qp)
     move->asked = false;
     move->answer = 0;
     lane_unlock(lane);
+}
+
+static void
+note_leaving(struct qp *qp)
+{
+    if (atomic_load(&qp->state) == QPS_RESET) {
+        /* Nothing that has come is left for its next connection. */
+        lane_drain(qp_lane(qp));
+    }
+    qp_move_end(qp);
+    qp->goal = (struct qp_goal) { .channel = NULL };
+}
+
+/* Makes '*paths', which is zeroed, that of 'device'. */
+void
+paths_init(struct paths *paths, struct device *device)
+{
+    static const struct qp_observer observer = {
+        .leaving = note_leaving, .ready = qp_goal_wake, .moved = note_moved,
+    };
+
+    list_init(&paths->moves);
+    list_init(&paths->closed_channels);
+    device->paths = paths;
+    device->observer = &observer;
 }

@@ -97,7 +97,6 @@ struct qp_move {
                                  * yet, for want of room. */
 };
 
-void qp_move_init(struct qp_move *);
 int qp_move_start(struct qp *, unsigned int lane_number, uint64_t now_ns);
 int qp_move_to(struct qp *, struct lane *target, uint64_t now_ns);
 void qp_move_bound(struct qp *, uint64_t now_ns);

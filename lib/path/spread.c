@@ -10,7 +10,6 @@
 #include "path/channel.h"
 #include "path/qp-move.h"
 #include "verbs/cq.h"
-#include "verbs/device-private.h"
 #include "verbs/qp.h"
 
 /* How often lanes are looked at, and the misses, fading by half each time,
@@ -188,7 +187,7 @@ run_tds(struct device *device, uint64_t now_ns)
 {
     unsigned int n = 0;
 
-    if (!device->spread_td_ns || now_ns < device->spread_td_ns) {
+    if (!device->paths->td_ns || now_ns < device->paths->td_ns) {
         return;
     }
     for (size_t i = 1; i < device->n_lanes; i++) {
@@ -197,9 +196,9 @@ run_tds(struct device *device, uint64_t now_ns)
             n += spread_lane(lane, true, now_ns);
         }
     }
-    device->spread_td_every_ns *= 2;
-    device->spread_td_ns = n && device->spread_td_every_ns <= TDS_MAX_NS
-                           ? now_ns + device->spread_td_every_ns : 0;
+    device->paths->td_every_ns *= 2;
+    device->paths->td_ns = n && device->paths->td_every_ns <= TDS_MAX_NS
+                           ? now_ns + device->paths->td_every_ns : 0;
 }
 
 /* Looks at one lane after a period. */
@@ -224,10 +223,10 @@ void
 spread_run(struct device *device, uint64_t now_ns)
 {
     run_tds(device, now_ns);
-    if (now_ns < device->spread_ns) {
+    if (now_ns < device->paths->spread_ns) {
         return;
     }
-    device->spread_ns = now_ns + PERIOD_NS;
+    device->paths->spread_ns = now_ns + PERIOD_NS;
     for (size_t i = 1; i < device->n_lanes; i++) {
         look_at(device->lanes[i], now_ns);
     }
@@ -238,8 +237,8 @@ spread_run(struct device *device, uint64_t now_ns)
 void
 spread_want_tds(struct device *device, uint64_t now_ns)
 {
-    device->spread_td_ns = now_ns;
-    device->spread_td_every_ns = PERIOD_NS;
+    device->paths->td_ns = now_ns;
+    device->paths->td_every_ns = PERIOD_NS;
 }
 
 /* Returns how long the background thread may sleep at most, in
@@ -247,8 +246,8 @@ spread_want_tds(struct device *device, uint64_t now_ns)
 int
 spread_timeout(const struct device *device)
 {
-    return device->spread_td_ns
-           ? device->spread_td_every_ns / CLOCK_NS_PER_MS : INT_MAX;
+    return device->paths->td_ns
+           ? device->paths->td_every_ns / CLOCK_NS_PER_MS : INT_MAX;
 }
 
 /* 'qp' was bound to lane 0 of a channel.  If it has a thread domain, or its

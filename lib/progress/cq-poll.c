@@ -4,11 +4,12 @@
 
 /* Polling: completions come from a CQ's ring, or straight from its lanes. */
 
-#include "verbs/cq.h"
+#include "progress/cq-poll.h"
 
 #include <sched.h>
 
 #include "base/clock.h"
+#include "hca/express-post.h"
 #include "progress/progress.h"
 #include "rc/shortcut.h"
 #include "verbs/device-private.h"
@@ -269,6 +270,45 @@ cq_poll_lanes(struct cq *cq, int n, struct wc *wc)
     }
     int got = serve_lanes(cq, n, wc);
     return got || cq_is_empty(cq) ? got : pop_ring(cq, n, wc);
+}
+
+static int __attribute__((noinline))
+poll_rest(struct cq *cq, struct wc *wc, struct lane *lane, int done, int n)
+{
+    int got = express_poll_rest(cq, wc, lane, done, n);
+
+    return got || cq_is_empty(cq) ? got : cq_poll_lanes(cq, n, wc);
+}
+
+/* Moves up to 'n' completions of 'cq', whose only lane is 'lane', to 'wc',
+ * as cq_poll(). */
+int
+cq_poll_sole(struct cq *cq, int n, struct wc *wc, struct lane *lane)
+    PV_NO_ANALYSIS
+{
+    if (PV_UNLIKELY(!spin_take(&lane->lock))) {
+        return cq_poll_lanes(cq, n, wc);
+    } else if (PV_UNLIKELY(!cq_is_direct(cq))) {
+        spin_unlock(&lane->lock);
+        return cq_poll_lanes(cq, n, wc);
+    }
+    int got = lane->express.direct.poll(lane->express.direct.cq, n,
+                                        (struct ibv_wc *) wc);
+    if (got <= 0) {
+        if (PV_UNLIKELY(got == EXPRESS_NO_CQ)) {
+            spin_unlock(&lane->lock);
+            return cq_poll_lanes(cq, 1, wc);
+        }
+        return express_poll_none(lane);
+    }
+    bool done = express_complete(cq, lane, wc);
+    if (PV_UNLIKELY(!done || got != 1)) {
+        return poll_rest(cq, wc, lane, done, got);
+    }
+    uint32_t polls = atomic_load_explicit(&lane->polls, memory_order_relaxed);
+    atomic_store_explicit(&lane->polls, polls + 1, memory_order_relaxed);
+    spin_unlock(&lane->lock);
+    return 1;
 }
 
 /* Moves one completion of 'cq', which keeps times, to '*wc', and its time

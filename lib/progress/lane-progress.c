@@ -39,9 +39,7 @@ handle_no_qp(struct lane *lane, uint32_t peer_qpn, struct cq_poller *poller)
             requester_no_qp(qp, poller);
         }
     }
-    if (atomic_load_explicit(&lane->device->n_uds, memory_order_relaxed)) {
-        ud_no_qp(lane, peer_qpn);
-    }
+    ud_no_qp(lane, peer_qpn);
 }
 
 /* Notes whether the message at the head of 'lane' is 'done', or stays there
@@ -289,7 +287,7 @@ lane_die(struct lane *lane)
         }
     }
     lane_close(lane);
-    ud_lane_died(lane);
+    ENGINES_CALL(lane->device, device.lane_died, lane);
     for (uint32_t i = 0; i <= lane->map.mask; i++) {
         if (lane->map.slots[i]) {
             requester_mourn(lane->map.slots[i], NULL);

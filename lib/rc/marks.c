@@ -3,7 +3,6 @@
  */
 #include "rc/marks.h"
 
-#include "progress/progress.h"
 #include "rc/requester.h"
 #include "rc/responder.h"
 #include "verbs/device-private.h"
@@ -74,8 +73,9 @@ report(struct qp *qp, const struct lane *lane)
 
 /* The requester. */
 
-static void
-take(struct qp *qp, uint32_t peer_psn)
+/* Completes the requests of 'qp' up to the mark 'peer_psn'. */
+void
+marks_take(struct qp *qp, uint32_t peer_psn)
 {
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
 
@@ -98,41 +98,8 @@ marks_read(struct qp *qp)
             memory_order_acquire);
 
         if (peer_mark && mark_qpn(peer_mark) == qp->peer_qpn) {
-            take(qp, mark_psn(peer_mark));
+            marks_take(qp, mark_psn(peer_mark));
         }
-    }
-}
-
-/* Handles MARKS from the agent.  The caller holds the device's mutex and no
- * lane. */
-void
-marks_handle(void *device_, const struct port_msg_marks *msg)
-{
-    struct device *device = device_;
-    const struct channel *channel = channel_find(device, msg->channel);
-
-    if (!channel) {
-        return;
-    }
-    /* Responses come first: a mark does not complete a READ. */
-    for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
-        if (channel->lanes[i]) {
-            lane_drain(channel->lanes[i]);
-        }
-    }
-    for (uint32_t i = 0; i < msg->n_marks && i < PORT_MSG_MAX_MARKS; i++) {
-        const struct port_mark *mark = &msg->marks[i];
-        struct qp *qp = id_table_lookup(&device->qps, mark->requester_qpn);
-        struct lane *lane = qp ? atomic_load(&qp->lane) : NULL;
-
-        if (!lane || lane->owner != channel) {
-            continue;
-        }
-        spin_lock(&lane->lock);
-        if (qp->peer_qpn == mark->responder_qpn) {
-            take(qp, mark->psn & CHAN_PSN_MASK);
-        }
-        lane_unlock(lane);
     }
 }
 

@@ -29,7 +29,7 @@ void marks_evict(struct lane *, uint64_t peer_mark);
 void marks_set_word(struct qp *, _Atomic uint64_t *word);
 void marks_read(struct qp *);
 void marks_before_stop(struct qp *);
-void marks_handle(void *device, const struct port_msg_marks *);
+void marks_take(struct qp *, uint32_t peer_psn);
 
 /* Records that 'qp', an RC QP on 'lane', has executed all requests up to and
  * including 'psn'. */

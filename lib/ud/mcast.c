@@ -21,7 +21,7 @@ mcast_bucket(struct device *device, const uint8_t mgid[16])
     uint64_t low;
 
     memcpy(&low, mgid + 8, sizeof low);
-    return &device->mcast[low * UINT64_C(0x9e3779b97f4a7c15) >> 32
+    return &device->ud->mcast[low * UINT64_C(0x9e3779b97f4a7c15) >> 32
                           & (MCAST_N_BUCKETS - 1)];
 }
 
@@ -46,10 +46,10 @@ remove_entry(struct mcast_entry *e)
 {
     struct device *device = e->qp->device;
 
-    spin_lock(&device->mcast_lock);
+    spin_lock(&device->ud->mcast_lock);
     list_remove(&e->node);
-    spin_unlock(&device->mcast_lock);
-    device->n_attached--;
+    spin_unlock(&device->ud->mcast_lock);
+    device->ud->n_attached--;
     e->qp->ud->n_attached--;
     free(e);
 }
@@ -63,10 +63,10 @@ add_entry(struct qp *qp, const uint8_t mgid[16])
     if (e) {
         e->qp = qp;
         memcpy(e->mgid, mgid, sizeof e->mgid);
-        spin_lock(&device->mcast_lock);
+        spin_lock(&device->ud->mcast_lock);
         list_push_back(mcast_bucket(device, mgid), &e->node);
-        spin_unlock(&device->mcast_lock);
-        device->n_attached++;
+        spin_unlock(&device->ud->mcast_lock);
+        device->ud->n_attached++;
         qp->ud->n_attached++;
     }
     return e;
@@ -128,7 +128,8 @@ mcast_attach(struct qp *qp, const uint8_t guest_mgid[16])
     }
     pthread_mutex_lock(&device->mutex);
     if (!find(qp, mgid)) {
-        if (device->n_attached >= PORT_MAX_ATTACHED || !add_entry(qp, mgid)) {
+        if (device->ud->n_attached >= PORT_MAX_ATTACHED
+            || !add_entry(qp, mgid)) {
             error = ENOMEM;
         } else {
             error = tell_and_wait(qp, PORT_MSG_ATTACH, mgid);
@@ -188,8 +189,8 @@ mcast_leave(struct qp *qp)
     struct device *device = qp->device;
 
     for (int i = 0; i < MCAST_N_BUCKETS && qp->ud->n_attached; i++) {
-        for (struct list *node = device->mcast[i].next, *next;
-             node != &device->mcast[i]; node = next) {
+        for (struct list *node = device->ud->mcast[i].next, *next;
+             node != &device->ud->mcast[i]; node = next) {
             struct mcast_entry *e = LIST_ELEMENT(node, struct mcast_entry,
                                                  node);
             next = node->next;
@@ -206,10 +207,7 @@ void
 mcast_attach_again(struct device *device)
 {
     for (int i = 0; i < MCAST_N_BUCKETS; i++) {
-        for (struct list *node = device->mcast[i].next;
-             node != &device->mcast[i]; node = node->next) {
-            struct mcast_entry *e = LIST_ELEMENT(node, struct mcast_entry,
-                                                 node);
+        LIST_FOR_EACH (struct mcast_entry, e, node, &device->ud->mcast[i]) {
             tell(e->qp, PORT_MSG_ATTACH, e->mgid, 0);
         }
     }

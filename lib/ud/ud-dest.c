@@ -197,7 +197,7 @@ ud_resolve(struct ud *ud)
 void
 ud_resolve_again(struct device *device)
 {
-    for (struct list *node = device->uds.next; node != &device->uds;
+    for (struct list *node = device->ud->uds.next; node != &device->ud->uds;
          node = node->next) {
         struct ud *ud = LIST_ELEMENT(node, struct ud, device_node);
         spin_lock(&ud->home.lock);
@@ -345,9 +345,7 @@ set_members(struct ud *ud, const uint8_t mgid[16],
             const struct ud_route *routes, uint32_t n)
 {
     spin_lock(&ud->home.lock);
-    for (struct list *node = ud->dests.next; node != &ud->dests;
-         node = node->next) {
-        struct ud_dest *dest = LIST_ELEMENT(node, struct ud_dest, node);
+    LIST_FOR_EACH (struct ud_dest, dest, node, &ud->dests) {
         if (!memcmp(dest->to.dgid, mgid, sizeof dest->to.dgid)) {
             struct ud_route *copy = malloc(n * sizeof *copy + 1);
             if (copy) {
@@ -368,7 +366,7 @@ ud_handle_members(void *device_, const struct port_msg_members *msg)
     struct ud_route routes[PORT_MAX_MEMBERS];
     uint32_t n = find_routes(device, msg, routes);
 
-    for (struct list *node = device->uds.next; node != &device->uds;
+    for (struct list *node = device->ud->uds.next; node != &device->ud->uds;
          node = node->next) {
         set_members(LIST_ELEMENT(node, struct ud, device_node), msg->mgid,
                     routes, n);
@@ -385,7 +383,8 @@ ud_no_qp(struct lane *lane, uint32_t qpn)
             return;
         }
     }
-    if (lane->n_no_qps < sizeof lane->no_qps / sizeof lane->no_qps[0]) {
+    if (atomic_load(&lane->device->ud->n_uds)
+        && lane->n_no_qps < sizeof lane->no_qps / sizeof lane->no_qps[0]) {
         lane->no_qps[lane->n_no_qps++] = qpn;
         ud_work(lane->device);
     }
@@ -396,9 +395,7 @@ forget_qpn(struct ud *ud, const struct lane *lane, uint32_t qpn,
            uint64_t retry_ns)
 {
     spin_lock(&ud->home.lock);
-    for (struct list *node = ud->dests.next; node != &ud->dests;
-         node = node->next) {
-        struct ud_dest *dest = LIST_ELEMENT(node, struct ud_dest, node);
+    LIST_FOR_EACH (struct ud_dest, dest, node, &ud->dests) {
         if (dest->state == UD_DEST_READY && dest->to.qpn == qpn
             && dest->route.lane == lane) {
             dest->state = UD_DEST_NONE;
@@ -424,10 +421,8 @@ ud_dest_forget_no_qps(struct device *device)
         spin_unlock(&lane->lock);
         uint64_t retry_ns = n ? clock_now_ns() + UD_RETRY_NS : 0;
         for (uint32_t j = 0; j < n; j++) {
-            for (struct list *node = device->uds.next; node != &device->uds;
-                 node = node->next) {
-                forget_qpn(LIST_ELEMENT(node, struct ud, device_node), lane,
-                           qpns[j], retry_ns);
+            LIST_FOR_EACH (struct ud, ud, device_node, &device->ud->uds) {
+                forget_qpn(ud, lane, qpns[j], retry_ns);
             }
         }
     }

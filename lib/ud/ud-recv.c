@@ -211,7 +211,7 @@ free_waiting(struct ud *ud, struct waiting *w)
     ud->waiting_bytes -= sizeof *w + w->d.length;
     free(w);
     if (list_is_empty(&ud->waiting)) {
-        atomic_fetch_sub(&ud->qp->device->n_ud_waiting, 1);
+        atomic_fetch_sub(&ud->qp->device->ud->n_waiting, 1);
     }
 }
 
@@ -236,7 +236,7 @@ wait_for_recv(struct ud *ud, const struct datagram *d)
     w->d.transport = NULL;
     ud->waiting_bytes += sizeof *w + d->length;
     if (list_is_empty(&ud->waiting)) {
-        atomic_fetch_add(&ud->qp->device->n_ud_waiting, 1);
+        atomic_fetch_add(&ud->qp->device->ud->n_waiting, 1);
         device_kick(ud->qp->device);    /* There is a timer now. */
     }
     list_push_back(&ud->waiting, &w->node);
@@ -329,7 +329,7 @@ find_gid(struct device *device, const uint8_t dgid[16], bool *v2p)
 {
     /* Acquire: pairs with the release in ud_update_gids(). */
     const struct ud_gids *gids
-        = atomic_load_explicit(&device->ud_gids, memory_order_acquire);
+        = atomic_load_explicit(&device->ud->gids, memory_order_acquire);
 
     for (uint32_t i = 0; gids && i < gids->n; i++) {
         if (gid_is_multicast(dgid) || !memcmp(gids->gids[i].raw, dgid, 16)) {
@@ -343,7 +343,7 @@ find_gid(struct device *device, const uint8_t dgid[16], bool *v2p)
 static void
 stray(struct device *device)
 {
-    atomic_fetch_add_explicit(&device->n_strays, 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&device->ud->n_strays, 1, memory_order_relaxed);
 }
 
 /* Fills '*d' with the datagram 'rx' at the head of 'lane'.  Returns false if
@@ -385,7 +385,7 @@ deliver_to_group(struct lane *lane, const struct chan_deth *deth,
     const struct list *bucket = mcast_bucket(device, deth->dgid);
     bool any = false;
 
-    spin_lock(&device->mcast_lock);
+    spin_lock(&device->ud->mcast_lock);
     for (const struct list *node = bucket->next; node != bucket;
          node = node->next) {
         const struct mcast_entry *e = LIST_ELEMENT(node, struct mcast_entry,
@@ -397,7 +397,7 @@ deliver_to_group(struct lane *lane, const struct chan_deth *deth,
             }
         }
     }
-    spin_unlock(&device->mcast_lock);
+    spin_unlock(&device->ud->mcast_lock);
     if (!any) {
         stray(device);
     }

@@ -85,7 +85,7 @@ place_of_gid(struct device *device, uint8_t index)
 {
     /* Acquire: pairs with the release in ud_update_gids(). */
     const struct ud_gids *gids
-        = atomic_load_explicit(&device->ud_gids, memory_order_acquire);
+        = atomic_load_explicit(&device->ud->gids, memory_order_acquire);
     uint8_t place = 0;
 
     for (uint32_t i = 0; gids && index < gids->n && i < gids->n; i++) {

@@ -112,8 +112,8 @@ ud_enter(struct qp *qp)
     spin_lock(&ud->home.lock);
     qp_set_state(qp, QPS_RESET);
     spin_unlock(&ud->home.lock);
-    list_push_back(&device->uds, &ud->device_node);
-    atomic_fetch_add(&device->n_uds, 1);
+    list_push_back(&device->ud->uds, &ud->device_node);
+    atomic_fetch_add(&device->ud->n_uds, 1);
     for_each_lane(ud, add_lane);
 }
 
@@ -131,7 +131,7 @@ ud_leave(struct qp *qp)
     ud_abandon(qp);
     spin_unlock(&ud->home.lock);
     list_remove(&ud->device_node);
-    atomic_fetch_sub(&device->n_uds, 1);
+    atomic_fetch_sub(&device->ud->n_uds, 1);
     for (size_t i = 1; i < device->n_lanes; i++) {
         /* Whoever found it under a lane, by number or in a group, is through
          * with it. */
@@ -181,7 +181,7 @@ ud_add_lane(struct device *device, struct lane *lane,
             const struct channel *channel)
 {
     set_peer(lane, channel);
-    for (struct list *node = device->uds.next; node != &device->uds;
+    for (struct list *node = device->ud->uds.next; node != &device->ud->uds;
          node = node->next) {
         add_lane(LIST_ELEMENT(node, struct ud, device_node), lane);
     }
@@ -191,20 +191,19 @@ ud_add_lane(struct device *device, struct lane *lane,
 void
 ud_remove_lane(struct device *device, struct lane *lane)
 {
-    for (struct list *node = device->uds.next;
-         node != &device->uds && is_for_us(lane->owner); node = node->next) {
-        remove_lane(LIST_ELEMENT(node, struct ud, device_node), lane);
+    LIST_FOR_EACH (struct ud, ud, device_node, &device->ud->uds) {
+        if (is_for_us(lane->owner)) {
+            remove_lane(ud, lane);
+        }
     }
 }
 
 /* Returns when everyone who had a receive of a UD QP when it was called is
  * through with it.  The mutex is held. */
-void
+static void
 ud_quiesce(struct device *device)
 {
-    for (struct list *node = device->uds.next; node != &device->uds;
-         node = node->next) {
-        struct ud *ud = LIST_ELEMENT(node, struct ud, device_node);
+    LIST_FOR_EACH (struct ud, ud, device_node, &device->ud->uds) {
         spin_lock(&ud->rx_lock);
         spin_unlock(&ud->rx_lock);
     }
@@ -215,7 +214,7 @@ ud_quiesce(struct device *device)
 void
 ud_work(struct device *device)
 {
-    if (!atomic_exchange(&device->ud_work, true)) {
+    if (!atomic_exchange(&device->ud->work, true)) {
         device_kick(device);
     }
 }
@@ -229,7 +228,7 @@ show_strays(struct device *device)
     if (counters) {
         atomic_store_explicit(
             &counters->n_strays,
-            atomic_load_explicit(&device->n_strays, memory_order_relaxed),
+            atomic_load_explicit(&device->ud->n_strays, memory_order_relaxed),
             memory_order_relaxed);
     }
 }
@@ -260,9 +259,9 @@ run_one(struct ud *ud)
 bool
 ud_run_device(struct device *device)
 {
-    bool work = atomic_load(&device->ud_work)
-                && atomic_exchange(&device->ud_work, false);
-    bool waiting = atomic_load(&device->n_ud_waiting) != 0;
+    bool work = atomic_load(&device->ud->work)
+                && atomic_exchange(&device->ud->work, false);
+    bool waiting = atomic_load(&device->ud->n_waiting) != 0;
     bool left = false;
 
     if (PV_LIKELY(!work && !waiting)) {
@@ -270,9 +269,7 @@ ud_run_device(struct device *device)
     }
     uint64_t now = clock_now_ns();
     ud_dest_forget_no_qps(device);
-    for (struct list *node = device->uds.next; node != &device->uds;
-         node = node->next) {
-        struct ud *ud = LIST_ELEMENT(node, struct ud, device_node);
+    LIST_FOR_EACH (struct ud, ud, device_node, &device->ud->uds) {
         if (work) {
             run_one(ud);
         }
@@ -287,7 +284,7 @@ void
 ud_update_gids(struct device *device)
 {
     const struct device_attr *attr = &device->attr;
-    struct ud_gids *old = atomic_load(&device->ud_gids);
+    struct ud_gids *old = atomic_load(&device->ud->gids);
     struct ud_gids *new = malloc(sizeof *new
                                  + attr->n_gids * sizeof new->gids[0]);
 
@@ -306,19 +303,7 @@ ud_update_gids(struct device *device)
         return;
     }
     /* Release: pairs with the acquire in ud-recv.c. */
-    atomic_store_explicit(&device->ud_gids, new, memory_order_release);
-}
-
-void
-ud_free_gids(struct device *device)
-{
-    struct ud_gids *gids = atomic_load(&device->ud_gids);
-
-    while (gids) {
-        struct ud_gids *next = gids->retired;
-        free(gids);
-        gids = next;
-    }
+    atomic_store_explicit(&device->ud->gids, new, memory_order_release);
 }
 
 /* PEER_GIDS: the addresses of who is at the other end of a channel. */
@@ -340,9 +325,38 @@ ud_handle_peer_gids(void *device_, const struct port_msg_peer_gids *msg)
     }
 }
 
+static int
+ud_init(struct device *device)
+{
+    device->ud = calloc(1, sizeof *device->ud);
+    if (!device->ud) {
+        return ENOMEM;
+    }
+    list_init(&device->ud->uds);
+    spin_init(&device->ud->mcast_lock);
+    for (int i = 0; i < MCAST_N_BUCKETS; i++) {
+        list_init(&device->ud->mcast[i]);
+    }
+    return 0;
+}
+
+static void
+ud_uninit(struct device *device)
+{
+    struct ud_gids *gids = device->ud ? atomic_load(&device->ud->gids) : NULL;
+
+    while (gids) {
+        struct ud_gids *next = gids->retired;
+        free(gids);
+        gids = next;
+    }
+    free(device->ud);
+}
+
 const struct engine ud_engine = {
     .device = {
-        .uninit = ud_free_gids,
+        .init = ud_init,
+        .uninit = ud_uninit,
         .quiesce = ud_quiesce,
         .lane_added = ud_add_lane,
         .lane_died = ud_lane_died,

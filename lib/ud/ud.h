@@ -57,6 +57,7 @@
 
 #include "base/list.h"
 #include "base/spinlock.h"
+#include "ud/mcast.h"
 #include "verbs/lane.h"
 
 struct channel;
@@ -69,6 +70,19 @@ struct port_msg_resolved;
 struct qp;
 struct swqe;
 struct transport_rx;
+
+/* The engine's state of a device. */
+struct ud_device {
+    struct list uds;            /* Guarded by the device's mutex. */
+    uint32_t n_attached;        /* Entries in 'mcast'; guarded likewise. */
+    struct spinlock mcast_lock;
+    struct list mcast[MCAST_N_BUCKETS];
+    struct ud_gids *_Atomic gids;
+    _Atomic uint32_t n_uds;     /* In 'uds'. */
+    _Atomic uint32_t n_waiting; /* QPs that have datagrams waiting. */
+    _Atomic uint32_t n_strays;  /* Datagrams for nobody. */
+    _Atomic bool work;          /* ud_run_device() is to be called. */
+};
 
 /* How long a datagram waits for a receive, and how many bytes, headers and
  * all, a QP lets wait. */
@@ -129,9 +143,7 @@ void ud_work(struct device *);
 bool ud_run_device(struct device *);
 void ud_add_lane(struct device *, struct lane *, const struct channel *);
 void ud_remove_lane(struct device *, struct lane *);
-void ud_quiesce(struct device *);
 void ud_update_gids(struct device *);
-void ud_free_gids(struct device *);
 void ud_handle_peer_gids(void *device, const struct port_msg_peer_gids *);
 
 /* ud-dest.c */

@@ -40,9 +40,7 @@ answer_handle(void *device_, uintptr_t cookie, int error)
 {
     struct device *device = device_;
 
-    for (struct list *node = device->answers.next;
-         node != &device->answers; node = node->next) {
-        struct answer *answer = LIST_ELEMENT(node, struct answer, node);
+    LIST_FOR_EACH (struct answer, answer, node, &device->answers) {
         if (answer->cookie == cookie) {
             answer->given = true;
             answer->error = error;

@@ -18,9 +18,7 @@ channel_find(const struct device *device, uint32_t id)
     if (!id) {
         return NULL;
     }
-    for (struct list *node = device->channels.next;
-         node != &device->channels; node = node->next) {
-        struct channel *channel = LIST_ELEMENT(node, struct channel, node);
+    LIST_FOR_EACH (struct channel, channel, node, &device->channels) {
         if (channel->id == id) {
             return channel;
         }
@@ -32,9 +30,7 @@ channel_find(const struct device *device, uint32_t id)
 struct channel *
 channel_find_serial(const struct device *device, uintptr_t serial)
 {
-    for (struct list *node = device->channels.next;
-         node != &device->channels; node = node->next) {
-        struct channel *channel = LIST_ELEMENT(node, struct channel, node);
+    LIST_FOR_EACH (struct channel, channel, node, &device->channels) {
         if (channel->serial == serial) {
             return channel;
         }

@@ -265,9 +265,7 @@ control_timeout_ms(const struct device *device, uint64_t now_ns)
 void
 control_refused(struct device *device, uint32_t kind, uint32_t id, int error)
 {
-    for (struct list *node = device->waiting.next; node != &device->waiting;
-         node = node->next) {
-        struct control_op *op = LIST_ELEMENT(node, struct control_op, node);
+    LIST_FOR_EACH (struct control_op, op, node, &device->waiting) {
         if (op->kind != kind || op->id != id) {
             continue;
         }

@@ -30,7 +30,6 @@
 #include <stdint.h>
 
 #include "base/spinlock.h"
-#include "hca/express.h"
 #include "verbs/lane.h"
 #include "verbs/wr.h"
 
@@ -147,19 +146,8 @@ void cq_create_async(struct device *, uint32_t depth, const struct cq_ops *,
 int cq_destroy(struct cq *);
 int cq_resize(struct cq *, uint32_t depth);
 void cq_forget_qp(struct cq *, uint32_t qpn);
-int cq_poll_lanes(struct cq *, int n, struct wc *);
 int cq_stamp(struct cq *);
-int cq_poll_stamped(struct cq *, struct wc *, uint64_t *ns);
 int cq_arm(struct cq *, bool solicited_only);
-
-/* Moves up to 'n' completions of 'cq' to 'wc', which has room for them.
- * Returns how many, 0 if there is none. */
-static inline int
-cq_poll(struct cq *cq, int n, struct wc *wc)
-{
-    struct lane *sole = atomic_load_explicit(&cq->sole, memory_order_acquire);
-    return sole ? express_poll(cq, n, wc, sole) : cq_poll_lanes(cq, n, wc);
-}
 
 /* Do QPs or SRQs name 'cq'?  Then it cannot be destroyed. */
 static inline bool

@@ -11,16 +11,7 @@
  * path (the session, ids, which lane a QP is bound to), and one lock for each
  * lane.  The mutex may be held when a lane's is taken, never the reverse; so
  * the data path asks for control work by flags and by waking the background
- * thread.
- *
- *     device.c      open, close, fork, counters
- *     session.c     the agent's greeting and restart
- *     session-leases.c  QP numbers and quotas
- *     control.c     who waits for ids and quotas
- *     channel.c     channels and bindings
- *     channel-lanes.c   further lanes of channels
- *     channel-stream.c  channels over streams
- *     background.c  the background thread */
+ * thread. */
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -31,7 +22,6 @@
 #include "base/id-table.h"
 #include "base/list.h"
 #include "base/spinlock.h"
-#include "ud/mcast.h"
 #include "verbs/control.h"
 #include "verbs/device.h"
 #include "verbs/engine.h"
@@ -96,6 +86,17 @@ struct quota {
 
 #define DEVICE_N_LATE 64
 
+/* Changes of a QP's lane that the core or an engine makes.  The device's mutex
+ * is held. */
+struct qp_observer {
+    /* The QP is about to go to the limbo.  No lane is held. */
+    void (*leaving)(struct qp *);
+    /* An engine has prepared the QP for a move that waited for it. */
+    void (*ready)(struct qp *);
+    /* The QP has moved from the first lane to the second. */
+    void (*moved)(struct qp *, const struct lane *, struct lane *);
+};
+
 struct device {
     struct device_base base;    /* First: see device.h. */
 
@@ -103,7 +104,12 @@ struct device {
     const struct device_ops *ops;
     void *aux;
     const struct engine *const *engines;        /* Ends with NULL. */
-    struct list all_node;       /* In 'all_devices'. */
+
+    /* State that only the named folder reads. */
+    struct paths *paths;        /* path/ */
+    struct ud_device *ud;       /* ud/ */
+    struct shadow_device *hca;  /* hca/ */
+    const struct qp_observer *observer; /* Registered by path/. */
 
     pthread_mutex_t mutex;
     pthread_cond_t cond;        /* Something that a call waits for is so. */
@@ -112,26 +118,14 @@ struct device {
     struct attach attach;
     uint32_t session;           /* Its id, as the agent counts. */
     bool down;                  /* The agent went; its successor is awaited. */
-    uint64_t retry_ns;          /* When to try again. */
-    uint32_t n_absent;          /* Tries in a row that found no port. */
     struct device_attr attr;    /* 'max_*' are constant. */
     struct quota quotas[N_LEASE_KINDS];
     struct list waiting;        /* Control operations, for the agent. */
     struct list leases;
     struct id_table qps;        /* By QPN. */
     struct list qp_list;
-    struct list moves;          /* QPs that are moving: qp-move.h. */
-    uint64_t n_moved, n_stayed; /* Moves that came about, or not. */
-    uint64_t ask_ns;            /* When background.c looks what QPs wait for,
-                                 * at the earliest. */
-    uint64_t goal_ns;           /* When qp_goal_run() looks; 0: no need. */
-    uint64_t spread_ns;         /* When spread_run() looks again. */
-    uint64_t spread_td_ns;      /* When it looks for thread domains without
-                                 * a lane; 0: there are none. */
-    uint64_t spread_td_every_ns;
     uint32_t n_resuming;        /* Answers to RESUME outstanding. */
     struct list channels;
-    struct list closed_channels;        /* To be freed by channel_reap(). */
     uintptr_t next_serial;      /* Of leases and channels. */
     uint32_t n_freed;           /* QP numbers given back, free-running. */
     struct lane **lanes;        /* All there are, [0] is the limbo. */
@@ -152,44 +146,9 @@ struct device {
     struct spinlock keys_lock;
     struct id_table keys;
 
-    /* Path hca, see shadow.h. */
-    struct pins *pins;          /* The port's; guarded by 'mutex'... */
-    uint32_t pins_slot;         /* ...as the number of ours... */
-    struct list links;          /* ...and these... */
-    struct list ghosts, free_ghosts;    /* ...as these... */
-    uint32_t n_ghosts;          /* ...and the number of the former... */
-    struct list leaving;        /* ...and these QPs' shadows, which are on
-                                 * their way: shadow-leave.c... */
-    struct shadow_lane *native; /* ...and this: in native mode; or NULL. */
-    struct spinlock shadow_lock;
-    struct list dead_shadows, dead_shadow_lanes;        /* Its... */
-    struct list dead_ahs;       /* ...as this: see shadow-ud.c. */
-    _Atomic uint32_t shadow_epoch;      /* With each new shadow of a QP what
-                                         * failed for regions is tried anew. */
-    _Atomic bool tell_keys;     /* Some peer is told of new regions, or was. */
-    _Atomic bool shadow_event_due;
-    _Atomic bool shadow_lost;   /* Some QP has to leave a device. */
-    _Atomic bool shadow_unfit;  /* The same, as agents are to hear. */
-    _Atomic bool shadow_joined; /* Some QP has come to one. */
-
     /* Guarded by 'mutex'. */
     struct list answers;        /* That calls wait for: see answer.h. */
     uintptr_t answer_cookie;
-    struct list cm_services;    /* See cm.h. */
-    uint8_t cm_id[PORT_CM_ID_SIZE];
-    bool has_cm_id;
-    uint64_t cm_again_ns;       /* When to ask the front end; 0: never. */
-
-    /* UD, see ud.h and mcast.h. */
-    struct list uds;            /* Guarded by 'mutex'... */
-    uint32_t n_attached;        /* ...as this: entries in 'mcast'. */
-    struct spinlock mcast_lock;
-    struct list mcast[MCAST_N_BUCKETS];
-    struct ud_gids *_Atomic ud_gids;
-    _Atomic uint32_t n_uds;             /* In 'uds'. */
-    _Atomic uint32_t n_ud_waiting;      /* That have datagrams waiting. */
-    _Atomic uint32_t n_strays;          /* Datagrams for nobody. */
-    _Atomic bool ud_work;       /* ud_run_device() is to be called. */
 
     /* See device_free_late(). */
     void *_Atomic late[DEVICE_N_LATE];
@@ -223,6 +182,9 @@ device_control_epoch(const struct device *device)
 }
 
 /* device.c */
+int device_init(struct device *, const struct engine *const engines[],
+                const struct device_ops *, void *aux);
+void device_uninit(struct device *);
 void device_event(struct device *, enum device_event, void *object);
 void device_log(const struct device *, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
@@ -230,17 +192,12 @@ void device_kick(struct device *);
 void device_watch(struct device *, int fd, void *ptr);
 void device_unwatch(struct device *, int fd);
 void session_sent(struct device *);
-void device_agent_is_there(void);
 void device_want_control(struct device *);
 void device_run_control(struct device *);
 bool device_wait(struct device *, uint64_t end_ns);
 void device_pass_lanes(struct device *);
 void device_count_mr(struct device *, uint64_t size, bool add);
 int device_new_lane(struct device *, struct lane **);
-
-/* session.c */
-extern const struct attach_ops session_attach_ops;
-void session_uninit(struct device *);
 
 /* session-leases.c */
 void device_put_quota(struct device *, enum port_lease_kind);
@@ -259,10 +216,5 @@ void channel_forget_lane(struct lane *);
 void channel_wish(struct device *, struct qp *);
 void channel_ask(struct device *, struct qp *);
 void channel_unwish(struct device *, struct qp *);
-
-/* background.c */
-int background_init(struct device *);
-int background_start(struct device *);
-void background_stop(struct device *);
 
 #endif /* lib/verbs/device-private.h */

@@ -4,11 +4,9 @@
 #include "verbs/device.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <sys/mman.h>
@@ -18,62 +16,7 @@
 #include "base/high-fd.h"
 #include "base/syscalls.h"
 #include "base/text.h"
-#include "endpoint/cm.h"
-#include "hca/shadow.h"
-#include "ud/ud.h"
 #include "verbs/device-private.h"
-#include "verbs/qp.h"
-#include "verbs/refusal.h"
-
-/* How long device_open() waits for the agent. */
-#define OPEN_TIMEOUT_MS 5000
-
-/* How long one may be away while it is restarted. */
-#define RESTART_MS 2000
-
-/* Devices of this process, for fork. */
-static pthread_mutex_t all_mutex = PTHREAD_MUTEX_INITIALIZER;
-static struct list all_devices = { &all_devices, &all_devices };
-static pthread_once_t fork_once = PTHREAD_ONCE_INIT;
-
-static void
-before_fork(void)
-{
-    pthread_mutex_lock(&all_mutex);
-}
-
-static void
-after_fork_in_parent(void)
-{
-    pthread_mutex_unlock(&all_mutex);
-}
-
-/* The child has our memory and descriptors but no right to the parent's
- * objects.  Its copies of the descriptors would keep the session alive when
- * the parent dies. */
-static void
-after_fork_in_child(void)
-{
-    for (struct list *node = all_devices.next; node != &all_devices;
-         node = node->next) {
-        struct device *device = LIST_ELEMENT(node, struct device, all_node);
-        atomic_store(&device->base.forked, true);
-        if (device->ops->forked) {
-            device->ops->forked(device->aux);
-        }
-        if (device->attach.fd >= 0) {
-            close(device->attach.fd);
-            device->attach.fd = -1;
-        }
-    }
-    pthread_mutex_unlock(&all_mutex);
-}
-
-static void
-register_fork_handlers(void)
-{
-    pthread_atfork(before_fork, after_fork_in_parent, after_fork_in_child);
-}
 
 /* Logs to stderr if PVRDMA_DEBUG is set in the environment: we live in other
  * people's processes. */
@@ -195,7 +138,7 @@ device_pass_lanes(struct device *device)
     for (size_t i = 0; i < device->n_lanes; i++) {
         spin_lock(&device->lanes[i]->lock);
         lane_settle(device->lanes[i]);
-        express_forget(&device->lanes[i]->express);
+        ENGINES_CALL(device, device.lane_quiesce, device->lanes[i]);
         spin_unlock(&device->lanes[i]->lock);
     }
 }
@@ -207,7 +150,7 @@ device_quiesce(struct device *device)
 {
     pthread_mutex_lock(&device->mutex);
     device_pass_lanes(device);
-    ud_quiesce(device);
+    ENGINES_CALL(device, device.quiesce, device);
     pthread_mutex_unlock(&device->mutex);
 }
 
@@ -268,6 +211,7 @@ device_new_lane(struct device *device, struct lane **lanep)
         free(lane);
         return error;
     }
+    ENGINES_CALL(device, device.lane_init, lane);
     device->lanes[device->n_lanes++] = lane;
     *lanep = lane;
     return 0;
@@ -317,67 +261,6 @@ device_report_vm(struct device *device, uint32_t device_version,
     }
 }
 
-/* When an agent was first seen to be away, since one was there; or 0. */
-static _Atomic uint64_t refused_ns;
-
-/* Is the agent, which is away, perhaps being restarted?  Who waited for that
- * once does not do it again. */
-static bool
-may_be_restarting(uint64_t now_ns)
-{
-    uint64_t first_ns = 0;
-
-    if (atomic_compare_exchange_strong(&refused_ns, &first_ns, now_ns)) {
-        return true;
-    }
-    return now_ns < first_ns + RESTART_MS * CLOCK_NS_PER_MS;
-}
-
-/* An agent is there: the next one that is away may be waited for again. */
-void
-device_agent_is_there(void)
-{
-    atomic_store(&refused_ns, 0);
-}
-
-/* Connects and waits until the session is up.  The mutex is held, the
- * background thread does not run yet.  Returns 0 or a positive errno; EUSERS
- * if the port has as many sessions as it may have, ENOBUFS if the agent lacks
- * descriptors or memory. */
-static int
-wait_for_session(struct device *device)
-{
-    uint64_t deadline = clock_now_ns() + OPEN_TIMEOUT_MS * CLOCK_NS_PER_MS;
-    int error;
-
-    while (((error = attach_connect(&device->attach)) == EAGAIN
-            && clock_now_ns() < deadline)
-           || (error == ECONNREFUSED && may_be_restarting(clock_now_ns()))) {
-        poll(NULL, 0, 10);
-    }
-    if (error) {
-        return error == EAGAIN ? ETIMEDOUT : error;
-    }
-    device_agent_is_there();
-    while (device->attach.state != ATTACH_UP) {
-        uint64_t now = clock_now_ns();
-        if (device->attach.state == ATTACH_DOWN) {
-            int refused = device->attach.refused;
-
-            return !refused ? ECONNRESET
-                   : refused == ATTACH_NO_ROOM ? EMFILE
-                   : refused == EMFILE || refused == ENFILE
-                     || refused == ENOMEM ? ENOBUFS : refused;
-        } else if (now >= deadline) {
-            return ETIMEDOUT;
-        }
-        struct pollfd pfd = { .fd = device->attach.fd, .events = POLLIN };
-        poll(&pfd, 1, (deadline - now) / CLOCK_NS_PER_MS + 1);
-        attach_run(&device->attach);
-    }
-    return 0;
-}
-
 /* Frees 'object', malloc()ed, when as many others of 'device' have followed.
  *
  * Who destroys an object waits for the calls that are in progress on it.  But
@@ -391,15 +274,13 @@ device_free_late(struct device *device, void *object)
     free(atomic_exchange(&device->late[i], object));
 }
 
-static void
-device_free(struct device *device)
+/* Frees what device_init() and the core left in 'device'. */
+void
+device_uninit(struct device *device)
 {
     for (int i = 0; i < DEVICE_N_LATE; i++) {
         free(atomic_load(&device->late[i]));
     }
-    shadow_uninit(device);
-    session_uninit(device);
-    cm_uninit(device);
     attach_uninit(&device->attach);
     for (size_t i = 0; i < device->n_lanes; i++) {
         lane_uninit(device->lanes[i]);
@@ -416,30 +297,25 @@ device_free(struct device *device)
     if (device->kick_fd >= 0) {
         close(device->kick_fd);
     }
-    ud_free_gids(device);
     id_table_uninit(&device->keys);
     id_table_uninit(&device->qps);
     pthread_cond_destroy(&device->cond);
     pthread_mutex_destroy(&device->mutex);
-    free(device);
 }
 
-static struct device *
-device_alloc(const struct device_ops *ops, void *aux)
+/* Prepares the core's part of '*device', which is zeroed.  Returns 0 or a
+ * positive errno; device_uninit() is needed in both cases. */
+int
+device_init(struct device *device, const struct engine *const engines[],
+            const struct device_ops *ops, void *aux)
 {
-    static const struct engine *const engines[] = { &ud_engine, &hca_engine,
-                                                    NULL };
-    struct device *device = calloc(1, sizeof *device);
-
-    if (!device) {
-        return NULL;
-    }
     pthread_condattr_t condattr;
+    struct lane *limbo;
+
     device->ops = ops;
     device->aux = aux;
     device->engines = engines;
     device->epoll_fd = -1;
-    device->kick_fd = -1;
     device->attach.fd = -1;
     list_init(&device->attach.requests);
     list_init(&device->attach.output);
@@ -451,126 +327,16 @@ device_alloc(const struct device_ops *ops, void *aux)
     list_init(&device->leases);
     list_init(&device->waiting);
     list_init(&device->qp_list);
-    list_init(&device->uds);
     list_init(&device->answers);
-    list_init(&device->cm_services);
-    spin_init(&device->mcast_lock);
-    for (int i = 0; i < MCAST_N_BUCKETS; i++) {
-        list_init(&device->mcast[i]);
-    }
     list_init(&device->channels);
-    list_init(&device->links);
-    list_init(&device->ghosts);
-    list_init(&device->free_ghosts);
-    spin_init(&device->shadow_lock);
-    list_init(&device->leaving);
-    list_init(&device->dead_shadows);
-    list_init(&device->dead_ahs);
-    list_init(&device->dead_shadow_lanes);
-    list_init(&device->moves);
-    list_init(&device->closed_channels);
     device->next_serial = N_LEASE_KINDS;
-    list_init(&device->all_node);
     spin_init(&device->refusals_lock);
     spin_init(&device->keys_lock);
     id_table_init(&device->keys);
     id_table_init(&device->qps);
-    return device;
-}
-
-/* Attaches to the port whose directory is 'port_dir'.  Events go to 'ops',
- * which must outlive the device, with 'aux'.
- *
- * Returns 0 and the device in '*devicep'; ENOENT or ECONNREFUSED if no agent
- * serves the port, EACCES if we may not use it, ECONNRESET if the agent does
- * not want us (limits, versions: its log says), ETIMEDOUT, ENOMEM, or what
- * eventfd() and its like say. */
-int
-device_open(const char *port_dir, const struct device_ops *ops, void *aux,
-            struct device **devicep)
-{
-    struct lane *limbo;
-
-    *devicep = NULL;
-    pthread_once(&fork_once, register_fork_handlers);
-    struct device *device = device_alloc(ops, aux);
-    if (!device) {
-        return ENOMEM;
+    device->kick_fd = high_fd_move(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
+    if (device->kick_fd >= 0) {
+        device->epoll_fd = high_fd_move(epoll_create1(EPOLL_CLOEXEC));
     }
-    pthread_mutex_lock(&device->mutex);
-    int error = device_new_lane(device, &limbo);
-    if (!error) {
-        error = attach_init(&device->attach, port_dir, &session_attach_ops,
-                            device);
-        device->attach.is_vm = ops && ops->vm;
-        device->attach.can_hca = (!device->attach.is_vm
-                                  && shadow_is_possible());
-    }
-    if (!error) {
-        device->kick_fd = high_fd_move(eventfd(0, EFD_CLOEXEC
-                                                  | EFD_NONBLOCK));
-        error = device->kick_fd < 0 ? errno : 0;
-    }
-    if (!error) {
-        error = background_init(device);
-    }
-    if (!error) {
-        error = wait_for_session(device);
-    }
-    pthread_mutex_unlock(&device->mutex);
-    if (!error) {
-        error = background_start(device);
-        if (error) {
-            refusal_count(device, REFUSAL_MEMORY);
-        }
-    }
-    if (error) {
-        device_free(device);
-        return error;
-    }
-
-    pthread_mutex_lock(&all_mutex);
-    list_push_back(&all_devices, &device->all_node);
-    pthread_mutex_unlock(&all_mutex);
-    *devicep = device;
-    return 0;
-}
-
-#define LAST_WORDS_MS 1000
-
-/* Lets the agent, if it is busy, hear what we said, such as that a QP goes on
- * elsewhere. */
-static void
-send_last_words(struct device *device)
-{
-    for (int i = 0; i < LAST_WORDS_MS; i++) {
-        pthread_mutex_lock(&device->mutex);
-        bool more = attach_wants_write(&device->attach);
-        pthread_mutex_unlock(&device->mutex);
-        if (!more) {
-            break;
-        }
-        usleep(1000);
-    }
-}
-
-/* Detaches and frees 'device', whose objects must be gone; control operations
- * that wait are cancelled.  Takes NULL.  In a forked child it only forgets
- * it. */
-void
-device_close(struct device *device)
-{
-    if (!device) {
-        return;
-    }
-    pthread_mutex_lock(&all_mutex);
-    list_remove(&device->all_node);
-    pthread_mutex_unlock(&all_mutex);
-    if (!device_usable(device)) {
-        return;
-    }
-    send_last_words(device);
-    background_stop(device);
-    control_cancel_all(device);
-    device_free(device);
+    return device->epoll_fd < 0 ? errno : device_new_lane(device, &limbo);
 }

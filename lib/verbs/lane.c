@@ -34,7 +34,6 @@ lane_init(struct lane *lane, struct device *device)
     lane->bell = -1;
     volley_reset(&lane->volley);
     spin_init(&lane->lock);
-    express_lane_init(&lane->express);
     list_init(&lane->turns);
     list_init(&lane->ack_list);
     lane->map.mask = 15;

@@ -14,7 +14,6 @@
 #include "base/thread-sched.h"
 #include "hca/shadow.h"
 #include "hca/shadow-ud.h"
-#include "progress/progress.h"
 #include "rc/marks.h"
 #include "rc/requester.h"
 #include "rc/responder.h"
@@ -369,8 +368,6 @@ qp_modify(struct qp *qp, const struct qp_attr *attr, uint32_t mask)
             take_back(qp);
         }
     } else if (ok && to == QPS_RESET) {
-        /* Nothing that has come is left for its next connection. */
-        lane_drain(atomic_load(&qp->lane));
         channel_unwish(device, qp);
         qp_unbind(qp);
     } else if (ok && from == QPS_INIT && to == QPS_RTR) {

@@ -132,7 +132,7 @@ init_queues(struct qp *qp, const struct qp_init *init)
     list_init(&qp->resp.ack_node);
     turn_init(&qp->replies.turn, true);
     list_init(&qp->windows);
-    qp_move_init(&qp->move);
+    list_init(&qp->move.node);
     return 0;
 }
 
@@ -331,8 +331,7 @@ leave_lane(struct qp *qp, bool keep)
     if (lane == limbo || qp->ud) {
         return;
     }
-    qp_move_end(qp);
-    qp->goal = (struct qp_goal) { .channel = NULL };
+    qp->device->observer->leaving(qp);
     shadow_join_end(qp);
     spin_lock(&limbo->lock);
     spin_lock(&lane->lock);

@@ -84,9 +84,7 @@ release_idle(struct device *device, enum port_lease_kind kind)
     if (!is_at_peace(device) || quota->granted <= quota->used + keep) {
         return;
     }
-    for (struct list *node = device->leases.next; node != &device->leases;
-         node = node->next) {
-        struct lease *lease = LIST_ELEMENT(node, struct lease, node);
+    LIST_FOR_EACH (struct lease, lease, node, &device->leases) {
         if (lease->kind == kind && !lease->used
             && (lease->lost
                 || lease->count <= quota->granted - quota->used)) {
@@ -119,9 +117,7 @@ device_put_quota(struct device *device, enum port_lease_kind kind)
 static struct lease *
 find_qp_lease(const struct device *device, uint32_t qpn)
 {
-    for (struct list *node = device->leases.next; node != &device->leases;
-         node = node->next) {
-        struct lease *lease = LIST_ELEMENT(node, struct lease, node);
+    LIST_FOR_EACH (struct lease, lease, node, &device->leases) {
         if (lease->kind == PORT_LEASE_QP
             && qpn - lease->first < lease->count) {
             return lease;

@@ -214,7 +214,7 @@ srq_posted(struct srq *srq)
     if (PV_UNLIKELY(atomic_load_explicit(&srq->rq.starved,
                                          memory_order_relaxed)
                     && atomic_exchange(&srq->rq.starved, false))) {
-        if (atomic_load(&srq->device->n_uds)) {
+        if (atomic_load(&srq->device->ud->n_uds)) {
             ud_work(srq->device);
         }
         if (srq->shadows) {

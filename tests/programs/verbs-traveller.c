@@ -39,6 +39,7 @@
 
 #include "path/export.h"
 #include "programs/verbs-peer.h"
+#include "progress/cq-poll.h"
 #include "verbs/cq.h"
 #include "verbs/device.h"
 #include "verbs/mr.h"

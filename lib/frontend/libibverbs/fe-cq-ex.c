@@ -13,6 +13,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "progress/cq-poll.h"
 
 #define TIME_FLAGS (IBV_WC_EX_WITH_COMPLETION_TIMESTAMP \
                     | IBV_WC_EX_WITH_COMPLETION_TIMESTAMP_WALLCLOCK)

@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 
+#include "progress/cq-poll.h"
 #include "real.h"
 
 /* Polled completions go into the program's array untranslated. */

@@ -27,6 +27,7 @@
 
 #include "base/clock.h"
 #include "frontend/vm/vm-private.h"
+#include "progress/cq-poll.h"
 #include "verbs/cq.h"
 #include "verbs/qp.h"
 #include "verbs/srq.h"

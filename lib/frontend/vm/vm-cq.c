@@ -9,6 +9,7 @@
 #include <errno.h>
 
 #include "frontend/vm/vm-private.h"
+#include "progress/cq-poll.h"
 #include "verbs/cq.h"
 
 static uint32_t

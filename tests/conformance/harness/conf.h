@@ -34,6 +34,7 @@
 #include <sys/types.h>
 
 #include "base/clock.h"
+#include "progress/cq-poll.h"
 #include "support/dummy.h"
 #include "support/fake-agent/fake-agent.h"
 #include "support/skip.h"

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "conformance/harness/conf-mw.h"
+#include "hca/shadow-private.h"
 #include "support/fake-ibverbs/fake.h"
 #include "verbs/device-private.h"
 
@@ -215,7 +216,7 @@ test_atomics_on_a_native_region(void)
     REQUIRE(conf_pair_open(&p, &opts) && conf_roundtrip(&p));
     struct conf_pair back = { .a = p.b, .b = p.a, .qa = p.qb, .qb = p.qa };
     struct mr *mr = conf_mr(p.a, p.a->buf, 8, ALL_ACCESS);
-    REQUIRE(p.a->device->native && mr);
+    REQUIRE(p.a->device->hca->native && mr);
     *(uint64_t *) (void *) p.a->buf = 41;
     fake_get_counts(&before);
     REQUIRE(post_addition(&back, mr));

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "conformance/harness/conf.h"
+#include "path/channel.h"
 #include "progress/progress.h"
 #include "verbs/device-private.h"
 
@@ -172,7 +173,7 @@ static uint64_t
 count_moves(const struct conf_pair *p)
 {
     pthread_mutex_lock(&p->a->device->mutex);
-    uint64_t n = p->a->device->n_moved;
+    uint64_t n = p->a->device->paths->n_moved;
     pthread_mutex_unlock(&p->a->device->mutex);
     return n;
 }

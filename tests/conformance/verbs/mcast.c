@@ -220,7 +220,7 @@ test_mcast_members_change(void)
     REQUIRE(reaches(sender, &qs[0], 1, NULL, 0));
     fake_agent_revoke_all(conf_agent);
     conf_qp_destroy(b, qs[0]);
-    REQUIRE(!b->device->n_attached);
+    REQUIRE(!b->device->ud->n_attached);
 }
 
 static void
@@ -313,7 +313,7 @@ test_mcast_bad_calls(void)
     }
     REQUIRE(mcast_attach(qp, (uint8_t[16]) { 0xff, 1 }) == ENOMEM);
     conf_qp_destroy(p.a, qp);
-    REQUIRE(!p.a->device->n_attached);
+    REQUIRE(!p.a->device->ud->n_attached);
 }
 
 const struct conf_case mcast_cases[] = {

@@ -143,7 +143,7 @@ test_ud_missing_receive(void)
     REQUIRE(ud_drops_reach(&p.qb->row->rx_drops, drops + 1));
     REQUIRE(!conf_recv(p.qb, 2, p.b->buf, 4096));
     REQUIRE(conf_quiet(p.b, 20));
-    REQUIRE(!atomic_load(&p.b->device->n_ud_waiting));
+    REQUIRE(!atomic_load(&p.b->device->ud->n_waiting));
 }
 
 /* No more than some bytes wait; all that was sent is accounted for. */
@@ -269,7 +269,7 @@ test_ud_target_destroyed(void)
         REQUIRE(conf_expect(p.a, 2, WC_SUCCESS));
         conf_pump();
     }
-    REQUIRE(atomic_load(&p.b->device->n_strays) > 0);
+    REQUIRE(atomic_load(&p.b->device->ud->n_strays) > 0);
 }
 
 /* A datagram that a peer, which writes what it likes, may send. */
@@ -325,15 +325,15 @@ test_ud_forged(void)
     if (conf_mode->streams) {
         n--;                            /* Ends a stream. */
     }
-    uint32_t strays = atomic_load(&p.b->device->n_strays);
+    uint32_t strays = atomic_load(&p.b->device->ud->n_strays);
     for (size_t i = 0; i < n; i++) {
         REQUIRE(forge(&p, &bad[i]));
     }
-    REQUIRE(conf_until(&p.b->device->n_strays, strays + n, conf_ms(2000)));
+    REQUIRE(conf_until(&p.b->device->ud->n_strays, strays + n, conf_ms(2000)));
     REQUIRE(conf_is_byte(p.b->buf, 16384, GUARD));
     REQUIRE(forge(&p, &good));
     REQUIRE(conf_expect(p.b, 1, WC_SUCCESS));
-    REQUIRE(atomic_load(&p.b->device->n_strays) == strays + n);
+    REQUIRE(atomic_load(&p.b->device->ud->n_strays) == strays + n);
     REQUIRE(reaches(&p));
 }
 

@@ -12,6 +12,7 @@
 #include "ud/ud.h"
 
 #include "base/clock.h"
+#include "progress/cq-poll.h"
 
 struct device {
     struct device_base base;    /* First: see device.h. */
@@ -517,7 +518,7 @@ cq_poll_stamped(struct cq *cq, struct wc *wc, uint64_t *ns)
 }
 
 int
-express_poll(struct cq *cq, int n, struct wc *wc, struct lane *lane)
+cq_poll_sole(struct cq *cq, int n, struct wc *wc, struct lane *lane)
 {
     return -1;                  /* No CQ has a lane. */
 }
