@@ -46,7 +46,7 @@
  * declined.  One that fails goes on moving, to fail on the new lane; where a
  * lane dies the QPs on it fail as ever, whether held or not.
  *
- * Place: who chooses lanes calls qp_move_start(); lane.c hands in what comes;
+ * Place: who chooses lanes calls qp_move_start(); progress/ hands in messages;
  * the background thread calls qp_move_run().
  *
  * Thread-safety: the data path only notes what came (lane->told, lane
