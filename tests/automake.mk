@@ -2,95 +2,95 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 
 TESTSUITE_AT = \
-	tests/agent.at \
-	tests/cluster.at \
-	tests/cm.at \
-	tests/system/lib/cm-programs.at \
-	tests/system/layers.at \
-	tests/system/lib/last-send.at \
-	tests/system/lib/limits.at \
-	tests/config.at \
-	tests/containers.at \
-	tests/ctl.at \
-	tests/far.at \
-	tests/hosts.at \
-	tests/install.at \
-	tests/lanes.at \
-	tests/lint.at \
-	tests/system/docs.at \
 	tests/macros.at \
-	tests/misbehave.at \
-	tests/paths.at \
-	tests/mpi.at \
-	tests/system/lib/verbs-device.at \
-	tests/rdma-core.at \
-	tests/programs.at \
-	tests/quickstart.at \
-	tests/rbac.at \
-	tests/run.at \
-	tests/sandbox.at \
-	tests/system/lib/run-like-env.at \
-	tests/system/lib/sysfs.at \
-	tests/schema.at \
-	tests/system/agent/idle-ports.at \
+	tests/system/agent/agent.at \
+	tests/system/agent/config.at \
 	tests/system/agent/ctl-values.at \
+	tests/system/agent/ctl.at \
+	tests/system/agent/diagnosis.at \
 	tests/system/agent/health.at \
+	tests/system/agent/idle-ports.at \
 	tests/system/agent/ovs-versions.at \
+	tests/system/agent/paths.at \
 	tests/system/agent/policy.at \
 	tests/system/agent/privileges.at \
-	tests/system/agent/diagnosis.at \
+	tests/system/agent/schema.at \
+	tests/system/agent/vm-agent.at \
+	tests/system/docs.at \
+	tests/system/install.at \
+	tests/system/layers.at \
+	tests/system/lib/cm-programs.at \
+	tests/system/lib/cm.at \
+	tests/system/lib/containers.at \
+	tests/system/lib/lanes.at \
+	tests/system/lib/last-send.at \
+	tests/system/lib/limits.at \
+	tests/system/lib/misbehave.at \
+	tests/system/lib/mpi.at \
+	tests/system/lib/programs.at \
+	tests/system/lib/rdma-core.at \
+	tests/system/lib/run-like-env.at \
+	tests/system/lib/run.at \
+	tests/system/lib/sysfs.at \
+	tests/system/lib/ud.at \
+	tests/system/lib/verbs-device.at \
+	tests/system/lib/vm-program.at \
+	tests/system/lib/vm-switch.at \
+	tests/system/lint.at \
 	tests/system/multihost/central.at \
-	tests/testsuite.at \
-	tests/ud.at \
-	tests/vm-agent.at \
-	tests/uplinks.at \
-	tests/vm-program.at \
-	tests/vm-switch.at \
-	tests/native.at
+	tests/system/multihost/cluster.at \
+	tests/system/multihost/far.at \
+	tests/system/multihost/hosts.at \
+	tests/system/multihost/native.at \
+	tests/system/multihost/rbac.at \
+	tests/system/multihost/uplinks.at \
+	tests/system/quickstart.at \
+	tests/system/sandbox.at \
+	tests/testsuite.at
 TESTSUITE_HELPERS = \
-	tests/agent-abuse.py \
-	tests/agent-client.py \
-	tests/agent-cm.py \
-	tests/agent-mounts.py \
-	tests/agent-peers.py \
-	tests/agent-ud.py \
-	tests/vm-agent.py \
-	tests/database.sh \
-	tests/esp-count.py \
-	tests/fill-database.py \
-	tests/far-descriptors.py \
-	tests/far-impostor.py \
-	tests/far-keys.py \
-	tests/far-reset.py \
-	tests/far-rows.py \
-	tests/far-travels.py \
-	tests/far-withstand.py \
-	tests/impostor.py \
-	tests/path-changes.py \
-	tests/far.py \
-	tests/hca-relay.py \
-	tests/hca_client.py \
-	tests/held_sockets.py \
-	tests/native.py \
-	tests/pair.sh \
-	tests/port-garbage.py \
-	tests/port_client.py \
+	tests/support/database.sh \
+	tests/support/esp-count.py \
+	tests/support/far.py \
+	tests/support/fill-database.py \
+	tests/support/pair.sh \
+	tests/support/port_client.py \
+	tests/support/verbs_peer.py \
+	tests/system/agent/agent-abuse.py \
+	tests/system/agent/agent-client.py \
+	tests/system/agent/agent-peers.py \
 	tests/system/agent/appctl-json.py \
 	tests/system/agent/cdi.py \
 	tests/system/agent/ctl-values.py \
+	tests/system/agent/diagnosis.py \
 	tests/system/agent/doctor.py \
 	tests/system/agent/founding.py \
 	tests/system/agent/metrics.py \
+	tests/system/agent/path-changes.py \
 	tests/system/agent/policy.py \
 	tests/system/agent/privileges.py \
-	tests/system/agent/diagnosis.py \
 	tests/system/agent/tls-versions.py \
+	tests/system/agent/vm-agent.py \
+	tests/system/lib/agent-cm.py \
+	tests/system/lib/agent-mounts.py \
+	tests/system/lib/agent-ud.py \
 	tests/system/lib/interrupt.py \
-	tests/system/multihost/central.py \
+	tests/system/lib/port-garbage.py \
 	tests/system/lib/sysfs.py \
-	tests/tcp-probe.py \
-	tests/vm-program.py \
-	tests/verbs_peer.py
+	tests/system/lib/vm-program.py \
+	tests/system/multihost/central.py \
+	tests/system/multihost/far-descriptors.py \
+	tests/system/multihost/far-impostor.py \
+	tests/system/multihost/far-keys.py \
+	tests/system/multihost/far-reset.py \
+	tests/system/multihost/far-rows.py \
+	tests/system/multihost/far-travels.py \
+	tests/system/multihost/far-withstand.py \
+	tests/system/multihost/hca-relay.py \
+	tests/system/multihost/hca_client.py \
+	tests/system/multihost/held_sockets.py \
+	tests/system/multihost/impostor.py \
+	tests/system/multihost/native.py \
+	tests/system/multihost/tcp-probe.py
 GUESTS = \
 	tests/guests/cases.py \
 	tests/guests/changes.py \

@@ -199,7 +199,8 @@ def test_ipsec(bed):
                                  'ibv_rc_pingpong -g 0 -n 200'))
     first.until('ss -Hltn "sport = :18515" | grep .')
     text = second.run(on_host(
-        'python3 %s/tests/esp-count.py eth0 7471 pvrdma-run --port m2p1 -- '
+        'python3 %s/tests/support/esp-count.py eth0 7471 '
+        'pvrdma-run --port m2p1 -- '
         'ibv_rc_pingpong -g 0 -n 200 %s' % (bed.source, first.address)))
     want(server.wait(60).count('200 iters') == 1, 'no round trips')
     counts = re.search(r'esp (\d+) clear (\d+)', text)

@@ -14,8 +14,8 @@ import time
 from cases import (LONG, add_uplink, case, on_host, resources,
                    start_hosts, trace, wait_verdict, want, want_in)
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(
-    os.path.abspath(__file__))))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
+                                os.pardir, 'support'))
 # pylint: disable=wrong-import-position
 from verbs_peer import (                                # noqa: E402
     Mix, connect, parse, talk, talk_alike)
@@ -23,7 +23,7 @@ from verbs_peer import (                                # noqa: E402
 
 class Remote:
     """As verbs_peer.Peer, on a machine.  It gives up after eight seconds, as
-    in tests/far.py, or twice as long with each more of 'timeout'.  Words in
+    in far.py, or twice as long with each more of 'timeout'.  Words in
     'under' run it there."""
     n = 0
 

@@ -65,7 +65,7 @@ def check_rping(process, log):
     """Checks that an rping has ended well.
 
     Debian 12's rping may close its event channel at exit while its thread
-    reads it, with any device; pv_cm_status in tests/pair.sh has the same."""
+    reads it, with any device; pv_cm_status in pair.sh has the same."""
     status = process.wait(100)
     said = read(log).decode()
     stumbled = ('DISCONNECT EVENT' in said and 'Bad file descriptor' in said

@@ -123,7 +123,6 @@ def test_stalled_streams():
 
 if __name__ == '__main__':
     sys.dont_write_bytecode = True
-    sys.path.insert(0, os.path.join(os.path.dirname(__file__), '..', '..'))
     import far
     import verbs_peer
     far.run_tests(globals(), sys.argv[1:])

@@ -15,8 +15,6 @@ import subprocess
 import sys
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
-                                os.pardir, os.pardir))
 from far import (   # noqa: E402
     FLUSHED, ended, on, restart, run_tests, stop, wait_for)
 from verbs_peer import (    # noqa: E402

@@ -410,7 +410,8 @@ def test_given_back():
     def rping(port, *options):
         """Its status is what pair.sh makes of it."""
         return subprocess.Popen(
-            ["sh", "-c", '. "$PVRDMA_TESTDIR/pair.sh"; "$@" 2>"$0"; status=$?;'
+            ["sh", "-c", '. "$PVRDMA_TESTDIR/support/pair.sh";'
+             ' "$@" 2>"$0"; status=$?;'
              ' cat "$0" >&2; pv_cm_status $status "$0"', port + ".err",
              "on", port[:2], "timeout", "50", "pvrdma-run", "--port", port,
              "--", "rping", "-C", "1", *options], stdin=subprocess.DEVNULL)
