@@ -59,7 +59,6 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/channel/channel-stream.c \
 	vswitchd-plugin/agent/channel/channel.c \
 	vswitchd-plugin/agent/channel/channel.h \
-	vswitchd-plugin/agent/channel/far-channel-msg.c \
 	vswitchd-plugin/agent/channel/far-channel-private.h \
 	vswitchd-plugin/agent/channel/far-channel.c \
 	vswitchd-plugin/agent/channel/far-channel.h \
@@ -69,12 +68,10 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/channel/far-held.h \
 	vswitchd-plugin/agent/channel/far-stream.c \
 	vswitchd-plugin/agent/channel/far-stream.h \
-	vswitchd-plugin/agent/channel/marks.c \
-	vswitchd-plugin/agent/channel/marks.h \
+	vswitchd-plugin/agent/channel/native-channel.c \
+	vswitchd-plugin/agent/channel/native-channel.h \
 	vswitchd-plugin/agent/cluster/claims.c \
 	vswitchd-plugin/agent/cluster/claims.h \
-	vswitchd-plugin/agent/cluster/cluster-bindings.c \
-	vswitchd-plugin/agent/cluster/cluster-bindings.h \
 	vswitchd-plugin/agent/cluster/cluster-rows.c \
 	vswitchd-plugin/agent/cluster/cluster-rows.h \
 	vswitchd-plugin/agent/cluster/cluster.c \
@@ -109,8 +106,6 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/cluster/remote-uplinks.h \
 	vswitchd-plugin/agent/cluster/unused-rows.c \
 	vswitchd-plugin/agent/cluster/unused-rows.h \
-	vswitchd-plugin/agent/cm/cm-json.c \
-	vswitchd-plugin/agent/cm/cm-json.h \
 	vswitchd-plugin/agent/cm/cm.c \
 	vswitchd-plugin/agent/cm/cm.h \
 	vswitchd-plugin/agent/config/audit.c \
@@ -145,6 +140,10 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/connect/far-move.h \
 	vswitchd-plugin/agent/connect/far-wish.c \
 	vswitchd-plugin/agent/connect/far-wish.h \
+	vswitchd-plugin/agent/connect/hca-relay.c \
+	vswitchd-plugin/agent/connect/hca-relay.h \
+	vswitchd-plugin/agent/connect/marks.c \
+	vswitchd-plugin/agent/connect/marks.h \
 	vswitchd-plugin/agent/connect/native.c \
 	vswitchd-plugin/agent/connect/native.h \
 	vswitchd-plugin/agent/connect/wish.c \
@@ -153,6 +152,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/far.h \
 	vswitchd-plugin/agent/handlers.c \
 	vswitchd-plugin/agent/handlers.h \
+	vswitchd-plugin/agent/observers.c \
+	vswitchd-plugin/agent/observers.h \
 	vswitchd-plugin/agent/path/path-rules.c \
 	vswitchd-plugin/agent/path/path-rules.h \
 	vswitchd-plugin/agent/path/path.c \

@@ -20,6 +20,7 @@
 
 #include "agent/config/ovs-view.h"
 #include "agent/connect/connect.h"
+#include "agent/observers.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/util/events.h"
@@ -89,6 +90,7 @@ LLVMFuzzerInitialize(int *argc, char ***argv)
     some_fd = open("/dev/null", O_RDWR | O_CLOEXEC);
     FUZZ_CHECK(pidfd >= 0 && some_fd >= 0);
     FUZZ_CHECK(!events_init());
+    observers_init();
     FUZZ_CHECK(!registry_init(dir));
     atexit(remove_dir);
     add_config(&configs, "p1");

@@ -9,16 +9,15 @@
 
 #include "agent/channel/channel.h"
 #include "agent/channel/far-channel.h"
-#include "agent/channel/far-hca.h"
-#include "agent/channel/marks.h"
 #include "agent/cluster/dead-hosts.h"
-#include "agent/cluster/remote-ports.h"
 #include "agent/cm/cm.h"
 #include "agent/config/host-config.h"
 #include "agent/connect/far-back.h"
 #include "agent/connect/far-binding.h"
 #include "agent/connect/far-move.h"
 #include "agent/connect/far-wish.h"
+#include "agent/connect/hca-relay.h"
+#include "agent/connect/marks.h"
 #include "agent/peer/peer-listener.h"
 #include "agent/peer/peers.h"
 #include "agent/peer/relay.h"
@@ -31,6 +30,7 @@
 #include "openvswitch/vlog.h"
 #include "sset.h"
 #include "timeval.h"
+#include "util.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_far);
 
@@ -68,20 +68,82 @@ host_down(const char *host)
     far_wish_host_down(host);
 }
 
+/* A message between agents.  It has exactly one of the three handlers, by what
+ * it is about.  One about an unknown channel or QP is dropped, since either
+ * may have ended while the message was under way. */
+struct peer_message {
+    const char *method;             /* Its JSON-RPC method. */
+    far_handler *host;              /* Checks all of the message itself. */
+    far_channel_handler *channel;   /* About a channel to the sender. */
+    far_binding_handler *binding;   /* About a QP pair on an open channel. */
+    bool hca;                       /* Needs an open channel of path hca. */
+};
+
+static const struct peer_message messages[] = {
+    { "open", .host = far_channel_handle_open },
+    { "opened", .channel = far_channel_handle_opened },
+    { "later", .channel = far_channel_handle_later },
+    { "refused", .channel = far_channel_handle_close },
+    { "close", .channel = far_channel_handle_close },
+    { "broken", .host = far_channel_handle_broken },
+    { "want", .host = far_channel_handle_want },
+    { "want-lane", .channel = far_channel_handle_want_lane },
+    { "wish", .host = far_wish_handle_wish },
+    { "unwish", .host = far_wish_handle_unwish },
+    { "answer", .host = far_wish_handle_answer },
+    { "bind", .binding = far_wish_handle_bind },
+    { "bound", .binding = far_wish_handle_bound },
+    { "await", .binding = far_wish_handle_await },
+    { "unbind", .binding = far_wish_handle_unbind },
+    { "move", .binding = far_move_handle_move },
+    { "moved", .binding = far_move_handle_moved },
+    { "marks", .channel = marks_handle_far },
+    { "hca-qp", .channel = hca_relay_take_qp, .hca = true },
+    { "hca-key", .channel = hca_relay_take_key, .hca = true },
+    { "stale", .channel = hca_relay_take_stale, .hca = true },
+    { "resolve", .host = far_resolve_handle_resolve },
+    { "resolved", .host = far_resolve_handle_resolved },
+    { "unwanted", .host = far_resolve_handle_unwanted },
+    { "mcast", .host = far_mcast_handle_mcast },
+    { "unmcast", .host = far_mcast_handle_unmcast },
+    { "members", .host = far_mcast_handle_members },
+    { "cm", .host = cm_handle_far },
+    { "cm-failed", .host = cm_handle_failed },
+};
+
+static void
+dispatch(const struct peer_message *m, const char *host,
+         const struct json *params)
+{
+    if (m->host) {
+        m->host(host, params);
+        return;
+    }
+
+    struct channel *c = far_channel_lookup(host, params);
+    if (!c || (m->hca && (!c->hca || !far_channel_is_open(c)))) {
+        return;
+    } else if (m->channel) {
+        m->channel(c, params);
+        return;
+    }
+
+    struct wish *w = far_binding_find(c, params);
+    if (w) {
+        m->binding(w, c, params);
+    }
+}
+
 static void
 message(const char *host, const char *method, const struct json *params)
 {
-    if (!far_channel_handle(host, method, params)
-        && !far_hca_handle(host, method, params)
-        && !far_move_handle(host, method, params)
-        && !far_wish_handle(host, method, params)
-        && !far_resolve_handle(host, method, params)
-        && !far_mcast_handle(host, method, params)
-        && !marks_handle_far(host, method, params)
-        && !cm_far_handle(host, method, params)) {
-        VLOG_INFO_RL(&rl, "host %s: does not understand \"%s\"", host,
-                     method);
+    for (size_t i = 0; i < ARRAY_SIZE(messages); i++) {
+        if (!strcmp(method, messages[i].method)) {
+            dispatch(&messages[i], host, params);
+            return;
+        }
     }
+    VLOG_INFO_RL(&rl, "host %s: does not understand \"%s\"", host, method);
 }
 
 /* Does a channel lead to 'host'?  What is said of one is said without asking
@@ -159,7 +221,7 @@ far_run(void)
     if (peers_run()) {
         registry_refresh();
     }
-    dead_hosts_run();
+    dead_hosts_run(peers_probe);
     tunnel_run();
     far_channel_run();
     far_back_run();

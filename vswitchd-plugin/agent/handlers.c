@@ -13,11 +13,12 @@
 
 #include "agent/channel/channel.h"
 #include "agent/channel/far-hca.h"
-#include "agent/channel/marks.h"
+#include "agent/channel/native-channel.h"
 #include "agent/cm/cm.h"
 #include "agent/connect/connect.h"
 #include "agent/connect/far-move.h"
-#include "agent/connect/native.h"
+#include "agent/connect/hca-relay.h"
+#include "agent/connect/marks.h"
 #include "agent/port/counters-page.h"
 #include "agent/port/pins.h"
 #include "agent/port/refusals.h"
@@ -370,6 +371,9 @@ release_qps(struct session *s, uint32_t first)
                           "does not have", first);
         return;
     }
+    for (uint32_t i = 0; i < lease->count; i++) {
+        resolve_qp_gone(s, lease->first + i);
+    }
     connect_lease_gone(s, lease);
     counters_page_release_rows(s, lease);
     s->n_qps -= lease->count;
@@ -497,7 +501,7 @@ resume_channel(struct session *s, const struct port_msg_resume *msg,
         port_msg_init(&reply.hdr, msg->hdr.type, sizeof reply, msg->hdr.xid);
         reply.ticket = msg->ticket;
         session_send(s, &reply, sizeof reply, NULL, 0);
-        resolve_send_peer_gids(c);
+        channel_send_peer_gids(c);
         far_hca_send_again(c);
         if (c->path == PORT_PATH_HCA) {
             far_move_recheck(c);        /* The uplink may be gone, and 'c'. */
@@ -543,53 +547,13 @@ handle_resume(struct session *s, const struct port_msg_hdr *hdr,
 /* Connecting. */
 
 static void
-handle_connect(struct session *s, const struct port_msg_hdr *hdr,
-               int fds[] OVS_UNUSED)
-{
-    connect_handle_connect(s, (const struct port_msg_connect *) hdr);
-}
-
-static void
 handle_disconnect(struct session *s, const struct port_msg_hdr *hdr,
                   int fds[] OVS_UNUSED)
 {
-    connect_handle_disconnect(s, (const struct port_msg_disconnect *) hdr);
-}
+    const struct port_msg_disconnect *msg = (const void *) hdr;
 
-static void
-handle_resolve(struct session *s, const struct port_msg_hdr *hdr,
-               int fds[] OVS_UNUSED)
-{
-    resolve_handle(s, (const struct port_msg_resolve *) hdr);
-}
-
-static void
-handle_want_lane(struct session *s, const struct port_msg_hdr *hdr,
-                 int fds[] OVS_UNUSED)
-{
-    channel_handle_want_lane(registry_get_key(), registry_get_generation(),
-                             s, (const struct port_msg_want_lane *) hdr);
-}
-
-static void
-handle_broken(struct session *s, const struct port_msg_hdr *hdr,
-              int fds[] OVS_UNUSED)
-{
-    channel_handle_broken(s, (const struct port_msg_broken *) hdr);
-}
-
-static void
-handle_hca_qp(struct session *s, const struct port_msg_hdr *hdr,
-              int fds[] OVS_UNUSED)
-{
-    far_hca_handle_qp(s, (const struct port_msg_hca_qp *) hdr);
-}
-
-static void
-handle_hca_key(struct session *s, const struct port_msg_hdr *hdr,
-               int fds[] OVS_UNUSED)
-{
-    far_hca_handle_key(s, (const struct port_msg_hca_key *) hdr);
+    resolve_qp_gone(s, msg->qpn);
+    connect_handle_disconnect(s, msg);
 }
 
 /* Multicast. */
@@ -616,10 +580,7 @@ handle_attach(struct session *s, const struct port_msg_hdr *hdr,
 
 static const struct handler {
     uint16_t type;
-
-    /* 'fds' are as many as lib/wire/port-msg.c says; one that is kept must
-     * be replaced by -1. */
-    void (*handle)(struct session *, const struct port_msg_hdr *, int fds[]);
+    session_handler *handle;
 } handlers[] = {
     { PORT_MSG_HELLO, handle_hello },
     { PORT_MSG_ATTRS, handle_attrs },
@@ -629,13 +590,13 @@ static const struct handler {
     { PORT_MSG_ATTACH, handle_attach },
     { PORT_MSG_DETACH, handle_attach },
     { PORT_MSG_RELEASE, handle_release },
-    { PORT_MSG_CONNECT, handle_connect },
+    { PORT_MSG_CONNECT, connect_handle_connect },
     { PORT_MSG_DISCONNECT, handle_disconnect },
-    { PORT_MSG_BROKEN, handle_broken },
-    { PORT_MSG_RESOLVE, handle_resolve },
-    { PORT_MSG_WANT_LANE, handle_want_lane },
-    { PORT_MSG_HCA_QP, handle_hca_qp },
-    { PORT_MSG_HCA_KEY, handle_hca_key },
+    { PORT_MSG_BROKEN, channel_handle_broken },
+    { PORT_MSG_RESOLVE, resolve_handle },
+    { PORT_MSG_WANT_LANE, channel_handle_want_lane },
+    { PORT_MSG_HCA_QP, hca_relay_handle_qp },
+    { PORT_MSG_HCA_KEY, hca_relay_handle_key },
     { PORT_MSG_CM_LISTEN, cm_handle_listen },
     { PORT_MSG_CM, cm_handle_message },
     { PORT_MSG_MARKS, marks_handle },

@@ -29,6 +29,7 @@
 #include "agent/config/vm-user.h"
 #include "agent/connect/connect.h"
 #include "agent/far.h"
+#include "agent/observers.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/privileges.h"
@@ -430,6 +431,7 @@ main(int argc, char *argv[])
     if (error) {
         VLOG_FATAL("epoll: %s", ovs_strerror(error));
     }
+    observers_init();
     char *problem = registry_init(ovs_rundir());
     if (problem) {
         VLOG_FATAL("%s", problem);

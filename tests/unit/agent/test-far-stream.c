@@ -22,7 +22,6 @@
 #include "agent/peer/peers.h"
 #include "agent/peer/relay.h"
 #include "agent/peer/tunnel.h"
-#include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "timeval.h"
 #include "util.h"
@@ -85,16 +84,12 @@ channel_lookup_uuid(const uint8_t uuid[TICKET_ID_SIZE] OVS_UNUSED)
 
 void
 channel_send(struct channel *c OVS_UNUSED, int side OVS_UNUSED,
-             const struct host_key *key OVS_UNUSED,
-             uint64_t generation OVS_UNUSED, const int fds[] OVS_UNUSED,
-             size_t n_fds OVS_UNUSED)
+             const int fds[] OVS_UNUSED, size_t n_fds OVS_UNUSED)
 {
 }
 
 void
 channel_send_lane(struct channel *c OVS_UNUSED, int side OVS_UNUSED,
-                  const struct host_key *key OVS_UNUSED,
-                  uint64_t generation OVS_UNUSED,
                   const struct port_msg_lane *about OVS_UNUSED,
                   int fd OVS_UNUSED)
 {
@@ -111,18 +106,6 @@ bool
 session_may_hold_tcp(const struct session *s)
 {
     return s->port->options.trust_host;
-}
-
-const struct host_key *
-registry_get_key(void)
-{
-    return NULL;
-}
-
-uint64_t
-registry_get_generation(void)
-{
-    return 1;
 }
 
 int

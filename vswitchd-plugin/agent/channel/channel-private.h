@@ -17,16 +17,12 @@ void channel_set_end(struct channel *, int side, struct session *);
 void channel_account(struct channel *, int side, bool add);
 char *channel_check_limits(const struct port *, uint64_t shm_size);
 void channel_make_ticket(const struct channel *, int side,
-                         const struct host_key *, uint64_t generation,
                          struct port_ticket *);
-void channel_send(struct channel *, int side, const struct host_key *,
-                  uint64_t generation, const int fds[], size_t n_fds);
-void channel_send_lane(struct channel *, int side, const struct host_key *,
-                       uint64_t generation, const struct port_msg_lane *,
-                       int fd);
+void channel_send(struct channel *, int side, const int fds[], size_t n_fds);
+void channel_send_lane(struct channel *, int side,
+                       const struct port_msg_lane *, int fd);
 
 /* channel-stream.c */
-char *channel_stream_add(struct channel *, const struct host_key *,
-                         uint64_t generation);
+char *channel_stream_add(struct channel *);
 
 #endif /* agent/channel/channel-private.h */

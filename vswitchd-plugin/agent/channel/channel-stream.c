@@ -15,60 +15,20 @@
 
 #include "agent/channel/far-stream.h"
 #include "agent/port/session.h"
-#include "agent/ud/resolve.h"
 #include "agent/util/guest-pair.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
 #include "timeval.h"
 #include "util.h"
-#include "uuid.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_channel_stream);
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
-/* As channel_create(), but of path tcp; 'sessions' are two. */
-char *
-channel_create_stream(const struct host_key *key, uint64_t generation,
-                      struct session *const sessions[2],
-                      const uint8_t *const gids[2], struct channel **cp)
-{
-    struct uuid uuid;
-    int fds[2];
-
-    for (int i = 0; i < 2; i++) {
-        char *problem = channel_check_limits(sessions[i]->port, 0);
-        if (problem) {
-            return problem;
-        }
-    }
-    int error = guest_pair_create(fds);
-    if (error) {
-        return xasprintf("the host cannot make a channel: %s",
-                         ovs_strerror(error));
-    }
-    uuid_generate(&uuid);
-    struct channel *c = channel_alloc((const uint8_t *) &uuid, 0);
-    for (int side = 0; side < 2; side++) {
-        channel_set_end(c, side, sessions[side]);
-        memcpy(c->ends[side].gid, gids[side], 16);
-    }
-    channel_account(c, 0, true);
-    channel_account(c, 1, true);
-    for (int side = 0; side < 2; side++) {
-        channel_send(c, side, key, generation, &fds[side], 1);
-        close(fds[side]);
-    }
-    resolve_send_peer_gids(c);
-    *cp = c;
-    return NULL;
-}
-
 /* Gives 'c', which has both its ends here, one lane more.  Returns NULL or a
  * malloc()ed sentence that says why there is none. */
 char *
-channel_stream_add(struct channel *c, const struct host_key *key,
-                   uint64_t generation)
+channel_stream_add(struct channel *c)
 {
     const struct port_msg_lane about = { .lane = c->n_lanes };
     int fds[2];
@@ -79,7 +39,7 @@ channel_stream_add(struct channel *c, const struct host_key *key,
                          ovs_strerror(error));
     }
     for (int side = 0; side < 2; side++) {
-        channel_send_lane(c, side, key, generation, &about, fds[side]);
+        channel_send_lane(c, side, &about, fds[side]);
         close(fds[side]);
     }
     return NULL;
@@ -163,8 +123,10 @@ channel_stream_wait(void)
 
 /* BROKEN: a stream of a channel that 's' has ended. */
 void
-channel_handle_broken(struct session *s, const struct port_msg_broken *msg)
+channel_handle_broken(struct session *s, const struct port_msg_hdr *hdr,
+                      int fds[] OVS_UNUSED)
 {
+    const struct port_msg_broken *msg = (const void *) hdr;
     struct channel *c = channel_lookup(msg->channel);
 
     if (!c || !channel_has_session(c, s)

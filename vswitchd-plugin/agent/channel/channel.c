@@ -15,11 +15,11 @@
 #include "agent/channel/far-channel.h"
 #include "agent/channel/far-hca.h"
 #include "agent/channel/far-stream.h"
-#include "agent/connect/connect.h"
-#include "agent/connect/native.h"
+#include "agent/channel/native-channel.h"
+#include "agent/config/identity.h"
 #include "agent/path/path.h"
+#include "agent/port/registry.h"
 #include "agent/port/session.h"
-#include "agent/ud/resolve.h"
 #include "agent/util/guest-pair.h"
 #include "agent/util/history.h"
 #include "agent/util/memfd.h"
@@ -32,6 +32,8 @@
 #include "wire/chan-shm.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_channel);
+
+const struct channel_observer *channel_observer;
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
@@ -249,7 +251,6 @@ channel_destroy(struct channel *c)
 /* Makes the ticket of end 'side' of 'c', which is complete. */
 void
 channel_make_ticket(const struct channel *c, int side,
-                    const struct host_key *key, uint64_t generation,
                     struct port_ticket *ticket)
 {
     struct session *s = c->ends[side].session;
@@ -262,7 +263,7 @@ channel_make_ticket(const struct channel *c, int side,
         .path = c->path,
         .loop = c->loop,
         .vlan = port->vlan,
-        .generation = generation,
+        .generation = registry_get_generation(),
         .namespace_id = port->namespace_id,
         .shm_size = c->shm_size,
         .n_lanes = c->n_lanes,
@@ -277,18 +278,18 @@ channel_make_ticket(const struct channel *c, int side,
         far_channel_fill_ticket(c, &body);
     }
     if (c->hca && c->hca->device[0]) {
-        body.uplink = host_key_uplink(key, c->hca->device, c->hca->port);
+        body.uplink = host_key_uplink(registry_get_key(), c->hca->device,
+                                      c->hca->port);
     }
     memcpy(body.channel, c->uuid, TICKET_ID_SIZE);
     memcpy(body.peer_gid, c->ends[!side].gid, 16);
     s->granted = true;
-    ticket_make(key, &body, ticket);
+    ticket_make(registry_get_key(), &body, ticket);
 }
 
 /* Tells end 'side' of 'c' of it; 'fds' are 'n_fds', and the caller's. */
 void
-channel_send(struct channel *c, int side, const struct host_key *key,
-             uint64_t generation, const int fds[], size_t n_fds)
+channel_send(struct channel *c, int side, const int fds[], size_t n_fds)
 {
     const struct session *peer = c->ends[!side].session;
     struct port_msg_channel msg = {
@@ -304,7 +305,7 @@ channel_send(struct channel *c, int side, const struct host_key *key,
     text_copy(msg.peer_port,
               peer ? peer->port->name : far_channel_get_port(c),
               sizeof msg.peer_port);
-    channel_make_ticket(c, side, key, generation, &msg.ticket);
+    channel_make_ticket(c, side, &msg.ticket);
     c->ends[side].n_lanes = c->n_lanes;
     session_send(c->ends[side].session, &msg, sizeof msg, fds, n_fds);
 }
@@ -312,9 +313,8 @@ channel_send(struct channel *c, int side, const struct host_key *key,
 /* Tells end 'side' of 'c' of a lane, with the number, size and generation that
  * 'about' has; 'fd' is the caller's. */
 void
-channel_send_lane(struct channel *c, int side, const struct host_key *key,
-                  uint64_t generation, const struct port_msg_lane *about,
-                  int fd)
+channel_send_lane(struct channel *c, int side,
+                  const struct port_msg_lane *about, int fd)
 {
     struct port_msg_lane msg = *about;
 
@@ -322,7 +322,7 @@ channel_send_lane(struct channel *c, int side, const struct host_key *key,
     msg.channel = c->id;
     c->n_lanes = MAX(c->n_lanes, msg.lane + 1);
     c->ends[side].n_lanes = c->n_lanes;
-    channel_make_ticket(c, side, key, generation, &msg.ticket);
+    channel_make_ticket(c, side, &msg.ticket);
     session_send(c->ends[side].session, &msg, sizeof msg, &fd, 1);
 }
 
@@ -344,35 +344,39 @@ make_fds(uint64_t shm_size, int *memfd, int doorbell[2])
     return error;
 }
 
-/* Makes a channel between 'sessions', which may be one and the same, whose
- * 'gids' led to it, and sends it to both, to sessions[0] first.  The order is
- * that of their sides.
+/* Stores in '*cp' the channel of 'path' between 'sessions', which may be one
+ * and the same.  If there is none, makes it and sends it to both, to
+ * sessions[0] first.  The order is that of their sides, and 'gids' are those
+ * that led to it.
  *
- * Returns NULL and stores the channel into '*cp', or returns a malloc()ed
- * sentence that says why there is none. */
+ * Returns NULL, or a malloc()ed sentence that says why there is none. */
 char *
-channel_create(const struct host_key *key, uint64_t generation,
-               struct session *const sessions[2],
-               const uint8_t *const gids[2], struct channel **cp)
+channel_get(struct session *const sessions[2], const uint8_t *const gids[2],
+            enum port_path path, struct channel **cp)
 {
-    int memfd, doorbell[2];
+    uint64_t shm_size = path == PORT_PATH_TCP ? 0 : CHAN_SHM_SIZE;
+    int memfd = -1, pair[2];    /* The pair is the doorbell, or the stream. */
     struct uuid uuid;
 
+    *cp = channel_find(sessions[0], sessions[1], path);
+    if (*cp) {
+        return NULL;
+    }
     for (int i = 0; i < 2; i++) {
-        char *problem = channel_check_limits(sessions[i]->port, CHAN_SHM_SIZE);
+        char *problem = channel_check_limits(sessions[i]->port, shm_size);
         if (problem) {
             return problem;
         }
     }
-    int error = make_fds(CHAN_SHM_SIZE, &memfd, doorbell);
+    int error = (shm_size ? make_fds(shm_size, &memfd, pair)
+                 : guest_pair_create(pair));
     if (error) {
         return xasprintf("the host cannot make a channel: %s",
                          ovs_strerror(error));
     }
 
     uuid_generate(&uuid);
-    struct channel *c = channel_alloc((const uint8_t *) &uuid,
-                                      CHAN_SHM_SIZE);
+    struct channel *c = channel_alloc((const uint8_t *) &uuid, shm_size);
     c->loop = sessions[0] == sessions[1];
     for (int side = 0; side < 2; side++) {
         channel_set_end(c, side, sessions[side]);
@@ -381,17 +385,17 @@ channel_create(const struct host_key *key, uint64_t generation,
     channel_account(c, 0, true);
     channel_account(c, 1, true);
     for (int side = 0; side < (c->loop ? 1 : 2); side++) {
-        const int fds[2] = { memfd, doorbell[side] };
+        const int fds[2] = { memfd, pair[side] };
 
-        channel_send(c, side, key, generation, fds, ARRAY_SIZE(fds));
+        channel_send(c, side, shm_size ? fds : &pair[side], shm_size ? 2 : 1);
+        close(pair[side]);
     }
-    resolve_send_peer_gids(c);
-    close(memfd);
-    close(doorbell[0]);
+    channel_send_peer_gids(c);
+    if (shm_size) {
+        close(memfd);
+    }
     if (c->loop) {
-        c->loop_fd = doorbell[1];
-    } else {
-        close(doorbell[1]);
+        c->loop_fd = pair[1];
     }
     *cp = c;
     return NULL;
@@ -400,7 +404,7 @@ channel_create(const struct host_key *key, uint64_t generation,
 /* Adds memory to 'c', which is complete and no loop, and sends it to both
  * ends.  Returns NULL or a malloc()ed sentence that says why there is none. */
 static char *
-add_lane(struct channel *c, const struct host_key *key, uint64_t generation)
+add_lane(struct channel *c)
 {
     int memfd;
 
@@ -425,7 +429,7 @@ add_lane(struct channel *c, const struct host_key *key, uint64_t generation)
     const struct port_msg_lane about = { .lane = c->n_lanes,
                                          .size = CHAN_SHM_SIZE };
     for (int side = 0; side < 2; side++) {
-        channel_send_lane(c, side, key, generation, &about, memfd);
+        channel_send_lane(c, side, &about, memfd);
     }
     close(memfd);
     return NULL;
@@ -434,7 +438,7 @@ add_lane(struct channel *c, const struct host_key *key, uint64_t generation)
 /* Gives 'c' the lane that 's' wants.  Returns NULL or a malloc()ed sentence
  * that says why there is none. */
 static char *
-give_lane(struct channel *c, const struct host_key *key, uint64_t generation,
+give_lane(struct channel *c,
           const struct session *s)
 {
     int other = !channel_side(c, s);
@@ -443,21 +447,20 @@ give_lane(struct channel *c, const struct host_key *key, uint64_t generation,
     if (c->far) {
         return far_stream_want(c, c->n_lanes);
     } else if (ovs_list_is_empty(&c->wishes) && !c->ends[other].wanted
-               && !resolve_may_cost(s, peer)) {
+               && !channel_may_cost(s, peer)) {
         return xasprintf("%s, which did not ask, has no room for what others "
                          "want", peer->port->name);
     }
-    return (c->path == PORT_PATH_TCP ? channel_stream_add : add_lane)(
-        c, key, generation);
+    return (c->path == PORT_PATH_TCP ? channel_stream_add : add_lane)(c);
 }
 
 /* 's' could do with one lane more.  What cannot be had is passed over: the
  * endpoint works without, and may ask again. */
 void
-channel_handle_want_lane(const struct host_key *key, uint64_t generation,
-                         struct session *s,
-                         const struct port_msg_want_lane *msg)
+channel_handle_want_lane(struct session *s, const struct port_msg_hdr *hdr,
+                         int fds[] OVS_UNUSED)
 {
+    const struct port_msg_want_lane *msg = (const void *) hdr;
     struct channel *c = channel_lookup(msg->channel);
 
     if (!c || !channel_has_session(c, s)) {
@@ -473,7 +476,7 @@ channel_handle_want_lane(const struct host_key *key, uint64_t generation,
         || msg->n_lanes < c->ends[channel_side(c, s)].n_lanes) {
         return;
     }
-    char *problem = give_lane(c, key, generation, s);
+    char *problem = give_lane(c, s);
     if (problem) {
         VLOG_INFO_RL(&rl, "channel %"PRIu32" gets no further lane: %s", c->id,
                      problem);
@@ -584,8 +587,7 @@ channel_revoke(struct channel *c, const char *guest_reason,
                 : c->native ? "native endpoints"
                 : c->ends[1].session ? c->ends[1].session->port->name : "?",
                 reason);
-    far_channel_revoked(c, guest_reason, peer_gone);
-    connect_channel_gone(c, reason);
+    channel_observer->revoked(c, guest_reason, reason, peer_gone);
     for (int side = 0; side < (c->loop ? 1 : 2); side++) {
         if (c->ends[side].session) {
             session_send(c->ends[side].session, &msg, sizeof msg, NULL, 0);
@@ -603,5 +605,104 @@ channel_revoke_all(struct session *s, const char *reason)
             = CONTAINER_OF(ovs_list_front(&s->ends), struct channel_end,
                            node);
         channel_revoke(end->channel, reason, reason, false);
+    }
+}
+
+/* Adds a QP's payload to the channel 'id', if that exists.  What the QP
+ * received counts only if its peer, which counts it as sent, is elsewhere. */
+void
+channel_count_carried(uint32_t id, uint64_t tx_bytes, uint64_t rx_bytes)
+{
+    struct channel *c = channel_lookup(id);
+
+    if (c) {
+        c->n_carried += tx_bytes + (c->far || c->native ? rx_bytes : 0);
+    }
+}
+
+/* Is there still room on 'port' for channels that others want? */
+bool
+channel_has_room(const struct port *port)
+{
+    const struct port_options *o = &port->options;
+
+    return (port->n_channels < (o->max_channels + 1) / 2
+            && port->shm_bytes < (o->max_shm + 1) / 2);
+}
+
+/* Returns how many descriptors 's' has for channels that it neither sends
+ * datagrams by nor has connected QPs on. */
+static unsigned int
+count_unwanted_fds(const struct session *s)
+{
+    const struct channel_end *end;
+    unsigned int n = 0;
+
+    LIST_FOR_EACH (end, node, &s->ends) {
+        const struct channel *c = end->channel;
+
+        if (!end->wanted && ovs_list_is_empty(&c->wishes)) {
+            /* A doorbell, and one of each lane. */
+            n += (c->far ? far_channel_count_fds(c)
+                  : (c->path == PORT_PATH_MEMCPY) + c->n_lanes);
+        }
+    }
+    return n;
+}
+
+/* Does 's' read, and has it descriptors left for what others want? */
+bool
+channel_can_take(const struct session *s)
+{
+    return s->n_queued < SESSION_MAX_BEHIND
+           && count_unwanted_fds(s) < CHANNEL_MAX_UNWANTED_FDS;
+}
+
+/* May 's' get something more that 'asker', on this host, wants and 's' need
+ * not? */
+bool
+channel_may_cost(const struct session *asker, const struct session *s)
+{
+    return s->port == asker->port
+           || (channel_has_room(s->port) && channel_can_take(s));
+}
+
+/* Tells both ends of 'c' by which GIDs the other may send.  No-op unless both
+ * are here. */
+void
+channel_send_peer_gids(const struct channel *c)
+{
+    if (!c->ends[0].session || !c->ends[1].session) {
+        return;
+    }
+    for (int side = 0; side < (c->loop ? 1 : 2); side++) {
+        const struct port *peer = c->ends[!side].session->port;
+        struct port_msg_peer_gids msg = { .channel = c->id,
+                                          .n_gids = peer->id.n_gids };
+
+        port_msg_init(&msg.hdr, PORT_MSG_PEER_GIDS, sizeof msg, 0);
+        for (size_t i = 0; i < peer->id.n_gids; i++) {
+            memcpy(msg.gids[i], peer->id.gids[i], 16);
+        }
+        identity_sort_gids(&msg);
+        session_send(c->ends[side].session, &msg, sizeof msg, NULL, 0);
+    }
+}
+
+/* The attributes of 'port' changed: its GIDs, perhaps. */
+void
+channel_port_changed(const struct port *port)
+{
+    struct channel *c;
+
+    CHANNEL_FOR_EACH_SAFE (c) {
+        for (int side = 0; side < 2; side++) {
+            const struct session *s = c->ends[side].session;
+
+            if (s && s->port == port) {
+                channel_send_peer_gids(c);
+                break;
+            }
+        }
     }
 }

@@ -16,7 +16,7 @@
  *
  * Place: agent/connect/connect.c makes and binds; agent/handlers.c resumes.
  *
- * Life cycle: channel_create() sends CHANNEL to both ends.  After an agent's
+ * Life cycle: channel_get() sends CHANNEL to both ends.  After an agent's
  * restart channel_resume() takes one end's ticket; the channel is complete
  * when both have been presented.  channel_revoke() tells the ends and
  * destroys.
@@ -27,12 +27,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "agent/port/session.h"
 #include "agent/util/ticket.h"
 #include "openvswitch/compiler.h"
 #include "openvswitch/hmap.h"
 #include "openvswitch/list.h"
 
+struct far_end;
 struct path_decision;
+struct port;
 struct session;
 
 struct channel_end {
@@ -77,18 +80,13 @@ struct channel {
                                  * hung up.  -1: none. */
 };
 
-char *channel_create(const struct host_key *, uint64_t generation,
-                     struct session *const sessions[2],
-                     const uint8_t *const gids[2], struct channel **);
-char *channel_create_stream(const struct host_key *, uint64_t generation,
-                            struct session *const sessions[2],
-                            const uint8_t *const gids[2], struct channel **);
+char *channel_get(struct session *const sessions[2],
+                  const uint8_t *const gids[2], enum port_path,
+                  struct channel **);
 int channel_resume(struct session *, const struct ticket_body *, bool tcp,
                    struct channel **);
-void channel_handle_want_lane(const struct host_key *, uint64_t generation,
-                              struct session *,
-                              const struct port_msg_want_lane *);
-void channel_handle_broken(struct session *, const struct port_msg_broken *);
+session_handler channel_handle_want_lane;
+session_handler channel_handle_broken;
 void channel_stream_catch_up(struct session *);
 void channel_stream_run(void);
 void channel_stream_wait(void);
@@ -105,6 +103,40 @@ struct channel *channel_lookup(uint32_t id);
 bool channel_is_complete(const struct channel *);
 bool channel_has_session(const struct channel *, const struct session *);
 int channel_side(const struct channel *, const struct session *);
+void channel_count_carried(uint32_t id, uint64_t tx_bytes, uint64_t rx_bytes);
+void channel_send_peer_gids(const struct channel *);
+void channel_port_changed(const struct port *);
+
+/* Channels that only the other end wants take at most half of a port's
+ * channels and shared memory, and this many of a process's descriptors, of
+ * which it usually has 1,024.  A process that does not read gets none. */
+#define CHANNEL_MAX_UNWANTED_FDS 512
+bool channel_has_room(const struct port *);
+bool channel_can_take(const struct session *);
+bool channel_may_cost(const struct session *asker, const struct session *);
+
+/* How the layers above learn of channels.  No member is NULL. */
+struct channel_observer {
+    /* Returns whether the session needs a channel to another host's endpoint,
+     * which asks for one.  Sets '*awaits_wishp' if a pending QP needs it. */
+    bool (*wants)(const struct session *, const struct far_end *,
+                  enum port_path, bool *awaits_wishp);
+
+    /* Our endpoint has received a channel to another host. */
+    void (*opened)(const struct channel *);
+
+    /* The other host closed a channel of path hca that our QPs are still
+     * leaving.  The callee may revoke it. */
+    void (*deserted)(struct channel *);
+
+    /* A channel is about to be destroyed, and its endpoints are told
+     * afterward.  The arguments are those of channel_revoke(). */
+    void (*revoked)(struct channel *, const char *guest_reason,
+                    const char *reason, bool peer_gone);
+};
+
+/* Set once, by observers_init(). */
+extern const struct channel_observer *channel_observer;
 
 const struct hmap *channel_get_all(void);
 #define CHANNEL_FOR_EACH_SAFE(CHANNEL)                                  \

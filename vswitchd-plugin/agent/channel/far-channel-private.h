@@ -4,9 +4,8 @@
 #ifndef AGENT_FAR_CHANNEL_PRIVATE_H
 #define AGENT_FAR_CHANNEL_PRIVATE_H 1
 
-/* The inside of channels to other hosts, for agent/channel/far-channel.c,
- * far-stream.c (their streams) and far-channel-msg.c (what the other agent
- * says). */
+/* The inside of channels to other hosts, for agent/channel/ and
+ * agent/connect/. */
 
 #include "agent/channel/channel-private.h"
 #include "agent/channel/far-channel.h"
@@ -30,9 +29,6 @@ struct channel_far {
 
 int far_own_side(const struct channel *);
 struct session *far_own_session(const struct channel *);
-struct channel *far_channel_create(const uint8_t uuid[TICKET_ID_SIZE],
-                                   struct session *, const uint8_t gid[16],
-                                   const struct far_end *, bool driver);
 struct json *far_channel_about(const struct channel *);
 void far_channel_put(const struct channel *, struct json *);
 void far_channel_opened(struct channel *);

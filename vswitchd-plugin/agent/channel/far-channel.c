@@ -11,21 +11,27 @@
 
 #include "agent/channel/far-channel-private.h"
 #include "agent/channel/far-hca.h"
+#include "agent/channel/far-held.h"
+#include "agent/cluster/remote-ports.h"
 #include "agent/config/host-config.h"
 #include "agent/config/identity.h"
-#include "agent/connect/far-binding.h"
-#include "agent/connect/far-move.h"
-#include "agent/connect/far-wish.h"
 #include "agent/peer/far-json.h"
 #include "agent/peer/peers.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
-#include "agent/ud/far-mcast.h"
-#include "agent/ud/far-resolve.h"
 #include "openvswitch/poll-loop.h"
+#include "openvswitch/vlog.h"
 #include "timeval.h"
 #include "util.h"
 #include "uuid.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_far_channel_msg);
+
+static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
+
+/* How long a host may take to say what becomes of the QPs of a port that the
+ * database does not know there any more. */
+#define GONE_MS 1000
 
 /* A channel that was asked for and not opened for so long is given up: the
  * endpoints ask again. */
@@ -139,7 +145,7 @@ add_far(struct channel *c, const char *host, const char *port,
 }
 
 /* Makes the record of a channel of 's', which is at side 0 if we drive. */
-struct channel *
+static struct channel *
 far_channel_create(const uint8_t uuid[TICKET_ID_SIZE], struct session *s,
        const uint8_t gid[16], const struct far_end *end, bool driver)
 {
@@ -194,7 +200,7 @@ far_channel_put(const struct channel *c, struct json *json)
 /* Makes a channel of 'path' between 's', by its 'gid', and 'end', and begins
  * to open it.  Returns NULL, or a malloc()ed sentence that says why there is
  * none. */
-char *
+static char *
 far_channel_open(struct session *s, const uint8_t gid[16],
                  const struct far_end *end, enum port_path path)
 {
@@ -209,8 +215,7 @@ far_channel_open(struct session *s, const uint8_t gid[16],
                                            end, true);
     problem = path == PORT_PATH_HCA ? far_hca_init(c) : NULL;
     if (problem) {
-        free(c->far->host);
-        c->far->host = xstrdup("");     /* Nobody needs to be told. */
+        c->far->host[0] = '\0';     /* Nobody needs to be told. */
         channel_revoke(c, "the HCA is not ready", problem, true);
         return problem;
     }
@@ -218,22 +223,23 @@ far_channel_open(struct session *s, const uint8_t gid[16],
     return NULL;
 }
 
-/* Finds, for datagrams, the open channel between 's', by its 'gid', and 'end',
- * and stores it in '*cp'; NULL if there is none yet.  Then it is asked for:
- * far_resolve_channel_open() will tell.  Returns NULL, or a malloc()ed
- * sentence that says why there can be none. */
+/* Finds the open channel of 'path' between 's', by its 'gid', and 'end', and
+ * stores it in '*cp'; NULL if there is none yet.  Then it is asked for, and
+ * the observer hears when it is open.  A host that does not drive may ask only
+ * for path tcp.  Returns NULL, or a malloc()ed sentence that says why there
+ * can be none. */
 char *
 far_channel_get(struct session *s, const uint8_t gid[16],
-                const struct far_end *end, struct channel **cp)
+                const struct far_end *end, enum port_path path,
+                struct channel **cp)
 {
-    struct channel *c = far_channel_find(s, end->host, end->session,
-                                         PORT_PATH_TCP);
+    struct channel *c = far_channel_find(s, end->host, end->session, path);
 
     *cp = c && far_channel_is_open(c) ? c : NULL;
     if (c) {
         return NULL;
     } else if (far_channel_drives(end->host)) {
-        return far_channel_open(s, gid, end, PORT_PATH_TCP);
+        return far_channel_open(s, gid, end, path);
     }
     struct json *json = json_object_create();
     put_ends(json, s, gid, end->session, end->gid);
@@ -254,8 +260,8 @@ tell_gids(struct channel *c)
     struct path_decision d;
 
     far_channel_decide(c, &d);
-    if (!far_channel_is_open(c) || !d.dst || !d.dst->host || d.dst->host->local
-        || strcmp(d.dst->host->name, far->host) || !d.dst->n_gids) {
+    if (!far_channel_is_open(c) || !path_is_at(d.dst, far->host, NULL)
+        || !d.dst->n_gids) {
         return;
     }
     msg.n_gids = MIN(d.dst->n_gids, PORT_MSG_MAX_GIDS);
@@ -280,7 +286,7 @@ learn_port(struct channel *c)
     struct path_decision d;
 
     far_channel_decide(c, &d);
-    if (d.dst && d.dst->host && !strcmp(d.dst->host->name, far->host)) {
+    if (path_is_at(d.dst, far->host, NULL)) {
         free(far->port);
         far->port = xstrdup(d.dst->name);
     }
@@ -307,10 +313,7 @@ void
 far_channel_opened(struct channel *c)
 {
     tell_gids(c);
-    far_wish_channel_open(c);
-    far_move_channel_open(c);
-    far_resolve_channel_open(c);
-    far_mcast_channel_open(c);
+    channel_observer->opened(c);
 }
 
 /* Ending. */
@@ -327,22 +330,6 @@ far_channel_host_up(const char *host)
         if (c->far && !strcmp(c->far->host, host)) {
             far_stream_host_up(c);
         }
-    }
-}
-
-/* 'c' is about to be destroyed: tells the other host. */
-void
-far_channel_revoked(struct channel *c, const char *reason, bool peer_gone)
-{
-    if (c->far) {
-        far_resolve_channel_gone(c);
-    }
-    if (c->far && c->far->host[0] && !(c->hca && c->hca->closed)) {
-        struct json *json = far_channel_about(c);
-
-        json_object_put_string(json, "reason", reason);
-        json_object_put(json, "peer_gone", json_boolean_create(peer_gone));
-        far_binding_send_end(c->far->host, "close", c, json);
     }
 }
 
@@ -388,9 +375,7 @@ far_channel_decide(const struct channel *c, struct path_decision *d)
 
     path_decide(registry_get_view(), &port->path,
                 c->ends[!far_own_side(c)].gid, PORT_QP_RC, d);
-    if (d->path != PORT_PATH_NONE
-        && (!d->dst || !d->dst->host
-            || strcmp(d->dst->host->name, c->far->host))) {
+    if (d->path != PORT_PATH_NONE && !path_is_at(d->dst, c->far->host, NULL)) {
         d->path = PORT_PATH_NONE;
         ovs_strlcpy(d->reason, "the peer's port moved to another host",
                     sizeof d->reason);
@@ -478,5 +463,401 @@ far_channel_wait(void)
             poll_timer_wait_until(far->gone_at);
         }
         far_stream_wait(c);
+    }
+}
+
+/* What another host's agent says of channels. */
+
+/* Returns the channel that 'params' of 'host' is about, if it has an end
+ * there, or NULL. */
+struct channel *
+far_channel_lookup(const char *host, const struct json *params)
+{
+    uint8_t uuid[TICKET_ID_SIZE];
+    struct channel *c = (far_get_bytes(params, "channel", uuid, sizeof uuid)
+                         ? channel_lookup_uuid(uuid) : NULL);
+
+    return c && c->far && !strcmp(c->far->host, host) ? c : NULL;
+}
+
+/* Tells 'host' to ask again for 'lane' of the channel 'uuid'. */
+static void
+put_off(const char *host, const uint8_t *uuid, uint32_t lane,
+        const char *reason)
+{
+    struct json *json = json_object_create();
+
+    far_put_bytes(json, "channel", uuid, TICKET_ID_SIZE);
+    far_put_number(json, "lane", lane);
+    json_object_put_string(json, "reason", reason);
+    peers_send(host, "later", json);
+}
+
+/* Refuses the channel 'uuid', for 'reason'; 'peer_gone': the process at our
+ * end is no more. */
+static void
+refuse(const char *host, const uint8_t *uuid, const char *reason,
+       bool peer_gone)
+{
+    struct json *json = json_object_create();
+
+    far_put_bytes(json, "channel", uuid, TICKET_ID_SIZE);
+    json_object_put_string(json, "reason", reason);
+    json_object_put(json, "peer_gone", json_boolean_create(peer_gone));
+    peers_send(host, "refused", json);
+}
+
+/* Returns the session of this host that tickets call 'id', or NULL. */
+struct session *
+far_find_session(const uint8_t id[TICKET_ID_SIZE])
+{
+    const struct port *port;
+
+    REGISTRY_FOR_EACH_PORT (port) {
+        struct session *s;
+
+        LIST_FOR_EACH (s, node, &port->sessions) {
+            if (s->greeted && !s->dead
+                && !memcmp(s->ticket_id, id, TICKET_ID_SIZE)) {
+                return s;
+            }
+        }
+    }
+    return NULL;
+}
+
+/* The two ends of a channel that another host asks for. */
+struct ends {
+    struct session *session;    /* Ours... */
+    uint8_t gid[16];            /* ...which is led to by this. */
+    struct far_end far;         /* The other host's. */
+};
+
+/* Fills '*e', which borrows from the others, by what 'host' says in 'params'.
+ * Returns NULL, or, a constant, why there can be no such channel. */
+static const char *
+check_ends(const char *host, const struct json *params, struct ends *e)
+{
+    const char *bridge = far_get_string(params, "switch");
+    uint8_t to[TICKET_ID_SIZE];
+
+    e->far.host = CONST_CAST(char *, host);
+    e->far.port = CONST_CAST(char *, far_get_string(params, "from_port"));
+    if (!bridge || !e->far.port
+        || !far_get_bytes(params, "from_session", e->far.session,
+                          sizeof e->far.session)
+        || !far_get_bytes(params, "to_session", to, sizeof to)
+        || !far_get_gid(params, "from_gid", e->far.gid)
+        || !far_get_gid(params, "to_gid", e->gid)) {
+        return "the request is not understood";
+    }
+    e->session = far_find_session(to);
+    if (!e->session || strcmp(e->session->port->bridge, bridge)) {
+        return "there is no such session";
+    }
+    return far_held_check(e->session->port, PORT_QP_RC, host, e->far.port,
+                          e->far.gid)
+           ? NULL : "the switch has no such path";
+}
+
+/* Makes 'c', a new one, one of path hca, as 'params' have it.  Returns it; or
+ * NULL, and it is no more, with the reason in '*reasonp', a constant. */
+static struct channel *
+accept_hca(struct channel *c, const struct json *params,
+           const char **reasonp)
+{
+    char *problem = far_hca_init(c);
+
+    if (problem || !far_hca_take(c, params)) {
+        *reasonp = problem ? "the uplink is not ready"
+                   : "the request is not understood";
+        VLOG_INFO_RL(&rl, "host %s: no channel: %s", c->far->host,
+                     problem ? problem : *reasonp);
+        free(problem);
+        c->far->host[0] = '\0';     /* It is told otherwise. */
+        channel_revoke(c, *reasonp, *reasonp, true);
+        return NULL;
+    }
+    return c;
+}
+
+/* Tells 'host' of our uplink for 'c', which it opened, and our endpoint of
+ * both, if it does not know yet. */
+static void
+answer_hca(const char *host, struct channel *c)
+{
+    struct json *json = far_channel_about(c);
+
+    if (!far_channel_is_open(c)) {
+        far_hca_hand_over(c);
+    }
+    far_put_number(json, "lane", 0);
+    far_put_number(json, "generation", 0);
+    far_hca_put(c, json);
+    peers_send(host, "opened", json);
+}
+
+/* May 'e' be joined by path hca, as the other host asks? */
+static bool
+may_be_hca(const struct ends *e)
+{
+    struct path_decision d;
+
+    path_decide_qp(registry_get_view(), &e->session->port->path, e->far.gid,
+                   PORT_QP_RC, session_why_no_hca(e->session), &d);
+    return d.path == PORT_PATH_HCA;
+}
+
+/* May 's' get a channel that only the other host wants? */
+static bool
+has_room(const struct session *s)
+{
+    return channel_has_room(s->port) && channel_can_take(s);
+}
+
+/* Makes our record of the channel that 'host' opens by 'params'.  Returns it,
+ * or NULL with the reason in '*reasonp', a constant. */
+static struct channel *
+accept_channel(const char *host, const struct json *params,
+               const uint8_t uuid[TICKET_ID_SIZE], const char **reasonp)
+{
+    const char *name = far_get_string(params, "path");
+    bool hca = name && !strcmp(name, port_path_name(PORT_PATH_HCA));
+    enum port_path path = hca ? PORT_PATH_HCA : PORT_PATH_TCP;
+    struct ends e;
+
+    *reasonp = check_ends(host, params, &e);
+    if (!*reasonp && hca && !may_be_hca(&e)) {
+        *reasonp = "the switch has no such path";
+    }
+    if (*reasonp) {
+        return NULL;
+    }
+    char *problem = channel_check_limits(e.session->port, 0);
+    if (problem) {
+        VLOG_INFO_RL(&rl, "%s", problem);
+        free(problem);
+    }
+    bool awaits_wish = false;
+    if (problem
+        || (!has_room(e.session)
+            && (far_channel_find(e.session, host, e.far.session, path)
+                || !channel_observer->wants(e.session, &e.far, path,
+                                            &awaits_wish)))) {
+        *reasonp = CHANNEL_NO_ROOM;
+        return NULL;
+    }
+    struct channel *c = far_channel_create(uuid, e.session, e.gid, &e.far,
+                                           false);
+    c->awaits_wish = awaits_wish;
+    return hca ? accept_hca(c, params, reasonp) : c;
+}
+
+/* The other host, which does not drive, wants a channel for datagrams. */
+void
+far_channel_handle_want(const char *host, const struct json *params)
+{
+    struct ends e;
+    const char *reason = check_ends(host, params, &e);
+
+    if (!reason && !far_channel_drives(host)) {
+        reason = "the other host drives";
+    } else if (!reason && !far_channel_find(e.session, host, e.far.session,
+                                            PORT_PATH_TCP)) {
+        char *problem = (has_room(e.session)
+                         ? far_channel_open(e.session, e.gid, &e.far,
+                                            PORT_PATH_TCP)
+                         : xstrdup("others want no more of the port"));
+        if (problem) {
+            VLOG_INFO_RL(&rl, "%s: no channel for datagrams: %s",
+                         e.session->port->name, problem);
+            free(problem);
+            reason = CHANNEL_NO_ROOM;
+        }
+    }
+    if (reason) {
+        uint8_t from[TICKET_ID_SIZE], to[TICKET_ID_SIZE];
+
+        if (far_get_bytes(params, "from_session", from, sizeof from)
+            && far_get_bytes(params, "to_session", to, sizeof to)) {
+            struct json *json = json_object_create();
+
+            far_put_bytes(json, "to_session", from, sizeof from);
+            far_put_bytes(json, "from_session", to, sizeof to);
+            json_object_put_string(json, "reason", reason);
+            peers_send(host, "unwanted", json);
+        }
+    }
+}
+
+static bool
+get_lane(const struct json *params, uint32_t *lane)
+{
+    return far_get_number(params, "lane", PORT_CHANNEL_MAX_LANES - 1, lane);
+}
+
+/* May our end of 'c' have one lane more, which the other wants?  It wants it,
+ * too, if it sends by 'c'. */
+static bool
+may_grow(const struct channel *c)
+{
+    return (c->ends[far_own_side(c)].wanted || !ovs_list_is_empty(&c->wishes)
+            || channel_can_take(far_own_session(c)));
+}
+
+/* May our end of 'c' have a stream for 'lane' now? */
+static bool
+may_have_stream(const struct channel *c, uint32_t lane)
+{
+    return (c->far->streams[lane].open ? far_stream_may_follow(c, lane)
+            : !lane || may_grow(c));
+}
+
+void
+far_channel_handle_open(const char *host, const struct json *params)
+{
+    uint8_t uuid[TICKET_ID_SIZE];
+    struct channel *c = far_channel_lookup(host, params);
+    const char *reason = "the channel is not known";
+    uint32_t lane, generation;
+
+    if (!far_get_bytes(params, "channel", uuid, sizeof uuid)
+        || !get_lane(params, &lane)
+        || !far_get_number(params, "generation", UINT32_MAX, &generation)) {
+        return;
+    }
+    if (!c && !generation && !channel_lookup_uuid(uuid)) {
+        c = accept_channel(host, params, uuid, &reason);
+    } else if (!c && registry_get_age_ms() < REGISTRY_RESUME_MS) {
+        put_off(host, uuid, lane, "endpoints are coming back");
+        return;
+    }
+    if (!c) {
+        refuse(host, uuid, reason, generation != 0);
+    } else if (lane && !far_channel_is_open(c)) {
+        put_off(host, uuid, lane, "the first lane is missing");
+    } else if (c->hca && !c->far->driver) {
+        answer_hca(host, c);
+    } else if (!may_have_stream(c, lane)) {
+        put_off(host, uuid, lane, "no room for another stream");
+    } else {
+        far_stream_expect(c, lane, generation);
+    }
+}
+
+void
+far_channel_handle_opened(struct channel *c, const struct json *params)
+{
+    uint32_t lane;
+
+    if (!get_lane(params, &lane)) {
+        return;
+    } else if (!c->hca) {
+        far_stream_dial(c, lane, params);
+    } else if (c->far->driver && !far_channel_is_open(c)
+               && far_hca_take(c, params)) {
+        far_hca_hand_over(c);
+        channel_observer->opened(c);
+    }
+}
+
+/* The other end of 'c' could do with one lane more. */
+void
+far_channel_handle_want_lane(struct channel *c, const struct json *params)
+{
+    uint32_t n_lanes;
+
+    if (c->far->driver && c->path == PORT_PATH_TCP && far_channel_is_open(c)
+        && may_grow(c)
+        && far_get_number(params, "lanes", PORT_CHANNEL_MAX_LANES,
+                          &n_lanes)) {
+        free(far_stream_want(c, n_lanes));
+    }
+}
+
+static const char *
+get_reason(const struct json *params)
+{
+    const char *reason = far_get_string(params, "reason");
+    return reason ? reason : "no reason given";
+}
+
+void
+far_channel_handle_close(struct channel *c, const struct json *params)
+{
+    bool peer_gone = far_get_bool(params, "peer_gone");
+
+    if (c->hca && c->n_leaving && !peer_gone) {
+        /* Its QPs have left.  Ours have heard so, and may take their time: to
+         * have the device taken away now would fail them. */
+        c->hca->closed = c->hca->stale = true;
+        channel_observer->deserted(c);
+        return;
+    }
+    char *reason = xasprintf("host %s: %s", c->far->host, get_reason(params));
+
+    c->far->driver = false;     /* It knows: no need to tell it. */
+    c->far->host[0] = '\0';
+    channel_revoke(c, !strcmp(get_reason(params), PORT_REASON_PEER_FULL)
+                   ? PORT_REASON_PEER_FULL
+                   : port_reason_is_limit(get_reason(params)) ? CHANNEL_NO_ROOM
+                   : peer_gone ? "the peer's session ended"
+                   : "the peer's switch closed the channel", reason,
+                   peer_gone);
+    free(reason);
+}
+
+/* Does the database not know the port at the far end of 'c' on its host any
+ * more?  That host, where it is reached, says itself what is to become of the
+ * port's QPs, which may go on elsewhere; but the database may be faster.
+ * Returns true if it is to be waited for. */
+bool
+far_channel_awaits(struct channel *c)
+{
+    struct channel_far *far = c->far;
+    const struct remote_port *port
+        = remote_port_lookup(far_own_session(c)->port->bridge, far->port);
+
+    if ((port && !strcmp(port->path.host->name, far->host))
+        || !far->port[0] || !peers_is_up(far->host)) {
+        far->gone_at = 0;
+        return false;
+    }
+    far->gone_at = far->gone_at ? far->gone_at : time_msec() + GONE_MS;
+    return time_msec() < far->gone_at;
+}
+
+/* The other host cannot take the stream that we asked for yet. */
+void
+far_channel_handle_later(struct channel *c, const struct json *params)
+{
+    uint32_t lane;
+
+    if (get_lane(params, &lane) && c->far->driver
+        && c->far->streams[lane].under_way) {
+        far_stream_retry_later(c, lane);
+    }
+}
+
+/* The other host's endpoint noticed that a stream broke. */
+void
+far_channel_handle_broken(const char *host, const struct json *params)
+{
+    struct channel *c = far_channel_lookup(host, params);
+    uint8_t uuid[TICKET_ID_SIZE];
+    uint32_t lane, generation;
+
+    if (!c) {
+        /* It may have been revoked just now; or its process ended when the
+         * other host could not hear of it. */
+        if (registry_get_age_ms() >= REGISTRY_RESUME_MS
+            && far_get_bytes(params, "channel", uuid, sizeof uuid)
+            && !channel_lookup_uuid(uuid)) {
+            refuse(host, uuid, "the channel is not known", true);
+        }
+    } else if (get_lane(params, &lane)
+               && far_get_number(params, "generation", UINT32_MAX,
+                                 &generation)) {
+        far_stream_broken(c, lane, generation);
     }
 }

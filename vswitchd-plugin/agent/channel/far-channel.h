@@ -35,39 +35,36 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "agent/channel/far-held.h"
 #include "agent/path/path.h"
+#include "agent/peer/far-json.h"
 #include "agent/util/ticket.h"
-#include "openvswitch/json.h"
 
 struct channel;
-struct session;
-
-/* An endpoint of another host. */
-struct far_end {
-    const char *host;
-    const char *port;
-    const uint8_t *session;     /* TICKET_ID_SIZE bytes. */
-    const uint8_t *gid;
-};
 
 struct channel *far_channel_find(const struct session *, const char *host,
                                  const uint8_t session[TICKET_ID_SIZE],
                                  enum port_path);
-char *far_channel_open(struct session *, const uint8_t gid[16],
-                       const struct far_end *, enum port_path);
 char *far_channel_get(struct session *, const uint8_t gid[16],
-                      const struct far_end *, struct channel **);
+                      const struct far_end *, enum port_path,
+                      struct channel **);
 struct session *far_find_session(const uint8_t id[TICKET_ID_SIZE]);
 void far_channel_tell_gids(void);
 bool far_channel_drives(const char *host);
 void far_channel_set_own_host(const char *name);
-bool far_channel_handle(const char *host, const char *method,
-                        const struct json *params);
 bool far_channel_awaits(struct channel *);
 void far_channel_host_up(const char *host);
 void far_channel_let_go(void);
 void far_channel_run(void);
 void far_channel_wait(void);
+
+/* Handles a message about a channel that has an end at the sending host. */
+typedef void far_channel_handler(struct channel *, const struct json *params);
+struct channel *far_channel_lookup(const char *host, const struct json *);
+far_handler far_channel_handle_open, far_channel_handle_want,
+    far_channel_handle_broken;
+far_channel_handler far_channel_handle_opened, far_channel_handle_later,
+    far_channel_handle_want_lane, far_channel_handle_close;
 
 /* For agent/channel/channel.c and channel-stream.c. */
 bool far_channel_is_open(const struct channel *);
@@ -79,8 +76,6 @@ unsigned int far_channel_count_fds(const struct channel *);
 void far_channel_fill_ticket(const struct channel *, struct ticket_body *);
 void far_channel_resume(struct channel *, const struct ticket_body *,
                         bool tcp);
-void far_channel_revoked(struct channel *, const char *reason,
-                         bool peer_gone);
 void far_channel_uninit(struct channel *);
 void far_channel_decide(const struct channel *, struct path_decision *);
 

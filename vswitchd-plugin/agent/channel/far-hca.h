@@ -15,22 +15,12 @@
  *        <-------------- opened {path, its uplink}
  *        HCA_CHANNEL to its endpoint
  *
- * What the endpoints then have to say to each other of QPs and keys goes by
- * the agents ("hca-qp", "hca-key"), who look at whom it is about and pass it
- * on.  What cannot be carried by the HCA comes back as a QP that failed: both
- * agents then bind it anew, to another path.
- *
  * A channel stays by the two uplinks that it began with, and by their GIDs.
  * When a host takes another one, since that one is down or a better one is up,
  * or an address came back with another GID index, its agent says so
  * ("stale"): the QPs leave by tcp, and come to a channel by the new one.
  *
- * Place: far-channel.c and far-channel-msg.c for channels of this path,
- * agent/handlers.c for the endpoint's messages.
- *
- * Trust: what comes from the other host, or from the endpoint, is checked for
- * its form, and passed on only for a QP that is bound to a QP of the other
- * end, or for a channel that both are at. */
+ * Place: far-channel.c for channels of this path. */
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -40,7 +30,6 @@
 #include "wire/port-msg-hca.h"
 
 struct channel;
-struct session;
 
 /* What a channel of path hca has besides. */
 struct channel_hca {
@@ -74,10 +63,5 @@ void far_hca_send_again(const struct channel *);
 void far_hca_host_up(const char *host);
 const char *far_hca_get_problem(const struct channel *);
 void far_hca_follow_uplink(struct channel *);
-
-void far_hca_handle_qp(struct session *, const struct port_msg_hca_qp *);
-void far_hca_handle_key(struct session *, const struct port_msg_hca_key *);
-bool far_hca_handle(const char *host, const char *method,
-                    const struct json *params);
 
 #endif /* agent/channel/far-hca.h */

@@ -4,18 +4,33 @@
 #ifndef AGENT_FAR_HELD_H
 #define AGENT_FAR_HELD_H 1
 
-/* Is what another host asks for its to ask?
+/* Endpoints of other hosts: how messages name them, and checks that the
+ * sending host owns the port and GID that it names.
  *
- * Place: asked by all that handle other hosts' messages (agent/far-*.c).
+ * Place: asked by all that handle other hosts' messages.
  *
  * Trust: the database says who holds a port and its GIDs, not the host. */
 
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "agent/peer/far-json.h"
+#include "agent/port/session.h"
 #include "wire/port-msg.h"
 
-struct port;
+/* An endpoint of another host.  The strings are borrowed, unless it was filled
+ * by far_end_clone(). */
+struct far_end {
+    char *host;                         /* The name of its host. */
+    char *port;                         /* The name of its port. */
+    uint8_t session[TICKET_ID_SIZE];    /* Its session, as tickets call it. */
+    uint8_t gid[16];                    /* The GID by which it is reached. */
+};
+
+struct json *far_end_encode(const struct session *, const uint8_t gid[16]);
+bool far_end_decode(struct far_end *, const char *host, const struct json *);
+struct far_end far_end_clone(const struct far_end *);
+void far_end_uninit(struct far_end *);
 
 struct port *far_held_find_port(const char *bridge, const char *from,
                                 const uint8_t gid[16]);

@@ -17,7 +17,6 @@
 #include "agent/peer/peers.h"
 #include "agent/peer/relay.h"
 #include "agent/peer/tunnel.h"
-#include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
@@ -193,13 +192,11 @@ hand_over(struct channel *c, unsigned int lane, int fd, uint32_t generation)
     s->fd = fcntl(guest_fd, F_DUPFD_CLOEXEC, 0);
     c->generations[lane] = first && !lane ? 0 : generation;     /* CHANNEL. */
     if (first && !lane) {
-        channel_send(c, far_own_side(c), registry_get_key(),
-                     registry_get_generation(), &guest_fd, 1);
+        channel_send(c, far_own_side(c), &guest_fd, 1);
     } else if (first) {
         const struct port_msg_lane about = { .lane = lane,
                                              .generation = generation };
-        channel_send_lane(c, far_own_side(c), registry_get_key(),
-                          registry_get_generation(), &about, guest_fd);
+        channel_send_lane(c, far_own_side(c), &about, guest_fd);
     } else {
         struct port_msg_stream msg = { .channel = c->id, .lane = lane,
                                        .generation = generation };

@@ -19,9 +19,7 @@
 #include "agent/cluster/remote-ports.h"
 #include "agent/cluster/unused-rows.h"
 #include "agent/config/host-config.h"
-#include "agent/port/registry.h"
-#include "agent/report/live-paths.h"
-#include "agent/report/translations.h"
+#include "agent/util/ticket.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
 #include "ovsdb-idl.h"
@@ -32,6 +30,8 @@
 #include "uuid.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_cluster);
+
+const struct cluster_source *cluster_source;
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 5);
 
@@ -207,7 +207,7 @@ get_instance(void)
         }
         fclose(f);
     }
-    host_key_port_id(registry_get_key(), boot_id, "instance",
+    host_key_port_id(cluster_source->key, boot_id, "instance",
                      (uint8_t *) &uuid);
     return xasprintf(UUID_FMT, UUID_ARGS(&uuid));
 }
@@ -332,8 +332,7 @@ cluster_run(const struct host_config *hc)
     }
     connect_to(hc);
     follow_ports();
-    dirty = translations_run() || dirty;
-    dirty = live_paths_run() || dirty;
+    dirty = cluster_source->run() || dirty;
     if (may_acknowledge()) {
         acted_cfg = seen_cfg;   /* One round of the main loop ago. */
         dirty = true;
@@ -390,8 +389,7 @@ cluster_wait(void)
         return;
     }
     ovsdb_idl_wait(idl);
-    translations_wait();
-    live_paths_wait();
+    cluster_source->wait();
     if (txn) {
         ovsdb_idl_txn_wait(txn);
     } else if (may_write()

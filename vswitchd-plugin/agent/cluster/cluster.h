@@ -23,7 +23,24 @@
 #include <stdbool.h>
 
 struct host_config;
-struct json;
+struct ovsdb_idl;
+struct ovsdb_idl_txn;
+
+/* What the layers above contribute to this host's rows. */
+struct cluster_source {
+    const struct host_key *key;     /* This host's secret. */
+    const struct hmap *ports;       /* This host's "struct port"s. */
+    struct port *(*find_port)(const char *name);    /* NULL if none. */
+
+    /* Rows that other layers own.  run() returns true if they need a write,
+     * which sync() then adds to the transaction. */
+    bool (*run)(void);
+    void (*wait)(void);
+    void (*sync)(struct ovsdb_idl *, struct ovsdb_idl_txn *, const char *host);
+};
+
+/* Set once, by observers_init(). */
+extern const struct cluster_source *cluster_source;
 
 bool cluster_run(const struct host_config *);
 void cluster_read_again(void);

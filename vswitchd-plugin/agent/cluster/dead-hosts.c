@@ -10,8 +10,7 @@
 
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/remote-ports.h"
-#include "agent/peer/peers.h"
-#include "agent/port/registry.h"
+#include "agent/port/port.h"
 #include "agent/util/history.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/shash.h"
@@ -43,8 +42,8 @@ static int dead_ms = 30000;     /* Without a sign of life. */
 static bool
 is_kept(const struct pvrec_port_binding *own)
 {
-    const struct port *port = own && own->up ? registry_lookup(own->port)
-                                             : NULL;
+    const struct port *port = (own && own->up
+                               ? cluster_source->find_port(own->port) : NULL);
 
     return port && !port->loss;
 }
@@ -183,22 +182,21 @@ dead_hosts_watch(void)
 /* Looks whether 'name' answers.  Whoever has bound a port of its dials it, and
  * everybody who misses it. */
 static void
-look_after(const char *name, struct watched *w)
+look_after(const char *name, struct watched *w, dead_hosts_probe *probe)
 {
     bool answered = w->answers;
+    bool silent;
 
-    if (remote_ports_is_rival(name) || w->missed) {
-        peers_want(name);
-    }
-    w->answers = peers_is_up(name);
-    w->missed = !w->answers && (w->missed || peers_is_silent(name));
+    w->answers = probe(name, remote_ports_is_rival(name) || w->missed,
+                       &silent);
+    w->missed = !w->answers && (w->missed || silent);
     if (w->answers || answered) {
         hear(name, w);
     }
 }
 
 void
-dead_hosts_run(void)
+dead_hosts_run(dead_hosts_probe *probe)
 {
     bool blind = was_blind();
     struct shash_node *node;
@@ -207,7 +205,7 @@ dead_hosts_run(void)
     SHASH_FOR_EACH (node, &watched) {
         struct watched *w = node->data;
 
-        look_after(node->name, w);
+        look_after(node->name, w, probe);
         if (blind) {
             w->since = time_msec();
         } else if (w->missed && !w->dead

@@ -34,8 +34,12 @@
 struct ovsdb_idl;
 struct ovsdb_idl_condition;
 
+/* Returns whether the agent of 'host' is connected, after asking for that if
+ * 'dial' is true.  Stores in '*silentp' whether it was dialed in vain. */
+typedef bool dead_hosts_probe(const char *host, bool dial, bool *silentp);
+
 void dead_hosts_init(void);
-void dead_hosts_run(void);
+void dead_hosts_run(dead_hosts_probe *);
 void dead_hosts_wait(void);
 void dead_hosts_clear(void);
 

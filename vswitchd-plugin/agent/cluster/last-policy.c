@@ -15,7 +15,7 @@
 #include "agent/cluster/policy-rules.h"
 #include "agent/config/audit.h"
 #include "agent/config/complaints.h"
-#include "agent/port/registry.h"
+#include "agent/port/port.h"
 #include "common/appctl.h"
 #include "common/ovs-compat.h"
 #include "common/setting.h"
@@ -239,7 +239,7 @@ keep_deleted(void)
 {
     const struct port *port;
 
-    REGISTRY_FOR_EACH_PORT (port) {
+    HMAP_FOR_EACH (port, node, cluster_source->ports) {
         if (!logical_port_lookup(port->bridge, port->name)) {
             char *key = xasprintf("peers\t%s\t%s", port->bridge, port->name);
             const struct json *old = shash_find_data(get_rules("rules"), key);
@@ -259,7 +259,7 @@ find_opened(const struct json *rules)
     struct sset still = SSET_INITIALIZER(&still);
     const struct port *port;
 
-    REGISTRY_FOR_EACH_PORT (port) {
+    HMAP_FOR_EACH (port, node, cluster_source->ports) {
         char *key = xasprintf("peers\t%s\t%s", port->bridge, port->name);
         const struct json *old = shash_find_data(get_rules("rules"), key);
         bool had_list = old && !forget && strcmp(
@@ -289,7 +289,7 @@ note_switches(void)
     const struct port *port;
 
     sset_clear(&switches);
-    REGISTRY_FOR_EACH_PORT (port) {
+    HMAP_FOR_EACH (port, node, cluster_source->ports) {
         sset_add(&switches, port->bridge);
     }
 
@@ -415,7 +415,7 @@ last_policy_get_problem(void)
 {
     const struct port *port;
 
-    REGISTRY_FOR_EACH_PORT (port) {
+    HMAP_FOR_EACH (port, node, cluster_source->ports) {
         if (port->path.hold) {
             return port->path.hold;
         }

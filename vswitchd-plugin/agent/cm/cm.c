@@ -11,7 +11,6 @@
 #include <string.h>
 
 #include "agent/channel/far-held.h"
-#include "agent/cm/cm-json.h"
 #include "agent/path/path.h"
 #include "agent/peer/far-json.h"
 #include "agent/peer/peers.h"
@@ -29,6 +28,8 @@
 VLOG_DEFINE_THIS_MODULE(pvrdma_cm);
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
+
+#define CM_MAX_TRIES 10         /* Of a message that nobody listens to. */
 
 /* How long a message waits for the connection to another host, and how many of
  * a session may. */
@@ -87,6 +88,44 @@ static struct ovs_list waiting = OVS_LIST_INITIALIZER(&waiting);
 static long long int due = LLONG_MAX;   /* When the first has waited. */
 
 static const uint8_t nobody[PORT_CM_ID_SIZE];
+
+/* Returns 'msg', of a session of 'port', for another host: "cm" in
+ * Documentation/ref/agents.rst. */
+static struct json *
+cm_msg_to_json(const struct port_msg_cm *msg, const struct port *port)
+{
+    struct json *json = json_object_create();
+
+    json_object_put_string(json, "switch", port->bridge);
+    json_object_put_string(json, "port", port->name);
+    far_put_gid(json, "gid", msg->own_gid);
+    far_put_bytes(json, "endpoint", msg->own, sizeof msg->own);
+    far_put_gid(json, "peer_gid", msg->peer_gid);
+    far_put_bytes(json, "peer", msg->peer, sizeof msg->peer);
+    far_put_number(json, "service", msg->service);
+    far_put_number(json, "tries", msg->tries);
+    far_put_number(json, "size", msg->size);
+    far_put_bytes(json, "data", msg->data, msg->size);
+    json_object_put(json, "gone",
+                    json_boolean_create(msg->hdr.flags & PORT_CM_GONE));
+    return json;
+}
+
+/* Reads 'json' into '*msg'.  Returns false if it is none. */
+static bool
+cm_msg_from_json(const struct json *json, struct port_msg_cm *msg)
+{
+    memset(msg, 0, sizeof *msg);
+    msg->hdr.flags = far_get_bool(json, "gone") ? PORT_CM_GONE : 0;
+    return far_get_gid(json, "gid", msg->own_gid)
+           && far_get_bytes(json, "endpoint", msg->own, sizeof msg->own)
+           && far_get_gid(json, "peer_gid", msg->peer_gid)
+           && far_get_bytes(json, "peer", msg->peer, sizeof msg->peer)
+           && far_get_number(json, "service", UINT32_MAX, &msg->service)
+           && far_get_number(json, "tries", CM_MAX_TRIES, &msg->tries)
+           && far_get_number(json, "size", sizeof msg->data, &msg->size)
+           && far_get_bytes(json, "data", msg->data, msg->size);
+}
 
 /* Who takes part. */
 
@@ -387,7 +426,7 @@ route(const struct port *port, const struct port_msg_cm *msg,
         return EOPNOTSUPP;
     } else if ((d.path == PORT_PATH_NONE && !waits) || !d.dst) {
         return d.error ? d.error : unless_new(EHOSTUNREACH);
-    } else if (!d.dst->host || d.dst->host->local) {
+    } else if (!path_is_far(d.dst)) {
         return deliver(CONTAINER_OF(CONST_CAST(struct path_port *, d.dst),
                                     struct port, path), msg);
     }
@@ -498,8 +537,8 @@ cm_session_gone(struct session *s)
 
 /* Other hosts. */
 
-static void
-handle_cm(const char *host, const struct json *params)
+void
+cm_handle_far(const char *host, const struct json *params)
 {
     const char *bridge = far_get_name(params, "switch");
     const char *from = far_get_name(params, "port");
@@ -536,13 +575,12 @@ is_way(const char *host, const struct port *port, const uint8_t gid[16])
     struct path_decision d;
 
     path_decide(registry_get_view(), &port->path, gid, PORT_QP_RC, &d);
-    return d.dst && d.dst->host && !d.dst->host->local
-           && !strcmp(d.dst->host->name, host);
+    return path_is_at(d.dst, host, NULL);
 }
 
 /* 'host' could not deliver what a session of ours said to a port there. */
-static void
-handle_failed(const char *host, const struct json *params)
+void
+cm_handle_failed(const char *host, const struct json *params)
 {
     struct port_msg_cm msg;
     struct cm_end *end;
@@ -561,21 +599,6 @@ handle_failed(const char *host, const struct json *params)
             give_back(end, &msg, error);
         }
     }
-}
-
-/* Handles a connection message of another host.  Returns false if it is
- * none. */
-bool
-cm_far_handle(const char *host, const char *method, const struct json *params)
-{
-    if (!strcmp(method, "cm")) {
-        handle_cm(host, params);
-    } else if (!strcmp(method, "cm-failed")) {
-        handle_failed(host, params);
-    } else {
-        return false;
-    }
-    return true;
 }
 
 /* Sends again what waits for 'host', or, NULL, what it is time for. */

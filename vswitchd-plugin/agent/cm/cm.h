@@ -34,8 +34,8 @@ void cm_session_gone(struct session *);
 
 struct json *cm_services_to_json(const struct session *);
 
-bool cm_far_handle(const char *host, const char *method,
-                   const struct json *params);
+void cm_handle_far(const char *host, const struct json *params);
+void cm_handle_failed(const char *host, const struct json *params);
 void cm_host_up(const char *host);
 void cm_run(void);
 void cm_wait(void);

@@ -13,7 +13,6 @@
 #include "agent/port/lease.h"
 #include "agent/port/port.h"
 #include "agent/port/session.h"
-#include "agent/ud/resolve.h"
 #include "common/stall-guard.h"
 #include "timeval.h"
 #include "util.h"
@@ -71,8 +70,10 @@ note_elsewhere(struct wish *w, uint32_t channel)
 
 /* A QP of 's' wishes for a peer. */
 void
-connect_handle_connect(struct session *s, const struct port_msg_connect *msg)
+connect_handle_connect(struct session *s, const struct port_msg_hdr *hdr,
+                       int fds[] OVS_UNUSED)
 {
+    const struct port_msg_connect *msg = (const void *) hdr;
     if (!check_connect(s, msg)) {
         return;
     }
@@ -124,7 +125,6 @@ connect_handle_disconnect(struct session *s,
 {
     struct wish *w = connect_lookup(s, msg->qpn);
 
-    resolve_qp_gone(s, msg->qpn);
     if (w && msg->hdr.flags & PORT_DISCONNECT_TRAVELS) {
         wish_let_travel(w);
     }
@@ -167,7 +167,6 @@ connect_lease_gone(struct session *s, const struct lease *lease)
     for (uint32_t i = 0; i < lease->count; i++) {
         struct wish *w = connect_lookup(s, lease->first + i);
 
-        resolve_qp_gone(s, lease->first + i);
         if (w) {
             wish_destroy(w, "the peer's QP was destroyed");
         }

@@ -10,8 +10,6 @@
 #include "agent/connect/connect.h"
 
 bool connect_can_move(const struct channel *, enum port_path);
-void connect_drop_claim(struct wish *, const char *guest_reason,
-                        const char *reason);
 void connect_note_left(void);
 
 #endif /* agent/connect/connect-private.h */

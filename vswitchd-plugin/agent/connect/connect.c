@@ -17,7 +17,6 @@
 #include "agent/port/counters-page.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
-#include "agent/ud/resolve.h"
 #include "agent/util/history.h"
 #include "hash.h"
 #include "timeval.h"
@@ -67,12 +66,7 @@ get_channel(struct wish *a, struct wish *b, enum port_path path,
     struct session *const sessions[2] = { a->session, b->session };
     const uint8_t *const gids[2] = { a->gid, b->gid };
 
-    *cp = channel_find(a->session, b->session, path);
-    return (*cp ? NULL
-            : (path == PORT_PATH_TCP
-               ? channel_create_stream : channel_create)(
-                   registry_get_key(), registry_get_generation(), sessions,
-                   gids, cp));
+    return channel_get(sessions, gids, path, cp);
 }
 
 /* Binds 'w' and 'target', which name each other.  All messages are queued
@@ -151,10 +145,9 @@ move_pair(struct wish *w, const struct path_decision *d)
 static bool
 names_each_other(const struct wish *a, const struct wish *b)
 {
-    return (a->peer_qpn == b->qpn && b->peer_qpn == a->qpn
-            && !memcmp(a->peer_gid, b->gid, 16)
-            && !memcmp(b->peer_gid, a->gid, 16)
-            && a->qp_type == b->qp_type && a->travels == b->travels);
+    return (wish_names(a, b->qpn, b->gid, b->qp_type)
+            && wish_names(b, a->qpn, a->gid, a->qp_type)
+            && a->travels == b->travels);
 }
 
 /* Returns the session that has QP number 'qpn' on 'port', and stores in
@@ -290,7 +283,7 @@ connect_evaluate(struct wish *w, bool asked)
     if (w->claimed) {
         path_decision_keep(&d);
     }
-    bool far = d.dst && d.dst->host && !d.dst->host->local;
+    bool far = path_is_far(d.dst);
     if (!far) {
         wish_set_far(w, NULL, NULL);
     }
@@ -355,7 +348,7 @@ recheck_bound(struct wish *w)
     if (same_gid && channel_may_stay(w->channel, &d)
         && (peer ? d.dst == &peer->session->port->path
             : w->channel->native ? native_may_stay(w, &d)
-            : far_wish_is_at(w, d.dst))) {
+            : path_is_at(d.dst, w->far_host, w->far_port))) {
         return;
     }
 

@@ -41,6 +41,7 @@
 
 #include "agent/connect/wish.h"
 #include "agent/path/path.h"
+#include "agent/port/session.h"
 #include "openvswitch/hmap.h"
 #include "openvswitch/list.h"
 
@@ -49,7 +50,7 @@ struct lease;
 struct port;
 struct session;
 
-void connect_handle_connect(struct session *, const struct port_msg_connect *);
+session_handler connect_handle_connect;
 void connect_handle_disconnect(struct session *,
                                const struct port_msg_disconnect *);
 void connect_session_gone(struct session *);
@@ -64,5 +65,7 @@ struct session *connect_find_target(const struct port *, uint32_t qpn,
                                     bool *alive);
 void connect_evaluate(struct wish *, bool asked);
 void connect_recheck_wish(struct wish *);
+void connect_drop_claim(struct wish *, const char *guest_reason,
+                        const char *reason);
 
 #endif /* agent/connect/connect.h */

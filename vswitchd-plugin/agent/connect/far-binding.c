@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/channel/channel.h"
-#include "agent/channel/far-channel.h"
+#include "agent/channel/far-channel-private.h"
+#include "agent/channel/far-hca.h"
 #include "agent/connect/connect.h"
 #include "agent/connect/wish.h"
 #include "agent/peer/far-json.h"
@@ -87,6 +87,20 @@ far_binding_send_end(const char *host, const char *method,
     peers_send(host, method, params);
 }
 
+/* Tells the other host that 'c', which is far, is about to be destroyed. */
+void
+far_binding_send_close(const struct channel *c, const char *reason,
+                       bool peer_gone)
+{
+    if (c->far->host[0] && !(c->hca && c->hca->closed)) {
+        struct json *json = far_channel_about(c);
+
+        json_object_put_string(json, "reason", reason);
+        json_object_put(json, "peer_gone", json_boolean_create(peer_gone));
+        far_binding_send_end(c->far->host, "close", c, json);
+    }
+}
+
 /* Is what 'word' says still so: is the channel no more, or the QP that left it
  * not there again? */
 static bool
@@ -101,8 +115,7 @@ word_holds(const struct last_word *word)
                || !far_get_number(word->params, "qpn", 0xffffff, &qpn)) {
         return false;
     }
-    const struct wish *w = connect_lookup(c->ends[c->ends[0].session ? 0
-                                                  : 1].session, qpn);
+    const struct wish *w = connect_lookup(far_own_session(c), qpn);
     return !w || w->state == WISH_PENDING || w->state == WISH_ORPHAN;
 }
 
@@ -137,9 +150,8 @@ static struct json *
 about(const struct channel *c, uint32_t qpn, uint32_t peer_qpn,
       const char *reason)
 {
-    struct json *json = json_object_create();
+    struct json *json = far_channel_about(c);
 
-    far_put_bytes(json, "channel", c->uuid, sizeof c->uuid);
     far_put_number(json, "qpn", qpn);
     far_put_number(json, "peer_qpn", peer_qpn);
     json_object_put_string(json, "reason", reason);
@@ -179,28 +191,19 @@ far_binding_refute(const char *host, const uint8_t uuid[TICKET_ID_SIZE],
     }
 }
 
-/* A message about a binding: finds the channel, which has an end at 'host',
- * and our wish that is meant. */
+/* Returns our wish that 'params', a message about a binding to 'c', means, or
+ * NULL. */
 struct wish *
-far_binding_find(const char *host, const struct json *params,
-                 struct channel **cp, uint32_t *far_qpn)
+far_binding_find(const struct channel *c, const struct json *params)
 {
-    uint8_t uuid[TICKET_ID_SIZE];
-    uint32_t qpn;
+    uint32_t qpn, far_qpn;
 
-    if (!far_get_bytes(params, "channel", uuid, sizeof uuid)
-        || !far_get_number(params, "qpn", 0xffffff, far_qpn)
+    if (!far_channel_is_open(c)
+        || !far_get_number(params, "qpn", 0xffffff, &far_qpn)
         || !far_get_number(params, "peer_qpn", 0xffffff, &qpn)) {
         return NULL;
     }
-    struct channel *c = channel_lookup_uuid(uuid);
-    if (!c || !c->far || !far_channel_is_open(c)
-        || strcmp(far_channel_get_host(c), host)) {
-        return NULL;
-    }
-    *cp = c;
-    struct wish *w = connect_lookup(c->ends[c->ends[0].session ? 0
-                                            : 1].session, qpn);
-    return w && w->far_host && !strcmp(w->far_host, host)
-           && w->peer_qpn == *far_qpn ? w : NULL;
+    struct wish *w = connect_lookup(far_own_session(c), qpn);
+    return w && w->far_host && !strcmp(w->far_host, c->far->host)
+           && w->peer_qpn == far_qpn ? w : NULL;
 }

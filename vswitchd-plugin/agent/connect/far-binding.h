@@ -24,9 +24,14 @@ void far_binding_refute(const char *host, const uint8_t uuid[TICKET_ID_SIZE],
                         uint32_t qpn, uint32_t far_qpn, bool await);
 void far_binding_send_end(const char *host, const char *method,
                           const struct channel *, struct json *params);
+void far_binding_send_close(const struct channel *, const char *reason,
+                            bool peer_gone);
 void far_binding_host_up(const char *host);
 void far_binding_clear(void);
-struct wish *far_binding_find(const char *host, const struct json *params,
-                              struct channel **, uint32_t *far_qpn);
+
+/* Handles a message about the binding of one of our wishes to a channel. */
+typedef void far_binding_handler(struct wish *, struct channel *,
+                                 const struct json *params);
+struct wish *far_binding_find(const struct channel *, const struct json *);
 
 #endif /* agent/connect/far-binding.h */

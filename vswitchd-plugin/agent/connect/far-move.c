@@ -55,24 +55,18 @@ wanted(const struct wish *w, const struct path_decision *d)
 static struct channel *
 get_channel(struct wish *w, enum port_path path)
 {
-    const struct channel *old = w->channel;
-    const uint8_t *session = far_channel_get_session(old);
-    struct channel *c = far_channel_find(w->session, w->far_host, session,
-                                         path);
+    struct far_end end = { .host = w->far_host, .port = w->far_port };
+    struct channel *c;
 
-    if (!c) {
-        const struct far_end end = { w->far_host, w->far_port, session,
-                                     w->peer_gid };
-        char *problem = far_channel_open(w->session, w->gid, &end, path);
-        if (problem) {
-            VLOG_INFO_RL(&rl, "%s qp 0x%x stays: %s",
-                         w->session->port->name, w->qpn, problem);
-            free(problem);
-        }
+    memcpy(end.session, w->channel->far->session, sizeof end.session);
+    memcpy(end.gid, w->peer_gid, sizeof end.gid);
+    char *problem = far_channel_get(w->session, w->gid, &end, path, &c);
+    if (problem) {
+        VLOG_INFO_RL(&rl, "%s qp 0x%x stays: %s", w->session->port->name,
+                     w->qpn, problem);
+        free(problem);
     }
-    return (c && far_channel_is_open(c)
-            && (path != PORT_PATH_HCA || !far_hca_get_problem(c))
-            ? c : NULL);
+    return c && (path != PORT_PATH_HCA || !far_hca_get_problem(c)) ? c : NULL;
 }
 
 /* Decides anew about 'w', which is bound to a QP of another host.  Returns
@@ -83,8 +77,8 @@ far_move_pair(struct wish *w, const struct path_decision *d)
 {
     enum port_path path = wanted(w, d);
 
-    if (path == PORT_PATH_NONE || !w->far_host
-        || !far_wish_is_at(w, d->dst)) {
+    if (path == PORT_PATH_NONE
+        || !path_is_at(d->dst, w->far_host, w->far_port)) {
         far_back_stop(w);
         return false;
     }
@@ -246,30 +240,36 @@ far_move_return(struct wish *w, const char *reason)
     return true;
 }
 
-/* Handles a message about pairs that change their path.  Returns false if it
- * is none. */
-bool
-far_move_handle(const char *host, const char *method,
-                const struct json *params)
+/* Binds 'w' to 'c', as the other host asks or confirms.  Returns false if it
+ * cannot go there; it may have been unbound just now. */
+static bool
+follow(struct wish *w, struct channel *c)
 {
-    bool move = !strcmp(method, "move");
-    struct channel *c = NULL;
-    uint32_t far_qpn;
-
-    if (!move && strcmp(method, "moved")) {
-        return false;
-    }
-    struct wish *w = far_binding_find(host, params, &c, &far_qpn);
-    if (!w || !is_between(w, c) || move == far_channel_drives(host)
+    if (!is_between(w, c)
         || (c->path == PORT_PATH_HCA
             && (wish_why_no_hca(w) || (w->from && w->channel != c)))) {
-        return true;            /* It may have been unbound just now. */
+        return false;
     }
     if (w->channel != c) {
         go(w, c);
     }
-    if (move) {
-        far_binding_send(host, "moved", c, w->qpn, far_qpn, "");
-    }
     return true;
+}
+
+void
+far_move_handle_move(struct wish *w, struct channel *c,
+                     const struct json *params OVS_UNUSED)
+{
+    if (!far_channel_drives(w->far_host) && follow(w, c)) {
+        far_binding_send(w->far_host, "moved", c, w->qpn, w->peer_qpn, "");
+    }
+}
+
+void
+far_move_handle_moved(struct wish *w, struct channel *c,
+                      const struct json *params OVS_UNUSED)
+{
+    if (far_channel_drives(w->far_host)) {
+        follow(w, c);
+    }
 }

@@ -26,18 +26,14 @@
 
 #include <stdbool.h>
 
+#include "agent/connect/far-binding.h"
 #include "agent/path/path.h"
-#include "openvswitch/json.h"
-
-struct channel;
-struct wish;
 
 bool far_move_pair(struct wish *, const struct path_decision *);
 void far_move_again(struct wish *);
 bool far_move_return(struct wish *, const char *reason);
 bool far_move_recheck(struct channel *);
 void far_move_channel_open(const struct channel *);
-bool far_move_handle(const char *host, const char *method,
-                     const struct json *params);
+far_binding_handler far_move_handle_move, far_move_handle_moved;
 
 #endif /* agent/connect/far-move.h */

@@ -9,8 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/channel/channel.h"
-#include "agent/channel/far-channel.h"
+#include "agent/channel/far-channel-private.h"
 #include "agent/channel/far-held.h"
 #include "agent/connect/connect.h"
 #include "agent/connect/far-binding.h"
@@ -37,12 +36,9 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 /* A wish of a QP of another host. */
 struct far_wish {
     struct hmap_node node;      /* In 'far_wishes', by port and QPN. */
-    char *host;
+    struct far_end end;
     char *bridge;
-    char *port;
     uint32_t qpn;
-    uint8_t session[TICKET_ID_SIZE];
-    uint8_t gid[16];
     uint32_t peer_qpn;
     uint8_t peer_gid[16];
     uint32_t qp_type;
@@ -69,8 +65,8 @@ far_wish_lookup(const char *host, const char *bridge, const char *port,
 
     HMAP_FOR_EACH_WITH_HASH (fw, node, far_wish_hash(bridge, port, qpn),
                              &far_wishes) {
-        if (fw->qpn == qpn && !strcmp(fw->port, port)
-            && !strcmp(fw->bridge, bridge) && !strcmp(fw->host, host)) {
+        if (fw->qpn == qpn && !strcmp(fw->end.port, port)
+            && !strcmp(fw->bridge, bridge) && !strcmp(fw->end.host, host)) {
             return fw;
         }
     }
@@ -81,11 +77,10 @@ static void
 far_wish_destroy(struct far_wish *fw)
 {
     if (fw) {
-        far_share_give_back(&share, fw->host);
+        far_share_give_back(&share, fw->end.host);
         hmap_remove(&far_wishes, &fw->node);
-        free(fw->host);
+        far_end_uninit(&fw->end);
         free(fw->bridge);
-        free(fw->port);
         free(fw);
     }
 }
@@ -102,19 +97,23 @@ far_wish_clear(void)
 
 /* Saying. */
 
+/* Returns the channel that 'w' is bound to, or claims to be, or NULL. */
+static struct channel *
+held_channel(const struct wish *w)
+{
+    return (w->claimed ? channel_lookup(w->claimed)
+            : w->state == WISH_BOUND ? w->channel : NULL);
+}
+
 static void
 send_wish(const struct wish *w)
 {
-    const struct channel *c = w->claimed ? channel_lookup(w->claimed)
-                              : w->state == WISH_BOUND ? w->channel : NULL;
-    struct json *json = json_object_create();
+    const struct channel *c = held_channel(w);
+    struct json *json = far_end_encode(w->session, w->gid);
     bool hca = !w->no_hca && !session_why_no_hca(w->session);
 
     json_object_put_string(json, "switch", w->session->port->bridge);
-    json_object_put_string(json, "port", w->session->port->name);
-    far_put_bytes(json, "session", w->session->ticket_id, TICKET_ID_SIZE);
     far_put_number(json, "qpn", w->qpn);
-    far_put_gid(json, "gid", w->gid);
     far_put_number(json, "peer_qpn", w->peer_qpn);
     far_put_gid(json, "peer_gid", w->peer_gid);
     far_put_number(json, "qp_type", w->qp_type);
@@ -153,15 +152,6 @@ far_wish_unbound(const struct wish *w, const char *reason, bool travels)
     }
 }
 
-/* Is the far end of 'w', which is bound, at 'dst'? */
-bool
-far_wish_is_at(const struct wish *w, const struct path_port *dst)
-{
-    return dst && dst->host && !dst->host->local && w->far_host
-           && !strcmp(dst->host->name, w->far_host)
-           && !strcmp(dst->name, w->far_port);
-}
-
 /* Can an HCA carry the far end of 'w', as far as the other host said? */
 bool
 far_wish_peer_can_hca(const struct wish *w)
@@ -177,11 +167,9 @@ far_wish_peer_can_hca(const struct wish *w)
 static bool
 name_each_other(const struct wish *w, const struct far_wish *fw)
 {
-    return w->peer_qpn == fw->qpn && fw->peer_qpn == w->qpn
-           && w->qp_type == fw->qp_type
-           && (w->state == WISH_BOUND || w->travels == fw->travels)
-           && !memcmp(w->peer_gid, fw->gid, 16)
-           && !memcmp(w->gid, fw->peer_gid, 16);
+    return (wish_names(w, fw->qpn, fw->end.gid, fw->qp_type)
+            && fw->peer_qpn == w->qpn && !memcmp(fw->peer_gid, w->gid, 16)
+            && (w->state == WISH_BOUND || w->travels == fw->travels));
 }
 
 /* Binds 'w' to 'c' at our end. */
@@ -205,8 +193,7 @@ join(struct wish *w, struct channel *c)
 static void
 match_claims(struct wish *w, const struct far_wish *fw)
 {
-    struct channel *c = w->claimed ? channel_lookup(w->claimed)
-                        : w->state == WISH_BOUND ? w->channel : NULL;
+    struct channel *c = held_channel(w);
     bool same = c && c->far && fw->claims
                 && !memcmp(c->uuid, fw->channel, sizeof c->uuid);
 
@@ -217,16 +204,13 @@ match_claims(struct wish *w, const struct far_wish *fw)
     } else if (!same && w->state == WISH_CLAIMED && !fw->claims) {
         static const char reason[] = "the peer's QP is not bound any more";
 
-        wish_send_revoke(w, w->claimed, reason);
-        w->claimed = 0;
-        w->answer = 0;
-        wish_set_state(w, WISH_ORPHAN, "%s", reason);
+        connect_drop_claim(w, reason, reason);
     } else if (w->state == WISH_PENDING && fw->claims
-               && far_channel_drives(fw->host)) {
+               && far_channel_drives(fw->end.host)) {
         c = channel_lookup_uuid(fw->channel);
         if (c && c->far && far_channel_is_open(c)) {
             /* That it is bound was said, and lost. */
-            far_binding_send(fw->host, "bind", c, w->qpn, w->peer_qpn, "");
+            far_binding_send(fw->end.host, "bind", c, w->qpn, w->peer_qpn, "");
         }
     }
 }
@@ -254,7 +238,7 @@ match(struct wish *w, const struct far_wish *fw, bool asked)
         match_claims(w, fw);
         return;
     }
-    if (!far_channel_drives(fw->host)) {
+    if (!far_channel_drives(fw->end.host)) {
         return;                 /* It will open and bind. */
     }
     struct path_decision d;
@@ -266,21 +250,15 @@ match(struct wish *w, const struct far_wish *fw, bool asked)
         return;
     }
     w->rule = d.rule;
-    struct channel *c = far_channel_find(w->session, fw->host, fw->session,
-                                         d.path);
-    if (c && far_channel_is_open(c)) {
-        far_binding_send(fw->host, "bind", c, w->qpn, w->peer_qpn, "");
-    } else if (!c) {
-        const struct far_end end = { fw->host, fw->port, fw->session,
-                                     fw->gid };
-        char *problem = far_channel_open(w->session, w->gid, &end, d.path);
-
-        if (problem) {
-            wish_answer(w, PORT_ANSWER_REFUSED, asked,
-                        channel_problem_for_guest(problem), problem);
-            wish_set_no_room(w, true);
-            free(problem);
-        }
+    struct channel *c;
+    char *problem = far_channel_get(w->session, w->gid, &fw->end, d.path, &c);
+    if (c) {
+        far_binding_send(fw->end.host, "bind", c, w->qpn, w->peer_qpn, "");
+    } else if (problem) {
+        wish_answer(w, PORT_ANSWER_REFUSED, asked,
+                    channel_problem_for_guest(problem), problem);
+        wish_set_no_room(w, true);
+        free(problem);
     }
 }
 
@@ -322,13 +300,46 @@ far_wish_evaluate(struct wish *w, const struct path_decision *d, bool asked)
     }
 }
 
+/* Does 's' want a channel of 'path' to 'far'?  It may want one for each of its
+ * QPs that name the other port and have none.  Stores in '*awaits_wish'
+ * whether it is for such a QP: then it counts until one is bound to it. */
+bool
+far_wish_wants(const struct session *s, const struct far_end *far,
+               enum port_path path, bool *awaits_wish)
+{
+    const struct channel_end *end;
+    const struct wish *w;
+    long int n = 0;
+
+    HMAP_FOR_EACH (w, node, &s->wishes) {
+        if (!w->far_host || strcmp(w->far_host, far->host)
+            || strcmp(w->far_port, far->port)) {
+            continue;
+        }
+        if (w->state == WISH_BOUND && w->channel->far
+            && !memcmp(w->channel->far->session, far->session,
+                       TICKET_ID_SIZE)) {
+            return true;        /* It is to change its path. */
+        }
+        n += w->state == WISH_PENDING;
+    }
+    LIST_FOR_EACH (end, node, &s->ends) {
+        const struct channel *c = end->channel;
+
+        n -= (c->awaits_wish && c->path == path
+              && !strcmp(c->far->host, far->host)
+              && !strcmp(c->far->port, far->port));
+    }
+    *awaits_wish = n > 0;
+    return n > 0;
+}
+
 /* 'c', which we opened, is there: binds what waited for it. */
 void
 far_wish_channel_open(const struct channel *c)
 {
-    int side = c->ends[0].session ? 0 : 1;
     const char *host = far_channel_get_host(c);
-    const struct session *s = c->ends[side].session;
+    const struct session *s = far_own_session(c);
     struct wish *w;
 
     if (!far_channel_drives(host)) {
@@ -342,7 +353,7 @@ far_wish_channel_open(const struct channel *c)
         struct far_wish *fw = far_wish_lookup(host, s->port->bridge,
                                               w->far_port, w->peer_qpn);
         if (fw && name_each_other(w, fw)
-            && !memcmp(fw->session, far_channel_get_session(c),
+            && !memcmp(fw->end.session, far_channel_get_session(c),
                        TICKET_ID_SIZE)) {
             match(w, fw, false);
         }
@@ -353,19 +364,15 @@ far_wish_channel_open(const struct channel *c)
 
 /* Fills '*fw' from 'params'; strings borrow from it. */
 static bool
-parse_wish(const struct json *params, struct far_wish *fw)
+parse_wish(const char *host, const struct json *params, struct far_wish *fw)
 {
     fw->bridge = CONST_CAST(char *, far_get_name(params, "switch"));
-    fw->port = CONST_CAST(char *, far_get_name(params, "port"));
     fw->travels = far_get_bool(params, "travels");
     fw->claims = far_get_bytes(params, "channel", fw->channel,
                                sizeof fw->channel);
     fw->hca = far_get_bool(params, "hca");
-    return fw->bridge && fw->port
-           && far_get_bytes(params, "session", fw->session,
-                            sizeof fw->session)
+    return fw->bridge && far_end_decode(&fw->end, host, params)
            && far_get_number(params, "qpn", 0xffffff, &fw->qpn)
-           && far_get_gid(params, "gid", fw->gid)
            && far_get_number(params, "peer_qpn", 0xffffff, &fw->peer_qpn)
            && far_get_gid(params, "peer_gid", fw->peer_gid)
            && far_get_number(params, "qp_type", 255, &fw->qp_type);
@@ -378,21 +385,21 @@ send_answer(const struct far_wish *fw, enum port_answer code,
     struct json *json = json_object_create();
 
     json_object_put_string(json, "switch", fw->bridge);
-    json_object_put_string(json, "port", fw->port);
+    json_object_put_string(json, "port", fw->end.port);
     far_put_number(json, "qpn", fw->qpn);
     far_put_number(json, "answer", code);
     json_object_put_string(json, "guest_reason", guest_reason);
     /* A part of it may have been cut, and the peer takes only UTF-8. */
     json_object_put(json, "reason", json_string_create_nocopy(
         escape_string(reason, TEXT_LINE)));
-    peers_send(fw->host, "answer", json);
+    peers_send(fw->end.host, "answer", json);
 }
 
 /* Looks for the target of 'fw', which has just come. */
 static void
 evaluate_far(const struct far_wish *fw)
 {
-    const struct port *port = far_held_find_port(fw->bridge, fw->port,
+    const struct port *port = far_held_find_port(fw->bridge, fw->end.port,
                                                  fw->peer_gid);
     struct path_decision d;
     bool alive;
@@ -402,18 +409,18 @@ evaluate_far(const struct far_wish *fw)
                     "the port is not on that host");
         return;
     }
-    path_decide(registry_get_view(), &port->path, fw->gid, fw->qp_type, &d);
+    path_decide(registry_get_view(), &port->path, fw->end.gid, fw->qp_type,
+                &d);
     if ((d.path != PORT_PATH_TCP && d.path != PORT_PATH_HCA)
-        || !d.dst || !d.dst->host
-        || strcmp(d.dst->host->name, fw->host)
-        || strcmp(d.dst->name, fw->port)) {
+        || !path_is_at(d.dst, fw->end.host, fw->end.port)) {
         if (d.answer != PORT_ANSWER_WAITING) {
             denials_explain(&(struct denial) {
                 .port = port,
                 .kind = fw->qp_type == PORT_QP_UC ? "UC" : "RC",
-                .peer_gid = fw->gid,
-                .from_host = fw->host,
-                .attempt = hash_bytes(fw->session, TICKET_ID_SIZE, fw->qpn),
+                .peer_gid = fw->end.gid,
+                .from_host = fw->end.host,
+                .attempt = hash_bytes(fw->end.session, TICKET_ID_SIZE,
+                                      fw->qpn),
             }, fw->qp_type, "the hosts do not agree on the path: compare "
                "pvrdma/trace on both");
         }
@@ -429,7 +436,7 @@ evaluate_far(const struct far_wish *fw)
     /* One that lost its peer has to connect again, too. */
     if (w && w->state != WISH_ORPHAN && name_each_other(w, fw)) {
         if (!w->far_host) {
-            wish_set_far(w, fw->host, fw->port);
+            wish_set_far(w, fw->end.host, fw->end.port);
         }
         match(w, fw, false);
     } else if (!alive && !fw->claims) {
@@ -443,36 +450,35 @@ evaluate_far(const struct far_wish *fw)
         send_answer(fw, PORT_ANSWER_WAITING, "the peer is not ready yet",
                     "the peer does not name this QP yet");
     } else if (w ? !name_each_other(w, fw) : !alive) {
-        far_binding_refute(fw->host, fw->channel, fw->peer_qpn, fw->qpn,
+        far_binding_refute(fw->end.host, fw->channel, fw->peer_qpn, fw->qpn,
                            w && w->travels);
     }
 }
 
-static void
-handle_wish(const char *host, const struct json *params)
+void
+far_wish_handle_wish(const char *host, const struct json *params)
 {
-    struct far_wish new = { .host = CONST_CAST(char *, host) };
+    struct far_wish new = { .qpn = 0 };
 
-    if (!parse_wish(params, &new)) {
+    if (!parse_wish(host, params, &new)) {
         VLOG_WARN_RL(&rl, "host %s: a wish that is not understood", host);
         return;
     }
-    far_wish_destroy(far_wish_lookup(host, new.bridge, new.port, new.qpn));
+    far_wish_destroy(far_wish_lookup(host, new.bridge, new.end.port, new.qpn));
     if (!far_share_take(&share, host, MAX_FAR_WISHES)) {
         VLOG_WARN_RL(&rl, "host %s: too many wishes", host);
         return;
     }
     struct far_wish *fw = xmemdup(&new, sizeof new);
-    fw->host = xstrdup(new.host);
+    fw->end = far_end_clone(&new.end);
     fw->bridge = xstrdup(new.bridge);
-    fw->port = xstrdup(new.port);
     hmap_insert(&far_wishes, &fw->node,
-                far_wish_hash(fw->bridge, fw->port, fw->qpn));
+                far_wish_hash(fw->bridge, fw->end.port, fw->qpn));
     evaluate_far(fw);
 }
 
-static void
-handle_unwish(const char *host, const struct json *params)
+void
+far_wish_handle_unwish(const char *host, const struct json *params)
 {
     const char *bridge = far_get_string(params, "switch");
     const char *port = far_get_string(params, "port");
@@ -483,8 +489,8 @@ handle_unwish(const char *host, const struct json *params)
     }
 }
 
-static void
-handle_answer(const char *host, const struct json *params)
+void
+far_wish_handle_answer(const char *host, const struct json *params)
 {
     const char *name = far_get_string(params, "port");
     const char *guest_reason = far_get_string(params, "guest_reason");
@@ -507,15 +513,14 @@ handle_answer(const char *host, const struct json *params)
     }
 }
 
-/* bind, and bound: 'w' may be bound now. */
-static void
-handle_bind(const char *host, const struct json *params, bool answer)
+/* Binds 'w' to 'c', as the other host asks or confirms.  Returns false if 'w'
+ * cannot be bound there. */
+static bool
+accept_binding(struct wish *w, struct channel *c)
 {
-    struct channel *c = NULL;
-    uint32_t far_qpn;
-    struct wish *w = far_binding_find(host, params, &c, &far_qpn);
-    struct far_wish *fw = w ? far_wish_lookup(host, w->session->port->bridge,
-                                              w->far_port, far_qpn) : NULL;
+    struct far_wish *fw = far_wish_lookup(w->far_host,
+                                          w->session->port->bridge,
+                                          w->far_port, w->peer_qpn);
     bool ok = fw && name_each_other(w, fw)
               && (c->path != PORT_PATH_HCA || !wish_why_no_hca(w))
               && (w->state == WISH_PENDING
@@ -524,58 +529,57 @@ handle_bind(const char *host, const struct json *params, bool answer)
     if (ok && w->state == WISH_PENDING) {
         join(w, c);
     }
-    if (answer && c && w) {
-        far_binding_send(host, ok ? "bound" : "unbind", c, w->qpn, far_qpn,
-                         "the peer does not want it any more");
+    return ok;
+}
+
+void
+far_wish_handle_bind(struct wish *w, struct channel *c,
+                     const struct json *params OVS_UNUSED)
+{
+    far_binding_send(w->far_host, accept_binding(w, c) ? "bound" : "unbind", c,
+                     w->qpn, w->peer_qpn,
+                     "the peer does not want it any more");
+}
+
+void
+far_wish_handle_bound(struct wish *w, struct channel *c,
+                      const struct json *params OVS_UNUSED)
+{
+    accept_binding(w, c);
+}
+
+/* Returns whether 'w' is bound to 'c', or was before our restart; in that case
+ * it gives up its claim. */
+static bool
+release(struct wish *w, const struct channel *c)
+{
+    if (w->state == WISH_CLAIMED && w->claimed == c->id) {
+        w->claimed = 0;
+        return true;
+    }
+    return w->state == WISH_BOUND && w->channel == c;
+}
+
+void
+far_wish_handle_await(struct wish *w, struct channel *c,
+                      const struct json *params OVS_UNUSED)
+{
+    if (release(w, c)) {
+        wish_await_peer(w);
+        send_wish(w);           /* It has a past now. */
     }
 }
 
-static void
-handle_unbind(const char *host, const struct json *params, bool await)
+void
+far_wish_handle_unbind(struct wish *w, struct channel *c,
+                       const struct json *params)
 {
     const char *reason = far_get_string(params, "reason");
-    struct channel *c;
-    uint32_t far_qpn;
-    struct wish *w = far_binding_find(host, params, &c, &far_qpn);
-    bool claimed = w && w->state == WISH_CLAIMED && w->claimed == c->id;
-    bool bound = claimed
-                 || (w && w->state == WISH_BOUND && w->channel == c);
 
-    if (claimed) {              /* It was so, before our restart. */
-        w->claimed = 0;
-    }
-    if (bound && await) {
-        wish_await_peer(w);
-        send_wish(w);           /* It has a past now. */
-    } else if (bound) {
+    if (release(w, c)) {
         /* Nothing is said in return: it could meet the peer's next binding. */
         wish_lose_peer(w, reason ? reason : "the peer disconnected");
     }
-}
-
-/* Handles a message about wishes.  Returns false if it is none. */
-bool
-far_wish_handle(const char *host, const char *method,
-                const struct json *params)
-{
-    if (!strcmp(method, "wish")) {
-        handle_wish(host, params);
-    } else if (!strcmp(method, "unwish")) {
-        handle_unwish(host, params);
-    } else if (!strcmp(method, "answer")) {
-        handle_answer(host, params);
-    } else if (!strcmp(method, "bind")) {
-        handle_bind(host, params, true);
-    } else if (!strcmp(method, "bound")) {
-        handle_bind(host, params, false);
-    } else if (!strcmp(method, "await")) {
-        handle_unbind(host, params, true);
-    } else if (!strcmp(method, "unbind")) {
-        handle_unbind(host, params, false);
-    } else {
-        return false;
-    }
-    return true;
 }
 
 /* The control connection to 'host' is up: it is told of all that is its. */
@@ -607,7 +611,7 @@ far_wish_host_down(const char *host)
     struct far_wish *fw;
 
     HMAP_FOR_EACH_SAFE (fw, node, &far_wishes) {
-        if (!strcmp(fw->host, host)) {
+        if (!strcmp(fw->end.host, host)) {
             far_wish_destroy(fw);
         }
     }

@@ -32,21 +32,21 @@
 
 #include <stdbool.h>
 
-#include "agent/path/path.h"
-#include "openvswitch/json.h"
-
-struct channel;
-struct wish;
+#include "agent/channel/far-channel.h"
+#include "agent/connect/far-binding.h"
 
 void far_wish_evaluate(struct wish *, const struct path_decision *,
                        bool asked);
 void far_wish_gone(const struct wish *);
 void far_wish_unbound(const struct wish *, const char *reason, bool travels);
-bool far_wish_is_at(const struct wish *, const struct path_port *);
 bool far_wish_peer_can_hca(const struct wish *);
 
-bool far_wish_handle(const char *host, const char *method,
-                     const struct json *params);
+far_handler far_wish_handle_wish, far_wish_handle_unwish,
+    far_wish_handle_answer;
+far_binding_handler far_wish_handle_bind, far_wish_handle_bound,
+    far_wish_handle_await, far_wish_handle_unbind;
+bool far_wish_wants(const struct session *, const struct far_end *,
+                    enum port_path, bool *awaits_wish);
 void far_wish_host_up(const char *host);
 void far_wish_host_down(const char *host);
 void far_wish_channel_open(const struct channel *);

@@ -16,36 +16,20 @@
  * QPs are bound to nothing, and are told of the channel when they ask for a
  * native endpoint (agent/ud/resolve.h).
  *
- * Place: agent/handlers.c for the endpoint's messages, connect.c for
- * wishes, resolve.c for datagrams, agent/port/registry.c when something
- * changed.
+ * Place: connect.c and hca-relay.c call it.  The channel itself is in
+ * agent/channel/native-channel.h.
  *
- * Life cycle: native_offer() when the endpoint asks what its port looks like,
- * or by native_recheck() when the uplink comes later; the channel ends with
- * the session, the device, or the port's right to use it.
- *
- * Trust: what the endpoint says is checked as far-hca.h has it. */
+ * Trust: what the endpoint says is checked as hca-relay.h has it. */
 
 #include <stdbool.h>
 
 #include "wire/port-msg-hca.h"
 
-struct channel;
 struct path_decision;
-struct port;
-struct resolve;
-struct session;
 struct wish;
 
-void native_offer(struct session *);
-void native_recheck(void);
-uint16_t native_limit_mtu(const struct port *, uint16_t mtu);
-void native_resumed(struct channel *);
 void native_evaluate(struct wish *, const struct path_decision *, bool asked);
 bool native_may_stay(const struct wish *, const struct path_decision *);
-void native_resolve(struct resolve *, const struct path_decision *);
-bool native_is_true(const struct resolve *, const struct channel *,
-                    const struct path_decision *);
 void native_handle_qp(struct wish *, const struct port_msg_hca_qp *);
 
 #endif /* agent/connect/native.h */

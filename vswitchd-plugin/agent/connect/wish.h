@@ -22,6 +22,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "agent/connect/far-back.h"
 #include "openvswitch/compiler.h"
@@ -108,5 +109,14 @@ void wish_set_no_room(struct wish *, bool no_room);
 size_t wish_count_no_room(void);
 const char *wish_peer_port(const struct wish *);
 const char *wish_why_no_hca(const struct wish *);
+
+/* Does 'w' name the QP 'qpn' at 'gid', which is of 'type'? */
+static inline bool
+wish_names(const struct wish *w, uint32_t qpn, const uint8_t gid[16],
+           uint32_t type)
+{
+    return (w->peer_qpn == qpn && w->qp_type == type
+            && !memcmp(w->peer_gid, gid, 16));
+}
 
 #endif /* agent/connect/wish.h */

@@ -253,3 +253,19 @@ path_trace(const struct path_view *view, const struct path_port *src,
 
     return ask_rules(&q, d, steps);
 }
+
+/* Is 'p', which may be NULL, on another host? */
+bool
+path_is_far(const struct path_port *p)
+{
+    return p && p->host && !p->host->local;
+}
+
+/* Is 'p' on the other host named 'host', and named 'port' unless that is NULL?
+ * Returns false if 'p' or 'host' is NULL. */
+bool
+path_is_at(const struct path_port *p, const char *host, const char *port)
+{
+    return (path_is_far(p) && host && !strcmp(p->host->name, host)
+            && (!port || !strcmp(p->name, port)));
+}

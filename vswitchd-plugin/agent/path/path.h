@@ -142,6 +142,8 @@ void path_decide_qp(const struct path_view *, const struct path_port *src,
 void path_decide_ports(const struct path_port *src,
                        const struct path_port *dst, enum port_qp_type,
                        struct path_decision *);
+bool path_is_far(const struct path_port *);
+bool path_is_at(const struct path_port *, const char *host, const char *port);
 void path_decision_keep(struct path_decision *);
 size_t path_trace(const struct path_view *, const struct path_port *src,
                   const uint8_t dst_gid[16], enum port_qp_type,

@@ -16,6 +16,9 @@
 
 #include "openvswitch/json.h"
 
+/* Handles a message of 'host'; agent/far.c has the table of them. */
+typedef void far_handler(const char *host, const struct json *params);
+
 const char *far_get_name(const struct json *, const char *name);
 const char *far_get_string(const struct json *, const char *name);
 bool far_get_number(const struct json *, const char *name, uint32_t max,

@@ -216,12 +216,17 @@ peers_is_up(const char *name)
     return peer && peer->up;
 }
 
-/* Was it tried in vain to reach the host? */
+/* A dead_hosts_probe. */
 bool
-peers_is_silent(const char *name)
+peers_probe(const char *name, bool dial, bool *silentp)
 {
+    if (dial) {
+        peers_want(name);
+    }
+
     const struct peer *peer = peer_lookup(name);
-    return peer && !peer->up && peer->why;
+    *silentp = peer && !peer->up && peer->why;
+    return peers_is_up(name);
 }
 
 /* Tells the path decision which hosts do not answer. */

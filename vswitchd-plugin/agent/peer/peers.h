@@ -64,7 +64,7 @@ void peers_destroy(void);
 void peers_want(const char *host);
 bool peers_send(const char *host, const char *method, struct json *params);
 bool peers_is_up(const char *host);
-bool peers_is_silent(const char *host);
+bool peers_probe(const char *host, bool dial, bool *silentp);
 void peers_refresh_reachability(void);
 const char *peers_get_problem(void);
 void peers_report(struct json *array);

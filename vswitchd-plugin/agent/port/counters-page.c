@@ -193,20 +193,6 @@ growth(uint64_t *seen, uint64_t now)
     return n;
 }
 
-/* Adds a QP's payload since 'last' to 'c', which may be NULL.  What the QP
- * received counts only if its peer, which counts it as sent, is elsewhere. */
-static void
-count_carried(struct channel *c, struct traffic last,
-              const struct traffic *now)
-{
-    if (c) {
-        c->n_carried += growth(&last.tx_bytes, now->tx_bytes);
-        if (c->far || c->native) {
-            c->n_carried += growth(&last.rx_bytes, now->rx_bytes);
-        }
-    }
-}
-
 /* Adds what happened in 'row' since the last time to the traffic of its QP's
  * path. */
 static void
@@ -220,7 +206,11 @@ count_row(struct session *s, uint32_t row)
 
     counters_page_get_qp(s, &lease, 0, &qp, &now);
     if (seen->channel && qp.type != PORT_QP_UD) {
-        count_carried(channel_lookup(seen->channel), *last, &now);
+        struct traffic old = *last;
+
+        port_observer->carried(seen->channel,
+                               growth(&old.tx_bytes, now.tx_bytes),
+                               growth(&old.rx_bytes, now.rx_bytes));
     }
     traffic_add(&s->traffic[qp.type == PORT_QP_UD ? PORT_PATH_NONE
                             : seen->path],

@@ -16,11 +16,11 @@
 #include "agent/config/complaints.h"
 #include "agent/config/ovs-view.h"
 #include "agent/config/vm-user.h"
-#include "agent/connect/native.h"
 #include "agent/port/port-memory.h"
 #include "agent/port/port-socket.h"
 #include "agent/port/session.h"
 #include "agent/port/vm-session.h"
+#include "agent/uplink/uplinks.h"
 #include "base/text.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
@@ -433,6 +433,17 @@ port_put_warning(const struct port *port, struct json *object)
     free(complaints);
 }
 
+/* Returns what 'port' shows as its MTU, 'mtu' but for the device: what
+ * programs agree on with native endpoints has to fit on its wire. */
+static uint16_t
+limit_mtu(const struct port *port, uint16_t mtu)
+{
+    const struct uplink *uplink = (port_is_native(port)
+                                   ? uplinks_get_active(port->bridge) : NULL);
+
+    return uplink ? MIN(mtu, uplink->state.mtu) : mtu;
+}
+
 /* Fills '*reply', but for its header, with what an endpoint shows. */
 void
 port_get_attrs(const struct port *port, struct port_msg_attrs_reply *reply)
@@ -446,7 +457,7 @@ port_get_attrs(const struct port *port, struct port_msg_attrs_reply *reply)
     memcpy(reply->guid, port->id.guid, sizeof reply->guid);
     reply->up = port->path.up;
     reply->link_layer = 2;
-    reply->active_mtu = native_limit_mtu(port, PORT_MTU);
+    reply->active_mtu = limit_mtu(port, PORT_MTU);
     reply->hw_version = o->hw_version;
     reply->max_msg_size = PORT_MAX_MSG_SIZE;
     reply->max_inline = PORT_MAX_INLINE;

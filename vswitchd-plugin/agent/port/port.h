@@ -130,6 +130,12 @@ port_wants_gids(const struct port *port)
     return port->configured && !port->problem && port->listen_fd >= 0;
 }
 
+static inline bool
+port_is_native(const struct port *port)
+{
+    return port->options.ids == PORT_IDS_NATIVE && port->options.hca_trusted;
+}
+
 struct port *port_create(const char *name, uint32_t first_qpn);
 void port_destroy(struct port *, bool remove_socket);
 

@@ -10,21 +10,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/channel/channel.h"
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/host-claim.h"
 #include "agent/cluster/logical-ports.h"
 #include "agent/cluster/remote-ports.h"
 #include "agent/config/ovs-view.h"
-#include "agent/connect/connect.h"
-#include "agent/connect/native.h"
 #include "agent/peer/peers.h"
 #include "agent/port/down-list.h"
 #include "agent/port/port-memory.h"
 #include "agent/port/port-socket.h"
 #include "agent/port/session.h"
-#include "agent/ud/mcast.h"
-#include "agent/ud/resolve.h"
 #include "agent/uplink/uplinks.h"
 #include "agent/util/history.h"
 #include "coverage.h"
@@ -199,8 +194,7 @@ withdraw_port(const struct port *port)
     msg.hdr.flags = PORT_CHANGED_REMOVED;
     LIST_FOR_EACH (s, node, &port->sessions) {
         if (s->greeted) {
-            connect_hear_last_words(s);
-            channel_revoke_all(s, "the port was removed");
+            port_observer->withdrawn(s);
             session_send(s, &msg, sizeof msg, NULL, 0);
         }
     }
@@ -464,13 +458,10 @@ refresh(struct sset *changed)
     COVERAGE_INC(registry_refresh);
     seqno++;
     update_states(changed);
-    connect_recheck();
-    native_recheck();
-    resolve_recheck();
-    mcast_recheck();
+    port_observer->switch_changed();
     SSET_FOR_EACH (name, changed) {
         notify_sessions(registry_lookup(name));
-        resolve_port_changed(registry_lookup(name));
+        port_observer->port_changed(registry_lookup(name));
     }
     cluster_ports_changed();
 }

@@ -16,16 +16,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "agent/channel/channel.h"
-#include "agent/channel/marks.h"
-#include "agent/cm/cm.h"
 #include "agent/config/vm-user.h"
-#include "agent/connect/connect.h"
-#include "agent/handlers.h"
 #include "agent/port/counters-page.h"
 #include "agent/port/pins.h"
-#include "agent/ud/mcast.h"
-#include "agent/ud/resolve.h"
 #include "hash.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/poll-loop.h"
@@ -47,6 +40,8 @@ struct session_packet {
 /* Connections beyond a port's max-sessions that may wait for a polite
  * refusal. */
 #define SLACK_SESSIONS 16
+
+const struct port_observer *port_observer;
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
@@ -142,15 +137,7 @@ close_source(struct event_source *source)
 static void
 session_destroy(struct session *s)
 {
-    if (!s->closing) {
-        connect_hear_last_words(s);
-    }
-    marks_session_gone(s);
-    connect_session_gone(s);
-    cm_session_gone(s);
-    resolve_session_gone(s);
-    mcast_session_gone(s);
-    handlers_session_gone(s);
+    port_observer->session_gone(s);
     counters_page_uninit(s);
     pins_leave(s);
     close_source(&s->socket);
@@ -625,7 +612,7 @@ receive(struct session *s)
                           "%"PRIuSIZE" descriptors (%s)", size, n_fds,
                           ovs_strerror(error));
     } else if (size) {
-        handlers_handle(s, &packet.hdr, fds);
+        port_observer->message(s, &packet.hdr, fds);
     } else {
         session_kill(s);
     }
@@ -655,8 +642,7 @@ socket_ready(struct event_source *source, uint32_t events)
     if (s->awaited && !s->n_queued && !s->dead) {
         s->awaited = false;
         update_events(s);
-        channel_stream_catch_up(s);
-        mcast_catch_up(s);
+        port_observer->caught_up(s);
     }
     if (events & EPOLLIN && !s->dead && !s->closing && !s->n_queued) {
         receive(s);

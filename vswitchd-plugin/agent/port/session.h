@@ -128,4 +128,36 @@ const char *session_why_no_hca(const struct session *);
 size_t session_count(void);
 struct session *session_lookup(uint32_t id);
 
+/* Handles a well-formed message of a session.  'fds' are as many as
+ * lib/wire/port-msg.c says; one that is kept must be replaced by -1. */
+typedef void session_handler(struct session *, const struct port_msg_hdr *,
+                             int fds[]);
+
+/* How the layers above learn of ports and sessions.  No member is NULL. */
+struct port_observer {
+    /* A session sent a message. */
+    session_handler *message;
+
+    /* A session that was behind has read all of its queue. */
+    void (*caught_up)(struct session *);
+
+    /* A connected QP on the channel with id 'channel' moved more payload. */
+    void (*carried)(uint32_t channel, uint64_t tx_bytes, uint64_t rx_bytes);
+
+    /* A session's port is being removed; the session is told afterward. */
+    void (*withdrawn)(struct session *);
+
+    /* A session is about to be freed. */
+    void (*session_gone)(struct session *);
+
+    /* Ports, uplinks, hosts or policy changed, so any path may have. */
+    void (*switch_changed)(void);
+
+    /* A port's attributes changed, and its sessions have been told. */
+    void (*port_changed)(const struct port *);
+};
+
+/* Set once, by observers_init(). */
+extern const struct port_observer *port_observer;
+
 #endif /* agent/port/session.h */

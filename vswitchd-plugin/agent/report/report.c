@@ -182,13 +182,13 @@ destinations_of(const struct session *s, uint32_t qpn)
                                    r->peer_gid[0] == 0xff ? "group"
                                    : c ? report_path_name(c)
                                    : "no-target");
-            if (r->far_host) {
-                json_object_put_string(json, "peer_host", r->far_host);
+            if (r->far.host) {
+                json_object_put_string(json, "peer_host", r->far.host);
             }
             if (c) {
                 json_object_put_string(json, "peer_port",
                                        c->native ? "native endpoint"
-                                       : r->far_port ? r->far_port
+                                       : r->far.port ? r->far.port
                                        : r->port ? r->port->name : "?");
                 put_int(json, "channel", c->id);
             }

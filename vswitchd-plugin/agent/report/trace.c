@@ -11,7 +11,6 @@
 
 #include "agent/channel/channel.h"
 #include "agent/cluster/remote-ports.h"
-#include "agent/connect/far-wish.h"
 #include "agent/connect/wish.h"
 #include "agent/path/path.h"
 #include "agent/port/registry.h"
@@ -168,8 +167,8 @@ is_relayed(const struct trace *t)
 {
     const struct path_decision *d = &t->decision;
 
-    return d->path == PORT_PATH_TCP && d->dst && d->dst->host
-           && !d->dst->host->local && gets_relays(t->src);
+    return d->path == PORT_PATH_TCP && path_is_far(d->dst)
+           && gets_relays(t->src);
 }
 
 /* Returns why 'w', of the port that 't' is about, is not on the path that was
@@ -178,7 +177,8 @@ static const char *
 why_elsewhere(const struct trace *t, const struct wish *w)
 {
     return (t->decision.path == PORT_PATH_HCA && w->no_hca
-            && w->state == WISH_BOUND && far_wish_is_at(w, t->decision.dst)
+            && w->state == WISH_BOUND
+            && path_is_at(t->decision.dst, w->far_host, w->far_port)
             ? wish_why_no_hca(w) : NULL);
 }
 

@@ -13,7 +13,6 @@
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/remote-hosts.h"
 #include "agent/cluster/remote-ports.h"
-#include "agent/connect/far-wish.h"
 #include "agent/peer/far-json.h"
 #include "agent/peer/far-share.h"
 #include "agent/peer/peers.h"
@@ -42,17 +41,10 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 /* What other hosts may leave here at most. */
 #define MAX_FAR_SENDERS 100000
 
-/* A session of another host that is a member. */
-struct far_member {
-    char *port;
-    uint8_t session[TICKET_ID_SIZE];
-    uint8_t gid[16];
-};
-
 /* What a host said of a group. */
 struct far_host {
     bool answered;
-    struct far_member *members;
+    struct far_end *members;
     size_t n_members;
 };
 
@@ -71,10 +63,7 @@ static struct ovs_list senders = OVS_LIST_INITIALIZER(&senders);
 /* A sender of another host. */
 struct far_sender {
     struct hmap_node node;      /* In 'far_senders', by 'mgid'. */
-    char *host;
-    char *port;
-    uint8_t session[TICKET_ID_SIZE];
-    uint8_t gid[16];
+    struct far_end end;
     uint8_t mgid[16];
 
     /* What it was told last. */
@@ -91,12 +80,9 @@ static void
 send_mcast(const struct far_mcast *fm, const char *host, const char *method)
 {
     const struct port *port = fm->session->port;
-    struct json *json = json_object_create();
+    struct json *json = far_end_encode(fm->session, port->id.gids[0]);
 
     json_object_put_string(json, "switch", port->bridge);
-    json_object_put_string(json, "port", port->name);
-    far_put_bytes(json, "session", fm->session->ticket_id, TICKET_ID_SIZE);
-    far_put_gid(json, "gid", port->id.gids[0]);
     far_put_gid(json, "mgid", fm->mgid);
     peers_send(host, method, json);
 }
@@ -105,7 +91,7 @@ static void
 free_members(struct far_host *fh)
 {
     for (size_t i = 0; i < fh->n_members; i++) {
-        free(fh->members[i].port);
+        far_end_uninit(&fh->members[i]);
     }
     free(fh->members);
     fh->members = NULL;
@@ -184,48 +170,45 @@ update_hosts(struct far_mcast *fm)
     sset_destroy(&names);
 }
 
-/* May a port of this host have a channel for datagrams with the one called
- * 'name' of 'host', which says that it has 'gid'?  That the host is not
- * reached at the moment does not matter.  A refusal is recorded once for each
- * 'attempt'; 'sends' tells whether 'port' is the sender's. */
+/* May a port of this host have a channel for datagrams with 'end'?  That its
+ * host is not reached at the moment does not matter.  A refusal is recorded
+ * once for each 'attempt'; 'sends' tells whether 'port' is the sender's. */
 static bool
-may_reach(const struct port *port, const char *host, const char *name,
-          const uint8_t gid[16], bool sends, uint32_t attempt)
+may_reach(const struct port *port, const struct far_end *end, bool sends,
+          uint32_t attempt)
 {
     struct path_decision d;
 
-    path_decide(registry_get_view(), &port->path, gid, PORT_QP_UD, &d);
+    path_decide(registry_get_view(), &port->path, end->gid, PORT_QP_UD, &d);
     if (d.answer == PORT_ANSWER_REFUSED
-        && remote_port_lookup(port->bridge, name)) {
+        && remote_port_lookup(port->bridge, end->port)) {
         denials_add(&(struct denial) {
             .port = port,
             .kind = "multicast",
-            .peer_gid = gid,
-            .from_host = sends ? NULL : host,
+            .peer_gid = end->gid,
+            .from_host = sends ? NULL : end->host,
             .attempt = attempt,
         }, d.reason);
     }
     return (d.path == PORT_PATH_TCP || d.answer == PORT_ANSWER_WAITING)
-           && d.dst && d.dst->host && !strcmp(d.dst->host->name, host)
-           && !strcmp(d.dst->name, name);
+           && path_is_at(d.dst, end->host, end->port);
 }
 
-/* Returns the channel from the sender 's' to 'm' of 'host', or NULL if there
+/* Returns the channel from the sender 's' to the member 'm', or NULL if there
  * is none (yet: then '*complete' becomes false). */
 static const struct channel *
-channel_to(struct session *s, const char *host, const struct far_member *m,
-           bool *complete)
+channel_to(struct session *s, const struct far_end *m, bool *complete)
 {
-    const struct far_end end = { host, m->port, m->session, m->gid };
     struct channel *c;
 
-    if (!may_reach(s->port, host, m->port, m->gid, true, s->id)) {
+    if (!may_reach(s->port, m, true, s->id)) {
         return NULL;
     }
-    char *problem = far_channel_get(s, s->port->id.gids[0], &end, &c);
+    char *problem = far_channel_get(s, s->port->id.gids[0], m, PORT_PATH_TCP,
+                                    &c);
     if (problem) {
         VLOG_INFO_RL(&rl, "%s: no channel to a group's member on host %s: %s",
-                     s->port->name, host, problem);
+                     s->port->name, m->host, problem);
         free(problem);
     }
     if (c) {
@@ -258,8 +241,8 @@ far_mcast_collect(struct far_mcast *fm, uint32_t channels[], size_t n,
             complete = false;
         }
         for (size_t i = 0; i < fh->n_members && n < max; i++) {
-            const struct channel *c = channel_to(fm->session, node->name,
-                                                 &fh->members[i], &complete);
+            const struct channel *c = channel_to(fm->session, &fh->members[i],
+                                                 &complete);
             if (c) {
                 channels[n++] = c->id;
             }
@@ -290,10 +273,9 @@ static void
 far_sender_destroy(struct far_sender *fs)
 {
     if (fs) {
-        far_share_give_back(&share, fs->host);
+        far_share_give_back(&share, fs->end.host);
         hmap_remove(&far_senders, &fs->node);
-        free(fs->host);
-        free(fs->port);
+        far_end_uninit(&fs->end);
         free(fs->told);
         free(fs);
     }
@@ -307,8 +289,8 @@ far_sender_lookup(const char *host, const uint8_t session[TICKET_ID_SIZE],
 
     HMAP_FOR_EACH_WITH_HASH (fs, node, hash_mgid(mgid), &far_senders) {
         if (!memcmp(fs->mgid, mgid, sizeof fs->mgid)
-            && !memcmp(fs->session, session, sizeof fs->session)
-            && !strcmp(fs->host, host)) {
+            && !memcmp(fs->end.session, session, sizeof fs->end.session)
+            && !strcmp(fs->end.host, host)) {
             return fs;
         }
     }
@@ -335,18 +317,14 @@ send_members(const struct far_sender *fs, struct session *const *members,
 
     for (size_t i = 0; i < n; i++) {
         const struct session *s = members[i];
-        struct json *member = json_object_create();
 
-        json_object_put_string(member, "port", s->port->name);
-        far_put_bytes(member, "session", s->ticket_id, TICKET_ID_SIZE);
-        far_put_gid(member, "gid", s->port->id.gids[0]);
-        json_array_add(array, member);
+        json_array_add(array, far_end_encode(s, s->port->id.gids[0]));
     }
-    far_put_bytes(json, "session", fs->session, TICKET_ID_SIZE);
+    far_put_bytes(json, "session", fs->end.session, TICKET_ID_SIZE);
     far_put_gid(json, "mgid", fs->mgid);
     json_object_put(json, "members", array);
-    peers_want(fs->host);
-    peers_send(fs->host, "members", json);
+    peers_want(fs->end.host);
+    peers_send(fs->end.host, "members", json);
 }
 
 /* Finds who is a member for 'fs', and tells if that changed, or if it
@@ -360,8 +338,8 @@ update_far_sender(struct far_sender *fs, bool asked)
     for (size_t i = 0; i < n && n_reached < PORT_MAX_MEMBERS; i++) {
         const struct port *port = members[i]->port;
 
-        if (port->id.n_gids && may_reach(port, fs->host, fs->port, fs->gid,
-                                         false, members[i]->id)) {
+        if (port->id.n_gids
+            && may_reach(port, &fs->end, false, members[i]->id)) {
             members[n_reached++] = members[i];
         }
     }
@@ -398,7 +376,7 @@ far_mcast_recheck(void)
         return;
     }
     HMAP_FOR_EACH_SAFE (fs, node, &far_senders) {
-        if (remote_host_lookup(fs->host)) {
+        if (remote_host_lookup(fs->end.host)) {
             update_far_sender(fs, false);
         } else {
             far_sender_destroy(fs);
@@ -409,20 +387,17 @@ far_mcast_recheck(void)
 /* What the other host says. */
 
 static void
-handle_mcast(const char *host, const struct json *params, bool sends)
+set_far_sender(const char *host, const struct json *params, bool sends)
 {
-    uint8_t session[TICKET_ID_SIZE], gid[16], mgid[16];
-    const char *bridge = far_get_name(params, "switch");
-    const char *port = far_get_name(params, "port");
+    struct far_end end;
+    uint8_t mgid[16];
 
-    if (!bridge || !port
-        || !far_get_bytes(params, "session", session, sizeof session)
-        || !far_get_gid(params, "gid", gid)
+    if (!far_get_name(params, "switch") || !far_end_decode(&end, host, params)
         || !far_get_gid(params, "mgid", mgid) || mgid[0] != 0xff) {
         VLOG_WARN_RL(&rl, "host %s: a group that is not understood", host);
         return;
     }
-    far_sender_destroy(far_sender_lookup(host, session, mgid));
+    far_sender_destroy(far_sender_lookup(host, end.session, mgid));
     if (!sends) {
         return;
     } else if (!far_share_take(&share, host, MAX_FAR_SENDERS)) {
@@ -430,13 +405,22 @@ handle_mcast(const char *host, const struct json *params, bool sends)
         return;
     }
     struct far_sender *fs = xzalloc(sizeof *fs);
-    fs->host = xstrdup(host);
-    fs->port = xstrdup(port);
-    memcpy(fs->session, session, sizeof fs->session);
-    memcpy(fs->gid, gid, sizeof fs->gid);
+    fs->end = far_end_clone(&end);
     memcpy(fs->mgid, mgid, sizeof fs->mgid);
     hmap_insert(&far_senders, &fs->node, hash_mgid(mgid));
     update_far_sender(fs, true);
+}
+
+void
+far_mcast_handle_mcast(const char *host, const struct json *params)
+{
+    set_far_sender(host, params, true);
+}
+
+void
+far_mcast_handle_unmcast(const char *host, const struct json *params)
+{
+    set_far_sender(host, params, false);
 }
 
 static struct far_mcast *
@@ -453,9 +437,9 @@ find_sender(const uint8_t session[TICKET_ID_SIZE], const uint8_t mgid[16])
     return NULL;
 }
 
-/* Reads 'array' into 'fh'.  What is not understood is left out. */
+/* Reads 'array' of 'host' into 'fh'.  What is not understood is left out. */
 static void
-read_members(const struct json *array, struct far_host *fh)
+read_members(const char *host, const struct json *array, struct far_host *fh)
 {
     size_t n = MIN(json_array_size(array), PORT_MAX_MEMBERS);
 
@@ -463,21 +447,16 @@ read_members(const struct json *array, struct far_host *fh)
     fh->members = xcalloc(n + 1, sizeof *fh->members);
     for (size_t i = 0; i < n; i++) {
         const struct json *json = json_array_at(array, i);
-        struct far_member *m = &fh->members[fh->n_members];
-        const char *port = json->type == JSON_OBJECT
-                           ? far_get_string(json, "port") : NULL;
+        struct far_end end;
 
-        if (port && far_get_bytes(json, "session", m->session,
-                                  sizeof m->session)
-            && far_get_gid(json, "gid", m->gid)) {
-            m->port = xstrdup(port);
-            fh->n_members++;
+        if (json->type == JSON_OBJECT && far_end_decode(&end, host, json)) {
+            fh->members[fh->n_members++] = far_end_clone(&end);
         }
     }
 }
 
-static void
-handle_members(const char *host, const struct json *params)
+void
+far_mcast_handle_members(const char *host, const struct json *params)
 {
     const struct json *array = shash_find_data(json_object(params),
                                                "members");
@@ -491,27 +470,10 @@ handle_members(const char *host, const struct json *params)
     struct far_mcast *fm = find_sender(session, mgid);
     struct far_host *fh = fm ? shash_find_data(&fm->hosts, host) : NULL;
     if (fh) {
-        read_members(array, fh);
+        read_members(host, array, fh);
         fh->answered = true;
         mcast_update_sender(fm->session, mgid);
     }
-}
-
-/* Handles a message about groups.  Returns false if it is none. */
-bool
-far_mcast_handle(const char *host, const char *method,
-                 const struct json *params)
-{
-    if (!strcmp(method, "mcast")) {
-        handle_mcast(host, params, true);
-    } else if (!strcmp(method, "unmcast")) {
-        handle_mcast(host, params, false);
-    } else if (!strcmp(method, "members")) {
-        handle_members(host, params);
-    } else {
-        return false;
-    }
-    return true;
 }
 
 /* The control connection to 'host' is up: each end says all again. */
@@ -522,7 +484,7 @@ far_mcast_host_up(const char *host)
     struct far_mcast *fm;
 
     HMAP_FOR_EACH_SAFE (fs, node, &far_senders) {
-        if (!strcmp(fs->host, host)) {
+        if (!strcmp(fs->end.host, host)) {
             far_sender_destroy(fs);
         }
     }

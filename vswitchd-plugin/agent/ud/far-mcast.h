@@ -33,7 +33,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "openvswitch/json.h"
+#include "agent/peer/far-json.h"
 
 struct channel;
 struct far_end;
@@ -48,8 +48,8 @@ bool far_mcast_is_settled(const struct far_mcast *);
 void far_mcast_members_changed(const uint8_t mgid[16]);
 void far_mcast_recheck(void);
 
-bool far_mcast_handle(const char *host, const char *method,
-                      const struct json *params);
+far_handler far_mcast_handle_mcast, far_mcast_handle_unmcast,
+    far_mcast_handle_members;
 void far_mcast_host_up(const char *host);
 bool far_mcast_wants(const struct session *, const struct far_end *);
 void far_mcast_channel_open(const struct channel *);

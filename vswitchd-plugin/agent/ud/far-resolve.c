@@ -11,11 +11,9 @@
 #include "agent/channel/channel.h"
 #include "agent/channel/far-channel.h"
 #include "agent/channel/far-held.h"
-#include "agent/connect/far-wish.h"
 #include "agent/peer/far-json.h"
 #include "agent/peer/peers.h"
 #include "agent/port/denials.h"
-#include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/ud/resolve.h"
 #include "agent/util/history.h"
@@ -57,8 +55,8 @@ answer(struct resolve *r, const struct channel *c, const char *reason)
     stop_waiting(r);
     if (c) {
         history_add("%s qp 0x%x - %s qp 0x%x of host %s: channel %"PRIu32
-                    " (UD)", r->session->port->name, r->qpn, r->far_port,
-                    r->peer_qpn, r->far_host, c->id);
+                    " (UD)", r->session->port->name, r->qpn, r->far.port,
+                    r->peer_qpn, r->far.host, c->id);
     }
     resolve_answer(r->session, r, c, reason);
 }
@@ -68,9 +66,7 @@ void
 far_resolve_forget(struct resolve *r)
 {
     stop_waiting(r);
-    free(r->far_host);
-    free(r->far_port);
-    r->far_host = r->far_port = NULL;
+    far_end_uninit(&r->far);
     r->found = false;
 }
 
@@ -79,17 +75,9 @@ void
 far_resolve_set(struct resolve *r, const struct path_decision *d)
 {
     far_resolve_forget(r);
-    r->far_host = xstrdup(d->dst->host->name);
-    r->far_port = xstrdup(d->dst->name);
-}
-
-/* Is what 'r' leads to at 'dst'? */
-bool
-far_resolve_is_at(const struct resolve *r, const struct path_port *dst)
-{
-    return dst && dst->host && !dst->host->local
-           && !strcmp(dst->host->name, r->far_host)
-           && !strcmp(dst->name, r->far_port);
+    r->far.host = xstrdup(d->dst->host->name);
+    r->far.port = xstrdup(d->dst->name);
+    memcpy(r->far.gid, r->peer_gid, sizeof r->far.gid);
 }
 
 /* Asking. */
@@ -98,24 +86,20 @@ static void
 send_resolve(const struct resolve *r)
 {
     const struct port *port = r->session->port;
-    struct json *json = json_object_create();
+    struct json *json = far_end_encode(r->session,
+                                       port->id.gids[r->gid_index]);
 
     json_object_put_string(json, "switch", port->bridge);
-    json_object_put_string(json, "port", port->name);
-    far_put_bytes(json, "session", r->session->ticket_id, TICKET_ID_SIZE);
-    far_put_gid(json, "gid", port->id.gids[r->gid_index]);
     far_put_number(json, "qpn", r->qpn);
     far_put_gid(json, "peer_gid", r->peer_gid);
     far_put_number(json, "peer_qpn", r->peer_qpn);
-    peers_send(r->far_host, "resolve", json);
+    peers_send(r->far.host, "resolve", json);
 }
 
 /* Goes on with 'r', whose other end is found. */
 static void
 get_channel(struct resolve *r)
 {
-    const struct far_end end = { r->far_host, r->far_port, r->far_session,
-                                 r->peer_gid };
     const struct port *port = r->session->port;
     struct channel *c;
 
@@ -124,7 +108,7 @@ get_channel(struct resolve *r)
         return;
     }
     char *problem = far_channel_get(r->session, port->id.gids[r->gid_index],
-                                    &end, &c);
+                                    &r->far, PORT_PATH_TCP, &c);
     if (problem) {
         history_add("%s: no channel for UD: %s", port->name, problem);
         answer(r, NULL, CHANNEL_NO_ROOM);
@@ -152,8 +136,8 @@ far_resolve_begin(struct resolve *r, const struct path_decision *d)
     far_resolve_set(r, d);
     r->deadline = time_msec() + WAIT_MS;
     ovs_list_push_back(&waiting, &r->wait_node);
-    peers_want(r->far_host);
-    if (peers_is_up(r->far_host)) {
+    peers_want(r->far.host);
+    if (peers_is_up(r->far.host)) {
         go_on(r);
     }
 }
@@ -165,7 +149,7 @@ far_resolve_host_up(const char *host)
     struct resolve *r;
 
     LIST_FOR_EACH_SAFE (r, wait_node, &waiting) {
-        if (!strcmp(r->far_host, host)) {
+        if (!strcmp(r->far.host, host)) {
             go_on(r);
         }
     }
@@ -176,7 +160,7 @@ static bool
 is_for(const struct resolve *r, const struct channel *c)
 {
     return r->found && channel_has_session(c, r->session)
-           && !memcmp(r->far_session, far_channel_get_session(c),
+           && !memcmp(r->far.session, far_channel_get_session(c),
                       TICKET_ID_SIZE);
 }
 
@@ -187,8 +171,8 @@ far_resolve_wants(const struct session *s, const struct far_end *end)
     const struct resolve *r;
 
     LIST_FOR_EACH (r, wait_node, &waiting) {
-        if (r->found && r->session == s && !strcmp(r->far_host, end->host)
-            && !memcmp(r->far_session, end->session, TICKET_ID_SIZE)) {
+        if (r->found && r->session == s && !strcmp(r->far.host, end->host)
+            && !memcmp(r->far.session, end->session, TICKET_ID_SIZE)) {
             return true;
         }
     }
@@ -226,36 +210,34 @@ far_resolve_channel_gone(const struct channel *c)
 /* The reason by which a host refuses a destination. */
 #define NO_PATH "the peer's switch has no such path"
 
-static void
-handle_resolve(const char *host, const struct json *params)
+void
+far_resolve_handle_resolve(const char *host, const struct json *params)
 {
     const char *bridge = far_get_string(params, "switch");
-    const char *from = far_get_string(params, "port");
-    uint8_t session[TICKET_ID_SIZE], gid[16], peer_gid[16];
     const struct session *target = NULL;
+    struct far_end from;
+    uint8_t peer_gid[16];
     uint32_t qpn, peer_qpn;
     const char *reason;
 
-    if (!bridge || !from
-        || !far_get_bytes(params, "session", session, sizeof session)
-        || !far_get_gid(params, "gid", gid)
+    if (!bridge || !far_end_decode(&from, host, params)
         || !far_get_number(params, "qpn", 0xffffff, &qpn)
         || !far_get_gid(params, "peer_gid", peer_gid)
         || !far_get_number(params, "peer_qpn", 0xffffff, &peer_qpn)) {
         VLOG_WARN_RL(&rl, "host %s: a resolve that is not understood", host);
         return;
     }
-    const struct port *port = far_held_find_port(bridge, from, peer_gid);
+    const struct port *port = far_held_find_port(bridge, from.port, peer_gid);
     if (!port) {
         reason = "no port has this GID";
-    } else if (!far_held_check(port, PORT_QP_UD, host, from, gid)) {
+    } else if (!far_held_check(port, PORT_QP_UD, host, from.port, from.gid)) {
         reason = NO_PATH;
         denials_explain(&(struct denial) {
             .port = port,
             .kind = "UD",
-            .peer_gid = gid,
+            .peer_gid = from.gid,
             .from_host = host,
-            .attempt = hash_bytes(session, sizeof session,
+            .attempt = hash_bytes(from.session, sizeof from.session,
                                   hash_2words(qpn, peer_qpn)),
         }, PORT_QP_UD, NULL);
     } else {
@@ -264,7 +246,7 @@ handle_resolve(const char *host, const struct json *params)
     }
 
     struct json *json = json_object_create();
-    far_put_bytes(json, "session", session, sizeof session);
+    far_put_bytes(json, "session", from.session, sizeof from.session);
     far_put_number(json, "qpn", qpn);
     far_put_gid(json, "peer_gid", peer_gid);
     far_put_number(json, "peer_qpn", peer_qpn);
@@ -276,8 +258,8 @@ handle_resolve(const char *host, const struct json *params)
     peers_send(host, "resolved", json);
 }
 
-static void
-handle_resolved(const char *host, const struct json *params)
+void
+far_resolve_handle_resolved(const char *host, const struct json *params)
 {
     uint8_t session[TICKET_ID_SIZE], target[TICKET_ID_SIZE], peer_gid[16];
     const char *reason = far_get_string(params, "reason");
@@ -293,13 +275,13 @@ handle_resolved(const char *host, const struct json *params)
     }
     LIST_FOR_EACH_SAFE (r, wait_node, &waiting) {
         if (r->qpn != qpn || r->peer_qpn != peer_qpn || r->found
-            || strcmp(r->far_host, host)
+            || strcmp(r->far.host, host)
             || memcmp(r->peer_gid, peer_gid, sizeof peer_gid)
             || memcmp(r->session->ticket_id, session, sizeof session)) {
             continue;
         }
         if (found) {
-            memcpy(r->far_session, target, sizeof target);
+            memcpy(r->far.session, target, sizeof target);
             r->found = true;
             get_channel(r);
         } else {
@@ -313,8 +295,8 @@ handle_resolved(const char *host, const struct json *params)
 }
 
 /* The other host cannot make a channel that we asked for. */
-static void
-handle_unwanted(const char *host, const struct json *params)
+void
+far_resolve_handle_unwanted(const char *host, const struct json *params)
 {
     const char *reason = far_get_string(params, "reason");
     uint8_t from[TICKET_ID_SIZE], to[TICKET_ID_SIZE];
@@ -325,29 +307,12 @@ handle_unwanted(const char *host, const struct json *params)
         return;
     }
     LIST_FOR_EACH_SAFE (r, wait_node, &waiting) {
-        if (r->found && !strcmp(r->far_host, host)
-            && !memcmp(r->far_session, from, sizeof from)
+        if (r->found && !strcmp(r->far.host, host)
+            && !memcmp(r->far.session, from, sizeof from)
             && !memcmp(r->session->ticket_id, to, sizeof to)) {
             answer(r, NULL, reason ? reason : "no channel to the peer");
         }
     }
-}
-
-/* Handles a message about destinations.  Returns false if it is none. */
-bool
-far_resolve_handle(const char *host, const char *method,
-                   const struct json *params)
-{
-    if (!strcmp(method, "resolve")) {
-        handle_resolve(host, params);
-    } else if (!strcmp(method, "resolved")) {
-        handle_resolved(host, params);
-    } else if (!strcmp(method, "unwanted")) {
-        handle_unwanted(host, params);
-    } else {
-        return false;
-    }
-    return true;
 }
 
 /* Running. */

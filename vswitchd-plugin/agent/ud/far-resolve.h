@@ -29,7 +29,7 @@
 #include <stdbool.h>
 
 #include "agent/path/path.h"
-#include "openvswitch/json.h"
+#include "agent/peer/far-json.h"
 
 struct channel;
 struct far_end;
@@ -40,10 +40,9 @@ struct session;
 void far_resolve_begin(struct resolve *, const struct path_decision *);
 void far_resolve_set(struct resolve *, const struct path_decision *);
 void far_resolve_forget(struct resolve *);
-bool far_resolve_is_at(const struct resolve *, const struct path_port *);
 
-bool far_resolve_handle(const char *host, const char *method,
-                        const struct json *params);
+far_handler far_resolve_handle_resolve, far_resolve_handle_resolved,
+    far_resolve_handle_unwanted;
 void far_resolve_host_up(const char *host);
 bool far_resolve_wants(const struct session *, const struct far_end *);
 void far_resolve_channel_open(const struct channel *);

@@ -11,7 +11,6 @@
 
 #include "agent/channel/channel.h"
 #include "agent/port/denials.h"
-#include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/ud/far-mcast.h"
 #include "agent/ud/resolve.h"
@@ -192,7 +191,7 @@ channel_to(struct session *s, struct session *m, struct way ways[N_WAYS])
     if (c) {
         c->ends[channel_side(c, s)].wanted = true;
     } else if (s != m
-               && (resolve_may_cost(s, m) || !resolve_has_room(m->port))) {
+               && (channel_may_cost(s, m) || !channel_has_room(m->port))) {
         way->full = true;       /* It is not that process alone. */
     }
     return c;

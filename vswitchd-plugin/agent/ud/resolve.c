@@ -10,9 +10,8 @@
 
 #include "agent/channel/channel.h"
 #include "agent/channel/far-channel.h"
+#include "agent/channel/native-channel.h"
 #include "agent/cluster/cluster.h"
-#include "agent/config/identity.h"
-#include "agent/connect/native.h"
 #include "agent/port/counters-page.h"
 #include "agent/port/denials.h"
 #include "agent/port/registry.h"
@@ -22,8 +21,13 @@
 #include "agent/util/history.h"
 #include "base/text.h"
 #include "hash.h"
+#include "openvswitch/vlog.h"
 #include "timeval.h"
 #include "util.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_resolve);
+
+static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
 /* Answers kept. */
 
@@ -174,53 +178,6 @@ resolve_note_denial(const struct resolve *r, const char *reason)
     }, reason);
 }
 
-/* Is there still room on 'port' for channels that others want? */
-bool
-resolve_has_room(const struct port *port)
-{
-    const struct port_options *o = &port->options;
-
-    return (port->n_channels < (o->max_channels + 1) / 2
-            && port->shm_bytes < (o->max_shm + 1) / 2);
-}
-
-/* Returns how many descriptors 's' has for channels that it neither sends
- * datagrams by nor has connected QPs on. */
-static unsigned int
-count_unwanted_fds(const struct session *s)
-{
-    const struct channel_end *end;
-    unsigned int n = 0;
-
-    LIST_FOR_EACH (end, node, &s->ends) {
-        const struct channel *c = end->channel;
-
-        if (!end->wanted && ovs_list_is_empty(&c->wishes)) {
-            /* A doorbell, and one of each lane. */
-            n += (c->far ? far_channel_count_fds(c)
-                  : (c->path == PORT_PATH_MEMCPY) + c->n_lanes);
-        }
-    }
-    return n;
-}
-
-/* Does 's' read, and has it descriptors left for what others want? */
-bool
-resolve_can_take(const struct session *s)
-{
-    return s->n_queued < SESSION_MAX_BEHIND
-           && count_unwanted_fds(s) < RESOLVE_MAX_FDS;
-}
-
-/* May 's' get something more that 'asker', on this host, wants and 's' need
- * not? */
-bool
-resolve_may_cost(const struct session *asker, const struct session *s)
-{
-    return s->port == asker->port
-           || (resolve_has_room(s->port) && resolve_can_take(s));
-}
-
 /* Returns the channel of 'path' between 's' and 'target', made if there is
  * none, or NULL with '*reason' why there is none. */
 struct channel *
@@ -238,13 +195,10 @@ resolve_get_channel(struct session *s, const uint8_t gid[16],
     }
     struct session *const sessions[2] = { s, target };
     const uint8_t *const gids[2] = { gid, target_gid };
-    char *problem = (!resolve_may_cost(s, target)
+    char *problem = (!channel_may_cost(s, target)
                      ? xasprintf("%s has all the channels that it makes for "
                                  "others' UD", target->port->name)
-                     : (path == PORT_PATH_TCP
-                        ? channel_create_stream : channel_create)(
-                            registry_get_key(), registry_get_generation(),
-                            sessions, gids, &c));
+                     : channel_get(sessions, gids, path, &c));
     if (problem) {
         denials_add(&(struct denial) {
             .port = s->port,
@@ -276,13 +230,6 @@ resolve_find_target(const struct port *port, uint32_t qpn)
             ? s : NULL);
 }
 
-/* Is what 'd' leads to on another host? */
-static bool
-is_far(const struct path_decision *d)
-{
-    return d->dst && d->dst->host && !d->dst->host->local;
-}
-
 /* Returns the channel that leads 's' to what 'msg' names on 'port' of this
  * host, as 'd' decided, or NULL with '*reason' why there is none. */
 static struct channel *
@@ -298,6 +245,32 @@ find_near(struct session *s, const struct port_msg_resolve *msg,
     }
     return resolve_get_channel(s, s->port->id.gids[msg->gid_index], target,
                                msg->peer_gid, d->path, reason);
+}
+
+/* 'r' is for a native endpoint, as 'd' was decided, and from a GID that the
+ * port has: says how it is reached. */
+static void
+native_resolve(struct resolve *r, const struct path_decision *d)
+{
+    struct session *s = r->session;
+    struct channel *c = native_find(s);
+    const char *reason = d->reason;
+
+    r->error = (d->path == PORT_PATH_HCA
+                ? native_find_way(s->port, s->port->id.gids[r->gid_index], c,
+                                  &r->device_gid_index, &reason)
+                : d->error);
+    if (d->path != PORT_PATH_HCA || r->error) {
+        VLOG_INFO_RL(&rl, "%s qp 0x%x (UD): no path to a native endpoint: %s",
+                     s->port->name, r->qpn, reason);
+        resolve_note_denial(r, reason);
+        resolve_answer(s, r, NULL, r->error ? NATIVE_UNREACHABLE
+                                            : d->guest_reason);
+        return;
+    }
+    history_add("%s qp 0x%x - native endpoint qp 0x%x: hca, channel %"PRIu32
+                " (UD)", s->port->name, r->qpn, r->peer_qpn, c->id);
+    resolve_answer(s, r, c, "");
 }
 
 /* Finds out where what 'msg' names is, and tells 's'. */
@@ -321,7 +294,7 @@ resolve(struct session *s, const struct port_msg_resolve *msg)
         if (d.answer != PORT_ANSWER_WAITING) {
             resolve_note_denial(keep(s, msg, 0, NULL), d.reason);
         }
-    } else if (is_far(&d)) {
+    } else if (path_is_far(d.dst)) {
         far_resolve_begin(keep(s, msg, 0, NULL), &d);
         return;
     } else {
@@ -343,7 +316,7 @@ check_claim(const struct session *s, const struct port_msg_resolve *msg,
                 PORT_QP_UD, d);
     path_decision_keep(d);
     if (!c || !channel_has_session(c, s) || !channel_suits(c, d->path)
-        || (c->far != NULL) != is_far(d)) {
+        || (c->far != NULL) != path_is_far(d->dst)) {
         return false;
     } else if (c->far) {
         return far_channel_is_open(c)
@@ -355,8 +328,10 @@ check_claim(const struct session *s, const struct port_msg_resolve *msg,
 
 /* A QP of 's' wants to know where a destination is. */
 void
-resolve_handle(struct session *s, const struct port_msg_resolve *msg)
+resolve_handle(struct session *s, const struct port_msg_hdr *hdr,
+               int fds[] OVS_UNUSED)
 {
+    const struct port_msg_resolve *msg = (const void *) hdr;
     const struct lease *lease = lease_lookup(&s->port->qps, msg->qpn);
     struct path_decision d;
 
@@ -383,7 +358,7 @@ resolve_handle(struct session *s, const struct port_msg_resolve *msg)
 
     set_wanted(s, msg->channel);
     set_reason(r, NULL);
-    if (is_far(&d)) {
+    if (path_is_far(d.dst)) {
         far_resolve_set(r, &d);
     } else if (d.dst) {         /* Else it is a native endpoint. */
         r->port = CONTAINER_OF(d.dst, struct port, path);
@@ -468,10 +443,12 @@ is_true(const struct port *port, const struct resolve *r,
     if (c->far && d->answer == PORT_ANSWER_WAITING) {
         return true;            /* Its host is not reached at the moment. */
     } else if (c->native) {
-        return native_is_true(r, c, d);
+        return (d->native && d->path == PORT_PATH_HCA
+                && r->gid_index < port->id.n_gids
+                && native_find_gid(port, port->id.gids[r->gid_index], c));
     }
     return channel_suits(c, d->path)
-           && (r->far_host ? far_resolve_is_at(r, d->dst)
+           && (r->far.host ? path_is_at(d->dst, r->far.host, r->far.port)
                : r->port && d->dst == &r->port->path);
 }
 
@@ -501,44 +478,4 @@ resolve_recheck(void)
         }
     }
     far_channel_tell_gids();
-}
-
-/* Tells both ends of 'c' by which GIDs the other may send.  No-op unless both
- * are here. */
-void
-resolve_send_peer_gids(const struct channel *c)
-{
-    if (!c->ends[0].session || !c->ends[1].session) {
-        return;
-    }
-    for (int side = 0; side < (c->loop ? 1 : 2); side++) {
-        const struct port *peer = c->ends[!side].session->port;
-        struct port_msg_peer_gids msg = { .channel = c->id,
-                                          .n_gids = peer->id.n_gids };
-
-        port_msg_init(&msg.hdr, PORT_MSG_PEER_GIDS, sizeof msg, 0);
-        for (size_t i = 0; i < peer->id.n_gids; i++) {
-            memcpy(msg.gids[i], peer->id.gids[i], 16);
-        }
-        identity_sort_gids(&msg);
-        session_send(c->ends[side].session, &msg, sizeof msg, NULL, 0);
-    }
-}
-
-/* The attributes of 'port' changed: its GIDs, perhaps. */
-void
-resolve_port_changed(const struct port *port)
-{
-    struct channel *c;
-
-    CHANNEL_FOR_EACH_SAFE (c) {
-        for (int side = 0; side < 2; side++) {
-            const struct session *s = c->ends[side].session;
-
-            if (s && s->port == port) {
-                resolve_send_peer_gids(c);
-                break;
-            }
-        }
-    }
 }

@@ -18,19 +18,16 @@
  * look, connect.c says what is gone, agent/report/report.c shows.
  *
  * Limits: a session's latest RESOLVE_MAX are kept; an older one works on, but
- * is neither shown nor taken back (its channel may still be revoked).  A
- * channel that somebody else wants for UD takes no more than the first half
- * of a port's channels and shared memory: its own QPs are to find room.  Nor
- * does it take more than RESOLVE_MAX_FDS of a process's descriptors, of which
- * there are 1,024 as a rule; and one that does not read gets none.
+ * is neither shown nor taken back (its channel may still be revoked).
  *
  * Trust: whether the target exists is what its own endpoint claims. */
 
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "agent/channel/far-held.h"
 #include "agent/path/path.h"
-#include "agent/util/ticket.h"
+#include "agent/port/session.h"
 #include "openvswitch/hmap.h"
 #include "openvswitch/list.h"
 #include "wire/port-msg.h"
@@ -40,7 +37,6 @@ struct port;
 struct session;
 
 #define RESOLVE_MAX 4096        /* Per session. */
-#define RESOLVE_MAX_FDS 512     /* The same. */
 
 /* One answer. */
 struct resolve {
@@ -64,10 +60,8 @@ struct resolve {
                                  * compared. */
 
     /* Of another host, see agent/ud/far-resolve.h. */
-    char *far_host;             /* NULL: it is none. */
-    char *far_port;
-    uint8_t far_session[TICKET_ID_SIZE];
-    bool found;                 /* Is 'far_session' known? */
+    struct far_end far;         /* Its 'host' is NULL if it is none. */
+    bool found;                 /* Is 'far.session' known? */
     struct ovs_list wait_node;  /* In all that are not answered yet; empty
                                  * if this one is. */
     struct session *session;    /* Whose it is. */
@@ -79,17 +73,12 @@ struct channel *resolve_get_channel(struct session *, const uint8_t gid[16],
                                     const uint8_t target_gid[16],
                                     enum port_path, const char **reason);
 struct session *resolve_find_target(const struct port *, uint32_t qpn);
-bool resolve_has_room(const struct port *);
-bool resolve_can_take(const struct session *);
-bool resolve_may_cost(const struct session *asker, const struct session *);
 void resolve_answer(struct session *, struct resolve *,
                     const struct channel *, const char *reason);
 void resolve_note_denial(const struct resolve *, const char *reason);
-void resolve_handle(struct session *, const struct port_msg_resolve *);
+session_handler resolve_handle;
 void resolve_qp_gone(struct session *, uint32_t qpn);
 void resolve_session_gone(struct session *);
 void resolve_recheck(void);
-void resolve_port_changed(const struct port *);
-void resolve_send_peer_gids(const struct channel *);
 
 #endif /* agent/ud/resolve.h */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#ifndef AGENT_CHANNEL_MARKS_H
-#define AGENT_CHANNEL_MARKS_H 1
+#ifndef AGENT_CONNECT_MARKS_H
+#define AGENT_CONNECT_MARKS_H 1
 
 /* Execution marks on tcp channels.
  * ================================
@@ -16,15 +16,13 @@
  * Trust: marks are the sender's claims.  They go only to the other end of a
  * channel that the sender has, and that endpoint checks them. */
 
-#include <stdbool.h>
-
+struct channel;
 struct json;
 struct port_msg_hdr;
 struct session;
 
 void marks_handle(struct session *, const struct port_msg_hdr *, int fds[]);
-bool marks_handle_far(const char *host, const char *method,
-                      const struct json *params);
+void marks_handle_far(struct channel *, const struct json *params);
 void marks_session_gone(struct session *);
 
-#endif /* agent/channel/marks.h */
+#endif /* agent/connect/marks.h */

@@ -3,13 +3,12 @@
  */
 #include <config.h>
 
-#include "agent/channel/marks.h"
+#include "agent/connect/marks.h"
 
 #include <arpa/inet.h>
 #include <string.h>
 
-#include "agent/channel/channel.h"
-#include "agent/channel/far-channel.h"
+#include "agent/channel/far-channel-private.h"
 #include "agent/connect/far-binding.h"
 #include "agent/connect/wish.h"
 #include "agent/peer/far-json.h"
@@ -59,9 +58,8 @@ forward(const struct channel *c, const struct session *from,
         return;
     }
 
-    struct json *json = json_object_create();
+    struct json *json = far_channel_about(c);
     swap_marks(msg);
-    far_put_bytes(json, "channel", c->uuid, sizeof c->uuid);
     far_put_number(json, "count", msg->n_marks);
     far_put_bytes(json, "marks", (const uint8_t *) msg->marks,
                   msg->n_marks * sizeof *msg->marks);
@@ -105,30 +103,20 @@ marks_handle(struct session *s, const struct port_msg_hdr *hdr,
     }
 }
 
-/* Handles "marks" from 'host'.  Returns false for any other 'method'. */
-bool
-marks_handle_far(const char *host, const char *method,
-                 const struct json *params)
+/* Handles "marks" from the other host of 'c'. */
+void
+marks_handle_far(struct channel *c, const struct json *params)
 {
     struct port_msg_marks msg = { .n_marks = 0 };
-    uint8_t uuid[TICKET_ID_SIZE];
 
-    if (strcmp(method, "marks")) {
-        return false;
-    }
-    if (far_get_bytes(params, "channel", uuid, sizeof uuid)
+    if (c->path == PORT_PATH_TCP
         && far_get_number(params, "count", PORT_MSG_MAX_MARKS, &msg.n_marks)
+        && msg.n_marks
         && far_get_bytes(params, "marks", (uint8_t *) msg.marks,
                          msg.n_marks * sizeof *msg.marks)) {
-        const struct channel *c = channel_lookup_uuid(uuid);
-
-        if (c && c->far && c->path == PORT_PATH_TCP && msg.n_marks
-            && !strcmp(far_channel_get_host(c), host)) {
-            swap_marks(&msg);
-            deliver(c, c->ends[c->ends[0].session ? 0 : 1].session, &msg);
-        }
+        swap_marks(&msg);
+        deliver(c, far_own_session(c), &msg);
     }
-    return true;
 }
 
 /* Marks of one session that are collected for one channel. */

@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/observers.h"
+
+#include "agent/channel/channel.h"
+#include "agent/channel/native-channel.h"
+#include "agent/cluster/cluster.h"
+#include "agent/cm/cm.h"
+#include "agent/connect/connect.h"
+#include "agent/connect/far-move.h"
+#include "agent/connect/far-wish.h"
+#include "agent/connect/marks.h"
+#include "agent/handlers.h"
+#include "agent/port/registry.h"
+#include "agent/port/session.h"
+#include "agent/report/live-paths.h"
+#include "agent/report/translations.h"
+#include "agent/ud/far-mcast.h"
+#include "agent/ud/far-resolve.h"
+#include "agent/ud/mcast.h"
+#include "agent/ud/resolve.h"
+
+static void
+session_caught_up(struct session *s)
+{
+    channel_stream_catch_up(s);
+    mcast_catch_up(s);
+}
+
+static void
+session_withdrawn(struct session *s)
+{
+    connect_hear_last_words(s);
+    channel_revoke_all(s, "the port was removed");
+}
+
+/* Peers rely on this order: the execution marks arrive before the REVOKE that
+ * fails their QPs, and that arrives before rdma_cm's notice. */
+static void
+session_gone(struct session *s)
+{
+    if (!s->closing) {
+        connect_hear_last_words(s);
+    }
+    marks_session_gone(s);
+    connect_session_gone(s);
+    cm_session_gone(s);
+    resolve_session_gone(s);
+    mcast_session_gone(s);
+    handlers_session_gone(s);
+}
+
+static void
+switch_changed(void)
+{
+    connect_recheck();
+    native_recheck();
+    resolve_recheck();
+    mcast_recheck();
+}
+
+static bool
+channel_wanted(const struct session *s, const struct far_end *end,
+               enum port_path path, bool *awaits_wishp)
+{
+    return (far_resolve_wants(s, end) || far_mcast_wants(s, end)
+            || far_wish_wants(s, end, path, awaits_wishp));
+}
+
+static void
+channel_opened(const struct channel *c)
+{
+    far_wish_channel_open(c);
+    far_move_channel_open(c);
+    if (c->path == PORT_PATH_TCP) {
+        far_resolve_channel_open(c);
+        far_mcast_channel_open(c);
+    }
+}
+
+static void
+channel_deserted(struct channel *c)
+{
+    far_move_recheck(c);
+}
+
+/* The other host gets "close" before the "unbind" of each QP. */
+static void
+channel_revoked(struct channel *c, const char *guest_reason,
+                const char *reason, bool peer_gone)
+{
+    if (c->far) {
+        far_resolve_channel_gone(c);
+        far_binding_send_close(c, guest_reason, peer_gone);
+    }
+    connect_channel_gone(c, reason);
+}
+
+static bool
+rows_run(void)
+{
+    bool changed = translations_run();
+
+    return live_paths_run() || changed;
+}
+
+static void
+rows_wait(void)
+{
+    translations_wait();
+    live_paths_wait();
+}
+
+static void
+rows_sync(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn, const char *host)
+{
+    translations_sync(idl, txn, host);
+    live_paths_sync(idl, txn, host);
+}
+
+/* Must be called before the first port is created. */
+void
+observers_init(void)
+{
+    static const struct port_observer ports = {
+        .message = handlers_handle,
+        .caught_up = session_caught_up,
+        .carried = channel_count_carried,
+        .withdrawn = session_withdrawn,
+        .session_gone = session_gone,
+        .switch_changed = switch_changed,
+        .port_changed = channel_port_changed,
+    };
+    static const struct channel_observer channels = {
+        .wants = channel_wanted,
+        .opened = channel_opened,
+        .deserted = channel_deserted,
+        .revoked = channel_revoked,
+    };
+    static struct cluster_source cluster = {
+        .find_port = registry_lookup,
+        .run = rows_run,
+        .wait = rows_wait,
+        .sync = rows_sync,
+    };
+
+    cluster.key = registry_get_key();
+    cluster.ports = registry_get_ports();
+    port_observer = &ports;
+    channel_observer = &channels;
+    cluster_source = &cluster;
+}
