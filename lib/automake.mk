@@ -35,6 +35,8 @@ libpvrdma_base_la_SOURCES = \
 	lib/wire/chan-shm.h \
 	lib/wire/chan-stream.h \
 	lib/wire/counters.h \
+	lib/wire/grh.c \
+	lib/wire/grh.h \
 	lib/wire/marks.h \
 	lib/wire/pins.h \
 	lib/wire/cm-msg.h \
@@ -73,28 +75,21 @@ libpvrdma_la_SOURCES = \
 	lib/hca/ibv/real.c \
 	lib/hca/ibv/real.h \
 	lib/hca/shadow-atomic.c \
-	lib/hca/shadow-event.c \
 	lib/hca/shadow-express.c \
-	lib/hca/shadow-invalidate.c \
 	lib/hca/shadow-join.c \
 	lib/hca/shadow-key.c \
 	lib/hca/shadow-leave.c \
 	lib/hca/shadow-mr.c \
 	lib/hca/shadow-native.c \
-	lib/hca/shadow-piece.c \
-	lib/hca/shadow-pins.c \
 	lib/hca/shadow-poll.c \
 	lib/hca/shadow-private.h \
 	lib/hca/shadow-qp.c \
 	lib/hca/shadow-recv.c \
-	lib/hca/shadow-seal.c \
 	lib/hca/shadow-send.c \
-	lib/hca/shadow-settle.c \
 	lib/hca/shadow-slot.c \
 	lib/hca/shadow-srq.c \
 	lib/hca/shadow-ud.c \
 	lib/hca/shadow-ud.h \
-	lib/hca/shadow-unfit.c \
 	lib/hca/shadow.c \
 	lib/hca/shadow.h \
 	lib/path/channel.c \
@@ -119,10 +114,10 @@ libpvrdma_la_SOURCES = \
 	lib/progress/volley.c \
 	lib/rc/marks.c \
 	lib/rc/marks.h \
+	lib/rc/rc.c \
+	lib/rc/rc.h \
 	lib/rc/reply.c \
 	lib/rc/reply.h \
-	lib/rc/requester-drain.c \
-	lib/rc/requester-local.c \
 	lib/rc/requester-rd.c \
 	lib/rc/requester-send.c \
 	lib/rc/requester-wait.c \
@@ -135,8 +130,6 @@ libpvrdma_la_SOURCES = \
 	lib/rc/responder.h \
 	lib/rc/shortcut.c \
 	lib/rc/shortcut.h \
-	lib/rc/turn.c \
-	lib/rc/turn.h \
 	lib/transport/memcpy.c \
 	lib/transport/ring.h \
 	lib/transport/tcp-private.h \
@@ -146,12 +139,9 @@ libpvrdma_la_SOURCES = \
 	lib/transport/tcp-tx.c \
 	lib/transport/tcp.c \
 	lib/transport/transport-provider.h \
-	lib/ud/grh.c \
-	lib/ud/grh.h \
 	lib/ud/mcast.c \
 	lib/ud/mcast.h \
 	lib/ud/ud-dest.c \
-	lib/ud/ud-native.c \
 	lib/ud/ud-private.h \
 	lib/ud/ud-recv.c \
 	lib/ud/ud-send.c \
@@ -181,7 +171,6 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/mr.h \
 	lib/verbs/mw.c \
 	lib/verbs/mw.h \
-	lib/verbs/offload.h \
 	lib/verbs/pull.c \
 	lib/verbs/pull.h \
 	lib/verbs/qp-post.c \
@@ -192,7 +181,11 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/refusal.c \
 	lib/verbs/refusal.h \
 	lib/verbs/session-leases.c \
+	lib/verbs/sq.c \
+	lib/verbs/sq.h \
 	lib/verbs/srq.c \
 	lib/verbs/srq.h \
+	lib/verbs/turn.c \
+	lib/verbs/turn.h \
 	lib/verbs/volley.h \
 	lib/verbs/wr.h

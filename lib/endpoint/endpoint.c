@@ -13,6 +13,7 @@
 
 #include "endpoint/cm.h"
 #include "hca/shadow.h"
+#include "rc/rc.h"
 #include "ud/ud.h"
 #include "verbs/refusal.h"
 
@@ -144,8 +145,8 @@ static int
 endpoint_init(struct endpoint *endpoint, const struct device_ops *ops,
               void *aux)
 {
-    static const struct engine *const engines[] = { &ud_engine, &hca_engine,
-                                                    NULL };
+    static const struct engine *const engines[] = { &rc_engine, &ud_engine,
+                                                    &hca_engine, NULL };
     struct device *device = &endpoint->device;
     int error = device_init(device, engines, ops, aux);
 

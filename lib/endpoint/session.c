@@ -22,6 +22,19 @@
 #include "verbs/qp-private.h"
 #include "verbs/refusal.h"
 
+/* Lets 'qp', whose lane is held, count in 'row' from now on. */
+static void
+qp_set_row(struct qp *qp, struct counters_row *row)
+{
+    if (qp->ud) {
+        spin_lock(&qp->ud->rx_lock);
+        qp->row = row;
+        spin_unlock(&qp->ud->rx_lock);
+    } else {
+        qp->row = row;
+    }
+}
+
 /* Lets 'qp' count where the present session has its row; from zero. */
 static void
 move_row(struct device *device, struct qp *qp)

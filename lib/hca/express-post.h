@@ -40,7 +40,7 @@ express_post(struct qp *qp, const struct lane *lane,
              const struct hca_send_wr *wr)
 {
     struct express *x = &qp->express;
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
 
     if (PV_UNLIKELY(atomic_load_explicit(&x->warmth, memory_order_relaxed)
                     != atomic_load_explicit(&lane->express.warmth,
@@ -103,7 +103,7 @@ express_complete(const struct cq *cq, const struct lane *lane, struct wc *wc)
     const struct swqe *wqe;
 
     if (PV_UNLIKELY(x->expected != id || wc->status || qp->send_cq != cq
-                    || (uint32_t) id == qp->rqst.sent)) {
+                    || (uint32_t) id == qp->sq.sent)) {
         return false;
     }
     wqe = sq_entry(qp, (uint32_t) id);
@@ -113,7 +113,7 @@ express_complete(const struct cq *cq, const struct lane *lane, struct wc *wc)
     wc->wr_id = wqe->wr_id;
     wc->qp_num = qp->qpn;
     x->expected = next;
-    qp->rqst.tail = (uint32_t) next;
+    qp->sq.tail = (uint32_t) next;
     return true;
 }
 

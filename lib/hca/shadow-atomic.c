@@ -253,9 +253,15 @@ execute(struct shadow_atomic *a, struct hca_send_wr *wr)
  * in '*resultp'; EAGAIN if it was not executed, and may be later; EIO if it
  * may have been. */
 int
-shadow_atomic(const struct shadow_mr *s, uint32_t opcode, uint64_t addr,
+shadow_atomic(const struct mr *mr, uint32_t opcode, uint64_t addr,
               uint64_t compare_add, uint64_t swap, uint64_t *resultp)
 {
+    /* Acquire: pairs with the release in shadow_atomic_take(). */
+    const struct shadow_mr *s = atomic_load_explicit(&mr->executor,
+                                                     memory_order_acquire);
+    if (!s) {
+        return EAGAIN;          /* The device has just given the region up. */
+    }
     struct shadow_atomic *a = s->atomic;
     struct hca_sge sge = { .length = sizeof a->result };
     struct hca_send_wr wr = {

@@ -108,7 +108,7 @@ find(const struct qp *qp, const struct swqe *wqe,
 static bool
 may_go(const struct qp *qp)
 {
-    const struct requester *r = &qp->rqst;
+    const struct send_queue *r = &qp->sq;
 
     return atomic_load_explicit(&qp->state, memory_order_relaxed) == QPS_RTS
            && shadow_of(qp)->rts && !shadow_of(qp)->sealed
@@ -120,7 +120,7 @@ may_go(const struct qp *qp)
 void
 express_warm(struct qp *qp)
 {
-    const struct swqe *wqe = sq_entry(qp, qp->rqst.sent - 1);
+    const struct swqe *wqe = sq_entry(qp, qp->sq.sent - 1);
     const uint32_t mtu = 128u << shadow_of(qp)->sl->mtu;
     struct express *x = &qp->express;
     const struct shadow_mr *m;
@@ -150,7 +150,7 @@ express_warm(struct qp *qp)
 void
 express_expect(struct qp *qp)
 {
-    const struct requester *r = &qp->rqst;
+    const struct send_queue *r = &qp->sq;
     const struct shadow_qp *s = shadow_of(qp);
     bool plain = !r->fail_status && !r->draining && !r->source_left
                  && !r->n_rd && r->sent == r->head && s && !s->sealed
@@ -165,7 +165,7 @@ int
 express_refused(struct qp *qp)
 {
     struct express *x = &qp->express;
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
 
     express_chill(x);
     r->sent--;

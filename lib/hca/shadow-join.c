@@ -15,7 +15,7 @@
  *
  * So nothing is in doubt, and where a device does not take it the QP has not
  * noticed.  The QP's own PSNs stand still until it leaves again, see
- * shadow-settle.c.
+ * shadow-leave.c.
  *
  * Everything here runs with the device's mutex held. */
 
@@ -25,9 +25,9 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "rc/requester.h"
 #include "verbs/mr-private.h"
 #include "verbs/qp-private.h"
+#include "verbs/sq.h"
 
 /* When MADE is said again to a peer that seems not to have heard. */
 #define AGAIN_NS (200 * CLOCK_NS_PER_MS)
@@ -99,7 +99,7 @@ add_keys(uint32_t *lkeys, unsigned int *np, const struct sge *sge,
 static int
 register_regions(struct qp *qp, const struct shadow_qp *s)
 {
-    const struct requester *r = &qp->rqst;
+    const struct send_queue *r = &qp->sq;
     uint32_t lkeys[MAX_REGIONS];
     unsigned int n = 0;
 
@@ -238,18 +238,6 @@ shadow_join_repeat(struct qp *qp, const struct channel *channel)
     }
 }
 
-/* Is nothing of 'qp', whose lane is held, under way, not even in part?  What
- * waits for a receive the peer has dropped. */
-bool
-shadow_may_enter(const struct qp *qp)
-{
-    const struct requester *r = &qp->rqst;
-
-    return r->tail == r->sent && !r->sent_ofs && !r->fail_status
-           && (r->wait == REQUESTER_RNR
-               || (requester_is_settled(r) && r->psn == r->hold_psn));
-}
-
 /* Reserves room for 'qp' on 'target', which it has joined and which is held.
  * Returns 0 or a positive errno. */
 int
@@ -273,10 +261,10 @@ void
 shadow_enter(struct qp *qp)
 {
     struct shadow_qp *s = qp->joining;
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
 
     r->psn_high = r->psn;       /* What is beyond nobody has executed. */
-    r->rd_asked_again = false;
+    qp->engine->forget_sends(qp);
     qp->resp.n_replies = 0;     /* If the peer told the truth... */
     qp->resp.syndrome = 0;      /* ...it waits for none. */
     qp->resp.refused = false;

@@ -21,9 +21,9 @@
 #include <errno.h>
 
 #include "base/clock.h"
-#include "rc/requester.h"
 #include "verbs/cq.h"
 #include "verbs/qp-private.h"
+#include "verbs/sq.h"
 
 /* How long what is under way may take; or get no further, if there is among it
  * what in doubt costs the QP; and how long that, in all. */
@@ -100,7 +100,7 @@ tell(struct qp *qp, uintptr_t channel, uint32_t state, uintptr_t goal)
 static bool
 is_drained(const struct shadow_qp *s)
 {
-    const struct requester *r = &s->qp->rqst;
+    const struct send_queue *r = &s->qp->sq;
     struct lane *lane = s->sl->lane;
 
     spin_lock(&lane->lock);
@@ -225,7 +225,7 @@ hold(struct shadow_qp *s, uint64_t now_ns)
     s->qp->left = (struct qp_left) { .hca_qpn = s->hca_qpn };
     s->told_drained = false;
     s->held_ns = now_ns;
-    s->held_tail = s->qp->rqst.tail;
+    s->held_tail = s->qp->sq.tail;
     s->leave_ns = now_ns + DRAIN_NS;
     list_push_back(&s->sl->device->hca->leaving, &s->leave_node);
 }
@@ -259,7 +259,7 @@ static void
 change_lane(struct qp *qp, struct lane *lane, struct lane *target)
 {
     lane_add_qp(target, qp);
-    lane->offload->leave(qp);
+    shadow_leave(qp);
     lane_remove_qp(lane, qp);
     qp->bound = QP_BOUND;
     qp->resp.syndrome = 0;
@@ -286,11 +286,11 @@ go_on(struct shadow_qp *s, struct lane *target)
     if (!error && atomic_load(&qp->state) == QPS_ERR) {
         error = EIO;
     } else if (!error && !shadow_settle(s)) {
-        requester_fail(qp, WC_RETRY_EXC_ERR, 0, NULL);
+        sq_fail(qp, WC_RETRY_EXC_ERR, 0, NULL);
         error = EIO;
     } else if (!error) {
         change_lane(qp, lane, target);
-        requester_run(qp, NULL);
+        sq_run(qp, NULL);
         if (target->stream.fd >= 0) {
             target->stream.watched = true;
         }
@@ -359,7 +359,7 @@ seal(struct shadow_qp *s, uint64_t now_ns)
 static void
 be_patient(struct shadow_qp *s, uint64_t now_ns)
 {
-    const struct requester *r = &s->qp->rqst;
+    const struct send_queue *r = &s->qp->sq;
     bool more = r->tail == r->sent
                 ? s->peer_leave != 0
                 : r->tail != s->held_tail && shadow_needs_device(s);
@@ -374,7 +374,7 @@ be_patient(struct shadow_qp *s, uint64_t now_ns)
 static void
 run_holds(struct shadow_qp *s, uint64_t now_ns)
 {
-    const struct requester *r = &s->qp->rqst;
+    const struct send_queue *r = &s->qp->sq;
     struct lane *lane = s->sl->lane;
     bool say = now_ns >= s->again_ns;
 
@@ -425,7 +425,7 @@ run_left(struct shadow_qp *s, uint64_t now_ns)
                && !s->peer_gone) {
         spin_lock(&lane->lock);
         s->peer_gone = true;
-        requester_peer_died(s->qp, NULL);
+        s->qp->engine->peer_died(s->qp, NULL);
         spin_unlock(&lane->lock);
     }
 }
@@ -544,5 +544,188 @@ shadow_leave_heard(struct shadow_qp *s, const struct port_msg_hca_qp *msg)
     if (s->leave) {
         run(s, now_ns);
         shadow_reap(device);
+    }
+}
+
+/* What of a QP's requests was executed when it left a device, and what is to
+ * be repeated.
+ *
+ * On a device the QP's own PSNs stand still at both ends.  So what was not
+ * executed is sent with those that the peer expects.  What was executed and
+ * not completed here is a READ without its response, or stands behind one:
+ * it gets PSNs before those, so that the software responder, for which these
+ * are repetitions, answers as it answers any others: READs with the data, and
+ * the rest with an acknowledgement.  Only the result of an atomic operation
+ * cannot be had again: the QP fails.
+ *
+ * A device that does not answer cannot say how far its responder came, and
+ * Intel's never do.  Then only what completed here is known to be executed.
+ * Of the rest READs are repeated; a QP with anything else in doubt fails
+ * instead of guessing. */
+
+/* Counts how many of the requests of 's' that did not complete the peer has
+ * executed.  Returns false if what it says cannot be. */
+static bool
+count_executed(const struct shadow_qp *s, uint32_t *np)
+{
+    const struct send_queue *r = &s->qp->sq;
+    uint32_t i = r->tail;
+
+    *np = 0;
+    if (i == r->sent) {
+        return true;
+    }
+    /* Some PSNs may be those of probes (shadow-key.c), also just before. */
+    uint32_t first = sq_entry(s->qp, i)->psn_first;
+    uint32_t done = (s->peer_psn - first) & CHAN_PSN_MASK;
+    if (done && ((first - s->peer_psn) & CHAN_PSN_MASK) <= s->n_probes) {
+        return true;
+    }
+    uint32_t all = (s->qp->express.next_psn - first) & CHAN_PSN_MASK;
+    while (i != r->sent
+           && ((sq_entry(s->qp, i)->psn_last - first) & CHAN_PSN_MASK)
+              < done) {
+        i++;
+    }
+    *np = i - r->tail;
+    return done <= all;
+}
+
+/* Does all that 's' has posted do no harm when it is executed twice? */
+static bool
+may_repeat(const struct shadow_qp *s)
+{
+    const struct send_queue *r = &s->qp->sq;
+
+    for (uint32_t i = r->tail; i != r->sent; i++) {
+        if (sq_entry(s->qp, i)->opcode != WR_RDMA_READ) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Is a request of 's', whose lane is held, under way that may cost the QP if
+ * it leaves now?  Nobody but the device has an atomic operation's result; and
+ * where ours does not say how far it came the peer's will not, either. */
+bool
+shadow_needs_device(const struct shadow_qp *s)
+{
+    bool hides_psn = hca_get_attr(s->sl->link->hca)->hides_psn;
+    const struct send_queue *r = &s->qp->sq;
+
+    for (uint32_t i = r->tail; i != r->sent; i++) {
+        const struct swqe *wqe = sq_entry(s->qp, i);
+        if (wqe->opcode != WR_RDMA_READ && (hides_psn || wqe_is_rd(wqe))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Completes what the peer of 's' has executed, and makes the rest the next to
+ * be sent.  The lane is held.  Returns false if that cannot be. */
+bool
+shadow_settle(struct shadow_qp *s)
+{
+    struct qp *qp = s->qp;
+    struct send_queue *r = &qp->sq;
+    uint32_t n_executed = 0, n_rd = 0, n_psns = 0;
+
+    if (qp->type == QP_UC) {
+        n_executed = r->sent - r->tail;         /* Or lost. */
+    } else if (s->peer_error ? !may_repeat(s)
+                             : !count_executed(s, &n_executed)) {
+        return false;
+    }
+    while (n_executed && (qp->type == QP_UC
+                          || !wqe_is_rd(sq_entry(qp, r->tail)))) {
+        sq_complete(qp, WC_SUCCESS, 0, NULL);
+        n_executed--;
+    }
+    for (uint32_t i = 0; i < n_executed; i++) {
+        const struct swqe *wqe = sq_entry(qp, r->tail + i);
+        if (wqe_is_rd(wqe) && wqe->opcode != WR_RDMA_READ) {
+            return false;       /* Its result is lost. */
+        }
+        n_rd += wqe_is_rd(wqe);
+        n_psns += wqe_n_psns(wqe);
+    }
+    if (r->sent != r->tail) {
+        qp_count32(&qp->row->retries, 1);
+    }
+    uint32_t psn = (r->psn_high - n_psns) & CHAN_PSN_MASK;
+    r->sent = r->tail;
+    r->sent_ofs = 0;
+    r->fail_status = 0;         /* It will again. */
+    r->psn = psn;
+    r->acked = (psn - 1) & CHAN_PSN_MASK;
+    r->n_rd = n_rd;
+    qp->engine->forget_sends(qp);
+    if (r->draining && r->tail == r->held_from) {
+        sq_drained(qp);
+    }
+    return true;
+}
+
+/* What a device cannot carry.
+ *
+ * A port's attributes hold on every path; a device has limits of its own, and
+ * no memory windows or scattered regions of ours.  A QP that it cannot have at
+ * all is said to have FAILED when it is bound (shadow_bind()).  One that comes
+ * to a request, or a receive, that cannot be there posts nothing more, and
+ * UNFIT is said: then the agents give it, and its peer, a channel without a
+ * device, and they leave as others do (shadow-leave.c).  Nothing is in doubt.
+ *
+ * With native peers there is no other path: the request fails. */
+
+/* 's', whose lane is held, cannot go on on the device, for 'why', an errno
+ * with SHADOW_UNFIT. */
+void
+shadow_unfit(struct shadow_qp *s, int why)
+{
+    if (!s->unfit && !s->sealed) {
+        s->unfit = why & ~SHADOW_UNFIT;
+        express_chill(&s->qp->express);
+        atomic_store(&s->sl->device->hca->unfit, true);
+        device_kick(s->sl->device);
+    }
+}
+
+/* Says so to the agents, if it is so.  The mutex is held. */
+void
+shadow_unfit_tell(struct shadow_qp *s)
+{
+    struct device *device = s->sl->device;
+    struct port_msg_hca_qp msg = {
+        .channel = s->sl->channel ? s->sl->channel->id : 0,
+        .qpn = s->qp->qpn, .peer_qpn = s->qp->peer_qpn,
+        .state = PORT_HCA_QP_UNFIT, .hca_qpn = s->hca_qpn,
+    };
+
+    spin_lock(&s->sl->lane->lock);
+    msg.error = s->sealed ? 0 : s->unfit;
+    spin_unlock(&s->sl->lane->lock);
+    if (msg.error && msg.channel) {
+        s->told_unfit = true;
+        attach_notify(&device->attach, &msg.hdr, PORT_MSG_HCA_QP, sizeof msg);
+        session_sent(device);
+    }
+}
+
+/* Tells the agents of those that they have not heard of.  The mutex is
+ * held. */
+void
+shadow_unfit_run(struct device *device)
+{
+    if (PV_LIKELY(!atomic_load_explicit(&device->hca->unfit,
+                                        memory_order_relaxed))
+        || !atomic_exchange(&device->hca->unfit, false)) {
+        return;
+    }
+    LIST_FOR_EACH (struct qp, qp, device_node, &device->qp_list) {
+        if (qp->shadow && !qp->shadow->told_unfit) {
+            shadow_unfit_tell(qp->shadow);
+        }
     }
 }

@@ -42,13 +42,17 @@
 #define AWAIT_MS 3000
 
 /* Makes the shadow of 'qp', which is new, and stores its number in '*qpnp'; if
- * the device is not in native mode nothing.  Returns 0 or a positive errno. */
+ * that has one, or the device is not in native mode, nothing.  Returns 0 or a
+ * positive errno. */
 int
 shadow_native_make(struct qp *qp, uint32_t *qpnp)
 {
     struct device *device = qp->device;
     int error = 0;
 
+    if (*qpnp) {
+        return 0;
+    }
     pthread_mutex_lock(&device->mutex);
     struct shadow_lane *sl = device->hca->native;
     if (sl) {

@@ -13,7 +13,6 @@
 #include "hca/shadow.h"
 #include "verbs/device-private.h"
 #include "verbs/mr.h"
-#include "verbs/offload.h"
 #include "verbs/qp.h"
 #include "verbs/srq.h"
 
@@ -63,7 +62,7 @@ struct shadow_link {
     uint32_t n_users;           /* Lanes. */
     struct list pds;            /* shadow_pd. */
     struct list mrs;            /* shadow_mr. */
-    uint64_t pinned;            /* Bytes registered: shadow-pins.c... */
+    uint64_t pinned;            /* Bytes registered: shadow-mr.c... */
     uint64_t max_pinned;        /* ...at most, where there are no pins. */
     bool gone;                  /* It said that it is no more. */
 
@@ -210,7 +209,7 @@ enum shadow_inv_state {
     SHADOW_INV_MAY,             /* ...has agreed. */
 };
 
-/* SENDs with invalidate, see shadow-invalidate.c. */
+/* SENDs with invalidate, see shadow-key.c. */
 struct shadow_inv {
     /* Ours, the next request to be sent. */
     uint8_t state;              /* enum shadow_inv_state. */
@@ -283,7 +282,7 @@ struct shadow_qp {
     bool silent;                /* What completes is dropped: a reset. */
     bool blamed;                /* A completion or an event tells why it
                                  * failed. */
-    bool unexplained;           /* Not yet: see shadow-event.c.  The mutex's,
+    bool unexplained;           /* Not yet: see shadow-poll.c.  The mutex's,
                                  * but for being set... */
     bool told;                  /* ...as this. */
     bool flushed;               /* With an SRQ: the device said so. */
@@ -296,7 +295,7 @@ struct shadow_qp {
 
     int unfit;                  /* Why it cannot go on there: errno, or 0. */
     uint32_t piece_left;        /* Bytes of the last request sent that are
-                                 * still to be posted: shadow-piece.c. */
+                                 * still to be posted: shadow-send.c. */
     bool piece_out;             /* A piece of it, not the last, is under
                                  * way. */
 
@@ -332,7 +331,7 @@ shadow_of(const struct qp *qp)
 static inline uint32_t
 shadow_n_out(const struct shadow_qp *s)
 {
-    const struct requester *r = &s->qp->rqst;
+    const struct send_queue *r = &s->qp->sq;
     return r->sent - (s->over_set ? s->over : r->tail);
 }
 
@@ -386,30 +385,35 @@ void shadow_lend_all(struct shadow_qp *);
 void shadow_tell_qp(struct device *, struct shadow_qp *, uint32_t state);
 void shadow_tell_again(struct device *, struct shadow_qp *);
 
-/* shadow-event.c */
+/* shadow-poll.c */
 void shadow_run_events(struct device *);
 void shadow_forget_events(struct shadow_link *, uint32_t hca_qpn);
 bool shadow_explain(struct shadow_qp *);
 bool shadow_is_flushed(struct shadow_qp *);
 void shadow_established(struct shadow_qp *);
+void shadow_fail_request(struct shadow_qp *, uint32_t index, uint32_t status);
+void shadow_refuse(struct shadow_qp *);
+void shadow_dispatch(struct shadow_lane *, const struct hca_wc *,
+                     struct cq_poller *);
+void shadow_look_around(struct shadow_lane *);
+unsigned int shadow_progress(struct lane *, struct cq_poller *);
+unsigned int shadow_poll_all(struct shadow_lane *, struct cq_poller *);
+void shadow_poll_dry(struct shadow_lane *, struct cq_poller *);
+int shadow_prepare_sleep(struct lane *, bool polled);
 
 /* shadow-qp.c */
 int shadow_qp_make(struct qp *, struct shadow_lane *, struct shadow_qp **);
 void shadow_qp_destroy(struct shadow_qp *);
 struct hca_qp_attr shadow_qp_attr(const struct shadow_qp *);
 bool shadow_begin(struct shadow_qp *);
-
-/* shadow-seal.c */
 void shadow_seal(struct qp *, struct cq_poller *);
 void shadow_leave(struct qp *);
 void shadow_fail_all(struct shadow_lane *, struct cq_poller *);
 void shadow_fail(struct shadow_qp *, struct cq_poller *);
 
-/* shadow-settle.c */
+/* shadow-leave.c */
 bool shadow_needs_device(const struct shadow_qp *);
 bool shadow_settle(struct shadow_qp *);
-
-/* shadow-leave.c */
 bool shadow_failed_itself(const struct shadow_qp *);
 void shadow_lose(struct shadow_qp *);
 void shadow_leave_tell(struct shadow_qp *);
@@ -417,6 +421,9 @@ void shadow_leave_heard(struct shadow_qp *, const struct port_msg_hca_qp *);
 void shadow_leave_repeat(struct qp *, const struct channel *);
 void shadow_leave_run(struct device *);
 void shadow_leave_end(struct shadow_qp *);
+void shadow_unfit(struct shadow_qp *, int why);
+void shadow_unfit_tell(struct shadow_qp *);
+void shadow_unfit_run(struct device *);
 
 /* shadow-join.c */
 void shadow_join_heard(struct device *, const struct port_msg_hca_qp *);
@@ -438,16 +445,9 @@ void shadow_leave_slot(struct shadow_qp *);
 int shadow_translate(struct qp *, const struct swqe *, struct hca_send_wr *,
                      struct hca_sge *);
 void shadow_run(struct qp *, struct cq_poller *);
-
-/* shadow-piece.c */
 int shadow_piece_begin(struct shadow_qp *);
 void shadow_piece_run(struct shadow_qp *);
 void shadow_piece_done(struct shadow_qp *);
-
-/* shadow-unfit.c */
-void shadow_unfit(struct shadow_qp *, int why);
-void shadow_unfit_tell(struct shadow_qp *);
-void shadow_unfit_run(struct device *);
 
 /* shadow-recv.c */
 void shadow_lend(struct qp *);
@@ -471,17 +471,6 @@ unsigned int shadow_srq_needs(struct shadow_srq *, uint32_t *lkeys);
 void shadow_srq_received(struct shadow_qp *, const struct hca_wc *,
                          struct cq_poller *);
 
-/* shadow-poll.c */
-void shadow_fail_request(struct shadow_qp *, uint32_t index, uint32_t status);
-void shadow_refuse(struct shadow_qp *);
-void shadow_dispatch(struct shadow_lane *, const struct hca_wc *,
-                     struct cq_poller *);
-void shadow_look_around(struct shadow_lane *);
-unsigned int shadow_progress(struct lane *, struct cq_poller *);
-unsigned int shadow_poll_all(struct shadow_lane *, struct cq_poller *);
-void shadow_poll_dry(struct shadow_lane *, struct cq_poller *);
-int shadow_prepare_sleep(struct lane *, bool polled);
-
 /* shadow-express.c */
 extern struct express *const express_nobody;
 void express_begin(struct qp *);
@@ -497,8 +486,6 @@ int shadow_key_ask(struct shadow_lane *, uint32_t key);
 void shadow_key_await(struct shadow_qp *);
 bool shadow_key_probe(struct shadow_qp *, uint64_t now_ns);
 void shadow_key_repeat(struct shadow_lane *);
-
-/* shadow-invalidate.c */
 int shadow_inv_translate(struct shadow_qp *, const struct swqe *,
                          struct hca_send_wr *);
 void shadow_inv_ask(struct shadow_qp *);
@@ -522,8 +509,6 @@ int shadow_tell(struct mr *, const struct channel *);
 void shadow_untold(struct device *, uintptr_t serial, uint32_t key);
 void shadow_repeat_ghosts(struct device *, const struct channel *);
 void shadow_free_ghosts(struct device *);
-
-/* shadow-pins.c */
 int shadow_pin(struct shadow_link *, uint64_t size);
 void shadow_unpin(struct shadow_link *, uint64_t size);
 void shadow_pins_close(struct device *);

@@ -18,10 +18,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "hca/shadow-ud.h"
-#include "rc/requester.h"
 #include "verbs/cq.h"
 #include "verbs/qp-private.h"
+#include "verbs/sq.h"
 #include "verbs/wr.h"
 
 static uint32_t
@@ -97,7 +98,7 @@ alloc_shadow(struct qp *qp, struct shadow_lane *sl, struct shadow_qp **sp)
     list_init(&s->native_node);
     uint32_t limit = at_most(attr->max_qp_wr,
                              qp->ud ? SHADOW_UD_MAX_WR : SHADOW_MAX_WR);
-    s->max_send = at_most(qp->rqst.wq.max_wr ? qp->rqst.wq.max_wr : 1, limit);
+    s->max_send = at_most(qp->sq.wq.max_wr ? qp->sq.wq.max_wr : 1, limit);
     uint32_t max_recv = qp->srq ? srq_max_wr(qp->srq) : qp->rq->wq.max_wr;
     s->max_recv = at_most(max_recv ? max_recv : 1, limit);
     s->max_msg = attr->max_msg_size;
@@ -117,7 +118,7 @@ static int
 create_hca_qp(struct shadow_qp *s, struct hca_pd *pd)
 {
     const struct qp *qp = s->qp;
-    const struct wq *sq = &qp->rqst.wq;
+    const struct wq *sq = &qp->sq.wq;
     const struct wq *rq = &qp->rq->wq;
     uint32_t max_sge = hca_get_attr(s->sl->link->hca)->max_sge;
     struct hca_cq *cq = s->sl->cqs[s->cq].cq;
@@ -314,7 +315,7 @@ to_rts(struct shadow_qp *s)
     } else if (error) {
         device_log(s->sl->device, "qp %#x: device: RTS: %s",
                    (unsigned) s->qp->qpn, strerror(error));
-        requester_fail(s->qp, WC_GENERAL_ERR, error, NULL);
+        sq_fail(s->qp, WC_GENERAL_ERR, error, NULL);
         return false;
     }
     s->in_rts = true;
@@ -328,7 +329,7 @@ bool
 shadow_begin(struct shadow_qp *s)
 {
     if (s->peer_gone && (!s->sealed || s->leave)) {
-        requester_peer_died(s->qp, NULL);
+        s->qp->engine->peer_died(s->qp, NULL);
     }
     if (!s->rtr || s->sealed || s->peer_gone || s->leave || s->lost
         || (!s->in_rts && !to_rts(s))) {
@@ -497,7 +498,7 @@ shadow_handle_qp(void *device_, const struct port_msg_hca_qp *msg)
         shadow_poll_dry(s->sl, NULL);
         shadow_fail_all(s->sl, NULL);
         s->peer_gone = true;
-        requester_peer_died(s->qp, NULL);
+        s->qp->engine->peer_died(s->qp, NULL);
     }
     spin_unlock(&lane->lock);
     device_kick(device);
@@ -524,4 +525,149 @@ shadow_reap(struct device *device)
         shadow_qp_destroy(s);
     }
     shadow_ah_reap(device);
+}
+
+/* How a QP's shadow ends on its device: what is under way is flushed, and what
+ * was executed counts. */
+
+/* How long a device may take to flush a QP. */
+#define SEAL_NS (200 * CLOCK_NS_PER_MS)
+
+/* The same, to say that there is nothing left of an SRQ's; some never do. */
+#define SEAL_SHARED_NS (10 * CLOCK_NS_PER_MS)
+#define MAX_UNSAID 3
+
+/* Takes what 's', which is in ERR, completes of its SRQ's receives: the one of
+ * a message that had begun. */
+static void
+drain_shared(struct shadow_qp *s, struct cq_poller *poller)
+{
+    uint64_t deadline = clock_now_ns() + SEAL_SHARED_NS;
+    struct shadow_link *link = s->sl->link;
+    bool waits = s->rtr && atomic_load(&link->n_unsaid) < MAX_UNSAID;
+
+    while (waits && !shadow_is_flushed(s) && !s->qp->resp.has_rwqe) {
+        shadow_poll_all(s->sl, poller);
+        if (clock_now_ns() >= deadline) {
+            atomic_fetch_add(&link->n_unsaid, 1);
+            waits = false;
+        }
+    }
+    if (s->flushed) {
+        atomic_store(&link->n_unsaid, 0);
+    }
+    shadow_poll_dry(s->sl, poller);
+}
+
+/* Ends what is under way on 's', and takes what it completed.  The lane is
+ * held. */
+static void
+drain(struct shadow_qp *s, struct cq_poller *poller)
+{
+    s->sealed = true;
+    express_chill(&s->qp->express);
+    list_remove(&s->failing_node);
+    list_remove(&s->blocked_node);
+    list_remove(&s->awaiting_node);
+    /* A device that is gone flushes nothing, but what it completed before is
+     * there: its peers know that it was executed. */
+    bool flushes = !hca_qp_to_err(s->hca);
+    uint64_t deadline = clock_now_ns() + SEAL_NS;
+    shadow_poll_dry(s->sl, poller);
+    while (flushes && (s->n_lent || shadow_n_out(s))
+           && clock_now_ns() < deadline) {
+        shadow_poll_all(s->sl, poller);
+    }
+    s->stuck = flushes && (s->n_lent || shadow_n_out(s));
+    if (s->srq && flushes) {
+        drain_shared(s, poller);
+    }
+    if (s->srq && !s->sl->native) {     /* There it will be used again. */
+        shadow_srq_sealed(s->srq, s->stuck);
+    }
+    shadow_leave_slot(s);
+    shadow_take_back(s);
+}
+
+/* As engine.h has it. */
+void
+shadow_seal(struct qp *qp, struct cq_poller *poller)
+{
+    struct shadow_qp *s = shadow_of(qp);
+
+    if (!s->sealed) {
+        drain(s, poller);
+    }
+}
+
+/* 's' failed on the device: so does its QP. */
+void
+shadow_fail(struct shadow_qp *s, struct cq_poller *poller)
+{
+    struct qp *qp = s->qp;
+    struct send_queue *r = &qp->sq;
+    bool local = false;
+
+    if (s->refused) {
+        s->refused = false;
+        list_remove(&s->failing_node);
+        if (r->fail_status && r->tail == r->sent) {
+            sq_fail(qp, r->fail_status, s->fail_vendor, poller);
+        }
+        return;
+    }
+    if (!s->sealed) {
+        drain(s, poller);
+        if (!shadow_failed_itself(s)) {
+            shadow_lose(s);
+            return;
+        }
+    }
+    if (s->failed && s->fail_index - r->tail < r->sent - r->tail) {
+        while (r->tail != s->fail_index) {
+            sq_complete(qp, WC_SUCCESS, 0, poller);
+        }
+        sq_complete(qp, s->fail_status, s->fail_vendor, poller);
+        local = true;
+    }
+    if (!local && !s->blamed && !shadow_explain(s)) {
+        /* A request of the peer was refused: the device may yet say why. */
+        s->blamed = s->unexplained = true;
+        atomic_store(&s->sl->device->hca->event_due, true);
+        device_kick(s->sl->device);
+    }
+    qp_set_error(qp, poller);
+}
+
+/* Fails what the device failed. */
+void
+shadow_fail_all(struct shadow_lane *sl, struct cq_poller *poller)
+{
+    while (!list_is_empty(&sl->failing)) {
+        shadow_fail(LIST_ELEMENT(sl->failing.next, struct shadow_qp,
+                                 failing_node), poller);
+    }
+}
+
+/* As engine.h has it: the shadow ends, and shadow_reap() destroys it. */
+void
+shadow_leave(struct qp *qp)
+{
+    struct shadow_qp *s = shadow_of(qp);
+
+    if (!s->sealed) {
+        s->silent = true;
+        drain(s, NULL);
+    }
+    list_remove(&s->failing_node);
+    list_remove(&s->blocked_node);
+    list_remove(&s->awaiting_node);
+    shadow_leave_end(s);
+    qp->shadow = NULL;
+    if (s == qp->native) {
+        return;
+    }
+    spin_lock(&qp->device->hca->lock);
+    list_push_back(&qp->device->hca->dead_shadows, &s->reap_node);
+    spin_unlock(&qp->device->hca->lock);
 }

@@ -399,6 +399,9 @@ shadow_srq_posted(struct srq *srq)
     struct device *device = srq->device;
     uint32_t lkeys[WR_MAX_SGE];
 
+    if (!srq->shadows) {
+        return;
+    }
     pthread_mutex_lock(&device->mutex);
     for (struct shadow_srq *ss = srq->shadows; ss; ss = ss->next) {
         int error;

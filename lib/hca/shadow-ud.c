@@ -9,12 +9,9 @@
 
 #include "base/copy.h"
 #include "hca/shadow-private.h"
-#include "rc/requester.h"
 #include "transport/transport-provider.h"
-#include "ud/grh.h"
-#include "ud/ud-private.h"
-#include "verbs/cursor.h"
 #include "verbs/qp-private.h"
+#include "wire/grh.h"
 
 /* Of one datagram, with what stands in front of it. */
 #define BUFFER_SIZE ((GRH_SIZE + CHAN_MAX_DATAGRAM + 63) / 64 * 64)
@@ -24,7 +21,7 @@ struct shadow_ud {
     uint8_t *buffers;           /* 'max_recv' of them, then 'max_send'. */
     uint64_t size;              /* Bytes: pinned. */
     struct hca_mr *mr;
-    struct shadow_ah **ahs;     /* Of what is being sent, by its buffer;
+    struct offload_ah **ahs;     /* Of what is being sent, by its buffer;
                                  * lane's, as what follows. */
     uint32_t sent, done;        /* Datagrams, free-running. */
     bool in_slot;
@@ -33,7 +30,7 @@ struct shadow_ud {
     bool wants_room;            /* The requester waits for a buffer. */
 };
 
-struct shadow_ah {
+struct offload_ah {
     struct device *device;      /* Immutable. */
     struct hca_ah *hca;         /* NULL: its device is gone; the mutex's. */
     struct list node;           /* In the lane's 'ahs'; the mutex's. */
@@ -266,10 +263,12 @@ shadow_ud_died(struct shadow_lane *sl)
 {
     for (uint32_t i = 0; i < sl->n_slots; i++) {
         if (sl->slots[i] && sl->slots[i]->ud) {
+            struct qp *qp = sl->slots[i]->qp;
+
             halt(sl->slots[i]);
+            qp->engine->resume(qp, NULL);       /* No buffer will come. */
         }
     }
-    ud_work(sl->device);        /* Who waits for a buffer waits in vain. */
 }
 
 /* Address handles. */
@@ -279,10 +278,10 @@ shadow_ud_died(struct shadow_lane *sl)
  * what the kernel says, which may ask the network for a second. */
 int
 shadow_ah_make(struct qp *qp, const struct wr_address *to, uint8_t gid_index,
-               struct shadow_ah **ahp)
+               struct offload_ah **ahp)
 {
     struct shadow_qp *s = qp->native;
-    struct shadow_ah *ah = s ? calloc(1, sizeof *ah) : NULL;
+    struct offload_ah *ah = s ? calloc(1, sizeof *ah) : NULL;
     struct hca_ah_attr attr = {
         .gid_index = gid_index, .hop_limit = to->hop_limit,
         .traffic_class = to->class_flow >> 20,
@@ -312,7 +311,7 @@ shadow_ah_make(struct qp *qp, const struct wr_address *to, uint8_t gid_index,
 
 /* Takes one use back; takes NULL. */
 void
-shadow_ah_put(struct shadow_ah *ah)
+shadow_ah_put(struct offload_ah *ah)
 {
     if (ah && atomic_fetch_sub(&ah->n_users, 1) == 1) {
         spin_lock(&ah->device->hca->lock);
@@ -326,11 +325,11 @@ void
 shadow_ah_reap(struct device *device)
 {
     for (;;) {
-        struct shadow_ah *ah = NULL;
+        struct offload_ah *ah = NULL;
 
         spin_lock(&device->hca->lock);
         if (!list_is_empty(&device->hca->dead_ahs)) {
-            ah = LIST_ELEMENT(device->hca->dead_ahs.next, struct shadow_ah,
+            ah = LIST_ELEMENT(device->hca->dead_ahs.next, struct offload_ah,
                               reap_node);
             list_remove(&ah->reap_node);
         }
@@ -349,7 +348,7 @@ void
 shadow_ah_end(struct shadow_lane *sl)
 {
     while (!list_is_empty(&sl->ahs)) {
-        struct shadow_ah *ah = LIST_ELEMENT(sl->ahs.next, struct shadow_ah,
+        struct offload_ah *ah = LIST_ELEMENT(sl->ahs.next, struct offload_ah,
                                             node);
         hca_ah_destroy(ah->hca);
         ah->hca = NULL;
@@ -359,32 +358,12 @@ shadow_ah_end(struct shadow_lane *sl)
 
 /* Datagrams. */
 
-/* Copies the payload of 'wqe' to 'p'.  Returns 0, or EACCES for a bad local
- * key or range. */
-static int
-copy_payload(const struct qp *qp, const struct swqe *wqe, uint8_t *p)
-{
-    struct transport_iov iov[CURSOR_MAX_IOV];
-    struct mr_holds holds;
-    size_t n = 0;
-
-    mr_holds_init(&holds);
-    int error = wqe->length ? ud_gather(qp, wqe, iov, &n, &holds) : 0;
-    for (size_t i = 0; i < n && !error; i++) {
-        copy_large(p, iov[i].base, iov[i].size);
-        p += iov[i].size;
-    }
-    mr_holds_release(&holds);
-    return error;
-}
-
-/* Sends 'wqe' of 'qp', whose home is held, by the device of 'lane', to the QP
- * that it names at 'ah'.  Returns 0; EAGAIN if there is no room, and then
- * ud_run() is called when there is; ENETUNREACH if it is lost; EACCES for a
- * bad local key or range. */
+/* Sends 'wqe' of 'qp' by the device of 'lane', to the QP that it names at
+ * 'ah'.  As 'send_datagram' in engine.h. */
 int
 shadow_ud_send(struct qp *qp, const struct lane *lane, const struct swqe *wqe,
-               struct shadow_ah *ah)
+               uint32_t qkey, struct offload_ah *ah,
+               const struct transport_iov *iov, size_t n_iov)
 {
     struct shadow_qp *s = qp->native;
     struct shadow_ud *u = s && s->sl == lane->shadow ? s->ud : NULL;
@@ -394,44 +373,28 @@ shadow_ud_send(struct qp *qp, const struct lane *lane, const struct swqe *wqe,
     } else if (u->sent - u->done == s->max_send) {
         u->wants_room = true;
         return EAGAIN;
+    } else if (!iov) {
+        return EACCES;
     }
     uint8_t *buffer = send_buffer(s, u->sent);
-    int error = copy_payload(qp, wqe, buffer);
-    if (error) {
-        return error;
+    for (size_t i = 0, at = 0; i < n_iov; at += iov[i++].size) {
+        copy_large(buffer + at, iov[i].base, iov[i].size);
     }
     const struct hca_datagram d = {
         .wr_id = s->wr_id | u->sent,
         .sge = { (uintptr_t) buffer, wqe->length, hca_mr_lkey(u->mr) },
-        .ah = ah->hca, .qpn = wqe->to.qpn, .qkey = ud_qkey_of(qp, wqe),
+        .ah = ah->hca, .qpn = wqe->to.qpn, .qkey = qkey,
         .has_imm = wqe->opcode == WR_SEND_WITH_IMM, .imm = wqe->imm,
         .solicited = wqe->flags & WR_SOLICITED,
     };
     if (hca_post_datagram(s->hca, &d)) {
         u->broken = true;
-        ud_work(qp->device);
+        qp->engine->resume(qp, NULL);
         return ENETUNREACH;
     }
     atomic_fetch_add(&ah->n_users, 1);
     u->ahs[u->sent++ % s->max_send] = ah;
     return 0;
-}
-
-/* There is room again for what 's' has to send. */
-static void
-go_on(struct shadow_qp *s)
-{
-    struct ud *ud = s->qp->ud;
-
-    s->ud->wants_room = false;
-    if (!spin_trylock(&ud->home.lock)) {
-        ud_work(s->sl->device);
-        return;
-    }
-    if (!ud->waits_on) {        /* Else that lane lets it go on. */
-        ud_run(s->qp, s->sl->lane);
-    }
-    spin_unlock(&ud->home.lock);
 }
 
 static void
@@ -444,11 +407,15 @@ received(struct shadow_qp *s, const struct hca_wc *wc,
         return;                 /* None of ours. */
     }
     if (wc->byte_len >= GRH_SIZE && wc->byte_len <= BUFFER_SIZE) {
-        ud_receive_native(s->qp, recv_buffer(s, i), wc, poller);
+        const struct wc got = { .byte_len = wc->byte_len, .imm = wc->imm,
+                                .src_qp = wc->src_qp,
+                                .wc_flags = wc->wc_flags };
+        s->qp->engine->receive_datagram(s->qp, recv_buffer(s, i), &got,
+                                        poller);
     }
     if (post_recv(s, i)) {
         s->ud->broken = true;
-        ud_work(s->sl->device);
+        s->qp->engine->resume(s->qp, NULL);
     }
 }
 
@@ -463,7 +430,7 @@ shadow_ud_completed(struct shadow_qp *s, const struct hca_wc *wc,
     if (PV_UNLIKELY(wc->status && u->runs)) {
         u->runs = false;
         u->broken = true;
-        ud_work(s->sl->device);
+        s->qp->engine->resume(s->qp, NULL);
     }
     if (wc->wr_id & SHADOW_RECV) {
         if (!wc->status) {
@@ -474,7 +441,8 @@ shadow_ud_completed(struct shadow_qp *s, const struct hca_wc *wc,
             shadow_ah_put(u->ahs[u->done++ % s->max_send]);
         }
         if (PV_UNLIKELY(u->wants_room)) {
-            go_on(s);
+            u->wants_room = false;
+            s->qp->engine->resume(s->qp, s->sl->lane);
         }
     }
 }

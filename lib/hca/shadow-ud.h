@@ -30,13 +30,14 @@
  * destination turns out to be native, and live until the last datagram that
  * was posted with them is out.
  *
- * Place: a part of path hca (shadow.h) that UD (ud.h) calls.
+ * Place: a part of path hca (shadow.h) that UD uses through engine.h.
  *
  * Life cycle: made with the QP by shadow_native_make(); from RTR to ERR or
  * RESET the device takes datagrams.
  *
  * Thread-safety: as each function says. */
 
+#include <stddef.h>
 #include <stdint.h>
 
 struct cq_poller;
@@ -44,10 +45,11 @@ struct device;
 struct hca_wc;
 struct lane;
 struct qp;
-struct shadow_ah;
+struct offload_ah;
 struct shadow_lane;
 struct shadow_qp;
 struct swqe;
+struct transport_iov;
 struct wr_address;
 
 /* Datagrams that a QP has on the device, each way, at most. */
@@ -60,16 +62,17 @@ int shadow_ud_modify(struct qp *, uint8_t from, uint8_t to, uint32_t mask);
 void shadow_ud_stop(struct qp *);
 void shadow_ud_mend(struct qp *);
 int shadow_ah_make(struct qp *, const struct wr_address *, uint8_t gid_index,
-                   struct shadow_ah **);
+                   struct offload_ah **);
 void shadow_ah_end(struct shadow_lane *);
 void shadow_ah_reap(struct device *);
 
 /* With any locks. */
-void shadow_ah_put(struct shadow_ah *);
+void shadow_ah_put(struct offload_ah *);
 
 /* With the lane held. */
 int shadow_ud_send(struct qp *, const struct lane *, const struct swqe *,
-                   struct shadow_ah *);
+                   uint32_t qkey, struct offload_ah *,
+                   const struct transport_iov *, size_t n_iov);
 void shadow_ud_completed(struct shadow_qp *, const struct hca_wc *,
                          struct cq_poller *);
 void shadow_ud_died(struct shadow_lane *);

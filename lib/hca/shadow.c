@@ -11,11 +11,10 @@
 #include <string.h>
 
 #include "hca/shadow-ud.h"
-#include "rc/requester.h"
-#include "ud/ud.h"
 #include "verbs/cq.h"
 #include "verbs/mr-private.h"
 #include "verbs/qp-private.h"
+#include "verbs/sq.h"
 
 /* QPs looked after in one go. */
 #define BATCH 64
@@ -159,7 +158,7 @@ shadow_handle_channel(void *device_, const struct port_msg_hca_channel *msg)
     }
     if (sl->native) {
         device->hca->native = sl;
-        ud_add_lane(device, lane, channel);
+        ENGINES_CALL(device, device.lane_added, device, lane, channel);
     }
     device_watch(device, hca_channel_fd(sl->events), channel);
     device_kick(device);
@@ -272,7 +271,7 @@ static void
 find_needs(const struct qp *qp, struct needs *needs)
 {
     const struct shadow_qp *s = shadow_of(qp);
-    const struct requester *r = &qp->rqst;
+    const struct send_queue *r = &qp->sq;
 
     *needs = (struct needs) { .n_lkeys = 0 };
     if (r->sent != r->head) {
@@ -391,8 +390,8 @@ shadow_run_device(struct device *device)
     shadow_reap(device);
 }
 
-void
-offload_control(struct device *device)
+static void
+control(struct device *device)
 {
     pthread_mutex_lock(&device->mutex);
     shadow_run_device(device);
@@ -414,7 +413,7 @@ shadow_channel_event(struct channel *channel)
     }
 }
 
-/* As offload_ops has it. */
+/* As engine.h has it. */
 static void
 die(struct lane *lane)
 {
@@ -426,7 +425,7 @@ die(struct lane *lane)
             shadow_seal(qp, NULL);
             shadow_leave(qp);
             qp->bound = QP_BOUND;       /* To what is dead. */
-            requester_peer_died(qp, NULL);
+            qp->engine->peer_died(qp, NULL);
         }
     }
     shadow_ud_died(sl);
@@ -493,20 +492,20 @@ shadow_ask_again(struct device *device, uint64_t now_ns)
             any = true;         /* A busy one: we look again. */
             continue;
         }
-        bool waits = shadow_is_waiting(qp) && qp->rqst.head != qp->rqst.tail;
+        bool waits = shadow_is_waiting(qp) && qp->sq.head != qp->sq.tail;
         bool awaits = qp->shadow && shadow_key_probe(qp->shadow, now_ns);
         qp_unlock(qp);
         any = any || waits || awaits;
         if (waits && qp->wished && device->attach.state == ATTACH_UP
             && !device->down
-            && now_ns - qp->asked_ns >= requester_ask_interval_ns(qp)) {
+            && now_ns - qp->asked_ns >= sq_ask_interval_ns(qp)) {
             channel_ask(device, qp);
         }
     }
     return any;
 }
 
-/* As offload_ops has it: a receive that a program posted before its peer
+/* As engine.h has it: a receive that a program posted before its peer
  * sends is there when that arrives, also if its region is new to the
  * device. */
 static bool
@@ -517,22 +516,56 @@ take_receives(struct qp *qp)
 }
 
 static void
-set_access(struct qp *qp)
+modify(struct qp *qp, uint8_t from, uint8_t to, uint32_t mask)
 {
     struct shadow_qp *s = shadow_of(qp);
 
-    if (s->in_rts && !s->sealed) {      /* Else they come with RTS. */
+    (void) from;
+    if (to == QPS_RESET) {
+        shadow_leave(qp);
+        qp->bound = QP_BOUND;   /* To be unbound. */
+    } else if (mask & QP_ACCESS_FLAGS && s->in_rts && !s->sealed) {
+        /* Before RTS the rights come with that transition. */
         hca_qp_set_access(s->hca, qp->attr.access & SHADOW_QP_ACCESS);
     }
 }
 
-const struct offload_ops shadow_ops = {
-    .name = "hca",
+static void
+leave_path(struct qp *qp, bool keep)
+{
+    (void) keep;
+    shadow_leave(qp);
+}
+
+static int
+qp_modified(struct qp *qp, uint8_t from, uint8_t to, uint32_t mask)
+{
+    return qp->type == QP_UD ? shadow_ud_modify(qp, from, to, mask)
+           : from == QPS_INIT && to == QPS_RTR ? shadow_native_await(qp) : 0;
+}
+
+static void
+qp_unbound(struct qp *qp, bool destroyed)
+{
+    if (!destroyed) {
+        shadow_reap(qp->device);
+    } else if (qp->type == QP_UD) {
+        shadow_ud_stop(qp);
+    }
+}
+
+static const struct engine_qp_ops qp_ops = {
     .run = shadow_run,
     .take_receives = take_receives,
     .seal = shadow_seal,
-    .leave = shadow_leave,
-    .set_access = set_access,
+    .modify = modify,
+    .leave_path = leave_path,
+};
+
+const struct offload_ops shadow_ops = {
+    .qp = &qp_ops,
+    .control = control,
+    .send_datagram = shadow_ud_send,
     .progress = shadow_progress,
     .prepare_sleep = shadow_prepare_sleep,
     .die = die,
@@ -597,6 +630,25 @@ forget_keys(struct lane *lane)
 }
 
 const struct engine hca_engine = {
+    .objects = {
+        .pd_destroy = shadow_forget_pd,
+        .mr_create = shadow_native_register,
+        .mr_listed = shadow_announce,
+        .mr_await = shadow_await_heard,
+        .mr_unlist = shadow_bury,
+        .mr_destroy = shadow_forget_mr,
+        .mr_atomic = shadow_atomic,
+        .srq_posted = shadow_srq_posted,
+        .srq_destroy = shadow_forget_srq,
+        .qp_create = shadow_native_make,
+        .qp_destroy = shadow_native_unmake,
+        .qp_modified = qp_modified,
+        .qp_unbinding = shadow_join_end,
+        .qp_unbound = qp_unbound,
+        .qp_recover = shadow_ud_mend,
+        .ah_create = shadow_ah_make,
+        .ah_release = shadow_ah_put,
+    },
     .device = {
         .init = shadow_init,
         .uninit = shadow_uninit,

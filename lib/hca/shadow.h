@@ -28,19 +28,16 @@
  *     poll  -> shadow-poll.c: complete, lend more
  *     lend  -> shadow-recv.c
  *     keys of peers and for them -> shadow-key.c
- *     SENDs with invalidate -> shadow-invalidate.c
  *     devices, PDs, MRs -> shadow-mr.c
- *     how much of these may be pinned -> shadow-pins.c
  *     atomic operations that come by other paths -> shadow-atomic.c
- *     made, connected -> shadow-qp.c;  ended -> shadow-seal.c
+ *     made, connected, ended -> shadow-qp.c
  *     lanes -> shadow.c
  *     live QPs leave for a software path -> shadow-leave.c
- *     what a device cannot carry -> shadow-unfit.c, shadow-piece.c
  *     they come from one -> shadow-join.c
  *     with peers that are no ports -> shadow-native.c
  *     datagrams to and from these -> shadow-ud.h
  *
- * Place: an offload (offload.h).  The agent's messages HCA_CHANNEL, HCA_QP
+ * Place: an offload (engine.h).  The agent's messages HCA_CHANNEL, HCA_QP
  * and HCA_KEY come in here, see wire/port-msg-hca.h.
  *
  * Thread-safety: what a lane has is its holder's.  What makes system calls
@@ -63,8 +60,6 @@ struct lane;
 struct mr;
 struct pd;
 struct qp;
-struct shadow_ghost;
-struct shadow_mr;
 struct srq;
 
 extern const struct engine hca_engine;
@@ -102,10 +97,8 @@ void shadow_native_answered(struct qp *);
 int shadow_native_await(struct qp *);
 
 /* Without it. */
-struct shadow_ghost *shadow_make_ghost(struct device *);
-bool shadow_bury(struct mr *, struct shadow_ghost *);
-void shadow_keep_ghost(struct device *, struct shadow_ghost *);
-void shadow_forget_mr(struct mr *, struct shadow_ghost *);
+int shadow_bury(struct mr *, bool *usedp);
+void shadow_forget_mr(struct mr *);
 int shadow_forget_pd(struct pd *);
 void shadow_forget_srq(struct srq *);
 void shadow_srq_posted(struct srq *);
@@ -115,15 +108,13 @@ int shadow_native_register(struct mr *);
 void shadow_announce(struct mr *);
 void shadow_await_heard(struct mr *);
 
-/* With the mutex and the QP's lane held, and, but for the first, the one that
- * it goes to. */
-bool shadow_may_enter(const struct qp *);
+/* With the mutex held, the QP's lane, and the one that it goes to. */
 int shadow_reserve(struct qp *, const struct lane *);
 void shadow_unreserve(struct qp *);
 void shadow_enter(struct qp *);
 
 /* With a lane held. */
-int shadow_atomic(const struct shadow_mr *, uint32_t opcode, uint64_t addr,
+int shadow_atomic(const struct mr *, uint32_t opcode, uint64_t addr,
                   uint64_t compare_add, uint64_t swap, uint64_t *resultp);
 
 #endif /* lib/hca/shadow.h */

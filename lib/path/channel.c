@@ -281,7 +281,7 @@ bind_qp(struct device *device, struct qp *qp, struct lane *lane)
         lane_remove_qp(limbo, qp);
         qp->bound = QP_BOUND;
         qp->travels = false;
-        qp->rqst.mourned = false;
+        qp_rc(qp)->mourned = false;
         if (qp->srq) {
             qp->shares_here = true;
             atomic_fetch_add(&qp->srq->n_here, 1);
@@ -381,6 +381,27 @@ channel_handle_bound(void *device_, const struct port_msg_bound *msg)
     }
 }
 
+/* Could 'qp' begin with another peer, since it has received nothing since it
+ * went to RTR, and nothing that it sent was acknowledged?  The mutex is
+ * held. */
+static bool
+qp_is_untouched(struct qp *qp)
+{
+    const struct responder *resp = &qp->resp;
+
+    qp_lock(qp);
+    uint8_t state = atomic_load(&qp->state);
+    uint32_t n_acked = state == QPS_RTR
+                       ? 0 : qp->sq.acked + 1 - qp->attr.sq_psn;
+    bool untouched = !qp->ud && (state == QPS_RTR || state == QPS_RTS)
+                     && !(n_acked & CHAN_PSN_MASK)
+                     && !resp->op && !resp->n_replies && !resp->refused
+                     && resp->psn == qp->attr.rq_psn
+                     && (qp->bound != QP_OFFLOADED || shadow_is_waiting(qp));
+    qp_unlock(qp);
+    return untouched;
+}
+
 /* ANSWER: why a QP has no path, or that it is to ask for one again.  Unlike
  * slowness, a target that is not there runs the retry budget. */
 void
@@ -389,7 +410,7 @@ channel_handle_answer(void *device_, const struct port_msg_answer *msg)
     struct device *device = device_;
     struct qp *qp = id_table_lookup(&device->qps, msg->qpn);
 
-    if (!qp) {
+    if (!qp || qp->type == QP_UD) {
         return;
     } else if (msg->hdr.flags & PORT_ANSWER_AGAIN) {
         if (qp->wished && qp_is_untouched(qp)) {
@@ -472,9 +493,9 @@ channel_ask_again(struct device *device, uint64_t now_ns)
     spin_lock(&limbo->lock);
     for (uint32_t i = 0; i <= limbo->map.mask && n_ask < ASK_BATCH; i++) {
         struct qp *qp = limbo->map.slots[i];
-        if (qp && qp->wished && qp->rqst.head != qp->rqst.tail) {
+        if (qp && qp->wished && qp->sq.head != qp->sq.tail) {
             any = true;
-            if (now_ns - qp->asked_ns >= requester_ask_interval_ns(qp)) {
+            if (now_ns - qp->asked_ns >= sq_ask_interval_ns(qp)) {
                 ask[n_ask++] = qp;
             }
         }

@@ -136,7 +136,7 @@ int
 qp_freeze(struct qp *qp)
 {
     struct device *device = qp->device;
-    const struct requester *r = &qp->rqst;
+    const struct send_queue *r = &qp->sq;
     bool busy = !list_is_empty(&qp->windows);
 
     if (!device_usable(device)) {
@@ -207,7 +207,7 @@ put_attrs(struct export_qp *x, const struct qp_attr *a)
 static void
 put_qp(struct export_qp *x, const struct qp *qp)
 {
-    const struct requester *r = &qp->rqst;
+    const struct send_queue *r = &qp->sq;
     const struct responder *resp = &qp->resp;
 
     *x = (struct export_qp) {
@@ -223,19 +223,23 @@ put_qp(struct export_qp *x, const struct qp *qp)
         .psn = r->psn, .psn_high = r->psn_high,
         .psn_first = r->sent_ofs ? sq_entry(qp, r->tail)->psn_first : r->psn,
         .held = r->held, .draining = r->draining,
-        .retry_left = r->retry_left, .rnr_left = r->rnr_left,
         .n_before_held = r->held ? r->held_from - r->tail : 0,
         .resp_psn = resp->psn, .op = resp->op, .offset = resp->offset,
         .length = resp->length, .rkey = resp->rkey, .va = resp->va,
         .has_rwqe = resp->has_rwqe, .established = resp->established,
-        .next_record = qp->replies.next_record,
     };
     put_attrs(x, &qp->attr);
     x->travels = qp->travels;
     x->n_recvs = qp->srq ? resp->has_rwqe
                  : atomic_load(&qp->rq->head) - atomic_load(&qp->rq->tail);
+    if (qp->type == QP_UD) {
+        return;
+    }
+    x->retry_left = qp_rc(qp)->retry_left;
+    x->rnr_left = qp_rc(qp)->rnr_left;
+    x->next_record = qp_rc(qp)->replies.next_record;
     for (unsigned int i = 0; i < REPLY_MAX; i++) {
-        const struct reply_record *record = &qp->replies.records[i];
+        const struct reply_record *record = &qp_rc(qp)->replies.records[i];
         x->records[i] = (struct export_record) { record->result, record->psn,
                                                  record->valid };
     }
@@ -277,7 +281,7 @@ int
 qp_export(struct qp *qp, void *bytes, size_t size, size_t *usedp)
 {
     struct buffer b = { .p = bytes, .size = size };
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
     struct export_qp x;
 
     qp_lock(qp);
@@ -373,7 +377,7 @@ get_attrs(struct qp *qp, const struct export_qp *x)
 static int
 get_sends(struct qp *qp, struct buffer *b, const struct export_qp *x)
 {
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
 
     if (x->n_sends > r->wq.max_wr) {
         return EINVAL;
@@ -407,7 +411,7 @@ get_sends(struct qp *qp, struct buffer *b, const struct export_qp *x)
 static int
 get_requester(struct qp *qp, const struct export_qp *x)
 {
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
     uint32_t psn = x->psn & CHAN_PSN_MASK;
     uint32_t first = x->psn_first & CHAN_PSN_MASK;
     /* Without requests there is nothing that was sent and is not known. */
@@ -433,8 +437,6 @@ get_requester(struct qp *qp, const struct export_qp *x)
     r->acked = (psn - 1) & CHAN_PSN_MASK;
     r->sent_ofs = x->sent_ofs;
     sq_entry(qp, 0)->psn_first = first;
-    r->retry_left = x->retry_left & 7;
-    r->rnr_left = x->rnr_left & 7;
     r->held = x->held != 0;
     r->draining = x->held && x->draining;
     r->held_from = x->n_before_held;
@@ -486,9 +488,14 @@ get_responder(struct qp *qp, const struct export_qp *x)
     resp->rkey = x->rkey;
     resp->has_rwqe = x->has_rwqe != 0;
     resp->established = x->established != 0;
-    qp->replies.next_record = x->next_record;
+    if (qp->type == QP_UD) {
+        return 0;
+    }
+    qp_rc(qp)->retry_left = x->retry_left & 7;
+    qp_rc(qp)->rnr_left = x->rnr_left & 7;
+    qp_rc(qp)->replies.next_record = x->next_record;
     for (unsigned int i = 0; i < REPLY_MAX; i++) {
-        qp->replies.records[i] = (struct reply_record) {
+        qp_rc(qp)->replies.records[i] = (struct reply_record) {
             .result = x->records[i].result,
             .psn = x->records[i].psn & CHAN_PSN_MASK,
             .valid = x->records[i].valid != 0,
@@ -531,7 +538,7 @@ qp_import(struct qp *qp, const void *bytes, size_t size)
         qp_set_state(qp, x.state);
     } else {
         error = error ? error : EINVAL;
-        requester_reset(qp, 0);
+        sq_reset(qp);
         qp->resp.has_rwqe = false;
     }
     qp_unlock(qp);

@@ -27,12 +27,6 @@
 #define AGAIN_LOSSY_NS (10 * CLOCK_NS_PER_MS)
 #define AGAIN_NS (200 * CLOCK_NS_PER_MS)
 
-static struct lane *
-qp_lane(const struct qp *qp)
-{
-    return atomic_load_explicit(&qp->lane, memory_order_relaxed);
-}
-
 /* Does QP's state allow it to move? */
 static bool
 may_move(const struct qp *qp)
@@ -97,7 +91,7 @@ begin(struct qp *qp, enum qp_move_state state, struct lane *target,
     move->target = target;
     move->deadline_ns = now_ns + (target->owner == qp_lane(qp)->owner
                                   ? DRAIN_NS : DRAIN_GOAL_NS);
-    requester_hold(qp, target->offload != NULL);
+    sq_hold(qp, target->offload != NULL);
     qp->bound = QP_MOVING;
     list_push_back(&qp->device->paths->moves, &move->node);
     return 0;
@@ -138,13 +132,25 @@ stay(struct qp *qp)
     requester_run(qp, NULL);
 }
 
+/* Is nothing of 'qp', whose lane is held, under way, not even in part?  What
+ * waits for a receive the peer has dropped. */
+static bool
+may_enter_device(const struct qp *qp)
+{
+    const struct send_queue *r = &qp->sq;
+
+    return r->tail == r->sent && !r->sent_ofs && !r->fail_status
+           && (qp_rc(qp)->wait == REQUESTER_RNR
+               || (requester_is_settled(qp) && r->psn == r->hold_psn));
+}
+
 /* Is nothing of 'qp' under way that could not go on on its target? */
 static bool
 is_settled(const struct qp *qp)
 {
     return !is_sender(qp)
-           || (qp->move.target->offload ? shadow_may_enter(qp)
-                                        : requester_is_settled(&qp->rqst));
+           || (qp->move.target->offload ? may_enter_device(qp)
+                                        : requester_is_settled(qp));
 }
 
 /* Reserves room for 'qp' on 'target', which is held.  Returns 0 or errno. */
@@ -161,8 +167,8 @@ static void
 change_lane(struct qp *qp, struct lane *lane, struct lane *target)
 {
     bool owes = !list_is_empty(&qp->resp.ack_node);
-    bool replies = turn_is_in_line(&qp->replies.turn);
-    uint8_t wait = qp->rqst.wait;
+    bool replies = turn_is_in_line(&qp_rc(qp)->replies.turn);
+    uint8_t wait = qp_rc(qp)->wait;
     struct lane_gone gone = lane->gone;
 
     lane_add_qp(target, qp);
@@ -180,10 +186,10 @@ change_lane(struct qp *qp, struct lane *lane, struct lane *target)
         list_push_back(&target->ack_list, &qp->resp.ack_node);
     }
     if (replies) {
-        turn_wait(target, &qp->replies.turn);
+        turn_wait(target, &qp_rc(qp)->replies.turn);
     }
     if (wait) {
-        requester_set_wait(qp, wait, qp->rqst.resume_ns);
+        requester_set_wait(qp, wait, qp_rc(qp)->resume_ns);
     }
 }
 
@@ -218,7 +224,7 @@ ask(struct qp *qp, struct lane *lane, uint64_t now_ns)
     struct qp_move *move = &qp->move;
     struct chan_move msg = {
         .seq = move->seq,
-        .psn = is_sender(qp) ? qp->rqst.psn : CHAN_MOVE_NO_PSN,
+        .psn = is_sender(qp) ? qp->sq.psn : CHAN_MOVE_NO_PSN,
         .target = move->target->number,
     };
 
@@ -254,7 +260,7 @@ run_drain(struct qp *qp, struct lane *lane, uint64_t now_ns)
     spin_lock(&target->lock);
     target->n_arriving++;
     spin_unlock(&target->lock);
-    qp->rqst.hold_psn = qp->rqst.psn;   /* Nothing more, also if it waits. */
+    qp->sq.hold_psn = qp->sq.psn;   /* Nothing more, also if it waits. */
     move->state = QP_MOVE_ASKED;
     move->seq++;
     ask(qp, lane, now_ns);

@@ -15,7 +15,6 @@
 #include "rc/requester.h"
 #include "transport/transport-provider.h"
 #include "verbs/device-private.h"
-#include "verbs/offload.h"
 #include "verbs/qp.h"
 
 /* Visits in a tick that make it one that pollers come to now and then: see

@@ -14,7 +14,6 @@
 #include "ud/ud.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
-#include "verbs/offload.h"
 
 /* Empty visits (real ones, see LANE_LOOK_EVERY) after which what is owed to
  * the peer is sent: an application that answers at once saves us the
@@ -82,7 +81,7 @@ lane_dispatch(struct lane *lane, const struct transport_rx *rx,
         done = requester_rd_handle(qp, rx, poller);
     } else {
         uint32_t acked = chan_acked(rx->hdr.w1);
-        if (acked != qp->rqst.acked) {
+        if (acked != qp->sq.acked) {
             requester_acked(qp, acked, poller);
         }
         uint8_t state = atomic_load_explicit(&qp->state,

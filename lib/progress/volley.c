@@ -53,7 +53,7 @@ is_idle(const struct lane *lane)
     }
     for (uint32_t i = 0; i <= lane->map.mask; i++) {
         const struct qp *qp = lane->map.slots[i];
-        if (qp && (qp->rqst.head != qp->rqst.tail || qp->srq
+        if (qp && (qp->sq.head != qp->sq.tail || qp->srq
                    || atomic_load_explicit(&qp->rq->head,
                                            memory_order_relaxed)
                       != atomic_load_explicit(&qp->rq->tail,

@@ -6,7 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "hca/shadow.h"
+#include "rc/rc.h"
 #include "rc/responder.h"
 #include "transport/transport-provider.h"
 #include "verbs/cursor.h"
@@ -15,30 +15,24 @@
 #include "verbs/qp-private.h"
 #include "verbs/wr.h"
 
-static inline struct lane *
-qp_lane(const struct qp *qp)
-{
-    return atomic_load_explicit(&qp->lane, memory_order_relaxed);
-}
-
 static struct reply *
 first_reply(struct qp *qp)
 {
-    return &qp->replies.ring[qp->replies.first];
+    return &qp_rc(qp)->replies.ring[qp_rc(qp)->replies.first];
 }
 
 /* Adds a reply, for which the caller knows that there is room. */
 static struct reply *
 add_reply(struct qp *qp)
 {
-    struct reply_queue *q = &qp->replies;
+    struct reply_queue *q = &qp_rc(qp)->replies;
     return &q->ring[(q->first + qp->resp.n_replies++) % REPLY_MAX];
 }
 
 static void
 drop_first_reply(struct qp *qp)
 {
-    qp->replies.first = (qp->replies.first + 1) % REPLY_MAX;
+    qp_rc(qp)->replies.first = (qp_rc(qp)->replies.first + 1) % REPLY_MAX;
     qp->resp.n_replies--;
 }
 
@@ -119,15 +113,14 @@ execute_atomic(unsigned int op, const struct mr *mr, uint64_t addr,
                uint64_t *resultp)
 {
     bool add = op == CHAN_OP_FETCH_ADD;
-    /* Acquire: pairs with the release in shadow_atomic_take(). */
-    const struct shadow_mr *executor
-        = atomic_load_explicit(&mr->executor, memory_order_acquire);
+    int error = 0;
 
-    if (PV_UNLIKELY(executor != NULL)) {
-        return shadow_atomic(executor, add ? WR_ATOMIC_FETCH_AND_ADD
-                                           : WR_ATOMIC_CMP_AND_SWP,
-                             addr, add ? eth->swap_add : eth->compare,
-                             eth->swap_add, resultp);
+    if (PV_UNLIKELY(atomic_load(&mr->executor) != NULL)) {
+        ENGINES_TRY(error, mr->pd->device, objects.mr_atomic, mr,
+                    add ? WR_ATOMIC_FETCH_AND_ADD : WR_ATOMIC_CMP_AND_SWP,
+                    addr, add ? eth->swap_add : eth->compare, eth->swap_add,
+                    resultp);
+        return error;
     } else if (add) {
         *resultp = __atomic_fetch_add(target, eth->swap_add,
                                       __ATOMIC_SEQ_CST);
@@ -175,7 +168,7 @@ atomic_on_memory(struct qp *qp, unsigned int op,
 static unsigned int
 accept_atomic(struct qp *qp, const struct transport_rx *rx)
 {
-    struct reply_queue *q = &qp->replies;
+    struct reply_queue *q = &qp_rc(qp)->replies;
     struct chan_atomic_eth peer_eth;
     uint64_t result;
 
@@ -200,7 +193,7 @@ accept_atomic(struct qp *qp, const struct transport_rx *rx)
 static unsigned int
 n_not_repeated(const struct qp *qp)
 {
-    const struct reply_queue *q = &qp->replies;
+    const struct reply_queue *q = &qp_rc(qp)->replies;
     unsigned int n = 0;
 
     for (unsigned int i = 0; i < qp->resp.n_replies; i++) {
@@ -229,7 +222,7 @@ reply_accept(struct qp *qp, const struct transport_rx *rx, uint32_t *n_psnsp)
 static bool
 is_queued(const struct qp *qp, uint32_t psn)
 {
-    const struct reply_queue *q = &qp->replies;
+    const struct reply_queue *q = &qp_rc(qp)->replies;
 
     for (unsigned int i = 0; i < qp->resp.n_replies; i++) {
         const struct reply *reply = &q->ring[(q->first + i) % REPLY_MAX];
@@ -250,7 +243,7 @@ void
 reply_repeat(struct qp *qp, const struct transport_rx *rx,
              struct cq_poller *poller)
 {
-    const struct reply_queue *q = &qp->replies;
+    const struct reply_queue *q = &qp_rc(qp)->replies;
     uint32_t psn = chan_psn(rx->hdr.w1);
 
     if (qp->resp.n_replies >= REPLY_MAX || is_queued(qp, psn)) {
@@ -281,7 +274,7 @@ reply_repeat(struct qp *qp, const struct transport_rx *rx,
 static uint32_t
 next_length(const struct qp *qp)
 {
-    const struct reply_queue *q = &qp->replies;
+    const struct reply_queue *q = &qp_rc(qp)->replies;
 
     return qp->resp.n_replies > 1 ? q->ring[(q->first + 1) % REPLY_MAX].left
                                   : 0;
@@ -326,7 +319,7 @@ send_response(struct qp *qp, struct lane *lane)
     struct transport_lane *t = lane->transport;
     bool read = reply->op == CHAN_OP_READ_RESP;
     uint32_t left = read ? reply->left : 0;
-    uint32_t size = turn_segment_size(lane, &qp->replies.turn, left,
+    uint32_t size = turn_segment_size(lane, &qp_rc(qp)->replies.turn, left,
                                       reply->may_be_long ? UINT32_MAX : 1);
     unsigned int flags = reply->flags | (size == left ? CHAN_LAST : 0);
 
@@ -345,7 +338,7 @@ send_response(struct qp *qp, struct lane *lane)
     } else if (error) {
         return error;
     }
-    turn_charge(&qp->replies.turn, size);
+    turn_charge(&qp_rc(qp)->replies.turn, size);
     lane->sent_last = true;
     qp->resp.acked = (reply->psn + chan_n_segments(size) - 1) & CHAN_PSN_MASK;
     if (flags & CHAN_LAST) {
@@ -378,7 +371,7 @@ void
 reply_run(struct qp *qp, struct cq_poller *poller)
 {
     struct lane *lane = qp_lane(qp);
-    struct turn *turn = &qp->replies.turn;
+    struct turn *turn = &qp_rc(qp)->replies.turn;
     int error = 0;
 
     if (!qp->resp.n_replies || !lane->transport) {
@@ -417,7 +410,7 @@ reply_run(struct qp *qp, struct cq_poller *poller)
 void
 reply_forget(struct qp *qp, struct cq_poller *poller)
 {
-    turn_leave(&qp->replies.turn);
+    turn_leave(&qp_rc(qp)->replies.turn);
     qp->resp.n_replies = 0;
     responder_replies_done(qp, poller);
 }
@@ -426,7 +419,7 @@ reply_forget(struct qp *qp, struct cq_poller *poller)
 void
 reply_reset(struct qp *qp)
 {
-    struct reply_queue *q = &qp->replies;
+    struct reply_queue *q = &qp_rc(qp)->replies;
 
     turn_leave(&q->turn);
     q->first = q->next_record = 0;

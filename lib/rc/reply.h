@@ -35,15 +35,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "rc/turn.h"
+#include "verbs/qp.h"
 
 struct cq_poller;
 struct lane;
 struct qp;
 struct transport_rx;
-
-/* READs and atomic operations outstanding per QP and direction, at most. */
-#define REPLY_MAX 16
 
 struct reply {
     union {

@@ -21,18 +21,12 @@
 #include "verbs/qp-private.h"
 #include "wire/counters.h"
 
-static inline struct lane *
-qp_lane(const struct qp *qp)
-{
-    return atomic_load_explicit(&qp->lane, memory_order_relaxed);
-}
-
 /* May the requester send 'wqe', its next one: FENCE, and the number of READs
  * and atomic operations outstanding (IBTA 10.8.3.3, 9.7.5.1.9)? */
 bool
 requester_rd_may_start(const struct qp *qp, const struct swqe *wqe)
 {
-    const struct requester *r = &qp->rqst;
+    const struct send_queue *r = &qp->sq;
 
     if (chan_psn_diff(r->psn, r->psn_high) < 0) {
         return true;            /* A repetition. */
@@ -72,7 +66,7 @@ requester_rd_send(struct qp *qp, struct swqe *wqe)
         [WR_ATOMIC_CMP_AND_SWP] = CHAN_OP_CMP_SWP,
         [WR_ATOMIC_FETCH_AND_ADD] = CHAN_OP_FETCH_ADD,
     };
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
     struct lane *lane = qp_lane(qp);
     uint8_t ext[CHAN_MAX_EXT];
     uint32_t first = r->psn;
@@ -119,8 +113,8 @@ requester_rd_send(struct qp *qp, struct swqe *wqe)
 static void
 ask_again(struct qp *qp, struct cq_poller *poller)
 {
-    if (!qp->rqst.rd_asked_again) {
-        qp->rqst.rd_asked_again = true;
+    if (!qp_rc(qp)->rd_asked_again) {
+        qp_rc(qp)->rd_asked_again = true;
         requester_go_back(qp, poller);
     }
 }
@@ -131,7 +125,7 @@ ask_again(struct qp *qp, struct cq_poller *poller)
 void
 requester_rd_acked(struct qp *qp, uint32_t psn, struct cq_poller *poller)
 {
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
     uint32_t limit = psn;
 
     if (chan_psn_diff(psn, r->acked) <= 0
@@ -220,7 +214,7 @@ bool
 requester_rd_handle(struct qp *qp, const struct transport_rx *rx,
                     struct cq_poller *poller)
 {
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
     uint32_t peer_psn = chan_psn(rx->hdr.w1);
     uint32_t peer_last = (peer_psn + chan_n_segments(rx->length) - 1)
                          & CHAN_PSN_MASK;
@@ -245,11 +239,11 @@ requester_rd_handle(struct qp *qp, const struct transport_rx *rx,
     if (PV_UNLIKELY(error == EAGAIN)) {
         return false;
     } else if (error) {
-        requester_fail(qp, error == EBADMSG ? WC_BAD_RESP_ERR
+        sq_fail(qp, error == EBADMSG ? WC_BAD_RESP_ERR
                                             : WC_LOC_PROT_ERR, 0, poller);
         return true;
     }
-    r->rd_asked_again = false;
+    qp_rc(qp)->rd_asked_again = false;
     qp_count(&qp->row->rx_bytes, rx->length);
     requester_ack_to(qp, peer_last, poller);
     if (r->sent != r->head) {

@@ -9,59 +9,11 @@
 #include <errno.h>
 #include <string.h>
 
-#include "rc/turn.h"
 #include "transport/transport-provider.h"
 #include "verbs/cursor.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
-
-/* Finds the memory of bytes [offset, offset + size) of 'wqe''s payload.
- * Returns as cursor_gather().  Adds to 'holds', also on failure. */
-static int
-gather(const struct qp *qp, const struct swqe *wqe, uint32_t offset,
-       uint32_t size, struct transport_iov *iov, size_t *np,
-       struct mr_holds *holds)
-{
-    struct cursor cursor;
-
-    cursor_init(&cursor, qp->pd, wqe->sge, wqe->n_sge, offset, 0, holds);
-    return cursor_gather(&cursor, size, iov, np);
-}
-
-/* The common case of gather(): one SGE, all of it, in one piece of an ordinary
- * region. */
-static inline int
-gather_fast(const struct qp *qp, const struct swqe *wqe,
-            struct transport_iov *iov, size_t *np, struct mr_holds *holds)
-{
-    *np = 1;
-    if (wqe->flags & WR_INLINE) {
-        iov[0] = (struct transport_iov) { (uint8_t *) wqe->data, wqe->length };
-        return 0;
-    }
-    if (wqe->n_sge == 1) {
-        const struct sge *sge = &wqe->sge[0];
-        const struct mr *mr = mr_lookup(qp->device, sge->lkey);
-        if (PV_LIKELY(mr
-                      && mr_covers(mr, qp->pd, sge->addr, sge->length, 0))) {
-            iov[0].size = mr_piece_at(mr, sge->addr, sge->length, false,
-                                      &iov[0].base);
-            if (iov[0].size == sge->length) {
-                return 0;
-            }
-        }
-    }
-    return gather(qp, wqe, 0, wqe->length, iov, np, holds);
-}
-
-/* Finds the memory of all of 'wqe''s payload: see gather().  'iov' has room
- * for CURSOR_MAX_IOV. */
-int
-requester_gather(const struct qp *qp, const struct swqe *wqe,
-                 struct transport_iov *iov, size_t *np, struct mr_holds *holds)
-{
-    return gather_fast(qp, wqe, iov, np, holds);
-}
+#include "verbs/turn.h"
 
 /* Returns whether keys, ranges and rights allow all of 'wqe''s payload to be
  * read. */
@@ -104,16 +56,20 @@ put_ext(const struct swqe *wqe, enum chan_op op, unsigned int flags,
     return n;
 }
 
-/* Finds the memory of the next 'size' bytes of 'wqe''s payload: see gather().
- * Returns as that does. */
+/* Finds the memory of the next 'size' bytes of 'wqe''s payload.  Returns as
+ * cursor_gather().  Adds to 'holds', also on failure. */
 static inline int
 gather_segment(const struct qp *qp, const struct swqe *wqe, uint32_t size,
                struct transport_iov *iov, size_t *np, struct mr_holds *holds)
 {
     if (PV_LIKELY(size == wqe->length)) {
-        return size ? gather_fast(qp, wqe, iov, np, holds) : 0;
+        return size ? cursor_gather_wqe(qp, wqe, iov, np, holds) : 0;
     }
-    return gather(qp, wqe, qp->rqst.sent_ofs, size, iov, np, holds);
+    struct cursor cursor;
+
+    cursor_init(&cursor, qp->pd, wqe->sge, wqe->n_sge, qp->sq.sent_ofs, 0,
+                holds);
+    return cursor_gather(&cursor, size, iov, np);
 }
 
 /* Returns the payload of the message that goes out behind the one at 'sent';
@@ -121,10 +77,10 @@ gather_segment(const struct qp *qp, const struct swqe *wqe, uint32_t size,
 static uint32_t
 next_length(const struct qp *qp)
 {
-    const struct requester *r = &qp->rqst;
+    const struct send_queue *r = &qp->sq;
     const struct swqe *wqe = sq_entry(qp, r->sent + 1);
 
-    return r->sent + 1 != requester_end(r) && wqe->opcode <= WR_SEND_WITH_IMM
+    return r->sent + 1 != sq_end(r) && wqe->opcode <= WR_SEND_WITH_IMM
            && !(wqe->flags & WR_FENCE) ? wqe->length : 0;
 }
 
@@ -135,7 +91,7 @@ int
 requester_send_segment(struct qp *qp, struct lane *lane, struct swqe *wqe,
                        uint32_t max_psns)
 {
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
     struct transport_iov iov[CURSOR_MAX_IOV];
     struct mr_holds holds;
     uint8_t ext[CHAN_MAX_EXT];

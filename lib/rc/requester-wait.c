@@ -22,12 +22,6 @@
 /* How long at most the end of a peer is kept from what is outstanding. */
 #define MOURN_NS (100 * CLOCK_NS_PER_MS)
 
-static inline struct lane *
-qp_lane(const struct qp *qp)
-{
-    return atomic_load_explicit(&qp->lane, memory_order_relaxed);
-}
-
 /* Returns the time that an RNR NAK's timer code stands for, in nanoseconds
  * (IBTA table 45). */
 static uint64_t
@@ -41,14 +35,6 @@ rnr_timer_ns(unsigned int code)
     return us[code & 31] * CLOCK_NS_PER_US;
 }
 
-/* Returns the local ack time-out of 'qp', in nanoseconds; UINT64_MAX for
- * never (IBTA 9.7.6.1.3). */
-static uint64_t
-ack_timeout_ns(const struct qp *qp)
-{
-    return qp->attr.timeout ? UINT64_C(4096) << qp->attr.timeout : UINT64_MAX;
-}
-
 /* Makes 'qp''s requester wait until 'resume_ns', or go on. */
 void
 requester_set_wait(struct qp *qp, enum requester_wait wait,
@@ -57,9 +43,9 @@ requester_set_wait(struct qp *qp, enum requester_wait wait,
     struct lane *lane = qp_lane(qp);
 
     lane->n_waiting += (wait != REQUESTER_GO)
-                       - (qp->rqst.wait != REQUESTER_GO);
-    qp->rqst.wait = wait;
-    qp->rqst.resume_ns = resume_ns;
+                       - (qp_rc(qp)->wait != REQUESTER_GO);
+    qp_rc(qp)->wait = wait;
+    qp_rc(qp)->resume_ns = resume_ns;
     if (wait != REQUESTER_GO) {
         device_kick(qp->device);        /* There is a timer now. */
     }
@@ -70,11 +56,9 @@ void
 requester_handle_rnr(struct qp *qp, unsigned int code,
                      struct cq_poller *poller)
 {
-    struct requester *r = &qp->rqst;
-
-    if (r->rnr_left != 7 && !r->rnr_left--) {
-        r->rnr_left = 0;
-        requester_fail(qp, WC_RNR_RETRY_EXC_ERR, 0, poller);
+    if (qp_rc(qp)->rnr_left != 7 && !qp_rc(qp)->rnr_left--) {
+        qp_rc(qp)->rnr_left = 0;
+        sq_fail(qp, WC_RNR_RETRY_EXC_ERR, 0, poller);
         return;
     }
     requester_rewind(qp);
@@ -101,19 +85,20 @@ min_ns(uint64_t a, uint64_t b)
 void
 requester_no_qp(struct qp *qp, struct cq_poller *poller)
 {
-    struct requester *r = &qp->rqst;
-    uint64_t timeout_ns = ack_timeout_ns(qp);
+    struct send_queue *r = &qp->sq;
+    struct rc_qp *rc = qp_rc(qp);
+    uint64_t timeout_ns = sq_ack_timeout_ns(qp);
     uint64_t now_ns = clock_now_ns();
 
-    if (!requester_is_outstanding(r) || r->wait == REQUESTER_NO_QP
+    if (!sq_is_outstanding(r) || rc->wait == REQUESTER_NO_QP
         || qp->type != QP_RC) {
         return;
     }
-    if (!r->missed_ns || r->missed_acked != r->acked) {
-        r->missed_ns = now_ns;
-        r->missed_acked = r->acked;
+    if (!rc->missed_ns || rc->missed_acked != r->acked) {
+        rc->missed_ns = now_ns;
+        rc->missed_acked = r->acked;
     }
-    uint64_t waited_ns = now_ns - r->missed_ns;
+    uint64_t waited_ns = now_ns - rc->missed_ns;
     uint64_t wait_ns = waited_ns > NO_QP_RETRY_NS ? waited_ns
                                                   : NO_QP_RETRY_NS;
     if (timeout_ns == UINT64_MAX) {
@@ -121,7 +106,7 @@ requester_no_qp(struct qp *qp, struct cq_poller *poller)
     } else {
         uint64_t budget_ns = timeout_ns * (qp->attr.retry_cnt + 1u);
         if (waited_ns >= budget_ns) {
-            requester_fail(qp, WC_RETRY_EXC_ERR, 0, poller);
+            sq_fail(qp, WC_RETRY_EXC_ERR, 0, poller);
             return;
         }
         wait_ns = min_ns(wait_ns, min_ns(timeout_ns, budget_ns - waited_ns));
@@ -138,19 +123,19 @@ requester_no_qp(struct qp *qp, struct cq_poller *poller)
 void
 requester_mourn(struct qp *qp, struct cq_poller *poller)
 {
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
-    uint64_t budget_ns = ack_timeout_ns(qp);
+    uint64_t budget_ns = sq_ack_timeout_ns(qp);
 
-    if (!requester_is_outstanding(r)) {
-        requester_local_run_all(qp, poller);
+    if (!sq_is_outstanding(r)) {
+        sq_local_run_all(qp, poller);
     }
-    if (r->mourned || qp->type != QP_RC || r->tail == requester_end(r)
+    if (qp_rc(qp)->mourned || qp->type != QP_RC || r->tail == sq_end(r)
         || (state != QPS_RTS && state != QPS_SQD)) {
         requester_peer_died(qp, poller);
         return;
     }
-    r->mourned = true;
+    qp_rc(qp)->mourned = true;
     budget_ns = budget_ns < MOURN_NS ? budget_ns * (qp->attr.retry_cnt + 1u)
                                      : MOURN_NS;
     requester_set_wait(qp, REQUESTER_NO_QP,
@@ -162,7 +147,7 @@ requester_mourn(struct qp *qp, struct cq_poller *poller)
 void
 requester_no_target(struct qp *qp)
 {
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
 
     if (r->tail == r->head || state != QPS_RTS) {
@@ -173,26 +158,17 @@ requester_no_target(struct qp *qp)
     } else if (!qp->attr.timeout) {
         return;
     }
-    if (!r->retry_left--) {
-        r->retry_left = 0;
-        requester_fail(qp, WC_RETRY_EXC_ERR, qp->refused_error, NULL);
+    if (!qp_rc(qp)->retry_left--) {
+        qp_rc(qp)->retry_left = 0;
+        sq_fail(qp, WC_RETRY_EXC_ERR, qp->refused_error, NULL);
     }
-}
-
-/* How often the agent is asked again for the path of 'qp', which has
- * something to send, in nanoseconds. */
-uint64_t
-requester_ask_interval_ns(const struct qp *qp)
-{
-    uint64_t timeout_ns = ack_timeout_ns(qp);
-    return timeout_ns == UINT64_MAX ? NO_TIMEOUT_RETRY_NS : timeout_ns;
 }
 
 /* Goes on if 'qp' waited until 'now_ns' or before. */
 void
 requester_timer(struct qp *qp, uint64_t now_ns)
 {
-    if (qp->rqst.wait && now_ns >= qp->rqst.resume_ns) {
+    if (qp_rc(qp)->wait && now_ns >= qp_rc(qp)->resume_ns) {
         requester_resume(qp, NULL);
     }
 }
@@ -202,19 +178,19 @@ requester_timer(struct qp *qp, uint64_t now_ns)
 void
 requester_drop(struct qp *qp, struct cq_poller *poller)
 {
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
     uint32_t budget = 2 * (r->wq.mask + 1);     /* A source may not end. */
 
-    for (; r->tail != requester_end(r) && budget; budget--) {
+    for (; r->tail != sq_end(r) && budget; budget--) {
         struct swqe *wqe = sq_entry(qp, r->tail);
         if (wqe_is_local(wqe)) {
-            requester_local_run_all(qp, poller);
+            sq_local_run_all(qp, poller);
             continue;
         } else if (wqe->opcode == WR_MALFORMED) {
-            requester_fail(qp, WC_LOC_QP_OP_ERR, EINVAL, poller);
+            sq_fail(qp, WC_LOC_QP_OP_ERR, EINVAL, poller);
             break;
         } else if (!requester_may_read(qp, wqe)) {
-            requester_fail(qp, WC_LOC_PROT_ERR, EACCES, poller);
+            sq_fail(qp, WC_LOC_PROT_ERR, EACCES, poller);
             break;
         }
         uint32_t n = chan_n_segments(wqe->length - r->sent_ofs);
@@ -235,16 +211,17 @@ requester_drop(struct qp *qp, struct cq_poller *poller)
 void
 requester_replay(struct qp *qp)
 {
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
+    struct rc_qp *rc = qp_rc(qp);
 
-    if (requester_is_outstanding(r) && r->acked == r->seen_acked
+    if (sq_is_outstanding(r) && r->acked == rc->seen_acked
         && (requester_may_send(qp)
-            || (qp->bound == QP_MOVING && !requester_is_settled(r)
-                && !r->wait))) {
+            || (qp->bound == QP_MOVING && !requester_is_settled(qp)
+                && !rc->wait))) {
         requester_rewind(qp);
         requester_run(qp, NULL);
     }
-    r->seen_acked = r->acked;
+    rc->seen_acked = r->acked;
 }
 
 /* The lane of 'qp' has another stream: what the peer has not acknowledged may
@@ -252,7 +229,7 @@ requester_replay(struct qp *qp)
 void
 requester_restart(struct qp *qp)
 {
-    qp->rqst.rd_asked_again = false;
+    qp_rc(qp)->rd_asked_again = false;
     requester_go_back(qp, NULL);
 }
 
@@ -265,24 +242,25 @@ requester_restart(struct qp *qp)
 bool
 requester_stalled(struct qp *qp, uint64_t since_ns, uint64_t now_ns)
 {
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
+    struct rc_qp *rc = qp_rc(qp);
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
-    uint64_t timeout_ns = ack_timeout_ns(qp);
+    uint64_t timeout_ns = sq_ack_timeout_ns(qp);
 
     if (qp->type != QP_RC || r->tail == r->head
         || (state != QPS_RTS && state != QPS_SQD)) {
-        r->stalled_ns = now_ns;         /* What it sends next begins here. */
+        rc->stalled_ns = now_ns;         /* What it sends next begins here. */
         return false;
     }
-    if (r->stalled_ns < since_ns) {
+    if (rc->stalled_ns < since_ns) {
         /* What was posted later waits since then. */
-        r->stalled_ns = requester_is_outstanding(r) ? since_ns : now_ns;
+        rc->stalled_ns = sq_is_outstanding(r) ? since_ns : now_ns;
     }
     /* Another thread may have looked at its clock after us: 'since_ns', or
      * 'stalled_ns', may be later than 'now_ns'. */
-    if (timeout_ns != UINT64_MAX && now_ns > r->stalled_ns
-        && now_ns - r->stalled_ns >= timeout_ns * (qp->attr.retry_cnt + 1u)) {
-        requester_fail(qp, WC_RETRY_EXC_ERR, 0, NULL);
+    if (timeout_ns != UINT64_MAX && now_ns > rc->stalled_ns
+        && now_ns - rc->stalled_ns >= timeout_ns * (qp->attr.retry_cnt + 1u)) {
+        sq_fail(qp, WC_RETRY_EXC_ERR, 0, NULL);
         return false;
     }
     return true;

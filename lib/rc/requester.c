@@ -7,23 +7,13 @@
 #include <string.h>
 
 #include "rc/responder.h"
-#include "rc/turn.h"
 #include "transport/transport-provider.h"
-#include "ud/ud.h"
-#include "verbs/cq.h"
 #include "verbs/device-private.h"
 #include "verbs/mr-private.h"
-#include "verbs/offload.h"
-#include "verbs/pull.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
+#include "verbs/turn.h"
 #include "wire/counters.h"
-
-static inline struct lane *
-qp_lane(const struct qp *qp)
-{
-    return atomic_load_explicit(&qp->lane, memory_order_relaxed);
-}
 
 /* Sends the next message of 'wqe', the one at 'sent', or executes it.  As
  * requester_send_segment(); EBUSY if it has to wait for READs or atomic
@@ -38,7 +28,7 @@ send_next(struct qp *qp, struct lane *lane, struct swqe *wqe,
         } else if (wqe_is_rd(wqe)) {
             return requester_rd_send(qp, wqe);
         } else if (wqe_is_local(wqe)) {
-            return requester_local_run(qp, wqe, poller);
+            return sq_local_run(qp, wqe, poller);
         } else if (wqe->opcode == WR_MALFORMED) {
             return EINVAL;
         }
@@ -54,33 +44,21 @@ status_of(int error)
            : error == EKEYREJECTED ? WC_MW_BIND_ERR : WC_LOC_QP_OP_ERR;
 }
 
-/* There is room for what the source of 'qp' has left, which goes when it is
- * its turn. */
-void
-requester_pull(struct qp *qp)
-{
-    if (pull_sends(qp)) {
-        turn_wait(qp_lane(qp), &qp->rqst.turn);
-    }
-}
-
 /* Sends what 'qp' has to send, as far as there is room; the rest waits in the
  * lane's list.  The lane is held. */
 void
 requester_run(struct qp *qp, struct cq_poller *poller)
 {
     struct lane *lane = qp_lane(qp);
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
     int32_t max_in_flight = REQUESTER_MAX_IN_FLIGHT;
 
     if (PV_UNLIKELY(!requester_may_send(qp) || r->fail_status)) {
         if (qp->bound == QP_OFFLOADED) {
-            lane->offload->run(qp, poller);
+            sq_run(qp, poller);
             return;
-        } else if (qp->ud) {
-            ud_posted(qp);      /* It is never bound. */
         } else if (!qp->bound) {
-            requester_local_run_all(qp, poller);
+            sq_local_run_all(qp, poller);
         }
         if (!requester_may_repeat(qp) || r->fail_status) {
             return;
@@ -91,7 +69,7 @@ requester_run(struct qp *qp, struct cq_poller *poller)
         requester_mourn(qp, poller);
         return;
     }
-    uint32_t end = requester_end(r);
+    uint32_t end = sq_end(r);
     if (PV_UNLIKELY(r->sent == end)) {
         return;
     }
@@ -122,7 +100,7 @@ requester_run(struct qp *qp, struct cq_poller *poller)
             }
             /* The ones before it complete first; it fails when they have. */
             if (r->sent == r->tail) {
-                requester_fail(qp, status, error, poller);
+                sq_fail(qp, status, error, poller);
             } else {
                 r->fail_status = status;
             }
@@ -139,52 +117,12 @@ requester_run(struct qp *qp, struct cq_poller *poller)
     }
 }
 
-/* Completes the WQE at 'tail' with 'status' (enum wc_status). */
-void
-requester_complete(struct qp *qp, unsigned int status, uint32_t vendor_err,
-                   struct cq_poller *poller)
-{
-    static const uint8_t opcodes[] = {
-        [WR_RDMA_WRITE] = WC_RDMA_WRITE,
-        [WR_RDMA_WRITE_WITH_IMM] = WC_RDMA_WRITE,
-        [WR_SEND] = WC_SEND,
-        [WR_SEND_WITH_IMM] = WC_SEND,
-        [WR_SEND_WITH_INV] = WC_SEND,
-        [WR_RDMA_READ] = WC_RDMA_READ,
-        [WR_ATOMIC_CMP_AND_SWP] = WC_COMP_SWAP,
-        [WR_ATOMIC_FETCH_AND_ADD] = WC_FETCH_ADD,
-        [WR_LOCAL_INV] = WC_LOCAL_INV,
-        [WR_BIND_MW] = WC_BIND_MW,
-        [WR_REG_MR] = WC_REG_MR,
-        [WR_MALFORMED] = WC_SEND,
-    };
-    struct requester *r = &qp->rqst;
-    const struct swqe *wqe = sq_entry(qp, r->tail++);
-
-    if (PV_UNLIKELY(r->n_rd)) {
-        r->n_rd -= wqe_is_rd(wqe);
-    }
-    if (status || wqe->flags & WR_SIGNALED || qp->sig_all) {
-        struct wc *wc = cq_begin(qp->send_cq, poller);
-        *wc = (struct wc) {
-            .wr_id = wqe->wr_id,
-            .status = status,
-            .opcode = opcodes[wqe->opcode],
-            .vendor_err = vendor_err,
-            .byte_len = wqe->length,
-            .qp_num = qp->qpn,
-            .src_qp = qp->peer_qpn,
-        };
-        cq_end(qp->send_cq, poller, wc, status != WC_SUCCESS);
-    }
-}
-
 /* Makes the segment with 'psn' the next to be sent; everything before it
  * counts as sent. */
 static void
 seek(struct qp *qp, uint32_t psn)
 {
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
     uint32_t base = r->tail != r->sent || r->sent_ofs
                     ? sq_entry(qp, r->tail)->psn_first : r->psn;
 
@@ -213,7 +151,7 @@ seek(struct qp *qp, uint32_t psn)
 void
 requester_acked(struct qp *qp, uint32_t psn, struct cq_poller *poller)
 {
-    if (PV_LIKELY(!qp->rqst.n_rd)) {
+    if (PV_LIKELY(!qp->sq.n_rd)) {
         requester_ack_to(qp, psn, poller);
     } else {
         requester_rd_acked(qp, psn, poller);
@@ -224,7 +162,7 @@ requester_acked(struct qp *qp, uint32_t psn, struct cq_poller *poller)
 void
 requester_ack_to(struct qp *qp, uint32_t psn, struct cq_poller *poller)
 {
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
     struct transport_lane *t = qp_lane(qp)->transport;
 
     if (chan_psn_diff(psn, r->acked) <= 0
@@ -238,25 +176,25 @@ requester_ack_to(struct qp *qp, uint32_t psn, struct cq_poller *poller)
         lane_own_again(atomic_load_explicit(&qp->lane, memory_order_relaxed));
     }
     r->acked = psn;
-    r->retry_left = qp->attr.retry_cnt;
-    r->rnr_left = qp->attr.rnr_retry;
+    qp_rc(qp)->retry_left = qp->attr.retry_cnt;
+    qp_rc(qp)->rnr_left = qp->attr.rnr_retry;
     if (PV_UNLIKELY(chan_psn_diff(psn, r->psn) >= 0)) {
         /* Executed before we rewound: no need to send it again. */
         seek(qp, (psn + 1) & CHAN_PSN_MASK);
     }
     while (r->tail != r->sent
            && chan_psn_diff(sq_entry(qp, r->tail)->psn_last, psn) <= 0) {
-        requester_complete(qp, WC_SUCCESS, 0, poller);
+        sq_complete(qp, WC_SUCCESS, 0, poller);
     }
     if (PV_UNLIKELY(r->fail_status || r->draining)) {
         if (r->fail_status && r->tail == r->sent) {
-            requester_fail(qp, r->fail_status, EACCES, poller);
+            sq_fail(qp, r->fail_status, EACCES, poller);
         } else if (r->draining && r->tail == r->held_from) {
-            requester_drained(qp);
+            sq_drained(qp);
         }
     }
     if (PV_UNLIKELY(r->source_left)) {
-        requester_pull(qp);
+        sq_pull(qp);
     }
 }
 
@@ -264,10 +202,10 @@ requester_ack_to(struct qp *qp, uint32_t psn, struct cq_poller *poller)
 void
 requester_rewind(struct qp *qp)
 {
-    uint32_t psn = (qp->rqst.acked + 1) & CHAN_PSN_MASK;
+    uint32_t psn = (qp->sq.acked + 1) & CHAN_PSN_MASK;
 
-    if (chan_psn_diff(psn, qp->rqst.psn) < 0) {
-        qp->rqst.fail_status = 0;       /* It will again. */
+    if (chan_psn_diff(psn, qp->sq.psn) < 0) {
+        qp->sq.fail_status = 0;       /* It will again. */
         seek(qp, psn);
         qp_count32(&qp->row->retries, 1);
     }
@@ -285,22 +223,22 @@ requester_go_back(struct qp *qp, struct cq_poller *poller)
 void
 requester_handle_ack(struct qp *qp, uint64_t w1, struct cq_poller *poller)
 {
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
     unsigned int syndrome = chan_syndrome(w1);
     uint32_t acked = chan_acked(w1);
 
     requester_acked(qp, acked, poller);
-    if (acked != r->acked || !requester_is_outstanding(r)
+    if (acked != r->acked || !sq_is_outstanding(r)
         || atomic_load_explicit(&qp->state, memory_order_relaxed)
            == QPS_ERR) {
-        if (acked == r->acked && r->wait == REQUESTER_RNR) {
+        if (acked == r->acked && qp_rc(qp)->wait == REQUESTER_RNR) {
             requester_resume(qp, poller);
         }
         return;
     }
-    r->missed_ns = 0;           /* It is there. */
+    qp_rc(qp)->missed_ns = 0;           /* It is there. */
     if (syndrome == CHAN_ACK) {
-        if (r->wait == REQUESTER_RNR) {
+        if (qp_rc(qp)->wait == REQUESTER_RNR) {
             requester_resume(qp, poller);       /* Of a message's middle. */
         }
     } else if ((syndrome & 0x60) == CHAN_RNR_NAK) {
@@ -308,113 +246,26 @@ requester_handle_ack(struct qp *qp, uint64_t w1, struct cq_poller *poller)
     } else if (syndrome == CHAN_NAK_SEQUENCE) {
         requester_go_back(qp, poller);
     } else {
-        requester_fail(qp, syndrome == CHAN_NAK_INV_REQ ? WC_REM_INV_REQ_ERR
+        sq_fail(qp, syndrome == CHAN_NAK_INV_REQ ? WC_REM_INV_REQ_ERR
                            : syndrome == CHAN_NAK_ACCESS ? WC_REM_ACCESS_ERR
                            : WC_REM_OP_ERR, 0, poller);
     }
-}
-
-/* Fails the oldest WQE of 'qp' with 'status', flushes the others, and moves
- * the QP to the error state: of the send queue alone, where nobody but us can
- * be to blame. */
-void
-requester_fail(struct qp *qp, unsigned int status, unsigned int vendor_err,
-               struct cq_poller *poller)
-{
-    lane_settle(qp_lane(qp));   /* Its buffers may be used again. */
-    if (qp->rqst.tail != qp->rqst.head) {
-        requester_complete(qp, status, vendor_err, poller);
-    }
-    if (PV_LIKELY(qp->type == QP_RC)) {
-        qp_set_error(qp, poller);
-    } else {
-        qp_set_sq_error(qp, poller);
-    }
-}
-
-/* Completes everything in the send queue with a flush error. */
-void
-requester_flush(struct qp *qp, struct cq_poller *poller)
-{
-    struct requester *r = &qp->rqst;
-
-    lane_settle(qp_lane(qp));
-    if (qp->ud) {
-        ud_abandon(qp);
-    }
-    turn_leave(&r->turn);
-    if (r->wait) {
-        requester_set_wait(qp, REQUESTER_GO, 0);
-    }
-    /* The source of a pulled queue has as much again, or a little more; a
-     * guest that never ends may ring again. */
-    for (int i = 0; !i || (i < 3 && qp->source && pull_sends(qp)); i++) {
-        while (r->tail != r->head) {
-            requester_complete(qp, WC_WR_FLUSH_ERR, 0, poller);
-        }
-    }
-    r->sent = r->head;
-    r->sent_ofs = 0;
-    r->fail_status = 0;
-    r->n_rd = 0;
-    r->rd_asked_again = false;
-    r->held = r->draining = false;
 }
 
 /* The peer is gone for good.  A QP with nothing to send stays as it is. */
 void
 requester_peer_died(struct qp *qp, struct cq_poller *poller)
 {
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
 
-    if (!requester_is_outstanding(r)) {
-        requester_local_run_all(qp, poller);
+    if (!sq_is_outstanding(r)) {
+        sq_local_run_all(qp, poller);
     }
     if (qp->type == QP_UC) {
         requester_drop(qp, poller);
     } else if ((state == QPS_RTS || state == QPS_SQD)
-               && r->tail != requester_end(r)) {
-        requester_fail(qp, WC_RETRY_EXC_ERR, 0, poller);
+               && r->tail != sq_end(r)) {
+        sq_fail(qp, WC_RETRY_EXC_ERR, 0, poller);
     }
-}
-
-/* Puts the requester of a QP in RESET, or on its way to RTS, to PSN 'psn'. */
-void
-requester_reset(struct qp *qp, uint32_t psn)
-{
-    struct requester *r = &qp->rqst;
-
-    lane_settle(qp_lane(qp));
-    if (qp->ud) {
-        ud_abandon(qp);
-        qp->ud->kept_to = 0;
-    }
-    turn_leave(&r->turn);
-    if (r->wait) {
-        requester_set_wait(qp, REQUESTER_GO, 0);
-    }
-    r->stalled_ns = 0;
-    r->head = r->sent = r->tail = 0;
-    r->sent_ofs = 0;
-    r->fail_status = 0;
-    r->n_rd = 0;
-    r->rd_asked_again = false;
-    r->held = r->draining = false;
-    r->source_left = false;
-    requester_start(qp, psn);
-}
-
-/* Begins sending with PSN 'psn'. */
-void
-requester_start(struct qp *qp, uint32_t psn)
-{
-    struct requester *r = &qp->rqst;
-
-    r->psn = r->psn_high = r->hold_psn = psn & CHAN_PSN_MASK;
-    r->acked = (psn - 1) & CHAN_PSN_MASK;
-    r->mourned = false;
-    r->missed_ns = 0;
-    r->retry_left = qp->attr.retry_cnt;
-    r->rnr_left = qp->attr.rnr_retry;
 }

@@ -8,6 +8,7 @@
  * them, hence inline. */
 
 #include "rc/marks.h"
+#include "rc/rc.h"
 #include "rc/responder.h"
 #include "verbs/lane.h"
 #include "verbs/qp-private.h"

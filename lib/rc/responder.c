@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "rc/rc.h"
 #include "rc/responder-answer.h"
 #include "rc/responder-place.h"
 #include "transport/transport-provider.h"
@@ -18,12 +19,6 @@
 #include "verbs/qp-private.h"
 #include "verbs/srq.h"
 #include "wire/counters.h"
-
-static inline struct lane *
-qp_lane(const struct qp *qp)
-{
-    return atomic_load_explicit(&qp->lane, memory_order_relaxed);
-}
 
 /* Sends the answer that 'qp' owes.  If there is no room it stays owed. */
 void
@@ -288,7 +283,7 @@ handle_write(struct qp *qp, const struct transport_rx *rx,
         }
         if (!rx->taken) {
             volley_begins(&qp_lane(qp)->volley,
-                          qp->rqst.head == qp->rqst.tail);
+                          qp->sq.head == qp->sq.tail);
         }
     }
     if (rx->length > resp->length - resp->offset
@@ -498,50 +493,18 @@ responder_reset(struct qp *qp)
     responder_leave(qp);
     *resp = (struct responder) { 0 };
     list_init(&resp->ack_node);
-    atomic_store(&qp->rq->head, 0);
-    atomic_store(&qp->rq->tail, 0);
-    atomic_store(&qp->rq->starved, false);
+    rq_reset(qp);
 }
 
-static void
-flush_recv(struct qp *qp, uint64_t wr_id, struct cq_poller *poller)
-{
-    struct wc *wc = cq_begin(qp->recv_cq, poller);
-
-    *wc = (struct wc) {
-        .wr_id = wr_id,
-        .status = WC_WR_FLUSH_ERR,
-        .opcode = WC_RECV,
-        .qp_num = qp->qpn,
-    };
-    cq_end(qp->recv_cq, poller, wc, true);
-}
-
-/* Completes all posted receives with a flush error; of an SRQ's only the one
- * that was taken. */
+/* Gives up the message under way and all replies, and flushes the receive
+ * queue. */
 void
 responder_flush(struct qp *qp, struct cq_poller *poller)
 {
-    struct rq *rq = qp->rq;
-
     qp->resp.op = 0;
     qp->resp.refused = false;
     reply_run(qp, poller);      /* Gives up those there are. */
-    if (qp->srq && qp->resp.has_rwqe) {
-        flush_recv(qp, qp->srq_wqe->wr_id, poller);
-    }
-    qp->resp.has_rwqe = false;
-    for (uint32_t budget = 2 * (rq->wq.mask + 1); budget; budget--) {
-        uint32_t tail = atomic_load_explicit(&rq->tail, memory_order_relaxed);
-        /* Acquire: pairs with the release in rq_commit(). */
-        if (tail == atomic_load_explicit(&rq->head, memory_order_acquire)
-            && !pull_recv(qp)) {
-            break;
-        }
-        uint64_t wr_id = rq_entry(rq, tail)->wr_id;
-        atomic_store_explicit(&rq->tail, tail + 1, memory_order_release);
-        flush_recv(qp, wr_id, poller);
-    }
+    rq_flush(qp, poller);
 }
 
 /* Sends the acknowledgements that are owed, as far as there is room, and

@@ -28,12 +28,9 @@ place(const struct qp *qp, const uint8_t *body, uint32_t length)
     if (PV_UNLIKELY(rwqe->n_sge != 1 || length > sge->length)) {
         return NULL;
     }
-    const struct mr *mr = mr_lookup(qp->device, sge->lkey);
     uint8_t *base;
-    if (PV_UNLIKELY(!mr || !mr_covers(mr, qp->pd, sge->addr, sge->length,
-                                      ACCESS_LOCAL_WRITE)
-                    || mr_piece_at(mr, sge->addr, length, true, &base)
-                       != length)) {
+    if (PV_UNLIKELY(!cursor_sole_piece(qp, sge, length, ACCESS_LOCAL_WRITE,
+                                       &base))) {
         return NULL;
     }
     copy_small(base, body, length);
@@ -47,7 +44,7 @@ place(const struct qp *qp, const uint8_t *body, uint32_t length)
 static inline bool
 acked_one(struct qp *qp, uint32_t psn, struct cq_poller *poller)
 {
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
     const struct swqe *wqe = sq_entry(qp, r->tail);
 
     if (PV_UNLIKELY(r->tail == r->sent || wqe->psn_last != psn || r->n_rd
@@ -70,8 +67,8 @@ acked_one(struct qp *qp, uint32_t psn, struct cq_poller *poller)
     }
     r->tail++;
     r->acked = psn;
-    r->retry_left = qp->attr.retry_cnt;
-    r->rnr_left = qp->attr.rnr_retry;
+    qp_rc(qp)->retry_left = qp->attr.retry_cnt;
+    qp_rc(qp)->rnr_left = qp->attr.rnr_retry;
     return true;
 }
 
@@ -111,7 +108,7 @@ receive_one(struct lane *lane, struct qp *qp, struct cq_poller *poller)
     }
     const struct chan_slot *slot = ring_slot(ring->rx, ring->tail);
     copy_once(&w1, &slot->w1, sizeof w1);
-    if (chan_acked(w1) != qp->rqst.acked) {
+    if (chan_acked(w1) != qp->sq.acked) {
         if (!acked_one(qp, chan_acked(w1), poller)) {
             requester_acked(qp, chan_acked(w1), poller);
         }

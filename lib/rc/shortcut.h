@@ -28,7 +28,7 @@
 #include "hca/express-post.h"
 #include "rc/requester.h"
 #include "transport/ring.h"
-#include "verbs/mr-private.h"
+#include "verbs/cursor.h"
 #include "verbs/qp-private.h"
 
 unsigned int shortcut_receive(struct lane *, struct cq_poller *,
@@ -42,14 +42,14 @@ unsigned int shortcut_receive(struct lane *, struct cq_poller *,
 static inline bool
 shortcut_is_open(const struct qp *qp, const struct lane *lane)
 {
-    const struct requester *r = &qp->rqst;
+    const struct send_queue *r = &qp->sq;
 
     return lane->ring && ring_has_room(lane->ring, 1)
            && lane == atomic_load_explicit(&qp->lane, memory_order_relaxed)
            && atomic_load_explicit(&qp->state, memory_order_relaxed)
               == QPS_RTS
            && qp->bound == QP_BOUND && qp->type == QP_RC && !qp->no_express
-           && !r->unusual && r->sent == r->head
+           && !r->unusual && !qp_rc(qp)->wait && r->sent == r->head
            && r->head - r->tail < r->wq.max_wr
            && chan_psn_diff(r->psn, r->acked) <= REQUESTER_MAX_IN_FLIGHT
            && list_is_empty(&lane->turns) && !lane->turn;
@@ -67,7 +67,7 @@ shortcut_fill(const struct qp *qp, struct swqe *wqe, unsigned int flags,
         return false;
     }
     if (flags & WR_INLINE) {
-        if (PV_UNLIKELY(length > qp->rqst.wq.max_inline)) {
+        if (PV_UNLIKELY(length > qp->sq.wq.max_inline)) {
             return false;
         }
         copy_small(wqe->data, (const void *) (uintptr_t) sge->addr, length);
@@ -76,17 +76,15 @@ shortcut_fill(const struct qp *qp, struct swqe *wqe, unsigned int flags,
         return true;
     }
 
-    const struct mr *mr = mr_lookup(qp->device, sge->lkey);
+    const struct sge piece = { sge->addr, length, sge->lkey };
     uint8_t *base;
-    if (PV_UNLIKELY(!mr || !qp->rqst.wq.max_sge
-                    || !mr_covers(mr, qp->pd, sge->addr, length, 0)
-                    || mr_piece_at(mr, sge->addr, length, false, &base)
-                       != length)) {
+    if (PV_UNLIKELY(!qp->sq.wq.max_sge
+                    || !cursor_sole_piece(qp, &piece, length, 0, &base))) {
         return false;
     }
     copy_small(body, base, length);
     wqe->n_sge = 1;
-    wqe->sge[0] = (struct sge) { sge->addr, length, sge->lkey };
+    wqe->sge[0] = piece;
     return true;
 }
 
@@ -95,7 +93,7 @@ shortcut_fill(const struct qp *qp, struct swqe *wqe, unsigned int flags,
 static inline bool
 shortcut_post(struct qp *qp, struct lane *lane, const struct hca_send_wr *wr)
 {
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
 
     if (PV_UNLIKELY(!wr || wr->next || express_shape(wr) != SHORTCUT_SHAPE
                     || wr->send_flags

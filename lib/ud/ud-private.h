@@ -8,7 +8,6 @@
  *
  *     ud.c        life cycle, and what the device and its thread do
  *     ud-dest.c   destinations, as the agent resolves them
- *     ud-native.c those that are native endpoints
  *     ud-send.c   the requester
  *     ud-recv.c   the responder */
 
@@ -17,7 +16,7 @@
 #include "verbs/wr.h"
 
 struct mr_holds;
-struct shadow_ah;
+struct offload_ah;
 
 /* A work request's Q_Key with this bit stands for the QP's own (IBTA
  * 10.2.5). */
@@ -51,12 +50,12 @@ struct ud_dest {
                                  * they get lost. */
     struct ud_route route;      /* UD_DEST_READY, no group. */
 
-    /* Of a native endpoint, see ud-native.c: */
+    /* Of a native endpoint, see ud-dest.c: */
     bool is_native;             /* UD_DEST_READY. */
     bool wants_ah;              /* An address handle is to be made. */
     uint8_t gid_index;          /* The device's, to send from. */
     uint16_t serial;            /* Of the program's handle. */
-    struct shadow_ah *ah;       /* The device's; NULL: none yet. */
+    struct offload_ah *ah;       /* The device's; NULL: none yet. */
     uint64_t ah_ns;             /* When it was made. */
 
     /* Of a group: */

@@ -10,10 +10,7 @@
 
 #include "base/clock.h"
 #include "base/copy.h"
-#include "hca/ibv/hca.h"
-#include "rc/responder.h"
 #include "transport/transport-provider.h"
-#include "ud/grh.h"
 #include "ud/ud-private.h"
 #include "verbs/ah.h"
 #include "verbs/cq.h"
@@ -24,6 +21,7 @@
 #include "verbs/qp-private.h"
 #include "verbs/srq.h"
 #include "wire/counters.h"
+#include "wire/grh.h"
 
 /* A datagram on its way into a receive. */
 struct datagram {
@@ -285,7 +283,7 @@ ud_recv_run(struct ud *ud, uint64_t now_ns)
 }
 
 /* Receives were posted to 'qp', which had found none. */
-void
+bool
 ud_receives_posted(struct qp *qp)
 {
     struct ud *ud = qp->ud;
@@ -293,6 +291,7 @@ ud_receives_posted(struct qp *qp)
     spin_lock(&ud->rx_lock);
     place_waiting(ud, NULL);
     spin_unlock(&ud->rx_lock);
+    return true;
 }
 
 /* Datagrams. */
@@ -443,7 +442,7 @@ ud_receive(struct lane *lane, const struct transport_rx *rx,
  * for 'qp'.  The device has checked the Q_Key, but has other addresses than
  * ours, too. */
 void
-ud_receive_native(struct qp *qp, const uint8_t *data, const struct hca_wc *wc,
+ud_receive_native(struct qp *qp, const uint8_t *data, const struct wc *wc,
                   struct cq_poller *poller)
 {
     struct datagram d = {
@@ -471,13 +470,14 @@ ud_receive_native(struct qp *qp, const uint8_t *data, const struct hca_wc *wc,
 /* Completes all posted receives of 'qp' with a flush error, and drops what
  * waits for more. */
 void
-ud_flush_recv(struct qp *qp)
+ud_flush_recv(struct qp *qp, struct cq_poller *poller)
 {
     struct ud *ud = qp->ud;
 
+    (void) poller;
     spin_lock(&ud->rx_lock);
     expire(ud, UINT64_MAX);
-    responder_flush(qp, NULL);
+    rq_flush(qp, NULL);
     spin_unlock(&ud->rx_lock);
 }
 
@@ -490,8 +490,6 @@ ud_reset_recv(struct qp *qp)
     spin_lock(&ud->rx_lock);
     expire(ud, UINT64_MAX);
     ud->rx_failed = false;
-    atomic_store(&qp->rq->head, 0);
-    atomic_store(&qp->rq->tail, 0);
-    atomic_store(&qp->rq->starved, false);
+    rq_reset(qp);
     spin_unlock(&ud->rx_lock);
 }

@@ -11,8 +11,6 @@
 #include <sys/ioctl.h>
 
 #include "base/clock.h"
-#include "rc/requester.h"
-#include "rc/turn.h"
 #include "transport/transport-provider.h"
 #include "ud/ud-private.h"
 #include "verbs/ah.h"
@@ -21,6 +19,8 @@
 #include "verbs/pull.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
+#include "verbs/sq.h"
+#include "verbs/turn.h"
 #include "wire/counters.h"
 
 /* When their QP is destroyed, how long datagrams may wait to go out, and then
@@ -31,7 +31,7 @@
 /* Is 'wqe' a datagram?  Returns 0; EINVAL if it is too long, names no QP
  * number, or is no SEND. */
 int
-ud_check_wqe(const struct qp *qp, const struct swqe *wqe)
+ud_check_wqe(const struct qp *qp, struct swqe *wqe)
 {
     return (wqe->opcode == WR_SEND || wqe->opcode == WR_SEND_WITH_IMM)
            && wqe->length <= qp->ud->mtu && wqe->to.qpn <= CHAN_QPN_MASK
@@ -43,7 +43,7 @@ ud_check_wqe(const struct qp *qp, const struct swqe *wqe)
 static void
 wait_for_room(struct qp *qp, struct lane *lane, bool blocked)
 {
-    (blocked ? turn_blocked : turn_wait)(lane, &qp->rqst.turn);
+    (blocked ? turn_blocked : turn_wait)(lane, &qp->sq.turn);
     qp->ud->waits_on = lane;
     if (lane_leave(lane)) {
         device_kick(qp->device);
@@ -61,10 +61,10 @@ ud_stop_waiting(struct qp *qp, struct lane *held)
         return;
     }
     if (lane == held) {
-        turn_leave(&qp->rqst.turn);
+        turn_leave(&qp->sq.turn);
     } else {
         spin_lock(&lane->lock);
-        turn_leave(&qp->rqst.turn);
+        turn_leave(&qp->sq.turn);
         spin_unlock(&lane->lock);
     }
     qp->ud->waits_on = NULL;
@@ -97,8 +97,8 @@ place_of_gid(struct device *device, uint8_t index)
 static uint8_t *
 kept_payload(const struct qp *qp, const struct swqe *wqe)
 {
-    size_t i = ((const uint8_t *) wqe - (const uint8_t *) qp->rqst.wq.entries)
-               / qp->rqst.wq.stride;
+    size_t i = ((const uint8_t *) wqe - (const uint8_t *) qp->sq.wq.entries)
+               / qp->sq.wq.stride;
 
     return qp->ud->kept + i * qp->ud->mtu;
 }
@@ -111,7 +111,7 @@ kept_payload(const struct qp *qp, const struct swqe *wqe)
 static void
 keep_payloads(struct qp *qp)
 {
-    const struct requester *r = &qp->rqst;
+    const struct send_queue *r = &qp->sq;
     struct ud *ud = qp->ud;
 
     if (!ud->kept) {
@@ -131,7 +131,7 @@ keep_payloads(struct qp *qp)
             continue;
         }
         mr_holds_init(&holds);
-        if (!requester_gather(qp, wqe, iov, &n, &holds)) {
+        if (!cursor_gather_wqe(qp, wqe, iov, &n, &holds)) {
             uint8_t *to = kept_payload(qp, wqe);
             for (size_t i = 0; i < n; i++) {
                 memcpy(to, iov[i].base, iov[i].size);
@@ -143,7 +143,7 @@ keep_payloads(struct qp *qp)
     }
 }
 
-/* Finds the memory of 'wqe''s payload, as requester_gather() does. */
+/* Finds the memory of 'wqe''s payload, as cursor_gather_wqe() does. */
 int
 ud_gather(const struct qp *qp, const struct swqe *wqe,
           struct transport_iov *iov, size_t *np, struct mr_holds *holds)
@@ -153,7 +153,7 @@ ud_gather(const struct qp *qp, const struct swqe *wqe,
         *np = 1;
         return 0;
     }
-    return requester_gather(qp, wqe, iov, np, holds);
+    return cursor_gather_wqe(qp, wqe, iov, np, holds);
 }
 
 /* Puts 'wqe' into 'lane', which is held.  Returns 0, EAGAIN if there is no
@@ -162,7 +162,7 @@ static int
 transmit(struct qp *qp, struct lane *lane, const struct swqe *wqe)
 {
     struct transport_iov iov[CURSOR_MAX_IOV];
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
     bool imm = wqe->opcode == WR_SEND_WITH_IMM;
     size_t n_iov = 0;
     struct mr_holds holds;
@@ -214,7 +214,7 @@ is_lost(const struct lane *lane, uint64_t now_ns)
 static bool
 is_its_turn(struct qp *qp, const struct lane *lane, const struct lane *held)
 {
-    struct turn *turn = &qp->rqst.turn;
+    struct turn *turn = &qp->sq.turn;
 
     if (!held) {
         turn->credit = (int32_t) TURN_BYTES;  /* Does not run out. */
@@ -336,7 +336,7 @@ send_one(struct qp *qp, const struct swqe *wqe, struct lane *held,
 void
 ud_run(struct qp *qp, struct lane *held)
 {
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
 
     if (atomic_load_explicit(&qp->state, memory_order_relaxed) != QPS_RTS) {
         return;
@@ -354,7 +354,7 @@ ud_run(struct qp *qp, struct lane *held)
         if (error == EAGAIN) {
             return;
         } else if (PV_UNLIKELY(error && error != ENOENT)) {
-            requester_fail(qp, refused ? WC_LOC_QP_OP_ERR : WC_LOC_PROT_ERR,
+            sq_fail(qp, refused ? WC_LOC_QP_OP_ERR : WC_LOC_PROT_ERR,
                            error, NULL);
             return;
         }
@@ -364,7 +364,7 @@ ud_run(struct qp *qp, struct lane *held)
         }
         r->psn = r->psn_high = (r->psn + 1) & CHAN_PSN_MASK;
         r->sent++;
-        requester_complete(qp, WC_SUCCESS, 0, NULL);
+        sq_complete(qp, WC_SUCCESS, 0, NULL);
     }
     if (PV_UNLIKELY(r->source_left)) {
         ud_work(qp->device);    /* More, but now it is others' turn. */
@@ -377,7 +377,7 @@ has_unsent(struct qp *qp)
 {
     spin_lock(&qp->ud->home.lock);
     bool has = atomic_load_explicit(&qp->state, memory_order_relaxed)
-               == QPS_RTS && qp->rqst.sent != qp->rqst.head;
+               == QPS_RTS && qp->sq.sent != qp->sq.head;
     spin_unlock(&qp->ud->home.lock);
     return has;
 }
@@ -445,7 +445,7 @@ ud_finish(struct qp *qp)
 static bool
 stands_in_line(const struct qp *qp)
 {
-    const struct turn *turn = &qp->rqst.turn;
+    const struct turn *turn = &qp->sq.turn;
     struct lane *lane = qp->ud->waits_on;
 
     if (PV_LIKELY(!lane)) {
@@ -462,28 +462,46 @@ stands_in_line(const struct qp *qp)
 /* Sends what was posted to 'qp', unless what it has to send waits for its
  * turn: it would lose its place. */
 void
-ud_posted(struct qp *qp)
+ud_posted(struct qp *qp, struct cq_poller *poller)
 {
+    (void) poller;
     if (!stands_in_line(qp)) {
         ud_run(qp, NULL);
     }
-    if (PV_UNLIKELY(qp->rqst.sent != qp->rqst.head) && !qp->ud->waits_on) {
+    if (PV_UNLIKELY(qp->sq.sent != qp->sq.head) && !qp->ud->waits_on) {
         keep_payloads(qp);
     }
 }
 
-/* 'lane', which is held and which has just taken 'qp' out of its line, may
+/* 'lane', which is held and which has just taken 'turn' out of its line, may
  * have room again. */
 void
-ud_run_waiting(struct lane *lane, struct qp *qp)
+ud_run_waiting(struct lane *lane, struct turn *turn, struct cq_poller *poller)
 {
+    struct qp *qp = LIST_ELEMENT(turn, struct qp, sq.turn);
+
+    (void) poller;
     if (spin_trylock(&qp->ud->home.lock)) {
         ud_run(qp, lane);
         spin_unlock(&qp->ud->home.lock);
     } else {
         /* Who posts may wait for the lane: it is not to miss turns for it. */
-        turn_blocked(lane, &qp->rqst.turn);
+        turn_blocked(lane, &qp->sq.turn);
     }
+}
+
+/* As 'resume' in engine.h. */
+void
+ud_resume(struct qp *qp, struct lane *lane)
+{
+    if (!lane || !spin_trylock(&qp->ud->home.lock)) {
+        ud_work(qp->device);
+        return;
+    }
+    if (!qp->ud->waits_on) {    /* Else that lane lets it go on. */
+        ud_run(qp, lane);
+    }
+    spin_unlock(&qp->ud->home.lock);
 }
 
 /* Lets those go that wait for room in 'lane', which is held.  Returns true if
@@ -496,9 +514,8 @@ release_waiting(struct lane *lane)
     for (struct list *node = lane->turns.next, *next;
          node != &lane->turns; node = next) {
         struct turn *turn = LIST_ELEMENT(node, struct turn, node);
-        struct qp *qp = LIST_ELEMENT(turn, struct qp, rqst.turn);
         next = node->next;
-        if (!turn->replies && qp->type == QP_UD) {
+        if (turn->run == ud_run_waiting) {
             turn_leave(turn);
             ud_work(lane->device);
             any = true;

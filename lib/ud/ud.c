@@ -8,16 +8,16 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "hca/shadow-ud.h"
 #include "ud/ud-private.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
+#include "verbs/srq.h"
 #include "wire/counters.h"
 
 /* Makes the UD half of 'qp', new.  Returns 0 or ENOMEM. */
-int
+static int
 ud_create(struct qp *qp)
 {
     struct ud *ud = aligned_alloc(64, (sizeof *ud + 63) / 64 * 64);
@@ -42,12 +42,14 @@ ud_create(struct qp *qp)
     list_init(&ud->dests);
     spin_init(&ud->rx_lock);
     list_init(&ud->waiting);
+    turn_init(&qp->sq.turn, ud_run_waiting);
+    atomic_init(&qp->lane, &ud->home);
     qp->ud = ud;
     return 0;
 }
 
 /* Frees what ud_create() made, if it did. */
-void
+static void
 ud_destroy(struct qp *qp)
 {
     if (qp->ud) {
@@ -103,7 +105,7 @@ for_each_lane(struct ud *ud, void (*func)(struct ud *, struct lane *))
 
 /* Makes 'qp', which has its number, one of the device's.  The mutex is
  * held. */
-void
+static int
 ud_enter(struct qp *qp)
 {
     struct device *device = qp->device;
@@ -115,37 +117,12 @@ ud_enter(struct qp *qp)
     list_push_back(&device->ud->uds, &ud->device_node);
     atomic_fetch_add(&device->ud->n_uds, 1);
     for_each_lane(ud, add_lane);
-}
-
-/* Takes 'qp', whose number cannot be found any more, out of the device,
- * after calls in progress on it.  The mutex is held. */
-void
-ud_leave(struct qp *qp)
-{
-    struct device *device = qp->device;
-    struct ud *ud = qp->ud;
-
-    mcast_leave(qp);
-    shadow_ud_stop(qp);
-    spin_lock(&ud->home.lock);
-    ud_abandon(qp);
-    spin_unlock(&ud->home.lock);
-    list_remove(&ud->device_node);
-    atomic_fetch_sub(&device->ud->n_uds, 1);
-    for (size_t i = 1; i < device->n_lanes; i++) {
-        /* Whoever found it under a lane, by number or in a group, is through
-         * with it. */
-        spin_lock(&device->lanes[i]->lock);
-        spin_unlock(&device->lanes[i]->lock);
-    }
-    for_each_lane(ud, remove_lane);
-    ud_forget(qp);
-    ud_reset_recv(qp);
+    return 0;
 }
 
 /* Forgets the destinations of 'qp', and has the agent forget them.  The mutex
  * is held. */
-void
+static void
 ud_forget(struct qp *qp)
 {
     struct device *device = qp->device;
@@ -161,6 +138,31 @@ ud_forget(struct qp *qp)
                       sizeof msg);
         session_sent(device);
     }
+}
+
+/* Takes 'qp', whose number cannot be found any more, out of the device,
+ * after calls in progress on it.  The mutex is held. */
+static void
+ud_leave(struct qp *qp)
+{
+    struct device *device = qp->device;
+    struct ud *ud = qp->ud;
+
+    mcast_leave(qp);
+    spin_lock(&ud->home.lock);
+    ud_abandon(qp);
+    spin_unlock(&ud->home.lock);
+    list_remove(&ud->device_node);
+    atomic_fetch_sub(&device->ud->n_uds, 1);
+    for (size_t i = 1; i < device->n_lanes; i++) {
+        /* Whoever found it under a lane, by number or in a group, is through
+         * with it. */
+        spin_lock(&device->lanes[i]->lock);
+        spin_unlock(&device->lanes[i]->lock);
+    }
+    for_each_lane(ud, remove_lane);
+    ud_forget(qp);
+    ud_reset_recv(qp);
 }
 
 /* Tells 'lane' who is at the other end of 'channel', which it is of. */
@@ -239,7 +241,7 @@ run_one(struct ud *ud)
 {
     ud_resolve(ud);
     ud_native_run(ud);
-    shadow_ud_mend(ud->qp);
+    ENGINES_CALL(ud->qp->device, objects.qp_recover, ud->qp);
     spin_lock(&ud->home.lock);
     spin_lock(&ud->rx_lock);
     bool failed = ud->rx_failed;
@@ -353,7 +355,56 @@ ud_uninit(struct device *device)
     free(device->ud);
 }
 
+static void
+modify(struct qp *qp, uint8_t from, uint8_t to, uint32_t mask)
+{
+    (void) from, (void) mask;
+    if (to == QPS_RESET) {
+        qp->ud->kept_to = 0;
+        ud_reset_recv(qp);
+    } else {
+        atomic_store(&qp->ud->qkey, qp->attr.qkey);
+    }
+}
+
+static int
+qp_modified(struct qp *qp, uint8_t from, uint8_t to, uint32_t mask)
+{
+    (void) from, (void) mask;
+    if (qp->ud && to == QPS_RESET) {
+        ud_forget(qp);
+    }
+    return 0;
+}
+
+static void
+srq_refilled(struct srq *srq)
+{
+    if (atomic_load(&srq->device->ud->n_uds)) {
+        ud_work(srq->device);
+    }
+}
+
+static const struct engine_qp_ops qp_ops = {
+    .size = sizeof(struct qp),
+    .create = ud_create,
+    .destroy = ud_destroy,
+    .enter = ud_enter,
+    .leave = ud_leave,
+    .check_send = ud_check_wqe,
+    .forget_sends = ud_abandon,
+    .flush_receives = ud_flush_recv,
+    .receive_datagram = ud_receive_native,
+    .resume = ud_resume,
+    .run = ud_posted,
+    .take_receives = ud_receives_posted,
+    .modify = modify,
+};
+
 const struct engine ud_engine = {
+    .objects = { .srq_posted = srq_refilled, .qp_modified = qp_modified },
+    .qp_types = 1 << QP_UD,
+    .qp = &qp_ops,
     .device = {
         .init = ud_init,
         .uninit = ud_uninit,

@@ -63,13 +63,13 @@
 struct channel;
 struct cq_poller;
 struct device;
-struct hca_wc;
 struct port_msg_members;
 struct port_msg_peer_gids;
 struct port_msg_resolved;
 struct qp;
 struct swqe;
 struct transport_rx;
+struct wc;
 
 /* The engine's state of a device. */
 struct ud_device {
@@ -130,13 +130,7 @@ struct ud {
 
 extern const struct engine ud_engine;
 
-int ud_create(struct qp *);
-void ud_enter(struct qp *);
-void ud_leave(struct qp *);
-void ud_forget(struct qp *);
-void ud_destroy(struct qp *);
-
-int ud_check_wqe(const struct qp *, const struct swqe *);
+int ud_check_wqe(const struct qp *, struct swqe *);
 
 /* For the device, whose mutex is held, but for ud_work(). */
 void ud_work(struct device *);
@@ -156,9 +150,10 @@ void ud_dest_forget_no_qps(struct device *);
 
 /* ud-send.c; the home is held. */
 void ud_run(struct qp *, struct lane *held);
-void ud_posted(struct qp *);
+void ud_posted(struct qp *, struct cq_poller *);
+void ud_resume(struct qp *, struct lane *);
 void ud_finish(struct qp *);
-void ud_run_waiting(struct lane *, struct qp *);
+void ud_run_waiting(struct lane *, struct turn *, struct cq_poller *);
 void ud_abandon(struct qp *);
 void ud_lane_died(struct lane *);
 bool ud_lane_stalled(struct lane *, uint64_t now_ns);
@@ -167,9 +162,9 @@ bool ud_lane_stalled(struct lane *, uint64_t now_ns);
 bool ud_receive(struct lane *, const struct transport_rx *,
                 struct cq_poller *);
 void ud_receive_native(struct qp *, const uint8_t *data,
-                       const struct hca_wc *, struct cq_poller *);
-void ud_receives_posted(struct qp *);
-void ud_flush_recv(struct qp *);
+                       const struct wc *, struct cq_poller *);
+bool ud_receives_posted(struct qp *);
+void ud_flush_recv(struct qp *, struct cq_poller *);
 void ud_reset_recv(struct qp *);
 bool ud_recv_run(struct ud *, uint64_t now_ns);
 

@@ -149,6 +149,39 @@ cursor_gather(struct cursor *cursor, uint32_t size, struct transport_iov *iov,
     return 0;
 }
 
+/* The short way for one SGE in an ordinary region: returns whether the key,
+ * range and rights of 'sge' allow 'access' to 'qp' and its first 'size' > 0
+ * bytes are contiguous.  If so, stores their location in '*basep'. */
+static inline __attribute__((always_inline)) bool
+cursor_sole_piece(const struct qp *qp, const struct sge *sge, uint32_t size,
+                  uint32_t access, uint8_t **basep)
+{
+    const struct mr *mr = mr_lookup(qp->device, sge->lkey);
+
+    return mr && mr_covers(mr, qp->pd, sge->addr, sge->length, access)
+           && mr_piece_at(mr, sge->addr, size, access != 0, basep) == size;
+}
+
+/* As cursor_gather(), for the whole payload of 'wqe', which is not empty. */
+static inline __attribute__((always_inline)) int
+cursor_gather_wqe(const struct qp *qp, const struct swqe *wqe,
+                  struct transport_iov *iov, size_t *np,
+                  struct mr_holds *holds)
+{
+    struct cursor cursor;
+
+    *np = 1;
+    iov[0] = (struct transport_iov) { (uint8_t *) wqe->data, wqe->length };
+    if (wqe->flags & WR_INLINE
+        || PV_LIKELY(wqe->n_sge == 1
+                     && cursor_sole_piece(qp, wqe->sge, wqe->length, 0,
+                                          &iov[0].base))) {
+        return 0;
+    }
+    cursor_init(&cursor, qp->pd, wqe->sge, wqe->n_sge, 0, 0, holds);
+    return cursor_gather(&cursor, wqe->length, iov, np);
+}
+
 /* Copies bytes ['from', 'to') of the payload of 'rx' from 't' to the cursor.
  * Returns 0, EACCES for a protection error, or EAGAIN if some of the bytes
  * have not arrived yet. */

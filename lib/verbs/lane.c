@@ -179,9 +179,7 @@ lane_add_qp(struct lane *lane, struct qp *qp)
     int error = lane_reserve(lane);
     if (!error) {
         map_insert(&lane->map, qp);
-        qp->rqst.stalled_ns = clock_now_ns();   /* Silence before that was
-                                                 * others'. */
-        qp->rqst.missed_ns = 0;
+        qp->engine->enter_lane(qp);
     }
     return error;
 }
@@ -211,14 +209,9 @@ lane_remove_qp(struct lane *lane, struct qp *qp)
     uint32_t i = map_hash(qp->qpn) & map->mask;
 
     lane_settle(lane);          /* Its buffers may be used again. */
-    turn_leave(&qp->rqst.turn);
-    list_remove(&qp->resp.ack_node);
+    turn_leave(&qp->sq.turn);
     lane_note_gone(lane, qp->qpn);
-    turn_leave(&qp->replies.turn);
-    if (qp->rqst.wait) {
-        lane->n_waiting--;
-        qp->rqst.wait = REQUESTER_GO;
-    }
+    qp->engine->leave_lane(qp, lane);
     if (lane->last_qp == qp) {
         lane->last_qp = NULL;
     }

@@ -164,7 +164,7 @@ struct lane {
     struct transport_lane *transport;   /* NULL: limbo, dead, or there is...
                                          */
     struct ring_end *ring;              /* The transport's: see shortcut.h. */
-    const struct offload_ops *offload;  /* ...this: see offload.h... */
+    const struct offload_ops *offload;  /* ...this: see engine.h... */
     struct shadow_lane *shadow;         /* ...whose this is... */
     struct express_lane express;        /* ...and this. */
     uint32_t epoch;             /* Grows with each new transport. */

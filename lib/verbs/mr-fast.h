@@ -23,7 +23,7 @@
  *
  * Place: mr.c creates and destroys; the requester registers and invalidates;
  * the responder invalidates; mr-private.h enters.  The hca path cannot carry a
- * fast region: a QP that meets one asks for another path (shadow-unfit.c).
+ * fast region: a QP that meets one asks for another path (shadow-leave.c).
  *
  * Thread-safety: the caller holds a lane, any lane.  An access counts itself
  * in for one segment.  An invalidation closes the region and waits until the

@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "hca/shadow.h"
 #include "verbs/bus.h"
 #include "verbs/device-private.h"
 #include "verbs/mr-private.h"
@@ -51,7 +50,8 @@ pd_dealloc(struct pd *pd)
     if (atomic_load(&pd->n_users)) {
         return EBUSY;
     }
-    int error = shadow_forget_pd(pd);
+    int error = 0;
+    ENGINES_TRY(error, pd->device, objects.pd_destroy, pd);
     if (!error) {
         free(pd);
     }
@@ -396,7 +396,7 @@ finish_mr(struct control_op *op)
         return error == ENOSPC ? ENOMEM : error;
     }
     device_count_mr(device, counted_size(mr), true);
-    shadow_announce(mr);
+    ENGINES_CALL(device, objects.mr_listed, mr);
     return 0;
 }
 
@@ -404,7 +404,7 @@ static void
 abandon_mr(struct control_op *op)
 {
     struct mr *mr = op->object;
-    shadow_forget_mr(mr, NULL);
+    ENGINES_CALL(mr->pd->device, objects.mr_destroy, mr);
     atomic_fetch_sub(&mr->pd->n_users, 1);
     mr_fast_destroy(mr->fast);
     free(mr);
@@ -428,7 +428,7 @@ mr_reg_async(const struct mr_args *args, struct control_op *op)
     op->object = mr;
     op->finish = finish_mr;
     op->abandon = abandon_mr;
-    error = shadow_native_register(mr);
+    ENGINES_TRY(error, args->pd->device, objects.mr_create, mr);
     if (error) {
         abandon_mr(op);
         op->done(op, error, NULL);
@@ -466,45 +466,36 @@ mr_reg(struct pd *pd, const struct mr_extent *extents, size_t n_extents,
 
     *mrp = object;
     if (!error) {
-        shadow_await_heard(*mrp);
+        ENGINES_CALL((*mrp)->pd->device, objects.mr_await, *mrp);
     }
     return error;
 }
 
 /* Takes 'mr' out of the table of keys, and stores in '*usedp' whether lanes
- * have found it there.  If peers know it '*ghostp' keeps its key taken.
- * Returns 0 or EBUSY. */
+ * have found it there.  Returns 0 or EBUSY. */
 static int
-bury(struct mr *mr, struct shadow_ghost **ghostp, bool *usedp)
+unlist_mr(struct mr *mr, bool *usedp)
 {
     struct device *device = mr->pd->device;
 
-    *ghostp = NULL;
-    for (bool has_asked = false;; has_asked = true) {
-        spin_lock(&device->keys_lock);
-        bool busy = mr->n_windows != 0;
-        bool ask = mr->told && !has_asked;      /* For a ghost. */
-        if (!busy && !ask) {
-            *usedp = shadow_bury(mr, *ghostp);
-        }
-        spin_unlock(&device->keys_lock);
-        if (busy) {
-            shadow_keep_ghost(device, *ghostp);
-            return EBUSY;
-        } else if (!ask) {
-            return 0;
-        }
-        *ghostp = shadow_make_ghost(device);
+    spin_lock(&device->keys_lock);
+    int error = mr->n_windows ? EBUSY : 0;
+    bool told = mr->told != NULL;
+    *usedp = !error && !told && id_table_remove(&device->keys, mr->key >> 8);
+    spin_unlock(&device->keys_lock);
+    if (told) {
+        ENGINES_TRY(error, device, objects.mr_unlist, mr, usedp);
     }
+    return error;
 }
 
 /* Frees 'mr', which nobody can find any more. */
 static void
-free_mr(struct mr *mr, struct shadow_ghost *ghost)
+free_mr(struct mr *mr)
 {
     struct device *device = mr->pd->device;
 
-    shadow_forget_mr(mr, ghost);
+    ENGINES_CALL(device, objects.mr_destroy, mr);
     atomic_fetch_sub(&mr->pd->n_users, 1);
     device_count_mr(device, counted_size(mr), false);
     device_put_quota(device, PORT_LEASE_MR);
@@ -531,8 +522,8 @@ mr_replace(struct mr *mr, struct mr_args *args, struct mr **mrp)
     *mrp = object;
     if (!error) {
         device_quiesce(device);
-        free_mr(mr, NULL);
-        shadow_await_heard(*mrp);
+        free_mr(mr);
+        ENGINES_CALL((*mrp)->pd->device, objects.mr_await, *mrp);
     }
     return error;
 }
@@ -550,14 +541,13 @@ mr_dereg(struct mr *mr)
     if (!device_usable(device)) {
         return EIO;
     }
-    struct shadow_ghost *ghost;
     bool used;
-    if (bury(mr, &ghost, &used)) {
+    if (unlist_mr(mr, &used)) {
         return EBUSY;
     }
     if (used) {
         device_quiesce(device);
     }
-    free_mr(mr, ghost);
+    free_mr(mr);
     return 0;
 }

@@ -52,6 +52,7 @@ struct bus;
 struct control_op;
 struct device;
 struct mr_fast;
+struct shadow_ghost;
 struct shadow_mr;
 struct shadow_pd;
 struct shadow_told;
@@ -92,6 +93,7 @@ struct mr {
                                  * it. */
 
     uint32_t n_windows;         /* Bound to it; keys' lock's... */
+    struct shadow_ghost *ghost; /* Keeps the key of an unlisted region. */
     struct shadow_told *told;   /* ...and peers that know what it is on a
                                  * device. */
     struct shadow_mr *_Atomic shadows;  /* On devices; changes with the

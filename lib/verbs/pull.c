@@ -5,10 +5,10 @@
 
 #include <errno.h>
 
-#include "rc/requester.h"
 #include "verbs/device-private.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
+#include "verbs/sq.h"
 #include "verbs/srq.h"
 
 #define KNOWN_FLAGS (WR_FENCE | WR_SIGNALED | WR_SOLICITED | WR_INLINE)
@@ -30,7 +30,7 @@ sum_sges(const struct sge *sge, uint32_t n_sge)
 bool
 pull_check_send(const struct qp *qp, struct swqe *wqe)
 {
-    const struct wq *wq = &qp->rqst.wq;
+    const struct wq *wq = &qp->sq.wq;
 
     if (wqe->flags & ~(unsigned int) KNOWN_FLAGS) {
         return false;
@@ -50,7 +50,7 @@ pull_check_send(const struct qp *qp, struct swqe *wqe)
         wqe->length = length;
     }
     return (wqe->opcode <= WR_SEND_WITH_IMM && qp->type != QP_UD)
-           || !qp_check_wqe(qp, wqe);
+           || !qp->engine->check_send(qp, wqe);
 }
 
 /* Moves what the source of 'qp' has to the send queue, as far as there is
@@ -58,7 +58,7 @@ pull_check_send(const struct qp *qp, struct swqe *wqe)
 bool
 pull_sends(struct qp *qp)
 {
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
     uint32_t head = r->head;
     struct swqe *wqe;
 
@@ -83,7 +83,7 @@ qp_doorbell(struct qp *qp)
     qp_lock(qp);
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
     if (state >= QPS_SQE) {
-        requester_flush(qp, NULL);
+        sq_flush(qp, NULL);
     } else if (state >= QPS_RTS) {
         pull_sends(qp);
     }

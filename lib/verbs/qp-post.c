@@ -9,12 +9,11 @@
 #include <errno.h>
 #include <sched.h>
 
-#include "rc/requester.h"
-#include "rc/responder.h"
-#include "ud/ud.h"
+#include "verbs/cq.h"
 #include "verbs/device-private.h"
-#include "verbs/offload.h"
+#include "verbs/pull.h"
 #include "verbs/qp-private.h"
+#include "verbs/sq.h"
 
 /* Requests of a QP without an answer above which those posted next may wait
  * for more. */
@@ -88,17 +87,17 @@ qp_unlock(struct qp *qp) PV_NO_ANALYSIS
 {
     struct lane *lane = atomic_load_explicit(&qp->lane, memory_order_relaxed);
     struct device *device = qp->device;
-    uint32_t n_under_way = qp->rqst.sent - qp->rqst.tail;
+    uint32_t n_under_way = qp->sq.sent - qp->sq.tail;
 
-    if (qp->rqst.sent != qp->rqst.head) {
-        requester_run(qp, NULL);
+    if (qp->sq.sent != qp->sq.head) {
+        sq_run(qp, NULL);
     }
     if (!may_gather(lane, n_under_way)) {
         lane_push(lane);
     }
     /* What did not go out is for pollers, or, where nobody polls, for the
      * background thread. */
-    bool left = qp->rqst.sent != qp->rqst.head || lane_is_left(lane);
+    bool left = qp->sq.sent != qp->sq.head || lane_is_left(lane);
     if (PV_UNLIKELY(left)) {
         lane->stream.watched = true;
         lane->stream.busy_ns = 0;
@@ -138,41 +137,13 @@ qp_close(struct qp *qp)
     unlock_lane(qp);
 }
 
-/* Checks a WQE that is neither a plain SEND nor a WRITE, or a datagram.
- * Returns 0, EINVAL, or EOPNOTSUPP for an opcode that is not offered. */
-int
-qp_check_wqe(const struct qp *qp, struct swqe *wqe)
-{
-    if (qp->type == QP_UD) {
-        return ud_check_wqe(qp, wqe);
-    } else if (wqe->opcode == WR_SEND_WITH_INV) {
-        return 0;
-    } else if (wqe_is_local(wqe)) {
-        wqe->flags &= ~(unsigned int) (WR_INLINE | WR_DONE);
-        wqe->n_sge = 0;
-        wqe->length = 0;
-        return 0;
-    } else if (!wqe_is_rd(wqe)) {
-        return EOPNOTSUPP;
-    } else if (wqe->flags & WR_INLINE || qp->type != QP_RC) {
-        return EINVAL;
-    }
-    if (wqe->opcode != WR_RDMA_READ) {
-        if (wqe->length < sizeof(uint64_t)) {
-            return EINVAL;
-        }
-        wqe->length = sizeof(uint64_t); /* What the result takes. */
-    }
-    return 0;
-}
-
 /* May 'wqe', of a free entry of 'qp''s send queue, be posted?  The QP's owner
  * calls.  Returns as sq_commit(). */
 static inline int
 check_post(const struct qp *qp, struct swqe *wqe, uint8_t state)
 {
     if (PV_UNLIKELY(wqe->opcode > WR_SEND_WITH_IMM || qp->type == QP_UD)) {
-        int error = qp_check_wqe(qp, wqe);
+        int error = qp->engine->check_send(qp, wqe);
         if (error) {
             return error;
         }
@@ -189,7 +160,7 @@ check_post(const struct qp *qp, struct swqe *wqe, uint8_t state)
 int
 sq_commit(struct qp *qp)
 {
-    struct requester *r = &qp->rqst;
+    struct send_queue *r = &qp->sq;
     struct swqe *wqe = sq_entry(qp, r->head);
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
 
@@ -199,7 +170,7 @@ sq_commit(struct qp *qp)
     }
     r->head++;
     if (PV_UNLIKELY(state >= QPS_SQE)) {
-        requester_flush(qp, NULL);
+        sq_flush(qp, NULL);
     }
     return 0;
 }
@@ -213,30 +184,9 @@ sq_check(struct qp *qp, uint32_t n)
     int error = 0;
 
     for (uint32_t i = 0; i < n && !error; i++) {
-        error = check_post(qp, sq_entry(qp, qp->rqst.head + i), state);
+        error = check_post(qp, sq_entry(qp, qp->sq.head + i), state);
     }
     return error;
-}
-
-/* Tells the requester of 'qp' to come again. */
-static void
-answer_starved(struct qp *qp)
-{
-    qp_lock(qp);
-    struct lane *lane = atomic_load_explicit(&qp->lane, memory_order_relaxed);
-    if (qp->bound == QP_OFFLOADED) {
-        bool done = lane->offload->take_receives(qp);
-        qp_unlock(qp);
-        if (PV_UNLIKELY(!done)) {
-            offload_control(qp->device);
-        }
-        return;
-    }
-    if (list_is_empty(&qp->resp.ack_node)) {
-        list_push_back(&lane->ack_list, &qp->resp.ack_node);
-    }
-    lane_flush(lane);
-    qp_unlock(qp);
 }
 
 /* Tells that receives were posted to 'qp': the requester may be waiting for
@@ -248,20 +198,65 @@ rq_posted(struct qp *qp)
 
     if (PV_UNLIKELY(atomic_load_explicit(&rq->starved, memory_order_relaxed)
                     && atomic_exchange(&rq->starved, false))) {
-        if (qp->ud) {
-            ud_receives_posted(qp);
-        } else {
-            answer_starved(qp);
+        qp_lock(qp);
+        const struct offload_ops *offload = qp_lane(qp)->offload;
+        bool done = qp_executor(qp)->take_receives(qp);
+        qp_unlock(qp);
+        if (PV_UNLIKELY(!done)) {
+            offload->control(qp->device);
         }
     }
     if (PV_UNLIKELY(atomic_load_explicit(&qp->state, memory_order_relaxed)
                     == QPS_ERR)) {
         qp_lock(qp);
-        if (qp->ud) {
-            ud_flush_recv(qp);
-        } else {
-            responder_flush(qp, NULL);
-        }
+        qp->engine->flush_receives(qp, NULL);
         qp_unlock(qp);
     }
+}
+
+static void
+flush_recv(struct qp *qp, uint64_t wr_id, struct cq_poller *poller)
+{
+    struct wc *wc = cq_begin(qp->recv_cq, poller);
+
+    *wc = (struct wc) {
+        .wr_id = wr_id,
+        .status = WC_WR_FLUSH_ERR,
+        .opcode = WC_RECV,
+        .qp_num = qp->qpn,
+    };
+    cq_end(qp->recv_cq, poller, wc, true);
+}
+
+/* Completes all posted receives with a flush error; of an SRQ's only the one
+ * that was taken. */
+void
+rq_flush(struct qp *qp, struct cq_poller *poller)
+{
+    struct rq *rq = qp->rq;
+
+    if (qp->srq && qp->resp.has_rwqe) {
+        flush_recv(qp, qp->srq_wqe->wr_id, poller);
+    }
+    qp->resp.has_rwqe = false;
+    for (uint32_t budget = 2 * (rq->wq.mask + 1); budget; budget--) {
+        uint32_t tail = atomic_load_explicit(&rq->tail, memory_order_relaxed);
+        /* Acquire: pairs with the release in rq_commit(). */
+        if (tail == atomic_load_explicit(&rq->head, memory_order_acquire)
+            && !pull_recv(qp)) {
+            break;
+        }
+        uint64_t wr_id = rq_entry(rq, tail)->wr_id;
+        atomic_store_explicit(&rq->tail, tail + 1, memory_order_release);
+        flush_recv(qp, wr_id, poller);
+    }
+}
+
+/* Empties the receive queue of 'qp', which goes to RESET. */
+void
+rq_reset(struct qp *qp)
+{
+    atomic_store(&qp->rq->head, 0);
+    atomic_store(&qp->rq->tail, 0);
+    atomic_store(&qp->rq->starved, false);
 }

@@ -20,13 +20,12 @@ int wq_init(struct wq *, size_t base, uint32_t max_wr, uint32_t max_sge,
 void qp_set_error(struct qp *, struct cq_poller *);
 void qp_set_sq_error(struct qp *, struct cq_poller *);
 void qp_set_state(struct qp *, enum qp_state);
-void qp_set_row(struct qp *, struct counters_row *);
 void qp_unbind(struct qp *);
 void qp_detach(struct qp *);
-bool qp_is_untouched(struct qp *);
 bool qp_values_are_valid(const struct device_attr *, const struct qp_attr *,
                          uint32_t mask);
-int qp_check_wqe(const struct qp *, struct swqe *);
+void rq_flush(struct qp *, struct cq_poller *);
+void rq_reset(struct qp *);
 
 /* Adds to a counter that has one writer. */
 static inline void
@@ -64,28 +63,6 @@ static inline uint32_t
 wqe_n_psns(const struct swqe *wqe)
 {
     return PV_UNLIKELY(wqe_is_local(wqe)) ? 0 : chan_n_segments(wqe->length);
-}
-
-/* Returns what may be acknowledged: all that was executed, but nothing may
- * overtake a reply. */
-static inline uint32_t
-responder_ack_psn(const struct qp *qp)
-{
-    return ((PV_UNLIKELY(qp->resp.n_replies)
-             ? qp->replies.ring[qp->replies.first].psn : qp->resp.psn) - 1)
-           & CHAN_PSN_MASK;
-}
-
-/* A message that carries our acknowledgement went out. */
-static inline void
-responder_was_acked(struct qp *qp)
-{
-    struct responder *resp = &qp->resp;
-
-    resp->acked = responder_ack_psn(qp);
-    if (!resp->syndrome) {
-        list_remove(&resp->ack_node);
-    }
 }
 
 #endif /* lib/verbs/qp-private.h */

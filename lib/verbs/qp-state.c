@@ -12,18 +12,12 @@
 #include <string.h>
 
 #include "base/thread-sched.h"
-#include "hca/shadow.h"
-#include "hca/shadow-ud.h"
-#include "rc/marks.h"
-#include "rc/requester.h"
-#include "rc/responder.h"
-#include "ud/ud.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
-#include "verbs/offload.h"
 #include "verbs/pull.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
+#include "verbs/sq.h"
 #include "wire/counters.h"
 
 struct transition {
@@ -203,17 +197,13 @@ qp_set_error(struct qp *qp, struct cq_poller *poller)
     bool already = atomic_load(&qp->state) == QPS_ERR;
 
     if (qp->bound == QP_OFFLOADED) {
-        atomic_load(&qp->lane)->offload->seal(qp, poller);
+        qp_executor(qp)->seal(qp, poller);
     }
     qp_set_state(qp, QPS_ERR);
     spin_lock(&qp->rq->lock);   /* Who posts a receive now sees the state... */
     spin_unlock(&qp->rq->lock); /* ...or we see the receive. */
-    requester_flush(qp, poller);
-    if (qp->ud) {
-        ud_flush_recv(qp);
-    } else {
-        responder_flush(qp, poller);
-    }
+    sq_flush(qp, poller);
+    qp->engine->flush_receives(qp, poller);
     if (qp->srq && !already) {
         /* It takes no more (IBTA 11.6.3.3). */
         device_event(qp->device, EVENT_QP_LAST_WQE_REACHED, qp);
@@ -226,33 +216,22 @@ void
 qp_set_sq_error(struct qp *qp, struct cq_poller *poller)
 {
     qp_set_state(qp, QPS_SQE);
-    requester_flush(qp, poller);
-}
-
-static void
-to_reset(struct qp *qp)
-{
-    if (qp->bound == QP_OFFLOADED) {
-        atomic_load(&qp->lane)->offload->leave(qp);
-        qp->bound = QP_BOUND;   /* To be unbound. */
-    }
-    qp_set_state(qp, QPS_RESET);
-    atomic_store(&qp->awaited_psn, QP_NO_PSN);
-    requester_reset(qp, 0);
-    if (qp->ud) {
-        ud_reset_recv(qp);
-    } else {
-        responder_reset(qp);
-    }
-    qp->attr = (struct qp_attr) { 0 };
+    sq_flush(qp, poller);
 }
 
 /* Does what the change from 'from' to 'to' asks for; the lane is held. */
 static void
-enter_state(struct qp *qp, uint8_t from, uint8_t to)
+enter_state(struct qp *qp, uint8_t from, uint8_t to, uint32_t mask)
 {
+    if (qp->bound == QP_OFFLOADED) {
+        qp_executor(qp)->modify(qp, from, to, mask);
+    }
     if (to == QPS_RESET) {
-        to_reset(qp);
+        qp_set_state(qp, QPS_RESET);
+        atomic_store(&qp->awaited_psn, QP_NO_PSN);
+        sq_reset(qp);
+        qp->engine->modify(qp, from, to, mask);
+        qp->attr = (struct qp_attr) { 0 };
         return;
     } else if (to == QPS_ERR) {
         qp_set_error(qp, NULL);
@@ -261,40 +240,21 @@ enter_state(struct qp *qp, uint8_t from, uint8_t to)
     if (from == QPS_INIT && to == QPS_RTR) {
         qp->peer_qpn = qp->attr.dest_qpn;
         qp->resp.psn = qp->attr.rq_psn;
-        marks_set_word(qp, qp->mark);
         qp->resp.acked = (qp->attr.rq_psn - 1) & CHAN_PSN_MASK;
         atomic_store(&qp->awaited_psn,
                      qp->type == QP_UC ? QP_ANY_PSN : qp->attr.rq_psn);
     } else if (from == QPS_RTR && to == QPS_RTS) {
-        requester_start(qp, qp->attr.sq_psn);
+        sq_start(qp, qp->attr.sq_psn);
     }
+    qp->engine->modify(qp, from, to, mask);
     qp_set_state(qp, to);
     if (to == QPS_RTS) {
         if (qp->source) {
             pull_sends(qp);
         }
-        requester_resume_queue(qp);
+        sq_resume(qp);
     } else if (from == QPS_RTS && to == QPS_SQD) {
-        requester_drain(qp);
-    }
-}
-
-/* Lets the attributes that 'mask' selected for 'qp', whose lane is held, have
- * their effect on what is under way. */
-static void
-apply_attrs(struct qp *qp, uint32_t mask)
-{
-    if (mask & QP_RETRY_CNT) {
-        qp->rqst.retry_left = qp->attr.retry_cnt;
-    }
-    if (mask & QP_RNR_RETRY) {
-        qp->rqst.rnr_left = qp->attr.rnr_retry;
-    }
-    if (mask & QP_ACCESS_FLAGS && qp->bound == QP_OFFLOADED) {
-        atomic_load(&qp->lane)->offload->set_access(qp);
-    }
-    if (qp->ud) {
-        atomic_store(&qp->ud->qkey, qp->attr.qkey);
+        sq_drain(qp);
     }
 }
 
@@ -333,7 +293,7 @@ qp_modify(struct qp *qp, const struct qp_attr *attr, uint32_t mask)
     }
     if (mask & QP_STATE
         && (attr->state == QPS_ERR || attr->state == QPS_RESET)) {
-        marks_before_stop(qp);
+        ENGINES_CALL(device, objects.qp_stopping, qp);
     }
     qp_lock(qp);
     uint8_t from = atomic_load(&qp->state);
@@ -348,10 +308,9 @@ qp_modify(struct qp *qp, const struct qp_attr *attr, uint32_t mask)
             qp->attr.en_sqd_async_notify = false;
         }
         copy_attrs(&qp->attr, attr, mask);
-        apply_attrs(qp, mask);
     }
     if (ok) {
-        enter_state(qp, from, to);
+        enter_state(qp, from, to, mask);
     }
     qp_unlock(qp);
     if (ok && to == QPS_RESET) {
@@ -359,23 +318,18 @@ qp_modify(struct qp *qp, const struct qp_attr *attr, uint32_t mask)
         cq_forget_qp(qp->recv_cq, qp->qpn);
     }
 
-    if (ok && qp->ud) {
-        if (to == QPS_RESET) {
-            ud_forget(qp);
-        }
-        error = shadow_ud_modify(qp, from, to, mask);
-        if (error && from == QPS_INIT) {
-            take_back(qp);
-        }
-    } else if (ok && to == QPS_RESET) {
+    bool connected = ok && qp->type != QP_UD;
+    if (connected && to == QPS_RESET) {
         channel_unwish(device, qp);
         qp_unbind(qp);
-    } else if (ok && from == QPS_INIT && to == QPS_RTR) {
+    } else if (connected && from == QPS_INIT && to == QPS_RTR) {
         channel_wish(device, qp);
-        error = shadow_native_await(qp);
-        if (error) {
-            take_back(qp);
-        }
+    }
+    if (ok) {
+        ENGINES_TRY(error, device, objects.qp_modified, qp, from, to, mask);
+    }
+    if (error && from == QPS_INIT) {
+        take_back(qp);
     }
     pthread_mutex_unlock(&device->mutex);
     return ok ? error : EINVAL;
@@ -388,8 +342,8 @@ qp_query(struct qp *qp, struct qp_attr *attr)
     qp_lock(qp);
     *attr = qp->attr;
     attr->state = attr->cur_state = atomic_load(&qp->state);
-    attr->sq_psn = qp->rqst.psn;
+    attr->sq_psn = qp->sq.psn;
     attr->rq_psn = qp->resp.psn;
-    attr->sq_draining = qp->rqst.draining;
+    attr->sq_draining = qp->sq.draining;
     qp_unlock(qp);
 }

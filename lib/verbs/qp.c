@@ -7,16 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "hca/shadow.h"
-#include "rc/marks.h"
-#include "rc/requester.h"
-#include "rc/responder.h"
-#include "ud/ud.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
 #include "verbs/mr.h"
 #include "verbs/mw.h"
-#include "verbs/offload.h"
 #include "verbs/qp-private.h"
 #include "verbs/refusal.h"
 #include "verbs/srq.h"
@@ -46,14 +40,23 @@ wq_init(struct wq *wq, size_t base, uint32_t max_wr, uint32_t max_sge,
     return wq->entries ? 0 : ENOMEM;
 }
 
+/* Returns the operations of the engine that owns QPs of 'type', or NULL. */
+static const struct engine_qp_ops *
+find_owner(const struct device *device, unsigned int type)
+{
+    for (const struct engine *const *e = device->engines; *e; e++) {
+        if (type <= QP_UD && (*e)->qp_types & 1u << type) {
+            return (*e)->qp;
+        }
+    }
+    return NULL;
+}
+
 static int
 check_init(const struct pd *pd, const struct qp_init *init)
 {
     const struct device_attr *attr = &pd->device->attr;
 
-    if (init->type != QP_RC && init->type != QP_UC && init->type != QP_UD) {
-        return EOPNOTSUPP;
-    }
     if (!init->send_cq || !init->recv_cq
         || init->send_cq->device != pd->device
         || init->recv_cq->device != pd->device
@@ -72,10 +75,12 @@ check_init(const struct pd *pd, const struct qp_init *init)
 static void
 free_queues(struct qp *qp)
 {
-    free(qp->rqst.wq.entries);
+    free(qp->sq.wq.entries);
     free(qp->own_rq.wq.entries);
     free(qp->srq_wqe);
-    ud_destroy(qp);
+    if (qp->engine->destroy) {
+        qp->engine->destroy(qp);
+    }
 }
 
 /* Prepares the send queue of 'qp'.  Inline data takes the place of an entry's
@@ -84,7 +89,7 @@ free_queues(struct qp *qp)
 static int
 init_send_queue(struct qp *qp, const struct qp_init *init)
 {
-    struct wq *wq = &qp->rqst.wq;
+    struct wq *wq = &qp->sq.wq;
     uint32_t limit = qp->device->attr.max_inline;
 
     /* An inline request names its data by an SGE. */
@@ -119,8 +124,8 @@ init_queues(struct qp *qp, const struct qp_init *init)
                                * sizeof(struct sge));
         error = qp->srq_wqe ? 0 : ENOMEM;
     }
-    if (!error && qp->type == QP_UD) {
-        error = ud_create(qp);
+    if (!error) {
+        error = qp->engine->create(qp);
     }
     if (error) {
         free_queues(qp);
@@ -128,9 +133,7 @@ init_queues(struct qp *qp, const struct qp_init *init)
     }
     qp->rq = &qp->own_rq;
     spin_init(&qp->rq->lock);
-    turn_init(&qp->rqst.turn, false);
     list_init(&qp->resp.ack_node);
-    turn_init(&qp->replies.turn, true);
     list_init(&qp->windows);
     list_init(&qp->move.node);
     return 0;
@@ -150,24 +153,17 @@ static int
 enter_qp(struct device *device, struct qp *qp)
 {
     qp->row = session_row(device, qp->qpn);
-    marks_set_word(qp, session_mark(device, qp->row));
+    qp->mark = session_mark(device, qp->row);
+    atomic_store_explicit(qp->mark, 0, memory_order_relaxed);
     memset((void *) qp->row, 0, sizeof *qp->row);
-    struct lane *limbo = device_limbo(device);
-    atomic_init(&qp->lane, qp->ud ? &qp->ud->home : limbo);
+    if (!qp_lane(qp)) {
+        atomic_init(&qp->lane, device_limbo(device));
+    }
     int error = id_table_add_at(&device->qps, qp->qpn, qp);
     if (error) {
         return error;
     }
-    if (qp->ud) {
-        ud_enter(qp);
-    } else {
-        spin_lock(&limbo->lock);
-        error = lane_add_qp(limbo, qp);
-        if (!error) {
-            qp_set_state(qp, QPS_RESET);
-        }
-        spin_unlock(&limbo->lock);
-    }
+    error = qp->engine->enter(qp);
     if (error) {
         id_table_remove(&device->qps, qp->qpn);
         return error;
@@ -196,20 +192,22 @@ prepare_qp(struct pd *pd, const struct qp_init *init, struct qp **qpp)
     if (!device_usable(device)) {
         return EIO;
     }
-    int error = check_init(pd, init);
+    const struct engine_qp_ops *engine = find_owner(device, init->type);
+    int error = engine ? check_init(pd, init) : EOPNOTSUPP;
     if (error) {
         return error;
     }
-    struct qp *qp = aligned_alloc(64, (sizeof *qp + 63) / 64 * 64);
+    struct qp *qp = aligned_alloc(64, (engine->size + 63) / 64 * 64);
     if (!qp) {
         return ENOMEM;
     }
+    memset(qp, 0, engine->size);
     *qp = (struct qp) { .device = device, .pd = pd, .type = init->type,
                         .send_cq = init->send_cq, .recv_cq = init->recv_cq,
                         .sig_all = init->sig_all, .source = init->source,
                         .srq = init->srq, .awaited_psn = QP_NO_PSN,
                         .spread.td = spread_of_td(init->thread_domain),
-                        .aux = init->aux };
+                        .engine = engine, .aux = init->aux };
     error = init_queues(qp, init);
     if (error) {
         refusal_report_resource(device, "create a queue pair", error);
@@ -236,7 +234,7 @@ finish_qp(struct control_op *op)
 static void
 free_qp(struct qp *qp)
 {
-    shadow_native_unmake(qp);
+    ENGINES_CALL(qp->device, objects.qp_destroy, qp);
     use_parts(qp, -1);
     free_queues(qp);
     device_free_late(qp->device, qp);
@@ -259,8 +257,8 @@ qp_create_async(struct pd *pd, const struct qp_init *init,
     int error = prepare_qp(pd, init, &qp);
 
     op->id = init->qpn;
-    if (!error && !init->qpn) {
-        error = shadow_native_make(qp, &op->id);
+    if (!error) {
+        ENGINES_TRY(error, pd->device, objects.qp_create, qp, &op->id);
         if (error) {
             free_qp(qp);
         }
@@ -305,19 +303,6 @@ qp_create(struct pd *pd, const struct qp_init *init, struct qp **qpp)
     return error;
 }
 
-/* Lets 'qp', whose lane is held, count in 'row' from now on. */
-void
-qp_set_row(struct qp *qp, struct counters_row *row)
-{
-    if (qp->ud) {
-        spin_lock(&qp->ud->rx_lock);
-        qp->row = row;
-        spin_unlock(&qp->ud->rx_lock);
-    } else {
-        qp->row = row;
-    }
-}
-
 /* Moves 'qp' back to the limbo, from whichever lane it is on: with 'keep' what
  * is under way will be repeated, else the peer is told that it is over.  The
  * mutex is held. */
@@ -328,24 +313,18 @@ leave_lane(struct qp *qp, bool keep)
     struct lane *lane = atomic_load(&qp->lane);
 
     qp->move.early_on = NULL;
-    if (lane == limbo || qp->ud) {
+    if (lane == limbo || qp->type == QP_UD) {
         return;
     }
     qp->device->observer->leaving(qp);
-    shadow_join_end(qp);
+    ENGINES_CALL(qp->device, objects.qp_unbinding, qp);
     spin_lock(&limbo->lock);
     spin_lock(&lane->lock);
     if (qp->bound == QP_OFFLOADED) {
-        lane->offload->leave(qp);
-        qp->rqst.fail_status = 0;       /* It will again. */
+        qp_executor(qp)->leave_path(qp, keep);
+        qp->sq.fail_status = 0;       /* It will again. */
     }
-    if (keep) {
-        reply_forget(qp, NULL);
-        requester_rewind(qp);
-    } else {
-        reply_abandon(qp);
-        responder_leave(qp);
-    }
+    qp->engine->leave_path(qp, keep);
     lane_settle(lane);
     struct lane_gone gone = lane->gone;
     lane_remove_qp(lane, qp);
@@ -374,7 +353,7 @@ qp_unbind(struct qp *qp)
 {
     qp->travels = false;
     leave_lane(qp, false);
-    shadow_reap(qp->device);
+    ENGINES_CALL(qp->device, objects.qp_unbound, qp, false);
 }
 
 /* Takes 'qp' off its lane, to go on on another one.  The mutex is held. */
@@ -386,27 +365,6 @@ qp_detach(struct qp *qp)
     qp->resp.syndrome = 0;      /* The peer begins again, too. */
     qp->resp.nak_sent = false;
     qp_unlock(qp);
-}
-
-/* Could 'qp' begin with another peer, since it has received nothing since it
- * went to RTR, and nothing that it sent was acknowledged?  The mutex is
- * held. */
-bool
-qp_is_untouched(struct qp *qp)
-{
-    const struct responder *resp = &qp->resp;
-
-    qp_lock(qp);
-    uint8_t state = atomic_load(&qp->state);
-    uint32_t n_acked = state == QPS_RTR
-                       ? 0 : qp->rqst.acked + 1 - qp->attr.sq_psn;
-    bool untouched = !qp->ud && (state == QPS_RTR || state == QPS_RTS)
-                     && !(n_acked & CHAN_PSN_MASK)
-                     && !resp->op && !resp->n_replies && !resp->refused
-                     && resp->psn == qp->attr.rq_psn
-                     && (qp->bound != QP_OFFLOADED || shadow_is_waiting(qp));
-    qp_unlock(qp);
-    return untouched;
 }
 
 /* Destroys 'qp', after calls in progress on it; takes NULL.  Its outstanding
@@ -424,18 +382,13 @@ qp_destroy(struct qp *qp)
     }
     pthread_mutex_lock(&device->mutex);
     bool travels = qp->travels;
-    marks_before_stop(qp);
+    ENGINES_CALL(device, objects.qp_stopping, qp);
     channel_unwish(device, qp);
     qp_unbind(qp);
     id_table_remove(&device->qps, qp->qpn);
-    if (qp->ud) {
-        ud_leave(qp);
-    }
-    struct lane *limbo = device_limbo(device);
-    spin_lock(&limbo->lock);
-    lane_remove_qp(limbo, qp);
+    ENGINES_CALL(device, objects.qp_unbound, qp, true);
+    qp->engine->leave(qp);
     atomic_store_explicit(&qp->row->qp, 0, memory_order_relaxed);
-    spin_unlock(&limbo->lock);
     list_remove(&qp->device_node);
     if (!travels) {             /* Else they are of use elsewhere. */
         cq_forget_qp(qp->send_cq, qp->qpn);

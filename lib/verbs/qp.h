@@ -39,8 +39,9 @@
 #include "hca/express.h"
 #include "path/qp-goal.h"
 #include "path/qp-move.h"
-#include "rc/reply.h"
+#include "verbs/engine.h"
 #include "verbs/lane.h"
+#include "verbs/turn.h"
 #include "verbs/wr.h"
 
 struct control_op;
@@ -163,8 +164,9 @@ struct wq {
     uint32_t asked_inline;      /* Inline bytes that the creator asked for. */
 };
 
-/* Requester; lane's. */
-struct requester {
+/* The send queue, see sq.h; lane's.  The PSNs are here because they go with
+ * the QP from one engine to the next. */
+struct send_queue {
     struct wq wq;
     uint32_t head;              /* WQEs posted, free-running... */
     uint32_t tail;              /* ...completed... */
@@ -176,11 +178,8 @@ struct requester {
     uint32_t hold_psn;          /* With QP_MOVING: the first that is not to be
                                  * sent here. */
     uint32_t acked;             /* PSN of the last message known executed. */
-    uint32_t seen_acked;        /* 'acked' when last asked for a replay. */
-    uint8_t retry_left, rnr_left;
     union {
         struct {
-            uint8_t wait;               /* enum requester_wait. */
             uint8_t fail_status;        /* enum wc_status: the WQE at 'sent'
                                          * fails when those before it
                                          * completed. */
@@ -194,23 +193,8 @@ struct requester {
     uint16_t n_rd;              /* READs and atomics sent, not completed. */
     bool source_left;           /* The QP's source may have more: the queue
                                  * was full. */
-    bool rd_asked_again;        /* For the response that is due. */
-    bool mourned;               /* The peer is gone: see requester_mourn(). */
     uint32_t held_from;
     struct turn turn;           /* Waits for room on the lane. */
-    uint64_t resume_ns;         /* With 'wait': when to go on. */
-    uint64_t stalled_ns;        /* Since when it waits for a stream, or had
-                                 * nothing to send: see requester_stalled(). */
-    uint64_t missed_ns;         /* Since when the peer says that it lacks the
-                                 * target; 0: it never did... */
-    uint32_t missed_acked;      /* ...and 'acked' then: it counts no more when
-                                 * that has changed. */
-};
-
-enum requester_wait {
-    REQUESTER_GO,
-    REQUESTER_RNR,              /* For the receiver's buffers. */
-    REQUESTER_NO_QP,            /* For the target to exist. */
 };
 
 /* Receive queue, a QP's own or an SRQ's: produced under 'lock', consumed by
@@ -271,6 +255,7 @@ struct qp_left {
 
 struct qp {
     /* Immutable after creation. */
+    const struct engine_qp_ops *engine;
     struct device *device;
     struct pd *pd;
     struct cq *send_cq, *recv_cq;
@@ -306,9 +291,8 @@ struct qp {
     uint64_t asked_ns;          /* Device's mutex: when the agent was asked
                                  * for a path last. */
     uint32_t peer_qpn;
-    struct requester rqst;
+    struct send_queue sq;
     struct responder resp;
-    struct reply_queue replies;
     struct qp_move move;
     struct qp_goal goal;
     struct spread_qp spread;
@@ -330,6 +314,9 @@ struct qp {
     struct ud *ud;              /* UD's own; else NULL.  Immutable. */
 };
 
+/* READs and atomic operations outstanding per QP and direction, at most. */
+#define REPLY_MAX 16
+
 #define QP_NO_PSN UINT32_MAX
 #define QP_ANY_PSN (UINT32_MAX - 1)      /* UC takes any. */
 
@@ -348,6 +335,21 @@ int qp_modify(struct qp *, const struct qp_attr *, uint32_t mask);
 void qp_query(struct qp *, struct qp_attr *);
 void qp_doorbell(struct qp *);
 
+/* Returns the lane of 'qp', which the caller holds. */
+static inline struct lane *
+qp_lane(const struct qp *qp)
+{
+    return atomic_load_explicit(&qp->lane, memory_order_relaxed);
+}
+
+/* Returns the engine that executes the requests of 'qp', whose lane is
+ * held. */
+static inline const struct engine_qp_ops *
+qp_executor(const struct qp *qp)
+{
+    return qp->bound == QP_OFFLOADED ? qp_lane(qp)->offload->qp : qp->engine;
+}
+
 /* Posting sends. */
 void qp_lock(struct qp *);
 bool qp_try_lock(struct qp *);
@@ -359,7 +361,7 @@ int sq_check(struct qp *, uint32_t n);
 static inline struct swqe *
 sq_entry(const struct qp *qp, uint32_t index)
 {
-    const struct wq *wq = &qp->rqst.wq;
+    const struct wq *wq = &qp->sq.wq;
     return (struct swqe *) (wq->entries
                             + (index & wq->mask) * wq->stride);
 }
@@ -370,7 +372,7 @@ sq_entry(const struct qp *qp, uint32_t index)
 static inline struct swqe *
 sq_next(const struct qp *qp)
 {
-    const struct requester *r = &qp->rqst;
+    const struct send_queue *r = &qp->sq;
     return r->head - r->tail < r->wq.max_wr ? sq_entry(qp, r->head) : NULL;
 }
 

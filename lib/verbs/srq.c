@@ -7,8 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "hca/shadow.h"
-#include "ud/ud.h"
 #include "verbs/device-private.h"
 #include "verbs/mr.h"
 #include "verbs/pull.h"
@@ -78,7 +76,7 @@ srq_destroy(struct srq *srq)
     spin_lock(&srq->rq.lock);
     srq->rq.wq.max_wr = 0;      /* Who posts just now is through after this. */
     spin_unlock(&srq->rq.lock);
-    shadow_forget_srq(srq);
+    ENGINES_CALL(srq->device, objects.srq_destroy, srq);
     atomic_fetch_sub(&srq->pd->n_users, 1);
     while (!list_is_empty(&srq->returned)) {
         struct srq_loan *loan = LIST_ELEMENT(srq->returned.next,
@@ -214,12 +212,7 @@ srq_posted(struct srq *srq)
     if (PV_UNLIKELY(atomic_load_explicit(&srq->rq.starved,
                                          memory_order_relaxed)
                     && atomic_exchange(&srq->rq.starved, false))) {
-        if (atomic_load(&srq->device->ud->n_uds)) {
-            ud_work(srq->device);
-        }
-        if (srq->shadows) {
-            shadow_srq_posted(srq);
-        }
+        ENGINES_CALL(srq->device, objects.srq_posted, srq);
     }
 }
 

@@ -190,9 +190,9 @@ put_message(const struct hostile_end *end, const struct qp *victim,
     for (unsigned int i = 0; i < 6; i++) {
         atomic_store(slot + 2 + i, ext[i]);
     }
-    uint32_t psn = op >= CHAN_OP_ACK ? victim->rqst.acked + 1
+    uint32_t psn = op >= CHAN_OP_ACK ? victim->sq.acked + 1
                                      : victim->resp.psn;
-    uint32_t acked = victim->rqst.acked;
+    uint32_t acked = victim->sq.acked;
     uint8_t syndrome = 0;
     if (how & 32) {
         psn += fuzz_u8(in) - 8;

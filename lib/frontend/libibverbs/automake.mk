@@ -96,8 +96,8 @@ tests_unit_test_frontend_CFLAGS = $(AM_CFLAGS)
 tests_unit_test_frontend_LDADD = \
 	libpvrdma-frontend.la libpvrdma-base.la -lcunit
 tests_unit_test_frontend_SOURCES = \
-	lib/ud/grh.c \
-	lib/ud/grh.h \
+	lib/wire/grh.c \
+	lib/wire/grh.h \
 	tests/unit/frontend/test-frontend-cm-core.c \
 	tests/unit/frontend/test-frontend-cm-kernel.c \
 	tests/unit/frontend/test-frontend-cm-listen.c \
@@ -136,8 +136,8 @@ tests_unit_test_frontend_real_LDADD = \
 	libpvrdma-frontend.la libpvrdma-base.la -lcunit
 EXTRA_tests_unit_test_frontend_real_DEPENDENCIES = tests/unit/libibverbs.la
 tests_unit_test_frontend_real_SOURCES = \
-	lib/ud/grh.c \
-	lib/ud/grh.h \
+	lib/wire/grh.c \
+	lib/wire/grh.h \
 	tests/unit/frontend/test-frontend-cm-core.c \
 	tests/unit/frontend/test-frontend-core.c \
 	tests/unit/frontend/test-frontend-core.h \

@@ -12,8 +12,8 @@
 #include <string.h>
 
 #include "real.h"
-#include "ud/grh.h"
 #include "ud/mcast.h"
+#include "wire/grh.h"
 
 #define NO_VLAN 0xffff          /* As libibverbs says it. */
 

@@ -165,7 +165,7 @@ post_sends(struct fe_qp *qp, struct ibv_send_wr *wr,
         struct swqe *wqe = sq_next(core);
 
         error = PV_LIKELY(wqe != NULL)
-                ? fill_send(qp, &core->rqst.wq, wqe, wr) : ENOMEM;
+                ? fill_send(qp, &core->sq.wq, wqe, wr) : ENOMEM;
         if (PV_LIKELY(!error)) {
             error = sq_commit(core);
         }

@@ -33,7 +33,7 @@ static void
 wr_start(struct ibv_qp_ex *ex) PV_NO_ANALYSIS
 {
     struct fe_qp *qp = fe_qp_from_ex(ex);
-    const struct requester *r = &qp->core->rqst;
+    const struct send_queue *r = &qp->core->sq;
 
     qp->build_error = 0;
     if (!device_usable(qp->device)) {
@@ -58,7 +58,7 @@ commit(struct fe_qp *qp)
     struct qp *core = qp->core;
 
     if (atomic_load_explicit(&core->state, memory_order_relaxed) < QPS_RTS
-        || core->rqst.head != qp->build_base) {
+        || core->sq.head != qp->build_base) {
         /* Not ready yet, or reset meanwhile. */
         return EINVAL;
     }
@@ -266,7 +266,7 @@ wr_set_sge_list(struct ibv_qp_ex *ex, size_t n, const struct ibv_sge *sges)
     if (!wqe) {
         return;
     }
-    if (n > qp->core->rqst.wq.max_sge) {
+    if (n > qp->core->sq.wq.max_sge) {
         fail(qp, EINVAL);
         return;
     }
@@ -298,7 +298,7 @@ wr_set_inline_data_list(struct ibv_qp_ex *ex, size_t n,
 {
     struct fe_qp *qp = fe_qp_from_ex(ex);
     struct swqe *wqe = current(qp);
-    uint32_t max_inline = qp->core->rqst.wq.max_inline;
+    uint32_t max_inline = qp->core->sq.wq.max_inline;
     uint32_t length = 0;
 
     if (!wqe) {

@@ -94,9 +94,9 @@ set_public(struct fe_qp *qp, struct ibv_pd *pd,
 static void
 get_cap(const struct qp *core, struct ibv_qp_cap *cap)
 {
-    cap->max_send_wr = core->rqst.wq.max_wr;
-    cap->max_send_sge = core->rqst.wq.max_sge;
-    cap->max_inline_data = core->rqst.wq.max_inline;
+    cap->max_send_wr = core->sq.wq.max_wr;
+    cap->max_send_sge = core->sq.wq.max_sge;
+    cap->max_inline_data = core->sq.wq.max_inline;
     cap->max_recv_wr = core->rq->wq.max_wr;
     cap->max_recv_sge = core->rq->wq.max_sge;
 }

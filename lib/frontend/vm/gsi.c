@@ -16,9 +16,9 @@
 #include "endpoint/cm.h"
 #include "frontend/vm/cm-proxy.h"
 #include "frontend/vm/vm-private.h"
-#include "ud/grh.h"
 #include "verbs/cq.h"
 #include "verbs/qp.h"
+#include "wire/grh.h"
 #include "wire/port-msg-cm.h"
 
 /* Peers' messages that may wait for the main loop.  Peers repeat those that

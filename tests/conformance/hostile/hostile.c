@@ -240,12 +240,12 @@ static uint64_t
 some_tail(struct scribbler *s, const struct qp *victim, bool answer)
 {
     uint64_t r = rnd(&s->seed);
-    uint32_t psn = answer ? victim->rqst.acked + 1 : victim->resp.psn;
+    uint32_t psn = answer ? victim->sq.acked + 1 : victim->resp.psn;
 
     psn += r % 4 ? 0 : r / 8 % 8 - 4;
     return chan_w1(psn & CHAN_PSN_MASK,
                    r / 64 % 4 ? CHAN_ACK : r / 256 % 128,
-                   (victim->rqst.acked + (r >> 32) % 4) & CHAN_PSN_MASK);
+                   (victim->sq.acked + (r >> 32) % 4) & CHAN_PSN_MASK);
 }
 
 /* A whole message, right in most respects, where 'victim' looks next. */

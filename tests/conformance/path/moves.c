@@ -390,7 +390,7 @@ test_move_before_rts(void)
     int error = conf_move(q.qa, (conf_lane(q.qa) + 1) % 4);
     error = error ? error : conf_qp_rts(q.qa, &opts);
     error = error ? error : conf_send(q.qa, 4, p.a->buf, 64);
-    bool sent = q.qa->rqst.sent != q.qa->rqst.tail;
+    bool sent = q.qa->sq.sent != q.qa->sq.tail;
     pthread_mutex_unlock(&p.b->device->mutex);
     REQUIRE(!error && !sent);
     REQUIRE(conf_expect(p.a, 4, WC_SUCCESS));

@@ -137,7 +137,7 @@ first_response(const struct conf_pair *p, unsigned int flags)
     struct chan_hdr hdr = {
         .w0 = chan_w0(CHAN_OP_READ_REQ, 0, CHAN_FIRST | CHAN_LAST | flags,
                       p->qb->qpn),
-        .w1 = chan_w1(p->qa->rqst.psn, CHAN_ACK, p->qa->resp.acked),
+        .w1 = chan_w1(p->qa->sq.psn, CHAN_ACK, p->qa->resp.acked),
     };
     struct transport_rx rx;
 
@@ -321,7 +321,7 @@ claim_all_executed(struct qp *qp)
     qp_lock(qp);
     struct chan_hdr hdr = {
         .w0 = chan_w0(CHAN_OP_ACK, 0, CHAN_FIRST | CHAN_LAST, qp->qpn),
-        .w1 = chan_w1(0, CHAN_ACK, (qp->rqst.psn - 1) & CHAN_PSN_MASK),
+        .w1 = chan_w1(0, CHAN_ACK, (qp->sq.psn - 1) & CHAN_PSN_MASK),
     };
     bool waits = atomic_load(&qp->lane)->transport->unsent;
     qp_unlock(qp);

@@ -169,7 +169,7 @@ test_qps_take_turns(void)
     REQUIRE(!conf_write(q.qa, 100, p.a->buf, 8, p.b, p.b->buf));
     /* Some may have been faster than we posted. */
     qp_lock(p.qa);
-    uint32_t n_before = p.qa->rqst.tail;
+    uint32_t n_before = p.qa->sq.tail;
     qp_unlock(p.qa);
     for (uint32_t i = 0; i < 21; i++) {
         REQUIRE(conf_wait(p.a, &wc, conf_ms(4000)));

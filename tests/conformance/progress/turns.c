@@ -15,8 +15,8 @@
 #include "conformance/verbs/ud.h"
 #include "progress/progress.h"
 #include "rc/requester.h"
-#include "rc/turn.h"
 #include "verbs/device-private.h"
+#include "verbs/turn.h"
 
 #define MAX_FLOWS 8
 #define BUF_SIZE (17u << 20)
@@ -64,15 +64,15 @@ static bool
 is_backlogged(const struct flow *f)
 {
     return is_read(f) ? f->peer->resp.n_replies
-                      : f->qp->rqst.sent != f->qp->rqst.head;
+                      : f->qp->sq.sent != f->qp->sq.head;
 }
 
 /* Returns what 'f' has sent, as turns count it. */
 static int64_t
 charged(const struct flow *f)
 {
-    const struct requester *r = &f->qp->rqst;
-    const struct reply_queue *q = &f->peer->replies;
+    const struct send_queue *r = &f->qp->sq;
+    const struct reply_queue *q = &qp_rc(f->peer)->replies;
 
     if (is_read(f)) {
         return (int64_t) TURN_BYTES

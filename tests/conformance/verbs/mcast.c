@@ -280,7 +280,7 @@ test_mcast_waits_for_room(void)
             CU_FAIL("post");
         }
     }
-    bool stuck = sender->rqst.sent != sender->rqst.head;
+    bool stuck = sender->sq.sent != sender->sq.head;
     spin_unlock(&lane->lock);
     c->deaf = false;
     REQUIRE(stuck);

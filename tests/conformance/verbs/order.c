@@ -336,8 +336,8 @@ test_errors_with_both_rings_full(void)
     }
     requester_run(p.qa, NULL);
     requester_run(p.qb, NULL);
-    bool full = p.qa->rqst.sent != p.qa->rqst.head
-                && p.qb->rqst.sent != p.qb->rqst.head;
+    bool full = p.qa->sq.sent != p.qa->sq.head
+                && p.qb->sq.sent != p.qb->sq.head;
     qp_set_error(p.qa, NULL);
     qp_set_error(p.qb, NULL);
     spin_unlock(&b->lock);

@@ -157,13 +157,13 @@ test_rule_check_before_posting(void)
     REQUIRE(conf_pair_open(&p, NULL));
     qp_lock(p.qa);
     for (uint32_t i = 0; i < 3; i++) {
-        *sq_entry(p.qa, p.qa->rqst.head + i) = (struct swqe) {
+        *sq_entry(p.qa, p.qa->sq.head + i) = (struct swqe) {
             .wr_id = i, .opcode = i < 2 ? WR_SEND : WR_ATOMIC_FETCH_AND_ADD,
         };
     }
     int good = sq_check(p.qa, 2);
     int bad = sq_check(p.qa, 3);        /* An atomic without memory. */
-    uint32_t n = p.qa->rqst.head - p.qa->rqst.tail;
+    uint32_t n = p.qa->sq.head - p.qa->sq.tail;
     qp_unlock(p.qa);
     REQUIRE(!good && bad == EINVAL && !n);
 }

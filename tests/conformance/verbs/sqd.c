@@ -48,7 +48,7 @@ static uint32_t
 n_posted(struct qp *qp)
 {
     qp_lock(qp);
-    uint32_t n = qp->rqst.head;
+    uint32_t n = qp->sq.head;
     qp_unlock(qp);
     return n;
 }

@@ -445,7 +445,7 @@ test_ud_waits_for_room(void) PV_NO_ANALYSIS     /* It locks in loops. */
             CU_FAIL("post");
         }
     }
-    bool stuck = qa->rqst.sent != qa->rqst.head;
+    bool stuck = qa->sq.sent != qa->sq.head;
     for (uint32_t i = 0; i < lanes->n; i++) {
         spin_unlock(&atomic_load(&lanes->entries[i].lane)->lock);
     }

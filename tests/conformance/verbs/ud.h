@@ -7,7 +7,7 @@
 /* What the cases of UD share. */
 
 #include "conformance/harness/conf.h"
-#include "ud/grh.h"
+#include "wire/grh.h"
 
 #define UD_QKEY 0x11223344u
 

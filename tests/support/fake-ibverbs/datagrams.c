@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "ud/grh.h"
+#include "wire/grh.h"
 
 #define MTU 1024                /* The port's. */
 

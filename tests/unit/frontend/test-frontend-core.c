@@ -433,7 +433,7 @@ qp_create(struct pd *pd, const struct qp_init *init, struct qp **qpp)
     if (qp->srq) {
         qp->srq->n_users++;
     }
-    init_wq(&qp->rqst.wq, sizeof(struct swqe), init->max_send_wr,
+    init_wq(&qp->sq.wq, sizeof(struct swqe), init->max_send_wr,
             init->max_send_sge, init->max_inline);
     init_wq(&qp->own_rq.wq, sizeof(struct rwqe), init->max_recv_wr,
             init->max_recv_sge, 0);
@@ -454,7 +454,7 @@ qp_destroy(struct qp *qp)
     if (qp->srq) {
         qp->srq->n_users--;
     }
-    free(qp->rqst.wq.entries);
+    free(qp->sq.wq.entries);
     free(qp->own_rq.wq.entries);
     free(qp);
     fake.n_qps--;
@@ -594,7 +594,7 @@ sq_commit(struct qp *qp)
     if (!fake_lane_is_held()) {
         return EDEADLK;
     }
-    qp->rqst.head++;
+    qp->sq.head++;
     fake.n_committed++;
     return 0;
 }
@@ -603,7 +603,7 @@ int
 sq_check(struct qp *qp, uint32_t n)
 {
     for (uint32_t i = 0; i < n && fake.bad_wr_id; i++) {
-        if (sq_entry(qp, qp->rqst.head + i)->wr_id == fake.bad_wr_id) {
+        if (sq_entry(qp, qp->sq.head + i)->wr_id == fake.bad_wr_id) {
             return EINVAL;
         }
     }

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "test-frontend-core.h"
-#include "ud/grh.h"
+#include "wire/grh.h"
 
 static struct ibv_context *context;
 static struct ibv_pd *pd;
@@ -192,7 +192,7 @@ test_frontend_ud_post(void)
         .wr.ud = { ah, 0x123, 0x456 },
     };
     struct ibv_send_wr *bad;
-    uint32_t head = fe_qp(qp)->core->rqst.head;
+    uint32_t head = fe_qp(qp)->core->sq.head;
 
     CU_ASSERT_EQUAL(ibv_post_send(qp, &wr, &bad), 0);
     check_posted(head, ah, 0x123, 0x456);
@@ -208,7 +208,7 @@ test_frontend_ud_post(void)
     CU_ASSERT_EQUAL(ibv_destroy_ah(wr.wr.ud.ah), 0);
     CU_ASSERT_EQUAL(ibv_dealloc_pd(other), 0);
 
-    head = fe_qp(qp)->core->rqst.head;
+    head = fe_qp(qp)->core->sq.head;
     ibv_wr_start(ex);
     ex->wr_id = 9;
     ex->wr_flags = 0;

@@ -2,12 +2,12 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* lib/ud/grh: headers byte by byte, and back. */
+/* lib/wire/grh: headers byte by byte, and back. */
 
 #include <string.h>
 
-#include "ud/grh.h"
 #include "unit/test-core.h"
+#include "wire/grh.h"
 
 static struct grh
 ipv6(bool v2)

@@ -16,10 +16,11 @@
 
 #include "base/syscalls.h"
 #include "progress/progress.h"
-#include "rc/turn.h"
+#include "rc/rc.h"
 #include "unit/test-core.h"
 #include "verbs/lane.h"
 #include "verbs/qp.h"
+#include "verbs/turn.h"
 #include "wire/chan-shm.h"
 
 #define N 600
@@ -35,12 +36,14 @@ make_qp(void)
 {
     static struct list nowhere = { &nowhere, &nowhere };
     struct list *to = &nowhere;
-    struct qp *qp = calloc(1, sizeof *qp);
+    struct rc_qp *rc = calloc(1, sizeof *rc);
+    struct qp *qp = &rc->qp;
 
-    for (size_t i = 0; i + sizeof to <= sizeof *qp; i += sizeof to) {
+    for (size_t i = 0; i + sizeof to <= sizeof *rc; i += sizeof to) {
         memcpy((char *) qp + i, &to, sizeof to);
     }
-    qp->rqst.wait = REQUESTER_GO;
+    qp->engine = rc_engine.qp;
+    rc->wait = REQUESTER_GO;
     return qp;
 }
 
@@ -178,8 +181,8 @@ test_lane_tells_of_all_that_left(void)
     atomic_store(&last->lane, lane);
     atomic_store(&last->state, QPS_ERR);
     last->resp.n_replies = 1;
-    turn_init(&last->replies.turn, true);
-    turn_wait(lane, &last->replies.turn);
+    last->engine->create(last);
+    turn_wait(lane, &qp_rc(last)->replies.turn);
     n_room = N - 1;
     lane_progress(lane, NULL);
     for (uint32_t i = 0; i < N - 1; i++) {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#include "ud/grh.h"
+#include "wire/grh.h"
 
 #include <string.h>
 

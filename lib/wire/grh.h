@@ -41,4 +41,4 @@ void grh_encode(uint8_t p[GRH_SIZE], const struct grh *, uint32_t payload,
                 bool imm);
 bool grh_decode(const uint8_t p[GRH_SIZE], struct grh *);
 
-#endif /* lib/ud/grh.h */
+#endif /* lib/wire/grh.h */

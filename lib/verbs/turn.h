@@ -51,17 +51,19 @@ struct cq_poller;
 #define TURNS_ALONE_STREAM 16
 #define TURNS_BURST 64
 
+typedef void turn_func(struct lane *, struct turn *, struct cq_poller *);
+
 /* A QP has one as requester, and one as responder. */
 struct turn {
     struct list node;           /* In lane's 'turns'. */
+    turn_func *run;             /* Sends when the turn has come. */
     int32_t credit;             /* Bytes that its owner may still send in its
                                  * turn; negative: what it was beyond. */
-    bool replies;               /* The responder's. */
     bool blocked;               /* It goes on where it found no room. */
     bool sent;                  /* Something, in this turn. */
 };
 
-void turn_init(struct turn *, bool replies);
+void turn_init(struct turn *, turn_func *);
 bool turn_begin_slow(struct lane *, struct turn *);
 void turn_wait(struct lane *, struct turn *);
 void turn_blocked(struct lane *, struct turn *);
@@ -136,4 +138,4 @@ turn_is_in_line(const struct turn *turn)
     return !list_is_empty(&turn->node);
 }
 
-#endif /* lib/rc/turn.h */
+#endif /* lib/verbs/turn.h */

@@ -1,13 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#include "rc/turn.h"
+#include "verbs/turn.h"
 
-#include "rc/reply.h"
-#include "rc/requester.h"
-#include "ud/ud.h"
 #include "verbs/cq.h"
-#include "verbs/qp.h"
 
 /* Turns given in one visit of a lane, at most. */
 #define AT_MOST 32
@@ -16,9 +12,9 @@
 #define PUT_OFF 64
 
 void
-turn_init(struct turn *turn, bool replies)
+turn_init(struct turn *turn, turn_func *run)
 {
-    *turn = (struct turn) { .replies = replies };
+    *turn = (struct turn) { .run = run };
     list_init(&turn->node);
 }
 
@@ -75,23 +71,6 @@ grant(struct turn *turn, unsigned int n)
     turn->blocked = turn->sent = false;
 }
 
-static void
-run(struct lane *lane, struct turn *turn, struct cq_poller *poller)
-{
-    lane->turn = turn;
-    if (turn->replies) {
-        reply_run(LIST_ELEMENT(turn, struct qp, replies.turn), poller);
-    } else {
-        struct qp *qp = LIST_ELEMENT(turn, struct qp, rqst.turn);
-        if (qp->ud) {
-            ud_run_waiting(lane, qp);
-        } else {
-            requester_run(qp, poller);
-        }
-    }
-    lane->turn = NULL;
-}
-
 /* 'poller' visits 'lane', and somebody stands in line.  Returns true if it has
  * completions enough for now: those who are about to post again then come
  * into line before the others go on.  A stream has much under way meanwhile;
@@ -128,7 +107,9 @@ turn_run(struct lane *lane, struct cq_poller *poller)
         unsigned int n = list_is_empty(&lane->turns) ? at_least : 1;
         grant(turn, n);
         n_turns += n;
-        run(lane, turn, poller);
+        lane->turn = turn;
+        turn->run(lane, turn, poller);
+        lane->turn = NULL;
         n_sent += turn->sent;
         if (turn->blocked) {
             break;

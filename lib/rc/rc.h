@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef RC_RC_H
+#define RC_RC_H 1
+
+/* The software engine of RC and UC QPs: a requester (requester.h) and a
+ * responder (responder.h) that exchange messages on a lane. */
+
+#include "rc/reply.h"
+#include "verbs/qp.h"
+
+enum requester_wait {
+    REQUESTER_GO,
+    REQUESTER_RNR,              /* For the receiver's buffers. */
+    REQUESTER_NO_QP,            /* For the target to exist. */
+};
+
+/* An RC or UC QP.  Guarded by its lane. */
+struct rc_qp {
+    struct qp qp;
+
+    /* The requester's retries and timers. */
+    uint8_t wait;               /* enum requester_wait. */
+    uint8_t retry_left, rnr_left;
+    bool rd_asked_again;        /* For the response that is due. */
+    bool mourned;               /* The peer is gone: see requester_mourn(). */
+    uint32_t seen_acked;        /* 'acked' when last asked for a replay. */
+    uint32_t missed_acked;      /* 'acked' at 'missed_ns', which is void once
+                                 * that has changed. */
+    uint64_t missed_ns;         /* Since when the peer lacks the target QP, or
+                                 * 0. */
+    uint64_t resume_ns;         /* With 'wait': when to go on. */
+    uint64_t stalled_ns;        /* See requester_stalled(). */
+
+    struct reply_queue replies; /* The responder's. */
+};
+
+extern const struct engine rc_engine;
+
+/* 'qp' must not be a UD QP. */
+static inline struct rc_qp *
+qp_rc(const struct qp *qp)
+{
+    return (struct rc_qp *) qp;
+}
+
+/* Returns what may be acknowledged: all that was executed, but nothing may
+ * overtake a reply. */
+static inline uint32_t
+responder_ack_psn(const struct qp *qp)
+{
+    const struct reply_queue *q = &qp_rc(qp)->replies;
+
+    return ((PV_UNLIKELY(qp->resp.n_replies) ? q->ring[q->first].psn
+                                             : qp->resp.psn) - 1)
+           & CHAN_PSN_MASK;
+}
+
+/* A message that carries our acknowledgement went out. */
+static inline void
+responder_was_acked(struct qp *qp)
+{
+    struct responder *resp = &qp->resp;
+
+    resp->acked = responder_ack_psn(qp);
+    if (!resp->syndrome) {
+        list_remove(&resp->ack_node);
+    }
+}
+
+#endif /* lib/rc/rc.h */
