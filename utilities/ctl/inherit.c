@@ -23,8 +23,8 @@ static bool enabled;            /* Was inherit_pre() called? */
 void
 inherit_pre(struct ctl_context *ctx)
 {
-    pvctl_pre(ctx, &pvrec_table_port, &pvrec_table_port_group,
-              &pvrec_table_uplink_definition);
+    pvctl_pre(ctx, &pvrec_table_switch, &pvrec_table_port,
+              &pvrec_table_port_group, &pvrec_table_uplink_definition);
     if (pvctl_options.wait_hosts) {
         outcome_pre(ctx);
     }
@@ -149,6 +149,21 @@ lock_group(const struct pvrec_port_group *group)
                                     (group->generation + 1) & INT32_MAX);
 }
 
+/* Warns if the switch of 'port' has hosts, and the port names another one. */
+static void
+check_host(struct ctl_context *ctx, const struct pvrec_port *port)
+{
+    const struct pvrec_switch *sw = pvctl_switch_find(ctx, port->switch_);
+    const char *host = port->requested_host;
+
+    if (sw && sw->n_hosts && !outcome_has_host(sw, host)) {
+        ovs_error(0, "warning: port %s: host %s was not added to switch %s, "
+                  "so no agent creates the port; correct the name, or run "
+                  "\"switch-add-host %s %s\"", port->name, host, sw->name,
+                  sw->name, host);
+    }
+}
+
 static void
 run_port(struct ctl_context *ctx, const struct pvrec_port *port)
 {
@@ -172,6 +187,9 @@ run_port(struct ctl_context *ctx, const struct pvrec_port *port)
         if (port->requested_host) {
             outcome_expect(port->switch_, "port", port->requested_host,
                            port->name);
+        }
+        if (changed && port->requested_host) {
+            check_host(ctx, port);
         }
     }
 }

@@ -83,6 +83,8 @@ def test_defined():
     assert not change(DEFINITION % "h1 h2" + " -- uplink-add dvs0 h1 mlx5_0")
     assert ports("h1") == ["mlx5_0", "vm1"] and ports("h2") == ["vm2"]
     assert not vsctl("h3", "list-br")
+    assert "host h9 was not added" in change("port-add dvs0 typo host=h9")
+    change("port-del dvs0 typo")
     assert vsctl("h1", "get Port vm1 tag") == "20"
     assert vsctl("h1", "get Interface vm1 type options") \
         == 'pvrdma\n{ip="10.0.20.1", max-pinned="8G"}'
