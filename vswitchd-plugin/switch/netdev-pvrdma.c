@@ -286,10 +286,18 @@ netdev_hca_set_config(struct netdev *netdev, const struct smap *args,
     char *error = uplink_options_parse(netdev_get_name(netdev), args,
                                        &options);
 
-    /* The agent keeps the device that it has found. */
+    /* The agent keeps the device that it has found.  Its record of good
+     * options, which it may have written a moment ago, excuses no lack of
+     * one. */
     if (!error && !options.device[0]
         && !netdev_pvrdma_cast(netdev)->configured) {
-        error = uplink_device_find(netdev_get_name(netdev), &options);
+        char *lack = uplink_device_find(netdev_get_name(netdev), &options);
+
+        if (lack) {
+            *errp = escape_string(lack, TEXT_LINE);
+            free(lack);
+            return EINVAL;
+        }
     }
     return take_config(netdev, args, error, NULL, errp);
 }
