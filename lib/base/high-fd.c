@@ -316,9 +316,11 @@ drop_reserve(void)
 {
     if (!pthread_mutex_trylock(&reserve_mutex)) {
         trim_reserve(0);
+        pthread_mutex_unlock(&reserve_mutex);
+    } else {
+        n_reserved = 0;
+        reserve_mutex = (pthread_mutex_t) PTHREAD_MUTEX_INITIALIZER;
     }
-    n_reserved = 0;
-    reserve_mutex = (pthread_mutex_t) PTHREAD_MUTEX_INITIALIZER;
 }
 
 __attribute__((constructor))
