@@ -60,6 +60,7 @@ pv_database_stop() {
         -e 'timeval(\([^)]*\))?\|WARN' \
         -e '(jsonrpc|reconnect)\|WARN\|unix#.*(Broken pipe|reset by peer)' \
         -e 'fatal_signal.*\|WARN\|terminating with signal 15' \
+        -e 'jsonrpc\|WARN\|Dropped [0-9]+ log messages' \
         -e "${1:-^$}"
     cat logs/*.err
     pv_database_end

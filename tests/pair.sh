@@ -277,6 +277,7 @@ pv_stop() {
         -e 'ovsdb_idl\|WARN\|.*multiple rows in ."Switch." table' \
         -e 'fatal_signal.*\|WARN\|terminating with signal 15' \
         -e 'ovs_numa\|' \
+        -e 'jsonrpc\|WARN\|Dropped [0-9]+ log messages' \
         -e "Generic Netlink family '[a-z_]*' does not exist" \
         -e "${1:-^$}"
     cat logs/*.err
