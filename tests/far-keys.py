@@ -48,12 +48,14 @@ def inside_strangers():
                     "-subj", "/CN=h2", "-keyout", foreign + "-privkey.pem",
                     "-out", foreign + "-cert.pem"], check=True,
                    stderr=subprocess.DEVNULL)
-    try:
-        Agent("h2", foreign)
-    except (ssl.SSLError, ConnectionError) as error:
-        print(error, file=sys.stderr)
-    else:
-        raise AssertionError("a foreign certificate got through the handshake")
+    # With TLS 1.3 the client learns of the refusal only when it reads.
+    for version in ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3:
+        try:
+            heard = Agent("h2", foreign, version).hear()
+        except (ssl.SSLError, ConnectionError) as error:
+            print(error, file=sys.stderr)
+        else:
+            assert not heard, ("a foreign certificate was accepted", version)
     crowd_in(CONTROL, client_hello(), 1000)
     assert Agent().hear_until_end()
     with socket.create_connection((H1, CONTROL), 20) as s:
