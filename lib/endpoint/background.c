@@ -19,7 +19,6 @@
 #include <limits.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -48,6 +47,7 @@
 
 /* The thread's own state. */
 struct background {
+    struct watched_lanes watched;
     uint64_t retry_ns;          /* When to try again. */
     uint32_t n_absent;          /* Tries in a row that found no port. */
     uint64_t ask_ns;            /* When to look what QPs wait for,
@@ -156,30 +156,6 @@ run_control(struct device *device)
     atomic_fetch_add(&device->control_epoch, 1);
 }
 
-/* The lanes as the thread knows them: they live as long as the device, so
- * they can be served without the mutex. */
-struct snapshot {
-    struct lane **lanes;
-    size_t n, allocated;
-};
-
-/* Brings '*snap' up to date.  The mutex is held. */
-static void
-take_snapshot(const struct device *device, struct snapshot *snap)
-{
-    if (device->n_lanes > snap->allocated) {
-        struct lane **lanes = realloc(snap->lanes, device->allocated_lanes
-                                                   * sizeof *lanes);
-        if (!lanes) {
-            return;             /* The newest have to wait. */
-        }
-        snap->lanes = lanes;
-        snap->allocated = device->allocated_lanes;
-    }
-    memcpy(snap->lanes, device->lanes, device->n_lanes * sizeof *snap->lanes);
-    snap->n = device->n_lanes;
-}
-
 /* Asks the agent again for what QPs wait for.  That looks at each QP, so not
  * each time that we are woken, but soon after.  Returns the time-out for our
  * sleep, in milliseconds. */
@@ -194,6 +170,12 @@ ask_again(struct device *device, struct background *bg, uint64_t now)
     bg->ask_ns = now + ASK_MS * CLOCK_NS_PER_MS;
     bool any = channel_ask_again(device, now);
     return shadow_ask_again(device, now) || any ? ASK_MS : INT_MAX;
+}
+
+static void
+shorten(int *timeout, int at_most)
+{
+    *timeout = at_most < *timeout ? at_most : *timeout;
 }
 
 /* Prepares everything for our sleep.  Returns the time-out for it, in
@@ -213,19 +195,11 @@ prepare_sleep(struct device *device, struct background *bg)
     } else if (spread_timeout(device) < timeout) {
         timeout = spread_timeout(device);
     }
-    int at_most = ask_again(device, bg, now);
-    timeout = at_most < timeout ? at_most : timeout;
-    at_most = control_timeout_ms(device, now);
-    timeout = at_most < timeout ? at_most : timeout;
-    at_most = qp_goal_timeout_ms(device, now);
-    timeout = at_most < timeout ? at_most : timeout;
-    at_most = cm_timeout_ms(device, now);
-    timeout = at_most < timeout ? at_most : timeout;
-    for (size_t i = 1; i < device->n_lanes; i++) {
-        at_most = background_prepare_lane(device, device->lanes[i],
-                                          now);
-        timeout = at_most < timeout ? at_most : timeout;
-    }
+    shorten(&timeout, ask_again(device, bg, now));
+    shorten(&timeout, control_timeout_ms(device, now));
+    shorten(&timeout, qp_goal_timeout_ms(device, now));
+    shorten(&timeout, cm_timeout_ms(device, now));
+    shorten(&timeout, background_prepare_lanes(device, &bg->watched, now));
     if (ud_run_device(device) || attach_wants_write(&device->attach)) {
         timeout = BACKGROUND_TICK_MS;   /* Nobody tells when there is room. */
     }
@@ -252,7 +226,6 @@ background_main(void *device_)
 {
     struct device *device = device_;
     struct background bg = { 0 };
-    struct snapshot snap = { 0 };
     struct epoll_event events[32];
     struct list ready;
     bool more = false;
@@ -276,14 +249,14 @@ background_main(void *device_)
         shadow_run_device(device);
         fail_qps_of_failed_cqs(device);
         control_collect(device, &ready);
-        take_snapshot(device, &snap);
+        background_watch_lanes(device, &bg.watched);
         end_control(device);
         control_end(&ready);
-        more = background_serve(device, snap.lanes, snap.n);
+        more = background_serve(device, &bg.watched);
         begin_control(device);
     }
     end_control(device);
-    free(snap.lanes);
+    free(bg.watched.lanes);
     return NULL;
 }
 

@@ -16,6 +16,11 @@
 #include "verbs/qp-private.h"
 #include "verbs/sq.h"
 
+/* The device does most of what pollers leave undone. */
+static const struct transport_pace hca_pace = {
+    .idle_visits = 16, .polled_ms = 8, .turns = 4, .no_sleepers = true,
+};
+
 /* QPs looked after in one go. */
 #define BATCH 64
 
@@ -143,6 +148,7 @@ shadow_handle_channel(void *device_, const struct port_msg_hca_channel *msg)
     lane->offload = &shadow_ops;
     lane->channel = channel->id;
     lane->path = PORT_PATH_HCA;
+    lane->pace = &hca_pace;
     lane->side = msg->side;
     lane->number = 0;
     lane->owner = channel;

@@ -77,7 +77,7 @@ channel_open_lane(struct device *device, struct channel *channel, int shm_fd,
     lane->side = side;
     lane->number = number;
     lane->owner = channel;
-    lane->guarded = lane->confirmed = false;
+    lane->guarded = false;
     lane->bell = channel && !channel->loop && !number ? channel->doorbell : -1;
     lane->bell_watched = true;
     lane->stream = LANE_NO_STREAM;

@@ -74,7 +74,7 @@ await_add(struct await *await, const struct cq *cq)
         while (j < await->n && await->lanes[j] != lane) {
             j++;
         }
-        if (j < await->n || lane->path == PORT_PATH_HCA) {
+        if (j < await->n || lane->pace->no_sleepers) {
             continue;
         } else if (await->n == AWAIT_MAX_LANES) {
             return false;

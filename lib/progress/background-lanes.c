@@ -8,6 +8,7 @@
 
 #include <limits.h>
 #include <sched.h>
+#include <stdlib.h>
 #include <sys/epoll.h>
 
 #include "base/clock.h"
@@ -25,13 +26,6 @@
  * are rung for each message, they get little of it.  So now and then a lane is
  * left to them for a tick all the same, which shows it. */
 #define TRUST_EVERY_NS (100 * CLOCK_NS_PER_MS)
-
-/* Pollers have a lane for up to this long, if they had it for twice as long
- * before: a device's, since little of what they leave lying is not done by the
- * device, and a stream's.  Each look of ours may take the processor from them:
- * a sender by TCP loses up to a sixteenth by one in a millisecond. */
-#define DEVICE_TICK_MS 8
-#define STREAM_TICK_MS 4
 
 /* How long others may keep a lane from us before we insist: they do most of
  * what there is to do, and sleeping for its lock, time and again, costs them
@@ -51,6 +45,21 @@
 /* A QP that heard nothing for so long, although it has requests under way
  * that the peer has consumed, sends them again, where messages get lost. */
 #define REPLAY_NS (200 * CLOCK_NS_PER_MS)
+
+/* What the progress thread alone knows of a lane. */
+struct lane_watch {
+    struct lane *lane;
+    uint32_t seen_polls;        /* The lane's 'polls' at the last look. */
+    uint32_t judged_polls;      /* 'polls' when it was judged last whose lane
+                                 * this is... */
+    uint64_t judged_ns;         /* ...which was then. */
+    uint64_t polled_ns;         /* When somebody was seen to poll it last. */
+    uint64_t left_ns;           /* Since when pollers have it. */
+    uint64_t kept_ns;           /* Since when others keep it from us, or 0. */
+    uint64_t trust_ns;          /* When who polls seldom may have it next. */
+    uint64_t replayed_ns;       /* Last look for what to send again... */
+    uint32_t replayed_heard;    /* ...and 'n_heard' then. */
+};
 
 /* Lets epoll tell when there is something to be received from the stream of
  * 'lane', which is held, or, if that is wanted, room in it.  Returns false if
@@ -125,10 +134,11 @@ struct round {
 /* Serves one lane if that is for us to do.  'start_ns' is a time not long
  * ago. */
 static void
-serve_lane(struct lane *lane, uint64_t start_ns, struct round *round)
+serve_lane(struct lane_watch *w, uint64_t start_ns, struct round *round)
 {
+    struct lane *lane = w->lane;
     bool polled = atomic_load_explicit(&lane->polls, memory_order_relaxed)
-                  != lane->seen_polls;
+                  != w->seen_polls;
     bool work = false;
 
     if (polled && !lane->rung) {
@@ -157,14 +167,14 @@ serve_lane(struct lane *lane, uint64_t start_ns, struct round *round)
     round->ours = round->ours || !polled || lane->rung;
     round->work = round->work || work;
     round->shared = round->shared
-                    || (work && start_ns - lane->polled_ns < SHARED_NS);
+                    || (work && start_ns - w->polled_ns < SHARED_NS);
 }
 
-/* Serves the 'n' 'lanes' but the first, which is the limbo, until nothing came
+/* Serves the 'watched' lanes but the first, the limbo, until nothing came
  * for some time.  Returns true if there may be more to do: nobody else's
  * messages may wait for long meanwhile. */
 bool
-background_serve(struct device *device, struct lane *const lanes[], size_t n)
+background_serve(struct device *device, struct watched_lanes *watched)
 {
     const struct timespec nap = { .tv_nsec = TRANSPORT_NAP_NS };
     uint64_t start_ns = clock_now_ns();
@@ -172,8 +182,8 @@ background_serve(struct device *device, struct lane *const lanes[], size_t n)
 
     for (;;) {
         struct round round = { 0 };
-        for (size_t i = 1; i < n; i++) {
-            serve_lane(lanes[i], start_ns, &round);
+        for (size_t i = 1; i < watched->n; i++) {
+            serve_lane(&watched->lanes[i], start_ns, &round);
         }
 
         uint64_t now = clock_now_ns();
@@ -216,20 +226,21 @@ run_qp_timers(struct lane *lane, uint64_t now, bool replay)
 
 /* Runs the timers of a lane, which is held. */
 static void
-run_lane_timers(struct lane *lane, uint64_t now)
+run_lane_timers(struct lane_watch *w, uint64_t now)
 {
+    struct lane *lane = w->lane;
     bool replay = false;
 
     lane_check_stuck(lane, now);
     lane_stream_run_timers(lane, now);
-    if (!lane->replayed_ns) {
-        lane->replayed_ns = now;
+    if (!w->replayed_ns) {
+        w->replayed_ns = now;
     } else if (lane->may_lose
-               && now - lane->replayed_ns >= REPLAY_NS) {
+               && now - w->replayed_ns >= REPLAY_NS) {
         /* Not to a peer that reads nothing: it may only be slow. */
-        replay = !lane->stuck_ns || lane->n_heard != lane->replayed_heard;
-        lane->replayed_heard = lane->n_heard;
-        lane->replayed_ns = now;
+        replay = !lane->stuck_ns || lane->n_heard != w->replayed_heard;
+        w->replayed_heard = lane->n_heard;
+        w->replayed_ns = now;
     }
     if (lane->n_waiting || replay) {
         run_qp_timers(lane, now, replay);
@@ -246,11 +257,9 @@ guard(struct lane *lane)
         return false;           /* See watch_stream(). */
     } else if (!lane->guarded) {
         lane->guarded = true;
-        lane->confirmed = false;
         lane->transport->ops->set_asleep(lane->transport, true);
         return true;
     }
-    lane->confirmed = true;
     return false;
 }
 
@@ -276,30 +285,31 @@ lane_timeout_ms(const struct lane *lane, bool tick)
  * have been woken just now, and again, and they had no time since.  Returns
  * whether a CQ of it was armed meanwhile: then they have it not. */
 static bool
-judge_pollers(struct lane *lane, uint64_t now)
+judge_pollers(struct lane_watch *w, uint64_t now)
 {
+    struct lane *lane = w->lane;
     uint32_t polls = atomic_load_explicit(&lane->polls, memory_order_relaxed);
-    uint32_t n = polls - lane->judged_polls;
+    uint32_t n = polls - w->judged_polls;
     /* Who moves large messages comes seldom, and hardly ever leaves. */
     bool left = n >= LANE_POLLS_PER_TICK || (n && spin_is_taken(&lane->lock));
     bool visited = n >= VISITS_PER_TICK;
-    bool judged = left || now - lane->judged_ns >= TICK_NS;
+    bool judged = left || now - w->judged_ns >= TICK_NS;
 
-    if (polls != lane->seen_polls) {
-        lane->polled_ns = now;
+    if (polls != w->seen_polls) {
+        w->polled_ns = now;
     }
-    lane->seen_polls = polls;
+    w->seen_polls = polls;
     if (!judged) {              /* What was found last holds. */
         left = atomic_load(&lane->left_to_pollers);
         visited = visited || atomic_load(&lane->visited);
     } else if (left) {
-        lane->trust_ns = now;
-    } else if (n && now >= lane->trust_ns) {
-        lane->trust_ns = now + TRUST_EVERY_NS;
+        w->trust_ns = now;
+    } else if (n && now >= w->trust_ns) {
+        w->trust_ns = now + TRUST_EVERY_NS;
         left = true;
     }
     if (!left || !atomic_load(&lane->left_to_pollers)) {
-        lane->left_ns = now;
+        w->left_ns = now;
     }
     atomic_store(&lane->visited, visited);
     atomic_store(&lane->left_to_pollers, left);
@@ -311,21 +321,19 @@ judge_pollers(struct lane *lane, uint64_t now)
         judged = true;
     }
     if (judged) {
-        lane->judged_polls = polls;
-        lane->judged_ns = now;
+        w->judged_polls = polls;
+        w->judged_ns = now;
     }
     return armed;
 }
 
-/* Returns when we look again whether pollers still have 'lane', in
- * milliseconds. */
+/* Returns when we look again whether pollers still have the lane, in
+ * milliseconds: after half the time that they have had it. */
 static int
-polled_timeout_ms(const struct lane *lane, uint64_t now)
+polled_timeout_ms(const struct lane_watch *w, uint64_t now)
 {
-    uint64_t ms = (now - lane->left_ns) / (2 * CLOCK_NS_PER_MS);
-    uint64_t most = lane->path == PORT_PATH_HCA ? DEVICE_TICK_MS
-                    : lane->path == PORT_PATH_TCP ? STREAM_TICK_MS
-                    : BACKGROUND_TICK_MS;
+    uint64_t ms = (now - w->left_ns) / (2 * CLOCK_NS_PER_MS);
+    uint64_t most = w->lane->pace->polled_ms;
 
     return ms < BACKGROUND_TICK_MS ? BACKGROUND_TICK_MS
            : ms < most ? ms : most;
@@ -352,38 +360,40 @@ pollers_suffice(struct lane *lane, uint64_t now)
 /* Takes 'lane'.  Returns false if others have it, who had it for less than
  * KEPT_NS each time that we wanted it. */
 static bool
-take_lane(struct lane *lane, uint64_t now) PV_TRY(lane->lock)
+take_lane(struct lane *lane, struct lane_watch *w, uint64_t now)
+    PV_TRY(lane->lock)
 {
     if (!spin_try_longer(&lane->lock)) {
-        if (!lane->kept_ns) {
-            lane->kept_ns = now;
+        if (!w->kept_ns) {
+            w->kept_ns = now;
         }
-        if (now - lane->kept_ns < KEPT_NS) {
+        if (now - w->kept_ns < KEPT_NS) {
             return false;
         }
         spin_lock(&lane->lock);
     }
-    lane->kept_ns = 0;
+    w->kept_ns = 0;
     return true;
 }
 
 /* Prepares one lane for our sleep.  Returns how long we may sleep at most, in
  * milliseconds; INT_MAX for as long as we like. */
-int
-background_prepare_lane(struct device *device, struct lane *lane, uint64_t now)
+static int
+prepare_lane(struct device *device, struct lane_watch *w, uint64_t now)
 {
-    bool armed = judge_pollers(lane, now);
+    struct lane *lane = w->lane;
+    bool armed = judge_pollers(w, now);
     bool polled = atomic_load(&lane->left_to_pollers);
     /* Nobody wakes us when pollers leave. */
     bool tick = polled || atomic_load(&lane->visited);
 
     if (polled && pollers_suffice(lane, now)) {
         lane->guarded = false;
-        return polled_timeout_ms(lane, now);    /* Without disturbing them. */
+        return polled_timeout_ms(w, now);    /* Without disturbing them. */
     }
 
     set_served(lane, true);
-    if (!take_lane(lane, now)) {
+    if (!take_lane(lane, w, now)) {
         set_served(lane, false);
         if (armed) {
             atomic_store(&lane->armed, true);   /* It is ours next time. */
@@ -423,7 +433,7 @@ background_prepare_lane(struct device *device, struct lane *lane, uint64_t now)
     int timeout = INT_MAX;
     if (lane->transport) {
         if (!quiet || lane->stream.watched || lane->transport->wants_looks) {
-            run_lane_timers(lane, now);
+            run_lane_timers(w, now);
         }
         lane_push(lane);
         if (!polled && lane->stream.fd >= 0 && !lane_stream_is_over(lane)) {
@@ -436,3 +446,37 @@ background_prepare_lane(struct device *device, struct lane *lane, uint64_t now)
     return timeout;
 }
 
+/* Adds the new lanes of 'device' to '*watched'.  The mutex is held.  Returns
+ * false if they have to wait for memory. */
+bool
+background_watch_lanes(struct device *device, struct watched_lanes *watched)
+{
+    if (watched->n < device->n_lanes) {
+        struct lane_watch *lanes = realloc(
+            watched->lanes, device->allocated_lanes * sizeof *lanes);
+        if (!lanes) {
+            return false;
+        }
+        for (; watched->n < device->n_lanes; watched->n++) {
+            lanes[watched->n]
+                = (struct lane_watch) { .lane = device->lanes[watched->n] };
+        }
+        watched->lanes = lanes;
+    }
+    return true;
+}
+
+/* As prepare_lane(), for all lanes of 'device'.  The mutex is held. */
+int
+background_prepare_lanes(struct device *device, struct watched_lanes *watched,
+                         uint64_t now)
+{
+    int timeout = background_watch_lanes(device, watched) ? INT_MAX
+                                                          : BACKGROUND_TICK_MS;
+
+    for (size_t i = 1; i < watched->n; i++) {
+        int at_most = prepare_lane(device, &watched->lanes[i], now);
+        timeout = at_most < timeout ? at_most : timeout;
+    }
+    return timeout;
+}

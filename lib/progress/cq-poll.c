@@ -15,11 +15,7 @@
 #include "verbs/device-private.h"
 #include "verbs/lane.h"
 
-/* Visits of a lane in vain, one after the other, after which a poller lets
- * others run, about 10 us: of one over shared memory and of one over a stream;
- * and how many it makes between two times. */
-#define IDLE_VISITS 16
-#define IDLE_VISITS_STREAM 64
+/* Empty visits between two yields, once the lane's 'idle_visits' are made. */
 #define YIELD_EVERY 4
 
 /* Visits of its lanes that a poll counts for if it leaves something in a CQ's
@@ -80,9 +76,7 @@ let_others_run(struct cq *cq, const struct lane *lane)
         n = 0;                  /* Something came since. */
     }
     atomic_store_explicit(&cq->n_idle, n, memory_order_relaxed);
-    uint32_t most = lane->path == PORT_PATH_TCP ? IDLE_VISITS_STREAM
-                                                : IDLE_VISITS;
-    if (n >= most && !(n % YIELD_EVERY)) {
+    if (n >= lane->pace->idle_visits && !(n % YIELD_EVERY)) {
         sched_yield();
     }
 }
@@ -115,7 +109,7 @@ serve_lanes(struct cq *cq, int n, struct wc *wc)
             /* Who has a stream has it for long, and may have lost the
              * processor to us. */
             bool may_yield = serve_lane(lane, cq, &poller)
-                             || lane->path == PORT_PATH_TCP;
+                             || lane->pace->by_kernel;
             if (!may_yield || poller.got) {
                 atomic_store_explicit(&cq->n_idle, 0, memory_order_relaxed);
             } else if (!i) {

@@ -142,7 +142,17 @@ void volley_leave(struct lane *, bool left);
 
 /* background-lanes.c */
 #define BACKGROUND_TICK_MS 1    /* Between two looks at what is under way. */
-bool background_serve(struct device *, struct lane *const lanes[], size_t n);
-int background_prepare_lane(struct device *, struct lane *, uint64_t now_ns);
+
+/* The lanes as the progress thread knows them.  They live as long as the
+ * device, so they can be served without the mutex. */
+struct watched_lanes {
+    struct lane_watch *lanes;   /* The owner frees it. */
+    size_t n;
+};
+
+bool background_watch_lanes(struct device *, struct watched_lanes *);
+bool background_serve(struct device *, struct watched_lanes *);
+int background_prepare_lanes(struct device *, struct watched_lanes *,
+                             uint64_t now_ns);
 
 #endif /* lib/progress/progress.h */

@@ -148,7 +148,7 @@ stay(struct lane *lane, bool *leftp)
 void
 volley_leave(struct lane *lane, bool left)
 {
-    if (!stay(lane, &left) && lane->path == PORT_PATH_TCP
+    if (!stay(lane, &left) && lane->pace->by_kernel
         && !atomic_exchange_explicit(&lane->volley.handed_over, true,
                                      memory_order_relaxed)) {
         atomic_store_explicit(&lane->armed, true, memory_order_relaxed);

@@ -430,8 +430,13 @@ memcpy_close(struct transport_lane *lane_)
     free(lane);
 }
 
+const struct transport_pace memcpy_pace = {
+    .idle_visits = 16, .polled_ms = 1, .turns = 4,
+};
+
 static const struct transport_ops memcpy_ops = {
     .name = "memcpy",
+    .pace = &memcpy_pace,
     .max_segment = CHAN_MAX_SEGMENT,
     .send = memcpy_send,
     .peek = memcpy_peek,

@@ -213,8 +213,15 @@ tcp_close(struct transport_lane *lane_)
     free_lane(lane);
 }
 
+/* A look of the progress thread each millisecond costs a sender up to a
+ * sixteenth of its rate. */
+static const struct transport_pace tcp_pace = {
+    .idle_visits = 64, .polled_ms = 4, .turns = 16, .by_kernel = true,
+};
+
 static const struct transport_ops tcp_ops = {
     .name = "tcp",
+    .pace = &tcp_pace,
     .max_segment = CHAN_STREAM_MAX_SEGMENT,
     .send = tcp_send,
     .push = tcp_push,

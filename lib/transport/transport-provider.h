@@ -72,8 +72,22 @@ struct transport_rx {
 /* See may_nap(). */
 #define TRANSPORT_NAP_NS (20 * CLOCK_NS_PER_US)
 
+/* How the core paces its work on a kind of lane. */
+struct transport_pace {
+    uint8_t idle_visits;        /* Empty visits in a row, about 10 us, after
+                                 * which a poller yields the processor. */
+    uint8_t polled_ms;          /* Longest time between two looks of the
+                                 * progress thread at a lane that pollers have.
+                                 * Each look may preempt them. */
+    uint8_t turns;              /* Turns that a lone sender takes in one go. */
+    bool by_kernel;             /* A visit makes system calls, so its holder
+                                 * may be preempted, and no peer rings. */
+    bool no_sleepers;           /* Only the progress thread sleeps over it. */
+};
+
 struct transport_ops {
     const char *name;
+    const struct transport_pace *pace;  /* NULL: as shared memory. */
     uint32_t max_segment;       /* Bytes of payload that send() takes at most:
                                  * a multiple of CHAN_MAX_SEGMENT. */
 
@@ -211,6 +225,7 @@ enum memcpy_flags {
                                  * it open as long as the lane is. */
 };
 
+extern const struct transport_pace memcpy_pace;
 int memcpy_lane_open(int shm_fd, uint64_t size, unsigned int side,
                      unsigned int flags, int doorbell_fd, void *va,
                      struct transport_lane **);

@@ -29,7 +29,7 @@ free_parts(struct lane *lane)
 int
 lane_init(struct lane *lane, struct device *device)
 {
-    *lane = (struct lane) { .device = device };
+    *lane = (struct lane) { .device = device, .pace = &memcpy_pace };
     lane->stream = LANE_NO_STREAM;
     lane->bell = -1;
     volley_reset(&lane->volley);
@@ -55,7 +55,11 @@ lane_set_transport(struct lane *lane, struct transport_lane *transport)
 {
     lane->transport = transport;
     lane->ring = transport ? transport->ring : NULL;
-    lane->epoch += transport != NULL;
+    if (transport) {
+        lane->pace = transport->ops->pace ? transport->ops->pace
+                                          : &memcpy_pace;
+        lane->epoch++;
+    }
     lane->n_missing = 0;
     lane->may_lose = transport && transport->may_lose;
     atomic_store_explicit(&lane->next, transport ? transport->next : 0,

@@ -154,8 +154,8 @@ struct lane {
     struct device *device;
     uint32_t channel;           /* Agent's id; UINT32_MAX: not known to it; 0:
                                  * limbo, or of a QP with itself. */
-    _Atomic uint8_t path;       /* enum port_path; pollers look at it
-                                 * unlocked. */
+    _Atomic uint8_t path;       /* enum port_path. */
+    const struct transport_pace *_Atomic pace;  /* Read without the lock. */
     uint8_t side;
     uint8_t number;             /* In its channel; the same at both ends. */
     struct channel *owner;      /* NULL: none.  Guarded by device's mutex. */
@@ -218,8 +218,6 @@ struct lane {
     uint64_t ring_after_ns;     /* Grows while ringing does not help. */
     uint32_t n_heard;           /* Messages taken, free-running. */
     uint32_t flushed_heard;     /* 'n_heard' at the last lane_flush(). */
-    uint64_t replayed_ns;       /* Last look for what to send again... */
-    uint32_t replayed_heard;    /* ...and 'n_heard' then. */
 
     struct lane_stream stream;
 
@@ -262,17 +260,8 @@ struct lane {
     _Atomic bool visited;       /* Pollers come now and then.  Background looks
                                  * every tick. */
     _Atomic bool armed;         /* One of its CQs was: it is background's. */
-    uint32_t seen_polls;        /* Background's, as what follows. */
-    uint32_t judged_polls;      /* 'polls' when it was judged last whose lane
-                                 * this is... */
-    uint64_t judged_ns;         /* ...which was then. */
-    uint64_t polled_ns;         /* When somebody was seen to poll it last. */
-    uint64_t left_ns;           /* Since when pollers have it. */
-    uint64_t kept_ns;           /* Since when others keep it from us, or 0. */
-    uint64_t trust_ns;          /* When who polls seldom may have it next. */
     bool rung;                  /* Someone asks us to serve it. */
-    bool guarded;               /* 'asleep' was set... */
-    bool confirmed;             /* ...and confirmed after a while. */
+    bool guarded;               /* 'asleep' was set. */
 };
 
 /* Visits of a lane that seems to have nothing between two real ones. */

@@ -43,12 +43,8 @@ struct cq_poller;
 #define TURN_MESSAGE 64
 #define TURN_BYTES (CHAN_MAX_SEGMENT + TURN_MESSAGE)
 
-/* Turns' bytes that are sent in one go by who is alone, before somebody else
- * gets the lane, or who sends looks what has come: on shared memory; on a
- * stream, where each go has its price; and on one that may burst, if no other
- * QP is bound to it that could have to wait. */
-#define TURNS_ALONE 4
-#define TURNS_ALONE_STREAM 16
+/* Turns taken in one go, in place of the pace's, by the only QP of a lane that
+ * may burst. */
 #define TURNS_BURST 64
 
 typedef void turn_func(struct lane *, struct turn *, struct cq_poller *);
@@ -74,9 +70,8 @@ unsigned int turn_run(struct lane *, struct cq_poller *);
 static inline unsigned int
 turns_alone(const struct lane *lane)
 {
-    return lane->stream.fd < 0 ? TURNS_ALONE
-           : lane->map.n == 1 && lane->transport->may_burst ? TURNS_BURST
-           : TURNS_ALONE_STREAM;
+    return lane->map.n == 1 && lane->transport && lane->transport->may_burst
+           ? TURNS_BURST : lane->pace->turns;
 }
 
 /* May the owner of 'turn' send on 'lane', as long as it has credit?  If not it
