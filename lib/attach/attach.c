@@ -78,10 +78,7 @@ attach_down(struct attach *attach)
         free_packet(LIST_ELEMENT(attach->output.next, struct attach_packet,
                                  node));
     }
-    while (!list_is_empty(&attach->requests)) {
-        struct attach_request *rq = LIST_ELEMENT(attach->requests.next,
-                                                 struct attach_request, node);
-        list_remove(&rq->node);
+    LIST_FOR_EACH_POP (struct attach_request, rq, node, &attach->requests) {
         if (rq->type == PORT_MSG_LEASE || rq->type == PORT_MSG_RESUME) {
             attach->ops->leased(attach->aux, rq->cookie, ECONNRESET, NULL);
         } else if (rq->type != PORT_MSG_HELLO && rq->type != PORT_MSG_ATTRS) {
@@ -108,10 +105,7 @@ attach_uninit(struct attach *attach)
         free_packet(LIST_ELEMENT(attach->output.next, struct attach_packet,
                                  node));
     }
-    while (!list_is_empty(&attach->requests)) {
-        struct attach_request *rq = LIST_ELEMENT(attach->requests.next,
-                                                 struct attach_request, node);
-        list_remove(&rq->node);
+    LIST_FOR_EACH_POP (struct attach_request, rq, node, &attach->requests) {
         free(rq);
     }
     free(attach->path);

@@ -64,4 +64,18 @@ list_remove(struct list *node)
     list_init(node);
 }
 
+static inline void *
+list_pop(struct list *list, size_t offset)
+{
+    void *element = list_element(list, list->next, offset);
+
+    list_remove(list->next);    /* No-op for an empty list. */
+    return element;
+}
+
+/* As LIST_FOR_EACH, but removes each element before the body sees it. */
+#define LIST_FOR_EACH_POP(TYPE, VAR, MEMBER, LIST) \
+    for (__typeof__(TYPE) *VAR;                    \
+         (VAR = list_pop(LIST, offsetof(TYPE, MEMBER)));)
+
 #endif /* lib/base/list.h */

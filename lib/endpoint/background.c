@@ -147,15 +147,6 @@ fail_qps_of_failed_cqs(struct device *device)
     }
 }
 
-/* Talks with the agent.  The mutex is held. */
-static void
-run_control(struct device *device)
-{
-    atomic_store(&device->want_control, false);
-    attach_run(&device->attach);
-    atomic_fetch_add(&device->control_epoch, 1);
-}
-
 /* Asks the agent again for what QPs wait for.  That looks at each QP, so not
  * each time that we are woken, but soon after.  Returns the time-out for our
  * sleep, in milliseconds. */
@@ -241,7 +232,7 @@ background_main(void *device_)
                            more ? 0 : timeout);
         begin_control(device);
         handle_events(device, events, n < 0 ? 0 : n);
-        run_control(device);
+        device_read_agent(device);
         qp_move_run(device, clock_now_ns());
         qp_goal_run(device, clock_now_ns());
         spread_run(device, clock_now_ns());

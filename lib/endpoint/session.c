@@ -374,10 +374,7 @@ session_uninit(struct device *device)
                                            struct channel, node));
     }
     channel_reap(device);
-    while (!list_is_empty(&device->leases)) {
-        struct lease *lease = LIST_ELEMENT(device->leases.next, struct lease,
-                                           node);
-        list_remove(&lease->node);
+    LIST_FOR_EACH_POP (struct lease, lease, node, &device->leases) {
         free(lease);
     }
 }

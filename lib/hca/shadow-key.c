@@ -175,10 +175,7 @@ shadow_key_await(struct shadow_qp *s)
 static void
 go_on(struct shadow_lane *sl)
 {
-    while (!list_is_empty(&sl->awaiting)) {
-        struct shadow_qp *s = LIST_ELEMENT(sl->awaiting.next,
-                                           struct shadow_qp, awaiting_node);
-        list_remove(&s->awaiting_node);
+    LIST_FOR_EACH_POP (struct shadow_qp, s, awaiting_node, &sl->awaiting) {
         shadow_block(s);
     }
     atomic_store(&sl->work, true);

@@ -89,10 +89,7 @@ shadow_native_end(struct shadow_lane *sl)
     if (sl->device->hca->native == sl) {
         sl->device->hca->native = NULL;
     }
-    while (!list_is_empty(&sl->natives)) {
-        struct shadow_qp *s = LIST_ELEMENT(sl->natives.next,
-                                           struct shadow_qp, native_node);
-        list_remove(&s->native_node);
+    LIST_FOR_EACH_POP (struct shadow_qp, s, native_node, &sl->natives) {
         s->qp->native = NULL;
         shadow_qp_destroy(s);
     }

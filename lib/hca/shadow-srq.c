@@ -53,10 +53,7 @@ struct shadow_srq {
 static void
 free_list(struct list *list)
 {
-    while (!list_is_empty(list)) {
-        struct srq_loan *loan = LIST_ELEMENT(list->next, struct srq_loan,
-                                             node);
-        list_remove(&loan->node);
+    LIST_FOR_EACH_POP (struct srq_loan, loan, node, list) {
         free(loan);
     }
 }

@@ -242,12 +242,8 @@ channel_close_hung_up(struct device *device)
 void
 channel_reap(struct device *device)
 {
-    struct list *closed = &device->paths->closed_channels;
-
-    while (!list_is_empty(closed)) {
-        struct channel *channel = LIST_ELEMENT(closed->next, struct channel,
-                                               node);
-        list_remove(&channel->node);
+    LIST_FOR_EACH_POP (struct channel, channel, node,
+                       &device->paths->closed_channels) {
         free(channel);
     }
 }

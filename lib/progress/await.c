@@ -62,10 +62,8 @@ note_sleeper(struct lane *lane, uint64_t away_ns)
 bool
 await_add(struct await *await, const struct cq *cq)
 {
-    /* Acquire: pairs with the release in lanes_with_room(). */
-    const struct cq_lanes *lanes
-        = atomic_load_explicit(&cq->lanes, memory_order_acquire);
-    uint32_t n = atomic_load_explicit(&lanes->n, memory_order_acquire);
+    uint32_t n;
+    const struct cq_lanes *lanes = cq_get_lanes(cq, &n);
 
     for (uint32_t i = 0; i < n; i++) {
         struct lane *lane = atomic_load_explicit(&lanes->entries[i].lane,
@@ -197,7 +195,7 @@ take(struct lane *lane, bool slept, struct pollfd *fd, bool *kickp)
     unsigned int n = lane_progress(lane, &poller);
 
     if (n || (lane->transport && lane->transport->got)) {
-        lane_note_asleep(lane);
+        lane_count_polls(lane, LANE_POLLS_PER_TICK);    /* It is a poller's. */
         /* It may not have heard of what came. */
         *kickp = !atomic_load_explicit(&lane->left_to_pollers,
                                        memory_order_relaxed);

@@ -11,7 +11,7 @@
  * thread, which the socket or the doorbell woke: two switches for one message,
  * and what that thread does on the way.  So he sleeps over the lanes of his
  * CQs himself, takes what comes on them, and goes on sleeping until an event
- * came of it.  He is a poller whose looks are rare (lane_note_asleep()), and
+ * came of it.  He is a poller whose looks are rare (lane_count_polls()), and
  * the background thread treats him as one: it leaves the lane to him, but
  * looks whether he still comes.  So nothing depends on him: he may be
  * cancelled, or do something else for a while.

@@ -86,13 +86,9 @@ let_others_run(struct cq *cq, const struct lane *lane)
 static PV_FLATTEN int
 serve_lanes(struct cq *cq, int n, struct wc *wc)
 {
-    /* Acquire: pairs with the release in lanes_with_room(). */
-    const struct cq_lanes *lanes
-        = atomic_load_explicit(&cq->lanes, memory_order_acquire);
+    uint32_t n_lanes;
+    const struct cq_lanes *lanes = cq_get_lanes(cq, &n_lanes);
     struct cq_poller poller = { .cq = cq, .wc = wc, .n = n };
-
-    /* Acquire: pairs with the release in cq_add_lane(). */
-    uint32_t n_lanes = atomic_load_explicit(&lanes->n, memory_order_acquire);
     uint32_t first = atomic_load_explicit(&cq->first, memory_order_relaxed);
     uint32_t i = 0;
     for (; i < n_lanes && poller.got < n; i++) {
@@ -100,10 +96,7 @@ serve_lanes(struct cq *cq, int n, struct wc *wc)
         at = at < n_lanes ? at : at % n_lanes;
         struct lane *lane = atomic_load_explicit(&lanes->entries[at].lane,
                                                  memory_order_acquire);
-        /* Pollers may lose each other's counts: that it changes is enough. */
-        uint32_t polls = atomic_load_explicit(&lane->polls,
-                                              memory_order_relaxed) + 1;
-        atomic_store_explicit(&lane->polls, polls, memory_order_relaxed);
+        uint32_t polls = lane_count_polls(lane, 1);
         lane_be_patient(lane);
         if (lane_has_message(lane) || !(polls % LANE_LOOK_EVERY)) {
             /* Who has a stream has it for long, and may have lost the
@@ -134,18 +127,13 @@ serve_lanes(struct cq *cq, int n, struct wc *wc)
 static void
 look_after_lanes(struct cq *cq)
 {
-    /* Acquire: as in serve_lanes(). */
-    const struct cq_lanes *lanes
-        = atomic_load_explicit(&cq->lanes, memory_order_acquire);
-    uint32_t n_lanes = atomic_load_explicit(&lanes->n, memory_order_acquire);
+    uint32_t n_lanes;
+    const struct cq_lanes *lanes = cq_get_lanes(cq, &n_lanes);
 
     for (uint32_t i = 0; i < n_lanes; i++) {
         struct lane *lane = atomic_load_explicit(&lanes->entries[i].lane,
                                                  memory_order_acquire);
-        uint32_t polls = atomic_load_explicit(&lane->polls,
-                                              memory_order_relaxed)
-                         + VISITS;
-        atomic_store_explicit(&lane->polls, polls, memory_order_relaxed);
+        uint32_t polls = lane_count_polls(lane, VISITS);
         if (polls % LANE_LOOK_EVERY < VISITS) {
             serve_lane(lane, cq, NULL);
         }
@@ -158,10 +146,8 @@ look_after_lanes(struct cq *cq)
 static void
 leave_lanes(struct cq *cq)
 {
-    /* Acquire: as in serve_lanes(). */
-    const struct cq_lanes *lanes
-        = atomic_load_explicit(&cq->lanes, memory_order_acquire);
-    uint32_t n_lanes = atomic_load_explicit(&lanes->n, memory_order_acquire);
+    uint32_t n_lanes;
+    const struct cq_lanes *lanes = cq_get_lanes(cq, &n_lanes);
     struct lane *only = NULL;
 
     if (n_lanes > LEAVE_MAX_LANES) {
@@ -299,8 +285,7 @@ cq_poll_sole(struct cq *cq, int n, struct wc *wc, struct lane *lane)
     if (PV_UNLIKELY(!done || got != 1)) {
         return poll_rest(cq, wc, lane, done, got);
     }
-    uint32_t polls = atomic_load_explicit(&lane->polls, memory_order_relaxed);
-    atomic_store_explicit(&lane->polls, polls + 1, memory_order_relaxed);
+    lane_count_polls(lane, 1);
     spin_unlock(&lane->lock);
     return 1;
 }

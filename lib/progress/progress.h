@@ -11,6 +11,7 @@
 
 #include "base/cpu.h"
 #include "rc/responder.h"
+#include "verbs/cq.h"
 #include "verbs/lane.h"
 
 /* Messages handled in one go, so that no one else waits long for the lane. */
@@ -60,14 +61,14 @@ lane_be_patient(struct lane *lane)
     }
 }
 
-/* Notes a visit of 'lane' by one who slept over it: he would not have come
- * more often, so it counts for as many as make it a poller's. */
-static inline void
-lane_note_asleep(struct lane *lane)
+/* Counts 'n' visits of 'lane' and returns the total.  Pollers may lose each
+ * other's counts: that it changes is enough. */
+static inline uint32_t
+lane_count_polls(struct lane *lane, uint32_t n)
 {
-    uint32_t polls = atomic_load_explicit(&lane->polls, memory_order_relaxed);
-    atomic_store_explicit(&lane->polls, polls + LANE_POLLS_PER_TICK,
-                          memory_order_relaxed);
+    n += atomic_load_explicit(&lane->polls, memory_order_relaxed);
+    atomic_store_explicit(&lane->polls, n, memory_order_relaxed);
+    return n;
 }
 
 /* Fetches what the next message of 'lane', which has none, is likely to have
@@ -116,6 +117,18 @@ lane_is_unattended(const struct lane *lane)
                || (lane->transport && lane->transport->got))
            && !atomic_load_explicit(&lane->left_to_pollers,
                                     memory_order_relaxed);
+}
+
+/* Returns the lanes of 'cq' and their number in '*np'.  Needs no lock. */
+static inline const struct cq_lanes *
+cq_get_lanes(const struct cq *cq, uint32_t *np)
+{
+    /* Acquire: pair with the releases in lanes_with_room(), cq_add_lane(). */
+    const struct cq_lanes *lanes
+        = atomic_load_explicit(&cq->lanes, memory_order_acquire);
+
+    *np = atomic_load_explicit(&lanes->n, memory_order_acquire);
+    return lanes;
 }
 
 /* lane-progress.c */

@@ -31,9 +31,7 @@ find(const struct qp *qp, const uint8_t mgid[16])
 {
     struct list *bucket = mcast_bucket(qp->device, mgid);
 
-    for (struct list *node = bucket->next; node != bucket;
-         node = node->next) {
-        struct mcast_entry *e = LIST_ELEMENT(node, struct mcast_entry, node);
+    LIST_FOR_EACH (struct mcast_entry, e, node, bucket) {
         if (e->qp == qp && !memcmp(e->mgid, mgid, sizeof e->mgid)) {
             return e;
         }

@@ -215,10 +215,7 @@ control_collect(struct device *device, struct list *ready)
 void
 control_end(struct list *ready)
 {
-    while (!list_is_empty(ready)) {
-        struct control_op *op = LIST_ELEMENT(ready->next, struct control_op,
-                                             node);
-        list_remove(&op->node);
+    LIST_FOR_EACH_POP (struct control_op, op, node, ready) {
         end(op, op->error);
     }
 }

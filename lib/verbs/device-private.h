@@ -193,6 +193,7 @@ void device_watch(struct device *, int fd, void *ptr);
 void device_unwatch(struct device *, int fd);
 void session_sent(struct device *);
 void device_want_control(struct device *);
+void device_read_agent(struct device *);
 void device_run_control(struct device *);
 bool device_wait(struct device *, uint64_t end_ns);
 void device_pass_lanes(struct device *);

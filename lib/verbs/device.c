@@ -96,6 +96,15 @@ device_want_control(struct device *device)
     device_kick(device);
 }
 
+/* Talks with the agent.  The mutex is held. */
+void
+device_read_agent(struct device *device)
+{
+    atomic_store(&device->want_control, false);
+    attach_run(&device->attach);
+    atomic_fetch_add(&device->control_epoch, 1);
+}
+
 /* Reads the agent's messages, unless another thread is at it.  No lane is
  * held. */
 void
@@ -104,9 +113,7 @@ device_run_control(struct device *device)
     if (!pthread_mutex_trylock(&device->mutex)) {
         int old;
         pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &old);
-        atomic_store(&device->want_control, false);
-        attach_run(&device->attach);
-        atomic_fetch_add(&device->control_epoch, 1);
+        device_read_agent(device);
         pthread_mutex_unlock(&device->mutex);
         pthread_setcancelstate(old, NULL);
     }

@@ -89,9 +89,7 @@ draw_from(struct ucma_id *id, bool shared)
     uint8_t taken[N_PORTS / 8] = { 0 };
     uint16_t random = 0;
 
-    for (struct list *node = all->next; node != all; node = node->next) {
-        const struct ucma_id *other = LIST_ELEMENT(node, struct ucma_id,
-                                                   node);
+    LIST_FOR_EACH (const struct ucma_id, other, node, all) {
         int n = ntohs(ucma_addr_port(&other->src)) - FIRST_PORT;
         if (n >= 0 && n < N_PORTS && other->port_space == id->port_space
             && has_number(other)
@@ -184,8 +182,7 @@ ucma_find_listener(const struct ucma_port *port, const struct port_msg_cm *in,
     int most = 0;
 
     *anyp = false;
-    for (struct list *node = all->next; node != all; node = node->next) {
-        struct ucma_id *id = LIST_ELEMENT(node, struct ucma_id, node);
+    LIST_FOR_EACH (struct ucma_id, id, node, all) {
         if (id->state == UCMA_LISTENING
             && ucma_service(id->port_space, ucma_addr_port(&id->src))
                == in->service) {
@@ -209,9 +206,7 @@ is_served(const struct ucma_id *id, const struct ucma_port *port)
 {
     struct list *all = ucma_id_all();
 
-    for (struct list *node = all->next; node != all; node = node->next) {
-        const struct ucma_id *other = LIST_ELEMENT(node, struct ucma_id,
-                                                   node);
+    LIST_FOR_EACH (const struct ucma_id, other, node, all) {
         if ((other->state == UCMA_LISTENING || other->held)
             && shares_number(id, other)
             && (!other->port || other->port == port)) {

@@ -50,8 +50,7 @@ find_request(const struct ucma_port *port, const struct port_msg_cm *in,
 {
     struct list *all = ucma_id_all();
 
-    for (struct list *node = all->next; node != all; node = node->next) {
-        struct ucma_id *id = LIST_ELEMENT(node, struct ucma_id, node);
+    LIST_FOR_EACH (struct ucma_id, id, node, all) {
         if (id->heard.kind == CM_MSG_REQ && id->heard.from == msg->from
             && id->heard.psn == msg->psn && is_from_peer(id, port, in)) {
             return id;
@@ -239,8 +238,7 @@ handle_gone(const struct ucma_port *port, const struct port_msg_cm *in)
     static const uint8_t nobody[PORT_CM_ID_SIZE];
     struct list *all = ucma_id_all();
 
-    for (struct list *node = all->next; node != all; node = node->next) {
-        struct ucma_id *id = LIST_ELEMENT(node, struct ucma_id, node);
+    LIST_FOR_EACH (struct ucma_id, id, node, all) {
         if (is_from_peer(id, port, in)) {
             end(id, UCMA_REJECTED, REJ_CONSUMER, NULL);
         } else if (id->port == port && id->state == UCMA_REQ_SENT
@@ -261,8 +259,7 @@ ucma_say_again(struct ucma_port *port, bool new_agent)
     struct list *all = ucma_id_all();
     bool any = false;
 
-    for (struct list *node = all->next; node != all; node = node->next) {
-        struct ucma_id *id = LIST_ELEMENT(node, struct ucma_id, node);
+    LIST_FOR_EACH (struct ucma_id, id, node, all) {
         bool waits = id->state == UCMA_REQ_SENT || id->state == UCMA_REP_SENT
                      || id->state == UCMA_DREQ_SENT;
         if (id->port != port

@@ -198,8 +198,7 @@ listen_at(struct ucma_port *port)
 {
     struct list *all = ucma_id_all();
 
-    for (struct list *node = all->next; node != all; node = node->next) {
-        const struct ucma_id *id = LIST_ELEMENT(node, struct ucma_id, node);
+    LIST_FOR_EACH (const struct ucma_id, id, node, all) {
         if ((id->state == UCMA_LISTENING || id->held) && !id->port) {
             add_service(port, ucma_service(id->port_space,
                                            ucma_addr_port(&id->src)), true);
