@@ -285,7 +285,7 @@ cq_poll_sole(struct cq *cq, int n, struct wc *wc, struct lane *lane)
     if (PV_UNLIKELY(!done || got != 1)) {
         return poll_rest(cq, wc, lane, done, got);
     }
-    lane_count_polls(lane, 1);
+    count_loosely(&lane->polls);
     spin_unlock(&lane->lock);
     return 1;
 }
