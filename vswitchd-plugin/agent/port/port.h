@@ -32,7 +32,6 @@
 #include "openvswitch/hmap.h"
 #include "openvswitch/list.h"
 #include "openvswitch/token-bucket.h"
-#include "wire/counters.h"
 
 struct json;
 struct port_config;
@@ -49,6 +48,10 @@ struct traffic {
 /* It is summed up by path (enum port_path); under PORT_PATH_NONE that of UD
  * QPs, which count all their destinations together. */
 #define N_TRAFFIC (PORT_PATH_TCP + 1)
+
+/* N_REFUSALS of wire/counters.h.  That header is not included here because
+ * with clang its <stdatomic.h> conflicts with Open vSwitch's "coverage.h". */
+#define PORT_N_REFUSALS 11
 
 struct port {
     struct hmap_node node;      /* In the registry, by name. */
@@ -107,8 +110,8 @@ struct port {
     uint64_t n_denied;          /* Connections refused: port/denials.h. */
     uint64_t n_violations;      /* Sessions closed for misbehaviour. */
     uint64_t n_tickets_refused; /* Forged, foreign, replayed, over limits. */
-    uint64_t past_refusals[N_REFUSALS]; /* Of sessions that ended. */
-    uint64_t peak_refusals[N_REFUSALS]; /* See refusals_update_peaks(). */
+    uint64_t past_refusals[PORT_N_REFUSALS]; /* Of sessions that ended. */
+    uint64_t peak_refusals[PORT_N_REFUSALS]; /* refusals_update_peaks(). */
     struct traffic past[N_TRAFFIC];     /* Of sessions that ended. */
     uint64_t reported_activity; /* See report_port_changes(). */
 };

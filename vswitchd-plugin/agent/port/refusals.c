@@ -14,6 +14,8 @@
 #include "openvswitch/shash.h"
 #include "wire/counters.h"
 
+_Static_assert(PORT_N_REFUSALS == N_REFUSALS, "port.h counts all kinds");
+
 #define PREFIX "refused_"
 
 static const char *const keys[N_REFUSALS] = {

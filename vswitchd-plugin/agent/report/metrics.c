@@ -219,7 +219,7 @@ put_port(struct page *page, struct port *port)
     put_refusal(page, "connections", port->n_denied);
     put_refusal(page, "tickets", port->n_tickets_refused);
     refusals_update_peaks(port);
-    for (int i = 0; i < N_REFUSALS; i++) {
+    for (int i = 0; i < PORT_N_REFUSALS; i++) {
         put_refusal(page, refusals_get_name(i), port->peak_refusals[i]);
     }
 }
