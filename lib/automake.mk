@@ -151,6 +151,7 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/ah.h \
 	lib/verbs/answer.c \
 	lib/verbs/answer.h \
+	lib/verbs/binding.h \
 	lib/verbs/bus.h \
 	lib/verbs/channel-table.c \
 	lib/verbs/control.c \

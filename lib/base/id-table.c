@@ -172,3 +172,14 @@ id_table_remove_key(struct id_table *table, uint32_t key)
     get_entry(table, key >> 8)->tag = key + 1;
     return used;
 }
+
+/* Returns the next number in the cycle 1...'max' of 'index', which must have
+ * an object.  The cycle outlives the object.  Only for tables without keys. */
+uint8_t
+id_table_next_tag(struct id_table *table, uint32_t index, uint8_t max)
+{
+    struct id_table_entry *entry = id_table_entry(table, index);
+
+    entry->tag = entry->tag % max + 1;
+    return entry->tag;
+}

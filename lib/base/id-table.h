@@ -52,6 +52,7 @@ int id_table_add_key(struct id_table *, uint32_t key, void *object);
 bool id_table_replace(struct id_table *, uint32_t index, void *object);
 bool id_table_remove(struct id_table *, uint32_t index);
 bool id_table_remove_key(struct id_table *, uint32_t key);
+uint8_t id_table_next_tag(struct id_table *, uint32_t index, uint8_t max);
 
 /* Returns the entry with 'index', or NULL if there was never one near it. */
 static inline struct id_table_entry *

@@ -265,7 +265,7 @@ bind_qp(struct device *device, struct qp *qp, struct lane *lane)
     }
 
     spin_lock(&lane->lock);
-    bool again = lane_is_gone(lane, qp->qpn);
+    bool again = !qp->binding.peer && lane_is_gone(lane, qp->qpn);
     spin_unlock(&lane->lock);
     if (again) {
         lane_drain(lane);       /* What its last peer said is not for it. */
@@ -310,27 +310,32 @@ may_go_to(const struct qp *qp, const struct channel *channel)
            && (!channel->is_hca || qp->bound != QP_OFFLOADED);
 }
 
-/* BOUND: a QP's path is that channel. */
-void
-channel_handle_bound(void *device_, const struct port_msg_bound *msg)
+/* Notes the binding number of the peer of 'qp'.  The number of a bound QP's
+ * peer changes if the peer reconnected while two agents were binding them.
+ * The peer has then dropped requests and answers, so both ends repeat. */
+static void
+set_peer_binding(struct qp *qp, uint8_t number)
 {
-    struct device *device = device_;
-    struct qp *qp = id_table_lookup(&device->qps, msg->qpn);
-    struct channel *channel = channel_find(device, msg->channel);
+    qp_lock(qp);
+    struct lane *lane = atomic_load(&qp->lane);
+    bool lost = qp->binding.peer && qp->binding.peer != number;
+
+    qp->binding.peer = number;
+    if (lost && lane->transport && qp->type == QP_RC) {
+        requester_restart(qp);
+        lane_owe_no_qp(lane, qp->qpn, qp_told_binding(qp));
+    }
+    qp_unlock(qp);
+}
+
+/* Binds or moves 'qp' to 'channel', as 'msg' says. */
+static void
+follow_bound(struct device *device, struct qp *qp, struct channel *channel,
+             const struct port_msg_bound *msg)
+{
     struct lane *lane = NULL;
     int error = 0;
 
-    if (!qp || !qp->wished || msg->side > 1
-        || qp->attr.dest_qpn != msg->peer_qpn || (!channel && msg->channel)) {
-        return;                 /* Gone or changed meanwhile. */
-    }
-    if (!channel) {
-        if (qp->bound) {
-            qp->travels = true;
-            qp_detach(qp);
-        }
-        return;
-    }
     if (may_go_to(qp, channel) && msg->hdr.flags & PORT_BOUND_MOVE) {
         if (channel->lanes[0]) {
             qp_goal_set(qp, channel, !msg->side);
@@ -377,6 +382,31 @@ channel_handle_bound(void *device_, const struct port_msg_bound *msg)
     }
 }
 
+/* BOUND: a QP's path is that channel. */
+void
+channel_handle_bound(void *device_, const struct port_msg_bound *msg)
+{
+    struct device *device = device_;
+    struct qp *qp = id_table_lookup(&device->qps, msg->qpn);
+    struct channel *channel = channel_find(device, msg->channel);
+
+    if (!qp || !qp->wished || msg->side > 1
+        || msg->peer_binding > CHAN_MAX_BINDING
+        || !binding_accepts(&qp->binding,
+                            msg->hdr.flags >> PORT_BOUND_BINDING_SHIFT)
+        || qp->attr.dest_qpn != msg->peer_qpn) {
+        return;                 /* Gone or changed meanwhile. */
+    }
+    if (channel) {
+        set_peer_binding(qp, msg->peer_binding);
+        follow_bound(device, qp, channel, msg);
+    } else if (!msg->channel && qp->bound) {
+        qp->travels = true;
+        qp_detach(qp);
+    }
+    atomic_store(&qp->binding.awaited, false);
+}
+
 /* Could 'qp' begin with another peer, since it has received nothing since it
  * went to RTR, and nothing that it sent was acknowledged?  The mutex is
  * held. */
@@ -411,6 +441,7 @@ channel_handle_answer(void *device_, const struct port_msg_answer *msg)
     } else if (msg->hdr.flags & PORT_ANSWER_AGAIN) {
         if (qp->wished && qp_is_untouched(qp)) {
             qp_detach(qp);
+            channel_renumber(qp);
             channel_wish(device, qp);
         }
         return;
@@ -805,7 +836,7 @@ channel_handle_marks(void *device_, const struct port_msg_marks *msg)
         }
         spin_lock(&lane->lock);
         if (qp->peer_qpn == mark->responder_qpn) {
-            marks_take(qp, mark->psn & CHAN_PSN_MASK);
+            marks_take(qp, mark->psn);
         }
         lane_unlock(lane);
     }

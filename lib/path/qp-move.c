@@ -43,18 +43,27 @@ is_sender(const struct qp *qp)
 }
 
 /* Says 'op' on 'lane', which is held, to the peer's QP 'peer_qpn', from ours,
- * 'qpn'.  Returns 0 or EAGAIN. */
+ * 'qpn'.  'binding' is the peer's number, or 0.  Returns 0 or EAGAIN. */
 static int
-say(struct lane *lane, enum chan_op op, uint32_t peer_qpn, uint32_t qpn,
-    struct chan_move msg)
+say_to(struct lane *lane, enum chan_op op, uint32_t peer_qpn, uint8_t binding,
+       uint32_t qpn, struct chan_move msg)
 {
     struct transport_lane *t = lane->transport;
     struct chan_hdr hdr = {
         .w0 = chan_w0(op, 0, CHAN_FIRST | CHAN_LAST, peer_qpn),
+        .w1 = chan_w1(0, binding, 0),
     };
 
     msg.from = qpn;
     return t ? t->ops->send(t, hdr, &msg, sizeof msg, NULL, 0, 0) : EAGAIN;
+}
+
+/* The same, from 'qp' to its peer. */
+static int
+say(struct lane *lane, enum chan_op op, const struct qp *qp,
+    struct chan_move msg)
+{
+    return say_to(lane, op, qp->peer_qpn, qp->binding.peer, qp->qpn, msg);
 }
 
 /* Declines the peer's last question to 'qp' on 'lane', which is held.  If
@@ -65,7 +74,7 @@ decline(struct qp *qp, struct lane *lane, enum chan_move_reason reason)
     struct qp_move *move = &qp->move;
 
     move->answer = CHAN_OP_MOVE_DECLINE;
-    say(lane, CHAN_OP_MOVE_DECLINE, qp->peer_qpn, qp->qpn,
+    say(lane, CHAN_OP_MOVE_DECLINE, qp,
         (struct chan_move) { .seq = move->peer_seq, .reason = reason });
 }
 
@@ -237,7 +246,7 @@ ask(struct qp *qp, struct lane *lane, uint64_t now_ns)
         msg.goal = move->target->owner->id;
     }
     /* Without room, or if it gets lost, it is repeated. */
-    int error = say(lane, CHAN_OP_MOVE_ASK, qp->peer_qpn, qp->qpn, msg);
+    int error = say(lane, CHAN_OP_MOVE_ASK, qp, msg);
     move->again_ns = error ? 0
                      : now_ns + (lane->may_lose ? AGAIN_LOSSY_NS : AGAIN_NS);
 }
@@ -292,7 +301,7 @@ run_yield(struct qp *qp, struct lane *lane, uint64_t now_ns)
         spin_lock(&target->lock);
         error = reserve(qp, target);
         if (!error) {
-            error = say(lane, CHAN_OP_MOVE_AGREE, qp->peer_qpn, qp->qpn, msg);
+            error = say(lane, CHAN_OP_MOVE_AGREE, qp, msg);
             if (error && target->offload) {
                 shadow_unreserve(qp);
             }
@@ -388,7 +397,7 @@ is_new(struct qp *qp, struct lane *lane, const struct chan_move *msg)
     int32_t ahead = msg->seq - move->peer_seq;
 
     if (is_answered(qp, msg)) {
-        say(lane, move->answer, qp->peer_qpn, qp->qpn,
+        say(lane, move->answer, qp,
             (struct chan_move) { .seq = msg->seq, .reason = CHAN_MOVE_BUSY });
         return false;
     }
@@ -403,6 +412,9 @@ handle_ask(struct lane *lane, const struct lane_told *told, uint64_t now_ns)
     const struct chan_move *msg = &told->msg;
     struct qp *qp = id_table_lookup(&lane->device->qps, told->qpn);
 
+    if (qp && !binding_accepts(&qp->binding, told->binding)) {
+        qp = NULL;              /* A question of a past connection. */
+    }
     if (qp && !qp->bound && qp->wished) {
         if (msg->from == qp->attr.dest_qpn) {
             qp->move.early_on = lane;   /* See qp_move_bound(). */
@@ -413,9 +425,9 @@ handle_ask(struct lane *lane, const struct lane_told *told, uint64_t now_ns)
     } else if (!qp || !qp->bound || !lane->owner || qp->peer_qpn != msg->from
                || (qp_lane(qp)->owner != lane->owner
                    && !is_answered(qp, msg))) {
-        say(lane, CHAN_OP_MOVE_DECLINE, msg->from, told->qpn,
-            (struct chan_move) { .seq = msg->seq,
-                                 .reason = CHAN_MOVE_NO_QP });
+        say_to(lane, CHAN_OP_MOVE_DECLINE, msg->from, 0, told->qpn,
+               (struct chan_move) { .seq = msg->seq,
+                                    .reason = CHAN_MOVE_NO_QP });
         return;
     }
     struct qp_move *move = &qp->move;
@@ -451,7 +463,8 @@ handle_answer(struct lane *lane, const struct lane_told *told)
     const struct chan_move *msg = &told->msg;
 
     if (!qp || qp->move.state != QP_MOVE_ASKED || qp->move.seq != msg->seq
-        || qp->peer_qpn != msg->from) {
+        || qp->peer_qpn != msg->from
+        || !binding_accepts(&qp->binding, told->binding)) {
         return;                 /* To an old question, or to none. */
     }
     struct qp_move *move = &qp->move;

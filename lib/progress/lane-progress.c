@@ -28,13 +28,18 @@
 #define RING_AFTER_NS (50 * CLOCK_NS_PER_US)
 #define RING_AFTER_MAX_NS (100 * CLOCK_NS_PER_MS)
 
-/* The peer has no QP numbered 'peer_qpn': tell those of ours that want it. */
+/* The peer lacks the QP that 'hdr' names: tell those of ours that want it. */
 static void
-handle_no_qp(struct lane *lane, uint32_t peer_qpn, struct cq_poller *poller)
+handle_no_qp(struct lane *lane, struct chan_hdr hdr, struct cq_poller *poller)
 {
+    uint32_t peer_qpn = chan_qpn(hdr.w0);
+    unsigned int binding = chan_binding(hdr);
+
     for (uint32_t i = 0; i <= lane->map.mask; i++) {
         struct qp *qp = lane->map.slots[i];
-        if (qp && qp->peer_qpn == peer_qpn) {
+        if (qp && qp->peer_qpn == peer_qpn
+            && (!binding || !qp->binding.peer
+                || binding == qp->binding.peer)) {
             requester_no_qp(qp, poller);
         }
     }
@@ -57,12 +62,13 @@ lane_dispatch(struct lane *lane, const struct transport_rx *rx,
 {
     unsigned int op = chan_op(rx->hdr.w0);
     if (PV_UNLIKELY(op == CHAN_OP_NO_QP)) {
-        handle_no_qp(lane, chan_qpn(rx->hdr.w0), poller);
+        handle_no_qp(lane, rx->hdr, poller);
         return true;
     }
 
     struct qp *qp = lane_lookup_qp(lane, chan_qpn(rx->hdr.w0));
-    if (PV_UNLIKELY(!qp)) {
+    unsigned int binding = chan_binding(rx->hdr);
+    if (PV_UNLIKELY(!qp || !binding_accepts(&qp->binding, binding))) {
         return hold_up(lane, lane_unknown_qp(lane, rx, poller));
     }
     lane->unknown = false;
@@ -87,7 +93,7 @@ lane_dispatch(struct lane *lane, const struct transport_rx *rx,
         uint8_t state = atomic_load_explicit(&qp->state,
                                              memory_order_relaxed);
         if (PV_UNLIKELY(state == QPS_ERR || state < QPS_RTR)) {
-            return hold_up(lane, lane_owe_no_qp(lane, qp->qpn));
+            return hold_up(lane, lane_owe_no_qp(lane, qp->qpn, binding));
         }
         done = responder_handle(qp, rx, poller);
     }

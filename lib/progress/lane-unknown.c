@@ -14,9 +14,14 @@
 #include "verbs/lane.h"
 #include "verbs/qp.h"
 
-/* How long a message may come before we hear of its QP's binding: usually, and
- * if the QP is there and waits for one.  Others of the lane wait meanwhile, so
- * after the latter was in vain none is waited for that long for a while. */
+/* An agent that has not delivered a BOUND in this time, although the peer has
+ * its own, is taken to be down.  The lane's other QPs then go on. */
+#define AGENT_DOWN_NS (1000 * CLOCK_NS_PER_MS)
+
+/* How long a message without a binding number may come before we hear of its
+ * QP's binding: usually, and if the QP is there and waits for one.  Others of
+ * the lane wait meanwhile, so after the latter was in vain none is waited for
+ * that long for a while. */
 #define BINDING_NS (2 * CLOCK_NS_PER_MS)
 #define AWAITED_NS (10 * CLOCK_NS_PER_MS)
 #define IN_VAIN_NS (100 * CLOCK_NS_PER_MS)
@@ -34,6 +39,7 @@ lane_note_told(struct lane *lane, const struct transport_rx *rx)
         struct lane_told *told = &lane->told[lane->n_told++];
         told->qpn = chan_qpn(rx->hdr.w0);
         told->op = chan_op(rx->hdr.w0);
+        told->binding = chan_binding(rx->hdr);
         memcpy(&told->msg, rx->ext, sizeof told->msg);
         told->msg.from = chan_qpn(told->msg.from);      /* We answer to it. */
     }
@@ -42,21 +48,67 @@ lane_note_told(struct lane *lane, const struct transport_rx *rx)
     return room;
 }
 
-/* Returns the PSN of the message that our QP 'qpn', which has no lane yet,
- * waits for, or QP_NO_PSN. */
-static uint32_t
-awaited_psn(const struct lane *lane, uint32_t qpn)
+/* Drops the request 'rx' and answers NO_QP.  Returns false if it has to wait
+ * for room. */
+static bool
+refuse(struct lane *lane, const struct transport_rx *rx)
 {
-    const struct qp *qp = id_table_lookup(&lane->device->qps, qpn);
-    return qp ? atomic_load_explicit(&qp->awaited_psn, memory_order_relaxed)
-              : QP_NO_PSN;
+    lane->unknown = false;
+    return lane_owe_no_qp(lane, chan_qpn(rx->hdr.w0), chan_binding(rx->hdr));
 }
 
-/* A message came for a QP that is not bound to 'lane'.  Datagrams need not be.
- * Else the two ends of a binding are told of it one after the other, so we may
- * be about to be: read the agent's messages first, and give them a moment,
- * unless a QP of that number was here before and none waits for the message.
- * Returns true if the message is dealt with, false if it has to wait. */
+/* Makes the head of 'lane' wait, and has the agent's messages read.  Returns
+ * how long it has waited, in nanoseconds. */
+static uint64_t
+wait_for_agent(struct lane *lane, uint64_t now_ns)
+{
+    if (!lane->unknown) {
+        lane->unknown = true;
+        lane->unknown_epoch = device_control_epoch(lane->device);
+        lane->unknown_ns = now_ns;
+        device_want_control(lane->device);
+    }
+    return now_ns - lane->unknown_ns;
+}
+
+/* Handles a request of which the header does not say whether a BOUND is under
+ * way: it has no binding number, or 'qp' (NULL: none) changes its channel
+ * within one binding.  Reads the agent's messages first, and gives them a
+ * moment, unless a QP of that number was here before and none waits for the
+ * message.  Returns as lane_unknown_qp(). */
+static bool
+wait_a_moment(struct lane *lane, const struct qp *qp,
+              const struct transport_rx *rx)
+{
+    uint32_t qpn = chan_qpn(rx->hdr.w0);
+    uint32_t psn = qp ? atomic_load_explicit(&qp->awaited_psn,
+                                             memory_order_relaxed)
+                      : QP_NO_PSN;
+    if (psn <= CHAN_PSN_MASK && psn != chan_psn(rx->hdr.w1)) {
+        return refuse(lane, rx);        /* Of its last connection. */
+    }
+
+    uint64_t now_ns = clock_now_ns();
+    bool awaited = psn != QP_NO_PSN && now_ns >= lane->in_vain_ns;
+    uint64_t most_ns = awaited ? AWAITED_NS
+                       : lane_is_gone(lane, qpn) ? 0 : BINDING_NS;
+    if (wait_for_agent(lane, now_ns) < most_ns
+        || device_control_epoch(lane->device) == lane->unknown_epoch) {
+        return false;
+    } else if (awaited) {
+        lane->in_vain_ns = now_ns + IN_VAIN_NS;
+    }
+
+    lane_note_gone(lane, qpn);  /* What follows need not wait. */
+    lane->unknown = !refuse(lane, rx);
+    return !lane->unknown;
+}
+
+/* Handles a message for a QP that is not bound to 'lane', or not with the
+ * message's binding number.  Datagrams need no binding.  A request of a past
+ * binding is refused at once.  One of the QP's present binding has overtaken
+ * the BOUND, or the QP's move, and waits for it.  Returns true if the message
+ * is dealt with, false if it has to wait. */
 bool
 lane_unknown_qp(struct lane *lane, const struct transport_rx *rx,
                 struct cq_poller *poller)
@@ -66,36 +118,19 @@ lane_unknown_qp(struct lane *lane, const struct transport_rx *rx,
         return op < CHAN_OP_MOVE_ASK || lane_note_told(lane, rx);
     } else if (chan_is_datagram(op)) {
         return ud_receive(lane, rx, poller);
+    }
+
+    unsigned int number = chan_binding(rx->hdr);
+    struct qp *qp = id_table_use(&lane->device->qps, chan_qpn(rx->hdr.w0));
+    if (number && (!qp || !binding_accepts(&qp->binding, number))) {
+        return refuse(lane, rx);
     } else if (lane->n_arriving) {
         return false;
+    } else if (number && atomic_load(&qp->binding.awaited)) {
+        if (wait_for_agent(lane, clock_now_ns()) < AGENT_DOWN_NS) {
+            return false;
+        }
+        atomic_store(&qp->binding.awaited, false);
     }
-
-    uint32_t epoch = device_control_epoch(lane->device);
-    uint32_t qpn = chan_qpn(rx->hdr.w0);
-    uint32_t psn = awaited_psn(lane, qpn);
-    uint64_t now_ns = clock_now_ns();
-    if (psn <= CHAN_PSN_MASK && psn != chan_psn(rx->hdr.w1)) {
-        lane->unknown = false;
-        return lane_owe_no_qp(lane, qpn);       /* Of its last connection. */
-    }
-    if (!lane->unknown) {
-        lane->unknown = true;
-        lane->unknown_epoch = epoch;
-        lane->unknown_ns = now_ns;
-        device_want_control(lane->device);
-        return false;
-    }
-    bool awaited = psn != QP_NO_PSN && now_ns >= lane->in_vain_ns;
-    uint64_t most_ns = awaited ? AWAITED_NS
-                       : lane_is_gone(lane, qpn) ? 0 : BINDING_NS;
-    if (epoch == lane->unknown_epoch
-        || now_ns - lane->unknown_ns < most_ns) {
-        return false;
-    } else if (awaited) {
-        lane->in_vain_ns = now_ns + IN_VAIN_NS;
-    }
-
-    lane_note_gone(lane, qpn);  /* What follows need not wait. */
-    lane->unknown = !lane_owe_no_qp(lane, qpn);
-    return !lane->unknown;
+    return wait_a_moment(lane, qp, rx);
 }

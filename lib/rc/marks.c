@@ -39,12 +39,10 @@ marks_set_word(struct qp *qp, _Atomic uint64_t *word)
 {
     bool connected = qp->type == QP_RC && qp->bound
                      && qp->bound != QP_OFFLOADED;
+    uint64_t mark = mark_encode(qp->qpn, qp->binding.peer, qp->resp.psn - 1);
 
     qp->mark = word;
-    atomic_store_explicit(word,
-                          connected ? mark_encode(qp->qpn, qp->resp.psn - 1)
-                                    : 0,
-                          memory_order_relaxed);
+    atomic_store_explicit(word, connected ? mark : 0, memory_order_relaxed);
 }
 
 /* Sends the mark of 'qp' by way of the agents, once.  They also carry what the
@@ -62,7 +60,7 @@ report(struct qp *qp, const struct lane *lane)
         struct port_msg_marks msg = {
             .channel = lane->owner->id,
             .n_marks = 1,
-            .marks = { { qp->peer_qpn, qp->qpn, mark_psn(mark) } },
+            .marks = { { qp->peer_qpn, qp->qpn, mark_position(mark) } },
         };
 
         qp->resp.mark_reported = true;
@@ -73,15 +71,17 @@ report(struct qp *qp, const struct lane *lane)
 
 /* The requester. */
 
-/* Completes the requests of 'qp' up to the mark 'peer_psn'. */
+/* Completes the requests of 'qp' up to 'peer_position', as mark_position()
+ * returns it. */
 void
-marks_take(struct qp *qp, uint32_t peer_psn)
+marks_take(struct qp *qp, uint32_t peer_position)
 {
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
 
     if (qp->type == QP_RC && qp->bound != QP_OFFLOADED
-        && (state == QPS_RTS || state == QPS_SQD)) {
-        requester_acked(qp, peer_psn, NULL);
+        && (state == QPS_RTS || state == QPS_SQD)
+        && binding_accepts(&qp->binding, mark_binding(peer_position))) {
+        requester_acked(qp, mark_psn(peer_position), NULL);
     }
 }
 
@@ -98,7 +98,7 @@ marks_read(struct qp *qp)
             memory_order_acquire);
 
         if (peer_mark && mark_qpn(peer_mark) == qp->peer_qpn) {
-            marks_take(qp, mark_psn(peer_mark));
+            marks_take(qp, mark_position(peer_mark));
         }
     }
 }

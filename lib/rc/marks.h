@@ -29,7 +29,7 @@ void marks_evict(struct lane *, uint64_t peer_mark);
 void marks_set_word(struct qp *, _Atomic uint64_t *word);
 void marks_read(struct qp *);
 void marks_before_stop(struct qp *);
-void marks_take(struct qp *, uint32_t peer_psn);
+void marks_take(struct qp *, uint32_t peer_position);
 
 /* Records that 'qp', an RC QP on 'lane', has executed all requests up to and
  * including 'psn'. */
@@ -48,7 +48,7 @@ marks_store(struct lane *lane, const struct qp *qp, uint32_t psn)
     }
     /* Release: pairs with the acquire in marks_read(), or in the agent.  The
      * payload is placed before the requester learns of it. */
-    atomic_store_explicit(word, mark_encode(qp->qpn, psn),
+    atomic_store_explicit(word, mark_encode(qp->qpn, qp->binding.peer, psn),
                           memory_order_release);
 }
 

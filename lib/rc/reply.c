@@ -325,7 +325,7 @@ send_response(struct qp *qp, struct lane *lane)
 
     struct chan_hdr hdr = {
         .w0 = chan_w0(reply->op, size, flags, qp->peer_qpn),
-        .w1 = chan_w1(reply->psn, CHAN_ACK,
+        .w1 = chan_w1(reply->psn, qp->binding.peer,
                       (reply->psn - 1) & CHAN_PSN_MASK),
     };
     uint64_t ext = reply->result;
@@ -360,7 +360,7 @@ reply_abandon(struct qp *qp)
     struct lane *lane = qp_lane(qp);
 
     if (qp->resp.n_replies && lane->transport) {
-        lane_owe_no_qp(lane, qp->qpn);
+        lane_owe_no_qp(lane, qp->qpn, qp_told_binding(qp));
     }
     reply_reset(qp);
 }
@@ -382,7 +382,7 @@ reply_run(struct qp *qp, struct cq_poller *poller)
     }
     if (PV_UNLIKELY(atomic_load_explicit(&qp->state, memory_order_relaxed)
                     == QPS_ERR)) {
-        if (lane_send_no_qp(lane, qp->qpn)) {
+        if (lane_send_no_qp(lane, qp->qpn, qp_told_binding(qp))) {
             reply_reset(qp);
         } else {
             turn_blocked(lane, turn);

@@ -81,7 +81,7 @@ requester_rd_send(struct qp *qp, struct swqe *wqe)
                          | (wqe->opcode == WR_RDMA_READ ? CHAN_LONG_RESP : 0);
     struct chan_hdr hdr = {
         .w0 = chan_w0(ops[wqe->opcode], 0, flags, qp->peer_qpn),
-        .w1 = chan_w1(first, CHAN_ACK, responder_ack_psn(qp)),
+        .w1 = chan_w1(first, qp->binding.peer, responder_ack_psn(qp)),
     };
     int error = lane->transport->ops->send(lane->transport, hdr, ext,
                                            put_ext(wqe, r->sent_ofs, ext),

@@ -123,7 +123,7 @@ requester_send_segment(struct qp *qp, struct lane *lane, struct swqe *wqe,
     }
     struct chan_hdr hdr = {
         .w0 = chan_w0(op, size, flags, qp->peer_qpn),
-        .w1 = chan_w1(r->psn, CHAN_ACK, responder_ack_psn(qp)),
+        .w1 = chan_w1(r->psn, qp->binding.peer, responder_ack_psn(qp)),
     };
     if (PV_UNLIKELY(size >= CHAN_MAX_SEGMENT)) {
         lane->transport->rest = left - size + next_length(qp);

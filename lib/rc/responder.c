@@ -28,7 +28,8 @@ responder_send_ack(struct qp *qp)
     struct lane *lane = qp_lane(qp);
     struct chan_hdr hdr = {
         .w0 = chan_w0(CHAN_OP_ACK, 0, CHAN_FIRST | CHAN_LAST, qp->peer_qpn),
-        .w1 = chan_w1(0, resp->syndrome, (resp->psn - 1) & CHAN_PSN_MASK),
+        .w1 = chan_w1(qp->binding.peer, resp->syndrome,
+                      (resp->psn - 1) & CHAN_PSN_MASK),
     };
 
     if (!lane->transport || resp->n_replies) {
@@ -478,7 +479,7 @@ responder_leave(struct qp *qp)
         responder_send_ack(qp);
     }
     if (!list_is_empty(&qp->resp.ack_node)) {
-        lane_owe_no_qp(qp_lane(qp), qp->qpn);
+        lane_owe_no_qp(qp_lane(qp), qp->qpn, qp_told_binding(qp));
         list_remove(&qp->resp.ack_node);
     }
 }
@@ -522,7 +523,8 @@ lane_flush(struct lane *lane)
         }
     }
     while (lane->n_missing && list_is_empty(&lane->ack_list)
-           && lane_send_no_qp(lane, lane->missing[lane->n_missing - 1])) {
+           && lane_send_no_qp(lane, lane->missing[lane->n_missing - 1].qpn,
+                              lane->missing[lane->n_missing - 1].binding)) {
         lane->n_missing--;
     }
     if (lane->transport) {

@@ -108,6 +108,9 @@ receive_one(struct lane *lane, struct qp *qp, struct cq_poller *poller)
     }
     const struct chan_slot *slot = ring_slot(ring->rx, ring->tail);
     copy_once(&w1, &slot->w1, sizeof w1);
+    if (PV_UNLIKELY(!binding_accepts(&qp->binding, chan_syndrome(w1)))) {
+        return false;
+    }
     if (chan_acked(w1) != qp->sq.acked) {
         if (!acked_one(qp, chan_acked(w1), poller)) {
             requester_acked(qp, chan_acked(w1), poller);

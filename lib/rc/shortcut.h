@@ -119,7 +119,7 @@ shortcut_post(struct qp *qp, struct lane *lane, const struct hca_send_wr *wr)
     }
     struct chan_hdr hdr = {
         .w0 = chan_w0(CHAN_OP_SEND, length, flags, qp->peer_qpn),
-        .w1 = chan_w1(r->psn, CHAN_ACK, responder_ack_psn(qp)),
+        .w1 = chan_w1(r->psn, qp->binding.peer, responder_ack_psn(qp)),
     };
     if (PV_UNLIKELY(ring_publish(ring, hdr, 1))) {
         lane->transport->ops->ring(lane->transport);

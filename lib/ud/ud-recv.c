@@ -426,10 +426,10 @@ ud_receive(struct lane *lane, const struct transport_rx *rx,
         }
         return true;
     }
-    struct qp *qp = id_table_lookup(&device->qps, qpn);
+    struct qp *qp = id_table_use(&device->qps, qpn);
     if (PV_UNLIKELY(!qp)) {
         stray(device);
-        lane_owe_no_qp(lane, qpn);
+        lane_owe_no_qp(lane, qpn, 0);
     } else if (PV_UNLIKELY(!qp->ud || !parse(lane, rx, &deth, &d))) {
         stray(device);
     } else {

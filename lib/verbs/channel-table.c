@@ -50,16 +50,30 @@ channel_forget_lane(struct lane *lane)
     spin_unlock(&lane->lock);
 }
 
+/* Gives 'qp' a new binding number, for a wish that is about to be sent. */
+void
+channel_renumber(struct qp *qp)
+{
+    atomic_store(&qp->binding.awaited, true);
+    atomic_store(&qp->binding.own,
+                 id_table_next_tag(&qp->device->qps, qp->qpn,
+                                   CHAN_MAX_BINDING));
+}
+
 /* Tells the agent which QP 'qp' wants as its peer; 'channel': that it is bound
  * to that (0: asks). */
 static void
 wish(struct device *device, struct qp *qp, uint32_t channel)
 {
+    if (!qp->wished) {
+        channel_renumber(qp);
+    }
     struct port_msg_connect msg = {
         .qpn = qp->qpn,
         .peer_qpn = qp->attr.dest_qpn,
         .gid_index = qp->attr.sgid_index,
         .qp_type = qp->type, .channel = channel,
+        .binding = binding_own(&qp->binding),
     };
 
     memcpy(msg.peer_gid, qp->attr.dgid, sizeof msg.peer_gid);
@@ -99,6 +113,7 @@ channel_unwish(struct device *device, struct qp *qp)
     if (qp->wished) {
         struct port_msg_disconnect msg = { .qpn = qp->qpn };
         qp->wished = qp->refusal_reported = false;
+        atomic_store(&qp->binding.own, 0);
         if (!session_owns_qpn(device, qp->qpn)) {
             return;             /* The agent's successor never knew. */
         }

@@ -144,8 +144,8 @@ map_grow(struct lane *lane)
 {
     struct lane_map *map = &lane->map;
     struct lane_map new = { .mask = map->mask * 2 + 1 };
-    uint32_t *missing = realloc(lane->missing,
-                                (new.mask + 1) * sizeof *missing);
+    struct lane_missing *missing = realloc(lane->missing,
+                                           (new.mask + 1) * sizeof *missing);
 
     if (!missing) {
         return ENOMEM;
@@ -292,12 +292,13 @@ lane_note_gone(struct lane *lane, uint32_t qpn)
 }
 
 /* Tells the peer, which may wait for answers, that our QP 'qpn' is of no use
- * to it.  Returns false if there is no room. */
+ * to it in 'binding' (0: in any).  Returns false if there is no room. */
 bool
-lane_send_no_qp(struct lane *lane, uint32_t qpn)
+lane_send_no_qp(struct lane *lane, uint32_t qpn, uint8_t binding)
 {
     struct chan_hdr hdr = {
         .w0 = chan_w0(CHAN_OP_NO_QP, 0, CHAN_FIRST | CHAN_LAST, qpn),
+        .w1 = chan_w1(0, binding, 0),
     };
     return !lane->transport->ops->send(lane->transport, hdr, NULL, 0, NULL, 0,
                                        0);
@@ -309,22 +310,25 @@ lane_send_no_qp(struct lane *lane, uint32_t qpn)
  * the peer is owed from before, a NAK of that target perhaps, goes first.
  * Returns false if too many targets wait, never for a QP of 'lane'. */
 bool
-lane_owe_no_qp(struct lane *lane, uint32_t qpn)
+lane_owe_no_qp(struct lane *lane, uint32_t qpn, uint8_t binding)
 {
     for (uint32_t i = 0; i < lane->n_missing; i++) {
-        if (lane->missing[i] == qpn) {
+        if (lane->missing[i].qpn == qpn) {
+            if (lane->missing[i].binding != binding) {
+                lane->missing[i].binding = 0;   /* A QP has one entry. */
+            }
             return true;
         }
     }
     if (!lane->n_missing && list_is_empty(&lane->ack_list)
-        && lane_send_no_qp(lane, qpn)) {
+        && lane_send_no_qp(lane, qpn, binding)) {
         return true;
     }
     if (lane->n_missing + lane->map.n > lane->map.mask
         && !lane_lookup_qp(lane, qpn)) {
         return false;
     }
-    lane->missing[lane->n_missing++] = qpn;
+    lane->missing[lane->n_missing++] = (struct lane_missing) { qpn, binding };
     return true;
 }
 

@@ -96,7 +96,14 @@ struct lane_map {
 struct lane_told {
     uint32_t qpn;               /* Ours. */
     uint8_t op;                 /* enum chan_op. */
+    uint8_t binding;            /* The header's binding number. */
     struct chan_move msg;
+};
+
+/* A NO_QP that is owed. */
+struct lane_missing {
+    uint32_t qpn;
+    uint8_t binding;            /* That the QP does not have; 0: any. */
 };
 
 /* Of a lane over a stream.  When the stream is over the lane waits for another
@@ -206,7 +213,7 @@ struct lane {
     /* Targets that the peer has to be told to be missing: there was no room.
      * For each QP in 'map' one entry is kept free. */
     uint32_t n_missing;
-    uint32_t *missing;          /* As many as 'map' has slots. */
+    struct lane_missing *missing;       /* As many as 'map' has slots. */
 
     /* Is the peer asleep over what we sent? */
     uint32_t idle_polls;
@@ -386,7 +393,7 @@ struct qp *lane_lookup_qp(struct lane *, uint32_t qpn);
 
 bool lane_is_gone(const struct lane *, uint32_t qpn);
 void lane_note_gone(struct lane *, uint32_t qpn);
-bool lane_send_no_qp(struct lane *, uint32_t qpn);
-bool lane_owe_no_qp(struct lane *, uint32_t qpn);
+bool lane_send_no_qp(struct lane *, uint32_t qpn, uint8_t binding);
+bool lane_owe_no_qp(struct lane *, uint32_t qpn, uint8_t binding);
 
 #endif /* lib/verbs/lane.h */

@@ -385,7 +385,9 @@ qp_destroy(struct qp *qp)
     ENGINES_CALL(device, objects.qp_stopping, qp);
     channel_unwish(device, qp);
     qp_unbind(qp);
-    id_table_remove(&device->qps, qp->qpn);
+    if (id_table_remove(&device->qps, qp->qpn)) {
+        device_pass_lanes(device);      /* A lane's holder has looked it up. */
+    }
     ENGINES_CALL(device, objects.qp_unbound, qp, true);
     qp->engine->leave(qp);
     atomic_store_explicit(&qp->row->qp, 0, memory_order_relaxed);

@@ -39,6 +39,7 @@
 #include "hca/express.h"
 #include "path/qp-goal.h"
 #include "path/qp-move.h"
+#include "verbs/binding.h"
 #include "verbs/engine.h"
 #include "verbs/lane.h"
 #include "verbs/turn.h"
@@ -291,6 +292,7 @@ struct qp {
     uint64_t asked_ns;          /* Device's mutex: when the agent was asked
                                  * for a path last. */
     uint32_t peer_qpn;
+    struct binding binding;
     struct send_queue sq;
     struct responder resp;
     struct qp_move move;
@@ -357,6 +359,14 @@ void qp_unlock(struct qp *);
 void qp_close(struct qp *);
 int sq_commit(struct qp *);
 int sq_check(struct qp *, uint32_t n);
+
+/* Returns the binding number of 'qp', whose lane is held, or 0 if its peer
+ * knows no binding numbers. */
+static inline uint8_t
+qp_told_binding(const struct qp *qp)
+{
+    return qp->binding.peer ? binding_own(&qp->binding) : 0;
+}
 
 static inline struct swqe *
 sq_entry(const struct qp *qp, uint32_t index)

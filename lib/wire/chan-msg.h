@@ -22,6 +22,12 @@
  * opposite direction of the same QP pair (AETH, IBTA 9.7.5.2.1).  ACK
  * messages carry nothing else.
  *
+ * Binding number.  Bits 62..56 of w1 have the number that the destination QP
+ * took for this connection (CONNECT and BOUND in port-msg.h); an ACK, which
+ * needs its syndrome, has it in place of the PSN.  In NO_QP it is the number
+ * that the missing QP had.  It is 0 in datagrams and wherever the sender was
+ * told none, so a receiver that knows no numbers never sees one.
+ *
  * Between header and payload stands the extension, by op and flags:
  *
  *     WRITE*, first segment    struct chan_reth       (16 bytes)
@@ -163,6 +169,8 @@ _Static_assert(sizeof(struct chan_deth) == 40, "no holes");
 #define CHAN_PSN_MASK 0xffffffu
 #define CHAN_QPN_MASK 0xffffffu
 
+#define CHAN_MAX_BINDING 127    /* Binding numbers are 1 to this. */
+
 /* Largest payload of a segment, bytes. */
 #define CHAN_MAX_SEGMENT (64u << 10)
 
@@ -195,6 +203,14 @@ static inline unsigned int chan_flags(uint64_t w0) { return w0 >> 24 & 0xff; }
 static inline uint32_t chan_qpn(uint64_t w0) { return w0 & CHAN_QPN_MASK; }
 static inline uint32_t chan_psn(uint64_t w1) { return w1 & CHAN_PSN_MASK; }
 static inline unsigned int chan_syndrome(uint64_t w1) { return w1 >> 56; }
+
+/* Returns the binding number of the message with header 'hdr', or 0. */
+static inline unsigned int
+chan_binding(struct chan_hdr hdr)
+{
+    return (chan_op(hdr.w0) == CHAN_OP_ACK ? hdr.w1 : hdr.w1 >> 56)
+           & CHAN_MAX_BINDING;
+}
 
 /* Is 'op' a datagram's? */
 static inline bool

@@ -22,8 +22,10 @@
  *
  *      63     56 55           32 31    24 23            0
  *     +---------+---------------+--------+---------------+
- *     |    0    | responder QPN |    0   |      PSN      |
+ *     |    0    | responder QPN | binding|      PSN      |
  *     +---------+---------------+--------+---------------+
+ *
+ * 'binding' is the requester's binding number (chan-msg.h), or 0.
  *
  * An endpoint that knows marks sets PORT_HELLO_MARKS in its HELLO.  An agent
  * that knows them sets the flag in its reply.  Neither side sends MARKS unless
@@ -38,9 +40,10 @@
 #include "wire/port-msg.h"
 
 static inline uint64_t
-mark_encode(uint32_t qpn, uint32_t psn)
+mark_encode(uint32_t qpn, uint8_t binding, uint32_t psn)
 {
-    return (uint64_t) qpn << 32 | (psn & CHAN_PSN_MASK);
+    return (uint64_t) qpn << 32 | (uint32_t) binding << 24
+           | (psn & CHAN_PSN_MASK);
 }
 
 static inline uint32_t
@@ -55,13 +58,26 @@ mark_psn(uint64_t mark)
     return mark & CHAN_PSN_MASK;
 }
 
+static inline unsigned int
+mark_binding(uint64_t mark)
+{
+    return mark >> 24 & CHAN_MAX_BINDING;
+}
+
+/* Returns binding number and PSN of 'mark', as struct port_mark has them. */
+static inline uint32_t
+mark_position(uint64_t mark)
+{
+    return mark_binding(mark) << 24 | mark_psn(mark);
+}
+
 #define PORT_MSG_MAX_MARKS 128
 
 /* The mark of one responder. */
 struct port_mark {
     uint32_t requester_qpn;
     uint32_t responder_qpn;
-    uint32_t psn;               /* The last one that was executed. */
+    uint32_t psn;               /* See mark_position(). */
 };
 
 /* MARKS, a notice in both directions.  The agent passes an endpoint's marks to

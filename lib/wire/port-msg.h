@@ -258,7 +258,10 @@ struct port_msg_release {
  * says so in 'hdr.flags'; the peer is told by BOUND with channel 0 to get off
  * the channel and to wait.  The CONNECT from the other endpoint, and the
  * peer's if it repeats its own, has PORT_CONNECT_TRAVELS: only two QPs of
- * which both say so, or neither does, are bound. */
+ * which both say so, or neither does, are bound.
+ *
+ * 'binding' numbers the wish; a repeated wish repeats it.  An agent that knows
+ * no binding numbers ignores it. */
 #define PORT_CONNECT_TRAVELS 1
 #define PORT_DISCONNECT_TRAVELS 1
 
@@ -275,7 +278,8 @@ struct port_msg_connect {
     uint8_t peer_gid[16];
     uint32_t gid_index;         /* The sender's GID. */
     uint8_t qp_type;            /* enum port_qp_type. */
-    uint8_t reserved[3];
+    uint8_t binding;            /* Up to CHAN_MAX_BINDING; 0: none. */
+    uint8_t reserved[2];
     /* After an agent's restart: the resumed channel that the QP is bound to
      * (its id in the new agent), else 0. */
     uint32_t channel;
@@ -321,8 +325,12 @@ struct port_msg_channel {
  * lost, and the old channel lives until both have said, by CONNECT, that they
  * are on the new one.  The end whose 'side' is 0 begins.  Without, the QP
  * leaves the old channel at once, and repeats what was not acknowledged; with
- * 'channel' 0 it waits before it does, for another BOUND. */
+ * 'channel' 0 it waits before it does, for another BOUND.
+ *
+ * The high byte of 'hdr.flags' repeats the 'binding' of the CONNECT that is
+ * answered.  If that is 0, so is 'peer_binding'. */
 #define PORT_BOUND_MOVE 1
+#define PORT_BOUND_BINDING_SHIFT 8
 
 struct port_msg_bound {
     struct port_msg_hdr hdr;
@@ -334,7 +342,7 @@ struct port_msg_bound {
      * this QP uses.  Else the channel's. */
     uint8_t side;
     uint8_t gid_index;          /* Native peer: on the device, of our GID. */
-    uint8_t reserved;
+    uint8_t peer_binding;       /* From the peer's CONNECT; 0: none. */
 };
 
 /* WANT_LANE and LANE.  A channel begins with lane 0.  When either end asks,

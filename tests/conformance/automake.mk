@@ -43,6 +43,7 @@ CONFORMANCE_SOURCES = \
 	tests/support/dummy.c \
 	tests/support/dummy.h \
 	tests/conformance/endpoint/agent.c \
+	tests/conformance/progress/binding.c \
 	tests/conformance/verbs/bus.c \
 	tests/conformance/harness/conf-lanes.c \
 	tests/conformance/harness/conf-mw.c \

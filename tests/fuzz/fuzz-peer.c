@@ -193,7 +193,10 @@ put_message(const struct hostile_end *end, const struct qp *victim,
     uint32_t psn = op >= CHAN_OP_ACK ? victim->sq.acked + 1
                                      : victim->resp.psn;
     uint32_t acked = victim->sq.acked;
-    uint8_t syndrome = 0;
+    uint8_t syndrome = op == CHAN_OP_ACK ? 0 : binding_own(&victim->binding);
+    if (op == CHAN_OP_ACK) {
+        psn = binding_own(&victim->binding);
+    }
     if (how & 32) {
         psn += fuzz_u8(in) - 8;
         acked += fuzz_u8(in) - 8;

@@ -259,7 +259,9 @@ make_plausible(struct guest *g, struct port_msg_hdr *msg,
         memcpy(connect->peer_gid, attrs.gids[0].raw, 16);
         connect->gid_index = 0;
         connect->qp_type = i / 4 ? PORT_QP_UD : PORT_QP_RC;
-        connect->channel = fuzz_u8(in) % 4;
+        uint8_t choice = fuzz_u8(in);
+        connect->channel = choice % 4;
+        connect->binding = choice / 4 % 4;
     } else if (msg->type == PORT_MSG_DISCONNECT) {
         ((struct port_msg_disconnect *) (void *) msg)->qpn = g->qpn + i % 2;
     } else {                    /* A channel's number, if anything. */

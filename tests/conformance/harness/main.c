@@ -109,6 +109,8 @@ static const struct {
     { "keys", hca_key_cases },
     { "ends", hca_error_cases },
     { "drivers", hca_driver_cases },
+    { "binding", binding_cases, .not_by_hca = true,
+      .not_vm = VM_CALLS_CORE },
     { "turns", turn_cases, .not_by_hca = true, .not_vm = VM_NO_LANES },
 #ifndef ONE_MAPPING                     /* It races by intent. */
     { "hostile", hostile_cases, .not_vm = VM_CALLS_CORE },
@@ -164,6 +166,7 @@ set_up(void)
     fake_agent_set_max_pinned(conf_agent, UINT64_MAX);
     fake_agent_set_translated(conf_agent, false);
     fake_agent_set_bound_gap(conf_agent, 0);
+    fake_agent_set_bindings(conf_agent, true);
     fake_agent_lose_keys(conf_agent, 0);
     fake_set_wire(FAKE_WIRE_UP);
     fake_forget_progress(false);

@@ -241,10 +241,11 @@ some_tail(struct scribbler *s, const struct qp *victim, bool answer)
 {
     uint64_t r = rnd(&s->seed);
     uint32_t psn = answer ? victim->sq.acked + 1 : victim->resp.psn;
+    unsigned int binding = r >> 40 & 1 ? binding_own(&victim->binding) : 0;
 
     psn += r % 4 ? 0 : r / 8 % 8 - 4;
     return chan_w1(psn & CHAN_PSN_MASK,
-                   r / 64 % 4 ? CHAN_ACK : r / 256 % 128,
+                   r / 64 % 4 ? binding : r / 256 % 128,
                    (victim->sq.acked + (r >> 32) % 4) & CHAN_PSN_MASK);
 }
 
@@ -275,7 +276,13 @@ scribble_message(struct scribbler *s, const struct hostile_end *end,
     for (unsigned int i = 0; i < 6; i++) {
         scribble(s, slot + 2 + i, ext[i]);
     }
-    scribble(s, slot + 1, some_tail(s, victim, answer));
+    uint64_t tail = some_tail(s, victim, answer);
+    if (chan_op(head) == CHAN_OP_ACK && rnd(&s->seed) % 4) {
+        tail = chan_w1(binding_own(&victim->binding),
+                       rnd(&s->seed) % 4 ? CHAN_ACK : chan_syndrome(tail),
+                       chan_acked(tail));
+    }
+    scribble(s, slot + 1, tail);
     scribble(s, slot, head | phase);
 }
 

@@ -246,9 +246,10 @@ reconnect_with_gap(struct conf_pair *p, const struct conf_opts *opts,
            && !conf_qp_rts(p->qb, opts);
 }
 
-/* The first message may come before we hear of the binding: it waits, also if
- * QPs of these numbers were connected before.  UC does not repeat it.  On a
- * busy machine the other end may be too late now and then. */
+/* A first message without a binding number may come before we hear of the
+ * binding: it waits, also if QPs of these numbers were connected before.  UC
+ * does not repeat it.  On a busy machine the other end may be too late now and
+ * then. */
 static void
 test_first_message_waits(void)
 {
@@ -257,6 +258,7 @@ test_first_message_waits(void)
     struct wc wc;
     bool came = false;
     opts.type = QP_UC;
+    fake_agent_set_bindings(conf_agent, false);
     REQUIRE(conf_pair_open(&p, &opts));
     REQUIRE(conf_uc_reach(p.qa, p.qb));
     for (int i = 0; i < 16 && !came; i++) {
@@ -274,6 +276,7 @@ test_first_message_comes_again(void)
 {
     struct conf_opts opts = conf_default_opts();
     struct conf_pair p;
+    fake_agent_set_bindings(conf_agent, false);
     REQUIRE(conf_pair_open(&p, &opts));
     REQUIRE(conf_roundtrip(&p));
     opts.timeout = 28;          /* 18 minutes; conf_expect() ends sooner. */

@@ -290,9 +290,11 @@ send_bound(const struct fake_wish *w, bool move)
     struct port_msg_bound msg = {
         .qpn = w->msg.qpn, .peer_qpn = w->msg.peer_qpn,
         .channel = w->channel, .path = w->path, .side = w->side,
+        .peer_binding = w->peer_binding,
     };
     port_msg_init(&msg.hdr, PORT_MSG_BOUND, sizeof msg, 0);
-    msg.hdr.flags = move ? PORT_BOUND_MOVE : 0;
+    msg.hdr.flags = (move ? PORT_BOUND_MOVE : 0)
+                    | w->msg.binding << PORT_BOUND_BINDING_SHIFT;
     fake_session_send(w->session, &msg, sizeof msg, NULL, 0);
 }
 
@@ -311,6 +313,8 @@ bind_both(struct fake_agent *agent, struct fake_wish *first,
     if (second != first) {
         second->side = !first->side;
     }
+    first->peer_binding = second->msg.binding;
+    second->peer_binding = first->msg.binding;
     first->arrived = second->arrived = !move;
     send_bound(first, move);
     usleep(agent->bound_gap_ms * 1000);
@@ -457,6 +461,7 @@ handle_connect(struct fake_agent *agent, struct fake_session *s,
         list_push_back(&s->wishes, &w->node);
     }
     w->msg = *msg;
+    w->msg.binding = agent->no_bindings ? 0 : msg->binding;
     if (msg->channel) {
         w->bound = true;        /* A claim; taken on trust. */
         w->channel = msg->channel;

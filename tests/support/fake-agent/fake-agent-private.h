@@ -34,6 +34,7 @@ struct fake_wish {
     uint32_t channel;           /* Id; with 'bound'. */
     uint8_t side;
     uint8_t path;               /* enum port_path; with 'bound'. */
+    uint8_t peer_binding;       /* The peer's number; with 'bound'. */
     bool arrived;               /* It said that it is on 'channel'. */
 };
 
@@ -109,6 +110,7 @@ struct fake_agent {
     bool native;                /* Port 0 is in native mode. */
     unsigned int hw_version;    /* Of all ports. */
     bool refuse_leases;         /* As a port at its limits would. */
+    bool no_bindings;           /* It knows no binding numbers. */
     unsigned int bound_gap_ms;  /* Between the BOUNDs of both ends. */
     uint64_t max_pinned;        /* Bytes, of each port. */
     bool translated;            /* Ports are in mode "translated". */

@@ -414,6 +414,16 @@ fake_agent_refuse_leases(struct fake_agent *agent, bool refuse)
     pthread_mutex_unlock(&agent->mutex);
 }
 
+/* With 'known' false, new wishes lose their binding numbers, as in an agent
+ * that knows none. */
+void
+fake_agent_set_bindings(struct fake_agent *agent, bool known)
+{
+    pthread_mutex_lock(&agent->mutex);
+    agent->no_bindings = !known;
+    pthread_mutex_unlock(&agent->mutex);
+}
+
 /* As if the ends were on two hosts: who wished first hears first. */
 void
 fake_agent_set_bound_gap(struct fake_agent *agent, unsigned int ms)

@@ -60,6 +60,7 @@ void fake_agent_set_max_lanes(struct fake_agent *, unsigned int);
 void fake_agent_set_native(struct fake_agent *, bool);
 void fake_agent_set_hw_version(struct fake_agent *, unsigned int);
 void fake_agent_refuse_leases(struct fake_agent *, bool);
+void fake_agent_set_bindings(struct fake_agent *, bool);
 void fake_agent_set_bound_gap(struct fake_agent *, unsigned int ms);
 void fake_agent_set_max_pinned(struct fake_agent *, uint64_t);
 void fake_agent_set_translated(struct fake_agent *, bool);

@@ -173,7 +173,7 @@ test_lane_tells_of_all_that_left(void)
         CU_ASSERT_EQUAL(lane_add_qp(lane, qps[i]), 0);
     }
     for (uint32_t i = 0; i < N - 1; i++) {
-        CU_ASSERT(lane_owe_no_qp(lane, qps[i]->qpn));
+        CU_ASSERT(lane_owe_no_qp(lane, qps[i]->qpn, 0));
         lane_remove_qp(lane, qps[i]);
     }
 

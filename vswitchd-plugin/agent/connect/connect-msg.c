@@ -16,6 +16,7 @@
 #include "common/stall-guard.h"
 #include "timeval.h"
 #include "util.h"
+#include "wire/chan-msg.h"
 
 /* Messages: more than a socket holds. */
 #define MAX_LAST_WORDS 4096
@@ -33,6 +34,7 @@ same_wish(const struct wish *w, const struct port_msg_connect *msg)
     return (w->peer_qpn == msg->peer_qpn
             && !memcmp(w->peer_gid, msg->peer_gid, 16)
             && w->gid_index == msg->gid_index
+            && w->binding == msg->binding
             && w->qp_type == msg->qp_type);
 }
 
@@ -47,6 +49,7 @@ check_connect(struct session *s, const struct port_msg_connect *msg)
         return false;
     }
     if (msg->peer_qpn > 0xffffff || msg->gid_index > 0xffff
+        || msg->binding > CHAN_MAX_BINDING
         || (msg->qp_type != PORT_QP_RC && msg->qp_type != PORT_QP_UC)) {
         session_violation(s, "connect with impossible values");
         return false;
@@ -102,6 +105,7 @@ connect_handle_connect(struct session *s, const struct port_msg_hdr *hdr,
     memcpy(w->peer_gid, msg->peer_gid, 16);
     w->gid_index = msg->gid_index;
     w->qp_type = msg->qp_type;
+    w->binding = msg->binding;
     w->claimed = msg->channel;
     w->travels = msg->hdr.flags & PORT_CONNECT_TRAVELS && !w->claimed;
     wish_set_state(w, w->claimed ? WISH_CLAIMED : WISH_PENDING, "%s",

@@ -25,6 +25,7 @@
 #include "hash.h"
 #include "openvswitch/vlog.h"
 #include "util.h"
+#include "wire/chan-msg.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_far_wish);
 
@@ -42,6 +43,7 @@ struct far_wish {
     uint32_t peer_qpn;
     uint8_t peer_gid[16];
     uint32_t qp_type;
+    uint32_t binding;           /* As struct wish's. */
     bool hca;                   /* Can it take an HCA? */
     bool travels;               /* As struct wish's. */
     bool claims;                /* It is bound to 'channel' since before. */
@@ -117,6 +119,7 @@ send_wish(const struct wish *w)
     far_put_number(json, "peer_qpn", w->peer_qpn);
     far_put_gid(json, "peer_gid", w->peer_gid);
     far_put_number(json, "qp_type", w->qp_type);
+    far_put_number(json, "binding", w->binding);
     json_object_put(json, "travels", json_boolean_create(w->travels));
     json_object_put(json, "hca", json_boolean_create(hca));
     if (c && c->far) {
@@ -174,11 +177,12 @@ name_each_other(const struct wish *w, const struct far_wish *fw)
 
 /* Binds 'w' to 'c' at our end. */
 static void
-join(struct wish *w, struct channel *c)
+join(struct wish *w, const struct far_wish *fw, struct channel *c)
 {
     bool tell = !w->claimed;
 
     wish_join(w, NULL, c, channel_side(c, w->session), w->rule);
+    w->peer_binding = fw->binding;
     history_add("%s qp 0x%x - %s qp 0x%x of host %s: %s, channel %"PRIu32
                 " (%s)", w->session->port->name, w->qpn, w->far_port,
                 w->peer_qpn, w->far_host, port_path_name(c->path), c->id,
@@ -198,7 +202,7 @@ match_claims(struct wish *w, const struct far_wish *fw)
                 && !memcmp(c->uuid, fw->channel, sizeof c->uuid);
 
     if (same && w->state == WISH_CLAIMED) {
-        join(w, c);
+        join(w, fw, c);
         send_wish(w);           /* The other end may wait for it. */
         far_move_again(w);      /* The uplink may have gone meanwhile. */
     } else if (!same && w->state == WISH_CLAIMED && !fw->claims) {
@@ -371,6 +375,7 @@ parse_wish(const char *host, const struct json *params, struct far_wish *fw)
     fw->claims = far_get_bytes(params, "channel", fw->channel,
                                sizeof fw->channel);
     fw->hca = far_get_bool(params, "hca");
+    far_get_number(params, "binding", CHAN_MAX_BINDING, &fw->binding);
     return fw->bridge && far_end_decode(&fw->end, host, params)
            && far_get_number(params, "qpn", 0xffffff, &fw->qpn)
            && far_get_number(params, "peer_qpn", 0xffffff, &fw->peer_qpn)
@@ -527,7 +532,11 @@ accept_binding(struct wish *w, struct channel *c)
                   || (w->state == WISH_BOUND && w->channel == c));
 
     if (ok && w->state == WISH_PENDING) {
-        join(w, c);
+        join(w, fw, c);
+    } else if (ok && w->peer_binding != fw->binding) {
+        /* The peer reconnected while its last wish was being bound. */
+        w->peer_binding = fw->binding;
+        wish_send_bound(w);
     }
     return ok;
 }

@@ -152,7 +152,7 @@ batch_add(struct batch *batch, const struct wish *w, uint32_t id)
     batch->msg.marks[batch->msg.n_marks++] = (struct port_mark) {
         .requester_qpn = w->peer_qpn,
         .responder_qpn = w->qpn,
-        .psn = mark_psn(mark),
+        .psn = mark_position(mark),
     };
 }
 

@@ -187,10 +187,12 @@ wish_send_bound(const struct wish *w)
         .path = w->channel->path,
         .side = w->side,
         .gid_index = w->hca_gid_index,
+        .peer_binding = w->binding ? w->peer_binding : 0,
     };
 
     port_msg_init(&msg.hdr, PORT_MSG_BOUND, sizeof msg, 0);
-    msg.hdr.flags = w->from ? PORT_BOUND_MOVE : 0;
+    msg.hdr.flags = (w->from ? PORT_BOUND_MOVE : 0)
+                    | w->binding << PORT_BOUND_BINDING_SHIFT;
     session_send(w->session, &msg, sizeof msg, NULL, 0);
 }
 
@@ -315,6 +317,7 @@ wish_await_peer(struct wish *w)
     w->since = time_msec();
     wish_set_state(w, WISH_PENDING, "the peer goes on elsewhere");
     port_msg_init(&msg.hdr, PORT_MSG_BOUND, sizeof msg, 0);
+    msg.hdr.flags = w->binding << PORT_BOUND_BINDING_SHIFT;
     session_send(w->session, &msg, sizeof msg, NULL, 0);
 }
 
@@ -355,6 +358,7 @@ wish_join(struct wish *w, struct wish *peer, struct channel *c,
              uint8_t side, const char *rule)
 {
     w->peer = peer;
+    w->peer_binding = peer ? peer->binding : 0;
     w->channel = c;
     w->side = side;
     w->rule = rule;

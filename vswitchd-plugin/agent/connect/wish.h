@@ -51,6 +51,7 @@ struct wish {
     uint32_t gid_index;
     uint8_t gid[16];            /* The session's, by 'gid_index'. */
     uint8_t qp_type;            /* enum port_qp_type. */
+    uint8_t binding;            /* The endpoint's number for it; 0: none. */
     uint32_t claimed;           /* Channel's id, WISH_CLAIMED only. */
     uint64_t order;             /* Grows with each new wish. */
     bool travels;               /* It, or its peer, was bound before, and goes
@@ -69,6 +70,7 @@ struct wish {
                                  * to leave for it; 0: none. */
     struct wish *peer;          /* May be the wish itself; NULL: far. */
     uint8_t side;               /* Of the channel. */
+    uint8_t peer_binding;       /* The peer's 'binding'. */
     enum port_answer answer;    /* Last sent, 0 for none. */
     bool no_room;               /* Refused for want of room for a channel. */
     bool no_hca;                /* An HCA could not carry it. */
