@@ -11,6 +11,8 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/complain.h \
 	lib/base/copy.h \
 	lib/base/cpu.h \
+	lib/base/hazard.c \
+	lib/base/hazard.h \
 	lib/base/high-fd.c \
 	lib/base/high-fd.h \
 	lib/base/id-table.c \

@@ -54,7 +54,7 @@ ud_destroy(struct qp *qp)
 {
     if (qp->ud) {
         free(qp->ud->kept);
-        device_free_late(qp->device, qp->ud);
+        device_free_late(qp->device, qp->ud, qp->aux);
         qp->ud = NULL;
     }
 }

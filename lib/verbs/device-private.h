@@ -19,6 +19,7 @@
 #include <stdint.h>
 
 #include "attach/attach.h"
+#include "base/hazard.h"
 #include "base/id-table.h"
 #include "base/list.h"
 #include "base/spinlock.h"
@@ -84,8 +85,6 @@ struct quota {
 /* Cookie of a LEASE for the wanted QP number in its lower bits. */
 #define SESSION_COOKIE_WANTED ((uintptr_t) 1 << 31)
 
-#define DEVICE_N_LATE 64
-
 /* Changes of a QP's lane that the core or an engine makes.  The device's mutex
  * is held. */
 struct qp_observer {
@@ -150,9 +149,7 @@ struct device {
     struct list answers;        /* That calls wait for: see answer.h. */
     uintptr_t answer_cookie;
 
-    /* See device_free_late(). */
-    void *_Atomic late[DEVICE_N_LATE];
-    _Atomic uint32_t n_late;
+    struct hazard_list retired; /* See device_free_late(). */
 
     /* Background thread. */
     pthread_t thread;

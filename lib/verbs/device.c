@@ -268,26 +268,18 @@ device_report_vm(struct device *device, uint32_t device_version,
     }
 }
 
-/* Frees 'object', malloc()ed, when as many others of 'device' have followed.
- *
- * Who destroys an object waits for the calls that are in progress on it.  But
- * until a call has taken a lock, or counted itself, nobody can see it: for
- * these few instructions the object has to stay readable. */
+/* Frees 'object', from malloc(), when no call on the front end's 'handle' is
+ * in progress (base/hazard.h). */
 void
-device_free_late(struct device *device, void *object)
+device_free_late(struct device *device, void *object, const void *handle)
 {
-    uint32_t i = atomic_fetch_add(&device->n_late, 1) % DEVICE_N_LATE;
-
-    free(atomic_exchange(&device->late[i], object));
+    hazard_retire(&device->retired, object, handle);
 }
 
 /* Frees what device_init() and the core left in 'device'. */
 void
 device_uninit(struct device *device)
 {
-    for (int i = 0; i < DEVICE_N_LATE; i++) {
-        free(atomic_load(&device->late[i]));
-    }
     attach_uninit(&device->attach);
     for (size_t i = 0; i < device->n_lanes; i++) {
         lane_uninit(device->lanes[i]);
@@ -306,6 +298,7 @@ device_uninit(struct device *device)
     }
     id_table_uninit(&device->keys);
     id_table_uninit(&device->qps);
+    hazard_list_uninit(&device->retired);
     pthread_cond_destroy(&device->cond);
     pthread_mutex_destroy(&device->mutex);
 }
@@ -334,6 +327,7 @@ device_init(struct device *device, const struct engine *const engines[],
     list_init(&device->leases);
     list_init(&device->waiting);
     list_init(&device->qp_list);
+    hazard_list_init(&device->retired);
     list_init(&device->answers);
     list_init(&device->channels);
     device->next_serial = N_LEASE_KINDS;

@@ -114,7 +114,7 @@ struct device_attr {
 int device_open(const char *port_dir, const struct device_ops *, void *aux,
                 struct device **);
 void device_close(struct device *);
-void device_free_late(struct device *, void *);
+void device_free_late(struct device *, void *, const void *handle);
 void device_quiesce(struct device *);
 
 /* What of a device can be seen from outside: its first member. */

@@ -237,7 +237,7 @@ free_qp(struct qp *qp)
     ENGINES_CALL(qp->device, objects.qp_destroy, qp);
     use_parts(qp, -1);
     free_queues(qp);
-    device_free_late(qp->device, qp);
+    device_free_late(qp->device, qp, qp->aux);
 }
 
 static void

@@ -85,7 +85,7 @@ srq_destroy(struct srq *srq)
         free(loan);
     }
     free(srq->rq.wq.entries);
-    device_free_late(srq->device, srq);
+    device_free_late(srq->device, srq, srq->aux);
     return 0;
 }
 

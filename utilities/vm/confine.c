@@ -48,8 +48,8 @@ static const char *const plain_calls[] = {
     "ppoll", "ppoll_time64", "restart_syscall", "sched_yield", "time",
 
     /* Memory.  The UAR pages of polled doorbells are a memfd. */
-    "brk", "ftruncate", "ftruncate64", "madvise", "memfd_create", "mremap",
-    "munmap",
+    "brk", "ftruncate", "ftruncate64", "madvise", "membarrier", "memfd_create",
+    "mremap", "munmap",
 
     /* Threads and signals. */
     "exit", "exit_group", "getpid", "gettid", "rseq", "rt_sigaction",

@@ -135,6 +135,7 @@ fe_mw_bind(struct ibv_qp *ibv, struct ibv_mw *mw, struct ibv_mw_bind *bind)
     uint32_t rkey = ibv_inc_rkey(mw->rkey);
     int error;
 
+    hazard_announce(ibv);
     if (!device_usable(qp->device)) {
         return fe_error(EIO);
     }

@@ -221,11 +221,24 @@ post_sends_by_ring(struct fe_qp *qp, struct ibv_send_wr *wr,
     return post_sends_locked(qp, wr, badp, lane);
 }
 
+/* ibv_post_send() on another QP than the thread's last.  A function of its own
+ * keeps the fast path free of a stack frame. */
+static int __attribute__((noinline))
+announce_and_post_send(struct ibv_qp *ibv, struct ibv_send_wr *wr,
+                       struct ibv_send_wr **badp)
+{
+    hazard_announce(ibv);
+    return fe_post_send(ibv, wr, badp);
+}
+
 /* ibv_post_send(). */
-int
+int __attribute__((noinline))
 fe_post_send(struct ibv_qp *ibv, struct ibv_send_wr *wr,
              struct ibv_send_wr **badp) PV_NO_ANALYSIS
 {
+    if (PV_UNLIKELY(!hazard_is_announced(ibv))) {
+        return announce_and_post_send(ibv, wr, badp);
+    }
     struct fe_qp *qp = fe_qp(ibv);
     struct qp *core = qp->core;
     struct lane *lane = atomic_load_explicit(&core->lane,
@@ -297,6 +310,9 @@ int
 fe_post_recv(struct ibv_qp *ibv, struct ibv_recv_wr *wr,
              struct ibv_recv_wr **badp)
 {
+    if (PV_UNLIKELY(!hazard_is_announced(ibv))) {
+        hazard_announce(ibv);
+    }
     struct fe_qp *qp = fe_qp(ibv);
     struct qp *core = qp->core;
     struct rq *rq = core->rq;
@@ -318,6 +334,9 @@ int
 fe_post_srq_recv(struct ibv_srq *ibv, struct ibv_recv_wr *wr,
                  struct ibv_recv_wr **badp)
 {
+    if (PV_UNLIKELY(!hazard_is_announced(ibv))) {
+        hazard_announce(ibv);
+    }
     struct srq *core = fe_srq(ibv)->core;
 
     spin_lock(&core->rq.lock);

@@ -152,6 +152,7 @@ ibv_modify_qp(struct ibv_qp *ibv, struct ibv_qp_attr *attr, int mask)
     struct fe_qp *qp;
     int error;
 
+    hazard_announce(ibv);
     if (!fe_is_ours(ibv->context)) {
         return REAL_CALL(ibv_modify_qp, ENOSYS, ibv, attr, mask);
     }
@@ -185,6 +186,7 @@ ibv_query_qp(struct ibv_qp *ibv, struct ibv_qp_attr *attr, int mask,
     struct qp_attr core_attr;
     struct fe_qp *qp;
 
+    hazard_announce(ibv);
     if (!fe_is_ours(ibv->context)) {
         return REAL_CALL(ibv_query_qp, ENOSYS, ibv, attr, mask, init);
     }

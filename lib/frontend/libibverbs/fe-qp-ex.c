@@ -33,8 +33,11 @@ static void
 wr_start(struct ibv_qp_ex *ex) PV_NO_ANALYSIS
 {
     struct fe_qp *qp = fe_qp_from_ex(ex);
-    const struct send_queue *r = &qp->core->sq;
 
+    if (!hazard_is_announced(qp)) {
+        hazard_announce(qp);
+    }
+    const struct send_queue *r = &qp->core->sq;
     qp->build_error = 0;
     if (!device_usable(qp->device)) {
         /* The lock may have been somebody's when the process forked. */
@@ -75,6 +78,9 @@ wr_complete(struct ibv_qp_ex *ex) PV_NO_ANALYSIS
     struct fe_qp *qp = fe_qp_from_ex(ex);
     int error;
 
+    if (!hazard_is_announced(qp)) {
+        hazard_announce(qp);
+    }
     if (!device_usable(qp->device)) {
         return EIO;
     }

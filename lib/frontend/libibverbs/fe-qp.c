@@ -107,7 +107,7 @@ free_qp(struct fe_qp *qp)
     pthread_cond_destroy(&qp->ibv.cond);
     pthread_mutex_destroy(&qp->ibv.mutex);
     pthread_mutex_destroy(&qp->attr_lock);
-    device_free_late(fe_context(qp->ibv.context)->core, qp);
+    device_free_late(fe_context(qp->ibv.context)->core, qp, qp);
 }
 
 /* Creates a QP for both ibv_create_qp() and ibv_create_qp_ex(); stores in

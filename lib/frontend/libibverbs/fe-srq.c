@@ -86,6 +86,7 @@ ibv_modify_srq(struct ibv_srq *srq, struct ibv_srq_attr *attr, int mask)
 {
     int error = 0;
 
+    hazard_announce(srq);
     if (!fe_is_ours(srq->context)) {
         return REAL_CALL(ibv_modify_srq, EOPNOTSUPP, srq, attr, mask);
     }
@@ -106,6 +107,7 @@ ibv_query_srq(struct ibv_srq *srq, struct ibv_srq_attr *attr)
 {
     struct srq *core;
 
+    hazard_announce(srq);
     if (!fe_is_ours(srq->context)) {
         return REAL_CALL(ibv_query_srq, EOPNOTSUPP, srq, attr);
     }
@@ -144,6 +146,6 @@ ibv_destroy_srq(struct ibv_srq *ibv)
                          &ibv->events_completed);
     pthread_cond_destroy(&ibv->cond);
     pthread_mutex_destroy(&ibv->mutex);
-    device_free_late(fe_context(ibv->context)->core, srq);
+    device_free_late(fe_context(ibv->context)->core, srq, srq);
     return 0;
 }

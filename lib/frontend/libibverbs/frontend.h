@@ -65,6 +65,7 @@
 
 #include <infiniband/verbs.h>
 
+#include "base/hazard.h"
 #include "base/list.h"
 #include "base/spinlock.h"
 #include "evqueue.h"
@@ -247,6 +248,10 @@ struct fe_srq {
     struct list context_node;
     struct fe_source async;
 };
+
+/* A QP's or SRQ's address is its handle in base/hazard.h, as either type. */
+_Static_assert(!offsetof(struct fe_qp, ibv) && !offsetof(struct fe_srq, ibv),
+               "one handle");
 
 static inline struct fe_context *
 fe_context(const struct ibv_context *context)

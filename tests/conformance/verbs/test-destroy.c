@@ -11,6 +11,7 @@
 #include <stdbool.h>
 #include <stdlib.h>
 
+#include "base/hazard.h"
 #include "conformance/harness/ends-main.h"
 #include "conformance/harness/hca-ends.h"
 
@@ -24,6 +25,7 @@ int ibv_destroy_qp(struct ibv_qp *);
 int ibv_destroy_srq(struct ibv_srq *);
 
 #define N_ROUNDS 30
+#define N_OTHERS 300            /* Objects destroyed during a stall. */
 #define DEPTH 16384             /* What takes some time to post. */
 
 static struct hca_end ends[2];
@@ -129,6 +131,89 @@ test_destroy_srq_waits_for_receives(void)
     }
 }
 
+/* A thread that stops between two calls, as if in the middle of one. */
+struct sleeper {
+    struct ibv_qp *qp;
+    pthread_barrier_t barrier;
+    int error;                  /* Of the second call. */
+};
+
+static void *
+post_twice(void *sleeper_)
+{
+    struct sleeper *sleeper = sleeper_;
+    struct ibv_send_wr *bad;
+
+    ibv_post_send(sleeper->qp, &sends[DEPTH - 1], &bad);
+    pthread_barrier_wait(&sleeper->barrier);
+    pthread_barrier_wait(&sleeper->barrier);
+    sleeper->error = ibv_post_send(sleeper->qp, &sends[DEPTH - 1], &bad);
+    return NULL;
+}
+
+static void
+test_destroy_keeps_qp_of_stalled_thread(void)
+{
+    struct sleeper sleeper = { .qp = make_qp(&ends[0]) };
+    pthread_t thread;
+
+    pthread_barrier_init(&sleeper.barrier, NULL, 2);
+    CU_ASSERT_FATAL(!pthread_create(&thread, NULL, post_twice, &sleeper));
+    pthread_barrier_wait(&sleeper.barrier);
+    CU_ASSERT_EQUAL(ibv_destroy_qp(sleeper.qp), 0);
+    for (int i = 0; i < N_OTHERS; i++) {
+        struct ibv_qp *other = make_qp(&ends[0]);
+
+        CU_ASSERT_PTR_NOT_EQUAL(other, sleeper.qp);
+        CU_ASSERT_EQUAL(ibv_destroy_qp(other), 0);
+    }
+    pthread_barrier_wait(&sleeper.barrier);
+    CU_ASSERT_EQUAL(pthread_join(thread, NULL), 0);
+    CU_ASSERT_EQUAL(sleeper.error, EINVAL);
+    pthread_barrier_destroy(&sleeper.barrier);
+}
+
+static void *
+announce(void *handle)
+{
+    hazard_announce(handle);
+    return NULL;
+}
+
+/* Retires N_OTHERS objects, and returns true if 'oldest' is still first. */
+static bool
+survives_others(struct hazard_list *list, const struct list *oldest)
+{
+    bool survives = true;
+
+    for (int i = 0; i < N_OTHERS; i++) {
+        hazard_retire(list, malloc(1), NULL);
+        survives = survives && list->retired.next == oldest;
+    }
+    return survives;
+}
+
+static void
+test_destroy_frees_what_no_thread_announces(void)
+{
+    static char handle;
+    struct hazard_list list;
+    pthread_t thread;
+
+    hazard_list_init(&list);
+    hazard_announce(&handle);
+    hazard_retire(&list, malloc(1), &handle);
+    const struct list *oldest = list.retired.next;
+    CU_ASSERT(survives_others(&list, oldest));
+
+    /* The end of a thread withdraws its announcement. */
+    CU_ASSERT_FATAL(!pthread_create(&thread, NULL, announce, &handle));
+    CU_ASSERT_EQUAL(pthread_join(thread, NULL), 0);
+    hazard_announce(NULL);
+    CU_ASSERT(!survives_others(&list, oldest));
+    hazard_list_uninit(&list);
+}
+
 int
 main(void)
 {
@@ -137,6 +222,10 @@ main(void)
         { "test_destroy_waits_for_sends", test_destroy_waits_for_sends },
         { "test_destroy_srq_waits_for_receives",
           test_destroy_srq_waits_for_receives },
+        { "test_destroy_keeps_qp_of_stalled_thread",
+          test_destroy_keeps_qp_of_stalled_thread },
+        { "test_destroy_frees_what_no_thread_announces",
+          test_destroy_frees_what_no_thread_announces },
         CU_TEST_INFO_NULL,
     };
 

@@ -491,7 +491,7 @@ srq_destroy(struct srq *srq)
 }
 
 void
-device_free_late(struct device *device, void *object)
+device_free_late(struct device *device, void *object, const void *handle)
 {
     free(object);
 }
