@@ -439,12 +439,36 @@ evaluate(struct fake_agent *agent, struct fake_wish *w)
     }
 }
 
+/* The other end of 'w' stands alone from now on; 'waits': for a QP that goes
+ * on in another endpoint. */
+static void
+unbind_peer(struct fake_agent *agent, const struct fake_wish *w, bool waits)
+{
+    for (struct list *node = agent->sessions.next; node != &agent->sessions;
+         node = node->next) {
+        struct fake_session *s = LIST_ELEMENT(node, struct fake_session,
+                                              node);
+        struct fake_wish *peer = find_wish(s, w->msg.peer_qpn);
+        if (peer && peer != w && peer->bound && name_each_other(w, peer)) {
+            peer->bound = false;
+            peer->channel = 0;
+            if (waits) {
+                send_bound(peer, false);
+            }
+        }
+    }
+}
+
 static void
 handle_connect(struct fake_agent *agent, struct fake_session *s,
                const struct port_msg_connect *msg)
 {
     struct fake_wish *w = find_wish(s, msg->qpn);
 
+    if (w && w->bound && w->msg.binding && w->msg.binding != msg->binding) {
+        unbind_peer(agent, w, false);   /* Another number is another wish. */
+        w->bound = false;
+    }
     if (w && w->bound && !msg->channel) {
         send_bound(w, !w->arrived);     /* It only asks. */
         return;
@@ -469,26 +493,6 @@ handle_connect(struct fake_agent *agent, struct fake_session *s,
         return;
     }
     evaluate(agent, w);
-}
-
-/* The other end of 'w' stands alone from now on; 'waits': for a QP that goes
- * on in another endpoint. */
-static void
-unbind_peer(struct fake_agent *agent, const struct fake_wish *w, bool waits)
-{
-    for (struct list *node = agent->sessions.next; node != &agent->sessions;
-         node = node->next) {
-        struct fake_session *s = LIST_ELEMENT(node, struct fake_session,
-                                              node);
-        struct fake_wish *peer = find_wish(s, w->msg.peer_qpn);
-        if (peer && peer != w && peer->bound && name_each_other(w, peer)) {
-            peer->bound = false;
-            peer->channel = 0;
-            if (waits) {
-                send_bound(peer, false);
-            }
-        }
-    }
 }
 
 static void
