@@ -121,13 +121,10 @@ libpvrdma_la_SOURCES = \
 	lib/rc/reply.c \
 	lib/rc/reply.h \
 	lib/rc/requester-rd.c \
-	lib/rc/requester-send.c \
 	lib/rc/requester-wait.c \
 	lib/rc/requester.c \
 	lib/rc/requester.h \
 	lib/rc/responder-answer.h \
-	lib/rc/responder-place.c \
-	lib/rc/responder-place.h \
 	lib/rc/responder.c \
 	lib/rc/responder.h \
 	lib/rc/shortcut.c \

@@ -568,10 +568,17 @@ static const struct engine_qp_ops qp_ops = {
     .leave_path = leave_path,
 };
 
+static void
+state_changes(struct qp *qp)
+{
+    express_chill(&qp->express);
+}
+
 const struct offload_ops shadow_ops = {
     .qp = &qp_ops,
     .control = control,
     .send_datagram = shadow_ud_send,
+    .state_changes = state_changes,
     .progress = shadow_progress,
     .prepare_sleep = shadow_prepare_sleep,
     .die = die,

@@ -39,11 +39,7 @@ void requester_rewind(struct qp *);
 void requester_ack_to(struct qp *, uint32_t psn, struct cq_poller *);
 void requester_peer_died(struct qp *, struct cq_poller *);
 void requester_mourn(struct qp *, struct cq_poller *);
-
-/* requester-send.c */
 bool requester_may_read(const struct qp *, const struct swqe *);
-int requester_send_segment(struct qp *, struct lane *, struct swqe *,
-                           uint32_t max_psns);
 
 /* requester-wait.c */
 void requester_set_wait(struct qp *, enum requester_wait, uint64_t resume_ns);

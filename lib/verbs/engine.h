@@ -153,6 +153,9 @@ struct offload_ops {
                          uint32_t qkey, struct offload_ah *,
                          const struct transport_iov *iov, size_t n_iov);
 
+    /* The state of a QP on the lane is about to be set. */
+    void (*state_changes)(struct qp *);
+
     /* Takes completions.  Returns how many there were. */
     unsigned int (*progress)(struct lane *, struct cq_poller *);
 

@@ -182,7 +182,11 @@ copy_attrs(struct qp_attr *dst, const struct qp_attr *src, uint32_t mask)
 void
 qp_set_state(struct qp *qp, enum qp_state state)
 {
-    express_chill(&qp->express);
+    const struct offload_ops *offload = qp_lane(qp)->offload;
+
+    if (offload) {
+        offload->state_changes(qp);
+    }
     atomic_store_explicit(&qp->state, state, memory_order_relaxed);
     atomic_store_explicit(&qp->row->qp,
                           counters_qp_word(qp->qpn, state, qp->type),
