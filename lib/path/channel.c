@@ -310,18 +310,28 @@ may_go_to(const struct qp *qp, const struct channel *channel)
            && (!channel->is_hca || qp->bound != QP_OFFLOADED);
 }
 
-/* Notes the binding number of the peer of 'qp'.  The number of a bound QP's
- * peer changes if the peer reconnected while two agents were binding them.
- * The peer has then dropped requests and answers, so both ends repeat. */
-static void
+/* Notes the binding number of the peer of 'qp'.  Returns true if it replaces
+ * another one: the peer has asked for a path again, and has dropped what 'qp'
+ * sent with the old number since then. */
+static bool
 set_peer_binding(struct qp *qp, uint8_t number)
 {
     qp_lock(qp);
-    struct lane *lane = atomic_load(&qp->lane);
-    bool lost = qp->binding.peer && qp->binding.peer != number;
+    bool changed = qp->binding.peer && qp->binding.peer != number;
 
     qp->binding.peer = number;
-    if (lost && lane->transport && qp->type == QP_RC) {
+    qp_unlock(qp);
+    return changed;
+}
+
+/* Makes both ends of the binding of 'qp' repeat what is not acknowledged. */
+static void
+repeat_both_ways(struct qp *qp)
+{
+    qp_lock(qp);
+    struct lane *lane = atomic_load(&qp->lane);
+
+    if (lane->transport && qp->type == QP_RC) {
         requester_restart(qp);
         lane_owe_no_qp(lane, qp->qpn, qp_told_binding(qp));
     }
@@ -398,8 +408,12 @@ channel_handle_bound(void *device_, const struct port_msg_bound *msg)
         return;                 /* Gone or changed meanwhile. */
     }
     if (channel) {
-        set_peer_binding(qp, msg->peer_binding);
+        bool dropped = set_peer_binding(qp, msg->peer_binding);
+
         follow_bound(device, qp, channel, msg);
+        if (dropped) {
+            repeat_both_ways(qp);
+        }
     } else if (!msg->channel && qp->bound) {
         qp->travels = true;
         qp_detach(qp);
