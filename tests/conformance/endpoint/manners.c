@@ -6,6 +6,7 @@
  * descriptors, signals, threads and its end. */
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
@@ -34,7 +35,8 @@ list_after_exec(bool with_devices, char *text, size_t size)
 {
     int fds[2];
 
-    if (pipe(fds)) {
+    /* The numbers vary while the fake agent closes earlier sessions. */
+    if (pipe2(fds, O_CLOEXEC)) {
         return false;
     }
     fflush(NULL);
