@@ -158,7 +158,7 @@ serve(const char *ip, int n, bool hog)
 {
     struct rdma_event_channel *channel = rdma_create_event_channel();
     struct rlimit before, after;
-    struct rdma_cm_id *listener;
+    struct rdma_cm_id *listener = NULL;
     struct queues q;
     int i = 0;
 
@@ -202,7 +202,7 @@ run_client(const char *ip, int i)
 {
     struct rdma_event_channel *channel = rdma_create_event_channel();
     enum rdma_cm_event_type event;
-    struct rdma_cm_id *id;
+    struct rdma_cm_id *id = NULL;
     struct queues q;
 
     MUST(channel && !rdma_create_id(channel, &id, NULL, RDMA_PS_TCP));
