@@ -55,6 +55,7 @@ wake_for_check(struct lane *lane)
     }
     spin_lock(&lane->lock);
     lane->stream.busy_ns = 1;
+    lane->transport->quiet = false;     /* Or the thread passes it over. */
     atomic_store(&lane->stream.check_ns, 0);
     spin_unlock(&lane->lock);
     device_kick(lane->device);
