@@ -156,6 +156,12 @@ handle_neighbour(void *aux, const struct port_msg_neighbour *msg)
 }
 
 static void
+handle_marks(void *aux, const struct port_msg_marks *msg)
+{
+    see(msg, sizeof *msg);
+}
+
+static void
 handle_word(void *aux)
 {
 }
@@ -170,8 +176,22 @@ static const struct attach_ops ops = {
     .hca_key = handle_hca_key, .hca_again = handle_hca_again,
     .peer_gids = handle_peer_gids, .members = handle_members,
     .answered = handle_answered, .cm = handle_cm, .down = handle_word,
-    .neighbour = handle_neighbour,
+    .neighbour = handle_neighbour, .marks = handle_marks,
+    .no_room = handle_word,
 };
+
+/* A callback that 'ops' lacks would crash only the rare run that reaches it,
+ * so each run looks for one first. */
+static void
+check_ops_are_complete(void)
+{
+    void (*slots[sizeof ops / sizeof ops.down])(void *);
+
+    memcpy(slots, &ops, sizeof slots);
+    for (size_t i = 0; i < sizeof slots / sizeof *slots; i++) {
+        FUZZ_CHECK(slots[i]);
+    }
+}
 
 static void
 remove_dir(void)
@@ -187,6 +207,7 @@ LLVMFuzzerInitialize(int *argc, char ***argv)
 {
     struct sockaddr_un un = { .sun_family = AF_UNIX };
 
+    check_ops_are_complete();
     strcpy(dir, "/tmp/pvrdma-fuzz-XXXXXX");
     FUZZ_CHECK(mkdtemp(dir));
     atexit(remove_dir);
