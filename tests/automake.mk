@@ -101,6 +101,7 @@ GUESTS = \
 	tests/guests/logs.py \
 	tests/guests/machine.py \
 	tests/guests/natives.py \
+	tests/guests/nvmet.py \
 	tests/guests/refusals.py \
 	tests/guests/run \
 	tests/guests/speed.py \

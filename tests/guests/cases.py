@@ -14,20 +14,23 @@ ALWAYS, LONG, NEVER = 'always', 'with --all', 'never'
 
 
 class Case:
-    def __init__(self, function, name, title, n_machines, when, after):
+    def __init__(self, function, name, title, n_machines, when, after,
+                 memory_mb):
         self.function = function
         self.name = name
         self.title = title
         self.n_machines = n_machines
         self.when = when
         self.after = after
+        self.memory_mb = memory_mb
 
 
-def case(name, title, n_machines, when=ALWAYS, after=None):
+def case(name, title, n_machines, when=ALWAYS, after=None, memory_mb=512):
     """Makes a test of the function that follows.  It goes on with what the one
     called 'after' left."""
     def add(function):
-        ALL.append(Case(function, name, title, n_machines, when, after))
+        ALL.append(Case(function, name, title, n_machines, when, after,
+                        memory_mb))
         return function
     return add
 

@@ -20,11 +20,13 @@ import tempfile
 import zlib
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-META_PACKAGE = 'linux-image-amd64'      # The cloud flavour has no rdma_rxe.
+# The cloud flavour has no rdma_rxe.  Debian 12 has 6.12 beside its default.
+META_PACKAGES = ('linux-image-6.12-amd64', 'linux-image-amd64')
 MODULES = '''virtio_pci virtio_net virtio_console 9p 9pnet_virtio overlay
     crc32_generic crc32c_generic rdma_rxe ib_uverbs rdma_ucm veth macvlan
     8021q openvswitch tun dummy esp4 xfrm_user gcm ctr ghash_generic seqiv
-    aes_generic drbg sha512_generic'''.split()
+    aes_generic drbg sha512_generic configfs brd nvmet nvmet_rdma
+    nvme_rdma'''.split()
 DOWNLOAD_S = 300
 
 
@@ -61,17 +63,29 @@ def output(*command, cwd=None):
     return done.stdout
 
 
-def kernel_version():
-    """Returns the newest kernel's version, as 'uname -r' will print it; or
-    None if nobody knows."""
+def is_of(version, series):
+    """Is kernel 'version' of 'series', such as "6.1"?  The series None is
+    6.12 and all later ones."""
+    numbers = [int(word) for word in re.findall(r'\d+', version)[:2]]
+    if series is None:
+        return numbers >= [6, 12]
+    return '%d.%d' % tuple(numbers) == series
+
+
+def kernel_version(series):
+    """Returns the version of the archive's kernel of 'series', as 'uname -r'
+    will print it; or None if it has none."""
     if not shutil.which('apt-cache') or not shutil.which('apt-get'):
         return None
-    try:
-        text = output('apt-cache', 'depends', META_PACKAGE)
-    except Skip:
-        return None
-    match = re.search(r'Depends: linux-image-(\S+)', text)
-    return match.group(1) if match else None
+    for package in META_PACKAGES:
+        try:
+            text = output('apt-cache', 'depends', package)
+        except Skip:
+            continue
+        match = re.search(r'Depends: linux-image-(\d\S+)', text)
+        if match and is_of(match.group(1), series):
+            return match.group(1)
+    return None
 
 
 # --- The kernel -------------------------------------------------------------
@@ -207,13 +221,14 @@ def make(version, directory, say):
         os.rename(made, directory)
 
 
-def find_any(cache, suffix):
+def find_any(cache, suffix, series):
     """Returns the newest that is there, for those without a network."""
-    found = glob.glob(os.path.join(cache, '*+' + suffix))
+    found = [path for path in glob.glob(os.path.join(cache, '*+' + suffix))
+             if is_of(os.path.basename(path), series)]
     return max(found, key=os.path.getmtime) if found else None
 
 
-def find(say):
+def find(say, series=None):
     """Returns the Image to boot; raises Skip if there is none to be had."""
     if platform.machine() != 'x86_64':
         raise Skip('machines are x86_64, this one is %s'
@@ -223,14 +238,14 @@ def find(say):
     suffix = recipe()
     with open(os.path.join(cache, 'lock'), 'w', encoding='ascii') as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        version = kernel_version()
+        version = kernel_version(series)
         directory = version and os.path.join(cache, version + '+' + suffix)
         if directory is None or not os.path.exists(directory):
-            known = find_any(cache, suffix)
+            known = find_any(cache, suffix, series)
             try:
                 if directory is None:
-                    raise Skip('nobody knows a package %s here: run apt-get '
-                               'update' % META_PACKAGE)
+                    raise Skip('apt knows no package with Linux %s: run '
+                               'apt-get update' % (series or '6.12 or later'))
                 make(version, directory, say)
             except Skip:
                 if known is None:

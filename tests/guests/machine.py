@@ -78,7 +78,7 @@ class Machine:
         self.qemu = None
         self.link = None
         self.running = {}
-        self.last_id = 0
+        self.last_id = os.getpid() << 24    # Unique among attached runs.
         self.lock = threading.Lock()
         self.ready = threading.Event()
 
@@ -103,13 +103,13 @@ class Machine:
                       'hubport,id=h%d,hubid=0,netdev=s%d' % (number, number)]
         return words
 
-    def boot(self, qemu, n_machines):
+    def boot(self, qemu, n_machines, memory_mb):
         append = ('console=ttyS0 quiet panic=-1 tsc=reliable no_timer_check '
                   '%s pv.name=%s pv.inside=%s'
                   % (FOR_SPEED, self.name, os.path.join(HERE, 'inside.py')))
         command = [
             qemu, '-name', self.name, '-machine', 'pc',
-            '-accel', 'tcg,thread=multi', '-cpu', CPU, '-m', '512',
+            '-accel', 'tcg,thread=multi', '-cpu', CPU, '-m', str(memory_mb),
             '-smp', '1', '-nodefaults', '-display', 'none', '-no-reboot',
             '-serial', 'file:' + self.path('.console'),
             '-kernel', self.image.kernel, '-initrd', self.image.initramfs,
@@ -132,9 +132,16 @@ class Machine:
         self.wait_for(self.path('.talk'))
         for number in range(2, n_machines + 1):
             self.wait_for(os.path.join(self.dir, 'link%d' % number))
+        self.attach()
+
+    def attach(self):
+        """Connects to the machine, which talks to one run at a time."""
         self.link = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         self.link.connect(self.path('.talk'))
         threading.Thread(target=self.listen, daemon=True).start()
+
+    def detach(self):
+        self.link.shutdown(socket.SHUT_RDWR)
 
     def wait_for(self, path):
         deadline = time.monotonic() + BOOT_S
@@ -153,7 +160,10 @@ class Machine:
                               % (self.name, BOOT_S))
 
     def check_alive(self):
-        if self.qemu.poll() is not None:
+        if self.qemu is None:           # Another run has booted it.
+            if not is_listening(self.path('.talk')):
+                raise Failure('%s: its QEMU has ended' % self.name)
+        elif self.qemu.poll() is not None:
             with open(self.path('.qemu'), encoding='utf-8',
                       errors='replace') as log:
                 said = log.read().strip()
@@ -182,7 +192,9 @@ class Machine:
                 if 'ready' in answer:
                     self.ready.set()
                     continue
-                running = self.running.pop(answer['id'])
+                running = self.running.pop(answer['id'], None)
+                if running is None:     # An earlier run has started it.
+                    continue
                 running.status = answer['status']
                 running.output = answer['output']
                 self.log('%s -> %d\n%s' % (running.command, running.status,
