@@ -18,6 +18,8 @@
  *   stream  N SENDs one way; prints MiB/s and the interrupts that they caused
  *   events  the same in batches, each of which the receiver sleeps for
  *   empty   N poll doorbells for an empty CQ
+ *   count   for tests/bench/instructions, with -p: N SENDs in a ping-pong and
+ *           N in a stream, with this thread in place of the devices' threads
  *
  * One thread drives both QPs.  tests/bench/vm runs this program. */
 
@@ -34,7 +36,9 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "endpoint/endpoint.h"
 #include "frontend/vm/vm-device.h"
+#include "frontend/vm/vm-private.h"
 #include "support/fake-agent/fake-agent.h"
 #include "support/vm-driver.h"
 
@@ -289,6 +293,84 @@ run_events(uint64_t n)
            count_interrupts());
 }
 
+/* tests/bench/instructions knows these by their names. */
+void run_begins(const char *pattern);
+void run_ends(uint64_t n);
+void measured_round(struct vm_poller *);
+
+__attribute__((noinline)) void
+run_begins(const char *pattern)
+{
+    printf("vm %s ", pattern);
+}
+
+__attribute__((noinline)) void
+run_ends(uint64_t n)
+{
+    printf("%"PRIu64"\n", n);
+}
+
+__attribute__((noinline)) void
+measured_round(struct vm_poller *poller)
+{
+    poller_run_round(poller, true);
+}
+
+/* Does a round of the poller of 'end', and takes the completions. */
+static void
+step(struct end *end)
+{
+    check(clock_now_ns() > deadline_ns ? ETIMEDOUT : 0, "waiting");
+    measured_round(&end->guest->device->poller);
+    while (take(end, false)) {
+    }
+}
+
+/* Sends 'n' messages, 'burst' at a time; the ends take turns if that is 1. */
+static void
+exchange(uint64_t n, uint64_t burst)
+{
+    for (uint64_t i = 0; i < n / burst; i++) {
+        struct end *from = &ends[burst == 1 && i % 2];
+        struct end *to = &ends[from == ends];
+        uint64_t n_received = to->n_received + burst;
+
+        for (uint64_t j = 0; j < burst; j++) {
+            post_send(from);
+        }
+        step(from);
+        while (to->n_received < n_received) {
+            step(to);
+        }
+    }
+}
+
+static void
+run_count(uint64_t n)
+{
+    post_send(&ends[0]);
+    post_send(&ends[1]);
+    while (!ends[0].n_received || !ends[1].n_received) {
+        if (!take(&ends[0], true) && !take(&ends[1], true)) {
+            idle(true);
+        }
+    }
+    for (int i = 0; i < 2; i++) {
+        struct vm_device *device = ends[i].guest->device;
+
+        check(device && device->config.polled ? 0 : EINVAL, "count needs -p");
+        atomic_store(&device->lock_wanted, true);
+        pthread_mutex_lock(&device->lock);
+        background_stop(device->core);
+    }
+    for (uint64_t burst = 1; burst <= DEPTH / 4; burst *= DEPTH / 4) {
+        exchange(n / 2, burst);
+        run_begins(burst == 1 ? "ping-pong" : "stream");
+        exchange(n, burst);
+        run_ends(n);
+    }
+}
+
 static void
 run(const char *test, uint64_t n, uint32_t size)
 {
@@ -302,6 +384,8 @@ run(const char *test, uint64_t n, uint32_t size)
         run_stream(n, size);
     } else if (!strcmp(test, "events")) {
         run_events(n);
+    } else if (!strcmp(test, "count")) {
+        run_count(n);
     } else {
         check(strcmp(test, "empty") != 0 ? EINVAL : 0, test);
         for (uint64_t i = 0; i < n; i++) {
@@ -367,6 +451,10 @@ main(int argc, char *argv[])
         }
     }
     run(argv[optind], n, size);
+    if (!strcmp(argv[optind], "count")) {
+        (void) fflush(stdout);
+        _exit(EXIT_SUCCESS);    /* The devices have no threads to close. */
+    }
 
     for (unsigned int i = 0; i < n_guests; i++) {
         vm_driver_close(guests[i].driver);

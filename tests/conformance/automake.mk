@@ -158,6 +158,15 @@ tests_bench_shm_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
 tests_bench_shm_path_LDADD = $(HCA_ENDS_LDADD)
 tests_bench_shm_path_SOURCES = tests/bench/shm-path.c
 
+# What small messages cost; counted by tests/bench/instructions.
+noinst_PROGRAMS += tests/bench/message-path
+EXTRA_DIST += tests/bench/instructions
+tests_bench_message_path_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
+tests_bench_message_path_CFLAGS = $(AM_CFLAGS)
+tests_bench_message_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
+tests_bench_message_path_LDADD = $(HCA_ENDS_LDADD)
+tests_bench_message_path_SOURCES = tests/bench/message-path.c
+
 # What the PVRDMA device costs; run by tests/bench/vm.
 noinst_PROGRAMS += tests/bench/vm-path
 EXTRA_DIST += tests/bench/vm

@@ -125,8 +125,8 @@ tick_cq(struct vm_cq *cq)
 
 /* Looks at every ring once, and at the transport if 'serve'.  Returns true if
  * there was a send. */
-static bool
-run_round(struct vm_poller *poller, bool serve)
+bool
+poller_run_round(struct vm_poller *poller, bool serve)
 {
     bool work = false;
 
@@ -200,7 +200,7 @@ poller_main(void *dev_)
             continue;
         }
         for (int i = idle ? 1 : ROUNDS_PER_LOOK; i > 0; i--) {
-            work = run_round(poller, !idle) || work;
+            work = poller_run_round(poller, !idle) || work;
         }
         uint64_t now_ns = clock_now_ns();
         if (now_ns - tick_ns >= TICK_NS) {

@@ -324,6 +324,7 @@ bool interrupt_run(struct vm_interrupts *);
 /* poller.c */
 int poller_init(struct vm_device *);
 void poller_uninit(struct vm_device *);
+bool poller_run_round(struct vm_poller *, bool serve);
 void poller_add(struct list *, struct vm_object *);
 
 /* Does the poller serve 'object'? */

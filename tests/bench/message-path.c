@@ -1,0 +1,536 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* Small messages of each shape on path memcpy, for tests/bench/instructions.
+ *
+ * usage: message-path [SHAPE]...
+ *
+ * One thread drives both ends through the libibverbs front end, after it has
+ * stopped their progress threads.  Nothing spins, so the counts do not depend
+ * on the load.  Each run lies between run_begins() and run_ends() and prints a
+ * line with its shape, its pattern and its number of messages.  Each verbs
+ * call is made by a function named measured_*.
+ *
+ * In a ping-pong every request is signaled.  In a stream the last request of
+ * each QP in a burst is.  An end has one CQ unless the shape says otherwise.
+ * The program checks each completion and the data. */
+
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "conformance/harness/hca-ends.h"
+#include "endpoint/endpoint.h"
+#include "frontend/libibverbs/frontend.h"
+#include "support/fake-agent/fake-agent.h"
+
+#define N_MESSAGES 2048         /* Of a run. */
+#define MAX_QPS 64
+#define DEPTH 128               /* Of each queue. */
+#define MAX_RD 16               /* Outstanding READs and atomic operations. */
+#define POLL 16                 /* Completions that one call may return. */
+#define MAX_TRIES 20000         /* Polls for one message. */
+#define GRH 40
+#define QKEY 7
+#define RECV_SIZE 512
+
+#define MEASURED __attribute__((noinline))
+
+struct shape {
+    const char *name;
+    enum ibv_qp_type type;
+    enum ibv_wr_opcode opcode;
+    uint32_t size;              /* Bytes. */
+    bool is_inline;
+    bool two_sges;
+    bool srq;
+    bool extended;              /* By ibv_wr_*() and an extended CQ. */
+    bool many_qps;              /* MAX_QPS take turns. */
+    bool two_cqs;               /* One for sends and one for receives. */
+};
+
+static const struct shape shapes[] = {
+    { "send", IBV_QPT_RC, IBV_WR_SEND, 8 },
+    { "send-48", IBV_QPT_RC, IBV_WR_SEND, 48 },
+    { "send-two-cqs", IBV_QPT_RC, IBV_WR_SEND, 8, .two_cqs = true },
+    { "send-imm", IBV_QPT_RC, IBV_WR_SEND_WITH_IMM, 8 },
+    { "send-inline", IBV_QPT_RC, IBV_WR_SEND, 8, .is_inline = true },
+    { "send-two-sges", IBV_QPT_RC, IBV_WR_SEND, 16, .two_sges = true },
+    { "send-srq", IBV_QPT_RC, IBV_WR_SEND, 8, .srq = true },
+    { "send-extended", IBV_QPT_RC, IBV_WR_SEND, 8, .extended = true },
+    { "send-64-qps", IBV_QPT_RC, IBV_WR_SEND, 8, .many_qps = true },
+    { "256", IBV_QPT_RC, IBV_WR_SEND, 256 },
+    { "256-imm", IBV_QPT_RC, IBV_WR_SEND_WITH_IMM, 256 },
+    { "256-inline", IBV_QPT_RC, IBV_WR_SEND, 256, .is_inline = true },
+    { "256-two-sges", IBV_QPT_RC, IBV_WR_SEND, 256, .two_sges = true },
+    { "256-srq", IBV_QPT_RC, IBV_WR_SEND, 256, .srq = true },
+    { "256-extended", IBV_QPT_RC, IBV_WR_SEND, 256, .extended = true },
+    { "256-64-qps", IBV_QPT_RC, IBV_WR_SEND, 256, .many_qps = true },
+    { "write", IBV_QPT_RC, IBV_WR_RDMA_WRITE, 8 },
+    { "write-imm", IBV_QPT_RC, IBV_WR_RDMA_WRITE_WITH_IMM, 8 },
+    { "uc-send", IBV_QPT_UC, IBV_WR_SEND, 8 },
+    { "ud-send", IBV_QPT_UD, IBV_WR_SEND, 8 },
+    { "read", IBV_QPT_RC, IBV_WR_RDMA_READ, 8 },
+    { "fetch-add", IBV_QPT_RC, IBV_WR_ATOMIC_FETCH_AND_ADD, 8 },
+};
+
+#define N_SHAPES (sizeof shapes / sizeof shapes[0])
+
+/* One end's objects for one shape. */
+struct side {
+    const struct shape *shape;
+    struct side *peer;
+    struct ibv_cq_ex *cq_ex;
+    struct ibv_cq *send_cq, *recv_cq;
+    struct ibv_srq *srq;
+    struct ibv_qp *qps[MAX_QPS];
+    unsigned int n_qps;
+    struct ibv_ah *ah;
+    struct ibv_mr *mr;          /* Of 'memory'. */
+    struct {
+        uint64_t out[RECV_SIZE / 8];
+        uint64_t in[RECV_SIZE / 8];
+    } memory;
+    unsigned int n_signaled;    /* Requests whose completions are due. */
+    unsigned int n_expected;    /* Messages whose completions are due. */
+    unsigned int next_qp;
+};
+
+static struct hca_end ends[2];
+static struct side sides[N_SHAPES][2];
+static bool threads_run = true;
+
+/* valgrind knows no pidfds, and the tests' agent looks at none. */
+long wrap_syscall(long number, long a, long b, long c, long d, long e, long f)
+    __asm__("__wrap_syscall");
+long real_syscall(long number, ...) __asm__("__real_syscall");
+
+long
+wrap_syscall(long number, long a, long b, long c, long d, long e, long f)
+{
+    return number == SYS_pidfd_open ? eventfd(0, EFD_CLOEXEC)
+                                    : real_syscall(number, a, b, c, d, e, f);
+}
+
+/* Not static, so that the compiler keeps their names. */
+void run_begins(const char *shape, const char *pattern);
+void run_ends(unsigned int n);
+int measured_send(struct ibv_qp *, struct ibv_send_wr *);
+int measured_build(struct ibv_qp_ex *, const struct ibv_send_wr *);
+int measured_recv(struct ibv_qp *, struct ibv_recv_wr *);
+int measured_poll(struct ibv_cq *, int n, struct ibv_wc *);
+int measured_poll_ex(struct ibv_cq_ex *, int n, struct ibv_wc *);
+
+MEASURED void
+run_begins(const char *shape, const char *pattern)
+{
+    printf("%s %s ", shape, pattern);
+}
+
+MEASURED void
+run_ends(unsigned int n)
+{
+    printf("%u\n", n);
+}
+
+MEASURED int
+measured_send(struct ibv_qp *qp, struct ibv_send_wr *wr)
+{
+    struct ibv_send_wr *bad = NULL;
+
+    return ibv_post_send(qp, wr, &bad);
+}
+
+MEASURED int
+measured_build(struct ibv_qp_ex *qp, const struct ibv_send_wr *wr)
+{
+    const struct ibv_sge *sge = wr->sg_list;
+
+    ibv_wr_start(qp);
+    qp->wr_id = wr->wr_id;
+    qp->wr_flags = wr->send_flags;
+    ibv_wr_send(qp);
+    ibv_wr_set_sge(qp, sge->lkey, sge->addr, sge->length);
+    return ibv_wr_complete(qp);
+}
+
+MEASURED int
+measured_recv(struct ibv_qp *qp, struct ibv_recv_wr *wr)
+{
+    struct ibv_recv_wr *bad = NULL;
+
+    return qp->srq ? ibv_post_srq_recv(qp->srq, wr, &bad)
+                   : ibv_post_recv(qp, wr, &bad);
+}
+
+MEASURED int
+measured_poll(struct ibv_cq *cq, int n, struct ibv_wc *wc)
+{
+    return ibv_poll_cq(cq, n, wc);
+}
+
+MEASURED int
+measured_poll_ex(struct ibv_cq_ex *cq, int n, struct ibv_wc *wc)
+{
+    struct ibv_poll_cq_attr attr = { 0 };
+    int got = 0;
+
+    if (ibv_start_poll(cq, &attr)) {
+        return 0;
+    }
+    do {
+        wc[got] = (struct ibv_wc) { .wr_id = cq->wr_id, .status = cq->status,
+                                    .opcode = ibv_wc_read_opcode(cq) };
+        if (wc[got].opcode & IBV_WC_RECV) {
+            wc[got].byte_len = ibv_wc_read_byte_len(cq);
+        }
+    } while (++got < n && !ibv_next_poll(cq));
+    ibv_end_poll(cq);
+    return got;
+}
+
+static bool
+is_rd(const struct shape *shape)
+{
+    return shape->opcode == IBV_WR_RDMA_READ
+           || shape->opcode == IBV_WR_ATOMIC_FETCH_AND_ADD;
+}
+
+static uint32_t
+header_size(const struct shape *shape)
+{
+    return shape->type == IBV_QPT_UD ? GRH : 0;
+}
+
+static void
+post_recv(struct side *side, uint64_t index)
+{
+    struct ibv_sge sge = { (uintptr_t) side->memory.in, RECV_SIZE,
+                           side->mr->lkey };
+    struct ibv_recv_wr wr = { .wr_id = index, .sg_list = &sge, .num_sge = 1 };
+
+    hca_check(!measured_recv(side->qps[index], &wr), "posting a receive");
+}
+
+static void
+post_send(struct side *side, unsigned int index, bool signaled)
+{
+    const struct shape *shape = side->shape;
+    struct side *peer = side->peer;
+    struct ibv_qp *qp = side->qps[index];
+    uintptr_t local = (uintptr_t) (is_rd(shape) ? side->memory.in
+                                                : side->memory.out);
+    uint32_t first = shape->two_sges ? shape->size / 2 : shape->size;
+    struct ibv_sge sge[2] = { { local, first, side->mr->lkey },
+                              { local + first, first, side->mr->lkey } };
+    struct ibv_send_wr wr = {
+        .opcode = shape->opcode,
+        .sg_list = sge,
+        .num_sge = shape->two_sges ? 2 : 1,
+        .send_flags = (signaled ? IBV_SEND_SIGNALED : 0)
+                      | (shape->is_inline ? IBV_SEND_INLINE : 0),
+    };
+
+    if (shape->type == IBV_QPT_UD) {
+        wr.wr.ud.ah = side->ah;
+        wr.wr.ud.remote_qpn = peer->qps[0]->qp_num;
+        wr.wr.ud.remote_qkey = QKEY;
+    } else if (shape->opcode == IBV_WR_ATOMIC_FETCH_AND_ADD) {
+        wr.wr.atomic.remote_addr = (uintptr_t) peer->memory.out;
+        wr.wr.atomic.rkey = peer->mr->rkey;
+    } else {
+        wr.wr.rdma.remote_addr = (uintptr_t) (is_rd(shape) ? peer->memory.out
+                                                           : peer->memory.in);
+        wr.wr.rdma.rkey = peer->mr->rkey;
+    }
+    hca_check(!(shape->extended ? measured_build(ibv_qp_to_qp_ex(qp), &wr)
+                                : measured_send(qp, &wr)), "posting a send");
+    side->n_signaled += signaled;
+    peer->n_expected += !is_rd(shape) && shape->opcode != IBV_WR_RDMA_WRITE;
+}
+
+/* Polls 'cq' of 'side' once for up to 'n' completions, and replaces the
+ * receives among them. */
+static void
+take(struct side *side, struct ibv_cq *cq, int n)
+{
+    const struct shape *shape = side->shape;
+    struct ibv_wc wc[POLL];
+    int got = side->cq_ex ? measured_poll_ex(side->cq_ex, n, wc)
+                          : measured_poll(cq, n, wc);
+
+    for (int i = 0; i < got; i++) {
+        hca_check(wc[i].status == IBV_WC_SUCCESS, "a request");
+        if (wc[i].opcode & IBV_WC_RECV) {
+            hca_check(wc[i].byte_len == header_size(shape) + shape->size
+                      && side->n_expected--, "a receive");
+            post_recv(side, wc[i].wr_id);
+        } else {
+            hca_check(side->n_signaled-- > 0, "a send");
+        }
+    }
+}
+
+/* Polls 'side' once, as its application would while it waits. */
+static void
+poll_side(struct side *side)
+{
+    if (!side->shape->two_cqs) {
+        take(side, side->recv_cq, POLL);
+        return;
+    }
+    if (side->n_signaled) {
+        take(side, side->send_cq, 1);
+    }
+    if (side->n_expected) {
+        take(side, side->recv_cq, side->n_expected > 1 ? POLL : 1);
+    }
+}
+
+/* Polls until 'side' has all its messages, or, with 'all', until both ends
+ * have all their completions. */
+static void
+wait_for(struct side *side, bool all)
+{
+    struct side *peer = side->peer;
+    unsigned int tries = 0;
+
+    do {
+        hca_check(tries++ < MAX_TRIES, side->shape->name);
+        if (threads_run) {
+            hca_wait();
+        }
+        take(side, side->recv_cq, POLL);
+        if (all && !side->n_expected && peer->n_signaled) {
+            take(peer, peer->send_cq, POLL);
+        }
+    } while (side->n_expected || (all && peer->n_signaled));
+}
+
+static void
+settle(struct side pair[2])
+{
+    wait_for(&pair[0], true);
+    wait_for(&pair[1], true);
+}
+
+/* The ends send in turn.  A READ or an atomic operation is answered by the
+ * target's library, so the first end sends them all. */
+static void
+ping_pong(struct side pair[2], unsigned int n)
+{
+    bool rd = is_rd(pair->shape);
+
+    for (unsigned int i = 0; i < n; i++) {
+        struct side *side = &pair[rd ? 0 : i % 2];
+
+        post_send(side, side->next_qp++ % side->n_qps, true);
+        poll_side(side->peer);
+        if (rd || side->peer->n_expected) {
+            wait_for(rd ? side : side->peer, false);
+        }
+    }
+}
+
+/* The first end sends in bursts.  A burst fits the ring. */
+static void
+stream(struct side pair[2], unsigned int n)
+{
+    unsigned int n_qps = pair->n_qps;
+    unsigned int burst = is_rd(pair->shape) ? MAX_RD : DEPTH;
+    unsigned int per_signal = n_qps > 1 ? 16 * n_qps : burst;
+
+    for (unsigned int i = 0; i < n; i++) {
+        post_send(&pair[0], i % n_qps, i % per_signal >= per_signal - n_qps);
+        if (!((i + 1) % burst)) {
+            wait_for(&pair[1], true);
+        }
+    }
+}
+
+/* Runs 'pattern', and checks that the data has arrived. */
+static void
+run(struct side pair[2], const char *name,
+    void (*pattern)(struct side *, unsigned int))
+{
+    const struct shape *shape = pair->shape;
+    struct side *to = &pair[!is_rd(shape)];
+
+    pattern(pair, N_MESSAGES / 2);
+    memset(to->memory.in, 0, sizeof to->memory.in);
+    run_begins(shape->name, name);
+    pattern(pair, N_MESSAGES);
+    run_ends(N_MESSAGES);
+    settle(pair);
+    hca_check(!memcmp((uint8_t *) to->memory.in + header_size(shape),
+                      to->peer->memory.out, shape->size), "comparing data");
+}
+
+static void
+run_empty(const struct side *side)
+{
+    struct ibv_wc wc;
+
+    run_begins("empty", "poll");
+    for (unsigned int i = 0; i < N_MESSAGES; i++) {
+        hca_check(!measured_poll(side->recv_cq, 1, &wc), "an empty poll");
+    }
+    run_ends(N_MESSAGES);
+}
+
+static struct ibv_qp *
+create_qp(const struct side *side, const struct hca_end *end)
+{
+    const struct shape *shape = side->shape;
+    struct ibv_qp_init_attr_ex init = {
+        .send_cq = side->send_cq,
+        .recv_cq = side->recv_cq,
+        .srq = side->srq,
+        .qp_type = shape->type,
+        .cap = { DEPTH, DEPTH, 2, 1, shape->is_inline ? shape->size : 0 },
+        .comp_mask = IBV_QP_INIT_ATTR_PD
+                     | (shape->extended ? IBV_QP_INIT_ATTR_SEND_OPS_FLAGS : 0),
+        .pd = end->pd,
+        .send_ops_flags = IBV_QP_EX_WITH_SEND,
+    };
+    struct ibv_qp *qp = ibv_create_qp_ex(end->context, &init);
+
+    hca_check(qp != NULL, "ibv_create_qp_ex");
+    return qp;
+}
+
+static void
+open_side(struct side *side, const struct hca_end *end)
+{
+    const struct shape *shape = side->shape;
+    struct ibv_cq_init_attr_ex cq_attr = { .cqe = 4 * DEPTH,
+                                           .wc_flags = IBV_WC_STANDARD_FLAGS };
+    struct ibv_srq_init_attr srq_attr = { .attr = { DEPTH, 1 } };
+
+    for (size_t i = 0; i < sizeof side->memory.out; i++) {
+        ((uint8_t *) side->memory.out)[i] = i % 251 + 1;
+    }
+    side->mr = ibv_reg_mr(end->pd, &side->memory, sizeof side->memory,
+                          IBV_ACCESS_LOCAL_WRITE | IBV_ACCESS_REMOTE_WRITE
+                          | IBV_ACCESS_REMOTE_READ | IBV_ACCESS_REMOTE_ATOMIC);
+    if (shape->extended) {
+        side->cq_ex = ibv_create_cq_ex(end->context, &cq_attr);
+        side->recv_cq = ibv_cq_ex_to_cq(side->cq_ex);
+    } else {
+        side->recv_cq = ibv_create_cq(end->context, 4 * DEPTH, NULL, NULL, 0);
+    }
+    side->send_cq = shape->two_cqs
+                    ? ibv_create_cq(end->context, DEPTH, NULL, NULL, 0)
+                    : side->recv_cq;
+    side->srq = shape->srq ? ibv_create_srq(end->pd, &srq_attr) : NULL;
+    hca_check(side->mr && side->recv_cq && side->send_cq
+              && !side->srq == !shape->srq, "creating the queues");
+    side->n_qps = shape->many_qps ? MAX_QPS : 1;
+    for (unsigned int i = 0; i < side->n_qps; i++) {
+        side->qps[i] = create_qp(side, end);
+    }
+}
+
+/* Takes 'qp' to RTS, with the QP 'peer_qpn' at 'path' as its peer. */
+static void
+connect_qp(struct ibv_qp *qp, const struct ibv_ah_attr *path,
+           uint32_t peer_qpn)
+{
+    struct ibv_qp_attr attr = {
+        .port_num = 1, .qkey = QKEY, .path_mtu = IBV_MTU_1024,
+        .dest_qp_num = peer_qpn, .ah_attr = *path, .min_rnr_timer = 12,
+        .timeout = 20, .retry_cnt = 7, .rnr_retry = 7,
+        .max_rd_atomic = MAX_RD, .max_dest_rd_atomic = MAX_RD,
+        .qp_access_flags = IBV_ACCESS_REMOTE_WRITE | IBV_ACCESS_REMOTE_READ
+                           | IBV_ACCESS_REMOTE_ATOMIC,
+    };
+    int masks[] = { IBV_QP_PKEY_INDEX | IBV_QP_PORT, 0, IBV_QP_SQ_PSN };
+
+    if (qp->qp_type == IBV_QPT_UD) {
+        masks[0] |= IBV_QP_QKEY;
+    } else {
+        masks[0] |= IBV_QP_ACCESS_FLAGS;
+        masks[1] |= IBV_QP_AV | IBV_QP_PATH_MTU | IBV_QP_DEST_QPN
+                    | IBV_QP_RQ_PSN;
+    }
+    if (qp->qp_type == IBV_QPT_RC) {
+        masks[1] |= IBV_QP_MAX_DEST_RD_ATOMIC | IBV_QP_MIN_RNR_TIMER;
+        masks[2] |= IBV_QP_TIMEOUT | IBV_QP_RETRY_CNT | IBV_QP_RNR_RETRY
+                    | IBV_QP_MAX_QP_RD_ATOMIC;
+    }
+    for (int i = 0; i < 3; i++) {
+        attr.qp_state = IBV_QPS_INIT + i;
+        hca_check(!ibv_modify_qp(qp, &attr, IBV_QP_STATE | masks[i]),
+                  "ibv_modify_qp");
+    }
+}
+
+/* Connects both ends for 'shape', and sends a message each way on each QP. */
+static void
+open_pair(struct side pair[2], const struct shape *shape)
+{
+    for (int i = 0; i < 2; i++) {
+        pair[i].shape = shape;
+        pair[i].peer = &pair[!i];
+        open_side(&pair[i], &ends[i]);
+    }
+    for (int i = 0; i < 2; i++) {
+        struct ibv_ah_attr path = { .is_global = 1, .port_num = 1 };
+
+        fake_agent_gid(!i, path.grh.dgid.raw);
+        pair[i].ah = ibv_create_ah(ends[i].pd, &path);
+        for (unsigned int j = 0; j < pair->n_qps; j++) {
+            connect_qp(pair[i].qps[j], &path, pair[!i].qps[j]->qp_num);
+            for (int k = 0; k < (shape->many_qps ? 4 : DEPTH); k++) {
+                post_recv(&pair[i], j);
+            }
+        }
+    }
+    for (unsigned int j = 0; j < 2 * pair->n_qps; j++) {
+        post_send(&pair[j % 2], j / 2, true);
+    }
+    settle(pair);
+}
+
+static bool
+is_wanted(const char *name, int argc, char *argv[])
+{
+    for (int i = 1; i < argc; i++) {
+        if (!strcmp(argv[i], name)) {
+            return true;
+        }
+    }
+    return argc == 1;
+}
+
+int
+main(int argc, char *argv[])
+{
+    shm_ends_open(ends);
+    for (size_t i = 0; i < N_SHAPES; i++) {
+        if (!i || is_wanted(shapes[i].name, argc, argv)) {
+            open_pair(sides[i], &shapes[i]);
+        }
+    }
+    for (int i = 0; i < 2; i++) {
+        background_stop(fe_context(ends[i].context)->core);
+    }
+    threads_run = false;
+
+    for (size_t i = 0; i < N_SHAPES; i++) {
+        if (is_wanted(shapes[i].name, argc, argv)) {
+            run(sides[i], "ping-pong", ping_pong);
+            run(sides[i], "stream", stream);
+        }
+    }
+    if (is_wanted("empty", argc, argv)) {
+        run_empty(sides[0]);
+    }
+    (void) fflush(stdout);
+    _exit(EXIT_SUCCESS);        /* The agent's thread runs on. */
+}
