@@ -13,3 +13,17 @@ tests_libvmdriver_la_SOURCES = \
 	tests/support/vm-driver.h \
 	tests/support/vm-ram.c \
 	tests/support/vm-ram.h
+
+# NVMe over RDMA in a played guest, against a pvrdma-vm process.
+noinst_PROGRAMS += tests/vm-nvme
+tests_vm_nvme_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
+tests_vm_nvme_CFLAGS = $(AM_CFLAGS)
+tests_vm_nvme_LDADD = tests/libvmdriver.la libpvrdma-vm.la libpvrdma.la
+tests_vm_nvme_SOURCES = \
+	tests/programs/vm-nvme-initiator.c \
+	tests/programs/vm-nvme-target.c \
+	tests/programs/vm-nvme.c \
+	tests/programs/vm-nvme.h \
+	tests/support/vm-host.c \
+	tests/support/vm-kernel.c \
+	tests/support/vm-kernel.h
