@@ -102,9 +102,11 @@ GUESTS = \
 	tests/guests/machine.py \
 	tests/guests/natives.py \
 	tests/guests/nvmet.py \
+	tests/guests/played.py \
 	tests/guests/refusals.py \
 	tests/guests/run \
 	tests/guests/speed.py \
+	tests/guests/storage.py \
 	tests/guests/uplinks.py \
 	tests/guests/windows.py \
 	tests/vms/bed.py \

@@ -25,11 +25,14 @@ class Case:
         self.memory_mb = memory_mb
 
 
-def case(name, title, n_machines, when=ALWAYS, after=None, memory_mb=512):
+def case(name, title, n_machines, when=ALWAYS, after=None, memory_mb=512,
+         before=None):
     """Makes a test of the function that follows.  It goes on with what the one
-    called 'after' left."""
+    called 'after' left.  It is the last so far, or precedes 'before'."""
     def add(function):
-        ALL.append(Case(function, name, title, n_machines, when, after,
+        names = [one.name for one in ALL]
+        ALL.insert(names.index(before) if before else len(ALL),
+                   Case(function, name, title, n_machines, when, after,
                         memory_mb))
         return function
     return add

@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""A played VM on a booted machine: a pvrdma-vm, and tests/vm-nvme as its QEMU
+and its guest.  tests/programs/vm-nvme*.c list the commands."""
+import itertools
+import re
+
+from cases import on_host, wait_none_held, want
+
+ANSWER_S = 150                  # Beyond the guest's own time limits.
+NUMBERS = itertools.count(1)
+
+
+class Played:
+    """A context manager.  It adds a port with 'address' and removes it again.
+    With 'native', the address is also on the machine's Ethernet device."""
+
+    def __init__(self, bed, machine, role, address, native=False,
+                 windows=True):
+        self.bed = bed
+        self.machine = machine
+        self.role = role
+        self.address = address
+        self.native = native
+        self.windows = windows
+        self.port = '%sv%s' % (machine.name, address.split('.')[-1])
+        self.path = '/run/played-%d-%d' % (machine.last_id, next(NUMBERS))
+
+    def __enter__(self):
+        if self.native:
+            self.machine.run('ip addr replace %s/24 dev eth0' % self.address)
+        self.machine.run(on_host(
+            'mkfifo {0}.in {0}.out && ovs-vsctl --timeout=60 --may-exist '
+            'add-port dvs0 {1} -- set Interface {1} type=pvrdma '
+            'options:ip={2} options:ids={3} options:trust=host'.format(
+                self.path, self.port, self.address,
+                'native' if self.native else 'auto')))
+        self.start('device', 'pvrdma-vm --port {1} --socket {0}.sock '
+                   '2>{0}.log'.format(self.path, self.port))
+        self.machine.until('grep ": ready at" %s.log' % self.path)
+        return self
+
+    def __exit__(self, *exception):
+        self.machine.run(on_host(
+            'kill -9 $(cat {0}.guest {0}.device); cat {0}.log; ovs-appctl '
+            'pvrdma/show {1}; ovs-vsctl --timeout=60 del-port {1}'.format(
+                self.path, self.port)))
+        if self.native:
+            self.machine.run('ip addr del %s/24 dev eth0' % self.address)
+
+    def start(self, name, command):
+        """Starts a process whose ID is then in the file PATH.'name'."""
+        self.machine.start(on_host(
+            'ulimit -l unlimited && echo $$ >%s.%s && PVRDMA_RXE_WINDOWS=%s '
+            'exec %s' % (self.path, name, 'yes' if self.windows else '',
+                         command)), 3600)
+
+    def boot(self, under='', socket=None):
+        """Starts the guest; words in 'under' run it."""
+        self.start('guest', '{1} {2}/tests/vm-nvme {3} {4} {5} <>{0}.in '
+                   '1<>{0}.out'.format(self.path, under, self.bed.build,
+                                       self.role, socket or self.path
+                                       + '.sock', self.address))
+        self.exchange('true', 600 if under else ANSWER_S)
+
+    def kill(self):
+        """Kills the guest, as if it were QEMU.  The device lives on, and must
+        hold nothing of the HCA."""
+        self.machine.run('kill -9 $(cat %s.guest) && rm %s.guest'
+                         % (self.path, self.path))
+        self.machine.until('grep "VmPin:[[:space:]]*0 kB" '
+                           '/proc/$(cat %s.device)/status' % self.path)
+        wait_none_held(self.machine)
+
+    def exchange(self, command, timeout):
+        line = self.machine.run(
+            '%s && read -t %d line <>%s.out && echo "$line"'
+            % (command, timeout, self.path), timeout + 10)
+        want('fatal' not in line, '%s: %s: %s' % (self.port, command, line))
+        return {key: int(value) if value.isdigit() else value
+                for key, value in re.findall(r'(\w+)=(\S+)', line)}
+
+    def attempt(self, line):
+        """Returns the answer to 'line' as a dictionary."""
+        return self.exchange('echo "%s" >%s.in' % (line, self.path), ANSWER_S)
+
+    def __call__(self, line, **wanted):
+        """As attempt().  The answer must have the 'wanted' values; unless
+        those say otherwise, no error and no bad block."""
+        answer = self.attempt(line)
+        want(all({'error': 'none', 'bad': 0, **answer}.get(key) == value
+                 for key, value in {'error': 'none', 'bad': 0,
+                                    **wanted}.items()),
+             '%s: %s: %s instead of %s' % (self.port, line, answer,
+                                           wanted or 'success'))
+        return answer
+
+    def disk_hash(self):
+        """Returns the hash of the target's disk, or of what the initiator has
+        written."""
+        self('dump path=/run/disk')
+        return self.machine.run('md5sum </run/disk && rm /run/disk')
+
+    def agent_calls(self):
+        """Returns how many messages the agent has served for the port."""
+        text = self.machine.run(on_host('ovs-appctl pvrdma/show ' + self.port))
+        return int(re.search(r'calls (\d+) served', text).group(1))
+
+    def log(self):
+        return self.machine.run('cat %s.log' % self.path)
