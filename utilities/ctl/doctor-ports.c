@@ -156,7 +156,7 @@ check_uplinks(struct doctor *doctor, const char *bridge)
                           probe_get_string(item, "device"));
         } else {
             doctor_report(doctor, DOCTOR_FAIL, "uplink",
-                          "bring the device up (\"rdma link\" lists them), or "
+                          "correct that (\"rdma link\" lists the devices), or "
                           "delete the uplink", "%s is down: %s", name,
                           probe_get_string(item, "reason"));
         }

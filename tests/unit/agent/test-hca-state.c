@@ -100,7 +100,7 @@ look(const char *device, int port, int gid_index, struct hca_state *state,
     struct uplink_options o = { .port = port, .gid_index = gid_index };
 
     ovs_strlcpy(o.device, device, sizeof o.device);
-    char *problem = hca_state_read(root, &o, state);
+    char *problem = hca_state_read(root, &o, NULL, state);
     snprintf(says, 256, "%s", problem ? problem : "");
     free(problem);
     return !says[0];
@@ -232,6 +232,63 @@ test_hca_state_mtu(void)
     remove_device();
 }
 
+/* As mlx5 has it: each address twice, and holes where some were deleted. */
+static void
+test_hca_state_whole_gid_table(void)
+{
+    struct hca_state s;
+    char says[256];
+
+    make_device();
+    put_gid(4, NO_GID, NULL);
+    for (int i = 100; i < 200; i++) {
+        put_gid(i, IPV6, i % 2 ? "RoCE v2" : "IB/RoCE v1");
+    }
+    put_gid(255, IPV4, "RoCE v2");
+    CU_ASSERT_TRUE(look("rxe0", 1, UPLINK_GID_AUTO, &s, says));
+    CU_ASSERT_EQUAL(s.gid_index, 255);
+    CU_ASSERT_EQUAL_FATAL(s.n_gids, 104);
+    CU_ASSERT_EQUAL(s.gids[103].index, 255);
+    remove_device();
+}
+
+/* A poll reads the table again only if the GID in use has changed. */
+static void
+test_hca_state_keeps_the_table(void)
+{
+    const struct uplink_options o = { .device = "rxe0", .port = 1,
+                                      .gid_index = UPLINK_GID_AUTO };
+    struct hca_state last, s;
+
+    make_device();
+    CU_ASSERT_PTR_NULL(hca_state_read(root, &o, NULL, &last));
+    put_gid(90, IPV4, "RoCE v2");
+    CU_ASSERT_PTR_NULL(hca_state_read(root, &o, &last, &s));
+    CU_ASSERT(!memcmp(&s, &last, sizeof s));
+    put_gid(4, NO_GID, NULL);
+    CU_ASSERT_PTR_NULL(hca_state_read(root, &o, &last, &s));
+    CU_ASSERT_EQUAL(s.gid_index, 90);
+    remove_device();
+}
+
+static void
+test_hca_state_node_types(void)
+{
+    struct hca_state s;
+    char says[256];
+
+    make_device();
+    put("class/infiniband/rxe0/node_type", "1: CA");
+    CU_ASSERT_TRUE(look("rxe0", 1, UPLINK_GID_AUTO, &s, says));
+    put("class/infiniband/rxe0/node_type", "4: RNIC");
+    CU_ASSERT_FALSE(look("rxe0", 1, UPLINK_GID_AUTO, &s, says));
+    CU_ASSERT_PTR_NOT_NULL(strstr(says, "rxe0 is an iWARP device"));
+    put("class/infiniband/rxe0/node_type", "7: unspecified");
+    CU_ASSERT_FALSE(look("rxe0", 1, UPLINK_GID_AUTO, &s, says));
+    CU_ASSERT_PTR_NOT_NULL(strstr(says, "node type \"7: unspecified\""));
+    remove_device();
+}
+
 CU_TestInfo hca_state_tests[] = {
     { "of a good one", test_hca_state_of_a_good_one },
     { "chooses the GID", test_hca_state_chooses_the_gid },
@@ -239,5 +296,8 @@ CU_TestInfo hca_state_tests[] = {
     { "of what cannot be used", test_hca_state_of_what_cannot_be_used },
     { "while it is removed", test_hca_state_while_it_is_removed },
     { "MTU", test_hca_state_mtu },
+    { "whole GID table", test_hca_state_whole_gid_table },
+    { "keeps the table", test_hca_state_keeps_the_table },
+    { "node types", test_hca_state_node_types },
     CU_TEST_INFO_NULL,
 };

@@ -20,10 +20,6 @@
 /* What RoCE v2 puts around a payload at most: headers, and a checksum. */
 #define ROCE_OVERHEAD 96
 
-/* Behind so many indexes without a GID no more are looked for. */
-#define GID_GAP 16
-#define MAX_GIDS 256
-
 /* What InfiniBand fabrics carry at least; sysfs does not tell. */
 #define INFINIBAND_MTU 2048
 
@@ -72,64 +68,59 @@ parse_gid(const char *s, uint8_t gid[16])
     return !*s;
 }
 
+/* An entry of a port's GID table. */
+struct gid_entry {
+    uint8_t raw[16];
+    char type[32];
+    char netdev[32];
+};
+
 /* Reads GID 'index' of the port whose directory is 'dir'.  Returns false if
  * there is none. */
 static bool
-read_gid(const char *dir, unsigned int index, struct hca_state *state)
+read_gid(const char *dir, unsigned int index, struct gid_entry *entry)
 {
-    static const uint8_t zeros[16];
     char line[64];
 
+    memset(entry, 0, sizeof *entry);
     if (!read_line(line, sizeof line, "%s/gids/%u", dir, index)
-        || !parse_gid(line, state->gid)
-        || !memcmp(state->gid, zeros, sizeof zeros)) {
+        || !parse_gid(line, entry->raw)
+        || is_all_zeros(entry->raw, sizeof entry->raw)) {
         return false;
     }
-    read_line(state->gid_type, sizeof state->gid_type,
-              "%s/gid_attrs/types/%u", dir, index);
-    read_line(state->netdev, sizeof state->netdev, "%s/gid_attrs/ndevs/%u",
+    read_line(entry->type, sizeof entry->type, "%s/gid_attrs/types/%u", dir,
+              index);
+    read_line(entry->netdev, sizeof entry->netdev, "%s/gid_attrs/ndevs/%u",
               dir, index);
-    state->gid_index = index;
-    state->has_gid = true;
     return true;
 }
 
-/* How good the GID of 'state' is for reaching other hosts: those that routers
- * carry before those that they do not. */
-static int
-rank_gid(const struct hca_state *state)
+/* Makes 'entry', at 'index', the GID that the uplink uses. */
+static void
+use_gid(const struct gid_entry *entry, uint8_t index, struct hca_state *state)
 {
-    static const uint8_t ipv4[12] = { [10] = 0xff, [11] = 0xff };
-    bool v2 = !strcmp(state->gid_type, "RoCE v2");
-    bool link_local = state->gid[0] == 0xfe && (state->gid[1] & 0xc0) == 0x80;
-
-    if (state->link_layer == HCA_LINK_INFINIBAND) {
-        return 1;
-    }
-    return v2 * 4 + !link_local * 2 + !memcmp(state->gid, ipv4, sizeof ipv4);
+    BUILD_ASSERT(sizeof state->gid_type == sizeof entry->type);
+    BUILD_ASSERT(sizeof state->netdev == sizeof entry->netdev);
+    memcpy(state->gid, entry->raw, sizeof state->gid);
+    memcpy(state->gid_type, entry->type, sizeof state->gid_type);
+    memcpy(state->netdev, entry->netdev, sizeof state->netdev);
+    state->gid_index = index;
+    state->has_gid = true;
 }
 
-/* Chooses the GID of '*state'. */
-static void
-choose_gid(const char *dir, struct hca_state *state)
+/* How good 'entry' is for reaching other hosts: those that routers carry
+ * before those that they do not. */
+static int
+rank_gid(const struct gid_entry *entry, enum hca_link_layer link_layer)
 {
-    struct hca_state best = *state;
-    int best_rank = -1;
+    static const uint8_t ipv4[12] = { [10] = 0xff, [11] = 0xff };
+    bool v2 = !strcmp(entry->type, "RoCE v2");
+    bool link_local = entry->raw[0] == 0xfe && (entry->raw[1] & 0xc0) == 0x80;
 
-    for (unsigned int i = 0, gap = 0; i < MAX_GIDS && gap < GID_GAP; i++) {
-        struct hca_state found = *state;
-
-        if (!read_gid(dir, i, &found)) {
-            gap++;
-            continue;
-        }
-        gap = 0;
-        if (rank_gid(&found) > best_rank) {
-            best_rank = rank_gid(&found);
-            best = found;
-        }
+    if (link_layer == HCA_LINK_INFINIBAND) {
+        return 1;
     }
-    *state = best;
+    return v2 * 4 + !link_local * 2 + !memcmp(entry->raw, ipv4, sizeof ipv4);
 }
 
 /* Returns the VLAN of Ethernet device 'netdev', 0 for none. */
@@ -148,25 +139,51 @@ vlan_of(const char *sysfs, const char *netdev)
     return vlan <= 4095 ? vlan : 0;
 }
 
-/* Reads all GIDs of the port whose directory is 'dir'. */
+/* Reads the GID table of the port whose directory is 'dir', and uses its entry
+ * 'wanted', or the best one.  Deleted addresses leave holes of any length. */
 static void
-read_all_gids(const char *sysfs, const char *dir, struct hca_state *state)
+read_gid_table(const char *sysfs, const char *dir, int wanted,
+               struct hca_state *state)
 {
-    for (unsigned int i = 0, gap = 0;
-         i < MAX_GIDS && gap < GID_GAP && state->n_gids < HCA_MAX_GIDS; i++) {
-        struct hca_state found = { .has_gid = false };
+    int best_rank = -1;
 
-        if (!read_gid(dir, i, &found)) {
-            gap++;
+    for (int i = 0; i < HCA_MAX_GIDS; i++) {
+        struct gid_entry entry;
+
+        if (!read_gid(dir, i, &entry)) {
             continue;
         }
-        gap = 0;
         struct hca_gid *gid = &state->gids[state->n_gids++];
-        memcpy(gid->raw, found.gid, sizeof gid->raw);
+        memcpy(gid->raw, entry.raw, sizeof gid->raw);
         gid->index = i;
-        gid->v2 = !strcmp(found.gid_type, "RoCE v2");
-        gid->vlan = vlan_of(sysfs, found.netdev);
+        gid->v2 = !strcmp(entry.type, "RoCE v2");
+        gid->vlan = vlan_of(sysfs, entry.netdev);
+
+        int rank = rank_gid(&entry, state->link_layer);
+        if (wanted == UPLINK_GID_AUTO ? rank > best_rank : wanted == i) {
+            best_rank = rank;
+            use_gid(&entry, i, state);
+        }
     }
+}
+
+/* Copies the GID table of 'last' if the GID in use there is unchanged.
+ * Returns false otherwise. */
+static bool
+keep_gid_table(const char *dir, const struct hca_state *last,
+               struct hca_state *state)
+{
+    struct gid_entry entry;
+
+    if (!last->has_gid || !read_gid(dir, last->gid_index, &entry)
+        || memcmp(entry.raw, last->gid, sizeof entry.raw)
+        || strcmp(entry.type, last->gid_type)) {
+        return false;
+    }
+    use_gid(&entry, last->gid_index, state);
+    memcpy(state->gids, last->gids, sizeof state->gids);
+    state->n_gids = last->n_gids;
+    return true;
 }
 
 /* Returns the path MTU that RoCE has on an Ethernet device of 'netdev_mtu'
@@ -201,7 +218,8 @@ read_mtu(const char *sysfs, struct hca_state *state)
 /* Fills what the device has, whatever its state. */
 static void
 read_attributes(const char *sysfs, const char *device, const char *port,
-                const struct uplink_options *options, struct hca_state *state)
+                const struct uplink_options *options,
+                const struct hca_state *last, struct hca_state *state)
 {
     char line[64];
 
@@ -214,12 +232,9 @@ read_attributes(const char *sysfs, const char *device, const char *port,
     if (read_line(line, sizeof line, "%s/lid", port)) {
         state->lid = strtoul(line, NULL, 0);
     }
-    if (options->gid_index == UPLINK_GID_AUTO) {
-        choose_gid(port, state);
-    } else {
-        read_gid(port, options->gid_index, state);
+    if (!last || !keep_gid_table(port, last, state)) {
+        read_gid_table(sysfs, port, options->gid_index, state);
     }
-    read_all_gids(sysfs, port, state);
     if (!state->netdev[0]) {    /* Only software devices say it here. */
         read_line(state->netdev, sizeof state->netdev, "%s/parent", device);
     }
@@ -272,6 +287,26 @@ describe_absence(const char *sysfs, const struct uplink_options *options)
                      options->device, options->device);
 }
 
+/* Returns NULL if the device whose directory is 'dir' is a channel adapter,
+ * else a malloc()ed sentence.  Only InfiniBand and RoCE connect QPs by their
+ * numbers; an iWARP QP gets to RTS through its connection manager alone. */
+static char *
+check_node_type(const char *dir, const struct uplink_options *options)
+{
+    char type[32];              /* "1: CA", "4: RNIC", "7: unspecified". */
+
+    if (!read_line(type, sizeof type, "%s/node_type", dir)
+        || !strncmp(type, "1:", 2)) {
+        return NULL;
+    } else if (!strncmp(type, "4:", 2)) {
+        return xasprintf("%s is an iWARP device, and an uplink needs RoCE or "
+                         "InfiniBand: switch it to RoCE, or remove the uplink",
+                         options->device);
+    }
+    return xasprintf("%s has node type \"%s\", and an uplink needs RoCE or "
+                     "InfiniBand: remove the uplink", options->device, type);
+}
+
 static char *
 describe_down(const struct uplink_options *options, const char *link,
               const struct hca_state *state)
@@ -291,10 +326,13 @@ describe_down(const struct uplink_options *options, const char *link,
 
 /* Reads what 'sysfs', the directory where sysfs is, says of the device port
  * that 'options' name, into '*state'.  Returns NULL if it can be used now,
- * else a malloc()ed sentence that says why it cannot, with the remedy. */
+ * else a malloc()ed sentence that says why it cannot, with the remedy.
+ *
+ * 'last', unless it is NULL, is an earlier state for the same 'options'.  Its
+ * GID table is kept as long as the GID in use is unchanged. */
 char *
 hca_state_read(const char *sysfs, const struct uplink_options *options,
-               struct hca_state *state)
+               const struct hca_state *last, struct hca_state *state)
 {
     char *device = xasprintf("%s/class/infiniband/%s", sysfs,
                              options->device);
@@ -308,8 +346,12 @@ hca_state_read(const char *sysfs, const struct uplink_options *options,
         problem = describe_absence(sysfs, options);
         goto exit;
     }
-    read_attributes(sysfs, device, port, options, state);
+    read_attributes(sysfs, device, port, options, last, state);
     state->present = has_uverbs(sysfs, options->device);
+    problem = check_node_type(device, options);
+    if (problem) {
+        goto exit;
+    }
     if (!state->present) {
         problem = xasprintf("programs cannot open %s: it is being removed, "
                             "or the module ib_uverbs is missing (modprobe "

@@ -33,7 +33,8 @@ struct hca_gid {
     uint16_t vlan;              /* Of its Ethernet device; 0: none. */
 };
 
-#define HCA_MAX_GIDS 64
+/* An address handle names its GID by 8 bits, so larger indexes are useless. */
+#define HCA_MAX_GIDS 256
 
 struct hca_state {
     bool present;               /* Is there such a device, with that port,
@@ -50,13 +51,13 @@ struct hca_state {
     uint8_t gid[16];
     char gid_type[32];          /* "RoCE v2", "IB/RoCE v1". */
 
-    /* All there are, as far as there is room. */
+    /* The table's entries that are in use. */
     struct hca_gid gids[HCA_MAX_GIDS];
     size_t n_gids;
 };
 
 char *hca_state_read(const char *sysfs, const struct uplink_options *,
-                     struct hca_state *);
+                     const struct hca_state *last, struct hca_state *);
 uint16_t hca_state_roce_mtu(unsigned int netdev_mtu);
 
 #endif /* agent/uplink/hca-state.h */
