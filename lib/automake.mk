@@ -22,6 +22,7 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/mappings.h \
 	lib/base/memory-room.c \
 	lib/base/memory-room.h \
+	lib/base/pages.h \
 	lib/base/populate.c \
 	lib/base/populate.h \
 	lib/base/proc-text.h \

@@ -29,6 +29,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/pages.h"
 #include "verbs/wr.h"
 
 /* How long a device may take for one. */
@@ -44,6 +45,15 @@ end_queues(struct shadow_atomic *a)
     hca_cq_destroy(a->cq);
     a->qp = NULL;
     a->cq = NULL;
+}
+
+static void
+destroy(struct shadow_atomic *a)
+{
+    end_queues(a);
+    hca_mr_dereg(a->mr);
+    pages_unmap(a->result, sizeof *a->result);
+    free(a);
 }
 
 /* Makes the queues of 'a', in 'pd' of 'link'.  Returns 0 or a positive
@@ -92,19 +102,21 @@ static int
 make(struct shadow_pd *s)
 {
     struct shadow_atomic *a = calloc(1, sizeof *a);
+    size_t size = pages_round_up(sizeof *a->result);
 
     if (!a) {
         return ENOMEM;
     }
     spin_init(&a->lock);
-    int error = hca_mr_reg(s->pd, &a->result, sizeof a->result,
-                           (uintptr_t) &a->result, ACCESS_LOCAL_WRITE, &a->mr);
+    a->result = pages_map(size);
+    int error = !a->result ? ENOMEM
+                : hca_mr_reg(s->pd, a->result, size, (uintptr_t) a->result,
+                             ACCESS_LOCAL_WRITE, &a->mr);
     if (!error) {
         error = make_queues(a, s->pd, s->link);
     }
     if (error) {
-        hca_mr_dereg(a->mr);
-        free(a);
+        destroy(a);
         return error;
     }
     a->link = s->link;
@@ -119,9 +131,7 @@ shadow_atomic_end(struct shadow_pd *s)
     struct shadow_atomic *a = s->atomic;
 
     if (a) {
-        end_queues(a);
-        hca_mr_dereg(a->mr);
-        free(a);
+        destroy(a);
         s->atomic = NULL;
     }
 }
@@ -263,7 +273,7 @@ shadow_atomic(const struct mr *mr, uint32_t opcode, uint64_t addr,
         return EAGAIN;          /* The device has just given the region up. */
     }
     struct shadow_atomic *a = s->atomic;
-    struct hca_sge sge = { .length = sizeof a->result };
+    struct hca_sge sge = { .length = sizeof *a->result };
     struct hca_send_wr wr = {
         .sg_list = &sge, .num_sge = 1, .opcode = opcode,
         .send_flags = WR_SIGNALED, .remote_addr = addr,
@@ -273,10 +283,10 @@ shadow_atomic(const struct mr *mr, uint32_t opcode, uint64_t addr,
 
     spin_lock(&a->lock);
     if (!atomic_load_explicit(&a->broken, memory_order_acquire)) {
-        sge.addr = (uintptr_t) &a->result;
+        sge.addr = (uintptr_t) a->result;
         sge.lkey = hca_mr_lkey(a->mr);
         error = execute(a, &wr);
-        *resultp = a->result;
+        *resultp = *a->result;
     }
     spin_unlock(&a->lock);
     if (error) {

@@ -91,12 +91,12 @@ struct shadow_pd {
 /* What executes atomic operations for regions of a PD, see shadow-atomic.c. */
 struct shadow_atomic {
     struct shadow_link *link;
-    struct hca_mr *mr;          /* Of 'result'. */
+    uint64_t *result;           /* In a page of its own: base/pages.h. */
+    struct hca_mr *mr;          /* Of that page. */
     struct spinlock lock;       /* Guards what follows. */
     struct hca_cq *cq;
     struct hca_qp *qp;          /* Connected to itself. */
     uint32_t psn;               /* That its next request takes. */
-    uint64_t result;
     _Atomic bool broken;        /* To be made anew. */
 };
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/copy.h"
+#include "base/pages.h"
 #include "hca/shadow-private.h"
 #include "transport/transport-provider.h"
 #include "verbs/qp-private.h"
@@ -85,9 +86,9 @@ shadow_ud_make(struct shadow_qp *s)
         return ENOMEM;
     }
     s->ud = u;
-    u->size = ((uint64_t) (s->max_recv + s->max_send) * BUFFER_SIZE + 4095)
-              / 4096 * 4096;
-    u->buffers = aligned_alloc(4096, u->size);
+    u->size = pages_round_up((size_t) (s->max_recv + s->max_send)
+                             * BUFFER_SIZE);
+    u->buffers = pages_map(u->size);
     u->ahs = calloc(s->max_send, sizeof *u->ahs);
     int error = u->buffers && u->ahs ? register_buffers(s) : ENOMEM;
     if (error) {
@@ -124,7 +125,7 @@ shadow_ud_unmake(struct shadow_qp *s)
         }
         shadow_unpin(s->sl->link, u->size);
     }
-    free(u->buffers);
+    pages_unmap(u->buffers, u->size);
     free(u->ahs);
     free(u);
     s->ud = NULL;
