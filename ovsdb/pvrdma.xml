@@ -271,7 +271,8 @@
     <column name="name">Name of the Interface.</column>
     <column name="options">
       The Interface's options: <code>device</code>, <code>port</code>,
-      <code>gid-index</code>, <code>priority</code>.
+      <code>gid-index</code>, <code>priority</code>,
+      <code>traffic-class</code>, <code>service-level</code>.
     </column>
     <column name="external_ids">See above.</column>
   </table>

@@ -20,7 +20,8 @@ _pvrdma_ctl_argument() {
     VLAN) _pvrdma_ctl_names Native_Endpoint vlan ;;
     GROUP) _pvrdma_ctl_names Port_Group name ;;
     UPLINK) _pvrdma_ctl_names Uplink_Definition name ;;
-    OPTION) echo name= port= gid-index= priority= ;;
+    OPTION) echo name= port= gid-index= priority= traffic-class= \
+                 service-level= ;;
     KEY)
         echo host portgroup vlan path peers ip mac companion hw-version ids \
             protocol trust direct-group hca socket-owner calls-per-second \

@@ -200,6 +200,8 @@ struct shadow_lane {
     bool armed, confirmed;      /* For the background thread. */
 
     _Atomic bool work;          /* shadow_run_device() is to look. */
+    _Atomic uint16_t qos;       /* The uplink's defaults: PORT_HCA_QOS. */
+    _Atomic bool peer_lacks_atomics;    /* PORT_HCA_QP_NO_ATOMICS. */
     struct list reap_node;      /* In device's 'dead_shadow_lanes'. */
 };
 
@@ -325,6 +327,29 @@ static inline struct shadow_qp *
 shadow_of(const struct qp *qp)
 {
     return qp->shadow;
+}
+
+/* Returns the traffic class for packets on 'sl': 'own', the application's,
+ * unless that is 0, else the uplink's default. */
+static inline uint8_t
+shadow_traffic_class(const struct shadow_lane *sl, uint8_t own)
+{
+    return own ? own : port_hca_qos_traffic_class(atomic_load(&sl->qos));
+}
+
+/* Returns the service level for packets on 'sl', by the same rule. */
+static inline uint8_t
+shadow_service_level(const struct shadow_lane *sl, uint8_t own)
+{
+    return own ? own : port_hca_qos_service_level(atomic_load(&sl->qos));
+}
+
+/* Can the devices at both ends of 'sl' execute atomic operations? */
+static inline bool
+shadow_has_atomics(const struct shadow_lane *sl)
+{
+    return hca_get_attr(sl->link->hca)->has_atomics
+           && !atomic_load(&sl->peer_lacks_atomics);
 }
 
 /* Returns how many completions of sends of 's' are still to come. */

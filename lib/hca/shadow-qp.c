@@ -293,13 +293,14 @@ shadow_qp_attr(const struct shadow_qp *s)
         .timeout = attr->timeout,
         .retry_cnt = attr->retry_cnt,
         .rnr_retry = attr->rnr_retry,
-        .sl = attr->sl,
-        .traffic_class = attr->traffic_class,
+        .sl = shadow_service_level(s->sl, attr->sl),
+        .traffic_class = shadow_traffic_class(s->sl, attr->traffic_class),
         .flow_label = attr->flow_label,
     };
 }
 
-/* Brings 's' to RTS.  Returns false if that fails. */
+/* Brings 's' to RTS.  Returns false if that fails.  Nothing was sent yet, so
+ * a QP whose peer is a port then goes on by another path. */
 static bool
 to_rts(struct shadow_qp *s)
 {
@@ -315,7 +316,11 @@ to_rts(struct shadow_qp *s)
     } else if (error) {
         device_log(s->sl->device, "qp %#x: device: RTS: %s",
                    (unsigned) s->qp->qpn, strerror(error));
-        sq_fail(s->qp, WC_GENERAL_ERR, error, NULL);
+        if (s->sl->native) {
+            sq_fail(s->qp, WC_GENERAL_ERR, error, NULL);
+        } else {
+            shadow_unfit(s, error > 0 ? error : EIO);
+        }
         return false;
     }
     s->in_rts = true;
@@ -332,7 +337,7 @@ shadow_begin(struct shadow_qp *s)
         s->qp->engine->peer_died(s->qp, NULL);
     }
     if (!s->rtr || s->sealed || s->peer_gone || s->leave || s->lost
-        || (!s->in_rts && !to_rts(s))) {
+        || (!s->in_rts && (s->unfit || !to_rts(s)))) {
         return false;
     }
     s->rts = s->peer_ready;
@@ -451,6 +456,18 @@ shadow_bound_again(struct qp *qp)
     }
 }
 
+/* Notes what 'msg' says about the device of the peer that sent it. */
+static void
+note_peer_device(struct device *device, const struct port_msg_hca_qp *msg)
+{
+    const struct channel *channel = channel_find(device, msg->channel);
+    const struct lane *lane = channel ? channel->lanes[0] : NULL;
+
+    if (lane && lane->shadow && msg->hdr.flags & PORT_HCA_QP_NO_ATOMICS) {
+        atomic_store(&lane->shadow->peer_lacks_atomics, true);
+    }
+}
+
 /* HCA_QP. */
 void
 shadow_handle_qp(void *device_, const struct port_msg_hca_qp *msg)
@@ -460,6 +477,7 @@ shadow_handle_qp(void *device_, const struct port_msg_hca_qp *msg)
                           && msg->state != PORT_HCA_QP_UNFIT
                           ? find_for(device, msg) : NULL;
 
+    note_peer_device(device, msg);
     if (!s && port_msg_hca_qp_is_valid(msg)) {
         shadow_join_heard(device, msg);
     }

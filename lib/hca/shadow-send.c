@@ -99,7 +99,7 @@ translate_rare(struct qp *qp, const struct swqe *wqe, struct hca_send_wr *wr)
     } else if (wqe->opcode == WR_ATOMIC_CMP_AND_SWP
                || wqe->opcode == WR_ATOMIC_FETCH_AND_ADD) {
         uint32_t rkey = SHADOW_BAD_KEY;
-        if (!hca_get_attr(shadow_of(qp)->sl->link->hca)->has_atomics) {
+        if (!shadow_has_atomics(shadow_of(qp)->sl)) {
             return SHADOW_UNFIT | EOPNOTSUPP;
         }
         int error = translate_rkey(shadow_of(qp)->sl, wqe->rkey, &rkey);

@@ -285,7 +285,6 @@ shadow_ah_make(struct qp *qp, const struct wr_address *to, uint8_t gid_index,
     struct offload_ah *ah = s ? calloc(1, sizeof *ah) : NULL;
     struct hca_ah_attr attr = {
         .gid_index = gid_index, .hop_limit = to->hop_limit,
-        .traffic_class = to->class_flow >> 20,
         .flow_label = to->class_flow & 0xfffff,
     };
     struct hca_pd *pd;
@@ -295,6 +294,8 @@ shadow_ah_make(struct qp *qp, const struct wr_address *to, uint8_t gid_index,
         return s ? ENOMEM : ENXIO;
     }
     memcpy(attr.gid, to->dgid, sizeof attr.gid);
+    attr.traffic_class = shadow_traffic_class(s->sl, to->class_flow >> 20);
+    attr.sl = shadow_service_level(s->sl, to->class_flow >> 28);
     int error = shadow_pd_get(qp->pd, s->sl->link, &pd);
     if (!error) {
         error = hca_ah_create(pd, &attr, &ah->hca);

@@ -76,6 +76,7 @@ open_lane(struct device *device, struct channel *channel,
     sl->mtu = mtu_of(msg->mtu);
     sl->native = msg->native;
     sl->tell_keys = msg->tell_keys;
+    atomic_init(&sl->qos, msg->hdr.flags);
     sl->peer.lid = msg->peer_lid;
     memcpy(sl->peer.gid, msg->peer_hca_gid, sizeof sl->peer.gid);
     list_init(&sl->blocked);
@@ -190,7 +191,10 @@ shadow_tell_qp(struct device *device, struct shadow_qp *s, uint32_t state)
 
     s->said = state;
     if (msg.channel && !s->sl->native) {
-        attach_notify(&device->attach, &msg.hdr, PORT_MSG_HCA_QP, sizeof msg);
+        attach_notify_flags(&device->attach, &msg.hdr, PORT_MSG_HCA_QP,
+                            sizeof msg,
+                            hca_get_attr(s->sl->link->hca)->has_atomics
+                            ? 0 : PORT_HCA_QP_NO_ATOMICS);
         session_sent(device);
     }
 }
@@ -231,6 +235,9 @@ shadow_handle_again(void *device_, const struct port_msg_hca_again *msg)
 
     if (!channel || !channel->lanes[0] || !channel->lanes[0]->shadow) {
         return;
+    }
+    if (msg->hdr.flags & PORT_HCA_QOS) {
+        atomic_store(&channel->lanes[0]->shadow->qos, msg->hdr.flags);
     }
     LIST_FOR_EACH (struct qp, qp, device_node, &device->qp_list) {
         if (!qp->shadow) {

@@ -178,7 +178,7 @@ transmit(struct qp *qp, struct lane *lane, const struct swqe *wqe)
         .src = chan_deth_src(qp->qpn, place_of_gid(qp->device,
                                                    wqe->to.sgid_index)),
         .imm = imm ? wqe->imm : 0,
-        .class_flow = wqe->to.class_flow,
+        .class_flow = wqe->to.class_flow & 0xfffffff,   /* Without the SL. */
         .hop_limit = wqe->to.hop_limit,
     };
     memcpy(deth.dgid, wqe->to.dgid, sizeof deth.dgid);

@@ -37,7 +37,8 @@ ah_create(struct pd *pd, const struct ah_attr *attr, void *aux,
     ah->pd = pd;
     ah->aux = aux;
     gid_normalize(ah->to.dgid, attr->dgid);
-    ah->to.class_flow = (uint32_t) attr->traffic_class << 20
+    ah->to.class_flow = (uint32_t) attr->sl << 28
+                        | (uint32_t) attr->traffic_class << 20
                         | attr->flow_label;
     ah->to.sgid_index = attr->sgid_index;
     ah->to.hop_limit = attr->hop_limit;

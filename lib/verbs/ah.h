@@ -26,6 +26,7 @@ struct pd;
 struct ah_attr {
     uint8_t dgid[16];           /* A port's, or a multicast group's. */
     uint8_t sgid_index;         /* Of the device's GIDs. */
+    uint8_t sl;                 /* Service level, 4 bits; for an HCA. */
     uint8_t traffic_class;
     uint8_t hop_limit;
     uint32_t flow_label;        /* 20 bits. */

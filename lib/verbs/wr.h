@@ -62,7 +62,7 @@ struct sge {                    /* As struct ibv_sge. */
  * the handle may be destroyed once the request is posted, and the WR's own. */
 struct wr_address {
     uint8_t dgid[16];
-    uint32_t class_flow;        /* Traffic class << 20 | flow label. */
+    uint32_t class_flow;        /* SL << 28 | class << 20 | flow label. */
     uint8_t sgid_index;
     uint8_t hop_limit;
     uint16_t serial;            /* Of the handle; they may repeat. */

@@ -83,6 +83,34 @@
 
 #include "wire/port-msg.h"
 
+/* With PORT_HCA_QOS, 'hdr.flags' of HCA_CHANNEL and HCA_AGAIN holds the
+ * uplink's defaults for QPs and address handles that name none:
+ *
+ *     15   14  12 11            8 7             0
+ *     | 1 |  0   | service level | traffic class |
+ *
+ * The agent sends HCA_AGAIN when they change.  Release 0.1.0 sends 0 and
+ * ignores the flags. */
+#define PORT_HCA_QOS 0x8000
+
+static inline uint16_t
+port_hca_qos(uint8_t traffic_class, uint8_t service_level)
+{
+    return PORT_HCA_QOS | (service_level & 0xf) << 8 | traffic_class;
+}
+
+static inline uint8_t
+port_hca_qos_traffic_class(uint16_t qos)
+{
+    return qos & 0xff;
+}
+
+static inline uint8_t
+port_hca_qos_service_level(uint16_t qos)
+{
+    return qos >> 8 & 0xf;
+}
+
 struct port_msg_hca_channel {
     struct port_msg_hdr hdr;
     uint32_t channel;           /* Id, unique in the agent's life. */
@@ -119,6 +147,10 @@ enum port_hca_qp_state {
                                  * say how far it was: psn is 0. */
     PORT_HCA_QP_UNFIT = 8,      /* To the agents: it waits for another path. */
 };
+
+/* In 'hdr.flags' of MADE and READY: the sender's device executes no atomic
+ * operations.  Release 0.1.0 neither sets, relays nor reads it. */
+#define PORT_HCA_QP_NO_ATOMICS 1
 
 struct port_msg_hca_qp {
     struct port_msg_hdr hdr;

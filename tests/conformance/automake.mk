@@ -104,7 +104,7 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/vm/vm-memory.c \
 	tests/conformance/vm/vm-protocol.c \
 	tests/conformance/vm/vm-rings.c
-CONFORMANCE_WRAP = -Wl,--wrap=memcpy_lane_open
+CONFORMANCE_WRAP = -Wl,--wrap=memcpy_lane_open -Wl,--wrap=sysconf
 CONFORMANCE_LDADD = tests/libstandin.la libpvrdma.la -lcunit
 
 check_PROGRAMS += tests/conformance/test-conformance

@@ -48,6 +48,7 @@ class Endpoint:
         self.connect()
         self.xid = 0
         self.notices = []
+        self.last_flags = {}    # Of the last header of each type.
         self.skip_gids = True   # Tests of RC do not look at these.
         if hello:
             self.hello()
@@ -84,7 +85,8 @@ class Endpoint:
         fds = array.array("i")
         for level, kind, d in anc:
             fds.frombytes(d[:len(d) - len(d) % 4])
-        size, kind, _, xid, status = struct.unpack_from("=IHHII", data)
+        size, kind, flags, xid, status = struct.unpack_from("=IHHII", data)
+        self.last_flags[kind] = flags
         assert size == len(data)
         return kind, xid, status, data[16:], list(fds)
 

@@ -580,7 +580,7 @@ cmd_uplink_add(struct ctl_context *ctx)
         && (s.vlan >= 0 || s.host || s.group || s.has_peers
             || !smap_add_once(&s.options, "device", ctx->argv[3]))) {
         ctl_error(ctx, "uplink-add: the settings of an uplink are name, port, "
-                  "gid-index and priority");
+                  "gid-index, priority, traffic-class and service-level");
     }
     char *name = ctx->error ? NULL : take_uplink_name(ctx, &s.options);
     if (name) {

@@ -8,6 +8,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/value.h"
 #include "smap.h"
@@ -37,6 +38,44 @@ parse_number(const char *s, unsigned int min, unsigned int max,
 {
     return isdigit((unsigned char) s[0]) && strlen(s) <= 5
            && str_to_uint(s, 10, np) && *np >= min && *np <= max;
+}
+
+/* Is 's' a decimal or "0x" number up to 'max'?  Then stores it. */
+static bool
+parse_bits(const char *s, unsigned int max, unsigned int *np)
+{
+    if (strncasecmp(s, "0x", 2)) {
+        return parse_number(s, 0, max, np);
+    }
+    s += 2;
+    return s[0] && strlen(s) <= 4 && !s[strspn(s, "0123456789abcdefABCDEF")]
+           && str_to_uint(s, 16, np) && *np <= max;
+}
+
+/* Is 's' a DSCP: "dscp 26", or a name of RFC 2474, 2597 or 3246 such as CS3,
+ * AF31 or EF?  Then stores it. */
+static bool
+parse_dscp(const char *s, unsigned int *np)
+{
+    unsigned int n;
+
+    if (!strncasecmp(s, "dscp", 4)) {
+        s += 4 + strspn(s + 4, " :=");
+        if (parse_bits(s, 63, np)) {
+            return true;
+        }
+    }
+    if (!strcasecmp(s, "ef")) {
+        *np = 46;
+    } else if (!strncasecmp(s, "cs", 2) && parse_number(s + 2, 0, 7, &n)) {
+        *np = n << 3;
+    } else if (!strncasecmp(s, "af", 2) && parse_number(s + 2, 11, 43, &n)
+               && n % 10 >= 1 && n % 10 <= 3) {
+        *np = n / 10 << 3 | n % 10 << 1;
+    } else {
+        return false;
+    }
+    return true;
 }
 
 /* Stores option 'key' = 'value'.  Returns NULL, or a half sentence, constant,
@@ -69,6 +108,20 @@ parse_option(const char *key, const char *value, struct uplink_options *o)
             return "must be a number from 0 to 65535";
         }
         o->priority = n;
+    } else if (!strcmp(key, "traffic-class")) {
+        if (parse_bits(value, UINT8_MAX, &n)) {
+            o->traffic_class = n;
+        } else if (parse_dscp(value, &n)) {
+            o->traffic_class = n << 2;
+        } else {
+            return "must be a number from 0 to 255, or a DSCP such as dscp26 "
+                   "or AF31";
+        }
+    } else if (!strcmp(key, "service-level")) {
+        if (!parse_bits(value, 15, &n)) {
+            return "must be a number from 0 to 15";
+        }
+        o->service_level = n;
     } else {
         return "";
     }
@@ -97,7 +150,8 @@ uplink_options_parse(const char *uplink, const struct smap *args,
                               nodes[i]->key, must, nodes[i]->value);
         } else if (must) {
             error = xasprintf("%s: unknown option \"%s\"; an hca port takes "
-                              "device, port, gid-index, priority", uplink,
+                              "device, port, gid-index, priority, "
+                              "traffic-class, service-level", uplink,
                               nodes[i]->key);
         }
     }

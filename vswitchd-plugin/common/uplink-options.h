@@ -13,6 +13,8 @@
  *     options:gid-index=auto     the GID that RoCE packets come from
  *     options:priority=0         of several uplinks that are up, the one with
  *                                the largest number is used
+ *     options:traffic-class=0    for QPs and address handles that set none
+ *     options:service-level=0    likewise
  *
  * Place: the switch checks them when they are set, the agent when it acts on
  * them.
@@ -32,6 +34,8 @@ struct uplink_options {
     uint8_t port;               /* 1 ... 255. */
     int gid_index;              /* 0 ... 255, or UPLINK_GID_AUTO. */
     uint16_t priority;
+    uint8_t traffic_class;      /* The IP header's byte: DSCP << 2 | ECN. */
+    uint8_t service_level;      /* 0 ... 15. */
 };
 
 char *uplink_options_parse(const char *uplink, const struct smap *,

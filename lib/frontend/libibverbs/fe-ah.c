@@ -24,6 +24,7 @@ create_core(struct fe_ah *ah, struct ibv_pd *pd,
 {
     struct ah_attr core_attr = {
         .sgid_index = attr->grh.sgid_index,
+        .sl = attr->sl,
         .traffic_class = attr->grh.traffic_class,
         .hop_limit = attr->grh.hop_limit,
         .flow_label = attr->grh.flow_label & 0xfffff,
@@ -143,7 +144,7 @@ init_from_wc(struct ibv_context *context, uint8_t port_num,
 
     memset(attr, 0, sizeof *attr);
     attr->dlid = wc->slid;
-    attr->sl = wc->sl;
+    /* 'wc->sl' is the packet's type, as on RoCE devices, and not copied. */
     attr->src_path_bits = wc->dlid_path_bits;
     attr->port_num = port_num;
     attr->is_global = 1;

@@ -19,7 +19,7 @@ hca_ah_create(struct hca_pd *pd, const struct hca_ah_attr *to,
 {
     struct hca_ah *ah = calloc(1, sizeof *ah);
     struct ibv_ah_attr attr = {
-        .is_global = 1, .port_num = pd->hca->attr.port,
+        .is_global = 1, .port_num = pd->hca->attr.port, .sl = to->sl,
         .grh = {
             .sgid_index = to->gid_index, .hop_limit = to->hop_limit,
             .traffic_class = to->traffic_class, .flow_label = to->flow_label,

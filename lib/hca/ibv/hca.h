@@ -91,7 +91,7 @@ struct hca_qp_attr {
 struct hca_ah_attr {
     uint8_t gid[16];
     uint8_t gid_index;          /* Ours. */
-    uint8_t traffic_class;
+    uint8_t sl, traffic_class;
     uint8_t hop_limit;
     uint32_t flow_label;        /* 20 bits. */
 };

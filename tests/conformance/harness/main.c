@@ -165,6 +165,7 @@ set_up(void)
     fake_agent_set_hw_version(conf_agent, FAKE_HW_VERSION);
     fake_agent_set_max_pinned(conf_agent, UINT64_MAX);
     fake_agent_set_translated(conf_agent, false);
+    fake_agent_set_qos(conf_agent, 0);
     fake_agent_set_bound_gap(conf_agent, 0);
     fake_agent_set_bindings(conf_agent, true);
     fake_agent_lose_keys(conf_agent, 0);
@@ -404,8 +405,8 @@ run_mode(size_t mode, const char *word)
         return EXIT_FAILURE;
     }
     setvbuf(stdout, NULL, _IOLBF, 0);
-    conf_enter_network();
     if (!getenv("PVRDMA_TEST_HCA")) {
+        conf_enter_network();   /* A real device's GIDs stay in the host's. */
         hca_set_lookup(fake_lookup);
     }
     conf_agent = fake_agent_create();

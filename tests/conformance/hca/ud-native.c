@@ -456,6 +456,45 @@ test_native_without_reuse(void)
     with_peer(ping_pong);
 }
 
+/* A datagram has its handle's service level and traffic class, or else the
+ * uplink's. */
+static void
+classify(struct ud_pair *p)
+{
+    static const struct {
+        uint8_t sl, traffic_class, sent_sl, sent_class;
+    } cases[] = { { 0, 0, 3, 106 }, { 5, 0, 5, 106 }, { 0, 32, 3, 32 } };
+    struct fake_counts counts;
+    struct ibv_wc wc;
+
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const struct ah_attr attr = {
+            .dgid = FAKE_NATIVE_GID, .sl = cases[i].sl,
+            .traffic_class = cases[i].traffic_class,
+        };
+        struct ah *ah;
+
+        REQUIRE(!ah_create(p->a->pd, &attr, NULL, &ah));
+        struct wr_address to = ah->to;
+        ah_destroy(ah);
+        to.qpn = peer.qp->qp_num;
+        to.qkey = UD_QKEY;
+        peer_recv(0);
+        REQUIRE(!ud_send(p->qa, 1, p->a->buf, 8, &to));
+        REQUIRE(conf_expect(p->a, 1, WC_SUCCESS) && peer_wait(&wc));
+        fake_get_counts(&counts);
+        CU_ASSERT_EQUAL(counts.last_ah.sl, cases[i].sent_sl);
+        CU_ASSERT_EQUAL(counts.last_ah.grh.traffic_class, cases[i].sent_class);
+    }
+}
+
+static void
+test_native_qos(void)
+{
+    fake_agent_set_qos(conf_agent, port_hca_qos(106, 3));
+    with_peer(classify);
+}
+
 const struct conf_case ud_native_cases[] = {
     CASE(test_native_ping_pong, ON_MEMCPY),
     CASE(test_native_and_ports_mixed, ON_MEMCPY),
@@ -466,5 +505,6 @@ const struct conf_case ud_native_cases[] = {
     CASE(test_native_new_handle, ON_MEMCPY),
     CASE(test_native_made_before, ON_MEMCPY),
     CASE(test_native_without_reuse, ON_MEMCPY),
+    CASE(test_native_qos, ON_MEMCPY),
     { NULL, NULL, ON_ALL },
 };

@@ -67,14 +67,16 @@ choose_device(struct port_msg_hca_channel *msg)
 {
     static const uint8_t fake_gid[16] = { [10] = 0xff, 0xff, 192, 0, 2, 1 };
     const char *real = getenv("PVRDMA_TEST_HCA");
+    const char *index = getenv("PVRDMA_TEST_GID_INDEX");
     char path[128];
     unsigned int word;
 
     snprintf(msg->device, sizeof msg->device, "%s", real ? real : "fake0");
     memcpy(msg->gid, fake_gid, sizeof msg->gid);
     if (real) {
-        snprintf(path, sizeof path,
-                 "/sys/class/infiniband/%s/ports/1/gids/%d", real, GID_INDEX);
+        msg->gid_index = index ? atoi(index) : GID_INDEX;
+        snprintf(path, sizeof path, "/sys/class/infiniband/%s/ports/1/gids/%d",
+                 real, msg->gid_index);
         FILE *file = fopen(path, "re");
         for (int i = 0; file && i < 8 && fscanf(file, "%x%*c", &word) == 1;
              i++) {
@@ -105,6 +107,7 @@ fake_hca_channel_send(struct fake_agent *agent, struct fake_channel *c)
         choose_device(&msg);
         fake_make_ticket(&msg.ticket, &body);
         port_msg_init(&msg.hdr, PORT_MSG_HCA_CHANNEL, sizeof msg, 0);
+        msg.hdr.flags = agent->qos;
         fake_session_send(c->ends[side], &msg, sizeof msg, NULL, 0);
     }
 }
@@ -125,6 +128,7 @@ fake_native_offer(struct fake_agent *agent, struct fake_session *s)
     msg.channel = s->native = ++agent->next_channel;
     choose_device(&msg);
     port_msg_init(&msg.hdr, PORT_MSG_HCA_CHANNEL, sizeof msg, 0);
+    msg.hdr.flags = agent->qos;
     fake_session_send(s, &msg, sizeof msg, NULL, 0);
 }
 
@@ -182,6 +186,15 @@ fake_agent_set_translated(struct fake_agent *agent, bool translated)
 {
     pthread_mutex_lock(&agent->mutex);
     agent->translated = translated;
+    pthread_mutex_unlock(&agent->mutex);
+}
+
+/* Sets the uplink's defaults, PORT_HCA_QOS or 0, for channels to come. */
+void
+fake_agent_set_qos(struct fake_agent *agent, uint16_t qos)
+{
+    pthread_mutex_lock(&agent->mutex);
+    agent->qos = qos;
     pthread_mutex_unlock(&agent->mutex);
 }
 

@@ -113,6 +113,7 @@ struct fake_agent {
     bool no_bindings;           /* It knows no binding numbers. */
     unsigned int bound_gap_ms;  /* Between the BOUNDs of both ends. */
     uint64_t max_pinned;        /* Bytes, of each port. */
+    uint16_t qos;               /* 'hdr.flags' of HCA_CHANNEL. */
     bool translated;            /* Ports are in mode "translated". */
     unsigned int lost_keys;     /* HCA_KEYs that do not arrive: a bit for each
                                  * operation. */

@@ -63,6 +63,7 @@ void fake_agent_refuse_leases(struct fake_agent *, bool);
 void fake_agent_set_bindings(struct fake_agent *, bool);
 void fake_agent_set_bound_gap(struct fake_agent *, unsigned int ms);
 void fake_agent_set_max_pinned(struct fake_agent *, uint64_t);
+void fake_agent_set_qos(struct fake_agent *, uint16_t qos);
 void fake_agent_set_translated(struct fake_agent *, bool);
 void fake_agent_lose_keys(struct fake_agent *, unsigned int ops);
 void fake_agent_say_again(struct fake_agent *);

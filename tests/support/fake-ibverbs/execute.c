@@ -353,7 +353,8 @@ do_atomic(struct fake_qp *qp, struct fake_qp *peer, struct fake_wr *w)
                            IBV_ACCESS_REMOTE_ATOMIC);
     uint64_t old;
 
-    if (addr % 8) {
+    if (addr % 8
+        || ((struct fake_context *) peer->ibv.context)->lacks_atomics) {
         return remote_fault(peer, IBV_WC_REM_INV_REQ_ERR);
     } else if (!remote || !(peer->attr.qp_access_flags
                             & IBV_ACCESS_REMOTE_ATOMIC)) {

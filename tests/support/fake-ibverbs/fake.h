@@ -123,6 +123,10 @@ struct fake_limits {
     bool has_atomics;
     uint64_t max_pinned;        /* Bytes, as RLIMIT_MEMLOCK has it. */
     uint32_t vendor_id;
+    unsigned int n_without_atomics;     /* The next contexts to be opened are
+                                         * of a device that has none. */
+    unsigned int n_refused_rts; /* The next transitions to RTS fail with
+                                 * EINVAL, as all do on iWARP. */
 };
 
 #define FAKE_INTEL 0x8086       /* Its QPs say the PSN that they were told. */
@@ -141,6 +145,7 @@ struct fake_counts {
     unsigned int n_contexts, n_pds, n_mrs, n_cqs, n_qps, n_srqs,
                  n_ahs;
     uint64_t n_ahs_made;        /* So far. */
+    struct ibv_ah_attr last_ah; /* Of the last datagram sent. */
     uint64_t pinned;            /* Bytes. */
     uint64_t n_sends, n_bytes;  /* Requests executed, and their payload. */
 };
@@ -164,6 +169,7 @@ void fake_set_limits(const struct fake_limits *);
 
 struct fake_context {
     struct ibv_context ibv;
+    bool lacks_atomics;         /* See 'n_without_atomics'. */
     int async_write;            /* Its other end is 'ibv.async_fd': a byte for
                                  * each of... */
     struct ibv_async_event events[256]; /* ...these, a ring. */

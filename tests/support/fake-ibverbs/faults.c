@@ -49,6 +49,11 @@ fake_modify_error(struct fake_qp *qp, const struct ibv_qp_attr *attr,
         || (broken == FAKE_BREAK_RTS && to == IBV_QPS_RTS)) {
         return EIO;
     }
+    if (from == IBV_QPS_RTR && to == IBV_QPS_RTS
+        && fake_limits.n_refused_rts) {
+        fake_limits.n_refused_rts--;
+        return EINVAL;
+    }
     qp->ended = qp->ended || to == IBV_QPS_ERR
                 || (mask & IBV_QP_STATE && to == IBV_QPS_RESET);
     return (mask & IBV_QP_AV && broken == FAKE_BREAK_GID)

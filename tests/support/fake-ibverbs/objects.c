@@ -161,6 +161,10 @@ ibv_open_device(struct ibv_device *dev)
     context->async_write = fds[1];
     pthread_mutex_lock(&fake_mutex);
     fake_counts.n_contexts++;
+    if (fake_limits.n_without_atomics) {
+        fake_limits.n_without_atomics--;
+        context->lacks_atomics = true;
+    }
     for (size_t i = 0; i < sizeof contexts / sizeof contexts[0]; i++) {
         if (!contexts[i]) {
             contexts[i] = context;
@@ -193,14 +197,15 @@ ibv_close_device(struct ibv_context *ibv)
 int
 ibv_query_device(struct ibv_context *context, struct ibv_device_attr *attr)
 {
-    (void) context;
+    bool has_atomics = fake_limits.has_atomics
+                       && !((struct fake_context *) context)->lacks_atomics;
+
     *attr = (struct ibv_device_attr) {
         .max_qp_wr = fake_limits.max_qp_wr, .max_srq_wr = 16384,
         .max_cqe = 32767, .max_sge = fake_limits.max_sge,
         .max_qp = FAKE_MAX_QPS, .max_mr = FAKE_MAX_MRS,
         .max_qp_rd_atom = 16, .max_qp_init_rd_atom = 16,
-        .atomic_cap = fake_limits.has_atomics ? IBV_ATOMIC_HCA
-                                              : IBV_ATOMIC_NONE,
+        .atomic_cap = has_atomics ? IBV_ATOMIC_HCA : IBV_ATOMIC_NONE,
         .phys_port_cnt = 1, .vendor_id = fake_limits.vendor_id,
     };
     return 0;

@@ -19,9 +19,9 @@ import sys
 sys.dont_write_bytecode = True
 from far import restart                                 # noqa: E402
 from hca_client import (                                # noqa: E402
-    ASK, EXPECT, EXPECTED, FAILED, HCA_AGAIN, INVALIDATE, INVALIDATED,
-    LEAVING, LEFT, MADE, MAX_PINNED, PATH_HCA, PATH_TCP, READY, REPLY, SEALED,
-    TELL, TOLD, UNFIT, Pair, on)
+    ASK, EXPECT, EXPECTED, FAILED, HCA_AGAIN, HCA_CHANNEL, HCA_QP, INVALIDATE,
+    INVALIDATED, LEAVING, LEFT, MADE, MAX_PINNED, PATH_HCA, PATH_TCP, READY,
+    REPLY, SEALED, TELL, TOLD, UNFIT, Pair, on)
 from port_client import CHANNEL, REVOKE, wait_for       # noqa: E402
 
 
@@ -134,6 +134,29 @@ def test_exchange():
     a.say_key(ia + 1000, ASK, 9)
     a.say_qp(ia, pair.qa, pair.qb, MADE, 10, 10)
     assert b.hear_qp()[4] == 10
+    pair.close()
+
+
+def test_flags():
+    """Each endpoint gets its own uplink's defaults, also when they change, and
+    hears that its peer's device has no atomic operations."""
+    have_uplinks()
+    on("h1", "ovs-vsctl", "set", "Interface", "uplink1",
+       "options:traffic-class=AF31", "options:service-level=3")
+    wait_for("the options", lambda: "traffic-class 104 service-level 3 up"
+             in on("h1", "ovs-appctl", "pvrdma/show"))
+    pair = Pair()
+    channel = pair.join()[0]["channel"]
+    assert pair.a.last_flags[HCA_CHANNEL] == 0x8368
+    assert pair.b.last_flags[HCA_CHANNEL] == 0x8000
+    for flags in (1, 0):
+        pair.a.say_qp(channel, pair.qa, pair.qb, MADE, 9, 9, flags=flags)
+        pair.b.hear_qp()
+        assert pair.b.last_flags[HCA_QP] == flags
+    on("h1", "ovs-vsctl", "remove", "Interface", "uplink1", "options",
+       "traffic-class")
+    while pair.a.last_flags.get(HCA_AGAIN) != 0x8300:
+        pair.a.next(HCA_AGAIN)
     pair.close()
 
 

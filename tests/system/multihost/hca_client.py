@@ -69,10 +69,12 @@ class HcaEndpoint(Endpoint):
         return qpn, peer, channel, path
 
     def say_qp(self, channel, qpn, peer, state, hca_qpn, psn, error=0,
-               goal=0):
+               goal=0, flags=0):
         to = PEER_HCA_QPN if state == READY else 0
-        self.send(packet(HCA_QP, struct.pack("=9I", channel, qpn, peer, state,
-                                             hca_qpn, psn, error, goal, to)))
+        data = bytearray(packet(HCA_QP, struct.pack(
+            "=9I", channel, qpn, peer, state, hca_qpn, psn, error, goal, to)))
+        struct.pack_into("=H", data, 6, flags)
+        self.send(bytes(data))
 
     def hear_qp(self):
         m = struct.unpack("=9I", self.next(HCA_QP)[3])

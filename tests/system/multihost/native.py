@@ -18,7 +18,7 @@ from port_client import (                               # noqa: E402
     ANSWER, ATTRS, BOUND, CHANGED, HELLO, QP, REFUSED, REVOKE, Endpoint, Place,
     packet, run, wait_for)
 
-HCA_QP, HCA_CHANNEL = 26, 42
+HCA_QP, HCA_CHANNEL, HCA_AGAIN = 26, 42, 43
 RESOLVE, RESOLVED = 19, 37
 FAILED, PATH_HCA = 4, 2
 HELLO_HCA, HELLO_RESUMES = 1, 2
@@ -271,6 +271,20 @@ def test_late():
     a.close()
 
 
+def test_qos():
+    """The channel has the uplink's defaults, and follows them."""
+    vsctl("set", "Interface", "up0", "options:traffic-class=106")
+    wait_for("the status", lambda: "106" in subprocess.run(
+        ("ovs-vsctl", "get", "Interface", "up0", "status:traffic_class"),
+        check=True, capture_output=True, text=True).stdout)
+    a = Native()
+    assert a.last_flags[HCA_CHANNEL] == 0x806a
+    vsctl("set", "Interface", "up0", "options:service-level=3")
+    a.next(HCA_AGAIN)
+    assert a.last_flags[HCA_AGAIN] == 0x836a
+    a.close()
+
+
 def test_restart():
     """The agent's successor takes the channel and the binding over."""
     a = Native()
@@ -293,6 +307,7 @@ def test_restart():
     assert not [m for m in a.notices if m[0] == HCA_CHANNEL]
     row = a.resume(lease)[3]
     channel = a.resume(ticket)[1]
+    a.next(HCA_AGAIN)           # With the uplink's defaults.
     a.set_qp(row, qpn)
     a.wish(qpn, ARRAY, 0x777, channel, index=1)
     a.set_qp(a.resume(ud_lease)[3], 0x1601, kind=4)

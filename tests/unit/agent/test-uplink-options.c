@@ -57,6 +57,33 @@ test_uplink_options_values(void)
 }
 
 static void
+test_uplink_options_qos(void)
+{
+    static const struct {
+        const char *value;
+        int traffic_class;      /* -1: refused. */
+    } cases[] = {
+        { "106", 106 }, { " 255 ", 255 }, { "0x6A", 106 }, { "dscp26", 104 },
+        { "DSCP 26", 104 }, { "dscp=0x1a", 104 }, { "AF31", 104 },
+        { "dscp af43", 152 }, { "cs3", 96 }, { "EF", 184 },
+        { "", -1 }, { "256", -1 }, { "-1", -1 }, { "0x", -1 }, { "0x100", -1 },
+        { "0x-1", -1 }, { "dscp", -1 }, { "dscp64", -1 }, { "af34", -1 },
+        { "af20", -1 }, { "cs8", -1 }, { "106x", -1 }, { "lossless", -1 },
+    };
+    struct uplink_options o;
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        char *error = parse("rxe0", "traffic-class", cases[i].value, &o);
+
+        CU_ASSERT_EQUAL(error ? -1 : o.traffic_class, cases[i].traffic_class);
+        CU_ASSERT(!error || strstr(error, "options:traffic-class must be"));
+        free(error);
+    }
+    CU_ASSERT_PTR_NULL(parse("rxe0", "service-level", "15", &o));
+    CU_ASSERT_EQUAL(o.service_level, 15);
+}
+
+static void
 test_uplink_options_mistakes(void)
 {
     static const struct {
@@ -77,6 +104,8 @@ test_uplink_options_mistakes(void)
         { "rxe0", "gid-index", "any", "options:gid-index must be" },
         { "rxe0", "priority", "65536", "options:priority must be" },
         { "rxe0", "priority", "4294967296", "options:priority must be" },
+        { "rxe0", "service-level", "16", "options:service-level must be" },
+        { "rxe0", "tos", "106", "traffic-class, service-level" },
         { "rxe0", "speed", "fast", "unknown option \"speed\"" },
     };
 
@@ -94,6 +123,7 @@ test_uplink_options_mistakes(void)
 CU_TestInfo uplink_options_tests[] = {
     { "defaults", test_uplink_options_defaults },
     { "values", test_uplink_options_values },
+    { "traffic class and service level", test_uplink_options_qos },
     { "mistakes", test_uplink_options_mistakes },
     CU_TEST_INFO_NULL,
 };

@@ -20,6 +20,12 @@
 
 /* Making. */
 
+static uint16_t
+qos_of(const struct uplink *u)
+{
+    return port_hca_qos(u->options.traffic_class, u->options.service_level);
+}
+
 static void
 set_uplink(struct channel_hca *hca, const struct uplink *u)
 {
@@ -29,6 +35,7 @@ set_uplink(struct channel_hca *hca, const struct uplink *u)
     memcpy(hca->gid, u->state.gid, sizeof hca->gid);
     hca->lid = u->state.lid;
     hca->mtu = u->state.mtu;
+    hca->qos = qos_of(u);
 }
 
 /* Makes 'c' one of path hca, by the uplink that is active now.  Returns NULL,
@@ -123,6 +130,7 @@ far_hca_hand_over(struct channel *c)
     };
 
     port_msg_init(&msg.hdr, PORT_MSG_HCA_CHANNEL, sizeof msg, 0);
+    msg.hdr.flags = hca->qos;
     ovs_strlcpy(msg.device, hca->device, sizeof msg.device);
     text_copy(msg.peer_port, far_channel_get_port(c),
               sizeof msg.peer_port);
@@ -192,6 +200,22 @@ far_hca_follow_uplink(struct channel *c)
     }
 }
 
+/* Tells the endpoint of 'c', of path hca, if its uplink has another default
+ * traffic class or service level now. */
+void
+far_hca_follow_qos(struct channel *c)
+{
+    for (size_t i = 0; i < uplinks_count(); i++) {
+        const struct uplink *u = uplinks_get(i);
+
+        if (!u->conflict && !strcmp(u->options.device, c->hca->device)
+            && u->options.port == c->hca->port && qos_of(u) != c->hca->qos) {
+            c->hca->qos = qos_of(u);
+            far_hca_send_again(c);
+        }
+    }
+}
+
 /* Lost messages. */
 
 /* Tells our endpoint that what was said on 'c' may be lost; no-op unless it
@@ -201,10 +225,11 @@ far_hca_send_again(const struct channel *c)
 {
     struct port_msg_hca_again msg = { .channel = c->id };
 
-    if (c->path != PORT_PATH_HCA || !c->far) {
+    if (c->path != PORT_PATH_HCA || (!c->far && !c->native)) {
         return;
     }
     port_msg_init(&msg.hdr, PORT_MSG_HCA_AGAIN, sizeof msg, 0);
+    msg.hdr.flags = c->hca->qos;
     session_send(far_own_session(c), &msg, sizeof msg, NULL, 0);
 }
 

@@ -42,6 +42,7 @@ struct channel_hca {
     uint8_t gid[16];
     uint16_t lid;
     uint16_t mtu;
+    uint16_t qos;               /* PORT_HCA_QOS, as the endpoint was told. */
     /* Of the other's. */
     uint8_t peer_gid[16];
     uint16_t peer_lid;
@@ -63,5 +64,6 @@ void far_hca_send_again(const struct channel *);
 void far_hca_host_up(const char *host);
 const char *far_hca_get_problem(const struct channel *);
 void far_hca_follow_uplink(struct channel *);
+void far_hca_follow_qos(struct channel *);
 
 #endif /* agent/channel/far-hca.h */

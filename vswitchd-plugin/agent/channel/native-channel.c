@@ -52,6 +52,7 @@ hand_over(struct channel *c)
     };
 
     port_msg_init(&msg.hdr, PORT_MSG_HCA_CHANNEL, sizeof msg, 0);
+    msg.hdr.flags = hca->qos;
     ovs_strlcpy(msg.device, hca->device, sizeof msg.device);
     memcpy(msg.gid, hca->gid, sizeof msg.gid);
     channel_make_ticket(c, 0, &msg.ticket);

@@ -113,6 +113,7 @@ far_move_recheck(struct channel *c)
     const char *problem = far_hca_get_problem(c);
     struct path_decision d = { .path = PORT_PATH_NONE };
 
+    far_hca_follow_qos(c);
     if (!c->far) {              /* To native endpoints: by no other path. */
         if (problem) {
             channel_revoke(c, problem, problem, false);

@@ -147,6 +147,9 @@ hca_relay_handle_qp(struct session *s, const struct port_msg_hdr *hdr,
     far_put_number(json, "psn", msg->psn);
     far_put_number(json, "error", msg->error);
     far_put_number(json, "to", msg->to);
+    if (msg->hdr.flags & PORT_HCA_QP_NO_ATOMICS) {
+        json_object_put(json, "no_atomics", json_boolean_create(true));
+    }
     put_goal(s, msg->goal, json);
     peers_send(c->far->host, "hca-qp", json);
     if (msg->state == PORT_HCA_QP_UNFIT) {
@@ -194,6 +197,9 @@ hca_relay_take_qp(struct channel *c, const struct json *params)
     struct port_msg_hca_qp msg = { .channel = c->id };
 
     port_msg_init(&msg.hdr, PORT_MSG_HCA_QP, sizeof msg, 0);
+    if (far_get_bool(params, "no_atomics")) {
+        msg.hdr.flags = PORT_HCA_QP_NO_ATOMICS;
+    }
     if (!far_get_number(params, "qpn", 0xffffff, &msg.peer_qpn)
         || !far_get_number(params, "peer_qpn", 0xffffff, &msg.qpn)
         || !far_get_number(params, "state", UINT32_MAX, &msg.state)

@@ -82,7 +82,7 @@ describe_hca_error(int error)
                "of the HCA (rdma.max of its cgroup)";
     case EINVAL:
         return "the HCA has no queue pairs with as many pieces a request, or "
-               "as many inline bytes";
+               "as many inline bytes, or refuses the QP's other attributes";
     default:
         return "the HCA could not carry this QP";
     }

@@ -170,6 +170,11 @@ format_uplink(const struct json *uplink, struct ds *ds)
         ds_put_format(ds, " gid %s mtu %"PRId64, gid,
                       get_int(uplink, "mtu"));
     }
+    if (get_int(uplink, "traffic_class") || get_int(uplink, "service_level")) {
+        ds_put_format(ds, " traffic-class %"PRId64" service-level %"PRId64,
+                      get_int(uplink, "traffic_class"),
+                      get_int(uplink, "service_level"));
+    }
     ds_put_format(ds, " %s", get_string(uplink, "state"));
     if (get(uplink, "reason")) {
         ds_put_format(ds, ": %s", get_string(uplink, "reason"));

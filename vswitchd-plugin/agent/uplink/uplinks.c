@@ -391,6 +391,8 @@ uplinks_report(struct json *array)
         json_object_put_string(json, "device", u->options.device);
         put_int(json, "port", u->options.port);
         put_int(json, "priority", u->options.priority);
+        put_int(json, "traffic_class", u->options.traffic_class);
+        put_int(json, "service_level", u->options.service_level);
         json_object_put_string(json, "state", u->up ? "up" : "down");
         json_object_put(json, "active", json_boolean_create(is_active(u)));
         put_int(json, "since_s", MAX(0, time_msec() - u->since) / 1000);
@@ -436,6 +438,10 @@ make_status(const struct uplink *u, uint64_t pinned)
     json_object_put_string(json, "link_layer", link_layer_name(u));
     json_object_put_string(json, "speed", s->rate);
     json_object_put_format(json, "mtu", "%u", s->mtu);
+    json_object_put_format(json, "traffic_class", "%u",
+                           u->options.traffic_class);
+    json_object_put_format(json, "service_level", "%u",
+                           u->options.service_level);
     json_object_put_format(json, "pinned", "%"PRIu64, pinned);
     if (s->netdev[0]) {
         json_object_put_string(json, "netdev", s->netdev);
