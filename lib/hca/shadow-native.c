@@ -28,7 +28,6 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "hca/shadow-ud.h"
 #include "verbs/mr-private.h"
 #include "verbs/qp-private.h"
@@ -36,10 +35,6 @@
 
 /* Registrations made in search of a key that is free here. */
 #define MAX_KEYS_TRIED 16
-
-/* How long the agent is waited for; resolving the peer's address takes the
- * kernel a second at most. */
-#define AWAIT_MS 3000
 
 /* Makes the shadow of 'qp', which is new, and stores its number in '*qpnp'; if
  * that has one, or the device is not in native mode, nothing.  Returns 0 or a
@@ -155,28 +150,21 @@ void
 shadow_native_answered(struct qp *qp)
 {
     if (qp->native) {
-        pthread_cond_broadcast(&qp->device->cond);
+        device_kick(qp->device);        /* See control_collect(). */
     }
 }
 
-/* Waits until the agent has said how it stands with the path of 'qp', which
- * has just asked for one.  The mutex is held, and let go of meanwhile.
- * Returns 0, or the errno for which it was refused. */
+/* Returns EAGAIN until the agent has answered the request of 'qp' for a path;
+ * then 0, or the errno for which it was refused.  The mutex is held. */
 int
-shadow_native_await(struct qp *qp)
+shadow_native_has_path(const struct qp *qp)
 {
-    struct device *device = qp->device;
-    uint64_t end_ns = clock_now_ns() + AWAIT_MS * CLOCK_NS_PER_MS;
+    const struct device *device = qp->device;
 
-    if (!qp->native || pthread_equal(pthread_self(), device->thread)) {
-        return 0;
-    }
-    while (qp->wished && !qp->bound && !qp->answered && !device->down
-           && device->attach.state == ATTACH_UP
-           && device_wait(device, end_ns)) {
-        continue;
-    }
-    return qp->bound ? 0 : qp->refused_error;
+    return qp->bound ? 0
+           : qp->wished && !qp->answered && !device->down
+             && device->attach.state == ATTACH_UP ? EAGAIN
+           : qp->refused_error;
 }
 
 /* Registers 'mr', which is new, with a key that is free here, and gives it

@@ -553,8 +553,7 @@ leave_path(struct qp *qp, bool keep)
 static int
 qp_modified(struct qp *qp, uint8_t from, uint8_t to, uint32_t mask)
 {
-    return qp->type == QP_UD ? shadow_ud_modify(qp, from, to, mask)
-           : from == QPS_INIT && to == QPS_RTR ? shadow_native_await(qp) : 0;
+    return qp->type == QP_UD ? shadow_ud_modify(qp, from, to, mask) : 0;
 }
 
 static void
@@ -663,6 +662,7 @@ const struct engine hca_engine = {
         .qp_create = shadow_native_make,
         .qp_destroy = shadow_native_unmake,
         .qp_modified = qp_modified,
+        .qp_has_path = shadow_native_has_path,
         .qp_unbinding = shadow_join_end,
         .qp_unbound = qp_unbound,
         .qp_recover = shadow_ud_mend,

@@ -94,7 +94,7 @@ void shadow_reap(struct device *);
 bool shadow_is_used(const struct device *);
 bool shadow_any_leaving(const struct device *);
 void shadow_native_answered(struct qp *);
-int shadow_native_await(struct qp *);
+int shadow_native_has_path(const struct qp *);
 
 /* Without it. */
 int shadow_bury(struct mr *, bool *usedp);

@@ -96,6 +96,17 @@ ask(struct device *device, struct control_op *op)
     session_sent(device);
 }
 
+/* Lets 'op' wait.  The mutex is held. */
+static void
+enqueue(struct device *device, struct control_op *op)
+{
+    uint64_t ms = op->timeout_ms ? op->timeout_ms : TIMEOUT_MS;
+
+    op->deadline_ns = clock_now_ns() + ms * CLOCK_NS_PER_MS;
+    list_push_back(&device->waiting, &op->node);
+    device_kick(device);        /* To mind the deadline. */
+}
+
 /* Begins 'op', whose members the caller has filled: takes what it needs and
  * ends it, or lets it wait.  'op' may be gone when this returns. */
 void
@@ -106,6 +117,7 @@ control_submit(struct device *device, struct control_op *op)
     list_init(&op->node);
     op->device = device;
     op->error = 0;
+    op->poll = NULL;
     op->asked = op->kind == PORT_LEASE_QP && op->alone ? CONTROL_ASK_ONE
                                                        : CONTROL_ASK_BLOCK;
     if (!device_usable(device)) {
@@ -119,15 +131,36 @@ control_submit(struct device *device, struct control_op *op)
         error = EDEADLK;
     }
     if (error == EAGAIN) {
-        uint64_t ms = op->timeout_ms ? op->timeout_ms : TIMEOUT_MS;
-        op->deadline_ns = clock_now_ns() + ms * CLOCK_NS_PER_MS;
-        list_push_back(&device->waiting, &op->node);
+        enqueue(device, op);
         ask(device, op);
-        device_kick(device);    /* To mind the deadline. */
     }
     pthread_mutex_unlock(&device->mutex);
     if (error != EAGAIN) {
         end(op, error);
+    }
+}
+
+/* Lets 'op', which needs no lease and whose 'finish' cannot fail, wait until
+ * 'poll' has a result.  It succeeds when its time is over, and at once if the
+ * caller could not wait.  'op' may be gone when this returns. */
+void
+control_submit_poll(struct device *device, struct control_op *op,
+                    int (*poll)(struct control_op *))
+{
+    list_init(&op->node);
+    op->device = device;
+    op->kind = N_LEASE_KINDS;
+    op->poll = poll;
+
+    pthread_mutex_lock(&device->mutex);
+    int error = poll(op);
+    bool waits = error == EAGAIN && !is_deadlock(device, op);
+    if (waits) {
+        enqueue(device, op);
+    }
+    pthread_mutex_unlock(&device->mutex);
+    if (!waits) {
+        end(op, error == EAGAIN ? 0 : error);
     }
 }
 
@@ -192,9 +225,17 @@ control_collect(struct device *device, struct list *ready)
     for (struct list *node = device->waiting.next, *next;
          node != &device->waiting; node = next) {
         struct control_op *op = LIST_ELEMENT(node, struct control_op, node);
-        int error = session_take(device, op);
+        int error = op->poll ? op->poll(op) : session_take(device, op);
 
         next = node->next;
+        if (op->poll) {
+            if (error != EAGAIN || now >= op->deadline_ns) {
+                op->error = error == EAGAIN ? 0 : error;
+                list_remove(&op->node);
+                list_push_back(ready, &op->node);
+            }
+            continue;
+        }
         if (error == EAGAIN && !op->error && now < op->deadline_ns) {
             ask(device, op);
             continue;

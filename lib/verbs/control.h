@@ -27,6 +27,10 @@
  * While the agent is away operations wait: they succeed when it is back, or
  * end with EAGAIN when their time is over.
  *
+ * qp_modify_async() takes nothing, but in native mode it waits for the agent
+ * to give the QP a path.  When its time is over it succeeds, and the QP gets
+ * the path later.
+ *
  * Place: front ends give an operation's memory, cq.c, mr.c and qp.c fill it
  * and hand it to control_submit(); session-leases.c has what they take.
  *
@@ -61,6 +65,9 @@ struct control_op {
     void *object;               /* As far as it is made. */
     int (*finish)(struct control_op *);         /* With what was taken. */
     void (*abandon)(struct control_op *);       /* Frees 'object'. */
+    int (*poll)(struct control_op *);   /* Instead of a lease, or NULL: the
+                                         * result, or EAGAIN.  The mutex is
+                                         * held. */
     uint64_t deadline_ns;
     uint32_t kind;              /* enum port_lease_kind. */
     uint32_t id;                /* QP: number wanted, 0: any; and got. */
@@ -84,6 +91,8 @@ void control_cancel_all(struct device *);
 
 /* For the core. */
 void control_submit(struct device *, struct control_op *);
+void control_submit_poll(struct device *, struct control_op *,
+                         int (*poll)(struct control_op *));
 int control_wait(struct device *,
                  void (*start)(struct control_op *, const void *aux),
                  const void *aux, void **objectp);

@@ -84,6 +84,11 @@ struct device_ops {
      * for an address that was found.  The device's mutex is held: must not
      * block nor call back.  May be NULL. */
     void (*neighbour)(void *aux, const uint8_t gid[16], const uint8_t mac[6]);
+
+    /* The endpoint cannot use the HCA fully: 'text' has cause and remedy, or
+     * is empty when an HCA was opened anew.  Any lock may be held: must not
+     * block nor call back.  May be NULL. */
+    void (*hca_problem)(void *aux, const char *text);
 };
 
 #define DEVICE_MAX_GIDS 32

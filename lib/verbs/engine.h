@@ -84,6 +84,8 @@ struct engine_object_ops {
     /* With the mutex held. */
     void (*qp_stopping)(struct qp *);   /* ERR, RESET or its end may follow. */
     int (*qp_modified)(struct qp *, uint8_t from, uint8_t to, uint32_t mask);
+    int (*qp_has_path)(const struct qp *);      /* After RTR: 0, the refusal's
+                                                 * errno, or EAGAIN to wait. */
     void (*qp_unbinding)(struct qp *);  /* It is about to leave its path. */
     void (*qp_unbound)(struct qp *, bool destroyed);
     void (*qp_recover)(struct qp *);    /* Follows 'resume' without a lane. */

@@ -20,6 +20,10 @@
 #include "verbs/sq.h"
 #include "wire/counters.h"
 
+/* How long the change to RTR waits for the agent in native mode.  Resolving
+ * the peer's address takes the kernel a second at most. */
+#define AWAIT_PATH_MS 3000
+
 struct transition {
     uint8_t from, to;
     uint8_t type;               /* enum qp_type; 0: all. */
@@ -274,14 +278,10 @@ take_back(struct qp *qp)
     qp_unlock(qp);
 }
 
-/* Changes the attributes of 'qp' that 'mask' (enum qp_attr_mask) selects, and
- * with QP_STATE its state.
- *
- * Returns 0; EINVAL if the transition, the attributes for it or a value are
- * illegal; EIO; in native mode, to RTR, the errno for which there is no path
- * to the peer. */
-int
-qp_modify(struct qp *qp, const struct qp_attr *attr, uint32_t mask)
+/* Does the part of qp_modify() that needs no agent.  Returns EINPROGRESS if
+ * 'qp' has asked for a path and the caller is to wait for the answer. */
+static int
+modify(struct qp *qp, const struct qp_attr *attr, uint32_t mask)
 {
     struct device *device = qp->device;
     int error = 0;
@@ -334,9 +334,93 @@ qp_modify(struct qp *qp, const struct qp_attr *attr, uint32_t mask)
     }
     if (error && from == QPS_INIT) {
         take_back(qp);
+    } else if (connected && from == QPS_INIT && to == QPS_RTR && qp->native) {
+        error = EINPROGRESS;
     }
     pthread_mutex_unlock(&device->mutex);
     return ok ? error : EINVAL;
+}
+
+static int
+poll_path(struct control_op *op)
+{
+    int error = 0;
+
+    ENGINES_TRY(error, op->device, objects.qp_has_path, op->object);
+    return error;
+}
+
+static int
+finish_path(struct control_op *op)
+{
+    (void) op;
+    return 0;
+}
+
+static void
+abandon_path(struct control_op *op)
+{
+    struct qp *qp = op->object;
+
+    pthread_mutex_lock(&op->device->mutex);
+    take_back(qp);
+    if (qp->bound) {
+        qp_unbind(qp);          /* The answer came after the cancellation. */
+    }
+    pthread_mutex_unlock(&op->device->mutex);
+}
+
+static void
+await_path(struct control_op *op, const void *qp_)
+{
+    struct qp *qp = (struct qp *) qp_;
+
+    op->timeout_ms = op->timeout_ms ? op->timeout_ms : AWAIT_PATH_MS;
+    op->object = qp;
+    op->finish = finish_path;
+    op->abandon = abandon_path;
+    control_submit_poll(qp->device, op, poll_path);
+}
+
+/* Changes the attributes of 'qp' that 'mask' (enum qp_attr_mask) selects, and
+ * with QP_STATE its state.
+ *
+ * Returns 0; EINVAL if the transition, the attributes for it or a value are
+ * illegal; EIO; in native mode, to RTR, the errno for which there is no path
+ * to the peer. */
+int
+qp_modify(struct qp *qp, const struct qp_attr *attr, uint32_t mask)
+{
+    int error = modify(qp, attr, mask);
+    void *unused;
+
+    return error != EINPROGRESS
+           ? error : control_wait(qp->device, await_path, qp, &unused);
+}
+
+/* The same without waiting: the result goes to op->done().  Until then 'qp'
+ * must be neither modified nor destroyed. */
+void
+qp_modify_async(struct qp *qp, const struct qp_attr *attr, uint32_t mask,
+                struct control_op *op)
+{
+    int error = modify(qp, attr, mask);
+
+    if (error == EINPROGRESS) {
+        await_path(op, qp);
+    } else {
+        op->done(op, error, error ? NULL : qp);
+    }
+}
+
+/* Returns whether the number of 'qp' is that of a QP on the HCA. */
+bool
+qp_is_native(const struct qp *qp)
+{
+    pthread_mutex_lock(&qp->device->mutex);
+    bool native = qp->native != NULL;
+    pthread_mutex_unlock(&qp->device->mutex);
+    return native;
 }
 
 /* Copies the attributes and the state of 'qp' to '*attr'. */

@@ -334,6 +334,9 @@ void qp_create_async(struct pd *, const struct qp_init *,
                      struct control_op *);
 int qp_destroy(struct qp *);
 int qp_modify(struct qp *, const struct qp_attr *, uint32_t mask);
+void qp_modify_async(struct qp *, const struct qp_attr *, uint32_t mask,
+                     struct control_op *);
+bool qp_is_native(const struct qp *);
 void qp_query(struct qp *, struct qp_attr *);
 void qp_doorbell(struct qp *);
 

@@ -45,6 +45,19 @@ refusal_report(struct device *device, enum counters_refusal kind,
     va_end(args);
     refusal_count(device, kind);
     complain(device->attr.port, "%s", text);
+    if (kind == REFUSAL_PINNED) {
+        refusal_set_hca_problem(device, text);
+    }
+}
+
+/* Tells the front end what keeps the endpoint from using the HCA fully.  An
+ * empty 'text' withdraws that. */
+void
+refusal_set_hca_problem(struct device *device, const char *text)
+{
+    if (device->ops && device->ops->hca_problem) {
+        device->ops->hca_problem(device->aux, text);
+    }
 }
 
 /* Reports that 'action' failed because the process lacks the resource that

@@ -30,7 +30,7 @@ static const struct command {
     bool responds;              /* The driver waits for a response. */
 
     /* For a command that may wait: takes the core's result, and frees the
-     * object if it returns an error. */
+     * object if it returns an error.  'undo' destroys what it has made. */
     int (*finish)(struct vm_object *, void *core, int error);
     int (*undo)(struct vm_object *);
 } commands[ABI_N_OPCODES] = {
@@ -50,7 +50,8 @@ static const struct command {
     [ABI_DESTROY_CQ] = { NULL, vm_cq_destroy, TABLE(cqs) },
     [ABI_CREATE_QP] = { vm_qp_create, .responds = true,
                         .finish = vm_qp_finish, .undo = vm_qp_destroy },
-    [ABI_MODIFY_QP] = { NULL, vm_qp_modify, TABLE(qps), .responds = true },
+    [ABI_MODIFY_QP] = { NULL, vm_qp_modify, TABLE(qps), .responds = true,
+                        .finish = vm_qp_finish_modify },
     [ABI_QUERY_QP] = { NULL, vm_qp_query, TABLE(qps), .responds = true },
     [ABI_DESTROY_QP] = { NULL, vm_qp_destroy, TABLE(qps) },
     [ABI_CREATE_SRQ] = { vm_srq_create, .responds = true },
@@ -172,7 +173,7 @@ command_cancel(struct vm_device *dev)
     const struct command *command = &commands[request->command.opcode];
     request->object = NULL;
     if (!command->finish(object, request->core,
-                         request->error ? ECANCELED : 0)) {
+                         request->error ? ECANCELED : 0) && command->undo) {
         command->undo(object);
     }
 }

@@ -103,6 +103,10 @@ activate(struct vm_device *dev)
                            sizeof dev->shared)) {
         return EFAULT;
     }
+    dev->common_version = dev->shared.driver_version < dev->version
+                          ? dev->shared.driver_version : dev->version;
+    vm_port_report(dev);
+
     int error = interrupt_activate(dev);
     dev->active = !error;
     return error;

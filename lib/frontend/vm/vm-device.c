@@ -98,11 +98,27 @@ handle_neighbour(void *dev_, const uint8_t gid[16], const uint8_t mac[6])
     pthread_mutex_unlock(&dev->misc_lock);
 }
 
+static void
+handle_hca_problem(void *dev_, const char *text)
+{
+    struct vm_device *dev = dev_;
+
+    pthread_mutex_lock(&dev->misc_lock);
+    bool changed = strncmp(dev->hca_problem, text, VM_PROBLEM_SIZE - 1) != 0;
+    snprintf(dev->hca_problem, sizeof dev->hca_problem, "%s", text);
+    pthread_mutex_unlock(&dev->misc_lock);
+    if (changed) {
+        atomic_store(&dev->hca_changed, true);
+        vm_device_wake(dev);
+    }
+}
+
 static const struct device_ops core_ops = {
     .event = handle_event,
     .cm = gsi_handle_message,
     .cm_again = gsi_handle_again,
     .neighbour = handle_neighbour,
+    .hca_problem = handle_hca_problem,
     .vm = true,
 };
 
@@ -296,6 +312,9 @@ run_woken(struct vm_device *dev)
     }
     if (atomic_exchange(&dev->gids_changed, false)) {
         vm_port_map_gids(dev);
+    }
+    if (atomic_exchange(&dev->hca_changed, false)) {
+        vm_port_report(dev);
     }
     if (atomic_exchange(&dev->rings_broken, false)) {
         vm_qp_fail_broken(dev);

@@ -52,7 +52,7 @@ vm_port_init(struct vm_device *dev)
     struct device_attr attr;
 
     device_get_attr(dev->core, &attr);
-    dev->version = version_of(attr.hw_version);
+    dev->common_version = dev->version = version_of(attr.hw_version);
 
     /* The driver takes the counts as sizes of tables.  Handle 0 is not used,
      * and QP 1 takes no number of the port's. */
@@ -93,7 +93,23 @@ vm_port_init(struct vm_device *dev)
     memcpy(dev->caps.node_guid, attr.guid, sizeof attr.guid);
     memcpy(dev->caps.sys_image_guid, attr.guid, sizeof attr.guid);
     vm_port_map_gids(dev);
-    device_report_vm(dev->core, dev->version, NULL);
+    vm_port_report(dev);
+}
+
+/* Tells the agent the version in use and what the operator has to mend. */
+void
+vm_port_report(struct vm_device *dev)
+{
+    char hca[VM_PROBLEM_SIZE];
+    char both[2 * VM_PROBLEM_SIZE + 2];
+
+    pthread_mutex_lock(&dev->misc_lock);
+    memcpy(hca, dev->hca_problem, sizeof hca);
+    pthread_mutex_unlock(&dev->misc_lock);
+
+    snprintf(both, sizeof both, "%s%s%s", hca,
+             hca[0] && dev->gid_problem[0] ? ". " : "", dev->gid_problem);
+    device_report_vm(dev->core, dev->common_version, both);
 }
 
 /* Returns the index of 'gid' at the port, or VM_NO_GID. */
@@ -125,7 +141,8 @@ forget_refusal(struct vm_device *dev)
 {
     if (memcmp(dev->refused_gid, no_gid, sizeof no_gid) != 0) {
         memset(dev->refused_gid, 0, sizeof dev->refused_gid);
-        device_report_vm(dev->core, dev->version, NULL);
+        dev->gid_problem[0] = '\0';
+        vm_port_report(dev);
     }
 }
 
@@ -209,7 +226,8 @@ refuse(struct vm_device *dev, const struct device_attr *attr,
     vm_device_log(dev, "%s", line);
     if (memcmp(dev->refused_gid, gid, sizeof dev->refused_gid) != 0) {
         memcpy(dev->refused_gid, gid, sizeof dev->refused_gid);
-        device_report_vm(dev->core, dev->version, line);
+        snprintf(dev->gid_problem, sizeof dev->gid_problem, "%s", line);
+        vm_port_report(dev);
     }
 }
 

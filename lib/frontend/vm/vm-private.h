@@ -47,6 +47,7 @@
 #define VM_MAX_QUEUES 32768     /* QPs, CQs, SRQs and PDs, each. */
 #define VM_N_GIDS 32            /* Entries of the guest's GID table. */
 #define VM_NO_GID 0xff
+#define VM_PROBLEM_SIZE 256
 #define VM_GSI 1                /* Number and handle of QP 1. */
 
 /* The device's own memory that a guest's queues and page lists may take. */
@@ -190,6 +191,7 @@ struct vm_device {
     uint32_t error;             /* The ERR register. */
     bool active;                /* The driver has activated the device... */
     struct abi_shared shared;   /* ...with this shared region. */
+    uint32_t common_version;    /* The older of its version and 'version'. */
     struct vm_request request;
 
     /* The guest's objects. */
@@ -202,10 +204,12 @@ struct vm_device {
     uint8_t gids[VM_N_GIDS][16];        /* Zeros: the entry is free. */
     _Atomic uint8_t port_gids[VM_N_GIDS];       /* Each one's index at the
                                                  * port, or VM_NO_GID. */
-    uint8_t refused_gid[16];    /* What the agent shows as the problem. */
+    uint8_t refused_gid[16];    /* The last that the port lacked... */
+    char gid_problem[VM_PROBLEM_SIZE];  /* ...in words, or empty. */
 
     /* Work that other threads leave to the main loop. */
     _Atomic bool gids_changed;  /* The port's GIDs. */
+    _Atomic bool hca_changed;   /* 'hca_problem'. */
     _Atomic bool rings_broken;  /* Some QP is 'broken'. */
 
     struct vm_interrupts interrupts;
@@ -215,6 +219,7 @@ struct vm_device {
     /* These have a lock of their own, since any thread uses them. */
     pthread_mutex_t misc_lock;
     struct nic *nic;            /* NULL: QEMU has not connected one. */
+    char hca_problem[VM_PROBLEM_SIZE];  /* The core's last, or empty. */
     uint64_t log_ns;            /* The rate limit's clock. */
 };
 
@@ -248,6 +253,7 @@ void command_cancel(struct vm_device *);
 /* vm-port.c */
 void vm_port_init(struct vm_device *);
 void vm_port_reset(struct vm_device *);
+void vm_port_report(struct vm_device *);
 void vm_port_map_gids(struct vm_device *);
 int vm_port_query(struct vm_device *);
 int vm_port_query_pkey(struct vm_device *);
@@ -289,6 +295,7 @@ int vm_srq_destroy(struct vm_object *);
 int vm_qp_create(struct vm_device *);
 int vm_qp_finish(struct vm_object *, void *core, int error);
 int vm_qp_modify(struct vm_object *);
+int vm_qp_finish_modify(struct vm_object *, void *core, int error);
 int vm_qp_query(struct vm_object *);
 int vm_qp_destroy(struct vm_object *);
 void vm_qp_doorbell(struct vm_qp *, uint32_t bits);

@@ -172,7 +172,7 @@ create_core(struct vm_qp *qp)
         .max_send_sge = qp->attr.cap.max_send_sge,
         .max_recv_sge = qp->attr.cap.max_recv_sge,
         .sig_all = qp->sig_all,
-        .qpn = dev->version < ABI_VERSION_QP_HANDLE ? qp->up.handle : 0,
+        .qpn = dev->common_version < ABI_VERSION_QP_HANDLE ? qp->up.handle : 0,
         .source = &source,
         .srq = srq ? srq->core : NULL,
         .aux = qp,
@@ -267,7 +267,7 @@ vm_qp_finish(struct vm_object *object, void *core, int error)
     } else {
         use_parts(qp, 1);
     }
-    if (dev->version >= ABI_VERSION_QP_HANDLE) {
+    if (dev->common_version >= ABI_VERSION_QP_HANDLE) {
         response->create_qp.qpn = qpn;
         response->create_qp.handle = object->handle;
         response->create_qp.cap = qp->attr.cap;
@@ -306,6 +306,7 @@ narrow(uint32_t guest_value)
     return guest_value < UINT8_MAX ? guest_value : UINT8_MAX;
 }
 
+/* Starts the change in the core.  Returns EINPROGRESS. */
 static int
 modify_core(struct vm_qp *qp, const struct abi_qp_attr *guest, uint32_t mask)
 {
@@ -340,20 +341,33 @@ modify_core(struct vm_qp *qp, const struct abi_qp_attr *guest, uint32_t mask)
         attr.rq_psn = cm_proxy_rq_psn(qp->up.dev->gsi.proxy, qp->core->qpn,
                                       attr.dgid, attr.dest_qpn, attr.rq_psn);
     }
-    return qp_modify(qp->core, &attr, mask);
+    qp_modify_async(qp->core, &attr, mask, command_defer(&qp->up));
+    return EINPROGRESS;
+}
+
+int
+vm_qp_modify(struct vm_object *object)
+{
+    const struct abi_command *command = &object->dev->request.command;
+    const struct abi_qp_attr *guest = &command->modify_qp.attr;
+    uint32_t mask = command->modify_qp.mask;
+    struct vm_qp *qp = (struct vm_qp *) object;
+
+    return qp->core
+           ? modify_core(qp, guest, mask)
+           : vm_qp_finish_modify(object, NULL, gsi_modify(qp, guest, mask));
 }
 
 /* A refusal goes into the response, so that the guest's verb says EINVAL. */
 int
-vm_qp_modify(struct vm_object *object)
+vm_qp_finish_modify(struct vm_object *object, void *core, int error)
 {
     struct vm_request *request = &object->dev->request;
     const struct abi_qp_attr *guest = &request->command.modify_qp.attr;
     uint32_t mask = request->command.modify_qp.mask;
     struct vm_qp *qp = (struct vm_qp *) object;
-    int error = qp->core ? modify_core(qp, guest, mask)
-                         : gsi_modify(qp, guest, mask);
 
+    (void) core;
     request->response.error = error;
     if (!error && mask & QP_AV) {
         qp->attr.ah = guest->ah;
