@@ -89,6 +89,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/hca_client.py \
 	tests/system/multihost/held_sockets.py \
 	tests/system/multihost/impostor.py \
+	tests/system/multihost/native-vm.py \
 	tests/system/multihost/native.py \
 	tests/system/multihost/tcp-probe.py
 GUESTS = \

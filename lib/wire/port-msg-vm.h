@@ -32,8 +32,9 @@ struct port_msg_vm_state {
     char problem[PORT_VM_PROBLEM_SIZE]; /* For the operator; empty: none. */
 };
 
-/* NEIGHBOUR.  The agent answers if 'gid' belongs to another port that is up
- * and that the session's port may reach; otherwise it sends nothing. */
+/* NEIGHBOUR.  The agent answers if 'gid' belongs to another port that is up,
+ * or to a native endpoint, and the session's port may reach that; otherwise it
+ * sends nothing. */
 struct port_msg_neighbour {
     struct port_msg_hdr hdr;
     uint8_t gid[16];            /* IPv4 as ::ffff:a.b.c.d. */

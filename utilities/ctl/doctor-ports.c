@@ -81,8 +81,6 @@ check_state(struct doctor *doctor, const char *name, const struct json *port)
     const char *error = probe_get_string(port, "config_error");
     const char *warning = probe_get_string(port, "warning");
     const char *reason = probe_get_string(port, "reason");
-    const struct json *native = probe_get(
-        probe_get(doctor->health, "native", JSON_OBJECT), name, JSON_STRING);
 
     if (strcmp(probe_get_string(port, "state"), "up") != 0) {
         doctor_report(doctor, DOCTOR_FAIL, "port", NULL, "%s is down: %s",
@@ -97,12 +95,53 @@ check_state(struct doctor *doctor, const char *name, const struct json *port)
                       NULL, "%s is up%s%s", name, warning[0] ? ": " : "",
                       warning);
     }
-    if (native) {
-        const char *problem = json_string(native);
+}
 
-        doctor_report(doctor, problem[0] ? DOCTOR_FAIL : DOCTOR_OK, "native",
-                      "see Documentation/howto/native.rst", "%s: %s", name,
-                      problem[0] ? problem : "can reach native endpoints");
+/* Checks what the port 'name' needs to reach native endpoints. */
+static void
+check_native(struct doctor *doctor, const char *name)
+{
+    const struct json *native = probe_get(
+        probe_get(doctor->health, "native", JSON_OBJECT), name, JSON_STRING);
+    const struct json *admitted = probe_get(doctor->health, "natives_admitted",
+                                            JSON_OBJECT);
+
+    if (!native) {
+        if (probe_get(admitted, name, JSON_TRUE)) {
+            doctor_report(doctor, DOCTOR_OK, "native", NULL,
+                          "%s: the VM reaches only ports; native endpoints "
+                          "need options:ids=native", name);
+        }
+        return;
+    }
+
+    const char *problem = json_string(native);
+    doctor_report(doctor, problem[0] ? DOCTOR_FAIL : DOCTOR_OK, "native",
+                  "see Documentation/howto/native.rst", "%s: %s", name,
+                  problem[0] ? problem : "can reach native endpoints");
+    if (probe_get(admitted, name, JSON_FALSE)) {
+        doctor_report(doctor, DOCTOR_WARN, "native",
+                      "pvrdma-ctl native-add SWITCH ADDRESS [VLAN]",
+                      "%s: no native endpoint is admitted to its switch and "
+                      "VLAN", name);
+    }
+}
+
+/* Checks the VM of the port 'name', which the agent shows as 'port'. */
+static void
+check_vm(struct doctor *doctor, const char *name, const struct json *port)
+{
+    const struct json *sessions = probe_get(port, "sessions", JSON_ARRAY);
+    const struct json *session;
+
+    for (size_t i = 0; (session = probe_get_element(sessions, i)); i++) {
+        const char *problem = probe_get_string(
+            probe_get(session, "vm", JSON_OBJECT), "problem");
+
+        if (problem[0]) {
+            doctor_report(doctor, DOCTOR_WARN, "vm", NULL, "%s: %s", name,
+                          problem);
+        }
     }
 }
 
@@ -120,6 +159,8 @@ check_port(struct doctor *doctor, const char *name)
                       probe_get_string(port, "bridge"));
     } else if (port) {
         check_state(doctor, name, port);
+        check_native(doctor, name);
+        check_vm(doctor, name, port);
     } else if (error[0]) {
         doctor_report(doctor, DOCTOR_FAIL, "port", NULL, "%s: %s", name,
                       error);

@@ -133,8 +133,8 @@ def test_shown():
 
     vsctl("h1", "set Interface h1p1 options:ids=native")
     wait_for("the problem", lambda: "port_problem" in shown_vm("h1p1"))
-    assert "    problem: options:ids=native" in show("h1", "h1p1")
-    assert "h1p1: options:ids=native" in log("h1")
+    assert "    problem: native endpoints are reached" in show("h1", "h1p1")
+    assert "h1p1: the VM reaches no native endpoints" in log("h1")
 
 
 def test_neighbours():

@@ -36,8 +36,8 @@ ARRAY = gid("10.9.0.50")        # The native endpoint that there is.
 class Native(Endpoint):
     """An endpoint that can open devices, or not."""
 
-    def __init__(self, port="p1", hca=True):
-        self.flags = HELLO_HCA if hca else 0
+    def __init__(self, port="p1", hca=True, flags=0):
+        self.flags = flags | (HELLO_HCA if hca else 0)
         super().__init__(port)
         self.mtu, = struct.unpack_from("=H", self.call(ATTRS)[3], 146)
         self.channels = [m for m in self.notices if m[0] == HCA_CHANNEL]

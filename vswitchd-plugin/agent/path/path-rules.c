@@ -20,6 +20,9 @@
 #define NATIVE_HW_VERSION 18
 #define DEFAULT_HW_VERSION 18
 
+/* The first PVRDMA version in which a QP's number is not its handle. */
+#define NATIVE_VM_VERSION 20
+
 #define TUNNEL_REMEDY \
     "(ovs-pvrdmad must run on both hosts and reach the other's " \
     "external_ids:pvrdma-encap-ip, at pvrdma-encap-port and the next one)"
@@ -133,6 +136,16 @@ rule_destination_known(struct path_query *q, struct path_decision *d)
         found(q, "gid %s is a native endpoint of switch %s: %s",
               q->gid_string, q->src->bridge, q->native->description);
         return false;
+    }
+
+    const struct path_native *other = path_find_native_any_vlan(q);
+    if (other) {
+        return refuse(q, d, PORT_ANSWER_NO_TARGET, "no port has this GID",
+                      "gid %s is a native endpoint on VLAN %u, %s is on VLAN "
+                      "%u: change the port's tag, or admit the endpoint there "
+                      "(pvrdma-ctl native-add %s %s %u)", q->gid_string,
+                      other->vlan, q->src->name, q->src->vlan, q->src->bridge,
+                      q->gid_string, q->src->vlan);
     }
     return refuse(q, d, PORT_ANSWER_NO_TARGET, "no port has this GID",
                   "no port has gid %s: check the address that the program "
@@ -366,7 +379,9 @@ rule_native(struct path_query *q, struct path_decision *d)
     } else if (!src->hca_trusted) {
         return refuse_native(q, d, EACCES,
                       "native endpoints are reached by an HCA, which %s may "
-                      "not use (options:hca=trusted lets it)", src->name);
+                      "not use (options:hca=trusted lets it; a VM needs no "
+                      "option once its pvrdma-vm runs as the user in "
+                      "external_ids:pvrdma-vm-user)", src->name);
     } else if (!uplink) {
         return refuse_native(q, d, ENETDOWN,
                       "native endpoints are reached by an HCA, and the host "
@@ -377,10 +392,22 @@ rule_native(struct path_query *q, struct path_decision *d)
                       "device %s%s an address of options:ip (ip address add)",
                       src->name, uplink->device, src->vlan,
                       uplink->netdev, src->vlan ? ", on that VLAN," : "");
-    } else if (q->no_hca) {
+    } else if (src->vm_version && src->vm_version < NATIVE_VM_VERSION) {
+        return refuse_native(q, d, EPROTONOSUPPORT,
+                      "native endpoints need PVRDMA version %d, the VM of %s "
+                      "uses %u: give it Linux 5.5 or later, and restart QEMU "
+                      "if options:hw-version has changed", NATIVE_VM_VERSION,
+                      src->name, src->vm_version);
+    } else if (src->vm_companion) {
+        return refuse_native(q, d, EADDRINUSE,
+                      "the host and the VM of %s would both answer for its "
+                      "address: remove options:companion, start the VM "
+                      "without --tap, and give it another NIC for ordinary "
+                      "traffic", src->name);
+    } else if (q->no_hca || src->vm_no_hca) {
         return refuse_native(q, d, ENODEV,
                       "native endpoints are reached by an HCA: %s",
-                      q->no_hca);
+                      q->no_hca ? q->no_hca : src->vm_no_hca);
     }
     return choose(q, d, PORT_PATH_HCA, "native endpoint, by uplink %s",
                   uplink->name);

@@ -47,5 +47,6 @@ extern const size_t n_path_rules;
 /* path.c: who is meant by the GID of 'q'? */
 const struct path_port *path_find_port(const struct path_query *);
 const struct path_native *path_find_native(const struct path_query *);
+const struct path_native *path_find_native_any_vlan(const struct path_query *);
 
 #endif /* agent/path/path-rules.h */

@@ -114,6 +114,37 @@ path_find_native(const struct path_query *q)
     return NULL;
 }
 
+/* The same on any VLAN of the switch. */
+const struct path_native *
+path_find_native_any_vlan(const struct path_query *q)
+{
+    const struct path_native_node *n;
+
+    HMAP_FOR_EACH_WITH_HASH (n, node, hash_bytes(q->gid, 16, 0),
+                             &q->view->natives) {
+        if (!memcmp(n->native->gid, q->gid, 16)
+            && !strcmp(n->native->bridge, q->src->bridge)) {
+            return n->native;
+        }
+    }
+    return NULL;
+}
+
+/* Is any native endpoint admitted to the switch and VLAN of 'port'? */
+bool
+path_admits_natives(const struct path_view *view, const struct path_port *port)
+{
+    const struct path_native_node *n;
+
+    HMAP_FOR_EACH (n, node, &view->natives) {
+        if (n->native->vlan == port->vlan
+            && !strcmp(n->native->bridge, port->bridge)) {
+            return true;
+        }
+    }
+    return port->native_any;
+}
+
 /* Returns the GID 'gid' of 'port' as the device of 'uplink' has it, on the
  * port's VLAN, or NULL. */
 const struct hca_gid *
@@ -226,8 +257,26 @@ path_decide_qp(const struct path_view *view, const struct path_port *src,
     ask_rules(&q, d, NULL);
 }
 
-/* The same where the destination's port is known, whichever of its GIDs is
- * meant. */
+/* Decides for 'port' and a native endpoint that is admitted and among its
+ * allowed peers.  Returns true if there is a path. */
+bool
+path_check_native(const struct path_port *port, struct path_decision *d)
+{
+    static const uint8_t any_gid[16] = { [10] = 0xff, 0xff, 192, 0, 2, 1 };
+    struct path_port source = *port;
+    struct path_view empty;
+
+    source.native_any = true;
+    source.allowed_peers = source.cluster_peers = NULL;
+    source.hold = NULL;
+    path_view_init(&empty);
+    path_decide(&empty, &source, any_gid, PORT_QP_RC, d);
+    path_view_uninit(&empty);
+    return d->path == PORT_PATH_HCA;
+}
+
+/* Decides as path_decide() where the destination's port is known, whichever of
+ * its GIDs is meant. */
 void
 path_decide_ports(const struct path_port *src, const struct path_port *dst,
                   enum port_qp_type qp_type, struct path_decision *d)

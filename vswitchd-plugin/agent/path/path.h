@@ -75,6 +75,10 @@ struct path_port {
                                  * native endpoint. */
     bool roce_v1;               /* Its GIDs are for RoCE v1. */
     bool hca_trusted;           /* Its guests may open the uplink's device. */
+    unsigned int vm_version;    /* PVRDMA version that its VM uses; 0: there is
+                                 * no VM, or it has not said. */
+    bool vm_companion;          /* It has a VM, and options:companion. */
+    const char *vm_no_hca;      /* Why its VM can use no HCA, or NULL. */
     enum port_path pin;         /* Path that policy demands, or NONE. */
     const char *pinned_by;      /* "Interface vm1", "Switch dvs0". */
     const struct sset *allowed_peers;   /* Names of ports and GIDs, as
@@ -142,6 +146,8 @@ void path_decide_qp(const struct path_view *, const struct path_port *src,
 void path_decide_ports(const struct path_port *src,
                        const struct path_port *dst, enum port_qp_type,
                        struct path_decision *);
+bool path_check_native(const struct path_port *, struct path_decision *);
+bool path_admits_natives(const struct path_view *, const struct path_port *);
 bool path_is_far(const struct path_port *);
 bool path_is_at(const struct path_port *, const char *host, const char *port);
 void path_decision_keep(struct path_decision *);

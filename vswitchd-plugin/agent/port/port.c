@@ -243,7 +243,6 @@ update_options(struct port *port, const struct port_config *config)
             port->configured = true;
             port->config_error = nullable_xstrdup(config->options_error);
             pins_set_limit(&port->pins, options.max_pinned);
-            vm_session_check_port(port);
         }
     }
     if (port->config_error) {
@@ -415,6 +414,7 @@ port_update_state(struct port *port, const struct path_host *host)
         .hold = last_policy_get_hold(port->bridge),
         .host = host,
     };
+    vm_session_check_port(port);
 }
 
 /* Adds "warning" to 'object' if there are complaints about 'port', or if its

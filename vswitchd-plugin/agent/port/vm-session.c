@@ -16,25 +16,63 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_vm);
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
-/* Returns what the options of 'port' promise and a VM does not get, or
- * NULL. */
-const char *
-vm_session_get_port_problem(const struct port *port)
+/* Gives the path rules what they need to know of the VM of 'port'. */
+static void
+describe(struct port *port)
 {
-    return port->options.ids != PORT_IDS_NATIVE ? NULL
-           : "options:ids=native has no effect for a VM, which reaches ports "
-             "but no native endpoints; remove the option";
+    const struct session *s;
+
+    port->path.vm_companion = port->n_vms && port->options.companion;
+    port->path.vm_version = 0;
+    port->path.vm_no_hca = NULL;
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        if (s->vm) {
+            port->path.vm_no_hca = session_why_no_hca(s);
+            port->path.vm_version = MAX(port->path.vm_version,
+                                        s->vm->device_version);
+        }
+    }
 }
 
-/* Logs that problem if 'port' has a VM. */
+/* Brings 'port->path', and the 'port_problem' of its VM, up to date after a
+ * change of the port, the VM or the uplinks. */
 void
-vm_session_check_port(const struct port *port)
+vm_session_check_port(struct port *port)
 {
-    const char *problem = vm_session_get_port_problem(port);
+    struct path_decision d;
+    const struct session *s;
 
-    if (problem && port->n_vms) {
-        VLOG_WARN_RL(&rl, "%s: %s", port->name, problem);
+    describe(port);
+    if (!port->n_vms) {
+        return;
     }
+    const char *problem = port->path.native_ids && port->path.up
+                          && !path_check_native(&port->path, &d)
+                          ? d.reason : "";
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        if (s->vm && strcmp(s->vm->port_problem, problem) != 0) {
+            ovs_strlcpy(s->vm->port_problem, problem,
+                        sizeof s->vm->port_problem);
+            VLOG_INFO_RL(&rl, "%s: the VM %s%s", port->name,
+                         problem[0] ? "reaches no native endpoints: "
+                         : "no longer lacks anything for native mode",
+                         problem);
+        }
+    }
+}
+
+/* Returns what a VM of 'port' has reported as its problem, or NULL. */
+const char *
+vm_session_get_problem(const struct port *port)
+{
+    const struct session *s;
+
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        if (s->vm && s->vm->problem[0]) {
+            return s->vm->problem;
+        }
+    }
+    return NULL;
 }
 
 /* Notes that 's' is the device of a VM. */
@@ -54,6 +92,7 @@ vm_session_end(struct session *s)
         free(s->vm);
         s->vm = NULL;
         s->port->n_vms--;
+        vm_session_check_port(s->port);
     }
 }
 
@@ -84,4 +123,5 @@ vm_session_handle_state(struct session *s, const struct port_msg_hdr *hdr,
     }
     s->vm->device_version = msg->device_version;
     memcpy(s->vm->problem, problem, sizeof problem);
+    vm_session_check_port(s->port);
 }

@@ -27,12 +27,15 @@ struct session;
 struct vm_session {
     uint32_t device_version;    /* As reported; 0: not yet. */
     char problem[PORT_VM_PROBLEM_SIZE]; /* Printable ASCII; empty: none. */
+
+    /* The agent's finding: what native mode lacks, or empty. */
+    char port_problem[PORT_VM_PROBLEM_SIZE];
 };
 
 void vm_session_begin(struct session *);
 void vm_session_end(struct session *);
-const char *vm_session_get_port_problem(const struct port *);
-void vm_session_check_port(const struct port *);
+const char *vm_session_get_problem(const struct port *);
+void vm_session_check_port(struct port *);
 void vm_session_handle_state(struct session *, const struct port_msg_hdr *,
                              int fds[]);
 

@@ -53,25 +53,14 @@ hosts_to_json(void)
     return array;
 }
 
-/* Adds the verdict of the path rules for 'port' and a native endpoint that is
- * admitted and among the port's allowed peers. */
+/* Adds what 'port' lacks to reach native endpoints, or "". */
 static void
 put_native(struct json *native, const struct port *port)
 {
-    static const uint8_t any_gid[16] = { [10] = 0xff, 0xff, 192, 0, 2, 1 };
-    struct path_port source = port->path;
-    struct path_decision decision;
-    struct path_view empty;
+    struct path_decision d;
 
-    source.native_any = true;
-    source.allowed_peers = source.cluster_peers = NULL;
-    source.hold = NULL;
-    path_view_init(&empty);
-    path_decide(&empty, &source, any_gid, PORT_QP_RC, &decision);
     json_object_put_string(native, port->name,
-                           decision.path == PORT_PATH_HCA ? ""
-                           : decision.reason);
-    path_view_uninit(&empty);
+                           path_check_native(&port->path, &d) ? "" : d.reason);
 }
 
 static void
@@ -81,9 +70,14 @@ run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
     struct json *json = json_object_create();
     struct json *native = json_object_create();
     struct json *pinning = json_object_create();
+    struct json *admitted = json_object_create();
     const struct port *port;
 
     REGISTRY_FOR_EACH_PORT (port) {
+        if (port->path.native_ids || port->n_vms) {
+            json_object_put(admitted, port->name, json_boolean_create(
+                path_admits_natives(registry_get_view(), &port->path)));
+        }
         if (port->path.native_ids && port->path.up) {
             put_native(native, port);
         }
@@ -96,6 +90,7 @@ run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
                     json_boolean_create(cluster_is_connected()));
     json_object_put(json, "hosts", hosts_to_json());
     json_object_put(json, "native", native);
+    json_object_put(json, "natives_admitted", admitted);
     json_object_put(json, "pinning", pinning);
     put_descriptors(json);
 

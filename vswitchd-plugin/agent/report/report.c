@@ -258,9 +258,8 @@ vm_to_json(const struct session *s)
     if (s->vm->problem[0]) {
         json_object_put_string(json, "problem", s->vm->problem);
     }
-    if (vm_session_get_port_problem(s->port)) {
-        json_object_put_string(json, "port_problem",
-                               vm_session_get_port_problem(s->port));
+    if (s->vm->port_problem[0]) {
+        json_object_put_string(json, "port_problem", s->vm->port_problem);
     }
     if (companion_get_problem(s->port)) {
         json_object_put_string(json, "companion_problem",

@@ -15,6 +15,7 @@
 #include "agent/path/path.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
+#include "agent/port/vm-session.h"
 #include "common/appctl.h"
 #include "common/escape.h"
 #include "openvswitch/dynamic-string.h"
@@ -210,6 +211,14 @@ put_others(const struct trace *t, struct ds *ds, struct json *array)
     }
 }
 
+/* Returns the complaint of the port's VM, if it may spoil the verdict. */
+static const char *
+vm_problem(const struct trace *t)
+{
+    return t->decision.path == PORT_PATH_NONE ? NULL
+                                              : vm_session_get_problem(t->src);
+}
+
 static char *
 format_text(const struct trace *t)
 {
@@ -235,6 +244,9 @@ format_text(const struct trace *t)
                   : is_relayed(t) ? "tcp (relayed)"
                   : port_path_name(d->path), d->rule);
     put_others(t, &ds, NULL);
+    if (vm_problem(t)) {
+        escape_format(&ds, "but the VM reports: %s\n", vm_problem(t));
+    }
     if (d->path == PORT_PATH_NONE) {
         escape_format(&ds, "because: %s\n", d->reason);
         ds_put_format(&ds, "the guest is told: %s\n", d->guest_reason);
@@ -273,6 +285,9 @@ format_json(const struct trace *t)
     }
     put_others(t, NULL, others);
     json_object_put(top, "others", others);
+    if (vm_problem(t)) {
+        json_object_put_string(top, "vm_problem", vm_problem(t));
+    }
     if (d->path == PORT_PATH_NONE) {
         json_object_put_string(top, "guest_reason", d->guest_reason);
     }

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "agent/cluster/remote-ports.h"
+#include "agent/port/denials.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "util.h"
@@ -36,6 +37,33 @@ neighbour_lookup(const struct port *port, const uint8_t gid[16],
     return remote->has_mac;
 }
 
+/* Returns true, and stores a MAC, if 'gid' is a native endpoint that the port
+ * of 's' is allowed to reach.  What else the port lacks is logged when the
+ * guest connects.
+ *
+ * The MAC is made up: the host's kernel finds the real one, and the guest's
+ * vmxnet3 leads nowhere.  A companion does, so it gets no such answers. */
+static bool
+lookup_native(const struct session *s, const uint8_t gid[16], uint8_t mac[6])
+{
+    const struct port *port = s->port;
+    struct path_decision d;
+
+    path_decide(registry_get_view(), &port->path, gid, PORT_QP_RC, &d);
+    if (d.native && (d.path != PORT_PATH_NONE || d.error)) {
+        mac[0] = 0x02;          /* Locally administered. */
+        mac[1] = 0;
+        memcpy(&mac[2], &gid[12], 4);
+        return true;
+    }
+    if (port->path.native_ids && !d.dst) {
+        denials_add(&(struct denial) { .port = port, .kind = "ARP",
+                                       .peer_gid = gid, .attempt = s->id },
+                    d.reason);
+    }
+    return false;
+}
+
 /* Handles NEIGHBOUR from 's'. */
 void
 neighbour_handle(struct session *s, const struct port_msg_hdr *hdr,
@@ -47,7 +75,8 @@ neighbour_handle(struct session *s, const struct port_msg_hdr *hdr,
 
     if (!s->vm) {
         session_violation(s, "neighbour, though its hello named no VM");
-    } else if (neighbour_lookup(s->port, msg->gid, answer.mac)) {
+    } else if (neighbour_lookup(s->port, msg->gid, answer.mac)
+               || lookup_native(s, msg->gid, answer.mac)) {
         port_msg_init(&answer.hdr, PORT_MSG_NEIGHBOUR, sizeof answer, 0);
         memcpy(answer.gid, msg->gid, sizeof answer.gid);
         session_send(s, &answer, sizeof answer, NULL, 0);
