@@ -109,7 +109,7 @@ serve_lanes(struct cq *cq, int n, struct wc *wc)
                 let_others_run(cq, lane);
             }
         } else if (!i) {
-            lane_pause(lane, polls);
+            lane_pause(lane);
         }
     }
     if (PV_UNLIKELY(n_lanes > 1 && i < n_lanes)) {
@@ -206,7 +206,7 @@ poll_near(struct cq *cq, struct lane *lane, int n, struct wc *wc)
     }
     atomic_store_explicit(&lane->polls, polls, memory_order_relaxed);
     if (!lane_has_message(lane)) {
-        lane_pause(lane, polls);
+        lane_pause(lane);
         return 0;
     }
     if (PV_UNLIKELY(atomic_load_explicit(&lane->patience,
@@ -217,11 +217,6 @@ poll_near(struct cq *cq, struct lane *lane, int n, struct wc *wc)
     struct cq_poller poller = { .cq = cq, .wc = wc, .n = n,
                                 .direct = cq_is_direct(cq) };
     if (PV_LIKELY(lane->ring && list_is_empty(&lane->turns))) {
-        if (n >= RING_FETCH_AHEAD && lane->n_together >= (uint32_t) n
-            && lane->n_one_way >= LANE_ONE_WAY) {
-            /* A stream, of which the last visit left some: as many again. */
-            lane->transport->expected = n + RING_FETCH_AHEAD;
-        }
         unsigned int taken = shortcut_receive(lane, &poller, LANE_BATCH);
         if (PV_LIKELY(taken)) {
             lane_took(lane, taken, poller.got < n && taken < LANE_BATCH);

@@ -198,11 +198,6 @@ lane_progress(struct lane *lane, struct cq_poller *poller)
     t->fresh = true;
     t->quiet = false;
     t->got = false;
-    t->expected = 0;
-    if (lane->n_one_way >= LANE_ONE_WAY && t->ops->expect_stream) {
-        t->expected = lane->n_together;
-        t->ops->expect_stream(t);
-    }
     if (lane->ring && poller) {
         n = shortcut_receive(lane, poller, LANE_BATCH);
         rx.slots = 1;

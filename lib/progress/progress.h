@@ -9,7 +9,6 @@
  * Pollers, sleepers (await.h) and the progress thread take turns at a lane's
  * receive loop: see Documentation/topics/progress.rst. */
 
-#include "base/cpu.h"
 #include "rc/responder.h"
 #include "verbs/cq.h"
 #include "verbs/lane.h"
@@ -30,7 +29,6 @@ static inline void
 lane_took(struct lane *lane, unsigned int n, bool all)
 {
     lane->n_one_way += n;
-    lane->n_together = n;
     atomic_store_explicit(&lane->more_slots, 0, memory_order_relaxed);
     if (PV_UNLIKELY(lane->n_one_way >= LANE_ONE_WAY) && all) {
         atomic_store_explicit(&lane->patience, true,
@@ -88,20 +86,13 @@ lane_fetch_more(const struct lane *lane)
     }
 }
 
-/* Waits a little after a look at 'lane', the one with number 'polls', that
- * found nothing: the peer may share our core, and who looks too often takes
- * the line away that the peer is about to write.  See "Lock-free polling" in
- * shared-memory.rst.  Needs no lock. */
+/* Pauses after a poll of 'lane' that found nothing: the peer may run on the
+ * other thread of this core.  Needs no lock. */
 static inline void
-lane_pause(const struct lane *lane, uint32_t polls)
+lane_pause(const struct lane *lane)
 {
     lane_fetch_more(lane);
-    if (!cpu_is_intel()) {
-        spin_pause();
-        spin_pause();
-    } else if (!(polls % 4)) {
-        spin_pause();
-    }
+    spin_pause();
 }
 
 /* Is something left on 'lane', which is held by a poller, and nobody there to

@@ -25,9 +25,6 @@
 /* How much may be consumed before the producer is told. */
 #define PUBLISH_GRANULES (64u * 1024 / CHAN_POOL_GRANULE)
 
-/* Pieces of the pool up to this are small: see pool_alloc(). */
-#define SMALL_GRANULES (4096 / CHAN_POOL_GRANULE)
-
 /* Where a pool payload lies; follows the extension in the head's body. */
 struct pool_ref {
     uint32_t start;             /* Granule, < CHAN_POOL_GRANULES. */
@@ -162,16 +159,14 @@ send_slots(struct memcpy_lane *lane, struct chan_hdr hdr,
     return 0;
 }
 
-/* Takes 'n' contiguous granules.  Small pieces go round in the first half, of
- * which more stays in the processors' caches.  Returns 0 and the first in
- * '*startp', or EAGAIN. */
+/* Takes 'n' contiguous granules.  Returns 0 and the first in '*startp', or
+ * EAGAIN. */
 static int
 pool_alloc(struct memcpy_lane *lane, uint32_t n, uint32_t *startp)
 {
     uint32_t start = lane->pool_head & (CHAN_POOL_GRANULES - 1);
-    uint32_t end = n <= SMALL_GRANULES && start <= CHAN_POOL_GRANULES / 2
-                   ? CHAN_POOL_GRANULES / 2 : CHAN_POOL_GRANULES;
-    uint32_t skip = start + n > end ? CHAN_POOL_GRANULES - start : 0;
+    uint32_t skip = start + n > CHAN_POOL_GRANULES
+                    ? CHAN_POOL_GRANULES - start : 0;
 
     for (int try = 0; ; try++) {
         uint32_t used = lane->pool_head - lane->pool_consumed;
@@ -395,17 +390,6 @@ memcpy_expect_send(struct transport_lane *lane_,
 }
 
 static void
-memcpy_expect_stream(struct transport_lane *lane_)
-{
-    struct memcpy_lane *lane = memcpy_lane_cast(lane_);
-    uint32_t n = lane_->expected;
-
-    for (uint32_t i = 1; i < n && i < RING_FETCH_AHEAD; i++) {
-        __builtin_prefetch(ring_slot(lane->ring.rx, lane->ring.tail + i), 0);
-    }
-}
-
-static void
 memcpy_set_asleep(struct transport_lane *lane_, bool asleep)
 {
     struct memcpy_lane *lane = memcpy_lane_cast(lane_);
@@ -445,7 +429,6 @@ static const struct transport_ops memcpy_ops = {
     .flush = memcpy_flush,
     .pending = memcpy_pending,
     .expect_send = memcpy_expect_send,
-    .expect_stream = memcpy_expect_stream,
     .set_asleep = memcpy_set_asleep,
     .ring = memcpy_ring,
     .close = memcpy_close,

@@ -55,8 +55,8 @@ ring_has_room(const struct ring_end *ring, uint32_t n)
     return used <= CHAN_N_SLOTS && CHAN_N_SLOTS - used >= n;
 }
 
-/* Slots fetched ahead of the one that we write: lines take long to come, but
- * those far ahead the peer takes away again, who fetches ahead as well. */
+/* Slots fetched ahead of the one that we write: a store would wait for its
+ * line. */
 #define RING_OWN_AHEAD 6
 
 /* Fetches the slots that a stream writes next, after a pause in which the peer
@@ -117,21 +117,12 @@ ring_next(struct ring_end *ring)
            | ring_phase(ring->tail) >> 63;
 }
 
-/* Slots fetched ahead of those that we read, if a stream fills them.  It must
- * be less than RING_OWN_AHEAD, or each takes away what the other needs. */
-#define RING_FETCH_AHEAD 4
-
 /* The message in the next 'n' slots of 't''s ring is done with. */
 static inline void
 ring_advance(struct transport_lane *t, struct ring_end *ring, uint32_t n)
 {
     ring->tail += n;
     t->next = ring_next(ring);
-    if (t->expected > RING_FETCH_AHEAD) {
-        t->expected--;
-        __builtin_prefetch(ring_slot(ring->rx, ring->tail + RING_FETCH_AHEAD),
-                           0);
-    }
 }
 
 /* How much may be consumed before the producer is told: slots. */

@@ -154,9 +154,6 @@ struct transport_ops {
      * no use. */
     void (*expect_send)(struct transport_lane *, const struct transport_rx *);
 
-    /* Hints that 'expected' messages wait.  NULL: no use. */
-    void (*expect_stream)(struct transport_lane *);
-
     /* Asks the peer for a doorbell with its next message (or no longer), and
      * rings the peer's.  A stream has none: who sleeps waits for its socket,
      * which wakes nobody before what is due is there. */
@@ -204,8 +201,6 @@ struct transport_lane {
                                  * it if it wants to know: bytes of payload
                                  * that follow this segment as soon as there is
                                  * room. */
-
-    unsigned int expected;      /* Messages that wait, the core guesses. */
 
     struct ring_end *ring;      /* For who takes the shortcut (ring.h): what
                                  * goes through it is as sent, or consumed,

@@ -189,8 +189,6 @@ struct lane {
                                  * reads it without the lock. */
     bool sent_last;             /* A message went out since the last came. */
     uint32_t n_one_way;         /* Messages that came since one went out. */
-    uint32_t n_together;        /* Messages taken in the last visit that was
-                                 * not in vain. */
 
     /* A message for an unknown QP waits until the agent's messages that were
      * under way then are read: see lane_unknown_qp(). */

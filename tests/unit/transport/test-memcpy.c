@@ -125,29 +125,6 @@ test_memcpy_honest_peer(void)
     free(out);
 }
 
-/* Once round, a stream of small payloads stays in the first half of the
- * pool. */
-static void
-test_memcpy_small_ones_stay_near(void)
-{
-    uintptr_t low = UINTPTR_MAX, high = 0;
-
-    for (uint32_t i = 0; i < 3 * CHAN_POOL_SIZE / 4096; i++) {
-        struct transport_rx rx;
-        CU_ASSERT_FATAL(!send_to_1(CHAN_OP_SEND, CHAN_FIRST | CHAN_LAST, 4096,
-                                   i));
-        CU_ASSERT_FATAL(!lanes[1]->ops->peek(lanes[1], &rx));
-        if (i >= CHAN_POOL_SIZE / 4096) {
-            uintptr_t at = (uintptr_t) rx.payload;
-            low = at < low ? at : low;
-            high = at + 4096 > high ? at + 4096 : high;
-        }
-        lanes[1]->ops->consume(lanes[1], &rx);
-    }
-    lanes[1]->ops->flush(lanes[1]);
-    CU_ASSERT_EQUAL(high - low, CHAN_POOL_SIZE / 2);
-}
-
 /* Takes up to 'n' messages as the core would.  Returns false after EPROTO. */
 static bool
 take_hostile(int n)
@@ -252,7 +229,6 @@ test_add_memcpy(void)
 {
     CU_pSuite suite = CU_add_suite("memcpy", set_up, tear_down);
     CU_ADD_TEST(suite, test_memcpy_refuses_wrong_size);
-    CU_ADD_TEST(suite, test_memcpy_small_ones_stay_near);
     CU_ADD_TEST(suite, test_memcpy_honest_peer);
     CU_ADD_TEST(suite, test_memcpy_garbage_in_ring);
     CU_ADD_TEST(suite, test_memcpy_hostile_headers);
