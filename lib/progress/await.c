@@ -141,9 +141,7 @@ prepare(struct lane *lane, struct pollfd *fd)
     /* See "Sleeping" in progress.rst for why to look again after a tick. */
     bool sure = !lane->ring || lane->sleep.heard == lane->n_heard;
 
-    if (!t->due || !lane_stream_is_coming(lane)) {
-        lane_flush(lane);
-    }
+    lane_flush(lane);
     lane_push(lane);
     if (lane->held_up) {
         return TICK_NS;         /* What comes behind it has to wait. */
@@ -164,7 +162,7 @@ prepare(struct lane *lane, struct pollfd *fd)
         .fd = sleep_fd(lane),
         .events = (nap ? 0 : POLLIN) | (t->unsent ? POLLOUT : 0),
     };
-    bool tick = !sure || t->tick || !list_is_empty(&lane->ack_list)
+    bool tick = !sure || !list_is_empty(&lane->ack_list)
                 || ((lane->ring || !t->unsent)
                     && !list_is_empty(&lane->turns));
     return nap ? TRANSPORT_NAP_NS : tick ? TICK_NS : -1;

@@ -95,7 +95,6 @@ needs_tick(const struct lane *lane)
     bool stuck = lane->transport->unsent || lane_stream_is_over(lane);
 
     return lane->unknown || lane->n_waiting || lane->may_lose
-           || (lane->transport->tick && !lane_stream_is_over(lane))
            || (!stuck && (lane->n_missing || !list_is_empty(&lane->turns)
                           || !list_is_empty(&lane->ack_list)));
 }

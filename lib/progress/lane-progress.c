@@ -127,9 +127,6 @@ lane_check_stuck(struct lane *lane, uint64_t now_ns)
 static void
 lane_idle(struct lane *lane, struct cq_poller *poller)
 {
-    if (PV_UNLIKELY(lane->transport->due) && lane_stream_is_coming(lane)) {
-        return;                 /* It is not idle. */
-    }
     lane->idle_polls++;
     if (!poller && PV_UNLIKELY(volley_may_wait(&lane->volley))) {
         return;

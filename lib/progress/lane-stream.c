@@ -30,29 +30,6 @@
  * have become rare, and it may never be heard again. */
 #define SILENT_MAX_NS (20 * 1000 * CLOCK_NS_PER_MS)
 
-/* How long nothing may come of a message, a part of which is here, until what
- * is owed to the peer is sent rather than with the answer to it. */
-#define DUE_NS (200 * CLOCK_NS_PER_US)
-
-/* How long that is put off at most: others than who gets the message wait. */
-#define OWED_NS (1 * CLOCK_NS_PER_MS)
-
-/* Is the rest of the message at the head of 'lane', of which some is due,
- * about to come, and may all that is owed to the peer wait for it? */
-bool
-lane_stream_is_coming(struct lane *lane)
-{
-    uint64_t now_ns = clock_now_ns();
-
-    if (lane->transport->got || !lane->due_ns) {
-        lane->due_ns = now_ns;
-    }
-    if (!lane->owed_ns) {
-        lane->owed_ns = now_ns;
-    }
-    return now_ns - lane->due_ns < DUE_NS && now_ns - lane->owed_ns < OWED_NS;
-}
-
 /* The stream of 'lane', which is held, is over, for 'error'; no-op for a lane
  * without one. */
 void

@@ -36,7 +36,6 @@ lane_took(struct lane *lane, unsigned int n, bool all)
     }
     lane->n_heard += n;
     lane->idle_polls = 0;
-    lane->due_ns = 0;
     lane->stuck_ns = 0;         /* Who talks does not sleep. */
     if (PV_UNLIKELY(lane->n_heard - lane->flushed_heard
                     >= LANE_FLUSH_EVERY)) {
@@ -96,10 +95,9 @@ lane_pause(const struct lane *lane)
 }
 
 /* Is something left on 'lane', which is held by a poller, and nobody there to
- * do it should that be its last poll?  The background thread sleeps over a
- * stream until a certain amount can be received, and what pollers receive, or
- * what is to be sent for it, it does not hear of; over shared memory it is
- * rung. */
+ * do it should that be its last poll?  The progress thread sleeps until the
+ * socket is readable, so it does not notice what pollers receive, or the
+ * answers that are then due.  On shared memory the peer rings it. */
 static inline bool
 lane_is_unattended(const struct lane *lane)
 {
@@ -134,7 +132,6 @@ bool lane_unknown_qp(struct lane *, const struct transport_rx *,
                      struct cq_poller *);
 
 /* lane-stream.c */
-bool lane_stream_is_coming(struct lane *);
 void lane_stream_over(struct lane *, int error);
 void lane_stream_report(struct device *, struct lane *);
 void lane_stream_resume(struct lane *);

@@ -638,7 +638,6 @@ void
 lane_flush(struct lane *lane)
 {
     lane->flushed_heard = lane->n_heard;
-    lane->owed_ns = 0;
     while (!list_is_empty(&lane->ack_list)) {
         struct list *node = lane->ack_list.next;
         responder_send_ack(LIST_ELEMENT(node, struct qp, resp.ack_node));

@@ -49,8 +49,6 @@ struct tcp_rx {
                                  * UINT64_MAX: the peer has not asked. */
     uint64_t asleep_ns;         /* When somebody slept last... */
     uint64_t asleep_total;      /* ...and 'total' then. */
-    uint64_t again_ns;          /* When pollers are to look for more payload;
-                                 * 0: any time. */
     uint32_t idle;              /* Looks in a row that found nothing. */
     bool partial;               /* 'cur' is at the head: one whose payload is
                                  * taken as it comes. */
@@ -86,11 +84,7 @@ struct tcp_tx {
     uint32_t total;             /* With those that are sent. */
     uint32_t offset;            /* From the stream's beginning to the end of
                                  * what was accepted; free-running. */
-    uint64_t full_ns;           /* When the socket took no more; 0: it does. */
-    bool goes_on;               /* The last message's next segment is about to
-                                 * follow... */
-    bool waits;                 /* ...and what is here waits for it: there may
-                                 * be room. */
+    bool full;                  /* The socket did not take all pieces. */
     uint32_t n_marks;
     struct tcp_mark marks[TCP_MAX_MARKS];
     uint32_t first, n;          /* Pieces iov[first ... n - 1]. */
@@ -113,11 +107,9 @@ struct tcp_flow {
 struct tcp_lane {
     struct transport_lane up;
     int fd;                     /* Owned. */
-    bool is_tcp;                /* Or a Unix stream. */
-    bool is_elastic;            /* It has room for what a nap or a burst holds
-                                 * up, and is not paced. */
+    bool is_tcp;                /* False for a relay's Unix stream, which has
+                                 * no room for what a nap or a burst delays. */
     uint64_t one_way;           /* Payload accepted since a large one came. */
-    uint32_t low;               /* SO_RCVLOWAT. */
     uint32_t packet;            /* Bytes that the kernel sends as one. */
     int error;                  /* Why nothing more comes; 0: it may. */
     int tx_error;               /* Why nothing more goes out. */
@@ -136,9 +128,6 @@ tcp_lane_cast(struct transport_lane *lane)
 /* What the data path's socket calls are to do. */
 #define TCP_RECV_FLAGS MSG_DONTWAIT
 #define TCP_SEND_FLAGS (MSG_DONTWAIT | MSG_NOSIGNAL)
-
-/* tcp.c */
-void tcp_set_low(struct tcp_lane *, uint32_t low);
 
 /* tcp-rx.c */
 void tcp_rx_reset(struct tcp_lane *);

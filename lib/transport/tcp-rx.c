@@ -25,18 +25,6 @@
 /* Pieces smaller than this are received through the buffer. */
 #define DIRECT_MIN 2048
 
-/* Sleepers are to be woken about that often in a stream, and for so many bytes
- * at most: who waits for more leaves the sender's processor to do what his own
- * does while he reads, which costs a fifth of the bandwidth. */
-#define GATHER_NS (200 * CLOCK_NS_PER_US)
-#define GATHER_MAX (64u << 10)
-
-/* Of a payload that is far from complete pollers look for more after this
- * time: each look keeps the socket from taking packets in, and the kernel
- * answers it with one. */
-#define PATIENCE_NS (20 * CLOCK_NS_PER_US)
-#define PATIENT_FROM (256u << 10)
-
 /* Who naps is to find at least so much. */
 #define NAP_MAX_NS (100 * CLOCK_NS_PER_US)
 #define NAP_MIN (64u << 10)
@@ -61,7 +49,7 @@ tcp_rx_reset(struct tcp_lane *lane)
     in->ahead = TCP_RX_SIZE;
     in->skip = in->idle = 0;
     in->partial = false;
-    in->total = in->sure = in->asleep_total = in->again_ns = 0;
+    in->total = in->sure = in->asleep_total = 0;
     in->receipt_at = UINT64_MAX;
     lane->up.due = 0;
     lane->up.next = (uintptr_t) &always;
@@ -78,9 +66,6 @@ received(struct tcp_lane *lane, ssize_t n, size_t asked)
         in->total += n;
         lane->up.due = in->sure > in->total ? in->sure - in->total : 0;
         lane->up.fresh = (size_t) n == asked;
-        in->again_ns = !lane->up.fresh && lane->is_tcp
-                       && lane->up.due >= PATIENT_FROM
-                       ? clock_now_ns() + PATIENCE_NS : 0;
         lane->up.got = lane->up.heard = true;
         if (PV_UNLIKELY(in->idle > IDLE_LOOKS)) {
             lane->up.next = (uintptr_t) &always;
@@ -272,9 +257,6 @@ receive_direct(struct tcp_lane *lane, uint8_t *dst, uint32_t size)
     struct tcp_rx *in = &lane->rx;
     uint32_t done = 0;
 
-    if (in->again_ns && clock_now_ns() < in->again_ns) {
-        lane->up.fresh = false;
-    }
     while (done < size && lane->up.fresh && !lane->error) {
         struct iovec iov[2] = { { dst + done, size - done },
                                 { in->buf, TCP_MAX_HEAD } };
@@ -356,7 +338,6 @@ note_sleep(struct tcp_rx *in, uint64_t now_ns)
 {
     in->asleep_ns = now_ns;
     in->asleep_total = in->total;
-    in->again_ns = 0;
 }
 
 /* As transport_ops has it.  Naps end late, by 50 us if the program did not ask
@@ -369,43 +350,26 @@ tcp_may_nap(struct transport_lane *lane_)
     uint64_t now_ns = clock_now_ns();
     uint64_t soon = come_in(&lane->rx, NAP_MAX_NS, now_ns);
 
-    if (!lane->is_elastic || soon < NAP_MIN || lane->up.due < soon) {
+    if (!lane->is_tcp || soon < NAP_MIN || lane->up.due < soon) {
         return false;
     }
     note_sleep(&lane->rx, now_ns);
-    tcp_set_low(lane, 1);       /* Else the kernel answers each packet. */
     return true;
 }
 
-/* Sees to it that the socket, when somebody sleeps over it, wakes him for a
- * good deal rather than for each packet: in the middle of a payload for the
- * rest of it, and if we know of more, for what comes in some time at the rate
- * since the last sleep; for GATHER_MAX at most.  In the latter case he is to
- * look again after a tick; if nothing came in one, the peer was wrong about
- * what it has for us. */
+/* As transport_ops has it.  If nothing came since the last sleep, discards
+ * what the peer announced beyond the current payload. */
 void
 tcp_set_asleep(struct transport_lane *lane_, bool asleep)
 {
-    struct tcp_lane *lane = tcp_lane_cast(lane_);
-    struct tcp_rx *in = &lane->rx;
-    uint64_t now_ns = clock_now_ns();
-    uint64_t left = in->partial ? in->cur.length - in->cur.taken : 0;
-    uint64_t low = in->end != in->start ? 1
-                   : left < GATHER_MAX ? left : GATHER_MAX;
+    struct tcp_rx *in = &tcp_lane_cast(lane_)->rx;
 
     (void) asleep;
-    if (in->total - in->asleep_total < lane->low) {     /* It was a tick. */
-        in->sure = in->total + left;
+    if (in->total == in->asleep_total) {
+        lane_->due = in->partial ? in->cur.length - in->cur.taken : 0;
+        in->sure = in->total + lane_->due;
     }
-    left = in->sure > in->total ? in->sure - in->total : 0;
-    lane->up.due = left;
-    uint64_t soon = come_in(in, GATHER_NS, now_ns);
-    soon = soon < left ? soon : left;
-    soon = soon < GATHER_MAX ? soon : GATHER_MAX;
-    lane->up.tick = soon > low;
-    low = soon > low ? soon : low;
-    note_sleep(in, now_ns);
-    tcp_set_low(lane, low ? low : 1);
+    note_sleep(in, clock_now_ns());
 }
 
 void

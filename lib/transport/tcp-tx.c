@@ -38,9 +38,6 @@
  * sent next has to wait for them. */
 #define BACKLOG_MAX (2u << 20)
 
-/* Who polls does not ask a full socket each time whether it has room again. */
-#define FULL_NS (10 * CLOCK_NS_PER_US)
-
 /* Bursts of so many bytes are spliced: for less, the copy that comes first and
  * the receiver's way to memory cost more than is won.  Ring and pipe are given
  * back when there was no use for them for so long. */
@@ -64,8 +61,7 @@ tcp_tx_reset(struct tcp_lane *lane)
     tx->small_used = tx->spill_used = 0;
     tx->foreign = tx->bytes = tx->total = tx->n_marks = 0;
     tx->first = tx->n = 0;
-    tx->full_ns = 0;
-    tx->waits = tx->goes_on = false;
+    tx->full = false;
     lane->up.unsent = 0;
 }
 
@@ -219,11 +215,9 @@ send_pieces(struct tcp_lane *lane)
         } else if (n >= 0) {
             drop_sent(tx, n);
             if (n < size) {
-                tx->full_ns = clock_now_ns();
                 return false;
             }
         } else if (errno == EAGAIN || errno == ENOBUFS || errno == ENOMEM) {
-            tx->full_ns = clock_now_ns();
             return false;
         } else if (errno != EINTR) {
             lane->tx_error = errno;
@@ -232,71 +226,23 @@ send_pieces(struct tcp_lane *lane)
     }
 }
 
-/* Returns how many of the last bytes had better wait for the rest of their
- * message, which is about to follow, so that only full packets go out. */
-static uint32_t
-partial_packet(const struct tcp_lane *lane)
-{
-    const struct tcp_tx *tx = &lane->tx;
-
-    if (PV_LIKELY(!tx->goes_on) || tx->bytes < lane->packet) {
-        return 0;
-    }
-    uint32_t size = tx->bytes % lane->packet;
-    return size < tx->iov[tx->n - 1].iov_len ? size : 0;
-}
-
-/* Sends what there is, as far as there is room, but for a part that is to
- * wait a little. */
+/* Sends what there is, as far as there is room. */
 void
 tcp_push(struct transport_lane *lane_)
 {
     struct tcp_lane *lane = tcp_lane_cast(lane_);
     struct tcp_tx *tx = &lane->tx;
 
-    if (!tx->bytes
-        || (PV_UNLIKELY(tx->full_ns)
-            && clock_now_ns() - tx->full_ns < FULL_NS)) {
+    if (!tx->bytes) {
         return;
     }
     stamp(tx);
-    uint32_t waits = partial_packet(lane);
-    struct iovec *last = &tx->iov[tx->n - 1];
-    last->iov_len -= waits;
-    tx->bytes -= waits;
-    bool all = send_pieces(lane);
-    if (all && (!waits || lane->tx_error)) {
+    if (send_pieces(lane)) {
         tcp_tx_reset(lane);
-        return;
+    } else {
+        tx->full = true;
+        lane->up.unsent = tx->bytes;
     }
-    if (all) {
-        drop_sent(tx, tx->bytes);
-        tx->first = tx->n - 1;
-        tx->full_ns = clock_now_ns();   /* As if there were no room. */
-        tx->waits = true;
-    }
-    last->iov_len += waits;
-    tx->bytes += waits;
-    lane->up.unsent = tx->bytes;
-}
-
-/* What waits for more waits no longer. */
-static inline void
-end_wait(struct tcp_tx *tx)
-{
-    if (PV_UNLIKELY(tx->waits)) {
-        tx->waits = false;
-        tx->full_ns = 0;
-    }
-}
-
-/* The same, but all of it, so that the buffers can be begun anew. */
-static void
-push_all(struct tcp_lane *lane)
-{
-    lane->tx.goes_on = false;
-    end_wait(&lane->tx);
-    tcp_push(&lane->up);
 }
 
 /* Lets go of memory that belongs to others. */
@@ -340,7 +286,7 @@ tcp_acked(struct transport_lane *lane_, uint32_t qpn, uint32_t psn)
 static inline bool
 has_room(const struct tcp_tx *tx, size_t n_iov, uint32_t length)
 {
-    bool full = tx->spill_used || (tx->full_ns && !tx->waits);
+    bool full = tx->spill_used || tx->full;
     uint32_t most = full && length > COPY_MAX ? BACKLOG_MAX : TCP_SPILL_SIZE;
 
     return tx->n + n_iov + 1 <= TCP_MAX_PIECES
@@ -397,7 +343,7 @@ exchange_receipts(struct tcp_lane *lane, uint32_t length)
         lane->rx.receipt_at = lane->rx.total + RECEIPT_EVERY;
     }
     return PV_UNLIKELY(length == CHAN_STREAM_MAX_SEGMENT) && !lane->flow.read
-           && lane->is_elastic && lane->one_way >= ASK_AFTER
+           && lane->is_tcp && lane->one_way >= ASK_AFTER
            ? CHAN_STREAM_ASK : 0;
 }
 
@@ -408,7 +354,7 @@ accepted(struct tcp_lane *lane, uint32_t length)
 {
     lane->up.unsent = lane->tx.bytes;
     lane->one_way += length;
-    lane->up.may_burst = lane->is_elastic && lane->one_way >= BURST_AFTER;
+    lane->up.may_burst = lane->is_tcp && lane->one_way >= BURST_AFTER;
 
     bool bursts = lane->up.may_burst && length == CHAN_STREAM_MAX_SEGMENT;
     if (PV_UNLIKELY(lane->tx.bytes >= (bursts ? PUSH_LONG_AT : PUSH_AT))) {
@@ -431,7 +377,7 @@ tcp_send(struct transport_lane *lane_, struct chan_hdr hdr, const void *ext,
         return EAGAIN;          /* Until there is another stream. */
     }
     if (PV_UNLIKELY(!has_room(tx, n_iov, length))) {
-        push_all(lane);
+        tcp_push(lane_);
         if (lane->tx_error || !has_room(tx, n_iov, length)) {
             return EAGAIN;
         }
@@ -455,8 +401,6 @@ tcp_send(struct transport_lane *lane_, struct chan_hdr hdr, const void *ext,
             .rest = rest,
         };
     }
-    tx->goes_on = !(chan_flags(hdr.w0) & CHAN_LAST) && length >= PUSH_AT;
-    end_wait(tx);
     tx->total += head_size + length;
     tx->offset += head_size + length;
     uint8_t *p = append_header(tx, hdr, ext_size + padding);

@@ -13,7 +13,6 @@
 #include <linux/tcp.h>
 #include <netinet/in.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/clock.h"
 #include "base/syscalls.h"
@@ -92,28 +91,13 @@ packet_size(int fd)
            ? UINT32_MAX : mss < PACKET_MAX ? PACKET_MAX / mss * mss : mss;
 }
 
-/* Does the sender's kernel go by when its packets are acknowledged?  BBR takes
- * a receiver's pauses for a slower network.  Ours says what the sender's is
- * likely to do. */
-static bool
-is_paced(int fd)
-{
-    char name[16] = "";
-    socklen_t size = sizeof name - 1;
-
-    return getsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, name, &size)
-           || !strncmp(name, "bbr", 3);
-}
-
 static void
 start(struct tcp_lane *lane, int fd)
 {
     lane->fd = fd;
     lane->is_tcp = set_options(fd);
-    lane->is_elastic = lane->is_tcp && !is_paced(fd);
     lane->one_way = 0;
     lane->error = lane->tx_error = 0;
-    lane->low = 1;
     lane->packet = packet_size(fd);
     lane->up.heard = false;
     tcp_silence_start(&lane->silence, fd);
@@ -128,7 +112,6 @@ static void
 end(struct tcp_lane *lane)
 {
     tcp_tx_stop_splicing(lane);
-    lane->tx.full_ns = 0;
     tcp_push(&lane->up);
     shutdown(lane->fd, SHUT_WR);
     for (int i = 0; i < CLOSE_ROUNDS; i++) {
@@ -184,17 +167,6 @@ tcp_nothing(struct transport_lane *lane)
     (void) lane;
 }
 
-/* Sleepers over the socket are to be woken for 'low' bytes, if it is one of
- * TCP. */
-void
-tcp_set_low(struct tcp_lane *lane, uint32_t low)
-{
-    if (lane->is_tcp && low != lane->low) {
-        set_option(lane->fd, SOL_SOCKET, SO_RCVLOWAT, low);
-        lane->low = low;
-    }
-}
-
 static void
 free_lane(struct tcp_lane *lane)
 {
@@ -213,10 +185,8 @@ tcp_close(struct transport_lane *lane_)
     free_lane(lane);
 }
 
-/* A look of the progress thread each millisecond costs a sender up to a
- * sixteenth of its rate. */
 static const struct transport_pace tcp_pace = {
-    .idle_visits = 64, .polled_ms = 4, .turns = 16, .by_kernel = true,
+    .idle_visits = 64, .polled_ms = 1, .turns = 16, .by_kernel = true,
 };
 
 static const struct transport_ops tcp_ops = {

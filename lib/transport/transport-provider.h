@@ -155,8 +155,8 @@ struct transport_ops {
     void (*expect_send)(struct transport_lane *, const struct transport_rx *);
 
     /* Asks the peer for a doorbell with its next message (or no longer), and
-     * rings the peer's.  A stream has none: who sleeps waits for its socket,
-     * which wakes nobody before what is due is there. */
+     * rings the peer's.  A stream has none: a sleeper waits for its
+     * socket. */
     void (*set_asleep)(struct transport_lane *, bool asleep);
     void (*ring)(struct transport_lane *);
 
@@ -186,9 +186,6 @@ struct transport_lane {
     bool heard;                 /* ...since resume(). */
     uint32_t due;               /* Of a stream: bytes that are known to be
                                  * under way.  Else 0. */
-    bool tick;                  /* Set by set_asleep(): messages may lie there
-                                 * that it wakes nobody for.  Look again after
-                                 * a tick. */
     bool quiet;                 /* Of a stream: set by the core after a visit
                                  * that found nothing; cleared by the next
                                  * visit and by send(). */

@@ -215,10 +215,6 @@ struct lane {
 
     /* Is the peer asleep over what we sent? */
     uint32_t idle_polls;
-    uint64_t due_ns;            /* Since when nothing comes of a message of
-                                 * which some is due; 0: it does. */
-    uint64_t owed_ns;           /* Since when what is owed waits for that; 0:
-                                 * it does not. */
     uint64_t stuck_ns;          /* First seen; 0: not. */
     uint64_t ring_after_ns;     /* Grows while ringing does not help. */
     uint32_t n_heard;           /* Messages taken, free-running. */

@@ -305,9 +305,6 @@ def test_ipv6():
         streams = on("h1", "ss", "-Htin", "state", "established",
                      "( sport = :7471 or dport = :7471 )")
         assert streams.count("fd00:1::2") >= 2, streams
-        # See agent/peer/tunnel-socket.c.
-        segments = re.findall(r" mss:(\d+)", streams)
-        assert segments and not any(int(n) % 32 for n in segments), streams
 
 
 def wait_until_free(port, host, sync=True):

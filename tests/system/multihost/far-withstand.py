@@ -171,9 +171,6 @@ def test_bursts():
     they were, also if their stream breaks; then the pipe is given back."""
     size = 4000001
     os.environ.update(PVRDMA_PEER_SIZE=str(size), PVRDMA_PEER_TIMEOUT="18")
-    for host in "h1", "h2":             # There are no bursts under BBR.
-        on(host, "sh", "-c",
-           "echo reno >/proc/sys/net/ipv4/tcp_congestion_control")
     a, b = peer("h1p1"), peer("h2p1")
     qa, qb = connect(a, b, size)
     talk(a, qa, b, qb, 1, size)

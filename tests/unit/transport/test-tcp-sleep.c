@@ -12,7 +12,6 @@
 #include <sys/socket.h>
 
 #include "base/clock.h"
-#include "support/skip.h"
 #include "unit/test-core.h"
 #include "unit/transport/tcp-peer.h"
 
@@ -82,53 +81,28 @@ is_worth_waking(int fd, int ms)
     return poll(&pfd, 1, ms) > 0;
 }
 
-/* Who sleeps is woken when the rest of a payload is there, or a good deal of
- * what the peer says follows; and soon all the same if it does not. */
+/* A sleeper is woken by any byte, whatever the peer has announced, and
+ * discards an announcement that nothing follows. */
 static void
-test_tcp_sleeps_through_packets(void)
+test_tcp_false_announcement(void)
 {
     struct transport_rx rx;
     int fd = open_tcp_lane("reno");
     CU_ASSERT_FATAL(fd >= 0);
 
     size_t size = put_message(bytes, CHAN_OP_SEND, 0, 50000, 1);
-    deliver(bytes, 20000, FAST_NS);
-    CU_ASSERT(is_worth_waking(fd, 5000));
-    CU_ASSERT(!look(&rx) && !take(&rx, 50000));
-    CU_ASSERT_EQUAL(lane->due, size - 20000);
-    lane->ops->set_asleep(lane, true);
-    CU_ASSERT(!lane->tick);
-    deliver(bytes + 20000, 20000, FAST_NS);
-    CU_ASSERT(!is_worth_waking(fd, 20));
-    deliver(bytes + 40000, size - 40000, FAST_NS);
-    CU_ASSERT(is_worth_waking(fd, 5000));
-    CU_ASSERT(!look(&rx) && take(&rx, 50000));
-    lane->ops->consume(lane, &rx);
-
-    lane->ops->set_asleep(lane, true);
-    size = put_message(bytes, CHAN_OP_SEND, 0, 50000, 1);
-    bytes[CHAN_STREAM_MORE_AT] = CHAN_STREAM_MAX_MORE;  /* That is not so. */
+    bytes[CHAN_STREAM_MORE_AT] = CHAN_STREAM_MAX_MORE;
     deliver(bytes, size, FAST_NS);
-    CU_ASSERT(is_worth_waking(fd, 5000));
     CU_ASSERT_FATAL(!look(&rx) && take(&rx, 50000));
     check_message(&rx, CHAN_OP_SEND, 0, 50000, 1);
     lane->ops->consume(lane, &rx);
-    CU_ASSERT(look(&rx) == EAGAIN && lane->due);
-    lane->ops->set_asleep(lane, true);
-    CU_ASSERT(lane->tick);
-    size = put_message(bytes, CHAN_OP_SEND, 0, 3, 2);
-    deliver(bytes, size, FAST_NS);
-    CU_ASSERT(!is_worth_waking(fd, 20));
-    CU_ASSERT(!look(&rx) && take(&rx, 3));      /* The tick. */
-    check_message(&rx, CHAN_OP_SEND, 0, 3, 2);
-    lane->ops->consume(lane, &rx);
     CU_ASSERT_EQUAL(look(&rx), EAGAIN);
-    lane->ops->set_asleep(lane, true);          /* That was no good deal. */
-    CU_ASSERT(!lane->tick);
-    lane->ops->set_asleep(lane, true);          /* Nothing came in this. */
-    CU_ASSERT(!lane->tick && !lane->due);
-    deliver(bytes, size, FAST_NS);
+    lane->ops->set_asleep(lane, true);
+    CU_ASSERT(lane->due);
+    deliver(bytes, 1, FAST_NS);
     CU_ASSERT(is_worth_waking(fd, 5000));
+    lane->ops->set_asleep(lane, true);
+    CU_ASSERT(!lane->due);
     close_lane();
 }
 
@@ -173,17 +147,6 @@ test_tcp_naps(void)
     close_lane();
 }
 
-/* BBR would take naps for a slower network. */
-static void
-test_tcp_no_naps_with_bbr(void)
-{
-    int fd = open_tcp_lane("bbr");
-
-    SKIP_IF(fd < 0, "no BBR");
-    CU_ASSERT(!naps_between(0, CHAN_STREAM_MAX_MORE, FAST_NS));
-    close_lane();
-}
-
 /* A relay's stream would be full before a nap is over. */
 static void
 test_tcp_no_naps_behind_relays(void)
@@ -223,9 +186,8 @@ test_add_tcp_sleep(void)
 {
     CU_pSuite suite = CU_add_suite_with_setup_and_teardown(
         "tcp-sleep", NULL, NULL, stop_clock, release_clock);
-    CU_ADD_TEST(suite, test_tcp_sleeps_through_packets);
+    CU_ADD_TEST(suite, test_tcp_false_announcement);
     CU_ADD_TEST(suite, test_tcp_naps);
-    CU_ADD_TEST(suite, test_tcp_no_naps_with_bbr);
     CU_ADD_TEST(suite, test_tcp_no_naps_behind_relays);
     CU_ADD_TEST(suite, test_tcp_options);
 }

@@ -226,41 +226,6 @@ test_tcp_tells_what_follows(void)
     close_lane();
 }
 
-/* In the middle of a message only full packets go out; what is left over waits
- * for the next segment, but not for long. */
-static void
-test_tcp_sends_full_packets(void)
-{
-    const uint32_t length = CHAN_STREAM_MAX_SEGMENT;
-    const struct timespec pause = { .tv_nsec = 20 * CLOCK_NS_PER_US };
-    const int room = 4 << 20;
-    struct chan_hdr hdr = { chan_w0(CHAN_OP_SEND, length, CHAN_FIRST, 1),
-                            chan_w1(1, 0, 0) };
-    int fd = open_tcp_lane("reno");
-    CU_ASSERT_FATAL(fd >= 0);
-    uint8_t *payload = malloc(length), *got = malloc(LARGE_HEAD + length);
-    struct transport_iov iov = { payload, length };
-
-    memset(payload, 0x5a, length);
-    if (setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &room, sizeof room)) {
-        setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &room, sizeof room);
-    }
-    CU_ASSERT(!lane->ops->send(lane, hdr, NULL, 0, &iov, 1, length));
-    lane->ops->push(lane);
-    CU_ASSERT(lane->unsent > 0 && lane->unsent < 64 << 10);
-    for (uint32_t i = 0, n = 0; i < 100000 && n < LARGE_HEAD + length; i++) {
-        ssize_t m = recv(peer, got + n, LARGE_HEAD + length - n, MSG_DONTWAIT);
-        n += m > 0 ? m : 0;
-        nanosleep(&pause, NULL);
-        lane->ops->push(lane);
-    }
-    CU_ASSERT_EQUAL(lane->unsent, 0);
-    CU_ASSERT(!memcmp(got + LARGE_HEAD, payload, length));
-    free(payload);
-    free(got);
-    close_lane();
-}
-
 /* Returns how many of the largest messages the lane takes, up to 'most'. */
 static int
 send_longest(int most)
@@ -476,7 +441,6 @@ test_add_tcp(void)
     CU_ADD_TEST(suite, test_tcp_settle);
     CU_ADD_TEST(suite, test_tcp_batch);
     CU_ADD_TEST(suite, test_tcp_tells_what_follows);
-    CU_ADD_TEST(suite, test_tcp_sends_full_packets);
     CU_ADD_TEST(suite, test_tcp_bursts);
     CU_ADD_TEST(suite, test_tcp_backlog);
     CU_ADD_TEST(suite, test_tcp_ends);
