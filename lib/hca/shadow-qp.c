@@ -647,6 +647,11 @@ shadow_fail(struct shadow_qp *s, struct cq_poller *poller)
         }
         sq_complete(qp, s->fail_status, s->fail_vendor, poller);
         local = true;
+    } else if (s->failed && s->n_probes && s->fail_index == r->tail - 1
+               && r->tail != r->head) {
+        /* The peer refused a probe, as it would the request that waited. */
+        sq_fail(qp, s->fail_status, s->fail_vendor, poller);
+        return;
     }
     if (!local && !s->blamed && !shadow_explain(s)) {
         /* A request of the peer was refused: the device may yet say why. */
