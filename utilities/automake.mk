@@ -39,7 +39,9 @@ utilities_pvrdma_vm_SOURCES = \
 	utilities/vm/listener.c \
 	utilities/vm/listener.h \
 	utilities/vm/print.c \
-	utilities/vm/print.h
+	utilities/vm/print.h \
+	utilities/vm/providers.c \
+	utilities/vm/providers.h
 utilities_pvrdma_vm_LDADD = libpvrdma-vm.la libpvrdma.la -lseccomp
 
 bin_PROGRAMS += utilities/pvrdma-ctl

@@ -32,6 +32,7 @@
 #include "vm/identity.h"
 #include "vm/listener.h"
 #include "vm/print.h"
+#include "vm/providers.h"
 
 #define DEFAULT_USER "pvrdma-vm"
 #define DEFAULT_SOCKET_DIR "/run/pvrdma-vm"
@@ -522,7 +523,11 @@ start(int *notify_fdp)
             fatal(tool_failure, "cannot become user id %u: %s",
                   (unsigned) id->uid, strerror(error));
         }
-        confine_process(options.socket_path);
+        bool hca = confine_can_allow_hca();
+        if (!hca) {
+            providers_disable();
+        }
+        confine_process(options.socket_path, hca && providers_load());
     }
     free(nic_path);
     identity_uninit(&user);
@@ -530,15 +535,23 @@ start(int *notify_fdp)
     return id != NULL;
 }
 
-/* Each peer and each file of guest memory costs descriptors. */
+/* Each peer and each file of guest memory costs descriptors.  The port's
+ * max-pinned limits what an HCA pins, but the kernel counts a page once for
+ * each registration. */
 static void
-raise_descriptor_limit(void)
+raise_limits(void)
 {
+    const struct rlimit none = { RLIM_INFINITY, RLIM_INFINITY };
     struct rlimit limit;
 
     if (!getrlimit(RLIMIT_NOFILE, &limit)) {
         limit.rlim_cur = limit.rlim_max;
         setrlimit(RLIMIT_NOFILE, &limit);
+    }
+    if (setrlimit(RLIMIT_MEMLOCK, &none)
+        && !getrlimit(RLIMIT_MEMLOCK, &limit)) {
+        limit.rlim_cur = limit.rlim_max;
+        setrlimit(RLIMIT_MEMLOCK, &limit);
     }
 }
 
@@ -616,7 +629,7 @@ serve(void)
     int notify_fd = -1;
 
     init_signals();
-    raise_descriptor_limit();
+    raise_limits();
     if (!start(&notify_fd) || !open_device()) {
         return;
     }

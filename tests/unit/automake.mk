@@ -66,5 +66,6 @@ tests_unit_test_vm_confine_LDADD = libpvrdma.la -lseccomp -lcunit
 tests_unit_test_vm_confine_SOURCES = \
 	tests/unit/vm/test-vm-confine.c \
 	utilities/tool.c \
-	utilities/vm/confine.c
+	utilities/vm/confine.c \
+	utilities/vm/providers.c
 endif

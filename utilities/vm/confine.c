@@ -7,7 +7,9 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <linux/landlock.h>
+#include <linux/netlink.h>
 #include <linux/sockios.h>
+#include <rdma/rdma_user_ioctl_cmds.h>
 #include <sched.h>
 #include <seccomp.h>
 #include <signal.h>
@@ -17,6 +19,7 @@
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -63,8 +66,20 @@ static const char *const plain_calls[] = {
     /* Initial keys and sequence numbers; qsort() asks for the size of RAM. */
     "getrandom", "sysinfo",
 
-    /* Removal of the sockets at exit; see confine_removal(). */
+    /* Removal of the sockets at exit; see confine_files(). */
     "unlink", "unlinkat",
+};
+
+/* What libibverbs and its providers need beyond those. */
+static const char *const hca_calls[] = {
+    "access", "bind", "faccessat", "faccessat2", "getdents", "getdents64",
+    "geteuid", "geteuid32", "getsockname", "getuid", "getuid32", "readlink",
+    "readlinkat", "stat", "stat64", "uname",
+};
+
+/* What they try, and do without. */
+static const char *const hca_optional_calls[] = {
+    "inotify_init1", "shmget",
 };
 
 /* What a sanitizer's runtime needs to set up threads, to symbolize a report
@@ -145,8 +160,53 @@ add_rule(scmp_filter_ctx filter, struct rule rule)
         &SCMP_CMP(rule.argument, SCMP_CMP_MASKED_EQ, rule.mask, rule.value));
 }
 
+/* Allows 'call' unless its argument 'flags' would create or truncate a file,
+ * or pass Landlock unchecked. */
 static void
-confine_calls(void)
+allow_open(scmp_filter_ctx filter, const char *call, unsigned int flags)
+{
+    static const uint32_t refused[] = { O_CREAT, O_TRUNC, O_PATH };
+    uint32_t all = 0;
+
+    for (size_t i = 0; i < N_ELEMENTS(refused); i++) {
+        add(filter, SCMP_ACT_ERRNO(EACCES), call, 1,
+            &SCMP_CMP(flags, SCMP_CMP_MASKED_EQ, refused[i], refused[i]));
+        all |= refused[i];
+    }
+    add_rule(filter, (struct rule) { call, flags, all, 0 });
+}
+
+static void
+allow_hca_calls(scmp_filter_ctx filter)
+{
+    for (size_t i = 0; i < N_ELEMENTS(hca_calls); i++) {
+        add(filter, SCMP_ACT_ALLOW, hca_calls[i], 0, NULL);
+    }
+    for (size_t i = 0; i < N_ELEMENTS(hca_optional_calls); i++) {
+        add(filter, SCMP_ACT_ERRNO(ENOSYS), hca_optional_calls[i], 0, NULL);
+    }
+    allow_open(filter, "open", 1);
+    allow_open(filter, "openat", 2);
+    add_rule(filter, (struct rule) { "ioctl", 1, UINT32_MAX,
+                                     RDMA_VERBS_IOCTL });
+
+    /* libibverbs finds a device's provider by the RDMA family of netlink. */
+    struct scmp_arg_cmp netlink[] = {
+        SCMP_A0(SCMP_CMP_EQ, AF_NETLINK), SCMP_A2(SCMP_CMP_EQ, NETLINK_RDMA),
+    };
+    add(filter, SCMP_ACT_ALLOW, "socket", 2, netlink);
+    netlink[1].datum_a = NETLINK_ROUTE;
+    add(filter, SCMP_ACT_ERRNO(EACCES), "socket", 2, netlink);
+
+    /* It warns if it cannot read its own RLIMIT_MEMLOCK. */
+    const struct scmp_arg_cmp memlock[] = {
+        SCMP_A0(SCMP_CMP_EQ, 0), SCMP_A1(SCMP_CMP_EQ, RLIMIT_MEMLOCK),
+    };
+    add(filter, SCMP_ACT_ALLOW, "prlimit64", 2, memlock);
+}
+
+static void
+confine_calls(bool hca)
 {
     scmp_filter_ctx filter = seccomp_init(SCMP_ACT_TRAP);
     const uint32_t pid = getpid();
@@ -184,9 +244,13 @@ confine_calls(void)
 
     /* The C library tries these and has a fallback: malloc() reads files in
      * /proc and /sys, and a filter cannot see the flags of clone3(). */
-    add(filter, SCMP_ACT_ERRNO(EACCES), "open", 0, NULL);
-    add(filter, SCMP_ACT_ERRNO(EACCES), "openat", 0, NULL);
     add(filter, SCMP_ACT_ERRNO(ENOSYS), "clone3", 0, NULL);
+    if (hca) {
+        allow_hca_calls(filter);
+    } else {
+        add(filter, SCMP_ACT_ERRNO(EACCES), "open", 0, NULL);
+        add(filter, SCMP_ACT_ERRNO(EACCES), "openat", 0, NULL);
+    }
 
     /* These could name another process.  The threads of this one keep what
      * they inherit from the operator. */
@@ -196,7 +260,8 @@ confine_calls(void)
 
     /* The endpoint library then leaves its descriptors where they are, and
      * starts no task to move them; see base/high-fd.h. */
-    add(filter, SCMP_ACT_ERRNO(EPERM), "prlimit64", 0, NULL);
+    add(filter, SCMP_ACT_ERRNO(EPERM), "prlimit64", 1,
+        &SCMP_A1(SCMP_CMP_NE, RLIMIT_MEMLOCK));
 
     /* A search tree, since the data path makes system calls. */
     check(seccomp_attr_set(filter, SCMP_FLTATR_CTL_OPTIMIZE, 2), "optimize");
@@ -207,34 +272,66 @@ confine_calls(void)
     seccomp_release(filter);
 }
 
-/* Limits the removal of files to the directory of 'socket_path', if the kernel
- * has Landlock.  A seccomp filter cannot see a path. */
-static void
-confine_removal(const char *socket_path)
+/* Returns whether the kernel has Landlock, without which a process that may
+ * open an HCA could open any file of its user. */
+bool
+confine_can_allow_hca(void)
 {
-    const struct landlock_ruleset_attr attr = {
-        .handled_access_fs = LANDLOCK_ACCESS_FS_REMOVE_FILE
-                             | LANDLOCK_ACCESS_FS_REMOVE_DIR,
-    };
-    int ruleset = (int) syscall(SYS_landlock_create_ruleset, &attr,
-                                sizeof attr, 0);
+    return syscall(SYS_landlock_create_ruleset, NULL, 0,
+                   LANDLOCK_CREATE_RULESET_VERSION) > 0;
+}
 
-    if (ruleset < 0) {
-        return;
-    }
-
-    /* A directory that this user cannot reach needs no exception. */
-    char *copy = xasprintf("%s", socket_path);
+/* Allows 'access' below 'path'.  A path that this user cannot reach needs no
+ * exception. */
+static void
+allow_path(int ruleset, const char *path, uint64_t access)
+{
     const struct landlock_path_beneath_attr beneath = {
-        .allowed_access = LANDLOCK_ACCESS_FS_REMOVE_FILE,
-        .parent_fd = open(dirname(copy), O_PATH | O_CLOEXEC),
+        .allowed_access = access,
+        .parent_fd = open(path, O_PATH | O_CLOEXEC),
     };
+
     if (beneath.parent_fd >= 0) {
         syscall(SYS_landlock_add_rule, ruleset, LANDLOCK_RULE_PATH_BENEATH,
                 &beneath, 0);
         close(beneath.parent_fd);
     }
+}
+
+/* Limits the removal of files to the directory of 'socket_path' and, with
+ * 'hca', their opening to what libibverbs needs, if the kernel has Landlock.
+ * A seccomp filter cannot see a path. */
+static void
+confine_files(const char *socket_path, bool hca)
+{
+    const uint64_t reading = LANDLOCK_ACCESS_FS_READ_FILE
+                             | LANDLOCK_ACCESS_FS_READ_DIR;
+    const uint64_t opening = reading | LANDLOCK_ACCESS_FS_WRITE_FILE;
+    const bool limit_opening = hca && !SYS_SANITIZED;
+    const struct landlock_ruleset_attr attr = {
+        .handled_access_fs = LANDLOCK_ACCESS_FS_REMOVE_FILE
+                             | LANDLOCK_ACCESS_FS_REMOVE_DIR
+                             | LANDLOCK_ACCESS_FS_MAKE_SOCK
+                             | (limit_opening ? opening : 0),
+    };
+    int ruleset = (int) syscall(SYS_landlock_create_ruleset, &attr,
+                                sizeof attr, 0);
+
+    if (ruleset < 0 && hca) {
+        fatal(tool_failure, "cannot apply Landlock: %s", strerror(errno));
+    } else if (ruleset < 0) {
+        return;
+    }
+
+    char *copy = xasprintf("%s", socket_path);
+    allow_path(ruleset, dirname(copy), LANDLOCK_ACCESS_FS_REMOVE_FILE);
     free(copy);
+    if (limit_opening) {
+        allow_path(ruleset, "/dev/infiniband", opening);
+        allow_path(ruleset, "/sys", reading);
+        allow_path(ruleset, "/etc/libibverbs.d", reading);
+        allow_path(ruleset, "/proc/sys/vm", reading);
+    }
     if (syscall(SYS_landlock_restrict_self, ruleset, 0)) {
         fatal(tool_failure, "cannot apply Landlock: %s", strerror(errno));
     }
@@ -261,9 +358,10 @@ handle_sigsys(int signal_number, siginfo_t *info, void *context)
 }
 
 /* Confines the process for good, or exits.  It can still remove the sockets
- * beside 'socket_path'. */
+ * beside 'socket_path' and, with 'hca', open HCAs.  'hca' requires
+ * confine_can_allow_hca(). */
 void
-confine_process(const char *socket_path)
+confine_process(const char *socket_path, bool hca)
 {
     const struct sigaction action = { .sa_sigaction = handle_sigsys,
                                       .sa_flags = SA_SIGINFO | SA_RESETHAND };
@@ -272,6 +370,6 @@ confine_process(const char *socket_path)
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)) {
         fatal(tool_failure, "cannot set no_new_privs: %s", strerror(errno));
     }
-    confine_removal(socket_path);
-    confine_calls();
+    confine_files(socket_path, hca);
+    confine_calls(hca);
 }

@@ -10,8 +10,9 @@
  * The device parses what a guest writes, so the process is confined to the
  * system calls that the device and the verbs core make.  It can use the
  * descriptors that it has or receives, connect to the agent and start threads.
- * It cannot open files, run programs, map executable memory, signal other
- * processes or make network sockets.
+ * It cannot run programs, map executable memory, signal other processes or
+ * make network sockets.  It opens no files but those that libibverbs needs for
+ * an HCA, and those only if Landlock can keep it from all others.
  *
  * A new system call in lib/ needs a line in confine.c.  Without one the
  * process ends with a message that has the call's number.
@@ -21,6 +22,9 @@
  * Thread-safety: the process should have one thread, since others get only the
  * seccomp filter.  Later ones inherit all limits. */
 
-void confine_process(const char *socket_path);
+#include <stdbool.h>
+
+bool confine_can_allow_hca(void);
+void confine_process(const char *socket_path, bool hca);
 
 #endif /* utilities/vm/confine.h */

@@ -8,7 +8,7 @@
 #include <CUnit/Basic.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/landlock.h>
+#include <linux/netlink.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdbool.h>
@@ -24,9 +24,11 @@
 #include <unistd.h>
 
 #include "base/syscalls.h"
+#include "hca/ibv/hca.h"
 #include "tool.h"
 #include "transport/tcp-splice.h"
 #include "vm/confine.h"
+#include "vm/providers.h"
 
 const char tool_name[] = "test-vm-confine";
 const int tool_failure = 99;
@@ -36,6 +38,7 @@ const int tool_failure = 99;
 
 static pid_t parent;
 static int stream[2];
+static bool with_hca;           /* The child may open HCAs. */
 
 /* Returns what 'action' returns in a confined child, which is 0 or an errno,
  * or the negated number of the signal that ended the child. */
@@ -47,7 +50,7 @@ run_confined(int (*action)(void))
 
     if (!pid) {
         setrlimit(RLIMIT_CORE, &(struct rlimit) { 0, 0 });
-        confine_process("sockets/vm");
+        confine_process("sockets/vm", with_hca);
         _exit(action());
     }
     CU_ASSERT(pid > 0 && waitpid(pid, &status, 0) == pid);
@@ -218,8 +221,7 @@ test_confine_runtime_calls(void)
 static void
 test_confine_removal(void)
 {
-    bool has_landlock = syscall(SYS_landlock_create_ruleset, NULL, 0,
-                                LANDLOCK_CREATE_RULESET_VERSION) > 0;
+    bool has_landlock = confine_can_allow_hca();
 
     CU_ASSERT(!mknod("sockets/vm", S_IFREG | 0600, 0));
     CU_ASSERT(!mknod("other", S_IFREG | 0600, 0));
@@ -227,6 +229,59 @@ test_confine_removal(void)
     CU_ASSERT_EQUAL(run_confined(remove_other_file),
                     has_landlock ? EACCES : 0);
     unlink("sockets/vm");
+    unlink("other");
+}
+
+static int
+open_other_file(void)
+{
+    return errno_of(open("other", O_RDONLY));
+}
+
+static int
+truncate_other_file(void)
+{
+    return errno_of(open("other", O_RDONLY | O_TRUNC));
+}
+
+static int
+open_sysfs(void)
+{
+    return errno_of(open("/sys", O_RDONLY | O_DIRECTORY));
+}
+
+static int
+make_route_socket(void)
+{
+    return errno_of(socket(AF_NETLINK, SOCK_RAW, NETLINK_ROUTE));
+}
+
+/* The real libibverbs looks for a device that does not exist. */
+static int
+look_for_hca(void)
+{
+    struct hca *hca;
+
+    return hca_open("no such device", 1, -1, &hca);
+}
+
+static void
+test_confine_hca(void)
+{
+    const int refused = SYS_SANITIZED ? 0 : EACCES;
+
+    with_hca = confine_can_allow_hca();
+    CU_ASSERT(!mknod("other", S_IFREG | 0600, 0));
+    CU_ASSERT_EQUAL(run_confined(open_other_file), refused);
+    CU_ASSERT_EQUAL(run_confined(truncate_other_file), refused);
+    CU_ASSERT_EQUAL(run_confined(open_sysfs), with_hca ? 0 : refused);
+    CU_ASSERT_EQUAL(run_confined(make_route_socket),
+                    with_hca ? EACCES : REFUSED);
+    CU_ASSERT_EQUAL(run_confined(make_network_socket), REFUSED);
+    if (with_hca && providers_load()) {
+        CU_ASSERT_EQUAL(run_confined(look_for_hca), ENODEV);
+    }
+    with_hca = false;
     unlink("other");
 }
 
@@ -249,6 +304,7 @@ main(void)
     CU_ADD_TEST(suite, test_confine_processes);
     CU_ADD_TEST(suite, test_confine_runtime_calls);
     CU_ADD_TEST(suite, test_confine_removal);
+    CU_ADD_TEST(suite, test_confine_hca);
     CU_basic_set_mode(CU_BRM_VERBOSE);
     setvbuf(stdout, NULL, _IONBF, 0);
     CU_basic_run_tests();
