@@ -155,6 +155,7 @@ parse_hca(const struct port_option *option OVS_UNUSED, const char *value,
     static const char *const words[] = { "off", "trusted", NULL };
     char *error = NULL;
     o->hca_trusted = parse_word(value, words, &error) == 1;
+    o->hca_off = !o->hca_trusted;
     return error;
 }
 

@@ -55,6 +55,7 @@ struct port_options {
     bool trust_host;            /* May hold a socket of the host's network. */
     bool trust_none;            /* Is trust=none given, not the default? */
     bool hca_trusted;           /* May open the uplink's device. */
+    bool hca_off;               /* Is hca=off given, not the default? */
     char *direct_group;         /* Ports that may map each other, or NULL. */
     char *socket_owner;         /* "user[:group]", or NULL. */
 

@@ -151,7 +151,7 @@ far_hca_get_problem(const struct channel *c)
     const struct session *s = far_own_session(c);
     const char *device = c->hca->device;
 
-    if (!s->port->options.hca_trusted) {
+    if (!session_may_use_hca(s)) {
         return "the port may not use an HCA any more";
     } else if (c->hca->closed) {
         return "the other end has left it";

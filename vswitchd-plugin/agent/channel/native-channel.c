@@ -66,6 +66,7 @@ native_offer(struct session *s)
     struct uuid uuid;
 
     if (!s->greeted || !s->hca || s->dead || !port_is_native(s->port)
+        || !session_may_use_hca(s)
         || (s->resumes && !s->granted) || native_find(s)
         || !uplinks_get_active(s->port->bridge)) {
         return;
@@ -117,7 +118,7 @@ native_recheck(void)
         LIST_FOR_EACH (s, node, &port->sessions) {
             struct channel *c = native_find(s);
 
-            if (c && !port_is_native(port)) {
+            if (c && (!port_is_native(port) || !session_may_use_hca(s))) {
                 channel_revoke(c, "the port is not in native mode any more",
                                "the port is not in native mode any more",
                                false);

@@ -365,8 +365,11 @@ fill_options(const struct port *port, struct smap *options)
     if (policy->is_protected) {
         smap_add(options, "protected", "true");
     }
-    if (port->options.hca_trusted) {
+    if (port_may_use_hca(port)) {
         smap_add(options, "hca", "trusted");
+    }
+    if (port->for_vm) {
+        smap_add(options, "vm", "true");
     }
     smap_add(options, "trust", port->options.trust_host ? "host" : "none");
     if (port->defined) {

@@ -392,6 +392,10 @@ port_update_state(struct port *port, const struct path_host *host)
                                                         port->name);
     const struct switch_pin *pin = switch_pin_lookup(port->bridge);
 
+    /* After a restart the other hosts' QPs stay on their HCAs. */
+    if (!port->greeted) {
+        port->for_vm = logical_port_had_vm(port->bridge, port->name);
+    }
     port->path = (struct path_port) {
         .name = port->name,
         .bridge = port->bridge,
@@ -404,7 +408,7 @@ port_update_state(struct port *port, const struct path_host *host)
         .native_ids = port->options.ids == PORT_IDS_NATIVE,
         .native_any = port->policy.native_any,
         .roce_v1 = port->id.gid_type == PORT_GID_ROCE_V1,
-        .hca_trusted = port->options.hca_trusted,
+        .hca_trusted = port_may_use_hca(port),
         .pin = pin ? pin->path : port->policy.pin,
         .pinned_by = pin ? pin->by : port->policy.pinned_by,
         .allowed_peers = (port->policy.restricted

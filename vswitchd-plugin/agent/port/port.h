@@ -96,6 +96,8 @@ struct port {
     struct ovs_list sessions;   /* Contains "struct session"s. */
     size_t n_sessions;
     size_t n_vms;               /* Sessions that claim to be a VM. */
+    bool greeted;               /* A session has said HELLO. */
+    bool for_vm;                /* At the last HELLO it had a trusted VM. */
     size_t queued_bytes, queued_fds;    /* Waiting for them to read. */
     struct lease_space qps;
     uint32_t n_cqs, n_mrs;      /* Quota leased. */
@@ -133,10 +135,26 @@ port_wants_gids(const struct port *port)
     return port->configured && !port->problem && port->listen_fd >= 0;
 }
 
+/* Returns whether the options of 'port' leave the HCA to a trusted VM. */
+static inline bool
+port_lends_hca_to_vm(const struct port *port)
+{
+    return !port->options.hca_off && !port->options.trust_none;
+}
+
+/* Returns whether some sessions of 'port' may use an HCA.
+ * session_why_no_hca() tells which. */
+static inline bool
+port_may_use_hca(const struct port *port)
+{
+    return port->options.hca_trusted
+           || (port->for_vm && port_lends_hca_to_vm(port));
+}
+
 static inline bool
 port_is_native(const struct port *port)
 {
-    return port->options.ids == PORT_IDS_NATIVE && port->options.hca_trusted;
+    return port->options.ids == PORT_IDS_NATIVE && port_may_use_hca(port);
 }
 
 struct port *port_create(const char *name, uint32_t first_qpn);

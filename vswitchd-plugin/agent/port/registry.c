@@ -24,6 +24,7 @@
 #include "agent/util/history.h"
 #include "coverage.h"
 #include "hash.h"
+#include "openvswitch/poll-loop.h"
 #include "openvswitch/shash.h"
 #include "openvswitch/vlog.h"
 #include "random.h"
@@ -37,6 +38,7 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_registry);
 COVERAGE_DEFINE(registry_refresh);
 
 static uint64_t seqno;          /* See registry_get_seqno(). */
+static bool refresh_due;        /* See registry_refresh_soon(). */
 
 static struct hmap ports = HMAP_INITIALIZER(&ports);
 static struct path_view view;
@@ -487,6 +489,14 @@ registry_refresh(void)
     sset_destroy(&changed);
 }
 
+/* Has registry_run() do that, for a caller that is handling a session. */
+void
+registry_refresh_soon(void)
+{
+    refresh_due = true;
+    poll_immediate_wake();
+}
+
 /* Sets the name under which others know this host. */
 void
 registry_set_host_name(const char *name)
@@ -524,7 +534,8 @@ registry_run(void)
         port_run(port);
         mended = port_mend_socket(port) || mended;
     }
-    if (mended) {
+    if (mended || refresh_due) {
+        refresh_due = false;
         registry_refresh();
     }
 }

@@ -33,6 +33,7 @@ char *registry_init(const char *rundir);
 void registry_destroy(bool remove_sockets);
 void registry_update(const struct shash *configs);
 void registry_refresh(void);
+void registry_refresh_soon(void);
 void registry_set_host_name(const char *name);
 void registry_run(void);
 void registry_wait(void);

@@ -238,13 +238,34 @@ session_may_hold_tcp(const struct session *s)
                              && s->uid == vm_user_get());
 }
 
-/* Returns why 's' cannot use an HCA, a constant, or NULL if it can. */
+/* Returns whether 's' is the device of a VM, by its claim and by its user. */
+bool
+session_is_trusted_vm(const struct session *s)
+{
+    return s->vm && s->uid != VM_USER_NONE && s->uid == vm_user_get();
+}
+
+/* Returns whether the operator lets 's' open an HCA. */
+bool
+session_may_use_hca(const struct session *s)
+{
+    return s->port->options.hca_trusted
+           || (session_is_trusted_vm(s) && port_lends_hca_to_vm(s->port));
+}
+
+/* Returns why 's' cannot use an HCA even if its port may, a constant, or NULL
+ * if it can. */
 const char *
 session_why_no_hca(const struct session *s)
 {
-    return s->hca ? NULL
-           : s->vm ? "the device of a VM does not open RDMA devices"
-           : "the guest's program cannot open RDMA devices";
+    if (!s->hca) {
+        return s->vm ? "the device of the VM cannot open RDMA devices (it "
+                       "needs libibverbs and a kernel with Landlock)"
+                     : "the guest's program cannot open RDMA devices";
+    }
+    return port_may_use_hca(s->port) && !session_may_use_hca(s)
+           ? "only the port's VM may use the HCA (options:hca=trusted lets "
+             "its programs)" : NULL;
 }
 
 size_t

@@ -124,6 +124,8 @@ void session_reap(void);
 void session_wait(void);
 
 bool session_may_hold_tcp(const struct session *);
+bool session_is_trusted_vm(const struct session *);
+bool session_may_use_hca(const struct session *);
 const char *session_why_no_hca(const struct session *);
 size_t session_count(void);
 struct session *session_lookup(uint32_t id);

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "openvswitch/vlog.h"
 #include "util.h"
@@ -82,6 +83,26 @@ vm_session_begin(struct session *s)
     s->vm = xzalloc(sizeof *s->vm);
     s->port->n_vms++;
     vm_session_check_port(s->port);
+}
+
+/* Notes whether 'port', which has a new session, is a trusted VM's.  That
+ * outlasts the VM's session, since its device attaches anew for each QEMU. */
+void
+vm_session_update_port(struct port *port)
+{
+    const struct session *s;
+    bool for_vm = false;
+
+    if (port->n_vms) {
+        LIST_FOR_EACH (s, node, &port->sessions) {
+            for_vm = for_vm || session_is_trusted_vm(s);
+        }
+    }
+    port->greeted = true;
+    if (port->for_vm != for_vm) {
+        port->for_vm = for_vm;
+        registry_refresh_soon();
+    }
 }
 
 /* Frees what 's', which need not be a VM's, reported. */

@@ -14,7 +14,7 @@
  *
  * Life cycle: from a HELLO with PORT_HELLO_VM to the end of the session.
  *
- * Trust: all of it is the endpoint's claim and grants no privilege; see
+ * Trust: all of it is the endpoint's claim and alone grants no privilege; see
  * agent/config/vm-user.h for what does. */
 
 #include <stdint.h>
@@ -33,6 +33,7 @@ struct vm_session {
 };
 
 void vm_session_begin(struct session *);
+void vm_session_update_port(struct port *);
 void vm_session_end(struct session *);
 const char *vm_session_get_problem(const struct port *);
 void vm_session_check_port(struct port *);
