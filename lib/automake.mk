@@ -78,10 +78,14 @@ libpvrdma_la_SOURCES = \
 	lib/hca/ibv/real.c \
 	lib/hca/ibv/real.h \
 	lib/hca/shadow-atomic.c \
+	lib/hca/shadow-bus.c \
+	lib/hca/shadow-bus.h \
 	lib/hca/shadow-express.c \
 	lib/hca/shadow-join.c \
 	lib/hca/shadow-key.c \
 	lib/hca/shadow-leave.c \
+	lib/hca/shadow-map.c \
+	lib/hca/shadow-map.h \
 	lib/hca/shadow-mr.c \
 	lib/hca/shadow-native.c \
 	lib/hca/shadow-poll.c \
@@ -89,6 +93,8 @@ libpvrdma_la_SOURCES = \
 	lib/hca/shadow-qp.c \
 	lib/hca/shadow-recv.c \
 	lib/hca/shadow-send.c \
+	lib/hca/shadow-sge.c \
+	lib/hca/shadow-sge.h \
 	lib/hca/shadow-slot.c \
 	lib/hca/shadow-srq.c \
 	lib/hca/shadow-ud.c \

@@ -180,8 +180,7 @@ device_open(const char *port_dir, const struct device_ops *ops, void *aux,
         error = attach_init(&device->attach, port_dir, &session_attach_ops,
                             device);
         device->attach.is_vm = ops && ops->vm;
-        device->attach.can_hca = (!device->attach.is_vm
-                                  && shadow_is_possible());
+        device->attach.can_hca = shadow_is_possible();
     }
     if (!error) {
         error = wait_for_session(device);

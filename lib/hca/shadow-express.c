@@ -101,7 +101,7 @@ find(const struct qp *qp, const struct swqe *wqe,
     }
     *mrp = mr;
     *mp = shadow_mr_find(mr, sl->link);
-    return *mp != NULL;
+    return *mp && !(*mp)->to_pointer;
 }
 
 /* May requests of 'qp', all of which were just sent, go express? */

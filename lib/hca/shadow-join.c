@@ -25,7 +25,6 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "verbs/mr-private.h"
 #include "verbs/qp-private.h"
 #include "verbs/sq.h"
 
@@ -77,18 +76,19 @@ say_made(struct shadow_qp *s)
     s->again_ns = clock_now_ns() + AGAIN_NS;
 }
 
-/* Adds the keys of 'sge' to '*np' others in 'lkeys', unless they are there. */
+/* Adds the 'n_sge' SGEs at 'sge' to '*np' others in 'sges', unless their keys
+ * are there. */
 static void
-add_keys(uint32_t *lkeys, unsigned int *np, const struct sge *sge,
+add_keys(struct sge *sges, unsigned int *np, const struct sge *sge,
          unsigned int n_sge)
 {
     for (unsigned int i = 0; i < n_sge; i++) {
         unsigned int j = 0;
-        while (j < *np && lkeys[j] != sge[i].lkey) {
+        while (j < *np && sges[j].lkey != sge[i].lkey) {
             j++;
         }
         if (j == *np && j < MAX_REGIONS) {
-            lkeys[(*np)++] = sge[i].lkey;
+            sges[(*np)++] = sge[i];
         }
     }
 }
@@ -100,7 +100,7 @@ static int
 register_regions(struct qp *qp, const struct shadow_qp *s)
 {
     const struct send_queue *r = &qp->sq;
-    uint32_t lkeys[MAX_REGIONS];
+    struct sge sges[MAX_REGIONS];
     unsigned int n = 0;
 
     qp_lock(qp);
@@ -108,25 +108,17 @@ register_regions(struct qp *qp, const struct shadow_qp *s)
         const struct swqe *wqe = sq_entry(qp, i);
         if (!(wqe->flags & WR_INLINE) && !wqe_is_local(wqe)
             && wqe->n_sge <= r->wq.max_sge) {
-            add_keys(lkeys, &n, wqe->sge, wqe->n_sge);
+            add_keys(sges, &n, wqe->sge, wqe->n_sge);
         }
     }
     uint32_t head = atomic_load_explicit(&qp->rq->head, memory_order_acquire);
     for (uint32_t i = atomic_load(&qp->rq->tail); !qp->srq && i != head;
          i++) {
         const struct rwqe *rwqe = rq_entry(qp->rq, i);
-        add_keys(lkeys, &n, rwqe->sge, rwqe->n_sge);
+        add_keys(sges, &n, rwqe->sge, rwqe->n_sge);
     }
     qp_unlock(qp);
-    shadow_register(qp->device, s->sl->link, lkeys, n);
-    for (unsigned int i = 0; i < n; i++) {
-        const struct mr *mr = mr_lookup(qp->device, lkeys[i]);
-        if (mr && !shadow_mr_find(mr, s->sl->link)) {
-            int why = shadow_mr_why_not(mr);
-            return why == EAGAIN ? ENODEV : why & ~SHADOW_UNFIT;
-        }
-    }
-    return 0;
+    return shadow_register(qp->device, s->sl->link, sges, n);
 }
 
 /* Makes the shadow of 'qp' on 'sl'. */

@@ -13,7 +13,11 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "hca/shadow-bus.h"
+#include "hca/shadow-map.h"
+#include "verbs/bus.h"
 #include "verbs/mr-private.h"
+#include "verbs/refusal.h"
 #include "verbs/wr.h"
 #include "wire/pins.h"
 
@@ -96,6 +100,7 @@ end_pd(struct shadow_pd *s, bool closes)
     struct shadow_pd **sp = &s->owner->shadows;
 
     shadow_atomic_end(s);
+    shadow_bus_revoke(s->link, s->owner, 0, UINT64_MAX);
     int error = hca_pd_dealloc(s->pd);
     if (error && !closes) {
         return error;
@@ -105,6 +110,7 @@ end_pd(struct shadow_pd *s, bool closes)
     }
     *sp = s->next;
     list_remove(&s->node);
+    shadow_map_free_spares(s);
     free(s);
     return 0;
 }
@@ -119,6 +125,7 @@ shadow_link_put(struct shadow_link *link)
         while (!list_is_empty(&link->pds)) {
             end_pd(LIST_ELEMENT(link->pds.next, struct shadow_pd, node), true);
         }
+        shadow_bus_close(link);
         device_unwatch(link->device, hca_async_fd(link->hca));
         list_remove(&link->node);
         hca_close(link->hca);
@@ -128,7 +135,7 @@ shadow_link_put(struct shadow_link *link)
 
 /* Finds, or makes, what 'pd' is on 'link'.  Returns 0 or a positive errno. */
 int
-shadow_pd_get(struct pd *pd, struct shadow_link *link, struct hca_pd **pdp)
+shadow_pd_find(struct pd *pd, struct shadow_link *link, struct shadow_pd **sp)
 {
     struct shadow_pd *s = pd->shadows;
 
@@ -148,8 +155,19 @@ shadow_pd_get(struct pd *pd, struct shadow_link *link, struct hca_pd **pdp)
         s->next = pd->shadows;
         pd->shadows = s;
     }
-    *pdp = s->pd;
+    *sp = s;
     return 0;
+}
+
+/* The same, for the physical domain alone. */
+int
+shadow_pd_get(struct pd *pd, struct shadow_link *link, struct hca_pd **pdp)
+{
+    struct shadow_pd *s;
+    int error = shadow_pd_find(pd, link, &s);
+
+    *pdp = error ? NULL : s->pd;
+    return error;
 }
 
 /* Ends what 'pd', in which nothing is left, has on devices.  Returns 0 or
@@ -168,42 +186,114 @@ shadow_forget_pd(struct pd *pd)
     return error;
 }
 
-/* Registers 'mr' on 'link', unless it is.  Returns 0; EOPNOTSUPP for a region
- * of several pieces of memory; ENOMEM if the port may not have so much pinned;
- * what registering says. */
-int
-shadow_mr_make(struct mr *mr, struct shadow_link *link)
+/* Deregisters 'mr' of 'link'; takes NULL. */
+void
+shadow_deregister(struct shadow_link *link, struct hca_mr *mr)
 {
-    struct hca_pd *pd;
+    uint32_t key = mr ? hca_mr_rkey(mr) : 0;
+    int error = hca_mr_dereg(mr);
 
-    if (shadow_mr_find(mr, link)) {
-        return 0;
-    } else if (mr->is_window || mr->n_extents != 1) {
-        return EOPNOTSUPP;
+    if (error) {
+        device_log(link->device, "device: cannot deregister key %#x: %s",
+                   (unsigned) key, strerror(error));
     }
-    int error = shadow_pd_get(mr->pd, link, &pd);
-    struct shadow_mr *s = error ? NULL : calloc(1, sizeof *s);
-    if (!s) {
-        return error ? error : ENOMEM;
+}
+
+/* Undoes register_mr(), also one that failed after it had pinned. */
+static void
+deregister_mr(struct shadow_mr *s)
+{
+    shadow_deregister(s->link, s->remote);
+    shadow_deregister(s->link, s->mr);
+    shadow_map_destroy(s->map);
+    shadow_unpin(s->link, s->size);
+}
+
+/* Fills in 's' with registrations of 'mr' in 'pd'; shadow-sge.h says why there
+ * may be two.  Returns as shadow_mr_make(). */
+static int
+register_mr(struct shadow_mr *s, struct mr *mr, struct shadow_pd *pd)
+{
+    uint32_t access = mr->access & MR_ACCESS;
+    uint32_t local = access & ACCESS_LOCAL_WRITE;
+    int error = shadow_pin_guest(pd->link, mr->bus, mr->size);
+
+    if (error) {
+        return error;
     }
-    error = shadow_pin(link, mr->size);
+    *s = (struct shadow_mr) { .link = pd->link, .owner = mr,
+                              .size = mr->size };
+    if (mr->kind == MR_PAGES) {
+        error = shadow_map_create(pd, mr, mr->iova, mr->size, local != 0,
+                                  &s->map);
+    }
     if (!error) {
-        error = hca_mr_reg(pd, mr->extents[0].base, mr->size, mr->iova,
-                           mr->access & MR_ACCESS, &s->mr);
-        if (error) {
-            shadow_unpin(link, mr->size);
+        uint8_t *base = s->map ? s->map->base : mr->extents[0].base;
+
+        s->to_pointer = (uintptr_t) base - mr->iova;
+        error = hca_mr_reg(pd->pd, base, mr->size, (uintptr_t) base,
+                           s->to_pointer ? local : access, &s->mr);
+        if (!error && s->to_pointer && access != local) {
+            error = hca_mr_reg(pd->pd, base, mr->size, mr->iova, access,
+                               &s->remote);
         }
     }
     if (error) {
+        deregister_mr(s);
+        return error;
+    }
+    s->lkey = hca_mr_lkey(s->mr);
+    s->rkey = hca_mr_rkey(s->remote ? s->remote : s->mr);
+    return 0;
+}
+
+/* Tells the operator that registering a guest's memory on 'link' had 'error',
+ * if there is a remedy. */
+void
+shadow_report_guest_error(struct shadow_link *link, int error)
+{
+    if (error == ENOMEM) {
+        refusal_report(link->device, REFUSAL_PINNED,
+                       "cannot pin the guest's memory for the HCA; raise "
+                       "options:max-pinned of the Interface, RLIMIT_MEMLOCK "
+                       "or vm.max_map_count");
+    } else if (error == EOPNOTSUPP) {
+        refusal_report(link->device, REFUSAL_PINNED,
+                       "cannot map scattered pages of the guest for the HCA: "
+                       "the host's pages are larger than 4 KiB; give the VM "
+                       "memory that is not on hugetlbfs");
+    }
+}
+
+/* Registers 'mr' on 'link', unless it is.  No lane is held.  Returns 0;
+ * EOPNOTSUPP for a region of several pieces of memory; ENOMEM if the port may
+ * not have so much pinned; what mapping or registering says. */
+int
+shadow_mr_make(struct mr *mr, struct shadow_link *link)
+{
+    struct shadow_pd *pd;
+
+    if (shadow_mr_find(mr, link)) {
+        return 0;
+    } else if (!shadow_mr_is_possible(mr)) {
+        return EOPNOTSUPP;
+    }
+    int error = shadow_pd_find(mr->pd, link, &pd);
+    struct shadow_mr *s = error ? NULL : malloc(sizeof *s);
+    if (!s) {
+        return error ? error : ENOMEM;
+    }
+    do {
+        error = register_mr(s, mr, pd);
+    } while (error == ENOMEM && shadow_bus_evict(link));
+    if (error) {
+        if (mr->bus) {
+            shadow_report_guest_error(link, error);
+        }
         free(s);
         return error;
     }
-    s->link = link;
-    s->owner = mr;
     list_push_back(&link->mrs, &s->node);
-    s->size = mr->size;
-    s->lkey = hca_mr_lkey(s->mr);
-    s->rkey = hca_mr_rkey(s->mr);
     s->next = atomic_load(&mr->shadows);
     /* Release: pairs with the acquire in shadow_mr_find(). */
     atomic_store_explicit(&mr->shadows, s, memory_order_release);
@@ -214,13 +304,10 @@ shadow_mr_make(struct mr *mr, struct shadow_link *link)
 void
 shadow_mr_unmake(struct shadow_mr *s)
 {
-    int error = hca_mr_dereg(s->mr);
-
-    if (error) {
-        device_log(s->link->device, "device: cannot deregister key %#x: %s",
-                   (unsigned) s->rkey, strerror(error));
+    if (s->map) {
+        atomic_store(&s->link->bad_receives, true);
     }
-    shadow_unpin(s->link, s->size);
+    deregister_mr(s);
     list_remove(&s->node);
     free(s);
 }
@@ -233,27 +320,43 @@ shadow_link_gone(struct shadow_link *link)
     atomic_store(&link->device->hca->lost, true);
 }
 
-/* Registers the regions with these keys, as far as there are such, on
- * 'link'. */
-void
-shadow_register(struct device *device, struct shadow_link *link,
-                const uint32_t *lkeys, unsigned int n)
+/* Registers what 'sge' needs of 'mr' on 'link'. */
+static int
+register_sge(struct shadow_link *link, struct mr *mr, const struct sge *sge)
 {
+    if (mr->kind != MR_DMA) {
+        return shadow_mr_make(mr, link);
+    }
+    int error = shadow_bus_register(link, mr, sge);
+    shadow_report_guest_error(link, error);
+    return error;
+}
+
+/* Registers the memory of the 'n' 'sges' on 'link', as far as their keys are
+ * those of regions.  Returns 0, or why some of it is not registered. */
+int
+shadow_register(struct device *device, struct shadow_link *link,
+                const struct sge *sges, unsigned int n)
+{
+    int result = 0;
+
     for (unsigned int i = 0; i < n; i++) {
         /* Who deregisters takes the region out of the table, and frees it
          * only after it had the mutex, which is ours. */
-        struct mr *mr = (struct mr *) mr_lookup(device, lkeys[i]);
-        int error = mr ? shadow_mr_make(mr, link) : 0;
+        struct mr *mr = (struct mr *) mr_lookup(device, sges[i].lkey);
+        int error = mr ? register_sge(link, mr, &sges[i]) : 0;
         if (error == ENODEV || error == EIO) {
             shadow_link_gone(link);
         } else if (error) {
-            device_log(device, "key %#x: device: %s", (unsigned) lkeys[i],
+            device_log(device, "key %#x: device: %s", (unsigned) sges[i].lkey,
                        strerror(error));
             atomic_store(&mr->shadow_error,
                          (uint64_t) atomic_load(&device->hca->epoch) << 16
                          | error);
         }
+        result = result ? result : error;
     }
+    return result;
 }
 
 /* Returns a ghost, for shadow_bury(), or NULL without memory.  The mutex is
@@ -302,14 +405,13 @@ shadow_bury(struct mr *mr, bool *usedp)
     return error;
 }
 
-/* Tells the peer on 'channel' to forget the key of 'ghost'. */
+/* Tells the peer on 'channel' to forget 'key'. */
 static void
-invalidate(struct device *device, const struct shadow_ghost *ghost,
-           const struct channel *channel)
+invalidate(struct device *device, uint32_t key, const struct channel *channel)
 {
     struct port_msg_hca_key msg = { .channel = channel->id,
                                     .op = PORT_HCA_KEY_INVALIDATE,
-                                    .rkey = ghost->key };
+                                    .rkey = key };
     if (channel->id) {
         attach_notify(&device->attach, &msg.hdr, PORT_MSG_HCA_KEY,
                       sizeof msg);
@@ -323,7 +425,7 @@ shadow_repeat_ghosts(struct device *device, const struct channel *channel)
     LIST_FOR_EACH (struct shadow_ghost, ghost, node, &device->hca->ghosts) {
         for (struct shadow_told *t = ghost->told; t; t = t->next) {
             if (t->channel == channel->serial) {
-                invalidate(device, ghost, channel);
+                invalidate(device, ghost->key, channel);
             }
         }
     }
@@ -436,7 +538,7 @@ ask_to_forget(struct device *device, struct shadow_ghost *ghost)
         const struct channel *channel = channel_find_serial(device,
                                                             t->channel);
         if (channel) {
-            invalidate(device, ghost, channel);
+            invalidate(device, ghost->key, channel);
             tp = &t->next;
         } else {
             *tp = t->next;
@@ -560,30 +662,63 @@ get_limit(const struct shadow_link *link)
     return limit ? limit - 1 : link->max_pinned;
 }
 
-/* 'size' bytes are about to be registered on 'link'.  Returns 0, or ENOMEM if
- * the port may not have so much pinned. */
+/* Returns whether the port may have all memory of 'bus' pinned on 'link'. */
+bool
+shadow_may_pin_all(const struct shadow_link *link, const struct bus *bus)
+{
+    return atomic_load(&bus->map)->size <= get_limit(link);
+}
+
+/* 'size' bytes are about to be registered on 'link', of 'bus' or, if that is
+ * NULL, of this process.  A page counts once for each registration, but a
+ * guest never for more than its memory.  Returns 0, or ENOMEM if the port may
+ * not have so much pinned. */
+int
+shadow_pin_guest(struct shadow_link *link, const struct bus *bus,
+                 uint64_t size)
+{
+    uint64_t limit = get_limit(link);
+    uint64_t before = link->pinned;
+    uint64_t after = before + size;
+
+    if (after < before) {
+        return ENOMEM;
+    }
+    if (bus) {
+        uint64_t all = atomic_load(&bus->map)->size;
+
+        link->guest = bus;
+        after = after < all ? after : all > before ? all : before;
+    }
+    if (after > limit) {
+        return ENOMEM;
+    }
+    link->pinned = after;
+    uint64_t ours = show(link->device);
+    if (ours > limit || !others_fit(link->device, limit - ours)) {
+        link->pinned = before;
+        show(link->device);
+        return ENOMEM;
+    }
+    link->registered += size;
+    return 0;
+}
+
+/* The same for memory of this process. */
 int
 shadow_pin(struct shadow_link *link, uint64_t size)
 {
-    uint64_t limit = get_limit(link);
-
-    if (size > limit || link->pinned > limit - size) {
-        return ENOMEM;
-    }
-    link->pinned += size;
-    uint64_t ours = show(link->device);
-    if (ours > limit || !others_fit(link->device, limit - ours)) {
-        shadow_unpin(link, size);
-        return ENOMEM;
-    }
-    return 0;
+    return shadow_pin_guest(link, NULL, size);
 }
 
 /* They are not registered any more, or were not after all. */
 void
 shadow_unpin(struct shadow_link *link, uint64_t size)
 {
-    link->pinned -= size;
+    link->registered -= size;
+    if (link->pinned > link->registered) {
+        link->pinned = link->registered;
+    }
     show(link->device);
 }
 
@@ -615,5 +750,71 @@ shadow_pins_close(struct device *device)
     if (device->hca->pins) {
         munmap(device->hca->pins, sizeof *device->hca->pins);
         device->hca->pins = NULL;
+    }
+}
+
+/* Memory that a guest unplugs.  The device's mutex is held. */
+
+/* Tells the peers that know the physical key of 'mr' to ask for it again. */
+static void
+withdraw_key(struct device *device, const struct mr *mr)
+{
+    LIST_FOR_EACH (const struct channel, channel, node, &device->channels) {
+        spin_lock(&device->keys_lock);
+        const struct shadow_told *t = mr->told;
+        while (t && t->channel != channel->serial) {
+            t = t->next;
+        }
+        spin_unlock(&device->keys_lock);
+        if (t) {
+            invalidate(device, mr->key, channel);
+            session_sent(device);
+        }
+    }
+}
+
+/* Ends the regions on 'link' with a page in the 'size' bytes at bus address
+ * 'addr'. */
+static void
+revoke_mrs(struct shadow_link *link, uint64_t addr, uint64_t size)
+{
+    struct list revoked;
+
+    list_init(&revoked);
+    for (struct list *node = link->mrs.next, *next; node != &link->mrs;
+         node = next) {
+        struct shadow_mr *s = LIST_ELEMENT(node, struct shadow_mr, node);
+
+        next = node->next;
+        if (s->map && shadow_map_overlaps(s->map, addr, size)) {
+            withdraw_key(link->device, s->owner);
+            unlink_mr(s);
+            list_remove(&s->node);
+            list_push_back(&revoked, &s->node);
+        }
+    }
+    if (!list_is_empty(&revoked)) {
+        device_pass_lanes(link->device);
+    }
+    LIST_FOR_EACH_POP (struct shadow_mr, s, node, &revoked) {
+        shadow_mr_unmake(s);
+    }
+}
+
+/* Deregisters what the guest of 'device' has just unplugged, if anything.
+ * Requests that the HCA has for those pages fail there.  No lane is held. */
+void
+shadow_follow_bus(struct device *device)
+{
+    LIST_FOR_EACH (struct shadow_link, link, node, &device->hca->links) {
+        const struct bus_map *map = link->guest
+                                    ? atomic_load(&link->guest->map) : NULL;
+
+        if (map && map->gone_size && map->serial != link->guest_serial) {
+            link->guest_serial = map->serial;
+            atomic_store(&link->bad_receives, true);
+            revoke_mrs(link, map->gone_addr, map->gone_size);
+            shadow_bus_revoke(link, NULL, map->gone_addr, map->gone_size);
+        }
     }
 }

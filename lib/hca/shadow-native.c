@@ -200,7 +200,7 @@ make_key(struct mr *mr, struct shadow_link *link)
         shadow_mr_unmake(kept);
         kept = next;
     }
-    if (error == ENOMEM) {
+    if (error == ENOMEM && !mr->bus) {
         refusal_report(device, REFUSAL_PINNED,
                        "cannot pin a region for the HCA; deregister some, or "
                        "raise options:max-pinned of the Interface and "
@@ -219,7 +219,7 @@ shadow_native_register(struct mr *mr)
     struct device *device = mr->pd->device;
     int error = 0;
 
-    if (mr->key || mr->n_extents != 1) {
+    if (mr->key || !shadow_mr_is_possible(mr)) {
         return 0;
     }
     pthread_mutex_lock(&device->mutex);

@@ -62,8 +62,13 @@ struct shadow_link {
     uint32_t n_users;           /* Lanes. */
     struct list pds;            /* shadow_pd. */
     struct list mrs;            /* shadow_mr. */
-    uint64_t pinned;            /* Bytes registered: shadow-mr.c... */
-    uint64_t max_pinned;        /* ...at most, where there are no pins. */
+    uint64_t registered;        /* Bytes, some of which may be the same. */
+    uint64_t pinned;            /* Bytes that count for max-pinned. */
+    uint64_t max_pinned;        /* The limit, where there are no pins. */
+    const struct bus *guest;    /* Whose memory was pinned, or NULL. */
+    uint64_t guest_serial;      /* Of its last map that was looked at. */
+    struct shadow_bus *_Atomic bus;     /* See shadow-bus.h; or NULL. */
+    _Atomic bool bad_receives;  /* Some may be invalid: see shadow-sge.h. */
     bool gone;                  /* It said that it is no more. */
 
     /* Events that were taken and not handled; device's 'shadow_lock''s. */
@@ -86,6 +91,7 @@ struct shadow_pd {
     struct pd *owner;
     struct list node;           /* In the link's 'pds'. */
     struct shadow_atomic *atomic;       /* Or NULL. */
+    struct shadow_map *spare_maps;      /* See shadow-map.h. */
 };
 
 /* What executes atomic operations for regions of a PD, see shadow-atomic.c. */
@@ -107,7 +113,10 @@ struct shadow_mr {
     struct shadow_link *link;
     struct list node;           /* In the link's 'mrs'; the mutex's. */
     struct mr *owner;
-    struct hca_mr *mr;
+    struct hca_mr *mr;          /* For SGEs: its addresses are pointers. */
+    struct hca_mr *remote;      /* For peers; NULL: 'mr' serves them too. */
+    struct shadow_map *map;     /* Of a guest's pages; else NULL. */
+    uint64_t to_pointer;        /* Added to an address of 'owner'. */
     uint64_t size;              /* Bytes that it pins. */
     uint32_t lkey, rkey;
     struct shadow_atomic *atomic;       /* If it is the MR's executor. */
@@ -370,6 +379,14 @@ shadow_mr_why_not(const struct mr *mr)
            ? SHADOW_UNFIT | (int) (error & 0xffff) : EAGAIN;
 }
 
+/* Returns whether 'mr' is of a kind that can have a shadow. */
+static inline bool
+shadow_mr_is_possible(const struct mr *mr)
+{
+    return !mr->is_window
+           && (mr->kind == MR_PAGES ? mr->size != 0 : mr->n_extents == 1);
+}
+
 /* Returns the shadow of 'mr' on 'link', or NULL. */
 static inline const struct shadow_mr *
 shadow_mr_find(const struct mr *mr, const struct shadow_link *link)
@@ -483,7 +500,7 @@ void shadow_take_back(struct shadow_qp *);
 void shadow_complete_recv(struct shadow_qp *, const struct hca_wc *,
                           uint64_t wr_id, struct cq_poller *);
 uint32_t shadow_recv_n_sge(const struct shadow_link *, const struct rwqe *);
-int shadow_translate_recv(const struct pd *, const struct shadow_link *,
+int shadow_translate_recv(const struct pd *, struct shadow_link *,
                           const struct rwqe *, struct hca_sge *);
 
 /* shadow-srq.c */
@@ -492,7 +509,8 @@ void shadow_srq_sealed(struct shadow_srq *, bool stuck);
 void shadow_srq_put(struct shadow_srq *, bool sealed);
 struct hca_srq *shadow_srq_hca(const struct shadow_srq *);
 int shadow_srq_lend(struct shadow_srq *);
-unsigned int shadow_srq_needs(struct shadow_srq *, uint32_t *lkeys);
+unsigned int shadow_srq_needs(struct shadow_srq *, struct sge *);
+void shadow_srq_keep(struct shadow_srq *);
 void shadow_srq_received(struct shadow_qp *, const struct hca_wc *,
                          struct cq_poller *);
 
@@ -524,16 +542,22 @@ bool shadow_inv_received(struct shadow_qp *, const struct hca_wc *);
 int shadow_link_get(struct device *, const char *name, unsigned int port,
                     int gid_index, struct shadow_link **);
 void shadow_link_put(struct shadow_link *);
+int shadow_pd_find(struct pd *, struct shadow_link *, struct shadow_pd **);
 int shadow_pd_get(struct pd *, struct shadow_link *, struct hca_pd **);
 int shadow_mr_make(struct mr *, struct shadow_link *);
 void shadow_mr_unmake(struct shadow_mr *);
+void shadow_deregister(struct shadow_link *, struct hca_mr *);
+void shadow_report_guest_error(struct shadow_link *, int error);
+void shadow_follow_bus(struct device *);
 void shadow_link_gone(struct shadow_link *);
-void shadow_register(struct device *, struct shadow_link *,
-                     const uint32_t *lkeys, unsigned int n);
+int shadow_register(struct device *, struct shadow_link *, const struct sge *,
+                    unsigned int n);
 int shadow_tell(struct mr *, const struct channel *);
 void shadow_untold(struct device *, uintptr_t serial, uint32_t key);
 void shadow_repeat_ghosts(struct device *, const struct channel *);
 void shadow_free_ghosts(struct device *);
+bool shadow_may_pin_all(const struct shadow_link *, const struct bus *);
+int shadow_pin_guest(struct shadow_link *, const struct bus *, uint64_t size);
 int shadow_pin(struct shadow_link *, uint64_t size);
 void shadow_unpin(struct shadow_link *, uint64_t size);
 void shadow_pins_close(struct device *);

@@ -17,6 +17,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 
+#include "hca/shadow-sge.h"
 #include "verbs/cq.h"
 #include "verbs/mr-private.h"
 #include "verbs/pull.h"
@@ -49,33 +50,21 @@ shadow_recv_n_sge(const struct shadow_link *link, const struct rwqe *rwqe)
  * cannot be, or that the device takes fewer SGEs: then, too, all of 'out' is
  * filled. */
 int
-shadow_translate_recv(const struct pd *pd, const struct shadow_link *link,
+shadow_translate_recv(const struct pd *pd, struct shadow_link *link,
                       const struct rwqe *rwqe, struct hca_sge *out)
 {
     int unfit = shadow_recv_n_sge(link, rwqe) < rwqe->n_sge
                 ? SHADOW_UNFIT | EMSGSIZE : 0;
 
     for (unsigned int i = 0; i < rwqe->n_sge; i++) {
-        const struct sge *sge = &rwqe->sge[i];
-        const struct mr *mr = mr_lookup(pd->device, sge->lkey);
-        out[i] = (struct hca_sge) { sge->addr, sge->length, SHADOW_BAD_KEY };
-        if (!mr || !mr_covers(mr, pd, sge->addr, sge->length,
-                              ACCESS_LOCAL_WRITE)) {
-            if (mr_fast_is_key(pd->device, sge->lkey)) {
-                unfit = SHADOW_UNFIT | EOPNOTSUPP;
-            }
-            continue;
-        }
-        const struct shadow_mr *m = shadow_mr_find(mr, link);
-        if (m) {
-            out[i].lkey = m->lkey;
-            continue;
-        }
-        int error = shadow_mr_why_not(mr);
+        int error = shadow_translate_sge(pd, link, &rwqe->sge[i],
+                                         ACCESS_LOCAL_WRITE, &out[i]);
         if (error == EAGAIN) {
             return error;
+        } else if (PV_UNLIKELY(error)) {
+            atomic_store(&link->bad_receives, true);
+            unfit = error & SHADOW_UNFIT ? error : unfit;
         }
-        unfit = error;
     }
     return unfit;
 }
@@ -263,7 +252,11 @@ shadow_received(struct shadow_qp *s, const struct hca_wc *from,
         return;                 /* Of no receive of ours. */
     }
     s->n_lent--;
-    shadow_complete_recv(s, from, rq_entry(rq, tail)->wr_id, poller);
+
+    const struct rwqe *rwqe = rq_entry(rq, tail);
+    struct hca_wc failed;
+    from = shadow_sge_received(s, s->qp->pd, rwqe, from, &failed);
+    shadow_complete_recv(s, from, rwqe->wr_id, poller);
     /* Release: pairs with the acquire in rq_next(). */
     atomic_store_explicit(&rq->tail, tail + 1, memory_order_release);
 }

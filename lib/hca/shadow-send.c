@@ -12,6 +12,7 @@
 
 #include <errno.h>
 
+#include "hca/shadow-sge.h"
 #include "verbs/cq.h"
 #include "verbs/mr-private.h"
 #include "verbs/pull.h"
@@ -40,24 +41,13 @@ translate_sges(const struct qp *qp, const struct shadow_qp *s,
     uint32_t access = PV_UNLIKELY(wqe_is_rd(wqe)) ? ACCESS_LOCAL_WRITE : 0;
 
     for (unsigned int i = 0; i < wqe->n_sge; i++) {
-        const struct sge *sge = &wqe->sge[i];
-        const struct mr *mr = mr_lookup(qp->device, sge->lkey);
-        out[i].addr = sge->addr;
-        out[i].length = sge->length;
-        if (PV_UNLIKELY(!mr || !mr_covers(mr, qp->pd, sge->addr, sge->length,
-                                          access))) {
-            if (sge->length) {
-                return mr_fast_is_key(qp->device, sge->lkey)
-                       ? SHADOW_UNFIT | EOPNOTSUPP : EACCES;
-            }
-            out[i].lkey = SHADOW_BAD_KEY;
-            continue;
+        int error = shadow_translate_sge(qp->pd, s->sl->link, &wqe->sge[i],
+                                         access, &out[i]);
+        if (PV_UNLIKELY(error)) {
+            /* A guest's completed requests make room under max-pinned. */
+            return error == (SHADOW_UNFIT | ENOMEM) && qp->source
+                   && qp->sq.sent != qp->sq.tail ? ENOMEM : error;
         }
-        const struct shadow_mr *m = shadow_mr_find(mr, s->sl->link);
-        if (PV_UNLIKELY(!m)) {
-            return shadow_mr_why_not(mr);
-        }
-        out[i].lkey = m->lkey;
     }
     return 0;
 }
@@ -99,7 +89,10 @@ translate_rare(struct qp *qp, const struct swqe *wqe, struct hca_send_wr *wr)
     } else if (wqe->opcode == WR_ATOMIC_CMP_AND_SWP
                || wqe->opcode == WR_ATOMIC_FETCH_AND_ADD) {
         uint32_t rkey = SHADOW_BAD_KEY;
-        if (!shadow_has_atomics(shadow_of(qp)->sl)) {
+        if (!wqe->n_sge || wqe->sge[0].length < sizeof(uint64_t)) {
+            /* mlx5 would store all 8 bytes there: see shadow-sge.h. */
+            return SHADOW_UNFIT | EMSGSIZE;
+        } else if (!shadow_has_atomics(shadow_of(qp)->sl)) {
             return SHADOW_UNFIT | EOPNOTSUPP;
         }
         int error = translate_rkey(shadow_of(qp)->sl, wqe->rkey, &rkey);

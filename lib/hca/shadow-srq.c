@@ -24,6 +24,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "hca/shadow-bus.h"
+#include "hca/shadow-sge.h"
 #include "verbs/cq.h"
 #include "verbs/mr-private.h"
 #include "verbs/qp-private.h"
@@ -355,18 +357,32 @@ shadow_srq_lend(struct shadow_srq *ss)
 }
 
 /* Finds the regions that the receive which is stuck needs.  Returns how many
- * keys are in 'lkeys', which has room for WR_MAX_SGE. */
+ * SGEs are in 'sges', which has room for WR_MAX_SGE. */
 unsigned int
-shadow_srq_needs(struct shadow_srq *ss, uint32_t *lkeys)
+shadow_srq_needs(struct shadow_srq *ss, struct sge *sges)
 {
     unsigned int n = 0;
 
     spin_lock(&ss->srq->consumer_lock);
     for (; ss->stuck && n < ss->stuck->wqe.n_sge && n < WR_MAX_SGE; n++) {
-        lkeys[n] = ss->stuck->wqe.sge[n].lkey;
+        sges[n] = ss->stuck->wqe.sge[n];
     }
     spin_unlock(&ss->srq->consumer_lock);
     return n;
+}
+
+/* Keeps the memory of the receives that 'ss' has taken from being evicted. */
+void
+shadow_srq_keep(struct shadow_srq *ss)
+{
+    spin_lock(&ss->srq->consumer_lock);
+    LIST_FOR_EACH (const struct srq_loan, loan, node, &ss->lent) {
+        shadow_bus_keep(ss->link, loan->wqe.sge, loan->wqe.n_sge);
+    }
+    if (ss->stuck) {
+        shadow_bus_keep(ss->link, ss->stuck->wqe.sge, ss->stuck->wqe.n_sge);
+    }
+    spin_unlock(&ss->srq->consumer_lock);
 }
 
 /* 'ss' has a receive that its device cannot have, for 'why': all its QPs there
@@ -394,7 +410,7 @@ void
 shadow_srq_posted(struct srq *srq)
 {
     struct device *device = srq->device;
-    uint32_t lkeys[WR_MAX_SGE];
+    struct sge sges[WR_MAX_SGE];
 
     if (!srq->shadows) {
         return;
@@ -403,11 +419,11 @@ shadow_srq_posted(struct srq *srq)
     for (struct shadow_srq *ss = srq->shadows; ss; ss = ss->next) {
         int error;
         while ((error = shadow_srq_lend(ss)) == EAGAIN && !ss->link->gone) {
-            unsigned int n = shadow_srq_needs(ss, lkeys);
+            unsigned int n = shadow_srq_needs(ss, sges);
             if (!n) {
                 break;
             }
-            shadow_register(device, ss->link, lkeys, n);
+            shadow_register(device, ss->link, sges, n);
         }
         if (error & SHADOW_UNFIT) {
             let_leave(ss, error);
@@ -440,12 +456,14 @@ shadow_srq_received(struct shadow_qp *s, const struct hca_wc *from,
     struct shadow_srq *ss = s->srq;
     uint32_t number = (uint32_t) from->wr_id;
     uint64_t wr_id = 0;
+    struct hca_wc failed;
     bool kept = false;
 
     spin_lock(&ss->srq->consumer_lock);
     struct srq_loan *loan = number < ss->max ? ss->loans[number] : NULL;
     if (loan) {
         wr_id = loan->wqe.wr_id;
+        from = shadow_sge_received(s, ss->srq->pd, &loan->wqe, from, &failed);
         kept = keep_recv(s, from, &loan->wqe);
         ss->loans[number] = NULL;
         ss->n_lent--;

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "hca/shadow-bus.h"
 #include "hca/shadow-ud.h"
 #include "verbs/cq.h"
 #include "verbs/mr-private.h"
@@ -264,8 +265,8 @@ shadow_block(struct shadow_qp *s)
 
 /* What a QP waits for: regions to be registered and a key to be told. */
 struct needs {
-    uint32_t lkeys[2 * WR_MAX_SGE];
-    unsigned int n_lkeys;
+    struct sge sges[2 * WR_MAX_SGE];
+    unsigned int n_sges;
     uint32_t rkey;
 };
 
@@ -273,8 +274,8 @@ static void
 need_sges(struct needs *needs, const struct sge *sge, unsigned int n)
 {
     for (unsigned int i = 0; i < n; i++) {
-        if (needs->n_lkeys < sizeof needs->lkeys / sizeof needs->lkeys[0]) {
-            needs->lkeys[needs->n_lkeys++] = sge[i].lkey;
+        if (needs->n_sges < sizeof needs->sges / sizeof needs->sges[0]) {
+            needs->sges[needs->n_sges++] = sge[i];
         }
     }
 }
@@ -286,7 +287,7 @@ find_needs(const struct qp *qp, struct needs *needs)
     const struct shadow_qp *s = shadow_of(qp);
     const struct send_queue *r = &qp->sq;
 
-    *needs = (struct needs) { .n_lkeys = 0 };
+    *needs = (struct needs) { .n_sges = 0 };
     if (r->sent != r->head) {
         const struct swqe *wqe = sq_entry(qp, r->sent);
         need_sges(needs, wqe->sge, wqe->n_sge);
@@ -296,8 +297,7 @@ find_needs(const struct qp *qp, struct needs *needs)
         }
     }
     if (s->srq) {
-        needs->n_lkeys += shadow_srq_needs(s->srq,
-                                           &needs->lkeys[needs->n_lkeys]);
+        needs->n_sges += shadow_srq_needs(s->srq, &needs->sges[needs->n_sges]);
     } else if (s->lent != atomic_load(&qp->rq->head)) {
         const struct rwqe *rwqe = rq_entry(qp->rq, s->lent);
         need_sges(needs, rwqe->sge, rwqe->n_sge);
@@ -309,7 +309,7 @@ find_needs(const struct qp *qp, struct needs *needs)
 static int
 meet(struct shadow_lane *sl, const struct needs *needs)
 {
-    shadow_register(sl->device, sl->link, needs->lkeys, needs->n_lkeys);
+    shadow_register(sl->device, sl->link, needs->sges, needs->n_sges);
     return needs->rkey ? shadow_key_ask(sl, needs->rkey) : 0;
 }
 
@@ -401,6 +401,9 @@ shadow_run_device(struct device *device)
     shadow_join_run(device);
     shadow_leave_run(device);
     shadow_reap(device);
+    LIST_FOR_EACH (struct shadow_link, link, node, &device->hca->links) {
+        shadow_bus_reap(link);
+    }
 }
 
 static void
@@ -675,5 +678,6 @@ const struct engine hca_engine = {
         .lane_init = init_lane,
         .lane_quiesce = forget_keys,
         .run = shadow_run_device,
+        .quiesce = shadow_follow_bus,
     },
 };

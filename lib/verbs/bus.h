@@ -11,7 +11,8 @@
  * unmaps ranges of them at any time.  Regions and rings of a guest therefore
  * store bus addresses, and every access translates through the current map, as
  * a PCI device's does.  Unmapping needs no search for the users of a range:
- * their next access finds a hole and fails.
+ * their next access finds a hole and fails.  Only an HCA keeps pages; path hca
+ * deregisters those that are gone in device_quiesce().
  *
  * Place: a front end owns the bus and replaces its map; regions (mr.h) and the
  * front end's rings read it.
@@ -28,14 +29,26 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* A file of the guest's memory, which path hca maps again in another order. */
+struct bus_file {
+    int fd;
+    uint8_t *base;              /* Where its first byte is in this process. */
+    size_t page_size;           /* Bytes; mappings are aligned to this. */
+};
+
 struct bus_range {
     uint64_t addr;              /* First bus address. */
     uint64_t size;              /* Bytes, > 0; 'addr' + 'size' fits. */
     uint8_t *base;              /* Where 'addr' is in this process. */
     bool writable;              /* False for ROM and read-only IOMMU pages. */
+    const struct bus_file *file;        /* That 'base' is in, or NULL. */
 };
 
 struct bus_map {
+    uint64_t serial;            /* One more than the previous map's. */
+    uint64_t gone_addr;         /* First bus address that only that had. */
+    uint64_t gone_size;         /* Bytes from there on; 0: nothing is gone. */
+    uint64_t size;              /* Bytes in all ranges. */
     size_t n_ranges;
     struct bus_range ranges[];  /* Sorted by address, without overlaps. */
 };
@@ -43,6 +56,28 @@ struct bus_map {
 struct bus {
     const struct bus_map *_Atomic map;  /* Never NULL. */
 };
+
+/* Returns the range of 'map' that has 'addr', or NULL. */
+static inline const struct bus_range *
+bus_range_at(const struct bus_map *map, uint64_t addr)
+{
+    size_t low = 0;
+    size_t high = map->n_ranges;
+
+    while (low < high) {
+        size_t mid = low + (high - low) / 2;
+        const struct bus_range *range = &map->ranges[mid];
+
+        if (addr < range->addr) {
+            high = mid;
+        } else if (addr - range->addr >= range->size) {
+            low = mid + 1;
+        } else {
+            return range;
+        }
+    }
+    return NULL;
+}
 
 /* Translates 'addr'.  Returns how many of the 'length' > 0 bytes from there on
  * are contiguous, and stores their location in '*basep'.  Returns 0 if 'addr'
@@ -54,27 +89,14 @@ bus_piece_at(const struct bus *bus, uint64_t addr, size_t length, bool write,
     /* Acquire: pairs with the store of the thread that made the map. */
     const struct bus_map *map = atomic_load_explicit(&bus->map,
                                                      memory_order_acquire);
-    size_t low = 0;
-    size_t high = map->n_ranges;
+    const struct bus_range *range = bus_range_at(map, addr);
 
-    while (low < high) {
-        size_t mid = low + (high - low) / 2;
-        const struct bus_range *range = &map->ranges[mid];
-        uint64_t offset = addr - range->addr;
-
-        if (addr < range->addr) {
-            high = mid;
-        } else if (offset >= range->size) {
-            low = mid + 1;
-        } else if (write && !range->writable) {
-            return 0;
-        } else {
-            *basep = range->base + offset;
-            return length < range->size - offset ? length
-                                                 : range->size - offset;
-        }
+    if (!range || (write && !range->writable)) {
+        return 0;
     }
-    return 0;
+    uint64_t offset = addr - range->addr;
+    *basep = range->base + offset;
+    return length < range->size - offset ? length : range->size - offset;
 }
 
 #endif /* lib/verbs/bus.h */

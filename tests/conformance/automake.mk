@@ -60,6 +60,7 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/hca/hca-keys.c \
 	tests/conformance/hca/hca-limits.c \
 	tests/conformance/hca/hca-pins.c \
+	tests/conformance/hca/hca-scatter.c \
 	tests/conformance/hca/hca.c \
 	tests/conformance/hostile/hostile-end.c \
 	tests/conformance/hostile/hostile-witness.c \
@@ -101,6 +102,7 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/vm/vm-arena.h \
 	tests/conformance/vm/vm-commands.c \
 	tests/conformance/vm/vm-events.c \
+	tests/conformance/vm/vm-hca.c \
 	tests/conformance/vm/vm-memory.c \
 	tests/conformance/vm/vm-protocol.c \
 	tests/conformance/vm/vm-rings.c

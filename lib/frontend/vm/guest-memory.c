@@ -4,10 +4,14 @@
 #include "frontend/vm/guest-memory.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <linux/magic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
+#include <unistd.h>
 
 #include "frontend/vm/abi.h"
 #include "verbs/device.h"
@@ -18,7 +22,7 @@ alloc_map(size_t n_ranges)
     struct bus_map *map = malloc(sizeof *map
                                  + n_ranges * sizeof map->ranges[0]);
     if (map) {
-        map->n_ranges = n_ranges;
+        *map = (struct bus_map) { .n_ranges = n_ranges };
     }
     return map;
 }
@@ -40,6 +44,7 @@ close_file(struct guest_file *file)
 
     if (base) {
         munmap(base, file->size);
+        close(file->shared.fd);
     }
 }
 
@@ -66,6 +71,16 @@ file_at(struct guest_memory *memory, const void *p)
         }
     }
     return NULL;
+}
+
+/* Returns the size of the pages in which the file 'fd' can be mapped. */
+static size_t
+get_page_size(int fd)
+{
+    struct statfs fs;
+
+    return !fstatfs(fd, &fs) && (uint32_t) fs.f_type == HUGETLBFS_MAGIC
+           ? (size_t) fs.f_bsize : (size_t) getpagesize();
 }
 
 /* Finds or makes a mapping of the file 'fd' that reaches up to 'end'.  Returns
@@ -102,7 +117,14 @@ open_file(struct guest_memory *memory, int fd, uint64_t end, bool writable)
     if (base == MAP_FAILED) {
         return NULL;
     }
+    int copy = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    if (copy < 0) {
+        munmap(base, st.st_size);
+        errno = EMFILE;
+        return NULL;
+    }
     madvise(base, st.st_size, MADV_DONTDUMP);
+    unused->shared = (struct bus_file) { copy, base, get_page_size(fd) };
     unused->st_dev = st.st_dev;
     unused->st_ino = st.st_ino;
     unused->writable = writable;
@@ -134,8 +156,13 @@ first_after(const struct bus_map *map, uint64_t addr)
  * predecessor or a pointer that it gave. */
 static void
 publish(struct guest_memory *memory, struct device *device,
-        const struct bus_map *map)
+        struct bus_map *map)
 {
+    map->serial = memory->bus.map->serial + 1;
+    for (size_t i = 0; i < map->n_ranges; i++) {
+        map->size += map->ranges[i].size;
+    }
+
     /* Release: pairs with the load in bus_piece_at(). */
     atomic_store_explicit(&memory->bus.map, map, memory_order_release);
     device_quiesce(device);
@@ -178,7 +205,7 @@ guest_memory_map(struct guest_memory *memory, struct device *device,
     file->n_ranges++;
     memcpy(map->ranges, old->ranges, at * sizeof map->ranges[0]);
     map->ranges[at] = (struct bus_range) { addr, size, file->base + offset,
-                                           writable };
+                                           writable, &file->shared };
     memcpy(map->ranges + at + 1, old->ranges + at,
            (old->n_ranges - at) * sizeof map->ranges[0]);
     publish(memory, device, map);
@@ -187,7 +214,8 @@ guest_memory_map(struct guest_memory *memory, struct device *device,
 }
 
 /* Removes the ranges inside the 'size' bytes at 'addr'.  There may be none:
- * memory that is not shared has no range.  On return no thread accesses them.
+ * memory that is not shared has no range.  On return no thread accesses them,
+ * and no HCA has them pinned.
  *
  * Returns 0, ENOMEM, or EINVAL if a range would be cut. */
 int
@@ -213,6 +241,8 @@ guest_memory_unmap(struct guest_memory *memory, struct device *device,
     memcpy(map->ranges, old->ranges, first * sizeof map->ranges[0]);
     memcpy(map->ranges + first, old->ranges + last,
            (old->n_ranges - last) * sizeof map->ranges[0]);
+    map->gone_addr = addr;
+    map->gone_size = end - addr;
     publish(memory, device, map);
 
     for (size_t i = first; i < last; i++) {

@@ -38,6 +38,7 @@ struct guest_file {
     dev_t st_dev;               /* The file system... */
     ino_t st_ino;               /* ...and the file in it. */
     bool writable;              /* The mapping allows writes. */
+    struct bus_file shared;     /* For the ranges; owns its descriptor. */
     size_t n_ranges;            /* Ranges of the bus that point into it. */
 };
 

@@ -7,7 +7,7 @@
 /* Endpoints that are virtual machines.
  * ====================================
  *
- * In the modes "vm", "vm-polled" and "vm-tcp" each endpoint is the real device
+ * In the modes whose names begin with "vm" each endpoint is the real device
  * (support/vm-host.h), driven through vfio-user (support/vm-driver.h) as by a
  * program in the guest.  Cases name objects by the core's pointers, so that
  * they can inspect them; this module finds the driver's object for each.  A

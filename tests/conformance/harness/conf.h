@@ -85,6 +85,7 @@ enum conf_where {
     ON_VM,                      /* Between VMs over shared memory only. */
     ON_ANY_VM,                  /* Between VMs only, on any path. */
     ON_HCA,                     /* By an HCA only. */
+    ON_VM_HCA,                  /* Between VMs by an HCA only. */
     NOWHERE,                    /* Not in this build. */
 
     NOT_HCA = 1 << 5,           /* With one of the others: not by an HCA. */
@@ -107,6 +108,7 @@ struct conf_case {
 /* Reasons that several cases have. */
 #define VM_NO_INLINE "the device has no inline data"
 #define VM_NO_UC "the device has no UC"
+#define VM_NO_WINDOWS "the device has no memory windows"
 #define VM_NO_RESIZE "the driver has no command that resizes a queue"
 #define VM_CALLS_CORE "it calls the core itself, which a guest cannot do"
 #define VM_HOLDS_LANE "it holds a lane, which the device needs"
@@ -138,6 +140,7 @@ extern const struct conf_case export_cases[];
 extern const struct conf_case hca_cases[], hca_limit_cases[];
 extern const struct conf_case hca_pin_cases[], hca_key_cases[],
     hca_error_cases[], hca_driver_cases[];
+extern const struct conf_case hca_scatter_cases[], vm_hca_cases[];
 extern const struct conf_case turn_cases[];
 
 #define CONF_MAX_EPS 16

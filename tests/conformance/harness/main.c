@@ -43,10 +43,10 @@ static const struct conf_mode modes[] = {
     { .name = "vm-polled", .vm = true, .polled = true },
     { .name = "vm-tcp", .vm = true, .streams = FAKE_TCP },
     { .name = "hca", .streams = FAKE_HCA },
+    { .name = "vm-hca", .vm = true, .streams = FAKE_HCA },
 };
 
-#define VM_NO_WINDOWS "the device has no memory windows"
-#define VM_NO_HCA "a VM does not take path hca"
+#define VM_SAME_HCA "a VM uses the code that mode hca tests"
 #define VM_NO_LANES "it is about a program's threads that serve lanes"
 
 static const struct {
@@ -71,7 +71,8 @@ static const struct {
     { "rules", rule_cases },
     { "ud", ud_cases, .not_by_hca = true },
     { "ud-errors", ud_error_cases, .not_by_hca = true },
-    { "ud-native", ud_native_cases, .not_by_hca = true, .not_vm = VM_NO_HCA },
+    { "ud-native", ud_native_cases, .not_by_hca = true,
+      .not_vm = VM_CALLS_CORE },
     { "mcast", mcast_cases, .not_by_hca = true,
       .not_vm = "the device has no multicast attach" },
     { "state", state_cases },
@@ -101,14 +102,16 @@ static const struct {
     { "stream", stream_cases },
     { "sleep", sleep_cases, .not_vm = VM_NO_LANES },
     { "path", path_cases },
-    { "path-hca", path_hca_cases, .not_vm = VM_NO_HCA },
-    { "path-back", path_back_cases, .not_vm = VM_NO_HCA },
-    { "device", hca_cases },
-    { "limits", hca_limit_cases },
-    { "pins", hca_pin_cases },
-    { "keys", hca_key_cases },
-    { "ends", hca_error_cases },
-    { "drivers", hca_driver_cases },
+    { "path-hca", path_hca_cases },
+    { "path-back", path_back_cases },
+    { "device", hca_cases, .not_vm = VM_CALLS_CORE },
+    { "limits", hca_limit_cases, .not_vm = VM_SAME_HCA },
+    { "pins", hca_pin_cases, .not_vm = VM_SAME_HCA },
+    { "keys", hca_key_cases, .not_vm = VM_SAME_HCA },
+    { "ends", hca_error_cases, .not_vm = VM_SAME_HCA },
+    { "drivers", hca_driver_cases, .not_vm = VM_SAME_HCA },
+    { "scatter", hca_scatter_cases },
+    { "guest", vm_hca_cases },
     { "binding", binding_cases, .not_by_hca = true,
       .not_vm = VM_CALLS_CORE },
     { "turns", turn_cases, .not_by_hca = true, .not_vm = VM_NO_LANES },
@@ -208,10 +211,11 @@ INIT(7)
 INIT(8)
 INIT(9)
 INIT(10)
+INIT(11)
 
 static int (*const inits[])(void) = { init_0, init_1, init_2, init_3, init_4,
                                       init_5, init_6, init_7, init_8, init_9,
-                                      init_10 };
+                                      init_10, init_11 };
 _Static_assert(sizeof inits / sizeof inits[0] == N_MODES, "one each");
 
 /* Both ends are in one process: there is no device between two. */
@@ -232,6 +236,9 @@ is_for(const struct conf_mode *mode, enum conf_where where)
     }
     if (where == ON_VM || where == ON_ANY_VM) {
         return mode->vm && (where == ON_ANY_VM || !mode->streams);
+    }
+    if (where == ON_VM_HCA) {
+        return mode->vm && mode->streams == FAKE_HCA;
     }
     if (mode->streams == FAKE_HCA) {
         return is_for_hca(where);
@@ -262,7 +269,6 @@ why_not_vm(size_t suite, const struct conf_case *c, bool polled)
 
     return suites[suite].not_vm ? suites[suite].not_vm
            : c->not_vm ? c->not_vm
-           : where == ON_HCA ? VM_NO_HCA
            : where == ON_DUMMY ? "it needs the transport that injects faults"
            : where == NOWHERE ? "it is not in this build"
            : polled ? c->not_polled : NULL;

@@ -541,7 +541,7 @@ const struct conf_case path_hca_cases[] = {
     CASE(test_hca_leave_loses_no_atomic, ON_HCA),
     CASE(test_hca_leave_slow_device, ON_HCA),
     CASE(test_hca_leave_waiting_for_receive, ON_HCA),
-    CASE(test_hca_leave_with_invalidate, ON_HCA),
+    CASE_NOT_VM(test_hca_leave_with_invalidate, ON_HCA, VM_NO_WINDOWS),
     CASE(test_hca_leave_with_srq, ON_HCA),
     CASE(test_hca_leave_for_silent_stream, ON_HCA),
     CASE(test_hca_lost_goes_on, ON_HCA),

@@ -165,16 +165,29 @@ find(const struct ibv_pd *pd, uint32_t key, uint64_t addr, uint64_t length,
     return (uint8_t *) mr->ibv.addr + (addr - mr->iova);
 }
 
+/* Returns where 'sge' is, for a payload of 'length' bytes that is read or,
+ * with 'store', written; NULL if it may not be used. */
+static uint8_t *
+find_sge(const struct ibv_pd *pd, const struct ibv_sge *sge, uint32_t length,
+         bool store)
+{
+    return fake_limits.copies_small && store && length <= 64
+           ? (uint8_t *) (uintptr_t) sge->addr
+           : find(pd, sge->lkey, sge->addr, sge->length,
+                  store ? IBV_ACCESS_LOCAL_WRITE : 0);
+}
+
 /* Copies between the pieces 'sge' and 'flat'.  Returns false if they may not
  * be used. */
 static bool
 scatter(const struct ibv_pd *pd, const struct ibv_sge *sge, int n,
         uint8_t *flat, uint32_t length, bool store)
 {
+    const uint32_t total = length;
+
     for (int i = 0; i < n && length; i++) {
         uint32_t here = sge[i].length < length ? sge[i].length : length;
-        uint8_t *p = find(pd, sge[i].lkey, sge[i].addr, sge[i].length,
-                          store ? IBV_ACCESS_LOCAL_WRITE : 0);
+        uint8_t *p = find_sge(pd, &sge[i], total, store);
         if (here && !p) {
             return false;
         }
@@ -205,8 +218,7 @@ move_payload(struct fake_qp *qp, const struct fake_wr *w, uint8_t *remote,
     }
     for (int i = 0; i < w->wr.num_sge; i++) {
         const struct ibv_sge *sge = &w->sge[i];
-        uint8_t *p = find(qp->ibv.pd, sge->lkey, sge->addr, sge->length,
-                          store ? IBV_ACCESS_LOCAL_WRITE : 0);
+        uint8_t *p = find_sge(qp->ibv.pd, sge, w->length, store);
         if (sge->length && !p) {
             return IBV_WC_LOC_PROT_ERR;
         }

@@ -127,6 +127,8 @@ struct fake_limits {
                                          * of a device that has none. */
     unsigned int n_refused_rts; /* The next transitions to RTS fail with
                                  * EINVAL, as all do on iWARP. */
+    bool copies_small;          /* Stores up to 64 bytes at an SGE's address,
+                                 * whatever its key, as mlx5 does. */
 };
 
 #define FAKE_INTEL 0x8086       /* Its QPs say the PSN that they were told. */

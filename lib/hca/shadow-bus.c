@@ -1,0 +1,643 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "hca/shadow-bus.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "hca/shadow-map.h"
+#include "hca/shadow-private.h"
+#include "verbs/bus.h"
+#include "verbs/mr-private.h"
+
+/* Views of the bus are aligned blocks of 2**shift bytes, cut to their range.
+ * Pinning holds the device's mutex, which the guest's commands need, so even
+ * a guest whose RAM may all be pinned gets it a gigabyte at a time. */
+#define LARGE_SHIFT 30
+#define SMALL_SHIFT 18
+
+#define N_BUCKETS 4096
+
+/* Views that one eviction ends, at most.  It looks at all posted requests. */
+#define EVICT_BATCH 32
+
+#define WRITE_ACCESS (ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE \
+                      | ACCESS_REMOTE_ATOMIC)
+
+struct shadow_view {
+    /* Immutable. */
+    struct shadow_bus *bus;
+    const struct pd *pd;
+    enum shadow_use use;
+    bool writable;              /* The region has local write. */
+    uint64_t addr;              /* First bus address, if it is shared. */
+    uint64_t size;              /* Bytes. */
+    struct shadow_map *map;
+    struct hca_mr *mr;
+    uint64_t iova;              /* Of the first byte in 'mr'. */
+    uint32_t lkey;              /* Of 'mr'. */
+
+    /* Guarded by the bus's lock. */
+    struct shadow_view **bucket;        /* NULL: it is not shared. */
+    struct shadow_view *next;   /* In '*bucket'. */
+    struct list node;           /* In the bus's 'views' or 'ended'. */
+    struct list holds;          /* Of struct shadow_hold. */
+    uint64_t used;              /* The bus's 'clock' at the last use. */
+};
+
+/* The views on one link. */
+struct shadow_bus {
+    struct shadow_link *link;   /* Immutable. */
+
+    struct spinlock lock;       /* Guards what follows. */
+    struct list views;          /* Least recently used first. */
+    struct list ended;          /* Views that are to be deregistered. */
+    uint64_t clock;             /* Counts evictions. */
+    struct shadow_view *buckets[N_BUCKETS];     /* Shared views, by block. */
+};
+
+/* What a view is needed for. */
+struct want {
+    const struct pd *pd;
+    const struct bus *bus;
+    enum shadow_use use;
+    bool write;
+    uint64_t addr;              /* First bus address. */
+    uint64_t size;              /* Bytes, > 0. */
+};
+
+/* Finding. */
+
+static struct shadow_view **
+get_bucket(struct shadow_bus *bus, uint64_t addr, unsigned int shift)
+{
+    return &bus->buckets[shadow_key_hash((uint32_t) (addr >> shift) + shift)
+                         % N_BUCKETS];
+}
+
+static bool
+serves(const struct shadow_view *view, const struct want *want)
+{
+    return view->pd == want->pd && view->use == want->use
+           && (view->writable || !want->write) && want->size <= view->size
+           && want->addr - view->addr <= view->size - want->size;
+}
+
+/* Returns a shared view for 'want', or NULL.  Marks the views that it could
+ * have returned as used, since any of them may be in a posted request.  The
+ * bus's lock is held. */
+static struct shadow_view *
+lookup(struct shadow_bus *bus, const struct want *want)
+{
+    static const unsigned int shifts[] = { LARGE_SHIFT, SMALL_SHIFT };
+    struct shadow_view *found = NULL;
+
+    for (size_t i = 0; i < sizeof shifts / sizeof shifts[0]; i++) {
+        for (struct shadow_view *view = *get_bucket(bus, want->addr,
+                                                    shifts[i]);
+             view; view = view->next) {
+            if (serves(view, want)) {
+                view->used = bus->clock;
+                list_remove(&view->node);
+                list_push_back(&bus->views, &view->node);
+                found = view;
+            }
+        }
+    }
+    return found;
+}
+
+/* Returns whether the bytes of 'want' are all on the bus. */
+static bool
+is_mapped(const struct want *want)
+{
+    for (uint64_t done = 0; done < want->size;) {
+        uint8_t *base;
+        size_t n = bus_piece_at(want->bus, want->addr + done,
+                                want->size - done, want->write, &base);
+
+        if (!n) {
+            return false;
+        }
+        done += n;
+    }
+    return true;
+}
+
+static struct want
+want_sge(const struct mr *dma, const struct sge *sge, uint32_t access)
+{
+    return (struct want) { dma->pd, dma->bus, SHADOW_USE_LOCAL,
+                           (access & WRITE_ACCESS) != 0, sge->addr,
+                           sge->length };
+}
+
+/* Stores the place of 'want' in '*out', if a view has it. */
+static bool
+find_sge(struct shadow_bus *bus, const struct want *want, struct hca_sge *out)
+{
+    if (!bus) {
+        return false;
+    }
+    spin_lock(&bus->lock);
+    const struct shadow_view *view = lookup(bus, want);
+    if (view) {
+        out->addr = view->iova + (want->addr - view->addr);
+        out->lkey = view->lkey;
+    }
+    spin_unlock(&bus->lock);
+    return view != NULL;
+}
+
+/* As shadow_translate_sge(), for 'sge' in 'dma', a DMA region that covers it.
+ * Leaves '*out' alone on failure. */
+int
+shadow_bus_translate(struct shadow_link *link, const struct mr *dma,
+                     const struct sge *sge, uint32_t access,
+                     struct hca_sge *out)
+{
+    const struct want want = want_sge(dma, sge, access);
+
+    if (PV_LIKELY(find_sge(atomic_load(&link->bus), &want, out))) {
+        return 0;
+    } else if (!is_mapped(&want)) {
+        return EACCES;
+    }
+
+    /* A failure concerns one address, so it is reported once. */
+    int why = shadow_mr_why_not(dma);
+    if (why != EAGAIN) {
+        atomic_store(&((struct mr *) dma)->shadow_error, 0);
+    }
+    return why;
+}
+
+/* Ending. */
+
+/* Takes 'view' out of reach and puts it on 'list'.  The bus's lock is held. */
+static void
+unlist(struct shadow_view *view, struct list *list)
+{
+    if (view->bucket) {
+        struct shadow_view **vp = view->bucket;
+
+        while (*vp != view) {
+            vp = &(*vp)->next;
+        }
+        *vp = view->next;
+        view->bucket = NULL;
+    }
+    list_remove(&view->node);
+    list_push_back(list, &view->node);
+}
+
+static void
+destroy_view(struct shadow_view *view)
+{
+    shadow_deregister(view->bus->link, view->mr);
+    shadow_unpin(view->bus->link, view->size);
+    shadow_map_destroy(view->map);
+    free(view);
+}
+
+/* Deregisters the views of 'link' whose last hold was released.  The mutex is
+ * held.  Returns whether there were any. */
+bool
+shadow_bus_reap(struct shadow_link *link)
+{
+    struct shadow_bus *bus = atomic_load(&link->bus);
+    struct list views;
+
+    list_init(&views);
+    if (bus) {
+        spin_lock(&bus->lock);
+        LIST_FOR_EACH_POP (struct shadow_view, view, node, &bus->ended) {
+            list_push_back(&views, &view->node);
+        }
+        spin_unlock(&bus->lock);
+    }
+
+    bool any = !list_is_empty(&views);
+    LIST_FOR_EACH_POP (struct shadow_view, view, node, &views) {
+        destroy_view(view);
+    }
+    return any;
+}
+
+/* Returns a hold on one of 'views', or NULL.  Moves the views before it, which
+ * have none, to 'ended'. */
+static struct shadow_hold *
+next_hold(struct shadow_bus *bus, struct list *views)
+{
+    struct shadow_hold *hold = NULL;
+
+    spin_lock(&bus->lock);
+    while (!hold && !list_is_empty(views)) {
+        struct shadow_view *view = LIST_ELEMENT(views->next,
+                                                struct shadow_view, node);
+
+        if (list_is_empty(&view->holds)) {
+            unlist(view, &bus->ended);
+        } else {
+            hold = LIST_ELEMENT(view->holds.next, struct shadow_hold, node);
+        }
+    }
+    spin_unlock(&bus->lock);
+    return hold;
+}
+
+/* Ends the views of 'link' that are in 'pd', or in any domain if it is NULL,
+ * and have a page in the 'size' bytes at bus address 'addr'.  The mutex is
+ * held, and no lane. */
+void
+shadow_bus_revoke(struct shadow_link *link, const struct pd *pd, uint64_t addr,
+                  uint64_t size)
+{
+    struct shadow_bus *bus = atomic_load(&link->bus);
+    struct list views;
+
+    if (!bus) {
+        return;
+    }
+    list_init(&views);
+    spin_lock(&bus->lock);
+    for (struct list *node = bus->views.next, *next; node != &bus->views;
+         node = next) {
+        struct shadow_view *view = LIST_ELEMENT(node, struct shadow_view,
+                                                node);
+
+        next = node->next;
+        if ((!pd || view->pd == pd)
+            && shadow_map_overlaps(view->map, addr, size)) {
+            unlist(view, &views);
+        }
+    }
+    bool any = !list_is_empty(&views);
+    spin_unlock(&bus->lock);
+
+    if (any) {
+        device_pass_lanes(link->device);
+        for (struct shadow_hold *hold; (hold = next_hold(bus, &views));) {
+            hold->revoke(hold);
+        }
+    }
+    shadow_bus_reap(link);
+}
+
+/* Frees the views' table of 'link', whose domains have ended. */
+void
+shadow_bus_close(struct shadow_link *link)
+{
+    free(atomic_exchange(&link->bus, NULL));
+}
+
+/* Eviction. */
+
+/* Marks the views that the 'n' SGEs at 'sges' are in as used.  The caller
+ * holds the mutex. */
+void
+shadow_bus_keep(struct shadow_link *link, const struct sge *sges,
+                unsigned int n)
+{
+    for (unsigned int i = 0; i < n; i++) {
+        const struct mr *mr = mr_lookup(link->device, sges[i].lkey);
+
+        if (mr && mr->kind == MR_DMA && sges[i].length) {
+            const struct want want = want_sge(mr, &sges[i], 0);
+            struct hca_sge unused;
+
+            find_sge(atomic_load(&link->bus), &want, &unused);
+        }
+    }
+}
+
+/* Does that for the posted requests of 's' and for the next of each queue. */
+static void
+keep_requests(const struct shadow_qp *s)
+{
+    struct shadow_link *link = s->sl->link;
+    const struct qp *qp = s->qp;
+    const struct send_queue *sq = &qp->sq;
+
+    for (uint32_t i = sq->tail; i != sq->head && i != sq->sent + 1; i++) {
+        const struct swqe *wqe = sq_entry(qp, i);
+
+        shadow_bus_keep(link, wqe->sge, wqe->n_sge);
+    }
+    if (s->srq) {
+        shadow_srq_keep(s->srq);
+        return;
+    }
+    uint32_t head = atomic_load(&qp->rq->head);
+    for (uint32_t i = atomic_load(&qp->rq->tail);
+         i != head && i != s->lent + 1; i++) {
+        const struct rwqe *rwqe = rq_entry(qp->rq, i);
+
+        shadow_bus_keep(link, rwqe->sge, rwqe->n_sge);
+    }
+}
+
+/* Ends some views of 'link' that no hold and no request needs.  The mutex is
+ * held, and no lane.  Returns false if there are none.
+ *
+ * The data path does not count a view's requests.  A request that was
+ * translated before the clock advances is found in its queue, and a later one
+ * marks the view itself. */
+bool
+shadow_bus_evict(struct shadow_link *link)
+{
+    struct shadow_bus *bus = atomic_load(&link->bus);
+
+    if (!bus) {
+        return false;
+    } else if (shadow_bus_reap(link)) {
+        return true;
+    }
+    spin_lock(&bus->lock);
+    bus->clock++;
+    spin_unlock(&bus->lock);
+
+    LIST_FOR_EACH (struct qp, qp, device_node, &link->device->qp_list) {
+        qp_lock(qp);
+        if (qp->shadow && qp->shadow->sl->link == link) {
+            keep_requests(qp->shadow);
+        }
+        qp_unlock(qp);
+    }
+
+    unsigned int n = 0;
+    spin_lock(&bus->lock);
+    for (struct list *node = bus->views.next, *next;
+         node != &bus->views && n < EVICT_BATCH; node = next) {
+        struct shadow_view *view = LIST_ELEMENT(node, struct shadow_view,
+                                                node);
+
+        next = node->next;
+        if (view->used != bus->clock && list_is_empty(&view->holds)) {
+            unlist(view, &bus->ended);
+            n++;
+        }
+    }
+    spin_unlock(&bus->lock);
+    return shadow_bus_reap(link);
+}
+
+/* Registering.  The mutex is held, and no lane. */
+
+static struct shadow_bus *
+get_bus(struct shadow_link *link)
+{
+    struct shadow_bus *bus = atomic_load(&link->bus);
+
+    if (!bus && (bus = calloc(1, sizeof *bus))) {
+        bus->link = link;
+        spin_init(&bus->lock);
+        list_init(&bus->views);
+        list_init(&bus->ended);
+        atomic_store(&link->bus, bus);
+    }
+    return bus;
+}
+
+/* Maps and registers the 'size' bytes at 'addr' of 'mr' for 'view'. */
+static int
+register_view(struct shadow_view *view, struct shadow_pd *pd,
+              const struct mr *mr, uint64_t addr)
+{
+    bool local = view->use == SHADOW_USE_LOCAL;
+    int error = shadow_pin_guest(pd->link, mr->bus, view->size);
+
+    if (error) {
+        return error;
+    }
+    error = shadow_map_create(pd, mr, addr, view->size,
+                              local && view->writable, &view->map);
+    if (!error) {
+        view->iova = local ? (uintptr_t) view->map->base : addr;
+        error = hca_mr_reg(pd->pd, view->map->base, view->size, view->iova,
+                           (view->writable ? ACCESS_LOCAL_WRITE : 0)
+                           | (local ? 0 : ACCESS_MW_BIND), &view->mr);
+    }
+    if (error) {
+        shadow_map_destroy(view->map);
+        shadow_unpin(pd->link, view->size);
+    }
+    return error;
+}
+
+/* Makes a view of the 'size' bytes at 'addr' of 'mr', and stores it in
+ * '*viewp'.  It is in no list yet.  Returns as shadow_bus_hold(). */
+static int
+create_view(struct shadow_link *link, const struct mr *mr, uint64_t addr,
+            uint64_t size, enum shadow_use use, bool writable,
+            struct shadow_view **viewp)
+{
+    struct shadow_bus *bus = get_bus(link);
+    struct shadow_view *view = bus ? calloc(1, sizeof *view) : NULL;
+    struct shadow_pd *pd = NULL;
+    int error = view ? shadow_pd_find(mr->pd, link, &pd) : ENOMEM;
+
+    if (!error) {
+        *view = (struct shadow_view) { .bus = bus, .pd = mr->pd, .use = use,
+                                       .writable = writable, .addr = addr,
+                                       .size = size };
+        error = register_view(view, pd, mr, addr);
+    }
+    if (error) {
+        free(view);
+        return error;
+    }
+    view->lkey = hca_mr_lkey(view->mr);
+    list_init(&view->holds);
+    *viewp = view;
+    return 0;
+}
+
+/* Makes a shared view of the blocks of 2**'shift' bytes that 'want' touches.
+ * The view ends where the range does, unless 'want' goes on in the next. */
+static int
+share_blocks(struct shadow_link *link, const struct want *want,
+             unsigned int shift)
+{
+    const struct bus_map *map = atomic_load(&want->bus->map);
+    const struct bus_range *range = bus_range_at(map, want->addr);
+    const struct mr dma = { .pd = (struct pd *) want->pd, .kind = MR_DMA,
+                            .bus = want->bus };
+    uint64_t mask = (UINT64_C(1) << shift) - 1;
+    uint64_t first = want->addr & ~mask;
+    uint64_t last = want->addr + want->size - 1;
+    struct shadow_view *view = NULL;
+
+    if (!range) {
+        return EFAULT;
+    }
+    uint64_t range_last = range->addr + range->size - 1;
+    bool inside = last <= range_last;
+    first = first > range->addr ? first : range->addr;
+    last = !inside ? last | (MR_PAGE_SIZE - 1)
+           : (last | mask) < range_last ? last | mask : range_last;
+
+    int error = create_view(link, &dma, first, last - first + 1, want->use,
+                            inside ? range->writable : want->write, &view);
+    if (!error) {
+        struct shadow_bus *bus = view->bus;
+
+        spin_lock(&bus->lock);
+        view->bucket = get_bucket(bus, first, shift == LARGE_SHIFT
+                                              ? LARGE_SHIFT : SMALL_SHIFT);
+        view->next = *view->bucket;
+        *view->bucket = view;
+        view->used = bus->clock;
+        list_push_back(&bus->views, &view->node);
+        spin_unlock(&bus->lock);
+    }
+    return error;
+}
+
+/* Makes a shared view for 'want', as large as the limits allow. */
+static int
+share(struct shadow_link *link, const struct want *want)
+{
+    const struct bus_map *map = atomic_load(&want->bus->map);
+    const struct bus_range *range = bus_range_at(map, want->addr);
+    uint64_t last = want->addr + want->size - 1;
+
+    if (!range || !is_mapped(want)) {
+        return EFAULT;
+    }
+    if (shadow_may_pin_all(link, want->bus) && last - range->addr < range->size
+        && !((want->addr ^ last) >> LARGE_SHIFT)
+        && !share_blocks(link, want, LARGE_SHIFT)) {
+        return 0;
+    }
+
+    int error;
+    do {
+        error = share_blocks(link, want, SMALL_SHIFT);
+    } while (error == ENOMEM && shadow_bus_evict(link));
+    return error == ENOMEM ? share_blocks(link, want, MR_PAGE_SHIFT) : error;
+}
+
+/* Makes a view for 'sge' in 'dma', a DMA region, unless there is one or the
+ * SGE is invalid.  Returns as shadow_bus_hold(). */
+int
+shadow_bus_register(struct shadow_link *link, const struct mr *dma,
+                    const struct sge *sge)
+{
+    struct want want = want_sge(dma, sge, ACCESS_LOCAL_WRITE);
+    struct hca_sge unused;
+
+    if (!sge->length || !mr_covers(dma, dma->pd, sge->addr, sge->length, 0)) {
+        return 0;
+    }
+    want.write = is_mapped(&want);
+    return !is_mapped(&want) || find_sge(atomic_load(&link->bus), &want,
+                                         &unused) ? 0 : share(link, &want);
+}
+
+/* Holds. */
+
+/* Describes 'pages' in '*want'.  Returns whether a shared view can serve. */
+static bool
+want_pages(const struct mr *pages, enum shadow_use use, struct want *want)
+{
+    *want = (struct want) { pages->pd, pages->bus, use,
+                            (pages->access & WRITE_ACCESS) != 0, 0,
+                            pages->size };
+    return shadow_map_next_run(pages, pages->iova, pages->size, &want->addr)
+           == pages->size
+           && (use == SHADOW_USE_LOCAL || want->addr == pages->iova);
+}
+
+/* The bus's lock is held. */
+static void
+take_hold(struct shadow_hold *hold, struct shadow_view *view, uint64_t offset)
+{
+    hold->mr = view->mr;
+    hold->lkey = view->lkey;
+    hold->addr = view->iova + offset;
+    hold->view = view;
+    list_push_back(&view->holds, &hold->node);
+}
+
+int
+shadow_bus_try_hold(struct shadow_link *link, const struct mr *pages,
+                    enum shadow_use use, struct shadow_hold *hold)
+{
+    struct shadow_bus *bus = atomic_load(&link->bus);
+    struct want want;
+
+    if (!bus || !want_pages(pages, use, &want)) {
+        return EAGAIN;
+    }
+    spin_lock(&bus->lock);
+    struct shadow_view *view = lookup(bus, &want);
+    if (view) {
+        take_hold(hold, view, want.addr - view->addr);
+    }
+    spin_unlock(&bus->lock);
+    return view ? 0 : EAGAIN;
+}
+
+/* Takes 'hold' on a view of its own for 'pages'. */
+static int
+hold_alone(struct shadow_link *link, const struct mr *pages,
+           const struct want *want, struct shadow_hold *hold)
+{
+    struct shadow_view *view = NULL;
+    int error;
+
+    do {
+        error = create_view(link, pages, pages->iova, pages->size, want->use,
+                            want->write, &view);
+    } while (error == ENOMEM && shadow_bus_evict(link));
+    if (!error) {
+        spin_lock(&view->bus->lock);
+        list_push_back(&view->bus->views, &view->node);
+        take_hold(hold, view, 0);
+        spin_unlock(&view->bus->lock);
+    }
+    return error;
+}
+
+int
+shadow_bus_hold(struct shadow_link *link, const struct mr *pages,
+                enum shadow_use use, struct shadow_hold *hold)
+{
+    struct want want;
+    int error = 0;
+
+    if (!want_pages(pages, use, &want)) {
+        error = hold_alone(link, pages, &want, hold);
+    } else if (shadow_bus_try_hold(link, pages, use, hold)) {
+        error = share(link, &want);
+        error = error ? error : shadow_bus_try_hold(link, pages, use, hold);
+    }
+    shadow_report_guest_error(link, error);
+    return error;
+}
+
+void
+shadow_bus_release(struct shadow_hold *hold)
+{
+    struct shadow_view *view = hold->view;
+
+    if (!view) {
+        return;
+    }
+    struct shadow_bus *bus = view->bus;
+    struct device *device = bus->link->device;
+
+    spin_lock(&bus->lock);
+    list_remove(&hold->node);
+    hold->view = NULL;
+    bool ends = !view->bucket && list_is_empty(&view->holds);
+    if (ends) {
+        unlist(view, &bus->ended);
+    }
+    spin_unlock(&bus->lock);
+    if (ends) {
+        device_kick(device);
+    }
+}
