@@ -79,6 +79,8 @@ AM_CONDITIONAL([HAVE_FUZZER], [test "$have_fuzzer" = yes])
 
 AC_CHECK_HEADERS([infiniband/verbs.h], [],
   [AC_MSG_ERROR([infiniband/verbs.h is missing: install libibverbs-dev])])
+AC_CHECK_HEADER([rdma/rdma_cma.h], [],
+  [AC_MSG_ERROR([rdma/rdma_cma.h is missing: install librdmacm-dev])])
 AC_CHECK_HEADER([seccomp.h], [],
   [AC_MSG_ERROR([seccomp.h is missing: install libseccomp-dev])])
 AC_CHECK_HEADER([CUnit/CUnit.h], [have_cunit=yes], [have_cunit=no])

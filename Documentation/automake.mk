@@ -4,6 +4,7 @@
 # The manual pages that are written in reStructuredText.
 RST2MAN = rst2man
 rst_pages = \
+	Documentation/ref/ovs-pvrdma-cm.8 \
 	Documentation/ref/ovs-pvrdma-relay.8 \
 	Documentation/ref/ovs-pvrdmad.8 \
 	Documentation/ref/ovs-vswitchd-pvrdma.8 \
@@ -41,6 +42,7 @@ EXTRA_DIST += \
 	Documentation/ref/agents.rst \
 	Documentation/ref/glossary.rst \
 	Documentation/ref/limits.rst \
+	Documentation/ref/ovs-pvrdma-cm.8.rst \
 	Documentation/ref/ovs-pvrdma-relay.8.rst \
 	Documentation/ref/ovs-pvrdmad.8.rst \
 	Documentation/ref/ovs-vswitchd-pvrdma.8.rst \

@@ -96,6 +96,7 @@ systemd-sysusers %{_sysusersdir}/ovs-pvrdma.conf || :
 %{_mandir}/man1/pvrdma-bench.1*
 %{_mandir}/man1/pvrdma-sandbox.1*
 %{_mandir}/man5/pvrdma.5*
+%{_mandir}/man8/ovs-pvrdma-cm.8*
 %{_mandir}/man8/ovs-pvrdma-relay.8*
 %{_mandir}/man8/ovs-pvrdmad.8*
 %{_mandir}/man8/ovs-vswitchd-pvrdma.8*

@@ -101,6 +101,7 @@ GUESTS = \
 	tests/guests/inside.py \
 	tests/guests/logs.py \
 	tests/guests/machine.py \
+	tests/guests/native_cm.py \
 	tests/guests/natives.py \
 	tests/guests/nvmet.py \
 	tests/guests/played.py \
@@ -262,6 +263,12 @@ tests_verbs_peer_SOURCES = \
 	tests/programs/verbs-peer.h \
 	tests/programs/verbs-window.c
 tests_verbs_peer_LDADD = -libverbs
+
+# One end of rdma_cm connections, by plain librdmacm.
+noinst_PROGRAMS += tests/cm-peer
+tests_cm_peer_CPPFLAGS = $(PV_CPPFLAGS)
+tests_cm_peer_SOURCES = tests/programs/cm-peer.c
+tests_cm_peer_LDADD = -lrdmacm -libverbs
 
 # One end of a connection whose data are checked, by plain libibverbs.
 noinst_PROGRAMS += tests/native-peer

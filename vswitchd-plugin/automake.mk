@@ -106,6 +106,11 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/cluster/remote-uplinks.h \
 	vswitchd-plugin/agent/cluster/unused-rows.c \
 	vswitchd-plugin/agent/cluster/unused-rows.h \
+	vswitchd-plugin/agent/cm/bridge-link.c \
+	vswitchd-plugin/agent/cm/bridge-link.h \
+	vswitchd-plugin/agent/cm/cm-native.c \
+	vswitchd-plugin/agent/cm/cm-native.h \
+	vswitchd-plugin/agent/cm/cm-private.h \
 	vswitchd-plugin/agent/cm/cm.c \
 	vswitchd-plugin/agent/cm/cm.h \
 	vswitchd-plugin/agent/config/audit.c \
@@ -245,6 +250,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/util/history.h \
 	vswitchd-plugin/agent/util/memfd.c \
 	vswitchd-plugin/agent/util/memfd.h \
+	vswitchd-plugin/agent/util/programs.c \
+	vswitchd-plugin/agent/util/programs.h \
 	vswitchd-plugin/agent/util/ticket.c \
 	vswitchd-plugin/agent/util/ticket.h \
 	vswitchd-plugin/common/stall-guard.c \
@@ -274,6 +281,21 @@ vswitchd_plugin_ovs_pvrdma_relay_SOURCES = \
 	vswitchd-plugin/relay/relay-pair.c \
 	vswitchd-plugin/relay/relay-pair.h
 vswitchd_plugin_ovs_pvrdma_relay_LDADD = libpvrdma-base.la -lcap-ng -lseccomp
+
+# Speaks rdma_cm to native endpoints for a port.
+pkglibexec_PROGRAMS += vswitchd-plugin/ovs-pvrdma-cm
+vswitchd_plugin_ovs_pvrdma_cm_CPPFLAGS = $(PV_CPPFLAGS) \
+	-I$(srcdir)/vswitchd-plugin -DPVRDMA_VERSION='"$(VERSION)"'
+vswitchd_plugin_ovs_pvrdma_cm_CFLAGS = $(AM_CFLAGS)
+vswitchd_plugin_ovs_pvrdma_cm_SOURCES = \
+	vswitchd-plugin/cm-bridge/bridge-conn.c \
+	vswitchd-plugin/cm-bridge/bridge-id.c \
+	vswitchd-plugin/cm-bridge/bridge-listen.c \
+	vswitchd-plugin/cm-bridge/bridge-msg.h \
+	vswitchd-plugin/cm-bridge/bridge.h \
+	vswitchd-plugin/cm-bridge/ovs-pvrdma-cm.c
+vswitchd_plugin_ovs_pvrdma_cm_LDADD = libpvrdma-base.la -lcap-ng -lrdmacm \
+	-libverbs
 
 # Open vSwitch's ovs-vswitchd with our glue.  Its control socket is named
 # after argv[0], so the name must stay; it is never installed over the stock

@@ -23,6 +23,10 @@
  * it has got a REQ, and thinks, or, now and then, that the connection stands.
  * Who knows nothing of that answers REJ.
  *
+ * The host's kernel chooses both PSNs and the path MTU of a connection to a
+ * native endpoint (port_cm_is_native()).  That peer's REQ or REP has them, and
+ * those in the session's own message are ignored.
+ *
  * Integers are in network order.
  *
  * Trust: every byte is the peer's.  A message is copied once and checked by
@@ -55,7 +59,13 @@ struct cm_msg {
     uint32_t to;                /* Receiver's; first REQ: 0. */
     uint32_t qpn;
     uint32_t psn;               /* Of the first request. */
-    uint32_t qkey;              /* UD. */
+    union {
+        uint32_t qkey;          /* UD. */
+        uint32_t send_psn;      /* A native endpoint's REQ or REP for RC: the
+                                 * PSN of the receiver's first request. */
+        uint32_t error;         /* A native endpoint's REJ or DREP: the errno
+                                 * if the peer never answered, else 0. */
+    };
     uint16_t port;              /* REQ: sender's port number. */
     uint8_t responder_resources;        /* READs and atomic operations that the
                                          * sender answers... */
@@ -65,7 +75,8 @@ struct cm_msg {
     uint8_t flow_control;
     uint8_t srq;
     uint8_t traffic_class;      /* REQ: of both ways (IBTA 12.6.5). */
-    uint8_t path_mtu;           /* REQ of a VM: as enum ibv_mtu; else 0. */
+    uint8_t path_mtu;           /* REQ of a VM, REQ or REP of a native
+                                 * endpoint: as enum ibv_mtu; else 0. */
     uint8_t ack_timeout;        /* REQ: 4.096 us << this; 0: the default. */
     uint8_t private_size;       /* Bytes of: */
     uint8_t private_data[CM_MSG_MAX_PRIVATE];

@@ -25,12 +25,17 @@
  * CM comes out at the other end with 'own' and 'peer' exchanged.  One that
  * cannot be delivered comes back as it was, with 'error': ECONNREFUSED if
  * there is no such endpoint, or nobody listens; EHOSTUNREACH; EACCES or what
- * else the switch says where it allows no path; EOPNOTSUPP for a native
- * endpoint; ENOBUFS if it may go well another time, soon.  With PORT_CM_GONE
- * in 'hdr.flags' an endpoint that has exchanged messages with the receiver is
- * no more. */
+ * else the switch says where it allows no path; ENOBUFS if it may go well
+ * another time, soon.  With PORT_CM_GONE in 'hdr.flags' an endpoint that has
+ * exchanged messages with the receiver is no more.
+ *
+ * All native endpoints have one reserved name, under which the port's bridge
+ * to the host's rdma_cm speaks for them.  Their PORT_CM_GONE has ENODEV in
+ * 'error' if the uplink's device was removed. */
 
+#include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "wire/port-msg.h"
 
@@ -64,5 +69,21 @@ struct port_msg_cm {
     uint32_t tries;             /* Agents'. */
     uint8_t data[PORT_CM_MAX_DATA];
 };
+
+/* Makes 'name' that of native endpoints, which no session can have. */
+static inline void
+port_cm_set_native(uint8_t name[PORT_CM_ID_SIZE])
+{
+    memset(name, 0xff, PORT_CM_ID_SIZE);
+}
+
+static inline bool
+port_cm_is_native(const uint8_t name[PORT_CM_ID_SIZE])
+{
+    uint8_t native[PORT_CM_ID_SIZE];
+
+    port_cm_set_native(native);
+    return !memcmp(name, native, sizeof native);
+}
 
 #endif /* lib/wire/port-msg-cm.h */

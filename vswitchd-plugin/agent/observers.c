@@ -8,6 +8,7 @@
 #include "agent/channel/channel.h"
 #include "agent/channel/native-channel.h"
 #include "agent/cluster/cluster.h"
+#include "agent/cm/cm-native.h"
 #include "agent/cm/cm.h"
 #include "agent/connect/connect.h"
 #include "agent/connect/far-move.h"
@@ -58,6 +59,7 @@ switch_changed(void)
 {
     connect_recheck();
     native_recheck();
+    cm_native_recheck();
     resolve_recheck();
     mcast_recheck();
 }

@@ -22,6 +22,7 @@
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/last-policy.h"
 #include "agent/cluster/realise.h"
+#include "agent/cm/cm-native.h"
 #include "agent/config/certificate.h"
 #include "agent/config/host-config.h"
 #include "agent/config/ovs-view.h"
@@ -463,6 +464,7 @@ main(int argc, char *argv[])
     if (!exit_request.cleanup) {
         far_let_go();
     }
+    cm_native_let_go(exit_request.cleanup);
     companion_clear();
     registry_destroy(exit_request.cleanup);
     uplinks_destroy();

@@ -102,6 +102,50 @@ parse_ip(const struct port_option *option OVS_UNUSED, const char *value,
     return error;
 }
 
+/* Adds the port number 's' to 'o->native_listen', unless it is there. */
+static char *
+add_native_listen(const char *s, struct port_options *o)
+{
+    uint16_t number = 0;
+    char *error = value_parse_tcp_port(s, UINT16_MAX, &number);
+
+    if (error || number < IPPORT_RESERVED) {
+        free(error);
+        return xasprintf("must list port numbers from %d to %d",
+                         IPPORT_RESERVED, UINT16_MAX);
+    }
+    for (size_t i = 0; i < o->n_native_listen; i++) {
+        if (o->native_listen[i] == number) {
+            return NULL;
+        }
+    }
+    if (o->n_native_listen >= PORT_OPTIONS_MAX_LISTEN) {
+        return xasprintf("must list at most %d port numbers",
+                         PORT_OPTIONS_MAX_LISTEN);
+    }
+    o->native_listen[o->n_native_listen++] = number;
+    return NULL;
+}
+
+static char *
+parse_native_listen(const struct port_option *option OVS_UNUSED,
+                    const char *value, struct port_options *o)
+{
+    char *copy = xstrdup(value);
+    char *save = NULL;
+    char *error = NULL;
+
+    for (char *s = strtok_r(copy, VALUE_SEPARATORS, &save); s && !error;
+         s = strtok_r(NULL, VALUE_SEPARATORS, &save)) {
+        error = add_native_listen(s, o);
+    }
+    if (!error && !o->n_native_listen) {
+        error = xstrdup("must list at least one port number, or be left out");
+    }
+    free(copy);
+    return error;
+}
+
 /* Returns the index of 'value' among the null-terminated 'words', or -1 and
  * stores a malloc()ed half sentence into '*errorp'. */
 static int
@@ -218,6 +262,7 @@ static const struct port_option port_option_table[] = {
     NUMBER("max-shm", max_shm, 0, INT64_MAX),
     NUMBER("max-channels", max_channels, 1, 65535),
     NUMBER("calls-per-second", calls_per_second, 1, 4000000),
+    { .name = "native-listen", .parse = parse_native_listen },
 };
 
 static const struct port_option *

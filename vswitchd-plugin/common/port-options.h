@@ -33,6 +33,8 @@ struct smap;
 /* GID 0 comes from the MAC, the others from 'ip'. */
 #define PORT_OPTIONS_MAX_IPS 31
 
+#define PORT_OPTIONS_MAX_LISTEN 32
+
 enum port_ids {
     PORT_IDS_AUTO,              /* As the hardware version allows. */
     PORT_IDS_TRANSLATED,
@@ -50,6 +52,10 @@ struct port_options {
     bool rocev1;                /* Type of the GIDs. */
     unsigned int hw_version;    /* VM hardware version, 13 or more. */
     enum port_ids ids;
+
+    /* The rdma_cm port numbers at which a VM hears native endpoints. */
+    uint16_t native_listen[PORT_OPTIONS_MAX_LISTEN];    /* Then zeros. */
+    size_t n_native_listen;
 
     /* Trust. */
     bool trust_host;            /* May hold a socket of the host's network. */

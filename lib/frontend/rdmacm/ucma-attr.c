@@ -225,7 +225,8 @@ fill_rtr(const struct ucma_id *id, struct ib_uverbs_qp_attr *attr)
     attr->qp_attr_mask |= IBV_QP_AV | IBV_QP_PATH_MTU | IBV_QP_DEST_QPN
                           | IBV_QP_RQ_PSN;
     ucma_fill_ah(id, id->dgid, &attr->ah_attr);
-    attr->path_mtu = mtu_of(id->port->attr.active_mtu);
+    attr->path_mtu = port_cm_is_native(id->peer)
+                     ? id->heard.path_mtu : mtu_of(id->port->attr.active_mtu);
     attr->dest_qp_num = ntohl(id->heard.qpn);
     attr->rq_psn = ntohl(id->heard.psn);
     if (id->qp_type == IBV_QPT_RC) {

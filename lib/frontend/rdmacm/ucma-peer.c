@@ -95,6 +95,10 @@ hear(struct ucma_id *id, const struct port_msg_cm *in,
                            ? msg->ack_timeout : UCMA_ACK_TIMEOUT;
         id->traffic_class = msg->traffic_class;
     }
+    if (port_cm_is_native(in->peer) && !ucma_is_datagram(id)) {
+        id->psn = ntohl(msg->send_psn);
+        id->traffic_class = msg->traffic_class;
+    }
 }
 
 /* Is 'id' no connection any more? */
@@ -239,7 +243,12 @@ handle_gone(const struct ucma_port *port, const struct port_msg_cm *in)
     struct list *all = ucma_id_all();
 
     LIST_FOR_EACH (struct ucma_id, id, node, all) {
-        if (is_from_peer(id, port, in)) {
+        if (is_from_peer(id, port, in) && in->error == ENODEV) {
+            id->state = UCMA_CLOSED;
+            if (id->uid) {      /* The kernel, too, omits unaccepted ids. */
+                post(id, UCMA_DEVICE_REMOVAL, 0);
+            }
+        } else if (is_from_peer(id, port, in)) {
             end(id, UCMA_REJECTED, REJ_CONSUMER, NULL);
         } else if (id->port == port && id->state == UCMA_REQ_SENT
                    && !memcmp(id->dgid, in->peer_gid, sizeof id->dgid)
@@ -363,13 +372,18 @@ ucma_handle(struct ucma_port *port, const struct port_msg_cm *in)
         handle_stray(port, in, &msg);
         return;
     }
+    int error = port_cm_is_native(in->peer) ? (int) ntohl(msg.error) : 0;
     id->n_failed = 0;
     switch (msg.kind) {
     case CM_MSG_REP:
         handle_rep(id, in, &msg);
         break;
     case CM_MSG_REJ:
-        end(id, UCMA_REJECTED, msg.reason, &msg);
+        if (error) {
+            end(id, UCMA_UNREACHABLE, -error, NULL);
+        } else {
+            end(id, UCMA_REJECTED, msg.reason, &msg);
+        }
         break;
     case CM_MSG_KEEP:
         handle_keep(id, in, &msg);
@@ -384,7 +398,7 @@ ucma_handle(struct ucma_port *port, const struct port_msg_cm *in)
         break;
     case CM_MSG_DREP:
         if (id->state == UCMA_DREQ_SENT) {
-            end(id, UCMA_DISCONNECTED, 0, NULL);
+            end(id, UCMA_DISCONNECTED, -error, NULL);
         }
         break;
     default:

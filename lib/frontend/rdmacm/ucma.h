@@ -173,6 +173,7 @@ enum ucma_event_type {
     UCMA_REJECTED = 8,
     UCMA_CONNECTED = 9,         /* ESTABLISHED there. */
     UCMA_DISCONNECTED = 10,
+    UCMA_DEVICE_REMOVAL = 11,
     UCMA_MULTICAST_JOIN = 12,
     UCMA_TIMEWAIT_EXIT = 15,
     UCMA_USER = 18,             /* From rdma_write_cm_event(). */

@@ -56,6 +56,8 @@ test_port_options_mistakes(void)
         { "max-qp", "0" }, { "max-qp", "1k" }, { "max-shm", "1X" },
         { "max-shm", "99999999999T" }, { "companion", "p1" },
         { "companion", "" }, { "calls-per-second", "0" },
+        { "native-listen", "" }, { "native-listen", "4420,860" },
+        { "native-listen", "65536" }, { "native-listen", "4420-4421" },
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {

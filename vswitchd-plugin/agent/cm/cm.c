@@ -11,6 +11,8 @@
 #include <string.h>
 
 #include "agent/channel/far-held.h"
+#include "agent/cm/cm-native.h"
+#include "agent/cm/cm-private.h"
 #include "agent/path/path.h"
 #include "agent/peer/far-json.h"
 #include "agent/peer/peers.h"
@@ -46,32 +48,6 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 /* Packets that wait for a session to read them; with more it gets no
  * connection messages, so that others cannot make it lose its session. */
 #define MAX_UNREAD 1024
-
-/* A session that takes part. */
-struct cm_end {
-    struct hmap_node node;      /* In 'ends', by 'id'. */
-    struct session *session;
-    uint8_t id[PORT_CM_ID_SIZE];
-    struct hmap partners;       /* Contains "struct partner"s. */
-    struct ovs_list services;   /* Contains "struct service"s. */
-    uint32_t n_services;
-    uint32_t n_waiting;
-};
-
-/* Somebody who has exchanged messages with a session.  Its name alone says
- * little: at another port, anybody may call himself so. */
-struct partner {
-    struct hmap_node node;      /* In an end's 'partners', by 'id'. */
-    uint8_t id[PORT_CM_ID_SIZE];
-    uint8_t own_gid[16], gid[16];
-};
-
-struct service {
-    struct hmap_node node;      /* In 'services', by 'number'. */
-    struct ovs_list end_node;   /* In the end's 'services'. */
-    struct cm_end *end;
-    uint32_t number;
-};
 
 /* A message to be sent again. */
 struct waiting {
@@ -119,6 +95,7 @@ cm_msg_from_json(const struct json *json, struct port_msg_cm *msg)
     msg->hdr.flags = far_get_bool(json, "gone") ? PORT_CM_GONE : 0;
     return far_get_gid(json, "gid", msg->own_gid)
            && far_get_bytes(json, "endpoint", msg->own, sizeof msg->own)
+           && !port_cm_is_native(msg->own)
            && far_get_gid(json, "peer_gid", msg->peer_gid)
            && far_get_bytes(json, "peer", msg->peer, sizeof msg->peer)
            && far_get_number(json, "service", UINT32_MAX, &msg->service)
@@ -136,8 +113,8 @@ hash_id(const uint8_t id[PORT_CM_ID_SIZE])
 }
 
 /* Returns the end with 'id' at 'port', or NULL. */
-static struct cm_end *
-find_end(const struct port *port, const uint8_t id[PORT_CM_ID_SIZE])
+struct cm_end *
+cm_find_end(const struct port *port, const uint8_t id[PORT_CM_ID_SIZE])
 {
     struct cm_end *end;
 
@@ -155,11 +132,12 @@ find_end(const struct port *port, const uint8_t id[PORT_CM_ID_SIZE])
 static struct cm_end *
 get_end(struct session *s, const uint8_t id[PORT_CM_ID_SIZE])
 {
-    struct cm_end *end = find_end(s->port, id);
+    struct cm_end *end = cm_find_end(s->port, id);
 
     if (end) {
         return end->session == s ? end : NULL;
-    } else if (!memcmp(id, nobody, sizeof nobody) || s->cm) {
+    } else if (!memcmp(id, nobody, sizeof nobody) || port_cm_is_native(id)
+               || s->cm) {
         return NULL;
     }
     end = xzalloc(sizeof *end);
@@ -169,11 +147,12 @@ get_end(struct session *s, const uint8_t id[PORT_CM_ID_SIZE])
     ovs_list_init(&end->services);
     hmap_insert(&ends, &end->node, hash_id(id));
     s->cm = end;
+    cm_native_end_created(end);
     return end;
 }
 
-static struct service *
-find_service(const struct port *port, uint32_t number)
+struct service *
+cm_find_service(const struct port *port, uint32_t number)
 {
     struct service *service;
 
@@ -185,17 +164,32 @@ find_service(const struct port *port, uint32_t number)
     return NULL;
 }
 
-static void
-remove_service(struct service *service)
+/* Answers the CM_LISTEN of 'service' with 'error', if it still waits. */
+void
+cm_answer_listen(struct service *service, int error)
 {
+    const struct port_msg_hdr request = { .type = PORT_MSG_CM_LISTEN,
+                                          .xid = service->xid };
+
+    if (service->unanswered) {
+        service->unanswered = false;
+        session_send_error(service->end->session, &request, error);
+    }
+}
+
+void
+cm_remove_service(struct service *service)
+{
+    cm_answer_listen(service, 0);
+    cm_native_unlisten(service);
     hmap_remove(&services, &service->node);
     ovs_list_remove(&service->end_node);
     service->end->n_services--;
     free(service);
 }
 
-/* 's' says what it is called, and which service is to be had there.  Returns 0
- * or a positive errno. */
+/* 's' says what it is called, and which service is to be had there.  Returns
+ * 0, a positive errno, or EINPROGRESS if the answer waits for the bridge. */
 static int
 listen_to(struct session *s, const struct port_msg_cm_listen *msg)
 {
@@ -206,10 +200,10 @@ listen_to(struct session *s, const struct port_msg_cm_listen *msg)
     } else if (!msg->service) {
         return 0;
     }
-    struct service *service = find_service(s->port, msg->service);
+    struct service *service = cm_find_service(s->port, msg->service);
     if (!msg->on) {
         if (service && service->end == end) {
-            remove_service(service);
+            cm_remove_service(service);
         }
         return 0;
     } else if (service) {
@@ -223,15 +217,20 @@ listen_to(struct session *s, const struct port_msg_cm_listen *msg)
     end->n_services++;
     hmap_insert(&services, &service->node, hash_int(service->number, 0));
     ovs_list_push_back(&end->services, &service->end_node);
-    return 0;
+    service->xid = msg->hdr.xid;
+    service->unanswered = cm_native_listen(service);
+    return service->unanswered ? EINPROGRESS : 0;
 }
 
 void
 cm_handle_listen(struct session *s, const struct port_msg_hdr *hdr,
                  int fds[] OVS_UNUSED)
 {
-    session_send_error(s, hdr,
-                       listen_to(s, (const struct port_msg_cm_listen *) hdr));
+    int error = listen_to(s, (const struct port_msg_cm_listen *) hdr);
+
+    if (error != EINPROGRESS) {
+        session_send_error(s, hdr, error);
+    }
 }
 
 /* Returns an array of the services that 's' listens for, in no order. */
@@ -283,8 +282,8 @@ note_partner(struct cm_end *end, const uint8_t id[PORT_CM_ID_SIZE],
     hmap_insert(&end->partners, &p->node, hash_id(id));
 }
 
-static void
-remove_partner(struct cm_end *end, struct partner *p)
+void
+cm_remove_partner(struct cm_end *end, struct partner *p)
 {
     if (p) {
         hmap_remove(&end->partners, &p->node);
@@ -296,20 +295,20 @@ remove_partner(struct cm_end *end, struct partner *p)
 
 /* 'msg', from another port, is for 'port'.  Returns 0; ECONNREFUSED if nobody
  * takes it; ENOBUFS if now is not the time. */
-static int
-deliver(const struct port *port, const struct port_msg_cm *msg)
+int
+cm_deliver(const struct port *port, const struct port_msg_cm *msg)
 {
     bool gone = msg->hdr.flags & PORT_CM_GONE;
     struct port_msg_cm out = *msg;
     struct cm_end *end;
 
     if (memcmp(msg->peer, nobody, sizeof nobody)) {
-        end = find_end(port, msg->peer);
+        end = cm_find_end(port, msg->peer);
     } else {
-        struct service *service = find_service(port, msg->service);
+        struct service *service = cm_find_service(port, msg->service);
 
         if (!service && msg->service) {
-            service = find_service(port, CM_SERVICE_ANY);
+            service = cm_find_service(port, CM_SERVICE_ANY);
         }
         end = service ? service->end : NULL;
     }
@@ -328,7 +327,7 @@ deliver(const struct port *port, const struct port_msg_cm *msg)
     port_msg_init(&out.hdr, PORT_MSG_CM, sizeof out, 0);
     if (gone) {
         out.hdr.flags = PORT_CM_GONE;
-        remove_partner(end, find_partner(end, out.peer, out.peer_gid));
+        cm_remove_partner(end, find_partner(end, out.peer, out.peer_gid));
     } else {
         note_partner(end, out.peer, out.own_gid, out.peer_gid);
     }
@@ -359,6 +358,14 @@ unless_new(int error)
     return registry_is_resuming() ? ENOBUFS : error;
 }
 
+/* Returns the same for each repeat of the request 'msg'. */
+uint32_t
+cm_hash_attempt(const struct port_msg_cm *msg)
+{
+    return hash_bytes(msg->data, MIN(msg->size, sizeof msg->data),
+                      hash_id(msg->own));
+}
+
 /* Records that the switch refuses 'msg' with 'error', if it is a request for a
  * connection.  It is from 'port', or else from 'host' for 'port'. */
 static void
@@ -374,12 +381,9 @@ note_denial(const struct port *port, const char *host,
         .kind = "rdma_cm",
         .peer_gid = host ? msg->own_gid : msg->peer_gid,
         .from_host = host,
-        .attempt = hash_bytes(msg->data, MIN(msg->size, sizeof msg->data),
-                              hash_id(msg->own)),
+        .attempt = cm_hash_attempt(msg),
     }, PORT_QP_RC,
-       error == EOPNOTSUPP ? "rdma_cm does not reach native endpoints; "
-                             "exchange QP numbers by other means"
-       : error == EADDRNOTAVAIL ? "the source address is not the port's; add "
+       error == EADDRNOTAVAIL ? "the source address is not the port's; add "
                                   "it to options:ip"
        : "the peer's host refuses it or is not reached; see pvrdma/show here "
          "and pvrdma/history there");
@@ -401,7 +405,7 @@ give_back(struct cm_end *end, const struct port_msg_cm *msg, int error)
     } else if (error == ECONNREFUSED && asks) {
         error = unless_new(error);
     } else if (error == ECONNREFUSED) {
-        remove_partner(end, find_partner(end, msg->peer, msg->peer_gid));
+        cm_remove_partner(end, find_partner(end, msg->peer, msg->peer_gid));
     }
     note_denial(end->session->port, NULL, msg, error);
     port_msg_init(&out.hdr, PORT_MSG_CM, sizeof out, 0);
@@ -409,12 +413,12 @@ give_back(struct cm_end *end, const struct port_msg_cm *msg, int error)
     session_send(end->session, &out, sizeof out, NULL, 0);
 }
 
-/* Sends 'msg', of a session of 'port', on its way.  Returns 0; EAGAIN, with
- * the name in '*hostp', if a host is not reached yet; or another errno. */
+/* Sends 'msg', of 'end', on its way.  Returns 0; EAGAIN, with the name in
+ * '*hostp', if a host is not reached yet; or another errno. */
 static int
-route(const struct port *port, const struct port_msg_cm *msg,
-      const char **hostp)
+route(struct cm_end *end, const struct port_msg_cm *msg, const char **hostp)
 {
+    const struct port *port = end->session->port;
     struct path_decision d;
 
     path_decide(registry_get_view(), &port->path, msg->peer_gid, PORT_QP_RC,
@@ -422,13 +426,14 @@ route(const struct port *port, const struct port_msg_cm *msg,
     bool waits = d.dst && d.answer == PORT_ANSWER_WAITING;  /* For a host. */
     if (d.held_path && !memcmp(msg->peer, nobody, sizeof nobody)) {
         return unless_new(ENETDOWN);    /* A request for a new connection. */
-    } else if (d.native) {
-        return EOPNOTSUPP;
+    } else if (port_cm_is_native(msg->peer)
+               || (d.native && !memcmp(msg->peer, nobody, sizeof nobody))) {
+        return cm_native_send(end, msg, &d);
     } else if ((d.path == PORT_PATH_NONE && !waits) || !d.dst) {
         return d.error ? d.error : unless_new(EHOSTUNREACH);
     } else if (!path_is_far(d.dst)) {
-        return deliver(CONTAINER_OF(CONST_CAST(struct path_port *, d.dst),
-                                    struct port, path), msg);
+        return cm_deliver(CONTAINER_OF(CONST_CAST(struct path_port *, d.dst),
+                                       struct port, path), msg);
     }
     *hostp = d.dst->host->name;
     peers_want(*hostp);
@@ -456,7 +461,7 @@ send_message(struct cm_end *end, const struct port_msg_cm *msg)
 {
     const struct port *port = end->session->port;
     const char *host;
-    int error = has_gid(port, msg->own_gid) ? route(port, msg, &host)
+    int error = has_gid(port, msg->own_gid) ? route(end, msg, &host)
                                             : EADDRNOTAVAIL;
 
     if (error == ECONNREFUSED && memcmp(msg->peer, nobody, sizeof nobody)) {
@@ -509,6 +514,7 @@ cm_session_gone(struct session *s)
     if (!end) {
         return;
     }
+    cm_native_end_gone(end);
     HMAP_FOR_EACH_SAFE (p, node, &end->partners) {
         struct port_msg_cm msg = { .hdr.flags = PORT_CM_GONE };
 
@@ -516,14 +522,15 @@ cm_session_gone(struct session *s)
         memcpy(msg.peer_gid, p->gid, sizeof msg.peer_gid);
         memcpy(msg.own, end->id, sizeof msg.own);
         memcpy(msg.peer, p->id, sizeof msg.peer);
-        remove_partner(end, p);         /* It may be itself. */
-        if (memcmp(msg.peer, end->id, sizeof end->id)) {
-            route(s->port, &msg, &host);
+        cm_remove_partner(end, p);         /* It may be itself. */
+        if (memcmp(msg.peer, end->id, sizeof end->id)
+            && !port_cm_is_native(msg.peer)) {
+            route(end, &msg, &host);
         }
     }
     hmap_destroy(&end->partners);
     LIST_FOR_EACH_SAFE (service, end_node, &end->services) {
-        remove_service(service);
+        cm_remove_service(service);
     }
     LIST_FOR_EACH_SAFE (w, node, &waiting) {
         if (w->end == end) {
@@ -552,7 +559,7 @@ cm_handle_far(const char *host, const struct json *params)
     const struct port *port = far_held_find_port(bridge, from, msg.peer_gid);
     int error = !port || !far_held_check(port, PORT_QP_RC, host, from,
                                          msg.own_gid)
-                ? unless_new(EHOSTUNREACH) : deliver(port, &msg);
+                ? unless_new(EHOSTUNREACH) : cm_deliver(port, &msg);
     if (error == ECONNREFUSED && memcmp(msg.peer, nobody, sizeof nobody)) {
         error = unless_new(error);
     }
@@ -642,6 +649,7 @@ cm_run(void)
 {
     const struct waiting *w;
 
+    cm_native_run();
     if (time_msec() >= due) {
         retry(NULL);
         due = LLONG_MAX;
@@ -654,6 +662,7 @@ cm_run(void)
 void
 cm_wait(void)
 {
+    cm_native_wait();
     if (due != LLONG_MAX) {
         poll_timer_wait_until(due);
     }

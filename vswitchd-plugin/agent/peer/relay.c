@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "agent/util/guest-pair.h"
+#include "agent/util/programs.h"
 #include "common/ovs-compat.h"
 #include "dirs.h"
 #include "openvswitch/vlog.h"
@@ -64,41 +65,12 @@ connect_relay(const char *path)
     return 0;
 }
 
-/* Returns the path of the program: beside ours, as in a build tree, else
- * where it is installed, under the directory that the whole installation was
- * put into (DESTDIR), if it was. */
-static char *
-find_program(void)
-{
-    char self[PATH_MAX] = "";
-    ssize_t n = readlink("/proc/self/exe", self, sizeof self - 1);
-    int root_len = 0;
-
-    if (n > 0) {
-        self[n] = '\0';
-        int dir_len = strrchr(self, '/') - self;
-        char *beside = xasprintf("%.*s/ovs-pvrdma-relay", dir_len, self);
-        if (!access(beside, X_OK)) {
-            return beside;
-        }
-        free(beside);
-        self[dir_len] = '\0';
-        if (dir_len > strlen(PVRDMA_SBINDIR)
-            && !strcmp(self + dir_len - strlen(PVRDMA_SBINDIR),
-                       PVRDMA_SBINDIR)) {
-            root_len = dir_len - strlen(PVRDMA_SBINDIR);
-        }
-    }
-    return xasprintf("%.*s" PVRDMA_PKGLIBEXECDIR "/ovs-pvrdma-relay",
-                     root_len, self);
-}
-
 /* Starts a relay.  It makes itself independent of us, so its first process
  * ends at once. */
 static int
 spawn_relay(const char *path)
 {
-    char *program = find_program();
+    char *program = programs_find("ovs-pvrdma-relay");
     char *argv[] = { program, CONST_CAST(char *, path), NULL };
     pid_t pid;
     int status;

@@ -53,7 +53,8 @@ denials_add(const struct denial *denial, const char *reason)
     inet_ntop(AF_INET6, denial->peer_gid, gid, sizeof gid);
 
     char *line = xasprintf("%s: refused %s %s %s%s%s: %s", denial->port->name,
-                           denial->kind, host ? "from" : "to", gid,
+                           denial->kind,
+                           host || denial->from_native ? "from" : "to", gid,
                            host ? " on host " : "", host ? host : "", reason);
     CONST_CAST(struct port *, denial->port)->n_denied++;
     history_add("%s", line);

@@ -15,6 +15,7 @@
  * Place: wherever a connection, a datagram's destination, a group's member or
  * an rdma_cm request gets no path.  port/refusals.h counts limits. */
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "wire/port-msg.h"
@@ -28,6 +29,7 @@ struct denial {
     const char *kind;           /* "RC", "UD", "multicast", "rdma_cm"... */
     const uint8_t *peer_gid;    /* 16 bytes. */
     const char *from_host;      /* The host that asked; NULL: 'port' did. */
+    bool from_native;           /* A native endpoint asked instead. */
     uint32_t attempt;           /* The same for each retry. */
 };
 
