@@ -74,6 +74,7 @@ attach_down(struct attach *attach)
     attach->state = ATTACH_DOWN;
     attach->vm_agreed = attach->vm_state_due = false;
     attach->marks_agreed = false;
+    attach->lookup_agreed = false;
     while (!list_is_empty(&attach->output)) {
         free_packet(LIST_ELEMENT(attach->output.next, struct attach_packet,
                                  node));
@@ -223,7 +224,7 @@ attach_request(struct attach *attach, struct port_msg_hdr *hdr,
     port_msg_init(hdr, type, size, rq->xid);
     hdr->flags = flags;
     if (type == PORT_MSG_HELLO) {
-        hdr->flags |= PORT_HELLO_MARKS;
+        hdr->flags |= PORT_HELLO_MARKS | PORT_HELLO_LOOKUP;
     }
     if (type == PORT_MSG_HELLO && attach->can_hca) {
         hdr->flags |= PORT_HELLO_HCA;
@@ -373,6 +374,18 @@ attach_listen(struct attach *attach, const uint8_t own[PORT_CM_ID_SIZE],
                    cookie);
 }
 
+/* Asks what the switch knows of 'gid'; the answer goes to ops->answered with
+ * 'cookie'.  Only with 'lookup_agreed'. */
+void
+attach_look_up(struct attach *attach, const uint8_t gid[16], uintptr_t cookie)
+{
+    struct port_msg_cm_lookup msg = { .hdr.flags = 0 };
+
+    memcpy(msg.gid, gid, sizeof msg.gid);
+    attach_request(attach, &msg.hdr, PORT_MSG_CM_LOOKUP, sizeof msg, -1,
+                   cookie);
+}
+
 /* Presents '*ticket', with PORT_RESUME_* 'flags'; the answer goes to
  * ops->leased with 'cookie'. */
 void
@@ -419,6 +432,7 @@ handle_reply(struct attach *attach, const struct port_msg_hdr *hdr,
         }
         attach->state = ATTACH_ATTRS;
         attach->marks_agreed = hdr->flags & PORT_HELLO_MARKS;
+        attach->lookup_agreed = hdr->flags & PORT_HELLO_LOOKUP;
         attach->vm_agreed = attach->is_vm && hdr->flags & PORT_HELLO_VM;
         attach->vm_state_due = attach->vm_agreed;
         send_vm_state(attach);
@@ -439,6 +453,7 @@ handle_reply(struct attach *attach, const struct port_msg_hdr *hdr,
     case PORT_MSG_ATTACH:
     case PORT_MSG_DETACH:
     case PORT_MSG_CM_LISTEN:
+    case PORT_MSG_CM_LOOKUP:
         attach->ops->answered(attach->aux, cookie, hdr->status);
         return 0;
 

@@ -104,6 +104,7 @@ struct attach {
                                  * attach_connect(). */
     bool was_up;                /* Said in HELLO, too: it has been UP. */
     bool marks_agreed;          /* This agent knows execution marks. */
+    bool lookup_agreed;         /* This agent knows CM_LOOKUP. */
     int refused;                /* Errno value with which the agent answered
                                  * the last HELLO; 0: it did not refuse;
                                  * ATTACH_NO_ROOM. */
@@ -128,6 +129,7 @@ bool attach_wants_write(const struct attach *);
 
 void attach_lease(struct attach *, enum port_lease_kind, uint32_t first,
                   uint32_t count, uintptr_t cookie);
+void attach_look_up(struct attach *, const uint8_t gid[16], uintptr_t cookie);
 void attach_resume(struct attach *, const struct port_ticket *,
                    uint16_t flags, uintptr_t cookie);
 void attach_group(struct attach *, enum port_msg_type, uint32_t qpn,

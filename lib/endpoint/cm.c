@@ -142,6 +142,28 @@ cm_unlisten(struct device *device, uint32_t number)
     pthread_mutex_unlock(&device->mutex);
 }
 
+/* Returns the agent's answer to a CM_LOOKUP of 'gid', or any other value if
+ * there is none. */
+int
+cm_look_up(struct device *device, const uint8_t gid[16])
+{
+    struct answer answer;
+    int error = EAGAIN;
+
+    if (!device_usable(device)) {
+        return EIO;
+    }
+    pthread_mutex_lock(&device->mutex);
+    if (device->attach.state == ATTACH_UP && device->attach.lookup_agreed) {
+        answer_expect(device, &answer);
+        attach_look_up(&device->attach, gid, answer.cookie);
+        session_sent(device);
+        error = answer_wait(device, &answer);
+    }
+    pthread_mutex_unlock(&device->mutex);
+    return error;
+}
+
 /* Sends '*msg', of which only the header and 'own' are filled here.  Lost if
  * the agent is away: see above. */
 void

@@ -25,6 +25,7 @@ struct port_msg_cm;
 int cm_open(struct device *);
 int cm_listen(struct device *, uint32_t service);
 void cm_unlisten(struct device *, uint32_t service);
+int cm_look_up(struct device *, const uint8_t gid[16]);
 void cm_send(struct device *, struct port_msg_cm *);
 void cm_send_within(struct device *, struct port_msg_cm *);
 void cm_get_attr_within(const struct device *, struct device_attr *);

@@ -55,6 +55,15 @@ struct port_msg_cm_listen {     /* The reply is a bare header. */
     uint32_t on;                /* 1: from now on; 0: no longer. */
 };
 
+/* Only if both HELLOs have PORT_HELLO_LOOKUP.  The reply is a bare header with
+ * EEXIST if 'gid' is a port's, EREMOTE if the session's port is in native mode
+ * and admits it, and otherwise ENOENT, or ENOBUFS if the agent is too new to
+ * tell. */
+struct port_msg_cm_lookup {
+    struct port_msg_hdr hdr;
+    uint8_t gid[16];
+};
+
 #define PORT_CM_GONE 1
 
 struct port_msg_cm {

@@ -67,6 +67,7 @@ enum port_msg_type {
     PORT_MSG_DETACH = 6,        /* ...or leaves it. */
     PORT_MSG_CM_LISTEN = 7,     /* Takes connection messages. */
     PORT_MSG_TRAFFIC = 12,      /* The port's counters. */
+    PORT_MSG_CM_LOOKUP = 13,    /* What the switch knows of a GID. */
 
     /* Notices of the endpoint. */
     PORT_MSG_RELEASE = 16,      /* Gives a whole lease back. */
@@ -130,6 +131,7 @@ struct port_ticket {
 #define PORT_HELLO_VM 4         /* Also in the reply: see port-msg-vm.h. */
 #define PORT_HELLO_MARKS 128    /* Also in the reply: see marks.h. */
 #define PORT_HELLO_TRAFFIC 64   /* Also in the reply: see TRAFFIC. */
+#define PORT_HELLO_LOOKUP 256   /* Also in the reply: see CM_LOOKUP. */
 struct port_msg_hello {
     struct port_msg_hdr hdr;
     uint32_t magic;             /* PORT_MSG_MAGIC. */

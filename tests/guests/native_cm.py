@@ -16,8 +16,8 @@ NEIGHBOUR_IP = '10.2.0.105'  # Of port m1p5, which is not in native mode.
 STRANGER_IP = '10.2.0.203'  # Of m3, and not admitted.
 NOBODY_IP = '10.2.0.77'     # Admitted, but no machine has it.
 
-# Each listener has a port number of its own.
-numbers = itertools.count(7300)
+# Each listener has a port number of its own, also over runs with --attach.
+numbers = itertools.count(7300 + secrets.randbelow(20000))
 
 
 def on_port(words, port='m1p4'):
@@ -102,7 +102,8 @@ def both_ways(bed, server_words, client_words, pattern):
     """Runs a program's server on m3 and then on the port, and its client on
     the other.  The words have places for an address and a port number."""
     first, third = bed.machines[0], bed.machines[-1]
-    for at, address, other in (third, third.address, first), (first, IP, third):
+    for at, address, other in ((third, third.address, first),
+                               (first, IP, third)):
         number = next(numbers)
         server, client = (
             (on_port if machine is first else str)(
@@ -191,6 +192,38 @@ def test_cm_admit(bed):
     for way in 'from', 'to':
         want_in('m1p4: refused rdma_cm %s ::ffff:%s: no port has gid'
                 % (way, STRANGER_IP), history)
+    want_nothing_left(first)
+
+
+@case('cm-host', "a program keeps the host's device beside its port", 3,
+      after='cm')
+def test_cm_host(bed):
+    """The ports have no address in 10.3.0.0/24."""
+    first, third = bed.machines[0], bed.machines[-1]
+    ours, theirs = '10.3.0.1', '10.3.0.3'
+    for machine in first, third:
+        machine.run('ip addr replace 10.3.0.%d/24 dev eth0' % machine.number)
+
+    number = next(numbers)
+    server = listen(first, on_port(peer(bed, 'accept', '0.0.0.0', number, 2)))
+    listeners = first.run('rdma resource show cm_id | grep "LISTEN.*cm-peer"')
+    found = re.findall(r'src-addr (\S+)', listeners)
+    want(found == ['%s:%d' % (ours, number)], listeners)
+    for address in ours, IP:
+        want_in('echo ok', third.run(peer(bed, 'once', address, number)))
+    server.text()
+
+    # m1p5 is not in native mode, so only the host's device can do these.
+    server = listen(third, peer(bed, 'accept', '0.0.0.0', number, 2))
+    want_in('echo ok', first.run(on_port(peer(bed, 'once', theirs, number),
+                                         'm1p5')))
+    want_in('echo ok', first.run(on_port('env CM_PEER_SOURCE=%s %s' % (
+        first.address, peer(bed, 'once', third.address, number)), 'm1p5')))
+    server.text()
+    want_in('Cannot assign requested address', first.run(
+        '(%s) || true' % on_port(peer(bed, 'accept', IP, number, 1), 'm1p5')))
+    for machine in first, third:
+        machine.run('ip addr del 10.3.0.%d/24 dev eth0' % machine.number)
     want_nothing_left(first)
 
 

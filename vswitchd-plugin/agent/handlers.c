@@ -168,7 +168,7 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
     }
     vm_session_update_port(s->port);
     s->marks = (hdr->flags & PORT_HELLO_MARKS) != 0;
-    reply.hdr.flags |= hdr->flags & PORT_HELLO_MARKS;
+    reply.hdr.flags |= hdr->flags & (PORT_HELLO_MARKS | PORT_HELLO_LOOKUP);
     s->reader = (hdr->flags & PORT_HELLO_TRAFFIC) != 0;
     reply.hdr.flags |= hdr->flags & PORT_HELLO_TRAFFIC;
     pages[1] = s->port->pins.fd;
@@ -599,6 +599,7 @@ static const struct handler {
     { PORT_MSG_HCA_QP, hca_relay_handle_qp },
     { PORT_MSG_HCA_KEY, hca_relay_handle_key },
     { PORT_MSG_CM_LISTEN, cm_handle_listen },
+    { PORT_MSG_CM_LOOKUP, cm_handle_lookup },
     { PORT_MSG_CM, cm_handle_message },
     { PORT_MSG_MARKS, marks_handle },
     { PORT_MSG_VM_STATE, vm_session_handle_state },

@@ -49,12 +49,14 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/rdmacm/ucma-conn.c \
 	lib/frontend/rdmacm/ucma-event.c \
 	lib/frontend/rdmacm/ucma-fd.c \
+	lib/frontend/rdmacm/ucma-host.c \
 	lib/frontend/rdmacm/ucma-id.c \
 	lib/frontend/rdmacm/ucma-listen.c \
 	lib/frontend/rdmacm/ucma-option.c \
 	lib/frontend/rdmacm/ucma-open.h \
 	lib/frontend/rdmacm/ucma-peer.c \
 	lib/frontend/rdmacm/ucma-port.c \
+	lib/frontend/rdmacm/ucma-side.c \
 	lib/frontend/rdmacm/ucma.h
 
 # The module, for LD_PRELOAD.  nodelete: a thread of ours runs.

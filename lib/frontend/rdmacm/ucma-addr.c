@@ -145,6 +145,15 @@ find_port(struct ucma_id *id, const union ucma_addr *addr)
            ? EADDRNOTAVAIL : 0;
 }
 
+/* Has one of our ports 'addr'? */
+bool
+ucma_addr_is_of_port(const union ucma_addr *addr)
+{
+    struct ucma_id scratch = { .port = NULL };
+
+    return !find_port(&scratch, addr);
+}
+
 /* Binds 'id' to 'addr'.  Returns 0; EAFNOSUPPORT; EINVAL if it is bound;
  * EADDRNOTAVAIL if no port has that address; or what ucma_take_number()
  * says. */

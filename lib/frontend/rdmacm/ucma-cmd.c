@@ -30,7 +30,9 @@ struct write_cm_event {
 struct call {
     struct ucma_channel *channel;
     int cancel_state;           /* The thread's, outside. */
-    const void *cmd;            /* As long as the handler's structure. */
+    uint32_t command;           /* RDMA_USER_CM_CMD_*. */
+    void *cmd;                  /* As long as the handler's structure. */
+    size_t in;                  /* Bytes of it that the program gave. */
     struct ucma_id *id;         /* The id that the command names, or NULL. */
     size_t out;                 /* Room for the answer, bytes. */
     uint32_t disconnected;      /* By the thread's last command; or 0. */
@@ -82,6 +84,8 @@ copy_addr(union ucma_addr *addr, const void *data, size_t size)
     memcpy(addr, data, size);
     return 0;
 }
+
+static int forward(const struct call *, struct ucma_id *);
 
 /* Handlers return 0 or a positive errno.  The lock is held. */
 
@@ -144,7 +148,7 @@ bind_addr(const struct call *call)
 /* Resolving takes no time here, but the answer is an event all the same.  A
  * 'src_size' of 0 means that there is no source address. */
 static int
-resolve(struct ucma_id *id, const void *src_data, size_t src_size,
+resolve(const struct call *call, const void *src_data, size_t src_size,
         const void *dst_data, size_t dst_size)
 {
     union ucma_addr src = { .sa = { .sa_family = AF_UNSPEC } }, dst;
@@ -153,9 +157,20 @@ resolve(struct ucma_id *id, const void *src_data, size_t src_size,
     if (!error && src_size) {
         error = copy_addr(&src, src_data, src_size);
     }
-    if (!error) {
-        error = ucma_resolve(id, &src, &dst);
+    if (error) {
+        return error;
     }
+
+    uint32_t number = call->id->number;
+    ucma_side_resolve(number, &src, &dst);
+
+    struct ucma_id *id = ucma_id_find(number);
+    if (!id) {
+        return ENOENT;
+    } else if (id->on_host) {
+        return forward(call, id);
+    }
+    error = ucma_resolve(id, &src, &dst);
     if (error && error != ENODEV) {
         return error;
     }
@@ -172,7 +187,7 @@ resolve_ip(const struct call *call)
     size_t src_size = ip_size(&cmd->src_addr);
 
     return cmd->src_addr.sin6_family && !src_size
-           ? EINVAL : resolve(call->id, &cmd->src_addr, src_size,
+           ? EINVAL : resolve(call, &cmd->src_addr, src_size,
                               &cmd->dst_addr, ip_size(&cmd->dst_addr));
 }
 
@@ -182,7 +197,7 @@ resolve_addr(const struct call *call)
     const struct rdma_ucm_resolve_addr *cmd = call->cmd;
 
     return cmd->reserved ? EINVAL
-                         : resolve(call->id, &cmd->src_addr, cmd->src_size,
+                         : resolve(call, &cmd->src_addr, cmd->src_size,
                                    &cmd->dst_addr, cmd->dst_size);
 }
 
@@ -469,6 +484,7 @@ struct command {
     size_t size;                /* Of its structure. */
     size_t min_in;              /* Bytes that the program must give. */
     bool names_id;              /* It acts on an id of the channel. */
+    bool local;                 /* It runs here for an id on the host too. */
     size_t id_ofs;              /* Of the id's number in the structure. */
     size_t min_out;             /* Room that its answer needs; 0: none. */
     size_t response_ofs;        /* Of the answer's address in the structure. */
@@ -486,7 +502,7 @@ static const struct command commands[] = {
         ANSWER(rdma_ucm_create_id, sizeof(struct rdma_ucm_create_id_resp)),
     },
     [RDMA_USER_CM_CMD_DESTROY_ID] = {
-        .run = destroy_id, FOR_ID(rdma_ucm_destroy_id),
+        .run = destroy_id, FOR_ID(rdma_ucm_destroy_id), .local = true,
         ANSWER(rdma_ucm_destroy_id, sizeof(struct rdma_ucm_destroy_id_resp)),
     },
     [RDMA_USER_CM_CMD_BIND_IP] = {
@@ -563,9 +579,17 @@ static const struct command commands[] = {
         ANSWER(rdma_ucm_join_mcast, sizeof(struct rdma_ucm_create_id_resp)),
     },
     [CMD_WRITE_CM_EVENT] = {
-        .run = write_cm_event, FOR_ID(write_cm_event),
+        .run = write_cm_event, FOR_ID(write_cm_event), .local = true,
     },
 };
+
+/* Passes 'call' to the kernel for 'id', which is on the host. */
+static int
+forward(const struct call *call, struct ucma_id *id)
+{
+    return ucma_host_forward(id, call->command, call->cmd, call->in,
+                             commands[call->command].id_ofs, call->out);
+}
 
 /* Makes the checks that all commands have in common, then runs 'command'.
  * Returns 0 or a positive errno.  The lock is held. */
@@ -593,6 +617,8 @@ run_command(const struct command *command, struct call *call)
             return ENOENT;
         } else if (call->id->channel != call->channel) {
             return EINVAL;
+        } else if (call->id->on_host && !command->local) {
+            return forward(call, call->id);
         }
     }
     return command->run(call);
@@ -615,7 +641,7 @@ ssize_t
 ucma_write(struct ucma_channel *channel, const void *data, size_t size)
 {
     union {
-        uint8_t bytes[512];
+        uint8_t bytes[UCMA_MAX_COMMAND];
         uint64_t align;
     } cmd = { .bytes = { 0 } };
     struct rdma_ucm_cmd_hdr hdr;
@@ -634,9 +660,11 @@ ucma_write(struct ucma_channel *channel, const void *data, size_t size)
         return -1;
     }
     /* An older librdmacm knows less of it, a newer one more. */
-    memcpy(cmd.bytes, (const uint8_t *) data + sizeof hdr,
-           hdr.in < commands[hdr.cmd].size ? hdr.in : commands[hdr.cmd].size);
-    struct call call = { .channel = channel, .cmd = &cmd, .out = hdr.out,
+    size_t in = hdr.in < commands[hdr.cmd].size ? hdr.in
+                                                : commands[hdr.cmd].size;
+    memcpy(cmd.bytes, (const uint8_t *) data + sizeof hdr, in);
+    struct call call = { .channel = channel, .command = hdr.cmd, .cmd = &cmd,
+                         .in = in, .out = hdr.out,
                          .disconnected = disconnected };
     disconnected = 0;
     /* write() is a cancellation point; the lock must not go with a thread. */

@@ -33,8 +33,6 @@
 #include "frontend/libibverbs/next.h"
 #include "ucma-open.h"
 
-#define CDEV_PATH "/dev/infiniband/rdma_cm"
-
 /* By descriptor.  No lock is taken for others: write() is called in signal
  * handlers, too. */
 #define MAX_FD (1 << 20)        /* The default of fs.nr_open. */
@@ -203,7 +201,7 @@ ucma_find_channel(int fd)
 bool
 ucma_is_path(const char *path)
 {
-    return path && !strcmp(path, CDEV_PATH) && fe_device_get(0);
+    return path && !strcmp(path, UCMA_CDEV_PATH) && fe_device_get(0);
 }
 
 /* Returns a new channel's descriptor, or -1 and errno. */
@@ -272,7 +270,7 @@ get_rdev(void)
     unsigned int numbers[2];
     struct stat real;
 
-    if (!syscall(SYS_newfstatat, AT_FDCWD, CDEV_PATH, &real, 0)) {
+    if (!syscall(SYS_newfstatat, AT_FDCWD, UCMA_CDEV_PATH, &real, 0)) {
         return real.st_rdev;
     }
     FILE *file = fopen("/sys/class/misc/rdma_cm/dev", "re");

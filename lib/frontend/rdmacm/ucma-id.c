@@ -95,6 +95,7 @@ ucma_id_destroy(struct ucma_id *id)
         }
     }
     ucma_leave(id);
+    ucma_host_leave(id);
     ucma_events_forget(id, NULL);
     id_table_remove(&ids, id->number);
     list_remove(&id->node);
@@ -127,6 +128,7 @@ ucma_group_find(uint32_t number)
 void
 ucma_group_destroy(struct ucma_group *group)
 {
+    ucma_host_leave_group(group);
     ucma_events_forget(NULL, group);
     id_table_remove(&groups, group->number);
     list_remove(&group->node);

@@ -341,6 +341,9 @@ ucma_listen(uint32_t number, uint32_t backlog)
     begin();
     int error = listen_alone(number, backlog);
     end();
+    if (!error) {
+        ucma_side_listen(number);
+    }
     return error;
 }
 
@@ -375,7 +378,9 @@ ucma_bind_number(uint32_t number, const union ucma_addr *addr)
     struct ucma_id *id = ucma_id_find(number);
     int error = id ? ucma_bind(id, addr) : ENOENT;
 
-    if (error) {
+    if (error == EADDRNOTAVAIL && !ucma_addr_is_of_port(addr)) {
+        return ucma_side_bind(number, addr);
+    } else if (error) {
         return error;
     }
     begin();

@@ -164,6 +164,7 @@ static void
 after_fork_in_child(void)
 {
     ucma_ids_forget();
+    ucma_host_forget();
     pthread_mutex_unlock(&lock);
     ports_lock = listeners_lock
                = (pthread_mutex_t) PTHREAD_MUTEX_INITIALIZER;

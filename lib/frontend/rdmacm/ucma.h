@@ -17,7 +17,9 @@
  *                                         |--> ucma-listen.c port numbers
  *                                         |--> ucma-conn.c   connections
  *                                         |--> ucma-option.c options
- *                                         '--> ucma-attr.c   queries
+ *                                         |--> ucma-attr.c   queries
+ *                                         |--> ucma-side.c   port or host
+ *                                         '--> ucma-host.c   host devices
  *     agent --> endpoint/cm.h --> ucma-peer.c --> events --> GET_EVENT
  *
  * An address is one of a port's GIDs: 10.0.0.1 is ::ffff:10.0.0.1.  A QP that
@@ -142,6 +144,11 @@ struct ucma_id {
     uint32_t n_requests;        /* Of a listener: not read yet. */
     uint32_t backlog;
 
+    /* Its ids in the host's kernel. */
+    bool on_host;               /* twins[0] executes its commands. */
+    uint32_t *twins;            /* A wildcard listener has one an address. */
+    size_t n_twins;
+
     /* The other end. */
     uint8_t peer[PORT_CM_ID_SIZE];
     struct cm_msg sent;         /* What we said last, but for RTU and DREP. */
@@ -160,6 +167,8 @@ struct ucma_group {
     uint64_t uid;
     struct ucma_id *id;
     uint32_t n_reported;
+    bool has_twin;              /* The host's kernel has joined for it. */
+    uint32_t twin;              /* The kernel's number of the group. */
 };
 
 /* As enum rdma_cm_event_type counts them. */
@@ -242,6 +251,7 @@ void ucma_addr_from_gid(union ucma_addr *, const uint8_t gid[16],
 void ucma_addr_to_gid(const union ucma_addr *, uint8_t gid[16]);
 in_port_t ucma_addr_port(const union ucma_addr *);
 bool ucma_addr_is_wild(const union ucma_addr *);
+bool ucma_addr_is_of_port(const union ucma_addr *);
 uint32_t ucma_service(uint16_t port_space, in_port_t port);
 
 /* ucma-listen.c */
@@ -251,6 +261,22 @@ int ucma_listen(uint32_t number, uint32_t backlog);
 void ucma_listen_no_more(const struct ucma_id *);
 struct ucma_id *ucma_find_listener(const struct ucma_port *,
                                    const struct port_msg_cm *, bool *anyp);
+
+/* ucma-side.c */
+int ucma_side_bind(uint32_t number, const union ucma_addr *);
+void ucma_side_resolve(uint32_t number, const union ucma_addr *src,
+                       const union ucma_addr *dst);
+void ucma_side_listen(uint32_t number);
+
+/* ucma-host.c */
+bool ucma_host_open(void);
+void ucma_host_forget(void);
+int ucma_host_bind(struct ucma_id *, const union ucma_addr *,
+                   uint32_t backlog);
+int ucma_host_forward(struct ucma_id *, uint32_t command, void *cmd,
+                      size_t size, size_t id_ofs, size_t out);
+void ucma_host_leave(struct ucma_id *);
+void ucma_host_leave_group(const struct ucma_group *);
 
 /* ucma-option.c */
 int ucma_set_option(struct ucma_id *, uint32_t level, uint32_t name,
@@ -293,6 +319,10 @@ int ucma_fill_qp_attr(const struct ucma_id *, uint32_t state,
                       struct ib_uverbs_qp_attr *);
 void ucma_fill_ah(const struct ucma_id *, const uint8_t dgid[16],
                   struct ib_uverbs_ah_attr *);
+
+#define UCMA_CDEV_PATH "/dev/infiniband/rdma_cm"
+
+#define UCMA_MAX_COMMAND 512    /* Bytes of the largest structure. */
 
 #define UCMA_QKEY 0x01234567u   /* Of all UD QPs, as librdmacm has it. */
 

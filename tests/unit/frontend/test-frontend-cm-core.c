@@ -54,6 +54,13 @@ cm_listen(struct device *device, uint32_t number)
     return 0;
 }
 
+/* Every address is a port's, so that no test reaches the host's rdma_cm. */
+int
+cm_look_up(struct device *device, const uint8_t gid[16])
+{
+    return EEXIST;
+}
+
 void
 cm_unlisten(struct device *device, uint32_t number)
 {

@@ -72,6 +72,7 @@ static const struct rule {
     { PORT_MSG_CM, { sizeof(struct port_msg_cm), sizeof(struct port_msg_cm) },
       { 0, 0 }, { false, false } },
     { PORT_MSG_MARKS, { 1560, 1560 }, { 0, 0 }, { false, false } },
+    { PORT_MSG_CM_LOOKUP, { 32, 16 }, { 0, 0 }, { true, true } },
     { PORT_MSG_TRAFFIC, { 16, 80 }, { 0, 0 }, { true, true } },
     { PORT_MSG_VM_STATE, { 280, 0 }, { 0, 0 }, { false, false } },
     { PORT_MSG_NEIGHBOUR, { 40, 40 }, { 0, 0 }, { false, false } },

@@ -233,6 +233,22 @@ cm_handle_listen(struct session *s, const struct port_msg_hdr *hdr,
     }
 }
 
+/* Ports of other switches and VLANs count, so that a program does not take
+ * their addresses for the host's.  Refusals tell it as much already. */
+void
+cm_handle_lookup(struct session *s, const struct port_msg_hdr *hdr,
+                 int fds[] OVS_UNUSED)
+{
+    const struct path_view *view = registry_get_view();
+    const uint8_t *gid = ((const struct port_msg_cm_lookup *) hdr)->gid;
+    struct path_decision d;
+
+    path_decide(view, &s->port->path, gid, PORT_QP_RC, &d);
+    session_send_error(s, hdr, path_view_has_port(view, gid) ? EEXIST
+                               : d.native && port_is_native(s->port) ? EREMOTE
+                               : registry_is_resuming() ? ENOBUFS : ENOENT);
+}
+
 /* Returns an array of the services that 's' listens for, in no order. */
 struct json *
 cm_services_to_json(const struct session *s)

@@ -28,6 +28,8 @@ struct session;
 
 void cm_handle_listen(struct session *, const struct port_msg_hdr *,
                       int fds[]);
+void cm_handle_lookup(struct session *, const struct port_msg_hdr *,
+                      int fds[]);
 void cm_handle_message(struct session *, const struct port_msg_hdr *,
                        int fds[]);
 void cm_session_gone(struct session *);

@@ -71,6 +71,20 @@ path_view_add_native(struct path_view *view, const struct path_native *native)
     hmap_insert(&view->natives, &n->node, hash_bytes(native->gid, 16, 0));
 }
 
+/* Has a port of any switch 'gid'? */
+bool
+path_view_has_port(const struct path_view *view, const uint8_t gid[16])
+{
+    const struct path_gid *g;
+
+    HMAP_FOR_EACH_WITH_HASH (g, node, hash_bytes(gid, 16, 0), &view->gids) {
+        if (!memcmp(g->raw, gid, 16)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Of several ports that have the GID the one that can be reached is meant,
  * and a port that is up before one that is down. */
 const struct path_port *

@@ -132,6 +132,7 @@ void path_view_init(struct path_view *);
 void path_view_uninit(struct path_view *);
 void path_view_add(struct path_view *, const struct path_port *);
 void path_view_add_native(struct path_view *, const struct path_native *);
+bool path_view_has_port(const struct path_view *, const uint8_t gid[16]);
 
 const struct hca_gid *path_uplink_find_gid(const struct path_uplink *,
                                            const struct path_port *,
