@@ -139,6 +139,8 @@ benchdir = $(pkgdatadir)/bench
 dist_bench_DATA = \
 	utilities/bench/aims.py \
 	utilities/bench/chart.py \
+	utilities/bench/goals.py \
+	utilities/bench/middleware.py \
 	utilities/bench/tcp.py
 
 # For pvrdma-metrics.service.

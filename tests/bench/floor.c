@@ -4,7 +4,7 @@
 
 /* What this machine can do at best.
  *
- * usage: floor [SIZE]
+ * usage: floor [-n ROUNDS | SIZE]
  *
  * Without SIZE the floor under every latency: two threads on processors 0 and
  * 1 hand a number to and fro, each through a cache line of its own.  Prints
@@ -22,7 +22,7 @@
 #include <string.h>
 #include <time.h>
 
-#define N_ROUNDS 2000000
+static int n_rounds = 2000000;
 
 struct line {
     _Alignas(128) atomic_int value;
@@ -44,7 +44,7 @@ static void *
 echo(void *unused)
 {
     pin(0);
-    for (int i = 1; i <= N_ROUNDS; i++) {
+    for (int i = 1; i <= n_rounds; i++) {
         /* Pairs with the release in main(). */
         while (atomic_load_explicit(&there.value, memory_order_acquire)
                != i) {
@@ -97,7 +97,9 @@ copy(size_t size)
 int
 main(int argc, char *argv[])
 {
-    if (argc > 1) {
+    if (argc == 3 && !strcmp(argv[1], "-n") && atoi(argv[2]) > 0) {
+        n_rounds = atoi(argv[2]);
+    } else if (argc > 1) {
         return copy(strtoul(argv[1], NULL, 0));
     }
 
@@ -109,7 +111,7 @@ main(int argc, char *argv[])
         return 1;
     }
     clock_gettime(CLOCK_MONOTONIC, &start);
-    for (int i = 1; i <= N_ROUNDS; i++) {
+    for (int i = 1; i <= n_rounds; i++) {
         atomic_store_explicit(&there.value, i, memory_order_release);
         /* Pairs with the release in echo(). */
         while (atomic_load_explicit(&back.value, memory_order_acquire)
@@ -120,6 +122,6 @@ main(int argc, char *argv[])
     clock_gettime(CLOCK_MONOTONIC, &end);
     pthread_join(thread, NULL);
     printf("%.1f\n", ((end.tv_sec - start.tv_sec) * 1e9
-                      + (end.tv_nsec - start.tv_nsec)) / N_ROUNDS / 2);
+                      + (end.tv_nsec - start.tv_nsec)) / n_rounds / 2);
     return 0;
 }

@@ -4,6 +4,7 @@
 iperf3 and UCX's tcp on the same link, processors and sizes, in turn.
 
 The server is on host h2 and processor 0, the client on h1 and processor 1."""
+import csv
 import json
 import math
 import os
@@ -12,6 +13,7 @@ import shutil
 import statistics
 import subprocess
 import sys
+import tempfile
 import time
 
 from aims import Aims
@@ -27,7 +29,10 @@ ROUNDS_8B, ROUNDS_LARGE = 20000, 1000
 FEW = 10                        # Messages of a run that measures the start.
 TIMEOUT_S = 100
 LISTEN_S = 20
-TESTS = ['lat', 'wlat', *SIZES, 'rdma', 'relayed', 'fair']
+TRUST_S = 20
+CALIBRATIONS = 8
+UCX_WARM_UP = 10000             # Messages; its default.
+TESTS = ['default', 'relayed', 'lat', 'wlat', *SIZES, 'rdma', 'fair']
 
 # Debian 13's ucx_perftest expects mpirun unless its input is a terminal.
 UCX_PERFTEST = ['sh', '-c', 'exec ucx_perftest "$@" </dev/ptmx', 'sh']
@@ -47,8 +52,20 @@ def on(host, command, **options):
                           timeout=TIMEOUT_S, **options).stdout
 
 
-def count_of(size):
-    return min(BYTES // size, MESSAGES)
+def ucx_warm_up(most):
+    """Options that keep ucx_perftest's warm-up within 'most' messages."""
+    return ['-w', str(most)] if most < UCX_WARM_UP else []
+
+
+def calibrated(run):
+    """Returns the figure of 'run', a run of perftest.  That prints 0 if it
+    was preempted while it measured the processor's clock."""
+    for _ in range(CALIBRATIONS):
+        figure = run()
+        if figure:
+            return figure
+    raise Error('perftest printed 0 in %d runs: it cannot measure the clock; '
+                'try a quieter machine' % CALIBRATIONS)
 
 
 def iperf3_title(size):
@@ -76,8 +93,10 @@ def relays_time():
 
 
 class Bench:
-    def __init__(self, cycles, floor_dir):
+    def __init__(self, cycles, floor_dir, most):
         self.cycles = cycles
+        self.most = most                # Messages of a run.
+        self.rows = []                  # For the CSV file.
         self.dir = floor_dir
         self.address = on(SERVER, ['printenv', 'PVRDMA_ADDRESS']).strip()
         self.port = 19000
@@ -134,6 +153,9 @@ class Bench:
 
     # --- What is run ---
 
+    def count_of(self, size):
+        return min(BYTES // size, MESSAGES, self.most)
+
     def perftest(self, program, options, column, scale=1.0):
         """Returns a figure of it, and the processor time."""
         self.port += 1
@@ -150,7 +172,7 @@ class Bench:
 
     def latency(self, program='ib_send_lat', size=8, rounds=ROUNDS_8B):
         return self.perftest(program, ['-C', '-s', str(size), '-n',
-                                       str(rounds)],
+                                       str(min(rounds, self.most))],
                              LAT_TYPICAL, 1 / self.cycles)[0]
 
     def per_gib(self, measure, size):
@@ -158,9 +180,9 @@ class Bench:
         those of one of a few messages, since start and end cost as much as
         some GiB do.  'measure' is called with a number of messages."""
         few = measure(FEW)[1]
-        rate, cpu = measure(count_of(size))
+        rate, cpu = measure(self.count_of(size))
         return rate, ((cpu - few) * GIB
-                      / (size * (count_of(size) - FEW)))
+                      / (size * (self.count_of(size) - FEW)))
 
     def bandwidth(self, size, *options):
         return self.per_gib(lambda n: self.perftest(
@@ -173,12 +195,13 @@ class Bench:
         before = relays_time()
         rate, cpu = self.bandwidth(size, '-e')
         return rate, cpu, ((relays_time() - before) * GIB
-                           / (size * (count_of(size) + FEW)))
+                           / (size * (self.count_of(size) + FEW)))
 
     def ucx(self, test, size, count, column, scale):
         self.port += 1
         command = UCX_PERFTEST + ['-p', str(self.port), '-t', test, '-s',
-                                  str(size), '-n', str(count)]
+                                  str(size), '-n', str(min(count, self.most))]
+        command += ucx_warm_up(self.most)
         output, cpu = self.run_timed(
             command, command + ['-f', '-v', self.address],
             {'UCX_TLS': 'tcp', 'UCX_WARN_UNUSED_ENV_VARS': 'n'})
@@ -233,6 +256,11 @@ class Bench:
 
     # --- Telling ---
 
+    def record(self, name, unit, *columns):
+        """Notes each round for the CSV file: ours, and perhaps theirs."""
+        self.rows += [[name, unit, number, *figures]
+                      for number, figures in enumerate(zip(*columns), 1)]
+
     def line(self, title, unit, ours, others):
         """A row for 'ours', a figure for each round, and one for each of
         'others': name, figures, what the ratio must be, if anything ('<=
@@ -242,7 +270,10 @@ class Bench:
         print('%-46s %6s %9.4g %9.4g %9.4g'
               % (title, unit, min(ours), statistics.median(ours), max(ours)),
               flush=True)
+        self.record(title.strip(), unit, ours)
         for name, figures, must in others:
+            self.record(title.strip() + ', beside ' + name, unit, ours,
+                        figures)
             # Too little processor time can be none, or less, by the clock.
             ratio = statistics.median(
                 our / their if their > 0 else math.inf
@@ -297,9 +328,9 @@ class Bench:
     def test_rdma(self, rounds):
         """WRITEs and READs: their target's program takes no part."""
         for size in SIZES['bw-64k'], SIZES['bw-1m'], SIZES['bw-4m']:
-            options = ['-s', str(size), '-n', str(count_of(size))]
+            options = ['-s', str(size), '-n', str(self.count_of(size))]
             figures = [(self.perftest('ib_write_bw', options, BW_AVERAGE)[0],
-                        self.iperf3(size, count_of(size))[0],
+                        self.iperf3(size, self.count_of(size))[0],
                         self.perftest('ib_read_bw', options, BW_AVERAGE)[0])
                        for _ in range(rounds)]
             writes, iperf, reads = zip(*figures)
@@ -308,12 +339,57 @@ class Bench:
                           [(iperf3_title(size), iperf, '>= 0.95')])
 
     def set_trust(self, trust):
-        for host in SERVER, CLIENT:
-            on(host, ['ovs-vsctl', 'set', 'Interface', host + 'p1',
-                      'options:trust=' + trust])
+        """Sets options:trust of both ports, or with None removes it, and
+        waits until both agents choose the path that follows from it."""
+        verdict = 'verdict: tcp ' + ('(tunnel)' if trust else '(relayed)')
+        deadline = time.monotonic() + TRUST_S
+        for host, peer in (SERVER, CLIENT), (CLIENT, SERVER):
+            port = host + 'p1'
+            on(host, ['ovs-vsctl', 'set', 'Interface', port,
+                      'options:trust=' + trust] if trust else
+               ['ovs-vsctl', 'remove', 'Interface', port, 'options', 'trust'])
+            trace = ['ovs-appctl', 'pvrdma/trace', port, peer + 'p1']
+            while verdict not in on(host, trace):
+                if time.monotonic() > deadline:
+                    raise Error('%s: no "%s" after %d s:\n%s'
+                                % (port, verdict, TRUST_S, on(host, trace)))
+                time.sleep(0.02)
+
+    def test_default(self, rounds):
+        """Ports without options, in turn with trusted ones and with UCX."""
+        size = SIZES['bw-1m']
+        count = self.count_of(size)
+
+        def both(*options):
+            return self.latency(rounds=ROUNDS_8B // 4), calibrated(
+                lambda: self.perftest(
+                    'ib_send_bw',
+                    ['-s', str(size), '-n', str(count), *options],
+                    BW_AVERAGE)[0])
+
+        figures = []
+        for _ in range(rounds):
+            self.set_trust(None)
+            try:
+                relayed = both('-e')    # The relays need the processors.
+            finally:
+                self.set_trust('host')
+            figures.append(relayed + both()
+                           + self.ucx('tag_bw', size, count, UCX_MB_S, 1)[:1])
+        latency, bandwidth, trusted_latency, trusted, ucx = zip(*figures)
+        self.line('default ports (relayed): ib_send_lat 8 B', 'ns', latency,
+                  [('trust=host', trusted_latency, '<= 2')])
+        self.line('default ports (relayed): ib_send_bw -e 1 MiB', 'MiB/s',
+                  bandwidth,
+                  [('trust=host', trusted, ''), ('UCX tcp, tag_bw', ucx, '')])
+        self.line('trust=host: ib_send_bw 1 MiB', 'MiB/s', trusted,
+                  [('UCX tcp, tag_bw', ucx, '>= 1')])
+        self.record('default-lat8', 'ns', latency, trusted_latency)
+        self.record('default-bw1m', 'MiB/s', bandwidth, ucx)
+        self.record('trusted-bw1m', 'MiB/s', trusted, ucx)
 
     def test_relayed(self, rounds):
-        self.set_trust('none')
+        self.set_trust(None)
         try:
             latencies = [self.latency() for _ in range(rounds)]
             self.line('relayed: ib_send_lat 8 B', 'ns', latencies, [])
@@ -330,6 +406,7 @@ class Bench:
     def test_fair(self, rounds):
         indices, shares, rates = zip(*(self.fair()
                                        for _ in range(min(rounds, 5))))
+        self.record("Jain's index", '', indices)
         print('%-46s %6s %9.4f %9.4f %9.4f %14s' % (
             "100 QPs, one with 1 GiB messages: Jain's index", '',
             min(indices), statistics.median(indices), max(indices),
@@ -356,12 +433,12 @@ class Bench:
         return 1 if self.failures or strict and self.aims.n_missed else 0
 
 
-def check_machine():
-    for program, package in (('ib_send_lat', 'perftest'),
-                             ('ucx_perftest', 'ucx-utils'),
-                             ('iperf3', 'iperf3'),
-                             ('ss', 'iproute2'),
-                             ('taskset', 'util-linux')):
+def check_machine(tests):
+    needed = [('ib_send_lat', 'perftest'), ('ucx_perftest', 'ucx-utils'),
+              ('ss', 'iproute2'), ('taskset', 'util-linux')]
+    if set(tests) & {*SIZES, 'rdma'}:
+        needed.append(('iperf3', 'iperf3'))
+    for program, package in needed:
         if not shutil.which(program):
             raise Error('%s is missing: install the package %s'
                         % (program, package))
@@ -383,24 +460,35 @@ def own_loopback():
 
 
 def in_sandbox(script, options, network):
-    """Runs ourselves between two hosts made of 'network'."""
+    """Runs ourselves between two hosts made of 'network'.  Returns the exit
+    status and the rows for the CSV file."""
     sandbox = os.path.join(os.path.dirname(script), 'pvrdma-sandbox')
-    return subprocess.run(
-        (own_loopback() if network == 'loopback' else [])
-        + [sandbox, '--hosts', '2', '--ports', 'p1', '--network', network,
-         '--', sys.executable, script, '--tcp', network, '--rounds',
-         str(options.rounds), '--tests', ','.join(options.tests)]
-        + ['--strict'] * options.strict, check=False).returncode
+    with tempfile.NamedTemporaryFile('r', newline='') as figures:
+        status = subprocess.run(
+            (own_loopback() if network == 'loopback' else [])
+            + [sandbox, '--hosts', '2', '--ports', 'p1', '--network', network,
+               '--', sys.executable, script, '--tcp', network, '--rounds',
+               str(options.rounds), '--tests', ','.join(options.tests),
+               '--messages', str(options.messages), '--csv', figures.name]
+            + ['--strict'] * options.strict, check=False).returncode
+        return status, list(csv.reader(figures))[1:]
 
 
-def main(script, options, cycles):
-    check_machine()
+def main(script, options, cycles, write_csv):
+    check_machine(options.tests)
     here = os.environ.get('PVRDMA_SANDBOX')
     networks = ['namespaces', 'loopback'] if options.tcp == 'both' \
         else [options.tcp]
     if not here:
-        return max(in_sandbox(script, options, network)
-                   for network in networks)
+        statuses, rows = [], []
+        for network in networks:
+            status, more = in_sandbox(script, options, network)
+            prefix = network + ': ' if len(networks) > 1 else ''
+            statuses.append(status)
+            rows += [[prefix + row[0]] + row[1:] for row in more]
+        if options.csv:
+            write_csv(options.csv, rows)
+        return max(statuses)
     print('Two hosts, %s; %d rounds, in turn.' % (
         'in namespaces, joined by veth pairs and a bridge'
         if options.tcp == 'namespaces' else 'on the loopback device',
@@ -408,8 +496,13 @@ def main(script, options, cycles):
     if options.tcp == 'namespaces':
         for host in SERVER, CLIENT:
             on(host, ['sh', '-c', SET_RENO])
+    print('Ports have options:trust=host, except in the rows that say '
+          '"relayed".')
     print("An RC completion says that the peer executed the request; UCX's "
           'and iperf3\'s do not.')
     bench = Bench(cycles, os.path.join(os.path.dirname(script), os.pardir,
-                                       'tests', 'bench'))
-    return bench.run_tests(options.tests, options.rounds, options.strict)
+                                       'tests', 'bench'), options.messages)
+    status = bench.run_tests(options.tests, options.rounds, options.strict)
+    if options.csv:
+        write_csv(options.csv, bench.rows)
+    return status
