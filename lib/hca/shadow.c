@@ -7,6 +7,7 @@
 #include "hca/shadow-private.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -15,6 +16,7 @@
 #include "verbs/cq.h"
 #include "verbs/mr-private.h"
 #include "verbs/qp-private.h"
+#include "verbs/refusal.h"
 #include "verbs/sq.h"
 
 /* The device does most of what pollers leave undone. */
@@ -106,6 +108,24 @@ open_lane(struct device *device, struct channel *channel,
     return 0;
 }
 
+/* Tells the front end whether the device of 'msg' could be opened. */
+static void
+report_open(struct device *device, const struct port_msg_hca_channel *msg,
+            int error)
+{
+    char text[256] = "";
+
+    if (error) {
+        snprintf(text, sizeof text, "cannot open %.*s (%s); install "
+                 "ibverbs-providers, load ib_uverbs, and let the user of the "
+                 "process open /dev/infiniband/uverbs*",
+                 (int) sizeof msg->device, msg->device, strerror(error));
+    } else if (!msg->native) {
+        return;                 /* What was reported may still hold. */
+    }
+    refusal_set_hca_problem(device, text);
+}
+
 /* HCA_CHANNEL: there is a way to another endpoint, by a device.  One that
  * cannot be opened leaves the channel without a lane: what is bound to it is
  * said to have failed. */
@@ -142,6 +162,9 @@ shadow_handle_channel(void *device_, const struct port_msg_hca_channel *msg)
         device_log(device, "channel %u: device %.*s: %s",
                    (unsigned) msg->channel, (int) sizeof msg->device,
                    msg->device, strerror(error));
+    }
+    report_open(device, msg, error);
+    if (error) {
         return;
     }
     spin_lock(&lane->lock);

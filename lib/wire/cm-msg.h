@@ -80,8 +80,13 @@ struct cm_msg {
     uint8_t ack_timeout;        /* REQ: 4.096 us << this; 0: the default. */
     uint8_t private_size;       /* Bytes of: */
     uint8_t private_data[CM_MSG_MAX_PRIVATE];
-    uint8_t end;                /* 0. */
+    uint8_t flags;              /* CM_MSG_QPN_*. */
 };
+
+/* In a VM's REQ or REP: 'qpn' is not that of one of its QPs on the HCA.  A
+ * native endpoint must not see it, since another guest may have that number
+ * there, and the endpoint would end that one's connection as stale. */
+#define CM_MSG_QPN_VIRTUAL 1
 
 _Static_assert(sizeof(struct cm_msg) == 292, "no holes");
 

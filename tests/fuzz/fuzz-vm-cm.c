@@ -160,8 +160,11 @@ step(struct cm_proxy *proxy, struct fuzz_input *in)
         break;
     default:
         if (how) {
-            FUZZ_CHECK(cm_proxy_rq_psn(proxy, 0, ids[how & 1], 0, 0)
-                       < 1 << 24);
+            struct cm_proxy_rtr rtr = { 0, 1 };
+
+            cm_proxy_correct_rtr(proxy, 0, ids[how & 1], 0, &rtr);
+            FUZZ_CHECK(rtr.rq_psn < 1 << 24);
+            FUZZ_CHECK(rtr.path_mtu >= 1 && rtr.path_mtu <= 5);
         } else {
             cm_proxy_reset(proxy);
             FUZZ_CHECK(!cm_proxy_again(proxy, false));
@@ -170,10 +173,17 @@ step(struct cm_proxy *proxy, struct fuzz_input *in)
     }
 }
 
+static bool
+is_native_qp(void *aux, uint32_t qpn)
+{
+    (void) aux;
+    return qpn & 1;
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const struct cm_proxy_ops ops = { to_guest, to_peer };
+    static const struct cm_proxy_ops ops = { to_guest, to_peer, is_native_qp };
     struct cm_proxy *proxy = cm_proxy_create(&ops, NULL);
     struct fuzz_input in = { data, size };
 

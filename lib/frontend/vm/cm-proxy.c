@@ -82,6 +82,7 @@ struct conn {
     uint32_t peer_id;           /* Its number of the connection. */
     uint32_t peer_qpn;          /* QP number. */
     uint32_t peer_psn;          /* PSN of its first request. */
+    uint8_t native_mtu;         /* A native endpoint's, as enum ibv_mtu. */
 
     /* What a repeat consists of. */
     struct cm_mad mad;          /* Last REQ, REP, REJ or DREQ to the guest. */
@@ -314,6 +315,10 @@ translate_to_guest(struct conn *conn, enum cm_mad_kind kind,
                                   : DEFAULT_MTU;
     mad->ack_timeout = msg->ack_timeout ? at_most(msg->ack_timeout, 31)
                                         : DEFAULT_ACK_TIMEOUT;
+    if (port_cm_is_native(conn->peer) && !conn->datagram) {
+        mad->psn = ntohl(msg->send_psn) & MASK_24;
+        conn->native_mtu = mad->path_mtu;
+    }
     return copy_private_data(mad, msg);
 }
 
@@ -461,6 +466,9 @@ translate_to_peer(struct conn *conn, enum cm_msg_kind kind,
         .ack_timeout = mad->ack_timeout,
         .private_size = cm_mad_private_size(mad->kind),
     };
+    if (!conn->proxy->ops->is_native_qp(conn->proxy->aux, mad->qpn)) {
+        conn->msg.flags = CM_MSG_QPN_VIRTUAL;
+    }
     memcpy(conn->msg.private_data, mad->private_data, conn->msg.private_size);
     send_msg(conn, conn->msg);
 }
@@ -868,7 +876,9 @@ cm_proxy_from_peer(struct cm_proxy *proxy, const struct port_msg_cm *in)
     if (msg.kind == CM_MSG_REP) {
         handle_peer_rep(conn, &msg);
     } else if (msg.kind == CM_MSG_REJ) {
-        end_guest(conn, msg.reason, &msg);
+        bool silent = port_cm_is_native(in->peer) && msg.error;
+
+        end_guest(conn, silent ? CM_MAD_REJ_INVALID_GID : msg.reason, &msg);
     } else if (msg.kind == CM_MSG_DREQ) {
         handle_peer_dreq(conn);
     } else if (msg.kind == CM_MSG_DREP) {
@@ -962,20 +972,19 @@ cm_proxy_again(struct cm_proxy *proxy, bool new_agent)
     return proxy->n_conns != 0;
 }
 
-/* Returns the receive PSN for the guest's QP 'qpn', which the guest takes to
- * RTR with 'dest_qpn' at 'peer_gid' and with the receive PSN 'guest_psn'.  The
- * result is 'guest_psn' unless the proxy is connecting that QP.  See "PSNs" in
+/* Corrects '*rtr', with which the guest takes its QP 'qpn' to RTR with
+ * 'dest_qpn' at 'peer_gid', if the proxy is connecting that QP.  See "PSNs" in
  * cm-proxy.h. */
-uint32_t
-cm_proxy_rq_psn(const struct cm_proxy *proxy, uint32_t qpn,
-                const uint8_t peer_gid[16], uint32_t dest_qpn,
-                uint32_t guest_psn)
+void
+cm_proxy_correct_rtr(const struct cm_proxy *proxy, uint32_t qpn,
+                     const uint8_t peer_gid[16], uint32_t dest_qpn,
+                     struct cm_proxy_rtr *rtr)
 {
-    uint32_t psn = guest_psn;
+    const struct conn *newest = NULL;
 
     FOR_EACH_CONN (conn, proxy) {
         bool named = conn->guest_qpn == qpn
-                     && conn->guest_psn == (guest_psn & MASK_24)
+                     && conn->guest_psn == (rtr->rq_psn & MASK_24)
                      && (conn->state == CONN_PEER_REP
                          || conn->state == CONN_GUEST_REP
                          || conn->state == CONN_ESTABLISHED);
@@ -983,10 +992,15 @@ cm_proxy_rq_psn(const struct cm_proxy *proxy, uint32_t qpn,
         /* A passive guest may go to RTR before its REP names the QP. */
         if ((named || conn->state == CONN_PEER_REQ) && !conn->datagram
             && conn->peer_qpn == dest_qpn && same(conn->peer_gid, peer_gid)) {
-            psn = conn->peer_psn;       /* The newest connection wins. */
+            newest = conn;
         }
     }
-    return psn;
+    if (newest) {
+        rtr->rq_psn = newest->peer_psn;
+        if (newest->native_mtu) {
+            rtr->path_mtu = newest->native_mtu;
+        }
+    }
 }
 
 /* Life cycle. */

@@ -9,13 +9,16 @@
  *
  * A guest's kernel connects by management datagrams (MADs) on QP 1.  Endpoints
  * of the switch connect by wire/cm-msg.h, through the agents.  The proxy
- * translates between the two, whether the peer is a process or another VM.
+ * translates between the two, whether the peer is a process, another VM, or
+ * the bridge to native endpoints.
  *
  * PSNs: a MAD names the first PSN that its sender expects to receive, and a
  * cm_msg the first that its sender sends.  The proxy chooses the guest's send
  * PSN, but guest and peer each pick one for the other direction.  The peer's
  * counts: the device passes the receive PSN of each RC QP that goes to RTR
- * through cm_proxy_rq_psn().
+ * through cm_proxy_correct_rtr().  With a native endpoint, the host's kernel
+ * has put PSNs and a path MTU of its own on the wire, and the guest's QP gets
+ * all three.
  *
  * Place: gsi.c owns the proxy and moves its messages.  The proxy does no I/O.
  *
@@ -48,6 +51,15 @@ struct cm_proxy_ops {
 
     /* Sends a message as cm_send() does. */
     void (*to_peer)(void *aux, struct port_msg_cm *);
+
+    /* Returns whether the guest has a QP with the number 'qpn' on the HCA. */
+    bool (*is_native_qp)(void *aux, uint32_t qpn);
+};
+
+/* The attributes of the change to RTR that the guest's CM cannot know. */
+struct cm_proxy_rtr {
+    uint32_t rq_psn;
+    uint8_t path_mtu;           /* As enum ibv_mtu. */
 };
 
 struct cm_proxy *cm_proxy_create(const struct cm_proxy_ops *, void *aux);
@@ -61,8 +73,8 @@ void cm_proxy_from_peer(struct cm_proxy *, const struct port_msg_cm *);
 bool cm_proxy_again(struct cm_proxy *, bool new_agent);
 void cm_proxy_reset(struct cm_proxy *);
 
-uint32_t cm_proxy_rq_psn(const struct cm_proxy *, uint32_t qpn,
-                         const uint8_t peer_gid[16], uint32_t dest_qpn,
-                         uint32_t guest_psn);
+void cm_proxy_correct_rtr(const struct cm_proxy *, uint32_t qpn,
+                          const uint8_t peer_gid[16], uint32_t dest_qpn,
+                          struct cm_proxy_rtr *);
 
 #endif /* lib/frontend/vm/cm-proxy.h */

@@ -201,6 +201,15 @@ to_peer(void *dev_, struct port_msg_cm *msg)
     cm_send(dev->core, msg);
 }
 
+static bool
+is_native_qp(void *dev_, uint32_t qpn)
+{
+    const struct vm_device *dev = dev_;
+    const struct vm_qp *qp = id_table_lookup(&dev->qps_by_qpn, qpn);
+
+    return qp && qp->core && qp_is_native(qp->core);
+}
+
 /* The core's callbacks run in its progress thread, with its mutex held, and
  * leave the work to gsi_run(). */
 
@@ -270,7 +279,7 @@ gsi_run(struct vm_device *dev)
 int
 gsi_init(struct vm_device *dev)
 {
-    static const struct cm_proxy_ops ops = { to_guest, to_peer };
+    static const struct cm_proxy_ops ops = { to_guest, to_peer, is_native_qp };
 
     pthread_mutex_init(&dev->gsi.lock, NULL);
     list_init(&dev->gsi.inbox);

@@ -338,8 +338,12 @@ modify_core(struct vm_qp *qp, const struct abi_qp_attr *guest, uint32_t mask)
 
     memcpy(attr.dgid, guest->ah.dgid, sizeof attr.dgid);
     if (mask & QP_RQ_PSN) {
-        attr.rq_psn = cm_proxy_rq_psn(qp->up.dev->gsi.proxy, qp->core->qpn,
-                                      attr.dgid, attr.dest_qpn, attr.rq_psn);
+        struct cm_proxy_rtr rtr = { attr.rq_psn, attr.path_mtu };
+
+        cm_proxy_correct_rtr(qp->up.dev->gsi.proxy, qp->core->qpn, attr.dgid,
+                             attr.dest_qpn, &rtr);
+        attr.rq_psn = rtr.rq_psn;
+        attr.path_mtu = rtr.path_mtu;
     }
     qp_modify_async(qp->core, &attr, mask, command_defer(&qp->up));
     return EINPROGRESS;

@@ -30,7 +30,8 @@ static const uint8_t own4[16] = { [10] = 0xff, 0xff, 10, 0, 0, 1 };
 static const uint8_t peer4[16] = { [10] = 0xff, 0xff, 10, 0, 0, 2 };
 static const uint8_t own6[16] = { 0xfd, [15] = 1 };
 static const uint8_t peer6[16] = { 0xfd, [15] = 2 };
-static const uint8_t name[16] = "peer";
+static uint8_t name[16] = "peer";
+static uint32_t native_qpn;     /* The guest's QP on the HCA, or 0. */
 
 static struct cm_proxy *proxy;
 static const uint8_t *own, *peer;       /* The GIDs in use. */
@@ -63,6 +64,13 @@ to_peer(void *aux, struct port_msg_cm *m)
     msgs[n_msgs++ % QUEUE] = *m;
 }
 
+static bool
+is_native_qp(void *aux, uint32_t qpn)
+{
+    (void) aux;
+    return qpn == native_qpn;
+}
+
 static void
 drain(void)
 {
@@ -79,7 +87,7 @@ quiet(void)
 static void
 start(void)
 {
-    static const struct cm_proxy_ops ops = { to_guest, to_peer };
+    static const struct cm_proxy_ops ops = { to_guest, to_peer, is_native_qp };
 
     cm_proxy_destroy(proxy);
     proxy = cm_proxy_create(&ops, NULL);
@@ -289,7 +297,11 @@ has_ids(void)
 static uint32_t
 rq_psn(uint32_t qpn, uint32_t dest_qpn, uint32_t psn)
 {
-    return cm_proxy_rq_psn(proxy, qpn, peer, dest_qpn, psn);
+    struct cm_proxy_rtr rtr = { psn, 4 };
+
+    cm_proxy_correct_rtr(proxy, qpn, peer, dest_qpn, &rtr);
+    CU_ASSERT(rtr.path_mtu == 4);       /* Between ports it stays. */
+    return rtr.rq_psn;
 }
 
 static void
@@ -391,6 +403,59 @@ test_cm_ipv6(void)
     peer_sends(m);
     CU_ASSERT(guest_gets(REQ) && get(16, 8) != guid);
     CU_ASSERT(rq_psn(GUEST_QPN, PEER_QPN, GUEST_PSN) == 5);
+}
+
+/* Does the guest's QP get the receive PSN and the MTU of the host's kernel? */
+static bool
+has_native_rtr(void)
+{
+    struct cm_proxy_rtr rtr = { GUEST_PSN, 4 };
+
+    cm_proxy_correct_rtr(proxy, GUEST_QPN, peer, PEER_QPN, &rtr);
+    return rtr.rq_psn == PEER_PSN && rtr.path_mtu == 2;
+}
+
+static void
+native_says(int kind)
+{
+    struct cm_msg m = peer_msg(kind);
+
+    m.send_psn = htonl(0x515253);
+    m.path_mtu = 2;
+    peer_sends(m);
+}
+
+static void
+test_cm_native(void)
+{
+    start_active();
+    CU_ASSERT(msg.flags == CM_MSG_QPN_VIRTUAL);
+
+    port_cm_set_native(name);
+    native_qpn = GUEST_QPN;
+    start_active();
+    CU_ASSERT(!msg.flags);
+    native_says(CM_MSG_REP);
+    CU_ASSERT(guest_gets(REP) && get(20, 3) == 0x515253 && has_native_rtr());
+
+    start();
+    native_says(CM_MSG_REQ);
+    CU_ASSERT(peer_gets(CM_MSG_KEEP) && guest_gets(REQ));
+    CU_ASSERT(get(44, 3) == 0x515253 && body[50] >> 4 == 2);
+    CU_ASSERT(has_native_rtr());
+    number = get(0, 4);
+    native_qpn = 0;
+    guest_replies();
+    CU_ASSERT(peer_gets(CM_MSG_REP) && msg.flags == CM_MSG_QPN_VIRTUAL);
+
+    /* Silence is not the consumer's rejection, whose data NVMe would read. */
+    start_active();
+    struct cm_msg m = peer_msg(CM_MSG_REJ);
+    m.reason = 4;
+    m.error = htonl(ETIMEDOUT);
+    peer_sends(m);
+    CU_ASSERT(guest_gets(REJ) && get(10, 2) == 12);
+    strncpy((char *) name, "peer", sizeof name);
 }
 
 static void
@@ -782,6 +847,7 @@ main(void)
     CU_ADD_TEST(suite, test_cm_active);
     CU_ADD_TEST(suite, test_cm_passive);
     CU_ADD_TEST(suite, test_cm_ipv6);
+    CU_ADD_TEST(suite, test_cm_native);
     CU_ADD_TEST(suite, test_cm_reject);
     CU_ADD_TEST(suite, test_cm_cancel);
     CU_ADD_TEST(suite, test_cm_private_data_too_long);

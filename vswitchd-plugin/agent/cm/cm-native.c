@@ -386,7 +386,8 @@ names_own_qp(const struct port *port, const struct port_msg_cm *cm)
     }
 
     const struct lease *lease = lease_lookup(&port->qps, ntohl(msg.qpn));
-    return lease && lease->count == 1 && native_find(lease->owner);
+    return lease && lease->count == 1 && native_find(lease->owner)
+           && !(msg.flags & CM_MSG_QPN_VIRTUAL);
 }
 
 /* Checks the request 'cm' of 's' for a new connection.  Returns 0 or a
