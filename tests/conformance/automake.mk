@@ -104,6 +104,7 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/vm/vm-events.c \
 	tests/conformance/vm/vm-hca.c \
 	tests/conformance/vm/vm-memory.c \
+	tests/conformance/vm/vm-native.c \
 	tests/conformance/vm/vm-protocol.c \
 	tests/conformance/vm/vm-rings.c
 CONFORMANCE_WRAP = -Wl,--wrap=memcpy_lane_open -Wl,--wrap=sysconf

@@ -112,6 +112,7 @@ static const struct {
     { "drivers", hca_driver_cases, .not_vm = VM_SAME_HCA },
     { "scatter", hca_scatter_cases },
     { "guest", vm_hca_cases },
+    { "native", vm_native_cases },
     { "binding", binding_cases, .not_by_hca = true,
       .not_vm = VM_CALLS_CORE },
     { "turns", turn_cases, .not_by_hca = true, .not_vm = VM_NO_LANES },

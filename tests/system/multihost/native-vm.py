@@ -83,6 +83,8 @@ def test_prerequisites() -> None:
     traces(HCA)
     finds("ok native p1: can reach")
     for change, text, undo in (
+            ("remove Interface p1 options hca", "external_ids:pvrdma-vm-user",
+             "set Interface p1 options:hca=trusted"),
             ("set Interface up0 options:device=none", "the host of p1",
              "set Interface up0 options:device=hca1"),
             ("set Interface p1 options:ip=10.9.0.18", "(ip address add)",
