@@ -103,6 +103,8 @@ GUESTS = \
 	tests/guests/machine.py \
 	tests/guests/native_cm.py \
 	tests/guests/natives.py \
+	tests/guests/nested.py \
+	tests/guests/nested_vm.py \
 	tests/guests/nvmet.py \
 	tests/guests/played.py \
 	tests/guests/refusals.py \
