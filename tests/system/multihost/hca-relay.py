@@ -21,7 +21,7 @@ from far import restart                                 # noqa: E402
 from hca_client import (                                # noqa: E402
     ASK, EXPECT, EXPECTED, FAILED, HCA_AGAIN, HCA_CHANNEL, HCA_QP, INVALIDATE,
     INVALIDATED, LEAVING, LEFT, MADE, MAX_PINNED, PATH_HCA, PATH_TCP, READY,
-    REPLY, SEALED, TELL, TOLD, UNFIT, Pair, on)
+    REPLY, SEALED, TELL, TOLD, UNFIT, HcaEndpoint, Pair, on)
 from port_client import CHANNEL, REVOKE, wait_for       # noqa: E402
 
 
@@ -264,6 +264,49 @@ def test_incapable():
         pair = Pair(hca)
         pair.expect_tcp()
         pair.close()
+
+
+def test_vms():
+    """The VM user's devices need no option, and nobody else gains by them."""
+    vm, process = 1 | 4, 1      # Flags of HELLO.
+
+    def takes(path, *flags):
+        pair = Pair(flags)
+        if path == "hca":
+            pair.join()
+        else:
+            pair.expect_tcp()
+        pair.close()
+
+    def on_both(*command):
+        for host in ("h1", "h2"):
+            on(host, "ovs-vsctl", *(w.replace("@", host) for w in command))
+
+    have_uplinks()
+    on_both("remove", "Interface", "@p1", "options", "hca")
+    wait_verdict("tcp")
+    devices = [HcaEndpoint(host, host + "p1", vm) for host in ("h1", "h2")]
+    takes("tcp", vm, vm)
+
+    on_both("set", "Open_vSwitch", ".",
+            "external_ids:pvrdma-vm-user=%d" % os.getuid())
+    wait_verdict("hca")
+    takes("hca", vm, vm)
+    takes("tcp", process, vm)
+    takes("tcp", vm, process)
+    for key, value in (("hca", "off"), ("trust", "none")):
+        on("h1", "ovs-vsctl", "set", "Interface", "h1p1",
+           "options:%s=%s" % (key, value))
+        wait_verdict("tcp")
+        takes("tcp", vm, vm)
+        on("h1", "ovs-vsctl", "remove", "Interface", "h1p1", "options", key)
+        wait_verdict("hca")
+
+    # A new agent knows it before the device is back.
+    restart("h1", "ovs-pvrdmad")
+    wait_verdict("hca")
+    for each in devices:
+        each.close()
 
 
 def test_garbage():

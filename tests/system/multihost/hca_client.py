@@ -25,7 +25,7 @@ def on(host, *command):
 
 
 class HcaEndpoint(Endpoint):
-    """One that can open devices, or not."""
+    """One that can open devices, or not; 'hca' may be all flags of HELLO."""
 
     def __init__(self, host, port, hca=True):
         self.hca = hca
@@ -36,7 +36,7 @@ class HcaEndpoint(Endpoint):
         if kind == HELLO and self.hca:
             self.xid += 1
             data = bytearray(packet(kind, body, self.xid))
-            struct.pack_into("=H", data, 6, 1)
+            struct.pack_into("=H", data, 6, self.hca)
             self.send(bytes(data), fds)
             return self.recv()
         return super().call(kind, body, fds)

@@ -395,6 +395,8 @@ port_update_state(struct port *port, const struct path_host *host)
     /* After a restart the other hosts' QPs stay on their HCAs. */
     if (!port->greeted) {
         port->for_vm = logical_port_had_vm(port->bridge, port->name);
+    } else if (port->n_vms) {
+        port->for_vm = vm_session_any_trusted(port);
     }
     port->path = (struct path_port) {
         .name = port->name,

@@ -85,19 +85,29 @@ vm_session_begin(struct session *s)
     vm_session_check_port(s->port);
 }
 
+/* Returns whether a session of 'port' is a trusted VM. */
+bool
+vm_session_any_trusted(const struct port *port)
+{
+    const struct session *s;
+
+    if (port->n_vms) {
+        LIST_FOR_EACH (s, node, &port->sessions) {
+            if (session_is_trusted_vm(s)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* Notes whether 'port', which has a new session, is a trusted VM's.  That
  * outlasts the VM's session, since its device attaches anew for each QEMU. */
 void
 vm_session_update_port(struct port *port)
 {
-    const struct session *s;
-    bool for_vm = false;
+    bool for_vm = vm_session_any_trusted(port);
 
-    if (port->n_vms) {
-        LIST_FOR_EACH (s, node, &port->sessions) {
-            for_vm = for_vm || session_is_trusted_vm(s);
-        }
-    }
     port->greeted = true;
     if (port->for_vm != for_vm) {
         port->for_vm = for_vm;

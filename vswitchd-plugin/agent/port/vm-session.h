@@ -17,6 +17,7 @@
  * Trust: all of it is the endpoint's claim and alone grants no privilege; see
  * agent/config/vm-user.h for what does. */
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "wire/port-msg-vm.h"
@@ -33,6 +34,7 @@ struct vm_session {
 };
 
 void vm_session_begin(struct session *);
+bool vm_session_any_trusted(const struct port *);
 void vm_session_update_port(struct port *);
 void vm_session_end(struct session *);
 const char *vm_session_get_problem(const struct port *);
