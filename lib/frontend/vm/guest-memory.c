@@ -256,18 +256,43 @@ guest_memory_unmap(struct guest_memory *memory, struct device *device,
     return 0;
 }
 
-/* Handles SIGBUS at 'p'.  If 'p' is in a file of the guest, which then has
- * shrunk, puts zeros in the place of the file, so that the access can finish,
- * and returns true.  Async-signal-safe. */
+static bool
+put_zeros(uintptr_t addr, size_t size)
+{
+    return mmap((void *) addr, size, PROT_READ | PROT_WRITE,
+                MAP_FIXED | MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE,
+                -1, 0) != MAP_FAILED;
+}
+
+/* Path hca maps the guest's files a second time (hca/shadow-map.h).  If one of
+ * them has shrunk, puts zeros in the place of the page at 'p'. */
+static bool
+replace_page(struct guest_memory *memory, uintptr_t p)
+{
+    for (size_t i = 0; i < GUEST_MEMORY_MAX_FILES; i++) {
+        const struct guest_file *file = &memory->files[i];
+        struct stat st;
+
+        if (atomic_load(&file->base) && !fstat(file->shared.fd, &st)
+            && (uint64_t) st.st_size < file->size) {
+            size_t size = file->shared.page_size;
+
+            return put_zeros(p - p % size, size);
+        }
+    }
+    return false;
+}
+
+/* Handles SIGBUS at 'p'.  If a file of the guest has shrunk, puts zeros in its
+ * place, so that the access can finish, and returns true.
+ * Async-signal-safe. */
 bool
 guest_memory_fault(struct guest_memory *memory, const void *p)
 {
     struct guest_file *file = file_at(memory, p);
 
-    if (!file
-        || mmap(file->base, file->size, PROT_READ | PROT_WRITE,
-                MAP_FIXED | MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE,
-                -1, 0) == MAP_FAILED) {
+    if (file ? !put_zeros((uintptr_t) file->base, file->size)
+             : !replace_page(memory, (uintptr_t) p)) {
         return false;
     }
     atomic_store(&memory->shrunk, true);

@@ -7,6 +7,7 @@
 
 #include <string.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "conformance/vm/vm-arena.h"
 #include "hca/shadow-private.h"
@@ -302,6 +303,29 @@ test_unplug_unpins_before_the_reply(void)
     CU_ASSERT(conf_is_filled(dimm.va, PAGE, 3));
 }
 
+/* The fake HCA, like some providers, stores through the device's pointers. */
+static void
+test_file_shrinks_under_the_hca(void)
+{
+    struct arena r;
+
+    SKIP_ON_REAL_HCA();
+    REQUIRE(arena_open(&r));
+    const struct conf_pair *p = &r.p;
+    REQUIRE(!conf_write(p->qb, 1, p->b->buf, 8, p->a, p->a->buf));
+    REQUIRE(conf_expect(p->b, 1, WC_SUCCESS));
+    conf_vm_stop_interrupts(r.vm);
+    p->a->deaf = true;
+    REQUIRE(!ftruncate(r.driver->ram.fd, 0));
+    CU_ASSERT(!conf_write(p->qb, 1, p->b->buf, 8, p->a, p->a->buf));
+
+    bool ended = vm_host_wait_for_end(r.vm->host, (int) conf_ms(2000));
+    vm_driver_close(r.driver);
+    r.vm->driver = NULL;
+    CU_ASSERT(ended && vm_host_has_logged(r.vm->host, "has shrunk"));
+    CU_ASSERT(arena_witness_works(&r));
+}
+
 enum end { UNPLUG, RESET, KILL, N_ENDS };
 
 /* The guest has regions of both kinds on the HCA, and requests in flight. */
@@ -440,6 +464,7 @@ const struct conf_case vm_hca_cases[] = {
     CASE(test_receives_beyond_max_pinned, ON_VM_HCA),
     CASE(test_dma_region_has_holes, ON_VM_HCA),
     CASE(test_unplug_unpins_before_the_reply, ON_VM_HCA),
+    CASE(test_file_shrinks_under_the_hca, ON_VM_HCA),
     CASE(test_nothing_stays_pinned, ON_VM_HCA),
     CASE(test_keys_of_another_guest, ON_VM_HCA),
     CASE(test_dma_key_is_local, ON_VM_HCA),
