@@ -457,6 +457,38 @@ test_native_keys(void)
     CU_ASSERT(page_works(&k, &page, 1) && is_on_hca(k.r.p.qa));
 }
 
+/* A program with polled doorbells posts without a trap, and is woken. */
+static void
+test_polled_doorbells(void)
+{
+    const struct conf_mode *usual = conf_mode;
+    struct conf_mode polled = *usual;
+    struct conf_pair p;
+
+    polled.polled = true;
+    conf_mode = &polled;
+    bool opened = conf_pair_open(&p, NULL);
+    conf_mode = usual;
+    REQUIRE(opened && conf_roundtrip(&p) && is_on_hca(p.qa));
+
+    for (uint32_t i = 0; i < 8; i++) {
+        uint32_t n_events = atomic_load(&p.b->n_events);
+
+        conf_fill(p.a->buf, 3 * PAGE, i);
+        REQUIRE(!conf_arm(p.b, p.b->cq, false));
+        REQUIRE(i % 2 || !conf_recv(p.qb, 1, p.b->buf, 3 * PAGE));
+        REQUIRE(!conf_send(p.qa, 2, p.a->buf, 3 * PAGE));
+        REQUIRE(!(i % 2) || !conf_recv(p.qb, 1, p.b->buf, 3 * PAGE));
+        p.b->deaf = true;
+        REQUIRE(conf_until(&p.b->n_events, n_events + 1, conf_ms(2000)));
+        p.b->deaf = false;
+        REQUIRE(conf_expect(p.b, 1, WC_SUCCESS));
+        REQUIRE(conf_expect(p.a, 2, WC_SUCCESS));
+        REQUIRE(conf_is_filled(p.b->buf, 3 * PAGE, i));
+    }
+    CU_ASSERT(!p.a->vm->driver->n_traps && !p.b->vm->driver->n_traps);
+}
+
 const struct conf_case vm_hca_cases[] = {
     CASE(test_dma_region_over_all_ram, ON_VM_HCA),
     CASE(test_all_ram_counts_once, ON_VM_HCA),
@@ -470,5 +502,6 @@ const struct conf_case vm_hca_cases[] = {
     CASE(test_dma_key_is_local, ON_VM_HCA),
     CASE(test_dma_region_changes_paths, ON_VM_HCA),
     CASE(test_native_keys, ON_VM_HCA),
+    CASE(test_polled_doorbells, ON_VM_HCA),
     { 0 },
 };
