@@ -303,6 +303,56 @@ test_unplug_unpins_before_the_reply(void)
     CU_ASSERT(conf_is_filled(dimm.va, PAGE, 3));
 }
 
+static bool
+peer_writes(const struct conf_pair *p, uint64_t addr, uint32_t rkey,
+            enum wc_status status)
+{
+    return !conf_post(p->qb, &(struct conf_wr) {
+               .wr_id = 2, .opcode = WR_RDMA_WRITE, .flags = WR_SIGNALED,
+               .sge = { conf_sge(p->b, p->b->buf, PAGE) }, .n_sge = 1,
+               .remote_addr = addr, .rkey = rkey })
+           && conf_expect(p->b, 2, status);
+}
+
+/* A region loses one of two pages.  Its peer still reaches the other. */
+static void
+test_unplug_part_of_a_region(void)
+{
+    const unsigned int n_dropped = fake_agent_n_keys(conf_agent,
+                                                     PORT_HCA_KEY_INVALIDATED);
+    struct abi_response response;
+    struct page dimm;
+    struct kernel k;
+
+    REQUIRE(open_kernel(&k) && plug(&k, &dimm));
+    const struct conf_pair *p = &k.r.p;
+    const struct page page = page_in(&k, 0, 0);
+    const struct vm_buffer *directory = vm_ram_directory(
+        &k.r.driver->ram, (uint64_t[]) { page.sge.addr, DIMM_ADDR }, 2);
+    REQUIRE(!vm_driver_command(k.r.driver, &(struct abi_command) {
+        .opcode = ABI_CREATE_MR,
+        .create_mr = { .length = 2 * PAGE, .directory = directory->pages[0],
+                       .pd = k.pd.handle, .n_pages = 2,
+                       .access = ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE },
+    }, &response));
+    uint32_t rkey = response.create_mr.rkey;
+
+    conf_fill(p->b->buf, PAGE, 1);
+    REQUIRE(peer_writes(p, PAGE, rkey, WC_SUCCESS) && is_on_hca(p->qb));
+    REQUIRE(!vm_client_dma_unmap(&k.r.driver->client, DIMM_ADDR, PAGE));
+    REQUIRE(!registered_by(p->a, NULL));
+    for (int i = 0; fake_agent_n_keys(conf_agent, PORT_HCA_KEY_INVALIDATED)
+                    == n_dropped; i++) {
+        REQUIRE(i < 2000 && conf_quiet(p->b, 5));
+    }
+
+    conf_fill(p->b->buf, PAGE, 2);
+    REQUIRE(peer_writes(p, 0, rkey, WC_SUCCESS) && !is_on_hca(p->qb));
+    REQUIRE(peer_writes(p, PAGE, rkey, WC_REM_ACCESS_ERR));
+    CU_ASSERT(conf_is_filled(page.va, PAGE, 2));
+    CU_ASSERT(conf_is_filled(dimm.va, PAGE, 1));
+}
+
 /* The fake HCA, like some providers, stores through the device's pointers. */
 static void
 test_file_shrinks_under_the_hca(void)
@@ -409,11 +459,7 @@ test_dma_key_is_local(void)
     const struct page page = page_in(&k, 0, 0);
     REQUIRE(page_works(&k, &page, 1));
     memset(p->b->buf, 0, PAGE);
-    REQUIRE(!conf_post(p->qb, &(struct conf_wr) {
-        .wr_id = 2, .opcode = WR_RDMA_WRITE, .flags = WR_SIGNALED,
-        .sge = { conf_sge(p->b, p->b->buf, PAGE) }, .n_sge = 1,
-        .remote_addr = page.sge.addr, .rkey = k.dma.rkey }));
-    CU_ASSERT(conf_expect(p->b, 2, WC_REM_ACCESS_ERR));
+    CU_ASSERT(peer_writes(p, page.sge.addr, k.dma.rkey, WC_REM_ACCESS_ERR));
     CU_ASSERT(conf_is_filled(page.va, PAGE, 1));
 }
 
@@ -496,6 +542,7 @@ const struct conf_case vm_hca_cases[] = {
     CASE(test_receives_beyond_max_pinned, ON_VM_HCA),
     CASE(test_dma_region_has_holes, ON_VM_HCA),
     CASE(test_unplug_unpins_before_the_reply, ON_VM_HCA),
+    CASE(test_unplug_part_of_a_region, ON_VM_HCA),
     CASE(test_file_shrinks_under_the_hca, ON_VM_HCA),
     CASE(test_nothing_stays_pinned, ON_VM_HCA),
     CASE(test_keys_of_another_guest, ON_VM_HCA),
