@@ -311,7 +311,6 @@
       What the host tells others of its port: <code>trust</code>,
       <code>hca</code>, <code>pin</code> and <code>pinned-by</code>,
       <code>allowed-peers</code>, <code>protected</code>;
-      with <code>vm</code> it has, or last had, the device of a VM;
       with <code>idle</code> it is down for a
       reason of its own, and lets others have its GIDs.  With
       <code>defined</code> the agent created the port from its <ref

@@ -166,7 +166,9 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
         vm_session_begin(s);
         reply.hdr.flags = PORT_HELLO_VM;
     }
-    vm_session_update_port(s->port);
+    if (port_check_vm(s->port)) {
+        registry_refresh_soon();
+    }
     s->marks = (hdr->flags & PORT_HELLO_MARKS) != 0;
     reply.hdr.flags |= hdr->flags & (PORT_HELLO_MARKS | PORT_HELLO_LOOKUP);
     s->reader = (hdr->flags & PORT_HELLO_TRAFFIC) != 0;

@@ -309,6 +309,10 @@ is_chosen(size_t mode, size_t suite, const struct conf_case *c,
         || !is_for(&modes[mode], c->where)) {
         return false;
     }
+    if (suites[suite].cases == thread_cases && modes[mode].vm
+        && modes[mode].streams == FAKE_HCA && !conf_is_full()) {
+        return false;           /* It takes a quarter of the mode's time. */
+    }
     snprintf(name, sizeof name, "%s/%s/%s", modes[mode].name,
              suites[suite].name, c->name);
     return !word || strstr(name, word);

@@ -368,9 +368,6 @@ fill_options(const struct port *port, struct smap *options)
     if (port_may_use_hca(port)) {
         smap_add(options, "hca", "trusted");
     }
-    if (port->for_vm) {
-        smap_add(options, "vm", "true");
-    }
     smap_add(options, "trust", port->options.trust_host ? "host" : "none");
     if (port->defined) {
         const char *note = realise_get_note(port->name);

@@ -179,14 +179,10 @@ switch_pin_lookup(const char *bridge)
     return shash_find_data(&pins, bridge);
 }
 
-/* The keys of the ports whose bindings have options:vm. */
-static struct sset vm_ports = SSET_INITIALIZER(&vm_ports);
-
 /* Reads all of them anew from 'idl'. */
 void
 logical_ports_update(struct ovsdb_idl *idl)
 {
-    const struct pvrec_port_binding *binding;
     const struct pvrec_switch *sw;
     const struct pvrec_port *row;
 
@@ -197,24 +193,6 @@ logical_ports_update(struct ovsdb_idl *idl)
     PVREC_PORT_FOR_EACH (row, idl) {
         add_row(row);
     }
-    sset_clear(&vm_ports);
-    PVREC_PORT_BINDING_FOR_EACH (binding, idl) {
-        if (smap_get_bool(&binding->options, "vm", false)) {
-            sset_add_and_free(&vm_ports,
-                              port_key(binding->switch_, binding->port));
-        }
-    }
-}
-
-/* Returns whether an agent has published that the port is a trusted VM's. */
-bool
-logical_port_had_vm(const char *bridge, const char *port)
-{
-    char *key = port_key(bridge, port);
-    bool found = sset_contains(&vm_ports, key);
-
-    free(key);
-    return found;
 }
 
 /* Returns whom alone the port may talk to, or NULL if that is everybody;

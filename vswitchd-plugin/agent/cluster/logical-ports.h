@@ -53,7 +53,6 @@ const struct shash *switch_pins_get_all(void);
 
 const struct logical_port *logical_port_lookup(const char *bridge,
                                                const char *port);
-bool logical_port_had_vm(const char *bridge, const char *port);
 const struct switch_pin *switch_pin_lookup(const char *bridge);
 const struct sset *logical_port_get_peers(const struct logical_port *);
 bool logical_ports_restrict_gids(void);

@@ -25,6 +25,7 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_port_memory);
 #define COMPANION "companion"
 #define COMPANION_MAC "companion_mac"
 #define REFUSED "refused"
+#define VM "vm"
 
 static const char *base_dir;
 
@@ -61,6 +62,8 @@ port_memory_load(const char *port, struct port_memory *memory)
     if (json && json->type == JSON_OBJECT) {
         const struct json *refused = shash_find_data(json_object(json),
                                                      REFUSED);
+        const struct json *vm = shash_find_data(json_object(json), VM);
+        memory->for_vm = vm && vm->type == JSON_TRUE;
         memory->refused = refused && refused->type == JSON_TRUE;
         if (eth_addr_from_string(get_string(json, COMPANION_MAC),
                                  &memory->companion_mac)) {
@@ -106,10 +109,13 @@ port_memory_save(const char *port, const struct port_memory *memory)
     char *path = path_of(port);
     int error = 0;
 
-    if (memory->refused || memory->companion) {
+    if (memory->refused || memory->for_vm || memory->companion) {
         struct json *json = json_object_create();
         if (memory->refused) {
             json_object_put(json, REFUSED, json_boolean_create(true));
+        }
+        if (memory->for_vm) {
+            json_object_put(json, VM, json_boolean_create(true));
         }
         if (memory->companion) {
             json_object_put_string(json, COMPANION, memory->companion);

@@ -12,7 +12,8 @@
  * '<rundir>/pvrdma/.<port>.json', beside the port's directory, where no guest
  * can write:
  *
- *     {"companion": "tap1", "companion_mac": "02:...", "refused": true}
+ *     {"companion": "tap1", "companion_mac": "02:...", "refused": true,
+ *      "vm": true}
  *
  * Place: agent/port/port.c.  A file that is no such thing counts as none. */
 
@@ -24,6 +25,7 @@ struct sset;
 
 struct port_memory {
     bool refused;               /* Another port was left one of its GIDs. */
+    bool for_vm;                /* It has, or last had, a trusted VM. */
     char *companion;            /* Owned; NULL: it had no MAC from one. */
     struct eth_addr companion_mac;
 };

@@ -60,6 +60,7 @@ port_create(const char *name, uint32_t first_qpn)
     }
     free(bad_name);
     port->refused = memory.refused;
+    port->for_vm = memory.for_vm;
     port->companion = memory.companion;
     port->has_companion_mac = memory.companion;
     port->companion_mac = memory.companion_mac;
@@ -78,6 +79,7 @@ remember(struct port *port)
 {
     port->forgetful = port_memory_save(port->name, &(struct port_memory) {
         .refused = port->refused,
+        .for_vm = port->for_vm,
         .companion = port->has_companion_mac ? port->companion : NULL,
         .companion_mac = port->companion_mac });
 }
@@ -378,6 +380,20 @@ port_set_loss(struct port *port, const char *loss)
     }
 }
 
+/* Notes whether a session of 'port' is a trusted VM.  The answer outlasts the
+ * session, since a device attaches anew for each QEMU, and the agent, whose
+ * restart must not take QPs off their HCAs.  Returns true if it changed. */
+bool
+port_check_vm(struct port *port)
+{
+    if (port->for_vm == vm_session_any_trusted(port)) {
+        return false;
+    }
+    port->for_vm = !port->for_vm;
+    remember(port);
+    return true;
+}
+
 /* Derives the port's state from all that can keep it down.  'host' is this
  * one and must outlive the port's path. */
 void
@@ -392,11 +408,8 @@ port_update_state(struct port *port, const struct path_host *host)
                                                         port->name);
     const struct switch_pin *pin = switch_pin_lookup(port->bridge);
 
-    /* After a restart the other hosts' QPs stay on their HCAs. */
-    if (!port->greeted) {
-        port->for_vm = logical_port_had_vm(port->bridge, port->name);
-    } else if (port->n_vms) {
-        port->for_vm = vm_session_any_trusted(port);
+    if (port->n_vms) {
+        port_check_vm(port);    /* The VM user may have changed. */
     }
     port->path = (struct path_port) {
         .name = port->name,

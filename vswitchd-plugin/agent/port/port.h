@@ -96,8 +96,7 @@ struct port {
     struct ovs_list sessions;   /* Contains "struct session"s. */
     size_t n_sessions;
     size_t n_vms;               /* Sessions that claim to be a VM. */
-    bool greeted;               /* A session has said HELLO. */
-    bool for_vm;                /* At the last HELLO it had a trusted VM. */
+    bool for_vm;                /* It has, or last had, a trusted VM. */
     size_t queued_bytes, queued_fds;    /* Waiting for them to read. */
     struct lease_space qps;
     uint32_t n_cqs, n_mrs;      /* Quota leased. */
@@ -164,6 +163,7 @@ bool port_configure(struct port *, const struct port_config *,
                     const struct host_key *);
 bool port_follow_vlan(struct port *);
 void port_set_conflict(struct port *, char *conflict);
+bool port_check_vm(struct port *);
 void port_set_refused(struct port *, bool refused);
 void port_set_loss(struct port *, const char *loss);
 void port_update_state(struct port *, const struct path_host *);

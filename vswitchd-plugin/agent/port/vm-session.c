@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "openvswitch/vlog.h"
 #include "util.h"
@@ -99,20 +98,6 @@ vm_session_any_trusted(const struct port *port)
         }
     }
     return false;
-}
-
-/* Notes whether 'port', which has a new session, is a trusted VM's.  That
- * outlasts the VM's session, since its device attaches anew for each QEMU. */
-void
-vm_session_update_port(struct port *port)
-{
-    bool for_vm = vm_session_any_trusted(port);
-
-    port->greeted = true;
-    if (port->for_vm != for_vm) {
-        port->for_vm = for_vm;
-        registry_refresh_soon();
-    }
 }
 
 /* Frees what 's', which need not be a VM's, reported. */

@@ -35,7 +35,6 @@ struct vm_session {
 
 void vm_session_begin(struct session *);
 bool vm_session_any_trusted(const struct port *);
-void vm_session_update_port(struct port *);
 void vm_session_end(struct session *);
 const char *vm_session_get_problem(const struct port *);
 void vm_session_check_port(struct port *);
