@@ -24,8 +24,8 @@
 /* A bridge that falls this many messages behind counts as gone. */
 #define MAX_QUEUED 8192
 
-struct packet {
-    struct ovs_list node;       /* In a link's 'queue'. */
+struct bridge_packet {
+    struct bridge_packet *next; /* The next newer one, or NULL. */
     int fd;                     /* Owned, or -1. */
     struct bridge_msg msg;
 };
@@ -139,8 +139,12 @@ try_send(const struct bridge_link *link, const struct bridge_msg *msg, int fd)
 }
 
 static void
-packet_destroy(struct packet *packet)
+drop_first(struct bridge_link *link)
 {
+    struct bridge_packet *packet = link->first;
+
+    link->first = packet->next;
+    link->n_queued--;
     if (packet->fd >= 0) {
         close(packet->fd);
     }
@@ -160,10 +164,11 @@ bridge_link_send(struct bridge_link *link, const struct bridge_msg *msg,
         return;
     }
 
-    struct packet *packet = xmalloc(sizeof *packet);
+    struct bridge_packet *packet = xzalloc(sizeof *packet);
     packet->fd = fd < 0 ? -1 : fcntl(fd, F_DUPFD_CLOEXEC, 0);
     packet->msg = *msg;
-    ovs_list_push_back(&link->queue, &packet->node);
+    *(link->first ? &link->last->next : &link->first) = packet;
+    link->last = packet;
     link->n_queued++;
     events_modify(&link->socket, EPOLLIN | EPOLLOUT);
 }
@@ -171,15 +176,11 @@ bridge_link_send(struct bridge_link *link, const struct bridge_msg *msg,
 static void
 flush(struct bridge_link *link)
 {
-    struct packet *packet = NULL;
-
-    LIST_FOR_EACH_SAFE (packet, node, &link->queue) {
-        if (!try_send(link, &packet->msg, packet->fd)) {
+    while (link->first) {
+        if (!try_send(link, &link->first->msg, link->first->fd)) {
             return;
         }
-        ovs_list_remove(&packet->node);
-        link->n_queued--;
-        packet_destroy(packet);
+        drop_first(link);
     }
     events_modify(&link->socket, EPOLLIN);
 }
@@ -216,7 +217,6 @@ bridge_link_open(struct bridge_link *link, const char *port, bool start,
         .cb = cb,
         .path = xasprintf("%s/pvrdma-cm.%s.sock", ovs_rundir(), port),
     };
-    ovs_list_init(&link->queue);
 
     int fd = access(link->path, F_OK) ? -ENOENT : connect_to(link->path);
     if (fd < 0 && start) {
@@ -238,7 +238,6 @@ bridge_link_open(struct bridge_link *link, const char *port, bool start,
 void
 bridge_link_close(struct bridge_link *link, bool end_bridge)
 {
-    struct packet *packet = NULL;
     int fd = link->socket.fd;
 
     if (end_bridge) {
@@ -248,8 +247,8 @@ bridge_link_close(struct bridge_link *link, bool end_bridge)
         events_remove(&link->socket);
         close(fd);
     }
-    LIST_FOR_EACH_POP (packet, node, &link->queue) {
-        packet_destroy(packet);
+    while (link->first) {
+        drop_first(link);
     }
     free(link->path);
     if (link->pid > 0) {

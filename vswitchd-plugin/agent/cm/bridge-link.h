@@ -20,7 +20,6 @@
 
 #include "agent/util/events.h"
 #include "cm-bridge/bridge-msg.h"
-#include "openvswitch/list.h"
 
 struct bridge_link;
 
@@ -33,8 +32,9 @@ struct bridge_link {
     bridge_link_cb *cb;
     char *path;                 /* Of the socket's file. */
     pid_t pid;                  /* 0 if an earlier agent started it. */
-    struct ovs_list queue;      /* Messages that wait for room. */
-    size_t n_queued;            /* Length of 'queue'. */
+    struct bridge_packet *first;        /* Messages that wait for room. */
+    struct bridge_packet *last;         /* The newest of them, if any. */
+    size_t n_queued;            /* Their number. */
 };
 
 int bridge_link_open(struct bridge_link *, const char *port, bool start,

@@ -38,6 +38,7 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
 #define PORT_SPACE_TCP 0x106    /* RDMA_PS_TCP. */
 #define QP_TYPE_UD 4            /* IBV_QPT_UD. */
+#define REJ_CONSUMER 28         /* IBTA 12.6.7.2. */
 
 struct bridge {
     struct bridge_link link;
@@ -411,6 +412,34 @@ check_request(const struct session *s, const struct port_msg_cm *cm,
     return error;
 }
 
+/* Ends the connection whose REQ or REP 'cm' of 'end' is refused. */
+static void
+reject_both(struct cm_end *end, const struct port_msg_cm *cm)
+{
+    struct bridge *b = find_bridge(end->session->port);
+    struct port_msg_cm out = *cm;
+    struct cm_msg msg;
+
+    memcpy(&msg, cm->data, sizeof msg);
+
+    struct cm_msg rej = { .version = CM_MSG_VERSION, .kind = CM_MSG_REJ,
+                          .reason = REJ_CONSUMER, .error = htonl(ENXIO),
+                          .from = msg.from, .to = msg.to };
+    out.service = 0;
+    out.error = 0;
+    out.size = sizeof rej;
+    memcpy(out.data, &rej, sizeof rej);
+    if (b && b->link.n_queued < MAX_UNREAD) {
+        send_cm(b, BRIDGE_CM, &out, -1);
+    }
+
+    rej.from = msg.to;
+    rej.to = msg.from;
+    memcpy(out.data, &rej, sizeof rej);
+    port_msg_init(&out.hdr, PORT_MSG_CM, sizeof out, 0);
+    session_send(end->session, &out, sizeof out, NULL, 0);
+}
+
 /* Passes 'cm' of 'end' to a native endpoint, for which 'd' was decided.
  * Returns 0, or the errno with which to give it back. */
 int
@@ -430,7 +459,11 @@ cm_native_send(struct cm_end *end, const struct port_msg_cm *cm,
         }
         deny(s->port, cm, "the QP is not one that the port has on the "
              "uplink; create it after the uplink is up");
-        return is_new ? ENXIO : ECONNREFUSED;
+        if (is_new) {
+            return ENXIO;
+        }
+        reject_both(end, cm);
+        return 0;
     }
 
     struct bridge *b = get_bridge(s->port, is_new);
