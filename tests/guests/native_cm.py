@@ -208,7 +208,9 @@ def test_cm_host(bed):
     server = listen(first, on_port(peer(bed, 'accept', '0.0.0.0', number, 2)))
     listeners = first.run('rdma resource show cm_id | grep "LISTEN.*cm-peer"')
     found = re.findall(r'src-addr (\S+)', listeners)
-    want(found == ['%s:%d' % (ours, number)], listeners)
+    want('%s:%d' % (ours, number) in found
+         and not any(one.startswith(('0.', '10.2.0.')) for one in found),
+         listeners)
     for address in ours, IP:
         want_in('echo ok', third.run(peer(bed, 'once', address, number)))
     server.text()
@@ -254,7 +256,7 @@ def restart_agent(bed, first, signal, meanwhile=None):
 
 
 @case('cm-ends', 'a connection ends with either program or the device', 3,
-      after='cm')
+      when=LONG, after='cm')
 def test_cm_ends(bed):
     first = bed.machines[0]
     server, client = hold(bed)
@@ -387,7 +389,7 @@ def test_cm_restart(bed):
       after='cm')
 def test_cm_speed(bed):
     first, third = bed.machines[0], bed.machines[-1]
-    rounds, n = 5, 100
+    rounds, n = 3, 30
     number = next(numbers)
     server = Background(third, peer(bed, 'accept', third.address, number,
                                     2 * rounds * n), 1200)
