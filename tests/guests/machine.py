@@ -10,6 +10,7 @@ allowed, and where they are a stock kernel does not always boot.
 import ctypes
 import json
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -17,7 +18,7 @@ import threading
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-BOOT_S = 120
+BOOT_S = 300
 COMMAND_S = 60
 PR_SET_PDEATHSIG = 1
 
@@ -31,6 +32,16 @@ FOR_SPEED = ('nokaslr norandmaps randomize_kstack_offset=0 init_on_alloc=0 '
 
 class Failure(Exception):
     """Something was not as the test wants it."""
+
+
+def clock_options():
+    """Returns kernel options that replace the calibration of timers, which
+    goes far wrong if QEMU loses its processor meanwhile.  The emulated TSC is
+    the host's, whose BogoMIPS are twice its MHz."""
+    with open('/proc/cpuinfo', encoding='ascii') as info:
+        found = re.search(r'bogomips\s*: ([\d.]+)', info.read())
+    return 'tsc=reliable no_timer_check nolapic_timer' + (
+        ' tsc_early_khz=%d' % (float(found.group(1)) * 500) if found else '')
 
 
 def die_with_parent():
@@ -104,9 +115,9 @@ class Machine:
         return words
 
     def boot(self, qemu, n_machines, memory_mb):
-        append = ('console=ttyS0 quiet panic=-1 tsc=reliable no_timer_check '
-                  '%s pv.name=%s pv.inside=%s'
-                  % (FOR_SPEED, self.name, os.path.join(HERE, 'inside.py')))
+        append = ('console=ttyS0 quiet panic=-1 %s %s pv.name=%s pv.inside=%s'
+                  % (clock_options(), FOR_SPEED, self.name,
+                     os.path.join(HERE, 'inside.py')))
         command = [
             qemu, '-name', self.name, '-machine', 'pc',
             '-accel', 'tcg,thread=multi', '-cpu', CPU, '-m', str(memory_mb),
