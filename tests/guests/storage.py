@@ -113,6 +113,7 @@ def array_and_guest(bed, windows=True):
     prepare(bed)
     first, array = bed.machines[0], bed.machines[2]
     nvmet.start(array)
+    first.run('modprobe rdma_ucm')
     first.run(on_host('pvrdma-ctl native-add dvs0 %s || true' % array.address))
     with Played(bed, first, 'initiator', '10.2.0.111', True, windows) as guest:
         first.until(on_host('ovs-appctl pvrdma/trace %s ::ffff:%s | grep -F '
