@@ -32,7 +32,8 @@ class Played:
         self.machine.run(on_host(
             'mkfifo {0}.in {0}.out && ovs-vsctl --timeout=60 --may-exist '
             'add-port dvs0 {1} -- set Interface {1} type=pvrdma '
-            'options:ip={2} options:ids={3} options:trust=host'.format(
+            'options:ip={2} options:ids={3} options:trust=host -- set '
+            'Open_vSwitch . external_ids:pvrdma-vm-user=root'.format(
                 self.path, self.port, self.address,
                 'native' if self.native else 'auto')))
         self.start('device', 'pvrdma-vm --port {1} --socket {0}.sock '
@@ -43,7 +44,8 @@ class Played:
     def __exit__(self, *exception):
         self.machine.run(on_host(
             'kill -9 $(cat {0}.guest {0}.device); cat {0}.log; ovs-appctl '
-            'pvrdma/show {1}; ovs-vsctl --timeout=60 del-port {1}'.format(
+            'pvrdma/show {1}; ovs-vsctl --timeout=60 del-port {1} -- remove '
+            'Open_vSwitch . external_ids pvrdma-vm-user'.format(
                 self.path, self.port)))
         if self.native:
             self.machine.run('ip addr del %s/24 dev eth0' % self.address)

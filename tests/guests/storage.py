@@ -17,7 +17,7 @@ MTU = 4096                      # The largest.
 BLOCK = 512
 
 NO_LISTENER, CONSUMER_REJECT = 8, 28    # Reasons of a REJ.
-INVALID_QUEUE_SIZE = 5                  # nvmet's, in the private data.
+INVALID_QUEUE_SIZE = 4                  # nvmet's, in the private data.
 REMOTE_ACCESS_ERROR = 10                # enum ibv_wc_status.
 
 TRACING = '/sys/kernel/tracing'
@@ -107,15 +107,16 @@ def reconnect(guest, line):
 # --- To an array ------------------------------------------------------------
 
 @contextlib.contextmanager
-def array_and_guest(bed, windows=True):
-    """Yields the array, a VM in native mode on m1 that has not booted, and
-    the line that connects it."""
+def array_and_guest(bed, windows=True, boot=Played.boot):
+    """Yields the array, a VM in native mode on m1, and the line that
+    connects it."""
     prepare(bed)
     first, array = bed.machines[0], bed.machines[2]
     nvmet.start(array)
     first.run('modprobe rdma_ucm')
     first.run(on_host('pvrdma-ctl native-add dvs0 %s || true' % array.address))
     with Played(bed, first, 'initiator', '10.2.0.111', True, windows) as guest:
+        boot(guest)
         first.until(on_host('ovs-appctl pvrdma/trace %s ::ffff:%s | grep -F '
                             '"verdict: hca"' % (guest.port, array.address)))
         yield array, guest, 'connect to=%s nqn=%s' % (array.address, nvmet.NQN)
@@ -135,7 +136,6 @@ def wait_no_queues(array):
       when=NEVER, before='third')
 def test_array(bed):
     with array_and_guest(bed) as (array, guest, connect):
-        guest.boot()
         guest(connect + ' port=4421', error='rejected', code=NO_LISTENER)
         guest(connect + ' queue=64', error='rejected', code=CONSUMER_REJECT,
               status=INVALID_QUEUE_SIZE)
@@ -152,7 +152,6 @@ def test_array(bed):
       when=NEVER, before='third')
 def test_array_resets(bed):
     with array_and_guest(bed) as (array, guest, connect):
-        guest.boot()
         guest(connect)
         fill(guest)
         start_io(guest)
@@ -184,7 +183,6 @@ def test_array_resets(bed):
       when=NEVER, before='third')
 def test_array_cable(bed):
     with array_and_guest(bed) as (array, guest, connect):
-        guest.boot()
         guest(connect)
         for machine in array, guest.machine:
             fill(guest)
@@ -207,7 +205,6 @@ def test_array_cable(bed):
       3, when=NEVER, before='third')
 def test_array_no_windows(bed):
     with array_and_guest(bed, windows=False) as (_, guest, connect):
-        guest.boot()
         answer = guest.attempt(connect)
         want(answer['error'] in ('create', 'completion'), str(answer))
         want_in('PVRDMA_RXE_WINDOWS', guest.log())
@@ -368,7 +365,6 @@ def count_calls(guest, line):
       when=NEVER, before='third')
 def test_array_calls(bed):
     with array_and_guest(bed) as (_, guest, connect):
-        guest.boot()
         guest(connect)
         for size, pages in READS:
             guest(read_line(size, pages))
@@ -378,17 +374,20 @@ def test_array_calls(bed):
                     calls.items(), key=lambda item: -item[1]))), flush=True)
 
 
+def boot_profiled(guest):
+    """The guest's thread is left out.  Each "io" ends two profiles."""
+    guest.machine.run('kill $(cat %s.device)' % guest.path)
+    guest.boot('valgrind -q --tool=callgrind --fair-sched=yes '
+               '--toggle-collect=main --collect-atstart=yes '
+               '--dump-before=do_io --dump-after=do_io '
+               '--callgrind-out-file=%s.profile' % guest.path,
+               '/run/pv/pvrdma/' + guest.port)
+
+
 @case('array-instructions', "instructions of a VM's device per NVMe read", 3,
       when=NEVER, before='third')
 def test_array_instructions(bed):
-    """The guest's thread is left out.  Each "io" ends two profiles."""
-    with array_and_guest(bed) as (_, guest, connect):
-        guest.machine.run('kill $(cat %s.device)' % guest.path)
-        guest.boot('valgrind -q --tool=callgrind --fair-sched=yes '
-                   '--toggle-collect=main --collect-atstart=yes '
-                   '--dump-before=do_io --dump-after=do_io '
-                   '--callgrind-out-file=%s.profile' % guest.path,
-                   '/run/pv/pvrdma/' + guest.port)
+    with array_and_guest(bed, boot=boot_profiled) as (_, guest, connect):
         guest(connect + ' timeout=140')
         for number, (size, pages) in enumerate(READS, 1):
             for _ in range(2):
