@@ -8,6 +8,7 @@ import re
 from cases import on_host, wait_none_held, want
 
 ANSWER_S = 150                  # Beyond the guest's own time limits.
+DISK_SIZE = 512 << 10           # What the initiator uses.
 NUMBERS = itertools.count(1)
 
 
@@ -101,7 +102,7 @@ class Played:
         """Returns the hash of the target's disk, or of what the initiator has
         written."""
         self('dump path=/run/disk')
-        return self.machine.run('md5sum </run/disk && rm /run/disk')
+        return self.machine.run('head -c %d /run/disk | md5sum' % DISK_SIZE)
 
     def agent_calls(self):
         """Returns how many messages the agent has served for the port."""

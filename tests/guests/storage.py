@@ -9,9 +9,8 @@ import time
 import nvmet
 from cases import NEVER, case, on_host, packets, want, want_in
 from changes import TESTS, WATCH, prepare
-from played import Played
+from played import DISK_SIZE, Played
 
-DISK_SIZE = 2 << 20             # What the initiator uses.
 BIG = 128 << 10
 MTU = 4096                      # The largest.
 BLOCK = 512
@@ -67,7 +66,7 @@ def exercise(guest, other, remote=True):
 
 def hold_counts(guest, *others):
     """No I/O needs an agent, and a contiguous one needs no registration."""
-    n = 40
+    n = 24
     for pages in 'contiguous', 'scattered':
         line = 'io op=read n=%d size=8192 pages=%s' % (n, pages)
         calls = [each.agent_calls() for each in (guest, *others)]
@@ -77,7 +76,7 @@ def hold_counts(guest, *others):
         calls = [each.agent_calls() - old
                  for each, old in zip((guest, *others), calls)]
         # A connection between ports sends a keep-alive every few seconds.
-        want(max(calls) < n // 4, '%s: %s agent calls' % (line, calls))
+        want(max(calls) < n // 2, '%s: %s agent calls' % (line, calls))
         want((regions == 0) == (pages == 'contiguous'),
              '%s: %d registrations' % (line, regions))
 

@@ -558,7 +558,8 @@ start_job(void)
     timeout_ms = 1000 * (int64_t) number_option("timeout", 60);
     must(!job.size || job.size > MAX_IO_SIZE || job.skew >= PAGE
          || (job.size | job.skew) % BLOCK || !job.depth
-         || job.depth > MAX_DEPTH ? EINVAL : 0, "size, skew or depth");
+         || job.depth > MAX_DEPTH || job.depth * job.size > DISK_SIZE
+         ? EINVAL : 0, "size, skew or depth");
     for (size_t i = 0; i < MAX_DEPTH; i++) {
         io.requests[i].n_issued = 0;
     }

@@ -13,7 +13,7 @@
 
 #define PAGE ((size_t) ABI_PAGE_SIZE)
 #define BLOCK ((size_t) 512)
-#define DISK_SIZE ((size_t) 2 << 20)    /* What is used of a namespace. */
+#define DISK_SIZE ((size_t) 512 << 10)  /* What is used of a namespace. */
 #define MAX_IO_SIZE ((size_t) 128 << 10)
 #define MAX_INLINE PAGE                 /* Data in a command's capsule. */
 #define QUEUE_SIZE 16
