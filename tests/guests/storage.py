@@ -69,14 +69,16 @@ def hold_counts(guest, *others):
     n = 24
     for pages in 'contiguous', 'scattered':
         line = 'io op=read n=%d size=8192 pages=%s' % (n, pages)
-        calls = [each.agent_calls() for each in (guest, *others)]
         regions = registrations(guest.machine)
+        started = time.monotonic()
+        calls = [each.agent_calls() for each in (guest, *others)]
         guest(line, done=n)
-        regions = registrations(guest.machine) - regions
         calls = [each.agent_calls() - old
                  for each, old in zip((guest, *others), calls)]
-        # A connection between ports sends a keep-alive every few seconds.
-        want(max(calls) < n // 2, '%s: %s agent calls' % (line, calls))
+        # Each of the two connections sends a keep-alive every few seconds.
+        want(max(calls) <= 4 + time.monotonic() - started,
+             '%s: %s agent calls' % (line, calls))
+        regions = registrations(guest.machine) - regions
         want((regions == 0) == (pages == 'contiguous'),
              '%s: %d registrations' % (line, regions))
 
