@@ -48,7 +48,9 @@ class Background:
         self.machine.until('test $(%s) -ge %d' % (count, before + 2))
 
     def kill(self):
-        self.machine.run('kill -9 $(cat %s.pid)' % self.log)
+        """Ends the command, unless it has ended by itself."""
+        if not self.running.done.is_set():
+            self.machine.run('kill -9 $(cat %s.pid) || true' % self.log)
 
     def text(self):
         """Waits for the end, and returns the output."""
@@ -98,13 +100,13 @@ def add_ports(bed):
     wait_admitted(first, third.address)
 
 
-def both_ways(bed, server_words, client_words, pattern):
+def both_ways(bed, server_words, client_words, pattern, fixed_number=None):
     """Runs a program's server on m3 and then on the port, and its client on
     the other.  The words have places for an address and a port number."""
     first, third = bed.machines[0], bed.machines[-1]
     for at, address, other in ((third, third.address, first),
                                (first, IP, third)):
-        number = next(numbers)
+        number = fixed_number or next(numbers)
         server, client = (
             (on_port if machine is first else str)(
                 words.format(address=address, number=number))
@@ -333,8 +335,9 @@ def test_cm_vlan(bed):
     wait_admitted(first, theirs)
     number = next(numbers)
     server = listen(third, peer(bed, 'accept', '0.0.0.0', number, 1))
-    want_last(first.run(on_port(peer(bed, 'once', third.address, number))),
-              'UNREACHABLE -113')       # Admitted, but not on this VLAN.
+    # That address is admitted, but not on this VLAN.
+    want_last(first.run(on_port('env CM_PEER_SOURCE=%s %s' % (
+        ours, peer(bed, 'once', third.address, number)))), 'UNREACHABLE -113')
     want_in('echo ok', first.run(on_port(peer(bed, 'once', theirs, number))))
     server.text()
 
@@ -354,7 +357,7 @@ def test_cm_vlan(bed):
     want(server.text().count('CONNECT_REQUEST') == 2, server.text())
 
     first.run(on_host('ovs-vsctl clear Port m1p4 tag && pvrdma-ctl native-del '
-                      'dvs0 ' + theirs) + ' && ip link del eth0.20')
+                      'dvs0 %s 20' % theirs) + ' && ip link del eth0.20')
     third.run('ip link del eth0.20 && ip link del eth0.21')
     add_ports(bed)
 
@@ -362,8 +365,8 @@ def test_cm_vlan(bed):
 @case('cm-ud', 'udaddy finds a service on plain rxe, and is found', 3,
       when=LONG, after='cm')
 def test_cm_ud(bed):
-    both_ways(bed, 'udaddy -b {address} -p {number} -C 10',
-              'udaddy -s {address} -p {number} -C 10', 'return status 0')
+    both_ways(bed, 'udaddy -b {address} -C 10', 'udaddy -s {address} -C 10',
+              'return status 0', 7174)
 
 
 @case('cm-restart', 'connections and listeners outlive the agent', 3,
