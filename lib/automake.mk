@@ -121,6 +121,7 @@ libpvrdma_la_SOURCES = \
 	lib/progress/lane-unknown.c \
 	lib/progress/progress.h \
 	lib/progress/volley.c \
+	lib/rc/execute.h \
 	lib/rc/marks.c \
 	lib/rc/marks.h \
 	lib/rc/rc.c \
@@ -131,11 +132,8 @@ libpvrdma_la_SOURCES = \
 	lib/rc/requester-wait.c \
 	lib/rc/requester.c \
 	lib/rc/requester.h \
-	lib/rc/responder-answer.h \
 	lib/rc/responder.c \
 	lib/rc/responder.h \
-	lib/rc/shortcut.c \
-	lib/rc/shortcut.h \
 	lib/transport/memcpy.c \
 	lib/transport/ring.h \
 	lib/transport/tcp-private.h \

@@ -36,37 +36,37 @@ copy_once(void *dst, const void *src, size_t size)
     __asm__ volatile("" : : : "memory");
 }
 
-/* Copies 'size' bytes, best for up to about 64. */
-static inline void
+/* Copies 'size' bytes, best for up to 64. */
+static PV_INLINE void
 copy_small(void *dst_, const void *src_, size_t size)
 {
     uint8_t *dst = dst_;
     const uint8_t *src = src_;
 
-    if (size >= 16) {
-        size_t i = 0;
-        for (; i + 16 <= size; i += 16) {
-            memcpy(dst + i, src + i, 16);
+    if (size - 8 <= 8) {
+        memcpy(dst, src, 8);
+        memcpy(dst + size - 8, src + size - 8, 8);
+    } else if (size > 16) {
+        memcpy(dst, src, 16);
+        if (size > 32) {
+            memcpy(dst + 16, src + 16, 16);
+            for (size_t i = 32; PV_UNLIKELY(size - i > 32); i += 32) {
+                memcpy(dst + i, src + i, 32);
+                __asm__ volatile("" : : : "memory");    /* No memcpy() call. */
+            }
+            memcpy(dst + size - 32, src + size - 32, 16);
         }
-        if (i < size) {
-            memcpy(dst + size - 16, src + size - 16, 16);
-        }
-    } else if (size >= 8) {
-        uint64_t a, b;
-        memcpy(&a, src, 8);
-        memcpy(&b, src + size - 8, 8);
-        memcpy(dst, &a, 8);
-        memcpy(dst + size - 8, &b, 8);
+        memcpy(dst + size - 16, src + size - 16, 16);
     } else if (size >= 4) {
         uint32_t a, b;
         memcpy(&a, src, 4);
         memcpy(&b, src + size - 4, 4);
         memcpy(dst, &a, 4);
         memcpy(dst + size - 4, &b, 4);
-    } else {
-        for (size_t i = 0; i < size; i++) {
-            dst[i] = src[i];
-        }
+    } else if (size) {
+        dst[0] = src[0];
+        dst[size / 2] = src[size / 2];
+        dst[size - 1] = src[size - 1];
     }
 }
 

@@ -36,7 +36,7 @@ static bool has_key;
 
 static _Thread_local struct slot *own_slot
     __attribute__((tls_model("initial-exec")));
-_Thread_local const void *hazard_announced
+_Thread_local struct hazard_thread hazard_thread
     __attribute__((tls_model("initial-exec")));
 
 static void
@@ -45,7 +45,7 @@ release_slot(void *slot_)
     struct slot *slot = slot_;
 
     own_slot = NULL;
-    hazard_announced = NULL;
+    hazard_thread = (struct hazard_thread) { NULL, NULL };
     atomic_store(&slot->handle, NULL);
     atomic_store(&slot->taken, false);
 }
@@ -84,6 +84,7 @@ register_thread(void)
 {
     pthread_once(&key_once, create_key);
     own_slot = take_slot();
+    hazard_thread.slot = own_slot ? &own_slot->handle : NULL;
     if (own_slot && has_key) {
         pthread_setspecific(key, own_slot);
     }
@@ -96,15 +97,11 @@ void
 hazard_announce(const void *handle)
 {
     if (!own_slot) {
+        hazard_thread.announced = NULL;
         register_thread();
     }
-    hazard_announced = handle;
-    if (own_slot) {
-        /* Release: pairs with the load in is_announced(); the thread is done
-         * with its last object.  fence_threads() orders the reads that
-         * follow. */
-        atomic_store_explicit(&own_slot->handle, handle, memory_order_release);
-        atomic_signal_fence(memory_order_seq_cst);
+    if (!hazard_try_announce(handle)) {
+        hazard_thread.announced = handle;
     }
 }
 

@@ -33,6 +33,7 @@
  */
 
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -52,15 +53,30 @@ void hazard_retire(struct hazard_list *, void *memory, const void *handle);
 
 void hazard_announce(const void *handle);
 
-/* A copy of this thread's slot. */
-extern _Thread_local const void *hazard_announced
-    __attribute__((tls_model("initial-exec")));
+/* This thread's slot, or NULL, and a copy of its contents. */
+extern _Thread_local struct hazard_thread {
+    const void *announced;
+    const void *_Atomic *slot;
+} hazard_thread __attribute__((tls_model("initial-exec")));
 
-/* Returns true if the caller can skip hazard_announce() for 'handle'. */
+/* As hazard_announce(), without a call.  Returns false, and does nothing, if
+ * the thread has no slot yet. */
 static inline bool
-hazard_is_announced(const void *handle)
+hazard_try_announce(const void *handle)
 {
-    return hazard_announced == handle;
+    if (__builtin_expect(hazard_thread.announced != handle, 0)) {
+        if (!hazard_thread.slot) {
+            return false;
+        }
+        hazard_thread.announced = handle;
+        /* Release: pairs with the load in is_announced(); the thread is done
+         * with its last object.  fence_threads() orders the reads that
+         * follow. */
+        atomic_store_explicit(hazard_thread.slot, handle,
+                              memory_order_release);
+        atomic_signal_fence(memory_order_seq_cst);
+    }
+    return true;
 }
 
 #endif /* lib/base/hazard.h */

@@ -48,6 +48,11 @@
 /* What such a function calls in its own file becomes a part of it. */
 #define PV_FLATTEN __attribute__((flatten))
 
+/* For the steps of a message, and for the rare cases that must not use up
+ * their registers. */
+#define PV_INLINE inline __attribute__((always_inline))
+#define PV_NOINLINE __attribute__((noinline))
+
 #define PV_LIKELY(X) __builtin_expect(!!(X), 1)
 #define PV_UNLIKELY(X) __builtin_expect(!!(X), 0)
 
@@ -181,8 +186,8 @@ spin_back_off(unsigned int round)
     }
 }
 
-static inline void
-spin_lock(struct spinlock *lock) PV_ACQUIRES(lock) PV_NO_ANALYSIS
+static PV_NOINLINE __attribute__((cold, unused)) void
+spin_lock_slow(struct spinlock *lock) PV_ACQUIRES(lock) PV_NO_ANALYSIS
 {
     if (PV_LIKELY(spin_wait(lock, false))) {
         return;
@@ -193,6 +198,14 @@ spin_lock(struct spinlock *lock) PV_ACQUIRES(lock) PV_NO_ANALYSIS
         spin_nap();
     } while (!spin_wait(lock, false));
     atomic_fetch_sub(&lock->n_asleep, 1);
+}
+
+static inline void
+spin_lock(struct spinlock *lock) PV_ACQUIRES(lock) PV_NO_ANALYSIS
+{
+    if (PV_UNLIKELY(!spin_take(lock))) {
+        spin_lock_slow(lock);
+    }
 }
 
 static inline void

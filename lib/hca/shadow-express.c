@@ -203,7 +203,7 @@ express_poll_rest(struct cq *cq, struct wc *wc, struct lane *lane, int done,
                   int n) PV_NO_ANALYSIS
 {
     struct shadow_lane *sl = lane->shadow;
-    struct cq_poller poller = { .cq = cq, .wc = wc, .direct = true };
+    struct cq_poller poller = { .cq = cq, .wc = wc, .direct = cq };
     struct hca_wc wcs[BATCH];
 
     while (done < n && express_complete(cq, lane, &wc[done])) {
@@ -218,7 +218,7 @@ express_poll_rest(struct cq *cq, struct wc *wc, struct lane *lane, int done,
         for (int i = 0; i < now; i++) {
             shadow_dispatch(sl, &wcs[i], &poller);
         }
-        poller.direct = cq_is_direct(cq);
+        poller.direct = cq_direct(cq);
     }
     if (PV_UNLIKELY(!list_is_empty(&sl->failing))) {
         shadow_fail_all(sl, &poller);

@@ -222,8 +222,7 @@ shadow_complete_recv(struct shadow_qp *s, const struct hca_wc *from,
                     == QPS_RTR)) {
         shadow_established(s);
     }
-    struct wc *wc = cq_begin(qp->recv_cq, poller);
-    *wc = (struct wc) {
+    const struct wc wc = {
         .wr_id = wr_id,
         .status = from->status,
         .opcode = from->status ? WC_RECV : from->opcode,
@@ -234,7 +233,7 @@ shadow_complete_recv(struct shadow_qp *s, const struct hca_wc *from,
         .src_qp = qp->peer_qpn,
         .wc_flags = flags,
     };
-    cq_end(qp->recv_cq, poller, wc, true);
+    cq_complete(qp->recv_cq, poller, wc, true);
     qp_count(&qp->row->rx_messages, 1);
     qp_count(&qp->row->rx_bytes, from->byte_len);
 }

@@ -149,7 +149,7 @@ may_enter_device(const struct qp *qp)
     const struct send_queue *r = &qp->sq;
 
     return r->tail == r->sent && !r->sent_ofs && !r->fail_status
-           && (qp_rc(qp)->wait == REQUESTER_RNR
+           && (qp->sq.wait == REQUESTER_RNR
                || (requester_is_settled(qp) && r->psn == r->hold_psn));
 }
 
@@ -177,7 +177,7 @@ change_lane(struct qp *qp, struct lane *lane, struct lane *target)
 {
     bool owes = !list_is_empty(&qp->resp.ack_node);
     bool replies = turn_is_in_line(&qp_rc(qp)->replies.turn);
-    uint8_t wait = qp_rc(qp)->wait;
+    uint8_t wait = qp->sq.wait;
     struct lane_gone gone = lane->gone;
 
     lane_add_qp(target, qp);

@@ -11,7 +11,6 @@
 #include "base/clock.h"
 #include "hca/express-post.h"
 #include "progress/progress.h"
-#include "rc/shortcut.h"
 #include "verbs/device-private.h"
 #include "verbs/lane.h"
 
@@ -32,22 +31,12 @@ is_in_volley(const struct lane *lane)
     return atomic_load_explicit(&lane->volley.on, memory_order_relaxed);
 }
 
-/* Serves 'lane' of 'cq' and returns true, or false if somebody else does.
- * Without 'poller' all completions go to their CQs. */
-static bool
-serve_lane(struct lane *lane, struct cq *cq, struct cq_poller *poller)
+/* Releases 'lane' after a visit by a poller of 'cq', which 'got' completions
+ * from it or not. */
+static PV_INLINE void
+leave_lane(struct lane *lane, struct cq *cq, bool got) PV_NO_ANALYSIS
 {
-    if (!spin_trylock(&lane->lock)) {
-        spread_note_miss(lane, &cq->user);
-        return false;
-    }
-    if (poller) {
-        poller->direct = cq_is_direct(cq);
-    }
-    int got = poller ? poller->got : 0;
-    lane_progress(lane, poller);
-    bool leaves = poller && poller->got > got && is_in_volley(lane)
-                  && !volley_is_ours(&lane->volley);
+    bool leaves = got && is_in_volley(lane) && !volley_is_ours(&lane->volley);
     bool unknown = lane->unknown;
     bool left = lane_is_unattended(lane);
     spin_unlock(&lane->lock);
@@ -59,13 +48,30 @@ serve_lane(struct lane *lane, struct cq *cq, struct cq_poller *poller)
     } else if (PV_UNLIKELY(left)) {
         device_kick(cq->device);
     }
+}
+
+/* Serves 'lane' of 'cq' and returns true, or false if somebody else does.
+ * Without 'poller' all completions go to their CQs. */
+static PV_INLINE bool
+serve_lane(struct lane *lane, struct cq *cq, struct cq_poller *poller)
+    PV_NO_ANALYSIS
+{
+    if (!spin_trylock(&lane->lock)) {
+        spread_note_miss(lane, &cq->user);
+        return false;
+    }
+    if (poller) {
+        poller->direct = cq_direct(cq);
+    }
+    lane_progress(lane, poller);
+    leave_lane(lane, cq, poller && poller->got);
     return true;
 }
 
 /* A visit of 'lane', the first of 'cq', found nothing.  Gives the processor up
  * now and then if nothing has come for long: where there are more pollers than
  * processors, the peer may be waiting for ours. */
-static void
+static inline void
 let_others_run(struct cq *cq, const struct lane *lane)
 {
     uintptr_t next = atomic_load_explicit(&lane->next, memory_order_relaxed);
@@ -81,50 +87,24 @@ let_others_run(struct cq *cq, const struct lane *lane)
     }
 }
 
-/* Serves the lanes of 'cq' until 'n' completions of it are in 'wc'.  Returns
- * how many are. */
-static PV_FLATTEN int
-serve_lanes(struct cq *cq, int n, struct wc *wc)
+/* Takes 'lane' for lane_poll() if it is free and has a ring. */
+static inline bool
+take_ring(struct lane *lane) PV_NO_ANALYSIS
 {
-    uint32_t n_lanes;
-    const struct cq_lanes *lanes = cq_get_lanes(cq, &n_lanes);
-    struct cq_poller poller = { .cq = cq, .wc = wc, .n = n };
-    uint32_t first = atomic_load_explicit(&cq->first, memory_order_relaxed);
-    uint32_t i = 0;
-    for (; i < n_lanes && poller.got < n; i++) {
-        uint32_t at = first + i;
-        at = at < n_lanes ? at : at % n_lanes;
-        struct lane *lane = atomic_load_explicit(&lanes->entries[at].lane,
-                                                 memory_order_acquire);
-        uint32_t polls = lane_count_polls(lane, 1);
-        lane_be_patient(lane);
-        if (lane_has_message(lane) || !(polls % LANE_LOOK_EVERY)) {
-            /* Who has a stream has it for long, and may have lost the
-             * processor to us. */
-            bool may_yield = serve_lane(lane, cq, &poller)
-                             || lane->pace->by_kernel;
-            if (!may_yield || poller.got) {
-                atomic_store_explicit(&cq->n_idle, 0, memory_order_relaxed);
-            } else if (!i) {
-                let_others_run(cq, lane);
-            }
-        } else if (!i) {
-            lane_pause(lane);
-        }
+    if (PV_UNLIKELY(!spin_take(&lane->lock))) {
+        return false;
+    } else if (PV_UNLIKELY(!lane->ring)) {
+        spin_unlock(&lane->lock);
+        return false;
     }
-    if (PV_UNLIKELY(n_lanes > 1 && i < n_lanes)) {
-        /* One with more than a poll takes is not to keep others waiting. */
-        atomic_store_explicit(&cq->first, (first + i) % n_lanes,
-                              memory_order_relaxed);
-    }
-    return poller.got;
+    return true;
 }
 
 /* Somebody polls 'cq' and finds more in its ring than he takes: he comes to
  * its lanes when that is empty.  The background thread would only fill it
  * again, and keep him from posting, so this counts as some visits, and the
  * lanes are his; he has to look after them now and then. */
-static void
+static PV_NOINLINE void
 look_after_lanes(struct cq *cq)
 {
     uint32_t n_lanes;
@@ -143,7 +123,7 @@ look_after_lanes(struct cq *cq)
 /* Somebody took the last completion out of the ring of 'cq', where the
  * background thread had put it.  If several lanes are in volley it may be from
  * any of them, and he is not to stay for each. */
-static void
+static PV_NOINLINE void
 leave_lanes(struct cq *cq)
 {
     uint32_t n_lanes;
@@ -168,15 +148,20 @@ leave_lanes(struct cq *cq)
     }
 }
 
-/* Takes up to 'n' completions out of the ring of 'cq'.  Returns how many. */
-static int
-pop_ring(struct cq *cq, int n, struct wc *wc)
+/* Takes up to 'n' completions out of the ring of 'cq', and, unless 'ns' is
+ * NULL, the time of the first.  Returns how many. */
+static PV_NOINLINE int
+pop_ring(struct cq *cq, int n, struct wc *wc, uint64_t *ns)
 {
+    struct lane *near = atomic_load_explicit(&cq->near, memory_order_acquire);
     int got = 0;
 
     spin_lock(&cq->lock);
     uint32_t head = atomic_load_explicit(&cq->head, memory_order_relaxed);
     uint32_t tail = atomic_load_explicit(&cq->tail, memory_order_relaxed);
+    if (ns && tail != head) {
+        *ns = cq->stamps[tail & cq->mask];
+    }
     for (; got < n && tail != head; tail++) {
         wc[got++] = cq->ring[tail & cq->mask];
     }
@@ -185,66 +170,115 @@ pop_ring(struct cq *cq, int n, struct wc *wc)
     spin_unlock(&cq->lock);
     if (PV_UNLIKELY(tail != head)) {
         look_after_lanes(cq);
-    } else if (got) {
+    } else if (got && !(near && !is_in_volley(near))) {
         leave_lanes(cq);
     }
     return got;
 }
 
-/* Serves 'lane', the only one of 'cq', which has nothing queued, if what came
- * takes the shortcut.  Returns how many completions are in 'wc', 0 if there is
- * nothing, or -1 if the long way is to be taken. */
+/* Returns 'got', the completions that a visit put into 'wc', or takes those
+ * that it put into the ring.  Those with times wait for the next call. */
 static inline int
-poll_near(struct cq *cq, struct lane *lane, int n, struct wc *wc)
+after_visit(struct cq *cq, int n, struct wc *wc, int got)
 {
-    /* Pollers may lose each other's counts: that it changes is enough. */
-    uint32_t polls = atomic_load_explicit(&lane->polls,
-                                          memory_order_relaxed) + 1;
-
-    if (PV_UNLIKELY(!(polls % LANE_LOOK_EVERY))) {
-        return -1;
-    }
-    atomic_store_explicit(&lane->polls, polls, memory_order_relaxed);
-    if (!lane_has_message(lane)) {
-        lane_pause(lane);
-        return 0;
-    }
-    if (PV_UNLIKELY(atomic_load_explicit(&lane->patience,
-                                         memory_order_relaxed)
-                    || !spin_take(&lane->lock))) {
-        return -1;
-    }
-    struct cq_poller poller = { .cq = cq, .wc = wc, .n = n,
-                                .direct = cq_is_direct(cq) };
-    if (PV_LIKELY(lane->ring && list_is_empty(&lane->turns))) {
-        unsigned int taken = shortcut_receive(lane, &poller, LANE_BATCH);
-        if (PV_LIKELY(taken)) {
-            lane_took(lane, taken, poller.got < n && taken < LANE_BATCH);
-        }
-    }
-    spin_unlock(&lane->lock);
-    return PV_LIKELY(poller.got > 0) ? poller.got : -1;
+    return got || cq_is_empty(cq) || cq->keeps_times
+           ? got : pop_ring(cq, n, wc, NULL);
 }
 
-/* cq_poll() of a CQ with any lanes. */
-int
-cq_poll_lanes(struct cq *cq, int n, struct wc *wc)
+/* Visits 'lane' of 'cq' as cq_poll() would.  With 'may_yield' an empty visit
+ * counts toward giving up the processor. */
+static PV_NOINLINE int
+visit_lane(struct cq *cq, int n, struct wc *wc, struct lane *lane,
+           bool may_yield)
 {
-    if (PV_UNLIKELY(n <= 0)) {
-        return 0;
+    struct cq_poller poller = { .cq = cq, .wc = wc, .n = n };
+
+    /* The holder of a stream has it for long, and may have lost the processor
+     * to us. */
+    if (!(serve_lane(lane, cq, &poller) || lane->pace->by_kernel)
+        || poller.got) {
+        atomic_store_explicit(&cq->n_idle, 0, memory_order_relaxed);
+    } else if (may_yield) {
+        let_others_run(cq, lane);
     }
-    struct lane *near = atomic_load_explicit(&cq->near, memory_order_acquire);
-    if (PV_LIKELY(near && cq_is_direct(cq))) {
-        int got = poll_near(cq, near, n, wc);
-        if (PV_LIKELY(got >= 0)) {
-            return got;
+    return poller.got;
+}
+
+/* Serves the lanes of 'cq' until 'n' completions of it are in 'wc'.  Returns
+ * how many are. */
+static PV_NOINLINE int
+serve_lanes(struct cq *cq, int n, struct wc *wc)
+{
+    uint32_t n_lanes;
+    const struct cq_lanes *lanes = cq_get_lanes(cq, &n_lanes);
+    uint32_t first = atomic_load_explicit(&cq->first, memory_order_relaxed);
+    uint32_t i = 0;
+    int got = 0;
+
+    for (; i < n_lanes && got < n; i++) {
+        uint32_t at = first + i;
+        at = at < n_lanes ? at : at % n_lanes;
+        struct lane *lane = atomic_load_explicit(&lanes->entries[at].lane,
+                                                 memory_order_acquire);
+        uint32_t polls = lane_count_polls(lane, 1);
+        lane_be_patient(lane);
+        bool has_message = lane_has_message(lane);
+        if (has_message && !spin_is_taken(&lane->lock)
+            && !spin_is_awaited(&lane->lock) && take_ring(lane)) {
+            got += lane_poll(cq, n - got, wc + got, lane);
+            if (got) {
+                atomic_store_explicit(&cq->n_idle, 0, memory_order_relaxed);
+            }
+        } else if (has_message || !(polls % LANE_LOOK_EVERY)) {
+            got += visit_lane(cq, n - got, wc + got, lane, !i);
+        } else if (!i) {
+            lane_pause(lane);
         }
     }
-    if (!cq_is_empty(cq)) {
-        return pop_ring(cq, n, wc);
+    if (PV_UNLIKELY(n_lanes > 1 && i < n_lanes)) {
+        /* One with more than a poll takes is not to keep others waiting. */
+        atomic_store_explicit(&cq->first, (first + i) % n_lanes,
+                              memory_order_relaxed);
     }
-    int got = serve_lanes(cq, n, wc);
-    return got || cq_is_empty(cq) ? got : pop_ring(cq, n, wc);
+    return after_visit(cq, n, wc, got);
+}
+
+/* The end of lane_poll(), with 'got' completions in 'wc', or -1 if the message
+ * has to wait: the lane then needs the visit of an idle one. */
+int
+cq_poll_finish(struct cq *cq, int n, struct wc *wc, struct lane *lane, int got)
+{
+    leave_lane(lane, cq, got > 0);
+    return got < 0 ? visit_lane(cq, n, wc, lane, true)
+                   : after_visit(cq, n, wc, got);
+}
+
+/* cq_poll() of a CQ with any lanes.  A single lane over shared memory needs
+ * neither a loop nor, while it has no message, a lock. */
+int
+cq_poll_lanes(struct cq *cq, int n, struct wc *wc) PV_NO_ANALYSIS
+{
+    struct lane *lane = atomic_load_explicit(&cq->near, memory_order_acquire);
+
+    if (atomic_load_explicit(&cq->detours, memory_order_relaxed)
+        & CQ_DETOUR_QUEUED) {
+        return pop_ring(cq, n, wc, NULL);
+    } else if (PV_UNLIKELY(!lane)) {
+        return serve_lanes(cq, n, wc);
+    } else if (!lane_has_message(lane)) {
+        if (PV_UNLIKELY(!(lane_count_polls(lane, 1) % LANE_LOOK_EVERY))) {
+            return visit_lane(cq, n, wc, lane, true);
+        }
+        lane_pause(lane);
+        return 0;
+    } else if (PV_LIKELY(n > 0
+                         && !atomic_load_explicit(&lane->patience,
+                                                  memory_order_relaxed)
+                         && take_ring(lane))) {
+        count_loosely(&lane->polls);
+        return lane_poll(cq, n, wc, lane);
+    }
+    return serve_lanes(cq, n, wc);
 }
 
 static int __attribute__((noinline))
@@ -293,21 +327,5 @@ cq_poll_stamped(struct cq *cq, struct wc *wc, uint64_t *ns)
     if (cq_is_empty(cq)) {
         serve_lanes(cq, 1, wc);
     }
-    spin_lock(&cq->lock);
-    uint32_t head = atomic_load_explicit(&cq->head, memory_order_relaxed);
-    uint32_t tail = atomic_load_explicit(&cq->tail, memory_order_relaxed);
-    bool found = tail != head;
-    if (found) {
-        *wc = cq->ring[tail & cq->mask];
-        *ns = cq->stamps[tail & cq->mask];
-        atomic_store_explicit(&cq->tail, tail + 1, memory_order_relaxed);
-        cq_set_detour(cq, CQ_DETOUR_QUEUED, tail + 1 != head);
-    }
-    spin_unlock(&cq->lock);
-    if (PV_UNLIKELY(found && tail + 1 != head)) {
-        look_after_lanes(cq);
-    } else if (found) {
-        leave_lanes(cq);
-    }
-    return found;
+    return pop_ring(cq, 1, wc, ns);
 }

@@ -8,9 +8,9 @@
 #include <inttypes.h>
 
 #include "progress/progress.h"
+#include "rc/execute.h"
 #include "rc/marks.h"
 #include "rc/requester.h"
-#include "rc/shortcut.h"
 #include "ud/ud.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
@@ -55,52 +55,69 @@ hold_up(struct lane *lane, bool done)
     return done;
 }
 
-/* Handles one message.  Returns false if it has to stay where it is. */
-static bool
-lane_dispatch(struct lane *lane, const struct transport_rx *rx,
-              struct cq_poller *poller)
+/* Handles the message 'rx' for 'qp' if it is neither an ACK nor short and as
+ * expected.  Returns as dispatch(). */
+static PV_NOINLINE bool
+dispatch_other(struct lane *lane, struct qp *qp, const struct transport_rx *rx,
+               struct cq_poller *poller)
 {
     unsigned int op = chan_op(rx->hdr.w0);
-    if (PV_UNLIKELY(op == CHAN_OP_NO_QP)) {
-        handle_no_qp(lane, rx->hdr, poller);
-        return true;
-    }
 
-    struct qp *qp = lane_lookup_qp(lane, chan_qpn(rx->hdr.w0));
-    unsigned int binding = chan_binding(rx->hdr);
-    if (PV_UNLIKELY(!qp || !binding_accepts(&qp->binding, binding))) {
-        return hold_up(lane, lane_unknown_qp(lane, rx, poller));
-    }
-    lane->unknown = false;
     if (PV_UNLIKELY(rx->taken && lane->partial_qp != qp)) {
         return true;            /* Begun by one that is gone, or was reset. */
+    } else if (op >= CHAN_OP_MOVE_ASK) {
+        return hold_up(lane, lane_note_told(lane, rx));
     }
+    lane->partial_qp = qp;      /* Should it stay. */
+    if (op > CHAN_OP_ACK) {
+        return requester_rd_handle(qp, rx, poller);
+    }
+    requester_acked(qp, NULL, chan_acked(rx->hdr.w1), poller);
 
-    bool done;
-    if (op == CHAN_OP_ACK) {
-        requester_handle_ack(qp, rx->hdr.w1, poller);
+    uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
+    return PV_UNLIKELY(state == QPS_ERR || state < QPS_RTR)
+           ? hold_up(lane, lane_owe_no_qp(lane, qp->qpn,
+                                          chan_binding(rx->hdr)))
+           : responder_handle(qp, rx, poller);
+}
+
+/* Handles the message of 'v'.  Returns false if it has to stay where it is.
+ * With 'may_leave', a SEND stays when its acknowledgement has filled the
+ * poller's array: the next poll can deliver it without the CQ's ring. */
+static PV_INLINE bool
+dispatch(struct visit *v, bool may_leave)
+{
+    struct lane *lane = v->lane;
+    uint64_t w1 = v->rx->hdr.w1;
+
+    if (chan_is_datagram(v->op)) {
+        return hold_up(lane, ud_receive(lane, v->rx, v->poller));
+    } else if (v->op == CHAN_OP_NO_QP) {
+        handle_no_qp(lane, v->rx->hdr, v->poller);
         return true;
-    } else if (PV_UNLIKELY(op > CHAN_OP_ACK)) {
-        if (op >= CHAN_OP_MOVE_ASK) {
-            return hold_up(lane, lane_note_told(lane, rx));
-        }
-        done = requester_rd_handle(qp, rx, poller);
-    } else {
-        uint32_t acked = chan_acked(rx->hdr.w1);
-        if (acked != qp->sq.acked) {
-            requester_acked(qp, acked, poller);
-        }
-        uint8_t state = atomic_load_explicit(&qp->state,
-                                             memory_order_relaxed);
-        if (PV_UNLIKELY(state == QPS_ERR || state < QPS_RTR)) {
-            return hold_up(lane, lane_owe_no_qp(lane, qp->qpn, binding));
-        }
-        done = responder_handle(qp, rx, poller);
     }
-    if (PV_UNLIKELY(!done)) {
-        lane->partial_qp = qp;
+    struct qp *qp = lane_lookup_qp(lane, chan_qpn(v->rx->hdr.w0));
+    unsigned int binding = (v->op == CHAN_OP_ACK ? w1 : chan_syndrome(w1))
+                           & CHAN_MAX_BINDING;
+    if (PV_UNLIKELY(!qp) || !binding_accepts(&qp->binding, binding)) {
+        return hold_up(lane, lane_unknown_qp(lane, v->rx));
     }
-    return done;
+    lane->unknown = false;
+    if (v->op == CHAN_OP_ACK) {
+        requester_handle_ack(qp, w1, v->poller);
+        return true;
+    } else if ((v->op == CHAN_OP_READ_RESP || v->op == CHAN_OP_ATOMIC_RESP)
+               && v->length <= TRANSPORT_WHOLE) {
+        return requester_rd_handle(qp, v->rx, v->poller);
+    } else if (v->op - 1 >= CHAN_OP_FETCH_ADD
+               || !execute_is_whole(qp, v, chan_psn(w1))
+               || !requester_acked(qp, v->ring, chan_acked(w1), v->poller)) {
+        return dispatch_other(lane, qp, v->rx, v->poller);
+    }
+    v->whole = true;
+    return !(may_leave && v->op <= CHAN_OP_SEND_INV
+             && PV_UNLIKELY(v->poller->got == v->poller->n))
+           && execute_request(qp, v);
 }
 
 /* Rings the peer if what we sent lies unread for some time. */
@@ -159,18 +176,117 @@ peek_failed(struct lane *lane, int error)
     return over;
 }
 
-/* Sends what a visit of 'lane' gathered, and looks at its stream if the
- * background thread asked for that: it has left the lane to pollers. */
-static inline void
-end_visit(struct lane *lane)
+/* Notes that a message of 'n_slots' has come.  If one went out before it, a
+ * reply as long is likely, and so is another such message. */
+static PV_INLINE void
+expect_reply(const struct visit *v, uint32_t n_slots)
 {
-    if (PV_UNLIKELY(atomic_load_explicit(&lane->stream.check_asked,
-                                         memory_order_relaxed))
-        && lane->transport) {
-        lane_stream_unlist(lane);
-        lane_stream_run_timers(lane, clock_now_ns());
+    if (v->lane->sent_last) {
+        v->lane->sent_last = false;
+        v->lane->n_one_way = 0;
+        if (v->ring) {
+            ring_own(v->ring, n_slots);
+            atomic_store_explicit(&v->lane->more_slots, n_slots - 1,
+                                  memory_order_relaxed);
+        }
     }
-    lane_push(lane);
+}
+
+/* Takes the next message of 'lane' by the transport's operations.  Returns how
+ * many it counts for, 0 if there is none or it has to wait, or -1 if the lane
+ * has died. */
+static PV_NOINLINE int
+take_from_transport(struct lane *lane, struct cq_poller *poller)
+{
+    struct transport_lane *t = lane->transport;
+    struct transport_rx rx;
+
+    rx.n_direct = 0;
+    int error = t->ops->peek(t, &rx);
+    if (error) {
+        return error == EAGAIN || peek_failed(lane, error) ? 0 : -1;
+    }
+    struct visit v = visit_of(lane, lane->ring, poller, &rx);
+    expect_reply(&v, rx.slots);
+    if (!dispatch(&v, false)) {
+        return 0;
+    }
+    t->ops->consume(t, &rx);
+    atomic_store_explicit(&lane->next, t->next, memory_order_relaxed);
+    return chan_n_segments(rx.length);  /* A long one counts more. */
+}
+
+/* The same for the message in 'slot' of 'ring', whose first word is 'w0'.  Its
+ * op is 'op', and it is one segment that does not use the pool. */
+static PV_INLINE int
+take_from_slots(struct lane *lane, struct ring_end *ring,
+                struct cq_poller *poller, const struct chan_slot *slot,
+                uint64_t w0, unsigned int op)
+{
+    struct transport_rx rx;
+
+    if (PV_UNLIKELY(!ring_parse(slot, w0,
+                                chan_ext_size(op, CHAN_FIRST | CHAN_LAST),
+                                &rx))) {
+        return take_from_transport(lane, poller);
+    }
+    struct visit v = visit_of(lane, ring, poller, &rx);
+    v.whole = true;
+    v.op = op;
+    v.flags |= CHAN_FIRST | CHAN_LAST;
+    expect_reply(&v, rx.slots);
+    if (PV_UNLIKELY(!dispatch(&v, true))) {
+        return 0;
+    }
+    atomic_store_explicit(&lane->next, ring_advance(ring, rx.slots),
+                          memory_order_relaxed);
+    return 1;
+}
+
+/* The same for any message of 'ring'.  The compiler makes a copy of dispatch()
+ * for each frequent op, without the tests that the op decides. */
+static PV_INLINE int
+take_from_ring(struct lane *lane, struct ring_end *ring,
+               struct cq_poller *poller)
+{
+    const struct chan_slot *slot = ring_rx_slot(ring);
+    uint64_t w0 = 0;
+
+    if (!ring_look(ring, &w0)) {
+        return 0;
+    }
+#define CASE(OP) \
+    case OP: return take_from_slots(lane, ring, poller, slot, w0, OP)
+    if (PV_LIKELY((chan_flags(w0) & (CHAN_FIRST | CHAN_LAST | CHAN_POOL))
+                  == (CHAN_FIRST | CHAN_LAST))) {
+        switch (__builtin_expect(chan_op(w0), CHAN_OP_SEND)) {
+            CASE(CHAN_OP_SEND);
+            CASE(CHAN_OP_SEND_IMM);
+            CASE(CHAN_OP_WRITE);
+            CASE(CHAN_OP_WRITE_IMM);
+            CASE(CHAN_OP_READ_REQ);
+            CASE(CHAN_OP_FETCH_ADD);
+            CASE(CHAN_OP_UD);
+            CASE(CHAN_OP_ACK);
+            CASE(CHAN_OP_READ_RESP);
+            CASE(CHAN_OP_ATOMIC_RESP);
+        }
+    }
+#undef CASE
+    return take_from_transport(lane, poller);
+}
+
+/* Gives those that wait for room on 'lane' their turns.  Returns how many sent
+ * something. */
+static PV_NOINLINE unsigned int
+run_turns(struct lane *lane, struct cq_poller *poller)
+{
+    if (turn_can_wait(lane, poller)) {
+        return 0;
+    } else if (PV_UNLIKELY(lane->n_missing)) {
+        lane_flush(lane);       /* Turns would take all the room. */
+    }
+    return turn_run(lane, poller);
 }
 
 /* Serves 'lane', which the caller holds: takes incoming messages, sends what
@@ -183,68 +299,79 @@ unsigned int
 lane_progress(struct lane *lane, struct cq_poller *poller)
 {
     struct transport_lane *t = lane->transport;
-    struct transport_rx rx;
-    unsigned int n = 0;
+    int n = 0, more = 0;
 
     if (PV_UNLIKELY(!t)) {
         return lane->offload ? lane->offload->progress(lane, poller) : 0;
     } else if (PV_UNLIKELY(lane_stream_is_over(lane))) {
         return 0;
     }
-    lane->held_up = false;
     t->fresh = true;
     t->quiet = false;
     t->got = false;
-    if (lane->ring && poller) {
-        n = shortcut_receive(lane, poller, LANE_BATCH);
-        rx.slots = 1;
+    lane->held_up = false;
+    while ((!lane->ring || lane_has_message(lane))
+           && (more = take_from_transport(lane, poller)) > 0) {
+        n += more;
+        if (n >= LANE_BATCH || (poller && poller->got == poller->n)) {
+            break;
+        }
     }
-    while (n < LANE_BATCH && !(poller && poller->got == poller->n)) {
-        int error = t->ops->peek(t, &rx);
-        if (error) {
-            if (PV_UNLIKELY(error != EAGAIN) && !peek_failed(lane, error)) {
-                return n;
-            }
-            break;
-        }
-        if (lane->sent_last) {
-            lane->sent_last = false;
-            lane->n_one_way = 0;
-            if (t->ops->expect_send) {
-                t->ops->expect_send(t, &rx);
-            }
-        }
-        if (!lane_dispatch(lane, &rx, poller)) {
-            break;
-        }
-        t->ops->consume(t, &rx);
-        atomic_store_explicit(&lane->next, t->next, memory_order_relaxed);
-        n += chan_n_segments(rx.length);        /* A long one counts more. */
+    if (PV_UNLIKELY(more < 0)) {
+        return 0;
     }
 
-    if (PV_UNLIKELY(t->next != atomic_load_explicit(&lane->next,
-                                                    memory_order_relaxed))) {
-        atomic_store_explicit(&lane->next, t->next, memory_order_relaxed);
-    }
-    unsigned int n_turns = 0;
-    if (!list_is_empty(&lane->turns) && !turn_can_wait(lane, poller)) {
-        if (PV_UNLIKELY(lane->n_missing)) {
-            lane_flush(lane);   /* Turns would take all the room. */
-        }
-        n_turns = turn_run(lane, poller);
-    }
+    unsigned int n_turns = list_is_empty(&lane->turns)
+                           ? 0 : run_turns(lane, poller);
     if (n) {
         lane_took(lane, n, n < LANE_BATCH
                            && !(poller && poller->got == poller->n));
-        if (lane->ring && poller && n == 1) {
-            atomic_store_explicit(&lane->more_slots, rx.slots - 1,
-                                  memory_order_relaxed);
-        }
     } else {
         lane_idle(lane, poller);
     }
-    end_visit(lane);
+    /* The progress thread asks for this when it leaves a stream to pollers. */
+    if (PV_UNLIKELY(atomic_load_explicit(&lane->stream.check_asked,
+                                         memory_order_relaxed))
+        && lane->transport) {
+        lane_stream_unlist(lane);
+        lane_stream_run_timers(lane, clock_now_ns());
+    }
+    lane_push(lane);
     return n + n_turns;
+}
+
+/* As cq_poll(), for one of the lanes of 'cq'.  The caller holds 'lane', which
+ * has a ring and seems to have a message.  Releases it. */
+int
+lane_poll(struct cq *cq, int n, struct wc *wc, struct lane *lane)
+    PV_NO_ANALYSIS
+{
+    struct cq_poller poller = { cq, wc, n, 0, cq_direct(cq) };
+    struct ring_end *ring = lane->ring;
+    int taken = 0, more = 0;
+
+    if (!ring) {
+        __builtin_unreachable();        /* The steps need not test it. */
+    }
+    lane->held_up = false;
+    while ((more = take_from_ring(lane, ring, &poller)) > 0
+           && ++taken < LANE_BATCH && poller.got != poller.n) {
+        continue;
+    }
+    if (PV_LIKELY(taken && more >= 0)) {
+        lane_took(lane, taken, !more && poller.got != poller.n);
+    }
+    if (PV_UNLIKELY(!list_is_empty(&lane->turns)) && more >= 0) {
+        run_turns(lane, &poller);
+    }
+    if (PV_UNLIKELY(!poller.got || lane->unknown
+                    || atomic_load_explicit(&lane->volley.on,
+                                            memory_order_relaxed))) {
+        return cq_poll_finish(poller.cq, poller.n, poller.wc, lane,
+                              poller.got || taken ? poller.got : -1);
+    }
+    spin_unlock(&lane->lock);
+    return poller.got;
 }
 
 /* Takes what has come on 'lane' by now, unless its head has to wait.  The

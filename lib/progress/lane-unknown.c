@@ -9,7 +9,6 @@
 
 #include "base/clock.h"
 #include "progress/progress.h"
-#include "ud/ud.h"
 #include "verbs/device-private.h"
 #include "verbs/lane.h"
 #include "verbs/qp.h"
@@ -105,19 +104,16 @@ wait_a_moment(struct lane *lane, const struct qp *qp,
 }
 
 /* Handles a message for a QP that is not bound to 'lane', or not with the
- * message's binding number.  Datagrams need no binding.  A request of a past
- * binding is refused at once.  One of the QP's present binding has overtaken
+ * message's binding number.  A request of a past binding is refused at
+ * once.  One of the QP's present binding has overtaken
  * the BOUND, or the QP's move, and waits for it.  Returns true if the message
  * is dealt with, false if it has to wait. */
 bool
-lane_unknown_qp(struct lane *lane, const struct transport_rx *rx,
-                struct cq_poller *poller)
+lane_unknown_qp(struct lane *lane, const struct transport_rx *rx)
 {
     unsigned int op = chan_op(rx->hdr.w0);
     if (op >= CHAN_OP_ACK) {
         return op < CHAN_OP_MOVE_ASK || lane_note_told(lane, rx);
-    } else if (chan_is_datagram(op)) {
-        return ud_receive(lane, rx, poller);
     }
 
     unsigned int number = chan_binding(rx->hdr);

@@ -19,17 +19,12 @@
 /* Visits that take at least what a ring has room for. */
 #define LANE_DRAIN_ROUNDS 64
 
-/* Messages after which answers are sent in any case: a lane that one QP keeps
- * busy never has an empty visit, and the others wait for theirs. */
-#define LANE_FLUSH_EVERY 128
-
 /* Notes that 'n' > 0 messages were taken from 'lane', which is held; with
  * 'all', that there were no more. */
 static inline void
 lane_took(struct lane *lane, unsigned int n, bool all)
 {
     lane->n_one_way += n;
-    atomic_store_explicit(&lane->more_slots, 0, memory_order_relaxed);
     if (PV_UNLIKELY(lane->n_one_way >= LANE_ONE_WAY) && all) {
         atomic_store_explicit(&lane->patience, true,
                               memory_order_relaxed);
@@ -37,8 +32,7 @@ lane_took(struct lane *lane, unsigned int n, bool all)
     lane->n_heard += n;
     lane->idle_polls = 0;
     lane->stuck_ns = 0;         /* Who talks does not sleep. */
-    if (PV_UNLIKELY(lane->n_heard - lane->flushed_heard
-                    >= LANE_FLUSH_EVERY)) {
+    if (PV_UNLIKELY((int32_t) (lane->n_heard - lane->flush_at) >= 0)) {
         lane_flush(lane);
     }
 }
@@ -120,16 +114,19 @@ cq_get_lanes(const struct cq *cq, uint32_t *np)
     return lanes;
 }
 
+/* cq-poll.c */
+int cq_poll_finish(struct cq *, int n, struct wc *, struct lane *, int got);
+
 /* lane-progress.c */
 unsigned int lane_progress(struct lane *, struct cq_poller *);
+int lane_poll(struct cq *, int n, struct wc *, struct lane *);
 void lane_check_stuck(struct lane *, uint64_t now_ns);
 void lane_drain(struct lane *);
 void lane_die(struct lane *);
 
 /* lane-unknown.c */
 bool lane_note_told(struct lane *, const struct transport_rx *);
-bool lane_unknown_qp(struct lane *, const struct transport_rx *,
-                     struct cq_poller *);
+bool lane_unknown_qp(struct lane *, const struct transport_rx *);
 
 /* lane-stream.c */
 void lane_stream_over(struct lane *, int error);

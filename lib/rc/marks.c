@@ -10,25 +10,15 @@
 
 /* The responder. */
 
-static void
-send_owed_ack(struct qp *qp)
-{
-    if (!list_is_empty(&qp->resp.ack_node)) {
-        responder_send_ack(qp);
-    }
-}
-
 /* Prepares for overwriting 'peer_mark', read from the memory of 'lane'. */
 void
 marks_evict(struct lane *lane, uint64_t peer_mark)
 {
-    struct qp *last_qp = lane->last_qp;
     struct qp *owner = peer_mark ? lane_lookup_qp(lane, mark_qpn(peer_mark))
                                  : NULL;
 
-    lane->last_qp = last_qp;
     if (owner) {
-        send_owed_ack(owner);
+        responder_send_owed(owner);
     }
 }
 
@@ -81,7 +71,7 @@ marks_take(struct qp *qp, uint32_t peer_position)
     if (qp->type == QP_RC && qp->bound != QP_OFFLOADED
         && (state == QPS_RTS || state == QPS_SQD)
         && binding_accepts(&qp->binding, mark_binding(peer_position))) {
-        requester_acked(qp, mark_psn(peer_position), NULL);
+        requester_acked(qp, NULL, mark_psn(peer_position), NULL);
     }
 }
 
@@ -118,7 +108,7 @@ marks_before_stop(struct qp *qp)
     }
     spin_lock(&lane->lock);
     marks_read(qp);
-    send_owed_ack(qp);
+    responder_send_owed(qp);
     report(qp, lane);
     lane_unlock(lane);
 }

@@ -32,24 +32,25 @@ void marks_before_stop(struct qp *);
 void marks_take(struct qp *, uint32_t peer_position);
 
 /* Records that 'qp', an RC QP on 'lane', has executed all requests up to and
- * including 'psn'. */
-static inline void
-marks_store(struct lane *lane, const struct qp *qp, uint32_t psn)
+ * including 'psn'.  'ring' is the lane's. */
+static PV_INLINE void
+marks_store(struct lane *lane, struct ring_end *ring, const struct qp *qp,
+            uint32_t psn)
 {
+    uint64_t mark = mark_encode(qp->qpn, qp->binding.peer, 0) | psn;
     _Atomic uint64_t *word = qp->mark;
 
-    if (PV_LIKELY(lane->ring != NULL)) {
-        word = &lane->ring->rx->marks[qp->qpn % CHAN_N_MARKS];
+    if (PV_LIKELY(ring != NULL)) {
+        word = &ring->rx->marks[qp->qpn % CHAN_N_MARKS];
 
         uint64_t peer_mark = atomic_load_explicit(word, memory_order_relaxed);
-        if (PV_UNLIKELY(mark_qpn(peer_mark) != qp->qpn)) {
+        if (PV_UNLIKELY(mark_qpn(peer_mark ^ mark))) {
             marks_evict(lane, peer_mark);
         }
     }
     /* Release: pairs with the acquire in marks_read(), or in the agent.  The
      * payload is placed before the requester learns of it. */
-    atomic_store_explicit(word, mark_encode(qp->qpn, qp->binding.peer, psn),
-                          memory_order_release);
+    atomic_store_explicit(word, mark, memory_order_release);
 }
 
 #endif /* lib/rc/marks.h */

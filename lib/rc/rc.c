@@ -89,7 +89,7 @@ forget_sends(struct qp *qp)
 {
     struct rc_qp *rc = qp_rc(qp);
 
-    if (rc->wait) {
+    if (qp->sq.wait) {
         requester_set_wait(qp, REQUESTER_GO, 0);
     }
     rc->rd_asked_again = false;
@@ -112,17 +112,15 @@ leave_lane(struct qp *qp, struct lane *lane)
 
     list_remove(&qp->resp.ack_node);
     turn_leave(&rc->replies.turn);
-    lane->n_waiting -= rc->wait != REQUESTER_GO;
-    rc->wait = REQUESTER_GO;
+    lane->n_waiting -= qp->sq.wait != REQUESTER_GO;
+    qp->sq.wait = REQUESTER_GO;
 }
 
 /* Tells the peer's requester to come again. */
 static bool
 take_receives(struct qp *qp)
 {
-    if (list_is_empty(&qp->resp.ack_node)) {
-        list_push_back(&qp_lane(qp)->ack_list, &qp->resp.ack_node);
-    }
+    responder_owe(qp);
     lane_flush(qp_lane(qp));
     return true;
 }
@@ -170,6 +168,7 @@ static const struct engine_qp_ops qp_ops = {
     .check_send = check_send,
     .forget_sends = forget_sends,
     .flush_receives = responder_flush,
+    .post = requester_post,
     .enter_lane = enter_lane,
     .leave_lane = leave_lane,
     .peer_died = requester_peer_died,

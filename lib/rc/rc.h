@@ -21,7 +21,6 @@ struct rc_qp {
     struct qp qp;
 
     /* The requester's retries and timers. */
-    uint8_t wait;               /* enum requester_wait. */
     uint8_t retry_left, rnr_left;
     bool rd_asked_again;        /* For the response that is due. */
     bool mourned;               /* The peer is gone: see requester_mourn(). */
@@ -57,16 +56,38 @@ responder_ack_psn(const struct qp *qp)
            & CHAN_PSN_MASK;
 }
 
-/* A message that carries our acknowledgement went out. */
-static inline void
-responder_was_acked(struct qp *qp)
+/* Returns the second header word of the next request of 'qp', which carries
+ * the responder's acknowledgement. */
+static inline uint64_t
+requester_w1(const struct qp *qp)
 {
-    struct responder *resp = &qp->resp;
+    return chan_w1(qp->sq.psn, qp->binding.peer, responder_ack_psn(qp));
+}
 
-    resp->acked = responder_ack_psn(qp);
-    if (!resp->syndrome) {
-        list_remove(&resp->ack_node);
+/* Puts 'qp' on the list of responders that lane_flush() looks at.  A request
+ * that carries the acknowledgement leaves it there. */
+static inline void
+responder_enlist(struct qp *qp, struct lane *lane)
+{
+    if (PV_UNLIKELY(list_is_empty(&qp->resp.ack_node))) {
+        list_push_back(&lane->ack_list, &qp->resp.ack_node);
     }
+}
+
+/* Makes an ACK due, even if it says nothing new. */
+static inline void
+responder_owe(struct qp *qp)
+{
+    qp->resp.again = true;
+    responder_enlist(qp, qp_lane(qp));
+}
+
+/* Is an ACK or a NAK due? */
+static inline bool
+responder_owes(const struct qp *qp)
+{
+    return !list_is_empty(&qp->resp.ack_node)
+           && (qp->resp.again || qp->resp.acked != responder_ack_psn(qp));
 }
 
 #endif /* lib/rc/rc.h */

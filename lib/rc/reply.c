@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "rc/execute.h"
 #include "rc/rc.h"
 #include "rc/responder.h"
 #include "transport/transport-provider.h"
@@ -27,40 +28,6 @@ add_reply(struct qp *qp)
 {
     struct reply_queue *q = &qp_rc(qp)->replies;
     return &q->ring[(q->first + qp->resp.n_replies++) % REPLY_MAX];
-}
-
-static void
-drop_first_reply(struct qp *qp)
-{
-    qp_rc(qp)->replies.first = (qp_rc(qp)->replies.first + 1) % REPLY_MAX;
-    qp->resp.n_replies--;
-}
-
-/* As mr_find_remote(), but the QP must grant 'access', too.  Initializes
- * 'holds'. */
-static inline const struct mr *
-find_region(const struct qp *qp, uint32_t rkey, uint64_t *addrp,
-            uint32_t length, uint32_t access, struct mr_holds *holds)
-{
-    mr_holds_init(holds);
-    return qp->attr.access & access
-           ? mr_find_remote(qp, rkey, addrp, length, access, holds) : NULL;
-}
-
-/* May the peer read what '*reth' names?  No bytes need no region. */
-static bool
-may_read(const struct qp *qp, const struct chan_reth *reth)
-{
-    uint64_t addr = reth->va;
-    struct mr_holds holds;
-
-    if (!reth->length) {
-        return qp->attr.access & ACCESS_REMOTE_READ;
-    }
-    bool ok = find_region(qp, reth->rkey, &addr, reth->length,
-                          ACCESS_REMOTE_READ, &holds) != NULL;
-    mr_holds_release(&holds);
-    return ok;
 }
 
 static void
@@ -87,16 +54,48 @@ add_result(struct qp *qp, uint64_t result, uint32_t psn, bool repeated)
     };
 }
 
-static enum chan_syndrome
+/* Sends the only response, 'op' with 'ext' and 'length' bytes at 'base', to
+ * the request 'psn' at once, unless it would overtake others or finds no room.
+ * Returns whether it did. */
+static PV_INLINE bool
+answer_at_once(struct qp *qp, enum chan_op op, uint32_t psn,
+               const uint64_t *ext, uint8_t *base, uint32_t length)
+{
+    struct lane *lane = qp_lane(qp);
+    struct chan_hdr hdr = {
+        .w0 = chan_w0(op, length, CHAN_FIRST | CHAN_LAST, qp->peer_qpn),
+        .w1 = chan_w1(psn, qp->binding.peer, (psn - 1) & CHAN_PSN_MASK),
+    };
+
+    if (qp->resp.n_replies || !list_is_empty(&lane->turns)
+        || lane_send(lane, hdr, ext, ext ? sizeof *ext : 0, base, length)) {
+        return false;
+    }
+    lane->sent_last = true;
+    qp->resp.acked = psn;
+    return true;
+}
+
+static PV_INLINE enum chan_syndrome
 accept_read(struct qp *qp, const struct transport_rx *rx, uint32_t *n_psnsp)
 {
     struct chan_reth peer_reth;
+    uint8_t *base = NULL;
 
     memcpy(&peer_reth, rx->ext, sizeof peer_reth);
-    if (peer_reth.length > qp->device->attr.max_msg_size) {
+    const struct sge range = { peer_reth.va, peer_reth.length,
+                               peer_reth.rkey };
+    if (range.length - 1 < TRANSPORT_WHOLE
+        && qp->attr.access & ACCESS_REMOTE_READ
+        && mr_span(qp_lane(qp), qp->pd, &range, range.length,
+                   ACCESS_REMOTE_READ, &base)
+        && answer_at_once(qp, CHAN_OP_READ_RESP, chan_psn(rx->hdr.w1), NULL,
+                          base, range.length)) {
+        return CHAN_ACK;
+    } else if (peer_reth.length > qp->device->attr.max_msg_size) {
         return CHAN_NAK_INV_REQ;
     }
-    if (!may_read(qp, &peer_reth)) {
+    if (!responder_may_access(qp, &peer_reth, ACCESS_REMOTE_READ)) {
         return CHAN_NAK_ACCESS;
     }
     add_read(qp, &peer_reth, rx->hdr, false);
@@ -142,8 +141,8 @@ atomic_on_memory(struct qp *qp, unsigned int op,
     uint64_t addr = eth->va;
     struct mr_holds holds;
     uint8_t *target;
-    const struct mr *mr = find_region(qp, eth->rkey, &addr, sizeof(uint64_t),
-                                      ACCESS_REMOTE_ATOMIC, &holds);
+    const struct mr *mr = responder_find(qp, eth->rkey, &addr, sizeof addr,
+                                         ACCESS_REMOTE_ATOMIC, &holds);
     size_t n = mr ? mr_piece_at(mr, addr, sizeof(uint64_t), true, &target) : 0;
 
     if (!n) {
@@ -170,7 +169,7 @@ accept_atomic(struct qp *qp, const struct transport_rx *rx)
 {
     struct reply_queue *q = &qp_rc(qp)->replies;
     struct chan_atomic_eth peer_eth;
-    uint64_t result;
+    uint64_t result = 0;
 
     memcpy(&peer_eth, rx->ext, sizeof peer_eth);
     if (peer_eth.va % sizeof(uint64_t)) {
@@ -185,7 +184,9 @@ accept_atomic(struct qp *qp, const struct transport_rx *rx)
     uint32_t psn = chan_psn(rx->hdr.w1);
     q->records[q->next_record] = (struct reply_record) { result, psn, true };
     q->next_record = (q->next_record + 1) % REPLY_MAX;
-    add_result(qp, result, psn, false);
+    if (!answer_at_once(qp, CHAN_OP_ATOMIC_RESP, psn, &result, NULL, 0)) {
+        add_result(qp, result, psn, false);
+    }
     return CHAN_ACK;
 }
 
@@ -292,8 +293,8 @@ send_memory(const struct qp *qp, struct transport_lane *t,
     struct mr_holds holds;
     struct cursor cursor;
     size_t n;
-    const struct mr *mr = find_region(qp, reply->rkey, &addr, size,
-                                      ACCESS_REMOTE_READ, &holds);
+    const struct mr *mr = responder_find(qp, reply->rkey, &addr, size,
+                                         ACCESS_REMOTE_READ, &holds);
 
     if (!mr) {
         return EACCES;
@@ -342,7 +343,8 @@ send_response(struct qp *qp, struct lane *lane)
     lane->sent_last = true;
     qp->resp.acked = (reply->psn + chan_n_segments(size) - 1) & CHAN_PSN_MASK;
     if (flags & CHAN_LAST) {
-        drop_first_reply(qp);
+        qp_rc(qp)->replies.first = (qp_rc(qp)->replies.first + 1) % REPLY_MAX;
+        qp->resp.n_replies--;
     } else {
         reply->flags = 0;
         reply->psn = (qp->resp.acked + 1) & CHAN_PSN_MASK;

@@ -21,29 +21,21 @@
 #include "verbs/qp-private.h"
 #include "wire/counters.h"
 
-/* May the requester send 'wqe', its next one: FENCE, and the number of READs
- * and atomic operations outstanding (IBTA 10.8.3.3, 9.7.5.1.9)? */
-bool
-requester_rd_may_start(const struct qp *qp, const struct swqe *wqe)
+/* Sends the request for 'wqe' with the second header word 'w1'.  Returns 0 or
+ * EAGAIN. */
+static PV_INLINE int
+send_request(const struct qp *qp, struct lane *lane, const struct swqe *wqe,
+             uint64_t w1)
 {
-    const struct send_queue *r = &qp->sq;
+    const unsigned int flags = CHAN_FIRST | CHAN_LAST;
 
-    if (chan_psn_diff(r->psn, r->psn_high) < 0) {
-        return true;            /* A repetition. */
-    }
-    return !r->n_rd || (!(wqe->flags & WR_FENCE)
-                        && (!wqe_is_rd(wqe)
-                            || r->n_rd < qp->attr.max_rd_atomic));
-}
-
-static uint32_t
-put_ext(const struct swqe *wqe, uint32_t offset, uint8_t ext[CHAN_MAX_EXT])
-{
     if (wqe->opcode == WR_RDMA_READ) {
-        struct chan_reth reth = { wqe->remote_addr + offset, wqe->rkey,
-                                  wqe->length - offset };
-        memcpy(ext, &reth, sizeof reth);
-        return sizeof reth;
+        struct chan_reth reth = { wqe->remote_addr + qp->sq.sent_ofs,
+                                  wqe->rkey, wqe->length - qp->sq.sent_ofs };
+        struct chan_hdr hdr = { chan_w0(CHAN_OP_READ_REQ, 0,
+                                        flags | CHAN_LONG_RESP, qp->peer_qpn),
+                                w1 };
+        return lane_send(lane, hdr, &reth, sizeof reth, NULL, 0);
     }
     bool swap = wqe->opcode == WR_ATOMIC_CMP_AND_SWP;
     struct chan_atomic_eth eth = {
@@ -51,8 +43,20 @@ put_ext(const struct swqe *wqe, uint32_t offset, uint8_t ext[CHAN_MAX_EXT])
         .swap_add = swap ? wqe->swap : wqe->compare_add,
         .compare = swap ? wqe->compare_add : 0,
     };
-    memcpy(ext, &eth, sizeof eth);
-    return sizeof eth;
+    struct chan_hdr hdr = { chan_w0(swap ? CHAN_OP_CMP_SWP : CHAN_OP_FETCH_ADD,
+                                    0, flags, qp->peer_qpn), w1 };
+    return lane_send(lane, hdr, &eth, sizeof eth, NULL, 0);
+}
+
+/* Returns whether the first SGE of 'wqe' takes 'size' bytes in one piece, and
+ * stores their location in '*basep'. */
+static PV_INLINE bool
+find_target(const struct qp *qp, const struct swqe *wqe, uint32_t size,
+            uint8_t **basep)
+{
+    return wqe->n_sge == 1 && size
+           && mr_span(qp_lane(qp), qp->pd, wqe->sge, size, ACCESS_LOCAL_WRITE,
+                      basep);
 }
 
 /* Sends the request for 'wqe', the one at 'sent': of a READ that was answered
@@ -61,31 +65,20 @@ put_ext(const struct swqe *wqe, uint32_t offset, uint8_t ext[CHAN_MAX_EXT])
 int
 requester_rd_send(struct qp *qp, struct swqe *wqe)
 {
-    static const uint8_t ops[] = {
-        [WR_RDMA_READ] = CHAN_OP_READ_REQ,
-        [WR_ATOMIC_CMP_AND_SWP] = CHAN_OP_CMP_SWP,
-        [WR_ATOMIC_FETCH_AND_ADD] = CHAN_OP_FETCH_ADD,
-    };
     struct send_queue *r = &qp->sq;
     struct lane *lane = qp_lane(qp);
-    uint8_t ext[CHAN_MAX_EXT];
     uint32_t first = r->psn;
+    uint8_t *base = NULL;
 
     if (!qp->attr.max_rd_atomic) {
         return EINVAL;
     }
-    if (!cursor_check(qp->pd, wqe->sge, wqe->n_sge, ACCESS_LOCAL_WRITE)) {
+    if (!find_target(qp, wqe, wqe->length != 0, &base)
+        && !cursor_check(qp->pd, wqe->sge, wqe->n_sge, ACCESS_LOCAL_WRITE)) {
         return EACCES;
     }
-    unsigned int flags = CHAN_FIRST | CHAN_LAST
-                         | (wqe->opcode == WR_RDMA_READ ? CHAN_LONG_RESP : 0);
-    struct chan_hdr hdr = {
-        .w0 = chan_w0(ops[wqe->opcode], 0, flags, qp->peer_qpn),
-        .w1 = chan_w1(first, qp->binding.peer, responder_ack_psn(qp)),
-    };
-    int error = lane->transport->ops->send(lane->transport, hdr, ext,
-                                           put_ext(wqe, r->sent_ofs, ext),
-                                           NULL, 0, 0);
+    uint64_t w1 = requester_w1(qp);
+    int error = send_request(qp, lane, wqe, w1);
     if (error) {
         return error;
     }
@@ -102,8 +95,7 @@ requester_rd_send(struct qp *qp, struct swqe *wqe)
     wqe->psn_last = (r->psn - 1) & CHAN_PSN_MASK;
     r->sent_ofs = 0;
     r->sent++;
-    turn_charge(&r->turn, 0);
-    responder_was_acked(qp);
+    qp->resp.acked = chan_acked(w1);
     lane->sent_last = true;
     qp_count(&qp->row->tx_messages, 1);
     return 0;
@@ -150,49 +142,15 @@ requester_rd_acked(struct qp *qp, uint32_t psn, struct cq_poller *poller)
     }
 }
 
-/* Places 'size' bytes, from 'bytes' or if that is NULL from the payload of
- * 'rx', in 'wqe''s memory, 'offset' bytes from its start.  What was taken of
- * the payload before is not placed again.
- *
- * Returns 0, EACCES if we may not write there, or EAGAIN if the rest of the
- * payload has to come first. */
-static int
-scatter(const struct qp *qp, const struct transport_rx *rx,
-        const uint8_t *bytes, const struct swqe *wqe, uint32_t offset,
-        uint32_t size)
-{
-    uint32_t done = bytes ? 0 : rx->taken;
-    struct mr_holds holds;
-    struct cursor cursor;
-    int error = 0;
-
-    mr_holds_init(&holds);
-    cursor_init(&cursor, qp->pd, wqe->sge, wqe->n_sge, offset + done,
-                ACCESS_LOCAL_WRITE, &holds);
-    if (!bytes) {
-        error = cursor_place(&cursor, qp_lane(qp)->transport, rx, done, size);
-    }
-    while (bytes && done < size) {
-        uint8_t *base;
-        uint32_t n = cursor_next(&cursor, size - done, &base);
-        if (!n) {
-            error = EACCES;
-            break;
-        }
-        copy_large(base, bytes + done, n);
-        done += n;
-    }
-    mr_holds_release(&holds);
-    return error;
-}
-
 /* Takes the response 'rx' for 'wqe', whose first PSN is 'index' PSNs before
  * the response's.  Returns 0; EBADMSG if it is none for 'wqe'; or as
- * scatter(). */
-static int
+ * cursor_scatter(). */
+static PV_INLINE int
 take_response(const struct qp *qp, const struct transport_rx *rx,
               const struct swqe *wqe, uint32_t index)
 {
+    uint8_t *base = NULL;
+
     if (wqe->opcode == WR_RDMA_READ) {
         uint32_t offset = index * CHAN_MAX_SEGMENT;
         uint32_t left = wqe->length - offset;
@@ -202,10 +160,23 @@ take_response(const struct qp *qp, const struct transport_rx *rx,
             || (index && offset >= wqe->length)) {
             return EBADMSG;
         }
-        return scatter(qp, rx, NULL, wqe, offset, size);
+        if (index || size > TRANSPORT_WHOLE
+            || !find_target(qp, wqe, size, &base)) {
+            return cursor_scatter(qp->pd, wqe->sge, wqe->n_sge, offset,
+                                  qp_lane(qp)->transport, rx);
+        }
+        const struct visit v = visit_of(qp_lane(qp), qp_lane(qp)->ring, NULL,
+                                        rx);
+        visit_copy(&v, base);
+    } else if (chan_op(rx->hdr.w0) != CHAN_OP_ATOMIC_RESP) {
+        return EBADMSG;
+    } else if (find_target(qp, wqe, sizeof(uint64_t), &base)) {
+        memcpy(base, rx->ext, sizeof(uint64_t));
+    } else {
+        return cursor_write(qp->pd, wqe->sge, wqe->n_sge, 0, rx->ext,
+                            sizeof(uint64_t));
     }
-    return chan_op(rx->hdr.w0) == CHAN_OP_ATOMIC_RESP
-           ? scatter(qp, rx, rx->ext, wqe, 0, sizeof(uint64_t)) : EBADMSG;
+    return 0;
 }
 
 /* Handles a response to a READ or an atomic operation.  Returns false if the
@@ -219,7 +190,7 @@ requester_rd_handle(struct qp *qp, const struct transport_rx *rx,
     uint32_t peer_last = (peer_psn + chan_n_segments(rx->length) - 1)
                          & CHAN_PSN_MASK;
 
-    requester_acked(qp, chan_acked(rx->hdr.w1), poller);
+    requester_acked(qp, NULL, chan_acked(rx->hdr.w1), poller);
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
     if ((state != QPS_RTS && state != QPS_SQD) || !r->n_rd
         || chan_psn_diff(peer_last, r->acked) <= 0
@@ -245,7 +216,12 @@ requester_rd_handle(struct qp *qp, const struct transport_rx *rx,
     }
     qp_rc(qp)->rd_asked_again = false;
     qp_count(&qp->row->rx_bytes, rx->length);
-    requester_ack_to(qp, peer_last, poller);
+    if (PV_LIKELY(!r->unusual && !r->source_left && qp_lane(qp)->ring
+                  && r->psn == r->psn_high)) {
+        requester_retire(qp, NULL, peer_last, true, poller);
+    } else {
+        requester_ack_to(qp, peer_last, poller);
+    }
     if (r->sent != r->head) {
         requester_run(qp, poller);      /* What FENCE or the limit held. */
     }

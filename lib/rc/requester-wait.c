@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "rc/requester.h"
+#include "verbs/cursor.h"
 #include "verbs/device-private.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
@@ -43,8 +44,8 @@ requester_set_wait(struct qp *qp, enum requester_wait wait,
     struct lane *lane = qp_lane(qp);
 
     lane->n_waiting += (wait != REQUESTER_GO)
-                       - (qp_rc(qp)->wait != REQUESTER_GO);
-    qp_rc(qp)->wait = wait;
+                       - (qp->sq.wait != REQUESTER_GO);
+    qp->sq.wait = wait;
     qp_rc(qp)->resume_ns = resume_ns;
     if (wait != REQUESTER_GO) {
         device_kick(qp->device);        /* There is a timer now. */
@@ -90,7 +91,7 @@ requester_no_qp(struct qp *qp, struct cq_poller *poller)
     uint64_t timeout_ns = sq_ack_timeout_ns(qp);
     uint64_t now_ns = clock_now_ns();
 
-    if (!sq_is_outstanding(r) || rc->wait == REQUESTER_NO_QP
+    if (!sq_is_outstanding(r) || qp->sq.wait == REQUESTER_NO_QP
         || qp->type != QP_RC) {
         return;
     }
@@ -168,7 +169,7 @@ requester_no_target(struct qp *qp)
 void
 requester_timer(struct qp *qp, uint64_t now_ns)
 {
-    if (qp_rc(qp)->wait && now_ns >= qp_rc(qp)->resume_ns) {
+    if (qp->sq.wait && now_ns >= qp_rc(qp)->resume_ns) {
         requester_resume(qp, NULL);
     }
 }
@@ -189,7 +190,7 @@ requester_drop(struct qp *qp, struct cq_poller *poller)
         } else if (wqe->opcode == WR_MALFORMED) {
             sq_fail(qp, WC_LOC_QP_OP_ERR, EINVAL, poller);
             break;
-        } else if (!requester_may_read(qp, wqe)) {
+        } else if (!cursor_check(qp->pd, wqe->sge, wqe->n_sge, 0)) {
             sq_fail(qp, WC_LOC_PROT_ERR, EACCES, poller);
             break;
         }
@@ -217,7 +218,7 @@ requester_replay(struct qp *qp)
     if (sq_is_outstanding(r) && r->acked == rc->seen_acked
         && (requester_may_send(qp)
             || (qp->bound == QP_MOVING && !requester_is_settled(qp)
-                && !rc->wait))) {
+                && !qp->sq.wait))) {
         requester_rewind(qp);
         requester_run(qp, NULL);
     }

@@ -16,61 +16,49 @@
 #include "verbs/turn.h"
 #include "wire/counters.h"
 
-/* Returns whether keys, ranges and rights allow all of 'wqe''s payload to be
- * read. */
-bool
-requester_may_read(const struct qp *qp, const struct swqe *wqe)
+/* Returns the first header word of a segment of 'wqe' with 'size' bytes and
+ * 'flags': CHAN_FIRST, CHAN_LAST, both or none. */
+static PV_INLINE uint64_t
+segment_w0(const struct qp *qp, const struct swqe *wqe, unsigned int opcode,
+           uint32_t size, unsigned int flags)
 {
-    return cursor_check(qp->pd, wqe->sge, wqe->n_sge, 0);
-}
-
-static enum chan_op
-chan_op_of(const struct swqe *wqe)
-{
-    static const uint8_t ops[] = {
-        [WR_RDMA_WRITE] = CHAN_OP_WRITE,
-        [WR_RDMA_WRITE_WITH_IMM] = CHAN_OP_WRITE_IMM,
-        [WR_SEND] = CHAN_OP_SEND,
-        [WR_SEND_WITH_IMM] = CHAN_OP_SEND_IMM,
-        [WR_SEND_WITH_INV] = CHAN_OP_SEND_INV,
+#define W0(OP, FLAGS) ((uint64_t) (OP) << 56 | (FLAGS) << 24)
+#define ROW(OP) { W0(OP, 0), W0(OP, CHAN_ACK_REQ), W0(OP, CHAN_SOLICITED), \
+                  W0(OP, CHAN_SOLICITED | CHAN_ACK_REQ) }
+    /* By opcode, and by WR_SIGNALED and WR_SOLICITED. */
+    static const uint64_t words[][4] = {
+        [WR_RDMA_WRITE] = ROW(CHAN_OP_WRITE),
+        [WR_RDMA_WRITE_WITH_IMM] = ROW(CHAN_OP_WRITE_IMM),
+        [WR_SEND] = ROW(CHAN_OP_SEND),
+        [WR_SEND_WITH_IMM] = ROW(CHAN_OP_SEND_IMM),
+        [WR_SEND_WITH_INV] = ROW(CHAN_OP_SEND_INV),
     };
-    return ops[wqe->opcode];
+#undef ROW
+#undef W0
+    size_t column = (wqe->flags / WR_SIGNALED | qp->sig_all) % 4;
+
+    return words[opcode][flags & CHAN_LAST ? column : 0]
+           | chan_w0(0, size, flags, qp->peer_qpn);
 }
 
-/* Builds the extension of a segment.  Returns its size. */
-static inline uint32_t
-put_ext(const struct swqe *wqe, enum chan_op op, unsigned int flags,
-        uint8_t ext[CHAN_MAX_EXT])
+/* Writes the extension of a segment of 'wqe' with 'flags' to 'ext'.  Returns
+ * its size. */
+static PV_INLINE uint32_t
+put_ext(const struct swqe *wqe, unsigned int opcode, unsigned int flags,
+        uint8_t *ext)
 {
     uint32_t n = 0;
 
-    if ((op == CHAN_OP_WRITE || op == CHAN_OP_WRITE_IMM)
-        && flags & CHAN_FIRST) {
+    if (opcode <= WR_RDMA_WRITE_WITH_IMM && flags & CHAN_FIRST) {
         struct chan_reth reth = { wqe->remote_addr, wqe->rkey, wqe->length };
         memcpy(ext, &reth, sizeof reth);
         n = sizeof reth;
     }
-    if (op != CHAN_OP_SEND && op != CHAN_OP_WRITE && flags & CHAN_LAST) {
+    if (opcode != WR_RDMA_WRITE && opcode != WR_SEND && flags & CHAN_LAST) {
         memcpy(ext + n, &wqe->imm, sizeof wqe->imm);
         n += sizeof wqe->imm;
     }
     return n;
-}
-
-/* Finds the memory of the next 'size' bytes of 'wqe''s payload.  Returns as
- * cursor_gather().  Adds to 'holds', also on failure. */
-static inline int
-gather_segment(const struct qp *qp, const struct swqe *wqe, uint32_t size,
-               struct transport_iov *iov, size_t *np, struct mr_holds *holds)
-{
-    if (PV_LIKELY(size == wqe->length)) {
-        return size ? cursor_gather_wqe(qp, wqe, iov, np, holds) : 0;
-    }
-    struct cursor cursor;
-
-    cursor_init(&cursor, qp->pd, wqe->sge, wqe->n_sge, qp->sq.sent_ofs, 0,
-                holds);
-    return cursor_gather(&cursor, size, iov, np);
 }
 
 /* Returns the payload of the message that goes out behind the one at 'sent';
@@ -85,107 +73,162 @@ next_length(const struct qp *qp)
            && !(wqe->flags & WR_FENCE) ? wqe->length : 0;
 }
 
-/* Sends the next segment of 'wqe', the one at 'sent', with 'max_psns' > 0 PSNs
- * at most.  Returns 0, EAGAIN if there is no room, or EACCES for a bad local
- * key or range. */
-static int
-requester_send_segment(struct qp *qp, struct lane *lane, struct swqe *wqe,
-                       uint32_t max_psns)
+/* Gives the next 'size' bytes of 'wqe', a segment with 'flags', to the
+ * transport's send().  Returns as send_segment(). */
+static PV_NOINLINE int
+send_pieces(struct qp *qp, struct lane *lane, const struct swqe *wqe,
+            uint32_t size, unsigned int flags)
 {
-    struct send_queue *r = &qp->sq;
+    struct transport_lane *t = lane->transport;
     struct transport_iov iov[CURSOR_MAX_IOV];
-    struct mr_holds holds;
     uint8_t ext[CHAN_MAX_EXT];
+    struct mr_holds holds;
+    struct cursor cursor;
     size_t n_iov = 0;
-    uint32_t left = wqe->length - r->sent_ofs;
-    uint32_t size = turn_segment_size(lane, &r->turn, left, max_psns);
+    int error = 0;
 
     mr_holds_init(&holds);
-    int error = gather_segment(qp, wqe, size, iov, &n_iov, &holds);
-    if (PV_UNLIKELY(error) && size > CHAN_MAX_SEGMENT) {
-        mr_holds_release(&holds);
-        size = CHAN_MAX_SEGMENT;        /* It has many pieces, perhaps. */
-        error = gather_segment(qp, wqe, size, iov, &n_iov, &holds);
+    if (PV_UNLIKELY(!t)) {
+        return EAGAIN;
+    } else if (size && size == wqe->length && wqe->n_sge == 1
+               && mr_span(lane, qp->pd, wqe->sge, size, 0, &iov->base)) {
+        iov[n_iov++].size = size;
+    } else if (size == wqe->length) {
+        error = size ? cursor_gather_wqe(qp, wqe, iov, &n_iov, &holds) : 0;
+    } else {
+        cursor_init(&cursor, qp->pd, wqe->sge, wqe->n_sge, qp->sq.sent_ofs, 0,
+                    &holds);
+        error = cursor_gather(&cursor, size, iov, &n_iov);
     }
-    if (PV_UNLIKELY(error)) {
-        mr_holds_release(&holds);
-        return error;
-    }
-    unsigned int flags = (r->sent_ofs ? 0 : CHAN_FIRST)
-                         | (size == left ? CHAN_LAST : 0);
+    if (PV_LIKELY(!error)) {
+        struct chan_hdr hdr = { segment_w0(qp, wqe, wqe->opcode, size, flags),
+                                requester_w1(qp) };
 
-    enum chan_op op = chan_op_of(wqe);
-    uint32_t ext_size = put_ext(wqe, op, flags, ext);
-    if (wqe->flags & WR_SOLICITED && flags & CHAN_LAST) {
-        flags |= CHAN_SOLICITED;
+        if (PV_UNLIKELY(size >= CHAN_MAX_SEGMENT)) {
+            t->rest = wqe->length - qp->sq.sent_ofs - size + next_length(qp);
+        }
+        error = t->ops->send(t, hdr, ext,
+                             put_ext(wqe, wqe->opcode, flags, ext), iov, n_iov,
+                             size);
     }
-    if (flags & CHAN_LAST && (wqe->flags & WR_SIGNALED || qp->sig_all)) {
-        flags |= CHAN_ACK_REQ;
-    }
-    struct chan_hdr hdr = {
-        .w0 = chan_w0(op, size, flags, qp->peer_qpn),
-        .w1 = chan_w1(r->psn, qp->binding.peer, responder_ack_psn(qp)),
-    };
-    if (PV_UNLIKELY(size >= CHAN_MAX_SEGMENT)) {
-        lane->transport->rest = left - size + next_length(qp);
-    }
-    error = lane->transport->ops->send(lane->transport, hdr, ext, ext_size,
-                                       iov, n_iov, size);
-    cursor_release_sent(&holds, lane->transport);
-    if (error) {
-        return error;
+    cursor_release_sent(&holds, t);
+    return error;
+}
+
+/* Sends the next 'size' bytes of 'wqe', the one at 'sent', which has 'opcode',
+ * as a segment with 'flags' and 'n_psns' PSNs.  Returns 0, EAGAIN if there is
+ * no room, or EACCES for a bad local key or range. */
+static PV_INLINE int
+send_segment(struct qp *qp, struct lane *lane, struct swqe *wqe,
+             unsigned int opcode, uint32_t size, unsigned int flags,
+             uint32_t n_psns)
+{
+    struct send_queue *r = &qp->sq;
+    struct ring_end *ring = lane->ring;
+    uint8_t buffer[RING_MAX_BODY];
+    uint32_t ext_size = put_ext(wqe, opcode, flags, buffer);    /* Its size. */
+    uint8_t *payload = NULL;
+
+    if (flags == (CHAN_FIRST | CHAN_LAST)
+        && ring_has_slots(ring, (size_t) ext_size + size)
+        && PV_LIKELY(cursor_flatten(lane, qp, wqe, size, buffer, &payload))) {
+        struct chan_slot *slot = ring->tx_slot;
+        struct chan_slot *end = ring_fill(ring, slot, ext_size, payload, size);
+
+        put_ext(wqe, opcode, flags, slot->body);
+        uint32_t acked = responder_ack_psn(qp);
+        qp->resp.acked = acked;
+        ring_publish(ring, slot, end, (struct chan_hdr) {
+            segment_w0(qp, wqe, opcode, size, flags),
+            chan_w1(r->psn, qp->binding.peer, acked) });
+    } else {
+        int error = send_pieces(qp, lane, wqe, size, flags);
+        if (error) {
+            return error;
+        }
+        qp->resp.acked = responder_ack_psn(qp);
     }
 
+    lane->sent_last = true;
     if (flags & CHAN_FIRST) {
         wqe->psn_first = r->psn;
     }
-    r->psn = (r->psn + chan_n_segments(size)) & CHAN_PSN_MASK;
-    if (PV_LIKELY(chan_psn_diff(r->psn, r->psn_high) > 0)) {
-        r->psn_high = r->psn;
-    }
-    turn_charge(&r->turn, size);
-    responder_was_acked(qp);
-    lane->sent_last = true;
     if (flags & CHAN_LAST) {
-        wqe->psn_last = (r->psn - 1) & CHAN_PSN_MASK;
-        r->sent_ofs = 0;
+        wqe->psn_last = n_psns == 1 ? r->psn
+                                    : (r->psn + n_psns - 1) & CHAN_PSN_MASK;
         r->sent++;
         volley_sent(&lane->volley);
         qp_count(&qp->row->tx_messages, 1);
         qp_count(&qp->row->tx_bytes, wqe->length);
-    } else {
-        r->sent_ofs += size;
     }
+    r->psn = (r->psn + n_psns) & CHAN_PSN_MASK;
     return 0;
 }
 
+/* Sends as much of 'wqe' in one segment as the lane, the turn and 'max_psns'
+ * allow.  Returns as send_segment(). */
+static int
+send_next_segment(struct qp *qp, struct lane *lane, struct swqe *wqe,
+                  uint32_t max_psns)
+{
+    struct send_queue *r = &qp->sq;
+    uint32_t left = wqe->length - r->sent_ofs;
+    uint32_t size = turn_segment_size(lane, &r->turn, left, max_psns);
+    int error = send_segment(qp, lane, wqe, wqe->opcode, size,
+                             (r->sent_ofs ? 0 : CHAN_FIRST)
+                             | (size == left ? CHAN_LAST : 0),
+                             chan_n_segments(size));
+
+    if (!error) {
+        r->sent_ofs = size == left ? 0 : r->sent_ofs + size;
+        if (chan_psn_diff(r->psn, r->psn_high) > 0) {
+            r->psn_high = r->psn;
+        }
+        turn_charge(&r->turn, size);
+    } else if (error == EACCES && size > CHAN_MAX_SEGMENT) {
+        return send_next_segment(qp, lane, wqe, 1);     /* Too many pieces? */
+    }
+    return error;
+}
+
+/* May the requester send 'wqe', its next one: FENCE, and the number of READs
+ * and atomic operations outstanding (IBTA 10.8.3.3, 9.7.5.1.9)? */
+static inline bool
+may_start(const struct qp *qp, const struct swqe *wqe)
+{
+    const struct send_queue *r = &qp->sq;
+
+    if (chan_psn_diff(r->psn, r->psn_high) < 0) {
+        return true;            /* A repetition. */
+    }
+    return !r->n_rd || (!(wqe->flags & WR_FENCE)
+                        && (!wqe_is_rd(wqe)
+                            || r->n_rd < qp->attr.max_rd_atomic));
+}
+
 /* Sends the next message of 'wqe', the one at 'sent', or executes it.  As
- * requester_send_segment(); EBUSY if it has to wait for READs or atomic
- * operations to complete; EKEYREJECTED if it is a local one and fails. */
+ * send_segment(); EBUSY if it has to wait for READs or atomic operations to
+ * complete; EKEYREJECTED if it is a local one and fails. */
 static inline int
 send_next(struct qp *qp, struct lane *lane, struct swqe *wqe,
           uint32_t max_psns, struct cq_poller *poller)
 {
     if (PV_UNLIKELY(wqe->flags & WR_FENCE || wqe->opcode >= WR_RDMA_READ)) {
-        if (!requester_rd_may_start(qp, wqe)) {
+        if (!may_start(qp, wqe)) {
             return EBUSY;
         } else if (wqe_is_rd(wqe)) {
-            return requester_rd_send(qp, wqe);
+            int error = requester_rd_send(qp, wqe);
+            if (!error) {
+                turn_charge(&qp->sq.turn, 0);
+            }
+            return error;
         } else if (wqe_is_local(wqe)) {
             return sq_local_run(qp, wqe, poller);
         } else if (wqe->opcode == WR_MALFORMED) {
             return EINVAL;
         }
     }
-    return requester_send_segment(qp, lane, wqe, max_psns);
-}
-
-/* Returns the status of a WQE that could not be sent because of 'error'. */
-static enum wc_status
-status_of(int error)
-{
-    return error == EACCES ? WC_LOC_PROT_ERR
-           : error == EKEYREJECTED ? WC_MW_BIND_ERR : WC_LOC_QP_OP_ERR;
+    return send_next_segment(qp, lane, wqe, max_psns);
 }
 
 /* Sends what 'qp' has to send, as far as there is room; the rest waits in the
@@ -238,7 +281,9 @@ requester_run(struct qp *qp, struct cq_poller *poller)
             turn_blocked(lane, &r->turn);
             return;
         } else if (PV_UNLIKELY(error)) {
-            enum wc_status status = status_of(error);
+            enum wc_status status = error == EACCES ? WC_LOC_PROT_ERR
+                                    : error == EKEYREJECTED ? WC_MW_BIND_ERR
+                                    : WC_LOC_QP_OP_ERR;
             if (error == EBUSY) {
                 return;
             }
@@ -259,6 +304,70 @@ requester_run(struct qp *qp, struct cq_poller *poller)
             }
         }
     }
+}
+
+/* Sends 'wqe', the new request at 'sent', if that takes one short message and
+ * nothing fails.  Returns whether it did. */
+static PV_INLINE bool
+send_new(struct qp *qp, struct lane *lane, struct swqe *wqe)
+{
+    struct send_queue *r = &qp->sq;
+    int error = EBUSY;
+
+    /* The compiler makes a copy for each opcode. */
+#define SEND(OPCODE) \
+    send_segment(qp, lane, wqe, OPCODE, wqe->length, CHAN_FIRST | CHAN_LAST, 1)
+    if (PV_UNLIKELY(wqe->opcode > WR_SEND_WITH_IMM)) {
+        return wqe_is_rd(wqe) && may_start(qp, wqe) && lane->transport
+               && !requester_rd_send(qp, wqe);
+    } else if (PV_LIKELY(!(wqe->flags & WR_FENCE)
+                         && wqe->length <= TRANSPORT_WHOLE)) {
+        error = PV_LIKELY(wqe->opcode == WR_SEND) ? SEND(WR_SEND)
+                : wqe->opcode == WR_SEND_WITH_IMM ? SEND(WR_SEND_WITH_IMM)
+                : wqe->opcode == WR_RDMA_WRITE ? SEND(WR_RDMA_WRITE)
+                : SEND(WR_RDMA_WRITE_WITH_IMM);
+    }
+#undef SEND
+    if (PV_UNLIKELY(error)) {
+        return false;
+    }
+    r->psn_high = r->psn;
+    if (PV_UNLIKELY(qp->type == QP_UC)) {
+        /* Sent is done, and nothing is before it. */
+        lane_settle(lane);
+        r->acked = wqe->psn_last;
+        r->tail = r->sent;
+        sq_report(qp, wqe, WC_SUCCESS, 0, NULL);
+        if (r->source_left) {
+            sq_pull(qp);
+        }
+    }
+    return true;
+}
+
+/* As 'post' in engine.h.  While nobody waits for room, short requests need no
+ * turn.  requester_run() takes over at the first that is not sent. */
+int
+requester_post(struct qp *qp, uint32_t n_under_way) PV_NO_ANALYSIS
+{
+    struct lane *lane = qp_lane(qp);
+    struct send_queue *r = &qp->sq;
+
+    if (PV_LIKELY(atomic_load_explicit(&qp->state, memory_order_relaxed)
+                  == QPS_RTS && qp->bound == QP_BOUND && !r->unusual
+                  && r->psn == r->psn_high && list_is_empty(&lane->turns))) {
+        while (send_new(qp, lane, sq_entry(qp, r->sent))) {
+            if (PV_LIKELY(r->sent == r->head)) {
+                if (PV_UNLIKELY(!lane->ring)) {
+                    return qp_release(qp, n_under_way);
+                }
+                spin_unlock(&lane->lock);
+                return 0;
+            }
+        }
+    }
+    requester_run(qp, NULL);
+    return qp_release(qp, n_under_way);
 }
 
 /* Makes the segment with 'psn' the next to be sent; everything before it
@@ -290,19 +399,8 @@ seek(struct qp *qp, uint32_t psn)
     r->psn = psn;
 }
 
-/* The peer has executed everything up to and including 'psn'.  'psn' is the
- * peer's word: ignored unless it is one that was sent. */
-void
-requester_acked(struct qp *qp, uint32_t psn, struct cq_poller *poller)
-{
-    if (PV_LIKELY(!qp->sq.n_rd)) {
-        requester_ack_to(qp, psn, poller);
-    } else {
-        requester_rd_acked(qp, psn, poller);
-    }
-}
-
-/* The same, but 'psn' counts for READs and atomic operations, too. */
+/* As requester_acked(), in any state, and 'psn' counts for READs and atomic
+ * operations, too. */
 void
 requester_ack_to(struct qp *qp, uint32_t psn, struct cq_poller *poller)
 {
@@ -316,20 +414,11 @@ requester_ack_to(struct qp *qp, uint32_t psn, struct cq_poller *poller)
     if (PV_UNLIKELY(t && t->unsent)) {
         t->ops->acked(t, qp->peer_qpn, psn);
     }
-    if (chan_psn_diff(psn, r->acked) >= LANE_ONE_WAY) {
-        lane_own_again(atomic_load_explicit(&qp->lane, memory_order_relaxed));
-    }
-    r->acked = psn;
-    qp_rc(qp)->retry_left = qp->attr.retry_cnt;
-    qp_rc(qp)->rnr_left = qp->attr.rnr_retry;
     if (PV_UNLIKELY(chan_psn_diff(psn, r->psn) >= 0)) {
         /* Executed before we rewound: no need to send it again. */
         seek(qp, (psn + 1) & CHAN_PSN_MASK);
     }
-    while (r->tail != r->sent
-           && chan_psn_diff(sq_entry(qp, r->tail)->psn_last, psn) <= 0) {
-        sq_complete(qp, WC_SUCCESS, 0, poller);
-    }
+    requester_retire(qp, qp_lane(qp)->ring, psn, true, poller);
     if (PV_UNLIKELY(r->fail_status || r->draining)) {
         if (r->fail_status && r->tail == r->sent) {
             sq_fail(qp, r->fail_status, EACCES, poller);
@@ -371,18 +460,18 @@ requester_handle_ack(struct qp *qp, uint64_t w1, struct cq_poller *poller)
     unsigned int syndrome = chan_syndrome(w1);
     uint32_t acked = chan_acked(w1);
 
-    requester_acked(qp, acked, poller);
+    requester_acked(qp, qp_lane(qp)->ring, acked, poller);
     if (acked != r->acked || !sq_is_outstanding(r)
         || atomic_load_explicit(&qp->state, memory_order_relaxed)
            == QPS_ERR) {
-        if (acked == r->acked && qp_rc(qp)->wait == REQUESTER_RNR) {
+        if (acked == r->acked && qp->sq.wait == REQUESTER_RNR) {
             requester_resume(qp, poller);
         }
         return;
     }
     qp_rc(qp)->missed_ns = 0;           /* It is there. */
     if (syndrome == CHAN_ACK) {
-        if (qp_rc(qp)->wait == REQUESTER_RNR) {
+        if (qp->sq.wait == REQUESTER_RNR) {
             requester_resume(qp, poller);       /* Of a message's middle. */
         }
     } else if ((syndrome & 0x60) == CHAN_RNR_NAK) {

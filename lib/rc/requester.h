@@ -22,6 +22,7 @@
 #include <stdint.h>
 
 #include "rc/rc.h"
+#include "verbs/qp-private.h"
 #include "verbs/sq.h"
 #include "wire/chan-msg.h"
 
@@ -31,15 +32,14 @@ struct transport_rx;
 /* Segments under way at most, half of half of what PSNs can tell apart. */
 #define REQUESTER_MAX_IN_FLIGHT (1 << 21)
 
+int requester_post(struct qp *, uint32_t n_under_way);
 void requester_run(struct qp *, struct cq_poller *);
 void requester_handle_ack(struct qp *, uint64_t w1, struct cq_poller *);
-void requester_acked(struct qp *, uint32_t psn, struct cq_poller *);
 void requester_go_back(struct qp *, struct cq_poller *);
 void requester_rewind(struct qp *);
 void requester_ack_to(struct qp *, uint32_t psn, struct cq_poller *);
 void requester_peer_died(struct qp *, struct cq_poller *);
 void requester_mourn(struct qp *, struct cq_poller *);
-bool requester_may_read(const struct qp *, const struct swqe *);
 
 /* requester-wait.c */
 void requester_set_wait(struct qp *, enum requester_wait, uint64_t resume_ns);
@@ -59,7 +59,7 @@ requester_may_send(const struct qp *qp)
 {
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
     return (PV_LIKELY(state == QPS_RTS) || state == QPS_SQD)
-           && qp->bound == QP_BOUND && !qp_rc(qp)->wait;
+           && qp->bound == QP_BOUND && !qp->sq.wait;
 }
 
 /* Or, if it is on the move, only what it is to be rid of first: see
@@ -69,7 +69,7 @@ requester_may_repeat(const struct qp *qp)
 {
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
     return (state == QPS_RTS || state == QPS_SQD) && qp->bound == QP_MOVING
-           && !qp_rc(qp)->wait && qp->sq.psn != qp->sq.hold_psn;
+           && !qp->sq.wait && qp->sq.psn != qp->sq.hold_psn;
 }
 
 /* Is nothing on its way of which it is not known that it was executed? */
@@ -78,15 +78,62 @@ requester_is_settled(const struct qp *qp)
 {
     const struct send_queue *r = &qp->sq;
 
-    return r->psn == r->psn_high && !qp_rc(qp)->wait && !r->fail_status
+    return r->psn == r->psn_high && !qp->sq.wait && !r->fail_status
            && chan_psn_diff(r->psn, r->acked) == 1;
 }
 
 /* requester-rd.c */
-bool requester_rd_may_start(const struct qp *, const struct swqe *);
 int requester_rd_send(struct qp *, struct swqe *);
 void requester_rd_acked(struct qp *, uint32_t psn, struct cq_poller *);
 bool requester_rd_handle(struct qp *, const struct transport_rx *,
                          struct cq_poller *);
+
+/* The peer has executed everything up to and including 'psn', which is new and
+ * before 'sq.psn'.  Completes those requests of 'qp'.  'ring' is its lane's,
+ * or NULL. */
+static PV_INLINE void
+requester_retire(struct qp *qp, struct ring_end *ring, uint32_t psn,
+                 bool any_rd, struct cq_poller *poller)
+{
+    struct send_queue *r = &qp->sq;
+
+    if (PV_UNLIKELY((psn - r->acked) & CHAN_PSN_MASK & -LANE_ONE_WAY)
+        && ring) {
+        ring_own(ring, RING_OWN_AHEAD); /* A stream goes on. */
+    }
+    r->acked = psn;
+    qp_rc(qp)->retry_left = qp->attr.retry_cnt;
+    qp_rc(qp)->rnr_left = qp->attr.rnr_retry;
+    while (r->tail != r->sent) {
+        const struct swqe *wqe = sq_entry(qp, r->tail);
+
+        if (PV_UNLIKELY(chan_psn_is_before(psn, wqe->psn_last))) {
+            break;
+        }
+        r->tail++;
+        r->n_rd -= any_rd && wqe_is_rd(wqe);
+        sq_report(qp, wqe, WC_SUCCESS, 0, poller);
+    }
+}
+
+/* The peer has executed everything up to and including 'psn'.  'psn' is the
+ * peer's word: ignored unless it is one that was sent.  'ring' is that of the
+ * QP's lane, or NULL.  Returns false if the QP may have failed. */
+static PV_INLINE bool
+requester_acked(struct qp *qp, struct ring_end *ring, uint32_t psn,
+                struct cq_poller *poller)
+{
+    const struct send_queue *r = &qp->sq;
+
+    if (psn == r->acked || PV_UNLIKELY(chan_psn_is_before(psn, r->acked))) {
+        return true;
+    } else if (PV_LIKELY(ring && !r->unusual) && PV_LIKELY(!r->unusual_acks)
+               && PV_LIKELY(chan_psn_is_before(psn, r->psn))) {
+        requester_retire(qp, ring, psn, false, poller);
+        return true;
+    }
+    (r->n_rd ? requester_rd_acked : requester_ack_to)(qp, psn, poller);
+    return atomic_load_explicit(&qp->state, memory_order_relaxed) != QPS_ERR;
+}
 
 #endif /* lib/rc/requester.h */

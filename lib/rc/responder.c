@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "base/copy.h"
+#include "rc/execute.h"
 #include "rc/rc.h"
-#include "rc/responder-answer.h"
 #include "transport/transport-provider.h"
 #include "verbs/cq.h"
 #include "verbs/cursor.h"
@@ -26,55 +26,20 @@
  * the head of the lane and is handed in again.  Keys, ranges and rights are
  * looked up each time, since a region may go away in between. */
 
-/* Scatters the payload of 'rx' to the receive 'rwqe', behind the bytes that
- * earlier segments of the message placed.
- *
- * Returns 0; EAGAIN if some bytes have not come yet; EMSGSIZE if the receive
- * is too short; EACCES if we may not write where it points. */
-static int
-place_recv(struct qp *qp, const struct transport_rx *rx,
-           const struct rwqe *rwqe)
+/* Has the peer of 'qp' the right 'access' to what '*reth' names?  No bytes
+ * need no region. */
+bool
+responder_may_access(const struct qp *qp, const struct chan_reth *reth,
+                     uint32_t access)
 {
-    const struct pd *pd = PV_UNLIKELY(qp->srq) ? qp->srq->pd : qp->pd;
-    uint32_t offset = qp->resp.offset;
-    struct mr_holds holds;
-    struct cursor cursor;
-
-    if (rx->length > rwqe->length || offset > rwqe->length - rx->length) {
-        return EMSGSIZE;
-    }
-    mr_holds_init(&holds);
-    cursor_init(&cursor, pd, rwqe->sge, rwqe->n_sge, offset + rx->taken,
-                ACCESS_LOCAL_WRITE, &holds);
-    int error = cursor_place(&cursor, qp_lane(qp)->transport, rx, rx->taken,
-                             rx->length);
-    mr_holds_release(&holds);
-    return error;
-}
-
-/* Finds the region that the WRITE under way goes to, for the 'length' bytes at
- * '*vap'.  Initializes 'holds', and returns as mr_find_remote(). */
-static inline const struct mr *
-write_begin(const struct qp *qp, uint64_t *vap, uint32_t length,
-            struct mr_holds *holds)
-{
-    mr_holds_init(holds);
-    return qp->attr.access & ACCESS_REMOTE_WRITE
-           ? mr_find_remote(qp, qp->resp.rkey, vap, length,
-                            ACCESS_REMOTE_WRITE, holds) : NULL;
-}
-
-/* May the peer write 'length' bytes at 'va', with the key of the WRITE under
- * way?  A WRITE of no bytes needs no region. */
-static bool
-place_may_write(const struct qp *qp, uint64_t va, uint32_t length)
-{
+    uint64_t addr = reth->va;
     struct mr_holds holds;
 
-    if (!length) {
-        return qp->attr.access & ACCESS_REMOTE_WRITE;
+    if (!reth->length) {
+        return qp->attr.access & access;
     }
-    bool ok = write_begin(qp, &va, length, &holds) != NULL;
+    bool ok = responder_find(qp, reth->rkey, &addr, reth->length, access,
+                             &holds) != NULL;
     mr_holds_release(&holds);
     return ok;
 }
@@ -100,7 +65,7 @@ tail_size(const struct mr *mr, uint64_t end, uint32_t length, uint8_t **tailp)
 }
 
 /* Places the payload of 'rx', which has some, at 'va' of 'mr', the last bytes
- * last: programs spin on them.  Returns as place_write(). */
+ * last: programs spin on them.  Returns 0, EAGAIN or EACCES. */
 static inline int
 write_in_mr(struct transport_lane *t, const struct transport_rx *rx,
             const struct mr *mr, uint64_t va)
@@ -127,24 +92,7 @@ write_in_mr(struct transport_lane *t, const struct transport_rx *rx,
     return 0;
 }
 
-/* Places the payload of 'rx', which has some, of the WRITE under way at 'va'.
- *
- * Returns 0; EAGAIN, see above; EACCES if the peer may not write there. */
-static int
-place_write(struct qp *qp, const struct transport_rx *rx, uint64_t va)
-{
-    struct mr_holds holds;
-    const struct mr *mr = write_begin(qp, &va, rx->length, &holds);
-
-    if (PV_UNLIKELY(!mr)) {
-        return EACCES;
-    }
-    int error = write_in_mr(qp_lane(qp)->transport, rx, mr, va);
-    mr_holds_release(&holds);
-    return error;
-}
-
-/* Sends the answer that 'qp' owes.  If there is no room it stays owed. */
+/* Sends an ACK, or the NAK that is due.  If there is no room it stays owed. */
 void
 responder_send_ack(struct qp *qp)
 {
@@ -156,13 +104,27 @@ responder_send_ack(struct qp *qp)
                       (resp->psn - 1) & CHAN_PSN_MASK),
     };
 
-    if (!lane->transport || resp->n_replies) {
-        /* Dead, or not yet: see responder_replies_done(). */
-        list_remove(&resp->ack_node);
-    } else if (!lane->transport->ops->send(lane->transport, hdr, NULL, 0,
-                                           NULL, 0, 0)) {
+    /* Otherwise it is dead, or not yet: see responder_replies_done(). */
+    if (lane->transport && !resp->n_replies) {
+        if (lane_send(lane, hdr, NULL, 0, NULL, 0)) {
+            return;
+        }
         resp->syndrome = 0;
-        responder_was_acked(qp);
+        resp->again = false;
+        resp->acked = chan_acked(hdr.w1);
+    }
+    list_remove(&resp->ack_node);
+}
+
+/* Sends the answer that 'qp' owes, if any.  The QP stays on its lane's list
+ * only if there is no room. */
+void
+responder_send_owed(struct qp *qp)
+{
+    if (responder_owes(qp)) {
+        responder_send_ack(qp);
+    } else {
+        list_remove(&qp->resp.ack_node);
     }
 }
 
@@ -215,7 +177,7 @@ responder_replies_done(struct qp *qp, struct cq_poller *poller)
     } else if (resp->syndrome) {
         nak(qp, resp->syndrome);
     } else if (resp->acked != responder_ack_psn(qp)) {
-        responder_owe(qp);
+        responder_enlist(qp, qp_lane(qp));
     }
 }
 
@@ -229,92 +191,24 @@ responder_replies_failed(struct qp *qp, uint32_t psn,
     refuse(qp, CHAN_NAK_ACCESS, poller);
 }
 
-/* Returns the receive that was taken last. */
-static inline struct rwqe *
-taken_recv(const struct qp *qp)
+/* The part of execute_take_recv() for a queue without a receive.  Returns true
+ * if one has come meanwhile, false after an RNR NAK. */
+bool
+responder_await_recv(struct qp *qp)
 {
-    return PV_UNLIKELY(qp->srq)
-           ? qp->srq_wqe
-           : rq_entry(qp->rq, atomic_load_explicit(&qp->rq->tail,
-                                                   memory_order_relaxed));
-}
+    struct rwqe *rwqe = NULL;
 
-/* Completes the receive that was taken last. */
-static void
-complete_recv(struct qp *qp, const struct transport_rx *rx,
-              enum wc_status status, uint32_t byte_len,
-              struct cq_poller *poller)
-{
-    struct responder *resp = &qp->resp;
-    unsigned int op = chan_op(rx->hdr.w0);
-    unsigned int flags = chan_flags(rx->hdr.w0);
-    struct wc *wc = cq_begin(qp->recv_cq, poller);
-
-    *wc = (struct wc) {
-        .wr_id = taken_recv(qp)->wr_id,
-        .status = status,
-        .opcode = WC_RECV,
-        .byte_len = byte_len,
-        .qp_num = qp->qpn,
-        .src_qp = qp->peer_qpn,
-    };
-    if (PV_UNLIKELY(op != CHAN_OP_SEND) && !status) {
-        uint32_t ofs = chan_ext_size(op, flags) - sizeof wc->imm;
-        memcpy(&wc->imm, rx->ext + ofs, sizeof wc->imm);
-        wc->wc_flags = op == CHAN_OP_SEND_INV ? WC_WITH_INV : WC_WITH_IMM;
-        if (op == CHAN_OP_WRITE_IMM) {
-            wc->opcode = WC_RECV_RDMA_WITH_IMM;
-        }
-    }
-    resp->has_rwqe = false;
-    if (PV_LIKELY(!qp->srq)) {
-        uint32_t tail = atomic_load_explicit(&qp->rq->tail,
-                                             memory_order_relaxed);
-        /* Release: pairs with the acquire in rq_next(). */
-        atomic_store_explicit(&qp->rq->tail, tail + 1, memory_order_release);
-    }
-    cq_end(qp->recv_cq, poller, wc, flags & CHAN_SOLICITED || status);
-}
-
-/* As take_recv(), from the SRQ. */
-static struct rwqe *
-take_shared(struct qp *qp)
-{
-    if (!srq_take(qp->srq, qp->srq_wqe)) {
-        qp_count(&qp->row->rnr_naks, 1);
-        nak(qp, CHAN_RNR_NAK | (qp->attr.min_rnr_timer & 31));
-        return NULL;
-    }
-    qp->resp.has_rwqe = true;
-    return qp->srq_wqe;
-}
-
-/* Makes sure that the message has a receive.  Returns it, or NULL after an
- * RNR NAK. */
-static inline struct rwqe *
-take_recv(struct qp *qp)
-{
-    struct rq *rq = qp->rq;
-    uint32_t tail = atomic_load_explicit(&rq->tail, memory_order_relaxed);
-
-    if (PV_UNLIKELY(qp->srq)) {
-        return take_shared(qp);
-    }
-    /* Acquire: pairs with the release in rq_commit(). */
-    if (PV_UNLIKELY(tail == atomic_load_explicit(&rq->head,
-                                                 memory_order_acquire))
-        && !pull_recv(qp)) {
+    if (!qp->srq) {
         /* Say so first, look again after. */
-        atomic_store_explicit(&rq->starved, true, memory_order_seq_cst);
-        if (tail == atomic_load_explicit(&rq->head, memory_order_seq_cst)
-            && !pull_recv(qp)) {
-            qp_count(&qp->row->rnr_naks, 1);
-            nak(qp, CHAN_RNR_NAK | (qp->attr.min_rnr_timer & 31));
-            return NULL;
+        atomic_store_explicit(&qp->rq->starved, true, memory_order_seq_cst);
+        atomic_thread_fence(memory_order_seq_cst);
+        if (rq_peek(qp->rq, &rwqe) || pull_recv(qp)) {
+            return true;
         }
     }
-    qp->resp.has_rwqe = true;
-    return rq_entry(rq, tail);
+    qp_count(&qp->row->rnr_naks, 1);
+    nak(qp, CHAN_RNR_NAK | (qp->attr.min_rnr_timer & 31));
+    return false;
 }
 
 /* Invalidates the key that the SEND with invalidate 'rx', the last segment,
@@ -331,69 +225,51 @@ invalidate(struct qp *qp, const struct transport_rx *rx)
     return !(error == ENOENT ? mw_invalidate(qp, peer_rkey) : error);
 }
 
-/* The payload of the SEND 'rx' could not be placed: 'error' is what
- * place_recv() said.  Returns true if the SEND stays where it is. */
-static bool
-recv_failed(struct qp *qp, const struct transport_rx *rx, int error,
-            struct cq_poller *poller)
+/* Places the segment 'rx' of a SEND in 'rwqe', and invalidates the key that it
+ * may name.  Returns 0, EAGAIN if some bytes have not come yet, or another
+ * errno after it has refused the request. */
+int
+responder_place_send(struct qp *qp, const struct transport_rx *rx,
+                     const struct rwqe *rwqe, struct cq_poller *poller)
 {
-    bool too_long = error == EMSGSIZE;
-
-    if (error == EAGAIN) {
-        return true;
-    } else if (too_long && qp->type == QP_UC) {
-        nak(qp, CHAN_NAK_INV_REQ);      /* The receive is for the next. */
-        return false;
-    }
-    complete_recv(qp, rx, too_long ? WC_LOC_LEN_ERR : WC_LOC_PROT_ERR, 0,
-                  poller);
-    qp->resp.told = true;
-    refuse(qp, too_long ? CHAN_NAK_INV_REQ : CHAN_NAK_OPERATIONAL, poller);
-    return false;
-}
-
-/* Executes a SEND.  Returns false if the rest of its payload has to come
- * first, as handle_write() does. */
-static bool
-handle_send(struct qp *qp, const struct transport_rx *rx,
-            struct cq_poller *poller)
-{
-    struct responder *resp = &qp->resp;
     unsigned int flags = chan_flags(rx->hdr.w0);
-    struct rwqe *rwqe = resp->has_rwqe ? taken_recv(qp) : take_recv(qp);
-    if (PV_UNLIKELY(!rwqe)) {
-        return true;
-    }
-    if (flags & CHAN_FIRST) {
-        resp->offset = 0;
-    }
 
-    int error = rx->length ? place_recv(qp, rx, rwqe) : 0;
-    if (PV_UNLIKELY(error)) {
-        return !recv_failed(qp, rx, error, poller);
+    if (flags & CHAN_FIRST) {
+        qp->resp.offset = 0;
     }
-    resp->offset += rx->length;
-    if (flags & CHAN_LAST) {
-        if (PV_UNLIKELY(chan_op(rx->hdr.w0) == CHAN_OP_SEND_INV)
+    bool too_long = (uint64_t) qp->resp.offset + rx->length > rwqe->length;
+    int error = too_long ? EMSGSIZE
+                : cursor_scatter(qp->recv_pd, rwqe->sge, rwqe->n_sge,
+                                 qp->resp.offset, qp_lane(qp)->transport, rx);
+
+    if (!error) {
+        if (chan_op(rx->hdr.w0) == CHAN_OP_SEND_INV && flags & CHAN_LAST
             && !invalidate(qp, rx)) {
             refuse(qp, CHAN_NAK_ACCESS, poller);
-            return true;
+            return EACCES;
         }
-        responder_mark(qp, rx->length);
-        complete_recv(qp, rx, WC_SUCCESS, resp->offset, poller);
+        qp->resp.offset += rx->length;
+    } else if (too_long && qp->type == QP_UC) {
+        nak(qp, CHAN_NAK_INV_REQ);      /* The receive is for the next. */
+    } else if (error != EAGAIN) {
+        const struct visit v = visit_of(qp_lane(qp), NULL, poller, rx);
+
+        execute_complete_recv(qp, &v, rwqe,
+                              too_long ? WC_LOC_LEN_ERR : WC_LOC_PROT_ERR, 0);
+        qp->resp.told = true;
+        refuse(qp, too_long ? CHAN_NAK_INV_REQ : CHAN_NAK_OPERATIONAL, poller);
     }
-    responder_executed(qp, rx->length, flags, false);
-    return true;
+    return error;
 }
 
-static bool
-handle_write(struct qp *qp, const struct transport_rx *rx,
-             struct cq_poller *poller)
+/* Checks the segment 'rx' of a WRITE.  Returns false after it has refused the
+ * request. */
+bool
+responder_check_write(struct qp *qp, const struct transport_rx *rx,
+                      struct cq_poller *poller)
 {
     struct responder *resp = &qp->resp;
     unsigned int flags = chan_flags(rx->hdr.w0);
-    bool may_wait = false;
-    bool imm = chan_op(rx->hdr.w0) == CHAN_OP_WRITE_IMM;
 
     if (flags & CHAN_FIRST) {
         struct chan_reth reth;
@@ -402,50 +278,49 @@ handle_write(struct qp *qp, const struct transport_rx *rx,
         resp->rkey = reth.rkey;
         resp->length = reth.length;
         resp->offset = 0;
-        if (!place_may_write(qp, resp->va, resp->length)) {
+        if (!responder_may_access(qp, &reth, ACCESS_REMOTE_WRITE)) {
             refuse(qp, CHAN_NAK_ACCESS, poller);
-            return true;
-        }
-        if (!rx->taken) {
-            volley_begins(&qp_lane(qp)->volley,
-                          qp->sq.head == qp->sq.tail);
+            return false;
         }
     }
     if (rx->length > resp->length - resp->offset
         || (flags & CHAN_LAST
             && rx->length != resp->length - resp->offset)) {
         refuse(qp, CHAN_NAK_INV_REQ, poller);
-        return true;
+        return false;
     }
-    if (imm && flags & CHAN_LAST && !resp->has_rwqe && !take_recv(qp)) {
-        return true;
-    }
-    if (rx->length) {
-        int error = place_write(qp, rx, resp->va + resp->offset);
-        if (PV_UNLIKELY(error == EAGAIN)) {
-            return false;
-        } else if (PV_UNLIKELY(error)) {
-            refuse(qp, CHAN_NAK_ACCESS, poller);
-            return true;
-        }
-    }
-    resp->offset += rx->length;
-    if (flags & CHAN_LAST) {
-        responder_mark(qp, rx->length);
-    }
-    if (imm && flags & CHAN_LAST) {
-        complete_recv(qp, rx, WC_SUCCESS, resp->length, poller);
-    } else if (!imm) {
-        may_wait = volley_came(&qp_lane(qp)->volley, flags & CHAN_LAST);
-    }
-    responder_executed(qp, rx->length, flags, may_wait);
     return true;
 }
 
+/* Places the checked segment 'rx' of a WRITE.  Returns as
+ * responder_place_send(). */
+int
+responder_place_write(struct qp *qp, const struct transport_rx *rx,
+                      struct cq_poller *poller)
+{
+    struct responder *resp = &qp->resp;
+    uint64_t va = resp->va + resp->offset;
+    struct mr_holds holds;
+
+    if (!rx->length) {
+        return 0;
+    }
+    const struct mr *mr = responder_find(qp, resp->rkey, &va, rx->length,
+                                         ACCESS_REMOTE_WRITE, &holds);
+    int error = mr ? write_in_mr(qp_lane(qp)->transport, rx, mr, va) : EACCES;
+    mr_holds_release(&holds);
+    if (!error) {
+        resp->offset += rx->length;
+    } else if (error != EAGAIN) {
+        refuse(qp, CHAN_NAK_ACCESS, poller);
+    }
+    return error;
+}
+
 /* Executes, or accepts for later, a READ or atomic request. */
-static void
-handle_rd(struct qp *qp, const struct transport_rx *rx,
-          struct cq_poller *poller)
+void
+responder_rd(struct qp *qp, const struct transport_rx *rx,
+             struct cq_poller *poller)
 {
     struct responder *resp = &qp->resp;
     uint32_t n_psns;
@@ -465,7 +340,9 @@ handle_rd(struct qp *qp, const struct transport_rx *rx,
     resp->psn = (resp->psn + n_psns) & CHAN_PSN_MASK;
     resp->op = 0;
     qp_count(&qp->row->rx_messages, 1);
-    reply_run(qp, poller);
+    if (resp->n_replies) {
+        reply_run(qp, poller);
+    }
 }
 
 /* Is 'rx' the expected request?  If not, answers it as it deserves. */
@@ -497,13 +374,6 @@ check_psn(struct qp *qp, const struct transport_rx *rx,
         nak(qp, CHAN_NAK_SEQUENCE);
     }
     return false;
-}
-
-/* Are the segments of verbs messages in their order? */
-static bool
-check_segment(const struct qp *qp, unsigned int op, unsigned int flags)
-{
-    return flags & CHAN_FIRST ? !qp->resp.op : qp->resp.op == op;
 }
 
 /* May 'rx' be executed on 'qp', a UC one?  Where something got lost, what is
@@ -548,7 +418,6 @@ responder_handle(struct qp *qp, const struct transport_rx *rx,
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
     unsigned int op = chan_op(rx->hdr.w0);
     unsigned int flags = chan_flags(rx->hdr.w0);
-    bool done = true;
 
     if (PV_UNLIKELY(state != QPS_RTS || qp->resp.refused)) {
         if (state < QPS_RTR || state == QPS_ERR || qp->resp.refused) {
@@ -563,30 +432,15 @@ responder_handle(struct qp *qp, const struct transport_rx *rx,
     if (PV_UNLIKELY(!check_psn(qp, rx, poller))) {
         return true;
     }
-    if (PV_UNLIKELY(!check_segment(qp, op, flags))) {
+    if (PV_UNLIKELY(qp->resp.op != (flags & CHAN_FIRST ? 0 : op) || !op
+                    || op > CHAN_OP_FETCH_ADD)) {
         refuse(qp, CHAN_NAK_INV_REQ, poller);
         return true;
     }
     qp->resp.op = op;
-    switch (op) {
-    case CHAN_OP_SEND:
-    case CHAN_OP_SEND_IMM:
-    case CHAN_OP_SEND_INV:
-        done = handle_send(qp, rx, poller);
-        break;
-    case CHAN_OP_WRITE:
-    case CHAN_OP_WRITE_IMM:
-        done = handle_write(qp, rx, poller);
-        break;
-    case CHAN_OP_READ_REQ:
-    case CHAN_OP_CMP_SWP:
-    case CHAN_OP_FETCH_ADD:
-        handle_rd(qp, rx, poller);
-        break;
-    default:
-        refuse(qp, CHAN_NAK_INV_REQ, poller);
-        break;
-    }
+    const struct visit v = visit_of(qp_lane(qp), qp_lane(qp)->ring, poller,
+                                    rx);
+    bool done = execute_request(qp, &v);
     if (PV_UNLIKELY(qp->resp.nak_sent || !done) && flags & CHAN_FIRST) {
         qp->resp.op = 0;        /* It will come again, whole. */
     }
@@ -599,9 +453,7 @@ responder_handle(struct qp *qp, const struct transport_rx *rx,
 void
 responder_leave(struct qp *qp)
 {
-    if (!list_is_empty(&qp->resp.ack_node)) {
-        responder_send_ack(qp);
-    }
+    responder_send_owed(qp);
     if (!list_is_empty(&qp->resp.ack_node)) {
         lane_owe_no_qp(qp_lane(qp), qp->qpn, qp_told_binding(qp));
         list_remove(&qp->resp.ack_node);
@@ -637,14 +489,17 @@ responder_flush(struct qp *qp, struct cq_poller *poller)
 void
 lane_flush(struct lane *lane)
 {
-    lane->flushed_heard = lane->n_heard;
-    while (!list_is_empty(&lane->ack_list)) {
+    uint32_t n = 0;
+
+    for (; !list_is_empty(&lane->ack_list); n++) {
         struct list *node = lane->ack_list.next;
-        responder_send_ack(LIST_ELEMENT(node, struct qp, resp.ack_node));
+        responder_send_owed(LIST_ELEMENT(node, struct qp, resp.ack_node));
         if (lane->ack_list.next == node) {
             break;              /* No room. */
         }
     }
+    /* QPs that send in turn get one ACK for 8 messages at most. */
+    lane->flush_at = lane->n_heard + (n < 16 ? 16 : n < 128 ? n : 128) * 8;
     while (lane->n_missing && list_is_empty(&lane->ack_list)
            && lane_send_no_qp(lane, lane->missing[lane->n_missing - 1].qpn,
                               lane->missing[lane->n_missing - 1].binding)) {

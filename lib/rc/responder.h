@@ -29,6 +29,7 @@ struct transport_rx;
 bool responder_handle(struct qp *, const struct transport_rx *,
                       struct cq_poller *);
 void responder_send_ack(struct qp *);
+void responder_send_owed(struct qp *);
 void responder_replies_done(struct qp *, struct cq_poller *);
 void responder_replies_failed(struct qp *, uint32_t psn, struct cq_poller *);
 void responder_leave(struct qp *);

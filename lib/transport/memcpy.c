@@ -17,12 +17,8 @@
 #include "base/syscalls.h"
 #include "transport/ring.h"
 
-/* Bodies up to this many bytes go through slots, longer ones through the
- * pool. */
-#define MAX_CONT 4
-#define MAX_SLOT_BODY (CHAN_HEAD_BODY + MAX_CONT * CHAN_CONT_BODY)
-
 /* How much may be consumed before the producer is told. */
+#define PUBLISH_SLOTS 64
 #define PUBLISH_GRANULES (64u * 1024 / CHAN_POOL_GRANULE)
 
 /* Where a pool payload lies; follows the extension in the head's body. */
@@ -31,46 +27,17 @@ struct pool_ref {
     uint32_t end;               /* Producer's free-running count after it. */
 };
 
-struct memcpy_lane {
-    struct transport_lane up;
-
-    struct ring_end ring;
-
-    /* Producer. */
-    uint32_t pool_head;         /* Granules taken, free-running. */
-    uint32_t pool_consumed;     /* Granules known to be consumed. */
-
-    /* Consumer. */
-    uint32_t pool_tail;         /* Granules consumed, free-running... */
-    uint32_t pool_published;    /* ...as the producer was told last. */
-
-    /* Immutable. */
-    bool owns_doorbell;
-    int doorbell;               /* A Unix stream, or, 'local', an
-                                 * eventfd. */
-    bool local;
-    struct chan_shm *shm;
-};
-
-static struct memcpy_lane *
-memcpy_lane_cast(struct transport_lane *lane)
+static struct ring_end *
+ring_cast(struct transport_lane *lane)
 {
-    return (struct memcpy_lane *) (void *) lane;
-}
-
-static inline uint32_t
-slots_for(uint32_t body)
-{
-    return body <= CHAN_HEAD_BODY
-           ? 1 : 1 + (body - CHAN_HEAD_BODY + CHAN_CONT_BODY - 1)
-                     / CHAN_CONT_BODY;
+    return (struct ring_end *) (void *) lane;
 }
 
 /* Rings the peer.  A full doorbell is as good as a rung one. */
 static void
 memcpy_ring(struct transport_lane *lane_)
 {
-    struct memcpy_lane *lane = memcpy_lane_cast(lane_);
+    struct ring_end *lane = ring_cast(lane_);
 
     if (lane->local) {
         uint64_t one = 1;
@@ -81,88 +48,133 @@ memcpy_ring(struct transport_lane *lane_)
     }
 }
 
+/* Rings the peer, which has asked for it. */
+void
+ring_wake(struct ring_end *lane)
+{
+    atomic_store_explicit(&lane->tx->asleep, 0, memory_order_relaxed);
+    memcpy_ring(&lane->up);
+}
+
 /* Learns from the consumer how far it is.  What it says is believed only as
  * far as it can harm the consumer alone: a nonsensical count makes the ring
  * look full. */
 static void
-read_consumed(struct memcpy_lane *lane)
+read_consumed(struct ring_end *lane)
 {
-    /* Acquire: pairs with publish(); the consumer has read what it frees. */
-    uint64_t word = atomic_load_explicit(&lane->ring.tx->consumed,
+    /* Acquire: pairs with memcpy_flush(); the consumer has read what it
+     * frees. */
+    uint64_t word = atomic_load_explicit(&lane->tx->consumed,
                                          memory_order_acquire);
-    lane->ring.consumed = word;
+    lane->consumed = word;
     lane->pool_consumed = word >> 32;
 }
 
-/* As ring_publish(), and rings the peer if need be. */
-static inline void
-publish_slots(struct memcpy_lane *lane, struct chan_hdr hdr, uint32_t n)
+/* Returns the number of slots that are not known to be consumed. */
+static uint32_t
+n_used(const struct ring_end *lane)
 {
-    if (PV_UNLIKELY(ring_publish(&lane->ring, hdr, n))) {
-        memcpy_ring(&lane->up);
-    }
+    return lane->tx_lap + (uint32_t) (lane->tx_slot - lane->tx->ring)
+           - lane->consumed;
 }
 
-/* Writes bytes into the body of a message: into the head slot, then the
- * continuations. */
-struct slot_writer {
-    struct chan_dir *dir;
-    uint32_t index;             /* Slot being written. */
-    uint8_t *p;
-    uint32_t room;              /* Left in it. */
-};
-
-static void
-slot_write(struct slot_writer *w, const uint8_t *src, size_t size)
+/* Starts a new lap if it is due, and sets the producer's limit.  Returns
+ * whether 'n' slots are free. */
+static PV_NOINLINE bool
+tx_update(struct ring_end *lane, uint32_t n)
 {
-    while (size) {
-        if (!w->room) {
-            struct chan_slot *slot = ring_slot(w->dir, ++w->index);
-            atomic_store_explicit(&slot->w0, ring_phase(w->index),
-                                  memory_order_relaxed);
-            w->p = (uint8_t *) &slot->w1;
-            w->room = CHAN_CONT_BODY;
+    struct chan_slot *end = lane->tx->ring + CHAN_N_SLOTS;
+
+    if (lane->tx_slot >= end) {
+        lane->tx_slot -= CHAN_N_SLOTS;
+        lane->tx_lap += CHAN_N_SLOTS;
+        lane->tx_phase ^= RING_PHASE;
+    }
+    if (n_used(lane) > CHAN_N_SLOTS - n) {
+        read_consumed(lane);
+    }
+    uint32_t room = n_used(lane) < CHAN_N_SLOTS ? CHAN_N_SLOTS - n_used(lane)
+                                                : 0;
+    lane->tx_limit = room < end - lane->tx_slot ? lane->tx_slot + room : end;
+    return room >= n;
+}
+
+static inline bool
+has_room(struct ring_end *lane, uint32_t n)
+{
+    return PV_LIKELY(lane->tx_slot + n <= lane->tx_limit)
+           || tx_update(lane, n);
+}
+
+/* The part of ring_fill() for a body with continuations. */
+struct chan_slot *
+ring_spread(struct chan_slot *head, size_t ext_size, const uint8_t *src,
+            size_t size, uint64_t phase)
+{
+    const uint8_t *p = src + CHAN_HEAD_BODY - ext_size;
+    const uint8_t *end = src + size;
+    struct chan_slot *slot = head + 1;
+
+#pragma GCC unroll 4
+    for (int i = 0; i < RING_MAX_CONT; i++) {
+        prefetch_write(slot + RING_OWN_AHEAD);
+        atomic_store_explicit(&slot->w0, phase, memory_order_relaxed);
+        if (i == RING_MAX_CONT - 1 || end - p <= CHAN_CONT_BODY) {
+            break;
         }
-        size_t n = size < w->room ? size : w->room;
-        copy_small(w->p, src, n);
-        w->p += n;
-        w->room -= n;
-        src += n;
-        size -= n;
+        memcpy((uint8_t *) slot++ + sizeof slot->w0, p, CHAN_CONT_BODY);
+        p += CHAN_CONT_BODY;
     }
+    copy_small((uint8_t *) slot + sizeof slot->w0, p, end - p);
+
+    /* The peer polls the first slot and so takes its line away.  It is written
+     * last, in one burst. */
+    if (PV_LIKELY(!ext_size)) {
+        memcpy(head->body, src, CHAN_HEAD_BODY);
+    } else {
+        copy_small(head->body + ext_size, src, CHAN_HEAD_BODY - ext_size);
+    }
+    return slot + 1;
 }
 
+/* Sends a message whose body has at most RING_MAX_BODY bytes.  It may be in
+ * any number of pieces, and its slots may wrap around. */
 static int
-send_slots(struct memcpy_lane *lane, struct chan_hdr hdr,
+send_slots(struct ring_end *lane, struct chan_hdr hdr,
            const void *ext, uint32_t ext_size,
            const struct transport_iov *iov, size_t n_iov, uint32_t length)
 {
-    uint32_t n = slots_for(ext_size + length);
-    if (PV_UNLIKELY(!ring_has_room(&lane->ring, n))) {
-        read_consumed(lane);
-        if (!ring_has_room(&lane->ring, n)) {
-            return EAGAIN;
-        }
-    }
+    uint32_t n = ring_n_slots(ext_size + length);
+    uint8_t body[RING_MAX_BODY + CHAN_CONT_BODY] = { 0 };
+    size_t size = ext_size;
 
-    /* The peer looks at the first slot again and again, and so takes it away
-     * from us: what is in it is written last, in one go. */
-    uint8_t head[CHAN_HEAD_BODY] = { 0 };
-    struct slot_writer w = { lane->ring.tx, lane->ring.head, head,
-                             sizeof head };
-    slot_write(&w, ext, ext_size);
-    for (size_t i = 0; i < n_iov; i++) {
-        slot_write(&w, iov[i].base, iov[i].size);
+    if (!has_room(lane, n)) {
+        return EAGAIN;
     }
-    memcpy(ring_slot(lane->ring.tx, lane->ring.head)->body, head, sizeof head);
-    publish_slots(lane, hdr, n);
+    copy_small(body, ext, ext_size);
+    for (size_t i = 0; i < n_iov; size += iov[i++].size) {
+        memcpy(body + size, iov[i].base, iov[i].size);
+    }
+    for (uint32_t i = 1; i < n; i++) {
+        size_t index = lane->tx_slot - lane->tx->ring + i;
+        struct chan_slot *slot = &lane->tx->ring[index % CHAN_N_SLOTS];
+
+        atomic_store_explicit(&slot->w0, lane->tx_phase
+                                         ^ index / CHAN_N_SLOTS * RING_PHASE,
+                              memory_order_relaxed);
+        memcpy((uint8_t *) slot + sizeof slot->w0,
+               body + CHAN_HEAD_BODY + (i - 1) * CHAN_CONT_BODY,
+               CHAN_CONT_BODY);
+    }
+    memcpy(lane->tx_slot->body, body, CHAN_HEAD_BODY);
+    ring_publish(lane, lane->tx_slot, lane->tx_slot + n, hdr);
     return 0;
 }
 
 /* Takes 'n' contiguous granules.  Returns 0 and the first in '*startp', or
  * EAGAIN. */
 static int
-pool_alloc(struct memcpy_lane *lane, uint32_t n, uint32_t *startp)
+pool_alloc(struct ring_end *lane, uint32_t n, uint32_t *startp)
 {
     uint32_t start = lane->pool_head & (CHAN_POOL_GRANULES - 1);
     uint32_t skip = start + n > CHAN_POOL_GRANULES
@@ -185,15 +197,12 @@ pool_alloc(struct memcpy_lane *lane, uint32_t n, uint32_t *startp)
 }
 
 static int
-send_pool(struct memcpy_lane *lane, struct chan_hdr hdr,
+send_pool(struct ring_end *lane, struct chan_hdr hdr,
           const void *ext, uint32_t ext_size,
           const struct transport_iov *iov, size_t n_iov, uint32_t length)
 {
-    if (!ring_has_room(&lane->ring, 1)) {
-        read_consumed(lane);
-        if (!ring_has_room(&lane->ring, 1)) {
-            return EAGAIN;
-        }
+    if (!has_room(lane, 1)) {
+        return EAGAIN;
     }
 
     struct pool_ref ref;
@@ -204,19 +213,19 @@ send_pool(struct memcpy_lane *lane, struct chan_hdr hdr,
     }
     ref.end = lane->pool_head;
 
-    uint8_t *p = lane->ring.tx->pool + (size_t) ref.start * CHAN_POOL_GRANULE;
+    uint8_t *p = lane->tx->pool + (size_t) ref.start * CHAN_POOL_GRANULE;
     for (size_t i = 0; i < n_iov; i++) {
         copy_to_reader(p, iov[i].base, iov[i].size);
         p += iov[i].size;
     }
 
-    struct chan_slot *slot = ring_slot(lane->ring.tx, lane->ring.head);
+    struct chan_slot *slot = lane->tx_slot;
     if (ext_size) {
         memcpy(slot->body, ext, ext_size);
     }
     memcpy(slot->body + ext_size, &ref, sizeof ref);
     hdr.w0 |= (uint64_t) CHAN_POOL << 24;
-    publish_slots(lane, hdr, 1);
+    ring_publish(lane, slot, slot + 1, hdr);
     return 0;
 }
 
@@ -225,176 +234,157 @@ memcpy_send(struct transport_lane *lane_, struct chan_hdr hdr,
             const void *ext, uint32_t ext_size,
             const struct transport_iov *iov, size_t n_iov, uint32_t length)
 {
-    struct memcpy_lane *lane = memcpy_lane_cast(lane_);
-
-    /* Most messages: all in one slot. */
-    if (PV_LIKELY(ext_size + length <= CHAN_HEAD_BODY && n_iov <= 1
-                  && ring_has_room(&lane->ring, 1))) {
-        struct chan_slot *slot = ring_slot(lane->ring.tx, lane->ring.head);
-        if (ext_size) {
-            copy_small(slot->body, ext, ext_size);
-        }
-        if (length) {
-            copy_small(slot->body + ext_size, iov->base, length);
-        }
-        publish_slots(lane, hdr, 1);
-        return 0;
-    }
-    return (ext_size + length <= MAX_SLOT_BODY
-            ? send_slots : send_pool)(lane, hdr, ext, ext_size, iov, n_iov,
-                                      length);
-}
-
-/* Checks and completes '*rx', whose header is the copy of 'slot''s first
- * words.  Returns 0 or EPROTO. */
-static int
-parse_slot(struct memcpy_lane *lane, const struct chan_slot *slot,
-           struct transport_rx *rx)
-{
-    unsigned int flags = chan_flags(rx->hdr.w0);
-    uint32_t ext_size = chan_ext_size(chan_op(rx->hdr.w0), flags);
-
-    rx->length = chan_length(rx->hdr.w0);
-    rx->taken = 0;
-    rx->pool_end = lane->pool_tail;
-    rx->slots = 1;
-    if (ext_size) {
-        copy_once(rx->ext, slot->body, CHAN_MAX_EXT);
-    }
-
-    if (PV_LIKELY(!(flags & CHAN_POOL))) {
-        if (PV_UNLIKELY(ext_size + rx->length > MAX_SLOT_BODY)) {
-            return EPROTO;
-        }
-        rx->slots = slots_for(ext_size + rx->length);
-        rx->payload = slot->body + ext_size;
-        return 0;
-    }
-
-    struct pool_ref ref;
-    copy_once(&ref, slot->body + ext_size, sizeof ref);
-    if (rx->length > CHAN_MAX_SEGMENT || ref.start >= CHAN_POOL_GRANULES
-        || rx->length > CHAN_POOL_SIZE - ref.start * CHAN_POOL_GRANULE) {
-        return EPROTO;
-    }
-    rx->payload = lane->ring.rx->pool + (size_t) ref.start * CHAN_POOL_GRANULE;
-    rx->pool_end = ref.end;
-    return 0;
+    return (ext_size + length <= RING_MAX_BODY ? send_slots : send_pool)(
+        ring_cast(lane_), hdr, ext, ext_size, iov, n_iov, length);
 }
 
 static int
 memcpy_peek(struct transport_lane *lane_, struct transport_rx *rx)
 {
-    struct memcpy_lane *lane = memcpy_lane_cast(lane_);
-    if (!ring_look(&lane->ring, &rx->hdr.w0)) {
+    const struct ring_end *lane = ring_cast(lane_);
+    struct pool_ref ref;
+    uint64_t w0 = 0;
+
+    if (!ring_look(lane, &w0)) {
         return EAGAIN;
     }
-    struct chan_slot *slot = ring_slot(lane->ring.rx, lane->ring.tail);
-    copy_once(&rx->hdr.w1, &slot->w1, sizeof slot->w1);
-    return parse_slot(lane, slot, rx);
+    bool fits = ring_parse(ring_rx_slot(lane), w0,
+                           chan_ext_size(chan_op(w0), chan_flags(w0)), rx);
+    if (!(chan_flags(w0) & CHAN_POOL)) {
+        return fits ? 0 : EPROTO;
+    }
+    copy_once(&ref, rx->payload, sizeof ref);
+    if (rx->length > CHAN_MAX_SEGMENT || ref.start >= CHAN_POOL_GRANULES
+        || rx->length > CHAN_POOL_SIZE - ref.start * CHAN_POOL_GRANULE) {
+        return EPROTO;
+    }
+    rx->n_direct = 0;
+    rx->payload = lane->rx->pool + (size_t) ref.start * CHAN_POOL_GRANULE;
+    rx->slots = 1;
+    rx->pool_end = ref.end;
+    return 0;
 }
 
-/* Reads the stretch [offset, offset + size) of a payload in slots. */
-static void
-slot_read(struct memcpy_lane *lane, const struct transport_rx *rx,
-          uint32_t offset, uint8_t *dst, uint32_t size)
+/* Copies a payload of 'size' bytes from adjacent slots to 'dst'.  The 'first'
+ * < 'size' bytes are at 'src', the end of the first slot. */
+void
+ring_collect(uint8_t *dst, const uint8_t *src, size_t first, size_t size)
 {
-    uint32_t index = lane->ring.tail;
-    const struct chan_slot *head = ring_slot(lane->ring.rx, index);
-    const uint8_t *p = rx->payload;
-    uint32_t here = head->body + CHAN_HEAD_BODY - p;
+    const uint8_t *end = dst + size;
 
-    for (;;) {
-        if (offset < here) {
-            uint32_t n = size < here - offset ? size : here - offset;
-            copy_small(dst, p + offset, n);
-            dst += n;
-            size -= n;
-            offset = 0;
-        } else {
-            offset -= here;
-        }
-        if (!size) {
-            return;
-        }
-        p = (const uint8_t *) &ring_slot(lane->ring.rx, ++index)->w1;
-        here = CHAN_CONT_BODY;
+    if (PV_LIKELY(first == CHAN_HEAD_BODY)) {
+        memcpy(dst, src, CHAN_HEAD_BODY);
+    } else {
+        copy_small(dst, src, first);
     }
+    src += first + CHAN_SLOT_SIZE - CHAN_CONT_BODY;
+    dst += first;
+#pragma GCC unroll 4
+    for (int i = 1; i < RING_MAX_CONT; i++) {
+        if (end - dst <= CHAN_CONT_BODY) {
+            break;
+        }
+        memcpy(dst, src, CHAN_CONT_BODY);
+        dst += CHAN_CONT_BODY;
+        src += CHAN_SLOT_SIZE;
+    }
+    copy_small(dst, src, end - dst);
 }
 
 static uint32_t
 memcpy_copy(struct transport_lane *lane_, const struct transport_rx *rx,
             uint32_t offset, void *dst, uint32_t size)
 {
-    struct memcpy_lane *lane = memcpy_lane_cast(lane_);
+    const struct chan_slot *ring = ring_cast(lane_)->rx->ring;
+    size_t index = ring_rx_slot(ring_cast(lane_)) - ring;
+    const uint8_t *src = rx->payload;
+    uint32_t here = rx->n_direct;
 
     if (chan_flags(rx->hdr.w0) & CHAN_POOL) {
-        copy_large(dst, rx->payload + offset, size);
-    } else if (rx->slots == 1) {
-        copy_small(dst, rx->payload + offset, size);
-    } else {
-        slot_read(lane, rx, offset, dst, size);
+        copy_large(dst, src + offset, size);
+        return size;
+    }
+    for (uint32_t done = 0; done < size; here = CHAN_CONT_BODY) {
+        uint32_t skip = offset < here ? offset : here;
+        uint32_t n = size - done < here - skip ? size - done : here - skip;
+
+        copy_small((uint8_t *) dst + done, src + skip, n);
+        offset -= skip;
+        done += n;
+        src = (const uint8_t *) &ring[++index % CHAN_N_SLOTS].w1;
     }
     return size;
+}
+
+/* Returns the number of slots consumed. */
+static uint32_t
+rx_tail(const struct ring_end *lane)
+{
+    return lane->rx_lap + (uint32_t) (ring_rx_slot(lane) - lane->rx->ring);
 }
 
 static void
 memcpy_flush(struct transport_lane *lane_)
 {
-    struct memcpy_lane *lane = memcpy_lane_cast(lane_);
+    struct ring_end *lane = ring_cast(lane_);
 
-    if (lane->ring.published != lane->ring.tail
-        || lane->pool_published != lane->pool_tail) {
-        lane->ring.published = lane->ring.tail;
+    if (lane->published != rx_tail(lane)) {
+        lane->published = rx_tail(lane);
         lane->pool_published = lane->pool_tail;
         /* Release: pairs with the acquire in read_consumed(). */
-        atomic_store_explicit(&lane->ring.rx->consumed,
+        atomic_store_explicit(&lane->rx->consumed,
                               (uint64_t) lane->pool_tail << 32
-                              | lane->ring.tail,
-                              memory_order_release);
+                              | lane->published, memory_order_release);
     }
+}
+
+/* The part of ring_advance() at the consumer's limit. */
+void
+ring_rx_update(struct ring_end *lane)
+{
+    if (ring_rx_slot(lane) >= lane->rx->ring + CHAN_N_SLOTS) {
+        lane->up.next = (lane->up.next - sizeof lane->rx->ring) ^ 1;
+        lane->rx_lap += CHAN_N_SLOTS;
+    }
+    if (rx_tail(lane) - lane->published >= PUBLISH_SLOTS
+        || lane->pool_tail - lane->pool_published >= PUBLISH_GRANULES) {
+        memcpy_flush(&lane->up);
+    }
+    uint32_t limit = lane->published + PUBLISH_SLOTS - lane->rx_lap;
+    lane->rx_limit = (uintptr_t) (lane->rx->ring
+                                  + (limit < CHAN_N_SLOTS ? limit
+                                                          : CHAN_N_SLOTS));
 }
 
 static void
 memcpy_consume(struct transport_lane *lane_, const struct transport_rx *rx)
 {
-    struct memcpy_lane *lane = memcpy_lane_cast(lane_);
+    struct ring_end *lane = ring_cast(lane_);
 
-    lane->pool_tail = rx->pool_end;
-    ring_advance(lane_, &lane->ring, rx->slots);
-    if (ring_owes_room(&lane->ring)
-        || lane->pool_tail - lane->pool_published >= PUBLISH_GRANULES) {
-        memcpy_flush(lane_);
+    if (chan_flags(rx->hdr.w0) & CHAN_POOL) {
+        lane->pool_tail = rx->pool_end;
+        lane->rx_limit = 0;
     }
+    ring_advance(lane, rx->slots);
 }
 
 static bool
 memcpy_pending(struct transport_lane *lane_)
 {
-    struct memcpy_lane *lane = memcpy_lane_cast(lane_);
+    struct ring_end *lane = ring_cast(lane_);
 
-    if (lane->ring.consumed != lane->ring.head) {
+    if (n_used(lane)) {
         read_consumed(lane);
     }
-    return lane->ring.consumed != lane->ring.head;
-}
-
-static void
-memcpy_expect_send(struct transport_lane *lane_,
-                   const struct transport_rx *rx)
-{
-    struct memcpy_lane *lane = memcpy_lane_cast(lane_);
-    for (uint32_t i = 0; i < rx->slots; i++) {
-        prefetch_write(ring_slot(lane->ring.tx, lane->ring.head + i));
-    }
+    return n_used(lane);
 }
 
 static void
 memcpy_set_asleep(struct transport_lane *lane_, bool asleep)
 {
-    struct memcpy_lane *lane = memcpy_lane_cast(lane_);
+    struct ring_end *lane = ring_cast(lane_);
 
-    atomic_store_explicit(&lane->ring.rx->asleep, asleep,
+    atomic_store_explicit(&lane->rx->asleep, asleep,
                           memory_order_seq_cst);
     /* The caller looks at the ring after this; the flag must be out first. */
     atomic_thread_fence(memory_order_seq_cst);
@@ -403,7 +393,7 @@ memcpy_set_asleep(struct transport_lane *lane_, bool asleep)
 static void
 memcpy_close(struct transport_lane *lane_)
 {
-    struct memcpy_lane *lane = memcpy_lane_cast(lane_);
+    struct ring_end *lane = ring_cast(lane_);
 
     /* Others may be looking whether a message has come. */
     mmap(lane->shm, CHAN_SHM_SIZE, PROT_READ,
@@ -428,7 +418,6 @@ static const struct transport_ops memcpy_ops = {
     .consume = memcpy_consume,
     .flush = memcpy_flush,
     .pending = memcpy_pending,
-    .expect_send = memcpy_expect_send,
     .set_asleep = memcpy_set_asleep,
     .ring = memcpy_ring,
     .close = memcpy_close,
@@ -453,12 +442,11 @@ memcpy_lane_open(int shm_fd, uint64_t size, unsigned int side,
     }
 
     /* In cache lines of its own: another lane is another thread's. */
-    struct memcpy_lane *lane = aligned_alloc(64,
-                                             (sizeof *lane + 63) / 64 * 64);
+    struct ring_end *lane = aligned_alloc(64, (sizeof *lane + 63) / 64 * 64);
     if (!lane) {
         return ENOMEM;
     }
-    *lane = (struct memcpy_lane) { .up.ops = &memcpy_ops };
+    *lane = (struct ring_end) { .up.ops = &memcpy_ops };
     void *p = mmap(va, size, PROT_READ | PROT_WRITE,
                    MAP_SHARED | MAP_FIXED | (shm_fd < 0 ? MAP_ANONYMOUS : 0),
                    shm_fd, 0);
@@ -468,14 +456,15 @@ memcpy_lane_open(int shm_fd, uint64_t size, unsigned int side,
         return error;
     }
     lane->shm = p;
-    lane->ring.tx = &lane->shm->dir[side];
-    lane->ring.rx = flags & MEMCPY_SELF ? lane->ring.tx
-                                        : &lane->shm->dir[1 - side];
+    lane->tx = &lane->shm->dir[side];
+    lane->rx = flags & MEMCPY_SELF ? lane->tx : &lane->shm->dir[1 - side];
+    lane->tx_slot = lane->tx_limit = lane->tx->ring;
+    lane->tx_phase = RING_PHASE;
     lane->doorbell = doorbell_fd;
     lane->owns_doorbell = !(flags & MEMCPY_BORROWS);
     lane->local = flags & MEMCPY_LOCAL;
-    lane->up.ring = &lane->ring;
-    lane->up.next = ring_next(&lane->ring);
+    lane->up.ring = lane;
+    lane->up.next = (uintptr_t) lane->rx->ring | 1;
     *lanep = &lane->up;
     return 0;
 }

@@ -58,6 +58,8 @@ struct transport_rx {
     uint32_t length;            /* Payload, bytes; checked. */
     uint32_t taken;             /* Bytes of it that copy() took already, at
                                  * an earlier look at this message. */
+    uint32_t n_direct;          /* Bytes that the core may copy from 'payload'
+                                 * itself.  The core sets 0 before peek(). */
 
     /* The transport's. */
     const uint8_t *payload;     /* First stretch, or all in the pool. */
@@ -150,10 +152,6 @@ struct transport_ops {
      * still under way? */
     bool (*pending)(struct transport_lane *);
 
-    /* Hints that a message as long as 'rx' is likely to be sent next.  NULL:
-     * no use. */
-    void (*expect_send)(struct transport_lane *, const struct transport_rx *);
-
     /* Asks the peer for a doorbell with its next message (or no longer), and
      * rings the peer's.  A stream has none: a sleeper waits for its
      * socket. */
@@ -199,9 +197,8 @@ struct transport_lane {
                                  * that follow this segment as soon as there is
                                  * room. */
 
-    struct ring_end *ring;      /* For who takes the shortcut (ring.h): what
-                                 * goes through it is as sent, or consumed,
-                                 * otherwise.  NULL: there is none. */
+    struct ring_end *ring;      /* If not NULL, the core may call ring.h in
+                                 * place of send(), peek() and consume(). */
 
     /* Address of the 64-bit word that will change with the next message,
      * plus the value (0 or 1) that its top bit will have then; 0 if the

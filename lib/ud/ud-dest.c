@@ -43,22 +43,12 @@ is_at(const struct wr_address *a, const struct wr_address *b)
            && !memcmp(a->dgid, b->dgid, sizeof a->dgid);
 }
 
-static inline bool
-is_same(const struct wr_address *a, const struct wr_address *b)
-{
-    return is_at(a, b) && a->class_flow == b->class_flow
-           && a->hop_limit == b->hop_limit;
-}
-
 /* Returns what 'ud', whose home is held, knows of 'to', or NULL. */
 struct ud_dest *
 ud_dest_lookup(struct ud *ud, const struct wr_address *to)
 {
-    if (PV_LIKELY(ud->last && is_same(&ud->last->to, to))) {
-        return ud->last;
-    }
     struct ud_dest *dest = ud->buckets[hash_address(to)];
-    while (dest && !is_same(&dest->to, to)) {
+    while (dest && !ud_address_equals(&dest->to, to)) {
         dest = dest->next;
     }
     return dest;
@@ -302,7 +292,7 @@ set_routes(struct ud *ud, struct ud_dest *dest, struct ud_route *new,
                                         : NULL;
     uint32_t n_sent = 0;
 
-    if (wqe && is_same(&wqe->to, &dest->to)) {
+    if (wqe && ud_address_equals(&wqe->to, &dest->to)) {
         for (uint32_t i = 0; i < n; i++) {
             if (has_route(dest->routes, ud->n_sent, &new[i])) {
                 struct ud_route first = new[i];

@@ -71,8 +71,18 @@ struct ud_gids {
     struct {
         uint8_t raw[16];
         bool v2;                /* RoCEv2. */
+        uint8_t place;          /* How many of them are smaller. */
     } gids[];
 };
+
+/* Do 'a' and 'b' name one destination, with one header? */
+static inline bool
+ud_address_equals(const struct wr_address *a, const struct wr_address *b)
+{
+    return !memcmp(a->dgid, b->dgid, sizeof a->dgid) && a->qpn == b->qpn
+           && a->class_flow == b->class_flow && a->sgid_index == b->sgid_index
+           && a->hop_limit == b->hop_limit;
+}
 
 /* Returns the Q_Key that 'wqe' of 'qp', whose home is held, carries. */
 static inline uint32_t

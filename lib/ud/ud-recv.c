@@ -34,7 +34,7 @@ struct datagram {
     uint8_t grh_type;           /* enum grh_type. */
 
     /* Its payload: at the head of this lane, or, NULL, at 'data'. */
-    struct transport_lane *transport;
+    struct lane *lane;
     const struct transport_rx *rx;
     const uint8_t *data;
 };
@@ -49,105 +49,58 @@ struct waiting {
 
 /* Receives. */
 
-/* Returns the next receive of 'qp', whose rx_lock is held, or NULL if there
- * is none. */
-static struct rwqe *
-next_recv(struct qp *qp)
+/* Stores the next receive of 'qp', whose rx_lock is held, in '*rwqep'.
+ * Returns false if there is none. */
+static PV_INLINE bool
+next_recv(struct qp *qp, struct rwqe **rwqep)
 {
-    struct rq *rq = qp->rq;
-
-    if (PV_UNLIKELY(qp->srq)) {
-        return srq_take(qp->srq, qp->srq_wqe) ? qp->srq_wqe : NULL;
-    }
-    uint32_t tail = atomic_load_explicit(&rq->tail, memory_order_relaxed);
-    /* Acquire: pairs with the release in rq_commit(). */
-    if (PV_UNLIKELY(tail == atomic_load_explicit(&rq->head,
-                                                 memory_order_acquire))
-        && !pull_recv(qp)) {
-        return NULL;
-    }
-    return rq_entry(rq, tail);
+    *rwqep = qp->srq_wqe;
+    return PV_UNLIKELY(qp->srq) ? srq_take(qp->srq, qp->srq_wqe)
+                                : rq_peek(&qp->own_rq, rwqep) || pull_recv(qp);
 }
 
 /* The same; but who posts one after we found none calls
  * ud_receives_posted(), or, for an SRQ, srq_posted(). */
-static struct rwqe *
-take_recv(struct qp *qp)
+static PV_INLINE bool
+take_recv(struct qp *qp, struct rwqe **rwqep)
 {
-    struct rwqe *rwqe = next_recv(qp);
-
-    if (PV_UNLIKELY(!rwqe)) {
-        /* Say so first, look again after. */
-        atomic_store_explicit(qp->srq ? &qp->srq->rq.starved
-                                      : &qp->rq->starved,
-                              true, memory_order_seq_cst);
-        rwqe = next_recv(qp);
+    if (PV_LIKELY(next_recv(qp, rwqep))) {
+        return true;
     }
-    return rwqe;
-}
-
-/* Copies bytes [offset, offset + size) of 'd', GRH and all, to 'dst'. */
-static void
-copy_out(const struct datagram *d, uint32_t offset, uint8_t *dst,
-         uint32_t size)
-{
-    if (offset < GRH_SIZE) {
-        uint32_t n = size < GRH_SIZE - offset ? size : GRH_SIZE - offset;
-        memcpy(dst, d->grh + offset, n);
-        dst += n;
-        offset += n;
-        size -= n;
-    }
-    if (size && d->transport) {
-        /* In full: see TRANSPORT_WHOLE. */
-        d->transport->ops->copy(d->transport, d->rx, offset - GRH_SIZE, dst,
-                                size);
-    } else if (size) {
-        copy_large(dst, d->data + (offset - GRH_SIZE), size);
-    }
+    /* Say so first, look again after. */
+    atomic_store_explicit(qp->srq ? &qp->srq->rq.starved : &qp->rq->starved,
+                          true, memory_order_seq_cst);
+    return next_recv(qp, rwqep);
 }
 
 _Static_assert(CHAN_MAX_DATAGRAM <= TRANSPORT_WHOLE, "never in pieces");
 
 /* Scatters 'd' to 'rwqe', which is long enough.  Returns 0, or EACCES if we
  * may not write there. */
-static int
+static PV_NOINLINE int
 scatter(const struct qp *qp, const struct datagram *d,
         const struct rwqe *rwqe)
 {
-    const struct pd *pd = PV_UNLIKELY(qp->srq) ? qp->srq->pd : qp->pd;
-    uint32_t size = GRH_SIZE + d->length;
-    uint32_t done = 0;
-    struct mr_holds holds;
-    struct cursor cursor;
+    const struct pd *pd = qp->recv_pd;
 
-    mr_holds_init(&holds);
-    cursor_init(&cursor, pd, rwqe->sge, rwqe->n_sge, 0, ACCESS_LOCAL_WRITE,
-                &holds);
-    while (done < size) {
-        uint8_t *base;
-        uint32_t n = cursor_next(&cursor, size - done, &base);
-        if (PV_UNLIKELY(!n)) {
-            break;
-        }
-        copy_out(d, done, base, n);
-        done += n;
+    if (cursor_write(pd, rwqe->sge, rwqe->n_sge, 0, d->grh, GRH_SIZE)) {
+        return EACCES;
     }
-    mr_holds_release(&holds);
-    return done < size ? EACCES : 0;
+    return d->lane ? cursor_scatter(pd, rwqe->sge, rwqe->n_sge, GRH_SIZE,
+                                    d->lane->transport, d->rx)
+                   : cursor_write(pd, rwqe->sge, rwqe->n_sge, GRH_SIZE,
+                                  d->data, d->length);
 }
 
 /* Completes the receive 'rwqe' of 'qp', which take_recv() returned. */
-static void
+static PV_INLINE void
 complete_recv(struct qp *qp, const struct rwqe *rwqe,
               const struct datagram *d, int error, struct cq_poller *poller)
 {
     if (poller && !cq_is_empty(qp->recv_cq)) {
         poller = NULL;          /* What is there may be of this QP. */
     }
-    struct wc *wc = cq_begin(qp->recv_cq, poller);
-
-    *wc = (struct wc) {
+    const struct wc wc = {
         .wr_id = rwqe->wr_id,
         .status = !error ? WC_SUCCESS
                   : error == EMSGSIZE ? WC_LOC_LEN_ERR : WC_LOC_PROT_ERR,
@@ -161,22 +114,21 @@ complete_recv(struct qp *qp, const struct rwqe *rwqe,
         .sl = d->grh_type,
     };
     if (PV_LIKELY(!qp->srq)) {
-        uint32_t tail = atomic_load_explicit(&qp->rq->tail,
-                                             memory_order_relaxed);
-        /* Release: pairs with the acquire in rq_next(). */
-        atomic_store_explicit(&qp->rq->tail, tail + 1, memory_order_release);
+        rq_pop(&qp->own_rq);
     }
-    cq_end(qp->recv_cq, poller, wc, d->solicited || error);
+    cq_complete(qp->recv_cq, poller, wc, d->solicited || error);
 }
 
 /* Puts 'd' into a receive of 'qp', whose rx_lock is held.  Returns false if
  * there is none. */
-static bool
+static PV_INLINE bool
 place(struct qp *qp, const struct datagram *d, struct cq_poller *poller)
 {
-    struct rwqe *rwqe = take_recv(qp);
+    struct rwqe *rwqe = NULL;
+    uint8_t *to = NULL;
+    int error = 0;
 
-    if (!rwqe) {
+    if (!take_recv(qp, &rwqe)) {
         return false;
     }
     if (PV_UNLIKELY(rwqe->length < GRH_SIZE + d->length)) {
@@ -188,7 +140,16 @@ place(struct qp *qp, const struct datagram *d, struct cq_poller *poller)
         }
         return true;
     }
-    int error = scatter(qp, d, rwqe);
+    if (PV_LIKELY(d->lane && rwqe->sge->length >= GRH_SIZE + d->length)
+        && mr_span(d->lane, qp->recv_pd, rwqe->sge, GRH_SIZE + d->length,
+                   ACCESS_LOCAL_WRITE, &to)) {
+        const struct visit v = visit_of(d->lane, d->lane->ring, NULL, d->rx);
+
+        memcpy(to, d->grh, GRH_SIZE);
+        visit_copy(&v, to + GRH_SIZE);
+    } else {
+        error = scatter(qp, d, rwqe);
+    }
     complete_recv(qp, rwqe, d, error, poller);
     if (PV_UNLIKELY(error)) {
         qp->ud->rx_failed = true;
@@ -215,7 +176,7 @@ free_waiting(struct ud *ud, struct waiting *w)
 
 /* Lets 'd' wait for a receive of 'ud', whose rx_lock is held, if not too many
  * bytes do so. */
-static void
+static PV_NOINLINE void
 wait_for_recv(struct ud *ud, const struct datagram *d)
 {
     struct waiting *w = NULL;
@@ -229,9 +190,14 @@ wait_for_recv(struct ud *ud, const struct datagram *d)
     }
     w->until_ns = clock_now_ns() + UD_WAIT_NS;
     w->d = *d;
-    copy_out(d, GRH_SIZE, w->data, d->length);
+    if (d->lane) {
+        const struct visit v = visit_of(d->lane, d->lane->ring, NULL, d->rx);
+        visit_copy(&v, w->data);
+    } else {
+        memcpy(w->data, d->data, d->length);
+    }
     w->d.data = w->data;
-    w->d.transport = NULL;
+    w->d.lane = NULL;
     ud->waiting_bytes += sizeof *w + d->length;
     if (list_is_empty(&ud->waiting)) {
         atomic_fetch_add(&ud->qp->device->ud->n_waiting, 1);
@@ -241,7 +207,7 @@ wait_for_recv(struct ud *ud, const struct datagram *d)
 }
 
 /* Gives what waits the receives that there are.  rx_lock is held. */
-static void
+static PV_NOINLINE void
 place_waiting(struct ud *ud, struct cq_poller *poller)
 {
     while (!list_is_empty(&ud->waiting) && !ud->rx_failed) {
@@ -297,7 +263,7 @@ ud_receives_posted(struct qp *qp)
 /* Datagrams. */
 
 /* The Q_Key, the state, and who it is for are in order: gives 'd' to 'qp'. */
-static void
+static PV_INLINE void
 deliver(struct qp *qp, uint32_t qkey, const struct datagram *d,
         struct cq_poller *poller)
 {
@@ -323,7 +289,7 @@ deliver(struct qp *qp, uint32_t qkey, const struct datagram *d,
 /* Finds 'dgid' among our GIDs.  Returns false if it is not ours; else stores
  * whether it is a RoCEv2 one.  A multicast GID is what our first one is: all
  * of a port are of one kind. */
-static bool
+static PV_INLINE bool
 find_gid(struct device *device, const uint8_t dgid[16], bool *v2p)
 {
     /* Acquire: pairs with the release in ud_update_gids(). */
@@ -347,7 +313,7 @@ stray(struct device *device)
 
 /* Fills '*d' with the datagram 'rx' at the head of 'lane'.  Returns false if
  * what the peer says of it cannot be. */
-static bool
+static PV_INLINE bool
 parse(struct lane *lane, const struct transport_rx *rx,
       const struct chan_deth *deth, struct datagram *d)
 {
@@ -364,19 +330,18 @@ parse(struct lane *lane, const struct transport_rx *rx,
     d->has_imm = chan_op(rx->hdr.w0) == CHAN_OP_UD_IMM;
     d->imm = d->has_imm ? deth->imm : 0;
     d->solicited = chan_flags(rx->hdr.w0) & CHAN_SOLICITED;
-    d->transport = lane->transport;
+    d->lane = lane;
     d->rx = rx;
     d->data = NULL;
     memcpy(grh.sgid, lane->peer_gids[gid_index], sizeof grh.sgid);
     memcpy(grh.dgid, deth->dgid, sizeof grh.dgid);
-    grh_encode(d->grh, &grh, d->length, d->has_imm);
-    d->grh_type = grh_get_type(&grh);
+    d->grh_type = grh_encode(d->grh, &grh, d->length, d->has_imm);
     return true;
 }
 
 /* Gives 'd', which came on 'lane', to all QPs of the group 'mgid' but its
  * sender. */
-static void
+static PV_NOINLINE void
 deliver_to_group(struct lane *lane, const struct chan_deth *deth,
                  const struct datagram *d, struct cq_poller *poller)
 {

@@ -40,7 +40,7 @@ ud_check_wqe(const struct qp *qp, struct swqe *wqe)
 
 /* Has 'qp' wait for room in 'lane', which is held: for its next turn, or, if
  * it is 'blocked', for the rest of this one. */
-static void
+static PV_NOINLINE void
 wait_for_room(struct qp *qp, struct lane *lane, bool blocked)
 {
     (blocked ? turn_blocked : turn_wait)(lane, &qp->sq.turn);
@@ -52,7 +52,7 @@ wait_for_room(struct qp *qp, struct lane *lane, bool blocked)
 
 /* Takes 'qp' out of the list of the lane that it waits for, if any.  'held'
  * is the lane that the caller holds, or NULL. */
-void
+PV_NOINLINE void
 ud_stop_waiting(struct qp *qp, struct lane *held)
 {
     struct lane *lane = qp->ud->waits_on;
@@ -78,22 +78,6 @@ ud_abandon(struct qp *qp)
     qp->ud->n_sent = 0;
 }
 
-/* Returns the place of the GID with 'index' among those of 'device', by which
- * a datagram names it: see chan_deth_src(). */
-static uint8_t
-place_of_gid(struct device *device, uint8_t index)
-{
-    /* Acquire: pairs with the release in ud_update_gids(). */
-    const struct ud_gids *gids
-        = atomic_load_explicit(&device->ud->gids, memory_order_acquire);
-    uint8_t place = 0;
-
-    for (uint32_t i = 0; gids && index < gids->n && i < gids->n; i++) {
-        place += memcmp(gids->gids[i].raw, gids->gids[index].raw, 16) < 0;
-    }
-    return place;
-}
-
 static uint8_t *
 kept_payload(const struct qp *qp, const struct swqe *wqe)
 {
@@ -108,7 +92,7 @@ kept_payload(const struct qp *qp, const struct swqe *wqe)
  * some as soon as their peer has said what makes them needless.  They would go
  * out with what is there next.  Without memory, or with a bad key, they stay
  * as they are. */
-static void
+static PV_NOINLINE void
 keep_payloads(struct qp *qp)
 {
     const struct send_queue *r = &qp->sq;
@@ -156,49 +140,80 @@ ud_gather(const struct qp *qp, const struct swqe *wqe,
     return cursor_gather_wqe(qp, wqe, iov, np, holds);
 }
 
-/* Puts 'wqe' into 'lane', which is held.  Returns 0, EAGAIN if there is no
- * room, or EACCES for a bad local key or range. */
-static int
-transmit(struct qp *qp, struct lane *lane, const struct swqe *wqe)
+/* Gives 'wqe' with 'hdr' and 'deth' to the transport's send().  Returns as
+ * transmit(). */
+static PV_NOINLINE int
+send_pieces(struct qp *qp, struct lane *lane, const struct swqe *wqe,
+            struct chan_hdr hdr, struct chan_deth deth)
 {
     struct transport_iov iov[CURSOR_MAX_IOV];
-    struct send_queue *r = &qp->sq;
-    bool imm = wqe->opcode == WR_SEND_WITH_IMM;
-    size_t n_iov = 0;
     struct mr_holds holds;
+    size_t n_iov = 0;
 
     mr_holds_init(&holds);
     int error = wqe->length ? ud_gather(qp, wqe, iov, &n_iov, &holds) : 0;
-    if (PV_UNLIKELY(error)) {
-        mr_holds_release(&holds);
-        return error;
-    }
-    struct chan_deth deth = {
-        .qkey = ud_qkey_of(qp, wqe),
-        .src = chan_deth_src(qp->qpn, place_of_gid(qp->device,
-                                                   wqe->to.sgid_index)),
-        .imm = imm ? wqe->imm : 0,
-        .class_flow = wqe->to.class_flow & 0xfffffff,   /* Without the SL. */
-        .hop_limit = wqe->to.hop_limit,
-    };
-    memcpy(deth.dgid, wqe->to.dgid, sizeof deth.dgid);
-    struct chan_hdr hdr = {
-        .w0 = chan_w0(imm ? CHAN_OP_UD_IMM : CHAN_OP_UD, wqe->length,
-                      CHAN_FIRST | CHAN_LAST
-                      | (wqe->flags & WR_SOLICITED ? CHAN_SOLICITED : 0),
-                      gid_is_multicast(wqe->to.dgid) ? CHAN_QPN_MCAST
-                                                     : wqe->to.qpn),
-        .w1 = chan_w1(r->psn, 0, 0),
-    };
-    error = lane->transport->ops->send(lane->transport, hdr, &deth,
-                                       sizeof deth, iov, n_iov, wqe->length);
     if (!error) {
-        turn_charge(&r->turn, wqe->length);
-        lane->sent_last = true;
+        error = lane->transport->ops->send(lane->transport, hdr, &deth,
+                                           sizeof deth, iov, n_iov,
+                                           wqe->length);
         lane_settle(lane);      /* It completes: the bytes are on their way. */
     }
     mr_holds_release(&holds);
     return error;
+}
+
+static PV_INLINE struct chan_deth
+deth_of(const struct qp *qp, const struct swqe *wqe)
+{
+    /* Acquire: pairs with the release in ud_update_gids(). */
+    const struct ud_gids *gids
+        = atomic_load_explicit(&qp->device->ud->gids, memory_order_acquire);
+    uint8_t index = wqe->to.sgid_index;
+    struct chan_deth deth = {
+        .qkey = ud_qkey_of(qp, wqe),
+        .src = chan_deth_src(qp->qpn, gids && index < gids->n
+                                      ? gids->gids[index].place : 0),
+        .imm = wqe->opcode == WR_SEND_WITH_IMM ? wqe->imm : 0,
+        .class_flow = wqe->to.class_flow & 0xfffffff,   /* Without the SL. */
+        .hop_limit = wqe->to.hop_limit,
+    };
+    memcpy(deth.dgid, wqe->to.dgid, sizeof deth.dgid);
+    return deth;
+}
+
+/* Puts 'wqe' into 'lane', which is held, for the QP 'qpn'.  Returns 0, EAGAIN
+ * if there is no room, or EACCES for a bad local key or range. */
+static PV_INLINE int
+transmit(struct qp *qp, struct lane *lane, const struct swqe *wqe,
+         uint32_t qpn)
+{
+    struct ring_end *ring = lane->ring;
+    uint8_t buffer[RING_MAX_BODY];
+    uint8_t *payload = NULL;
+    struct chan_hdr hdr = {
+        .w0 = chan_w0(wqe->opcode == WR_SEND ? CHAN_OP_UD : CHAN_OP_UD_IMM,
+                      wqe->length, CHAN_FIRST | CHAN_LAST
+                      | (wqe->flags & WR_SOLICITED ? CHAN_SOLICITED : 0), qpn),
+        .w1 = chan_w1(qp->sq.psn, 0, 0),
+    };
+
+    if (ring_has_slots(ring, sizeof(struct chan_deth) + wqe->length)
+        && PV_LIKELY(!(wqe->flags & WR_KEPT))
+        && cursor_flatten(lane, qp, wqe, wqe->length, buffer, &payload)) {
+        struct chan_slot *slot = ring->tx_slot;
+        struct chan_slot *end = ring_fill(ring, slot, sizeof(struct chan_deth),
+                                          payload, wqe->length);
+
+        *(struct chan_deth *) (void *) slot->body = deth_of(qp, wqe);
+        ring_publish(ring, slot, end, hdr);
+    } else {
+        int error = send_pieces(qp, lane, wqe, hdr, deth_of(qp, wqe));
+        if (error) {
+            return error;
+        }
+    }
+    lane->sent_last = true;
+    return 0;
 }
 
 /* Has nothing arrived at the other end of 'lane', which is held, for long? */
@@ -209,22 +224,9 @@ is_lost(const struct lane *lane, uint64_t now_ns)
            && now_ns - lane->stream.lost_ns >= UD_LOST_NS;
 }
 
-/* May 'qp' send on 'lane', which is held, or do others wait there?  'held' is
- * the lane that gives it a turn, or NULL. */
-static bool
-is_its_turn(struct qp *qp, const struct lane *lane, const struct lane *held)
-{
-    struct turn *turn = &qp->sq.turn;
-
-    if (!held) {
-        turn->credit = (int32_t) TURN_BYTES;  /* Does not run out. */
-    }
-    return lane == held ? !turn_is_over(turn) : list_is_empty(&lane->turns);
-}
-
 /* Releases 'lane', which is not the QP's own: what did not go out is for
  * pollers, or, where nobody polls, for the background thread. */
-static void
+static PV_NOINLINE void
 leave(struct device *device, struct lane *lane) PV_NO_ANALYSIS
 {
     lane_push(lane);
@@ -240,12 +242,13 @@ leave(struct device *device, struct lane *lane) PV_NO_ANALYSIS
     }
 }
 
-/* Sends 'wqe' by 'route'.  Returns 0; EAGAIN if it has to wait for room;
- * ENETUNREACH if that makes no sense; ENOTCONN if the way is no more; EACCES
- * as transmit().  The analysis cannot follow a lock that depends on 'held'. */
-static int
+/* Sends 'wqe' by 'route' to the QP 'qpn'.  Returns 0; EAGAIN if it has to wait
+ * for room; ENETUNREACH if that makes no sense; ENOTCONN if the way is no
+ * more; EACCES as transmit().  'held' is the lane that gives it a turn, or
+ * NULL.  The analysis cannot follow a lock that depends on it. */
+static PV_INLINE int
 send_by(struct qp *qp, const struct swqe *wqe, const struct ud_route *route,
-        struct lane *held) PV_NO_ANALYSIS
+        uint32_t qpn, struct lane *held) PV_NO_ANALYSIS
 {
     struct lane *lane = route->lane;
     int error;
@@ -264,8 +267,14 @@ send_by(struct qp *qp, const struct swqe *wqe, const struct ud_route *route,
     if (PV_UNLIKELY(!lane->transport || lane->epoch != route->epoch)) {
         error = ENOTCONN;
     } else {
-        bool turn = is_its_turn(qp, lane, held);
-        error = turn ? transmit(qp, lane, wqe) : EAGAIN;
+        bool turn = lane == held ? !turn_is_over(&qp->sq.turn)
+                                 : list_is_empty(&lane->turns);
+        error = PV_LIKELY(turn) ? transmit(qp, lane, wqe, qpn) : EAGAIN;
+        if (!held) {
+            qp->sq.turn.credit = (int32_t) TURN_BYTES;  /* Does not run out. */
+        } else if (!error) {
+            turn_charge(&qp->sq.turn, wqe->length);
+        }
         if (PV_UNLIKELY(error == EAGAIN) && is_lost(lane, clock_now_ns())) {
             error = ENETUNREACH;
         } else if (PV_UNLIKELY(error == EAGAIN)) {
@@ -273,7 +282,9 @@ send_by(struct qp *qp, const struct swqe *wqe, const struct ud_route *route,
             wait_for_room(qp, lane, turn);
         }
     }
-    if (held != lane) {
+    if (held != lane && PV_LIKELY(lane->ring != NULL)) {
+        spin_unlock(&lane->lock);
+    } else if (held != lane) {
         leave(qp->device, lane);
     }
     return error;
@@ -281,14 +292,15 @@ send_by(struct qp *qp, const struct swqe *wqe, const struct ud_route *route,
 
 /* Sends 'wqe' to all members of the group 'dest', but for those that have it.
  * As send_by(), or ENOENT if there is none. */
-static int
+static PV_NOINLINE int
 send_to_group(struct qp *qp, const struct swqe *wqe,
               const struct ud_dest *dest, struct lane *held)
 {
     struct ud *ud = qp->ud;
 
     for (; ud->n_sent < dest->n_routes; ud->n_sent++) {
-        int error = send_by(qp, wqe, &dest->routes[ud->n_sent], held);
+        int error = send_by(qp, wqe, &dest->routes[ud->n_sent], CHAN_QPN_MCAST,
+                            held);
         if (error && error != ENOTCONN && error != ENETUNREACH) {
             return error;
         }
@@ -300,14 +312,17 @@ send_to_group(struct qp *qp, const struct swqe *wqe,
 /* Sends 'wqe', or finds that nobody is there to get it.  Returns 0; EAGAIN if
  * it has to wait for room, or for the agent; ENOENT if there is nobody; EACCES
  * as transmit(); or, with '*refusedp' set, why the agent refuses it. */
-static int
+static PV_INLINE int
 send_one(struct qp *qp, const struct swqe *wqe, struct lane *held,
          bool *refusedp)
 {
-    struct ud_dest *dest = ud_dest_get(qp->ud, &wqe->to);
+    struct ud_dest *dest = qp->ud->last;
 
-    if (PV_UNLIKELY(!dest)) {
-        return ENOENT;
+    if (PV_UNLIKELY(!dest || !ud_address_equals(&dest->to, &wqe->to))) {
+        dest = ud_dest_get(qp->ud, &wqe->to);
+        if (!dest) {
+            return ENOENT;
+        }
     }
     if (PV_UNLIKELY(dest->state == UD_DEST_NONE)) {
         if (clock_now_ns() < dest->retry_ns) {
@@ -323,7 +338,7 @@ send_one(struct qp *qp, const struct swqe *wqe, struct lane *held,
     }
     int error = PV_UNLIKELY(dest->is_native)
                 ? ud_native_send(qp, wqe, dest, held)
-                : send_by(qp, wqe, &dest->route, held);
+                : send_by(qp, wqe, &dest->route, wqe->to.qpn, held);
     if (PV_UNLIKELY(error == ENOTCONN)) {
         ud_dest_ask(qp->ud, dest);
         error = EAGAIN;
@@ -341,7 +356,9 @@ ud_run(struct qp *qp, struct lane *held)
     if (atomic_load_explicit(&qp->state, memory_order_relaxed) != QPS_RTS) {
         return;
     }
-    ud_stop_waiting(qp, held);
+    if (PV_UNLIKELY(qp->ud->waits_on != NULL)) {
+        ud_stop_waiting(qp, held);
+    }
     if (PV_UNLIKELY(r->source_left)) {
         pull_sends(qp);
     }
@@ -363,8 +380,8 @@ ud_run(struct qp *qp, struct lane *held)
             qp_count(&qp->row->tx_bytes, wqe->length);
         }
         r->psn = r->psn_high = (r->psn + 1) & CHAN_PSN_MASK;
-        r->sent++;
-        sq_complete(qp, WC_SUCCESS, 0, NULL);
+        r->tail = ++r->sent;
+        sq_report(qp, wqe, WC_SUCCESS, 0, NULL);
     }
     if (PV_UNLIKELY(r->source_left)) {
         ud_work(qp->device);    /* More, but now it is others' turn. */
@@ -442,7 +459,7 @@ ud_finish(struct qp *qp)
 }
 
 /* Does 'qp' wait for its turn, behind or before others? */
-static bool
+static inline bool
 stands_in_line(const struct qp *qp)
 {
     const struct turn *turn = &qp->sq.turn;
@@ -471,6 +488,18 @@ ud_posted(struct qp *qp, struct cq_poller *poller)
     if (PV_UNLIKELY(qp->sq.sent != qp->sq.head) && !qp->ud->waits_on) {
         keep_payloads(qp);
     }
+}
+
+/* As 'post' in engine.h. */
+PV_FLATTEN int
+ud_post(struct qp *qp, uint32_t n_under_way) PV_NO_ANALYSIS
+{
+    ud_posted(qp, NULL);
+    if (PV_UNLIKELY(qp->sq.sent != qp->sq.head)) {
+        return qp_release(qp, n_under_way);
+    }
+    spin_unlock(&qp->ud->home.lock);
+    return 0;
 }
 
 /* 'lane', which is held and which has just taken 'turn' out of its line, may

@@ -298,6 +298,11 @@ ud_update_gids(struct device *device)
     for (uint32_t i = 0; i < attr->n_gids; i++) {
         memcpy(new->gids[i].raw, attr->gids[i].raw, 16);
         new->gids[i].v2 = attr->gids[i].type != 0;
+        new->gids[i].place = 0;
+        for (uint32_t j = 0; j < attr->n_gids; j++) {
+            new->gids[i].place
+                += memcmp(attr->gids[j].raw, attr->gids[i].raw, 16) < 0;
+        }
     }
     if (old && old->n == new->n
         && !memcmp(old->gids, new->gids, new->n * sizeof new->gids[0])) {
@@ -396,6 +401,7 @@ static const struct engine_qp_ops qp_ops = {
     .flush_receives = ud_flush_recv,
     .receive_datagram = ud_receive_native,
     .resume = ud_resume,
+    .post = ud_post,
     .run = ud_posted,
     .take_receives = ud_receives_posted,
     .modify = modify,

@@ -151,6 +151,7 @@ void ud_dest_forget_no_qps(struct device *);
 /* ud-send.c; the home is held. */
 void ud_run(struct qp *, struct lane *held);
 void ud_posted(struct qp *, struct cq_poller *);
+int ud_post(struct qp *, uint32_t n_under_way);
 void ud_resume(struct qp *, struct lane *);
 void ud_finish(struct qp *);
 void ud_run_waiting(struct lane *, struct turn *, struct cq_poller *);

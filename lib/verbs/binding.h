@@ -44,7 +44,10 @@ binding_own(const struct binding *binding)
 static inline bool
 binding_accepts(const struct binding *binding, unsigned int peer_number)
 {
-    return peer_number == binding_own(binding) || !peer_number;
+    if (__builtin_expect(peer_number == binding_own(binding), 1)) {
+        return true;
+    }
+    return !peer_number;
 }
 
 #endif /* lib/verbs/binding.h */

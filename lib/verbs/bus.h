@@ -99,4 +99,26 @@ bus_piece_at(const struct bus *bus, uint64_t addr, size_t length, bool write,
     return length < range->size - offset ? length : range->size - offset;
 }
 
+/* Returns where 'addr' is, or NULL as bus_piece_at() returns 0.  '*hint' is
+ * the index of the range that is tried first, and any thread may update it. */
+static inline uint8_t *
+bus_find(const struct bus *bus, _Atomic uint32_t *hint, uint64_t addr,
+         bool write)
+{
+    const struct bus_map *map = atomic_load_explicit(&bus->map,
+                                                     memory_order_acquire);
+    size_t i = atomic_load_explicit(hint, memory_order_relaxed);
+    const struct bus_range *range = i < map->n_ranges ? &map->ranges[i] : NULL;
+
+    if (__builtin_expect(!range || addr - range->addr >= range->size, 0)) {
+        range = bus_range_at(map, addr);
+        if (!range) {
+            return NULL;
+        }
+        atomic_store_explicit(hint, range - map->ranges, memory_order_relaxed);
+    }
+    return write && !range->writable ? NULL
+                                     : range->base + (addr - range->addr);
+}
+
 #endif /* lib/verbs/bus.h */

@@ -205,7 +205,7 @@ lanes_find(const struct cq_lanes *lanes, const struct lane *lane)
     return UINT32_MAX;
 }
 
-/* Notes the lane of 'cq' if it has only one, for express.h, or shortcut.h. */
+/* Notes the lane of 'cq' if it has only one, for cq_poll(). */
 static void
 find_sole(struct cq *cq)
 {
@@ -375,21 +375,7 @@ take_armed(struct cq *cq, bool solicited)
     return true;
 }
 
-/* Returns where the next completion of 'cq' is to be written: in its ring, or
- * aside if that is full or the front end takes completions itself.  Takes the
- * CQ's lock, which cq_end_slow() releases. */
-struct wc *
-cq_begin_slow(struct cq *cq) PV_NO_ANALYSIS
-{
-    spin_lock(&cq->lock);
-    uint32_t head = atomic_load_explicit(&cq->head, memory_order_relaxed);
-    uint32_t tail = atomic_load_explicit(&cq->tail, memory_order_relaxed);
-
-    return PV_LIKELY(head - tail < cq->depth && !cq->ops->push)
-           ? &cq->ring[head & cq->mask] : &cq->aside;
-}
-
-/* Delivers the completion that was written to 'wc', see cq_begin_slow().
+/* Appends 'wc' to the ring of 'cq', or gives it to the front end.
  * 'solicited': this is one that a CQ armed for solicited ones waits for.
  *
  * A full CQ overflows: IBTA 11.6.3.1 makes that a CQ error.  Completions are
@@ -397,14 +383,18 @@ cq_begin_slow(struct cq *cq) PV_NO_ANALYSIS
  * QPs that use the CQ to the error state; unless who made it wants overruns
  * ignored. */
 void
-cq_end_slow(struct cq *cq, struct cq_poller *poller, const struct wc *wc,
-            bool solicited) PV_NO_ANALYSIS
+cq_push(struct cq *cq, struct cq_poller *poller, const struct wc *wc,
+        bool solicited)
 {
     bool ok = true;
 
-    if (PV_LIKELY(wc != &cq->aside)) {
-        uint32_t head = atomic_load_explicit(&cq->head,
-                                             memory_order_relaxed);
+    spin_lock(&cq->lock);
+    uint32_t head = atomic_load_explicit(&cq->head, memory_order_relaxed);
+    uint32_t tail = atomic_load_explicit(&cq->tail, memory_order_relaxed);
+    if (cq->ops->push) {
+        ok = cq->ops->push(cq, wc, solicited);
+    } else if (PV_LIKELY(head - tail < cq->depth)) {
+        cq->ring[head & cq->mask] = *wc;
         if (PV_UNLIKELY(cq->keeps_times)) {
             cq->stamps[head & cq->mask] = clock_now_ns();
         }
@@ -415,7 +405,7 @@ cq_end_slow(struct cq *cq, struct cq_poller *poller, const struct wc *wc,
             cq->solicited_head = head + 1;
         }
     } else {
-        ok = cq->ops->push && cq->ops->push(cq, wc, solicited);
+        ok = false;
     }
     bool fire = take_armed(cq, solicited);
     spin_unlock(&cq->lock);

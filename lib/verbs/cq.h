@@ -63,8 +63,8 @@ struct cq_poller {
     struct wc *wc;
     int n;                      /* Entries of 'wc'. */
     int got;                    /* Filled. */
-    bool direct;                /* Straight into 'wc', not through the ring:
-                                 * nothing is queued there. */
+    const struct cq *direct;    /* 'cq' if its completions may go straight into
+                                 * 'wc', otherwise NULL: see cq_direct(). */
 };
 
 /* Lanes that a CQ's pollers serve.  Pollers read it without a lock while it
@@ -135,8 +135,6 @@ struct cq {
 
     uint64_t *stamps;           /* When each in the ring was generated,
                                  * clock_now_ns(); or NULL.  With 'lock'. */
-    struct wc aside;            /* For a completion that is not for the ring;
-                                 * guarded by 'lock'. */
 };
 
 int cq_create(struct device *, uint32_t depth, const struct cq_ops *,
@@ -160,7 +158,7 @@ cq_is_used(const struct cq *cq)
 static inline bool
 cq_is_empty(const struct cq *cq)
 {
-    /* Acquire: pairs with the release in cq_end_slow(). */
+    /* Acquire: pairs with the release in cq_push(). */
     return atomic_load_explicit(&cq->head, memory_order_acquire)
            == atomic_load_explicit(&cq->tail, memory_order_relaxed);
 }
@@ -181,6 +179,13 @@ cq_is_direct(const struct cq *cq)
     return !atomic_load_explicit(&cq->detours, memory_order_relaxed);
 }
 
+/* Returns the 'direct' of a poller of 'cq'. */
+static inline const struct cq *
+cq_direct(const struct cq *cq)
+{
+    return cq_is_direct(cq) ? cq : NULL;
+}
+
 /* Notes that 'detour' is or is not a reason any more.  'cq' is locked, or
  * nobody else's yet. */
 static inline void
@@ -194,31 +199,23 @@ cq_set_detour(struct cq *cq, enum cq_detour detour, bool on)
     }
 }
 
-struct wc *cq_begin_slow(struct cq *);
-void cq_end_slow(struct cq *, struct cq_poller *, const struct wc *,
-                 bool solicited);
+void cq_push(struct cq *, struct cq_poller *, const struct wc *,
+             bool solicited);
 int cq_add_lane(struct cq *, struct lane *);
 void cq_remove_lane(struct cq *, struct lane *);
 
-/* A completion is written in place, between cq_begin() and cq_end(), with the
- * QP's lane held: straight into the array of 'poller' if it polls this CQ and
- * has room, and else into the CQ. */
-static inline struct wc *
-cq_begin(struct cq *cq, struct cq_poller *poller)
+/* Delivers the completion 'wc' of a QP whose lane is held: straight into the
+ * array of 'poller' if that polls 'cq' and has room, else by cq_push(). */
+static PV_INLINE void
+cq_complete(struct cq *cq, struct cq_poller *poller, struct wc wc,
+            bool solicited)
 {
-    return PV_LIKELY(poller && poller->cq == cq && poller->direct
-                     && poller->got < poller->n)
-           ? &poller->wc[poller->got] : cq_begin_slow(cq);
-}
-
-static inline void
-cq_end(struct cq *cq, struct cq_poller *poller, const struct wc *wc,
-       bool solicited)
-{
-    if (PV_LIKELY(poller && wc == &poller->wc[poller->got])) {
-        poller->got++;
+    if (PV_LIKELY(poller && poller->direct == cq)
+        && PV_LIKELY(poller->got < poller->n)) {
+        poller->wc[poller->got++] = wc;
     } else {
-        cq_end_slow(cq, poller, wc, solicited);
+        const struct wc copy = wc;      /* 'wc' can stay in registers. */
+        cq_push(cq, poller, &copy, solicited);
     }
 }
 

@@ -22,17 +22,7 @@
  *
  * Trust: the SGEs are private copies with a guest's values.
  *
- * Example:
- *
- *     mr_holds_init(&holds);
- *     cursor_init(&cursor, pd, wqe->sge, wqe->n_sge, offset, access, &holds);
- *     while (size && (n = cursor_next(&cursor, size, &base))) {
- *         ...copy 'n' bytes at 'base'...
- *         size -= n;
- *     }
- *     mr_holds_release(&holds);
- *     return size ? EACCES : 0;
- */
+ * Example: cursor_write(). */
 
 #include <errno.h>
 
@@ -149,37 +139,46 @@ cursor_gather(struct cursor *cursor, uint32_t size, struct transport_iov *iov,
     return 0;
 }
 
-/* The short way for one SGE in an ordinary region: returns whether the key,
- * range and rights of 'sge' allow 'access' to 'qp' and its first 'size' > 0
- * bytes are contiguous.  If so, stores their location in '*basep'. */
-static inline __attribute__((always_inline)) bool
-cursor_sole_piece(const struct qp *qp, const struct sge *sge, uint32_t size,
-                  uint32_t access, uint8_t **basep)
-{
-    const struct mr *mr = mr_lookup(qp->device, sge->lkey);
-
-    return mr && mr_covers(mr, qp->pd, sge->addr, sge->length, access)
-           && mr_piece_at(mr, sge->addr, size, access != 0, basep) == size;
-}
-
 /* As cursor_gather(), for the whole payload of 'wqe', which is not empty. */
-static inline __attribute__((always_inline)) int
+static inline int
 cursor_gather_wqe(const struct qp *qp, const struct swqe *wqe,
                   struct transport_iov *iov, size_t *np,
                   struct mr_holds *holds)
 {
     struct cursor cursor;
 
-    *np = 1;
-    iov[0] = (struct transport_iov) { (uint8_t *) wqe->data, wqe->length };
-    if (wqe->flags & WR_INLINE
-        || PV_LIKELY(wqe->n_sge == 1
-                     && cursor_sole_piece(qp, wqe->sge, wqe->length, 0,
-                                          &iov[0].base))) {
+    if (wqe->flags & WR_INLINE) {
+        iov[0] = (struct transport_iov) { (uint8_t *) wqe->data, wqe->length };
+        *np = 1;
         return 0;
     }
     cursor_init(&cursor, qp->pd, wqe->sge, wqe->n_sge, 0, 0, holds);
     return cursor_gather(&cursor, wqe->length, iov, np);
+}
+
+/* Returns whether the payload of 'wqe', 'size' <= RING_MAX_BODY bytes, can be
+ * had without a cursor, and stores its location in '*basep'.  Several SGEs are
+ * gathered in 'buffer'.  'lane' is held. */
+static PV_INLINE bool
+cursor_flatten(struct lane *lane, const struct qp *qp, const struct swqe *wqe,
+               uint32_t size, uint8_t *buffer, uint8_t **basep)
+{
+    if (PV_LIKELY(wqe->n_sge == 1)) {
+        const struct sge sge = { wqe->sge->addr, size, wqe->sge->lkey };
+        return PV_LIKELY(size) && mr_span(lane, qp->pd, &sge, size, 0, basep);
+    }
+    *basep = wqe->n_sge ? buffer : (uint8_t *) wqe->data;
+    for (const struct sge *sge = wqe->sge; sge < wqe->sge + wqe->n_sge;
+         buffer += sge++->length) {
+        uint8_t *base = NULL;
+
+        if (!sge->length
+            || !mr_span(lane, qp->pd, sge, sge->length, 0, &base)) {
+            return false;
+        }
+        copy_small(buffer, base, sge->length);
+    }
+    return true;
 }
 
 /* Copies bytes ['from', 'to') of the payload of 'rx' from 't' to the cursor.
@@ -202,6 +201,44 @@ cursor_place(struct cursor *cursor, struct transport_lane *t,
         from += n;
     }
     return 0;
+}
+
+/* Places what is left of the payload of 'rx', from 't', in the 'n_sge' SGEs at
+ * 'sge' of 'pd', 'offset' bytes from their start.  Returns as
+ * cursor_place(). */
+static PV_NOINLINE __attribute__((unused)) int
+cursor_scatter(const struct pd *pd, const struct sge *sge, uint32_t n_sge,
+               uint32_t offset, struct transport_lane *t,
+               const struct transport_rx *rx)
+{
+    struct mr_holds holds;
+    struct cursor cursor;
+
+    mr_holds_init(&holds);
+    cursor_init(&cursor, pd, sge, n_sge, offset + rx->taken,
+                ACCESS_LOCAL_WRITE, &holds);
+    int error = cursor_place(&cursor, t, rx, rx->taken, rx->length);
+    mr_holds_release(&holds);
+    return error;
+}
+
+/* The same for the 'size' bytes at 'src'.  Returns 0 or EACCES. */
+static PV_NOINLINE __attribute__((unused)) int
+cursor_write(const struct pd *pd, const struct sge *sge, uint32_t n_sge,
+             uint32_t offset, const uint8_t *src, uint32_t size)
+{
+    struct mr_holds holds;
+    struct cursor cursor;
+    uint8_t *base = NULL;
+
+    mr_holds_init(&holds);
+    cursor_init(&cursor, pd, sge, n_sge, offset, ACCESS_LOCAL_WRITE, &holds);
+    for (uint32_t n = 0; size && (n = cursor_next(&cursor, size, &base));
+         size -= n, src += n) {
+        memcpy(base, src, n);
+    }
+    mr_holds_release(&holds);
+    return size ? EACCES : 0;
 }
 
 /* Returns whether the keys, ranges and rights of the 'n_sge' SGEs at 'sge'

@@ -112,6 +112,9 @@ struct engine_qp_ops {
     void (*forget_sends)(struct qp *);  /* No request is in flight any more. */
     void (*flush_receives)(struct qp *, struct cq_poller *);
 
+    /* The owner's.  Sends what was posted, and ends as qp_release(). */
+    int (*post)(struct qp *, uint32_t n_under_way);
+
     /* The owner's, for connected QPs. */
     void (*enter_lane)(struct qp *);
     void (*leave_lane)(struct qp *, struct lane *);

@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "verbs/device-private.h"
+#include "verbs/mr.h"
 #include "verbs/qp.h"
 #include "wire/chan-shm.h"
 
@@ -33,6 +34,7 @@ lane_init(struct lane *lane, struct device *device)
     lane->stream = LANE_NO_STREAM;
     lane->bell = -1;
     volley_reset(&lane->volley);
+    lane_forget_mrs(lane);
     spin_init(&lane->lock);
     list_init(&lane->turns);
     list_init(&lane->ack_list);
@@ -121,16 +123,19 @@ lane_uninit(struct lane *lane)
     free_parts(lane);
 }
 
-static uint32_t
-map_hash(uint32_t qpn)
+/* Empties the cache of regions of 'lane', which is held. */
+void
+lane_forget_mrs(struct lane *lane)
 {
-    return qpn * 0x9e3779b1u >> 8;
+    for (size_t i = 0; i < LANE_N_MRS; i++) {
+        lane->mrs[i] = &mr_none;
+    }
 }
 
 static void
 map_insert(struct lane_map *map, struct qp *qp)
 {
-    uint32_t i = map_hash(qp->qpn);
+    uint32_t i = lane_map_hash(qp->qpn);
 
     while (map->slots[i & map->mask]) {
         i++;
@@ -210,15 +215,12 @@ void
 lane_remove_qp(struct lane *lane, struct qp *qp)
 {
     struct lane_map *map = &lane->map;
-    uint32_t i = map_hash(qp->qpn) & map->mask;
+    uint32_t i = lane_map_hash(qp->qpn) & map->mask;
 
     lane_settle(lane);          /* Its buffers may be used again. */
     turn_leave(&qp->sq.turn);
     lane_note_gone(lane, qp->qpn);
     qp->engine->leave_lane(qp, lane);
-    if (lane->last_qp == qp) {
-        lane->last_qp = NULL;
-    }
     if (lane->partial_qp == qp) {
         lane->partial_qp = NULL;
     }
@@ -237,32 +239,13 @@ lane_remove_qp(struct lane *lane, struct qp *qp)
         if (!map->slots[i]) {
             break;
         }
-        uint32_t home = map_hash(map->slots[i]->qpn) & map->mask;
+        uint32_t home = lane_map_hash(map->slots[i]->qpn) & map->mask;
         if (((i - home) & map->mask) >= ((i - gap) & map->mask)) {
             map->slots[gap] = map->slots[i];
             gap = i;
         }
     }
     map->slots[gap] = NULL;
-}
-
-/* Returns the QP numbered 'qpn' that is bound to 'lane', or NULL. */
-struct qp *
-lane_lookup_qp(struct lane *lane, uint32_t qpn)
-{
-    if (PV_LIKELY(lane->last_qp && lane->last_qp->qpn == qpn)) {
-        return lane->last_qp;
-    }
-
-    const struct lane_map *map = &lane->map;
-    for (uint32_t i = map_hash(qpn); map->slots[i & map->mask]; i++) {
-        struct qp *qp = map->slots[i & map->mask];
-        if (qp->qpn == qpn) {
-            lane->last_qp = qp;
-            return qp;
-        }
-    }
-    return NULL;
 }
 
 /* Has a QP numbered 'qpn' left 'lane' lately? */
@@ -300,8 +283,7 @@ lane_send_no_qp(struct lane *lane, uint32_t qpn, uint8_t binding)
         .w0 = chan_w0(CHAN_OP_NO_QP, 0, CHAN_FIRST | CHAN_LAST, qpn),
         .w1 = chan_w1(0, binding, 0),
     };
-    return !lane->transport->ops->send(lane->transport, hdr, NULL, 0, NULL, 0,
-                                       0);
+    return !lane_send(lane, hdr, NULL, 0, NULL, 0);
 }
 
 /* Tells the peer that its target 'qpn' does not take requests; where there is

@@ -41,6 +41,7 @@ struct channel;
 struct cq_poller;
 struct device;
 struct lane;
+struct mr;
 struct offload_ops;
 struct qp;
 struct shadow_lane;
@@ -90,6 +91,7 @@ struct lane_map {
     uint32_t n;
 };
 
+#define LANE_N_MRS 16
 #define LANE_MAX_TOLD 16
 
 /* What the peer says about moving a QP: see qp-move.h. */
@@ -170,14 +172,14 @@ struct lane {
     /* Guarded by 'lock'. */
     struct transport_lane *transport;   /* NULL: limbo, dead, or there is...
                                          */
-    struct ring_end *ring;              /* The transport's: see shortcut.h. */
+    struct ring_end *ring;              /* The transport's, or NULL. */
     const struct offload_ops *offload;  /* ...this: see engine.h... */
     struct shadow_lane *shadow;         /* ...whose this is... */
     struct express_lane express;        /* ...and this. */
     uint32_t epoch;             /* Grows with each new transport. */
     bool dead;
     struct lane_map map;
-    struct qp *last_qp;         /* Cache of 'map'. */
+    const struct mr *mrs[LANE_N_MRS];   /* Cache of mr_span(), never NULL. */
     struct qp *partial_qp;      /* For which the message at the head is that
                                  * is taken in part. */
     struct list turns;          /* Who waits for room: see turn.h. */
@@ -218,7 +220,8 @@ struct lane {
     uint64_t stuck_ns;          /* First seen; 0: not. */
     uint64_t ring_after_ns;     /* Grows while ringing does not help. */
     uint32_t n_heard;           /* Messages taken, free-running. */
-    uint32_t flushed_heard;     /* 'n_heard' at the last lane_flush(). */
+    uint32_t flush_at;          /* 'n_heard' at which lane_flush() is due: a
+                                 * busy lane has no empty visits. */
 
     struct lane_stream stream;
 
@@ -280,12 +283,77 @@ struct lane {
 #define LANE_ONE_WAY 16
 #define LANE_PATIENCE_NS 900
 
-/* A stream that 'lane', which is held, carries to the peer goes on. */
-static inline void
-lane_own_again(struct lane *lane)
+static inline uint32_t
+lane_map_hash(uint32_t qpn)
 {
-    if (lane->ring) {
-        ring_own_again(lane->ring);
+    return qpn * 0x9e3779b1u >> 8;
+}
+
+/* Sends a message on 'lane', which is held and has a transport.  Its payload
+ * is the 'length' bytes at 'base'.  Returns as the transport's send(). */
+static PV_INLINE int
+lane_send(struct lane *lane, struct chan_hdr hdr, const void *ext,
+          uint32_t ext_size, uint8_t *base, uint32_t length)
+{
+    struct ring_end *ring = lane->ring;
+
+    if (PV_UNLIKELY(!ring_has_slots(ring, ext_size + length))) {
+        const struct transport_iov iov = { base, length };
+        uint8_t copy[CHAN_MAX_EXT];     /* '*ext' can stay in registers. */
+
+        copy_small(copy, ext, ext_size);
+        return lane->transport->ops->send(lane->transport, hdr,
+                                          ext_size ? copy : NULL, ext_size,
+                                          &iov, length != 0, length);
+    }
+    struct chan_slot *slot = ring->tx_slot;
+    struct chan_slot *end = ring_fill(ring, slot, ext_size, base, length);
+    if (ext_size) {
+        memcpy(slot->body, ext, ext_size);
+    }
+    ring_publish(ring, slot, end, hdr);
+    return 0;
+}
+
+/* A visit of a lane, and the message at its head.  This is passed to inline
+ * functions only, so that it stays in registers and its constants decide their
+ * branches.  It repeats what every message needs of 'rx'. */
+struct visit {
+    struct lane *lane;          /* Held. */
+    struct ring_end *ring;      /* The lane's, or NULL. */
+    struct cq_poller *poller;   /* Or NULL. */
+    const struct transport_rx *rx;
+    bool whole;                 /* See rc/execute.h. */
+    unsigned int op;
+    unsigned int flags;
+    uint32_t length;
+    uint32_t n_direct;
+    const uint8_t *payload;
+};
+
+static PV_INLINE struct visit
+visit_of(struct lane *lane, struct ring_end *ring, struct cq_poller *poller,
+         const struct transport_rx *rx)
+{
+    return (struct visit) { lane, ring, poller, rx, false, chan_op(rx->hdr.w0),
+                            chan_flags(rx->hdr.w0), rx->length, rx->n_direct,
+                            rx->payload };
+}
+
+/* Copies the payload of the message of 'v', at most TRANSPORT_WHOLE bytes, to
+ * 'dst'. */
+static PV_INLINE void
+visit_copy(const struct visit *v, uint8_t *dst)
+{
+    if (PV_LIKELY(v->length <= v->n_direct)) {
+        copy_small(dst, v->payload, v->length);
+    } else if (v->n_direct && v->ring
+               && ring_rx_slot(v->ring) + v->rx->slots
+                  <= v->ring->rx->ring + CHAN_N_SLOTS) {
+        ring_collect(dst, v->payload, v->n_direct, v->length);
+    } else {
+        struct transport_lane *t = v->lane->transport;
+        t->ops->copy(t, v->rx, 0, dst, v->length);
     }
 }
 
@@ -297,8 +365,9 @@ lane_has_message(const struct lane *lane)
     const _Atomic uint64_t *word
         = (const _Atomic uint64_t *) (next & ~(uintptr_t) 1);
 
-    return word && (atomic_load_explicit(word, memory_order_relaxed) >> 63
-                    == (next & 1));
+    return PV_LIKELY(word != NULL)
+           && !((atomic_load_explicit(word, memory_order_relaxed)
+                 ^ (uint64_t) next << 63) >> 63);
 }
 
 /* Sends what the transport of 'lane', which is held, was given to be sent
@@ -383,7 +452,7 @@ void lane_watch_bell(struct device *, struct lane *, bool watch);
 int lane_reserve(struct lane *);
 int lane_add_qp(struct lane *, struct qp *);
 void lane_remove_qp(struct lane *, struct qp *);
-struct qp *lane_lookup_qp(struct lane *, uint32_t qpn);
+void lane_forget_mrs(struct lane *);
 
 bool lane_is_gone(const struct lane *, uint32_t qpn);
 void lane_note_gone(struct lane *, uint32_t qpn);

@@ -24,15 +24,31 @@ mr_lookup(const struct device *device, uint32_t key)
     return PV_LIKELY(mr && mr->key == key) ? mr : NULL;
 }
 
+const struct mr *mr_cache(struct lane *, uint32_t key);
+
+/* Returns the ordinary region with 'key', or 'mr_none'.  'lane' is held.  It
+ * caches the look-up until device_quiesce(). */
+static PV_INLINE const struct mr *
+mr_lookup_cached(struct lane *lane, uint32_t key)
+{
+    const struct mr *mr = lane->mrs[(key >> 8) % LANE_N_MRS];
+
+    return PV_LIKELY(mr->key == key) ? mr : mr_cache(lane, key);
+}
+
 /* May a QP of 'pd' access the 'length' bytes at 'addr' of 'mr' in the ways
  * 'access'? */
 static inline bool
 mr_covers(const struct mr *mr, const struct pd *pd, uint64_t addr,
           uint64_t length, uint32_t access)
 {
-    return mr->pd == pd && (mr->access & access) == access
-           && addr >= mr->iova && length <= mr->size
-           && addr - mr->iova <= mr->size - length;
+    /* No region wraps, so an address below it is an offset beyond it. */
+    uint64_t offset = addr - mr->iova;
+
+    return PV_LIKELY(mr->pd == pd)
+           && PV_LIKELY((mr->access & access) == access)
+           && PV_LIKELY(offset <= mr->size)
+           && PV_LIKELY(length <= mr->size - offset);
 }
 
 /* The windows and fast regions that one access has entered.  Invalidating one
@@ -119,6 +135,22 @@ mr_piece_at(const struct mr *mr, uint64_t addr, size_t length, bool write,
     }
     *basep = mr->extents[0].base + offset;
     return length;
+}
+
+/* Returns whether 'sge' names an ordinary region that grants a QP of 'pd'
+ * 'access' to all of the SGE, and its first 'size' > 0 bytes are contiguous.
+ * If so, stores their location in '*basep'.  If not, a cursor (cursor.h) finds
+ * the pieces or the error.  'lane' is held. */
+static PV_INLINE bool
+mr_span(struct lane *lane, const struct pd *pd, const struct sge *sge,
+        uint32_t size, uint32_t access, uint8_t **basep)
+{
+    const struct mr *mr = mr_lookup_cached(lane, sge->lkey);
+
+    return PV_LIKELY(mr_covers(mr, pd, sge->addr, sge->length, access))
+           && PV_LIKELY(mr_piece_at(mr, sge->addr, size,
+                                    access & ~ACCESS_REMOTE_READ, basep)
+                        == size);
 }
 
 #endif /* lib/verbs/mr-private.h */

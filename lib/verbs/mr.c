@@ -212,6 +212,22 @@ mr_scattered_piece(const struct mr *mr, uint64_t offset, size_t length,
     return piece;
 }
 
+const struct mr mr_none;
+
+/* Returns the region with 'key', which the held 'lane' caches from now on, or
+ * 'mr_none' if the key is not an ordinary region's. */
+const struct mr *
+mr_cache(struct lane *lane, uint32_t key)
+{
+    const struct mr *mr = mr_lookup(lane->device, key);
+
+    if (!mr || mr->is_window || mr->kind == MR_FAST) {
+        return &mr_none;
+    }
+    lane->mrs[(key >> 8) % LANE_N_MRS] = mr;
+    return mr;
+}
+
 /* Returns whether the 'n_pages' pages of 2**'shift' bytes at 'pages' are
  * aligned and cover 'size' bytes that start at the offset that 'iova' has in
  * its page. */

@@ -143,6 +143,8 @@ struct mr_args {
     uint64_t size;              /* MR_PAGES: bytes. */
 };
 
+extern const struct mr mr_none;         /* Covers nothing. */
+
 int pd_alloc(struct device *, void *aux, struct pd **);
 int pd_dealloc(struct pd *);
 

@@ -55,7 +55,7 @@ pull_check_send(const struct qp *qp, struct swqe *wqe)
 
 /* Moves what the source of 'qp' has to the send queue, as far as there is
  * room.  The lane is held.  Returns whether there was anything. */
-bool
+PV_FLATTEN bool
 pull_sends(struct qp *qp)
 {
     struct send_queue *r = &qp->sq;
@@ -107,7 +107,7 @@ pull_check_recv(uint32_t max_sge, struct rwqe *wqe)
 
 /* Takes one receive from the source of 'qp', whose lane is held.  Returns
  * false if there is none, or if the QP has no source. */
-bool
+PV_FLATTEN bool
 pull_recv(struct qp *qp)
 {
     struct rwqe *wqe;

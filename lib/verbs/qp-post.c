@@ -19,50 +19,22 @@
  * for more. */
 #define GATHER_AFTER 4
 
-/* Takes the lock of the lane that 'qp' is bound to.  Returns false if the QP
- * moved meanwhile. */
-static bool
-lock_lane(const struct qp *qp) PV_NO_ANALYSIS
-{
-    struct lane *lane = atomic_load_explicit(&qp->lane, memory_order_acquire);
-
-    spin_lock(&lane->lock);
-    if (lane != atomic_load_explicit(&qp->lane, memory_order_relaxed)) {
-        spin_unlock(&lane->lock);
-        return false;
-    }
-    return true;
-}
-
-/* Makes the caller the owner of 'qp': takes the lock of the lane that it is
- * bound to. */
+/* qp_lock() while another thread has the lane. */
 void
-qp_lock(struct qp *qp)
+qp_lock_slow(struct qp *qp) PV_NO_ANALYSIS
 {
-    if (PV_LIKELY(qp_try_lock(qp))) {
-        return;
-    }
     atomic_fetch_add(&qp->n_callers, 1);
     spread_note_miss(atomic_load(&qp->lane), &qp->spread.user);
-    while (!lock_lane(qp)) {
-        continue;
+    for (;;) {
+        struct lane *lane = atomic_load(&qp->lane);
+
+        spin_lock(&lane->lock);
+        if (lane == qp_lane(qp)) {
+            break;
+        }
+        spin_unlock(&lane->lock);       /* The QP moved meanwhile. */
     }
     atomic_fetch_sub(&qp->n_callers, 1);
-}
-
-/* The same, if nobody else is.  Returns whether the caller is. */
-bool
-qp_try_lock(struct qp *qp) PV_NO_ANALYSIS
-{
-    struct lane *lane = atomic_load_explicit(&qp->lane, memory_order_acquire);
-
-    if (!spin_trylock(&lane->lock)) {
-        return false;
-    } else if (lane != atomic_load_explicit(&qp->lane, memory_order_relaxed)) {
-        spin_unlock(&lane->lock);
-        return false;
-    }
-    return true;
 }
 
 /* May what is sent on 'lane' wait for more of it, until its poller looks?  If
@@ -81,17 +53,25 @@ may_gather(const struct lane *lane, uint32_t n_under_way)
            && !atomic_load_explicit(&lane->sleep.n, memory_order_relaxed);
 }
 
-/* Sends what was posted and gives 'qp' up. */
-void
-qp_unlock(struct qp *qp) PV_NO_ANALYSIS
+/* Sends what was posted and gives 'qp' up.  Returns 0, so that a verb can end
+ * with a jump here. */
+int
+qp_unlock(struct qp *qp)
 {
-    struct lane *lane = atomic_load_explicit(&qp->lane, memory_order_relaxed);
-    struct device *device = qp->device;
     uint32_t n_under_way = qp->sq.sent - qp->sq.tail;
 
-    if (qp->sq.sent != qp->sq.head) {
-        sq_run(qp, NULL);
-    }
+    return PV_LIKELY(qp->sq.sent != qp->sq.head)
+           ? qp->engine->post(qp, n_under_way) : qp_release(qp, n_under_way);
+}
+
+/* Gives 'qp' up, which had 'n_under_way' requests without an answer before the
+ * last were posted.  Returns 0. */
+int
+qp_release(struct qp *qp, uint32_t n_under_way) PV_NO_ANALYSIS
+{
+    struct lane *lane = qp_lane(qp);
+    struct device *device = qp->device;
+
     if (!may_gather(lane, n_under_way)) {
         lane_push(lane);
     }
@@ -107,15 +87,7 @@ qp_unlock(struct qp *qp) PV_NO_ANALYSIS
     if (PV_UNLIKELY(left)) {
         device_kick(device);
     }
-}
-
-/* Gives 'qp' up, and lets nothing happen. */
-static void
-unlock_lane(const struct qp *qp) PV_NO_ANALYSIS
-{
-    struct lane *lane = atomic_load_explicit(&qp->lane, memory_order_relaxed);
-
-    spin_unlock(&lane->lock);
+    return 0;
 }
 
 /* 'qp', which nobody can find any more, is about to go: nothing can be posted
@@ -126,7 +98,7 @@ qp_close(struct qp *qp)
 {
     qp_lock(qp);
     atomic_store(&qp->state, QPS_RESET);
-    unlock_lane(qp);
+    qp_unlock_idle(qp);
     spin_lock(&qp->own_rq.lock);
     qp->own_rq.wq.max_wr = 0;
     spin_unlock(&qp->own_rq.lock);
@@ -134,7 +106,7 @@ qp_close(struct qp *qp)
         spin_back_off(i);
     }
     qp_lock(qp);                /* The last of them may have it still. */
-    unlock_lane(qp);
+    qp_unlock_idle(qp);
 }
 
 /* May 'wqe', of a free entry of 'qp''s send queue, be posted?  The QP's owner
@@ -217,15 +189,14 @@ rq_posted(struct qp *qp)
 static void
 flush_recv(struct qp *qp, uint64_t wr_id, struct cq_poller *poller)
 {
-    struct wc *wc = cq_begin(qp->recv_cq, poller);
-
-    *wc = (struct wc) {
+    const struct wc wc = {
         .wr_id = wr_id,
         .status = WC_WR_FLUSH_ERR,
         .opcode = WC_RECV,
         .qp_num = qp->qpn,
     };
-    cq_end(qp->recv_cq, poller, wc, true);
+
+    cq_complete(qp->recv_cq, poller, wc, true);
 }
 
 /* Completes all posted receives with a flush error; of an SRQ's only the one
@@ -240,14 +211,12 @@ rq_flush(struct qp *qp, struct cq_poller *poller)
     }
     qp->resp.has_rwqe = false;
     for (uint32_t budget = 2 * (rq->wq.mask + 1); budget; budget--) {
-        uint32_t tail = atomic_load_explicit(&rq->tail, memory_order_relaxed);
-        /* Acquire: pairs with the release in rq_commit(). */
-        if (tail == atomic_load_explicit(&rq->head, memory_order_acquire)
-            && !pull_recv(qp)) {
+        struct rwqe *wqe = NULL;
+        if (!rq_peek(rq, &wqe) && !pull_recv(qp)) {
             break;
         }
-        uint64_t wr_id = rq_entry(rq, tail)->wr_id;
-        atomic_store_explicit(&rq->tail, tail + 1, memory_order_release);
+        uint64_t wr_id = wqe->wr_id;
+        rq_pop(rq);
         flush_recv(qp, wr_id, poller);
     }
 }

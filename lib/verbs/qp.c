@@ -205,6 +205,7 @@ prepare_qp(struct pd *pd, const struct qp_init *init, struct qp **qpp)
     *qp = (struct qp) { .device = device, .pd = pd, .type = init->type,
                         .send_cq = init->send_cq, .recv_cq = init->recv_cq,
                         .sig_all = init->sig_all, .source = init->source,
+                        .recv_pd = init->srq ? init->srq->pd : pd,
                         .srq = init->srq, .awaited_psn = QP_NO_PSN,
                         .spread.td = spread_of_td(init->thread_domain),
                         .engine = engine, .aux = init->aux };

@@ -172,7 +172,6 @@ struct send_queue {
     uint32_t head;              /* WQEs posted, free-running... */
     uint32_t tail;              /* ...completed... */
     uint32_t sent;              /* ...transmitted in full. */
-    uint32_t sent_ofs;          /* Bytes sent of the WQE at 'sent'. */
     uint32_t psn;               /* Of the next segment, 24 bits. */
     uint32_t psn_high;          /* Largest 'psn' so far: after a rewind
                                  * 'psn' is smaller. */
@@ -181,6 +180,8 @@ struct send_queue {
     uint32_t acked;             /* PSN of the last message known executed. */
     union {
         struct {
+            uint32_t sent_ofs;          /* Bytes sent of the WQE at 'sent'. */
+            uint8_t wait;               /* enum requester_wait. */
             uint8_t fail_status;        /* enum wc_status: the WQE at 'sent'
                                          * fails when those before it
                                          * completed. */
@@ -189,11 +190,17 @@ struct send_queue {
             bool draining;              /* SQD: what is before it is under
                                          * way. */
         };
-        uint32_t unusual;               /* Any of these. */
+        uint64_t unusual;               /* Any of these. */
     };
-    uint16_t n_rd;              /* READs and atomics sent, not completed. */
-    bool source_left;           /* The QP's source may have more: the queue
-                                 * was full. */
+    union {
+        struct {
+            uint16_t n_rd;              /* READs and atomics sent, not
+                                         * completed. */
+            bool source_left;           /* The QP's source may have more: the
+                                         * queue was full. */
+        };
+        uint32_t unusual_acks;          /* Either of these. */
+    };
     uint32_t held_from;
     struct turn turn;           /* Waits for room on the lane. */
 };
@@ -235,8 +242,10 @@ struct responder {
                                  * event need say so. */
     bool established;           /* A message came before RTS, and the event
                                  * was reported. */
+    bool again;                 /* An ACK is due, even if it says nothing
+                                 * new. */
     bool mark_reported;         /* The agent was sent the last mark. */
-    struct list ack_node;       /* In lane's ack_list: an answer is due. */
+    struct list ack_node;       /* In 'ack_list': see responder_owes(). */
 
     /* The message under way. */
     uint32_t offset;            /* Bytes placed. */
@@ -259,9 +268,12 @@ struct qp {
     const struct engine_qp_ops *engine;
     struct device *device;
     struct pd *pd;
+    struct pd *recv_pd;         /* Of receives' keys: 'pd', or the SRQ's. */
     struct cq *send_cq, *recv_cq;
     enum qp_type type;
     uint32_t qpn;
+    uint32_t peer_qpn;          /* Lane's.  A completion has these two side by
+                                 * side. */
     bool sig_all;
     const struct qp_source *source;
     void *aux;
@@ -291,7 +303,6 @@ struct qp {
     bool shares_here;           /* It counts in its SRQ's 'n_here'. */
     uint64_t asked_ns;          /* Device's mutex: when the agent was asked
                                  * for a path last. */
-    uint32_t peer_qpn;
     struct binding binding;
     struct send_queue sq;
     struct responder resp;
@@ -347,6 +358,18 @@ qp_lane(const struct qp *qp)
     return atomic_load_explicit(&qp->lane, memory_order_relaxed);
 }
 
+/* Returns the QP numbered 'qpn' that is bound to 'lane', or NULL. */
+static inline struct qp *
+lane_lookup_qp(const struct lane *lane, uint32_t qpn)
+{
+    for (uint32_t i = lane_map_hash(qpn);; i++) {
+        struct qp *qp = lane->map.slots[i & lane->map.mask];
+        if (PV_UNLIKELY(!qp) || PV_LIKELY(qp->qpn == qpn)) {
+            return qp;
+        }
+    }
+}
+
 /* Returns the engine that executes the requests of 'qp', whose lane is
  * held. */
 static inline const struct engine_qp_ops *
@@ -356,12 +379,44 @@ qp_executor(const struct qp *qp)
 }
 
 /* Posting sends. */
-void qp_lock(struct qp *);
-bool qp_try_lock(struct qp *);
-void qp_unlock(struct qp *);
+void qp_lock_slow(struct qp *);
+int qp_unlock(struct qp *);
+int qp_release(struct qp *, uint32_t n_under_way);
 void qp_close(struct qp *);
 int sq_commit(struct qp *);
 int sq_check(struct qp *, uint32_t n);
+
+/* Makes the caller the owner of 'qp' if nobody else is: takes the lock of the
+ * lane that it is bound to.  Returns whether it did. */
+static inline bool
+qp_try_lock(struct qp *qp) PV_NO_ANALYSIS
+{
+    struct lane *lane = atomic_load_explicit(&qp->lane, memory_order_acquire);
+
+    if (PV_UNLIKELY(!spin_trylock(&lane->lock))) {
+        return false;
+    } else if (PV_UNLIKELY(lane != qp_lane(qp))) {
+        spin_unlock(&lane->lock);
+        return false;
+    }
+    return true;
+}
+
+/* The same, but waits for another owner. */
+static inline void
+qp_lock(struct qp *qp)
+{
+    if (PV_UNLIKELY(!qp_try_lock(qp))) {
+        qp_lock_slow(qp);
+    }
+}
+
+/* Gives 'qp' up, to which nothing was posted. */
+static inline void
+qp_unlock_idle(const struct qp *qp) PV_NO_ANALYSIS
+{
+    spin_unlock(&qp_lane(qp)->lock);
+}
 
 /* Returns the binding number of 'qp', whose lane is held, or 0 if its peer
  * knows no binding numbers. */
@@ -397,26 +452,53 @@ rq_entry(const struct rq *rq, uint32_t index)
                             + (index & wq->mask) * wq->stride);
 }
 
-/* Posting receives; 'rq->lock' held.  As sq_next(). */
+/* Posting receives; 'rq->lock' held.  As sq_next(), with 'n_lent' entries
+ * less. */
+static inline struct rwqe *
+rq_next_of(struct rq *rq, uint32_t n_lent) PV_REQUIRES(rq->lock)
+{
+    uint32_t head = atomic_load_explicit(&rq->head, memory_order_relaxed);
+    /* Pairs with the release in rq_pop(): the consumer is done with the entry
+     * that we are about to fill. */
+    uint32_t tail = atomic_load_explicit(&rq->tail, memory_order_acquire);
+    return PV_LIKELY(head - tail + n_lent < rq->wq.max_wr) ? rq_entry(rq, head)
+                                                           : NULL;
+}
+
 static inline struct rwqe *
 rq_next(struct rq *rq) PV_REQUIRES(rq->lock)
 {
-    uint32_t head = atomic_load_explicit(&rq->head, memory_order_relaxed);
-    /* Pairs with the release in responder.c: the consumer is done with the
-     * entry that we are about to fill. */
-    uint32_t tail = atomic_load_explicit(&rq->tail, memory_order_acquire);
-    return head - tail < rq->wq.max_wr ? rq_entry(rq, head) : NULL;
+    return rq_next_of(rq, 0);
 }
 
 /* As rq_next(), for the program: what is lent takes room. */
 static inline struct rwqe *
 rq_next_to_post(struct rq *rq) PV_REQUIRES(rq->lock)
 {
-    struct rwqe *wqe = rq_next(rq);
-    uint32_t n = atomic_load_explicit(&rq->head, memory_order_relaxed)
-                 - atomic_load_explicit(&rq->tail, memory_order_relaxed)
-                 + atomic_load_explicit(&rq->n_lent, memory_order_relaxed);
-    return PV_LIKELY(n < rq->wq.max_wr) ? wqe : NULL;
+    return rq_next_of(rq, atomic_load_explicit(&rq->n_lent,
+                                               memory_order_relaxed));
+}
+
+/* Stores the oldest receive of 'rq' in '*wqep', for its consumer.  Returns
+ * false if there is none. */
+static inline bool
+rq_peek(const struct rq *rq, struct rwqe **wqep)
+{
+    uint32_t tail = atomic_load_explicit(&rq->tail, memory_order_relaxed);
+
+    *wqep = rq_entry(rq, tail);
+    /* Acquire: pairs with the release in rq_commit(). */
+    return PV_LIKELY(tail != atomic_load_explicit(&rq->head,
+                                                  memory_order_acquire));
+}
+
+/* Frees the entry that rq_peek() returned. */
+static inline void
+rq_pop(struct rq *rq)
+{
+    uint32_t tail = atomic_load_explicit(&rq->tail, memory_order_relaxed);
+
+    atomic_store_explicit(&rq->tail, tail + 1, memory_order_release);
 }
 
 /* Has rq_posted() anything to do?
@@ -427,7 +509,7 @@ rq_next_to_post(struct rq *rq) PV_REQUIRES(rq->lock)
 static inline bool
 rq_is_awaited(const struct qp *qp)
 {
-    return atomic_load_explicit(&qp->rq->starved, memory_order_relaxed)
+    return atomic_load_explicit(&qp->own_rq.starved, memory_order_relaxed)
            || atomic_load_explicit(&qp->state, memory_order_relaxed)
               == QPS_ERR;
 }
@@ -439,7 +521,7 @@ static inline void
 rq_commit(struct rq *rq) PV_REQUIRES(rq->lock)
 {
     uint32_t head = atomic_load_explicit(&rq->head, memory_order_relaxed);
-    /* Pairs with the acquire in responder.c. */
+    /* Pairs with the acquire in rq_peek(). */
     atomic_store_explicit(&rq->head, head + 1, memory_order_release);
 }
 

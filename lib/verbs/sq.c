@@ -31,39 +31,13 @@ void
 sq_complete(struct qp *qp, unsigned int status, uint32_t vendor_err,
                    struct cq_poller *poller)
 {
-    static const uint8_t opcodes[] = {
-        [WR_RDMA_WRITE] = WC_RDMA_WRITE,
-        [WR_RDMA_WRITE_WITH_IMM] = WC_RDMA_WRITE,
-        [WR_SEND] = WC_SEND,
-        [WR_SEND_WITH_IMM] = WC_SEND,
-        [WR_SEND_WITH_INV] = WC_SEND,
-        [WR_RDMA_READ] = WC_RDMA_READ,
-        [WR_ATOMIC_CMP_AND_SWP] = WC_COMP_SWAP,
-        [WR_ATOMIC_FETCH_AND_ADD] = WC_FETCH_ADD,
-        [WR_LOCAL_INV] = WC_LOCAL_INV,
-        [WR_BIND_MW] = WC_BIND_MW,
-        [WR_REG_MR] = WC_REG_MR,
-        [WR_MALFORMED] = WC_SEND,
-    };
     struct send_queue *r = &qp->sq;
     const struct swqe *wqe = sq_entry(qp, r->tail++);
 
     if (PV_UNLIKELY(r->n_rd)) {
         r->n_rd -= wqe_is_rd(wqe);
     }
-    if (status || wqe->flags & WR_SIGNALED || qp->sig_all) {
-        struct wc *wc = cq_begin(qp->send_cq, poller);
-        *wc = (struct wc) {
-            .wr_id = wqe->wr_id,
-            .status = status,
-            .opcode = opcodes[wqe->opcode],
-            .vendor_err = vendor_err,
-            .byte_len = wqe->length,
-            .qp_num = qp->qpn,
-            .src_qp = qp->peer_qpn,
-        };
-        cq_end(qp->send_cq, poller, wc, status != WC_SUCCESS);
-    }
+    sq_report(qp, wqe, status, vendor_err, poller);
 }
 
 /* Fails the oldest WQE of 'qp' with 'status', flushes the others, and moves

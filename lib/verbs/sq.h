@@ -16,6 +16,7 @@
  *
  * Thread-safety: the caller holds the QP's lane. */
 
+#include "verbs/cq.h"
 #include "verbs/qp.h"
 
 void sq_pull(struct qp *);
@@ -36,6 +37,39 @@ void sq_resume(struct qp *);
 
 int sq_local_run(struct qp *, struct swqe *, struct cq_poller *);
 void sq_local_run_all(struct qp *, struct cq_poller *);
+
+/* Gives 'wqe', which has left the queue, a completion if it is to have one. */
+static PV_INLINE void
+sq_report(const struct qp *qp, const struct swqe *wqe, unsigned int status,
+          uint32_t vendor_err, struct cq_poller *poller)
+{
+    static const uint8_t opcodes[] = {
+        [WR_RDMA_WRITE] = WC_RDMA_WRITE,
+        [WR_RDMA_WRITE_WITH_IMM] = WC_RDMA_WRITE,
+        [WR_SEND] = WC_SEND,
+        [WR_SEND_WITH_IMM] = WC_SEND,
+        [WR_SEND_WITH_INV] = WC_SEND,
+        [WR_RDMA_READ] = WC_RDMA_READ,
+        [WR_ATOMIC_CMP_AND_SWP] = WC_COMP_SWAP,
+        [WR_ATOMIC_FETCH_AND_ADD] = WC_FETCH_ADD,
+        [WR_LOCAL_INV] = WC_LOCAL_INV,
+        [WR_BIND_MW] = WC_BIND_MW,
+        [WR_REG_MR] = WC_REG_MR,
+        [WR_MALFORMED] = WC_SEND,
+    };
+
+    if (status || wqe->flags & WR_SIGNALED || qp->sig_all) {
+        cq_complete(qp->send_cq, poller, (struct wc) {
+            .wr_id = wqe->wr_id,
+            .status = status,
+            .opcode = opcodes[wqe->opcode],
+            .vendor_err = vendor_err,
+            .byte_len = wqe->length,
+            .qp_num = qp->qpn,
+            .src_qp = qp->peer_qpn,
+        }, status != WC_SUCCESS);
+    }
+}
 
 /* Has the executor of 'qp' send what it can. */
 static inline void

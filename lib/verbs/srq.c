@@ -220,44 +220,39 @@ srq_posted(struct srq *srq)
 void
 srq_copy_recv(struct rwqe *wqe, const struct rwqe *src)
 {
-    memcpy(wqe, src, sizeof *src + src->n_sge * sizeof src->sge[0]);
+    memcpy(wqe, src, sizeof *src + sizeof src->sge[0]);     /* All have one. */
+    if (PV_UNLIKELY(src->n_sge > 1)) {
+        memcpy(wqe->sge, src->sge, src->n_sge * sizeof src->sge[0]);
+    }
 }
 
-/* Takes a receive that came back.  Returns false if there is none.  The
- * consumer's lock is held. */
-static bool
+/* Takes the first receive that came back.  The consumer's lock is held. */
+static PV_NOINLINE void
 take_returned(struct srq *srq, struct rwqe *wqe)
 {
-    if (PV_LIKELY(list_is_empty(&srq->returned))) {
-        return false;
-    }
     struct srq_loan *loan = LIST_ELEMENT(srq->returned.next, struct srq_loan,
                                          node);
     srq_copy_recv(wqe, &loan->wqe);
     list_remove(&loan->node);
     free(loan);
     atomic_fetch_sub(&srq->rq.n_lent, 1);
-    return true;
 }
 
 /* As srq_take(), with the consumer's lock held. */
-bool
+PV_INLINE bool
 srq_take_locked(struct srq *srq, struct rwqe *wqe)
 {
-    struct rq *rq = &srq->rq;
-    uint32_t tail = atomic_load_explicit(&rq->tail, memory_order_relaxed);
+    struct rwqe *oldest = NULL;
 
-    if (PV_UNLIKELY(take_returned(srq, wqe))) {
-        return true;
-    }
-    /* Acquire: pairs with the release in rq_commit(). */
-    if (tail == atomic_load_explicit(&rq->head, memory_order_acquire)
-        && !(srq->source && pull_shared_recv(srq))) {
+    if (PV_UNLIKELY(!list_is_empty(&srq->returned))) {
+        take_returned(srq, wqe);
+    } else if (rq_peek(&srq->rq, &oldest)
+               || (srq->source && pull_shared_recv(srq))) {
+        srq_copy_recv(wqe, oldest);
+        rq_pop(&srq->rq);
+    } else {
         return false;
     }
-    srq_copy_recv(wqe, rq_entry(rq, tail));
-    /* Release: pairs with the acquire in rq_next(). */
-    atomic_store_explicit(&rq->tail, tail + 1, memory_order_release);
     return true;
 }
 
@@ -268,9 +263,9 @@ srq_take(struct srq *srq, struct rwqe *wqe)
 {
     spin_lock(&srq->consumer_lock);
     bool ok = srq_take_locked(srq, wqe);
-    if (ok) {
+    if (PV_UNLIKELY(srq->limit) && ok) {
         srq_check_limit(srq);
-    } else if (PV_UNLIKELY(srq->limit && srq->n_away)) {
+    } else if (PV_UNLIKELY(srq->limit) && srq->n_away) {
         report_limit(srq);      /* A device has the others. */
     }
     spin_unlock(&srq->consumer_lock);

@@ -241,6 +241,13 @@ chan_psn_diff(uint32_t a, uint32_t b)
     return (int32_t) ((a - b) << 8) >> 8;
 }
 
+/* Returns chan_psn_diff(a, b) < 0. */
+static inline bool
+chan_psn_is_before(uint32_t a, uint32_t b)
+{
+    return (a - b) & (CHAN_PSN_MASK / 2 + 1);
+}
+
 /* Returns the number of segments, and so of PSNs, that 'length' bytes take. */
 static inline uint32_t
 chan_n_segments(uint32_t length)
@@ -253,19 +260,27 @@ chan_n_segments(uint32_t length)
 static inline uint32_t
 chan_ext_size(unsigned int op, unsigned int flags)
 {
-    if (op >= CHAN_OP_READ_REQ) {
-        return op == CHAN_OP_READ_REQ ? sizeof(struct chan_reth)
-               : op <= CHAN_OP_FETCH_ADD ? sizeof(struct chan_atomic_eth)
-               : op <= CHAN_OP_UD_IMM ? sizeof(struct chan_deth)
-               : op == CHAN_OP_ATOMIC_RESP ? sizeof(uint64_t)
-               : op >= CHAN_OP_MOVE_ASK && op <= CHAN_OP_MOVE_DECLINE
-               ? sizeof(struct chan_move) : 0;
-    }
-    bool write = op == CHAN_OP_WRITE || op == CHAN_OP_WRITE_IMM;
-    bool imm = op == CHAN_OP_SEND_IMM || op == CHAN_OP_SEND_INV
-               || op == CHAN_OP_WRITE_IMM;
-    return (write && flags & CHAN_FIRST ? sizeof(struct chan_reth) : 0)
-           + (imm && flags & CHAN_LAST ? sizeof(uint32_t) : 0);
+    enum { RETH = sizeof(struct chan_reth), IMM = sizeof(uint32_t) };
+#define ALWAYS(TYPE) { sizeof(TYPE), sizeof(TYPE), sizeof(TYPE), sizeof(TYPE) }
+    /* By op, and by CHAN_FIRST and CHAN_LAST. */
+    static const uint8_t sizes[128][4] = {
+        [CHAN_OP_SEND_IMM] = { 0, 0, IMM, IMM },
+        [CHAN_OP_SEND_INV] = { 0, 0, IMM, IMM },
+        [CHAN_OP_WRITE] = { 0, RETH, 0, RETH },
+        [CHAN_OP_WRITE_IMM] = { 0, RETH, IMM, RETH + IMM },
+        [CHAN_OP_READ_REQ] = ALWAYS(struct chan_reth),
+        [CHAN_OP_CMP_SWP] = ALWAYS(struct chan_atomic_eth),
+        [CHAN_OP_FETCH_ADD] = ALWAYS(struct chan_atomic_eth),
+        [CHAN_OP_UD] = ALWAYS(struct chan_deth),
+        [CHAN_OP_UD_IMM] = ALWAYS(struct chan_deth),
+        [CHAN_OP_ATOMIC_RESP] = ALWAYS(uint64_t),
+        [CHAN_OP_MOVE_ASK] = ALWAYS(struct chan_move),
+        [CHAN_OP_MOVE_AGREE] = ALWAYS(struct chan_move),
+        [CHAN_OP_MOVE_DECLINE] = ALWAYS(struct chan_move),
+    };
+#undef ALWAYS
+
+    return sizes[op & 0x7f][flags & (CHAN_FIRST | CHAN_LAST)];
 }
 
 #endif /* lib/wire/chan-msg.h */

@@ -106,9 +106,13 @@ counters_marks(struct counters_head *head, uint32_t n_rows)
 static inline void
 counters_add(_Atomic uint64_t *word, uint64_t n)
 {
+#if defined(__x86_64__)
+    __asm__("addq %1, %0" : "+m"(*word) : "er"(n) : "cc");
+#else
     atomic_store_explicit(
         word, atomic_load_explicit(word, memory_order_relaxed) + n,
         memory_order_relaxed);
+#endif
 }
 
 static inline uint32_t

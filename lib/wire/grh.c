@@ -3,6 +3,7 @@
  */
 #include "wire/grh.h"
 
+#include <arpa/inet.h>
 #include <string.h>
 
 /* Bytes that a wire has between the header and the payload, and behind it. */
@@ -19,46 +20,43 @@
 static const uint8_t ipv4_prefix[12] = { [10] = 0xff, [11] = 0xff };
 
 static void
-put_be16(uint8_t *p, uint16_t value)
-{
-    p[0] = value >> 8;
-    p[1] = value;
-}
-
-static void
 put_be32(uint8_t *p, uint32_t value)
 {
-    put_be16(p, value >> 16);
-    put_be16(p + 2, value);
+    value = htonl(value);
+    memcpy(p, &value, sizeof value);
 }
 
-/* Returns the checksum of the IPv4 header at 'p' (RFC 791), 0 for one that
- * has the right one. */
+/* Returns the checksum of the IPv4 header in 'words' (RFC 791), in network
+ * order; 0 for one that has the right one. */
 static uint16_t
-ipv4_checksum(const uint8_t p[IPV4_SIZE])
+ipv4_checksum(const uint32_t words[IPV4_SIZE / 4])
 {
-    uint32_t sum = 0;
+    uint64_t sum = (uint64_t) words[0] + words[1] + words[2] + words[3]
+                   + words[4];
 
-    for (int i = 0; i < IPV4_SIZE; i += 2) {
-        sum += (uint32_t) p[i] << 8 | p[i + 1];
-    }
     sum = (sum & 0xffff) + (sum >> 16);
     sum = (sum & 0xffff) + (sum >> 16);
-    return ~sum;
+    return ~(sum + (sum >> 16));
 }
 
 static void
 encode_ipv4(uint8_t *p, const struct grh *grh, uint32_t length)
 {
-    p[0] = 0x45;
-    p[1] = grh->class_flow >> 20;
-    put_be16(p + 2, IPV4_SIZE + length);
-    put_be16(p + 6, IPV4_DONT_FRAGMENT);
-    p[8] = grh->hop_limit;
-    p[9] = GRH_NEXT_UDP;
-    memcpy(p + 12, grh->sgid + 12, 4);
-    memcpy(p + 16, grh->dgid + 12, 4);
-    put_be16(p + 10, ipv4_checksum(p));
+    uint32_t words[IPV4_SIZE / 4] = {
+        htonl(0x45u << 24 | (grh->class_flow >> 20 & 0xff) << 16
+              | ((IPV4_SIZE + length) & 0xffff)),
+        htonl(IPV4_DONT_FRAGMENT),
+        htonl((uint32_t) grh->hop_limit << 24 | GRH_NEXT_UDP << 16),
+    };
+
+    memcpy(&words[3], grh->sgid + 12, 4);
+    memcpy(&words[4], grh->dgid + 12, 4);
+    uint16_t checksum = ipv4_checksum(words);
+#pragma GCC unroll 5
+    for (size_t i = 0; i < IPV4_SIZE / 4; i++) {
+        memcpy(p + 4 * i, &words[i], 4);
+    }
+    memcpy(p + 10, &checksum, sizeof checksum);
 }
 
 enum grh_type
@@ -72,8 +70,8 @@ grh_get_type(const struct grh *grh)
 }
 
 /* Writes to 'p' what stands in front of a datagram of 'payload' bytes, with
- * an immediate if 'imm'. */
-void
+ * an immediate if 'imm'.  Returns its type. */
+enum grh_type
 grh_encode(uint8_t p[GRH_SIZE], const struct grh *grh, uint32_t payload,
            bool imm)
 {
@@ -82,16 +80,16 @@ grh_encode(uint8_t p[GRH_SIZE], const struct grh *grh, uint32_t payload,
                       + ICRC_SIZE;
 
     if (grh_get_type(grh) == GRH_TYPE_IPV4) {
-        memset(p, 0, GRH_SIZE);
+        memset(p, 0, IPV4_OFS);
         encode_ipv4(p + IPV4_OFS, grh, length);
-        return;
+        return GRH_TYPE_IPV4;
     }
     put_be32(p, 6u << 28 | (grh->class_flow & 0xfffffff));
-    put_be16(p + 4, length);
-    p[6] = grh->v2 ? GRH_NEXT_UDP : GRH_NEXT_IBA;
-    p[7] = grh->hop_limit;
+    put_be32(p + 4, length << 16 | (grh->v2 ? GRH_NEXT_UDP : GRH_NEXT_IBA) << 8
+                    | grh->hop_limit);
     memcpy(p + 8, grh->sgid, 16);
     memcpy(p + 24, grh->dgid, 16);
+    return grh->v2 ? GRH_TYPE_IPV6 : GRH_TYPE_ROCE_V1;
 }
 
 static void
@@ -111,8 +109,11 @@ decode_ipv4(const uint8_t *p, struct grh *grh)
 bool
 grh_decode(const uint8_t p[GRH_SIZE], struct grh *grh)
 {
+    uint32_t words[IPV4_SIZE / 4];
+
+    memcpy(words, p + IPV4_OFS, sizeof words);
     *grh = (struct grh) { .v2 = false };
-    if (p[IPV4_OFS] == 0x45 && !ipv4_checksum(p + IPV4_OFS)) {
+    if (p[IPV4_OFS] == 0x45 && !ipv4_checksum(words)) {
         decode_ipv4(p + IPV4_OFS, grh);
         return true;
     }

@@ -37,8 +37,8 @@ struct grh {
 };
 
 enum grh_type grh_get_type(const struct grh *);
-void grh_encode(uint8_t p[GRH_SIZE], const struct grh *, uint32_t payload,
-                bool imm);
+enum grh_type grh_encode(uint8_t p[GRH_SIZE], const struct grh *,
+                         uint32_t payload, bool imm);
 bool grh_decode(const uint8_t p[GRH_SIZE], struct grh *);
 
 #endif /* lib/wire/grh.h */

@@ -470,6 +470,24 @@ connect_qp(struct ibv_qp *qp, const struct ibv_ah_attr *path,
     }
 }
 
+/* Waits until the connected QP 'qp' has a path.  UC drops messages before. */
+static void
+wait_for_path(struct ibv_qp *qp)
+{
+    struct qp *core = fe_qp(qp)->core;
+
+    for (int tries = 0; qp->qp_type != IBV_QPT_UD; tries++) {
+        qp_lock(core);
+        bool bound = core->bound == QP_BOUND;
+        qp_unlock(core);
+        if (bound) {
+            return;
+        }
+        hca_check(tries < 10 * MAX_TRIES, "waiting for a path");
+        hca_wait();
+    }
+}
+
 /* Connects both ends for 'shape', and sends a message each way on each QP. */
 static void
 open_pair(struct side pair[2], const struct shape *shape)
@@ -490,6 +508,9 @@ open_pair(struct side pair[2], const struct shape *shape)
                 post_recv(&pair[i], j);
             }
         }
+    }
+    for (unsigned int j = 0; j < 2 * pair->n_qps; j++) {
+        wait_for_path(pair[j % 2].qps[j / 2]);
     }
     for (unsigned int j = 0; j < 2 * pair->n_qps; j++) {
         post_send(&pair[j % 2], j / 2, true);

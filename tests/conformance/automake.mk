@@ -199,14 +199,14 @@ tests_conformance_test_express_CFLAGS = $(AM_CFLAGS)
 tests_conformance_test_express_LDADD = $(HCA_ENDS_LDADD) -lcunit
 tests_conformance_test_express_SOURCES = tests/conformance/hca/test-express.c
 
-# What takes the shortcut on path memcpy.
-check_PROGRAMS += tests/conformance/test-shortcut
-TESTS += tests/conformance/test-shortcut
-tests_conformance_test_shortcut_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
-tests_conformance_test_shortcut_CFLAGS = $(AM_CFLAGS)
-tests_conformance_test_shortcut_LDADD = $(HCA_ENDS_LDADD) -lcunit
-tests_conformance_test_shortcut_SOURCES = \
-	tests/conformance/progress/test-shortcut.c
+# Small messages on path memcpy, through the front end.
+check_PROGRAMS += tests/conformance/test-small
+TESTS += tests/conformance/test-small
+tests_conformance_test_small_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
+tests_conformance_test_small_CFLAGS = $(AM_CFLAGS)
+tests_conformance_test_small_LDADD = $(HCA_ENDS_LDADD) -lcunit
+tests_conformance_test_small_SOURCES = \
+	tests/conformance/progress/test-small.c
 
 # Who sleeps until there is a completion event.
 check_PROGRAMS += tests/conformance/test-await

@@ -24,26 +24,26 @@ fe_cq_from_ex(struct ibv_cq_ex *ex)
     return FE_CONTAINER(ex, struct fe_cq, ex);
 }
 
-static int
-next_poll(struct ibv_cq_ex *ex)
+static inline int
+take_next(struct ibv_cq_ex *ex)
 {
     struct fe_cq *cq = fe_cq_from_ex(ex);
-    int n;
+    struct wc *wc = (struct wc *) &cq->current;
 
-    if (!device_usable(cq->core->device)) {
-        n = -EIO;
-    } else if (!cq->core->keeps_times) {
-        n = fe_cq_poll(&cq->ibv, 1, &cq->current);
-    } else {
-        n = cq_poll_stamped(cq->core, (struct wc *) &cq->current,
-                            &cq->current_ns);
-    }
-    if (n != 1) {
-        return n < 0 ? -n : ENOENT;
+    if (!(PV_UNLIKELY(cq->core->keeps_times)
+          ? cq_poll_stamped(cq->core, wc, &cq->current_ns)
+          : cq_poll(cq->core, 1, wc))) {
+        return ENOENT;
     }
     ex->wr_id = cq->current.wr_id;
     ex->status = cq->current.status;
     return 0;
+}
+
+static int
+next_poll(struct ibv_cq_ex *ex)
+{
+    return fe_cq_is_inherited(&fe_cq_from_ex(ex)->ibv) ? EIO : take_next(ex);
 }
 
 static void
@@ -76,7 +76,7 @@ start_poll_locked(struct ibv_cq_ex *ex, struct ibv_poll_cq_attr *attr)
         return EIO;
     }
     spin_lock(&cq->poll_lock);
-    error = start_poll_unlocked(ex, attr);
+    error = attr->comp_mask ? EINVAL : take_next(ex);
     if (error) {
         spin_unlock(&cq->poll_lock);
     }

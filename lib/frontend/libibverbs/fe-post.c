@@ -13,7 +13,6 @@
 #include <string.h>
 
 #include "hca/express-post.h"
-#include "rc/shortcut.h"
 
 #define SEND_FLAGS (IBV_SEND_FENCE | IBV_SEND_SIGNALED \
                     | IBV_SEND_SOLICITED | IBV_SEND_INLINE)
@@ -51,10 +50,12 @@ copy_sges(struct sge *dst, const struct ibv_sge *src, uint32_t n)
 {
     uint64_t length = 0;
 
+    if (PV_LIKELY(n == 1)) {
+        memcpy(dst, src, sizeof *dst);
+        return src->length;
+    }
     for (uint32_t i = 0; i < n; i++) {
-        dst[i].addr = src[i].addr;
-        dst[i].length = src[i].length;
-        dst[i].lkey = src[i].lkey;
+        memcpy(&dst[i], &src[i], sizeof *dst);
         length += src[i].length;
     }
     return length;
@@ -72,8 +73,8 @@ copy_inline(uint8_t *dst, uint32_t max, const struct ibv_sge *src, uint32_t n)
         if (src[i].length > max - length) {
             return UINT64_MAX;
         }
-        memcpy(dst + length, (const void *) (uintptr_t) src[i].addr,
-               src[i].length);
+        copy_small(dst + length, (const void *) (uintptr_t) src[i].addr,
+                   src[i].length);
         length += src[i].length;
     }
     return length;
@@ -91,48 +92,25 @@ is_ucx_flush(const struct ibv_send_wr *wr)
            && wr->sg_list->length == 8;
 }
 
-/* Fills 'wqe', free in 'qp''s send queue, with 'wr'.  Returns 0 or an errno
- * value. */
-static inline int
+/* Fills 'wqe' with what all requests have, and with the payload that the first
+ * 'n_sge' SGEs of 'wr' name.  'flags' are those of 'wr'.  Returns false if
+ * 'wr' is invalid. */
+static PV_INLINE bool
 fill_send(const struct fe_qp *qp, const struct wq *wq, struct swqe *wqe,
-          const struct ibv_send_wr *wr)
+          const struct ibv_send_wr *wr, uint32_t n_sge, uint32_t flags)
 {
-    uint32_t opcode = wr->opcode;
-    uint32_t flags = wr->send_flags;
-    uint32_t n_sge = wr->num_sge;       /* Negative ones are too many. */
-    uint64_t length;
+    uint64_t length = 0;
 
-    if (PV_UNLIKELY(opcode > 31 || !(qp->opcodes >> opcode & 1)
-                    || flags & ~SEND_FLAGS || n_sge > wq->max_sge)) {
-        return EINVAL;
+    /* A negative 'n_sge' is too large. */
+    if (PV_UNLIKELY(flags & ~SEND_FLAGS || n_sge > wq->max_sge)) {
+        return false;
     }
     wqe->wr_id = wr->wr_id;
-    wqe->opcode = opcode;
+    wqe->opcode = wr->opcode;
     wqe->flags = flags;
     wqe->imm = wr->imm_data;    /* Or invalidate_rkey. */
-    if (PV_UNLIKELY(opcode == IBV_WR_BIND_MW)) {
-        return fe_mw_fill_bind(qp, wqe, wr->bind_mw.mw, IBV_MW_TYPE_2,
-                               wr->bind_mw.rkey, &wr->bind_mw.bind_info);
-    }
-    /* Meaningless, and not looked at, for a SEND. */
-    wqe->rkey = wr->wr.rdma.rkey;
+    wqe->rkey = wr->wr.rdma.rkey;       /* A SEND does not look at these. */
     wqe->remote_addr = wr->wr.rdma.remote_addr;
-    if (PV_UNLIKELY(qp->ibv.qp_type == IBV_QPT_UD)) {
-        int error = fe_ah_fill(qp, wr->wr.ud.ah, wr->wr.ud.remote_qpn,
-                               wr->wr.ud.remote_qkey, &wqe->to);
-        if (error) {
-            return error;
-        }
-    } else if (PV_UNLIKELY(opcode > IBV_WR_SEND_WITH_IMM)) {
-        if (opcode == IBV_WR_ATOMIC_CMP_AND_SWP
-            || opcode == IBV_WR_ATOMIC_FETCH_AND_ADD) {
-            wqe->rkey = wr->wr.atomic.rkey;
-            wqe->compare_add = wr->wr.atomic.compare_add;
-            wqe->swap = wr->wr.atomic.swap;
-        } else if (is_ucx_flush(wr)) {
-            n_sge = 0;
-        }
-    }
     if (flags & IBV_SEND_INLINE) {
         wqe->n_sge = 0;
         length = copy_inline(wqe->data, wq->max_inline, wr->sg_list, n_sge);
@@ -140,104 +118,121 @@ fill_send(const struct fe_qp *qp, const struct wq *wq, struct swqe *wqe,
         wqe->n_sge = n_sge;
         length = copy_sges(wqe->sge, wr->sg_list, n_sge);
     }
-    if (PV_UNLIKELY(length > qp->max_msg_size)) {
-        return EINVAL;
-    }
     wqe->length = length;
-    return 0;
+    return length <= qp->max_msg_size;
 }
 
-/* Posts the list 'wr' to 'qp', whose lane is held.  Returns 0, or an errno
- * value with '*badp' the first request that was not posted. */
-static inline int
-post_sends(struct fe_qp *qp, struct ibv_send_wr *wr,
-           struct ibv_send_wr **badp)
+/* Posts 'wr' to 'qp', whose lane is held.  Returns 0 or an errno value. */
+static PV_INLINE int
+post_send(const struct fe_qp *qp, const struct ibv_send_wr *wr)
 {
-    struct qp *core = qp->core;
+    struct swqe *wqe = sq_next(qp->core);
+    uint32_t opcode = wr->opcode;
+    bool bind = opcode == IBV_WR_BIND_MW;
     int error = 0;
 
-    if (PV_UNLIKELY(atomic_load_explicit(&core->state, memory_order_relaxed)
-                    < QPS_RTS)) {
-        *badp = wr;
+    if (PV_UNLIKELY(atomic_load_explicit(&qp->core->state,
+                                         memory_order_relaxed) < QPS_RTS)) {
         return EINVAL;
+    } else if (PV_UNLIKELY(!wqe)) {
+        return ENOMEM;
+    } else if (PV_UNLIKELY(opcode > 31 || !(qp->opcodes >> opcode & 1)
+                           || !fill_send(qp, &qp->core->sq.wq, wqe, wr,
+                                         bind || is_ucx_flush(wr)
+                                         ? 0 : wr->num_sge, wr->send_flags))) {
+        return EINVAL;
+    } else if (qp->ibv.qp_type == IBV_QPT_UD) {
+        error = fe_ah_fill(qp, wr->wr.ud.ah, wr->wr.ud.remote_qpn,
+                           wr->wr.ud.remote_qkey, &wqe->to);
+    } else if (bind) {
+        error = fe_mw_fill_bind(qp, wqe, wr->bind_mw.mw, IBV_MW_TYPE_2,
+                                wr->bind_mw.rkey, &wr->bind_mw.bind_info);
+    } else if (opcode == IBV_WR_ATOMIC_CMP_AND_SWP
+               || opcode == IBV_WR_ATOMIC_FETCH_AND_ADD) {
+        wqe->rkey = wr->wr.atomic.rkey;
+        wqe->compare_add = wr->wr.atomic.compare_add;
+        wqe->swap = wr->wr.atomic.swap;
     }
-    for (; wr; wr = wr->next) {
-        struct swqe *wqe = sq_next(core);
-
-        error = PV_LIKELY(wqe != NULL)
-                ? fill_send(qp, &core->sq.wq, wqe, wr) : ENOMEM;
-        if (PV_LIKELY(!error)) {
-            error = sq_commit(core);
-        }
-        if (PV_UNLIKELY(error)) {
-            *badp = wr;
-            break;
-        }
-    }
-    return error;
+    return error ? error : sq_commit(qp->core);
 }
 
-/* ibv_post_send() of anything, without 'qp''s lane. */
-static int __attribute__((noinline))
-post_sends_unlocked(struct fe_qp *qp, struct ibv_send_wr *wr,
+/* Posts 'wr', with 'n_sge' SGEs and 'flags', if it is a valid SEND or WRITE
+ * that has room in a connected QP in RTS.  These need no checks by the engine.
+ * Returns whether it did. */
+static PV_INLINE bool
+post_plain(const struct fe_qp *qp, struct qp *core,
+           const struct ibv_send_wr *wr, uint32_t n_sge, uint32_t flags)
+{
+    struct send_queue *r = &core->sq;
+
+    if (PV_UNLIKELY((uint32_t) wr->opcode > IBV_WR_SEND_WITH_IMM)
+        || PV_UNLIKELY(core->type == QP_UD)
+        || PV_UNLIKELY(atomic_load_explicit(&core->state, memory_order_relaxed)
+                       != QPS_RTS)
+        || PV_UNLIKELY(r->head - r->tail >= r->wq.max_wr)
+        || PV_UNLIKELY(!fill_send(qp, &r->wq, sq_entry(core, r->head), wr,
+                                  n_sge, flags))) {
+        return false;
+    }
+    r->head++;
+    return true;
+}
+
+/* Posts the list 'wr' to 'qp', whose lane is held, and releases the lane.
+ * Returns 0, or an errno value with '*badp' the first request that was not
+ * posted. */
+static PV_NOINLINE int
+post_list(struct fe_qp *qp, struct ibv_send_wr *wr, struct ibv_send_wr **badp)
+{
+    for (; wr; wr = wr->next) {
+        int error = post_plain(qp, qp->core, wr, wr->num_sge, wr->send_flags)
+                    ? 0 : post_send(qp, wr);
+        if (PV_UNLIKELY(error)) {
+            *badp = wr;
+            qp_unlock(qp->core);
+            return error;
+        }
+    }
+    return qp_unlock(qp->core);
+}
+
+/* ibv_post_send() without 'qp''s lane, or as a thread's first call. */
+static PV_NOINLINE int
+lock_and_post_sends(struct fe_qp *qp, struct ibv_send_wr *wr,
                     struct ibv_send_wr **badp)
 {
+    hazard_announce(qp);
     fe_qp_build_lock(qp);
     qp_lock(qp->core);
-    int error = post_sends(qp, wr, badp);
-    qp_unlock(qp->core);
+    int error = post_list(qp, wr, badp);
     fe_qp_build_unlock(qp);
     return error;
 }
 
-/* The same, with 'lane' held, which was 'qp''s a moment ago. */
-static int __attribute__((noinline))
-post_sends_locked(struct fe_qp *qp, struct ibv_send_wr *wr,
-                  struct ibv_send_wr **badp, struct lane *lane) PV_NO_ANALYSIS
-{
-    if (PV_UNLIKELY(qp->has_builder
-                    || lane != atomic_load_explicit(&qp->core->lane,
-                                                    memory_order_relaxed))) {
-        spin_unlock(&lane->lock);
-        return post_sends_unlocked(qp, wr, badp);
-    }
-    int error = post_sends(qp, wr, badp);
-    qp_unlock(qp->core);
-    return error;
-}
-
-/* The same by shared memory, where small SENDs take a shortcut.  Apart, since
- * its registers are not to be saved for a device. */
-static int __attribute__((noinline))
-post_sends_by_ring(struct fe_qp *qp, struct ibv_send_wr *wr,
-                   struct ibv_send_wr **badp, struct lane *lane)
+/* ibv_post_send() with 'lane' held, which was that of 'core' a moment ago.
+ * One request with one SGE needs no stack frame. */
+static PV_NOINLINE int
+post_locked(struct fe_qp *qp, struct ibv_send_wr *wr,
+            struct ibv_send_wr **badp, struct qp *core, struct lane *lane)
     PV_NO_ANALYSIS
 {
-    if (PV_LIKELY(shortcut_post(qp->core, lane,
-                                (const struct hca_send_wr *) wr))) {
+    if (PV_UNLIKELY(qp->has_builder || lane != qp_lane(core))) {
         spin_unlock(&lane->lock);
-        return 0;
+        return lock_and_post_sends(qp, wr, badp);
     }
-    return post_sends_locked(qp, wr, badp, lane);
-}
-
-/* ibv_post_send() on another QP than the thread's last.  A function of its own
- * keeps the fast path free of a stack frame. */
-static int __attribute__((noinline))
-announce_and_post_send(struct ibv_qp *ibv, struct ibv_send_wr *wr,
-                       struct ibv_send_wr **badp)
-{
-    hazard_announce(ibv);
-    return fe_post_send(ibv, wr, badp);
+    return PV_LIKELY(wr && !wr->next && wr->num_sge == 1)
+           && PV_LIKELY(wr->send_flags < IBV_SEND_INLINE)
+           && post_plain(qp, core, wr, 1, wr->send_flags % IBV_SEND_INLINE)
+           ? qp_unlock(core) : post_list(qp, wr, badp);
 }
 
 /* ibv_post_send(). */
-int __attribute__((noinline))
+int
 fe_post_send(struct ibv_qp *ibv, struct ibv_send_wr *wr,
              struct ibv_send_wr **badp) PV_NO_ANALYSIS
 {
-    if (PV_UNLIKELY(!hazard_is_announced(ibv))) {
-        return announce_and_post_send(ibv, wr, badp);
+    if (PV_UNLIKELY(!hazard_try_announce(ibv))) {
+        return lock_and_post_sends(fe_qp(ibv), wr, badp);
     }
     struct fe_qp *qp = fe_qp(ibv);
     struct qp *core = qp->core;
@@ -245,10 +240,10 @@ fe_post_send(struct ibv_qp *ibv, struct ibv_send_wr *wr,
                                              memory_order_acquire);
 
     if (PV_UNLIKELY(!spin_take(&lane->lock))) {
-        return post_sends_unlocked(qp, wr, badp);
+        return lock_and_post_sends(qp, wr, badp);
     }
     if (PV_LIKELY(lane->ring)) {
-        return post_sends_by_ring(qp, wr, badp, lane);
+        return post_locked(qp, wr, badp, core, lane);
     }
     switch (express_post(core, lane, (const struct hca_send_wr *) wr)) {
     case EXPRESS_POSTED:
@@ -260,28 +255,25 @@ fe_post_send(struct ibv_qp *ibv, struct ibv_send_wr *wr,
     case EXPRESS_OTHER:
         break;
     }
-    return post_sends_locked(qp, wr, badp, lane);
+    return post_locked(qp, wr, badp, core, lane);
 }
 
-/* Fills the next entry of 'rq', which is locked, with 'wr' and posts it.
- * Returns 0 or an errno value. */
-static inline int
-post_receive(struct rq *rq, const struct ibv_recv_wr *wr)
-    PV_REQUIRES(rq->lock)
+/* Posts 'wr', which has 'n_sge' SGEs, to 'rq', which is locked.  'shared' says
+ * that it is an SRQ's.  Returns 0 or an errno value. */
+static PV_INLINE int
+post_receive(struct rq *rq, bool shared, const struct ibv_recv_wr *wr,
+             uint32_t n_sge) PV_REQUIRES(rq->lock)
 {
-    uint32_t n_sge = wr->num_sge;       /* Negative ones are too many. */
-    struct rwqe *wqe = rq_next_to_post(rq);
-    uint64_t length;
+    struct rwqe *wqe = shared ? rq_next_to_post(rq) : rq_next(rq);
 
     if (PV_UNLIKELY(!wqe)) {
         return ENOMEM;
+    } else if (PV_UNLIKELY(n_sge > rq->wq.max_sge)) {
+        return EINVAL;          /* Also a negative number. */
     }
-    if (PV_UNLIKELY(n_sge > rq->wq.max_sge)) {
-        return EINVAL;
-    }
+    uint64_t length = copy_sges(wqe->sge, wr->sg_list, n_sge);
     wqe->wr_id = wr->wr_id;
     wqe->n_sge = n_sge;
-    length = copy_sges(wqe->sge, wr->sg_list, n_sge);
     wqe->length = length < UINT32_MAX ? length : UINT32_MAX;
     rq_commit(rq);
     return 0;
@@ -289,44 +281,65 @@ post_receive(struct rq *rq, const struct ibv_recv_wr *wr)
 
 /* Posts the list 'wr' to 'rq', which is locked.  Returns 0, or an errno value
  * with '*badp' the first request that was not posted. */
-static inline int
+static PV_INLINE int
 post_receives(struct rq *rq, struct ibv_recv_wr *wr,
               struct ibv_recv_wr **badp) PV_REQUIRES(rq->lock)
 {
-    int error = 0;
-
     for (; wr; wr = wr->next) {
-        error = post_receive(rq, wr);
+        int error = post_receive(rq, true, wr, wr->num_sge);
         if (PV_UNLIKELY(error)) {
             *badp = wr;
-            break;
+            return error;
         }
     }
+    return 0;
+}
+
+/* The rest of ibv_post_recv(), with the queue 'locked' or not. */
+static PV_NOINLINE int
+finish_post_recv(struct ibv_qp *ibv, struct ibv_recv_wr *wr,
+                 struct ibv_recv_wr **badp, bool locked) PV_NO_ANALYSIS
+{
+    hazard_announce(ibv);
+    struct qp *core = fe_qp(ibv)->core;
+    int error = EINVAL;
+
+    if (!locked) {
+        spin_lock(&core->own_rq.lock);
+    }
+    if (atomic_load_explicit(&core->state, memory_order_relaxed) == QPS_RESET
+        || core->srq) {
+        *badp = wr;
+    } else {
+        error = post_receives(&core->own_rq, wr, badp);
+    }
+    rq_end_post(core, &core->own_rq);
     return error;
 }
 
 /* ibv_post_recv(). */
 int
 fe_post_recv(struct ibv_qp *ibv, struct ibv_recv_wr *wr,
-             struct ibv_recv_wr **badp)
+             struct ibv_recv_wr **badp) PV_NO_ANALYSIS
 {
-    if (PV_UNLIKELY(!hazard_is_announced(ibv))) {
-        hazard_announce(ibv);
+    if (PV_UNLIKELY(!hazard_try_announce(ibv)
+                    || !spin_take(&fe_qp(ibv)->core->own_rq.lock))) {
+        return finish_post_recv(ibv, wr, badp, false);
     }
-    struct fe_qp *qp = fe_qp(ibv);
-    struct qp *core = qp->core;
-    struct rq *rq = core->rq;
-    int error;
+    struct qp *core = fe_qp(ibv)->core;
+    uint8_t state = atomic_load_explicit(&core->state, memory_order_relaxed);
 
-    if (PV_UNLIKELY(atomic_load_explicit(&core->state, memory_order_relaxed)
-                    == QPS_RESET || core->srq)) {
-        *badp = wr;
-        return EINVAL;
+    /* A QP with an SRQ has no room. */
+    if (PV_UNLIKELY(state == QPS_RESET || state >= QPS_ERR)
+        || PV_UNLIKELY(!wr || wr->next) || PV_UNLIKELY(wr->num_sge != 1)
+        || post_receive(&core->own_rq, false, wr, 1)) {
+        return finish_post_recv(ibv, wr, badp, true);
+    } else if (PV_UNLIKELY(atomic_load_explicit(&core->own_rq.starved,
+                                                memory_order_relaxed))) {
+        return finish_post_recv(ibv, NULL, badp, true);
     }
-    spin_lock(&rq->lock);
-    error = post_receives(rq, wr, badp);
-    rq_end_post(core, rq);
-    return error;
+    spin_unlock(&core->own_rq.lock);
+    return 0;
 }
 
 /* ibv_post_srq_recv(). */
@@ -334,7 +347,7 @@ int
 fe_post_srq_recv(struct ibv_srq *ibv, struct ibv_recv_wr *wr,
                  struct ibv_recv_wr **badp)
 {
-    if (PV_UNLIKELY(!hazard_is_announced(ibv))) {
+    if (PV_UNLIKELY(!hazard_try_announce(ibv))) {
         hazard_announce(ibv);
     }
     struct srq *core = fe_srq(ibv)->core;

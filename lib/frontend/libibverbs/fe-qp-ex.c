@@ -21,6 +21,7 @@ fe_qp_from_ex(struct ibv_qp_ex *ex)
     return FE_CONTAINER(ex, struct fe_qp, ex);
 }
 
+/* Keeps the first 'error' that is not 0. */
 static void
 fail(struct fe_qp *qp, int error)
 {
@@ -34,7 +35,7 @@ wr_start(struct ibv_qp_ex *ex) PV_NO_ANALYSIS
 {
     struct fe_qp *qp = fe_qp_from_ex(ex);
 
-    if (!hazard_is_announced(qp)) {
+    if (!hazard_try_announce(qp)) {
         hazard_announce(qp);
     }
     const struct send_queue *r = &qp->core->sq;
@@ -47,23 +48,27 @@ wr_start(struct ibv_qp_ex *ex) PV_NO_ANALYSIS
     spin_lock(&qp->build_lock);
     qp->n_built = 0;
     qp->build_wqe = NULL;
-    qp->build_error = 0;
     qp_lock(qp->core);
     qp->build_base = r->head;
     qp->build_room = r->wq.max_wr - (r->head - r->tail);
-    qp_unlock(qp->core);
+    qp_unlock_idle(qp->core);
 }
 
 /* Posts what was built, or none of it.  Returns 0 or an errno value. */
-static int
+static inline int
 commit(struct fe_qp *qp)
 {
     struct qp *core = qp->core;
+    uint8_t state = atomic_load_explicit(&core->state, memory_order_relaxed);
 
-    if (atomic_load_explicit(&core->state, memory_order_relaxed) < QPS_RTS
-        || core->sq.head != qp->build_base) {
+    if (PV_UNLIKELY(state < QPS_RTS || core->sq.head != qp->build_base)) {
         /* Not ready yet, or reset meanwhile. */
         return EINVAL;
+    } else if (PV_LIKELY(qp->n_built == 1 && state == QPS_RTS
+                         && qp->build_wqe->opcode <= WR_SEND_WITH_IMM
+                         && core->type != QP_UD)) {
+        core->sq.head++;        /* The setters have checked all of it. */
+        return 0;
     }
     int error = sq_check(core, qp->n_built);
     for (uint32_t i = 0; i < qp->n_built && !error; i++) {
@@ -78,7 +83,7 @@ wr_complete(struct ibv_qp_ex *ex) PV_NO_ANALYSIS
     struct fe_qp *qp = fe_qp_from_ex(ex);
     int error;
 
-    if (!hazard_is_announced(qp)) {
+    if (!hazard_try_announce(qp)) {
         hazard_announce(qp);
     }
     if (!device_usable(qp->device)) {
@@ -104,23 +109,19 @@ wr_abort(struct ibv_qp_ex *ex) PV_NO_ANALYSIS
     }
 }
 
-/* Begins a request and returns its entry, or NULL after an error. */
-static struct swqe *
-begin(struct ibv_qp_ex *ex, enum ibv_wr_opcode opcode)
+/* Begins a request with 'imm', which may also be a key to invalidate, and a
+ * remote key and address.  Returns its entry, or NULL after an error. */
+static PV_INLINE struct swqe *
+begin(struct ibv_qp_ex *ex, enum ibv_wr_opcode opcode, uint32_t imm,
+      uint32_t rkey, uint64_t remote_addr)
 {
     struct fe_qp *qp = fe_qp_from_ex(ex);
     struct swqe *wqe;
 
-    if (qp->build_error) {
-        return NULL;
-    }
-    if (qp->n_built >= qp->build_room) {
-        fail(qp, ENOMEM);
-        return NULL;
-    }
-    if (ex->wr_flags & ~(IBV_SEND_FENCE | IBV_SEND_SIGNALED
-                         | IBV_SEND_SOLICITED | IBV_SEND_INLINE)) {
-        fail(qp, EINVAL);
+    if (qp->build_error || qp->n_built >= qp->build_room
+        || ex->wr_flags & ~(IBV_SEND_FENCE | IBV_SEND_SIGNALED
+                            | IBV_SEND_SOLICITED | IBV_SEND_INLINE)) {
+        fail(qp, qp->n_built >= qp->build_room ? ENOMEM : EINVAL);
         return NULL;
     }
     wqe = sq_entry(qp->core, qp->build_base + qp->n_built++);
@@ -129,10 +130,10 @@ begin(struct ibv_qp_ex *ex, enum ibv_wr_opcode opcode)
     /* Inline or not, the setters say. */
     wqe->flags = ex->wr_flags & ~IBV_SEND_INLINE;
     wqe->n_sge = 0;
-    wqe->imm = 0;
+    wqe->imm = imm;
     wqe->length = 0;
-    wqe->rkey = 0;
-    wqe->remote_addr = 0;
+    wqe->rkey = rkey;
+    wqe->remote_addr = remote_addr;
     if (PV_UNLIKELY(qp->ibv.qp_type == IBV_QPT_UD)) {
         wqe->to.qpn = UINT32_MAX;       /* Nowhere, until we are told. */
     }
@@ -143,73 +144,48 @@ begin(struct ibv_qp_ex *ex, enum ibv_wr_opcode opcode)
 static void
 wr_send(struct ibv_qp_ex *ex)
 {
-    begin(ex, IBV_WR_SEND);
+    begin(ex, IBV_WR_SEND, 0, 0, 0);
 }
 
 static void
 wr_send_imm(struct ibv_qp_ex *ex, __be32 imm)
 {
-    struct swqe *wqe = begin(ex, IBV_WR_SEND_WITH_IMM);
-
-    if (wqe) {
-        wqe->imm = imm;
-    }
+    begin(ex, IBV_WR_SEND_WITH_IMM, imm, 0, 0);
 }
 
 static void
 wr_send_inv(struct ibv_qp_ex *ex, uint32_t rkey)
 {
-    struct swqe *wqe = begin(ex, IBV_WR_SEND_WITH_INV);
-
-    if (wqe) {
-        wqe->imm = rkey;
-    }
+    begin(ex, IBV_WR_SEND_WITH_INV, rkey, 0, 0);
 }
 
 static void
 wr_rdma_write(struct ibv_qp_ex *ex, uint32_t rkey, uint64_t remote_addr)
 {
-    struct swqe *wqe = begin(ex, IBV_WR_RDMA_WRITE);
-
-    if (wqe) {
-        wqe->rkey = rkey;
-        wqe->remote_addr = remote_addr;
-    }
+    begin(ex, IBV_WR_RDMA_WRITE, 0, rkey, remote_addr);
 }
 
 static void
 wr_rdma_write_imm(struct ibv_qp_ex *ex, uint32_t rkey, uint64_t remote_addr,
                   __be32 imm)
 {
-    struct swqe *wqe = begin(ex, IBV_WR_RDMA_WRITE_WITH_IMM);
-
-    if (wqe) {
-        wqe->rkey = rkey;
-        wqe->remote_addr = remote_addr;
-        wqe->imm = imm;
-    }
+    begin(ex, IBV_WR_RDMA_WRITE_WITH_IMM, imm, rkey, remote_addr);
 }
 
 static void
 wr_rdma_read(struct ibv_qp_ex *ex, uint32_t rkey, uint64_t remote_addr)
 {
-    struct swqe *wqe = begin(ex, IBV_WR_RDMA_READ);
-
-    if (wqe) {
-        wqe->rkey = rkey;
-        wqe->remote_addr = remote_addr;
-    }
+    begin(ex, IBV_WR_RDMA_READ, 0, rkey, remote_addr);
 }
 
 static void
 wr_atomic_cmp_swp(struct ibv_qp_ex *ex, uint32_t rkey, uint64_t remote_addr,
                   uint64_t compare, uint64_t swap)
 {
-    struct swqe *wqe = begin(ex, IBV_WR_ATOMIC_CMP_AND_SWP);
+    struct swqe *wqe = begin(ex, IBV_WR_ATOMIC_CMP_AND_SWP, 0, rkey,
+                             remote_addr);
 
     if (wqe) {
-        wqe->rkey = rkey;
-        wqe->remote_addr = remote_addr;
         wqe->compare_add = compare;
         wqe->swap = swap;
     }
@@ -219,11 +195,10 @@ static void
 wr_atomic_fetch_add(struct ibv_qp_ex *ex, uint32_t rkey, uint64_t remote_addr,
                     uint64_t add)
 {
-    struct swqe *wqe = begin(ex, IBV_WR_ATOMIC_FETCH_AND_ADD);
+    struct swqe *wqe = begin(ex, IBV_WR_ATOMIC_FETCH_AND_ADD, 0, rkey,
+                             remote_addr);
 
     if (wqe) {
-        wqe->rkey = rkey;
-        wqe->remote_addr = remote_addr;
         wqe->compare_add = add;
     }
 }
@@ -231,11 +206,7 @@ wr_atomic_fetch_add(struct ibv_qp_ex *ex, uint32_t rkey, uint64_t remote_addr,
 static void
 wr_local_inv(struct ibv_qp_ex *ex, uint32_t rkey)
 {
-    struct swqe *wqe = begin(ex, IBV_WR_LOCAL_INV);
-
-    if (wqe) {
-        wqe->imm = rkey;
-    }
+    begin(ex, IBV_WR_LOCAL_INV, rkey, 0, 0);
 }
 
 static void
@@ -243,12 +214,10 @@ wr_bind_mw(struct ibv_qp_ex *ex, struct ibv_mw *mw, uint32_t rkey,
            const struct ibv_mw_bind_info *info)
 {
     struct fe_qp *qp = fe_qp_from_ex(ex);
-    struct swqe *wqe = begin(ex, IBV_WR_BIND_MW);
-    int error = wqe ? fe_mw_fill_bind(qp, wqe, mw, IBV_MW_TYPE_2, rkey, info)
-                : 0;
+    struct swqe *wqe = begin(ex, IBV_WR_BIND_MW, 0, 0, 0);
 
-    if (error) {
-        fail(qp, error);
+    if (wqe) {
+        fail(qp, fe_mw_fill_bind(qp, wqe, mw, IBV_MW_TYPE_2, rkey, info));
     }
 }
 
@@ -262,7 +231,7 @@ current(struct fe_qp *qp)
     return qp->build_error ? NULL : qp->build_wqe;
 }
 
-static void
+static inline void
 wr_set_sge_list(struct ibv_qp_ex *ex, size_t n, const struct ibv_sge *sges)
 {
     struct fe_qp *qp = fe_qp_from_ex(ex);
@@ -285,11 +254,12 @@ wr_set_sge_list(struct ibv_qp_ex *ex, size_t n, const struct ibv_sge *sges)
         fail(qp, EINVAL);
         return;
     }
+    wqe->flags &= ~IBV_SEND_INLINE;
     wqe->n_sge = n;
     wqe->length = length;
 }
 
-static void
+static PV_FLATTEN void
 wr_set_sge(struct ibv_qp_ex *ex, uint32_t lkey, uint64_t addr,
            uint32_t length)
 {
@@ -315,14 +285,15 @@ wr_set_inline_data_list(struct ibv_qp_ex *ex, size_t n,
             fail(qp, EINVAL);
             return;
         }
-        memcpy(wqe->data + length, bufs[i].addr, bufs[i].length);
+        copy_small(wqe->data + length, bufs[i].addr, bufs[i].length);
         length += bufs[i].length;
     }
     wqe->flags |= IBV_SEND_INLINE;
+    wqe->n_sge = 0;
     wqe->length = length;
 }
 
-static void
+static PV_FLATTEN void
 wr_set_inline_data(struct ibv_qp_ex *ex, void *addr, size_t length)
 {
     struct ibv_data_buf buf = { addr, length };
@@ -338,12 +309,9 @@ wr_set_ud_addr(struct ibv_qp_ex *ex, struct ibv_ah *ah, uint32_t remote_qpn,
     struct swqe *wqe = current(qp);
 
     if (wqe) {
-        int error = qp->ibv.qp_type == IBV_QPT_UD
-                    ? fe_ah_fill(qp, ah, remote_qpn, remote_qkey, &wqe->to)
-                    : EINVAL;
-        if (error) {
-            fail(qp, error);
-        }
+        fail(qp, qp->ibv.qp_type == IBV_QPT_UD
+                 ? fe_ah_fill(qp, ah, remote_qpn, remote_qkey, &wqe->to)
+                 : EINVAL);
     }
 }
 

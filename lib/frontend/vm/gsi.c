@@ -45,11 +45,8 @@ union gsi_wqe {
 static void
 complete(struct vm_cq *cq, struct wc result)
 {
-    struct wc *wc = cq_begin(cq->core, NULL);
-
-    *wc = result;
-    wc->qp_num = VM_GSI;
-    cq_end(cq->core, NULL, wc, result.status != WC_SUCCESS);
+    result.qp_num = VM_GSI;
+    cq_push(cq->core, NULL, &result, result.status != WC_SUCCESS);
 }
 
 /* Copies 'size' bytes between 'data' and the SGEs of a request on 'qp'.

@@ -67,8 +67,9 @@ poll_qp(struct vm_qp *qp)
         return false;
     }
     /* QEMU may unmap a ring for a moment, which must not fail an idle QP. */
-    if (state >= QPS_RTS && vm_ring_count(&qp->sq, true)
-        && vm_ring_indices(&qp->sq)) {
+    const struct abi_indices *indices = vm_ring_indices(&qp->sq);
+    if (state >= QPS_RTS && indices
+        && vm_ring_count_at(&qp->sq, indices, true)) {
         qp_doorbell(qp->core);
     }
     if (rq_is_awaited(qp->core) && vm_ring_count(&qp->rq, true) > 0) {

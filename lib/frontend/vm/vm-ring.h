@@ -37,6 +37,10 @@ struct vm_ring {
     uint32_t stride;            /* Bytes; a power of two up to a page. */
 
     _Atomic uint32_t index;     /* The device's, modulo 2 * 'n_entries'. */
+
+    /* For bus_find(). */
+    _Atomic uint32_t indices_hint;
+    _Atomic uint32_t entry_hint;
 };
 
 /* Returns the number of pages that 'n_entries' of 'stride' bytes take. */
@@ -76,21 +80,19 @@ vm_ring_distance(const struct vm_ring *ring, uint32_t a, uint32_t b)
 static inline struct abi_indices *
 vm_ring_indices(const struct vm_ring *ring)
 {
-    uint8_t *base = NULL;
+    _Atomic uint32_t *hint = (_Atomic uint32_t *) &ring->indices_hint;
 
     return ring->n_entries
-           && bus_piece_at(ring->bus, ring->indices,
-                           sizeof(struct abi_indices), true, &base)
-           ? (struct abi_indices *) (void *) base : NULL;
+           ? (void *) bus_find(ring->bus, hint, ring->indices, true) : NULL;
 }
 
-/* Returns the number of entries in 'ring', or RING_BROKEN.  'consumer' is the
- * device's role. */
+/* Returns the number of entries in 'ring', whose 'indices' are as
+ * vm_ring_indices() returned them, or RING_BROKEN.  'consumer' is the device's
+ * role. */
 static inline int
-vm_ring_count(const struct vm_ring *ring, bool consumer)
+vm_ring_count_at(const struct vm_ring *ring, const struct abi_indices *indices,
+                 bool consumer)
 {
-    struct abi_indices *indices = vm_ring_indices(ring);
-
     if (!indices) {
         return RING_BROKEN;
     }
@@ -106,33 +108,35 @@ vm_ring_count(const struct vm_ring *ring, bool consumer)
            ? (int) n : RING_BROKEN;
 }
 
+static inline int
+vm_ring_count(const struct vm_ring *ring, bool consumer)
+{
+    return vm_ring_count_at(ring, vm_ring_indices(ring), consumer);
+}
+
 /* Returns the entry at the device's index, or NULL if it is not mapped. */
 static inline uint8_t *
-vm_ring_entry(const struct vm_ring *ring, bool write)
+vm_ring_entry(struct vm_ring *ring, bool write)
 {
     size_t offset = (size_t) (vm_ring_index(ring) & (ring->n_entries - 1))
                     * ring->stride;
-    uint64_t addr = ring->pages[offset / ABI_PAGE_SIZE]
-                    + offset % ABI_PAGE_SIZE;
-    uint8_t *base = NULL;
 
-    return bus_piece_at(ring->bus, addr, ring->stride, write, &base) ? base
-                                                                     : NULL;
+    return bus_find(ring->bus, &ring->entry_hint,
+                    ring->pages[offset / ABI_PAGE_SIZE]
+                    + offset % ABI_PAGE_SIZE, write);
 }
 
 /* Moves the device's index past the entry that it has read or written. */
 static inline void
-vm_ring_advance(struct vm_ring *ring, bool consumer)
+vm_ring_advance(struct vm_ring *ring, struct abi_indices *indices,
+                bool consumer)
 {
-    struct abi_indices *indices = vm_ring_indices(ring);
     uint32_t index = vm_ring_distance(ring, vm_ring_index(ring) + 1, 0);
 
     atomic_store_explicit(&ring->index, index, memory_order_relaxed);
-    if (indices) {
-        /* Release: pairs with the driver's barrier after it reads it. */
-        __atomic_store_n(consumer ? &indices->head : &indices->tail, index,
-                         __ATOMIC_RELEASE);
-    }
+    /* Release: pairs with the driver's barrier after it reads it. */
+    __atomic_store_n(consumer ? &indices->head : &indices->tail, index,
+                     __ATOMIC_RELEASE);
 }
 
 /* Appends the 'size' <= 'stride' bytes at 'entry'.  Returns false if 'ring' is
@@ -140,13 +144,13 @@ vm_ring_advance(struct vm_ring *ring, bool consumer)
 static inline bool
 vm_ring_push(struct vm_ring *ring, const void *entry, size_t size)
 {
-    int n = vm_ring_count(ring, false);
-    uint8_t *slot = n != RING_BROKEN && (uint32_t) n < ring->n_entries
-                    ? vm_ring_entry(ring, true) : NULL;
+    struct abi_indices *indices = vm_ring_indices(ring);
+    uint32_t n = vm_ring_count_at(ring, indices, false);
+    uint8_t *slot = n < ring->n_entries ? vm_ring_entry(ring, true) : NULL;
 
     if (slot) {
         __builtin_memcpy(slot, entry, size);
-        vm_ring_advance(ring, false);
+        vm_ring_advance(ring, indices, false);
     }
     return slot != NULL;
 }

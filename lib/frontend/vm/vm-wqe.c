@@ -10,6 +10,7 @@
 
 #include <string.h>
 
+#include "base/copy.h"
 #include "frontend/vm/vm-private.h"
 #include "verbs/wr.h"
 
@@ -19,24 +20,17 @@
 
 /* Returns the oldest entry of 'ring' in '*entryp', and 1; 0 if there is none;
  * or RING_BROKEN. */
-static inline int
-peek(const struct vm_ring *ring, const uint8_t **entryp)
+static PV_INLINE int
+peek(struct vm_ring *ring, const struct abi_indices *indices,
+     const uint8_t **entryp)
 {
-    int n = vm_ring_count(ring, true);
+    int n = vm_ring_count_at(ring, indices, true);
 
     if (n <= 0) {
         return n;
     }
     *entryp = vm_ring_entry(ring, false);
     return *entryp ? 1 : RING_BROKEN;
-}
-
-/* Copies from the guest's memory, which the compiler must not read again. */
-static inline void
-copy_once(void *dst, const uint8_t *src, size_t size)
-{
-    memcpy(dst, src, size);
-    atomic_signal_fence(memory_order_seq_cst);
 }
 
 static inline void
@@ -118,7 +112,8 @@ vm_wqe_pull_send(struct vm_qp *qp, struct swqe *wqe)
 {
     const uint8_t *entry = NULL;
     struct abi_send send;
-    int n = peek(&qp->sq, &entry);
+    struct abi_indices *indices = vm_ring_indices(&qp->sq);
+    int n = peek(&qp->sq, indices, &entry);
 
     if (n <= 0) {
         return n;
@@ -137,7 +132,7 @@ vm_wqe_pull_send(struct vm_qp *qp, struct swqe *wqe)
         wqe->n_sge = 0;
     }
     copy_sges(wqe->sge, entry + sizeof send, wqe->n_sge);
-    vm_ring_advance(&qp->sq, true);
+    vm_ring_advance(&qp->sq, indices, true);
     return 1;
 }
 
@@ -149,7 +144,8 @@ vm_wqe_pull_recv(struct vm_ring *ring, uint32_t max_sge, struct rwqe *wqe)
 {
     const uint8_t *entry = NULL;
     struct abi_recv recv;
-    int n = peek(ring, &entry);
+    struct abi_indices *indices = vm_ring_indices(ring);
+    int n = peek(ring, indices, &entry);
 
     if (n <= 0) {
         return n;
@@ -159,6 +155,6 @@ vm_wqe_pull_recv(struct vm_ring *ring, uint32_t max_sge, struct rwqe *wqe)
     wqe->n_sge = recv.n_sge;
     copy_sges(wqe->sge, entry + sizeof recv,
               recv.n_sge <= max_sge ? recv.n_sge : 0);
-    vm_ring_advance(ring, true);
+    vm_ring_advance(ring, indices, true);
     return 1;
 }

@@ -18,7 +18,7 @@
 #define OLD_BYTE 0x11
 #define NEW_BYTE 0x22
 
-/* Too long for the shortcut, which bypasses the transport's send(). */
+/* More than one slot of a ring. */
 #define SIZE 64
 
 static struct {
@@ -83,6 +83,7 @@ record_and_reconnect(struct conf_pair *p, struct qp *sender, enum chan_op op)
     tap.op = op;
     tap.hdr.w0 = 0;
     lane->transport->ops = &tap.ops;
+    lane->ring = NULL;          /* Every message takes send(). */
     spin_unlock(&lane->lock);
 
     bool ok = !conf_recv(p->qb, 2, p->b->buf, SIZE) && send_one(p, OLD_BYTE)
@@ -90,6 +91,7 @@ record_and_reconnect(struct conf_pair *p, struct qp *sender, enum chan_op op)
 
     spin_lock(&lane->lock);
     lane->transport->ops = tap.real;
+    lane->ring = lane->transport->ring;
     spin_unlock(&lane->lock);
     return ok && tap.hdr.w0 && reconnect(p);
 }
@@ -140,7 +142,7 @@ test_binding_late_send_is_taken_without_numbers(void)
     check_late_send(OLD_BYTE);
 }
 
-/* The shortcut reads the ring by itself, and takes short messages only. */
+/* A message of one slot is copied without the transport's operations. */
 static void
 test_binding_late_short_send_is_refused(void)
 {

@@ -577,15 +577,18 @@ qp_query(struct qp *qp, struct qp_attr *attr)
 }
 
 void
-qp_lock(struct qp *qp) PV_NO_ANALYSIS
+qp_lock_slow(struct qp *qp) PV_NO_ANALYSIS
 {
     spin_lock(&the_lane.lock);
 }
 
-void
+int
 qp_unlock(struct qp *qp) PV_NO_ANALYSIS
 {
+    fake.n_committed += qp->sq.head - qp->sq.sent;
+    qp->sq.sent = qp->sq.head;
     spin_unlock(&the_lane.lock);
+    return 0;
 }
 
 int
@@ -595,7 +598,6 @@ sq_commit(struct qp *qp)
         return EDEADLK;
     }
     qp->sq.head++;
-    fake.n_committed++;
     return 0;
 }
 
@@ -614,16 +616,4 @@ void
 rq_posted(struct qp *qp)
 {
     fake.n_rq_posted++;
-}
-
-/* The front end's regions have one extent, so nothing asks for another.
- * verbs/mr-private.h declares this, and the real struct device, too. */
-struct mr_extent mr_scattered_piece(const struct mr *, uint64_t offset,
-                                    size_t length, bool write);
-
-struct mr_extent
-mr_scattered_piece(const struct mr *mr, uint64_t offset, size_t length,
-                   bool write)
-{
-    return (struct mr_extent) { NULL, 0 };
 }

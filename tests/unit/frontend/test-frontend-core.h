@@ -18,7 +18,7 @@ struct fake {
     int n_pds, n_mrs, n_mws, n_ahs;     /* Objects now... */
     int n_cqs, n_qps, n_srqs;
     int n_attached;             /* mcast_attach() less mcast_detach(). */
-    uint32_t n_committed;       /* sq_commit() calls. */
+    uint32_t n_committed;       /* Requests that were posted. */
     uint32_t n_rq_posted;       /* rq_posted() calls. */
     uint32_t modify_mask;       /* Of the last qp_modify(). */
     uint64_t bad_wr_id;         /* That sq_check() refuses; 0: none. */

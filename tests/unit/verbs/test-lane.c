@@ -43,7 +43,7 @@ make_qp(void)
         memcpy((char *) qp + i, &to, sizeof to);
     }
     qp->engine = rc_engine.qp;
-    rc->wait = REQUESTER_GO;
+    qp->sq.wait = REQUESTER_GO;
     return qp;
 }
 

@@ -2,11 +2,11 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* What takes the shortcut over shared memory (rc/shortcut.h) is no less
- * checked, and no less in order, than what does not.
+/* Messages that fit one slot of the ring are checked and ordered as all others
+ * are.
  *
- * Through the front end, whose ibv_post_send() decides; each case mixes what
- * does with what does not, or begins with a message that does. */
+ * The cases go through the front end.  Each mixes such messages with others,
+ * or begins with one, so that the lane has cached the regions. */
 
 #include <errno.h>
 #include <poll.h>
@@ -191,7 +191,7 @@ take_received(struct flow *f, int max)
 
 /* Messages of all kinds in any order, polled in any portions. */
 static void
-test_shortcut_mix(void)
+test_small_mix(void)
 {
     static struct flow f;
     time_t end = time(NULL) + 6 * DEADLINE_S;
@@ -251,7 +251,7 @@ warm_up(struct flow *f)
 
 /* What the sender may not read is not sent. */
 static void
-test_shortcut_sender_refused(void)
+test_small_sender_refused(void)
 {
     static struct flow f;
 
@@ -279,7 +279,7 @@ test_shortcut_sender_refused(void)
 
 /* What the receiver has no room for, or may not write, is not placed. */
 static void
-test_shortcut_receiver_refuses(void)
+test_small_receiver_refuses(void)
 {
     static const int received[] = { IBV_WC_LOC_LEN_ERR, IBV_WC_LOC_PROT_ERR };
     static const int sent[] = { IBV_WC_REM_INV_REQ_ERR, IBV_WC_REM_OP_ERR };
@@ -299,7 +299,7 @@ test_shortcut_receiver_refuses(void)
 
 /* A message that finds no receive comes again, before those after it. */
 static void
-test_shortcut_waits_for_receive(void)
+test_small_waits_for_receive(void)
 {
     static struct flow f;
 
@@ -324,7 +324,7 @@ test_shortcut_waits_for_receive(void)
 
 /* An armed CQ fires. */
 static void
-test_shortcut_armed(void)
+test_small_armed(void)
 {
     struct ibv_comp_channel *channel = ibv_create_comp_channel(
         ends[1].context);
@@ -360,14 +360,14 @@ int
 main(void)
 {
     CU_TestInfo tests[] = {
-        { "test_shortcut_mix", test_shortcut_mix },
-        { "test_shortcut_sender_refused", test_shortcut_sender_refused },
-        { "test_shortcut_receiver_refuses", test_shortcut_receiver_refuses },
-        { "test_shortcut_waits_for_receive", test_shortcut_waits_for_receive },
-        { "test_shortcut_armed", test_shortcut_armed },
+        { "test_small_mix", test_small_mix },
+        { "test_small_sender_refused", test_small_sender_refused },
+        { "test_small_receiver_refuses", test_small_receiver_refuses },
+        { "test_small_waits_for_receive", test_small_waits_for_receive },
+        { "test_small_armed", test_small_armed },
         CU_TEST_INFO_NULL,
     };
 
     shm_ends_open(ends);
-    return ends_run_tests("shortcut", tests);
+    return ends_run_tests("small", tests);
 }
