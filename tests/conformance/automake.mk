@@ -33,6 +33,7 @@ tests_libstandin_la_SOURCES = \
 	tests/support/fake-ibverbs/events.c \
 	tests/support/fake-ibverbs/execute.c \
 	tests/support/fake-ibverbs/post.c \
+	tests/support/fake-ibverbs/windows.c \
 	tests/support/fake-ibverbs/faults.c \
 	tests/support/fake-ibverbs/fake.h \
 	tests/support/fake-ibverbs/objects.c \

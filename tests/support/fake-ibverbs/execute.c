@@ -79,6 +79,10 @@ wc_opcode(enum ibv_wr_opcode opcode)
         return IBV_WC_COMP_SWAP;
     case IBV_WR_ATOMIC_FETCH_AND_ADD:
         return IBV_WC_FETCH_ADD;
+    case IBV_WR_BIND_MW:
+        return IBV_WC_BIND_MW;
+    case IBV_WR_LOCAL_INV:
+        return IBV_WC_LOCAL_INV;
     default:
         return IBV_WC_SEND;
     }
@@ -163,6 +167,16 @@ find(const struct ibv_pd *pd, uint32_t key, uint64_t addr, uint64_t length,
         return NULL;
     }
     return (uint8_t *) mr->ibv.addr + (addr - mr->iova);
+}
+
+/* The same for a request that 'qp' receives, which may name a window. */
+static uint8_t *
+find_remote(const struct fake_qp *qp, uint32_t key, uint64_t addr,
+            uint64_t length, unsigned int access)
+{
+    uint8_t *p = find(qp->ibv.pd, key, addr, length, access);
+
+    return p ? p : fake_mw_find(qp, key, addr, length, access);
 }
 
 /* Returns where 'sge' is, for a payload of 'length' bytes that is read or,
@@ -308,8 +322,9 @@ do_send(struct fake_qp *qp, struct fake_qp *peer, struct fake_wr *w)
     for (int i = 0; i < recv->n_sge; i++) {
         room += recv->sge[i].length;
     }
-    if (w->wr.opcode == IBV_WR_SEND_WITH_INV) {
-        return remote_fault(peer, IBV_WC_REM_ACCESS_ERR);   /* No windows. */
+    if (w->wr.opcode == IBV_WR_SEND_WITH_INV
+        && !fake_mw_invalidate(peer, w->wr.invalidate_rkey)) {
+        return remote_fault(peer, IBV_WC_REM_ACCESS_ERR);
     }
     int status = move_payload(qp, w, scratch, false);
     if (status) {
@@ -340,8 +355,9 @@ do_rdma(struct fake_qp *qp, struct fake_qp *peer, struct fake_wr *w)
     unsigned int access = read ? IBV_ACCESS_REMOTE_READ
                                : IBV_ACCESS_REMOTE_WRITE;
     bool imm = w->wr.opcode == IBV_WR_RDMA_WRITE_WITH_IMM;
-    uint8_t *remote = find(peer->ibv.pd, w->wr.wr.rdma.rkey,
-                           w->wr.wr.rdma.remote_addr, w->length, access);
+    uint8_t *remote = find_remote(peer, w->wr.wr.rdma.rkey,
+                                  w->wr.wr.rdma.remote_addr, w->length,
+                                  access);
 
     if (!(peer->attr.qp_access_flags & access) || (w->length && !remote)) {
         return remote_fault(peer, IBV_WC_REM_ACCESS_ERR);
@@ -361,8 +377,8 @@ static int
 do_atomic(struct fake_qp *qp, struct fake_qp *peer, struct fake_wr *w)
 {
     uint64_t addr = w->wr.wr.atomic.remote_addr;
-    uint8_t *remote = find(peer->ibv.pd, w->wr.wr.atomic.rkey, addr, 8,
-                           IBV_ACCESS_REMOTE_ATOMIC);
+    uint8_t *remote = find_remote(peer, w->wr.wr.atomic.rkey, addr, 8,
+                                  IBV_ACCESS_REMOTE_ATOMIC);
     uint64_t old;
 
     if (addr % 8
@@ -420,6 +436,13 @@ execute(struct fake_qp *qp)
 
     if (qp->ibv.qp_type == IBV_QPT_UD) {
         return fake_send_datagram(qp, w);
+    }
+    if (qp->sq_next != qp->sq_head && w->wr.opcode == IBV_WR_BIND_MW) {
+        return fake_mw_bind(qp, w);
+    } else if (qp->sq_next != qp->sq_head
+               && w->wr.opcode == IBV_WR_LOCAL_INV) {
+        return fake_mw_invalidate(qp, w->wr.invalidate_rkey)
+               ? 0 : IBV_WC_MW_BIND_ERR;
     }
     if (qp->sq_next != qp->sq_head && w->length > fake_limits.max_msg_size) {
         return IBV_WC_LOC_LEN_ERR;

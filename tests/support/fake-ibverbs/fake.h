@@ -22,7 +22,8 @@
  *     events.c     asynchronous events
  *     post.c       what is posted...
  *     execute.c    ...is executed
- *     datagrams.c  the same of UD QPs */
+ *     datagrams.c  the same of UD QPs
+ *     windows.c    memory windows of type 2B */
 
 #define FAKE_FUNCTIONS \
     FAKE(ibv_get_device_list) \
@@ -129,6 +130,7 @@ struct fake_limits {
                                  * EINVAL, as all do on iWARP. */
     bool copies_small;          /* Stores up to 64 bytes at an SGE's address,
                                  * whatever its key, as mlx5 does. */
+    bool no_windows;            /* It has no type 2 windows. */
 };
 
 #define FAKE_INTEL 0x8086       /* Its QPs say the PSN that they were told. */
@@ -149,6 +151,10 @@ struct fake_counts {
     uint64_t n_ahs_made;        /* So far. */
     struct ibv_ah_attr last_ah; /* Of the last datagram sent. */
     uint64_t pinned;            /* Bytes. */
+    uint64_t n_mrs_made;        /* So far. */
+    unsigned int n_mws;         /* Windows that exist. */
+    uint64_t n_binds;           /* Of windows, so far. */
+    uint64_t n_free_invs;       /* Invalidations of free windows, so far. */
     uint64_t n_sends, n_bytes;  /* Requests executed, and their payload. */
 };
 
@@ -203,6 +209,7 @@ struct fake_wr {
     uint8_t *inlined;
     uint32_t length;
     uint64_t result;            /* Of an atomic operation. */
+    uint32_t mw_key, mr_key;    /* Of a bind, as they were at posting. */
 };
 
 struct fake_recv {
@@ -279,6 +286,13 @@ int fake_post_recv(struct ibv_qp *, struct ibv_recv_wr *,
                    struct ibv_recv_wr **);
 int fake_post_srq_recv(struct ibv_srq *, struct ibv_recv_wr *,
                        struct ibv_recv_wr **);
+struct ibv_mw *fake_alloc_mw(struct ibv_pd *, enum ibv_mw_type);
+int fake_dealloc_mw(struct ibv_mw *);
+bool fake_mw_uses(const void *pd_mr_or_qp);
+int fake_mw_bind(struct fake_qp *, const struct fake_wr *);
+bool fake_mw_invalidate(const struct fake_qp *, uint32_t key);
+uint8_t *fake_mw_find(const struct fake_qp *, uint32_t key, uint64_t addr,
+                      uint64_t length, unsigned int access);
 int fake_poll_cq(struct ibv_cq *, int, struct ibv_wc *);
 int fake_req_notify_cq(struct ibv_cq *, int);
 

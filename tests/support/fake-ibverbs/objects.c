@@ -158,6 +158,8 @@ ibv_open_device(struct ibv_device *dev)
     context->ibv.ops.post_send = fake_post_send;
     context->ibv.ops.post_recv = fake_post_recv;
     context->ibv.ops.post_srq_recv = fake_post_srq_recv;
+    context->ibv.ops.alloc_mw = fake_alloc_mw;
+    context->ibv.ops.dealloc_mw = fake_dealloc_mw;
     context->async_write = fds[1];
     pthread_mutex_lock(&fake_mutex);
     fake_counts.n_contexts++;
@@ -206,6 +208,8 @@ ibv_query_device(struct ibv_context *context, struct ibv_device_attr *attr)
         .max_qp = FAKE_MAX_QPS, .max_mr = FAKE_MAX_MRS,
         .max_qp_rd_atom = 16, .max_qp_init_rd_atom = 16,
         .atomic_cap = has_atomics ? IBV_ATOMIC_HCA : IBV_ATOMIC_NONE,
+        .device_cap_flags = fake_limits.no_windows
+                            ? 0 : IBV_DEVICE_MEM_WINDOW_TYPE_2B,
         .phys_port_cnt = 1, .vendor_id = fake_limits.vendor_id,
     };
     return 0;
@@ -265,7 +269,7 @@ int
 ibv_dealloc_pd(struct ibv_pd *pd)
 {
     pthread_mutex_lock(&fake_mutex);
-    bool busy = false;
+    bool busy = fake_mw_uses(pd);
     for (size_t i = 0; i < FAKE_MAX_MRS; i++) {
         busy = busy || (fake_mrs[i] && fake_mrs[i]->ibv.pd == pd);
     }
@@ -310,6 +314,7 @@ ibv_reg_mr_iova(struct ibv_pd *pd, void *addr, size_t size, uint64_t iova,
     fake_mrs[next_mr] = mr;
     next_mr = (next_mr + 1) % FAKE_MAX_MRS;
     fake_counts.n_mrs++;
+    fake_counts.n_mrs_made++;
     fake_counts.pinned += size;
     pthread_mutex_unlock(&fake_mutex);
     return &mr->ibv;
@@ -321,6 +326,10 @@ ibv_dereg_mr(struct ibv_mr *ibv)
     struct fake_mr *mr = (struct fake_mr *) ibv;
 
     pthread_mutex_lock(&fake_mutex);
+    if (fake_mw_uses(mr)) {
+        pthread_mutex_unlock(&fake_mutex);
+        return EBUSY;
+    }
     fake_mrs[ibv->lkey >> 8] = NULL;
     fake_counts.n_mrs--;
     fake_counts.pinned -= ibv->length;
@@ -587,6 +596,10 @@ ibv_destroy_qp(struct ibv_qp *ibv)
     struct fake_qp *qp = (struct fake_qp *) ibv;
 
     pthread_mutex_lock(&fake_mutex);
+    if (fake_mw_uses(qp)) {
+        pthread_mutex_unlock(&fake_mutex);
+        return EBUSY;
+    }
     fake_forget_events(qp);
     fake_qps[ibv->qp_num] = NULL;
     fake_counts.n_qps--;

@@ -25,6 +25,10 @@ enter(struct fake_qp *qp, const struct ibv_send_wr *wr)
     }
     w->wr = *wr;
     w->length = 0;
+    if (wr->opcode == IBV_WR_BIND_MW) {
+        w->mw_key = wr->bind_mw.mw->rkey;
+        w->mr_key = wr->bind_mw.bind_info.mr->lkey;
+    }
     for (int i = 0; i < wr->num_sge; i++) {
         w->sge[i] = wr->sg_list[i];
         if (wr->send_flags & IBV_SEND_INLINE) {
