@@ -77,10 +77,15 @@ libpvrdma_la_SOURCES = \
 	lib/hca/ibv/queues.c \
 	lib/hca/ibv/real.c \
 	lib/hca/ibv/real.h \
+	lib/hca/ibv/windows.c \
+	lib/hca/ibv/windows.h \
 	lib/hca/shadow-atomic.c \
 	lib/hca/shadow-bus.c \
 	lib/hca/shadow-bus.h \
 	lib/hca/shadow-express.c \
+	lib/hca/shadow-fast-key.c \
+	lib/hca/shadow-fast.c \
+	lib/hca/shadow-fast.h \
 	lib/hca/shadow-join.c \
 	lib/hca/shadow-key.c \
 	lib/hca/shadow-leave.c \

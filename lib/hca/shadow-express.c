@@ -154,7 +154,7 @@ express_expect(struct qp *qp)
     const struct shadow_qp *s = shadow_of(qp);
     bool plain = !r->fail_status && !r->draining && !r->source_left
                  && !r->n_rd && r->sent == r->head && s && !s->sealed
-                 && !s->leave && !s->piece_left;
+                 && !s->leave && !s->piece_left && !s->fast.used;
 
     qp->express.expected = plain ? qp->express.wr_id | r->tail : EXPRESS_NONE;
 }

@@ -21,6 +21,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "hca/shadow-fast.h"
 #include "verbs/mr-private.h"
 #include "verbs/mw.h"
 #include "verbs/qp-private.h"
@@ -115,6 +116,60 @@ shadow_key_add(struct shadow_keys *keys, uint32_t key)
         e = shadow_key_find(keys, key);
     }
     return e;
+}
+
+/* Tables that translate the index of a key and keep its tag.  They start as
+ * zeros, and the lane is held. */
+
+#define TAG_MASK 0xffu
+
+/* Maps the index of 'from' to that of 'to'.  Returns 0 or ENOMEM. */
+int
+shadow_index_put(struct shadow_keys *keys, uint32_t from, uint32_t to)
+{
+    struct shadow_key *e = keys->entries || !shadow_keys_init(keys)
+                           ? shadow_key_add(keys, from | TAG_MASK) : NULL;
+
+    if (!e) {
+        return ENOMEM;
+    }
+    e->state = SHADOW_KEY_KNOWN;
+    e->rkey = to & ~TAG_MASK;
+    return 0;
+}
+
+static struct shadow_key *
+find_index(const struct shadow_keys *keys, uint32_t key)
+{
+    return keys->entries ? shadow_key_find(keys, key | TAG_MASK) : NULL;
+}
+
+/* Returns 'key' with its index translated, or 0 if that is unknown. */
+uint32_t
+shadow_index_map(const struct shadow_keys *keys, uint32_t key)
+{
+    const struct shadow_key *e = find_index(keys, key);
+
+    return e && e->state == SHADOW_KEY_KNOWN ? e->rkey | (key & TAG_MASK) : 0;
+}
+
+void
+shadow_index_drop(struct shadow_keys *keys, uint32_t key)
+{
+    struct shadow_key *e = find_index(keys, key);
+
+    if (e) {
+        e->state = SHADOW_KEY_UNKNOWN;
+    }
+}
+
+/* Returns whether 'msg', an answer, calls its key a fast region's, and our
+ * agent passes on the question for its window. */
+static bool
+is_fast_key(const struct port_msg_hca_key *msg)
+{
+    return msg->error == PORT_HCA_KEY_IS_FAST
+           && msg->hdr.flags & PORT_HCA_KEY_WINDOWS;
 }
 
 /* Says '*from', in which the channel is still to be named, to the peer of
@@ -275,8 +330,10 @@ handle_ask(struct shadow_lane *sl, uint32_t key)
     uint32_t hca_rkey = 0;
     int error = EINVAL;
 
-    if (mw_is_key(sl->device, key) || mr_fast_is_key(sl->device, key)) {
+    if (mw_is_key(sl->device, key)) {
         error = EOPNOTSUPP;
+    } else if (mr_fast_is_key(sl->device, key)) {
+        error = PORT_HCA_KEY_IS_FAST;
     } else if (mr && mr->access & REMOTE_ACCESS) {
         error = translate(sl, mr, &hca_rkey);
     }
@@ -414,7 +471,7 @@ handle_answer(struct shadow_lane *sl, const struct port_msg_hca_key *msg)
     if (e && e->state == SHADOW_KEY_ASKED) {
         e->state = !msg->error ? SHADOW_KEY_KNOWN
                    : msg->error == EINVAL ? SHADOW_KEY_REFUSED
-                   : SHADOW_KEY_UNFIT;
+                   : is_fast_key(msg) ? SHADOW_KEY_FAST : SHADOW_KEY_UNFIT;
         e->rkey = msg->error ? msg->error : msg->hca_rkey;
     }
     go_on(sl);
@@ -449,6 +506,7 @@ handle_invalidate(struct shadow_lane *sl, uint32_t key)
     if (e && e->state != SHADOW_KEY_ASKED) {
         e->state = SHADOW_KEY_UNKNOWN;
     }
+    shadow_fast_key_drop(sl, key);
     express_forget(&sl->lane->express);
     spin_unlock(&sl->lane->lock);
     notify(sl, PORT_HCA_KEY_INVALIDATED, key, 0, 0);
@@ -491,6 +549,12 @@ shadow_handle_key(void *device_, const struct port_msg_hca_key *msg)
     case PORT_HCA_KEY_EXPECTED:
         shadow_inv_answered(sl, msg);
         break;
+    case PORT_HCA_KEY_ASK_WINDOW:
+        shadow_fast_key_handle_ask(sl, msg);
+        break;
+    case PORT_HCA_KEY_WINDOW:
+        shadow_fast_key_handle_answer(sl, msg);
+        break;
     }
 }
 
@@ -509,6 +573,9 @@ shadow_handle_key(void *device_, const struct port_msg_hca_key *msg)
  *
  * What was sent before has arrived then, and nothing else is sent meanwhile.
  * A key that is refused takes tcp, to fail there as it does everywhere.
+ *
+ * A fast region does have a window on the device (shadow-fast.h), and needs
+ * none of this once its index is known.
  *
  * The messages are HCA_KEYs, see wire/port-msg-hca.h. */
 
@@ -533,6 +600,11 @@ shadow_inv_translate(struct shadow_qp *s, const struct swqe *wqe,
         /* A native peer's key is the device's.  Of UC's messages nobody knows
          * which have arrived. */
         return s->sl->native ? 0 : SHADOW_UNFIT | EOPNOTSUPP;
+    } else if (shadow_fast_key_is_tracked(s, wqe->imm)) {
+        int error = shadow_fast_key_translate(s, wqe->imm, &wr->imm);
+
+        return error || wr->imm != SHADOW_BAD_KEY ? error
+                                                  : SHADOW_UNFIT | EOPNOTSUPP;
     } else if (s->inv.state != SHADOW_INV_MAY) {
         return s->inv.state == SHADOW_INV_ASKED || r->sent != r->tail
                ? EINPROGRESS : EAGAIN;
@@ -565,7 +637,8 @@ shadow_inv_ask(struct shadow_qp *s)
     if (is_announced(s) && s->rts && !s->sealed
         && s->inv.state == SHADOW_INV_NONE && r->sent == r->tail
         && r->sent != r->head
-        && sq_entry(s->qp, r->sent)->opcode == WR_SEND_WITH_INV) {
+        && sq_entry(s->qp, r->sent)->opcode == WR_SEND_WITH_INV
+        && !shadow_fast_key_is_tracked(s, sq_entry(s->qp, r->sent)->imm)) {
         s->inv.state = SHADOW_INV_ASKED;
         s->inv.key = sq_entry(s->qp, r->sent)->imm;
         s->inv.number++;
@@ -592,8 +665,9 @@ shadow_inv_repeat(struct shadow_qp *s)
 }
 
 /* Returns the QP that 'msg', from the peer of 'sl', is for, or NULL. */
-static struct shadow_qp *
-find(const struct shadow_lane *sl, const struct port_msg_hca_key *msg)
+struct shadow_qp *
+shadow_key_find_qp(const struct shadow_lane *sl,
+                   const struct port_msg_hca_key *msg)
 {
     const struct qp *qp = id_table_lookup(&sl->device->qps, msg->qpn);
 
@@ -602,7 +676,7 @@ find(const struct shadow_lane *sl, const struct port_msg_hca_key *msg)
 }
 
 /* The peer of 's', whose lane is held, is about to take 'key' back.  Returns
- * 0, or EINVAL if it may not. */
+ * 0; PORT_HCA_KEY_IS_FAST; or EINVAL if it may not. */
 static int
 expect(struct shadow_qp *s, uint32_t key)
 {
@@ -613,14 +687,16 @@ expect(struct shadow_qp *s, uint32_t key)
         n--;
     }
     s->inv.expected = mw_is_bound_to(s->qp, key) ? key : 0;
-    return s->inv.expected ? 0 : EINVAL;
+    return s->inv.expected ? 0
+           : mr_fast_is_key(s->sl->device, key) ? PORT_HCA_KEY_IS_FAST
+           : EINVAL;
 }
 
 /* EXPECT.  The mutex is held. */
 void
 shadow_inv_heard(struct shadow_lane *sl, const struct port_msg_hca_key *msg)
 {
-    struct shadow_qp *s = find(sl, msg);
+    struct shadow_qp *s = shadow_key_find_qp(sl, msg);
     int error = 0;              /* Who is gone fails it as any request. */
 
     spin_lock(&sl->lane->lock);
@@ -641,13 +717,16 @@ shadow_inv_heard(struct shadow_lane *sl, const struct port_msg_hca_key *msg)
 void
 shadow_inv_answered(struct shadow_lane *sl, const struct port_msg_hca_key *msg)
 {
-    struct shadow_qp *s = find(sl, msg);
+    struct shadow_qp *s = shadow_key_find_qp(sl, msg);
 
     spin_lock(&sl->lane->lock);
     if (s && !s->sealed && s->inv.state == SHADOW_INV_ASKED
         && s->inv.number == msg->number) {
         s->inv.state = msg->error ? SHADOW_INV_NONE : SHADOW_INV_MAY;
-        if (msg->error) {
+        if (is_fast_key(msg)) {
+            shadow_fast_key_want(s, s->inv.key);
+            shadow_block(s);
+        } else if (msg->error) {
             shadow_unfit(s, EOPNOTSUPP);
         } else {
             shadow_run(s->qp, NULL);

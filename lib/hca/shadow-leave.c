@@ -583,8 +583,8 @@ count_executed(const struct shadow_qp *s, uint32_t *np)
     }
     uint32_t all = (s->qp->express.next_psn - first) & CHAN_PSN_MASK;
     while (i != r->sent
-           && ((sq_entry(s->qp, i)->psn_last - first) & CHAN_PSN_MASK)
-              < done) {
+           && ((sq_entry(s->qp, i)->psn_last + 1 - first) & CHAN_PSN_MASK)
+              <= done) {
         i++;
     }
     *np = i - r->tail;
@@ -598,7 +598,8 @@ may_repeat(const struct shadow_qp *s)
     const struct send_queue *r = &s->qp->sq;
 
     for (uint32_t i = r->tail; i != r->sent; i++) {
-        if (sq_entry(s->qp, i)->opcode != WR_RDMA_READ) {
+        const struct swqe *wqe = sq_entry(s->qp, i);
+        if (wqe->opcode != WR_RDMA_READ && !wqe_is_local(wqe)) {
             return false;
         }
     }
@@ -616,7 +617,8 @@ shadow_needs_device(const struct shadow_qp *s)
 
     for (uint32_t i = r->tail; i != r->sent; i++) {
         const struct swqe *wqe = sq_entry(s->qp, i);
-        if (wqe->opcode != WR_RDMA_READ && (hides_psn || wqe_is_rd(wqe))) {
+        if (wqe->opcode != WR_RDMA_READ && !wqe_is_local(wqe)
+            && (hides_psn || wqe_is_rd(wqe))) {
             return true;
         }
     }

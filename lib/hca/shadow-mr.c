@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "hca/shadow-bus.h"
+#include "hca/shadow-fast.h"
 #include "hca/shadow-map.h"
 #include "verbs/bus.h"
 #include "verbs/mr-private.h"
@@ -344,7 +345,7 @@ shadow_register(struct device *device, struct shadow_link *link,
         /* Who deregisters takes the region out of the table, and frees it
          * only after it had the mutex, which is ours. */
         struct mr *mr = (struct mr *) mr_lookup(device, sges[i].lkey);
-        int error = mr ? register_sge(link, mr, &sges[i]) : 0;
+        int error = mr && !mr->fast ? register_sge(link, mr, &sges[i]) : 0;
         if (error == ENODEV || error == EIO) {
             shadow_link_gone(link);
         } else if (error) {
@@ -559,6 +560,9 @@ shadow_forget_mr(struct mr *mr)
     struct shadow_ghost *ghost = mr->ghost;
     struct device *device = mr->pd->device;
 
+    if (mr->fast) {
+        shadow_fast_forget(mr);
+    }
     if (!ghost && !atomic_load(&mr->shadows) && !mr->told) {
         return;
     }

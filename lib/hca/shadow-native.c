@@ -28,6 +28,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "hca/shadow-fast.h"
 #include "hca/shadow-ud.h"
 #include "verbs/mr-private.h"
 #include "verbs/qp-private.h"
@@ -110,6 +111,7 @@ shadow_native_take(struct qp *qp, struct shadow_lane *sl, uint8_t gid_index,
     s->over_set = false;
     s->n_lent = 0;
     s->gid_index = gid_index;
+    shadow_fast_end_qp(s);
     shadow_forget_events(sl->link, s->hca_qpn);
     *sp = s;
     return hca_qp_to_init(s->hca, qp->attr.access & SHADOW_QP_ACCESS);
@@ -219,11 +221,13 @@ shadow_native_register(struct mr *mr)
     struct device *device = mr->pd->device;
     int error = 0;
 
-    if (mr->key || !shadow_mr_is_possible(mr)) {
+    if (mr->key || !(mr->fast || shadow_mr_is_possible(mr))) {
         return 0;
     }
     pthread_mutex_lock(&device->mutex);
-    if (device->hca->native) {
+    if (device->hca->native && mr->fast) {
+        error = shadow_fast_make_native(mr, device->hca->native);
+    } else if (device->hca->native) {
         error = make_key(mr, device->hca->native->link);
         /* Nobody asks for a key that endpoints can use as it is: the device
          * may be adding there any time. */

@@ -9,6 +9,7 @@
 #include <limits.h>
 #include <string.h>
 
+#include "hca/shadow-fast.h"
 #include "hca/shadow-ud.h"
 #include "verbs/cq.h"
 #include "verbs/pull.h"
@@ -92,6 +93,9 @@ sent(struct shadow_qp *s, const struct hca_wc *wc, struct cq_poller *poller)
     struct send_queue *r = &qp->sq;
     uint32_t end = (uint32_t) wc->wr_id + 1;
 
+    if (PV_UNLIKELY(s->fast.unbinding | s->fast.asked)) {
+        shadow_fast_sent(s, wc);
+    }
     if (PV_UNLIKELY(end - r->tail > r->sent - r->tail)) {
         return;                 /* None of ours. */
     } else if (PV_UNLIKELY(s->piece_out) && end == r->sent) {

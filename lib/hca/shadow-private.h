@@ -152,6 +152,7 @@ enum shadow_key_state {
     SHADOW_KEY_KNOWN,
     SHADOW_KEY_REFUSED,         /* Said once; then it is unknown again. */
     SHADOW_KEY_UNFIT,           /* The same: it cannot be on a device. */
+    SHADOW_KEY_FAST,            /* The same: it is a fast region's. */
 };
 
 /* A peer's key. */
@@ -188,6 +189,7 @@ struct shadow_lane {
     uint64_t pause_ns;          /* ...as the last such pause... */
     struct list natives;        /* ...as these shadow_qp, made with their
                                  * QPs... */
+    struct list windows;        /* ...as those of shadow-fast.c... */
     struct list ahs;            /* ...as these, see shadow-ud.c. */
 
     /* Lane's. */
@@ -232,6 +234,31 @@ struct shadow_inv {
     int error;                  /* ...and what was answered. */
     uint32_t expected;          /* The next immediate value that is this takes
                                  * the key back; 0: none. */
+};
+
+enum shadow_want {
+    SHADOW_WANT_NONE,
+    SHADOW_WANT_DUE,            /* The peer is to be asked. */
+    SHADOW_WANT_ASKED,
+    SHADOW_WANT_REFUSED,
+};
+
+/* A QP's state for fast regions, see shadow-fast.h.  The lane guards it. */
+struct shadow_qp_fast {
+    /* This end's regions. */
+    bool used;                  /* The QP has posted a bind. */
+    int error;                  /* Why it got no window for a region, or 0. */
+    struct shadow_keys own;     /* The guest's indexes, by physical index. */
+    uint32_t unbinding;         /* Key of the posted invalidation, or 0. */
+    uint32_t unbinding_index;   /* That request's place in the send queue. */
+    uint32_t asked;             /* Key that the peer waits for, or 0. */
+    bool binds_late;            /* The bind for 'asked' has not completed. */
+
+    /* The peer's regions. */
+    struct shadow_keys peers;   /* Physical indexes, by the peer's index. */
+    enum shadow_want want;      /* State of the question about 'wanted'. */
+    uint32_t wanted;            /* Key that the next request needs. */
+    int refusal;                /* SHADOW_WANT_REFUSED: the peer's errno. */
 };
 
 struct shadow_qp {
@@ -311,6 +338,7 @@ struct shadow_qp {
                                  * way. */
 
     struct shadow_inv inv;
+    struct shadow_qp_fast fast;
 
     uint32_t n_lent;            /* Completions of receives to come. */
     bool over_set;              /* Some sends did not succeed: completions
@@ -524,6 +552,11 @@ void express_lane_update(struct shadow_lane *);
 /* shadow-key.c */
 int shadow_keys_init(struct shadow_keys *);
 struct shadow_key *shadow_key_add(struct shadow_keys *, uint32_t key);
+int shadow_index_put(struct shadow_keys *, uint32_t from, uint32_t to);
+uint32_t shadow_index_map(const struct shadow_keys *, uint32_t key);
+void shadow_index_drop(struct shadow_keys *, uint32_t key);
+struct shadow_qp *shadow_key_find_qp(const struct shadow_lane *,
+                                     const struct port_msg_hca_key *);
 void shadow_key_say(struct shadow_lane *, const struct port_msg_hca_key *);
 int shadow_key_ask(struct shadow_lane *, uint32_t key);
 void shadow_key_await(struct shadow_qp *);

@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "hca/shadow-fast.h"
 #include "hca/shadow-ud.h"
 #include "verbs/cq.h"
 #include "verbs/qp-private.h"
@@ -189,8 +190,9 @@ shadow_qp_make(struct qp *qp, struct shadow_lane *sl, struct shadow_qp **sp)
 void
 shadow_qp_destroy(struct shadow_qp *s)
 {
-    int error = hca_qp_destroy(s->hca);
+    shadow_fast_end_qp(s);
 
+    int error = hca_qp_destroy(s->hca);
     if (error) {
         device_log(s->sl->device, "device: cannot destroy QP %#x: %s",
                    (unsigned) s->hca_qpn, strerror(error));
@@ -363,7 +365,7 @@ is_unused(const struct shadow_qp *s)
     uint32_t psn;
     int error = hca_qp_rq_psn(s->hca, &psn);
 
-    return s->qp->express.next_psn == s->psn
+    return s->qp->express.next_psn == s->psn && !s->fast.used
            && (error ? error == EOPNOTSUPP : psn == s->peer_first_psn);
 }
 

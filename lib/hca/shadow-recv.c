@@ -17,6 +17,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 
+#include "hca/shadow-fast.h"
 #include "hca/shadow-sge.h"
 #include "verbs/cq.h"
 #include "verbs/mr-private.h"
@@ -217,6 +218,9 @@ shadow_complete_recv(struct shadow_qp *s, const struct hca_wc *from,
     if (PV_UNLIKELY(s->inv.expected && shadow_inv_received(s, from))) {
         flags = WC_WITH_INV;
         imm = ntohl(imm);
+    } else if (PV_UNLIKELY(from->wc_flags & WC_WITH_INV) && !from->status) {
+        imm = shadow_fast_received(s, from->imm);
+        flags = imm ? WC_WITH_INV : 0;
     }
     if (PV_UNLIKELY(atomic_load_explicit(&qp->state, memory_order_relaxed)
                     == QPS_RTR)) {

@@ -12,6 +12,7 @@
 
 #include <errno.h>
 
+#include "hca/shadow-fast.h"
 #include "hca/shadow-sge.h"
 #include "verbs/cq.h"
 #include "verbs/mr-private.h"
@@ -43,6 +44,11 @@ translate_sges(const struct qp *qp, const struct shadow_qp *s,
     for (unsigned int i = 0; i < wqe->n_sge; i++) {
         int error = shadow_translate_sge(qp->pd, s->sl->link, &wqe->sge[i],
                                          access, &out[i]);
+        if (PV_UNLIKELY(error) && mr_fast_is_key(qp->device,
+                                                 wqe->sge[i].lkey)) {
+            error = shadow_fast_translate_sge(s, &wqe->sge[i], access,
+                                              &out[i]);
+        }
         if (PV_UNLIKELY(error)) {
             /* A guest's completed requests make room under max-pinned. */
             return error == (SHADOW_UNFIT | ENOMEM) && qp->source
@@ -56,8 +62,10 @@ translate_sges(const struct qp *qp, const struct shadow_qp *s,
  * if the peer has to be asked, EALREADY if it was; with SHADOW_UNFIT why it is
  * nothing there. */
 static inline int
-translate_rkey(struct shadow_lane *sl, uint32_t key, uint32_t *rkeyp)
+translate_rkey(struct shadow_qp *s, uint32_t key, uint32_t *rkeyp)
 {
+    struct shadow_lane *sl = s->sl;
+
     if (PV_UNLIKELY(!key)) {
         *rkeyp = SHADOW_BAD_KEY;
         return 0;
@@ -66,6 +74,16 @@ translate_rkey(struct shadow_lane *sl, uint32_t key, uint32_t *rkeyp)
     if (PV_LIKELY(e && e->state == SHADOW_KEY_KNOWN)) {
         *rkeyp = e->rkey;
         return 0;
+    } else if (sl->native) {
+        *rkeyp = key;           /* It is the device's. */
+        return 0;
+    }
+    int error = shadow_fast_key_translate(s, key, rkeyp);
+    if (error != ENOENT) {
+        return error;
+    } else if (e && e->state == SHADOW_KEY_FAST) {
+        e->state = SHADOW_KEY_UNKNOWN;
+        shadow_fast_key_want(s, key);
     } else if (e && e->state == SHADOW_KEY_REFUSED) {
         *rkeyp = SHADOW_BAD_KEY;
         e->state = SHADOW_KEY_UNKNOWN;  /* It may be one by then. */
@@ -73,9 +91,6 @@ translate_rkey(struct shadow_lane *sl, uint32_t key, uint32_t *rkeyp)
     } else if (e && e->state == SHADOW_KEY_UNFIT) {
         e->state = SHADOW_KEY_UNKNOWN;
         return SHADOW_UNFIT | e->rkey;
-    } else if (sl->native) {
-        *rkeyp = key;           /* It is the device's. */
-        return 0;
     }
     return e && e->state == SHADOW_KEY_ASKED ? EALREADY : EAGAIN;
 }
@@ -95,13 +110,13 @@ translate_rare(struct qp *qp, const struct swqe *wqe, struct hca_send_wr *wr)
         } else if (!shadow_has_atomics(shadow_of(qp)->sl)) {
             return SHADOW_UNFIT | EOPNOTSUPP;
         }
-        int error = translate_rkey(shadow_of(qp)->sl, wqe->rkey, &rkey);
+        int error = translate_rkey(shadow_of(qp), wqe->rkey, &rkey);
         wr->compare_add = wqe->compare_add;
         wr->swap = wqe->swap;
         wr->atomic_rkey = rkey;
         return error;
     } else if (wqe->opcode == WR_RDMA_READ) {
-        return wqe->length ? translate_rkey(shadow_of(qp)->sl, wqe->rkey,
+        return wqe->length ? translate_rkey(shadow_of(qp), wqe->rkey,
                                             &wr->rkey) : 0;
     } else if (wqe->opcode == WR_SEND_WITH_INV) {
         return shadow_inv_translate(shadow_of(qp), wqe, wr);
@@ -129,7 +144,7 @@ translate(struct qp *qp, struct shadow_qp *s, const struct swqe *wqe,
     if (PV_LIKELY(opcode <= WR_RDMA_WRITE_WITH_IMM)) {
         wr->rkey = SHADOW_BAD_KEY;
         if (PV_LIKELY(wqe->length)) {
-            error = translate_rkey(s->sl, wqe->rkey, &wr->rkey);
+            error = translate_rkey(s, wqe->rkey, &wr->rkey);
         }
     } else if (PV_UNLIKELY(opcode > WR_SEND_WITH_IMM)) {
         error = translate_rare(qp, wqe, wr);
@@ -233,14 +248,29 @@ cannot(struct qp *qp, int error)
                ? WC_LOC_QP_OP_ERR : WC_LOC_PROT_ERR, error);
 }
 
-static void
+/* Executes 'wqe', the local request at 'sent'.  Returns false if the send queue
+ * has to stop there. */
+static bool
 run_local(struct qp *qp, struct swqe *wqe, struct cq_poller *poller)
 {
-    int error = sq_local_run(qp, wqe, poller);
+    struct send_queue *r = &qp->sq;
+    int error = shadow_fast_post(shadow_of(qp), wqe);
 
-    if (error) {
-        refuse(qp, WC_MW_BIND_ERR, error);
+    if (!error) {
+        wqe->psn_first = qp->express.next_psn;
+        wqe->psn_last = qp->express.next_psn - 1;
+        r->sent++;
+    } else if (error == ENOENT) {
+        /* Executed by us, in its turn: what is before it comes first. */
+        error = r->sent == r->tail ? sq_local_run(qp, wqe, poller)
+                                   : EINPROGRESS;
     }
+    if (error == EKEYREJECTED) {
+        refuse(qp, WC_MW_BIND_ERR, error);
+    } else if (error) {
+        cannot(qp, error);
+    }
+    return !error;
 }
 
 /* Counts what is about to be posted, and gives it its numbers: the device
@@ -300,14 +330,9 @@ run_all(struct qp *qp, struct shadow_qp *s, struct cq_poller *poller)
     while (r->sent != end && r->sent - r->tail < s->max_send && !error) {
         struct swqe *wqe = sq_entry(qp, r->sent);
         if (PV_UNLIKELY(wqe_is_local(wqe))) {
-            /* Executed by us, in its turn: what is before it comes first. */
             error = batch.n_wrs ? post(qp, s, &batch) : 0;
-            if (r->sent != r->tail || error) {
-                break;
-            }
-            run_local(qp, wqe, poller);
-            if (PV_UNLIKELY(r->fail_status)) {
-                break;
+            if (!error && !run_local(qp, wqe, poller)) {
+                return;
             }
             continue;
         }

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "hca/shadow-bus.h"
+#include "hca/shadow-fast.h"
 #include "hca/shadow-ud.h"
 #include "verbs/cq.h"
 #include "verbs/mr-private.h"
@@ -87,6 +88,7 @@ open_lane(struct device *device, struct channel *channel,
     list_init(&sl->failing);
     list_init(&sl->reap_node);
     list_init(&sl->natives);
+    list_init(&sl->windows);
     list_init(&sl->ahs);
     memcpy(name, msg->device, sizeof msg->device);
     name[sizeof msg->device] = '\0';
@@ -234,6 +236,7 @@ shadow_tell_again(struct device *device, struct shadow_qp *s)
         shadow_unfit_tell(s);
     }
     shadow_inv_repeat(s);       /* It may stay. */
+    shadow_fast_key_repeat(s);
 }
 
 /* 'qp' could not be bound to 'channel', for 'error'. */
@@ -315,7 +318,8 @@ find_needs(const struct qp *qp, struct needs *needs)
         const struct swqe *wqe = sq_entry(qp, r->sent);
         need_sges(needs, wqe->sge, wqe->n_sge);
         if (wqe->length && (wqe->opcode <= WR_RDMA_WRITE_WITH_IMM
-                            || wqe_is_rd(wqe))) {
+                            || wqe_is_rd(wqe))
+            && !shadow_fast_key_is_tracked(s, wqe->rkey)) {
             needs->rkey = wqe->rkey;
         }
     }
@@ -391,6 +395,8 @@ run_blocked(struct shadow_lane *sl)
         spin_unlock(&lane->lock);
         int error = meet(sl, &needs);
         shadow_inv_ask(s);
+        shadow_fast_prepare(s);
+        shadow_fast_key_run(s);
         spin_lock(&lane->lock);
         if (error && qps[i]->shadow) {
             shadow_unfit(qps[i]->shadow, error | SHADOW_UNFIT);
@@ -502,6 +508,7 @@ shadow_channel_closed(struct device *device, const struct channel *channel)
         }
         device_unwatch(device, hca_channel_fd(sl->events));
         shadow_native_end(sl);
+        shadow_fast_end_lane(sl);
         free_lane(sl);
     }
 }
@@ -682,6 +689,7 @@ const struct engine hca_engine = {
         .mr_await = shadow_await_heard,
         .mr_unlist = shadow_bury,
         .mr_destroy = shadow_forget_mr,
+        .mr_invalidated = shadow_fast_invalidated,
         .mr_atomic = shadow_atomic,
         .srq_posted = shadow_srq_posted,
         .srq_destroy = shadow_forget_srq,

@@ -69,6 +69,10 @@ struct engine_object_ops {
     int (*mr_unlist)(struct mr *, bool *usedp);
     void (*mr_destroy)(struct mr *);
 
+    /* A fast region that has a 'shadow' was invalidated.  Its lock and a lane
+     * are held.  When this returns, no device lets a peer in. */
+    void (*mr_invalidated)(struct mr *);
+
     /* Executes an atomic operation (enum wr_opcode) on a region that has an
      * 'executor'.  A lane is held.  Returns 0 or a positive errno. */
     int (*mr_atomic)(const struct mr *, uint32_t opcode, uint64_t addr,

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <sched.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "verbs/mr-private.h"
 
@@ -14,17 +15,6 @@
 
 /* Log2 of the largest page that a registration may name. */
 #define MAX_PAGE_SHIFT 30
-
-struct mr_fast {
-    size_t max_pages;           /* Room in 'pages'; immutable. */
-    struct spinlock lock;       /* Serializes changes of state. */
-    _Atomic bool valid;         /* The region is bound and may be entered. */
-    _Atomic uint32_t n_inside;  /* Accesses in progress. */
-
-    /* Written with 'lock' held while the region is free. */
-    struct mr *binding;         /* Key, range and rights as bound last. */
-    uint64_t pages[];           /* The page list of 'binding'. */
-};
 
 /* Returns the state of 'mr', a new fast region that can be bound to up to
  * 'max_pages' pages, or NULL if there is no memory. */
@@ -70,13 +60,44 @@ mr_fast_is_key(const struct device *device, uint32_t key)
     return mr && mr->fast;
 }
 
-/* Returns the fast region of 'pd' that has the index of 'key', or NULL. */
+/* Returns the fast region of 'pd' that has the index of 'key', or NULL.  The
+ * caller holds a lane or the device's mutex. */
+struct mr *
+mr_fast_find(const struct pd *pd, uint32_t key)
+{
+    struct mr *mr = id_table_use(&pd->device->keys, key >> 8);
+
+    return mr && mr->pd == pd && mr->fast ? mr : NULL;
+}
+
 static struct mr_fast *
 lookup(const struct pd *pd, uint32_t key)
 {
-    const struct mr *mr = id_table_use(&pd->device->keys, key >> 8);
+    const struct mr *mr = mr_fast_find(pd, key);
 
-    return mr && mr->pd == pd ? mr->fast : NULL;
+    return mr ? mr->fast : NULL;
+}
+
+/* Returns whether 'fast', which is locked, is valid under 'key'. */
+bool
+mr_fast_is_bound(const struct mr_fast *fast, uint32_t key)
+{
+    return atomic_load(&fast->valid) && fast->binding->key == key;
+}
+
+/* Returns a copy of the binding of 'fast', which is locked, or NULL if there
+ * is no memory.  The caller frees it. */
+struct mr *
+mr_fast_copy_binding(const struct mr_fast *fast)
+{
+    size_t size = fast->n_pages * sizeof fast->pages[0];
+    struct mr *copy = malloc(sizeof *copy + size);
+
+    if (copy) {
+        memcpy(copy, fast->binding, sizeof *copy);
+        copy->pages = memcpy(copy + 1, fast->pages, size);
+    }
+    return copy;
 }
 
 /* Binds 'fast', which is free and locked, as 'wqe' of 'qp' says.  Returns
@@ -96,6 +117,8 @@ bind_pages(struct mr_fast *fast, struct qp *qp, const struct swqe *wqe)
                                wqe->remote_addr, wqe->mw_length)) {
         return false;
     }
+    fast->n_pages = n_pages;
+    fast->qpn = qp->qpn;
     binding->key = wqe->rkey;
     binding->access = wqe->reg_access & RIGHTS;
     binding->iova = wqe->remote_addr;
@@ -146,15 +169,19 @@ close_and_drain(struct mr_fast *fast)
 int
 mr_fast_invalidate(const struct qp *qp, uint32_t key, bool by_peer)
 {
-    struct mr_fast *fast = lookup(qp->pd, key);
+    struct mr *mr = mr_fast_find(qp->pd, key);
     int error = 0;
 
-    if (!fast) {
+    if (!mr) {
         return ENOENT;
     }
+    struct mr_fast *fast = mr->fast;
     spin_lock(&fast->lock);
     if (fast->binding->key == key) {
         close_and_drain(fast);
+        if (fast->shadow) {
+            ENGINES_CALL(qp->device, objects.mr_invalidated, mr);
+        }
     } else if (by_peer || atomic_load(&fast->valid)) {
         error = EKEYREJECTED;
     }

@@ -22,8 +22,8 @@
  * page list is allocated with the region: registering allocates nothing.
  *
  * Place: mr.c creates and destroys; the requester registers and invalidates;
- * the responder invalidates; mr-private.h enters.  The hca path cannot carry a
- * fast region: a QP that meets one asks for another path (shadow-leave.c).
+ * the responder invalidates; mr-private.h enters.  The hca path does the same,
+ * and mirrors the state in a window (hca/shadow-fast.h).
  *
  * Thread-safety: the caller holds a lane, any lane.  An access counts itself
  * in for one segment.  An invalidation closes the region and waits until the
@@ -36,22 +36,45 @@
  *
  * Source: IBTA 10.6.3 (registration), 10.6.5 (invalidation). */
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/spinlock.h"
+
 struct device;
 struct mr;
-struct mr_fast;
 struct mr_holds;
 struct pd;
 struct qp;
+struct shadow_fast;
 struct swqe;
+
+struct mr_fast {
+    size_t max_pages;           /* Room in 'pages'; immutable. */
+    struct spinlock lock;       /* Serializes changes of state. */
+    _Atomic bool valid;         /* The region is bound and may be entered. */
+    _Atomic uint32_t n_inside;  /* Accesses in progress. */
+
+    /* Set once, with 'lock' and the device's mutex held. */
+    struct shadow_fast *shadow; /* What the region has on HCAs, or NULL. */
+
+    /* Written with 'lock' held while the region is free. */
+    struct mr *binding;         /* Key, range and rights as bound last. */
+    uint32_t qpn;               /* The QP that registered 'binding'. */
+    uint32_t n_pages;           /* Entries in 'pages'. */
+    uint64_t pages[];           /* The page list of 'binding'. */
+};
 
 struct mr_fast *mr_fast_create(const struct mr *, size_t max_pages);
 void mr_fast_destroy(struct mr_fast *);
 
 bool mr_fast_is_key(const struct device *, uint32_t key);
+struct mr *mr_fast_find(const struct pd *, uint32_t key);
+bool mr_fast_is_bound(const struct mr_fast *, uint32_t key);
+struct mr *mr_fast_copy_binding(const struct mr_fast *);
+
 int mr_fast_register(struct qp *, const struct swqe *);
 int mr_fast_invalidate(const struct qp *, uint32_t key, bool by_peer);
 const struct mr *mr_fast_enter(const struct pd *, uint32_t key, uint64_t addr,

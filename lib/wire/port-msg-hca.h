@@ -68,6 +68,12 @@
  * for that, the sender says EXPECT when all before it has been executed, and
  * sends it when EXPECTED says that the key can be taken back.
  *
+ * A fast region has a window for each physical QP.  Its owner gives the error
+ * PORT_HCA_KEY_IS_FAST in ANSWER and EXPECTED, which makes older endpoints take
+ * tcp.  If the agent has set PORT_HCA_KEY_WINDOWS in that message, the
+ * requester says ASK_WINDOW, and WINDOW follows when the window is bound.  That
+ * answer holds for every tag, until INVALIDATE or the end of the physical QP.
+ *
  * On a channel with 'tell_keys' (the port is in mode "translated") the owner
  * does not wait for the question.  While a region is being registered it says
  * TELL, which holds as an answer does, and the other end says TOLD.
@@ -78,6 +84,7 @@
  * (options:hca=trusted).  Agents pass on only what concerns a QP that is
  * bound, or a channel that the sender is at. */
 
+#include <errno.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -181,20 +188,30 @@ enum port_hca_key_op {
     PORT_HCA_KEY_EXPECTED = 6,
     PORT_HCA_KEY_TELL = 7,
     PORT_HCA_KEY_TOLD = 8,
+    PORT_HCA_KEY_ASK_WINDOW = 9,
+    PORT_HCA_KEY_WINDOW = 10,
 };
+
+/* In 'hdr.flags' from the agent: it passes on ASK_WINDOW and WINDOW. */
+#define PORT_HCA_KEY_WINDOWS 1
+
+/* In 'error': the key is a fast region's. */
+#define PORT_HCA_KEY_IS_FAST ENOKEY
 
 struct port_msg_hca_key {
     struct port_msg_hdr hdr;
     uint32_t channel;           /* As this endpoint knows it. */
     uint32_t op;                /* enum port_hca_key_op. */
     uint32_t rkey;              /* Of the owner's namespace. */
-    uint32_t hca_rkey;          /* TELL, and ANSWER without error; else 0. */
-    uint32_t error;             /* ANSWER, EXPECTED: 0 or a positive errno.
-                                 * Else 0. */
-    /* EXPECT, EXPECTED; else 0. */
+    uint32_t hca_rkey;          /* TELL; ANSWER and WINDOW without error; else
+                                 * 0. */
+    uint32_t error;             /* ANSWER, EXPECTED, WINDOW: 0 or a positive
+                                 * errno.  Else 0. */
+    /* EXPECT, EXPECTED, ASK_WINDOW, WINDOW; else 0. */
     uint32_t qpn;               /* Of who gets it... */
     uint32_t peer_qpn;          /* ...and of who says it. */
-    uint32_t number;            /* Of the question: one more each time. */
+    uint32_t number;            /* Of the question: one more each time.  For a
+                                 * window: of the owner's physical QP. */
 };
 
 struct port_msg_hca_again {

@@ -58,6 +58,7 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/verbs/events.c \
 	tests/conformance/hca/hca-drivers.c \
 	tests/conformance/hca/hca-errors.c \
+	tests/conformance/hca/hca-fast.c \
 	tests/conformance/hca/hca-keys.c \
 	tests/conformance/hca/hca-limits.c \
 	tests/conformance/hca/hca-pins.c \

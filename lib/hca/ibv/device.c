@@ -111,6 +111,9 @@ query(struct hca *hca, int gid_index)
                           ? 255 : device.max_qp_init_rd_atom;
     attr->max_dest_rd_atomic = device.max_qp_rd_atom > 255
                                ? 255 : device.max_qp_rd_atom;
+    hca->has_windows = device.device_cap_flags
+                       & (IBV_DEVICE_MEM_WINDOW_TYPE_2A
+                          | IBV_DEVICE_MEM_WINDOW_TYPE_2B);
     hca->is_rxe = device.vendor_id == RXE_VENDOR_ID;
     attr->hides_psn = device.vendor_id == INTEL_VENDOR_ID;
     attr->has_atomics = device.atomic_cap != IBV_ATOMIC_NONE;

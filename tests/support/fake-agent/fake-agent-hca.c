@@ -207,6 +207,16 @@ fake_agent_lose_keys(struct fake_agent *agent, unsigned int ops)
     pthread_mutex_unlock(&agent->mutex);
 }
 
+/* Makes 'agent' one that does not offer PORT_HCA_KEY_WINDOWS, or one that
+ * does. */
+void
+fake_agent_hide_windows(struct fake_agent *agent, bool hide)
+{
+    pthread_mutex_lock(&agent->mutex);
+    agent->no_windows = hide;
+    pthread_mutex_unlock(&agent->mutex);
+}
+
 /* Has everything said again that is about devices. */
 void
 fake_agent_say_again(struct fake_agent *agent)
@@ -242,6 +252,7 @@ fake_hca_handle_key(struct fake_agent *agent, struct fake_session *s,
     struct port_msg_hca_key msg = *from;
 
     if (peer && !peer->dead && port_msg_hca_key_is_valid(from)) {
+        msg.hdr.flags = agent->no_windows ? 0 : PORT_HCA_KEY_WINDOWS;
         agent->n_keys[from->op]++;
         if (!(agent->lost_keys >> from->op & 1)) {
             fake_session_send(peer, &msg, sizeof msg, NULL, 0);

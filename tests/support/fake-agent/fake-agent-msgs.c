@@ -430,7 +430,14 @@ evaluate(struct fake_agent *agent, struct fake_wish *w)
     struct fake_session *s = fake_find_owner(agent, w->msg.peer_gid,
                                              w->msg.peer_qpn);
     struct fake_wish *target = s ? find_wish(s, w->msg.peer_qpn) : NULL;
-    if (!s || s->dead || !fake_is_alive(s, w->msg.peer_qpn)) {
+    static const uint8_t native[16] = FAKE_NATIVE_GID;
+
+    if (w->session->native && !memcmp(w->msg.peer_gid, native, 16)) {
+        w->bound = w->arrived = true;
+        w->channel = w->session->native;
+        w->path = PORT_PATH_HCA;
+        send_bound(w, false);
+    } else if (!s || s->dead || !fake_is_alive(s, w->msg.peer_qpn)) {
         answer(w, PORT_ANSWER_NO_TARGET, "no such QP");
     } else if (target && !target->bound && name_each_other(w, target)) {
         bind_both(agent, target, w, false);

@@ -65,6 +65,7 @@ void fake_agent_set_bound_gap(struct fake_agent *, unsigned int ms);
 void fake_agent_set_max_pinned(struct fake_agent *, uint64_t);
 void fake_agent_set_qos(struct fake_agent *, uint16_t qos);
 void fake_agent_set_translated(struct fake_agent *, bool);
+void fake_agent_hide_windows(struct fake_agent *, bool hide);
 void fake_agent_lose_keys(struct fake_agent *, unsigned int ops);
 void fake_agent_say_again(struct fake_agent *);
 unsigned int fake_agent_n_keys(struct fake_agent *, unsigned int op);

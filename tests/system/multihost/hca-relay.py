@@ -19,9 +19,10 @@ import sys
 sys.dont_write_bytecode = True
 from far import restart                                 # noqa: E402
 from hca_client import (                                # noqa: E402
-    ASK, EXPECT, EXPECTED, FAILED, HCA_AGAIN, HCA_CHANNEL, HCA_QP, INVALIDATE,
-    INVALIDATED, LEAVING, LEFT, MADE, MAX_PINNED, PATH_HCA, PATH_TCP, READY,
-    REPLY, SEALED, TELL, TOLD, UNFIT, HcaEndpoint, Pair, on)
+    ASK, ASK_WINDOW, EXPECT, EXPECTED, FAILED, HCA_AGAIN, HCA_CHANNEL, HCA_KEY,
+    HCA_QP, INVALIDATE, INVALIDATED, LEAVING, LEFT, MADE, MAX_PINNED, PATH_HCA,
+    PATH_TCP, READY, REPLY, SEALED, TELL, TOLD, UNFIT, WINDOW, HcaEndpoint,
+    Pair, on)
 from port_client import CHANNEL, REVOKE, wait_for       # noqa: E402
 
 
@@ -125,6 +126,13 @@ def test_exchange():
     a.say_key(ia, EXPECTED, 8, error=errno.EINVAL, about=(pair.qb, pair.qa, 1))
     assert b.hear_key() == (ib, EXPECTED, 8, 0, errno.EINVAL, pair.qb,
                             pair.qa, 1)
+    a.say_key(ia, REPLY, 9, error=errno.ENOKEY)
+    assert b.hear_key() == (ib, REPLY, 9, 0, errno.ENOKEY)
+    assert b.last_flags[HCA_KEY] & 1, "the agent does not offer windows"
+    b.say_key(ib, ASK_WINDOW, 9, about=(pair.qa, pair.qb, 3))
+    assert a.hear_key() == (ia, ASK_WINDOW, 9, 0, 0, pair.qa, pair.qb, 3)
+    a.say_key(ia, WINDOW, 9, 0x709, about=(pair.qb, pair.qa, 3))
+    assert b.hear_key() == (ib, WINDOW, 9, 0x709, 0, pair.qb, pair.qa, 3)
 
     # About a QP that is not bound, or another's: nobody hears of it.
     other = a.qp()[0]
@@ -317,7 +325,7 @@ def test_garbage():
                 lambda e, c, q, p: e.say_qp(c, q, p, LEAVING, 1, 0),
                 lambda e, c, q, p: e.say_qp(c, q, p, MADE, 1 << 24, 1),
                 lambda e, c, q, p: e.say_qp(c, q, p, FAILED, 0, 0, 0),
-                lambda e, c, q, p: e.say_key(c, 9, 1),
+                lambda e, c, q, p: e.say_key(c, 11, 1),
                 lambda e, c, q, p: e.say_key(c, ASK, 1, 1)):
         pair = Pair()
         channels = pair.join()

@@ -235,6 +235,7 @@ hca_relay_take_key(struct channel *c, const struct json *params)
     struct port_msg_hca_key msg = { .channel = c->id };
 
     port_msg_init(&msg.hdr, PORT_MSG_HCA_KEY, sizeof msg, 0);
+    msg.hdr.flags = PORT_HCA_KEY_WINDOWS;
     if (!far_get_number(params, "op", UINT32_MAX, &msg.op)
         || !far_get_number(params, "rkey", UINT32_MAX, &msg.rkey)
         || !far_get_number(params, "hca_rkey", UINT32_MAX, &msg.hca_rkey)
