@@ -429,7 +429,7 @@ why_no_window(struct shadow_qp *s)
 
 /* Posts the bind of the window of 's' for 'fast', which is valid and locked,
  * and stores the physical key in '*rkeyp'.  Returns 0; EEXIST if it is bound
- * already; EINPROGRESS if an invalidation must complete first; EAGAIN if
+ * already; EINPROGRESS if another request must complete first; EAGAIN if
  * shadow_fast_prepare() must run; ENOMEM if the queue is full; or as
  * unfit(). */
 static int
@@ -449,6 +449,9 @@ bind_window(struct shadow_qp *s, struct mr_fast *fast, uint64_t wr_id,
     *rkeyp = w->index << 8 | (binding->key & 0xff);
     if (w->state != WINDOW_FREE) {
         return w->state == WINDOW_BOUND ? EEXIST : EINPROGRESS;
+    } else if (s->qp->sq.sent != s->qp->sq.tail
+               && hca_repeats_binds(s->sl->link->hca)) {
+        return EINPROGRESS;
     }
     int error = pages_try(&w->pages, s->sl->link, SHADOW_USE_WINDOW);
     if (error) {

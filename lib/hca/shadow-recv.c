@@ -17,6 +17,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 
+#include "hca/ibv/windows.h"
 #include "hca/shadow-fast.h"
 #include "hca/shadow-sge.h"
 #include "verbs/cq.h"
@@ -218,7 +219,9 @@ shadow_complete_recv(struct shadow_qp *s, const struct hca_wc *from,
     if (PV_UNLIKELY(s->inv.expected && shadow_inv_received(s, from))) {
         flags = WC_WITH_INV;
         imm = ntohl(imm);
-    } else if (PV_UNLIKELY(from->wc_flags & WC_WITH_INV) && !from->status) {
+    } else if (PV_UNLIKELY(from->wc_flags & HCA_WC_MAY_INVALIDATE)
+               && !from->status
+               && hca_wc_invalidates(s->sl->link->hca, from->wc_flags)) {
         imm = shadow_fast_received(s, from->imm);
         flags = imm ? WC_WITH_INV : 0;
     }

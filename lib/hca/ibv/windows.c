@@ -9,6 +9,12 @@
 
 #define RXE_VARIABLE "PVRDMA_RXE_WINDOWS"
 
+/* The kernel's IB_WC_WITH_INVALIDATE, which rdma_rxe gives to user space in
+ * place of IBV_WC_WITH_INV. */
+#define RXE_WC_WITH_INV (1 << 2)
+_Static_assert(HCA_WC_MAY_INVALIDATE == (RXE_WC_WITH_INV | IBV_WC_WITH_INV),
+               "both flags");
+
 struct hca_mw {
     struct ibv_mw *ibv;
 };
@@ -55,6 +61,22 @@ hca_why_no_windows(const struct hca *hca)
                "them";
     }
     return hca->is_rxe ? why_not_on_rxe() : NULL;
+}
+
+/* Returns whether 'hca' executes a bind again, and fails it, when it
+ * retransmits an earlier request. */
+bool
+hca_repeats_binds(const struct hca *hca)
+{
+    return hca->is_rxe;
+}
+
+/* Returns whether a successful receive with 'wc_flags' on a connected QP of
+ * 'hca' has invalidated a key. */
+bool
+hca_wc_invalidates(const struct hca *hca, uint32_t wc_flags)
+{
+    return wc_flags & (hca->is_rxe ? HCA_WC_MAY_INVALIDATE : IBV_WC_WITH_INV);
 }
 
 /* Allocates a window in 'pd'.  Returns 0; EOPNOTSUPP if hca_why_no_windows()

@@ -15,6 +15,7 @@
  *
  * Thread-safety: the caller serializes the calls for one window. */
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct hca;
@@ -22,6 +23,9 @@ struct hca_mr;
 struct hca_mw;
 struct hca_pd;
 struct hca_qp;
+
+/* The bits of 'wc_flags' that hca_wc_invalidates() looks at. */
+#define HCA_WC_MAY_INVALIDATE (1 << 2 | 1 << 3)
 
 /* The part of a region that a window is bound to. */
 struct hca_bind {
@@ -33,6 +37,8 @@ struct hca_bind {
 };
 
 const char *hca_why_no_windows(const struct hca *);
+bool hca_repeats_binds(const struct hca *);
+bool hca_wc_invalidates(const struct hca *, uint32_t wc_flags);
 
 int hca_mw_alloc(struct hca_pd *, struct hca_mw **);
 int hca_mw_dealloc(struct hca_mw *);

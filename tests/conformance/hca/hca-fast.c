@@ -935,6 +935,22 @@ test_fast_no_windows(void)
     run_both(no_windows);
 }
 
+/* No bind is posted behind a request that may be retransmitted. */
+static void
+bind_waits(void)
+{
+    uint32_t key = fast_key();
+
+    REQUIRE(read_and_write(&key, CONTIGUOUS));
+    uint64_t n_binds = counts().n_binds;
+    fake_set_wire(FAKE_WIRE_ONE_WAY);
+    post(&(struct swqe) { .opcode = WR_RDMA_WRITE });
+    post_reg(&key, CONTIGUOUS, RIGHTS);
+    CU_ASSERT_EQUAL(counts().n_binds, n_binds);
+    fake_set_wire(FAKE_WIRE_UP);
+    REQUIRE(!status() && !status() && target_fills(key, 1));
+}
+
 /* rdma_rxe gets windows only if the operator asks for them. */
 static void
 test_fast_rxe(void)
@@ -949,6 +965,7 @@ test_fast_rxe(void)
     run(no_windows, NATIVE);
     setenv("PVRDMA_RXE_WINDOWS", "Yes", 1);
     run_both(invalidated_unused);
+    run(bind_waits, NATIVE);
     unsetenv("PVRDMA_RXE_WINDOWS");
 }
 

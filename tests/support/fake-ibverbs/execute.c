@@ -13,6 +13,8 @@
 /* How an attempt to execute a request ended; the others are statuses. */
 enum { RNR = -1, NOT_READY = -2 };
 
+#define FAKE_RXE 0xffffff       /* The vendor of rdma_rxe. */
+
 #define MS UINT64_C(1000000)
 
 uint64_t
@@ -304,6 +306,9 @@ complete_recv(struct fake_qp *peer, const struct fake_qp *qp,
         .imm_data = w->wr.imm_data,
         .wc_flags = imm ? IBV_WC_WITH_IMM : inv ? IBV_WC_WITH_INV : 0,
     };
+    if (inv && fake_limits.vendor_id == FAKE_RXE) {
+        wc.wc_flags = 1 << 2;   /* The kernel's own value. */
+    }
     peer->has_recv = false;
     fake_push((struct fake_cq *) peer->ibv.recv_cq, &wc,
               w->wr.send_flags & IBV_SEND_SOLICITED);
