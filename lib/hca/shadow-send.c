@@ -248,8 +248,8 @@ cannot(struct qp *qp, int error)
                ? WC_LOC_QP_OP_ERR : WC_LOC_PROT_ERR, error);
 }
 
-/* Executes 'wqe', the local request at 'sent'.  Returns false if the send queue
- * has to stop there. */
+/* Executes 'wqe', the local request at 'sent'.  Returns false if the send
+ * queue has to stop there. */
 static bool
 run_local(struct qp *qp, struct swqe *wqe, struct cq_poller *poller)
 {

@@ -69,10 +69,10 @@
  * sends it when EXPECTED says that the key can be taken back.
  *
  * A fast region has a window for each physical QP.  Its owner gives the error
- * PORT_HCA_KEY_IS_FAST in ANSWER and EXPECTED, which makes older endpoints take
- * tcp.  If the agent has set PORT_HCA_KEY_WINDOWS in that message, the
- * requester says ASK_WINDOW, and WINDOW follows when the window is bound.  That
- * answer holds for every tag, until INVALIDATE or the end of the physical QP.
+ * PORT_HCA_KEY_IS_FAST in ANSWER and EXPECTED, so older endpoints take tcp.
+ * If the agent has set PORT_HCA_KEY_WINDOWS in that message, the requester
+ * says ASK_WINDOW, and WINDOW follows when the window is bound.  That answer
+ * holds for every tag, until INVALIDATE or the end of the physical QP.
  *
  * On a channel with 'tell_keys' (the port is in mode "translated") the owner
  * does not wait for the question.  While a region is being registered it says

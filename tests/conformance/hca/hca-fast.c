@@ -969,7 +969,7 @@ test_fast_rxe(void)
     unsetenv("PVRDMA_RXE_WINDOWS");
 }
 
-/* An older agent would end the session for a question that it does not know. */
+/* An older agent would end the session for an unknown question. */
 static void
 older_agent(void)
 {
