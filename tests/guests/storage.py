@@ -7,7 +7,7 @@ import re
 import time
 
 import nvmet
-from cases import NEVER, case, on_host, packets, want, want_in
+from cases import LONG, NEVER, case, on_host, packets, want, want_in
 from changes import TESTS, WATCH, prepare
 from played import DISK_SIZE, Played
 
@@ -134,7 +134,7 @@ def wait_no_queues(array):
 
 
 @case('array', "a VM writes and reads the kernel's NVMe target", 3,
-      when=NEVER, before='third')
+      before='third')
 def test_array(bed):
     with array_and_guest(bed) as (array, guest, connect):
         guest(connect + ' port=4421', error='rejected', code=NO_LISTENER)
@@ -150,7 +150,7 @@ def test_array(bed):
 
 
 @case('array-resets', 'the array or the VM ends with I/O in flight', 3,
-      when=NEVER, before='third')
+      when=LONG, before='third')
 def test_array_resets(bed):
     with array_and_guest(bed) as (array, guest, connect):
         guest(connect)
@@ -242,8 +242,7 @@ def want_path(guest, target, path):
     guest.machine.run(WATCH % TESTS[path], 300)
 
 
-@case('vms', 'NVMe between two VMs stays on the HCAs', 2,
-      when=NEVER)
+@case('vms', 'NVMe between two VMs stays on the HCAs', 2)
 def test_vms(bed):
     with two_guests(bed) as (guest, target, connect):
         for server in 'kernel', 'program':
@@ -255,7 +254,7 @@ def test_vms(bed):
 
 
 @case('vms-back', 'VMs go from hca to tcp and back under I/O', 2,
-      when=NEVER)
+      when=LONG)
 def test_vms_back(bed):
     with two_guests(bed) as (guest, target, connect):
         guest(connect)
@@ -279,7 +278,7 @@ def want_refused(guest, target, words):
 
 
 @case('vms-keys', 'a VM refuses invalidated keys and its DMA key', 2,
-      when=NEVER)
+      when=LONG)
 def test_vms_keys(bed):
     """A second invalidation is not tried: rdma_rxe panics."""
     with two_guests(bed) as (guest, target, connect):
