@@ -16,6 +16,8 @@
  *
  * Thread-safety and trust: see responder.h. */
 
+#include <errno.h>
+
 #include "rc/marks.h"
 #include "rc/rc.h"
 #include "rc/responder.h"
