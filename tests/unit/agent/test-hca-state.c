@@ -100,7 +100,7 @@ look(const char *device, int port, int gid_index, struct hca_state *state,
     struct uplink_options o = { .port = port, .gid_index = gid_index };
 
     ovs_strlcpy(o.device, device, sizeof o.device);
-    char *problem = hca_state_read(root, &o, NULL, state);
+    char *problem = hca_state_read(root, &o, NULL, 0, state);
     snprintf(says, 256, "%s", problem ? problem : "");
     free(problem);
     return !says[0];
@@ -252,22 +252,27 @@ test_hca_state_whole_gid_table(void)
     remove_device();
 }
 
-/* A poll reads the table again only if the GID in use has changed. */
+/* A poll finds at once what the kernel adds or deletes.  It reads only a part
+ * of the other entries, and all of them in eight turns. */
 static void
-test_hca_state_keeps_the_table(void)
+test_hca_state_polls_the_table(void)
 {
     const struct uplink_options o = { .device = "rxe0", .port = 1,
                                       .gid_index = UPLINK_GID_AUTO };
     struct hca_state last, s;
 
     make_device();
-    CU_ASSERT_PTR_NULL(hca_state_read(root, &o, NULL, &last));
-    put_gid(90, IPV4, "RoCE v2");
-    CU_ASSERT_PTR_NULL(hca_state_read(root, &o, &last, &s));
-    CU_ASSERT(!memcmp(&s, &last, sizeof s));
-    put_gid(4, NO_GID, NULL);
-    CU_ASSERT_PTR_NULL(hca_state_read(root, &o, &last, &s));
-    CU_ASSERT_EQUAL(s.gid_index, 90);
+    put_gid(200, IPV6, "RoCE v2");
+    CU_ASSERT_PTR_NULL(hca_state_read(root, &o, NULL, 0, &last));
+    put_gid(3, IPV4, "RoCE v2");
+    put_gid(200, NO_GID, NULL);
+    put_gid(255, IPV6, "RoCE v2");
+    for (unsigned int turn = 0; turn < 10; turn++) {
+        CU_ASSERT_PTR_NULL(hca_state_read(root, &o, &last, turn, &s));
+        CU_ASSERT_EQUAL(s.gid_index, 3);
+        CU_ASSERT_EQUAL(s.n_gids, turn < 7 ? 5 : 6);
+        last = s;
+    }
     remove_device();
 }
 
@@ -297,7 +302,7 @@ CU_TestInfo hca_state_tests[] = {
     { "while it is removed", test_hca_state_while_it_is_removed },
     { "MTU", test_hca_state_mtu },
     { "whole GID table", test_hca_state_whole_gid_table },
-    { "keeps the table", test_hca_state_keeps_the_table },
+    { "polls the table", test_hca_state_polls_the_table },
     { "node types", test_hca_state_node_types },
     CU_TEST_INFO_NULL,
 };

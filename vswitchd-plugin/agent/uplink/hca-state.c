@@ -20,6 +20,11 @@
 /* What RoCE v2 puts around a payload at most: headers, and a checksum. */
 #define ROCE_OVERHEAD 96
 
+/* Of a GID table's empty entries a poll reads the first few, where the kernel
+ * puts new addresses, and one slice of the table. */
+#define GID_FIRST_EMPTY 8
+#define GID_SLICE 32
+
 /* What InfiniBand fabrics carry at least; sysfs does not tell. */
 #define INFINIBAND_MTU 2048
 
@@ -140,17 +145,29 @@ vlan_of(const char *sysfs, const char *netdev)
 }
 
 /* Reads the GID table of the port whose directory is 'dir', and uses its entry
- * 'wanted', or the best one.  Deleted addresses leave holes of any length. */
+ * 'wanted', or the best one.  'last' and 'turn' are as for
+ * hca_state_read(). */
 static void
 read_gid_table(const char *sysfs, const char *dir, int wanted,
+               const struct hca_state *last, unsigned int turn,
                struct hca_state *state)
 {
+    unsigned int slice = turn % (HCA_MAX_GIDS / GID_SLICE), n_empty = 0;
+    bool was_used[HCA_MAX_GIDS] = { false };
+    bool whole = !last || !last->n_gids;
     int best_rank = -1;
 
+    for (size_t i = 0; !whole && i < last->n_gids; i++) {
+        was_used[last->gids[i].index] = true;
+    }
     for (int i = 0; i < HCA_MAX_GIDS; i++) {
         struct gid_entry entry;
 
-        if (!read_gid(dir, i, &entry)) {
+        if (!whole && !was_used[i] && i != wanted && n_empty >= GID_FIRST_EMPTY
+            && (unsigned int) i / GID_SLICE != slice) {
+            continue;
+        } else if (!read_gid(dir, i, &entry)) {
+            n_empty++;
             continue;
         }
         struct hca_gid *gid = &state->gids[state->n_gids++];
@@ -165,25 +182,6 @@ read_gid_table(const char *sysfs, const char *dir, int wanted,
             use_gid(&entry, i, state);
         }
     }
-}
-
-/* Copies the GID table of 'last' if the GID in use there is unchanged.
- * Returns false otherwise. */
-static bool
-keep_gid_table(const char *dir, const struct hca_state *last,
-               struct hca_state *state)
-{
-    struct gid_entry entry;
-
-    if (!last->has_gid || !read_gid(dir, last->gid_index, &entry)
-        || memcmp(entry.raw, last->gid, sizeof entry.raw)
-        || strcmp(entry.type, last->gid_type)) {
-        return false;
-    }
-    use_gid(&entry, last->gid_index, state);
-    memcpy(state->gids, last->gids, sizeof state->gids);
-    state->n_gids = last->n_gids;
-    return true;
 }
 
 /* Returns the path MTU that RoCE has on an Ethernet device of 'netdev_mtu'
@@ -219,7 +217,8 @@ read_mtu(const char *sysfs, struct hca_state *state)
 static void
 read_attributes(const char *sysfs, const char *device, const char *port,
                 const struct uplink_options *options,
-                const struct hca_state *last, struct hca_state *state)
+                const struct hca_state *last, unsigned int turn,
+                struct hca_state *state)
 {
     char line[64];
 
@@ -232,9 +231,7 @@ read_attributes(const char *sysfs, const char *device, const char *port,
     if (read_line(line, sizeof line, "%s/lid", port)) {
         state->lid = strtoul(line, NULL, 0);
     }
-    if (!last || !keep_gid_table(port, last, state)) {
-        read_gid_table(sysfs, port, options->gid_index, state);
-    }
+    read_gid_table(sysfs, port, options->gid_index, last, turn, state);
     if (!state->netdev[0]) {    /* Only software devices say it here. */
         read_line(state->netdev, sizeof state->netdev, "%s/parent", device);
     }
@@ -328,11 +325,13 @@ describe_down(const struct uplink_options *options, const char *link,
  * that 'options' name, into '*state'.  Returns NULL if it can be used now,
  * else a malloc()ed sentence that says why it cannot, with the remedy.
  *
- * 'last', unless it is NULL, is an earlier state for the same 'options'.  Its
- * GID table is kept as long as the GID in use is unchanged. */
+ * Without 'last', the previous state, reads the whole GID table.  With it,
+ * skips most entries that were empty; eight consecutive values of 'turn' cover
+ * them all. */
 char *
 hca_state_read(const char *sysfs, const struct uplink_options *options,
-               const struct hca_state *last, struct hca_state *state)
+               const struct hca_state *last, unsigned int turn,
+               struct hca_state *state)
 {
     char *device = xasprintf("%s/class/infiniband/%s", sysfs,
                              options->device);
@@ -346,7 +345,7 @@ hca_state_read(const char *sysfs, const struct uplink_options *options,
         problem = describe_absence(sysfs, options);
         goto exit;
     }
-    read_attributes(sysfs, device, port, options, last, state);
+    read_attributes(sysfs, device, port, options, last, turn, state);
     state->present = has_uverbs(sysfs, options->device);
     problem = check_node_type(device, options);
     if (problem) {

@@ -57,7 +57,8 @@ struct hca_state {
 };
 
 char *hca_state_read(const char *sysfs, const struct uplink_options *,
-                     const struct hca_state *last, struct hca_state *);
+                     const struct hca_state *last, unsigned int turn,
+                     struct hca_state *);
 uint16_t hca_state_roce_mtu(unsigned int netdev_mtu);
 
 #endif /* agent/uplink/hca-state.h */

@@ -28,15 +28,12 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_uplinks);
 #define POLL_MS 400
 #define HINT_MS 20
 
-/* A whole GID table is 256 files.  Without a hint it is read this often; the
- * polls in between read only the GID in use. */
-#define GID_TABLE_MS 4000
-
 static struct uplink **uplinks; /* The best first: see compare_uplinks(). */
 static size_t n_uplinks;
 static struct path_uplink *paths;       /* The same, for decisions. */
 static const char *sysfs = "/sys";
-static long long int last_look, next_look, next_gid_table;
+static long long int last_look, next_look;
+static unsigned int n_looks;
 static int pause_ms = POLL_MS;  /* From 'last_look' to 'next_look'. */
 
 void
@@ -146,15 +143,15 @@ make_paths(void)
 }
 
 /* Reads the device of 'u' and returns why it cannot be used, malloc()ed, or
- * NULL.  Without 'whole', takes the GID table for unchanged. */
+ * NULL. */
 static char *
-look(const struct uplink *u, bool whole, struct hca_state *state)
+look(const struct uplink *u, struct hca_state *state)
 {
     memset(state, 0, sizeof *state);
     if (!u->configured) {
         return xstrdup(u->config_error);
     }
-    char *reason = hca_state_read(sysfs, &u->options, whole ? NULL : &u->state,
+    char *reason = hca_state_read(sysfs, &u->options, &u->state, n_looks,
                                   state);
     const char *first = u->problem ? u->problem : u->conflict;
     if (first) {
@@ -167,10 +164,10 @@ look(const struct uplink *u, bool whole, struct hca_state *state)
 /* Looks at the device of 'u'.  Returns true if anything differs from
  * before. */
 static bool
-refresh(struct uplink *u, bool whole)
+refresh(struct uplink *u)
 {
     struct hca_state state;
-    char *reason = look(u, whole, &state);
+    char *reason = look(u, &state);
     bool up = !reason;
 
     if (nullable_string_is_equal(reason, u->reason) && up == u->up
@@ -214,17 +211,14 @@ refresh_all(void)
     bool changed = false;
 
     last_look = time_msec();
-    bool whole = pause_ms < POLL_MS || last_look >= next_gid_table;
-    if (whole) {
-        next_gid_table = last_look + GID_TABLE_MS;
-    }
+    n_looks++;
     next_look = last_look + pause_ms;
     pause_ms = MIN(2 * pause_ms, POLL_MS);
     for (size_t i = 0; i < n_uplinks; i++) {
         find_device(uplinks[i]);
     }
     for (size_t i = 0; i < n_uplinks; i++) {
-        changed |= refresh(uplinks[i], whole);
+        changed |= refresh(uplinks[i]);
     }
     if (changed) {
         make_paths();
@@ -351,7 +345,6 @@ uplinks_configure(const struct shash *configs)
         configure(node->data);
     }
     find_conflicts();
-    next_gid_table = 0;
     if (!refresh_all()) {
         make_paths();           /* Priorities and names may be others. */
     }
