@@ -5,7 +5,9 @@
 /* Checks what two ends of an RC connection write, read and add, by plain
  * libibverbs: either end may be a guest of ours, or none.
  *
- *     native-peer [-d DEVICE] -g GID_INDEX [-p PORT] [-m MODE] [SERVER]
+ *     native-peer [-d DEVICE] -g GID_INDEX [-p PORT] [-m MODE] [-A] [SERVER]
+ *
+ * -A leaves the atomic operations out, for devices that have none.
  *
  * MODE: data (default), or what one end does wrong to another QP of the other
  * one before (native-bad.c).  With -m bad-key, for example, the client writes
@@ -23,12 +25,12 @@
 #include <time.h>
 #include <unistd.h>
 
-#define N_ADDS 10
 #define SECONDS 30
 
 struct memory *m;
 struct ibv_mr *mr;
 static struct ibv_cq *cq;
+static uint64_t n_adds = 10;
 
 /* The first one carries data, the other one what is wrong. */
 static struct link links[2];
@@ -71,14 +73,21 @@ enum ibv_wc_status
 wait_for(uint64_t wr_id)
 {
     time_t end = time(NULL) + SECONDS;
+    static bool word_came;      /* Before the completion of our own word. */
     struct ibv_wc wc;
 
+    if (wr_id == 2 && word_came) {
+        word_came = false;
+        return IBV_WC_SUCCESS;
+    }
     while (time(NULL) < end) {
         int n = ibv_poll_cq(cq, 1, &wc);
         if (n < 0) {
             die("poll", EIO);
         } else if (n && wc.wr_id == wr_id) {
             return wc.status;
+        } else if (n && wc.wr_id == 2 && !wc.status) {
+            word_came = true;
         }
     }
     die("completion", ETIMEDOUT);
@@ -285,7 +294,7 @@ act(int seed)
     fill(m->mine, seed);
     must(request(link, IBV_WR_RDMA_WRITE, m->mine, SIZE,
                  offsetof(struct memory, yours), rkey), "write");
-    for (uint64_t i = 0; i < N_ADDS; i++) {
+    for (uint64_t i = 0; i < n_adds; i++) {
         must(request(link, IBV_WR_ATOMIC_FETCH_AND_ADD, &m->old, 8,
                      offsetof(struct memory, counter), rkey), "add");
         if (m->old != 5 * i) {
@@ -306,7 +315,7 @@ look(int seed)
 {
     hear_word();
     check(m->yours, seed, "written");
-    if (m->counter != 5 * N_ADDS) {
+    if (m->counter != 5 * n_adds) {
         printf("counter: %d\n", (int) m->counter);
         exit(1);
     }
@@ -363,12 +372,13 @@ main(int argc, char *argv[])
     const char *device = NULL, *mode = "data";
     int gid_index = 0, port = 18500, c;
 
-    while ((c = getopt(argc, argv, "d:g:p:m:")) != -1) {
+    while ((c = getopt(argc, argv, "d:g:p:m:A")) != -1) {
         switch (c) {
         case 'd': device = optarg; break;
         case 'g': gid_index = atoi(optarg); break;
         case 'p': port = atoi(optarg); break;
         case 'm': mode = optarg; break;
+        case 'A': n_adds = 0; break;
         default: return 2;
         }
     }
