@@ -95,6 +95,7 @@ TESTSUITE_HELPERS = \
 GUESTS = \
 	tests/guests/cases.py \
 	tests/guests/changes.py \
+	tests/guests/hardware.py \
 	tests/guests/host.py \
 	tests/guests/image.py \
 	tests/guests/init \
@@ -113,6 +114,12 @@ GUESTS = \
 	tests/guests/storage.py \
 	tests/guests/uplinks.py \
 	tests/guests/windows.py \
+	tests/hardware/cases.py \
+	tests/hardware/device.py \
+	tests/hardware/ends.py \
+	tests/hardware/peer.py \
+	tests/hardware/run \
+	tests/hardware/sandbox.py \
 	tests/vms/bed.py \
 	tests/vms/connections.py \
 	tests/vms/companion.py \

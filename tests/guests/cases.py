@@ -75,27 +75,14 @@ def test_rxe(bed):
     want_in('::ffff:%s' % machine.address, text)
 
 
-# What rdma_rxe answers as the specification has it.  Where it refuses
-# something, it names another error than that, or does not end the QP.
-ON_RXE = ('data/', 'order/', 'rd/test_read_sizes', 'rd/test_read_into_pieces',
-          'rd/test_read_both_ways', 'rd/test_atomic_results',
-          'rd/test_atomic_adds_up', 'srq/test_srq_many_qps',
-          'srq/test_srq_empty_waits', 'srq/test_srq_limit',
-          'uc/test_uc_send_and_write', 'cq/',
-          'device/', 'limits/test_limits_key_of_another_namespace',
-          'access/test_dereg_in_use_by_peer')
-
-
 @case('core', 'the verbs core uses a real device', 1)
 def test_core(bed):
     machine = bed.machines[0]
     if 'rxe0' not in machine.run('rdma link show 2>/dev/null || true'):
         make_rxe(machine)
-    machine.run('for word in %s; do echo "== $word"; PVRDMA_TEST_HCA=rxe0 '
-                '%s/tests/conformance/test-conformance hca/$word >/tmp/out '
-                '2>&1 || { cat /tmp/out; bad="$bad $word"; }; done; '
-                'echo "failed:$bad"; [ -z "$bad" ]'
-                % (' '.join(ON_RXE), bed.build), 300)
+    want_in(' passed, 0 failed, 0 skipped', machine.run(
+        '%s/tests/hardware/run --build %s --only verbs rxe0'
+        % (bed.source, bed.build), 300))
 
 
 def on_host(command):

@@ -1,0 +1,182 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""The cases, and the bed that they share."""
+import contextlib
+import functools
+import io
+import os
+import re
+import subprocess
+
+import verbs_peer
+from ends import Failure, OnPort, Plain, run_pair, wait_for
+from sandbox import ADDRESSES, NATIVE_PORT, Sandbox
+
+# The conformance cases that need no fault of the fake device, and in which
+# rdma_rxe answers as the specification says.
+VERBS = ('data/', 'order/', 'rd/test_read_sizes', 'rd/test_read_into_pieces',
+         'rd/test_read_both_ways', 'rd/test_atomic_results',
+         'rd/test_atomic_adds_up', 'srq/test_srq_many_qps',
+         'srq/test_srq_empty_waits', 'srq/test_srq_limit',
+         'uc/test_uc_send_and_write', 'cq/', 'device/',
+         'limits/test_limits_key_of_another_namespace',
+         'access/test_dereg_in_use_by_peer')
+VERBS_S = 300
+
+
+class Skip(Exception):
+    """A case cannot run here, for this reason."""
+
+
+class Bed:
+    """Starts the sandbox, and admits endpoints, when a case needs that."""
+
+    def __init__(self, options, device, peer, directory):
+        self.options = options
+        self.device = device
+        self.peer = peer
+        self.plain = Plain(options.build, device)
+        self.sandbox = Sandbox(options.build, directory)
+        self.prepared = {}
+
+    def prepare(self, what, function, *args):
+        """Calls 'function' once.  If it fails, so does each later case."""
+        if what not in self.prepared:
+            try:
+                self.prepared[what] = function(*args)
+            except Failure as failure:
+                self.prepared[what] = failure
+        if self.prepared[what]:
+            raise self.prepared[what]
+
+    def ports(self):
+        self.prepare('sandbox', self.sandbox.start, self.device,
+                     self.options.uplink)
+        return [OnPort(self.sandbox, self.device, *port)
+                for port in ADDRESSES.items()]
+
+    def native_port(self, other):
+        """Returns the port in native mode, which may reach the end 'other'."""
+        address = list(self.device.gids)[:2][-1]
+        if address == other.address:
+            raise Skip('needs a second IPv4 address on %s'
+                       % self.device.netdev)
+        self.ports()
+        self.prepare(other.address, self.sandbox.admit, address, other.address)
+        return OnPort(self.sandbox, self.device, NATIVE_PORT, address)
+
+
+def for_devices(program, *ends):
+    """Returns the form of 'program' that these ends can run."""
+    if program == 'rping' and not os.path.exists('/dev/infiniband/rdma_cm'):
+        raise Skip('needs "modprobe rdma_ucm"')
+    if program == 'data' and not all(end.has_atomics for end in ends):
+        return 'data-no-atomics'
+    return program
+
+
+def verbs(word, bed):
+    """Conformance cases, with both endpoints on the device."""
+    device = bed.device
+    if 'atomic' in word and not device.has_atomics:
+        raise Skip('the device has no atomic operations')
+    try:
+        result = subprocess.run(
+            [bed.options.build + '/tests/conformance/test-conformance',
+             'hca/' + word], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+            text=True, errors='replace', check=False, timeout=VERBS_S,
+            env=dict(os.environ, PVRDMA_TEST_HCA=device.name,
+                     PVRDMA_TEST_MODES='hca',
+                     PVRDMA_TEST_GID_INDEX=str(device.gids[device.address])))
+    except subprocess.TimeoutExpired:
+        raise Failure('not ended after %d s' % VERBS_S) from None
+    if result.returncode:
+        raise Failure('\n'.join(line for line in result.stdout.splitlines()
+                                if line and not line.endswith('passed')))
+
+
+def left_device(sandbox, before):
+    """Returns the agent's events that are not in 'before', unless they show
+    that all QPs were on the device throughout."""
+    events = '\n'.join(line for line in sandbox.history()
+                       if line not in before)
+    if ': hca, channel' in events and not re.search(': tcp|to tcp', events):
+        return None
+    return 'the data did not go by the device:\n' + events
+
+
+def between_ports(program, bed):
+    server, client = bed.ports()
+    before = set(bed.sandbox.history())
+    run_pair(for_devices(program, server), server, client,
+             None if program == 'rping' else '127.0.0.1')
+    problem = left_device(bed.sandbox, before)
+    if problem and program in ('uc', 'srq'):
+        raise Skip('the device did not take it; the data went by tcp')
+    if problem:
+        raise Failure(problem)
+
+
+def moves(bed):
+    """Checked traffic leaves the device and returns to it."""
+    if not bed.device.has_atomics:
+        raise Skip('the device has no atomic operations')
+    sandbox, ports, peers = bed.sandbox, bed.ports(), []
+    before = set(sandbox.history())
+
+    def wait_event(text):
+        wait_for('"%s" in pvrdma/history' % text, lambda: any(
+            text in line for line in set(sandbox.history()) - before))
+
+    os.environ['PVRDMA_PEER'] = bed.options.build + '/tests/verbs-peer'
+    os.environ['PVRDMA_PEER_TIMEOUT'] = '18'
+    os.environ['PVRDMA_PEER_PAUSE_US'] = '1000'
+    try:
+        for port in ports:
+            peers.append(verbs_peer.Peer(port.port, port.prefix))
+        first, second = verbs_peer.connect(*peers)
+        wait_event(': hca, channel')
+        mix = verbs_peer.Mix(peers[0], first, peers[1], second, seconds=600)
+        sandbox.vsctl('h1', 'set Interface h1p1 other_config:pvrdma-path=tcp')
+        wait_event('from hca to tcp')
+        sandbox.vsctl('h1', 'clear Interface h1p1 other_config')
+        wait_event('from tcp to hca')
+        mix.stop()
+        with contextlib.redirect_stdout(io.StringIO()):
+            mix.end_exact()
+    except AssertionError as error:
+        raise Failure('verbs-peer: %s' % error) from None
+    finally:
+        for peer in peers:
+            peer.kill()
+
+
+def with_native(program, remote, bed):
+    """Each end is the server once."""
+    other = bed.peer if remote else bed.plain
+    port = bed.native_port(other)
+    program = for_devices(program, port, other)
+    run_pair(program, port, other)
+    run_pair(program, other, port)
+
+
+TITLES = {
+    'data': 'WRITE, READ, atomics if possible', 'rc': 'ibv_rc_pingpong',
+    'uc': 'ibv_uc_pingpong', 'srq': 'ibv_srq_pingpong',
+    'ud': 'ibv_ud_pingpong', 'rping': 'rdma_cm: rping',
+}
+
+
+def make_list(with_peer):
+    """Returns the name, title and function of each case."""
+    cases = [('verbs/' + word.replace('test_', '').rstrip('/'), 'conformance',
+              functools.partial(verbs, word)) for word in VERBS]
+    cases += [('hca/' + program, TITLES[program],
+               functools.partial(between_ports, program))
+              for program in ('data', 'rc', 'uc', 'srq', 'rping')]
+    cases.append(('hca/moves', 'to tcp and back under traffic', moves))
+    for group in ['native'] + ['peer'] * with_peer:
+        cases += [('%s/%s' % (group, program), TITLES[program],
+                   functools.partial(with_native, program, group == 'peer'))
+                  for program in ('data', 'rc', 'ud', 'rping')]
+    return cases
