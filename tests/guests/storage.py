@@ -181,7 +181,7 @@ def test_array_resets(bed):
 
 
 @case('array-cable', 'the array stops answering; the uplink goes down', 3,
-      when=NEVER, before='third')
+      when=LONG, before='third')
 def test_array_cable(bed):
     with array_and_guest(bed) as (array, guest, connect):
         guest(connect)
@@ -203,7 +203,7 @@ def test_array_cable(bed):
 
 
 @case('array-no-windows', 'rdma_rxe gets no windows unless they are allowed',
-      3, when=NEVER, before='third')
+      3, when=LONG, before='third')
 def test_array_no_windows(bed):
     with array_and_guest(bed, windows=False) as (_, guest, connect):
         answer = guest.attempt(connect)
