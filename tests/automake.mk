@@ -264,6 +264,12 @@ tests_jail_probe_SOURCES = \
 	vswitchd-plugin/relay/jail.c
 tests_jail_probe_LDADD = -lcap-ng -lseccomp
 
+# Tries what cgroup programs leave to the holder of a socket.
+noinst_PROGRAMS += tests/confined-socket
+tests_confined_socket_CPPFLAGS = $(PV_CPPFLAGS)
+tests_confined_socket_CFLAGS = $(AM_CFLAGS)
+tests_confined_socket_SOURCES = tests/programs/confined-socket.c
+
 # A verbs program under remote control.
 noinst_PROGRAMS += tests/verbs-peer
 tests_verbs_peer_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests

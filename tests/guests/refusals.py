@@ -116,3 +116,17 @@ def test_gid_gone(bed):
     for machine in first, second:
         machine.run('ip addr del 10.7.0.%d/24 dev eth0' % machine.number)
     prepare(bed)
+
+
+@case('confined', 'cgroup programs do not confine a TCP socket', 1, when=LONG)
+def test_confined(bed):
+    """The reason for the relay.  If a kernel fails this test, a guest may be
+    able to hold its stream itself there."""
+    text = bed.machines[0].run(
+        'mkdir /run/confined && mount -t cgroup2 none /run/confined && '
+        'mkdir /run/confined/agent && '
+        '%s/tests/confined-socket /run/confined/agent' % bed.build)
+    for refused in 'connect', 'bind', 'join a group':
+        want_in('\n%s: Operation not permitted' % refused, text)
+    for allowed in 'join a group, 32-bit', 'read an address of the host':
+        want_in('\n%s: done' % allowed, text)
