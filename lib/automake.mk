@@ -6,11 +6,15 @@ noinst_LTLIBRARIES += libpvrdma-base.la
 libpvrdma_base_la_CPPFLAGS = $(PV_CPPFLAGS)
 libpvrdma_base_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
 libpvrdma_base_la_SOURCES = \
+	lib/base/backing.c \
+	lib/base/backing.h \
 	lib/base/clock.h \
 	lib/base/complain.c \
 	lib/base/complain.h \
 	lib/base/copy.h \
 	lib/base/cpu.h \
+	lib/base/environment.c \
+	lib/base/environment.h \
 	lib/base/hazard.c \
 	lib/base/hazard.h \
 	lib/base/high-fd.c \
@@ -18,6 +22,8 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/id-table.c \
 	lib/base/id-table.h \
 	lib/base/list.h \
+	lib/base/map-events.c \
+	lib/base/map-events.h \
 	lib/base/mappings.c \
 	lib/base/mappings.h \
 	lib/base/memory-room.c \
@@ -26,6 +32,8 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/populate.c \
 	lib/base/populate.h \
 	lib/base/proc-text.h \
+	lib/base/range-tree.c \
+	lib/base/range-tree.h \
 	lib/base/spinlock.h \
 	lib/base/syscalls.h \
 	lib/base/tcp-silence.c \
@@ -34,6 +42,8 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/text.h \
 	lib/base/thread-sched.c \
 	lib/base/thread-sched.h \
+	lib/base/watch.c \
+	lib/base/watch.h \
 	lib/wire/chan-msg.h \
 	lib/wire/chan-shm.h \
 	lib/wire/chan-stream.h \

@@ -211,6 +211,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/report/health.h \
 	vswitchd-plugin/agent/report/live-paths.c \
 	vswitchd-plugin/agent/report/live-paths.h \
+	vswitchd-plugin/agent/report/memory-report.c \
+	vswitchd-plugin/agent/report/memory-report.h \
 	vswitchd-plugin/agent/report/metrics.c \
 	vswitchd-plugin/agent/report/metrics.h \
 	vswitchd-plugin/agent/report/report-private.h \

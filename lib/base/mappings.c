@@ -4,8 +4,11 @@
 #include "base/mappings.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/proc-text.h"
@@ -21,13 +24,25 @@ struct query {
     uint64_t page_size;         /* Out: bytes. */
     uint64_t offset;            /* Out: in the file. */
     uint64_t inode;             /* Out: of the file, or 0. */
-    uint64_t unused[4];         /* The device, the name and the build ID. */
+    uint32_t device[2];         /* Out: of the file. */
+    uint32_t name_size;         /* In: bytes at 'name'. */
+    uint32_t build_id_size;     /* In: 0. */
+    uint64_t name;              /* In: a buffer's address. */
+    uint64_t build_id;          /* In: 0. */
 };
 _Static_assert(sizeof(struct query) == 104, "the size is part of the command");
 
 #define QUERY_COMMAND _IOWR('f', 17, struct query)
 
-enum { QUERY_READABLE = 1, QUERY_WRITABLE = 2, QUERY_SHARED = 8 };
+enum {
+    QUERY_READABLE = 1,
+    QUERY_WRITABLE = 2,
+    QUERY_EXECUTABLE = 4,
+    QUERY_SHARED = 8,
+};
+
+/* "self" has no mappings once the main thread has exited. */
+#define MAPS_PATH "/proc/thread-self/maps"
 
 struct visit {
     uintptr_t next;             /* The first byte not yet visited. */
@@ -47,32 +62,53 @@ visit_one(struct visit *visit, struct mapping mapping)
     if (mapping.start > visit->next) {
         return EFAULT;
     }
+    mapping.whole_start = mapping.start;
+    mapping.whole_end = mapping.end;
     mapping.start = visit->next;
     mapping.end = mapping.end < visit->end ? mapping.end : visit->end;
     visit->next = mapping.end;
     return visit->visitor(&mapping, visit->aux);
 }
 
-static int
-visit_by_query(struct visit *visit, FILE *file)
+static void
+set_name(struct mapping *mapping, const char *name)
 {
+    size_t length = strcspn(name, "\n");
+
+    length = length < sizeof mapping->name ? length : sizeof mapping->name - 1;
+    memcpy(mapping->name, name, length);
+    mapping->name[length] = '\0';
+}
+
+static int
+visit_by_query(struct visit *visit, int fd)
+{
+    char name[PATH_MAX];
     int error = 0;
 
     while (!error && visit->next < visit->end) {
-        struct query query = { .size = sizeof query, .address = visit->next };
+        struct query query = { .size = sizeof query, .address = visit->next,
+                               .name_size = sizeof name,
+                               .name = (uintptr_t) name };
 
-        if (ioctl(fileno(file), QUERY_COMMAND, &query)) {
+        name[0] = '\0';
+        if (ioctl(fd, QUERY_COMMAND, &query)) {
             return errno == ENOENT ? EFAULT : EOPNOTSUPP;
         }
-        error = visit_one(visit, (struct mapping) {
+        struct mapping mapping = {
             .start = query.start,
             .end = query.end,
+            .inode = query.inode,
+            .offset = query.offset,
             .readable = query.flags & QUERY_READABLE,
             .writable = query.flags & QUERY_WRITABLE,
+            .executable = query.flags & QUERY_EXECUTABLE,
             .shared = query.flags & QUERY_SHARED,
             .has_file = query.inode != 0,
             .hugetlb = query.page_size > (uint64_t) getpagesize(),
-        });
+        };
+        set_name(&mapping, name);
+        error = visit_one(visit, mapping);
     }
     return error;
 }
@@ -92,16 +128,23 @@ parse_mapping(const char *line, struct mapping *mapping)
     if (!minor || minor - line < (long) strlen(" rwxp")) {
         return false;
     }
-    minor++;
-    proc_text_number(&minor, 16);
+    const char *offset = line + strlen(" rwxp");
+    const char *rest = minor + 1;
+
+    proc_text_number(&rest, 16);
+    uint64_t inode = proc_text_number(&rest, 10);
     *mapping = (struct mapping) {
         .start = start,
         .end = end,
+        .inode = inode,
+        .offset = proc_text_number(&offset, 16),
         .readable = line[1] == 'r',
         .writable = line[2] == 'w',
+        .executable = line[3] == 'x',
         .shared = line[4] == 's',
-        .has_file = proc_text_number(&minor, 10) != 0,
+        .has_file = inode != 0,
     };
+    set_name(mapping, rest + strspn(rest, " "));
     return true;
 }
 
@@ -138,12 +181,11 @@ mappings_visit(uintptr_t start, uintptr_t end, enum mappings_fallback fallback,
 {
     struct visit visit = { start, end, visitor, aux };
 
-    /* "self" has no mappings once the main thread has exited. */
-    FILE *file = proc_text_open("/proc/thread-self/maps");
+    FILE *file = proc_text_open(MAPS_PATH);
     if (!file) {
         return EOPNOTSUPP;
     }
-    int error = visit_by_query(&visit, file);
+    int error = visit_by_query(&visit, fileno(file));
     if (error == EOPNOTSUPP && fallback == MAPPINGS_MAPS) {
         error = visit_by_text(&visit, file, false);
     }
@@ -157,4 +199,39 @@ mappings_visit(uintptr_t start, uintptr_t end, enum mappings_fallback fallback,
         }
     }
     return error;
+}
+
+/* Returns a descriptor for mappings_query(), or -1 if the kernel has no
+ * look-up.  In a child of fork() it still describes the parent. */
+int
+mappings_open(void)
+{
+    int fd = (int) syscall(SYS_openat, AT_FDCWD, MAPS_PATH,
+                           O_RDONLY | O_CLOEXEC);
+    struct query query = { .size = sizeof query, .address = (uintptr_t) &fd };
+
+    if (fd >= 0 && ioctl(fd, QUERY_COMMAND, &query)) {
+        mappings_close(fd);
+        return -1;
+    }
+    return fd;
+}
+
+/* Takes -1. */
+void
+mappings_close(int fd)
+{
+    if (fd >= 0) {
+        syscall(SYS_close, fd);
+    }
+}
+
+/* As mappings_visit(), by the descriptor 'fd' of mappings_open(). */
+int
+mappings_query(int fd, uintptr_t start, uintptr_t end,
+               mapping_visitor *visitor, void *aux)
+{
+    struct visit visit = { start, end, visitor, aux };
+
+    return visit_by_query(&visit, fd);
 }

@@ -11,7 +11,7 @@
  * of them as text, which takes milliseconds in a process that has many, so the
  * caller says whether the answer is worth that.
  *
- * Place: called by populate.c.
+ * Place: called by populate.c, watch.c and adopt.c.
  *
  * Thread-safety: any thread.  Other threads may change the mappings meanwhile.
  */
@@ -23,8 +23,15 @@
 struct mapping {
     uintptr_t start;            /* First byte. */
     uintptr_t end;              /* One past the last byte. */
+    uintptr_t whole_start;      /* 'start' of the whole mapping. */
+    uintptr_t whole_end;        /* 'end' of the whole mapping. */
+    uint64_t inode;             /* Of the file, or 0. */
+    uint64_t offset;            /* In the file, of 'whole_start'. */
+    char name[32];              /* The beginning of the file's path, or a name
+                                 * such as "[stack]"; may be empty. */
     bool readable;              /* PROT_READ. */
     bool writable;              /* PROT_WRITE. */
+    bool executable;            /* PROT_EXEC. */
     bool shared;                /* MAP_SHARED. */
     bool has_file;              /* A file or shared memory is behind it. */
     bool hugetlb;               /* Its pages come from a pool of huge pages. */
@@ -43,5 +50,12 @@ typedef int mapping_visitor(const struct mapping *mapping, void *aux);
 int mappings_visit(uintptr_t start, uintptr_t end,
                    enum mappings_fallback fallback, mapping_visitor *visitor,
                    void *aux);
+
+/* The same with one system call per mapping, where the kernel has the
+ * look-up. */
+int mappings_open(void);
+void mappings_close(int fd);
+int mappings_query(int fd, uintptr_t start, uintptr_t end,
+                   mapping_visitor *visitor, void *aux);
 
 #endif /* lib/base/mappings.h */

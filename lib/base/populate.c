@@ -71,7 +71,7 @@ pointer_to(uintptr_t address)
 static int
 advise(struct range range, int advice)
 {
-    return madvise(pointer_to(range.start), range.end - range.start, advice)
+    return syscall(SYS_madvise, range.start, range.end - range.start, advice)
            ? errno : 0;
 }
 
@@ -281,15 +281,22 @@ inspect(struct range range, bool write)
     return 0;
 }
 
+static struct range
+pages_of(const void *address, size_t size)
+{
+    const uintptr_t mask = (uintptr_t) getpagesize() - 1;
+
+    return (struct range) { (uintptr_t) address & ~mask,
+                            ((uintptr_t) address + size + mask) & ~mask };
+}
+
 /* Faults in the 'size' > 0 bytes at 'address', for writing if 'write'.
  * Returns 0; EFAULT if they are not all mapped with that permission, or lie
  * beyond the end of a file; or ENOMEM if they do not fit in memory. */
 int
 populate(const void *address, size_t size, bool write)
 {
-    const uintptr_t mask = (uintptr_t) getpagesize() - 1;
-    const struct range range = { (uintptr_t) address & ~mask,
-                                 ((uintptr_t) address + size + mask) & ~mask };
+    const struct range range = pages_of(address, size);
     int error = 0;
 
     if (range.end <= range.start) {
@@ -299,4 +306,18 @@ populate(const void *address, size_t size, bool write)
         error = inspect(range, write);
     }
     return error || !kernel_can_populate() ? error : fault_in(range, write);
+}
+
+/* Returns whether the processor could read, or with 'write' write, the 'size'
+ * bytes at 'address' without a signal.  That takes one system call.  Returns
+ * true if the kernel does not tell.  errno is kept. */
+bool
+populate_can_access(const void *address, size_t size, bool write)
+{
+    int saved_errno = errno;
+    bool can = !kernel_can_populate()
+               || !fault_in(pages_of(address, size), write);
+
+    errno = saved_errno;
+    return can;
 }

@@ -17,7 +17,7 @@
  * Only a range with absent pages has its mappings looked up.  The memory that
  * is left is read for a large range, and once for a series of smaller ones.
  *
- * Place: called by the libibverbs front end.
+ * Place: called by the libibverbs front end and watch.c.
  *
  * Thread-safety: any thread.  There are no cancellation points. */
 
@@ -25,5 +25,6 @@
 #include <stddef.h>
 
 int populate(const void *address, size_t size, bool write);
+bool populate_can_access(const void *address, size_t size, bool write);
 
 #endif /* lib/base/populate.h */

@@ -21,7 +21,7 @@
  * Every step is optional: a system call that the kernel refuses leaves the
  * inherited setting in place.
  *
- * Place: called by the verbs core.
+ * Place: called by the verbs core, and by map-events.c for its thread.
  *
  * Thread-safety: calls that name the same thread must be serialized. */
 

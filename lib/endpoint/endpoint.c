@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/watch.h"
 #include "endpoint/cm.h"
 #include "hca/shadow.h"
 #include "rc/rc.h"
@@ -241,4 +242,5 @@ device_close(struct device *device)
     background_stop(device);
     control_cancel_all(device);
     endpoint_free(endpoint_of(device));
+    watch_shut_down();
 }

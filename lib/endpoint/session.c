@@ -82,6 +82,8 @@ handle_hello(void *device_, const struct port_msg_hello_reply *reply,
         atomic_store(&new->mr_bytes, atomic_load(&old->mr_bytes));
         atomic_store(&new->n_qps, atomic_load(&old->n_qps));
         atomic_store(&new->n_cqs, atomic_load(&old->n_cqs));
+        memcpy(counters_memory(new), counters_memory(old),
+               sizeof(struct counters_memory));
         munmap(old, old_size);
     }
     device->counters_size = size;

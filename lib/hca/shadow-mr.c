@@ -217,8 +217,10 @@ register_mr(struct shadow_mr *s, struct mr *mr, struct shadow_pd *pd)
 {
     uint32_t access = mr->access & MR_ACCESS;
     uint32_t local = access & ACCESS_LOCAL_WRITE;
-    int error = shadow_pin_guest(pd->link, mr->bus, mr->size);
 
+    /* The device would pin what is at the region's addresses now. */
+    int error = !watch_is_intact(&mr->watch)
+                ? EOPNOTSUPP : shadow_pin_guest(pd->link, mr->bus, mr->size);
     if (error) {
         return error;
     }

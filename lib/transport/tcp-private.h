@@ -80,6 +80,7 @@ struct tcp_tx {
     uint8_t *spill;             /* TCP_SPILL_SIZE. */
     uint32_t spill_used;
     uint32_t foreign;           /* Bytes of pieces in others' memory. */
+    uint64_t n_changes;         /* watch_n_changes() when they were good. */
     uint32_t bytes;             /* Of all pieces. */
     uint32_t total;             /* With those that are sent. */
     uint32_t offset;            /* From the stream's beginning to the end of

@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/copy.h"
 #include "base/spinlock.h"
+#include "base/watch.h"
 
 /* Pieces of payload up to this size are copied rather than pointed to. */
 #define COPY_MAX 1024
@@ -71,6 +72,27 @@ is_foreign(const struct tcp_tx *tx, const struct iovec *iov)
     const uint8_t *p = iov->iov_base;
     return !(p >= tx->small && p < tx->small + TCP_SMALL_SIZE)
            && !(p >= tx->spill && p < tx->spill + TCP_SPILL_SIZE);
+}
+
+/* Ends the stream if the program has taken away memory that pieces point to.
+ * Their messages cannot be left out.  They are repeated on the next stream, and
+ * fail then. */
+static void
+check_foreign(struct tcp_lane *lane)
+{
+    struct tcp_tx *tx = &lane->tx;
+    uint64_t since = tx->n_changes;
+
+    tx->n_changes = watch_n_changes();
+    for (uint32_t i = tx->first; i < tx->n; i++) {
+        const struct iovec *iov = &tx->iov[i];
+
+        if (is_foreign(tx, iov)
+            && watch_has_changed(iov->iov_base, iov->iov_len, since)) {
+            lane->tx_error = ECONNABORTED;
+            tcp_tx_reset(lane);
+        }
+    }
 }
 
 /* Takes 'size' sent bytes out of the pieces. */
@@ -233,6 +255,9 @@ tcp_push(struct transport_lane *lane_)
     struct tcp_lane *lane = tcp_lane_cast(lane_);
     struct tcp_tx *tx = &lane->tx;
 
+    if (tx->foreign && PV_UNLIKELY(tx->n_changes != watch_n_changes())) {
+        check_foreign(lane);
+    }
     if (!tx->bytes) {
         return;
     }
@@ -254,6 +279,9 @@ tcp_settle(struct transport_lane *lane_)
 
     if (tx->foreign) {
         tcp_push(lane_);
+    }
+    if (tx->foreign) {
+        check_foreign(lane);    /* Truncation is not counted as a change. */
     }
     for (uint32_t i = tx->first; tx->foreign && i < tx->n; i++) {
         struct iovec *iov = &tx->iov[i];
@@ -414,6 +442,9 @@ tcp_send(struct transport_lane *lane_, struct chan_hdr hdr, const void *ext,
         if (iov[i].size <= COPY_MAX) {
             copy_small(append(tx, iov[i].size), iov[i].base, iov[i].size);
         } else {
+            if (!tx->foreign) {
+                tx->n_changes = watch_n_changes();
+            }
             tx->owners[tx->n] = owner;
             tx->iov[tx->n++] = (struct iovec) { iov[i].base, iov[i].size };
             tx->foreign += iov[i].size;

@@ -195,6 +195,7 @@ void device_run_control(struct device *);
 bool device_wait(struct device *, uint64_t end_ns);
 void device_pass_lanes(struct device *);
 void device_count_mr(struct device *, uint64_t size, bool add);
+void device_note_unwatched(struct device *, int why);
 int device_new_lane(struct device *, struct lane **);
 
 /* session-leases.c */

@@ -175,6 +175,18 @@ device_count_mr(struct device *device, uint64_t size, bool add)
     pthread_mutex_unlock(&device->mutex);
 }
 
+/* Shows in the counters page 'why' a region gets no events: see watch_start().
+ * Any thread may call it, also the device's own. */
+void
+device_note_unwatched(struct device *device, int why)
+{
+    spin_lock(&device->refusals_lock);
+    if (device->refusals_page) {
+        atomic_store(&counters_memory(device->refusals_page)->unwatched, why);
+    }
+    spin_unlock(&device->refusals_lock);
+}
+
 /* Makes, or reuses, a lane without a transport.  The mutex is held.  Returns
  * 0 or ENOMEM. */
 int

@@ -121,14 +121,15 @@ struct mr_extent mr_scattered_piece(const struct mr *, uint64_t offset,
 /* Returns the size of the first contiguous piece of the 'length' > 0 bytes at
  * 'addr' of 'mr', which mr_covers() must have allowed, and stores where it is
  * in '*basep'.  Returns 0 if 'mr' is on a bus that has no memory there, or
- * only read-only memory and 'write' is set. */
+ * only read-only memory and 'write' is set, or if the program has taken the
+ * memory away. */
 static inline size_t
 mr_piece_at(const struct mr *mr, uint64_t addr, size_t length, bool write,
             uint8_t **basep)
 {
     uint64_t offset = addr - mr->iova;
 
-    if (PV_UNLIKELY(mr->n_extents != 1)) {
+    if (PV_UNLIKELY(!watch_is_plain(&mr->watch))) {
         struct mr_extent piece = mr_scattered_piece(mr, offset, length, write);
         *basep = piece.base;
         return piece.size;

@@ -193,7 +193,7 @@ run_at(const struct mr *mr, uint64_t offset, size_t length, bool write)
     return (struct mr_extent) { base, run < most ? run : most };
 }
 
-/* The part of mr_piece_at() for regions that are not a single extent.
+/* The part of mr_piece_at() for regions that are not one plain extent.
  * 'offset' counts from the start of 'mr'. */
 struct mr_extent
 mr_scattered_piece(const struct mr *mr, uint64_t offset, size_t length,
@@ -205,6 +205,10 @@ mr_scattered_piece(const struct mr *mr, uint64_t offset, size_t length,
         piece = run_at(mr, offset, length, write);
     } else if (mr->kind == MR_DMA) {
         piece.size = bus_piece_at(mr->bus, offset, length, write, &piece.base);
+    } else if (mr->n_extents == 1) {
+        piece.base = mr->extents[0].base + offset;
+        piece.size = watch_allows(&mr->watch, piece.base, length, write)
+                     ? length : 0;
     } else if (mr->n_extents) {
         piece = extent_at(mr, offset);
         piece.size = length < piece.size ? length : piece.size;
@@ -265,6 +269,21 @@ alloc_mr(const struct mr_args *args, size_t n, size_t size)
     return mr;
 }
 
+/* Starts the watch of 'mr', which has one extent.  Returns 0 or ENOMEM. */
+static int
+watch_mr(struct mr *mr)
+{
+    int why = 0;
+
+    atomic_init(&mr->watch.flags, WATCH_PLAIN);
+
+    int error = watch_start(&mr->watch, mr->extents[0].base, mr->size, &why);
+    if (why) {
+        device_note_unwatched(mr->pd->device, why);
+    }
+    return error;
+}
+
 static int
 create_extents_mr(const struct mr_args *args, struct mr **mrp)
 {
@@ -282,6 +301,10 @@ create_extents_mr(const struct mr_args *args, struct mr **mrp)
     }
     mr->size = size;
     init_extents(mr, args->extents, n);
+    if (mr->n_extents == 1 && watch_mr(mr)) {
+        free(mr);
+        return ENOMEM;
+    }
     *mrp = mr;
     return 0;
 }
@@ -423,6 +446,7 @@ abandon_mr(struct control_op *op)
     ENGINES_CALL(mr->pd->device, objects.mr_destroy, mr);
     atomic_fetch_sub(&mr->pd->n_users, 1);
     mr_fast_destroy(mr->fast);
+    watch_stop(&mr->watch);
     free(mr);
 }
 
@@ -516,6 +540,7 @@ free_mr(struct mr *mr)
     device_count_mr(device, counted_size(mr), false);
     device_put_quota(device, PORT_LEASE_MR);
     mr_fast_destroy(mr->fast);
+    watch_stop(&mr->watch);
     free(mr);
 }
 

@@ -19,6 +19,9 @@
  * the extent that an address lies in is found by a shift; in other lists by
  * bisection.
  *
+ * A region of one extent has a watch (watch.h), so that accesses fail where the
+ * program has freed or protected its memory.
+ *
  * A guest's regions have no extents.  They store addresses on its bus (bus.h)
  * and translate them at each access, which fails where nothing is mapped, so
  * unmapping revokes nothing.  Pages that are adjacent on the bus and in this
@@ -47,6 +50,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+
+#include "base/watch.h"
 
 struct bus;
 struct control_op;
@@ -103,6 +108,8 @@ struct mr {
                                          * the processor.  As 'shadows'. */
     _Atomic uint64_t shadow_error;      /* Why it cannot be on one: errno, and
                                          * device's 'shadow_epoch' << 16. */
+
+    struct watch watch;         /* Started, and plain, for one extent. */
 
     /* Immutable after creation. */
     enum mr_kind kind;

@@ -12,7 +12,8 @@
  * row for each QP with its state and traffic.  So creating, modifying and
  * destroying objects, and counting bytes, costs no message.
  *
- *     0      struct counters_head   (one page)
+ *     0      struct counters_head
+ *     2048   struct counters_memory
  *     4096   struct counters_row    x n_rows, 64 bytes each
  *     then   execution marks        x n_rows, 8 bytes each (marks.h), if the
  *                                   agent's HELLO has PORT_HELLO_MARKS
@@ -61,6 +62,21 @@ struct counters_head {
     _Atomic uint32_t n_refusals[N_REFUSALS];    /* In this session. */
 };
 
+/* The state of a session's registered memory.  A library that does not know it
+ * leaves zeros. */
+#define COUNTERS_MEMORY_OFS 2048
+struct counters_memory {
+    _Atomic uint32_t unwatched; /* Why some region is not protected against
+                                 * free(), as an errno; 0: all are. */
+};
+
+static inline struct counters_memory *
+counters_memory(struct counters_head *head)
+{
+    return (struct counters_memory *) (void *) ((char *) head
+                                                + COUNTERS_MEMORY_OFS);
+}
+
 /* QP states as enum ibv_qp_state counts (0 RESET ... 6 ERR). */
 struct counters_row {
     /* bits 0-23 QPN (0: no QP), 24-27 state, 28-31 type (enum
@@ -77,7 +93,7 @@ struct counters_row {
                                          * with a wrong Q_Key or address. */
 };
 
-_Static_assert(sizeof(struct counters_head) <= COUNTERS_HEAD_SIZE, "head");
+_Static_assert(sizeof(struct counters_head) <= COUNTERS_MEMORY_OFS, "head");
 _Static_assert(sizeof(struct counters_row) == 64, "one row a cache line");
 
 static inline uint64_t

@@ -21,6 +21,7 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/libibverbs/fe-dlopen.c \
 	lib/frontend/libibverbs/fe-domain.c \
 	lib/frontend/libibverbs/fe-fork.c \
+	lib/frontend/libibverbs/fe-mapping.c \
 	lib/frontend/libibverbs/fe-mr.c \
 	lib/frontend/libibverbs/fe-mw.c \
 	lib/frontend/libibverbs/fe-post.c \

@@ -20,14 +20,15 @@ trap 'rm -rf "$tmp"' EXIT
 
 sed -n 's/^ *REAL(\([a-z0-9_]*\), "\(.*\)").*/\1@@\2/p
         s/^ *REAL(\([a-z0-9_]*\), NULL).*/\1/p' "$list" | sort >"$tmp/expected"
-# What fe-sysfs.c, fe-dlopen.c and ucma-fd.c have of the C library,
-# unversioned.
+# What fe-sysfs.c, fe-dlopen.c, fe-mapping.c and ucma-fd.c have of the C
+# library, unversioned.
 printf '%s\n' access canonicalize_file_name chdir close dlopen eaccess \
     euidaccess faccessat fopen fopen64 freopen freopen64 fstat fstat64 \
     fstatat fstatat64 ftw ftw64 getxattr lgetxattr listxattr llistxattr \
     lstat lstat64 nftw nftw64 open open64 openat openat64 opendir readlink \
     readlinkat realpath scandir scandir64 scandirat scandirat64 stat stat64 \
     statfs statfs64 statvfs statvfs64 statx write \
+    mprotect munmap pkey_mprotect shmdt \
     __fxstat __fxstat64 __fxstatat __fxstatat64 __lxstat __lxstat64 \
     __open_2 __open64_2 __openat_2 __openat64_2 __readlink_chk \
     __readlinkat_chk __realpath_chk __xstat __xstat64 \

@@ -36,15 +36,19 @@
     NEXT_FUNCTION(listxattr) \
     NEXT_FUNCTION(llistxattr) \
     NEXT_FUNCTION(lstat) \
+    NEXT_FUNCTION(mprotect) \
+    NEXT_FUNCTION(munmap) \
     NEXT_FUNCTION(nftw) \
     NEXT_FUNCTION(open) \
     NEXT_FUNCTION(openat) \
     NEXT_FUNCTION(opendir) \
+    NEXT_FUNCTION(pkey_mprotect) \
     NEXT_FUNCTION(readlink) \
     NEXT_FUNCTION(readlinkat) \
     NEXT_FUNCTION(realpath) \
     NEXT_FUNCTION(scandir) \
     NEXT_FUNCTION(scandirat) \
+    NEXT_FUNCTION(shmdt) \
     NEXT_FUNCTION(stat) \
     NEXT_FUNCTION(statfs) \
     NEXT_FUNCTION(statvfs) \

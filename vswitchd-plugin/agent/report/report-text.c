@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "agent/port/refusals.h"
+#include "agent/report/memory-report.h"
 #include "common/ovs-compat.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
@@ -256,6 +257,7 @@ report_format_show(const struct json *json, struct ds *ds)
                           get_int(session, "pid"),
                           get_string(session, "program"),
                           get_int(session, "qps"), get_int(session, "mrs"));
+            memory_report_format(ds, session);
             format_vm(get(session, "vm"), ds);
             FOR_EACH_ELEMENT (qp, get(session, "qp")) {
                 ds_put_format(ds, "    qp 0x%"PRIx64" %s %s",

@@ -3,6 +3,7 @@
  */
 #include <config.h>
 
+#include "agent/report/memory-report.h"
 #include "agent/report/report-private.h"
 
 #include <arpa/inet.h>
@@ -283,6 +284,7 @@ session_to_json(const struct session *s, bool with_qps)
     put_int(json, "qps", n_qps);
     put_int(json, "cqs", n_cqs);
     put_int(json, "mrs", n_mrs);
+    memory_report_put(json, s);
     if (s->vm) {
         json_object_put(json, "vm", vm_to_json(s));
     }

@@ -1,0 +1,250 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "base/map-events.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/userfaultfd.h>
+#include <poll.h>
+#include <pthread.h>
+#include <signal.h>
+#include <sys/eventfd.h>
+#include <sys/ioctl.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "base/high-fd.h"
+#include "base/spinlock.h"
+#include "base/thread-sched.h"
+
+#define EVENTS (UFFD_FEATURE_EVENT_UNMAP | UFFD_FEATURE_EVENT_REMAP \
+                | UFFD_FEATURE_EVENT_REMOVE)
+
+/* Tries while other threads keep changing mappings: about a second. */
+#define MAX_TRIES 10000
+
+_Atomic uint32_t map_events_busy;
+
+static int fault_fd = -1;       /* The userfaultfd; -1: not started. */
+static int stop_fd = -1;        /* An eventfd that ends the thread. */
+static pthread_t thread;
+static map_event_handler *event_handler;
+
+/* Returns 0 or a positive errno.  Interposers and sanitizers are bypassed here
+ * and in the thread, since they may allocate. */
+static int
+control(unsigned long request, void *argument)
+{
+    return syscall(SYS_ioctl, fault_fd, request, argument) ? errno : 0;
+}
+
+static void
+read_event(void)
+{
+    struct uffd_msg msg = { 0 };
+
+    atomic_store(&map_events_busy, MAP_EVENTS_BUSY);
+    if (syscall(SYS_read, fault_fd, &msg, sizeof msg) != sizeof msg) {
+        msg.event = 0;
+    }
+    /* A held store is reported too, and waits for its release. */
+    if (msg.event == UFFD_EVENT_REMAP) {
+        event_handler(MAP_EVENT_UNMAPPED, msg.arg.remap.from,
+                      msg.arg.remap.from + msg.arg.remap.len);
+    } else if (msg.event == UFFD_EVENT_UNMAP) {
+        event_handler(MAP_EVENT_UNMAPPED, msg.arg.remove.start,
+                      msg.arg.remove.end);
+    } else if (msg.event == UFFD_EVENT_REMOVE) {
+        event_handler(MAP_EVENT_DISCARDED, msg.arg.remove.start,
+                      msg.arg.remove.end);
+    }
+    /* Pairs with the load in map_events_wait(). */
+    atomic_store(&map_events_busy, 0);
+}
+
+static void *
+thread_main(void *unused)
+{
+    struct pollfd fds[2] = { { fault_fd, POLLIN, 0 }, { stop_fd, POLLIN, 0 } };
+
+    thread_sched_reset_nice();
+    while (!fds[1].revents && !(fds[0].revents & ~POLLIN)) {
+        if (syscall(SYS_ppoll, fds, 2, NULL, NULL, 0) > 0
+            && fds[0].revents == POLLIN) {
+            read_event();
+        }
+    }
+    /* Before the thread's stack is discarded, which may be an event.  Closing
+     * ends all subscriptions, and resumes the threads that wait. */
+    if (!(fds[0].revents & POLLNVAL)) {
+        syscall(SYS_close, fds[0].fd);
+    }
+    return unused;
+}
+
+/* Opens 'fault_fd'.  Returns 0 or a positive errno. */
+static int
+open_fault_fd(void)
+{
+    const int flags = O_CLOEXEC | O_NONBLOCK;
+    struct uffdio_api api = { .api = UFFD_API, .features = EVENTS };
+
+    /* Only with a privilege are the stores of system calls held, too. */
+    int fd = (int) syscall(SYS_userfaultfd, flags);
+    if (fd < 0 && errno == EPERM) {
+        fd = (int) syscall(SYS_userfaultfd, flags | UFFD_USER_MODE_ONLY);
+    }
+    if (fd < 0) {
+        return errno;
+    }
+    fault_fd = high_fd_move(fd);
+
+    int error = control(UFFDIO_API, &api);
+    return error || api.features & UFFD_FEATURE_PAGEFAULT_FLAG_WP
+           ? error : EOPNOTSUPP;
+}
+
+static int
+start_thread(void)
+{
+    sigset_t all;
+    sigset_t old;
+
+    sigfillset(&all);
+    sigdelset(&all, SIGSYS);
+    pthread_sigmask(SIG_SETMASK, &all, &old);
+    int error = pthread_create(&thread, NULL, thread_main, NULL);
+    pthread_sigmask(SIG_SETMASK, &old, NULL);
+    if (!error) {
+        thread_sched_detach(thread);
+    }
+    return error;
+}
+
+/* Starts to report events to 'handler', unless it does already.  Returns 0 or
+ * a positive errno. */
+int
+map_events_start(map_event_handler *handler)
+{
+    if (fault_fd >= 0) {
+        return 0;
+    }
+    event_handler = handler;
+
+    int error = open_fault_fd();
+    if (!error) {
+        int fd = eventfd(0, EFD_CLOEXEC);
+
+        error = fd < 0 ? errno : 0;
+        stop_fd = fd < 0 ? -1 : high_fd_move(fd);
+    }
+    error = error ? error : start_thread();
+    if (error) {
+        map_events_forget();
+    }
+    return error;
+}
+
+/* Ends the thread and all subscriptions. */
+void
+map_events_stop(void)
+{
+    const uint64_t one = 1;
+
+    if (fault_fd >= 0
+        && syscall(SYS_write, stop_fd, &one, sizeof one) == sizeof one) {
+        pthread_join(thread, NULL);
+        fault_fd = -1;
+        map_events_forget();
+    }
+}
+
+/* Closes the descriptors where there is no thread, as in a child of fork(). */
+void
+map_events_forget(void)
+{
+    if (fault_fd >= 0) {
+        syscall(SYS_close, fault_fd);
+    }
+    if (stop_fd >= 0) {
+        syscall(SYS_close, stop_fd);
+    }
+    fault_fd = stop_fd = -1;
+    atomic_store(&map_events_busy, 0);
+}
+
+/* Subscribes to the mappings from 'start' to 'end'.  A mapping that reaches
+ * further is split.  Returns 0; EBUSY if the program has a userfaultfd of its
+ * own there; or another errno, such as EINVAL for a file on a disk. */
+int
+map_events_subscribe(uintptr_t start, uintptr_t end)
+{
+    struct uffdio_register request = { .range = { start, end - start },
+                                       .mode = UFFDIO_REGISTER_MODE_WP };
+
+    return control(UFFDIO_REGISTER, &request);
+}
+
+/* Waits until the handler has seen the changes of all calls that have
+ * returned. */
+void
+map_events_wait(void)
+{
+    for (unsigned int round = 1; atomic_load(&map_events_busy); round++) {
+        spin_back_off(round);
+    }
+}
+
+/* Sets or clears write protection.  The kernel refuses with EAGAIN, before it
+ * looks at the arguments, while a change waits to be reported. */
+static int
+protect(uintptr_t start, uintptr_t end, bool on)
+{
+    struct uffdio_writeprotect request = {
+        .range = { start, end - start },
+        .mode = on ? UFFDIO_WRITEPROTECT_MODE_WP : 0,
+    };
+    int error = control(UFFDIO_WRITEPROTECT, &request);
+
+    for (int i = 0; error == EAGAIN && i < MAX_TRIES; i++) {
+        spin_nap();
+        error = control(UFFDIO_WRITEPROTECT, &request);
+    }
+    return error;
+}
+
+/* As map_events_wait(), but also for calls that have not returned yet.  Their
+ * addresses may have been mapped anew already, and a late event would seem to
+ * concern the new mapping.  Returns 0, or EAGAIN if changes never pause. */
+int
+map_events_drain(void)
+{
+    int error = protect(0, 0, false);
+
+    map_events_wait();
+    return error == EAGAIN ? EAGAIN : 0;
+}
+
+/* Suspends each thread that stores to the pages from 'start' to 'end', which
+ * must be subscribed and, if anonymous, present.  Returns 0 or a positive
+ * errno; map_events_release_stores() must follow in both cases. */
+int
+map_events_hold_stores(uintptr_t start, uintptr_t end)
+{
+    return protect(start, end, true);
+}
+
+/* Resumes those threads, whether the pages were replaced meanwhile or not. */
+void
+map_events_release_stores(uintptr_t start, uintptr_t end)
+{
+    struct uffdio_range range = { start, end - start };
+
+    if (protect(start, end, false) == EAGAIN) {
+        /* A thread must not stay suspended for want of a pause. */
+        control(UFFDIO_UNREGISTER, &range);
+        map_events_subscribe(start, end);
+    }
+    control(UFFDIO_WAKE, &range);
+}

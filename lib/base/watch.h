@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef BASE_WATCH_H
+#define BASE_WATCH_H 1
+
+/* Registered memory that the program frees or protects.
+ * =====================================================
+ *
+ * A kernel's device pins a region's pages, so a late access is harmless.  The
+ * library accesses the program's addresses, where it could crash the program
+ * or overwrite a new mapping.  A watch knows which pages of a region are still
+ * those that were registered:
+ *
+ *     change                      known by              later accesses
+ *     munmap, free, mremap,       map-events.h, and     fail on those pages
+ *     mmap over it, DONTNEED      watch_unmapping()
+ *     mprotect                    watch_protecting()    ask the kernel first
+ *     truncation of a file        nothing               ask the kernel first
+ *
+ * Asking is one system call per copy.  An access that is in progress during
+ * the change is not protected.
+ *
+ * Place: each region has a watch (verbs/mr.h).  The front end reports the
+ * calls that it interposes.
+ *
+ * Life cycle: watch_start() .. watch_stop().  The first watch starts a thread,
+ * and watch_shut_down() ends it.  A child of fork() starts without watches.
+ *
+ * Thread-safety: any thread.  The last group of functions may also be called
+ * by an allocator or a signal handler.
+ *
+ * Example:
+ *
+ *     if (watch_is_plain(watch) || watch_allows(watch, p, size, true)) {
+ *         memcpy(p, payload, size);
+ *     }
+ */
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/map-events.h"
+#include "base/range-tree.h"
+
+enum watch_flags {
+    WATCH_PLAIN = 1 << 0,       /* Set by an owner that has a fast path. */
+    WATCH_ASK = 1 << 1,         /* The kernel is asked before each access. */
+    WATCH_LOST = 1 << 2,        /* Some bit of 'lost' is set. */
+};
+
+/* All zeros is a watch that allows every access and is not plain. */
+struct watch {
+    _Atomic uint32_t flags;     /* enum watch_flags. */
+
+    /* Immutable from watch_start() on. */
+    bool is_shared;             /* Discarding its pages loses nothing. */
+    bool is_movable;            /* All of it is BACKING_ANONYMOUS, and events
+                                 * are reported for it. */
+    struct range_node node;     /* Its whole pages. */
+    _Atomic uint64_t *lost;     /* A bit per page; NULL: not started. */
+
+    _Atomic uint64_t few_lost;  /* 'lost', if 64 pages are enough. */
+    uint64_t changed_at;        /* watch_n_changes() after its last change;
+                                 * guarded by the lock of the watches. */
+};
+
+/* Returns whether WATCH_PLAIN is set and accesses need no further check. */
+static inline bool
+watch_is_plain(const struct watch *watch)
+{
+    /* Acquire: 'flags' is read after a handler's end has been seen. */
+    uint32_t busy = atomic_load_explicit(&map_events_busy,
+                                         memory_order_acquire);
+
+    return (busy | atomic_load_explicit(&watch->flags, memory_order_relaxed))
+           == WATCH_PLAIN;
+}
+
+int watch_start(struct watch *watch, void *base, size_t size, int *whyp);
+void watch_stop(struct watch *watch);
+void watch_shut_down(void);
+
+bool watch_allows(const struct watch *watch, const void *base, size_t size,
+                  bool write);
+bool watch_is_intact(const struct watch *watch);
+
+/* Returns where 'size' bytes are mapped that are to take the place of those at
+ * 'base', or NULL with errno. */
+typedef void *watch_replacer(void *base, size_t size, void *aux);
+int watch_replace_pages(const struct watch *watch, void *base, size_t size,
+                        watch_replacer *replacer, void *aux);
+
+bool watch_is_in_use(void);
+uint64_t watch_n_changes(void);
+bool watch_has_changed(const void *base, size_t size, uint64_t since);
+void watch_unmapping(const void *base, size_t size);
+void watch_protecting(const void *base, size_t size);
+
+#endif /* lib/base/watch.h */
