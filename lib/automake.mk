@@ -6,6 +6,8 @@ noinst_LTLIBRARIES += libpvrdma-base.la
 libpvrdma_base_la_CPPFLAGS = $(PV_CPPFLAGS)
 libpvrdma_base_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
 libpvrdma_base_la_SOURCES = \
+	lib/base/adopt.c \
+	lib/base/adopt.h \
 	lib/base/backing.c \
 	lib/base/backing.h \
 	lib/base/clock.h \
@@ -48,6 +50,7 @@ libpvrdma_base_la_SOURCES = \
 	lib/wire/chan-shm.h \
 	lib/wire/chan-stream.h \
 	lib/wire/counters.h \
+	lib/wire/direct.h \
 	lib/wire/grh.c \
 	lib/wire/grh.h \
 	lib/wire/marks.h \
@@ -73,6 +76,12 @@ libpvrdma_la_SOURCES = \
 	lib/attach/attach.h \
 	lib/attach/snapshot.c \
 	lib/attach/snapshot.h \
+	lib/direct/copy.c \
+	lib/direct/direct-private.h \
+	lib/direct/direct.c \
+	lib/direct/direct.h \
+	lib/direct/gate.c \
+	lib/direct/offer.c \
 	lib/endpoint/background.c \
 	lib/endpoint/cm.c \
 	lib/endpoint/cm.h \
@@ -136,6 +145,8 @@ libpvrdma_la_SOURCES = \
 	lib/progress/lane-unknown.c \
 	lib/progress/progress.h \
 	lib/progress/volley.c \
+	lib/rc/bypass.c \
+	lib/rc/bypass.h \
 	lib/rc/execute.h \
 	lib/rc/marks.c \
 	lib/rc/marks.h \

@@ -23,7 +23,9 @@ TESTSUITE_AT = \
 	tests/system/lib/cm.at \
 	tests/system/lib/containers.at \
 	tests/system/lib/lanes.at \
+	tests/system/lib/direct.at \
 	tests/system/lib/last-send.at \
+	tests/system/lib/memory.at \
 	tests/system/lib/limits.at \
 	tests/system/lib/misbehave.at \
 	tests/system/lib/mpi.at \
@@ -75,6 +77,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/agent-ud.py \
 	tests/system/lib/interrupt.py \
 	tests/system/lib/port-garbage.py \
+	tests/system/lib/mpi-windows.py \
 	tests/system/lib/sysfs.py \
 	tests/system/lib/vm-program.py \
 	tests/system/multihost/central.py \
@@ -269,6 +272,27 @@ noinst_PROGRAMS += tests/confined-socket
 tests_confined_socket_CPPFLAGS = $(PV_CPPFLAGS)
 tests_confined_socket_CFLAGS = $(AM_CFLAGS)
 tests_confined_socket_SOURCES = tests/programs/confined-socket.c
+
+# What registering a large region costs.
+noinst_PROGRAMS += tests/bench/registration
+tests_bench_registration_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
+tests_bench_registration_CFLAGS = $(AM_CFLAGS)
+tests_bench_registration_SOURCES = tests/bench/registration.c \
+	tests/bench/pair.c tests/bench/pair.h
+tests_bench_registration_LDADD = -libverbs
+
+# Cases about registered memory.
+noinst_PROGRAMS += tests/memory-cases
+tests_memory_cases_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
+tests_memory_cases_CFLAGS = $(AM_CFLAGS)
+tests_memory_cases_SOURCES = \
+	tests/programs/memory/adopted.c \
+	tests/programs/memory/freed.c \
+	tests/programs/memory/main.c \
+	tests/programs/memory/memory.h \
+	tests/programs/memory/peer.c \
+	tests/programs/memory/side.c
+tests_memory_cases_LDADD = -libverbs
 
 # A verbs program under remote control.
 noinst_PROGRAMS += tests/verbs-peer

@@ -59,6 +59,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/channel/channel-stream.c \
 	vswitchd-plugin/agent/channel/channel.c \
 	vswitchd-plugin/agent/channel/channel.h \
+	vswitchd-plugin/agent/channel/direct.c \
+	vswitchd-plugin/agent/channel/direct.h \
 	vswitchd-plugin/agent/channel/far-channel-private.h \
 	vswitchd-plugin/agent/channel/far-channel.c \
 	vswitchd-plugin/agent/channel/far-channel.h \

@@ -4,6 +4,7 @@
 #include "attach/attach.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -73,7 +74,7 @@ attach_down(struct attach *attach)
     attach->fd = -1;
     attach->state = ATTACH_DOWN;
     attach->vm_agreed = attach->vm_state_due = false;
-    attach->marks_agreed = false;
+    attach->marks_agreed = attach->direct_agreed = false;
     attach->lookup_agreed = false;
     while (!list_is_empty(&attach->output)) {
         free_packet(LIST_ELEMENT(attach->output.next, struct attach_packet,
@@ -190,7 +191,21 @@ attach_notify(struct attach *attach, struct port_msg_hdr *hdr,
     attach_send(attach, hdr, size, -1);
 }
 
-/* The same, with 'flags'. */
+/* The same, with a duplicate of 'fd' unless that is -1.  Lost, too, if the
+ * process has no room for the duplicate. */
+void
+attach_notify_fd(struct attach *attach, struct port_msg_hdr *hdr,
+                 enum port_msg_type type, size_t size, int fd)
+{
+    int copy = fd >= 0 ? fcntl(fd, F_DUPFD_CLOEXEC, 0) : -1;
+
+    if (copy >= 0 || fd < 0) {
+        port_msg_init(hdr, type, size, 0);
+        attach_send(attach, hdr, size, copy);
+    }
+}
+
+/* As attach_notify(), with 'flags'. */
 void
 attach_notify_flags(struct attach *attach, struct port_msg_hdr *hdr,
                     enum port_msg_type type, size_t size, uint16_t flags)
@@ -228,6 +243,9 @@ attach_request(struct attach *attach, struct port_msg_hdr *hdr,
     }
     if (type == PORT_MSG_HELLO && attach->can_hca) {
         hdr->flags |= PORT_HELLO_HCA;
+    }
+    if (type == PORT_MSG_HELLO && attach->can_direct) {
+        hdr->flags |= PORT_HELLO_DIRECT;
     }
     if (type == PORT_MSG_HELLO && attach->is_vm) {
         hdr->flags |= PORT_HELLO_VM;
@@ -519,6 +537,16 @@ handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
             attach->ops->marks(attach->aux, (const void *) hdr);
         }
         break;
+    case PORT_MSG_DIRECT_GROUP:
+    case PORT_MSG_DIRECT_SHARE:
+    case PORT_MSG_DIRECT_UNSHARE:
+        if (!attach->can_direct) {
+            return EPROTO;
+        }
+        attach->direct_agreed = true;
+        attach->ops->direct(attach->aux, (const void *) hdr,
+                            hdr->type == PORT_MSG_DIRECT_SHARE ? fds[0] : -1);
+        break;
     case PORT_MSG_NEIGHBOUR:
         if (attach->vm_agreed) {
             attach->ops->neighbour(attach->aux, (const void *) hdr);
@@ -575,8 +603,8 @@ attach_refuse_channel(struct attach *attach, uint32_t id)
 
 /* The descriptors of 'packet', 'size' bytes, found no room in this process,
  * which is no reason to lose all that it has.  A channel is refused: others
- * may have wanted it.  A further lane can be done without, and a stream is
- * said to be over.  Returns false if it is something else. */
+ * may have wanted it.  A further lane or a peer's memory can be done without,
+ * and a stream is said to be over.  Returns false for anything else. */
 static bool
 lose_descriptors(struct attach *attach, const void *packet, size_t size)
 {
@@ -601,7 +629,7 @@ lose_descriptors(struct attach *attach, const void *packet, size_t size)
     } else if (hdr.type == PORT_MSG_LANE && size == sizeof lane) {
         memcpy(&lane, packet, sizeof lane);
         attach->ops->lane(attach->aux, &lane, -1);
-    } else {
+    } else if (hdr.type != PORT_MSG_DIRECT_SHARE) {
         return false;
     }
     return true;

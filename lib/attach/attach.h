@@ -30,6 +30,7 @@
 #include <stdint.h>
 
 #include "base/list.h"
+#include "wire/direct.h"
 #include "wire/marks.h"
 #include "wire/port-msg-cm.h"
 #include "wire/port-msg-hca.h"
@@ -83,6 +84,9 @@ struct attach_ops {
     /* Answer to attach_ask_neighbour(); called only with 'is_vm'. */
     void (*neighbour)(void *aux, const struct port_msg_neighbour *);
 
+    /* Called only with 'can_direct'.  'fd' is the callee's, or -1. */
+    void (*direct)(void *aux, const struct port_msg_direct *, int fd);
+
     /* The connection is gone. */
     void (*down)(void *aux);
 };
@@ -102,6 +106,8 @@ struct attach {
     uint32_t next_xid;
     bool can_hca;               /* Said in HELLO.  The owner sets it before
                                  * attach_connect(). */
+    bool can_direct;            /* As 'can_hca', for direct copies. */
+    bool direct_agreed;         /* This agent knows direct copies. */
     bool was_up;                /* Said in HELLO, too: it has been UP. */
     bool marks_agreed;          /* This agent knows execution marks. */
     bool lookup_agreed;         /* This agent knows CM_LOOKUP. */
@@ -142,6 +148,8 @@ void attach_report_vm(struct attach *, uint32_t device_version,
 void attach_refuse_channel(struct attach *, uint32_t id);
 void attach_notify(struct attach *, struct port_msg_hdr *,
                    enum port_msg_type, size_t size);
+void attach_notify_fd(struct attach *, struct port_msg_hdr *,
+                      enum port_msg_type, size_t size, int fd);
 void attach_notify_flags(struct attach *, struct port_msg_hdr *,
                          enum port_msg_type, size_t size, uint16_t flags);
 

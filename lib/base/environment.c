@@ -15,7 +15,8 @@ environment_flag(const char *name, bool fallback)
 {
     static const char *const words[][2] = {
         { "no", "yes" }, { "n", "y" }, { "off", "on" }, { "0", "1" },
-        { "false", "true" }, { "disable", "enable" }, { "disabled", "enabled" },
+        { "false", "true" }, { "disable", "enable" },
+        { "disabled", "enabled" },
     };
     const char *value = getenv(name);
 

@@ -21,7 +21,7 @@ static bool
 side_of(const struct range_node *parent, const struct range_node *node)
 {
     return node->start != parent->start ? node->start > parent->start
-                                        : (uintptr_t) node > (uintptr_t) parent;
+           : (uintptr_t) node > (uintptr_t) parent;
 }
 
 /* Recomputes 'max_end' of 'node', and returns 'node'. */

@@ -114,7 +114,8 @@ apply_change(struct range_node *node, void *aux)
     const struct change *change = aux;
     struct watch *watch = watch_of(node);
 
-    if (change->kind == DISCARDED && watch->is_shared) {
+    if (change->kind == DISCARDED
+        && (watch->is_shared || atomic_load(&watch->flags) & WATCH_ADOPTED)) {
         return;
     }
     if (change->kind != PROTECTED) {
@@ -135,8 +136,9 @@ apply_change(struct range_node *node, void *aux)
 static void
 handle_event(enum map_event event, uintptr_t start, uintptr_t end)
 {
-    struct change change = { event == MAP_EVENT_UNMAPPED ? UNMAPPED : DISCARDED,
-                             start, end };
+    struct change change = {
+        event == MAP_EVENT_UNMAPPED ? UNMAPPED : DISCARDED, start, end,
+    };
 
     lock_watches();
     for (int i = 0; i < N_AREAS && change.kind == UNMAPPED; i++) {
@@ -250,6 +252,92 @@ watch_has_changed(const void *base, size_t size, uint64_t since)
                      &search);
     unlock_watches();
     return search.found || !populate_can_access(base, size, false);
+}
+
+/* Runs of pages. */
+
+/* Marks the whole pages at 'base' as lost, in 'watch' alone. */
+void
+watch_forget_pages(struct watch *watch, const void *base, size_t size)
+{
+    struct change change = { UNMAPPED, (uintptr_t) base,
+                             (uintptr_t) base + size };
+
+    lock_watches();
+    apply_change(&watch->node, &change);
+    unlock_watches();
+}
+
+static bool
+find_kept(const struct watch *watch, uintptr_t *startp, uintptr_t end,
+          uintptr_t *run_endp)
+{
+    const size_t page_size = getpagesize();
+    uintptr_t at = *startp > watch->node.start ? *startp : watch->node.start;
+
+    end = end < watch->node.end ? end : watch->node.end;
+    while (at < end && has_lost(watch, at, at + 1)) {
+        at += page_size;
+    }
+    *startp = at;
+    while (at < end && !has_lost(watch, at, at + 1)) {
+        at += page_size;
+    }
+    *run_endp = at;
+    return at > *startp;
+}
+
+/* Finds the first run of pages that 'watch' has not lost, from the page at
+ * '*startp' up to 'end', and stores its bounds in '*startp' and '*run_endp'.
+ * Returns false if there is none. */
+bool
+watch_find_kept(const struct watch *watch, uintptr_t *startp, uintptr_t end,
+                uintptr_t *run_endp)
+{
+    map_events_wait();
+    return find_kept(watch, startp, end, run_endp);
+}
+
+struct run_search {
+    uintptr_t start;            /* The range to search... */
+    uintptr_t end;              /* ...and its end. */
+    uintptr_t run_start;        /* The lowest run so far; 'end': none. */
+    uintptr_t run_end;          /* Its end. */
+};
+
+/* A range_visitor for the struct run_search 'aux'. */
+static void
+search_adopted(struct range_node *node, void *aux)
+{
+    const struct watch *watch = watch_of(node);
+    struct run_search *search = aux;
+    uintptr_t start = search->start;
+    uintptr_t run_end = 0;
+
+    if (atomic_load(&watch->flags) & WATCH_ADOPTED
+        && find_kept(watch, &start, search->end, &run_end)
+        && start < search->run_start) {
+        search->run_start = start;
+        search->run_end = run_end;
+    }
+}
+
+/* As watch_find_kept(), in all watches with WATCH_ADOPTED. */
+bool
+watch_find_adopted(uintptr_t *startp, uintptr_t end, uintptr_t *run_endp)
+{
+    struct run_search search = { *startp, end, end, end };
+
+    if (is_locking || page_floor(*startp) != *startp || end <= *startp) {
+        return false;
+    }
+    map_events_wait();
+    lock_watches();
+    range_tree_visit(&watches, *startp, end, search_adopted, &search);
+    unlock_watches();
+    *startp = search.run_start;
+    *run_endp = search.run_end;
+    return search.run_start < end;
 }
 
 /* Accesses. */

@@ -49,6 +49,7 @@ enum watch_flags {
     WATCH_PLAIN = 1 << 0,       /* Set by an owner that has a fast path. */
     WATCH_ASK = 1 << 1,         /* The kernel is asked before each access. */
     WATCH_LOST = 1 << 2,        /* Some bit of 'lost' is set. */
+    WATCH_ADOPTED = 1 << 3,     /* It is an adoption's (adopt.h). */
 };
 
 /* All zeros is a watch that allows every access and is not plain. */
@@ -92,7 +93,11 @@ bool watch_is_intact(const struct watch *watch);
 typedef void *watch_replacer(void *base, size_t size, void *aux);
 int watch_replace_pages(const struct watch *watch, void *base, size_t size,
                         watch_replacer *replacer, void *aux);
+void watch_forget_pages(struct watch *watch, const void *base, size_t size);
+bool watch_find_kept(const struct watch *watch, uintptr_t *startp,
+                     uintptr_t end, uintptr_t *run_endp);
 
+bool watch_find_adopted(uintptr_t *startp, uintptr_t end, uintptr_t *run_endp);
 bool watch_is_in_use(void);
 uint64_t watch_n_changes(void);
 bool watch_has_changed(const void *base, size_t size, uint64_t since);

@@ -11,7 +11,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/environment.h"
 #include "base/watch.h"
+#include "direct/direct.h"
 #include "endpoint/cm.h"
 #include "hca/shadow.h"
 #include "rc/rc.h"
@@ -146,8 +148,9 @@ static int
 endpoint_init(struct endpoint *endpoint, const struct device_ops *ops,
               void *aux)
 {
-    static const struct engine *const engines[] = { &rc_engine, &ud_engine,
-                                                    &hca_engine, NULL };
+    static const struct engine *const engines[] = {
+        &rc_engine, &ud_engine, &hca_engine, &direct_engine, NULL
+    };
     struct device *device = &endpoint->device;
     int error = device_init(device, engines, ops, aux);
 
@@ -181,6 +184,7 @@ device_open(const char *port_dir, const struct device_ops *ops, void *aux,
         error = attach_init(&device->attach, port_dir, &session_attach_ops,
                             device);
         device->attach.is_vm = ops && ops->vm;
+        device->attach.can_direct = environment_flag("PVRDMA_DIRECT", true);
         device->attach.can_hca = shadow_is_possible();
     }
     if (!error) {

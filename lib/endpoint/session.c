@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "direct/direct.h"
 #include "endpoint/cm.h"
 #include "endpoint/endpoint.h"
 #include "hca/shadow.h"
@@ -364,6 +365,7 @@ const struct attach_ops session_attach_ops = {
     .cm = cm_handle,
     .marks = channel_handle_marks,
     .neighbour = handle_neighbour,
+    .direct = direct_handle,
     .down = handle_down,
 };
 

@@ -187,6 +187,7 @@ shadow_atomic_take(struct mr *mr, struct shadow_link *link)
     if (!error) {
         struct shadow_mr *s = (struct shadow_mr *) shadow_mr_find(mr, link);
         s->atomic = pd->atomic;
+        ENGINES_CALL(link->device, objects.mr_offloading, mr);
         /* Release: pairs with the acquire in reply.c. */
         atomic_store_explicit(&mr->executor, s, memory_order_release);
         device_pass_lanes(link->device);

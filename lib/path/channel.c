@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "direct/direct.h"
 #include "hca/shadow.h"
 #include "path/channel.h"
 #include "path/spread.h"
@@ -83,7 +84,7 @@ channel_open_lane(struct device *device, struct channel *channel, int shm_fd,
     lane->stream = LANE_NO_STREAM;
     spin_unlock(&lane->lock);
     if (channel) {
-        ud_add_lane(device, lane, channel);
+        ENGINES_CALL(device, device.lane_added, device, lane, channel);
     }
     *lanep = lane;
     return 0;
@@ -193,6 +194,7 @@ channel_hang_up(struct device *device, struct channel *channel)
     end_lanes(channel);
     close_watched(device, &channel->doorbell);
     channel->hung_up = true;
+    direct_channel_closed(device, channel);
 }
 
 /* Ends 'channel': what QPs have outstanding on it fails. */
@@ -200,6 +202,7 @@ void
 channel_close(struct device *device, struct channel *channel)
 {
     end_lanes(channel);
+    direct_channel_closed(device, channel);
     channel_lanes_end_moves(device, channel);
     qp_goal_end_channel(device, channel);
     shadow_leave_end_channel(device, channel);
@@ -715,7 +718,7 @@ channel_stream_open(struct device *device, struct channel *channel, int fd,
                                           .generation = generation };
     spin_unlock(&lane->lock);
     channel->lanes[number] = lane;
-    ud_add_lane(device, lane, channel);
+    ENGINES_CALL(device, device.lane_added, device, lane, channel);
     return 0;
 }
 

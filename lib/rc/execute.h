@@ -70,7 +70,8 @@ execute_is_whole(const struct qp *qp, const struct visit *v, uint32_t psn)
 {
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
 
-    return PV_LIKELY(!(~v->flags & (CHAN_FIRST | CHAN_LAST)))
+    return PV_LIKELY((v->flags & (CHAN_FIRST | CHAN_LAST | CHAN_REFERENCE))
+                     == (CHAN_FIRST | CHAN_LAST))
            && PV_LIKELY(v->whole || v->length < ACK_LARGE)
            && PV_LIKELY(!qp->resp.unusual)
            && PV_LIKELY(psn == qp->resp.psn)

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "rc/bypass.h"
 #include "rc/responder.h"
 #include "transport/transport-provider.h"
 #include "verbs/cursor.h"
@@ -90,6 +91,10 @@ send_pieces(struct qp *qp, struct lane *lane, const struct swqe *wqe,
     mr_holds_init(&holds);
     if (PV_UNLIKELY(!t)) {
         return EAGAIN;
+    } else if (PV_UNLIKELY(size >= BYPASS_MIN_REFERENCE && lane->bypass)
+               && bypass_can_refer(qp, wqe, size)) {
+        return bypass_send_reference(
+            qp, wqe, segment_w0(qp, wqe, wqe->opcode, size, flags));
     } else if (size && size == wqe->length && wqe->n_sge == 1
                && mr_span(lane, qp->pd, wqe->sge, size, 0, &iov->base)) {
         iov[n_iov++].size = size;
@@ -213,6 +218,11 @@ static inline int
 send_next(struct qp *qp, struct lane *lane, struct swqe *wqe,
           uint32_t max_psns, struct cq_poller *poller)
 {
+    int result = bypass_try(qp, lane, wqe, poller);
+
+    if (PV_UNLIKELY(result != ENOENT)) {
+        return result;
+    }
     if (PV_UNLIKELY(wqe->flags & WR_FENCE || wqe->opcode >= WR_RDMA_READ)) {
         if (!may_start(qp, wqe)) {
             return EBUSY;
@@ -313,6 +323,14 @@ send_new(struct qp *qp, struct lane *lane, struct swqe *wqe)
 {
     struct send_queue *r = &qp->sq;
     int error = EBUSY;
+
+    if (PV_UNLIKELY(lane->bypass != NULL)) {
+        int result = wqe->length > TRANSPORT_WHOLE
+                     ? EBUSY : bypass_try(qp, lane, wqe, NULL);
+        if (result != ENOENT) {
+            return !result;
+        }
+    }
 
     /* The compiler makes a copy for each opcode. */
 #define SEND(OPCODE) \
@@ -428,6 +446,10 @@ requester_ack_to(struct qp *qp, uint32_t psn, struct cq_poller *poller)
     }
     if (PV_UNLIKELY(r->source_left)) {
         sq_pull(qp);
+    }
+    if (PV_UNLIKELY(r->awaits_idle) && r->tail == r->sent) {
+        r->awaits_idle = false;
+        turn_wait(qp_lane(qp), &r->turn);
     }
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/copy.h"
+#include "rc/bypass.h"
 #include "rc/execute.h"
 #include "rc/rc.h"
 #include "transport/transport-provider.h"
@@ -239,6 +240,7 @@ responder_place_send(struct qp *qp, const struct transport_rx *rx,
     }
     bool too_long = (uint64_t) qp->resp.offset + rx->length > rwqe->length;
     int error = too_long ? EMSGSIZE
+                : flags & CHAN_REFERENCE ? bypass_fetch(qp, rx, rwqe)
                 : cursor_scatter(qp->recv_pd, rwqe->sge, rwqe->n_sge,
                                  qp->resp.offset, qp_lane(qp)->transport, rx);
 
@@ -249,6 +251,8 @@ responder_place_send(struct qp *qp, const struct transport_rx *rx,
             return EACCES;
         }
         qp->resp.offset += rx->length;
+    } else if (error == ESTALE) {
+        nak(qp, CHAN_NAK_SEQUENCE);
     } else if (too_long && qp->type == QP_UC) {
         nak(qp, CHAN_NAK_INV_REQ);      /* The receive is for the next. */
     } else if (error != EAGAIN) {
@@ -416,6 +420,11 @@ responder_handle(struct qp *qp, const struct transport_rx *rx,
                  struct cq_poller *poller)
 {
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
+    struct transport_rx segment;
+
+    if (PV_UNLIKELY(chan_flags(rx->hdr.w0) & CHAN_REFERENCE)) {
+        rx = bypass_decode(qp_lane(qp), rx, &segment);
+    }
     unsigned int op = chan_op(rx->hdr.w0);
     unsigned int flags = chan_flags(rx->hdr.w0);
 

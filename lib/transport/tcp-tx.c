@@ -75,8 +75,8 @@ is_foreign(const struct tcp_tx *tx, const struct iovec *iov)
 }
 
 /* Ends the stream if the program has taken away memory that pieces point to.
- * Their messages cannot be left out.  They are repeated on the next stream, and
- * fail then. */
+ * Their messages cannot be left out.  They are repeated on the next stream,
+ * and fail then. */
 static void
 check_foreign(struct tcp_lane *lane)
 {

@@ -108,6 +108,7 @@ struct device {
     struct paths *paths;        /* path/ */
     struct ud_device *ud;       /* ud/ */
     struct shadow_device *hca;  /* hca/ */
+    struct direct_device *direct;       /* direct/ */
     const struct qp_observer *observer; /* Registered by path/. */
 
     pthread_mutex_t mutex;
@@ -144,6 +145,7 @@ struct device {
     /* Memory keys: changes under 'keys_lock', lookups under any lane. */
     struct spinlock keys_lock;
     struct id_table keys;
+    _Atomic uint64_t last_pd_serial;
 
     /* Guarded by 'mutex'. */
     struct list answers;        /* That calls wait for: see answer.h. */
@@ -195,6 +197,9 @@ void device_run_control(struct device *);
 bool device_wait(struct device *, uint64_t end_ns);
 void device_pass_lanes(struct device *);
 void device_count_mr(struct device *, uint64_t size, bool add);
+void device_quiesce_locked(struct device *);
+void device_count_direct(struct device *, int n_regions);
+void device_note_not_direct(struct device *, enum counters_not_direct);
 void device_note_unwatched(struct device *, int why);
 int device_new_lane(struct device *, struct lane **);
 

@@ -157,9 +157,16 @@ void
 device_quiesce(struct device *device)
 {
     pthread_mutex_lock(&device->mutex);
+    device_quiesce_locked(device);
+    pthread_mutex_unlock(&device->mutex);
+}
+
+/* The same with the mutex held. */
+void
+device_quiesce_locked(struct device *device)
+{
     device_pass_lanes(device);
     ENGINES_CALL(device, device.quiesce, device);
-    pthread_mutex_unlock(&device->mutex);
 }
 
 /* Counts a region of 'size' bytes, or one less. */
@@ -173,6 +180,30 @@ device_count_mr(struct device *device, uint64_t size, bool add)
         atomic_fetch_add(&counters->mr_bytes, add ? size : -size);
     }
     pthread_mutex_unlock(&device->mutex);
+}
+
+/* Adds 'n_regions' to those that take direct copies.  The mutex is held. */
+void
+device_count_direct(struct device *device, int n_regions)
+{
+    struct counters_head *counters = atomic_load(&device->counters);
+
+    if (counters) {
+        atomic_fetch_add(&counters_memory(counters)->n_direct, n_regions);
+    }
+}
+
+/* Counts a region that takes no direct copies, and 'why'.  Any lock may be
+ * held. */
+void
+device_note_not_direct(struct device *device, enum counters_not_direct why)
+{
+    spin_lock(&device->refusals_lock);
+    if (device->refusals_page) {
+        atomic_fetch_add(
+            &counters_memory(device->refusals_page)->n_not_direct[why], 1);
+    }
+    spin_unlock(&device->refusals_lock);
 }
 
 /* Shows in the counters page 'why' a region gets no events: see watch_start().

@@ -21,8 +21,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct chan_reth;
 struct channel;
 struct cq_poller;
+struct cursor;
 struct device;
 struct lane;
 struct mr;
@@ -72,6 +74,9 @@ struct engine_object_ops {
     /* A fast region that has a 'shadow' was invalidated.  Its lock and a lane
      * are held.  When this returns, no device lets a peer in. */
     void (*mr_invalidated)(struct mr *);
+
+    /* The region is about to get an 'executor'.  The mutex is held. */
+    void (*mr_offloading)(struct mr *);
 
     /* Executes an atomic operation (enum wr_opcode) on a region that has an
      * 'executor'.  A lane is held.  Returns 0 or a positive errno. */
@@ -175,6 +180,38 @@ struct offload_ops {
     /* The peer is gone, or must not be talked to any more.  After it the lane
      * has no offload. */
     void (*die)(struct lane *);
+};
+
+enum bypass_result {
+    BYPASS_NO,                  /* The request has to take the transport. */
+    BYPASS_LATER,               /* It could be executed. */
+    BYPASS_PART,                /* sq_bypassed() has grown. */
+    BYPASS_DONE,                /* It is executed. */
+    BYPASS_LOST,                /* It may or may not have had its effect. */
+};
+
+/* The fewest bytes of a SEND's segment that go by reference. */
+#define BYPASS_MIN_REFERENCE 16384
+
+/* A lane with a bypass also reaches some of the peer's memory without its
+ * transport.  The lane is held. */
+struct bypass {
+    /* Executes a step of the RC request at 'sent', a WRITE, READ or atomic
+     * operation with a length; or without 'may_start' only checks it. */
+    enum bypass_result (*execute)(struct bypass *, struct qp *,
+                                  const struct swqe *, bool may_start);
+
+    /* Returns whether the QP's peer can fetch this range of a local region. */
+    bool (*can_refer)(struct bypass *, const struct qp *,
+                      const struct chan_reth *);
+
+    /* Copies a range that the peer has named to a cursor.  Returns 0, EACCES
+     * for a fault of the cursor, or ESTALE if the peer has to send it. */
+    int (*fetch)(struct bypass *, const struct qp *, const struct chan_reth *,
+                 struct cursor *);
+
+    /* A QP enters or leaves the lane, or has a new state or new rights. */
+    void (*update)(struct lane *, const struct qp *, bool is_on_lane);
 };
 
 struct engine {

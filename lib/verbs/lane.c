@@ -189,6 +189,9 @@ lane_add_qp(struct lane *lane, struct qp *qp)
     if (!error) {
         map_insert(&lane->map, qp);
         qp->engine->enter_lane(qp);
+        if (lane->bypass) {
+            lane->bypass->update(lane, qp, true);
+        }
     }
     return error;
 }
@@ -221,6 +224,9 @@ lane_remove_qp(struct lane *lane, struct qp *qp)
     turn_leave(&qp->sq.turn);
     lane_note_gone(lane, qp->qpn);
     qp->engine->leave_lane(qp, lane);
+    if (lane->bypass) {
+        lane->bypass->update(lane, qp, false);
+    }
     if (lane->partial_qp == qp) {
         lane->partial_qp = NULL;
     }

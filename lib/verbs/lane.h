@@ -37,6 +37,7 @@
 #include "verbs/volley.h"
 #include "wire/chan-msg.h"
 
+struct bypass;
 struct channel;
 struct cq_poller;
 struct device;
@@ -176,6 +177,7 @@ struct lane {
     const struct offload_ops *offload;  /* ...this: see engine.h... */
     struct shadow_lane *shadow;         /* ...whose this is... */
     struct express_lane express;        /* ...and this. */
+    struct bypass *bypass;              /* See engine.h; or NULL. */
     uint32_t epoch;             /* Grows with each new transport. */
     bool dead;
     struct lane_map map;

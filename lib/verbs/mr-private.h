@@ -134,7 +134,7 @@ mr_piece_at(const struct mr *mr, uint64_t addr, size_t length, bool write,
         *basep = piece.base;
         return piece.size;
     }
-    *basep = mr->extents[0].base + offset;
+    *basep = atomic_load_explicit(&mr->base, memory_order_relaxed) + offset;
     return length;
 }
 

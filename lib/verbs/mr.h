@@ -19,8 +19,8 @@
  * the extent that an address lies in is found by a shift; in other lists by
  * bisection.
  *
- * A region of one extent has a watch (watch.h), so that accesses fail where the
- * program has freed or protected its memory.
+ * A region of one extent has a watch (watch.h), so that accesses fail where
+ * the program has freed or protected its memory.
  *
  * A guest's regions have no extents.  They store addresses on its bus (bus.h)
  * and translate them at each access, which fails where nothing is mapped, so
@@ -53,9 +53,11 @@
 
 #include "base/watch.h"
 
+struct adoption;
 struct bus;
 struct control_op;
 struct device;
+struct direct_mr;
 struct mr_fast;
 struct shadow_ghost;
 struct shadow_mr;
@@ -64,6 +66,7 @@ struct shadow_told;
 
 struct pd {
     struct device *device;      /* Immutable. */
+    uint64_t serial;            /* Immutable; unique on the device. */
     _Atomic uint32_t n_users;   /* QPs, MRs, MWs, AHs, SRQs in it. */
     void *aux;                  /* The front end's. */
     struct shadow_pd *shadows;  /* On devices; the device's mutex's. */
@@ -109,7 +112,12 @@ struct mr {
     _Atomic uint64_t shadow_error;      /* Why it cannot be on one: errno, and
                                          * device's 'shadow_epoch' << 16. */
 
-    struct watch watch;         /* Started, and plain, for one extent. */
+    /* For a region of one extent. */
+    struct watch watch;
+    uint8_t *_Atomic base;      /* The first byte, while 'watch' is plain. */
+    const struct adoption *_Atomic adoption;    /* See mr_use_adoption(). */
+
+    struct direct_mr *direct;   /* The direct engine's, or NULL. */
 
     /* Immutable after creation. */
     enum mr_kind kind;
@@ -161,5 +169,6 @@ int mr_reg(struct pd *, const struct mr_extent *, size_t n_extents,
 int mr_replace(struct mr *, struct mr_args *, struct mr **);
 void mr_reg_async(const struct mr_args *, struct control_op *);
 int mr_dereg(struct mr *);
+void mr_use_adoption(struct mr *, const struct adoption *);
 
 #endif /* lib/verbs/mr.h */

@@ -195,6 +195,9 @@ qp_set_state(struct qp *qp, enum qp_state state)
     atomic_store_explicit(&qp->row->qp,
                           counters_qp_word(qp->qpn, state, qp->type),
                           memory_order_relaxed);
+    if (qp_lane(qp)->bypass) {
+        qp_lane(qp)->bypass->update(qp_lane(qp), qp, true);
+    }
 }
 
 /* Moves 'qp', whose lane is held, to the error state and flushes its

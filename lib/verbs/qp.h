@@ -198,9 +198,15 @@ struct send_queue {
                                          * completed. */
             bool source_left;           /* The QP's source may have more: the
                                          * queue was full. */
+            bool awaits_idle;           /* The WQE at 'sent' takes the bypass
+                                         * when those before it completed. */
         };
-        uint32_t unusual_acks;          /* Either of these. */
+        uint32_t unusual_acks;          /* Any of these. */
     };
+    uint8_t n_passed_over;      /* Requests in a row that could have waited for
+                                 * the bypass, and did not. */
+    uint32_t bypassed_index;    /* The WQE of which the bypass... */
+    uint32_t bypassed;          /* ...has copied so many bytes. */
     uint32_t held_from;
     struct turn turn;           /* Waits for room on the lane. */
 };
@@ -376,6 +382,20 @@ static inline const struct engine_qp_ops *
 qp_executor(const struct qp *qp)
 {
     return qp->bound == QP_OFFLOADED ? qp_lane(qp)->offload->qp : qp->engine;
+}
+
+/* Returns the bytes that a bypass has copied of the WQE at 'sent'. */
+static inline uint32_t
+sq_bypassed(const struct send_queue *sq)
+{
+    return sq->bypassed_index == sq->sent ? sq->bypassed : 0;
+}
+
+static inline void
+sq_set_bypassed(struct send_queue *sq, uint32_t size)
+{
+    sq->bypassed_index = sq->sent;
+    sq->bypassed = size;
 }
 
 /* Posting sends. */

@@ -70,6 +70,8 @@ forget_sends(struct qp *qp)
     r->sent_ofs = 0;
     r->fail_status = 0;
     r->n_rd = 0;
+    r->bypassed = 0;
+    r->awaits_idle = false;
     r->held = r->draining = false;
 }
 

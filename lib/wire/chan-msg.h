@@ -94,6 +94,8 @@ enum chan_flags {
     CHAN_POOL = 1 << 3,         /* Payload lies in the pool (memcpy path). */
     CHAN_ACK_REQ = 1 << 4,      /* Last: the requester has a completion to give
                                  * for it, as BTH's AckReq (IBTA 9.2.2). */
+    CHAN_REFERENCE = 1 << 5,    /* A SEND's payload is a struct chan_reference,
+                                 * and CHAN_LAST is clear: see direct.h. */
 };
 
 /* AETH syndromes, IBTA table 47 and 48. */
@@ -110,6 +112,13 @@ struct chan_reth {
     uint64_t va;                /* In the responder's region's iova space. */
     uint32_t rkey;
     uint32_t length;            /* Of the whole verbs message, bytes. */
+};
+
+/* A segment of a SEND whose payload is in the sender's memory. */
+struct chan_reference {
+    struct chan_reth payload;   /* By the sender's key; one segment at most. */
+    uint32_t imm;               /* The segment's extension, if it has one. */
+    uint32_t flags;             /* The segment's enum chan_flags. */
 };
 
 struct chan_atomic_eth {

@@ -62,13 +62,36 @@ struct counters_head {
     _Atomic uint32_t n_refusals[N_REFUSALS];    /* In this session. */
 };
 
+/* Why a region takes no direct copies.  New kinds go to the end. */
+enum counters_not_direct {
+    NOT_DIRECT_SMALL,           /* It has too few whole pages. */
+    NOT_DIRECT_KIND,            /* Its memory cannot be adopted. */
+    NOT_DIRECT_PINNED,          /* A device has pinned pages of the process. */
+    NOT_DIRECT_LIMIT,           /* There are too many such regions. */
+    NOT_DIRECT_RESOURCES,       /* Memory or descriptors are lacking. */
+    NOT_DIRECT_FILE,            /* It is not in one sealed file of a VM. */
+    NOT_DIRECT_HCA,             /* An HCA executes its atomic operations. */
+    NOT_DIRECT_STOPPED,         /* A peer stopped during a copy. */
+    N_NOT_DIRECT
+};
+
 /* The state of a session's registered memory.  A library that does not know it
  * leaves zeros. */
 #define COUNTERS_MEMORY_OFS 2048
+#define COUNTERS_N_DIRECT 16
 struct counters_memory {
     _Atomic uint32_t unwatched; /* Why some region is not protected against
                                  * free(), as an errno; 0: all are. */
+    _Atomic uint32_t n_direct;  /* Regions that take direct copies now. */
+    _Atomic uint32_t n_not_direct[N_NOT_DIRECT];        /* In this session. */
+
+    /* Direct copies that this session made; lanes add to different words. */
+    struct {
+        _Atomic uint64_t n_copies __attribute__((aligned(64)));
+    } direct[COUNTERS_N_DIRECT];
 };
+_Static_assert(COUNTERS_MEMORY_OFS + sizeof(struct counters_memory)
+               <= COUNTERS_HEAD_SIZE, "memory");
 
 static inline struct counters_memory *
 counters_memory(struct counters_head *head)

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "wire/direct.h"
 #include "wire/marks.h"
 #include "wire/port-msg-cm.h"
 #include "wire/port-msg-hca.h"
@@ -77,6 +78,14 @@ static const struct port_msg_rule rules[] = {
     { PORT_MSG_MARKS, "marks",
       { sizeof(struct port_msg_marks), 0, false },
       { sizeof(struct port_msg_marks), 0, false } },
+    { PORT_MSG_DIRECT_GROUP, "direct-group",
+      NONE, { sizeof(struct port_msg_direct), 0, false } },
+    { PORT_MSG_DIRECT_SHARE, "direct-share",
+      { sizeof(struct port_msg_direct), 1, false },
+      { sizeof(struct port_msg_direct), 1, false } },
+    { PORT_MSG_DIRECT_UNSHARE, "direct-unshare",
+      { sizeof(struct port_msg_direct), 0, false },
+      { sizeof(struct port_msg_direct), 0, false } },
     { PORT_MSG_VM_STATE, "vm-state",
       { sizeof(struct port_msg_vm_state), 0, false }, NONE },
     { PORT_MSG_NEIGHBOUR, "neighbour",

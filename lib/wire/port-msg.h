@@ -83,6 +83,11 @@ enum port_msg_type {
     PORT_MSG_CM = 28,           /* A connection message. */
     PORT_MSG_MARKS = 48,        /* What responders executed: marks.h. */
 
+    /* Direct copies: direct.h. */
+    PORT_MSG_DIRECT_GROUP = 56,
+    PORT_MSG_DIRECT_SHARE = 57,
+    PORT_MSG_DIRECT_UNSHARE = 58,
+
     /* Notices of a VM's device; the agent answers NEIGHBOUR with the same. */
     PORT_MSG_VM_STATE = 29,     /* Its device version and latest problem. */
     PORT_MSG_NEIGHBOUR = 30,    /* The MAC of another port. */

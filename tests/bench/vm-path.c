@@ -4,11 +4,12 @@
 
 /* Traffic through the PVRDMA device, from the tests' driver.
  *
- * usage: vm-path [-c] [-p] [-1] [-d SOCKET,IPV4]... TEST N SIZE
+ * usage: vm-path [-c] [-g] [-p] [-1] [-d SOCKET,IPV4]... TEST N SIZE
  *
  *   -d  a running pvrdma-vm and its port's address; twice for two guests.
  *       Without, the devices and an agent are threads of this process.
  *   -p  those threads poll the doorbells
+ *   -g  those devices are in a direct group
  *   -1  both QPs belong to one guest
  *   -c  the pages of the buffers are contiguous
  *
@@ -25,6 +26,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <sched.h>
 #include <stdio.h>
@@ -127,6 +129,8 @@ open_guest(struct guest *guest, int fd, bool contiguous)
                                        .contiguous = contiguous };
 
     check(vm_driver_open(fd, &config, &guest->driver), "probing");
+    check(fcntl(guest->driver->ram.fd, F_ADD_SEALS, F_SEAL_SHRINK) ? errno : 0,
+          "sealing the RAM");
     check(vm_driver_bind(guest->driver, 0, guest->gid), "binding the GID");
     check(vm_driver_create_context(guest->driver, &guest->context), "context");
     check(vm_driver_create_pd(&guest->context, &guest->pd), "PD");
@@ -415,14 +419,16 @@ main(int argc, char *argv[])
 {
     bool contiguous = false;
     bool polled = false;
+    bool direct = false;
     unsigned int n_guests = 2;
     unsigned int n_sockets = 0;
     int option = 0;
 
-    while ((option = getopt(argc, argv, "cp1d:")) != -1) {
+    while ((option = getopt(argc, argv, "cgp1d:")) != -1) {
         check(option == '?' || (option == 'd' && n_sockets == 2) ? EINVAL : 0,
               "options");
         contiguous = contiguous || option == 'c';
+        direct = direct || option == 'g';
         polled = polled || option == 'p';
         n_guests = option == '1' ? 1 : n_guests;
         if (option == 'd') {
@@ -435,6 +441,9 @@ main(int argc, char *argv[])
     uint32_t size = strtoul(argv[optind + 2], NULL, 10);
     struct fake_agent *agent = n_sockets ? NULL : fake_agent_create();
 
+    if (agent && direct) {
+        fake_agent_set_direct(agent, ~0u, 0);
+    }
     for (unsigned int i = 0; i < n_guests; i++) {
         int fd = agent ? start_device(&guests[i], agent, i, polled) : -1;
 

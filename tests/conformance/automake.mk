@@ -20,6 +20,7 @@ tests_libstandin_la_SOURCES = \
 	tests/conformance/harness/ends-main.c \
 	tests/conformance/harness/ends-main.h \
 	tests/support/fake-agent/fake-agent-channels.c \
+	tests/support/fake-agent/fake-agent-direct.c \
 	tests/support/fake-agent/fake-agent-hca.c \
 	tests/support/fake-agent/fake-agent-msgs.c \
 	tests/support/fake-agent/fake-agent-private.h \
@@ -53,6 +54,7 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/endpoint/control.c \
 	tests/conformance/verbs/cq.c \
 	tests/conformance/verbs/data.c \
+	tests/conformance/verbs/direct.c \
 	tests/conformance/verbs/errors.c \
 	tests/conformance/path/export.c \
 	tests/conformance/verbs/events.c \
@@ -171,6 +173,12 @@ tests_bench_message_path_CFLAGS = $(AM_CFLAGS)
 tests_bench_message_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
 tests_bench_message_path_LDADD = $(HCA_ENDS_LDADD)
 tests_bench_message_path_SOURCES = tests/bench/message-path.c
+noinst_PROGRAMS += tests/bench/direct-path
+tests_bench_direct_path_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
+tests_bench_direct_path_CFLAGS = $(AM_CFLAGS)
+tests_bench_direct_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
+tests_bench_direct_path_LDADD = $(HCA_ENDS_LDADD)
+tests_bench_direct_path_SOURCES = tests/bench/direct-path.c
 
 # What the PVRDMA device costs; run by tests/bench/vm.
 noinst_PROGRAMS += tests/bench/vm-path

@@ -6,6 +6,7 @@
 FUZZ_SECONDS = 30
 FUZZERS = \
 	tests/fuzz/fuzz-attach \
+	tests/fuzz/fuzz-direct \
 	tests/fuzz/fuzz-memcpy \
 	tests/fuzz/fuzz-nic \
 	tests/fuzz/fuzz-peer \
@@ -45,6 +46,11 @@ tests_fuzz_fuzz_attach_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_attach_LDADD = libpvrdma.la
 tests_fuzz_fuzz_attach_SOURCES = tests/fuzz/forms.h tests/fuzz/fuzz.h \
 	tests/fuzz/fuzz-attach.c
+
+tests_fuzz_fuzz_direct_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
+tests_fuzz_fuzz_direct_LDFLAGS = $(FUZZER_LINK)
+tests_fuzz_fuzz_direct_LDADD = libpvrdma.la
+tests_fuzz_fuzz_direct_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-direct.c
 
 tests_fuzz_fuzz_memcpy_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
 tests_fuzz_fuzz_memcpy_LDFLAGS = $(FUZZER_LINK)

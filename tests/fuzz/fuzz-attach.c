@@ -162,6 +162,13 @@ handle_marks(void *aux, const struct port_msg_marks *msg)
 }
 
 static void
+handle_direct(void *aux, const struct port_msg_direct *msg, int fd)
+{
+    see(msg, sizeof *msg);
+    FUZZ_CHECK(fd < 0 || !close(fd));
+}
+
+static void
 handle_word(void *aux)
 {
 }
@@ -177,7 +184,7 @@ static const struct attach_ops ops = {
     .peer_gids = handle_peer_gids, .members = handle_members,
     .answered = handle_answered, .cm = handle_cm, .down = handle_word,
     .neighbour = handle_neighbour, .marks = handle_marks,
-    .no_room = handle_word,
+    .no_room = handle_word, .direct = handle_direct,
 };
 
 /* A callback that 'ops' lacks would crash only the rare run that reaches it,
@@ -295,7 +302,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     last_xid = 0;
     FUZZ_CHECK(!attach_init(&attach, dir, &ops, NULL));
-    attach.is_vm = true;
+    attach.is_vm = attach.can_direct = true;
     FUZZ_CHECK(!attach_connect(&attach));
     int sock = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
     FUZZ_CHECK(sock >= 0);

@@ -43,7 +43,7 @@ vm_ram_init(struct vm_ram *ram, size_t size, bool contiguous)
     uint32_t n_pages = abi_pow2(size / PAGE + (size % PAGE != 0));
 
     *ram = (struct vm_ram) {
-        .fd = memfd_create("guest-ram", MFD_CLOEXEC),
+        .fd = memfd_create("guest-ram", MFD_CLOEXEC | MFD_ALLOW_SEALING),
         .file = MAP_FAILED,
         .bank_size = n_pages * PAGE / VM_RAM_N_BANKS,
         .free_pages = malloc(n_pages * sizeof *ram->free_pages),

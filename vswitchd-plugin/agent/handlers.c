@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "agent/channel/channel.h"
+#include "agent/channel/direct.h"
 #include "agent/channel/far-hca.h"
 #include "agent/channel/native-channel.h"
 #include "agent/cm/cm.h"
@@ -30,6 +31,7 @@
 #include "agent/ud/resolve.h"
 #include "openvswitch/vlog.h"
 #include "util.h"
+#include "wire/direct.h"
 #include "uuid.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_handlers);
@@ -169,6 +171,7 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
     if (port_check_vm(s->port)) {
         registry_refresh_soon();
     }
+    s->direct = (hdr->flags & PORT_HELLO_DIRECT) != 0;
     s->marks = (hdr->flags & PORT_HELLO_MARKS) != 0;
     reply.hdr.flags |= hdr->flags & (PORT_HELLO_MARKS | PORT_HELLO_LOOKUP);
     s->reader = (hdr->flags & PORT_HELLO_TRAFFIC) != 0;
@@ -190,6 +193,7 @@ handle_attrs(struct session *s, const struct port_msg_hdr *hdr,
     port_msg_init(&reply.hdr, PORT_MSG_ATTRS, sizeof reply, hdr->xid);
     port_get_attrs(s->port, &reply);
     native_offer(s);
+    direct_tell_session(s);
     session_send(s, &reply, sizeof reply, NULL, 0);
 }
 
@@ -604,6 +608,8 @@ static const struct handler {
     { PORT_MSG_CM_LOOKUP, cm_handle_lookup },
     { PORT_MSG_CM, cm_handle_message },
     { PORT_MSG_MARKS, marks_handle },
+    { PORT_MSG_DIRECT_SHARE, direct_handle },
+    { PORT_MSG_DIRECT_UNSHARE, direct_handle },
     { PORT_MSG_VM_STATE, vm_session_handle_state },
     { PORT_MSG_NEIGHBOUR, neighbour_handle },
 };

@@ -146,7 +146,9 @@ test_thread_takes_no_signals(void)
     struct conf_pair p;
     unsigned int before = count_deaf_threads();
     REQUIRE(use_devices(&p));
-    REQUIRE(count_deaf_threads() == before + 2);
+
+    /* One for each device, and one that watches the mappings. */
+    REQUIRE(count_deaf_threads() == before + 3);
 }
 
 /* A program that ends while its threads are busy with our objects. */

@@ -4,6 +4,7 @@
 #include "conformance/harness/conf-vm.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <sched.h>
 #include <stdlib.h>
@@ -497,6 +498,12 @@ conf_vm_open(struct conf_ep *ep)
     int error = boot(vm);
     if (error) {
         return error;
+    }
+
+    /* As QEMU seals a memory-backend-memfd. */
+    if (conf_mode->direct_ports
+        && fcntl(vm->driver->ram.fd, F_ADD_SEALS, F_SEAL_SHRINK)) {
+        return errno;
     }
 
     struct vm_device *dev = vm_host_device(vm->host);

@@ -69,6 +69,8 @@ struct conf_mode {
     enum fake_streams streams;
     bool vm;                    /* Each endpoint is a VM, see conf-vm.h. */
     bool polled;                /* The VMs' doorbells are polled. */
+    unsigned int direct_ports;  /* As fake_agent_set_direct() takes them... */
+    unsigned int ring_owners;   /* ...and these. */
 };
 
 /* Where a case makes sense. */
@@ -86,9 +88,11 @@ enum conf_where {
     ON_ANY_VM,                  /* Between VMs only, on any path. */
     ON_HCA,                     /* By an HCA only. */
     ON_VM_HCA,                  /* Between VMs by an HCA only. */
+    ON_DIRECT,                  /* In a direct group only. */
     NOWHERE,                    /* Not in this build. */
 
     NOT_HCA = 1 << 5,           /* With one of the others: not by an HCA. */
+    NOT_DIRECT = 1 << 6,        /* Likewise: it needs WRITEs in the ring. */
 };
 
 struct conf_case {
@@ -126,6 +130,7 @@ extern const struct conf_case path_cases[], path_hca_cases[],
     path_back_cases[];
 extern const struct conf_case binding_cases[];
 extern const struct conf_case bus_cases[];
+extern const struct conf_case direct_cases[];
 extern const struct conf_case mw_cases[];
 extern const struct conf_case mw_rebind_cases[];
 extern const struct conf_case transition_cases[];

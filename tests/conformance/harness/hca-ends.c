@@ -124,7 +124,7 @@ hca_ends_connect(struct ibv_qp *a, struct ibv_qp *b)
 }
 
 static void
-ends_open(struct hca_end ends[2], enum fake_streams streams)
+ends_open(struct hca_end ends[2], enum fake_streams streams, bool direct)
 {
     struct fake_agent *agent = fake_agent_create();
     char ports[256];
@@ -133,6 +133,7 @@ ends_open(struct hca_end ends[2], enum fake_streams streams)
         hca_set_lookup(fake_lookup);
     }
     fake_agent_set_streams(agent, streams);
+    fake_agent_set_direct(agent, direct ? ~0u : 0, 0);
     snprintf(ports, sizeof ports, "%s:%s", fake_agent_dir(agent, 0),
              fake_agent_dir(agent, 1));
     setenv("PVRDMA_PORTS", ports, 1);
@@ -148,21 +149,28 @@ ends_open(struct hca_end ends[2], enum fake_streams streams)
 void
 hca_ends_open(struct hca_end ends[2])
 {
-    ends_open(ends, FAKE_HCA);
+    ends_open(ends, FAKE_HCA, false);
 }
 
 /* The same, by path memcpy. */
 void
 shm_ends_open(struct hca_end ends[2])
 {
-    ends_open(ends, FAKE_NO_STREAMS);
+    ends_open(ends, FAKE_NO_STREAMS, false);
+}
+
+/* The same, in a direct group. */
+void
+direct_ends_open(struct hca_end ends[2])
+{
+    ends_open(ends, FAKE_NO_STREAMS, true);
 }
 
 /* The same, by path tcp. */
 void
 tcp_ends_open(struct hca_end ends[2])
 {
-    ends_open(ends, FAKE_TCP);
+    ends_open(ends, FAKE_TCP, false);
 }
 
 /* Lets others run. */

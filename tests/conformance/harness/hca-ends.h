@@ -27,6 +27,7 @@ struct hca_end {
 void hca_check(int ok, const char *what);
 void hca_ends_open(struct hca_end[2]);
 void shm_ends_open(struct hca_end[2]);
+void direct_ends_open(struct hca_end[2]);
 void tcp_ends_open(struct hca_end[2]);
 struct ibv_qp *hca_end_add_qp(struct hca_end *, struct ibv_cq *, int sig_all);
 struct ibv_qp *hca_end_add_qp_cqs(struct hca_end *, struct ibv_cq *send_cq,

@@ -44,6 +44,9 @@ static const struct conf_mode modes[] = {
     { .name = "vm-tcp", .vm = true, .streams = FAKE_TCP },
     { .name = "hca", .streams = FAKE_HCA },
     { .name = "vm-hca", .vm = true, .streams = FAKE_HCA },
+    { .name = "direct", .direct_ports = ~0u },
+    { .name = "direct-mixed", .direct_ports = ~0u, .ring_owners = 1 << 0 },
+    { .name = "vm-direct", .vm = true, .direct_ports = ~0u },
 };
 
 #define VM_SAME_HCA "a VM uses the code that mode hca tests"
@@ -89,6 +92,7 @@ static const struct {
       .not_vm = "the device has no migration" },
     { "pages", pages_cases, .not_vm = VM_CALLS_CORE },
     { "bus", bus_cases, .not_vm = VM_CALLS_CORE },
+    { "direct", direct_cases, .not_by_hca = true },
     { "threads", thread_cases },
     { "lanes", lane_cases, .not_by_hca = true, .not_vm = VM_NO_LANES },
     { "moves", move_cases, .not_by_hca = true, .not_vm = VM_NO_LANES },
@@ -166,6 +170,8 @@ set_up(void)
     atomic_store(&conf_dummy.delay_polls, conf_mode->delay_polls);
     atomic_store(&conf_dummy.trickle, conf_mode->trickle);
     fake_agent_set_streams(conf_agent, conf_mode->streams);
+    fake_agent_set_direct(conf_agent, conf_mode->direct_ports,
+                          conf_mode->ring_owners);
     fake_agent_set_native(conf_agent, false);
     fake_agent_set_hw_version(conf_agent, FAKE_HW_VERSION);
     fake_agent_set_max_pinned(conf_agent, UINT64_MAX);
@@ -214,10 +220,14 @@ INIT(8)
 INIT(9)
 INIT(10)
 INIT(11)
+INIT(12)
+INIT(13)
+INIT(14)
 
 static int (*const inits[])(void) = { init_0, init_1, init_2, init_3, init_4,
                                       init_5, init_6, init_7, init_8, init_9,
-                                      init_10, init_11 };
+                                      init_10, init_11, init_12, init_13,
+                                      init_14 };
 _Static_assert(sizeof inits / sizeof inits[0] == N_MODES, "one each");
 
 /* Both ends are in one process: there is no device between two. */
@@ -233,8 +243,12 @@ is_for_hca(enum conf_where where)
 static bool
 is_for(const struct conf_mode *mode, enum conf_where where)
 {
-    if (where == NOWHERE) {
+    if (where == NOWHERE || (where & NOT_DIRECT && mode->direct_ports)) {
         return false;
+    }
+    where &= ~NOT_DIRECT;
+    if (where == ON_DIRECT) {
+        return mode->direct_ports != 0;
     }
     if (where == ON_VM || where == ON_ANY_VM) {
         return mode->vm && (where == ON_ANY_VM || !mode->streams);

@@ -440,12 +440,12 @@ test_turns_two_lanes(void)
 }
 
 const struct conf_case turn_cases[] = {
-    CASE(test_turns_large_and_small, ON_MEMCPY),
+    CASE(test_turns_large_and_small, ON_MEMCPY | NOT_DIRECT),
     CASE(test_turns_large_and_small, ON_STREAM),
-    CASE(test_turns_responses, ON_MEMCPY),
+    CASE(test_turns_responses, ON_MEMCPY | NOT_DIRECT),
     CASE(test_turns_responses, ON_STREAM),
-    CASE(test_turns_datagrams, ON_MEMCPY),
+    CASE(test_turns_datagrams, ON_MEMCPY | NOT_DIRECT),
     CASE(test_turns_datagrams, ON_STREAM),
-    CASE(test_turns_two_lanes, ON_MEMCPY),
+    CASE(test_turns_two_lanes, ON_MEMCPY | NOT_DIRECT),
     { 0 },
 };

@@ -376,7 +376,7 @@ test_uc_local_error_is_sqe(void)
 }
 
 const struct conf_case sqd_cases[] = {
-    CASE(test_sqd_completes_what_was_begun, NOT_HCA | ON_ALL),
+    CASE(test_sqd_completes_what_was_begun, NOT_HCA | NOT_DIRECT | ON_ALL),
     CASE(test_sqd_event_only_when_wished, ON_MEMCPY),
     CASE(test_sqd_holds_new_requests, ON_ALL),
     CASE(test_sqd_receiving_goes_on, ON_ALL),

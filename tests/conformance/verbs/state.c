@@ -378,7 +378,8 @@ test_reset_owes_no_answer(void)
 }
 
 const struct conf_case state_cases[] = {
-    CASE_NOT_VM(test_reset_owes_no_answer, ON_MEMCPY, VM_HOLDS_LANE),
+    CASE_NOT_VM(test_reset_owes_no_answer, ON_MEMCPY | NOT_DIRECT,
+                VM_HOLDS_LANE),
     CASE(test_impossible_values, ON_MEMCPY),
     CASE(test_query_tells_attributes, ON_MEMCPY),
     CASE(test_post_in_wrong_state, ON_MEMCPY),

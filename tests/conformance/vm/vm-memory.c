@@ -241,6 +241,21 @@ test_guest_memory_comes_back(void)
 }
 
 static void
+check_shrinking(struct arena *r, uint32_t rkey)
+{
+    REQUIRE(!ftruncate(r->driver->ram.fd, 0));
+
+    /* The device reads the command slot, if the traffic has ended. */
+    vm_client_write32(&r->driver->client, ABI_BAR_REGS, ABI_REG_REQUEST, 0);
+    bool ended = vm_host_wait_for_end(r->vm->host, (int) conf_ms(1000));
+    vm_driver_close(r->driver);
+    r->vm->driver = NULL;
+    REQUIRE(ended && vm_host_has_logged(r->vm->host, "has shrunk"));
+    REQUIRE(peer_gets_error(r, rkey));
+    REQUIRE(arena_witness_works(r));
+}
+
+static void
 test_guest_file_shrinks(void)
 {
     struct arena r;
@@ -248,16 +263,12 @@ test_guest_file_shrinks(void)
     REQUIRE(arena_open(&r));
     uint32_t rkey = r.p.a->mr->key;
     REQUIRE(start_traffic(&r));
-    REQUIRE(!ftruncate(r.driver->ram.fd, 0));
-
-    /* The device reads the command slot, if the traffic has ended. */
-    vm_client_write32(&r.driver->client, ABI_BAR_REGS, ABI_REG_REQUEST, 0);
-    bool ended = vm_host_wait_for_end(r.vm->host, (int) conf_ms(1000));
-    vm_driver_close(r.driver);
-    r.vm->driver = NULL;
-    REQUIRE(ended && vm_host_has_logged(r.vm->host, "has shrunk"));
-    REQUIRE(peer_gets_error(&r, rkey));
-    REQUIRE(arena_witness_works(&r));
+    if (conf_mode->direct_ports) {
+        /* Only a sealed file is shared. */
+        CU_ASSERT(ftruncate(r.driver->ram.fd, 0) != 0);
+    } else {
+        check_shrinking(&r, rkey);
+    }
 }
 
 /* RAM without a descriptor fails the probe with advice.  RAM that is read-only

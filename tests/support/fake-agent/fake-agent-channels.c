@@ -125,6 +125,7 @@ fake_channel_make(struct fake_agent *agent, struct fake_session *a,
     close(doorbell[0]);
     close(doorbell[1]);
     fake_send_peer_gids(c);
+    fake_direct_tell_channel(agent, c);
     return c;
 }
 

@@ -235,6 +235,7 @@ resume_channel(struct fake_agent *agent, struct fake_session *s,
     port_msg_init(&reply.hdr, hdr->type, sizeof reply, hdr->xid);
     fake_session_send(s, &reply, sizeof reply, NULL, 0);
     fake_send_peer_gids(c);
+    fake_direct_tell_channel(agent, c);
     if (c->hca && c->ends[0] && c->ends[1]) {
         fake_hca_again(c);
     }
@@ -525,12 +526,14 @@ fake_handle(struct fake_agent *agent, struct fake_session *s,
         handle_hello(agent, s, hdr, fds[0]);
         return;
     }
+    fake_direct_pass(agent, s, hdr, fds, n_fds);
     for (unsigned int i = 0; i < n_fds; i++) {
         close(fds[i]);
     }
     switch (hdr->type) {
     case PORT_MSG_ATTRS:
         fake_native_offer(agent, s);
+        fake_direct_tell_session(agent, s);
         handle_attrs(agent, s, hdr);
         break;
     case PORT_MSG_LEASE:

@@ -11,6 +11,7 @@
  *     fake-agent-channels.c channels
  *     fake-agent-stream.c   channels over streams
  *     fake-agent-hca.c      channels by a device
+ *     fake-agent-direct.c   the direct group
  *     fake-agent-ud.c       the same, for UD
  *
  * Everything but 'mutex' is guarded by it. */
@@ -110,6 +111,8 @@ struct fake_agent {
     bool native;                /* Port 0 is in native mode. */
     unsigned int hw_version;    /* Of all ports. */
     bool refuse_leases;         /* As a port at its limits would. */
+    unsigned int direct_ports;  /* A bit for each in the direct group. */
+    unsigned int ring_owners;  /* A bit for each whose memory is not passed. */
     bool no_bindings;           /* It knows no binding numbers. */
     unsigned int bound_gap_ms;  /* Between the BOUNDs of both ends. */
     uint64_t max_pinned;        /* Bytes, of each port. */
@@ -193,6 +196,13 @@ void fake_hca_handle_qp(struct fake_agent *, struct fake_session *,
                         const struct port_msg_hca_qp *);
 void fake_hca_handle_key(struct fake_agent *, struct fake_session *,
                          const struct port_msg_hca_key *);
+
+/* fake-agent-direct.c */
+void fake_direct_tell_session(struct fake_agent *, struct fake_session *);
+void fake_direct_tell_channel(struct fake_agent *, struct fake_channel *);
+void fake_direct_pass(struct fake_agent *, struct fake_session *,
+                      const struct port_msg_hdr *, const int *fds,
+                      unsigned int n_fds);
 
 /* fake-agent-ud.c */
 void fake_send_peer_gids(struct fake_channel *);

@@ -57,6 +57,8 @@ void fake_agent_set_port(struct fake_agent *, unsigned int port, bool up,
                          unsigned int n_gids);
 void fake_agent_revoke_all(struct fake_agent *);
 void fake_agent_set_max_lanes(struct fake_agent *, unsigned int);
+void fake_agent_set_direct(struct fake_agent *, unsigned int ports,
+                           unsigned int ring_owners);
 void fake_agent_set_native(struct fake_agent *, bool);
 void fake_agent_set_hw_version(struct fake_agent *, unsigned int);
 void fake_agent_refuse_leases(struct fake_agent *, bool);

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "agent/channel/channel-private.h"
+#include "agent/channel/direct.h"
 #include "agent/channel/far-channel.h"
 #include "agent/channel/far-hca.h"
 #include "agent/channel/far-stream.h"
@@ -667,8 +668,8 @@ channel_may_cost(const struct session *asker, const struct session *s)
            || (channel_has_room(s->port) && channel_can_take(s));
 }
 
-/* Tells both ends of 'c' by which GIDs the other may send.  No-op unless both
- * are here. */
+/* Tells both ends of 'c' by which GIDs the other may send, and whether it may
+ * map their memory.  No-op unless both are here. */
 void
 channel_send_peer_gids(const struct channel *c)
 {
@@ -687,9 +688,10 @@ channel_send_peer_gids(const struct channel *c)
         identity_sort_gids(&msg);
         session_send(c->ends[side].session, &msg, sizeof msg, NULL, 0);
     }
+    direct_tell_channel(c);
 }
 
-/* The attributes of 'port' changed: its GIDs, perhaps. */
+/* The attributes of 'port' changed: its GIDs or its direct group, perhaps. */
 void
 channel_port_changed(const struct port *port)
 {

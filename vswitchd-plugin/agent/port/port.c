@@ -303,8 +303,12 @@ port_configure(struct port *port, const struct port_config *config,
     struct identity old_id = port->id;
     uint16_t old_vlan = port->vlan;
     bool moved = strcmp(port->bridge, config->bridge) != 0;
+    char *old_group = nullable_xstrdup(port->options.direct_group);
     bool owner_changed = update_options(port, config);
+    bool regrouped = !nullable_string_is_equal(old_group,
+                                               port->options.direct_group);
 
+    free(old_group);
     if (moved) {
         free(port->bridge);
         port->bridge = xstrdup(config->bridge);
@@ -339,7 +343,7 @@ port_configure(struct port *port, const struct port_config *config,
         }
         update_socket(port, owner_changed);
     }
-    return (moved || port->vlan != old_vlan
+    return (moved || regrouped || port->vlan != old_vlan
             || memcmp(&old_id, &port->id, sizeof old_id));
 }
 

@@ -6,7 +6,9 @@
 #include "agent/report/memory-report.h"
 
 #include <errno.h>
+#include <inttypes.h>
 
+#include "agent/port/port.h"
 #include "agent/port/session.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
@@ -38,16 +40,90 @@ explain_unwatched(uint32_t error)
     }
 }
 
+/* By enum counters_not_direct. */
+static const struct {
+    const char *key;
+    const char *text;         /* The cause and, if there is one, the remedy. */
+} reasons[N_NOT_DIRECT] = {
+    { "small", "less than 64 KiB of whole pages" },
+    { "kind", "not private anonymous memory, or a stack, or no userfaultfd" },
+    { "pinned", "a device has pinned memory of the process" },
+    { "limit", "too many regions or mappings; register fewer, larger ones" },
+    { "resources", "memory or descriptors are lacking; raise the limits" },
+    { "file", "not in one sealed file; use memory-backend-memfd" },
+    { "hca", "an HCA executes the atomic operations" },
+    { "stopped", "a peer stopped during a copy; restart that peer" },
+};
+
+static void
+put_number(struct json *object, const char *key, uint64_t n)
+{
+    json_object_put(object, key, json_integer_create((long long int) n));
+}
+
+static struct json *
+direct_to_json(const struct session *s, struct counters_memory *memory)
+{
+    struct json *json = json_object_create();
+    struct json *ring = json_object_create();
+    uint64_t n_copies = 0;
+
+    for (size_t i = 0; i < COUNTERS_N_DIRECT; i++) {
+        n_copies += atomic_load(&memory->direct[i].n_copies);
+    }
+    for (size_t i = 0; i < N_NOT_DIRECT; i++) {
+        put_number(ring, reasons[i].key,
+                   atomic_load(&memory->n_not_direct[i]));
+    }
+    json_object_put_string(json, "group", s->port->options.direct_group);
+    json_object_put(json, "enabled", json_boolean_create(s->direct));
+    put_number(json, "regions", atomic_load(&memory->n_direct));
+    put_number(json, "copies", n_copies);
+    json_object_put(json, "ring", ring);
+    return json;
+}
+
 /* Adds members for 's' to the object 'json'. */
 void
 memory_report_put(struct json *json, const struct session *s)
 {
-    uint32_t error = s->counters
-                     ? atomic_load(&counters_memory(s->counters)->unwatched)
-                     : 0;
+    struct counters_memory *memory = s->counters ? counters_memory(s->counters)
+                                                 : NULL;
+    uint32_t error = memory ? atomic_load(&memory->unwatched) : 0;
 
     if (error) {
         json_object_put_string(json, "unwatched", explain_unwatched(error));
+    }
+    if (memory && s->port->options.direct_group) {
+        json_object_put(json, "direct", direct_to_json(s, memory));
+    }
+}
+
+static const struct json *
+get(const struct json *object, const char *key)
+{
+    return shash_find_data(json_object(object), key);
+}
+
+static void
+format_direct(struct ds *ds, const struct json *direct)
+{
+    if (!json_boolean(get(direct, "enabled"))) {
+        ds_put_cstr(ds,
+                    "    direct: off; PVRDMA_DIRECT is off, or the library "
+                    "is older\n");
+        return;
+    }
+    ds_put_format(ds, "    direct: regions %"PRId64" copies %"PRId64"\n",
+                  json_integer(get(direct, "regions")),
+                  json_integer(get(direct, "copies")));
+    for (size_t i = 0; i < N_NOT_DIRECT; i++) {
+        int64_t n = json_integer(get(get(direct, "ring"), reasons[i].key));
+
+        if (n) {
+            ds_put_format(ds, "    by the ring: %"PRId64" (%s)\n", n,
+                          reasons[i].text);
+        }
     }
 }
 
@@ -55,10 +131,11 @@ memory_report_put(struct json *json, const struct session *s)
 void
 memory_report_format(struct ds *ds, const struct json *session)
 {
-    const struct json *why = shash_find_data(json_object(session), "unwatched");
-
-    if (why) {
+    if (get(session, "unwatched")) {
         ds_put_format(ds, "    regions are not protected against free(): %s\n",
-                      json_string(why));
+                      json_string(get(session, "unwatched")));
+    }
+    if (get(session, "direct")) {
+        format_direct(ds, get(session, "direct"));
     }
 }

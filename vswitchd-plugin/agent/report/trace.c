@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "agent/channel/channel.h"
+#include "agent/channel/direct.h"
 #include "agent/cluster/remote-ports.h"
 #include "agent/connect/wish.h"
 #include "agent/path/path.h"
@@ -172,6 +173,34 @@ is_relayed(const struct trace *t)
            && gets_relays(t->src);
 }
 
+/* Returns the port of this host that 't' leads to by memcpy, if it or the
+ * source is in a direct group; otherwise NULL. */
+static const struct port *
+find_direct_peer(const struct trace *t)
+{
+    const struct port *dst = t->decision.path == PORT_PATH_MEMCPY
+                             ? registry_lookup(t->decision.dst->name) : NULL;
+
+    return dst && (dst->options.direct_group || t->src->options.direct_group)
+           ? dst : NULL;
+}
+
+static void
+put_direct(const struct trace *t, struct ds *ds)
+{
+    const struct port *dst = find_direct_peer(t);
+
+    if (dst && direct_ports_match(t->src, dst) && t->qp_type == PORT_QP_RC) {
+        escape_format(ds, "direct copies: yes, in group %s; pvrdma/show says "
+                      "which regions take them\n", dst->options.direct_group);
+    } else if (dst) {
+        ds_put_cstr(ds, t->qp_type == PORT_QP_RC
+                        ? "direct copies: no; give both ports the same "
+                          "options:direct-group\n"
+                        : "direct copies: no; only RC makes them\n");
+    }
+}
+
 /* Returns why 'w', of the port that 't' is about, is not on the path that was
  * decided, though its peer is at the destination; or NULL. */
 static const char *
@@ -243,6 +272,7 @@ format_text(const struct trace *t)
                   d->path == PORT_PATH_NONE ? "no path"
                   : is_relayed(t) ? "tcp (relayed)"
                   : port_path_name(d->path), d->rule);
+    put_direct(t, &ds);
     put_others(t, &ds, NULL);
     if (vm_problem(t)) {
         escape_format(&ds, "but the VM reports: %s\n", vm_problem(t));
@@ -278,6 +308,11 @@ format_json(const struct trace *t)
     json_object_put(top, "steps", steps);
     json_object_put_string(top, "path", port_path_name(d->path));
     json_object_put(top, "relayed", json_boolean_create(is_relayed(t)));
+    if (find_direct_peer(t)) {
+        json_object_put(top, "direct", json_boolean_create(
+            t->qp_type == PORT_QP_RC
+            && direct_ports_match(t->src, find_direct_peer(t))));
+    }
     json_object_put_string(top, "rule", d->rule);
     json_object_put_string(top, "reason", d->reason);
     if (t->dst_down) {

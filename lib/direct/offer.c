@@ -1,0 +1,480 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* The owner's table of regions, and the files behind them.  The device's mutex
+ * is held unless a comment says otherwise. */
+
+#include "direct/direct-private.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "base/adopt.h"
+#include "base/complain.h"
+#include "verbs/bus.h"
+
+#define REMOTE_RIGHTS (ACCESS_REMOTE_WRITE | ACCESS_REMOTE_READ \
+                       | ACCESS_REMOTE_ATOMIC)
+
+_Static_assert(ADOPT_MAX <= DIRECT_N_SLOTS - DIRECT_FIRST_FILE, "slots");
+_Static_assert(DIRECT_PAGE_SIZE == MR_PAGE_SIZE, "page lists");
+
+static uint32_t
+index_of(const struct mr *mr)
+{
+    return (mr->key >> 8) % DIRECT_N_REGIONS;
+}
+
+/* 'error' is from adopt_get() or describe_pages(). */
+static enum counters_not_direct
+reason_of(int error)
+{
+    switch (error) {
+    case ERANGE:
+        return NOT_DIRECT_SMALL;
+    case EOPNOTSUPP:
+    case EDEADLK:
+    case EINVAL:
+    case ENOENT:
+        return NOT_DIRECT_KIND;
+    case EBUSY:
+        return NOT_DIRECT_PINNED;
+    case ENOSPC:
+        return NOT_DIRECT_LIMIT;
+    case EXDEV:
+        return NOT_DIRECT_FILE;
+    default:
+        return NOT_DIRECT_RESOURCES;
+    }
+}
+
+/* Files. */
+
+static void
+tell_links(struct device *device, uint32_t slot, int fd)
+{
+    uint32_t serial = device->direct->owner->files[slot].serial;
+
+    LIST_FOR_EACH (struct direct_link, link, node, &device->direct->links) {
+        direct_share(device, link, slot, serial, fd);
+    }
+}
+
+/* Returns the slot of the file of 'source', with one more region, or 0. */
+static uint32_t
+get_file(struct device *device, const void *source, int fd)
+{
+    struct direct_file *files = device->direct->owner->files;
+    uint32_t unused = 0;
+
+    for (uint32_t slot = DIRECT_N_SLOTS - 1; slot >= DIRECT_FIRST_FILE;
+         slot--) {
+        if (files[slot].source == source) {
+            files[slot].n_regions++;
+            return slot;
+        }
+        unused = files[slot].source ? unused : slot;
+    }
+    if (unused) {
+        files[unused] = (struct direct_file) {
+            source, fd, ++device->direct->last_serial, 1 };
+        tell_links(device, unused, fd);
+    }
+    return unused;
+}
+
+static void
+drop_file(struct device *device, uint32_t slot)
+{
+    tell_links(device, slot, -1);
+    device->direct->owner->files[slot].source = NULL;
+}
+
+/* Regions. */
+
+static uint64_t
+count_pages(const struct mr *mr)
+{
+    return (mr->skip + mr->size + MR_PAGE_SIZE - 1) / MR_PAGE_SIZE;
+}
+
+/* Completes 'entry' for 'region' of a process.  Returns 0 or an errno. */
+static int
+describe_adopted(struct device *device, const struct direct_mr *region,
+                 struct direct_region *entry)
+{
+    const struct adoption *adoption = region->adoption;
+    const struct mr *mr = region->mr;
+    const uint8_t *base = mr->extents[0].base;
+    const uint8_t *end = adoption->address + adoption->size;
+    const uint8_t *low = base > adoption->address ? base : adoption->address;
+    const uint8_t *high = base + mr->size < end ? base + mr->size : end;
+
+    entry->iova = mr->iova + (low - base);
+    entry->size = high - low;
+    entry->offset = low - adoption->address;
+    entry->has_pages = false;
+    entry->slot = get_file(device, adoption, adoption->fd);
+    return entry->slot ? 0 : ENOSPC;
+}
+
+/* Returns the file of the writable page at 'address' of 'bus', and stores the
+ * page's offset there in '*offsetp'.  Returns NULL if there is none. */
+static const struct bus_file *
+locate_page(const struct bus *bus, uint64_t address, uint64_t *offsetp)
+{
+    const struct bus_range *range = bus_range_at(atomic_load(&bus->map),
+                                                 address);
+
+    if (!range || !range->writable || !range->file) {
+        return NULL;
+    }
+    *offsetp = range->base - range->file->base + (address - range->addr);
+    return range->file;
+}
+
+/* As describe_adopted(), for a VM's region, which must be in one file. */
+static int
+describe_pages(struct device *device, const struct mr *mr,
+               struct direct_region *entry)
+{
+    uint8_t *table = (uint8_t *) device->direct->owner->table;
+    uint64_t *list = (void *) (table + direct_pages_at(index_of(mr)));
+    uint64_t n_pages = count_pages(mr);
+    uint64_t first = 0;
+    const struct bus_file *file = locate_page(mr->bus, mr->pages[0], &first);
+    int seals = file ? fcntl(file->fd, F_GET_SEALS) : -1;
+    bool is_scattered = false;
+
+    if (seals < 0 || !(seals & F_SEAL_SHRINK) || n_pages > DIRECT_MAX_PAGES) {
+        return EXDEV;
+    }
+    for (uint64_t i = 0; i < n_pages; i++) {
+        if (locate_page(mr->bus, mr->pages[i], &list[i]) != file) {
+            return EXDEV;
+        }
+        is_scattered |= list[i] != first + i * MR_PAGE_SIZE;
+    }
+    entry->iova = mr->iova;
+    entry->size = mr->size;
+    entry->offset = mr->skip + (is_scattered ? 0 : first);
+    entry->has_pages = is_scattered;
+    entry->slot = get_file(device, file, file->fd);
+    return entry->slot ? 0 : ENOSPC;
+}
+
+/* Puts 'region' into the table, if there is a table and it can be there. */
+static void
+offer(struct device *device, struct direct_mr *region)
+{
+    struct direct_owner *owner = device->direct->owner;
+    const struct mr *mr = region->mr;
+
+    if (!owner || region->slot || region->is_barred) {
+        return;
+    }
+    struct direct_region *entry = &owner->table->regions[index_of(mr)];
+    int error = owner->entries[index_of(mr)] ? ENOSPC
+                : region->adoption ? describe_adopted(device, region, entry)
+                : describe_pages(device, mr, entry);
+    if (error) {
+        device_note_not_direct(device, reason_of(error));
+        return;
+    }
+    owner->entries[index_of(mr)] = region;
+    region->slot = entry->slot;
+    entry->serial = owner->files[entry->slot].serial;
+    entry->access = mr->access & REMOTE_RIGHTS;
+    entry->domain = direct_domain(mr->pd);
+    atomic_store(&entry->key, mr->key);
+    device_count_direct(device, 1);
+}
+
+/* Takes 'region' out of the table, and returns whether it was there.  Its
+ * entry must not be filled again before offer_await_users(). */
+static bool
+withdraw(struct device *device, struct direct_mr *region)
+{
+    struct direct_owner *owner = device->direct->owner;
+
+    if (!region->slot) {
+        return false;
+    }
+    atomic_store(&owner->table->regions[index_of(region->mr)].key, 0);
+    owner->entries[index_of(region->mr)] = NULL;
+
+    /* A VM's next region is in the same file. */
+    if (!--owner->files[region->slot].n_regions && region->adoption) {
+        drop_file(device, region->slot);
+    }
+    region->slot = 0;
+    device_count_direct(device, -1);
+    return true;
+}
+
+/* Waits for all links.  Returns false if one had to be revoked. */
+static bool
+await_links(struct device *device)
+{
+    bool all_left = true;
+
+    atomic_store(&device->direct->gate_closed, false);
+    LIST_FOR_EACH (struct direct_link, link, node, &device->direct->links) {
+        all_left &= gate_await_users(device, link);
+    }
+    return all_left;
+}
+
+/* Moves all adopted pages out of the reach of a peer that has stopped in the
+ * middle of a copy.  Returns 0, or an errno if some remain. */
+static int
+take_pages_away(struct device *device)
+{
+    struct list *regions = &device->direct->regions;
+    int error = 0;
+
+    LIST_FOR_EACH (struct direct_mr, region, node, regions) {
+        withdraw(device, region);
+        region->is_barred = true;
+        mr_use_adoption(region->mr, NULL);
+    }
+    await_links(device);
+    device_quiesce_locked(device);
+    LIST_FOR_EACH (struct direct_mr, region, node, regions) {
+        int region_error = adopt_revoke(region->adoption);
+
+        error = error ? error : region_error;
+    }
+    return error;
+}
+
+/* Returns when no copy that began before the call can reach this endpoint's
+ * memory any more. */
+void
+offer_await_users(struct device *device)
+{
+    if (await_links(device)) {
+        return;
+    }
+    device_note_not_direct(device, NOT_DIRECT_STOPPED);
+    if (device->attach.is_vm || take_pages_away(device)) {
+        complain(device->attr.port, "a peer in the direct group has stopped "
+                 "during a copy, and may still write one segment to memory "
+                 "that was deregistered; kill that peer instead of resuming "
+                 "it");
+    }
+}
+
+/* Keeps direct copies away from 'mr', whose atomic operations an HCA is about
+ * to execute. */
+void
+offer_bar(struct mr *mr)
+{
+    struct device *device = mr->pd->device;
+
+    if (mr->direct) {
+        mr->direct->is_barred = true;
+        if (withdraw(device, mr->direct)) {
+            device_note_not_direct(device, NOT_DIRECT_HCA);
+            offer_await_users(device);
+        }
+    }
+}
+
+static bool
+has_lost_page(const struct mr *mr, const struct bus_map *map)
+{
+    for (uint64_t i = 0; i < count_pages(mr); i++) {
+        if (mr->pages[i] - map->gone_addr < map->gone_size) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Withdraws the regions of a VM that have pages which its bus has just lost,
+ * and the files without regions, which may be about to close. */
+void
+offer_follow_bus(struct device *device)
+{
+    struct direct_device *direct = device->direct;
+    const struct bus_map *map = direct->bus ? atomic_load(&direct->bus->map)
+                                            : NULL;
+    bool any = false;
+
+    if (!direct->owner || !map || !map->gone_size
+        || map->serial == direct->bus_serial) {
+        return;
+    }
+    direct->bus_serial = map->serial;
+    LIST_FOR_EACH (struct direct_mr, region, node, &direct->regions) {
+        if (region->slot && has_lost_page(region->mr, map)) {
+            any |= withdraw(device, region);
+        }
+    }
+    for (uint32_t slot = DIRECT_FIRST_FILE; slot < DIRECT_N_SLOTS; slot++) {
+        const struct direct_file *file = &direct->owner->files[slot];
+
+        if (file->source && !file->n_regions) {
+            drop_file(device, slot);
+        }
+    }
+    if (any) {
+        offer_await_users(device);
+    }
+}
+
+/* The table. */
+
+/* Makes the table, unless it is there.  Returns 0 or ENOMEM. */
+int
+offer_start(struct device *device)
+{
+    struct direct_device *direct = device->direct;
+
+    if (direct->owner) {
+        return 0;
+    }
+    struct direct_owner *owner = calloc(1, sizeof *owner);
+    if (!owner) {
+        return ENOMEM;
+    }
+    owner->table_size = device->attach.is_vm
+                        ? direct_pages_at(DIRECT_N_REGIONS)
+                        : sizeof *owner->table;
+    owner->table = direct_make_file(owner->table_size, F_SEAL_FUTURE_WRITE,
+                                    &owner->table_fd);
+    if (!owner->table) {
+        free(owner);
+        return ENOMEM;
+    }
+    owner->table_serial = ++direct->last_serial;
+    direct->owner = owner;
+    LIST_FOR_EACH (struct direct_mr, region, node, &direct->regions) {
+        offer(device, region);
+    }
+    return 0;
+}
+
+/* Frees the table.  There are no links and no regions any more. */
+void
+offer_stop(struct device *device)
+{
+    struct direct_owner *owner = device->direct->owner;
+
+    if (owner) {
+        munmap(owner->table, owner->table_size);
+        close(owner->table_fd);
+        free(owner);
+    }
+}
+
+/* Sends all files to the peer of 'link', which ignores those that it has. */
+void
+offer_share_all(struct device *device, const struct direct_link *link)
+{
+    const struct direct_owner *owner = device->direct->owner;
+
+    direct_share(device, link, DIRECT_SLOT_TABLE, owner->table_serial,
+                 owner->table_fd);
+    direct_share(device, link, DIRECT_SLOT_USERS, link->users_serial,
+                 link->users_fd);
+    for (uint32_t slot = DIRECT_FIRST_FILE; slot < DIRECT_N_SLOTS; slot++) {
+        const struct direct_file *file = &owner->files[slot];
+
+        if (file->source) {
+            direct_share(device, link, slot, file->serial, file->fd);
+        }
+    }
+}
+
+/* The operations of engine.h on regions.  No lock is held. */
+
+/* Adopts the pages of 'mr' if it is a process's.  A region that cannot be
+ * direct is no error. */
+int
+offer_create_mr(struct mr *mr)
+{
+    struct device *device = mr->pd->device;
+    struct adoption *adoption = NULL;
+
+    if (mr->kind != MR_PAGES) {
+        if (!(mr->access & REMOTE_RIGHTS) || mr->n_extents != 1
+            || device->attach.is_vm
+            || !atomic_load(&device->direct->in_group)) {
+            return 0;
+        }
+        int error = adopt_get(&mr->watch, mr->extents[0].base, mr->size,
+                              device, &adoption);
+        if (error) {
+            device_note_not_direct(device, reason_of(error));
+            return 0;
+        }
+    } else if (!device->attach.is_vm || !mr->size
+               || (!(mr->access & REMOTE_RIGHTS)
+                   && mr->size < BYPASS_MIN_REFERENCE)) {
+        return 0;
+    }
+    mr->direct = malloc(sizeof *mr->direct);
+    if (mr->direct) {
+        *mr->direct = (struct direct_mr) { .mr = mr, .adoption = adoption };
+        list_init(&mr->direct->node);
+    } else if (adoption) {
+        adopt_put(adoption);
+    }
+    return 0;
+}
+
+void
+offer_list_mr(struct mr *mr)
+{
+    struct device *device = mr->pd->device;
+    struct direct_device *direct = device->direct;
+
+    if (!mr->direct) {
+        return;
+    }
+    pthread_mutex_lock(&device->mutex);
+    struct direct_mr *old
+        = direct->owner ? direct->owner->entries[index_of(mr)] : NULL;
+    if (old && old->mr->key == mr->key) {
+        withdraw(device, old);  /* See mr_replace(). */
+        offer_await_users(device);
+    }
+    if (!mr->direct->adoption) {
+        direct->bus = mr->bus;
+    } else if (adopt_is_revoked(mr->direct->adoption)) {
+        mr->direct->is_barred = true;
+    } else {
+        mr_use_adoption(mr, mr->direct->adoption);
+    }
+    list_push_back(&direct->regions, &mr->direct->node);
+    offer(device, mr->direct);
+    pthread_mutex_unlock(&device->mutex);
+}
+
+void
+offer_destroy_mr(struct mr *mr)
+{
+    struct device *device = mr->pd->device;
+    struct direct_mr *region = mr->direct;
+
+    if (!region) {
+        return;
+    }
+    pthread_mutex_lock(&device->mutex);
+    if (withdraw(device, region)) {
+        offer_await_users(device);
+    }
+    list_remove(&region->node);
+    pthread_mutex_unlock(&device->mutex);
+    if (region->adoption) {
+        adopt_put(region->adoption);
+    }
+    mr->direct = NULL;
+    free(region);
+}

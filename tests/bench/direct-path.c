@@ -1,0 +1,154 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* Direct copies of 8 bytes, for tests/bench/instructions.
+ *
+ * The conventions are those of message-path.c.  The target's progress thread
+ * is stopped and nobody polls its CQ, so only direct copies can complete.  In
+ * a ping-pong each request is signaled and polled for; in a stream each
+ * 16th. */
+
+#include <linux/userfaultfd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/ioctl.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "conformance/harness/hca-ends.h"
+#include "endpoint/endpoint.h"
+#include "frontend/libibverbs/frontend.h"
+
+#define N_MESSAGES 2048         /* Of a run. */
+#define REGION_SIZE (1 << 20)
+#define MAX_TRIES 20000
+
+#define MEASURED __attribute__((noinline))
+
+static struct hca_end ends[2];
+static struct ibv_mr *target;
+static long fault_fd = -1;
+
+long wrap_syscall(long number, long a, long b, long c, long d, long e, long f)
+    __asm__("__wrap_syscall");
+long real_syscall(long number, ...) __asm__("__real_syscall");
+
+/* valgrind knows neither pidfds nor userfaultfd.  Nothing here stores to
+ * memory while it is adopted, or unmaps it, so descriptors without events
+ * do. */
+long
+wrap_syscall(long number, long a, long b, long c, long d, long e, long f)
+{
+    if (number == SYS_pidfd_open) {
+        return eventfd(0, EFD_CLOEXEC);
+    }
+    if (number == SYS_userfaultfd) {
+        return eventfd(0, EFD_CLOEXEC);
+    }
+    if (number == SYS_ioctl && (unsigned long) b == UFFDIO_API) {
+        /* NOLINTNEXTLINE(performance-no-int-to-ptr) */
+        ((struct uffdio_api *) c)->features = UFFD_FEATURE_PAGEFAULT_FLAG_WP;
+        fault_fd = a;
+    }
+    return number == SYS_ioctl && a == fault_fd
+           ? 0 : real_syscall(number, a, b, c, d, e, f);
+}
+
+/* Not static, so that the compiler keeps their names. */
+void run_begins(const char *shape, const char *pattern);
+void run_ends(unsigned int n);
+int measured_send(struct ibv_qp *qp, struct ibv_send_wr *wr);
+int measured_poll(struct ibv_cq *cq, struct ibv_wc *wc);
+
+MEASURED void
+run_begins(const char *shape, const char *pattern)
+{
+    printf("%s %s ", shape, pattern);
+}
+
+MEASURED void
+run_ends(unsigned int n)
+{
+    printf("%u\n", n);
+}
+
+MEASURED int
+measured_send(struct ibv_qp *qp, struct ibv_send_wr *wr)
+{
+    struct ibv_send_wr *bad = NULL;
+
+    return ibv_post_send(qp, wr, &bad);
+}
+
+MEASURED int
+measured_poll(struct ibv_cq *cq, struct ibv_wc *wc)
+{
+    return ibv_poll_cq(cq, 1, wc);
+}
+
+/* Writes 'value' to the target, and returns whether it is there at once. */
+static bool
+write_value(uint64_t value, bool signaled)
+{
+    struct ibv_sge sge = { (uintptr_t) ends[0].buf, sizeof value,
+                           ends[0].mr->lkey };
+    struct ibv_send_wr wr = {
+        .opcode = IBV_WR_RDMA_WRITE, .sg_list = &sge, .num_sge = 1,
+        .send_flags = signaled ? IBV_SEND_SIGNALED : 0,
+        .wr.rdma = { (uintptr_t) target->addr, target->rkey },
+    };
+    struct ibv_wc wc = { .status = IBV_WC_SUCCESS };
+
+    memcpy(ends[0].buf, &value, sizeof value);
+    hca_check(!measured_send(ends[0].qp, &wr), "posting");
+
+    bool is_there = *(volatile uint64_t *) target->addr == value;
+    for (int i = 0; signaled && !measured_poll(ends[0].cq, &wc); i++) {
+        hca_check(i < MAX_TRIES, "waiting for a completion");
+        is_there = false;
+        hca_wait();
+    }
+    hca_check(wc.status == IBV_WC_SUCCESS, "a WRITE");
+    return is_there;
+}
+
+static void
+run(const char *pattern, unsigned int per_signal)
+{
+    run_begins("direct-write", pattern);
+    for (unsigned int i = 1; i <= N_MESSAGES; i++) {
+        hca_check(write_value(i, i % per_signal == 0), "a direct copy");
+    }
+    run_ends(N_MESSAGES);
+}
+
+int
+main(void)
+{
+    direct_ends_open(ends);
+    target = hca_end_register(&ends[1],
+                              mmap(NULL, REGION_SIZE, PROT_READ | PROT_WRITE,
+                                   MAP_PRIVATE | MAP_ANONYMOUS, -1, 0),
+                              REGION_SIZE);
+
+    const struct counters_memory *counters
+        = counters_memory(fe_context(ends[0].context)->core->counters);
+    for (uint64_t i = 1, n = 0; !n; i++) {
+        hca_check(i < MAX_TRIES, "waiting for direct copies");
+        write_value(~i, true);
+        for (int j = 0; j < COUNTERS_N_DIRECT; j++) {
+            n += counters->direct[j].n_copies;
+        }
+    }
+    for (int i = 0; i < 2; i++) {
+        background_stop(fe_context(ends[i].context)->core);
+    }
+    run("ping-pong", 1);
+    run("stream", HCA_ENDS_DEPTH);
+    (void) fflush(stdout);
+    _exit(EXIT_SUCCESS);        /* The agent's thread runs on. */
+}

@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/channel/direct.h"
+
+#include <fcntl.h>
+#include <string.h>
+
+#include "agent/channel/channel.h"
+#include "agent/port/port.h"
+#include "wire/direct.h"
+
+/* An endpoint for which this many packets wait gets no more files, so that its
+ * peer cannot use up the agent's descriptors.  Those regions take the ring. */
+#define MAX_QUEUED (SESSION_MAX_BEHIND * 4)
+
+bool
+direct_ports_match(const struct port *a, const struct port *b)
+{
+    return a->options.direct_group && b->options.direct_group
+           && !strcmp(a->options.direct_group, b->options.direct_group);
+}
+
+/* Returns whether the ends of 'c' may map each other's memory. */
+bool
+direct_is_allowed(const struct channel *c)
+{
+    const struct session *a = c->ends[0].session;
+    const struct session *b = c->ends[1].session;
+
+    return c->path == PORT_PATH_MEMCPY && a && b && a->direct && b->direct
+           && direct_ports_match(a->port, b->port);
+}
+
+static void
+send_group(struct session *s, uint32_t channel, bool allowed)
+{
+    struct port_msg_direct msg = { .channel = channel, .serial = allowed };
+
+    port_msg_init(&msg.hdr, PORT_MSG_DIRECT_GROUP, sizeof msg, 0);
+    session_send(s, &msg, sizeof msg, NULL, 0);
+}
+
+/* Tells 's' whether its port is in a group. */
+void
+direct_tell_session(struct session *s)
+{
+    if (s->direct) {
+        send_group(s, 0, s->port->options.direct_group != NULL);
+    }
+}
+
+/* Tells both ends of 'c', which are there, whether it allows direct copies. */
+void
+direct_tell_channel(const struct channel *c)
+{
+    for (int side = 0; side < (c->loop ? 1 : 2); side++) {
+        struct session *s = c->ends[side].session;
+
+        /* An endpoint may have a link of an earlier group or agent. */
+        if (s->direct && c->path == PORT_PATH_MEMCPY) {
+            send_group(s, c->id, direct_is_allowed(c));
+        }
+    }
+}
+
+/* Handles DIRECT_SHARE and DIRECT_UNSHARE from 's'. */
+void
+direct_handle(struct session *s, const struct port_msg_hdr *hdr, int fds[])
+{
+    struct port_msg_direct msg = *(const struct port_msg_direct *) hdr;
+    bool shares = hdr->type == PORT_MSG_DIRECT_SHARE;
+    int seals = shares ? fcntl(fds[0], F_GET_SEALS) : F_SEAL_SHRINK;
+    const struct channel *c = channel_lookup(msg.channel);
+
+    if (!s->direct || seals < 0 || !(seals & F_SEAL_SHRINK)
+        || msg.slot >= DIRECT_N_SLOTS) {
+        session_violation(s, "%s of slot %"PRIu32": it takes a hello for "
+                          "direct copies, a slot below %d and a sealed memfd",
+                          port_msg_type_name(hdr->type), msg.slot,
+                          DIRECT_N_SLOTS);
+        return;
+    }
+    /* The channel or the group may have ended just now. */
+    if (c && channel_has_session(c, s) && direct_is_allowed(c)) {
+        struct session *to = c->ends[!channel_side(c, s)].session;
+
+        if (to->n_queued < MAX_QUEUED) {
+            port_msg_init(&msg.hdr, hdr->type, sizeof msg, 0);
+            session_send(to, &msg, sizeof msg, fds, shares);
+        }
+    }
+}
