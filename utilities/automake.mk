@@ -139,6 +139,7 @@ benchdir = $(pkgdatadir)/bench
 dist_bench_DATA = \
 	utilities/bench/aims.py \
 	utilities/bench/chart.py \
+	utilities/bench/direct.py \
 	utilities/bench/goals.py \
 	utilities/bench/middleware.py \
 	utilities/bench/tcp.py
