@@ -105,6 +105,7 @@ GUESTS = \
 	tests/guests/inside.py \
 	tests/guests/logs.py \
 	tests/guests/machine.py \
+	tests/guests/memory.py \
 	tests/guests/native_cm.py \
 	tests/guests/natives.py \
 	tests/guests/nested.py \

@@ -1,0 +1,32 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Freed and adopted memory on the machines' kernel.
+
+The library uses other means before Linux 6.11, so run this with --kernel 6.1
+as well."""
+from cases import LONG, case
+
+FREED = 'lost kept unsent churn'
+ADOPTED = 'alone stores fork heap stack huge twice mremap lost kept'
+HOSTILE = 'storm', 'scribble', 'stopped', 'killed'
+
+JOIN_GROUP = '''
+ovs-vsctl set Interface p1 options:direct-group=g \
+    -- set Interface p2 options:direct-group=g
+for i in $(seq 100); do
+    ovs-appctl pvrdma/trace p1 p2 | grep -q "^direct copies: yes" && break
+    sleep 0.1
+done
+'''
+
+
+@case('memory', 'regions outlive their mappings, and are adopted', 1,
+      when=LONG)
+def test_memory(bed):
+    def run(names):
+        return (f'echo "== {names}"; pvrdma-run --port p1 --port p2 -- '
+                f'{bed.build}/tests/memory-cases {names}\n')
+
+    script = run(FREED) + JOIN_GROUP + ''.join(map(run, (ADOPTED, *HOSTILE)))
+    bed.machines[0].run(f'cd /tmp && {bed.build}/utilities/pvrdma-sandbox '
+                        f"--ports p1,p2 -- sh -ec '{script}'", 900)
