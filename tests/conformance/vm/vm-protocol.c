@@ -145,6 +145,7 @@ test_client_wrong_descriptors(void)
 
     REQUIRE(arena_open(&r));
     struct vm_client *c = &r.driver->client;
+    int n_copies = count_copies(r.driver->ram.fd);
     for (size_t i = 0; i < N_OF(fds); i++) {
         fds[i] = r.driver->ram.fd;
     }
@@ -159,7 +160,7 @@ test_client_wrong_descriptors(void)
             == EINVAL);
     REQUIRE(vm_client_set_irqs(c, fds, ABI_N_VECTORS) == EBADF);
     REQUIRE(vm_client_set_irqs(c, fds, ABI_N_VECTORS + 1) == EINVAL);
-    REQUIRE(count_copies(r.driver->ram.fd) == 1);
+    REQUIRE(count_copies(r.driver->ram.fd) == n_copies);
 
     REQUIRE(!pipe(ends));
     CU_ASSERT(vm_client_set_irqs(c, &ends[1], 1) == EBADF);
@@ -184,6 +185,7 @@ test_client_wrong_maps(void)
     const struct vm_ram *ram = &r.driver->ram;
     uint64_t bank = vm_ram_bank_addr(1);
     uint64_t file_size = vm_ram_bank_offset(ram, VM_RAM_N_BANKS);
+    int n_copies = count_copies(ram->fd);
     const struct {
         uint64_t offset, addr, size;
         int error;
@@ -205,7 +207,7 @@ test_client_wrong_maps(void)
     }
     REQUIRE(vm_client_dma_unmap(c, bank, PAGE) == EINVAL);
     REQUIRE(vm_client_dma_unmap(c, bank + PAGE, ram->bank_size) == EINVAL);
-    REQUIRE(count_copies(ram->fd) == 1);
+    REQUIRE(count_copies(ram->fd) == n_copies);
     REQUIRE(conf_roundtrip(&r.p));
 }
 
