@@ -399,6 +399,16 @@ shadow_ud_send(struct qp *qp, const struct lane *lane, const struct swqe *wqe,
     return 0;
 }
 
+/* As 'has_datagrams' in engine.h. */
+bool
+shadow_ud_is_sending(const struct qp *qp, const struct lane *lane)
+{
+    const struct shadow_qp *s = qp->native;
+
+    return s && s->sl == lane->shadow && s->ud && s->ud->runs
+           && s->ud->sent != s->ud->done;
+}
+
 static void
 received(struct shadow_qp *s, const struct hca_wc *wc,
          struct cq_poller *poller)

@@ -73,6 +73,7 @@ void shadow_ah_put(struct offload_ah *);
 int shadow_ud_send(struct qp *, const struct lane *, const struct swqe *,
                    uint32_t qkey, struct offload_ah *,
                    const struct transport_iov *, size_t n_iov);
+bool shadow_ud_is_sending(const struct qp *, const struct lane *);
 void shadow_ud_completed(struct shadow_qp *, const struct hca_wc *,
                          struct cq_poller *);
 void shadow_ud_died(struct shadow_lane *);

@@ -617,6 +617,7 @@ const struct offload_ops shadow_ops = {
     .qp = &qp_ops,
     .control = control,
     .send_datagram = shadow_ud_send,
+    .has_datagrams = shadow_ud_is_sending,
     .state_changes = state_changes,
     .progress = shadow_progress,
     .prepare_sleep = shadow_prepare_sleep,

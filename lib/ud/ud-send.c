@@ -388,13 +388,34 @@ ud_run(struct qp *qp, struct lane *held)
     }
 }
 
+/* Has the device behind 'route' datagrams of 'qp' to send?  They have
+ * completed, but would be lost with the QP. */
+static bool
+is_in_device(const struct qp *qp, const struct ud_route *route)
+{
+    struct lane *lane = route->lane;
+
+    spin_lock(&lane->lock);
+    bool is = lane->offload && lane->offload->has_datagrams(qp, lane);
+    spin_unlock(&lane->lock);
+    return is;
+}
+
 /* Has 'qp' datagrams that did not go out yet? */
 static bool
 has_unsent(struct qp *qp)
 {
+    const struct list *dests = &qp->ud->dests;
+
     spin_lock(&qp->ud->home.lock);
     bool has = atomic_load_explicit(&qp->state, memory_order_relaxed)
                == QPS_RTS && qp->sq.sent != qp->sq.head;
+    for (struct list *node = dests->next; node != dests && !has;
+         node = node->next) {
+        const struct ud_dest *dest = LIST_ELEMENT(node, struct ud_dest, node);
+        has = dest->state == UD_DEST_READY && dest->is_native
+              && is_in_device(qp, &dest->route);
+    }
     spin_unlock(&qp->ud->home.lock);
     return has;
 }

@@ -167,6 +167,9 @@ struct offload_ops {
                          uint32_t qkey, struct offload_ah *,
                          const struct transport_iov *iov, size_t n_iov);
 
+    /* Has the device not yet sent all that 'send_datagram' took of a QP? */
+    bool (*has_datagrams)(const struct qp *, const struct lane *);
+
     /* The state of a QP on the lane is about to be set. */
     void (*state_changes)(struct qp *);
 

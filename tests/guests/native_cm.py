@@ -363,10 +363,9 @@ def test_cm_vlan(bed):
 
 
 @case('cm-ud', 'udaddy finds a service on plain rxe, and is found', 3,
-      when=NEVER, after='cm')
+      when=LONG, after='cm')
 def test_cm_ud(bed):
-    """With the server on the port, the client has been seen to wait in vain
-    for the replies, after the service was resolved.  The cause is open."""
+    """The server destroys its QP as soon as its replies have completed."""
     both_ways(bed, 'udaddy -b {address} -C 10', 'udaddy -s {address} -C 10',
               'return status 0', 7174)
 
