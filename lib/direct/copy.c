@@ -12,6 +12,7 @@
 #include "base/copy.h"
 #include "verbs/cursor.h"
 #include "verbs/qp-private.h"
+#include "verbs/sq.h"
 
 /* The most bytes of one step, which an owner may have to wait for. */
 #define STEP_SIZE (4 * CHAN_MAX_SEGMENT)
@@ -32,6 +33,11 @@ struct stay {
     uint32_t count;             /* Its value; odd. */
     const struct direct_gate *gate;     /* Of the peer's QP. */
     uint64_t gate_word;         /* As it was at first. */
+    uint32_t epoch;             /* The same of the users'. */
+
+    /* Of the region that find() has found. */
+    uint32_t access;
+    uint64_t before, after;     /* Its bytes around the address. */
 };
 
 #define PEER_READ(OBJECT) __atomic_load_n(&(OBJECT), __ATOMIC_RELAXED)
@@ -62,6 +68,7 @@ enter(struct stay *stay, const struct direct_link *link, const struct qp *qp,
     stay->gate = &stay->table->gates[qp->peer_qpn % DIRECT_N_GATES];
     stay->count = atomic_load_explicit(stay->word, memory_order_relaxed) | 1;
     atomic_exchange(stay->word, stay->count);
+    stay->epoch = atomic_load(&stay->users->epoch);     /* Before all else. */
     stay->gate_word = atomic_load(&stay->gate->word);
 
     uint64_t wanted = direct_gate_name(serial, qp->peer_qpn, qp->binding.peer)
@@ -77,15 +84,18 @@ enter(struct stay *stay, const struct direct_link *link, const struct qp *qp,
 /* Finds the 'length' bytes at 'address' of the peer's region with 'key'.
  * Returns false unless they are shared with 'rights' in the gate's domain. */
 static PV_INLINE bool
-find(const struct stay *stay, uint32_t key, uint64_t address, uint32_t length,
+find(struct stay *stay, uint32_t key, uint64_t address, uint32_t length,
      uint32_t rights, struct remote *remote)
 {
     uint32_t index = (key >> 8) % DIRECT_N_REGIONS;
     const struct direct_region *peer = &stay->table->regions[index];
     uint64_t left = 0;
 
-    if (PV_UNLIKELY(atomic_load(&peer->key) != key
-                    || (PEER_READ(peer->access) & rights) != rights
+    if (PV_UNLIKELY(atomic_load(&peer->key) != key)) {
+        return false;
+    }
+    stay->access = PEER_READ(peer->access);
+    if (PV_UNLIKELY((stay->access & rights) != rights
                     || PEER_READ(peer->domain) != stay->gate->domain)) {
         return false;
     }
@@ -115,8 +125,12 @@ find(const struct stay *stay, uint32_t key, uint64_t address, uint32_t length,
                                              + direct_pages_at(index));
         limit = (uint64_t) DIRECT_MAX_PAGES * DIRECT_PAGE_SIZE;
     }
-    return !__builtin_sub_overflow(limit, remote->offset, &left)
-           && length <= left;
+    if (__builtin_sub_overflow(limit, remote->offset, &stay->after)) {
+        return false;
+    }
+    stay->before = offset < remote->offset ? offset : remote->offset;
+    stay->after = left < stay->after ? left : stay->after;
+    return length <= stay->after;
 }
 
 /* Returns the size of the next piece of 'remote', at most 'max' > 0 bytes, and
@@ -266,17 +280,46 @@ execute(struct qp *qp, const struct swqe *wqe, struct remote remote)
     return BYPASS_DONE;
 }
 
-/* Counts a copy for pvrdma/show.  Threads on other lanes may lose a count. */
-static PV_INLINE void
+/* Counts a copy for pvrdma/show, and returns the counter or NULL.  Threads on
+ * other lanes may lose a count. */
+static PV_INLINE _Atomic uint64_t *
 count_copy(const struct direct_link *link, const struct qp *qp)
 {
     struct counters_head *head = atomic_load_explicit(&qp->device->counters,
                                                       memory_order_acquire);
-    if (PV_LIKELY(head != NULL)) {
-        uint32_t index = (link->users_serial + qp_lane(qp)->number)
-                         % COUNTERS_N_DIRECT;
+    uint32_t index = (link->users_serial + qp_lane(qp)->number)
+                     % COUNTERS_N_DIRECT;
 
-        counters_add(&counters_memory(head)->direct[index].n_copies, 1);
+    if (PV_UNLIKELY(!head)) {
+        return NULL;
+    }
+    counters_add(&counters_memory(head)->direct[index].n_copies, 1);
+    return &counters_memory(head)->direct[index].n_copies;
+}
+
+/* Counts the copy 'wqe', and makes its region the lane's target. */
+static PV_INLINE void
+note_copy(struct direct_lane *lane, const struct qp *qp,
+          const struct swqe *wqe, const struct stay *stay,
+          const struct remote *remote)
+{
+    _Atomic uint64_t *n_copies = count_copy(lane->link, qp);
+    uint32_t access = stay->access & stay->gate_word;
+    uint64_t size = stay->before + stay->after;
+
+    if (n_copies && !remote->peer_pages) {
+        lane->target = (struct direct_target) {
+            .qp = qp,
+            .key = wqe->rkey,
+            .iova = wqe->remote_addr - stay->before,
+            .readable = access & ACCESS_REMOTE_READ ? size : 0,
+            .writable = access & ACCESS_REMOTE_WRITE ? size : 0,
+            .base = remote->file->base + remote->offset - stay->before,
+            .users = stay->users,
+            .word = stay->word,
+            .epoch = stay->epoch,
+            .n_copies = n_copies,
+        };
     }
 }
 
@@ -304,7 +347,7 @@ copy_execute(struct bypass *bypass, struct qp *qp, const struct swqe *wqe,
         return result >= BYPASS_PART ? BYPASS_LOST : BYPASS_NO;
     }
     if (PV_LIKELY(result == BYPASS_DONE)) {
-        count_copy(link, qp);
+        note_copy(direct_lane_of(bypass), qp, wqe, &stay, &remote);
     }
     return result;
 }
@@ -352,4 +395,117 @@ copy_fetch(struct bypass *bypass, const struct qp *qp,
         count_copy(link, qp);
     }
     return error;
+}
+
+/* Requests to a lane's target.  The usual ones call nothing, and so need no
+ * stack frame. */
+
+/* Returns whether the 'length' bytes of 'wqe' are inline, or in one piece of a
+ * region that the lane has cached, and stores their location in '*basep'. */
+static PV_INLINE bool
+find_local(const struct qp *qp, const struct swqe *wqe, uint32_t length,
+           uint32_t access, uint8_t **basep)
+{
+    if (PV_UNLIKELY(wqe->n_sge != 1)) {
+        *basep = (uint8_t *) wqe->data;
+        return !wqe->n_sge;
+    }
+    return mr_span_cached(qp_lane(qp), qp->pd, wqe->sge, length, access,
+                          basep);
+}
+
+/* Completes the lone request of 'qp' with 'status', and releases the lane. */
+static PV_NOINLINE int
+report(struct qp *qp, const struct swqe *wqe, enum wc_status status)
+    PV_NO_ANALYSIS
+{
+    if (PV_UNLIKELY(status)) {
+        sq_fail(qp, status, ETIMEDOUT, NULL);
+        return qp_release(qp, 0);
+    }
+    sq_report(qp, wqe, WC_SUCCESS, 0, NULL);
+    spin_unlock(&qp_lane(qp)->lock);
+    return 0;
+}
+
+/* The part of copy_post() for 'wqe', a READ if 'reads', else a WRITE. */
+static PV_INLINE int
+post_at_target(struct qp *qp, const struct swqe *wqe, struct bypass *bypass,
+               bypass_post_func *post, bool reads, bool is_word) PV_NO_ANALYSIS
+{
+    uint32_t length = is_word ? sizeof(uint64_t) : wqe->length;
+    const struct direct_target *target = &direct_lane_of(bypass)->target;
+    uint64_t offset = wqe->remote_addr - target->iova;
+    uint8_t *local = NULL;
+    uint64_t end = 0;
+
+    if (PV_UNLIKELY(wqe->rkey != target->key)
+        || PV_UNLIKELY(__builtin_add_overflow(offset, length, &end))
+        || PV_UNLIKELY(end > (reads ? target->readable : target->writable))
+        || !find_local(qp, wqe, length, reads ? ACCESS_LOCAL_WRITE : 0,
+                       &local)) {
+        return post(qp, 0);
+    }
+
+    const struct direct_users *users = target->users;
+    _Atomic uint32_t *word = target->word;
+    uint32_t count = atomic_load_explicit(word, memory_order_relaxed) | 1;
+    uint8_t *far = target->base + offset;
+
+    atomic_exchange(word, count);
+    if (PV_UNLIKELY(atomic_load(&users->epoch) != target->epoch)) {
+        atomic_store(word, count + 1);
+        return post(qp, 0);
+    }
+    if (is_word) {
+        copy_tail(reads ? local : far, reads ? far : local, length);
+    } else {
+        place(reads ? local : far, reads ? far : local, length);
+    }
+    atomic_exchange(word, count + 1);
+    if (PV_UNLIKELY(atomic_load(&users->revoked))) {
+        return report(qp, wqe, WC_REM_OP_ERR);
+    }
+
+    qp->sq.tail = qp->sq.sent = qp->sq.head;
+    counters_add(target->n_copies, 1);
+    qp_count(&qp->row->tx_messages, 1);
+    qp_count(&qp->row->tx_bytes, length);
+    if (wqe->flags & WR_SIGNALED || qp->sig_all) {
+        return report(qp, wqe, WC_SUCCESS);
+    }
+    spin_unlock(&qp_lane(qp)->lock);
+    return 0;
+}
+
+static PV_NOINLINE int
+post_any_at_target(struct qp *qp, const struct swqe *wqe,
+                   struct bypass *bypass, bypass_post_func *post)
+{
+    bool reads = wqe->opcode == WR_RDMA_READ;
+
+    return (reads || wqe->opcode == WR_RDMA_WRITE)
+           && wqe->length - 1 < TRANSPORT_WHOLE
+           ? post_at_target(qp, wqe, bypass, post, reads, false) : post(qp, 0);
+}
+
+/* As struct bypass has it.  A QP that changes its state or its lane is no
+ * target's any more, so it is in RTS.  The compiler makes a copy for the WRITE
+ * of a word, which is one store. */
+int
+copy_post(struct qp *qp, uint32_t n_under_way, struct bypass *bypass,
+          bypass_post_func *post)
+{
+    const struct send_queue *sq = &qp->sq;
+
+    if (direct_lane_of(bypass)->target.qp != qp || sq->head - sq->tail != 1
+        || PV_UNLIKELY(qp->bound != QP_BOUND) || PV_UNLIKELY(sq->unusual)
+        || PV_UNLIKELY(sq->source_left)
+        || PV_UNLIKELY(sq->psn != sq->psn_high)) {
+        return post(qp, n_under_way);
+    }
+    const struct swqe *wqe = sq_entry(qp, sq->tail);
+    return wqe->opcode == WR_RDMA_WRITE && wqe->length == sizeof(uint64_t)
+           ? post_at_target(qp, wqe, bypass, post, false, true)
+           : post_any_at_target(qp, wqe, bypass, post);
 }

@@ -18,10 +18,31 @@ struct direct_view {
     size_t size;                /* Bytes. */
 };
 
+/* The peer's region that a lane has last copied to or from. */
+struct direct_target {
+    const struct qp *qp;        /* Which did so; NULL: there is none. */
+    uint32_t key;
+    uint32_t epoch;             /* It is valid while 'users' has this. */
+    uint64_t iova;
+    uint64_t readable;          /* Bytes, all within the file; or 0. */
+    uint64_t writable;          /* The same. */
+    uint8_t *base;              /* Of 'iova'. */
+    struct direct_users *users;
+    _Atomic uint32_t *word;     /* This lane's in 'users'. */
+    _Atomic uint64_t *n_copies; /* In the device's counters. */
+};
+
+/* A lane of a link. */
+struct direct_lane {
+    struct bypass bypass;       /* What the lane points to; immutable. */
+    struct direct_link *link;   /* Immutable. */
+    struct direct_target target;        /* Guarded by the lane. */
+};
+
 /* A channel on which direct copies are allowed.  The device's mutex guards it;
  * lanes read what is immutable or atomic. */
 struct direct_link {
-    struct bypass bypass;       /* What the channel's lanes point to. */
+    struct direct_lane lanes[PORT_CHANNEL_MAX_LANES];
     struct list node;           /* In the engine's 'links'. */
     const struct channel *channel;
 
@@ -85,10 +106,16 @@ struct direct_device {
     _Atomic bool gate_closed;   /* Since the last gate_await_users(). */
 };
 
+static inline struct direct_lane *
+direct_lane_of(struct bypass *bypass)
+{
+    return LIST_ELEMENT(bypass, struct direct_lane, bypass);
+}
+
 static inline struct direct_link *
 direct_link_of(struct bypass *bypass)
 {
-    return LIST_ELEMENT(bypass, struct direct_link, bypass);
+    return direct_lane_of(bypass)->link;
 }
 
 /* Returns what stands for 'pd' in the table. */
@@ -121,6 +148,8 @@ void gate_update_link(struct direct_link *link, bool is_open);
 bool gate_await_users(struct device *device, struct direct_link *link);
 
 /* copy.c */
+int copy_post(struct qp *qp, uint32_t n_under_way, struct bypass *bypass,
+              bypass_post_func *post);
 enum bypass_result copy_execute(struct bypass *bypass, struct qp *qp,
                                 const struct swqe *wqe, bool may_start);
 bool copy_can_refer(struct bypass *bypass, const struct qp *qp,

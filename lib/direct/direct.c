@@ -152,8 +152,12 @@ open_link(struct device *device, const struct channel *channel)
         free(link);
         return NULL;
     }
-    link->bypass = (struct bypass) { copy_execute, copy_can_refer, copy_fetch,
-                                     gate_update };
+    for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
+        link->lanes[i].bypass = (struct bypass) {
+            copy_post, copy_execute, copy_can_refer, copy_fetch, gate_update,
+        };
+        link->lanes[i].link = link;
+    }
     link->channel = channel;
     link->users_serial = ++device->direct->last_serial;
     list_push_back(&device->direct->links, &link->node);
@@ -269,8 +273,17 @@ lane_added(struct device *device, struct lane *lane,
 
     if (link) {
         spin_lock(&lane->lock);
-        lane->bypass = &link->bypass;
+        lane->bypass = &link->lanes[lane->number].bypass;
         spin_unlock(&lane->lock);
+    }
+}
+
+/* A view or the counters may be about to go. */
+static void
+lane_quiesce(struct lane *lane)
+{
+    if (lane->bypass) {
+        direct_lane_of(lane->bypass)->target.qp = NULL;
     }
 }
 
@@ -302,6 +315,7 @@ const struct engine direct_engine = {
         .uninit = uninit,
         .quiesce = offer_follow_bus,
         .lane_added = lane_added,
+        .lane_quiesce = lane_quiesce,
     },
     .objects = {
         .mr_create = offer_create_mr,

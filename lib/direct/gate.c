@@ -43,6 +43,7 @@ gate_update(struct lane *lane, const struct qp *qp, bool is_on_lane)
     uint32_t rights = is_on_lane && !link->is_revoked ? rights_of(qp) : 0;
     const struct qp *other = NULL;
 
+    direct_lane_of(lane->bypass)->target.qp = NULL;
     if (rights && (atomic_compare_exchange_strong(&keeper->qp, &other, qp)
                    || other == qp)) {
         uint64_t word = direct_gate_name(link->users_serial, qp->qpn,
@@ -59,6 +60,7 @@ gate_update(struct lane *lane, const struct qp *qp, bool is_on_lane)
         atomic_store(&direct->gate_closed, true);
         atomic_store(&keeper->qp, NULL);
     }
+    atomic_fetch_add(&link->users->epoch, 1);
 }
 
 /* Lets the lanes of 'link' use it and opens their QPs' gates, or the reverse.
@@ -71,13 +73,13 @@ gate_update_link(struct direct_link *link, bool is_open)
 
         if (lane) {
             spin_lock(&lane->lock);
-            lane->bypass = &link->bypass;
+            lane->bypass = &link->lanes[i].bypass;
             for (uint32_t j = 0; j <= lane->map.mask; j++) {
                 if (lane->map.slots[j]) {
                     gate_update(lane, lane->map.slots[j], is_open);
                 }
             }
-            lane->bypass = is_open ? &link->bypass : NULL;
+            lane->bypass = is_open ? lane->bypass : NULL;
             spin_unlock(&lane->lock);
         }
     }
@@ -127,6 +129,7 @@ gate_await_users(struct device *device, struct direct_link *link)
     uint64_t end_ns = clock_now_ns() + (device->attach.is_vm ? VM_PATIENCE_NS
                                         : PROCESS_PATIENCE_NS);
 
+    atomic_fetch_add(&link->users->epoch, 1);
     for (int i = 0; i < PORT_CHANNEL_MAX_LANES && !link->is_revoked; i++) {
         if (!await_word(link, &link->users->lanes[i].word, end_ns)) {
             atomic_store(&link->users->revoked, 1);

@@ -85,6 +85,7 @@ handle_hello(void *device_, const struct port_msg_hello_reply *reply,
         atomic_store(&new->n_cqs, atomic_load(&old->n_cqs));
         memcpy(counters_memory(new), counters_memory(old),
                sizeof(struct counters_memory));
+        device_pass_lanes(device);      /* Engines may cache addresses. */
         munmap(old, old_size);
     }
     device->counters_size = size;

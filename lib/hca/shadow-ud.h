@@ -37,6 +37,7 @@
  *
  * Thread-safety: as each function says. */
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

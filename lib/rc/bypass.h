@@ -51,9 +51,11 @@ bypass_try(struct qp *qp, struct lane *lane, const struct swqe *wqe,
     if (!lane->bypass || !(opcodes >> wqe->opcode & 1) || !wqe->length
         || qp->type != QP_RC || r->sent_ofs || r->psn != r->psn_high) {
         return ENOENT;
-    } else if (PV_UNLIKELY(r->tail != r->sent)) {
+    }
+    if (PV_UNLIKELY(r->tail != r->sent)) {
         return bypass_defer(qp, wqe);
-    } else if (PV_UNLIKELY(r->psn == qp->attr.sq_psn)) {
+    }
+    if (PV_UNLIKELY(r->psn == qp->attr.sq_psn)) {
         return ENOENT;
     }
 

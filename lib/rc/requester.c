@@ -319,12 +319,12 @@ requester_run(struct qp *qp, struct cq_poller *poller)
 /* Sends 'wqe', the new request at 'sent', if that takes one short message and
  * nothing fails.  Returns whether it did. */
 static PV_INLINE bool
-send_new(struct qp *qp, struct lane *lane, struct swqe *wqe)
+send_new(struct qp *qp, struct lane *lane, struct swqe *wqe, bool has_bypass)
 {
     struct send_queue *r = &qp->sq;
     int error = EBUSY;
 
-    if (PV_UNLIKELY(lane->bypass != NULL)) {
+    if (has_bypass) {
         int result = wqe->length > TRANSPORT_WHOLE
                      ? EBUSY : bypass_try(qp, lane, wqe, NULL);
         if (result != ENOENT) {
@@ -363,10 +363,10 @@ send_new(struct qp *qp, struct lane *lane, struct swqe *wqe)
     return true;
 }
 
-/* As 'post' in engine.h.  While nobody waits for room, short requests need no
- * turn.  requester_run() takes over at the first that is not sent. */
-int
-requester_post(struct qp *qp, uint32_t n_under_way) PV_NO_ANALYSIS
+/* While nobody waits for room, short requests need no turn.  requester_run()
+ * takes over at the first that is not sent. */
+static PV_INLINE int
+post(struct qp *qp, uint32_t n_under_way, bool has_bypass) PV_NO_ANALYSIS
 {
     struct lane *lane = qp_lane(qp);
     struct send_queue *r = &qp->sq;
@@ -374,7 +374,7 @@ requester_post(struct qp *qp, uint32_t n_under_way) PV_NO_ANALYSIS
     if (PV_LIKELY(atomic_load_explicit(&qp->state, memory_order_relaxed)
                   == QPS_RTS && qp->bound == QP_BOUND && !r->unusual
                   && r->psn == r->psn_high && list_is_empty(&lane->turns))) {
-        while (send_new(qp, lane, sq_entry(qp, r->sent))) {
+        while (send_new(qp, lane, sq_entry(qp, r->sent), has_bypass)) {
             if (PV_LIKELY(r->sent == r->head)) {
                 if (PV_UNLIKELY(!lane->ring)) {
                     return qp_release(qp, n_under_way);
@@ -386,6 +386,29 @@ requester_post(struct qp *qp, uint32_t n_under_way) PV_NO_ANALYSIS
     }
     requester_run(qp, NULL);
     return qp_release(qp, n_under_way);
+}
+
+static int
+post_beside_bypass(struct qp *qp, uint32_t n_under_way)
+{
+    return post(qp, n_under_way, true);
+}
+
+static PV_NOINLINE int
+post_by_transport(struct qp *qp, uint32_t n_under_way)
+{
+    return post(qp, n_under_way, false);
+}
+
+/* As 'post' in engine.h. */
+int
+requester_post(struct qp *qp, uint32_t n_under_way)
+{
+    struct bypass *bypass = qp_lane(qp)->bypass;
+
+    return PV_UNLIKELY(bypass != NULL)
+           ? bypass->post(qp, n_under_way, bypass, post_beside_bypass)
+           : post_by_transport(qp, n_under_way);
 }
 
 /* Makes the segment with 'psn' the next to be sent; everything before it

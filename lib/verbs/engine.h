@@ -196,9 +196,16 @@ enum bypass_result {
 /* The fewest bytes of a SEND's segment that go by reference. */
 #define BYPASS_MIN_REFERENCE 16384
 
+typedef int bypass_post_func(struct qp *, uint32_t n_under_way);
+
 /* A lane with a bypass also reaches some of the peer's memory without its
  * transport.  The lane is held. */
 struct bypass {
+    /* As an RC engine's 'post', which is the last argument, and to which it
+     * leaves all but a lone short WRITE or READ to a region that it knows. */
+    int (*post)(struct qp *, uint32_t n_under_way, struct bypass *,
+                bypass_post_func *);
+
     /* Executes a step of the RC request at 'sent', a WRITE, READ or atomic
      * operation with a length; or without 'may_start' only checks it. */
     enum bypass_result (*execute)(struct bypass *, struct qp *,

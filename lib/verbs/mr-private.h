@@ -154,4 +154,25 @@ mr_span(struct lane *lane, const struct pd *pd, const struct sge *sge,
                         == size);
 }
 
+/* As mr_span() for an SGE of 'size' bytes, but calls nothing.  It fails unless
+ * 'lane' has cached the region and that needs no special care. */
+static PV_INLINE bool
+mr_span_cached(const struct lane *lane, const struct pd *pd,
+               const struct sge *sge, uint32_t size, uint32_t access,
+               uint8_t **basep)
+{
+    const struct mr *mr = lane->mrs[(sge->lkey >> 8) % LANE_N_MRS];
+
+    if (PV_UNLIKELY(mr->key != sge->lkey)
+        || PV_UNLIKELY(!mr_covers(mr, pd, sge->addr, size, access))) {
+        return false;
+    }
+    uint64_t offset = sge->addr - mr->iova;
+    if (PV_UNLIKELY(!watch_is_plain(&mr->watch))) {
+        return false;
+    }
+    *basep = atomic_load_explicit(&mr->base, memory_order_relaxed) + offset;
+    return true;
+}
+
 #endif /* lib/verbs/mr-private.h */

@@ -131,6 +131,10 @@ struct direct_users {
      * may have missed the owner's memory. */
     _Atomic uint32_t revoked __attribute__((aligned(128)));
 
+    /* Raised by an owner after it has changed a gate, and before it waits.
+     * While it stays the same, an initiator need not check the table again. */
+    _Atomic uint32_t epoch;
+
     /* By slot: the serial number of the file that the initiator maps. */
     _Atomic uint32_t mapped[DIRECT_N_SLOTS] __attribute__((aligned(128)));
 };

@@ -24,7 +24,9 @@ static struct pd pd = { .device = &device };
 static struct lane lane = { .device = &device };
 static struct qp qp = { .device = &device, .pd = &pd, .lane = &lane,
                         .peer_qpn = PEER_QPN };
-static struct direct_link the_link = { .peer_serial = PEER_SERIAL };
+static struct direct_link the_link = { .peer_serial = PEER_SERIAL,
+                                       .lanes[0].link = &the_link };
+static struct bypass *const bypass = &the_link.lanes[0].bypass;
 static struct swqe *wqe;
 
 static uint8_t *
@@ -51,6 +53,7 @@ LLVMFuzzerInitialize(int *argc, char ***argv)
     struct mr *mr = calloc(1, sizeof *mr + sizeof *mr->extents);
 
     wqe = calloc(1, sizeof *wqe + sizeof *wqe->sge);
+    device.counters = (void *) map_guarded(counters_size(0));
     FUZZ_CHECK(mr && wqe);
     *mr = (struct mr) { .pd = &pd, .size = LOCAL_SIZE, .key = LOCAL_KEY,
                         .access = ACCESS_LOCAL_WRITE, .n_extents = 1 };
@@ -105,6 +108,22 @@ write_table(struct fuzz_input *in, uint32_t key)
     }
 }
 
+/* Later copies trust the region that the lane remembers. */
+static void
+check_target(const struct direct_target *target)
+{
+    const struct direct_view *view = the_link.views + DIRECT_SLOT_USERS;
+    bool is_within = false;
+
+    for (; view->serial; view++) {
+        uintptr_t offset = (uintptr_t) target->base - (uintptr_t) view->base;
+
+        is_within |= offset <= view->size
+                     && target->writable <= view->size - offset;
+    }
+    FUZZ_CHECK(!target->qp || is_within);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -133,11 +152,12 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
         mr_holds_init(&holds);
         cursor_init(&cursor, &pd, wqe->sge, 1, 0, ACCESS_LOCAL_WRITE, &holds);
-        FUZZ_CHECK(copy_fetch(&the_link.bypass, &qp, &reference, &cursor)
+        FUZZ_CHECK(copy_fetch(bypass, &qp, &reference, &cursor)
                    != EACCES);
     } else {
-        FUZZ_CHECK(copy_execute(&the_link.bypass, &qp, wqe, true)
+        FUZZ_CHECK(copy_execute(bypass, &qp, wqe, true)
                    != BYPASS_LATER);
+        check_target(&the_link.lanes[0].target);
     }
     return 0;
 }

@@ -550,7 +550,8 @@ const struct conf_case rd_cases[] = {
     CASE(test_read_both_ways, ON_ALL),
     CASE(test_read_sees_write_before, ON_ALL),
     CASE(test_fence_waits_for_read, ON_ALL),
-    CASE(test_read_over_depth, NOT_HCA | NOT_LOSSY),   /* Device's. */
+    /* The device's.  Direct READs run one at a time. */
+    CASE(test_read_over_depth, NOT_HCA | NOT_LOSSY | NOT_DIRECT),
     CASE(test_read_without_depth, ON_MEMCPY),
     CASE(test_read_refused, NOT_LOSSY),
     CASE(test_read_again_refused, ON_MEMCPY),

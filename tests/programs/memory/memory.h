@@ -29,8 +29,9 @@
  * request may reach. */
 enum { OLD = 0x55, PAYLOAD = 0x77, OTHER = 0x11 };
 
-#define CHECK(CONDITION) check(CONDITION, #CONDITION, __FILE__, __LINE__)
-void check(bool ok, const char *text, const char *file, int line);
+#define CHECK(CONDITION) \
+    ((CONDITION) ? (void) 0 : check_failed(#CONDITION, __FILE__, __LINE__))
+_Noreturn void check_failed(const char *text, const char *file, int line);
 
 /* The objects of one process. */
 struct side {

@@ -22,13 +22,11 @@ struct side side;
 const char *context_note = "";
 
 void
-check(bool ok, const char *text, const char *file, int line)
+check_failed(const char *text, const char *file, int line)
 {
-    if (!ok) {
-        fprintf(stderr, "%s:%d: failed: %s (%s)\n", file, line, text,
-                context_note);
-        _exit(1);
-    }
+    fprintf(stderr, "%s:%d: failed: %s (%s)\n", file, line, text,
+            context_note);
+    _exit(1);
 }
 
 double
