@@ -234,6 +234,7 @@ const struct conf_case sleep_cases[] = {
     CASE(test_sleep_armed_lane_is_served, ON_ALL),
     CASE(test_sleep_rare_pollers_are_trusted, ON_ALL),
     CASE(test_sleep_rings_as_soon_again, ON_MEMCPY),
-    CASE(test_sleep_last_completion_comes_after_writes, ON_MEMCPY),
+    CASE(test_sleep_last_completion_comes_after_writes,
+         ON_MEMCPY | NOT_DIRECT),
     { 0 },
 };

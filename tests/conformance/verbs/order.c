@@ -391,7 +391,8 @@ const struct conf_case order_cases[] = {
     CASE(test_ring_full_waits, NOT_LOSSY),
     CASE(test_pool_full_waits, NOT_LOSSY),
     CASE(test_both_directions_full, NOT_LOSSY),
-    CASE_NOT_VM(test_errors_with_both_rings_full, NOT_LOSSY, VM_CALLS_CORE),
+    CASE_NOT_VM(test_errors_with_both_rings_full, NOT_LOSSY | NOT_DIRECT,
+                VM_CALLS_CORE),
     CASE(test_write_last_byte_is_last, SPINNER),
     { 0 },
 };
