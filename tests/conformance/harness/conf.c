@@ -10,6 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "direct/direct-private.h"
+
 struct fake_agent *conf_agent;
 struct dummy_control conf_dummy;
 const struct conf_mode *conf_mode;
@@ -407,6 +409,34 @@ conf_pair_more(const struct conf_pair *p, struct conf_pair *more,
            && conf_connect(more->qb, p->a->port, more->qa->qpn, opts);
 }
 
+/* Has 'qp' mapped what its peer on 'port' shares for direct copies? */
+static bool
+has_direct_link(const struct qp *qp, int port)
+{
+    uint32_t slot = conf_mode->ring_owners >> port & 1 ? DIRECT_SLOT_USERS
+                                                       : DIRECT_FIRST_FILE;
+    struct lane *lane = qp_lane(qp);
+
+    spin_lock(&lane->lock);
+    bool has = lane->bypass && direct_link_of(lane->bypass)->peer_serial
+               && direct_link_of(lane->bypass)->views[slot].serial;
+    spin_unlock(&lane->lock);
+    return has;
+}
+
+/* Without this, chance would decide which requests of a case are direct.  Some
+ * cases keep the channel from coming. */
+static void
+await_direct_links(const struct conf_pair *p)
+{
+    uint64_t end_ns = clock_now_ns() + 200 * CLOCK_NS_PER_MS;
+
+    while (!(has_direct_link(p->qa, 1) && has_direct_link(p->qb, 0))
+           && clock_now_ns() < end_ns) {
+        usleep(100);
+    }
+}
+
 /* Opens endpoints of ports 0 and 1, with buffers of 4 MiB, and connects a QP
  * of each. */
 bool
@@ -414,5 +444,11 @@ conf_pair_open(struct conf_pair *p, const struct conf_opts *opts)
 {
     *p = (struct conf_pair) { .a = conf_ep_open(0, 4 << 20) };
     p->b = conf_ep_open(1, 4 << 20);
-    return p->a && p->b && conf_pair_more(p, p, opts);
+    if (!p->a || !p->b || !conf_pair_more(p, p, opts)) {
+        return false;
+    }
+    if (conf_mode->direct_ports) {
+        await_direct_links(p);
+    }
+    return true;
 }
