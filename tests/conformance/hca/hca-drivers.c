@@ -312,6 +312,13 @@ find_own_regions(const struct conf_ep *a, const struct conf_ep *b,
     return n;
 }
 
+/* ThreadSanitizer cannot follow a fork. */
+#ifdef __SANITIZE_THREAD__
+#define FORKS_ON_HCA NOWHERE
+#else
+#define FORKS_ON_HCA ON_HCA
+#endif
+
 /* After ibv_fork_init(), a child lacks every page that a region touches.  It
  * must still have the heap. */
 static void
@@ -430,7 +437,7 @@ const struct conf_case hca_driver_cases[] = {
     CASE(test_driver_takes_new_ones, ON_HCA),
     CASE(test_driver_refuses_rts, ON_HCA),
     CASE(test_driver_peer_lacks_atomics, ON_HCA),
-    CASE(test_driver_fork_keeps_heap, ON_HCA),
+    CASE(test_driver_fork_keeps_heap, FORKS_ON_HCA),
     CASE_NOT_VM(test_driver_large_pages, ON_MEMCPY, VM_CALLS_CORE),
     CASE(test_driver_default_qos, ON_HCA),
     { 0 },

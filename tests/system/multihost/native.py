@@ -275,7 +275,8 @@ def test_qos():
     """The channel has the uplink's defaults, and follows them."""
     vsctl("set", "Interface", "up0", "options:traffic-class=106")
     wait_for("the status", lambda: "106" in subprocess.run(
-        ("ovs-vsctl", "get", "Interface", "up0", "status:traffic_class"),
+        ("ovs-vsctl", "--if-exists", "get", "Interface", "up0",
+         "status:traffic_class"),
         check=True, capture_output=True, text=True).stdout)
     a = Native()
     assert a.last_flags[HCA_CHANNEL] == 0x806a
