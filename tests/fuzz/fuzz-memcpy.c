@@ -148,7 +148,6 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         default:
             t->ops->flush(t);
             t->ops->pending(t);
-            t->ops->expect_send(t, &(struct transport_rx) { .slots = 5 });
             t->ops->set_asleep(t, fuzz_u8(&in) & 1);
             break;
         }
