@@ -96,9 +96,8 @@ bypass_decode(struct lane *lane, const struct transport_rx *rx,
     unsigned int op = chan_op(rx->hdr.w0);
 
     if (rx->length == sizeof peer) {
-        const struct visit v = visit_of(lane, NULL, NULL, rx);
-
-        visit_copy(&v, (uint8_t *) &peer);
+        lane->transport->ops->copy(lane->transport, rx, 0, (uint8_t *) &peer,
+                                   sizeof peer);
     }
     if (op > CHAN_OP_SEND_INV || peer.payload.length - 1 >= CHAN_MAX_SEGMENT) {
         op = peer.payload.length = 0;
