@@ -58,13 +58,11 @@ class Played:
             'exec %s' % (self.path, name, 'yes' if self.windows else '',
                          command)), 3600)
 
-    def boot(self, under='', socket=None):
-        """Starts the guest; words in 'under' run it."""
-        self.start('guest', '{1} {2}/tests/vm-nvme {3} {4} {5} <>{0}.in '
-                   '1<>{0}.out'.format(self.path, under, self.bed.build,
-                                       self.role, socket or self.path
-                                       + '.sock', self.address))
-        self.exchange('true', 600 if under else ANSWER_S)
+    def boot(self):
+        self.start('guest', '{1}/tests/vm-nvme {2} {0}.sock {3} <>{0}.in '
+                   '1<>{0}.out'.format(self.path, self.bed.build, self.role,
+                                       self.address))
+        self.exchange('true', ANSWER_S)
 
     def kill(self):
         """Kills the guest, as if it were QEMU.  The device lives on, and must

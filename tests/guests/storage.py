@@ -108,7 +108,7 @@ def reconnect(guest, line):
 # --- To an array ------------------------------------------------------------
 
 @contextlib.contextmanager
-def array_and_guest(bed, windows=True, boot=Played.boot):
+def array_and_guest(bed, windows=True):
     """Yields the array, a VM in native mode on m1, and the line that
     connects it."""
     prepare(bed)
@@ -117,7 +117,7 @@ def array_and_guest(bed, windows=True, boot=Played.boot):
     first.run('modprobe rdma_ucm')
     first.run(on_host('pvrdma-ctl native-add dvs0 %s || true' % array.address))
     with Played(bed, first, 'initiator', '10.2.0.111', True, windows) as guest:
-        boot(guest)
+        guest.boot()
         first.until(on_host('ovs-appctl pvrdma/trace %s ::ffff:%s | grep -F '
                             '"verdict: hca"' % (guest.port, array.address)))
         yield array, guest, 'connect to=%s nqn=%s' % (array.address, nvmet.NQN)
@@ -372,27 +372,3 @@ def test_array_calls(bed):
             print('%6d B, %-10s %s' % (size, pages, ', '.join(
                 '%s %.1f' % (name, n / N_READS) for name, n in sorted(
                     calls.items(), key=lambda item: -item[1]))), flush=True)
-
-
-def boot_profiled(guest):
-    """The guest's thread is left out.  Each "io" ends two profiles."""
-    guest.machine.run('kill $(cat %s.device)' % guest.path)
-    guest.boot('valgrind -q --tool=callgrind --fair-sched=yes '
-               '--toggle-collect=main --collect-atstart=yes '
-               '--dump-before=do_io --dump-after=do_io '
-               '--callgrind-out-file=%s.profile' % guest.path,
-               '/run/pv/pvrdma/' + guest.port)
-
-
-@case('array-instructions', "instructions of a VM's device per NVMe read", 3,
-      when=NEVER, before='third')
-def test_array_instructions(bed):
-    with array_and_guest(bed, boot=boot_profiled) as (_, guest, connect):
-        guest(connect + ' timeout=140')
-        for number, (size, pages) in enumerate(READS, 1):
-            for _ in range(2):
-                guest(read_line(size, pages))
-            total = guest.machine.run('grep ^totals: %s.profile.%d' % (
-                guest.path, 4 * number)).split()[1]
-            print('%6d B, %-10s %d instructions'
-                  % (size, pages, int(total) / N_READS), flush=True)
