@@ -68,7 +68,9 @@ seconds_since(const struct timespec *start)
 static int
 copy(size_t size)
 {
-    uint8_t *src = malloc(size), *dst = malloc(size);
+    /* Aligned as perftest's.  Zen 3 is slow between malloc()'s neighbours. */
+    size_t room = (size + 4095) / 4096 * 4096;
+    uint8_t *src = aligned_alloc(4096, room), *dst = aligned_alloc(4096, room);
     uint64_t n_bytes = 0;
     struct timespec start;
 
