@@ -6,10 +6,6 @@ noinst_LTLIBRARIES += libpvrdma-base.la
 libpvrdma_base_la_CPPFLAGS = $(PV_CPPFLAGS)
 libpvrdma_base_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
 libpvrdma_base_la_SOURCES = \
-	lib/base/adopt.c \
-	lib/base/adopt.h \
-	lib/base/backing.c \
-	lib/base/backing.h \
 	lib/base/clock.h \
 	lib/base/complain.c \
 	lib/base/complain.h \
@@ -24,15 +20,7 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/id-table.c \
 	lib/base/id-table.h \
 	lib/base/list.h \
-	lib/base/map-events.c \
-	lib/base/map-events.h \
-	lib/base/mappings.c \
-	lib/base/mappings.h \
-	lib/base/memory-room.c \
-	lib/base/memory-room.h \
 	lib/base/pages.h \
-	lib/base/populate.c \
-	lib/base/populate.h \
 	lib/base/proc-text.h \
 	lib/base/range-tree.c \
 	lib/base/range-tree.h \
@@ -44,8 +32,6 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/text.h \
 	lib/base/thread-sched.c \
 	lib/base/thread-sched.h \
-	lib/base/watch.c \
-	lib/base/watch.h \
 	lib/wire/chan-msg.h \
 	lib/wire/chan-shm.h \
 	lib/wire/chan-stream.h \
@@ -66,11 +52,32 @@ libpvrdma_base_la_SOURCES = \
 	lib/wire/solicit.h \
 	lib/wire/tunnel-hello.h
 
+# What the library knows of its process's memory.
+noinst_LTLIBRARIES += libpvrdma-memory.la
+libpvrdma_memory_la_CPPFLAGS = $(PV_CPPFLAGS)
+libpvrdma_memory_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
+libpvrdma_memory_la_LIBADD = libpvrdma-base.la
+libpvrdma_memory_la_SOURCES = \
+	lib/memory/adopt.c \
+	lib/memory/adopt.h \
+	lib/memory/backing.c \
+	lib/memory/backing.h \
+	lib/memory/map-events.c \
+	lib/memory/map-events.h \
+	lib/memory/mappings.c \
+	lib/memory/mappings.h \
+	lib/memory/memory-room.c \
+	lib/memory/memory-room.h \
+	lib/memory/populate.c \
+	lib/memory/populate.h \
+	lib/memory/watch.c \
+	lib/memory/watch.h
+
 # The endpoint: all that a process needs to attach to a port.
 noinst_LTLIBRARIES += libpvrdma.la
 libpvrdma_la_CPPFLAGS = $(PV_CPPFLAGS)
 libpvrdma_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
-libpvrdma_la_LIBADD = libpvrdma-base.la
+libpvrdma_la_LIBADD = libpvrdma-memory.la
 libpvrdma_la_SOURCES = \
 	lib/attach/attach.c \
 	lib/attach/attach.h \

@@ -13,8 +13,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "base/adopt.h"
 #include "base/complain.h"
+#include "memory/adopt.h"
 #include "verbs/bus.h"
 
 #define REMOTE_RIGHTS (ACCESS_REMOTE_WRITE | ACCESS_REMOTE_READ \

@@ -12,10 +12,10 @@
 #include <unistd.h>
 
 #include "base/environment.h"
-#include "base/watch.h"
 #include "direct/direct.h"
 #include "endpoint/cm.h"
 #include "hca/shadow.h"
+#include "memory/watch.h"
 #include "rc/rc.h"
 #include "ud/ud.h"
 #include "verbs/refusal.h"

@@ -18,7 +18,7 @@
 #include "base/clock.h"
 #include "base/copy.h"
 #include "base/spinlock.h"
-#include "base/watch.h"
+#include "memory/watch.h"
 
 /* Pieces of payload up to this size are copied rather than pointed to. */
 #define COPY_MAX 1024

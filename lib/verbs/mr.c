@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/adopt.h"
+#include "memory/adopt.h"
 #include "verbs/bus.h"
 #include "verbs/device-private.h"
 #include "verbs/mr-private.h"

@@ -51,7 +51,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/watch.h"
+#include "memory/watch.h"
 
 struct adoption;
 struct bus;

@@ -18,8 +18,8 @@ TESTS += tests/unit/test-memory
 tests_unit_test_memory_CPPFLAGS = $(PV_CPPFLAGS)
 tests_unit_test_memory_CFLAGS = $(AM_CFLAGS)
 tests_unit_test_memory_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=ioctl
-tests_unit_test_memory_LDADD = libpvrdma-base.la -lcunit
-tests_unit_test_memory_SOURCES = tests/unit/base/test-memory.c
+tests_unit_test_memory_LDADD = libpvrdma-memory.la -lcunit
+tests_unit_test_memory_SOURCES = tests/unit/memory/test-memory.c
 endif
 
 # The core's modules, one suite each.

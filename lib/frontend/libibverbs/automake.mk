@@ -97,7 +97,7 @@ TESTS += tests/unit/test-frontend
 tests_unit_test_frontend_CPPFLAGS = $(FE_CPPFLAGS)
 tests_unit_test_frontend_CFLAGS = $(AM_CFLAGS)
 tests_unit_test_frontend_LDADD = \
-	libpvrdma-frontend.la libpvrdma-base.la -lcunit
+	libpvrdma-frontend.la libpvrdma-memory.la -lcunit
 tests_unit_test_frontend_SOURCES = \
 	lib/wire/grh.c \
 	lib/wire/grh.h \
@@ -136,7 +136,7 @@ tests_unit_test_frontend_real_CPPFLAGS = $(FE_CPPFLAGS) \
 	-DFAKE_LIBIBVERBS=\"$(abs_builddir)/tests/unit/.libs/libibverbs.so.1\"
 tests_unit_test_frontend_real_CFLAGS = $(AM_CFLAGS)
 tests_unit_test_frontend_real_LDADD = \
-	libpvrdma-frontend.la libpvrdma-base.la -lcunit
+	libpvrdma-frontend.la libpvrdma-memory.la -lcunit
 EXTRA_tests_unit_test_frontend_real_DEPENDENCIES = tests/unit/libibverbs.la
 tests_unit_test_frontend_real_SOURCES = \
 	lib/wire/grh.c \

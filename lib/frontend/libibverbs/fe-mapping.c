@@ -17,10 +17,10 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "base/adopt.h"
-#include "base/mappings.h"
-#include "base/watch.h"
 #include "frontend.h"
+#include "memory/adopt.h"
+#include "memory/mappings.h"
+#include "memory/watch.h"
 #include "next.h"
 
 #define FOUND(NAME) \

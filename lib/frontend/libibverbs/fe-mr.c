@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-#include "base/populate.h"
+#include "memory/populate.h"
 #include "real.h"
 #include "verbs/refusal.h"
 

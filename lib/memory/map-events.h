@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#ifndef BASE_MAP_EVENTS_H
-#define BASE_MAP_EVENTS_H 1
+#ifndef MEMORY_MAP_EVENTS_H
+#define MEMORY_MAP_EVENTS_H 1
 
 /* Notice of changes to the process's mappings, by userfaultfd.
  * ============================================================
@@ -50,4 +50,4 @@ int map_events_drain(void);
 int map_events_hold_stores(uintptr_t start, uintptr_t end);
 void map_events_release_stores(uintptr_t start, uintptr_t end);
 
-#endif /* lib/base/map-events.h */
+#endif /* lib/memory/map-events.h */

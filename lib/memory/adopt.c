@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#include "base/adopt.h"
+#include "memory/adopt.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,10 +14,10 @@
 #include <unistd.h>
 
 #include "base/high-fd.h"
-#include "base/mappings.h"
-#include "base/memory-room.h"
-#include "base/populate.h"
 #include "base/proc-text.h"
+#include "memory/mappings.h"
+#include "memory/memory-room.h"
+#include "memory/populate.h"
 
 #define READ_WRITE (PROT_READ | PROT_WRITE)
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#ifndef BASE_POPULATE_H
-#define BASE_POPULATE_H 1
+#ifndef MEMORY_POPULATE_H
+#define MEMORY_POPULATE_H 1
 
 /* Faulting in memory that is being registered.
  * ============================================
@@ -27,4 +27,4 @@
 int populate(const void *address, size_t size, bool write);
 bool populate_can_access(const void *address, size_t size, bool write);
 
-#endif /* lib/base/populate.h */
+#endif /* lib/memory/populate.h */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#ifndef BASE_BACKING_H
-#define BASE_BACKING_H 1
+#ifndef MEMORY_BACKING_H
+#define MEMORY_BACKING_H 1
 
 /* The kinds of memory behind a mapping.
  * =====================================
@@ -42,4 +42,4 @@ backing_can_shrink(enum backing backing)
     return backing == BACKING_PRIVATE_FILE || backing == BACKING_SHARED_FILE;
 }
 
-#endif /* lib/base/backing.h */
+#endif /* lib/memory/backing.h */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#include "base/memory-room.h"
+#include "memory/memory-room.h"
 
 #include <limits.h>
 #include <stdlib.h>

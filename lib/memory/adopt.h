@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#ifndef BASE_ADOPT_H
-#define BASE_ADOPT_H 1
+#ifndef MEMORY_ADOPT_H
+#define MEMORY_ADOPT_H 1
 
 /* Adoption: a program's private memory, moved onto a memfd.
  * =========================================================
@@ -26,7 +26,7 @@
 #include <stdint.h>
 
 #include "base/list.h"
-#include "base/watch.h"
+#include "memory/watch.h"
 
 /* Fewer bytes of whole pages do not repay two copies and three mappings. */
 #define ADOPT_MIN_SIZE ((size_t) 64 << 10)
@@ -64,4 +64,4 @@ void adopt_discarding(void *base, size_t size);
 void adopt_remapping(void *base, size_t size);
 bool adopt_mend(void *base, size_t size);
 
-#endif /* lib/base/adopt.h */
+#endif /* lib/memory/adopt.h */

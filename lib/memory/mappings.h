@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#ifndef BASE_MAPPINGS_H
-#define BASE_MAPPINGS_H 1
+#ifndef MEMORY_MAPPINGS_H
+#define MEMORY_MAPPINGS_H 1
 
 /* The process's own memory mappings.
  * ==================================
@@ -58,4 +58,4 @@ void mappings_close(int fd);
 int mappings_query(int fd, uintptr_t start, uintptr_t end,
                    mapping_visitor *visitor, void *aux);
 
-#endif /* lib/base/mappings.h */
+#endif /* lib/memory/mappings.h */

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#include "base/backing.h"
+#include "memory/backing.h"
 
 #include <dirent.h>
 #include <fcntl.h>
 #include <link.h>
 #include <sys/stat.h>
 
-#include "base/mappings.h"
 #include "base/proc-text.h"
+#include "memory/mappings.h"
 
 static bool
 is_named(const struct mapping *mapping, const char *prefix)

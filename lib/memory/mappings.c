@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#include "base/mappings.h"
+#include "memory/mappings.h"
 
 #include <errno.h>
 #include <fcntl.h>

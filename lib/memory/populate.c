@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#include "base/populate.h"
+#include "memory/populate.h"
 
 #include <errno.h>
 #include <stdatomic.h>
@@ -9,9 +9,9 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "base/mappings.h"
-#include "base/memory-room.h"
 #include "base/proc-text.h"
+#include "memory/mappings.h"
+#include "memory/memory-room.h"
 
 #ifndef MADV_POPULATE_READ
 #define MADV_POPULATE_READ 22   /* Linux 5.14. */

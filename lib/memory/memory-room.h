@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#ifndef BASE_MEMORY_ROOM_H
-#define BASE_MEMORY_ROOM_H 1
+#ifndef MEMORY_MEMORY_ROOM_H
+#define MEMORY_MEMORY_ROOM_H 1
 
 /* How much more memory the process can take.
  * ==========================================
@@ -20,4 +20,4 @@
 
 uint64_t memory_room(const char *root);
 
-#endif /* lib/base/memory-room.h */
+#endif /* lib/memory/memory-room.h */

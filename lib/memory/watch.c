@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#include "base/watch.h"
+#include "memory/watch.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -11,12 +11,12 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "base/backing.h"
 #include "base/environment.h"
 #include "base/high-fd.h"
-#include "base/mappings.h"
-#include "base/populate.h"
 #include "base/spinlock.h"
+#include "memory/backing.h"
+#include "memory/mappings.h"
+#include "memory/populate.h"
 
 #define N_AREAS 64
 #define WORD_BITS 64

@@ -2,7 +2,7 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* lib/base/memory-room and lib/base/mappings.  Files stand in for the cgroups,
+/* lib/base/memory-room and lib/memory/mappings.  Files stand in for the cgroups,
  * and a failing ioctl() for a kernel before Linux 6.11. */
 
 #include <CUnit/Basic.h>
@@ -16,9 +16,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/mappings.h"
-#include "base/memory-room.h"
-#include "base/populate.h"
+#include "memory/mappings.h"
+#include "memory/memory-room.h"
+#include "memory/populate.h"
 
 static char root[] = "test-memory-XXXXXX";
 

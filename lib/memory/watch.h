@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#ifndef BASE_WATCH_H
-#define BASE_WATCH_H 1
+#ifndef MEMORY_WATCH_H
+#define MEMORY_WATCH_H 1
 
 /* Registered memory that the program frees or protects.
  * =====================================================
@@ -42,8 +42,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/map-events.h"
 #include "base/range-tree.h"
+#include "memory/map-events.h"
 
 enum watch_flags {
     WATCH_PLAIN = 1 << 0,       /* Set by an owner that has a fast path. */
@@ -104,4 +104,4 @@ bool watch_has_changed(const void *base, size_t size, uint64_t since);
 void watch_unmapping(const void *base, size_t size);
 void watch_protecting(const void *base, size_t size);
 
-#endif /* lib/base/watch.h */
+#endif /* lib/memory/watch.h */
