@@ -58,14 +58,14 @@ libpvrdma_memory_la_CPPFLAGS = $(PV_CPPFLAGS)
 libpvrdma_memory_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
 libpvrdma_memory_la_LIBADD = libpvrdma-base.la
 libpvrdma_memory_la_SOURCES = \
-	lib/memory/adopt.c \
-	lib/memory/adopt.h \
 	lib/memory/backing.c \
 	lib/memory/backing.h \
 	lib/memory/map-events.c \
 	lib/memory/map-events.h \
 	lib/memory/mappings.c \
 	lib/memory/mappings.h \
+	lib/memory/memfd.c \
+	lib/memory/memfd.h \
 	lib/memory/memory-room.c \
 	lib/memory/memory-room.h \
 	lib/memory/populate.c \

@@ -56,6 +56,7 @@ TESTSUITE_HELPERS = \
 	tests/support/fill-database.py \
 	tests/support/pair.sh \
 	tests/support/port_client.py \
+	tests/support/sealed.h \
 	tests/support/verbs_peer.py \
 	tests/system/agent/agent-abuse.py \
 	tests/system/agent/agent-client.py \
@@ -287,11 +288,12 @@ noinst_PROGRAMS += tests/memory-cases
 tests_memory_cases_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 tests_memory_cases_CFLAGS = $(AM_CFLAGS)
 tests_memory_cases_SOURCES = \
-	tests/programs/memory/adopted.c \
+	tests/programs/memory/direct.c \
 	tests/programs/memory/freed.c \
 	tests/programs/memory/main.c \
 	tests/programs/memory/memory.h \
 	tests/programs/memory/peer.c \
+	tests/programs/memory/private.c \
 	tests/programs/memory/side.c
 tests_memory_cases_LDADD = -libverbs
 

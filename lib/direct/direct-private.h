@@ -60,17 +60,32 @@ struct direct_link {
 
 /* A file of this endpoint's memory. */
 struct direct_file {
-    const void *source;        /* Its adoption or bus_file; NULL: free slot. */
+    const void *source;         /* Its direct_memfd or bus_file; NULL: the slot
+                                 * is free. */
     int fd;                     /* The source's. */
     uint32_t serial;
     unsigned int n_regions;     /* Entries of the table that are in it. */
+};
+
+/* A memfd of the program that has regions. */
+struct direct_memfd {
+    /* Immutable. */
+    uint64_t device;            /* As in struct mapping. */
+    uint64_t inode;             /* As in struct mapping. */
+    uint64_t size;              /* Bytes that peers map at least. */
+    int fd;                     /* The library's own descriptor. */
+
+    /* Guarded by the device's mutex. */
+    struct list node;           /* In the engine's 'memfds'. */
+    unsigned int n_refs;        /* Regions in it. */
 };
 
 /* The engine's state of a region that it could offer. */
 struct direct_mr {
     struct list node;           /* In the engine's 'regions'. */
     struct mr *mr;
-    struct adoption *adoption;  /* A reference, or NULL for a VM's region. */
+    struct direct_memfd *memfd; /* A reference, or NULL for a VM's region. */
+    uint64_t offset;            /* Of its first byte in 'memfd'. */
     uint32_t slot;              /* Of its file; 0: not in the table. */
     bool is_barred;             /* It is never offered again. */
 };
@@ -98,6 +113,7 @@ struct direct_owner {
 struct direct_device {
     struct list links;          /* Of struct direct_link. */
     struct list regions;        /* Of struct direct_mr. */
+    struct list memfds;         /* Of struct direct_memfd. */
     struct direct_owner *owner; /* NULL before the first link. */
     uint32_t last_serial;       /* Of files. */
     const struct bus *bus;      /* Of a VM's regions, or NULL. */
@@ -145,7 +161,7 @@ void offer_destroy_mr(struct mr *mr);
 /* gate.c */
 void gate_update(struct lane *lane, const struct qp *qp, bool is_on_lane);
 void gate_update_link(struct direct_link *link, bool is_open);
-bool gate_await_users(struct device *device, struct direct_link *link);
+bool gate_await_users(struct direct_link *link);
 
 /* copy.c */
 int copy_post(struct qp *qp, uint32_t n_under_way, struct bypass *bypass,

@@ -10,10 +10,9 @@
 
 #include "base/clock.h"
 
-/* How long an initiator may take for one segment.  Then a process takes its
- * pages away.  A VM cannot, and waits as long as QEMU waits for the device. */
-#define PROCESS_PATIENCE_NS (1000 * CLOCK_NS_PER_MS)
-#define VM_PATIENCE_NS (4000 * CLOCK_NS_PER_MS)
+/* How long an initiator may take for one segment.  QEMU waits five seconds for
+ * a VM's device. */
+#define PATIENCE_NS (4000 * CLOCK_NS_PER_MS)
 
 /* Returns the low bits of the gate of 'qp'. */
 static uint32_t
@@ -124,10 +123,9 @@ await_word(const struct direct_link *link, const _Atomic uint32_t *peer_word,
 /* Waits for the copies that the peer of 'link' has begun.  If they do not end
  * in time, revokes the link and returns false.  The mutex is held. */
 bool
-gate_await_users(struct device *device, struct direct_link *link)
+gate_await_users(struct direct_link *link)
 {
-    uint64_t end_ns = clock_now_ns() + (device->attach.is_vm ? VM_PATIENCE_NS
-                                        : PROCESS_PATIENCE_NS);
+    uint64_t end_ns = clock_now_ns() + PATIENCE_NS;
 
     atomic_fetch_add(&link->users->epoch, 1);
     for (int i = 0; i < PORT_CHANNEL_MAX_LANES && !link->is_revoked; i++) {

@@ -14,13 +14,13 @@
 #include <unistd.h>
 
 #include "base/complain.h"
-#include "memory/adopt.h"
+#include "base/syscalls.h"
+#include "memory/memfd.h"
 #include "verbs/bus.h"
 
 #define REMOTE_RIGHTS (ACCESS_REMOTE_WRITE | ACCESS_REMOTE_READ \
                        | ACCESS_REMOTE_ATOMIC)
 
-_Static_assert(ADOPT_MAX <= DIRECT_N_SLOTS - DIRECT_FIRST_FILE, "slots");
 _Static_assert(DIRECT_PAGE_SIZE == MR_PAGE_SIZE, "page lists");
 
 static uint32_t
@@ -29,27 +29,13 @@ index_of(const struct mr *mr)
     return (mr->key >> 8) % DIRECT_N_REGIONS;
 }
 
-/* 'error' is from adopt_get() or describe_pages(). */
+/* 'error' is from get_memfd() or describe_pages(). */
 static enum counters_not_direct
 reason_of(int error)
 {
-    switch (error) {
-    case ERANGE:
-        return NOT_DIRECT_SMALL;
-    case EOPNOTSUPP:
-    case EDEADLK:
-    case EINVAL:
-    case ENOENT:
-        return NOT_DIRECT_KIND;
-    case EBUSY:
-        return NOT_DIRECT_PINNED;
-    case ENOSPC:
-        return NOT_DIRECT_LIMIT;
-    case EXDEV:
-        return NOT_DIRECT_FILE;
-    default:
-        return NOT_DIRECT_RESOURCES;
-    }
+    return error == EINVAL || error == EOPNOTSUPP ? NOT_DIRECT_KIND
+           : error == ENOSPC ? NOT_DIRECT_LIMIT
+           : error == EXDEV ? NOT_DIRECT_FILE : NOT_DIRECT_RESOURCES;
 }
 
 /* Files. */
@@ -94,6 +80,76 @@ drop_file(struct device *device, uint32_t slot)
     device->direct->owner->files[slot].source = NULL;
 }
 
+/* Takes a reference to the known memfd that has 'range'.  Returns 0; ENOENT;
+ * or ENOSPC if it is not known and there is no room for another. */
+static int
+ref_memfd(struct device *device, const struct memfd_range *range,
+          struct direct_memfd **memfdp)
+{
+    unsigned int n = 0;
+
+    /* Peers map a file once, so one that has grown counts as another. */
+    LIST_FOR_EACH (struct direct_memfd, memfd, node, &device->direct->memfds) {
+        if (memfd->device == range->mapping.device
+            && memfd->inode == range->mapping.inode
+            && memfd->size >= range->end) {
+            memfd->n_refs++;
+            *memfdp = memfd;
+            return 0;
+        }
+        n++;
+    }
+    return n < DIRECT_N_SLOTS - DIRECT_FIRST_FILE ? ENOENT : ENOSPC;
+}
+
+/* Sets 'memfd' and 'offset' of 'region', which is a process's.  Returns 0 or
+ * an errno.  The mutex is not held. */
+static int
+get_memfd(struct device *device, struct direct_mr *region)
+{
+    const struct mr *mr = region->mr;
+    struct memfd_range range;
+    int error = mr->watch.backing & BACKING_PRIVATE
+                ? EINVAL
+                : memfd_locate(mr->extents[0].base, mr->size, &range);
+    if (error) {
+        return error;
+    }
+    region->offset = range.start;
+    pthread_mutex_lock(&device->mutex);
+    error = ref_memfd(device, &range, &region->memfd);
+    pthread_mutex_unlock(&device->mutex);
+    if (error != ENOENT) {
+        return error;
+    }
+
+    struct direct_memfd *memfd = malloc(sizeof *memfd);
+    error = memfd ? memfd_open(&range, &memfd->fd, &memfd->size) : ENOMEM;
+    if (error) {
+        free(memfd);
+        return error;
+    }
+    memfd->device = range.mapping.device;
+    memfd->inode = range.mapping.inode;
+    memfd->n_refs = 1;
+    pthread_mutex_lock(&device->mutex);
+    list_push_back(&device->direct->memfds, &memfd->node);
+    pthread_mutex_unlock(&device->mutex);
+    region->memfd = memfd;
+    return 0;
+}
+
+/* Takes NULL. */
+static void
+unref_memfd(struct direct_memfd *memfd)
+{
+    if (memfd && !--memfd->n_refs) {
+        list_remove(&memfd->node);
+        sys_close(memfd->fd);
+        free(memfd);
+    }
+}
+
 /* Regions. */
 
 static uint64_t
@@ -104,21 +160,14 @@ count_pages(const struct mr *mr)
 
 /* Completes 'entry' for 'region' of a process.  Returns 0 or an errno. */
 static int
-describe_adopted(struct device *device, const struct direct_mr *region,
-                 struct direct_region *entry)
+describe_memfd(struct device *device, const struct direct_mr *region,
+               struct direct_region *entry)
 {
-    const struct adoption *adoption = region->adoption;
-    const struct mr *mr = region->mr;
-    const uint8_t *base = mr->extents[0].base;
-    const uint8_t *end = adoption->address + adoption->size;
-    const uint8_t *low = base > adoption->address ? base : adoption->address;
-    const uint8_t *high = base + mr->size < end ? base + mr->size : end;
-
-    entry->iova = mr->iova + (low - base);
-    entry->size = high - low;
-    entry->offset = low - adoption->address;
+    entry->iova = region->mr->iova;
+    entry->size = region->mr->size;
+    entry->offset = region->offset;
     entry->has_pages = false;
-    entry->slot = get_file(device, adoption, adoption->fd);
+    entry->slot = get_file(device, region->memfd, region->memfd->fd);
     return entry->slot ? 0 : ENOSPC;
 }
 
@@ -137,7 +186,7 @@ locate_page(const struct bus *bus, uint64_t address, uint64_t *offsetp)
     return range->file;
 }
 
-/* As describe_adopted(), for a VM's region, which must be in one file. */
+/* As describe_memfd(), for a VM's region, which must be in one file. */
 static int
 describe_pages(struct device *device, const struct mr *mr,
                struct direct_region *entry)
@@ -179,7 +228,7 @@ offer(struct device *device, struct direct_mr *region)
     }
     struct direct_region *entry = &owner->table->regions[index_of(mr)];
     int error = owner->entries[index_of(mr)] ? ENOSPC
-                : region->adoption ? describe_adopted(device, region, entry)
+                : region->memfd ? describe_memfd(device, region, entry)
                 : describe_pages(device, mr, entry);
     if (error) {
         device_note_not_direct(device, reason_of(error));
@@ -208,7 +257,7 @@ withdraw(struct device *device, struct direct_mr *region)
     owner->entries[index_of(region->mr)] = NULL;
 
     /* A VM's next region is in the same file. */
-    if (!--owner->files[region->slot].n_regions && region->adoption) {
+    if (!--owner->files[region->slot].n_regions && region->memfd) {
         drop_file(device, region->slot);
     }
     region->slot = 0;
@@ -216,56 +265,20 @@ withdraw(struct device *device, struct direct_mr *region)
     return true;
 }
 
-/* Waits for all links.  Returns false if one had to be revoked. */
-static bool
-await_links(struct device *device)
-{
-    bool all_left = true;
-
-    atomic_store(&device->direct->gate_closed, false);
-    LIST_FOR_EACH (struct direct_link, link, node, &device->direct->links) {
-        all_left &= gate_await_users(device, link);
-    }
-    return all_left;
-}
-
-/* Moves all adopted pages out of the reach of a peer that has stopped in the
- * middle of a copy.  Returns 0, or an errno if some remain. */
-static int
-take_pages_away(struct device *device)
-{
-    struct list *regions = &device->direct->regions;
-    int error = 0;
-
-    LIST_FOR_EACH (struct direct_mr, region, node, regions) {
-        withdraw(device, region);
-        region->is_barred = true;
-        mr_use_adoption(region->mr, NULL);
-    }
-    await_links(device);
-    device_quiesce_locked(device);
-    LIST_FOR_EACH (struct direct_mr, region, node, regions) {
-        int region_error = adopt_revoke(region->adoption);
-
-        error = error ? error : region_error;
-    }
-    return error;
-}
-
 /* Returns when no copy that began before the call can reach this endpoint's
- * memory any more. */
+ * memory any more, or has complained of a peer that stands still in one. */
 void
 offer_await_users(struct device *device)
 {
-    if (await_links(device)) {
-        return;
-    }
-    device_note_not_direct(device, NOT_DIRECT_STOPPED);
-    if (device->attach.is_vm || take_pages_away(device)) {
-        complain(device->attr.port, "a peer in the direct group has stopped "
-                 "during a copy, and may still write one segment to memory "
-                 "that was deregistered; kill that peer instead of resuming "
-                 "it");
+    atomic_store(&device->direct->gate_closed, false);
+    LIST_FOR_EACH (struct direct_link, link, node, &device->direct->links) {
+        if (!gate_await_users(link)) {
+            device_note_not_direct(device, NOT_DIRECT_STOPPED);
+            complain(device->attr.port, "a peer in the direct group has "
+                     "stopped during a copy, and may still write one segment "
+                     "to memory that was deregistered; kill that peer instead "
+                     "of resuming it");
+        }
     }
 }
 
@@ -394,37 +407,38 @@ offer_share_all(struct device *device, const struct direct_link *link)
 
 /* The operations of engine.h on regions.  No lock is held. */
 
-/* Adopts the pages of 'mr' if it is a process's.  A region that cannot be
- * direct is no error. */
+/* Returns whether peers may want direct copies with 'mr'. */
+static bool
+is_candidate(const struct device *device, const struct mr *mr)
+{
+    if (device->attach.is_vm) {
+        return mr->kind == MR_PAGES && mr->size
+               && (mr->access & REMOTE_RIGHTS
+                   || mr->size >= BYPASS_MIN_REFERENCE);
+    }
+    return mr->n_extents == 1 && mr->access & REMOTE_RIGHTS
+           && atomic_load(&device->direct->in_group);
+}
+
+/* A region that cannot be direct is no error. */
 int
 offer_create_mr(struct mr *mr)
 {
     struct device *device = mr->pd->device;
-    struct adoption *adoption = NULL;
-
-    if (mr->kind != MR_PAGES) {
-        if (!(mr->access & REMOTE_RIGHTS) || mr->n_extents != 1
-            || device->attach.is_vm
-            || !atomic_load(&device->direct->in_group)) {
-            return 0;
-        }
-        int error = adopt_get(&mr->watch, mr->extents[0].base, mr->size,
-                              device, &adoption);
-        if (error) {
-            device_note_not_direct(device, reason_of(error));
-            return 0;
-        }
-    } else if (!device->attach.is_vm || !mr->size
-               || (!(mr->access & REMOTE_RIGHTS)
-                   && mr->size < BYPASS_MIN_REFERENCE)) {
+    struct direct_mr *region = is_candidate(device, mr)
+                               ? calloc(1, sizeof *region) : NULL;
+    if (!region) {
         return 0;
     }
-    mr->direct = malloc(sizeof *mr->direct);
-    if (mr->direct) {
-        *mr->direct = (struct direct_mr) { .mr = mr, .adoption = adoption };
-        list_init(&mr->direct->node);
-    } else if (adoption) {
-        adopt_put(adoption);
+    region->mr = mr;
+    list_init(&region->node);
+
+    int error = device->attach.is_vm ? 0 : get_memfd(device, region);
+    if (error) {
+        device_note_not_direct(device, reason_of(error));
+        free(region);
+    } else {
+        mr->direct = region;
     }
     return 0;
 }
@@ -445,12 +459,8 @@ offer_list_mr(struct mr *mr)
         withdraw(device, old);  /* See mr_replace(). */
         offer_await_users(device);
     }
-    if (!mr->direct->adoption) {
+    if (mr->bus) {
         direct->bus = mr->bus;
-    } else if (adopt_is_revoked(mr->direct->adoption)) {
-        mr->direct->is_barred = true;
-    } else {
-        mr_use_adoption(mr, mr->direct->adoption);
     }
     list_push_back(&direct->regions, &mr->direct->node);
     offer(device, mr->direct);
@@ -471,10 +481,8 @@ offer_destroy_mr(struct mr *mr)
         offer_await_users(device);
     }
     list_remove(&region->node);
+    unref_memfd(region->memfd);
     pthread_mutex_unlock(&device->mutex);
-    if (region->adoption) {
-        adopt_put(region->adoption);
-    }
     mr->direct = NULL;
     free(region);
 }

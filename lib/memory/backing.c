@@ -3,43 +3,10 @@
  */
 #include "memory/backing.h"
 
-#include <dirent.h>
-#include <fcntl.h>
 #include <link.h>
-#include <sys/stat.h>
 
-#include "base/proc-text.h"
 #include "memory/mappings.h"
-
-static bool
-is_named(const struct mapping *mapping, const char *prefix)
-{
-    return !strncmp(mapping->name, prefix, strlen(prefix));
-}
-
-/* Returns whether the process has a descriptor of the memfd 'inode', and that
- * is sealed against shrinking.  A mapping does not tell the seals. */
-static bool
-is_sealed(uint64_t inode)
-{
-    DIR *directory = opendir("/proc/thread-self/fd");
-    const struct dirent *entry;
-    int seals = -1;
-
-    while (directory && seals < 0 && (entry = readdir(directory))) {
-        const char *name = entry->d_name;
-        int fd = (int) proc_text_number(&name, 10);
-        struct stat status;
-
-        if (!*name && !fstat(fd, &status) && status.st_ino == inode) {
-            seals = fcntl(fd, F_GET_SEALS);
-        }
-    }
-    if (directory) {
-        closedir(directory);
-    }
-    return seals >= 0 && seals & F_SEAL_SHRINK;
-}
+#include "memory/memfd.h"
 
 /* Returns 1 if the object 'info' has the struct mapping 'aux' in a segment. */
 static int
@@ -65,21 +32,21 @@ static bool
 has_fixed_size(const struct mapping *mapping)
 {
     /* The first three are the kernel's names for memory without a file. */
-    return is_named(mapping, "/dev/zero") || is_named(mapping, "/SYSV")
-           || is_named(mapping, "/anon_hugepage")
-           || is_named(mapping, "[anon_shmem:")
-           || (is_named(mapping, "/memfd:")
-               ? is_sealed(mapping->inode)
+    return mapping_is_named(mapping, "/dev/zero")
+           || mapping_is_named(mapping, "/SYSV")
+           || mapping_is_named(mapping, "/anon_hugepage")
+           || mapping_is_named(mapping, "[anon_shmem:")
+           || (mapping_is_named(mapping, "/memfd:")
+               ? memfd_is_sealed(mapping)
                : dl_iterate_phdr(object_has_mapping, (void *) mapping));
 }
 
-enum backing
+/* Returns the enum backing_flags of 'mapping'. */
+unsigned int
 backing_of(const struct mapping *mapping)
 {
-    if (mapping->has_file && !has_fixed_size(mapping)) {
-        return mapping->shared ? BACKING_SHARED_FILE : BACKING_PRIVATE_FILE;
-    }
-    return mapping->shared ? BACKING_SHARED
-           : mapping->has_file || is_named(mapping, "[stack") ? BACKING_PRIVATE
-           : BACKING_ANONYMOUS;
+    bool can_shrink = mapping->has_file && !has_fixed_size(mapping);
+
+    return (mapping->shared ? BACKING_SHARED : BACKING_PRIVATE)
+           | (can_shrink ? BACKING_CAN_SHRINK : 0);
 }

@@ -48,7 +48,6 @@ read_event(void)
     if (syscall(SYS_read, fault_fd, &msg, sizeof msg) != sizeof msg) {
         msg.event = 0;
     }
-    /* A held store is reported too, and waits for its release. */
     if (msg.event == UFFD_EVENT_REMAP) {
         event_handler(MAP_EVENT_UNMAPPED, msg.arg.remap.from,
                       msg.arg.remap.from + msg.arg.remap.len);
@@ -90,10 +89,10 @@ open_fault_fd(void)
     const int flags = O_CLOEXEC | O_NONBLOCK;
     struct uffdio_api api = { .api = UFFD_API, .features = EVENTS };
 
-    /* Only with a privilege are the stores of system calls held, too. */
-    int fd = (int) syscall(SYS_userfaultfd, flags);
-    if (fd < 0 && errno == EPERM) {
-        fd = (int) syscall(SYS_userfaultfd, flags | UFFD_USER_MODE_ONLY);
+    /* The flag makes a privilege unnecessary, but needs Linux 5.11. */
+    int fd = (int) syscall(SYS_userfaultfd, flags | UFFD_USER_MODE_ONLY);
+    if (fd < 0 && errno == EINVAL) {
+        fd = (int) syscall(SYS_userfaultfd, flags);
     }
     if (fd < 0) {
         return errno;
@@ -196,55 +195,21 @@ map_events_wait(void)
     }
 }
 
-/* Sets or clears write protection.  The kernel refuses with EAGAIN, before it
- * looks at the arguments, while a change waits to be reported. */
-static int
-protect(uintptr_t start, uintptr_t end, bool on)
-{
-    struct uffdio_writeprotect request = {
-        .range = { start, end - start },
-        .mode = on ? UFFDIO_WRITEPROTECT_MODE_WP : 0,
-    };
-    int error = control(UFFDIO_WRITEPROTECT, &request);
-
-    for (int i = 0; error == EAGAIN && i < MAX_TRIES; i++) {
-        spin_nap();
-        error = control(UFFDIO_WRITEPROTECT, &request);
-    }
-    return error;
-}
-
 /* As map_events_wait(), but also for calls that have not returned yet.  Their
  * addresses may have been mapped anew already, and a late event would seem to
  * concern the new mapping.  Returns 0, or EAGAIN if changes never pause. */
 int
 map_events_drain(void)
 {
-    int error = protect(0, 0, false);
+    /* The kernel refuses this empty request with EAGAIN, before it looks at
+     * the arguments, while a change waits to be reported. */
+    struct uffdio_writeprotect nothing = { .mode = 0 };
+    int error = control(UFFDIO_WRITEPROTECT, &nothing);
 
+    for (int i = 0; error == EAGAIN && i < MAX_TRIES; i++) {
+        spin_nap();
+        error = control(UFFDIO_WRITEPROTECT, &nothing);
+    }
     map_events_wait();
     return error == EAGAIN ? EAGAIN : 0;
-}
-
-/* Suspends each thread that stores to the pages from 'start' to 'end', which
- * must be subscribed and, if anonymous, present.  Returns 0 or a positive
- * errno; map_events_release_stores() must follow in both cases. */
-int
-map_events_hold_stores(uintptr_t start, uintptr_t end)
-{
-    return protect(start, end, true);
-}
-
-/* Resumes those threads, whether the pages were replaced meanwhile or not. */
-void
-map_events_release_stores(uintptr_t start, uintptr_t end)
-{
-    struct uffdio_range range = { start, end - start };
-
-    if (protect(start, end, false) == EAGAIN) {
-        /* A thread must not stay suspended for want of a pause. */
-        control(UFFDIO_UNREGISTER, &range);
-        map_events_subscribe(start, end);
-    }
-    control(UFFDIO_WAKE, &range);
 }

@@ -16,8 +16,8 @@
  * before the handler has run.  'map_events_busy' is nonzero for that time, and
  * code that depends on the handler's work waits with map_events_wait().
  *
- * Subscriptions are for write protection, which causes no fault until
- * map_events_hold_stores() turns it on.
+ * Subscriptions are for write protection, which is never turned on and so
+ * causes no fault.
  *
  * Place: called by watch.c.
  *
@@ -46,8 +46,5 @@ void map_events_forget(void);
 int map_events_subscribe(uintptr_t start, uintptr_t end);
 void map_events_wait(void);
 int map_events_drain(void);
-
-int map_events_hold_stores(uintptr_t start, uintptr_t end);
-void map_events_release_stores(uintptr_t start, uintptr_t end);
 
 #endif /* lib/memory/map-events.h */

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <sys/ioctl.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "base/proc-text.h"
@@ -37,7 +38,6 @@ _Static_assert(sizeof(struct query) == 104, "the size is part of the command");
 enum {
     QUERY_READABLE = 1,
     QUERY_WRITABLE = 2,
-    QUERY_EXECUTABLE = 4,
     QUERY_SHARED = 8,
 };
 
@@ -98,11 +98,11 @@ visit_by_query(struct visit *visit, int fd)
         struct mapping mapping = {
             .start = query.start,
             .end = query.end,
+            .device = makedev(query.device[0], query.device[1]),
             .inode = query.inode,
             .offset = query.offset,
             .readable = query.flags & QUERY_READABLE,
             .writable = query.flags & QUERY_WRITABLE,
-            .executable = query.flags & QUERY_EXECUTABLE,
             .shared = query.flags & QUERY_SHARED,
             .has_file = query.inode != 0,
             .hugetlb = query.page_size > (uint64_t) getpagesize(),
@@ -124,23 +124,25 @@ parse_mapping(const char *line, struct mapping *mapping)
         return false;
     }
     uintptr_t end = proc_text_number(&line, 16);
-    const char *minor = strchr(line, ':');
-    if (!minor || minor - line < (long) strlen(" rwxp")) {
+    const char *colon = strchr(line, ':');
+    if (!colon || colon - line < (long) strlen(" rwxp")) {
         return false;
     }
-    const char *offset = line + strlen(" rwxp");
-    const char *rest = minor + 1;
+    const char *rest = line + strlen(" rwxp");
+    uint64_t offset = proc_text_number(&rest, 16);
+    unsigned int major = proc_text_number(&rest, 16);
 
-    proc_text_number(&rest, 16);
+    rest = colon + 1;
+    unsigned int minor = proc_text_number(&rest, 16);
     uint64_t inode = proc_text_number(&rest, 10);
     *mapping = (struct mapping) {
         .start = start,
         .end = end,
+        .device = makedev(major, minor),
         .inode = inode,
-        .offset = proc_text_number(&offset, 16),
+        .offset = offset,
         .readable = line[1] == 'r',
         .writable = line[2] == 'w',
-        .executable = line[3] == 'x',
         .shared = line[4] == 's',
         .has_file = inode != 0,
     };

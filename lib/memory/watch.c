@@ -4,32 +4,25 @@
 #include "memory/watch.h"
 
 #include <errno.h>
-#include <limits.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 
 #include "base/environment.h"
 #include "base/high-fd.h"
 #include "base/spinlock.h"
-#include "memory/backing.h"
 #include "memory/mappings.h"
 #include "memory/populate.h"
 
 #define N_AREAS 64
 #define WORD_BITS 64
 
-/* The stack that a replacement may use, in bytes. */
-#define STACK_MARGIN 16384
-
 /* A mapping that is subscribed to events.  Whole mappings are subscribed,
  * since each part would become a mapping of its own. */
 struct area {
     uintptr_t start;            /* First byte. */
     uintptr_t end;              /* One past the last byte; 0: unused. */
-    enum backing backing;
+    unsigned int backing;       /* enum backing_flags. */
 };
 
 /* Serializes registrations and the calls to map-events.h. */
@@ -44,8 +37,6 @@ static struct spinlock lock;
 static struct range_tree watches;
 static struct area areas[N_AREAS];      /* A cache. */
 static unsigned int next_area;          /* The one to overwrite next. */
-static uintptr_t replaced_start;        /* The range that is being replaced */
-static uintptr_t replaced_end;          /* by watch_replace_pages(). */
 
 static _Atomic size_t n_watches;        /* Changes under the lock. */
 static _Atomic uint64_t n_changes;      /* Changes under the lock. */
@@ -115,7 +106,7 @@ apply_change(struct range_node *node, void *aux)
     struct watch *watch = watch_of(node);
 
     if (change->kind == DISCARDED
-        && (watch->is_shared || atomic_load(&watch->flags) & WATCH_ADOPTED)) {
+        && (watch->backing & ~BACKING_CAN_SHRINK) == BACKING_SHARED) {
         return;
     }
     if (change->kind != PROTECTED) {
@@ -146,12 +137,7 @@ handle_event(enum map_event event, uintptr_t start, uintptr_t end)
             areas[i].end = 0;
         }
     }
-    if (change.kind == UNMAPPED && start == replaced_start
-        && end == replaced_end) {
-        replaced_end = 0;
-    } else {
-        range_tree_visit(&watches, start, end, apply_change, &change);
-    }
+    range_tree_visit(&watches, start, end, apply_change, &change);
     unlock_watches();
 }
 
@@ -254,92 +240,6 @@ watch_has_changed(const void *base, size_t size, uint64_t since)
     return search.found || !populate_can_access(base, size, false);
 }
 
-/* Runs of pages. */
-
-/* Marks the whole pages at 'base' as lost, in 'watch' alone. */
-void
-watch_forget_pages(struct watch *watch, const void *base, size_t size)
-{
-    struct change change = { UNMAPPED, (uintptr_t) base,
-                             (uintptr_t) base + size };
-
-    lock_watches();
-    apply_change(&watch->node, &change);
-    unlock_watches();
-}
-
-static bool
-find_kept(const struct watch *watch, uintptr_t *startp, uintptr_t end,
-          uintptr_t *run_endp)
-{
-    const size_t page_size = getpagesize();
-    uintptr_t at = *startp > watch->node.start ? *startp : watch->node.start;
-
-    end = end < watch->node.end ? end : watch->node.end;
-    while (at < end && has_lost(watch, at, at + 1)) {
-        at += page_size;
-    }
-    *startp = at;
-    while (at < end && !has_lost(watch, at, at + 1)) {
-        at += page_size;
-    }
-    *run_endp = at;
-    return at > *startp;
-}
-
-/* Finds the first run of pages that 'watch' has not lost, from the page at
- * '*startp' up to 'end', and stores its bounds in '*startp' and '*run_endp'.
- * Returns false if there is none. */
-bool
-watch_find_kept(const struct watch *watch, uintptr_t *startp, uintptr_t end,
-                uintptr_t *run_endp)
-{
-    map_events_wait();
-    return find_kept(watch, startp, end, run_endp);
-}
-
-struct run_search {
-    uintptr_t start;            /* The range to search... */
-    uintptr_t end;              /* ...and its end. */
-    uintptr_t run_start;        /* The lowest run so far; 'end': none. */
-    uintptr_t run_end;          /* Its end. */
-};
-
-/* A range_visitor for the struct run_search 'aux'. */
-static void
-search_adopted(struct range_node *node, void *aux)
-{
-    const struct watch *watch = watch_of(node);
-    struct run_search *search = aux;
-    uintptr_t start = search->start;
-    uintptr_t run_end = 0;
-
-    if (atomic_load(&watch->flags) & WATCH_ADOPTED
-        && find_kept(watch, &start, search->end, &run_end)
-        && start < search->run_start) {
-        search->run_start = start;
-        search->run_end = run_end;
-    }
-}
-
-/* As watch_find_kept(), in all watches with WATCH_ADOPTED. */
-bool
-watch_find_adopted(uintptr_t *startp, uintptr_t end, uintptr_t *run_endp)
-{
-    struct run_search search = { *startp, end, end, end };
-
-    if (is_locking || page_floor(*startp) != *startp || end <= *startp) {
-        return false;
-    }
-    map_events_wait();
-    lock_watches();
-    range_tree_visit(&watches, *startp, end, search_adopted, &search);
-    unlock_watches();
-    *startp = search.run_start;
-    *run_endp = search.run_end;
-    return search.run_start < end;
-}
-
 /* Accesses. */
 
 /* Returns whether the 'size' > 0 bytes at 'base', which are in 'watch', may be
@@ -405,14 +305,11 @@ struct survey {
 };
 
 static void
-note_backing(struct survey *survey, enum backing backing, uintptr_t end)
+note_backing(struct survey *survey, unsigned int backing, uintptr_t end)
 {
-    struct watch *watch = survey->watch;
-
-    watch->is_shared &= backing_is_shared(backing);
-    watch->is_movable &= backing == BACKING_ANONYMOUS;
-    if (backing_can_shrink(backing)) {
-        atomic_fetch_or(&watch->flags, WATCH_ASK);
+    survey->watch->backing |= backing;
+    if (backing & BACKING_CAN_SHRINK) {
+        atomic_fetch_or(&survey->watch->flags, WATCH_ASK);
     }
     survey->next = end;
 }
@@ -458,7 +355,6 @@ survey_mapping(const struct mapping *mapping, void *aux)
         lock_watches();
         areas[index].end = 0;
         unlock_watches();
-        survey->watch->is_movable = false;
 
         /* Files are unmapped by calls that the front end interposes. */
         survey->error = mapping->has_file ? survey->error : error;
@@ -475,8 +371,6 @@ survey_pages(struct watch *watch)
     uintptr_t end = watch->node.end;
     int error = 0;
 
-    watch->is_shared = true;
-    watch->is_movable = !events_error;
     while (survey.next < end && survey_area(&survey)) {
     }
     if (survey.next < end) {
@@ -490,7 +384,7 @@ survey_pages(struct watch *watch)
                                  survey_mapping, &survey);
     }
     if (error) {
-        watch->is_shared = watch->is_movable = false;
+        watch->backing = 0;
     }
     return survey.error ? survey.error : error;
 }
@@ -569,115 +463,4 @@ watch_shut_down(void)
     }
     pthread_mutex_unlock(&setup);
     pthread_setcancelstate(cancel_state, NULL);
-}
-
-/* Replacing pages. */
-
-static void
-expect_replacement(uintptr_t start, uintptr_t end)
-{
-    map_events_wait();
-    lock_watches();
-    replaced_start = start;
-    replaced_end = end;
-    unlock_watches();
-}
-
-static bool
-overlaps(const struct search *search, const volatile void *p, size_t size)
-{
-    return (uintptr_t) p < search->end && (uintptr_t) p + size > search->start;
-}
-
-/* A range_visitor that finds a watch whose own memory is in the range of the
- * struct search 'aux'. */
-static void
-search_own_memory(struct range_node *node, void *aux)
-{
-    const struct watch *watch = watch_of(node);
-    struct search *search = aux;
-
-    search->found |= overlaps(search, watch, sizeof *watch)
-                     || overlaps(search, watch->lost,
-                                 page_index(watch, node->end) / CHAR_BIT + 1);
-}
-
-/* Returns whether a replacement would wait for a store that it holds itself.
- * A region can cover the heap, or memory that was freed and allocated anew. */
-static bool
-would_wait_for_itself(uintptr_t start, uintptr_t end)
-{
-    struct search search = { start, end, 0, false };
-    struct search stack = { start, end + STACK_MARGIN, 0, false };
-
-    lock_watches();
-    range_tree_visit(&watches, 0, UINTPTR_MAX, search_own_memory, &search);
-    unlock_watches();
-    return search.found || overlaps(&search, &errno, sizeof errno)
-           || overlaps(&search, &is_locking, sizeof is_locking)
-           || overlaps(&search, &lock, sizeof lock)
-           || overlaps(&stack, __builtin_frame_address(0), STACK_MARGIN);
-}
-
-/* The part of watch_replace_pages() in which stores are held. */
-static int
-replace_held(const struct watch *watch, void *base, size_t size,
-             watch_replacer *replacer, void *aux)
-{
-    uintptr_t start = (uintptr_t) base;
-    void *new = replacer(base, size, aux);
-
-    if (!new) {
-        return errno;
-    }
-    /* The copy took long, and the address may be another mapping's by now. */
-    int error = map_events_drain();
-    if (!error && has_lost(watch, start, start + size)) {
-        error = EFAULT;
-    }
-    if (!error) {
-        expect_replacement(start, start + size);
-        error = syscall(SYS_mremap, new, size, size,
-                        MREMAP_MAYMOVE | MREMAP_FIXED, base) == -1 ? errno : 0;
-        map_events_subscribe(start, start + size);
-        expect_replacement(0, 0);
-    }
-    if (error) {
-        syscall(SYS_munmap, new, size);
-    }
-    return error;
-}
-
-/* Puts the mapping that 'replacer' makes in the place of the whole pages at
- * 'base', which are in 'watch'.  Threads that store to them wait meanwhile, so
- * the replacer can copy them, and must not allocate.  No watch takes this for
- * a loss.  Returns 0; EFAULT if some pages are lost; or another errno. */
-int
-watch_replace_pages(const struct watch *watch, void *base, size_t size,
-                    watch_replacer *replacer, void *aux)
-{
-    uintptr_t start = (uintptr_t) base;
-    sigset_t all;
-    sigset_t old;
-
-    /* A signal handler that stored there would wait for itself. */
-    sigfillset(&all);
-    sigdelset(&all, SIGSYS);
-    pthread_mutex_lock(&setup);
-    pthread_sigmask(SIG_BLOCK, &all, &old);
-
-    int error = !is_set_up || events_error ? EOPNOTSUPP : map_events_drain();
-    if (!error && has_lost(watch, start, start + size)) {
-        error = EFAULT;
-    } else if (!error && would_wait_for_itself(start, start + size)) {
-        error = EDEADLK;
-    }
-    if (!error) {
-        error = map_events_hold_stores(start, start + size);
-        error = error ? error : replace_held(watch, base, size, replacer, aux);
-        map_events_release_stores(start, start + size);
-    }
-    pthread_sigmask(SIG_SETMASK, &old, NULL);
-    pthread_mutex_unlock(&setup);
-    return error;
 }

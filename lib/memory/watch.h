@@ -43,13 +43,13 @@
 #include <stdint.h>
 
 #include "base/range-tree.h"
+#include "memory/backing.h"
 #include "memory/map-events.h"
 
 enum watch_flags {
     WATCH_PLAIN = 1 << 0,       /* Set by an owner that has a fast path. */
     WATCH_ASK = 1 << 1,         /* The kernel is asked before each access. */
     WATCH_LOST = 1 << 2,        /* Some bit of 'lost' is set. */
-    WATCH_ADOPTED = 1 << 3,     /* It is an adoption's (adopt.h). */
 };
 
 /* All zeros is a watch that allows every access and is not plain. */
@@ -57,9 +57,7 @@ struct watch {
     _Atomic uint32_t flags;     /* enum watch_flags. */
 
     /* Immutable from watch_start() on. */
-    bool is_shared;             /* Discarding its pages loses nothing. */
-    bool is_movable;            /* All of it is BACKING_ANONYMOUS, and events
-                                 * are reported for it. */
+    unsigned int backing;       /* enum backing_flags of its mappings. */
     struct range_node node;     /* Its whole pages. */
     _Atomic uint64_t *lost;     /* A bit per page; NULL: not started. */
 
@@ -88,16 +86,6 @@ bool watch_allows(const struct watch *watch, const void *base, size_t size,
                   bool write);
 bool watch_is_intact(const struct watch *watch);
 
-/* Returns where 'size' bytes are mapped that are to take the place of those at
- * 'base', or NULL with errno. */
-typedef void *watch_replacer(void *base, size_t size, void *aux);
-int watch_replace_pages(const struct watch *watch, void *base, size_t size,
-                        watch_replacer *replacer, void *aux);
-void watch_forget_pages(struct watch *watch, const void *base, size_t size);
-bool watch_find_kept(const struct watch *watch, uintptr_t *startp,
-                     uintptr_t end, uintptr_t *run_endp);
-
-bool watch_find_adopted(uintptr_t *startp, uintptr_t end, uintptr_t *run_endp);
 bool watch_is_in_use(void);
 uint64_t watch_n_changes(void);
 bool watch_has_changed(const void *base, size_t size, uint64_t since);

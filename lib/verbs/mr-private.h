@@ -134,7 +134,7 @@ mr_piece_at(const struct mr *mr, uint64_t addr, size_t length, bool write,
         *basep = piece.base;
         return piece.size;
     }
-    *basep = atomic_load_explicit(&mr->base, memory_order_relaxed) + offset;
+    *basep = mr->extents[0].base + offset;
     return length;
 }
 
@@ -171,7 +171,7 @@ mr_span_cached(const struct lane *lane, const struct pd *pd,
     if (PV_UNLIKELY(!watch_is_plain(&mr->watch))) {
         return false;
     }
-    *basep = atomic_load_explicit(&mr->base, memory_order_relaxed) + offset;
+    *basep = mr->extents[0].base + offset;
     return true;
 }
 

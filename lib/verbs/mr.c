@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "memory/adopt.h"
 #include "verbs/bus.h"
 #include "verbs/device-private.h"
 #include "verbs/mr-private.h"
@@ -195,50 +194,6 @@ run_at(const struct mr *mr, uint64_t offset, size_t length, bool write)
     return (struct mr_extent) { base, run < most ? run : most };
 }
 
-/* As mr_scattered_piece(), for one extent.  The program cannot take away the
- * alias of adopted pages. */
-static struct mr_extent
-watched_piece(const struct mr *mr, uint64_t offset, size_t length, bool write)
-{
-    const struct adoption *adoption = atomic_load(&mr->adoption);
-    uint8_t *base = mr->extents[0].base + offset;
-
-    if (adoption) {
-        size_t at = (uintptr_t) base - (uintptr_t) adoption->address;
-
-        if (at < adoption->size) {
-            size_t left = adoption->size - at;
-
-            return (struct mr_extent) { adoption->alias + at,
-                                        length < left ? length : left };
-        }
-        length = length < -at ? length : -at;   /* Up to its first page. */
-    }
-    return (struct mr_extent) {
-        base, watch_allows(&mr->watch, base, length, write) ? length : 0 };
-}
-
-/* Makes accesses to 'mr', of one extent, use the alias of 'adoption' for the
- * pages that it has, or with NULL the program's addresses.  Both are the same
- * memory until the next device_quiesce(). */
-void
-mr_use_adoption(struct mr *mr, const struct adoption *adoption)
-{
-    uint8_t *base = mr->extents[0].base;
-    size_t at = adoption ? (uintptr_t) base - (uintptr_t) adoption->address
-                         : 0;
-
-    atomic_store(&mr->adoption, adoption);
-    if (!adoption) {
-        atomic_store(&mr->base, base);
-        atomic_fetch_or(&mr->watch.flags, WATCH_PLAIN);
-    } else if (at < adoption->size && mr->size <= adoption->size - at) {
-        atomic_store(&mr->base, adoption->alias + at);
-    } else {
-        atomic_fetch_and(&mr->watch.flags, ~(uint32_t) WATCH_PLAIN);
-    }
-}
-
 /* The part of mr_piece_at() for regions that are not one plain extent.
  * 'offset' counts from the start of 'mr'. */
 struct mr_extent
@@ -252,7 +207,9 @@ mr_scattered_piece(const struct mr *mr, uint64_t offset, size_t length,
     } else if (mr->kind == MR_DMA) {
         piece.size = bus_piece_at(mr->bus, offset, length, write, &piece.base);
     } else if (mr->n_extents == 1) {
-        piece = watched_piece(mr, offset, length, write);
+        piece.base = mr->extents[0].base + offset;
+        piece.size = watch_allows(&mr->watch, piece.base, length, write)
+                     ? length : 0;
     } else if (mr->n_extents) {
         piece = extent_at(mr, offset);
         piece.size = length < piece.size ? length : piece.size;
@@ -319,7 +276,7 @@ watch_mr(struct mr *mr)
 {
     int why = 0;
 
-    mr_use_adoption(mr, NULL);
+    atomic_store(&mr->watch.flags, WATCH_PLAIN);
 
     int error = watch_start(&mr->watch, mr->extents[0].base, mr->size, &why);
     if (why) {

@@ -53,7 +53,6 @@
 
 #include "memory/watch.h"
 
-struct adoption;
 struct bus;
 struct control_op;
 struct device;
@@ -112,11 +111,7 @@ struct mr {
     _Atomic uint64_t shadow_error;      /* Why it cannot be on one: errno, and
                                          * device's 'shadow_epoch' << 16. */
 
-    /* For a region of one extent. */
-    struct watch watch;
-    uint8_t *_Atomic base;      /* The first byte, while 'watch' is plain. */
-    const struct adoption *_Atomic adoption;    /* See mr_use_adoption(). */
-
+    struct watch watch;         /* For a region of one extent. */
     struct direct_mr *direct;   /* The direct engine's, or NULL. */
 
     /* Immutable after creation. */
@@ -169,6 +164,5 @@ int mr_reg(struct pd *, const struct mr_extent *, size_t n_extents,
 int mr_replace(struct mr *, struct mr_args *, struct mr **);
 void mr_reg_async(const struct mr_args *, struct control_op *);
 int mr_dereg(struct mr *);
-void mr_use_adoption(struct mr *, const struct adoption *);
 
 #endif /* lib/verbs/mr.h */

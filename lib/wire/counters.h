@@ -64,12 +64,13 @@ struct counters_head {
 
 /* Why a region takes no direct copies.  New kinds go to the end. */
 enum counters_not_direct {
-    NOT_DIRECT_SMALL,           /* It has too few whole pages. */
-    NOT_DIRECT_KIND,            /* Its memory cannot be adopted. */
-    NOT_DIRECT_PINNED,          /* A device has pinned pages of the process. */
+    NOT_DIRECT_SMALL,           /* Older libraries: it has too few pages. */
+    NOT_DIRECT_KIND,            /* It is in no shared mapping of a memfd. */
+    NOT_DIRECT_PINNED,          /* Older libraries: a device has pinned pages
+                                 * of the process. */
     NOT_DIRECT_LIMIT,           /* There are too many such regions. */
     NOT_DIRECT_RESOURCES,       /* Memory or descriptors are lacking. */
-    NOT_DIRECT_FILE,            /* It is not in one sealed file of a VM. */
+    NOT_DIRECT_FILE,            /* It is not in one open, sealed file. */
     NOT_DIRECT_HCA,             /* An HCA executes its atomic operations. */
     NOT_DIRECT_STOPPED,         /* A peer stopped during a copy. */
     N_NOT_DIRECT

@@ -13,7 +13,7 @@
  *
  *     DIRECT_SLOT_TABLE   struct direct_table; read-only; one per endpoint
  *     DIRECT_SLOT_USERS   struct direct_users; one per channel
- *     the others          memory: adopted pages, or a VM's RAM
+ *     the others          memory: a program's memfd, or a VM's RAM
  *
  *     owner                     agent                    initiator
  *       | <------------ GROUP ----|---- GROUP ------------> |

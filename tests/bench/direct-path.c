@@ -9,19 +9,17 @@
  * a ping-pong each request is signaled and polled for; in a stream each
  * 16th. */
 
-#include <linux/userfaultfd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <sys/ioctl.h>
-#include <sys/mman.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include "conformance/harness/hca-ends.h"
 #include "endpoint/endpoint.h"
 #include "frontend/libibverbs/frontend.h"
+#include "support/sealed.h"
 
 #define N_MESSAGES 2048         /* Of a run. */
 #define REGION_SIZE (1 << 20)
@@ -31,31 +29,17 @@
 
 static struct hca_end ends[2];
 static struct ibv_mr *target;
-static long fault_fd = -1;
 
 long wrap_syscall(long number, long a, long b, long c, long d, long e, long f)
     __asm__("__wrap_syscall");
 long real_syscall(long number, ...) __asm__("__real_syscall");
 
-/* valgrind knows neither pidfds nor userfaultfd.  Nothing here stores to
- * memory while it is adopted, or unmaps it, so descriptors without events
- * do. */
+/* valgrind does not know pidfds. */
 long
 wrap_syscall(long number, long a, long b, long c, long d, long e, long f)
 {
-    if (number == SYS_pidfd_open) {
-        return eventfd(0, EFD_CLOEXEC);
-    }
-    if (number == SYS_userfaultfd) {
-        return eventfd(0, EFD_CLOEXEC);
-    }
-    if (number == SYS_ioctl && (unsigned long) b == UFFDIO_API) {
-        /* NOLINTNEXTLINE(performance-no-int-to-ptr) */
-        ((struct uffdio_api *) c)->features = UFFD_FEATURE_PAGEFAULT_FLAG_WP;
-        fault_fd = a;
-    }
-    return number == SYS_ioctl && a == fault_fd
-           ? 0 : real_syscall(number, a, b, c, d, e, f);
+    return number == SYS_pidfd_open ? eventfd(0, EFD_CLOEXEC)
+                                    : real_syscall(number, a, b, c, d, e, f);
 }
 
 /* Not static, so that the compiler keeps their names. */
@@ -129,10 +113,10 @@ run(const char *pattern, unsigned int per_signal)
 int
 main(void)
 {
+    int fd = -1;
+
     direct_ends_open(ends);
-    target = hca_end_register(&ends[1],
-                              mmap(NULL, REGION_SIZE, PROT_READ | PROT_WRITE,
-                                   MAP_PRIVATE | MAP_ANONYMOUS, -1, 0),
+    target = hca_end_register(&ends[1], sealed_map(REGION_SIZE, &fd),
                               REGION_SIZE);
 
     const struct counters_memory *counters

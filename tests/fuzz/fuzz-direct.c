@@ -59,7 +59,7 @@ LLVMFuzzerInitialize(int *argc, char ***argv)
                         .access = ACCESS_LOCAL_WRITE, .n_extents = 1 };
     mr->extents[0] = (struct mr_extent) { map_guarded(LOCAL_SIZE),
                                           LOCAL_SIZE };
-    mr_use_adoption(mr, NULL);
+    mr->watch.flags = WATCH_PLAIN;
     id_table_init(&device.keys);
     FUZZ_CHECK(!id_table_add_key(&device.keys, LOCAL_KEY, mr));
     lane_forget_mrs(&lane);

@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""Freed and adopted memory on the machines' kernel.
+"""Freed, private and shared memory on the machines' kernel.
 
 The library uses other means before Linux 6.11, so run this with --kernel 6.1
 as well."""
 from cases import LONG, case
 
 FREED = 'lost kept unsent churn'
-ADOPTED = 'alone stores fork heap stack huge twice mremap lost kept'
+PRIVATE = 'maps in-flight fork heap mremap lost kept'
+SHARED = 'alone offered not-offered hugetlb twice'
 HOSTILE = 'storm', 'scribble', 'stopped', 'killed'
 
 JOIN_GROUP = '''
@@ -20,13 +21,15 @@ done
 '''
 
 
-@case('memory', 'regions outlive their mappings, and are adopted', 1,
-      when=LONG)
+@case('memory', 'regions outlive their mappings, and take direct copies',
+      1, when=LONG)
 def test_memory(bed):
     def run(names):
         return (f'echo "== {names}"; pvrdma-run --port p1 --port p2 -- '
                 f'{bed.build}/tests/memory-cases {names}\n')
 
-    script = run(FREED) + JOIN_GROUP + ''.join(map(run, (ADOPTED, *HOSTILE)))
+    script = run(FREED) + JOIN_GROUP
+    script += ''.join(map(run, (PRIVATE, SHARED, *HOSTILE)))
+    bed.machines[0].run('echo 2 >/proc/sys/vm/nr_hugepages')
     bed.machines[0].run(f'cd /tmp && {bed.build}/utilities/pvrdma-sandbox '
                         f"--ports p1,p2 -- sh -ec '{script}'", 900)

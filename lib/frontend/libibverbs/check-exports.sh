@@ -28,7 +28,7 @@ printf '%s\n' access canonicalize_file_name chdir close dlopen eaccess \
     lstat lstat64 nftw nftw64 open open64 openat openat64 opendir readlink \
     readlinkat realpath scandir scandir64 scandirat scandirat64 stat stat64 \
     statfs statfs64 statvfs statvfs64 statx write \
-    madvise mprotect mremap munmap pkey_mprotect shmdt \
+    mprotect munmap pkey_mprotect shmdt \
     __fxstat __fxstat64 __fxstatat __fxstatat64 __lxstat __lxstat64 \
     __open_2 __open64_2 __openat_2 __openat64_2 __readlink_chk \
     __readlinkat_chk __realpath_chk __xstat __xstat64 \

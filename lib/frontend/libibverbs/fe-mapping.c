@@ -2,7 +2,7 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* The C library's calls that change mappings, for watch.h and adopt.h.
+/* The C library's calls that change mappings, for watch.h.
  *
  * userfaultfd reports neither mprotect() nor shmdt().  It reports munmap(),
  * but only afterward, not for files on a disk, and not at all where a seccomp
@@ -11,14 +11,12 @@
  * Allocators make these calls before the constructors have run, and dlsym()
  * allocates.  Until then the system calls are made directly. */
 
-#include <stdarg.h>
 #include <sys/mman.h>
 #include <sys/shm.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include "frontend.h"
-#include "memory/adopt.h"
 #include "memory/mappings.h"
 #include "memory/watch.h"
 #include "next.h"
@@ -58,58 +56,12 @@ pkey_mprotect(void *base, size_t size, int protection, int key)
            : (int) syscall(SYS_pkey_mprotect, base, size, protection, key);
 }
 
-FE_EXPORT int
-madvise(void *base, size_t size, int advice)
-{
-    if (advice == MADV_DONTNEED || advice == MADV_FREE) {
-        adopt_discarding(base, size);
-    }
-    return FOUND(madvise) ? FOUND(madvise)(base, size, advice)
-                          : (int) syscall(SYS_madvise, base, size, advice);
-}
-
-static void *
-next_mremap(void *base, size_t size, size_t new_size, int flags, void *to)
-{
-    if (FOUND(mremap)) {
-        return FOUND(mremap)(base, size, new_size, flags, to);
-    }
-    /* NOLINTNEXTLINE(performance-no-int-to-ptr): the kernel returns one. */
-    return (void *) syscall(SYS_mremap, base, size, new_size, flags, to);
-}
-
-FE_EXPORT void *
-mremap(void *base, size_t size, size_t new_size, int flags, ...)
-{
-    void *to = NULL;
-
-    if (flags & ~MREMAP_MAYMOVE) {
-        va_list args;
-
-        va_start(args, flags);
-        to = va_arg(args, void *);
-        va_end(args);
-    }
-    if (new_size > size || to) {
-        adopt_remapping(base, size);
-    }
-    void *result = next_mremap(base, size, new_size, flags, to);
-    if (result != MAP_FAILED || errno != EFAULT) {
-        return result;
-    }
-    if (!adopt_mend(base, size)) {
-        errno = EFAULT;
-        return MAP_FAILED;
-    }
-    return next_mremap(base, size, new_size, flags, to);
-}
-
 /* A mapping_visitor for the first byte of a System V segment, 'aux'. */
 static int
 report_segment(const struct mapping *mapping, void *aux)
 {
     if (mapping->whole_start == mapping->start && !mapping->offset
-        && !strncmp(mapping->name, "/SYSV", strlen("/SYSV"))) {
+        && mapping_is_named(mapping, "/SYSV")) {
         watch_unmapping(aux, mapping->whole_end - mapping->whole_start);
     }
     return 0;

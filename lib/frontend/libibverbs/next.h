@@ -36,9 +36,7 @@
     NEXT_FUNCTION(listxattr) \
     NEXT_FUNCTION(llistxattr) \
     NEXT_FUNCTION(lstat) \
-    NEXT_FUNCTION(madvise) \
     NEXT_FUNCTION(mprotect) \
-    NEXT_FUNCTION(mremap) \
     NEXT_FUNCTION(munmap) \
     NEXT_FUNCTION(nftw) \
     NEXT_FUNCTION(open) \

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "direct/direct-private.h"
+#include "support/sealed.h"
 
 struct fake_agent *conf_agent;
 struct dummy_control conf_dummy;
@@ -96,7 +97,11 @@ open_guest(struct conf_ep *ep)
 static int
 open_here(struct conf_ep *ep)
 {
-    ep->buf = aligned_alloc(4096, (ep->size + 4095) / 4096 * 4096);
+    size_t size = (ep->size + 4095) / 4096 * 4096;
+
+    ep->buf_fd = -1;
+    ep->buf = conf_mode->direct_ports ? sealed_map(size, &ep->buf_fd)
+                                      : aligned_alloc(4096, size);
     memset(ep->buf, 0, ep->size);
     int error = device_open(fake_agent_dir(conf_agent, ep->port),
                             &ep_device_ops, ep, &ep->device);
@@ -168,7 +173,12 @@ conf_ep_close(struct conf_ep *ep)
     CU_ASSERT_EQUAL(cq_destroy(ep->cq), 0);
     CU_ASSERT_EQUAL(pd_dealloc(ep->pd), 0);
     device_close(ep->device);
-    free(ep->buf);
+    if (ep->buf_fd >= 0) {
+        munmap(ep->buf, ep->size);
+        close(ep->buf_fd);
+    } else {
+        free(ep->buf);
+    }
     free(ep);
 }
 

@@ -159,6 +159,7 @@ struct conf_ep {
     struct cq *cq;
     struct mr *mr;              /* Of 'buf'; all rights. */
     uint8_t *buf;
+    int buf_fd;                 /* The memfd of a process's 'buf', or -1. */
     size_t size;
     unsigned int port;
     bool deaf;                  /* conf_wait() does not poll it. */

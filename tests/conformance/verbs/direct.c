@@ -282,7 +282,7 @@ test_direct_large_send(void)
     const size_t size = 1000 * 1000;
     struct conf_pair p;
 
-    SKIP_IF(conf_mode->ring_owners, "the sender adopts no memory");
+    SKIP_IF(conf_mode->ring_owners, "the sender offers no memory");
     REQUIRE(conf_pair_open(&p, NULL));
     for (uint32_t seed = 1; count_copies(p.b) < 64; seed++) {
         conf_fill(p.a->buf + 5, size, seed);

@@ -25,7 +25,6 @@
 
 #define SIZE MIB
 #define LENGTH (64 * PAGE)
-#define READ_WRITE (PROT_READ | PROT_WRITE)
 
 static int file_fd = -1;        /* Of the last mapped file. */
 
@@ -62,6 +61,12 @@ static uint8_t *
 get_memfd(void)
 {
     return get_file(memfd_create("buffer", 0), MAP_SHARED);
+}
+
+static uint8_t *
+get_sealed(void)
+{
+    return map_sealed(SIZE, OLD);
 }
 
 static uint8_t *
@@ -198,6 +203,7 @@ static const struct loss {
     { "mremap", get_pages, lose_by_mremap, false },
     { "MADV_DONTNEED", get_pages, lose_by_madvise, false },
     { "mprotect", get_pages, lose_by_mprotect, true },
+    { "unmap a sealed memfd", get_sealed, lose_by_reuse, true },
     { "truncate a memfd", get_memfd, lose_by_truncation, false },
     { "truncate a private file", get_private_file, lose_by_truncation, false },
     { "truncate a file", get_disk_file, lose_by_truncation, false },
@@ -226,7 +232,8 @@ try_loss(const struct loss *loss, enum ibv_wr_opcode opcode)
     CHECK(peer_request(IBV_WR_RDMA_READ, mr, PAGE, LENGTH) == IBV_WC_SUCCESS);
     post_receive(mr, PAGE);
 
-    bool keeps_pages = is_adopted(base + PAGE);
+    /* A direct copy reaches the old pages, as on a kernel's device. */
+    bool keeps_pages = loss->get == get_sealed;
     bool is_other = loss->lose(base);
     enum ibv_wc_status status = peer_request(opcode, mr, PAGE, LENGTH);
 
@@ -269,16 +276,6 @@ test_lost_interposed(void)
     try_losses(true);
 }
 
-static void
-check_write(const struct ibv_mr *mr, size_t offset, size_t length)
-{
-    uint8_t *target = memset((uint8_t *) mr->addr + offset, OLD, length);
-
-    CHECK(peer_request(IBV_WR_RDMA_WRITE, mr, offset, length)
-          == IBV_WC_SUCCESS);
-    CHECK(is_all(target, length, PAYLOAD));
-}
-
 /* What a kernel's device survives. */
 static void
 test_kept(void)
@@ -289,19 +286,19 @@ test_kept(void)
     peer_connect(1);
     CHECK(!munmap(base + PAGE, PAGE));
     CHECK(!madvise(base + 200 * PAGE, PAGE, MADV_DONTNEED));
-    check_write(mr, 0, PAGE);
-    check_write(mr, 2 * PAGE, 198 * PAGE);
-    check_write(mr, 201 * PAGE, PAGE);
+    peer_check_write(mr, 0, PAGE);
+    peer_check_write(mr, 2 * PAGE, 198 * PAGE);
+    peer_check_write(mr, 201 * PAGE, PAGE);
 
     CHECK(!mprotect(base, PAGE, PROT_READ));
     CHECK(peer_request(IBV_WR_RDMA_READ, mr, 0, PAGE) == IBV_WC_SUCCESS);
     CHECK(!mprotect(base, PAGE, READ_WRITE));
-    check_write(mr, 0, PAGE);
+    peer_check_write(mr, 0, PAGE);
     CHECK(!ibv_dereg_mr(mr));
 
     mr = must_register(get_memfd(), SIZE, ALL_RIGHTS);
     CHECK(!madvise(mr->addr, SIZE, MADV_DONTNEED));
-    check_write(mr, 0, SIZE);
+    peer_check_write(mr, 0, SIZE);
     CHECK(!ibv_dereg_mr(mr));
 
     /* A region does not split its mapping. */
@@ -362,7 +359,7 @@ test_churn(void)
         uint8_t *base = map_pages(4 * PAGE, OLD);
         struct ibv_mr *mr = must_register(base, 4 * PAGE, ALL_RIGHTS);
 
-        check_write(mr, 0, 4 * PAGE);
+        peer_check_write(mr, 0, 4 * PAGE);
         CHECK(!ibv_dereg_mr(mr) && !syscall(SYS_munmap, base, 4 * PAGE));
     }
     board->stop = true;
@@ -391,7 +388,7 @@ test_many(void)
     CHECK(count_mappings() < n_mappings + 200);
     CHECK(count_descriptors() <= n_descriptors + 4);
     CHECK(!munmap(mrs[1000]->addr, PAGE));
-    check_write(mrs[2000], 0, 64);
+    peer_check_write(mrs[2000], 0, 64);
     CHECK(peer_request(IBV_WR_RDMA_WRITE, mrs[1000], 0, 64)
           == IBV_WC_REM_ACCESS_ERR);
     for (size_t i = 0; i < N; i++) {
@@ -429,21 +426,21 @@ forbid(void)
     CHECK(!prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program));
 }
 
-/* Runs the command in MEMORY_CASES_SHOW while a region is in use. */
+/* Runs the command in MEMORY_CASES_SHOW while regions of three kinds exist. */
 static void
 show(void)
 {
-    struct ibv_mr *mr = must_register(get_pages(), SIZE, ALL_RIGHTS);
-    double end = now_s() + 60;
+    struct ibv_mr *mrs[] = {
+        must_register(get_pages(), SIZE, ALL_RIGHTS),
+        must_register(get_memfd(), SIZE, ALL_RIGHTS),
+        must_register(get_sealed(), SIZE, ALL_RIGHTS),
+    };
 
-    peer_connect(1);
-    do {
-        CHECK(now_s() < end);
-    } while (!peer_request_alone(IBV_WR_RDMA_WRITE, mr, 0, SIZE)
-             && is_adopted(mr->addr));
     /* NOLINTNEXTLINE(cert-env33-c): the test gives the command. */
     CHECK(!system("eval \"$MEMORY_CASES_SHOW\""));
-    CHECK(!ibv_dereg_mr(mr));
+    for (size_t i = 0; i < 3; i++) {
+        CHECK(!ibv_dereg_mr(mrs[i]));
+    }
 }
 
 const struct memory_case freed_cases[] = {

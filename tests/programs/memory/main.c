@@ -16,12 +16,20 @@
 struct board *board;
 
 static const struct memory_case *
-find_case(const struct memory_case *cases, const char *name)
+find_case(const char *name)
 {
-    while (cases->name && strcmp(cases->name, name) != 0) {
-        cases++;
+    static const struct memory_case *const groups[] = {
+        freed_cases, private_cases, direct_cases, NULL,
+    };
+
+    for (size_t i = 0; groups[i]; i++) {
+        for (const struct memory_case *one = groups[i]; one->name; one++) {
+            if (!strcmp(one->name, name)) {
+                return one;
+            }
+        }
     }
-    return cases->name ? cases : NULL;
+    return NULL;
 }
 
 static void
@@ -29,9 +37,8 @@ owner_main(int fd, char *names[])
 {
     peer_attach(fd);
     for (; *names; names++) {
-        const struct memory_case *one = find_case(freed_cases, *names);
+        const struct memory_case *one = find_case(*names);
 
-        one = one ? one : find_case(adopted_cases, *names);
         context_note = *names;
         CHECK(one != NULL);
         if (!side.context && strcmp(*names, "forbid") != 0) {

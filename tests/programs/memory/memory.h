@@ -17,11 +17,13 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/mman.h>
 #include <sys/types.h>
 
 #define PAGE ((size_t) 4096)
 #define MIB ((size_t) 1 << 20)
 #define N_QPS 16
+#define READ_WRITE (PROT_READ | PROT_WRITE)
 #define ALL_RIGHTS (IBV_ACCESS_LOCAL_WRITE | IBV_ACCESS_REMOTE_WRITE \
                     | IBV_ACCESS_REMOTE_READ | IBV_ACCESS_REMOTE_ATOMIC)
 
@@ -57,6 +59,7 @@ struct board {
     _Atomic bool stop;          /* The storm is to end. */
     _Atomic uint32_t n_started; /* Requests that it has posted. */
     _Atomic uint32_t n_done;    /* Requests that succeeded. */
+    _Atomic int status;         /* That of its last request. */
     _Atomic pid_t peer;
 };
 
@@ -66,7 +69,8 @@ struct memory_case {
 };
 
 extern const struct memory_case freed_cases[];
-extern const struct memory_case adopted_cases[];
+extern const struct memory_case private_cases[];
+extern const struct memory_case direct_cases[];
 
 extern struct side side;        /* This process's. */
 extern struct board *board;
@@ -83,9 +87,9 @@ bool receive_all(int fd, void *data, size_t size);
 void stop_process(pid_t pid);
 
 uint8_t *map_pages(size_t size, int byte);
+uint8_t *map_sealed(size_t size, int byte);
 struct ibv_mr *must_register(void *base, size_t size, int access);
 bool is_all(const uint8_t *base, size_t size, int byte);
-bool is_adopted(const void *address);
 size_t count_mappings(void);
 size_t count_descriptors(void);
 double now_s(void);
@@ -99,6 +103,8 @@ enum ibv_wc_status peer_request(enum ibv_wr_opcode opcode,
                                 size_t length);
 bool peer_request_alone(enum ibv_wr_opcode opcode, const struct ibv_mr *mr,
                         size_t offset, size_t length);
+void peer_await_direct(const struct ibv_mr *mr);
+void peer_check_write(const struct ibv_mr *mr, size_t offset, size_t length);
 bool peer_has_byte(int byte);
 void peer_start_storm(int n_threads, size_t length);
 void peer_end_storm(void);

@@ -85,7 +85,10 @@ storm_main(void *storm_)
 
         board->n_started++;
         side_post(storm->qp, &request, &local);
-        if (side_wait(storm->qp) != IBV_WC_SUCCESS) {
+
+        enum ibv_wc_status status = side_wait(storm->qp);
+        board->status = (int) status;
+        if (status != IBV_WC_SUCCESS) {
             break;
         }
         board->n_done++;
@@ -241,6 +244,34 @@ peer_request_alone(enum ibv_wr_opcode opcode, const struct ibv_mr *mr,
 {
     start(REQUEST_ALONE, getpid(), request_for(opcode, mr, offset, length));
     return finish();
+}
+
+/* Waits until the peer has mapped 'mr', and can write to its middle without
+ * this process. */
+void
+peer_await_direct(const struct ibv_mr *mr)
+{
+    double end = now_s() + 60;
+    size_t middle = mr->length / 2;
+    uint8_t *byte = (uint8_t *) mr->addr + middle;
+    uint8_t before = *byte;
+
+    while (!peer_request_alone(IBV_WR_RDMA_WRITE, mr, middle, 1)) {
+        CHECK(now_s() < end);
+    }
+    CHECK(*byte == PAYLOAD);
+    *byte = before;
+}
+
+/* Checks that a WRITE of the peer arrives at 'offset' of 'mr'. */
+void
+peer_check_write(const struct ibv_mr *mr, size_t offset, size_t length)
+{
+    uint8_t *target = memset((uint8_t *) mr->addr + offset, OLD, length);
+
+    CHECK(peer_request(IBV_WR_RDMA_WRITE, mr, offset, length)
+          == IBV_WC_SUCCESS);
+    CHECK(is_all(target, length, PAYLOAD));
 }
 
 /* Returns whether 'byte' occurs in the peer's buffer. */

@@ -16,6 +16,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "support/sealed.h"
+
 #define WAIT_MS 60000
 
 struct side side;
@@ -63,6 +65,19 @@ map_pages(size_t size, int byte)
     return memset(base, byte, size);
 }
 
+/* Returns memory that takes direct copies.  The next call closes its memfd. */
+uint8_t *
+map_sealed(size_t size, int byte)
+{
+    static int fd = -1;
+
+    CHECK(fd < 0 || !close(fd));
+
+    void *base = sealed_map(size, &fd);
+    CHECK(base != NULL);
+    return memset(base, byte, size);
+}
+
 struct ibv_mr *
 must_register(void *base, size_t size, int access)
 {
@@ -76,25 +91,6 @@ bool
 is_all(const uint8_t *base, size_t size, int byte)
 {
     return base[0] == byte && !memcmp(base, base + 1, size - 1);
-}
-
-bool
-is_adopted(const void *address)
-{
-    FILE *maps = fopen("/proc/self/maps", "r");
-    bool found = false;
-    char line[512];
-
-    while (maps && fgets(line, sizeof line, maps)) {
-        char *rest = NULL;
-        uintptr_t start = strtoul(line, &rest, 16);
-
-        found |= start <= (uintptr_t) address
-                 && (uintptr_t) address < strtoul(rest + 1, NULL, 16)
-                 && strstr(line, "pvrdma-adopted");
-    }
-    CHECK(maps && !fclose(maps));
-    return found;
 }
 
 size_t
@@ -186,7 +182,6 @@ side_open(bool last, size_t buffer_size)
     side.pd = ibv_alloc_pd(side.context);
     CHECK(side.pd != NULL);
 
-    /* Its pages stay where they are. */
     void *buffer = mmap(NULL, buffer_size, PROT_READ | PROT_WRITE,
                         MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     side.mr = must_register(buffer, buffer_size, ALL_RIGHTS);

@@ -64,7 +64,7 @@ fake_direct_pass(struct fake_agent *agent, struct fake_session *s,
 }
 
 /* Puts 'ports', a bit each, into the direct group, for sessions and channels
- * to come.  The processes of 'ring_owners' make direct copies, but adopt no
+ * to come.  The processes of 'ring_owners' make direct copies, but offer no
  * memory. */
 void
 fake_agent_set_direct(struct fake_agent *agent, unsigned int ports,

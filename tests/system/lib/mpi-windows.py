@@ -4,6 +4,9 @@
 
 Rank 0 then runs the command in the arguments, while the window exists."""
 import array
+import fcntl
+import mmap
+import os
 import subprocess
 import sys
 
@@ -15,7 +18,10 @@ ROUNDS = 200
 world = MPI.COMM_WORLD
 rank = world.Get_rank()
 peer = 1 - rank
-memory = array.array('q', bytes(8 * N))
+memfd = os.memfd_create('window', os.MFD_ALLOW_SEALING)
+os.ftruncate(memfd, 8 * N)
+fcntl.fcntl(memfd, fcntl.F_ADD_SEALS, fcntl.F_SEAL_SHRINK)
+memory = memoryview(mmap.mmap(memfd, 8 * N)).cast('q')
 window = MPI.Win.Create(memory, 8, comm=world)
 
 

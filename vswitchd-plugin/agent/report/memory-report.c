@@ -46,11 +46,12 @@ static const struct {
     const char *text;         /* The cause and, if there is one, the remedy. */
 } reasons[N_NOT_DIRECT] = {
     { "small", "less than 64 KiB of whole pages" },
-    { "kind", "not private anonymous memory, or a stack, or no userfaultfd" },
+    { "kind", "not in a shared memfd; allocate buffers in a sealed one" },
     { "pinned", "a device has pinned memory of the process" },
-    { "limit", "too many regions or mappings; register fewer, larger ones" },
+    { "limit", "too many regions or files; register fewer, larger ones" },
     { "resources", "memory or descriptors are lacking; raise the limits" },
-    { "file", "not in one sealed file; use memory-backend-memfd" },
+    { "file", "not in one sealed file; seal the memfd and keep it open, or "
+              "give a VM memory-backend-memfd" },
     { "hca", "an HCA executes the atomic operations" },
     { "stopped", "a peer stopped during a copy; restart that peer" },
 };
