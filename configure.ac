@@ -88,6 +88,16 @@ AM_CONDITIONAL([HAVE_CUNIT], [test "$have_cunit" = yes])
 AC_SEARCH_LIBS([pthread_create], [pthread], [],
   [AC_MSG_ERROR([POSIX threads are needed])])
 
+# The front end interposes functions under the C library's oldest symbol
+# version, which depends on the architecture.
+AC_MSG_CHECKING([the symbol version of munmap])
+LIBC_BASE_VERSION=$($NM -D --with-symbol-versions \
+  "$($CC $CFLAGS -print-file-name=libc.so.6)" | sed -n 's/.* munmap@@//p')
+AC_MSG_RESULT([${LIBC_BASE_VERSION:-none}])
+AS_IF([test -z "$LIBC_BASE_VERSION"],
+  [AC_MSG_ERROR([libc.so.6 has no versioned munmap: glibc is needed])])
+AC_SUBST([LIBC_BASE_VERSION])
+
 # What libopenvswitch.a needs, as its own build found it.
 OVS_LIBS_EXTRA=$(sed -n 's/^LIBS = //p' "$OVSBUILDDIR/Makefile" | head -n 1)
 OVS_SSL_LIBS=$(sed -n 's/^SSL_LIBS = //p' "$OVSBUILDDIR/Makefile" | head -n 1)

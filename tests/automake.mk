@@ -78,6 +78,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/agent-ud.py \
 	tests/system/lib/interrupt.py \
 	tests/system/lib/port-garbage.py \
+	tests/system/lib/mpi-buffers.c \
 	tests/system/lib/mpi-windows.py \
 	tests/system/lib/sysfs.py \
 	tests/system/lib/vm-program.py \
@@ -294,7 +295,8 @@ tests_memory_cases_SOURCES = \
 	tests/programs/memory/memory.h \
 	tests/programs/memory/peer.c \
 	tests/programs/memory/private.c \
-	tests/programs/memory/side.c
+	tests/programs/memory/side.c \
+	tests/programs/memory/traces.c
 tests_memory_cases_LDADD = -libverbs
 
 # A verbs program under remote control.

@@ -21,7 +21,6 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/libibverbs/fe-dlopen.c \
 	lib/frontend/libibverbs/fe-domain.c \
 	lib/frontend/libibverbs/fe-fork.c \
-	lib/frontend/libibverbs/fe-mapping.c \
 	lib/frontend/libibverbs/fe-mr.c \
 	lib/frontend/libibverbs/fe-mw.c \
 	lib/frontend/libibverbs/fe-post.c \
@@ -63,12 +62,22 @@ libpvrdma_frontend_la_SOURCES = \
 # The module, for LD_PRELOAD.  nodelete: a thread of ours runs.
 FE_MAP = lib/frontend/libibverbs/libibverbs.map
 pkglib_LTLIBRARIES += libpvrdma-ibverbs.la
-libpvrdma_ibverbs_la_SOURCES = lib/frontend/libibverbs/old-glibc.c
+libpvrdma_ibverbs_la_CPPFLAGS = $(FE_CPPFLAGS) \
+	-DLIBC_BASE_VERSION=\"$(LIBC_BASE_VERSION)\"
+libpvrdma_ibverbs_la_SOURCES = \
+	lib/frontend/libibverbs/fe-mapping.c \
+	lib/frontend/libibverbs/old-glibc.c
 libpvrdma_ibverbs_la_LIBADD = libpvrdma-frontend.la libpvrdma.la
 libpvrdma_ibverbs_la_LDFLAGS = $(AM_LDFLAGS) \
 	-module -avoid-version -shared -Wl,-z,nodelete \
-	-Wl,--version-script=$(srcdir)/$(FE_MAP)
-EXTRA_libpvrdma_ibverbs_la_DEPENDENCIES = $(FE_MAP)
+	-Wl,--version-script=frontend.map
+EXTRA_libpvrdma_ibverbs_la_DEPENDENCIES = frontend.map
+# References without a version bind to the first node too.
+CLEANFILES += frontend.map
+frontend.map: $(FE_MAP) Makefile
+	$(AM_V_GEN){ grep -q '^$(LIBC_BASE_VERSION) ' $(srcdir)/$(FE_MAP) \
+		|| echo '$(LIBC_BASE_VERSION) { };'; \
+		cat $(srcdir)/$(FE_MAP); } >$@
 EXTRA_DIST += $(FE_MAP) lib/frontend/libibverbs/check-exports.sh
 
 # What programs are given that load libibverbs themselves: see fe-dlopen.c.
@@ -88,7 +97,8 @@ frontend-exports.stamp: libpvrdma-ibverbs.la \
 	$(AM_V_GEN)sh $(srcdir)/lib/frontend/libibverbs/check-exports.sh \
 		.libs/libpvrdma-ibverbs.so \
 		$(srcdir)/lib/frontend/libibverbs/real.h \
-		"`$(CC) -print-file-name=libibverbs.so`" && touch $@
+		"`$(CC) -print-file-name=libibverbs.so`" \
+		$(LIBC_BASE_VERSION) && touch $@
 
 if HAVE_CUNIT
 # Over a core that only takes notes.

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 #
-# Usage: check-exports.sh MODULE REAL_H LIBIBVERBS
+# Usage: check-exports.sh MODULE REAL_H LIBIBVERBS LIBC_BASE_VERSION
 #
 # Checks that MODULE exports exactly the functions that REAL_H lists, with the
 # versions that it gives them, and that these are all that LIBIBVERBS exports
@@ -15,24 +15,27 @@ export LC_ALL=C
 module=$1
 list=$2
 real=$3
+base=$4
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
 
 sed -n 's/^ *REAL(\([a-z0-9_]*\), "\(.*\)").*/\1@@\2/p
         s/^ *REAL(\([a-z0-9_]*\), NULL).*/\1/p' "$list" | sort >"$tmp/expected"
-# What fe-sysfs.c, fe-dlopen.c, fe-mapping.c and ucma-fd.c have of the C
-# library, unversioned.
+# What fe-sysfs.c, fe-dlopen.c and ucma-fd.c have of the C library,
+# unversioned.
 printf '%s\n' access canonicalize_file_name chdir close dlopen eaccess \
     euidaccess faccessat fopen fopen64 freopen freopen64 fstat fstat64 \
     fstatat fstatat64 ftw ftw64 getxattr lgetxattr listxattr llistxattr \
     lstat lstat64 nftw nftw64 open open64 openat openat64 opendir readlink \
     readlinkat realpath scandir scandir64 scandirat scandirat64 stat stat64 \
     statfs statfs64 statvfs statvfs64 statx write \
-    mprotect munmap pkey_mprotect shmdt \
     __fxstat __fxstat64 __fxstatat __fxstatat64 __lxstat __lxstat64 \
     __open_2 __open64_2 __openat_2 __openat64_2 __readlink_chk \
     __readlinkat_chk __realpath_chk __xstat __xstat64 \
     glob@@GLIBC_2.27 glob64@@GLIBC_2.27 >>"$tmp/expected"
+# What fe-mapping.c has, under hidden versions.
+printf "%s@$base\n" mprotect munmap shmdt >>"$tmp/expected"
+echo pkey_mprotect@GLIBC_2.27 >>"$tmp/expected"
 sort -o "$tmp/expected" "$tmp/expected"
 nm -D --defined-only --with-symbol-versions "$module" \
     | awk '$2 != "A" { print $3 }' | sort >"$tmp/exported"

@@ -8,6 +8,11 @@
  * but only afterward, not for files on a disk, and not at all where a seccomp
  * profile forbids it.
  *
+ * UCX, libfabric and Open MPI patch the code that dlsym() finds under these
+ * names, in order to see the C library's own calls, as in free().  So each
+ * definition here has the C library's symbol version, but hidden: a program's
+ * calls bind to it, and dlsym() passes it over.
+ *
  * Allocators make these calls before the constructors have run, and dlsym()
  * allocates.  Until then the system calls are made directly. */
 
@@ -21,22 +26,37 @@
 #include "memory/watch.h"
 #include "next.h"
 
+/* Declares interposed_NAME(), and exports it as NAME@VERSION.  Only the
+ * attribute survives link-time optimization. */
+#if __has_attribute(symver)
+#define INTERPOSE(NAME, VERSION) \
+    FE_EXPORT __attribute__((symver(#NAME "@" VERSION))) \
+    __typeof__(NAME) interposed_##NAME
+#else
+#define INTERPOSE(NAME, VERSION) \
+    __asm__(".symver interposed_" #NAME ", " #NAME "@" VERSION); \
+    FE_EXPORT __typeof__(NAME) interposed_##NAME
+#endif
+
+INTERPOSE(mprotect, LIBC_BASE_VERSION);
+INTERPOSE(munmap, LIBC_BASE_VERSION);
+INTERPOSE(pkey_mprotect, "GLIBC_2.27");
+INTERPOSE(shmdt, LIBC_BASE_VERSION);
+
 #define FOUND(NAME) \
     ((__typeof__(&(NAME))) atomic_load_explicit(&next_functions.NAME, \
                                                 memory_order_relaxed))
 
-/* NOLINTBEGIN(readability-inconsistent-declaration-parameter-name) */
-
-FE_EXPORT int
-munmap(void *base, size_t size)
+int
+interposed_munmap(void *base, size_t size)
 {
     watch_unmapping(base, size);
     return FOUND(munmap) ? FOUND(munmap)(base, size)
                          : (int) syscall(SYS_munmap, base, size);
 }
 
-FE_EXPORT int
-mprotect(void *base, size_t size, int protection)
+int
+interposed_mprotect(void *base, size_t size, int protection)
 {
     if (!(protection & PROT_WRITE)) {
         watch_protecting(base, size);
@@ -45,8 +65,8 @@ mprotect(void *base, size_t size, int protection)
            : (int) syscall(SYS_mprotect, base, size, protection);
 }
 
-FE_EXPORT int
-pkey_mprotect(void *base, size_t size, int protection, int key)
+int
+interposed_pkey_mprotect(void *base, size_t size, int protection, int key)
 {
     if (!(protection & PROT_WRITE) || key > 0) {
         watch_protecting(base, size);
@@ -67,8 +87,8 @@ report_segment(const struct mapping *mapping, void *aux)
     return 0;
 }
 
-FE_EXPORT int
-shmdt(const void *base)
+int
+interposed_shmdt(const void *base)
 {
     int (*next)(const void *) = NEXT(shmdt);
 
@@ -78,5 +98,3 @@ shmdt(const void *base)
     }
     return next(base);
 }
-
-/* NOLINTEND(readability-inconsistent-declaration-parameter-name) */

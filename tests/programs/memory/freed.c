@@ -168,12 +168,21 @@ lose_by_madvise(uint8_t *base)
     return true;
 }
 
+#ifndef __SANITIZE_ADDRESS__
 static bool
 lose_by_mprotect(uint8_t *base)
 {
     CHECK(!mprotect(base, SIZE, PROT_NONE));
     return false;
 }
+
+static bool
+lose_by_pkey_mprotect(uint8_t *base)
+{
+    CHECK(!pkey_mprotect(base, SIZE, PROT_NONE, -1));
+    return false;
+}
+#endif
 
 static bool
 lose_by_truncation(uint8_t *base)
@@ -202,7 +211,10 @@ static const struct loss {
     { "free", get_block, lose_by_free, false },
     { "mremap", get_pages, lose_by_mremap, false },
     { "MADV_DONTNEED", get_pages, lose_by_madvise, false },
+#ifndef __SANITIZE_ADDRESS__     /* Its mprotect() calls the C library's. */
     { "mprotect", get_pages, lose_by_mprotect, true },
+    { "pkey_mprotect", get_pages, lose_by_pkey_mprotect, true },
+#endif
     { "unmap a sealed memfd", get_sealed, lose_by_reuse, true },
     { "truncate a memfd", get_memfd, lose_by_truncation, false },
     { "truncate a private file", get_private_file, lose_by_truncation, false },

@@ -70,6 +70,7 @@ struct memory_case {
 
 extern const struct memory_case freed_cases[];
 extern const struct memory_case private_cases[];
+extern const struct memory_case trace_cases[];
 extern const struct memory_case direct_cases[];
 
 extern struct side side;        /* This process's. */
