@@ -397,8 +397,7 @@ copy_fetch(struct bypass *bypass, const struct qp *qp,
     return error;
 }
 
-/* Requests to a lane's target.  The usual ones call nothing, and so need no
- * stack frame. */
+/* Requests to a lane's target. */
 
 /* Returns whether the 'length' bytes of 'wqe' are inline, or in one piece of a
  * region that the lane has cached, and stores their location in '*basep'. */
@@ -428,18 +427,31 @@ report(struct qp *qp, const struct swqe *wqe, enum wc_status status)
     return 0;
 }
 
-/* The part of copy_post() for 'wqe', a READ if 'reads', else a WRITE. */
-static PV_INLINE int
-post_at_target(struct qp *qp, const struct swqe *wqe, struct bypass *bypass,
-               bypass_post_func *post, bool reads, bool is_word) PV_NO_ANALYSIS
+/* As struct bypass has it.  A QP that changes its state or its lane is no
+ * target's any more, so it is in RTS. */
+int
+copy_post(struct qp *qp, uint32_t n_under_way, struct bypass *bypass,
+          bypass_post_func *post) PV_NO_ANALYSIS
 {
-    uint32_t length = is_word ? sizeof(uint64_t) : wqe->length;
     const struct direct_target *target = &direct_lane_of(bypass)->target;
+    const struct send_queue *sq = &qp->sq;
+
+    if (target->qp != qp || sq->head - sq->tail != 1
+        || PV_UNLIKELY(qp->bound != QP_BOUND) || PV_UNLIKELY(sq->unusual)
+        || PV_UNLIKELY(sq->source_left)
+        || PV_UNLIKELY(sq->psn != sq->psn_high)) {
+        return post(qp, n_under_way);
+    }
+    const struct swqe *wqe = sq_entry(qp, sq->tail);
+    bool reads = wqe->opcode == WR_RDMA_READ;
+    uint32_t length = wqe->length;
     uint64_t offset = wqe->remote_addr - target->iova;
     uint8_t *local = NULL;
     uint64_t end = 0;
 
-    if (PV_UNLIKELY(wqe->rkey != target->key)
+    if ((!reads && wqe->opcode != WR_RDMA_WRITE)
+        || length - 1 >= TRANSPORT_WHOLE
+        || PV_UNLIKELY(wqe->rkey != target->key)
         || PV_UNLIKELY(__builtin_add_overflow(offset, length, &end))
         || PV_UNLIKELY(end > (reads ? target->readable : target->writable))
         || !find_local(qp, wqe, length, reads ? ACCESS_LOCAL_WRITE : 0,
@@ -457,11 +469,7 @@ post_at_target(struct qp *qp, const struct swqe *wqe, struct bypass *bypass,
         atomic_store(word, count + 1);
         return post(qp, 0);
     }
-    if (is_word) {
-        copy_tail(reads ? local : far, reads ? far : local, length);
-    } else {
-        place(reads ? local : far, reads ? far : local, length);
-    }
+    place(reads ? local : far, reads ? far : local, length);
     atomic_exchange(word, count + 1);
     if (PV_UNLIKELY(atomic_load(&users->revoked))) {
         return report(qp, wqe, WC_REM_OP_ERR);
@@ -476,36 +484,4 @@ post_at_target(struct qp *qp, const struct swqe *wqe, struct bypass *bypass,
     }
     spin_unlock(&qp_lane(qp)->lock);
     return 0;
-}
-
-static PV_NOINLINE int
-post_any_at_target(struct qp *qp, const struct swqe *wqe,
-                   struct bypass *bypass, bypass_post_func *post)
-{
-    bool reads = wqe->opcode == WR_RDMA_READ;
-
-    return (reads || wqe->opcode == WR_RDMA_WRITE)
-           && wqe->length - 1 < TRANSPORT_WHOLE
-           ? post_at_target(qp, wqe, bypass, post, reads, false) : post(qp, 0);
-}
-
-/* As struct bypass has it.  A QP that changes its state or its lane is no
- * target's any more, so it is in RTS.  The compiler makes a copy for the WRITE
- * of a word, which is one store. */
-int
-copy_post(struct qp *qp, uint32_t n_under_way, struct bypass *bypass,
-          bypass_post_func *post)
-{
-    const struct send_queue *sq = &qp->sq;
-
-    if (direct_lane_of(bypass)->target.qp != qp || sq->head - sq->tail != 1
-        || PV_UNLIKELY(qp->bound != QP_BOUND) || PV_UNLIKELY(sq->unusual)
-        || PV_UNLIKELY(sq->source_left)
-        || PV_UNLIKELY(sq->psn != sq->psn_high)) {
-        return post(qp, n_under_way);
-    }
-    const struct swqe *wqe = sq_entry(qp, sq->tail);
-    return wqe->opcode == WR_RDMA_WRITE && wqe->length == sizeof(uint64_t)
-           ? post_at_target(qp, wqe, bypass, post, false, true)
-           : post_any_at_target(qp, wqe, bypass, post);
 }

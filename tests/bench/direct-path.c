@@ -2,12 +2,13 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* Direct copies of 8 bytes, for tests/bench/instructions.
+/* Direct WRITEs of each size from 1 to 64 bytes, for
+ * tests/bench/instructions.
  *
  * The conventions are those of message-path.c.  The target's progress thread
  * is stopped and nobody polls its CQ, so only direct copies can complete.  In
  * a ping-pong each request is signaled and polled for; in a stream each
- * 16th. */
+ * 16th.  A run for each size prints its own line. */
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,7 +22,8 @@
 #include "frontend/libibverbs/frontend.h"
 #include "support/sealed.h"
 
-#define N_MESSAGES 2048         /* Of a run. */
+#define N_MESSAGES 256          /* Of a run. */
+#define MAX_SIZE 64
 #define REGION_SIZE (1 << 20)
 #define MAX_TRIES 20000
 
@@ -74,12 +76,12 @@ measured_poll(struct ibv_cq *cq, struct ibv_wc *wc)
     return ibv_poll_cq(cq, 1, wc);
 }
 
-/* Writes 'value' to the target, and returns whether it is there at once. */
+/* Fills 'size' bytes of the target with 'value', and returns whether they are
+ * there at once. */
 static bool
-write_value(uint64_t value, bool signaled)
+write_value(uint8_t value, uint32_t size, bool signaled)
 {
-    struct ibv_sge sge = { (uintptr_t) ends[0].buf, sizeof value,
-                           ends[0].mr->lkey };
+    struct ibv_sge sge = { (uintptr_t) ends[0].buf, size, ends[0].mr->lkey };
     struct ibv_send_wr wr = {
         .opcode = IBV_WR_RDMA_WRITE, .sg_list = &sge, .num_sge = 1,
         .send_flags = signaled ? IBV_SEND_SIGNALED : 0,
@@ -87,10 +89,10 @@ write_value(uint64_t value, bool signaled)
     };
     struct ibv_wc wc = { .status = IBV_WC_SUCCESS };
 
-    memcpy(ends[0].buf, &value, sizeof value);
+    memset(ends[0].buf, value, size);
     hca_check(!measured_send(ends[0].qp, &wr), "posting");
 
-    bool is_there = *(volatile uint64_t *) target->addr == value;
+    bool is_there = !memcmp(target->addr, ends[0].buf, size);
     for (int i = 0; signaled && !measured_poll(ends[0].cq, &wc); i++) {
         hca_check(i < MAX_TRIES, "waiting for a completion");
         is_there = false;
@@ -103,11 +105,14 @@ write_value(uint64_t value, bool signaled)
 static void
 run(const char *pattern, unsigned int per_signal)
 {
-    run_begins("direct-write", pattern);
-    for (unsigned int i = 1; i <= N_MESSAGES; i++) {
-        hca_check(write_value(i, i % per_signal == 0), "a direct copy");
+    for (uint32_t size = 1; size <= MAX_SIZE; size++) {
+        run_begins("direct-write", pattern);
+        for (unsigned int i = 1; i <= N_MESSAGES; i++) {
+            hca_check(write_value(i, size, i % per_signal == 0),
+                      "a direct copy");
+        }
+        run_ends(N_MESSAGES);
     }
-    run_ends(N_MESSAGES);
 }
 
 int
@@ -123,7 +128,7 @@ main(void)
         = counters_memory(fe_context(ends[0].context)->core->counters);
     for (uint64_t i = 1, n = 0; !n; i++) {
         hca_check(i < MAX_TRIES, "waiting for direct copies");
-        write_value(~i, true);
+        write_value(0, 1, true);
         for (int j = 0; j < COUNTERS_N_DIRECT; j++) {
             n += counters->direct[j].n_copies;
         }
