@@ -7,6 +7,7 @@
 /* The inside of the direct engine; see direct.h. */
 
 #include "direct/direct.h"
+#include "memory/memfd.h"
 #include "verbs/device-private.h"
 #include "verbs/mr.h"
 #include "verbs/qp.h"
@@ -58,34 +59,18 @@ struct direct_link {
     struct direct_view views[DIRECT_N_SLOTS];
 };
 
-/* A file of this endpoint's memory. */
+/* A file of this endpoint's memory: a VM's RAM, or a program's memfd. */
 struct direct_file {
-    const void *source;         /* Its direct_memfd or bus_file; NULL: the slot
-                                 * is free. */
-    int fd;                     /* The source's. */
-    uint32_t serial;
+    const struct bus_file *ram; /* A VM's, or NULL. */
+    struct memfd memfd;         /* A VM's has only the 'fd' of 'ram'. */
+    uint32_t serial;            /* 0: the slot is free. */
     unsigned int n_regions;     /* Entries of the table that are in it. */
-};
-
-/* A memfd of the program that has regions. */
-struct direct_memfd {
-    /* Immutable. */
-    uint64_t device;            /* As in struct mapping. */
-    uint64_t inode;             /* As in struct mapping. */
-    uint64_t size;              /* Bytes that peers map at least. */
-    int fd;                     /* The library's own descriptor. */
-
-    /* Guarded by the device's mutex. */
-    struct list node;           /* In the engine's 'memfds'. */
-    unsigned int n_refs;        /* Regions in it. */
 };
 
 /* The engine's state of a region that it could offer. */
 struct direct_mr {
     struct list node;           /* In the engine's 'regions'. */
     struct mr *mr;
-    struct direct_memfd *memfd; /* A reference, or NULL for a VM's region. */
-    uint64_t offset;            /* Of its first byte in 'memfd'. */
     uint32_t slot;              /* Of its file; 0: not in the table. */
     bool is_barred;             /* It is never offered again. */
 };
@@ -96,7 +81,7 @@ struct direct_keeper {
     const struct lane *lane;    /* Which opened it.  Guarded by the QP's. */
 };
 
-/* What an owner has from its first link on. */
+/* What an owner has from its first link or memfd on. */
 struct direct_owner {
     struct direct_table *table; /* Immutable. */
     size_t table_size;          /* Immutable; bytes. */
@@ -113,8 +98,7 @@ struct direct_owner {
 struct direct_device {
     struct list links;          /* Of struct direct_link. */
     struct list regions;        /* Of struct direct_mr. */
-    struct list memfds;         /* Of struct direct_memfd. */
-    struct direct_owner *owner; /* NULL before the first link. */
+    struct direct_owner *owner; /* NULL until it is needed. */
     uint32_t last_serial;       /* Of files. */
     const struct bus *bus;      /* Of a VM's regions, or NULL. */
     uint64_t bus_serial;        /* Of the map that the table agrees with. */

@@ -253,7 +253,6 @@ init(struct device *device)
     }
     list_init(&device->direct->links);
     list_init(&device->direct->regions);
-    list_init(&device->direct->memfds);
     return 0;
 }
 

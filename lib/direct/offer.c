@@ -15,7 +15,6 @@
 
 #include "base/complain.h"
 #include "base/syscalls.h"
-#include "memory/memfd.h"
 #include "verbs/bus.h"
 
 #define REMOTE_RIGHTS (ACCESS_REMOTE_WRITE | ACCESS_REMOTE_READ \
@@ -29,7 +28,7 @@ index_of(const struct mr *mr)
     return (mr->key >> 8) % DIRECT_N_REGIONS;
 }
 
-/* 'error' is from get_memfd() or describe_pages(). */
+/* 'error' is from describe_memfd() or describe_pages(). */
 static enum counters_not_direct
 reason_of(int error)
 {
@@ -50,104 +49,64 @@ tell_links(struct device *device, uint32_t slot, int fd)
     }
 }
 
-/* Returns the slot of the file of 'source', with one more region, or 0. */
+/* Returns the slot of 'ram' or, if that is NULL, of a file that has 'range';
+ * failing that a free slot, or 0. */
 static uint32_t
-get_file(struct device *device, const void *source, int fd)
+find_file(const struct direct_file files[], const struct bus_file *ram,
+          const struct memfd_range *range)
 {
-    struct direct_file *files = device->direct->owner->files;
     uint32_t unused = 0;
 
     for (uint32_t slot = DIRECT_N_SLOTS - 1; slot >= DIRECT_FIRST_FILE;
          slot--) {
-        if (files[slot].source == source) {
-            files[slot].n_regions++;
+        if (!files[slot].serial) {
+            unused = slot;
+        } else if (ram ? files[slot].ram == ram
+                       : memfd_has(&files[slot].memfd, range)) {
             return slot;
         }
-        unused = files[slot].source ? unused : slot;
-    }
-    if (unused) {
-        files[unused] = (struct direct_file) {
-            source, fd, ++device->direct->last_serial, 1 };
-        tell_links(device, unused, fd);
     }
     return unused;
+}
+
+/* Counts one more region in the file that find_file() looks for, which it
+ * shares if necessary, and stores its slot in '*slotp'.  Returns 0 or an
+ * errno. */
+static int
+get_file(struct device *device, const struct bus_file *ram,
+         const struct memfd_range *range, uint32_t *slotp)
+{
+    struct direct_file *files = device->direct->owner->files;
+    uint32_t slot = find_file(files, ram, range);
+
+    if (!slot) {
+        return ENOSPC;
+    }
+    if (!files[slot].serial) {
+        struct memfd memfd = { .fd = ram ? ram->fd : -1 };
+        int error = ram ? 0 : memfd_open(range, &memfd);
+        if (error) {
+            return error;
+        }
+        files[slot] = (struct direct_file) {
+            ram, memfd, ++device->direct->last_serial, 0 };
+        tell_links(device, slot, memfd.fd);
+    }
+    files[slot].n_regions++;
+    *slotp = slot;
+    return 0;
 }
 
 static void
 drop_file(struct device *device, uint32_t slot)
 {
+    struct direct_file *file = &device->direct->owner->files[slot];
+
     tell_links(device, slot, -1);
-    device->direct->owner->files[slot].source = NULL;
-}
-
-/* Takes a reference to the known memfd that has 'range'.  Returns 0; ENOENT;
- * or ENOSPC if it is not known and there is no room for another. */
-static int
-ref_memfd(struct device *device, const struct memfd_range *range,
-          struct direct_memfd **memfdp)
-{
-    unsigned int n = 0;
-
-    /* Peers map a file once, so one that has grown counts as another. */
-    LIST_FOR_EACH (struct direct_memfd, memfd, node, &device->direct->memfds) {
-        if (memfd->device == range->mapping.device
-            && memfd->inode == range->mapping.inode
-            && memfd->size >= range->end) {
-            memfd->n_refs++;
-            *memfdp = memfd;
-            return 0;
-        }
-        n++;
+    if (!file->ram) {
+        sys_close(file->memfd.fd);
     }
-    return n < DIRECT_N_SLOTS - DIRECT_FIRST_FILE ? ENOENT : ENOSPC;
-}
-
-/* Sets 'memfd' and 'offset' of 'region', which is a process's.  Returns 0 or
- * an errno.  The mutex is not held. */
-static int
-get_memfd(struct device *device, struct direct_mr *region)
-{
-    const struct mr *mr = region->mr;
-    struct memfd_range range;
-    int error = mr->watch.backing & BACKING_PRIVATE
-                ? EINVAL
-                : memfd_locate(mr->extents[0].base, mr->size, &range);
-    if (error) {
-        return error;
-    }
-    region->offset = range.start;
-    pthread_mutex_lock(&device->mutex);
-    error = ref_memfd(device, &range, &region->memfd);
-    pthread_mutex_unlock(&device->mutex);
-    if (error != ENOENT) {
-        return error;
-    }
-
-    struct direct_memfd *memfd = malloc(sizeof *memfd);
-    error = memfd ? memfd_open(&range, &memfd->fd, &memfd->size) : ENOMEM;
-    if (error) {
-        free(memfd);
-        return error;
-    }
-    memfd->device = range.mapping.device;
-    memfd->inode = range.mapping.inode;
-    memfd->n_refs = 1;
-    pthread_mutex_lock(&device->mutex);
-    list_push_back(&device->direct->memfds, &memfd->node);
-    pthread_mutex_unlock(&device->mutex);
-    region->memfd = memfd;
-    return 0;
-}
-
-/* Takes NULL. */
-static void
-unref_memfd(struct direct_memfd *memfd)
-{
-    if (memfd && !--memfd->n_refs) {
-        list_remove(&memfd->node);
-        sys_close(memfd->fd);
-        free(memfd);
-    }
+    file->serial = 0;
 }
 
 /* Regions. */
@@ -158,17 +117,16 @@ count_pages(const struct mr *mr)
     return (mr->skip + mr->size + MR_PAGE_SIZE - 1) / MR_PAGE_SIZE;
 }
 
-/* Completes 'entry' for 'region' of a process.  Returns 0 or an errno. */
+/* Completes 'entry' for 'mr' of a process.  Returns 0 or an errno. */
 static int
-describe_memfd(struct device *device, const struct direct_mr *region,
+describe_memfd(struct device *device, const struct mr *mr,
                struct direct_region *entry)
 {
-    entry->iova = region->mr->iova;
-    entry->size = region->mr->size;
-    entry->offset = region->offset;
-    entry->has_pages = false;
-    entry->slot = get_file(device, region->memfd, region->memfd->fd);
-    return entry->slot ? 0 : ENOSPC;
+    struct memfd_range range;
+    int error = memfd_locate(mr->extents[0].base, mr->size, &range);
+
+    entry->offset = range.start;
+    return error ? error : get_file(device, NULL, &range, &entry->slot);
 }
 
 /* Returns the file of the writable page at 'address' of 'bus', and stores the
@@ -208,12 +166,9 @@ describe_pages(struct device *device, const struct mr *mr,
         }
         is_scattered |= list[i] != first + i * MR_PAGE_SIZE;
     }
-    entry->iova = mr->iova;
-    entry->size = mr->size;
     entry->offset = mr->skip + (is_scattered ? 0 : first);
     entry->has_pages = is_scattered;
-    entry->slot = get_file(device, file, file->fd);
-    return entry->slot ? 0 : ENOSPC;
+    return get_file(device, file, NULL, &entry->slot);
 }
 
 /* Puts 'region' into the table, if there is a table and it can be there. */
@@ -228,14 +183,16 @@ offer(struct device *device, struct direct_mr *region)
     }
     struct direct_region *entry = &owner->table->regions[index_of(mr)];
     int error = owner->entries[index_of(mr)] ? ENOSPC
-                : region->memfd ? describe_memfd(device, region, entry)
-                : describe_pages(device, mr, entry);
+                : mr->bus ? describe_pages(device, mr, entry)
+                : describe_memfd(device, mr, entry);
     if (error) {
         device_note_not_direct(device, reason_of(error));
         return;
     }
     owner->entries[index_of(mr)] = region;
     region->slot = entry->slot;
+    entry->iova = mr->iova;
+    entry->size = mr->size;
     entry->serial = owner->files[entry->slot].serial;
     entry->access = mr->access & REMOTE_RIGHTS;
     entry->domain = direct_domain(mr->pd);
@@ -257,7 +214,7 @@ withdraw(struct device *device, struct direct_mr *region)
     owner->entries[index_of(region->mr)] = NULL;
 
     /* A VM's next region is in the same file. */
-    if (!--owner->files[region->slot].n_regions && region->memfd) {
+    if (!--owner->files[region->slot].n_regions && !region->mr->bus) {
         drop_file(device, region->slot);
     }
     region->slot = 0;
@@ -332,7 +289,7 @@ offer_follow_bus(struct device *device)
     for (uint32_t slot = DIRECT_FIRST_FILE; slot < DIRECT_N_SLOTS; slot++) {
         const struct direct_file *file = &direct->owner->files[slot];
 
-        if (file->source && !file->n_regions) {
+        if (file->serial && !file->n_regions) {
             drop_file(device, slot);
         }
     }
@@ -399,8 +356,8 @@ offer_share_all(struct device *device, const struct direct_link *link)
     for (uint32_t slot = DIRECT_FIRST_FILE; slot < DIRECT_N_SLOTS; slot++) {
         const struct direct_file *file = &owner->files[slot];
 
-        if (file->source) {
-            direct_share(device, link, slot, file->serial, file->fd);
+        if (file->serial) {
+            direct_share(device, link, slot, file->serial, file->memfd.fd);
         }
     }
 }
@@ -425,20 +382,15 @@ int
 offer_create_mr(struct mr *mr)
 {
     struct device *device = mr->pd->device;
-    struct direct_mr *region = is_candidate(device, mr)
-                               ? calloc(1, sizeof *region) : NULL;
-    if (!region) {
+
+    if (!is_candidate(device, mr)) {
         return 0;
     }
-    region->mr = mr;
-    list_init(&region->node);
-
-    int error = device->attach.is_vm ? 0 : get_memfd(device, region);
-    if (error) {
-        device_note_not_direct(device, reason_of(error));
-        free(region);
-    } else {
-        mr->direct = region;
+    if (mr->watch.backing & BACKING_PRIVATE) {
+        device_note_not_direct(device, NOT_DIRECT_KIND);
+    } else if ((mr->direct = calloc(1, sizeof *mr->direct))) {
+        mr->direct->mr = mr;
+        list_init(&mr->direct->node);
     }
     return 0;
 }
@@ -461,6 +413,8 @@ offer_list_mr(struct mr *mr)
     }
     if (mr->bus) {
         direct->bus = mr->bus;
+    } else {
+        offer_start(device);    /* The program may close its memfd now. */
     }
     list_push_back(&direct->regions, &mr->direct->node);
     offer(device, mr->direct);
@@ -481,7 +435,6 @@ offer_destroy_mr(struct mr *mr)
         offer_await_users(device);
     }
     list_remove(&region->node);
-    unref_memfd(region->memfd);
     pthread_mutex_unlock(&device->mutex);
     mr->direct = NULL;
     free(region);

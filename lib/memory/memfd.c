@@ -13,14 +13,6 @@
 #include "base/proc-text.h"
 #include "base/syscalls.h"
 
-/* Returns whether 'fd' is the file of 'mapping', whose status it stores. */
-static bool
-is_file_of(const struct mapping *mapping, int fd, struct stat *status)
-{
-    return !fstat(fd, status) && status->st_dev == mapping->device
-           && status->st_ino == mapping->inode;
-}
-
 /* Returns the program's descriptor of the file of 'mapping', or -1. */
 static int
 find_descriptor(const struct mapping *mapping)
@@ -34,7 +26,10 @@ find_descriptor(const struct mapping *mapping)
         int fd = (int) proc_text_number(&name, 10);
         struct stat status;
 
-        found = !*name && is_file_of(mapping, fd, &status) ? fd : -1;
+        if (!*name && !fstat(fd, &status) && status.st_dev == mapping->device
+            && status.st_ino == mapping->inode) {
+            found = fd;
+        }
     }
     if (directory) {
         closedir(directory);
@@ -79,7 +74,7 @@ extend_range(const struct mapping *mapping, void *aux)
 int
 memfd_locate(const void *base, size_t size, struct memfd_range *range)
 {
-    range->end = 0;
+    range->start = range->end = 0;
     return mappings_visit((uintptr_t) base, (uintptr_t) base + size,
                           MAPPINGS_MAPS, extend_range, range);
 }
@@ -101,28 +96,27 @@ reopen(const struct mapping *mapping)
                           O_RDWR | O_CLOEXEC);
 }
 
-/* Stores in '*fdp' a descriptor, which the caller closes, of the file of
- * 'range', and in '*sizep' that file's size.  Returns 0; EXDEV if the program
- * has closed the file, or it can shrink or cannot be written; or EMFILE. */
+/* Opens the file of 'range' as '*memfd'.  Returns 0; EXDEV if the program has
+ * closed the file, or it can shrink or cannot be written; or EMFILE. */
 int
-memfd_open(const struct memfd_range *range, int *fdp, uint64_t *sizep)
+memfd_open(const struct memfd_range *range, struct memfd *memfd)
 {
     const int relevant = F_SEAL_SHRINK | F_SEAL_WRITE | F_SEAL_FUTURE_WRITE;
     int fd = reopen(&range->mapping);
-    struct stat status;
+    struct stat status = { 0 };
 
     if (fd < 0) {
         return errno == EMFILE ? EMFILE : EXDEV;
     }
     /* Another thread may have reused the program's descriptor meanwhile. */
-    if ((fcntl(fd, F_GET_SEALS) & relevant) != F_SEAL_SHRINK
-        || (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDWR
-        || !is_file_of(&range->mapping, fd, &status)
-        || (uint64_t) status.st_size < range->end) {
+    fstat(fd, &status);
+    *memfd = (struct memfd) { fd, status.st_dev, status.st_ino,
+                              status.st_size };
+    if (!memfd_has(memfd, range)
+        || (fcntl(fd, F_GET_SEALS) & relevant) != F_SEAL_SHRINK
+        || (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDWR) {
         sys_close(fd);
         return EXDEV;
     }
-    *fdp = fd;
-    *sizep = status.st_size;
     return 0;
 }

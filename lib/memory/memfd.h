@@ -28,8 +28,24 @@ struct memfd_range {
     uint64_t end;               /* One past the last byte's. */
 };
 
+/* A memfd that the library has open. */
+struct memfd {
+    int fd;                     /* Its owner closes it. */
+    uint64_t device;            /* As in struct mapping. */
+    uint64_t inode;             /* As in struct mapping. */
+    uint64_t size;              /* Bytes at that time; it may grow. */
+};
+
+static inline bool
+memfd_has(const struct memfd *memfd, const struct memfd_range *range)
+{
+    return memfd->device == range->mapping.device
+           && memfd->inode == range->mapping.inode
+           && memfd->size >= range->end;
+}
+
 bool memfd_is_sealed(const struct mapping *mapping);
 int memfd_locate(const void *base, size_t size, struct memfd_range *range);
-int memfd_open(const struct memfd_range *range, int *fdp, uint64_t *sizep);
+int memfd_open(const struct memfd_range *range, struct memfd *memfd);
 
 #endif /* lib/memory/memfd.h */

@@ -197,7 +197,6 @@ void device_run_control(struct device *);
 bool device_wait(struct device *, uint64_t end_ns);
 void device_pass_lanes(struct device *);
 void device_count_mr(struct device *, uint64_t size, bool add);
-void device_quiesce_locked(struct device *);
 void device_count_direct(struct device *, int n_regions);
 void device_note_not_direct(struct device *, enum counters_not_direct);
 void device_note_unwatched(struct device *, int why);

@@ -157,16 +157,9 @@ void
 device_quiesce(struct device *device)
 {
     pthread_mutex_lock(&device->mutex);
-    device_quiesce_locked(device);
-    pthread_mutex_unlock(&device->mutex);
-}
-
-/* The same with the mutex held. */
-void
-device_quiesce_locked(struct device *device)
-{
     device_pass_lanes(device);
     ENGINES_CALL(device, device.quiesce, device);
+    pthread_mutex_unlock(&device->mutex);
 }
 
 /* Counts a region of 'size' bytes, or one less. */
