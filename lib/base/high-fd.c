@@ -17,6 +17,7 @@
 #include <sys/wait.h>
 
 #include "base/syscalls.h"
+#include "base/thread-sched.h"
 
 /* The highest soft limit above which descriptors are placed.  The kernel's
  * table has 8 bytes for each lower number, and fork() copies it. */
@@ -27,6 +28,7 @@
 
 #define MAX_RESERVE 128
 #define HELPER_STACK_SIZE 8192
+#define HELPER_FLAGS (CLONE_VM | CLONE_FILES | CLONE_VFORK | CLONE_UNTRACED)
 
 /* ThreadSanitizer orders threads by the descriptors that it saw created, and
  * would report races on any other.  It gets ordinary ones. */
@@ -149,6 +151,12 @@ helper_main(void *job_)
     return 0;
 }
 
+static int IN_HELPER
+probe_main(void *unused)
+{
+    return 0;
+}
+
 /* Runs 'job' in a helper task, if one can be started. */
 static void
 run_helper(struct job *job)
@@ -162,9 +170,15 @@ run_helper(struct job *job)
     if (syscall(SYS_rt_sigprocmask, SIG_SETMASK, &all, &old, sizeof all)) {
         return;
     }
-    int pid = plain_clone(helper_main, stack + sizeof stack,
-                          CLONE_VM | CLONE_FILES | CLONE_VFORK
-                          | CLONE_UNTRACED, job);
+    /* The first task of a new PID namespace ends that namespace at its exit.
+     * The kernel starts a thread only if children stay in the caller's. */
+    void *top = stack + sizeof stack;
+    int pid = plain_clone(probe_main, top,
+                          HELPER_FLAGS | CLONE_SIGHAND | CLONE_THREAD, NULL);
+    if (pid > 0) {
+        thread_sched_await_exit(pid);
+        pid = plain_clone(helper_main, top, HELPER_FLAGS, job);
+    }
     if (pid > 0) {
         syscall(SYS_wait4, pid, NULL, __WCLONE, NULL);
     }

@@ -21,7 +21,8 @@
  *
  * Without room above the soft limit, or with a soft limit so high that the
  * kernel's table would take megabytes, the numbers start at FD_SETSIZE.  Where
- * that fails too, or clone() does, they are ordinary ones.
+ * that fails too, or clone() does, or the calling thread's children go to
+ * another PID namespace, they are ordinary ones.
  *
  * Thread-safety: any thread, with any lock held. */
 

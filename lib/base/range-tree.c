@@ -86,19 +86,21 @@ take_out(struct range_node *root, const struct range_node *node)
     return refresh(root);
 }
 
-static void
+static struct range_node *
 visit(struct range_node *node, uintptr_t start, uintptr_t end,
       range_visitor *visitor, void *aux)
 {
     for (; node && node->max_end > start; node = node->child[1]) {
-        visit(node->child[0], start, end, visitor, aux);
-        if (node->start >= end) {
-            return;
+        struct range_node *found = visit(node->child[0], start, end, visitor,
+                                         aux);
+        if (found || node->start >= end) {
+            return found;
         }
-        if (node->end > start) {
-            visitor(node, aux);
+        if (node->end > start && (!visitor || visitor(node, aux))) {
+            return node;
         }
     }
+    return NULL;
 }
 
 /* NOLINTEND(misc-no-recursion) */
@@ -117,10 +119,11 @@ range_tree_remove(struct range_tree *tree, struct range_node *node)
 }
 
 /* Calls 'visitor' for each node that overlaps ['start', 'end'), by ascending
- * 'start'.  The visitor must not change the tree. */
-void
+ * 'start'.  The visitor must not change the tree.  Returns the node at which it
+ * ended the visit, or NULL.  Without a visitor, returns the first node. */
+struct range_node *
 range_tree_visit(const struct range_tree *tree, uintptr_t start, uintptr_t end,
                  range_visitor *visitor, void *aux)
 {
-    visit(tree->root, start, end, visitor, aux);
+    return visit(tree->root, start, end, visitor, aux);
 }

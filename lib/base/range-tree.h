@@ -13,6 +13,7 @@
  *
  * Thread-safety: the caller serializes all calls on a tree. */
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct range_node {
@@ -30,11 +31,13 @@ struct range_tree {
     struct range_node *root;
 };
 
-typedef void range_visitor(struct range_node *node, void *aux);
+/* Returns true to end the visit at 'node'. */
+typedef bool range_visitor(struct range_node *node, void *aux);
 
 void range_tree_insert(struct range_tree *tree, struct range_node *node);
 void range_tree_remove(struct range_tree *tree, struct range_node *node);
-void range_tree_visit(const struct range_tree *tree, uintptr_t start,
-                      uintptr_t end, range_visitor *visitor, void *aux);
+struct range_node *range_tree_visit(const struct range_tree *tree,
+                                    uintptr_t start, uintptr_t end,
+                                    range_visitor *visitor, void *aux);
 
 #endif /* lib/base/range-tree.h */

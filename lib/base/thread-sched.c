@@ -8,6 +8,8 @@
 #include <string.h>
 #include <sys/resource.h>
 
+#include "base/spinlock.h"
+
 /* A set of processors for the largest configuration of Linux. */
 struct cpus {
     cpu_set_t sets[8192 / CPU_SETSIZE];
@@ -125,5 +127,15 @@ thread_sched_reset_nice(void)
 {
     if (getpriority(PRIO_PROCESS, 0) > initial.nice) {
         setpriority(PRIO_PROCESS, 0, initial.nice);
+    }
+}
+
+/* Waits until the exiting thread 'tid' is gone, or for a second if a debugger
+ * keeps it.  unshare() still counts it when pthread_join() returns. */
+void
+thread_sched_await_exit(pid_t tid)
+{
+    for (int i = 0; i < 10000 && !syscall(SYS_tgkill, getpid(), tid, 0); i++) {
+        spin_nap();
     }
 }

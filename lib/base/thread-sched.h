@@ -21,14 +21,16 @@
  * Every step is optional: a system call that the kernel refuses leaves the
  * inherited setting in place.
  *
- * Place: called by the verbs core, and by map-events.c for its thread.
+ * Place: called by the modules that start threads.
  *
  * Thread-safety: calls that name the same thread must be serialized. */
 
 #include <pthread.h>
+#include <sys/types.h>
 
 void thread_sched_detach(pthread_t thread);
 void thread_sched_outrank_caller(pthread_t thread);
 void thread_sched_reset_nice(void);
+void thread_sched_await_exit(pid_t tid);
 
 #endif /* lib/base/thread-sched.h */

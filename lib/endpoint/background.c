@@ -221,6 +221,7 @@ background_main(void *device_)
     struct list ready;
     bool more = false;
 
+    device->thread_id = gettid();
     thread_sched_reset_nice();
     list_init(&ready);
     begin_control(device);
@@ -284,6 +285,7 @@ background_stop(struct device *device)
         atomic_store(&device->stop, true);
         device_kick(device);
         pthread_join(device->thread, NULL);
+        thread_sched_await_exit(device->thread_id);
         device->has_thread = false;
     }
 }

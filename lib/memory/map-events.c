@@ -18,8 +18,9 @@
 #include "base/spinlock.h"
 #include "base/thread-sched.h"
 
-#define EVENTS (UFFD_FEATURE_EVENT_UNMAP | UFFD_FEATURE_EVENT_REMAP \
-                | UFFD_FEATURE_EVENT_REMOVE)
+/* Without UFFD_FEATURE_EVENT_REMAP a mapping that moves is reported as
+ * unmapped, and leaves its subscription behind. */
+#define EVENTS (UFFD_FEATURE_EVENT_UNMAP | UFFD_FEATURE_EVENT_REMOVE)
 
 /* Tries while other threads keep changing mappings: about a second. */
 #define MAX_TRIES 10000
@@ -29,6 +30,7 @@ _Atomic uint32_t map_events_busy;
 static int fault_fd = -1;       /* The userfaultfd; -1: not started. */
 static int stop_fd = -1;        /* An eventfd that ends the thread. */
 static pthread_t thread;
+static pid_t thread_id;         /* Set by 'thread'. */
 static map_event_handler *event_handler;
 
 /* Returns 0 or a positive errno.  Interposers and sanitizers are bypassed here
@@ -45,17 +47,8 @@ read_event(void)
     struct uffd_msg msg = { 0 };
 
     atomic_store(&map_events_busy, MAP_EVENTS_BUSY);
-    if (syscall(SYS_read, fault_fd, &msg, sizeof msg) != sizeof msg) {
-        msg.event = 0;
-    }
-    if (msg.event == UFFD_EVENT_REMAP) {
-        event_handler(MAP_EVENT_UNMAPPED, msg.arg.remap.from,
-                      msg.arg.remap.from + msg.arg.remap.len);
-    } else if (msg.event == UFFD_EVENT_UNMAP) {
-        event_handler(MAP_EVENT_UNMAPPED, msg.arg.remove.start,
-                      msg.arg.remove.end);
-    } else if (msg.event == UFFD_EVENT_REMOVE) {
-        event_handler(MAP_EVENT_DISCARDED, msg.arg.remove.start,
+    if (syscall(SYS_read, fault_fd, &msg, sizeof msg) == sizeof msg) {
+        event_handler(msg.event == UFFD_EVENT_UNMAP, msg.arg.remove.start,
                       msg.arg.remove.end);
     }
     /* Pairs with the load in map_events_wait(). */
@@ -67,6 +60,7 @@ thread_main(void *unused)
 {
     struct pollfd fds[2] = { { fault_fd, POLLIN, 0 }, { stop_fd, POLLIN, 0 } };
 
+    thread_id = gettid();
     thread_sched_reset_nice();
     while (!fds[1].revents && !(fds[0].revents & ~POLLIN)) {
         if (syscall(SYS_ppoll, fds, 2, NULL, NULL, 0) > 0
@@ -118,7 +112,7 @@ start_thread(void)
     if (!error) {
         thread_sched_detach(thread);
     }
-    return error;
+    return error ? EAGAIN : 0;
 }
 
 /* Starts to report events to 'handler', unless it does already.  Returns 0 or
@@ -154,6 +148,7 @@ map_events_stop(void)
     if (fault_fd >= 0
         && syscall(SYS_write, stop_fd, &one, sizeof one) == sizeof one) {
         pthread_join(thread, NULL);
+        thread_sched_await_exit(thread_id);
         fault_fd = -1;
         map_events_forget();
     }
@@ -183,6 +178,18 @@ map_events_subscribe(uintptr_t start, uintptr_t end)
                                        .mode = UFFDIO_REGISTER_MODE_WP };
 
     return control(UFFDIO_REGISTER, &request);
+}
+
+/* Ends the subscription from 'start' to 'end', for which the kernel walks the
+ * page tables.  Returns as map_events_subscribe(). */
+int
+map_events_unsubscribe(uintptr_t start, uintptr_t end)
+{
+    struct uffdio_range range = { start, end - start };
+
+    /* Older kernels would end the subscription of the program's too. */
+    int error = map_events_subscribe(start, end);
+    return error ? error : control(UFFDIO_UNREGISTER, &range);
 }
 
 /* Waits until the handler has seen the changes of all calls that have

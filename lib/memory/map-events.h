@@ -27,12 +27,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum map_event {
-    MAP_EVENT_UNMAPPED,         /* Unmapped, replaced or moved away. */
-    MAP_EVENT_DISCARDED,        /* MADV_DONTNEED, MADV_FREE or MADV_REMOVE. */
-};
-
-typedef void map_event_handler(enum map_event event, uintptr_t start,
+/* Pages were unmapped, replaced or moved away; or, without 'is_unmapped',
+ * discarded by MADV_DONTNEED, MADV_FREE or MADV_REMOVE. */
+typedef void map_event_handler(bool is_unmapped, uintptr_t start,
                                uintptr_t end);
 
 /* 0 or MAP_EVENTS_BUSY. */
@@ -44,6 +41,7 @@ void map_events_stop(void);
 void map_events_forget(void);
 
 int map_events_subscribe(uintptr_t start, uintptr_t end);
+int map_events_unsubscribe(uintptr_t start, uintptr_t end);
 void map_events_wait(void);
 int map_events_drain(void);
 

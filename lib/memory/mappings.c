@@ -228,12 +228,13 @@ mappings_close(int fd)
     }
 }
 
-/* As mappings_visit(), by the descriptor 'fd' of mappings_open(). */
+/* As mappings_visit() with MAPPINGS_MAPS, by what mappings_open() returned. */
 int
 mappings_query(int fd, uintptr_t start, uintptr_t end,
                mapping_visitor *visitor, void *aux)
 {
     struct visit visit = { start, end, visitor, aux };
 
-    return visit_by_query(&visit, fd);
+    return fd >= 0 ? visit_by_query(&visit, fd)
+                   : mappings_visit(start, end, MAPPINGS_MAPS, visitor, aux);
 }

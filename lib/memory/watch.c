@@ -17,6 +17,10 @@
 #define N_AREAS 64
 #define WORD_BITS 64
 
+/* The largest mapping whose subscription ends with a last region of SIZE
+ * bytes.  The kernel walks all of it, which must not dwarf a registration. */
+#define MAX_RELEASE(SIZE) (((size_t) 8 << 20) + 2 * (SIZE))
+
 /* A mapping that is subscribed to events.  Whole mappings are subscribed,
  * since each part would become a mapping of its own. */
 struct area {
@@ -27,7 +31,7 @@ struct area {
 
 /* Serializes registrations and the calls to map-events.h. */
 static pthread_mutex_t setup = PTHREAD_MUTEX_INITIALIZER;
-static bool is_set_up;          /* set_up() has run. */
+static bool is_set_up;          /* The next two are set. */
 static int events_error;        /* Why there are no events, or 0. */
 static int maps_fd = -1;        /* For mappings_query(). */
 
@@ -35,6 +39,7 @@ static int maps_fd = -1;        /* For mappings_query(). */
  * allocate or change mappings. */
 static struct spinlock lock;
 static struct range_tree watches;
+static struct range_tree lazy_calls;    /* MADV_FREE in progress. */
 static struct area areas[N_AREAS];      /* A cache. */
 static unsigned int next_area;          /* The one to overwrite next. */
 
@@ -99,7 +104,7 @@ page_index(const struct watch *watch, uintptr_t address)
 }
 
 /* A range_visitor that applies the struct change 'aux'. */
-static void
+static bool
 apply_change(struct range_node *node, void *aux)
 {
     const struct change *change = aux;
@@ -107,7 +112,7 @@ apply_change(struct range_node *node, void *aux)
 
     if (change->kind == DISCARDED
         && (watch->backing & ~BACKING_CAN_SHRINK) == BACKING_SHARED) {
-        return;
+        return false;
     }
     if (change->kind != PROTECTED) {
         size_t end = page_index(watch, change->end);
@@ -121,23 +126,36 @@ apply_change(struct range_node *node, void *aux)
     atomic_fetch_or(&watch->flags,
                     change->kind == PROTECTED ? WATCH_ASK : WATCH_LOST);
     watch->changed_at = atomic_fetch_add(&n_changes, 1) + 1;
+    return false;
 }
 
-/* A map_event_handler. */
+/* Drops the cached areas that overlap the range from 'start' to 'end'. */
 static void
-handle_event(enum map_event event, uintptr_t start, uintptr_t end)
+forget_areas(uintptr_t start, uintptr_t end)
 {
-    struct change change = {
-        event == MAP_EVENT_UNMAPPED ? UNMAPPED : DISCARDED, start, end,
-    };
-
     lock_watches();
-    for (int i = 0; i < N_AREAS && change.kind == UNMAPPED; i++) {
+    for (int i = 0; i < N_AREAS; i++) {
         if (areas[i].start < end && areas[i].end > start) {
             areas[i].end = 0;
         }
     }
-    range_tree_visit(&watches, start, end, apply_change, &change);
+    unlock_watches();
+}
+
+/* A map_event_handler. */
+static void
+handle_event(bool is_unmapped, uintptr_t start, uintptr_t end)
+{
+    struct change change = { is_unmapped ? UNMAPPED : DISCARDED, start, end };
+
+    if (is_unmapped) {
+        forget_areas(start, end);
+    }
+    lock_watches();
+    if (is_unmapped
+        || !range_tree_visit(&lazy_calls, start, end, NULL, NULL)) {
+        range_tree_visit(&watches, start, end, apply_change, &change);
+    }
     unlock_watches();
 }
 
@@ -172,6 +190,36 @@ watch_protecting(const void *base, size_t size)
     report(PROTECTED, base, size);
 }
 
+/* The program is about to advise MADV_FREE for these bytes.  Pinned pages stay
+ * in place then, but the kernel reports it as it does MADV_DONTNEED.  If this
+ * returns true, watch_end_lazy() must follow the system call. */
+bool
+watch_begin_lazy(struct range_node *call, const void *base, size_t size)
+{
+    if (!watch_is_in_use() || is_locking) {
+        return false;
+    }
+    call->start = (uintptr_t) base;
+    call->end = call->start + size;
+    map_events_wait();          /* For an earlier MADV_DONTNEED. */
+    lock_watches();
+    range_tree_insert(&lazy_calls, call);
+    unlock_watches();
+    return true;
+}
+
+void
+watch_end_lazy(struct range_node *call)
+{
+    int saved_errno = errno;
+
+    map_events_wait();
+    lock_watches();
+    range_tree_remove(&lazy_calls, call);
+    unlock_watches();
+    errno = saved_errno;
+}
+
 /* Returns whether the process has a watch. */
 bool
 watch_is_in_use(void)
@@ -189,18 +237,21 @@ watch_n_changes(void)
     return atomic_load(&n_changes);
 }
 
+/* Returns whether a page of 'watch' from 'start' to 'end' is lost, or without
+ * 'lost' whether one is not. */
 static bool
-has_lost(const struct watch *watch, uintptr_t start, uintptr_t end)
+has_page(const struct watch *watch, uintptr_t start, uintptr_t end, bool lost)
 {
-    if (atomic_load(&watch->flags) & WATCH_LOST) {
-        size_t last = page_index(watch, page_ceiling(end));
+    if (!(atomic_load(&watch->flags) & WATCH_LOST)) {
+        return !lost;
+    }
+    size_t last = page_index(watch, page_ceiling(end));
 
-        for (size_t i = page_index(watch, start); i < last; i++) {
-            if (atomic_load_explicit(&watch->lost[i / WORD_BITS],
-                                     memory_order_relaxed)
-                >> i % WORD_BITS & 1) {
-                return true;
-            }
+    for (size_t i = page_index(watch, start); i < last; i++) {
+        if ((atomic_load_explicit(&watch->lost[i / WORD_BITS],
+                                  memory_order_relaxed)
+             >> i % WORD_BITS & 1) == lost) {
+            return true;
         }
     }
     return false;
@@ -209,19 +260,30 @@ has_lost(const struct watch *watch, uintptr_t start, uintptr_t end)
 struct search {
     uintptr_t start;            /* First byte. */
     uintptr_t end;              /* One past the last byte. */
-    uint64_t since;             /* Earlier changes do not count. */
-    bool found;                 /* The result. */
+    bool lost;                  /* A lost page is wanted, or a kept one. */
+    uint64_t since;             /* Earlier losses do not count. */
 };
 
 /* A range_visitor for the struct search 'aux'. */
-static void
-search_change(struct range_node *node, void *aux)
+static bool
+matches(struct range_node *node, void *aux)
 {
     const struct watch *watch = watch_of(node);
-    struct search *search = aux;
+    const struct search *search = aux;
 
-    search->found |= watch->changed_at > search->since
-                     && has_lost(watch, search->start, search->end);
+    return (!search->lost || watch->changed_at > search->since)
+           && has_page(watch, search->start, search->end, search->lost);
+}
+
+/* Returns whether some watch has a page as 'search' describes it. */
+static bool
+find_page(struct search search)
+{
+    lock_watches();
+    bool found = range_tree_visit(&watches, search.start, search.end, matches,
+                                  &search);
+    unlock_watches();
+    return found;
 }
 
 /* For a module that keeps pointers into regions: returns whether some of the
@@ -230,14 +292,10 @@ search_change(struct range_node *node, void *aux)
 bool
 watch_has_changed(const void *base, size_t size, uint64_t since)
 {
-    struct search search = { (uintptr_t) base, (uintptr_t) base + size, since,
-                             false };
+    uintptr_t start = (uintptr_t) base;
 
-    lock_watches();
-    range_tree_visit(&watches, search.start, search.end, search_change,
-                     &search);
-    unlock_watches();
-    return search.found || !populate_can_access(base, size, false);
+    return find_page((struct search) { start, start + size, true, since })
+           || !populate_can_access(base, size, false);
 }
 
 /* Accesses. */
@@ -249,7 +307,7 @@ watch_allows(const struct watch *watch, const void *base, size_t size,
              bool write)
 {
     map_events_wait();
-    return !has_lost(watch, (uintptr_t) base, (uintptr_t) base + size)
+    return !has_page(watch, (uintptr_t) base, (uintptr_t) base + size, true)
            && (!(atomic_load(&watch->flags) & WATCH_ASK)
                || populate_can_access(base, size, write));
 }
@@ -262,99 +320,51 @@ watch_is_intact(const struct watch *watch)
     return !(atomic_load(&watch->flags) & WATCH_LOST);
 }
 
-/* Starting and stopping.  'setup' is held. */
+/* Subscriptions.  'setup' is held. */
 
-/* The child has neither the event thread nor the subscriptions, and may not
- * use its parent's regions. */
-static void
-reset_in_child(void)
+/* Returns the cached area that has all of 'watch', or one without an end. */
+static struct area
+find_area(const struct watch *watch)
 {
-    pthread_mutex_init(&setup, NULL);
-    spin_init(&lock);
-    map_events_forget();
-    mappings_close(maps_fd);
-    maps_fd = -1;
-    is_set_up = false;
-    watches.root = NULL;
-    atomic_store(&n_watches, 0);
-    memset(areas, 0, sizeof areas);
-}
-
-/* The earliest handler is the first to run in the child. */
-__attribute__((constructor))
-static void
-register_fork_handler(void)
-{
-    pthread_atfork(NULL, NULL, reset_in_child);
-}
-
-static void
-set_up(void)
-{
-    is_set_up = true;
-    maps_fd = high_fd_move(mappings_open());
-    events_error = environment_flag("PVRDMA_USERFAULTFD", true)
-                   ? map_events_start(handle_event) : ECANCELED;
-}
-
-/* The state of one watch_start(). */
-struct survey {
-    struct watch *watch;
-    uintptr_t next;             /* The first byte not yet seen. */
-    int error;                  /* Why some events are not reported, or 0. */
-};
-
-static void
-note_backing(struct survey *survey, unsigned int backing, uintptr_t end)
-{
-    survey->watch->backing |= backing;
-    if (backing & BACKING_CAN_SHRINK) {
-        atomic_fetch_or(&survey->watch->flags, WATCH_ASK);
-    }
-    survey->next = end;
-}
-
-/* Notes the cached area that has 'survey->next'.  Returns false if there is
- * none. */
-static bool
-survey_area(struct survey *survey)
-{
-    bool found = false;
+    struct area area = { 0 };
 
     lock_watches();
-    for (int i = 0; i < N_AREAS && !found; i++) {
-        found = areas[i].start <= survey->next && survey->next < areas[i].end;
-        if (found) {
-            note_backing(survey, areas[i].backing, areas[i].end);
+    for (int i = 0; i < N_AREAS && !area.end; i++) {
+        if (areas[i].start <= watch->node.start
+            && areas[i].end >= watch->node.end) {
+            area = areas[i];
         }
     }
     unlock_watches();
-    return found;
+    return area;
 }
+
+/* What subscribe() finds out. */
+struct survey {
+    unsigned int backing;       /* enum backing_flags. */
+    int error;                  /* Why some events are not reported, or 0. */
+};
 
 /* A mapping_visitor for the struct survey 'aux'. */
 static int
-survey_mapping(const struct mapping *mapping, void *aux)
+subscribe_mapping(const struct mapping *mapping, void *aux)
 {
     const struct area area = { mapping->whole_start, mapping->whole_end,
                                backing_of(mapping) };
     struct survey *survey = aux;
-    unsigned int index = next_area++ % N_AREAS;
 
-    note_backing(survey, area.backing, mapping->end);
+    survey->backing |= area.backing;
     if (events_error) {
         return 0;
     }
     /* First, so that the earliest event finds the entry. */
     lock_watches();
-    areas[index] = area;
+    areas[next_area++ % N_AREAS] = area;
     unlock_watches();
 
     int error = map_events_subscribe(area.start, area.end);
     if (error) {
-        lock_watches();
-        areas[index].end = 0;
-        unlock_watches();
+        forget_areas(area.start, area.end);
 
         /* Files are unmapped by calls that the front end interposes. */
         survey->error = mapping->has_file ? survey->error : error;
@@ -365,28 +375,117 @@ survey_mapping(const struct mapping *mapping, void *aux)
 /* Finds what is behind 'watch', and subscribes to its events.  Returns 0, or
  * why some are not reported. */
 static int
-survey_pages(struct watch *watch)
+subscribe(struct watch *watch)
 {
-    struct survey survey = { watch, watch->node.start, events_error };
-    uintptr_t end = watch->node.end;
-    int error = 0;
+    struct survey survey = { find_area(watch).backing, events_error };
 
-    while (survey.next < end && survey_area(&survey)) {
-    }
-    if (survey.next < end) {
-        /* Without events nothing is cached, and the text would be read for
-         * each region. */
-        error = maps_fd >= 0
-                ? mappings_query(maps_fd, survey.next, end, survey_mapping,
-                                 &survey)
-                : events_error ? events_error
-                : mappings_visit(survey.next, end, MAPPINGS_MAPS,
-                                 survey_mapping, &survey);
-    }
-    if (error) {
-        watch->backing = 0;
+    /* Without events nothing is cached, and the text would be read for each
+     * region. */
+    int error = survey.backing || (events_error && maps_fd < 0)
+                ? 0 : mappings_query(maps_fd, watch->node.start,
+                                     watch->node.end, subscribe_mapping,
+                                     &survey);
+
+    watch->backing = error ? 0 : survey.backing;
+    if (survey.backing & BACKING_CAN_SHRINK) {
+        atomic_fetch_or(&watch->flags, WATCH_ASK);
     }
     return survey.error ? survey.error : error;
+}
+
+/* Returns whether the range from 'start' to 'end' has at most 'max_size'
+ * bytes, and no region needs its events. */
+static bool
+can_release(uintptr_t start, uintptr_t end, size_t max_size)
+{
+    map_events_wait();
+    return end - start <= max_size
+           && !find_page((struct search) { start, end, false, 0 });
+}
+
+/* Ends the subscription of a range if can_release() agrees, and returns
+ * whether it did. */
+static bool
+release(uintptr_t start, uintptr_t end, size_t max_size)
+{
+    if (!can_release(start, end, max_size)) {
+        return false;
+    }
+    forget_areas(start, end);
+    return !map_events_unsubscribe(start, end);
+}
+
+/* A mapping_visitor whose 'aux' points to the size for release(). */
+static int
+release_mapping(const struct mapping *mapping, void *aux)
+{
+    release(mapping->whole_start, mapping->whole_end, *(size_t *) aux);
+    return 0;
+}
+
+/* Releases the mappings of 'watch', which has left the tree.  They are looked
+ * up because they may have grown, and releasing a part would split them. */
+static void
+unsubscribe(const struct watch *watch)
+{
+    size_t max_size = MAX_RELEASE(watch->node.end - watch->node.start);
+    struct area area = find_area(watch);
+
+    if (!events_error && can_release(area.start, area.end, max_size)) {
+        mappings_query(maps_fd, area.end ? area.start : watch->node.start,
+                       area.end ? area.end : watch->node.end, release_mapping,
+                       &max_size);
+    }
+}
+
+/* Starting and stopping. */
+
+/* Takes 'setup'.  Returns the argument for unlock_setup(). */
+static int
+lock_setup(void)
+{
+    int cancel_state;
+
+    pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
+    pthread_mutex_lock(&setup);
+    return cancel_state;
+}
+
+static void
+unlock_setup(int cancel_state)
+{
+    pthread_mutex_unlock(&setup);
+    pthread_setcancelstate(cancel_state, NULL);
+}
+
+static void
+forget_setup(void)
+{
+    mappings_close(maps_fd);
+    maps_fd = -1;
+    is_set_up = false;
+    memset(areas, 0, sizeof areas);
+}
+
+/* The child has neither the event thread nor the subscriptions, and may not
+ * use its parent's regions. */
+static void
+reset_in_child(void)
+{
+    pthread_mutex_init(&setup, NULL);
+    spin_init(&lock);
+    map_events_forget();
+    forget_setup();
+    watches.root = lazy_calls.root = NULL;
+    atomic_store(&n_watches, 0);
+}
+
+/* The earliest handler is the first to run in the child. */
+__attribute__((constructor))
+static void
+register_fork_handler(void)
+{
+    pthread_atfork(NULL, NULL, reset_in_child);
 }
 
 /* Starts 'watch', which is zeroed but for WATCH_PLAIN, on the 'size' > 0 bytes
@@ -407,11 +506,12 @@ watch_start(struct watch *watch, void *base, size_t size, int *whyp)
         return ENOMEM;
     }
 
-    int cancel_state;
-    pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
-    pthread_mutex_lock(&setup);
+    int cancel_state = lock_setup();
     if (!is_set_up) {
-        set_up();
+        is_set_up = true;
+        maps_fd = high_fd_move(mappings_open());
+        events_error = environment_flag("PVRDMA_USERFAULTFD", true)
+                       ? map_events_start(handle_event) : ECANCELED;
     }
     /* A watch that an earlier mapping's event could hit stays out of the tree:
      * it would fail accesses to good memory. */
@@ -419,14 +519,13 @@ watch_start(struct watch *watch, void *base, size_t size, int *whyp)
     if (*whyp) {
         watch->node.end = 0;
     } else {
-        *whyp = survey_pages(watch);
+        *whyp = subscribe(watch);
         lock_watches();
         range_tree_insert(&watches, &watch->node);
         atomic_fetch_add(&n_watches, 1);
         unlock_watches();
     }
-    pthread_mutex_unlock(&setup);
-    pthread_setcancelstate(cancel_state, NULL);
+    unlock_setup(cancel_state);
     return 0;
 }
 
@@ -435,10 +534,14 @@ void
 watch_stop(struct watch *watch)
 {
     if (watch->lost && watch->node.end) {
+        int cancel_state = lock_setup();
+
         lock_watches();
         range_tree_remove(&watches, &watch->node);
         atomic_fetch_sub(&n_watches, 1);
         unlock_watches();
+        unsubscribe(watch);
+        unlock_setup(cancel_state);
     }
     if (watch->lost != &watch->few_lost) {
         free((void *) watch->lost);
@@ -446,21 +549,27 @@ watch_stop(struct watch *watch)
     watch->lost = NULL;
 }
 
+/* The program wants the pages from 'start' to 'end' for a userfaultfd of its
+ * own.  Frees them unless a region has some, and returns whether it did. */
+bool
+watch_yield(uintptr_t start, uintptr_t end)
+{
+    int cancel_state = lock_setup();
+    bool is_free = release(start, end, SIZE_MAX);
+
+    unlock_setup(cancel_state);
+    return is_free;
+}
+
 /* Ends the thread and closes the descriptors, unless a watch is left. */
 void
 watch_shut_down(void)
 {
-    int cancel_state;
+    int cancel_state = lock_setup();
 
-    pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
-    pthread_mutex_lock(&setup);
     if (is_set_up && !watch_is_in_use()) {
         map_events_stop();
-        mappings_close(maps_fd);
-        maps_fd = -1;
-        is_set_up = false;
-        memset(areas, 0, sizeof areas);
+        forget_setup();
     }
-    pthread_mutex_unlock(&setup);
-    pthread_setcancelstate(cancel_state, NULL);
+    unlock_setup(cancel_state);
 }

@@ -15,6 +15,7 @@
  *     change                      known by              later accesses
  *     munmap, free, mremap,       map-events.h, and     fail on those pages
  *     mmap over it, DONTNEED      watch_unmapping()
+ *     MADV_FREE                   watch_begin_lazy()    work on
  *     mprotect                    watch_protecting()    ask the kernel first
  *     truncation of a file        nothing               ask the kernel first
  *
@@ -80,6 +81,7 @@ watch_is_plain(const struct watch *watch)
 
 int watch_start(struct watch *watch, void *base, size_t size, int *whyp);
 void watch_stop(struct watch *watch);
+bool watch_yield(uintptr_t start, uintptr_t end);
 void watch_shut_down(void);
 
 bool watch_allows(const struct watch *watch, const void *base, size_t size,
@@ -91,5 +93,7 @@ uint64_t watch_n_changes(void);
 bool watch_has_changed(const void *base, size_t size, uint64_t since);
 void watch_unmapping(const void *base, size_t size);
 void watch_protecting(const void *base, size_t size);
+bool watch_begin_lazy(struct range_node *call, const void *base, size_t size);
+void watch_end_lazy(struct range_node *call);
 
 #endif /* lib/memory/watch.h */

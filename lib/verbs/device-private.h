@@ -156,6 +156,7 @@ struct device {
     /* Background thread. */
     pthread_t thread;
     bool has_thread;
+    pid_t thread_id;            /* Set by 'thread'. */
     int epoll_fd;
     int kick_fd;                /* eventfd: wakes it. */
     _Atomic bool stop;

@@ -2,13 +2,13 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* What registering a large region costs.
+/* What registering a region costs.
  *
  * usage: registration GIB...
  *
- * For each size, prints the milliseconds per GiB of ibv_reg_mr() and of
- * ibv_dereg_mr() on resident memory.  On a port in a direct group the memory
- * is adopted, unless PVRDMA_DIRECT is off. */
+ * For each size of a resident mapping, prints the microseconds of ibv_reg_mr()
+ * and of ibv_dereg_mr(): for all of it, for one page of it, and for one page
+ * while the mapping has another region. */
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,6 +16,30 @@
 #include <sys/mman.h>
 
 #include "bench/pair.h"
+
+#define ACCESS (IBV_ACCESS_LOCAL_WRITE | IBV_ACCESS_REMOTE_WRITE)
+#define N_ROUNDS 20
+
+static void
+time_region(struct ibv_pd *pd, const char *title, void *base, size_t size)
+{
+    double registering = 0;
+    double deregistering = 0;
+
+    for (int i = 0; i < N_ROUNDS; i++) {
+        double start = pair_now();
+        struct ibv_mr *mr = ibv_reg_mr(pd, base, size, ACCESS);
+        double middle = pair_now();
+
+        if (!mr || ibv_dereg_mr(mr)) {
+            pair_die("registration");
+        }
+        registering += middle - start;
+        deregistering += pair_now() - middle;
+    }
+    printf("  %s: register %.1f, deregister %.1f us\n", title,
+           registering * 1e6 / N_ROUNDS, deregistering * 1e6 / N_ROUNDS);
+}
 
 static void
 measure(struct ibv_pd *pd, size_t gib)
@@ -28,22 +52,15 @@ measure(struct ibv_pd *pd, size_t gib)
         pair_die("mmap");
     }
     memset(base, 1, size);
+    printf("A mapping of %zu GiB\n", gib);
+    time_region(pd, "all of it", base, size);
+    time_region(pd, "one page", base, 4096);
 
-    double start = pair_now();
-    struct ibv_mr *mr = ibv_reg_mr(pd, base, size, IBV_ACCESS_LOCAL_WRITE
-                                                   | IBV_ACCESS_REMOTE_WRITE);
-    double middle = pair_now();
-
-    /* Only a shared mapping takes this advice; the first page becomes
-     * zeros. */
-    bool is_adopted = !madvise(base, 1, MADV_REMOVE);
-    if (!mr || ibv_dereg_mr(mr)) {
+    struct ibv_mr *other = ibv_reg_mr(pd, base, 1, ACCESS);
+    time_region(pd, "one page, beside another region", base, 4096);
+    if (!other || ibv_dereg_mr(other)) {
         pair_die("registration");
     }
-    printf("%zu GiB, %s: register %.0f, deregister %.0f ms per GiB\n", gib,
-           is_adopted ? "adopted" : "not adopted",
-           (middle - start) * 1000 / (double) gib,
-           (pair_now() - middle) * 1000 / (double) gib);
     munmap(base, size);
 }
 

@@ -7,6 +7,7 @@ as well."""
 from cases import LONG, case
 
 FREED = 'lost kept unsent churn'
+TRACES = 'lazy-free released replaced yield pid-namespace threads'
 PRIVATE = 'maps in-flight fork heap mremap lost kept'
 SHARED = 'alone offered not-offered hugetlb twice'
 HOSTILE = 'storm', 'scribble', 'stopped', 'killed'
@@ -28,7 +29,7 @@ def test_memory(bed):
         return (f'echo "== {names}"; pvrdma-run --port p1 --port p2 -- '
                 f'{bed.build}/tests/memory-cases {names}\n')
 
-    script = run(FREED) + JOIN_GROUP
+    script = run(FREED) + run(TRACES) + JOIN_GROUP
     script += ''.join(map(run, (PRIVATE, SHARED, *HOSTILE)))
     bed.machines[0].run('echo 2 >/proc/sys/vm/nr_hugepages')
     bed.machines[0].run(f'cd /tmp && {bed.build}/utilities/pvrdma-sandbox '

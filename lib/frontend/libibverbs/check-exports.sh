@@ -34,7 +34,8 @@ printf '%s\n' access canonicalize_file_name chdir close dlopen eaccess \
     __readlinkat_chk __realpath_chk __xstat __xstat64 \
     glob@@GLIBC_2.27 glob64@@GLIBC_2.27 >>"$tmp/expected"
 # What fe-mapping.c has, under hidden versions.
-printf "%s@$base\n" mprotect munmap shmdt >>"$tmp/expected"
+printf "%s@$base\n" ioctl madvise mprotect mremap munmap shmdt \
+    >>"$tmp/expected"
 echo pkey_mprotect@GLIBC_2.27 >>"$tmp/expected"
 sort -o "$tmp/expected" "$tmp/expected"
 nm -D --defined-only --with-symbol-versions "$module" \

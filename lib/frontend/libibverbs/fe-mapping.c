@@ -6,7 +6,8 @@
  *
  * userfaultfd reports neither mprotect() nor shmdt().  It reports munmap(),
  * but only afterward, not for files on a disk, and not at all where a seccomp
- * profile forbids it.
+ * profile forbids it.  madvise() and mremap() each have a flag whose effect
+ * the reports do not tell.
  *
  * UCX, libfabric and Open MPI patch the code that dlsym() finds under these
  * names, in order to see the C library's own calls, as in free().  So each
@@ -16,6 +17,9 @@
  * Allocators make these calls before the constructors have run, and dlsym()
  * allocates.  Until then the system calls are made directly. */
 
+#include <linux/userfaultfd.h>
+#include <stdarg.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/shm.h>
 #include <sys/syscall.h>
@@ -38,21 +42,25 @@
     FE_EXPORT __typeof__(NAME) interposed_##NAME
 #endif
 
+INTERPOSE(ioctl, LIBC_BASE_VERSION);
+INTERPOSE(madvise, LIBC_BASE_VERSION);
 INTERPOSE(mprotect, LIBC_BASE_VERSION);
+INTERPOSE(mremap, LIBC_BASE_VERSION);
 INTERPOSE(munmap, LIBC_BASE_VERSION);
 INTERPOSE(pkey_mprotect, "GLIBC_2.27");
 INTERPOSE(shmdt, LIBC_BASE_VERSION);
 
-#define FOUND(NAME) \
-    ((__typeof__(&(NAME))) atomic_load_explicit(&next_functions.NAME, \
-                                                memory_order_relaxed))
+/* Calls the next definition of NAME, and returns its result as a long. */
+#define CALL_NEXT(NAME, ...) \
+    (next_functions.NAME \
+     ? (long) ((__typeof__(&(NAME))) next_functions.NAME)(__VA_ARGS__) \
+     : syscall(SYS_##NAME, __VA_ARGS__))
 
 int
 interposed_munmap(void *base, size_t size)
 {
     watch_unmapping(base, size);
-    return FOUND(munmap) ? FOUND(munmap)(base, size)
-                         : (int) syscall(SYS_munmap, base, size);
+    return (int) CALL_NEXT(munmap, base, size);
 }
 
 int
@@ -61,8 +69,7 @@ interposed_mprotect(void *base, size_t size, int protection)
     if (!(protection & PROT_WRITE)) {
         watch_protecting(base, size);
     }
-    return FOUND(mprotect) ? FOUND(mprotect)(base, size, protection)
-           : (int) syscall(SYS_mprotect, base, size, protection);
+    return (int) CALL_NEXT(mprotect, base, size, protection);
 }
 
 int
@@ -71,9 +78,37 @@ interposed_pkey_mprotect(void *base, size_t size, int protection, int key)
     if (!(protection & PROT_WRITE) || key > 0) {
         watch_protecting(base, size);
     }
-    return FOUND(pkey_mprotect)
-           ? FOUND(pkey_mprotect)(base, size, protection, key)
-           : (int) syscall(SYS_pkey_mprotect, base, size, protection, key);
+    return (int) CALL_NEXT(pkey_mprotect, base, size, protection, key);
+}
+
+int
+interposed_madvise(void *base, size_t size, int advice)
+{
+    struct range_node call;
+    bool is_lazy = advice == MADV_FREE && watch_begin_lazy(&call, base, size);
+    int result = (int) CALL_NEXT(madvise, base, size, advice);
+
+    if (is_lazy) {
+        watch_end_lazy(&call);
+    }
+    return result;
+}
+
+void *
+interposed_mremap(void *base, size_t size, size_t new_size, int flags, ...)
+{
+    va_list args;
+
+    va_start(args, flags);
+    void *to = flags & ~MREMAP_MAYMOVE ? va_arg(args, void *) : NULL;
+    va_end(args);
+
+    /* NOLINTNEXTLINE(performance-no-int-to-ptr): it is an address. */
+    void *result = (void *) CALL_NEXT(mremap, base, size, new_size, flags, to);
+    if (result != MAP_FAILED && flags & MREMAP_DONTUNMAP) {
+        watch_unmapping(base, size);    /* The pages have left. */
+    }
+    return result;
 }
 
 /* A mapping_visitor for the first byte of a System V segment, 'aux'. */
@@ -97,4 +132,26 @@ interposed_shmdt(const void *base)
                        report_segment, (void *) base);
     }
     return next(base);
+}
+
+/* The library's userfaultfd gives way to the program's. */
+int
+interposed_ioctl(int fd, unsigned long request, ...)
+{
+    va_list args;
+
+    va_start(args, request);
+    void *argument = va_arg(args, void *);
+    va_end(args);
+
+    int result = (int) CALL_NEXT(ioctl, fd, request, argument);
+    if (result && (uint32_t) request == UFFDIO_REGISTER && errno == EBUSY) {
+        const struct uffdio_range *range = argument;
+
+        if (watch_yield(range->start, range->start + range->len)) {
+            return (int) CALL_NEXT(ioctl, fd, request, argument);
+        }
+        errno = EBUSY;
+    }
+    return result;
 }

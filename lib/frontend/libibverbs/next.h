@@ -32,11 +32,14 @@
     NEXT_FUNCTION(__fxstat64) \
     NEXT_FUNCTION(getxattr) \
     NEXT_FUNCTION(glob) \
+    NEXT_FUNCTION(ioctl) \
     NEXT_FUNCTION(lgetxattr) \
     NEXT_FUNCTION(listxattr) \
     NEXT_FUNCTION(llistxattr) \
     NEXT_FUNCTION(lstat) \
+    NEXT_FUNCTION(madvise) \
     NEXT_FUNCTION(mprotect) \
+    NEXT_FUNCTION(mremap) \
     NEXT_FUNCTION(munmap) \
     NEXT_FUNCTION(nftw) \
     NEXT_FUNCTION(open) \

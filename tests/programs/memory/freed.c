@@ -161,6 +161,17 @@ lose_by_mremap(uint8_t *base)
 }
 
 static bool
+lose_by_moving_pages(uint8_t *base)
+{
+    uint8_t *target = mremap(base, SIZE, SIZE,
+                             MREMAP_MAYMOVE | MREMAP_DONTUNMAP, NULL);
+
+    CHECK(target != MAP_FAILED && !munmap(target, SIZE));
+    memset(base, OTHER, SIZE);
+    return true;
+}
+
+static bool
 lose_by_madvise(uint8_t *base)
 {
     CHECK(!madvise(base, SIZE, MADV_DONTNEED) && is_all(base, SIZE, 0));
@@ -210,6 +221,7 @@ static const struct loss {
     { "MAP_FIXED", get_pages, lose_by_mmap, false },
     { "free", get_block, lose_by_free, false },
     { "mremap", get_pages, lose_by_mremap, false },
+    { "MREMAP_DONTUNMAP", get_pages, lose_by_moving_pages, true },
     { "MADV_DONTNEED", get_pages, lose_by_madvise, false },
 #ifndef __SANITIZE_ADDRESS__     /* Its mprotect() calls the C library's. */
     { "mprotect", get_pages, lose_by_mprotect, true },
