@@ -136,6 +136,7 @@ GUESTS = \
 	tests/vms/setups.py \
 	tests/vms/storage.py
 EXTRA_DIST += \
+	tests/release/direct.py \
 	tests/release/exchange.py \
 	tests/release/released.py \
 	tests/packages/booted.py \

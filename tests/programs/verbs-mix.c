@@ -10,14 +10,17 @@
 #include <string.h>
 
 #include "programs/verbs-peer.h"
+#include "support/sealed.h"
 
 static void
-make_target(struct peer *p)
+make_target(struct peer *p, bool is_sealed)
 {
     size_t size = DEPTH * MAX_SIZE + sizeof(uint64_t);
 
     if (!p->target) {
-        p->target = calloc(1, size);
+        int fd = -1;
+
+        p->target = is_sealed ? sealed_map(size, &fd) : calloc(1, size);
         p->target_mr = ibv_reg_mr(pd, p->target, size,
                                   IBV_ACCESS_LOCAL_WRITE
                                   | IBV_ACCESS_REMOTE_WRITE
@@ -109,7 +112,7 @@ peer_run_mix_command(struct peer *p, const char *line)
     unsigned int size, rkey, more = 0;
 
     if (!strncmp(line, "target ", 7)) {
-        make_target(p);
+        make_target(p, strstr(line, " sealed"));
     } else if (sscanf(line, "mix %*u %u %llu %llu %u", &size, &ms, &addr,
                       &rkey) == 4
                && size >= sizeof(uint64_t) && size <= MAX_SIZE) {

@@ -23,7 +23,7 @@
  *                           receives anew: done=K bad=B status=S, and key=K,
  *                           if the last one invalidated one
  *     window I              binds a memory window of type 2: rkey=K
- *     target I              memory for "mix": addr=A rkey=K
+ *     target I [sealed]     memory for "mix", in a memfd or not: addr=A rkey=K
  *     mix I SIZE MS A K     what mix.h has, for MS ms: sends=, writes=, adds=
  *                           that were acknowledged, posted=all kinds, wrong=
  *                           WRITEs that were not read back as they were, and

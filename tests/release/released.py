@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""Builds the released commit from the repository's history, into the cache."""
+"""Builds a released commit from the repository's history, into the cache."""
 import fcntl
 import os
 import re
@@ -8,8 +8,8 @@ import shutil
 import subprocess
 import zlib
 
-COMMIT = '62e2614c3b0181646393fd3eeaaf47d2bb61a7a9'
-NAME = COMMIT[:7]
+FIRST = '62e2614c3b0181646393fd3eeaaf47d2bb61a7a9'
+SECOND = 'c10a58200e663e0cfb4336ea7b3b3c1a37060a1c'
 
 # What a host runs; no tests, and not the device for virtual machines.
 TARGETS = ['libpvrdma-ibverbs.la', 'utilities/pvrdma-cluster',
@@ -45,26 +45,27 @@ def make_variable(build, name):
 
 
 def check_ovs(ovs_build):
-    """Raises Skip unless the release compiles against 'ovs_build'."""
+    """Raises Skip unless the first release compiles against 'ovs_build'."""
     version = make_variable(ovs_build, 'PACKAGE_VERSION')
     if [int(n) for n in version.split('.')[:2]] > [3, 1]:
         raise Skip('%s builds with Open vSwitch up to 3.1 (Debian 12), and '
-                   'this build uses %s' % (NAME, version))
+                   'this build uses %s' % (FIRST[:7], version))
 
 
-def check_history(source):
-    """Raises Skip unless the repository at 'source' has the release."""
+def check_history(source, commit):
+    """Raises Skip unless the repository at 'source' has 'commit'."""
     if not shutil.which('git'):
         raise Skip('no history: git is not installed')
     found = subprocess.run(
-        ['git', '-C', source, 'cat-file', '-e', COMMIT + '^{tree}'],
+        ['git', '-C', source, 'cat-file', '-e', commit + '^{tree}'],
         capture_output=True, text=True, check=False)
     if found.returncode:
         raise Skip('no history: git does not find %s in this tree (%s); use '
-                   'a full clone' % (NAME, found.stderr.partition('\n')[0]))
+                   'a full clone'
+                   % (commit[:7], found.stderr.partition('\n')[0]))
 
 
-def build_into(folder, source, ovs_source, ovs_build):
+def build_into(folder, source, commit, ovs_source, ovs_build):
     shutil.rmtree(folder, ignore_errors=True)
     for name in 'src', 'build':
         os.makedirs(os.path.join(folder, name))
@@ -72,15 +73,15 @@ def build_into(folder, source, ovs_source, ovs_build):
     log_name = os.path.join(folder, 'build.log')
     with open(log_name, 'wb') as log:
         done = subprocess.run(
-            ['sh', '-ec', STEPS, 'sh', source, COMMIT, ovs_source, ovs_build,
+            ['sh', '-ec', STEPS, 'sh', source, commit, ovs_source, ovs_build,
              jobs, *TARGETS], cwd=folder, stdin=subprocess.DEVNULL,
             stdout=log, stderr=log, check=False)
     if done.returncode:
-        raise Failure('%s does not build; see %s' % (NAME, log_name))
+        raise Failure('%s does not build; see %s' % (commit[:7], log_name))
 
 
-def find(source, build):
-    """Returns the build tree of the release, made if the cache has none.
+def find(source, build, commit):
+    """Returns the build tree of 'commit', made if the cache has none.
 
     It uses the Open vSwitch of today's build tree 'build'.  An entry without
     the file 'complete' was interrupted and is made again."""
@@ -90,15 +91,16 @@ def find(source, build):
     cache = os.path.join(os.environ.get('XDG_CACHE_HOME')
                          or os.path.expanduser('~/.cache'), 'ovs-pvrdma')
     key = zlib.crc32(' '.join([ovs_build, STEPS, *TARGETS]).encode())
-    folder = os.path.join(cache, 'release-%s-%d' % (NAME, key))
+    folder = os.path.join(cache, 'release-%s-%d' % (commit[:7], key))
     complete = os.path.join(folder, 'complete')
     os.makedirs(cache, exist_ok=True)
     with open(os.path.join(cache, 'release.lock'), 'wb') as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not os.path.exists(complete):
-            check_history(source)
-            print('Building %s, once, in %s ...' % (NAME, folder), flush=True)
-            build_into(folder, source, ovs_source, ovs_build)
+            check_history(source, commit)
+            print('Building %s, once, in %s ...' % (commit[:7], folder),
+                  flush=True)
+            build_into(folder, source, commit, ovs_source, ovs_build)
             with open(complete, 'wb'):
                 pass
     return os.path.join(folder, 'build')

@@ -9,6 +9,7 @@ import contextlib
 import json
 from typing import Callable, NamedTuple
 
+import direct
 import stored
 from exchange import (End, address_of, compare_all, compare_verbs, peers,
                       traffic, wait_for_path)
@@ -17,6 +18,7 @@ from versions import (agent, check_agent, from_environment, host_of,
                       in_rundir, read, restart, run, start, stop, vsctl)
 
 OLD = from_environment('PVRDMA_RELEASED')
+SECOND = from_environment('PVRDMA_SECOND')
 NEW = from_environment('PVRDMA_TODAY')
 
 COMPANION_MAC = '52:54:00:00:00:01'
@@ -268,6 +270,15 @@ def databases_opened():
     compare_all(End('p1', NEW), End('p2', OLD))
 
 
+def second_library():
+    ends = End('p1', SECOND), End('p2', NEW)
+    give_addresses('p1', 'p2')
+    compare_all(*ends)
+    direct.join_group('p1', 'p2')
+    compare_all(*ends)
+    direct.compare_copies(*ends)
+
+
 class Scenario(NamedTuple):
     name: str
     sandbox: list[str]                  # Command, up to its COMMAND.
@@ -299,4 +310,8 @@ ALL = [
     Scenario('host', sandbox(OLD, '--ports p1,p2,p3,p4'), {
         'its run directory and tickets are opened': run_directory_opened,
         'its conf.db and local database are opened': databases_opened}),
+    Scenario('direct', sandbox(NEW, '--ports p1,p2'), {
+        "c10a582's library with today's, in a group too": second_library}),
+    Scenario('direct-agent', sandbox(SECOND, '--ports p1,p2'), {
+        "the same under c10a582's agent": second_library}),
 ]
