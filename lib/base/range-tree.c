@@ -119,8 +119,8 @@ range_tree_remove(struct range_tree *tree, struct range_node *node)
 }
 
 /* Calls 'visitor' for each node that overlaps ['start', 'end'), by ascending
- * 'start'.  The visitor must not change the tree.  Returns the node at which it
- * ended the visit, or NULL.  Without a visitor, returns the first node. */
+ * 'start'.  The visitor must not change the tree.  Returns the node at which
+ * it ended the visit, or NULL.  Without a visitor, returns the first node. */
 struct range_node *
 range_tree_visit(const struct range_tree *tree, uintptr_t start, uintptr_t end,
                  range_visitor *visitor, void *aux)

@@ -252,7 +252,8 @@ background_main(void *device_)
     return NULL;
 }
 
-/* Starts the background thread.  Returns 0 or a positive errno. */
+/* Starts the background thread.  Returns 0 or a positive errno: ECHILD if
+ * the caller's children go to another PID namespace. */
 int
 background_start(struct device *device)
 {
@@ -274,7 +275,7 @@ background_start(struct device *device)
     if (!error) {
         thread_sched_detach(device->thread);
     }
-    return error;
+    return error == EINVAL ? ECHILD : error;
 }
 
 /* Ends the background thread, if it runs. */

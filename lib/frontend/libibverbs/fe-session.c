@@ -130,6 +130,11 @@ explain(const struct fe_device *device, int error)
                  "Interface", strerror(error));
         return error;
 
+    case ECHILD:
+        complain(dir, "no thread can be started after unshare(CLONE_NEWPID); "
+                 "open the device before that, or in the child");
+        return EINVAL;
+
     case ENOBUFS:
         complain(dir, "the agent is out of file descriptors or memory; raise "
                  "the RLIMIT_NOFILE of ovs-pvrdmad (LimitNOFILE=)");

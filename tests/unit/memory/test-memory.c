@@ -2,7 +2,7 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* lib/base/memory-room and lib/memory/mappings.  Files stand in for the cgroups,
+/* lib/memory/memory-room.c and mappings.c.  Files stand in for the cgroups,
  * and a failing ioctl() for a kernel before Linux 6.11. */
 
 #include <CUnit/Basic.h>
