@@ -62,7 +62,7 @@ fake_post_send(struct ibv_qp *ibv, struct ibv_send_wr *wr,
     }
     if (ibv->state == IBV_QPS_ERR) {
         fake_flush(qp);
-    } else if (!qp->waits_ns) {
+    } else if (!qp->waits_ns || fake_wire == FAKE_WIRE_ONE_WAY) {
         fake_run(qp);
     }
     pthread_mutex_unlock(&fake_mutex);
