@@ -436,8 +436,10 @@ shadow_run_device(struct device *device)
 }
 
 static void
-control(struct device *device)
+control(struct qp *qp)
 {
+    struct device *device = qp->device;
+
     pthread_mutex_lock(&device->mutex);
     shadow_run_device(device);
     pthread_mutex_unlock(&device->mutex);

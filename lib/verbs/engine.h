@@ -157,8 +157,8 @@ struct engine_qp_ops {
 struct offload_ops {
     const struct engine_qp_ops *qp;     /* Executes the lane's QPs. */
 
-    /* Does what a lane's holder may not do.  No lock is held. */
-    void (*control)(struct device *);
+    /* Takes the receives that 'take_receives' could not.  No lock is held. */
+    void (*control)(struct qp *);
 
     /* Sends a UD QP's request, whose payload is at 'iov', or NULL for a bad
      * key.  Returns 0; EAGAIN if there is no room until the owner's 'resume';

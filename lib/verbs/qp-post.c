@@ -175,7 +175,7 @@ rq_posted(struct qp *qp)
         bool done = qp_executor(qp)->take_receives(qp);
         qp_unlock(qp);
         if (PV_UNLIKELY(!done)) {
-            offload->control(qp->device);
+            offload->control(qp);
         }
     }
     if (PV_UNLIKELY(atomic_load_explicit(&qp->state, memory_order_relaxed)
