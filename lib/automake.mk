@@ -119,6 +119,8 @@ libpvrdma_la_SOURCES = \
 	lib/hca/shadow-map.h \
 	lib/hca/shadow-mr.c \
 	lib/hca/shadow-native.c \
+	lib/hca/shadow-pinner.c \
+	lib/hca/shadow-pinner.h \
 	lib/hca/shadow-poll.c \
 	lib/hca/shadow-private.h \
 	lib/hca/shadow-qp.c \

@@ -12,9 +12,9 @@
 #include "verbs/mr-private.h"
 
 /* Views of the bus are aligned blocks of 2**shift bytes, cut to their range.
- * Pinning holds the device's mutex, which the guest's commands need, so even
- * a guest whose RAM may all be pinned gets it a gigabyte at a time. */
-#define LARGE_SHIFT 30
+ * A request waits for its whole block, and so does whatever ends a view that
+ * is being pinned.  A large block of untouched pages takes 0.25 s. */
+#define LARGE_SHIFT 27
 #define SMALL_SHIFT 18
 
 #define N_BUCKETS 4096
@@ -33,12 +33,17 @@ struct shadow_view {
     bool writable;              /* The region has local write. */
     uint64_t addr;              /* First bus address, if it is shared. */
     uint64_t size;              /* Bytes. */
+    unsigned int shift;         /* Of its blocks, if it is shared. */
     struct shadow_map *map;
-    struct hca_mr *mr;
     uint64_t iova;              /* Of the first byte in 'mr'. */
+
+    /* Immutable once 'error' is not EINPROGRESS. */
+    struct shadow_pin_job job;
+    struct hca_mr *mr;
     uint32_t lkey;              /* Of 'mr'. */
 
     /* Guarded by the bus's lock. */
+    int error;                  /* Of 'job'; changed with the mutex held. */
     struct shadow_view **bucket;        /* NULL: it is not shared. */
     struct shadow_view *next;   /* In '*bucket'. */
     struct list node;           /* In the bus's 'views' or 'ended'. */
@@ -65,6 +70,7 @@ struct want {
     bool write;
     uint64_t addr;              /* First bus address. */
     uint64_t size;              /* Bytes, > 0. */
+    bool urgent;                /* As in shadow-pinner.h. */
 };
 
 /* Finding. */
@@ -97,7 +103,7 @@ lookup(struct shadow_bus *bus, const struct want *want)
         for (struct shadow_view *view = *get_bucket(bus, want->addr,
                                                     shifts[i]);
              view; view = view->next) {
-            if (serves(view, want)) {
+            if (!view->error && serves(view, want)) {
                 view->used = bus->clock;
                 list_remove(&view->node);
                 list_push_back(&bus->views, &view->node);
@@ -105,6 +111,29 @@ lookup(struct shadow_bus *bus, const struct want *want)
             }
         }
     }
+    return found;
+}
+
+/* Returns the shared view for 'want' with the smallest blocks among those that
+ * are being pinned or have failed, or NULL.  The mutex is held. */
+static struct shadow_view *
+find_unready(struct shadow_bus *bus, const struct want *want)
+{
+    static const unsigned int shifts[] = { LARGE_SHIFT, SMALL_SHIFT };
+    struct shadow_view *found = NULL;
+
+    spin_lock(&bus->lock);
+    for (size_t i = 0; i < sizeof shifts / sizeof shifts[0]; i++) {
+        for (struct shadow_view *view = *get_bucket(bus, want->addr,
+                                                    shifts[i]);
+             view; view = view->next) {
+            if (view->error && serves(view, want)
+                && (!found || view->shift < found->shift)) {
+                found = view;
+            }
+        }
+    }
+    spin_unlock(&bus->lock);
     return found;
 }
 
@@ -130,7 +159,7 @@ want_sge(const struct mr *dma, const struct sge *sge, uint32_t access)
 {
     return (struct want) { dma->pd, dma->bus, SHADOW_USE_LOCAL,
                            (access & WRITE_ACCESS) != 0, sge->addr,
-                           sge->length };
+                           sge->length, false };
 }
 
 /* Stores the place of 'want' in '*out', if a view has it. */
@@ -195,6 +224,9 @@ unlist(struct shadow_view *view, struct list *list)
 static void
 destroy_view(struct shadow_view *view)
 {
+    if (view->error == EINPROGRESS) {
+        shadow_pinner_cancel(view->bus->link->device, &view->job);
+    }
     shadow_deregister(view->bus->link, view->mr);
     shadow_unpin(view->bus->link, view->size);
     shadow_map_destroy(view->map);
@@ -374,7 +406,8 @@ shadow_bus_evict(struct shadow_link *link)
                                                 node);
 
         next = node->next;
-        if (view->used != bus->clock && list_is_empty(&view->holds)) {
+        if (view->used != bus->clock && view->error != EINPROGRESS
+            && list_is_empty(&view->holds)) {
             unlist(view, &bus->ended);
             n++;
         }
@@ -400,10 +433,50 @@ get_bus(struct shadow_link *link)
     return bus;
 }
 
-/* Maps and registers the 'size' bytes at 'addr' of 'mr' for 'view'. */
+/* Registers a view.  No lock is held. */
 static int
-register_view(struct shadow_view *view, struct shadow_pd *pd,
-              const struct mr *mr, uint64_t addr)
+pin_view(struct shadow_pin_job *job)
+{
+    struct shadow_view *view = LIST_ELEMENT(job, struct shadow_view, job);
+    uint32_t access = (view->writable ? ACCESS_LOCAL_WRITE : 0)
+                      | (view->use == SHADOW_USE_WINDOW ? ACCESS_MW_BIND : 0);
+
+    return hca_mr_reg(view->map->pd->pd, view->map->base, view->size,
+                      view->iova, access, &view->mr);
+}
+
+/* Ends 'view' and returns true if it is not shared, held or being pinned.  The
+ * bus's lock is held. */
+static bool
+end_if_unused(struct shadow_view *view)
+{
+    bool unused = !view->bucket && list_is_empty(&view->holds)
+                  && view->error != EINPROGRESS;
+
+    if (unused) {
+        unlist(view, &view->bus->ended);
+    }
+    return unused;
+}
+
+/* A view that has failed stays until the next attempt has seen the error. */
+static void
+view_done(struct shadow_pin_job *job, int error)
+{
+    struct shadow_view *view = LIST_ELEMENT(job, struct shadow_view, job);
+
+    view->lkey = error ? 0 : hca_mr_lkey(view->mr);
+    spin_lock(&view->bus->lock);
+    view->error = error;
+    view->used = view->bus->clock;
+    end_if_unused(view);
+    spin_unlock(&view->bus->lock);
+}
+
+/* Maps the bytes at 'view->addr' of 'mr' for 'view', and starts its job. */
+static int
+start_view(struct shadow_view *view, struct shadow_pd *pd, const struct mr *mr,
+           bool urgent)
 {
     bool local = view->use == SHADOW_USE_LOCAL;
     int error = shadow_pin_guest(pd->link, mr->bus, view->size);
@@ -411,50 +484,51 @@ register_view(struct shadow_view *view, struct shadow_pd *pd,
     if (error) {
         return error;
     }
-    error = shadow_map_create(pd, mr, addr, view->size,
+    error = shadow_map_create(pd, mr, view->addr, view->size,
                               local && view->writable, &view->map);
     if (!error) {
-        view->iova = local ? (uintptr_t) view->map->base : addr;
-        error = hca_mr_reg(pd->pd, view->map->base, view->size, view->iova,
-                           (view->writable ? ACCESS_LOCAL_WRITE : 0)
-                           | (local ? 0 : ACCESS_MW_BIND), &view->mr);
+        view->iova = local ? (uintptr_t) view->map->base : view->addr;
+        error = shadow_pinner_start(pd->link->device, &view->job, urgent);
     }
-    if (error) {
+    if (error != EINPROGRESS) {
         shadow_map_destroy(view->map);
         shadow_unpin(pd->link, view->size);
     }
     return error;
 }
 
-/* Makes a view of the 'size' bytes at 'addr' of 'mr', and stores it in
- * '*viewp'.  It is in no list yet.  Returns as shadow_bus_hold(). */
+/* Starts a view of the bytes of 'mr' that 'want' names, and stores it in
+ * '*viewp'.  It is in no list yet.  Returns EINPROGRESS, or an error as
+ * shadow_bus_hold(). */
 static int
-create_view(struct shadow_link *link, const struct mr *mr, uint64_t addr,
-            uint64_t size, enum shadow_use use, bool writable,
-            struct shadow_view **viewp)
+create_view(struct shadow_link *link, const struct mr *mr,
+            const struct want *want, struct shadow_view **viewp)
 {
     struct shadow_bus *bus = get_bus(link);
-    struct shadow_view *view = bus ? calloc(1, sizeof *view) : NULL;
+    struct shadow_view *view = bus ? malloc(sizeof *view) : NULL;
     struct shadow_pd *pd = NULL;
-    int error = view ? shadow_pd_find(mr->pd, link, &pd) : ENOMEM;
 
-    if (!error) {
-        *view = (struct shadow_view) { .bus = bus, .pd = mr->pd, .use = use,
-                                       .writable = writable, .addr = addr,
-                                       .size = size };
-        error = register_view(view, pd, mr, addr);
+    if (!view) {
+        return ENOMEM;
     }
-    if (error) {
+    *view = (struct shadow_view) {
+        .bus = bus, .pd = mr->pd, .use = want->use, .writable = want->write,
+        .addr = want->addr, .size = want->size, .error = EINPROGRESS,
+        .job = { .run = pin_view, .done = view_done },
+    };
+    list_init(&view->holds);
+
+    int error = shadow_pd_find(mr->pd, link, &pd);
+    error = error ? error : start_view(view, pd, mr, want->urgent);
+    if (error != EINPROGRESS) {
         free(view);
         return error;
     }
-    view->lkey = hca_mr_lkey(view->mr);
-    list_init(&view->holds);
     *viewp = view;
-    return 0;
+    return EINPROGRESS;
 }
 
-/* Makes a shared view of the blocks of 2**'shift' bytes that 'want' touches.
+/* Starts a shared view of the blocks of 2**'shift' bytes that 'want' touches.
  * The view ends where the range does, unless 'want' goes on in the next. */
 static int
 share_blocks(struct shadow_link *link, const struct want *want,
@@ -468,62 +542,113 @@ share_blocks(struct shadow_link *link, const struct want *want,
     uint64_t first = want->addr & ~mask;
     uint64_t last = want->addr + want->size - 1;
     struct shadow_view *view = NULL;
+    struct want blocks = *want;
 
     if (!range) {
         return EFAULT;
     }
     uint64_t range_last = range->addr + range->size - 1;
     bool inside = last <= range_last;
-    first = first > range->addr ? first : range->addr;
     last = !inside ? last | (MR_PAGE_SIZE - 1)
            : (last | mask) < range_last ? last | mask : range_last;
+    blocks.addr = first > range->addr ? first : range->addr;
+    blocks.size = last - blocks.addr + 1;
+    blocks.write = inside ? range->writable : want->write;
+    blocks.urgent = want->urgent && shift != LARGE_SHIFT;
 
-    int error = create_view(link, &dma, first, last - first + 1, want->use,
-                            inside ? range->writable : want->write, &view);
-    if (!error) {
+    int error = create_view(link, &dma, &blocks, &view);
+    if (view) {
         struct shadow_bus *bus = view->bus;
 
+        view->shift = shift;
         spin_lock(&bus->lock);
-        view->bucket = get_bucket(bus, first, shift == LARGE_SHIFT
-                                              ? LARGE_SHIFT : SMALL_SHIFT);
+        view->bucket = get_bucket(bus, view->addr, shift == LARGE_SHIFT
+                                                   ? LARGE_SHIFT
+                                                   : SMALL_SHIFT);
         view->next = *view->bucket;
         *view->bucket = view;
-        view->used = bus->clock;
         list_push_back(&bus->views, &view->node);
         spin_unlock(&bus->lock);
     }
     return error;
 }
 
-/* Makes a shared view for 'want', as large as the limits allow. */
-static int
-share(struct shadow_link *link, const struct want *want)
+/* Returns whether a large block may serve 'want'. */
+static bool
+may_be_large(const struct shadow_link *link, const struct want *want)
 {
     const struct bus_map *map = atomic_load(&want->bus->map);
     const struct bus_range *range = bus_range_at(map, want->addr);
     uint64_t last = want->addr + want->size - 1;
 
-    if (!range || !is_mapped(want)) {
-        return EFAULT;
-    }
-    if (shadow_may_pin_all(link, want->bus) && last - range->addr < range->size
-        && !((want->addr ^ last) >> LARGE_SHIFT)
-        && !share_blocks(link, want, LARGE_SHIFT)) {
-        return 0;
-    }
-
-    int error;
-    do {
-        error = share_blocks(link, want, SMALL_SHIFT);
-    } while (error == ENOMEM && shadow_bus_evict(link));
-    return error == ENOMEM ? share_blocks(link, want, MR_PAGE_SHIFT) : error;
+    return range && shadow_may_pin_all(link, want->bus)
+           && last - range->addr < range->size
+           && !((want->addr ^ last) >> LARGE_SHIFT);
 }
 
-/* Makes a view for 'sge' in 'dma', a DMA region, unless there is one or the
+/* Returns the error of 'view', which find_unready() has found for 'want'.
+ * Ends the view if it has failed. */
+static int
+take_error(struct shadow_view *view, const struct want *want)
+{
+    struct shadow_bus *bus = view->bus;
+    int error = view->error;
+
+    if (error != EINPROGRESS) {
+        spin_lock(&bus->lock);
+        unlist(view, &bus->ended);
+        spin_unlock(&bus->lock);
+        shadow_bus_reap(bus->link);
+    } else if (want->urgent) {
+        shadow_pinner_hurry(bus->link->device, &view->job);
+    }
+    return error;
+}
+
+/* Works towards a shared view for 'want', as large as the limits allow: a
+ * large block, a small one, then only its pages.  Returns EINPROGRESS or an
+ * error.
+ *
+ * An urgent request gets a small block at once.  The large one follows for
+ * later requests. */
+static int
+share(struct shadow_link *link, const struct want *want)
+{
+    struct shadow_bus *bus = get_bus(link);
+
+    if (!bus || !is_mapped(want)) {
+        return bus ? EFAULT : ENOMEM;
+    }
+    struct shadow_view *view = find_unready(bus, want);
+    unsigned int shift = view ? view->shift
+                         : may_be_large(link, want) ? LARGE_SHIFT
+                         : SMALL_SHIFT;
+    if (want->urgent && shift == LARGE_SHIFT) {
+        if (!view) {
+            share_blocks(link, want, LARGE_SHIFT);
+        }
+        view = NULL;
+        shift = SMALL_SHIFT;
+    }
+
+    int error = view ? take_error(view, want)
+                     : share_blocks(link, want, shift);
+    if (error != EINPROGRESS && shift == LARGE_SHIFT) {
+        shift = SMALL_SHIFT;
+        error = share_blocks(link, want, shift);
+    }
+    while (error == ENOMEM && shift == SMALL_SHIFT) {
+        shift = shadow_bus_evict(link) ? SMALL_SHIFT : MR_PAGE_SHIFT;
+        error = share_blocks(link, want, shift);
+    }
+    return error;
+}
+
+/* Starts a view for 'sge' in 'dma', a DMA region, unless there is one or the
  * SGE is invalid.  Returns as shadow_bus_hold(). */
 int
 shadow_bus_register(struct shadow_link *link, const struct mr *dma,
-                    const struct sge *sge)
+                    const struct sge *sge, bool urgent)
 {
     struct want want = want_sge(dma, sge, ACCESS_LOCAL_WRITE);
     struct hca_sge unused;
@@ -532,6 +657,7 @@ shadow_bus_register(struct shadow_link *link, const struct mr *dma,
         return 0;
     }
     want.write = is_mapped(&want);
+    want.urgent = urgent;
     return !is_mapped(&want) || find_sge(atomic_load(&link->bus), &want,
                                          &unused) ? 0 : share(link, &want);
 }
@@ -544,7 +670,7 @@ want_pages(const struct mr *pages, enum shadow_use use, struct want *want)
 {
     *want = (struct want) { pages->pd, pages->bus, use,
                             (pages->access & WRITE_ACCESS) != 0, 0,
-                            pages->size };
+                            pages->size, false };
     return shadow_map_next_run(pages, pages->iova, pages->size, &want->addr)
            == pages->size
            && (use == SHADOW_USE_LOCAL || want->addr == pages->iova);
@@ -580,22 +706,45 @@ shadow_bus_try_hold(struct shadow_link *link, const struct mr *pages,
     return view ? 0 : EAGAIN;
 }
 
+/* Completes 'hold', which is taken on a view of its own, if that has been
+ * pinned, and releases it if that has failed.  Returns the view's error. */
+static int
+finish_hold(struct shadow_hold *hold)
+{
+    const struct shadow_view *view = hold->view;
+    struct shadow_link *link = view->bus->link;
+    int error = view->error;
+
+    if (!error) {
+        hold->mr = view->mr;
+        hold->lkey = view->lkey;
+    } else if (error != EINPROGRESS) {
+        shadow_bus_release(hold);
+        shadow_bus_reap(link);
+    }
+    return error;
+}
+
 /* Takes 'hold' on a view of its own for 'pages'. */
 static int
-hold_alone(struct shadow_link *link, const struct mr *pages,
-           const struct want *want, struct shadow_hold *hold)
+hold_alone(struct shadow_link *link, const struct mr *pages, struct want want,
+           struct shadow_hold *hold)
 {
     struct shadow_view *view = NULL;
-    int error;
 
-    do {
-        error = create_view(link, pages, pages->iova, pages->size, want->use,
-                            want->write, &view);
-    } while (error == ENOMEM && shadow_bus_evict(link));
-    if (!error) {
+    want.addr = pages->iova;
+
+    int error = hold->view ? finish_hold(hold)
+                           : create_view(link, pages, &want, &view);
+    while (error == ENOMEM && shadow_bus_evict(link)) {
+        error = create_view(link, pages, &want, &view);
+    }
+    if (view) {
         spin_lock(&view->bus->lock);
         list_push_back(&view->bus->views, &view->node);
-        take_hold(hold, view, 0);
+        list_push_back(&view->holds, &hold->node);
+        hold->addr = view->iova;
+        hold->view = view;
         spin_unlock(&view->bus->lock);
     }
     return error;
@@ -609,10 +758,9 @@ shadow_bus_hold(struct shadow_link *link, const struct mr *pages,
     int error = 0;
 
     if (!want_pages(pages, use, &want)) {
-        error = hold_alone(link, pages, &want, hold);
+        error = hold_alone(link, pages, want, hold);
     } else if (shadow_bus_try_hold(link, pages, use, hold)) {
         error = share(link, &want);
-        error = error ? error : shadow_bus_try_hold(link, pages, use, hold);
     }
     shadow_report_guest_error(link, error);
     return error;
@@ -632,10 +780,7 @@ shadow_bus_release(struct shadow_hold *hold)
     spin_lock(&bus->lock);
     list_remove(&hold->node);
     hold->view = NULL;
-    bool ends = !view->bucket && list_is_empty(&view->holds);
-    if (ends) {
-        unlist(view, &bus->ended);
-    }
+    bool ends = end_if_unused(view);
     spin_unlock(&bus->lock);
     if (ends) {
         device_kick(device);

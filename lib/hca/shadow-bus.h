@@ -12,11 +12,12 @@
  * by side, that is registered in one physical protection domain:
  *
  *     the view of           covers                        ends
- *     a block of the bus    1 GiB if max-pinned allows    with the domain, or
+ *     a block of the bus    128 MiB if max-pinned allows  with the domain, or
  *                           all RAM, else 256 KiB         when it is evicted
  *     a fast registration   its scattered pages           with its hold
  *
- * Every view also ends when the guest unplugs one of its pages.
+ * Every view also ends when the guest unplugs one of its pages.  Other threads
+ * register views (shadow-pinner.h).
  *
  * Place: shadow-sge.c translates addresses of the DMA region, and fast
  * registration takes holds.  MR_PAGES regions have shadows (shadow-mr.c).
@@ -57,13 +58,14 @@ struct shadow_hold {
      * that are bound through this hold, and call shadow_bus_release(). */
     void (*revoke)(struct shadow_hold *);
 
-    /* Valid while the hold is taken. */
+    struct shadow_view *view;   /* NULL: the hold is not taken. */
+
+    /* Valid while the hold is taken, once its view is pinned. */
     struct hca_mr *mr;          /* The physical region. */
     uint32_t lkey;              /* Its local key. */
     uint64_t addr;              /* The pages' first byte in it. */
 
     /* Private. */
-    struct shadow_view *view;   /* NULL: the hold is not taken. */
     struct list node;           /* In the view's 'holds'. */
 };
 
@@ -78,7 +80,9 @@ struct shadow_hold {
  * shadow_bus_hold() registers what is missing; the caller holds the mutex and
  * no lane.  It returns 0; EFAULT if a page is not on the bus, or is read-only;
  * ENOMEM at max-pinned or vm.max_map_count; EOPNOTSUPP if the pages cannot be
- * mapped side by side; or the HCA's error. */
+ * mapped side by side; the HCA's error; or EINPROGRESS.  After EINPROGRESS the
+ * hold may be taken.  The caller then repeats the call with the same
+ * arguments, or releases the hold. */
 int shadow_bus_try_hold(struct shadow_link *, const struct mr *pages,
                         enum shadow_use, struct shadow_hold *);
 int shadow_bus_hold(struct shadow_link *, const struct mr *pages,
@@ -93,7 +97,7 @@ int shadow_bus_translate(struct shadow_link *, const struct mr *dma,
                          const struct sge *, uint32_t access,
                          struct hca_sge *);
 int shadow_bus_register(struct shadow_link *, const struct mr *dma,
-                        const struct sge *);
+                        const struct sge *, bool urgent);
 void shadow_bus_keep(struct shadow_link *, const struct sge *, unsigned int n);
 
 /* Ending views. */

@@ -204,7 +204,15 @@ void
 shadow_fast_key_run(struct shadow_qp *s)
 {
     ask(s, SHADOW_WANT_DUE);
-    answer(s);
+
+    spin_lock(&s->sl->lane->lock);
+    uint32_t asked = s->fast.asked;
+    spin_unlock(&s->sl->lane->lock);
+    if (shadow_fast_prepare_bind(s, asked)) {
+        shadow_pinner_park(s);
+    } else {
+        answer(s);
+    }
 }
 
 /* Handles PORT_HCA_KEY_ASK_WINDOW.  A QP that is leaving the HCA, or has left

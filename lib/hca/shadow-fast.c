@@ -23,6 +23,7 @@ enum pages_state {
     PAGES_NONE,
     PAGES_TAKING,               /* The progress thread is taking the hold. */
     PAGES_STALE,                /* The same, for a binding that has ended. */
+    PAGES_PINNING,              /* The hold is taken, but not usable yet. */
     PAGES_HELD,
     PAGES_FAILED,               /* That failed, which is reported once. */
 };
@@ -31,7 +32,7 @@ enum pages_state {
 struct pages {
     struct mr_fast *fast;       /* Its lock guards the other members. */
     enum pages_state state;
-    struct shadow_link *link;   /* PAGES_HELD: the HCA. */
+    struct shadow_link *link;   /* The HCA of 'hold'. */
     int error;                  /* PAGES_FAILED: why. */
     struct shadow_hold hold;
 };
@@ -98,7 +99,7 @@ pages_try(struct pages *pages, struct shadow_link *link, enum shadow_use use)
 static void
 pages_release(struct pages *pages)
 {
-    if (pages->state == PAGES_HELD) {
+    if (pages->state == PAGES_HELD || pages->state == PAGES_PINNING) {
         shadow_bus_release(&pages->hold);
     }
     pages->state = pages->state == PAGES_TAKING || pages->state == PAGES_STALE
@@ -106,9 +107,10 @@ pages_release(struct pages *pages)
 }
 
 /* Holds the pages of the binding on 'link', or records why that fails.  The
- * mutex is held and no lane.  The region is unlocked during the registration,
- * so this works on a copy of the binding. */
-static void
+ * mutex is held and no lane.  The region is unlocked during system calls, so
+ * this works on a copy of the binding.  Returns true if the pages are being
+ * pinned, and the call is to be repeated. */
+static bool
 pages_take(struct pages *pages, struct shadow_link *link, enum shadow_use use)
 {
     struct mr_fast *fast = pages->fast;
@@ -116,21 +118,30 @@ pages_take(struct pages *pages, struct shadow_link *link, enum shadow_use use)
 
     spin_lock(&fast->lock);
     bool wanted = atomic_load(&fast->valid) && fast->binding->size
-                  && pages->state == PAGES_NONE;
+                  && (pages->state == PAGES_NONE
+                      || pages->state == PAGES_PINNING);
     if (wanted) {
+        link = pages->state == PAGES_PINNING ? pages->link : link;
         pages->state = PAGES_TAKING;
         copy = mr_fast_copy_binding(fast);
     }
     spin_unlock(&fast->lock);
     if (!wanted) {
-        return;
+        return false;
     }
     int error = copy ? shadow_bus_hold(link, copy, use, &pages->hold) : ENOMEM;
     free(copy);
 
     spin_lock(&fast->lock);
     bool stale = pages->state == PAGES_STALE;
-    pages->state = error ? PAGES_FAILED : PAGES_HELD;
+    if (error == EINPROGRESS) {
+        pages->state = pages->hold.view ? PAGES_PINNING : PAGES_NONE;
+    } else if (error) {
+        shadow_bus_release(&pages->hold);
+        pages->state = PAGES_FAILED;
+    } else {
+        pages->state = PAGES_HELD;
+    }
     pages->error = error;
     pages->link = link;
     if (stale) {
@@ -140,6 +151,7 @@ pages_take(struct pages *pages, struct shadow_link *link, enum shadow_use use)
     if (error == ENODEV || error == EIO) {
         shadow_link_gone(link);
     }
+    return error == EINPROGRESS;
 }
 
 static void
@@ -333,15 +345,16 @@ shadow_fast_make_native(struct mr *mr, struct shadow_lane *sl)
     return error;
 }
 
-/* Creates the window and takes the hold that a bind of 'key' by 's' lacks. */
-static void
-prepare_bind(struct shadow_qp *s, uint32_t key)
+/* Creates the window and takes the hold that a bind of 'key' by 's' lacks.
+ * Returns true if the pages are being pinned. */
+bool
+shadow_fast_prepare_bind(struct shadow_qp *s, uint32_t key)
 {
     struct mr *mr = mr_fast_find(s->qp->pd, key);
     int error = 0;
 
     if (!mr) {
-        return;
+        return false;
     }
     spin_lock(&mr->fast->lock);
     struct window *w = window_find(mr->fast, s);
@@ -354,25 +367,27 @@ prepare_bind(struct shadow_qp *s, uint32_t key)
         spin_lock(&s->sl->lane->lock);
         s->fast.error = error;
         spin_unlock(&s->sl->lane->lock);
-    } else if (w && is_free) {
-        pages_take(&w->pages, s->sl->link, SHADOW_USE_WINDOW);
+        return false;
     }
+    return w && is_free
+           && pages_take(&w->pages, s->sl->link, SHADOW_USE_WINDOW);
 }
 
-/* Takes the hold that a request of 's' with the local key 'key' lacks. */
-static void
+/* Takes the hold that a request of 's' with the local key 'key' lacks.
+ * Returns true if the pages are being pinned. */
+static bool
 prepare_local(struct shadow_qp *s, uint32_t key)
 {
     struct mr *mr = mr_fast_find(s->qp->pd, key);
 
-    if (mr && make_shadow(mr->fast)) {
-        pages_take(&mr->fast->shadow->local, s->sl->link, SHADOW_USE_LOCAL);
-    }
+    return mr && make_shadow(mr->fast)
+           && pages_take(&mr->fast->shadow->local, s->sl->link,
+                         SHADOW_USE_LOCAL);
 }
 
-/* Makes the system calls that the next request of 's', or its peer's question,
- * waits for. */
-void
+/* Makes the system calls that the next request of 's' waits for.  Returns true
+ * if pages are being pinned for it. */
+bool
 shadow_fast_prepare(struct shadow_qp *s)
 {
     const struct send_queue *sq = &s->qp->sq;
@@ -381,7 +396,6 @@ shadow_fast_prepare(struct shadow_qp *s)
     uint32_t registered = 0;
 
     spin_lock(&s->sl->lane->lock);
-    uint32_t asked = s->fast.asked;
     if (sq->sent != sq->head) {
         const struct swqe *wqe = sq_entry(s->qp, sq->sent);
 
@@ -395,10 +409,11 @@ shadow_fast_prepare(struct shadow_qp *s)
     spin_unlock(&s->sl->lane->lock);
 
     for (unsigned int i = 0; i < n_lkeys; i++) {
-        prepare_local(s, lkeys[i]);
+        if (prepare_local(s, lkeys[i])) {
+            return true;
+        }
     }
-    prepare_bind(s, registered);
-    prepare_bind(s, asked);
+    return shadow_fast_prepare_bind(s, registered);
 }
 
 /* Tells the operator that a registration by 's' gets no window, and 'why'. */

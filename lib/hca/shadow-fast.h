@@ -61,7 +61,8 @@ void shadow_fast_invalidated(struct mr *);
 
 /* With the mutex held and no lane. */
 int shadow_fast_make_native(struct mr *, struct shadow_lane *);
-void shadow_fast_prepare(struct shadow_qp *);
+bool shadow_fast_prepare(struct shadow_qp *);
+bool shadow_fast_prepare_bind(struct shadow_qp *, uint32_t key);
 void shadow_fast_end_qp(struct shadow_qp *);
 void shadow_fast_end_lane(struct shadow_lane *);
 

@@ -94,8 +94,8 @@ add_keys(struct sge *sges, unsigned int *np, const struct sge *sge,
 }
 
 /* Registers the regions that 'qp' uses now on the device of 's': it is neither
- * to wait for that when it is there, nor to fail for it.  No lane is held.
- * Returns 0 or a positive errno. */
+ * to wait for that when it is there, nor to fail for it.  A guest's are only
+ * started.  No lane is held.  Returns 0 or a positive errno. */
 static int
 register_regions(struct qp *qp, const struct shadow_qp *s)
 {
@@ -118,7 +118,14 @@ register_regions(struct qp *qp, const struct shadow_qp *s)
         add_keys(sges, &n, rwqe->sge, rwqe->n_sge);
     }
     qp_unlock(qp);
-    return shadow_register(qp->device, s->sl->link, sges, n);
+    for (unsigned int i = 0; i < n; i++) {
+        int error = shadow_register(s->sl->link, &sges[i], 1, false);
+
+        if (error && error != EINPROGRESS) {
+            return error;
+        }
+    }
+    return 0;
 }
 
 /* Makes the shadow of 'qp' on 'sl'. */
@@ -290,7 +297,7 @@ say_ready(struct shadow_qp *s)
     struct lane *lane = s->sl->lane;
 
     spin_lock(&lane->lock);
-    bool ready = list_is_empty(&s->blocked_node);
+    bool ready = !s->recv_waits;
     s->lends = !ready;
     spin_unlock(&lane->lock);
     if (ready) {

@@ -47,6 +47,12 @@
  * told anything that it did not ask for. */
 #define MAX_GHOSTS 4096
 
+/* A peer's question for a key whose region is being pinned. */
+struct question {
+    struct list node;           /* In the lane's 'questions'. */
+    uint32_t key;
+};
+
 /* Returns 0 or ENOMEM. */
 int
 shadow_keys_init(struct shadow_keys *keys)
@@ -301,11 +307,13 @@ shadow_key_repeat(struct shadow_lane *sl)
 }
 
 /* Registers 'mr' on the device of 'sl', notes that the peer there knows it,
- * and stores its key there in '*hca_rkeyp'.  Returns 0 or a positive errno. */
+ * and stores its key there in '*hca_rkeyp'.  Returns 0 or a positive errno;
+ * 'urgent' and EINPROGRESS are as for shadow_mr_make(). */
 static int
-translate(struct shadow_lane *sl, struct mr *mr, uint32_t *hca_rkeyp)
+translate(struct shadow_lane *sl, struct mr *mr, bool urgent,
+          uint32_t *hca_rkeyp)
 {
-    int error = shadow_mr_make(mr, sl->link);
+    int error = shadow_mr_make(mr, sl->link, urgent);
 
     if (!error) {
         error = shadow_atomic_take(mr, sl->link);
@@ -318,6 +326,24 @@ translate(struct shadow_lane *sl, struct mr *mr, uint32_t *hca_rkeyp)
     }
     /* EINVAL is to mean that there is no such key. */
     return error == EINVAL ? EOPNOTSUPP : error == ENOENT ? EINVAL : error;
+}
+
+/* Keeps the question for 'key' for later.  Returns EINPROGRESS or ENOMEM. */
+static int
+defer_question(struct shadow_lane *sl, uint32_t key)
+{
+    LIST_FOR_EACH (const struct question, old, node, &sl->questions) {
+        if (old->key == key) {
+            return EINPROGRESS;
+        }
+    }
+    struct question *question = malloc(sizeof *question);
+    if (!question) {
+        return ENOMEM;
+    }
+    question->key = key;
+    list_push_back(&sl->questions, &question->node);
+    return EINPROGRESS;
 }
 
 /* The peer asks what our 'key' is on the device. */
@@ -335,13 +361,46 @@ handle_ask(struct shadow_lane *sl, uint32_t key)
     } else if (mr_fast_is_key(sl->device, key)) {
         error = PORT_HCA_KEY_IS_FAST;
     } else if (mr && mr->access & REMOTE_ACCESS) {
-        error = translate(sl, mr, &hca_rkey);
+        error = translate(sl, mr, false, &hca_rkey);
+        error = error == EINPROGRESS ? defer_question(sl, key) : error;
     }
     if (error == ENODEV || error == EIO) {
         shadow_link_gone(sl->link);
-        return;
+    } else if (error != EINPROGRESS) {
+        notify(sl, PORT_HCA_KEY_ANSWER, key, hca_rkey, error);
     }
-    notify(sl, PORT_HCA_KEY_ANSWER, key, hca_rkey, error);
+}
+
+/* Handles the deferred questions of all peers again.  The mutex is held. */
+void
+shadow_key_answer_waiting(struct device *device)
+{
+    LIST_FOR_EACH (struct channel, channel, node, &device->channels) {
+        const struct lane *lane = channel->lanes[0];
+        struct shadow_lane *sl = lane ? lane->shadow : NULL;
+        struct list questions;
+
+        if (!sl) {
+            continue;
+        }
+        list_init(&questions);
+        LIST_FOR_EACH_POP (struct question, question, node, &sl->questions) {
+            list_push_back(&questions, &question->node);
+        }
+        LIST_FOR_EACH_POP (struct question, question, node, &questions) {
+            handle_ask(sl, question->key);
+            free(question);
+        }
+    }
+}
+
+/* Drops the deferred questions of the peer of 'sl', which ends. */
+void
+shadow_key_end_lane(struct shadow_lane *sl)
+{
+    LIST_FOR_EACH_POP (struct question, question, node, &sl->questions) {
+        free(question);
+    }
 }
 
 /* Returns the entry of 'mr' for the peer of 'channel', or NULL.  The keys'
@@ -369,6 +428,39 @@ lane_to_tell(const struct channel *channel, uint64_t now_ns)
            ? sl : NULL;
 }
 
+/* Tells 'mr' to the peers that are to know it and do not.  The mutex is held.
+ * Returns true if it is being pinned for some. */
+static bool
+tell_peers(struct mr *mr)
+{
+    struct device *device = mr->pd->device;
+    uint64_t now_ns = clock_now_ns();
+    bool pinning = false;
+
+    for (struct list *node = device->channels.next;
+         node != &device->channels && device->hca->n_ghosts < MAX_GHOSTS;
+         node = node->next) {
+        const struct channel *channel = LIST_ELEMENT(node, struct channel,
+                                                     node);
+        struct shadow_lane *sl = lane_to_tell(channel, now_ns);
+        uint32_t hca_rkey;
+
+        spin_lock(&device->keys_lock);
+        bool told = find_told(mr, channel) != NULL;
+        spin_unlock(&device->keys_lock);
+
+        int error = sl && !told ? translate(sl, mr, true, &hca_rkey) : ENOENT;
+        if (!error) {
+            spin_lock(&device->keys_lock);
+            find_told(mr, channel)->unheard = true;
+            spin_unlock(&device->keys_lock);
+            notify(sl, PORT_HCA_KEY_TELL, mr->key, hca_rkey, 0);
+        }
+        pinning = pinning || error == EINPROGRESS;
+    }
+    return pinning;
+}
+
 /* Tells 'mr', which is new, to the peers that are not to have to ask.  What
  * cannot be on the device is not told: who needs it asks, and hears why. */
 void
@@ -380,22 +472,9 @@ shadow_announce(struct mr *mr)
         || !(mr->access & REMOTE_ACCESS)) {
         return;
     }
-    uint64_t now_ns = clock_now_ns();
+    uint64_t deadline_ns = shadow_pinner_deadline();
     pthread_mutex_lock(&device->mutex);
-    for (struct list *node = device->channels.next;
-         node != &device->channels && device->hca->n_ghosts < MAX_GHOSTS;
-         node = node->next) {
-        const struct channel *channel = LIST_ELEMENT(node, struct channel,
-                                                     node);
-        struct shadow_lane *sl = lane_to_tell(channel, now_ns);
-        uint32_t hca_rkey;
-
-        if (sl && !translate(sl, mr, &hca_rkey)) {
-            spin_lock(&device->keys_lock);
-            find_told(mr, channel)->unheard = true;
-            spin_unlock(&device->keys_lock);
-            notify(sl, PORT_HCA_KEY_TELL, mr->key, hca_rkey, 0);
-        }
+    while (tell_peers(mr) && shadow_pinner_wait(device, deadline_ns)) {
     }
     pthread_mutex_unlock(&device->mutex);
 }

@@ -398,7 +398,8 @@ run_holds(struct shadow_qp *s, uint64_t now_ns)
         say = true;
     }
     if (!s->leave && s->rtr && !s->sealed && !s->unfit) {
-        shadow_tell_qp(s->sl->device, s, PORT_HCA_QP_READY);
+        s->ready_due = true;
+        shadow_tell_ready(s);
     } else if (say && s->leave) {
         shadow_leave_tell(s);
     }

@@ -49,6 +49,7 @@ shadow_link_get(struct device *device, const char *name, unsigned int port,
     link->device = device;
     list_init(&link->pds);
     list_init(&link->mrs);
+    list_init(&link->new_mrs);
     link->n_users = 1;
     list_push_back(&device->hca->links, &link->node);
     device_watch(device, hca_async_fd(link->hca), link);
@@ -76,11 +77,41 @@ unlink_mr(struct shadow_mr *s)
     }
 }
 
+/* Ends those of the 'new_mrs' of 'link' that belong to 'mr', or to any region
+ * if it is NULL, and have a page in the 'size' bytes at bus address 'addr'. */
+static void
+end_new_mrs(struct shadow_link *link, const struct mr *mr, uint64_t addr,
+            uint64_t size)
+{
+    for (struct list *node = link->new_mrs.next, *next; node != &link->new_mrs;
+         node = next) {
+        struct shadow_mr *s = LIST_ELEMENT(node, struct shadow_mr, node);
+
+        next = node->next;
+        if ((!mr || s->owner == mr)
+            && (!s->map || shadow_map_overlaps(s->map, addr, size))) {
+            shadow_mr_unmake(s);
+        }
+    }
+}
+
+/* Ends the registrations of 'mr' that it has not taken. */
+void
+shadow_mr_end_new(const struct mr *mr)
+{
+    const struct list *links = &mr->pd->device->hca->links;
+
+    LIST_FOR_EACH (struct shadow_link, link, node, links) {
+        end_new_mrs(link, mr, 0, UINT64_MAX);
+    }
+}
+
 /* Ends the regions that are on 'link', where nobody can use them any more but
  * for atomic operations. */
 static void
 end_mrs(struct shadow_link *link)
 {
+    end_new_mrs(link, NULL, 0, UINT64_MAX);
     for (struct list *node = link->mrs.next; node != &link->mrs;
          node = node->next) {
         unlink_mr(LIST_ELEMENT(node, struct shadow_mr, node));
@@ -200,7 +231,7 @@ shadow_deregister(struct shadow_link *link, struct hca_mr *mr)
     }
 }
 
-/* Undoes register_mr(), also one that failed after it had pinned. */
+/* Undoes prepare_mr() and as much as pin_mr() has done. */
 static void
 deregister_mr(struct shadow_mr *s)
 {
@@ -210,44 +241,144 @@ deregister_mr(struct shadow_mr *s)
     shadow_unpin(s->link, s->size);
 }
 
-/* Fills in 's' with registrations of 'mr' in 'pd'; shadow-sge.h says why there
- * may be two.  Returns as shadow_mr_make(). */
+/* Accounts for 'mr' in 'pd', maps it if it is a guest's, and fills in 's' for
+ * pin_mr().  Returns 0, or as shadow_mr_make(). */
 static int
-register_mr(struct shadow_mr *s, struct mr *mr, struct shadow_pd *pd)
+prepare_mr(struct shadow_mr *s, struct mr *mr, struct shadow_pd *pd)
 {
-    uint32_t access = mr->access & MR_ACCESS;
-    uint32_t local = access & ACCESS_LOCAL_WRITE;
-
     /* The device would pin what is at the region's addresses now. */
     int error = !watch_is_intact(&mr->watch)
                 ? EOPNOTSUPP : shadow_pin_guest(pd->link, mr->bus, mr->size);
     if (error) {
         return error;
     }
-    *s = (struct shadow_mr) { .link = pd->link, .owner = mr,
+    *s = (struct shadow_mr) { .link = pd->link, .owner = mr, .pd = pd->pd,
                               .size = mr->size };
+    list_init(&s->node);
     if (mr->kind == MR_PAGES) {
-        error = shadow_map_create(pd, mr, mr->iova, mr->size, local != 0,
+        error = shadow_map_create(pd, mr, mr->iova, mr->size,
+                                  (mr->access & ACCESS_LOCAL_WRITE) != 0,
                                   &s->map);
-    }
-    if (!error) {
-        uint8_t *base = s->map ? s->map->base : mr->extents[0].base;
-
-        s->to_pointer = (uintptr_t) base - mr->iova;
-        error = hca_mr_reg(pd->pd, base, mr->size, (uintptr_t) base,
-                           s->to_pointer ? local : access, &s->mr);
-        if (!error && s->to_pointer && access != local) {
-            error = hca_mr_reg(pd->pd, base, mr->size, mr->iova, access,
-                               &s->remote);
-        }
     }
     if (error) {
         deregister_mr(s);
         return error;
     }
+    s->base = s->map ? s->map->base : mr->extents[0].base;
+    s->to_pointer = (uintptr_t) s->base - mr->iova;
+    return 0;
+}
+
+/* Makes the registrations of a region; shadow-sge.h says why there may be two.
+ * Needs no lock. */
+static int
+pin_mr(struct shadow_pin_job *job)
+{
+    struct shadow_mr *s = LIST_ELEMENT(job, struct shadow_mr, job);
+    uint32_t access = s->owner->access & MR_ACCESS;
+    uint32_t local = access & ACCESS_LOCAL_WRITE;
+    int error = hca_mr_reg(s->pd, s->base, s->size, (uintptr_t) s->base,
+                           s->to_pointer ? local : access, &s->mr);
+
+    if (!error && s->to_pointer && access != local) {
+        error = hca_mr_reg(s->pd, s->base, s->size, s->owner->iova, access,
+                           &s->remote);
+    }
+    return error;
+}
+
+/* Gives 's' to its region, or frees it if pin_mr() has had 'error'. */
+static void
+finish_mr(struct shadow_mr *s, int error)
+{
+    struct mr *mr = s->owner;
+
+    s->pinning = false;
+    if (error) {
+        shadow_mr_unmake(s);
+        return;
+    }
     s->lkey = hca_mr_lkey(s->mr);
     s->rkey = hca_mr_rkey(s->remote ? s->remote : s->mr);
-    return 0;
+    list_remove(&s->node);
+    list_push_back(&s->link->mrs, &s->node);
+    s->next = atomic_load(&mr->shadows);
+    /* Release: pairs with the acquire in shadow_mr_find(). */
+    atomic_store_explicit(&mr->shadows, s, memory_order_release);
+}
+
+/* Notes that registering 'mr' on 'link' has had 'error'. */
+static void
+note_error(struct shadow_link *link, struct mr *mr, int error)
+{
+    struct device *device = link->device;
+
+    if (error == ENODEV || error == EIO) {
+        shadow_link_gone(link);
+    } else {
+        device_log(device, "key %#x: device: %s", (unsigned) mr->key,
+                   strerror(error));
+        atomic_store(&mr->shadow_error,
+                     (uint64_t) atomic_load(&device->hca->epoch) << 16
+                     | error);
+    }
+}
+
+/* Finishes a guest's region.  If eviction makes room, the error is dropped and
+ * the next shadow_mr_make() starts again. */
+static void
+guest_mr_done(struct shadow_pin_job *job, int error)
+{
+    struct shadow_mr *s = LIST_ELEMENT(job, struct shadow_mr, job);
+    struct shadow_link *link = s->link;
+    struct mr *mr = s->owner;
+
+    finish_mr(s, error);
+    if (error && (error != ENOMEM || !shadow_bus_evict(link))) {
+        shadow_report_guest_error(link, error);
+        note_error(link, mr, error);
+    }
+}
+
+/* Registers 'mr' in 'pd', or for a guest starts to.  Returns as
+ * shadow_mr_make(). */
+static int
+register_mr(struct mr *mr, struct shadow_pd *pd, bool urgent)
+{
+    struct shadow_mr *s = malloc(sizeof *s);
+    int error = s ? prepare_mr(s, mr, pd) : ENOMEM;
+
+    if (error) {
+        free(s);
+        return error;
+    }
+    s->job = (struct shadow_pin_job) { .run = pin_mr, .done = guest_mr_done };
+    error = mr->bus ? shadow_pinner_start(pd->link->device, &s->job, urgent)
+                    : pin_mr(&s->job);
+    if (error == EINPROGRESS) {
+        s->pinning = true;
+        list_push_back(&pd->link->new_mrs, &s->node);
+    } else {
+        finish_mr(s, error);
+    }
+    return error;
+}
+
+/* Returns EINPROGRESS if 'mr', a guest's region, is being pinned on 'link';
+ * the error if that has failed; otherwise 0. */
+static int
+check_guest_mr(const struct mr *mr, struct shadow_link *link, bool urgent)
+{
+    LIST_FOR_EACH (struct shadow_mr, s, node, &link->new_mrs) {
+        if (s->owner == mr && s->pinning) {
+            if (urgent) {
+                shadow_pinner_hurry(link->device, &s->job);
+            }
+            return EINPROGRESS;
+        }
+    }
+    int why = shadow_mr_why_not(mr);
+    return link->gone ? ENODEV : why & SHADOW_UNFIT ? why & ~SHADOW_UNFIT : 0;
 }
 
 /* Tells the operator that registering a guest's memory on 'link' had 'error',
@@ -269,10 +400,12 @@ shadow_report_guest_error(struct shadow_link *link, int error)
 }
 
 /* Registers 'mr' on 'link', unless it is.  No lane is held.  Returns 0;
- * EOPNOTSUPP for a region of several pieces of memory; ENOMEM if the port may
- * not have so much pinned; what mapping or registering says. */
+ * EINPROGRESS for a guest's region, whose job is 'urgent' or not (see
+ * shadow-pinner.h); EOPNOTSUPP for a region of several pieces of memory;
+ * ENOMEM if the port may not have so much pinned; what mapping or registering
+ * says. */
 int
-shadow_mr_make(struct mr *mr, struct shadow_link *link)
+shadow_mr_make(struct mr *mr, struct shadow_link *link, bool urgent)
 {
     struct shadow_pd *pd;
 
@@ -281,32 +414,27 @@ shadow_mr_make(struct mr *mr, struct shadow_link *link)
     } else if (!shadow_mr_is_possible(mr)) {
         return EOPNOTSUPP;
     }
-    int error = shadow_pd_find(mr->pd, link, &pd);
-    struct shadow_mr *s = error ? NULL : malloc(sizeof *s);
-    if (!s) {
-        return error ? error : ENOMEM;
-    }
-    do {
-        error = register_mr(s, mr, pd);
-    } while (error == ENOMEM && shadow_bus_evict(link));
+    int error = mr->bus ? check_guest_mr(mr, link, urgent) : 0;
+    error = error ? error : shadow_pd_find(mr->pd, link, &pd);
     if (error) {
-        if (mr->bus) {
-            shadow_report_guest_error(link, error);
-        }
-        free(s);
         return error;
     }
-    list_push_back(&link->mrs, &s->node);
-    s->next = atomic_load(&mr->shadows);
-    /* Release: pairs with the acquire in shadow_mr_find(). */
-    atomic_store_explicit(&mr->shadows, s, memory_order_release);
-    return 0;
+    do {
+        error = register_mr(mr, pd, urgent);
+    } while (error == ENOMEM && shadow_bus_evict(link));
+    if (mr->bus) {
+        shadow_report_guest_error(link, error);
+    }
+    return error;
 }
 
 /* Ends the registration 's', which nothing refers to any more. */
 void
 shadow_mr_unmake(struct shadow_mr *s)
 {
+    if (s->pinning) {
+        shadow_pinner_cancel(s->link->device, &s->job);
+    }
     if (s->map) {
         atomic_store(&s->link->bad_receives, true);
     }
@@ -325,41 +453,40 @@ shadow_link_gone(struct shadow_link *link)
 
 /* Registers what 'sge' needs of 'mr' on 'link'. */
 static int
-register_sge(struct shadow_link *link, struct mr *mr, const struct sge *sge)
+register_sge(struct shadow_link *link, struct mr *mr, const struct sge *sge,
+             bool urgent)
 {
     if (mr->kind != MR_DMA) {
-        return shadow_mr_make(mr, link);
+        return shadow_mr_make(mr, link, urgent);
     }
-    int error = shadow_bus_register(link, mr, sge);
+    int error = shadow_bus_register(link, mr, sge, urgent);
     shadow_report_guest_error(link, error);
     return error;
 }
 
 /* Registers the memory of the 'n' 'sges' on 'link', as far as their keys are
- * those of regions.  Returns 0, or why some of it is not registered. */
+ * those of regions.  Returns 0, or as shadow_mr_make() for the first SGE that
+ * is not registered.  A request thus has one job at a time, and QPs take
+ * turns. */
 int
-shadow_register(struct device *device, struct shadow_link *link,
-                const struct sge *sges, unsigned int n)
+shadow_register(struct shadow_link *link, const struct sge *sges,
+                unsigned int n, bool urgent)
 {
-    int result = 0;
-
     for (unsigned int i = 0; i < n; i++) {
         /* Who deregisters takes the region out of the table, and frees it
          * only after it had the mutex, which is ours. */
-        struct mr *mr = (struct mr *) mr_lookup(device, sges[i].lkey);
-        int error = mr && !mr->fast ? register_sge(link, mr, &sges[i]) : 0;
-        if (error == ENODEV || error == EIO) {
-            shadow_link_gone(link);
-        } else if (error) {
-            device_log(device, "key %#x: device: %s", (unsigned) sges[i].lkey,
-                       strerror(error));
-            atomic_store(&mr->shadow_error,
-                         (uint64_t) atomic_load(&device->hca->epoch) << 16
-                         | error);
+        struct mr *mr = (struct mr *) mr_lookup(link->device, sges[i].lkey);
+        int error = mr && !mr->fast && sges[i].length
+                    ? register_sge(link, mr, &sges[i], urgent) : 0;
+
+        if (error && error != EINPROGRESS) {
+            note_error(link, mr, error);
         }
-        result = result ? result : error;
+        if (error) {
+            return error;
+        }
     }
-    return result;
+    return 0;
 }
 
 /* Returns a ghost, for shadow_bury(), or NULL without memory.  The mutex is
@@ -565,10 +692,12 @@ shadow_forget_mr(struct mr *mr)
     if (mr->fast) {
         shadow_fast_forget(mr);
     }
-    if (!ghost && !atomic_load(&mr->shadows) && !mr->told) {
+    if (!ghost && !atomic_load(&mr->shadows) && !mr->told
+        && mr->kind != MR_PAGES) {
         return;
     }
     pthread_mutex_lock(&device->mutex);
+    shadow_mr_end_new(mr);
     for (struct shadow_mr *s = atomic_load(&mr->shadows), *next; s; s = next) {
         next = s->next;
         shadow_mr_unmake(s);
@@ -786,6 +915,7 @@ revoke_mrs(struct shadow_link *link, uint64_t addr, uint64_t size)
 {
     struct list revoked;
 
+    end_new_mrs(link, NULL, addr, size);
     list_init(&revoked);
     for (struct list *node = link->mrs.next, *next; node != &link->mrs;
          node = next) {

@@ -156,59 +156,74 @@ shadow_native_answered(struct qp *qp)
     }
 }
 
-/* Returns EAGAIN until the agent has answered the request of 'qp' for a path;
- * then 0, or the errno for which it was refused.  The mutex is held. */
+/* Returns EAGAIN until the agent has answered the request of 'qp' for a path,
+ * and the device has the receives that were posted; then 0, or the errno for
+ * which it was refused.  The mutex is held. */
 int
 shadow_native_has_path(const struct qp *qp)
 {
     const struct device *device = qp->device;
 
-    return qp->bound ? 0
+    return qp->shadow && qp->shadow->recv_waits ? EAGAIN
+           : qp->bound ? 0
            : qp->wished && !qp->answered && !device->down
              && device->attach.state == ATTACH_UP ? EAGAIN
            : qp->refused_error;
 }
 
-/* Registers 'mr', which is new, with a key that is free here, and gives it
- * that.  The mutex is held. */
-static int
-make_key(struct mr *mr, struct shadow_link *link)
+/* Gives 'mr' the key of its registration on 'link' if that is free here.
+ * Otherwise sets the registration aside, so that the next has another key. */
+static void
+take_key(struct mr *mr, struct shadow_link *link)
 {
     struct device *device = mr->pd->device;
-    struct shadow_mr *kept = NULL;
+    struct shadow_mr *s = atomic_load(&mr->shadows);
+    /* Without remote rights some devices give no rkey. */
+    uint32_t key = s->rkey ? s->rkey : s->lkey;
+
+    spin_lock(&device->keys_lock);
+    bool is_free = key >> 8 && !id_table_lookup(&device->keys, key >> 8);
+    spin_unlock(&device->keys_lock);
+    if (is_free) {
+        mr->key = key;
+    } else {
+        atomic_store(&mr->shadows, s->next);
+        list_remove(&s->node);
+        list_push_back(&link->new_mrs, &s->node);
+    }
+}
+
+/* Registers 'mr', which is new, with a key that is free here, and gives it
+ * that.  The mutex is held, but released while a guest's region is pinned.  If
+ * the native lane ends meanwhile, the region is left without a key. */
+static int
+make_key(struct mr *mr)
+{
+    struct device *device = mr->pd->device;
+    int n_tried = 0;
     int error = 0;
 
-    for (int i = 0; i < MAX_KEYS_TRIED && !mr->key && !error; i++) {
-        error = shadow_mr_make(mr, link);
-        if (error) {
-            break;
-        }
-        struct shadow_mr *s = atomic_load(&mr->shadows);
-        /* Without remote rights some devices give no rkey. */
-        uint32_t key = s->rkey ? s->rkey : s->lkey;
-        spin_lock(&device->keys_lock);
-        bool is_free = key >> 8 && !id_table_lookup(&device->keys, key >> 8);
-        spin_unlock(&device->keys_lock);
-        if (is_free) {
-            mr->key = key;
-        } else {
-            atomic_store(&mr->shadows, NULL);
-            s->next = kept;     /* So that it is not given again. */
-            kept = s;
+    while (!mr->key && !error && device->hca->native) {
+        struct shadow_link *link = device->hca->native->link;
+
+        error = n_tried < MAX_KEYS_TRIED ? shadow_mr_make(mr, link, true)
+                                         : ENOMEM;
+        if (error == EINPROGRESS) {
+            shadow_pinner_wait(device, SHADOW_PINNER_NO_DEADLINE);
+            error = 0;
+        } else if (!error) {
+            take_key(mr, link);
+            n_tried++;
         }
     }
-    while (kept) {
-        struct shadow_mr *next = kept->next;
-        shadow_mr_unmake(kept);
-        kept = next;
-    }
+    shadow_mr_end_new(mr);
     if (error == ENOMEM && !mr->bus) {
         refusal_report(device, REFUSAL_PINNED,
                        "cannot pin a region for the HCA; deregister some, or "
                        "raise options:max-pinned of the Interface and "
                        "RLIMIT_MEMLOCK (\"ulimit -l\")");
     }
-    return error ? error : mr->key ? 0 : ENOMEM;
+    return error;
 }
 
 /* Registers 'mr', which is new, on the device, whose key becomes its own; if
@@ -228,11 +243,12 @@ shadow_native_register(struct mr *mr)
     if (device->hca->native && mr->fast) {
         error = shadow_fast_make_native(mr, device->hca->native);
     } else if (device->hca->native) {
-        error = make_key(mr, device->hca->native->link);
+        error = make_key(mr);
         /* Nobody asks for a key that endpoints can use as it is: the device
          * may be adding there any time. */
-        error = error ? error
-                      : shadow_atomic_take(mr, device->hca->native->link);
+        if (mr->key) {
+            error = shadow_atomic_take(mr, device->hca->native->link);
+        }
     }
     pthread_mutex_unlock(&device->mutex);
     return error;

@@ -10,6 +10,7 @@
 #include <stdatomic.h>
 
 #include "hca/ibv/hca.h"
+#include "hca/shadow-pinner.h"
 #include "hca/shadow.h"
 #include "verbs/device-private.h"
 #include "verbs/mr.h"
@@ -26,6 +27,7 @@ struct shadow_device {
     uint32_t n_ghosts;          /* In 'ghosts'. */
     struct list leaving;        /* Shadows of QPs: see shadow-leave.c. */
     struct shadow_lane *native; /* In native mode; else NULL. */
+    struct shadow_pinner *pinner;       /* See shadow-pinner.h; or NULL. */
 
     struct spinlock lock;       /* Guards the lists for shadow_reap(). */
     struct list dead_shadows, dead_lanes, dead_ahs;
@@ -62,6 +64,8 @@ struct shadow_link {
     uint32_t n_users;           /* Lanes. */
     struct list pds;            /* shadow_pd. */
     struct list mrs;            /* shadow_mr. */
+    struct list new_mrs;        /* shadow_mr that their regions do not have:
+                                 * being pinned, or with a key in use. */
     uint64_t registered;        /* Bytes, some of which may be the same. */
     uint64_t pinned;            /* Bytes that count for max-pinned. */
     uint64_t max_pinned;        /* The limit, where there are no pins. */
@@ -120,6 +124,12 @@ struct shadow_mr {
     uint64_t size;              /* Bytes that it pins. */
     uint32_t lkey, rkey;
     struct shadow_atomic *atomic;       /* If it is the MR's executor. */
+
+    /* For making the registrations. */
+    struct hca_pd *pd;          /* Their domain. */
+    uint8_t *base;              /* The region's first byte. */
+    bool pinning;               /* 'job' has started and is not done. */
+    struct shadow_pin_job job;
 };
 
 /* A peer that was told an MR's physical key. */
@@ -191,6 +201,8 @@ struct shadow_lane {
                                  * QPs... */
     struct list windows;        /* ...as those of shadow-fast.c... */
     struct list ahs;            /* ...as these, see shadow-ud.c. */
+    struct list questions;      /* The peer's, for keys of regions that are
+                                 * being pinned; the mutex's. */
 
     /* Lane's. */
     struct shadow_cq *cqs;
@@ -289,6 +301,8 @@ struct shadow_qp {
     uint32_t said;              /* enum port_hca_qp_state, last. */
     int error;                  /* With FAILED. */
     bool told_unfit;            /* The agents were, of 'unfit'. */
+    bool ready_due;             /* READY waits for 'recv_waits' to end. */
+    struct list parked_node;    /* See shadow_pinner_park(). */
 
     /* On its way from the device; the mutex's, but for 'leave', which is the
      * lane's, and may be read without it. */
@@ -326,6 +340,9 @@ struct shadow_qp {
     bool flushed;               /* With an SRQ: the device said so. */
     bool lost;                  /* Its peer, or the device, answers no more. */
     bool lends;                 /* It has just come, and is to say READY. */
+    _Atomic bool recv_waits;    /* The next receive needs a registration, so
+                                 * the QP is blocked or parked.  May be read
+                                 * without the lane. */
     struct list blocked_node, awaiting_node, failing_node, reap_node;
     uint64_t probe_ns;          /* When the device is to tell, next, whether
                                  * the peer is there that we await. */
@@ -451,7 +468,6 @@ shadow_key_find(const struct shadow_keys *keys, uint32_t key)
 /* shadow.c */
 extern const struct offload_ops shadow_ops;
 void shadow_block(struct shadow_qp *);
-void shadow_lend_all(struct shadow_qp *);
 void shadow_tell_qp(struct device *, struct shadow_qp *, uint32_t state);
 void shadow_tell_again(struct device *, struct shadow_qp *);
 
@@ -476,6 +492,7 @@ int shadow_qp_make(struct qp *, struct shadow_lane *, struct shadow_qp **);
 void shadow_qp_destroy(struct shadow_qp *);
 struct hca_qp_attr shadow_qp_attr(const struct shadow_qp *);
 bool shadow_begin(struct shadow_qp *);
+void shadow_tell_ready(struct shadow_qp *);
 void shadow_seal(struct qp *, struct cq_poller *);
 void shadow_leave(struct qp *);
 void shadow_fail_all(struct shadow_lane *, struct cq_poller *);
@@ -521,6 +538,7 @@ void shadow_piece_done(struct shadow_qp *);
 
 /* shadow-recv.c */
 void shadow_lend(struct qp *);
+int shadow_lend_all(struct shadow_qp *);
 void shadow_cannot_lend(struct shadow_qp *, int error);
 void shadow_received(struct shadow_qp *, const struct hca_wc *,
                      struct cq_poller *);
@@ -562,6 +580,8 @@ int shadow_key_ask(struct shadow_lane *, uint32_t key);
 void shadow_key_await(struct shadow_qp *);
 bool shadow_key_probe(struct shadow_qp *, uint64_t now_ns);
 void shadow_key_repeat(struct shadow_lane *);
+void shadow_key_answer_waiting(struct device *);
+void shadow_key_end_lane(struct shadow_lane *);
 int shadow_inv_translate(struct shadow_qp *, const struct swqe *,
                          struct hca_send_wr *);
 void shadow_inv_ask(struct shadow_qp *);
@@ -577,14 +597,15 @@ int shadow_link_get(struct device *, const char *name, unsigned int port,
 void shadow_link_put(struct shadow_link *);
 int shadow_pd_find(struct pd *, struct shadow_link *, struct shadow_pd **);
 int shadow_pd_get(struct pd *, struct shadow_link *, struct hca_pd **);
-int shadow_mr_make(struct mr *, struct shadow_link *);
+int shadow_mr_make(struct mr *, struct shadow_link *, bool urgent);
+void shadow_mr_end_new(const struct mr *);
 void shadow_mr_unmake(struct shadow_mr *);
 void shadow_deregister(struct shadow_link *, struct hca_mr *);
 void shadow_report_guest_error(struct shadow_link *, int error);
 void shadow_follow_bus(struct device *);
 void shadow_link_gone(struct shadow_link *);
-int shadow_register(struct device *, struct shadow_link *, const struct sge *,
-                    unsigned int n);
+int shadow_register(struct shadow_link *, const struct sge *, unsigned int n,
+                    bool urgent);
 int shadow_tell(struct mr *, const struct channel *);
 void shadow_untold(struct device *, uintptr_t serial, uint32_t key);
 void shadow_repeat_ghosts(struct device *, const struct channel *);

@@ -97,6 +97,7 @@ alloc_shadow(struct qp *qp, struct shadow_lane *sl, struct shadow_qp **sp)
     list_init(&s->reap_node);
     list_init(&s->leave_node);
     list_init(&s->native_node);
+    list_init(&s->parked_node);
     uint32_t limit = at_most(attr->max_qp_wr,
                              qp->ud ? SHADOW_UD_MAX_WR : SHADOW_MAX_WR);
     s->max_send = at_most(qp->sq.wq.max_wr ? qp->sq.wq.max_wr : 1, limit);
@@ -190,6 +191,7 @@ shadow_qp_make(struct qp *qp, struct shadow_lane *sl, struct shadow_qp **sp)
 void
 shadow_qp_destroy(struct shadow_qp *s)
 {
+    list_remove(&s->parked_node);
     shadow_fast_end_qp(s);
 
     int error = hca_qp_destroy(s->hca);
@@ -342,7 +344,7 @@ shadow_begin(struct shadow_qp *s)
         || (!s->in_rts && (s->unfit || !to_rts(s)))) {
         return false;
     }
-    s->rts = s->peer_ready;
+    s->rts = s->peer_ready && !s->recv_waits;
     return s->rts;
 }
 
@@ -406,6 +408,19 @@ tell_failed(struct device *device, struct shadow_qp *s, const char *state,
     shadow_tell_qp(device, s, PORT_HCA_QP_FAILED);
 }
 
+/* Tells the peer of 's' that it may send, if that is due and the device has
+ * the receives.  The mutex is held, and no lane. */
+void
+shadow_tell_ready(struct shadow_qp *s)
+{
+    if (s->ready_due && !s->recv_waits) {
+        s->ready_due = false;
+        if (s->rtr && !s->unfit && !s->leave) {
+            shadow_tell_qp(s->sl->device, s, PORT_HCA_QP_READY);
+        }
+    }
+}
+
 /* The peer's QP is there. */
 static void
 peer_made(struct device *device, struct shadow_qp *s,
@@ -424,7 +439,7 @@ peer_made(struct device *device, struct shadow_qp *s,
         }
     }
     if (s->rtr) {
-        if (msg->state == PORT_HCA_QP_MADE) {
+        if (msg->state == PORT_HCA_QP_MADE && !s->ready_due) {
             shadow_tell_again(device, s);       /* It missed it. */
         }
         return;
@@ -441,10 +456,9 @@ peer_made(struct device *device, struct shadow_qp *s,
     spin_lock(&s->sl->lane->lock);
     s->rtr = true;
     spin_unlock(&s->sl->lane->lock);
+    s->ready_due = true;
     shadow_lend_all(s);         /* Before the first message comes. */
-    if (!s->unfit) {
-        shadow_tell_qp(device, s, PORT_HCA_QP_READY);
-    }
+    shadow_tell_ready(s);
 }
 
 /* The agent says that 'qp' is bound to what it is bound to: it was asked why

@@ -57,13 +57,15 @@ shadow_translate_recv(const struct pd *pd, struct shadow_link *link,
 {
     int unfit = shadow_recv_n_sge(link, rwqe) < rwqe->n_sge
                 ? SHADOW_UNFIT | EMSGSIZE : 0;
+    bool failed = false;        /* No message gets past an earlier SGE. */
 
     for (unsigned int i = 0; i < rwqe->n_sge; i++) {
         int error = shadow_translate_sge(pd, link, &rwqe->sge[i],
                                          ACCESS_LOCAL_WRITE, &out[i]);
-        if (error == EAGAIN) {
+        if (error == EAGAIN && !failed) {
             return error;
         } else if (PV_UNLIKELY(error)) {
+            failed = true;
             atomic_store(&link->bad_receives, true);
             unfit = error & SHADOW_UNFIT ? error : unfit;
         }
@@ -135,18 +137,23 @@ own_end(struct qp *qp, struct shadow_qp *s)
     return head;
 }
 
-/* A receive of 's' cannot be lent: 'error', as of shadow_translate_recv(). */
+/* A receive of 's' cannot be lent: 'error', as of shadow_translate_recv().  A
+ * guest's sends wait with it, since the peer may answer them. */
 void
 shadow_cannot_lend(struct shadow_qp *s, int error)
 {
-    if (error == EAGAIN) {
-        shadow_block(s);
-    } else {
+    if (error != EAGAIN) {
+        s->recv_waits = false;
         shadow_unfit(s, error);
+    } else if (!s->recv_waits && !s->sealed) {
+        s->recv_waits = true;
+        s->rts = s->rts && !s->qp->source;
+        shadow_block(s);
     }
 }
 
-static void
+/* Returns 0, or as shadow_translate_recv() for the receive that is next. */
+static int
 lend_own(struct qp *qp, struct shadow_qp *s)
 {
     struct batch batch = { .n_wrs = 0 };
@@ -162,7 +169,6 @@ lend_own(struct qp *qp, struct shadow_qp *s)
             }
             error = translate(s, rwqe, i, &batch);
             if (error) {
-                shadow_cannot_lend(s, error);
                 break;
             }
             i++;
@@ -171,7 +177,7 @@ lend_own(struct qp *qp, struct shadow_qp *s)
         unsigned int taken = post(s, &batch);
         s->lent += taken;
         if (!n || taken < n || error) {
-            return;
+            return error;
         }
     }
 }
@@ -181,19 +187,63 @@ void
 shadow_lend(struct qp *qp)
 {
     struct shadow_qp *s = shadow_of(qp);
+    int error = 0;
 
-    if (s->sealed || s->unfit
-        || atomic_load_explicit(&qp->state, memory_order_relaxed)
-           == QPS_ERR) {
-        return;
-    } else if (s->srq) {
-        int error = shadow_srq_lend(s->srq);
-        if (error) {
-            shadow_cannot_lend(s, error);
-        }
-    } else {
-        lend_own(qp, s);
+    if (!s->sealed && !s->unfit
+        && atomic_load_explicit(&qp->state, memory_order_relaxed) != QPS_ERR) {
+        error = s->srq ? shadow_srq_lend(s->srq) : lend_own(qp, s);
     }
+    if (PV_UNLIKELY(error)) {
+        shadow_cannot_lend(s, error);
+    } else {
+        atomic_store_explicit(&s->recv_waits, false, memory_order_relaxed);
+    }
+}
+
+/* Copies the SGEs of the receive that 's' waits for to 'sges', which has room
+ * for WR_MAX_SGE.  Returns their number. */
+static unsigned int
+copy_next_sges(const struct shadow_qp *s, struct sge *sges)
+{
+    unsigned int n = 0;
+
+    if (s->srq) {
+        return shadow_srq_needs(s->srq, sges);
+    }
+    for (const struct rwqe *rwqe = rq_entry(s->qp->rq, s->lent);
+         n < rwqe->n_sge; n++) {
+        sges[n] = rwqe->sge[n];
+    }
+    return n;
+}
+
+/* Lends 's' the receives that its QP has, also those whose memory is new to
+ * the device.  The mutex is held, and no lane.  Returns 0, or EINPROGRESS with
+ * 's' parked. */
+int
+shadow_lend_all(struct shadow_qp *s)
+{
+    struct shadow_link *link = s->sl->link;
+    struct lane *lane = s->sl->lane;
+
+    while (!link->gone) {
+        struct sge sges[WR_MAX_SGE];
+
+        spin_lock(&lane->lock);
+        if (!s->sealed) {
+            shadow_lend(s->qp);
+        }
+        bool waits = s->recv_waits;
+        unsigned int n = waits ? copy_next_sges(s, sges) : 0;
+        spin_unlock(&lane->lock);
+        if (!waits) {
+            break;
+        } else if (shadow_register(link, sges, n, true) == EINPROGRESS) {
+            shadow_pinner_park(s);
+            return EINPROGRESS;
+        }
+    }
+    return 0;
 }
 
 /* Takes what is lent back: those of an SRQ stay where they are. */
@@ -202,6 +252,7 @@ shadow_take_back(struct shadow_qp *s)
 {
     s->lent = atomic_load_explicit(&s->qp->rq->tail, memory_order_relaxed);
     s->n_lent = 0;
+    s->recv_waits = false;
 }
 
 /* Completes the receive 'wr_id' of 's' as '*from' says. */

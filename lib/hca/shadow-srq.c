@@ -343,7 +343,7 @@ shadow_srq_lend(struct shadow_srq *ss)
     int error = 0;
 
     spin_lock(&ss->srq->consumer_lock);
-    if (ss->n_lent < ss->low && !ss->retired) {
+    if ((ss->n_lent < ss->low || ss->stuck) && !ss->retired) {
         error = lend_some(ss);
     }
     if (ss->n_lent < ss->low && !ss->retired && !error) {
@@ -385,10 +385,10 @@ shadow_srq_keep(struct shadow_srq *ss)
     spin_unlock(&ss->srq->consumer_lock);
 }
 
-/* 'ss' has a receive that its device cannot have, for 'why': all its QPs there
- * have to leave.  The mutex is held. */
+/* Tells the QPs of 'ss' that a receive cannot be lent, for 'why': they wait
+ * for it, or leave the device.  The mutex is held. */
 static void
-let_leave(const struct shadow_srq *ss, int why)
+tell_qps(const struct shadow_srq *ss, int why)
 {
     struct device *device = ss->srq->device;
 
@@ -398,10 +398,36 @@ let_leave(const struct shadow_srq *ss, int why)
                                            device_node)->shadow;
         if (s && s->srq == ss) {
             spin_lock(&s->sl->lane->lock);
-            shadow_unfit(s, why);
+            shadow_cannot_lend(s, why);
             spin_unlock(&s->sl->lane->lock);
         }
     }
+}
+
+/* Lends the devices of 'srq' its receives, also those whose memory is new to
+ * them.  The mutex is held.  Returns true if memory is being pinned. */
+static bool
+lend_all(struct srq *srq)
+{
+    struct sge sges[WR_MAX_SGE];
+    bool pinning = false;
+
+    for (struct shadow_srq *ss = srq->shadows; ss; ss = ss->next) {
+        int error;
+
+        while ((error = shadow_srq_lend(ss)) == EAGAIN && !ss->link->gone) {
+            unsigned int n = shadow_srq_needs(ss, sges);
+
+            if (shadow_register(ss->link, sges, n, true) == EINPROGRESS) {
+                pinning = true;
+                break;
+            }
+        }
+        if (error) {
+            tell_qps(ss, error);
+        }
+    }
+    return pinning;
 }
 
 /* Receives were posted to 'srq' which a device may have been waiting for.  No
@@ -409,27 +435,14 @@ let_leave(const struct shadow_srq *ss, int why)
 void
 shadow_srq_posted(struct srq *srq)
 {
-    struct device *device = srq->device;
-    struct sge sges[WR_MAX_SGE];
-
     if (!srq->shadows) {
         return;
     }
-    pthread_mutex_lock(&device->mutex);
-    for (struct shadow_srq *ss = srq->shadows; ss; ss = ss->next) {
-        int error;
-        while ((error = shadow_srq_lend(ss)) == EAGAIN && !ss->link->gone) {
-            unsigned int n = shadow_srq_needs(ss, sges);
-            if (!n) {
-                break;
-            }
-            shadow_register(device, ss->link, sges, n);
-        }
-        if (error & SHADOW_UNFIT) {
-            let_leave(ss, error);
-        }
+    uint64_t deadline_ns = shadow_pinner_deadline();
+    pthread_mutex_lock(&srq->device->mutex);
+    while (lend_all(srq) && shadow_pinner_wait(srq->device, deadline_ns)) {
     }
-    pthread_mutex_unlock(&device->mutex);
+    pthread_mutex_unlock(&srq->device->mutex);
 }
 
 /* May the receive of a message that 's' did not get all of stay with its QP?

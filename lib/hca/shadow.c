@@ -90,6 +90,7 @@ open_lane(struct device *device, struct channel *channel,
     list_init(&sl->natives);
     list_init(&sl->windows);
     list_init(&sl->ahs);
+    list_init(&sl->questions);
     memcpy(name, msg->device, sizeof msg->device);
     name[sizeof msg->device] = '\0';
     int error = shadow_keys_init(&sl->keys);
@@ -289,77 +290,61 @@ shadow_block(struct shadow_qp *s)
     }
 }
 
-/* What a QP waits for: regions to be registered and a key to be told. */
-struct needs {
-    struct sge sges[2 * WR_MAX_SGE];
-    unsigned int n_sges;
-    uint32_t rkey;
-};
-
-static void
-need_sges(struct needs *needs, const struct sge *sge, unsigned int n)
+/* Registers the memory, and asks for the keys, that the next request of 's'
+ * needs.  The mutex is held, and no lane.  Returns 0; EINPROGRESS if memory is
+ * being pinned; or ENOMEM if a key cannot be asked for. */
+static int
+prepare_send(struct shadow_qp *s)
 {
-    for (unsigned int i = 0; i < n; i++) {
-        if (needs->n_sges < sizeof needs->sges / sizeof needs->sges[0]) {
-            needs->sges[needs->n_sges++] = sge[i];
-        }
-    }
-}
+    const struct send_queue *r = &s->qp->sq;
+    struct sge sges[WR_MAX_SGE];
+    unsigned int n_sges = 0;
+    uint32_t rkey = 0;
 
-/* Finds what 'qp', whose lane is held, needs. */
-static void
-find_needs(const struct qp *qp, struct needs *needs)
-{
-    const struct shadow_qp *s = shadow_of(qp);
-    const struct send_queue *r = &qp->sq;
-
-    *needs = (struct needs) { .n_sges = 0 };
+    spin_lock(&s->sl->lane->lock);
     if (r->sent != r->head) {
-        const struct swqe *wqe = sq_entry(qp, r->sent);
-        need_sges(needs, wqe->sge, wqe->n_sge);
+        const struct swqe *wqe = sq_entry(s->qp, r->sent);
+
+        for (; n_sges < wqe->n_sge; n_sges++) {
+            sges[n_sges] = wqe->sge[n_sges];
+        }
         if (wqe->length && (wqe->opcode <= WR_RDMA_WRITE_WITH_IMM
                             || wqe_is_rd(wqe))
             && !shadow_fast_key_is_tracked(s, wqe->rkey)) {
-            needs->rkey = wqe->rkey;
+            rkey = wqe->rkey;
         }
     }
-    if (s->srq) {
-        needs->n_sges += shadow_srq_needs(s->srq, &needs->sges[needs->n_sges]);
-    } else if (s->lent != atomic_load(&qp->rq->head)) {
-        const struct rwqe *rwqe = rq_entry(qp->rq, s->lent);
-        need_sges(needs, rwqe->sge, rwqe->n_sge);
-    }
+    spin_unlock(&s->sl->lane->lock);
+
+    bool pinning = shadow_register(s->sl->link, sges, n_sges, false)
+                   == EINPROGRESS || shadow_fast_prepare(s);
+    int error = rkey ? shadow_key_ask(s->sl, rkey) : 0;
+    shadow_inv_ask(s);
+    return error ? error : pinning ? EINPROGRESS : 0;
 }
 
-/* Registers the regions, and asks for the key, of 'needs'.  Returns 0, or
- * ENOMEM if the key cannot be asked for. */
-static int
-meet(struct shadow_lane *sl, const struct needs *needs)
+/* Gets 's', which was blocked, what it waits for.  The mutex is held, and no
+ * lane. */
+static void
+serve(struct shadow_qp *s)
 {
-    shadow_register(sl->device, sl->link, needs->sges, needs->n_sges);
-    return needs->rkey ? shadow_key_ask(sl, needs->rkey) : 0;
-}
+    shadow_lend_all(s);
+    shadow_tell_ready(s);
 
-/* Lends 's' the receives that its QP has, also those whose regions are new to
- * the device.  The mutex is held, and no lane. */
-void
-shadow_lend_all(struct shadow_qp *s)
-{
-    struct lane *lane = s->sl->lane;
-    bool again = true;
-
-    while (again && !s->sl->link->gone) {
-        struct needs needs;
-        spin_lock(&lane->lock);
-        shadow_lend(s->qp);
-        again = !list_is_empty(&s->blocked_node);
-        list_remove(&s->blocked_node);
-        find_needs(s->qp, &needs);
-        spin_unlock(&lane->lock);
-        if (again) {
-            meet(s->sl, &needs);
-        }
+    int error = prepare_send(s);
+    shadow_fast_key_run(s);
+    if (error == EINPROGRESS) {
+        shadow_pinner_park(s);
+        return;
     }
+    spin_lock(&s->sl->lane->lock);
+    if (error) {
+        shadow_unfit(s, error | SHADOW_UNFIT);
+    }
+    if (!s->sealed) {
+        shadow_run(s->qp, NULL);
+    }
+    spin_unlock(&s->sl->lane->lock);
 }
 
 /* Looks after the QPs of 'sl' that wait for something.  The mutex is held, so
@@ -384,30 +369,13 @@ run_blocked(struct shadow_lane *sl)
     }
     spin_unlock(&lane->lock);
     for (size_t i = 0; i < n; i++) {
-        struct needs needs;
         spin_lock(&lane->lock);
         struct shadow_qp *s = qps[i]->shadow;
-        if (!s || s->sealed) {
-            spin_unlock(&lane->lock);
-            continue;
-        }
-        find_needs(qps[i], &needs);
+        bool live = s && !s->sealed;
         spin_unlock(&lane->lock);
-        int error = meet(sl, &needs);
-        shadow_inv_ask(s);
-        shadow_fast_prepare(s);
-        shadow_fast_key_run(s);
-        spin_lock(&lane->lock);
-        if (error && qps[i]->shadow) {
-            shadow_unfit(qps[i]->shadow, error | SHADOW_UNFIT);
+        if (live) {
+            serve(s);
         }
-        if (qps[i]->shadow && !qps[i]->shadow->sealed) {
-            shadow_run(qps[i], NULL);
-        }
-        if (qps[i]->shadow && !qps[i]->shadow->sealed) {
-            shadow_lend(qps[i]);
-        }
-        spin_unlock(&lane->lock);
     }
 }
 
@@ -415,6 +383,7 @@ run_blocked(struct shadow_lane *sl)
 void
 shadow_run_device(struct device *device)
 {
+    shadow_pinner_run(device);
     if (PV_LIKELY(list_is_empty(&device->hca->links))) {
         return;
     }
@@ -435,13 +404,18 @@ shadow_run_device(struct device *device)
     }
 }
 
+/* As 'control' in engine.h.  A guest's doorbell waits for the pinning of the
+ * receives of 'qp' alone, and for a limited time. */
 static void
 control(struct qp *qp)
 {
+    uint64_t deadline_ns = shadow_pinner_deadline();
     struct device *device = qp->device;
 
     pthread_mutex_lock(&device->mutex);
-    shadow_run_device(device);
+    while (qp->shadow && shadow_lend_all(qp->shadow) == EINPROGRESS
+           && shadow_pinner_wait(device, deadline_ns)) {
+    }
     pthread_mutex_unlock(&device->mutex);
 }
 
@@ -511,6 +485,7 @@ shadow_channel_closed(struct device *device, const struct channel *channel)
         device_unwatch(device, hca_channel_fd(sl->events));
         shadow_native_end(sl);
         shadow_fast_end_lane(sl);
+        shadow_key_end_lane(sl);
         free_lane(sl);
     }
 }
@@ -560,7 +535,7 @@ static bool
 take_receives(struct qp *qp)
 {
     shadow_lend(qp);
-    return list_is_empty(&shadow_of(qp)->blocked_node);
+    return !shadow_of(qp)->recv_waits;
 }
 
 static void
@@ -666,6 +641,7 @@ shadow_uninit(struct device *device)
 {
     if (device->hca) {
         shadow_reap(device);
+        shadow_pinner_destroy(device);
         shadow_free_ghosts(device);
         shadow_pins_close(device);
         free(device->hca);

@@ -43,7 +43,8 @@
  * Thread-safety: what a lane has is its holder's.  What makes system calls
  * that may take long (opening, registering) is left to who holds the
  * device's mutex and no lane: a request that needs it waits in its queue,
- * and those after it with it.
+ * and those after it with it.  A guest's memory is pinned without the mutex
+ * (shadow-pinner.h).
  *
  * Trust: numbers and keys of peers are numbers on the device, which checks
  * what they may do.  A process on this path holds the device itself:
