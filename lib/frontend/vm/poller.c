@@ -27,6 +27,7 @@
 
 #include "base/clock.h"
 #include "frontend/vm/vm-private.h"
+#include "hca/shadow-pinner.h"
 #include "progress/cq-poll.h"
 #include "verbs/cq.h"
 #include "verbs/qp.h"
@@ -192,6 +193,7 @@ poller_main(void *dev_)
     uint64_t busy_ns = 0;
     bool idle = false;
 
+    shadow_pinner_never_wait();
     pthread_mutex_lock(&dev->lock);
     while (!poller->stop) {
         bool work = false;
