@@ -104,11 +104,14 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/verbs/ud.h \
 	tests/conformance/vm/vm-arena.c \
 	tests/conformance/vm/vm-arena.h \
+	tests/conformance/vm/vm-array.c \
+	tests/conformance/vm/vm-array.h \
 	tests/conformance/vm/vm-commands.c \
 	tests/conformance/vm/vm-events.c \
 	tests/conformance/vm/vm-hca.c \
 	tests/conformance/vm/vm-memory.c \
 	tests/conformance/vm/vm-native.c \
+	tests/conformance/vm/vm-pinning.c \
 	tests/conformance/vm/vm-protocol.c \
 	tests/conformance/vm/vm-rings.c
 CONFORMANCE_WRAP = -Wl,--wrap=memcpy_lane_open -Wl,--wrap=sysconf

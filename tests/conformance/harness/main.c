@@ -117,6 +117,7 @@ static const struct {
     { "scatter", hca_scatter_cases },
     { "guest", vm_hca_cases },
     { "native", vm_native_cases },
+    { "pinning", vm_pinning_cases },
     { "windows", hca_fast_cases, .not_vm = VM_CALLS_CORE },
     { "binding", binding_cases, .not_by_hca = true,
       .not_vm = VM_CALLS_CORE },

@@ -190,6 +190,48 @@ test_pins_of_datagrams(void)
     REQUIRE(ud_qp(b, NULL, 1));
 }
 
+/* When a process's post of a list of receives returns, the device has them
+ * all, though each is in a region that is new to it. */
+static void
+test_pins_of_a_list_of_receives(void)
+{
+    const size_t size = 4096;
+    struct mr *mrs[6];
+    const size_t n = sizeof mrs / sizeof mrs[0];
+    struct conf_opts opts = conf_default_opts();
+    struct conf_pair p;
+
+    SKIP_ON_REAL_HCA();
+    opts.rnr_retry = 0;
+    REQUIRE(conf_pair_open(&p, &opts) && conf_roundtrip(&p));
+    conf_fill(p.a->buf, n * size, 9);
+
+    for (size_t i = 0; i < n; i++) {
+        mrs[i] = conf_mr(p.b, p.b->buf + i * size, size, ACCESS_LOCAL_WRITE);
+        REQUIRE(mrs[i]);
+    }
+    fake_set_delay(5);
+    spin_lock(&p.qb->rq->lock);
+    for (size_t i = 0; i < n; i++) {
+        struct rwqe *wqe = rq_next_to_post(p.qb->rq);
+
+        *wqe = (struct rwqe) { .wr_id = i, .n_sge = 1, .length = size };
+        wqe->sge[0] = (struct sge) { mrs[i]->iova, size, mrs[i]->key };
+        rq_commit(p.qb->rq);
+    }
+    spin_unlock(&p.qb->rq->lock);
+    rq_posted(p.qb);
+    for (size_t i = 0; i < n; i++) {
+        CU_ASSERT(!conf_send(p.qa, i, p.a->buf + i * size, size));
+    }
+    fake_set_delay(0);
+    for (size_t i = 0; i < n; i++) {
+        REQUIRE(conf_expect(p.a, i, WC_SUCCESS)
+                && conf_expect(p.b, i, WC_SUCCESS));
+    }
+    CU_ASSERT(conf_is_filled(p.b->buf, n * size, 9));
+}
+
 const struct conf_case hca_pin_cases[] = {
 #if !defined(ONE_MAPPING) && !defined(__SANITIZE_THREAD__)
     CASE(test_pins_of_a_process_that_is_killed, ON_HCA),
@@ -199,5 +241,6 @@ const struct conf_case hca_pin_cases[] = {
     CASE(test_pins_of_what_the_device_refuses, ON_HCA),
     CASE(test_pins_after_an_agents_restart, ON_HCA),
     CASE(test_pins_of_datagrams, ON_HCA),
+    CASE(test_pins_of_a_list_of_receives, ON_HCA),
     { 0 },
 };

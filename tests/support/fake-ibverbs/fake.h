@@ -152,6 +152,7 @@ struct fake_counts {
     struct ibv_ah_attr last_ah; /* Of the last datagram sent. */
     uint64_t pinned;            /* Bytes. */
     uint64_t n_mrs_made;        /* So far. */
+    unsigned int n_stalled;     /* Registrations in fake_stall(). */
     unsigned int n_mws;         /* Windows that exist. */
     uint64_t n_binds;           /* Of windows, so far. */
     uint64_t n_free_invs;       /* Invalidations of free windows, so far. */
@@ -164,7 +165,10 @@ bool fake_is_broken(enum fake_break);
 int fake_end_error(void);
 void fake_get_counts(struct fake_counts *);
 void fake_raise(enum ibv_event_type);
+void fake_set_delay(unsigned int ms);
 void fake_set_slow(bool);
+void fake_stall(void);
+void fake_resume(void);
 void fake_register_slowly(void);
 bool fake_may_pin(uint64_t size);
 void fake_set_wire(enum fake_wire);

@@ -10,6 +10,9 @@
 #include <stdatomic.h>
 #include <unistd.h>
 
+/* A stall that a failed test does not end. */
+#define MAX_STALL_MS 15000
+
 #define DEFAULT_LIMITS { \
     .max_msg_size = FAKE_MAX_MSG_SIZE, .max_sge = FAKE_MAX_SGE, \
     .max_inline = 1024, .max_qp_wr = 16384, .has_atomics = true, \
@@ -19,7 +22,11 @@ enum fake_wire fake_wire;
 struct fake_limits fake_limits = DEFAULT_LIMITS;
 static enum fake_break broken;
 static bool forgetful, talkative;
-static _Atomic bool slow;
+static _Atomic unsigned int delay_ms;
+
+/* The mutex guards these. */
+static bool stall_next;         /* The next registration is to stall. */
+static unsigned int n_resumes;  /* Calls of fake_resume(). */
 
 /* Makes calls of this kind fail from now on. */
 void
@@ -72,20 +79,61 @@ fake_end_error(void)
     return error;
 }
 
-/* Does registering memory take a while? */
+/* Makes each registration take 'ms' milliseconds. */
 void
-fake_set_slow(bool slow_)
+fake_set_delay(unsigned int ms)
 {
-    atomic_store(&slow, slow_);
+    atomic_store(&delay_ms, ms);
 }
 
-/* Takes that while.  The mutex is not held. */
+/* Does registering memory take a while? */
+void
+fake_set_slow(bool slow)
+{
+    fake_set_delay(slow ? 200 : 0);
+}
+
+/* Makes the next registration last until fake_resume(). */
+void
+fake_stall(void)
+{
+    pthread_mutex_lock(&fake_mutex);
+    stall_next = true;
+    pthread_mutex_unlock(&fake_mutex);
+}
+
+void
+fake_resume(void)
+{
+    pthread_mutex_lock(&fake_mutex);
+    stall_next = false;
+    n_resumes++;
+    pthread_mutex_unlock(&fake_mutex);
+}
+
+/* Takes the time of a registration.  The mutex is not held. */
 void
 fake_register_slowly(void)
 {
-    if (atomic_load(&slow)) {
-        usleep(200000);
+    unsigned int ms = atomic_load(&delay_ms);
+
+    if (ms) {
+        usleep(1000 * ms);
     }
+    pthread_mutex_lock(&fake_mutex);
+    if (stall_next) {
+        unsigned int n = n_resumes;
+
+        stall_next = false;
+        fake_counts.n_stalled++;
+        for (int i = 0; i < MAX_STALL_MS && n == n_resumes; i++) {
+            pthread_mutex_unlock(&fake_mutex);
+            usleep(1000);
+            pthread_mutex_lock(&fake_mutex);
+        }
+        fake_counts.n_stalled--;
+    }
+    pthread_mutex_unlock(&fake_mutex);
 }
 
 /* May 'size' bytes more be pinned?  The mutex is held. */
