@@ -433,6 +433,33 @@ ud_dest_forget_no_qps(struct device *device)
 /* How long an address handle is good at least. */
 #define FRESH_NS (1000 * UINT64_C(1000000))
 
+/* QPs 0 and 1 are a device's management QPs. */
+#define FIRST_ORDINARY_QPN 2
+
+/* Returns 0 if 'qp' may send 'wqe' to a native endpoint.  Otherwise reports
+ * why not, and returns EPERM.
+ *
+ * All ports and the host share the uplink's device, so that a management
+ * datagram could speak for any of them.  A controlled Q_Key is reserved for
+ * privileged senders (IBTA 10.2.5). */
+int
+ud_native_check(const struct qp *qp, const struct swqe *wqe)
+{
+    if (PV_UNLIKELY(wqe->to.qpn < FIRST_ORDINARY_QPN)) {
+        refusal_report(qp->device, REFUSAL_PATHS,
+                       "datagram to a native endpoint: QPs 0 and 1 are "
+                       "reserved for the host; connect by rdma_cm");
+        return EPERM;
+    }
+    if (PV_UNLIKELY(ud_qkey_of(qp, wqe) & UD_QKEY_PRIVILEGED)) {
+        refusal_report(qp->device, REFUSAL_PATHS,
+                       "datagram to a native endpoint: its Q_Key is a "
+                       "controlled one; use one below 0x80000000");
+        return EPERM;
+    }
+    return 0;
+}
+
 /* Sends 'wqe' of 'qp', whose home is held, to 'dest', which is native and
  * READY.  Returns as send_by(); 'held' is the lane that the caller holds, or
  * NULL.  The analysis cannot follow a lock that depends on 'held'. */

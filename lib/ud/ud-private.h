@@ -98,6 +98,7 @@ int ud_gather(const struct qp *, const struct swqe *, struct transport_iov *,
 void ud_stop_waiting(struct qp *, struct lane *held);
 void ud_dest_ask(struct ud *, struct ud_dest *);
 void ud_dest_free_all(struct ud *);
+int ud_native_check(const struct qp *, const struct swqe *);
 int ud_native_send(struct qp *, const struct swqe *, struct ud_dest *,
                    struct lane *held);
 void ud_native_run(struct ud *);

@@ -311,7 +311,7 @@ send_to_group(struct qp *qp, const struct swqe *wqe,
 
 /* Sends 'wqe', or finds that nobody is there to get it.  Returns 0; EAGAIN if
  * it has to wait for room, or for the agent; ENOENT if there is nobody; EACCES
- * as transmit(); or, with '*refusedp' set, why the agent refuses it. */
+ * as transmit(); or, with '*refusedp' set, why it is refused. */
 static PV_INLINE int
 send_one(struct qp *qp, const struct swqe *wqe, struct lane *held,
          bool *refusedp)
@@ -336,9 +336,14 @@ send_one(struct qp *qp, const struct swqe *wqe, struct lane *held,
     } else if (PV_UNLIKELY(gid_is_multicast(dest->to.dgid))) {
         return send_to_group(qp, wqe, dest, held);
     }
-    int error = PV_UNLIKELY(dest->is_native)
-                ? ud_native_send(qp, wqe, dest, held)
-                : send_by(qp, wqe, &dest->route, wqe->to.qpn, held);
+    int error;
+    if (PV_UNLIKELY(dest->is_native)) {
+        error = ud_native_check(qp, wqe);
+        *refusedp = error != 0;
+        error = error ? error : ud_native_send(qp, wqe, dest, held);
+    } else {
+        error = send_by(qp, wqe, &dest->route, wqe->to.qpn, held);
+    }
     if (PV_UNLIKELY(error == ENOTCONN)) {
         ud_dest_ask(qp->ud, dest);
         error = EAGAIN;

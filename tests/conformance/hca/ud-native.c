@@ -495,6 +495,54 @@ test_native_qos(void)
     with_peer(classify);
 }
 
+/* Nothing for a management QP or with a controlled Q_Key reaches the wire. */
+static void
+refuse_management(struct ud_pair *p)
+{
+    const uint32_t gsi_qkey = 0x80010000;
+    const uint32_t ordinary = peer.qp->qp_num;
+    const struct {
+        uint32_t qpn, qkey, own_qkey;
+        bool allowed;
+    } cases[] = {
+        { ordinary, UD_QKEY, gsi_qkey, true },
+        { 1, gsi_qkey, gsi_qkey, false },
+        { 1, UD_QKEY, UD_QKEY, false },
+        { 0, UD_QKEY, UD_QKEY, false },
+        { ordinary, 0x80000000, gsi_qkey, false },
+        { ordinary, UINT32_MAX, 0x80000000, false },
+        { ordinary, gsi_qkey, UD_QKEY, true },  /* Means the QP's own. */
+    };
+
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const struct qp_attr attr = { .state = QPS_RTS,
+                                      .qkey = cases[i].own_qkey };
+        struct wr_address to = to_peer();
+        struct fake_counts old, now;
+        struct ibv_wc got;
+        struct wc wc;
+
+        to.qpn = cases[i].qpn;
+        to.qkey = cases[i].qkey;
+        fake_get_counts(&old);
+        peer_recv(i);
+        REQUIRE(!qp_modify(p->qa, &attr, QP_STATE | QP_QKEY));
+        REQUIRE(!ud_send(p->qa, 1, p->a->buf, 256, &to));
+        REQUIRE(conf_wait(p->a, &wc, conf_ms(2000)));
+        CU_ASSERT(cases[i].allowed ? !wc.status && peer_wait(&got)
+                                   : wc.status == WC_LOC_QP_OP_ERR
+                                     && wc.vendor_err == EPERM);
+        fake_get_counts(&now);
+        CU_ASSERT_EQUAL(now.n_datagrams - old.n_datagrams, cases[i].allowed);
+    }
+}
+
+static void
+test_native_management(void)
+{
+    with_peer(refuse_management);
+}
+
 const struct conf_case ud_native_cases[] = {
     CASE(test_native_ping_pong, ON_MEMCPY),
     CASE(test_native_and_ports_mixed, ON_MEMCPY),
@@ -506,5 +554,6 @@ const struct conf_case ud_native_cases[] = {
     CASE(test_native_made_before, ON_MEMCPY),
     CASE(test_native_without_reuse, ON_MEMCPY),
     CASE(test_native_qos, ON_MEMCPY),
+    CASE(test_native_management, ON_MEMCPY),
     { NULL, NULL, ON_ALL },
 };

@@ -66,6 +66,7 @@ fake_send_datagram(struct fake_qp *qp, struct fake_wr *w)
         return 0;               /* IBTA C10-93.1.1. */
     }
     put_grh(data, w);
+    fake_counts.n_datagrams++;
     fake_counts.last_ah = ((const struct fake_ah *) w->wr.wr.ud.ah)->attr;
     int status = fake_gather(qp, w, data + GRH_SIZE);
     if (status || fake_wire == FAKE_WIRE_CUT || !peer

@@ -149,6 +149,7 @@ struct fake_counts {
     unsigned int n_contexts, n_pds, n_mrs, n_cqs, n_qps, n_srqs,
                  n_ahs;
     uint64_t n_ahs_made;        /* So far. */
+    uint64_t n_datagrams;       /* Put on the wire, so far. */
     struct ibv_ah_attr last_ah; /* Of the last datagram sent. */
     uint64_t pinned;            /* Bytes. */
     uint64_t n_mrs_made;        /* So far. */
