@@ -282,6 +282,9 @@ struct shadow_qp {
     uint32_t psn;               /* Of our first request. */
     uint32_t max_send, max_recv;
     uint32_t max_sge;           /* SGEs in a request to the device's QP. */
+    uint32_t max_read_sge;      /* The same for a READ; no more than that. */
+    uint32_t n_pieces;          /* Entries of the device's send queue for each
+                                 * of 'max_send' requests. */
     uint32_t max_inline;        /* Inline bytes in such a request. */
     uint32_t max_msg;           /* Bytes in one message of the device... */
     uint32_t max_piece;         /* ...and in whole packets of it. */
@@ -351,7 +354,7 @@ struct shadow_qp {
     int unfit;                  /* Why it cannot go on there: errno, or 0. */
     uint32_t piece_left;        /* Bytes of the last request sent that are
                                  * still to be posted: shadow-send.c. */
-    bool piece_out;             /* A piece of it, not the last, is under
+    bool piece_out;             /* Pieces of it, not the last, are under
                                  * way. */
 
     struct shadow_inv inv;
@@ -532,7 +535,6 @@ void shadow_leave_slot(struct shadow_qp *);
 int shadow_translate(struct qp *, const struct swqe *, struct hca_send_wr *,
                      struct hca_sge *);
 void shadow_run(struct qp *, struct cq_poller *);
-int shadow_piece_begin(struct shadow_qp *);
 void shadow_piece_run(struct shadow_qp *);
 void shadow_piece_done(struct shadow_qp *);
 

@@ -26,6 +26,9 @@
 #include "verbs/sq.h"
 #include "verbs/wr.h"
 
+/* A send queue that the device refuses is halved while it has more entries. */
+#define MIN_HALVED_WR 256
+
 static uint32_t
 at_most(uint32_t x, uint32_t limit)
 {
@@ -100,13 +103,19 @@ alloc_shadow(struct qp *qp, struct shadow_lane *sl, struct shadow_qp **sp)
     list_init(&s->parked_node);
     uint32_t limit = at_most(attr->max_qp_wr,
                              qp->ud ? SHADOW_UD_MAX_WR : SHADOW_MAX_WR);
-    s->max_send = at_most(qp->sq.wq.max_wr ? qp->sq.wq.max_wr : 1, limit);
+    uint32_t n_sges = qp->sq.wq.max_sge ? qp->sq.wq.max_sge : 1;
+    s->max_sge = at_most(n_sges, attr->max_sge);
+    s->max_read_sge = at_most(n_sges, attr->max_read_sge);
+    s->n_pieces = qp->ud ? 1 : at_most((n_sges - 1) / s->max_read_sge + 1,
+                                       limit);
+    s->max_send = at_most(qp->sq.wq.max_wr ? qp->sq.wq.max_wr : 1,
+                          limit / s->n_pieces);
     uint32_t max_recv = qp->srq ? srq_max_wr(qp->srq) : qp->rq->wq.max_wr;
     s->max_recv = at_most(max_recv ? max_recv : 1, limit);
     s->max_msg = attr->max_msg_size;
     s->max_piece = s->max_msg & -(128u << sl->mtu);
     s->low = s->max_recv > 2 ? at_most(s->max_recv / 2, 32) : 1;
-    s->cq_share = s->max_send + s->max_recv;
+    s->cq_share = s->max_send * s->n_pieces + s->max_recv;
     *sp = s;
     return 0;
 }
@@ -115,7 +124,11 @@ alloc_shadow(struct qp *qp, struct shadow_lane *sl, struct shadow_qp **sp)
  *
  * Applications ask for as many SGEs as the port offers, and get inline room
  * that they did not ask for.  A device that has less of either still takes the
- * QP; only a request that does not fit makes the QP leave it. */
+ * QP; only a request that does not fit makes the QP leave it.
+ *
+ * No verb tells a device's limit on inline data, nor mlx5's on the bytes of a
+ * send queue, which grow with both requests and SGEs.  A shorter queue only
+ * makes requests wait in ours. */
 static int
 create_hca_qp(struct shadow_qp *s, struct hca_pd *pd)
 {
@@ -126,23 +139,29 @@ create_hca_qp(struct shadow_qp *s, struct hca_pd *pd)
     struct hca_cq *cq = s->sl->cqs[s->cq].cq;
     struct hca_qp_init init = {
         .type = qp->type,
-        .max_send_wr = s->max_send, .max_recv_wr = s->max_recv,
-        .max_send_sge = at_most(sq->max_sge ? sq->max_sge : 1, max_sge),
+        .max_recv_wr = s->max_recv,
+        .max_send_sge = s->max_sge,
         .max_recv_sge = at_most(rq->max_sge ? rq->max_sge : 1, max_sge),
         .srq = s->srq ? shadow_srq_hca(s->srq) : NULL,
-        .max_inline = sq->max_inline,
         .access = qp->attr.access & SHADOW_QP_ACCESS,
     };
-    int error = hca_qp_create(pd, cq, &init, &s->hca);
 
-    /* No verb tells a device's limit on inline data. */
-    if (error && sq->asked_inline < sq->max_inline) {
-        init.max_inline = sq->asked_inline;
-        error = hca_qp_create(pd, cq, &init, &s->hca);
+    for (;;) {
+        init.max_send_wr = s->max_send * s->n_pieces;
+        init.max_inline = sq->max_inline;
+
+        int error = hca_qp_create(pd, cq, &init, &s->hca);
+        if (error && sq->asked_inline < sq->max_inline) {
+            init.max_inline = sq->asked_inline;
+            error = hca_qp_create(pd, cq, &init, &s->hca);
+        }
+        if ((error != EINVAL && error != ENOMEM)
+            || init.max_send_wr <= MIN_HALVED_WR) {
+            s->max_inline = init.max_inline;
+            return error;
+        }
+        s->max_send /= 2;
     }
-    s->max_sge = init.max_send_sge;
-    s->max_inline = init.max_inline;
-    return error;
 }
 
 /* Makes the shadow of 'qp' on 'sl'.  The mutex is held, and no lane. */

@@ -124,8 +124,15 @@ translate_rare(struct qp *qp, const struct swqe *wqe, struct hca_send_wr *wr)
     return EINVAL;
 }
 
+/* Returns how many SGEs the device takes in a request like 'wqe'. */
+static inline uint32_t
+max_sge_of(const struct shadow_qp *s, const struct swqe *wqe)
+{
+    return wqe->opcode == WR_RDMA_READ ? s->max_read_sge : s->max_sge;
+}
+
 /* Makes 'wr' of 'wqe', the one at 'sent'.  Returns 0; EMSGSIZE if all is well,
- * but the device has no messages as long as that; or as the above. */
+ * but it has too many bytes or SGEs for the device; or as the above. */
 static inline int
 translate(struct qp *qp, struct shadow_qp *s, const struct swqe *wqe,
           struct hca_send_wr *wr, struct hca_sge *sges)
@@ -159,11 +166,11 @@ translate(struct qp *qp, struct shadow_qp *s, const struct swqe *wqe,
         return PV_LIKELY(wqe->length <= s->max_inline)
                ? 0 : SHADOW_UNFIT | EMSGSIZE;
     }
-    if (PV_UNLIKELY(wqe->n_sge > s->max_sge)) {
-        return SHADOW_UNFIT | EMSGSIZE;
-    }
     error = translate_sges(qp, s, wqe, sges);
-    return PV_UNLIKELY(wqe->length > s->max_msg) && !error ? EMSGSIZE : error;
+    return (PV_UNLIKELY(wqe->length > s->max_msg)
+            || (PV_UNLIKELY(wqe->n_sge > s->max_read_sge)
+                && wqe->n_sge > max_sge_of(s, wqe)))
+           && !error ? EMSGSIZE : error;
 }
 
 int
@@ -300,6 +307,8 @@ may_send(const struct qp *qp, struct shadow_qp *s)
 }
 
 static void run_all(struct qp *, struct shadow_qp *, struct cq_poller *);
+static int begin_pieces(struct shadow_qp *, struct swqe *,
+                        const struct hca_send_wr *);
 
 /* Sends what 'qp' has to send, as far as the device has room. */
 void
@@ -346,15 +355,15 @@ run_all(struct qp *qp, struct shadow_qp *s, struct cq_poller *poller)
         if (PV_UNLIKELY(why)) {
             error = batch.n_wrs ? post(qp, s, &batch) : 0;
             if (!error && why == EMSGSIZE) {
-                error = why = shadow_piece_begin(s);
+                why = begin_pieces(s, wqe, wr);
             }
-            if (!error && !why) {
-                count(qp, s, wqe);
-                r->sent++;
+            if (error || why) {
+                cannot(qp, error ? error : why);
+                return;
+            } else if (s->piece_left) {
                 return;
             }
-            cannot(qp, error ? error : why);
-            return;
+            continue;
         }
         if (batch.n_wrs++) {
             wr[-1].next = wr;
@@ -373,12 +382,12 @@ run_all(struct qp *qp, struct shadow_qp *s, struct cq_poller *poller)
     }
 }
 
-/* WRITEs and READs that are longer than a device's messages.
+/* WRITEs and READs with more bytes or SGEs than a device takes.
  *
- * They are posted in pieces, the next when the one before has completed; with
- * the last one the request is like any other.  Until then its QP posts nothing
- * else.  A piece is a multiple of the path MTU, so that the request takes as
- * many PSNs as it would in one.
+ * They are posted in pieces, 'n_pieces' at a time, of which only the last is
+ * signaled.  That is enough for all SGEs of a request, which is then like any
+ * other.  If it needs more, these follow when the earlier ones have completed,
+ * and until then its QP posts nothing else.
  *
  *     tail       sent - 1      sent             head
  *     ---+----------+------------+----------------+---> send queue
@@ -386,15 +395,23 @@ run_all(struct qp *qp, struct shadow_qp *s, struct cq_poller *poller)
  *
  * With a SEND, or an immediate value, the peer would notice: it takes tcp. */
 
-/* Cuts the 'n' pieces of memory at 'sges' down to 'size' bytes from 'from' on.
- * Returns how many are left. */
-static int
-cut(struct hca_sge *sges, int n, uint64_t from, uint32_t size)
+/* Makes '*piece' of what the device takes of 'whole', which stands for 'wqe',
+ * from byte 'from' on.  Its SGEs go to 'sges'.  Returns its size in bytes. */
+static uint32_t
+cut(const struct shadow_qp *s, const struct swqe *wqe,
+    const struct hca_send_wr *whole, uint32_t from, struct hca_send_wr *piece,
+    struct hca_sge *sges)
 {
-    int m = 0;
+    uint32_t max_sge = max_sge_of(s, wqe);
+    uint32_t size = 0;
+    uint32_t n = 0;
 
-    for (int i = 0; i < n && size; i++) {
-        struct hca_sge sge = sges[i];
+    *piece = *whole;
+    piece->remote_addr += from;
+    for (int i = 0; i < whole->num_sge && n < max_sge && size < s->max_piece;
+         i++) {
+        struct hca_sge sge = whole->sg_list[i];
+
         if (from >= sge.length) {
             from -= sge.length;
             continue;
@@ -402,60 +419,103 @@ cut(struct hca_sge *sges, int n, uint64_t from, uint32_t size)
         sge.addr += from;
         sge.length -= from;
         from = 0;
-        if (sge.length > size) {
-            sge.length = size;
+        if (sge.length > s->max_piece - size) {
+            sge.length = s->max_piece - size;
         }
-        size -= sge.length;
-        sges[m++] = sge;
+        size += sge.length;
+        sges[n++] = sge;
     }
-    return m;
+    piece->sg_list = sges;
+    piece->num_sge = (int) n;
+    return size;
 }
 
-/* Posts the next piece of the request of 's' with 'index'.  Returns 0 or as
+/* Posts the next pieces of 'whole', which stands for 'wqe' and of which 'left'
+ * bytes are still to be posted.  Returns 0 or the device's error. */
+static int
+post_pieces(struct shadow_qp *s, const struct swqe *wqe,
+            const struct hca_send_wr *whole, uint32_t left)
+{
+    struct hca_send_wr pieces[WR_MAX_SGE];
+    struct hca_sge sges[2 * WR_MAX_SGE];        /* Each piece may split one. */
+    struct hca_sge *next = sges;
+    struct hca_send_wr *bad;
+
+    for (uint32_t i = 0;; i++) {
+        left -= cut(s, wqe, whole, wqe->length - left, &pieces[i], next);
+        if (!left || i + 1 == s->n_pieces) {
+            break;
+        }
+        next += pieces[i].num_sge;
+        pieces[i].send_flags &= ~WR_SIGNALED;
+        pieces[i].next = &pieces[i + 1];
+    }
+
+    int error = hca_post_send(s->hca, pieces, &bad);
+    if (!error) {
+        s->piece_left = left;
+        s->piece_out = left != 0;
+    }
+    return error;
+}
+
+/* Returns the number of packets in all pieces of 'whole', which stands for
+ * 'wqe'.  A piece that ends with an SGE may end with a short packet. */
+static uint32_t
+count_packets(const struct shadow_qp *s, const struct swqe *wqe,
+              const struct hca_send_wr *whole)
+{
+    uint32_t mtu = 128u << s->sl->mtu;
+    struct hca_sge sges[WR_MAX_SGE];
+    struct hca_send_wr piece;
+    uint32_t n = 0;
+
+    for (uint32_t from = 0; from < wqe->length;) {
+        uint32_t size = cut(s, wqe, whole, from, &piece, sges);
+
+        n += (size - 1) / mtu + 1;
+        from += size;
+    }
+    return n ? n : 1;
+}
+
+/* Begins 'wqe', the request at 'sent' of 's', whose translation 'whole' is too
+ * large for the device.  Returns 0; SHADOW_UNFIT and EMSGSIZE if it cannot be
+ * cut; or the device's error. */
+static int
+begin_pieces(struct shadow_qp *s, struct swqe *wqe,
+             const struct hca_send_wr *whole)
+{
+    struct qp *qp = s->qp;
+
+    if (wqe->opcode != WR_RDMA_WRITE && wqe->opcode != WR_RDMA_READ) {
+        return SHADOW_UNFIT | EMSGSIZE;
+    }
+    int error = post_pieces(s, wqe, whole, wqe->length);
+    if (!error) {
+        count(qp, s, wqe);
+        qp->express.next_psn = wqe->psn_first + count_packets(s, wqe, whole);
+        wqe->psn_last = qp->express.next_psn - 1;
+        qp->sq.sent++;
+    }
+    return error;
+}
+
+/* Posts the next pieces of the request of 's' with 'index'.  Returns 0 or as
  * shadow_translate(). */
 static int
 post_next(struct shadow_qp *s, uint32_t index)
 {
     const struct swqe *wqe = sq_entry(s->qp, index);
-    uint64_t from = wqe->length - s->piece_left;
-    uint32_t size = s->piece_left < s->max_piece ? s->piece_left
-                                                 : s->max_piece;
     struct hca_sge sges[WR_MAX_SGE];
-    struct hca_send_wr wr, *bad;
+    struct hca_send_wr whole;
 
-    int error = shadow_translate(s->qp, wqe, &wr, sges);
+    int error = shadow_translate(s->qp, wqe, &whole, sges);
     if (error != EMSGSIZE) {
         return error ? error : EINVAL;
     }
-    wr.wr_id = s->wr_id | index;
-    wr.num_sge = cut(sges, wr.num_sge, from, size);
-    wr.remote_addr += from;
-    error = hca_post_send(s->hca, &wr, &bad);
-    if (!error) {
-        s->piece_left -= size;
-        s->piece_out = s->piece_left != 0;
-    }
-    return error;
-}
-
-/* Begins the request at 'sent' of 's', which is too long for a message of the
- * device.  Returns 0; SHADOW_UNFIT and EMSGSIZE if it cannot be cut; else as
- * shadow_translate(). */
-int
-shadow_piece_begin(struct shadow_qp *s)
-{
-    uint32_t index = s->qp->sq.sent;
-    const struct swqe *wqe = sq_entry(s->qp, index);
-
-    if (wqe->opcode != WR_RDMA_WRITE && wqe->opcode != WR_RDMA_READ) {
-        return SHADOW_UNFIT | EMSGSIZE;
-    }
-    s->piece_left = wqe->length;
-    int error = post_next(s, index);
-    if (error) {
-        s->piece_left = 0;
-    }
-    return error;
+    whole.wr_id = s->wr_id | index;
+    return post_pieces(s, wqe, &whole, s->piece_left);
 }
 
 /* Posts the next piece of 's', which has some left, if it is time. */

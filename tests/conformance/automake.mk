@@ -102,6 +102,7 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/hca/ud-native.c \
 	tests/conformance/verbs/ud.c \
 	tests/conformance/verbs/ud.h \
+	tests/conformance/vm/vm-adapters.c \
 	tests/conformance/vm/vm-arena.c \
 	tests/conformance/vm/vm-arena.h \
 	tests/conformance/vm/vm-array.c \

@@ -106,6 +106,9 @@ query(struct hca *hca, int gid_index)
     attr->max_qp_wr = device.max_qp_wr;
     attr->max_srq_wr = device.max_srq_wr;
     attr->max_sge = device.max_sge;
+    attr->max_read_sge = device.max_sge_rd > 0
+                         && device.max_sge_rd < device.max_sge
+                         ? device.max_sge_rd : device.max_sge;
     attr->max_cqe = device.max_cqe;
     attr->max_rd_atomic = device.max_qp_init_rd_atom > 255
                           ? 255 : device.max_qp_init_rd_atom;

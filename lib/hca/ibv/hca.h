@@ -50,6 +50,7 @@ struct hca_attr {
     uint8_t link_layer;         /* As enum ibv_port_attr has it. */
     uint16_t lid;
     uint32_t max_qp_wr, max_srq_wr, max_sge, max_cqe;
+    uint32_t max_read_sge;      /* SGEs of a READ, at most 'max_sge'. */
     uint32_t max_msg_size;      /* Bytes. */
     uint8_t max_rd_atomic;      /* As requester... */
     uint8_t max_dest_rd_atomic; /* ...and as responder. */

@@ -147,6 +147,7 @@ extern const struct conf_case hca_pin_cases[], hca_key_cases[],
     hca_error_cases[], hca_driver_cases[];
 extern const struct conf_case hca_scatter_cases[], vm_hca_cases[];
 extern const struct conf_case vm_native_cases[], vm_pinning_cases[];
+extern const struct conf_case vm_adapter_cases[];
 extern const struct conf_case turn_cases[];
 
 #define CONF_MAX_EPS 16

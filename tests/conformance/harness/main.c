@@ -118,6 +118,7 @@ static const struct {
     { "guest", vm_hca_cases },
     { "native", vm_native_cases },
     { "pinning", vm_pinning_cases },
+    { "adapters", vm_adapter_cases },
     { "windows", hca_fast_cases, .not_vm = VM_CALLS_CORE },
     { "binding", binding_cases, .not_by_hca = true,
       .not_vm = VM_CALLS_CORE },

@@ -127,6 +127,54 @@ test_limits_long_write_moves(void)
     REQUIRE(conf_roundtrip(&p));
 }
 
+/* Posts a WRITE or READ of WR_MAX_SGE SGEs of 100 bytes. */
+static bool
+post_wide(struct conf_pair *p, uint64_t wr_id, enum wr_opcode opcode,
+          uint8_t *local, const void *remote)
+{
+    struct sge sges[WR_MAX_SGE];
+
+    for (size_t i = 0; i < WR_MAX_SGE; i++) {
+        sges[i] = conf_sge(p->a, local + 100 * i, 100);
+    }
+    return post(p, wr_id, opcode, sges, WR_MAX_SGE, remote);
+}
+
+/* Requests with more SGEs than the device takes stay on it.  Their pieces have
+ * more packets than the whole, which a change of path has to know: nothing
+ * that was executed is repeated, and nothing else is lost. */
+static void
+test_limits_wide_requests_move(void)
+{
+    const size_t size = 100 * WR_MAX_SGE;
+    struct fake_limits limits = fake_default_limits();
+    struct conf_pair p;
+
+    SKIP_ON_REAL_HCA();
+    limits.max_sge = 6;
+    REQUIRE(open_limited(&p, &limits));
+    uint8_t *src = p.a->buf, *dst = p.b->buf;
+    conf_fill(src, size, 7);
+    REQUIRE(post_wide(&p, 1, WR_RDMA_WRITE, src, dst));
+    REQUIRE(post_wide(&p, 2, WR_RDMA_READ, src + size, dst));
+    REQUIRE(conf_expect(p.a, 1, WC_SUCCESS));
+    REQUIRE(conf_expect(p.a, 2, WC_SUCCESS));
+    REQUIRE(conf_is_filled(src + size, size, 7));
+    REQUIRE(path_of(p.qa) == PORT_PATH_HCA);
+
+    fake_set_wire(FAKE_WIRE_ONE_WAY);
+    REQUIRE(post_wide(&p, 3, WR_RDMA_WRITE, src, dst + size));
+    fake_set_wire(FAKE_WIRE_CUT);
+    REQUIRE(conf_is_filled(dst + size, size, 7));
+    memset(dst + size, 0x77, size);
+    REQUIRE(!conf_write(p.qa, 4, src, 64, p.b, dst + 2 * size));
+    fake_agent_change_path(conf_agent, FAKE_UNIX);
+    REQUIRE(conf_expect(p.a, 3, WC_SUCCESS));
+    REQUIRE(conf_expect(p.a, 4, WC_SUCCESS));
+    CU_ASSERT(conf_is_byte(dst + size, size, 0x77));
+    CU_ASSERT(conf_is_filled(dst + 2 * size, 64, 7));
+}
+
 /* SENDs, and WRITEs with an immediate value, cannot be cut: they take another
  * path, with what is before and behind them. */
 static void
@@ -545,6 +593,7 @@ const struct conf_case hca_limit_cases[] = {
     CASE(test_limits_long_write_and_read, ON_HCA),
     CASE(test_limits_long_write_out_of_bounds, ON_HCA),
     CASE(test_limits_long_write_moves, ON_HCA),
+    CASE(test_limits_wide_requests_move, ON_HCA),
     CASE(test_limits_long_send_takes_tcp, ON_HCA),
     CASE(test_limits_of_queue_pairs, ON_HCA),
     CASE(test_limits_fewer_sges, ON_HCA),

@@ -121,6 +121,9 @@ enum fake_break {
 struct fake_limits {
     uint32_t max_msg_size;      /* Bytes. */
     uint32_t max_sge, max_inline, max_qp_wr;
+    uint32_t max_sge_rd;        /* SGEs of a READ; 0: as 'max_sge'. */
+    uint32_t max_sq_blocks;     /* Blocks of 64 bytes in a send queue, laid out
+                                 * as mlx5 does; 0: any number. */
     bool has_atomics;
     uint64_t max_pinned;        /* Bytes, as RLIMIT_MEMLOCK has it. */
     uint32_t vendor_id;

@@ -205,6 +205,8 @@ ibv_query_device(struct ibv_context *context, struct ibv_device_attr *attr)
     *attr = (struct ibv_device_attr) {
         .max_qp_wr = fake_limits.max_qp_wr, .max_srq_wr = 16384,
         .max_cqe = 32767, .max_sge = fake_limits.max_sge,
+        .max_sge_rd = fake_limits.max_sge_rd ? fake_limits.max_sge_rd
+                                             : fake_limits.max_sge,
         .max_qp = FAKE_MAX_QPS, .max_mr = FAKE_MAX_MRS,
         .max_qp_rd_atom = 16, .max_qp_init_rd_atom = 16,
         .atomic_cap = has_atomics ? IBV_ATOMIC_HCA : IBV_ATOMIC_NONE,
@@ -471,10 +473,26 @@ ibv_destroy_srq(struct ibv_srq *ibv)
     return 0;
 }
 
+/* Returns the blocks that the send queue of an RC QP takes on mlx5.  Each
+ * entry has room for a window's bind, 192 bytes, and for its SGEs. */
+static uint64_t
+n_sq_blocks(const struct ibv_qp_cap *cap)
+{
+    uint64_t entry = (192 + 16 * (uint64_t) cap->max_send_sge + 63) / 64;
+    uint64_t n = 1;
+
+    while (n < entry * cap->max_send_wr) {
+        n *= 2;
+    }
+    return n;
+}
+
 static bool
 can_have(const struct ibv_qp_cap *cap)
 {
-    return cap->max_send_sge <= fake_limits.max_sge
+    return (!fake_limits.max_sq_blocks
+            || n_sq_blocks(cap) <= fake_limits.max_sq_blocks)
+           && cap->max_send_sge <= fake_limits.max_sge
            && cap->max_recv_sge <= fake_limits.max_sge
            && cap->max_send_wr <= fake_limits.max_qp_wr
            && cap->max_recv_wr <= fake_limits.max_qp_wr

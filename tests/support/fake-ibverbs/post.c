@@ -20,7 +20,9 @@ enter(struct fake_qp *qp, const struct ibv_send_wr *wr)
     if (qp->sq_head - qp->sq_tail == qp->cap.max_send_wr) {
         return ENOMEM;
     }
-    if (wr->num_sge > (int) qp->cap.max_send_sge) {
+    if (wr->num_sge > (int) qp->cap.max_send_sge
+        || (wr->opcode == IBV_WR_RDMA_READ && fake_limits.max_sge_rd
+            && wr->num_sge > (int) fake_limits.max_sge_rd)) {
         return EINVAL;
     }
     w->wr = *wr;

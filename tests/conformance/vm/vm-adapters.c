@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* A guest's storage protocols on HCAs with the limits of real ones. */
+
+#include <string.h>
+
+#include "conformance/vm/vm-array.h"
+
+static struct fake_counts
+counts(void)
+{
+    struct fake_counts now;
+
+    fake_get_counts(&now);
+    return now;
+}
+
+/* SGEs. */
+
+static const struct adapter {
+    uint32_t max_sge, max_sge_rd, max_sq_blocks;
+    uint32_t max_msg_size;      /* Bytes. */
+} adapters[] = {
+    { 30, 30, 32768, FAKE_MAX_MSG_SIZE },       /* mlx5. */
+    { 13, 13, 0, FAKE_MAX_MSG_SIZE },           /* irdma. */
+    { 6, 6, 0, FAKE_MAX_MSG_SIZE },             /* bnxt_re. */
+    { 32, 1, 0, FAKE_MAX_MSG_SIZE },            /* READs take fewer. */
+    { 13, 13, 0, 5000 },                        /* Both limits at once. */
+};
+
+static void
+run_on_adapters(struct array options, void (*test)(struct array *))
+{
+    for (size_t i = 0; i < N_OF(adapters); i++) {
+        struct fake_limits limits = fake_default_limits();
+
+        limits.max_sge = adapters[i].max_sge;
+        limits.max_sge_rd = adapters[i].max_sge_rd;
+        limits.max_sq_blocks = adapters[i].max_sq_blocks;
+        limits.max_msg_size = adapters[i].max_msg_size;
+        fake_set_limits(&limits);
+        array_run(options, test);
+    }
+}
+
+/* Returns whether the 'n' SGEs of 'pages' hold the array's first bytes. */
+static bool
+matches_array(const struct array *a, const struct array_page *pages, size_t n)
+{
+    const uint8_t *at = a->buf;
+
+    for (size_t i = 0; i < n; at += pages[i++].sge.length) {
+        if (memcmp(pages[i].va, at, pages[i].sge.length) != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Every number of SGEs works, also with short and empty ones among them. */
+static void
+use_all_sges(struct array *a)
+{
+    struct array_page pages[WR_MAX_SGE];
+    struct sge sges[WR_MAX_SGE];
+
+    REQUIRE(array_connect(a) && a->driver->shared->caps.max_sge == WR_MAX_SGE);
+    for (uint32_t i = 0; i < WR_MAX_SGE; i++) {
+        pages[i] = array_page(a, i);
+        pages[i].sge.length = i % 11 == 5 ? 0 : i % 3 ? PAGE : 1 + 97 * i;
+        sges[i] = pages[i].sge;
+    }
+    for (uint32_t n = 1; n <= WR_MAX_SGE; n++) {
+        for (uint32_t i = 0; i < n; i++) {
+            conf_fill(pages[i].va, PAGE, n + i);
+        }
+        REQUIRE(!array_guest_post(a, WR_RDMA_WRITE, sges, n));
+        REQUIRE(!array_guest_status(a) && matches_array(a, pages, n));
+        conf_fill(a->buf, WR_MAX_SGE * PAGE, 100 + n);
+        REQUIRE(!array_guest_post(a, WR_RDMA_READ, sges, n));
+        REQUIRE(!array_guest_status(a) && matches_array(a, pages, n));
+    }
+    for (uint32_t i = 0; i < WR_MAX_SGE; i++) {
+        sges[i].length = 0;
+    }
+    REQUIRE(!array_guest_post(a, WR_RDMA_WRITE, sges, WR_MAX_SGE));
+    CU_ASSERT(!array_guest_status(a));
+}
+
+static void
+test_all_sges(void)
+{
+    run_on_adapters((struct array) { 0 }, use_all_sges);
+}
+
+/* Posts 'n' WRITEs with all SGEs, of 8 bytes each, for 'rkey'. */
+static bool
+post_wide_writes(struct array *a, uint32_t n, uint32_t rkey)
+{
+    const struct abi_send send = {
+        .n_sge = WR_MAX_SGE, .opcode = WR_RDMA_WRITE, .flags = WR_SIGNALED,
+        .rdma = { (uintptr_t) a->buf, rkey },
+    };
+    struct sge sges[WR_MAX_SGE];
+    int error = 0;
+
+    for (uint32_t i = 0; i < WR_MAX_SGE; i++) {
+        sges[i] = array_page(a, 0).sge;
+        sges[i].length = 8;
+    }
+    for (uint32_t i = 0; i < n && !error; i++) {
+        error = vm_driver_queue_send(&a->qp, &send, sges);
+    }
+    return !error && !vm_driver_ring_send(&a->qp);
+}
+
+/* A full queue of such requests is executed before any has completed.  Each
+ * completes once, also after an error. */
+static void
+fill_queue(struct array *a)
+{
+    struct abi_cqe cqe;
+
+    REQUIRE(array_connect(a) && post_wide_writes(a, 1, a->mr->rkey));
+    REQUIRE(!array_guest_status(a));
+
+    uint64_t n_bytes = counts().n_bytes;
+    fake_set_wire(FAKE_WIRE_ONE_WAY);
+    CU_ASSERT(post_wide_writes(a, ARRAY_DEPTH, a->mr->rkey));
+    CU_ASSERT_EQUAL(counts().n_bytes - n_bytes, ARRAY_DEPTH * WR_MAX_SGE * 8);
+    fake_set_wire(FAKE_WIRE_UP);
+    for (int i = 0; i < ARRAY_DEPTH; i++) {
+        REQUIRE(!array_guest_status(a));
+    }
+
+    REQUIRE(post_wide_writes(a, 2, a->mr->rkey ^ 1));
+    CU_ASSERT(array_guest_status(a) == WC_REM_ACCESS_ERR);
+    CU_ASSERT(array_guest_status(a) == WC_WR_FLUSH_ERR);
+    CU_ASSERT(!vm_driver_poll(&a->cq, 1, &cqe));
+}
+
+static void
+test_pieces_are_pipelined(void)
+{
+    run_on_adapters((struct array) { 0 }, fill_queue);
+}
+
+/* A target's queue of thousands of requests with all SGEs is more than mlx5
+ * has room for. */
+static void
+test_deep_queue(void)
+{
+    run_on_adapters((struct array) { .max_send_wr = 4096 }, fill_queue);
+}
+
+const struct conf_case vm_adapter_cases[] = {
+    CASE(test_all_sges, ON_VM_HCA),
+    CASE(test_pieces_are_pipelined, ON_VM_HCA),
+    CASE(test_deep_queue, ON_VM_HCA),
+    { 0 },
+};
