@@ -311,6 +311,21 @@ window_create_for_port(struct mr *mr, struct shadow_qp *s, struct window **wp)
     return 0;
 }
 
+/* Tells the operator that registrations on 'sl' get no window, and 'why'.
+ * Counts a refusal if one was 'refused'. */
+static void
+report(const struct shadow_lane *sl, const char *why, bool refused)
+{
+    char text[256];
+
+    snprintf(text, sizeof text, "fast registration %s: %s",
+             sl->native ? "fails for native endpoints" : "takes tcp", why);
+    if (refused) {
+        refusal_report(sl->device, REFUSAL_PATHS, "%s", text);
+    }
+    refusal_set_hca_problem(sl->device, text);
+}
+
 /* Gives 'mr', a new fast region, a window on the native lane 'sl', and that
  * window's key.  If the HCA offers no windows the region keeps a key of ours,
  * for peers that are ports.  Returns 0 or a positive errno. */
@@ -322,9 +337,6 @@ shadow_fast_make_native(struct mr *mr, struct shadow_lane *sl)
     int error = 0;
     int n = 0;
 
-    if (hca_why_no_windows(sl->link->hca)) {
-        return 0;
-    }
     while (!mr->key && !error) {
         error = n < MAX_KEYS_TRIED ? window_create(mr, sl, NULL, &tried[n])
                                    : ENOMEM;
@@ -341,6 +353,12 @@ shadow_fast_make_native(struct mr *mr, struct shadow_lane *sl)
     }
     while (n) {
         window_destroy(tried[--n]);
+    }
+
+    const char *why = error ? hca_why_no_windows(sl->link->hca) : NULL;
+    if (why) {
+        report(sl, why, false);
+        return 0;
     }
     return error;
 }
@@ -416,18 +434,6 @@ shadow_fast_prepare(struct shadow_qp *s)
     return shadow_fast_prepare_bind(s, registered);
 }
 
-/* Tells the operator that a registration by 's' gets no window, and 'why'. */
-static void
-report(const struct shadow_qp *s, const char *why)
-{
-    char text[256];
-
-    snprintf(text, sizeof text, "fast registration %s: %s",
-             s->sl->native ? "fails for native endpoints" : "takes tcp", why);
-    refusal_report(s->sl->device, REFUSAL_PATHS, "%s", text);
-    refusal_set_hca_problem(s->sl->device, text);
-}
-
 /* Returns why 's' has no window for a region, as translation reports it. */
 static int
 why_no_window(struct shadow_qp *s)
@@ -435,7 +441,7 @@ why_no_window(struct shadow_qp *s)
     const char *why = hca_why_no_windows(s->sl->link->hca);
 
     if (why) {
-        report(s, why);
+        report(s->sl, why, true);
         return unfit(EOPNOTSUPP);
     }
     return s->sl->native ? unfit(ESTALE)
@@ -513,8 +519,9 @@ post_register(struct shadow_qp *s, struct swqe *wqe)
         return EINPROGRESS;     /* Completed requests make room to pin. */
     } else if (error & SHADOW_UNFIT && s->sl->native) {
         if (error == unfit(ESTALE)) {
-            report(s, "the region has lost its window on the HCA, or is older "
-                   "than the uplink; the guest must allocate it again");
+            report(s->sl, "the region has lost its window on the HCA, or is "
+                   "older than the uplink; the guest must allocate it again",
+                   true);
         }
         mr_fast_invalidate(qp, wqe->rkey, false);
         wqe->flags &= ~WR_DONE;

@@ -75,7 +75,7 @@ struct hca {
     struct hca_attr attr;       /* First: immutable. */
     const struct hca_real *real;
     struct ibv_context *context;
-    bool has_windows;           /* Of type 2. */
+    _Atomic bool has_windows;   /* Of type 2, as far as is known. */
     bool is_rxe;                /* The kernel's software device. */
 };
 

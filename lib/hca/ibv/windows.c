@@ -56,9 +56,9 @@ why_not_on_rxe(void)
 const char *
 hca_why_no_windows(const struct hca *hca)
 {
-    if (!hca->has_windows || !hca->context->ops.alloc_mw) {
-        return "the HCA has no type 2 memory windows; use a device that has "
-               "them";
+    if (!hca->has_windows) {
+        return "the HCA or its provider has no type 2 memory windows; use a "
+               "device that has them";
     }
     return hca->is_rxe ? why_not_on_rxe() : NULL;
 }
@@ -79,8 +79,22 @@ hca_wc_invalidates(const struct hca *hca, uint32_t wc_flags)
     return wc_flags & (hca->is_rxe ? HCA_WC_MAY_INVALIDATE : IBV_WC_WITH_INV);
 }
 
+/* Returns whether 'error', of allocating a window, means that there are none.
+ * libibverbs fills a provider's missing operation with one that says
+ * EOPNOTSUPP, or ENOSYS in old versions.  The kernel says EPROTONOSUPPORT for
+ * a method that a driver lacks, and drivers EINVAL for the type. */
+static bool
+is_unsupported(int error)
+{
+    return error == EOPNOTSUPP || error == ENOSYS || error == EPROTONOSUPPORT
+           || error == EINVAL;
+}
+
 /* Allocates a window in 'pd'.  Returns 0; EOPNOTSUPP if hca_why_no_windows()
- * has a reason; or the device's error. */
+ * has a reason; or the device's error.
+ *
+ * The reason may be new: bnxt_re advertises windows that only the kernel can
+ * use, and nothing but this call shows that. */
 int
 hca_mw_alloc(struct hca_pd *pd, struct hca_mw **mwp)
 {
@@ -97,6 +111,10 @@ hca_mw_alloc(struct hca_pd *pd, struct hca_mw **mwp)
     if (!mw->ibv) {
         int error = hca_errno();
         free(mw);
+        if (is_unsupported(error)) {
+            pd->hca->has_windows = false;
+            return EOPNOTSUPP;
+        }
         return error;
     }
     *mwp = mw;

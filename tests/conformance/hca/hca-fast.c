@@ -935,6 +935,20 @@ test_fast_no_windows(void)
     run_both(no_windows);
 }
 
+/* The device advertises windows, and its provider cannot allocate one. */
+static void
+test_fast_windows_only_advertised(void)
+{
+    static const int errors[] = { EOPNOTSUPP, ENOSYS };
+    struct fake_limits limits = fake_default_limits();
+
+    for (size_t i = 0; i < sizeof errors / sizeof errors[0]; i++) {
+        limits.alloc_mw_error = errors[i];
+        fake_set_limits(&limits);
+        run_both(no_windows);
+    }
+}
+
 /* No bind is posted behind a request that may be retransmitted. */
 static void
 bind_waits(void)
@@ -1005,6 +1019,7 @@ const struct conf_case hca_fast_cases[] = {
     CASE(test_fast_asked_again, ON_HCA),
     CASE(test_fast_max_pinned, ON_HCA),
     CASE(test_fast_no_windows, ON_HCA),
+    CASE(test_fast_windows_only_advertised, ON_HCA),
     CASE(test_fast_rxe, ON_HCA),
     CASE(test_fast_older_agent, ON_HCA),
     { 0 },

@@ -4,6 +4,7 @@
 
 /* A guest's storage protocols on HCAs with the limits of real ones. */
 
+#include <errno.h>
 #include <string.h>
 
 #include "conformance/vm/vm-array.h"
@@ -155,9 +156,49 @@ test_deep_queue(void)
     run_on_adapters((struct array) { .max_send_wr = 4096 }, fill_queue);
 }
 
+/* Windows. */
+
+static void
+fail_windows(int error)
+{
+    struct fake_limits limits = fake_default_limits();
+
+    limits.alloc_mw_error = error;
+    fake_set_limits(&limits);
+}
+
+/* On bnxt_re a guest gets its fast regions, and the operator the reason why
+ * they do not reach the array.  A shortage is not taken for that. */
+static void
+provider_lacks_windows(struct array *a)
+{
+    const struct vm_buffer *buffer = vm_ram_alloc(&a->driver->ram, PAGE);
+    struct drv_mr mr;
+
+    fail_windows(ENOMEM);
+    REQUIRE(vm_driver_create_fast_mr(&a->pd, 1, &mr) != 0);
+    REQUIRE(!array_has_problem(a, "windows"));
+
+    fail_windows(EOPNOTSUPP);
+    REQUIRE(!vm_driver_create_fast_mr(&a->pd, 1, &mr));
+    CU_ASSERT(array_has_problem(a, "no type 2 memory windows"));
+
+    const struct abi_send reg = vm_driver_reg_mr(&mr, buffer->va, PAGE,
+                                                 ACCESS_REMOTE_READ, 1);
+    REQUIRE(array_connect(a) && !vm_driver_post_send(&a->qp, &reg, NULL));
+    CU_ASSERT(array_guest_status(a) == WC_MW_BIND_ERR);
+}
+
+static void
+test_provider_lacks_windows(void)
+{
+    array_run((struct array) { 0 }, provider_lacks_windows);
+}
+
 const struct conf_case vm_adapter_cases[] = {
     CASE(test_all_sges, ON_VM_HCA),
     CASE(test_pieces_are_pipelined, ON_VM_HCA),
     CASE(test_deep_queue, ON_VM_HCA),
+    CASE(test_provider_lacks_windows, ON_VM_HCA),
     { 0 },
 };

@@ -134,6 +134,8 @@ struct fake_limits {
     bool copies_small;          /* Stores up to 64 bytes at an SGE's address,
                                  * whatever its key, as mlx5 does. */
     bool no_windows;            /* It has no type 2 windows. */
+    int alloc_mw_error;         /* It advertises them, but allocating one
+                                 * fails with this, as on bnxt_re; or 0. */
 };
 
 #define FAKE_INTEL 0x8086       /* Its QPs say the PSN that they were told. */

@@ -47,10 +47,11 @@ fake_alloc_mw(struct ibv_pd *pd, enum ibv_mw_type type)
     for (int i = 0; i < MAX_MWS && mws[next_mw]; i++) {
         next_mw = (next_mw + 1) % MAX_MWS;
     }
-    if (!mw || mws[next_mw] || type != IBV_MW_TYPE_2) {
+    int error = fake_limits.alloc_mw_error;
+    if (error || !mw || mws[next_mw] || type != IBV_MW_TYPE_2) {
         pthread_mutex_unlock(&fake_mutex);
         free(mw);
-        errno = ENOMEM;
+        errno = error ? error : ENOMEM;
         return NULL;
     }
     mw->key = (FIRST_INDEX + next_mw) << 8 | 0x77;
