@@ -224,6 +224,24 @@ get_page_size(const struct bus_map *bus, const struct shadow_run *runs,
     return page_size;
 }
 
+/* Returns the size of the largest host pages behind the RAM on 'bus'.  Pages
+ * of the guest in larger ones cannot be put side by side. */
+size_t
+shadow_map_largest_page(const struct bus *bus)
+{
+    const struct bus_map *map = atomic_load(&bus->map);
+    size_t largest = MR_PAGE_SIZE;
+
+    for (size_t i = 0; i < map->n_ranges; i++) {
+        const struct bus_file *file = map->ranges[i].file;
+
+        if (file && file->page_size > largest) {
+            largest = file->page_size;
+        }
+    }
+    return largest;
+}
+
 /* Maps the 'size' > 0 bytes at 'addr' of 'mr', which is of kind MR_PAGES or
  * MR_DMA and covers them, for use in 'pd'.  An 'exposed' map needs writable
  * pages.

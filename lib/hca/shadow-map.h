@@ -27,6 +27,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct bus;
 struct mr;
 struct shadow_pd;
 
@@ -49,6 +50,7 @@ struct shadow_map {
 
 uint64_t shadow_map_next_run(const struct mr *, uint64_t addr, uint64_t size,
                              uint64_t *bus_addrp);
+size_t shadow_map_largest_page(const struct bus *);
 int shadow_map_create(struct shadow_pd *, const struct mr *, uint64_t addr,
                       uint64_t size, bool exposed, struct shadow_map **);
 void shadow_map_destroy(struct shadow_map *);

@@ -26,9 +26,12 @@
 #include "hca/shadow-private.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "base/complain.h"
 #include "hca/shadow-fast.h"
+#include "hca/shadow-map.h"
 #include "hca/shadow-ud.h"
 #include "verbs/mr-private.h"
 #include "verbs/qp-private.h"
@@ -226,6 +229,26 @@ make_key(struct mr *mr)
     return error;
 }
 
+/* Tells the operator, once for 'sl', if the host's pages behind 'bus' are too
+ * large for native mode.  A guest's kernel makes its first region at boot, so
+ * this comes before anything has failed.  The mutex is held. */
+static void
+check_page_size(struct shadow_lane *sl, const struct bus *bus)
+{
+    size_t size = sl->told_page_size ? 0 : shadow_map_largest_page(bus);
+    char text[256];
+
+    if (size > MR_PAGE_SIZE) {
+        snprintf(text, sizeof text, "native mode: the VM's RAM has host pages "
+                 "of %zu KiB, so the HCA cannot take scattered guest pages "
+                 "and most regions and I/O fail; give the VM memory with "
+                 "4 KiB pages, not hugetlbfs", size / 1024);
+        complain(sl->device->attr.port, "%s", text);
+        refusal_set_hca_problem(sl->device, text);
+        sl->told_page_size = true;
+    }
+}
+
 /* Registers 'mr', which is new, on the device, whose key becomes its own; if
  * the device is not in native mode nothing.  A region that no device can have
  * (none of it, or of several pieces) gets a key of ours.  Returns 0, or what
@@ -236,13 +259,16 @@ shadow_native_register(struct mr *mr)
     struct device *device = mr->pd->device;
     int error = 0;
 
-    if (mr->key || !(mr->fast || shadow_mr_is_possible(mr))) {
+    if (mr->key || !(mr->bus || shadow_mr_is_possible(mr))) {
         return 0;
     }
     pthread_mutex_lock(&device->mutex);
+    if (device->hca->native && mr->bus) {
+        check_page_size(device->hca->native, mr->bus);
+    }
     if (device->hca->native && mr->fast) {
         error = shadow_fast_make_native(mr, device->hca->native);
-    } else if (device->hca->native) {
+    } else if (device->hca->native && shadow_mr_is_possible(mr)) {
         error = make_key(mr);
         /* Nobody asks for a key that endpoints can use as it is: the device
          * may be adding there any time. */

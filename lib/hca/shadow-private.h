@@ -201,6 +201,7 @@ struct shadow_lane {
                                  * QPs... */
     struct list windows;        /* ...as those of shadow-fast.c... */
     struct list ahs;            /* ...as these, see shadow-ud.c. */
+    bool told_page_size;        /* See check_page_size(); the mutex's. */
     struct list questions;      /* The peer's, for keys of regions that are
                                  * being pinned; the mutex's. */
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "conformance/vm/vm-array.h"
+#include "frontend/vm/vm-private.h"
 
 static struct fake_counts
 counts(void)
@@ -195,10 +196,43 @@ test_provider_lacks_windows(void)
     array_run((struct array) { 0 }, provider_lacks_windows);
 }
 
+/* Huge pages. */
+
+/* The operator hears of them with the guest's next region, though that works.
+ * Few hosts have huge pages to spare, so the device is only made to believe in
+ * them. */
+static void
+ram_is_huge(struct array *a)
+{
+    const struct vm_buffer *buffer = vm_ram_alloc(&a->driver->ram, 8 * PAGE);
+    struct vm_device *dev = vm_host_device(a->host);
+    struct drv_mr mr;
+
+    REQUIRE(!array_has_problem(a, "hugetlbfs"));
+    pthread_mutex_lock(&dev->lock);
+    dev->memory.files[0].shared.page_size = 2 << 20;
+    pthread_mutex_unlock(&dev->lock);
+    REQUIRE(!vm_driver_create_dma_mr(&a->pd, &mr));
+    CU_ASSERT(array_has_problem(a, "native mode")
+              && array_has_problem(a, "2048 KiB")
+              && array_has_problem(a, "hugetlbfs"));
+
+    CU_ASSERT(vm_driver_create_mr(&a->pd, buffer->va, 8 * PAGE,
+                                  ACCESS_LOCAL_WRITE, &mr) != 0);
+    CU_ASSERT(array_has_problem(a, "hugetlbfs"));
+}
+
+static void
+test_ram_is_huge(void)
+{
+    array_run((struct array) { 0 }, ram_is_huge);
+}
+
 const struct conf_case vm_adapter_cases[] = {
     CASE(test_all_sges, ON_VM_HCA),
     CASE(test_pieces_are_pipelined, ON_VM_HCA),
     CASE(test_deep_queue, ON_VM_HCA),
     CASE(test_provider_lacks_windows, ON_VM_HCA),
+    CASE(test_ram_is_huge, ON_VM_HCA),
     { 0 },
 };
