@@ -196,6 +196,53 @@ test_provider_lacks_windows(void)
     array_run((struct array) { 0 }, provider_lacks_windows);
 }
 
+/* Does an I/O to 'page' as a client does: registers it at 'iova', has the
+ * array write it, and invalidates the key.  Returns the number of
+ * registrations that this made on the HCA, or -1. */
+static int
+do_io(struct array *a, struct drv_mr *mr, uint8_t *page, uint64_t iova)
+{
+    const uint8_t tag = mr->rkey + 1;
+    struct abi_send reg = vm_driver_reg_mr(
+        mr, page, PAGE, ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE, tag);
+    const struct abi_send inv = { .opcode = ABI_WR_LOCAL_INV,
+                                  .flags = WR_SIGNALED, .imm = mr->rkey };
+    uint64_t n_made = counts().n_mrs_made;
+
+    reg.reg.iova = iova;
+    conf_fill(a->buf, PAGE, tag);
+    bool ok = !vm_driver_post_send(&a->qp, &reg, NULL)
+              && !array_guest_status(a)
+              && !array_execute(a, IBV_WR_RDMA_WRITE, PAGE, iova, mr->rkey)
+              && conf_is_filled(page, PAGE, tag)
+              && !vm_driver_post_send(&a->qp, &inv, NULL)
+              && !array_guest_status(a);
+    return ok ? (int) (counts().n_mrs_made - n_made) : -1;
+}
+
+/* The costs that the manual states: none where the iova is the bus address,
+ * and one registration where NFS has put its XID into the upper half. */
+static void
+costs_of_io(struct array *a)
+{
+    const struct vm_buffer *buffer = vm_ram_alloc(&a->driver->ram, PAGE);
+    const uint64_t addr = buffer->pages[0];
+    struct drv_mr mr;
+
+    REQUIRE(array_connect(a) && !vm_driver_create_fast_mr(&a->pd, 1, &mr));
+    REQUIRE(do_io(a, &mr, buffer->va, addr) == 1);
+    for (uint64_t xid = 0xfffffffd; xid <= UINT32_MAX; xid++) {
+        CU_ASSERT(do_io(a, &mr, buffer->va, addr) == 0);
+        CU_ASSERT(do_io(a, &mr, buffer->va, xid << 32 | (uint32_t) addr) == 1);
+    }
+}
+
+static void
+test_costs_of_io(void)
+{
+    array_run((struct array) { 0 }, costs_of_io);
+}
+
 /* Huge pages. */
 
 /* The operator hears of them with the guest's next region, though that works.
@@ -233,6 +280,7 @@ const struct conf_case vm_adapter_cases[] = {
     CASE(test_pieces_are_pipelined, ON_VM_HCA),
     CASE(test_deep_queue, ON_VM_HCA),
     CASE(test_provider_lacks_windows, ON_VM_HCA),
+    CASE(test_costs_of_io, ON_VM_HCA),
     CASE(test_ram_is_huge, ON_VM_HCA),
     { 0 },
 };
