@@ -244,6 +244,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/uplink/hca-state.h \
 	vswitchd-plugin/agent/uplink/hca-watch.c \
 	vswitchd-plugin/agent/uplink/hca-watch.h \
+	vswitchd-plugin/agent/uplink/link-vlan.c \
+	vswitchd-plugin/agent/uplink/link-vlan.h \
 	vswitchd-plugin/agent/uplink/uplinks.c \
 	vswitchd-plugin/agent/uplink/uplinks.h \
 	vswitchd-plugin/agent/util/events.c \

@@ -4,14 +4,20 @@
 #include <config.h>
 
 #include "agent/uplink/hca-state.h"
+#include "agent/uplink/link-vlan.h"
 #include "test-agent.h"
 
+#include <errno.h>
 #include <ftw.h>
+#include <linux/if_link.h>
+#include <linux/rtnetlink.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
+#include "netlink.h"
+#include "openvswitch/ofpbuf.h"
 #include "util.h"
 
 /* A directory that looks like sysfs. */
@@ -294,6 +300,73 @@ test_hca_state_node_types(void)
     remove_device();
 }
 
+/* Returns the VLAN of the first GID, whose Ethernet device has 'ifindex', if
+ * the previous state is 'last'. */
+static uint16_t
+vlan_with(const char *ifindex, const struct hca_state *last)
+{
+    const struct uplink_options options = { .device = "rxe0", .port = 1,
+                                            .gid_index = UPLINK_GID_AUTO };
+    static struct hca_state s;
+
+    put("class/net/eth0/ifindex", ifindex);
+    free(hca_state_read(root, &options, last, 0, &s));
+    return s.gids[0].vlan;
+}
+
+/* The kernel is asked, once for each device.  A GID whose device it does not
+ * know must not pass for untagged. */
+static void
+test_hca_state_asks_for_vlans(void)
+{
+    static const struct hca_state last = {
+        .gids = { { .vlan = 10, .ifindex = 0x7ffffff0 } }, .n_gids = 1,
+    };
+
+    make_device();
+    CU_ASSERT_EQUAL(vlan_with("1", NULL), 0);           /* The loopback. */
+    CU_ASSERT_EQUAL(vlan_with("2147483632", NULL), HCA_VLAN_UNKNOWN);
+    CU_ASSERT_EQUAL(vlan_with("2147483632", &last), 10);
+    CU_ASSERT_EQUAL(vlan_with("1", &last), 0);
+    remove_device();
+}
+
+/* Returns the VLAN in a reply for a link of 'kind', whose first attribute of
+ * its own has 'size' bytes of 'value'; or a negative errno. */
+static int
+parse_link(const char *kind, uint16_t value, size_t size)
+{
+    struct ofpbuf reply;
+    uint16_t vlan;
+
+    ofpbuf_init(&reply, 0);
+    nl_msg_put_nlmsghdr(&reply, 0, RTM_NEWLINK, 0);
+    ofpbuf_put_zeros(&reply, sizeof(struct ifinfomsg));
+    nl_msg_put_string(&reply, IFLA_IFNAME, "eth0.7");
+
+    size_t info = nl_msg_start_nested(&reply, IFLA_LINKINFO);
+    nl_msg_put_string(&reply, IFLA_INFO_KIND, kind);
+    size_t data = nl_msg_start_nested(&reply, IFLA_INFO_DATA);
+    nl_msg_put_unspec(&reply, IFLA_VLAN_ID, &value, size);
+    nl_msg_end_nested(&reply, data);
+    nl_msg_end_nested(&reply, info);
+
+    int error = link_vlan_parse(&reply, &vlan);
+    ofpbuf_uninit(&reply);
+    return error ? -error : vlan;
+}
+
+static void
+test_hca_state_vlan_replies(void)
+{
+    CU_ASSERT_EQUAL(parse_link("vlan", 10, 2), 10);
+    CU_ASSERT_EQUAL(parse_link("vlan", 4094, 2), 4094);
+    CU_ASSERT_EQUAL(parse_link("bond", 4, 1), 0);
+    CU_ASSERT_EQUAL(parse_link("macvlan", 10, 2), 0);
+    CU_ASSERT_EQUAL(parse_link("vlan", 4096, 2), -EPROTO);
+    CU_ASSERT_EQUAL(parse_link("vlan", 10, 1), -EPROTO);
+}
+
 CU_TestInfo hca_state_tests[] = {
     { "of a good one", test_hca_state_of_a_good_one },
     { "chooses the GID", test_hca_state_chooses_the_gid },
@@ -304,5 +377,7 @@ CU_TestInfo hca_state_tests[] = {
     { "whole GID table", test_hca_state_whole_gid_table },
     { "polls the table", test_hca_state_polls_the_table },
     { "node types", test_hca_state_node_types },
+    { "asks for VLANs", test_hca_state_asks_for_vlans },
+    { "VLANs in replies", test_hca_state_vlan_replies },
     CU_TEST_INFO_NULL,
 };

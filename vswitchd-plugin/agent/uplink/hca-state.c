@@ -6,6 +6,7 @@
 #include "agent/uplink/hca-state.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -14,8 +15,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/uplink/link-vlan.h"
 #include "openvswitch/compiler.h"
+#include "openvswitch/vlog.h"
 #include "util.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_hca_state);
 
 /* What RoCE v2 puts around a payload at most: headers, and a checksum. */
 #define ROCE_OVERHEAD 96
@@ -128,20 +133,55 @@ rank_gid(const struct gid_entry *entry, enum hca_link_layer link_layer)
     return v2 * 4 + !link_local * 2 + !memcmp(entry->raw, ipv4, sizeof ipv4);
 }
 
-/* Returns the VLAN of Ethernet device 'netdev', 0 for none. */
+/* Returns the VLAN that a test's 'sysfs' gives 'netdev', which the kernel does
+ * not know; 0 for none. */
 static uint16_t
-vlan_of(const char *sysfs, const char *netdev)
+read_test_vlan(const char *sysfs, const char *netdev)
 {
-    const char *root = strcmp(sysfs, "/sys") ? sysfs : "";
-    unsigned int vlan = 0;
     char line[128];
 
-    if (netdev[0] && read_line(line, sizeof line, "%s/proc/net/vlan/%s", root,
-                               netdev)) {
-        const char *vid = strstr(line, "VID: ");
-        vlan = vid ? strtoul(vid + 5, NULL, 10) : 0;
+    read_line(line, sizeof line, "%s/proc/net/vlan/%s", sysfs, netdev);
+
+    const char *vid = strstr(line, "VID: ");
+    return vid ? strtoul(vid + 5, NULL, 10) : 0;
+}
+
+/* Fills in the 'vlan' and 'ifindex' of 'gid', whose Ethernet device is
+ * 'netdev'.  A device never changes its VLAN, so the kernel is asked only for
+ * those that the state 'last' lacks. */
+static void
+read_vlan(const char *sysfs, const char *netdev, const struct hca_state *last,
+          struct hca_gid *gid)
+{
+    static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(1, 5);
+    char line[16];
+
+    if (!netdev[0]) {
+        return;
     }
-    return vlan <= 4095 ? vlan : 0;
+    read_line(line, sizeof line, "%s/class/net/%s/ifindex", sysfs, netdev);
+    gid->ifindex = atoi(line);
+    if (!gid->ifindex && strcmp(sysfs, "/sys")) {
+        gid->vlan = read_test_vlan(sysfs, netdev);
+        return;
+    }
+    for (size_t i = 0; last && gid->ifindex && i < last->n_gids; i++) {
+        if (last->gids[i].ifindex == gid->ifindex) {
+            gid->vlan = last->gids[i].vlan;
+            return;
+        }
+    }
+
+    int error = gid->ifindex ? link_vlan_query(gid->ifindex, &gid->vlan)
+                             : ENODEV;
+    if (error) {
+        VLOG_INFO_RL(&rl, "%s: cannot find its VLAN (%s), so ports cannot use "
+                     "its GIDs for native endpoints; run the agent in the "
+                     "device's network namespace", netdev,
+                     ovs_strerror(error));
+        gid->vlan = HCA_VLAN_UNKNOWN;
+        gid->ifindex = 0;
+    }
 }
 
 /* Reads the GID table of the port whose directory is 'dir', and uses its entry
@@ -174,7 +214,7 @@ read_gid_table(const char *sysfs, const char *dir, int wanted,
         memcpy(gid->raw, entry.raw, sizeof gid->raw);
         gid->index = i;
         gid->v2 = !strcmp(entry.type, "RoCE v2");
-        gid->vlan = vlan_of(sysfs, entry.netdev);
+        read_vlan(sysfs, entry.netdev, last, gid);
 
         int rank = rank_gid(&entry, state->link_layer);
         if (wanted == UPLINK_GID_AUTO ? rank > best_rank : wanted == i) {

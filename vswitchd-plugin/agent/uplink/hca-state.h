@@ -8,7 +8,8 @@
  * ========================================
  *
  * Read from sysfs, where every kernel has it: nothing is opened, so the agent
- * keeps no device from going away, and needs no right to use one.
+ * keeps no device from going away, and needs no right to use one.  VLANs come
+ * from link-vlan.h.
  *
  * Place: agent/uplink/uplinks.c asks, again and again.
  *
@@ -25,12 +26,16 @@ enum hca_link_layer {
     HCA_LINK_INFINIBAND,
 };
 
+/* The VLAN of a GID whose Ethernet device cannot be asked.  No port has it. */
+#define HCA_VLAN_UNKNOWN UINT16_MAX
+
 /* One of a device's GIDs. */
 struct hca_gid {
     uint8_t raw[16];
     uint8_t index;              /* In the device's table. */
     bool v2;                    /* RoCE v2; else v1. */
     uint16_t vlan;              /* Of its Ethernet device; 0: none. */
+    int ifindex;                /* Of that device; 0: none, or unknown. */
 };
 
 /* An address handle names its GID by 8 bits, so larger indexes are useless. */
