@@ -141,6 +141,29 @@ vm_driver_attach(int fd, const struct drv_config *config,
     return 0;
 }
 
+/* Sets or clears Bus Master Enable. */
+int
+vm_driver_set_master(struct vm_driver *d, bool on)
+{
+    return vm_client_write32(&d->client, VFIO_PCI_CONFIG_REGION_INDEX,
+                             PCI_COMMAND, PCI_COMMAND_MEMORY
+                                          | (on ? PCI_COMMAND_MASTER : 0));
+}
+
+/* Sets or clears MSI-X Enable, in the function's only capability. */
+int
+vm_driver_set_msix(struct vm_driver *d, bool on)
+{
+    const uint32_t config = VFIO_PCI_CONFIG_REGION_INDEX;
+    uint32_t at = 0;
+    int error = vm_client_read32(&d->client, config, PCI_CAPABILITY_LIST, &at);
+
+    return error ? error
+                 : vm_client_write32(&d->client, config, at,
+                                     (uint32_t) on * PCI_MSIX_FLAGS_ENABLE
+                                     << 16);
+}
+
 /* Identifies the PCI function, and enables it and its interrupts. */
 static int
 enable_function(struct vm_driver *d)
@@ -157,8 +180,10 @@ enable_function(struct vm_driver *d)
                                   UAR_ADDR);
     }
     if (!error) {
-        error = vm_client_write32(&d->client, config, PCI_COMMAND,
-                                  PCI_COMMAND_MEMORY | PCI_COMMAND_MASTER);
+        error = vm_driver_set_master(d, true);
+    }
+    if (!error) {
+        error = vm_driver_set_msix(d, true);
     }
     return error ? error
                  : vm_client_set_irqs(&d->client, d->irq_fds, ABI_N_VECTORS);

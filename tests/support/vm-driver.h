@@ -141,6 +141,8 @@ struct vm_driver {
 /* The machine. */
 int vm_driver_attach(int fd, const struct drv_config *, struct vm_driver **);
 int vm_driver_map_bank(struct vm_driver *, unsigned int bank);
+int vm_driver_set_master(struct vm_driver *, bool);
+int vm_driver_set_msix(struct vm_driver *, bool);
 int vm_driver_probe(struct vm_driver *);
 int vm_driver_open(int fd, const struct drv_config *, struct vm_driver **);
 void vm_driver_close(struct vm_driver *);

@@ -16,13 +16,20 @@
 #include "frontend/vm/abi.h"
 #include "verbs/device.h"
 
+static size_t
+map_size(size_t n_ranges)
+{
+    return sizeof(struct bus_map) + n_ranges * sizeof(struct bus_range);
+}
+
+/* Returns an empty map with room for 'n_ranges', or NULL. */
 static struct bus_map *
 alloc_map(size_t n_ranges)
 {
-    struct bus_map *map = malloc(sizeof *map
-                                 + n_ranges * sizeof map->ranges[0]);
+    struct bus_map *map = malloc(map_size(n_ranges));
+
     if (map) {
-        *map = (struct bus_map) { .n_ranges = n_ranges };
+        *map = (struct bus_map) { .n_ranges = 0 };
     }
     return map;
 }
@@ -31,10 +38,10 @@ alloc_map(size_t n_ranges)
 int
 guest_memory_init(struct guest_memory *memory)
 {
-    struct bus_map *map = alloc_map(0);
-
-    atomic_store(&memory->bus.map, map);
-    return map ? 0 : ENOMEM;
+    memory->all = alloc_map(0);
+    memory->empty = alloc_map(0);
+    atomic_store(&memory->bus.map, memory->empty);
+    return memory->all && memory->empty ? 0 : ENOMEM;
 }
 
 static void
@@ -55,7 +62,11 @@ guest_memory_uninit(struct guest_memory *memory)
     for (size_t i = 0; i < GUEST_MEMORY_MAX_FILES; i++) {
         close_file(&memory->files[i]);
     }
-    free((void *) atomic_exchange(&memory->bus.map, NULL));
+    if (memory->bus.map != memory->empty) {
+        free((void *) memory->bus.map);
+    }
+    free(memory->all);
+    free(memory->empty);
 }
 
 /* Returns the file whose mapping contains 'p', or NULL. */
@@ -152,20 +163,50 @@ first_after(const struct bus_map *map, uint64_t addr)
     return low;
 }
 
-/* Makes 'map' the current one.  Returns when no thread of 'device' uses its
- * predecessor or a pointer that it gave. */
+/* Gives the bus the ranges that the device may access now; without memory for
+ * that, none.  It has lost at most the 'gone_size' bytes at 'gone_addr'.
+ * Returns when no thread of 'device' uses the previous map or a pointer that
+ * it gave. */
 static void
-publish(struct guest_memory *memory, struct device *device,
-        struct bus_map *map)
+publish(struct guest_memory *memory, struct device *device, uint64_t gone_addr,
+        uint64_t gone_size)
 {
-    map->serial = memory->bus.map->serial + 1;
-    for (size_t i = 0; i < map->n_ranges; i++) {
-        map->size += map->ranges[i].size;
+    const struct bus_map *old = memory->bus.map;
+    const struct bus_map *all = memory->all;
+    struct bus_map *map = memory->master ? alloc_map(all->n_ranges) : NULL;
+
+    if (map) {
+        for (size_t i = 0; i < all->n_ranges; i++) {
+            map->ranges[map->n_ranges++] = all->ranges[i];
+            map->size += all->ranges[i].size;
+        }
+    } else if (old == memory->empty) {
+        return;
+    } else {
+        map = memory->empty;
+        gone_addr = 0;
+        gone_size = UINT64_MAX;
     }
+    map->serial = old->serial + 1;
+    map->gone_addr = gone_addr;
+    map->gone_size = gone_size;
 
     /* Release: pairs with the load in bus_piece_at(). */
     atomic_store_explicit(&memory->bus.map, map, memory_order_release);
     device_quiesce(device);
+    if (old != memory->empty) {
+        free((void *) old);
+    }
+}
+
+/* Follows Bus Master Enable.  Once it is clear, no thread of 'device', no HCA
+ * and no direct peer accesses the guest's memory. */
+void
+guest_memory_set_master(struct guest_memory *memory, struct device *device,
+                        bool master)
+{
+    memory->master = master;
+    publish(memory, device, 0, 0);
 }
 
 /* Maps 'size' bytes of 'fd', from 'offset' on, at bus address 'addr'.  'fd'
@@ -178,38 +219,35 @@ guest_memory_map(struct guest_memory *memory, struct device *device,
                  uint64_t addr, uint64_t size, int fd, uint64_t offset,
                  bool writable)
 {
-    const struct bus_map *old = memory->bus.map;
+    struct bus_map *all = memory->all;
 
     if (!size || addr + size < addr || offset + size < offset
         || (addr | size | offset) % ABI_PAGE_SIZE) {
         return EINVAL;
     }
-    size_t at = first_after(old, addr);
-    if (at < old->n_ranges && old->ranges[at].addr < addr + size) {
+    size_t at = first_after(all, addr);
+    if (at < all->n_ranges && all->ranges[at].addr < addr + size) {
         return EEXIST;
     }
-    if (old->n_ranges >= GUEST_MEMORY_MAX_RANGES) {
+    if (all->n_ranges >= GUEST_MEMORY_MAX_RANGES) {
         return ENOSPC;
     }
-    struct bus_map *map = alloc_map(old->n_ranges + 1);
-    if (!map) {
+    all = realloc(all, map_size(all->n_ranges + 1));
+    if (!all) {
         return ENOMEM;
     }
+    memory->all = all;
+
     struct guest_file *file = open_file(memory, fd, offset + size, writable);
     if (!file) {
-        int error = errno;
-        free(map);
-        return error;
+        return errno;
     }
-
     file->n_ranges++;
-    memcpy(map->ranges, old->ranges, at * sizeof map->ranges[0]);
-    map->ranges[at] = (struct bus_range) { addr, size, file->base + offset,
+    memmove(all->ranges + at + 1, all->ranges + at,
+            (all->n_ranges++ - at) * sizeof all->ranges[0]);
+    all->ranges[at] = (struct bus_range) { addr, size, file->base + offset,
                                            writable, &file->shared };
-    memcpy(map->ranges + at + 1, old->ranges + at,
-           (old->n_ranges - at) * sizeof map->ranges[0]);
-    publish(memory, device, map);
-    free((void *) old);
+    publish(memory, device, 0, 0);
     return 0;
 }
 
@@ -217,42 +255,36 @@ guest_memory_map(struct guest_memory *memory, struct device *device,
  * memory that is not shared has no range.  On return no thread accesses them,
  * and no HCA has them pinned.
  *
- * Returns 0, ENOMEM, or EINVAL if a range would be cut. */
+ * Returns 0, or EINVAL if a range would be cut. */
 int
 guest_memory_unmap(struct guest_memory *memory, struct device *device,
                    uint64_t addr, uint64_t size)
 {
-    const struct bus_map *old = memory->bus.map;
+    struct bus_map *all = memory->all;
     uint64_t end = addr + size < addr ? UINT64_MAX : addr + size;
-    size_t first = first_after(old, addr);
-    size_t last = first_after(old, end);
+    size_t first = first_after(all, addr);
+    size_t last = first_after(all, end);
 
-    if ((first < old->n_ranges && old->ranges[first].addr < addr)
-        || (last < old->n_ranges && old->ranges[last].addr < end)) {
+    if ((first < all->n_ranges && all->ranges[first].addr < addr)
+        || (last < all->n_ranges && all->ranges[last].addr < end)) {
         return EINVAL;
     }
     if (first == last) {
         return 0;
     }
-    struct bus_map *map = alloc_map(old->n_ranges - (last - first));
-    if (!map) {
-        return ENOMEM;
-    }
-    memcpy(map->ranges, old->ranges, first * sizeof map->ranges[0]);
-    memcpy(map->ranges + first, old->ranges + last,
-           (old->n_ranges - last) * sizeof map->ranges[0]);
-    map->gone_addr = addr;
-    map->gone_size = end - addr;
-    publish(memory, device, map);
-
     for (size_t i = first; i < last; i++) {
-        struct guest_file *file = file_at(memory, old->ranges[i].base);
+        file_at(memory, all->ranges[i].base)->n_ranges--;
+    }
+    memmove(all->ranges + first, all->ranges + last,
+            (all->n_ranges - last) * sizeof all->ranges[0]);
+    all->n_ranges -= last - first;
+    publish(memory, device, addr, end - addr);
 
-        if (file && !--file->n_ranges) {
-            close_file(file);
+    for (size_t i = 0; i < GUEST_MEMORY_MAX_FILES; i++) {
+        if (memory->files[i].base && !memory->files[i].n_ranges) {
+            close_file(&memory->files[i]);
         }
     }
-    free((void *) old);
     return 0;
 }
 

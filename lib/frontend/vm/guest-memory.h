@@ -11,6 +11,9 @@
  * a virtual IOMMU that is one message for each page, so each file is mapped
  * once, whole, and the ranges point into that mapping.
  *
+ * The bus has those ranges only while the function is a bus master.  To its
+ * readers, the end of that looks like a DMA_UNMAP of everything.
+ *
  * Place: the device feeds it DMA_MAP and DMA_UNMAP.  Rings, commands and the
  * core's regions read 'bus'.
  *
@@ -43,7 +46,11 @@ struct guest_file {
 };
 
 struct guest_memory {
-    struct bus bus;
+    struct bus bus;             /* What the device may access. */
+    struct bus_map *all;        /* What QEMU has mapped. */
+    struct bus_map *empty;      /* For 'bus'; taking memory away cannot wait
+                                 * for an allocation to succeed. */
+    bool master;                /* Bus Master Enable is set. */
     struct guest_file files[GUEST_MEMORY_MAX_FILES];
     _Atomic bool shrunk;        /* An access went past the end of a file. */
 };
@@ -55,6 +62,7 @@ int guest_memory_map(struct guest_memory *, struct device *, uint64_t addr,
                      uint64_t size, int fd, uint64_t offset, bool writable);
 int guest_memory_unmap(struct guest_memory *, struct device *, uint64_t addr,
                        uint64_t size);
+void guest_memory_set_master(struct guest_memory *, struct device *, bool);
 bool guest_memory_fault(struct guest_memory *, const void *);
 
 bool guest_memory_read(const struct bus *, uint64_t addr, void *, size_t);

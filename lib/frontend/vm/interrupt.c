@@ -42,7 +42,7 @@ raise_vector(struct vm_interrupts *irq, unsigned int vector)
     uint32_t bit = 1U << vector;
 
     irq->causes |= bit;
-    if (irq->mask & bit || irq->fds[vector] < 0) {
+    if (!irq->master || irq->mask & bit || irq->fds[vector] < 0) {
         irq->held |= bit;
     } else {
         irq->held &= ~bit;
@@ -78,6 +78,16 @@ interrupt_set_mask(struct vm_interrupts *irq, uint32_t mask)
 {
     pthread_mutex_lock(&irq->lock);
     irq->mask = mask;
+    raise_held(irq);
+    pthread_mutex_unlock(&irq->lock);
+}
+
+/* Follows Bus Master Enable: an MSI-X message is a write to the bus. */
+void
+interrupt_set_master(struct vm_interrupts *irq, bool master)
+{
+    pthread_mutex_lock(&irq->lock);
+    irq->master = master;
     raise_held(irq);
     pthread_mutex_unlock(&irq->lock);
 }
@@ -171,7 +181,7 @@ interrupt_event(struct vm_device *dev, enum device_event type, uint32_t info)
     pthread_mutex_unlock(&irq->lock);
     if (lost) {
         vm_device_log(dev, "asynchronous event %d is lost: the guest does not "
-                      "read its event ring", type);
+                      "read its event ring, or has put it out of reach", type);
     }
 }
 

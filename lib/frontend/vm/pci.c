@@ -64,6 +64,45 @@ init_config(uint8_t *config)
     put16(config + MSIX_CAPABILITY + PCI_MSIX_PBA, MSIX_PBA_OFFSET);
 }
 
+static bool
+is_master(const struct vm_device *dev)
+{
+    return dev->pci_config[PCI_COMMAND] & PCI_COMMAND_MASTER;
+}
+
+static bool
+has_msix(const struct vm_device *dev)
+{
+    return dev->pci_config[MSIX_CAPABILITY + PCI_MSIX_FLAGS + 1]
+           & PCI_MSIX_FLAGS_ENABLE >> 8;
+}
+
+static void
+write_config(struct vm_device *dev, const struct vfu_access *access,
+             const uint8_t *data)
+{
+    bool was_master = is_master(dev);
+    bool had_msix = has_msix(dev);
+
+    for (uint32_t i = 0; i < access->count; i++) {
+        uint8_t *byte = &dev->pci_config[access->offset + i];
+        uint8_t bits = writable_bits(dev, access->offset + i);
+
+        *byte = (*byte & ~bits) | (data[i] & bits);
+    }
+
+    /* A kernel that starts by kexec disables MSI-X when it scans the bus.  Its
+     * driver sets Bus Master Enable before it first writes a register, which
+     * must not give the old kernel's objects their memory back. */
+    if (dev->active && had_msix && !has_msix(dev)) {
+        vm_device_reset(dev);
+    }
+    if (was_master != is_master(dev)) {
+        interrupt_set_master(&dev->interrupts, !was_master);
+        guest_memory_set_master(&dev->memory, dev->core, !was_master);
+    }
+}
+
 /* Registers. */
 
 /* The driver has told where its shared region is.  A driver that starts while
@@ -241,12 +280,7 @@ pci_write(void *dev_, const struct vfu_access *access, const uint8_t *data)
     uint32_t value = 0;
 
     if (access->region == VFIO_PCI_CONFIG_REGION_INDEX) {
-        for (uint32_t i = 0; i < access->count; i++) {
-            uint8_t *byte = &dev->pci_config[access->offset + i];
-            uint8_t bits = writable_bits(dev, access->offset + i);
-
-            *byte = (*byte & ~bits) | (data[i] & bits);
-        }
+        write_config(dev, access, data);
     } else if (access->count == sizeof value) {
         memcpy(&value, data, sizeof value);
         if (access->region == ABI_BAR_UAR) {

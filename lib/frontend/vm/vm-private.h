@@ -145,7 +145,9 @@ struct vm_interrupts {
     pthread_mutex_t lock;       /* Guards all members. */
     int fds[ABI_N_VECTORS];     /* QEMU's eventfds; -1: none. */
     uint32_t mask;              /* The IMR register. */
-    uint32_t held;              /* Vectors that were raised while masked. */
+    bool master;                /* Bus Master Enable is set. */
+    uint32_t held;              /* Vectors that were raised while masked, or
+                                 * without 'master'. */
     uint32_t causes;            /* The ICR register. */
     struct vm_event_ring async, cq;
     uint64_t deferred[VM_MAX_QUEUES / 64];      /* CQs whose notification
@@ -322,6 +324,7 @@ int interrupt_activate(struct vm_device *);
 void interrupt_reset(struct vm_interrupts *);
 void interrupt_set_fd(struct vm_interrupts *, unsigned int vector, int fd);
 void interrupt_set_mask(struct vm_interrupts *, uint32_t mask);
+void interrupt_set_master(struct vm_interrupts *, bool master);
 uint32_t interrupt_take_causes(struct vm_interrupts *);
 void interrupt_respond(struct vm_interrupts *);
 void interrupt_event(struct vm_device *, enum device_event, uint32_t info);

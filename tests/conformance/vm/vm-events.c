@@ -148,6 +148,29 @@ test_guest_masks_interrupts(void)
     REQUIRE(n_raised(&r, ABI_VECTOR_CQ) == 1);
 }
 
+/* The same for Bus Master Enable. */
+static void
+test_guest_interrupts_need_bus_master(void)
+{
+    struct arena r;
+    struct drv_pd pd;
+    struct drv_cq cq;
+    struct drv_qp qp;
+
+    REQUIRE(arena_open(&r) && connect_kernel(&r, 4, &pd, &cq, &qp));
+    conf_vm_stop_interrupts(r.vm);
+    REQUIRE(!vm_client_write32(&r.driver->client, ABI_BAR_REGS, ABI_REG_IMR,
+                               UINT32_MAX));
+    REQUIRE(!vm_driver_arm(&cq, false) && post_batch(&qp, 1));
+    REQUIRE(fills_to(&r.driver->notice_ring, 1));
+    REQUIRE(!vm_driver_set_master(r.driver, false));
+    REQUIRE(!vm_client_write32(&r.driver->client, ABI_BAR_REGS, ABI_REG_IMR,
+                               0));
+    REQUIRE(!n_raised(&r, ABI_VECTOR_CQ));
+    REQUIRE(!vm_driver_set_master(r.driver, true));
+    REQUIRE(n_raised(&r, ABI_VECTOR_CQ) == 1);
+}
+
 /* A full CQ keeps its entries, reports an error and fails its QP. */
 static void
 test_guest_never_polls(void)
@@ -234,6 +257,7 @@ const struct conf_case vm_event_cases[] = {
     CASE(test_guest_one_interrupt_per_batch, ON_ANY_VM),
     CASE(test_guest_program_doorbells, ON_ANY_VM),
     CASE(test_guest_masks_interrupts, ON_VM),
+    CASE(test_guest_interrupts_need_bus_master, ON_VM),
     CASE(test_guest_never_polls, ON_VM),
     CASE(test_guest_never_reads_notices, ON_VM),
     CASE(test_guest_never_reads_events, ON_VM),

@@ -2,8 +2,9 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* A VM's memory goes away: by DMA_UNMAP, a reset, the end of QEMU or a file
- * that shrinks, each under traffic; or it was never shared. */
+/* A VM's memory goes away: by DMA_UNMAP, Bus Master Enable, a reset, the end
+ * of QEMU or a file that shrinks, each under traffic; or it was never
+ * shared. */
 
 #include <errno.h>
 #include <fcntl.h>
@@ -165,6 +166,12 @@ remove_driver(struct arena *r)
 }
 
 static bool
+clear_master(struct arena *r)
+{
+    return !vm_driver_set_master(r->driver, false);
+}
+
+static bool
 kill_qemu(struct arena *r)
 {
     return !shutdown(r->driver->client.fd, SHUT_RDWR)
@@ -199,6 +206,85 @@ test_guest_rmmod_under_traffic(void)
 
     REQUIRE(is_left_alone(&r, remove_driver));
     REQUIRE(starts_again(&r));
+}
+
+static void
+test_guest_kexec_under_traffic(void)
+{
+    struct arena r;
+
+    REQUIRE(is_left_alone(&r, clear_master));
+    REQUIRE(!vm_driver_set_msix(r.driver, false));
+    REQUIRE(starts_again(&r));
+}
+
+/* Returns true if a WRITE of the peer, which has worked before 'revoke', fails
+ * after it and changes no byte.  The connection is idle in between, so the
+ * peer keeps what it knows of the guest's region. */
+static bool
+stops_idle_peer(struct arena *r, bool (*revoke)(struct arena *))
+{
+    const struct conf_pair *p = &r->p;
+
+    if (!arena_open(r)) {
+        return false;
+    }
+    uint32_t rkey = p->a->mr->key;
+    conf_fill(p->b->buf, TRANSFER_SIZE, 1);
+    for (int i = 0; i < 3; i++) {
+        if (conf_write(p->qb, 1, p->b->buf, TRANSFER_SIZE, p->a, p->a->buf)
+            || !conf_expect(p->b, 1, WC_SUCCESS)) {
+            return false;
+        }
+    }
+    conf_vm_stop_interrupts(r->vm);
+    p->a->deaf = true;
+    conf_fill(p->b->buf, TRANSFER_SIZE, 2);
+    return revoke(r) && peer_gets_error(r, rkey)
+           && conf_is_filled(p->a->buf, TRANSFER_SIZE, 1);
+}
+
+static void
+test_guest_is_no_bus_master(void)
+{
+    struct arena r;
+
+    REQUIRE(stops_idle_peer(&r, clear_master));
+    REQUIRE(vm_driver_destroy(r.driver, ABI_CREATE_PD, 0) == EREMOTEIO);
+    REQUIRE(arena_witness_works(&r));
+}
+
+/* What two kernels do up to the new driver's first write to a register. */
+static bool
+kexec_and_load_driver(struct arena *r)
+{
+    return clear_master(r) && !vm_driver_set_msix(r->driver, false)
+           && !vm_driver_set_master(r->driver, true);
+}
+
+static void
+test_guest_is_bus_master_after_kexec(void)
+{
+    struct arena r;
+
+    REQUIRE(stops_idle_peer(&r, kexec_and_load_driver));
+    REQUIRE(starts_again(&r));
+}
+
+/* A guest that suspends to idle finds its connections again. */
+static void
+test_guest_is_bus_master_again(void)
+{
+    struct arena r;
+
+    REQUIRE(arena_open(&r));
+    REQUIRE(clear_master(&r));
+    REQUIRE(unmap_banks(&r) && !vm_driver_map_bank(r.driver, 0)
+            && !vm_driver_map_bank(r.driver, 1));
+    REQUIRE(vm_driver_destroy(r.driver, ABI_CREATE_PD, 0) == EREMOTEIO);
+    REQUIRE(!vm_driver_set_master(r.driver, true));
+    conf_fill(r.p.a->buf, 64, 9);
+    REQUIRE(conf_roundtrip(&r.p) && conf_is_filled(r.p.b->buf, 64, 9));
 }
 
 static void
@@ -301,6 +387,10 @@ const struct conf_case vm_memory_cases[] = {
     CASE(test_guest_unmap_under_traffic, ON_ANY_VM),
     CASE(test_guest_reboot_under_traffic, ON_ANY_VM),
     CASE(test_guest_rmmod_under_traffic, ON_ANY_VM),
+    CASE(test_guest_kexec_under_traffic, ON_ANY_VM),
+    CASE(test_guest_is_no_bus_master, ON_ANY_VM),
+    CASE(test_guest_is_bus_master_after_kexec, ON_ANY_VM),
+    CASE(test_guest_is_bus_master_again, ON_ANY_VM),
     CASE(test_guest_killed_under_traffic, ON_ANY_VM),
     CASE(test_guest_memory_comes_back, ON_VM),
     CASE(test_guest_file_shrinks, ON_ANY_VM),
