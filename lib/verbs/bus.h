@@ -55,6 +55,10 @@ struct bus_map {
 
 struct bus {
     const struct bus_map *_Atomic map;  /* Never NULL. */
+
+    /* Is told when bus_piece_at() finds nothing at 'addr'; may be NULL.  Any
+     * lock may be held: must not block nor call back. */
+    void (*missed)(const struct bus *, uint64_t addr);
 };
 
 /* Returns the range of 'map' that has 'addr', or NULL. */
@@ -92,6 +96,9 @@ bus_piece_at(const struct bus *bus, uint64_t addr, size_t length, bool write,
     const struct bus_range *range = bus_range_at(map, addr);
 
     if (!range || (write && !range->writable)) {
+        if (!range && bus->missed) {
+            bus->missed(bus, addr);
+        }
         return 0;
     }
     uint64_t offset = addr - range->addr;
