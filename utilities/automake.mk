@@ -36,6 +36,8 @@ utilities_pvrdma_vm_SOURCES = \
 	utilities/vm/confine.h \
 	utilities/vm/identity.c \
 	utilities/vm/identity.h \
+	utilities/vm/inspector.c \
+	utilities/vm/inspector.h \
 	utilities/vm/listener.c \
 	utilities/vm/listener.h \
 	utilities/vm/print.c \

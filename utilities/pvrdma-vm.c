@@ -30,6 +30,7 @@
 #include "verbs/device.h"
 #include "vm/confine.h"
 #include "vm/identity.h"
+#include "vm/inspector.h"
 #include "vm/listener.h"
 #include "vm/print.h"
 #include "vm/providers.h"
@@ -358,7 +359,8 @@ log_device_line(void *aux, const char *line)
 static int
 try_open_device(void)
 {
-    static struct vm_config config = { .log = log_device_line };
+    static struct vm_config config = { .look_up_sharing = inspector_ask,
+                                       .log = log_device_line };
     struct vm_device *dev;
 
     config.port_dir = options.port_dir;
@@ -511,6 +513,8 @@ start(int *notify_fdp)
                      : "there is no user " DEFAULT_USER "; add it, or give "
                        "--user");
         }
+
+        inspector_start();
 
         /* The vfio-user socket is last: scripts wait for that one. */
         atexit(close_listeners);

@@ -82,6 +82,13 @@ static const char *const hca_optional_calls[] = {
     "inotify_init1", "shmget",
 };
 
+/* All that the inspector calls, but for opening and mapping. */
+static const char *const inspector_calls[] = {
+    "brk", "close", "exit_group", "fstat", "fstat64", "fstatat64", "getpid",
+    "getrandom", "getsockopt", "gettid", "munmap", "newfstatat", "read",
+    "recvmsg", "restart_syscall", "statx", "write",
+};
+
 /* What a sanitizer's runtime needs to set up threads, to symbolize a report
  * and to stop the threads for its leak check. */
 static const char *const sanitizer_calls[] = {
@@ -205,22 +212,32 @@ allow_hca_calls(scmp_filter_ctx filter)
     add(filter, SCMP_ACT_ALLOW, "prlimit64", 2, memlock);
 }
 
-static void
-confine_calls(bool hca)
+/* Returns a filter that allows the 'n' 'calls'. */
+static scmp_filter_ctx
+create_filter(const char *const calls[], size_t n)
 {
     scmp_filter_ctx filter = seccomp_init(SCMP_ACT_TRAP);
-    const uint32_t pid = getpid();
 
     if (!filter) {
         fatal(tool_failure, "seccomp filter: the kernel does not support it; "
               "use one with CONFIG_SECCOMP_FILTER");
     }
-    for (size_t i = 0; i < N_ELEMENTS(plain_calls); i++) {
-        add(filter, SCMP_ACT_ALLOW, plain_calls[i], 0, NULL);
+    for (size_t i = 0; i < n; i++) {
+        add(filter, SCMP_ACT_ALLOW, calls[i], 0, NULL);
     }
     for (size_t i = 0; SYS_SANITIZED && i < N_ELEMENTS(sanitizer_calls); i++) {
         add(filter, SCMP_ACT_ALLOW, sanitizer_calls[i], 0, NULL);
     }
+    return filter;
+}
+
+static void
+confine_calls(bool hca)
+{
+    scmp_filter_ctx filter = create_filter(plain_calls,
+                                           N_ELEMENTS(plain_calls));
+    const uint32_t pid = getpid();
+
     for (size_t i = 0; i < N_ELEMENTS(rules); i++) {
         add_rule(filter, rules[i]);
     }
@@ -372,4 +389,22 @@ confine_process(const char *socket_path, bool hca)
     }
     confine_files(socket_path, hca);
     confine_calls(hca);
+}
+
+/* Confines the process of inspector.h for good, or exits.  It can open files
+ * only for reading.  Landlock would hide QEMU's mappings. */
+void
+confine_inspector(void)
+{
+    /* A sanitizer's allocator makes any of the device's calls. */
+    scmp_filter_ctx filter
+        = SYS_SANITIZED ? create_filter(plain_calls, N_ELEMENTS(plain_calls))
+          : create_filter(inspector_calls, N_ELEMENTS(inspector_calls));
+    const uint32_t changing = O_ACCMODE | O_CREAT | O_TRUNC;
+
+    add_rule(filter, (struct rule) { "openat", 2, changing, O_RDONLY });
+    add_rule(filter, (struct rule) { "mmap", 2, PROT_EXEC, 0 });
+    add_rule(filter, (struct rule) { "mmap2", 2, PROT_EXEC, 0 });
+    check(seccomp_load(filter), "load");        /* Sets no_new_privs. */
+    seccomp_release(filter);
 }

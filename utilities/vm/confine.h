@@ -26,5 +26,6 @@
 
 bool confine_can_allow_hca(void);
 void confine_process(const char *socket_path, bool hca);
+void confine_inspector(void);
 
 #endif /* utilities/vm/confine.h */

@@ -20,6 +20,8 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/nic.h \
 	lib/frontend/vm/pci.c \
 	lib/frontend/vm/poller.c \
+	lib/frontend/vm/ram-sharing.c \
+	lib/frontend/vm/ram-sharing.h \
 	lib/frontend/vm/vfio-user-msg.h \
 	lib/frontend/vm/vfio-user.c \
 	lib/frontend/vm/vfio-user.h \

@@ -13,7 +13,9 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "base/list.h"
 #include "frontend/vm/abi.h"
+#include "frontend/vm/vfio-user-msg.h"
 #include "verbs/device.h"
 
 static size_t
@@ -82,6 +84,20 @@ file_at(struct guest_memory *memory, const void *p)
         }
     }
     return NULL;
+}
+
+/* Returns the file of 'range', or NULL. */
+static struct guest_file *
+file_of(const struct bus_range *range)
+{
+    return range->file ? LIST_ELEMENT(range->file, struct guest_file, shared)
+                       : NULL;
+}
+
+static enum ram_sharing
+sharing_of(const struct bus_range *range)
+{
+    return range->file ? file_of(range)->sharing : RAM_PRIVATE;
 }
 
 /* Returns the size of the pages in which the file 'fd' can be mapped. */
@@ -177,8 +193,10 @@ publish(struct guest_memory *memory, struct device *device, uint64_t gone_addr,
 
     if (map) {
         for (size_t i = 0; i < all->n_ranges; i++) {
-            map->ranges[map->n_ranges++] = all->ranges[i];
-            map->size += all->ranges[i].size;
+            if (sharing_of(&all->ranges[i]) == RAM_SHARED) {
+                map->ranges[map->n_ranges++] = all->ranges[i];
+                map->size += all->ranges[i].size;
+            }
         }
     } else if (old == memory->empty) {
         return;
@@ -209,16 +227,21 @@ guest_memory_set_master(struct guest_memory *memory, struct device *device,
     publish(memory, device, 0, 0);
 }
 
-/* Maps 'size' bytes of 'fd', from 'offset' on, at bus address 'addr'.  'fd'
- * stays the caller's.
+/* Adds the range 'guest' of 'fd', which stays the caller's.  ROM and RAM
+ * without a file come with -1.  Calls 'look_up' with 'aux' for a new file.
  *
  * Returns 0; EINVAL for a range that is not whole pages of a regular file;
  * EEXIST if it overlaps another; ENOSPC at the limits; or mmap()'s error. */
 int
 guest_memory_map(struct guest_memory *memory, struct device *device,
-                 uint64_t addr, uint64_t size, int fd, uint64_t offset,
-                 bool writable)
+                 const struct vfu_dma_map *guest, int fd,
+                 enum ram_sharing (*look_up)(void *aux, int fd), void *aux)
 {
+    const uint64_t addr = guest->addr;
+    const uint64_t size = guest->size;
+    const uint64_t offset = guest->offset;
+    struct bus_range range = { .addr = addr, .size = size,
+                               .writable = guest->flags & VFU_DMA_WRITE };
     struct bus_map *all = memory->all;
 
     if (!size || addr + size < addr || offset + size < offset
@@ -238,22 +261,29 @@ guest_memory_map(struct guest_memory *memory, struct device *device,
     }
     memory->all = all;
 
-    struct guest_file *file = open_file(memory, fd, offset + size, writable);
-    if (!file) {
-        return errno;
+    if (fd >= 0) {
+        struct guest_file *file = open_file(memory, fd, offset + size,
+                                            range.writable);
+        if (!file) {
+            return errno;
+        }
+        if (!file->n_ranges++) {
+            file->sharing = file->st_dev == memory->proven_dev
+                            && file->st_ino == memory->proven_ino
+                            ? RAM_SHARED : look_up(aux, fd);
+        }
+        range.base = file->base + offset;
+        range.file = &file->shared;
     }
-    file->n_ranges++;
     memmove(all->ranges + at + 1, all->ranges + at,
             (all->n_ranges++ - at) * sizeof all->ranges[0]);
-    all->ranges[at] = (struct bus_range) { addr, size, file->base + offset,
-                                           writable, &file->shared };
+    all->ranges[at] = range;
     publish(memory, device, 0, 0);
     return 0;
 }
 
-/* Removes the ranges inside the 'size' bytes at 'addr'.  There may be none:
- * memory that is not shared has no range.  On return no thread accesses them,
- * and no HCA has them pinned.
+/* Removes the ranges inside the 'size' bytes at 'addr'.  On return no thread
+ * accesses them, and no HCA has them pinned.
  *
  * Returns 0, or EINVAL if a range would be cut. */
 int
@@ -273,7 +303,9 @@ guest_memory_unmap(struct guest_memory *memory, struct device *device,
         return 0;
     }
     for (size_t i = first; i < last; i++) {
-        file_at(memory, all->ranges[i].base)->n_ranges--;
+        if (all->ranges[i].file) {
+            file_of(&all->ranges[i])->n_ranges--;
+        }
     }
     memmove(all->ranges + first, all->ranges + last,
             (all->n_ranges - last) * sizeof all->ranges[0]);
@@ -286,6 +318,37 @@ guest_memory_unmap(struct guest_memory *memory, struct device *device,
         }
     }
     return 0;
+}
+
+/* The guest has just stored a byte other than zero at 'addr'.  If the file
+ * there has one too, it is taken for shared. */
+void
+guest_memory_prove(struct guest_memory *memory, struct device *device,
+                   uint64_t addr)
+{
+    const struct bus_range *range = bus_range_at(memory->all, addr);
+
+    if (memory->master && range && sharing_of(range) == RAM_UNKNOWN
+        && range->base[addr - range->addr]) {
+        struct guest_file *file = file_of(range);
+
+        file->sharing = RAM_SHARED;
+        memory->proven_dev = file->st_dev;
+        memory->proven_ino = file->st_ino;
+        publish(memory, device, 0, 0);
+    }
+}
+
+/* Returns true if the guest has RAM at 'addr' that is not known to be shared,
+ * and then stores what is known of it in '*sharingp'. */
+bool
+guest_memory_is_withheld(const struct guest_memory *memory, uint64_t addr,
+                         enum ram_sharing *sharingp)
+{
+    const struct bus_range *range = bus_range_at(memory->all, addr);
+
+    *sharingp = range && range->writable ? sharing_of(range) : RAM_SHARED;
+    return *sharingp != RAM_SHARED;
 }
 
 static bool
@@ -372,11 +435,13 @@ guest_memory_write(const struct bus *bus, uint64_t addr, const void *src,
 
 /* Copies the first 'n_pages' <= ABI_MAX_PAGES addresses of the page directory
  * at 'directory' to 'pages'.  Returns false if a table is not mapped or an
- * address is not a page's. */
+ * address is not a page's.  A page that is not on the bus counts as a miss
+ * now, since rings and HCAs do not report theirs. */
 bool
 guest_memory_read_pages(const struct bus *bus, uint64_t directory,
                         uint32_t n_pages, uint64_t pages[])
 {
+    _Atomic uint32_t hint = 0;
     uint64_t all_bits = 0;
 
     for (uint32_t i = 0; i < n_pages; i += ABI_TABLE_PAGES) {
@@ -392,6 +457,9 @@ guest_memory_read_pages(const struct bus *bus, uint64_t directory,
     }
     for (uint32_t i = 0; i < n_pages; i++) {
         all_bits |= pages[i];
+        if (!bus_find(bus, &hint, pages[i], false)) {
+            bus->missed(bus, pages[i]);
+        }
     }
     return all_bits % ABI_PAGE_SIZE == 0;
 }

@@ -11,8 +11,9 @@
  * a virtual IOMMU that is one message for each page, so each file is mapped
  * once, whole, and the ranges point into that mapping.
  *
- * The bus has those ranges only while the function is a bus master.  To its
- * readers, the end of that looks like a DMA_UNMAP of everything.
+ * The bus has only the ranges whose file is known to be shared with the guest,
+ * and only while the function is a bus master.  To its readers, the end of
+ * that looks like a DMA_UNMAP of everything.
  *
  * Place: the device feeds it DMA_MAP and DMA_UNMAP.  Rings, commands and the
  * core's regions read 'bus'.
@@ -27,12 +28,14 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "frontend/vm/ram-sharing.h"
 #include "verbs/bus.h"
 
 #define GUEST_MEMORY_MAX_FILES 512
 #define GUEST_MEMORY_MAX_RANGES 65535
 
 struct device;
+struct vfu_dma_map;
 
 /* The mapping of one file. */
 struct guest_file {
@@ -41,28 +44,37 @@ struct guest_file {
     dev_t st_dev;               /* The file system... */
     ino_t st_ino;               /* ...and the file in it. */
     bool writable;              /* The mapping allows writes. */
+    enum ram_sharing sharing;   /* How QEMU maps it. */
     struct bus_file shared;     /* For the ranges; owns its descriptor. */
-    size_t n_ranges;            /* Ranges of the bus that point into it. */
+    size_t n_ranges;            /* Ranges that point into it. */
 };
 
 struct guest_memory {
     struct bus bus;             /* What the device may access. */
-    struct bus_map *all;        /* What QEMU has mapped. */
+    struct bus_map *all;        /* What QEMU has mapped.  A range that came
+                                 * without a descriptor has no 'file'. */
     struct bus_map *empty;      /* For 'bus'; taking memory away cannot wait
                                  * for an allocation to succeed. */
     bool master;                /* Bus Master Enable is set. */
     struct guest_file files[GUEST_MEMORY_MAX_FILES];
+    dev_t proven_dev;           /* The file of guest_memory_prove()... */
+    ino_t proven_ino;           /* ...which QEMU may unmap and map again. */
     _Atomic bool shrunk;        /* An access went past the end of a file. */
 };
 
 int guest_memory_init(struct guest_memory *);
 void guest_memory_uninit(struct guest_memory *);
 
-int guest_memory_map(struct guest_memory *, struct device *, uint64_t addr,
-                     uint64_t size, int fd, uint64_t offset, bool writable);
+int guest_memory_map(struct guest_memory *, struct device *,
+                     const struct vfu_dma_map *, int fd,
+                     enum ram_sharing (*look_up)(void *aux, int fd),
+                     void *aux);
 int guest_memory_unmap(struct guest_memory *, struct device *, uint64_t addr,
                        uint64_t size);
 void guest_memory_set_master(struct guest_memory *, struct device *, bool);
+void guest_memory_prove(struct guest_memory *, struct device *, uint64_t addr);
+bool guest_memory_is_withheld(const struct guest_memory *, uint64_t addr,
+                              enum ram_sharing *);
 bool guest_memory_fault(struct guest_memory *, const void *);
 
 bool guest_memory_read(const struct bus *, uint64_t addr, void *, size_t);

@@ -8,7 +8,6 @@
  * vector. */
 
 #include <errno.h>
-#include <inttypes.h>
 #include <linux/pci_regs.h>
 #include <string.h>
 
@@ -111,24 +110,18 @@ static void
 publish_caps(struct vm_device *dev)
 {
     uint64_t addr = dev->shared_addr;
-    struct abi_shared guest_shared;
 
     if (dev->active) {
         vm_device_reset(dev);
         dev->shared_addr = addr;
     }
 
-    /* QEMU also sends the file of RAM that it maps privately.  That file lacks
-     * the version that the driver has just stored. */
+    guest_memory_prove(&dev->memory, dev->core,
+                       addr + offsetof(struct abi_shared, driver_version));
     if (!guest_memory_write(&dev->memory.bus,
                             addr + offsetof(struct abi_shared, caps),
-                            &dev->caps, sizeof dev->caps)
-        || !guest_memory_read(&dev->memory.bus, addr, &guest_shared,
-                              sizeof guest_shared)
-        || !guest_shared.driver_version) {
-        vm_device_log(dev, "the guest's memory at %#"PRIx64" is not shared; "
-                      "give QEMU -object memory-backend-memfd,share=on and "
-                      "-machine memory-backend, as --print qemu shows", addr);
+                            &dev->caps, sizeof dev->caps)) {
+        vm_port_explain_miss(dev, addr);
     }
 }
 
@@ -292,24 +285,33 @@ pci_write(void *dev_, const struct vfu_access *access, const uint8_t *data)
     return 0;
 }
 
-/* ROM and RAM that is not shared come without a descriptor, and stay holes. */
+static enum ram_sharing
+look_up_sharing(void *dev_, int fd)
+{
+    const struct vm_device *dev = dev_;
+
+    return dev->config.look_up_sharing
+           ? dev->config.look_up_sharing(dev->server.fd, fd)
+           : ram_sharing_look_up(dev->server.fd, fd);
+}
+
 static int
 pci_dma_map(void *dev_, const struct vfu_dma_map *map, int fd)
 {
     struct vm_device *dev = dev_;
 
-    return fd < 0 ? 0
-                  : guest_memory_map(&dev->memory, dev->core, map->addr,
-                                     map->size, fd, map->offset,
-                                     map->flags & VFU_DMA_WRITE);
+    return guest_memory_map(&dev->memory, dev->core, map, fd, look_up_sharing,
+                            dev);
 }
 
 static int
 pci_dma_unmap(void *dev_, uint64_t addr, uint64_t size)
 {
     struct vm_device *dev = dev_;
+    int error = guest_memory_unmap(&dev->memory, dev->core, addr, size);
 
-    return guest_memory_unmap(&dev->memory, dev->core, addr, size);
+    vm_port_review_ram(dev);
+    return error;
 }
 
 static void

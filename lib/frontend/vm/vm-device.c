@@ -113,6 +113,17 @@ handle_hca_problem(void *dev_, const char *text)
     }
 }
 
+static void
+handle_miss(const struct bus *bus, uint64_t addr)
+{
+    struct vm_device *dev = LIST_ELEMENT(bus, struct vm_device, memory.bus);
+
+    atomic_store(&dev->missed_addr, addr);
+    if (!atomic_exchange(&dev->missed, true)) {
+        vm_device_wake(dev);
+    }
+}
+
 static const struct device_ops core_ops = {
     .event = handle_event,
     .cm = gsi_handle_message,
@@ -191,6 +202,7 @@ vm_device_open(const struct vm_config *config, struct vm_device **devp)
         return ENOMEM;
     }
     dev->config = *config;
+    dev->memory.bus.missed = handle_miss;
     pthread_mutex_init(&dev->lock, NULL);
     pthread_mutex_init(&dev->misc_lock, NULL);
     id_table_init(&dev->qps_by_qpn);
@@ -309,6 +321,9 @@ run_woken(struct vm_device *dev)
         vm_device_log(dev, "a file of the guest's memory has shrunk; closing "
                       "the connection (a memory-backend-memfd cannot)");
         return EFAULT;
+    }
+    if (atomic_exchange(&dev->missed, false)) {
+        vm_port_explain_miss(dev, atomic_load(&dev->missed_addr));
     }
     if (atomic_exchange(&dev->gids_changed, false)) {
         vm_port_map_gids(dev);

@@ -27,12 +27,17 @@
 
 #include <stdbool.h>
 
+#include "frontend/vm/ram-sharing.h"
+
 struct vm_device;
 
 struct vm_config {
     const char *port_dir;       /* Directory of the port's socket. */
     bool polled;                /* Poll the rings instead of trapping the
                                  * doorbells of the guest's programs. */
+
+    /* For a process that cannot call ram_sharing_look_up() itself, or NULL. */
+    ram_sharing_func *look_up_sharing;
 
     /* Takes a line for the operator, without a newline.  Any thread may call
      * it; the device limits the rate. */

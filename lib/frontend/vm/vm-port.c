@@ -9,6 +9,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -101,15 +102,58 @@ void
 vm_port_report(struct vm_device *dev)
 {
     char hca[VM_PROBLEM_SIZE];
-    char both[2 * VM_PROBLEM_SIZE + 2];
+    const char *const problems[] = { dev->ram_problem, hca, dev->gid_problem };
+    char all[3 * (VM_PROBLEM_SIZE + 2)] = "";
 
     pthread_mutex_lock(&dev->misc_lock);
     memcpy(hca, dev->hca_problem, sizeof hca);
     pthread_mutex_unlock(&dev->misc_lock);
 
-    snprintf(both, sizeof both, "%s%s%s", hca,
-             hca[0] && dev->gid_problem[0] ? ". " : "", dev->gid_problem);
-    device_report_vm(dev->core, dev->common_version, both);
+    for (size_t i = 0; i < sizeof problems / sizeof problems[0]; i++) {
+        size_t n = strlen(all);
+
+        snprintf(all + n, sizeof all - n, "%s%s",
+                 n && problems[i][0] ? ". " : "", problems[i]);
+    }
+    device_report_vm(dev->core, dev->common_version, all);
+}
+
+/* An access to bus address 'addr' has failed.  If the guest has RAM there,
+ * tells the operator why, once for as long as that RAM stays. */
+void
+vm_port_explain_miss(struct vm_device *dev, uint64_t addr)
+{
+    enum ram_sharing sharing = RAM_SHARED;
+
+    if (dev->ram_problem[0]
+        || !guest_memory_is_withheld(&dev->memory, addr, &sharing)) {
+        return;
+    }
+    dev->withheld_addr = addr;
+    snprintf(dev->ram_problem, sizeof dev->ram_problem,
+             "RDMA to the guest's memory at %#"PRIx64" fails: %s", addr,
+             sharing == RAM_PRIVATE
+             ? "it is not shared; give QEMU all RAM, DIMMs too, as "
+               "memory-backend-memfd or memory-backend-file with share=on"
+             : "it needs share=on, and QEMU's mappings are out of sight; run "
+               "pvrdma-vm in QEMU's PID namespace, as its user or with "
+               "CAP_SYS_PTRACE");
+    vm_device_log(dev, "%s", dev->ram_problem);
+    vm_port_report(dev);
+}
+
+/* Withdraws that report if its RAM is gone. */
+void
+vm_port_review_ram(struct vm_device *dev)
+{
+    enum ram_sharing unused = RAM_SHARED;
+
+    if (dev->ram_problem[0]
+        && !guest_memory_is_withheld(&dev->memory, dev->withheld_addr,
+                                     &unused)) {
+        dev->ram_problem[0] = '\0';
+        vm_port_report(dev);
+    }
 }
 
 /* Returns the index of 'gid' at the port, or VM_NO_GID. */

@@ -209,7 +209,13 @@ struct vm_device {
     uint8_t refused_gid[16];    /* The last that the port lacked... */
     char gid_problem[VM_PROBLEM_SIZE];  /* ...in words, or empty. */
 
+    /* RAM that the guest has used and the device may not. */
+    uint64_t withheld_addr;     /* A bus address in it... */
+    char ram_problem[VM_PROBLEM_SIZE];  /* ...in words, or empty. */
+
     /* Work that other threads leave to the main loop. */
+    _Atomic bool missed;        /* An access found nothing on the bus... */
+    _Atomic uint64_t missed_addr;       /* ...at this address. */
     _Atomic bool gids_changed;  /* The port's GIDs. */
     _Atomic bool hca_changed;   /* 'hca_problem'. */
     _Atomic bool rings_broken;  /* Some QP is 'broken'. */
@@ -256,6 +262,8 @@ void command_cancel(struct vm_device *);
 void vm_port_init(struct vm_device *);
 void vm_port_reset(struct vm_device *);
 void vm_port_report(struct vm_device *);
+void vm_port_explain_miss(struct vm_device *, uint64_t addr);
+void vm_port_review_ram(struct vm_device *);
 void vm_port_map_gids(struct vm_device *);
 int vm_port_query(struct vm_device *);
 int vm_port_query_pkey(struct vm_device *);

@@ -8,6 +8,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <string.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -383,6 +385,112 @@ test_guest_ram_is_not_shared(void)
     }
 }
 
+#define DIMM_SIZE (4 * PAGE)
+
+enum backend { SHARED_FILE, PRIVATE_FILE, NO_FILE };
+
+/* Plugs RAM in at ARENA_HOLE.  Returns the guest's view of it, or NULL. */
+static uint8_t *
+plug_dimm(struct arena *r, enum backend backend)
+{
+    int fd = memfd_create("dimm", MFD_CLOEXEC);
+    void *p = ftruncate(fd, DIMM_SIZE) ? MAP_FAILED
+              : mmap(NULL, DIMM_SIZE, PROT_READ | PROT_WRITE,
+                     backend == SHARED_FILE ? MAP_SHARED : MAP_PRIVATE, fd, 0);
+    int error = vm_client_dma_map(&r->driver->client,
+                                  backend == NO_FILE ? -1 : fd, 0, ARENA_HOLE,
+                                  DIMM_SIZE, VFU_DMA_READ | VFU_DMA_WRITE);
+
+    close(fd);
+    return error || p == MAP_FAILED ? NULL : p;
+}
+
+/* The guest's kernel sends all of 'dimm' by its DMA region.  Returns the
+ * status, or -1 if a success did not deliver the data. */
+static int
+send_from_dimm(struct arena *r, uint8_t *dimm)
+{
+    struct drv_pd pd;
+    struct drv_mr dma;
+    struct wc wc;
+
+    conf_fill(dimm, DIMM_SIZE, 3);
+    if (vm_driver_create_pd(&r->driver->kernel, &pd)
+        || vm_driver_create_dma_mr(&pd, &dma) || !arena_reconnect(r, &pd, NULL)
+        || conf_recv(r->p.qb, 1, r->p.b->buf, DIMM_SIZE)
+        || conf_post(r->p.qa, &(struct conf_wr) {
+               .opcode = WR_SEND, .flags = WR_SIGNALED, .n_sge = 1,
+               .sge = { { ARENA_HOLE, DIMM_SIZE, dma.lkey } } })
+        || !conf_wait(r->p.a, &wc, conf_ms(2000))) {
+        return -1;
+    }
+    return wc.status || (conf_expect(r->p.b, 1, WC_SUCCESS)
+                         && conf_is_filled(r->p.b->buf, DIMM_SIZE, 3))
+           ? (int) wc.status : -1;
+}
+
+/* The same for the peer's WRITE to a program's region in 'dimm'. */
+static int
+write_to_dimm(struct arena *r, uint8_t *dimm)
+{
+    const uint64_t pages[] = { ARENA_HOLE, ARENA_HOLE + PAGE,
+                               ARENA_HOLE + 2 * PAGE, ARENA_HOLE + 3 * PAGE };
+    const struct abi_command command = {
+        .opcode = ABI_CREATE_MR,
+        .create_mr = { .length = DIMM_SIZE, .pd = r->vm->pd.handle,
+                       .directory = vm_ram_directory(&r->driver->ram, pages,
+                                                     N_OF(pages))->pages[0],
+                       .n_pages = N_OF(pages),
+                       .access = ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE },
+    };
+    struct abi_response response;
+    struct wc wc;
+
+    memset(dimm, 0, DIMM_SIZE);
+    conf_fill(r->p.b->buf, DIMM_SIZE, 4);
+    if (vm_driver_command(r->driver, &command, &response)
+        || conf_post(r->p.qb, &(struct conf_wr) {
+               .opcode = WR_RDMA_WRITE, .flags = WR_SIGNALED, .n_sge = 1,
+               .sge = { conf_sge(r->p.b, r->p.b->buf, DIMM_SIZE) },
+               .rkey = response.create_mr.rkey })
+        || !conf_wait(r->p.b, &wc, conf_ms(2000))) {
+        return -1;
+    }
+    return wc.status || conf_is_filled(dimm, DIMM_SIZE, 4) ? (int) wc.status
+                                                           : -1;
+}
+
+static void
+check_dimm(enum backend backend, int (*use)(struct arena *, uint8_t *))
+{
+    struct arena r;
+
+    REQUIRE(arena_open(&r));
+    uint8_t *dimm = plug_dimm(&r, backend);
+    REQUIRE(dimm);
+
+    /* Video memory has no file either, so only its use is cause for advice. */
+    CU_ASSERT(conf_roundtrip(&r.p));
+    CU_ASSERT(!vm_host_has_logged(r.vm->host, "share=on"));
+    int status = use(&r, dimm);
+    CU_ASSERT(backend == SHARED_FILE ? status == WC_SUCCESS : status > 0);
+    conf_state(r.p.qa);         /* The device logs before it answers. */
+    CU_ASSERT(vm_host_has_logged(r.vm->host, "share=on")
+              == (backend != SHARED_FILE));
+    munmap(dimm, DIMM_SIZE);
+}
+
+static void
+test_guest_dimm_must_be_shared(void)
+{
+    for (enum backend b = SHARED_FILE; b <= NO_FILE; b++) {
+        check_dimm(b, send_from_dimm);
+        conf_cleanup();
+        check_dimm(b, write_to_dimm);
+        conf_cleanup();
+    }
+}
+
 const struct conf_case vm_memory_cases[] = {
     CASE(test_guest_unmap_under_traffic, ON_ANY_VM),
     CASE(test_guest_reboot_under_traffic, ON_ANY_VM),
@@ -395,5 +503,6 @@ const struct conf_case vm_memory_cases[] = {
     CASE(test_guest_memory_comes_back, ON_VM),
     CASE(test_guest_file_shrinks, ON_ANY_VM),
     CASE(test_guest_ram_is_not_shared, ON_VM),
+    CASE(test_guest_dimm_must_be_shared, ON_ANY_VM),
     { 0 },
 };

@@ -4,39 +4,92 @@
 """Plays the neighbours of pvrdma-vm, for vm-program.at.
 
 usage: vm-program.py version SOCKET   prints the device's version register
+       vm-program.py ram SOCKET MAPPING BYTE COMMAND...
+                                      starts a driver in a file of BYTEs with a
+                                      shared, private or no MAPPING, prints
+                                      whether the device wrote to it, and runs
+                                      COMMAND
        vm-program.py notify SOCKET    prints one message to a service manager
        vm-program.py libvirt          prints QEMU's arguments in stdin's XML
 """
+import mmap
+import os
 import socket
 import struct
+import subprocess
 import sys
 import xml.etree.ElementTree
 
 HEADER = struct.Struct('<HHIII')
 VFIO_USER_VERSION = 1
+VFIO_USER_DMA_MAP = 2
 VFIO_USER_REGION_READ = 9
+VFIO_USER_REGION_WRITE = 10
 REGISTERS_BAR = 1
+CONFIG_REGION = 7
+PAGE = 4096
 TIMEOUT_S = 60
 
 
-def call(stream, command, body):
-    stream.write(HEADER.pack(1, command, HEADER.size + len(body), 0, 0) + body)
-    stream.flush()
-    _, _, size, _, error = HEADER.unpack(stream.read(HEADER.size))
-    assert not error, error
-    return stream.read(size - HEADER.size)
+class Client:
+    def __init__(self, path):
+        self.sock = socket.socket(socket.AF_UNIX)
+        self.sock.settimeout(TIMEOUT_S)
+        self.sock.connect(path)
+        self.stream = self.sock.makefile('rb')
+        self.call(VFIO_USER_VERSION,
+                  struct.pack('<HH', 0, 0) + b'{"capabilities":{}}\0')
+
+    def send(self, command, body, fds=()):
+        socket.send_fds(self.sock, [HEADER.pack(
+            1, command, HEADER.size + len(body), 0, 0) + body], fds)
+
+    def receive(self):
+        _, _, size, _, error = HEADER.unpack(self.stream.read(HEADER.size))
+        if error:
+            sys.exit(os.strerror(error))
+        return self.stream.read(size - HEADER.size)
+
+    def call(self, command, body, fds=()):
+        self.send(command, body, fds)
+        return self.receive()
+
+    def write(self, region, offset, value):
+        self.call(VFIO_USER_REGION_WRITE,
+                  struct.pack('<QIII', offset, region, 4, value))
+
+    def ask_version(self):
+        self.send(VFIO_USER_REGION_READ,
+                  struct.pack('<QII', 0, REGISTERS_BAR, 4))
+
+    def print_version(self):
+        print(struct.unpack('<I', self.receive()[-4:])[0], flush=True)
 
 
 def version(path):
-    with socket.socket(socket.AF_UNIX) as sock:
-        sock.settimeout(TIMEOUT_S)
-        sock.connect(path)
-        stream = sock.makefile('rwb')
-        call(stream, VFIO_USER_VERSION,
-             struct.pack('<HH', 0, 0) + b'{"capabilities":{}}\0')
-        reply = call(stream, VFIO_USER_REGION_READ,
-                     struct.pack('<QII', 0, REGISTERS_BAR, 4))
-        print(struct.unpack('<I', reply[-4:])[0])
+    client = Client(path)
+    client.ask_version()
+    client.print_version()
+
+
+def ram(path, mapping, byte, *command):
+    content = bytes([int(byte)]) * PAGE
+    with open('ram', 'w+b', buffering=0) as file:
+        file.write(content)
+        flags = {'shared': mmap.MAP_SHARED, 'private': mmap.MAP_PRIVATE}
+        with (mmap.mmap(file.fileno(), PAGE, flags[mapping])
+              if mapping in flags else mmap.mmap(-1, PAGE)):
+            client = Client(path)
+            client.call(VFIO_USER_DMA_MAP,
+                        struct.pack('<IIQQQ', 32, 3, 0, PAGE, PAGE),
+                        [file.fileno()])
+        client.write(CONFIG_REGION, 4, 6)       # Bus Master Enable.
+        client.write(REGISTERS_BAR, 4, PAGE)    # The shared region's address.
+        client.write(REGISTERS_BAR, 8, 0)
+        written = os.pread(file.fileno(), PAGE, 0) != content
+        print('written' if written else 'untouched', flush=True)
+    if command:
+        subprocess.run(command, check=True)
 
 
 def notify(path):
@@ -53,5 +106,5 @@ def libvirt():
 
 
 if __name__ == '__main__':
-    {'version': version, 'notify': notify,
+    {'version': version, 'ram': ram, 'notify': notify,
      'libvirt': libvirt}[sys.argv[1]](*sys.argv[2:])

@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "vm/inspector.h"
+
+#include <errno.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "tool.h"
+#include "vm/confine.h"
+
+/* One byte, with the client's socket and the file. */
+struct request {
+    uint8_t byte;
+    struct iovec iov;
+    struct msghdr msg;
+    _Alignas(struct cmsghdr) char control[CMSG_SPACE(2 * sizeof(int))];
+};
+
+/* The parent's end of the connection. */
+static int inspector_fd = -1;
+
+static void
+request_init(struct request *r)
+{
+    *r = (struct request) {
+        .iov = { &r->byte, sizeof r->byte },
+        .msg = { .msg_iov = &r->iov, .msg_iovlen = 1,
+                 .msg_control = r->control,
+                 .msg_controllen = sizeof r->control },
+    };
+}
+
+/* Answers one request on 'fd'.  Returns false if the parent is gone, or has
+ * sent anything else. */
+static bool
+answer(int fd)
+{
+    struct request r;
+    int fds[2];
+
+    request_init(&r);
+    const struct cmsghdr *c = recvmsg(fd, &r.msg, 0) > 0
+                              ? CMSG_FIRSTHDR(&r.msg) : NULL;
+    if (!c || c->cmsg_type != SCM_RIGHTS
+        || c->cmsg_len != CMSG_LEN(sizeof fds)) {
+        return false;
+    }
+    memcpy(fds, CMSG_DATA(c), sizeof fds);
+    uint8_t sharing = ram_sharing_look_up(fds[0], fds[1]);
+    close(fds[0]);
+    close(fds[1]);
+    return write(fd, &sharing, sizeof sharing) > 0;
+}
+
+/* Starts the child, or exits.  The process has one thread. */
+void
+inspector_start(void)
+{
+    int fds[2];
+    pid_t pid = socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fds)
+                ? -1 : fork();
+
+    if (pid < 0) {
+        fatal(tool_failure, "cannot start a process: %s", strerror(errno));
+    } else if (!pid) {
+        close(fds[0]);
+        prctl(PR_SET_NAME, "pvrdma-inspect", 0, 0, 0);
+        confine_inspector();
+        while (answer(fds[1])) {
+            continue;
+        }
+        _exit(EXIT_SUCCESS);
+    }
+    close(fds[1]);
+    inspector_fd = fds[0];
+}
+
+/* As ram_sharing_look_up(), with the child's rights. */
+enum ram_sharing
+inspector_ask(int client_fd, int fd)
+{
+    const int fds[2] = { client_fd, fd };
+    uint8_t sharing = RAM_UNKNOWN;
+    struct request r;
+
+    request_init(&r);
+    struct cmsghdr *c = CMSG_FIRSTHDR(&r.msg);
+    c->cmsg_level = SOL_SOCKET;
+    c->cmsg_type = SCM_RIGHTS;
+    c->cmsg_len = CMSG_LEN(sizeof fds);
+    memcpy(CMSG_DATA(c), fds, sizeof fds);
+    if (sendmsg(inspector_fd, &r.msg, MSG_NOSIGNAL) <= 0
+        || read(inspector_fd, &sharing, sizeof sharing) <= 0) {
+        tool_log("process pvrdma-inspect has ended, so new RAM cannot be "
+                 "checked; restart pvrdma-vm when the VM is down");
+    }
+    return sharing;
+}
