@@ -49,10 +49,9 @@ struct cq_ops {
      * a lane and the CQ's lock held. */
     bool (*push)(struct cq *, const struct wc *, bool solicited);
 
-    /* With 'push': has the guest completions (with 'solicited_only', such)
-     * that it did not take yet?  A guest's arming reaches us later than it
-     * rang, and what came meanwhile must fire.  Called with the CQ's lock
-     * held. */
+    /* With 'push': returns whether arming gives an event at once, for
+     * completions (with 'solicited_only', such) that the guest has not taken.
+     * Called with the CQ's lock held. */
     bool (*pending)(struct cq *, bool solicited_only);
 };
 
@@ -169,6 +168,15 @@ cq_is_armed(const struct cq *cq)
 {
     return atomic_load_explicit(&cq->armed, memory_order_relaxed)
            != CQ_ARMED_NOT;
+}
+
+/* Would a completion, 'solicited' or not, cause an event?  'cq' is locked. */
+static inline bool
+cq_is_armed_for(const struct cq *cq, bool solicited)
+{
+    uint8_t armed = atomic_load_explicit(&cq->armed, memory_order_relaxed);
+
+    return armed == CQ_ARMED_ALL || (armed == CQ_ARMED_SOLICITED && solicited);
 }
 
 /* May completions go straight into a poller's array?  A lane is held: its QPs
