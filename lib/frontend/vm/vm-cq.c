@@ -46,6 +46,8 @@ push(struct cq *core, const struct wc *wc, bool solicited)
         /* Not for QP 1: the guest's kernel would take it for a priority. */
         cqe.sl = wc->sl;
     }
+    cq->n_announced = cq_is_armed_for(core, solicited)
+                      ? vm_ring_count(&cq->ring, false) + 1 : 0;
     if (!vm_ring_push(&cq->ring, &cqe, sizeof cqe)) {
         return false;
     }
@@ -62,13 +64,20 @@ push(struct cq *core, const struct wc *wc, bool solicited)
     return true;
 }
 
+/* The rule of event_is_due(), verbs/cq.c, for the guest's ring: one that is
+ * unchanged since the last event gives no other. */
 static bool
 pending(struct cq *core, bool solicited_only)
 {
-    const struct vm_cq *cq = core->aux;
+    struct vm_cq *cq = core->aux;
     int n = vm_ring_count(&cq->ring, false);
+    bool due = n > (solicited_only ? (int) cq->n_unsolicited : 0)
+               && n != cq->n_announced;
 
-    return n > (solicited_only ? (int) cq->n_unsolicited : 0);
+    if (due) {
+        cq->n_announced = n;
+    }
+    return due;
 }
 
 static void

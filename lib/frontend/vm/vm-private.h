@@ -88,6 +88,8 @@ struct vm_cq {
     struct vm_ring ring;
     uint32_t n_unsolicited;     /* Completions since the last solicited one;
                                  * stops at the ring's size. */
+    int n_announced;            /* Entries of 'ring' at the last event; 0 after
+                                 * a completion without an event. */
 
     /* For polled doorbells, see poller.c. */
     _Atomic uint32_t n_pushed;  /* Completions so far, free-running. */

@@ -102,6 +102,38 @@ test_guest_one_interrupt_per_batch(void)
     }
 }
 
+/* Arming gives an event at once only if the ring has changed since the last,
+ * whether a completion or an arm caused that one. */
+static void
+test_guest_arms_again(void)
+{
+    struct abi_cqe cqe;
+    struct arena r;
+    struct drv_pd pd;
+    struct drv_cq cq;
+    struct drv_qp qp;
+
+    REQUIRE(arena_open(&r) && connect_kernel(&r, 4, &pd, &cq, &qp));
+    conf_vm_stop_interrupts(r.vm);
+    REQUIRE(post_batch(&qp, 2) && fills_to(&cq.ring, 2));
+    REQUIRE(!vm_driver_arm(&cq, false) && n_raised(&r, ABI_VECTOR_CQ) == 1);
+
+    /* A program that sleeps without having taken all, as UCX may. */
+    REQUIRE(vm_driver_consume(&cq.ring, &cqe));
+    REQUIRE(!vm_driver_arm(&cq, false) && n_raised(&r, ABI_VECTOR_CQ) == 1);
+
+    /* As many entries as at the last event, but another one. */
+    REQUIRE(vm_driver_consume(&cq.ring, &cqe));
+    REQUIRE(post_batch(&qp, 1) && fills_to(&cq.ring, 1));
+    REQUIRE(!vm_driver_arm(&cq, false) && n_raised(&r, ABI_VECTOR_CQ) == 1);
+
+    for (uint32_t n = 2; n <= 3; n++) {
+        REQUIRE(!vm_driver_arm(&cq, false) && !n_raised(&r, ABI_VECTOR_CQ));
+        REQUIRE(post_batch(&qp, 1) && fills_to(&cq.ring, n));
+        REQUIRE(n_raised(&r, ABI_VECTOR_CQ) == 1);
+    }
+}
+
 /* With polled doorbells a program causes no exit, and is woken although its
  * polls overwrite its arms. */
 static void
@@ -209,10 +241,14 @@ test_guest_never_reads_notices(void)
         REQUIRE(post_batch(&qps[i], 1) && fills_to(&cqs[i].ring, 1));
     }
 
-    /* Arming a CQ that has an entry notifies at once. */
+    /* Arming a CQ that has a new entry notifies at once. */
     struct drv_ring *ring = &r.driver->notice_ring;
     for (int i = 0; i < N_NOTICES + 100; i++) {
+        struct abi_cqe cqe;
+
         REQUIRE(!vm_driver_arm(&cqs[0], false));
+        REQUIRE(vm_driver_consume(&cqs[0].ring, &cqe));
+        REQUIRE(post_batch(&qps[0], 1) && fills_to(&cqs[0].ring, 1));
     }
     REQUIRE(!vm_driver_arm(&cqs[1], false));
     REQUIRE(n_entries_in(ring) == N_NOTICES);
@@ -255,6 +291,7 @@ test_guest_never_reads_events(void)
 
 const struct conf_case vm_event_cases[] = {
     CASE(test_guest_one_interrupt_per_batch, ON_ANY_VM),
+    CASE(test_guest_arms_again, ON_ANY_VM),
     CASE(test_guest_program_doorbells, ON_ANY_VM),
     CASE(test_guest_masks_interrupts, ON_VM),
     CASE(test_guest_interrupts_need_bus_master, ON_VM),
