@@ -620,7 +620,8 @@ serve_client(void)
     }
 
     tool_log("port %s: a client connected", options.port);
-    if (vm_device_serve(device, fd, nic_listener.fd, stop_fd) == ECANCELED) {
+    if (vm_device_serve(device, fd, vfio_listener.fd, nic_listener.fd, stop_fd)
+        == ECANCELED) {
         return false;
     }
     tool_log("port %s: the client is gone", options.port);

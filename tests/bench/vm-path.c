@@ -101,7 +101,8 @@ serve(void *guest_)
 {
     struct guest *guest = guest_;
 
-    check(vm_device_serve(guest->device, guest->device_fd, -1, -1), "serving");
+    check(vm_device_serve(guest->device, guest->device_fd, -1, -1, -1),
+          "serving");
     return NULL;
 }
 

@@ -117,7 +117,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     shutdown(client.fd, SHUT_WR);
 
     FUZZ_CHECK(!vm_device_open(&config, &dev));
-    int error = vm_device_serve(dev, ends[1], -1, -1);
+    int error = vm_device_serve(dev, ends[1], -1, -1, -1);
     FUZZ_CHECK(!error || error == EPROTO);
     vm_device_close(dev);
 

@@ -80,7 +80,7 @@ serve(void *host_)
     struct vm_host *host = host_;
     struct vm_device *dev = vm_host_device(host);
 
-    vm_device_serve(dev, host->fd, -1, host->stop_fd);
+    vm_device_serve(dev, host->fd, -1, -1, host->stop_fd);
     atomic_store(&devices[host->slot], NULL);
     vm_device_close(dev);
     eventfd_write(host->ended_fd, 1);

@@ -526,11 +526,53 @@ vfu_init(struct vfu_server *server, int fd)
     server->lost_fds = false;
 }
 
+/* Lets the client send no more, and answers what it has sent. */
+void
+vfu_finish(struct vfu_server *server)
+{
+    if (!shutdown(server->fd, SHUT_RD)) {
+        while (!vfu_run(server)) {
+            continue;
+        }
+    }
+}
+
+/* Closes 'fd' with nothing unread.  The client's read would otherwise fail
+ * with ECONNRESET, at which QEMU aborts. */
+static void
+hang_up(int fd)
+{
+    uint8_t unread[VFU_MAX_MESSAGE];
+
+    if (!shutdown(fd, SHUT_RD)) {
+        while (recv(fd, unread, sizeof unread, MSG_DONTWAIT) > 0) {
+            continue;
+        }
+    }
+    close(fd);
+}
+
 /* Closes the connection. */
 void
 vfu_uninit(struct vfu_server *server)
 {
     close_fds(server);
-    close(server->fd);
+    hang_up(server->fd);
     server->fd = -1;
+}
+
+/* Answers the first message on the new connection 'fd' with EBUSY, if it has
+ * come, and closes 'fd'.  Does not block. */
+void
+vfu_refuse(int fd)
+{
+    struct vfu_header header;
+
+    if (recv(fd, &header, sizeof header, MSG_DONTWAIT) == sizeof header) {
+        header.size = sizeof header;
+        header.flags = VFU_REPLY | VFU_ERROR;
+        header.error = EBUSY;
+        send(fd, &header, sizeof header, MSG_DONTWAIT | MSG_NOSIGNAL);
+    }
+    hang_up(fd);
 }

@@ -75,5 +75,8 @@ struct vfu_server {
 void vfu_init(struct vfu_server *, int fd);
 void vfu_uninit(struct vfu_server *);
 int vfu_run(struct vfu_server *);
+void vfu_finish(struct vfu_server *);
+
+void vfu_refuse(int fd);
 
 #endif /* lib/frontend/vm/vfio-user.h */

@@ -276,7 +276,18 @@ vm_device_fault(struct vm_device *dev, void *addr)
 
 /* The main loop. */
 
-enum source { CLIENT, WAKE, STOP, NIC_LISTENER, NIC, N_SOURCES };
+/* poll() looks in this order, so with a connection that came after the client
+ * left it also reports the hangup. */
+enum source {
+    WAKE,
+    STOP,
+    LISTENER,
+    REFUSED,                    /* A second client, until it has spoken. */
+    NIC_LISTENER,
+    NIC,
+    CLIENT,
+    N_SOURCES
+};
 
 /* Replaces the vmxnet3's back end by one on 'fd', or by none if it is -1. */
 static void
@@ -294,18 +305,80 @@ set_nic(struct vm_device *dev, struct pollfd *source, int fd)
     source->fd = nic ? fd : -1;
 }
 
+/* Returns the process that connected 'fd'; 0 if it is in another PID
+ * namespace. */
+static int
+get_peer_pid(int fd)
+{
+    struct ucred peer = { .pid = 0 };
+    socklen_t size = sizeof peer;
+
+    getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size);
+    return peer.pid;
+}
+
+/* Returns a new connection of 'listener', or -1. */
+static int
+take_connection(const struct pollfd *listener)
+{
+    return listener->revents ? accept4(listener->fd, NULL, NULL,
+                                       SOCK_CLOEXEC | SOCK_NONBLOCK) : -1;
+}
+
+static void
+log_refusal(struct vm_device *dev, const char *socket, int fd)
+{
+    vm_device_log(dev, "%s socket: refusing a second QEMU (pid %d), since pid "
+                  "%d has the device; give each VM a port and a pvrdma-vm of "
+                  "its own", socket, get_peer_pid(fd),
+                  get_peer_pid(dev->server.fd));
+}
+
+/* Refuses the waiting second client, if any, and lets 'fd' wait instead. */
+static void
+set_refused(struct pollfd *source, int fd)
+{
+    if (source->fd >= 0) {
+        vfu_refuse(source->fd);
+    }
+    source->fd = fd;
+}
+
+static void
+run_listener(struct vm_device *dev, struct pollfd sources[N_SOURCES])
+{
+    int fd = take_connection(&sources[LISTENER]);
+
+    if (fd >= 0) {
+        log_refusal(dev, "vfio-user", fd);
+    }
+    if (fd >= 0 || sources[REFUSED].revents) {
+        set_refused(&sources[REFUSED], fd);
+    }
+}
+
+/* The first vmxnet3 keeps its back end, unless only the new one is the
+ * client's: two QEMUs that start together may reach the sockets in different
+ * orders. */
 static void
 run_nic(struct vm_device *dev, struct pollfd sources[N_SOURCES])
 {
-    if (sources[NIC].revents && nic_run(dev->nic)) {
-        set_nic(dev, &sources[NIC], -1);
+    struct pollfd *nic = &sources[NIC];
+
+    if (nic->revents & POLLHUP || (nic->revents && nic_run(dev->nic))) {
+        set_nic(dev, nic, -1);
     }
-    if (sources[NIC_LISTENER].revents) {
-        int fd = accept4(sources[NIC_LISTENER].fd, NULL, NULL,
-                         SOCK_CLOEXEC | SOCK_NONBLOCK);
-        if (fd >= 0) {
-            set_nic(dev, &sources[NIC], fd);
-        }
+    int fd = take_connection(&sources[NIC_LISTENER]);
+    if (fd < 0) {
+        return;
+    }
+    int client = get_peer_pid(dev->server.fd);
+    if (nic->fd < 0
+        || (get_peer_pid(fd) == client && get_peer_pid(nic->fd) != client)) {
+        set_nic(dev, nic, fd);
+    } else {
+        log_refusal(dev, "vmxnet3", fd);
+        close(fd);
     }
 }
 
@@ -349,18 +422,22 @@ lock(struct vm_device *dev)
 }
 
 /* Serves the vfio-user client on the connected socket 'fd', which it closes,
- * and the vmxnet3 that connects to 'nic_listen_fd'.  That and 'stop_fd' may be
- * -1.  On return the guest's objects and memory are gone.
+ * and the vmxnet3 that connects to 'nic_listen_fd'.  Refuses clients that
+ * connect to 'listen_fd' meanwhile.  All but 'fd' may be -1.  On return the
+ * guest's objects and memory are gone.
  *
  * Returns 0 when the client has left; ECANCELED when 'stop_fd' is readable; or
  * another positive errno, which it has logged, if the client is broken. */
 int
-vm_device_serve(struct vm_device *dev, int fd, int nic_listen_fd, int stop_fd)
+vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
+                int nic_listen_fd, int stop_fd)
 {
     struct pollfd sources[N_SOURCES] = {
         [CLIENT] = { fd, POLLIN },
         [WAKE] = { dev->wake_fd, POLLIN },
         [STOP] = { stop_fd, POLLIN },
+        [LISTENER] = { listen_fd, POLLIN },
+        [REFUSED] = { -1, POLLIN },
         [NIC_LISTENER] = { nic_listen_fd, POLLIN },
         [NIC] = { -1, POLLIN },
     };
@@ -372,7 +449,12 @@ vm_device_serve(struct vm_device *dev, int fd, int nic_listen_fd, int stop_fd)
         if (poll(sources, N_SOURCES, timeout_ms) < 0) {
             continue;           /* Interrupted, or short of memory. */
         }
-        run_nic(dev, sources);
+
+        /* Connections that come after the client has left are the next VM. */
+        if (!(sources[CLIENT].revents & POLLHUP)) {
+            run_listener(dev, sources);
+            run_nic(dev, sources);
+        }
         lock(dev);
         error = sources[STOP].revents ? ECANCELED
                 : sources[WAKE].revents ? run_woken(dev) : 0;
@@ -384,11 +466,15 @@ vm_device_serve(struct vm_device *dev, int fd, int nic_listen_fd, int stop_fd)
     }
 
     lock(dev);
+    if (error == ECANCELED) {
+        vfu_finish(&dev->server);
+    }
     vm_device_reset(dev);
     guest_memory_unmap(&dev->memory, dev->core, 0, UINT64_MAX);
     atomic_store(&dev->memory.shrunk, false);
     pthread_mutex_unlock(&dev->lock);
     set_nic(dev, &sources[NIC], -1);
+    set_refused(&sources[REFUSED], -1);
     vfu_uninit(&dev->server);
     return error == ECONNRESET ? 0 : error;
 }

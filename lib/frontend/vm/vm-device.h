@@ -17,7 +17,7 @@
  * the agent, which reclaims everything that the guest had.
  *
  *     vm_device_open(&config, &dev);
- *     vm_device_serve(dev, accept(...), nic_listen_fd, stop_fd);
+ *     vm_device_serve(dev, accept(...), listen_fd, nic_listen_fd, stop_fd);
  *     vm_device_close(dev);
  *
  * Thread-safety: one thread calls all functions but vm_device_fault().  The
@@ -46,8 +46,8 @@ struct vm_config {
 };
 
 int vm_device_open(const struct vm_config *, struct vm_device **);
-int vm_device_serve(struct vm_device *, int fd, int nic_listen_fd,
-                    int stop_fd);
+int vm_device_serve(struct vm_device *, int fd, int listen_fd,
+                    int nic_listen_fd, int stop_fd);
 void vm_device_close(struct vm_device *);
 
 struct device *vm_device_core(const struct vm_device *);

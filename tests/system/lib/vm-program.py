@@ -9,15 +9,21 @@ usage: vm-program.py version SOCKET   prints the device's version register
                                       shared, private or no MAPPING, prints
                                       whether the device wrote to it, and runs
                                       COMMAND
+       vm-program.py second SOCKET    starts a VM twice; prints what becomes of
+                                      the second, and the first one's version
+       vm-program.py stop SOCKET PID  sends SIGTERM while PID has not read a
+                                      request; prints the reply
        vm-program.py notify SOCKET    prints one message to a service manager
        vm-program.py libvirt          prints QEMU's arguments in stdin's XML
 """
 import mmap
 import os
+import signal
 import socket
 import struct
 import subprocess
 import sys
+import time
 import xml.etree.ElementTree
 
 HEADER = struct.Struct('<HHIII')
@@ -31,11 +37,16 @@ PAGE = 4096
 TIMEOUT_S = 60
 
 
+def connect(path):
+    sock = socket.socket(socket.AF_UNIX)
+    sock.settimeout(TIMEOUT_S)
+    sock.connect(path)
+    return sock
+
+
 class Client:
     def __init__(self, path):
-        self.sock = socket.socket(socket.AF_UNIX)
-        self.sock.settimeout(TIMEOUT_S)
-        self.sock.connect(path)
+        self.sock = connect(path)
         self.stream = self.sock.makefile('rb')
         self.call(VFIO_USER_VERSION,
                   struct.pack('<HH', 0, 0) + b'{"capabilities":{}}\0')
@@ -92,6 +103,58 @@ def ram(path, mapping, byte, *command):
         subprocess.run(command, check=True)
 
 
+def is_open(sock):
+    sock.setblocking(False)
+    try:
+        return bool(sock.recv(1))
+    except BlockingIOError:
+        return True
+
+
+def intrude(path):
+    nic = connect(path + '.net')
+    assert not nic.recv(1)
+    with connect(path):                 # A silent one delays no other.
+        version(path)
+
+
+def second(path):
+    nic = connect(path + '.net')
+    client = Client(path)
+    print(subprocess.run([sys.executable, __file__, 'intrude', path],
+                         stderr=subprocess.PIPE, text=True).stderr, end='')
+    client.ask_version()
+    client.print_version()
+    assert is_open(nic)
+
+    # The VM's own vmxnet3 may connect again.
+    nic.close()
+    nic = connect(path + '.net')
+    for _ in range(2):
+        client.ask_version()
+        client.receive()
+    assert is_open(nic)
+
+
+def is_stopped(pid):
+    with open(f'/proc/{pid}/stat') as file:
+        return file.read().rpartition(') ')[2].startswith('T')
+
+
+def stop(path, pid):
+    client = Client(path)
+    deadline = time.monotonic() + TIMEOUT_S
+    os.kill(int(pid), signal.SIGSTOP)
+    while not is_stopped(pid):
+        assert time.monotonic() < deadline
+        time.sleep(0.01)
+    client.ask_version()
+    os.kill(int(pid), signal.SIGTERM)
+    os.kill(int(pid), signal.SIGCONT)
+    client.print_version()
+    assert not client.stream.read()     # QEMU aborts at ECONNRESET.
+
+
 def notify(path):
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sock:
         sock.settimeout(TIMEOUT_S)
@@ -106,5 +169,6 @@ def libvirt():
 
 
 if __name__ == '__main__':
-    {'version': version, 'ram': ram, 'notify': notify,
+    {'version': version, 'ram': ram, 'second': second, 'intrude': intrude,
+     'stop': stop, 'notify': notify,
      'libvirt': libvirt}[sys.argv[1]](*sys.argv[2:])
