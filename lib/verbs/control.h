@@ -88,6 +88,7 @@ enum control_asked {
 
 bool control_cancel(struct device *, struct control_op *);
 void control_cancel_all(struct device *);
+void control_lease_ahead(struct device *, bool qpns);
 
 /* For the core. */
 void control_submit(struct device *, struct control_op *);

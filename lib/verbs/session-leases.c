@@ -34,6 +34,29 @@ session_ask(struct device *device, enum port_lease_kind kind)
     }
 }
 
+/* Asks for the quotas, and with 'qpns' the QP numbers, that are about to run
+ * out, so that no operation has to wait for them.  Not for those of which the
+ * port has few, since its other sessions may need them.  Takes the mutex. */
+void
+control_lease_ahead(struct device *device, bool qpns)
+{
+    pthread_mutex_lock(&device->mutex);
+    const uint32_t limits[N_LEASE_KINDS] = {
+        [PORT_LEASE_QP] = qpns ? device->attr.max_qp : 0,
+        [PORT_LEASE_CQ] = device->attr.max_cq,
+        [PORT_LEASE_MR] = device->attr.max_mr,
+    };
+    for (unsigned int kind = 0; kind < N_LEASE_KINDS; kind++) {
+        const struct quota *quota = &device->quotas[kind];
+
+        if (limits[kind] > lease_counts[kind] && !quota->scarce
+            && quota->granted < quota->used + lease_counts[kind] / 8) {
+            session_ask(device, kind);
+        }
+    }
+    pthread_mutex_unlock(&device->mutex);
+}
+
 /* Shows the agent how many CQs there are. */
 static void
 show_cqs(struct device *device)
