@@ -7,7 +7,11 @@
  * The driver writes REQUEST and reads ERR at once.  If that is 0 and the
  * command has a response, the driver then waits up to 10 s for the interrupt.
  * QEMU holds the whole machine while a register access lasts, so a command
- * that has to wait for the agent shows 0 in ERR and is answered later. */
+ * that has to wait for the agent shows 0 in ERR and is answered later.
+ *
+ * A signal ends the driver's wait, and it then forgets the command.  Ids are
+ * leased ahead to keep that wait short, and vm_object_reclaim() removes what
+ * was made in vain. */
 
 #include <errno.h>
 #include <sched.h>
@@ -212,7 +216,18 @@ command_execute(struct vm_device *dev)
     if (error == EINPROGRESS) {
         error = try_finish(request);
     }
+    if (command->responds) {
+        /* Before version 20 the device chooses the QP numbers itself. */
+        control_lease_ahead(dev->core,
+                            dev->common_version >= ABI_VERSION_QP_HANDLE);
+    }
     if (error == EINPROGRESS) {
+        /* The late interrupt of a forgotten command may end the wait for this
+         * one.  The driver must not take that command's response. */
+        const struct abi_response none = { .ack = 0 };
+
+        guest_memory_write(&dev->memory.bus, dev->shared.response_slot, &none,
+                           sizeof none);
         return 0;
     }
     log_failure(dev, error);

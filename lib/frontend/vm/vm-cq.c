@@ -144,8 +144,12 @@ vm_cq_finish(struct vm_object *object, void *core, int error)
 int
 vm_cq_destroy(struct vm_object *object)
 {
-    int error = cq_destroy(((struct vm_cq *) object)->core);
+    struct cq *core = ((struct vm_cq *) object)->core;
 
+    if (cq_is_used(core)) {
+        vm_object_reclaim(object);
+    }
+    int error = cq_destroy(core);
     if (!error) {
         vm_object_destroy(object, &object->dev->cqs);
     }

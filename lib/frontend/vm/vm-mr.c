@@ -49,6 +49,7 @@ vm_context_destroy(struct vm_device *dev)
     if (handle >= VM_N_UARS || !dev->contexts[handle]) {
         return EINVAL;
     }
+    vm_object_reclaim_context(dev, handle);
     dev->contexts[handle] = false;
     return 0;
 }
@@ -78,8 +79,12 @@ vm_pd_create(struct vm_device *dev)
 int
 vm_pd_destroy(struct vm_object *object)
 {
-    int error = pd_dealloc(((struct vm_pd *) object)->core);
+    struct pd *core = ((struct vm_pd *) object)->core;
 
+    if (atomic_load(&core->n_users)) {
+        vm_object_reclaim(object);
+    }
+    int error = pd_dealloc(core);
     if (!error) {
         vm_object_destroy(object, &object->dev->pds);
     }

@@ -2,8 +2,8 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* What the guest's objects have in common: a handle, pages, and a share of the
- * device's memory. */
+/* What the guest's objects have in common: a handle, pages, a share of the
+ * device's memory, and their end when the guest has forgotten them. */
 
 #include <errno.h>
 #include <inttypes.h>
@@ -41,6 +41,60 @@ vm_object_destroy(struct vm_object *object, struct vm_table *table)
     object->dev->n_bytes -= object->n_bytes;
     free(object->pages);
     free(object);
+}
+
+/* Destroys the objects that use 'gone', a PD, CQ or SRQ that the guest is
+ * destroying.  Its kernel does that only when it knows of none, so these are
+ * from commands that the driver gave up. */
+void
+vm_object_reclaim(const struct vm_object *gone)
+{
+    struct vm_device *dev = gone->dev;
+    const void *p = gone;
+
+    for (uint32_t i = 0; i < dev->qps.size; i++) {
+        struct vm_qp *qp = vm_table_get(&dev->qps, i);
+
+        if (qp && (qp->pd == p || qp->send_cq == p || qp->recv_cq == p
+                   || qp->srq == p)) {
+            vm_qp_destroy(&qp->up);
+        }
+    }
+    for (uint32_t i = 0; i < dev->srqs.size; i++) {
+        struct vm_srq *srq = vm_table_get(&dev->srqs, i);
+
+        if (srq && srq->pd == p) {
+            vm_srq_destroy(&srq->up);
+        }
+    }
+    for (uint32_t i = 0; i < dev->mrs.size; i++) {
+        struct vm_mr *mr = vm_table_get(&dev->mrs, i);
+
+        if (mr && mr->pd == p) {
+            vm_mr_destroy(&mr->up);
+        }
+    }
+}
+
+static void
+reclaim_in(struct vm_table *table, uint32_t context,
+           int (*destroy)(struct vm_object *))
+{
+    for (uint32_t i = 0; i < table->size; i++) {
+        struct vm_object *object = vm_table_get(table, i);
+
+        if (object && object->context == context) {
+            destroy(object);
+        }
+    }
+}
+
+/* The same for a user context. */
+void
+vm_object_reclaim_context(struct vm_device *dev, uint32_t context)
+{
+    reclaim_in(&dev->pds, context, vm_pd_destroy);
+    reclaim_in(&dev->cqs, context, vm_cq_destroy);
 }
 
 /* Accounts 'n_bytes' of the device's memory to 'object'.  Returns 0, or ENOMEM

@@ -103,6 +103,7 @@ struct vm_cq {
 struct vm_srq {
     struct vm_object up;
     struct srq *core;
+    struct vm_pd *pd;
     uint32_t max_sge;
 
     /* Guarded by the consumer lock of 'core'. */
@@ -115,6 +116,7 @@ struct vm_qp {
     struct qp *core;            /* NULL for QP 1. */
     struct vm_pd *pd;
     struct vm_cq *send_cq, *recv_cq;
+    struct vm_srq *srq;         /* Or NULL. */
     uint8_t type;               /* enum abi_qp_type. */
     bool sig_all;               /* Every send completes. */
     struct abi_qp_attr attr;    /* What the core does not keep; of QP 1, all
@@ -247,6 +249,8 @@ void vm_device_reset(struct vm_device *);
 void *vm_object_create(struct vm_device *, struct vm_table *, size_t size,
                        uint32_t handle);
 void vm_object_destroy(struct vm_object *, struct vm_table *);
+void vm_object_reclaim(const struct vm_object *);
+void vm_object_reclaim_context(struct vm_device *, uint32_t context);
 int vm_object_charge(struct vm_object *, uint64_t n_bytes);
 int vm_object_read_pages(struct vm_object *, uint64_t directory,
                          uint32_t n_pages);

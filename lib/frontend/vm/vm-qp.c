@@ -160,9 +160,6 @@ static int
 create_core(struct vm_qp *qp)
 {
     struct vm_device *dev = qp->up.dev;
-    const struct abi_create_qp *create = &dev->request.command.create_qp;
-    const struct vm_srq *srq = create->has_srq
-                               ? vm_table_get(&dev->srqs, create->srq) : NULL;
     const struct qp_init init = {
         .type = qp->type == ABI_QP_RC ? QP_RC : QP_UD,
         .send_cq = qp->send_cq->core,
@@ -174,7 +171,7 @@ create_core(struct vm_qp *qp)
         .sig_all = qp->sig_all,
         .qpn = dev->common_version < ABI_VERSION_QP_HANDLE ? qp->up.handle : 0,
         .source = &source,
-        .srq = srq ? srq->core : NULL,
+        .srq = qp->srq ? qp->srq->core : NULL,
         .aux = qp,
     };
 
@@ -198,13 +195,14 @@ vm_qp_create(struct vm_device *dev)
     struct vm_pd *pd = vm_table_get(&dev->pds, create->pd);
     struct vm_cq *send_cq = vm_table_get(&dev->cqs, create->send_cq);
     struct vm_cq *recv_cq = vm_table_get(&dev->cqs, create->recv_cq);
+    struct vm_srq *srq = create->has_srq
+                         ? vm_table_get(&dev->srqs, create->srq) : NULL;
     bool gsi = create->type == ABI_QP_GSI;
 
     if (!gsi && create->type != ABI_QP_RC && create->type != ABI_QP_UD) {
         return EOPNOTSUPP;
     }
-    if (!pd || !send_cq || !recv_cq
-        || (create->has_srq && !vm_table_get(&dev->srqs, create->srq))
+    if (!pd || !send_cq || !recv_cq || (create->has_srq && !srq)
         || (gsi && (pd->up.context || create->has_srq
                     || vm_table_get(&dev->qps, VM_GSI)))) {
         return EINVAL;
@@ -218,6 +216,7 @@ vm_qp_create(struct vm_device *dev)
     qp->pd = pd;
     qp->send_cq = send_cq;
     qp->recv_cq = recv_cq;
+    qp->srq = srq;
     qp->type = create->type;
     qp->sig_all = create->sig_all;
 

@@ -63,6 +63,7 @@ vm_srq_create(struct vm_device *dev)
         return ENOMEM;
     }
     srq->up.context = pd->up.context;
+    srq->pd = pd;
     srq->max_sge = abi_pow2(attr->max_sge);
 
     int error = vm_object_read_pages(&srq->up, create->directory, n_pages);
@@ -112,8 +113,12 @@ vm_srq_query(struct vm_object *object)
 int
 vm_srq_destroy(struct vm_object *object)
 {
-    int error = srq_destroy(((struct vm_srq *) object)->core);
+    struct srq *core = ((struct vm_srq *) object)->core;
 
+    if (atomic_load(&core->n_users)) {
+        vm_object_reclaim(object);
+    }
+    int error = srq_destroy(core);
     if (!error) {
         vm_object_destroy(object, &object->dev->srqs);
     }

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "frontend/vm/vm-private.h"
+#include "verbs/srq.h"
 
 #define RAM_FOR_QUEUES ((size_t) 96 << 20)      /* Costs only when touched. */
 #define POLL_BATCH 16
@@ -223,11 +224,18 @@ end_command(struct conf_vm *vm, int error)
     return unlock(vm, error == EREMOTEIO ? EINVAL : error);
 }
 
-/* Destroys the region, CQ, SRQ or QP 'core'. */
+/* Destroys the region, CQ, SRQ or QP 'core'.  The guest's kernel refuses that
+ * for a queue in use, without a command. */
 int
 conf_vm_destroy(struct conf_vm *vm, const void *core)
 {
     struct conf_vm_object *object = lock_object(vm, core);
+
+    if ((object->kind == KIND_CQ && cq_is_used(core))
+        || (object->kind == KIND_SRQ
+            && atomic_load(&((const struct srq *) core)->n_users))) {
+        return unlock(vm, EBUSY);
+    }
     int error = object->kind == KIND_MR ? vm_driver_destroy_mr(&object->mr)
                 : object->kind == KIND_CQ ? vm_driver_destroy_cq(&object->cq)
                 : object->kind == KIND_QP ? vm_driver_destroy_qp(&object->qp)

@@ -10,6 +10,7 @@
 
 #include "conformance/vm/vm-arena.h"
 #include "frontend/vm/vm-private.h"
+#include "verbs/device-private.h"
 
 /* Returns the device's memory that the guest of 'r' is charged for. */
 static uint64_t
@@ -169,7 +170,7 @@ test_guest_wrong_members(void)
     REQUIRE(conf_roundtrip(&r.p));
 }
 
-/* Handles of nothing, of what is gone, and of what is still in use. */
+/* Handles of nothing, and of what is gone. */
 static void
 test_guest_wrong_handles(void)
 {
@@ -195,9 +196,6 @@ test_guest_wrong_handles(void)
                                         handles[j] | 7U << 29));
         }
     }
-    REQUIRE(vm_driver_destroy(r.driver, ABI_DESTROY_PD, r.vm->pd.handle)
-            == EREMOTEIO);
-    REQUIRE(conf_vm_destroy(r.vm, r.p.a->cq) == EBUSY);
     REQUIRE(conf_roundtrip(&r.p));
 
     uint32_t handle = r.qp->handle;
@@ -370,6 +368,156 @@ test_guest_memory_is_bounded(void)
     REQUIRE(conf_roundtrip(&r.p));
 }
 
+/* One object of each kind, as a driver that gave up its commands leaves
+ * them. */
+struct orphans {
+    struct drv_context context;
+    struct drv_pd pd;
+    struct drv_mr mr;
+    struct drv_cq cq;
+    struct drv_srq srq;
+    struct drv_qp qp;
+};
+
+static bool
+make_orphans(struct arena *r, struct orphans *o)
+{
+    const struct drv_qp_init init = { ABI_QP_RC, &o->cq, &o->cq, &o->srq, 4, 4,
+                                      1, false };
+
+    return !vm_driver_create_context(r->driver, &o->context)
+           && !vm_driver_create_pd(&o->context, &o->pd)
+           && !vm_driver_create_mr(&o->pd, r->p.a->buf, PAGE, 0, &o->mr)
+           && !vm_driver_create_cq(&o->context, 4, &o->cq)
+           && !vm_driver_create_srq(&o->pd, 4, 1, &o->srq)
+           && !vm_driver_create_qp(&o->pd, &init, &o->qp);
+}
+
+/* Returns the device's PDs, regions, CQs, SRQs and QPs, a digit each. */
+static uint32_t
+count_objects(const struct arena *r)
+{
+    const struct vm_device *dev = vm_host_device(r->vm->host);
+
+    return dev->pds.n_used * 10000 + dev->mrs.n_used * 1000
+           + dev->cqs.n_used * 100 + dev->srqs.n_used * 10 + dev->qps.n_used;
+}
+
+static void
+test_guest_forgets_objects(void)
+{
+    static const struct {
+        enum abi_opcode opcode;
+        size_t handle;          /* Offset in struct orphans. */
+        uint32_t left;          /* As count_objects(). */
+    } table[] = {
+        { ABI_DESTROY_SRQ, offsetof(struct orphans, srq.handle), 11100 },
+        { ABI_DESTROY_CQ, offsetof(struct orphans, cq.handle), 11010 },
+        { ABI_DESTROY_PD, offsetof(struct orphans, pd.handle), 100 },
+    };
+    struct orphans o;
+    struct arena r;
+
+    REQUIRE(arena_open(&r));
+    uint32_t before = count_objects(&r);
+    uint64_t n_bytes = bytes_charged(&r);
+    for (size_t i = 0; i <= N_OF(table); i++) {
+        REQUIRE(make_orphans(&r, &o) && count_objects(&r) == before + 11111);
+        if (i < N_OF(table)) {
+            const uint32_t *handle = (void *) ((char *) &o + table[i].handle);
+
+            REQUIRE(!vm_driver_destroy(r.driver, table[i].opcode, *handle));
+            REQUIRE(count_objects(&r) == before + table[i].left);
+        }
+        REQUIRE(!vm_driver_destroy(r.driver, ABI_DESTROY_UC,
+                                   o.context.handle));
+        REQUIRE(count_objects(&r) == before && bytes_charged(&r) == n_bytes);
+    }
+    conf_fill(r.p.a->buf, 64, 9);
+    REQUIRE(conf_roundtrip(&r.p) && conf_is_filled(r.p.b->buf, 64, 9));
+}
+
+/* Returns true when the agent has answered all of the guest's leases. */
+static bool
+leases_are_settled(struct device *device)
+{
+    uint64_t deadline = clock_now_ns() + conf_ms(2000) * CLOCK_NS_PER_MS;
+    bool asked = true;
+
+    while (asked && clock_now_ns() < deadline) {
+        conf_pump();
+        pthread_mutex_lock(&device->mutex);
+        asked = device->quotas[PORT_LEASE_QP].asked
+                || device->quotas[PORT_LEASE_CQ].asked
+                || device->quotas[PORT_LEASE_MR].asked;
+        pthread_mutex_unlock(&device->mutex);
+    }
+    return !asked;
+}
+
+/* Sends 'command' with no wait for its response.  Returns true if that and its
+ * interrupt are there when the register write is answered. */
+static bool
+is_prompt(struct vm_driver *d, const struct abi_command *command)
+{
+    *d->command = *command;
+    return !vm_client_write32(&d->client, ABI_BAR_REGS, ABI_REG_REQUEST, 0)
+           && vm_driver_wait_irq(d, ABI_VECTOR_RESPONSE, 0)
+           && d->response->ack == (ABI_ACK | command->opcode);
+}
+
+/* Beyond the first leases too, if the agent has kept up. */
+static void
+test_guest_commands_are_prompt(void)
+{
+    struct arena r;
+
+    REQUIRE(arena_open(&r));
+    struct vm_buffer *pages = vm_ram_alloc(&r.driver->ram, 3 * PAGE);
+    uint64_t dir = vm_ram_directory(&r.driver->ram, pages->pages, 3)->pages[0];
+    uint32_t pd = r.vm->pd.handle;
+    uint32_t cq = conf_vm_cq(r.vm, r.p.a->cq)->handle;
+    const struct abi_command commands[] = {
+        { .opcode = ABI_CREATE_CQ, .create_cq = { dir, 0, 128, 3 } },
+        { .opcode = ABI_CREATE_MR,
+          .create_mr = { .length = PAGE, .directory = dir, .pd = pd,
+                         .n_pages = 1 } },
+        { .opcode = ABI_CREATE_QP,
+          .create_qp = { .directory = dir, .pd = pd, .send_cq = cq,
+                         .recv_cq = cq, .cap = { 1, 1, 1, 1, 0 }, .n_pages = 3,
+                         .n_send_pages = 1, .type = ABI_QP_RC } },
+    };
+
+    for (size_t i = 0; i < 100 * N_OF(commands); i++) {
+        REQUIRE(leases_are_settled(r.p.a->device));
+        REQUIRE(is_prompt(r.driver, &commands[i % N_OF(commands)]));
+    }
+}
+
+/* The late interrupt of a command that the driver gave up may end its wait for
+ * the next one.  It must not find the old response then. */
+static void
+test_guest_finds_no_old_response(void)
+{
+    struct arena r;
+    bool prompt = true;
+
+    REQUIRE(arena_open(&r));
+    struct vm_buffer *pages = vm_ram_alloc(&r.driver->ram, 3 * PAGE);
+    const struct abi_command command = {
+        .opcode = ABI_CREATE_CQ,
+        .create_cq = { vm_ram_directory(&r.driver->ram, pages->pages,
+                                        3)->pages[0], 0, 128, 3 },
+    };
+
+    fake_agent_stop(conf_agent);
+    for (int i = 0; prompt && i < 1000; i++) {
+        prompt = is_prompt(r.driver, &command);
+    }
+    CU_ASSERT(!prompt && !r.driver->response->ack);
+    fake_agent_start(conf_agent);
+}
+
 const struct conf_case vm_command_cases[] = {
     CASE(test_guest_device_versions, ON_VM),
     CASE(test_guest_foreign_gid, ON_VM),
@@ -379,5 +527,8 @@ const struct conf_case vm_command_cases[] = {
     CASE(test_guest_wild_commands, ON_VM),
     CASE(test_guest_changes_commands, RACING(ON_VM)),
     CASE(test_guest_memory_is_bounded, ON_VM),
+    CASE(test_guest_forgets_objects, ON_ANY_VM),
+    CASE(test_guest_commands_are_prompt, ON_VM),
+    CASE(test_guest_finds_no_old_response, ON_VM),
     { 0 },
 };
