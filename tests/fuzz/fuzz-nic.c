@@ -59,6 +59,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         in.p += n;
         in.left -= n;
         error = nic_run(nic);
+        FUZZ_CHECK(nic_take_vlan(nic) < 4096);
     }
     nic_destroy(nic);
     close(qemu);

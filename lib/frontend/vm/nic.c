@@ -4,7 +4,9 @@
 #include "frontend/vm/nic.h"
 
 #include <errno.h>
+#include <linux/if_ether.h>
 #include <pthread.h>
+#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -17,6 +19,7 @@
 #define NIC_MAX_FRAME 69632     /* The size of QEMU's frame buffer. */
 #define NIC_READ_SIZE 16384     /* Bytes that one nic_run() takes. */
 #define NIC_MAX_QUESTIONS 256
+#define NIC_N_VLANS 4096
 
 struct nic_question {
     bool open;                  /* Waits for the agent's answer. */
@@ -31,6 +34,8 @@ struct nic {
     /* Owned by the thread that calls nic_run(). */
     size_t n_received;          /* Bytes of the current prefix and frame. */
     uint8_t input[NIC_PREFIX_SIZE + SOLICIT_MAX_FRAME]; /* Their beginning. */
+    uint16_t new_vlan;          /* For nic_take_vlan(), or 0. */
+    bool told_vlans[NIC_N_VLANS];       /* By id: it was 'new_vlan'. */
 
     /* Taken under the device's mutex, so never held while asking the
      * device. */
@@ -120,13 +125,41 @@ frame_size(const struct nic *nic)
              | p[3];
 }
 
+/* Notes the VLAN of the 'size' bytes at 'frame', if they have a new one. */
+static void
+note_vlan(struct nic *nic, const uint8_t *frame, size_t size)
+{
+    const uint8_t *tag = frame + offsetof(struct ethhdr, h_proto);
+    unsigned int type = tag[0] << 8 | tag[1];
+    unsigned int vlan = (tag[2] << 8 | tag[3]) % NIC_N_VLANS;
+
+    if (size >= ETH_HLEN + 2 && (type == ETH_P_8021Q || type == ETH_P_8021AD)
+        && !nic->new_vlan && !nic->told_vlans[vlan]) {
+        nic->new_vlan = vlan;
+        nic->told_vlans[vlan] = true;
+    }
+}
+
+/* Returns a VLAN on which the guest has sent, each only once, or 0. */
+uint16_t
+nic_take_vlan(struct nic *nic)
+{
+    uint16_t vlan = nic->new_vlan;
+
+    nic->new_vlan = 0;
+    return vlan;
+}
+
 static void
 handle_frame(struct nic *nic, size_t size)
 {
     struct solicit solicit;
 
-    if (size <= SOLICIT_MAX_FRAME
-        && solicit_decode(&nic->input[NIC_PREFIX_SIZE], size, &solicit)) {
+    if (size > SOLICIT_MAX_FRAME) {
+        return;
+    }
+    note_vlan(nic, &nic->input[NIC_PREFIX_SIZE], size);
+    if (solicit_decode(&nic->input[NIC_PREFIX_SIZE], size, &solicit)) {
         remember_question(nic, &solicit);
         device_ask_neighbour(nic->device, solicit.target);
     }

@@ -10,7 +10,8 @@
  * The guest's RDMA stack resolves a peer's address by ARP or neighbour
  * discovery on its vmxnet3.  This back end takes the frames of QEMU's "stream"
  * netdev, asks the agent about each solicited address, and answers for the
- * ports that the guest may reach.  It drops all other frames.
+ * ports that the guest may reach.  It drops all other frames, also those
+ * with a VLAN tag: the port decides the VLAN.
  *
  * Place: vm-device.c owns it.
  *
@@ -26,6 +27,7 @@ struct nic;
 struct nic *nic_create(struct device *, int fd);
 void nic_destroy(struct nic *);
 int nic_run(struct nic *);
+uint16_t nic_take_vlan(struct nic *);
 void nic_answer(struct nic *, const uint8_t gid[16], const uint8_t mac[6]);
 
 #endif /* lib/frontend/vm/nic.h */

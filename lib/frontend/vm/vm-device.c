@@ -357,18 +357,33 @@ run_listener(struct vm_device *dev, struct pollfd sources[N_SOURCES])
     }
 }
 
+static void
+run_nic(struct vm_device *dev, struct pollfd *nic)
+{
+    if (!nic->revents) {
+        return;
+    }
+    if (nic->revents & POLLHUP || nic_run(dev->nic)) {
+        set_nic(dev, nic, -1);
+        return;
+    }
+    unsigned int vlan = nic_take_vlan(dev->nic);
+    if (vlan) {
+        vm_device_log(dev, "the guest sends on VLAN %u, which the RDMA-only "
+                      "vmxnet3 drops; put the address on the vmxnet3 itself, "
+                      "and the port into the VLAN with tag=%u", vlan, vlan);
+    }
+}
+
 /* The first vmxnet3 keeps its back end, unless only the new one is the
  * client's: two QEMUs that start together may reach the sockets in different
  * orders. */
 static void
-run_nic(struct vm_device *dev, struct pollfd sources[N_SOURCES])
+run_nic_listener(struct vm_device *dev, struct pollfd sources[N_SOURCES])
 {
     struct pollfd *nic = &sources[NIC];
-
-    if (nic->revents & POLLHUP || (nic->revents && nic_run(dev->nic))) {
-        set_nic(dev, nic, -1);
-    }
     int fd = take_connection(&sources[NIC_LISTENER]);
+
     if (fd < 0) {
         return;
     }
@@ -449,11 +464,12 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
         if (poll(sources, N_SOURCES, timeout_ms) < 0) {
             continue;           /* Interrupted, or short of memory. */
         }
+        run_nic(dev, &sources[NIC]);
 
         /* Connections that come after the client has left are the next VM. */
         if (!(sources[CLIENT].revents & POLLHUP)) {
             run_listener(dev, sources);
-            run_nic(dev, sources);
+            run_nic_listener(dev, sources);
         }
         lock(dev);
         error = sources[STOP].revents ? ECANCELED

@@ -13,6 +13,7 @@ usage: vm-program.py version SOCKET   prints the device's version register
                                       the second, and the first one's version
        vm-program.py stop SOCKET PID  sends SIGTERM while PID has not read a
                                       request; prints the reply
+       vm-program.py vlan SOCKET ID   sends a frame with the VLAN tag ID
        vm-program.py notify SOCKET    prints one message to a service manager
        vm-program.py libvirt          prints QEMU's arguments in stdin's XML
 """
@@ -136,6 +137,15 @@ def second(path):
     assert is_open(nic)
 
 
+def vlan(path, vlan_id):
+    client = Client(path)
+    with connect(path + '.net') as nic:
+        nic.sendall(struct.pack('>I12xHH44x', 60, 0x8100, int(vlan_id)))
+        for _ in range(3):              # To accept, to read, and to have read.
+            client.ask_version()
+            client.receive()
+
+
 def is_stopped(pid):
     with open(f'/proc/{pid}/stat') as file:
         return file.read().rpartition(') ')[2].startswith('T')
@@ -170,5 +180,5 @@ def libvirt():
 
 if __name__ == '__main__':
     {'version': version, 'ram': ram, 'second': second, 'intrude': intrude,
-     'stop': stop, 'notify': notify,
+     'vlan': vlan, 'stop': stop, 'notify': notify,
      'libvirt': libvirt}[sys.argv[1]](*sys.argv[2:])

@@ -173,6 +173,33 @@ test_nic_skips_other_frames(void)
 }
 
 static void
+test_nic_tells_vlans(void)
+{
+    static const struct {
+        uint8_t tag[4];
+        size_t size;            /* Of the frame. */
+        uint16_t vlan;          /* That is told. */
+    } table[] = {
+        { { 0x81, 0, 0, 20 }, 46, 20 },
+        { { 0x81, 0, 0x60, 20 }, 46, 0 },       /* Told already. */
+        { { 0x81, 0, 0x60, 0 }, 46, 0 },        /* Only a priority. */
+        { { 0x88, 0xa8, 0xff, 0xfe }, 46, 4094 },
+        { { 0x81, 0, 0, 21 }, 15, 0 },
+        { { 8, 0, 0x45, 0 }, 46, 0 },
+    };
+    uint8_t frame[46];
+
+    memcpy(frame, arp_request, 12);
+    memcpy(frame + 16, arp_request + 12, 30);
+    for (size_t i = 0; i < sizeof table / sizeof table[0]; i++) {
+        memcpy(frame + 12, table[i].tag, 4);
+        send_frame(frame, table[i].size, 100);
+        CU_ASSERT_EQUAL(nic_take_vlan(nic), table[i].vlan);
+    }
+    CU_ASSERT_EQUAL(n_asked, 0);
+}
+
+static void
 test_nic_ends(void)
 {
     CU_ASSERT_EQUAL(nic_run(nic), 0);
@@ -288,6 +315,7 @@ main(void)
                                                            set_up, tear_down);
     CU_ADD_TEST(suite, test_nic_answers);
     CU_ADD_TEST(suite, test_nic_skips_other_frames);
+    CU_ADD_TEST(suite, test_nic_tells_vlans);
     CU_ADD_TEST(suite, test_nic_ends);
     CU_ADD_TEST(suite, test_nic_wrong_framing);
     CU_ADD_TEST(suite, test_nic_full_socket);
