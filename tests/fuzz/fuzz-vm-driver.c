@@ -4,8 +4,9 @@
 
 /* The device's commands and rings: a guest with a working set of objects sends
  * any commands, posts any work requests, overwrites its indices, and has its
- * memory unmapped.  The device must not crash or hang, must not write beside
- * the guest's RAM, and must have everything back after a reset.
+ * memory unmapped or the function disabled.  The device must not crash or
+ * hang, must not write beside the guest's RAM, and must have everything back
+ * after a reset.
  *
  * The guest's RC QPs are connected to each other, so that it is its own peer.
  * An input is a byte that chooses the device, then a series of operations. */
@@ -269,9 +270,11 @@ operate(struct guest *g, struct fuzz_input *in)
         FUZZ_CHECK(!vm_driver_doorbell(which % 2 ? &g->program : &d->kernel,
                                        which / 2 * 4, fuzz_u32(in)));
         break;
-    case 5:
-        FUZZ_CHECK(!vm_client_write32(&d->client, ABI_BAR_REGS,
-                                      (uint64_t) which * 4, fuzz_u32(in)));
+    case 5:                     /* The last two name no register. */
+        FUZZ_CHECK(!(which == 14 ? vm_driver_set_master(d, fuzz_u8(in) & 1)
+                     : which == 15 ? vm_driver_set_msix(d, fuzz_u8(in) & 1)
+                     : vm_client_write32(&d->client, ABI_BAR_REGS,
+                                         (uint64_t) which * 4, fuzz_u32(in))));
         break;
     case 6:
         FUZZ_CHECK(!vm_client_dma_unmap(&d->client,

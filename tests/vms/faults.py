@@ -8,9 +8,9 @@ from pathlib import Path
 import programs
 import storage
 import workloads
-from bed import case, end_daemon, expect, expect_path, need_namespaces
+from bed import LONG, case, end_daemon, expect, expect_path, need_namespaces
 from cache import Failure, output
-from switch import spawn, wait_for
+from switch import TIMEOUT_S, spawn, wait_for
 from workloads import NQN, NVMET
 
 
@@ -103,6 +103,36 @@ def reboot(bed):
     expect_reclaimed(victim, n_qps)
     victim.wait_ready()
     programs.rping(victim, peer)
+
+
+def write_config(guest, offset, byte):
+    guest.run(f"printf '\\{byte:03o}' | dd bs=1 seek={offset} conv=notrunc "
+              'of=$(echo /sys/class/infiniband/*/device/config)')
+
+
+@case('master', 'Bus Master Enable is cleared under traffic', LONG)
+def master(bed):
+    """The guest writes what two kernels write at a kexec."""
+    victim, peer = bed.guests('ba')
+    job = programs.start_stream(victim, peer)[1]
+    write_config(victim, 0x04, 0x02)    # COMMAND: only memory space.
+    expect_error(job)
+    write_config(victim, 0x43, 0x00)    # MSI-X Enable.
+    expect_reclaimed(victim, 0)
+    bed.stop('b')
+
+
+@case('term', 'SIGTERM to a device that has a message unread', LONG)
+def term(bed):
+    guest, = bed.guests('b')
+    guest.device.send_signal(signal.SIGSTOP)
+    guest.channels['shell'].write('ibv_devinfo')
+    time.sleep(2)                       # QEMU waits up to 5 s for the reply.
+    guest.device.terminate()
+    guest.device.send_signal(signal.SIGCONT)
+    guest.device.wait(TIMEOUT_S)
+    expect('return' in guest.qmp('query-status'), 'QEMU does not answer')
+    bed.stop('b')
 
 
 def holds_ram(guest):

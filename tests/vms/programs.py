@@ -66,6 +66,14 @@ def perftests(bed):
             perftest(server, client, verb)
 
 
+@case('events', 'ib_send_lat -e, which arms before it polls')
+def events(bed):
+    for server, client in bed.pairs():
+        text = workloads.run_pair(
+            server, client, 'ib_send_lat -F -x {gid} -e -s 64 -n 500')[1]
+        expect(re.search(r'^ *64 +500 ', text, re.M), text)
+
+
 class Peer:
     """tests/verbs-peer in a guest.  It checks every byte, which perftest does
     not."""

@@ -7,7 +7,7 @@ import programs
 import storage
 from bed import LONG, case, expect
 from guest import MEMORY
-from switch import wait_for
+from switch import TIMEOUT_S, spawn, wait_for
 
 
 def wait_logged(guest, offset, pattern):
@@ -54,6 +54,60 @@ def unshared(bed):
             f'memfd,id=pvrdma-ram,size={MEMORY},share=on',
             f'{backend},id=pvrdma-ram,size={MEMORY},share=off'))
         wait_logged(guest, offset, 'share=on')
+
+
+def plug_dimm(guest, share):
+    """The DIMM is the guest's highest zone, which it allocates from first."""
+    def count_kib():
+        return int(guest.run('grep MemTotal /proc/meminfo').split()[1])
+
+    before = count_kib()
+    for answer in (
+            guest.qmp('object-add', id='more', size=256 << 20, share=share, **{
+                'qom-type': 'memory-backend-file',
+                'mem-path': str(guest.site.directory)}),
+            guest.qmp('device_add', driver='pc-dimm', memdev='more')):
+        expect('return' in answer, answer)
+    wait_for('the DIMM', lambda: count_kib() >= before + (256 << 10))
+
+
+@case('dimm', 'a DIMM works with share=on, and fails without', LONG)
+def dimm(bed):
+    peer, = bed.guests('a')
+    for share in True, False:
+        guest = bed.unbooted('b')
+        offset = len(guest.log('device'))
+        guest.start_qemu(
+            guest.device_arguments() + ['-m', f'{MEMORY},slots=1,maxmem=2G'],
+            'memhp_default_state=online_kernel')
+        guest.wait_ready()
+        plug_dimm(guest, share)
+        if share:
+            programs.mix(peer, guest)
+            storage.nvme(peer, guest)
+            expect('share=on' not in guest.log('device')[offset:],
+                   guest.log('device'))
+        else:
+            guest.start('ibv_rc_pingpong -g 0')
+            wait_logged(guest, offset, 'not shared.*share=on')
+            wait_for('the advice in pvrdma/show',
+                     lambda: 'share=on' in guest.port.show())
+
+
+@case('twice', 'a VM is started a second time')
+def twice(bed):
+    guest, peer = bed.guests('ba')
+    second = spawn(guest.port.on_host(*guest.site.image.command(), '-S',
+                                      *guest.device_arguments()),
+                   guest.path('second'))
+    try:
+        second.wait(TIMEOUT_S)
+    finally:
+        second.kill()
+    expect('Device or resource busy' in guest.log('second'),
+           guest.log('second'))
+    guest.run('ip neigh flush dev eth0')
+    programs.rping(peer, guest)
 
 
 @case('mac', 'a wrong MAC is reported')
