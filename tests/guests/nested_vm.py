@@ -106,10 +106,8 @@ class NestedVm:
         self.spawn('device', 'env PVRDMA_RXE_WINDOWS=yes ' + device)
         host.until('grep "ready at" %s/device' % DIR, STEP_S)
 
-        # QEMU's patience with the device is measured in real time.
         arguments = host.run(on_host(
-            '%s --memory %s --print qemu' % (device, MEMORY))).strip().replace(
-                '"id":"pvrdma",', '"id":"pvrdma","x-msg-timeout":600000,')
+            '%s --memory %s --print qemu' % (device, MEMORY))).strip()
         self.spawn('qemu', shlex.join(
             self.image.command() + MACHINE
             + ['-serial', 'file:%s/console' % DIR,

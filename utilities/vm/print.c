@@ -15,6 +15,10 @@
 /* Hexadecimal.  QEMU and libvirt assign slots from the lowest upwards. */
 #define SLOT "10"
 
+/* QEMU gives the device up for good after one reply that takes longer.  Its
+ * default of 5 s is within reach of a host that swaps or is overloaded. */
+#define MSG_TIMEOUT_MS "600000"
+
 #define MAC_FORMAT "%02x:%02x:%02x:%02x:%02x:%02x"
 #define MAC_ARGS(MAC) \
     (MAC)[0], (MAC)[1], (MAC)[2], (MAC)[3], (MAC)[4], (MAC)[5]
@@ -69,6 +73,7 @@ print_device(const struct print_vm *vm, print_option_func *print)
     print("-device",
           xasprintf("{\"driver\":\"vfio-user-pci\",\"id\":\"pvrdma\","
                     "\"addr\":\"" SLOT ".1\",\"x-no-posted-writes\":true,"
+                    "\"x-msg-timeout\":" MSG_TIMEOUT_MS ","
                     "\"socket\":{\"type\":\"unix\",\"path\":\"%s\"}}", path));
     free(path);
 
