@@ -83,6 +83,12 @@ AC_CHECK_HEADER([rdma/rdma_cma.h], [],
   [AC_MSG_ERROR([rdma/rdma_cma.h is missing: install librdmacm-dev])])
 AC_CHECK_HEADER([seccomp.h], [],
   [AC_MSG_ERROR([seccomp.h is missing: install libseccomp-dev])])
+AS_IF([pkg-config --exists libxml-2.0], [],
+  [AC_MSG_ERROR([libxml2 is missing: install libxml2-dev and pkg-config])])
+# -isystem keeps warnings and linters out of its headers.
+AC_SUBST([XML_CFLAGS],
+  [$(pkg-config --cflags libxml-2.0 | sed 's/^-I/-isystem /')])
+AC_SUBST([XML_LIBS], [$(pkg-config --libs libxml-2.0)])
 AC_CHECK_HEADER([CUnit/CUnit.h], [have_cunit=yes], [have_cunit=no])
 AM_CONDITIONAL([HAVE_CUNIT], [test "$have_cunit" = yes])
 AC_SEARCH_LIBS([pthread_create], [pthread], [],

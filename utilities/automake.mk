@@ -24,6 +24,7 @@ utilities_pvrdma_run_SOURCES = \
 
 bin_PROGRAMS += utilities/pvrdma-vm
 utilities_pvrdma_vm_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/utilities \
+	$(XML_CFLAGS) \
 	-DPVRDMA_VERSION='"$(VERSION)"' \
 	-DPVRDMA_DEFAULT_RUNDIR='"$(OVS_RUNDIR_DEFAULT)"'
 utilities_pvrdma_vm_SOURCES = \
@@ -34,6 +35,8 @@ utilities_pvrdma_vm_SOURCES = \
 	utilities/tool.h \
 	utilities/vm/confine.c \
 	utilities/vm/confine.h \
+	utilities/vm/domain.c \
+	utilities/vm/domain.h \
 	utilities/vm/identity.c \
 	utilities/vm/identity.h \
 	utilities/vm/inspector.c \
@@ -43,8 +46,12 @@ utilities_pvrdma_vm_SOURCES = \
 	utilities/vm/print.c \
 	utilities/vm/print.h \
 	utilities/vm/providers.c \
-	utilities/vm/providers.h
-utilities_pvrdma_vm_LDADD = libpvrdma-vm.la libpvrdma.la -lseccomp
+	utilities/vm/providers.h \
+	utilities/vm/qemu-option.c \
+	utilities/vm/qemu-option.h \
+	utilities/vm/xml-edit.c \
+	utilities/vm/xml-edit.h
+utilities_pvrdma_vm_LDADD = libpvrdma-vm.la libpvrdma.la -lseccomp $(XML_LIBS)
 
 bin_PROGRAMS += utilities/pvrdma-ctl
 utilities_pvrdma_ctl_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/utilities \

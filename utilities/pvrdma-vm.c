@@ -29,11 +29,13 @@
 #include "tool.h"
 #include "verbs/device.h"
 #include "vm/confine.h"
+#include "vm/domain.h"
 #include "vm/identity.h"
 #include "vm/inspector.h"
 #include "vm/listener.h"
 #include "vm/print.h"
 #include "vm/providers.h"
+#include "vm/qemu-option.h"
 
 #define DEFAULT_USER "pvrdma-vm"
 #define DEFAULT_SOCKET_DIR "/run/pvrdma-vm"
@@ -67,6 +69,11 @@ static const char usage_text[] =
     "  --print qemu|libvirt print the arguments or XML for the VM, and exit\n"
     "  --memory SIZE        with --print: the VM's RAM, as 512M or 4G (1G)\n"
     "  --tap NAME           with --print: attach the vmxnet3 to this tap\n"
+    "  --slot SLOT          with --print: the PCI slot, as 17 or 0x11 (0x10);"
+    "\n"
+    "                       another slot gets RAM only with --memory\n"
+    "  --domain FILE|-      with --print libvirt: print this domain with the\n"
+    "                       device added\n"
     "\n"
     "  -h, --help           this text\n"
     "  -V, --version        version\n"
@@ -85,6 +92,8 @@ static struct {
     void (*print)(const struct print_vm *);     /* --print, or NULL. */
     uint64_t memory_mib;        /* --memory, or 0. */
     const char *tap;            /* --tap, or NULL. */
+    unsigned int slot;          /* --slot, or 0. */
+    const char *domain;         /* --domain, or NULL. */
 } options = { .owner = { (uid_t) -1, (gid_t) -1 } };
 
 static struct listener vfio_listener;
@@ -110,6 +119,22 @@ memory_from_string(const char *string)
               "number of MiB or GiB, as 512M or 4G", string);
     }
     return toupper((unsigned char) unit[0]) == 'G' ? n * 1024 : n;
+}
+
+/* Takes a decimal number, or a hexadecimal one with "0x" or a letter. */
+static unsigned int
+slot_from_string(const char *string)
+{
+    bool is_decimal = !string[strspn(string, "0123456789")];
+    char *end = NULL;
+    unsigned long slot = strtoul(string, &end, is_decimal ? 10 : 16);
+
+    if (!isxdigit((unsigned char) string[0]) || *end || !slot
+        || slot >= QEMU_N_SLOTS) {
+        fatal(EXIT_USAGE, "--slot: \"%s\" is not a PCI slot for a device; "
+              "give 1 to 31, or 0x01 to 0x1f", string);
+    }
+    return slot;
 }
 
 /* Returns false if 'value' is 'first' and true if it is 'second'. */
@@ -176,6 +201,8 @@ parse_options(int argc, char *argv[])
         OPT_PRINT,
         OPT_MEMORY,
         OPT_TAP,
+        OPT_SLOT,
+        OPT_DOMAIN,
     };
     static const struct option known[] = {
         { "port", required_argument, NULL, 'p' },
@@ -186,6 +213,8 @@ parse_options(int argc, char *argv[])
         { "print", required_argument, NULL, OPT_PRINT },
         { "memory", required_argument, NULL, OPT_MEMORY },
         { "tap", required_argument, NULL, OPT_TAP },
+        { "slot", required_argument, NULL, OPT_SLOT },
+        { "domain", required_argument, NULL, OPT_DOMAIN },
         { "help", no_argument, NULL, 'h' },
         { "version", no_argument, NULL, 'V' },
         { NULL, 0, NULL, 0 },
@@ -221,6 +250,12 @@ parse_options(int argc, char *argv[])
         case OPT_TAP:
             options.tap = parse_name("--tap", optarg);
             break;
+        case OPT_SLOT:
+            options.slot = slot_from_string(optarg);
+            break;
+        case OPT_DOMAIN:
+            options.domain = parse_name("--domain", optarg);
+            break;
         case 'h':
             fputs(usage_text, stdout);
             exit(EXIT_SUCCESS);
@@ -239,6 +274,18 @@ parse_options(int argc, char *argv[])
     if (!options.print && (options.memory_mib || options.tap)) {
         fatal(EXIT_USAGE, "--memory and --tap describe the VM; give them "
               "only with --print");
+    }
+    if (!options.print && options.slot) {
+        fatal(EXIT_USAGE, "--slot describes the VM; give it only with "
+              "--print");
+    }
+    if (options.domain && options.print != print_libvirt) {
+        fatal(EXIT_USAGE, "--domain names libvirt's XML; give it only with "
+              "--print libvirt");
+    }
+    if (options.domain && options.memory_mib) {
+        fatal(EXIT_USAGE, "--memory: the domain keeps its own size; leave "
+              "the option out, and change <memory> in the XML");
     }
     if (options.tap && strlen(options.tap) >= IFNAMSIZ) {
         fatal(EXIT_USAGE, "--tap: \"%s\" is longer than the %d bytes of an "
@@ -653,6 +700,35 @@ serve(void)
     } while (go_on && open_device());
 }
 
+/* Prints the domain of --domain with the device 'vm' added. */
+static void
+print_domain(const struct print_vm *vm)
+{
+    bool is_stdin = !strcmp(options.domain, "-");
+    const char *name = is_stdin ? "standard input" : options.domain;
+    FILE *file = is_stdin ? stdin : fopen(name, "re");
+    char *xml = file ? malloc(DOMAIN_MAX_SIZE + 1) : NULL;
+    size_t size = xml ? fread(xml, 1, DOMAIN_MAX_SIZE + 1, file) : 0;
+    char *result = NULL;
+
+    if (!xml || ferror(file)) {
+        fatal(tool_failure, "%s: %s; give --domain a file with the output of "
+              "\"virsh dumpxml\", or - for standard input", name,
+              strerror(errno));
+    }
+    fclose(file);
+
+    char *error = domain_add_device(xml, size, vm, &result);
+    free(xml);
+    if (error) {
+        tool_log("%s: %s", name, error);
+        free(error);
+        exit(tool_failure);
+    }
+    fputs(result, stdout);
+    free(result);
+}
+
 static void
 print_configuration(void)
 {
@@ -661,8 +737,8 @@ print_configuration(void)
     struct print_vm vm = {
         .socket_path = options.socket_path,
         .tap = options.tap,
-        .memory_mib = options.memory_mib ? options.memory_mib
-                                         : DEFAULT_MEMORY_MIB,
+        .memory_mib = options.memory_mib,
+        .slot = options.slot,
     };
     struct device_attr attr;
     struct device *core;
@@ -679,8 +755,17 @@ print_configuration(void)
     }
 
     memcpy(vm.mac, attr.mac, sizeof vm.mac);
-    options.print(&vm);
-    if (fflush(stdout)) {
+    if (options.domain) {
+        print_domain(&vm);
+    } else {
+        /* The default size must not replace that of a VM's first device. */
+        vm.slot = vm.slot ? vm.slot : PRINT_DEFAULT_SLOT;
+        if (!vm.memory_mib && vm.slot == PRINT_DEFAULT_SLOT) {
+            vm.memory_mib = DEFAULT_MEMORY_MIB;
+        }
+        options.print(&vm);
+    }
+    if (fflush(stdout) || ferror(stdout)) {
         fatal(tool_failure, "standard output: %s", strerror(errno));
     }
 }

@@ -4,7 +4,6 @@
 #include "vm/print.h"
 
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,19 +11,9 @@
 #include "tool.h"
 #include "vm/listener.h"
 
-/* Hexadecimal.  QEMU and libvirt assign slots from the lowest upwards. */
-#define SLOT "10"
-
 /* QEMU gives the device up for good after one reply that takes longer.  Its
  * default of 5 s is within reach of a host that swaps or is overloaded. */
 #define MSG_TIMEOUT_MS "600000"
-
-#define MAC_FORMAT "%02x:%02x:%02x:%02x:%02x:%02x"
-#define MAC_ARGS(MAC) \
-    (MAC)[0], (MAC)[1], (MAC)[2], (MAC)[3], (MAC)[4], (MAC)[5]
-
-/* Prints an option of QEMU and its value, and frees the value. */
-typedef void print_option_func(const char *option, char *value);
 
 /* Returns a copy of 'string' with 'prefix' before each of the 'special'
  * characters. */
@@ -44,54 +33,106 @@ escape(const char *string, const char *special, char prefix)
     return copy;
 }
 
-static void
-print_nic(const struct print_vm *vm, print_option_func *print)
+void
+print_format_mac(const struct print_vm *vm, char text[PRINT_MAC_SIZE])
 {
-    char *name = escape(vm->tap ? vm->tap : vm->socket_path, ",", ',');
+    const uint8_t *mac = vm->mac;
 
-    if (vm->tap) {
-        print("-netdev", xasprintf("tap,id=pvrdma-net,ifname=%s,script=no,"
-                                   "downscript=no", name));
-    } else {
-        print("-netdev", xasprintf("stream,id=pvrdma-net,server=off,"
-                                   "addr.type=unix,"
-                                   "addr.path=%s" LISTENER_NIC_SUFFIX, name));
+    snprintf(text, PRINT_MAC_SIZE, "%02x:%02x:%02x:%02x:%02x:%02x", mac[0],
+             mac[1], mac[2], mac[3], mac[4], mac[5]);
+}
+
+/* Returns the id of function 1 as a new string. */
+char *
+print_device_id(const struct print_vm *vm)
+{
+    return vm->slot == PRINT_DEFAULT_SLOT
+           ? xasprintf(PRINT_ID) : xasprintf(PRINT_ID "-%02x", vm->slot);
+}
+
+/* Returns true if print_options() gives 'id' to a part of the device whose
+ * function 1 is 'device_id'. */
+bool
+print_id_belongs(const char *id, const char *device_id)
+{
+    static const char *const suffixes[] = {
+        "", "-net", "-nic", "-blocker", "-blocker-ram",
+    };
+    size_t n = strlen(device_id);
+
+    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
+        if (!strncmp(id, device_id, n) && !strcmp(id + n, suffixes[i])) {
+            return true;
+        }
     }
-    free(name);
-    print("-device", xasprintf("vmxnet3,id=pvrdma-nic,netdev=pvrdma-net,"
-                               "addr=" SLOT ".0,multifunction=on,romfile=,"
-                               "mac=" MAC_FORMAT, MAC_ARGS(vm->mac)));
+    return false;
 }
 
 static void
-print_device(const struct print_vm *vm, print_option_func *print)
+print_nic(const struct print_vm *vm, const char *id, print_option_func *print,
+          void *aux)
+{
+    char *name = escape(vm->tap ? vm->tap : vm->socket_path, ",", ',');
+    char mac[PRINT_MAC_SIZE];
+
+    if (vm->tap) {
+        print(aux, "-netdev", xasprintf("tap,id=%s-net,ifname=%s,script=no,"
+                                        "downscript=no", id, name));
+    } else {
+        print(aux, "-netdev",
+              xasprintf("stream,id=%s-net,server=off,addr.type=unix,"
+                        "addr.path=%s" LISTENER_NIC_SUFFIX, id, name));
+    }
+    free(name);
+    print_format_mac(vm, mac);
+    print(aux, "-device",
+          xasprintf("vmxnet3,id=%s-nic,netdev=%s-net,addr=%02x.0,"
+                    "multifunction=on,romfile=,mac=%s", id, id, vm->slot,
+                    mac));
+}
+
+/* Passes the options for the slot's functions to 'print', those for function 0
+ * only 'with_nic'. */
+void
+print_options(const struct print_vm *vm, bool with_nic,
+              print_option_func *print, void *aux)
 {
     char *path = escape(vm->socket_path, "\"\\", '\\');
+    char *id = print_device_id(vm);
+
+    if (with_nic) {
+        print_nic(vm, id, print, aux);
+    }
 
     /* QEMU takes the socket only as JSON.  Writes must not be posted, since
      * the driver reads the capabilities from RAM straight after one. */
-    print("-device",
-          xasprintf("{\"driver\":\"vfio-user-pci\",\"id\":\"pvrdma\","
-                    "\"addr\":\"" SLOT ".1\",\"x-no-posted-writes\":true,"
+    print(aux, "-device",
+          xasprintf("{\"driver\":\"vfio-user-pci\",\"id\":\"%s\","
+                    "\"addr\":\"%02x.1\",\"x-no-posted-writes\":true,"
                     "\"x-msg-timeout\":" MSG_TIMEOUT_MS ","
-                    "\"socket\":{\"type\":\"unix\",\"path\":\"%s\"}}", path));
-    free(path);
+                    "\"socket\":{\"type\":\"unix\",\"path\":\"%s\"}}", id,
+                    vm->slot, path));
 
-    print("-object", xasprintf("memory-backend-memfd,id=pvrdma-blocker-ram,"
-                               "size=4096,share=on"));
-    print("-device", xasprintf("ivshmem-plain,id=pvrdma-blocker,"
-                               "memdev=pvrdma-blocker-ram,master=off,"
-                               "addr=" SLOT ".2"));
+    print(aux, "-object", xasprintf("memory-backend-memfd,id=%s-blocker-ram,"
+                                    "size=4096,share=on", id));
+    print(aux, "-device", xasprintf("ivshmem-plain,id=%s-blocker,"
+                                    "memdev=%s-blocker-ram,master=off,"
+                                    "addr=%02x.2", id, id, vm->slot));
+    free(id);
+    free(path);
 }
 
+/* '*separatorp_' is the text to print before the option. */
 static void
-print_shell_option(const char *option, char *value)
+print_shell_option(void *separatorp_, const char *option, char *value)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyz0123456789"
                                 "ABCDEFGHIJKLMNOPQRSTUVWXYZ,.:=/_-";
     const char *quote = value[strspn(value, plain)] ? "'" : "";
+    const char **separatorp = separatorp_;
 
-    printf(" %s %s", option, quote);
+    printf("%s%s %s", *separatorp, option, quote);
+    *separatorp = " ";
     for (const char *p = value; *p; p++) {
         if (*p == '\'') {
             fputs("'\\''", stdout);
@@ -107,10 +148,20 @@ print_shell_option(const char *option, char *value)
 void
 print_qemu(const struct print_vm *vm)
 {
-    printf("-machine memory-backend=pvrdma-ram -object memory-backend-memfd,"
-           "id=pvrdma-ram,size=%" PRIu64 "M,share=on", vm->memory_mib);
-    print_nic(vm, print_shell_option);
-    print_device(vm, print_shell_option);
+    const char *separator = "";
+
+    if (vm->memory_mib) {
+        char *id = print_device_id(vm);
+
+        print_shell_option(&separator, "-machine",
+                           xasprintf("memory-backend=%s-ram", id));
+        print_shell_option(&separator, "-object",
+                           xasprintf("memory-backend-memfd,id=%s-ram,"
+                                     "size=%" PRIu64 "M,share=on", id,
+                                     vm->memory_mib));
+        free(id);
+    }
+    print_options(vm, true, print_shell_option, &separator);
     putchar('\n');
 }
 
@@ -130,7 +181,7 @@ print_xml_value(const char *value)
 }
 
 static void
-print_xml_option(const char *option, char *value)
+print_xml_option(void *aux, const char *option, char *value)
 {
     printf("    <qemu:arg value='%s'/>\n    <qemu:arg value=", option);
     print_xml_value(value);
@@ -142,32 +193,33 @@ print_xml_option(const char *option, char *value)
 void
 print_libvirt(const struct print_vm *vm)
 {
-    printf("<domain "
-           "xmlns:qemu='http://libvirt.org/schemas/domain/qemu/1.0'>\n"
-           "  <memory unit='MiB'>%" PRIu64 "</memory>\n"
-           "  <memoryBacking>\n"
-           "    <source type='memfd'/>\n"
-           "    <access mode='shared'/>\n"
-           "  </memoryBacking>\n", vm->memory_mib);
+    puts("<domain xmlns:qemu='" PRINT_QEMU_XMLNS "'>");
+    if (vm->memory_mib) {
+        printf("  <memory unit='MiB'>%" PRIu64 "</memory>\n", vm->memory_mib);
+    }
+    puts("  <memoryBacking>\n"
+         "    <source type='memfd'/>\n"
+         "    <access mode='shared'/>\n"
+         "  </memoryBacking>");
     if (vm->tap) {
+        char mac[PRINT_MAC_SIZE];
+
         /* libvirt must open the tap, since its QEMU may not. */
+        print_format_mac(vm, mac);
         printf("  <devices>\n"
                "    <interface type='ethernet'>\n"
-               "      <mac address='" MAC_FORMAT "'/>\n"
-               "      <target managed='no' dev=", MAC_ARGS(vm->mac));
+               "      <mac address='%s'/>\n"
+               "      <target managed='no' dev=", mac);
         print_xml_value(vm->tap);
-        puts("/>\n"
-             "      <model type='vmxnet3'/>\n"
-             "      <rom enabled='no'/>\n"
-             "      <address type='pci' bus='0' slot='0x" SLOT "' "
-             "function='0' multifunction='on'/>\n"
-             "    </interface>\n"
-             "  </devices>");
+        printf("/>\n"
+               "      <model type='vmxnet3'/>\n"
+               "      <rom enabled='no'/>\n"
+               "      <address type='pci' bus='0' slot='0x%02x' "
+               "function='0' multifunction='on'/>\n"
+               "    </interface>\n"
+               "  </devices>\n", vm->slot);
     }
     puts("  <qemu:commandline>");
-    if (!vm->tap) {
-        print_nic(vm, print_xml_option);
-    }
-    print_device(vm, print_xml_option);
+    print_options(vm, !vm->tap, print_xml_option, NULL);
     puts("  </qemu:commandline>\n</domain>");
 }

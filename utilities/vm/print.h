@@ -14,18 +14,40 @@
  *     2  ivshmem-plain  Makes QEMU refuse to migrate or save the VM, which
  *                       would silently leave the device behind.
  *
- * Place: pvrdma-vm.c, for --print.  The output goes to stdout. */
+ * QEMU's ids of these contain the slot, unless that is the default, so that a
+ * VM can have several devices.
+ *
+ * Place: pvrdma-vm.c, for --print, and domain.c.  The output goes to
+ * stdout. */
 
+#include <stdbool.h>
 #include <stdint.h>
+
+/* QEMU and libvirt assign slots from the lowest upwards. */
+#define PRINT_DEFAULT_SLOT 0x10
+
+#define PRINT_ID "pvrdma"       /* The beginning of each id. */
+#define PRINT_MAC_SIZE sizeof "00:00:00:00:00:00"
+#define PRINT_QEMU_XMLNS "http://libvirt.org/schemas/domain/qemu/1.0"
 
 struct print_vm {
     const char *socket_path;    /* Absolute; without control characters. */
     const char *tap;            /* Companion's tap; NULL for RDMA only. */
-    uint64_t memory_mib;        /* The VM's RAM. */
+    uint64_t memory_mib;        /* The VM's RAM; 0 leaves it out. */
+    unsigned int slot;          /* 1 to 31; 0 lets domain.c choose. */
     uint8_t mac[6];             /* The port's. */
 };
 
 void print_qemu(const struct print_vm *);
 void print_libvirt(const struct print_vm *);
+
+/* Takes an option of QEMU and its value, and frees the value. */
+typedef void print_option_func(void *aux, const char *option, char *value);
+
+void print_options(const struct print_vm *, bool with_nic, print_option_func *,
+                   void *aux);
+char *print_device_id(const struct print_vm *);
+bool print_id_belongs(const char *id, const char *device_id);
+void print_format_mac(const struct print_vm *, char text[PRINT_MAC_SIZE]);
 
 #endif /* utilities/vm/print.h */

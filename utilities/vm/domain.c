@@ -1,0 +1,503 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "vm/domain.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "tool.h"
+#include "vm/print.h"
+#include "vm/qemu-option.h"
+#include "vm/xml-edit.h"
+
+/* Returns a message about 'NODE'.  The functions below that return a string
+ * return such a message, which the caller frees, or NULL on success. */
+#define ERROR_AT(NODE, FORMAT, ...) \
+    xasprintf("line %ld: " FORMAT, xmlGetLineNo(NODE), ##__VA_ARGS__)
+
+struct domain {
+    xmlNode *root;              /* <domain>. */
+    xmlNode *devices;           /* <devices>, or NULL. */
+    struct print_vm vm;         /* The device to add. */
+    char mac[PRINT_MAC_SIZE];   /* 'vm.mac' as text. */
+    char *old_id;               /* The device's id in the input, or NULL. */
+    int old_slot;               /* The device's slot in the input, or -1. */
+    xmlNode *nic;               /* The <interface> for function 0, or NULL. */
+    xmlNode *commandline;       /* The parent of new arguments. */
+    xmlNode *next_arg;          /* The sibling after them, or NULL. */
+};
+
+static char *
+check_root(const struct domain *d)
+{
+    const char *type = xml_get(d->root, "type");
+
+    if (!xml_is(d->root, NULL, "domain")) {
+        return ERROR_AT(d->root, "<%s> is not a libvirt domain; give the "
+                        "output of \"virsh dumpxml\"", d->root->name);
+    }
+    if (type[0] && strcmp(type, "kvm") != 0 && strcmp(type, "qemu") != 0) {
+        return ERROR_AT(d->root, "a domain of type \"%s\" cannot have the "
+                        "device; give one of type kvm or qemu", type);
+    }
+    if (!xmlCheckUTF8(BAD_CAST d->vm.socket_path)
+        || (d->vm.tap && !xmlCheckUTF8(BAD_CAST d->vm.tap))) {
+        return xasprintf("XML cannot hold the name of the socket or the tap; "
+                         "give names in UTF-8");
+    }
+    return NULL;
+}
+
+/* --- Arguments that the domain has --- */
+
+/* Returns the <qemu:arg> after 'arg', the first if 'arg' is NULL, or NULL.
+ * libvirt concatenates all <qemu:commandline> elements. */
+static xmlNode *
+arg_after(const struct domain *d, xmlNode *arg)
+{
+    xmlNode *parent = arg ? arg->parent : xmlFirstElementChild(d->root);
+
+    for (; parent; parent = xmlNextElementSibling(parent), arg = NULL) {
+        if (xml_is(parent, PRINT_QEMU_XMLNS, "commandline")) {
+            do {
+                arg = arg ? xmlNextElementSibling(arg)
+                          : xmlFirstElementChild(parent);
+            } while (arg && !xml_is(arg, PRINT_QEMU_XMLNS, "arg"));
+            if (arg) {
+                return arg;
+            }
+        }
+    }
+    return NULL;
+}
+
+/* An option of a kind that print_options() gives, as two <qemu:arg>. */
+struct option_pair {
+    xmlNode *name_arg;
+    xmlNode *value_arg;
+    const char *value;          /* The attribute of 'value_arg'. */
+    bool is_device;             /* The option is -device. */
+};
+
+/* Advances '*pair', all zeros at first.  Returns false at the end. */
+static bool
+next_option(const struct domain *d, struct option_pair *pair)
+{
+    for (xmlNode *arg = arg_after(d, pair->value_arg); arg;
+         arg = arg_after(d, arg)) {
+        const char *name = xml_get(arg, "value");
+
+        name += !strncmp(name, "--", 2);
+        pair->is_device = !strcmp(name, "-device");
+        if (pair->is_device || !strcmp(name, "-netdev")
+            || !strcmp(name, "-object")) {
+            pair->name_arg = arg;
+            pair->value_arg = arg_after(d, arg);
+            pair->value = xml_get(pair->value_arg, "value");
+            return pair->value_arg != NULL;
+        }
+    }
+    return false;
+}
+
+static bool
+option_has(const struct option_pair *pair, const char *key, const char *wanted)
+{
+    char *value = qemu_option_get(pair->value, key);
+    bool equal = value && !strcmp(value, wanted);
+
+    free(value);
+    return equal;
+}
+
+/* Returns true if 'pair' is a part of the device 'device_id', which may be
+ * NULL. */
+static bool
+option_belongs(const struct option_pair *pair, const char *device_id)
+{
+    char *id = qemu_option_get(pair->value, "id");
+    bool belongs = id && device_id && print_id_belongs(id, device_id);
+
+    free(id);
+    return belongs;
+}
+
+static char *
+find_old_device(struct domain *d)
+{
+    for (struct option_pair pair = { 0 }; next_option(d, &pair);) {
+        if (pair.is_device && option_has(&pair, "driver", "vfio-user-pci")
+            && option_has(&pair, "path", d->vm.socket_path)) {
+            bool is_first = !d->old_id;
+
+            free(d->old_id);
+            d->old_id = qemu_option_get(pair.value, "id");
+            d->old_slot = qemu_option_root_slot(pair.value);
+            if (!is_first || !d->old_id
+                || strncmp(d->old_id, PRINT_ID, strlen(PRINT_ID)) != 0) {
+                return ERROR_AT(pair.value_arg, "a device that --print did "
+                                "not write uses %s; remove its arguments",
+                                d->vm.socket_path);
+            }
+        }
+    }
+    return NULL;
+}
+
+/* --- The slot --- */
+
+/* Returns the slot of the root bus that the element 'device' has, or -1. */
+static int
+slot_of(xmlNode *device)
+{
+    const xmlNode *address = xml_child(device, "address");
+    unsigned long slot = strtoul(xml_get(address, "slot"), NULL, 0);
+
+    return xml_has(address, "type", "pci") && slot < QEMU_N_SLOTS
+           && !strtoul(xml_get(address, "domain"), NULL, 0)
+           && !strtoul(xml_get(address, "bus"), NULL, 0) ? (int) slot : -1;
+}
+
+/* Stores the element that occupies each slot in 'owners', apart from those of
+ * the device itself. */
+static void
+find_slot_owners(const struct domain *d, xmlNode *owners[QEMU_N_SLOTS])
+{
+    xmlNode *type = xml_child(xml_child(d->root, "os"), "type");
+
+    /* The chipset's own functions need no element. */
+    if (strstr(xml_get(type, "machine"), "q35")) {
+        owners[0x1f] = type;
+    } else {
+        owners[1] = type;
+    }
+    XML_FOR_EACH (device, d->devices) {
+        int slot = slot_of(device);
+
+        if (slot >= 0 && device != d->nic) {
+            owners[slot] = device;
+        }
+    }
+    for (struct option_pair pair = { 0 }; next_option(d, &pair);) {
+        int slot = pair.is_device ? qemu_option_root_slot(pair.value) : -1;
+
+        if (slot >= 0 && !option_belongs(&pair, d->old_id)) {
+            owners[slot] = pair.value_arg;
+        }
+    }
+}
+
+static char *
+check_slot(const struct domain *d)
+{
+    xmlNode *owners[QEMU_N_SLOTS] = { NULL };
+    char remedy[32] = "free a slot of the root bus";
+
+    find_slot_owners(d, owners);
+
+    const xmlNode *owner = owners[d->vm.slot];
+    if (!owner) {
+        return NULL;
+    }
+    for (unsigned int i = 0; i < QEMU_N_SLOTS; i++) {
+        unsigned int slot = (PRINT_DEFAULT_SLOT + i) % QEMU_N_SLOTS;
+
+        if (slot && !owners[slot]) {
+            snprintf(remedy, sizeof remedy, "give --slot 0x%02x", slot);
+            break;
+        }
+    }
+    if (strstr(xml_get(owner, "value"), PRINT_ID)) {
+        return ERROR_AT(owner, "PCI slot 0x%02x has the device of another "
+                        "socket; remove its arguments or, for a second "
+                        "device, %s", d->vm.slot, remedy);
+    }
+    return ERROR_AT(owner, "PCI slot 0x%02x is taken by %s<%s>; %s",
+                    d->vm.slot,
+                    xml_is(owner, NULL, "type") ? "the chipset of " : "",
+                    owner->name, remedy);
+}
+
+/* A device that was moved by hand keeps the ids of its former slot. */
+static char *
+check_ids(const struct domain *d)
+{
+    char *id = print_device_id(&d->vm);
+    char *error = NULL;
+
+    for (struct option_pair pair = { 0 }; !error && next_option(d, &pair);) {
+        if (option_belongs(&pair, id) && !option_belongs(&pair, d->old_id)) {
+            error = ERROR_AT(pair.value_arg, "this argument has an id that "
+                             "the device in slot 0x%02x needs; remove it, or "
+                             "give another --slot", d->vm.slot);
+        }
+    }
+    free(id);
+    return error;
+}
+
+/* --- The vmxnet3 as an <interface> --- */
+
+static bool
+is_companion(const struct domain *d, xmlNode *device)
+{
+    const char *mac = xml_get(xml_child(device, "mac"), "address");
+
+    return xml_is(device, NULL, "interface")
+           && (!strcasecmp(mac, d->mac)
+               || (d->vm.tap
+                   && xml_has(xml_child(device, "target"), "dev", d->vm.tap))
+               || (d->old_slot > 0 && slot_of(device) == d->old_slot
+                   && xml_has(xml_child(device, "model"), "type", "vmxnet3")));
+}
+
+static char *
+find_nic(struct domain *d)
+{
+    XML_FOR_EACH (device, d->devices) {
+        if (!is_companion(d, device)) {
+            continue;
+        }
+        if (d->nic) {
+            return ERROR_AT(device, "this <interface> and that in line %ld "
+                            "both have the port's MAC, tap or slot; remove "
+                            "one", xmlGetLineNo(d->nic));
+        }
+        if (!xml_has(xml_child(device, "model"), "type", "vmxnet3")) {
+            return ERROR_AT(device, "<interface> has the port's MAC or tap, "
+                            "but the driver needs a vmxnet3 there; give it "
+                            "<model type='vmxnet3'/>, or remove it");
+        }
+        d->nic = device;
+    }
+    return NULL;
+}
+
+static void
+write_nic(struct domain *d)
+{
+    xmlNode *nic = d->nic;
+    char slot[sizeof "0x00"];
+
+    if (!nic) {
+        nic = xml_add(xml_ensure(d->root, "devices"), NULL, NULL, "interface");
+        xml_set(nic, "type", "ethernet");
+    }
+    xml_set(xml_ensure(nic, "mac"), "address", d->mac);
+    if (d->vm.tap) {
+        xml_set(xml_ensure(nic, "target"), "dev", d->vm.tap);
+    }
+    if (!d->nic) {
+        xml_set(xml_child(nic, "target"), "managed", "no");
+        xml_set(xml_ensure(nic, "model"), "type", "vmxnet3");
+        xml_set(xml_ensure(nic, "rom"), "enabled", "no");
+    }
+
+    xmlNode *address = xml_ensure(nic, "address");
+    snprintf(slot, sizeof slot, "0x%02x", d->vm.slot % QEMU_N_SLOTS);
+    xml_set(address, "type", "pci");
+    xml_set(address, "domain", "0x0000");
+    xml_set(address, "bus", "0x00");
+    xml_set(address, "slot", slot);
+    xml_set(address, "function", "0x0");
+    xml_set(address, "multifunction", "on");
+}
+
+/* --- RAM --- */
+
+/* An NVDIMM is a file, which a guest changes only if it is shared. */
+static char *
+check_nvdimms(const struct domain *d)
+{
+    const xmlNode *access = xml_child(xml_child(d->root, "memoryBacking"),
+                                      "access");
+
+    XML_FOR_EACH (device, d->devices) {
+        if (xml_is(device, NULL, "memory")
+            && xml_has(device, "model", "nvdimm")
+            && !xml_has(device, "access", "shared")
+            && !(xml_has(device, "access", "")
+                 && xml_has(access, "mode", "shared"))) {
+            return ERROR_AT(device, "the NVDIMM is private, and sharing it "
+                            "lets the guest change its file; give it "
+                            "access='shared', or remove it");
+        }
+    }
+    return NULL;
+}
+
+/* Replaces the value 'from' of 'attribute' with 'to', and logs that. */
+static void
+override(xmlNode *node, const char *attribute, const char *from,
+         const char *to)
+{
+    if (xml_has(node, attribute, from)) {
+        tool_log("line %ld: <%s %s='%s'> becomes '%s', since the device maps "
+                 "all RAM", xmlGetLineNo(node), node->name, attribute, from,
+                 to);
+        xml_set(node, attribute, to);
+    }
+}
+
+/* NUMA cells and DIMMs inherit <memoryBacking> unless they say otherwise.  A
+ * <source> of type file can be shared too, and stays. */
+static void
+share_ram(struct domain *d)
+{
+    xmlNode *backing = xml_child(d->root, "memoryBacking");
+
+    if (!backing) {
+        backing = xml_add(d->root, xml_child(d->root, "vcpu"), NULL,
+                          "memoryBacking");
+    }
+
+    xmlNode *source = xml_ensure(backing, "source");
+    override(source, "type", "anonymous", "memfd");
+    if (xml_has(source, "type", "")) {
+        xml_set(source, "type", "memfd");
+    }
+
+    xmlNode *access = xml_ensure(backing, "access");
+    override(access, "mode", "private", "shared");
+    xml_set(access, "mode", "shared");
+
+    XML_FOR_EACH (cell, xml_child(xml_child(d->root, "cpu"), "numa")) {
+        override(cell, "memAccess", "private", "shared");
+    }
+    XML_FOR_EACH (device, d->devices) {
+        if (xml_is(device, NULL, "memory")) {
+            override(device, "access", "private", "shared");
+        }
+    }
+}
+
+/* --- New arguments --- */
+
+/* Chooses the place of the new arguments: that of the old ones, or else the
+ * end of the last <qemu:commandline>, before its <qemu:env> elements. */
+static char *
+find_place(struct domain *d)
+{
+    for (struct option_pair pair = { 0 }; next_option(d, &pair);) {
+        if (option_belongs(&pair, d->old_id)) {
+            d->commandline = pair.name_arg->parent;
+            d->next_arg = pair.name_arg;
+            return NULL;
+        }
+    }
+    XML_FOR_EACH (child, d->root) {
+        if (xml_is(child, PRINT_QEMU_XMLNS, "commandline")) {
+            d->commandline = child;
+        }
+    }
+    for (xmlNode *child = xmlLastElementChild(d->commandline);
+         child && !xml_is(child, PRINT_QEMU_XMLNS, "arg");
+         child = xmlPreviousElementSibling(child)) {
+        d->next_arg = child;
+    }
+    if (!d->commandline) {
+        const xmlChar *uri = BAD_CAST PRINT_QEMU_XMLNS;
+        xmlNs *ns = xmlSearchNsByHref(d->root->doc, d->root, uri);
+
+        ns = ns ? ns : xmlNewNs(d->root, uri, BAD_CAST "qemu");
+        if (!ns) {
+            return ERROR_AT(d->root, "xmlns:qemu is not libvirt's namespace; "
+                            "set it to " PRINT_QEMU_XMLNS);
+        }
+        d->commandline = xml_add(d->root, NULL, ns, "commandline");
+    }
+    return NULL;
+}
+
+static void
+add_option(void *d_, const char *option, char *value)
+{
+    struct domain *d = d_;
+    xmlNode *parent = d->commandline;
+
+    xml_set(xml_add(parent, d->next_arg, parent->ns, "arg"), "value", option);
+    xml_set(xml_add(parent, d->next_arg, parent->ns, "arg"), "value", value);
+    free(value);
+}
+
+/* Adds the new arguments, and removes the old ones, which all follow them. */
+static void
+write_options(struct domain *d, bool with_nic)
+{
+    print_options(&d->vm, with_nic, add_option, d);
+    if (d->old_id) {
+        struct option_pair pair = {
+            .value_arg = xmlPreviousElementSibling(d->next_arg),
+        };
+
+        for (bool more = next_option(d, &pair); more;) {
+            const struct option_pair old = pair;
+
+            more = next_option(d, &pair);
+            if (option_belongs(&old, d->old_id)) {
+                xml_remove(old.name_arg);
+                xml_remove(old.value_arg);
+            }
+        }
+    }
+}
+
+static char *
+edit(struct domain *d)
+{
+    char *error = check_root(d);
+
+    error = error ? error : find_old_device(d);
+    if (!d->vm.slot) {
+        d->vm.slot = d->old_slot > 0 ? d->old_slot : PRINT_DEFAULT_SLOT;
+    }
+    error = error ? error : find_nic(d);
+    error = error ? error : check_slot(d);
+    error = error ? error : check_ids(d);
+    error = error ? error : check_nvdimms(d);
+    error = error ? error : find_place(d);
+    if (!error) {
+        bool has_interface = d->nic || d->vm.tap;
+
+        share_ram(d);
+        if (has_interface) {
+            write_nic(d);
+        }
+        write_options(d, !has_interface);
+    }
+    return error;
+}
+
+/* Adds the device 'vm' to the domain in the 'size' bytes of 'xml'.  Returns
+ * NULL and stores the new XML in '*resultp', or returns a message with the
+ * cause and the remedy.  The caller frees either. */
+char *
+domain_add_device(const char *xml, size_t size, const struct print_vm *vm,
+                  char **resultp)
+{
+    struct domain d = { .vm = *vm, .old_slot = -1 };
+    xmlDoc *doc = NULL;
+
+    *resultp = NULL;
+    if (!size || size > DOMAIN_MAX_SIZE) {
+        return xasprintf("it is %s; give the output of \"virsh dumpxml\"",
+                         size ? "too large for a domain" : "empty");
+    }
+
+    char *error = xml_parse(xml, size, &doc);
+    if (!error) {
+        d.root = xmlDocGetRootElement(doc);
+        d.devices = xml_child(d.root, "devices");
+        print_format_mac(vm, d.mac);
+        error = edit(&d);
+    }
+    if (!error) {
+        *resultp = xml_format(doc);
+    }
+    free(d.old_id);
+    xmlFreeDoc(doc);
+    return error;
+}
