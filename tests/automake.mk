@@ -36,6 +36,7 @@ TESTSUITE_AT = \
 	tests/system/lib/sysfs.at \
 	tests/system/lib/ud.at \
 	tests/system/lib/verbs-device.at \
+	tests/system/lib/vm-domain.at \
 	tests/system/lib/vm-program.at \
 	tests/system/lib/vm-switch.at \
 	tests/system/lint.at \
@@ -81,6 +82,8 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/mpi-buffers.c \
 	tests/system/lib/mpi-windows.py \
 	tests/system/lib/sysfs.py \
+	tests/system/lib/vm-domain.py \
+	tests/system/lib/vm-domain.xml \
 	tests/system/lib/vm-program.py \
 	tests/system/multihost/central.py \
 	tests/system/multihost/far-descriptors.py \

@@ -7,6 +7,7 @@ FUZZ_SECONDS = 30
 FUZZERS = \
 	tests/fuzz/fuzz-attach \
 	tests/fuzz/fuzz-direct \
+	tests/fuzz/fuzz-domain \
 	tests/fuzz/fuzz-memcpy \
 	tests/fuzz/fuzz-nic \
 	tests/fuzz/fuzz-peer \
@@ -51,6 +52,14 @@ tests_fuzz_fuzz_direct_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
 tests_fuzz_fuzz_direct_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_direct_LDADD = libpvrdma.la
 tests_fuzz_fuzz_direct_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-direct.c
+
+tests_fuzz_fuzz_domain_CPPFLAGS = $(FUZZ_CORE_INCLUDES) -I$(srcdir)/utilities \
+	$(XML_CFLAGS)
+tests_fuzz_fuzz_domain_LDFLAGS = $(FUZZER_LINK)
+tests_fuzz_fuzz_domain_LDADD = libpvrdma-base.la $(XML_LIBS)
+tests_fuzz_fuzz_domain_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-domain.c \
+	utilities/tool.c utilities/vm/domain.c utilities/vm/print.c \
+	utilities/vm/qemu-option.c utilities/vm/xml-edit.c
 
 tests_fuzz_fuzz_memcpy_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
 tests_fuzz_fuzz_memcpy_LDFLAGS = $(FUZZER_LINK)

@@ -1,0 +1,251 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Checks of "pvrdma-vm --print" with --domain and --slot, in a sandbox with
+the ports p1 and p2.  The argument names the function to run."""
+import json
+import os
+import re
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+from xml.etree import ElementTree
+
+URI = 'http://libvirt.org/schemas/domain/qemu/1.0'
+SAMPLE = Path(__file__).with_suffix('.xml').read_text(encoding='utf-8')
+DOMAIN = ('--print', 'libvirt', '--domain', '-')
+
+
+def run(*words, data=b'', port='p1'):
+    return subprocess.run(
+        ['pvrdma-vm', '--port', port, *words], capture_output=True,
+        input=data.encode() if isinstance(data, str) else data, timeout=60,
+        check=False)
+
+
+def printed(*words, **options):
+    result = run(*words, **options)
+    assert result.returncode == 0, result
+    return result.stdout.decode()
+
+
+def add(data, *words, port='p1'):
+    """Returns the new domain, which a second run must leave alone, also
+    without 'words'."""
+    text = printed(*DOMAIN, *words, data=data, port=port)
+    for again in {words, ()}:
+        result = run(*DOMAIN, *again, data=text, port=port)
+        assert (result.stdout.decode(), result.stderr) == (text, b''), result
+    return text
+
+
+def refuse(data, pattern, *words, port='p1'):
+    result = run(*DOMAIN, *words, data=data, port=port)
+    assert (result.returncode, result.stdout) == (1, b''), result
+    assert re.fullmatch(f'pvrdma-vm: standard input: .*{pattern}.*\n',
+                        result.stderr.decode()), result
+
+
+def before(mark, new, text=SAMPLE):
+    assert text.count(mark) == 1, mark
+    return text.replace(mark, new + mark)
+
+
+def with_arguments(*words, rest=''):
+    args = ''.join('<q:arg value="%s"/>' % word.replace('"', '&quot;')
+                   for word in words)
+    return before('</domain>', f'<q:commandline xmlns:q="{URI}">{args}{rest}'
+                  '</q:commandline>')
+
+
+def arguments(text):
+    return [arg.get('value') for arg in ElementTree.fromstring(text).findall(
+        f'{{{URI}}}commandline/{{{URI}}}arg')]
+
+
+def wanted(*words, port='p1'):
+    """Returns the arguments of the device, without those for RAM."""
+    return shlex.split(printed('--print', 'qemu', *words, port=port))[-10:]
+
+
+def canonical(text, *without):
+    return ElementTree.canonicalize(text, with_comments=True, strip_text=True,
+                                    exclude_tags=without)
+
+
+def backing(text):
+    element, = ElementTree.fromstring(text).findall('memoryBacking')
+    return sorted((child.tag, *child.attrib.values()) for child in element)
+
+
+def adds():
+    text = add(SAMPLE)
+    assert arguments(text) == wanted()
+    assert json.loads(wanted()[5])['x-msg-timeout'] >= 60000
+    assert backing(text) == [('access', 'shared'), ('source', 'memfd')]
+    assert canonical(text, 'memoryBacking', f'{{{URI}}}commandline') \
+        == canonical(SAMPLE)
+    assert '\n  <memoryBacking>\n    <source' in text and '\n\n  <!--' in text
+    Path('vm1.xml').write_text(SAMPLE, encoding='utf-8')
+    assert printed('--print=libvirt', '--domain=vm1.xml') == text
+
+    crlf = SAMPLE.replace('\n', '\r\n')
+    for data in (crlf, crlf.encode('utf-8-sig'), crlf.encode('utf-16'),
+                 f'\n{SAMPLE}\n\n', SAMPLE.replace('  ', '\t'),
+                 re.sub(r'\n *', '', SAMPLE),
+                 ('<?xml version="1.0" encoding="ISO-8859-1"?>\n'
+                  + SAMPLE).encode('latin-1')):
+        assert canonical(add(data)) == canonical(text), data
+
+    # The user's arguments stay in order, and before the environment.
+    own = ['-fw_cfg', 'name=opt/a,string=pvrdma', '-s', '-device', 'edu']
+    text = add(with_arguments(*own, rest='<q:env name="A"/>'))
+    assert arguments(text) == own + wanted()
+    assert text.rindex('<q:arg') < text.index('<q:env')
+
+    # What the release printed is brought up to date where it stands.
+    old = [re.sub(r'"x-msg-timeout":\d+,', '', word) for word in wanted()]
+    assert arguments(add(with_arguments('-s', *old, *own))) \
+        == ['-s', *wanted(), *own]
+
+    odd = ('--socket', '/a b,\'"\\$x&<é')
+    text = printed(*DOMAIN, *odd, data=SAMPLE)
+    assert arguments(text) == wanted(*odd)
+    assert printed(*DOMAIN, *odd, data=text) == text
+
+
+def memory():
+    shared = ('access', 'shared')
+    for children, result in (
+            ('', [shared, ('source', 'memfd')]),
+            ('<hugepages/><locked/>',
+             [shared, ('hugepages',), ('locked',), ('source', 'memfd')]),
+            ('<source type="file"/>', [shared, ('source', 'file')]),
+            ('<access mode="private"/><source type="anonymous"/>',
+             [shared, ('source', 'memfd')])):
+        assert backing(add(before('<vcpu', f'<memoryBacking>{children}'
+                                  '</memoryBacking>'))) == result
+
+    private = before("model='dimm'", "access='private' ",
+                     before("id='1'", "memAccess='private' "))
+    root = ElementTree.fromstring(add(private))
+    assert [cell.get('memAccess') for cell in root.iter('cell')] \
+        == [None, 'shared']
+    assert root.find('devices/memory').get('access') == 'shared'
+    assert run(*DOMAIN, data=private).stderr.count(b"becomes 'shared'") == 2
+
+    refuse(SAMPLE.replace("model='dimm'", "model='nvdimm'"),
+           "line 35: the NVDIMM is private.*access='shared'")
+    add(SAMPLE.replace("model='dimm'", "model='nvdimm' access='shared'"))
+
+
+def slots():
+    first, second = wanted(), wanted('--slot', '0x11', port='p2')
+    assert re.findall(r'addr\W+(\w\w\.\d)', ' '.join(second)) \
+        == ['11.0', '11.1', '11.2']
+    ids = re.findall(r'\bid\W+([\w-]+)', ' '.join(first + second))
+    assert len(set(ids)) == len(ids) == 10, ids
+    assert shlex.split(printed('--print=qemu', '--slot=17', port='p2')) \
+        == second
+    assert 'size=2048M,share=on' in printed('--print=qemu', '--slot=17',
+                                            '--memory=2G')
+    assert arguments(printed('--print=libvirt', '--slot=17', port='p2')) \
+        == second
+    for spelling, slot in ('08', 8), ('1E', 30), ('0X0a', 10), ('16', 16):
+        assert wanted('--slot', spelling) == wanted('--slot', hex(slot))
+    for bad in '', '0', '32', '0x20', '-1', '0x', '10.0', ' 5', '4294967313':
+        result = run('--print=qemu', '--slot', bad)
+        assert result.returncode == 2 and b'1 to 31' in result.stderr, result
+
+    one = add(SAMPLE)
+    refuse(one, 'another socket.*give --slot 0x11', port='p2')
+    two = add(one, '--slot=0x11', port='p2')
+    assert arguments(two) == first + second and add(two) == two
+    assert arguments(add(two, '--slot=9')) == wanted('--slot=9') + second
+    refuse(two, 'another socket.*give --slot 0x10', '--slot=0x11')
+
+    def with_rng(address):
+        return before('</devices>', f"<rng><address {address}/></rng>")
+
+    for slot in "'0x10'", "'16' bus='0' function='3'":
+        refuse(with_rng(f"type='pci' slot={slot}"),
+               'line 42: PCI slot 0x10 is taken by <rng>; give --slot 0x11')
+    add(with_rng("type='pci' bus='0x02' slot='0x10'"))
+    add(with_rng("type='dimm' slot='16'"))
+    add(before('</devices>', "<hostdev><source><address type='pci' "
+               "slot='0x10'/></source></hostdev>"))
+    refuse(SAMPLE, 'taken by the chipset', '--slot=31')
+    for device in ('edu,addr=0x10', 'edu,id=a,,b,bus=pcie.0,addr=10.2',
+                   '{"driver": "edu", "addr": "10"}',
+                   '{"driver":"edu","addr":128}'):
+        refuse(with_arguments('--device', device), 'taken by <arg>')
+    add(with_arguments('-device', 'edu,bus=pci.2,addr=0x10'))
+
+    moved = [re.sub(r'\b10\.(\d)', r'12.\1', word) for word in first]
+    assert arguments(add(with_arguments(*moved))) == wanted('--slot=0x12')
+    refuse(with_arguments(*moved), 'has an id that', port='p2')
+    refuse(with_arguments('-device', first[5].replace('"pvrdma"', '"mine"')),
+           '--print did not write')
+
+
+def companion():
+    mac = wanted()[3].rpartition('mac=')[2]
+
+    def check(text, slot, kind='ethernet'):
+        _, nic = ElementTree.fromstring(text).findall('devices/interface')
+        assert (nic.get('type'), nic.find('mac').get('address'),
+                nic.find('model').get('type'), nic.find('address').attrib) \
+            == (kind, mac, 'vmxnet3', {
+                'type': 'pci', 'domain': '0x0000', 'bus': '0x00',
+                'slot': slot, 'function': '0x0', 'multifunction': 'on'})
+        assert arguments(text) == wanted('--slot', slot)[4:]
+        return nic
+
+    for data in SAMPLE, add(SAMPLE):
+        text = add(data, '--tap=t0')
+        assert check(text, '0x10').find('target').attrib \
+            == {'dev': 't0', 'managed': 'no'}
+    nic = check(add(text, '--tap=t1', '--slot=9'), '0x09')
+    assert nic.find('target').get('dev') == 't1'
+    assert add(text.replace(mac, '02:00:00:00:00:99')) == text
+
+    own = before('</devices>', f"<interface type='bridge'><mac address="
+                 f"'{mac.upper()}'/><model type='vmxnet3'/></interface>")
+    check(add(own), '0x10', 'bridge')
+    refuse(own.replace('vmxnet3', 'e1000'), "<model type='vmxnet3'/>")
+
+
+def refusals():
+    refuse('', 'empty.*virsh dumpxml')
+    refuse(' ' * (11 << 20), 'too large')
+    refuse('error: failed to get domain', 'line 1: .*well-formed')
+    refuse(SAMPLE[:900], r'line \d+: .*well-formed')
+    refuse(SAMPLE.encode('latin-1'), 'line 4: .*well-formed')
+    refuse('<network/>', '<network> is not a libvirt domain')
+    refuse('<domain type="lxc"/>', '"lxc".*kvm or qemu')
+    refuse('<domain><qemu:commandline/></domain>', 'qemu.*xmlns')
+    refuse('<domain xmlns:qemu="urn:x"/>', 'set it to ' + URI)
+
+    # Opening the pipe would block.
+    os.mkfifo('pipe')
+    pipe = Path('pipe').resolve()
+    for doctype in (f'SYSTEM "{pipe}"', f'[<!ENTITY e SYSTEM "{pipe}">]',
+                    f'[<!ENTITY % p SYSTEM "{pipe}"> %p;]'):
+        name = '&e;' if 'ENTITY e' in doctype else 'vm1'
+        refuse(f'<!DOCTYPE domain {doctype}><domain><name>{name}</name>'
+               '</domain>', 'DOCTYPE')
+
+    for words, status, said in (
+            (('--print=libvirt', '--domain=vm1'), 1, 'vm1: No such file'),
+            (('--print=libvirt', '--domain=.'), 1, 'Is a directory'),
+            (('--print=qemu', '--domain=-'), 2, 'only with --print libvirt'),
+            (('--domain=-',), 2, 'only with --print libvirt'),
+            (('--slot=5',), 2, 'only with --print'),
+            ((*DOMAIN, '--memory=1G'), 2, 'keeps its own size')):
+        result = run(*words)
+        assert result.returncode == status and not result.stdout \
+            and said in result.stderr.decode(), result
+
+
+if __name__ == '__main__':
+    globals()[sys.argv[1]]()
