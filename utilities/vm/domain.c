@@ -128,7 +128,9 @@ option_belongs(const struct option_pair *pair, const char *device_id)
 static char *
 find_old_device(struct domain *d)
 {
-    for (struct option_pair pair = { 0 }; next_option(d, &pair);) {
+    struct option_pair pair = { 0 };
+
+    while (next_option(d, &pair)) {
         if (pair.is_device && option_has(&pair, "driver", "vfio-user-pci")
             && option_has(&pair, "path", d->vm.socket_path)) {
             bool is_first = !d->old_id;
@@ -143,6 +145,11 @@ find_old_device(struct domain *d)
                                 d->vm.socket_path);
             }
         }
+    }
+    if (pair.name_arg && !pair.value_arg) {
+        return ERROR_AT(pair.name_arg, "the last argument, %s, has no value; "
+                        "add one, or remove it",
+                        xml_get(pair.name_arg, "value"));
     }
     return NULL;
 }

@@ -225,6 +225,7 @@ def refusals():
     refuse('<domain type="lxc"/>', '"lxc".*kvm or qemu')
     refuse('<domain><qemu:commandline/></domain>', 'qemu.*xmlns')
     refuse('<domain xmlns:qemu="urn:x"/>', 'set it to ' + URI)
+    refuse(with_arguments('-device'), '-device, has no value')
 
     # Opening the pipe would block.
     os.mkfifo('pipe')
