@@ -286,7 +286,7 @@ def test_qos():
     a.close()
 
 
-def test_restart():
+def test_restart(late_database=False):
     """The agent's successor takes the channel and the binding over."""
     a = Native()
     channel, = struct.unpack_from("=I", a.channels[0][3])
@@ -298,9 +298,13 @@ def test_restart():
     ud_lease = a.ud_qp(0x1601)
     a.resolve(0x1601)
     assert a.resolved()[0] == channel
+    if late_database:
+        vsctl("set", "Open_vSwitch", ".", "external_ids:pvrdma-remote="
+              '"unix:%s/absent"' % Place.rundir)
     subprocess.run(Place.restart, shell=True, check=True,
                    stdout=subprocess.DEVNULL)
-    wait_trace("verdict: hca (native endpoint)")
+    wait_trace("no port has gid" if late_database
+               else "verdict: hca (native endpoint)")
     a.connect()
     a.flags |= HELLO_RESUMES
     a.hello()
@@ -313,19 +317,30 @@ def test_restart():
     a.wish(qpn, ARRAY, 0x777, channel, index=1)
     a.set_qp(a.resume(ud_lease)[3], 0x1601, kind=4)
     a.resolve(0x1601, channel=channel)
+    if late_database:
+        a.call(ATTRS)
+        assert not [m for m in a.notices if m[0] in (RESOLVED, REVOKE)]
+        vsctl("remove", "Open_vSwitch", ".", "external_ids", "pvrdma-remote")
     wait_for("the binding", lambda: "native endpoint" in subprocess.run(
         ("ovs-appctl", "pvrdma/qps", "p1"), check=True, capture_output=True,
         text=True).stdout)
     # The agent knows again what it takes back.
     subprocess.run(("pvrdma-ctl", "native-del", "dvs0", "10.9.0.50"),
                    check=True, timeout=60)
-    assert {a.notice(timeout=SECONDS)[0] for _ in range(2)} == {RESOLVED,
-                                                                REVOKE}
+    kinds = []
+    while len(kinds) < 2:
+        kinds += {a.notice(timeout=SECONDS)[0]} - {CHANGED}
+    assert set(kinds) == {RESOLVED, REVOKE}, kinds
     # And which device it is on.
     device = os.path.join(os.environ["PVRDMA_SYSFS"], "class/infiniband/hca1")
     os.rename(device, device + ".away")
     assert struct.unpack_from("=II", a.next(REVOKE)[3]) == (channel, 0)
     a.close()
+
+
+def test_restart_early():
+    """It also does if the endpoint is back before the admissions are read."""
+    test_restart(late_database=True)
 
 
 if __name__ == "__main__":

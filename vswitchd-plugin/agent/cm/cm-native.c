@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "agent/channel/native-channel.h"
+#include "agent/cluster/cluster.h"
 #include "agent/cm/bridge-link.h"
 #include "agent/cm/cm-private.h"
 #include "agent/port/denials.h"
@@ -358,7 +359,7 @@ admits_old(const struct port *port, const uint8_t own_gid[16],
     add_gid(&config, port, own_gid);
     return config.n_gids
            && (admits_new(d) || (d->native && d->held_path == PORT_PATH_HCA)
-               || registry_is_resuming());
+               || registry_is_resuming() || cluster_is_awaited());
 }
 
 static void

@@ -292,6 +292,9 @@ connect_evaluate(struct wish *w, bool asked)
         && (!cluster_is_complete() || d.answer == PORT_ANSWER_WAITING)) {
         return;                 /* It works without us, and without them. */
     }
+    if (w->claimed && claimed && claimed->native && cluster_is_awaited()) {
+        return;                 /* The database has the peer's admission. */
+    }
     w->error = w->no_hca && d.error ? w->hca_error : d.error;
     if (d.path == PORT_PATH_HCA && !far) {
         native_evaluate(w, &d, asked);

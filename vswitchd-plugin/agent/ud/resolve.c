@@ -315,6 +315,9 @@ check_claim(const struct session *s, const struct port_msg_resolve *msg,
     path_decide(registry_get_view(), &s->port->path, msg->peer_gid,
                 PORT_QP_UD, d);
     path_decision_keep(d);
+    if (c && c->native && channel_has_session(c, s) && cluster_is_awaited()) {
+        return true;            /* The database has the peer's admission. */
+    }
     if (!c || !channel_has_session(c, s) || !channel_suits(c, d->path)
         || (c->far != NULL) != path_is_far(d->dst)) {
         return false;
@@ -433,7 +436,8 @@ static bool
 is_true(const struct port *port, const struct resolve *r,
         const struct channel *c, struct path_decision *d, const char **reason)
 {
-    if (c->far && !cluster_is_complete()) {
+    if ((c->far && !cluster_is_complete())
+        || (c->native && cluster_is_awaited())) {
         return true;
     }
     path_decide(registry_get_view(), &port->path, r->peer_gid, PORT_QP_UD, d);
