@@ -568,6 +568,7 @@ start(int *notify_fdp)
         listener_open(&nic_listener, nic_path, &options.owner);
         listener_open(&vfio_listener, options.socket_path, &options.owner);
         *notify_fdp = connect_notify_socket();
+        confine_keep_hca_directory();
 
         int error = identity_assume(id);
         if (error) {

@@ -21,6 +21,7 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -296,6 +297,15 @@ confine_can_allow_hca(void)
 {
     return syscall(SYS_landlock_create_ruleset, NULL, 0,
                    LANDLOCK_CREATE_RULESET_VERSION) > 0;
+}
+
+/* Keeps /dev/infiniband in existence, if the process is privileged.  A rule of
+ * Landlock holds an inode, and devtmpfs removes a directory with its last
+ * entry, so an HCA that goes and returns would be out of reach. */
+void
+confine_keep_hca_directory(void)
+{
+    mkdir("/dev/infiniband/.keep", 0755);
 }
 
 /* Allows 'access' below 'path'.  A path that this user cannot reach needs no

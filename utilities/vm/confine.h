@@ -25,6 +25,7 @@
 #include <stdbool.h>
 
 bool confine_can_allow_hca(void);
+void confine_keep_hca_directory(void);
 void confine_process(const char *socket_path, bool hca);
 void confine_inspector(void);
 
