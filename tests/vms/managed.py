@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""A guest that libvirt starts from the XML of "pvrdma-vm --print libvirt".
+"""Guests that libvirt starts, with the devices that "pvrdma-vm --print libvirt
+--domain" has added to the output of "virsh dumpxml".
 
 virsh embeds libvirt's QEMU driver, with its state in a directory of the test,
 so no daemon of the machine is involved.
@@ -8,14 +9,15 @@ so no daemon of the machine is involved.
 import contextlib
 import shlex
 import shutil
-from xml.etree import ElementTree
+import socket
 
 import programs
 import storage
 from bed import LONG, Skip, case, expect, need_namespaces
 from cache import Failure
-from guest import MEMORY, Channel
+from guest import Channel
 from image import KERNEL_OPTIONS
+from switch import wait_for
 
 QEMU_NAMESPACE = 'http://libvirt.org/schemas/domain/qemu/1.0'
 
@@ -32,17 +34,18 @@ stdio_handler = "file"
 '''
 
 
-def domain(guest, emulator):
-    """Returns pvrdma-vm's XML, with what any domain needs besides."""
+def domain(guest, emulator, machine):
+    """Returns a domain without the device.  Its RAM is a private NUMA cell."""
     image = guest.site.image
-    ElementTree.register_namespace('qemu', QEMU_NAMESPACE)
-    root = ElementTree.fromstring(guest.port.tool(*guest.device_command(
-        '--memory', MEMORY, '--print', 'libvirt')))
-    root.set('type', 'qemu')
-    root.extend(ElementTree.fromstring(f'''<rest>
+    arguments = ''.join(f"<qemu:arg value='{argument}'/>"
+                        for argument in guest.lan_arguments())
+    return f'''<domain type='qemu' xmlns:qemu='{QEMU_NAMESPACE}'>
       <name>guest</name>
+      <cpu><numa>
+        <cell cpus='0' memory='512' unit='MiB' memAccess='private'/>
+      </numa></cpu>
       <os>
-        <type arch='x86_64' machine='pc'>hvm</type>
+        <type arch='x86_64' machine='{machine}'>hvm</type>
         <kernel>{image.kernel}</kernel>
         <initrd>{image.initramfs}</initrd>
         <cmdline>{KERNEL_OPTIONS} {guest.kernel_options()}</cmdline>
@@ -58,28 +61,23 @@ def domain(guest, emulator):
         </serial>
         <controller type='usb' model='none'/>
         <memballoon model='none'/>
-      </devices></rest>'''))
-    for argument in guest.lan_arguments():
-        ElementTree.SubElement(root.find(f'{{{QEMU_NAMESPACE}}}commandline'),
-                               f'{{{QEMU_NAMESPACE}}}arg', value=argument)
-    return ElementTree.tostring(root)
+      </devices>
+      <qemu:commandline>{arguments}</qemu:commandline>
+    </domain>'''
 
 
-@case('libvirt', 'a guest that libvirt manages', LONG)
-def libvirt(bed):
-    if not shutil.which('virsh'):
-        raise Skip('no libvirt')
-    need_namespaces()
-    peer, = bed.guests('a')
-    guest = bed.unbooted('b')
-    state = bed.site.directory / 'libvirt'
+@contextlib.contextmanager
+def managed(bed, guest, machine, *commands):
+    """Starts 'guest' with the device of each pvrdma-vm in 'commands'.  Yields
+    a function that runs virsh."""
+    state = bed.site.directory / f'libvirt-{machine}'
     (state / 'etc').mkdir(parents=True)
     (state / 'etc/qemu.conf').write_text(QEMU_CONF)
     emulator = state / 'qemu'
     emulator.write_text(
         f'#!/bin/sh\nexec {shlex.join(bed.site.image.qemu)} "$@"\n')
     emulator.chmod(0o755)
-    (state / 'guest.xml').write_bytes(domain(guest, emulator))
+    xml = state / 'guest.xml'
 
     def virsh(*words):
         is_cached = len(bed.site.image.qemu) > 1
@@ -88,18 +86,67 @@ def libvirt(bed):
             f'HOME={state}', 'virsh', '-c', f'qemu:///embed?root={state}',
             *words)
 
-    virsh('create', '--paused', str(state / 'guest.xml'))
+    def define(text):
+        """Returns the domain as libvirt has stored it."""
+        xml.write_text(text)
+        virsh('define', '--validate', str(xml))
+        xml.write_text(virsh('dumpxml', 'guest'))
+        return xml.read_text()
+
+    def add_device(command):
+        return define(guest.port.tool(*command, '--print', 'libvirt',
+                                      '--domain', str(xml)))
+
+    define(domain(guest, emulator, machine))
+    for command in commands:
+        stored = add_device(command)
+    expect(add_device(commands[0]) == stored, 'a second run changes ' + stored)
+    virsh('start', '--paused', 'guest')
     try:
         guest.channels['shell'] = Channel(guest.path('shell'), None)
         virsh('resume', 'guest')
+        yield virsh
+    finally:
+        with contextlib.suppress(Failure):
+            virsh('destroy', 'guest')
+
+
+def need_libvirt():
+    if not shutil.which('virsh'):
+        raise Skip('no libvirt')
+    need_namespaces()
+
+
+@case('libvirt', 'a guest that libvirt manages', LONG)
+def libvirt(bed):
+    need_libvirt()
+    peer, = bed.guests('a')
+    guest = bed.unbooted('b')
+    with managed(bed, guest, 'pc', guest.device_command()) as virsh:
         guest.wait_ready()
         programs.pingpong(peer, guest, 'rc', '-e')
         try:
-            refusal = virsh('save', 'guest', str(state / 'saved'))
+            refusal = virsh('save', 'guest', str(guest.path('saved')))
         except Failure as failure:
             refusal = str(failure)
         expect('Migration is disabled' in refusal, refusal)
         storage.nvme(peer, guest)
-    finally:
-        with contextlib.suppress(Failure):
-            virsh('destroy', 'guest')
+
+
+@case('two', 'a guest of libvirt with two devices', LONG)
+def two_devices(bed):
+    """The second device is that of guest a, which is not booted."""
+    need_libvirt()
+    peer, = bed.guests('c')
+    guest, second = bed.unbooted('b'), bed.unbooted('a')
+    with managed(bed, guest, 'q35', guest.device_command(),
+                 second.device_command('--slot', '0x11')):
+        guest.wait_booted()
+        guest.run('ip address flush dev eth0; ip address flush dev eth1')
+        for nic, port in ('eth0', guest.port), ('eth1', second.port):
+            gid = 'ffff:' + socket.inet_aton(port.ip).hex(':', 2)
+            guest.run(f'ip address add {port.ip}/24 dev {nic}')
+            wait_for(f'the GID of {nic}', lambda: guest.succeeds(
+                f'grep -qs {gid} /sys/class/infiniband/*/ports/1/gids/[0-3]'))
+            programs.rping(peer, guest)
+            guest.run(f'ip address flush dev {nic}')
