@@ -5,12 +5,15 @@ import datetime
 import re
 import secrets
 
-from machine import Failure
+from machine import BOOT_S, Failure
 
 ALL = []
 
 # When a test runs, other than if it is named.
-ALWAYS, LONG, NEVER = 'always', 'with --all', 'never'
+ALWAYS, LONG, BENCHMARK = 'always', 'with --all', 'with --benchmarks'
+
+# The time limit of daemons that serve a whole run.
+RUN_S = 4 * 3600
 
 
 class Case:
@@ -99,8 +102,8 @@ def start_host(bed, machine):
                   % (bed.here, bed.build, machine.name, machine.address,
                      bed.machines[0].address,
                      ' '.join('%sp%d' % (machine.name, n)
-                              for n in (1, 2))), 3600)
-    machine.until('cat /run/pv/ready')
+                              for n in (1, 2))), RUN_S)
+    machine.until('cat /run/pv/ready', BOOT_S)
 
 
 def start_hosts(bed, n_hosts=2):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """tests/hardware/run, as the owner of a device runs it."""
-from cases import NEVER, case, want, want_in
+from cases import LONG, case, want, want_in
 
 SECOND_ADDRESS = '10.2.0.91'
 STATE = ('ip -o address show dev eth0 | cut -d/ -f1; rdma resource show qp | '
@@ -20,7 +20,8 @@ def run_with_peer(bed, only):
             'modprobe rdma_ucm && %s --serve rxe0 %s %s'
             % (run, first.address, SECOND_ADDRESS), 900)
         second.until('ss -Hltn "sport = :18751" | grep .', 180)
-        text = first.run('%s --only %s --uplink traffic-class=106 rxe0 %s'
+        text = first.run('PVRDMA_RXE_WINDOWS=yes %s --only %s --uplink '
+                         'traffic-class=106 rxe0 %s'
                          % (run, only, second.address), 800)
         server.wait(60)
         after = first.run(STATE)
@@ -38,7 +39,7 @@ def test_hardware(bed):
     want_in('\n3 passed, 0 failed, 0 skipped', text)
 
 
-@case('hardware-refuses', 'it says what a host lacks', 2, when=NEVER,
+@case('hardware-refuses', 'it says what a host lacks', 2, when=LONG,
       after='uplinks')
 def test_hardware_refuses(bed):
     first, second = bed.machines[:2]
@@ -54,12 +55,12 @@ def test_hardware_refuses(bed):
              'bare: no RoCE v2 GID with an IPv4 address'),
             ('setpriv --reuid=65534 ' + run + 'rxe0', 'run as root'),
             (run + 'rxe0 ' + second.address, '--serve DEVICE')):
-        want_in(said, first.run(command + '; test $? = 2'))
+        want_in(said, first.run(command + '; test $? = 2', 300))
 
 
-@case('hardware-all', 'so do all its cases with programs', 2, when=NEVER,
+@case('hardware-all', 'so do all its cases with programs', 2, when=LONG,
       after='uplinks')
 def test_hardware_all(bed):
-    text = run_with_peer(bed, 'hca,native,peer')
+    text = run_with_peer(bed, 'hca,vm,native,peer')
     print(text)
     want_in(' passed, 0 failed, 0 skipped', text)

@@ -5,11 +5,13 @@
 Where the kernel has an answer, the events of the port are compared with those
 of the same program on m1's plain device.
 """
+import contextlib
 import itertools
 import re
 import secrets
 
-from cases import LONG, NEVER, case, on_host, packets, resources, want, want_in
+from cases import (BENCHMARK, LONG, case, on_host, packets, resources, want,
+                   want_in)
 
 IP = '10.2.0.104'           # Of port m1p4, on m1's Ethernet device.
 NEIGHBOUR_IP = '10.2.0.105'  # Of port m1p5, which is not in native mode.
@@ -283,6 +285,24 @@ def test_cm_ends(bed):
     want_nothing_left(first)
 
 
+@contextlib.contextmanager
+def without_device(machine):
+    machine.run('rdma link delete rxe0')
+    try:
+        yield
+    finally:
+        machine.run('rdma link add rxe0 type rxe netdev eth0')
+
+
+def kernel_and_port(bed, address):
+    """Returns the events of a request to 'address' by m1's plain device, and
+    those of one by the port."""
+    client = peer(bed, 'once', address, 1999)
+    return [running.wait(200) for running in [
+        bed.machines[0].start(command, 200)
+        for command in (client, on_port(client))]]
+
+
 @case('cm-worse', 'native-del, a dead uplink, a silent or absent peer', 3,
       when=LONG, after='cm')
 def test_cm_worse(bed):
@@ -295,22 +315,30 @@ def test_cm_worse(bed):
                       'dvs0 %s' % (NOBODY_IP, third.address)))
     wait_admitted(first, third.address)
 
-    server, client = hold(bed)
-    first.run('ip link set eth0 down')
-    want_last(client.text(), 'DISCONNECTED 0')
-    once = on_port(peer(bed, 'once', third.address, 1999))
-    want_last(first.run(once), 'UNREACHABLE -100')
-    server.kill()
-    first.run('ip link set eth0 up')
-    wait_admitted(first, third.address)
-
-    want_last(first.run(on_port(peer(bed, 'once', NOBODY_IP, 1999))),
-              'UNREACHABLE -110')
+    # A port resolves any address, and reports the kernel's error later.
+    kernel, ours = kernel_and_port(bed, NOBODY_IP)
+    want_last(kernel, 'ADDR_ERROR -110')
+    want_last(ours, 'UNREACHABLE -110')
 
     # m3 answers ARP, but has no device to answer a request.
-    third.run('rdma link delete rxe0')
-    want_last(first.run(once, 200), 'UNREACHABLE -110')
-    third.run('rdma link add rxe0 type rxe netdev eth0')
+    with without_device(third):
+        kernel, ours = kernel_and_port(bed, third.address)
+    want_last(ours, 'UNREACHABLE -110')
+    want(ours == kernel, 'port:\n%skernel:\n%s' % (ours, kernel))
+
+    server, client = hold(bed)
+    first.run('ip link set eth0 down')
+    try:
+        want_last(client.text(), 'DISCONNECTED 0')
+        want_last(first.run(on_port(peer(bed, 'once', third.address, 1999))),
+                  'UNREACHABLE -100')
+    finally:
+        # rdma_rxe fails QP 1 for good when it cannot route the DREQ.  Then no
+        # request of the host, plain or ours, is sent or times out.
+        server.kill()
+        with without_device(first):
+            first.run('ip link set eth0 up')
+    wait_admitted(first, third.address)
     server, client = hold(bed)
     server.kill()
     want_last(client.text(), 'DISCONNECTED 0')
@@ -389,8 +417,8 @@ def test_cm_restart(bed):
     want_nothing_left(first)
 
 
-@case('cm-speed', 'connections a second to a native listener', 3, when=NEVER,
-      after='cm')
+@case('cm-speed', 'connections a second to a native listener', 3,
+      when=BENCHMARK, after='cm')
 def test_cm_speed(bed):
     first, third = bed.machines[0], bed.machines[-1]
     rounds, n = 3, 30

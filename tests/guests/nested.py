@@ -1,14 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """From a stock guest to a storage array, with nothing played: the guest runs
-inside m1, whose uplink is rdma_rxe, and m2 is the kernel's NVMe target."""
+inside m1, whose uplink is rdma_rxe, and m3 is the kernel's NVMe target."""
+import contextlib
 import os
 import time
 
 import nested_vm
 import nvmet
-from cases import (NEVER, add_uplink, case, on_host, packets, resources,
-                   start_host, want, want_in)
+from cases import LONG, case, on_host, packets, resources, want, want_in
+from changes import prepare
 from machine import Failure
 
 PORT = 'm1vm'
@@ -28,21 +29,26 @@ def show(who, prompt, command):
     return text
 
 
-def prepare(bed):
-    """Does on the host what howto/native.rst says."""
-    host, array = bed.machines[:2]
+@contextlib.contextmanager
+def native_port(bed):
+    """Does on the host what howto/native.rst says, and undoes it."""
+    host, _, array = bed.machines
+    prepare(bed)
     nvmet.start(array)
-    if PORT in host.run('ls /run/pv/pvrdma 2>&1 || true'):
-        return
-    start_host(bed, host)
-    add_uplink(host)
     host.run('modprobe rdma_ucm && ip addr add %s/24 dev eth0' % ADDRESS)
     host.run(on_host(
         'ovs-vsctl --timeout=60 set Open_vSwitch . '
         'external_ids:pvrdma-vm-user=0 -- add-port dvs0 {0} -- set Interface '
         '{0} type=pvrdma options:ip={1} options:ids=native && '
-        'pvrdma-ctl native-add dvs0 {2} array'.format(PORT, ADDRESS,
-                                                      array.address)))
+        '{{ pvrdma-ctl native-add dvs0 {2} array || true; }}'.format(
+            PORT, ADDRESS, array.address)))
+    try:
+        yield
+    finally:
+        host.run(on_host(
+            'ovs-vsctl --timeout=60 del-port %s -- remove Open_vSwitch . '
+            'external_ids pvrdma-vm-user && ip addr del %s/24 dev eth0'
+            % (PORT, ADDRESS)))
 
 
 def compare(guest, array, kib, n):
@@ -68,7 +74,7 @@ def wait_state(guest, state):
 
 
 def use_disk(bed, vm):
-    host, array = bed.machines[:2]
+    host, _, array = bed.machines
 
     def guest(command):
         return show(vm.run, 'guest', command)
@@ -106,22 +112,23 @@ def use_disk(bed, vm):
          "the guest's kernel complains")
 
 
-@case('nested', "a stock guest uses an array through its host's HCA", 2,
-      when=NEVER, memory_mb=1024)
+@case('nested', "a stock guest uses an array through its host's HCA", 3,
+      when=LONG, memory_mb=1024, before='third')
 def test_nested(bed):
     host = bed.machines[0]
     image = nested_vm.find_image(bed)
     saved = os.path.join(bed.dir, 'guest.saved')
     if not os.path.exists(saved):
         nested_vm.save_guest(image, ['nvme_rdma'], saved)
-    prepare(bed)
     vm = nested_vm.NestedVm(host, PORT, image, saved)
-    try:
-        vm.start()
-        use_disk(bed, vm)
-    except Failure as failure:
-        host.check_alive()
-        raise Failure('%s\n%s' % (failure, vm.last_words())) from None
-    vm.stop()
+    with native_port(bed):
+        try:
+            vm.start()
+            use_disk(bed, vm)
+        except Failure as failure:
+            host.check_alive()
+            raise Failure('%s\n%s' % (failure, vm.last_words())) from None
+        finally:
+            vm.stop()
     left = resources(host)
     want(not left, 'left on m1:\n' + left)

@@ -9,7 +9,7 @@ share is larger they do say, since both kinds take turns.
 import re
 import statistics
 
-from cases import NEVER, case, make_rxe, on_host, packets, want
+from cases import BENCHMARK, LONG, case, make_rxe, on_host, packets, want
 from changes import prepare
 
 ROUNDS = 5
@@ -43,7 +43,7 @@ def run_once(bed, program, column, kind, port):
 
 
 @case('speed', 'write, read and send, by ports and without us', 2,
-      when=NEVER)
+      when=BENCHMARK)
 def test_speed(bed):
     prepare(bed)
     port = 18800
@@ -65,7 +65,7 @@ def test_speed(bed):
 
 
 @case('instructions', 'instructions between a program and its device', 1,
-      when=NEVER)
+      when=LONG)
 def test_instructions(bed):
     """Those on a fake device, and on rdma_rxe, agree, and keep to the aims."""
     machine = bed.machines[0]

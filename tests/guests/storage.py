@@ -2,12 +2,16 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """NVMe over RDMA from played VMs, by their hosts' HCAs: to the kernel's target
 on a plain host, and to another VM."""
+import base64
 import contextlib
+import hashlib
+import os
 import re
+import struct
 import time
 
 import nvmet
-from cases import LONG, NEVER, case, on_host, packets, want, want_in
+from cases import BENCHMARK, LONG, case, on_host, packets, want, want_in
 from changes import TESTS, WATCH, prepare
 from played import DISK_SIZE, Played
 
@@ -212,6 +216,56 @@ def test_array_no_windows(bed):
         guest.kill()
 
 
+@case('vm-listens', 'native endpoints reach a VM at options:native-listen', 3,
+      when=LONG, before='third')
+def test_vm_listens(bed):
+    """The played target accepts at 4420, and rejects other numbers itself."""
+    prepare(bed)
+    first, third = bed.machines[0], bed.machines[2]
+    nvmet.start(third)          # For its device.
+    first.run('modprobe rdma_ucm')
+    first.run(on_host('pvrdma-ctl native-add dvs0 %s || true' % third.address))
+    with Played(bed, first, 'target', '10.2.0.112', True) as target:
+        def listen_at(*numbers):
+            first.run(on_host('ovs-vsctl ' + (
+                'set Interface %s options:native-listen=%s'
+                % (target.port, ','.join(map(str, numbers))) if numbers
+                else 'remove Interface %s options native-listen'
+                % target.port)))
+            first.until(
+                'test "$(rdma resource show cm_id | grep LISTEN | grep -oP '
+                '"%s:\\K\\d+" | sort | xargs)" = "%s"'
+                % (target.address, ' '.join(map(str, numbers))))
+
+        def connect(number, mode='once'):
+            return '%s/tests/cm-peer %s %s %d' % (bed.build, mode,
+                                                  target.address, number)
+
+        target.boot()
+        first.until(on_host('ovs-appctl pvrdma/trace %s ::ffff:%s | grep -F '
+                            '"verdict: hca"' % (target.port, third.address)))
+        want_in('REJECTED %d ' % NO_LISTENER, third.run(connect(4420)))
+
+        listen_at(4420, 4421)
+        want_in('REJECTED %d ' % CONSUMER_REJECT, third.run(connect(4421)))
+        want_in('REJECTED %d ' % NO_LISTENER, third.run(connect(4422)))
+        # An NVMe write of block 0, with the data in the capsule.
+        data = os.urandom(BLOCK)
+        capsule = struct.pack('<BBHI24xQ24x', 1, 0x40, 0x1234, 1,
+                              1 << 56 | BLOCK) + data
+        text = third.run('echo %s | base64 -d | %s' % (
+            base64.b64encode(capsule).decode(), connect(4420, 'ask')))
+        want_in('answer %s\n' % struct.pack('<Q4xH2x', 1, 0x1234).hex(), text)
+        want_in(hashlib.md5(data.ljust(DISK_SIZE, b'\0')).hexdigest(),
+                target.disk_hash())
+
+        listen_at(4421)
+        want_in('REJECTED %d ' % NO_LISTENER, third.run(connect(4420)))
+        listen_at()
+        want_in('REJECTED %d ' % NO_LISTENER, third.run(connect(4421)))
+        target.kill()
+
+
 # --- Between VMs ------------------------------------------------------------
 
 @contextlib.contextmanager
@@ -297,7 +351,7 @@ def test_vms_keys(bed):
 
 
 @case('vms-resets', 'a VM ends, or its uplink does, with I/O in flight', 2,
-      when=NEVER)
+      when=LONG)
 def test_vms_resets(bed):
     with two_guests(bed) as (guest, target, connect):
         guest(connect)
@@ -311,11 +365,14 @@ def test_vms_resets(bed):
         fill(guest)
         start_io(guest)
         want_path(guest, target, 'hca')
-        target.machine.run('timeout 30 rdma link delete rxe0')
+        # Without rdma_ucm this leaves /dev/infiniband without a device.
+        target.machine.run('modprobe -r rdma_ucm && '
+                           'timeout 30 rdma link delete rxe0')
         try:
             want_path(guest, target, 'tcp')
         finally:
-            target.machine.run('rdma link add rxe0 type rxe netdev eth0')
+            target.machine.run('rdma link add rxe0 type rxe netdev eth0 && '
+                               'modprobe rdma_ucm')
         want_path(guest, target, 'hca')
         guest('stop')
         want(guest.disk_hash() == target.disk_hash(), 'the disks differ')
@@ -323,7 +380,7 @@ def test_vms_resets(bed):
 
 
 @case('vms-no-windows', 'without windows, NVMe between VMs takes tcp', 2,
-      when=NEVER)
+      when=LONG)
 def test_vms_no_windows(bed):
     with two_guests(bed, windows=False) as (guest, target, connect):
         guest(connect)
@@ -362,7 +419,7 @@ def count_calls(guest, line):
 
 
 @case('array-calls', "system calls of a VM's device per NVMe read", 3,
-      when=NEVER, before='third')
+      when=BENCHMARK, before='third')
 def test_array_calls(bed):
     with array_and_guest(bed) as (_, guest, connect):
         guest(connect)

@@ -9,6 +9,7 @@
  *     cm-peer reject ADDRESS PORT N    rejects N requests, with private data
  *     cm-peer once ADDRESS PORT        connects, checks an echo, disconnects
  *     cm-peer hold ADDRESS PORT        checks echoes until an event comes
+ *     cm-peer ask ADDRESS PORT         sends its input, prints the answer
  *     cm-peer rate ADDRESS PORT N      prints connections a second
  *     cm-peer foreign ADDRESS PORT N   asks in the name of QP number N
  *
@@ -286,6 +287,28 @@ run_client(struct sockaddr *addr, uint32_t qpn, bool holds)
     id_destroy(id);
 }
 
+static void
+ask(struct sockaddr *addr)
+{
+    bool connected = false;
+    struct rdma_cm_id *id = connect_to(addr, 0, &connected);
+    struct conn *conn = id->context;
+    struct ibv_wc wc;
+
+    CHECK(connected);
+
+    size_t size = fread(conn->data[0], 1, ECHO_SIZE, stdin);
+    CHECK(!rdma_post_send(id, NULL, conn->data[0], size, conn->mr, 0));
+    CHECK(rdma_get_recv_comp(id, &wc) == 1 && wc.status == IBV_WC_SUCCESS);
+    printf("answer ");
+    for (uint32_t i = 0; i < wc.byte_len; i++) {
+        printf("%02x", conn->data[1][i]);
+    }
+    printf("\n");
+    hang_up(id);
+    id_destroy(id);
+}
+
 /* The first connection opens the devices, and is not timed. */
 static void
 measure(struct sockaddr *addr, long n)
@@ -323,6 +346,8 @@ main(int argc, char *argv[])
     CHECK(channel != NULL);
     if (!strcmp(mode, "accept") || !strcmp(mode, "reject")) {
         serve(info->ai_addr, !strcmp(mode, "accept"), n);
+    } else if (!strcmp(mode, "ask")) {
+        ask(info->ai_addr);
     } else if (!strcmp(mode, "rate")) {
         measure(info->ai_addr, n);
     } else {
