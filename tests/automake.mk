@@ -129,6 +129,7 @@ GUESTS = \
 	tests/hardware/peer.py \
 	tests/hardware/run \
 	tests/hardware/sandbox.py \
+	tests/hardware/vms.py \
 	tests/vms/bed.py \
 	tests/vms/connections.py \
 	tests/vms/companion.py \

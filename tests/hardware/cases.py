@@ -11,6 +11,7 @@ import subprocess
 import verbs_peer
 from ends import Failure, OnPort, Plain, run_pair, wait_for
 from sandbox import ADDRESSES, NATIVE_PORT, Sandbox
+from vms import PlayedVm
 
 # The conformance cases that need no fault of the fake device, and in which
 # rdma_rxe answers as the specification says.
@@ -151,6 +152,31 @@ def moves(bed):
             peer.kill()
 
 
+def between_vms(bed):
+    """The initiator compares each block that it reads."""
+    bed.ports()
+    before = set(bed.sandbox.history())
+    guest, target = (
+        PlayedVm(bed.sandbox, port, ADDRESSES[port], role)
+        for port, role in (('h1p1', 'initiator'), ('h2p1', 'target')))
+    with guest, target:
+        guest.start()
+        target.start()
+        guest.run('connect to=' + target.address)
+        for words in ('op=write n=4 size=131072',
+                      'op=mix n=16 size=4096 skew=1024',
+                      'op=mix n=16 size=8192 invalidate=local',
+                      'op=read n=4 size=131072'):
+            guest.run('io ' + words)
+        if guest.disk() != target.disk():
+            raise Failure('the target has other data than were written')
+        problem = left_device(bed.sandbox, before)
+    if problem and 'window' in guest.log().lower():
+        raise Skip('no memory windows on the device; the data went by tcp')
+    if problem:
+        raise Failure(problem + '\n' + guest.log())
+
+
 def with_native(program, remote, bed):
     """Each end is the server once."""
     other = bed.peer if remote else bed.plain
@@ -175,6 +201,7 @@ def make_list(with_peer):
                functools.partial(between_ports, program))
               for program in ('data', 'rc', 'uc', 'srq', 'rping')]
     cases.append(('hca/moves', 'to tcp and back under traffic', moves))
+    cases.append(('vm/nvme', "NVMe between two VMs' devices", between_vms))
     for group in ['native'] + ['peer'] * with_peer:
         cases += [('%s/%s' % (group, program), TITLES[program],
                    functools.partial(with_native, program, group == 'peer'))
