@@ -328,27 +328,10 @@ translate(struct shadow_lane *sl, struct mr *mr, bool urgent,
     return error == EINVAL ? EOPNOTSUPP : error == ENOENT ? EINVAL : error;
 }
 
-/* Keeps the question for 'key' for later.  Returns EINPROGRESS or ENOMEM. */
-static int
-defer_question(struct shadow_lane *sl, uint32_t key)
-{
-    LIST_FOR_EACH (const struct question, old, node, &sl->questions) {
-        if (old->key == key) {
-            return EINPROGRESS;
-        }
-    }
-    struct question *question = malloc(sizeof *question);
-    if (!question) {
-        return ENOMEM;
-    }
-    question->key = key;
-    list_push_back(&sl->questions, &question->node);
-    return EINPROGRESS;
-}
-
-/* The peer asks what our 'key' is on the device. */
-static void
-handle_ask(struct shadow_lane *sl, uint32_t key)
+/* Tells the peer what our 'key' is on the device.  Returns false instead if a
+ * guest's region has to be pinned first, which starts if 'may_pin'. */
+static bool
+answer(struct shadow_lane *sl, uint32_t key, bool may_pin)
 {
     /* Who deregisters takes the region out of the table, and frees it only
      * after it had the mutex, which is ours. */
@@ -361,34 +344,55 @@ handle_ask(struct shadow_lane *sl, uint32_t key)
     } else if (mr_fast_is_key(sl->device, key)) {
         error = PORT_HCA_KEY_IS_FAST;
     } else if (mr && mr->access & REMOTE_ACCESS) {
-        error = translate(sl, mr, false, &hca_rkey);
-        error = error == EINPROGRESS ? defer_question(sl, key) : error;
+        error = !may_pin && mr->bus && !shadow_mr_find(mr, sl->link)
+                ? EINPROGRESS : translate(sl, mr, false, &hca_rkey);
     }
     if (error == ENODEV || error == EIO) {
         shadow_link_gone(sl->link);
     } else if (error != EINPROGRESS) {
         notify(sl, PORT_HCA_KEY_ANSWER, key, hca_rkey, error);
     }
+    return error != EINPROGRESS;
 }
 
-/* Handles the deferred questions of all peers again.  The mutex is held. */
+/* The peer asks for our 'key'.  One region at a time is pinned for it. */
+static void
+handle_ask(struct shadow_lane *sl, uint32_t key)
+{
+    if (answer(sl, key, list_is_empty(&sl->questions))) {
+        return;
+    }
+    LIST_FOR_EACH (const struct question, old, node, &sl->questions) {
+        if (old->key == key) {
+            return;
+        }
+    }
+    struct question *question = malloc(sizeof *question);
+    if (!question) {
+        notify(sl, PORT_HCA_KEY_ANSWER, key, 0, ENOMEM);
+        return;
+    }
+    question->key = key;
+    list_push_back(&sl->questions, &question->node);
+}
+
+/* Answers the deferred questions of all peers, in order, as far as their
+ * regions are pinned.  The mutex is held. */
 void
 shadow_key_answer_waiting(struct device *device)
 {
     LIST_FOR_EACH (struct channel, channel, node, &device->channels) {
         const struct lane *lane = channel->lanes[0];
         struct shadow_lane *sl = lane ? lane->shadow : NULL;
-        struct list questions;
 
-        if (!sl) {
-            continue;
-        }
-        list_init(&questions);
-        LIST_FOR_EACH_POP (struct question, question, node, &sl->questions) {
-            list_push_back(&questions, &question->node);
-        }
-        LIST_FOR_EACH_POP (struct question, question, node, &questions) {
-            handle_ask(sl, question->key);
+        while (sl && !list_is_empty(&sl->questions)) {
+            struct question *question = LIST_ELEMENT(sl->questions.next,
+                                                     struct question, node);
+
+            if (!answer(sl, question->key, true)) {
+                break;
+            }
+            list_remove(&question->node);
             free(question);
         }
     }
@@ -531,7 +535,7 @@ static void
 handle_told(struct shadow_lane *sl, uint32_t key)
 {
     struct device *device = sl->device;
-    const struct mr *mr = mr_lookup(device, key);       /* As handle_ask(). */
+    const struct mr *mr = mr_lookup(device, key);       /* As answer(). */
 
     spin_lock(&device->keys_lock);
     struct shadow_told *t = mr ? find_told(mr, sl->channel) : NULL;

@@ -150,22 +150,36 @@ test_registration_holds_nothing(void)
     array_run((struct array) { 0 }, registration_holds_nothing);
 }
 
-/* The same for a region whose key a port asks for. */
+/* The same for two regions whose keys a port asks for. */
 static void
 test_question_holds_nothing(void)
 {
+    struct conf_pair q;
     struct arena r;
+    struct wc wc;
 
     SKIP_ON_REAL_HCA();
     REQUIRE(arena_open(&r) && arena_witness_works(&r));
     const struct conf_pair *p = &r.p;
+    uint8_t *second = p->a->buf + PAGE;
+    const struct mr *mr = conf_mr(p->a, second, PAGE,
+                                  ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE);
+    REQUIRE(mr && conf_pair_more(p, &q, NULL));
     conf_fill(p->b->buf, PAGE, 4);
     fake_stall();
     CU_ASSERT(!conf_write(p->qb, 1, p->b->buf, PAGE, p->a, p->a->buf));
     CU_ASSERT(stalls() && mutex_is_free(p->a->device));
+    CU_ASSERT(!conf_post(q.qb, &(struct conf_wr) {
+        .wr_id = 2, .opcode = WR_RDMA_WRITE, .flags = WR_SIGNALED,
+        .sge = { conf_sge(p->b, p->b->buf, PAGE) }, .n_sge = 1,
+        .remote_addr = (uintptr_t) second, .rkey = mr->key }));
+    CU_ASSERT(conf_quiet(p->b, 50));
     fake_resume();
-    CU_ASSERT(conf_expect(p->b, 1, WC_SUCCESS));
+    for (int i = 0; i < 2; i++) {
+        CU_ASSERT(conf_wait(p->b, &wc, conf_ms(2000)) && !wc.status);
+    }
     CU_ASSERT(conf_is_filled(p->a->buf, PAGE, 4));
+    CU_ASSERT(conf_is_filled(second, PAGE, 4));
 }
 
 /* Checks the mutex of 'device_' during a stall, and then ends the stall. */
