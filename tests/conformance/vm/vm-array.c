@@ -165,6 +165,10 @@ array_guest_status(struct array *a)
 
     for (uint64_t i = 0; i < conf_ms(2000); i++) {
         if (vm_driver_poll(&a->cq, 1, &cqe) == 1) {
+            /* The ring has two mappings, so ThreadSanitizer does not see that
+             * it orders the HCA's accesses before the caller's. */
+            pthread_mutex_lock(&fake_mutex);
+            pthread_mutex_unlock(&fake_mutex);
             return (int) cqe.status;
         }
         usleep(1000);
