@@ -8,6 +8,12 @@ rst_pages = \
 	Documentation/ref/ovs-pvrdma-relay.8 \
 	Documentation/ref/ovs-pvrdmad.8 \
 	Documentation/ref/ovs-vswitchd-pvrdma.8 \
+	Documentation/ref/pvrdma-bench.1 \
+	Documentation/ref/pvrdma-cluster.8 \
+	Documentation/ref/pvrdma-ctl.8 \
+	Documentation/ref/pvrdma-run.1 \
+	Documentation/ref/pvrdma-sandbox.1 \
+	Documentation/ref/pvrdma-vm.8 \
 	Documentation/ref/pvrdma-write-metrics.8
 man_MANS += $(rst_pages)
 CLEANFILES += $(rst_pages)
@@ -18,6 +24,7 @@ $(rst_pages): %: %.rst
 	$(RST2MAN) --halt=warning $< $@.tmp && mv $@.tmp $@
 
 EXTRA_DIST += \
+	$(rst_pages:=.rst) \
 	.ci/run \
 	.clang-format \
 	CONTRIBUTING.rst \
@@ -42,11 +49,6 @@ EXTRA_DIST += \
 	Documentation/ref/agents.rst \
 	Documentation/ref/glossary.rst \
 	Documentation/ref/limits.rst \
-	Documentation/ref/ovs-pvrdma-cm.8.rst \
-	Documentation/ref/ovs-pvrdma-relay.8.rst \
-	Documentation/ref/ovs-pvrdmad.8.rst \
-	Documentation/ref/ovs-vswitchd-pvrdma.8.rst \
-	Documentation/ref/pvrdma-write-metrics.8.rst \
 	Documentation/ref/verbs.rst \
 	Documentation/ref/versions.rst \
 	Documentation/ref/wire-format.rst \

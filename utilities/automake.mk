@@ -189,11 +189,3 @@ CLEANFILES += $(bashcompletion_DATA)
 utilities/completions/pvrdma-ctl: utilities/pvrdma-ctl-completion.bash
 	$(AM_V_GEN)$(MKDIR_P) utilities/completions && \
 	cp $(srcdir)/utilities/pvrdma-ctl-completion.bash $@
-
-dist_man_MANS += \
-	utilities/pvrdma-bench.1 \
-	utilities/pvrdma-cluster.8 \
-	utilities/pvrdma-ctl.8 \
-	utilities/pvrdma-run.1 \
-	utilities/pvrdma-sandbox.1 \
-	utilities/pvrdma-vm.8
