@@ -29,14 +29,20 @@ EXTRA_DIST += \
 	.clang-format \
 	CONTRIBUTING.rst \
 	Documentation/conf.py \
-	Documentation/howto/getting-started.rst \
 	Documentation/howto/cluster.rst \
 	Documentation/howto/containers.rst \
-	Documentation/howto/mpi.rst \
+	Documentation/howto/first-vm.rst \
+	Documentation/howto/getting-started.rst \
 	Documentation/howto/ipsec.rst \
+	Documentation/howto/monitoring.rst \
+	Documentation/howto/mpi.rst \
 	Documentation/howto/native.rst \
 	Documentation/howto/packages.rst \
+	Documentation/howto/storage.rst \
 	Documentation/howto/troubleshooting.rst \
+	Documentation/howto/tuning.rst \
+	Documentation/howto/upgrading.rst \
+	Documentation/howto/uplinks.rst \
 	Documentation/howto/virtual-machines.rst \
 	Documentation/index.rst \
 	Documentation/internals/architecture.rst \
@@ -47,6 +53,7 @@ EXTRA_DIST += \
 	Documentation/internals/testing.rst \
 	Documentation/intro/what-is-ovs-pvrdma.rst \
 	Documentation/ref/agents.rst \
+	Documentation/ref/environment.rst \
 	Documentation/ref/glossary.rst \
 	Documentation/ref/limits.rst \
 	Documentation/ref/verbs.rst \
@@ -54,6 +61,7 @@ EXTRA_DIST += \
 	Documentation/ref/wire-format.rst \
 	Documentation/topics/control-plane.rst \
 	Documentation/topics/datagrams.rst \
+	Documentation/topics/direct-memory.rst \
 	Documentation/topics/front-ends.rst \
 	Documentation/topics/hca.rst \
 	Documentation/topics/lanes.rst \
