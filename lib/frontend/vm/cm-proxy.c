@@ -34,7 +34,7 @@ _Static_assert(CM_PROXY_MAD_SIZE == CM_MAD_SIZE, "one size");
 #define MAX_FAILED 15
 
 /* For a REQ that names neither: 1024 bytes, which every Ethernet carries, and
- * the 67 ms that processes use. */
+ * 67 ms.  A process names its own time-out, by default 2.1 s. */
 #define DEFAULT_MTU 3
 #define MAX_MTU 5
 #define DEFAULT_ACK_TIMEOUT 14
