@@ -712,6 +712,16 @@ test_fast_other_qp(void)
     run_both(invalidated_on_other_qp);
 }
 
+/* Returns whether the HCA has all requests of the guest's QP. */
+static bool
+all_are_posted(void)
+{
+    qp_lock(g.link.qp);
+    bool all = g.link.qp->sq.sent == g.link.qp->sq.head;
+    qp_unlock(g.link.qp);
+    return all;
+}
+
 /* The QP is reset with one region bound and another's bind not executed. */
 static void
 reset_in_flight(void)
@@ -724,7 +734,7 @@ reset_in_flight(void)
     fake_set_wire(FAKE_WIRE_CUT);
     post(&(struct swqe) { .opcode = WR_RDMA_WRITE });
     post_reg(&keys[1], SCATTERED, RIGHTS);
-    EVENTUALLY(counts().n_mrs == n_mrs + 1);
+    EVENTUALLY(all_are_posted() && counts().n_mrs == n_mrs + 1);
     REQUIRE(!conf_modify(g.link.qp, &(struct qp_attr) { .state = QPS_RESET },
                          QP_STATE));
     fake_set_wire(FAKE_WIRE_UP);
