@@ -12,6 +12,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "frontend/vm/ring-order.h"
 #include "verbs/qp.h"
 
 #define PAGE ((size_t) ABI_PAGE_SIZE)
@@ -61,7 +62,7 @@ ring_in(const struct drv_pages *pages, size_t indices, uint32_t first,
 
     return (struct drv_ring) { tail, tail + 1,
                                pages->buffer->va + first * PAGE, n_entries,
-                               stride };
+                               stride, pages->buffer->pages[0] + indices };
 }
 
 /* The machine. */
@@ -727,6 +728,7 @@ advance(const struct drv_ring *ring, _Atomic uint32_t *index)
 {
     uint32_t old = atomic_load_explicit(index, memory_order_relaxed);
 
+    ring_order_release(ring->indices, index == ring->tail);
     /* Release: pairs with the device's acquire of the index. */
     atomic_store_explicit(index, (old + 1) & (2 * ring->n_entries - 1),
                           memory_order_release);
@@ -740,6 +742,7 @@ vm_driver_next_free(const struct drv_ring *ring)
     /* Acquire: pairs with the device's release after it copied an entry. */
     uint32_t head = atomic_load_explicit(ring->head, memory_order_acquire);
 
+    ring_order_acquire(ring->indices, false);
     return ring->n_entries && tail != (head ^ ring->n_entries)
            ? entry_at(ring, tail) : NULL;
 }
@@ -760,6 +763,7 @@ vm_driver_consume(struct drv_ring *ring, void *entry)
     uint32_t tail = atomic_load_explicit(ring->tail, memory_order_acquire);
     uint32_t head = atomic_load_explicit(ring->head, memory_order_relaxed);
 
+    ring_order_acquire(ring->indices, true);
     if (tail == head || (tail | head) & ~(2 * ring->n_entries - 1)) {
         return false;
     }

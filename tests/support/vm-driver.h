@@ -51,6 +51,7 @@ struct drv_ring {
     uint8_t *entries;
     uint32_t n_entries;         /* Indices count modulo twice this. */
     uint32_t stride;            /* Bytes. */
+    uint64_t indices;           /* Bus address of 'tail'. */
 };
 
 /* The memory of a queue. */

@@ -22,6 +22,7 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/poller.c \
 	lib/frontend/vm/ram-sharing.c \
 	lib/frontend/vm/ram-sharing.h \
+	lib/frontend/vm/ring-order.h \
 	lib/frontend/vm/vfio-user-msg.h \
 	lib/frontend/vm/vfio-user.c \
 	lib/frontend/vm/vfio-user.h \

@@ -24,6 +24,7 @@
 #include <stdint.h>
 
 #include "frontend/vm/abi.h"
+#include "frontend/vm/ring-order.h"
 #include "verbs/bus.h"
 
 #define RING_BROKEN (-1)
@@ -100,6 +101,7 @@ vm_ring_count_at(const struct vm_ring *ring, const struct abi_indices *indices,
     uint32_t guest_index = __atomic_load_n(consumer ? &indices->tail
                                                     : &indices->head,
                                            __ATOMIC_ACQUIRE);
+    ring_order_acquire(ring->indices, consumer);
     uint32_t index = vm_ring_index(ring);
     uint32_t n = consumer ? vm_ring_distance(ring, guest_index, index)
                           : vm_ring_distance(ring, index, guest_index);
@@ -134,6 +136,7 @@ vm_ring_advance(struct vm_ring *ring, struct abi_indices *indices,
     uint32_t index = vm_ring_distance(ring, vm_ring_index(ring) + 1, 0);
 
     atomic_store_explicit(&ring->index, index, memory_order_relaxed);
+    ring_order_release(ring->indices, !consumer);
     /* Release: pairs with the driver's barrier after it reads it. */
     __atomic_store_n(consumer ? &indices->head : &indices->tail, index,
                      __ATOMIC_RELEASE);

@@ -46,7 +46,10 @@ start_traffic(struct arena *r)
             }
         }
     }
-    return true;
+
+    /* A round trip orders the case's use of the device's objects before their
+     * end, which may come without a message. */
+    return conf_state(p->qa) != UINT8_MAX;
 }
 
 /* Returns true if the peer, which goes on writing to the guest's region with
