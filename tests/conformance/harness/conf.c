@@ -425,7 +425,7 @@ has_direct_link(const struct qp *qp, int port)
 {
     uint32_t slot = conf_mode->ring_owners >> port & 1 ? DIRECT_SLOT_USERS
                                                        : DIRECT_FIRST_FILE;
-    struct lane *lane = qp_lane(qp);
+    struct lane *lane = atomic_load(&qp->lane);
 
     spin_lock(&lane->lock);
     bool has = lane->bypass && direct_link_of(lane->bypass)->peer_serial

@@ -369,9 +369,7 @@ add_suite(size_t mode, size_t suite, const char *word)
 }
 
 /* Is 'mode' among those that PVRDMA_TEST_MODES names, with blanks between?
- * Unless it names some, all are, except the VMs' under ThreadSanitizer: that
- * cannot see the order that rings give between two mappings of a guest's RAM,
- * and reports a few accesses of the cases. */
+ * Unless it names some, all are. */
 static bool
 is_wanted(const char *mode)
 {
@@ -379,11 +377,7 @@ is_wanted(const char *mode)
     size_t length = strlen(mode);
 
     if (!p || !*p) {
-#ifdef __SANITIZE_THREAD__
-        return strncmp(mode, "vm", 2) != 0;
-#else
         return true;
-#endif
     }
     while (*p) {
         size_t n = strcspn(p, " ");

@@ -148,8 +148,8 @@ test_back_refused(void)
         fake_break(breaks[i]);
         fake_agent_change_path(conf_agent, FAKE_HCA);
         REQUIRE(conf_quiet(p.a, 100));
-        fake_break(FAKE_BREAK_NONE);
         REQUIRE(conf_arrive());      /* The agent was told, and understood. */
+        fake_break(FAKE_BREAK_NONE);
         REQUIRE(are_on(&p, PORT_PATH_TCP));
         REQUIRE(!conf_send(p.qa, 2, p.a->buf, 64));
         REQUIRE(conf_expect(p.a, 2, WC_SUCCESS));
