@@ -7,6 +7,7 @@ network namespace in it, with a database server and an agent started by hand.
 """
 import os
 import pwd
+import re
 import subprocess
 import time
 
@@ -148,6 +149,92 @@ def vm_device():
              lambda: 'ovs-pvrdmad' in sh('ss --packet --processes'))
 
 
+class Guest:
+    """Adds 'port', starts its unit, and connects vm-nvme, which plays QEMU and
+    the guest, as a user of the group kvm."""
+
+    def __init__(self, port, role, address, options=''):
+        self.unit = 'pvrdma-vm@' + port
+        self.dump = '/tmp/%s.disk' % port
+        sh('ovs-vsctl --no-wait add-port dvs0 {0} -- set Interface {0} '
+           'type=pvrdma options:ip={1} {2}; systemctl start {3}'.format(
+               port, address, options, self.unit))
+        self.pid = self.device_pid()
+        self.process = subprocess.Popen(
+            ['setpriv', '--reuid=alice', '--regid=kvm', '--clear-groups',
+             HERE + '/vm-nvme', role, '/run/pvrdma-vm/%s.sock' % port,
+             address], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            text=True, bufsize=1)
+        self.check_answer()
+
+    def device_pid(self):
+        return int(sh('systemctl show -P MainPID ' + self.unit))
+
+    def check_answer(self):
+        answer = self.process.stdout.readline()
+        assert answer and not re.search('fatal|error=(?!none)|bad=[1-9]',
+                                        answer), answer
+
+    def run(self, *lines):
+        for line in lines:
+            print(line, file=self.process.stdin)
+            self.check_answer()
+
+    def disk(self):
+        self.run('dump path=' + self.dump)
+        with open(self.dump, 'rb') as file:
+            return file.read()
+
+    def end(self):
+        self.process.communicate()
+        assert self.device_pid() == self.pid, self.unit + ' was restarted'
+        sh('systemctl stop {0}; ! systemctl is-failed {0}'.format(self.unit))
+
+
+IO = ('io op=write n=4 size=131072', 'io op=mix n=16 size=8192')
+
+
+def vm_traffic():
+    """two guests of pvrdma-vm@ outlive a restart of the agent"""
+    sh('echo OPTIONS=--doorbells=polled >/etc/default/pvrdma-vm-vm3')
+    guest = Guest('vm2', 'initiator', '10.8.0.2')
+    target = Guest('vm3', 'target', '10.8.0.3')
+    assert 'polled' in sh('cat /proc/%d/cmdline' % target.pid)
+    guest.run('connect to=10.8.0.3', *IO)
+    sh('systemctl restart ovs-pvrdmad')
+    guest.run(*IO)
+    assert guest.disk() == target.disk()
+    guest.end()
+    target.end()
+
+
+def vm_hca():
+    """pvrdma-vm@ reaches the kernel's NVMe target by an HCA"""
+    sh('''rdma link add rxe0 type rxe netdev lan
+          ip address add 10.0.0.4/24 dev lan
+          cd /sys/kernel/config/nvmet
+          mkdir subsystems/array subsystems/array/namespaces/1 ports/1
+          echo 1 >subsystems/array/attr_allow_any_host
+          printf /dev/ram0 >subsystems/array/namespaces/1/device_path
+          echo 1 >subsystems/array/namespaces/1/enable
+          for word in trtype=rdma adrfam=ipv4 traddr=10.0.0.1 trsvcid=4420; do
+              echo ${word#*=} >ports/1/addr_${word%=*}
+          done
+          ln -s $PWD/subsystems/array ports/1/subsystems
+          ovs-vsctl --no-wait add-port dvs0 up0 \\
+              -- set Interface up0 type=hca options:device=rxe0
+          pvrdma-ctl native-add dvs0 10.0.0.1
+          echo PVRDMA_RXE_WINDOWS=yes >/etc/default/pvrdma-vm-vm4''')
+    guest = Guest('vm4', 'initiator', '10.0.0.4', 'options:ids=native')
+    wait_for('path hca', lambda: 'verdict: hca' in sh(
+        'ovs-appctl -t ovs-pvrdmad pvrdma/trace vm4 10.0.0.1'))
+    guest.run('connect to=10.0.0.1 nqn=array', *IO)
+    written = guest.disk()
+    with open('/dev/ram0', 'rb') as disk:
+        assert disk.read(len(written)) == written
+    guest.end()
+
+
 def metrics():
     """the timer writes the agent's metrics"""
     path = '/var/lib/prometheus/node-exporter/pvrdma.prom'
@@ -165,7 +252,8 @@ def purge():
     assert states == ['inactive'] * 3, states
 
 
-STEPS = (install, cluster, traffic, confinement, vm_device, metrics, purge)
+STEPS = (install, cluster, traffic, confinement, vm_device, vm_traffic,
+         vm_hca, metrics, purge)
 
 
 def main():
