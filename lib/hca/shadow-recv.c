@@ -123,16 +123,16 @@ own_end(struct qp *qp, struct shadow_qp *s)
     struct rq *rq = qp->rq;
     uint32_t head = atomic_load_explicit(&rq->head, memory_order_acquire);
 
-    if (s->lent == head && qp->source) {
-        while (head - atomic_load_explicit(&rq->tail, memory_order_relaxed)
-               < s->max_recv && pull_recv(qp)) {
-            head = atomic_load_explicit(&rq->head, memory_order_relaxed);
-        }
-    }
     if (s->lent == head) {
-        /* Say so first, look again after. */
+        /* Say so first, look again after: also into a guest's ring. */
         atomic_store_explicit(&rq->starved, true, memory_order_seq_cst);
         head = atomic_load_explicit(&rq->head, memory_order_seq_cst);
+        while (qp->source
+               && head - atomic_load_explicit(&rq->tail, memory_order_relaxed)
+                  < s->max_recv
+               && pull_recv(qp)) {
+            head = atomic_load_explicit(&rq->head, memory_order_relaxed);
+        }
     }
     return head;
 }

@@ -353,8 +353,8 @@ test_receives_before_ready(void)
     /* This pins the source alone. */
     REQUIRE(!conf_recv(p.qa, 1, p.a->buf, PAGE));
     REQUIRE(!conf_send(p.qb, 1, p.b->buf, 0));
-    REQUIRE(conf_expect(p.a, 1, WC_SUCCESS));
     REQUIRE(conf_expect(p.b, 1, WC_SUCCESS));
+    REQUIRE(conf_expect(p.a, 1, WC_SUCCESS));
 
     p.qa = conf_qp_create(p.a, &opts);
     p.qb = conf_qp_create(p.b, &opts);
