@@ -44,8 +44,10 @@ EXTRA_DIST += \
 	Documentation/howto/upgrading.rst \
 	Documentation/howto/uplinks.rst \
 	Documentation/howto/virtual-machines.rst \
+	Documentation/images/overview.svg \
 	Documentation/index.rst \
 	Documentation/internals/architecture.rst \
+	Documentation/internals/costs.rst \
 	Documentation/internals/extending.rst \
 	Documentation/internals/guests.rst \
 	Documentation/internals/message.rst \

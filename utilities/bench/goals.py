@@ -3,7 +3,7 @@
 """pvrdma-bench --goals: the headline comparisons, in one table.
 
 Runs pvrdma-bench on one host and between two, and reads the rounds from its
-CSV files.  The table has the format of Documentation/topics/speed.rst."""
+CSV files.  The table is in reStructuredText."""
 import csv
 import os
 import platform
