@@ -99,6 +99,7 @@ write_config(struct vm_device *dev, const struct vfu_access *access,
     if (was_master != is_master(dev)) {
         interrupt_set_master(&dev->interrupts, !was_master);
         guest_memory_set_master(&dev->memory, dev->core, !was_master);
+        vm_qp_resume_absent(dev);
     }
 }
 
@@ -299,9 +300,11 @@ static int
 pci_dma_map(void *dev_, const struct vfu_dma_map *map, int fd)
 {
     struct vm_device *dev = dev_;
+    int error = guest_memory_map(&dev->memory, dev->core, map, fd,
+                                 look_up_sharing, dev);
 
-    return guest_memory_map(&dev->memory, dev->core, map, fd, look_up_sharing,
-                            dev);
+    vm_qp_resume_absent(dev);
+    return error;
 }
 
 static int

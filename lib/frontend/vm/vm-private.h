@@ -223,6 +223,7 @@ struct vm_device {
     _Atomic bool gids_changed;  /* The port's GIDs. */
     _Atomic bool hca_changed;   /* 'hca_problem'. */
     _Atomic bool rings_broken;  /* Some QP is 'broken'. */
+    _Atomic bool rings_absent;  /* A pull has met RING_ABSENT. */
 
     struct vm_interrupts interrupts;
     struct vm_gsi gsi;
@@ -316,6 +317,7 @@ int vm_qp_query(struct vm_object *);
 int vm_qp_destroy(struct vm_object *);
 void vm_qp_doorbell(struct vm_qp *, uint32_t bits);
 void vm_qp_fail_broken(struct vm_device *);
+void vm_qp_resume_absent(struct vm_device *);
 
 /* vm-wqe.c */
 int vm_wqe_pull_send(struct vm_qp *, struct swqe *);

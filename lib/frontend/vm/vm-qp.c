@@ -14,6 +14,7 @@
 #include "verbs/cq.h"
 #include "verbs/mr.h"
 #include "verbs/qp.h"
+#include "verbs/srq.h"
 
 /* Before version 20 the handle is the QP's number, which a process on the same
  * port may have.  The device then tries this many others, each in the next
@@ -23,13 +24,24 @@
 
 /* Rings. */
 
-/* Interprets 'n', the result of a pull from a ring of 'qp'. */
+static void
+set_broken(struct vm_qp *qp)
+{
+    if (!atomic_exchange(&qp->broken, true)) {
+        atomic_store(&qp->up.dev->rings_broken, true);
+        vm_device_wake(qp->up.dev);
+    }
+}
+
+/* Interprets 'n', the result of a pull from a ring of 'qp'.  The core also
+ * pulls without a doorbell, so an absent ring counts as empty. */
 static inline bool
 pulled(struct vm_qp *qp, int n)
 {
-    if (n == RING_BROKEN && !atomic_exchange(&qp->broken, true)) {
-        atomic_store(&qp->up.dev->rings_broken, true);
-        vm_device_wake(qp->up.dev);
+    if (n == RING_BROKEN) {
+        set_broken(qp);
+    } else if (n == RING_ABSENT) {
+        atomic_store(&qp->up.dev->rings_absent, true);
     }
     return n > 0;
 }
@@ -79,6 +91,37 @@ vm_qp_doorbell(struct vm_qp *qp, uint32_t bits)
         }
         if (bits & ABI_UAR_QP_RECV) {
             rq_posted(qp->core);
+        }
+        if (PV_UNLIKELY(atomic_load(&qp->up.dev->rings_absent))
+            && !vm_ring_indices(bits & ABI_UAR_QP_SEND ? &qp->sq : &qp->rq)) {
+            set_broken(qp);
+        }
+    }
+}
+
+/* The bus has gained memory.  Lets the core pull again if it has missed a
+ * ring, since the guest rings no doorbell twice. */
+void
+vm_qp_resume_absent(struct vm_device *dev)
+{
+    if (!atomic_exchange(&dev->rings_absent, false)) {
+        return;
+    }
+    for (uint32_t handle = 0; handle < dev->qps.size; handle++) {
+        const struct vm_qp *qp = vm_table_get(&dev->qps, handle);
+
+        if (qp && qp->core && atomic_load(&qp->core->state) >= QPS_RTS) {
+            qp_doorbell(qp->core);
+        }
+        if (qp && qp->core && rq_is_awaited(qp->core)) {
+            rq_posted(qp->core);
+        }
+    }
+    for (uint32_t handle = 0; handle < dev->srqs.size; handle++) {
+        const struct vm_srq *srq = vm_table_get(&dev->srqs, handle);
+
+        if (srq) {
+            srq_posted(srq->core);
         }
     }
 }

@@ -28,6 +28,7 @@
 #include "verbs/bus.h"
 
 #define RING_BROKEN (-1)
+#define RING_ABSENT (-2)        /* Its indices are not on the bus. */
 
 struct vm_ring {
     /* Immutable after vm_ring_init(). */

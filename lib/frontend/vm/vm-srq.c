@@ -26,6 +26,9 @@ pull(struct srq *core, struct rwqe *wqe)
             srq_failed(core);
         }
         *wqe = (struct rwqe) { .n_sge = UINT32_MAX };
+    } else if (n == RING_ABSENT) {
+        atomic_store(&srq->up.dev->rings_absent, true);
+        return false;
     }
     return n != 0;
 }

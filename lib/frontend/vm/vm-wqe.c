@@ -19,12 +19,12 @@
 #define CLASS_FLOW_MASK 0xfffffffU
 
 /* Returns the oldest entry of 'ring' in '*entryp', and 1; 0 if there is none;
- * or RING_BROKEN. */
+ * RING_ABSENT; or RING_BROKEN. */
 static PV_INLINE int
 peek(struct vm_ring *ring, const struct abi_indices *indices,
      const uint8_t **entryp)
 {
-    int n = vm_ring_count_at(ring, indices, true);
+    int n = indices ? vm_ring_count_at(ring, indices, true) : RING_ABSENT;
 
     if (n <= 0) {
         return n;
@@ -106,7 +106,7 @@ decode_request(const struct vm_qp *qp, const struct abi_send *send,
 }
 
 /* Moves the oldest send of 'qp' to '*wqe'; one that cannot be executed becomes
- * WR_MALFORMED.  Returns 1, 0 if there is none, or RING_BROKEN. */
+ * WR_MALFORMED.  Returns as peek(). */
 int
 vm_wqe_pull_send(struct vm_qp *qp, struct swqe *wqe)
 {
@@ -138,7 +138,7 @@ vm_wqe_pull_send(struct vm_qp *qp, struct swqe *wqe)
 
 /* Moves the oldest receive of 'ring' to '*wqe', which has room for 'max_sge'
  * SGEs.  Its 'n_sge' may be larger; then none is copied.  Returns as
- * vm_wqe_pull_send(). */
+ * peek(). */
 int
 vm_wqe_pull_recv(struct vm_ring *ring, uint32_t max_sge, struct rwqe *wqe)
 {

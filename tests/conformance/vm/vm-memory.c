@@ -276,6 +276,19 @@ test_guest_is_bus_master_after_kexec(void)
     REQUIRE(starts_again(&r));
 }
 
+static bool
+set_master(struct arena *r)
+{
+    return !vm_driver_set_master(r->driver, true);
+}
+
+static bool
+map_banks(struct arena *r)
+{
+    return !vm_driver_map_bank(r->driver, 0)
+           && !vm_driver_map_bank(r->driver, 1);
+}
+
 /* A guest that suspends to idle finds its connections again. */
 static void
 test_guest_is_bus_master_again(void)
@@ -284,12 +297,44 @@ test_guest_is_bus_master_again(void)
 
     REQUIRE(arena_open(&r));
     REQUIRE(clear_master(&r));
-    REQUIRE(unmap_banks(&r) && !vm_driver_map_bank(r.driver, 0)
-            && !vm_driver_map_bank(r.driver, 1));
+    REQUIRE(unmap_banks(&r) && map_banks(&r));
     REQUIRE(vm_driver_destroy(r.driver, ABI_CREATE_PD, 0) == EREMOTEIO);
-    REQUIRE(!vm_driver_set_master(r.driver, true));
+    REQUIRE(set_master(&r));
     conf_fill(r.p.a->buf, 64, 9);
     REQUIRE(conf_roundtrip(&r.p) && conf_is_filled(r.p.b->buf, 64, 9));
+}
+
+/* Returns true if a SEND, which makes the device look for a receive between
+ * 'revoke' and 'restore', arrives afterwards. */
+static bool
+send_waits_for_ring(bool (*revoke)(struct arena *),
+                    bool (*restore)(struct arena *))
+{
+    struct arena r;
+    struct conf_pair *p = &r.p;
+
+    if (!arena_open(&r)) {
+        return false;
+    }
+    conf_fill(p->b->buf, 64, 7);
+    return revoke(&r) && !conf_send(p->qb, 1, p->b->buf, 64)
+           && conf_quiet(p->b, 50) && restore(&r)
+           && !conf_recv(p->qa, 2, p->a->buf, 64)
+           && conf_expect(p->b, 1, WC_SUCCESS)
+           && conf_expect(p->a, 2, WC_SUCCESS)
+           && conf_is_filled(p->a->buf, 64, 7);
+}
+
+static void
+test_guest_ring_waits_for_master(void)
+{
+    REQUIRE(send_waits_for_ring(clear_master, set_master));
+}
+
+static void
+test_guest_ring_waits_for_map(void)
+{
+    REQUIRE(send_waits_for_ring(unmap_banks, map_banks));
 }
 
 static void
@@ -502,6 +547,8 @@ const struct conf_case vm_memory_cases[] = {
     CASE(test_guest_is_no_bus_master, ON_ANY_VM),
     CASE(test_guest_is_bus_master_after_kexec, ON_ANY_VM),
     CASE(test_guest_is_bus_master_again, ON_ANY_VM),
+    CASE(test_guest_ring_waits_for_master, ON_ANY_VM),
+    CASE(test_guest_ring_waits_for_map, ON_ANY_VM),
     CASE(test_guest_killed_under_traffic, ON_ANY_VM),
     CASE(test_guest_memory_comes_back, ON_VM),
     CASE(test_guest_file_shrinks, ON_ANY_VM),
