@@ -420,6 +420,7 @@ ud_receive_native(struct qp *qp, const uint8_t *data, const struct wc *wc,
     bool v2;
 
     memcpy(d.grh, data, sizeof d.grh);
+    grh_set_checksum(d.grh);
     if (wc->wc_flags & WC_GRH && grh_decode(d.grh, &grh)
         && !gid_is_multicast(grh.dgid)
         && find_gid(qp->device, grh.dgid, &v2)) {

@@ -15,6 +15,7 @@
 
 #define IPV4_OFS 20             /* Of the IPv4 header in the 40 bytes. */
 #define IPV4_SIZE 20
+#define IPV4_CHECKSUM_OFS 10
 #define IPV4_DONT_FRAGMENT 0x4000
 
 static const uint8_t ipv4_prefix[12] = { [10] = 0xff, [11] = 0xff };
@@ -56,7 +57,7 @@ encode_ipv4(uint8_t *p, const struct grh *grh, uint32_t length)
     for (size_t i = 0; i < IPV4_SIZE / 4; i++) {
         memcpy(p + 4 * i, &words[i], 4);
     }
-    memcpy(p + 10, &checksum, sizeof checksum);
+    memcpy(p + IPV4_CHECKSUM_OFS, &checksum, sizeof checksum);
 }
 
 enum grh_type
@@ -90,6 +91,23 @@ grh_encode(uint8_t p[GRH_SIZE], const struct grh *grh, uint32_t payload,
     memcpy(p + 8, grh->sgid, 16);
     memcpy(p + 24, grh->dgid, 16);
     return grh->v2 ? GRH_TYPE_IPV6 : GRH_TYPE_ROCE_V1;
+}
+
+/* Corrects the checksum if a device has put an IPv4 header into 'p'.  rdma_rxe
+ * does not compute it for a packet to the same device. */
+void
+grh_set_checksum(uint8_t p[GRH_SIZE])
+{
+    uint8_t *header = p + IPV4_OFS;
+    uint32_t words[IPV4_SIZE / 4];
+
+    if (p[0] >> 4 != 6 && header[0] == 0x45) {
+        memset(header + IPV4_CHECKSUM_OFS, 0, sizeof(uint16_t));
+        memcpy(words, header, sizeof words);
+
+        uint16_t checksum = ipv4_checksum(words);
+        memcpy(header + IPV4_CHECKSUM_OFS, &checksum, sizeof checksum);
+    }
 }
 
 static void

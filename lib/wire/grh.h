@@ -39,6 +39,7 @@ struct grh {
 enum grh_type grh_get_type(const struct grh *);
 enum grh_type grh_encode(uint8_t p[GRH_SIZE], const struct grh *,
                          uint32_t payload, bool imm);
+void grh_set_checksum(uint8_t p[GRH_SIZE]);
 bool grh_decode(const uint8_t p[GRH_SIZE], struct grh *);
 
 #endif /* lib/wire/grh.h */

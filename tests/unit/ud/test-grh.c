@@ -68,11 +68,19 @@ test_grh_ipv4(void)
     /* With a wrong checksum it is not taken for one. */
     p[30] ^= 1;
     CU_ASSERT(!grh_decode(p, &back));
+    grh_set_checksum(p);
+    CU_ASSERT(!memcmp(p, expected, GRH_SIZE));
 
     /* RoCEv1 has no IPv4 header. */
     grh.v2 = false;
     grh_encode(p, &grh, 0, false);
     CU_ASSERT(p[0] >> 4 == 6 && p[6] == GRH_NEXT_IBA);
+    CU_ASSERT(grh_decode(p, &back) && !memcmp(&grh, &back, sizeof grh));
+
+    /* A GID may look like the start of one. */
+    grh.sgid[12] = 0x45;
+    grh_encode(p, &grh, 0, false);
+    grh_set_checksum(p);
     CU_ASSERT(grh_decode(p, &back) && !memcmp(&grh, &back, sizeof grh));
 }
 
