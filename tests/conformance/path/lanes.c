@@ -142,11 +142,34 @@ open_users(struct user *users, unsigned int n, struct conf_ep *a,
     return true;
 }
 
+/* Binds 'thread' to the 'nth' of the processors that we may use, round and
+ * round. */
+static void
+pin_thread(pthread_t thread, unsigned int nth)
+{
+    cpu_set_t all, one;
+
+    sched_getaffinity(0, sizeof all, &all);
+    nth %= CPU_COUNT(&all);
+    CPU_ZERO(&one);
+    for (int cpu = 0; !CPU_COUNT(&one); cpu++) {
+        if (CPU_ISSET(cpu, &all) && !nth--) {
+            CPU_SET(cpu, &one);
+        }
+    }
+    pthread_setaffinity_np(thread, sizeof one, &one);
+}
+
+/* The users of an end get different processors.  Those that take turns on one
+ * never meet at a lock, and rightly stay on one lane. */
 static void
 start_users(struct user *users, unsigned int n)
 {
+    unsigned int n_started[2] = { 0, 0 };
+
     for (unsigned int i = 0; i < n; i++) {
         pthread_create(&users[i].thread, NULL, user_main, &users[i]);
+        pin_thread(users[i].thread, n_started[users[i].ep == users[0].ep]++);
     }
 }
 
