@@ -212,8 +212,8 @@ def renew_ports(machine):
     ports = machine.name + 'p1', machine.name + 'p2'
     machine.run(on_host('ovs-vsctl --timeout=30 ' + ' -- '.join(
         'del-port ' + port for port in ports)))
-    machine.until(on_host('! ovs-appctl pvrdma/show | grep "^port %sp"'
-                          % machine.name))
+    machine.until(on_host('! ovs-appctl pvrdma/show | grep -E "^port (%s)\\b"'
+                          % '|'.join(ports)))
     machine.run(on_host('ovs-vsctl --timeout=30 ' + ' -- '.join(
         'add-port dvs0 %s -- set Interface %s type=pvrdma options:trust=host '
         'options:hca=trusted' % (port, port) for port in ports)))

@@ -168,13 +168,17 @@ stop_process(pid_t pid)
 
 /* Verbs. */
 
-/* Opens the first or the 'last' device. */
+/* Opens the first or the 'last' port. */
 void
 side_open(bool last, size_t buffer_size)
 {
     int n = 0;
     struct ibv_device **devices = ibv_get_device_list(&n);
 
+    /* The host's own devices come last. */
+    while (n && strncmp(ibv_get_device_name(devices[n - 1]), "pvrdma", 6)) {
+        n--;
+    }
     CHECK(n > 0);
     side.context = ibv_open_device(devices[last ? n - 1 : 0]);
     ibv_free_device_list(devices);
