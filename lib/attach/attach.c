@@ -378,14 +378,14 @@ attach_group(struct attach *attach, enum port_msg_type type, uint32_t qpn,
     attach_request(attach, &msg.hdr, type, sizeof msg, -1, cookie);
 }
 
-/* Says that connection messages for 'own' are to come here, and those for
- * 'service', unless it is 0; or, with 'on' false, the latter no longer.  The
- * answer goes to ops->answered with 'cookie'. */
+/* Says that connection messages for 'own' are to come here, and what 'use' is
+ * made of 'service', unless it is 0.  The answer goes to ops->answered with
+ * 'cookie'. */
 void
 attach_listen(struct attach *attach, const uint8_t own[PORT_CM_ID_SIZE],
-              uint32_t service, bool on, uintptr_t cookie)
+              uint32_t service, enum port_cm_use use, uintptr_t cookie)
 {
-    struct port_msg_cm_listen msg = { .service = service, .on = on };
+    struct port_msg_cm_listen msg = { .service = service, .on = use };
 
     memcpy(msg.own, own, sizeof msg.own);
     attach_request(attach, &msg.hdr, PORT_MSG_CM_LISTEN, sizeof msg, -1,

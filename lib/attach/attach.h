@@ -141,7 +141,7 @@ void attach_resume(struct attach *, const struct port_ticket *,
 void attach_group(struct attach *, enum port_msg_type, uint32_t qpn,
                   const uint8_t mgid[16], uintptr_t cookie);
 void attach_listen(struct attach *, const uint8_t own[PORT_CM_ID_SIZE],
-                   uint32_t service, bool on, uintptr_t cookie);
+                   uint32_t service, enum port_cm_use, uintptr_t cookie);
 void attach_ask_neighbour(struct attach *, const uint8_t gid[16]);
 void attach_report_vm(struct attach *, uint32_t device_version,
                       const char *problem);

@@ -22,6 +22,7 @@
 struct cm_service {
     struct list node;           /* In cm_relay's 'services'. */
     uint32_t number;
+    enum port_cm_use use;
 };
 
 static struct cm_relay *
@@ -34,7 +35,7 @@ cm(const struct device *device)
  * held, and released meanwhile.  Returns that; 0 if the agent is away: then it
  * will be told; EAGAIN. */
 static int
-tell(struct device *device, uint32_t service, bool on)
+tell(struct device *device, uint32_t service, enum port_cm_use use)
 {
     struct answer answer;
 
@@ -42,7 +43,8 @@ tell(struct device *device, uint32_t service, bool on)
         return 0;
     }
     answer_expect(device, &answer);
-    attach_listen(&device->attach, cm(device)->id, service, on, answer.cookie);
+    attach_listen(&device->attach, cm(device)->id, service, use,
+                  answer.cookie);
     session_sent(device);
     return answer_wait(device, &answer);
 }
@@ -60,7 +62,7 @@ cm_open(struct device *device)
     if (!cm(device)->has_id) {
         ssize_t n = getrandom(cm(device)->id, sizeof cm(device)->id, 0);
         cm(device)->has_id = n == sizeof cm(device)->id;
-        error = cm(device)->has_id ? tell(device, 0, true) : EIO;
+        error = cm(device)->has_id ? tell(device, 0, PORT_CM_LISTENING) : EIO;
         cm(device)->has_id = !error;     /* The caller may try again. */
     }
     pthread_mutex_unlock(&device->mutex);
@@ -87,40 +89,57 @@ remove_service(struct cm_service *service)
     }
 }
 
-/* Messages for 'service' (not 0) are to come to 'device'.  Returns 0;
- * EADDRINUSE if they go elsewhere; ENOSPC at the agent's limit; ENOMEM; EAGAIN
- * if the agent does not answer; EIO. */
-int
-cm_listen(struct device *device, uint32_t number)
+/* Takes the service 'number', which is new to 'device'.  The mutex is held,
+ * and released meanwhile. */
+static int
+add_service(struct device *device, uint32_t number, enum port_cm_use use)
 {
-    if (!device_usable(device)) {
-        return EIO;
-    }
     struct cm_service *service = malloc(sizeof *service);
+
     if (!service) {
         return ENOMEM;
     }
-    pthread_mutex_lock(&device->mutex);
-    int error = find(device, number) ? EADDRINUSE : 0;
+    service->number = number;
+    service->use = use;
+    list_push_back(&cm(device)->services, &service->node);
+
+    int error = tell(device, number, use);
     if (error) {
-        free(service);
-    } else {
-        service->number = number;
-        list_push_back(&cm(device)->services, &service->node);
-        error = tell(device, number, true);
-        if (error) {
-            remove_service(find(device, number));
-        }
-        if (error == ENOSPC) {
-            refusal_report(device, REFUSAL_LISTENERS,
-                           "a process can hold %d rdma_cm port numbers; "
-                           "destroy ids that are bound or listen",
-                           PORT_CM_MAX_SERVICES);
-        } else if (error == EAGAIN) {
-            refusal_report(device, REFUSAL_LISTENERS,
-                           "cannot take an rdma_cm port number: the agent "
-                           "does not answer; check that ovs-pvrdmad runs");
-        }
+        remove_service(find(device, number));
+    }
+    return error;
+}
+
+/* Makes the service 'number' (not 0) that of 'device', for 'use'.  Listening
+ * may follow binding.  Returns 0; EADDRINUSE if the service is another
+ * session's, or is bound twice; ENOSPC at the agent's limit; ENOMEM; EAGAIN if
+ * the agent does not answer; EIO. */
+int
+cm_listen(struct device *device, uint32_t number, enum port_cm_use use)
+{
+    int error = 0;
+
+    if (!device_usable(device)) {
+        return EIO;
+    }
+    pthread_mutex_lock(&device->mutex);
+    struct cm_service *service = find(device, number);
+    if (!service) {
+        error = add_service(device, number, use);
+    } else if (use == PORT_CM_BOUND) {
+        error = EADDRINUSE;
+    } else if (service->use == PORT_CM_BOUND) {
+        service->use = use;
+        error = tell(device, number, use);
+    }
+    if (error == ENOSPC) {
+        refusal_report(device, REFUSAL_LISTENERS,
+                       "a process can hold %d rdma_cm port numbers; destroy "
+                       "ids that are bound or listen", PORT_CM_MAX_SERVICES);
+    } else if (error == EAGAIN) {
+        refusal_report(device, REFUSAL_LISTENERS,
+                       "cannot take an rdma_cm port number: the agent does "
+                       "not answer; check that ovs-pvrdmad runs");
     }
     pthread_mutex_unlock(&device->mutex);
     return error;
@@ -136,7 +155,8 @@ cm_unlisten(struct device *device, uint32_t number)
     pthread_mutex_lock(&device->mutex);
     remove_service(find(device, number));
     if (device->attach.state == ATTACH_UP) {
-        attach_listen(&device->attach, cm(device)->id, number, false, 0);
+        attach_listen(&device->attach, cm(device)->id, number, PORT_CM_UNUSED,
+                      0);
         session_sent(device);
     }
     pthread_mutex_unlock(&device->mutex);
@@ -226,11 +246,11 @@ cm_tell_again(struct device *device)
     if (!cm(device)->has_id) {
         return;
     }
-    attach_listen(&device->attach, cm(device)->id, 0, true, 0);
+    attach_listen(&device->attach, cm(device)->id, 0, PORT_CM_LISTENING, 0);
     LIST_FOR_EACH (const struct cm_service, service, node,
                    &cm(device)->services) {
-        attach_listen(&device->attach, cm(device)->id, service->number, true,
-                      0);
+        attach_listen(&device->attach, cm(device)->id, service->number,
+                      service->use, 0);
     }
     session_sent(device);
     ask_front_end(device, clock_now_ns(), true);

@@ -18,12 +18,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "wire/port-msg-cm.h"
+
 struct device;
 struct device_attr;
-struct port_msg_cm;
 
 int cm_open(struct device *);
-int cm_listen(struct device *, uint32_t service);
+int cm_listen(struct device *, uint32_t service, enum port_cm_use);
 void cm_unlisten(struct device *, uint32_t service);
 int cm_look_up(struct device *, const uint8_t gid[16]);
 void cm_send(struct device *, struct port_msg_cm *);

@@ -48,11 +48,19 @@
  * guest does not tell its device what it listens for. */
 #define CM_SERVICE_ANY UINT32_MAX
 
+/* What a session does with a service.  Agents up to 0.2.0 take PORT_CM_BOUND
+ * for PORT_CM_LISTENING. */
+enum port_cm_use {
+    PORT_CM_UNUSED = 0,
+    PORT_CM_LISTENING = 1,
+    PORT_CM_BOUND = 2,          /* It is the session's, but nobody listens. */
+};
+
 struct port_msg_cm_listen {     /* The reply is a bare header. */
     struct port_msg_hdr hdr;
     uint8_t own[PORT_CM_ID_SIZE];
     uint32_t service;           /* 0: none. */
-    uint32_t on;                /* 1: from now on; 0: no longer. */
+    uint32_t on;                /* enum port_cm_use. */
 };
 
 /* Only if both HELLOs have PORT_HELLO_LOOKUP.  The reply is a bare header with

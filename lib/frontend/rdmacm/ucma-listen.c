@@ -234,8 +234,8 @@ ucma_listen_no_more(const struct ucma_id *id)
     }
 }
 
-/* Makes the agents send requests for 'id' here.  Returns 0, ENODEV if there is
- * none, or what cm_listen() says.  The lock is released meanwhile. */
+/* Tells the agents that 'id' is bound, or listens.  Returns 0, ENODEV if there
+ * is none, or what cm_listen() says.  The lock is released meanwhile. */
 static int
 tell_agents(const struct ucma_id *id)
 {
@@ -249,9 +249,9 @@ tell_agents(const struct ucma_id *id)
             continue;
         }
         error = 0;
-        if (!id->held && !is_served(id, &ports[i])) {
+        if (id->state == UCMA_LISTENING || !is_served(id, &ports[i])) {
             ucma_unlock();
-            error = cm_listen(ports[i].device, service);
+            error = cm_listen(ports[i].device, service, ucma_service_use(id));
             ucma_lock();
         }
         if (error) {

@@ -22,8 +22,8 @@
 struct word {
     struct list node;           /* In 'words'. */
     struct ucma_port *port;
-    uint32_t service;           /* Is to be had, or no longer; or 0: */
-    bool listen;
+    uint32_t service;           /* Has a new 'use'; or 0, to send 'msg'. */
+    enum port_cm_use use;
     struct port_msg_cm msg;
 };
 
@@ -68,13 +68,13 @@ ucma_say(struct ucma_port *port, const struct port_msg_cm *msg)
 }
 
 static void
-add_service(struct ucma_port *port, uint32_t service, bool listen)
+add_service(struct ucma_port *port, uint32_t service, enum port_cm_use use)
 {
     struct word *word = add_word(port);
 
     if (word) {
         word->service = service;
-        word->listen = listen;
+        word->use = use;
     }
 }
 
@@ -82,7 +82,7 @@ add_service(struct ucma_port *port, uint32_t service, bool listen)
 void
 ucma_unlisten(struct ucma_port *port, uint32_t service)
 {
-    add_service(port, service, false);
+    add_service(port, service, PORT_CM_UNUSED);
 }
 
 /* Releases the lock and says what was noted.  'within' is the port whose
@@ -101,8 +101,8 @@ unlock(const struct ucma_port *within)
     pthread_mutex_unlock(&lock);
     while (!list_is_empty(&said)) {
         struct word *word = LIST_ELEMENT(said.next, struct word, node);
-        if (word->listen) {
-            cm_listen(word->port->device, word->service);
+        if (word->use) {
+            cm_listen(word->port->device, word->service, word->use);
         } else if (word->service) {
             cm_unlisten(word->port->device, word->service);
         } else if (word->port == within) {
@@ -202,7 +202,8 @@ listen_at(struct ucma_port *port)
     LIST_FOR_EACH (const struct ucma_id, id, node, all) {
         if ((id->state == UCMA_LISTENING || id->held) && !id->port) {
             add_service(port, ucma_service(id->port_space,
-                                           ucma_addr_port(&id->src)), true);
+                                           ucma_addr_port(&id->src)),
+                        ucma_service_use(id));
         }
     }
 }

@@ -349,6 +349,13 @@ ucma_clamp_retries(uint8_t count)
     return count < 7 ? count : 7;
 }
 
+/* Returns what the agents are told of the port number of 'id'. */
+static inline enum port_cm_use
+ucma_service_use(const struct ucma_id *id)
+{
+    return id->state == UCMA_LISTENING ? PORT_CM_LISTENING : PORT_CM_BOUND;
+}
+
 static inline bool
 ucma_is_datagram(const struct ucma_id *id)
 {

@@ -187,7 +187,8 @@ attach(struct vm_device *dev)
 
     /* The guest does not tell where it listens. */
     error = cm_open(dev->core);
-    return error ? error : cm_listen(dev->core, CM_SERVICE_ANY);
+    return error ? error
+                 : cm_listen(dev->core, CM_SERVICE_ANY, PORT_CM_LISTENING);
 }
 
 /* Makes a device on the port of 'config', whose strings must outlive it.

@@ -19,6 +19,7 @@ from port_client import (   # noqa: E402
 
 LISTEN, CM = 7, 28
 GONE = 1
+BOUND = 2
 SERVICE = 0x01061c06
 ANY = 0xffffffff
 NOBODY = bytes(16)
@@ -77,6 +78,14 @@ def test_cm_services():
     a.say(b.own_gid, service=SERVICE + 2, text=b"soon")
     assert other.listen(SERVICE + 2) == 0
     assert other.hear()[3] == b"soon"
+    # The same between bind and listen, though the number is taken.
+    assert other.listen(SERVICE + 3, BOUND) == 0
+    assert b.listen(SERVICE + 3) == errno.EADDRINUSE
+    a.say(b.own_gid, service=SERVICE + 3, text=b"in vain")
+    assert a.hear()[2] == errno.ECONNREFUSED
+    a.say(b.own_gid, service=SERVICE + 3, text=b"bound")
+    assert other.listen(SERVICE + 3) == 0
+    assert other.hear()[3] == b"bound"
 
 
 def test_cm_any():

@@ -37,12 +37,13 @@ find_service(const struct device *device, uint32_t number)
 }
 
 int
-cm_listen(struct device *device, uint32_t number)
+cm_listen(struct device *device, uint32_t number, enum port_cm_use use)
 {
     unsigned int i = find_service(device, number);
 
     if (i < fake_cm.n_services) {
-        return EADDRINUSE;
+        fake_cm.services[i].listens |= use == PORT_CM_LISTENING;
+        return use == PORT_CM_LISTENING ? 0 : EADDRINUSE;
     } else if (fake_cm.n_refused) {
         fake_cm.n_refused--;
         return EADDRINUSE;
@@ -50,6 +51,7 @@ cm_listen(struct device *device, uint32_t number)
     CU_ASSERT_FATAL(i < sizeof fake_cm.services / sizeof fake_cm.services[0]);
     fake_cm.services[i].device = device;
     fake_cm.services[i].number = number;
+    fake_cm.services[i].listens = use == PORT_CM_LISTENING;
     fake_cm.n_services++;
     return 0;
 }

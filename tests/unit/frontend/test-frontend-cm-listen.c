@@ -171,7 +171,9 @@ test_cm_draws_again(void)
     uint16_t number = get_number(fd, id);       /* It stays. */
     CU_ASSERT_EQUAL(fake_cm.n_services, 2);
     CU_ASSERT_EQUAL(fake_cm.services[1].number, RDMA_PS_TCP << 16 | number);
+    CU_ASSERT_FALSE(fake_cm.services[1].listens);
     CU_ASSERT_EQUAL(listen_by(fd, id, 0), 0);
+    CU_ASSERT_TRUE(fake_cm.services[1].listens);
     CU_ASSERT_EQUAL(get_number(fd, id), number);
     CU_ASSERT_EQUAL(fake_cm.n_services, 2);
 

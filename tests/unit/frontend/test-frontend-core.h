@@ -32,6 +32,7 @@ struct fake_cm {
     struct {
         const struct device *device;
         uint32_t number;
+        bool listens;
     } services[16];             /* To be had. */
     unsigned int n_services;
     unsigned int n_refused;     /* Services, from now on. */

@@ -41,6 +41,7 @@ struct service {
     struct ovs_list end_node;   /* In the end's 'services'. */
     struct cm_end *end;         /* The listener. */
     uint32_t number;            /* Port space << 16 | port number. */
+    bool listens;               /* Otherwise it is only bound. */
     bool unanswered;            /* The CM_LISTEN waits for the bridge. */
     uint32_t xid;               /* Of that request. */
 };

@@ -206,14 +206,18 @@ listen_to(struct session *s, const struct port_msg_cm_listen *msg)
             cm_remove_service(service);
         }
         return 0;
+    } else if (service && service->end != end) {
+        return EADDRINUSE;
     } else if (service) {
-        return service->end == end ? 0 : EADDRINUSE;
+        service->listens = msg->on != PORT_CM_BOUND;
+        return 0;
     } else if (end->n_services >= PORT_CM_MAX_SERVICES) {
         return ENOSPC;
     }
     service = xzalloc(sizeof *service);
     service->end = end;
     service->number = msg->service;
+    service->listens = msg->on != PORT_CM_BOUND;
     end->n_services++;
     hmap_insert(&services, &service->node, hash_int(service->number, 0));
     ovs_list_push_back(&end->services, &service->end_node);
@@ -258,7 +262,9 @@ cm_services_to_json(const struct session *s)
 
     if (s->cm) {
         LIST_FOR_EACH (service, end_node, &s->cm->services) {
-            json_array_add(array, json_integer_create(service->number));
+            if (service->listens) {
+                json_array_add(array, json_integer_create(service->number));
+            }
         }
     }
     return array;
@@ -326,7 +332,7 @@ cm_deliver(const struct port *port, const struct port_msg_cm *msg)
         if (!service && msg->service) {
             service = cm_find_service(port, CM_SERVICE_ANY);
         }
-        end = service ? service->end : NULL;
+        end = service && service->listens ? service->end : NULL;
     }
     if (!end) {
         return ECONNREFUSED;
