@@ -32,6 +32,9 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/text.h \
 	lib/base/thread-sched.c \
 	lib/base/thread-sched.h \
+	lib/cm/conn.c \
+	lib/cm/conn.h \
+	lib/cm/table.c \
 	lib/wire/chan-msg.h \
 	lib/wire/chan-shm.h \
 	lib/wire/chan-stream.h \

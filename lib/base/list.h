@@ -34,6 +34,14 @@ list_element(const struct list *list, struct list *node, size_t offset)
          = list_element(LIST, (LIST)->next, offsetof(TYPE, MEMBER)); VAR;    \
          VAR = list_element(LIST, VAR->MEMBER.next, offsetof(TYPE, MEMBER)))
 
+/* As LIST_FOR_EACH, but the body may remove VAR. */
+#define LIST_FOR_EACH_SAFE(TYPE, VAR, MEMBER, LIST)                          \
+    for (__typeof__(TYPE) *VAR##_next, *VAR                                  \
+         = list_element(LIST, (LIST)->next, offsetof(TYPE, MEMBER));         \
+         VAR && (VAR##_next = list_element(LIST, VAR->MEMBER.next,           \
+                                           offsetof(TYPE, MEMBER)), true);   \
+         VAR = VAR##_next)
+
 static inline void
 list_init(struct list *list)
 {

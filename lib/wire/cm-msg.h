@@ -50,10 +50,36 @@ enum cm_msg_kind {
     CM_MSG_KEEP = 7,
 };
 
+/* Reasons of a REJ (IBTA 12.6.7.2). */
+enum cm_reason {
+    CM_REJ_NO_RESOURCES = 3,
+    CM_REJ_TIMEOUT = 4,
+    CM_REJ_UNSUPPORTED = 5,
+    CM_REJ_INVALID_SERVICE_ID = 8,
+    CM_REJ_INVALID_TRANSPORT = 9,
+    CM_REJ_INVALID_GID = 12,
+    CM_REJ_CONSUMER = 28,
+    CM_REJ_VENDOR_OPTION = 35,
+};
+
+/* What a REJ is for datagrams: the status of a SIDR_REP (IBTA 16.8.4.2). */
+enum cm_sidr_status {
+    CM_SIDR_SUCCESS = 0,
+    CM_SIDR_UNSUPPORTED = 1,
+    CM_SIDR_REJECT = 2,
+};
+
+#define CM_QPT_RC 2             /* As enum ibv_qp_type. */
+#define CM_QPT_UD 4
+
+/* The kernel's ACK time-out on RoCE, 4.096 us << 19 or 2.1 s: twice its
+ * CMA_IBOE_PACKET_LIFETIME. */
+#define CM_ACK_TIMEOUT 19
+
 struct cm_msg {
     uint8_t version;            /* CM_MSG_VERSION. */
     uint8_t kind;               /* enum cm_msg_kind. */
-    uint8_t reason;             /* REJ: IBTA 12.6.7.2. */
+    uint8_t reason;             /* REJ: enum cm_reason. */
     uint8_t qp_type;            /* REQ: as enum ibv_qp_type. */
     uint32_t from;              /* Sender's number of the connection. */
     uint32_t to;                /* Receiver's; first REQ: 0. */
@@ -77,7 +103,7 @@ struct cm_msg {
     uint8_t traffic_class;      /* REQ: of both ways (IBTA 12.6.5). */
     uint8_t path_mtu;           /* REQ of a VM, REQ or REP of a native
                                  * endpoint: as enum ibv_mtu; else 0. */
-    uint8_t ack_timeout;        /* REQ: 4.096 us << this; 0: the default. */
+    uint8_t ack_timeout;        /* REQ: 4.096 us << this; 0: CM_ACK_TIMEOUT. */
     uint8_t private_size;       /* Bytes of: */
     uint8_t private_data[CM_MSG_MAX_PRIVATE];
     uint8_t flags;              /* CM_MSG_QPN_*. */
@@ -100,6 +126,27 @@ struct cm_msg_ece {
 };
 
 #define CM_MSG_ECE_OFS (CM_MSG_MAX_PRIVATE - sizeof(struct cm_msg_ece))
+
+/* Returns a retry count as its three bits hold it. */
+static inline uint8_t
+cm_clamp_retries(uint8_t count)
+{
+    return count < 7 ? count : 7;
+}
+
+static inline enum cm_sidr_status
+cm_sidr_status_of(uint8_t reason)
+{
+    return reason == CM_REJ_INVALID_SERVICE_ID ? CM_SIDR_UNSUPPORTED
+                                               : CM_SIDR_REJECT;
+}
+
+static inline enum cm_reason
+cm_reason_of(uint64_t sidr_status)
+{
+    return sidr_status == CM_SIDR_UNSUPPORTED ? CM_REJ_INVALID_SERVICE_ID
+                                              : CM_REJ_CONSUMER;
+}
 
 /* Can the 'size' bytes at 'msg' be a message? */
 static inline bool

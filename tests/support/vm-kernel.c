@@ -176,7 +176,7 @@ link_mad(const struct vm_link *link, enum cm_mad_kind kind, const void *data,
         .remote_id = link->peer_id, .guid = 1, .psn = receive_psn(link),
         .qpn = kind == CM_MAD_DREQ ? link->peer_qpn : link->qp.qpn,
         .flow_control = 1, .rnr_retry_count = RETRIES,
-        .reason = CM_MAD_REJ_CONSUMER,
+        .reason = CM_REJ_CONSUMER,
     };
 
     if (size) {
@@ -337,7 +337,7 @@ handle_request(struct vm_kernel *k, const struct cm_mad *req,
 {
     const struct cm_mad rej = {
         .kind = CM_MAD_REJ, .tid = req->tid, .remote_id = req->local_id,
-        .reason = CM_MAD_REJ_INVALID_SERVICE_ID,
+        .reason = CM_REJ_INVALID_SERVICE_ID,
     };
     struct vm_link *link = NULL;
 

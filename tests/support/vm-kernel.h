@@ -54,7 +54,7 @@ struct vm_link {
     struct drv_cq cq;           /* Of both queues. */
     struct drv_qp qp;
     enum vm_link_state state;
-    uint32_t reason;            /* enum cm_mad_reason. */
+    uint32_t reason;            /* enum cm_reason. */
     uint32_t id, peer_id;       /* Communication IDs. */
     uint32_t peer_qpn;
     uint8_t peer_gid[16];

@@ -53,7 +53,7 @@ if HAVE_CUNIT
 check_PROGRAMS += tests/unit/test-vm-cm
 TESTS += tests/unit/test-vm-cm
 tests_unit_test_vm_cm_CPPFLAGS = $(PV_CPPFLAGS)
-tests_unit_test_vm_cm_LDADD = libpvrdma-vm.la -lcunit
+tests_unit_test_vm_cm_LDADD = libpvrdma-vm.la libpvrdma-base.la -lcunit
 tests_unit_test_vm_cm_SOURCES = tests/unit/vm/test-vm-cm.c
 endif
 

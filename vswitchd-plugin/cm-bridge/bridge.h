@@ -28,13 +28,14 @@
 
 #include "base/list.h"
 #include "cm-bridge/bridge-msg.h"
+#include "cm/conn.h"
 
 /* A session of the port. */
 struct bridge_session {
     struct list node;           /* In the list of all. */
     uint8_t name[PORT_CM_ID_SIZE];      /* As in port_msg_cm. */
     int pidfd;                  /* Of its process. */
-    struct list conns;          /* Owned by bridge-conn.c. */
+    struct cm_table table;      /* Owned by bridge-conn.c. */
 };
 
 /* ovs-pvrdma-cm.c */
@@ -67,12 +68,12 @@ void bridge_listen_refresh(void);
 void bridge_listen_handle_request(const struct rdma_cm_event *);
 
 /* bridge-conn.c */
+void bridge_conn_init(struct bridge_session *);
 void bridge_conn_handle_request(struct bridge_session *, uint32_t service,
                                 const struct rdma_cm_event *);
 void bridge_conn_handle_event(const struct rdma_cm_event *);
-void bridge_conn_handle_msg(struct bridge_session *,
-                            const struct port_msg_cm *);
-void bridge_conn_end_all(struct bridge_session *, const uint8_t peer_gid[16]);
+void bridge_conn_handle_msg(struct bridge_session *, struct port_msg_cm *);
+void bridge_conn_end_all(struct bridge_session *, const uint8_t gid[16]);
 void bridge_conn_repeat(struct bridge_session *, bool new_agent);
 
 #endif /* cm-bridge/bridge.h */

@@ -123,7 +123,7 @@ session_create(const uint8_t name[PORT_CM_ID_SIZE], int pidfd)
     }
     memcpy(session->name, name, sizeof session->name);
     session->pidfd = pidfd;
-    list_init(&session->conns);
+    bridge_conn_init(session);
     list_push_back(&sessions, &session->node);
 }
 

@@ -215,7 +215,7 @@ ucma_resolve(struct ucma_id *id, const union ucma_addr *src,
     union ucma_addr any = { .sa = { .sa_family = dst->sa.sa_family } };
     bool local = is_loopback(dst);
 
-    if (id->state != UCMA_IDLE || id->resolved || ucma_addr_is_any(dst)) {
+    if (id->conn.state != CM_IDLE || id->resolved || ucma_addr_is_any(dst)) {
         return EINVAL;
     }
     if (!id->src.sa.sa_family) {
@@ -271,7 +271,7 @@ ucma_resolve_route(struct ucma_id *id)
     }
     id->routed = true;
     id->path_timeout = id->ack_timeout ? add_ack_delay(id->ack_timeout)
-                                       : UCMA_ACK_TIMEOUT;
+                                       : CM_ACK_TIMEOUT;
     ucma_event_post(ucma_event_new(id, UCMA_ROUTE_RESOLVED, 0));
     return 0;
 }

@@ -197,7 +197,7 @@ ucma_fill_mgid(const struct ucma_id *id, const union ucma_addr *addr,
 static uint32_t
 access_flags(const struct ucma_id *id)
 {
-    if (id->state <= UCMA_LISTENING) {
+    if (id->conn.state <= CM_LISTENING) {
         return 0;
     }
     return IBV_ACCESS_REMOTE_WRITE
@@ -225,10 +225,11 @@ fill_rtr(const struct ucma_id *id, struct ib_uverbs_qp_attr *attr)
     attr->qp_attr_mask |= IBV_QP_AV | IBV_QP_PATH_MTU | IBV_QP_DEST_QPN
                           | IBV_QP_RQ_PSN;
     ucma_fill_ah(id, id->dgid, &attr->ah_attr);
-    attr->path_mtu = port_cm_is_native(id->peer)
-                     ? id->heard.path_mtu : mtu_of(id->port->attr.active_mtu);
-    attr->dest_qp_num = ntohl(id->heard.qpn);
-    attr->rq_psn = ntohl(id->heard.psn);
+    attr->path_mtu = port_cm_is_native(id->conn.peer)
+                     ? id->conn.heard.path_mtu
+                     : mtu_of(id->port->attr.active_mtu);
+    attr->dest_qp_num = ntohl(id->conn.heard.qpn);
+    attr->rq_psn = ntohl(id->conn.heard.psn);
     if (id->qp_type == IBV_QPT_RC) {
         attr->qp_attr_mask |= IBV_QP_MAX_DEST_RD_ATOMIC | IBV_QP_MIN_RNR_TIMER;
         attr->max_dest_rd_atomic = id->responder_resources;
@@ -247,7 +248,7 @@ fill_rts(const struct ucma_id *id, struct ib_uverbs_qp_attr *attr)
         attr->timeout = id->ack_timeout_set ? id->ack_timeout
                                             : id->path_timeout;
         attr->retry_cnt = id->retry_count;
-        attr->rnr_retry = id->heard.rnr_retry_count;
+        attr->rnr_retry = id->conn.heard.rnr_retry_count;
         attr->max_rd_atomic = id->initiator_depth;
     }
 }
@@ -263,15 +264,15 @@ ucma_fill_qp_attr(const struct ucma_id *id, uint32_t state,
     attr->qp_state = state;
     attr->qp_attr_mask = IBV_QP_STATE;
     if (!id->port || state > IBV_QPS_ERR
-        || (connected && id->state > UCMA_ESTABLISHED)) {
+        || (connected && id->conn.state > CM_ESTABLISHED)) {
         return EINVAL;
     }
 
     /* Before a connection is asked for, the kernel answers every state with
      * the attributes of INIT. */
-    if (state == IBV_QPS_INIT || (connected && id->state == UCMA_IDLE)) {
+    if (state == IBV_QPS_INIT || (connected && id->conn.state == CM_IDLE)) {
         fill_init(id, attr);
-    } else if ((connected && !id->heard.kind)
+    } else if ((connected && !id->conn.heard.kind)
                || (state != IBV_QPS_RTR && state != IBV_QPS_RTS)) {
         return EINVAL;
     } else if (state == IBV_QPS_RTS) {

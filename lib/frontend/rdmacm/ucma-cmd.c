@@ -399,7 +399,7 @@ join(const struct call *call, uint64_t uid, uint64_t response,
     union ucma_addr addr;
     uint8_t mgid[16];
 
-    if (!id->port || !ucma_is_datagram(id) || id->state != UCMA_IDLE
+    if (!id->port || !ucma_is_datagram(id) || id->conn.state != CM_IDLE
         || id->routed || copy_addr(&addr, addr_data, size)
         || ucma_fill_mgid(id, &addr, mgid)) {
         return EINVAL;

@@ -29,7 +29,7 @@
 static bool
 has_number(const struct ucma_id *id)
 {
-    return id->heard.kind != CM_MSG_REQ;
+    return id->conn.heard.kind != CM_MSG_REQ;
 }
 
 /* Is 'other' another id than 'id', with the same port number? */
@@ -72,7 +72,7 @@ check_number(const struct ucma_id *id, bool listening)
         const struct ucma_id *other = LIST_ELEMENT(node, struct ucma_id,
                                                    node);
         if (shares_number(id, other) && has_number(other)
-            && (other->state == UCMA_LISTENING || listening
+            && (other->conn.state == CM_LISTENING || listening
                 || !(id->reuses && other->reuses))) {
             error = compare_addresses(id, other);
         }
@@ -93,7 +93,7 @@ draw_from(struct ucma_id *id, bool shared)
         int n = ntohs(ucma_addr_port(&other->src)) - FIRST_PORT;
         if (n >= 0 && n < N_PORTS && other->port_space == id->port_space
             && has_number(other)
-            && (!shared || other->state <= UCMA_LISTENING)) {
+            && (!shared || other->conn.state <= CM_LISTENING)) {
             taken[n / 8] |= 1 << n % 8;
         }
     }
@@ -183,7 +183,7 @@ ucma_find_listener(const struct ucma_port *port, const struct port_msg_cm *in,
 
     *anyp = false;
     LIST_FOR_EACH (struct ucma_id, id, node, all) {
-        if (id->state == UCMA_LISTENING
+        if (id->conn.state == CM_LISTENING
             && ucma_service(id->port_space, ucma_addr_port(&id->src))
                == in->service) {
             int n = suits(id, port, in);
@@ -207,7 +207,7 @@ is_served(const struct ucma_id *id, const struct ucma_port *port)
     struct list *all = ucma_id_all();
 
     LIST_FOR_EACH (const struct ucma_id, other, node, all) {
-        if ((other->state == UCMA_LISTENING || other->held)
+        if ((other->conn.state == CM_LISTENING || other->held)
             && shares_number(id, other)
             && (!other->port || other->port == port)) {
             return true;
@@ -249,7 +249,7 @@ tell_agents(const struct ucma_id *id)
             continue;
         }
         error = 0;
-        if (id->state == UCMA_LISTENING || !is_served(id, &ports[i])) {
+        if (id->conn.state == CM_LISTENING || !is_served(id, &ports[i])) {
             ucma_unlock();
             error = cm_listen(ports[i].device, service, ucma_service_use(id));
             ucma_lock();
@@ -269,14 +269,14 @@ start(uint32_t number, uint32_t backlog)
     struct ucma_id *id = ucma_id_find(number);
 
     id->backlog = backlog;
-    id->state = UCMA_LISTENING;
+    id->conn.state = CM_LISTENING;
     const struct ucma_id self = *id;
     int error = tell_agents(&self);
     id = ucma_id_find(number);
     if (!id) {                  /* Destroyed meanwhile. */
         error = ENOENT;
     } else if (error) {
-        id->state = UCMA_IDLE;
+        id->conn.state = CM_IDLE;
         id->backlog = 0;
     }
     if (error && (!id || !self.held)) {
@@ -295,7 +295,7 @@ listen_alone(uint32_t number, uint32_t backlog)
     if (!id) {
         return ENOENT;
     }
-    int error = id->state != UCMA_IDLE || id->resolved ? EINVAL
+    int error = id->conn.state != CM_IDLE || id->resolved ? EINVAL
                 : id->src.sa.sa_family ? check_number(id, true)
                 : ucma_bind(id, &any);
     if (error) {
@@ -355,7 +355,7 @@ hold_number(uint32_t number)
 {
     struct ucma_id *id = ucma_id_find(number);
 
-    if (!id || id->state != UCMA_IDLE) {
+    if (!id || id->conn.state != CM_IDLE) {
         return 0;
     }
     const struct ucma_id self = *id;

@@ -23,7 +23,7 @@ set_tos(struct ucma_id *id, int value)
 static int
 set_reuseaddr(struct ucma_id *id, int value)
 {
-    if (value ? id->state == UCMA_LISTENING : id->src.sa.sa_family != 0) {
+    if (value ? id->conn.state == CM_LISTENING : id->src.sa.sa_family != 0) {
         return EINVAL;
     }
     id->reuses = value;
@@ -33,7 +33,7 @@ set_reuseaddr(struct ucma_id *id, int value)
 static int
 set_afonly(struct ucma_id *id, int value)
 {
-    if (id->state != UCMA_IDLE || id->resolved) {
+    if (id->conn.state != CM_IDLE || id->resolved) {
         return EINVAL;
     }
     id->afonly = value;

@@ -2,31 +2,34 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* Connections: what their other ends say.  See wire/cm-msg.h.
- *
- * Nothing is lost between two live endpoints but when an agent or the way
- * between hosts goes; so what is not answered is said again after a while, by
- * ucma_say_again(), and whoever hears it twice knows that. */
+/* Connections: the program's events for what their other ends say.  See
+ * cm/conn.h. */
 
 #include "ucma.h"
 
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
-/* A connection says that it is there at each such look at it. */
-#define KEEP_LOOKS 8
+/* The room for private data in each message: that of the kernel's
+ * include/rdma/ib_cm.h, less rdma_cm's header.  A sender may not exceed it.  A
+ * receiver is given all of it, padded with zeros. */
+#define REQ_DATA 56
+#define REP_DATA 196
+#define REJ_DATA 148
+#define SIDR_REQ_DATA 180
+#define SIDR_REP_DATA 136
 
-/* So many messages in a row may not arrive while a host is away, or REQs have
- * no answer... */
-#define MAX_FAILED 15
+static struct ucma_id *
+id_cast(struct cm_conn *conn)
+{
+    return LIST_ELEMENT(conn, struct ucma_id, conn);
+}
 
-/* ...but so often is a DREQ said, and then it is good. */
-#define MAX_DREQS 4
-
-/* Why there is no QP number for datagrams (IBTA 16.8.4.2). */
-#define SIDR_UNSUPPORTED 1
-#define SIDR_REJECT 2
+static struct ucma_port *
+port_cast(struct cm_table *table)
+{
+    return LIST_ELEMENT(table, struct ucma_port, conns);
+}
 
 static void
 post(struct ucma_id *id, enum ucma_event_type event, int status)
@@ -34,78 +37,108 @@ post(struct ucma_id *id, enum ucma_event_type event, int status)
     ucma_event_post(ucma_event_new(id, event, status));
 }
 
-/* Is the endpoint that sent 'in' to 'port' the other end of 'id'? */
-static bool
-is_from_peer(const struct ucma_id *id, const struct ucma_port *port,
-             const struct port_msg_cm *in)
+/* Returns the room for private data in a message of 'kind' of 'id'. */
+uint8_t
+ucma_data_size(const struct ucma_id *id, enum cm_msg_kind kind)
 {
-    return id->port == port && !memcmp(id->dgid, in->peer_gid, sizeof id->dgid)
-           && !memcmp(id->peer, in->peer, sizeof id->peer);
-}
-
-/* Returns the id that the REQ 'msg' made when it came before, or NULL. */
-static struct ucma_id *
-find_request(const struct ucma_port *port, const struct port_msg_cm *in,
-             const struct cm_msg *msg)
-{
-    struct list *all = ucma_id_all();
-
-    LIST_FOR_EACH (struct ucma_id, id, node, all) {
-        if (id->heard.kind == CM_MSG_REQ && id->heard.from == msg->from
-            && id->heard.psn == msg->psn && is_from_peer(id, port, in)) {
-            return id;
-        }
+    if (ucma_is_datagram(id)) {
+        return kind == CM_MSG_REQ ? SIDR_REQ_DATA : SIDR_REP_DATA;
     }
-    return NULL;
+    return kind == CM_MSG_REQ ? REQ_DATA
+           : kind == CM_MSG_REP ? REP_DATA : REJ_DATA;
 }
 
-/* Answers 'msg', which came as 'in', for an id that is not there, or not any
- * more. */
+/* Puts the private data of 'msg' into 'event' of 'id'.  A peer with an older
+ * library may have sent more than there is room for; all of it is kept. */
 static void
-answer(struct ucma_port *port, const struct port_msg_cm *in,
-       const struct cm_msg *msg, enum cm_msg_kind kind, uint8_t reason)
+put_private_data(struct ucma_event *event, const struct ucma_id *id,
+                 const struct cm_msg *msg)
 {
-    struct port_msg_cm out = *in;
-    struct cm_msg back = { .version = CM_MSG_VERSION, .kind = kind,
-                           .reason = reason, .from = msg->to,
-                           .to = msg->from };
+    struct rdma_ucm_conn_param *conn = &event->resp.param.conn;
+    struct rdma_ucm_ud_param *ud = &event->resp.param.ud;
+    uint8_t size = ucma_data_size(id, msg->kind);
 
-    out.service = 0;
-    out.size = sizeof back;
-    memcpy(out.data, &back, sizeof back);
-    ucma_say(port, &out);
+    size = size > msg->private_size ? size : msg->private_size;
+    if (ucma_is_datagram(id)) {
+        ud->private_data_len = size;
+        memcpy(ud->private_data, msg->private_data, msg->private_size);
+    } else {
+        conn->private_data_len = size;
+        memcpy(conn->private_data, msg->private_data, msg->private_size);
+    }
 }
 
-/* Notes what the other end of 'id' says of itself: 'msg', which came as
- * 'in'. */
+/* Posts an event of 'type' that says why 'id' did not become a connection.  A
+ * positive 'status' is a refusal by the peer and comes with private data: that
+ * of 'rej', or zeros if 'rej' is NULL. */
 static void
-hear(struct ucma_id *id, const struct port_msg_cm *in,
-     const struct cm_msg *msg)
+post_refusal(struct ucma_id *id, enum ucma_event_type type, int status,
+             const struct cm_msg *rej)
 {
-    memcpy(id->peer, in->peer, sizeof id->peer);
-    id->heard = *msg;
-    id->heard.retry_count = msg->kind == CM_MSG_REQ
-                            ? ucma_clamp_retries(msg->retry_count) : 0;
-    id->heard.rnr_retry_count = ucma_clamp_retries(msg->rnr_retry_count);
+    static const struct cm_msg empty = { .kind = CM_MSG_REJ };
+    struct ucma_event *event = ucma_event_new(id, type, status);
+
+    if (event && (rej || status > 0)) {
+        put_private_data(event, id, rej ? rej : &empty);
+    }
+    ucma_event_post(event);
+}
+
+/* Puts what the other end of 'id' said into 'event' (no-op for NULL), and
+ * posts that. */
+static void
+post_heard(struct ucma_event *event, const struct ucma_id *id)
+{
+    const struct cm_msg *msg = &id->conn.heard;
+
+    if (!event) {
+        return;
+    }
+    put_private_data(event, id, msg);
+    if (msg->private_size <= CM_MSG_ECE_OFS) {
+        struct cm_msg_ece ece;
+
+        memcpy(&ece, msg->private_data + CM_MSG_ECE_OFS, sizeof ece);
+        event->resp.ece.vendor_id = ntohl(ece.vendor_id);
+        event->resp.ece.attr_mod = ntohl(ece.attr_mod);
+    }
+    if (ucma_is_datagram(id)) {
+        struct rdma_ucm_ud_param *ud = &event->resp.param.ud;
+        ud->qp_num = ntohl(msg->qpn);
+        ud->qkey = ntohl(msg->qkey);
+        ucma_fill_ah(id, id->dgid, &ud->ah_attr);
+    } else {
+        struct rdma_ucm_conn_param *conn = &event->resp.param.conn;
+        conn->qp_num = ntohl(msg->qpn);
+        /* Each end names them as it sees them. */
+        conn->responder_resources = msg->initiator_depth;
+        conn->initiator_depth = msg->responder_resources;
+        conn->retry_count = msg->retry_count;
+        conn->rnr_retry_count = msg->rnr_retry_count;
+        conn->flow_control = msg->flow_control;
+        conn->srq = msg->srq;
+        conn->valid = 1;
+    }
+    ucma_event_post(event);
+}
+
+/* Takes the attributes of the QP of 'id' from its peer's REQ or REP. */
+static void
+hear(struct ucma_id *id)
+{
+    const struct cm_msg *msg = &id->conn.heard;
+
     id->responder_resources = msg->initiator_depth;
     id->initiator_depth = msg->responder_resources;
     if (msg->kind == CM_MSG_REQ) {
-        id->retry_count = id->heard.retry_count;
-        id->path_timeout = msg->ack_timeout && msg->ack_timeout <= 31
-                           ? msg->ack_timeout : UCMA_ACK_TIMEOUT;
+        id->retry_count = msg->retry_count;
+        id->path_timeout = msg->ack_timeout;
         id->traffic_class = msg->traffic_class;
     }
-    if (port_cm_is_native(in->peer) && !ucma_is_datagram(id)) {
+    if (port_cm_is_native(id->conn.peer) && !ucma_is_datagram(id)) {
         id->psn = ntohl(msg->send_psn);
         id->traffic_class = msg->traffic_class;
     }
-}
-
-/* Is 'id' no connection any more? */
-static bool
-is_over(const struct ucma_id *id)
-{
-    return id->state == UCMA_CLOSED && !ucma_is_datagram(id);
 }
 
 /* A listener without a QP type takes every type that there is. */
@@ -117,291 +150,169 @@ takes_qp_type(const struct ucma_id *listener, uint8_t qp_type)
            : qp_type >= IBV_QPT_RC && qp_type <= IBV_QPT_UD;
 }
 
-static void
-handle_req(struct ucma_port *port, const struct port_msg_cm *in,
-           const struct cm_msg *msg)
+static struct cm_conn *
+handle_request(struct cm_table *table, const struct port_msg_cm *in,
+               const struct cm_msg *req)
 {
+    struct ucma_port *port = port_cast(table);
     bool any_listener;
     struct ucma_id *listener = ucma_find_listener(port, in, &any_listener);
-    struct ucma_id *id = find_request(port, in, msg);
+    struct ucma_id *id = NULL;
 
-    if (id) {                           /* What was it answered? */
-        if (is_over(id) && id->sent.kind != CM_MSG_REJ) {
-            answer(port, in, msg, CM_MSG_REJ, REJ_CONSUMER);
-        } else if (id->sent.kind == CM_MSG_REP
-                   || id->sent.kind == CM_MSG_REJ) {
-            ucma_send(id, &id->sent);
-        }
-        return;
-    } else if (msg->to) {               /* That is gone. */
-        answer(port, in, msg, CM_MSG_REJ, REJ_CONSUMER);
-        return;
-    } else if (!listener || !takes_qp_type(listener, msg->qp_type)) {
-        answer(port, in, msg, CM_MSG_REJ,
-               any_listener ? REJ_CONSUMER : REJ_INVALID_SERVICE_ID);
-        return;
+    if (!listener || !takes_qp_type(listener, req->qp_type)) {
+        cm_table_refuse(table, in, req, any_listener
+                        ? CM_REJ_CONSUMER : CM_REJ_INVALID_SERVICE_ID, 0);
+        return NULL;
     }
     if (listener->n_requests < listener->backlog) {
         id = ucma_id_new(listener->channel, 0, listener->port_space,
-                         msg->qp_type);
+                         req->qp_type);
     }
     /* It counts for the listener, and brings the new id. */
     struct ucma_event *event
-        = id ? ucma_event_new(listener, UCMA_CONNECT_REQUEST, 0)
-             : NULL;
+        = id ? ucma_event_new(listener, UCMA_CONNECT_REQUEST, 0) : NULL;
     if (!event) {
         if (id) {
             ucma_id_destroy(id);
         }
-        return;                         /* It asks again, as with the
-                                         * kernel. */
+        return NULL;            /* It asks again, as with the kernel. */
     }
     listener->n_requests++;
     event->request = id;
     event->resp.id = id->number;
-    id->state = UCMA_REQ_RECEIVED;
     id->port = port;
     memcpy(id->sgid, in->own_gid, sizeof id->sgid);
     memcpy(id->dgid, in->peer_gid, sizeof id->dgid);
     ucma_addr_from_gid(&id->src, in->own_gid, ucma_addr_port(&listener->src));
-    ucma_addr_from_gid(&id->dst, in->peer_gid, msg->port);
+    ucma_addr_from_gid(&id->dst, in->peer_gid, req->port);
     id->resolved = id->routed = true;
-    hear(id, in, msg);
-    ucma_post_heard(event, id);
-    /* The program may take its time, and listen no longer. */
-    ucma_send_kind(id, CM_MSG_KEEP);
+    cm_conn_admit(table, &id->conn, id->number, in, req);
+    hear(id);
+    post_heard(event, id);
+    return &id->conn;
 }
 
-static void
-handle_rep(struct ucma_id *id, const struct port_msg_cm *in,
-           const struct cm_msg *msg)
+/* The passive 'id' has become established.
+ *
+ * Data can overtake the RTU, so the program may have served the connection and
+ * called rdma_disconnect() already.  That call takes effect now. */
+void
+ucma_established(struct ucma_id *id)
 {
-    bool over = ucma_is_datagram(id);
-
-    if (id->state == UCMA_ESTABLISHED) {
-        ucma_send_kind(id, CM_MSG_RTU);         /* It has not heard. */
-    } else if (id->state == UCMA_REQ_SENT) {
-        hear(id, in, msg);
-        id->state = over ? UCMA_CLOSED : UCMA_REP_RECEIVED;
-        ucma_post_heard(ucma_event_new(id, over ? UCMA_CONNECTED
-                                                : UCMA_CONNECT_RESPONSE, 0),
-                        id);
+    post(id, UCMA_CONNECTED, 0);
+    if (id->disconnects) {
+        cm_conn_disconnect(&id->conn);
     }
 }
 
-/* The other end of 'id' is there. */
+/* 'id' was closed in the state 'was'.  'event' and 'status' tell why if it was
+ * about to become a connection.  'rej' is the peer's REJ, or NULL.  A request
+ * that the program has not accepted ends without an event. */
 static void
-handle_keep(struct ucma_id *id, const struct port_msg_cm *in,
-            const struct cm_msg *msg)
-{
-    if (id->state == UCMA_REQ_SENT) {
-        /* It thinks.  From now on we speak to it, not to who listens. */
-        memcpy(id->peer, in->peer, sizeof id->peer);
-        id->heard.from = msg->from;
-    } else {
-        ucma_established(id);
-    }
-}
-
-/* 'id' is no connection, or no more; 'event' and 'status' tell why if it was
- * about to become one.  'rej' is the peer's REJ, or NULL. */
-static void
-end(struct ucma_id *id, enum ucma_event_type event, int status,
-    const struct cm_msg *rej)
+end(struct ucma_id *id, enum cm_state was, enum ucma_event_type event,
+    int status, const struct cm_msg *rej)
 {
     if (event == UCMA_REJECTED && ucma_is_datagram(id)) {
         event = UCMA_UNREACHABLE;
-        status = status == REJ_INVALID_SERVICE_ID ? SIDR_UNSUPPORTED
-                                                  : SIDR_REJECT;
+        status = cm_sidr_status_of(status);
     }
-    switch (id->state) {
-    case UCMA_REQ_SENT:
-    case UCMA_REP_RECEIVED:
-    case UCMA_REP_SENT:
-        id->state = UCMA_CLOSED;
-        ucma_post_refusal(id, event, status, rej);
-        break;
-    case UCMA_ESTABLISHED:
-    case UCMA_DREQ_SENT:
-        id->state = UCMA_CLOSED;
-        id->timewait = id->fresh = true;
+    if (was == CM_ESTABLISHED || was == CM_DREQ_SENT) {
+        id->timewait = true;
         post(id, UCMA_DISCONNECTED, event == UCMA_DISCONNECTED ? status : 0);
-        break;
-    case UCMA_REQ_RECEIVED:
-        id->state = UCMA_CLOSED;        /* Who accepts it finds out. */
-        break;
-    default:
-        break;
+    } else if (cm_is_connecting(was) && was != CM_REQ_RECEIVED) {
+        post_refusal(id, event, status, rej);
     }
 }
 
-/* The endpoint that sent 'in' is no more. */
 static void
-handle_gone(const struct ucma_port *port, const struct port_msg_cm *in)
+handle_event(struct cm_conn *conn, const struct cm_event *event)
 {
-    static const uint8_t nobody[PORT_CM_ID_SIZE];
-    struct list *all = ucma_id_all();
+    struct ucma_id *id = id_cast(conn);
+    enum cm_state was = event->was;
 
-    LIST_FOR_EACH (struct ucma_id, id, node, all) {
-        if (is_from_peer(id, port, in) && in->error == ENODEV) {
-            id->state = UCMA_CLOSED;
-            if (id->uid) {      /* The kernel, too, omits unaccepted ids. */
-                post(id, UCMA_DEVICE_REMOVAL, 0);
-            }
-        } else if (is_from_peer(id, port, in)) {
-            end(id, UCMA_REJECTED, REJ_CONSUMER, NULL);
-        } else if (id->port == port && id->state == UCMA_REQ_SENT
-                   && !memcmp(id->dgid, in->peer_gid, sizeof id->dgid)
-                   && !memcmp(id->peer, nobody, sizeof nobody)) {
-            ucma_send(id, &id->sent);   /* It may have had our REQ. */
+    switch (event->kind) {
+    case CM_EVENT_WAIT:
+        break;
+    case CM_EVENT_REPLY:
+        hear(id);
+        post_heard(ucma_event_new(id, conn->datagram
+                                  ? UCMA_CONNECTED : UCMA_CONNECT_RESPONSE, 0),
+                   id);
+        break;
+    case CM_EVENT_ESTABLISHED:
+        ucma_established(id);
+        break;
+    case CM_EVENT_DREQ:
+        cm_conn_finish(conn, 0);
+        if (was == CM_REP_SENT) {
+            post(id, UCMA_CONNECTED, 0);
+            was = CM_ESTABLISHED;
         }
+        end(id, was, UCMA_DISCONNECTED, 0, NULL);
+        break;
+    case CM_EVENT_DISCONNECTED:
+        end(id, was, UCMA_DISCONNECTED, -event->error, NULL);
+        break;
+    case CM_EVENT_REJECTED:
+        end(id, was, UCMA_REJECTED, event->rej->reason, event->rej);
+        break;
+    case CM_EVENT_UNREACHABLE:
+        if (was == CM_REQ_SENT && event->error == ECONNREFUSED) {
+            end(id, was, UCMA_REJECTED, CM_REJ_INVALID_SERVICE_ID, NULL);
+        } else {
+            end(id, was, UCMA_UNREACHABLE, -event->error, NULL);
+        }
+        break;
+    case CM_EVENT_GONE:
+        if (event->error != ENODEV) {
+            end(id, was, UCMA_REJECTED, CM_REJ_CONSUMER, NULL);
+        } else if (id->uid) {   /* The kernel, too, omits unaccepted ids. */
+            post(id, UCMA_DEVICE_REMOVAL, 0);
+        }
+        break;
     }
 }
 
-/* Says again to the other ends of the connections of 'port' what they have not
- * answered; and, now and then, and to a new agent, that the others are there.
- * Returns true if it is to be called again after a while. */
+static void
+send_msg(struct cm_table *table, struct port_msg_cm *msg)
+{
+    ucma_say(port_cast(table), msg);
+}
+
+/* Leaves 'port' without connections. */
+void
+ucma_init_conns(struct ucma_port *port)
+{
+    static const struct cm_ops ops = { .send = send_msg,
+                                       .request = handle_request,
+                                       .event = handle_event,
+                                       .repeat_ticks = 2 };
+
+    cm_table_init(&port->conns, &ops);
+}
+
+/* Repeats what the connections of 'port' have had no answer to, after a tick
+ * or for a 'new_agent'.  Returns true if there is need of another tick. */
 bool
 ucma_say_again(struct ucma_port *port, bool new_agent)
 {
-    bool keep = new_agent || ++port->n_looks % KEEP_LOOKS == 0;
-    struct list *all = ucma_id_all();
     bool any = false;
 
-    LIST_FOR_EACH (struct ucma_id, id, node, all) {
-        bool waits = id->state == UCMA_REQ_SENT || id->state == UCMA_REP_SENT
-                     || id->state == UCMA_DREQ_SENT;
-        if (id->port != port
-            || (!waits && id->state != UCMA_ESTABLISHED && !id->timewait)) {
-            continue;
+    CM_TABLE_FOR_EACH (conn, &port->conns) {
+        struct ucma_id *id = id_cast(conn);
+
+        any = any || conn->state != CM_CLOSED || id->timewait;
+        if (new_agent) {
+            cm_conn_resume(conn);
+        } else {
+            cm_conn_tick(conn);
         }
-        bool fresh = id->fresh;
-        any = true;
-        id->fresh = false;
-        if (id->timewait) {
-            /* As in the kernel, the wait begins when both ends have
-             * disconnected.  It lasts one whole interval between looks. */
-            if (id->disconnects && !fresh) {
-                ucma_exit_timewait(id);
-            }
-        } else if (waits && (new_agent || !fresh)) {
-            if (id->state == UCMA_DREQ_SENT && ++id->n_failed == MAX_DREQS) {
-                end(id, UCMA_DISCONNECTED, -ETIMEDOUT, NULL);
-                continue;
-            } else if (id->state == UCMA_REQ_SENT && !id->heard.from
-                       && ++id->n_failed == MAX_FAILED) {
-                end(id, UCMA_UNREACHABLE, -ETIMEDOUT, NULL);
-                continue;
-            }
-            ucma_send(id, &id->sent);
-        } else if (!waits && keep) {
-            ucma_send_kind(id, CM_MSG_KEEP);
+
+        /* As in the kernel, the wait begins when both ends have disconnected.
+         * It lasts one whole tick. */
+        if (id->disconnects && conn->n_ticks > 1) {
+            ucma_exit_timewait(id);
         }
     }
     return any;
-}
-
-/* 'msg', which we sent as 'in', could not be delivered. */
-static void
-handle_failure(struct ucma_id *id, const struct port_msg_cm *in,
-               const struct cm_msg *msg)
-{
-    bool asked = id->state == UCMA_REQ_SENT;
-    bool heard = id->heard.from != 0;   /* It thinks, at the least. */
-
-    if (in->error == ENOBUFS            /* Another time, perhaps. */
-        || (msg->kind == CM_MSG_REQ && !asked)) {
-        return;
-    }
-    if (asked && in->error == ECONNREFUSED) {
-        end(id, UCMA_REJECTED, REJ_INVALID_SERVICE_ID, NULL);
-    } else if (!heard || in->error == ECONNREFUSED
-               || id->state == UCMA_DREQ_SENT
-               || ++id->n_failed == MAX_FAILED) {
-        end(id, UCMA_UNREACHABLE, -(int) in->error, NULL);
-    }
-}
-
-/* 'msg' came as 'in' for no id of ours, or not from its other end. */
-static void
-handle_stray(struct ucma_port *port, const struct port_msg_cm *in,
-             const struct cm_msg *msg)
-{
-    if (in->error) {
-        return;
-    } else if (msg->kind == CM_MSG_DREQ) {
-        answer(port, in, msg, CM_MSG_DREP, 0);
-    } else if (msg->kind == CM_MSG_REP || msg->kind == CM_MSG_RTU
-               || msg->kind == CM_MSG_KEEP) {
-        answer(port, in, msg, CM_MSG_REJ, REJ_CONSUMER);
-    }
-}
-
-/* Handles 'in', which came for 'port'. */
-void
-ucma_handle(struct ucma_port *port, const struct port_msg_cm *in)
-{
-    struct cm_msg msg;
-
-    if (in->hdr.flags & PORT_CM_GONE) {
-        handle_gone(port, in);
-        return;
-    }
-    memcpy(&msg, in->data, sizeof msg);
-    if (!cm_msg_check(&msg, in->size)) {
-        return;
-    } else if (msg.kind == CM_MSG_REQ && !in->error) {
-        handle_req(port, in, &msg);
-        return;
-    }
-
-    struct ucma_id *id = ucma_id_find(ntohl(in->error ? msg.from : msg.to));
-    bool known = id && id->heard.kind && is_from_peer(id, port, in)
-                 && id->heard.from == msg.from;
-    bool asked = id && id->state == UCMA_REQ_SENT && id->port == port
-                 && !memcmp(id->dgid, in->peer_gid, sizeof id->dgid);
-    if (in->error && id && id->port == port
-        && !memcmp(id->dgid, in->peer_gid, sizeof id->dgid)) {
-        handle_failure(id, in, &msg);
-        return;
-    } else if (in->error || (!known && !asked)) {
-        handle_stray(port, in, &msg);
-        return;
-    }
-    if (is_over(id) && msg.kind != CM_MSG_REJ) {
-        handle_stray(port, in, &msg);
-        return;
-    }
-    int error = port_cm_is_native(in->peer) ? (int) ntohl(msg.error) : 0;
-    id->n_failed = 0;
-    switch (msg.kind) {
-    case CM_MSG_REP:
-        handle_rep(id, in, &msg);
-        break;
-    case CM_MSG_REJ:
-        if (error) {
-            end(id, UCMA_UNREACHABLE, -error, NULL);
-        } else {
-            end(id, UCMA_REJECTED, msg.reason, &msg);
-        }
-        break;
-    case CM_MSG_KEEP:
-        handle_keep(id, in, &msg);
-        break;
-    case CM_MSG_RTU:
-        ucma_established(id);
-        break;
-    case CM_MSG_DREQ:
-        ucma_send_kind(id, CM_MSG_DREP);
-        ucma_established(id);
-        end(id, UCMA_DISCONNECTED, 0, NULL);
-        break;
-    case CM_MSG_DREP:
-        if (id->state == UCMA_DREQ_SENT) {
-            end(id, UCMA_DISCONNECTED, -error, NULL);
-        }
-        break;
-    default:
-        break;
-    }
 }

@@ -132,7 +132,7 @@ handle_message(void *port_, const struct port_msg_cm *msg)
     ucma_lock();
     if (port->device) {
         cm_get_attr_within(port->device, &port->attr);
-        ucma_handle(port, msg);
+        cm_table_receive(&port->conns, msg);
     }
     unlock(port);
 }
@@ -164,6 +164,9 @@ static void
 after_fork_in_child(void)
 {
     ucma_ids_forget();
+    for (size_t i = 0; i < n_ports; i++) {
+        ucma_init_conns(&ports[i]);
+    }
     ucma_host_forget();
     pthread_mutex_unlock(&lock);
     ports_lock = listeners_lock
@@ -188,6 +191,7 @@ make_ports(size_t *np)
     struct ucma_port *array = calloc(n + 1, sizeof *array);
     for (size_t i = 0; array && i < n; i++) {
         array[i].fe = fe_device_get(i);
+        ucma_init_conns(&array[i]);
     }
     *np = array ? n : 0;
     return array;
@@ -200,7 +204,7 @@ listen_at(struct ucma_port *port)
     struct list *all = ucma_id_all();
 
     LIST_FOR_EACH (const struct ucma_id, id, node, all) {
-        if ((id->state == UCMA_LISTENING || id->held) && !id->port) {
+        if ((id->conn.state == CM_LISTENING || id->held) && !id->port) {
             add_service(port, ucma_service(id->port_space,
                                            ucma_addr_port(&id->src)),
                         ucma_service_use(id));
@@ -314,10 +318,10 @@ ucma_reserve_channel(const struct ucma_id *id)
         return 0;
     }
     for (struct list *node = all->next; node != all; node = node->next) {
-        uint8_t state = LIST_ELEMENT(node, struct ucma_id, node)->state;
+        uint8_t state = LIST_ELEMENT(node, struct ucma_id, node)->conn.state;
 
-        n += (state == UCMA_REQ_SENT || state == UCMA_REP_SENT
-              || state == UCMA_REP_RECEIVED);
+        n += (state == CM_REQ_SENT || state == CM_REP_SENT
+              || state == CM_REP_RECEIVED);
     }
     int error = high_fd_reserve(n);
     if (error) {

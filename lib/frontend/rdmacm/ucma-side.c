@@ -142,7 +142,7 @@ find_undecided(uint32_t number)
 {
     struct ucma_id *id = ucma_id_find(number);
 
-    return id && id->state == UCMA_IDLE && !id->on_host && !id->port
+    return id && id->conn.state == CM_IDLE && !id->on_host && !id->port
            ? id : NULL;
 }
 

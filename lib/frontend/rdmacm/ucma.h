@@ -20,7 +20,7 @@
  *                                         |--> ucma-attr.c   queries
  *                                         |--> ucma-side.c   port or host
  *                                         '--> ucma-host.c   host devices
- *     agent --> endpoint/cm.h --> ucma-peer.c --> events --> GET_EVENT
+ *     agent --> endpoint/cm.h --> cm/conn.h --> ucma-peer.c --> GET_EVENT
  *
  * An address is one of a port's GIDs: 10.0.0.1 is ::ffff:10.0.0.1.  A QP that
  * is connected so goes by the path that the switch chooses, as any other.
@@ -49,9 +49,8 @@
 #include <rdma/rdma_user_cm.h>
 
 #include "base/list.h"
+#include "cm/conn.h"
 #include "verbs/device.h"
-#include "wire/cm-msg.h"
-#include "wire/port-msg-cm.h"
 
 struct fe_device;
 
@@ -61,7 +60,7 @@ struct ucma_port {
                                  * there is no agent, or it refused. */
     struct fe_device *fe;
     struct device_attr attr;    /* As of the present command or message. */
-    unsigned int n_looks;       /* For what has to be said again. */
+    struct cm_table conns;      /* Of the ids that have another end. */
 };
 
 /* What a program has opened.  The memory is used again, but never freed: a
@@ -75,18 +74,6 @@ struct ucma_channel {
     ino_t inode;                /* Of 'fd': is it still that? */
     pid_t pid;
     struct list events;         /* Contains "struct ucma_event"s. */
-};
-
-enum ucma_state {
-    UCMA_IDLE,
-    UCMA_LISTENING,
-    UCMA_REQ_SENT,
-    UCMA_REQ_RECEIVED,
-    UCMA_REP_SENT,
-    UCMA_REP_RECEIVED,
-    UCMA_ESTABLISHED,
-    UCMA_DREQ_SENT,
-    UCMA_CLOSED,
 };
 
 union ucma_addr {
@@ -116,7 +103,6 @@ struct ucma_id {
     bool parted;                /* DISCONNECTED was the last of them. */
     uint16_t port_space;        /* enum rdma_ucm_port_space. */
     uint8_t qp_type;            /* enum ibv_qp_type. */
-    uint8_t state;              /* enum ucma_state. */
     bool drawn;                 /* We chose its port number. */
     bool held;                  /* The agents keep that for it. */
     bool reuses;                /* Its address may be another's, too, until one
@@ -149,13 +135,7 @@ struct ucma_id {
     uint32_t *twins;            /* A wildcard listener has one an address. */
     size_t n_twins;
 
-    /* The other end. */
-    uint8_t peer[PORT_CM_ID_SIZE];
-    struct cm_msg sent;         /* What we said last, but for RTU and DREP. */
-    bool fresh;                 /* Lately. */
-    uint8_t n_failed;           /* Messages that did not arrive, or were not
-                                 * answered, together. */
-    struct cm_msg heard;        /* Its REQ or REP; 'kind' is 0 before. */
+    struct cm_conn conn;        /* Its state, and its other end. */
     uint8_t responder_resources, initiator_depth, retry_count;
     uint32_t psn;               /* Of our first request. */
 };
@@ -293,19 +273,13 @@ void ucma_exit_timewait(struct ucma_id *);
 int ucma_reject(struct ucma_id *, const void *private_data, uint8_t size,
                 uint8_t reason);
 int ucma_disconnect(struct ucma_id *);
-void ucma_established(struct ucma_id *);
 void ucma_leave(struct ucma_id *);
 
-/* ucma-conn.c for ucma-peer.c */
-void ucma_send(struct ucma_id *, struct cm_msg *);
-void ucma_send_kind(struct ucma_id *, enum cm_msg_kind);
-void ucma_post_heard(struct ucma_event *, const struct ucma_id *);
-void ucma_post_refusal(struct ucma_id *, enum ucma_event_type, int status,
-                       const struct cm_msg *rej);
-
 /* ucma-peer.c */
-void ucma_handle(struct ucma_port *, const struct port_msg_cm *);
+void ucma_init_conns(struct ucma_port *);
 bool ucma_say_again(struct ucma_port *, bool new_agent);
+void ucma_established(struct ucma_id *);
+uint8_t ucma_data_size(const struct ucma_id *, enum cm_msg_kind);
 
 /* ucma-attr.c */
 void ucma_fill_route(const struct ucma_id *,
@@ -329,31 +303,14 @@ void ucma_fill_ah(const struct ucma_id *, const uint8_t dgid[16],
 /* Requests that wait to be read, where a program does not say how many. */
 #define UCMA_MAX_BACKLOG 1024
 
-/* Why a connection is refused (IBTA 12.6.7.2). */
-#define REJ_TIMEOUT 4
-#define REJ_INVALID_SERVICE_ID 8
-#define REJ_CONSUMER 28
-#define REJ_VENDOR_OPTION 35
-
-/* The kernel's ack timeout on RoCE, 4.096 us << 19 or 2.1 s: twice its
- * CMA_IBOE_PACKET_LIFETIME. */
-#define UCMA_ACK_TIMEOUT 19
-
 /* The flags of a path record that serves a connection. */
 #define UCMA_PATH_FLAGS (IB_PATH_GMP | IB_PATH_PRIMARY | IB_PATH_BIDIRECTIONAL)
-
-/* Returns a retry count as its three bits hold it. */
-static inline uint8_t
-ucma_clamp_retries(uint8_t count)
-{
-    return count < 7 ? count : 7;
-}
 
 /* Returns what the agents are told of the port number of 'id'. */
 static inline enum port_cm_use
 ucma_service_use(const struct ucma_id *id)
 {
-    return id->state == UCMA_LISTENING ? PORT_CM_LISTENING : PORT_CM_BOUND;
+    return id->conn.state == CM_LISTENING ? PORT_CM_LISTENING : PORT_CM_BOUND;
 }
 
 static inline bool

@@ -22,6 +22,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "wire/cm-msg.h"
+
 #define CM_MAD_SIZE 256
 #define CM_MAD_MAX_PRIVATE 196
 
@@ -43,24 +45,6 @@ enum cm_mad_subject {
     CM_MAD_ABOUT_REQ = 0,
     CM_MAD_ABOUT_REP = 1,
     CM_MAD_ABOUT_OTHER = 2,
-};
-
-/* Reasons of a REJ (IBTA 12.6.7.2). */
-enum cm_mad_reason {
-    CM_MAD_REJ_NO_RESOURCES = 3,
-    CM_MAD_REJ_TIMEOUT = 4,
-    CM_MAD_REJ_UNSUPPORTED = 5,
-    CM_MAD_REJ_INVALID_SERVICE_ID = 8,
-    CM_MAD_REJ_INVALID_TRANSPORT = 9,
-    CM_MAD_REJ_INVALID_GID = 12,
-    CM_MAD_REJ_CONSUMER = 28,
-};
-
-/* Statuses of a SIDR_REP. */
-enum cm_mad_status {
-    CM_MAD_SIDR_SUCCESS = 0,
-    CM_MAD_SIDR_UNSUPPORTED = 1,
-    CM_MAD_SIDR_REJECT = 2,
 };
 
 #define CM_MAD_TRANSPORT_RC 0
@@ -87,7 +71,7 @@ struct cm_mad {
     uint64_t traffic_class;     /* For both directions. */
     uint64_t ack_timeout;       /* 4.096 us << this. */
     uint64_t subject;           /* enum cm_mad_subject. */
-    uint64_t reason;            /* enum cm_mad_reason or cm_mad_status. */
+    uint64_t reason;            /* enum cm_reason or cm_sidr_status. */
     uint64_t ip_version;        /* Of the IP header.  Encoding ignores it. */
     uint64_t port;              /* Sender's port number, from the IP header. */
 

@@ -2,10 +2,9 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* The proxy ends both protocols: it is the remote CM for the guest and an
- * endpoint for the peer.  It repeats unanswered messages on both sides, and
- * answers repeated ones from what it has recorded.  Its unit of time is the
- * tick, one call of cm_proxy_again(). */
+/* The proxy is the remote CM for the guest, and leaves the peer to cm/conn.h.
+ * It repeats MADs that the guest has not answered, and answers repeated ones
+ * from what it has recorded.  A tick is one call of cm_proxy_again(). */
 
 #include "frontend/vm/cm-proxy.h"
 
@@ -14,173 +13,88 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/list.h"
+#include "cm/conn.h"
 #include "frontend/vm/cm-mad.h"
-#include "wire/cm-msg.h"
-#include "wire/port-msg-cm.h"
 
 _Static_assert(CM_PROXY_MAD_SIZE == CM_MAD_SIZE, "one size");
 
-#define KEEP_TICKS 8            /* Between two KEEPs of a connection. */
-#define ANSWER_TICKS 15         /* For any answer to a REQ or a REP. */
-#define DREQ_TICKS 4            /* For a DREP. */
+#define ANSWER_TICKS 15         /* For the guest's answer to a MAD. */
 #define CLOSED_TICKS 8          /* A closed connection answers repeats. */
 
 /* A guest that waits repeats its message, after an MRA every 70 s.  It gives
  * up without a word, so this much silence ends the attempt. */
 #define ABANDONED_TICKS 60
 
-/* Undelivered messages in a row that end a connection. */
-#define MAX_FAILED 15
-
-/* For a REQ that names neither: 1024 bytes, which every Ethernet carries, and
- * 67 ms.  A process names its own time-out, by default 2.1 s. */
+/* For a REQ that names none: 1024 bytes, which every Ethernet carries. */
 #define DEFAULT_MTU 3
 #define MAX_MTU 5
-#define DEFAULT_ACK_TIMEOUT 14
 
-#define QPT_RC 2                /* As enum ibv_qp_type. */
-#define QPT_UD 4
-#define MASK_24 0xffffffu       /* Of a QPN or a PSN. */
+#define MASK_24 0xffffffu       /* Of a PSN. */
 
-enum conn_state {
-    CONN_GUEST_REQ,             /* The peer has to answer the guest's REQ. */
-    CONN_PEER_REP,              /* The guest has to answer the peer's REP. */
-    CONN_PEER_REQ,              /* The guest has to answer the peer's REQ. */
-    CONN_GUEST_REP,             /* The peer has to answer the guest's REP. */
-    CONN_ESTABLISHED,
-    CONN_GUEST_DREQ,            /* The peer has to answer the guest's DREQ. */
-    CONN_PEER_DREQ,             /* The guest has to answer a DREQ. */
-    CONN_CLOSED,
-};
-
-/* A connection, or the resolution of a UD service. */
+/* The guest's end of a connection.  It knows the peer by 'cm.number'. */
 struct conn {
-    /* Immutable after creation. */
-    struct list node;           /* In the proxy's 'conns'. */
-    struct cm_proxy *proxy;     /* Owner. */
-    uint32_t number;            /* The proxy's ID towards guest and peer. */
-    bool active;                /* The guest sent the request. */
-    bool datagram;              /* SIDR instead of a connection. */
-    uint8_t own_gid[16];        /* The guest's address. */
-    uint8_t peer_gid[16];       /* The peer's address. */
-    uint64_t service_id;        /* What the request asks for. */
+    struct cm_conn cm;          /* The peer's end. */
+    struct list pending_node;   /* In the proxy's 'pending', or alone. */
     uint64_t tid;               /* Transaction ID of the request. */
+    unsigned int n_silent;      /* Ticks without a MAD in this state. */
+    bool owes_drep;             /* Closed, but the guest has yet to answer. */
 
-    enum conn_state state;
-    unsigned int n_ticks;       /* Ticks in this state. */
-    unsigned int n_silent;      /* Ticks since then without a MAD. */
-    unsigned int n_failed;      /* Undelivered since the peer was heard. */
-
-    /* The guest's end.  Each member is 0 until the guest has named it. */
+    /* Each is 0 until the guest has named it. */
     uint32_t guest_id;          /* Communication ID. */
     uint32_t guest_qpn;         /* QP number. */
     uint32_t guest_psn;         /* Receive PSN that the guest chose. */
 
-    /* The peer's end.  Each member is 0 until the peer has named it. */
-    uint8_t peer[PORT_CM_ID_SIZE];      /* Name of its session. */
-    uint32_t peer_id;           /* Its number of the connection. */
-    uint32_t peer_qpn;          /* QP number. */
-    uint32_t peer_psn;          /* PSN of its first request. */
-    uint8_t native_mtu;         /* A native endpoint's, as enum ibv_mtu. */
-
-    /* What a repeat consists of. */
     struct cm_mad mad;          /* Last REQ, REP, REJ or DREQ to the guest. */
-    struct cm_msg msg;          /* Last REQ, REP, REJ or DREQ to the peer. */
 };
 
 struct cm_proxy {
     const struct cm_proxy_ops *ops;     /* Moves the messages. */
     void *aux;                  /* For 'ops'. */
-    struct list conns;          /* Contains "struct conn"s, oldest first. */
-    size_t n_conns;             /* At most CM_PROXY_MAX_CONNS. */
-    uint32_t last_number;       /* Of the newest connection. */
+    struct cm_table table;      /* At most CM_PROXY_MAX_CONNS. */
+
+    /* Peers' requests.  Those that are settled leave at the next request. */
+    struct list pending;
 };
 
-/* Iterates over the connections of PROXY.  The body may destroy CONN. */
-#define FOR_EACH_CONN(CONN, PROXY)                                      \
-    for (struct conn *(CONN) = conn_after(PROXY, &(PROXY)->conns), *next_; \
-         (CONN) && (next_ = conn_after(PROXY, &(CONN)->node), true);    \
-         (CONN) = next_)
-
-/* The table. */
-
 static struct conn *
-conn_after(const struct cm_proxy *proxy, const struct list *node)
+conn_cast(const struct cm_conn *cm)
 {
-    return node->next == &proxy->conns
-           ? NULL : LIST_ELEMENT(node->next, struct conn, node);
+    return cm ? LIST_ELEMENT(cm, struct conn, cm) : NULL;
 }
 
-static bool
-same(const uint8_t a[16], const uint8_t b[16])
+static struct cm_proxy *
+proxy_cast(const struct cm_table *table)
 {
-    return !memcmp(a, b, 16);
-}
-
-static bool
-conn_joins(const struct conn *conn, const uint8_t own_gid[16],
-           const uint8_t peer_gid[16])
-{
-    return same(conn->own_gid, own_gid) && same(conn->peer_gid, peer_gid);
-}
-
-static struct conn *
-conn_find(const struct cm_proxy *proxy, uint64_t number)
-{
-    FOR_EACH_CONN (conn, proxy) {
-        if (conn->number == number) {
-            return conn;
-        }
-    }
-    return NULL;
+    return LIST_ELEMENT(table, struct cm_proxy, table);
 }
 
 static void
 conn_destroy(struct conn *conn)
 {
-    conn->proxy->n_conns--;
-    list_remove(&conn->node);
+    cm_table_remove(&conn->cm);
+    list_remove(&conn->pending_node);
     free(conn);
 }
 
 /* Returns a new connection, or NULL if the table or the memory is full.  The
  * oldest closed connection makes room in a full table. */
 static struct conn *
-conn_create(struct cm_proxy *proxy, const uint8_t own_gid[16],
-            const uint8_t peer_gid[16])
+conn_create(struct cm_proxy *proxy)
 {
-    do {
-        proxy->last_number++;
-    } while (!proxy->last_number || conn_find(proxy, proxy->last_number));
-
-    FOR_EACH_CONN (old, proxy) {
-        if (proxy->n_conns < CM_PROXY_MAX_CONNS) {
+    CM_TABLE_FOR_EACH (old, &proxy->table) {
+        if (proxy->table.n_conns < CM_PROXY_MAX_CONNS) {
             break;
-        } else if (old->state == CONN_CLOSED) {
-            conn_destroy(old);
+        } else if (old->state == CM_CLOSED && !conn_cast(old)->owes_drep) {
+            conn_destroy(conn_cast(old));
         }
     }
 
-    struct conn *conn = proxy->n_conns < CM_PROXY_MAX_CONNS
+    struct conn *conn = proxy->table.n_conns < CM_PROXY_MAX_CONNS
                         ? calloc(1, sizeof *conn) : NULL;
     if (conn) {
-        conn->proxy = proxy;
-        conn->number = proxy->last_number;
-        memcpy(conn->own_gid, own_gid, sizeof conn->own_gid);
-        memcpy(conn->peer_gid, peer_gid, sizeof conn->peer_gid);
-        list_push_back(&proxy->conns, &conn->node);
-        proxy->n_conns++;
+        list_init(&conn->pending_node);
     }
     return conn;
-}
-
-static void
-conn_enter(struct conn *conn, enum conn_state state)
-{
-    conn->state = state;
-    conn->n_ticks = 0;
-    conn->n_silent = 0;
 }
 
 /* Returns the CA GUID under which the guest knows the peer of 'conn'.
@@ -191,18 +105,10 @@ conn_enter(struct conn *conn, enum conn_state state)
 static uint64_t
 conn_guid(const struct conn *conn)
 {
-    return UINT64_C(0x02) << 56 | conn->number;
+    return UINT64_C(0x02) << 56 | conn->cm.number;
 }
 
-static bool
-conn_knows_peer(const struct conn *conn)
-{
-    static const uint8_t nobody[PORT_CM_ID_SIZE];
-
-    return !same(conn->peer, nobody);
-}
-
-/* Messages to the guest. */
+/* Messages to the guest, and rejections. */
 
 static void
 send_mad(const struct cm_proxy *proxy, const struct cm_mad *mad,
@@ -219,9 +125,9 @@ static struct cm_mad
 conn_mad(const struct conn *conn, enum cm_mad_kind kind)
 {
     return (struct cm_mad) { .kind = kind, .tid = conn->tid,
-                             .local_id = conn->number,
+                             .local_id = conn->cm.number,
                              .remote_id = conn->guest_id,
-                             .service_id = conn->service_id };
+                             .service_id = conn->cm.service };
 }
 
 /* Sends the guest a MAD that has only IDs: an RTU, or an MRA for a REQ. */
@@ -230,13 +136,15 @@ tell_guest(const struct conn *conn, enum cm_mad_kind kind)
 {
     struct cm_mad mad = conn_mad(conn, kind);
 
-    send_mad(conn->proxy, &mad, conn->own_gid, conn->peer_gid);
+    send_mad(proxy_cast(conn->cm.table), &mad, conn->cm.own_gid,
+             conn->cm.peer_gid);
 }
 
 static void
 repeat_to_guest(const struct conn *conn)
 {
-    send_mad(conn->proxy, &conn->mad, conn->own_gid, conn->peer_gid);
+    send_mad(proxy_cast(conn->cm.table), &conn->mad, conn->cm.own_gid,
+             conn->cm.peer_gid);
 }
 
 /* Answers 'mad' without a connection: a DREQ with a DREP, and a request or a
@@ -244,7 +152,7 @@ repeat_to_guest(const struct conn *conn)
 static void
 answer_guest(const struct cm_proxy *proxy, const struct cm_mad *mad,
              const uint8_t own_gid[16], const uint8_t peer_gid[16],
-             enum cm_mad_reason reason)
+             enum cm_reason reason)
 {
     struct cm_mad back = {
         .kind = mad->kind == CM_MAD_DREQ ? CM_MAD_DREP : CM_MAD_REJ,
@@ -259,9 +167,25 @@ answer_guest(const struct cm_proxy *proxy, const struct cm_mad *mad,
 
     if (mad->kind == CM_MAD_SIDR_REQ) {
         back.kind = CM_MAD_SIDR_REP;
-        back.reason = CM_MAD_SIDR_UNSUPPORTED;
+        back.reason = CM_SIDR_UNSUPPORTED;
     }
     send_mad(proxy, &back, own_gid, peer_gid);
+}
+
+/* Closes 'conn' and tells its peer 'reason' and the private data of 'rej',
+ * which may be NULL. */
+static void
+reject_peer(struct conn *conn, uint64_t reason, const struct cm_mad *rej)
+{
+    struct cm_msg msg = {
+        .reason = reason && reason <= UINT8_MAX ? reason : CM_REJ_CONSUMER,
+    };
+
+    if (rej) {
+        msg.private_size = cm_mad_private_size(rej->kind);
+        memcpy(msg.private_data, rej->private_data, msg.private_size);
+    }
+    cm_conn_reject(&conn->cm, &msg);
 }
 
 /* Copies the private data of 'msg' into 'mad', as far as they fit.  Returns
@@ -281,76 +205,81 @@ copy_private_data(struct cm_mad *mad, const struct cm_msg *msg)
     return true;
 }
 
+/* Returns the path MTU that the peer of 'conn' has named. */
 static uint8_t
-at_most(uint8_t value, uint8_t limit)
+peer_mtu(const struct conn *conn)
 {
-    return value < limit ? value : limit;
+    uint8_t mtu = conn->cm.heard.path_mtu;
+
+    return !mtu ? DEFAULT_MTU : mtu < MAX_MTU ? mtu : MAX_MTU;
 }
 
-/* Records the peer's REQ or REP 'msg' in 'conn', and makes 'conn->mad' its
- * translation, of 'kind'.  Returns false if the private data do not fit. */
-static bool
-translate_to_guest(struct conn *conn, enum cm_mad_kind kind,
-                   const struct cm_msg *msg)
+/* Returns the PSN of the guest's first request, as the proxy chooses it. */
+static uint32_t
+send_psn(const struct conn *conn)
 {
-    struct cm_mad *mad = &conn->mad;
+    return conn->cm.active ? conn->guest_psn : ntohl(conn->cm.heard.psn);
+}
 
-    conn->peer_qpn = ntohl(msg->qpn) & MASK_24;
-    conn->peer_psn = ntohl(msg->psn) & MASK_24;
+/* Sends the guest the peer's REQ or REP as a MAD of 'kind'.  Returns false,
+ * after rejecting the peer, if the private data do not fit. */
+static bool
+translate_to_guest(struct conn *conn, enum cm_mad_kind kind)
+{
+    const struct cm_msg *msg = &conn->cm.heard;
+    struct cm_mad *mad = &conn->mad;
 
     *mad = conn_mad(conn, kind);
     mad->guid = conn_guid(conn);
-    mad->qpn = conn->peer_qpn;
+    mad->qpn = ntohl(msg->qpn);
     mad->qkey = ntohl(msg->qkey);
-    mad->psn = conn->active ? conn->guest_psn : conn->peer_psn;
+    mad->psn = port_cm_is_native(conn->cm.peer) && !conn->cm.datagram
+               ? ntohl(msg->send_psn) & MASK_24 : send_psn(conn);
     mad->port = ntohs(msg->port);
     mad->responder_resources = msg->responder_resources;
     mad->initiator_depth = msg->initiator_depth;
-    mad->retry_count = at_most(msg->retry_count, 7);
-    mad->rnr_retry_count = at_most(msg->rnr_retry_count, 7);
-    mad->flow_control = msg->flow_control != 0;
-    mad->srq = msg->srq != 0;
+    mad->retry_count = msg->retry_count;
+    mad->rnr_retry_count = msg->rnr_retry_count;
+    mad->flow_control = msg->flow_control;
+    mad->srq = msg->srq;
     mad->traffic_class = msg->traffic_class;
-    mad->path_mtu = msg->path_mtu ? at_most(msg->path_mtu, MAX_MTU)
-                                  : DEFAULT_MTU;
-    mad->ack_timeout = msg->ack_timeout ? at_most(msg->ack_timeout, 31)
-                                        : DEFAULT_ACK_TIMEOUT;
-    if (port_cm_is_native(conn->peer) && !conn->datagram) {
-        mad->psn = ntohl(msg->send_psn) & MASK_24;
-        conn->native_mtu = mad->path_mtu;
+    mad->path_mtu = peer_mtu(conn);
+    mad->ack_timeout = msg->ack_timeout;
+    if (!copy_private_data(mad, msg)) {
+        reject_peer(conn, CM_REJ_UNSUPPORTED, NULL);
+        return false;
     }
-    return copy_private_data(mad, msg);
+    repeat_to_guest(conn);
+    return true;
 }
 
-/* Closes 'conn', which is not established, and tells the guest 'reason' and
- * the private data of 'rej', which may be NULL. */
+/* Tells the guest that 'conn' ended in the state 'was', before it was
+ * established, with 'reason' and the private data of 'rej', which may be
+ * NULL. */
 static void
-reject_guest(struct conn *conn, uint8_t reason, const struct cm_msg *rej)
+reject_guest(struct conn *conn, enum cm_state was, uint8_t reason,
+             const struct cm_msg *rej)
 {
     struct cm_mad *mad = &conn->mad;
-    enum conn_state state = conn->state;
 
-    conn_enter(conn, CONN_CLOSED);
-    if (conn->datagram && !conn->active) {
+    if (conn->cm.datagram && !conn->cm.active) {
         return;                 /* A SIDR_REQ cannot be withdrawn. */
     }
 
     /* The guest looks up a REJ for a time-out by the sender's GUID and ID, and
      * any other by its own ID.  It learns the former from a REQ or a REP, and
      * the proxy learns the latter from one. */
-    *mad = conn_mad(conn, conn->datagram ? CM_MAD_SIDR_REP : CM_MAD_REJ);
-    if (conn->datagram) {
-        mad->reason = reason == CM_MAD_REJ_INVALID_SERVICE_ID
-                      ? CM_MAD_SIDR_UNSUPPORTED : CM_MAD_SIDR_REJECT;
-    } else if (state == CONN_GUEST_REQ) {
+    *mad = conn_mad(conn, conn->cm.datagram ? CM_MAD_SIDR_REP : CM_MAD_REJ);
+    if (conn->cm.datagram) {
+        mad->reason = cm_sidr_status_of(reason);
+    } else if (was == CM_REQ_SENT) {
         mad->subject = CM_MAD_ABOUT_REQ;
-        mad->reason = reason == CM_MAD_REJ_TIMEOUT ? CM_MAD_REJ_CONSUMER
-                                                   : reason;
+        mad->reason = reason == CM_REJ_TIMEOUT ? CM_REJ_CONSUMER : reason;
     } else {
-        mad->subject = state == CONN_GUEST_REP ? CM_MAD_ABOUT_REP
-                                               : CM_MAD_ABOUT_OTHER;
-        mad->reason = state == CONN_PEER_REQ ? CM_MAD_REJ_TIMEOUT : reason;
-        mad->guid = mad->reason == CM_MAD_REJ_TIMEOUT ? conn_guid(conn) : 0;
+        mad->subject = was == CM_REP_SENT ? CM_MAD_ABOUT_REP
+                                          : CM_MAD_ABOUT_OTHER;
+        mad->reason = was == CM_REQ_RECEIVED ? CM_REJ_TIMEOUT : reason;
+        mad->guid = mad->reason == CM_REJ_TIMEOUT ? conn_guid(conn) : 0;
     }
     if (rej) {
         copy_private_data(mad, rej);
@@ -359,100 +288,52 @@ reject_guest(struct conn *conn, uint8_t reason, const struct cm_msg *rej)
 }
 
 static void
+await_drep(struct conn *conn, bool owed)
+{
+    cm_conn_enter(&conn->cm, CM_CLOSED);
+    conn->owes_drep = owed;
+}
+
+static void
 disconnect_guest(struct conn *conn)
 {
-    conn_enter(conn, CONN_PEER_DREQ);
+    await_drep(conn, true);
     conn->mad = conn_mad(conn, CM_MAD_DREQ);
     conn->mad.qpn = conn->guest_qpn;
     repeat_to_guest(conn);
 }
 
-/* Answers the guest's DREQ. */
+/* Ends the guest's side of 'conn', whose peer has closed it in the state
+ * 'was'.  'reason' and 'rej' are as for reject_guest(). */
 static void
-finish_disconnect(struct conn *conn)
+end_guest(struct conn *conn, enum cm_state was, uint8_t reason,
+          const struct cm_msg *rej)
 {
-    conn_enter(conn, CONN_CLOSED);
-    repeat_to_guest(conn);
-}
-
-/* Ends the guest's side of 'conn', whose peer has rejected it or is gone.
- * 'reason' and 'rej' are as for reject_guest(). */
-static void
-end_guest(struct conn *conn, uint8_t reason, const struct cm_msg *rej)
-{
-    if (conn->state == CONN_ESTABLISHED) {
+    if (was == CM_ESTABLISHED) {
         disconnect_guest(conn);
-    } else if (conn->state == CONN_GUEST_DREQ) {
-        finish_disconnect(conn);
-    } else if (conn->state != CONN_PEER_DREQ && conn->state != CONN_CLOSED) {
-        reject_guest(conn, reason, rej);
+    } else if (was == CM_DREQ_SENT) {
+        repeat_to_guest(conn);          /* The DREP. */
+    } else if (cm_is_connecting(was)) {
+        reject_guest(conn, was, reason, rej);
     }
 }
 
-/* Messages to the peer. */
+/* Messages from the guest. */
 
-/* Sends 'msg' to the peer of 'conn'.  Only a REQ can go to a peer whose name
- * is unknown; such a peer is told when it answers. */
-static void
-send_msg(const struct conn *conn, struct cm_msg msg)
-{
-    struct port_msg_cm out = { .size = sizeof msg };
-
-    if (msg.kind == CM_MSG_REQ) {
-        out.service = conn->service_id;
-    } else if (!conn_knows_peer(conn)) {
-        return;
-    }
-    msg.version = CM_MSG_VERSION;
-    msg.from = htonl(conn->number);
-    msg.to = htonl(conn->peer_id);
-    memcpy(out.own_gid, conn->own_gid, sizeof out.own_gid);
-    memcpy(out.peer_gid, conn->peer_gid, sizeof out.peer_gid);
-    memcpy(out.peer, conn->peer, sizeof out.peer);
-    memcpy(out.data, &msg, sizeof msg);
-    conn->proxy->ops->to_peer(conn->proxy->aux, &out);
-}
-
-static void
-tell_peer(const struct conn *conn, enum cm_msg_kind kind)
-{
-    send_msg(conn, (struct cm_msg) { .kind = kind });
-}
-
-/* Answers 'msg', which came in 'in', without a connection: a DREQ with a DREP,
- * and anything else with a REJ for 'reason'. */
-static void
-answer_peer(const struct cm_proxy *proxy, const struct port_msg_cm *in,
-            const struct cm_msg *msg, enum cm_mad_reason reason)
-{
-    bool dreq = msg->kind == CM_MSG_DREQ;
-    struct cm_msg back = { .version = CM_MSG_VERSION,
-                           .kind = dreq ? CM_MSG_DREP : CM_MSG_REJ,
-                           .reason = dreq ? 0 : reason,
-                           .from = msg->to, .to = msg->from };
-    struct port_msg_cm out = { .size = sizeof back };
-
-    memcpy(out.own_gid, in->own_gid, sizeof out.own_gid);
-    memcpy(out.peer_gid, in->peer_gid, sizeof out.peer_gid);
-    memcpy(out.peer, in->peer, sizeof out.peer);
-    memcpy(out.data, &back, sizeof back);
-    proxy->ops->to_peer(proxy->aux, &out);
-}
-
-/* Records the guest's request or reply 'mad' in 'conn', and sends the peer its
- * translation, of 'kind'. */
-static void
-translate_to_peer(struct conn *conn, enum cm_msg_kind kind,
+/* Records the guest's request or reply 'mad' in 'conn', and returns its
+ * translation. */
+static struct cm_msg
+translate_to_peer(const struct cm_proxy *proxy, struct conn *conn,
                   const struct cm_mad *mad)
 {
     conn->guest_id = mad->local_id;
     conn->guest_qpn = mad->qpn;
     conn->guest_psn = mad->psn;
-    conn->msg = (struct cm_msg) {
-        .kind = kind,
-        .qp_type = conn->datagram ? QPT_UD : QPT_RC,
+
+    struct cm_msg msg = {
+        .qp_type = mad->kind >= CM_MAD_SIDR_REQ ? CM_QPT_UD : CM_QPT_RC,
         .qpn = htonl(mad->qpn),
-        .psn = htonl(conn->active ? conn->guest_psn : conn->peer_psn),
+        .psn = htonl(send_psn(conn)),
         .qkey = htonl(mad->qkey),
         .port = htons(mad->port),
         .responder_resources = mad->responder_resources,
@@ -465,32 +346,12 @@ translate_to_peer(struct conn *conn, enum cm_msg_kind kind,
         .path_mtu = mad->path_mtu,
         .ack_timeout = mad->ack_timeout,
         .private_size = cm_mad_private_size(mad->kind),
+        .flags = proxy->ops->is_native_qp(proxy->aux, mad->qpn)
+                 ? 0 : CM_MSG_QPN_VIRTUAL,
     };
-    if (!conn->proxy->ops->is_native_qp(conn->proxy->aux, mad->qpn)) {
-        conn->msg.flags = CM_MSG_QPN_VIRTUAL;
-    }
-    memcpy(conn->msg.private_data, mad->private_data, conn->msg.private_size);
-    send_msg(conn, conn->msg);
+    memcpy(msg.private_data, mad->private_data, msg.private_size);
+    return msg;
 }
-
-/* Tells the peer of 'conn' 'reason' and the private data of 'rej', which may
- * be NULL. */
-static void
-reject_peer(struct conn *conn, uint64_t reason, const struct cm_mad *rej)
-{
-    conn->msg = (struct cm_msg) {
-        .kind = CM_MSG_REJ,
-        .reason = reason && reason <= UINT8_MAX ? reason : CM_MAD_REJ_CONSUMER,
-    };
-    if (rej) {
-        conn->msg.private_size = cm_mad_private_size(rej->kind);
-        memcpy(conn->msg.private_data, rej->private_data,
-               conn->msg.private_size);
-    }
-    send_msg(conn, conn->msg);
-}
-
-/* Messages from the guest. */
 
 /* Returns true if 'service_id' is a port number in one of rdma_cm's port
  * spaces: IPoIB, TCP, UDP or IB. */
@@ -510,123 +371,135 @@ find_by_mad(const struct cm_proxy *proxy, const struct cm_mad *mad,
 {
     bool datagram = mad->kind >= CM_MAD_SIDR_REQ;
 
-    FOR_EACH_CONN (conn, proxy) {
-        if ((mad->remote_id
-             ? conn->number == mad->remote_id
-             : conn->active && conn->guest_id == mad->local_id)
-            && conn->datagram == datagram
-            && conn_joins(conn, own_gid, peer_gid)) {
-            return conn;
-        }
+    if (mad->remote_id) {
+        struct cm_conn *cm = cm_table_find(&proxy->table, mad->remote_id);
+
+        return cm && cm->datagram == datagram
+               && cm_conn_joins(cm, own_gid, peer_gid) ? conn_cast(cm) : NULL;
     }
-    return NULL;
+
+    struct cm_conn *cm = cm_table_first_request(&proxy->table, mad->local_id);
+    while (cm && (!cm->active || cm->request_key != mad->local_id
+                  || cm->datagram != datagram
+                  || !cm_conn_joins(cm, own_gid, peer_gid))) {
+        cm = cm->next[CM_BY_REQUEST];
+    }
+    return conn_cast(cm);
 }
 
 static void
 handle_guest_request(struct cm_proxy *proxy, const struct cm_mad *mad,
                      const uint8_t own_gid[16], const uint8_t peer_gid[16])
 {
-    enum cm_mad_reason reason = CM_MAD_REJ_NO_RESOURCES;
+    enum cm_reason reason = CM_REJ_NO_RESOURCES;
     struct conn *conn = NULL;
 
     if (!is_ip_service(mad->service_id)
         || (mad->ip_version != 4 && mad->ip_version != 6)) {
-        reason = CM_MAD_REJ_INVALID_SERVICE_ID;
+        reason = CM_REJ_INVALID_SERVICE_ID;
     } else if (mad->transport != CM_MAD_TRANSPORT_RC) {
-        reason = CM_MAD_REJ_INVALID_TRANSPORT;
+        reason = CM_REJ_INVALID_TRANSPORT;
     } else {
-        conn = conn_create(proxy, own_gid, peer_gid);
+        conn = conn_create(proxy);
     }
     if (!conn) {
         answer_guest(proxy, mad, own_gid, peer_gid, reason);
         return;
     }
-    conn->active = true;
-    conn->datagram = mad->kind == CM_MAD_SIDR_REQ;
-    conn->service_id = mad->service_id;
     conn->tid = mad->tid;
-    conn_enter(conn, CONN_GUEST_REQ);
-    translate_to_peer(conn, CM_MSG_REQ, mad);
+    conn->cm.active = true;
+    conn->cm.number = cm_table_new_number(&proxy->table);
+    conn->cm.request_key = mad->local_id;
+    conn->cm.service = mad->service_id;
+    memcpy(conn->cm.own_gid, own_gid, sizeof conn->cm.own_gid);
+    memcpy(conn->cm.peer_gid, peer_gid, sizeof conn->cm.peer_gid);
+
+    struct cm_msg req = translate_to_peer(proxy, conn, mad);
+    cm_conn_request(&proxy->table, &conn->cm, &req);
 }
 
 /* The guest repeats the request of 'conn', so it has missed any answer. */
 static void
 handle_guest_repeat(struct conn *conn)
 {
-    if (conn->state == CONN_GUEST_REQ) {
-        if (conn_knows_peer(conn) && !conn->datagram) {
+    enum cm_state state = conn->cm.state;
+
+    if (state == CM_REQ_SENT) {
+        if (conn->cm.peer_number && !conn->cm.datagram) {
             tell_guest(conn, CM_MAD_MRA);
         }
-    } else if (conn->state == CONN_PEER_REP
-               || conn->mad.kind == CM_MAD_SIDR_REP) {
+    } else if (state == CM_REP_RECEIVED || conn->mad.kind == CM_MAD_SIDR_REP
+               || (conn->mad.kind == CM_MAD_REJ
+                   && conn->mad.subject == CM_MAD_ABOUT_REQ)) {
         repeat_to_guest(conn);
-    } else if (conn->state == CONN_CLOSED || conn->state == CONN_PEER_DREQ) {
-        if (conn->mad.kind != CM_MAD_REJ
-            || conn->mad.subject != CM_MAD_ABOUT_REQ) {
-            conn_enter(conn, CONN_GUEST_REQ);
-            reject_guest(conn, CM_MAD_REJ_CONSUMER, NULL);
-        } else {
-            repeat_to_guest(conn);
-        }
+    } else if (state == CM_CLOSED) {
+        await_drep(conn, false);
+        reject_guest(conn, CM_REQ_SENT, CM_REJ_CONSUMER, NULL);
     }
 }
 
+/* Handles a REP or a SIDR_REP. */
 static void
-handle_guest_rep(struct conn *conn, const struct cm_mad *mad)
+handle_guest_rep(const struct cm_proxy *proxy, struct conn *conn,
+                 const struct cm_mad *mad)
 {
-    if (conn->state == CONN_PEER_REQ) {
-        conn_enter(conn, CONN_GUEST_REP);
-        translate_to_peer(conn, CM_MSG_REP, mad);
-    } else if (conn->state == CONN_CLOSED || conn->active
+    struct cm_conn *cm = &conn->cm;
+
+    if (cm->state == CM_REQ_RECEIVED && cm->datagram && mad->reason) {
+        reject_peer(conn, cm_reason_of(mad->reason), mad);
+    } else if (cm->state == CM_REQ_RECEIVED) {
+        struct cm_msg rep = translate_to_peer(proxy, conn, mad);
+
+        cm_conn_reply(cm, &rep);
+    } else if (cm->datagram) {
+        return;
+    } else if ((cm->state == CM_CLOSED && !conn->owes_drep) || cm->active
                || conn->guest_id != mad->local_id) {
-        answer_guest(conn->proxy, mad, conn->own_gid, conn->peer_gid,
-                     CM_MAD_REJ_CONSUMER);
-    } else if (conn->state == CONN_ESTABLISHED) {
+        answer_guest(proxy, mad, cm->own_gid, cm->peer_gid, CM_REJ_CONSUMER);
+    } else if (cm->state == CM_ESTABLISHED) {
         tell_guest(conn, CM_MAD_RTU);
     }
 }
 
 static void
-handle_guest_sidr_rep(struct conn *conn, const struct cm_mad *mad)
+handle_guest_dreq(const struct cm_proxy *proxy, struct conn *conn,
+                  const struct cm_mad *mad)
 {
-    if (conn->state != CONN_PEER_REQ) {
-        return;
-    }
-    conn_enter(conn, CONN_CLOSED);
-    if (mad->reason == CM_MAD_SIDR_SUCCESS) {
-        translate_to_peer(conn, CM_MSG_REP, mad);
-    } else {
-        reject_peer(conn, mad->reason == CM_MAD_SIDR_UNSUPPORTED
-                          ? CM_MAD_REJ_INVALID_SERVICE_ID
-                          : CM_MAD_REJ_CONSUMER, mad);
-    }
-}
+    struct cm_conn *cm = &conn->cm;
 
-static void
-handle_guest_rtu(struct conn *conn)
-{
-    if (conn->state == CONN_PEER_REP) {
-        conn_enter(conn, CONN_ESTABLISHED);
-        tell_peer(conn, CM_MSG_RTU);
-    } else if (conn->active && (conn->state == CONN_PEER_DREQ
-                                || conn->state == CONN_CLOSED)) {
-        /* The guest ignores a DREQ until it has sent its RTU. */
-        disconnect_guest(conn);
-    }
-}
-
-static void
-handle_guest_dreq(struct conn *conn, const struct cm_mad *mad)
-{
-    if (conn->state == CONN_ESTABLISHED || conn->state == CONN_GUEST_REP
-        || conn->state == CONN_PEER_REP) {
-        conn_enter(conn, CONN_GUEST_DREQ);
+    if (cm->state >= CM_REP_SENT && cm->state <= CM_ESTABLISHED) {
         conn->mad = conn_mad(conn, CM_MAD_DREP);        /* For later. */
         conn->mad.tid = mad->tid;
-        conn->msg = (struct cm_msg) { .kind = CM_MSG_DREQ };
-        send_msg(conn, conn->msg);
-    } else if (conn->state != CONN_GUEST_DREQ) {
-        answer_guest(conn->proxy, mad, conn->own_gid, conn->peer_gid, 0);
+        cm_conn_disconnect(cm);
+    } else if (cm->state != CM_DREQ_SENT) {
+        answer_guest(proxy, mad, cm->own_gid, cm->peer_gid, 0);
+    }
+}
+
+static void
+handle_guest_mad(const struct cm_proxy *proxy, struct conn *conn,
+                 const struct cm_mad *mad)
+{
+    enum cm_state state = conn->cm.state;
+
+    conn->n_silent = 0;         /* All that an MRA does. */
+    if (mad->kind == CM_MAD_REQ || mad->kind == CM_MAD_SIDR_REQ) {
+        handle_guest_repeat(conn);
+    } else if (mad->kind == CM_MAD_REP || mad->kind == CM_MAD_SIDR_REP) {
+        handle_guest_rep(proxy, conn, mad);
+    } else if (mad->kind == CM_MAD_DREQ) {
+        handle_guest_dreq(proxy, conn, mad);
+    } else if (mad->kind == CM_MAD_RTU && state == CM_REP_RECEIVED) {
+        cm_conn_confirm(&conn->cm);
+    } else if (mad->kind == CM_MAD_RTU && state == CM_CLOSED
+               && conn->cm.active) {
+        /* The guest ignores a DREQ until it has sent its RTU. */
+        disconnect_guest(conn);
+    } else if (mad->kind == CM_MAD_REJ && state != CM_CLOSED) {
+        reject_peer(conn, mad->reason, mad);
+    } else if ((mad->kind == CM_MAD_DREP || mad->kind == CM_MAD_REJ)
+               && conn->owes_drep) {
+        await_drep(conn, false);
     }
 }
 
@@ -644,332 +517,176 @@ cm_proxy_from_guest(struct cm_proxy *proxy,
     }
 
     struct conn *conn = find_by_mad(proxy, &mad, own_gid, peer_gid);
-    if (!conn) {
-        if (mad.kind == CM_MAD_REQ || mad.kind == CM_MAD_SIDR_REQ) {
-            handle_guest_request(proxy, &mad, own_gid, peer_gid);
-        } else if (mad.kind == CM_MAD_REP || mad.kind == CM_MAD_DREQ) {
-            answer_guest(proxy, &mad, own_gid, peer_gid, CM_MAD_REJ_CONSUMER);
-        }
-        return;
-    }
-
-    conn->n_silent = 0;
-    switch (mad.kind) {
-    case CM_MAD_REQ:
-    case CM_MAD_SIDR_REQ:
-        handle_guest_repeat(conn);
-        break;
-    case CM_MAD_REP:
-        handle_guest_rep(conn, &mad);
-        break;
-    case CM_MAD_SIDR_REP:
-        handle_guest_sidr_rep(conn, &mad);
-        break;
-    case CM_MAD_RTU:
-        handle_guest_rtu(conn);
-        break;
-    case CM_MAD_REJ:
-        if (conn->state != CONN_CLOSED) {
-            conn_enter(conn, CONN_CLOSED);
-            reject_peer(conn, mad.reason, &mad);
-        }
-        break;
-    case CM_MAD_DREQ:
-        handle_guest_dreq(conn, &mad);
-        break;
-    case CM_MAD_DREP:
-        if (conn->state == CONN_PEER_DREQ) {
-            conn_enter(conn, CONN_CLOSED);
-        }
-        break;
-    default:                    /* An MRA is only a sign of life. */
-        break;
+    if (conn) {
+        handle_guest_mad(proxy, conn, &mad);
+    } else if (mad.kind == CM_MAD_REQ || mad.kind == CM_MAD_SIDR_REQ) {
+        handle_guest_request(proxy, &mad, own_gid, peer_gid);
+    } else if (mad.kind == CM_MAD_REP || mad.kind == CM_MAD_DREQ) {
+        answer_guest(proxy, &mad, own_gid, peer_gid, CM_REJ_CONSUMER);
     }
 }
 
-/* Messages from peers. */
+/* Peers. */
 
-/* The peer repeats the request of 'conn', so it has missed any answer. */
 static void
-handle_peer_repeat(const struct conn *conn, const struct port_msg_cm *in,
-                   const struct cm_msg *msg)
+send_to_peer(struct cm_table *table, struct port_msg_cm *msg)
 {
-    if (conn->state == CONN_PEER_REQ) {
-        tell_peer(conn, CM_MSG_KEEP);
-    } else if (conn->state == CONN_GUEST_REP || conn->msg.kind == CM_MSG_REJ
-               || (conn->datagram && conn->msg.kind == CM_MSG_REP)) {
-        send_msg(conn, conn->msg);
-    } else if (conn->state == CONN_CLOSED) {
-        answer_peer(conn->proxy, in, msg, CM_MAD_REJ_CONSUMER);
-    }
+    const struct cm_proxy *proxy = proxy_cast(table);
+
+    proxy->ops->to_peer(proxy->aux, msg);
 }
 
-static void
-handle_peer_req(struct cm_proxy *proxy, const struct port_msg_cm *in,
-                const struct cm_msg *msg)
+/* May the peer at 'gid' have another request that is not established? */
+static bool
+has_backlog_room(struct cm_proxy *proxy, const uint8_t gid[16])
 {
     size_t n_pending = 0;
     size_t n_from_gid = 0;
 
-    FOR_EACH_CONN (old, proxy) {
-        if (!old->active && old->peer_id == ntohl(msg->from)
-            && old->peer_psn == (ntohl(msg->psn) & MASK_24)
-            && same(old->peer, in->peer)
-            && conn_joins(old, in->own_gid, in->peer_gid)) {
-            handle_peer_repeat(old, in, msg);
-            return;
-        } else if (old->state == CONN_PEER_REQ
-                   || old->state == CONN_GUEST_REP) {
+    LIST_FOR_EACH_SAFE (struct conn, conn, pending_node, &proxy->pending) {
+        if (cm_is_connecting(conn->cm.state)) {
             n_pending++;
-            n_from_gid += same(old->peer_gid, in->peer_gid);
+            n_from_gid += !memcmp(conn->cm.peer_gid, gid, 16);
+        } else {
+            list_remove(&conn->pending_node);
         }
     }
-    if (msg->to) {              /* A repeat for a forgotten connection. */
-        answer_peer(proxy, in, msg, CM_MAD_REJ_CONSUMER);
-        return;
-    } else if (!is_ip_service(in->service)) {
-        answer_peer(proxy, in, msg, CM_MAD_REJ_INVALID_SERVICE_ID);
-        return;
-    } else if (msg->qp_type != QPT_RC && msg->qp_type != QPT_UD) {
-        answer_peer(proxy, in, msg, CM_MAD_REJ_INVALID_TRANSPORT);
-        return;
-    } else if (n_pending >= CM_PROXY_MAX_PENDING
-               || n_from_gid >= CM_PROXY_MAX_PENDING_PER_GID) {
-        return;                 /* The peer repeats it, as for a backlog. */
-    }
+    return n_pending < CM_PROXY_MAX_PENDING
+           && n_from_gid < CM_PROXY_MAX_PENDING_PER_GID;
+}
 
-    struct conn *conn = conn_create(proxy, in->own_gid, in->peer_gid);
+static struct cm_conn *
+handle_peer_request(struct cm_table *table, const struct port_msg_cm *in,
+                    const struct cm_msg *req)
+{
+    struct cm_proxy *proxy = proxy_cast(table);
+    enum cm_reason reason = CM_REJ_NO_RESOURCES;
+    struct conn *conn = NULL;
+
+    if (!is_ip_service(in->service)) {
+        reason = CM_REJ_INVALID_SERVICE_ID;
+    } else if (req->qp_type != CM_QPT_RC && req->qp_type != CM_QPT_UD) {
+        reason = CM_REJ_INVALID_TRANSPORT;
+    } else if (!has_backlog_room(proxy, in->peer_gid)) {
+        return NULL;
+    } else {
+        conn = conn_create(proxy);
+    }
     if (!conn) {
-        answer_peer(proxy, in, msg, CM_MAD_REJ_NO_RESOURCES);
-        return;
+        cm_table_refuse(table, in, req, reason, 0);
+        return NULL;
     }
-    conn->datagram = msg->qp_type == QPT_UD;
-    conn->service_id = in->service;
-    conn->tid = conn->number;
-    conn->peer_id = ntohl(msg->from);
-    memcpy(conn->peer, in->peer, sizeof conn->peer);
-    if (translate_to_guest(conn, conn->datagram ? CM_MAD_SIDR_REQ : CM_MAD_REQ,
-                           msg)) {
-        conn_enter(conn, CONN_PEER_REQ);
-        tell_peer(conn, CM_MSG_KEEP);
-        repeat_to_guest(conn);
-    } else {
-        conn_enter(conn, CONN_CLOSED);
-        reject_peer(conn, CM_MAD_REJ_UNSUPPORTED, NULL);
-    }
+    cm_conn_admit(table, &conn->cm, cm_table_new_number(table), in, req);
+    conn->tid = conn->cm.number;
+    list_push_back(&proxy->pending, &conn->pending_node);
+    translate_to_guest(conn, conn->cm.datagram ? CM_MAD_SIDR_REQ : CM_MAD_REQ);
+    return &conn->cm;
 }
 
 static void
-handle_peer_rep(struct conn *conn, const struct cm_msg *msg)
+handle_peer_dreq(struct conn *conn, enum cm_state was)
 {
-    if (conn->state == CONN_ESTABLISHED && conn->active) {
-        tell_peer(conn, CM_MSG_RTU);
-    } else if (conn->state != CONN_GUEST_REQ) {
-        return;
-    } else if (translate_to_guest(conn, conn->datagram ? CM_MAD_SIDR_REP
-                                                       : CM_MAD_REP, msg)) {
-        conn_enter(conn, conn->datagram ? CONN_CLOSED : CONN_PEER_REP);
-        repeat_to_guest(conn);
-    } else {
-        reject_peer(conn, CM_MAD_REJ_UNSUPPORTED, NULL);
-        reject_guest(conn, CM_MAD_REJ_UNSUPPORTED, NULL);
-    }
-}
-
-/* The peer has accepted the guest's REP, if one is unanswered.  KEEP and DREQ
- * imply that as well as RTU says it. */
-static void
-establish(struct conn *conn)
-{
-    if (conn->state == CONN_GUEST_REP) {
-        conn_enter(conn, CONN_ESTABLISHED);
+    cm_conn_finish(&conn->cm, 0);
+    if (was == CM_REP_SENT) {
         tell_guest(conn, CM_MAD_RTU);
     }
-}
-
-static void
-handle_peer_dreq(struct conn *conn)
-{
-    tell_peer(conn, CM_MSG_DREP);
-    establish(conn);
-    if (conn->state == CONN_PEER_REP) {
+    if (was == CM_REP_SENT || was == CM_REP_RECEIVED) {
         disconnect_guest(conn);
     } else {
-        end_guest(conn, CM_MAD_REJ_CONSUMER, NULL);
+        end_guest(conn, was, CM_REJ_CONSUMER, NULL);
     }
 }
 
-/* The agent has returned 'msg' of 'conn' with 'error'. */
 static void
-handle_failure(struct conn *conn, const struct cm_msg *msg, uint32_t error)
+handle_peer_event(struct cm_conn *cm, const struct cm_event *event)
 {
-    if (error == ENOBUFS
-        || (msg->kind == CM_MSG_REQ && conn->state != CONN_GUEST_REQ)) {
-        return;
-    } else if (error == ECONNREFUSED) {
-        end_guest(conn, conn_knows_peer(conn) ? CM_MAD_REJ_CONSUMER
-                                              : CM_MAD_REJ_INVALID_SERVICE_ID,
-                  NULL);
-    } else if (!conn_knows_peer(conn) || conn->state == CONN_GUEST_DREQ
-               || ++conn->n_failed >= MAX_FAILED) {
-        end_guest(conn, CM_MAD_REJ_INVALID_GID, NULL);
-    }
-}
+    struct conn *conn = conn_cast(cm);
 
-/* Returns true if the sender of 'msg', which came in 'in', is the peer of
- * 'conn'.  The first session that answers a request becomes its peer. */
-static bool
-admit_peer(struct conn *conn, const struct port_msg_cm *in,
-           const struct cm_msg *msg)
-{
-    if (conn->state == CONN_GUEST_REQ && !conn_knows_peer(conn)
-        && (msg->kind == CM_MSG_KEEP || msg->kind == CM_MSG_REP
-            || msg->kind == CM_MSG_REJ)) {
-        memcpy(conn->peer, in->peer, sizeof conn->peer);
-        conn->peer_id = ntohl(msg->from);
+    switch (event->kind) {
+    case CM_EVENT_WAIT:
+        if (!cm->datagram) {
+            tell_guest(conn, CM_MAD_MRA);
+        }
+        break;
+    case CM_EVENT_REPLY:
+        conn->n_silent = 0;
+        if (!translate_to_guest(conn, cm->datagram ? CM_MAD_SIDR_REP
+                                                   : CM_MAD_REP)) {
+            reject_guest(conn, event->was, CM_REJ_UNSUPPORTED, NULL);
+        }
+        break;
+    case CM_EVENT_ESTABLISHED:
+        tell_guest(conn, CM_MAD_RTU);
+        break;
+    case CM_EVENT_DREQ:
+        handle_peer_dreq(conn, event->was);
+        break;
+    case CM_EVENT_REJECTED:
+        end_guest(conn, event->was, event->rej->reason, event->rej);
+        break;
+    case CM_EVENT_UNREACHABLE:
+        end_guest(conn, event->was,
+                  event->error != ECONNREFUSED ? CM_REJ_INVALID_GID
+                  : cm->peer_number ? CM_REJ_CONSUMER
+                  : CM_REJ_INVALID_SERVICE_ID, NULL);
+        break;
+    case CM_EVENT_DISCONNECTED:
+    case CM_EVENT_GONE:
+        end_guest(conn, event->was, CM_REJ_CONSUMER, NULL);
+        break;
     }
-    return same(conn->peer, in->peer) && conn->peer_id == ntohl(msg->from);
 }
 
 /* Handles 'in', which the agent has delivered or returned. */
 void
 cm_proxy_from_peer(struct cm_proxy *proxy, const struct port_msg_cm *in)
 {
-    struct cm_msg msg;
-
-    if (in->hdr.flags & PORT_CM_GONE) {
-        FOR_EACH_CONN (conn, proxy) {
-            if (same(conn->peer, in->peer)
-                && same(conn->peer_gid, in->peer_gid)) {
-                end_guest(conn, CM_MAD_REJ_CONSUMER, NULL);
-            }
-        }
-        return;
-    }
-    memcpy(&msg, in->data, sizeof msg);
-    if (!cm_msg_check(&msg, in->size)) {
-        return;
-    } else if (msg.kind == CM_MSG_REQ && !in->error) {
-        handle_peer_req(proxy, in, &msg);
-        return;
-    }
-
-    struct conn *conn = conn_find(proxy, ntohl(in->error ? msg.from : msg.to));
-    bool live = conn && conn->state != CONN_CLOSED
-                && conn->state != CONN_PEER_DREQ
-                && conn_joins(conn, in->own_gid, in->peer_gid);
-    if (in->error) {
-        /* The answer to a stranger bears the number that the stranger chose,
-         * so its return must not count for that connection. */
-        if (live && (msg.kind == CM_MSG_REQ || same(conn->peer, in->peer))) {
-            handle_failure(conn, &msg, in->error);
-        }
-        return;
-    } else if (!live || !admit_peer(conn, in, &msg)) {
-        if (msg.kind != CM_MSG_REJ && msg.kind != CM_MSG_DREP) {
-            answer_peer(proxy, in, &msg, CM_MAD_REJ_CONSUMER);
-        }
-        return;
-    }
-
-    conn->n_failed = 0;
-    if (msg.kind == CM_MSG_REP) {
-        handle_peer_rep(conn, &msg);
-    } else if (msg.kind == CM_MSG_REJ) {
-        bool silent = port_cm_is_native(in->peer) && msg.error;
-
-        end_guest(conn, silent ? CM_MAD_REJ_INVALID_GID : msg.reason, &msg);
-    } else if (msg.kind == CM_MSG_DREQ) {
-        handle_peer_dreq(conn);
-    } else if (msg.kind == CM_MSG_DREP) {
-        if (conn->state == CONN_GUEST_DREQ) {
-            finish_disconnect(conn);
-        }
-    } else if (conn->state != CONN_GUEST_REQ) {
-        establish(conn);
-    } else if (msg.kind == CM_MSG_KEEP && !conn->datagram) {
-        tell_guest(conn, CM_MAD_MRA);
-    }
+    cm_table_receive(&proxy->table, in);
 }
 
 /* Time. */
 
-/* Ends 'conn' if it has waited too long, which may destroy it.  Otherwise
- * repeats its unanswered message, once that is a whole tick old. */
+/* Ends 'conn' if the guest has been silent for too long, or destroys it after
+ * its end.  Otherwise repeats what is unanswered, once that is a whole tick
+ * old. */
 static void
 conn_tick(struct conn *conn)
 {
-    bool due = ++conn->n_ticks > 1;
+    struct cm_conn *cm = &conn->cm;
+    enum cm_state was = cm->state;
+    bool asked = was == CM_REQ_RECEIVED || was == CM_REP_RECEIVED;
 
-    conn->n_silent++;
-    switch (conn->state) {
-    case CONN_GUEST_REQ:
-    case CONN_GUEST_REP:
-        if (!conn_knows_peer(conn) && conn->n_ticks > ANSWER_TICKS) {
-            reject_guest(conn, CM_MAD_REJ_INVALID_GID, NULL);
-        } else if (conn->n_silent > ABANDONED_TICKS) {
-            reject_peer(conn, CM_MAD_REJ_TIMEOUT, NULL);
-            reject_guest(conn, CM_MAD_REJ_TIMEOUT, NULL);
-        } else if (due) {
-            send_msg(conn, conn->msg);
-        }
-        break;
-    case CONN_PEER_REQ:
-    case CONN_PEER_REP:
-        if (conn->n_silent > ANSWER_TICKS) {
-            reject_peer(conn, CM_MAD_REJ_TIMEOUT, NULL);
-            reject_guest(conn, CM_MAD_REJ_TIMEOUT, NULL);
-        } else if (due) {
-            repeat_to_guest(conn);
-        }
-        break;
-    case CONN_ESTABLISHED:
-        if (conn->n_ticks % KEEP_TICKS == 0) {
-            tell_peer(conn, CM_MSG_KEEP);
-        }
-        break;
-    case CONN_GUEST_DREQ:
-        if (conn->n_ticks > DREQ_TICKS) {
-            finish_disconnect(conn);
-        } else if (due) {
-            send_msg(conn, conn->msg);
-        }
-        break;
-    case CONN_PEER_DREQ:
-        if (conn->n_ticks > ANSWER_TICKS) {
-            conn_enter(conn, CONN_CLOSED);
-        } else if (due) {
-            repeat_to_guest(conn);
-        }
-        break;
-    case CONN_CLOSED:
-        if (conn->n_ticks > CLOSED_TICKS) {
-            conn_destroy(conn);
-        }
-        break;
+    if (cm_is_connecting(was)
+        && ++conn->n_silent > (asked ? ANSWER_TICKS : ABANDONED_TICKS)) {
+        reject_peer(conn, CM_REJ_TIMEOUT, NULL);
+        reject_guest(conn, was, CM_REJ_TIMEOUT, NULL);
+        return;
+    }
+    cm_conn_tick(cm);
+    if (conn->owes_drep && cm->n_ticks > ANSWER_TICKS) {
+        await_drep(conn, false);
+    } else if ((asked || conn->owes_drep) && cm->n_ticks > 1) {
+        repeat_to_guest(conn);
+    } else if (cm->state == CM_CLOSED && cm->n_ticks > CLOSED_TICKS) {
+        conn_destroy(conn);
     }
 }
 
 /* Repeats what is unanswered and ends what has expired.  To be called about
  * every 2 s while it returns true, and again after any message to a peer.
  *
- * With 'new_agent' no time has passed: the proxy repeats what the old agent
- * may have lost, and makes its connections known to the new one. */
+ * With 'new_agent' no time has passed: see cm_conn_resume(). */
 bool
 cm_proxy_again(struct cm_proxy *proxy, bool new_agent)
 {
-    FOR_EACH_CONN (conn, proxy) {
-        if (!new_agent) {
-            conn_tick(conn);
-        } else if (conn->state == CONN_ESTABLISHED) {
-            tell_peer(conn, CM_MSG_KEEP);
-        } else if (conn->state == CONN_GUEST_REQ
-                   || conn->state == CONN_GUEST_REP
-                   || conn->state == CONN_GUEST_DREQ) {
-            send_msg(conn, conn->msg);
+    CM_TABLE_FOR_EACH (cm, &proxy->table) {
+        if (new_agent) {
+            cm_conn_resume(cm);
+        } else {
+            conn_tick(conn_cast(cm));
         }
     }
-    return proxy->n_conns != 0;
+    return proxy->table.n_conns != 0;
 }
 
 /* Corrects '*rtr', with which the guest takes its QP 'qpn' to RTR with
@@ -982,23 +699,24 @@ cm_proxy_correct_rtr(const struct cm_proxy *proxy, uint32_t qpn,
 {
     const struct conn *newest = NULL;
 
-    FOR_EACH_CONN (conn, proxy) {
+    CM_TABLE_FOR_EACH (cm, &proxy->table) {
+        const struct conn *conn = conn_cast(cm);
         bool named = conn->guest_qpn == qpn
                      && conn->guest_psn == (rtr->rq_psn & MASK_24)
-                     && (conn->state == CONN_PEER_REP
-                         || conn->state == CONN_GUEST_REP
-                         || conn->state == CONN_ESTABLISHED);
+                     && cm->state >= CM_REP_SENT
+                     && cm->state <= CM_ESTABLISHED;
 
         /* A passive guest may go to RTR before its REP names the QP. */
-        if ((named || conn->state == CONN_PEER_REQ) && !conn->datagram
-            && conn->peer_qpn == dest_qpn && same(conn->peer_gid, peer_gid)) {
+        if ((named || cm->state == CM_REQ_RECEIVED) && !cm->datagram
+            && ntohl(cm->heard.qpn) == dest_qpn
+            && !memcmp(cm->peer_gid, peer_gid, 16)) {
             newest = conn;
         }
     }
     if (newest) {
-        rtr->rq_psn = newest->peer_psn;
-        if (newest->native_mtu) {
-            rtr->path_mtu = newest->native_mtu;
+        rtr->rq_psn = ntohl(newest->cm.heard.psn);
+        if (port_cm_is_native(newest->cm.peer)) {
+            rtr->path_mtu = peer_mtu(newest);
         }
     }
 }
@@ -1009,12 +727,17 @@ cm_proxy_correct_rtr(const struct cm_proxy *proxy, uint32_t qpn,
 struct cm_proxy *
 cm_proxy_create(const struct cm_proxy_ops *ops, void *aux)
 {
+    static const struct cm_ops cm_ops = { .send = send_to_peer,
+                                          .request = handle_peer_request,
+                                          .event = handle_peer_event,
+                                          .repeat_ticks = 1 };
     struct cm_proxy *proxy = calloc(1, sizeof *proxy);
 
     if (proxy) {
         proxy->ops = ops;
         proxy->aux = aux;
-        list_init(&proxy->conns);
+        cm_table_init(&proxy->table, &cm_ops);
+        list_init(&proxy->pending);
     }
     return proxy;
 }
@@ -1023,15 +746,14 @@ cm_proxy_create(const struct cm_proxy_ops *ops, void *aux)
 void
 cm_proxy_reset(struct cm_proxy *proxy)
 {
-    FOR_EACH_CONN (conn, proxy) {
-        if (conn->state == CONN_ESTABLISHED || conn->state == CONN_GUEST_REP
-            || conn->state == CONN_GUEST_DREQ) {
-            tell_peer(conn, CM_MSG_DREQ);
-        } else if (conn->state != CONN_PEER_DREQ
-                   && conn->state != CONN_CLOSED) {
-            reject_peer(conn, CM_MAD_REJ_CONSUMER, NULL);
+    CM_TABLE_FOR_EACH (cm, &proxy->table) {
+        if (cm->state == CM_ESTABLISHED || cm->state == CM_REP_SENT
+            || cm->state == CM_DREQ_SENT) {
+            cm_conn_disconnect(cm);
+        } else if (cm->state != CM_CLOSED) {
+            reject_peer(conn_cast(cm), CM_REJ_CONSUMER, NULL);
         }
-        conn_destroy(conn);
+        conn_destroy(conn_cast(cm));
     }
 }
 
@@ -1041,8 +763,8 @@ void
 cm_proxy_destroy(struct cm_proxy *proxy)
 {
     if (proxy) {
-        FOR_EACH_CONN (conn, proxy) {
-            conn_destroy(conn);
+        CM_TABLE_FOR_EACH (cm, &proxy->table) {
+            conn_destroy(conn_cast(cm));
         }
         free(proxy);
     }

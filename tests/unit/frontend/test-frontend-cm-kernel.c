@@ -135,7 +135,7 @@ send_request(uint8_t qp_type, struct cm_msg req)
     req.version = CM_MSG_VERSION;
     req.kind = CM_MSG_REQ;
     req.from = htonl(PEER_NUMBER);
-    req.psn = ++psn;
+    req.psn = htonl(++psn);
     in.service = RDMA_PS_IB << 16 | 7000;
     memcpy(in.data, &req, sizeof req);
     fake_cm_say(fake_cm.device, &in);

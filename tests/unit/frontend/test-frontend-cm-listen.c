@@ -67,7 +67,7 @@ ask_from(const char *from, const char *ip)
     struct cm_msg msg;
 
     memcpy(&msg, in.data, sizeof msg);
-    msg.psn = ++psn;
+    msg.psn = htonl(++psn);
     memcpy(in.data, &msg, sizeof msg);
     in.service = SERVICE;
     CU_ASSERT_EQUAL(inet_pton(AF_INET6, ip, in.own_gid), 1);

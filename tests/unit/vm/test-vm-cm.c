@@ -355,7 +355,7 @@ test_cm_passive(void)
     CU_ASSERT(body[39] == 9 && body[43] == (20 << 3 | 1));
     CU_ASSERT(body[47] == (20 << 3 | 7) && get(48, 4) == 0xffff33f8);
     CU_ASSERT(!memcmp(body + 56, peer, 16) && !memcmp(body + 72, own, 16));
-    CU_ASSERT(body[92] == 0x20 && body[93] > 1 && body[95] == 14 << 3);
+    CU_ASSERT(body[92] == 0x20 && body[93] > 1 && body[95] == 19 << 3);
     CU_ASSERT(get(140, 4) == (0x40 << 16 | 50000));
     CU_ASSERT(!memcmp(body + 144, ips, 32) && !memcmp(body + 176, "hi", 3));
     uint32_t sq_psn = get(44, 3);
