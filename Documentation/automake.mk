@@ -9,6 +9,7 @@ rst_pages = \
 	Documentation/ref/ovs-pvrdmad.8 \
 	Documentation/ref/ovs-vswitchd-pvrdma.8 \
 	Documentation/ref/pvrdma-bench.1 \
+	Documentation/ref/pvrdma-demo.1 \
 	Documentation/ref/pvrdma-cluster.8 \
 	Documentation/ref/pvrdma-ctl.8 \
 	Documentation/ref/pvrdma-run.1 \

@@ -88,12 +88,14 @@ systemd-sysusers %{_sysusersdir}/ovs-pvrdma.conf || :
 %{_bindir}/pvrdma-bench
 %{_bindir}/pvrdma-cluster
 %{_bindir}/pvrdma-ctl
+%{_bindir}/pvrdma-demo
 %{_bindir}/pvrdma-sandbox
 %{_bindir}/pvrdma-vm
 %{_datadir}/bash-completion/completions/pvrdma-ctl
 %{_datadir}/ovs-pvrdma
 %{_libexecdir}/ovs-pvrdma
 %{_mandir}/man1/pvrdma-bench.1*
+%{_mandir}/man1/pvrdma-demo.1*
 %{_mandir}/man1/pvrdma-sandbox.1*
 %{_mandir}/man5/pvrdma.5*
 %{_mandir}/man8/ovs-pvrdma-cm.8*

@@ -58,6 +58,7 @@ TESTSUITE_HELPERS = \
 	tests/support/pair.sh \
 	tests/support/port_client.py \
 	tests/support/sealed.h \
+	tests/support/runner.py \
 	tests/support/verbs_peer.py \
 	tests/system/agent/agent-abuse.py \
 	tests/system/agent/agent-client.py \
@@ -105,7 +106,6 @@ GUESTS = \
 	tests/guests/changes.py \
 	tests/guests/hardware.py \
 	tests/guests/host.py \
-	tests/guests/image.py \
 	tests/guests/init \
 	tests/guests/inside.py \
 	tests/guests/logs.py \

@@ -110,10 +110,12 @@ utilities_pvrdma_ctl_LDADD = libpvrdma-idl.la libpvrdma-settings.la \
 bin_SCRIPTS += \
 	utilities/pvrdma-bench \
 	utilities/pvrdma-cluster \
+	utilities/pvrdma-demo \
 	utilities/pvrdma-sandbox
 CLEANFILES += \
 	utilities/pvrdma-bench \
 	utilities/pvrdma-cluster \
+	utilities/pvrdma-demo \
 	utilities/pvrdma-sandbox
 EXTRA_DIST += \
 	utilities/demo/demo-hosts.sh \
@@ -121,18 +123,23 @@ EXTRA_DIST += \
 	utilities/pvrdma-ctl-completion.bash \
 	utilities/pvrdma-bench.in \
 	utilities/pvrdma-cluster.in \
+	utilities/pvrdma-demo.in \
 	utilities/pvrdma-sandbox.in
 
-# The demo with virtual machines; tests/vms uses its parts.
-EXTRA_DIST += \
-	utilities/demo/cache.py \
-	utilities/demo/guest.py \
-	utilities/demo/image.py \
-	utilities/demo/init \
-	utilities/demo/lan.py \
-	utilities/demo/switch.py \
-	utilities/demo/vms.py \
-	utilities/demo/workloads.py
+# What boots machines, for pvrdma-demo and the tests.
+machinesdir = $(pkgdatadir)/machines
+dist_machines_DATA = \
+	utilities/machines/__init__.py \
+	utilities/machines/cache.py \
+	utilities/machines/demo.py \
+	utilities/machines/guest.py \
+	utilities/machines/image.py \
+	utilities/machines/lan.py \
+	utilities/machines/qemu.py \
+	utilities/machines/shell.py \
+	utilities/machines/switch.py \
+	utilities/machines/workloads.py
+dist_machines_SCRIPTS = utilities/machines/init
 
 # The parts of pvrdma-sandbox.
 sandboxdir = $(pkgdatadir)/sandbox
@@ -176,8 +183,10 @@ PV_SUBST = sed \
 	-e 's,@OVSBUILDDIR[@],$(OVSBUILDDIR),g'
 utilities/pvrdma-bench: utilities/pvrdma-bench.in Makefile
 utilities/pvrdma-cluster: utilities/pvrdma-cluster.in Makefile
+utilities/pvrdma-demo: utilities/pvrdma-demo.in Makefile
 utilities/pvrdma-sandbox: utilities/pvrdma-sandbox.in Makefile
-utilities/pvrdma-bench utilities/pvrdma-cluster utilities/pvrdma-sandbox:
+utilities/pvrdma-bench utilities/pvrdma-cluster utilities/pvrdma-demo \
+utilities/pvrdma-sandbox:
 	$(AM_V_GEN)$(MKDIR_P) utilities && rm -f $@ $@.tmp && \
 	$(PV_SUBST) $(srcdir)/$@.in > $@.tmp && chmod a+x $@.tmp && \
 	mv $@.tmp $@

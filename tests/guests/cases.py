@@ -5,54 +5,17 @@ import datetime
 import re
 import secrets
 
-from machine import BOOT_S, Failure
-
-ALL = []
-
-# When a test runs, other than if it is named.
-ALWAYS, LONG, BENCHMARK = 'always', 'with --all', 'with --benchmarks'
+import runner
+from machine import BOOT_S
+from runner import want
 
 # The time limit of daemons that serve a whole run.
 RUN_S = 4 * 3600
 
 
-class Case:
-    def __init__(self, function, name, title, n_machines, when, after,
-                 memory_mb):
-        self.function = function
-        self.name = name
-        self.title = title
-        self.n_machines = n_machines
-        self.when = when
-        self.after = after
-        self.memory_mb = memory_mb
-
-
-def case(name, title, n_machines, when=ALWAYS, after=None, memory_mb=512,
-         before=None):
-    """Makes a test of the function that follows.  It goes on with what the one
-    called 'after' left.  It is the last so far, or precedes 'before'."""
-    def add(function):
-        names = [one.name for one in ALL]
-        ALL.insert(names.index(before) if before else len(ALL),
-                   Case(function, name, title, n_machines, when, after,
-                        memory_mb))
-        return function
-    return add
-
-
-def choose(names):
-    """Returns those of these names, with all that they come after."""
-    names = set(names)
-    for one in reversed(ALL):
-        if one.name in names:
-            names.add(one.after)
-    return [one for one in ALL if one.name in names]
-
-
-def want(condition, text):
-    if not condition:
-        raise Failure(text)
+def case(name, title, n_machines, memory_mb=512, **options):
+    return runner.case(name, title, n_machines=n_machines, memory_mb=memory_mb,
+                       **options)
 
 
 def want_in(word, text):

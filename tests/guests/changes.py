@@ -6,19 +6,13 @@ Their programs are those of the black-box tests: tests/programs/verbs-peer.c.
 """
 import contextlib
 import json
-import os
 import re
-import sys
 import time
 
-from cases import (LONG, add_uplink, case, on_host, resources,
-                   start_hosts, trace, wait_verdict, want, want_in)
-
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
-                                os.pardir, 'support'))
-# pylint: disable=wrong-import-position
-from verbs_peer import (                                # noqa: E402
-    Mix, connect, parse, talk, talk_alike)
+from cases import (add_uplink, case, on_host, resources, start_hosts, trace,
+                   wait_verdict, want, want_in)
+from runner import LONG
+from verbs_peer import Mix, connect, parse, talk, talk_alike
 
 
 class Remote:

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """tests/hardware/run, as the owner of a device runs it."""
-from cases import LONG, case, want, want_in
+from cases import case, want, want_in
+from runner import LONG
 
 SECOND_ADDRESS = '10.2.0.91'
 STATE = ('ip -o address show dev eth0 | cut -d/ -f1; rdma resource show qp | '

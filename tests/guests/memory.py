@@ -4,7 +4,8 @@
 
 The library uses other means before Linux 6.11, so run this with --kernel 6.1
 as well."""
-from cases import LONG, case
+from cases import case
+from runner import LONG
 
 FREED = 'lost kept unsent churn'
 TRACES = 'lazy-free released replaced yield pid-namespace threads'

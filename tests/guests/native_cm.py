@@ -10,8 +10,8 @@ import itertools
 import re
 import secrets
 
-from cases import (BENCHMARK, LONG, case, on_host, packets, resources, want,
-                   want_in)
+from cases import case, on_host, packets, resources, want, want_in
+from runner import BENCHMARK, LONG
 
 IP = '10.2.0.104'           # Of port m1p4, on m1's Ethernet device.
 NEIGHBOUR_IP = '10.2.0.105'  # Of port m1p5, which is not in native mode.

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Tests with a machine that knows nothing of us: plain verbs on rdma_rxe."""
-from cases import (LONG, add_uplink, case, make_rxe, on_host, packets,
-                   resources, start_host, talk, wait_verdict, want, want_in)
+from cases import (add_uplink, case, make_rxe, on_host, packets, resources,
+                   start_host, talk, wait_verdict, want, want_in)
+from runner import LONG
 
 # What m1p3 is called, on the wire too: an address of m1's Ethernet device.
 NATIVE_IP = '10.2.0.101'

@@ -3,14 +3,14 @@
 """From a stock guest to a storage array, with nothing played: the guest runs
 inside m1, whose uplink is rdma_rxe, and m3 is the kernel's NVMe target."""
 import contextlib
-import os
 import time
 
 import nested_vm
 import nvmet
-from cases import LONG, case, on_host, packets, resources, want, want_in
+from cases import case, on_host, packets, resources, want, want_in
+from runner import LONG
 from changes import prepare
-from machine import Failure
+from machines import Failure, image
 
 PORT = 'm1vm'
 ADDRESS = '10.2.0.120'
@@ -116,11 +116,12 @@ def use_disk(bed, vm):
       when=LONG, memory_mb=1024, before='third')
 def test_nested(bed):
     host = bed.machines[0]
-    image = nested_vm.find_image(bed)
-    saved = os.path.join(bed.dir, 'guest.saved')
-    if not os.path.exists(saved):
-        nested_vm.save_guest(image, ['nvme_rdma'], saved)
-    vm = nested_vm.NestedVm(host, PORT, image, saved)
+    what = image.for_guests()
+    what.kvm = False
+    saved = bed.directory / 'guest.saved'
+    if not saved.exists():
+        nested_vm.save_guest(what, ['nvme_rdma'], saved)
+    vm = nested_vm.NestedVm(host, PORT, what, saved)
     with native_port(bed):
         try:
             vm.start()

@@ -7,16 +7,11 @@ the RDMA device, loads its modules and is saved.  The QEMU inside resumes it
 with the device plugged in, which the guest finds by a rescan of its PCI bus.
 Its clock counts instructions, so its timers do not expire while it computes.
 """
-import importlib.util
-import json
-import os
 import shlex
-import socket
-import subprocess
-import sys
 
 from cases import on_host, want
-from machine import Failure, die_with_parent
+from machines import wait_for
+from machines.shell import Shell
 
 MEMORY = '192M'
 STEP_S = 1800                   # For anything that the guest does.
@@ -26,68 +21,21 @@ DIR = '/run/nested'             # Inside the booted machine.
 MACHINE = ['-icount', 'shift=1', '-m', MEMORY]
 
 
-def find_image(bed):
-    """Returns the image of utilities/demo, whose module has the same name as
-    that of the booted machines."""
-    demo = os.path.join(bed.source, 'utilities/demo')
-    sys.path.append(demo)
-    spec = importlib.util.spec_from_file_location('guest_image',
-                                                  demo + '/image.py')
-    module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    try:
-        image = module.find()
-    except (module.Unavailable, module.Failure) as reason:
-        raise Failure('no guest: %s' % reason) from None
-    image.kvm = False
-    return image
-
-
-def read_until(lines, is_last):
-    """Returns the first of 'lines' for which 'is_last' holds."""
-    try:
-        return next(filter(is_last, lines))
-    except (OSError, StopIteration):
-        raise Failure('the guest did not boot') from None
-
-
 def save_guest(image, modules, path):
     """Boots the guest, loads 'modules', and saves it as 'path'."""
-    pairs = [socket.socketpair() for _ in range(2)]
-    fds = [theirs.fileno() for _, theirs in pairs]
-    command = image.command('rdma_ip=none lan_ip=none') + MACHINE + [
+    guest = Shell(path.stem, path.parent)
+    guest.boot(image.command('rdma_ip=none lan_ip=none') + MACHINE + [
         '-machine', 'memory-backend=pvrdma-ram', '-object',
-        'memory-backend-memfd,id=pvrdma-ram,share=on,size=' + MEMORY,
-        '-chardev', 'socket,id=shell,fd=%d' % fds[0],
-        '-chardev', 'socket,id=qmp,fd=%d' % fds[1], '-qmp', 'chardev:qmp',
-        '-serial', 'file:%s.console' % path, '-serial', 'chardev:shell']
-    qemu = subprocess.Popen(command, stdin=subprocess.DEVNULL, pass_fds=fds,
-                            preexec_fn=die_with_parent)
+        'memory-backend-memfd,id=pvrdma-ram,share=on,size=' + MEMORY])
     try:
-        for ours, theirs in pairs:
-            ours.settimeout(STEP_S)
-            theirs.close()
-        shell, qmp = (ours.makefile('rw', errors='replace')
-                      for ours, _ in pairs)
-        read_until(shell, lambda line: '@@ booted' in line)
-        print('modprobe -a', *modules, file=shell, flush=True)
-        status = read_until(shell, lambda line: line.startswith('@@ '))
-        want(status == '@@ 0\n', 'the guest lacks one of %s' % (modules,))
-        events = [{'capability': 'events', 'state': True}]
-        for name, arguments in (
-                ('qmp_capabilities', {}),
-                ('migrate-set-capabilities', {'capabilities': events}),
-                ('migrate', {'uri': 'file:' + path})):
-            print(json.dumps({'execute': name, 'arguments': arguments}),
-                  file=qmp, flush=True)
-        end = read_until(qmp, lambda line: any(
-            word in line for word in ('"completed"', '"failed"', '"error"')))
-        want('"completed"' in end, 'the guest was not saved: ' + end)
+        guest.wait_booted()
+        guest.run('modprobe -a ' + ' '.join(modules))
+        answer = guest.qmp('migrate', uri='file:%s' % path)
+        want('return' in answer, 'the guest is not saved: %s' % answer)
+        wait_for('the guest to be saved', lambda: guest.qmp(
+            'query-migrate')['return']['status'] == 'completed')
     finally:
-        qemu.kill()
-        qemu.wait()
-        for ours, _ in pairs:
-            ours.close()
+        guest.kill_qemu()
 
 
 class NestedVm:
@@ -112,7 +60,7 @@ class NestedVm:
             self.image.command() + MACHINE
             + ['-serial', 'file:%s/console' % DIR,
                '-serial', 'pipe:%s/shell' % DIR,
-               '-incoming', 'file:' + self.path]) + ' ' + arguments)
+               '-incoming', 'file:%s' % self.path]) + ' ' + arguments)
 
     def spawn(self, name, command):
         self.host.run(on_host('{{ {0} >{1}/{2} 2>&1 & echo $! >{1}/{2}.pid; }}'

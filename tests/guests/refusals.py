@@ -5,7 +5,8 @@ pairs, its GID.  Traffic takes tcp, and operators see why."""
 import re
 import time
 
-from cases import LONG, case, on_host, packets, trace, want, want_in
+from cases import case, on_host, packets, trace, want, want_in
+from runner import LONG
 from changes import (Remote, connect, prepare, talk, wait_path,
                      want_none_left)
 from verbs_peer import Stream

@@ -9,7 +9,8 @@ share is larger they do say, since both kinds take turns.
 import re
 import statistics
 
-from cases import BENCHMARK, LONG, case, make_rxe, on_host, packets, want
+from cases import case, make_rxe, on_host, packets, want
+from runner import BENCHMARK, LONG
 from changes import prepare
 
 ROUNDS = 5

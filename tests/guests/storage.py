@@ -11,7 +11,8 @@ import struct
 import time
 
 import nvmet
-from cases import BENCHMARK, LONG, case, on_host, packets, want, want_in
+from cases import case, on_host, packets, want, want_in
+from runner import BENCHMARK, LONG
 from changes import TESTS, WATCH, prepare
 from played import DISK_SIZE, Played
 

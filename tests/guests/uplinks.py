@@ -7,7 +7,8 @@ import datetime
 import re
 import time
 
-from cases import LONG, case, on_host, want
+from cases import case, on_host, want
+from runner import LONG
 from changes import (QP_SIZE, Mix, Remote, connect, prepare, talk, wait_path,
                      want_none_left)
 from verbs_peer import Stream

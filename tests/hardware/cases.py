@@ -9,7 +9,9 @@ import re
 import subprocess
 
 import verbs_peer
-from ends import Failure, OnPort, Plain, run_pair, wait_for
+from ends import OnPort, Plain, run_pair
+from machines import Failure, wait_for
+from runner import Skip
 from sandbox import ADDRESSES, NATIVE_PORT, Sandbox
 from vms import PlayedVm
 
@@ -23,10 +25,6 @@ VERBS = ('data/', 'order/', 'rd/test_read_sizes', 'rd/test_read_into_pieces',
          'limits/test_limits_key_of_another_namespace',
          'access/test_dereg_in_use_by_peer')
 VERBS_S = 300
-
-
-class Skip(Exception):
-    """A case cannot run here, for this reason."""
 
 
 class Bed:

@@ -10,7 +10,8 @@ import re
 import signal
 import subprocess
 import tempfile
-import time
+
+from machines import Failure, wait_for
 
 SECONDS = 60
 PORT = 18750                    # Of TCP or rdma_cm, where servers listen.
@@ -31,18 +32,6 @@ PROGRAMS = {
     'rping': ('rping -p {port} -C 10 -S 4096 -V -v', 'rdma-ping-9:'),
 }
 COMPLAINTS = 'invalid data|data mismatch'
-
-
-class Failure(Exception):
-    """A case went wrong."""
-
-
-def wait_for(what, condition):
-    deadline = time.monotonic() + SECONDS
-    while not condition():
-        if time.monotonic() > deadline:
-            raise Failure('no %s after %d s' % (what, SECONDS))
-        time.sleep(0.05)
 
 
 def listens_by_tcp():

@@ -8,7 +8,8 @@ has the device's GIDs.  Nothing outside the sandbox's directory is changed.
 import os
 import subprocess
 
-from ends import SECONDS, Failure, wait_for
+from ends import SECONDS
+from machines import Failure, wait_for
 
 # Ports in native mode have an address of the device.  These are only names
 # between the two ports, and are on no wire.

@@ -7,7 +7,8 @@ import re
 import select
 import subprocess
 
-from ends import SECONDS, Failure, wait_for
+from ends import SECONDS
+from machines import Failure, wait_for
 
 
 class PlayedVm:

@@ -8,6 +8,8 @@ import shutil
 import subprocess
 import zlib
 
+from runner import Failure, Skip
+
 FIRST = '62e2614c3b0181646393fd3eeaaf47d2bb61a7a9'
 SECOND = 'c10a58200e663e0cfb4336ea7b3b3c1a37060a1c'
 
@@ -28,14 +30,6 @@ shift 5
 echo 'generated: $(BUILT_SOURCES)' | make -f Makefile -f - generated
 make -j"$jobs" "$@"
 '''
-
-
-class Skip(Exception):
-    """The release cannot be built on this machine or from this tree."""
-
-
-class Failure(Exception):
-    """The build of the release failed."""
 
 
 def make_variable(build, name):

@@ -19,7 +19,7 @@ import time
 
 sys.dont_write_bytecode = True
 from port_client import (   # noqa: E402
-    BOUND, DISCONNECT, Endpoint, Place, packet)
+    BOUND, DISCONNECT, Endpoint, Place, packet, wait_for)
 from verbs_peer import (    # noqa: E402
     RETRY_EXC, SUCCESS, Mix, Peer, Stream, connect, talk)
 
@@ -51,13 +51,6 @@ def limit_descriptors(pid, n):
 
 def peer(port):
     return Peer(port, ["on", port[:2], "pvrdma-run", "--port", port, "--"])
-
-
-def wait_for(what, condition, seconds=60):
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, "waited in vain for " + what
-        time.sleep(0.05)
 
 
 def pid_of(host, daemon):

@@ -8,43 +8,25 @@
 A test asks for the guests that it needs.  A guest that runs with the requested
 settings is reused, so tests leave a guest as they found it, or stop it.
 """
-import collections
 import contextlib
 import os
 import re
 import select
 import signal
+import tempfile
 from pathlib import Path
 
-from cache import Failure
-from guest import Guest
-from switch import TIMEOUT_S, Port, spawn
+import runner
+from machines import TIMEOUT_S, Failure, image, spawn, switch
+from machines.guest import Guest, Site
+from machines.switch import Port
+from runner import LONG, Skip, want
 
 SANDBOX = ('--hosts', '2', '--ports', 'p1,p2,p3')
 GUEST_PORTS = {'a': Port('h1p1', 1, 'h1'), 'b': Port('h1p2', 2, 'h1'),
                'c': Port('h2p1', 3, 'h2')}
 PROCESS_PORTS = (Port('h1p3', 11, 'h1'), Port('h2p3', 12, 'h2'))
 KERNEL_TROUBLE = re.compile(r'.*(?:BUG:|WARNING:|Oops|Kernel panic).*')
-
-ALWAYS, LONG, NAMED = '', ' (with --all)', ' (only if it is named)'
-Case = collections.namedtuple('Case', 'name title when function')
-CASES = []
-
-
-class Skip(Exception):
-    """The reason why one test cannot run here."""
-
-
-def case(name, title, when=ALWAYS):
-    def register(function):
-        CASES.append(Case(name, title, when, function))
-        return function
-    return register
-
-
-def expect(condition, problem):
-    if not condition:
-        raise Failure(problem)
 
 
 def sandbox():
@@ -62,8 +44,8 @@ def end_daemon(port, name, signal_number):
     pidfd = os.pidfd_open(int((host / f'{name}.pid').read_text()))
     try:
         signal.pidfd_send_signal(pidfd, signal_number)
-        expect(select.select([pidfd], [], [], TIMEOUT_S)[0],
-               f'{name} does not end')
+        want(select.select([pidfd], [], [], TIMEOUT_S)[0],
+             f'{name} does not end')
     finally:
         os.close(pidfd)
     return host / f'{name}.start'
@@ -80,15 +62,15 @@ def expect_path(port, peer):
              for qp in port.qps()
              if qp['type'] == 'RC' and qp['state'] == 'RTS'
              and qp.get('peer_gid') == f'::ffff:{peer.ip}'}
-    expect(paths == {path_between(port, peer)},
-           f'{port.name} reaches {peer.name} by {paths}:\n{port.show()}')
+    want(paths == {path_between(port, peer)},
+         f'{port.name} reaches {peer.name} by {paths}:\n{port.show()}')
 
 
-class Bed:
+class Bed(runner.Bed):
     def __init__(self, site):
         self.site = site
+        self.directory = site.directory
         self.running = {}               # Name -> (Guest, its settings).
-        self.notes = []                 # Figures that a test reports.
         self.n_processes = 0
         for port in PROCESS_PORTS:
             port.configure()
@@ -147,8 +129,8 @@ class Bed:
         """Checks that no kernel has complained and no device has died."""
         for name, (guest, settings) in list(self.running.items()):
             trouble = KERNEL_TROUBLE.search(guest.log('console'))
-            expect(not trouble, f'kernel of {name}: {trouble and trouble[0]}')
-            expect(guest.device.poll() is None, f'the device of {name} died')
+            want(not trouble, f'kernel of {name}: {trouble and trouble[0]}')
+            want(guest.device.poll() is None, f'the device of {name} died')
             if not settings:
                 self.stop(name)
 
@@ -169,3 +151,19 @@ class Bed:
             for file in self.site.directory.glob(f'{name}.*'):
                 file.rename(kept / file.name)
         return '\n'.join(filter(None, words))
+
+    def close(self):
+        for name in list(self.running):
+            self.stop(name)
+
+
+def make_bed(options, chosen):
+    bindir = options.build / 'utilities'
+    what = image.for_guests([options.build / 'tests/verbs-peer'])
+    if not switch.is_inside():
+        switch.enter(bindir, *SANDBOX, '--log-dir',
+                     tempfile.mkdtemp(prefix='pvv', dir='/tmp'))
+    print(f'Guests run Linux {what.version}, '
+          + ('under KVM.' if what.kvm else 'emulated.'), flush=True)
+    chosen.sort(key=lambda case: case.when == LONG)     # For fewer boots.
+    return Bed(Site(what, bindir, Path(os.environ['OVS_LOGDIR'])))

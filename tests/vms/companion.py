@@ -7,9 +7,9 @@ import signal
 
 import programs
 import storage
-from bed import (LONG, PROCESS_PORTS, Skip, case, end_daemon, expect,
-                 need_namespaces)
-from switch import spawn
+from bed import PROCESS_PORTS, end_daemon, need_namespaces
+from machines import spawn
+from runner import LONG, Skip, case, want
 
 
 def restart_switch(bed, port, datapath):
@@ -61,8 +61,8 @@ def companion(bed):
         for guest in a, b:
             guest.wait_ready()
         b.wait_until(f'ping -c 1 -W 2 {a.port.ip}')
-        expect(a.port.mac in b.run(f'ip neigh show {a.port.ip}'),
-               'b has another MAC for a')
+        want(a.port.mac in b.run(f'ip neigh show {a.port.ip}'),
+             'b has another MAC for a')
         programs.pingpong(a, b, 'rc', '-e')
         programs.rping(a, b)
         storage.nvme(a, b)

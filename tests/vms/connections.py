@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Tests of rdma_cm beyond one successful connection over IPv4."""
-import workloads
-from bed import PROCESS_PORTS, case, expect
+from bed import PROCESS_PORTS
+from machines import wait_for, workloads
 from programs import N_PINGS, RPING, expect_pings, finish, finish_job, rping
-from switch import wait_for
+from runner import case, want
 
 LISTENS = 'rdma resource show cm_id | grep -q "LISTEN.*{}"'
 
@@ -41,8 +41,8 @@ def everywhere(bed, server, client, check):
 
 
 def expect_transfers(text):
-    expect('data transfers complete' in text and 'return status 0' in text,
-           text)
+    want('data transfers complete' in text and 'return status 0' in text,
+         text)
 
 
 @case('ucmatose', 'ucmatose: 20 connections at once')
@@ -77,7 +77,7 @@ def itself(bed):
 @case('refused', 'a request without a listener is rejected')
 def refused(bed):
     def expect_refusal(text):
-        expect('RDMA_CM_EVENT_REJECTED, error 8' in text, text)
+        want('RDMA_CM_EVENT_REJECTED, error 8' in text, text)
 
     a, b = bed.guests('ab')
     for port in b.port, *PROCESS_PORTS:
@@ -97,4 +97,4 @@ def orphan(bed):
             wait_for('pings', lambda: any(qp['tx_messages'] > 10
                                           for qp in port.qps()))
         text = job.result()[1]
-        expect('DISCONNECT EVENT' in text, text)
+        want('DISCONNECT EVENT' in text, text)

@@ -7,11 +7,10 @@ from pathlib import Path
 
 import programs
 import storage
-import workloads
-from bed import LONG, case, end_daemon, expect, expect_path, need_namespaces
-from cache import Failure, output
-from switch import TIMEOUT_S, spawn, wait_for
-from workloads import NQN, NVMET
+from bed import end_daemon, expect_path, need_namespaces
+from machines import TIMEOUT_S, Failure, output, spawn, wait_for, workloads
+from machines.workloads import NQN, NVMET
+from runner import LONG, case, want
 
 
 def restart_agent(bed, guest, traffic):
@@ -42,7 +41,7 @@ def agent(bed):
             restart_agent(bed, guest, traffic)
             traffic.finish()
             text = guest.run('dmesg')
-            expect('nvme' not in text, f'NVMe noticed:\n{text}')
+            want('nvme' not in text, f'NVMe noticed:\n{text}')
 
 
 @case('link', 'a link cut for 1 s under NVMe traffic')
@@ -69,8 +68,8 @@ def expect_reclaimed(guest, n_qps):
 
 def expect_error(job):
     status, text = job.result()
-    expect(status and 'Completion with error' in text,
-           f'the peer ended with status {status}:\n{text}')
+    want(status and 'Completion with error' in text,
+         f'the peer ended with status {status}:\n{text}')
 
 
 @case('rmmod', 'rmmod of the driver under NVMe traffic')
@@ -131,7 +130,7 @@ def term(bed):
     guest.device.terminate()
     guest.device.send_signal(signal.SIGCONT)
     guest.device.wait(TIMEOUT_S)
-    expect('return' in guest.qmp('query-status'), 'QEMU does not answer')
+    want('return' in guest.qmp('query-status'), 'QEMU does not answer')
     bed.stop('b')
 
 
@@ -149,7 +148,7 @@ def holds_ram(guest):
 def kill(bed):
     victim, peer = bed.guests('ba')
     job = programs.start_stream(victim, peer)[1]
-    expect(holds_ram(victim) is not False, 'the device has no RAM mapped')
+    want(holds_ram(victim) is not False, 'the device has no RAM mapped')
     victim.kill_qemu()
     expect_error(job)
     expect_reclaimed(victim, 0)

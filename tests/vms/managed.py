@@ -13,11 +13,10 @@ import socket
 
 import programs
 import storage
-from bed import LONG, Skip, case, expect, need_namespaces
-from cache import Failure
-from guest import Channel
-from image import KERNEL_OPTIONS
-from switch import wait_for
+from bed import need_namespaces
+from machines import Failure, wait_for
+from machines.image import KERNEL_OPTIONS
+from runner import LONG, Skip, case, want
 
 QEMU_NAMESPACE = 'http://libvirt.org/schemas/domain/qemu/1.0'
 
@@ -100,10 +99,10 @@ def managed(bed, guest, machine, *commands):
     define(domain(guest, emulator, machine))
     for command in commands:
         stored = add_device(command)
-    expect(add_device(commands[0]) == stored, 'a second run changes ' + stored)
+    want(add_device(commands[0]) == stored, 'a second run changes ' + stored)
     virsh('start', '--paused', 'guest')
     try:
-        guest.channels['shell'] = Channel(guest.path('shell'), None)
+        guest.channel('shell')
         virsh('resume', 'guest')
         yield virsh
     finally:
@@ -129,7 +128,7 @@ def libvirt(bed):
             refusal = virsh('save', 'guest', str(guest.path('saved')))
         except Failure as failure:
             refusal = str(failure)
-        expect('Migration is disabled' in refusal, refusal)
+        want('Migration is disabled' in refusal, refusal)
         storage.nvme(peer, guest)
 
 

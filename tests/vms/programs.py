@@ -3,9 +3,9 @@
 """Tests with verbs and rdma_cm programs."""
 import re
 
-import workloads
-from bed import PROCESS_PORTS, case, expect, expect_path
-from switch import TIMEOUT_S, wait_for
+from bed import PROCESS_PORTS, expect_path
+from machines import TIMEOUT_S, wait_for, workloads
+from runner import case, want
 
 CM_LISTENS = 'rdma resource show cm_id | grep -q "LISTEN.*rping"'
 N_PINGS = 20
@@ -18,7 +18,7 @@ def pingpong(server, client, kind, options=''):
     for text in workloads.run_pair(
             server, client,
             f'ibv_{kind}_pingpong -g {{gid}} -c -n 50 -r 20 {size} {options}'):
-        expect('50 iters in' in text and 'invalid data' not in text, text)
+        want('50 iters in' in text and 'invalid data' not in text, text)
 
 
 def pingpongs(pairs, kind):
@@ -31,9 +31,9 @@ def pingpongs(pairs, kind):
 def device(bed):
     for guest in bed.guests('abc'):
         text = guest.run('ibv_devinfo')
-        expect('PORT_ACTIVE' in text and '0x15ad' in text, text)
+        want('PORT_ACTIVE' in text and '0x15ad' in text, text)
         text = guest.port.show()
-        expect('vm, device version 20' in text and 'problem' not in text, text)
+        want('vm, device version 20' in text and 'problem' not in text, text)
 
 
 @case('rc', 'ibv_rc_pingpong, with and without events')
@@ -56,7 +56,7 @@ def perftest(server, client, verb):
     option = '' if verb == 'atomic' else f'-s {size}'
     text = workloads.run_pair(
         server, client, f'ib_{verb}_bw -F -x {{gid}} -n 200 {option}')[1]
-    expect(re.search(rf'^ *{size} +200 ', text, re.M), text)
+    want(re.search(rf'^ *{size} +200 ', text, re.M), text)
 
 
 @case('perftest', "perftest's send, write, read and atomic")
@@ -71,7 +71,7 @@ def events(bed):
     for server, client in bed.pairs():
         text = workloads.run_pair(
             server, client, 'ib_send_lat -F -x {gid} -e -s 64 -n 500')[1]
-        expect(re.search(r'^ *64 +500 ', text, re.M), text)
+        want(re.search(r'^ *64 +500 ', text, re.M), text)
 
 
 class Peer:
@@ -93,7 +93,7 @@ class Peer:
         line = wait_for(
             f'an answer of verbs-peer in {self.guest.name}',
             lambda: self.guest.run(f'sed -n {self.n_lines}p {self.job.file}'))
-        expect(line.startswith('ok'), f'verbs-peer: {line}')
+        want(line.startswith('ok'), f'verbs-peer: {line}')
         return dict(word.split('=') for word in line.split()[1:])
 
     def ask(self, line):
@@ -122,10 +122,10 @@ def mix(server, client):
     sent = source.ask('enough')
     received = target.ask('enough')
     held = target.ask(f'verify 0 {sent["writes"]} {size}')
-    expect(sent['wrong'] == sent['status'] == received['bad'] == '0'
-           and received['done'] == sent['sends'] and held['bad'] == '0'
-           and held['counter'] == sent['adds'] != '0',
-           f'sent {sent}, received {received}, held {held}')
+    want(sent['wrong'] == sent['status'] == received['bad'] == '0'
+         and received['done'] == sent['sends'] and held['bad'] == '0'
+         and held['counter'] == sent['adds'] != '0',
+         f'sent {sent}, received {received}, held {held}')
     source.end()
     target.end()
 
@@ -140,7 +140,7 @@ def expect_success(status, text):
     """Returns 'text', the output of a program that must have ended well.
     Debian 12's rping may close its event channel at exit while a thread is
     about to read it, with any rdma_cm; that counts as success."""
-    expect(not status or (
+    want(not status or (
         status == 255 and 'DISCONNECT EVENT' in text
         and 'rdma_get_cm_event: Bad file descriptor' in text
         and not re.search(r'rping \w+ failed', text)),
@@ -160,8 +160,8 @@ def finish_job(job):
 
 def expect_pings(text):
     """rping -V ends its loop at a mismatch, but may still exit with 0."""
-    expect(text.count('ping data: rdma-ping-') == N_PINGS
-           and 'mismatch' not in text, text[-2000:])
+    want(text.count('ping data: rdma-ping-') == N_PINGS
+         and 'mismatch' not in text, text[-2000:])
 
 
 def rping_server(guest):

@@ -5,9 +5,9 @@ import re
 
 import programs
 import storage
-from bed import LONG, case, expect
-from guest import MEMORY
-from switch import TIMEOUT_S, spawn, wait_for
+from machines import TIMEOUT_S, spawn, wait_for
+from machines.guest import MEMORY
+from runner import LONG, case, want
 
 
 def wait_logged(guest, offset, pattern):
@@ -23,9 +23,9 @@ def gid(bed):
     wait_logged(guest, offset, r'10\.0\.0\.99.*options:ip')
     wait_for('the refusal in pvrdma/show', lambda: re.search(
         r'10\.0\.0\.99.*options:ip', guest.port.show()))
-    expect(not guest.succeeds('grep -qs ffff:0a00:0063 '
-                              '/sys/class/infiniband/*/ports/1/gids/?'),
-           'the guest has the GID')
+    want(not guest.succeeds('grep -qs ffff:0a00:0063 '
+                            '/sys/class/infiniband/*/ports/1/gids/?'),
+         'the guest has the GID')
     guest.run('ip address del 10.0.0.99/32 dev eth0')
     programs.pingpong(guest, peer, 'rc', '-e')
 
@@ -34,12 +34,12 @@ def gid(bed):
 def migrate(bed):
     guest, = bed.guests('b')
     answer = guest.qmp('migrate', uri=f'file:{guest.path("migrated")}')
-    expect('Migration is disabled' in str(answer.get('error')), answer)
+    want('Migration is disabled' in str(answer.get('error')), answer)
 
 
 def replaced(arguments, old, new):
     changed = [argument.replace(old, new) for argument in arguments]
-    expect(changed != arguments, f'no "{old}" in {arguments}')
+    want(changed != arguments, f'no "{old}" in {arguments}')
     return changed
 
 
@@ -67,7 +67,7 @@ def plug_dimm(guest, share):
                 'qom-type': 'memory-backend-file',
                 'mem-path': str(guest.site.directory)}),
             guest.qmp('device_add', driver='pc-dimm', memdev='more')):
-        expect('return' in answer, answer)
+        want('return' in answer, answer)
     wait_for('the DIMM', lambda: count_kib() >= before + (256 << 10))
 
 
@@ -85,8 +85,8 @@ def dimm(bed):
         if share:
             programs.mix(peer, guest)
             storage.nvme(peer, guest)
-            expect('share=on' not in guest.log('device')[offset:],
-                   guest.log('device'))
+            want('share=on' not in guest.log('device')[offset:],
+                 guest.log('device'))
         else:
             guest.start('ibv_rc_pingpong -g 0')
             wait_logged(guest, offset, 'not shared.*share=on')
@@ -104,8 +104,8 @@ def twice(bed):
         second.wait(TIMEOUT_S)
     finally:
         second.kill()
-    expect('Device or resource busy' in guest.log('second'),
-           guest.log('second'))
+    want('Device or resource busy' in guest.log('second'),
+         guest.log('second'))
     guest.run('ip neigh flush dev eth0')
     programs.rping(peer, guest)
 
@@ -136,7 +136,7 @@ def old_version(bed, hw_version, version):
     a, c = bed.guests('ac', hw_version=hw_version)
     for guest in a, c:
         text = guest.port.show()
-        expect(f'vm, device version {version}' in text, text)
+        want(f'vm, device version {version}' in text, text)
     programs.pingpongs([(a, c)], 'rc')
     programs.pingpong(a, c, 'ud', '-e')
     programs.perftest(a, c, 'read')
@@ -159,7 +159,7 @@ def iommu(bed):
     peer, = bed.guests('a')
     guest.wait_ready()
     kind = guest.run('cat /sys/class/infiniband/*/device/iommu_group/type')
-    expect(kind.startswith('DMA'), f'the IOMMU does not translate: {kind}')
+    want(kind.startswith('DMA'), f'the IOMMU does not translate: {kind}')
     programs.pingpong(peer, guest, 'rc', '-e')
     programs.rping(peer, guest)
     storage.nvme(peer, guest)

@@ -5,10 +5,10 @@ import collections
 import contextlib
 import re
 
-import workloads
-from bed import LONG, NAMED, case, expect, expect_path
-from switch import wait_for
-from workloads import DISK
+from bed import expect_path
+from machines import wait_for, workloads
+from machines.workloads import DISK
+from runner import BENCHMARK, LONG, case, want
 
 
 @contextlib.contextmanager
@@ -57,7 +57,7 @@ class Traffic:
 
     def n_rounds(self):
         if not self.job.is_running():
-            expect(False, f'the traffic has ended: {self.job.result()}')
+            want(False, f'the traffic has ended: {self.job.result()}')
         return int(self.guest.run('wc -l </tmp/rounds'))
 
     def wait_rounds(self, n):
@@ -73,7 +73,7 @@ class Traffic:
         written = self.guest.run(
             'for i in 0 1 2 3; do cat /tmp/data; done | md5sum')
         held = workloads.checksum(self.target, '/dev/ram0', 4)
-        expect(written.startswith(held), f'wrote {written}, disk has {held}')
+        want(written.startswith(held), f'wrote {written}, disk has {held}')
 
 
 @case('nfs', 'NFS over RDMA', LONG)
@@ -95,7 +95,7 @@ def nfs(bed):
             'sync; echo 3 >/proc/sys/vm/drop_caches; cmp /tmp/data /mnt/data; '
             'md5sum </tmp/data')
         held = server.run('md5sum </export/data')
-        expect(written == held, f'wrote {written}, the server has {held}')
+        want(written == held, f'wrote {written}, the server has {held}')
         expect_path(client.port, server.port)
         client.run('umount /mnt')
     server.run('echo 0 >/proc/fs/nfsd/threads; kill $(pidof rpc.mountd)')
@@ -106,7 +106,7 @@ def count_interrupts(guest):
                guest.run('grep pvrdma /proc/interrupts').splitlines())
 
 
-@case('counts', 'traps and interrupts per NVMe read of 4 KiB', NAMED)
+@case('counts', 'traps and interrupts per NVMe read of 4 KiB', BENCHMARK)
 def counts(bed):
     n_reads = 1000
     target, guest = bed.guests('ab')
@@ -116,7 +116,7 @@ def counts(bed):
         for each in sides.values():
             answer = each.qmp('trace-event-set-state', name='vfio_region_*',
                               enable=enable)
-            expect('return' in answer, answer)
+            want('return' in answer, answer)
 
     with disk(target, guest):
         before = {each: (len(each.log('qemu')), count_interrupts(each))
@@ -131,7 +131,7 @@ def counts(bed):
             traps = collections.Counter(re.findall(
                 r'vfio_region_(?:read|write) .*?(region\d\+0x\w+)',
                 each.log('qemu')[offset:]))
-            expect(traps and n_interrupts, f'{side}: nothing was counted')
+            want(traps and n_interrupts, f'{side}: nothing was counted')
             bed.notes.append(
                 f'{side}: {sum(traps.values()) / n_reads:.2f} traps ('
                 + ', '.join(f'{place} {n / n_reads:.2f}'

@@ -4,49 +4,22 @@
 import dataclasses
 import json
 import os
-import subprocess
 import sys
-import time
 from pathlib import Path
-from typing import Any, Callable, NoReturn, Optional, Sequence, TypeVar
+from typing import Any, NoReturn
 
-from cache import Failure, output
+from . import TIMEOUT_S, output, wait_for
 
-# Generous, since emulated guests share the processors.
-TIMEOUT_S = int(os.environ.get('PVRDMA_VMS_TIMEOUT', '120'))
 INSIDE = 'PVRDMA_VMS_INSIDE'
-
-T = TypeVar('T')
-
-
-def wait_for(what: str, condition: Callable[[], Optional[T]],
-             timeout_s: float = TIMEOUT_S) -> T:
-    """Returns the first true value of condition()."""
-    deadline = time.monotonic() + timeout_s
-    while True:
-        value = condition()
-        if value:
-            return value
-        if time.monotonic() > deadline:
-            raise Failure(f'waited {timeout_s:.0f} s in vain for {what}')
-        time.sleep(0.05)
-
-
-def spawn(command: Sequence[str], log: Path) -> 'subprocess.Popen[bytes]':
-    """Starts 'command', out of reach of the terminal's signals.  The sandbox
-    ends it if the caller does not."""
-    with open(log, 'ab') as file:
-        return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=file,
-                                stderr=file, start_new_session=True)
 
 
 def is_inside() -> bool:
     return INSIDE in os.environ
 
 
-def enter(build: Path, *options: str) -> NoReturn:
+def enter(bindir: Path, *options: str) -> NoReturn:
     """Runs this program anew in a sandbox with 'options'."""
-    sandbox = build / 'utilities/pvrdma-sandbox'
+    sandbox = bindir / 'pvrdma-sandbox'
     if not sandbox.exists():
         sys.exit(f'{sandbox} is missing: run ./quickstart build')
     sys.stdout.flush()

@@ -12,62 +12,15 @@ import hashlib
 import os
 import platform
 import shutil
-import subprocess
 import time
 from pathlib import Path
-from typing import Callable, Iterator, Optional, Sequence, Union
+from typing import Callable, Sequence
+
+from . import Failure, Unavailable, find_tool, output, step
 
 KEYRING = Path('/usr/share/keyrings/debian-archive-keyring.gpg')
 RELEASES = ('bookworm', 'trixie')       # Debian 12 and 13.
-TOOL_TIMEOUT_S = 1800
 UNUSED_S = 7 * 24 * 3600
-
-Word = Union[str, Path]
-
-
-class Unavailable(Exception):
-    """This machine lacks something that guests need."""
-
-
-class Failure(Exception):
-    """A step did not have the result that it should."""
-
-
-@contextlib.contextmanager
-def step(title: str) -> Iterator[None]:
-    """Shows the progress of a long step, as quickstart does."""
-    started = time.monotonic()
-    verdict = 'FAILED'
-    print(f'{title} ... ', end='', flush=True)
-    try:
-        yield
-        verdict = 'done'
-    finally:
-        print(f'{verdict} ({time.monotonic() - started:.0f} s)', flush=True)
-
-
-def find_tool(name: str, package: str) -> str:
-    path = shutil.which(name, path='/usr/bin:/usr/sbin:/bin:/sbin')
-    if path is None:
-        raise Unavailable(f'{name} is missing: install the package {package}')
-    return path
-
-
-def output(*command: Word, cwd: Optional[Path] = None,
-           timeout_s: float = TOOL_TIMEOUT_S) -> str:
-    """Runs 'command' and returns its output; raises Failure if it fails."""
-    name = ' '.join(str(word) for word in command)
-    try:
-        done = subprocess.run(command, cwd=cwd, stdin=subprocess.DEVNULL,
-                              capture_output=True, text=True, check=False,
-                              errors='replace', timeout=timeout_s,
-                              env={**os.environ, 'LC_ALL': 'C'})
-    except (OSError, subprocess.TimeoutExpired) as error:
-        raise Failure(f'{name}: {error}') from None
-    if done.returncode:
-        lines = (done.stdout + done.stderr).strip().splitlines()[-10:]
-        raise Failure('\n'.join([f'{name}: status {done.returncode}'] + lines))
-    return done.stdout
 
 
 def directory() -> Path:
@@ -131,17 +84,22 @@ def release() -> str:
     return name
 
 
-def mirror() -> str:
-    """Returns the address from which this machine installs Debian."""
+def mirrors() -> dict[str, str]:
+    """Returns the addresses from which this machine installs Debian, by the
+    suffix of the suite, such as "-security"."""
     targets = output(find_tool('apt-get', 'apt'), 'indextargets',
                      '--no-release-info', '--format', '$(RELEASE) $(REPO_URI)',
                      'Created-By: Packages')
+    found: dict[str, str] = {}
     for line in targets.splitlines():
         suite, _, address = line.partition(' ')
-        if suite in (release(), 'stable', 'oldstable'):
-            return address
-    raise Unavailable(f'apt has no source for {release()}: add one and run '
-                      '"apt-get update"')
+        name = suite.partition('-')[0]
+        if name in (release(), 'stable', 'oldstable'):
+            found.setdefault(suite[len(name):], address)
+    if '' not in found:
+        raise Unavailable(f'apt has no source for {release()}: add one and '
+                          'run "apt-get update"')
+    return found
 
 
 class Apt:
@@ -158,10 +116,14 @@ class Apt:
         (self.archives / 'partial').mkdir(parents=True)
         (state / 'lists/partial').mkdir(parents=True)
         (state / 'status').touch()
-        address = mirror()
-        (state / 'sources.list').write_text(''.join(
-            f'deb [signed-by={KEYRING}] {address} {suite} main\n'
-            for suite in suites))
+        known = mirrors()
+        with open(state / 'sources.list', 'w', encoding='utf-8') as sources:
+            for suite in suites:
+                address = known.get('-security' if suite.endswith('-security')
+                                    else '')
+                if address:
+                    print(f'deb [signed-by={KEYRING}]', address, suite, 'main',
+                          file=sources)
         self.options = [f'-o{setting}' for setting in (
             f'Dir::Etc::SourceList={state}/sources.list',
             'Dir::Etc::SourceParts=-', 'Dir::Etc::PreferencesParts=-',
@@ -184,7 +146,10 @@ class Apt:
                               'the network and the clock') from None
 
     def depends(self, package: str) -> str:
-        return output('apt-cache', *self.options, 'depends', package)
+        """Returns nothing for an unknown package."""
+        with contextlib.suppress(Failure):
+            return output('apt-cache', *self.options, 'depends', package)
+        return ''
 
     def unpack(self, root: Path) -> None:
         """Unpacks all that was downloaded into 'root'."""

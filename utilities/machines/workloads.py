@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Stock programs and kernel users of RDMA, run between guests."""
-from cache import Failure
-from guest import Guest, Job
-from switch import wait_for
+from . import Failure, wait_for
+from .guest import Guest
+from .shell import Job
 
 TCP_PORT = 18515                # Of the ping-pongs and of perftest.
 DISK = '/dev/nvme0n1'

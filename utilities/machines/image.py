@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""What a guest is made of: a QEMU with vfio-user, Debian's kernel, the stock
-vmw_pvrdma built from Debian's kernel source, and an initramfs with this
-machine's RDMA programs.  All of it is kept in the cache.
+"""What machines boot: a QEMU with vfio-user, Debian's kernel and an initramfs.
+A guest also has the stock vmw_pvrdma, built from Debian's kernel source, and
+this machine's RDMA programs.  All of it is kept in the cache.
 """
 import dataclasses
 import lzma
@@ -14,8 +14,7 @@ import subprocess
 from pathlib import Path
 from typing import Sequence
 
-import cache
-from cache import Failure, Unavailable, find_tool, output, step
+from . import PATH, Failure, Unavailable, cache, find_tool, output, step
 
 QEMU_OLDEST = (10, 1)           # The first with vfio-user-pci.
 QEMU_SUITES = ('trixie', 'trixie-backports')
@@ -23,6 +22,11 @@ DRIVER = 'drivers/infiniband/hw/vmw_pvrdma'
 LIBRARIES = 'usr/lib/x86_64-linux-gnu'
 MODULES = '''vmxnet3 virtio_pci virtio_net ib_uverbs rdma_ucm nvme_rdma
     nvmet_rdma brd rpcrdma nfsd nfsv4 crc32c_generic'''.split()
+HOST_MODULES = '''virtio_pci virtio_net virtio_console 9p 9pnet_virtio overlay
+    crc32_generic crc32c_generic rdma_rxe ib_uverbs rdma_ucm veth macvlan
+    8021q openvswitch tun dummy esp4 xfrm_user gcm ctr ghash_generic seqiv
+    aes_generic drbg sha512_generic configfs brd nvmet nvmet_rdma
+    nvme_rdma'''.split()
 NFS_PACKAGES = ('nfs-kernel-server', 'libwrap0')
 NFS_FILES = ('usr/sbin/exportfs', 'usr/sbin/rpc.mountd',
              LIBRARIES + '/libwrap.so.0')
@@ -34,6 +38,12 @@ PROGRAMS = {
     'perftest': 'ib_send_bw ib_write_bw ib_read_bw ib_atomic_bw ib_send_lat '
                 'ib_write_lat ib_read_lat ib_atomic_lat',
 }
+TOOLS = {'busybox-static': 'busybox', 'cpio': 'cpio', 'kmod': 'depmod',
+         'xz-utils': 'xz'}
+DRIVER_TOOLS = {'binutils': 'strip', 'gcc': 'gcc', 'make': 'make'}
+
+# Emulation translates code anew for each address that it runs at, which with
+# random addresses is for each process; and it is slow at clearing memory.
 KERNEL_OPTIONS = ('console=ttyS0 quiet nokaslr norandmaps mitigations=off '
                   'tsc=reliable no_timer_check init_on_alloc=0 '
                   'cryptomgr.notests')
@@ -136,28 +146,49 @@ def install(source: Path, target: Path) -> None:
     shutil.copy(source, target)
 
 
-def install_modules(root: Path, version: str, target: Path) -> None:
-    """Copies MODULES, and the modules that they need, from 'root'."""
+def install_kernel(root: Path, version: str, modules: Sequence[str],
+                   target: Path) -> None:
+    """Fills a cache entry with the kernel that is unpacked in 'root', and with
+    'modules' and those that they need."""
     if not (root / 'lib').exists():     # Debian 13 has only /usr/lib.
         (root / 'lib').symlink_to('usr/lib')
     output(find_tool('depmod', 'kmod'), '-b', root, version)
     needed = output(find_tool('modprobe', 'kmod'), '-d', root, '-S', version,
-                    '-C', '/dev/null', '--show-depends', '-a', *MODULES)
+                    '-C', '/dev/null', '--show-depends', '-a', *modules)
     files = {Path(name.strip())
              for name in re.findall(r'^insmod (.*)', needed, re.M)}
     for pattern in 'modules.order', 'modules.builtin*':
         files.update(root.glob(f'lib/modules/{version}/{pattern}'))
     for file in files:
-        copy = target / file.relative_to(root)
+        copy = target / 'root' / file.relative_to(root)
         install(file, copy)
         if copy.suffix == '.xz':        # Slow to unpack under emulation.
             output('xz', '-d', copy)
+    output(find_tool('depmod', 'kmod'), '-b', target / 'root', version)
+    extract_kernel(root / f'boot/vmlinuz-{version}', target / 'vmlinux')
+    (target / 'version').write_text(version)
 
 
-def fetch_kernel(target: Path, scratch: Path) -> None:
-    for tool, package in (('make', 'make'), ('gcc', 'gcc'), ('xz', 'xz-utils'),
-                          ('depmod', 'kmod')):
-        find_tool(tool, package)
+def find_plain_kernel(series: str, modules: Sequence[str]) -> Path:
+    """Returns the entry with Debian's latest Linux of 'series', such as
+    "6.12"."""
+    def fetch(target: Path, scratch: Path) -> None:
+        with step(f"Fetching Debian's Linux {series} (once)"):
+            apt = cache.Apt(scratch / 'apt', [cache.release(),
+                                              cache.release() + '-security'])
+            match = re.search(rf'Depends: linux-image-({series}\.\S*)',
+                              apt.depends(f'linux-image-{series}-amd64')
+                              + apt.depends('linux-image-amd64'))
+            if match is None:
+                raise Unavailable(f'{cache.release()} has no Linux {series}')
+            apt.get('download', f'linux-image-{match[1]}')
+            apt.unpack(scratch / 'root')
+            install_kernel(scratch / 'root', match[1], modules, target)
+
+    return cache.entry('kernel', (cache.release(), series, modules), fetch)
+
+
+def fetch_guest_kernel(target: Path, scratch: Path) -> None:
     root = scratch / 'root'
     with step("Fetching Debian's kernel and its source (once, 220 MB)"):
         apt = cache.Apt(scratch / 'apt', [cache.release()])
@@ -176,15 +207,26 @@ def fetch_kernel(target: Path, scratch: Path) -> None:
         files = target / 'root'
         install(build_driver(root, version, scratch),
                 files / f'lib/modules/{version}/vmw_pvrdma.ko')
-        install_modules(root, version, files)
-        output(find_tool('depmod', 'kmod'), '-b', files, version)
+        install_kernel(root, version, MODULES, target)
         for name in NFS_FILES:
             install(root / name, files / name)
-        extract_kernel(root / f'boot/vmlinuz-{version}', target / 'vmlinux')
-        (target / 'version').write_text(version)
 
 
 # --- The initramfs ----------------------------------------------------------
+
+def require(tools: dict[str, str]) -> None:
+    """Names all that is missing at once, before any download.  'tools' maps
+    packages to their programs."""
+    if platform.machine() != 'x86_64':
+        raise Unavailable('the machines are x86_64, this one is '
+                          + platform.machine())
+    missing = [package for package, names in tools.items()
+               if not all(shutil.which(name, path=PATH)
+                          for name in names.split())]
+    if missing:
+        raise Unavailable('packages are missing: run apt-get install '
+                          + ' '.join(missing))
+
 
 def host_files() -> list[Path]:
     """Returns the files of this machine that a guest has, too."""
@@ -216,6 +258,7 @@ def make_initramfs(kernel: Path, files: dict[Path, str], root: Path,
         (root / name).mkdir(exist_ok=True)
     for file, name in files.items():
         install(file, root / name.lstrip('/'))
+    (root / 'init').chmod(0o755)
     for file in [*files, *(root / name for name in NFS_FILES)]:
         for library in libraries_of(file):
             install(library, root / library.relative_to('/'))
@@ -227,14 +270,14 @@ def make_initramfs(kernel: Path, files: dict[Path, str], root: Path,
            find_tool('cpio', 'cpio'), target, cwd=root)
 
 
-def find_initramfs(kernel: Path, extras: Sequence[Path]) -> Path:
-    files = {file: str(file) for file in host_files()}
-    files.update({file: f'/bin/{file.name}' for file in extras})
-    files[Path(find_tool('busybox', 'busybox-static'))] = '/bin/busybox'
-    files[Path(__file__).with_name('init')] = '/init'
+def assemble(kernel: Path, init: Path, others: dict[Path, str]) -> Image:
+    """Returns an image of the entry 'kernel' whose process 1 is 'init'.  It
+    has busybox, and 'others' as make_initramfs() takes them."""
+    files = {**others, init: '/init',
+             Path(find_tool('busybox', 'busybox-static')): '/bin/busybox'}
 
     def make(target: Path, scratch: Path) -> None:
-        with step("Making the guests' initramfs"):
+        with step('Making an initramfs'):
             make_initramfs(kernel, files, scratch, target / 'initramfs')
 
     try:
@@ -245,7 +288,8 @@ def find_initramfs(kernel: Path, extras: Sequence[Path]) -> Path:
                           'package') from None
     path = cache.entry('initramfs', recipe, make)
     cache.remove_unused('initramfs', path)
-    return path / 'initramfs'
+    return Image(find_qemu(), kernel / 'vmlinux', path / 'initramfs',
+                 (kernel / 'version').read_text())
 
 
 # --- Together ---------------------------------------------------------------
@@ -274,17 +318,20 @@ def kvm_works(image: Image) -> bool:
     return (cache.entry('kvm', (boot, image.qemu), probe) / 'works').exists()
 
 
-def find(extras: Sequence[Path] = ()) -> Image:
-    """Returns the image, after making the parts that the cache lacks.  The
-    guests have the programs 'extras' besides PROGRAMS."""
-    if platform.machine() != 'x86_64':
-        raise Unavailable('guests are x86_64, this machine is '
-                          + platform.machine())
-    host_files()                # Reports a missing package before downloads.
-    qemu = find_qemu()
+def for_guests(extras: Sequence[Path] = ()) -> Image:
+    """Returns the image of guests, after making the parts that the cache
+    lacks.  They have the programs 'extras' besides PROGRAMS."""
+    require({**TOOLS, **DRIVER_TOOLS, **PROGRAMS})
+    files = {file: str(file) for file in host_files()}
+    files.update({file: f'/bin/{file.name}' for file in extras})
     kernel = cache.entry('kernel', (cache.release(), MODULES, NFS_FILES),
-                         fetch_kernel)
-    image = Image(qemu, kernel / 'vmlinux', find_initramfs(kernel, extras),
-                  (kernel / 'version').read_text())
+                         fetch_guest_kernel)
+    image = assemble(kernel, Path(__file__).with_name('init'), files)
     image.kvm = os.environ.get('PVRDMA_KVM') != 'no' and kvm_works(image)
     return image
+
+
+def for_hosts(init: Path, series: str) -> Image:
+    """Returns an image with HOST_MODULES, whose 'init' mounts a root by 9p."""
+    require(TOOLS)
+    return assemble(find_plain_kernel(series, HOST_MODULES), init, {})

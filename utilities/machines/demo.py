@@ -1,21 +1,17 @@
-#!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""What ./quickstart demo --vms runs: two virtual machines with the stock
-vmw_pvrdma driver, a ping-pong between them, and an NVMe disk that one serves
-to the other."""
+"""Boots two virtual machines with the stock vmw_pvrdma driver on a switch of
+their own, runs a ping-pong between them, and has one serve an NVMe disk to the
+other."""
 import argparse
 import os
 import shlex
 import sys
 from pathlib import Path
 
-import image
-import switch
-import workloads
-from cache import Failure, Unavailable, step
-from guest import Guest, Site
-from switch import Port
+from . import Failure, Unavailable, image, step, switch, workloads
+from .guest import Guest, Site
+from .switch import Port
 
 
 def say(title: str) -> None:
@@ -68,15 +64,15 @@ def demonstrate(vm1: Guest, vm2: Guest) -> None:
     workloads.disconnect_disk(vm2)
 
 
-def run(options: argparse.Namespace) -> None:
-    what = image.find()
-    several = options.hosts > 1
+def run(bindir: Path, n_hosts: int) -> None:
+    what = image.for_guests()
+    several = n_hosts > 1
     if not switch.is_inside():
         print('Starting a switch ...')
-        switch.enter(options.build, *(
-            ('--hosts', str(options.hosts), '--ports', 'vm') if several
+        switch.enter(bindir, *(
+            ('--hosts', str(n_hosts), '--ports', 'vm') if several
             else ('--ports', 'vm1,vm2')))
-    site = Site(what, options.build, Path(os.environ['PVRDMA_SANDBOX']))
+    site = Site(what, bindir, Path(os.environ['PVRDMA_SANDBOX']))
     guests = [Guest(site, f'vm{n}', Port(f'h{n}vm', n, f'h{n}') if several
                     else Port(f'vm{n}', n)) for n in (1, 2)]
     try:
@@ -94,21 +90,21 @@ def run(options: argparse.Namespace) -> None:
               "the switch's speed.")
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument('--build', type=Path, default='_build/gcc',
-                        metavar='DIR', help='the build (default: _build/gcc)')
+def main(bindir: Path, version: str) -> int:
+    """'bindir' has pvrdma-sandbox and pvrdma-vm."""
+    parser = argparse.ArgumentParser(prog='pvrdma-demo', description=__doc__)
     parser.add_argument('--hosts', type=int, default=1, metavar='N',
                         help='with 2 or more, the guests are on two hosts')
+    parser.add_argument('-V', '--version', action='version',
+                        version=f'pvrdma-demo (ovs-pvrdma) {version}')
+    n_hosts = parser.parse_args().hosts
+    if not 1 <= n_hosts <= 99:
+        parser.error('--hosts takes a number from 1 to 99')
     try:
-        run(parser.parse_args())
+        run(bindir, n_hosts)
     except (Failure, Unavailable) as error:
-        print(f'demo: {error}', file=sys.stderr)
+        print(f'pvrdma-demo: {error}', file=sys.stderr)
         return 1
     except KeyboardInterrupt:
         return 130
     return 0
-
-
-if __name__ == '__main__':
-    sys.exit(main())

@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Boots machines under QEMU, for pvrdma-demo and for the tests.
+
+This module has what all others use: failures, commands and waiting."""
+import contextlib
+import os
+import shutil
+import subprocess
+import time
+from pathlib import Path
+from typing import Callable, Iterator, Optional, Sequence, TypeVar, Union
+
+# Generous, since emulated machines share the processors.
+TIMEOUT_S = int(os.environ.get('PVRDMA_VMS_TIMEOUT', '120'))
+TOOL_TIMEOUT_S = 1800
+PATH = '/usr/bin:/usr/sbin:/bin:/sbin'
+
+T = TypeVar('T')
+Word = Union[str, Path]
+
+
+class Unavailable(Exception):
+    """This machine lacks something that booting needs."""
+
+
+class Failure(Exception):
+    """A step did not have the result that it should."""
+
+
+@contextlib.contextmanager
+def step(title: str) -> Iterator[None]:
+    """Shows the progress of a long step, as quickstart does."""
+    started = time.monotonic()
+    verdict = 'FAILED'
+    print(f'{title} ... ', end='', flush=True)
+    try:
+        yield
+        verdict = 'done'
+    finally:
+        print(f'{verdict} ({time.monotonic() - started:.0f} s)', flush=True)
+
+
+def find_tool(name: str, package: str) -> str:
+    path = shutil.which(name, path=PATH)
+    if path is None:
+        raise Unavailable(f'{name} is missing: install the package {package}')
+    return path
+
+
+def output(*command: Word, cwd: Optional[Path] = None,
+           timeout_s: float = TOOL_TIMEOUT_S) -> str:
+    """Runs 'command' and returns its output; raises Failure if it fails."""
+    name = ' '.join(str(word) for word in command)
+    try:
+        done = subprocess.run(command, cwd=cwd, stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True, check=False,
+                              errors='replace', timeout=timeout_s,
+                              env={**os.environ, 'LC_ALL': 'C'})
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise Failure(f'{name}: {error}') from None
+    if done.returncode:
+        lines = (done.stdout + done.stderr).strip().splitlines()[-10:]
+        raise Failure('\n'.join([f'{name}: status {done.returncode}'] + lines))
+    return done.stdout
+
+
+def wait_for(what: str, condition: Callable[[], Optional[T]],
+             timeout_s: float = TIMEOUT_S) -> T:
+    """Returns the first true value of condition()."""
+    deadline = time.monotonic() + timeout_s
+    while True:
+        value = condition()
+        if value:
+            return value
+        if time.monotonic() > deadline:
+            raise Failure(f'waited {timeout_s:.0f} s in vain for {what}')
+        time.sleep(0.05)
+
+
+def spawn(command: Sequence[str], log: Path) -> 'subprocess.Popen[bytes]':
+    """Starts 'command', out of reach of the terminal's signals.  The sandbox
+    ends it if the caller does not."""
+    with open(log, 'ab') as file:
+        return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=file,
+                                stderr=file, start_new_session=True)
