@@ -250,8 +250,11 @@ def use_new_key(a, b):
         a.machine.run(signal % 'CONT')
 
 
-@case('ids', 'in each mode of ids two ports talk at once', 2, when=LONG)
+@case('ids', 'in each mode of ids two ports talk at once', 2, when=LONG,
+      before='native')
 def test_ids(bed):
+    """It precedes restarts of agents, after which a new port's QP numbers
+    begin at random."""
     prepare(bed)
     first, second = bed.machines[:2]
     for machine in first, second:

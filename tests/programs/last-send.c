@@ -25,12 +25,14 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "wire/chan-shm.h"
 
 #define ROUNDS 3
 #define MAX_QPS (CHAN_N_MARKS + 1)
 #define MAX_SIZE (200 * 1024)
 #define LIMIT_S 100
+#define POLL_NS (30 * CLOCK_NS_PER_MS)
 
 #define CHECK(X) ((X) ? (void) 0 : fail(#X, __LINE__))
 
@@ -230,7 +232,8 @@ transfer(const struct trial *t, uint8_t byte)
     swap(&address);
     /* A program that polls executes requests itself, and acknowledges them
      * later than the progress thread would. */
-    for (int i = 0; is_receiver && i < 300000; i++) {
+    for (uint64_t end_ns = clock_now_ns() + POLL_NS;
+         is_receiver && clock_now_ns() < end_ns;) {
         CHECK(!ibv_poll_cq(cq, 1, &wc));
     }
     swap(&rkey);

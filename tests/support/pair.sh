@@ -202,7 +202,9 @@ pv_agent_restart() {
 pv_cleanup() {
     if test -f pids; then
         while read -r pv_pid; do
-            pv_ended "$pv_pid" || kill -9 "$pv_pid" 2>/dev/null
+            # timeout(1) leads a group, which has its command.
+            pv_ended "$pv_pid" || kill -9 "-$pv_pid" 2>/dev/null ||
+                kill -9 "$pv_pid" 2>/dev/null
         done <pids
     fi
     if test -n "$pv_sandbox_pid"; then
