@@ -223,6 +223,7 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/qp.h \
 	lib/verbs/refusal.c \
 	lib/verbs/refusal.h \
+	lib/verbs/room.h \
 	lib/verbs/session-leases.c \
 	lib/verbs/sq.c \
 	lib/verbs/sq.h \

@@ -28,6 +28,7 @@
 #include "endpoint/cm.h"
 #include "endpoint/endpoint.h"
 #include "hca/shadow.h"
+#include "path/qp-goal.h"
 #include "path/qp-move.h"
 #include "path/spread.h"
 #include "progress/progress.h"

@@ -8,6 +8,7 @@
  * front ends whose programs' requests have the layout of ibv_send_wr. */
 
 #include "base/spinlock.h"
+#include "hca/express.h"
 #include "verbs/cq.h"
 #include "verbs/qp.h"
 #include "wire/counters.h"
@@ -39,11 +40,11 @@ static inline enum express_result
 express_post(struct qp *qp, const struct lane *lane,
              const struct hca_send_wr *wr)
 {
-    struct express *x = &qp->express;
+    struct express *x = qp_express(qp);
     struct send_queue *r = &qp->sq;
 
     if (PV_UNLIKELY(atomic_load_explicit(&x->warmth, memory_order_relaxed)
-                    != atomic_load_explicit(&lane->express.warmth,
+                    != atomic_load_explicit(&lane_express(lane)->warmth,
                                             memory_order_relaxed)
                     || !wr || wr->next
                     || express_shape(wr) != express_shape(&x->wr)
@@ -98,8 +99,8 @@ express_complete(const struct cq *cq, const struct lane *lane, struct wc *wc)
 {
     uint64_t id = wc->wr_id, next = id + 1;
     struct express *x
-        = lane->express.by_slot[id >> 48 & lane->express.mask];
-    struct qp *qp = LIST_ELEMENT(x, struct qp, express);
+        = lane_express(lane)->by_slot[id >> 48 & lane_express(lane)->mask];
+    struct qp *qp = LIST_ELEMENT(x, struct qp, express_room);
     const struct swqe *wqe;
 
     if (PV_UNLIKELY(x->expected != id || wc->status || qp->send_cq != cq

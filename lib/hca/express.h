@@ -45,11 +45,9 @@
 #include <string.h>
 
 #include "hca/ibv/hca.h"
-#include "verbs/wr.h"
+#include "verbs/qp.h"
 
 struct cq;
-struct lane;
-struct qp;
 struct shadow_qp;
 struct shadow_lane;
 struct wc;
@@ -90,6 +88,9 @@ struct express_lane {
                                  * none is one that expects nothing. */
     uint64_t mask;
 };
+
+ROOM_ACCESSOR(qp_express, struct express, struct qp, express_room)
+ROOM_ACCESSOR(lane_express, struct express_lane, struct lane, express_room)
 
 /* 'x' is not to be used until it is warmed again. */
 static inline void

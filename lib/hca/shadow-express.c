@@ -14,7 +14,13 @@
 #define BATCH 16
 
 /* What slots without a QP name: a QP that no CQ has. */
-static struct qp nobody = { .express = { .expected = EXPRESS_NONE } };
+static union {
+    struct qp qp;
+    struct {
+        char before[offsetof(struct qp, express_room)];
+        struct express express;
+    };
+} nobody = { .express = { .expected = EXPRESS_NONE } };
 struct express *const express_nobody = &nobody.express;
 static struct express *only_nobody[] = { &nobody.express };
 
@@ -51,7 +57,7 @@ express_lane_reset(struct express_lane *xl)
 void
 express_lane_update(struct shadow_lane *sl)
 {
-    struct express_lane *xl = &sl->lane->express;
+    struct express_lane *xl = lane_express(sl->lane);
 
     express_lane_reset(xl);
     if (sl->n_cqs == 1 && sl->n_slots) {
@@ -66,7 +72,7 @@ void
 express_begin(struct qp *qp)
 {
     const struct shadow_qp *s = shadow_of(qp);
-    struct express *x = &qp->express;
+    struct express *x = qp_express(qp);
 
     *x = (struct express) {
         .wr_id = s->wr_id, .next_psn = s->psn, .max_send = s->max_send,
@@ -122,7 +128,7 @@ express_warm(struct qp *qp)
 {
     const struct swqe *wqe = sq_entry(qp, qp->sq.sent - 1);
     const uint32_t mtu = 128u << shadow_of(qp)->sl->mtu;
-    struct express *x = &qp->express;
+    struct express *x = qp_express(qp);
     const struct shadow_mr *m;
     const struct mr *mr;
     uint32_t rkey;
@@ -141,7 +147,8 @@ express_warm(struct qp *qp)
     x->wr.opcode = wqe->opcode;
     x->wr.rkey = rkey;
     x->kind = (struct swqe) { .opcode = wqe->opcode, .n_sge = 1 }.kind;
-    atomic_store_explicit(&x->warmth, shadow_of(qp)->sl->lane->express.warmth,
+    atomic_store_explicit(&x->warmth,
+                          lane_express(shadow_of(qp)->sl->lane)->warmth,
                           memory_order_relaxed);
 }
 
@@ -156,7 +163,8 @@ express_expect(struct qp *qp)
                  && !r->n_rd && r->sent == r->head && s && !s->sealed
                  && !s->leave && !s->piece_left && !s->fast.used;
 
-    qp->express.expected = plain ? qp->express.wr_id | r->tail : EXPRESS_NONE;
+    qp_express(qp)->expected = plain ? qp_express(qp)->wr_id | r->tail
+                                     : EXPRESS_NONE;
 }
 
 /* The device has not taken the last request of 'qp', whose lane is held: it
@@ -164,7 +172,7 @@ express_expect(struct qp *qp)
 int
 express_refused(struct qp *qp)
 {
-    struct express *x = &qp->express;
+    struct express *x = qp_express(qp);
     struct send_queue *r = &qp->sq;
 
     express_chill(x);

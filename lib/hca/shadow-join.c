@@ -65,7 +65,7 @@ give_up(struct qp *qp, const struct channel *channel, int error)
     device_log(qp->device, "qp %#x: device: %s; it stays where it is",
                (unsigned) qp->qpn, strerror(error));
     shadow_join_end(qp);
-    qp->goal.channel = NULL;
+    qp->goal = NULL;
     shadow_tell_failed(qp->device, qp, channel, error);
 }
 
@@ -158,8 +158,7 @@ shadow_join(struct qp *qp, struct lane *target, uint64_t now_ns)
 
     if (PV_LIKELY(!s && !sl)) {
         return true;
-    } else if (s && qp->move.state != QP_MOVE_NONE
-               && qp->move.target == s->sl->lane) {
+    } else if (s && qp->device->observer->target(qp) == s->sl->lane) {
         return false;           /* It may be there in a moment. */
     } else if (s && (s->sl != sl || sl->link->gone
                      || atomic_load(&qp->state) == QPS_ERR)) {

@@ -280,7 +280,7 @@ shadow_key_probe(struct shadow_qp *s, uint64_t now_ns)
     } else if (is_to_probe(s, now_ns, &wr.opcode)) {
         s->probe_ns = now_ns + PROBE_AGAIN_NS;
         int error = hca_post_send(s->hca, &wr, &bad);
-        s->qp->express.next_psn += !error;
+        qp_express(s->qp)->next_psn += !error;
         s->n_probes += !error;
         if ((error == EIO || error == ENODEV) && !s->sl->native) {
             shadow_lose(s);
@@ -590,7 +590,7 @@ handle_invalidate(struct shadow_lane *sl, uint32_t key)
         e->state = SHADOW_KEY_UNKNOWN;
     }
     shadow_fast_key_drop(sl, key);
-    express_forget(&sl->lane->express);
+    express_forget(lane_express(sl->lane));
     spin_unlock(&sl->lane->lock);
     notify(sl, PORT_HCA_KEY_INVALIDATED, key, 0, 0);
 }

@@ -63,7 +63,7 @@ shadow_lose(struct shadow_qp *s)
 {
     s->lost = true;
     s->rts = false;
-    express_chill(&s->qp->express);
+    express_chill(qp_express(s->qp));
     atomic_store(&s->sl->device->hca->lost, true);
     device_kick(s->sl->device);
 }
@@ -167,7 +167,7 @@ static void
 expect_arrival(struct shadow_qp *s)
 {
     const struct channel *c = destination(s);
-    c = c ? c : s->qp->goal.channel;
+    c = c ? c : s->qp->goal;
     struct lane *lane = c && c != s->sl->channel && !s->peer_gone
                         ? c->lanes[0] : NULL;
 
@@ -206,7 +206,7 @@ shadow_leave_end_channel(struct device *device, const struct channel *channel)
 static void
 note_goal(struct shadow_qp *s)
 {
-    const struct channel *goal = s->qp->goal.channel;
+    const struct channel *goal = s->qp->goal;
     bool told = s->leave == SHADOW_LEFT && (s->goal || !s->sl->lane->side);
 
     if (!told) {
@@ -221,7 +221,7 @@ hold(struct shadow_qp *s, uint64_t now_ns)
     s->leave = SHADOW_HOLDS;
     s->had_rts = s->rts;
     s->rts = false;             /* So that shadow_begin() is asked. */
-    express_chill(&s->qp->express);
+    express_chill(qp_express(s->qp));
     s->qp->left = (struct qp_left) { .hca_qpn = s->hca_qpn };
     s->told_drained = false;
     s->held_ns = now_ns;
@@ -582,7 +582,7 @@ count_executed(const struct shadow_qp *s, uint32_t *np)
     if (done && ((first - s->peer_psn) & CHAN_PSN_MASK) <= s->n_probes) {
         return true;
     }
-    uint32_t all = (s->qp->express.next_psn - first) & CHAN_PSN_MASK;
+    uint32_t all = (qp_express(s->qp)->next_psn - first) & CHAN_PSN_MASK;
     while (i != r->sent
            && ((sq_entry(s->qp, i)->psn_last + 1 - first) & CHAN_PSN_MASK)
               <= done) {
@@ -689,7 +689,7 @@ shadow_unfit(struct shadow_qp *s, int why)
 {
     if (!s->unfit && !s->sealed) {
         s->unfit = why & ~SHADOW_UNFIT;
-        express_chill(&s->qp->express);
+        express_chill(qp_express(s->qp));
         atomic_store(&s->sl->device->hca->unfit, true);
         device_kick(s->sl->device);
     }

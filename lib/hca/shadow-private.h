@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <stdatomic.h>
 
+#include "hca/express.h"
 #include "hca/ibv/hca.h"
 #include "hca/shadow-pinner.h"
 #include "hca/shadow.h"

@@ -330,7 +330,7 @@ to_rts(struct shadow_qp *s)
     const struct hca_qp_attr attr = shadow_qp_attr(s);
 
     if (s->sl->native) {
-        s->psn = s->qp->express.next_psn = s->qp->attr.sq_psn;
+        s->psn = qp_express(s->qp)->next_psn = s->qp->attr.sq_psn;
     }
     int error = hca_qp_to_rts(s->hca, s->psn, &attr);
     if ((error == EIO || error == ENODEV) && !s->sl->native) {
@@ -386,7 +386,7 @@ is_unused(const struct shadow_qp *s)
     uint32_t psn;
     int error = hca_qp_rq_psn(s->hca, &psn);
 
-    return s->qp->express.next_psn == s->psn && !s->fast.used
+    return qp_express(s->qp)->next_psn == s->psn && !s->fast.used
            && (error ? error == EOPNOTSUPP : psn == s->peer_first_psn);
 }
 
@@ -409,7 +409,7 @@ disconnect(struct shadow_qp *s)
             shadow_seal(s->qp, NULL);
         }
         s->rtr = s->in_rts = s->rts = s->peer_ready = s->peer_gone = false;
-        express_chill(&s->qp->express);
+        express_chill(qp_express(s->qp));
         shadow_take_back(s);
     }
     spin_unlock(&lane->lock);
@@ -618,7 +618,7 @@ static void
 drain(struct shadow_qp *s, struct cq_poller *poller)
 {
     s->sealed = true;
-    express_chill(&s->qp->express);
+    express_chill(qp_express(s->qp));
     list_remove(&s->failing_node);
     list_remove(&s->blocked_node);
     list_remove(&s->awaiting_node);

@@ -188,7 +188,7 @@ take_back(struct qp *qp, unsigned int n)
 
     while (n--) {
         const struct swqe *wqe = sq_entry(qp, --r->sent);
-        qp->express.next_psn = wqe->psn_first;
+        qp_express(qp)->next_psn = wqe->psn_first;
         qp_count(&qp->row->tx_messages, -1);
         qp_count(&qp->row->tx_bytes, -(uint64_t) wqe->length);
     }
@@ -264,8 +264,8 @@ run_local(struct qp *qp, struct swqe *wqe, struct cq_poller *poller)
     int error = shadow_fast_post(shadow_of(qp), wqe);
 
     if (!error) {
-        wqe->psn_first = qp->express.next_psn;
-        wqe->psn_last = qp->express.next_psn - 1;
+        wqe->psn_first = qp_express(qp)->next_psn;
+        wqe->psn_last = qp_express(qp)->next_psn - 1;
         r->sent++;
     } else if (error == ENOENT) {
         /* Executed by us, in its turn: what is before it comes first. */
@@ -285,7 +285,7 @@ run_local(struct qp *qp, struct swqe *wqe, struct cq_poller *poller)
 static inline void
 count(struct qp *qp, struct shadow_qp *s, struct swqe *wqe)
 {
-    struct express *x = &qp->express;
+    struct express *x = qp_express(qp);
     uint32_t shift = s->sl->mtu + 7;
     uint32_t mask = (1u << shift) - 1;
 
@@ -316,7 +316,7 @@ shadow_run(struct qp *qp, struct cq_poller *poller)
 {
     struct shadow_qp *s = shadow_of(qp);
 
-    express_chill(&qp->express);
+    express_chill(qp_express(qp));
     if (PV_UNLIKELY(s->piece_left)) {
         shadow_piece_run(s);
     }
@@ -494,8 +494,9 @@ begin_pieces(struct shadow_qp *s, struct swqe *wqe,
     int error = post_pieces(s, wqe, whole, wqe->length);
     if (!error) {
         count(qp, s, wqe);
-        qp->express.next_psn = wqe->psn_first + count_packets(s, wqe, whole);
-        wqe->psn_last = qp->express.next_psn - 1;
+        qp_express(qp)->next_psn
+            = wqe->psn_first + count_packets(s, wqe, whole);
+        wqe->psn_last = qp_express(qp)->next_psn - 1;
         qp->sq.sent++;
     }
     return error;

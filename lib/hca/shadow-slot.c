@@ -100,7 +100,7 @@ shadow_enter_slot(struct shadow_lane *sl, struct shadow_qp *s)
         express_lane_update(sl);
     }
     sl->slots[i] = s;
-    sl->express[i] = &s->qp->express;
+    sl->express[i] = qp_express(s->qp);
     s->slot = i;
     s->wr_id = (uint64_t) i << 48
                | (uint64_t) (++sl->generations[i] & 0x7fff) << 33;

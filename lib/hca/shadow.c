@@ -452,7 +452,7 @@ die(struct lane *lane)
     shadow_ud_died(sl);
     lane->offload = NULL;
     lane->shadow = NULL;
-    express_lane_reset(&lane->express);
+    express_lane_reset(lane_express(lane));
     atomic_store_explicit(&lane->next, 0, memory_order_relaxed);
     spin_lock(&lane->device->hca->lock);
     list_push_back(&lane->device->hca->dead_lanes, &sl->reap_node);
@@ -587,7 +587,7 @@ static const struct engine_qp_ops qp_ops = {
 static void
 state_changes(struct qp *qp)
 {
-    express_chill(&qp->express);
+    express_chill(qp_express(qp));
 }
 
 const struct offload_ops shadow_ops = {
@@ -651,13 +651,13 @@ shadow_uninit(struct device *device)
 static void
 init_lane(struct lane *lane)
 {
-    express_lane_reset(&lane->express);
+    express_lane_reset(lane_express(lane));
 }
 
 static void
 forget_keys(struct lane *lane)
 {
-    express_forget(&lane->express);
+    express_forget(lane_express(lane));
 }
 
 const struct engine hca_engine = {

@@ -18,6 +18,8 @@
 #include "direct/direct.h"
 #include "hca/shadow.h"
 #include "path/channel.h"
+#include "path/qp-goal.h"
+#include "path/qp-move.h"
 #include "path/spread.h"
 #include "progress/progress.h"
 #include "rc/marks.h"
@@ -669,9 +671,9 @@ channel_lanes_end_moves(struct device *device, const struct channel *channel)
 {
     for (struct list *node = device->paths->moves.next, *next;
          node != &device->paths->moves; node = next) {
-        struct qp *qp = LIST_ELEMENT(node, struct qp, move.node);
+        struct qp *qp = LIST_ELEMENT(node, struct qp, move_room);
         next = node->next;
-        if (qp->move.target->owner == channel) {
+        if (qp_move(qp)->target->owner == channel) {
             struct lane *lane = atomic_load(&qp->lane);
             qp_move_end(qp);
             spin_lock(&lane->lock);

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "hca/shadow.h"
 #include "path/channel.h"
+#include "path/qp-move.h"
 #include "verbs/qp.h"
 
 /* Between two attempts. */
@@ -18,12 +19,12 @@
 void
 qp_goal_set(struct qp *qp, struct channel *channel, bool asks)
 {
-    qp->goal.channel = channel;
-    qp->goal.asks = asks;
+    qp->goal = channel;
+    qp_goal(qp)->asks = asks;
     /* Where it is already, the agent waits to hear that: unless it is about
      * to leave. */
-    qp->goal.arrived = false;
-    qp->goal.stays = atomic_load(&qp->lane)->owner == channel
+    qp_goal(qp)->arrived = false;
+    qp_goal(qp)->stays = atomic_load(&qp->lane)->owner == channel
                      && !shadow_is_leaving(qp);
     shadow_join(qp, qp_goal_lane(qp), clock_now_ns());
     qp_goal_wake(qp);
@@ -41,7 +42,7 @@ qp_goal_wake(struct qp *qp)
 void
 qp_goal_arrived(struct qp *qp)
 {
-    qp->goal.arrived = true;
+    qp_goal(qp)->arrived = true;
     qp->device->paths->goal_ns = 1;
 }
 
@@ -50,7 +51,7 @@ qp_goal_arrived(struct qp *qp)
 struct lane *
 qp_goal_lane(const struct qp *qp)
 {
-    const struct channel *goal = qp->goal.channel;
+    const struct channel *goal = qp->goal;
 
     return goal && qp->bound && atomic_load(&qp->lane)->owner != goal
            ? goal->lanes[0] : NULL;
@@ -64,21 +65,21 @@ run_qp(struct qp *qp, uint64_t now_ns)
     struct lane *target = qp_goal_lane(qp);
     bool ready = shadow_join(qp, target, now_ns);
 
-    if (qp->goal.stays && qp->move.state == QP_MOVE_NONE) {
-        qp->goal.stays = false;
-        qp->goal.arrived = !target;
+    if (qp_goal(qp)->stays && qp_move(qp)->state == QP_MOVE_NONE) {
+        qp_goal(qp)->stays = false;
+        qp_goal(qp)->arrived = !target;
     }
-    if (qp->goal.arrived) {
-        qp->goal.arrived = false;
+    if (qp_goal(qp)->arrived) {
+        qp_goal(qp)->arrived = false;
         if (qp->wished && qp->bound) {
             channel_wish(qp->device, qp);
         }
     }
     if (!target) {
-        return qp->goal.stays;
+        return qp_goal(qp)->stays;
     } else if (qp->bound == QP_OFFLOADED) {
         return shadow_go(qp, now_ns);   /* Both ends do. */
-    } else if (!qp->goal.asks) {
+    } else if (!qp_goal(qp)->asks) {
         return !ready;
     } else if (ready) {
         qp_move_to(qp, target, now_ns); /* Or not yet. */
@@ -116,8 +117,8 @@ void
 qp_goal_end_channel(struct device *device, const struct channel *channel)
 {
     LIST_FOR_EACH (struct qp, qp, device_node, &device->qp_list) {
-        if (qp->goal.channel == channel) {
-            qp->goal.channel = NULL;
+        if (qp->goal == channel) {
+            qp->goal = NULL;
         }
     }
 }

@@ -29,18 +29,19 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "verbs/qp.h"
+
 struct channel;
 struct device;
-struct lane;
-struct qp;
 
 struct qp_goal {
-    struct channel *channel;    /* NULL: none was set. */
     bool asks;                  /* We begin, not the peer. */
     bool arrived;               /* The agent is to be told... */
     bool stays;                 /* ...when it is clear that a move that was
                                  * begun before takes it nowhere else. */
 };
+
+ROOM_ACCESSOR(qp_goal, struct qp_goal, struct qp, goal_room)
 
 void qp_goal_set(struct qp *, struct channel *, bool asks);
 void qp_goal_wake(struct qp *);

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "hca/shadow.h"
 #include "path/channel.h"
+#include "path/qp-goal.h"
 #include "path/spread.h"
 #include "progress/progress.h"
 #include "rc/requester.h"
@@ -71,7 +72,7 @@ say(struct lane *lane, enum chan_op op, const struct qp *qp,
 static void
 decline(struct qp *qp, struct lane *lane, enum chan_move_reason reason)
 {
-    struct qp_move *move = &qp->move;
+    struct qp_move *move = qp_move(qp);
 
     move->answer = CHAN_OP_MOVE_DECLINE;
     say(lane, CHAN_OP_MOVE_DECLINE, qp,
@@ -84,7 +85,7 @@ static int
 begin(struct qp *qp, enum qp_move_state state, struct lane *target,
       uint64_t now_ns)
 {
-    struct qp_move *move = &qp->move;
+    struct qp_move *move = qp_move(qp);
     int error = cq_add_lane(qp->send_cq, target);
 
     if (!error) {
@@ -118,7 +119,7 @@ end(struct qp_move *move)
 static void
 release(struct qp *qp)
 {
-    struct qp_move *move = &qp->move;
+    struct qp_move *move = qp_move(qp);
     struct lane *target = move->target;
 
     if (move->state == QP_MOVE_ASKED) {
@@ -158,7 +159,7 @@ static bool
 is_settled(const struct qp *qp)
 {
     return !is_sender(qp)
-           || (qp->move.target->offload ? may_enter_device(qp)
+           || (qp_move(qp)->target->offload ? may_enter_device(qp)
                                         : requester_is_settled(qp));
 }
 
@@ -218,11 +219,11 @@ arrive(struct qp *qp, struct lane *lane)
 {
     cq_remove_lane(qp->send_cq, lane);
     cq_remove_lane(qp->recv_cq, lane);
-    note_moved(qp, lane, qp->move.target);
-    if (qp->move.target->stream.fd >= 0) {
-        qp->move.target->stream.watched = true;
+    note_moved(qp, lane, qp_move(qp)->target);
+    if (qp_move(qp)->target->stream.fd >= 0) {
+        qp_move(qp)->target->stream.watched = true;
     }
-    end(&qp->move);
+    end(qp_move(qp));
     requester_run(qp, NULL);
 }
 
@@ -230,7 +231,7 @@ arrive(struct qp *qp, struct lane *lane)
 static void
 ask(struct qp *qp, struct lane *lane, uint64_t now_ns)
 {
-    struct qp_move *move = &qp->move;
+    struct qp_move *move = qp_move(qp);
     struct chan_move msg = {
         .seq = move->seq,
         .psn = is_sender(qp) ? qp->sq.psn : CHAN_MOVE_NO_PSN,
@@ -255,7 +256,7 @@ ask(struct qp *qp, struct lane *lane, uint64_t now_ns)
 static void
 run_drain(struct qp *qp, struct lane *lane, uint64_t now_ns)
 {
-    struct qp_move *move = &qp->move;
+    struct qp_move *move = qp_move(qp);
     struct lane *target = move->target;
 
     if (lane->n_told || !is_settled(qp)) {
@@ -281,8 +282,8 @@ run_asked(struct qp *qp, struct lane *lane, uint64_t now_ns)
 {
     struct transport_lane *t = lane->transport;
 
-    if (!qp->move.again_ns
-        || (now_ns >= qp->move.again_ns
+    if (!qp_move(qp)->again_ns
+        || (now_ns >= qp_move(qp)->again_ns
             && (lane->may_lose || !t->ops->pending(t)))) {
         ask(qp, lane, now_ns);
     }
@@ -292,7 +293,7 @@ run_asked(struct qp *qp, struct lane *lane, uint64_t now_ns)
 static void
 run_yield(struct qp *qp, struct lane *lane, uint64_t now_ns)
 {
-    struct qp_move *move = &qp->move;
+    struct qp_move *move = qp_move(qp);
     struct lane *target = move->target;
     struct chan_move msg = { .seq = move->peer_seq };
     int error = EAGAIN;
@@ -323,7 +324,7 @@ run_yield(struct qp *qp, struct lane *lane, uint64_t now_ns)
 static void
 run_qp(struct qp *qp, struct lane *lane, uint64_t now_ns)
 {
-    struct qp_move *move = &qp->move;
+    struct qp_move *move = qp_move(qp);
 
     if (!lane->transport
         || (move->state != QP_MOVE_ASKED
@@ -384,8 +385,8 @@ check_ask(const struct qp *qp, const struct lane *lane,
 static bool
 is_answered(const struct qp *qp, const struct chan_move *msg)
 {
-    return qp->move.asked && qp->move.answer
-           && msg->seq == qp->move.peer_seq;
+    return qp_move(qp)->asked && qp_move(qp)->answer
+           && msg->seq == qp_move(qp)->peer_seq;
 }
 
 /* The question 'msg' came to 'qp', on 'lane', which is held.  Is it one to be
@@ -393,7 +394,7 @@ is_answered(const struct qp *qp, const struct chan_move *msg)
 static bool
 is_new(struct qp *qp, struct lane *lane, const struct chan_move *msg)
 {
-    struct qp_move *move = &qp->move;
+    struct qp_move *move = qp_move(qp);
     int32_t ahead = msg->seq - move->peer_seq;
 
     if (is_answered(qp, msg)) {
@@ -417,9 +418,9 @@ handle_ask(struct lane *lane, const struct lane_told *told, uint64_t now_ns)
     }
     if (qp && !qp->bound && qp->wished) {
         if (msg->from == qp->attr.dest_qpn) {
-            qp->move.early_on = lane;   /* See qp_move_bound(). */
-            qp->move.early_epoch = lane->epoch;
-            qp->move.early = *msg;
+            qp_move(qp)->early_on = lane;   /* See qp_move_bound(). */
+            qp_move(qp)->early_epoch = lane->epoch;
+            qp_move(qp)->early = *msg;
         }
         return;
     } else if (!qp || !qp->bound || !lane->owner || qp->peer_qpn != msg->from
@@ -430,7 +431,7 @@ handle_ask(struct lane *lane, const struct lane_told *told, uint64_t now_ns)
                                     .reason = CHAN_MOVE_NO_QP });
         return;
     }
-    struct qp_move *move = &qp->move;
+    struct qp_move *move = qp_move(qp);
     bool here = qp_lane(qp) == lane;
     if (here && move->state == QP_MOVE_ASKED && !lane->side) {
         return;                 /* Our question counts. */
@@ -462,12 +463,13 @@ handle_answer(struct lane *lane, const struct lane_told *told)
     struct qp *qp = lane_lookup_qp(lane, told->qpn);
     const struct chan_move *msg = &told->msg;
 
-    if (!qp || qp->move.state != QP_MOVE_ASKED || qp->move.seq != msg->seq
+    if (!qp || qp_move(qp)->state != QP_MOVE_ASKED
+        || qp_move(qp)->seq != msg->seq
         || qp->peer_qpn != msg->from
         || !binding_accepts(&qp->binding, told->binding)) {
         return;                 /* To an old question, or to none. */
     }
-    struct qp_move *move = &qp->move;
+    struct qp_move *move = qp_move(qp);
     if (told->op == CHAN_OP_MOVE_DECLINE) {
         move->declined = msg->reason ? msg->reason : CHAN_MOVE_BUSY;
         stay(qp);
@@ -498,17 +500,17 @@ handle_answer(struct lane *lane, const struct lane_told *told)
 void
 qp_move_bound(struct qp *qp, uint64_t now_ns)
 {
-    struct lane_told told = { .qpn = qp->qpn, .msg = qp->move.early };
+    struct lane_told told = { .qpn = qp->qpn, .msg = qp_move(qp)->early };
     struct lane *lane = qp_lane(qp);
 
-    if (qp->move.early_on == lane) {
+    if (qp_move(qp)->early_on == lane) {
         spin_lock(&lane->lock);
-        if (lane->transport && lane->epoch == qp->move.early_epoch) {
+        if (lane->transport && lane->epoch == qp_move(qp)->early_epoch) {
             handle_ask(lane, &told, now_ns);
         }
         lane_unlock(lane);
     }
-    qp->move.early_on = NULL;
+    qp_move(qp)->early_on = NULL;
 }
 
 /* Handles what the peer of 'lane' told. */
@@ -544,7 +546,7 @@ qp_move_run(struct device *device, uint64_t now_ns)
     }
     for (struct list *node = device->paths->moves.next, *next;
          node != &device->paths->moves; node = next) {
-        struct qp *qp = LIST_ELEMENT(node, struct qp, move.node);
+        struct qp *qp = LIST_ELEMENT(node, struct qp, move_room);
         struct lane *lane = qp_lane(qp);
         next = node->next;
         spin_lock(&lane->lock);
@@ -568,7 +570,7 @@ qp_move_to(struct qp *qp, struct lane *target, uint64_t now_ns)
     if (!qp->bound || qp->bound == QP_OFFLOADED || !lane->owner
         || lane->owner->loop || (qp->type != QP_RC && qp->type != QP_UC)) {
         return EINVAL;
-    } else if (qp->move.state != QP_MOVE_NONE) {
+    } else if (qp_move(qp)->state != QP_MOVE_NONE) {
         return EBUSY;
     } else if (!target || target == lane || !lane_carries(target)) {
         return ENOENT;
@@ -605,7 +607,7 @@ void
 qp_move_end(struct qp *qp)
 {
     struct lane *lane = qp_lane(qp);
-    struct qp_move *move = &qp->move;
+    struct qp_move *move = qp_move(qp);
 
     spin_lock(&lane->lock);
     if (move->state == QP_MOVE_YIELD) {
@@ -622,12 +624,29 @@ qp_move_end(struct qp *qp)
 static void
 note_leaving(struct qp *qp)
 {
+    qp_move(qp)->early_on = NULL;
+    if (qp_lane(qp) == device_limbo(qp->device) || qp->type == QP_UD) {
+        return;
+    }
     if (atomic_load(&qp->state) == QPS_RESET) {
         /* Nothing that has come is left for its next connection. */
         lane_drain(qp_lane(qp));
     }
     qp_move_end(qp);
-    qp->goal = (struct qp_goal) { .channel = NULL };
+    qp->goal = NULL;
+    *qp_goal(qp) = (struct qp_goal) { .asks = false };
+}
+
+static void
+note_restarted(struct qp *qp)
+{
+    qp_move(qp)->again_ns = 0;
+}
+
+static const struct lane *
+get_target(const struct qp *qp)
+{
+    return qp_move(qp)->target;
 }
 
 /* Makes '*paths', which is zeroed, that of 'device'. */
@@ -636,6 +655,7 @@ paths_init(struct paths *paths, struct device *device)
 {
     static const struct qp_observer observer = {
         .leaving = note_leaving, .ready = qp_goal_wake, .moved = note_moved,
+        .restarted = note_restarted, .target = get_target,
     };
 
     list_init(&paths->moves);

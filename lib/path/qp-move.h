@@ -61,12 +61,11 @@
 #include <stdint.h>
 
 #include "base/list.h"
+#include "verbs/qp.h"
 #include "wire/chan-msg.h"
 
 struct channel;
 struct device;
-struct lane;
-struct qp;
 
 enum qp_move_state {
     QP_MOVE_NONE,
@@ -77,7 +76,8 @@ enum qp_move_state {
 
 /* A QP's part.  Guarded by the device's mutex. */
 struct qp_move {
-    struct list node;           /* In device's 'moves', unless NONE. */
+    struct list node;           /* In device's 'moves', unless NONE.  It comes
+                                 * first, and so is at 'move_room'. */
     uint8_t state;              /* enum qp_move_state. */
     uint8_t declined;           /* enum chan_move_reason of the last attempt
                                  * of ours; 0: it came about, or none. */
@@ -96,6 +96,8 @@ struct qp_move {
     uint64_t again_ns;          /* ASKED: then it asks again; 0: it did not
                                  * yet, for want of room. */
 };
+
+ROOM_ACCESSOR(qp_move, struct qp_move, struct qp, move_room)
 
 int qp_move_start(struct qp *, unsigned int lane_number, uint64_t now_ns);
 int qp_move_to(struct qp *, struct lane *target, uint64_t now_ns);

@@ -301,7 +301,7 @@ cq_poll_sole(struct cq *cq, int n, struct wc *wc, struct lane *lane)
         spin_unlock(&lane->lock);
         return cq_poll_lanes(cq, n, wc);
     }
-    int got = lane->express.direct.poll(lane->express.direct.cq, n,
+    int got = lane_express(lane)->direct.poll(lane_express(lane)->direct.cq, n,
                                         (struct ibv_wc *) wc);
     if (got <= 0) {
         if (PV_UNLIKELY(got == EXPRESS_NO_CQ)) {

@@ -66,7 +66,7 @@ lane_stream_resume(struct lane *lane)
         if (qp) {
             reply_forget(qp, NULL);
             requester_restart(qp);
-            qp->move.again_ns = 0;
+            qp->device->observer->restarted(qp);
         }
     }
 }

@@ -88,12 +88,16 @@ struct quota {
 /* Changes of a QP's lane that the core or an engine makes.  The device's mutex
  * is held. */
 struct qp_observer {
-    /* The QP is about to go to the limbo.  No lane is held. */
+    /* The QP is about to go to the limbo, or is there.  No lane is held. */
     void (*leaving)(struct qp *);
     /* An engine has prepared the QP for a move that waited for it. */
     void (*ready)(struct qp *);
     /* The QP has moved from the first lane to the second. */
     void (*moved)(struct qp *, const struct lane *, struct lane *);
+    /* The QP's lane has another stream, and may have lost messages. */
+    void (*restarted)(struct qp *);
+    /* Returns the lane that the QP is moving to, or NULL. */
+    const struct lane *(*target)(const struct qp *);
 };
 
 struct device {

@@ -31,9 +31,9 @@
 #include "base/clock.h"
 #include "base/list.h"
 #include "base/spinlock.h"
-#include "hca/express.h"
 #include "transport/ring.h"
 #include "transport/transport-provider.h"
+#include "verbs/room.h"
 #include "verbs/volley.h"
 #include "wire/chan-msg.h"
 
@@ -176,7 +176,7 @@ struct lane {
     struct ring_end *ring;              /* The transport's, or NULL. */
     const struct offload_ops *offload;  /* ...this: see engine.h... */
     struct shadow_lane *shadow;         /* ...whose this is... */
-    struct express_lane express;        /* ...and this. */
+    ROOM_OF(40) express_room;           /* ...and this. */
     struct bypass *bypass;              /* See engine.h; or NULL. */
     uint32_t epoch;             /* Grows with each new transport. */
     bool dead;

@@ -135,7 +135,6 @@ init_queues(struct qp *qp, const struct qp_init *init)
     spin_init(&qp->rq->lock);
     list_init(&qp->resp.ack_node);
     list_init(&qp->windows);
-    list_init(&qp->move.node);
     return 0;
 }
 
@@ -313,11 +312,10 @@ leave_lane(struct qp *qp, bool keep)
     struct lane *limbo = device_limbo(qp->device);
     struct lane *lane = atomic_load(&qp->lane);
 
-    qp->move.early_on = NULL;
+    qp->device->observer->leaving(qp);
     if (lane == limbo || qp->type == QP_UD) {
         return;
     }
-    qp->device->observer->leaving(qp);
     ENGINES_CALL(qp->device, objects.qp_unbinding, qp);
     spin_lock(&limbo->lock);
     spin_lock(&lane->lock);

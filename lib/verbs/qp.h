@@ -36,12 +36,10 @@
 
 #include "base/list.h"
 #include "base/spinlock.h"
-#include "hca/express.h"
-#include "path/qp-goal.h"
-#include "path/qp-move.h"
 #include "verbs/binding.h"
 #include "verbs/engine.h"
 #include "verbs/lane.h"
+#include "verbs/room.h"
 #include "verbs/turn.h"
 #include "verbs/wr.h"
 
@@ -312,13 +310,15 @@ struct qp {
     struct binding binding;
     struct send_queue sq;
     struct responder resp;
-    struct qp_move move;
-    struct qp_goal goal;
+    ROOM_OF(88) move_room;      /* See path/qp-move.h.  The mutex's, as... */
+    struct channel *goal;       /* ...the channel that it is to be on, or
+                                 * NULL, and... */
+    ROOM_OF(8) goal_room;       /* ...the rest of path/qp-goal.h. */
     struct spread_qp spread;
 
     struct shadow_qp *shadow;   /* With QP_OFFLOADED: see shadow.h.  Lane's, as
                                  * is... */
-    struct express express;     /* ...what is kept with it. */
+    ROOM_OF(240) express_room;  /* ...what is kept with it. */
     struct shadow_qp *joining;  /* On a device that it is to go to, or NULL:
                                  * see shadow-join.c.  Device's mutex's. */
     struct qp_left left;        /* Device's mutex. */

@@ -8,6 +8,7 @@
 
 #include "conformance/harness/conf.h"
 #include "path/channel.h"
+#include "path/qp-move.h"
 #include "verbs/device-private.h"
 
 /* Returns how many lanes the channel of 'qp', which is bound, has. */
@@ -100,7 +101,7 @@ bool
 conf_is_moving(struct qp *qp)
 {
     pthread_mutex_lock(&qp->device->mutex);
-    bool moving = qp->move.state != QP_MOVE_NONE;
+    bool moving = qp_move(qp)->state != QP_MOVE_NONE;
     pthread_mutex_unlock(&qp->device->mutex);
     return moving;
 }

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "conformance/harness/conf.h"
+#include "path/qp-move.h"
 #include "progress/progress.h"
 #include "transport/transport-provider.h"
 #include "verbs/device-private.h"
@@ -162,7 +163,7 @@ other_in_trouble(enum trouble trouble)
     do {
         conf_move(p.qa, 1);
         pthread_mutex_lock(&p.b->device->mutex);
-        yields = p.qb->move.state == QP_MOVE_YIELD;
+        yields = qp_move(p.qb)->state == QP_MOVE_YIELD;
         pthread_mutex_unlock(&p.b->device->mutex);
         REQUIRE(clock_now_ns() < deadline);
     } while (!yields);
@@ -223,7 +224,7 @@ test_move_to_no_lane(void)
     kill_lane(p.qb, 1);
     REQUIRE(!conf_move(p.qa, 1));
     REQUIRE(conf_settled(&p));
-    REQUIRE(p.qa->move.declined == CHAN_MOVE_NO_LANE);
+    REQUIRE(qp_move(p.qa)->declined == CHAN_MOVE_NO_LANE);
     REQUIRE(conf_lane(p.qa) == 0 && conf_lane(p.qb) == 0);
     REQUIRE(conf_move(p.qb, 1) == ENOENT);
     REQUIRE(conf_roundtrip(&p));

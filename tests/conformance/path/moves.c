@@ -10,6 +10,7 @@
 
 #include "conformance/harness/conf.h"
 #include "path/channel.h"
+#include "path/qp-move.h"
 #include "progress/progress.h"
 #include "verbs/device-private.h"
 
@@ -418,17 +419,17 @@ test_move_asked_for_early(void)
         usleep(1000);                   /* Until it is bound. */
     }
     pthread_mutex_lock(&a->mutex);
-    bool asked = q.qa->move.state == QP_MOVE_ASKED;
-    q.qa->move.again_ns = UINT64_MAX;   /* Never again. */
+    bool asked = qp_move(q.qa)->state == QP_MOVE_ASKED;
+    qp_move(q.qa)->again_ns = UINT64_MAX;   /* Never again. */
     pthread_mutex_unlock(&a->mutex);
-    for (int i = 0; asked && !q.qb->move.early_on && i < 2000; i++) {
+    for (int i = 0; asked && !qp_move(q.qb)->early_on && i < 2000; i++) {
         spin_lock(&lane->lock);
         lane_progress(lane, NULL);
         lane_unlock(lane);
         qp_move_run(b, clock_now_ns());
         usleep(1000);
     }
-    bool early = q.qb->move.early_on != NULL;
+    bool early = qp_move(q.qb)->early_on != NULL;
     pthread_mutex_unlock(&b->mutex);
     REQUIRE(asked && early);
     REQUIRE(conf_settled(&q));
