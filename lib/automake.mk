@@ -204,6 +204,7 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/device-private.h \
 	lib/verbs/device.c \
 	lib/verbs/device.h \
+	lib/verbs/door.h \
 	lib/verbs/engine.h \
 	lib/verbs/lane.c \
 	lib/verbs/lane.h \

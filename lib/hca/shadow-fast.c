@@ -117,7 +117,7 @@ pages_take(struct pages *pages, struct shadow_link *link, enum shadow_use use)
     struct mr *copy = NULL;
 
     spin_lock(&fast->lock);
-    bool wanted = atomic_load(&fast->valid) && fast->binding->size
+    bool wanted = door_is_open(&fast->door) && fast->binding->size
                   && (pages->state == PAGES_NONE
                       || pages->state == PAGES_PINNING);
     if (wanted) {

@@ -82,7 +82,7 @@ lookup(const struct pd *pd, uint32_t key)
 bool
 mr_fast_is_bound(const struct mr_fast *fast, uint32_t key)
 {
-    return atomic_load(&fast->valid) && fast->binding->key == key;
+    return door_is_open(&fast->door) && fast->binding->key == key;
 }
 
 /* Returns a copy of the binding of 'fast', which is locked, or NULL if there
@@ -125,9 +125,7 @@ bind_pages(struct mr_fast *fast, struct qp *qp, const struct swqe *wqe)
     binding->size = wqe->mw_length;
     binding->shift = wqe->page_shift;
     binding->skip = binding->iova % (UINT64_C(1) << binding->shift);
-
-    /* Publishes the binding: pairs with the load in mr_fast_enter(). */
-    atomic_store(&fast->valid, true);
+    door_open(&fast->door);
     return true;
 }
 
@@ -143,20 +141,9 @@ mr_fast_register(struct qp *qp, const struct swqe *wqe)
         return EKEYREJECTED;
     }
     spin_lock(&fast->lock);
-    bool ok = !atomic_load(&fast->valid) && bind_pages(fast, qp, wqe);
+    bool ok = !door_is_open(&fast->door) && bind_pages(fast, qp, wqe);
     spin_unlock(&fast->lock);
     return ok ? 0 : EKEYREJECTED;
-}
-
-/* Makes 'fast', which is locked, free, and waits for accesses in progress. */
-static void
-close_and_drain(struct mr_fast *fast)
-{
-    /* Store, then load: pairs with the reverse order in mr_fast_enter(). */
-    atomic_store(&fast->valid, false);
-    for (unsigned int i = 1; atomic_load(&fast->n_inside); i++) {
-        spin_back_off(i);
-    }
 }
 
 /* Invalidates 'key' for 'qp', or for its peer if 'by_peer'.  The tag must be
@@ -178,11 +165,11 @@ mr_fast_invalidate(const struct qp *qp, uint32_t key, bool by_peer)
     struct mr_fast *fast = mr->fast;
     spin_lock(&fast->lock);
     if (fast->binding->key == key) {
-        close_and_drain(fast);
+        door_shut(&fast->door);
         if (fast->shadow) {
             ENGINES_CALL(qp->device, objects.mr_invalidated, mr);
         }
-    } else if (by_peer || atomic_load(&fast->valid)) {
+    } else if (by_peer || door_is_open(&fast->door)) {
         error = EKEYREJECTED;
     }
     spin_unlock(&fast->lock);
@@ -198,18 +185,14 @@ mr_fast_enter(const struct pd *pd, uint32_t key, uint64_t addr,
 {
     struct mr_fast *fast = lookup(pd, key);
 
-    /* The first test of 'valid' keeps a stream of refused accesses from
-     * delaying close_and_drain(). */
-    if (!fast || !atomic_load(&fast->valid) || holds->n == MR_MAX_HOLDS) {
+    if (!fast || holds->n == MR_MAX_HOLDS || !door_enter(&fast->door)) {
         return NULL;
     }
-    /* Add, then load: pairs with the reverse order in close_and_drain(). */
-    atomic_fetch_add(&fast->n_inside, 1);
-    if (atomic_load(&fast->valid) && fast->binding->key == key
+    if (fast->binding->key == key
         && mr_covers(fast->binding, pd, addr, length, access)) {
-        holds->counts[holds->n++] = &fast->n_inside;
+        holds->doors[holds->n++] = &fast->door;
         return fast->binding;
     }
-    atomic_fetch_sub(&fast->n_inside, 1);
+    door_leave(&fast->door);
     return NULL;
 }

@@ -42,6 +42,7 @@
 #include <stdint.h>
 
 #include "base/spinlock.h"
+#include "verbs/door.h"
 
 struct device;
 struct mr;
@@ -54,8 +55,7 @@ struct swqe;
 struct mr_fast {
     size_t max_pages;           /* Room in 'pages'; immutable. */
     struct spinlock lock;       /* Serializes changes of state. */
-    _Atomic bool valid;         /* The region is bound and may be entered. */
-    _Atomic uint32_t n_inside;  /* Accesses in progress. */
+    struct door door;           /* Open while it is valid. */
 
     /* Set once, with 'lock' and the device's mutex held. */
     struct shadow_fast *shadow; /* What the region has on HCAs, or NULL. */

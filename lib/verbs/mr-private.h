@@ -57,8 +57,8 @@ mr_covers(const struct mr *mr, const struct pd *pd, uint64_t addr,
  * the lane protects them. */
 #define MR_MAX_HOLDS WR_MAX_SGE
 struct mr_holds {
-    unsigned int n;                             /* Entries in 'counts'. */
-    _Atomic uint32_t *counts[MR_MAX_HOLDS];     /* Each one's 'n_inside'. */
+    unsigned int n;             /* Entries in 'doors'. */
+    struct door *doors[MR_MAX_HOLDS];
 };
 
 static inline void
@@ -71,9 +71,7 @@ static inline void
 mr_holds_release(struct mr_holds *holds)
 {
     while (PV_UNLIKELY(holds->n)) {
-        /* Release: pairs with the loads that wait in mw.c and mr-fast.c. */
-        atomic_fetch_sub_explicit(holds->counts[--holds->n], 1,
-                                  memory_order_release);
+        door_leave(holds->doors[--holds->n]);
     }
 }
 
@@ -108,7 +106,7 @@ mr_find_remote(const struct qp *qp, uint32_t rkey, uint64_t *addrp,
     if (!mw) {
         return mr_fast_enter(qp->pd, rkey, *addrp, length, access, holds);
     }
-    holds->counts[holds->n++] = &mw->n_inside;
+    holds->doors[holds->n++] = &mw->door;
     *addrp = addr;
     return mw->mr;
 }

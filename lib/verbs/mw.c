@@ -113,23 +113,11 @@ mw_alloc(struct pd *pd, enum mw_type type, void *aux, struct mw **mwp)
     return error;
 }
 
-/* Makes sure that nobody is inside 'mw' nor comes in.  The keys' lock is
- * held. */
-static void
-shut(struct mw *mw)
-{
-    /* Store, then load: pairs with the reverse in mw_enter(). */
-    atomic_store(&mw->open, false);
-    for (unsigned int i = 1; atomic_load(&mw->n_inside); i++) {
-        spin_back_off(i);
-    }
-}
-
 /* Ends what 'mw' is bound to.  The keys' lock is held. */
 static void
 unbind(struct mw *mw)
 {
-    shut(mw);
+    door_shut(&mw->door);
     if (mw->mr) {
         mw->mr->n_windows--;
         mw->mr = NULL;
@@ -254,7 +242,7 @@ mw_bind(struct qp *qp, const struct swqe *wqe)
                 mw->qp = qp;
                 list_push_back(&qp->windows, &mw->qp_node);
             }
-            atomic_store(&mw->open, true);
+            door_open(&mw->door);
         }
         error = 0;
     }
@@ -317,20 +305,17 @@ mw_forget_qp(struct qp *qp)
  * the 'length' bytes at '*addrp' and the rights 'access'.
  *
  * Returns the window, with '*addrp' now in the iova space of its region, for
- * mw_leave(); or NULL if there is none or the peer may not. */
+ * door_leave(); or NULL if there is none or the peer may not. */
 struct mw *
 mw_enter(const struct qp *qp, uint32_t key, uint64_t *addrp, uint64_t length,
          uint32_t access)
 {
     struct mw *mw = find(qp->device, key);
 
-    if (!mw) {
+    if (!mw || !door_enter(&mw->door)) {
         return NULL;
     }
-    /* Add, then load: pairs with the reverse in shut(). */
-    atomic_fetch_add(&mw->n_inside, 1);
-    if (atomic_load(&mw->open)
-        && mw->key == key && mw->pd == qp->pd
+    if (mw->key == key && mw->pd == qp->pd
         && (mw->type == MW_TYPE_1 || mw->qp == qp)
         && (mw->access & access) == access
         && *addrp >= mw->first && length <= mw->length
@@ -338,6 +323,6 @@ mw_enter(const struct qp *qp, uint32_t key, uint64_t *addrp, uint64_t length,
         *addrp += mw->addr - mw->first;
         return mw;
     }
-    mw_leave(mw);
+    door_leave(&mw->door);
     return NULL;
 }

@@ -45,6 +45,7 @@
 #include <stdint.h>
 
 #include "base/list.h"
+#include "verbs/door.h"
 
 struct device;
 struct mr;
@@ -61,8 +62,7 @@ struct mw {
     struct mr *entry;           /* There: stands for us, and covers nothing. */
     void *aux;                  /* The front end's. */
 
-    _Atomic bool open;          /* May be entered: it is bound. */
-    _Atomic uint32_t n_inside;  /* Accesses under way. */
+    struct door door;           /* Open while it is bound. */
 
     /* Change under the keys' lock, while shut and nobody is inside. */
     uint32_t key;               /* The rkey, as bound last. */
@@ -87,13 +87,5 @@ bool mw_is_bound_to(const struct qp *, uint32_t key);
 void mw_forget_qp(struct qp *);
 struct mw *mw_enter(const struct qp *, uint32_t key, uint64_t *addrp,
                     uint64_t length, uint32_t access);
-
-/* Ends what a successful mw_enter() began. */
-static inline void
-mw_leave(struct mw *mw)
-{
-    /* Release: pairs with the load in shut(), mw.c. */
-    atomic_fetch_sub_explicit(&mw->n_inside, 1, memory_order_release);
-}
 
 #endif /* lib/verbs/mw.h */
