@@ -108,35 +108,37 @@ libpvrdma_la_SOURCES = \
 	lib/hca/ibv/real.h \
 	lib/hca/ibv/windows.c \
 	lib/hca/ibv/windows.h \
-	lib/hca/shadow-atomic.c \
-	lib/hca/shadow-bus.c \
-	lib/hca/shadow-bus.h \
-	lib/hca/shadow-express.c \
-	lib/hca/shadow-fast-key.c \
-	lib/hca/shadow-fast.c \
-	lib/hca/shadow-fast.h \
-	lib/hca/shadow-join.c \
-	lib/hca/shadow-key.c \
-	lib/hca/shadow-leave.c \
-	lib/hca/shadow-map.c \
-	lib/hca/shadow-map.h \
-	lib/hca/shadow-mr.c \
-	lib/hca/shadow-native.c \
-	lib/hca/shadow-pinner.c \
-	lib/hca/shadow-pinner.h \
+	lib/hca/memory/shadow-atomic.c \
+	lib/hca/memory/shadow-bus.c \
+	lib/hca/memory/shadow-bus.h \
+	lib/hca/memory/shadow-fast-key.c \
+	lib/hca/memory/shadow-fast.c \
+	lib/hca/memory/shadow-fast.h \
+	lib/hca/memory/shadow-key.c \
+	lib/hca/memory/shadow-map.c \
+	lib/hca/memory/shadow-map.h \
+	lib/hca/memory/shadow-memory.h \
+	lib/hca/memory/shadow-mr.c \
+	lib/hca/memory/shadow-pinner.c \
+	lib/hca/memory/shadow-pinner.h \
+	lib/hca/memory/shadow-sge.c \
+	lib/hca/memory/shadow-sge.h \
+	lib/hca/qp/shadow-express.c \
+	lib/hca/qp/shadow-join.c \
+	lib/hca/qp/shadow-leave.c \
+	lib/hca/qp/shadow-native.c \
+	lib/hca/qp/shadow-qp.c \
+	lib/hca/qp/shadow-qp.h \
+	lib/hca/qp/shadow-recv.c \
+	lib/hca/qp/shadow-send.c \
+	lib/hca/qp/shadow-slot.c \
+	lib/hca/qp/shadow-srq.c \
 	lib/hca/shadow-poll.c \
 	lib/hca/shadow-private.h \
-	lib/hca/shadow-qp.c \
-	lib/hca/shadow-recv.c \
-	lib/hca/shadow-send.c \
-	lib/hca/shadow-sge.c \
-	lib/hca/shadow-sge.h \
-	lib/hca/shadow-slot.c \
-	lib/hca/shadow-srq.c \
-	lib/hca/shadow-ud.c \
-	lib/hca/shadow-ud.h \
 	lib/hca/shadow.c \
 	lib/hca/shadow.h \
+	lib/hca/ud/shadow-ud.c \
+	lib/hca/ud/shadow-ud.h \
 	lib/path/channel.c \
 	lib/path/channel.h \
 	lib/path/export.c \

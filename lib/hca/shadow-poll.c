@@ -4,13 +4,14 @@
 
 /* Completions of a device, and who waits for them. */
 
-#include "hca/shadow-private.h"
+#include "hca/memory/shadow-memory.h"
+#include "hca/qp/shadow-qp.h"
 
 #include <limits.h>
 #include <string.h>
 
-#include "hca/shadow-fast.h"
-#include "hca/shadow-ud.h"
+#include "hca/memory/shadow-fast.h"
+#include "hca/ud/shadow-ud.h"
 #include "verbs/cq.h"
 #include "verbs/pull.h"
 #include "verbs/qp-private.h"

@@ -4,16 +4,17 @@
 
 /* Lanes by a device, what their QPs wait for, and the device's events. */
 
-#include "hca/shadow-private.h"
+#include "hca/memory/shadow-memory.h"
+#include "hca/qp/shadow-qp.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "hca/shadow-bus.h"
-#include "hca/shadow-fast.h"
-#include "hca/shadow-ud.h"
+#include "hca/memory/shadow-bus.h"
+#include "hca/memory/shadow-fast.h"
+#include "hca/ud/shadow-ud.h"
 #include "verbs/cq.h"
 #include "verbs/mr-private.h"
 #include "verbs/qp-private.h"

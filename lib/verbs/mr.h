@@ -25,7 +25,7 @@
  * A guest's regions have no extents.  They store addresses on its bus (bus.h)
  * and translate them at each access, which fails where nothing is mapped, so
  * unmapping revokes nothing.  Pages that are adjacent on the bus and in this
- * process are accessed as one piece.  For path hca see hca/shadow-bus.h.
+ * process are accessed as one piece.  Path hca: hca/memory/shadow-bus.h.
  *
  * Keys are the endpoint's own (its port's namespace): index << 8 | tag, where
  * the tag changes each time an index is used again, so that a stale key

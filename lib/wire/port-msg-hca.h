@@ -123,7 +123,7 @@ struct port_msg_hca_channel {
     uint32_t channel;           /* Id, unique in the agent's life. */
     uint8_t side;               /* 0 or 1, the peer has the other. */
     uint8_t native;             /* 1: its peers are no ports, see
-                                 * hca/shadow-native.c. */
+                                 * hca/qp/shadow-native.c. */
     uint16_t mtu;               /* Path MTU that both ends carry: 256, 512,
                                  * 1024, 2048 or 4096. */
     char device[PORT_MSG_NAME_SIZE];    /* As libibverbs names it. */

@@ -359,8 +359,8 @@ put_zeros(uintptr_t addr, size_t size)
                 -1, 0) != MAP_FAILED;
 }
 
-/* Path hca maps the guest's files a second time (hca/shadow-map.h).  If one of
- * them has shrunk, puts zeros in the place of the page at 'p'. */
+/* Path hca maps the guest's files a second time (hca/memory/shadow-map.h).  If
+ * one of them has shrunk, puts zeros in the place of the page at 'p'. */
 static bool
 replace_page(struct guest_memory *memory, uintptr_t p)
 {

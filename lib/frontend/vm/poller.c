@@ -27,7 +27,7 @@
 
 #include "base/clock.h"
 #include "frontend/vm/vm-private.h"
-#include "hca/shadow-pinner.h"
+#include "hca/memory/shadow-pinner.h"
 #include "progress/cq-poll.h"
 #include "verbs/cq.h"
 #include "verbs/qp.h"

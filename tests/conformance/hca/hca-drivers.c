@@ -13,7 +13,8 @@
 
 #include "conformance/harness/conf-mw.h"
 #include "conformance/verbs/ud.h"
-#include "hca/shadow-private.h"
+#include "hca/memory/shadow-memory.h"
+#include "hca/qp/shadow-qp.h"
 #include "support/fake-ibverbs/fake.h"
 
 #define SIZE 5000

@@ -11,13 +11,13 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "hca/shadow-private.h"
+#include "hca/memory/shadow-memory.h"
 #include "support/fake-ibverbs/fake.h"
 #include "wire/port-msg-hca.h"
 
 #define REMOTE (ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE)
 
-/* As lib/hca/shadow-key.c has it. */
+/* As lib/hca/memory/shadow-key.c has it. */
 #define HEAR_MS 1000
 
 static unsigned int

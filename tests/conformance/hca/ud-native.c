@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "conformance/verbs/ud.h"
-#include "hca/shadow-private.h"
-#include "hca/shadow-ud.h"
+#include "hca/qp/shadow-qp.h"
+#include "hca/ud/shadow-ud.h"
 #include "support/fake-ibverbs/fake.h"
 #include "verbs/ah.h"
 #include "wire/counters.h"

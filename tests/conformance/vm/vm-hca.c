@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "conformance/vm/vm-arena.h"
-#include "hca/shadow-private.h"
+#include "hca/memory/shadow-memory.h"
 #include "support/fake-ibverbs/fake.h"
 
 #define MIB ((size_t) 1 << 20)

@@ -8,7 +8,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "hca/shadow-private.h"
+#include "hca/qp/shadow-qp.h"
 #include "unit/test-core.h"
 
 #define N 4                     /* Slots, before there are more. */

@@ -107,4 +107,4 @@ void shadow_bus_revoke(struct shadow_link *, const struct pd *, uint64_t addr,
                        uint64_t size);
 void shadow_bus_close(struct shadow_link *);
 
-#endif /* lib/hca/shadow-bus.h */
+#endif /* lib/hca/memory/shadow-bus.h */

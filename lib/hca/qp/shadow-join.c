@@ -19,7 +19,8 @@
  *
  * Everything here runs with the device's mutex held. */
 
-#include "hca/shadow-private.h"
+#include "hca/memory/shadow-memory.h"
+#include "hca/qp/shadow-qp.h"
 
 #include <errno.h>
 #include <string.h>

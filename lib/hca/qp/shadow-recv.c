@@ -12,14 +12,15 @@
  *     -------+---------------+---------------+----> receive queue
  *            | on the device | not yet       | */
 
-#include "hca/shadow-private.h"
+#include "hca/memory/shadow-memory.h"
+#include "hca/qp/shadow-qp.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
 
 #include "hca/ibv/windows.h"
-#include "hca/shadow-fast.h"
-#include "hca/shadow-sge.h"
+#include "hca/memory/shadow-fast.h"
+#include "hca/memory/shadow-sge.h"
 #include "verbs/cq.h"
 #include "verbs/mr-private.h"
 #include "verbs/pull.h"

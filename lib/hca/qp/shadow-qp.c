@@ -12,15 +12,16 @@
  * Nothing is sent before the peer is ready: a device that sends to one which
  * is not would run its retries. */
 
-#include "hca/shadow-private.h"
+#include "hca/memory/shadow-memory.h"
+#include "hca/qp/shadow-qp.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
-#include "hca/shadow-fast.h"
-#include "hca/shadow-ud.h"
+#include "hca/memory/shadow-fast.h"
+#include "hca/ud/shadow-ud.h"
 #include "verbs/cq.h"
 #include "verbs/qp-private.h"
 #include "verbs/sq.h"

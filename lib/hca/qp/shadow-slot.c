@@ -4,7 +4,7 @@
 
 /* Slots: from a completion to its QP. */
 
-#include "hca/shadow-private.h"
+#include "hca/qp/shadow-qp.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -8,12 +8,13 @@
  * completed.  A request whose region is not registered there, or whose rkey
  * the peer has not told, waits, and so do those behind it: order is kept. */
 
-#include "hca/shadow-private.h"
+#include "hca/memory/shadow-memory.h"
+#include "hca/qp/shadow-qp.h"
 
 #include <errno.h>
 
-#include "hca/shadow-fast.h"
-#include "hca/shadow-sge.h"
+#include "hca/memory/shadow-fast.h"
+#include "hca/memory/shadow-sge.h"
 #include "verbs/cq.h"
 #include "verbs/mr-private.h"
 #include "verbs/pull.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#include "hca/shadow-ud.h"
+#include "hca/ud/shadow-ud.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -9,7 +9,8 @@
 
 #include "base/copy.h"
 #include "base/pages.h"
-#include "hca/shadow-private.h"
+#include "hca/memory/shadow-memory.h"
+#include "hca/qp/shadow-qp.h"
 #include "transport/transport-provider.h"
 #include "verbs/qp-private.h"
 #include "wire/grh.h"

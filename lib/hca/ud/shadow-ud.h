@@ -79,4 +79,4 @@ void shadow_ud_completed(struct shadow_qp *, const struct hca_wc *,
                          struct cq_poller *);
 void shadow_ud_died(struct shadow_lane *);
 
-#endif /* lib/hca/shadow-ud.h */
+#endif /* lib/hca/ud/shadow-ud.h */

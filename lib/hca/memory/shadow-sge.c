@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#include "hca/shadow-sge.h"
+#include "hca/memory/shadow-sge.h"
 
-#include "hca/shadow-bus.h"
+#include "hca/memory/shadow-bus.h"
 
 /* Where invalid SGEs point.  It has room for any packet. */
 static uint8_t sink[4096];

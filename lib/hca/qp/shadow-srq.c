@@ -18,14 +18,15 @@
  * What is here is guarded by the virtual SRQ's consumer's lock, its list of
  * shadows by the device's mutex. */
 
-#include "hca/shadow-private.h"
+#include "hca/memory/shadow-memory.h"
+#include "hca/qp/shadow-qp.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "hca/shadow-bus.h"
-#include "hca/shadow-sge.h"
+#include "hca/memory/shadow-bus.h"
+#include "hca/memory/shadow-sge.h"
 #include "verbs/cq.h"
 #include "verbs/mr-private.h"
 #include "verbs/qp-private.h"

@@ -23,16 +23,17 @@
  * returns the device takes what the peer sends.  Of HCA_QP messages FAILED
  * alone is sent, where the device refuses: then the agent refuses the wish. */
 
-#include "hca/shadow-private.h"
+#include "hca/memory/shadow-memory.h"
+#include "hca/qp/shadow-qp.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/complain.h"
-#include "hca/shadow-fast.h"
-#include "hca/shadow-map.h"
-#include "hca/shadow-ud.h"
+#include "hca/memory/shadow-fast.h"
+#include "hca/memory/shadow-map.h"
+#include "hca/ud/shadow-ud.h"
 #include "verbs/mr-private.h"
 #include "verbs/qp-private.h"
 #include "verbs/refusal.h"

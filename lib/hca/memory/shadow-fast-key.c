@@ -11,8 +11,9 @@
 
 #include <errno.h>
 
-#include "hca/shadow-fast.h"
-#include "hca/shadow-private.h"
+#include "hca/memory/shadow-fast.h"
+#include "hca/memory/shadow-memory.h"
+#include "hca/qp/shadow-qp.h"
 #include "verbs/mr-private.h"
 #include "verbs/qp-private.h"
 

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#include "hca/shadow-bus.h"
+#include "hca/memory/shadow-bus.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
-#include "hca/shadow-map.h"
-#include "hca/shadow-private.h"
+#include "hca/memory/shadow-map.h"
+#include "hca/memory/shadow-memory.h"
+#include "hca/qp/shadow-qp.h"
 #include "verbs/bus.h"
 #include "verbs/mr-private.h"
 

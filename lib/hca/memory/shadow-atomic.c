@@ -21,7 +21,7 @@
  * does not, what was not executed is asked for again, as if there were no
  * receive, until the device works or is gone: then the processor executes. */
 
-#include "hca/shadow-private.h"
+#include "hca/memory/shadow-memory.h"
 
 #include <errno.h>
 #include <sched.h>

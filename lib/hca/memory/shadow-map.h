@@ -58,4 +58,4 @@ bool shadow_map_overlaps(const struct shadow_map *, uint64_t addr,
                          uint64_t size);
 void shadow_map_free_spares(struct shadow_pd *);
 
-#endif /* lib/hca/shadow-map.h */
+#endif /* lib/hca/memory/shadow-map.h */

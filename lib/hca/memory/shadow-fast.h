@@ -85,4 +85,4 @@ void shadow_fast_key_handle_ask(struct shadow_lane *,
 void shadow_fast_key_handle_answer(struct shadow_lane *,
                                    const struct port_msg_hca_key *);
 
-#endif /* lib/hca/shadow-fast.h */
+#endif /* lib/hca/memory/shadow-fast.h */

@@ -26,7 +26,8 @@
  *
  * Trust: the SGE is the application's or the guest's, in our own copy. */
 
-#include "hca/shadow-private.h"
+#include "hca/memory/shadow-memory.h"
+#include "hca/qp/shadow-qp.h"
 #include "verbs/mr-private.h"
 
 /* The most that a provider copies from a completion. */
@@ -75,4 +76,4 @@ shadow_sge_received(struct shadow_qp *s, const struct pd *pd,
            ? shadow_sge_recheck(s, pd, rwqe, wc, failed) : wc;
 }
 
-#endif /* lib/hca/shadow-sge.h */
+#endif /* lib/hca/memory/shadow-sge.h */

@@ -5,7 +5,7 @@
 /* Devices, and what protection domains and regions are there.  The device's
  * mutex is held. */
 
-#include "hca/shadow-private.h"
+#include "hca/memory/shadow-memory.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -13,9 +13,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "hca/shadow-bus.h"
-#include "hca/shadow-fast.h"
-#include "hca/shadow-map.h"
+#include "hca/memory/shadow-bus.h"
+#include "hca/memory/shadow-fast.h"
+#include "hca/memory/shadow-map.h"
 #include "verbs/bus.h"
 #include "verbs/mr-private.h"
 #include "verbs/refusal.h"

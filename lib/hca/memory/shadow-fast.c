@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#include "hca/shadow-fast.h"
+#include "hca/memory/shadow-fast.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -9,8 +9,9 @@
 #include <string.h>
 
 #include "hca/ibv/windows.h"
-#include "hca/shadow-bus.h"
-#include "hca/shadow-private.h"
+#include "hca/memory/shadow-bus.h"
+#include "hca/memory/shadow-memory.h"
+#include "hca/qp/shadow-qp.h"
 #include "verbs/mr-private.h"
 #include "verbs/qp-private.h"
 #include "verbs/refusal.h"

@@ -13,7 +13,8 @@
  * registered while there is a peer: it is told, and registering waits until
  * the peer has heard. */
 
-#include "hca/shadow-private.h"
+#include "hca/memory/shadow-memory.h"
+#include "hca/qp/shadow-qp.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -21,7 +22,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "hca/shadow-fast.h"
+#include "hca/memory/shadow-fast.h"
 #include "verbs/mr-private.h"
 #include "verbs/mw.h"
 #include "verbs/qp-private.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#include "hca/shadow-pinner.h"
+#include "hca/memory/shadow-pinner.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -9,7 +9,8 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "hca/shadow-private.h"
+#include "hca/memory/shadow-memory.h"
+#include "hca/qp/shadow-qp.h"
 
 /* The longest wait of a register access: half of what QEMU allows. */
 #define MAX_WAIT_NS (2500 * CLOCK_NS_PER_MS)

@@ -58,4 +58,4 @@ uint64_t shadow_pinner_deadline(void);
 void shadow_pinner_never_wait(void);
 void shadow_pinner_destroy(struct device *);
 
-#endif /* lib/hca/shadow-pinner.h */
+#endif /* lib/hca/memory/shadow-pinner.h */
