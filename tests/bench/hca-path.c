@@ -10,12 +10,10 @@
  * tests/bench/hca-instructions counts what that takes.  The device is a fake
  * one, or the one that PVRDMA_TEST_HCA names. */
 
-#include <fcntl.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -27,18 +25,6 @@
 static struct hca_end ends[2];
 static struct ibv_sge sge;
 static struct ibv_send_wr wr;
-
-/* valgrind knows no pidfds; our agent looks at none. */
-long __wrap_syscall(long number, long a, long b, long c, long d, long e,
-                    long f);
-long __real_syscall(long number, ...);
-
-long
-__wrap_syscall(long number, long a, long b, long c, long d, long e, long f)
-{
-    return number == SYS_pidfd_open ? open("/dev/null", O_RDONLY | O_CLOEXEC)
-                                    : __real_syscall(number, a, b, c, d, e, f);
-}
 
 /* The two that are measured, apart from their own instructions. */
 int measured_post(void);

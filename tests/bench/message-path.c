@@ -5,6 +5,7 @@
 /* Small messages of each shape on path memcpy, for tests/bench/instructions.
  *
  * usage: message-path [SHAPE]...
+ *        message-path --direct
  *
  * One thread drives both ends through the libibverbs front end, after it has
  * stopped their progress threads.  Nothing spins, so the counts do not depend
@@ -14,20 +15,23 @@
  *
  * In a ping-pong every request is signaled.  In a stream the last request of
  * each QP in a burst is.  An end has one CQ unless the shape says otherwise.
- * The program checks each completion and the data. */
+ * The program checks each completion and the data.
+ *
+ * With --direct the ends are in a direct group, and there is a run for each
+ * size of WRITE from 1 to 64 bytes.  Nobody polls the target's CQ, so only
+ * direct copies can complete.  In a stream each 16th is signaled. */
 
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/eventfd.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "conformance/harness/hca-ends.h"
 #include "endpoint/endpoint.h"
 #include "frontend/libibverbs/frontend.h"
 #include "support/fake-agent/fake-agent.h"
+#include "support/sealed.h"
 
 #define N_MESSAGES 2048         /* Of a run. */
 #define MAX_QPS 64
@@ -37,7 +41,9 @@
 #define MAX_TRIES 20000         /* Polls for one message. */
 #define GRH 40
 #define QKEY 7
-#define RECV_SIZE 512
+#define RECV_SIZE 8192
+#define MAX_BURST_SIZE 65536    /* Bytes that fit the ring. */
+#define N_DIRECT 256            /* Messages of a run with --direct. */
 
 #define MEASURED __attribute__((noinline))
 
@@ -71,6 +77,7 @@ static const struct shape shapes[] = {
     { "256-srq", IBV_QPT_RC, IBV_WR_SEND, 256, .srq = true },
     { "256-extended", IBV_QPT_RC, IBV_WR_SEND, 256, .extended = true },
     { "256-64-qps", IBV_QPT_RC, IBV_WR_SEND, 256, .many_qps = true },
+    { "8192", IBV_QPT_RC, IBV_WR_SEND, 8192 },
     { "write", IBV_QPT_RC, IBV_WR_RDMA_WRITE, 8 },
     { "write-imm", IBV_QPT_RC, IBV_WR_RDMA_WRITE_WITH_IMM, 8 },
     { "uc-send", IBV_QPT_UC, IBV_WR_SEND, 8 },
@@ -104,18 +111,6 @@ struct side {
 static struct hca_end ends[2];
 static struct side sides[N_SHAPES][2];
 static bool threads_run = true;
-
-/* valgrind knows no pidfds, and the tests' agent looks at none. */
-long wrap_syscall(long number, long a, long b, long c, long d, long e, long f)
-    __asm__("__wrap_syscall");
-long real_syscall(long number, ...) __asm__("__real_syscall");
-
-long
-wrap_syscall(long number, long a, long b, long c, long d, long e, long f)
-{
-    return number == SYS_pidfd_open ? eventfd(0, EFD_CLOEXEC)
-                                    : real_syscall(number, a, b, c, d, e, f);
-}
 
 /* Not static, so that the compiler keeps their names. */
 void run_begins(const char *shape, const char *pattern);
@@ -342,7 +337,9 @@ static void
 stream(struct side pair[2], unsigned int n)
 {
     unsigned int n_qps = pair->n_qps;
-    unsigned int burst = is_rd(pair->shape) ? MAX_RD : DEPTH;
+    unsigned int n_fit = MAX_BURST_SIZE / pair->shape->size;
+    unsigned int burst = is_rd(pair->shape) ? MAX_RD
+                         : n_fit < DEPTH ? n_fit : DEPTH;
     unsigned int per_signal = n_qps > 1 ? 16 * n_qps : burst;
 
     for (unsigned int i = 0; i < n; i++) {
@@ -518,6 +515,80 @@ open_pair(struct side pair[2], const struct shape *shape)
     settle(pair);
 }
 
+static void
+stop_threads(void)
+{
+    for (int i = 0; i < 2; i++) {
+        background_stop(fe_context(ends[i].context)->core);
+    }
+    threads_run = false;
+}
+
+/* Fills 'size' bytes of 'target' with 'value', and returns whether they are
+ * there at once. */
+static bool
+write_value(const struct ibv_mr *target, uint8_t value, uint32_t size,
+            bool signaled)
+{
+    struct ibv_sge sge = { (uintptr_t) ends[0].buf, size, ends[0].mr->lkey };
+    struct ibv_send_wr wr = {
+        .opcode = IBV_WR_RDMA_WRITE, .sg_list = &sge, .num_sge = 1,
+        .send_flags = signaled ? IBV_SEND_SIGNALED : 0,
+        .wr.rdma = { (uintptr_t) target->addr, target->rkey },
+    };
+    struct ibv_wc wc = { .status = IBV_WC_SUCCESS };
+
+    memset(ends[0].buf, value, size);
+    hca_check(!measured_send(ends[0].qp, &wr), "posting");
+
+    bool is_there = !memcmp(target->addr, ends[0].buf, size);
+    for (int i = 0; signaled && !measured_poll(ends[0].cq, 1, &wc); i++) {
+        hca_check(i < MAX_TRIES, "waiting for a completion");
+        is_there = false;
+        hca_wait();
+    }
+    hca_check(wc.status == IBV_WC_SUCCESS, "a WRITE");
+    return is_there;
+}
+
+static void
+run_direct(const struct ibv_mr *target, const char *pattern,
+           unsigned int per_signal)
+{
+    for (uint32_t size = 1; size <= 64; size++) {
+        run_begins("direct-write", pattern);
+        for (unsigned int i = 1; i <= N_DIRECT; i++) {
+            hca_check(write_value(target, i, size, i % per_signal == 0),
+                      "a direct copy");
+        }
+        run_ends(N_DIRECT);
+    }
+}
+
+static void
+count_direct(void)
+{
+    size_t size = 1 << 20;
+    int fd = -1;
+
+    direct_ends_open(ends);
+
+    struct ibv_mr *target = hca_end_register(&ends[1], sealed_map(size, &fd),
+                                             size);
+    const struct counters_memory *counters
+        = counters_memory(fe_context(ends[0].context)->core->counters);
+    for (uint64_t i = 1, n = 0; !n; i++) {
+        hca_check(i < MAX_TRIES, "waiting for direct copies");
+        write_value(target, 0, 1, true);
+        for (int j = 0; j < COUNTERS_N_DIRECT; j++) {
+            n += counters->direct[j].n_copies;
+        }
+    }
+    stop_threads();
+    run_direct(target, "ping-pong", 1);
+    run_direct(target, "stream", HCA_ENDS_DEPTH);
+}
+
 static bool
 is_wanted(const char *name, int argc, char *argv[])
 {
@@ -529,8 +600,8 @@ is_wanted(const char *name, int argc, char *argv[])
     return argc == 1;
 }
 
-int
-main(int argc, char *argv[])
+static void
+count_shapes(int argc, char *argv[])
 {
     shm_ends_open(ends);
     for (size_t i = 0; i < N_SHAPES; i++) {
@@ -538,11 +609,7 @@ main(int argc, char *argv[])
             open_pair(sides[i], &shapes[i]);
         }
     }
-    for (int i = 0; i < 2; i++) {
-        background_stop(fe_context(ends[i].context)->core);
-    }
-    threads_run = false;
-
+    stop_threads();
     for (size_t i = 0; i < N_SHAPES; i++) {
         if (is_wanted(shapes[i].name, argc, argv)) {
             run(sides[i], "ping-pong", ping_pong);
@@ -551,6 +618,16 @@ main(int argc, char *argv[])
     }
     if (is_wanted("empty", argc, argv)) {
         run_empty(sides[0]);
+    }
+}
+
+int
+main(int argc, char *argv[])
+{
+    if (argc == 2 && !strcmp(argv[1], "--direct")) {
+        count_direct();
+    } else {
+        count_shapes(argc, argv);
     }
     (void) fflush(stdout);
     _exit(EXIT_SUCCESS);        /* The agent's thread runs on. */

@@ -32,9 +32,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -74,18 +72,6 @@ struct end {
 static struct guest guests[2];
 static struct end ends[2];
 static uint64_t deadline_ns;
-
-/* valgrind knows no pidfds, and the tests' agent looks at none. */
-long wrap_syscall(long number, long a, long b, long c, long d, long e, long f)
-    __asm__("__wrap_syscall");
-long real_syscall(long number, ...) __asm__("__real_syscall");
-
-long
-wrap_syscall(long number, long a, long b, long c, long d, long e, long f)
-{
-    return number == SYS_pidfd_open ? eventfd(0, EFD_CLOEXEC)
-                                    : real_syscall(number, a, b, c, d, e, f);
-}
 
 static void
 check(int error, const char *what)

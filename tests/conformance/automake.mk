@@ -143,13 +143,6 @@ tests_conformance_test_conformance_tsan_SOURCES = $(CONFORMANCE_SOURCES) \
 	tests/conformance/harness/one-mapping.c \
 	tests/conformance/harness/socket-order.c
 
-# How fast the tcp path is; not run as a test.
-noinst_PROGRAMS += tests/bench/tcp-path
-tests_bench_tcp_path_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
-tests_bench_tcp_path_CFLAGS = $(AM_CFLAGS)
-tests_bench_tcp_path_LDADD = $(CONFORMANCE_LDADD)
-tests_bench_tcp_path_SOURCES = tests/bench/tcp-path.c
-
 # Two ends by the front end, an agent and a device in one process.
 HCA_ENDS_LDADD = tests/libstandin.la libpvrdma-frontend.la libpvrdma.la
 
@@ -160,14 +153,8 @@ tests_bench_hca_path_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
 tests_bench_hca_path_CFLAGS = $(AM_CFLAGS)
 tests_bench_hca_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
 tests_bench_hca_path_LDADD = $(HCA_ENDS_LDADD)
-tests_bench_hca_path_SOURCES = tests/bench/hca-path.c
-
-noinst_PROGRAMS += tests/bench/shm-path
-tests_bench_shm_path_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
-tests_bench_shm_path_CFLAGS = $(AM_CFLAGS)
-tests_bench_shm_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
-tests_bench_shm_path_LDADD = $(HCA_ENDS_LDADD)
-tests_bench_shm_path_SOURCES = tests/bench/shm-path.c
+tests_bench_hca_path_SOURCES = tests/bench/hca-path.c \
+	tests/bench/no-pidfd.c
 
 # What small messages cost; counted by tests/bench/instructions.
 noinst_PROGRAMS += tests/bench/message-path
@@ -176,13 +163,8 @@ tests_bench_message_path_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
 tests_bench_message_path_CFLAGS = $(AM_CFLAGS)
 tests_bench_message_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
 tests_bench_message_path_LDADD = $(HCA_ENDS_LDADD)
-tests_bench_message_path_SOURCES = tests/bench/message-path.c
-noinst_PROGRAMS += tests/bench/direct-path
-tests_bench_direct_path_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
-tests_bench_direct_path_CFLAGS = $(AM_CFLAGS)
-tests_bench_direct_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
-tests_bench_direct_path_LDADD = $(HCA_ENDS_LDADD)
-tests_bench_direct_path_SOURCES = tests/bench/direct-path.c
+tests_bench_message_path_SOURCES = tests/bench/message-path.c \
+	tests/bench/no-pidfd.c
 
 # What the PVRDMA device costs; run by tests/bench/vm.
 noinst_PROGRAMS += tests/bench/vm-path
@@ -192,7 +174,8 @@ tests_bench_vm_path_CFLAGS = $(AM_CFLAGS)
 tests_bench_vm_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
 tests_bench_vm_path_LDADD = tests/libvmdriver.la tests/libstandin.la \
 	libpvrdma-vm.la libpvrdma.la
-tests_bench_vm_path_SOURCES = tests/bench/vm-path.c
+tests_bench_vm_path_SOURCES = tests/bench/vm-path.c \
+	tests/bench/no-pidfd.c
 
 # What QPs and regions cost with peers; run by tests/bench/resources.
 noinst_PROGRAMS += tests/bench/make-resources

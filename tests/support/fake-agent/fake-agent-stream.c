@@ -42,7 +42,7 @@ limit_buffers(int fd)
 }
 
 static void
-tcp_pair(int fds[2], bool small)
+tcp_pair(int fds[2])
 {
     struct sockaddr_in sin = { .sin_family = AF_INET,
                                .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
@@ -53,10 +53,8 @@ tcp_pair(int fds[2], bool small)
     if (listener < 0 || fds[0] < 0) {
         die("socket");
     }
-    if (small) {
-        limit_buffers(listener);        /* Its children have them, too. */
-        limit_buffers(fds[0]);
-    }
+    limit_buffers(listener);            /* Its children have them, too. */
+    limit_buffers(fds[0]);
     if (bind(listener, (struct sockaddr *) &sin, sizeof sin)
         || listen(listener, 1)
         || getsockname(listener, (struct sockaddr *) &sin, &size)
@@ -79,7 +77,7 @@ static void
 stream_pair(enum fake_streams kind, int fds[2])
 {
     if (kind != FAKE_UNIX) {
-        tcp_pair(fds, kind == FAKE_TCP);
+        tcp_pair(fds);
     } else if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds)) {
         die("socketpair");
     }

@@ -39,7 +39,6 @@ enum fake_streams {
     FAKE_NO_STREAMS,            /* Shared memory. */
     FAKE_TCP,                   /* TCP over the loopback interface, with
                                  * small buffers, so that they fill. */
-    FAKE_FAST_TCP,              /* The same with large ones. */
     FAKE_UNIX,                  /* Unix streams. */
     FAKE_HCA,                   /* The device that fake-ibverbs has. */
 };
