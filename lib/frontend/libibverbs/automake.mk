@@ -101,22 +101,20 @@ frontend-exports.stamp: libpvrdma-ibverbs.la \
 		$(LIBC_BASE_VERSION) && touch $@
 
 if HAVE_CUNIT
-# Over a core that only takes notes.
 check_PROGRAMS += tests/unit/test-frontend
 TESTS += tests/unit/test-frontend
-tests_unit_test_frontend_CPPFLAGS = $(FE_CPPFLAGS)
+tests_unit_test_frontend_CPPFLAGS = $(FE_CPPFLAGS) -I$(srcdir)/tests
 tests_unit_test_frontend_CFLAGS = $(AM_CFLAGS)
-tests_unit_test_frontend_LDADD = \
-	libpvrdma-frontend.la libpvrdma-memory.la -lcunit
+tests_unit_test_frontend_LDFLAGS = $(AM_LDFLAGS) \
+	-Wl,--wrap=cm_open,--wrap=cm_listen,--wrap=cm_look_up \
+	-Wl,--wrap=cm_unlisten,--wrap=cm_send,--wrap=cm_send_within
+tests_unit_test_frontend_LDADD = $(HCA_ENDS_LDADD) -lcunit
 tests_unit_test_frontend_SOURCES = \
-	lib/wire/grh.c \
-	lib/wire/grh.h \
 	tests/unit/frontend/test-frontend-cm-core.c \
 	tests/unit/frontend/test-frontend-cm-kernel.c \
 	tests/unit/frontend/test-frontend-cm-listen.c \
 	tests/unit/frontend/test-frontend-cm.c \
 	tests/unit/frontend/test-frontend-cm.h \
-	tests/unit/frontend/test-frontend-core.c \
 	tests/unit/frontend/test-frontend-core.h \
 	tests/unit/frontend/test-frontend-events.c \
 	tests/unit/frontend/test-frontend-extended.c \
@@ -132,7 +130,7 @@ tests_unit_test_old_glibc_CPPFLAGS = $(PV_CPPFLAGS)
 tests_unit_test_old_glibc_LDADD = -lcunit
 tests_unit_test_old_glibc_SOURCES = tests/unit/frontend/test-old-glibc.c
 
-# And before a libibverbs that only takes notes.
+# Before a libibverbs that only takes notes.
 EXTRA_LTLIBRARIES = tests/unit/libibverbs.la
 tests_unit_libibverbs_la_CPPFLAGS = $(FE_CPPFLAGS)
 tests_unit_libibverbs_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
@@ -146,13 +144,8 @@ tests_unit_test_frontend_real_CPPFLAGS = $(FE_CPPFLAGS) \
 	-DFAKE_LIBIBVERBS=\"$(abs_builddir)/tests/unit/.libs/libibverbs.so.1\"
 tests_unit_test_frontend_real_CFLAGS = $(AM_CFLAGS)
 tests_unit_test_frontend_real_LDADD = \
-	libpvrdma-frontend.la libpvrdma-memory.la -lcunit
+	libpvrdma-frontend.la libpvrdma.la -lcunit
 EXTRA_tests_unit_test_frontend_real_DEPENDENCIES = tests/unit/libibverbs.la
 tests_unit_test_frontend_real_SOURCES = \
-	lib/wire/grh.c \
-	lib/wire/grh.h \
-	tests/unit/frontend/test-frontend-cm-core.c \
-	tests/unit/frontend/test-frontend-core.c \
-	tests/unit/frontend/test-frontend-core.h \
 	tests/unit/frontend/test-frontend-real.c
 endif

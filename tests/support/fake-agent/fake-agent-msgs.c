@@ -78,6 +78,12 @@ handle_attrs(const struct fake_agent *agent, struct fake_session *s,
         reply.gids[i] = reply.gids[0];
         reply.gids[i].raw[14] = i;
     }
+    if (agent->ipv4) {
+        reply.n_gids = 2;
+        reply.gids[0] = (struct port_msg_gid) { { 0xfe, 0x80, [15] = 1 } };
+        reply.gids[1] = (struct port_msg_gid) {
+            { [10] = 0xff, 0xff, 10, 0, 0, 1 }, PORT_GID_ROCE_V2 };
+    }
     port_msg_init(&reply.hdr, PORT_MSG_ATTRS, sizeof reply, hdr->xid);
     fake_session_send(s, &reply, sizeof reply, NULL, 0);
 }

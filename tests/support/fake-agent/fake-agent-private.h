@@ -132,6 +132,7 @@ struct fake_agent {
     unsigned int seed;
     _Atomic unsigned int n_relays;      /* Threads. */
     bool down[FAKE_AGENT_PORTS];        /* The ports' state. */
+    bool ipv4;                  /* See fake_agent_use_ipv4(). */
     unsigned int n_more_gids[FAKE_AGENT_PORTS];         /* Beyond one. */
 };
 

@@ -376,6 +376,16 @@ fake_agent_set_port(struct fake_agent *agent, unsigned int port, bool up,
     pthread_mutex_unlock(&agent->mutex);
 }
 
+/* Gives every port the GIDs fe80::1 for RoCEv1 and ::ffff:10.0.0.1 for RoCEv2,
+ * for tests in which no ports talk. */
+void
+fake_agent_use_ipv4(struct fake_agent *agent)
+{
+    pthread_mutex_lock(&agent->mutex);
+    agent->ipv4 = true;
+    pthread_mutex_unlock(&agent->mutex);
+}
+
 /* Lets channels have up to 'n' lanes, which are made when an end asks. */
 void
 fake_agent_set_max_lanes(struct fake_agent *agent, unsigned int n)

@@ -54,6 +54,7 @@ void fake_agent_gid(unsigned int port, uint8_t gid[16]);
 void fake_agent_send_changed(struct fake_agent *);
 void fake_agent_set_port(struct fake_agent *, unsigned int port, bool up,
                          unsigned int n_gids);
+void fake_agent_use_ipv4(struct fake_agent *);
 void fake_agent_revoke_all(struct fake_agent *);
 void fake_agent_set_max_lanes(struct fake_agent *, unsigned int);
 void fake_agent_set_direct(struct fake_agent *, unsigned int ports,

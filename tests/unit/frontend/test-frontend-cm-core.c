@@ -11,12 +11,21 @@
 #include <CUnit/CUnit.h>
 
 #include "endpoint/cm.h"
-#include "verbs/refusal.h"
+#include "verbs/device-private.h"
+
+/* The linker has the front end call these instead. */
+#define WRAPS(NAME) __typeof__(NAME) fake_##NAME __asm__("__wrap_" #NAME)
+WRAPS(cm_open);
+WRAPS(cm_listen);
+WRAPS(cm_look_up);
+WRAPS(cm_unlisten);
+WRAPS(cm_send);
+WRAPS(cm_send_within) __attribute__((alias("__wrap_cm_send")));
 
 struct fake_cm fake_cm;
 
 int
-cm_open(struct device *device)
+fake_cm_open(struct device *device)
 {
     fake_cm.device = device;
     return 0;
@@ -37,7 +46,7 @@ find_service(const struct device *device, uint32_t number)
 }
 
 int
-cm_listen(struct device *device, uint32_t number, enum port_cm_use use)
+fake_cm_listen(struct device *device, uint32_t number, enum port_cm_use use)
 {
     unsigned int i = find_service(device, number);
 
@@ -58,13 +67,13 @@ cm_listen(struct device *device, uint32_t number, enum port_cm_use use)
 
 /* Every address is a port's, so that no test reaches the host's rdma_cm. */
 int
-cm_look_up(struct device *device, const uint8_t gid[16])
+fake_cm_look_up(struct device *device, const uint8_t gid[16])
 {
     return EEXIST;
 }
 
 void
-cm_unlisten(struct device *device, uint32_t number)
+fake_cm_unlisten(struct device *device, uint32_t number)
 {
     unsigned int i = find_service(device, number);
 
@@ -74,32 +83,28 @@ cm_unlisten(struct device *device, uint32_t number)
 }
 
 void
-cm_send(struct device *device, struct port_msg_cm *msg)
+fake_cm_send(struct device *device, struct port_msg_cm *msg)
 {
     fake_cm.device = device;
     fake_cm.said = *msg;
     fake_cm.n_said++;
 }
 
+/* Another endpoint says 'msg' to 'device'; or, NULL, its agent is new. */
 void
-cm_send_within(struct device *device, struct port_msg_cm *msg)
+fake_cm_say(struct device *device, const struct port_msg_cm *msg)
 {
-    cm_send(device, msg);
+    if (msg) {
+        device->ops->cm(device->aux, msg);
+    } else {
+        device->ops->cm_again(device->aux, true);
+    }
 }
 
-void
-cm_get_attr_within(const struct device *device, struct device_attr *attr)
+/* Asks whether something has to be said again.  Returns true if it wants to be
+ * asked once more. */
+bool
+fake_cm_look(void)
 {
-    device_get_attr((struct device *) device, attr);
-}
-
-void
-refusal_report(struct device *device, enum counters_refusal kind,
-               const char *format, ...)
-{
-}
-
-void
-refusal_report_resource(struct device *device, const char *action, int error)
-{
+    return fake_cm.device->ops->cm_again(fake_cm.device->aux, false);
 }

@@ -4,27 +4,21 @@
 #ifndef TEST_FRONTEND_CORE_H
 #define TEST_FRONTEND_CORE_H 1
 
-/* A verbs core that only takes notes, for the front end's tests.
+/* The front end's tests run on the real core, with the tests' agent.
  *
- * It holds objects, carries nothing, and does as 'fake' says.  Completions
- * and events come when a test calls fake_complete() and fake_event(). */
+ * Their QPs have no peer, so requests stay in the queues, where a test looks
+ * at them.  Completions and events come when a test calls fake_complete() and
+ * fake_event().  Connection messages end at test-frontend-cm-core.c. */
 
 #include "frontend.h"
+#include "support/fake-agent/fake-agent.h"
 #include "wire/port-msg-cm.h"
 
-struct fake {
-    int open_error;             /* What device_open() returns. */
-    int n_open;                 /* Devices open now. */
-    int n_pds, n_mrs, n_mws, n_ahs;     /* Objects now... */
-    int n_cqs, n_qps, n_srqs;
-    int n_attached;             /* mcast_attach() less mcast_detach(). */
-    uint32_t n_committed;       /* Requests that were posted. */
-    uint32_t n_rq_posted;       /* rq_posted() calls. */
-    uint32_t modify_mask;       /* Of the last qp_modify(). */
-    uint64_t bad_wr_id;         /* That sq_check() refuses; 0: none. */
-};
+#define TEST_RTR_MASK (IBV_QP_AV | IBV_QP_PATH_MTU | IBV_QP_DEST_QPN \
+                       | IBV_QP_RQ_PSN | IBV_QP_MAX_DEST_RD_ATOMIC   \
+                       | IBV_QP_MIN_RNR_TIMER)
 
-extern struct fake fake;
+extern struct fake_agent *agent;
 
 /* Connection messages. */
 struct fake_cm {
@@ -49,6 +43,9 @@ void fake_event(struct ibv_context *, enum device_event, void *core_object);
 
 /* test-frontend-main.c */
 struct ibv_context *test_open(void);
+void test_raise_qp(struct ibv_qp *, enum ibv_qp_state);
+uint32_t test_n_posted(struct ibv_qp *);
+bool test_lane_is_held(struct ibv_qp *);
 
 /* Suites. */
 void test_add_objects(void);
@@ -60,8 +57,5 @@ void test_add_ud(void);
 void test_add_cm(void);
 void test_add_cm_kernel(void);
 void test_add_cm_listen(void);
-
-void fake_set_forked(struct ibv_context *, bool);
-bool fake_lane_is_held(void);
 
 #endif /* tests/unit/frontend/test-frontend-core.h */

@@ -6,6 +6,7 @@
  * shared receive queues by ibv_create_srq_ex(), changed regions), and that
  * what is not offered says so. */
 
+#include <poll.h>
 #include <string.h>
 
 #include <CUnit/CUnit.h>
@@ -161,6 +162,7 @@ test_frontend_srq_ex(void)
     };
     struct ibv_srq *srq = ibv_create_srq_ex(context, &init);
     struct ibv_srq_attr attr = { .max_wr = 9, .srq_limit = 3 };
+    struct pollfd pfd = { .fd = context->async_fd, .events = POLLIN };
     uint32_t number;
 
     CU_ASSERT_PTR_NOT_NULL_FATAL(srq);
@@ -171,7 +173,7 @@ test_frontend_srq_ex(void)
     CU_ASSERT_EQUAL(attr.srq_limit, 0);
     attr.srq_limit = 3;
     CU_ASSERT_EQUAL(ibv_modify_srq(srq, &attr, IBV_SRQ_LIMIT), 0);
-    CU_ASSERT_EQUAL(fe_srq(srq)->core->limit, 3);
+    CU_ASSERT_EQUAL(poll(&pfd, 1, 0), 1);       /* It has fewer receives. */
     CU_ASSERT_EQUAL(ibv_modify_srq(srq, &attr, 1 << 5), EINVAL);
     CU_ASSERT_EQUAL(ibv_dealloc_pd(pd), EBUSY);
     CU_ASSERT_EQUAL(ibv_destroy_srq(srq), 0);
@@ -218,7 +220,7 @@ test_frontend_rereg_mr(void)
                     IBV_REREG_MR_ERR_CMD);
     CU_ASSERT_EQUAL(errno, EINVAL);
     CU_ASSERT_EQUAL(fe_mr(mr)->core->access, ACCESS_LOCAL_WRITE);
-    CU_ASSERT_EQUAL(fake.n_mrs, 1);
+    CU_ASSERT_EQUAL(fe_pd(pd)->core->n_users, 1);
     CU_ASSERT_EQUAL(ibv_dereg_mr(mr), 0);
 
     mr = ibv_reg_mr(pd, buffer, sizeof buffer, IBV_ACCESS_ZERO_BASED);

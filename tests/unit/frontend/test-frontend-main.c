@@ -1,11 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
+#include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include <CUnit/Basic.h>
 
 #include "test-frontend-core.h"
+#include "verbs/device-private.h"
+
+struct fake_agent *agent;
 
 /* Opens the first of our devices.  Does not return on failure: the tests
  * would have nothing to test. */
@@ -22,12 +27,76 @@ test_open(void)
     return context;
 }
 
+/* Takes 'qp' on to 'state'.  A connected one waits for ever for its peer, and
+ * in IBV_QPS_SQD none executes a request. */
+void
+test_raise_qp(struct ibv_qp *qp, enum ibv_qp_state state)
+{
+    static const int masks[][IBV_QPS_SQD + 1] = {
+        { 0, IBV_QP_PKEY_INDEX | IBV_QP_PORT | IBV_QP_ACCESS_FLAGS,
+          TEST_RTR_MASK,
+          IBV_QP_SQ_PSN | IBV_QP_TIMEOUT | IBV_QP_RETRY_CNT | IBV_QP_RNR_RETRY
+          | IBV_QP_MAX_QP_RD_ATOMIC },
+        { 0, IBV_QP_PKEY_INDEX | IBV_QP_PORT | IBV_QP_QKEY, 0, IBV_QP_SQ_PSN },
+    };
+    struct ibv_qp_attr attr = {
+        .port_num = 1, .path_mtu = IBV_MTU_1024, .dest_qp_num = 0x1234,
+        .max_rd_atomic = 1, .ah_attr = { .is_global = 1, .port_num = 1 },
+    };
+
+    fake_agent_gid(FAKE_AGENT_PORTS - 1, attr.ah_attr.grh.dgid.raw);
+    while (qp->state < state) {
+        attr.qp_state = qp->state + 1;
+        CU_ASSERT_FATAL(!ibv_modify_qp(qp, &attr, IBV_QP_STATE | masks[
+            qp->qp_type == IBV_QPT_UD][attr.qp_state]));
+    }
+}
+
+uint32_t
+test_n_posted(struct ibv_qp *qp)
+{
+    return fe_qp(qp)->core->sq.head;
+}
+
+/* The progress thread holds it for moments only. */
+bool
+test_lane_is_held(struct ibv_qp *qp)
+{
+    const struct lane *lane = atomic_load(&fe_qp(qp)->core->lane);
+
+    for (int i = 0; i < 5000 && atomic_load(&lane->lock.taken); i++) {
+        usleep(1000);
+    }
+    return atomic_load(&lane->lock.taken);
+}
+
+void
+fake_complete(struct ibv_cq *cq, const struct wc *wc)
+{
+    cq_push(fe_cq(cq)->core, NULL, wc, false);
+}
+
+/* 'event' happens to 'object', of the core. */
+void
+fake_event(struct ibv_context *context, enum device_event event, void *object)
+{
+    device_event(fe_context(context)->core, event, object);
+}
+
 int
 main(void)
 {
     unsigned int n_failed;
+    char *ports;
 
-    setenv("PVRDMA_PORTS", "/nowhere/p1:relative:/nowhere/p2", 1);
+    agent = fake_agent_create();
+    fake_agent_use_ipv4(agent);
+    if (asprintf(&ports, "%s:relative:%s", fake_agent_dir(agent, 0),
+                 fake_agent_dir(agent, 1)) < 0) {
+        return EXIT_FAILURE;
+    }
+    setenv("PVRDMA_PORTS", ports, 1);
+    free(ports);
     if (CU_initialize_registry() != CUE_SUCCESS) {
         return EXIT_FAILURE;
     }
@@ -44,5 +113,6 @@ main(void)
     CU_basic_run_tests();
     n_failed = CU_get_number_of_failures();
     CU_cleanup_registry();
+    fake_agent_destroy(agent);
     return n_failed ? EXIT_FAILURE : EXIT_SUCCESS;
 }

@@ -32,7 +32,6 @@ make(struct objects *o)
         .send_ops_flags = IBV_QP_EX_WITH_BIND_MW | IBV_QP_EX_WITH_LOCAL_INV
                           | IBV_QP_EX_WITH_SEND,
     };
-    struct ibv_qp_attr attr = { .qp_state = IBV_QPS_RTS };
 
     o->context = test_open();
     o->pd = ibv_alloc_pd(o->context);
@@ -48,8 +47,7 @@ make(struct objects *o)
     CU_ASSERT_PTR_NOT_NULL_FATAL(o->mr);
     CU_ASSERT_PTR_NOT_NULL_FATAL(o->mw1);
     CU_ASSERT_PTR_NOT_NULL_FATAL(o->mw2);
-    CU_ASSERT_EQUAL(ibv_modify_qp(o->qp, &attr, IBV_QP_STATE), 0);
-    fake.n_committed = 0;
+    test_raise_qp(o->qp, IBV_QPS_SQD);
 }
 
 static void
@@ -58,7 +56,6 @@ destroy(struct objects *o)
     CU_ASSERT_EQUAL(ibv_dealloc_pd(o->pd), EBUSY);
     CU_ASSERT_EQUAL(ibv_dealloc_mw(o->mw1), 0);
     CU_ASSERT_EQUAL(ibv_dealloc_mw(o->mw2), 0);
-    CU_ASSERT_EQUAL(fake.n_mws, 0);
     CU_ASSERT_EQUAL(ibv_dereg_mr(o->mr), 0);
     CU_ASSERT_EQUAL(ibv_destroy_qp(o->qp), 0);
     CU_ASSERT_EQUAL(ibv_destroy_cq(o->cq), 0);
@@ -89,7 +86,7 @@ test_frontend_bind_mw(void)
     bind.bind_info.mw_access_flags |= IBV_ACCESS_LOCAL_WRITE;   /* Habit. */
     CU_ASSERT_EQUAL(ibv_bind_mw(o.qp, o.mw1, &bind), 0);
     CU_ASSERT_EQUAL(o.mw1->rkey, ibv_inc_rkey(rkey));
-    CU_ASSERT_EQUAL(fake.n_committed, 1);
+    CU_ASSERT_EQUAL(test_n_posted(o.qp), 1);
     wqe = posted(&o, 0);
     CU_ASSERT_EQUAL(wqe->opcode, WR_BIND_MW);
     CU_ASSERT_EQUAL(wqe->wr_id, 5);
@@ -115,7 +112,7 @@ test_frontend_bind_mw(void)
     bad = bind;
     bad.send_flags = IBV_SEND_INLINE;
     CU_ASSERT_EQUAL(ibv_bind_mw(o.qp, o.mw1, &bad), EINVAL);
-    CU_ASSERT_EQUAL(fake.n_committed, 1);
+    CU_ASSERT_EQUAL(test_n_posted(o.qp), 1);
     bad = (struct ibv_mw_bind) { .wr_id = 6 };          /* Unbinds. */
     for (int i = 0; i < 3; i++) {
         CU_ASSERT_EQUAL(o.mw1->rkey, rkey);
@@ -145,7 +142,7 @@ test_frontend_post_bind_mw(void)
     const struct swqe *wqe;
 
     CU_ASSERT_EQUAL(ibv_post_send(o.qp, &wr, &bad), 0);
-    CU_ASSERT_EQUAL(fake.n_committed, 2);
+    CU_ASSERT_EQUAL(test_n_posted(o.qp), 2);
     wqe = posted(&o, 0);
     CU_ASSERT_EQUAL(wqe->opcode, WR_BIND_MW);
     CU_ASSERT_EQUAL(wqe->rkey, ibv_inc_rkey(o.mw2->rkey));
@@ -164,7 +161,7 @@ test_frontend_post_bind_mw(void)
     CU_ASSERT_EQUAL(ibv_post_send(o.qp, &wr, &bad), EINVAL);
     wr.bind_mw.mw = NULL;
     CU_ASSERT_EQUAL(ibv_post_send(o.qp, &wr, &bad), EINVAL);
-    CU_ASSERT_EQUAL(fake.n_committed, 2);
+    CU_ASSERT_EQUAL(test_n_posted(o.qp), 2);
     destroy(&o);
 }
 
@@ -194,7 +191,7 @@ test_frontend_wr_bind_mw(void)
     ibv_wr_start(ex);
     ibv_wr_bind_mw(ex, o.mw1, ibv_inc_rkey(o.mw1->rkey), &info);
     CU_ASSERT_EQUAL(ibv_wr_complete(ex), EINVAL);
-    CU_ASSERT_EQUAL(fake.n_committed, 2);
+    CU_ASSERT_EQUAL(test_n_posted(o.qp), 2);
     destroy(&o);
 }
 

@@ -14,6 +14,16 @@
 #include "real.h"
 #include "test-frontend-core.h"
 
+/* Returns whether the agent sees all its sessions end. */
+static bool
+sessions_end(void)
+{
+    for (int i = 0; i < 5000 && fake_agent_n_sessions(agent); i++) {
+        usleep(1000);
+    }
+    return !fake_agent_n_sessions(agent);
+}
+
 static void
 test_frontend_list(void)
 {
@@ -49,17 +59,17 @@ test_frontend_guid(void)
     __be64 got = ibv_get_device_guid(list[0]);
 
     CU_ASSERT_EQUAL(memcmp(&got, guid, sizeof guid), 0);
-    fake.open_error = ECONNREFUSED;
+    fake_agent_stop(agent);
     CU_ASSERT_EQUAL(ibv_get_device_guid(list[0]), got);
 
     /* What a program was told without an agent stays so. */
     got = ibv_get_device_guid(list[1]);
     CU_ASSERT(got != 0 && got != ibv_get_device_guid(list[0]));
-    fake.open_error = 0;
+    fake_agent_start(agent);
     CU_ASSERT_EQUAL(ibv_get_device_guid(list[1]), got);
     CU_ASSERT_EQUAL(ibv_close_device(ibv_open_device(list[1])), 0);
     CU_ASSERT_EQUAL(ibv_get_device_guid(list[1]), got);
-    CU_ASSERT_EQUAL(fake.n_open, 0);
+    CU_ASSERT(sessions_end());
     ibv_free_device_list(list);
 }
 
@@ -68,11 +78,11 @@ test_frontend_open_error(void)
 {
     struct ibv_device **list = ibv_get_device_list(NULL);
 
-    fake.open_error = ECONNREFUSED;
+    fake_agent_stop(agent);
     errno = 0;
     CU_ASSERT_PTR_NULL(ibv_open_device(list[0]));
-    CU_ASSERT_EQUAL(errno, ECONNREFUSED);
-    fake.open_error = 0;
+    CU_ASSERT_EQUAL(errno, ENOENT);
+    fake_agent_start(agent);
     ibv_free_device_list(list);
 }
 
@@ -90,7 +100,7 @@ test_frontend_query_device(void)
     CU_ASSERT_EQUAL(attr.max_srq, attr.max_qp);
     CU_ASSERT_EQUAL(attr.max_qp_rd_atom, 16);
     CU_ASSERT_EQUAL(attr.atomic_cap, IBV_ATOMIC_HCA);
-    CU_ASSERT_EQUAL(attr.max_qp_wr, 1024);
+    CU_ASSERT_EQUAL(attr.max_qp_wr, 32768);
     CU_ASSERT_EQUAL(ibv_query_device_ex(context, NULL, &attr_ex), 0);
     CU_ASSERT_EQUAL(memcmp(&attr, &attr_ex.orig_attr, sizeof attr), 0);
     CU_ASSERT_EQUAL(attr_ex.phys_port_cnt_ex, 1);
@@ -236,8 +246,7 @@ test_frontend_close_cleans_up(void)
     CU_ASSERT_PTR_NOT_NULL_FATAL(qp);
     CU_ASSERT_EQUAL(qp->qp_num, fe_qp(qp)->core->qpn);
     CU_ASSERT_EQUAL(ibv_close_device(context), 0);
-    CU_ASSERT_EQUAL(fake.n_qps + fake.n_mrs + fake.n_cqs + fake.n_pds, 0);
-    CU_ASSERT_EQUAL(fake.n_open, 0);
+    CU_ASSERT(sessions_end());  /* LeakSanitizer checks the objects. */
     free(fe_qp(qp));
     free(fe_mr(mr));
     free(fe_cq(cq));

@@ -5,6 +5,8 @@
 /* The libibverbs front end: queue pairs and posting. */
 
 #include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include <CUnit/CUnit.h>
 
@@ -25,7 +27,6 @@ make_qp(enum ibv_qp_state state, uint64_t send_ops)
         .comp_mask = IBV_QP_INIT_ATTR_PD,
         .send_ops_flags = send_ops,
     };
-    struct ibv_qp_attr attr = { .qp_state = state };
     struct ibv_qp *qp;
 
     context = test_open();
@@ -38,10 +39,7 @@ make_qp(enum ibv_qp_state state, uint64_t send_ops)
     }
     qp = ibv_create_qp_ex(context, &init);
     CU_ASSERT_PTR_NOT_NULL_FATAL(qp);
-    CU_ASSERT_EQUAL(ibv_modify_qp(qp, &attr, IBV_QP_STATE), 0);
-    CU_ASSERT_EQUAL(qp->state, state);
-    fake.n_committed = 0;
-    fake.n_rq_posted = 0;
+    test_raise_qp(qp, state);
     return qp;
 }
 
@@ -78,8 +76,8 @@ test_frontend_post_send(void)
 
     CU_ASSERT_EQUAL(ibv_post_send(qp, &first, &bad), 0);
     CU_ASSERT_PTR_NULL(bad);
-    CU_ASSERT_EQUAL(fake.n_committed, 2);
-    CU_ASSERT(!fake_lane_is_held());
+    CU_ASSERT_EQUAL(test_n_posted(qp), 2);
+    CU_ASSERT(!test_lane_is_held(qp));
 
     wqe = sq_entry(fe_qp(qp)->core, 0);
     CU_ASSERT_EQUAL(wqe->wr_id, 1);
@@ -134,7 +132,7 @@ check_bad_send(struct ibv_qp *qp, struct ibv_send_wr wr, int error)
 
     CU_ASSERT_EQUAL(ibv_post_send(qp, &wr, &bad), error);
     CU_ASSERT_PTR_EQUAL(bad, &wr);
-    CU_ASSERT(!fake_lane_is_held());
+    CU_ASSERT(!test_lane_is_held(qp));
 }
 
 static void
@@ -148,11 +146,10 @@ test_frontend_post_send_errors(void)
     struct ibv_send_wr good = {
         .sg_list = sges, .num_sge = 1, .opcode = IBV_WR_SEND,
     };
-    struct ibv_qp_attr attr = { .qp_state = IBV_QPS_RTS };
     struct ibv_send_wr wr, *bad;
 
     check_bad_send(qp, good, EINVAL);   /* Not RTS. */
-    ibv_modify_qp(qp, &attr, IBV_QP_STATE);
+    test_raise_qp(qp, IBV_QPS_RTS);
     wr = good;
     wr.opcode = IBV_WR_TSO;
     check_bad_send(qp, wr, EINVAL);
@@ -170,49 +167,59 @@ test_frontend_post_send_errors(void)
     check_bad_send(qp, wr, EINVAL);
     wr.send_flags = IBV_SEND_IP_CSUM;
     check_bad_send(qp, wr, EINVAL);
-    CU_ASSERT_EQUAL(fake.n_committed, 0);
+    CU_ASSERT_EQUAL(test_n_posted(qp), 0);
 
     for (int i = 0; i < 4; i++) {
         CU_ASSERT_EQUAL(ibv_post_send(qp, &good, &bad), 0);
     }
     check_bad_send(qp, good, ENOMEM);
-    fake_set_forked(qp->context, true);
-    check_bad_send(qp, good, EIO);
-    CU_ASSERT_EQUAL(ibv_destroy_qp(qp), 0);     /* Does nothing. */
-    fake_set_forked(qp->context, false);
+
+    /* A child may not post, and its ibv_destroy_qp() does nothing. */
+    pid_t child = fork();
+    int status = -1;
+    if (!child) {
+        _exit(ibv_post_send(qp, &good, &bad) != EIO || ibv_destroy_qp(qp));
+    }
+    CU_ASSERT(waitpid(child, &status, 0) == child && !status);
     destroy_qp(qp);
 }
 
-/* What is refused before the core is asked. */
+/* What is refused before the core is asked.  Each request would be valid in
+ * the core's eight bits. */
 static void
 test_frontend_modify_qp_errors(void)
 {
     struct ibv_qp *qp = make_qp(IBV_QPS_INIT, 0);
-    struct ibv_qp_attr attr = { .ah_attr.port_num = 1 };
+    const struct ibv_qp_attr good = {
+        .qp_state = IBV_QPS_RTR, .path_mtu = IBV_MTU_256,
+        .ah_attr = { .is_global = 1, .port_num = 1, .grh.dgid.raw = { 0xfe } },
+    };
+    struct ibv_qp_attr bad[4] = { good, good, good, good }, attr = good;
+    int mask = IBV_QP_STATE | TEST_RTR_MASK;
 
+    bad[0].ah_attr.port_num = 0;
+    bad[1].ah_attr.port_num = 2;
+    bad[2].qp_state += 256;
+    bad[3].path_mtu += 256;
+    for (int i = 0; i < 4; i++) {
+        CU_ASSERT_EQUAL(ibv_modify_qp(qp, &bad[i], mask), EINVAL);
+    }
     CU_ASSERT_EQUAL(ibv_modify_qp(qp, &attr, IBV_QP_RATE_LIMIT), EOPNOTSUPP);
     CU_ASSERT_EQUAL(ibv_modify_qp(qp, &attr, 1 << 30), EOPNOTSUPP);
-    CU_ASSERT_EQUAL(ibv_modify_qp(qp, &attr, IBV_QP_AV), 0);
-    attr.ah_attr.port_num = 2;
-    CU_ASSERT_EQUAL(ibv_modify_qp(qp, &attr, IBV_QP_AV), EINVAL);
-    attr.ah_attr.port_num = 0;
-    CU_ASSERT_EQUAL(ibv_modify_qp(qp, &attr, IBV_QP_AV), EINVAL);
-    /* As large as not to be seen in eight bits. */
-    attr.qp_state = 256;
-    CU_ASSERT_EQUAL(ibv_modify_qp(qp, &attr, IBV_QP_STATE), EINVAL);
-    attr.qp_state = IBV_QPS_RTR;
-    attr.cur_qp_state = 256 + IBV_QPS_INIT;
+    CU_ASSERT_EQUAL(ibv_modify_qp(qp, &attr, mask), 0);
+
+    test_raise_qp(qp, IBV_QPS_RTS);
+    attr.cur_qp_state = 256 + IBV_QPS_RTS;
     CU_ASSERT_EQUAL(ibv_modify_qp(qp, &attr, IBV_QP_CUR_STATE), EINVAL);
-    attr.path_mtu = 256 + IBV_MTU_256;
-    CU_ASSERT_EQUAL(ibv_modify_qp(qp, &attr, IBV_QP_PATH_MTU), EINVAL);
-    attr.path_mig_state = IBV_MIG_ARMED + 1;
+    attr.path_mig_state = 256;
     CU_ASSERT_EQUAL(ibv_modify_qp(qp, &attr, IBV_QP_PATH_MIG_STATE), EINVAL);
-    attr.path_mig_state = IBV_MIG_ARMED;
-    attr.en_sqd_async_notify = 1;
-    CU_ASSERT_EQUAL(ibv_modify_qp(qp, &attr, IBV_QP_PATH_MIG_STATE
-                                             | IBV_QP_EN_SQD_ASYNC_NOTIFY),
-                    0);
-    CU_ASSERT_EQUAL(fe_qp(qp)->core->attr.path_mig_state, IBV_MIG_ARMED);
+    attr = (struct ibv_qp_attr) { .qp_state = IBV_QPS_SQD,
+                                  .cur_qp_state = IBV_QPS_RTS,
+                                  .en_sqd_async_notify = 1 };
+    CU_ASSERT_EQUAL(ibv_modify_qp(qp, &attr, IBV_QP_CUR_STATE
+                                             | IBV_QP_PATH_MIG_STATE), 0);
+    CU_ASSERT_EQUAL(ibv_modify_qp(qp, &attr, IBV_QP_STATE
+                                             | IBV_QP_EN_SQD_ASYNC_NOTIFY), 0);
     CU_ASSERT(fe_qp(qp)->core->attr.en_sqd_async_notify);
     destroy_qp(qp);
 }
@@ -221,7 +228,6 @@ static void
 test_frontend_post_recv(void)
 {
     struct ibv_qp *qp = make_qp(IBV_QPS_RESET, 0);
-    struct ibv_qp_attr attr = { .qp_state = IBV_QPS_INIT };
     struct ibv_sge sges[2] = { { 1, UINT32_MAX, 1 }, { 2, 1, 2 } };
     struct ibv_recv_wr wrs[5], *bad = NULL;
     const struct rwqe *wqe;
@@ -232,13 +238,12 @@ test_frontend_post_recv(void)
     }
     CU_ASSERT_EQUAL(ibv_post_recv(qp, wrs, &bad), EINVAL);
     CU_ASSERT_PTR_EQUAL(bad, &wrs[0]);
-    ibv_modify_qp(qp, &attr, IBV_QP_STATE);
+    test_raise_qp(qp, IBV_QPS_INIT);
     CU_ASSERT_EQUAL(ibv_post_recv(qp, wrs, &bad), ENOMEM);
     CU_ASSERT_PTR_EQUAL(bad, &wrs[4]);
-    CU_ASSERT_EQUAL(fake.n_rq_posted, 0);       /* Nobody waits for one. */
     atomic_store(&fe_qp(qp)->core->rq->starved, true);
     CU_ASSERT_EQUAL(ibv_post_recv(qp, &wrs[4], &bad), ENOMEM);
-    CU_ASSERT_EQUAL(fake.n_rq_posted, 1);
+    CU_ASSERT(!fe_qp(qp)->core->rq->starved);   /* The core was told. */
     wqe = rq_entry(fe_qp(qp)->core->rq, 2);
     CU_ASSERT_EQUAL(wqe->wr_id, 2);
     CU_ASSERT_EQUAL(wqe->n_sge, 2);
@@ -267,10 +272,10 @@ test_frontend_qp_ex(void)
     ex->wr_flags = 0;
     ibv_wr_rdma_write(ex, 0x99, 0x5000);
     ibv_wr_set_sge(ex, 0x77, 0x6000, 100);
-    CU_ASSERT(!fake_lane_is_held());
-    CU_ASSERT_EQUAL(fake.n_committed, 0);
+    CU_ASSERT(!test_lane_is_held(qp));
+    CU_ASSERT_EQUAL(test_n_posted(qp), 0);
     CU_ASSERT_EQUAL(ibv_wr_complete(ex), 0);
-    CU_ASSERT_EQUAL(fake.n_committed, 2);
+    CU_ASSERT_EQUAL(test_n_posted(qp), 2);
     wqe = sq_entry(fe_qp(qp)->core, 0);
     CU_ASSERT_EQUAL(wqe->flags, WR_SIGNALED | WR_INLINE);
     CU_ASSERT_EQUAL(memcmp(wqe->data, "text", 4), 0);
@@ -298,10 +303,9 @@ test_frontend_qp_ex(void)
     ibv_wr_send(ex);
     ex->wr_id = 8;
     ibv_wr_send(ex);
-    fake.bad_wr_id = 8;
+    ibv_wr_set_sge(ex, 0x77, 0x6000, (1u << 30) + 1);   /* Too long. */
     CU_ASSERT_EQUAL(ibv_wr_complete(ex), EINVAL);
-    fake.bad_wr_id = 0;
-    CU_ASSERT_EQUAL(fake.n_committed, 2);
+    CU_ASSERT_EQUAL(test_n_posted(qp), 2);
     destroy_qp(qp);
 }
 
@@ -339,10 +343,8 @@ test_frontend_query_qp(void)
     };
     struct ibv_qp_attr got;
     struct ibv_qp_init_attr init;
-    int mask = IBV_QP_STATE | IBV_QP_AV | IBV_QP_DEST_QPN | IBV_QP_PATH_MTU;
 
-    CU_ASSERT_EQUAL(ibv_modify_qp(qp, &attr, mask), 0);
-    CU_ASSERT_EQUAL(fake.modify_mask, mask);
+    CU_ASSERT_EQUAL(ibv_modify_qp(qp, &attr, IBV_QP_STATE | TEST_RTR_MASK), 0);
     const struct qp_attr *core = &fe_qp(qp)->core->attr;
     CU_ASSERT(core->has_grh && core->sl == 3 && core->traffic_class == 106
               && core->flow_label == 0x12345);
@@ -414,7 +416,6 @@ test_frontend_srq(void)
     CU_ASSERT_EQUAL(ibv_destroy_srq(srq), EBUSY);
     CU_ASSERT_EQUAL(ibv_destroy_qp(qp), 0);
     CU_ASSERT_EQUAL(ibv_destroy_srq(srq), 0);
-    CU_ASSERT_EQUAL(fake.n_srqs, 0);
     CU_ASSERT_EQUAL(ibv_destroy_cq(cq), 0);
     CU_ASSERT_EQUAL(ibv_dealloc_pd(pd), 0);
     CU_ASSERT_EQUAL(ibv_close_device(context), 0);

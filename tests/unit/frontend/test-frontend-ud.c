@@ -32,11 +32,7 @@ set_up(void)
     };
     qp = ibv_create_qp_ex(context, &init);
     ex = qp ? ibv_qp_to_qp_ex(qp) : NULL;
-    if (!ex) {
-        return -1;
-    }
-    fe_qp(qp)->core->state = QPS_RTS;
-    return 0;
+    return ex ? 0 : -1;
 }
 
 static int
@@ -65,9 +61,9 @@ test_frontend_ah(void)
 
     CU_ASSERT_PTR_NOT_NULL_FATAL(ah);
     CU_ASSERT(ah->pd == pd && ah->context == context);
-    CU_ASSERT_EQUAL(fake.n_ahs, 1);
+    CU_ASSERT_EQUAL(fe_pd(pd)->core->n_users, 2);
     CU_ASSERT_EQUAL(ibv_destroy_ah(ah), 0);
-    CU_ASSERT_EQUAL(fake.n_ahs, 0);
+    CU_ASSERT_EQUAL(fe_pd(pd)->core->n_users, 1);
 
     attr.is_global = 0;
     errno = 0;
@@ -194,6 +190,7 @@ test_frontend_ud_post(void)
     struct ibv_send_wr *bad;
     uint32_t head = fe_qp(qp)->core->sq.head;
 
+    test_raise_qp(qp, IBV_QPS_SQD);
     CU_ASSERT_EQUAL(ibv_post_send(qp, &wr, &bad), 0);
     check_posted(head, ah, 0x123, 0x456);
     wr.opcode = IBV_WR_RDMA_WRITE;
