@@ -13,6 +13,7 @@ EXTRA_DIST += \
 	build-aux/layers-allowed \
 	build-aux/lint \
 	build-aux/lint-exempt \
+	build-aux/stages.sh \
 	build-aux/show-failed \
 	build-aux/show-reports \
 	build-aux/unpack-promtool \
