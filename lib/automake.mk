@@ -13,6 +13,7 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/cpu.h \
 	lib/base/environment.c \
 	lib/base/environment.h \
+	lib/base/fd-msg.h \
 	lib/base/hazard.c \
 	lib/base/hazard.h \
 	lib/base/high-fd.c \

@@ -14,6 +14,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/fd-msg.h"
 #include "base/high-fd.h"
 #include "base/syscalls.h"
 
@@ -118,26 +119,12 @@ attach_uninit(struct attach *attach)
 static int
 send_packet(int sock, const struct attach_packet *packet)
 {
-    union {
-        char buf[CMSG_SPACE(sizeof(int))];
-        struct cmsghdr align;
-    } control;
-    struct iovec iov = { (void *) packet->data, packet->size };
-    struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1 };
-
-    if (packet->fd >= 0) {
-        memset(&control, 0, sizeof control);
-        msg.msg_control = control.buf;
-        msg.msg_controllen = sizeof control.buf;
-        struct cmsghdr *cmsg = CMSG_FIRSTHDR(&msg);
-        cmsg->cmsg_level = SOL_SOCKET;
-        cmsg->cmsg_type = SCM_RIGHTS;
-        cmsg->cmsg_len = CMSG_LEN(sizeof(int));
-        memcpy(CMSG_DATA(cmsg), &packet->fd, sizeof(int));
-    }
+    struct fd_msg m;
     ssize_t n;
+
+    fd_msg_out(&m, packet->data, packet->size, &packet->fd, packet->fd >= 0);
     do {
-        n = sys_sendmsg(sock, &msg, MSG_DONTWAIT | MSG_NOSIGNAL);
+        n = sys_sendmsg(sock, &m.hdr, MSG_DONTWAIT | MSG_NOSIGNAL);
     } while (n < 0 && errno == EINTR);
     return n < 0 ? errno : 0;
 }
@@ -567,32 +554,6 @@ handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
     return 0;
 }
 
-/* Takes the descriptors out of '*msg'.  Returns how many. */
-static unsigned int
-take_fds(struct msghdr *msg, int fds[PORT_MSG_MAX_FDS])
-{
-    unsigned int n = 0;
-
-    for (struct cmsghdr *cmsg = CMSG_FIRSTHDR(msg); cmsg;
-         cmsg = CMSG_NXTHDR(msg, cmsg)) {
-        if (cmsg->cmsg_level != SOL_SOCKET
-            || cmsg->cmsg_type != SCM_RIGHTS) {
-            continue;
-        }
-        size_t m = (cmsg->cmsg_len - CMSG_LEN(0)) / sizeof(int);
-        for (size_t i = 0; i < m; i++) {
-            int fd;
-            memcpy(&fd, CMSG_DATA(cmsg) + i * sizeof fd, sizeof fd);
-            if (n < PORT_MSG_MAX_FDS) {
-                fds[n++] = fd;
-            } else {
-                close(fd);
-            }
-        }
-    }
-    return n;
-}
-
 /* Says that the channel with 'id' could not be opened. */
 void
 attach_refuse_channel(struct attach *attach, uint32_t id)
@@ -641,20 +602,14 @@ static int
 receive_packet(struct attach *attach)
 {
     union {
-        char buf[CMSG_SPACE(PORT_MSG_MAX_FDS * sizeof(int))];
-        struct cmsghdr align;
-    } control;
-    union {
         struct port_msg_hdr hdr;
         uint8_t bytes[PORT_MSG_MAX_SIZE];
         uint64_t align;
     } packet;
-    struct iovec iov = { &packet, sizeof packet };
-    struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1,
-                          .msg_control = control.buf,
-                          .msg_controllen = sizeof control.buf };
+    struct fd_msg m;
 
-    ssize_t n = high_fd_recvmsg(attach->fd, &msg,
+    fd_msg_in(&m, &packet, sizeof packet, PORT_MSG_MAX_FDS);
+    ssize_t n = high_fd_recvmsg(attach->fd, &m.hdr,
                                 MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
     if (n < 0) {
         return errno == EINTR ? 0 : errno;
@@ -662,9 +617,9 @@ receive_packet(struct attach *attach)
 
     /* 0 is the end, or an empty packet: even that can bring descriptors. */
     int fds[PORT_MSG_MAX_FDS] = { -1, -1, -1, -1 };
-    unsigned int n_fds = take_fds(&msg, fds);
+    unsigned int n_fds = fd_msg_take(&m, fds);
     int error = !n ? ECONNRESET
-                : msg.msg_flags & (MSG_TRUNC | MSG_CTRUNC) ? EMSGSIZE : 0;
+                : m.hdr.msg_flags & (MSG_TRUNC | MSG_CTRUNC) ? EMSGSIZE : 0;
     if (!error) {
         error = port_msg_validate(&packet, n, n_fds, PORT_MSG_FROM_AGENT);
     }
@@ -674,7 +629,7 @@ receive_packet(struct attach *attach)
     for (unsigned int i = 0; i < n_fds && error; i++) {
         close(fds[i]);
     }
-    if (msg.msg_flags & MSG_CTRUNC && n >= (ssize_t) sizeof packet.hdr
+    if (m.hdr.msg_flags & MSG_CTRUNC && n >= (ssize_t) sizeof packet.hdr
         && lose_descriptors(attach, &packet, n)) {
         return 0;
     }

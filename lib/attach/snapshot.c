@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/fd-msg.h"
 
 /* Time that a stopped or busy agent gets for the whole session. */
 #define TIMEOUT_NS (2000 * CLOCK_NS_PER_MS)
@@ -27,22 +28,10 @@ struct query {
 static int
 send_request(const struct query *q, struct port_msg_hdr *request, int extra_fd)
 {
-    union {
-        struct cmsghdr hdr;
-        char space[CMSG_SPACE(sizeof(int))];
-    } control = { .space = { 0 } };
-    struct iovec iov = { request, request->size };
-    struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1 };
+    struct fd_msg m;
 
-    if (extra_fd >= 0) {
-        control.hdr.cmsg_len = CMSG_LEN(sizeof extra_fd);
-        control.hdr.cmsg_level = SOL_SOCKET;
-        control.hdr.cmsg_type = SCM_RIGHTS;
-        memcpy(CMSG_DATA(&control.hdr), &extra_fd, sizeof extra_fd);
-        msg.msg_control = &control;
-        msg.msg_controllen = sizeof control;
-    }
-    return sendmsg(q->fd, &msg, MSG_NOSIGNAL) < 0 ? errno : 0;
+    fd_msg_out(&m, request, request->size, &extra_fd, extra_fd >= 0);
+    return sendmsg(q->fd, &m.hdr, MSG_NOSIGNAL) < 0 ? errno : 0;
 }
 
 /* Stores the next reply, which must have 'type' and 'size' bytes, in 'reply'.

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "attach/attach.h"
+#include "base/fd-msg.h"
 #include "fuzz/forms.h"
 
 static char dir[64];
@@ -243,27 +244,11 @@ read_requests(int sock)
 static void
 send_packet(int sock, const void *data, size_t size, unsigned int n_fds)
 {
-    union {
-        char buf[CMSG_SPACE(8 * sizeof(int))];
-        struct cmsghdr align;
-    } control;
-    struct iovec iov = { (void *) data, size };
-    struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1 };
+    const int fd = listener, fds[] = { fd, fd, fd, fd, fd, fd, fd, fd };
+    struct fd_msg m;
 
-    if (n_fds) {
-        memset(&control, 0, sizeof control);
-        msg.msg_control = control.buf;
-        msg.msg_controllen = CMSG_SPACE(n_fds * sizeof(int));
-        struct cmsghdr *cmsg = CMSG_FIRSTHDR(&msg);
-        cmsg->cmsg_level = SOL_SOCKET;
-        cmsg->cmsg_type = SCM_RIGHTS;
-        cmsg->cmsg_len = CMSG_LEN(n_fds * sizeof(int));
-        for (unsigned int i = 0; i < n_fds; i++) {
-            memcpy(CMSG_DATA(cmsg) + i * sizeof(int), &listener,
-                   sizeof(int));
-        }
-    }
-    sendmsg(sock, &msg, MSG_DONTWAIT | MSG_NOSIGNAL);
+    sendmsg(sock, fd_msg_out(&m, data, size, fds, n_fds),
+            MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
 /* Sends one message of a type, size and number of descriptors that may be

@@ -24,6 +24,7 @@
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/util/events.h"
+#include "base/fd-msg.h"
 #include "fuzz/forms.h"
 #include "openvswitch/vlog.h"
 #include "util.h"
@@ -202,26 +203,11 @@ guest_receive(struct guest *g)
 static void
 send_packet(int sock, const void *data, size_t size, int fd, size_t n_fds)
 {
-    union {
-        struct cmsghdr align;
-        char space[CMSG_SPACE(8 * sizeof(int))];
-    } control;
-    struct iovec iov = { CONST_CAST(void *, data), size };
-    struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1 };
+    const int fds[] = { fd, fd, fd, fd, fd, fd, fd, fd };
+    struct fd_msg m;
 
-    if (n_fds) {
-        memset(&control, 0, sizeof control);
-        msg.msg_control = &control;
-        msg.msg_controllen = CMSG_SPACE(n_fds * sizeof(int));
-        struct cmsghdr *c = CMSG_FIRSTHDR(&msg);
-        c->cmsg_level = SOL_SOCKET;
-        c->cmsg_type = SCM_RIGHTS;
-        c->cmsg_len = CMSG_LEN(n_fds * sizeof(int));
-        for (size_t i = 0; i < n_fds; i++) {
-            memcpy(CMSG_DATA(c) + i * sizeof fd, &fd, sizeof fd);
-        }
-    }
-    sendmsg(sock, &msg, MSG_DONTWAIT | MSG_NOSIGNAL);
+    sendmsg(sock, fd_msg_out(&m, data, size, fds, n_fds),
+            MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
 /* Writes into 'msg' what an honest guest would have there: its own numbers,

@@ -12,13 +12,10 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/fd-msg.h"
+
 /* Longer than QEMU's 5 s, for sanitizers on a busy machine. */
 #define TIMEOUT_S 20
-
-union control {
-    struct cmsghdr header;
-    char space[CMSG_SPACE(VM_CLIENT_MAX_FDS * sizeof(int))];
-};
 
 /* Connects to the server's socket 'path' and stores the connection in
  * '*fdp'. */
@@ -78,26 +75,14 @@ int
 vm_client_send(struct vm_client *client, const void *data, size_t size,
                const int *fds, size_t n_fds)
 {
-    struct iovec iov = { (void *) data, size };
-    struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1 };
-    union control control;
+    for (size_t done = 0; done < size;) {
+        struct fd_msg m;
 
-    if (n_fds) {
-        memset(&control, 0, sizeof control);
-        control.header.cmsg_level = SOL_SOCKET;
-        control.header.cmsg_type = SCM_RIGHTS;
-        control.header.cmsg_len = CMSG_LEN(n_fds * sizeof *fds);
-        memcpy(CMSG_DATA(&control.header), fds, n_fds * sizeof *fds);
-        msg.msg_control = &control;
-        msg.msg_controllen = CMSG_SPACE(n_fds * sizeof *fds);
-    }
-    while (iov.iov_len) {
-        ssize_t n = sendmsg(client->fd, &msg, MSG_NOSIGNAL);
+        fd_msg_out(&m, (const char *) data + done, size - done, fds,
+                   done ? 0 : n_fds);
+        ssize_t n = sendmsg(client->fd, &m.hdr, MSG_NOSIGNAL);
         if (n >= 0) {
-            iov.iov_base = (char *) iov.iov_base + n;
-            iov.iov_len -= n;
-            msg.msg_control = NULL;
-            msg.msg_controllen = 0;
+            done += n;
         } else if (errno != EINTR) {
             return socket_error();
         }
@@ -110,20 +95,14 @@ vm_client_send(struct vm_client *client, const void *data, size_t size,
 static int
 receive_bytes(struct vm_client *client, void *data, size_t size, int *fdp)
 {
-    struct iovec iov = { data, size };
+    for (size_t done = 0; done < size;) {
+        struct fd_msg m;
 
-    while (iov.iov_len) {
-        union control control;
-        struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1,
-                              .msg_control = &control,
-                              .msg_controllen = CMSG_LEN(sizeof *fdp) };
-        ssize_t n = recvmsg(client->fd, &msg, MSG_CMSG_CLOEXEC);
+        fd_msg_in(&m, (char *) data + done, size - done, 1);
+        ssize_t n = recvmsg(client->fd, &m.hdr, MSG_CMSG_CLOEXEC);
         if (n > 0) {
-            if (msg.msg_controllen) {
-                memcpy(fdp, CMSG_DATA(&control.header), sizeof *fdp);
-            }
-            iov.iov_base = (char *) iov.iov_base + n;
-            iov.iov_len -= n;
+            fd_msg_take(&m, fdp);
+            done += n;
         } else if (!n) {
             return ECONNRESET;
         } else if (errno != EINTR) {

@@ -12,47 +12,26 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/fd-msg.h"
 #include "tool.h"
 #include "vm/confine.h"
 
-/* One byte, with the client's socket and the file. */
-struct request {
-    uint8_t byte;
-    struct iovec iov;
-    struct msghdr msg;
-    _Alignas(struct cmsghdr) char control[CMSG_SPACE(2 * sizeof(int))];
-};
-
 /* The parent's end of the connection. */
 static int inspector_fd = -1;
-
-static void
-request_init(struct request *r)
-{
-    *r = (struct request) {
-        .iov = { &r->byte, sizeof r->byte },
-        .msg = { .msg_iov = &r->iov, .msg_iovlen = 1,
-                 .msg_control = r->control,
-                 .msg_controllen = sizeof r->control },
-    };
-}
 
 /* Answers one request on 'fd'.  Returns false if the parent is gone, or has
  * sent anything else. */
 static bool
 answer(int fd)
 {
-    struct request r;
+    struct fd_msg m;
+    char byte = 0;
     int fds[2];
 
-    request_init(&r);
-    const struct cmsghdr *c = recvmsg(fd, &r.msg, 0) > 0
-                              ? CMSG_FIRSTHDR(&r.msg) : NULL;
-    if (!c || c->cmsg_type != SCM_RIGHTS
-        || c->cmsg_len != CMSG_LEN(sizeof fds)) {
+    if (recvmsg(fd, fd_msg_in(&m, &byte, 1, 2), 0) <= 0
+        || fd_msg_take(&m, fds) != 2) {
         return false;
     }
-    memcpy(fds, CMSG_DATA(c), sizeof fds);
     uint8_t sharing = ram_sharing_look_up(fds[0], fds[1]);
     close(fds[0]);
     close(fds[1]);
@@ -88,15 +67,9 @@ inspector_ask(int client_fd, int fd)
 {
     const int fds[2] = { client_fd, fd };
     uint8_t sharing = RAM_UNKNOWN;
-    struct request r;
+    struct fd_msg m;
 
-    request_init(&r);
-    struct cmsghdr *c = CMSG_FIRSTHDR(&r.msg);
-    c->cmsg_level = SOL_SOCKET;
-    c->cmsg_type = SCM_RIGHTS;
-    c->cmsg_len = CMSG_LEN(sizeof fds);
-    memcpy(CMSG_DATA(c), fds, sizeof fds);
-    if (sendmsg(inspector_fd, &r.msg, MSG_NOSIGNAL) <= 0
+    if (sendmsg(inspector_fd, fd_msg_out(&m, "", 1, fds, 2), MSG_NOSIGNAL) <= 0
         || read(inspector_fd, &sharing, sizeof sharing) <= 0) {
         tool_log("process pvrdma-inspect has ended, so new RAM cannot be "
                  "checked; restart pvrdma-vm when the VM is down");

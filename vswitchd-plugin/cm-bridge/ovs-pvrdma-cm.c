@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/fd-msg.h"
 
 #define TICK_NS (2000 * CLOCK_NS_PER_MS)
 
@@ -177,19 +178,12 @@ handle_session_msg(struct bridge_session *session, struct bridge_msg *msg)
 static bool
 receive(struct bridge_msg *msg, int *fdp)
 {
-    union {
-        struct cmsghdr hdr;
-        char space[CMSG_SPACE(sizeof(int))];
-    } control = { .space = { 0 } };
-    struct iovec iov = { .iov_base = msg, .iov_len = sizeof *msg };
-    struct msghdr hdr = { .msg_iov = &iov, .msg_iovlen = 1,
-                          .msg_control = &control,
-                          .msg_controllen = sizeof control };
-    ssize_t size = recvmsg(agent_fd, &hdr, MSG_CMSG_CLOEXEC | MSG_TRUNC);
+    struct fd_msg m;
+    ssize_t size = recvmsg(agent_fd, fd_msg_in(&m, msg, sizeof *msg, 1),
+                           MSG_CMSG_CLOEXEC | MSG_TRUNC);
 
-    *fdp = -1;
-    if (size > 0 && CMSG_FIRSTHDR(&hdr)) {
-        memcpy(fdp, CMSG_DATA(&control.hdr), sizeof *fdp);
+    if (size <= 0 || !fd_msg_take(&m, fdp)) {
+        *fdp = -1;
     }
     return size == sizeof *msg && msg->version == BRIDGE_MSG_VERSION;
 }

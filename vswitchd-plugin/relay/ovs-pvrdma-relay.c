@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/fd-msg.h"
 #include "base/text.h"
 #include "common/stall-guard.h"
 #include "relay/jail.h"
@@ -140,18 +141,11 @@ static void
 receive_pair(void)
 {
     int fds[2] = { -1, -1 };
-    union {
-        struct cmsghdr align;
-        char space[CMSG_SPACE(sizeof fds)];
-    } control;
-    char byte;
-    struct iovec iov = { .iov_base = &byte, .iov_len = 1 };
-    struct msghdr msg = {
-        .msg_iov = &iov, .msg_iovlen = 1,
-        .msg_control = &control, .msg_controllen = sizeof control,
-    };
     struct relay_pair *pair;
-    ssize_t n = recvmsg(agent_fd, &msg, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+    struct fd_msg m;
+    char byte;
+    ssize_t n = recvmsg(agent_fd, fd_msg_in(&m, &byte, 1, 2),
+                        MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
 
     if (n < 0) {
         if (errno != EAGAIN && errno != EINTR) {
@@ -159,14 +153,11 @@ receive_pair(void)
         }
         return;
     }
-    struct cmsghdr *cmsg = CMSG_FIRSTHDR(&msg);
     if (!n) {
         drop_agent();
     }
-    if (cmsg && cmsg->cmsg_type == SCM_RIGHTS) {
-        /* One alone if there was no descriptor left for the other. */
-        memcpy(fds, CMSG_DATA(cmsg), cmsg->cmsg_len - CMSG_LEN(0));
-    }
+    /* One alone if there was no descriptor left for the other. */
+    fd_msg_take(&m, fds);
     if (n && fds[1] >= 0 && !relay_pair_create(epoll_fd, fds, &pair)) {
         list_push_back(&pairs, &pair->node);
         return;

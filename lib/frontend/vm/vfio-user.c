@@ -11,6 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/fd-msg.h"
+
 /* A client that takes no reply for this long has given up on it. */
 #define SEND_TIMEOUT_S 5
 
@@ -342,32 +344,17 @@ dispatch(struct vfu_server *server, const struct vfu_header *header,
     return error;
 }
 
-union fd_space {
-    struct cmsghdr align;
-    char bytes[CMSG_SPACE(VFU_MAX_FDS * sizeof(int))];
-};
-
 /* Sends 'size' bytes, and 'fd' unless it is -1.  Returns 0 or a positive
  * errno. */
 static int
 send_reply(const struct vfu_server *server, void *data, size_t size, int fd)
 {
-    struct iovec iov = { data, size };
-    struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1 };
-    union fd_space control;
+    struct fd_msg m;
     ssize_t n = 0;
 
-    if (fd >= 0) {
-        memset(&control, 0, sizeof control);
-        msg.msg_control = &control;
-        msg.msg_controllen = CMSG_SPACE(sizeof fd);
-        control.align.cmsg_level = SOL_SOCKET;
-        control.align.cmsg_type = SCM_RIGHTS;
-        control.align.cmsg_len = CMSG_LEN(sizeof fd);
-        memcpy(CMSG_DATA(&control.align), &fd, sizeof fd);
-    }
+    fd_msg_out(&m, data, size, &fd, fd >= 0);
     do {
-        n = sendmsg(server->fd, &msg, MSG_NOSIGNAL);
+        n = sendmsg(server->fd, &m.hdr, MSG_NOSIGNAL);
     } while (n < 0 && errno == EINTR);
     if (n == (ssize_t) size) {
         return 0;
@@ -421,23 +408,18 @@ handle_message(struct vfu_server *server, struct vfu_header header,
 }
 
 static void
-take_fds(struct vfu_server *server, struct msghdr *msg)
+take_fds(struct vfu_server *server, struct fd_msg *m)
 {
-    server->lost_fds = server->lost_fds || msg->msg_flags & MSG_CTRUNC;
-    for (struct cmsghdr *c = CMSG_FIRSTHDR(msg); c; c = CMSG_NXTHDR(msg, c)) {
-        size_t n = c->cmsg_level == SOL_SOCKET && c->cmsg_type == SCM_RIGHTS
-                   ? (c->cmsg_len - CMSG_LEN(0)) / sizeof(int) : 0;
+    int fds[VFU_MAX_FDS];
+    size_t n = fd_msg_take(m, fds);
 
-        for (size_t i = 0; i < n; i++) {
-            int fd = -1;
-
-            memcpy(&fd, CMSG_DATA(c) + i * sizeof fd, sizeof fd);
-            if (server->n_fds < VFU_MAX_FDS) {
-                server->fds[server->n_fds++] = fd;
-            } else {
-                server->lost_fds = true;
-                close(fd);
-            }
+    server->lost_fds = server->lost_fds || m->hdr.msg_flags & MSG_CTRUNC;
+    for (size_t i = 0; i < n; i++) {
+        if (server->n_fds < VFU_MAX_FDS) {
+            server->fds[server->n_fds++] = fds[i];
+        } else {
+            server->lost_fds = true;
+            close(fds[i]);
         }
     }
 }
@@ -451,24 +433,20 @@ static int
 receive(struct vfu_server *server)
 {
     struct vfu_header header = { .size = sizeof header };
-    union fd_space control;
+    struct fd_msg m;
 
     if (server->n_bytes >= sizeof header) {
         memcpy(&header, server->input, sizeof header);
     }
-    struct iovec iov = {
-        server->input + server->n_bytes,
-        server->n_bytes ? header.size - server->n_bytes : sizeof server->input,
-    };
-    struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1,
-                          .msg_control = &control,
-                          .msg_controllen = sizeof control };
-    ssize_t n = recvmsg(server->fd, &msg, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+    fd_msg_in(&m, server->input + server->n_bytes,
+              server->n_bytes ? header.size - server->n_bytes
+                              : sizeof server->input, VFU_MAX_FDS);
+    ssize_t n = recvmsg(server->fd, &m.hdr, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
 
     if (n < 0) {
         return errno == EAGAIN || errno == EINTR ? 0 : errno;
     }
-    take_fds(server, &msg);
+    take_fds(server, &m);
     server->n_bytes += n;
     if (!n && server->n_bytes) {
         server->ops->complain(server->aux, "vfio-user: the client left in "

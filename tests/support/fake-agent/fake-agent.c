@@ -15,6 +15,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/fd-msg.h"
+
 #define MAX_SESSIONS 64
 
 static void
@@ -29,27 +31,13 @@ void
 fake_session_send(struct fake_session *s, const void *data, size_t size,
                   const int *fds, unsigned int n_fds)
 {
-    union {
-        char buf[CMSG_SPACE(PORT_MSG_MAX_FDS * sizeof(int))];
-        struct cmsghdr align;
-    } control;
-    struct iovec iov = { (void *) data, size };
-    struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1 };
+    struct fd_msg m;
 
-    if (n_fds) {
-        memset(&control, 0, sizeof control);
-        msg.msg_control = control.buf;
-        msg.msg_controllen = CMSG_SPACE(n_fds * sizeof(int));
-        struct cmsghdr *cmsg = CMSG_FIRSTHDR(&msg);
-        cmsg->cmsg_level = SOL_SOCKET;
-        cmsg->cmsg_type = SCM_RIGHTS;
-        cmsg->cmsg_len = CMSG_LEN(n_fds * sizeof(int));
-        memcpy(CMSG_DATA(cmsg), fds, n_fds * sizeof(int));
-    }
+    fd_msg_out(&m, data, size, fds, n_fds);
     /* Waits: an endpoint always reads, if slowly. */
     struct pollfd pfd = { .fd = s->fd, .events = POLLOUT };
     if (poll(&pfd, 1, 5000) <= 0
-        || sendmsg(s->fd, &msg, MSG_NOSIGNAL | MSG_DONTWAIT) < 0) {
+        || sendmsg(s->fd, &m.hdr, MSG_NOSIGNAL | MSG_DONTWAIT) < 0) {
         s->dead = true;
     }
 }
@@ -119,31 +107,20 @@ static bool
 session_receive(struct fake_agent *agent, struct fake_session *s)
 {
     union {
-        char buf[CMSG_SPACE(PORT_MSG_MAX_FDS * sizeof(int))];
-        struct cmsghdr align;
-    } control;
-    union {
         struct port_msg_hdr hdr;
         uint8_t bytes[PORT_MSG_MAX_SIZE];
         uint64_t align;
     } packet;
-    struct iovec iov = { &packet, sizeof packet };
-    struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1,
-                          .msg_control = control.buf,
-                          .msg_controllen = sizeof control.buf };
+    struct fd_msg m;
 
-    ssize_t n = recvmsg(s->fd, &msg, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+    fd_msg_in(&m, &packet, sizeof packet, PORT_MSG_MAX_FDS);
+    ssize_t n = recvmsg(s->fd, &m.hdr, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
     if (n <= 0) {
         s->dead = s->dead || !n || errno != EAGAIN;
         return false;
     }
     int fds[PORT_MSG_MAX_FDS];
-    unsigned int n_fds = 0;
-    struct cmsghdr *cmsg = CMSG_FIRSTHDR(&msg);
-    if (cmsg && cmsg->cmsg_type == SCM_RIGHTS) {
-        n_fds = (cmsg->cmsg_len - CMSG_LEN(0)) / sizeof(int);
-        memcpy(fds, CMSG_DATA(cmsg), n_fds * sizeof(int));
-    }
+    unsigned int n_fds = fd_msg_take(&m, fds);
     if (port_msg_validate(&packet, n, n_fds, PORT_MSG_FROM_ENDPOINT)) {
         fprintf(stderr, "fake agent: bad message\n");
         s->dead = true;

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/fd-msg.h"
 #include "util.h"
 
 #define LINGER_S 20
@@ -47,23 +48,9 @@ make_weapon(int *peerp)
 static void
 send_fd(int stream, int fd)
 {
-    union {
-        struct cmsghdr align;
-        char space[CMSG_SPACE(sizeof fd)];
-    } control = { .space = { 0 } };
-    char byte = 0;
-    struct iovec iov = { .iov_base = &byte, .iov_len = 1 };
-    struct msghdr msg = {
-        .msg_iov = &iov, .msg_iovlen = 1,
-        .msg_control = &control, .msg_controllen = sizeof control,
-    };
-    struct cmsghdr *cmsg = CMSG_FIRSTHDR(&msg);
+    struct fd_msg m;
 
-    cmsg->cmsg_level = SOL_SOCKET;
-    cmsg->cmsg_type = SCM_RIGHTS;
-    cmsg->cmsg_len = CMSG_LEN(sizeof fd);
-    memcpy(CMSG_DATA(cmsg), &fd, sizeof fd);
-    CU_ASSERT_EQUAL(sendmsg(stream, &msg, 0), 1);
+    CU_ASSERT_EQUAL(sendmsg(stream, fd_msg_out(&m, "", 1, &fd, 1), 0), 1);
     close(fd);
 }
 

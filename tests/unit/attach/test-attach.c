@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "attach/attach.h"
+#include "base/fd-msg.h"
 #include "unit/test-core.h"
 
 #define CHANNEL 7
@@ -58,21 +59,10 @@ static void
 send_with_fds(int sock, struct port_msg_hdr *hdr)
 {
     const int fds[2] = { sock, sock };
-    union {
-        char buf[CMSG_SPACE(sizeof fds)];
-        struct cmsghdr align;
-    } control = { { 0 } };
-    struct iovec iov = { hdr, hdr->size };
-    struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1,
-                          .msg_control = control.buf,
-                          .msg_controllen = sizeof control.buf };
-    struct cmsghdr *cmsg = CMSG_FIRSTHDR(&msg);
+    struct fd_msg m;
 
-    cmsg->cmsg_level = SOL_SOCKET;
-    cmsg->cmsg_type = SCM_RIGHTS;
-    cmsg->cmsg_len = CMSG_LEN(sizeof fds);
-    memcpy(CMSG_DATA(cmsg), fds, sizeof fds);
-    CU_ASSERT_EQUAL(sendmsg(sock, &msg, MSG_NOSIGNAL), hdr->size);
+    fd_msg_out(&m, hdr, hdr->size, fds, 2);
+    CU_ASSERT_EQUAL(sendmsg(sock, &m.hdr, MSG_NOSIGNAL), hdr->size);
 }
 
 /* Sends what a new channel comes with. */

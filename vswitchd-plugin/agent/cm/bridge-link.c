@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "agent/util/programs.h"
+#include "base/fd-msg.h"
 #include "dirs.h"
 #include "fatal-signal.h"
 #include "socket-util.h"
@@ -113,23 +114,10 @@ start_bridge(struct bridge_link *link, const char *port)
 static bool
 try_send(const struct bridge_link *link, const struct bridge_msg *msg, int fd)
 {
-    union {
-        struct cmsghdr hdr;
-        char space[CMSG_SPACE(sizeof fd)];
-    } control = { .space = { 0 } };
-    struct iovec iov = { .iov_base = CONST_CAST(struct bridge_msg *, msg),
-                         .iov_len = sizeof *msg };
-    struct msghdr hdr = { .msg_iov = &iov, .msg_iovlen = 1 };
+    struct fd_msg m;
 
-    if (fd >= 0) {
-        control.hdr.cmsg_level = SOL_SOCKET;
-        control.hdr.cmsg_type = SCM_RIGHTS;
-        control.hdr.cmsg_len = CMSG_LEN(sizeof fd);
-        memcpy(CMSG_DATA(&control.hdr), &fd, sizeof fd);
-        hdr.msg_control = &control;
-        hdr.msg_controllen = sizeof control;
-    }
-    if (sendmsg(link->socket.fd, &hdr, MSG_DONTWAIT | MSG_NOSIGNAL) < 0) {
+    fd_msg_out(&m, msg, sizeof *msg, &fd, fd >= 0);
+    if (sendmsg(link->socket.fd, &m.hdr, MSG_DONTWAIT | MSG_NOSIGNAL) < 0) {
         if (errno == EAGAIN) {
             return false;
         }

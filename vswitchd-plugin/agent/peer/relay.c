@@ -19,6 +19,7 @@
 
 #include "agent/util/guest-pair.h"
 #include "agent/util/programs.h"
+#include "base/fd-msg.h"
 #include "common/ovs-compat.h"
 #include "dirs.h"
 #include "openvswitch/vlog.h"
@@ -118,24 +119,10 @@ static int
 send_pair(int stream_fd, int unix_fd)
 {
     const int fds[2] = { stream_fd, unix_fd };
-    union {
-        struct cmsghdr align;
-        char space[CMSG_SPACE(sizeof fds)];
-    } control = { .space = { 0 } };
-    char byte = 0;
-    struct iovec iov = { .iov_base = &byte, .iov_len = 1 };
-    struct msghdr msg = {
-        .msg_iov = &iov, .msg_iovlen = 1,
-        .msg_control = &control, .msg_controllen = sizeof control,
-    };
-    struct cmsghdr *cmsg = CMSG_FIRSTHDR(&msg);
+    struct fd_msg m;
 
-    cmsg->cmsg_level = SOL_SOCKET;
-    cmsg->cmsg_type = SCM_RIGHTS;
-    cmsg->cmsg_len = CMSG_LEN(sizeof fds);
-    memcpy(CMSG_DATA(cmsg), fds, sizeof fds);
-    return sendmsg(relay_fd, &msg, MSG_NOSIGNAL | MSG_DONTWAIT) < 0
-           ? errno : 0;
+    return sendmsg(relay_fd, fd_msg_out(&m, "", 1, fds, 2),
+                   MSG_NOSIGNAL | MSG_DONTWAIT) < 0 ? errno : 0;
 }
 
 /* Gives what is sent by 'fd' room.  Without privileges it gets as much as

@@ -19,6 +19,7 @@
 #include "agent/config/vm-user.h"
 #include "agent/port/counters-page.h"
 #include "agent/port/pins.h"
+#include "base/fd-msg.h"
 #include "hash.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/poll-loop.h"
@@ -384,27 +385,11 @@ static int
 send_packet(int fd, const void *packet, size_t size, const int fds[],
             size_t n_fds)
 {
-    union {
-        struct cmsghdr align;
-        char space[CMSG_SPACE(PORT_MSG_MAX_FDS * sizeof(int))];
-    } control;
-    struct iovec iov = { .iov_base = CONST_CAST(void *, packet),
-                         .iov_len = size };
-    struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1 };
+    struct fd_msg m;
 
-    if (n_fds) {
-        memset(&control, 0, sizeof control);
-        msg.msg_control = &control;
-        msg.msg_controllen = CMSG_SPACE(n_fds * sizeof(int));
-
-        struct cmsghdr *cmsg = CMSG_FIRSTHDR(&msg);
-        cmsg->cmsg_level = SOL_SOCKET;
-        cmsg->cmsg_type = SCM_RIGHTS;
-        cmsg->cmsg_len = CMSG_LEN(n_fds * sizeof(int));
-        memcpy(CMSG_DATA(cmsg), fds, n_fds * sizeof(int));
-    }
+    fd_msg_out(&m, packet, size, fds, n_fds);
     for (;;) {
-        if (sendmsg(fd, &msg, MSG_DONTWAIT | MSG_NOSIGNAL) >= 0) {
+        if (sendmsg(fd, &m.hdr, MSG_DONTWAIT | MSG_NOSIGNAL) >= 0) {
             return 0;
         } else if (errno != EINTR) {
             return errno == ENOBUFS || errno == ENOMEM ? EAGAIN : errno;
@@ -557,31 +542,6 @@ session_is_behind(struct session *s)
 
 /* Receiving. */
 
-/* Moves the descriptors that came with 'msg' to 'fds'.  Returns how many. */
-static size_t
-take_fds(struct msghdr *msg, int fds[PORT_MSG_MAX_FDS])
-{
-    size_t n = 0;
-
-    for (struct cmsghdr *c = CMSG_FIRSTHDR(msg); c; c = CMSG_NXTHDR(msg, c)) {
-        if (c->cmsg_level != SOL_SOCKET || c->cmsg_type != SCM_RIGHTS) {
-            continue;
-        }
-        size_t n_here = (c->cmsg_len - CMSG_LEN(0)) / sizeof(int);
-        for (size_t i = 0; i < n_here; i++) {
-            int fd;
-
-            memcpy(&fd, CMSG_DATA(c) + i * sizeof fd, sizeof fd);
-            if (n < PORT_MSG_MAX_FDS) {
-                fds[n++] = fd;
-            } else {
-                close(fd);
-            }
-        }
-    }
-    return n;
-}
-
 /* Receives one packet, if there is one, and has it handled. */
 static void
 receive(struct session *s)
@@ -590,19 +550,11 @@ receive(struct session *s)
         struct port_msg_hdr hdr;
         char bytes[PORT_MSG_MAX_SIZE];
         uint64_t align;
-    } packet;
-    union {
-        struct cmsghdr align;
-        char space[CMSG_SPACE(PORT_MSG_MAX_FDS * sizeof(int))];
-    } control;
-    struct iovec iov = { .iov_base = &packet, .iov_len = sizeof packet };
-    struct msghdr msg = {
-        .msg_iov = &iov, .msg_iovlen = 1,
-        .msg_control = &control, .msg_controllen = sizeof control,
-    };
-    int fds[PORT_MSG_MAX_FDS];
+    } packet;    int fds[PORT_MSG_MAX_FDS];
+    struct fd_msg m;
 
-    ssize_t size = recvmsg(s->socket.fd, &msg,
+    fd_msg_in(&m, &packet, sizeof packet, PORT_MSG_MAX_FDS);
+    ssize_t size = recvmsg(s->socket.fd, &m.hdr,
                            MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
     if (size < 0) {
         if (errno != EAGAIN && errno != EINTR) {
@@ -613,13 +565,13 @@ receive(struct session *s)
     port_count_call(s->port);
 
     /* 0 is the end, or an empty packet: even that can bring descriptors. */
-    size_t n_fds = take_fds(&msg, fds);
+    size_t n_fds = fd_msg_take(&m, fds);
     int error = (!size ? 0
-                 : msg.msg_flags & MSG_TRUNC ? EMSGSIZE
-                 : msg.msg_flags & MSG_CTRUNC ? EBADF
+                 : m.hdr.msg_flags & MSG_TRUNC ? EMSGSIZE
+                 : m.hdr.msg_flags & MSG_CTRUNC ? EBADF
                  : port_msg_validate(&packet, size, n_fds,
                                      PORT_MSG_FROM_ENDPOINT));
-    if (msg.msg_flags & MSG_CTRUNC && !n_fds && !s->greeted
+    if (m.hdr.msg_flags & MSG_CTRUNC && !n_fds && !s->greeted
         && size == sizeof(struct port_msg_hello)
         && packet.hdr.type == PORT_MSG_HELLO) {
         /* The agent had no room for the pidfd. */
