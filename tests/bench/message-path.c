@@ -31,6 +31,7 @@
 #include "endpoint/endpoint.h"
 #include "frontend/libibverbs/frontend.h"
 #include "support/fake-agent/fake-agent.h"
+#include "support/qp-states.h"
 #include "support/sealed.h"
 
 #define N_MESSAGES 2048         /* Of a run. */
@@ -438,33 +439,14 @@ static void
 connect_qp(struct ibv_qp *qp, const struct ibv_ah_attr *path,
            uint32_t peer_qpn)
 {
-    struct ibv_qp_attr attr = {
-        .port_num = 1, .qkey = QKEY, .path_mtu = IBV_MTU_1024,
-        .dest_qp_num = peer_qpn, .ah_attr = *path, .min_rnr_timer = 12,
-        .timeout = 20, .retry_cnt = 7, .rnr_retry = 7,
-        .max_rd_atomic = MAX_RD, .max_dest_rd_atomic = MAX_RD,
-        .qp_access_flags = IBV_ACCESS_REMOTE_WRITE | IBV_ACCESS_REMOTE_READ
-                           | IBV_ACCESS_REMOTE_ATOMIC,
-    };
-    int masks[] = { IBV_QP_PKEY_INDEX | IBV_QP_PORT, 0, IBV_QP_SQ_PSN };
+    struct ibv_qp_attr attr = qp_usual_attr(path->grh.dgid, peer_qpn);
 
-    if (qp->qp_type == IBV_QPT_UD) {
-        masks[0] |= IBV_QP_QKEY;
-    } else {
-        masks[0] |= IBV_QP_ACCESS_FLAGS;
-        masks[1] |= IBV_QP_AV | IBV_QP_PATH_MTU | IBV_QP_DEST_QPN
-                    | IBV_QP_RQ_PSN;
-    }
-    if (qp->qp_type == IBV_QPT_RC) {
-        masks[1] |= IBV_QP_MAX_DEST_RD_ATOMIC | IBV_QP_MIN_RNR_TIMER;
-        masks[2] |= IBV_QP_TIMEOUT | IBV_QP_RETRY_CNT | IBV_QP_RNR_RETRY
-                    | IBV_QP_MAX_QP_RD_ATOMIC;
-    }
-    for (int i = 0; i < 3; i++) {
-        attr.qp_state = IBV_QPS_INIT + i;
-        hca_check(!ibv_modify_qp(qp, &attr, IBV_QP_STATE | masks[i]),
-                  "ibv_modify_qp");
-    }
+    attr.qkey = QKEY;
+    attr.timeout = 20;
+    attr.max_rd_atomic = attr.max_dest_rd_atomic = MAX_RD;
+    attr.qp_access_flags = IBV_ACCESS_REMOTE_WRITE | IBV_ACCESS_REMOTE_READ
+                           | IBV_ACCESS_REMOTE_ATOMIC;
+    hca_check(!qp_raise(qp, attr, IBV_QPS_INIT, IBV_QPS_RTS), "ibv_modify_qp");
 }
 
 /* Waits until the connected QP 'qp' has a path.  UC drops messages before. */

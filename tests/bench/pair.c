@@ -12,6 +12,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "support/qp-states.h"
+
 /* Ends the program, which failed at 'what'; errno says how. */
 void
 pair_die(const char *what)
@@ -218,31 +220,14 @@ pair_tell_qps(struct pair *p, struct pair_qp *q, unsigned int n)
 void
 pair_connect_qp(struct pair *p, struct pair_qp *q)
 {
-    struct ibv_qp_attr rtr = {
-        .qp_state = IBV_QPS_RTR, .path_mtu = p->mtu,
-        .dest_qp_num = q->peer_qpn, .min_rnr_timer = 12,
-        .ah_attr = { .is_global = 1, .port_num = 1,
-                     .grh = { .dgid = p->peer_gid, .hop_limit = 1 } },
-    };
-    struct ibv_qp_attr rts = {
-        .qp_state = IBV_QPS_RTS, .timeout = 18, .retry_cnt = 7,
-        .rnr_retry = 7,
-    };
+    struct ibv_qp_attr attr = qp_usual_attr(p->peer_gid, q->peer_qpn);
 
-    errno = ibv_modify_qp(q->qp, &rtr,
-                          IBV_QP_STATE | IBV_QP_AV | IBV_QP_PATH_MTU
-                          | IBV_QP_DEST_QPN | IBV_QP_RQ_PSN
-                          | IBV_QP_MAX_DEST_RD_ATOMIC
-                          | IBV_QP_MIN_RNR_TIMER);
+    attr.path_mtu = p->mtu;
+    attr.timeout = 18;
+    attr.max_rd_atomic = attr.max_dest_rd_atomic = 0;
+    errno = qp_raise(q->qp, attr, IBV_QPS_RTR, IBV_QPS_RTS);
     if (errno) {
-        pair_die("ibv_modify_qp to RTR");
-    }
-    errno = ibv_modify_qp(q->qp, &rts,
-                          IBV_QP_STATE | IBV_QP_TIMEOUT | IBV_QP_RETRY_CNT
-                          | IBV_QP_RNR_RETRY | IBV_QP_SQ_PSN
-                          | IBV_QP_MAX_QP_RD_ATOMIC);
-    if (errno) {
-        pair_die("ibv_modify_qp to RTS");
+        pair_die("ibv_modify_qp");
     }
 }
 

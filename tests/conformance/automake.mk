@@ -9,7 +9,6 @@ CONFORMANCE_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 # without a device, and virtual machines (see conf-vm.h).
 noinst_LTLIBRARIES += tests/libstandin.la
 tests_libstandin_la_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
-tests_libstandin_la_CFLAGS = $(AM_CFLAGS)
 tests_libstandin_la_LIBADD = tests/libvmdriver.la libpvrdma-vm.la
 tests_libstandin_la_SOURCES = \
 	tests/conformance/harness/conf-io.c \
@@ -17,8 +16,6 @@ tests_libstandin_la_SOURCES = \
 	tests/conformance/harness/conf-vm.h \
 	tests/conformance/harness/conf.c \
 	tests/conformance/harness/conf.h \
-	tests/conformance/harness/ends-main.c \
-	tests/conformance/harness/ends-main.h \
 	tests/support/fake-agent/fake-agent-channels.c \
 	tests/support/fake-agent/fake-agent-direct.c \
 	tests/support/fake-agent/fake-agent-hca.c \
@@ -121,7 +118,6 @@ CONFORMANCE_LDADD = tests/libstandin.la libpvrdma.la -lcunit
 check_PROGRAMS += tests/conformance/test-conformance
 TESTS += tests/conformance/test-conformance
 tests_conformance_test_conformance_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
-tests_conformance_test_conformance_CFLAGS = $(AM_CFLAGS)
 tests_conformance_test_conformance_LDFLAGS = $(AM_LDFLAGS) \
 	$(CONFORMANCE_WRAP)
 tests_conformance_test_conformance_LDADD = $(CONFORMANCE_LDADD)
@@ -133,7 +129,6 @@ EXTRA_PROGRAMS += tests/conformance/test-conformance-tsan
 TSAN_TESTS += tests/conformance/test-conformance-tsan
 tests_conformance_test_conformance_tsan_CPPFLAGS = \
 	$(CONFORMANCE_CPPFLAGS) -DONE_MAPPING
-tests_conformance_test_conformance_tsan_CFLAGS = $(AM_CFLAGS)
 tests_conformance_test_conformance_tsan_LDFLAGS = $(AM_LDFLAGS) \
 	$(CONFORMANCE_WRAP) -Wl,--wrap=mmap \
 	-Wl,--wrap=send -Wl,--wrap=sendmsg \
@@ -150,7 +145,6 @@ HCA_ENDS_LDADD = tests/libstandin.la libpvrdma-frontend.la libpvrdma.la
 noinst_PROGRAMS += tests/bench/hca-path
 EXTRA_DIST += tests/bench/hca-instructions
 tests_bench_hca_path_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
-tests_bench_hca_path_CFLAGS = $(AM_CFLAGS)
 tests_bench_hca_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
 tests_bench_hca_path_LDADD = $(HCA_ENDS_LDADD)
 tests_bench_hca_path_SOURCES = tests/bench/hca-path.c \
@@ -160,7 +154,6 @@ tests_bench_hca_path_SOURCES = tests/bench/hca-path.c \
 noinst_PROGRAMS += tests/bench/message-path
 EXTRA_DIST += tests/bench/instructions
 tests_bench_message_path_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
-tests_bench_message_path_CFLAGS = $(AM_CFLAGS)
 tests_bench_message_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
 tests_bench_message_path_LDADD = $(HCA_ENDS_LDADD)
 tests_bench_message_path_SOURCES = tests/bench/message-path.c \
@@ -170,7 +163,6 @@ tests_bench_message_path_SOURCES = tests/bench/message-path.c \
 noinst_PROGRAMS += tests/bench/vm-path
 EXTRA_DIST += tests/bench/vm
 tests_bench_vm_path_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
-tests_bench_vm_path_CFLAGS = $(AM_CFLAGS)
 tests_bench_vm_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
 tests_bench_vm_path_LDADD = tests/libvmdriver.la tests/libstandin.la \
 	libpvrdma-vm.la libpvrdma.la
@@ -181,7 +173,6 @@ tests_bench_vm_path_SOURCES = tests/bench/vm-path.c \
 noinst_PROGRAMS += tests/bench/make-resources
 EXTRA_DIST += tests/bench/resources
 tests_bench_make_resources_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
-tests_bench_make_resources_CFLAGS = $(AM_CFLAGS)
 tests_bench_make_resources_LDADD = $(HCA_ENDS_LDADD)
 tests_bench_make_resources_SOURCES = \
 	tests/bench/make-resources.c \
@@ -192,7 +183,6 @@ tests_bench_make_resources_SOURCES = \
 check_PROGRAMS += tests/conformance/test-express
 TESTS += tests/conformance/test-express
 tests_conformance_test_express_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
-tests_conformance_test_express_CFLAGS = $(AM_CFLAGS)
 tests_conformance_test_express_LDADD = $(HCA_ENDS_LDADD) -lcunit
 tests_conformance_test_express_SOURCES = tests/conformance/hca/test-express.c
 
@@ -200,7 +190,6 @@ tests_conformance_test_express_SOURCES = tests/conformance/hca/test-express.c
 check_PROGRAMS += tests/conformance/test-small
 TESTS += tests/conformance/test-small
 tests_conformance_test_small_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
-tests_conformance_test_small_CFLAGS = $(AM_CFLAGS)
 tests_conformance_test_small_LDADD = $(HCA_ENDS_LDADD) -lcunit
 tests_conformance_test_small_SOURCES = \
 	tests/conformance/progress/test-small.c
@@ -209,7 +198,6 @@ tests_conformance_test_small_SOURCES = \
 check_PROGRAMS += tests/conformance/test-await
 TESTS += tests/conformance/test-await
 tests_conformance_test_await_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
-tests_conformance_test_await_CFLAGS = $(AM_CFLAGS)
 tests_conformance_test_await_LDADD = $(HCA_ENDS_LDADD) -lcunit
 tests_conformance_test_await_SOURCES = tests/conformance/progress/test-await.c
 
@@ -217,7 +205,6 @@ tests_conformance_test_await_SOURCES = tests/conformance/progress/test-await.c
 check_PROGRAMS += tests/conformance/test-destroy
 TESTS += tests/conformance/test-destroy
 tests_conformance_test_destroy_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
-tests_conformance_test_destroy_CFLAGS = $(AM_CFLAGS)
 tests_conformance_test_destroy_LDADD = $(HCA_ENDS_LDADD) -lcunit
 tests_conformance_test_destroy_SOURCES = tests/conformance/verbs/test-destroy.c
 endif

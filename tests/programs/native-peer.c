@@ -25,6 +25,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "support/qp-states.h"
+
 #define SECONDS 30
 
 struct memory *m;
@@ -203,9 +205,7 @@ make_qp(struct link *link, struct ibv_pd *pd, enum ibv_qp_type type,
 
     link->qp = ibv_create_qp(pd, &init);
     need(link->qp != NULL, "QP");
-    int error = ibv_modify_qp(link->qp, &attr, IBV_QP_STATE | IBV_QP_PKEY_INDEX
-                              | IBV_QP_PORT | (type == IBV_QPT_UD ? IBV_QP_QKEY
-                                               : IBV_QP_ACCESS_FLAGS));
+    int error = qp_raise(link->qp, attr, IBV_QPS_INIT, IBV_QPS_INIT);
     if (error) {
         die("INIT", error);
     }
@@ -220,35 +220,19 @@ static void
 connect_qp(struct link *link, int retry_cnt, int rnr_retry)
 {
     const struct end *peer = &link->peer;
-    struct ibv_qp_attr attr = {
-        .qp_state = IBV_QPS_RTR, .path_mtu = IBV_MTU_1024,
-        .dest_qp_num = ntohl(peer->qpn), .rq_psn = ntohl(peer->psn),
-        .max_dest_rd_atomic = 1, .min_rnr_timer = 12,
-        .ah_attr = { .is_global = 1, .port_num = 1,
-                     .grh = { .dgid = peer->gid,
-                              .sgid_index = link->gid_index,
-                              .hop_limit = 64 } },
-    };
-    bool ud = link->qp->qp_type == IBV_QPT_UD;
-    int error = ibv_modify_qp(link->qp, &attr, ud ? IBV_QP_STATE
-                              : IBV_QP_STATE | IBV_QP_AV | IBV_QP_PATH_MTU
-                              | IBV_QP_DEST_QPN | IBV_QP_RQ_PSN
-                              | IBV_QP_MAX_DEST_RD_ATOMIC
-                              | IBV_QP_MIN_RNR_TIMER);
+    struct ibv_qp_attr attr = qp_usual_attr(peer->gid, ntohl(peer->qpn));
+
+    attr.rq_psn = ntohl(peer->psn);
+    attr.sq_psn = ntohl(link->self.psn);
+    attr.ah_attr.grh.sgid_index = link->gid_index;
+    attr.ah_attr.grh.hop_limit = 64;
+    attr.timeout = 16;
+    attr.retry_cnt = retry_cnt;
+    attr.rnr_retry = rnr_retry;
+
+    int error = qp_raise(link->qp, attr, IBV_QPS_RTR, IBV_QPS_RTS);
     if (error) {
-        die("RTR", error);
-    }
-    attr = (struct ibv_qp_attr) {
-        .qp_state = IBV_QPS_RTS, .timeout = 16, .retry_cnt = retry_cnt,
-        .rnr_retry = rnr_retry, .sq_psn = ntohl(link->self.psn),
-        .max_rd_atomic = 1,
-    };
-    error = ibv_modify_qp(link->qp, &attr, ud ? IBV_QP_STATE | IBV_QP_SQ_PSN
-                          : IBV_QP_STATE | IBV_QP_TIMEOUT | IBV_QP_RETRY_CNT
-                          | IBV_QP_RNR_RETRY | IBV_QP_SQ_PSN
-                          | IBV_QP_MAX_QP_RD_ATOMIC);
-    if (error) {
-        die("RTS", error);
+        die(link->qp->state == IBV_QPS_INIT ? "RTR" : "RTS", error);
     }
 }
 

@@ -20,6 +20,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "support/qp-states.h"
+
 #define SIZE 4096
 #define N_MESSAGES 1000
 #define WAIT_S 20
@@ -100,27 +102,14 @@ static uint8_t buffer[2 * SIZE];
 static void
 connect_qp(void)
 {
-    struct ibv_qp_attr attr = {
-        .qp_state = IBV_QPS_INIT, .port_num = 1, .path_mtu = IBV_MTU_1024,
-        .dest_qp_num = qp->qp_num, .max_dest_rd_atomic = 1,
-        .min_rnr_timer = 12, .timeout = 14, .retry_cnt = 7, .rnr_retry = 7,
-        .max_rd_atomic = 1, .ah_attr = { .is_global = 1, .port_num = 1 },
-    };
+    union ibv_gid gid;
 
-    CHECK(!verbs.query_gid(context, 1, 0, &attr.ah_attr.grh.dgid));
-    CHECK(!verbs.modify_qp(qp, &attr, IBV_QP_STATE | IBV_QP_PKEY_INDEX
-                                      | IBV_QP_PORT | IBV_QP_ACCESS_FLAGS));
-    attr.qp_state = IBV_QPS_RTR;
-    CHECK(!verbs.modify_qp(qp, &attr, IBV_QP_STATE | IBV_QP_AV
-                                      | IBV_QP_PATH_MTU | IBV_QP_DEST_QPN
-                                      | IBV_QP_RQ_PSN
-                                      | IBV_QP_MAX_DEST_RD_ATOMIC
-                                      | IBV_QP_MIN_RNR_TIMER));
-    attr.qp_state = IBV_QPS_RTS;
-    CHECK(!verbs.modify_qp(qp, &attr, IBV_QP_STATE | IBV_QP_SQ_PSN
-                                      | IBV_QP_TIMEOUT | IBV_QP_RETRY_CNT
-                                      | IBV_QP_RNR_RETRY
-                                      | IBV_QP_MAX_QP_RD_ATOMIC));
+    CHECK(!verbs.query_gid(context, 1, 0, &gid));
+    struct ibv_qp_attr attr = qp_usual_attr(gid, qp->qp_num);
+    while (attr.qp_state++ < IBV_QPS_RTS) {
+        CHECK(!verbs.modify_qp(qp, &attr,
+                               qp_state_mask(IBV_QPT_RC, attr.qp_state)));
+    }
 }
 
 static void

@@ -59,6 +59,7 @@
 #include <unistd.h>
 
 #include "programs/verbs-peer.h"
+#include "support/qp-states.h"
 
 #define MAX_QPS 64
 #define MAX_HELD 70000
@@ -190,18 +191,10 @@ put(int kind, unsigned int n)
 static int
 start_ud(struct peer *p)
 {
-    struct ibv_qp_attr attr = { .qp_state = IBV_QPS_INIT, .port_num = 1,
-                                .qkey = QKEY };
-    int error = ibv_modify_qp(p->qp, &attr,
-                              IBV_QP_STATE | IBV_QP_PKEY_INDEX | IBV_QP_PORT
-                              | IBV_QP_QKEY);
-
-    attr.qp_state = IBV_QPS_RTR;
-    error = error ? error : ibv_modify_qp(p->qp, &attr, IBV_QP_STATE);
-    attr.qp_state = IBV_QPS_RTS;
     p->grh = GRH_SIZE;
-    return error ? error
-           : ibv_modify_qp(p->qp, &attr, IBV_QP_STATE | IBV_QP_SQ_PSN);
+    return qp_raise(p->qp, (struct ibv_qp_attr) { .port_num = 1,
+                                                  .qkey = QKEY },
+                    IBV_QPS_INIT, IBV_QPS_RTS);
 }
 
 static int
@@ -260,46 +253,20 @@ make_peer(enum ibv_qp_type type)
 static int
 connect_peer(struct peer *p, uint32_t qpn, const char *gid)
 {
-    struct ibv_qp_attr attr = {
-        .qp_state = IBV_QPS_INIT, .port_num = 1,
-        .qp_access_flags = IBV_ACCESS_REMOTE_WRITE | IBV_ACCESS_REMOTE_READ
-                           | IBV_ACCESS_REMOTE_ATOMIC,
-    };
-    int error = ibv_modify_qp(p->qp, &attr,
-                              IBV_QP_STATE | IBV_QP_PKEY_INDEX | IBV_QP_PORT
-                              | IBV_QP_ACCESS_FLAGS);
+    const char *timeout = getenv("PVRDMA_PEER_TIMEOUT");
+    union ibv_gid raw;
 
-    if (error) {
-        return error;
-    }
-    attr = (struct ibv_qp_attr) {
-        .qp_state = IBV_QPS_RTR,
-        .path_mtu = IBV_MTU_4096,
-        .dest_qp_num = qpn,
-        .max_dest_rd_atomic = MIX_RD_ATOMIC,
-        .min_rnr_timer = 12,
-        .ah_attr = { .is_global = 1, .port_num = 1, .grh.hop_limit = 1 },
-    };
-    if (inet_pton(AF_INET6, gid, &attr.ah_attr.grh.dgid) != 1) {
+    if (inet_pton(AF_INET6, gid, &raw) != 1) {
         return EINVAL;
     }
-    error = ibv_modify_qp(p->qp, &attr,
-                          IBV_QP_STATE | IBV_QP_AV | IBV_QP_PATH_MTU
-                          | IBV_QP_DEST_QPN | IBV_QP_RQ_PSN
-                          | IBV_QP_MAX_DEST_RD_ATOMIC | IBV_QP_MIN_RNR_TIMER);
-    if (error) {
-        return error;
-    }
+    struct ibv_qp_attr attr = qp_usual_attr(raw, qpn);
+    attr.qp_access_flags = IBV_ACCESS_REMOTE_WRITE | IBV_ACCESS_REMOTE_READ
+                           | IBV_ACCESS_REMOTE_ATOMIC;
+    attr.path_mtu = IBV_MTU_4096;
+    attr.max_rd_atomic = attr.max_dest_rd_atomic = MIX_RD_ATOMIC;
     /* 14: 67 ms; seven retries make half a second. */
-    const char *timeout = getenv("PVRDMA_PEER_TIMEOUT");
-    attr = (struct ibv_qp_attr) { .qp_state = IBV_QPS_RTS,
-                                  .timeout = timeout ? atoi(timeout) : 14,
-                                  .retry_cnt = 7, .rnr_retry = 7,
-                                  .max_rd_atomic = MIX_RD_ATOMIC };
-    return ibv_modify_qp(p->qp, &attr,
-                         IBV_QP_STATE | IBV_QP_TIMEOUT | IBV_QP_RETRY_CNT
-                         | IBV_QP_RNR_RETRY | IBV_QP_SQ_PSN
-                         | IBV_QP_MAX_QP_RD_ATOMIC);
+    attr.timeout = timeout ? atoi(timeout) : 14;
+    return qp_raise(p->qp, attr, IBV_QPS_INIT, IBV_QPS_RTS);
 }
 
 uint8_t *

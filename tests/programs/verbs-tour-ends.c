@@ -9,6 +9,8 @@
 #include <string.h>
 #include <time.h>
 
+#include "support/qp-states.h"
+
 struct end a, b;
 
 void
@@ -72,43 +74,18 @@ make_qp(struct end *end, enum ibv_qp_type type, struct ibv_srq *srq)
 void
 to_rtr(struct end *end, const struct end *peer)
 {
-    bool rc = end->qp->qp_type == IBV_QPT_RC;
-    struct ibv_qp_attr attr = {
-        .qp_state = IBV_QPS_INIT, .port_num = 1,
-        .qp_access_flags = IBV_ACCESS_LOCAL_WRITE | ALL_REMOTE,
-        .path_mtu = IBV_MTU_4096, .dest_qp_num = peer->qp->qp_num,
-        .max_dest_rd_atomic = 1, .min_rnr_timer = 12,
-        .ah_attr = { .port_num = 1, .is_global = 1,
-                     .grh = { .dgid = peer->gid, .hop_limit = 1 } },
-    };
+    struct ibv_qp_attr attr = qp_usual_attr(peer->gid, peer->qp->qp_num);
 
-    CHECK(!ibv_modify_qp(end->qp, &attr, IBV_QP_STATE | IBV_QP_PKEY_INDEX
-                                         | IBV_QP_PORT
-                                         | IBV_QP_ACCESS_FLAGS));
-    attr.qp_state = IBV_QPS_RTR;
-    CHECK(!ibv_modify_qp(end->qp, &attr, IBV_QP_STATE | IBV_QP_AV
-                                         | IBV_QP_PATH_MTU | IBV_QP_DEST_QPN
-                                         | IBV_QP_RQ_PSN
-                                         | (rc ? IBV_QP_MAX_DEST_RD_ATOMIC
-                                                 | IBV_QP_MIN_RNR_TIMER
-                                               : 0)));
+    attr.qp_access_flags = IBV_ACCESS_LOCAL_WRITE | ALL_REMOTE;
+    attr.path_mtu = IBV_MTU_4096;
+    CHECK(!qp_raise(end->qp, attr, IBV_QPS_INIT, IBV_QPS_RTR));
 }
 
 void
 to_rts(struct end *end)
 {
-    bool rc = end->qp->qp_type == IBV_QPT_RC;
-    struct ibv_qp_attr attr = {
-        .qp_state = IBV_QPS_RTS, .timeout = 14, .retry_cnt = 7,
-        .rnr_retry = 7, .max_rd_atomic = 1,
-    };
-
-    CHECK(!ibv_modify_qp(end->qp, &attr, IBV_QP_STATE | IBV_QP_SQ_PSN
-                                         | (rc ? IBV_QP_TIMEOUT
-                                                 | IBV_QP_RETRY_CNT
-                                                 | IBV_QP_RNR_RETRY
-                                                 | IBV_QP_MAX_QP_RD_ATOMIC
-                                               : 0)));
+    CHECK(!qp_raise(end->qp, qp_usual_attr(end->gid, 0), IBV_QPS_RTS,
+                    IBV_QPS_RTS));
 }
 
 void

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "programs/verbs-tour.h"
+#include "support/qp-states.h"
 
 #define QKEY 0x11111111
 #define GRH_SIZE 40
@@ -24,17 +25,10 @@ datagram_ends(void)
     struct end *const ends[] = { &a, &b };
 
     for (int i = 0; i < 2; i++) {
-        struct ibv_qp_attr attr = { .qp_state = IBV_QPS_INIT, .port_num = 1,
-                                    .qkey = QKEY };
+        struct ibv_qp_attr attr = { .port_num = 1, .qkey = QKEY };
 
         make_qp(ends[i], IBV_QPT_UD, NULL);
-        CHECK(!ibv_modify_qp(ends[i]->qp, &attr,
-                             IBV_QP_STATE | IBV_QP_PKEY_INDEX | IBV_QP_PORT
-                             | IBV_QP_QKEY));
-        set_state(ends[i], IBV_QPS_RTR);
-        attr.qp_state = IBV_QPS_RTS;
-        CHECK(!ibv_modify_qp(ends[i]->qp, &attr,
-                             IBV_QP_STATE | IBV_QP_SQ_PSN));
+        CHECK(!qp_raise(ends[i]->qp, attr, IBV_QPS_INIT, IBV_QPS_RTS));
     }
 }
 

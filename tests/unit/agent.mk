@@ -33,7 +33,7 @@ tests_unit_test_agent_LDADD = $(AGENT_UNIT_LIBS)
 # Plays the rest of the agent itself.
 check_PROGRAMS += tests/unit/test-far-stream
 TESTS += tests/unit/test-far-stream
-tests_unit_test_far_stream_CPPFLAGS = $(AGENT_CPPFLAGS)
+tests_unit_test_far_stream_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/tests
 tests_unit_test_far_stream_SOURCES = tests/unit/agent/test-far-stream.c
 tests_unit_test_far_stream_LDADD = $(AGENT_UNIT_LIBS)
 endif

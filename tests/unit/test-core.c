@@ -6,6 +6,8 @@
 #include <CUnit/Basic.h>
 #include <stdlib.h>
 
+#include "support/cunit-run.h"
+
 /* The same numbers in every run. */
 uint32_t
 test_random(void)
@@ -33,9 +35,5 @@ main(void)
     test_add_tcp();
     test_add_tcp_sleep();
     test_add_tcp_splice();
-    CU_basic_set_mode(CU_BRM_VERBOSE);
-    CU_basic_run_tests();
-    unsigned int n_failed = CU_get_number_of_failures();
-    CU_cleanup_registry();
-    return n_failed ? EXIT_FAILURE : EXIT_SUCCESS;
+    return cunit_run();
 }

@@ -104,7 +104,6 @@ if HAVE_CUNIT
 check_PROGRAMS += tests/unit/test-frontend
 TESTS += tests/unit/test-frontend
 tests_unit_test_frontend_CPPFLAGS = $(FE_CPPFLAGS) -I$(srcdir)/tests
-tests_unit_test_frontend_CFLAGS = $(AM_CFLAGS)
 tests_unit_test_frontend_LDFLAGS = $(AM_LDFLAGS) \
 	-Wl,--wrap=cm_open,--wrap=cm_listen,--wrap=cm_look_up \
 	-Wl,--wrap=cm_unlisten,--wrap=cm_send,--wrap=cm_send_within
@@ -126,7 +125,7 @@ tests_unit_test_frontend_SOURCES = \
 
 check_PROGRAMS += tests/unit/test-old-glibc
 TESTS += tests/unit/test-old-glibc
-tests_unit_test_old_glibc_CPPFLAGS = $(PV_CPPFLAGS)
+tests_unit_test_old_glibc_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 tests_unit_test_old_glibc_LDADD = -lcunit
 tests_unit_test_old_glibc_SOURCES = tests/unit/frontend/test-old-glibc.c
 
@@ -140,9 +139,8 @@ tests_unit_libibverbs_la_LDFLAGS = $(AM_LDFLAGS) \
 	-Wl,--version-script=$(srcdir)/$(FE_MAP)
 check_PROGRAMS += tests/unit/test-frontend-real
 TESTS += tests/unit/test-frontend-real
-tests_unit_test_frontend_real_CPPFLAGS = $(FE_CPPFLAGS) \
+tests_unit_test_frontend_real_CPPFLAGS = $(FE_CPPFLAGS) -I$(srcdir)/tests \
 	-DFAKE_LIBIBVERBS=\"$(abs_builddir)/tests/unit/.libs/libibverbs.so.1\"
-tests_unit_test_frontend_real_CFLAGS = $(AM_CFLAGS)
 tests_unit_test_frontend_real_LDADD = \
 	libpvrdma-frontend.la libpvrdma.la -lcunit
 EXTRA_tests_unit_test_frontend_real_DEPENDENCIES = tests/unit/libibverbs.la

@@ -27,6 +27,8 @@ struct ibv_qp *ibv_create_qp(struct ibv_pd *, struct ibv_qp_init_attr *);
 int ibv_modify_qp(struct ibv_qp *, struct ibv_qp_attr *, int);
 struct ibv_mr *ibv_reg_mr(struct ibv_pd *, void *, size_t, int);
 
+#include "support/qp-states.h"
+
 void
 hca_check(int ok, const char *what)
 {
@@ -86,33 +88,12 @@ open_end(struct hca_end *e, struct ibv_device *device)
 static void
 connect_to(struct ibv_qp *qp, unsigned int peer_port, uint32_t peer_qpn)
 {
-    struct ibv_qp_attr attr = {
-        .qp_state = IBV_QPS_INIT, .port_num = 1,
-        .qp_access_flags = IBV_ACCESS_REMOTE_WRITE | IBV_ACCESS_REMOTE_READ,
-    };
-    int error = ibv_modify_qp(qp, &attr, IBV_QP_STATE | IBV_QP_PKEY_INDEX
-                                            | IBV_QP_PORT
-                                            | IBV_QP_ACCESS_FLAGS);
-    attr = (struct ibv_qp_attr) {
-        .qp_state = IBV_QPS_RTR, .path_mtu = IBV_MTU_1024,
-        .dest_qp_num = peer_qpn, .min_rnr_timer = 12,
-        .max_dest_rd_atomic = 1,
-        .ah_attr = { .is_global = 1, .port_num = 1 },
-    };
-    fake_agent_gid(peer_port, attr.ah_attr.grh.dgid.raw);
-    error = error ? error : ibv_modify_qp(
-        qp, &attr, IBV_QP_STATE | IBV_QP_AV | IBV_QP_PATH_MTU
-                      | IBV_QP_DEST_QPN | IBV_QP_RQ_PSN
-                      | IBV_QP_MAX_DEST_RD_ATOMIC | IBV_QP_MIN_RNR_TIMER);
-    attr = (struct ibv_qp_attr) {
-        .qp_state = IBV_QPS_RTS, .timeout = 14, .retry_cnt = 7,
-        .rnr_retry = 7, .max_rd_atomic = 1,
-    };
-    error = error ? error : ibv_modify_qp(
-        qp, &attr, IBV_QP_STATE | IBV_QP_TIMEOUT | IBV_QP_RETRY_CNT
-                      | IBV_QP_RNR_RETRY | IBV_QP_SQ_PSN
-                      | IBV_QP_MAX_QP_RD_ATOMIC);
-    hca_check(!error, "ibv_modify_qp");
+    union ibv_gid gid;
+
+    fake_agent_gid(peer_port, gid.raw);
+    struct ibv_qp_attr attr = qp_usual_attr(gid, peer_qpn);
+    attr.qp_access_flags = IBV_ACCESS_REMOTE_WRITE | IBV_ACCESS_REMOTE_READ;
+    hca_check(!qp_raise(qp, attr, IBV_QPS_INIT, IBV_QPS_RTS), "ibv_modify_qp");
 }
 
 /* Connects 'a', of the first end, and 'b', of the second. */

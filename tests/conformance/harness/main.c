@@ -28,6 +28,7 @@
 
 #include "conformance/harness/conf.h"
 #include "hca/ibv/hca.h"
+#include "support/cunit-run.h"
 #include "support/fake-ibverbs/fake.h"
 #include "transport/transport-provider.h"
 
@@ -209,29 +210,6 @@ tear_down(void)
     }
 }
 
-#define INIT(I) static int init_##I(void) { conf_mode = &modes[I]; return 0; }
-INIT(0)
-INIT(1)
-INIT(2)
-INIT(3)
-INIT(4)
-INIT(5)
-INIT(6)
-INIT(7)
-INIT(8)
-INIT(9)
-INIT(10)
-INIT(11)
-INIT(12)
-INIT(13)
-INIT(14)
-
-static int (*const inits[])(void) = { init_0, init_1, init_2, init_3, init_4,
-                                      init_5, init_6, init_7, init_8, init_9,
-                                      init_10, init_11, init_12, init_13,
-                                      init_14 };
-_Static_assert(sizeof inits / sizeof inits[0] == N_MODES, "one each");
-
 /* Both ends are in one process: there is no device between two. */
 static bool
 is_for_hca(enum conf_where where)
@@ -362,7 +340,7 @@ add_suite(size_t mode, size_t suite, const char *word)
         }
         if (!cu) {
             cu = CU_add_suite_with_setup_and_teardown(
-                names[suite], inits[mode], NULL, set_up, tear_down);
+                names[suite], NULL, NULL, set_up, tear_down);
         }
         CU_add_test(cu, c->name, c->run);
     }
@@ -431,16 +409,14 @@ run_mode(size_t mode, const char *word)
         conf_enter_network();   /* A real device's GIDs stay in the host's. */
         hca_set_lookup(fake_lookup);
     }
+    conf_mode = &modes[mode];
     conf_agent = fake_agent_create();
     for (size_t suite = 0; suite < N_SUITES; suite++) {
         add_suite(mode, suite, word);
     }
-    CU_basic_set_mode(CU_BRM_VERBOSE);
-    CU_basic_run_tests();
-    unsigned int n_failed = CU_get_number_of_failures();
-    CU_cleanup_registry();
+    int status = cunit_run();
     fake_agent_destroy(conf_agent);
-    return n_failed ? EXIT_FAILURE : EXIT_SUCCESS;
+    return status;
 }
 
 /* A mode that runs, or ran, in a process of its own. */

@@ -24,8 +24,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "conformance/harness/ends-main.h"
 #include "conformance/harness/hca-ends.h"
+#include "support/cunit-run.h"
 #include "support/fake-ibverbs/fake.h"
 
 #undef ibv_ack_cq_events
@@ -593,10 +593,10 @@ main(void)
     pid_t pid = fork();
     if (!pid) {
         tcp_ends_open(ends);
-        return ends_run_tests("await-tcp", tests);
+        return cunit_run_and_exit("await-tcp", tests);
     }
     hca_check(pid > 0 && waitpid(pid, &status, 0) == pid && !status,
               "over TCP: a case");
     shm_ends_open(ends);
-    return ends_run_tests("await", tests);
+    return cunit_run_and_exit("await", tests);
 }

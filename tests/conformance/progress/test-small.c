@@ -15,8 +15,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "conformance/harness/ends-main.h"
 #include "conformance/harness/hca-ends.h"
+#include "support/cunit-run.h"
 #include "support/fake-ibverbs/fake.h"
 
 #undef ibv_create_comp_channel
@@ -369,5 +369,5 @@ main(void)
     };
 
     shm_ends_open(ends);
-    return ends_run_tests("small", tests);
+    return cunit_run_and_exit("small", tests);
 }

@@ -12,8 +12,8 @@
 #include <stdlib.h>
 
 #include "base/hazard.h"
-#include "conformance/harness/ends-main.h"
 #include "conformance/harness/hca-ends.h"
+#include "support/cunit-run.h"
 
 #undef ibv_create_qp
 #undef ibv_create_srq
@@ -239,5 +239,5 @@ main(void)
         sends[i].opcode = IBV_WR_SEND;
     }
     shm_ends_open(ends);
-    return ends_run_tests("destroy", tests);
+    return cunit_run_and_exit("destroy", tests);
 }

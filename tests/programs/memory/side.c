@@ -16,6 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "support/qp-states.h"
 #include "support/sealed.h"
 
 #define WAIT_MS 60000
@@ -210,27 +211,11 @@ create_qp(int i)
 static void
 connect_qp(struct ibv_qp *qp, const union ibv_gid *gid, uint32_t qpn)
 {
-    struct ibv_qp_attr attr = {
-        .qp_state = IBV_QPS_INIT, .port_num = 1, .qp_access_flags = ALL_RIGHTS,
-        .path_mtu = IBV_MTU_1024, .dest_qp_num = qpn, .min_rnr_timer = 12,
-        .max_dest_rd_atomic = 1, .max_rd_atomic = 1, .timeout = 20,
-        .retry_cnt = 7, .rnr_retry = 7,
-        .ah_attr = { .is_global = 1, .port_num = 1,
-                     .grh = { .dgid = *gid, .hop_limit = 1 } },
-    };
+    struct ibv_qp_attr attr = qp_usual_attr(*gid, qpn);
 
-    CHECK(!ibv_modify_qp(qp, &attr, IBV_QP_STATE | IBV_QP_PKEY_INDEX
-                                    | IBV_QP_PORT | IBV_QP_ACCESS_FLAGS));
-    attr.qp_state = IBV_QPS_RTR;
-    CHECK(!ibv_modify_qp(qp, &attr, IBV_QP_STATE | IBV_QP_AV | IBV_QP_PATH_MTU
-                                    | IBV_QP_DEST_QPN | IBV_QP_RQ_PSN
-                                    | IBV_QP_MAX_DEST_RD_ATOMIC
-                                    | IBV_QP_MIN_RNR_TIMER));
-    attr.qp_state = IBV_QPS_RTS;
-    CHECK(!ibv_modify_qp(qp, &attr, IBV_QP_STATE | IBV_QP_SQ_PSN
-                                    | IBV_QP_TIMEOUT | IBV_QP_RETRY_CNT
-                                    | IBV_QP_RNR_RETRY
-                                    | IBV_QP_MAX_QP_RD_ATOMIC));
+    attr.qp_access_flags = ALL_RIGHTS;
+    attr.timeout = 20;
+    CHECK(!qp_raise(qp, attr, IBV_QPS_INIT, IBV_QPS_RTS));
 }
 
 /* Connects 'n_qps' new QPs to those of the process at 'fd', and uses each

@@ -7,6 +7,8 @@
 
 #include <CUnit/Basic.h>
 
+#include "support/cunit-run.h"
+
 int
 main(void)
 {
@@ -33,9 +35,5 @@ main(void)
     if (CU_initialize_registry() || CU_register_suites(suites)) {
         return 99;
     }
-    CU_basic_set_mode(CU_BRM_VERBOSE);
-    CU_basic_run_tests();
-    unsigned int n_failures = CU_get_number_of_failures();
-    CU_cleanup_registry();
-    return n_failures != 0;
+    return cunit_run();
 }

@@ -14,10 +14,6 @@
 #include "support/fake-agent/fake-agent.h"
 #include "wire/port-msg-cm.h"
 
-#define TEST_RTR_MASK (IBV_QP_AV | IBV_QP_PATH_MTU | IBV_QP_DEST_QPN \
-                       | IBV_QP_RQ_PSN | IBV_QP_MAX_DEST_RD_ATOMIC   \
-                       | IBV_QP_MIN_RNR_TIMER)
-
 extern struct fake_agent *agent;
 
 /* Connection messages. */

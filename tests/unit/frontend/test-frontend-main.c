@@ -7,6 +7,8 @@
 
 #include <CUnit/Basic.h>
 
+#include "support/cunit-run.h"
+#include "support/qp-states.h"
 #include "test-frontend-core.h"
 #include "verbs/device-private.h"
 
@@ -32,24 +34,12 @@ test_open(void)
 void
 test_raise_qp(struct ibv_qp *qp, enum ibv_qp_state state)
 {
-    static const int masks[][IBV_QPS_SQD + 1] = {
-        { 0, IBV_QP_PKEY_INDEX | IBV_QP_PORT | IBV_QP_ACCESS_FLAGS,
-          TEST_RTR_MASK,
-          IBV_QP_SQ_PSN | IBV_QP_TIMEOUT | IBV_QP_RETRY_CNT | IBV_QP_RNR_RETRY
-          | IBV_QP_MAX_QP_RD_ATOMIC },
-        { 0, IBV_QP_PKEY_INDEX | IBV_QP_PORT | IBV_QP_QKEY, 0, IBV_QP_SQ_PSN },
-    };
-    struct ibv_qp_attr attr = {
-        .port_num = 1, .path_mtu = IBV_MTU_1024, .dest_qp_num = 0x1234,
-        .max_rd_atomic = 1, .ah_attr = { .is_global = 1, .port_num = 1 },
-    };
+    union ibv_gid gid;
 
-    fake_agent_gid(FAKE_AGENT_PORTS - 1, attr.ah_attr.grh.dgid.raw);
-    while (qp->state < state) {
-        attr.qp_state = qp->state + 1;
-        CU_ASSERT_FATAL(!ibv_modify_qp(qp, &attr, IBV_QP_STATE | masks[
-            qp->qp_type == IBV_QPT_UD][attr.qp_state]));
-    }
+    fake_agent_gid(FAKE_AGENT_PORTS - 1, gid.raw);
+    struct ibv_qp_attr attr = qp_usual_attr(gid, 0x1234);
+    attr.timeout = 0;
+    CU_ASSERT_FATAL(!qp_raise(qp, attr, qp->state + 1, state));
 }
 
 uint32_t
@@ -86,7 +76,6 @@ fake_event(struct ibv_context *context, enum device_event event, void *object)
 int
 main(void)
 {
-    unsigned int n_failed;
     char *ports;
 
     agent = fake_agent_create();
@@ -109,10 +98,7 @@ main(void)
     test_add_cm();
     test_add_cm_kernel();
     test_add_cm_listen();
-    CU_basic_set_mode(CU_BRM_VERBOSE);
-    CU_basic_run_tests();
-    n_failed = CU_get_number_of_failures();
-    CU_cleanup_registry();
+    int status = cunit_run();
     fake_agent_destroy(agent);
-    return n_failed ? EXIT_FAILURE : EXIT_SUCCESS;
+    return status;
 }

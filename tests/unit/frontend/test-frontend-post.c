@@ -10,6 +10,7 @@
 
 #include <CUnit/CUnit.h>
 
+#include "support/qp-states.h"
 #include "test-frontend-core.h"
 
 static struct ibv_context *context;
@@ -195,7 +196,7 @@ test_frontend_modify_qp_errors(void)
         .ah_attr = { .is_global = 1, .port_num = 1, .grh.dgid.raw = { 0xfe } },
     };
     struct ibv_qp_attr bad[4] = { good, good, good, good }, attr = good;
-    int mask = IBV_QP_STATE | TEST_RTR_MASK;
+    int mask = qp_state_mask(IBV_QPT_RC, IBV_QPS_RTR);
 
     bad[0].ah_attr.port_num = 0;
     bad[1].ah_attr.port_num = 2;
@@ -344,7 +345,7 @@ test_frontend_query_qp(void)
     struct ibv_qp_attr got;
     struct ibv_qp_init_attr init;
 
-    CU_ASSERT_EQUAL(ibv_modify_qp(qp, &attr, IBV_QP_STATE | TEST_RTR_MASK), 0);
+    CU_ASSERT_EQUAL(qp_raise(qp, attr, IBV_QPS_RTR, IBV_QPS_RTR), 0);
     const struct qp_attr *core = &fe_qp(qp)->core->attr;
     CU_ASSERT(core->has_grh && core->sl == 3 && core->traffic_class == 106
               && core->flow_label == 0x12345);

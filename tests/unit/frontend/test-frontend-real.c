@@ -12,6 +12,7 @@
 #include <CUnit/Basic.h>
 
 #include "real.h"
+#include "support/cunit-run.h"
 
 static const char **last;       /* Last call that the fake library got. */
 static const bool *used_files;  /* It did while it was loaded. */
@@ -150,7 +151,6 @@ main(void)
      * itself. */
     void *fake = dlopen(FAKE_LIBIBVERBS, RTLD_NOW | RTLD_LOCAL);
     CU_pSuite suite;
-    unsigned int n_failed;
 
     alarm(0);
     unsetenv("PVRDMA_PORTS");
@@ -165,9 +165,5 @@ main(void)
     CU_ADD_TEST(suite, test_frontend_real_memory);
     CU_ADD_TEST(suite, test_frontend_real_queues);
     CU_ADD_TEST(suite, test_frontend_real_all);
-    CU_basic_set_mode(CU_BRM_VERBOSE);
-    CU_basic_run_tests();
-    n_failed = CU_get_number_of_failures();
-    CU_cleanup_registry();
-    return n_failed ? EXIT_FAILURE : EXIT_SUCCESS;
+    return cunit_run();
 }

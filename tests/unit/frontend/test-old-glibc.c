@@ -12,6 +12,8 @@
 
 #include <CUnit/Basic.h>
 
+#include "support/cunit-run.h"
+
 static void
 test_old_glibc_strto(void)
 {
@@ -51,11 +53,5 @@ main(void)
 
     CU_ADD_TEST(suite, test_old_glibc_strto);
     CU_ADD_TEST(suite, test_old_glibc_scanf);
-    CU_basic_set_mode(CU_BRM_VERBOSE);
-    CU_basic_run_tests();
-
-    unsigned int n_failed = CU_get_number_of_failures();
-
-    CU_cleanup_registry();
-    return n_failed ? EXIT_FAILURE : EXIT_SUCCESS;
+    return cunit_run();
 }

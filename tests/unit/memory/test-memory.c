@@ -19,6 +19,7 @@
 #include "memory/mappings.h"
 #include "memory/memory-room.h"
 #include "memory/populate.h"
+#include "support/cunit-run.h"
 
 static char root[] = "test-memory-XXXXXX";
 
@@ -174,11 +175,7 @@ main(void)
     CU_ADD_TEST(suite, test_memory_room_of_cgroup_v1);
     CU_ADD_TEST(suite, test_mappings_from_text);
     CU_ADD_TEST(suite, test_populate_without_query);
-    CU_basic_set_mode(CU_BRM_VERBOSE);
-    CU_basic_run_tests();
-
-    unsigned int n_failures = CU_get_number_of_failures();
-    CU_cleanup_registry();
+    int status = cunit_run();
     nftw(root, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
-    return n_failures ? EXIT_FAILURE : EXIT_SUCCESS;
+    return status;
 }

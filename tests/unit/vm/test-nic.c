@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "frontend/vm/nic.h"
+#include "support/cunit-run.h"
 #include "verbs/device.h"
 #include "wire/solicit.h"
 
@@ -322,9 +323,5 @@ main(void)
     CU_ADD_TEST(suite, test_nic_scan);
     CU_ADD_TEST(suite, test_solicit_refuses);
     CU_ADD_TEST(suite, test_solicit_answers);
-    CU_basic_set_mode(CU_BRM_VERBOSE);
-    CU_basic_run_tests();
-    unsigned int n_failed = CU_get_number_of_failures();
-    CU_cleanup_registry();
-    return n_failed ? EXIT_FAILURE : EXIT_SUCCESS;
+    return cunit_run();
 }

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "frontend/vm/cm-proxy.h"
+#include "support/cunit-run.h"
 #include "wire/cm-msg.h"
 #include "wire/port-msg-cm.h"
 
@@ -860,11 +861,7 @@ main(void)
     CU_ADD_TEST(suite, test_cm_own_address);
     CU_ADD_TEST(suite, test_cm_limits);
     CU_ADD_TEST(suite, test_cm_reset);
-    CU_basic_set_mode(CU_BRM_VERBOSE);
-    CU_basic_run_tests();
-
-    unsigned int n_failed = CU_get_number_of_failures();
-    CU_cleanup_registry();
+    int status = cunit_run();
     cm_proxy_destroy(proxy);
-    return n_failed ? EXIT_FAILURE : EXIT_SUCCESS;
+    return status;
 }

@@ -25,6 +25,7 @@
 
 #include "base/syscalls.h"
 #include "hca/ibv/hca.h"
+#include "support/cunit-run.h"
 #include "tool.h"
 #include "transport/tcp-splice.h"
 #include "vm/confine.h"
@@ -305,13 +306,9 @@ main(void)
     CU_ADD_TEST(suite, test_confine_runtime_calls);
     CU_ADD_TEST(suite, test_confine_removal);
     CU_ADD_TEST(suite, test_confine_hca);
-    CU_basic_set_mode(CU_BRM_VERBOSE);
     setvbuf(stdout, NULL, _IONBF, 0);
-    CU_basic_run_tests();
-
-    unsigned int n_failures = CU_get_number_of_failures();
-    CU_cleanup_registry();
+    int status = cunit_run();
     rmdir("sockets");
     rmdir(dir);
-    return n_failures ? EXIT_FAILURE : EXIT_SUCCESS;
+    return status;
 }

@@ -141,12 +141,6 @@ ovs_view_is_complete(const struct ovs_view *view)
     return ovsdb_idl_has_ever_connected(view->idl);
 }
 
-bool
-ovs_view_is_connected(const struct ovs_view *view)
-{
-    return ovsdb_idl_is_connected(view->idl);
-}
-
 static void
 set_problem(struct port_config *config, char *problem)
 {

@@ -49,7 +49,6 @@ void ovs_view_wait(struct ovs_view *);
 struct ovsdb_idl *ovs_view_get_idl(struct ovs_view *);
 
 bool ovs_view_is_complete(const struct ovs_view *);
-bool ovs_view_is_connected(const struct ovs_view *);
 void ovs_view_get_host(const struct ovs_view *, struct host_config *);
 const char *ovs_view_get_vm_user(const struct ovs_view *);
 void ovs_view_get_ports(const struct ovs_view *, struct shash *configs);
