@@ -7,6 +7,8 @@ AM_LDFLAGS = $(PV_SANITIZE)
 
 # Code of ours: no Open vSwitch header can be reached from here.
 PV_CPPFLAGS = -I$(builddir) -I$(srcdir)/lib -D_GNU_SOURCE
+# The tests.  A target without flags of its own shares its objects with others.
+AM_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 # Code inside, or on, Open vSwitch.  Its own <config.h> must come first.
 OVS_CPPFLAGS = -I$(OVSBUILDDIR) -I$(OVSBUILDDIR)/include \
 	-I$(OVSBUILDDIR)/lib -I$(OVSDIR)/include -I$(OVSDIR)/lib -I$(OVSDIR) \

@@ -213,51 +213,32 @@ EXTRA_DIST += tests/unit/test-count-tests tests/unit/test-show-failed
 
 # What pvrdma-bench compares latencies with.
 noinst_PROGRAMS += tests/bench/floor
-tests_bench_floor_CPPFLAGS = $(PV_CPPFLAGS)
 tests_bench_floor_SOURCES = tests/bench/floor.c
 noinst_PROGRAMS += tests/bench/ring-floor
-tests_bench_ring_floor_CPPFLAGS = $(PV_CPPFLAGS)
 tests_bench_ring_floor_SOURCES = tests/bench/ring-floor.c
 noinst_PROGRAMS += tests/bench/tcp-floor
-tests_bench_tcp_floor_CPPFLAGS = $(PV_CPPFLAGS)
 tests_bench_tcp_floor_SOURCES = tests/bench/tcp-floor.c
 
 # What many QPs, and a second thread, cost.
-BENCH_PAIR_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
+BENCH_PAIR = tests/bench/pair.c tests/bench/pair.h
 noinst_PROGRAMS += tests/bench/qps
-tests_bench_qps_CPPFLAGS = $(BENCH_PAIR_CPPFLAGS)
-tests_bench_qps_SOURCES = \
-	tests/bench/pair.c \
-	tests/bench/pair.h \
-	tests/bench/qps.c
+tests_bench_qps_SOURCES = $(BENCH_PAIR) tests/bench/qps.c
 tests_bench_qps_LDADD = -libverbs
 noinst_PROGRAMS += tests/bench/fair
-tests_bench_fair_CPPFLAGS = $(BENCH_PAIR_CPPFLAGS)
 tests_bench_fair_SOURCES = \
 	tests/bench/fair.c \
 	tests/bench/pair.c \
 	tests/bench/pair.h
 tests_bench_fair_LDADD = -libverbs
 noinst_PROGRAMS += tests/bench/verbs-device
-tests_bench_verbs_device_CPPFLAGS = $(BENCH_PAIR_CPPFLAGS)
-tests_bench_verbs_device_SOURCES = \
-	tests/bench/pair.c \
-	tests/bench/pair.h \
+tests_bench_verbs_device_SOURCES = $(BENCH_PAIR) \
 	tests/system/lib/verbs-device.c
 tests_bench_verbs_device_LDADD = -libverbs
 noinst_PROGRAMS += tests/bench/sums
-tests_bench_sums_CPPFLAGS = $(BENCH_PAIR_CPPFLAGS)
-tests_bench_sums_SOURCES = \
-	tests/bench/pair.c \
-	tests/bench/pair.h \
-	tests/bench/sums.c
+tests_bench_sums_SOURCES = $(BENCH_PAIR) tests/bench/sums.c
 tests_bench_sums_LDADD = -libverbs
 noinst_PROGRAMS += tests/bench/threads
-tests_bench_threads_CPPFLAGS = $(BENCH_PAIR_CPPFLAGS)
-tests_bench_threads_SOURCES = \
-	tests/bench/pair.c \
-	tests/bench/pair.h \
-	tests/bench/threads.c
+tests_bench_threads_SOURCES = $(BENCH_PAIR) tests/bench/threads.c
 tests_bench_threads_LDADD = -libverbs
 
 # Tries system calls under the confinement of the relay.
@@ -270,19 +251,16 @@ tests_jail_probe_LDADD = -lcap-ng -lseccomp
 
 # Tries what cgroup programs leave to the holder of a socket.
 noinst_PROGRAMS += tests/confined-socket
-tests_confined_socket_CPPFLAGS = $(PV_CPPFLAGS)
 tests_confined_socket_SOURCES = tests/programs/confined-socket.c
 
 # What registering a large region costs.
 noinst_PROGRAMS += tests/bench/registration
-tests_bench_registration_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 tests_bench_registration_SOURCES = tests/bench/registration.c \
 	tests/bench/pair.c tests/bench/pair.h
 tests_bench_registration_LDADD = -libverbs
 
 # Cases about registered memory.
 noinst_PROGRAMS += tests/memory-cases
-tests_memory_cases_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 tests_memory_cases_SOURCES = \
 	tests/programs/memory/direct.c \
 	tests/programs/memory/freed.c \
@@ -296,7 +274,6 @@ tests_memory_cases_LDADD = -libverbs
 
 # A verbs program under remote control.
 noinst_PROGRAMS += tests/verbs-peer
-tests_verbs_peer_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 tests_verbs_peer_SOURCES = \
 	tests/programs/mix.c \
 	tests/programs/mix.h \
@@ -308,13 +285,11 @@ tests_verbs_peer_LDADD = -libverbs
 
 # One end of rdma_cm connections, by plain librdmacm.
 noinst_PROGRAMS += tests/cm-peer
-tests_cm_peer_CPPFLAGS = $(PV_CPPFLAGS)
 tests_cm_peer_SOURCES = tests/programs/cm-peer.c
 tests_cm_peer_LDADD = -lrdmacm -libverbs
 
 # One end of a connection whose data are checked, by plain libibverbs.
 noinst_PROGRAMS += tests/native-peer
-tests_native_peer_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 tests_native_peer_SOURCES = \
 	tests/programs/native-bad.c \
 	tests/programs/native-peer.c \
@@ -323,29 +298,24 @@ tests_native_peer_LDADD = -libverbs
 
 # A receiver that stops right after a message, and its sender.
 noinst_PROGRAMS += tests/last-send
-tests_last_send_CPPFLAGS = $(PV_CPPFLAGS)
 tests_last_send_SOURCES = tests/programs/last-send.c
 tests_last_send_LDADD = -lrdmacm -libverbs
 
 # Guests that use librdmacm: in children of fork(), and for UC and multicast.
 noinst_PROGRAMS += tests/cm-fork tests/cm-traffic
 CM_ECHO = tests/system/lib/cm-echo.c tests/system/lib/cm-echo.h
-tests_cm_fork_CPPFLAGS = $(PV_CPPFLAGS)
 tests_cm_fork_SOURCES = tests/system/lib/cm-fork.c $(CM_ECHO)
 tests_cm_fork_LDADD = -lrdmacm -libverbs
-tests_cm_traffic_CPPFLAGS = $(PV_CPPFLAGS)
 tests_cm_traffic_SOURCES = tests/system/lib/cm-traffic.c $(CM_ECHO)
 tests_cm_traffic_LDADD = -lrdmacm -libverbs
 
 # Programs that run into limits.
 noinst_PROGRAMS += tests/limits
-tests_limits_CPPFLAGS = $(PV_CPPFLAGS)
 tests_limits_SOURCES = tests/programs/limits.c
 tests_limits_LDADD = -lrdmacm -libverbs
 
 # A guest that goes on in another process.
 noinst_PROGRAMS += tests/verbs-traveller
-tests_verbs_traveller_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 tests_verbs_traveller_SOURCES = \
 	tests/programs/mix.c \
 	tests/programs/mix.h \
@@ -355,7 +325,6 @@ tests_verbs_traveller_LDADD = libpvrdma.la
 
 # One that calls what common programs do not.
 noinst_PROGRAMS += tests/verbs-tour
-tests_verbs_tour_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 tests_verbs_tour_SOURCES = \
 	tests/programs/verbs-tour.c \
 	tests/programs/verbs-tour.h \
@@ -365,7 +334,6 @@ tests_verbs_tour_LDADD = -libverbs
 
 # And one that loads libibverbs itself.
 noinst_PROGRAMS += tests/verbs-dlopen
-tests_verbs_dlopen_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 tests_verbs_dlopen_LDFLAGS = $(AM_LDFLAGS) \
 	-Wl,--enable-new-dtags,-rpath,'$$ORIGIN/own-libraries'
 tests_verbs_dlopen_SOURCES = tests/programs/verbs-dlopen.c

@@ -3,12 +3,9 @@
 
 # The verbs core, over each transport, with an agent that is none.
 if HAVE_CUNIT
-CONFORMANCE_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
-
 # What stands in for the world in more than one program: an agent, a libibverbs
 # without a device, and virtual machines (see conf-vm.h).
 noinst_LTLIBRARIES += tests/libstandin.la
-tests_libstandin_la_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
 tests_libstandin_la_LIBADD = tests/libvmdriver.la libpvrdma-vm.la
 tests_libstandin_la_SOURCES = \
 	tests/conformance/harness/conf-io.c \
@@ -117,7 +114,6 @@ CONFORMANCE_LDADD = tests/libstandin.la libpvrdma.la -lcunit
 
 check_PROGRAMS += tests/conformance/test-conformance
 TESTS += tests/conformance/test-conformance
-tests_conformance_test_conformance_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
 tests_conformance_test_conformance_LDFLAGS = $(AM_LDFLAGS) \
 	$(CONFORMANCE_WRAP)
 tests_conformance_test_conformance_LDADD = $(CONFORMANCE_LDADD)
@@ -128,7 +124,7 @@ tests_conformance_test_conformance_SOURCES = $(CONFORMANCE_SOURCES)
 EXTRA_PROGRAMS += tests/conformance/test-conformance-tsan
 TSAN_TESTS += tests/conformance/test-conformance-tsan
 tests_conformance_test_conformance_tsan_CPPFLAGS = \
-	$(CONFORMANCE_CPPFLAGS) -DONE_MAPPING
+	$(AM_CPPFLAGS) -DONE_MAPPING
 tests_conformance_test_conformance_tsan_LDFLAGS = $(AM_LDFLAGS) \
 	$(CONFORMANCE_WRAP) -Wl,--wrap=mmap \
 	-Wl,--wrap=send -Wl,--wrap=sendmsg \
@@ -144,7 +140,6 @@ HCA_ENDS_LDADD = tests/libstandin.la libpvrdma-frontend.la libpvrdma.la
 # What the hca path takes; counted by tests/bench/hca-instructions.
 noinst_PROGRAMS += tests/bench/hca-path
 EXTRA_DIST += tests/bench/hca-instructions
-tests_bench_hca_path_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
 tests_bench_hca_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
 tests_bench_hca_path_LDADD = $(HCA_ENDS_LDADD)
 tests_bench_hca_path_SOURCES = tests/bench/hca-path.c \
@@ -153,7 +148,6 @@ tests_bench_hca_path_SOURCES = tests/bench/hca-path.c \
 # What small messages cost; counted by tests/bench/instructions.
 noinst_PROGRAMS += tests/bench/message-path
 EXTRA_DIST += tests/bench/instructions
-tests_bench_message_path_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
 tests_bench_message_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
 tests_bench_message_path_LDADD = $(HCA_ENDS_LDADD)
 tests_bench_message_path_SOURCES = tests/bench/message-path.c \
@@ -162,7 +156,6 @@ tests_bench_message_path_SOURCES = tests/bench/message-path.c \
 # What the PVRDMA device costs; run by tests/bench/vm.
 noinst_PROGRAMS += tests/bench/vm-path
 EXTRA_DIST += tests/bench/vm
-tests_bench_vm_path_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
 tests_bench_vm_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
 tests_bench_vm_path_LDADD = tests/libvmdriver.la tests/libstandin.la \
 	libpvrdma-vm.la libpvrdma.la
@@ -172,7 +165,6 @@ tests_bench_vm_path_SOURCES = tests/bench/vm-path.c \
 # What QPs and regions cost with peers; run by tests/bench/resources.
 noinst_PROGRAMS += tests/bench/make-resources
 EXTRA_DIST += tests/bench/resources
-tests_bench_make_resources_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
 tests_bench_make_resources_LDADD = $(HCA_ENDS_LDADD)
 tests_bench_make_resources_SOURCES = \
 	tests/bench/make-resources.c \
@@ -182,14 +174,12 @@ tests_bench_make_resources_SOURCES = \
 # What goes express on path hca.
 check_PROGRAMS += tests/conformance/test-express
 TESTS += tests/conformance/test-express
-tests_conformance_test_express_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
 tests_conformance_test_express_LDADD = $(HCA_ENDS_LDADD) -lcunit
 tests_conformance_test_express_SOURCES = tests/conformance/hca/test-express.c
 
 # Small messages on path memcpy, through the front end.
 check_PROGRAMS += tests/conformance/test-small
 TESTS += tests/conformance/test-small
-tests_conformance_test_small_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
 tests_conformance_test_small_LDADD = $(HCA_ENDS_LDADD) -lcunit
 tests_conformance_test_small_SOURCES = \
 	tests/conformance/progress/test-small.c
@@ -197,14 +187,12 @@ tests_conformance_test_small_SOURCES = \
 # Who sleeps until there is a completion event.
 check_PROGRAMS += tests/conformance/test-await
 TESTS += tests/conformance/test-await
-tests_conformance_test_await_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
 tests_conformance_test_await_LDADD = $(HCA_ENDS_LDADD) -lcunit
 tests_conformance_test_await_SOURCES = tests/conformance/progress/test-await.c
 
 # Destroying what other threads use.
 check_PROGRAMS += tests/conformance/test-destroy
 TESTS += tests/conformance/test-destroy
-tests_conformance_test_destroy_CPPFLAGS = $(CONFORMANCE_CPPFLAGS)
 tests_conformance_test_destroy_LDADD = $(HCA_ENDS_LDADD) -lcunit
 tests_conformance_test_destroy_SOURCES = tests/conformance/verbs/test-destroy.c
 endif

@@ -3,7 +3,6 @@
 
 # A vfio-user client that plays a guest's PVRDMA driver (see vm-driver.h).
 noinst_LTLIBRARIES += tests/libvmdriver.la
-tests_libvmdriver_la_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 tests_libvmdriver_la_SOURCES = \
 	tests/support/skip.h \
 	tests/support/vm-client.c \
@@ -15,7 +14,7 @@ tests_libvmdriver_la_SOURCES = \
 
 # NVMe over RDMA in a played guest, against a pvrdma-vm process.
 noinst_PROGRAMS += tests/vm-nvme
-tests_vm_nvme_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
+tests_vm_nvme_CPPFLAGS = $(AM_CPPFLAGS)
 tests_vm_nvme_LDADD = tests/libvmdriver.la libpvrdma-vm.la libpvrdma.la
 tests_vm_nvme_SOURCES = \
 	tests/programs/vm-nvme-initiator.c \

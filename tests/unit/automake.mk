@@ -5,7 +5,6 @@
 if HAVE_CUNIT
 check_PROGRAMS += tests/unit/test-nic
 TESTS += tests/unit/test-nic
-tests_unit_test_nic_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 tests_unit_test_nic_LDADD = libpvrdma-base.la -lcunit
 tests_unit_test_nic_SOURCES = lib/frontend/vm/nic.c tests/unit/vm/test-nic.c
 endif
@@ -14,7 +13,6 @@ endif
 if HAVE_CUNIT
 check_PROGRAMS += tests/unit/test-memory
 TESTS += tests/unit/test-memory
-tests_unit_test_memory_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 tests_unit_test_memory_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=ioctl
 tests_unit_test_memory_LDADD = libpvrdma-memory.la -lcunit
 tests_unit_test_memory_SOURCES = tests/unit/memory/test-memory.c
@@ -24,7 +22,6 @@ endif
 if HAVE_CUNIT
 check_PROGRAMS += tests/unit/test-core
 TESTS += tests/unit/test-core
-tests_unit_test_core_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 tests_unit_test_core_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=calloc \
 	-Wl,--wrap=clock_gettime
 tests_unit_test_core_LDADD = libpvrdma.la -lcunit
@@ -49,7 +46,6 @@ endif
 if HAVE_CUNIT
 check_PROGRAMS += tests/unit/test-vm-cm
 TESTS += tests/unit/test-vm-cm
-tests_unit_test_vm_cm_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 tests_unit_test_vm_cm_LDADD = libpvrdma-vm.la libpvrdma-base.la -lcunit
 tests_unit_test_vm_cm_SOURCES = tests/unit/vm/test-vm-cm.c
 endif

@@ -125,7 +125,6 @@ tests_unit_test_frontend_SOURCES = \
 
 check_PROGRAMS += tests/unit/test-old-glibc
 TESTS += tests/unit/test-old-glibc
-tests_unit_test_old_glibc_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests
 tests_unit_test_old_glibc_LDADD = -lcunit
 tests_unit_test_old_glibc_SOURCES = tests/unit/frontend/test-old-glibc.c
 
