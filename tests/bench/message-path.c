@@ -2,10 +2,11 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* Small messages of each shape on path memcpy, for tests/bench/instructions.
+/* Small messages of each shape, for tests/bench/instructions.
  *
  * usage: message-path [SHAPE]...
  *        message-path --direct
+ *        message-path --hca N
  *
  * One thread drives both ends through the libibverbs front end, after it has
  * stopped their progress threads.  Nothing spins, so the counts do not depend
@@ -19,7 +20,11 @@
  *
  * With --direct the ends are in a direct group, and there is a run for each
  * size of WRITE from 1 to 64 bytes.  Nobody polls the target's CQ, so only
- * direct copies can complete.  In a stream each 16th is signaled. */
+ * direct copies can complete.  In a stream each 16th is signaled.
+ *
+ * With --hca it posts a signaled WRITE of 8 bytes on path hca and polls its
+ * completion, N times, for tests/bench/hca-instructions.  The device is a fake
+ * one, or the one that PVRDMA_TEST_HCA names. */
 
 #include <stdbool.h>
 #include <stdio.h>
@@ -27,6 +32,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/clock.h"
 #include "conformance/harness/hca-ends.h"
 #include "endpoint/endpoint.h"
 #include "frontend/libibverbs/frontend.h"
@@ -571,6 +577,56 @@ count_direct(void)
     run_direct(target, "stream", HCA_ENDS_DEPTH);
 }
 
+/* Gives a real device time, also an emulated one: polls that find nothing
+ * would count.  Who did not poll would leave the completion to our progress
+ * thread; who asks for none takes none. */
+static void
+let_it_complete(void)
+{
+    uint64_t end_ns = clock_now_ns() + 20 * CLOCK_NS_PER_MS;
+
+    while (clock_now_ns() < end_ns) {
+        ibv_poll_cq(ends[0].cq, 0, NULL);
+    }
+}
+
+static void
+count_hca(unsigned int n)
+{
+    bool real = getenv("PVRDMA_TEST_HCA") != NULL;
+    unsigned int n_empty = 0;
+
+    hca_ends_open(ends);
+    for (int i = 0; i < 20; i++) {      /* Until keys and regions are known. */
+        write_value(ends[1].mr, 0, 8, true);
+    }
+    memset(ends[0].buf, 7, 8);
+
+    struct ibv_sge sge = { (uintptr_t) ends[0].buf, 8, ends[0].mr->lkey };
+    struct ibv_send_wr wr = {
+        .opcode = IBV_WR_RDMA_WRITE, .send_flags = IBV_SEND_SIGNALED,
+        .sg_list = &sge, .num_sge = 1,
+        .wr.rdma = { (uintptr_t) ends[1].buf, ends[1].mr->rkey },
+    };
+    uint64_t before = hca_ends_n_sends();
+    run_begins("hca-write", "ping-pong");
+    for (unsigned int i = 0; i < n; i++) {
+        struct ibv_wc wc;
+
+        hca_check(!measured_send(ends[0].qp, &wr), "posting");
+        if (real) {
+            let_it_complete();
+        }
+        while (!measured_poll(ends[0].cq, 1, &wc)) {
+            hca_check(real && n_empty++ < 100 * MAX_TRIES, "polling");
+        }
+        hca_check(wc.status == IBV_WC_SUCCESS, "a WRITE");
+    }
+    run_ends(n);
+    hca_check((real || hca_ends_n_sends() - before == n)
+              && !memcmp(ends[0].buf, ends[1].buf, 8), "what the device did");
+}
+
 static bool
 is_wanted(const char *name, int argc, char *argv[])
 {
@@ -608,6 +664,8 @@ main(int argc, char *argv[])
 {
     if (argc == 2 && !strcmp(argv[1], "--direct")) {
         count_direct();
+    } else if (argc == 3 && !strcmp(argv[1], "--hca")) {
+        count_hca(strtoul(argv[2], NULL, 10));
     } else {
         count_shapes(argc, argv);
     }

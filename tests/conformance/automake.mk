@@ -137,17 +137,9 @@ tests_conformance_test_conformance_tsan_SOURCES = $(CONFORMANCE_SOURCES) \
 # Two ends by the front end, an agent and a device in one process.
 HCA_ENDS_LDADD = tests/libstandin.la libpvrdma-frontend.la libpvrdma.la
 
-# What the hca path takes; counted by tests/bench/hca-instructions.
-noinst_PROGRAMS += tests/bench/hca-path
-EXTRA_DIST += tests/bench/hca-instructions
-tests_bench_hca_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
-tests_bench_hca_path_LDADD = $(HCA_ENDS_LDADD)
-tests_bench_hca_path_SOURCES = tests/bench/hca-path.c \
-	tests/bench/no-pidfd.c
-
 # What small messages cost; counted by tests/bench/instructions.
 noinst_PROGRAMS += tests/bench/message-path
-EXTRA_DIST += tests/bench/instructions
+EXTRA_DIST += tests/bench/hca-instructions tests/bench/instructions
 tests_bench_message_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
 tests_bench_message_path_LDADD = $(HCA_ENDS_LDADD)
 tests_bench_message_path_SOURCES = tests/bench/message-path.c \

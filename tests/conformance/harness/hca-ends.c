@@ -29,6 +29,16 @@ struct ibv_mr *ibv_reg_mr(struct ibv_pd *, void *, size_t, int);
 
 #include "support/qp-states.h"
 
+/* Returns how many requests the fake device has executed. */
+uint64_t
+hca_ends_n_sends(void)
+{
+    struct fake_counts counts;
+
+    fake_get_counts(&counts);
+    return counts.n_sends;
+}
+
 void
 hca_check(int ok, const char *what)
 {
