@@ -197,6 +197,20 @@ hca_query_gid(const struct hca *hca, uint8_t gid[16])
     return 0;
 }
 
+/* Asks the device, since its event may come later.  While an Ethernet device
+ * is being taken down, rdma_rxe answers when that is over, but with the state
+ * from before.  So the second answer counts. */
+bool
+hca_port_is_down(const struct hca *hca)
+{
+    struct ibv_port_attr port = { .state = IBV_PORT_NOP };
+
+    for (int i = 0; i < 2 && port.state != IBV_PORT_DOWN; i++) {
+        hca->real->ibv_query_port(hca->context, hca->attr.port, &port);
+    }
+    return port.state == IBV_PORT_DOWN;
+}
+
 /* Returns what becomes readable when there is an event. */
 int
 hca_async_fd(const struct hca *hca)

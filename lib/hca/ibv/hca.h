@@ -204,6 +204,7 @@ int hca_open(const char *device, unsigned int port, int gid_index,
 void hca_close(struct hca *);
 const struct hca_attr *hca_get_attr(const struct hca *);
 int hca_query_gid(const struct hca *, uint8_t gid[16]);
+bool hca_port_is_down(const struct hca *);
 int hca_async_fd(const struct hca *);
 bool hca_next_event(struct hca *, enum hca_event *, uint32_t *qpn);
 

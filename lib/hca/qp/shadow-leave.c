@@ -51,10 +51,14 @@ shadow_is_leaving(const struct qp *qp)
 bool
 shadow_failed_itself(const struct shadow_qp *s)
 {
-    return s->sl->native
-           || (!s->sl->link->gone
-               && (s->blamed || !s->failed
-                   || s->fail_status != WC_RETRY_EXC_ERR));
+    const struct shadow_link *link = s->sl->link;
+
+    if (s->sl->native || link->gone) {
+        return s->sl->native;
+    }
+    /* rdma_rxe flushes all QPs when its Ethernet device goes down. */
+    return s->blamed || (s->failed ? s->fail_status != WC_RETRY_EXC_ERR
+                                   : !hca_port_is_down(link->hca));
 }
 
 /* 's', whose lane is held, can do nothing more on the device: it is to leave,

@@ -397,6 +397,24 @@ test_hca_device_gone(void)
     REQUIRE(conf_roundtrip(&p));
 }
 
+/* Its port goes down, and it flushes the QPs before it says so. */
+static void
+test_hca_port_flushes(void)
+{
+    struct conf_pair p;
+
+    SKIP_ON_REAL_HCA();
+    REQUIRE(open_on_device(&p));
+    fake_set_wire(FAKE_WIRE_CUT);
+    REQUIRE(post_some(&p) && conf_quiet(p.b, 20));
+    fake_break(FAKE_BREAK_PORT);
+    REQUIRE(conf_quiet(p.a, 50) && conf_quiet(p.b, 0));
+    REQUIRE(go(&p, FAKE_UNIX) && all_complete(&p));
+    REQUIRE(conf_expect(p.b, 1, WC_SUCCESS));
+    REQUIRE(conf_expect(p.b, 2, WC_SUCCESS));
+    REQUIRE(came_once(&p) && conf_roundtrip(&p));
+}
+
 /* It went before the QPs could send. */
 static void
 test_hca_device_gone_early(void)
@@ -546,6 +564,7 @@ const struct conf_case path_hca_cases[] = {
     CASE(test_hca_leave_for_silent_stream, ON_HCA),
     CASE(test_hca_lost_goes_on, ON_HCA),
     CASE(test_hca_device_gone, ON_HCA),
+    CASE(test_hca_port_flushes, ON_HCA),
     CASE(test_hca_device_gone_early, ON_HCA),
     CASE(test_hca_device_gone_with_unread, ON_HCA),
     CASE(test_hca_dumb_device, ON_HCA),

@@ -111,6 +111,7 @@ enum fake_break {
     FAKE_BREAK_CREATE_QP,
     FAKE_BREAK_POST_SEND,       /* As if a send queue were full. */
     FAKE_BREAK_GID,             /* The port has none any more. */
+    FAKE_BREAK_PORT,            /* It is down, and has flushed all QPs. */
     FAKE_BREAK_ATOMIC,          /* The responder cannot execute them. */
     FAKE_BREAK_MODIFY_QP,       /* As if it were unplugged. */
     FAKE_BREAK_RTS,             /* As if that happened just before. */

@@ -34,6 +34,12 @@ fake_break(enum fake_break what)
 {
     pthread_mutex_lock(&fake_mutex);
     broken = what;
+    for (size_t i = 0; what == FAKE_BREAK_PORT && i < FAKE_MAX_QPS; i++) {
+        if (fake_qps[i]) {
+            fake_qps[i]->ibv.state = IBV_QPS_ERR;
+            fake_flush(fake_qps[i]);
+        }
+    }
     pthread_mutex_unlock(&fake_mutex);
 }
 

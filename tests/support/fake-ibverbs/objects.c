@@ -222,12 +222,16 @@ ibv_query_port(struct ibv_context *context, uint8_t port,
                struct _compat_ibv_port_attr *attr_)
 {
     struct ibv_port_attr *attr = (void *) attr_;
+    static bool was_down;
 
     (void) context;
     if (port != 1) {
         return EINVAL;
     }
-    attr->state = IBV_PORT_ACTIVE;
+    pthread_mutex_lock(&fake_mutex);
+    attr->state = was_down ? IBV_PORT_DOWN : IBV_PORT_ACTIVE;
+    was_down = fake_is_broken(FAKE_BREAK_PORT); /* Late, as on rdma_rxe. */
+    pthread_mutex_unlock(&fake_mutex);
     attr->max_mtu = attr->active_mtu = IBV_MTU_1024;
     attr->gid_tbl_len = FAKE_N_GIDS;
     attr->max_msg_sz = fake_limits.max_msg_size;
