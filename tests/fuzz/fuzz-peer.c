@@ -15,12 +15,10 @@
 #include "conformance/hostile/hostile.h"
 #include "verbs/device-private.h"
 #include "wire/chan-msg.h"
-#include "wire/chan-shm.h"
 
 #define CONNECT_MS 20000
 
 static struct hostile_end ends[2];
-static _Atomic(struct chan_shm *) shm;  /* Our view of the channel. */
 
 /* What the ends' harness asserts, without CUnit around it. */
 CU_BOOL
@@ -30,19 +28,6 @@ CU_assertImplementation(CU_BOOL value, unsigned int line,
 {
     FUZZ_CHECK(value);
     return value;
-}
-
-static void
-keep_shm(int shm_fd)
-{
-    struct chan_shm *old = NULL;
-    struct chan_shm *p = mmap(NULL, sizeof *p, PROT_READ | PROT_WRITE,
-                              MAP_SHARED, shm_fd, 0);
-
-    FUZZ_CHECK(p != MAP_FAILED);
-    if (!atomic_compare_exchange_strong(&shm, &old, p)) {
-        munmap(p, sizeof *p);   /* The other end's. */
-    }
 }
 
 static void
@@ -60,24 +45,13 @@ LLVMFuzzerInitialize(int *argc, char ***argv)
 
     conf_mode = &mode;
     conf_is_busy = true;        /* libFuzzer looks for leaks at any time. */
-    conf_shm_hook = keep_shm;
+    conf_shm_hook = hostile_keep_shm;
     conf_agent = fake_agent_create();
     fake_agent_set_max_lanes(conf_agent, 1);
     FUZZ_CHECK(hostile_end_open(&ends[0], 0));
     FUZZ_CHECK(hostile_end_open(&ends[1], 1));
     atexit(at_end);
     return 0;
-}
-
-static bool
-is_dead(const struct hostile_end *end)
-{
-    struct lane *lane = atomic_load(&end->qps[0]->lane);
-
-    spin_lock(&lane->lock);
-    bool dead = lane->dead;
-    spin_unlock(&lane->lock);
-    return dead;
 }
 
 /* Connects the ends, if they are not, or failed before.  Those that did not
@@ -94,9 +68,9 @@ connect_ends(void)
     }
     connected = true;
 
-    if (is_dead(&ends[0]) || is_dead(&ends[1])) {
+    if (hostile_end_is_dead(&ends[0]) || hostile_end_is_dead(&ends[1])) {
         hostile_end_close(&ends[1]);
-        munmap(atomic_exchange(&shm, NULL), sizeof(struct chan_shm));
+        hostile_drop_shm();
         FUZZ_CHECK(hostile_end_open(&ends[1], 1));
     }
     FUZZ_CHECK(hostile_end_connect(&ends[0], &ends[1]));
@@ -108,21 +82,6 @@ connect_ends(void)
         FUZZ_CHECK(clock_now_ns() < deadline);
         sched_yield();
     }
-}
-
-/* Where 'victim' of 'end' looks next, in our view, and the phase bit that it
- * waits for; NULL if its lane is dead. */
-static _Atomic uint64_t *
-next_of(const struct hostile_end *end, const struct qp *victim,
-        uint64_t *phasep)
-{
-    struct lane *lane = hostile_end_lane(end, victim);
-    uintptr_t next = atomic_load(&lane->next);
-    uintptr_t ofs = (next & ~(uintptr_t) 1) - (uintptr_t) lane->va;
-
-    *phasep = (uint64_t) (next & 1) << 63;
-    return next && ofs < sizeof(struct chan_shm)
-           ? (void *) ((uint8_t *) atomic_load(&shm) + ofs) : NULL;
 }
 
 static uint64_t
@@ -166,7 +125,7 @@ put_message(const struct hostile_end *end, const struct qp *victim,
             struct fuzz_input *in)
 {
     uint64_t ext[6] = { 0 }, phase;
-    _Atomic uint64_t *slot = next_of(end, victim, &phase);
+    _Atomic uint64_t *slot = hostile_end_next(end, victim, &phase);
     uint8_t op = fuzz_u8(in), how = fuzz_u8(in), flags = fuzz_u8(in);
     uint32_t length = fuzz_u32(in), key;
 
@@ -216,9 +175,9 @@ put_word(const struct hostile_end *end, const struct qp *victim,
          struct fuzz_input *in)
 {
     uint64_t phase;
-    _Atomic uint64_t *word = next_of(end, victim, &phase);
+    _Atomic uint64_t *word = hostile_end_next(end, victim, &phase);
     uint8_t how = fuzz_u8(in);
-    struct chan_dir *dir = &atomic_load(&shm)->dir[how & 1];
+    struct chan_dir *dir = &atomic_load(&hostile_shm)->dir[how & 1];
 
     if (how & 2) {
         atomic_store(&dir->consumed, fuzz_u64(in));
@@ -226,7 +185,7 @@ put_word(const struct hostile_end *end, const struct qp *victim,
         atomic_store(&dir->asleep, fuzz_u32(in));
     } else if (word) {
         word += how / 8;
-        if ((uint8_t *) word < (uint8_t *) (atomic_load(&shm) + 1)) {
+        if ((uint8_t *) word < (uint8_t *) (atomic_load(&hostile_shm) + 1)) {
             atomic_store(word, fuzz_u64(in));
         }
     }

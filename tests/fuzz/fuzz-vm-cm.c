@@ -54,17 +54,6 @@ to_peer(void *aux, struct port_msg_cm *out)
     n_sent++;
 }
 
-/* Overwrites up to 3 bytes of the 'size' at 'p'. */
-static void
-damage(struct fuzz_input *in, void *p, size_t size)
-{
-    for (int n = fuzz_u8(in) % 4; n > 0; n--) {
-        size_t at = fuzz_u8(in) % size;
-
-        ((uint8_t *) p)[at] = fuzz_u8(in);
-    }
-}
-
 static void
 from_guest(struct cm_proxy *proxy, struct fuzz_input *in, uint8_t how)
 {
@@ -79,7 +68,7 @@ from_guest(struct cm_proxy *proxy, struct fuzz_input *in, uint8_t how)
         mad.local_id = fuzz_u8(in) % 4;
         mad.remote_id = fuzz_u8(in) % 8;
         cm_mad_encode(&mad, ids[0], gid, raw);
-        damage(in, raw, sizeof raw);
+        fuzz_damage(in, raw, sizeof raw);
     }
     cm_proxy_from_guest(proxy, raw, ids[0], gid);
 }
@@ -110,7 +99,7 @@ from_peer(struct cm_proxy *proxy, struct fuzz_input *in, uint8_t how)
         msg.kind = fuzz_u8(in) % 8;
         msg.from = htonl(fuzz_u8(in) % 4);
         msg.to = htonl(fuzz_u8(in) % 8);
-        damage(in, &msg, sizeof msg);
+        fuzz_damage(in, &msg, sizeof msg);
     }
     memcpy(outer.data, &msg, sizeof msg);
     cm_proxy_from_peer(proxy, &outer);

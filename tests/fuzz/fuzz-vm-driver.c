@@ -138,17 +138,6 @@ choose_sge(const struct guest *g, struct fuzz_input *in)
     return sge;
 }
 
-/* Overwrites a few bytes of the 'size' at 'p'. */
-static void
-damage(struct fuzz_input *in, void *p, size_t size)
-{
-    for (int n = fuzz_u8(in) % 4; n > 0; n--) {
-        size_t at = fuzz_u8(in) % size;
-
-        ((uint8_t *) p)[at] = fuzz_u8(in);
-    }
-}
-
 static void
 post_send(struct guest *g, struct fuzz_input *in)
 {
@@ -173,7 +162,7 @@ post_send(struct guest *g, struct fuzz_input *in)
     }
     send.flags = fuzz_u8(in);
     send.n_sge = fuzz_u8(in) % 3;
-    damage(in, &send, sizeof send);
+    fuzz_damage(in, &send, sizeof send);
 
     struct abi_send *entry = vm_driver_next_free(&qp->send);
     if (entry) {
@@ -201,7 +190,7 @@ post_recv(struct guest *g, struct fuzz_input *in)
         *entry = (struct abi_recv) { .n_sge = fuzz_u8(in) % 3 };
         sges[0] = choose_sge(g, in);
         sges[1] = choose_sge(g, in);
-        damage(in, entry, sizeof *entry);
+        fuzz_damage(in, entry, sizeof *entry);
         vm_driver_produce(ring);
     }
     FUZZ_CHECK(!vm_driver_doorbell(
@@ -283,8 +272,9 @@ operate(struct guest *g, struct fuzz_input *in)
         FUZZ_CHECK(which & 2 || !vm_driver_map_bank(d, which % 2));
         break;
     case 7:
-        damage(in, which % 2 ? g->directory->va + PAGE : (void *) d->shared,
-               offsetof(struct abi_shared, caps));
+        fuzz_damage(in, which % 2 ? g->directory->va + PAGE
+                                  : (void *) d->shared,
+                    offsetof(struct abi_shared, caps));
         break;
     case 8:                     /* A payload, such as a MAD. */
         fuzz_bytes(in, g->buf->va, fuzz_u8(in));

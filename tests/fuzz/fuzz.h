@@ -75,6 +75,17 @@ fuzz_u64(struct fuzz_input *in)
     return x;
 }
 
+/* Overwrites up to 3 bytes of the 'size' at 'p'. */
+static inline void
+fuzz_damage(struct fuzz_input *in, void *p, size_t size)
+{
+    for (int n = fuzz_u8(in) % 4; n > 0; n--) {
+        size_t at = fuzz_u8(in) % size;
+
+        ((uint8_t *) p)[at] = fuzz_u8(in);
+    }
+}
+
 /* Returns a bit for each descriptor that is open, of the lowest ones. */
 static inline uint64_t
 fuzz_open_fds(void)

@@ -272,6 +272,12 @@ conf_state(struct qp *qp)
     return attr.state;
 }
 
+enum port_path
+conf_path(const struct qp *qp)
+{
+    return atomic_load(&qp->lane)->path;
+}
+
 int
 conf_qp_init(struct qp *qp, const struct conf_opts *opts)
 {

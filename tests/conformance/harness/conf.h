@@ -249,6 +249,7 @@ struct mw *conf_mw(struct conf_ep *, enum mw_type);
 void conf_mw_dealloc(struct conf_ep *, struct mw *);
 int conf_modify(struct qp *, const struct qp_attr *, uint32_t mask);
 uint8_t conf_state(struct qp *);
+enum port_path conf_path(const struct qp *);
 struct srq *conf_srq(struct conf_ep *, uint32_t max_wr, uint32_t max_sge);
 int conf_srq_arm(struct conf_ep *, struct srq *, uint32_t limit);
 int conf_srq_destroy(struct conf_ep *, struct srq *);

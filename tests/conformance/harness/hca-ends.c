@@ -33,10 +33,7 @@ struct ibv_mr *ibv_reg_mr(struct ibv_pd *, void *, size_t, int);
 uint64_t
 hca_ends_n_sends(void)
 {
-    struct fake_counts counts;
-
-    fake_get_counts(&counts);
-    return counts.n_sends;
+    return fake_count().n_sends;
 }
 
 void

@@ -25,7 +25,7 @@ open_talkative(struct conf_pair *p, const struct conf_opts *opts)
 {
     fake_tell_ends(true);
     return conf_pair_open(p, opts) && conf_roundtrip(p)
-           && atomic_load(&p->qa->lane)->path == PORT_PATH_HCA;
+           && conf_path(p->qa) == PORT_PATH_HCA;
 }
 
 /* Both ends are told to leave the device.  Returns whether they do. */
@@ -147,8 +147,8 @@ test_driver_cannot_reuse(void)
     };
     shadow_handle_qp(p.b->device, &msg);
     pthread_mutex_unlock(&p.b->device->mutex);
-    while (atomic_load(&p.qa->lane)->path != PORT_PATH_TCP
-           || atomic_load(&p.qb->lane)->path != PORT_PATH_TCP) {
+    while (conf_path(p.qa) != PORT_PATH_TCP
+           || conf_path(p.qb) != PORT_PATH_TCP) {
         REQUIRE(clock_now_ns() < end);
         conf_pump();
     }
@@ -180,12 +180,6 @@ test_driver_takes_new_ones(void)
     CU_ASSERT(!hca_qp_destroy(qp) && !hca_cq_destroy(cq)
               && !hca_pd_dealloc(pd));
     hca_close(hca);
-}
-
-static enum port_path
-path_of(const struct qp *qp)
-{
-    return atomic_load(&qp->lane)->path;
 }
 
 /* Sends a message each way at once, and compares both. */
@@ -229,8 +223,8 @@ test_driver_refuses_rts(void)
         if (joins) {
             fake_agent_change_path(conf_agent, FAKE_HCA);
         }
-        while (!refused || path_of(p.qa) != PORT_PATH_TCP
-               || path_of(p.qb) != PORT_PATH_TCP) {
+        while (!refused || conf_path(p.qa) != PORT_PATH_TCP
+               || conf_path(p.qb) != PORT_PATH_TCP) {
             REQUIRE(cross(&p) && clock_now_ns() < end);
             pthread_mutex_lock(&fake_mutex);
             refused = fake_limits.n_refused_rts < limits.n_refused_rts;
@@ -250,7 +244,7 @@ open_atomic(struct conf_pair *p)
     opts.rd_atomic = opts.dest_rd_atomic = 4;
     opts.access |= ACCESS_REMOTE_ATOMIC;
     return conf_pair_open(p, &opts) && conf_roundtrip(p)
-           && path_of(p->qa) == PORT_PATH_HCA;
+           && conf_path(p->qa) == PORT_PATH_HCA;
 }
 
 /* The first end adds to a counter of the second.  Returns true if the counter
@@ -290,7 +284,7 @@ test_driver_peer_lacks_atomics(void)
     }
     REQUIRE(hca_get_attr(p.qa->shadow->sl->link->hca)->has_atomics);
     REQUIRE(add(&p));
-    REQUIRE(path_of(p.qa) == PORT_PATH_TCP && is_unharmed(&p));
+    REQUIRE(conf_path(p.qa) == PORT_PATH_TCP && is_unharmed(&p));
 }
 
 /* Stores in 'mrs' the regions on the device other than the buffers of 'a' and

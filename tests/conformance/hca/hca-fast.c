@@ -74,15 +74,6 @@ static union {
 
 static uint8_t plain_buf[N_PAGES * PAGE];
 
-static struct fake_counts
-counts(void)
-{
-    struct fake_counts now;
-
-    fake_get_counts(&now);
-    return now;
-}
-
 /* Returns the number of messages about keys that the agent has passed on. */
 static unsigned int
 n_key_messages(void)
@@ -231,7 +222,7 @@ pages_hold(uint32_t seed)
 static uint8_t
 path(void)
 {
-    return atomic_load(&g.link.qp->lane)->path;
+    return conf_path(g.link.qp);
 }
 
 static uint64_t
@@ -442,7 +433,7 @@ run(void (*test)(void), enum target target)
     SKIP_ON_REAL_HCA();
     SKIP_IF((size_t) getpagesize() != PAGE, "pages are larger than 4 KiB");
 
-    const struct fake_counts before = counts();
+    const struct fake_counts before = fake_count();
     memset(&g, 0, sizeof g);
     g.target = target;
     fake_agent_set_streams(conf_agent, FAKE_HCA);
@@ -459,7 +450,7 @@ run(void (*test)(void), enum target target)
     munmap(g.file.base, RAM_SIZE);
     close(g.file.fd);
 
-    const struct fake_counts after = counts();
+    const struct fake_counts after = fake_count();
     CU_ASSERT_EQUAL(after.n_mws, before.n_mws);
     CU_ASSERT_EQUAL(after.n_qps, before.n_qps);
     CU_ASSERT_EQUAL(after.n_mrs, before.n_mrs);
@@ -503,17 +494,17 @@ contiguous(void)
 
     REQUIRE(read_and_write(&keys[0], CONTIGUOUS));
     REQUIRE(read_and_write(&keys[1], CONTIGUOUS));
-    const struct fake_counts before = counts();
+    const struct fake_counts before = fake_count();
     unsigned int n_messages = n_key_messages();
     for (int i = 0; i < 260; i++) {
         REQUIRE(read_and_write(&keys[i % 2], CONTIGUOUS));
     }
     REQUIRE(path() == PORT_PATH_HCA);
     CU_ASSERT_EQUAL(n_key_messages(), n_messages);
-    CU_ASSERT_EQUAL(counts().n_mrs_made, before.n_mrs_made);
-    CU_ASSERT_EQUAL(counts().n_binds, before.n_binds + 520);
-    CU_ASSERT_EQUAL(counts().n_mws, before.n_mws);
-    CU_ASSERT_EQUAL(counts().n_free_invs, before.n_free_invs);
+    CU_ASSERT_EQUAL(fake_count().n_mrs_made, before.n_mrs_made);
+    CU_ASSERT_EQUAL(fake_count().n_binds, before.n_binds + 520);
+    CU_ASSERT_EQUAL(fake_count().n_mws, before.n_mws);
+    CU_ASSERT_EQUAL(fake_count().n_free_invs, before.n_free_invs);
 }
 
 static void
@@ -529,15 +520,15 @@ scattered(void)
     uint32_t key = fast_key();
 
     REQUIRE(read_and_write(&key, CONTIGUOUS));
-    const struct fake_counts before = counts();
+    const struct fake_counts before = fake_count();
     unsigned int n_messages = n_key_messages();
     for (int i = 0; i < 4; i++) {
         REQUIRE(read_and_write(&key, SCATTERED));
     }
     CU_ASSERT_EQUAL(n_key_messages(), n_messages);
-    CU_ASSERT_EQUAL(counts().n_mrs_made, before.n_mrs_made + 8);
-    CU_ASSERT_EQUAL(counts().n_bytes, before.n_bytes + 8 * SIZE + 4 * 16);
-    EVENTUALLY(counts().pinned == before.pinned);
+    CU_ASSERT_EQUAL(fake_count().n_mrs_made, before.n_mrs_made + 8);
+    CU_ASSERT_EQUAL(fake_count().n_bytes, before.n_bytes + 8 * SIZE + 4 * 16);
+    EVENTUALLY(fake_count().pinned == before.pinned);
 }
 
 static void
@@ -608,8 +599,8 @@ refusals(void)
     REQUIRE(target_invalidates(key));
 
     /* The HCA never hears of a local invalidation of a free region. */
-    uint64_t n_free_invs = counts().n_free_invs;
-    REQUIRE(!local_inv(key) && counts().n_free_invs == n_free_invs);
+    uint64_t n_free_invs = fake_count().n_free_invs;
+    REQUIRE(!local_inv(key) && fake_count().n_free_invs == n_free_invs);
     REQUIRE(target_is_refused(WR_RDMA_READ, key, g.iova, 8));
 }
 
@@ -640,13 +631,13 @@ static void
 foreign_key(void)
 {
     struct ibv_mw *mw = fake_alloc_mw(g.plain_pd, IBV_MW_TYPE_2);
-    const struct fake_counts before = counts();
+    const struct fake_counts before = fake_count();
     uint32_t key = mw->rkey;
 
     CU_ASSERT(local_inv(key) == WC_MW_BIND_ERR && reconnect());
     CU_ASSERT(reg(&key, CONTIGUOUS) == WC_MW_BIND_ERR);
-    CU_ASSERT_EQUAL(counts().n_binds, before.n_binds);
-    CU_ASSERT_EQUAL(counts().n_free_invs, before.n_free_invs);
+    CU_ASSERT_EQUAL(fake_count().n_binds, before.n_binds);
+    CU_ASSERT_EQUAL(fake_count().n_free_invs, before.n_free_invs);
     fake_dealloc_mw(mw);
 }
 
@@ -730,16 +721,16 @@ reset_in_flight(void)
 
     REQUIRE(!reg(&keys[0], CONTIGUOUS) && target_fills(keys[0], 1));
     uint64_t iova = g.iova;
-    unsigned int n_mrs = counts().n_mrs;
+    unsigned int n_mrs = fake_count().n_mrs;
     fake_set_wire(FAKE_WIRE_CUT);
     post(&(struct swqe) { .opcode = WR_RDMA_WRITE });
     post_reg(&keys[1], SCATTERED, RIGHTS);
-    EVENTUALLY(all_are_posted() && counts().n_mrs == n_mrs + 1);
+    EVENTUALLY(all_are_posted() && fake_count().n_mrs == n_mrs + 1);
     REQUIRE(!conf_modify(g.link.qp, &(struct qp_attr) { .state = QPS_RESET },
                          QP_STATE));
     fake_set_wire(FAKE_WIRE_UP);
     REQUIRE(connect_qp());
-    EVENTUALLY(counts().n_mrs == n_mrs);
+    EVENTUALLY(fake_count().n_mrs == n_mrs);
     REQUIRE(!local_inv(keys[0]) && !local_inv(keys[1]));
     REQUIRE(target_is_refused(WR_RDMA_WRITE, keys[0], iova, 8));
     keys[0] = fast_key();
@@ -758,10 +749,10 @@ deregistered(void)
     unsigned int n_dropped = fake_agent_n_keys(conf_agent,
                                                PORT_HCA_KEY_INVALIDATED);
     unsigned int n_asked = fake_agent_n_keys(conf_agent, PORT_HCA_KEY_ASK);
-    unsigned int n_mws = counts().n_mws;
+    unsigned int n_mws = fake_count().n_mws;
     uint32_t key = known_key(RIGHTS);
 
-    REQUIRE(!conf_mr_dereg(g.ep, g.ep->mrs[0]) && counts().n_mws == n_mws);
+    REQUIRE(!conf_mr_dereg(g.ep, g.ep->mrs[0]) && fake_count().n_mws == n_mws);
     if (g.target == PORT) {
         EVENTUALLY(fake_agent_n_keys(conf_agent, PORT_HCA_KEY_INVALIDATED)
                    == n_dropped + 1);
@@ -781,18 +772,18 @@ static void
 unplug(void)
 {
     uint32_t keys[2] = { fast_key(), fast_key() };
-    uint64_t pinned = counts().pinned;
+    uint64_t pinned = fake_count().pinned;
 
     REQUIRE(!reg(&keys[0], CONTIGUOUS) && !reg(&keys[1], SCATTERED));
     post_rdma(WR_RDMA_WRITE, keys[1]);
     REQUIRE(!status() && target_fills(keys[1], 1));
-    REQUIRE(counts().pinned > pinned + RAM_SIZE);
+    REQUIRE(fake_count().pinned > pinned + RAM_SIZE);
 
     unplugged.map = (struct bus_map) { .serial = 2, .gone_addr = RAM,
                                        .gone_size = RAM_SIZE };
     atomic_store(&g.bus.map, &unplugged.map);
     device_quiesce(g.ep->device);
-    REQUIRE(counts().pinned <= pinned + N_PAGES * PAGE);    /* The target's. */
+    REQUIRE(fake_count().pinned <= pinned + N_PAGES * PAGE); /* Target's. */
     REQUIRE(!local_inv(keys[0]));
     REQUIRE(target_is_refused(WR_RDMA_WRITE, keys[1], g.iova, 8));
     REQUIRE(pages_hold(1));
@@ -929,10 +920,10 @@ test_fast_max_pinned(void)
 static void
 no_windows(void)
 {
-    uint64_t n_binds = counts().n_binds;
+    uint64_t n_binds = fake_count().n_binds;
 
     falls_back(REFUSAL_PATHS);
-    CU_ASSERT(counts().n_binds == n_binds && !counts().n_mws);
+    CU_ASSERT(fake_count().n_binds == n_binds && !fake_count().n_mws);
 }
 
 static void
@@ -966,11 +957,11 @@ bind_waits(void)
     uint32_t key = fast_key();
 
     REQUIRE(read_and_write(&key, CONTIGUOUS));
-    uint64_t n_binds = counts().n_binds;
+    uint64_t n_binds = fake_count().n_binds;
     fake_set_wire(FAKE_WIRE_ONE_WAY);
     post(&(struct swqe) { .opcode = WR_RDMA_WRITE });
     post_reg(&key, CONTIGUOUS, RIGHTS);
-    CU_ASSERT_EQUAL(counts().n_binds, n_binds);
+    CU_ASSERT_EQUAL(fake_count().n_binds, n_binds);
     fake_set_wire(FAKE_WIRE_UP);
     REQUIRE(!status() && !status() && target_fills(key, 1));
 }

@@ -16,12 +16,6 @@
 #define MSG 65536               /* The device's longest message... */
 #define LONG (5 * MSG + 1234)   /* ...and one that it has not. */
 
-static enum port_path
-path_of(const struct qp *qp)
-{
-    return atomic_load(&qp->lane)->path;
-}
-
 /* Opens a pair on a device with these 'limits'. */
 static bool
 open_limited(struct conf_pair *p, const struct fake_limits *limits)
@@ -41,7 +35,7 @@ open_short(struct conf_pair *p)
     struct fake_limits limits = fake_default_limits();
 
     limits.max_msg_size = MSG + 100;    /* No multiple of the MTU. */
-    return open_limited(p, &limits) && path_of(p->qa) == PORT_PATH_HCA;
+    return open_limited(p, &limits) && conf_path(p->qa) == PORT_PATH_HCA;
 }
 
 static bool
@@ -74,7 +68,7 @@ test_limits_long_write_and_read(void)
     };
     const struct sge back = conf_sge(p.a, src + 6 * MSG, LONG);
     conf_fill(src, LONG, 5);
-    fake_get_counts(&before);
+    before = fake_count();
     REQUIRE(!conf_recv(p.qb, 9, dst + 7 * MSG, 64));
     REQUIRE(!conf_write(p.qa, 1, src, 64, p.b, dst + 6 * MSG));
     REQUIRE(post(&p, 2, WR_RDMA_WRITE, pieces, 3, dst));
@@ -86,9 +80,9 @@ test_limits_long_write_and_read(void)
     REQUIRE(conf_expect(p.b, 9, WC_SUCCESS));
     REQUIRE(!memcmp(src, dst, LONG));
     REQUIRE(!memcmp(src + 6 * MSG, dst, LONG));
-    fake_get_counts(&after);
+    after = fake_count();
     REQUIRE(after.n_sends - before.n_sends == 2 + 2 * 6);
-    REQUIRE(path_of(p.qa) == PORT_PATH_HCA);
+    REQUIRE(conf_path(p.qa) == PORT_PATH_HCA);
     REQUIRE(conf_roundtrip(&p));
 }
 
@@ -160,7 +154,7 @@ test_limits_wide_requests_move(void)
     REQUIRE(conf_expect(p.a, 1, WC_SUCCESS));
     REQUIRE(conf_expect(p.a, 2, WC_SUCCESS));
     REQUIRE(conf_is_filled(src + size, size, 7));
-    REQUIRE(path_of(p.qa) == PORT_PATH_HCA);
+    REQUIRE(conf_path(p.qa) == PORT_PATH_HCA);
 
     fake_set_wire(FAKE_WIRE_ONE_WAY);
     REQUIRE(post_wide(&p, 3, WR_RDMA_WRITE, src, dst + size));
@@ -205,8 +199,8 @@ test_limits_long_send_takes_tcp(void)
         REQUIRE(wc.wr_id == 12 && !wc.status && wc.byte_len == LONG);
         REQUIRE(conf_expect(p.b, 13, WC_SUCCESS));
         REQUIRE(!memcmp(p.a->buf, p.b->buf, LONG));
-        REQUIRE(path_of(p.qa) == PORT_PATH_TCP);
-        REQUIRE(path_of(p.qb) == PORT_PATH_TCP);
+        REQUIRE(conf_path(p.qa) == PORT_PATH_TCP);
+        REQUIRE(conf_path(p.qb) == PORT_PATH_TCP);
         conf_cleanup();
     }
 }
@@ -230,7 +224,7 @@ test_limits_of_queue_pairs(void)
         }
         fake_set_limits(&limits);
         REQUIRE(conf_pair_open(&p, &opts) && conf_roundtrip(&p));
-        REQUIRE(path_of(p.qa) == (i == 1 ? PORT_PATH_TCP : PORT_PATH_HCA));
+        REQUIRE(conf_path(p.qa) == (i == 1 ? PORT_PATH_TCP : PORT_PATH_HCA));
         for (uint64_t id = 1; id <= opts.max_send_wr; id++) {
             REQUIRE(!conf_write(p.qa, id, p.a->buf, 8, p.b, p.b->buf));
         }
@@ -240,7 +234,7 @@ test_limits_of_queue_pairs(void)
         limits = fake_default_limits();
         fake_set_limits(&limits);
         REQUIRE(conf_pair_more(&p, &q, &opts) && conf_roundtrip(&q));
-        REQUIRE(path_of(q.qa) == PORT_PATH_HCA);
+        REQUIRE(conf_path(q.qa) == PORT_PATH_HCA);
         conf_cleanup();
     }
 }
@@ -288,9 +282,9 @@ test_limits_fewer_sges(void)
             REQUIRE(conf_connect(p.qb, p.a->port, p.qa->qpn, &opts));
         }
         REQUIRE(send_sges(&p, opts.srq, 30, 30));
-        REQUIRE(path_of(p.qa) == PORT_PATH_HCA);
+        REQUIRE(conf_path(p.qa) == PORT_PATH_HCA);
         REQUIRE(send_sges(&p, opts.srq, i ? 30 : 32, i ? 32 : 1));
-        REQUIRE(path_of(p.qa) == PORT_PATH_TCP);
+        REQUIRE(conf_path(p.qa) == PORT_PATH_TCP);
         conf_qp_destroy(p.b, p.qb);
         REQUIRE(!opts.srq || !conf_srq_destroy(p.b, opts.srq));
         conf_cleanup();
@@ -309,7 +303,7 @@ test_limits_less_inline_room(void)
     fake_set_limits(&limits);
     opts.no_inline = true;
     REQUIRE(conf_pair_open(&p, &opts) && conf_roundtrip(&p));
-    REQUIRE(path_of(p.qa) == PORT_PATH_HCA);
+    REQUIRE(conf_path(p.qa) == PORT_PATH_HCA);
 
     conf_fill(p.a->buf, 16, 5);
     REQUIRE(!conf_recv(p.qb, 2, p.b->buf, 16));
@@ -319,7 +313,7 @@ test_limits_less_inline_room(void)
     REQUIRE(conf_expect(p.a, 1, WC_SUCCESS));
     REQUIRE(conf_expect(p.b, 2, WC_SUCCESS));
     REQUIRE(conf_is_filled(p.b->buf, 16, 5));
-    REQUIRE(path_of(p.qa) == PORT_PATH_TCP);
+    REQUIRE(conf_path(p.qa) == PORT_PATH_TCP);
 }
 
 /* A device without atomic operations. */
@@ -332,7 +326,7 @@ test_limits_no_atomics(void)
     SKIP_ON_REAL_HCA();
     limits.has_atomics = false;
     REQUIRE(open_limited(&p, &limits));
-    REQUIRE(path_of(p.qa) == PORT_PATH_HCA);
+    REQUIRE(conf_path(p.qa) == PORT_PATH_HCA);
     uint64_t *counter = (uint64_t *) (void *) p.b->buf;
     struct conf_wr wr = {
         .wr_id = 1, .opcode = WR_ATOMIC_FETCH_AND_ADD, .flags = WR_SIGNALED,
@@ -347,7 +341,7 @@ test_limits_no_atomics(void)
     REQUIRE(!conf_post(p.qa, &wr));
     REQUIRE(conf_expect(p.a, 1, WC_SUCCESS));
     REQUIRE(*counter == 42);
-    REQUIRE(path_of(p.qa) == PORT_PATH_TCP);
+    REQUIRE(conf_path(p.qa) == PORT_PATH_TCP);
 }
 
 /* Opens a pair on a device that does not say how far it came. */
@@ -364,7 +358,7 @@ open_intel(struct conf_pair *p)
         return false;
     }
     struct conf_pair back = { .a = p->b, .b = p->a, .qa = p->qb, .qb = p->qa };
-    return conf_roundtrip(&back) && path_of(p->qa) == PORT_PATH_HCA;
+    return conf_roundtrip(&back) && conf_path(p->qa) == PORT_PATH_HCA;
 }
 
 /* What it may have received is not sent again. */
@@ -405,7 +399,7 @@ test_limits_unknown_psn_of_slow_device(void)
         REQUIRE(conf_expect(p.a, id, WC_SUCCESS));
     }
     fake_set_wire(FAKE_WIRE_UP);
-    REQUIRE(conf_roundtrip(&p) && path_of(p.qa) == PORT_PATH_TCP);
+    REQUIRE(conf_roundtrip(&p) && conf_path(p.qa) == PORT_PATH_TCP);
 }
 
 /* Waits until the device has nothing of ours any more. */
@@ -417,7 +411,7 @@ nothing_is_left(void)
 
     do {
         conf_pump();
-        fake_get_counts(&c);
+        c = fake_count();
     } while ((c.n_contexts || c.n_pds || c.n_mrs || c.n_cqs || c.n_qps
               || c.n_srqs || c.pinned) && clock_now_ns() < end);
     return !c.n_contexts && !c.n_pds && !c.n_mrs && !c.n_cqs && !c.n_qps
@@ -446,9 +440,7 @@ test_limits_no_more_pinned(void)
         if (i == 2) {
             fake_break(FAKE_BREAK_REG_MR);
         } else {
-            struct fake_counts counts;
-            fake_get_counts(&counts);
-            limits.max_pinned = counts.pinned + MSG;
+            limits.max_pinned = fake_count().pinned + MSG;
             fake_set_limits(&limits);
         }
         if (i == 0) {
@@ -467,8 +459,8 @@ test_limits_no_more_pinned(void)
         }
         REQUIRE(conf_expect(p.a, 1, WC_SUCCESS));
         REQUIRE(i == 2 || conf_expect(p.b, 2, WC_SUCCESS));
-        REQUIRE(path_of(p.qa) == PORT_PATH_TCP);
-        REQUIRE(path_of(q.qa) == PORT_PATH_HCA && conf_roundtrip(&q));
+        REQUIRE(conf_path(p.qa) == PORT_PATH_TCP);
+        REQUIRE(conf_path(q.qa) == PORT_PATH_HCA && conf_roundtrip(&q));
         fake_break(FAKE_BREAK_NONE);
         conf_cleanup();
         free(more);
@@ -492,11 +484,11 @@ test_limits_device_refuses(void)
         REQUIRE(open_limited(&p, &limits));
         fake_break(breaks[i]);
         REQUIRE(conf_pair_more(&p, &q, NULL) && conf_roundtrip(&q));
-        REQUIRE(path_of(q.qa) == PORT_PATH_TCP);
-        REQUIRE(path_of(p.qa) == PORT_PATH_HCA && conf_roundtrip(&p));
+        REQUIRE(conf_path(q.qa) == PORT_PATH_TCP);
+        REQUIRE(conf_path(p.qa) == PORT_PATH_HCA && conf_roundtrip(&p));
         fake_break(FAKE_BREAK_NONE);
         REQUIRE(conf_pair_more(&p, &r, NULL) && conf_roundtrip(&r));
-        REQUIRE(path_of(r.qa) == PORT_PATH_HCA);
+        REQUIRE(conf_path(r.qa) == PORT_PATH_HCA);
         conf_cleanup();
         REQUIRE(nothing_is_left());
     }
@@ -511,7 +503,7 @@ test_limits_device_cannot_be_opened(void)
     SKIP_ON_REAL_HCA();
     fake_break(FAKE_BREAK_GID);
     REQUIRE(conf_pair_open(&p, NULL) && conf_roundtrip(&p));
-    REQUIRE(path_of(p.qa) == PORT_PATH_TCP);
+    REQUIRE(conf_path(p.qa) == PORT_PATH_TCP);
     REQUIRE(nothing_is_left());
 }
 

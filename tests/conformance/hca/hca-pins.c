@@ -17,12 +17,6 @@
 /* Room for the region of one endpoint, which has 4 MiB, not for two. */
 #define LIMIT (6 << 20)
 
-static enum port_path
-path_of(const struct qp *qp)
-{
-    return atomic_load(&qp->lane)->path;
-}
-
 /* Does a new pair of the endpoints of 'p', in '*q', work by 'path'? */
 static bool
 join_by(const struct conf_pair *p, struct conf_pair *q, enum port_path path)
@@ -31,7 +25,7 @@ join_by(const struct conf_pair *p, struct conf_pair *q, enum port_path path)
 
     opts.timeout = 0;           /* It may take a while to get to tcp. */
     return conf_pair_more(p, q, &opts) && conf_roundtrip(q)
-           && path_of(q->qa) == path;
+           && conf_path(q->qa) == path;
 }
 
 static bool
@@ -112,7 +106,7 @@ test_pins_are_given_back(void)
     conf_ep_close(p.a);
     conf_ep_close(p.b);
     REQUIRE(more_by(&q, PORT_PATH_HCA));
-    REQUIRE(path_of(q.qa) == PORT_PATH_TCP && conf_roundtrip(&q));
+    REQUIRE(conf_path(q.qa) == PORT_PATH_TCP && conf_roundtrip(&q));
 }
 
 /* Who runs hears that the port may have more, or less. */
@@ -173,10 +167,10 @@ test_pins_of_datagrams(void)
 
     SKIP_ON_REAL_HCA();
     fake_agent_set_native(conf_agent, true);
-    fake_get_counts(&before);
+    before = fake_count();
     struct conf_ep *a = conf_ep_open(0, 4096);
     REQUIRE(a && ud_qp(a, NULL, 1));
-    fake_get_counts(&after);
+    after = fake_count();
     conf_ep_close(a);
 
     /* Room for one such endpoint, and for half of another. */

@@ -22,7 +22,7 @@ static _Alignas(4096) uint8_t victim[4096];
 static bool
 is_on_hca(const struct conf_pair *p)
 {
-    return atomic_load(&p->qa->lane)->path == PORT_PATH_HCA;
+    return conf_path(p->qa) == PORT_PATH_HCA;
 }
 
 /* Opens a pair on such a provider.  With 'srqp', 'b' receives by an SRQ. */

@@ -218,10 +218,10 @@ test_atomics_on_a_native_region(void)
     struct mr *mr = conf_mr(p.a, p.a->buf, 8, ALL_ACCESS);
     REQUIRE(p.a->device->hca->native && mr);
     *(uint64_t *) (void *) p.a->buf = 41;
-    fake_get_counts(&before);
+    before = fake_count();
     REQUIRE(post_addition(&back, mr));
     REQUIRE(conf_expect(p.b, 1, WC_SUCCESS));
-    fake_get_counts(&after);
+    after = fake_count();
     REQUIRE(*(uint64_t *) (void *) p.a->buf == 42);
     if (!getenv("PVRDMA_TEST_HCA")) {
         REQUIRE(after.n_sends == before.n_sends + 1);
@@ -415,8 +415,8 @@ got_key(struct windowed *w, uint64_t wr_id, uint32_t flags, uint32_t imm)
 static bool
 is_on_device(const struct conf_pair *p)
 {
-    return atomic_load(&p->qa->lane)->path == PORT_PATH_HCA
-           && atomic_load(&p->qb->lane)->path == PORT_PATH_HCA;
+    return conf_path(p->qa) == PORT_PATH_HCA
+           && conf_path(p->qb) == PORT_PATH_HCA;
 }
 
 /* A SEND with invalidate goes by the device, and no other is taken for one:

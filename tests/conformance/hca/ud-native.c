@@ -114,7 +114,7 @@ peer_wait(struct ibv_wc *wc)
 static bool
 open_all(struct ud_pair *p)
 {
-    fake_get_counts(&before);
+    before = fake_count();
     fake_agent_set_native(conf_agent, true);
     open_peer();
     return ud_open(p) && p->qa->native;
@@ -128,7 +128,7 @@ close_all(void)
 
     conf_cleanup();
     close_peer();
-    fake_get_counts(&now);
+    now = fake_count();
     CU_ASSERT_EQUAL(now.n_ahs, before.n_ahs);
     CU_ASSERT_EQUAL(now.n_qps, before.n_qps);
     CU_ASSERT_EQUAL(now.n_mrs, before.n_mrs);
@@ -393,13 +393,13 @@ renew(struct ud_pair *p)
 
     REQUIRE(!ud_send(p->qa, 1, p->a->buf, 8, &to));
     REQUIRE(conf_expect(p->a, 1, WC_SUCCESS));
-    fake_get_counts(&counts);
+    counts = fake_count();
     n_made = counts.n_ahs_made;
     usleep(1100 * 1000);
     REQUIRE(!ud_send(p->qa, 2, p->a->buf, 8, &to));
     REQUIRE(conf_expect(p->a, 2, WC_SUCCESS));
     REQUIRE(conf_quiet(p->a, 20));
-    fake_get_counts(&counts);
+    counts = fake_count();
     REQUIRE(counts.n_ahs_made == n_made);
 
     to.serial++;
@@ -408,7 +408,7 @@ renew(struct ud_pair *p)
     uint64_t deadline = clock_now_ns() + conf_ms(2000) * CLOCK_NS_PER_MS;
     while (counts.n_ahs_made == n_made && clock_now_ns() < deadline) {
         conf_pump();
-        fake_get_counts(&counts);
+        counts = fake_count();
     }
     REQUIRE(counts.n_ahs_made == n_made + 1);
 }
@@ -482,7 +482,7 @@ classify(struct ud_pair *p)
         peer_recv(0);
         REQUIRE(!ud_send(p->qa, 1, p->a->buf, 8, &to));
         REQUIRE(conf_expect(p->a, 1, WC_SUCCESS) && peer_wait(&wc));
-        fake_get_counts(&counts);
+        counts = fake_count();
         CU_ASSERT_EQUAL(counts.last_ah.sl, cases[i].sent_sl);
         CU_ASSERT_EQUAL(counts.last_ah.grh.traffic_class, cases[i].sent_class);
     }
@@ -524,7 +524,7 @@ refuse_management(struct ud_pair *p)
 
         to.qpn = cases[i].qpn;
         to.qkey = cases[i].qkey;
-        fake_get_counts(&old);
+        old = fake_count();
         peer_recv(i);
         REQUIRE(!qp_modify(p->qa, &attr, QP_STATE | QP_QKEY));
         REQUIRE(!ud_send(p->qa, 1, p->a->buf, 256, &to));
@@ -532,7 +532,7 @@ refuse_management(struct ud_pair *p)
         CU_ASSERT(cases[i].allowed ? !wc.status && peer_wait(&got)
                                    : wc.status == WC_LOC_QP_OP_ERR
                                      && wc.vendor_err == EPERM);
-        fake_get_counts(&now);
+        now = fake_count();
         CU_ASSERT_EQUAL(now.n_datagrams - old.n_datagrams, cases[i].allowed);
     }
 }

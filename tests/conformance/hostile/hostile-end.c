@@ -332,3 +332,54 @@ hostile_end_is_intact(const struct hostile_end *end)
                           end->map + end->map_size - PAGE)
            && conf_is_byte(end->ep->buf, end->ep->size, GUARD);
 }
+
+_Atomic(struct chan_shm *) hostile_shm;
+
+void
+hostile_keep_shm(int shm_fd)
+{
+    struct chan_shm *old = NULL;
+    struct chan_shm *p = mmap(NULL, sizeof *p, PROT_READ | PROT_WRITE,
+                              MAP_SHARED, shm_fd, 0);
+
+    CU_ASSERT(p != MAP_FAILED);
+    if (p != MAP_FAILED
+        && !atomic_compare_exchange_strong(&hostile_shm, &old, p)) {
+        munmap(p, sizeof *p);   /* The other end's. */
+    }
+}
+
+void
+hostile_drop_shm(void)
+{
+    struct chan_shm *old = atomic_exchange(&hostile_shm, NULL);
+    if (old) {
+        munmap(old, sizeof *old);
+    }
+}
+
+bool
+hostile_end_is_dead(const struct hostile_end *end)
+{
+    struct lane *lane = atomic_load(&end->qps[0]->lane);
+
+    spin_lock(&lane->lock);
+    bool dead = lane->dead;
+    spin_unlock(&lane->lock);
+    return dead;
+}
+
+/* Where 'victim' of 'end' looks for its next message, in our view, and the
+ * phase bit that it waits for; NULL if its lane is dead. */
+_Atomic uint64_t *
+hostile_end_next(const struct hostile_end *end, const struct qp *victim,
+                 uint64_t *phasep)
+{
+    struct lane *lane = hostile_end_lane(end, victim);
+    uintptr_t next = atomic_load(&lane->next);
+    uintptr_t ofs = (next & ~(uintptr_t) 1) - (uintptr_t) lane->va;
+
+    *phasep = (uint64_t) (next & 1) << 63;
+    return next && ofs < sizeof(struct chan_shm)
+           ? (void *) ((uint8_t *) atomic_load(&hostile_shm) + ofs) : NULL;
+}

@@ -27,7 +27,6 @@
 #include "conformance/hostile/hostile.h"
 #include "verbs/device-private.h"
 #include "wire/chan-msg.h"
-#include "wire/chan-shm.h"
 
 #define N_VICTIMS 4             /* Processes, one after the other... */
 #define N_VICTIMS_FULL 50
@@ -66,29 +65,6 @@ struct scribbler {
     _Atomic uint64_t n_rounds;          /* Of the ends... */
     _Atomic uint64_t n_bursts;          /* ...and of the thread's. */
 };
-
-static _Atomic(struct chan_shm *) shm;  /* Our view of the channel. */
-
-static void
-keep_shm(int shm_fd)
-{
-    struct chan_shm *old = NULL;
-    struct chan_shm *p = mmap(NULL, sizeof *p, PROT_READ | PROT_WRITE,
-                              MAP_SHARED, shm_fd, 0);
-
-    if (p != MAP_FAILED && !atomic_compare_exchange_strong(&shm, &old, p)) {
-        munmap(p, sizeof *p);   /* The other end's. */
-    }
-}
-
-static void
-drop_shm(void)
-{
-    struct chan_shm *old = atomic_exchange(&shm, NULL);
-    if (old) {
-        munmap(old, sizeof *old);
-    }
-}
 
 static uint64_t
 rnd(uint64_t *seed)
@@ -134,7 +110,7 @@ static void
 scribble_sweep(struct scribbler *s)
 {
     uint64_t k = s->sweep++;
-    struct chan_dir *dir = &atomic_load(&shm)->dir[k / 4 % 2];
+    struct chan_dir *dir = &atomic_load(&hostile_shm)->dir[k / 4 % 2];
     _Atomic uint64_t *words = (_Atomic uint64_t *) (void *) dir;
     unsigned int per_round = words_per_pool_word();
     size_t round = k / 8 / per_round, i = k / 8 % per_round;
@@ -146,21 +122,6 @@ scribble_sweep(struct scribbler *s)
     scribble(s, word, k % 4 == 0 ? 0 : k % 4 == 1 ? UINT64_MAX
                       : k % 4 == 2 ? live ^ UINT64_C(1) << rnd(&s->seed) % 64
                       : rnd(&s->seed));
-}
-
-/* Where 'victim' of 'end' looks for its next message, in our view, and the
- * phase bit that it waits for; NULL if its lane is dead. */
-static _Atomic uint64_t *
-next_of(const struct hostile_end *end, const struct qp *victim,
-        uint64_t *phasep)
-{
-    struct lane *lane = hostile_end_lane(end, victim);
-    uintptr_t next = atomic_load(&lane->next);
-    uintptr_t ofs = (next & ~(uintptr_t) 1) - (uintptr_t) lane->va;
-
-    *phasep = (uint64_t) (next & 1) << 63;
-    return next && ofs < sizeof(struct chan_shm)
-           ? (void *) ((uint8_t *) atomic_load(&shm) + ofs) : NULL;
 }
 
 /* An address and a key, which may or may not be ones that a peer may use. */
@@ -255,7 +216,7 @@ scribble_message(struct scribbler *s, const struct hostile_end *end,
                  const struct qp *victim)
 {
     uint64_t ext[6] = { 0 }, phase;
-    _Atomic uint64_t *slot = next_of(end, victim, &phase);
+    _Atomic uint64_t *slot = hostile_end_next(end, victim, &phase);
     uint32_t length;
 
     if (!slot) {
@@ -292,8 +253,8 @@ scribble_near(struct scribbler *s, const struct hostile_end *end,
               const struct qp *victim)
 {
     uint64_t r = rnd(&s->seed), phase;
-    _Atomic uint64_t *word = next_of(end, victim, &phase);
-    struct chan_shm *view = atomic_load(&shm);
+    _Atomic uint64_t *word = hostile_end_next(end, victim, &phase);
+    struct chan_shm *view = atomic_load(&hostile_shm);
     uint32_t unused;
 
     if (r % 8 == 0 || !word) {
@@ -367,17 +328,6 @@ scribbler_main(void *scribbler)
 
 /* Victims. */
 
-static bool
-is_dead(const struct hostile_end *end)
-{
-    struct lane *lane = atomic_load(&end->qps[0]->lane);
-
-    spin_lock(&lane->lock);
-    bool dead = lane->dead;
-    spin_unlock(&lane->lock);
-    return dead;
-}
-
 /* Connects both ends, and waits until they are, or one has failed already of
  * what lay in the ring: the other one's QP has no target then. */
 static bool
@@ -386,7 +336,7 @@ connect_ends(struct hostile_end ends[2])
     uint64_t deadline = clock_now_ns() + conf_ms(2000) * CLOCK_NS_PER_MS;
     bool ok;
 
-    conf_shm_hook = atomic_load(&shm) ? NULL : keep_shm;
+    conf_shm_hook = atomic_load(&hostile_shm) ? NULL : hostile_keep_shm;
     ok = hostile_end_connect(&ends[0], &ends[1])
          && hostile_end_connect(&ends[1], &ends[0]);
     while (ok && (!hostile_end_is_bound(&ends[0])
@@ -397,7 +347,7 @@ connect_ends(struct hostile_end ends[2])
         sched_yield();
     }
     conf_shm_hook = NULL;
-    return ok && atomic_load(&shm);
+    return ok && atomic_load(&hostile_shm);
 }
 
 /* Lets both ends do something, and tells the witness. */
@@ -438,7 +388,8 @@ run_channel(struct scribbler *s, struct witness *w)
     bool threaded = ok && shared->thread
                     && !pthread_create(&thread, NULL, scribbler_main, s);
     while (ok && atomic_load(&shared->n_scribbles) < shared->n_wanted
-           && !is_dead(&s->ends[0]) && !is_dead(&s->ends[1])) {
+           && !hostile_end_is_dead(&s->ends[0])
+           && !hostile_end_is_dead(&s->ends[1])) {
         run_round(s, w, threaded);
         if (!threaded && (hostile_end_failed(&s->ends[0])
                           || hostile_end_failed(&s->ends[1]))
@@ -450,7 +401,7 @@ run_channel(struct scribbler *s, struct witness *w)
         atomic_store(&s->stop, true);
         pthread_join(thread, NULL);
     }
-    drop_shm();
+    hostile_drop_shm();
     atomic_fetch_add(&shared->n_channels, 1);
     return ok;
 }

@@ -28,6 +28,7 @@
 #include "conformance/harness/conf.h"
 #include "verbs/srq.h"
 #include "wire/chan-msg.h"
+#include "wire/chan-shm.h"
 
 #define HOSTILE_AREA (160u << 10)       /* Bytes; more than two segments. */
 #define HOSTILE_QPS 4                   /* RC, RC with an SRQ, UC, UD. */
@@ -53,8 +54,16 @@ void hostile_end_work(struct hostile_end *, const struct hostile_end *,
                       uint64_t random);
 bool hostile_end_is_intact(const struct hostile_end *);
 struct lane *hostile_end_lane(const struct hostile_end *, const struct qp *);
+_Atomic uint64_t *hostile_end_next(const struct hostile_end *,
+                                   const struct qp *, uint64_t *phase);
+bool hostile_end_is_dead(const struct hostile_end *);
 void hostile_end_deth(const struct hostile_end *, bool group,
                       struct chan_deth *);
+
+/* The peer's view of the channel; hostile_keep_shm() is a conf_shm_hook. */
+extern _Atomic(struct chan_shm *) hostile_shm;
+void hostile_keep_shm(int shm_fd);
+void hostile_drop_shm(void);
 
 /* A witness: a QP pair between two processes, on which the first end sends a
  * message, the second one answers, and so on; both check every byte. */

@@ -25,8 +25,8 @@ go(enum fake_streams kind)
 static bool
 are_on(const struct conf_pair *p, uint8_t path)
 {
-    return atomic_load(&p->qa->lane)->path == path
-           && atomic_load(&p->qb->lane)->path == path;
+    return conf_path(p->qa) == path
+           && conf_path(p->qb) == path;
 }
 
 /* Opens a pair that is on a device, has left it, and may go back. */
@@ -67,7 +67,7 @@ test_back_in_the_middle(void)
             && conf_connect(p.qb, 0, p.qa->qpn, &opts));
     REQUIRE(conf_roundtrip(&p) && go(FAKE_UNIX));
     conf_fill(p.a->buf, 3 * LARGE, 7);
-    fake_get_counts(&before);
+    before = fake_count();
     REQUIRE(!conf_recv(p.qb, 1, p.b->buf, LARGE));
     REQUIRE(!conf_recv(p.qb, 2, p.b->buf + 2 * LARGE, LARGE));
     REQUIRE(!conf_send(p.qa, 3, p.a->buf, LARGE));
@@ -84,7 +84,7 @@ test_back_in_the_middle(void)
     REQUIRE(conf_arrive());
     REQUIRE(are_on(&p, PORT_PATH_HCA));
     REQUIRE(conf_roundtrip(&p));
-    fake_get_counts(&after);
+    after = fake_count();
     CU_ASSERT(after.n_sends > before.n_sends);
 }
 
@@ -156,7 +156,7 @@ test_back_refused(void)
         REQUIRE(conf_expect(p.b, 1, WC_SUCCESS));
         REQUIRE(go(FAKE_TCP));
         REQUIRE(are_on(&p, PORT_PATH_TCP) && conf_roundtrip(&p));
-        fake_get_counts(&counts);
+        counts = fake_count();
         CU_ASSERT_EQUAL(counts.n_qps, 0);
     }
 }

@@ -34,7 +34,7 @@ open_on_device(struct conf_pair *p)
     struct conf_opts opts = patient_opts();
 
     return conf_pair_open(p, &opts) && conf_roundtrip(p)
-           && atomic_load(&p->qa->lane)->path == PORT_PATH_HCA;
+           && conf_path(p->qa) == PORT_PATH_HCA;
 }
 
 /* Both ends are told to go to 'kind'.  Returns whether they are there. */
@@ -43,8 +43,8 @@ go(struct conf_pair *p, enum fake_streams kind)
 {
     fake_agent_change_path(conf_agent, kind);
     return conf_arrive()
-           && atomic_load(&p->qa->lane)->path != PORT_PATH_HCA
-           && atomic_load(&p->qb->lane)->path != PORT_PATH_HCA;
+           && conf_path(p->qa) != PORT_PATH_HCA
+           && conf_path(p->qb) != PORT_PATH_HCA;
 }
 
 static bool
@@ -329,7 +329,7 @@ test_hca_leave_with_srq(void)
     REQUIRE(conf_expect(p.a, 100, WC_SUCCESS));
     REQUIRE(conf_expect(p.b, 0, WC_SUCCESS));
     REQUIRE(go(&p, FAKE_UNIX));
-    REQUIRE(atomic_load(&q.qb->lane)->path == PORT_PATH_TCP);
+    REQUIRE(conf_path(q.qb) == PORT_PATH_TCP);
     for (uint64_t i = 1; i < 8; i++) {
         REQUIRE(!conf_send(i % 2 ? p.qa : q.qa, 100 + i, p.a->buf, 8));
         REQUIRE(conf_expect(p.a, 100 + i, WC_SUCCESS));
@@ -371,7 +371,7 @@ device_is_closed(void)
 
     do {
         conf_pump();
-        fake_get_counts(&counts);
+        counts = fake_count();
     } while (counts.n_contexts && clock_now_ns() < end);
     return !counts.n_contexts && !counts.n_mrs && !counts.n_pds;
 }
@@ -509,7 +509,7 @@ wait_stream(const struct qp *qp)
 {
     uint64_t start = clock_now_ns(), last = start;
 
-    while (atomic_load(&qp->lane)->path != PORT_PATH_TCP) {
+    while (conf_path(qp) != PORT_PATH_TCP) {
         if (last - start > conf_ms(5000) * CLOCK_NS_PER_MS) {
             return 0;
         }
@@ -538,7 +538,7 @@ test_hca_leave_for_silent_stream(void)
     opts.timeout = 14;
     opts.retry_cnt = 3;
     REQUIRE(conf_pair_more(&other, &p, &opts) && conf_roundtrip(&p));
-    REQUIRE(atomic_load(&p.qa->lane)->path == PORT_PATH_HCA);
+    REQUIRE(conf_path(p.qa) == PORT_PATH_HCA);
     REQUIRE(conf_set_loopback(false));
     bool ok = !conf_write(other.qa, 1, p.a->buf, 8, p.b, p.b->buf)
               && conf_quiet(p.a, 1000)

@@ -33,7 +33,7 @@ next_path(enum fake_streams path)
 static bool
 is_on(const struct qp *qp, enum fake_streams path)
 {
-    return atomic_load(&qp->lane)->path
+    return conf_path(qp)
            == (path == FAKE_NO_STREAMS ? PORT_PATH_MEMCPY
                : path == FAKE_HCA ? PORT_PATH_HCA : PORT_PATH_TCP);
 }

@@ -10,15 +10,6 @@
 #include "conformance/vm/vm-array.h"
 #include "frontend/vm/vm-private.h"
 
-static struct fake_counts
-counts(void)
-{
-    struct fake_counts now;
-
-    fake_get_counts(&now);
-    return now;
-}
-
 /* SGEs. */
 
 static const struct adapter {
@@ -128,10 +119,11 @@ fill_queue(struct array *a)
     REQUIRE(array_connect(a) && post_wide_writes(a, 1, a->mr->rkey));
     REQUIRE(!array_guest_status(a));
 
-    uint64_t n_bytes = counts().n_bytes;
+    uint64_t n_bytes = fake_count().n_bytes;
     fake_set_wire(FAKE_WIRE_ONE_WAY);
     CU_ASSERT(post_wide_writes(a, ARRAY_DEPTH, a->mr->rkey));
-    CU_ASSERT_EQUAL(counts().n_bytes - n_bytes, ARRAY_DEPTH * WR_MAX_SGE * 8);
+    CU_ASSERT_EQUAL(fake_count().n_bytes - n_bytes,
+                    ARRAY_DEPTH * WR_MAX_SGE * 8);
     fake_set_wire(FAKE_WIRE_UP);
     for (int i = 0; i < ARRAY_DEPTH; i++) {
         REQUIRE(!array_guest_status(a));
@@ -207,7 +199,7 @@ do_io(struct array *a, struct drv_mr *mr, uint8_t *page, uint64_t iova)
         mr, page, PAGE, ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE, tag);
     const struct abi_send inv = { .opcode = ABI_WR_LOCAL_INV,
                                   .flags = WR_SIGNALED, .imm = mr->rkey };
-    uint64_t n_made = counts().n_mrs_made;
+    uint64_t n_made = fake_count().n_mrs_made;
 
     reg.reg.iova = iova;
     conf_fill(a->buf, PAGE, tag);
@@ -217,7 +209,7 @@ do_io(struct array *a, struct drv_mr *mr, uint8_t *page, uint64_t iova)
               && conf_is_filled(page, PAGE, tag)
               && !vm_driver_post_send(&a->qp, &inv, NULL)
               && !array_guest_status(a);
-    return ok ? (int) (counts().n_mrs_made - n_made) : -1;
+    return ok ? (int) (fake_count().n_mrs_made - n_made) : -1;
 }
 
 /* The costs that the manual states: none where the iova is the bus address,

@@ -78,7 +78,7 @@ array_run(struct array a, void (*test)(struct array *))
     struct fake_counts after;
 
     SKIP_ON_REAL_HCA();
-    fake_get_counts(&before);
+    before = fake_count();
     open_array(&a);
 
     bool opened = open_guest(&a);
@@ -92,7 +92,7 @@ array_run(struct array a, void (*test)(struct array *))
         vm_host_stop(a.host);
     }
     close_array(&a);
-    fake_get_counts(&after);
+    after = fake_count();
     CU_ASSERT(after.pinned == before.pinned && after.n_pds == before.n_pds);
 }
 

@@ -25,7 +25,7 @@ struct kernel {
 static bool
 is_on_hca(const struct qp *qp)
 {
-    return atomic_load(&qp->lane)->path == PORT_PATH_HCA;
+    return conf_path(qp) == PORT_PATH_HCA;
 }
 
 /* Returns the bytes that 'ep' has registered with the HCA, and stores those
@@ -44,15 +44,6 @@ registered_by(const struct conf_ep *ep, uint64_t *pinnedp)
     }
     pthread_mutex_unlock(&ep->device->mutex);
     return registered;
-}
-
-static struct fake_counts
-counts(void)
-{
-    struct fake_counts now;
-
-    fake_get_counts(&now);
-    return now;
 }
 
 static bool
@@ -146,7 +137,7 @@ test_dma_region_over_all_ram(void)
         REQUIRE(page_works(&k, &page, bank));
     }
 
-    unsigned int n_mrs = counts().n_mrs;
+    unsigned int n_mrs = fake_count().n_mrs;
     for (unsigned int i = 1; i < 8; i++) {
         const struct page page = page_in(&k, i % 2, 10 * i);
 
@@ -154,7 +145,7 @@ test_dma_region_over_all_ram(void)
         REQUIRE(!conf_post_recv(k.r.p.qa, 3, &page.sge, 1));
         REQUIRE(page_receives(&k, &page, i + 50));
     }
-    CU_ASSERT(is_on_hca(k.r.p.qa) && counts().n_mrs == n_mrs);
+    CU_ASSERT(is_on_hca(k.r.p.qa) && fake_count().n_mrs == n_mrs);
     CU_ASSERT_EQUAL(registered_by(k.r.p.a, NULL),
                     VM_RAM_N_BANKS * k.r.driver->ram.bank_size);
 
@@ -288,14 +279,14 @@ test_unplug_unpins_before_the_reply(void)
     const struct page page = page_in(&k, 0, 0);
     REQUIRE(page_works(&k, &page, 1));
 
-    uint64_t before = counts().pinned;
+    uint64_t before = fake_count().pinned;
     for (int i = 0; i < 2; i++) {
         REQUIRE(plug(&k, &dimm) && page_works(&k, &dimm, 2 + i));
-        REQUIRE(counts().pinned == before + PAGE);
+        REQUIRE(fake_count().pinned == before + PAGE);
         REQUIRE(!i || !conf_post_recv(k.r.p.qa, 3, &dimm.sge, 1));
         REQUIRE(page_works(&k, &page, 4));
         REQUIRE(!vm_client_dma_unmap(&k.r.driver->client, DIMM_ADDR, PAGE));
-        REQUIRE(counts().pinned == before);
+        REQUIRE(fake_count().pinned == before);
         REQUIRE(page_works(&k, &page, 5) && is_on_hca(k.r.p.qa));
     }
     REQUIRE(!conf_send(k.r.p.qb, 2, k.r.p.b->buf, PAGE));
@@ -390,7 +381,7 @@ test_nothing_stays_pinned(void)
         struct vm_driver *d = k.r.driver;
         const struct page page = page_in(&k, 0, 0);
         REQUIRE(page_works(&k, &page, 1));
-        uint64_t peers = counts().pinned - registered_by(k.r.p.a, NULL);
+        uint64_t peers = fake_count().pinned - registered_by(k.r.p.a, NULL);
         REQUIRE(!post(&k, WR_SEND, &page));     /* The peer has no receive. */
         REQUIRE(arena_reconnect(&k.r, &k.r.vm->pd, NULL));
         REQUIRE(conf_roundtrip(&k.r.p) && is_on_hca(k.r.p.qa));
@@ -407,7 +398,7 @@ test_nothing_stays_pinned(void)
                 || (!shutdown(d->client.fd, SHUT_RDWR)
                     && vm_host_wait_for_end(k.r.vm->host,
                                             (int) conf_ms(2000))));
-        CU_ASSERT(counts().pinned <= peers);
+        CU_ASSERT(fake_count().pinned <= peers);
         conf_cleanup();
     }
 }

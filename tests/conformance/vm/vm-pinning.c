@@ -19,23 +19,14 @@
 /* A registration takes long enough for a message to overtake it. */
 #define DELAY_MS 5
 
-static struct fake_counts
-counts(void)
-{
-    struct fake_counts now;
-
-    fake_get_counts(&now);
-    return now;
-}
-
 /* Waits until a registration is stalled. */
 static bool
 stalls(void)
 {
-    for (uint64_t i = 0; !counts().n_stalled && i < conf_ms(2000); i++) {
+    for (uint64_t i = 0; !fake_count().n_stalled && i < conf_ms(2000); i++) {
         usleep(1000);
     }
-    return counts().n_stalled == 1;
+    return fake_count().n_stalled == 1;
 }
 
 /* Returns whether the mutex of 'device' can be had while a registration is
@@ -45,7 +36,7 @@ mutex_is_free(struct device *device)
 {
     pthread_mutex_lock(&device->mutex);
     pthread_mutex_unlock(&device->mutex);
-    return counts().n_stalled == 1;
+    return fake_count().n_stalled == 1;
 }
 
 static struct device *
@@ -108,7 +99,7 @@ send_holds_nothing(struct array *a)
 
     const struct array_page page = array_page(a, 40);
     REQUIRE(!vm_driver_post_recv(&a->qp, 1, &page.sge, 1));
-    REQUIRE(receives(a, page.va, 77) && counts().n_stalled == 1);
+    REQUIRE(receives(a, page.va, 77) && fake_count().n_stalled == 1);
     fake_resume();
     CU_ASSERT(wide_write_arrives(a) && wide_write_arrives(a));
 }
@@ -385,13 +376,13 @@ doorbell_gives_up(struct array *a)
     REQUIRE(!array_guest_post(a, WR_RDMA_WRITE, &source.sge, 1));
     REQUIRE(!array_guest_status(a));
 
-    uint64_t n_sends = counts().n_sends;
+    uint64_t n_sends = fake_count().n_sends;
     uint64_t start_ns = clock_now_ns();
     fake_stall();
     REQUIRE(!vm_driver_post_recv(&a->qp, 1, &page.sge, 1));
     CU_ASSERT(clock_now_ns() - start_ns < QEMU_TIMEOUT_NS);
     REQUIRE(!array_guest_post(a, WR_RDMA_WRITE, &source.sge, 1));
-    REQUIRE(stalls() && counts().n_sends == n_sends);
+    REQUIRE(stalls() && fake_count().n_sends == n_sends);
     fake_resume();
     CU_ASSERT(!array_guest_status(a) && receives(a, page.va, 7));
 }
@@ -452,7 +443,7 @@ reset(struct array *a)
 static void
 end_while_pinning(struct array *a, bool (*end)(struct array *))
 {
-    const struct fake_counts before = counts();
+    const struct fake_counts before = fake_count();
     pthread_t thread;
 
     REQUIRE(array_connect(a));
@@ -460,8 +451,8 @@ end_while_pinning(struct array *a, bool (*end)(struct array *))
     REQUIRE(post_wide_write(a) && stalls());
     REQUIRE(!pthread_create(&thread, NULL, resume_later, NULL));
     CU_ASSERT(end(a));
-    CU_ASSERT(!counts().n_stalled && counts().pinned == before.pinned);
-    CU_ASSERT(counts().n_mrs_made > before.n_mrs_made);
+    CU_ASSERT(!fake_count().n_stalled && fake_count().pinned == before.pinned);
+    CU_ASSERT(fake_count().n_mrs_made > before.n_mrs_made);
     pthread_join(thread, NULL);
 }
 
@@ -497,14 +488,14 @@ test_deregister_while_pinning(void)
                             ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE);
     REQUIRE(mr);
 
-    uint64_t pinned = counts().pinned;
+    uint64_t pinned = fake_count().pinned;
     fake_stall();
     CU_ASSERT(!conf_post(p.qa, &(struct conf_wr) {
         .wr_id = 1, .opcode = WR_RDMA_WRITE, .flags = WR_SIGNALED,
         .sge = { conf_sge(p.a, p.a->buf, 8) }, .n_sge = 1,
         .remote_addr = (uintptr_t) p.b->buf, .rkey = mr->key }) && stalls());
     REQUIRE(!pthread_create(&thread, NULL, resume_later, NULL));
-    CU_ASSERT(!conf_mr_dereg(p.b, mr) && counts().pinned == pinned);
+    CU_ASSERT(!conf_mr_dereg(p.b, mr) && fake_count().pinned == pinned);
     pthread_join(thread, NULL);
     CU_ASSERT(conf_expect(p.a, 1, WC_REM_ACCESS_ERR));
 }
@@ -515,7 +506,7 @@ limit_memlock(uint64_t room)
 {
     struct fake_limits limits = fake_default_limits();
 
-    limits.max_pinned = counts().pinned + room;
+    limits.max_pinned = fake_count().pinned + room;
     fake_set_limits(&limits);
 }
 

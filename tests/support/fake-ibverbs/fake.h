@@ -170,7 +170,7 @@ void *fake_lookup(const char *name);
 void fake_break(enum fake_break);
 bool fake_is_broken(enum fake_break);
 int fake_end_error(void);
-void fake_get_counts(struct fake_counts *);
+struct fake_counts fake_count(void);
 void fake_raise(enum ibv_event_type);
 void fake_set_delay(unsigned int ms);
 void fake_set_slow(bool);

@@ -45,12 +45,13 @@ fake_lookup(const char *name)
     return NULL;
 }
 
-void
-fake_get_counts(struct fake_counts *counts)
+struct fake_counts
+fake_count(void)
 {
     pthread_mutex_lock(&fake_mutex);
-    *counts = fake_counts;
+    struct fake_counts counts = fake_counts;
     pthread_mutex_unlock(&fake_mutex);
+    return counts;
 }
 
 /* Reports an event of the device or its port in all contexts. */
