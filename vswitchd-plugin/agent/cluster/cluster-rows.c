@@ -275,13 +275,13 @@ sync_uplinks(const struct rows *rows)
 
 /* The host. */
 
-static const struct pvrec_host *
-find_host_row(const struct rows *rows)
+const struct pvrec_host *
+cluster_rows_find_host(struct ovsdb_idl *idl, const char *name)
 {
     const struct pvrec_host *row;
 
-    PVREC_HOST_FOR_EACH (row, rows->idl) {
-        if (!strcmp(row->name, rows->host)) {
+    PVREC_HOST_FOR_EACH (row, idl) {
+        if (!strcmp(row->name, name)) {
             return row;
         }
     }
@@ -293,7 +293,8 @@ sync_host(const struct rows *rows, const struct host_config *hc,
           const char *instance)
 {
     struct smap features = SMAP_INITIALIZER(&features);
-    const struct pvrec_host *row = find_host_row(rows);
+    const struct pvrec_host *row = cluster_rows_find_host(rows->idl,
+                                                          rows->host);
 
     if (!row) {
         row = pvrec_host_insert(rows->txn);

@@ -19,6 +19,8 @@ struct host_config;
 struct ovsdb_idl;
 struct ovsdb_idl_txn;
 
+const struct pvrec_host *cluster_rows_find_host(struct ovsdb_idl *,
+                                                const char *name);
 void cluster_rows_add_columns(struct ovsdb_idl *);
 unsigned int cluster_rows_set_conditions(struct ovsdb_idl *,
                                          const char *host, bool all);

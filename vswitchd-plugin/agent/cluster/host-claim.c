@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/cluster/cluster-rows.h"
 #include "agent/config/host-config.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
@@ -87,19 +88,6 @@ host_claim_must_ask(void)
     return claim == CLAIM_TO_ASK;
 }
 
-static const struct pvrec_host *
-find_row(struct ovsdb_idl *idl, const char *name)
-{
-    const struct pvrec_host *row;
-
-    PVREC_HOST_FOR_EACH (row, idl) {
-        if (!strcmp(row->name, name)) {
-            return row;
-        }
-    }
-    return NULL;
-}
-
 /* What the asker puts into the row: its instance, then what it is. */
 static char *
 format_question(const struct host_config *hc, const char *instance)
@@ -114,7 +102,7 @@ void
 host_claim_ask(struct ovsdb_idl *idl, const struct host_config *hc,
                const char *instance)
 {
-    const struct pvrec_host *row = find_row(idl, hc->name);
+    const struct pvrec_host *row = cluster_rows_find_host(idl, hc->name);
     char *question = format_question(hc, instance);
 
     if (row) {
@@ -231,7 +219,7 @@ bool
 host_claim_run(struct ovsdb_idl *idl, const struct host_config *hc,
                const char *instance)
 {
-    const struct pvrec_host *row = find_row(idl, hc->name);
+    const struct pvrec_host *row = cluster_rows_find_host(idl, hc->name);
     bool was_lost = loss != NULL;
     bool was_ours = host_claim_is_ours();
 

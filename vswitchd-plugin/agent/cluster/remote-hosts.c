@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/cluster/cluster-rows.h"
 #include "agent/cluster/remote-uplinks.h"
 #include "agent/config/host-config.h"
 #include "hash.h"
@@ -55,19 +56,6 @@ remote_hosts_clear(void)
     encap_clash = NULL;
 }
 
-static const struct pvrec_host *
-find_host_row(struct ovsdb_idl *idl, const char *name)
-{
-    const struct pvrec_host *row;
-
-    PVREC_HOST_FOR_EACH (row, idl) {
-        if (!strcmp(row->name, name)) {
-            return row;
-        }
-    }
-    return NULL;
-}
-
 /* Returns a sentence about another host with our address, or NULL. */
 const char *
 remote_hosts_get_clash(void)
@@ -97,7 +85,7 @@ bool
 remote_hosts_read(struct ovsdb_idl *idl, const char *own_name,
                   const char *instance)
 {
-    const struct pvrec_host *own = find_host_row(idl, own_name);
+    const struct pvrec_host *own = cluster_rows_find_host(idl, own_name);
     const struct pvrec_host *row;
 
     PVREC_HOST_FOR_EACH (row, idl) {
