@@ -31,14 +31,15 @@ def numbers(owner, count):
 
 for count in 1, 100, 10000, N // 2:
     start = N // 4 + count % 7
+    sent = numbers(rank, count)         # It must live until the next fence.
     window.Fence()
-    window.Put([numbers(rank, count), MPI.INT64_T], peer, start)
+    window.Put([sent, MPI.INT64_T], peer, start)
     window.Fence()
     assert memory[start:start + count] == numbers(peer, count), count
     fetched = array.array('q', bytes(8 * count))
     window.Get([fetched, MPI.INT64_T], peer, start)
     window.Fence()
-    assert fetched == numbers(rank, count), count
+    assert fetched == sent, count
 
 # Both ranks count in one cell of rank 0: each value is seen once.
 window.Fence(MPI.MODE_NOSUCCEED)
