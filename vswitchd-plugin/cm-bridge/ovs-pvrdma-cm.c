@@ -116,9 +116,8 @@ session_create(const uint8_t name[PORT_CM_ID_SIZE], int pidfd)
 {
     struct bridge_session *session = calloc(1, sizeof *session);
 
-    if (!session || !watch(pidfd)) {
+    if (!session) {
         exiting = true;         /* The agent starts another bridge. */
-        free(session);
         close(pidfd);
         return;
     }
@@ -126,6 +125,19 @@ session_create(const uint8_t name[PORT_CM_ID_SIZE], int pidfd)
     session->pidfd = pidfd;
     bridge_conn_init(session);
     list_push_back(&sessions, &session->node);
+}
+
+/* The agent reports the end of a session behind its last messages, which the
+ * pidfd would overtake.  So that counts only from the agent's end until the
+ * next one attaches the session. */
+static void
+watch_sessions(void)
+{
+    LIST_FOR_EACH (struct bridge_session, session, node, &sessions) {
+        if (!watch(session->pidfd) && errno != EEXIST) {
+            exiting = true;
+        }
+    }
 }
 
 static void
@@ -149,6 +161,7 @@ handle_session_msg(struct bridge_session *session, struct bridge_msg *msg)
 {
     switch (msg->type) {
     case BRIDGE_ATTACH:
+        epoll_ctl(epoll_fd, EPOLL_CTL_DEL, session->pidfd, NULL);
         bridge_unlisten(session, CM_SERVICE_ANY);
         bridge_conn_repeat(session, true);
         break;
@@ -197,6 +210,7 @@ lose_agent(void)
     agent_fd = -1;
     exiting = list_is_empty(&sessions) || fstat(BRIDGE_FILE_FD, &st)
               || !st.st_nlink;
+    watch_sessions();
 }
 
 static void
@@ -243,6 +257,7 @@ accept_agent(void)
     } else {
         if (agent_fd >= 0) {
             unwatch_and_close(agent_fd);
+            watch_sessions();
         }
         agent_fd = fd;
     }

@@ -10,6 +10,7 @@ one line a test; exits 0 if all passed.  Layouts: lib/wire/port-msg-cm.h.
 """
 import errno
 import os
+import signal
 import struct
 import sys
 
@@ -119,6 +120,21 @@ def test_cm_ends():
     b.close()
     assert a.hear()[:2] == (b.name, b.own_gid)
     assert stranger.silent()
+
+
+def test_cm_last_words():
+    """What a session says before its end arrives, however slow the agent."""
+    a, b = meet()
+    with open(Place.rundir + "/ovs-pvrdmad.pid") as file:
+        agent = int(file.read())
+    os.kill(agent, signal.SIGSTOP)
+    try:
+        b.say(a.own_gid, a.name, text=b"go")
+        b.say(a.own_gid, a.name, text=b"away")
+        b.close()
+    finally:
+        os.kill(agent, signal.SIGCONT)
+    assert [a.hear()[3] for _ in range(3)] == [b"go", b"away", b""]
 
 
 def test_cm_itself():

@@ -178,15 +178,17 @@ connect_lease_gone(struct session *s, const struct lease *lease)
 }
 
 /* The guest of 's', or its port, is gone.  What it said before, and we have
- * not read yet, is of no use any more, but for one thing: that a QP goes on
- * elsewhere.  Nor is it heard to the end if it takes us long: it may have left
- * descriptors that do. */
+ * not read yet, is of no use any more, but for two things: that a QP goes on
+ * elsewhere, and connection messages, since a program may reject a request and
+ * exit at once.  Nor is it heard to the end if it takes us long: it may have
+ * left descriptors that do. */
 void
 connect_hear_last_words(struct session *s)
 {
     union {
         struct port_msg_hdr hdr;
         struct port_msg_disconnect disconnect;
+        uint64_t align;
         char bytes[PORT_MSG_MAX_SIZE];
     } packet;
 
@@ -200,9 +202,13 @@ connect_hear_last_words(struct session *s)
             continue;           /* It had not read all of ours. */
         } else if (size <= 0) {
             break;
-        } else if (!port_msg_validate(&packet, size, 0,
-                                      PORT_MSG_FROM_ENDPOINT)
-                   && packet.hdr.type == PORT_MSG_DISCONNECT
+        } else if (port_msg_validate(&packet, size, 0,
+                                     PORT_MSG_FROM_ENDPOINT)) {
+            continue;
+        } else if (packet.hdr.type == PORT_MSG_CM) {
+            port_observer->message(s, &packet.hdr,
+                                   (int[PORT_MSG_MAX_FDS]) { -1, -1, -1, -1 });
+        } else if (packet.hdr.type == PORT_MSG_DISCONNECT
                    && packet.hdr.flags & PORT_DISCONNECT_TRAVELS
                    && connect_lookup(s, packet.disconnect.qpn)) {
             connect_handle_disconnect(s, &packet.disconnect);
