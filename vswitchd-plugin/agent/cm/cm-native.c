@@ -374,8 +374,9 @@ deny(const struct port *port, const struct port_msg_cm *cm, const char *reason)
 }
 
 /* Returns false if 'cm' is a REQ or a REP that names a QP other than a
- * physical one of 'port'.  Those are leased one by one, by any session: a
- * process has one for each context.  A request for UD names no QP. */
+ * physical one of 'port'.  A process leases those one by one, by any session:
+ * it has one for each context.  A VM may have leased the number ahead, in a
+ * block, and marks its other QPs.  A request for UD names no QP. */
 static bool
 names_own_qp(const struct port *port, const struct port_msg_cm *cm)
 {
@@ -388,7 +389,8 @@ names_own_qp(const struct port *port, const struct port_msg_cm *cm)
     }
 
     const struct lease *lease = lease_lookup(&port->qps, ntohl(msg.qpn));
-    return lease && lease->count == 1 && native_find(lease->owner)
+    const struct session *owner = lease ? lease->owner : NULL;
+    return owner && (lease->count == 1 || owner->vm) && native_find(owner)
            && !(msg.flags & CM_MSG_QPN_VIRTUAL);
 }
 
