@@ -210,8 +210,7 @@ test_exit_under_traffic(void)
         pid_t pid = conf_fork(exit_main, NULL);
         REQUIRE(conf_exited(pid, conf_ms(4000)));
     }
-    uint64_t deadline = clock_now_ns() + conf_ms(1000) * CLOCK_NS_PER_MS;
-    while (fake_agent_n_sessions(conf_agent) && clock_now_ns() < deadline) {
+    CONF_WHILE (conf_ms(1000), fake_agent_n_sessions(conf_agent)) {
         usleep(1000);
     }
     REQUIRE(!fake_agent_n_sessions(conf_agent));

@@ -269,10 +269,7 @@ conf_expect(struct conf_ep *ep, uint64_t wr_id, enum wc_status status)
 bool
 conf_expect_event(struct conf_ep *ep, uint32_t event)
 {
-    uint64_t deadline = clock_now_ns() + conf_ms(1000) * CLOCK_NS_PER_MS;
-
-    while (atomic_load(&ep->last_async) != event
-           && clock_now_ns() < deadline) {
+    CONF_WHILE (conf_ms(1000), atomic_load(&ep->last_async) != event) {
         conf_pump();
         usleep(50);
     }
@@ -283,9 +280,7 @@ conf_expect_event(struct conf_ep *ep, uint32_t event)
 bool
 conf_quiet(struct conf_ep *ep, uint64_t for_ms)
 {
-    uint64_t deadline = clock_now_ns() + for_ms * CLOCK_NS_PER_MS;
-
-    while (ep->head == ep->tail && clock_now_ns() < deadline) {
+    CONF_WHILE (for_ms, ep->head == ep->tail) {
         conf_pump();
         usleep(50);
     }

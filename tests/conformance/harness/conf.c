@@ -12,6 +12,7 @@
 
 #include "direct/direct-private.h"
 #include "support/sealed.h"
+#include "verbs/control.h"
 
 struct fake_agent *conf_agent;
 struct dummy_control conf_dummy;
@@ -445,10 +446,8 @@ has_direct_link(const struct qp *qp, int port)
 static void
 await_direct_links(const struct conf_pair *p)
 {
-    uint64_t end_ns = clock_now_ns() + 200 * CLOCK_NS_PER_MS;
-
-    while (!(has_direct_link(p->qa, 1) && has_direct_link(p->qb, 0))
-           && clock_now_ns() < end_ns) {
+    CONF_WHILE (200,
+                !(has_direct_link(p->qa, 1) && has_direct_link(p->qb, 0))) {
         usleep(100);
     }
 }
@@ -467,4 +466,73 @@ conf_pair_open(struct conf_pair *p, const struct conf_opts *opts)
         await_direct_links(p);
     }
     return true;
+}
+
+/* Makes a request of 'qp', in RTS, fail: it takes back a key that is none. */
+static bool
+fail_locally(struct conf_ep *ep, struct qp *qp)
+{
+    return !conf_post(qp, &(struct conf_wr) {
+               .wr_id = 1, .opcode = WR_LOCAL_INV, .imm = 0x12345678 })
+           && conf_expect(ep, 1, WC_MW_BIND_ERR);
+}
+
+/* Makes a QP in 'state'; NULL if that fails. */
+struct qp *
+conf_qp_in(struct conf_ep *ep, enum qp_type type, enum qp_state state)
+{
+    struct conf_opts opts = conf_default_opts();
+    struct qp_attr attr = { .state = state };
+
+    opts.type = type;
+    opts.max_send_wr = opts.max_recv_wr = opts.max_sge = 1;
+    struct qp *qp = conf_qp_create(ep, &opts);
+    bool ok = qp != NULL;
+
+    if (ok && state != QPS_RESET) {
+        ok = !conf_qp_init(qp, &opts);
+    }
+    if (ok && state >= QPS_RTR && state != QPS_ERR) {
+        ok = !conf_qp_rtr(qp, 0, 0x123456, &opts);
+    }
+    if (ok && state >= QPS_RTS && state != QPS_ERR) {
+        ok = !conf_qp_rts(qp, &opts);
+    }
+    if (ok && state == QPS_SQE) {
+        ok = fail_locally(ep, qp);
+    } else if (ok && (state == QPS_SQD || state == QPS_ERR)) {
+        ok = !conf_modify(qp, &attr, QP_STATE);
+    }
+    return ok && conf_state(qp) == state ? qp : NULL;
+}
+
+struct conf_opts
+conf_patient_opts(void)
+{
+    struct conf_opts opts = conf_default_opts();
+
+    opts.timeout = 0;           /* For ever: no device is to give up. */
+    opts.rd_atomic = opts.dest_rd_atomic = 4;
+    opts.access |= ACCESS_REMOTE_ATOMIC;
+    return opts;
+}
+
+static void
+start_mr(struct control_op *op, const void *args)
+{
+    mr_reg_async(args, op);
+}
+
+/* Registers any kind of region for 'ep'.  Returns NULL and sets errno on
+ * failure. */
+struct mr *
+conf_mr_of(struct conf_ep *ep, const struct mr_args *args)
+{
+    void *mr = NULL;
+
+    errno = control_wait(ep->device, start_mr, args, &mr);
+    if (mr) {
+        ep->mrs[ep->n_mrs++] = mr;
+    }
+    return mr;
 }

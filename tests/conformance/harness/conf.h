@@ -230,6 +230,7 @@ extern bool conf_own_network;   /* The process has a network namespace. */
 extern struct conf_ep *conf_eps[CONF_MAX_EPS];
 
 struct conf_opts conf_default_opts(void);
+struct conf_opts conf_patient_opts(void);
 uint64_t conf_ms(uint64_t promise_ms);
 bool conf_is_sanitized(void);
 bool conf_is_full(void);
@@ -241,6 +242,8 @@ int conf_qp_init(struct qp *, const struct conf_opts *);
 int conf_qp_rtr(struct qp *, unsigned int port, uint32_t qpn,
                 const struct conf_opts *);
 int conf_qp_rts(struct qp *, const struct conf_opts *);
+struct qp *conf_qp_in(struct conf_ep *, enum qp_type, enum qp_state);
+struct mr *conf_mr_of(struct conf_ep *, const struct mr_args *);
 bool conf_connect(struct qp *, unsigned int port, uint32_t qpn,
                   const struct conf_opts *);
 struct mr *conf_mr(struct conf_ep *, void *base, size_t, uint32_t access);
@@ -310,6 +313,12 @@ void *conf_shared(size_t);
 pid_t conf_fork(int (*run)(void *), void *aux);
 bool conf_exited(pid_t, uint64_t timeout_ms);
 void conf_kill(pid_t);
+
+/* A "while" that also ends after MS milliseconds. */
+#define CONF_WHILE(MS, CONDITION)                                       \
+    for (const uint64_t end_ = clock_now_ns() + (MS) * CLOCK_NS_PER_MS; \
+         (CONDITION) && clock_now_ns() < end_; )
+
 bool conf_until(const _Atomic uint32_t *, uint32_t at_least,
                 uint64_t timeout_ms);
 

@@ -115,10 +115,9 @@ test_driver_tells_beside_status(void)
 static bool
 is_connected(struct qp *qp)
 {
-    uint64_t end = clock_now_ns() + conf_ms(2000) * CLOCK_NS_PER_MS;
     bool ok = false;
 
-    while (!ok && clock_now_ns() < end) {
+    CONF_WHILE (conf_ms(2000), !ok) {
         conf_pump();
         pthread_mutex_lock(&qp->device->mutex);
         ok = qp->shadow && qp->shadow->rtr;

@@ -140,25 +140,15 @@ status(void)
     return conf_wait(g.ep, &g.wc, conf_ms(4000)) ? (int) g.wc.status : -1;
 }
 
-static void
-start_mr(struct control_op *op, const void *args)
-{
-    mr_reg_async(args, op);
-}
-
 /* Returns the key of a new fast region, or 0. */
 static uint32_t
 fast_key(void)
 {
     const struct mr_args args = { .pd = g.ep->pd, .kind = MR_FAST,
                                   .bus = &g.bus, .n_pages = N_PAGES };
-    void *mr = NULL;
+    const struct mr *mr = conf_mr_of(g.ep, &args);
 
-    if (control_wait(g.ep->device, start_mr, &args, &mr)) {
-        return 0;
-    }
-    g.ep->mrs[g.ep->n_mrs++] = mr;
-    return g.ep->mrs[g.ep->n_mrs - 1]->key;
+    return mr ? mr->key : 0;
 }
 
 /* Advances the tag of '*keyp' and posts its registration, for pages that

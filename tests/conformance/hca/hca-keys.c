@@ -30,9 +30,7 @@ count(enum port_hca_key_op op)
 static bool
 comes_to(enum port_hca_key_op op, unsigned int n)
 {
-    uint64_t end = clock_now_ns() + conf_ms(2000) * CLOCK_NS_PER_MS;
-
-    while (count(op) != n && clock_now_ns() < end) {
+    CONF_WHILE (conf_ms(2000), count(op) != n) {
         usleep(100);
     }
     return count(op) == n;

@@ -49,9 +49,7 @@ open_by(struct conf_pair *p, enum port_path path)
 static bool
 comes_to(unsigned int (*count)(struct fake_agent *), unsigned int n)
 {
-    uint64_t end = clock_now_ns() + conf_ms(2000) * CLOCK_NS_PER_MS;
-
-    while (count(conf_agent) != n && clock_now_ns() < end) {
+    CONF_WHILE (conf_ms(2000), count(conf_agent) != n) {
         conf_pump();
         usleep(100);
     }

@@ -405,8 +405,7 @@ renew(struct ud_pair *p)
     to.serial++;
     REQUIRE(!ud_send(p->qa, 3, p->a->buf, 8, &to));
     REQUIRE(conf_expect(p->a, 3, WC_SUCCESS));
-    uint64_t deadline = clock_now_ns() + conf_ms(2000) * CLOCK_NS_PER_MS;
-    while (counts.n_ahs_made == n_made && clock_now_ns() < deadline) {
+    CONF_WHILE (conf_ms(2000), counts.n_ahs_made == n_made) {
         conf_pump();
         counts = fake_count();
     }

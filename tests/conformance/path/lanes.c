@@ -287,10 +287,9 @@ test_lanes_threads_at_both_ends(void)
     struct conf_ep *b = conf_ep_open(1, 1 << 20);
     REQUIRE(a && b && open_users(users, 4, a, b, false, NULL));
     start_users(users, 4);
-    uint64_t deadline = clock_now_ns() + conf_ms(4000) * CLOCK_NS_PER_MS;
     uint64_t begin_ns = clock_now_ns(), had_ns = processor_ns();
     bool ok = false;
-    while (!ok && clock_now_ns() < deadline) {
+    CONF_WHILE (conf_ms(4000), !ok) {
         ok = conf_lane(users[0].qp) != conf_lane(users[2].qp)
              && conf_lane(users[1].qp) != conf_lane(users[3].qp);
         usleep(1000);

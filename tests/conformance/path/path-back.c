@@ -38,24 +38,12 @@ open_away(struct conf_pair *p, const struct conf_opts *opts)
            && are_on(p, PORT_PATH_TCP) && conf_roundtrip(p);
 }
 
-static struct conf_opts
-patient_opts(void)
-{
-    struct conf_opts opts = conf_default_opts();
-
-    opts.timeout = 0;
-    opts.rnr_retry = 7;
-    opts.rd_atomic = opts.dest_rd_atomic = 4;
-    opts.access |= ACCESS_REMOTE_ATOMIC;
-    return opts;
-}
-
 /* Messages are under way in part: they end where they began, and what is
  * behind them goes by the device. */
 static void
 test_back_in_the_middle(void)
 {
-    struct conf_opts opts = patient_opts();
+    struct conf_opts opts = conf_patient_opts();
     struct conf_pair p = { .a = conf_ep_open(0, 4 * LARGE) };
     struct fake_counts before, after;
 
@@ -92,7 +80,7 @@ test_back_in_the_middle(void)
 static void
 test_back_waiting_for_receive(void)
 {
-    struct conf_opts opts = patient_opts();
+    struct conf_opts opts = conf_patient_opts();
     struct conf_pair p;
 
     REQUIRE(open_away(&p, &opts));
@@ -115,7 +103,7 @@ test_back_waiting_for_receive(void)
 static void
 test_back_in_sqd(void)
 {
-    struct conf_opts opts = patient_opts();
+    struct conf_opts opts = conf_patient_opts();
     struct conf_pair p;
     const struct qp_attr sqd = { .state = QPS_SQD };
     const struct qp_attr rts = { .state = QPS_RTS };
@@ -135,7 +123,7 @@ test_back_in_sqd(void)
 static void
 test_back_refused(void)
 {
-    struct conf_opts opts = patient_opts();
+    struct conf_opts opts = conf_patient_opts();
     const enum fake_break breaks[] = { FAKE_BREAK_CREATE_QP,
                                        FAKE_BREAK_REG_MR };
     struct fake_counts counts;
@@ -165,7 +153,7 @@ test_back_refused(void)
 static void
 test_back_and_not(void)
 {
-    struct conf_opts opts = patient_opts();
+    struct conf_opts opts = conf_patient_opts();
     struct conf_pair p;
 
     REQUIRE(open_away(&p, &opts));

@@ -16,22 +16,11 @@
 
 #define SIZE 5000
 
-static struct conf_opts
-patient_opts(void)
-{
-    struct conf_opts opts = conf_default_opts();
-
-    opts.timeout = 0;           /* For ever: no device is to give up. */
-    opts.rd_atomic = opts.dest_rd_atomic = 4;
-    opts.access |= ACCESS_REMOTE_ATOMIC;
-    return opts;
-}
-
 /* Opens a pair that is on a device. */
 static bool
 open_on_device(struct conf_pair *p)
 {
-    struct conf_opts opts = patient_opts();
+    struct conf_opts opts = conf_patient_opts();
 
     return conf_pair_open(p, &opts) && conf_roundtrip(p)
            && conf_path(p->qa) == PORT_PATH_HCA;
@@ -187,9 +176,8 @@ static bool
 wait_sum(const struct conf_pair *p, uint64_t n)
 {
     const _Atomic uint64_t *sum = (const void *) p->b->buf;
-    uint64_t end = clock_now_ns() + conf_ms(1000) * CLOCK_NS_PER_MS;
 
-    while (atomic_load(sum) != n && clock_now_ns() < end) {
+    CONF_WHILE (conf_ms(1000), atomic_load(sum) != n) {
         conf_pump();
     }
     return atomic_load(sum) == n;
@@ -249,7 +237,7 @@ static void
 test_hca_leave_waiting_for_receive(void)
 {
     struct conf_pair p;
-    struct conf_opts opts = patient_opts();
+    struct conf_opts opts = conf_patient_opts();
 
     REQUIRE(conf_pair_open(&p, &opts) && conf_roundtrip(&p));
     REQUIRE(!conf_send(p.qa, 1, p.a->buf, SIZE));
@@ -266,7 +254,7 @@ test_hca_leave_waiting_for_receive(void)
 static bool
 open_shared(struct conf_pair *p, struct srq *srq)
 {
-    struct conf_opts opts = patient_opts();
+    struct conf_opts opts = conf_patient_opts();
 
     p->qa = conf_qp_create(p->a, &opts);
     opts.srq = srq;
@@ -345,7 +333,7 @@ test_hca_leave_with_srq(void)
 static void
 test_hca_lost_goes_on(void)
 {
-    struct conf_opts opts = patient_opts();
+    struct conf_opts opts = conf_patient_opts();
     struct conf_pair p;
 
     SKIP_ON_REAL_HCA();
@@ -419,7 +407,7 @@ test_hca_port_flushes(void)
 static void
 test_hca_device_gone_early(void)
 {
-    struct conf_opts opts = patient_opts();
+    struct conf_opts opts = conf_patient_opts();
     struct conf_pair p;
 
     fake_break(FAKE_BREAK_RTS);
@@ -525,7 +513,7 @@ static void
 test_hca_leave_for_silent_stream(void)
 {
     struct fake_limits limits = fake_default_limits();
-    struct conf_opts opts = patient_opts();
+    struct conf_opts opts = conf_patient_opts();
     struct conf_pair p, other;
 
     SKIP_ON_REAL_HCA();

@@ -378,7 +378,6 @@ static bool
 read_into_full_socket(struct conf_pair *p, struct lane *a, uint32_t key)
 {
     struct lane *b = atomic_load(&p->qb->lane);
-    uint64_t end = clock_now_ns() + conf_ms(1000) * CLOCK_NS_PER_MS;
     bool full = false;
 
     for (uint32_t i = 0; i < N_READS; i++) {
@@ -394,7 +393,7 @@ read_into_full_socket(struct conf_pair *p, struct lane *a, uint32_t key)
     }
     requester_run(p->qa, NULL);
     lane_push(a);
-    while (!full && clock_now_ns() < end) {
+    CONF_WHILE (conf_ms(1000), !full) {
         conf_pump();
         spin_lock(&b->lock);
         full = b->transport->unsent;

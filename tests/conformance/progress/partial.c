@@ -26,10 +26,7 @@ stall(bool stalled)
 static bool
 arrived(const uint8_t *buf, uint32_t seed)
 {
-    uint64_t end = clock_now_ns() + conf_ms(2000) * CLOCK_NS_PER_MS;
-
-    while (atomic_load(&conf_dummy.taken) < STALL_AT
-           && clock_now_ns() < end) {
+    CONF_WHILE (conf_ms(2000), atomic_load(&conf_dummy.taken) < STALL_AT) {
         conf_pump();
     }
     return conf_is_filled(buf, STALL_AT, seed);

@@ -272,9 +272,8 @@ static bool
 responses_wait(const struct scene *s)
 {
     int64_t now[MAX_FLOWS];
-    uint64_t end = clock_now_ns() + conf_ms(2000) * CLOCK_NS_PER_MS;
 
-    while (!look(s, now) && clock_now_ns() < end) {
+    CONF_WHILE (conf_ms(2000), !look(s, now)) {
         conf_pump();
     }
     return look(s, now);

@@ -179,26 +179,14 @@ flatten(void)
     return scratch;
 }
 
-static void
-start_mr(struct control_op *op, const void *args)
-{
-    mr_reg_async(args, op);
-}
-
 /* Registers a region on the guest's bus, in the guest's PD unless 'args' has
  * one.  Returns NULL and sets errno on failure. */
 static struct mr *
 bus_mr(struct mr_args args)
 {
-    void *mr = NULL;
-
     args.pd = args.pd ? args.pd : g.ep->pd;
     args.bus = &g.bus;
-    errno = control_wait(g.ep->device, start_mr, &args, &mr);
-    if (mr) {
-        g.ep->mrs[g.ep->n_mrs++] = mr;
-    }
-    return mr;
+    return conf_mr_of(g.ep, &args);
 }
 
 static struct mr *

@@ -18,30 +18,6 @@
 #define RTS_MASK (QP_TIMEOUT | QP_RETRY_CNT | QP_RNR_RETRY | QP_SQ_PSN \
                   | QP_MAX_QP_RD_ATOMIC)
 
-/* Brings a fresh QP to 'state'.  Returns NULL if that fails. */
-static struct qp *
-qp_in(struct conf_ep *ep, enum qp_state state)
-{
-    struct conf_opts opts = conf_default_opts();
-    struct qp *qp = conf_qp_create(ep, &opts);
-    struct qp_attr attr = { .state = state };
-    bool ok = qp != NULL;
-
-    if (ok && state >= QPS_INIT) {
-        ok = !conf_qp_init(qp, &opts);
-    }
-    if (ok && state >= QPS_RTR && state != QPS_ERR) {
-        ok = !conf_qp_rtr(qp, 0, 0x123456, &opts);
-    }
-    if (ok && state >= QPS_RTS && state != QPS_ERR) {
-        ok = !conf_qp_rts(qp, &opts);
-    }
-    if (ok && (state == QPS_SQD || state == QPS_ERR)) {
-        ok = !conf_modify(qp, &attr, QP_STATE);
-    }
-    return ok && conf_state(qp) == state ? qp : NULL;
-}
-
 static struct qp_attr
 good_attr(enum qp_state state)
 {
@@ -62,7 +38,7 @@ test_impossible_values(void)
     REQUIRE(ep != NULL);
 #define REFUSED(FROM, TO, MASK, MEMBER, VALUE)                          \
     do {                                                                \
-        struct qp *qp = qp_in(ep, FROM);                                \
+        struct qp *qp = conf_qp_in(ep, QP_RC, FROM);                    \
         REQUIRE(qp != NULL);                                            \
         attr = good_attr(TO);                                           \
         attr.MEMBER = VALUE;                                            \
@@ -107,11 +83,11 @@ test_post_in_wrong_state(void)
     struct conf_ep *ep = conf_ep_open(0, 4096);
     REQUIRE(ep != NULL);
     for (int state = QPS_RESET; state < QPS_RTS; state++) {
-        struct qp *qp = qp_in(ep, state);
+        struct qp *qp = conf_qp_in(ep, QP_RC, state);
         REQUIRE(qp != NULL);
         REQUIRE(conf_send(qp, 1, ep->buf, 8) == EINVAL);
     }
-    struct qp *qp = qp_in(ep, QPS_ERR);
+    struct qp *qp = conf_qp_in(ep, QP_RC, QPS_ERR);
     REQUIRE(!conf_send(qp, 1, ep->buf, 8));
     REQUIRE(conf_expect(ep, 1, WC_WR_FLUSH_ERR));
     REQUIRE(!conf_recv(qp, 2, ep->buf, 8));

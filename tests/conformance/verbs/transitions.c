@@ -74,50 +74,12 @@ static const struct rule uc_rules[7][7] = {
     [QPS_ERR] = { [QPS_RESET] = { true }, [QPS_ERR] = { true } },
 };
 
-/* Makes a request of 'qp', in RTS, fail: it takes back a key that is none. */
-static bool
-fail_locally(struct conf_ep *ep, struct qp *qp)
-{
-    return !conf_post(qp, &(struct conf_wr) {
-               .wr_id = 1, .opcode = WR_LOCAL_INV, .imm = 0x12345678 })
-           && conf_expect(ep, 1, WC_MW_BIND_ERR);
-}
-
-/* Makes a QP in 'state'; NULL if that fails. */
-static struct qp *
-qp_in(struct conf_ep *ep, enum qp_type type, enum qp_state state)
-{
-    struct conf_opts opts = conf_default_opts();
-    struct qp_attr attr = { .state = state };
-
-    opts.type = type;
-    opts.max_send_wr = opts.max_recv_wr = opts.max_sge = 1;
-    struct qp *qp = conf_qp_create(ep, &opts);
-    bool ok = qp != NULL;
-
-    if (ok && state != QPS_RESET) {
-        ok = !conf_qp_init(qp, &opts);
-    }
-    if (ok && state >= QPS_RTR && state != QPS_ERR) {
-        ok = !conf_qp_rtr(qp, 0, 0x123456, &opts);
-    }
-    if (ok && state >= QPS_RTS && state != QPS_ERR) {
-        ok = !conf_qp_rts(qp, &opts);
-    }
-    if (ok && state == QPS_SQE) {
-        ok = fail_locally(ep, qp);
-    } else if (ok && (state == QPS_SQD || state == QPS_ERR)) {
-        ok = !conf_modify(qp, &attr, QP_STATE);
-    }
-    return ok && conf_state(qp) == state ? qp : NULL;
-}
-
 /* Does a fresh QP in 'from' go to 'to' with 'mask', if and only if 'ok'? */
 static bool
 goes(struct conf_ep *ep, enum qp_type type, enum qp_state from,
      enum qp_state to, uint32_t mask, bool ok)
 {
-    struct qp *qp = qp_in(ep, type, from);
+    struct qp *qp = conf_qp_in(ep, type, from);
     struct qp_attr attr = {
         .state = to, .cur_state = from, .timeout = 14, .retry_cnt = 7,
         .rnr_retry = 7, .min_rnr_timer = 12, .max_rd_atomic = 1,
@@ -185,7 +147,7 @@ test_transitions_check_current_state(void)
     REQUIRE(ep != NULL);
     for (int current = 0; current < 8; current++) {
         struct qp_attr attr = { .state = QPS_RTS, .cur_state = current };
-        struct qp *qp = qp_in(ep, QP_UC, QPS_SQE);
+        struct qp *qp = conf_qp_in(ep, QP_UC, QPS_SQE);
         REQUIRE(qp != NULL);
         REQUIRE(conf_modify(qp, &attr, QP_STATE | QP_CUR_STATE)
                 == (current == QPS_SQE ? 0 : EINVAL));

@@ -97,8 +97,7 @@ test_uc_losses(void)
         }
         REQUIRE(!conf_send(p.qa, i, p.a->buf, size));
         REQUIRE(conf_expect(p.a, i, WC_SUCCESS));
-        uint64_t deadline = clock_now_ns() + 3 * CLOCK_NS_PER_MS;
-        while (p.b->head == p.b->tail && clock_now_ns() < deadline) {
+        CONF_WHILE (3, p.b->head == p.b->tail) {
             conf_pump();
         }
         if (p.b->head == p.b->tail) {

@@ -71,9 +71,7 @@ arena_witness_works(struct arena *r)
 bool
 arena_qp_fails(struct qp *qp)
 {
-    uint64_t deadline = clock_now_ns() + conf_ms(1000) * CLOCK_NS_PER_MS;
-
-    while (conf_state(qp) != QPS_ERR && clock_now_ns() < deadline) {
+    CONF_WHILE (conf_ms(1000), conf_state(qp) != QPS_ERR) {
         conf_pump();
     }
     return conf_state(qp) == QPS_ERR;

@@ -324,11 +324,10 @@ test_guest_changes_commands(void)
 
     struct vm_buffer *pages = vm_ram_alloc(&r.driver->ram, 80 * PAGE);
     struct vm_buffer *dir = vm_ram_directory(&r.driver->ram, pages->pages, 80);
-    uint64_t end = clock_now_ns() + 300 * CLOCK_NS_PER_MS;
 
     scribbler_start(&slot, r.driver->command, sizeof *r.driver->command, 3);
     scribbler_start(&table, dir->va + PAGE, 80 * sizeof(uint64_t), 4);
-    while (!error && clock_now_ns() < end) {
+    CONF_WHILE (300, !error) {
         memcpy(dir->va + PAGE, pages->pages, 80 * sizeof(uint64_t));
         make_wild(r.driver->command, dir->pages[0], &seed);
         error = vm_client_write32(&r.driver->client, ABI_BAR_REGS,
@@ -441,10 +440,9 @@ test_guest_forgets_objects(void)
 static bool
 leases_are_settled(struct device *device)
 {
-    uint64_t deadline = clock_now_ns() + conf_ms(2000) * CLOCK_NS_PER_MS;
     bool asked = true;
 
-    while (asked && clock_now_ns() < deadline) {
+    CONF_WHILE (conf_ms(2000), asked) {
         conf_pump();
         pthread_mutex_lock(&device->mutex);
         asked = device->quotas[PORT_LEASE_QP].asked

@@ -45,9 +45,7 @@ n_entries_in(const struct drv_ring *ring)
 static bool
 fills_to(const struct drv_ring *ring, uint32_t n)
 {
-    uint64_t deadline = clock_now_ns() + conf_ms(2000) * CLOCK_NS_PER_MS;
-
-    while (n_entries_in(ring) != n && clock_now_ns() < deadline) {
+    CONF_WHILE (conf_ms(2000), n_entries_in(ring) != n) {
         sched_yield();
     }
     return n_entries_in(ring) == n;
