@@ -578,8 +578,8 @@ count_direct(void)
 }
 
 /* Gives a real device time, also an emulated one: polls that find nothing
- * would count.  Who did not poll would leave the completion to our progress
- * thread; who asks for none takes none. */
+ * would count.  Polls for zero entries keep the progress thread away from the
+ * completion, and do not take it. */
 static void
 let_it_complete(void)
 {

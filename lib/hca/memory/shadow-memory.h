@@ -66,7 +66,7 @@ struct shadow_ghost {
     struct list node;           /* In device's 'ghosts' or 'free_ghosts';
                                  * the mutex's, as what follows. */
     uint32_t key;
-    struct shadow_told *told;   /* Who does not. */
+    struct shadow_told *told;   /* The peers that have yet to answer. */
     struct mr entry;            /* In the table of keys; its own key is 0,
                                  * which no lookup takes. */
 };
