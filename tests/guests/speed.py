@@ -10,7 +10,7 @@ import re
 import statistics
 
 from cases import case, make_rxe, on_host, packets, want
-from runner import BENCHMARK, LONG
+from runner import BENCHMARK
 from changes import prepare
 
 ROUNDS = 5
@@ -66,9 +66,10 @@ def test_speed(bed):
 
 
 @case('instructions', 'instructions between a program and its device', 1,
-      when=LONG)
+      when=BENCHMARK)
 def test_instructions(bed):
-    """Those on a fake device, and on rdma_rxe, agree, and keep to the aims."""
+    """Those on a fake device, and on rdma_rxe, agree, and keep to the aims.
+    On a busy machine the second count has the progress thread's hand-overs."""
     machine = bed.machines[0]
     machine.run('command -v valgrind')
     if 'rxe0' not in machine.run('rdma link show 2>/dev/null || true'):
