@@ -280,6 +280,11 @@ try_losses(bool only_interposed)
     };
 
     for (size_t i = 0; i < sizeof losses / sizeof *losses; i++) {
+#ifdef __SANITIZE_ADDRESS__
+        if (losses[i].lose == lose_by_free) {
+            continue;           /* It keeps the block, and reports its use. */
+        }
+#endif
         for (size_t j = 0; j < sizeof opcodes / sizeof *opcodes; j++) {
             if (losses[i].is_interposed || !only_interposed) {
                 try_loss(&losses[i], opcodes[j]);
