@@ -83,6 +83,8 @@ AC_CHECK_HEADER([rdma/rdma_cma.h], [],
   [AC_MSG_ERROR([rdma/rdma_cma.h is missing: install librdmacm-dev])])
 AC_CHECK_HEADER([seccomp.h], [],
   [AC_MSG_ERROR([seccomp.h is missing: install libseccomp-dev])])
+AC_CHECK_HEADER([urcu/urcu-qsbr.h], [],
+  [AC_MSG_ERROR([urcu/urcu-qsbr.h is missing: install liburcu-dev])])
 AS_IF([pkg-config --exists libxml-2.0], [],
   [AC_MSG_ERROR([libxml2 is missing: install libxml2-dev and pkg-config])])
 # -isystem keeps warnings and linters out of its headers.

@@ -24,7 +24,7 @@ packages_full="mmdebstrap rsync debhelper lintian libvirt-daemon
 # for each mode in each build; stage_modes checks that no case is left out.
 modes_check="memcpy tcp hca vm direct"
 modes_gcc="delays trickle unix vm-polled vm-tcp vm-hca vm-direct"
-modes_asan="memcpy dummy drops tcp vm hca direct-mixed"
+modes_asan="memcpy dummy drops tcp vm-auto hca direct-mixed"
 
 # limit SECONDS FULL-SECONDS COMMAND...
 limit() {

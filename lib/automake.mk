@@ -41,6 +41,8 @@ libpvrdma_base_la_SOURCES = \
 	lib/wire/chan-stream.h \
 	lib/wire/counters.h \
 	lib/wire/direct.h \
+	lib/wire/doorbells.c \
+	lib/wire/doorbells.h \
 	lib/wire/grh.c \
 	lib/wire/grh.h \
 	lib/wire/marks.h \

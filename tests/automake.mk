@@ -135,6 +135,7 @@ GUESTS = \
 	tests/vms/bed.py \
 	tests/vms/connections.py \
 	tests/vms/companion.py \
+	tests/vms/doorbells.py \
 	tests/vms/faults.py \
 	tests/vms/managed.py \
 	tests/vms/programs.py \

@@ -130,6 +130,7 @@ EXTRA_DIST += \
 machinesdir = $(pkgdatadir)/machines
 dist_machines_DATA = \
 	utilities/machines/__init__.py \
+	utilities/machines/bench.py \
 	utilities/machines/cache.py \
 	utilities/machines/demo.py \
 	utilities/machines/guest.py \
@@ -138,6 +139,7 @@ dist_machines_DATA = \
 	utilities/machines/qemu.py \
 	utilities/machines/shell.py \
 	utilities/machines/switch.py \
+	utilities/machines/usage.py \
 	utilities/machines/workloads.py
 dist_machines_SCRIPTS = utilities/machines/init
 

@@ -25,7 +25,8 @@ _pvrdma_ctl_argument() {
     KEY)
         echo host portgroup vlan path peers ip mac companion hw-version ids \
             protocol trust direct-group hca socket-owner calls-per-second \
-            native-listen max-{sessions,qp,cq,mr,pinned,shm,channels} ;;
+            native-listen doorbells max-pause \
+            max-{sessions,qp,cq,mr,pinned,shm,channels} ;;
     SETTING)
         _pvrdma_ctl_names Host name | sed 's/^/host=/'
         _pvrdma_ctl_names Port_Group name | sed 's/^/portgroup=/'

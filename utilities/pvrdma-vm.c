@@ -59,9 +59,13 @@ static const char usage_text[] =
     "  -p, --port NAME      a port of this host's switch (the only one)\n"
     "  -s, --socket PATH    the socket for QEMU (" DEFAULT_SOCKET_DIR
     "/NAME.sock)\n"
-    "  --doorbells trapped|polled\n"
-    "                       polled is faster and busies a processor "
-    "(trapped)\n"
+    "  --doorbells auto|trapped|polled\n"
+    "                       whose doorbells cause no exit: the guest kernel's,"
+    "\n"
+    "                       nobody's, or all (the port's option, else "
+    "trapped)\n"
+    "  --max-pause TIME     the longest wait of such a doorbell (the port's\n"
+    "                       option, else 2ms)\n"
     "  --user USER          started as root, become USER (" DEFAULT_USER ")\n"
     "  --socket-owner USER[:GROUP]\n"
     "                       the user and group that may connect to PATH\n"
@@ -86,7 +90,8 @@ static struct {
     const char *port;           /* The port's name. */
     char *port_dir;             /* The port's directory. */
     char *socket_path;          /* Absolute with --print. */
-    bool polled;                /* --doorbells=polled. */
+    enum doorbells doorbells;   /* --doorbells, or 0. */
+    uint32_t max_pause_us;      /* --max-pause, or 0. */
     const char *user;           /* --user, or NULL. */
     struct listener_owner owner;                /* --socket-owner. */
     void (*print)(const struct print_vm *);     /* --print, or NULL. */
@@ -149,6 +154,15 @@ parse_choice(const char *option, const char *value, const char *first,
     return !strcmp(value, second);
 }
 
+/* 'must' is what a parser has said of 'value', or NULL. */
+static void
+check_value(const char *option, const char *value, const char *must)
+{
+    if (must) {
+        fatal(EXIT_USAGE, "%s: \"%s\" is unknown; it %s", option, value, must);
+    }
+}
+
 static const char *
 parse_name(const char *option, const char *value)
 {
@@ -196,6 +210,7 @@ parse_options(int argc, char *argv[])
 {
     enum {
         OPT_DOORBELLS = 256,
+        OPT_MAX_PAUSE,
         OPT_USER,
         OPT_SOCKET_OWNER,
         OPT_PRINT,
@@ -208,6 +223,7 @@ parse_options(int argc, char *argv[])
         { "port", required_argument, NULL, 'p' },
         { "socket", required_argument, NULL, 's' },
         { "doorbells", required_argument, NULL, OPT_DOORBELLS },
+        { "max-pause", required_argument, NULL, OPT_MAX_PAUSE },
         { "user", required_argument, NULL, OPT_USER },
         { "socket-owner", required_argument, NULL, OPT_SOCKET_OWNER },
         { "print", required_argument, NULL, OPT_PRINT },
@@ -231,8 +247,12 @@ parse_options(int argc, char *argv[])
             path = parse_name("--socket", optarg);
             break;
         case OPT_DOORBELLS:
-            options.polled = parse_choice("--doorbells", optarg, "trapped",
-                                          "polled");
+            check_value("--doorbells", optarg,
+                        doorbells_parse_mode(optarg, &options.doorbells));
+            break;
+        case OPT_MAX_PAUSE:
+            check_value("--max-pause", optarg,
+                        doorbells_parse_pause(optarg, &options.max_pause_us));
             break;
         case OPT_USER:
             options.user = optarg;
@@ -411,7 +431,8 @@ try_open_device(void)
     struct vm_device *dev;
 
     config.port_dir = options.port_dir;
-    config.polled = options.polled;
+    config.doorbells = options.doorbells;
+    config.max_pause_us = options.max_pause_us;
     int error = vm_device_open(&config, &dev);
     device = error ? NULL : dev;
     return error;

@@ -17,6 +17,7 @@ WRAP_SINKS = -Wl,--wrap=vlog,--wrap=vlog_rate_limit,--wrap=ovs_error \
 noinst_LTLIBRARIES += libpvrdma-settings.la
 libpvrdma_settings_la_CPPFLAGS = $(AGENT_CPPFLAGS)
 libpvrdma_settings_la_SOURCES = \
+	lib/wire/doorbells.c \
 	lib/base/text.c \
 	vswitchd-plugin/common/definition.c \
 	vswitchd-plugin/common/definition.h \

@@ -235,7 +235,7 @@ attach_request(struct attach *attach, struct port_msg_hdr *hdr,
         hdr->flags |= PORT_HELLO_DIRECT;
     }
     if (type == PORT_MSG_HELLO && attach->is_vm) {
-        hdr->flags |= PORT_HELLO_VM;
+        hdr->flags |= PORT_HELLO_VM | PORT_HELLO_SETTINGS;
     }
     if (type == PORT_MSG_HELLO && attach->was_up) {
         hdr->flags |= PORT_HELLO_RESUMES;
@@ -537,6 +537,11 @@ handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
     case PORT_MSG_NEIGHBOUR:
         if (attach->vm_agreed) {
             attach->ops->neighbour(attach->aux, (const void *) hdr);
+        }
+        break;
+    case PORT_MSG_VM_SETTINGS:
+        if (attach->vm_agreed) {
+            attach->ops->vm_settings(attach->aux, (const void *) hdr);
         }
         break;
     case PORT_MSG_CHANGED: {

@@ -84,6 +84,9 @@ struct attach_ops {
     /* Answer to attach_ask_neighbour(); called only with 'is_vm'. */
     void (*neighbour)(void *aux, const struct port_msg_neighbour *);
 
+    /* Called only with 'is_vm'. */
+    void (*vm_settings)(void *aux, const struct port_msg_vm_settings *);
+
     /* Called only with 'can_direct'.  'fd' is the callee's, or -1. */
     void (*direct)(void *aux, const struct port_msg_direct *, int fd);
 

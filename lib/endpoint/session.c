@@ -325,6 +325,16 @@ handle_neighbour(void *device_, const struct port_msg_neighbour *msg)
 }
 
 static void
+handle_vm_settings(void *device_, const struct port_msg_vm_settings *msg)
+{
+    struct device *device = device_;
+
+    if (device->ops->settings) {
+        device->ops->settings(device->aux, msg->doorbells, msg->max_pause_us);
+    }
+}
+
+static void
 handle_no_room(void *device)
 {
     refusal_report_resource(device, "open a channel to a peer", EMFILE);
@@ -366,6 +376,7 @@ const struct attach_ops session_attach_ops = {
     .cm = cm_handle,
     .marks = channel_handle_marks,
     .neighbour = handle_neighbour,
+    .vm_settings = handle_vm_settings,
     .direct = direct_handle,
     .down = handle_down,
 };

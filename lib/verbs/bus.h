@@ -19,8 +19,8 @@
  *
  * Thread-safety: a map is immutable.  A reader holds a lane or the device's
  * mutex, or is the thread that replaces maps, and uses a pointer only for that
- * long.  The writer stores a new map, calls device_quiesce(), and then frees
- * the old map and its memory.
+ * long.  The front end waits for any other reader itself.  The writer stores a
+ * new map, calls device_quiesce(), and then frees the old map and its memory.
  *
  * Trust: addresses and lengths are the guest's. */
 

@@ -495,10 +495,17 @@ cq_arm(struct cq *cq, bool solicited_only)
     spin_unlock(&cq->lock);
     if (fire) {
         cq->ops->event(cq);
-        return 0;
+    } else {
+        cq_hand_over(cq);
     }
+    return 0;
+}
 
-    /* Lanes that pollers had are the background thread's from now on. */
+/* The lanes of 'cq' that pollers had are the background thread's from now
+ * on. */
+void
+cq_hand_over(struct cq *cq)
+{
     const struct cq_lanes *lanes = atomic_load(&cq->lanes);
     uint32_t n_lanes = atomic_load(&lanes->n);
     bool any = false, left = false;
@@ -516,5 +523,4 @@ cq_arm(struct cq *cq, bool solicited_only)
     if (left) {
         device_kick(cq->device);
     }
-    return 0;
 }

@@ -145,6 +145,7 @@ int cq_resize(struct cq *, uint32_t depth);
 void cq_forget_qp(struct cq *, uint32_t qpn);
 int cq_stamp(struct cq *);
 int cq_arm(struct cq *, bool solicited_only);
+void cq_hand_over(struct cq *);
 
 /* Do QPs or SRQs name 'cq'?  Then it cannot be destroyed. */
 static inline bool
@@ -168,6 +169,13 @@ cq_is_armed(const struct cq *cq)
 {
     return atomic_load_explicit(&cq->armed, memory_order_relaxed)
            != CQ_ARMED_NOT;
+}
+
+/* Lets the completion that ops->push is handling cause an event. */
+static inline void
+cq_arm_for_push(struct cq *cq)
+{
+    atomic_store_explicit(&cq->armed, CQ_ARMED_ALL, memory_order_relaxed);
 }
 
 /* Would a completion, 'solicited' or not, cause an event?  'cq' is locked. */

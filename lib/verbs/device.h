@@ -85,6 +85,10 @@ struct device_ops {
      * block nor call back.  May be NULL. */
     void (*neighbour)(void *aux, const uint8_t gid[16], const uint8_t mac[6]);
 
+    /* Takes the port's options as struct port_msg_vm_settings has them, with
+     * the mutex held; may be NULL. */
+    void (*settings)(void *aux, uint32_t doorbells, uint32_t max_pause_us);
+
     /* The endpoint cannot use the HCA fully: 'text' has cause and remedy, or
      * is empty when an HCA was opened anew.  Any lock may be held: must not
      * block nor call back.  May be NULL. */

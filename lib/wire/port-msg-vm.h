@@ -13,6 +13,7 @@
  *
  *     endpoint                                     agent
  *        | VM_STATE -------------------------------> |
+ *        | <---------------------------- VM_SETTINGS |
  *        | NEIGHBOUR (an address) -----------------> |
  *        | <--- NEIGHBOUR (its MAC), if it was found |
  *
@@ -42,6 +43,15 @@ struct port_msg_neighbour {
     uint8_t reserved[2];
 };
 
+/* VM_SETTINGS.  Precedes each reply to ATTRS, if the device has set
+ * PORT_HELLO_SETTINGS too.  0 means that the port has no such option. */
+struct port_msg_vm_settings {
+    struct port_msg_hdr hdr;
+    uint32_t doorbells;         /* enum doorbells, of wire/doorbells.h. */
+    uint32_t max_pause_us;
+};
+
+_Static_assert(sizeof(struct port_msg_vm_settings) == 24, "wire format");
 _Static_assert(sizeof(struct port_msg_vm_state) == 280, "wire format");
 _Static_assert(sizeof(struct port_msg_neighbour) == 40, "wire format");
 

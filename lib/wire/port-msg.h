@@ -93,6 +93,7 @@ enum port_msg_type {
     PORT_MSG_NEIGHBOUR = 30,    /* The MAC of another port. */
 
     /* Notices of the agent. */
+    PORT_MSG_VM_SETTINGS = 31,  /* Options of the port for a VM's device. */
     PORT_MSG_CHANNEL = 32,      /* A channel to another endpoint. */
     PORT_MSG_BOUND = 33,        /* A QP's path is this channel. */
     PORT_MSG_ANSWER = 34,       /* Why a wish is not bound yet. */
@@ -137,6 +138,7 @@ struct port_ticket {
 #define PORT_HELLO_MARKS 128    /* Also in the reply: see marks.h. */
 #define PORT_HELLO_TRAFFIC 64   /* Also in the reply: see TRAFFIC. */
 #define PORT_HELLO_LOOKUP 256   /* Also in the reply: see CM_LOOKUP. */
+#define PORT_HELLO_SETTINGS 2048        /* See VM_SETTINGS. */
 struct port_msg_hello {
     struct port_msg_hdr hdr;
     uint32_t magic;             /* PORT_MSG_MAGIC. */

@@ -4,13 +4,14 @@
 
 /* Traffic through the PVRDMA device, from the tests' driver.
  *
- * usage: vm-path [-c] [-g] [-p] [-1] [-d SOCKET,IPV4]... TEST N SIZE
+ * usage: vm-path [-c] [-g] [-p] [-1] [-i N] [-d SOCKET,IPV4]... TEST N SIZE
  *
  *   -d  a running pvrdma-vm and its port's address; twice for two guests.
  *       Without, the devices and an agent are threads of this process.
  *   -p  those threads poll the doorbells
  *   -g  those devices are in a direct group
  *   -1  both QPs belong to one guest
+ *   -i  with count: each guest also has N idle QPs and CQs
  *   -c  the pages of the buffers are contiguous
  *
  * TEST is one of:
@@ -41,6 +42,7 @@
 #include "frontend/vm/vm-private.h"
 #include "support/fake-agent/fake-agent.h"
 #include "support/vm-driver.h"
+#include "verbs/qp.h"
 
 #define DEPTH 256U              /* Of each queue. */
 #define BATCH 32U               /* Messages for one event. */
@@ -72,6 +74,7 @@ struct end {
 static struct guest guests[2];
 static struct end ends[2];
 static uint64_t deadline_ns;
+static unsigned long n_idle_qps;
 
 static void
 check(int error, const char *what)
@@ -97,8 +100,10 @@ static int
 start_device(struct guest *guest, const struct fake_agent *agent,
              unsigned int port, bool polled)
 {
-    const struct vm_config config = { .port_dir = fake_agent_dir(agent, port),
-                                      .polled = polled };
+    const struct vm_config config = {
+        .port_dir = fake_agent_dir(agent, port),
+        .doorbells = polled ? DOORBELLS_POLLED : DOORBELLS_TRAPPED,
+    };
     int fds[2];
 
     fake_agent_gid(port, guest->gid);
@@ -336,6 +341,31 @@ exchange(uint64_t n, uint64_t burst)
     }
 }
 
+/* They are UD QPs in RTS, which take less time to set up under valgrind. */
+static void
+add_idle_qps(struct guest *guest)
+{
+    static const uint32_t masks[] = {
+        [QPS_INIT] = QP_PKEY_INDEX | QP_PORT | QP_QKEY, [QPS_RTS] = QP_SQ_PSN,
+    };
+
+    for (unsigned long i = 0; i < n_idle_qps; i++) {
+        struct drv_cq cq;
+        struct drv_qp qp;
+        const struct drv_qp_init init = { ABI_QP_UD, &cq, &cq, NULL, 1, 1, 1,
+                                          false };
+
+        check(vm_driver_create_cq(&guest->context, 1, &cq), "an idle CQ");
+        check(vm_driver_create_qp(&guest->pd, &init, &qp), "an idle QP");
+        for (uint32_t state = QPS_INIT; state <= QPS_RTS; state++) {
+            const struct abi_qp_attr attr = { .state = state, .port = 1 };
+
+            check(vm_driver_modify_qp(&qp, &attr, QP_STATE | masks[state]),
+                  "its state");
+        }
+    }
+}
+
 static void
 run_count(uint64_t n)
 {
@@ -347,13 +377,16 @@ run_count(uint64_t n)
         }
     }
     for (int i = 0; i < 2; i++) {
-        struct vm_device *device = ends[i].guest->device;
+        struct vm_device *device = guests[i].device;
 
-        check(device && device->config.polled ? 0 : EINVAL, "count needs -p");
-        atomic_store(&device->lock_wanted, true);
-        pthread_mutex_lock(&device->lock);
-        background_stop(device->core);
+        check(device && device->poller.started ? 0 : EINVAL,
+              "count needs -p and two guests");
+        poller_stop(&device->poller);
     }
+    add_idle_qps(ends[0].guest);
+    add_idle_qps(ends[1].guest);
+    background_stop(guests[0].device->core);
+    background_stop(guests[1].device->core);
     for (uint64_t burst = 1; burst <= DEPTH / 4; burst *= DEPTH / 4) {
         exchange(n / 2, burst);
         run_begins(burst == 1 ? "ping-pong" : "stream");
@@ -411,7 +444,7 @@ main(int argc, char *argv[])
     unsigned int n_sockets = 0;
     int option = 0;
 
-    while ((option = getopt(argc, argv, "cgp1d:")) != -1) {
+    while ((option = getopt(argc, argv, "cgp1d:i:")) != -1) {
         check(option == '?' || (option == 'd' && n_sockets == 2) ? EINVAL : 0,
               "options");
         contiguous = contiguous || option == 'c';
@@ -420,6 +453,8 @@ main(int argc, char *argv[])
         n_guests = option == '1' ? 1 : n_guests;
         if (option == 'd') {
             parse_device(optarg, &guests[n_sockets++]);
+        } else if (option == 'i') {
+            n_idle_qps = strtoul(optarg, NULL, 10);
         }
     }
     check(argc - optind == 3 && (!n_sockets || n_sockets >= n_guests)

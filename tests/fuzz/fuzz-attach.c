@@ -170,6 +170,12 @@ handle_direct(void *aux, const struct port_msg_direct *msg, int fd)
 }
 
 static void
+handle_vm_settings(void *aux, const struct port_msg_vm_settings *msg)
+{
+    see(msg, sizeof *msg);
+}
+
+static void
 handle_word(void *aux)
 {
 }
@@ -186,6 +192,7 @@ static const struct attach_ops ops = {
     .answered = handle_answered, .cm = handle_cm, .down = handle_word,
     .neighbour = handle_neighbour, .marks = handle_marks,
     .no_room = handle_word, .direct = handle_direct,
+    .vm_settings = handle_vm_settings,
 };
 
 /* A callback that 'ops' lacks would crash only the rare run that reaches it,

@@ -102,7 +102,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct fuzz_input in = { data, size };
     const struct vm_config config = { .port_dir = fake_agent_dir(agent, 0),
-                                      .polled = fuzz_u8(&in) & 1 };
+                                      .doorbells = fuzz_u8(&in) & 1
+                                                   ? DOORBELLS_POLLED
+                                                   : DOORBELLS_TRAPPED };
     uint64_t before = fuzz_open_fds();
     struct vm_client client;
     struct vm_device *dev;

@@ -297,8 +297,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     /* The poller is rare, because it takes a processor. */
     fake_agent_set_hw_version(agent, 13 + device % 8);
-    FUZZ_CHECK(!vm_host_start(fake_agent_dir(agent, 0), device >= 0xf0, &host,
-                              &fd));
+    FUZZ_CHECK(!vm_host_start(fake_agent_dir(agent, 0),
+                              device >= 0xf0 ? DOORBELLS_POLLED
+                              : DOORBELLS_TRAPPED, &host, &fd));
     FUZZ_CHECK(!vm_driver_open(fd, &config, &g.d));
     make_objects(&g);
     for (int i = 0; i < MAX_OPERATIONS && in.left; i++) {

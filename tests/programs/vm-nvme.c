@@ -184,7 +184,7 @@ main(int argc, char *argv[])
 
     const struct drv_config config = { RAM_SIZE, role->contiguous };
     must(!stat(argv[2], &status) && S_ISDIR(status.st_mode)
-         ? vm_host_start(argv[2], false, &host, &fd)
+         ? vm_host_start(argv[2], DOORBELLS_TRAPPED, &host, &fd)
          : vm_client_connect(argv[2], &fd), argv[2]);
     must(vm_driver_open(fd, &config, &driver), "opening the device");
     start(driver);

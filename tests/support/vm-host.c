@@ -101,8 +101,8 @@ free_host(struct vm_host *host)
  * Stores the client's end of the connection, the caller's to close, in '*fdp'.
  * Returns 0 or the error of vm_device_open(). */
 int
-vm_host_start(const char *port_dir, bool polled, struct vm_host **hostp,
-              int *fdp)
+vm_host_start(const char *port_dir, enum doorbells doorbells,
+              struct vm_host **hostp, int *fdp)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     struct vm_host *host = calloc(1, sizeof *host);
@@ -118,8 +118,10 @@ vm_host_start(const char *port_dir, bool polled, struct vm_host **hostp,
             abort();
         }
     }
-    host->config = (struct vm_config) { .port_dir = port_dir, .polled = polled,
-                                        .log = keep_line, .aux = host };
+    host->config = (struct vm_config) {
+        .port_dir = port_dir, .log = keep_line, .aux = host,
+        .doorbells = doorbells ? doorbells : DOORBELLS_TRAPPED,
+    };
     host->stop_fd = eventfd(0, EFD_CLOEXEC);
     host->ended_fd = eventfd(0, EFD_CLOEXEC);
     pthread_mutex_init(&host->mutex, NULL);

@@ -11,7 +11,7 @@
  * until the connection ends, closes the device, keeps its log, and passes
  * SIGBUS to vm_device_fault().
  *
- *     vm_host_start(port_dir, false, &host, &fd);
+ *     vm_host_start(port_dir, DOORBELLS_AUTO, &host, &fd);
  *     vm_driver_open(fd, &config, &driver);
  *     ...
  *     vm_driver_close(driver);
@@ -23,10 +23,12 @@
 
 #include <stdbool.h>
 
+#include "wire/doorbells.h"
+
 struct vm_device;
 struct vm_host;
 
-int vm_host_start(const char *port_dir, bool polled, struct vm_host **,
+int vm_host_start(const char *port_dir, enum doorbells, struct vm_host **,
                   int *fdp);
 void vm_host_stop(struct vm_host *);
 

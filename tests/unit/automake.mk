@@ -50,6 +50,14 @@ tests_unit_test_vm_cm_LDADD = libpvrdma-vm.la libpvrdma-base.la -lcunit
 tests_unit_test_vm_cm_SOURCES = tests/unit/vm/test-vm-cm.c
 endif
 
+# When the poller of a VM's device spins and pauses.
+if HAVE_CUNIT
+check_PROGRAMS += tests/unit/test-vm-pace
+TESTS += tests/unit/test-vm-pace
+tests_unit_test_vm_pace_LDADD = libpvrdma-vm.la libpvrdma-base.la -lcunit
+tests_unit_test_vm_pace_SOURCES = tests/unit/vm/test-vm-pace.c
+endif
+
 # The system call filter of pvrdma-vm.
 if HAVE_CUNIT
 check_PROGRAMS += tests/unit/test-vm-confine

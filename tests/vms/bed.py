@@ -78,7 +78,7 @@ class Bed(runner.Bed):
         # The default, with a relay, on one end of the streams.
         GUEST_PORTS['c'].configure('trust=none')
 
-    def guests(self, names, doorbells='trapped', hw_version=18):
+    def guests(self, names, doorbells=None, hw_version=18):
         """Returns the running guests with the one-letter 'names'."""
         settings = (doorbells, hw_version)
         new = [self.unbooted(name, *settings, shared=True) for name in names
@@ -89,7 +89,7 @@ class Bed(runner.Bed):
             guest.wait_ready()
         return [self.running[name][0] for name in names]
 
-    def unbooted(self, name, doorbells='trapped', hw_version=18, shared=False):
+    def unbooted(self, name, doorbells=None, hw_version=18, shared=False):
         """Returns a guest with a device and without a QEMU.  Unless it is
         'shared', it is stopped after the test."""
         self.stop(name)
@@ -98,7 +98,8 @@ class Bed(runner.Bed):
         guest.port.configure(
             f'hw-version={hw_version}',
             'protocol=' + ('rocev1' if hw_version == 13 else 'rocev2'))
-        guest.start_device(f'--doorbells={doorbells}')
+        guest.start_device(*([f'--doorbells={doorbells}'] if doorbells
+                             else []))
         return guest
 
     def pairs(self, **settings):

@@ -66,12 +66,16 @@ def perftests(bed):
             perftest(server, client, verb)
 
 
+def send_with_events(server, client):
+    text = workloads.run_pair(
+        server, client, 'ib_send_lat -F -x {gid} -e -s 64 -n 500')[1]
+    want(re.search(r'^ *64 +500 ', text, re.M), text)
+
+
 @case('events', 'ib_send_lat -e, which arms before it polls')
 def events(bed):
     for server, client in bed.pairs():
-        text = workloads.run_pair(
-            server, client, 'ib_send_lat -F -x {gid} -e -s 64 -n 500')[1]
-        want(re.search(r'^ *64 +500 ', text, re.M), text)
+        send_with_events(server, client)
 
 
 class Peer:

@@ -1,14 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Tests with the kernel's users of RDMA: NVMe and NFS."""
-import collections
 import contextlib
-import re
 
 from bed import expect_path
 from machines import wait_for, workloads
 from machines.workloads import DISK
-from runner import BENCHMARK, LONG, case, want
+from runner import LONG, case, want
 
 
 @contextlib.contextmanager
@@ -99,41 +97,3 @@ def nfs(bed):
         expect_path(client.port, server.port)
         client.run('umount /mnt')
     server.run('echo 0 >/proc/fs/nfsd/threads; kill $(pidof rpc.mountd)')
-
-
-def count_interrupts(guest):
-    return sum(int(line.split()[1]) for line in
-               guest.run('grep pvrdma /proc/interrupts').splitlines())
-
-
-@case('counts', 'traps and interrupts per NVMe read of 4 KiB', BENCHMARK)
-def counts(bed):
-    n_reads = 1000
-    target, guest = bed.guests('ab')
-    sides = {'initiator': guest, 'target': target}
-
-    def trace(enable):
-        for each in sides.values():
-            answer = each.qmp('trace-event-set-state', name='vfio_region_*',
-                              enable=enable)
-            want('return' in answer, answer)
-
-    with disk(target, guest):
-        before = {each: (len(each.log('qemu')), count_interrupts(each))
-                  for each in sides.values()}
-        trace(True)
-        guest.run(f'dd if={DISK} of=/dev/null bs=4k count={n_reads} '
-                  'iflag=direct')
-        trace(False)
-        for side, each in sides.items():
-            offset, n_interrupts = before[each]
-            n_interrupts = count_interrupts(each) - n_interrupts
-            traps = collections.Counter(re.findall(
-                r'vfio_region_(?:read|write) .*?(region\d\+0x\w+)',
-                each.log('qemu')[offset:]))
-            want(traps and n_interrupts, f'{side}: nothing was counted')
-            bed.notes.append(
-                f'{side}: {sum(traps.values()) / n_reads:.2f} traps ('
-                + ', '.join(f'{place} {n / n_reads:.2f}'
-                            for place, n in sorted(traps.items()))
-                + f'), {n_interrupts / n_reads:.2f} interrupts')

@@ -125,7 +125,7 @@ static char *
 clean_port_option(const char *key, const char *value)
 {
     static const char *const words[] = { "ids", "protocol", "trust", "hca",
-                                         NULL };
+                                         "doorbells", NULL };
     unsigned int version;
     struct eth_addr mac;
     uint64_t n;

@@ -4,10 +4,11 @@
 import shlex
 import socket
 import subprocess
+import time
 from pathlib import Path
-from typing import Optional, Sequence
+from typing import ContextManager, Optional, Sequence
 
-from . import TIMEOUT_S, Failure, spawn, wait_for
+from . import TIMEOUT_S, Failure, spawn, usage, wait_for
 from .image import Image
 from .lan import Lan
 from .shell import Shell
@@ -94,10 +95,21 @@ class Guest(Shell):
                 raise Failure(f'pvrdma-vm of {self.name} ended with status '
                               f'{device.returncode}\n{self.last_words()}')
 
+    def device_use(self) -> ContextManager[usage.Usage]:
+        assert self.device
+        return usage.measure(self.device.pid)
+
+    def idle_device_use(self) -> usage.Usage:
+        """Lets the device's pauses grow to their limit first."""
+        time.sleep(2)
+        with self.device_use() as idle:
+            time.sleep(3)
+        return idle
+
     def gid_index(self) -> int:
         """Returns the index of the GID of the guest's IPv4 address."""
         gid = 'ffff:' + socket.inet_aton(self.port.ip).hex(':', 2)
-        command = ('cd /sys/class/infiniband/*/ports/1/gids && '
+        command = ('cd /sys/class/infiniband/vmw*/ports/1/gids && '
                    f'grep -ls {gid} 0 1 2 3')
         return int(wait_for(f'the GID of {self.port.ip} in {self.name}',
                             lambda: self.attempt(command)[1])[0])

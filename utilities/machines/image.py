@@ -21,7 +21,8 @@ QEMU_SUITES = ('trixie', 'trixie-backports')
 DRIVER = 'drivers/infiniband/hw/vmw_pvrdma'
 LIBRARIES = 'usr/lib/x86_64-linux-gnu'
 MODULES = '''vmxnet3 virtio_pci virtio_net ib_uverbs rdma_ucm nvme_rdma
-    nvmet_rdma brd rpcrdma nfsd nfsv4 crc32c_generic'''.split()
+    nvmet_rdma brd rpcrdma nfsd nfsv4 crc32c_generic nvme_tcp nvmet_tcp
+    rdma_rxe crc32_generic'''.split()
 HOST_MODULES = '''virtio_pci virtio_net virtio_console 9p 9pnet_virtio overlay
     crc32_generic crc32c_generic rdma_rxe ib_uverbs rdma_ucm veth macvlan
     8021q openvswitch tun dummy esp4 xfrm_user gcm ctr ghash_generic seqiv
@@ -232,13 +233,15 @@ def host_files() -> list[Path]:
     """Returns the files of this machine that a guest has, too."""
     files = [Path(find_tool(name, package))
              for package, names in PROGRAMS.items() for name in names.split()]
-    provider = sorted(Path('/', LIBRARIES).glob('libibverbs/libvmw_pvrdma-*'))
-    if not provider:
-        raise Unavailable('libvmw_pvrdma is missing: install the package '
-                          'ibverbs-providers')
-    return files + provider + [
-        Path('/etc/libibverbs.d/vmw_pvrdma.driver'), Path('/etc/netconfig'),
-        Path('/', LIBRARIES, 'libgcc_s.so.1')]
+    for driver in 'vmw_pvrdma', 'rxe':
+        provider = sorted(
+            Path('/', LIBRARIES).glob(f'libibverbs/lib{driver}-*'))
+        if not provider:
+            raise Unavailable(f'lib{driver} is missing: install the package '
+                              'ibverbs-providers')
+        files += [*provider, Path(f'/etc/libibverbs.d/{driver}.driver')]
+    return files + [Path('/etc/netconfig'),
+                    Path('/', LIBRARIES, 'libgcc_s.so.1')]
 
 
 def libraries_of(file: Path) -> list[Path]:

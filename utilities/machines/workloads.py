@@ -39,20 +39,26 @@ def run_pair(server: Guest, client: Guest, command: str) -> tuple[str, str]:
     return server_job.wait(), text
 
 
+def export_disk(guest: Guest, number: int, nqn: str, transport: str,
+                address: str) -> None:
+    """Offers the RAM disk of 'guest' at its NVMe port 'number'."""
+    guest.run(f'mkdir {NVMET}/subsystems/{nqn}; cd {NVMET}/subsystems/{nqn}; '
+              'echo 1 >attr_allow_any_host; mkdir namespaces/1; '
+              'echo -n /dev/ram0 >namespaces/1/device_path; '
+              'echo 1 >namespaces/1/enable')
+    guest.run(f'mkdir {NVMET}/ports/{number}; cd {NVMET}/ports/{number}; '
+              f'echo ipv4 >addr_adrfam; echo {transport} >addr_trtype; '
+              f'echo {address} >addr_traddr; echo 4420 >addr_trsvcid; '
+              f'ln -s {NVMET}/subsystems/{nqn} subsystems/')
+
+
 def serve_disk(guest: Guest) -> None:
     """Makes 'guest' an NVMe over RDMA target with a RAM disk."""
     if guest.succeeds(f'test -e {NVMET}/ports/1'):
         return
     guest.run(f'modprobe brd rd_nr=1 rd_size={DISK_MIB * 1024}; '
               'modprobe nvmet_rdma; mount -t configfs none /sys/kernel/config')
-    guest.run(f'mkdir {NVMET}/subsystems/{NQN}; cd {NVMET}/subsystems/{NQN}; '
-              'echo 1 >attr_allow_any_host; mkdir namespaces/1; '
-              'echo -n /dev/ram0 >namespaces/1/device_path; '
-              'echo 1 >namespaces/1/enable')
-    guest.run(f'mkdir {NVMET}/ports/1; cd {NVMET}/ports/1; '
-              'echo ipv4 >addr_adrfam; echo rdma >addr_trtype; '
-              f'echo {guest.port.ip} >addr_traddr; echo 4420 >addr_trsvcid; '
-              f'ln -s {NVMET}/subsystems/{NQN} subsystems/')
+    export_disk(guest, 1, NQN, 'rdma', guest.port.ip)
 
 
 def connect_disk(guest: Guest, target: Guest) -> None:

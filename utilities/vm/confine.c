@@ -51,7 +51,7 @@ static const char *const plain_calls[] = {
     "epoll_wait", "futex", "futex_time64", "gettimeofday", "nanosleep", "poll",
     "ppoll", "ppoll_time64", "restart_syscall", "sched_yield", "time",
 
-    /* Memory.  The UAR pages of polled doorbells are a memfd. */
+    /* Memory.  The UAR pages that QEMU maps are a memfd. */
     "brk", "ftruncate", "ftruncate64", "madvise", "membarrier", "memfd_create",
     "mremap", "munmap",
 
@@ -120,6 +120,7 @@ static const struct rule rules[] = {
     { "ioctl", 1, UINT32_MAX, FIONREAD },
     { "ioctl", 1, UINT32_MAX, SIOCOUTQ },
     { "prctl", 0, UINT32_MAX, PR_GET_NAME },
+    { "prctl", 0, UINT32_MAX, PR_SET_TIMERSLACK },
 };
 
 /* Not F_SETOWN, which would direct signals at other processes. */

@@ -166,6 +166,7 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
     port_msg_init(&reply.hdr, PORT_MSG_HELLO, sizeof reply, hdr->xid);
     if (hdr->flags & PORT_HELLO_VM) {
         vm_session_begin(s);
+        s->vm->takes_settings = (hdr->flags & PORT_HELLO_SETTINGS) != 0;
         reply.hdr.flags = PORT_HELLO_VM;
     }
     if (port_check_vm(s->port)) {
@@ -194,6 +195,7 @@ handle_attrs(struct session *s, const struct port_msg_hdr *hdr,
     port_get_attrs(s->port, &reply);
     native_offer(s);
     direct_tell_session(s);
+    vm_session_tell_settings(s);
     session_send(s, &reply, sizeof reply, NULL, 0);
 }
 

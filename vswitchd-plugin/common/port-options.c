@@ -239,6 +239,20 @@ parse_socket_owner(const struct port_option *option OVS_UNUSED,
     return NULL;
 }
 
+static char *
+parse_doorbells(const struct port_option *option OVS_UNUSED, const char *value,
+                struct port_options *o)
+{
+    return nullable_xstrdup(doorbells_parse_mode(value, &o->doorbells));
+}
+
+static char *
+parse_max_pause(const struct port_option *option OVS_UNUSED, const char *value,
+                struct port_options *o)
+{
+    return nullable_xstrdup(doorbells_parse_pause(value, &o->max_pause_us));
+}
+
 #define NUMBER(NAME, MEMBER, MIN, MAX)                                  \
     { NAME, parse_number, offsetof(struct port_options, MEMBER),        \
       sizeof(((struct port_options *) 0)->MEMBER) == 8, MIN, MAX }
@@ -263,6 +277,8 @@ static const struct port_option port_option_table[] = {
     NUMBER("max-channels", max_channels, 1, 65535),
     NUMBER("calls-per-second", calls_per_second, 1, 4000000),
     { .name = "native-listen", .parse = parse_native_listen },
+    { .name = "doorbells", .parse = parse_doorbells },
+    { .name = "max-pause", .parse = parse_max_pause },
 };
 
 static const struct port_option *

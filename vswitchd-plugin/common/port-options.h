@@ -27,6 +27,7 @@
 #include <stdint.h>
 
 #include "openvswitch/types.h"
+#include "wire/doorbells.h"
 
 struct smap;
 
@@ -56,6 +57,10 @@ struct port_options {
     /* The rdma_cm port numbers at which a VM hears native endpoints. */
     uint16_t native_listen[PORT_OPTIONS_MAX_LISTEN];    /* Then zeros. */
     size_t n_native_listen;
+
+    /* For a VM's device; 0: not given. */
+    enum doorbells doorbells;
+    uint32_t max_pause_us;
 
     /* Trust. */
     bool trust_host;            /* May hold a socket of the host's network. */

@@ -5,8 +5,10 @@
 noinst_LTLIBRARIES += libpvrdma-vm.la
 libpvrdma_vm_la_CPPFLAGS = $(PV_CPPFLAGS)
 libpvrdma_vm_la_CFLAGS = $(AM_CFLAGS)
+libpvrdma_vm_la_LIBADD = -lurcu-qsbr
 libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/abi.h \
+	lib/frontend/vm/batch.h \
 	lib/frontend/vm/cm-mad.c \
 	lib/frontend/vm/cm-mad.h \
 	lib/frontend/vm/cm-proxy.c \
@@ -18,8 +20,13 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/interrupt.c \
 	lib/frontend/vm/nic.c \
 	lib/frontend/vm/nic.h \
+	lib/frontend/vm/pace.c \
+	lib/frontend/vm/pace.h \
 	lib/frontend/vm/pci.c \
+	lib/frontend/vm/poller-cqs.c \
+	lib/frontend/vm/poller-queues.c \
 	lib/frontend/vm/poller.c \
+	lib/frontend/vm/poller.h \
 	lib/frontend/vm/ram-sharing.c \
 	lib/frontend/vm/ram-sharing.h \
 	lib/frontend/vm/ring-order.h \

@@ -29,6 +29,7 @@
 
 #define GSI_DUE_AGAIN 1U
 #define GSI_DUE_NEW_AGENT 2U
+#define GSI_DUE_DOORBELL 4U
 
 struct gsi_message {
     struct list node;           /* In the inbox. */
@@ -123,6 +124,14 @@ gsi_doorbell(struct vm_qp *qp)
     }
 }
 
+/* Has the main loop call gsi_doorbell().  Any thread may call. */
+void
+gsi_ring(struct vm_device *dev)
+{
+    atomic_fetch_or(&dev->gsi.due, GSI_DUE_DOORBELL);
+    vm_device_wake(dev);
+}
+
 /* Changes the attributes of QP 1.  The guest's kernel checks its own
  * transitions.  Returns 0 or EINVAL. */
 int
@@ -136,6 +145,7 @@ gsi_modify(struct vm_qp *qp, const struct abi_qp_attr *guest, uint32_t mask)
     }
     if (mask & QP_STATE) {
         qp->attr.state = guest->state;
+        atomic_store(&qp->up.dev->gsi.flushing, guest->state == QPS_ERR);
     }
     qp->attr.port = 1;
     gsi_doorbell(qp);
@@ -266,7 +276,11 @@ gsi_run(struct vm_device *dev)
         free(m);
     }
     unsigned int due = atomic_exchange(&gsi->due, 0);
-    if (due) {
+    struct vm_qp *qp = vm_table_get(&dev->qps, VM_GSI);
+    if (due & GSI_DUE_DOORBELL && qp) {
+        gsi_doorbell(qp);
+    }
+    if (due & ~GSI_DUE_DOORBELL) {
         atomic_store(&gsi->wants_again,
                      cm_proxy_again(gsi->proxy, due & GSI_DUE_NEW_AGENT));
     }

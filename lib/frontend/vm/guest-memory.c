@@ -15,6 +15,7 @@
 
 #include "base/list.h"
 #include "frontend/vm/abi.h"
+#include "frontend/vm/poller.h"
 #include "frontend/vm/vfio-user-msg.h"
 #include "verbs/device.h"
 
@@ -211,6 +212,7 @@ publish(struct guest_memory *memory, struct device *device, uint64_t gone_addr,
 
     /* Release: pairs with the load in bus_piece_at(). */
     atomic_store_explicit(&memory->bus.map, map, memory_order_release);
+    poller_synchronize(memory->poller);
     device_quiesce(device);
     if (old != memory->empty) {
         free((void *) old);

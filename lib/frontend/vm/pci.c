@@ -178,6 +178,7 @@ write_register(struct vm_device *dev, uint64_t offset, uint32_t value)
         break;
     case ABI_REG_REQUEST:
         dev->error = command_execute(dev);
+        poller_wake(&dev->poller);
         break;
     case ABI_REG_IMR:
         interrupt_set_mask(&dev->interrupts, value);

@@ -2,252 +2,360 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* Polled doorbells.
- *
- * QEMU maps the UAR pages of the guest's programs to plain memory, so their
- * doorbells cause no exit.  A thread watches their rings instead, and serves
- * the transport as a polling process does.  The kernel's page stays trapped.
- *
- * Arming and polling a CQ write the same word of the page, so the thread
- * misses most arms.  It therefore follows every completion with a
- * notification, and moderates them.  A CQ is notified
- *
- *   - at once, if the thread has seen it armed;
- *   - when the guest has left its completions untouched for a tick;
- *   - or when no completion has come for QUIET_TICKS.
- *
- * A program that keeps taking its completions thus causes no interrupt, and
- * one that sleeps is woken within two ticks. */
+/* The poller's thread, its rounds and its objects. */
 
 #include <errno.h>
 #include <fcntl.h>
-#include <sched.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <unistd.h>
+#include <urcu/urcu-qsbr.h>
 
 #include "base/clock.h"
+#include "frontend/vm/pace.h"
 #include "frontend/vm/vm-private.h"
 #include "hca/memory/shadow-pinner.h"
-#include "progress/cq-poll.h"
-#include "verbs/cq.h"
-#include "verbs/qp.h"
-#include "verbs/srq.h"
 
-#define TICK_NS (50 * CLOCK_NS_PER_US)
-#define QUIET_TICKS 20
+/* Between two looks at the busy CQs. */
+#define TICK_NS PACE_MIN_PAUSE_NS
 
-/* After this long without work the thread naps for a tick between its rounds,
- * and leaves the transport to the core's progress thread. */
-#define IDLE_NS (10 * CLOCK_NS_PER_MS)
-
-/* Rounds between two readings of the clock. */
+/* Rounds between two readings of the clock, while the thread spins. */
 #define ROUNDS_PER_LOOK 16
+
+/* The longest pause while the only QP is QP 1.  A connection begins with
+ * commands, and those end the silence. */
+#define UNCONNECTED_PAUSE_NS (100 * CLOCK_NS_PER_MS)
+
+/* The default, 50 us, would double the shortest pause. */
+#define TIMER_SLACK_NS 1000
 
 #define UAR_SIZE ((size_t) VM_N_UARS * ABI_PAGE_SIZE)
 
-#define FOR_EACH_OBJECT(NODE, LIST) \
-    for (struct list *(NODE) = (LIST)->next; (NODE) != (LIST); \
-         (NODE) = (NODE)->next)
+/* Grace periods.  ThreadSanitizer does not see the order that liburcu gives,
+ * so this word repeats it. */
+#ifdef __SANITIZE_THREAD__
+static _Atomic uint32_t rcu_order;
+#define SHOW_RCU_ORDER() atomic_fetch_add(&rcu_order, 1)
+#else
+#define SHOW_RCU_ORDER() ((void) 0)
+#endif
 
-static void *
-object_of(struct list *node)
+/* Returns when the poller has nothing any more that was out of its reach
+ * before the call. */
+void
+poller_synchronize(const struct vm_poller *poller)
 {
-    return LIST_ELEMENT(node, struct vm_object, poll_node);
+    if (poller->started) {
+        urcu_qsbr_synchronize_rcu();
+        SHOW_RCU_ORDER();
+    }
 }
 
-/* Rings the doorbells that the state of the rings of 'qp' implies.  Returns
- * true if the core took a send. */
-static bool
-poll_qp(struct vm_qp *qp)
-{
-    uint8_t state = atomic_load_explicit(&qp->core->state,
-                                         memory_order_relaxed);
-    uint32_t index = vm_ring_index(&qp->sq);
-
-    if (atomic_load_explicit(&qp->broken, memory_order_relaxed)) {
-        return false;
-    }
-    /* QEMU may unmap a ring for a moment, which must not fail an idle QP. */
-    const struct abi_indices *indices = vm_ring_indices(&qp->sq);
-    if (state >= QPS_RTS && indices
-        && vm_ring_count_at(&qp->sq, indices, true)) {
-        qp_doorbell(qp->core);
-    }
-    if (rq_is_awaited(qp->core) && vm_ring_count(&qp->rq, true) > 0) {
-        rq_posted(qp->core);
-    }
-    return vm_ring_index(&qp->sq) != index;
-}
+/* Objects. */
 
 static void
-notify(struct vm_cq *cq, uint32_t n_pushed)
+count_user(struct vm_poller *poller, uint32_t page, int n)
 {
-    cq->n_notified = n_pushed;
-    cq->armed = false;
-    interrupt_notify_cq(cq->up.dev, cq->up.handle);
-}
+    uint64_t bit = UINT64_C(1) << page % 64;
+    uint32_t word_bit = 1U << page / 64;
 
-/* Takes an arm that stands in the UAR page of the owner of 'cq'. */
-static void
-look_for_arm(struct vm_cq *cq)
-{
-    uint32_t *word = cq->up.dev->poller.uar
-                     + (cq->up.context * ABI_PAGE_SIZE + ABI_UAR_CQ) / 4;
-    uint32_t guest_value = __atomic_load_n(word, __ATOMIC_RELAXED);
-
-    if (guest_value & (ABI_UAR_CQ_ARM | ABI_UAR_CQ_ARM_SOLICITED)
-        && (guest_value & ABI_UAR_HANDLE_MASK) == cq->up.handle) {
-        __atomic_store_n(word, 0, __ATOMIC_RELAXED);
-        cq->armed = true;
+    poller->n_users[page] += n;
+    if (poller->n_users[page]) {
+        atomic_fetch_or(&poller->used_pages[page / 64], bit);
+        atomic_fetch_or(&poller->used_words, word_bit);
+    } else if (!(atomic_fetch_and(&poller->used_pages[page / 64], ~bit)
+                 & ~bit)) {
+        atomic_fetch_and(&poller->used_words, ~word_bit);
     }
 }
 
-/* Applies the rules at the top of this file, once in a tick.  Returns true if
- * there were completions. */
+/* Watches 'object' from now on, if its page is mapped.  Returns 0 or
+ * ENOMEM. */
+int
+poller_add(struct vm_object *object, enum poller_kind kind)
+{
+    struct vm_poller *poller = &object->dev->poller;
+    struct poller_node *node = &object->watch;
+
+    if (node->key || object->context >= poller->n_pages) {
+        return 0;
+    }
+    node->key = kind + object->handle;
+    if (id_table_add_at(&poller->objects, node->key, object)) {
+        node->key = 0;
+        return ENOMEM;
+    }
+    if (kind != POLLER_CQ) {
+        struct vm_object *first = atomic_load(&poller->queues);
+
+        if (first) {
+            first->watch.link = &node->next;
+        }
+        node->link = &poller->queues;
+        atomic_store(&node->next, first);
+        atomic_store(&poller->queues, object);
+        atomic_fetch_add(&poller->n_queues, 1);
+    }
+    count_user(poller, object->context, 1);
+    poller_wake(poller);
+    return 0;
+}
+
+/* Returns when the poller does not use 'object' any more. */
+void
+poller_remove(struct vm_object *object)
+{
+    struct vm_poller *poller = &object->dev->poller;
+    struct poller_node *node = &object->watch;
+
+    if (!node->key) {
+        return;
+    }
+    if (node->link) {
+        struct vm_object *next = atomic_load(&node->next);
+
+        if (next) {
+            next->watch.link = node->link;
+        }
+        atomic_store(node->link, next);
+        atomic_fetch_sub(&poller->n_queues, 1);
+    }
+    id_table_remove(&poller->objects, node->key);
+    count_user(poller, object->context, -1);
+    poller_synchronize(poller);
+    node->key = 0;
+}
+
+/* Rounds. */
+
+/* Returns the doorbell at 'offset' of 'page', or 0, and clears it. */
+static inline uint32_t
+take_doorbell(uint32_t *page, unsigned int offset)
+{
+    /* Acquire: pairs with the driver's barrier before it rings. */
+    return __atomic_load_n(&page[offset / 4], __ATOMIC_RELAXED)
+           ? __atomic_exchange_n(&page[offset / 4], 0, __ATOMIC_ACQUIRE) : 0;
+}
+
+/* Leaves a poll's doorbell alone, since a program rings that all the time. */
+static inline void
+take_arm(struct vm_poller *poller, uint32_t *page, uint32_t context)
+{
+    const uint32_t arms = ABI_UAR_CQ_ARM | ABI_UAR_CQ_ARM_SOLICITED;
+
+    if (__atomic_load_n(&page[ABI_UAR_CQ / 4], __ATOMIC_RELAXED) & arms) {
+        uint32_t guest_value = take_doorbell(page, ABI_UAR_CQ);
+        struct vm_cq *cq = poller_find(poller, POLLER_CQ
+                                               + guest_value % VM_MAX_QUEUES);
+
+        if (cq && guest_value & arms && cq->up.context == context) {
+            poller_note_arm(cq);
+        }
+    }
+}
+
+/* Takes the doorbells of the page of 'context'.  Stores the key of the last
+ * queue that they name in '*keyp'.  Returns true if there was a send. */
+static inline bool
+read_page(struct vm_poller *poller, uint32_t context, uint32_t *keyp)
+{
+    uint32_t *page = poller->uar + context * (ABI_PAGE_SIZE / 4);
+    uint32_t guest_srq = take_doorbell(page, ABI_UAR_SRQ);
+    bool work = false;
+
+    if (guest_srq) {
+        *keyp = POLLER_SRQ + guest_srq % VM_MAX_QUEUES;
+        work = poller_answer(poller, *keyp);
+    }
+    uint32_t guest_qp = take_doorbell(page, ABI_UAR_QP);
+    if (guest_qp) {
+        *keyp = POLLER_QP + guest_qp % VM_MAX_QUEUES;
+        work |= poller_answer(poller, *keyp);
+    }
+    if (context) {
+        take_arm(poller, page, context);
+    }
+    return work;
+}
+
 static bool
-tick_cq(struct vm_cq *cq)
+is_sweeping(const struct vm_poller *poller)
 {
-    /* Acquire: pairs with the release in push(), vm-cq.c. */
-    uint32_t n_pushed = atomic_load_explicit(&cq->n_pushed,
-                                             memory_order_acquire);
-    bool fresh = n_pushed != cq->seen_pushed;
-    uint32_t n_taken = n_pushed - vm_ring_count(&cq->ring, false);
-    bool untouched = n_taken == cq->seen_taken && n_taken != cq->seen_pushed;
-
-    look_for_arm(cq);
-    cq->n_quiet = fresh ? 0 : cq->n_quiet + 1;
-    if (n_pushed != cq->n_notified
-        && (untouched || cq->n_quiet >= QUIET_TICKS)) {
-        notify(cq, n_pushed);
-    }
-    cq->seen_pushed = n_pushed;
-    cq->seen_taken = n_taken;
-    return fresh;
+    return poller->sweep_key || poller->sweep_due;
 }
 
-/* Looks at every ring once, and at the transport if 'serve'.  Returns true if
- * there was a send. */
+/* Looks at the doorbells once, and at the transport if 'serve'.  Returns true
+ * if there was a send. */
 bool
 poller_run_round(struct vm_poller *poller, bool serve)
 {
+    uint32_t key = 0;
     bool work = false;
 
-    FOR_EACH_OBJECT (node, &poller->qps) {
-        work = poll_qp(object_of(node)) || work;
-    }
-    FOR_EACH_OBJECT (node, &poller->srqs) {
-        struct vm_srq *srq = object_of(node);
+    for (uint32_t words = atomic_load(&poller->used_words); words;
+         words &= words - 1) {
+        uint32_t i = __builtin_ctz(words);
+        uint64_t bits = atomic_load_explicit(&poller->used_pages[i],
+                                             memory_order_relaxed);
 
-        if (atomic_load_explicit(&srq->core->rq.starved, memory_order_relaxed)
-            && vm_ring_count(&srq->ring, true) > 0) {
-            srq_posted(srq->core);
+        for (; bits; bits &= bits - 1) {
+            work |= read_page(poller, i * 64 + __builtin_ctzll(bits), &key);
         }
     }
-    FOR_EACH_OBJECT (node, &poller->cqs) {
-        struct vm_cq *cq = object_of(node);
-        struct wc unused;
-
-        if (serve) {
-            cq_poll(cq->core, 1, &unused);
-        }
-        uint32_t n_pushed = atomic_load_explicit(&cq->n_pushed,
-                                                 memory_order_acquire);
-        if (cq->armed && n_pushed != cq->n_notified) {
-            notify(cq, n_pushed);
-        }
+    if (is_sweeping(poller)) {
+        work |= poller_sweep(poller, key);
+    }
+    if (atomic_load_explicit(&poller->any_new_cqs, memory_order_relaxed)) {
+        poller_take_new_cqs(poller);
+    }
+    if (serve) {
+        poller_serve_cqs(poller);
     }
     return work;
 }
 
-static bool
-run_tick(struct vm_poller *poller)
+/* The thread. */
+
+/* Ends the silence, and the pause if there is one.  Any thread may call. */
+void
+poller_wake(struct vm_poller *poller)
 {
-    bool work = false;
-
-    FOR_EACH_OBJECT (node, &poller->cqs) {
-        work = tick_cq(object_of(node)) || work;
+    /* Store, then load: pairs with the reverse order in take_pause(). */
+    atomic_store(&poller->woken, true);
+    if (atomic_load(&poller->asleep)
+        && atomic_exchange(&poller->asleep, false)) {
+        sem_post(&poller->alarm);
     }
-    return work;
 }
 
-/* Lets the device's thread have the lock if it waits, or naps. */
+/* Waits until 'end_ns', if that is not 0, or for poller_wake(). */
 static void
-step_aside(struct vm_device *dev, bool nap)
+take_pause(struct vm_poller *poller, uint64_t end_ns)
 {
-    pthread_mutex_unlock(&dev->lock);
-    if (nap) {
-        nanosleep(&(struct timespec) { .tv_nsec = TICK_NS }, NULL);
+    const struct timespec end = { .tv_sec = end_ns / CLOCK_NS_PER_S,
+                                  .tv_nsec = end_ns % CLOCK_NS_PER_S };
+
+    urcu_qsbr_thread_offline();
+    atomic_store(&poller->asleep, true);
+    if (!atomic_load(&poller->woken)) {
+        if (end_ns) {
+            sem_clockwait(&poller->alarm, CLOCK_MONOTONIC, &end);
+        } else {
+            sem_wait(&poller->alarm);
+        }
     }
-    while (atomic_load(&dev->lock_wanted)) {
-        sched_yield();
+    atomic_store(&poller->asleep, false);
+    urcu_qsbr_thread_online();
+}
+
+/* Returns how long this thread has been without a processor, from some time in
+ * the past until 'now_ns'. */
+static uint64_t
+time_away(uint64_t now_ns)
+{
+    struct timespec used = { .tv_sec = 0 };
+
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+    return now_ns - (used.tv_sec * CLOCK_NS_PER_S + used.tv_nsec);
+}
+
+/* The state of the thread's loop. */
+struct shift {
+    struct pace pace;
+    bool spinning;
+    uint64_t look_ns;           /* The last reading of the clock. */
+    uint64_t tick_ns;           /* The last tick. */
+    uint64_t away_ns;           /* time_away(), last while 'spinning'. */
+};
+
+/* Does some rounds, and a tick if that is due. */
+static void
+do_work(struct vm_poller *poller, struct shift *shift)
+{
+    bool woken = atomic_load(&poller->woken)
+                 && atomic_exchange(&poller->woken, false);
+    bool work = false;
+
+    for (int i = shift->spinning ? ROUNDS_PER_LOOK : 1; i > 0; i--) {
+        work |= poller_run_round(poller, shift->spinning);
     }
-    pthread_mutex_lock(&dev->lock);
+    uint64_t now_ns = clock_now_ns();
+    if (shift->spinning && now_ns - shift->look_ns >= PACE_STALL_NS) {
+        uint64_t away_ns = time_away(now_ns);
+
+        if ((int64_t) (away_ns - shift->away_ns) > 0) {
+            pace_note_loss(&shift->pace, now_ns, away_ns - shift->away_ns);
+        }
+        shift->away_ns = away_ns;
+    }
+    shift->look_ns = now_ns;
+    if (now_ns - shift->tick_ns >= TICK_NS) {
+        shift->tick_ns = now_ns;
+        work |= poller_tick_cqs(poller, now_ns);
+    }
+    if (work) {
+        pace_note_work(&shift->pace, now_ns);
+    } else if (woken) {
+        shift->pace.heard_ns = now_ns;
+    }
 }
 
 static void *
-poller_main(void *dev_)
+poller_main(void *poller_)
 {
-    struct vm_device *dev = dev_;
-    struct vm_poller *poller = &dev->poller;
-    uint64_t tick_ns = 0;
-    uint64_t busy_ns = 0;
-    bool idle = false;
+    struct vm_poller *poller = poller_;
+    struct shift shift = { .spinning = false };
 
     shadow_pinner_never_wait();
-    pthread_mutex_lock(&dev->lock);
-    while (!poller->stop) {
-        bool work = false;
+    prctl(PR_SET_TIMERSLACK, TIMER_SLACK_NS);
+    urcu_qsbr_register_thread();
+    while (!atomic_load(&poller->stop)) {
+        do_work(poller, &shift);
 
-        if (list_is_empty(&poller->cqs) && list_is_empty(&poller->qps)) {
-            pthread_cond_wait(&poller->cond, &dev->lock);
-            continue;
+        uint32_t n_queues = atomic_load(&poller->n_queues);
+        bool connected = n_queues > (poller_find(poller, VM_GSI) != NULL);
+        uint64_t max_ns = connected ? atomic_load(&poller->max_pause_ns)
+                                    : UNCONNECTED_PAUSE_NS;
+        uint64_t pause_ns = pace_pause(&shift.pace, shift.look_ns, max_ns);
+        if (shift.spinning && pause_ns) {
+            poller_leave_cqs(poller);
+        } else if (!shift.spinning && !pause_ns) {
+            shift.away_ns = time_away(shift.look_ns);
         }
-        for (int i = idle ? 1 : ROUNDS_PER_LOOK; i > 0; i--) {
-            work = poller_run_round(poller, !idle) || work;
-        }
-        uint64_t now_ns = clock_now_ns();
-        if (now_ns - tick_ns >= TICK_NS) {
-            tick_ns = now_ns;
-            work = run_tick(poller) || work;
-        }
-        busy_ns = work ? now_ns : busy_ns;
-        idle = now_ns - busy_ns >= IDLE_NS;
-        if (idle || atomic_load_explicit(&dev->lock_wanted,
-                                         memory_order_relaxed)) {
-            step_aside(dev, idle);
+        shift.spinning = !pause_ns;
+
+        SHOW_RCU_ORDER();
+        if (shift.spinning || is_sweeping(poller)) {
+            urcu_qsbr_quiescent_state();
+        } else {
+            take_pause(poller, n_queues || poller->n_busy_cqs
+                               ? shift.look_ns + pause_ns : 0);
         }
     }
-    pthread_mutex_unlock(&dev->lock);
+    urcu_qsbr_unregister_thread();
     return NULL;
 }
 
-/* Puts 'object' on 'list', one of the poller's, if the poller serves it. */
 void
-poller_add(struct list *list, struct vm_object *object)
+poller_init(struct vm_poller *poller)
 {
-    if (poller_has(object)) {
-        list_push_back(list, &object->poll_node);
-        pthread_cond_signal(&object->dev->poller.cond);
-    }
+    id_table_init(&poller->objects);
+    sem_init(&poller->alarm, 0, 0);
 }
 
-/* With polled doorbells, makes the UAR pages for QEMU to map and starts the
- * thread.  Returns 0 or a positive errno; poller_uninit() follows in either
- * case. */
+/* Makes the UAR pages that QEMU is to map in 'mode', if any, and starts the
+ * thread.  Returns 0 or a positive errno. */
 int
-poller_init(struct vm_device *dev)
+poller_start(struct vm_device *dev, enum doorbells mode)
 {
     struct vfu_region *region = &dev->server.regions[ABI_BAR_UAR];
     struct vm_poller *poller = &dev->poller;
 
-    pthread_cond_init(&poller->cond, NULL);
-    list_init(&poller->qps);
-    list_init(&poller->cqs);
-    list_init(&poller->srqs);
-    if (!dev->config.polled) {
+    if (mode == DOORBELLS_TRAPPED) {
         return 0;
     }
-    region->map_from = ABI_PAGE_SIZE;
+    poller->n_pages = mode == DOORBELLS_POLLED ? VM_N_UARS : 1;
+    region->map_size = (uint64_t) poller->n_pages * ABI_PAGE_SIZE;
     region->fd = memfd_create("pvrdma-uar", MFD_CLOEXEC | MFD_ALLOW_SEALING);
     if (region->fd < 0 || ftruncate(region->fd, UAR_SIZE)
         || fcntl(region->fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW)) {
@@ -260,31 +368,36 @@ poller_init(struct vm_device *dev)
     }
     poller->uar = uar;
 
-    int error = pthread_create(&poller->thread, NULL, poller_main, dev);
+    int error = pthread_create(&poller->thread, NULL, poller_main, poller);
     poller->started = !error;
     return error;
 }
 
-/* Ends the thread.  The guest has no objects any more, and the lock is not
- * held. */
+/* Ends the thread, if it runs. */
+void
+poller_stop(struct vm_poller *poller)
+{
+    if (poller->started) {
+        atomic_store(&poller->stop, true);
+        poller_wake(poller);
+        pthread_join(poller->thread, NULL);
+        poller->started = false;
+    }
+}
+
+/* The thread has ended, and the core is closed. */
 void
 poller_uninit(struct vm_device *dev)
 {
     struct vm_poller *poller = &dev->poller;
     int fd = dev->server.regions[ABI_BAR_UAR].fd;
 
-    if (poller->started) {
-        pthread_mutex_lock(&dev->lock);
-        poller->stop = true;
-        pthread_cond_signal(&poller->cond);
-        pthread_mutex_unlock(&dev->lock);
-        pthread_join(poller->thread, NULL);
-    }
     if (poller->uar) {
         munmap(poller->uar, UAR_SIZE);
     }
     if (fd >= 0) {
         close(fd);
     }
-    pthread_cond_destroy(&poller->cond);
+    sem_destroy(&poller->alarm);
+    id_table_uninit(&poller->objects);
 }

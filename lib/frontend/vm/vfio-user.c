@@ -129,7 +129,7 @@ handle_get_region_info(struct vfu_server *server, struct call *call)
         .nr_areas = 1,
     };
     const struct vfio_region_sparse_mmap_area area = {
-        .offset = region->map_from, .size = region->size - region->map_from,
+        .offset = 0, .size = region->map_size,
     };
     info.argsz += sizeof sparse + sizeof area;
     info.flags |= VFIO_REGION_INFO_FLAG_MMAP;

@@ -35,7 +35,7 @@
 struct vfu_region {
     uint64_t size;              /* Bytes; 0: the function has none. */
     int fd;                     /* File that the client may map, or -1. */
-    uint64_t map_from;          /* With 'fd': the bytes before are trapped. */
+    uint64_t map_size;          /* With 'fd': the bytes after are trapped. */
 };
 
 /* Those that can fail return 0 or a positive errno. */

@@ -56,11 +56,9 @@ push(struct cq *core, const struct wc *wc, bool solicited)
     } else if (cq->n_unsolicited < cq->ring.n_entries) {
         cq->n_unsolicited++;
     }
-    /* Release: the poller that reads the count finds the entry. */
-    atomic_store_explicit(
-        &cq->n_pushed,
-        atomic_load_explicit(&cq->n_pushed, memory_order_relaxed) + 1,
-        memory_order_release);
+    if (poller_has(&cq->up)) {
+        poller_note_push(cq, wc);
+    }
     return true;
 }
 
@@ -135,7 +133,10 @@ vm_cq_finish(struct vm_object *object, void *core, int error)
         return error;
     }
     cq->core = core;
-    poller_add(&dev->poller.cqs, object);
+    if (poller_add(object, POLLER_CQ)) {
+        vm_cq_destroy(object);
+        return ENOMEM;
+    }
     dev->request.response.create_cq.handle = object->handle;
     dev->request.response.create_cq.n_entries = cq->ring.n_entries;
     return 0;
@@ -148,6 +149,9 @@ vm_cq_destroy(struct vm_object *object)
 
     if (cq_is_used(core)) {
         vm_object_reclaim(object);
+    }
+    if (!cq_is_used(core)) {
+        poller_remove(object);
     }
     int error = cq_destroy(core);
     if (!error) {
@@ -166,7 +170,9 @@ vm_cq_doorbell(struct vm_cq *cq, uint32_t bits)
         return;                 /* Its creation waits for the agent. */
     }
     if (poller_has(&cq->up)) {
-        cq->armed = cq->armed || arm;
+        if (arm) {
+            poller_note_arm(cq);
+        }
     } else if (arm) {
         cq_arm(cq->core, !(bits & ABI_UAR_CQ_ARM));
     } else if (bits & ABI_UAR_CQ_POLL && cq->up.context) {

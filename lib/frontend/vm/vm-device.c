@@ -114,6 +114,18 @@ handle_hca_problem(void *dev_, const char *text)
 }
 
 static void
+handle_settings(void *dev_, uint32_t doorbells, uint32_t max_pause_us)
+{
+    struct vm_device *dev = dev_;
+    uint32_t us = dev->config.max_pause_us ? dev->config.max_pause_us
+                  : max_pause_us ? max_pause_us : DOORBELLS_DEFAULT_PAUSE_US;
+
+    atomic_store(&dev->port_doorbells,
+                 doorbells <= DOORBELLS_POLLED ? doorbells : DOORBELLS_UNSET);
+    atomic_store(&dev->poller.max_pause_ns, us * CLOCK_NS_PER_US);
+}
+
+static void
 handle_miss(const struct bus *bus, uint64_t addr)
 {
     struct vm_device *dev = LIST_ELEMENT(bus, struct vm_device, memory.bus);
@@ -130,6 +142,7 @@ static const struct device_ops core_ops = {
     .cm_again = gsi_handle_again,
     .neighbour = handle_neighbour,
     .hca_problem = handle_hca_problem,
+    .settings = handle_settings,
     .vm = true,
 };
 
@@ -204,19 +217,20 @@ vm_device_open(const struct vm_config *config, struct vm_device **devp)
     }
     dev->config = *config;
     dev->memory.bus.missed = handle_miss;
-    pthread_mutex_init(&dev->lock, NULL);
+    dev->memory.poller = &dev->poller;
     pthread_mutex_init(&dev->misc_lock, NULL);
     id_table_init(&dev->qps_by_qpn);
     interrupt_init(&dev->interrupts);
     pci_init(dev);
+    poller_init(&dev->poller);
+    handle_settings(dev, DOORBELLS_UNSET, 0);
 
     /* Each of these is undone by vm_device_close(), whatever its result. */
     dev->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     int error = dev->wake_fd < 0 ? errno : guest_memory_init(&dev->memory);
     int gsi_error = gsi_init(dev);
-    int poller_error = poller_init(dev);
 
-    error = error ? error : gsi_error ? gsi_error : poller_error;
+    error = error ? error : gsi_error;
     if (!error) {
         error = attach(dev);
     }
@@ -235,8 +249,9 @@ vm_device_close(struct vm_device *dev)
     if (!dev) {
         return;
     }
-    poller_uninit(dev);
+    poller_stop(&dev->poller);
     device_close(dev->core);
+    poller_uninit(dev);
     gsi_uninit(dev);
     interrupt_uninit(&dev->interrupts);
     guest_memory_uninit(&dev->memory);
@@ -250,7 +265,6 @@ vm_device_close(struct vm_device *dev)
         close(dev->wake_fd);
     }
     pthread_mutex_destroy(&dev->misc_lock);
-    pthread_mutex_destroy(&dev->lock);
     free(dev);
 }
 
@@ -428,13 +442,21 @@ run_woken(struct vm_device *dev)
     return 0;
 }
 
-/* Takes the lock ahead of the poller. */
-static void
-lock(struct vm_device *dev)
+/* Fixes the mode of the doorbells, which QEMU asks for once.  Returns 0 or a
+ * positive errno, which it has logged. */
+static int
+start_doorbells(struct vm_device *dev)
 {
-    atomic_store(&dev->lock_wanted, true);
-    pthread_mutex_lock(&dev->lock);
-    atomic_store(&dev->lock_wanted, false);
+    enum doorbells mode = dev->config.doorbells
+                          ? dev->config.doorbells
+                          : atomic_load(&dev->port_doorbells);
+    int error = poller_start(dev, mode ? mode : DOORBELLS_TRAPPED);
+
+    if (error) {
+        vm_device_log(dev, "cannot watch doorbells: %s; give "
+                      "--doorbells=trapped", strerror(error));
+    }
+    return error;
 }
 
 /* Serves the vfio-user client on the connected socket 'fd', which it closes,
@@ -458,7 +480,7 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
         [NIC] = { -1, POLLIN },
     };
     int timeout_ms = -1;
-    int error = 0;
+    int error = start_doorbells(dev);
 
     vfu_init(&dev->server, fd);
     while (!error) {
@@ -472,24 +494,20 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
             run_listener(dev, sources);
             run_nic_listener(dev, sources);
         }
-        lock(dev);
         error = sources[STOP].revents ? ECANCELED
                 : sources[WAKE].revents ? run_woken(dev) : 0;
         if (!error && sources[CLIENT].revents) {
             error = vfu_run(&dev->server);
         }
         timeout_ms = interrupt_run(&dev->interrupts) ? DEFERRED_MS : -1;
-        pthread_mutex_unlock(&dev->lock);
     }
 
-    lock(dev);
     if (error == ECANCELED) {
         vfu_finish(&dev->server);
     }
     vm_device_reset(dev);
     guest_memory_unmap(&dev->memory, dev->core, 0, UINT64_MAX);
     atomic_store(&dev->memory.shrunk, false);
-    pthread_mutex_unlock(&dev->lock);
     set_nic(dev, &sources[NIC], -1);
     set_refused(&sources[REFUSED], -1);
     vfu_uninit(&dev->server);

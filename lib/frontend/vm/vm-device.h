@@ -26,15 +26,19 @@
  * Trust: the guest and QEMU are not trusted. */
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "frontend/vm/ram-sharing.h"
+#include "wire/doorbells.h"
 
 struct vm_device;
 
 struct vm_config {
     const char *port_dir;       /* Directory of the port's socket. */
-    bool polled;                /* Poll the rings instead of trapping the
-                                 * doorbells of the guest's programs. */
+
+    /* Each of these that is 0 is the port's option, or else the default. */
+    enum doorbells doorbells;
+    uint32_t max_pause_us;
 
     /* For a process that cannot call ram_sharing_look_up() itself, or NULL. */
     ram_sharing_func *look_up_sharing;

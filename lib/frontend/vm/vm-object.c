@@ -26,7 +26,6 @@ vm_object_create(struct vm_device *dev, struct vm_table *table, size_t size,
     if (object) {
         object->dev = dev;
         object->handle = handle;
-        list_init(&object->poll_node);
         vm_table_set(table, handle, object);
     }
     return object;
@@ -37,7 +36,6 @@ void
 vm_object_destroy(struct vm_object *object, struct vm_table *table)
 {
     vm_table_set(table, object->handle, NULL);
-    list_remove(&object->poll_node);
     object->dev->n_bytes -= object->n_bytes;
     free(object->pages);
     free(object);

@@ -16,12 +16,13 @@
  *     vm-wqe.c       work requests, from the guest's form to the core's
  *     gsi.c          QP 1
  *     interrupt.c    event rings and interrupts
- *     poller.c       polled doorbells
+ *     poller.h       doorbells in mapped pages
  *
- * Thread-safety: the device's thread and the poller take turns under 'lock',
- * and only they create, find or destroy objects.  The core's progress thread
+ * Thread-safety: only the device's thread creates, finds or destroys objects,
+ * and all is its own that does not say otherwise.  The core's progress thread
  * reaches an object through its callbacks, with a lane or the core's mutex
- * held.  Order of locks: 'lock', the core's, the interrupts' lock.
+ * held.  For the poller see poller.h.  The core's locks come before the
+ * interrupts' lock.
  *
  * Trust: a command is copied once, and the copy is checked.  The guest's
  * kernel sends commands; its programs write their own rings and UAR pages, and
@@ -36,6 +37,7 @@
 #include "base/list.h"
 #include "frontend/vm/abi.h"
 #include "frontend/vm/guest-memory.h"
+#include "frontend/vm/poller.h"
 #include "frontend/vm/vfio-user.h"
 #include "frontend/vm/vm-device.h"
 #include "frontend/vm/vm-ring.h"
@@ -43,8 +45,6 @@
 #include "verbs/control.h"
 #include "verbs/device.h"
 
-#define VM_N_UARS 512           /* UAR pages; page 0 is the kernel's. */
-#define VM_MAX_QUEUES 32768     /* QPs, CQs, SRQs and PDs, each. */
 #define VM_N_GIDS 32            /* Entries of the guest's GID table. */
 #define VM_NO_GID 0xff
 #define VM_PROBLEM_SIZE 256
@@ -64,7 +64,7 @@ struct vm_object {
     uint32_t context;           /* Its UAR page; 0: it is the kernel's. */
     uint64_t n_bytes;           /* Its share of the device's 'n_bytes'. */
     uint64_t *pages;            /* Of its rings, or NULL. */
-    struct list poll_node;      /* In a list of the poller, or empty. */
+    struct poller_node watch;
 };
 
 struct vm_pd {
@@ -90,14 +90,7 @@ struct vm_cq {
                                  * stops at the ring's size. */
     int n_announced;            /* Entries of 'ring' at the last event; 0 after
                                  * a completion without an event. */
-
-    /* For polled doorbells, see poller.c. */
-    _Atomic uint32_t n_pushed;  /* Completions so far, free-running. */
-    uint32_t n_notified;        /* 'n_pushed' at the last notification. */
-    uint32_t seen_pushed;       /* 'n_pushed' at the last tick. */
-    uint32_t seen_taken;        /* What the guest had taken of those. */
-    uint32_t n_quiet;           /* Ticks since the last completion. */
-    bool armed;                 /* The poller saw the guest arm it. */
+    struct poller_cq watch;     /* If it is watched. */
 };
 
 struct vm_srq {
@@ -164,19 +157,11 @@ struct vm_gsi {
     uint8_t network;            /* enum abi_network of the MAD that is being
                                  * delivered. */
     _Atomic bool wants_again;   /* The proxy has messages to repeat. */
+    _Atomic bool flushing;      /* QP 1 is in the error state. */
     _Atomic unsigned int due;   /* GSI_DUE_* of gsi.c. */
     pthread_mutex_t lock;       /* Guards the next two. */
     struct list inbox;          /* Peers' messages for the proxy. */
     size_t n_inbox;
-};
-
-struct vm_poller {
-    pthread_t thread;
-    bool started;               /* 'thread' runs. */
-    bool stop;                  /* 'thread' is to end. */
-    pthread_cond_t cond;        /* Signals 'stop', or a first QP. */
-    struct list qps, cqs, srqs; /* The programs' objects. */
-    uint32_t *uar;              /* The UAR pages that QEMU maps, or NULL. */
 };
 
 struct vm_device {
@@ -187,8 +172,7 @@ struct vm_device {
     struct abi_caps caps;
     int wake_fd;                /* An eventfd that wakes the main loop. */
 
-    pthread_mutex_t lock;       /* Guards all but what says otherwise. */
-    _Atomic bool lock_wanted;   /* The device's thread waits for it. */
+    _Atomic uint8_t port_doorbells;     /* enum doorbells: its option. */
 
     struct vfu_server server;
     struct guest_memory memory;
@@ -328,6 +312,7 @@ int gsi_init(struct vm_device *);
 void gsi_uninit(struct vm_device *);
 int gsi_modify(struct vm_qp *, const struct abi_qp_attr *, uint32_t mask);
 void gsi_doorbell(struct vm_qp *);
+void gsi_ring(struct vm_device *);
 void gsi_destroy(struct vm_qp *);
 void gsi_handle_message(void *dev, const struct port_msg_cm *);
 bool gsi_handle_again(void *dev, bool new_agent);
@@ -347,17 +332,11 @@ void interrupt_event(struct vm_device *, enum device_event, uint32_t info);
 void interrupt_notify_cq(struct vm_device *, uint32_t handle);
 bool interrupt_run(struct vm_interrupts *);
 
-/* poller.c */
-int poller_init(struct vm_device *);
-void poller_uninit(struct vm_device *);
-bool poller_run_round(struct vm_poller *, bool serve);
-void poller_add(struct list *, struct vm_object *);
-
-/* Does the poller serve 'object'? */
+/* Does the poller watch 'object'? */
 static inline bool
 poller_has(const struct vm_object *object)
 {
-    return object->context && object->dev->config.polled;
+    return object->watch.key != 0;
 }
 
 #endif /* lib/frontend/vm/vm-private.h */

@@ -110,6 +110,9 @@ vm_qp_resume_absent(struct vm_device *dev)
     for (uint32_t handle = 0; handle < dev->qps.size; handle++) {
         const struct vm_qp *qp = vm_table_get(&dev->qps, handle);
 
+        if (qp && !qp->core) {
+            gsi_ring(dev);
+        }
         if (qp && qp->core && atomic_load(&qp->core->state) >= QPS_RTS) {
             qp_doorbell(qp->core);
         }
@@ -304,9 +307,7 @@ vm_qp_finish(struct vm_object *object, void *core, int error)
         vm_object_destroy(object, &dev->qps);
         return error;
     }
-    if (qp->core) {
-        poller_add(&dev->poller.qps, object);
-    } else {
+    if (!qp->core) {
         use_parts(qp, 1);
     }
     if (dev->common_version >= ABI_VERSION_QP_HANDLE) {
@@ -327,6 +328,7 @@ vm_qp_destroy(struct vm_object *object)
     struct vm_qp *qp = (struct vm_qp *) object;
     uint32_t qpn = qp->core ? qp->core->qpn : VM_GSI;
 
+    poller_remove(object);
     if (!qp->core) {
         gsi_destroy(qp);
         use_parts(qp, -1);
@@ -399,6 +401,14 @@ vm_qp_modify(struct vm_object *object)
     uint32_t mask = command->modify_qp.mask;
     struct vm_qp *qp = (struct vm_qp *) object;
 
+    /* A QP needs no doorbell before RTR, and is watched from then on.  The
+     * command must not overtake one that the poller has yet to see. */
+    if (poller_has(object)) {
+        poller_look(object);
+    } else if (mask & QP_STATE && guest->state >= QPS_RTR
+               && poller_add(object, POLLER_QP)) {
+        return ENOMEM;
+    }
     return qp->core
            ? modify_core(qp, guest, mask)
            : vm_qp_finish_modify(object, NULL, gsi_modify(qp, guest, mask));
@@ -420,6 +430,7 @@ vm_qp_finish_modify(struct vm_object *object, void *core, int error)
     }
     if (!error && mask & QP_STATE && guest->state == QPS_RESET) {
         /* Nothing pulls in this state.  The driver zeroes the indices. */
+        poller_remove(object);
         atomic_store(&qp->sq.index, 0);
         atomic_store(&qp->rq.index, 0);
         atomic_store(&qp->broken, false);

@@ -84,7 +84,10 @@ vm_srq_create(struct vm_device *dev)
                  srq->up.pages[0] + ABI_RX_INDICES, srq->up.pages + 1, n,
                  stride);
     srq_set_source(srq->core, &source);
-    poller_add(&dev->poller.srqs, &srq->up);
+    if (poller_add(&srq->up, POLLER_SRQ)) {
+        vm_srq_destroy(&srq->up);
+        return ENOMEM;
+    }
     dev->request.response.handle = srq->up.handle;
     return 0;
 }
@@ -120,6 +123,9 @@ vm_srq_destroy(struct vm_object *object)
 
     if (atomic_load(&core->n_users)) {
         vm_object_reclaim(object);
+    }
+    if (!atomic_load(&core->n_users)) {
+        poller_remove(object);
     }
     int error = srq_destroy(core);
     if (!error) {

@@ -377,7 +377,8 @@ conf_fork(int (*run)(void *), void *aux)
     if (!pid) {
         struct conf_mode mode = *conf_mode;
 
-        mode.vm = mode.polled = false;
+        mode.vm = false;
+        mode.doorbells = DOORBELLS_UNSET;
         conf_mode = &mode;
         memset(conf_eps, 0, sizeof conf_eps);   /* Not the child's. */
         _exit(run(aux));

@@ -375,7 +375,7 @@ conf_vm_poll(struct conf_vm *vm, struct cq *cq, int n, struct wc *wc)
         take_interrupts(vm);    /* A guest's would have come first. */
     }
     pthread_mutex_unlock(&vm->mutex);
-    if (!got && conf_mode->polled) {
+    if (!got && conf_mode->doorbells == DOORBELLS_POLLED) {
         sched_yield();          /* The device may need this processor. */
     }
     return got;
@@ -474,7 +474,7 @@ boot(struct conf_vm *vm)
     int fd;
 
     int error = vm_host_start(fake_agent_dir(conf_agent, ep->port),
-                              conf_mode->polled, &vm->host, &fd);
+                              conf_mode->doorbells, &vm->host, &fd);
     if (!error) {
         error = vm_driver_open(fd, &config, &vm->driver);
     }

@@ -43,6 +43,7 @@
 #include "verbs/mr.h"
 #include "verbs/mw.h"
 #include "verbs/qp.h"
+#include "wire/doorbells.h"
 
 /* Checks; on failure notes it and leaves the case. */
 #define REQUIRE(CONDITION)                                              \
@@ -68,7 +69,7 @@ struct conf_mode {
     uint32_t trickle;
     enum fake_streams streams;
     bool vm;                    /* Each endpoint is a VM, see conf-vm.h. */
-    bool polled;                /* The VMs' doorbells are polled. */
+    enum doorbells doorbells;   /* Of the VMs; 0 means trapped. */
     unsigned int direct_ports;  /* As fake_agent_set_direct() takes them... */
     unsigned int ring_owners;   /* ...and these. */
 };
@@ -86,6 +87,7 @@ enum conf_where {
     IN_PROCESSES_ONCE,          /* As ON_MEMCPY; forks. */
     ON_VM,                      /* Between VMs over shared memory only. */
     ON_ANY_VM,                  /* Between VMs only, on any path. */
+    ON_MAPPED_VM,               /* The same, if doorbells are mapped. */
     ON_HCA,                     /* By an HCA only. */
     ON_VM_HCA,                  /* Between VMs by an HCA only. */
     ON_DIRECT,                  /* In a direct group only. */
@@ -93,6 +95,7 @@ enum conf_where {
 
     NOT_HCA = 1 << 5,           /* With one of the others: not by an HCA. */
     NOT_DIRECT = 1 << 6,        /* Likewise: it needs WRITEs in the ring. */
+    NOT_MAPPED = 1 << 7,        /* Likewise: doorbells must act at once. */
 };
 
 struct conf_case {
@@ -140,7 +143,8 @@ extern const struct conf_case rule_cases[];
 extern const struct conf_case ud_cases[], ud_error_cases[], mcast_cases[];
 extern const struct conf_case ud_native_cases[];
 extern const struct conf_case vm_command_cases[], vm_ring_cases[],
-    vm_protocol_cases[], vm_memory_cases[], vm_event_cases[];
+    vm_protocol_cases[], vm_memory_cases[], vm_event_cases[],
+    vm_doorbell_cases[];
 extern const struct conf_case export_cases[];
 extern const struct conf_case hca_cases[], hca_limit_cases[], hca_fast_cases[];
 extern const struct conf_case hca_pin_cases[], hca_key_cases[],

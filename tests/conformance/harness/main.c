@@ -41,10 +41,13 @@ static const struct conf_mode modes[] = {
     { .name = "tcp", .streams = FAKE_TCP },
     { .name = "unix", .streams = FAKE_UNIX },
     { .name = "vm", .vm = true },
-    { .name = "vm-polled", .vm = true, .polled = true },
+    { .name = "vm-polled", .vm = true, .doorbells = DOORBELLS_POLLED },
+    { .name = "vm-auto", .vm = true, .doorbells = DOORBELLS_AUTO },
     { .name = "vm-tcp", .vm = true, .streams = FAKE_TCP },
     { .name = "hca", .streams = FAKE_HCA },
     { .name = "vm-hca", .vm = true, .streams = FAKE_HCA },
+    { .name = "vm-hca-auto", .vm = true, .streams = FAKE_HCA,
+      .doorbells = DOORBELLS_AUTO },
     { .name = "direct", .direct_ports = ~0u },
     { .name = "direct-mixed", .direct_ports = ~0u, .ring_owners = 1 << 0 },
     { .name = "vm-direct", .vm = true, .direct_ports = ~0u },
@@ -89,6 +92,7 @@ static const struct {
     { "vm-protocol", vm_protocol_cases },
     { "vm-memory", vm_memory_cases },
     { "vm-events", vm_event_cases },
+    { "vm-doorbells", vm_doorbell_cases },
     { "export", export_cases, .not_by_hca = true,
       .not_vm = "the device has no migration" },
     { "pages", pages_cases, .not_vm = VM_CALLS_CORE },
@@ -223,15 +227,19 @@ is_for_hca(enum conf_where where)
 static bool
 is_for(const struct conf_mode *mode, enum conf_where where)
 {
-    if (where == NOWHERE || (where & NOT_DIRECT && mode->direct_ports)) {
+    if (where == NOWHERE || (where & NOT_DIRECT && mode->direct_ports)
+        || (where & NOT_MAPPED && mode->doorbells)) {
         return false;
     }
-    where &= ~NOT_DIRECT;
+    where &= ~(NOT_DIRECT | NOT_MAPPED);
     if (where == ON_DIRECT) {
         return mode->direct_ports != 0;
     }
     if (where == ON_VM || where == ON_ANY_VM) {
         return mode->vm && (where == ON_ANY_VM || !mode->streams);
+    }
+    if (where == ON_MAPPED_VM) {
+        return mode->doorbells != DOORBELLS_UNSET;
     }
     if (where == ON_VM_HCA) {
         return mode->vm && mode->streams == FAKE_HCA;
@@ -300,7 +308,8 @@ is_chosen(size_t mode, size_t suite, const struct conf_case *c,
     char name[400];
 
     if ((suites[suite].not_by_hca && modes[mode].streams == FAKE_HCA)
-        || (modes[mode].vm && why_not_vm(suite, c, modes[mode].polled))
+        || (modes[mode].vm
+            && why_not_vm(suite, c, modes[mode].doorbells == DOORBELLS_POLLED))
         || !is_for(&modes[mode], c->where)) {
         return false;
     }

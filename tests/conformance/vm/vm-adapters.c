@@ -248,9 +248,7 @@ ram_is_huge(struct array *a)
     struct drv_mr mr;
 
     REQUIRE(!array_has_problem(a, "hugetlbfs"));
-    pthread_mutex_lock(&dev->lock);
     dev->memory.files[0].shared.page_size = 2 << 20;
-    pthread_mutex_unlock(&dev->lock);
     REQUIRE(!vm_driver_create_dma_mr(&a->pd, &mr));
     CU_ASSERT(array_has_problem(a, "native mode")
               && array_has_problem(a, "2048 KiB")
@@ -269,8 +267,8 @@ test_ram_is_huge(void)
 
 const struct conf_case vm_adapter_cases[] = {
     CASE(test_all_sges, ON_VM_HCA),
-    CASE(test_pieces_are_pipelined, ON_VM_HCA),
-    CASE(test_deep_queue, ON_VM_HCA),
+    CASE(test_pieces_are_pipelined, ON_VM_HCA | NOT_MAPPED),
+    CASE(test_deep_queue, ON_VM_HCA | NOT_MAPPED),
     CASE(test_provider_lacks_windows, ON_VM_HCA),
     CASE(test_costs_of_io, ON_VM_HCA),
     CASE(test_ram_is_huge, ON_VM_HCA),

@@ -59,8 +59,8 @@ open_guest(struct array *a)
 
     fake_agent_set_native(conf_agent, true);
     fake_agent_gid(0, gid);
-    return !vm_host_start(fake_agent_dir(conf_agent, 0), a->polled, &a->host,
-                          &fd)
+    return !vm_host_start(fake_agent_dir(conf_agent, 0), conf_mode->doorbells,
+                          &a->host, &fd)
            && !vm_driver_open(fd, &config, &a->driver)
            && !vm_driver_bind(a->driver, 0, gid)
            && !vm_driver_create_pd(&a->driver->kernel, &a->pd)

@@ -21,7 +21,6 @@
 
 struct array {
     /* Set by the case, or zero. */
-    bool polled;                /* Programs' doorbells are polled. */
     uint32_t max_send_wr;       /* Of the guest's QP; 0: ARRAY_DEPTH. */
 
     /* The guest. */

@@ -154,7 +154,8 @@ test_guest_program_doorbells(void)
         REQUIRE(vm_driver_consume(&r.driver->notice_ring, &handle));
         REQUIRE(conf_poll(r.p.a, r.p.a->cq, 1, &wc) == 1);
     }
-    REQUIRE(!atomic_load(&r.driver->n_traps) == conf_mode->polled);
+    REQUIRE(!atomic_load(&r.driver->n_traps)
+            == (conf_mode->doorbells == DOORBELLS_POLLED));
 }
 
 /* An interrupt that is masked comes when the mask is lifted. */
@@ -288,13 +289,13 @@ test_guest_never_reads_events(void)
 }
 
 const struct conf_case vm_event_cases[] = {
-    CASE(test_guest_one_interrupt_per_batch, ON_ANY_VM),
-    CASE(test_guest_arms_again, ON_ANY_VM),
+    CASE(test_guest_one_interrupt_per_batch, ON_ANY_VM | NOT_MAPPED),
+    CASE(test_guest_arms_again, ON_ANY_VM | NOT_MAPPED),
     CASE(test_guest_program_doorbells, ON_ANY_VM),
     CASE(test_guest_masks_interrupts, ON_VM),
     CASE(test_guest_interrupts_need_bus_master, ON_VM),
     CASE(test_guest_never_polls, ON_VM),
-    CASE(test_guest_never_reads_notices, ON_VM),
+    CASE(test_guest_never_reads_notices, ON_VM | NOT_MAPPED),
     CASE(test_guest_never_reads_events, ON_VM),
     { 0 },
 };

@@ -502,7 +502,7 @@ test_polled_doorbells(void)
     struct conf_mode polled = *usual;
     struct conf_pair p;
 
-    polled.polled = true;
+    polled.doorbells = DOORBELLS_POLLED;
     conf_mode = &polled;
     bool opened = conf_pair_open(&p, NULL);
     conf_mode = usual;

@@ -403,7 +403,7 @@ test_poller_does_not_wait(void)
     struct conf_pair p;
 
     SKIP_ON_REAL_HCA();
-    polled.polled = true;
+    polled.doorbells = DOORBELLS_POLLED;
     conf_mode = &polled;
     bool opened = conf_pair_open(&p, NULL);
     conf_mode = usual;
@@ -553,17 +553,17 @@ test_memlock_is_short(void)
 }
 
 const struct conf_case vm_pinning_cases[] = {
-    CASE(test_send_holds_nothing, ON_VM_HCA),
-    CASE(test_registration_holds_nothing, ON_VM_HCA),
-    CASE(test_question_holds_nothing, ON_VM_HCA),
-    CASE(test_command_leaves_mutex, ON_VM_HCA),
-    CASE(test_announcement_leaves_mutex, ON_VM_HCA),
-    CASE(test_receive_lists, ON_VM_HCA),
-    CASE(test_receives_before_ready, ON_VM_HCA),
-    CASE(test_doorbell_gives_up, ON_VM_HCA),
-    CASE(test_poller_does_not_wait, ON_VM_HCA),
-    CASE(test_end_while_pinning, ON_VM_HCA),
-    CASE(test_deregister_while_pinning, ON_VM_HCA),
-    CASE(test_memlock_is_short, ON_VM_HCA),
+    CASE(test_send_holds_nothing, ON_VM_HCA | NOT_MAPPED),
+    CASE(test_registration_holds_nothing, ON_VM_HCA | NOT_MAPPED),
+    CASE(test_question_holds_nothing, ON_VM_HCA | NOT_MAPPED),
+    CASE(test_command_leaves_mutex, ON_VM_HCA | NOT_MAPPED),
+    CASE(test_announcement_leaves_mutex, ON_VM_HCA | NOT_MAPPED),
+    CASE(test_receive_lists, ON_VM_HCA | NOT_MAPPED),
+    CASE(test_receives_before_ready, ON_VM_HCA | NOT_MAPPED),
+    CASE(test_doorbell_gives_up, ON_VM_HCA | NOT_MAPPED),
+    CASE(test_poller_does_not_wait, ON_VM_HCA | NOT_MAPPED),
+    CASE(test_end_while_pinning, ON_VM_HCA | NOT_MAPPED),
+    CASE(test_deregister_while_pinning, ON_VM_HCA | NOT_MAPPED),
+    CASE(test_memlock_is_short, ON_VM_HCA | NOT_MAPPED),
     { 0 },
 };

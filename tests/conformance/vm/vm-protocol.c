@@ -282,7 +282,8 @@ test_client_version_comes_first(void)
     struct vm_host *host;
     int fd;
 
-    REQUIRE(!vm_host_start(fake_agent_dir(conf_agent, 0), conf_mode->polled,
+    REQUIRE(!vm_host_start(fake_agent_dir(conf_agent, 0),
+                           conf_mode->doorbells,
                            &host, &fd));
     vm_client_init(&client, fd);
     CU_ASSERT(vm_client_reset(&client) == EPROTO);

@@ -413,7 +413,7 @@ const struct conf_case vm_ring_cases[] = {
     CASE(test_guest_scribbles, RACING(ON_ANY_VM)),
     CASE(test_guest_kernel_registers, ON_ANY_VM),
     CASE(test_guest_program_uses_kernel_keys, ON_VM),
-    CASE(test_guest_program_rings_for_kernel, ON_VM),
+    CASE(test_guest_program_rings_for_kernel, ON_VM | NOT_MAPPED),
     CASE(test_guest_malformed_registrations, ON_VM),
     { 0 },
 };

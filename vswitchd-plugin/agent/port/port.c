@@ -303,6 +303,8 @@ port_configure(struct port *port, const struct port_config *config,
     struct identity old_id = port->id;
     uint16_t old_vlan = port->vlan;
     bool moved = strcmp(port->bridge, config->bridge) != 0;
+    enum doorbells old_doorbells = port->options.doorbells;
+    uint32_t old_pause_us = port->options.max_pause_us;
     char *old_group = nullable_xstrdup(port->options.direct_group);
     bool owner_changed = update_options(port, config);
     bool regrouped = !nullable_string_is_equal(old_group,
@@ -344,6 +346,8 @@ port_configure(struct port *port, const struct port_config *config,
         update_socket(port, owner_changed);
     }
     return (moved || regrouped || port->vlan != old_vlan
+            || port->options.doorbells != old_doorbells
+            || port->options.max_pause_us != old_pause_us
             || memcmp(&old_id, &port->id, sizeof old_id));
 }
 

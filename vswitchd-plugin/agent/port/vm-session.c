@@ -84,6 +84,21 @@ vm_session_begin(struct session *s)
     vm_session_check_port(s->port);
 }
 
+/* Sends VM_SETTINGS to 's', if it is a VM's device that knows them. */
+void
+vm_session_tell_settings(struct session *s)
+{
+    struct port_msg_vm_settings msg = {
+        .doorbells = s->port->options.doorbells,
+        .max_pause_us = s->port->options.max_pause_us,
+    };
+
+    if (s->vm && s->vm->takes_settings) {
+        port_msg_init(&msg.hdr, PORT_MSG_VM_SETTINGS, sizeof msg, 0);
+        session_send(s, &msg, sizeof msg, NULL, 0);
+    }
+}
+
 /* Returns whether a session of 'port' is a trusted VM. */
 bool
 vm_session_any_trusted(const struct port *port)

@@ -26,6 +26,7 @@ struct port;
 struct session;
 
 struct vm_session {
+    bool takes_settings;        /* It knows VM_SETTINGS. */
     uint32_t device_version;    /* As reported; 0: not yet. */
     char problem[PORT_VM_PROBLEM_SIZE]; /* Printable ASCII; empty: none. */
 
@@ -37,6 +38,7 @@ void vm_session_begin(struct session *);
 bool vm_session_any_trusted(const struct port *);
 void vm_session_end(struct session *);
 const char *vm_session_get_problem(const struct port *);
+void vm_session_tell_settings(struct session *);
 void vm_session_check_port(struct port *);
 void vm_session_handle_state(struct session *, const struct port_msg_hdr *,
                              int fds[]);

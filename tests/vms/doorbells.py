@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""What doorbells cost in each mode, and who chooses the mode."""
+import programs
+import storage
+from machines.workloads import DISK
+from runner import LONG, case, want
+
+N_READS = 1024
+
+
+def count_traps(guests, action):
+    """Returns how many accesses to the device QEMU trapped in each guest."""
+    def trace(enable):
+        for guest in guests:
+            answer = guest.qmp('trace-event-set-state', name='vfio_region_*',
+                               enable=enable)
+            want('return' in answer, answer)
+
+    offsets = [len(guest.log('qemu')) for guest in guests]
+    trace(True)
+    action()
+    trace(False)
+    return [sum(guest.log('qemu')[offset:].count(f'vfio_region_{access} ')
+                for access in ('read', 'write'))
+            for guest, offset in zip(guests, offsets)]
+
+
+def count_interrupts(guest):
+    return sum(int(line.split()[1]) for line in
+               guest.run('grep pvrdma /proc/interrupts').splitlines())
+
+
+def read(guest, depth, n_reads=N_READS):
+    """The block layer splits each call into 'depth' reads of 4 KiB."""
+    limit = '/sys/block/nvme0*n1/queue/max_sectors_kb'
+    guest.run(f'for file in {limit}; do echo 4 >$file; done; '
+              f'dd if={DISK} of=/dev/null bs={4 * depth}k '
+              f'count={n_reads // depth} iflag=direct')
+
+
+@case('doorbells', 'NVMe causes no exit, and an idle device rests', LONG)
+def doorbells(bed):
+    guests = target, guest = bed.guests('ab', doorbells='auto')
+    with storage.disk(target, guest):
+        traps = count_traps(guests, lambda: read(guest, 1))
+        want(traps == [0, 0], f'{traps} traps for {N_READS} reads')
+
+        n_reads = 8 * N_READS
+        before = [count_interrupts(each) for each in guests]
+        read(guest, 32, n_reads)
+        shares = [(count_interrupts(each) - n) / n_reads
+                  for each, n in zip(guests, before)]
+        want(0 < min(shares) <= max(shares) <= 0.5,
+             f'{shares} interrupts for each read at depth 32')
+
+        connected = guest.idle_device_use().wake_ups
+        want(0 < connected <= 550, f'{connected} wake-ups a second')
+
+        guest.port.configure('max-pause=20ms')
+        slow = guest.idle_device_use().wake_ups
+        guest.port.tool('ovs-vsctl', 'remove', 'Interface', guest.port.name,
+                        'options', 'max-pause')
+        want(slow <= 150, f'{slow} wake-ups a second with max-pause=20ms')
+    unconnected = guest.idle_device_use().wake_ups
+    want(unconnected <= 20, f'{unconnected} wake-ups a second without QPs')
+    bed.notes.append(f'interrupts per read: {shares[0]:.2f}, {shares[1]:.2f}; '
+                     f'wake-ups: {connected:.0f}, {unconnected:.0f}')
+
+
+@case('auto', "doorbells=auto as a port's option, also with events", LONG)
+def auto(bed):
+    """The flag of the first guest wins over its port's option."""
+    guests = a, b = bed.unbooted('a', 'trapped'), bed.unbooted('b', None)
+    for guest in guests:
+        guest.port.configure('doorbells=auto')
+        guest.start_qemu()
+    try:
+        for guest in guests:
+            guest.wait_ready()
+        with storage.disk(a, b):
+            traps = count_traps(guests, lambda: read(b, 1))
+        want(traps[0] >= N_READS and not traps[1], f'{traps} traps')
+        storage.nvme(b, a)
+        programs.rping(a, b)
+        programs.send_with_events(a, b)
+    finally:
+        for guest in guests:
+            guest.port.tool('ovs-vsctl', 'remove', 'Interface',
+                            guest.port.name, 'options', 'doorbells')
