@@ -94,6 +94,7 @@ libpvrdma_la_SOURCES = \
 	lib/direct/direct.c \
 	lib/direct/direct.h \
 	lib/direct/gate.c \
+	lib/direct/offer-fast.c \
 	lib/direct/offer.c \
 	lib/endpoint/background.c \
 	lib/endpoint/cm.c \

@@ -36,6 +36,7 @@ struct stay {
     uint32_t epoch;             /* The same of the users'. */
 
     /* Of the region that find() has found. */
+    const struct direct_region *region;
     uint32_t access;
     uint64_t before, after;     /* Its bytes around the address. */
 };
@@ -94,6 +95,7 @@ find(struct stay *stay, uint32_t key, uint64_t address, uint32_t length,
     if (PV_UNLIKELY(atomic_load(&peer->key) != key)) {
         return false;
     }
+    stay->region = peer;
     stay->access = PEER_READ(peer->access);
     if (PV_UNLIKELY((stay->access & rights) != rights
                     || PEER_READ(peer->domain) != stay->gate->domain)) {
@@ -341,7 +343,8 @@ copy_execute(struct bypass *bypass, struct qp *qp, const struct swqe *wqe,
     enum bypass_result result
         = !find(&stay, wqe->rkey, wqe->remote_addr, wqe->length, right,
                 &remote) ? BYPASS_NO
-          : may_start ? execute(qp, wqe, remote) : BYPASS_LATER;
+          : may_start ? execute(qp, wqe, remote)
+          : PEER_READ(stay.region->is_fast) ? BYPASS_ANY_TIME : BYPASS_LATER;
 
     if (PV_UNLIKELY(!leave(&stay))) {
         return result >= BYPASS_PART ? BYPASS_LOST : BYPASS_NO;
@@ -352,7 +355,8 @@ copy_execute(struct bypass *bypass, struct qp *qp, const struct swqe *wqe,
     return result;
 }
 
-/* As struct bypass has it.  This endpoint is the owner here. */
+/* As struct bypass has it.  This endpoint is the owner here.  A fast region
+ * may be invalidated as soon as its SEND has left. */
 bool
 copy_can_refer(struct bypass *bypass, const struct qp *qp,
                const struct chan_reth *reference)
@@ -363,6 +367,7 @@ copy_can_refer(struct bypass *bypass, const struct qp *qp,
         = &owner->table->regions[(reference->rkey >> 8) % DIRECT_N_REGIONS];
 
     if (atomic_load(&entry->key) != reference->rkey
+        || mr_fast_is_key(qp->device, reference->rkey)
         || owner->keepers[qp->qpn % DIRECT_N_GATES].qp != qp) {
         return false;
     }

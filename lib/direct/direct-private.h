@@ -12,6 +12,8 @@
 #include "verbs/mr.h"
 #include "verbs/qp.h"
 
+struct bus_map;
+
 /* A file of the peer, as this process maps it. */
 struct direct_view {
     _Atomic uint32_t serial;    /* 0: none.  Lanes read the others after it. */
@@ -52,6 +54,7 @@ struct direct_link {
     int users_fd;               /* Immutable. */
     uint32_t users_serial;      /* Immutable. */
     _Atomic bool is_revoked;    /* The peer did not leave a copy in time. */
+    bool is_shut;               /* Its gates were closed for that reason. */
 
     /* As an initiator. */
     _Atomic uint32_t peer_serial;       /* That of the peer's users, once both
@@ -61,7 +64,8 @@ struct direct_link {
 
 /* A file of this endpoint's memory: a VM's RAM, or a program's memfd. */
 struct direct_file {
-    const struct bus_file *ram; /* A VM's, or NULL. */
+    const struct bus_file *_Atomic ram; /* A VM's, or NULL.  Lanes read this,
+                                         * and then 'serial'. */
     struct memfd memfd;         /* A VM's has only the 'fd' of 'ram'. */
     uint32_t serial;            /* 0: the slot is free. */
     unsigned int n_regions;     /* Entries of the table that are in it. */
@@ -73,6 +77,10 @@ struct direct_mr {
     struct mr *mr;
     uint32_t slot;              /* Of its file; 0: not in the table. */
     bool is_barred;             /* It is never offered again. */
+
+    /* A fast region's place in the table, or NULL.  It changes with the
+     * region's lock held too, and that lock guards its contents. */
+    struct direct_region *entry;
 };
 
 /* The QP that has a gate. */
@@ -97,7 +105,9 @@ struct direct_owner {
 /* The engine's state of a device; guarded by its mutex. */
 struct direct_device {
     struct list links;          /* Of struct direct_link. */
+    struct spinlock links_lock; /* Also held to change 'links'. */
     struct list regions;        /* Of struct direct_mr. */
+    unsigned int n_fast;        /* Fast regions that have an entry. */
     struct direct_owner *owner; /* NULL until it is needed. */
     uint32_t last_serial;       /* Of files. */
     const struct bus *bus;      /* Of a VM's regions, or NULL. */
@@ -135,12 +145,29 @@ int offer_start(struct device *device);
 void offer_stop(struct device *device);
 void offer_share_all(struct device *device, const struct direct_link *link);
 void offer_await_users(struct device *device);
+void offer_shut_revoked(struct device *device);
 void offer_follow_bus(struct device *device);
 void offer_bar(struct mr *mr);
 
 int offer_create_mr(struct mr *mr);
 void offer_list_mr(struct mr *mr);
 void offer_destroy_mr(struct mr *mr);
+
+void offer_await_copies(struct device *device);
+bool offer_has_lost_page(const struct mr *mr, const struct bus_map *map);
+const struct bus_file *offer_list_pages(const struct direct_owner *owner,
+                                        const struct mr *mr,
+                                        struct direct_region *entry);
+void offer_publish(const struct direct_owner *owner, const struct mr *mr,
+                   uint32_t access, struct direct_region *entry);
+
+/* offer-fast.c */
+void offer_fast_set_entry(struct direct_mr *region,
+                          struct direct_region *entry);
+void offer_fast_follow_bus(struct direct_mr *region,
+                           const struct bus_map *map);
+void offer_fast_open(struct mr *mr);
+void offer_fast_close(struct mr *mr);
 
 /* gate.c */
 void gate_update(struct lane *lane, const struct qp *qp, bool is_on_lane);

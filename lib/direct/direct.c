@@ -160,7 +160,9 @@ open_link(struct device *device, const struct channel *channel)
     }
     link->channel = channel;
     link->users_serial = ++device->direct->last_serial;
+    spin_lock(&device->direct->links_lock);
     list_push_back(&device->direct->links, &link->node);
+    spin_unlock(&device->direct->links_lock);
     gate_update_link(link, true);
     return link;
 }
@@ -170,7 +172,9 @@ close_link(struct device *device, struct direct_link *link)
 {
     gate_update_link(link, false);
     offer_await_users(device);
+    spin_lock(&device->direct->links_lock);
     list_remove(&link->node);
+    spin_unlock(&device->direct->links_lock);
     for (uint32_t slot = 0; slot < DIRECT_N_SLOTS; slot++) {
         if (link->views[slot].serial) {
             munmap(link->views[slot].base, link->views[slot].size);
@@ -252,6 +256,7 @@ init(struct device *device)
         return ENOMEM;
     }
     list_init(&device->direct->links);
+    spin_init(&device->direct->links_lock);
     list_init(&device->direct->regions);
     return 0;
 }
@@ -313,6 +318,7 @@ const struct engine direct_engine = {
     .device = {
         .init = init,
         .uninit = uninit,
+        .run = offer_shut_revoked,
         .quiesce = offer_follow_bus,
         .lane_added = lane_added,
         .lane_quiesce = lane_quiesce,
@@ -320,6 +326,8 @@ const struct engine direct_engine = {
     .objects = {
         .mr_create = offer_create_mr,
         .mr_listed = offer_list_mr,
+        .mr_bound = offer_fast_open,
+        .mr_invalidated = offer_fast_close,
         .mr_offloading = offer_bar,
         .mr_destroy = offer_destroy_mr,
         .qp_modified = qp_modified,

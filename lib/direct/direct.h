@@ -12,10 +12,11 @@
  * instruction of the target.  Whatever cannot go so takes the ring, which also
  * reports all errors.
  *
- *     direct.c    links: the state of a channel; the agent's messages
- *     offer.c     the owner: its table of regions and files
- *     gate.c      the owner: gates of QPs, and waiting for initiators
- *     copy.c      the initiator
+ *     direct.c      links: the state of a channel; the agent's messages
+ *     offer.c       the owner: its table of regions and files
+ *     offer-fast.c  the owner: fast regions
+ *     gate.c        the owner: gates of QPs, and waiting for initiators
+ *     copy.c        the initiator
  *
  * wire/direct.h has the protocol.
  *

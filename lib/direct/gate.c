@@ -121,7 +121,7 @@ await_word(const struct direct_link *link, const _Atomic uint32_t *peer_word,
 }
 
 /* Waits for the copies that the peer of 'link' has begun.  If they do not end
- * in time, revokes the link and returns false.  The mutex is held. */
+ * in time, revokes the link and returns false.  'links_lock' is held. */
 bool
 gate_await_users(struct direct_link *link)
 {
@@ -132,7 +132,6 @@ gate_await_users(struct direct_link *link)
         if (!await_word(link, &link->users->lanes[i].word, end_ns)) {
             atomic_store(&link->users->revoked, 1);
             atomic_store(&link->is_revoked, true);
-            gate_update_link(link, false);
             return false;
         }
     }

@@ -20,6 +20,8 @@
 #define REMOTE_RIGHTS (ACCESS_REMOTE_WRITE | ACCESS_REMOTE_READ \
                        | ACCESS_REMOTE_ATOMIC)
 
+#define MAX_LISTED_SIZE ((uint64_t) DIRECT_MAX_PAGES * DIRECT_PAGE_SIZE)
+
 _Static_assert(DIRECT_PAGE_SIZE == MR_PAGE_SIZE, "page lists");
 
 static uint32_t
@@ -38,6 +40,14 @@ reason_of(int error)
 }
 
 /* Files. */
+
+static bool
+cannot_shrink(int fd)
+{
+    int seals = fcntl(fd, F_GET_SEALS);
+
+    return seals >= 0 && seals & F_SEAL_SHRINK;
+}
 
 static void
 tell_links(struct device *device, uint32_t slot, int fd)
@@ -69,12 +79,11 @@ find_file(const struct direct_file files[], const struct bus_file *ram,
     return unused;
 }
 
-/* Counts one more region in the file that find_file() looks for, which it
- * shares if necessary, and stores its slot in '*slotp'.  Returns 0 or an
- * errno. */
+/* Shares the file that find_file() looks for, unless it is shared, and stores
+ * its slot in '*slotp'.  Returns 0 or an errno. */
 static int
-get_file(struct device *device, const struct bus_file *ram,
-         const struct memfd_range *range, uint32_t *slotp)
+share_file(struct device *device, const struct bus_file *ram,
+           const struct memfd_range *range, uint32_t *slotp)
 {
     struct direct_file *files = device->direct->owner->files;
     uint32_t slot = find_file(files, ram, range);
@@ -84,17 +93,47 @@ get_file(struct device *device, const struct bus_file *ram,
     }
     if (!files[slot].serial) {
         struct memfd memfd = { .fd = ram ? ram->fd : -1 };
-        int error = ram ? 0 : memfd_open(range, &memfd);
+        int error = !ram ? memfd_open(range, &memfd)
+                    : cannot_shrink(ram->fd) ? 0 : EXDEV;
         if (error) {
             return error;
         }
-        files[slot] = (struct direct_file) {
-            ram, memfd, ++device->direct->last_serial, 0 };
+        files[slot].memfd = memfd;
+        files[slot].serial = ++device->direct->last_serial;
+        atomic_store(&files[slot].ram, ram);
         tell_links(device, slot, memfd.fd);
     }
-    files[slot].n_regions++;
     *slotp = slot;
     return 0;
+}
+
+/* Shares each file that a fast region may be bound to. */
+static void
+share_ram(struct device *device)
+{
+    const struct bus_map *map = atomic_load(&device->direct->bus->map);
+    const struct bus_file *last = NULL;
+    uint32_t slot = 0;
+
+    for (size_t i = 0; i < map->n_ranges; i++) {
+        const struct bus_range *range = &map->ranges[i];
+
+        if (range->writable && range->file && range->file != last) {
+            last = range->file;
+            share_file(device, last, NULL, &slot);
+        }
+    }
+}
+
+static bool
+map_has_file(const struct bus_map *map, const struct bus_file *file)
+{
+    for (size_t i = 0; i < map->n_ranges; i++) {
+        if (map->ranges[i].file == file) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static void
@@ -103,7 +142,7 @@ drop_file(struct device *device, uint32_t slot)
     struct direct_file *file = &device->direct->owner->files[slot];
 
     tell_links(device, slot, -1);
-    if (!file->ram) {
+    if (!atomic_exchange(&file->ram, NULL)) {
         sys_close(file->memfd.fd);
     }
     file->serial = 0;
@@ -111,10 +150,13 @@ drop_file(struct device *device, uint32_t slot)
 
 /* Regions. */
 
+/* Returns the number of pages of 'mr', or 0 if a list cannot hold them. */
 static uint64_t
 count_pages(const struct mr *mr)
 {
-    return (mr->skip + mr->size + MR_PAGE_SIZE - 1) / MR_PAGE_SIZE;
+    return mr->shift == MR_PAGE_SHIFT && mr->size
+           && mr->size <= MAX_LISTED_SIZE - mr->skip
+           ? (mr->skip + mr->size + MR_PAGE_SIZE - 1) / MR_PAGE_SIZE : 0;
 }
 
 /* Completes 'entry' for 'mr' of a process.  Returns 0 or an errno. */
@@ -126,22 +168,50 @@ describe_memfd(struct device *device, const struct mr *mr,
     int error = memfd_locate(mr->extents[0].base, mr->size, &range);
 
     entry->offset = range.start;
-    return error ? error : get_file(device, NULL, &range, &entry->slot);
+    return error ? error : share_file(device, NULL, &range, &entry->slot);
 }
 
-/* Returns the file of the writable page at 'address' of 'bus', and stores the
- * page's offset there in '*offsetp'.  Returns NULL if there is none. */
-static const struct bus_file *
-locate_page(const struct bus *bus, uint64_t address, uint64_t *offsetp)
+/* Has 'map' just lost a page of 'mr'?  Any lock may be held. */
+bool
+offer_has_lost_page(const struct mr *mr, const struct bus_map *map)
 {
-    const struct bus_range *range = bus_range_at(atomic_load(&bus->map),
-                                                 address);
-
-    if (!range || !range->writable || !range->file) {
-        return NULL;
+    for (uint64_t i = 0; i < count_pages(mr); i++) {
+        if (mr->pages[i] - map->gone_addr < map->gone_size) {
+            return true;
+        }
     }
-    *offsetp = range->base - range->file->base + (address - range->addr);
-    return range->file;
+    return false;
+}
+
+/* Writes the page list and the offset of 'entry' for 'mr', a VM's region.
+ * Returns the file that has all its pages, writable, or NULL.  The mutex or a
+ * lane is held. */
+const struct bus_file *
+offer_list_pages(const struct direct_owner *owner, const struct mr *mr,
+                 struct direct_region *entry)
+{
+    const struct bus_map *map = atomic_load(&mr->bus->map);
+    uint64_t *list = (void *) ((uint8_t *) owner->table
+                               + direct_pages_at(index_of(mr)));
+    uint64_t n_pages = count_pages(mr);
+    const struct bus_file *file = NULL;
+    bool is_scattered = false;
+
+    for (uint64_t i = 0; i < n_pages; i++) {
+        uint64_t address = mr->pages[i];
+        const struct bus_range *range = bus_range_at(map, address);
+
+        if (!range || !range->writable || !range->file
+            || (i && range->file != file)) {
+            return NULL;
+        }
+        file = range->file;
+        list[i] = range->base - file->base + (address - range->addr);
+        is_scattered |= list[i] != list[0] + i * MR_PAGE_SIZE;
+    }
+    entry->offset = mr->skip + (is_scattered ? 0 : list[0]);
+    entry->has_pages = is_scattered;
+    return file;
 }
 
 /* As describe_memfd(), for a VM's region, which must be in one file. */
@@ -149,26 +219,24 @@ static int
 describe_pages(struct device *device, const struct mr *mr,
                struct direct_region *entry)
 {
-    uint8_t *table = (uint8_t *) device->direct->owner->table;
-    uint64_t *list = (void *) (table + direct_pages_at(index_of(mr)));
-    uint64_t n_pages = count_pages(mr);
-    uint64_t first = 0;
-    const struct bus_file *file = locate_page(mr->bus, mr->pages[0], &first);
-    int seals = file ? fcntl(file->fd, F_GET_SEALS) : -1;
-    bool is_scattered = false;
+    const struct bus_file *file = offer_list_pages(device->direct->owner, mr,
+                                                   entry);
 
-    if (seals < 0 || !(seals & F_SEAL_SHRINK) || n_pages > DIRECT_MAX_PAGES) {
-        return EXDEV;
-    }
-    for (uint64_t i = 0; i < n_pages; i++) {
-        if (locate_page(mr->bus, mr->pages[i], &list[i]) != file) {
-            return EXDEV;
-        }
-        is_scattered |= list[i] != first + i * MR_PAGE_SIZE;
-    }
-    entry->offset = mr->skip + (is_scattered ? 0 : first);
-    entry->has_pages = is_scattered;
-    return get_file(device, file, NULL, &entry->slot);
+    return file ? share_file(device, file, NULL, &entry->slot) : EXDEV;
+}
+
+/* Completes and opens 'entry', which has its place in a file, for 'mr'.  Any
+ * lock may be held. */
+void
+offer_publish(const struct direct_owner *owner, const struct mr *mr,
+              uint32_t access, struct direct_region *entry)
+{
+    entry->iova = mr->iova;
+    entry->size = mr->size;
+    entry->serial = owner->files[entry->slot].serial;
+    entry->access = access;
+    entry->domain = direct_domain(mr->pd);
+    atomic_store(&entry->key, mr->key);
 }
 
 /* Puts 'region' into the table, if there is a table and it can be there. */
@@ -178,11 +246,12 @@ offer(struct device *device, struct direct_mr *region)
     struct direct_owner *owner = device->direct->owner;
     const struct mr *mr = region->mr;
 
-    if (!owner || region->slot || region->is_barred) {
+    if (!owner || region->is_barred) {
         return;
     }
     struct direct_region *entry = &owner->table->regions[index_of(mr)];
     int error = owner->entries[index_of(mr)] ? ENOSPC
+                : mr->fast ? 0
                 : mr->bus ? describe_pages(device, mr, entry)
                 : describe_memfd(device, mr, entry);
     if (error) {
@@ -190,53 +259,88 @@ offer(struct device *device, struct direct_mr *region)
         return;
     }
     owner->entries[index_of(mr)] = region;
-    region->slot = entry->slot;
-    entry->iova = mr->iova;
-    entry->size = mr->size;
-    entry->serial = owner->files[entry->slot].serial;
-    entry->access = mr->access & REMOTE_RIGHTS;
-    entry->domain = direct_domain(mr->pd);
-    atomic_store(&entry->key, mr->key);
     device_count_direct(device, 1);
+    if (mr->fast) {
+        if (!device->direct->n_fast++) {
+            share_ram(device);
+        }
+        offer_fast_set_entry(region, entry);
+    } else {
+        region->slot = entry->slot;
+        owner->files[region->slot].n_regions++;
+        entry->is_fast = false;
+        offer_publish(owner, mr, mr->access & REMOTE_RIGHTS, entry);
+    }
 }
 
-/* Takes 'region' out of the table, and returns whether it was there.  Its
- * entry must not be filled again before offer_await_users(). */
+/* Takes 'region' out of the table.  Returns true if copies may still use it;
+ * its entry must then not be filled again before offer_await_users(). */
 static bool
 withdraw(struct device *device, struct direct_mr *region)
 {
     struct direct_owner *owner = device->direct->owner;
 
-    if (!region->slot) {
+    if (!region->slot && !region->entry) {
+        return false;
+    }
+    owner->entries[index_of(region->mr)] = NULL;
+    device_count_direct(device, -1);
+    if (region->entry) {
+        offer_fast_set_entry(region, NULL);
+        device->direct->n_fast--;
         return false;
     }
     atomic_store(&owner->table->regions[index_of(region->mr)].key, 0);
-    owner->entries[index_of(region->mr)] = NULL;
 
     /* A VM's next region is in the same file. */
     if (!--owner->files[region->slot].n_regions && !region->mr->bus) {
         drop_file(device, region->slot);
     }
     region->slot = 0;
-    device_count_direct(device, -1);
     return true;
 }
 
 /* Returns when no copy that began before the call can reach this endpoint's
- * memory any more, or has complained of a peer that stands still in one. */
+ * memory any more, or has complained of a peer that stands still in one.  Any
+ * lock may be held. */
 void
-offer_await_users(struct device *device)
+offer_await_copies(struct device *device)
 {
-    atomic_store(&device->direct->gate_closed, false);
-    LIST_FOR_EACH (struct direct_link, link, node, &device->direct->links) {
+    struct direct_device *direct = device->direct;
+
+    spin_lock(&direct->links_lock);
+    LIST_FOR_EACH (struct direct_link, link, node, &direct->links) {
         if (!gate_await_users(link)) {
             device_note_not_direct(device, NOT_DIRECT_STOPPED);
             complain(device->attr.port, "a peer in the direct group has "
                      "stopped during a copy, and may still write one segment "
                      "to memory that was deregistered; kill that peer instead "
                      "of resuming it");
+            device_want_control(device);
         }
     }
+    spin_unlock(&direct->links_lock);
+}
+
+/* Closes the gates of the links that offer_await_copies() has revoked. */
+void
+offer_shut_revoked(struct device *device)
+{
+    LIST_FOR_EACH (struct direct_link, link, node, &device->direct->links) {
+        if (link->is_revoked && !link->is_shut) {
+            link->is_shut = true;
+            gate_update_link(link, false);
+        }
+    }
+}
+
+/* Does both. */
+void
+offer_await_users(struct device *device)
+{
+    atomic_store(&device->direct->gate_closed, false);
+    offer_await_copies(device);
+    offer_shut_revoked(device);
 }
 
 /* Keeps direct copies away from 'mr', whose atomic operations an HCA is about
@@ -255,46 +359,50 @@ offer_bar(struct mr *mr)
     }
 }
 
-static bool
-has_lost_page(const struct mr *mr, const struct bus_map *map)
-{
-    for (uint64_t i = 0; i < count_pages(mr); i++) {
-        if (mr->pages[i] - map->gone_addr < map->gone_size) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Withdraws the regions of a VM that have pages which its bus has just lost,
- * and the files without regions, which may be about to close. */
-void
-offer_follow_bus(struct device *device)
+/* Withdraws the regions that have pages which 'map' has just lost, and the
+ * files that nothing needs, which may be about to close. */
+static void
+withdraw_lost(struct device *device, const struct bus_map *map)
 {
     struct direct_device *direct = device->direct;
-    const struct bus_map *map = direct->bus ? atomic_load(&direct->bus->map)
-                                            : NULL;
     bool any = false;
 
-    if (!direct->owner || !map || !map->gone_size
-        || map->serial == direct->bus_serial) {
-        return;
-    }
-    direct->bus_serial = map->serial;
     LIST_FOR_EACH (struct direct_mr, region, node, &direct->regions) {
-        if (region->slot && has_lost_page(region->mr, map)) {
+        if (region->entry) {
+            offer_fast_follow_bus(region, map);
+        } else if (region->slot && offer_has_lost_page(region->mr, map)) {
             any |= withdraw(device, region);
         }
     }
     for (uint32_t slot = DIRECT_FIRST_FILE; slot < DIRECT_N_SLOTS; slot++) {
         const struct direct_file *file = &direct->owner->files[slot];
 
-        if (file->serial && !file->n_regions) {
+        if (file->serial && !file->n_regions
+            && !(direct->n_fast && map_has_file(map, file->ram))) {
             drop_file(device, slot);
         }
     }
     if (any) {
         offer_await_users(device);
+    }
+}
+
+/* Makes the table agree with the bus of a VM. */
+void
+offer_follow_bus(struct device *device)
+{
+    struct direct_device *direct = device->direct;
+    const struct bus_map *map = direct->bus ? atomic_load(&direct->bus->map)
+                                            : NULL;
+
+    if (direct->owner && map && map->serial != direct->bus_serial) {
+        direct->bus_serial = map->serial;
+        if (map->gone_size) {
+            withdraw_lost(device, map);
+        }
+        if (direct->n_fast) {
+            share_ram(device);
+        }
     }
 }
 
@@ -369,9 +477,10 @@ static bool
 is_candidate(const struct device *device, const struct mr *mr)
 {
     if (device->attach.is_vm) {
-        return mr->kind == MR_PAGES && mr->size
-               && (mr->access & REMOTE_RIGHTS
-                   || mr->size >= BYPASS_MIN_REFERENCE);
+        return mr->kind == MR_FAST
+               || (mr->kind == MR_PAGES && mr->size
+                   && (mr->access & REMOTE_RIGHTS
+                       || mr->size >= BYPASS_MIN_REFERENCE));
     }
     return mr->n_extents == 1 && mr->access & REMOTE_RIGHTS
            && atomic_load(&device->direct->in_group);

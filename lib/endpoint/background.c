@@ -239,7 +239,7 @@ background_main(void *device_)
         qp_goal_run(device, clock_now_ns());
         spread_run(device, clock_now_ns());
         ud_run_device(device);
-        shadow_run_device(device);
+        ENGINES_CALL(device, device.run, device);
         fail_qps_of_failed_cqs(device);
         control_collect(device, &ready);
         background_watch_lanes(device, &bg.watched);

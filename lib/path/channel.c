@@ -194,9 +194,9 @@ void
 channel_hang_up(struct device *device, struct channel *channel)
 {
     end_lanes(channel);
-    close_watched(device, &channel->doorbell);
     channel->hung_up = true;
     direct_channel_closed(device, channel);
+    close_watched(device, &channel->doorbell);
 }
 
 /* Ends 'channel': what QPs have outstanding on it fails. */

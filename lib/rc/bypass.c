@@ -16,18 +16,64 @@
  * transport would never leave it otherwise. */
 #define WAIT_EVERY 16
 
+/* Returns whether the requests under way leave the target of 'wqe' alone, on a
+ * connection that the peer has accepted. */
+static bool
+may_pass(const struct qp *qp, const struct swqe *wqe)
+{
+    const struct send_queue *r = &qp->sq;
+
+    for (uint32_t i = r->tail; i != r->sent; i++) {
+        const struct swqe *earlier = sq_entry(qp, i);
+
+        if (earlier->opcode == WR_SEND_WITH_INV
+            ? earlier->imm >> 8 == wqe->rkey >> 8
+            : earlier->opcode != WR_SEND && earlier->opcode != WR_SEND_WITH_IMM
+              && !wqe_is_local(earlier)) {
+            return false;
+        }
+    }
+    return wqe->opcode <= WR_RDMA_READ
+           && chan_psn_diff(qp->attr.sq_psn, r->acked) != 1;
+}
+
+/* Executes a step of 'wqe' ahead of earlier requests.  Returns as
+ * bypass_try(). */
+static int
+pass(struct qp *qp, struct bypass *bypass, struct swqe *wqe)
+{
+    enum bypass_result result = bypass->execute(bypass, qp, wqe, true);
+
+    if (result == BYPASS_DONE) {
+        qp_count(&qp->row->tx_messages, 1);
+        qp_count(&qp->row->tx_bytes, wqe->length);
+        wqe->opcode = wqe->opcode == WR_RDMA_READ ? WR_WAS_READ : WR_WRITTEN;
+        wqe->flags |= WR_DONE;
+        sq_local_run(qp, wqe, NULL);
+    } else if (result == BYPASS_LOST) {
+        qp->sq.fail_status = WC_REM_OP_ERR;
+        return EBUSY;
+    }
+    return result == BYPASS_NO ? ENOENT : 0;
+}
+
 /* The part of bypass_try() for a request behind others that are under way. */
 int
-bypass_defer(struct qp *qp, const struct swqe *wqe)
+bypass_behind(struct qp *qp, struct swqe *wqe)
 {
     struct bypass *bypass = qp_lane(qp)->bypass;
     struct send_queue *r = &qp->sq;
 
-    if (!r->awaits_idle
-        && (bypass->execute(bypass, qp, wqe, false) != BYPASS_LATER
-            || (wqe->length < WORTH_WAITING
-                && ++r->n_passed_over % WAIT_EVERY))) {
-        return ENOENT;
+    if (!r->awaits_idle) {
+        enum bypass_result result = bypass->execute(bypass, qp, wqe, false);
+
+        if (result == BYPASS_ANY_TIME && may_pass(qp, wqe)) {
+            return pass(qp, bypass, wqe);
+        }
+        if (result == BYPASS_NO || (wqe->length < WORTH_WAITING
+                                    && ++r->n_passed_over % WAIT_EVERY)) {
+            return ENOENT;
+        }
     }
     r->awaits_idle = true;
     return EBUSY;

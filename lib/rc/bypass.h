@@ -13,6 +13,10 @@
  * connection takes the transport, where the responder checks its PSN and
  * learns that the connection is established.
  *
+ * A WRITE or READ to a fast region may also pass earlier SENDs: a kernel
+ * learns of data by completions, and never by watching its memory.  The
+ * request then stays in the queue as a local one that is done.
+ *
  * A large segment of a SEND keeps its PSN and its place in the transport, but
  * carries a reference instead of its payload.
  *
@@ -24,7 +28,7 @@
 
 #include "rc/requester.h"
 
-int bypass_defer(struct qp *qp, const struct swqe *wqe);
+int bypass_behind(struct qp *qp, struct swqe *wqe);
 void bypass_completed(struct qp *qp);
 
 bool bypass_can_refer(const struct qp *qp, const struct swqe *wqe,
@@ -40,7 +44,7 @@ int bypass_fetch(const struct qp *qp, const struct transport_rx *segment,
  * Returns 0 if it or a part of it is executed; ENOENT if it is to take the
  * transport; EBUSY if it waits for earlier requests, or has failed the QP. */
 static PV_INLINE int
-bypass_try(struct qp *qp, struct lane *lane, const struct swqe *wqe,
+bypass_try(struct qp *qp, struct lane *lane, struct swqe *wqe,
            struct cq_poller *poller)
 {
     const unsigned int opcodes = 1 << WR_RDMA_WRITE | 1 << WR_RDMA_READ
@@ -53,7 +57,7 @@ bypass_try(struct qp *qp, struct lane *lane, const struct swqe *wqe,
         return ENOENT;
     }
     if (PV_UNLIKELY(r->tail != r->sent)) {
-        return bypass_defer(qp, wqe);
+        return bypass_behind(qp, wqe);
     }
     if (PV_UNLIKELY(r->psn == qp->attr.sq_psn)) {
         return ENOENT;

@@ -65,7 +65,7 @@ check_send(const struct qp *qp, struct swqe *wqe)
 {
     if (wqe->opcode == WR_SEND_WITH_INV) {
         return 0;
-    } else if (wqe_is_local(wqe)) {
+    } else if (wqe_is_local(wqe) && wqe->opcode <= WR_REG_MR) {
         wqe->flags &= ~(unsigned int) (WR_INLINE | WR_DONE);
         wqe->n_sge = 0;
         wqe->length = 0;

@@ -65,7 +65,7 @@ struct channel {
     uint8_t peer_gids[PORT_MSG_MAX_GIDS][16];
     bool stream;                /* Its lanes are streams. */
     int doorbell;               /* Ours to read; -1: closed, or none. */
-    bool hung_up;               /* The peer closed its end of that. */
+    _Atomic bool hung_up;       /* The peer closed its end of that. */
     struct port_ticket ticket;
     bool is_hca;                /* By a device, see shadow.h... */
     bool is_native;             /* ...and to native endpoints. */

@@ -71,8 +71,9 @@ struct engine_object_ops {
     int (*mr_unlist)(struct mr *, bool *usedp);
     void (*mr_destroy)(struct mr *);
 
-    /* A fast region that has a 'shadow' was invalidated.  Its lock and a lane
-     * are held.  When this returns, no device lets a peer in. */
+    /* A fast region was bound, or invalidated.  Its lock and a lane are held.
+     * When the second returns, the engine lets no peer in. */
+    void (*mr_bound)(struct mr *);
     void (*mr_invalidated)(struct mr *);
 
     /* The region is about to get an 'executor'.  The mutex is held. */
@@ -188,6 +189,7 @@ struct offload_ops {
 enum bypass_result {
     BYPASS_NO,                  /* The request has to take the transport. */
     BYPASS_LATER,               /* It could be executed. */
+    BYPASS_ANY_TIME,            /* Also before earlier SENDs have arrived. */
     BYPASS_PART,                /* sq_bypassed() has grown. */
     BYPASS_DONE,                /* It is executed. */
     BYPASS_LOST,                /* It may or may not have had its effect. */

@@ -70,14 +70,6 @@ mr_fast_find(const struct pd *pd, uint32_t key)
     return mr && mr->pd == pd && mr->fast ? mr : NULL;
 }
 
-static struct mr_fast *
-lookup(const struct pd *pd, uint32_t key)
-{
-    const struct mr *mr = mr_fast_find(pd, key);
-
-    return mr ? mr->fast : NULL;
-}
-
 /* Returns whether 'fast', which is locked, is valid under 'key'. */
 bool
 mr_fast_is_bound(const struct mr_fast *fast, uint32_t key)
@@ -135,13 +127,17 @@ bind_pages(struct mr_fast *fast, struct qp *qp, const struct swqe *wqe)
 int
 mr_fast_register(struct qp *qp, const struct swqe *wqe)
 {
-    struct mr_fast *fast = lookup(qp->pd, wqe->rkey);
+    struct mr *mr = mr_fast_find(qp->pd, wqe->rkey);
 
-    if (!fast) {
+    if (!mr) {
         return EKEYREJECTED;
     }
+    struct mr_fast *fast = mr->fast;
     spin_lock(&fast->lock);
     bool ok = !door_is_open(&fast->door) && bind_pages(fast, qp, wqe);
+    if (ok) {
+        ENGINES_CALL(qp->device, objects.mr_bound, mr);
+    }
     spin_unlock(&fast->lock);
     return ok ? 0 : EKEYREJECTED;
 }
@@ -166,9 +162,7 @@ mr_fast_invalidate(const struct qp *qp, uint32_t key, bool by_peer)
     spin_lock(&fast->lock);
     if (fast->binding->key == key) {
         door_shut(&fast->door);
-        if (fast->shadow) {
-            ENGINES_CALL(qp->device, objects.mr_invalidated, mr);
-        }
+        ENGINES_CALL(qp->device, objects.mr_invalidated, mr);
     } else if (by_peer || door_is_open(&fast->door)) {
         error = EKEYREJECTED;
     }
@@ -183,7 +177,8 @@ const struct mr *
 mr_fast_enter(const struct pd *pd, uint32_t key, uint64_t addr,
               uint64_t length, uint32_t access, struct mr_holds *holds)
 {
-    struct mr_fast *fast = lookup(pd, key);
+    const struct mr *mr = mr_fast_find(pd, key);
+    struct mr_fast *fast = mr ? mr->fast : NULL;
 
     if (!fast || holds->n == MR_MAX_HOLDS || !door_enter(&fast->door)) {
         return NULL;

@@ -23,7 +23,8 @@
  *
  * Place: mr.c creates and destroys; the requester registers and invalidates;
  * the responder invalidates; mr-private.h enters.  The hca path does the same,
- * and mirrors the state in a window (hca/memory/shadow-fast.h).
+ * and mirrors the state in a window (hca/memory/shadow-fast.h).  The direct
+ * engine mirrors it in its table (direct/offer-fast.c).
  *
  * Thread-safety: the caller holds a lane, any lane.  An access counts itself
  * in for one segment.  An invalidation closes the region and waits until the

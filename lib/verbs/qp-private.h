@@ -55,7 +55,7 @@ static inline bool
 wqe_is_local(const struct swqe *wqe)
 {
     return wqe->opcode == WR_BIND_MW || wqe->opcode == WR_LOCAL_INV
-           || wqe->opcode == WR_REG_MR;
+           || (wqe->opcode >= WR_REG_MR && wqe->opcode <= WR_WAS_READ);
 }
 
 /* Returns the number of PSNs that 'wqe' takes. */

@@ -55,6 +55,8 @@ sq_report(const struct qp *qp, const struct swqe *wqe, unsigned int status,
         [WR_LOCAL_INV] = WC_LOCAL_INV,
         [WR_BIND_MW] = WC_BIND_MW,
         [WR_REG_MR] = WC_REG_MR,
+        [WR_WRITTEN] = WC_RDMA_WRITE,
+        [WR_WAS_READ] = WC_RDMA_READ,
         [WR_MALFORMED] = WC_SEND,
     };
 

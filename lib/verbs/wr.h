@@ -39,6 +39,8 @@ enum wr_opcode {                /* As enum ibv_wr_opcode. */
     WR_SEND_WITH_INV = 9,
 
     WR_REG_MR = 12,             /* The core's: see mr-fast.h. */
+    WR_WRITTEN = 13,            /* The core's: a WRITE, see rc/bypass.h. */
+    WR_WAS_READ = 14,           /* The core's: a READ, likewise. */
     WR_MALFORMED = 15,          /* The core's: see pull.h. */
 };
 

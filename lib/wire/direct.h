@@ -96,7 +96,8 @@ struct direct_region {
     uint32_t slot;              /* Of the file. */
     uint32_t serial;            /* Of the file. */
     uint32_t has_pages;         /* 1: scattered, see direct_pages_at(). */
-    uint32_t reserved[3];
+    uint32_t is_fast;           /* 1: a fast region of a guest's kernel. */
+    uint32_t reserved[2];
 };
 _Static_assert(sizeof(struct direct_region) == 64, "a cache line");
 

@@ -102,6 +102,7 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/vm/vm-array.c \
 	tests/conformance/vm/vm-array.h \
 	tests/conformance/vm/vm-commands.c \
+	tests/conformance/vm/vm-direct.c \
 	tests/conformance/vm/vm-doorbells.c \
 	tests/conformance/vm/vm-events.c \
 	tests/conformance/vm/vm-hca.c \

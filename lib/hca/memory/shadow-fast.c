@@ -678,6 +678,9 @@ shadow_fast_invalidated(struct mr *mr)
 {
     struct shadow_fast *shadow = mr->fast->shadow;
 
+    if (!shadow) {
+        return;
+    }
     pages_release(&shadow->local);
     LIST_FOR_EACH (struct window, w, fast_node, &shadow->windows) {
         if (w->state == WINDOW_BOUND) {

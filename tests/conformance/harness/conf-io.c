@@ -15,6 +15,7 @@
 
 #include "conformance/harness/conf.h"
 #include "conformance/harness/conf-vm.h"
+#include "verbs/device-private.h"
 #include "verbs/srq.h"
 
 struct sge
@@ -438,4 +439,17 @@ conf_roundtrip(struct conf_pair *p)
            && !conf_send(p->qa, 2, p->a->buf, 64)
            && conf_expect(p->a, 2, WC_SUCCESS)
            && conf_expect(p->b, 1, WC_SUCCESS);
+}
+
+/* Returns how many direct copies 'ep' has made. */
+uint64_t
+conf_count_direct(const struct conf_ep *ep)
+{
+    struct counters_memory *memory = counters_memory(ep->device->counters);
+    uint64_t n = 0;
+
+    for (int i = 0; i < COUNTERS_N_DIRECT; i++) {
+        n += memory->direct[i].n_copies;
+    }
+    return n;
 }

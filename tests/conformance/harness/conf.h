@@ -91,6 +91,7 @@ enum conf_where {
     ON_HCA,                     /* By an HCA only. */
     ON_VM_HCA,                  /* Between VMs by an HCA only. */
     ON_DIRECT,                  /* In a direct group only. */
+    ON_VM_DIRECT,               /* Between VMs of a direct group only. */
     NOWHERE,                    /* Not in this build. */
 
     NOT_HCA = 1 << 5,           /* With one of the others: not by an HCA. */
@@ -144,7 +145,7 @@ extern const struct conf_case ud_cases[], ud_error_cases[], mcast_cases[];
 extern const struct conf_case ud_native_cases[];
 extern const struct conf_case vm_command_cases[], vm_ring_cases[],
     vm_protocol_cases[], vm_memory_cases[], vm_event_cases[],
-    vm_doorbell_cases[];
+    vm_direct_cases[], vm_doorbell_cases[];
 extern const struct conf_case export_cases[];
 extern const struct conf_case hca_cases[], hca_limit_cases[], hca_fast_cases[];
 extern const struct conf_case hca_pin_cases[], hca_key_cases[],
@@ -289,6 +290,7 @@ bool conf_expect(struct conf_ep *, uint64_t wr_id, enum wc_status);
 bool conf_roundtrip(struct conf_pair *);
 bool conf_expect_event(struct conf_ep *, uint32_t event);
 bool conf_quiet(struct conf_ep *, uint64_t for_ms);
+uint64_t conf_count_direct(const struct conf_ep *);
 bool conf_uc_reach(struct qp *, struct qp *peer);
 
 void conf_fill(uint8_t *, size_t, uint32_t seed);

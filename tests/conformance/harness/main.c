@@ -92,6 +92,7 @@ static const struct {
     { "vm-protocol", vm_protocol_cases },
     { "vm-memory", vm_memory_cases },
     { "vm-events", vm_event_cases },
+    { "vm-direct", vm_direct_cases },
     { "vm-doorbells", vm_doorbell_cases },
     { "export", export_cases, .not_by_hca = true,
       .not_vm = "the device has no migration" },
@@ -232,8 +233,8 @@ is_for(const struct conf_mode *mode, enum conf_where where)
         return false;
     }
     where &= ~(NOT_DIRECT | NOT_MAPPED);
-    if (where == ON_DIRECT) {
-        return mode->direct_ports != 0;
+    if (where == ON_DIRECT || where == ON_VM_DIRECT) {
+        return mode->direct_ports && (where == ON_DIRECT || mode->vm);
     }
     if (where == ON_VM || where == ON_ANY_VM) {
         return mode->vm && (where == ON_ANY_VM || !mode->streams);

@@ -42,18 +42,6 @@ draw(struct model *m, uint32_t n)
     return (uint32_t) (m->random >> 33) % n;
 }
 
-static uint64_t
-count_copies(const struct conf_ep *ep)
-{
-    struct counters_memory *memory = counters_memory(ep->device->counters);
-    uint64_t n = 0;
-
-    for (int i = 0; i < COUNTERS_N_DIRECT; i++) {
-        n += memory->direct[i].n_copies;
-    }
-    return n;
-}
-
 static struct conf_wr
 write_to(const struct conf_pair *p, const struct mr *mr, size_t offset)
 {
@@ -70,9 +58,9 @@ becomes_direct(struct conf_pair *p, const struct mr *mr)
 {
     uint64_t end_ns = clock_now_ns() + conf_ms(2000) * CLOCK_NS_PER_MS;
     const struct conf_wr wr = write_to(p, mr, mr->size / 2);
-    uint64_t before = count_copies(p->a);
+    uint64_t before = conf_count_direct(p->a);
 
-    while (count_copies(p->a) == before) {
+    while (conf_count_direct(p->a) == before) {
         if (clock_now_ns() > end_ns || conf_post(p->qa, &wr)
             || !conf_expect(p->a, 0, WC_SUCCESS)) {
             return false;
@@ -245,9 +233,9 @@ test_direct_matches_model(void)
         REQUIRE(run_batch(&model));
     }
     if (conf_mode->direct_ports) {
-        CU_ASSERT(count_copies(model.p.a) > (uint64_t) n_batches / 2);
+        CU_ASSERT(conf_count_direct(model.p.a) > (uint64_t) n_batches / 2);
     } else {
-        CU_ASSERT_EQUAL(count_copies(model.p.a), 0);
+        CU_ASSERT_EQUAL(conf_count_direct(model.p.a), 0);
     }
 }
 
@@ -284,7 +272,7 @@ test_direct_large_send(void)
 
     SKIP_IF(conf_mode->ring_owners, "the sender offers no memory");
     REQUIRE(conf_pair_open(&p, NULL));
-    for (uint32_t seed = 1; count_copies(p.b) < 64; seed++) {
+    for (uint32_t seed = 1; conf_count_direct(p.b) < 64; seed++) {
         conf_fill(p.a->buf + 5, size, seed);
         REQUIRE(!conf_recv(p.qb, 1, p.b->buf + 3, size));
         REQUIRE(!conf_send(p.qa, 2, p.a->buf + 5, size));

@@ -42,6 +42,7 @@ test_guest_malformed_sends(void)
 {
     static const struct abi_send bad[] = {
         { .opcode = 7 }, { .opcode = 9 }, { .opcode = WR_REG_MR },
+        { .opcode = WR_WRITTEN }, { .opcode = WR_WAS_READ },
         { .opcode = WR_MALFORMED }, { .opcode = 0x100 | WR_SEND },
         { .opcode = UINT32_MAX },
         { .opcode = WR_SEND, .n_sge = WR_MAX_SGE + 1 },
