@@ -383,6 +383,8 @@ run_count(uint64_t n)
               "count needs -p and two guests");
         poller_stop(&device->poller);
     }
+    /* A poller serves the lanes of CQs that have had completions lately. */
+    exchange(2, 1);
     add_idle_qps(ends[0].guest);
     add_idle_qps(ends[1].guest);
     background_stop(guests[0].device->core);
