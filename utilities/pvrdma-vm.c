@@ -63,7 +63,7 @@ static const char usage_text[] =
     "                       whose doorbells cause no exit: the guest kernel's,"
     "\n"
     "                       nobody's, or all (the port's option, else "
-    "trapped)\n"
+    "auto)\n"
     "  --max-pause TIME     the longest wait of such a doorbell (the port's\n"
     "                       option, else 2ms)\n"
     "  --user USER          started as root, become USER (" DEFAULT_USER ")\n"

@@ -17,13 +17,14 @@ class Played:
     With 'native', the address is also on the machine's Ethernet device."""
 
     def __init__(self, bed, machine, role, address, native=False,
-                 windows=True):
+                 windows=True, flags=''):
         self.bed = bed
         self.machine = machine
         self.role = role
         self.address = address
         self.native = native
         self.windows = windows
+        self.flags = flags              # Of pvrdma-vm.
         self.port = '%sv%s' % (machine.name, address.split('.')[-1])
         self.path = '/run/played-%d-%d' % (machine.last_id, next(NUMBERS))
 
@@ -37,8 +38,8 @@ class Played:
             'Open_vSwitch . external_ids:pvrdma-vm-user=root'.format(
                 self.path, self.port, self.address,
                 'native' if self.native else 'auto')))
-        self.start('device', 'pvrdma-vm --port {1} --socket {0}.sock '
-                   '2>{0}.log'.format(self.path, self.port))
+        self.start('device', 'pvrdma-vm --port {1} --socket {0}.sock {2} '
+                   '2>{0}.log'.format(self.path, self.port, self.flags))
         self.machine.until('grep ": ready at" %s.log' % self.path)
         return self
 

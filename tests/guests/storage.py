@@ -113,7 +113,7 @@ def reconnect(guest, line):
 # --- To an array ------------------------------------------------------------
 
 @contextlib.contextmanager
-def array_and_guest(bed, windows=True):
+def array_and_guest(bed, windows=True, flags=''):
     """Yields the array, a VM in native mode on m1, and the line that
     connects it."""
     prepare(bed)
@@ -121,7 +121,8 @@ def array_and_guest(bed, windows=True):
     nvmet.start(array)
     first.run('modprobe rdma_ucm')
     first.run(on_host('pvrdma-ctl native-add dvs0 %s || true' % array.address))
-    with Played(bed, first, 'initiator', '10.2.0.111', True, windows) as guest:
+    with Played(bed, first, 'initiator', '10.2.0.111', True, windows,
+                flags) as guest:
         guest.boot()
         first.until(on_host('ovs-appctl pvrdma/trace %s ::ffff:%s | grep -F '
                             '"verdict: hca"' % (guest.port, array.address)))
@@ -422,7 +423,8 @@ def count_calls(guest, line):
 @case('array-calls', "system calls of a VM's device per NVMe read", 3,
       when=BENCHMARK, before='third')
 def test_array_calls(bed):
-    with array_and_guest(bed) as (_, guest, connect):
+    flags = '--doorbells=trapped'
+    with array_and_guest(bed, flags=flags) as (_, guest, connect):
         guest(connect)
         for size, pages in READS:
             guest(read_line(size, pages))

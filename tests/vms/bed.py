@@ -26,6 +26,7 @@ SANDBOX = ('--hosts', '2', '--ports', 'p1,p2,p3')
 GUEST_PORTS = {'a': Port('h1p1', 1, 'h1'), 'b': Port('h1p2', 2, 'h1'),
                'c': Port('h2p1', 3, 'h2')}
 PROCESS_PORTS = (Port('h1p3', 11, 'h1'), Port('h2p3', 12, 'h2'))
+DEFAULT = 'default'                     # Doorbells: pvrdma-vm gets no flag.
 KERNEL_TROUBLE = re.compile(r'.*(?:BUG:|WARNING:|Oops|Kernel panic).*')
 
 
@@ -67,8 +68,9 @@ def expect_path(port, peer):
 
 
 class Bed(runner.Bed):
-    def __init__(self, site):
+    def __init__(self, site, doorbells):
         self.site = site
+        self.doorbells = doorbells      # For the tests that name no mode.
         self.directory = site.directory
         self.running = {}               # Name -> (Guest, its settings).
         self.n_processes = 0
@@ -80,7 +82,7 @@ class Bed(runner.Bed):
 
     def guests(self, names, doorbells=None, hw_version=18):
         """Returns the running guests with the one-letter 'names'."""
-        settings = (doorbells, hw_version)
+        settings = (doorbells or self.doorbells, hw_version)
         new = [self.unbooted(name, *settings, shared=True) for name in names
                if self.running.get(name, (None, None))[1] != settings]
         for guest in new:
@@ -93,13 +95,14 @@ class Bed(runner.Bed):
         """Returns a guest with a device and without a QEMU.  Unless it is
         'shared', it is stopped after the test."""
         self.stop(name)
+        doorbells = doorbells or self.doorbells
         guest = Guest(self.site, name, GUEST_PORTS[name])
         self.running[name] = (guest, shared and (doorbells, hw_version))
         guest.port.configure(
             f'hw-version={hw_version}',
             'protocol=' + ('rocev1' if hw_version == 13 else 'rocev2'))
-        guest.start_device(*([f'--doorbells={doorbells}'] if doorbells
-                             else []))
+        guest.start_device(*([] if doorbells == DEFAULT
+                             else [f'--doorbells={doorbells}']))
         return guest
 
     def pairs(self, **settings):
@@ -167,4 +170,5 @@ def make_bed(options, chosen):
     print(f'Guests run Linux {what.version}, '
           + ('under KVM.' if what.kvm else 'emulated.'), flush=True)
     chosen.sort(key=lambda case: case.when == LONG)     # For fewer boots.
-    return Bed(Site(what, bindir, Path(os.environ['OVS_LOGDIR'])))
+    return Bed(Site(what, bindir, Path(os.environ['OVS_LOGDIR'])),
+               options.doorbells)

@@ -3,6 +3,8 @@
 """What doorbells cost in each mode, and who chooses the mode."""
 import programs
 import storage
+from bed import DEFAULT
+from machines import wait_for, workloads
 from machines.workloads import DISK
 from runner import LONG, case, want
 
@@ -39,9 +41,9 @@ def read(guest, depth, n_reads=N_READS):
               f'count={n_reads // depth} iflag=direct')
 
 
-@case('doorbells', 'NVMe causes no exit, and an idle device rests', LONG)
+@case('doorbells', 'NVMe causes no exit, and an idle device rests')
 def doorbells(bed):
-    guests = target, guest = bed.guests('ab', doorbells='auto')
+    guests = target, guest = bed.guests('ab', doorbells=DEFAULT)
     with storage.disk(target, guest):
         traps = count_traps(guests, lambda: read(guest, 1))
         want(traps == [0, 0], f'{traps} traps for {N_READS} reads')
@@ -68,12 +70,40 @@ def doorbells(bed):
                      f'wake-ups: {connected:.0f}, {unconnected:.0f}')
 
 
-@case('auto', "doorbells=auto as a port's option, also with events", LONG)
-def auto(bed):
-    """The flag of the first guest wins over its port's option."""
-    guests = a, b = bed.unbooted('a', 'trapped'), bed.unbooted('b', None)
+def count_copies(guest):
+    return sum(session['direct']['copies']
+               for session in guest.port.state()['sessions'])
+
+
+@case('direct', "NVMe's data takes one copy in a direct group")
+def direct(bed):
+    guests = target, guest = bed.guests('ab')
+    for each in guests:
+        each.port.configure('direct-group=storage')
+    try:
+        with storage.disk(target, guest):
+            workloads.write_and_compare(guest, target, 4)
+            wait_for('a direct copy',
+                     lambda: read(guest, 1, 32) or count_copies(target))
+            for depth in 1, 32:
+                before = count_copies(target)
+                read(guest, depth)
+                n_copies = count_copies(target) - before
+                want(n_copies >= N_READS,
+                     f'{n_copies} of {N_READS} reads at depth {depth}')
+    finally:
+        for each in guests:
+            each.port.tool('ovs-vsctl', 'remove', 'Interface', each.port.name,
+                           'options', 'direct-group')
+
+
+@case('trapped', "doorbells=trapped as a port's option, also with events",
+      LONG)
+def trapped(bed):
+    """The flag of the second guest wins over its port's option."""
+    guests = a, b = bed.unbooted('a', DEFAULT), bed.unbooted('b', 'auto')
     for guest in guests:
-        guest.port.configure('doorbells=auto')
+        guest.port.configure('doorbells=trapped')
         guest.start_qemu()
     try:
         for guest in guests:

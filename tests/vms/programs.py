@@ -74,7 +74,9 @@ def send_with_events(server, client):
 
 @case('events', 'ib_send_lat -e, which arms before it polls')
 def events(bed):
-    for server, client in bed.pairs():
+    """It does not tolerate the extra events of polled doorbells."""
+    mode = 'auto' if bed.doorbells == 'polled' else None
+    for server, client in bed.pairs(doorbells=mode):
         send_with_events(server, client)
 
 

@@ -450,7 +450,7 @@ start_doorbells(struct vm_device *dev)
     enum doorbells mode = dev->config.doorbells
                           ? dev->config.doorbells
                           : atomic_load(&dev->port_doorbells);
-    int error = poller_start(dev, mode ? mode : DOORBELLS_TRAPPED);
+    int error = poller_start(dev, mode ? mode : DOORBELLS_AUTO);
 
     if (error) {
         vm_device_log(dev, "cannot watch doorbells: %s; give "
