@@ -24,11 +24,12 @@ def name(me, mine, its):
     me("connect", mine["qp"], its["qpn"], its["gid"])
 
 
-def arrives(a, qa, b, qb):
+def arrives(a, qa, b, qb, meanwhile=lambda: None):
     """What a sends reaches b, which did nothing but to wait for it."""
     b("recv", qb["qp"], N, SIZE)
     a.start("send", qa["qp"], N, SIZE, 5000)
     b.start("wait", qb["qp"], N, SIZE, 5000)
+    meanwhile()
     ends = a.answer(), b.answer()
     if not all(end["done"] == N and end["status"] == SUCCESS for end in ends):
         for host in "h1", "h2":
@@ -79,6 +80,27 @@ def test_bound_is_late():
         shows(host, mine, ".*waiting")
     let_go("h2")
     arrives(b, qb, a, qa)
+
+
+def test_bind_is_late():
+    """The second host's QP has connected again when the first host asks to
+    bind its former wish.  What it sends at once must not strand the receiver,
+    which has yet to hear of that wish's end."""
+    a, b = talking()
+    for _ in range(2):
+        qa, qb = a("qp"), b("qp")
+        name(b, qb, qa)
+        shows("h2", qb, ".*no-target")
+        hold("h2")
+        name(a, qa, qb)
+        shows("h2", qb, ".*tcp")
+        for host, me, mine, its in ("h2", b, qb, qa), ("h1", a, qa, qb):
+            me("reset", mine["qp"])
+            shows(host, mine, "RESET$")
+            name(me, mine, its)
+            shows(host, mine, ".*waiting")
+        shows("h2", qb, ".*waiting")
+        arrives(b, qb, a, qa, lambda: let_go("h2"))
 
 
 def test_one_end():

@@ -174,6 +174,18 @@ far_binding_send(const char *host, const char *method,
     }
 }
 
+/* Asks 'host' to bind its 'peer_qpn', whose wish has the number 'binding', to
+ * our 'qpn' on 'c'. */
+void
+far_binding_ask(const char *host, const struct channel *c, uint32_t qpn,
+                uint32_t peer_qpn, uint32_t binding)
+{
+    struct json *json = about(c, qpn, peer_qpn, "");
+
+    far_put_number(json, "binding", binding);
+    peers_send(host, "bind", json);
+}
+
 /* 'host' says that its QP 'far_qpn' is bound to our 'qpn', which is not, on
  * the channel with 'uuid': that this is over was said, and lost.  'await':
  * 'qpn' came from elsewhere, and is to be waited for. */

@@ -214,7 +214,7 @@ match_claims(struct wish *w, const struct far_wish *fw)
         c = channel_lookup_uuid(fw->channel);
         if (c && c->far && far_channel_is_open(c)) {
             /* That it is bound was said, and lost. */
-            far_binding_send(fw->end.host, "bind", c, w->qpn, w->peer_qpn, "");
+            far_binding_ask(fw->end.host, c, w->qpn, w->peer_qpn, fw->binding);
         }
     }
 }
@@ -257,7 +257,7 @@ match(struct wish *w, const struct far_wish *fw, bool asked)
     struct channel *c;
     char *problem = far_channel_get(w->session, w->gid, &fw->end, d.path, &c);
     if (c) {
-        far_binding_send(fw->end.host, "bind", c, w->qpn, w->peer_qpn, "");
+        far_binding_ask(fw->end.host, c, w->qpn, w->peer_qpn, fw->binding);
     } else if (problem) {
         wish_answer(w, PORT_ANSWER_REFUSED, asked,
                     channel_problem_for_guest(problem), problem);
@@ -543,8 +543,15 @@ accept_binding(struct wish *w, struct channel *c)
 
 void
 far_wish_handle_bind(struct wish *w, struct channel *c,
-                     const struct json *params OVS_UNUSED)
+                     const struct json *params)
 {
+    uint32_t binding = 0;
+
+    /* The driver asks again when it has the present wish. */
+    if (far_get_number(params, "binding", CHAN_MAX_BINDING, &binding)
+        && binding != w->binding) {
+        return;
+    }
     far_binding_send(w->far_host, accept_binding(w, c) ? "bound" : "unbind", c,
                      w->qpn, w->peer_qpn,
                      "the peer does not want it any more");

@@ -23,7 +23,9 @@
  *
  * What crosses on the way may bind a QP that has just connected to one that
  * was reset meanwhile, and "unbind" then makes an orphan of it.  The "wish"
- * that follows calls it back, see agent/connect/connect.h.
+ * that follows calls it back, see agent/connect/connect.h.  An orphan that has
+ * received a message does not follow that call, so a "bind" names the wish
+ * that it answers, and a later wish of that QP ignores it.
  *
  * Place: agent/connect/connect.c gives wishes whose target is on another host.
  *
