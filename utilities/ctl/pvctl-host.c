@@ -25,7 +25,8 @@ static void
 pre_host_list(struct ctl_context *ctx)
 {
     pvctl_pre(ctx, &pvrec_table_host, &pvrec_table_host_private,
-              &pvrec_table_port, &pvrec_table_port_binding);
+              &pvrec_table_port, &pvrec_table_port_binding,
+              &pvrec_table_port_gid);
 }
 
 static void

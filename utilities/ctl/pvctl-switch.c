@@ -61,8 +61,9 @@ static void
 pre_switch_list(struct ctl_context *ctx)
 {
     pvctl_pre(ctx, &pvrec_table_switch, &pvrec_table_port,
-              &pvrec_table_port_binding, &pvrec_table_native_endpoint,
-              &pvrec_table_host, &pvrec_table_host_private);
+              &pvrec_table_port_binding, &pvrec_table_port_gid,
+              &pvrec_table_native_endpoint, &pvrec_table_host,
+              &pvrec_table_host_private);
 }
 
 static void
