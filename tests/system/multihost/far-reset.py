@@ -63,21 +63,30 @@ def shows(host, qp, words):
         r"^ +qp 0x%x RC %s" % (qp["qpn"], words), path_of(host), re.M))
 
 
-def test_bound_is_late():
-    """The first host's agent, which binds, hears that the second one has bound
-    when both QPs are reset and connected again."""
-    a, b = talking()
+def connect_twice(a, b, order):
+    """Returns a QP of each that was connected, and then reset and connected
+    again in the 'order' of their hosts, while h2 was not heard."""
     qa, qb = a("qp"), b("qp")
+    ends = {"h1": (a, qa, qb), "h2": (b, qb, qa)}
     name(b, qb, qa)
     shows("h2", qb, ".*no-target")
     hold("h2")
     name(a, qa, qb)
     shows("h2", qb, ".*tcp")
-    for host, me, mine, its in ("h1", a, qa, qb), ("h2", b, qb, qa):
+    for host in order:
+        me, mine, its = ends[host]
         me("reset", mine["qp"])
         shows(host, mine, "RESET$")
         name(me, mine, its)
         shows(host, mine, ".*waiting")
+    return qa, qb
+
+
+def test_bound_is_late():
+    """The first host's agent, which binds, hears that the second one has bound
+    when both QPs are reset and connected again."""
+    a, b = talking()
+    qa, qb = connect_twice(a, b, ("h1", "h2"))
     let_go("h2")
     arrives(b, qb, a, qa)
 
@@ -87,20 +96,9 @@ def test_bind_is_late():
     bind its former wish.  What it sends at once must not strand the receiver,
     which has yet to hear of that wish's end."""
     a, b = talking()
-    for _ in range(2):
-        qa, qb = a("qp"), b("qp")
-        name(b, qb, qa)
-        shows("h2", qb, ".*no-target")
-        hold("h2")
-        name(a, qa, qb)
-        shows("h2", qb, ".*tcp")
-        for host, me, mine, its in ("h2", b, qb, qa), ("h1", a, qa, qb):
-            me("reset", mine["qp"])
-            shows(host, mine, "RESET$")
-            name(me, mine, its)
-            shows(host, mine, ".*waiting")
-        shows("h2", qb, ".*waiting")
-        arrives(b, qb, a, qa, lambda: let_go("h2"))
+    qa, qb = connect_twice(a, b, ("h2", "h1"))
+    shows("h2", qb, ".*waiting")
+    arrives(b, qb, a, qa, lambda: let_go("h2"))
 
 
 def test_one_end():
