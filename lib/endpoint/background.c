@@ -121,6 +121,7 @@ reconnect(struct device *device, struct background *bg, uint64_t now)
         bg->n_absent = error == ENOENT ? bg->n_absent + 1 : 0;
         if (bg->n_absent == MAX_ABSENT) {
             device_event(device, EVENT_DEVICE_FATAL, NULL);
+            cm_handle_removed(device);  /* The agent may have been away. */
         }
         bg->retry_ns = now + RECONNECT_NS;
     }

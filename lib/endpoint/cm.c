@@ -227,6 +227,15 @@ cm_handle(void *device_, const struct port_msg_cm *msg)
     }
 }
 
+/* The port was taken off the switch.  The mutex is held. */
+void
+cm_handle_removed(struct device *device)
+{
+    if (device->ops->cm_removed) {
+        device->ops->cm_removed(device->aux);
+    }
+}
+
 /* Has the front end say again what was not answered. */
 static void
 ask_front_end(struct device *device, uint64_t now_ns, bool new_agent)

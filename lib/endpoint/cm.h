@@ -33,6 +33,7 @@ void cm_get_attr_within(const struct device *, struct device_attr *);
 
 /* For the core. */
 void cm_handle(void *device, const struct port_msg_cm *);
+void cm_handle_removed(struct device *);
 void cm_tell_again(struct device *);
 int cm_timeout_ms(struct device *, uint64_t now_ns);
 void cm_uninit(struct device *);

@@ -153,6 +153,7 @@ handle_removed(void *device_)
     device_log(device, "the port was removed from the switch");
     device->attr.up = false;
     show_port_state(device, was_up);
+    cm_handle_removed(device);
 }
 
 /* Tells a new agent of the wish, or the binding, of every QP. */

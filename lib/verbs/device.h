@@ -72,6 +72,10 @@ struct device_ops {
      * called again in a while.  As above. */
     bool (*cm_again)(void *aux, bool new_agent);
 
+    /* The port was taken off the switch.  May come more than once.  As
+     * above. */
+    void (*cm_removed)(void *aux);
+
     /* This is a child of the process that opened the device, before anything
      * else happens in it: device_usable() is false from now on.  NULL: the
      * front end asks that often enough. */

@@ -104,6 +104,17 @@ pass_cm_again(void *session_, bool new_agent)
 }
 
 static void
+pass_cm_removed(void *session_)
+{
+    struct fe_session *session = session_;
+    const struct device_ops *ops = atomic_load(&session->cm_ops);
+
+    if (ops) {
+        ops->cm_removed(session->cm_aux);
+    }
+}
+
+static void
 set_context(struct fe_session *session, struct fe_context *context)
 {
     pthread_mutex_lock(&session->context_lock);
@@ -173,6 +184,7 @@ create(struct fe_device *device, struct fe_context *context)
         .event = pass_event,
         .cm = pass_cm,
         .cm_again = pass_cm_again,
+        .cm_removed = pass_cm_removed,
         .forked = pass_forked,
     };
     struct fe_session *session = calloc(1, sizeof *session);
@@ -239,7 +251,7 @@ fe_session_close(struct fe_device *device, struct fe_context *context)
 }
 
 /* Lets rdma_cm use the shared session of 'device' for the rest of the process,
- * and stores it in '*corep'.  Of 'ops', 'cm' and 'cm_again' are called, with
+ * and stores it in '*corep'.  Of 'ops', the 'cm' members are called, with
  * 'aux'.  Returns as fe_session_open(). */
 int
 fe_session_open_cm(struct fe_device *device, const struct device_ops *ops,

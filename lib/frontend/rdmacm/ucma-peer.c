@@ -37,6 +37,17 @@ post(struct ucma_id *id, enum ucma_event_type event, int status)
     ucma_event_post(ucma_event_new(id, event, status));
 }
 
+/* Tells the program, once, that the device of 'id' is gone.  The kernel, too,
+ * omits ids that were not accepted. */
+void
+ucma_report_removal(struct ucma_id *id)
+{
+    if (id->uid && !id->removed) {
+        id->removed = true;
+        post(id, UCMA_DEVICE_REMOVAL, 0);
+    }
+}
+
 /* Returns the room for private data in a message of 'kind' of 'id'. */
 uint8_t
 ucma_data_size(const struct ucma_id *id, enum cm_msg_kind kind)
@@ -266,8 +277,8 @@ handle_event(struct cm_conn *conn, const struct cm_event *event)
     case CM_EVENT_GONE:
         if (event->error != ENODEV) {
             end(id, was, UCMA_REJECTED, CM_REJ_CONSUMER, NULL);
-        } else if (id->uid) {   /* The kernel, too, omits unaccepted ids. */
-            post(id, UCMA_DEVICE_REMOVAL, 0);
+        } else {
+            ucma_report_removal(id);
         }
         break;
     }

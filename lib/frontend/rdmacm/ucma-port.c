@@ -146,6 +146,19 @@ say_again(void *port, bool new_agent)
     return any;
 }
 
+/* As in the kernel, an id that is bound to no one device hears nothing. */
+static void
+handle_removed(void *port)
+{
+    ucma_lock();
+    LIST_FOR_EACH (struct ucma_id, id, node, ucma_id_all()) {
+        if (id->port == port) {
+            ucma_report_removal(id);
+        }
+    }
+    unlock(port);
+}
+
 /* A thread that holds a lock does not come along into a child. */
 
 static void
@@ -243,7 +256,8 @@ static int
 open_port(struct ucma_port *port, struct device **devicep)
 {
     static const struct device_ops ops = { .cm = handle_message,
-                                           .cm_again = say_again };
+                                           .cm_again = say_again,
+                                           .cm_removed = handle_removed };
     struct device *device;
     int error = fe_session_open_cm(port->fe, &ops, port, &device);
 

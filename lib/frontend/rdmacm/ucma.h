@@ -101,6 +101,7 @@ struct ucma_id {
     struct ucma_channel *channel;
     uint32_t n_reported;        /* Events that were read. */
     bool parted;                /* DISCONNECTED was the last of them. */
+    bool removed;               /* DEVICE_REMOVAL was posted. */
     uint16_t port_space;        /* enum rdma_ucm_port_space. */
     uint8_t qp_type;            /* enum ibv_qp_type. */
     bool drawn;                 /* We chose its port number. */
@@ -279,6 +280,7 @@ void ucma_leave(struct ucma_id *);
 void ucma_init_conns(struct ucma_port *);
 bool ucma_say_again(struct ucma_port *, bool new_agent);
 void ucma_established(struct ucma_id *);
+void ucma_report_removal(struct ucma_id *);
 uint8_t ucma_data_size(const struct ucma_id *, enum cm_msg_kind);
 
 /* ucma-attr.c */
