@@ -26,6 +26,8 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/escape.c \
 	vswitchd-plugin/common/escape.h \
 	vswitchd-plugin/common/ovs-compat.h \
+	vswitchd-plugin/common/peer-list.c \
+	vswitchd-plugin/common/peer-list.h \
 	vswitchd-plugin/common/port-options.c \
 	vswitchd-plugin/common/port-options.h \
 	vswitchd-plugin/common/setting.c \

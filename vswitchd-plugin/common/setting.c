@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "common/definition.h"
+#include "common/peer-list.h"
 #include "common/port-options.h"
 #include "common/value.h"
 #include "openvswitch/dynamic-string.h"
@@ -47,7 +48,7 @@ setting_parse_native(const char *s, bool *anyp)
 }
 
 /* One allowed peer.  Stores its malloc()ed clean form: SETTING_NOBODY,
- * SETTING_EVERYBODY, a GID as inet_ntop() writes it, or a port's name. */
+ * SETTING_EVERYBODY, or an item as in common/peer-list.h. */
 char *
 setting_parse_peer(const char *s, char **cleanp)
 {
@@ -55,6 +56,8 @@ setting_parse_peer(const char *s, char **cleanp)
     char gid[INET6_ADDRSTRLEN];
     struct in6_addr ip;
     char *not_ip = value_parse_ip(word, &ip);
+    char *subnet = peer_list_clean_subnet(word);
+    const char *group = peer_list_get_group(word);
     char *must = NULL;
 
     /* A multicast GID is no host's address, but may be listed. */
@@ -62,16 +65,22 @@ setting_parse_peer(const char *s, char **cleanp)
         *cleanp = xstrdup(inet_ntop(AF_INET6, &ip, gid, sizeof gid));
     } else if (inet_pton(AF_INET, word, &ip) == 1) {
         *cleanp = xasprintf("::ffff:%s", word);
+    } else if (subnet) {
+        *cleanp = xstrdup(subnet);
+    } else if (group) {
+        *cleanp = xasprintf(PEER_LIST_GROUP "%s", group);
     } else if (value_is_word(word, SETTING_NOBODY)) {
         *cleanp = xstrdup(SETTING_NOBODY);
     } else if (value_is_word(word, SETTING_EVERYBODY)) {
         *cleanp = xstrdup(SETTING_EVERYBODY);
     } else if (!word[0] || strpbrk(word, "/*;\"'[]" VALUE_SEPARATORS)) {
-        must = xstrdup("must list names of ports and single addresses, or be "
-                       "\"" SETTING_NOBODY "\" or \"" SETTING_EVERYBODY "\"");
+        must = xstrdup("must list names of ports, " PEER_LIST_GROUP "NAME, "
+                       "addresses and subnets, or be \"" SETTING_NOBODY
+                       "\" or \"" SETTING_EVERYBODY "\"");
     } else {
         *cleanp = xstrdup(word);
     }
+    free(subnet);
     free(not_ip);
     free(word);
     return must;

@@ -53,6 +53,7 @@ logical_ports_clear(void)
         sset_destroy(&lp->allowed_gids);
         sset_destroy(&lp->allowed_peers);
         free(lp->requested_host);
+        free(lp->group);
     }
     shash_clear_free_data(&logical_ports);
     SHASH_FOR_EACH (node, &pins) {
@@ -137,6 +138,9 @@ add_row(const struct pvrec_port *row)
     lp->vlan = row->n_vlan ? *row->vlan : -1;
     free(lp->requested_host);
     lp->requested_host = nullable_xstrdup(row->requested_host);
+    free(lp->group);
+    lp->group = nullable_xstrdup(row->port_group);
+    lp->is_operators = true;
     add_items(&lp->allowed_gids, row->allowed_gids, row->n_allowed_gids);
     add_items(&lp->allowed_peers, row->allowed_peers, row->n_allowed_peers);
     gids_are_restricted |= row->n_allowed_gids > 0;

@@ -35,6 +35,8 @@ struct logical_port {
     struct sset allowed_gids;   /* In their one form.  Empty: any. */
     struct sset allowed_peers;  /* Empty: all. */
     char *requested_host;       /* Or NULL. */
+    char *group;                /* Its port group, or NULL. */
+    bool is_operators;          /* Has the database an operator's row? */
 };
 
 /* The path that a switch's operators demand for all its pairs. */

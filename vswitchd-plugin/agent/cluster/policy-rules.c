@@ -8,15 +8,18 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/cluster/cluster.h"
 #include "agent/cluster/logical-ports.h"
 #include "agent/config/policy.h"
+#include "agent/port/port.h"
 #include "common/ovs-compat.h"
+#include "common/peer-list.h"
 #include "common/value.h"
 #include "openvswitch/json.h"
 #include "openvswitch/shash.h"
 #include "util.h"
 
-enum rule_kind { RULE_PEERS, RULE_GIDS, RULE_VLAN, RULE_PATH };
+enum rule_kind { RULE_PEERS, RULE_GIDS, RULE_VLAN, RULE_PATH, RULE_GROUP };
 
 /* A rule, parsed. */
 struct rule {
@@ -28,7 +31,7 @@ struct rule {
 
 static const char *const kind_names[] = {
     [RULE_PEERS] = "peers\t", [RULE_GIDS] = "gids\t",
-    [RULE_VLAN] = "vlan\t", [RULE_PATH] = "path\t",
+    [RULE_VLAN] = "vlan\t", [RULE_PATH] = "path\t", [RULE_GROUP] = "group\t",
 };
 
 static void
@@ -60,6 +63,47 @@ put_list(struct json *rules, enum rule_kind kind, const char *subject,
     put_rule(rules, kind, subject, values);
 }
 
+static void
+add_named_groups(struct sset *groups, const struct sset *peers)
+{
+    const char *item;
+
+    SSET_FOR_EACH (item, peers) {
+        if (peer_list_get_group(item)) {
+            sset_add(groups, peer_list_get_group(item));
+        }
+    }
+}
+
+/* A port's group is a rule only if a list of peers names that group. */
+static void
+put_groups(struct json *rules)
+{
+    struct sset named = SSET_INITIALIZER(&named);
+    const struct shash_node *node;
+    const struct port *port;
+
+    SHASH_FOR_EACH (node, logical_ports_get_all()) {
+        const struct logical_port *lp = node->data;
+
+        add_named_groups(&named, &lp->allowed_peers);
+    }
+    if (cluster_source) {
+        HMAP_FOR_EACH (port, node, cluster_source->ports) {
+            add_named_groups(&named, &port->policy.allowed_peers);
+        }
+    }
+    SHASH_FOR_EACH (node, logical_ports_get_all()) {
+        const struct logical_port *lp = node->data;
+
+        if (lp->group && sset_contains(&named, lp->group)) {
+            put_rule(rules, RULE_GROUP, node->name,
+                     json_array_create_1(json_string_create(lp->group)));
+        }
+    }
+    sset_destroy(&named);
+}
+
 /* Returns the rules that are in force. */
 struct json *
 policy_rules_collect(void)
@@ -83,6 +127,7 @@ policy_rules_collect(void)
         put_rule(rules, RULE_PATH, node->name, json_array_create_1(
             json_string_create(port_path_name(pin->path))));
     }
+    put_groups(rules);
     return rules;
 }
 
@@ -170,6 +215,16 @@ policy_rule_apply(const char *key, const struct json *values)
         bool unset = lp->vlan < 0;
 
         lp->vlan = unset ? rule.vlan : lp->vlan;
+        return unset;
+    }
+    if (rule.kind == RULE_GROUP) {
+        /* Membership admits a port, so an operator's row without a group
+         * overrides it too. */
+        bool unset = !lp->group && !lp->is_operators;
+
+        if (unset) {
+            lp->group = xstrdup(json_string(json_array_at(values, 0)));
+        }
         return unset;
     }
 

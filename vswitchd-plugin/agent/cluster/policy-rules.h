@@ -13,6 +13,7 @@
  *     "peers  SWITCH  PORT": ["vm2", "::ffff:10.0.0.3"]
  *     "gids   SWITCH  PORT": ["::ffff:10.0.0.1"]
  *     "vlan   SWITCH  PORT": ["20"]
+ *     "group  SWITCH  PORT": ["storage"]
  *     "path   SWITCH      ": ["tcp"]
  *
  * Place: agent/cluster/last-policy.c.

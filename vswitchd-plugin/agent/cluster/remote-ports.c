@@ -379,6 +379,7 @@ add_port(const struct pvrec_port_binding *binding,
         .pinned_by = port->pinned_by,
         .allowed_peers = peers ? &port->allowed_peers : NULL,
         .cluster_peers = logical_port_get_peers(lp),
+        .group = lp ? lp->group : NULL,
         .is_protected = smap_get_bool(options, "protected", false),
     };
     hmap_insert(&ports, &port->node, port_hash(port->bridge, port->name));

@@ -34,7 +34,7 @@ struct policy {
                                  * native endpoint?  (Bridge only.) */
     bool is_protected;          /* Port:protected, or its companion's. */
     bool restricted;            /* Does 'allowed_peers' count? */
-    struct sset allowed_peers;  /* Names, and GIDs as inet_ntop() has them. */
+    struct sset allowed_peers;  /* As in common/peer-list.h. */
 };
 
 enum port_path policy_path_from_string(const char *);

@@ -5,14 +5,13 @@
 
 #include "agent/path/path-rules.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/text.h"
-#include "sset.h"
+#include "common/peer-list.h"
 #include "util.h"
 
 /* Least hardware versions: for a port at all, and for native endpoints. */
@@ -204,42 +203,27 @@ rule_destination_up(struct path_query *q, struct path_decision *d)
                   q->dst->reason ? q->dst->reason : "no reason known");
 }
 
-/* Has 'allowed' the peer that is named 'name', or NULL, or has one of
- * 'gids'? */
-static bool
-allows(const struct sset *allowed, const char *name,
-       const uint8_t (*gids)[16], size_t n_gids)
-{
-    if (!allowed || (name && sset_contains(allowed, name))) {
-        return true;
-    }
-    for (size_t i = 0; i < n_gids; i++) {
-        char gid[INET6_ADDRSTRLEN];
-
-        inet_ntop(AF_INET6, gids[i], gid, sizeof gid);
-        if (sset_contains(allowed, gid)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Refuses if 'by', or the cluster for it, does not allow that peer. */
+/* Refuses if 'by', or the cluster for it, does not allow 'other', or with NULL
+ * the native endpoint. */
 static bool
 refuse_peer(struct path_query *q, struct path_decision *d,
-            const struct path_port *by, const char *name,
-            const uint8_t (*gids)[16], size_t n_gids)
+            const struct path_port *by, const struct path_port *other)
 {
     static const char guest_reason[] = "policy does not allow this peer";
-    const char *whom = name ? name : q->gid_string;
+    const char *whom = other ? other->name : q->gid_string;
+    const struct peer_identity peer
+        = (other ? (struct peer_identity) { other->name, other->group,
+                                            other->gids, other->n_gids }
+           : (struct peer_identity) { .gids = (const uint8_t (*)[16]) q->gid,
+                                      .n_gids = 1 });
 
-    if (!allows(by->cluster_peers, name, gids, n_gids)) {
+    if (!peer_list_admits(by->cluster_peers, &peer)) {
         d->dst = NULL;
         return refuse(q, d, PORT_ANSWER_REFUSED, guest_reason,
                       "the cluster's allowed peers of %s do not include %s "
                       "(pvrdma-ctl add Port %s allowed_peers '\"%s\"')",
                       by->name, whom, by->name, whom);
-    } else if (!allows(by->allowed_peers, name, gids, n_gids)) {
+    } else if (!peer_list_admits(by->allowed_peers, &peer)) {
         d->dst = NULL;
         return refuse(q, d, PORT_ANSWER_REFUSED, guest_reason,
                       "the allowed peers of %s do not include %s (ovs-vsctl "
@@ -268,9 +252,7 @@ rule_peer_allowed(struct path_query *q, struct path_decision *d)
                       "Port %s protected=false)", src->name, dst->name,
                       src->name);
     }
-    if (dst ? refuse_peer(q, d, src, dst->name, dst->gids, dst->n_gids)
-              || refuse_peer(q, d, dst, src->name, src->gids, src->n_gids)
-        : refuse_peer(q, d, src, NULL, (const uint8_t (*)[16]) q->gid, 1)) {
+    if (refuse_peer(q, d, src, dst) || (dst && refuse_peer(q, d, dst, src))) {
         return true;
     }
     found(q, "%s", restricts_peers(src) || (dst && restricts_peers(dst))

@@ -81,11 +81,11 @@ struct path_port {
     const char *vm_no_hca;      /* Why its VM can use no HCA, or NULL. */
     enum port_path pin;         /* Path that policy demands, or NONE. */
     const char *pinned_by;      /* "Interface vm1", "Switch dvs0". */
-    const struct sset *allowed_peers;   /* Names of ports and GIDs, as
-                                         * inet_ntop() writes them; NULL:
+    const struct sset *allowed_peers;   /* As in common/peer-list.h; NULL:
                                          * everybody. */
     const struct sset *cluster_peers;   /* The same by the cluster's word,
                                          * which no host's replaces. */
+    const char *group;          /* Its port group, or NULL. */
     bool is_protected;          /* Does not reach other protected ports. */
     const char *hold;           /* Why it makes no new connection, or NULL. */
 };

@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef COMMON_PEER_LIST_H
+#define COMMON_PEER_LIST_H 1
+
+/* Lists of allowed peers.
+ * =======================
+ *
+ * An item in its clean form (setting_parse_peer()) is one of:
+ *
+ *     vm2                a port
+ *     ::ffff:10.0.0.3    an address, as inet_ntop() writes a GID
+ *     10.0.0.0/24        a subnet
+ *     group/storage      the ports of a port group
+ *
+ * The last two have a '/', which no port's name has.  An agent that does not
+ * know these forms therefore matches them with nothing.
+ *
+ * Place: the agent's path decision, and pvrdma-ctl, which predicts it.
+ *
+ * Thread-safety: pure functions. */
+
+#include <netinet/in.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct sset;
+
+#define PEER_LIST_GROUP "group/"
+
+/* What a list may know a peer by. */
+struct peer_identity {
+    const char *name;           /* NULL for a native endpoint. */
+    const char *group;          /* Its port group, or NULL. */
+    const uint8_t (*gids)[16];  /* Its addresses. */
+    size_t n_gids;              /* Length of 'gids'. */
+};
+
+bool peer_list_admits(const struct sset *, const struct peer_identity *);
+bool peer_list_covers(const struct sset *, const char *item);
+
+const char *peer_list_get_group(const char *item);
+bool peer_list_is_port(const char *item);
+char *peer_list_clean_subnet(const char *);
+
+#endif /* common/peer-list.h */
