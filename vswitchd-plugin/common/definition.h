@@ -20,6 +20,10 @@ struct smap;
 /* The key of external_ids that marks the rows which an agent created. */
 #define DEFINITION_MARK "pvrdma-defined"
 
+/* The key of Interface:external_ids with a copy of the defined peers, which
+ * outlives the cluster database.  The list in other_config is the host's. */
+#define DEFINITION_PEERS "pvrdma-defined-peers"
+
 /* The key of Open_vSwitch:external_ids that lists the entrusting options which
  * definitions may use on a host. */
 #define DEFINITION_ALLOW_KEY "pvrdma-allow-options"

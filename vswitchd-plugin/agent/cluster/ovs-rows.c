@@ -281,6 +281,23 @@ sync_port_row(const struct ovsrec_port *port, const struct definition *d,
     }
 }
 
+static const char *
+get_peers(const struct definition *d)
+{
+    return d->peers ? d->peers : SETTING_EVERYBODY;
+}
+
+/* Is the host's list of 'iface' the copy that an agent without
+ * DEFINITION_PEERS kept there?  One that differs stays, as the host's own. */
+static bool
+has_released_copy(const struct ovsrec_interface *iface,
+                  const struct definition *d)
+{
+    return !smap_get(&iface->external_ids, DEFINITION_PEERS)
+           && nullable_string_is_equal(
+               smap_get(&iface->other_config, PEERS_KEY), get_peers(d));
+}
+
 static void
 sync_interface_row(const struct ovsrec_interface *iface,
                    const struct definition *d, const struct smap *options,
@@ -297,12 +314,10 @@ sync_interface_row(const struct ovsrec_interface *iface,
         add_difference(what, "options");
     }
 
-    /* The peers stand here too, so that they outlive the cluster database.  A
-     * list that ends says so: one that vanishes counts as a mistake. */
     smap_clone(&config, &iface->other_config);
     set_key(&config, PATH_KEY, d->path);
-    if (d->peers || smap_get(&config, PEERS_KEY)) {
-        set_key(&config, PEERS_KEY, d->peers ? d->peers : SETTING_EVERYBODY);
+    if (has_released_copy(iface, d)) {
+        smap_remove(&config, PEERS_KEY);
     }
     if (!smap_equal(&iface->other_config, &config)) {
         ovsrec_interface_verify_other_config(iface);
@@ -310,6 +325,13 @@ sync_interface_row(const struct ovsrec_interface *iface,
         add_difference(what, "other_config");
     }
     smap_destroy(&config);
+    if (!strcmp(d->type, "pvrdma")
+        && !nullable_string_is_equal(
+            smap_get(&iface->external_ids, DEFINITION_PEERS), get_peers(d))) {
+        ovsrec_interface_update_external_ids_setkey(iface, DEFINITION_PEERS,
+                                                    get_peers(d));
+        add_difference(what, "peers");
+    }
 }
 
 static uint32_t

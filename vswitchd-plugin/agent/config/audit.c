@@ -64,7 +64,8 @@ audit_keys(const struct subject *s, const char *column, const struct smap *map)
     SMAP_FOR_EACH (node, map) {
         bool with_value = s->with_values || !strcmp(node->key, PEERS_KEY);
 
-        if (!strcmp(node->key, DEFINITION_MARK)) {
+        if (!strcmp(node->key, DEFINITION_MARK)
+            || !strcmp(node->key, DEFINITION_PEERS)) {
             continue;           /* The agent's own, on any kind of row. */
         }
         if (!s->foreign || strcasestr(node->key, "pvrdma")) {

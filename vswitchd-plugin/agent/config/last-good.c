@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "agent/config/complaints.h"
+#include "common/definition.h"
 #include "common/port-options.h"
 #include "common/setting.h"
 #include "common/state-file.h"
@@ -104,7 +105,8 @@ means_peers(const struct smap *map)
     const struct smap_node *node;
 
     SMAP_FOR_EACH (node, map) {
-        if (nullable_string_is_equal(setting_meant(node->key), PEERS_NAME)) {
+        if (nullable_string_is_equal(setting_meant(node->key), PEERS_NAME)
+            && strncmp(node->key, DEFINITION_MARK, strlen(DEFINITION_MARK))) {
             return true;
         }
     }
@@ -125,7 +127,9 @@ choose_peers(const struct ovsrec_interface *iface, const struct json *record,
             || means_peers(&iface->external_ids)) {
             peers = json_string(json);
         } else {
-            entry->opened = true;
+            entry->opened = !nullable_string_is_equal(
+                json_string(json),
+                smap_get(&iface->external_ids, DEFINITION_PEERS));
         }
     }
     entry->peers = nullable_xstrdup(peers);

@@ -208,6 +208,11 @@ port_config_create(const struct ovsrec_bridge *br,
     if (good && good->peers) {
         policy_set_peers(&config->policy, good->peers);
     }
+
+    const char *copy = smap_get(&iface->external_ids, DEFINITION_PEERS);
+    if (copy && config->defined && !config->policy.restricted) {
+        policy_set_peers(&config->policy, copy);
+    }
     config->policy.is_protected = port->protected_;
 
     char *companion = value_trim(smap_get_def(&config->options, "companion",
