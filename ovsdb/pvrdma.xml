@@ -208,7 +208,9 @@
 
     <column name="allowed_peers">
       If not empty, the only ports of the switch, by name or GID, and native
-      endpoints, by GID, that it may reach.  Both ends' lists must allow a
+      endpoints, by GID, that it may reach.  <code>group/</code><var>name</var>
+      stands for the ports of a <ref table="Port_Group"/>, and a subnet such as
+      <code>10.0.0.0/24</code> for its addresses.  Both ends' lists must allow a
       pair, and so must what hosts say of their own ports
       (<code>other_config:pvrdma-allowed-peers</code>), which can narrow this
       list and not widen it.  <code>nobody</code> admits no peer, and
@@ -367,6 +369,10 @@
       keys <code>failed/</code><var>switch</var> and
       <code>failed/</code><var>switch</var><code>/</code><var>name</var> give
       the reason why a bridge, or a port or an uplink, is not.
+      With <code>keeps-ports</code> a port stays on the host while its <ref
+      table="Port" column="requested_host"/> is no host of the switch.  With
+      <code>peer-groups</code> the agent knows port groups and subnets in lists
+      of peers.
     </column>
     <column name="features" key="rival">
       Set for a moment by a host that finds this row to be another's: its

@@ -40,6 +40,7 @@ definitions_clear(void)
         free(d->peers);
         free(d->mistake);
         free(d->failure);
+        free(d->stray_host);
         free(d);
     }
     free((void *) current.all);
@@ -84,7 +85,7 @@ append(const char *name, const char *bridge, const char *type)
 }
 
 static char *
-group_key(const char *bridge, const char *name)
+scoped_key(const char *bridge, const char *name)
 {
     return xasprintf("%s\t%s", bridge, name);
 }
@@ -96,8 +97,11 @@ add_port(const struct pvrec_port *row, const struct shash *groups)
     const struct pvrec_port_group *group = NULL;
     struct ds peers = DS_EMPTY_INITIALIZER;
 
+    if (strcmp(row->requested_host, current.host) != 0) {
+        d->stray_host = xstrdup(row->requested_host);
+    }
     if (row->port_group) {
-        char *key = group_key(row->switch_, row->port_group);
+        char *key = scoped_key(row->switch_, row->port_group);
 
         group = shash_find_data(groups, key);
         free(key);
@@ -125,24 +129,47 @@ add_port(const struct pvrec_port *row, const struct shash *groups)
     }
 }
 
+/* Adds the key of each other host of each switch to 'others'. */
+static void
+find_other_hosts(const struct ovsdb_idl *idl, struct sset *others)
+{
+    const struct pvrec_switch *row;
+
+    PVREC_SWITCH_FOR_EACH (row, idl) {
+        for (size_t i = 0; i < row->n_hosts; i++) {
+            if (strcmp(row->hosts[i], current.host) != 0) {
+                sset_add_and_free(others, scoped_key(row->name,
+                                                     row->hosts[i]));
+            }
+        }
+    }
+}
+
 static void
 read_ports(const struct ovsdb_idl *idl)
 {
     struct shash groups = SHASH_INITIALIZER(&groups);
+    struct sset others = SSET_INITIALIZER(&others);
     const struct pvrec_port_group *group;
     const struct pvrec_port *row;
 
     PVREC_PORT_GROUP_FOR_EACH (group, idl) {
-        shash_add_nocopy(&groups, group_key(group->switch_, group->name),
+        shash_add_nocopy(&groups, scoped_key(group->switch_, group->name),
                          group);
     }
+    find_other_hosts(idl, &others);
     PVREC_PORT_FOR_EACH (row, idl) {
-        if (!row->created_by[0]
-            && nullable_string_is_equal(row->requested_host, current.host)
+        if (!row->created_by[0] && row->requested_host
             && sset_contains(&current.bridges, row->switch_)) {
-            add_port(row, &groups);
+            char *key = scoped_key(row->switch_, row->requested_host);
+
+            if (!sset_contains(&others, key)) {
+                add_port(row, &groups);
+            }
+            free(key);
         }
     }
+    sset_destroy(&others);
     shash_destroy(&groups);
 }
 

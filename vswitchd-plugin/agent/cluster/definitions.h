@@ -38,6 +38,8 @@ struct definition {
     char *peers;                /* With commas between; NULL: everybody. */
     char *mistake;              /* A sentence about wrong options, or NULL. */
     char *failure;              /* Why it cannot be realised, or NULL. */
+    char *stray_host;           /* Its host, if the switch has no such host:
+                                 * the port stays wherever it is.  Or NULL. */
 };
 
 struct definitions {

@@ -429,6 +429,16 @@ is_preferred(const struct pass *p, const struct definition *a,
     return order < 0 && !(old && !strcmp(old->bridge->name, b->bridge));
 }
 
+/* Is this host to have 'd'? */
+static bool
+belongs_here(const struct pass *p, const struct definition *d)
+{
+    const struct occupant *old = shash_find_data(&p->occupants, d->name);
+
+    return !d->stray_host
+           || (old && old->marked && !strcmp(old->bridge->name, d->bridge));
+}
+
 static void
 choose_definitions(struct pass *p)
 {
@@ -436,7 +446,7 @@ choose_definitions(struct pass *p)
         const struct definition *d = p->definitions->all[i];
         const struct definition *rival = shash_find_data(&p->chosen, d->name);
 
-        if (!rival || is_preferred(p, d, rival)) {
+        if (belongs_here(p, d) && (!rival || is_preferred(p, d, rival))) {
             shash_replace(&p->chosen, d->name, d);
         }
     }
@@ -478,8 +488,11 @@ sync_definitions(struct pass *p)
         const struct definition *d = p->definitions->all[i];
         const struct ovsrec_bridge *br = shash_find_data(&p->bridges,
                                                          d->bridge);
-        char *obstacle = find_obstacle(p, d);
 
+        if (!belongs_here(p, d)) {
+            continue;
+        }
+        char *obstacle = find_obstacle(p, d);
         if (obstacle) {
             report(p, "failed", d->bridge, d->name, obstacle);
         } else if (br) {
