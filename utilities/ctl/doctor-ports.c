@@ -81,13 +81,17 @@ check_state(struct doctor *doctor, const char *name, const struct json *port)
     const char *error = probe_get_string(port, "config_error");
     const char *warning = probe_get_string(port, "warning");
     const char *reason = probe_get_string(port, "reason");
+    const struct json *defined = probe_get(doctor->health, "defined",
+                                           JSON_OBJECT);
 
     if (strcmp(probe_get_string(port, "state"), "up") != 0) {
         doctor_report(doctor, DOCTOR_FAIL, "port", NULL, "%s is down: %s",
                       name, reason);
     } else if (error[0]) {
         doctor_report(doctor, DOCTOR_FAIL, "port",
-                      "correct it with \"ovs-vsctl set Interface\"",
+                      probe_get(defined, name, JSON_TRUE)
+                      ? "correct it with \"pvrdma-ctl port-set\""
+                      : "correct it with \"ovs-vsctl set Interface\"",
                       "%s has a setting that is not in force: %s", name,
                       error);
     } else {

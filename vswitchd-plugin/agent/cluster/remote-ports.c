@@ -334,11 +334,12 @@ decide_contest(struct contest *c, const char *key,
     c->holder = holder ? c->bindings[holder - claims] : NULL;
     if (holder && own_binding && strcmp(holder->host, own_name)) {
         shash_add(&losses, key, xasprintf(
-            "host %s holds port %s%s: remove it there, or let this host have "
-            "it (pvrdma-ctl set Port %s requested_host=%s)", holder->host,
-            c->holder->port,
-            own_drained ? ", this host is drained" : "", c->holder->port,
-            own_name));
+            "host %s holds port %s%s: %slet this host have it (pvrdma-ctl set "
+            "Port %s requested_host=%s)", holder->host, c->holder->port,
+            own_drained ? ", this host is drained" : "",
+            smap_get(&c->holder->options, "defined") ? ""
+                                                     : "remove it there, or ",
+            c->holder->port, own_name));
     }
     for (size_t i = 0; c->n > 1 && i < c->n; i++) {
         add_contender(claims[i].host, own_name, own_binding);
@@ -380,6 +381,7 @@ add_port(const struct pvrec_port_binding *binding,
         .allowed_peers = peers ? &port->allowed_peers : NULL,
         .cluster_peers = logical_port_get_peers(lp),
         .group = lp ? lp->group : NULL,
+        .defined = smap_get(options, "defined"),
         .is_protected = smap_get_bool(options, "protected", false),
     };
     hmap_insert(&ports, &port->node, port_hash(port->bridge, port->name));

@@ -101,6 +101,29 @@ hw_version(const struct path_port *port)
     return port->hw_version ? port->hw_version : DEFAULT_HW_VERSION;
 }
 
+struct command {
+    char text[192];
+};
+
+/* Returns the beginning of the command that changes a setting of 'port': the
+ * agent would undo ovs-vsctl on a defined port.  "KEY=VALUE" follows, where
+ * KEY is an 'option' or "tag". */
+static struct command
+set_command(const struct path_port *port, bool option)
+{
+    struct command c;
+
+    if (port->defined) {
+        snprintf(c.text, sizeof c.text, "pvrdma-ctl port-set %s %s ",
+                 port->bridge, port->name);
+    } else {
+        snprintf(c.text, sizeof c.text, "ovs-vsctl set %s %s %s",
+                 option ? "Interface" : "Port", port->name,
+                 option ? "options:" : "");
+    }
+    return c;
+}
+
 /* The rules. */
 
 static bool
@@ -164,10 +187,11 @@ rule_same_switch(struct path_query *q, struct path_decision *d)
     return refuse(q, d, PORT_ANSWER_REFUSED,
                   "this GID is not on the port's switch and VLAN",
                   "gid %s belongs to %s on switch %s, %s is on switch %s: "
-                  "only ports of one switch reach each other (ovs-vsctl "
-                  "del-port and add-port put one elsewhere)", q->gid_string,
-                  q->dst->name, q->dst->bridge, q->src->name,
-                  q->src->bridge);
+                  "only ports of one switch reach each other (%s put one "
+                  "elsewhere)", q->gid_string, q->dst->name, q->dst->bridge,
+                  q->src->name, q->src->bridge,
+                  q->src->defined ? "pvrdma-ctl port-del and port-add"
+                                  : "ovs-vsctl del-port and add-port");
 }
 
 static bool
@@ -181,9 +205,10 @@ rule_same_vlan(struct path_query *q, struct path_decision *d)
     return refuse(q, d, PORT_ANSWER_REFUSED,
                   "this GID is not on the port's switch and VLAN",
                   "gid %s belongs to %s on VLAN %u, %s is on VLAN %u: give "
-                  "both ports one tag (ovs-vsctl set Port %s tag=%u)",
+                  "both ports one tag (%stag=%u)",
                   q->gid_string, q->dst->name, q->dst->vlan, q->src->name,
-                  q->src->vlan, q->src->name, q->dst->vlan);
+                  q->src->vlan, set_command(q->src, false).text,
+                  q->dst->vlan);
 }
 
 static bool
@@ -276,9 +301,9 @@ rule_hw_version(struct path_query *q, struct path_decision *d)
     }
     return refuse(q, d, PORT_ANSWER_REFUSED,
                   "the hardware version of a port is too old",
-                  "%s has hardware version %u, RDMA needs %d (ovs-vsctl set "
-                  "Interface %s options:hw-version=%d)", old->name,
-                  hw_version(old), MIN_HW_VERSION, old->name,
+                  "%s has hardware version %u, RDMA needs %d "
+                  "(%shw-version=%d)", old->name, hw_version(old),
+                  MIN_HW_VERSION, set_command(old, true).text,
                   DEFAULT_HW_VERSION);
 }
 
@@ -346,9 +371,9 @@ rule_native(struct path_query *q, struct path_decision *d)
     if (hw_version(src) < NATIVE_HW_VERSION) {
         return refuse_native(q, d, EPROTONOSUPPORT,
                       "native endpoints need hardware version %d, %s has %u "
-                      "(ovs-vsctl set Interface %s options:hw-version=%d)",
+                      "(%shw-version=%d)",
                       NATIVE_HW_VERSION, src->name, hw_version(src),
-                      src->name, NATIVE_HW_VERSION);
+                      set_command(src, true).text, NATIVE_HW_VERSION);
     } else if (src->pin && src->pin != PORT_PATH_HCA) {
         return refuse_native(q, d, EACCES,
                       "pvrdma-path=%s of %s cannot be: native endpoints are "
@@ -356,8 +381,8 @@ rule_native(struct path_query *q, struct path_decision *d)
                       port_path_name(src->pin), src->pinned_by);
     } else if (!src->native_ids) {
         return refuse_native(q, d, EOPNOTSUPP,
-                      "native endpoints need physical ids (ovs-vsctl set "
-                      "Interface %s options:ids=native)", src->name);
+                      "native endpoints need physical ids (%sids=native)",
+                      set_command(src, true).text);
     } else if (!src->hca_trusted) {
         return refuse_native(q, d, EACCES,
                       "native endpoints are reached by an HCA, which %s may "
@@ -445,10 +470,16 @@ static bool
 refuse_pin(struct path_query *q, struct path_decision *d,
            const struct path_port *by, const char *why)
 {
+    static const char reason[] = "policy demands a path that there is not";
     bool by_switch = !strncmp(by->pinned_by, "Switch ", 7);
 
-    return refuse(q, d, PORT_ANSWER_REFUSED,
-                  "policy demands a path that there is not",
+    if (by->defined && !strncmp(by->pinned_by, "Interface ", 10)) {
+        return refuse(q, d, PORT_ANSWER_REFUSED, reason,
+                      "pvrdma-path=%s of %s cannot be: %s (%spath=auto lets "
+                      "the rules choose)", port_path_name(by->pin),
+                      by->pinned_by, why, set_command(by, true).text);
+    }
+    return refuse(q, d, PORT_ANSWER_REFUSED, reason,
                   "pvrdma-path=%s of %s cannot be: %s (%s remove %s %s "
                   "pvrdma-path lets the rules choose)",
                   port_path_name(by->pin), by->pinned_by, why,

@@ -438,6 +438,7 @@ port_update_state(struct port *port, const struct path_host *host)
                           ? &port->policy.allowed_peers : NULL),
         .cluster_peers = logical_port_get_peers(lp),
         .group = lp ? lp->group : NULL,
+        .defined = port->defined,
         .is_protected = port->policy.is_protected,
         .hold = last_policy_get_hold(port->bridge),
         .host = host,

@@ -71,9 +71,12 @@ run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
     struct json *native = json_object_create();
     struct json *pinning = json_object_create();
     struct json *admitted = json_object_create();
+    struct json *defined = json_object_create();
     const struct port *port;
 
     REGISTRY_FOR_EACH_PORT (port) {
+        json_object_put(defined, port->name,
+                        json_boolean_create(port->defined));
         if (port->path.native_ids || port->n_vms) {
             json_object_put(admitted, port->name, json_boolean_create(
                 path_admits_natives(registry_get_view(), &port->path)));
@@ -88,6 +91,7 @@ run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
     json_object_put_string(json, "version", PVRDMA_AGENT_VERSION);
     json_object_put(json, "database_connected",
                     json_boolean_create(cluster_is_connected()));
+    json_object_put(json, "defined", defined);
     json_object_put(json, "hosts", hosts_to_json());
     json_object_put(json, "native", native);
     json_object_put(json, "natives_admitted", admitted);

@@ -11,6 +11,7 @@
  *
  *     version             the agent's
  *     database_connected  boolean, of the Pvrdma database
+ *     defined             by name, whether a port is centrally defined
  *     fds, max_fds        open descriptors and RLIMIT_NOFILE
  *     hosts               other hosts: name, encap_ip, encap_port
  *     pinning             by name, true for each port that can pin memory
