@@ -62,6 +62,7 @@ static bool read_again;         /* Somebody died, or came back. */
 static long long int not_before;        /* Of the next transaction, msec. */
 static unsigned int n_refused;  /* Transactions, in a row. */
 static long long int alive_after;       /* Of the next sign of life. */
+static bool unproven;           /* See distrust_server(). */
 static bool undecided;          /* Others' changes were seen in part. */
 static bool unread;             /* The definitions may have changed. */
 static int64_t seen_cfg;        /* Global:cfg when rows were read last. */
@@ -127,6 +128,7 @@ drop_idl(void)
     free(own_name);
     own_name = NULL;
     host_claim_reset();
+    unproven = false;
     unused_rows_clear();
 }
 
@@ -165,6 +167,8 @@ finish_txn(void)
     }
     if (status == TXN_SUCCESS || status == TXN_ERROR) {
         outage_end();
+        read_again = read_again || unproven;
+        unproven = false;
     }
     if (status == TXN_SUCCESS || status == TXN_UNCHANGED) {
         set_problem(NULL);
@@ -240,6 +244,10 @@ has_sign(void)
 static void
 fill_txn(const struct host_config *hc, bool alive)
 {
+    if (unproven) {
+        cluster_rows_sync_alive(idl, txn, hc->name, time_wall_msec());
+        return;
+    }
     cluster_rows_sync(idl, txn, hc, instance);
     if (alive) {
         cluster_rows_sync_alive(idl, txn, hc->name, time_wall_msec());
@@ -321,6 +329,18 @@ may_acknowledge(void)
     return acted_cfg != seen_cfg && !unread && !realise_is_busy();
 }
 
+/* The IDL shuns a clustered server whose log is shorter than one that it has
+ * seen, and so each server of a cluster that was restored.  This lifts that
+ * for an outage.  A server that merely lags must not undo a definition, so
+ * none is read until it has answered a write, which goes through the
+ * leader. */
+static void
+distrust_server(void)
+{
+    ovsdb_idl_reset_min_index(idl);
+    unproven = host_claim_is_ours();
+}
+
 /* Reads and writes what there is to.  Only to be called when this host's ports
  * are known: those that are not there lose their rows.  Returns true if what
  * is known of other hosts has changed. */
@@ -346,11 +366,20 @@ cluster_run(const struct host_config *hc)
         finish_txn();
     }
 
-    if (seqno != ovsdb_idl_get_seqno(idl) && may_write()) {
+    if (seqno != ovsdb_idl_get_seqno(idl) && may_write() && !unproven) {
         outage_end();
     }
     if (outage_run(idl, hc) && !txn) {
         alive_after = 0;        /* A sign of life gets an answer. */
+    }
+    if (outage_get_problem() && !cluster_is_connected()) {
+        distrust_server();
+    }
+    if (unproven && seqno != ovsdb_idl_get_seqno(idl)) {
+        read_again = false;
+        dirty = realise_run(false) || dirty;
+        begin_txn(hc);
+        return false;
     }
 
     bool changed = (read_again || seqno != ovsdb_idl_get_seqno(idl)
@@ -367,6 +396,9 @@ cluster_run(const struct host_config *hc)
         follow_ports();         /* Nothing is decided before they are heard. */
         alive_after = has_sign() ? MIN(alive_after, get_next_sign()) : 0;
         seen_cfg = cluster_rows_get_cfg(idl);
+        if (seen_cfg < acted_cfg) {
+            acted_cfg = 0;      /* The database was restored. */
+        }
     }
     if (cluster_is_complete() && !txn) {
         changed = host_claim_run(idl, hc, instance) || changed;
