@@ -89,6 +89,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/cluster/host-claim.h \
 	vswitchd-plugin/agent/cluster/last-policy.c \
 	vswitchd-plugin/agent/cluster/last-policy.h \
+	vswitchd-plugin/agent/cluster/last-view.c \
+	vswitchd-plugin/agent/cluster/last-view.h \
 	vswitchd-plugin/agent/cluster/local-db.c \
 	vswitchd-plugin/agent/cluster/local-db.h \
 	vswitchd-plugin/agent/cluster/logical-ports.c \

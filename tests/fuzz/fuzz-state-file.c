@@ -10,7 +10,10 @@
 #include "fuzz/fuzz.h"
 
 #include "agent/cluster/last-policy.h"
+#include "agent/cluster/last-view.h"
 #include "agent/cluster/policy-rules.h"
+#include "agent/cluster/remote-hosts.h"
+#include "agent/cluster/remote-ports.h"
 #include "agent/config/last-good.h"
 #include "common/port-options.h"
 #include "common/setting.h"
@@ -30,6 +33,16 @@ fuzz_policy(const struct json *json)
     FUZZ_CHECK(restored || shash_is_empty(json_object(rules)));
     json_destroy(rules);
     last_policy_destroy();
+}
+
+static void
+fuzz_view(const struct json *json)
+{
+    last_view_configure("h1", "instance", "");
+    FUZZ_CHECK(last_view_restore(json)
+               || hmap_is_empty(remote_hosts_get_all()));
+    remote_ports_clear();
+    last_view_destroy();
 }
 
 /* Whatever the record holds, the options in force are valid. */
@@ -86,6 +99,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     json_destroy(state_file_decode((const char *) data, size));
     fuzz_policy(json);
+    fuzz_view(json);
     fuzz_last_good(json);
     fuzz_values(text);
     json_destroy(json);

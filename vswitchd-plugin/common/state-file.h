@@ -27,6 +27,9 @@
 /* The cluster's last policy: agent/cluster/last-policy.h. */
 #define STATE_FILE_POLICY "pvrdma-policy.state"
 
+/* The other hosts and their ports: agent/cluster/last-view.h. */
+#define STATE_FILE_VIEW "pvrdma-view.state"
+
 char *state_file_read(const char *name, struct json **);
 char *state_file_write(const char *name, const struct json *);
 

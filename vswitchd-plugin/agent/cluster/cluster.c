@@ -13,6 +13,7 @@
 #include "agent/cluster/definitions.h"
 #include "agent/cluster/host-claim.h"
 #include "agent/cluster/last-policy.h"
+#include "agent/cluster/last-view.h"
 #include "agent/cluster/local-db.h"
 #include "agent/cluster/outage.h"
 #include "agent/cluster/realise.h"
@@ -144,6 +145,7 @@ connect_to(const struct host_config *hc)
     idl_remote = xstrdup(hc->remote);
     own_name = xstrdup(hc->name);
     monitor_all = hc->monitor_all;
+    last_view_configure(own_name, instance, idl_remote);
     idl = ovsdb_idl_create_unconnected(&pvrec_idl_class, false);
     cluster_rows_add_columns(idl);
     ovsdb_idl_set_leader_only(idl, false);
@@ -329,6 +331,15 @@ may_acknowledge(void)
     return acted_cfg != seen_cfg && !unread && !realise_is_busy();
 }
 
+static void
+save_view(bool at_once)
+{
+    if (cluster_is_complete() && host_claim_is_ours()
+        && seqno == ovsdb_idl_get_seqno(idl)) {
+        last_view_run(idl, at_once);
+    }
+}
+
 /* The IDL shuns a clustered server whose log is shorter than one that it has
  * seen, and so each server of a cluster that was restored.  This lifts that
  * for an outage.  A server that merely lags must not undo a definition, so
@@ -372,7 +383,7 @@ cluster_run(const struct host_config *hc)
     if (outage_run(idl, hc) && !txn) {
         alive_after = 0;        /* A sign of life gets an answer. */
     }
-    if (outage_get_problem() && !cluster_is_connected()) {
+    if (outage_is_reported() && !cluster_is_connected()) {
         distrust_server();
     }
     if (unproven && seqno != ovsdb_idl_get_seqno(idl)) {
@@ -380,6 +391,11 @@ cluster_run(const struct host_config *hc)
         dirty = realise_run(false) || dirty;
         begin_txn(hc);
         return false;
+    }
+    if (outage_is_reported() && !ovsdb_idl_has_ever_connected(idl)) {
+        read_again = false;
+        dirty = realise_run(false) || dirty;
+        return last_view_load();
     }
 
     bool changed = (read_again || seqno != ovsdb_idl_get_seqno(idl)
@@ -391,6 +407,9 @@ cluster_run(const struct host_config *hc)
         dead_hosts_read(idl);
         remote_ports_update(idl, own_name, instance);
         dead_hosts_watch();
+        if (hc->has_remote) {
+            last_view_changed();
+        }
         ports_changed = true;   /* This host may be in other switches. */
         unread = true;
         follow_ports();         /* Nothing is decided before they are heard. */
@@ -409,6 +428,7 @@ cluster_run(const struct host_config *hc)
         undecided = false;
         changed = true;
     }
+    save_view(false);
     follow_definitions();
     begin_txn(hc);
     return changed;
@@ -435,6 +455,7 @@ cluster_wait(void)
     }
     host_claim_wait();
     outage_wait();
+    last_view_wait();
     realise_wait();
     local_db_wait(idl_remote, cluster_is_connected());
     if (ports_changed || read_again || may_acknowledge()) {
@@ -495,8 +516,10 @@ void
 cluster_destroy(void)
 {
     if (idl) {
+        save_view(true);
         drop_idl();
     }
+    last_view_destroy();
     local_db_destroy();
     outage_reset();
     realise_destroy();

@@ -154,6 +154,12 @@ outage_wait(void)
     }
 }
 
+bool
+outage_is_reported(void)
+{
+    return problem != NULL;
+}
+
 /* Returns a sentence about the outage, or NULL. */
 const char *
 outage_get_problem(void)

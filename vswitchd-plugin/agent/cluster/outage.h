@@ -26,6 +26,7 @@ void outage_reset(void);
 bool outage_run(const struct ovsdb_idl *, const struct host_config *);
 void outage_wait(void);
 void outage_end(void);
+bool outage_is_reported(void);
 const char *outage_get_problem(void);
 
 #endif /* agent/cluster/outage.h */

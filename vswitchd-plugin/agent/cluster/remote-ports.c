@@ -12,6 +12,7 @@
 #include "agent/cluster/claims.h"
 #include "agent/cluster/last-policy.h"
 #include "agent/cluster/logical-ports.h"
+#include "agent/cluster/outage.h"
 #include "agent/cluster/remote-hosts.h"
 #include "agent/cluster/remote-natives.h"
 #include "agent/cluster/remote-uplinks.h"
@@ -600,4 +601,5 @@ remote_ports_add_to_view(struct path_view *view)
         path_view_add(view, &port->path);
     }
     remote_natives_add_to_view(view);
+    view->is_stale = outage_is_reported;
 }

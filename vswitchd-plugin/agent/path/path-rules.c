@@ -169,6 +169,12 @@ rule_destination_known(struct path_query *q, struct path_decision *d)
                       other->vlan, q->src->name, q->src->vlan, q->src->bridge,
                       q->gid_string, q->src->vlan);
     }
+    if (q->view && q->view->is_stale && q->view->is_stale()) {
+        return refuse(q, d, PORT_ANSWER_NO_TARGET, "no port has this GID",
+                      "no port has gid %s as far as this host knows, but the "
+                      "cluster database is not reached: see the problem in "
+                      "pvrdma/show", q->gid_string);
+    }
     return refuse(q, d, PORT_ANSWER_NO_TARGET, "no port has this GID",
                   "no port has gid %s: check the address that the program "
                   "uses, or add it to options:ip of the port that should "

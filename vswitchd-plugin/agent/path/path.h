@@ -103,6 +103,7 @@ struct path_native {
 struct path_view {
     struct hmap gids;           /* Contains "struct path_gid"s. */
     struct hmap natives;        /* Contains "struct path_native_node"s. */
+    bool (*is_stale)(void);     /* Is the database away?  May be NULL. */
 };
 
 struct path_decision {
