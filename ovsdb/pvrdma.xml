@@ -372,7 +372,8 @@
       With <code>keeps-ports</code> a port stays on the host while its <ref
       table="Port" column="requested_host"/> is no host of the switch.  With
       <code>peer-groups</code> the agent knows port groups and subnets in lists
-      of peers.
+      of peers.  With <code>ports-in-use</code> it writes <ref
+      table="Host_Private" column="ports_in_use"/>.
     </column>
     <column name="features" key="rival">
       Set for a moment by a host that finds this row to be another's: its
@@ -405,6 +406,10 @@
     </column>
     <column name="cfg">
       The last <ref table="Global" column="cfg"/> that the agent has acted on.
+    </column>
+    <column name="ports_in_use">
+      The host's ports that a program or a VM has open, by name, as of the last
+      second.  <code>pvrdma-ctl</code> warns of changes that end their traffic.
     </column>
   </table>
 

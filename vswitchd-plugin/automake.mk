@@ -222,6 +222,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/report/memory-report.h \
 	vswitchd-plugin/agent/report/metrics.c \
 	vswitchd-plugin/agent/report/metrics.h \
+	vswitchd-plugin/agent/report/ports-in-use.c \
+	vswitchd-plugin/agent/report/ports-in-use.h \
 	vswitchd-plugin/agent/report/report-private.h \
 	vswitchd-plugin/agent/report/report-status.c \
 	vswitchd-plugin/agent/report/report-text.c \

@@ -41,7 +41,7 @@ static const struct permission {
     { "Host", "name",
       { "hostname", "encap_ip", "encap_port", "instance", "version",
         "features" } },
-    { "Host_Private", "host", { "alive_at", "cfg" } },
+    { "Host_Private", "host", { "alive_at", "cfg", "ports_in_use" } },
     { "Uplink", "host",
       { "name", "gid", "link_layer", "mtu", "state", "priority",
         "options" } },

@@ -18,6 +18,7 @@
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/report/live-paths.h"
+#include "agent/report/ports-in-use.h"
 #include "agent/report/translations.h"
 #include "agent/ud/far-mcast.h"
 #include "agent/ud/far-resolve.h"
@@ -106,6 +107,7 @@ rows_run(void)
 {
     bool changed = translations_run();
 
+    changed = ports_in_use_run() || changed;
     return live_paths_run() || changed;
 }
 
@@ -114,6 +116,7 @@ rows_wait(void)
 {
     translations_wait();
     live_paths_wait();
+    ports_in_use_wait();
 }
 
 static void
@@ -121,6 +124,7 @@ rows_sync(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn, const char *host)
 {
     translations_sync(idl, txn, host);
     live_paths_sync(idl, txn, host);
+    ports_in_use_sync(idl, host);
 }
 
 /* Must be called before the first port is created. */

@@ -302,6 +302,7 @@ sync_host(const struct rows *rows, const struct host_config *hc,
     }
     smap_add_format(&features, "control-port", "%d", hc->encap_port + 1);
     smap_add(&features, "paths", "memcpy hca tcp");
+    smap_add(&features, "ports-in-use", "true");
     realise_add_features(&features);
     pvrec_host_set_hostname(row, hc->hostname);
     pvrec_host_set_encap_ip(row, hc->has_encap ? hc->encap_ip_string : "");

@@ -1,0 +1,94 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/report/ports-in-use.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/port/port.h"
+#include "agent/port/registry.h"
+#include "openvswitch/poll-loop.h"
+#include "ovsdb/pvrdma-idl.h"
+#include "sset.h"
+#include "timeval.h"
+
+#define REST_MS 1000            /* Between two changes of 'current'. */
+
+static struct sset current = SSET_INITIALIZER(&current);
+static long long int rest_until;        /* In time_msec(). */
+
+static bool
+is_outdated(void)
+{
+    const struct port *port;
+    size_t n = 0;
+
+    REGISTRY_FOR_EACH_PORT (port) {
+        if (port->n_sessions) {
+            if (!sset_contains(&current, port->name)) {
+                return true;
+            }
+            n++;
+        }
+    }
+    return n != sset_count(&current);
+}
+
+static void
+update(void)
+{
+    const struct port *port;
+
+    sset_clear(&current);
+    REGISTRY_FOR_EACH_PORT (port) {
+        if (port->n_sessions) {
+            sset_add(&current, port->name);
+        }
+    }
+}
+
+/* Returns true if the row is to be written anew. */
+bool
+ports_in_use_run(void)
+{
+    if (time_msec() < rest_until || !is_outdated()) {
+        return false;
+    }
+    rest_until = time_msec() + REST_MS;
+    update();
+    return true;
+}
+
+void
+ports_in_use_wait(void)
+{
+    if (is_outdated()) {
+        poll_timer_wait_until(rest_until);
+    }
+}
+
+/* Updates the row of 'host' in the transaction under way.  Each transaction
+ * has the present state, so "pvrdma-ctl sync" waits for that too. */
+void
+ports_in_use_sync(struct ovsdb_idl *idl, const char *host)
+{
+    const struct pvrec_host_private *row;
+
+    if (!ovsdb_idl_server_has_column(idl,
+                                     &pvrec_host_private_col_ports_in_use)) {
+        return;
+    }
+    update();
+    PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
+        if (!strcmp(row->host, host)) {
+            const char **names = sset_array(&current);
+
+            pvrec_host_private_set_ports_in_use(row, names,
+                                                sset_count(&current));
+            free((void *) names);
+        }
+    }
+}
