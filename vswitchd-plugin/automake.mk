@@ -19,6 +19,8 @@ libpvrdma_settings_la_CPPFLAGS = $(AGENT_CPPFLAGS)
 libpvrdma_settings_la_SOURCES = \
 	lib/wire/doorbells.c \
 	lib/base/text.c \
+	vswitchd-plugin/common/data-probe.c \
+	vswitchd-plugin/common/data-probe.h \
 	vswitchd-plugin/common/definition.c \
 	vswitchd-plugin/common/definition.h \
 	vswitchd-plugin/common/appctl.c \
@@ -172,6 +174,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/path/path.h \
 	vswitchd-plugin/agent/peer/crowd.c \
 	vswitchd-plugin/agent/peer/crowd.h \
+	vswitchd-plugin/agent/peer/data-paths.c \
+	vswitchd-plugin/agent/peer/data-paths.h \
 	vswitchd-plugin/agent/peer/far-json.c \
 	vswitchd-plugin/agent/peer/far-json.h \
 	vswitchd-plugin/agent/peer/far-share.c \

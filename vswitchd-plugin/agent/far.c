@@ -18,6 +18,7 @@
 #include "agent/connect/far-wish.h"
 #include "agent/connect/hca-relay.h"
 #include "agent/connect/marks.h"
+#include "agent/peer/data-paths.h"
 #include "agent/peer/peer-listener.h"
 #include "agent/peer/peers.h"
 #include "agent/peer/relay.h"
@@ -223,6 +224,7 @@ far_run(void)
     }
     dead_hosts_run(peers_probe);
     tunnel_run();
+    data_paths_run();
     far_channel_run();
     far_back_run();
     far_resolve_run();
@@ -236,6 +238,7 @@ far_wait(void)
     peers_wait();
     dead_hosts_wait();
     tunnel_wait();
+    data_paths_wait();
     far_channel_wait();
     far_back_wait();
     far_resolve_wait();
@@ -262,6 +265,7 @@ far_destroy(void)
     peers_destroy();
     dead_hosts_clear();
     tunnel_destroy();
+    data_paths_clear();
     far_binding_clear();
     far_wish_clear();
     far_mcast_clear();

@@ -18,6 +18,7 @@
 
 #include "agent/channel/far-channel-private.h"
 #include "agent/cluster/remote-hosts.h"
+#include "agent/peer/data-paths.h"
 #include "agent/peer/far-json.h"
 #include "agent/peer/peers.h"
 #include "agent/peer/relay.h"
@@ -113,6 +114,11 @@ int
 relay_start(int fd OVS_UNUSED, int *guest_fd OVS_UNUSED)
 {
     return EMFILE;
+}
+
+void
+data_paths_suspect(const char *host OVS_UNUSED)
+{
 }
 
 void

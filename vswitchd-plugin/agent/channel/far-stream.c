@@ -13,6 +13,7 @@
 
 #include "agent/channel/far-channel-private.h"
 #include "agent/cluster/remote-hosts.h"
+#include "agent/peer/data-paths.h"
 #include "agent/peer/far-json.h"
 #include "agent/peer/peers.h"
 #include "agent/peer/relay.h"
@@ -92,6 +93,7 @@ stream_failed(struct channel *c, unsigned int lane, const char *why)
 {
     VLOG_INFO_RL(&rl, "channel %"PRIu32" to host %s: no stream: %s", c->id,
                  c->far->host, why);
+    data_paths_suspect(c->far->host);
     far_stream_retry_later(c, lane);
 }
 
@@ -312,6 +314,7 @@ far_stream_broken(struct channel *c, unsigned int lane, uint32_t generation)
         return;
     }
     s->broken = true;
+    data_paths_suspect(far->host);
     if (far->driver) {
         far_stream_ask(c, lane);
     } else {

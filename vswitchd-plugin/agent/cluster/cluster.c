@@ -158,6 +158,16 @@ connect_to(const struct host_config *hc)
     VLOG_INFO("host %s, database %s", own_name, idl_remote);
 }
 
+static char *
+describe_refusal(const char *error)
+{
+    return xasprintf("the cluster database refused this host's rows; %s: %s",
+                     strstr(error, "I/O error")
+                     ? "its server cannot write, so make room on that disk"
+                     : "check that system-id is the name in its certificate, "
+                       "and that the schema is current", error);
+}
+
 /* Takes the outcome of the transaction under way. */
 static void
 finish_txn(void)
@@ -186,11 +196,7 @@ finish_txn(void)
                                                      * away. */
         } else {
             not_before = time_msec() + BACKOFF_MS;
-            set_problem(xasprintf("the cluster database refused this host's "
-                                  "rows; check that system-id is the name in "
-                                  "its certificate, and that the schema is "
-                                  "current: %s",
-                                  ovsdb_idl_txn_get_error(txn)));
+            set_problem(describe_refusal(ovsdb_idl_txn_get_error(txn)));
         }
     }
     ovsdb_idl_txn_destroy(txn);

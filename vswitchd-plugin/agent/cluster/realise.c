@@ -106,6 +106,19 @@ realise_add_features(struct smap *features)
     }
 }
 
+/* Is the port or uplink 'name' of 'bridge', or with NULL the bridge itself,
+ * defined for this host and not realised? */
+bool
+realise_has_failed(const char *bridge, const char *name)
+{
+    char *key = xasprintf("failed/%s%s%s", bridge, name ? "/" : "",
+                          name ? name : "");
+    bool failed = refusal || (result && smap_get(&result->reports, key));
+
+    free(key);
+    return failed;
+}
+
 /* Returns what of the definition of 'port' is not in force, or NULL. */
 const char *
 realise_get_note(const char *port)

@@ -32,6 +32,7 @@ void realise_wait(void);
 
 bool realise_is_busy(void);
 void realise_add_features(struct smap *features);
+bool realise_has_failed(const char *bridge, const char *name);
 const char *realise_get_note(const char *port);
 
 #endif /* agent/cluster/realise.h */

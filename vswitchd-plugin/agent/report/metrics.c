@@ -5,6 +5,7 @@
 
 #include "agent/report/metrics.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,9 +13,13 @@
 #include "agent/channel/channel.h"
 #include "agent/channel/far-hca.h"
 #include "agent/cluster/cluster.h"
+#include "agent/cluster/definitions.h"
+#include "agent/cluster/realise.h"
 #include "agent/cluster/remote-hosts.h"
+#include "agent/cluster/remote-ports.h"
 #include "agent/config/ovs-view.h"
 #include "agent/connect/wish.h"
+#include "agent/peer/data-paths.h"
 #include "agent/peer/peers.h"
 #include "agent/port/counters-page.h"
 #include "agent/port/pins.h"
@@ -36,10 +41,22 @@
            "1 if the agent has read the Open_vSwitch database.")            \
     METRIC(DATABASE, "database_connected",                                  \
            "1 if the agent is connected to the Pvrdma database.")           \
+    METRIC(WRITES, "database_refuses_writes",                               \
+           "1 if the Pvrdma database does not store this host's rows.")     \
     METRIC(PEER, "peer_connected",                                          \
            "1 if a control connection to the host is open.")                \
     METRIC(PEER_UNREACHABLE, "peer_unreachable",                            \
            "1 if the agent knows that it cannot reach the host.")           \
+    METRIC(PEER_BLOCKED, "peer_data_blocked",                               \
+           "1 if the host's agent answers and its data port does not.")     \
+    METRIC(PEER_MTU, "peer_drops_large_packets",                            \
+           "1 if the way to the host drops packets of full size.")          \
+    METRIC(FAILED, "definition_failed",                                     \
+           "1 if this host cannot create the bridge, port or uplink.")      \
+    METRIC(OPTION_LOST, "definition_option_lost",                           \
+           "1 if the port goes without a defined option.")                  \
+    METRIC(NOT_ADDED, "definition_host_not_added",                          \
+           "1 if the port's host is no host of the switch.")                \
     METRIC(PORT_UP, "port_up", "1 if the port is up.")                      \
     METRIC(PORT_ERROR, "port_config_error",                                 \
            "1 if a setting of the port is not in force.")                   \
@@ -258,13 +275,55 @@ put_host(struct page *page, const struct ovs_view *view)
     put(page, M_UP, 1);
     put(page, M_CONFIG, ovs_view_is_complete(view));
     put(page, M_DATABASE, cluster_is_connected());
+    put(page, M_WRITES, cluster_get_problem() != NULL);
     add_label(page, "version", PVRDMA_AGENT_VERSION);
     put(page, M_BUILD, 1);
     REMOTE_HOST_FOR_EACH (host) {
+        int error = data_paths_get_error(host->name);
+
         ds_clear(&page->labels);
         add_label(page, "host", host->name);
         put(page, M_PEER, peers_is_up(host->name));
-        put(page, M_PEER_UNREACHABLE, host->path.unreachable != NULL);
+        put(page, M_PEER_UNREACHABLE, host->path.unreachable || error);
+        put(page, M_PEER_BLOCKED, error && error != EMSGSIZE);
+        put(page, M_PEER_MTU, error == EMSGSIZE);
+    }
+}
+
+static void
+label_definition(struct page *page, const char *bridge, const char *kind,
+                 const char *name)
+{
+    ds_clear(&page->labels);
+    add_label(page, "switch", bridge);
+    add_label(page, "kind", kind);
+    add_label(page, "name", name);
+}
+
+static void
+put_definitions(struct page *page)
+{
+    const struct definitions *definitions = definitions_get();
+    const char *bridge;
+
+    SSET_FOR_EACH (bridge, &definitions->bridges) {
+        label_definition(page, bridge, "bridge", bridge);
+        put(page, M_FAILED, realise_has_failed(bridge, NULL));
+    }
+    for (size_t i = 0; i < definitions->n; i++) {
+        const struct definition *d = definitions->all[i];
+        const struct remote_port *far = remote_port_lookup(d->bridge, d->name);
+
+        label_definition(page, d->bridge,
+                         strcmp(d->type, "hca") ? "port" : "uplink", d->name);
+        if (!d->stray_host) {
+            put(page, M_FAILED, realise_has_failed(d->bridge, d->name));
+            put(page, M_OPTION_LOST, realise_get_note(d->name) != NULL);
+        } else if (!far || strcmp(far->path.host->name, d->stray_host) != 0) {
+            /* It was not made there by hand either. */
+            add_label(page, "host", d->stray_host);
+            put(page, M_NOT_ADDED, 1);
+        }
     }
 }
 
@@ -278,6 +337,7 @@ run_metrics(struct unixctl_conn *conn, int argc OVS_UNUSED,
     const struct port **ports = registry_get_sorted(&n_ports);
 
     put_host(&page, view);
+    put_definitions(&page);
     for (size_t i = 0; i < n_ports; i++) {
         put_port(&page, CONST_CAST(struct port *, ports[i]));
     }

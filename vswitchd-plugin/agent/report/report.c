@@ -22,6 +22,7 @@
 #include "agent/config/complaints.h"
 #include "agent/config/vm-user.h"
 #include "agent/connect/connect.h"
+#include "agent/peer/data-paths.h"
 #include "agent/peer/peer-listener.h"
 #include "agent/peer/peers.h"
 #include "agent/peer/tunnel.h"
@@ -417,6 +418,7 @@ report_show(const struct port *only)
         uplinks_report(array);
         peers_report(array);
         report_problems(array);
+        data_paths_report(array);
         complaints_report(array);
     }
     return array;
