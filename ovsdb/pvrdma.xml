@@ -113,7 +113,11 @@
   <table name="Global" title="Settings of the whole database">
     The only row.
 
-    <column name="options">See above; none yet.</column>
+    <column name="options">
+      See above.  <code>pvrdma-ctl</code> verifies and increments the key
+      <code>generation</code> in each transaction that changes definitions, so
+      that its checks also hold between operators who work at once.
+    </column>
 
     <column name="internal_version">
       Version of the program that ran <code>pvrdma-ctl init</code> last.
@@ -150,6 +154,12 @@
       Pins the path of all QP pairs of this switch, whatever hosts say of their
       own ports (<code>other_config:pvrdma-path</code>).  Where it cannot be,
       there is none.
+    </column>
+
+    <column name="options" key="pvrdma-protect-traffic"
+            type='{"type": "boolean"}'>
+      If true, <code>pvrdma-ctl</code> refuses a change that ends the traffic
+      of a port in use, unless it is given <code>--end-traffic</code>.
     </column>
 
     <column name="hosts">

@@ -73,10 +73,28 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/doctor-ports.c \
 	utilities/ctl/doctor.c \
 	utilities/ctl/doctor.h \
+	utilities/ctl/file/apply.c \
+	utilities/ctl/file/apply.h \
+	utilities/ctl/file/export.c \
+	utilities/ctl/file/export.h \
+	utilities/ctl/file/load.c \
+	utilities/ctl/file/load.h \
+	utilities/ctl/file/origin.c \
+	utilities/ctl/file/origin.h \
+	utilities/ctl/file/parse.c \
+	utilities/ctl/file/statement.c \
+	utilities/ctl/file/statement.h \
 	utilities/ctl/generic.c \
 	utilities/ctl/generic.h \
-	utilities/ctl/guard.c \
-	utilities/ctl/guard.h \
+	utilities/ctl/guard/access.c \
+	utilities/ctl/guard/change.c \
+	utilities/ctl/guard/change.h \
+	utilities/ctl/guard/guard.c \
+	utilities/ctl/guard/guard.h \
+	utilities/ctl/guard/references.c \
+	utilities/ctl/guard/snapshot.c \
+	utilities/ctl/guard/snapshot.h \
+	utilities/ctl/guard/traffic.c \
 	utilities/ctl/inherit.c \
 	utilities/ctl/inherit.h \
 	utilities/ctl/json-output.c \

@@ -22,6 +22,8 @@ _pvrdma_ctl_argument() {
     UPLINK) _pvrdma_ctl_names Uplink_Definition name ;;
     OPTION) echo name= port= gid-index= priority= traffic-class= \
                  service-level= ;;
+    POLICY) echo path={auto,memcpy,hca,tcp} protect-traffic={true,false} ;;
+    FILE) compgen -f -- "${COMP_WORDS[COMP_CWORD]}" ;;
     KEY)
         echo host portgroup vlan path peers ip mac companion hw-version ids \
             protocol trust direct-group hca socket-owner calls-per-second \

@@ -19,8 +19,10 @@
 #include "ctl/deadline.h"
 #include "ctl/define.h"
 #include "ctl/doctor.h"
+#include "ctl/file/apply.h"
+#include "ctl/file/export.h"
 #include "ctl/generic.h"
-#include "ctl/guard.h"
+#include "ctl/guard/guard.h"
 #include "ctl/inherit.h"
 #include "ctl/json-output.h"
 #include "ctl/outcome.h"
@@ -159,7 +161,9 @@ register_commands(void)
     ctl_init(&pvrec_idl_class, pvrec_table_classes, tables, NULL,
              pvrdma_ctl_exit);
     ctl_register_commands(own_commands);
+    ctl_register_commands(apply_commands);
     ctl_register_commands(define_commands);
+    ctl_register_commands(export_commands);
     ctl_register_commands(outcome_commands);
     ctl_register_commands(pvctl_host_commands);
     ctl_register_commands(pvctl_server_commands);
@@ -185,7 +189,6 @@ run_prerequisites(struct ctl_command *commands, size_t n,
         generic_pre(c, idl);
         if (c->syntax->prerequisites) {
             ctl_context_init(&ctx, c, idl, NULL, NULL, NULL);
-            pvctl_pre_take_over(&ctx, c);
             c->syntax->prerequisites(&ctx);
             if (ctx.error) {
                 ctl_fatal("%s", ctx.error);
@@ -229,10 +232,13 @@ run_commands(struct ctl_command *commands, size_t n, struct ovsdb_idl *idl,
         if (!ctx.error) {
             inherit_run(&ctx);
         }
+        if (!ctx.error) {
+            apply_end(idl, commands, n);
+            guard_end(&ctx, commands, n);
+        }
         if (ctx.error) {
             ctl_fatal("%s", ctx.error);
         }
-        guard_end(idl, commands, n);
     }
     if (done && pvctl_options.wait_hosts) {
         const struct pvrec_global *global = pvctl_global(&ctx);
@@ -341,6 +347,7 @@ transact(const char *args, struct ctl_command *commands, size_t n,
         done = check_status(ovsdb_idl_txn_commit_block(txn), txn);
     }
     if (done) {
+        guard_report();
         postprocess(commands, n, idl, txn, symtab);
     } else {
         ovsdb_idl_txn_abort(txn);
@@ -613,7 +620,7 @@ main(int argc, char *argv[])
     register_commands();
     pvctl_options.db = default_db();
     char *args = process_escape_args(argv);
-    pvctl_options_parse(argc, argv, &command_options);
+    argc = pvctl_options_parse(argc, argv, &command_options);
     if (optind < argc && !strcmp(argv[optind], "cdi")
         && shash_count(&command_options)
            == (shash_find(&command_options, "--output") != NULL)) {

@@ -6,6 +6,7 @@
 FUZZ_SECONDS = 30
 FUZZERS = \
 	tests/fuzz/fuzz-attach \
+	tests/fuzz/fuzz-definition \
 	tests/fuzz/fuzz-direct \
 	tests/fuzz/fuzz-domain \
 	tests/fuzz/fuzz-memcpy \
@@ -47,6 +48,14 @@ tests_fuzz_fuzz_attach_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_attach_LDADD = libpvrdma.la
 tests_fuzz_fuzz_attach_SOURCES = tests/fuzz/forms.h tests/fuzz/fuzz.h \
 	tests/fuzz/fuzz-attach.c
+
+tests_fuzz_fuzz_definition_CPPFLAGS = $(FUZZ_AGENT_INCLUDES) \
+	-I$(srcdir)/utilities
+tests_fuzz_fuzz_definition_LDFLAGS = $(FUZZER_LINK)
+tests_fuzz_fuzz_definition_LDADD = $(FUZZ_AGENT_LIBS)
+tests_fuzz_fuzz_definition_SOURCES = tests/fuzz/fuzz.h \
+	tests/fuzz/fuzz-definition.c utilities/ctl/file/parse.c \
+	utilities/ctl/file/statement.c
 
 tests_fuzz_fuzz_direct_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
 tests_fuzz_fuzz_direct_LDFLAGS = $(FUZZER_LINK)

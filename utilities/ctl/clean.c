@@ -11,10 +11,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "bitmap.h"
+#include "common/peer-list.h"
 #include "common/port-options.h"
 #include "common/setting.h"
 #include "common/value.h"
+#include "ctl/file/origin.h"
 #include "ctl/pvctl.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
@@ -61,18 +62,46 @@ clean_gid(const char *s)
     return xstrdup(inet_ntop(AF_INET6, &ip, text, sizeof text));
 }
 
+/* Returns the name of the port group that the peer 's' of a port of 'switch_'
+ * is a spelling of, or NULL.  A port of that very name would have priority. */
+const char *
+clean_peer_as_group(const char *switch_, const char *s)
+{
+    static const char *const prefixes[] = {
+        "@", "group:", "group=", "portgroup/", "portgroup:", "portgroup=",
+        "port-group/", "port-group:",
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++) {
+        size_t n = strlen(prefixes[i]);
+
+        if (!strncasecmp(s, prefixes[i], n) && s[n]) {
+            return s + n;
+        }
+    }
+    return pvctl_group_find(switch_, s) ? s : NULL;
+}
+
 /* Returns the malloc()ed clean form of the allowed peer 's' of a port of
- * 'switch_', or a copy of 's' if it has none. */
+ * 'switch_', or a copy of 's' if it has none.  SWITCH/NAME is never a
+ * group. */
 char *
 clean_peer(const char *switch_, const char *s)
 {
     size_t n = strlen(switch_);
+    bool is_port = !strncmp(s, switch_, n) && s[n] == '/';
     char *clean = NULL;
 
-    if (!strncmp(s, switch_, n) && s[n] == '/') {
-        s += n + 1;
+    s += is_port ? n + 1 : 0;
+    free(setting_parse_peer(s, &clean));
+
+    const char *group = (is_port || (clean && !peer_list_is_port(clean)) ? NULL
+                         : clean_peer_as_group(switch_, s));
+    if (group && !pvctl_port_find(switch_, s)) {
+        free(clean);
+        return xasprintf(PEER_LIST_GROUP "%s", group);
     }
-    return parsed(setting_parse_peer(s, &clean)) ? clean : xstrdup(s);
+    return clean ? clean : xstrdup(s);
 }
 
 static char *
@@ -121,7 +150,7 @@ clean_word(const char *value)
 
 /* Returns the malloc()ed clean form of an option of a port or group.  A wrong
  * value is returned as it is. */
-static char *
+char *
 clean_port_option(const char *key, const char *value)
 {
     static const char *const words[] = { "ids", "protocol", "trust", "hca",
@@ -156,22 +185,13 @@ clean_port_option(const char *key, const char *value)
     return value_trim(value);
 }
 
-static bool
-is_written(const struct ovsdb_idl_row *row,
-           const struct ovsdb_idl_column *column)
-{
-    return row->written
-           && bitmap_is_set(row->written,
-                            column - row->table->class_->columns);
-}
-
 /* Did 'column' of 'row' lack the string 'key' before the transaction, or, if
  * 'value' is nonnull, have another value for it? */
 static bool
 is_new(const struct ovsdb_idl_row *row, const struct ovsdb_idl_column *column,
        const char *key, const char *value)
 {
-    if (!is_written(row, column)) {
+    if (!pvctl_column_is_written(row, column)) {
         return false;
     }
     if (!row->old_datum) {
@@ -214,7 +234,8 @@ static void
 clean_list(struct ctl_context *ctx, const struct ovsdb_idl_row *row,
            const struct ovsdb_idl_column *column, const char *switch_)
 {
-    if (!is_written(row, column) || !ovsdb_idl_read(row, column)->n) {
+    if (!pvctl_column_is_written(row, column)
+        || !ovsdb_idl_read(row, column)->n) {
         return;
     }
 
@@ -286,7 +307,7 @@ clean_switch(struct ctl_context *ctx, const struct pvrec_switch *sw)
     check_keys(ctx, &sw->header_, column, &sw->options, "Switch", sw->name);
     check_keys(ctx, &sw->header_, &pvrec_switch_col_external_ids,
                &sw->external_ids, "Switch", sw->name);
-    if (typed && is_written(&sw->header_, column)
+    if (typed && pvctl_column_is_written(&sw->header_, column)
         && parsed(setting_parse_path(typed, &path))) {
         struct smap options;
 
@@ -335,7 +356,8 @@ clean_native(struct ctl_context *ctx,
              const struct pvrec_native_endpoint *native)
 {
     if (!ctx->error
-        && is_written(&native->header_, &pvrec_native_endpoint_col_gid)) {
+        && pvctl_column_is_written(&native->header_,
+                                   &pvrec_native_endpoint_col_gid)) {
         char *gid = pvctl_parse_gid(ctx, native->gid);
 
         if (gid) {
@@ -361,12 +383,15 @@ clean_run(struct ctl_context *ctx)
     }
     PVREC_SWITCH_FOR_EACH (sw, ctx->idl) {
         clean_switch(ctx, sw);
+        origin_blame(ctx, &sw->header_.uuid);
     }
     PVREC_PORT_GROUP_FOR_EACH (group, ctx->idl) {
         clean_group(ctx, group);
+        origin_blame(ctx, &group->header_.uuid);
     }
     PVREC_PORT_FOR_EACH (port, ctx->idl) {
         clean_port(ctx, port);
+        origin_blame(ctx, &port->header_.uuid);
     }
     PVREC_NATIVE_ENDPOINT_FOR_EACH (native, ctx->idl) {
         clean_native(ctx, native);

@@ -23,5 +23,7 @@ void clean_run(struct ctl_context *);
 
 char *clean_gid(const char *);
 char *clean_peer(const char *switch_, const char *);
+const char *clean_peer_as_group(const char *switch_, const char *);
+char *clean_port_option(const char *key, const char *value);
 
 #endif /* ctl/clean.h */

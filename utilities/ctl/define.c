@@ -34,8 +34,8 @@ has_flag(const struct ctl_context *ctx, const char *name)
 
 /* Returns false, with ctx->error set, if the database cannot hold
  * definitions. */
-static bool
-check_converted(struct ctl_context *ctx)
+bool
+define_check_schema(struct ctl_context *ctx)
 {
     if (!pvrec_server_has_port_group_table(ctx->idl)) {
         ctl_error(ctx, "%s: the database has a schema before 1.2.0, without "
@@ -49,7 +49,7 @@ check_converted(struct ctl_context *ctx)
 static const struct pvrec_switch *
 get_switch(struct ctl_context *ctx, const char *name)
 {
-    if (!check_converted(ctx) || !pvctl_check_switch(ctx, name)) {
+    if (!define_check_schema(ctx) || !pvctl_check_switch(ctx, name)) {
         return NULL;
     }
     const struct pvrec_switch *sw = pvctl_switch_find(ctx, name);
@@ -182,31 +182,43 @@ define_delete_switch(struct ctl_context *ctx, const char *name)
 
 /* --- Port groups --- */
 
+/* Applies 's' to 'group'.  Sets ctx->error on a mistake. */
+void
+define_set_group(struct ctl_context *ctx, const struct pvrec_port_group *group,
+                 const struct settings *s)
+{
+    struct smap options;
+
+    if (s->host || s->group) {
+        ctl_error(ctx, "port group %s: %s is a setting of a port; give it to "
+                  "the group's ports", group->name,
+                  s->host ? "host" : "portgroup");
+    }
+    if (s->vlan >= 0) {
+        pvrec_port_group_set_vlan(group, s->vlan);
+    }
+    if (s->has_peers) {
+        const char **peers = sset_array(&s->peers);
+
+        pvrec_port_group_set_allowed_peers(group, peers,
+                                           sset_count(&s->peers));
+        free((void *) peers);
+    }
+    merge_options(&options, &group->options, &s->options);
+    pvrec_port_group_set_options(group, &options);
+    smap_destroy(&options);
+}
+
 /* Applies the settings from argument 'next' on to 'group'. */
 static void
 set_group(struct ctl_context *ctx, const struct pvrec_port_group *group,
           int next)
 {
-    struct smap options;
     struct settings s;
 
-    if (settings_init(&s, ctx, next) && (s.host || s.group)) {
-        ctl_error(ctx, "port group %s: %s is a setting of a port; give it to "
-                  "port-add or port-set", group->name,
-                  s.host ? "host" : "portgroup");
+    if (settings_init(&s, ctx, group->switch_, next)) {
+        define_set_group(ctx, group, &s);
     }
-    if (s.vlan >= 0) {
-        pvrec_port_group_set_vlan(group, s.vlan);
-    }
-    if (s.has_peers) {
-        const char **peers = sset_array(&s.peers);
-
-        pvrec_port_group_set_allowed_peers(group, peers, sset_count(&s.peers));
-        free((void *) peers);
-    }
-    merge_options(&options, &group->options, &s.options);
-    pvrec_port_group_set_options(group, &options);
-    smap_destroy(&options);
     settings_uninit(&s);
 }
 
@@ -219,11 +231,10 @@ get_group(struct ctl_context *ctx, int *nextp)
     const char *switch_, *name;
 
     *nextp = define_parse_target(ctx, &switch_, &name);
-    if (!*nextp || !check_converted(ctx)) {
+    if (!*nextp || !define_check_schema(ctx)) {
         return NULL;
     }
-    const struct pvrec_port_group *group
-        = inherit_find_group(ctx, switch_, name);
+    const struct pvrec_port_group *group = pvctl_group_find(switch_, name);
 
     if (!group && !has_flag(ctx, "--if-exists")
         && pvctl_check_switch(ctx, switch_)) {
@@ -243,8 +254,7 @@ cmd_portgroup_add(struct ctl_context *ctx)
         || !settings_check_name(ctx, "a port group", name)) {
         return;
     }
-    const struct pvrec_port_group *group
-        = inherit_find_group(ctx, switch_, name);
+    const struct pvrec_port_group *group = pvctl_group_find(switch_, name);
 
     if (!group) {
         group = pvrec_port_group_insert(ctx->txn);
@@ -355,11 +365,30 @@ set_port_options(struct ctl_context *ctx, const struct pvrec_port *port,
         free((void *) peers);
         inherit_forget(port, "peers");
     }
-    if (!smap_equal(&options, &port->options) && check_converted(ctx)) {
+    if (!smap_equal(&options, &port->options) && define_check_schema(ctx)) {
         pvrec_port_verify_options(port);
         pvrec_port_set_options(port, &options);
     }
     smap_destroy(&options);
+}
+
+/* Applies 's' to 'port'.  Sets ctx->error on a mistake. */
+void
+define_set_port(struct ctl_context *ctx, const struct pvrec_port *port,
+                const struct settings *s)
+{
+    pvctl_take_over_port(port);
+    if (s->vlan >= 0) {
+        pvrec_port_set_vlan(port, &s->vlan, 1);
+        inherit_forget(port, "vlan");
+    }
+    if (s->host) {
+        pvrec_port_set_requested_host(port, s->host);
+    }
+    set_port_options(ctx, port, s);
+    if (s->group && !ctx->error && define_check_schema(ctx)) {
+        pvrec_port_set_port_group(port, s->group);
+    }
 }
 
 /* Applies the settings from argument 'next' on to 'port'. */
@@ -368,28 +397,29 @@ set_port(struct ctl_context *ctx, const struct pvrec_port *port, int next)
 {
     struct settings s;
 
-    pvctl_take_over_port(port);
-    if (settings_init(&s, ctx, next)) {
-        if (s.vlan >= 0) {
-            pvrec_port_set_vlan(port, &s.vlan, 1);
-            inherit_forget(port, "vlan");
-        }
-        if (s.host) {
-            pvrec_port_set_requested_host(port, s.host);
-        }
-        set_port_options(ctx, port, &s);
-        if (s.group && !ctx->error && check_converted(ctx)) {
-            pvrec_port_set_port_group(port, s.group);
-        }
+    if (settings_init(&s, ctx, port->switch_, next)) {
+        define_set_port(ctx, port, &s);
     }
     settings_uninit(&s);
 }
 
-/* Returns a number that no port has, and that nobody can guess. */
-static int64_t
-random_namespace(void)
+/* Returns a new port, or NULL with ctx->error set. */
+const struct pvrec_port *
+define_insert_port(struct ctl_context *ctx, const char *switch_,
+                   const char *name)
 {
-    return (int64_t) (random_uint64() | 1);
+    ctx->error = port_name_check(name);
+    if (ctx->error) {
+        return NULL;
+    }
+    const struct pvrec_port *port = pvrec_port_insert(ctx->txn);
+
+    pvrec_port_set_switch_(port, switch_);
+    pvrec_port_set_name(port, name);
+
+    /* A number that no port has, and that nobody can guess. */
+    pvrec_port_set_namespace_(port, (int64_t) (random_uint64() | 1));
+    return port;
 }
 
 static void
@@ -404,14 +434,10 @@ cmd_port_add(struct ctl_context *ctx)
     const struct pvrec_port *port = pvctl_port_find(switch_, name);
 
     if (!port) {
-        ctx->error = port_name_check(name);
-        if (ctx->error) {
+        port = define_insert_port(ctx, switch_, name);
+        if (!port) {
             return;
         }
-        port = pvrec_port_insert(ctx->txn);
-        pvrec_port_set_switch_(port, switch_);
-        pvrec_port_set_name(port, name);
-        pvrec_port_set_namespace_(port, random_namespace());
     } else if (!port->created_by[0] && !has_flag(ctx, "--may-exist")) {
         ctl_error(ctx, "switch %s has a port %s already", switch_, name);
         return;
@@ -505,19 +531,6 @@ cmd_port_unset(struct ctl_context *ctx)
 
 /* --- Uplinks --- */
 
-static const struct pvrec_uplink_definition *
-find_uplink(struct ctl_context *ctx, const char *host, const char *name)
-{
-    const struct pvrec_uplink_definition *uplink;
-
-    PVREC_UPLINK_DEFINITION_FOR_EACH (uplink, ctx->idl) {
-        if (!strcmp(uplink->host, host) && !strcmp(uplink->name, name)) {
-            return uplink;
-        }
-    }
-    return NULL;
-}
-
 /* Returns the malloc()ed name of the uplink with 'options', and removes the
  * key "name" from them.  Returns NULL, with ctx->error set, on a mistake. */
 static char *
@@ -545,7 +558,8 @@ add_uplink(struct ctl_context *ctx, const char *name,
 {
     const char *switch_ = ctx->argv[1];
     const char *host = ctx->argv[2];
-    const struct pvrec_uplink_definition *row = find_uplink(ctx, host, name);
+    const struct pvrec_uplink_definition *row
+        = pvctl_uplink_definition_find(host, name);
 
     if (!row) {
         row = pvrec_uplink_definition_insert(ctx->txn);
@@ -576,8 +590,8 @@ cmd_uplink_add(struct ctl_context *ctx)
                   "adds it", sw->name, host, sw->name, host);
         return;
     }
-    if (settings_init(&s, ctx, 4)
-        && (s.vlan >= 0 || s.host || s.group || s.has_peers
+    if (settings_init(&s, ctx, sw->name, 4)
+        && (!settings_are_options(&s)
             || !smap_add_once(&s.options, "device", ctx->argv[3]))) {
         ctl_error(ctx, "uplink-add: the settings of an uplink are name, port, "
                   "gid-index, priority, traffic-class and service-level");
@@ -594,9 +608,9 @@ static void
 cmd_uplink_del(struct ctl_context *ctx)
 {
     const struct pvrec_uplink_definition *row
-        = find_uplink(ctx, ctx->argv[2], ctx->argv[3]);
+        = pvctl_uplink_definition_find(ctx->argv[2], ctx->argv[3]);
 
-    if (!check_converted(ctx)) {
+    if (!define_check_schema(ctx)) {
         return;
     }
     if (row && !strcmp(row->switch_, ctx->argv[1])) {

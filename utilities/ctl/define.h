@@ -21,10 +21,22 @@
     "convert it with \"pvrdma-cluster convert\" on one of its servers, " \
     "or a host's own with \"pvrdma-ctl init-local\""
 
+struct pvrec_port;
+struct pvrec_port_group;
+struct settings;
+
 extern const struct ctl_command_syntax define_commands[];
 
 int define_parse_target(struct ctl_context *, const char **switchp,
                         const char **namep);
+bool define_check_schema(struct ctl_context *);
+const struct pvrec_port *define_insert_port(struct ctl_context *,
+                                            const char *switch_,
+                                            const char *name);
+void define_set_port(struct ctl_context *, const struct pvrec_port *,
+                     const struct settings *);
+void define_set_group(struct ctl_context *, const struct pvrec_port_group *,
+                      const struct settings *);
 void define_delete_switch(struct ctl_context *, const char *name);
 
 #endif /* ctl/define.h */

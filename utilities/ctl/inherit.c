@@ -10,6 +10,7 @@
 
 #include "common/definition.h"
 #include "common/uplink-options.h"
+#include "ctl/file/origin.h"
 #include "ctl/outcome.h"
 #include "ctl/pvctl.h"
 #include "ctl/pvctl-options.h"
@@ -29,20 +30,6 @@ inherit_pre(struct ctl_context *ctx)
         outcome_pre(ctx);
     }
     enabled = true;
-}
-
-const struct pvrec_port_group *
-inherit_find_group(struct ctl_context *ctx, const char *switch_,
-                   const char *name)
-{
-    const struct pvrec_port_group *group;
-
-    PVREC_PORT_GROUP_FOR_EACH (group, ctx->idl) {
-        if (!strcmp(group->name, name) && !strcmp(group->switch_, switch_)) {
-            return group;
-        }
-    }
-    return NULL;
 }
 
 /* Returns the 'n' 'strings' joined by commas, malloc()ed. */
@@ -158,8 +145,8 @@ check_host(struct ctl_context *ctx, const struct pvrec_port *port)
 
     if (sw && sw->n_hosts && !outcome_has_host(sw, host)) {
         ovs_error(0, "warning: port %s: host %s was not added to switch %s, "
-                  "so no agent creates the port; correct the name, or run "
-                  "\"switch-add-host %s %s\"", port->name, host, sw->name,
+                  "so no agent creates the port there; correct the name, or "
+                  "run \"switch-add-host %s %s\"", port->name, host, sw->name,
                   sw->name, host);
     }
 }
@@ -169,7 +156,7 @@ run_port(struct ctl_context *ctx, const struct pvrec_port *port)
 {
     const struct pvrec_port_group *group
         = (port->port_group
-           ? inherit_find_group(ctx, port->switch_, port->port_group) : NULL);
+           ? pvctl_group_find(port->switch_, port->port_group) : NULL);
     bool changed = pvctl_row_is_written(&port->header_);
 
     if (port->port_group && !group) {
@@ -203,6 +190,7 @@ check_definitions(struct ctl_context *ctx)
     PVREC_PORT_GROUP_FOR_EACH (group, ctx->idl) {
         if (!ctx->error && pvctl_row_is_written(&group->header_)) {
             check_options(ctx, group->name, NULL, &group->options);
+            origin_blame(ctx, &group->header_.uuid);
             lock_group(group);
         }
     }
@@ -212,6 +200,7 @@ check_definitions(struct ctl_context *ctx)
         if (!ctx->error && pvctl_row_is_written(&uplink->header_)) {
             ctx->error = uplink_options_parse(uplink->name, &uplink->options,
                                               &options);
+            origin_blame(ctx, &uplink->header_.uuid);
             outcome_expect(uplink->switch_, "uplink", uplink->host,
                            uplink->name);
         }
@@ -232,12 +221,13 @@ inherit_run(struct ctl_context *ctx)
     PVREC_PORT_FOR_EACH (port, ctx->idl) {
         if (!ctx->error && !port->created_by[0]) {
             run_port(ctx, port);
+            origin_blame(ctx, &port->header_.uuid);
         }
     }
     PVREC_PORT_FOR_EACH (port, ctx->idl) {
         const struct pvrec_port_group *group
             = (port->port_group && pvctl_row_is_written(&port->header_)
-               ? inherit_find_group(ctx, port->switch_, port->port_group)
+               ? pvctl_group_find(port->switch_, port->port_group)
                : NULL);
 
         if (group && !pvctl_row_is_written(&group->header_)) {

@@ -22,14 +22,10 @@
 
 struct ctl_context;
 struct pvrec_port;
-struct pvrec_port_group;
 
 void inherit_pre(struct ctl_context *);
 void inherit_run(struct ctl_context *);
 
-const struct pvrec_port_group *inherit_find_group(struct ctl_context *,
-                                                  const char *switch_,
-                                                  const char *name);
 bool inherit_owns_vlan(const struct pvrec_port *);
 bool inherit_owns_peers(const struct pvrec_port *);
 void inherit_forget(const struct pvrec_port *, const char *key);

@@ -38,16 +38,19 @@ outcome_escape(const char *s)
     return escape_string(s, TEXT_LINE);
 }
 
-/* Returns true if an operator added 'host' to 'sw'. */
+static int
+compare_host(const void *name, const void *element)
+{
+    return strcmp(name, *(char *const *) element);
+}
+
+/* Returns true if an operator added 'host' to 'sw'.  The IDL sorts sets. */
 bool
 outcome_has_host(const struct pvrec_switch *sw, const char *host)
 {
-    for (size_t i = 0; i < sw->n_hosts && !sw->created_by[0]; i++) {
-        if (!strcmp(sw->hosts[i], host)) {
-            return true;
-        }
-    }
-    return false;
+    return sw->n_hosts && !sw->created_by[0]
+           && bsearch(host, (const void *) sw->hosts, sw->n_hosts,
+                      sizeof *sw->hosts, compare_host);
 }
 
 bool

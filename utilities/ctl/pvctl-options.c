@@ -40,7 +40,10 @@ At a glance:\n\
                               describe ports to container runtimes\n\
 \n\
 Switches:\n\
-  switch-add SWITCH           make a switch\n\
+  export [SWITCH]             print all that is defined, as a file\n\
+  apply FILE                  make the switches in FILE equal to it\n\
+  switch-add|switch-set SWITCH [KEY=VALUE]...\n\
+                              path, protect-traffic\n\
   switch-del SWITCH           delete a switch and all that belongs to it\n\
   switch-list                 list the switches\n\
   switch-add-host SWITCH HOST...\n\
@@ -90,6 +93,7 @@ Options:\n\
   --wait[=none|hosts]         wait until all hosts have acted on the change\n\
   -t, --timeout=SECS          wait at most SECS seconds\n\
   --dry-run                   do not commit changes to database\n\
+  --end-traffic               let a change end the traffic of ports in use\n\
   --oneline                   print exactly one line of output per command\n\
   --schema=FILE, --file=FILE, --server=TARGET\n\
                               for init-local: the schema, the database's\n\
@@ -112,6 +116,7 @@ enum {
     OPT_ONELINE,
     OPT_NO_SYSLOG,
     OPT_DRY_RUN,
+    OPT_END_TRAFFIC,
     OPT_LEADER_ONLY,
     OPT_NO_LEADER_ONLY,
     OPT_WAIT,
@@ -132,6 +137,7 @@ static const struct option long_options[] = {
     {"db", required_argument, NULL, OPT_DB},
     {"no-syslog", no_argument, NULL, OPT_NO_SYSLOG},
     {"dry-run", no_argument, NULL, OPT_DRY_RUN},
+    {"end-traffic", no_argument, NULL, OPT_END_TRAFFIC},
     {"oneline", no_argument, NULL, OPT_ONELINE},
     {"leader-only", no_argument, NULL, OPT_LEADER_ONLY},
     {"no-leader-only", no_argument, NULL, OPT_NO_LEADER_ONLY},
@@ -206,6 +212,9 @@ handle_simple_option(int c)
     case OPT_DRY_RUN:
         pvctl_options.dry_run = true;
         break;
+    case OPT_END_TRAFFIC:
+        pvctl_options.end_traffic = true;
+        break;
     case OPT_LEADER_ONLY:
     case OPT_NO_LEADER_ONLY:
         pvctl_options.leader_only = c == OPT_LEADER_ONLY;
@@ -267,10 +276,34 @@ handle_option(int c, const char *name, struct shash *command_options)
                            || c == OPT_BARE;
 }
 
+/* Handles and removes --dry-run and --end-traffic among the commands, since
+ * people add them to the end of a line.  Returns the new 'argc'. */
+static int
+take_late_options(int argc, char *argv[])
+{
+    bool in_comment = false;
+    int n = optind;
+
+    for (int i = optind; i < argc; i++) {
+        if (n == optind || !strcmp(argv[n - 1], "--")) {
+            in_comment = !strcmp(argv[i], "comment");
+        }
+        if (!in_comment && !strcmp(argv[i], "--dry-run")) {
+            handle_simple_option(OPT_DRY_RUN);
+        } else if (!in_comment && !strcmp(argv[i], "--end-traffic")) {
+            handle_simple_option(OPT_END_TRAFFIC);
+        } else {
+            argv[n++] = argv[i];
+        }
+    }
+    argv[n] = NULL;
+    return n;
+}
+
 /* Parses options and sets 'optind' to the first command.  Options that belong
  * to the first command itself, with their arguments, are added to
- * 'command_options'. */
-void
+ * 'command_options'.  Returns the new 'argc'. */
+int
 pvctl_options_parse(int argc, char *argv[], struct shash *command_options)
 {
     const size_t n_long_options = ARRAY_SIZE(long_options) - 1;
@@ -309,4 +342,5 @@ pvctl_options_parse(int argc, char *argv[], struct shash *command_options)
     free(all);
     free(short_options);
     free(letters);
+    return take_late_options(argc, argv);
 }

@@ -23,6 +23,7 @@ struct pvctl_options {
     const char *db;             /* Where the database is. */
     bool oneline;               /* --oneline. */
     bool dry_run;               /* --dry-run. */
+    bool end_traffic;           /* --end-traffic. */
     bool leader_only;           /* --leader-only. */
     bool wait_hosts;            /* --wait=hosts. */
     bool format_given;          /* --format or --bare. */
@@ -32,7 +33,7 @@ struct pvctl_options {
 };
 extern struct pvctl_options pvctl_options;
 
-void pvctl_options_parse(int argc, char *argv[],
-                         struct shash *command_options);
+int pvctl_options_parse(int argc, char *argv[],
+                        struct shash *command_options);
 
 #endif /* pvctl-options.h */

@@ -14,6 +14,8 @@
 
 #include "common/value.h"
 #include "ctl/define.h"
+#include "ctl/outcome.h"
+#include "ctl/settings.h"
 #include "openvswitch/dynamic-string.h"
 #include "table.h"
 #include "util.h"
@@ -72,23 +74,60 @@ pre_switch_add(struct ctl_context *ctx)
     pvctl_pre(ctx, &pvrec_table_switch);
 }
 
+/* Returns a new switch, or NULL with ctx->error set. */
+const struct pvrec_switch *
+pvctl_switch_insert(struct ctl_context *ctx, const char *name)
+{
+    if (!name[0] || name[0] == ' ' || strchr(" \r", name[strlen(name) - 1])) {
+        ctl_error(ctx, "a switch's name cannot be empty or have a blank or a "
+                  "carriage return at its ends; give the name of its bridges");
+        return NULL;
+    }
+    const struct pvrec_switch *sw = pvrec_switch_insert(ctx->txn);
+
+    pvrec_switch_set_name(sw, name);
+    return sw;
+}
+
+/* Applies the command's settings, if it has any, to 'sw'. */
+static void
+set_switch(struct ctl_context *ctx, const struct pvrec_switch *sw)
+{
+    struct smap options;
+    struct settings s;
+
+    pvctl_take_over_switch(sw);
+    if (settings_init(&s, ctx, sw->name, 2) && ctx->argc > 2) {
+        smap_clone(&options, &sw->options);
+        settings_apply_to_switch(&s, ctx, &options);
+        pvrec_switch_verify_options(sw);
+        pvrec_switch_set_options(sw, &options);
+        smap_destroy(&options);
+    }
+    settings_uninit(&s);
+}
+
 static void
 cmd_switch_add(struct ctl_context *ctx)
 {
     const char *name = ctx->argv[1];
     const struct pvrec_switch *sw = pvctl_switch_find(ctx, name);
 
-    if (!sw && (!name[0] || name[0] == ' '
-                || strchr(" \r", name[strlen(name) - 1]))) {
-        ctl_error(ctx, "a switch's name cannot be empty or have a blank or a "
-                  "carriage return at its ends; give the name of its bridges");
-    } else if (!sw) {
-        sw = pvrec_switch_insert(ctx->txn);
-        pvrec_switch_set_name(sw, name);
-    } else if (sw->created_by[0]) {
-        pvctl_take_over_switch(sw);
-    } else if (!has_option(ctx, "--may-exist")) {
+    if (!sw) {
+        sw = pvctl_switch_insert(ctx, name);
+    } else if (!sw->created_by[0] && !has_option(ctx, "--may-exist")) {
         ctl_error(ctx, "there is a switch %s already", name);
+    }
+    if (!ctx->error) {
+        set_switch(ctx, sw);
+    }
+}
+
+static void
+cmd_switch_set(struct ctl_context *ctx)
+{
+    if (pvctl_check_switch(ctx, ctx->argv[1])) {
+        set_switch(ctx, pvctl_switch_find(ctx, ctx->argv[1]));
     }
 }
 
@@ -111,6 +150,14 @@ delete_bindings(const char *switch_, const char *port)
     }
     pvrec_port_binding_index_destroy_row(b_target);
     pvrec_port_gid_index_destroy_row(g_target);
+}
+
+/* Deletes 'port' with its bindings and GIDs. */
+void
+pvctl_port_delete(const struct pvrec_port *port)
+{
+    delete_bindings(port->switch_, port->name);
+    pvrec_port_delete(port);
 }
 
 /* Returns the host whose agent would write a row of 'switch_' (and of 'port',
@@ -147,8 +194,7 @@ delete_switch_rows(struct ctl_context *ctx, const char *name)
 
     PVREC_PORT_FOR_EACH_SAFE (port, next_port, ctx->idl) {
         if (!strcmp(port->switch_, name)) {
-            delete_bindings(name, port->name);
-            pvrec_port_delete(port);
+            pvctl_port_delete(port);
         }
     }
     PVREC_NATIVE_ENDPOINT_FOR_EACH_SAFE (native, next_native, ctx->idl) {
@@ -188,9 +234,14 @@ cmd_switch_del(struct ctl_context *ctx)
     }
     host = live_binding(ctx, name, NULL);
     if (host && !has_option(ctx, "--force")) {
+        /* The agent would put a defined bridge back. */
+        bool added = outcome_has_host(sw, host);
+
         ctl_error(ctx, "switch %s has ports on host %s, whose agent would "
-                  "make it anew: delete the bridge there (ovs-vsctl del-br "
-                  "%s), or give --force", name, host, name);
+                  "make it anew: delete %s there (ovs-vsctl %s %s), or give "
+                  "--force", name, host,
+                  added ? "those that were made by hand" : "the bridge",
+                  added ? "del-port" : "del-br", added ? "PORT" : name);
         return;
     }
     delete_switch_rows(ctx, name);
@@ -263,8 +314,7 @@ cmd_port_del(struct ctl_context *ctx)
                   "--force", name, host, switch_, name);
         return;
     }
-    delete_bindings(switch_, name);
-    pvrec_port_delete(port);
+    pvctl_port_delete(port);
 }
 
 /* Returns a port's GIDs on 'host', malloc()ed. */
@@ -476,8 +526,10 @@ cmd_native_list(struct ctl_context *ctx)
 }
 
 const struct ctl_command_syntax pvctl_switch_commands[] = {
-    { "switch-add", 1, 1, "SWITCH", pre_switch_add, cmd_switch_add, NULL,
-      "--may-exist", RW },
+    { "switch-add", 1, INT_MAX, "SWITCH [POLICY]...", pre_switch_add,
+      cmd_switch_add, NULL, "--may-exist", RW },
+    { "switch-set", 2, INT_MAX, "SWITCH POLICY...", pre_switch_add,
+      cmd_switch_set, NULL, "", RW },
     { "switch-del", 1, 1, "SWITCH", pre_switch, cmd_switch_del, NULL,
       "--if-exists,--force", RW },
     { "switch-list", 0, 0, "", pre_switch_list, cmd_switch_list, NULL, "",

@@ -13,7 +13,6 @@
 #include "bitmap.h"
 #include "common/value.h"
 #include "ctl/clean.h"
-#include "ctl/inherit.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
 #include "ovsdb-data.h"
@@ -77,30 +76,20 @@ pvctl_pre__(struct ctl_context *ctx,
     }
 }
 
-/* A generic 'command' changes rows of the table that its first argument names,
- * maybe abbreviated.  Asks for what pvctl_take_over() and inherit_run() then
- * look at. */
-void
-pvctl_pre_take_over(struct ctl_context *ctx, const struct ctl_command *command)
-{
-    const char *table = command->argc > 1 ? command->argv[1] : "-";
-
-    if (command->syntax->mode != RW) {
-        return;
-    }
-    if (!strncasecmp(table, "Switch", strlen(table))) {
-        pvctl_pre(ctx, &pvrec_table_switch);
-    } else if (!strncasecmp(table, "Port", MIN(strlen(table), 4))
-               || !strncasecmp(table, "Uplink", 6)) {
-        inherit_pre(ctx);
-    }
-}
-
 /* Returns true if the transaction inserts or changes 'row'. */
 bool
 pvctl_row_is_written(const struct ovsdb_idl_row *row)
 {
     return row->written || row->map_op_written || row->set_op_written;
+}
+
+bool
+pvctl_column_is_written(const struct ovsdb_idl_row *row,
+                        const struct ovsdb_idl_column *column)
+{
+    return row->written
+           && bitmap_is_set(row->written,
+                            column - row->table->class_->columns);
 }
 
 /* Clears those of 'columns', which end with NULL, that have a value in 'row'
@@ -110,11 +99,10 @@ clear_unwritten(const struct ovsdb_idl_row *row,
                 const struct ovsdb_idl_column *const columns[])
 {
     for (; *columns; columns++) {
-        size_t index = *columns - row->table->class_->columns;
         struct ovsdb_datum empty;
 
         if (ovsdb_idl_read(row, *columns)->n
-            && !(row->written && bitmap_is_set(row->written, index))) {
+            && !pvctl_column_is_written(row, *columns)) {
             ovsdb_datum_init_empty(&empty);
             ovsdb_idl_txn_write(row, *columns, &empty);
         }
@@ -137,9 +125,9 @@ pvctl_take_over_switch(const struct pvrec_switch *sw)
     }
 }
 
-/* The same for 'port'. */
+/* Removes the settings of 'port' that the transaction did not write. */
 void
-pvctl_take_over_port(const struct pvrec_port *port)
+pvctl_clear_port(const struct pvrec_port *port)
 {
     static const struct ovsdb_idl_column *const columns[] = {
         &pvrec_port_col_vlan, &pvrec_port_col_requested_host,
@@ -148,8 +136,15 @@ pvctl_take_over_port(const struct pvrec_port *port)
         &pvrec_port_col_inherited, NULL
     };
 
+    clear_unwritten(&port->header_, columns);
+}
+
+/* As pvctl_take_over_switch(), for 'port'. */
+void
+pvctl_take_over_port(const struct pvrec_port *port)
+{
     if (port->created_by[0]) {
-        clear_unwritten(&port->header_, columns);
+        pvctl_clear_port(port);
         pvrec_port_verify_created_by(port);
         pvrec_port_set_created_by(port, "");
     }
@@ -341,6 +336,35 @@ pvctl_port_find(const char *switch_, const char *name)
         = pvrec_port_index_find(pvctl_indexes.port, target);
     pvrec_port_index_destroy_row(target);
     return port;
+}
+
+const struct pvrec_port_group *
+pvctl_group_find(const char *switch_, const char *name)
+{
+    struct pvrec_port_group *target
+        = pvrec_port_group_index_init_row(pvctl_indexes.group);
+
+    pvrec_port_group_index_set_switch_(target, switch_);
+    pvrec_port_group_index_set_name(target, name);
+    const struct pvrec_port_group *group
+        = pvrec_port_group_index_find(pvctl_indexes.group, target);
+    pvrec_port_group_index_destroy_row(target);
+    return group;
+}
+
+const struct pvrec_uplink_definition *
+pvctl_uplink_definition_find(const char *host, const char *name)
+{
+    struct ovsdb_idl_index *index = pvctl_indexes.uplink_definition;
+    struct pvrec_uplink_definition *target
+        = pvrec_uplink_definition_index_init_row(index);
+
+    pvrec_uplink_definition_index_set_host(target, host);
+    pvrec_uplink_definition_index_set_name(target, name);
+    const struct pvrec_uplink_definition *uplink
+        = pvrec_uplink_definition_index_find(index, target);
+    pvrec_uplink_definition_index_destroy_row(target);
+    return uplink;
 }
 
 /* Returns where peers reach 'host', malloc()ed, or "" if it does not say. */

@@ -56,14 +56,19 @@ bool pvctl_local_use_keys(void);
 void pvctl_pre__(struct ctl_context *,
                  const struct ovsdb_idl_table_class *const tables[]);
 
-void pvctl_pre_take_over(struct ctl_context *, const struct ctl_command *);
 void pvctl_take_over(struct ovsdb_idl *);
 void pvctl_take_over_switch(const struct pvrec_switch *);
+void pvctl_clear_port(const struct pvrec_port *);
 void pvctl_take_over_port(const struct pvrec_port *);
 bool pvctl_row_is_written(const struct ovsdb_idl_row *);
+bool pvctl_column_is_written(const struct ovsdb_idl_row *,
+                             const struct ovsdb_idl_column *);
 
 /* pvctl-switch.c. */
 bool pvctl_check_switch(struct ctl_context *, const char *name);
+const struct pvrec_switch *pvctl_switch_insert(struct ctl_context *,
+                                               const char *name);
+void pvctl_port_delete(const struct pvrec_port *);
 
 struct table *pvctl_table_create(const char *const headings[]);
 void pvctl_cell_string(struct table *, const char *);
@@ -101,6 +106,10 @@ const struct pvrec_host *pvctl_host_find(const char *name);
 const struct pvrec_host_private *pvctl_host_private_find(const char *name);
 const struct pvrec_port *pvctl_port_find(const char *switch_,
                                          const char *name);
+const struct pvrec_port_group *pvctl_group_find(const char *switch_,
+                                                const char *name);
+const struct pvrec_uplink_definition *
+pvctl_uplink_definition_find(const char *host, const char *name);
 char *pvctl_host_address(const struct pvrec_host *);
 int64_t pvctl_host_age(const char *name);
 bool pvctl_host_alive(const char *name);

@@ -9,12 +9,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/peer-list.h"
 #include "common/setting.h"
 #include "common/value.h"
 #include "ctl/clean.h"
 #include "ctl/outcome.h"
 #include "ctl/pvctl.h"
-#include "openvswitch/dynamic-string.h"
 #include "util.h"
 
 /* Returns the key of 'word', which ends at '=' if it has one, in the spelling
@@ -29,6 +29,7 @@ settings_normalize_key(const char *word)
         { "allowed-peers", "peers" },
         { "pvrdma-allowed-peers", "peers" },
         { "pvrdma-path", "path" },
+        { "pvrdma-protect-traffic", "protect-traffic" },
     };
     static const char prefix[] = "options:";
 
@@ -65,51 +66,55 @@ settings_check_name(struct ctl_context *ctx, const char *kind,
     return ok;
 }
 
-/* Returns the malloc()ed list 'value' with clean items.  The command's first
- * argument is SWITCH or SWITCH/NAME. */
-static char *
-clean_peers(const struct ctl_context *ctx, const char *value)
+/* Adds 'word' to the peers.  A name stays as it was typed until ctl/clean.c
+ * knows all ports and groups of the transaction. */
+static void
+add_peer(struct settings *s, struct ctl_context *ctx, const char *word)
 {
-    char *switch_ = xmemdup0(ctx->argv[1], strcspn(ctx->argv[1], "/"));
-    struct ds list = DS_EMPTY_INITIALIZER;
-    char *copy = xstrdup(value);
-    char *save = NULL;
+    char *peer = clean_peer(s->switch_, word);
+    char *clean = NULL;
+    char *must = setting_parse_peer(peer, &clean);
 
-    for (char *s = strtok_r(copy, VALUE_SEPARATORS, &save); s;
-         s = strtok_r(NULL, VALUE_SEPARATORS, &save)) {
-        char *peer = clean_peer(switch_, s);
-
-        ds_put_format(&list, "%s ", peer);
-        free(peer);
+    if (must) {
+        ctl_error(ctx, "peers %s, not \"%s\"", must, word);
+    } else {
+        sset_add(&s->peers, (peer_list_is_port(clean)
+                             || peer_list_get_group(clean) ? word : clean));
     }
-    free(copy);
-    free(switch_);
-    return ds_steal_cstr(&list);
+    free(must);
+    free(clean);
+    free(peer);
 }
 
 static void
 parse_peers(struct settings *s, struct ctl_context *ctx, const char *value)
 {
-    bool everybody;
-    char *list = clean_peers(ctx, value);
-    char *must = setting_parse_peers(list, &s->peers, &everybody);
+    char *copy = xstrdup(value);
+    char *save = NULL;
 
-    free(list);
     s->has_peers = true;
-    if (must) {
-        ctl_error(ctx, "peers %s", must);
-        free(must);
-    } else if (everybody) {
-        sset_add(&s->peers, SETTING_EVERYBODY);
-    } else if (sset_is_empty(&s->peers)) {
+    for (char *word = strtok_r(copy, VALUE_SEPARATORS, &save);
+         word && !ctx->error; word = strtok_r(NULL, VALUE_SEPARATORS, &save)) {
+        add_peer(s, ctx, word);
+    }
+    free(copy);
+    if (ctx->error) {
+        return;
+    }
+    if (sset_is_empty(&s->peers)) {
         ctl_error(ctx, "peers: the list is empty; name ports or addresses, "
                   "or give peers=nobody or peers=everybody");
+    } else if (sset_count(&s->peers) > 1
+               && sset_contains(&s->peers, SETTING_EVERYBODY)) {
+        ctl_error(ctx, "peers must have \"" SETTING_EVERYBODY "\" alone");
     }
 }
 
-static void
-parse_setting(struct settings *s, struct ctl_context *ctx, const char *key,
-              const char *value)
+/* Adds a setting with a normalized 'key'.  'value' must outlive 's'.  Sets
+ * ctx->error on a mistake. */
+void
+settings_add(struct settings *s, struct ctl_context *ctx, const char *key,
+             const char *value)
 {
     if (!strcmp(key, "peers")) {
         parse_peers(s, ctx, value);
@@ -127,17 +132,25 @@ parse_setting(struct settings *s, struct ctl_context *ctx, const char *key,
     }
 }
 
+/* Initializes '*s' for an object of 'switch_', which must outlive it. */
+void
+settings_init_empty(struct settings *s, const char *switch_)
+{
+    *s = (struct settings) { .switch_ = switch_, .vlan = -1 };
+    sset_init(&s->peers);
+    smap_init(&s->options);
+}
+
 /* Fills '*s' from the command's arguments, beginning with 'first_arg'.
  * Returns false, with ctx->error set, on a mistake.  The caller must call
  * settings_uninit() in both cases. */
 bool
-settings_init(struct settings *s, struct ctl_context *ctx, int first_arg)
+settings_init(struct settings *s, struct ctl_context *ctx, const char *switch_,
+              int first_arg)
 {
     struct sset seen = SSET_INITIALIZER(&seen);
 
-    *s = (struct settings) { .vlan = -1 };
-    sset_init(&s->peers);
-    smap_init(&s->options);
+    settings_init_empty(s, switch_);
     for (int i = first_arg; i < ctx->argc && !ctx->error; i++) {
         const char *word = ctx->argv[i];
         const char *equals = strchr(word, '=');
@@ -154,7 +167,7 @@ settings_init(struct settings *s, struct ctl_context *ctx, int first_arg)
             ctl_error(ctx, "%s is given twice; give it once, a list with "
                       "commas", key);
         } else {
-            parse_setting(s, ctx, key, equals + 1);
+            settings_add(s, ctx, key, equals + 1);
         }
         free(text);
         free(key);
@@ -168,4 +181,51 @@ settings_uninit(struct settings *s)
 {
     sset_destroy(&s->peers);
     smap_destroy(&s->options);
+}
+
+/* Applies 's', the settings of a switch, to 'options', as in Switch:options.
+ * Sets ctx->error on a mistake. */
+void
+settings_apply_to_switch(const struct settings *s, struct ctl_context *ctx,
+                         struct smap *options)
+{
+    const char *protect = smap_get(&s->options, "protect-traffic");
+    const char *path = smap_get(&s->options, "path");
+
+    if (!settings_are_options(s)
+        || smap_count(&s->options) > (size_t) !!path + !!protect) {
+        ctl_error(ctx, "the settings of a switch are path and "
+                  "protect-traffic; give others to a port group or a port");
+        return;
+    }
+    if (path && value_is_word(path, "auto")) {
+        smap_remove(options, "pvrdma-path");
+    } else if (path) {
+        smap_replace(options, "pvrdma-path", path);
+    }
+    if (protect) {
+        smap_replace(options, SETTING_PROTECT_TRAFFIC, protect);
+    }
+}
+
+/* Returns true unless a VLAN, a host, a group or peers are given. */
+bool
+settings_are_options(const struct settings *s)
+{
+    return s->vlan < 0 && !s->host && !s->group && !s->has_peers;
+}
+
+/* Is 'sw' set to refuse changes that end traffic?  A wrong value counts as
+ * true. */
+bool
+settings_protect_traffic(const struct pvrec_switch *sw)
+{
+    const char *value = smap_get(&sw->options, SETTING_PROTECT_TRAFFIC);
+    bool protect = true;
+
+    if (!value || sw->created_by[0]) {
+        return false;
+    }
+    free(value_parse_bool(value, &protect));
+    return protect;
 }

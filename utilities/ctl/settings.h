@@ -21,8 +21,10 @@
 #include "sset.h"
 
 struct ctl_context;
+struct pvrec_switch;
 
 struct settings {
+    const char *switch_;        /* Of the object that they are for. */
     int64_t vlan;               /* -1 if not given. */
     const char *host;           /* NULL if not given; points into argv. */
     const char *group;          /* NULL if not given; points into argv. */
@@ -31,8 +33,17 @@ struct settings {
     struct smap options;        /* All other keys. */
 };
 
-bool settings_init(struct settings *, struct ctl_context *, int first_arg);
+bool settings_init(struct settings *, struct ctl_context *,
+                   const char *switch_, int first_arg);
+void settings_init_empty(struct settings *, const char *switch_);
+void settings_add(struct settings *, struct ctl_context *, const char *key,
+                  const char *value);
 void settings_uninit(struct settings *);
+
+bool settings_are_options(const struct settings *);
+void settings_apply_to_switch(const struct settings *, struct ctl_context *,
+                              struct smap *options);
+bool settings_protect_traffic(const struct pvrec_switch *);
 
 char *settings_normalize_key(const char *word);
 bool settings_check_name(struct ctl_context *, const char *kind,

@@ -68,6 +68,18 @@ definition_check(const char *name, const struct smap *options,
     return error;
 }
 
+/* Returns the key of the entrusting option number 'i', or NULL past the last.
+ * Stores the value that entrusts nothing, or NULL if there is none. */
+const char *
+definition_entrusting(size_t i, const char **harmlessp)
+{
+    if (i >= ARRAY_SIZE(entrusting)) {
+        return NULL;
+    }
+    *harmlessp = entrusting[i].harmless;
+    return entrusting[i].key;
+}
+
 /* Stores a bit for each element of entrusting[] that the list 'allowed' names.
  * Returns false if the list has another word. */
 static bool

@@ -15,6 +15,8 @@
  *
  * Thread-safety: pure functions. */
 
+#include <stddef.h>
+
 struct smap;
 
 /* The key of external_ids that marks the rows which an agent created. */
@@ -33,6 +35,7 @@ const char *definition_merge(const struct smap *group, const struct smap *port,
 char *definition_check(const char *name, const struct smap *options,
                        const char *path);
 
+const char *definition_entrusting(size_t i, const char **harmlessp);
 char *definition_check_allowed(const char *allowed);
 char *definition_withhold(struct smap *options, const char *allowed,
                           const char *host);

@@ -173,6 +173,7 @@ static const struct setting settings[] = {
     { "path", "Interface", "other_config", check_path },
     { "path", "Bridge", "other_config", check_path },
     { "path", "Switch", "options", check_path },
+    { "protect-traffic", "Switch", "options", check_bool },
     { "native", "Bridge", "other_config", check_native },
     { "remote", "Open_vSwitch", "external_ids", NULL },
     { "encap-ip", "Open_vSwitch", "external_ids", check_ip },

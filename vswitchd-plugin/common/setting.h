@@ -27,6 +27,9 @@ struct sset;
 #define SETTING_NOBODY "nobody"
 #define SETTING_EVERYBODY "everybody"
 
+/* The key of Switch:options with which pvrdma-ctl refuses to end traffic. */
+#define SETTING_PROTECT_TRAFFIC "pvrdma-protect-traffic"
+
 /* A key's place.  A table of the Pvrdma database is "Switch", "Global" or has
  * the prefix "Pvrdma ": "Pvrdma Port". */
 struct setting_place {

@@ -1,0 +1,388 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "ctl/file/apply.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/value.h"
+#include "ctl/define.h"
+#include "ctl/file/export.h"
+#include "ctl/file/load.h"
+#include "ctl/file/origin.h"
+#include "ctl/file/statement.h"
+#include "ctl/outcome.h"
+#include "ctl/pvctl.h"
+#include "ctl/settings.h"
+#include "svec.h"
+#include "util.h"
+
+static const char *file;        /* Its name; NULL without the command. */
+static struct statements wanted;        /* What it says. */
+static struct statements before;        /* The same switches' export. */
+
+/* The settings of a statement, by where they go. */
+struct parts {
+    struct settings settings;   /* Those that the commands take. */
+    struct smap external_ids;
+    struct smap options;        /* Further ones of a switch. */
+    struct sset gids;           /* Port:allowed_gids. */
+};
+
+/* Returns what follows 'prefix' in 'key', or NULL. */
+static const char *
+after_prefix(const char *key, const char *prefix)
+{
+    return strncmp(key, prefix, strlen(prefix)) ? NULL : key + strlen(prefix);
+}
+
+static void
+add_part(struct parts *parts, struct ctl_context *ctx,
+         enum statement_kind kind, const char *key, const char *value)
+{
+    const char *id = after_prefix(key, STATEMENT_EXTERNAL_IDS);
+    const char *option = after_prefix(key, STATEMENT_OPTIONS);
+
+    if (id) {
+        smap_add(&parts->external_ids, id, value);
+    } else if (option && kind == STATEMENT_SWITCH) {
+        smap_add(&parts->options, option, value);
+    } else if (!strcmp(key, "description")) {
+        smap_add(&parts->settings.options, key, value);
+    } else if (!value[strspn(value, VALUE_SEPARATORS)]
+               && strcmp(key, "peers") != 0) {
+        ctl_error(ctx, "%s: the value is empty; give one, or leave the "
+                  "setting out", key);
+    } else if (kind == STATEMENT_PORT && !strcmp(key, "allowed-gids")) {
+        sset_from_delimited_string(&parts->gids, value, VALUE_SEPARATORS);
+    } else {
+        settings_add(&parts->settings, ctx, key, value);
+    }
+}
+
+/* Each of these functions makes a row say what 's' says, and returns it.
+ * 'old' is the operator's row for the same object, or NULL.  On a mistake they
+ * set ctx->error. */
+typedef const void *write_func(struct ctl_context *, const struct statement *s,
+                               struct parts *, const void *old);
+
+static const void *
+write_switch(struct ctl_context *ctx, const struct statement *s,
+             struct parts *parts, const void *old OVS_UNUSED)
+{
+    const struct pvrec_switch *sw = pvctl_switch_find(ctx, s->name);
+
+    sw = sw ? sw : pvctl_switch_insert(ctx, s->name);
+    if (sw) {
+        pvctl_take_over_switch(sw);
+        settings_apply_to_switch(&parts->settings, ctx, &parts->options);
+        pvrec_switch_set_options(sw, &parts->options);
+        pvrec_switch_set_external_ids(sw, &parts->external_ids);
+    }
+    return sw;
+}
+
+/* A host has no row: see write_hosts(). */
+static const void *
+check_host(struct ctl_context *ctx, const struct statement *s,
+           struct parts *parts OVS_UNUSED, const void *old OVS_UNUSED)
+{
+    if (settings_check_name(ctx, "a bridge", s->switch_)
+        && settings_check_name(ctx, "a host", s->name)) {
+        outcome_expect(s->switch_, "host", s->name, s->name);
+    }
+    return NULL;
+}
+
+static const void *
+write_uplink(struct ctl_context *ctx, const struct statement *s,
+             struct parts *parts, const void *old)
+{
+    const struct statement host = { .kind = STATEMENT_HOST,
+                                    .switch_ = s->switch_, .name = s->host };
+    const struct pvrec_uplink_definition *row
+        = pvctl_uplink_definition_find(s->host, s->name);
+
+    if (row && !old) {
+        ctl_error(ctx, "host %s has an uplink %s on switch %s too; choose "
+                  "another name", s->host, s->name, row->switch_);
+    } else if (!settings_are_options(&parts->settings)) {
+        ctl_error(ctx, "the settings of an uplink are device, port, "
+                  "gid-index, priority, traffic-class and service-level");
+    }
+    if (ctx->error || !settings_check_name(ctx, "an uplink", s->name)) {
+        return NULL;
+    }
+    if (!statements_find(&wanted, &host)) {
+        ovs_error(0, "warning: " ORIGIN_FMT "switch %s has no host %s, so no "
+                  "agent creates the uplink; add \"host %s\"", file, s->line,
+                  s->switch_, s->host, s->host);
+    }
+    row = row ? row : pvrec_uplink_definition_insert(ctx->txn);
+    smap_add_once(&parts->settings.options, "device", s->name);
+    pvrec_uplink_definition_set_switch_(row, s->switch_);
+    pvrec_uplink_definition_set_host(row, s->host);
+    pvrec_uplink_definition_set_name(row, s->name);
+    pvrec_uplink_definition_set_options(row, &parts->settings.options);
+    pvrec_uplink_definition_set_external_ids(row, &parts->external_ids);
+    return row;
+}
+
+static const void *
+write_native(struct ctl_context *ctx, const struct statement *s,
+             struct parts *parts, const void *old)
+{
+    const char *description = smap_get(&s->settings, "description");
+
+    if (smap_count(&s->settings) - smap_count(&parts->external_ids)
+        > (description ? 2 : 1)) {
+        ctl_error(ctx, "the settings of a native endpoint are vlan and "
+                  "description");
+        return NULL;
+    }
+
+    char *gid = pvctl_parse_gid(ctx, s->name);
+    if (!gid) {
+        return NULL;
+    }
+
+    const struct pvrec_native_endpoint *row
+        = old ? old : pvrec_native_endpoint_insert(ctx->txn);
+    pvrec_native_endpoint_set_switch_(row, s->switch_);
+    pvrec_native_endpoint_set_gid(row, gid);
+    pvrec_native_endpoint_set_vlan(row, parts->settings.vlan);
+    pvrec_native_endpoint_set_description(row, description ? description : "");
+    pvrec_native_endpoint_set_external_ids(row, &parts->external_ids);
+    free(gid);
+    return row;
+}
+
+static const void *
+write_group(struct ctl_context *ctx, const struct statement *s,
+            struct parts *parts, const void *old)
+{
+    if (!old && !settings_check_name(ctx, "a port group", s->name)) {
+        return NULL;
+    }
+
+    const struct pvrec_port_group *group
+        = old ? old : pvrec_port_group_insert(ctx->txn);
+    pvrec_port_group_set_switch_(group, s->switch_);
+    pvrec_port_group_set_name(group, s->name);
+    pvrec_port_group_set_vlan(group, 0);
+    pvrec_port_group_set_allowed_peers(group, NULL, 0);
+    pvrec_port_group_set_options(group, NULL);
+    pvrec_port_group_set_external_ids(group, &parts->external_ids);
+    define_set_group(ctx, group, &parts->settings);
+    return group;
+}
+
+static const void *
+write_port(struct ctl_context *ctx, const struct statement *s,
+           struct parts *parts, const void *old OVS_UNUSED)
+{
+    const struct pvrec_port *port = pvctl_port_find(s->switch_, s->name);
+
+    if (port) {
+        pvctl_clear_port(port);
+    } else {
+        port = define_insert_port(ctx, s->switch_, s->name);
+        if (!port) {
+            return NULL;
+        }
+    }
+
+    const char **gids = sset_array(&parts->gids);
+    pvrec_port_set_allowed_gids(port, gids, sset_count(&parts->gids));
+    pvrec_port_set_external_ids(port, &parts->external_ids);
+    define_set_port(ctx, port, &parts->settings);
+    free((void *) gids);
+    return port;
+}
+
+static const void *
+write_statement(struct ctl_context *ctx, const struct statement *s,
+                const void *old)
+{
+    static write_func *const writers[N_STATEMENT_KINDS] = {
+        [STATEMENT_SWITCH] = write_switch,  [STATEMENT_HOST] = check_host,
+        [STATEMENT_UPLINK] = write_uplink,  [STATEMENT_NATIVE] = write_native,
+        [STATEMENT_GROUP] = write_group,    [STATEMENT_PORT] = write_port,
+    };
+    const struct smap_node *node;
+    struct parts parts;
+
+    settings_init_empty(&parts.settings, s->switch_);
+    smap_init(&parts.external_ids);
+    smap_init(&parts.options);
+    sset_init(&parts.gids);
+    SMAP_FOR_EACH (node, &s->settings) {
+        if (!ctx->error) {
+            add_part(&parts, ctx, s->kind, node->key, node->value);
+        }
+    }
+
+    const void *row = (ctx->error ? NULL
+                       : writers[s->kind](ctx, s, &parts, old));
+    settings_uninit(&parts.settings);
+    smap_destroy(&parts.external_ids);
+    smap_destroy(&parts.options);
+    sset_destroy(&parts.gids);
+    return row;
+}
+
+/* Gives 'sw' the hosts that the statements from index 'first' on name. */
+static void
+write_hosts(const struct pvrec_switch *sw, size_t first)
+{
+    struct svec hosts = SVEC_EMPTY_INITIALIZER;
+    bool has_all = true;
+
+    for (size_t i = first;
+         i < wanted.n && wanted.all[i]->kind == STATEMENT_HOST; i++) {
+        svec_add(&hosts, wanted.all[i]->name);
+        has_all = has_all && outcome_has_host(sw, wanted.all[i]->name);
+    }
+    if (!has_all || hosts.n != sw->n_hosts) {
+        pvrec_switch_set_hosts(sw, (const char **) hosts.names, hosts.n);
+    }
+    svec_destroy(&hosts);
+}
+
+static void
+delete_row(const struct statement *s)
+{
+    if (s->kind == STATEMENT_PORT) {
+        const struct pvrec_port_binding *holder = pvctl_port_holder(s->row);
+
+        /* A port that was made by hand stays, and must not seem gone. */
+        if (!holder || smap_get(&holder->options, "defined")) {
+            pvctl_port_delete(s->row);
+            return;
+        }
+    }
+    ovsdb_idl_txn_delete(s->row);
+}
+
+static void
+apply_statement(struct ctl_context *ctx, size_t index)
+{
+    const struct statement *s = wanted.all[index];
+    const struct statement *old = statements_find(&before, s);
+    const void *row = old ? old->row : NULL;
+
+    if (!old || !smap_equal(&old->settings, &s->settings)
+        || (!row && s->kind == STATEMENT_SWITCH)) {
+        row = write_statement(ctx, s, row);
+    }
+    if (ctx->error) {
+        char *cause = ctx->error;
+
+        ctx->error = xasprintf(ORIGIN_FMT "%s", file, s->line, cause);
+        free(cause);
+    } else if (row) {
+        const struct ovsdb_idl_row *header = row;
+
+        origin_note(&header->uuid, file, s->line);
+        if (s->kind == STATEMENT_SWITCH) {
+            write_hosts(row, index + 1);
+        }
+    }
+}
+
+static void
+cmd_apply(struct ctl_context *ctx)
+{
+    if (!define_check_schema(ctx)) {
+        return;
+    }
+    pvctl_global(ctx);          /* Agents know the database by its UUID. */
+    origin_clear();
+    statements_uninit(&before);
+    export_read(ctx->idl, &wanted.switches, &before);
+    for (size_t i = 0; i < before.n; i++) {
+        if (before.all[i]->row && !statements_find(&wanted, before.all[i])) {
+            delete_row(before.all[i]);
+        }
+    }
+    for (size_t i = 0; i < wanted.n && !ctx->error; i++) {
+        apply_statement(ctx, i);
+    }
+}
+
+/* The guard asks for the tables. */
+static void
+pre_apply(struct ctl_context *ctx)
+{
+    if (file) {
+        ctl_error(ctx, "apply is given twice; join the files (cat FILE... | "
+                  "pvrdma-ctl apply -)");
+        return;
+    }
+    file = ctx->argv[1];
+    statements_init(&before);
+    ctx->error = load_file(file, &wanted);
+    if (!ctx->error && !wanted.n) {
+        ovs_error(0, "warning: %s names no switch, so nothing changes; "
+                  "\"switch-del\" deletes one", file);
+    }
+}
+
+static void
+put_line(struct ds *out, char mark, const struct statement *s)
+{
+    if (s) {
+        ds_put_char(out, mark);
+        statement_format(s, out);
+    }
+}
+
+/* Appends the lines that differ, each switch's below that switch's line. */
+static void
+put_difference(struct ds *out, const struct statements *a,
+               const struct statements *b)
+{
+    const struct statement *heading = NULL;
+
+    for (size_t i = 0, j = 0; i < a->n || j < b->n;) {
+        int order = (i == a->n ? 1 : j == b->n ? -1
+                     : statement_compare(a->all[i], b->all[j]));
+        const struct statement *old = order <= 0 ? a->all[i++] : NULL;
+        const struct statement *new = order >= 0 ? b->all[j++] : NULL;
+        bool same = !order && smap_equal(&old->settings, &new->settings);
+
+        if ((order <= 0 ? old : new)->kind == STATEMENT_SWITCH) {
+            heading = same ? new : NULL;
+        }
+        if (!same) {
+            put_line(out, ' ', heading);
+            put_line(out, '-', old);
+            put_line(out, '+', new);
+            heading = NULL;
+        }
+    }
+}
+
+/* Makes the difference the output of "apply", if that is among the 'n'
+ * 'commands'. */
+void
+apply_end(const struct ovsdb_idl *idl, struct ctl_command *commands, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (commands[i].syntax->run == cmd_apply) {
+            struct statements after;
+
+            export_read(idl, &wanted.switches, &after);
+            put_difference(&commands[i].output, &before, &after);
+            statements_uninit(&after);
+        }
+    }
+}
+
+const struct ctl_command_syntax apply_commands[] = {
+    { "apply", 1, 1, "FILE", pre_apply, cmd_apply, NULL, "", RW },
+    { NULL, 0, 0, NULL, NULL, NULL, NULL, NULL, RO },
+};

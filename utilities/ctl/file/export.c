@@ -1,0 +1,279 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "ctl/file/export.h"
+
+#include <arpa/inet.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/peer-list.h"
+#include "common/setting.h"
+#include "common/value.h"
+#include "ctl/clean.h"
+#include "ctl/file/statement.h"
+#include "ctl/inherit.h"
+#include "ctl/pvctl.h"
+#include "ctl/settings.h"
+#include "svec.h"
+#include "util.h"
+
+/* Returns the malloc()ed spelling of the address 's' in a file, or a copy of
+ * 's' if it is none. */
+char *
+export_address(const char *s)
+{
+    char text[INET6_ADDRSTRLEN];
+    char *gid = clean_gid(s);
+    struct in6_addr ip;
+
+    if (gid && inet_pton(AF_INET6, gid, &ip) == 1) {
+        value_format_ip(&ip, text);
+        s = text;
+    }
+    free(gid);
+    return xstrdup(s);
+}
+
+/* Returns a malloc()ed spelling that clean_peer() makes 'item' of again,
+ * whichever ports the switch then has. */
+static char *
+export_peer(const char *switch_, const char *item)
+{
+    const char *group = peer_list_get_group(item);
+
+    if (group && !strcmp(switch_, "group")) {
+        return xasprintf("portgroup/%s", group);
+    }
+    return (peer_list_is_port(item) && clean_peer_as_group(switch_, item)
+            ? xasprintf("%s/%s", switch_, item) : export_address(item));
+}
+
+static void
+put_list(struct statement *s, const char *key, char *const items[], size_t n)
+{
+    struct svec list = SVEC_EMPTY_INITIALIZER;
+
+    for (size_t i = 0; i < n; i++) {
+        svec_add_nocopy(&list, export_peer(s->switch_, items[i]));
+    }
+    if (n) {
+        svec_sort_unique(&list);
+        smap_add_nocopy(&s->settings, xstrdup(key), svec_join(&list, ",", ""));
+    }
+    svec_destroy(&list);
+}
+
+static void
+put_map(struct statement *s, const char *prefix, const struct smap *map)
+{
+    const struct smap_node *node;
+
+    SMAP_FOR_EACH (node, map) {
+        smap_add_nocopy(&s->settings, xasprintf("%s%s", prefix, node->key),
+                        xstrdup(node->value));
+    }
+}
+
+static void
+put_port_options(struct statement *s, const struct smap *options)
+{
+    const struct smap_node *node;
+
+    SMAP_FOR_EACH (node, options) {
+        smap_add_nocopy(&s->settings, xstrdup(node->key),
+                        clean_port_option(node->key, node->value));
+    }
+}
+
+static void
+put_optional(struct statement *s, const char *key, const char *value)
+{
+    if (value && value[0]) {
+        smap_add(&s->settings, key, value);
+    }
+}
+
+static struct statement *
+add_row(struct statements *list, enum statement_kind kind, const char *switch_,
+        const char *name, const void *row, const struct smap *external_ids)
+{
+    struct statement *s = statements_add(list, kind, switch_, name);
+
+    s->row = row;
+    put_map(s, STATEMENT_EXTERNAL_IDS, external_ids);
+    return s;
+}
+
+static void
+add_switch(struct statements *list, const struct pvrec_switch *sw)
+{
+    struct statement *s = add_row(list, STATEMENT_SWITCH, sw->name, sw->name,
+                                  sw, &sw->external_ids);
+
+    put_map(s, STATEMENT_OPTIONS, &sw->options);
+    smap_remove(&s->settings, STATEMENT_OPTIONS "pvrdma-path");
+    smap_remove(&s->settings, STATEMENT_OPTIONS SETTING_PROTECT_TRAFFIC);
+    put_optional(s, "path", smap_get(&sw->options, "pvrdma-path"));
+    put_optional(s, "protect-traffic",
+                 settings_protect_traffic(sw) ? "true" : NULL);
+    for (size_t i = 0; i < sw->n_hosts; i++) {
+        statements_add(list, STATEMENT_HOST, sw->name, sw->hosts[i]);
+    }
+}
+
+static void
+add_uplink(struct statements *list, const struct pvrec_uplink_definition *u)
+{
+    struct statement *s = add_row(list, STATEMENT_UPLINK, u->switch_, u->name,
+                                  u, &u->external_ids);
+
+    s->host = xstrdup(u->host);
+    put_map(s, "", &u->options);
+}
+
+static void
+add_native(struct statements *list, const struct pvrec_native_endpoint *native)
+{
+    char *address = export_address(native->gid);
+    struct statement *s = add_row(list, STATEMENT_NATIVE, native->switch_,
+                                  address, native, &native->external_ids);
+
+    smap_add_format(&s->settings, "vlan", "%"PRId64, native->vlan);
+    put_optional(s, "description", native->description);
+    free(address);
+}
+
+static void
+add_group(struct statements *list, const struct pvrec_port_group *group)
+{
+    struct statement *s = add_row(list, STATEMENT_GROUP, group->switch_,
+                                  group->name, group, &group->external_ids);
+
+    smap_add_format(&s->settings, "vlan", "%"PRId64, group->vlan);
+    put_list(s, "peers", group->allowed_peers, group->n_allowed_peers);
+    put_port_options(s, &group->options);
+}
+
+static void
+add_port(struct statements *list, const struct pvrec_port *port)
+{
+    struct statement *s = add_row(list, STATEMENT_PORT, port->switch_,
+                                  port->name, port, &port->external_ids);
+
+    put_optional(s, "portgroup", port->port_group);
+    put_optional(s, "host", port->requested_host);
+    if (inherit_owns_vlan(port)) {
+        smap_add_format(&s->settings, "vlan", "%"PRId64, *port->vlan);
+    }
+    if (inherit_owns_peers(port)) {
+        put_list(s, "peers", port->allowed_peers, port->n_allowed_peers);
+    }
+    put_list(s, "allowed-gids", port->allowed_gids, port->n_allowed_gids);
+    put_port_options(s, &port->options);
+}
+
+static bool
+is_wanted(const struct sset *switches, const char *name)
+{
+    return !switches || sset_contains(switches, name);
+}
+
+/* Adds the switches themselves to 'list', which has what belongs to them. */
+static void
+add_switches(struct statements *list, const struct ovsdb_idl *idl,
+             const struct sset *switches)
+{
+    const struct pvrec_switch *sw;
+    struct sset undefined;      /* Named, but without an operator's row. */
+    const char *name;
+
+    sset_clone(&undefined, &list->switches);
+    PVREC_SWITCH_FOR_EACH (sw, idl) {
+        if (!is_wanted(switches, sw->name)) {
+            continue;
+        }
+        if (!sw->created_by[0]) {
+            add_switch(list, sw);
+            sset_find_and_delete(&undefined, sw->name);
+        } else if (switches) {
+            sset_add(&undefined, sw->name);
+        }
+    }
+    SSET_FOR_EACH (name, &undefined) {
+        statements_add(list, STATEMENT_SWITCH, name, name);
+    }
+    sset_destroy(&undefined);
+}
+
+/* Initializes 'list' with the sorted definitions of 'switches', or with NULL
+ * of all. */
+void
+export_read(const struct ovsdb_idl *idl, const struct sset *switches,
+            struct statements *list)
+{
+    const struct pvrec_uplink_definition *uplink;
+    const struct pvrec_native_endpoint *native;
+    const struct pvrec_port_group *group;
+    const struct pvrec_port *port;
+
+    statements_init(list);
+    PVREC_UPLINK_DEFINITION_FOR_EACH (uplink, idl) {
+        if (is_wanted(switches, uplink->switch_)) {
+            add_uplink(list, uplink);
+        }
+    }
+    PVREC_NATIVE_ENDPOINT_FOR_EACH (native, idl) {
+        if (is_wanted(switches, native->switch_)) {
+            add_native(list, native);
+        }
+    }
+    PVREC_PORT_GROUP_FOR_EACH (group, idl) {
+        if (is_wanted(switches, group->switch_)) {
+            add_group(list, group);
+        }
+    }
+    PVREC_PORT_FOR_EACH (port, idl) {
+        if (!port->created_by[0] && is_wanted(switches, port->switch_)) {
+            add_port(list, port);
+        }
+    }
+    add_switches(list, idl, switches);
+    statements_sort(list);
+}
+
+static void
+pre_export(struct ctl_context *ctx)
+{
+    pvctl_pre(ctx, &pvrec_table_switch, &pvrec_table_port,
+              &pvrec_table_port_group, &pvrec_table_uplink_definition,
+              &pvrec_table_native_endpoint);
+}
+
+static void
+cmd_export(struct ctl_context *ctx)
+{
+    struct sset only = SSET_INITIALIZER(&only);
+    struct statements list;
+
+    if (ctx->argc > 1 && !pvctl_check_switch(ctx, ctx->argv[1])) {
+        return;
+    }
+    sset_add_array(&only, ctx->argv + 1, ctx->argc - 1);
+    export_read(ctx->idl, ctx->argc > 1 ? &only : NULL, &list);
+    statements_format(&list, &ctx->output);
+    if (list.n > STATEMENTS_MAX
+        || ctx->output.length > (size_t) STATEMENTS_MAX_MIB << 20) {
+        ovs_error(0, "warning: this is more than \"apply\" takes at once; "
+                  "export each switch by itself");
+    }
+    statements_uninit(&list);
+    sset_destroy(&only);
+}
+
+const struct ctl_command_syntax export_commands[] = {
+    { "export", 0, 1, "[SWITCH]", pre_export, cmd_export, NULL, "", RO },
+    { NULL, 0, 0, NULL, NULL, NULL, NULL, NULL, RO },
+};

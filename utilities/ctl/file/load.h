@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef CTL_FILE_LOAD_H
+#define CTL_FILE_LOAD_H 1
+
+/* Reading a definition file.
+ * ==========================
+ *
+ * Place: apply.c, before it connects to the database.
+ *
+ * Thread-safety: one thread.
+ *
+ * Trust: the file may hold anything, and be of any size. */
+
+struct statements;
+
+char *load_file(const char *file, struct statements *);
+
+#endif /* ctl/file/load.h */

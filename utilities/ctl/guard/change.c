@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "ctl/guard/change.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include "ctl/file/origin.h"
+#include "ctl/pvctl-options.h"
+#include "openvswitch/dynamic-string.h"
+#include "svec.h"
+#include "util.h"
+
+/* A warning of wider access names this many ports, but all in a dry run. */
+#define MAX_NAMES 50
+
+/* Refuses the transaction because of what would be so afterwards.  'row' is
+ * the one that is at fault, or NULL.  The first refusal counts. */
+void
+change_refuse(struct change *c, const struct uuid *row, const char *format,
+              ...)
+{
+    struct ds sentence = DS_EMPTY_INITIALIZER;
+    va_list args;
+
+    if (c->ctx->error) {
+        return;
+    }
+    ds_put_cstr(&sentence, "nothing was changed, because afterwards ");
+    va_start(args, format);
+    ds_put_format_valist(&sentence, format, args);
+    va_end(args);
+    c->ctx->error = ds_steal_cstr(&sentence);
+    if (row) {
+        origin_blame(c->ctx, row);
+    }
+}
+
+void
+change_warn(struct change *c, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    svec_add_nocopy(c->warnings, xvasprintf(format, args));
+    va_end(args);
+}
+
+/* Notes a finding about 'port'.  Ports with one cause share a sentence. */
+void
+change_find(struct change *c, enum finding kind, const char *port,
+            const char *cause_format, ...)
+{
+    va_list args;
+
+    va_start(args, cause_format);
+    char *cause = xvasprintf(cause_format, args);
+    va_end(args);
+
+    struct sset *ports = shash_find_data(&c->findings[kind], cause);
+    if (!ports) {
+        ports = xmalloc(sizeof *ports);
+        sset_init(ports);
+        shash_add(&c->findings[kind], cause, ports);
+    }
+    sset_add(ports, port);
+    free(cause);
+}
+
+/* Returns the first 'max' of 'names' as a malloc()ed list. */
+char *
+change_join(const struct sset *names, size_t max)
+{
+    struct ds list = DS_EMPTY_INITIALIZER;
+    const char **sorted = sset_sort(names);
+    size_t n = sset_count(names);
+
+    for (size_t i = 0; i < MIN(n, max); i++) {
+        ds_put_format(&list, "%s%s", i ? ", " : "", sorted[i]);
+    }
+    if (n > max) {
+        ds_put_format(&list, " and %"PRIuSIZE" more", n - max);
+    }
+    free((void *) sorted);
+    return ds_steal_cstr(&list);
+}
+
+/* Turns the findings of 'kind' into 'sentences', and destroys them. */
+void
+change_take_findings(struct change *c, enum finding kind,
+                     struct svec *sentences)
+{
+    bool ends = kind == FINDING_ENDS;
+    struct shash_node *node;
+
+    SHASH_FOR_EACH (node, &c->findings[kind]) {
+        struct sset *ports = node->data;
+        char *list = change_join(ports, ends || pvctl_options.dry_run
+                                        ? SIZE_MAX : MAX_NAMES);
+
+        svec_add_nocopy(sentences, xasprintf(
+            "this %s of port%s %s of switch %s: %s",
+            ends ? "ends the traffic" : "widens the access",
+            sset_count(ports) > 1 ? "s" : "", list, c->old->name, node->name));
+        free(list);
+        sset_destroy(ports);
+    }
+    shash_destroy_free_data(&c->findings[kind]);
+}

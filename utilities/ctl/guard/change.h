@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef CTL_GUARD_CHANGE_H
+#define CTL_GUARD_CHANGE_H 1
+
+/* What a transaction does to one switch, and the guard's findings.
+ * ================================================================
+ *
+ * Place: guard.c gives a change to each of the three checks.
+ *
+ * Thread-safety: one thread. */
+
+#include <stdbool.h>
+
+#include "compiler.h"
+#include "ctl/guard/snapshot.h"
+
+struct ctl_context;
+struct svec;
+
+enum finding {
+    FINDING_ENDS,               /* The port's traffic ends. */
+    FINDING_WIDENS,             /* The port has more access. */
+    N_FINDINGS
+};
+
+struct change {
+    struct ctl_context *ctx;    /* A refusal is its 'error'. */
+    const struct snapshot *before;      /* All switches, without the change. */
+    const struct snapshot *after;       /* With it. */
+    const struct switch_state *old;     /* The switch in 'before'. */
+    const struct switch_state *new;     /* In 'after'. */
+    bool removes;               /* Is "remove" among the commands? */
+
+    struct svec *warnings;      /* Sentences. */
+    struct shash findings[N_FINDINGS];  /* An sset of ports for each cause. */
+};
+
+/* change.c */
+void change_refuse(struct change *, const struct uuid *row, const char *format,
+                   ...) OVS_PRINTF_FORMAT(3, 4);
+void change_warn(struct change *, const char *format, ...)
+    OVS_PRINTF_FORMAT(2, 3);
+void change_find(struct change *, enum finding, const char *port,
+                 const char *cause_format, ...) OVS_PRINTF_FORMAT(4, 5);
+void change_take_findings(struct change *, enum finding, struct svec *);
+char *change_join(const struct sset *, size_t max);
+
+void references_check(struct change *);
+void access_check(struct change *);
+void traffic_check(struct change *);
+
+/* Names a "struct port_state" in a format. */
+#define PORT_STATE_FMT "port %s%s of switch %s"
+#define PORT_STATE_ARGS(STATE) \
+    (STATE)->is_group ? "group " : "", (STATE)->name, (STATE)->sw->name
+
+#endif /* ctl/guard/change.h */

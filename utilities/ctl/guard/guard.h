@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef CTL_GUARD_GUARD_H
+#define CTL_GUARD_GUARD_H 1
+
+/* The guard against changes that surprise.
+ * ========================================
+ *
+ * The guard compares the switches before and after the commands of a
+ * transaction, so it covers every command.
+ *
+ *     snapshot.c     what is compared
+ *     references.c   refuses a definition that cannot be right
+ *     access.c       warns of wider access
+ *     traffic.c      finds the ports whose traffic ends
+ *
+ * It judges only what is new, so that an old mistake blocks no other change.
+ * Transactions that change definitions conflict with each other, so each is
+ * judged against all that came before it.
+ *
+ * Place: pvrdma-ctl.c.
+ *
+ * Life cycle: guard_pre() for each command; guard_begin() before and
+ * guard_end() after each run of the commands; guard_report() after the commit.
+ */
+
+#include <stddef.h>
+
+struct ctl_command;
+struct ctl_context;
+struct ovsdb_idl;
+
+void guard_pre(const struct ctl_command *, struct ovsdb_idl *);
+void guard_begin(const struct ovsdb_idl *);
+void guard_end(struct ctl_context *, struct ctl_command *, size_t n);
+void guard_report(void);
+
+#endif /* ctl/guard/guard.h */

@@ -1,0 +1,236 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* Names that lead nowhere, and addresses that lead to two places. */
+
+#include <config.h>
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/peer-list.h"
+#include "ctl/guard/change.h"
+#include "ctl/pvctl.h"
+#include "util.h"
+
+#define RENAME_REMEDY \
+    "rename it everywhere in the output of \"export\", and \"apply\" that"
+
+/* Names. */
+
+static void
+check_switch(struct change *c)
+{
+    const struct shash *const tables[] = { &c->new->groups, &c->new->ports };
+    bool dangles = c->old->has_row;
+    const struct shash_node *node;
+
+    if (c->new->has_row || !c->new->has_definitions) {
+        return;
+    }
+
+    /* A new row may name a switch that hosts have yet to make. */
+    for (size_t i = 0; i < ARRAY_SIZE(tables); i++) {
+        SHASH_FOR_EACH (node, tables[i]) {
+            const struct port_state *new = node->data;
+            const struct port_state *old = snapshot_find_row(c->before,
+                                                             &new->uuid);
+
+            dangles = dangles || (old && old->sw != c->old);
+        }
+    }
+    if (dangles) {
+        change_refuse(c, NULL, "definitions belong to a switch %s that does "
+                      "not exist; \"switch-del\" deletes them with it, and "
+                      "\"export\" and \"apply\" copy them to another name",
+                      c->new->name);
+    }
+}
+
+static void
+check_group(struct change *c, const struct port_state *port)
+{
+    if (port->group && !shash_find(&c->new->groups, port->group)
+        && shash_find(&c->old->groups, port->group)) {
+        change_refuse(c, &port->uuid, PORT_STATE_FMT" is in a port group %s "
+                      "that does not exist; give the port another group, or "
+                      RENAME_REMEDY, PORT_STATE_ARGS(port), port->group);
+    }
+}
+
+/* Returns the port or group of 'sw' that the peer 'item' names, or NULL. */
+static const struct port_state *
+find_named(const struct switch_state *sw, const char *item)
+{
+    const char *group = peer_list_get_group(item);
+
+    return shash_find_data(group ? &sw->groups : &sw->ports,
+                           group ? group : item);
+}
+
+static void
+check_name(struct change *c, const struct port_state *owner, const char *item)
+{
+    const struct port_state *was = find_named(c->old, item);
+
+    if (owner->wrote_peers && shash_find(&c->new->groups, item)) {
+        change_warn(c, "the peer %s of "PORT_STATE_FMT" stands for a port; "
+                    "write " PEER_LIST_GROUP "%s for the port group", item,
+                    PORT_STATE_ARGS(owner), item);
+    }
+    if (find_named(c->new, item)) {
+        return;
+    }
+    if (was && snapshot_find_row(c->after, &was->uuid)) {
+        change_refuse(c, &owner->uuid, "the peers of "PORT_STATE_FMT" have "
+                      "the old name %s; " RENAME_REMEDY,
+                      PORT_STATE_ARGS(owner), item);
+    } else if (was ? !was->by_hand : owner->wrote_peers) {
+        change_warn(c, "the peer %s of "PORT_STATE_FMT" matches nothing; "
+                    "correct the name, or define such a port or port group",
+                    item, PORT_STATE_ARGS(owner));
+    }
+}
+
+/* Returns true if the transaction writes a group or a subnet into the list of
+ * 'owner'. */
+static bool
+check_peers(struct change *c, const struct port_state *owner)
+{
+    bool has_new_form = false;
+    const char *item;
+
+    if (!owner->peers || owner->inherits_peers) {
+        return false;
+    }
+    SSET_FOR_EACH (item, owner->peers) {
+        if (peer_list_get_group(item) || peer_list_is_port(item)) {
+            check_name(c, owner, item);
+        }
+        has_new_form = has_new_form || strchr(item, '/');
+    }
+    return has_new_form && owner->wrote_peers;
+}
+
+static void
+warn_of_older_agents(struct change *c)
+{
+    const struct pvrec_host *host;
+
+    PVREC_HOST_FOR_EACH (host, c->ctx->idl) {
+        if (!smap_get(&host->features, "peer-groups")
+            && pvctl_host_alive(host->name)) {
+            change_warn(c, "the agent of host %s admits no peer by a port "
+                        "group or a subnet; upgrade it", host->name);
+        }
+    }
+}
+
+/* Addresses. */
+
+/* Initializes 'addresses' with those that 'port', which may be NULL, has or is
+ * to have, as snapshot_address() writes them. */
+static void
+get_addresses(const struct port_state *port, struct sset *addresses)
+{
+    struct sset gids;
+    const char *gid;
+
+    sset_init(addresses);
+    if (!port) {
+        return;
+    }
+
+    bool by_hand = port->holder && !port->realised;
+    if (by_hand) {
+        sset_clone(&gids, &port->bound_gids);
+    } else {
+        snapshot_get_defined_gids(port, &gids);
+    }
+    SSET_FOR_EACH (gid, &gids) {
+        sset_add_and_free(addresses, snapshot_address(
+            by_hand ? port->bound_vlan : MAX(port->vlan, 0), gid));
+    }
+    sset_destroy(&gids);
+}
+
+/* Does the transaction give 'address' to 'port'? */
+static bool
+gains(const struct change *c, const struct port_state *port,
+      const char *address)
+{
+    struct sset old;
+
+    get_addresses(shash_find_data(&c->old->ports, port->name), &old);
+    bool had = sset_contains(&old, address);
+    sset_destroy(&old);
+    return !had && (!port->holder || port->realised);
+}
+
+/* 'other' is NULL or a port that has 'address' too. */
+static void
+check_address(struct change *c, const char *address,
+              const struct port_state *port, const struct port_state *other)
+{
+    const struct uuid *native = shash_find_data(&c->new->natives, address);
+
+    if (!other && !native) {
+        return;
+    }
+
+    bool is_new = gains(c, port, address);
+    if (other && (is_new || gains(c, other, address))) {
+        change_refuse(c, is_new ? &port->uuid : &other->uuid,
+                      "ports %s and %s of switch %s both have the address %s; "
+                      "give one of them another %s", port->name, other->name,
+                      c->new->name, address,
+                      strncmp(address, "fe80:", 5) ? "ip" : "mac");
+    } else if (native && !port->by_hand
+               && (is_new || !shash_find(&c->old->natives, address))) {
+        change_refuse(c, is_new ? &port->uuid : native,
+                      PORT_STATE_FMT" and a native endpoint both have the "
+                      "address %s; give one of them another",
+                      PORT_STATE_ARGS(port), address);
+    }
+}
+
+static void
+check_addresses(struct change *c)
+{
+    struct shash owners = SHASH_INITIALIZER(&owners);
+    const struct shash_node *node;
+
+    SHASH_FOR_EACH (node, &c->new->ports) {
+        struct sset addresses;
+        const char *address;
+
+        get_addresses(node->data, &addresses);
+        SSET_FOR_EACH (address, &addresses) {
+            check_address(c, address, node->data,
+                          shash_replace(&owners, address, node->data));
+        }
+        sset_destroy(&addresses);
+    }
+    shash_destroy(&owners);
+}
+
+void
+references_check(struct change *c)
+{
+    const struct shash_node *node;
+    bool has_new_forms = false;
+
+    check_switch(c);
+    SHASH_FOR_EACH (node, &c->new->ports) {
+        check_group(c, node->data);
+        has_new_forms = check_peers(c, node->data) || has_new_forms;
+    }
+    SHASH_FOR_EACH (node, &c->new->groups) {
+        has_new_forms = check_peers(c, node->data) || has_new_forms;
+    }
+    if (has_new_forms) {
+        warn_of_older_agents(c);
+    }
+    check_addresses(c);
+}

@@ -1,0 +1,378 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "ctl/guard/snapshot.h"
+
+#include <arpa/inet.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/cluster/claims.h"
+#include "agent/report/live-paths.h"
+#include "common/definition.h"
+#include "common/peer-list.h"
+#include "common/setting.h"
+#include "common/value.h"
+#include "ctl/clean.h"
+#include "ctl/inherit.h"
+#include "ctl/pvctl.h"
+#include "ctl/settings.h"
+#include "packets.h"
+#include "simap.h"
+#include "util.h"
+#include "uuid.h"
+
+/* Returns the switch 'name'; an empty one if 'snapshot' had none. */
+struct switch_state *
+snapshot_get_switch(struct snapshot *snapshot, const char *name)
+{
+    struct switch_state *sw = shash_find_data(&snapshot->switches, name);
+
+    if (!sw) {
+        sw = xzalloc(sizeof *sw);
+        sw->name = xstrdup(name);
+        sset_init(&sw->hosts);
+        sset_init(&sw->uplink_hosts);
+        shash_init(&sw->natives);
+        shash_init(&sw->groups);
+        shash_init(&sw->ports);
+        shash_add(&snapshot->switches, name, sw);
+    }
+    return sw;
+}
+
+/* Returns the port or port group whose row has 'uuid', or NULL. */
+const struct port_state *
+snapshot_find_row(const struct snapshot *snapshot, const struct uuid *uuid)
+{
+    char key[UUID_LEN + 1];
+
+    snprintf(key, sizeof key, UUID_FMT, UUID_ARGS(uuid));
+    return shash_find_data(&snapshot->rows, key);
+}
+
+/* Returns malloc()ed words for the canonical 'gid' on 'vlan'. */
+char *
+snapshot_address(int vlan, const char *gid)
+{
+    static const char mapped[] = "::ffff:";
+    bool is_ipv4 = !strncmp(gid, mapped, strlen(mapped)) && strchr(gid, '.');
+
+    return xasprintf("%s on VLAN %d", is_ipv4 ? gid + strlen(mapped) : gid,
+                     vlan);
+}
+
+/* Initializes 'gids' with those that the options of 'port' give it. */
+void
+snapshot_get_defined_gids(const struct port_state *port, struct sset *gids)
+{
+    const char *mac_text = smap_get(&port->options, "mac");
+    char *ips = xstrdup(smap_get_def(&port->options, "ip", ""));
+    char *save = NULL;
+    struct eth_addr mac;
+
+    sset_init(gids);
+    for (char *s = strtok_r(ips, VALUE_SEPARATORS, &save); s;
+         s = strtok_r(NULL, VALUE_SEPARATORS, &save)) {
+        char *gid = clean_gid(s);
+
+        if (gid) {
+            sset_add_and_free(gids, gid);
+        }
+    }
+    if (mac_text && eth_addr_from_string(mac_text, &mac)) {
+        char gid[INET6_ADDRSTRLEN];
+        struct in6_addr link_local;
+
+        in6_generate_lla(mac, &link_local);
+        sset_add(gids, inet_ntop(AF_INET6, &link_local, gid, sizeof gid));
+    }
+    free(ips);
+}
+
+/* Does the list 'peers' admit the port 'name' in 'group' that has 'gids'? */
+bool
+snapshot_admits(const struct sset *peers, const char *name, const char *group,
+                const struct sset *gids)
+{
+    const struct peer_identity peer = { .name = name, .group = group };
+    bool admits = peer_list_admits(peers, &peer);
+    const char *gid;
+
+    SSET_FOR_EACH (gid, gids) {
+        admits = admits || peer_list_covers(peers, gid);
+    }
+    return admits;
+}
+
+/* The ports of a large group have equal lists, which are cleaned once. */
+static void
+set_peers(struct port_state *state, char *const items[], size_t n)
+{
+    static struct shash lists = SHASH_INITIALIZER(&lists);
+
+    state->has_peers = n > 0;
+    if (!n || (n == 1 && value_is_word(items[0], SETTING_EVERYBODY))) {
+        return;
+    }
+
+    char *text = inherit_join(items, n);
+    state->peers = shash_find_data(&lists, text);
+    if (!state->peers) {
+        struct sset *list = xmalloc(sizeof *list);
+
+        sset_init(list);
+        free(setting_parse_peers(text, list, &(bool) { false }));
+        sset_find_and_delete(list, SETTING_NOBODY);
+        shash_add(&lists, text, list);
+        state->peers = list;
+    }
+    free(text);
+}
+
+static struct port_state *
+add_state(struct snapshot *snapshot, const struct ovsdb_idl_row *row,
+          struct switch_state *sw, const char *name)
+{
+    struct port_state *state = xzalloc(sizeof *state);
+
+    state->name = xstrdup(name);
+    state->uuid = row->uuid;
+    state->sw = sw;
+    state->is_group = row->table->class_ == &pvrec_table_port_group;
+    state->vlan = -1;
+    sset_init(&state->allowed_gids);
+    smap_init(&state->options);
+    sset_init(&state->bound_gids);
+    smap_init(&state->partners);
+    shash_add(state->is_group ? &sw->groups : &sw->ports, name, state);
+    shash_add_nocopy(&snapshot->rows,
+                     xasprintf(UUID_FMT, UUID_ARGS(&row->uuid)), state);
+    return state;
+}
+
+static void
+read_definition(struct port_state *state, const struct pvrec_port *port)
+{
+    const struct pvrec_port_group *group
+        = (port->port_group ? pvctl_group_find(port->switch_, port->port_group)
+           : NULL);
+
+    state->is_operators = true;
+    set_peers(state, port->allowed_peers, port->n_allowed_peers);
+    state->inherits_peers = !inherit_owns_peers(port);
+    state->wrote_peers = pvctl_column_is_written(
+        &port->header_, &pvrec_port_col_allowed_peers);
+    state->group = nullable_xstrdup(port->port_group);
+    state->host = nullable_xstrdup(port->requested_host);
+    state->path = nullable_xstrdup(definition_merge(
+        group ? &group->options : NULL, &port->options, &state->options));
+    if (port->n_vlan) {
+        state->vlan = (int) *port->vlan;
+    }
+    for (size_t i = 0; i < port->n_allowed_gids; i++) {
+        char gid[CLAIMS_GID_SIZE];
+
+        sset_add(&state->allowed_gids,
+                 claims_format_gid(port->allowed_gids[i], gid));
+    }
+}
+
+/* 'in_use' has "HOST/PORT" for each port in use. */
+static void
+read_holder(struct port_state *state, const struct pvrec_port_binding *b,
+            const struct sset *in_use)
+{
+    char *key = xasprintf("%s/%s", b->host, b->port);
+
+    state->holder = xstrdup(b->host);
+    state->realised = smap_get(&b->options, "defined");
+    state->native_ids = !strcmp(b->ids, "native");
+    state->bound_vlan = (int) b->vlan;
+    state->in_use = b->up && sset_contains(in_use, key);
+    free(key);
+}
+
+static void
+read_ports(struct snapshot *snapshot, const struct ovsdb_idl *idl)
+{
+    struct sset in_use = SSET_INITIALIZER(&in_use);
+    const struct pvrec_host_private *host;
+    const struct pvrec_port *port;
+
+    PVREC_HOST_PRIVATE_FOR_EACH (host, idl) {
+        for (size_t i = 0; i < host->n_ports_in_use; i++) {
+            sset_add_and_free(&in_use, xasprintf("%s/%s", host->host,
+                                                 host->ports_in_use[i]));
+        }
+    }
+    PVREC_PORT_FOR_EACH (port, idl) {
+        struct switch_state *sw = snapshot_get_switch(snapshot, port->switch_);
+        struct port_state *state = add_state(snapshot, &port->header_, sw,
+                                             port->name);
+        const struct pvrec_port_binding *holder = pvctl_port_holder(port);
+
+        if (!port->created_by[0]) {
+            read_definition(state, port);
+            sw->has_definitions = true;
+        }
+        if (holder) {
+            read_holder(state, holder, &in_use);
+        }
+    }
+    sset_destroy(&in_use);
+}
+
+static struct port_state *
+find_port(struct snapshot *snapshot, const char *switch_, const char *name)
+{
+    return shash_find_data(&snapshot_get_switch(snapshot, switch_)->ports,
+                           name);
+}
+
+/* Live_Path lags by seconds, so it makes a port count as in use only if its
+ * host cannot say. */
+static void
+add_partner(struct port_state *port, const char *partner, const char *path,
+            const struct ovsdb_idl *idl)
+{
+    if (port && port->holder) {
+        const struct pvrec_host *host = pvctl_host_find(port->holder);
+
+        smap_replace(&port->partners, partner, path);
+        if (!host || !smap_get(&host->features, "ports-in-use")
+            || !ovsdb_idl_server_has_column(
+                idl, &pvrec_host_private_col_ports_in_use)) {
+            port->in_use = true;
+        }
+    }
+}
+
+static void
+read_reports(struct snapshot *snapshot, const struct ovsdb_idl *idl)
+{
+    struct simap n_paths = SIMAP_INITIALIZER(&n_paths);
+    const struct pvrec_port_binding *b;
+    const struct pvrec_live_path *live;
+    const struct pvrec_port_gid *g;
+
+    PVREC_PORT_BINDING_FOR_EACH (b, idl) {
+        struct port_state *port = find_port(snapshot, b->switch_, b->port);
+
+        if (port && !smap_get(&b->options, "defined")) {
+            port->by_hand = true;
+        }
+    }
+    PVREC_PORT_GID_FOR_EACH (g, idl) {
+        struct port_state *port = find_port(snapshot, g->switch_, g->port);
+
+        if (port && nullable_string_is_equal(port->holder, g->host)) {
+            sset_add(&port->bound_gids, g->gid);
+        }
+    }
+    PVREC_LIVE_PATH_FOR_EACH (live, idl) {
+        add_partner(find_port(snapshot, live->switch_, live->port), live->peer,
+                    live->path, idl);
+        add_partner(find_port(snapshot, live->switch_, live->peer), live->port,
+                    live->path, idl);
+        if (simap_increase(&n_paths, live->host, 1) >= LIVE_PATHS_MAX) {
+            snapshot->partners_missing = true;
+        }
+    }
+    simap_destroy(&n_paths);
+}
+
+static struct switch_state *
+get_defining_switch(struct snapshot *snapshot, const char *name)
+{
+    struct switch_state *sw = snapshot_get_switch(snapshot, name);
+
+    sw->has_definitions = true;
+    return sw;
+}
+
+static void
+read_switches(struct snapshot *snapshot, const struct ovsdb_idl *idl)
+{
+    const struct pvrec_uplink_definition *uplink;
+    const struct pvrec_native_endpoint *native;
+    const struct pvrec_port_group *group;
+    const struct pvrec_switch *row;
+
+    PVREC_SWITCH_FOR_EACH (row, idl) {
+        struct switch_state *sw = snapshot_get_switch(snapshot, row->name);
+
+        if (!row->created_by[0] && !sw->has_row) {
+            sw->protects_traffic = settings_protect_traffic(row);
+            sw->path = nullable_xstrdup(smap_get(&row->options,
+                                                 "pvrdma-path"));
+            sset_add_array(&sw->hosts, row->hosts, row->n_hosts);
+        }
+        sw->has_row = true;
+    }
+    PVREC_UPLINK_DEFINITION_FOR_EACH (uplink, idl) {
+        sset_add(&get_defining_switch(snapshot, uplink->switch_)->uplink_hosts,
+                 uplink->host);
+    }
+    PVREC_NATIVE_ENDPOINT_FOR_EACH (native, idl) {
+        shash_add_nocopy(
+            &get_defining_switch(snapshot, native->switch_)->natives,
+            snapshot_address((int) native->vlan, native->gid),
+            xmemdup(&native->header_.uuid, sizeof(struct uuid)));
+    }
+    PVREC_PORT_GROUP_FOR_EACH (group, idl) {
+        struct port_state *state = add_state(
+            snapshot, &group->header_,
+            get_defining_switch(snapshot, group->switch_), group->name);
+
+        set_peers(state, group->allowed_peers, group->n_allowed_peers);
+        state->wrote_peers = pvctl_column_is_written(
+            &group->header_, &pvrec_port_group_col_allowed_peers);
+    }
+}
+
+void
+snapshot_init(struct snapshot *snapshot, const struct ovsdb_idl *idl)
+{
+    shash_init(&snapshot->switches);
+    shash_init(&snapshot->rows);
+    snapshot->partners_missing = false;
+    read_switches(snapshot, idl);
+    read_ports(snapshot, idl);
+    read_reports(snapshot, idl);
+}
+
+void
+snapshot_uninit(struct snapshot *snapshot)
+{
+    struct shash_node *node;
+
+    SHASH_FOR_EACH (node, &snapshot->rows) {
+        struct port_state *state = node->data;
+
+        free(state->name);
+        free(state->group);
+        free(state->host);
+        sset_destroy(&state->allowed_gids);
+        smap_destroy(&state->options);
+        free(state->path);
+        free(state->holder);
+        sset_destroy(&state->bound_gids);
+        smap_destroy(&state->partners);
+    }
+    SHASH_FOR_EACH (node, &snapshot->switches) {
+        struct switch_state *sw = node->data;
+
+        free(sw->name);
+        free(sw->path);
+        sset_destroy(&sw->hosts);
+        sset_destroy(&sw->uplink_hosts);
+        shash_destroy_free_data(&sw->natives);
+        shash_destroy(&sw->groups);
+        shash_destroy(&sw->ports);
+    }
+    shash_destroy_free_data(&snapshot->rows);
+    shash_destroy_free_data(&snapshot->switches);
+}

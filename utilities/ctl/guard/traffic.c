@@ -1,0 +1,277 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* Changes that end the traffic of a port in use.
+ *
+ * This predicts what agents will do.  Where Live_Path has a port's partners,
+ * each pair is judged.  Otherwise any loss of reach counts. */
+
+#include <config.h>
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/peer-list.h"
+#include "common/value.h"
+#include "ctl/guard/change.h"
+#include "ctl/pvctl.h"
+#include "util.h"
+
+/* Returns what 'old' is after the change, with no definition if its row is
+ * gone. */
+static const struct port_state *
+get_new(const struct change *c, const struct port_state *old)
+{
+    static const struct port_state none = {
+        .vlan = -1,
+        .allowed_gids = SSET_INITIALIZER(&none.allowed_gids),
+        .options = SMAP_INITIALIZER(&none.options),
+    };
+    const struct port_state *new = shash_find_data(&c->new->ports, old->name);
+
+    return new ? new : &none;
+}
+
+/* Does the definition 'port' have the agent of 'host' keep the port? */
+static bool
+is_kept_on(const struct port_state *port, const char *host)
+{
+    if (!port->host || !sset_contains(&port->sw->hosts, host)) {
+        return false;
+    }
+    if (sset_contains(&port->sw->hosts, port->host)) {
+        return !strcmp(port->host, host);
+    }
+
+    const struct pvrec_host *row = pvctl_host_find(host);
+    return row && smap_get(&row->features, "keeps-ports");
+}
+
+/* This and check_addresses() return true if the traffic of 'old' ends. */
+static bool
+check_place(struct change *c, const struct port_state *old,
+            const struct port_state *new)
+{
+    bool is_placed = (new->host && sset_contains(&c->new->hosts, new->host)
+                      && !(nullable_string_is_equal(old->host, new->host)
+                           && sset_contains(&c->old->hosts, new->host)));
+    const char *to = is_placed ? new->host : new->holder;
+
+    if (to && strcmp(to, old->holder) != 0) {
+        change_find(c, FINDING_ENDS, old->name, "moved to host %s", to);
+        return true;
+    }
+    if (old->realised && is_kept_on(old, old->holder)
+        && !is_kept_on(new, old->holder)) {
+        change_find(c, FINDING_ENDS, old->name, "removed while in use");
+        return true;
+    }
+    return false;
+}
+
+static bool
+is_subset(const struct sset *a, const struct sset *b)
+{
+    const char *item;
+
+    SSET_FOR_EACH (item, a) {
+        if (!peer_list_covers(b, item)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool
+changes_option(const struct port_state *old, const struct port_state *new,
+               const char *key)
+{
+    return old->realised && old->is_operators
+           && !nullable_string_is_equal(smap_get(&old->options, key),
+                                        smap_get(&new->options, key));
+}
+
+static bool
+check_addresses(struct change *c, const struct port_state *old,
+                const struct port_state *new)
+{
+    const char *cause = NULL;
+    struct sset from, to;
+
+    snapshot_get_defined_gids(old, &from);
+    snapshot_get_defined_gids(new, &to);
+    if ((old->realised && !is_subset(&from, &to))
+        || changes_option(old, new, "mac")
+        || changes_option(old, new, "companion")) {
+        cause = "an address is taken away";
+    } else if (!sset_is_empty(&new->allowed_gids)
+               && (!is_subset(&old->bound_gids, &new->allowed_gids)
+                   || (changes_option(old, new, "ip")
+                       && !is_subset(&to, &new->allowed_gids)))) {
+        cause = "allowed_gids lack an address, perhaps the link-local one";
+    } else if (!old->realised && new->vlan >= 0
+               && new->vlan != old->bound_vlan) {
+        cause = "the tag that was set by hand is another VLAN";
+    }
+    if (cause) {
+        change_find(c, FINDING_ENDS, old->name, "%s", cause);
+    }
+    sset_destroy(&from);
+    sset_destroy(&to);
+    return cause != NULL;
+}
+
+/* A port that is in use, with its definition before or after the change. */
+struct end {
+    const struct port_state *bound;     /* For what its host reports. */
+    const struct port_state *defined;   /* For its definition. */
+    const struct switch_state *sw;      /* At the same moment. */
+};
+
+static int
+get_vlan(const struct end *end)
+{
+    return (end->bound->realised && end->defined->is_operators
+            ? MAX(end->defined->vlan, 0) : end->bound->bound_vlan);
+}
+
+static const char *
+get_pin(const struct end *end)
+{
+    return (end->sw->path ? end->sw->path
+            : end->bound->realised ? end->defined->path : NULL);
+}
+
+static bool
+has_option(const struct port_state *port, const char *key, const char *word)
+{
+    return value_is_word(smap_get_def(&port->options, key, ""), word);
+}
+
+/* Does 'end' lack an uplink, or a right to use it, that it had? */
+static bool
+loses_hca(const struct end *end)
+{
+    const struct port_state *old = end->bound, *new = end->defined;
+
+    return (sset_contains(&old->sw->uplink_hosts, old->holder)
+            && !sset_contains(&end->sw->uplink_hosts, old->holder))
+           || (!has_option(new, "hca", "trusted")
+               && (changes_option(old, new, "hca")
+                   || (changes_option(old, new, "trust")
+                       && has_option(new, "trust", "none"))));
+}
+
+/* Returns why 'a' keeps 'b' from talking with it, or NULL.  'path' is the one
+ * that they use. */
+static const char *
+find_obstacle(const struct end *a, const struct end *b, const char *path)
+{
+    const char *pin = get_pin(a);
+
+    if (get_vlan(a) != get_vlan(b)) {
+        return "connected ports are put on different VLANs";
+    }
+    if (!snapshot_admits(a->defined->peers, b->bound->name, b->defined->group,
+                         &b->bound->bound_gids)) {
+        return "a connected port is no longer an allowed peer";
+    }
+    if (pin && ((get_pin(b) && !value_is_word(pin, get_pin(b)))
+                || (value_is_word(pin, "memcpy")
+                    && strcmp(a->bound->holder, b->bound->holder) != 0)
+                || (value_is_word(pin, "hca")
+                    && (strcmp(path, "hca") != 0 || loses_hca(a)
+                        || loses_hca(b))))) {
+        return "a path is demanded that connected ports do not have";
+    }
+    return NULL;
+}
+
+/* Returns the number of ports that the port is known to talk with. */
+static size_t
+check_partners(struct change *c, const struct end *old, const struct end *new)
+{
+    const struct smap_node *node;
+    size_t n = 0;
+
+    SMAP_FOR_EACH (node, &old->bound->partners) {
+        const struct port_state *port = shash_find_data(&c->old->ports,
+                                                        node->key);
+        if (!port || !port->in_use) {
+            continue;
+        }
+        n++;
+
+        const struct end was = { port, port, c->old };
+        const struct end is = { port, get_new(c, port), c->new };
+        const char *cause = find_obstacle(new, &is, node->value);
+        if (cause && !find_obstacle(old, &was, node->value)) {
+            change_find(c, FINDING_ENDS, old->bound->name, "%s", cause);
+            change_find(c, FINDING_ENDS, port->name, "%s", cause);
+        }
+    }
+    return n;
+}
+
+/* Does the change take away anything that the port could reach? */
+static bool
+narrows(const struct end *old, const struct end *new)
+{
+    const struct sset *from = old->defined->peers, *to = new->defined->peers;
+    const char *pin = get_pin(new);
+
+    return get_vlan(old) != get_vlan(new)
+           || (to && to != from && (!from || !is_subset(from, to)))
+           || (pin && !nullable_string_is_equal(pin, get_pin(old))
+               && !value_is_word(pin, old->bound->native_ids ? "hca" : "tcp"));
+}
+
+static bool
+loses_natives(const struct change *c, const struct end *new)
+{
+    char *on_vlan = snapshot_address(new->bound->bound_vlan, "");
+    const struct shash_node *node;
+    bool loses = (loses_hca(new)
+                  || changes_option(new->bound, new->defined, "ids"));
+
+    SHASH_FOR_EACH (node, &c->old->natives) {
+        loses = loses || (!strcmp(strchr(node->name, ' '), on_vlan)
+                          && !shash_find(&c->new->natives, node->name));
+    }
+    free(on_vlan);
+    return loses;
+}
+
+static void
+check_reach(struct change *c, const struct port_state *port)
+{
+    const struct end old = { port, port, c->old };
+    const struct end new = { port, get_new(c, port), c->new };
+    bool knows_all = (check_partners(c, &old, &new) && !port->native_ids
+                      && !c->before->partners_missing);
+
+    if (port->native_ids && loses_natives(c, &new)) {
+        change_find(c, FINDING_ENDS, port->name,
+                    "native endpoints are put out of reach");
+    } else if (!knows_all && narrows(&old, &new)) {
+        change_find(c, FINDING_ENDS, port->name, "any connection that the new "
+                    "VLAN, peers or path exclude");
+    }
+}
+
+void
+traffic_check(struct change *c)
+{
+    const struct shash_node *node;
+
+    SHASH_FOR_EACH (node, &c->old->ports) {
+        const struct port_state *old = node->data;
+        const struct port_state *new = get_new(c, old);
+
+        if (old->in_use && !check_place(c, old, new)
+            && !check_addresses(c, old, new)) {
+            check_reach(c, old);
+        }
+    }
+}
