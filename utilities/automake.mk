@@ -69,8 +69,10 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/define.c \
 	utilities/ctl/define.h \
 	utilities/ctl/doctor-cluster.c \
+	utilities/ctl/doctor-definitions.c \
 	utilities/ctl/doctor-keys.c \
 	utilities/ctl/doctor-ports.c \
+	utilities/ctl/doctor-server.c \
 	utilities/ctl/doctor.c \
 	utilities/ctl/doctor.h \
 	utilities/ctl/file/apply.c \

@@ -26,24 +26,26 @@ static const char hosts_query[] =
     "[\"Pvrdma\",{\"op\":\"select\",\"table\":\"Host\",\"where\":[],"
     "\"columns\":[\"name\",\"encap_ip\",\"encap_port\",\"version\"]}]";
 
-/* Starts to probe the port 'offset' above the data port of 'host'. */
+/* Starts to probe the data and the control port of 'host'. */
 static void
-start_peer_probe(struct probe *probe, const struct json *host, int offset,
-                 const char *method)
+start_peer_probes(struct probe probes[2], const struct json *host,
+                  int timeout_ms)
 {
+    const char *method = stream_ssl_is_configured() ? "ssl" : "tcp";
     long long int port = probe_get_integer(host, "encap_port");
     char ip[INET6_ADDRSTRLEN];
     struct in6_addr address;
     char *error = value_parse_ip(probe_get_string(host, "encap_ip"), &address);
 
     if (error || port <= 0 || port >= UINT16_MAX) {
-        *probe = (struct probe) { .error = EDESTADDRREQ };
+        probes[0] = probes[1] = (struct probe) { .error = EDESTADDRREQ };
     } else {
         value_format_ip(&address, ip);
 
         char *target = xasprintf(strchr(ip, ':') ? "%s:[%s]:%lld"
-                                 : "%s:%s:%lld", method, ip, port + offset);
-        probe_start(probe, target, NULL, NULL);
+                                 : "%s:%s:%lld", method, ip, port + 1);
+        probe_start_data(&probes[0], ip, port, timeout_ms);
+        probe_start(&probes[1], target, NULL, NULL);
         free(target);
     }
     free(error);
@@ -66,6 +68,13 @@ report_peer(struct doctor *doctor, const struct json *host,
     for (int i = 0; i < 2; i++) {
         int error = probes[i].error;
 
+        if (error == EMSGSIZE) {
+            doctor_report(doctor, DOCTOR_FAIL, "peer", DATA_PROBE_MTU_REMEDY,
+                          "the way to %s drops large packets: a TCP segment "
+                          "of %d bytes did not arrive", name,
+                          probes[i].data.size);
+            continue;
+        }
         doctor_report(doctor, error ? DOCTOR_FAIL : DOCTOR_OK, "peer",
                       error == ECONNREFUSED
                       ? "start ovs-pvrdmad there, or open the port in its "
@@ -91,7 +100,6 @@ report_peer(struct doctor *doctor, const struct json *host,
 static void
 check_peers(struct doctor *doctor, const struct json *hosts)
 {
-    const char *control = stream_ssl_is_configured() ? "ssl" : "tcp";
     size_t n_max = json_array_size(hosts), n = 0;
     const struct json **peers = xcalloc(n_max + 1, sizeof(struct json *));
     struct probe *probes = xcalloc(2 * n_max + 1, sizeof *probes);
@@ -101,8 +109,7 @@ check_peers(struct doctor *doctor, const struct json *hosts)
 
         if (!nullable_string_is_equal(probe_get_string(host, "name"),
                                       doctor->host)) {
-            start_peer_probe(&probes[2 * n], host, 0, "tcp");
-            start_peer_probe(&probes[2 * n + 1], host, 1, control);
+            start_peer_probes(&probes[2 * n], host, doctor->timeout_ms);
             peers[n++] = host;
         }
     }
@@ -179,6 +186,7 @@ static struct json *
 check_servers(struct doctor *doctor, const char *remote, bool optional)
 {
     struct svec servers = SVEC_EMPTY_INITIALIZER;
+    const char *answering = NULL;
     struct json *hosts = NULL;
 
     parse_servers(remote, &servers);
@@ -194,6 +202,7 @@ check_servers(struct doctor *doctor, const char *remote, bool optional)
         const struct json *rows = probe_get_rows(&probes[2 * i], 0);
 
         hosts = rows ? json_clone(rows) : NULL;
+        answering = rows ? servers.names[i] : NULL;
     }
     for (size_t i = 0; i < servers.n; i++) {
         if (hosts || !optional) {
@@ -205,6 +214,9 @@ check_servers(struct doctor *doctor, const char *remote, bool optional)
         }
         probe_uninit(&probes[2 * i]);
         probe_uninit(&probes[2 * i + 1]);
+    }
+    if (answering) {
+        doctor_check_definitions(doctor, answering);
     }
     free(probes);
     svec_destroy(&servers);

@@ -237,8 +237,9 @@ doctor_check_ports(struct doctor *doctor)
         }
     }
     if (list && !n) {
-        doctor_report(doctor, DOCTOR_WARN, "port", "ovs-vsctl add-port SWITCH "
-                      "PORT -- set Interface PORT type=pvrdma",
+        doctor_report(doctor, DOCTOR_WARN, "port", "pvrdma-ctl port-add "
+                      "SWITCH PORT host=HOST, or by hand ovs-vsctl add-port "
+                      "SWITCH PORT -- set Interface PORT type=pvrdma",
                       "this host has none");
     }
 }

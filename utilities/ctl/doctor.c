@@ -22,8 +22,8 @@
 #include "openvswitch/vlog.h"
 #include "timeval.h"
 
-#define N_ROUNDS 3
-#define DEFAULT_TIMEOUT_S 9
+#define N_ROUNDS 4
+#define DEFAULT_TIMEOUT_S 12
 #define GRACE_S 20
 
 #define SELECT(TABLE, WHERE, COLUMNS)                                   \
@@ -93,10 +93,9 @@ check_versions(struct doctor *doctor, const struct probe probes[])
 
     if (list && list->type == JSON_STRING) {
         if (!strstr(json_string(list), "pvrdma/show")) {
-            doctor_report(doctor, DOCTOR_FAIL, "version",
-                          "run ovs-pvrdma's ovs-vswitchd; see "
-                          "ovs-vswitchd-pvrdma(8)",
-                          "this ovs-vswitchd has no port type pvrdma");
+            doctor_report(doctor, DOCTOR_OK, "version", NULL,
+                          "this ovs-vswitchd has no port type pvrdma, which "
+                          "ports do not need; see ovs-vswitchd-pvrdma(8)");
         } else if (!strstr(json_string(list), "pvrdma/metrics")) {
             doctor_report(doctor, DOCTOR_WARN, "version",
                           "restart ovs-vswitchd",
@@ -314,6 +313,7 @@ doctor_main(int argc, char *argv[], const char *db)
     } else {
         check_host(&doctor, probes);
     }
+    doctor_check_server(&doctor);
     print_findings(doctor.findings, as_json);
 
     for (size_t i = 0; i < N_LOCAL_PROBES; i++) {

@@ -9,9 +9,9 @@
  *
  * Checks what a working port needs and prints a line for each check.  It runs
  * outside pvrdma-ctl's transaction, because any server may be down.  There are
- * three rounds of probes, each with a deadline: this host's daemons, the
- * database servers, the other hosts.  A check whose input is missing is
- * skipped.
+ * four rounds of probes, each with a deadline: this host's daemons, the
+ * database servers, the definitions, the other hosts.  A check whose input is
+ * missing is skipped.
  *
  * Place: main() calls doctor_main().  doctor.c has the arguments, the output
  * and the daemons; each doctor-SUBJECT.c the checks of one subject.
@@ -63,6 +63,8 @@ void doctor_report(struct doctor *, enum doctor_status, const char *check,
 
 void doctor_check_keys(struct doctor *);
 void doctor_check_cluster(struct doctor *);
+void doctor_check_definitions(struct doctor *, const char *server);
+void doctor_check_server(struct doctor *);
 void doctor_check_ports(struct doctor *);
 void doctor_check_limits(struct doctor *);
 

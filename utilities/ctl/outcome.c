@@ -18,19 +18,6 @@
 #include "table.h"
 #include "util.h"
 
-/* One definition, and what became of it. */
-struct outcome {
-    const char *kind;           /* "host", "portgroup", "uplink" or "port". */
-    const char *name;           /* Of the definition. */
-    const char *host;           /* That is to realise it, or "". */
-    struct ds settings;         /* As the commands take them. */
-    const char *state;          /* "realised", "pending", "failed" or "". */
-    struct ds detail;           /* Cause and remedy, a remark, or empty. */
-};
-
-typedef void outcome_func(struct ctl_context *, const struct pvrec_switch *,
-                          struct outcome *);
-
 /* Returns 's', malloc()ed, with the bytes of control characters as \xNN. */
 char *
 outcome_escape(const char *s)
@@ -236,7 +223,8 @@ check_binding(struct outcome *o, const struct pvrec_port *port)
     PVREC_PORT_BINDING_FOR_EACH_EQUAL (b, target, pvctl_indexes.binding) {
         if (!strcmp(b->host, o->host) && smap_get(&b->options, "defined")) {
             o->state = "realised";
-            ds_put_cstr(&o->detail, smap_get_def(&b->options, "note", ""));
+            o->note = smap_get(&b->options, "note");
+            ds_put_cstr(&o->detail, o->note ? o->note : "");
             if (!b->up) {
                 ds_put_format(&o->detail, "%sdown: %s",
                               o->detail.length ? "; " : "", b->reason);
@@ -312,9 +300,9 @@ visit_switch(struct ctl_context *ctx, const struct pvrec_switch *sw,
 }
 
 /* Calls 'func' for each definition of 'sw', ports included. */
-static void
-visit_all(struct ctl_context *ctx, const struct pvrec_switch *sw,
-          outcome_func *func)
+void
+outcome_visit(struct ctl_context *ctx, const struct pvrec_switch *sw,
+              outcome_func *func)
 {
     const struct pvrec_port *port;
     struct outcome o;
@@ -399,7 +387,7 @@ outcome_check(struct ovsdb_idl *idl)
     }
     ctl_context_init(&ctx, NULL, idl, NULL, NULL, NULL);
     PVREC_SWITCH_FOR_EACH (sw, idl) {
-        visit_all(&ctx, sw, check_definition);
+        outcome_visit(&ctx, sw, check_definition);
     }
     ctl_context_done(&ctx, NULL);
     return !has_failed;
@@ -499,7 +487,7 @@ cmd_definition_list(struct ctl_context *ctx)
     ctx->table = pvctl_table_create(headings);
     PVREC_SWITCH_FOR_EACH (sw, ctx->idl) {
         if (!only || !strcmp(sw->name, only)) {
-            visit_all(ctx, sw, list_definition);
+            outcome_visit(ctx, sw, list_definition);
         }
     }
 }

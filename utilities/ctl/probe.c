@@ -69,6 +69,16 @@ probe_start_appctl(struct probe *probe, const char *daemon,
     free(name);
 }
 
+/* Starts to test a data port.  The error is as in common/data-probe.h. */
+void
+probe_start_data(struct probe *probe, const char *ip, uint16_t port,
+                 int timeout_ms)
+{
+    *probe = (struct probe) { .error = 0 };
+    data_probe_start(&probe->data, ip, port, timeout_ms);
+    probe->error = probe->data.error;
+}
+
 static int
 receive_reply(struct probe *probe)
 {
@@ -102,6 +112,12 @@ probe_step(struct probe *probe, bool expired)
 {
     if (probe->error != EAGAIN) {
         return false;
+    }
+    if (!probe->rpc && !probe->stream) {
+        data_probe_run(&probe->data);
+        data_probe_wait(&probe->data);
+        probe->error = probe->data.error;
+        return probe->error == EAGAIN;
     }
     probe->error = (probe->rpc ? receive_reply(probe)
                     : stream_connect(probe->stream));

@@ -20,6 +20,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "common/data-probe.h"
 #include "openvswitch/json.h"
 
 struct probe {
@@ -31,12 +32,15 @@ struct probe {
     /* While 'error' is EAGAIN, one of these is open. */
     struct stream *stream;      /* Without a request. */
     struct jsonrpc *rpc;        /* With one. */
+    struct data_probe data;     /* To a data port. */
 };
 
 void probe_start(struct probe *, const char *target, const char *method,
                  const char *params);
 void probe_start_appctl(struct probe *, const char *daemon,
                         const char *command, const char *params);
+void probe_start_data(struct probe *, const char *ip, uint16_t port,
+                      int timeout_ms);
 void probe_run(struct probe[], size_t n, int timeout_ms);
 void probe_uninit(struct probe *);
 

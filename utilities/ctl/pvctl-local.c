@@ -34,11 +34,11 @@ VLOG_DEFINE_THIS_MODULE(pvctl_local);
 
 #define DATABASE "Pvrdma"
 
-/* Runs a program of Open vSwitch to its end; 'argv' ends with NULL.  What it
- * prints, but for white space at the end, is appended to 'output'; errors go
- * to our standard error.  Returns NULL, or what went wrong, malloc()ed. */
-static char *
-run_tool(const char *const argv[], struct ds *output)
+/* Runs a program to its end; 'argv' ends with NULL.  The first line that it
+ * prints is appended to 'output'; errors go to our standard error unless
+ * 'quiet'.  Returns its wait status, or a negative errno. */
+int
+pvctl_local_spawn(const char *const argv[], bool quiet, struct ds *output)
 {
     posix_spawn_file_actions_t actions;
     int fds[2], status, error;
@@ -47,19 +47,21 @@ run_tool(const char *const argv[], struct ds *output)
     pid_t pid;
 
     if (pipe2(fds, O_CLOEXEC)) {
-        return xasprintf("pipe: %s", ovs_strerror(errno));
+        return -errno;
     }
     posix_spawn_file_actions_init(&actions);
     posix_spawn_file_actions_adddup2(&actions, fds[1], STDOUT_FILENO);
+    if (quiet) {
+        posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null",
+                                         O_WRONLY, 0);
+    }
     error = posix_spawnp(&pid, argv[0], &actions, NULL,
                          (char **) argv, environ);
     posix_spawn_file_actions_destroy(&actions);
     close(fds[1]);
     if (error) {
         close(fds[0]);
-        return xasprintf("%s cannot be run (%s): install Open vSwitch's "
-                         "programs (Debian: openvswitch-common)",
-                         argv[0], ovs_strerror(error));
+        return -error;
     }
     while ((n = read(fds[0], buffer, sizeof buffer)) > 0
            || (n < 0 && errno == EINTR)) {
@@ -69,6 +71,21 @@ run_tool(const char *const argv[], struct ds *output)
     ds_truncate(output, strcspn(ds_cstr(output), "\r\n"));
     while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {
         continue;
+    }
+    return status;
+}
+
+/* The same for a program of Open vSwitch.  Returns NULL, or what went wrong,
+ * malloc()ed. */
+static char *
+run_tool(const char *const argv[], struct ds *output)
+{
+    int status = pvctl_local_spawn(argv, false, output);
+
+    if (status < 0) {
+        return xasprintf("%s cannot be run (%s): install Open vSwitch's "
+                         "programs (Debian: openvswitch-common)",
+                         argv[0], ovs_strerror(-status));
     }
     return status ? xasprintf("%s %s failed", argv[0], argv[1]) : NULL;
 }

@@ -46,6 +46,7 @@ struct pvctl_local {
 };
 
 char *pvctl_local_init(const struct pvctl_local *);
+int pvctl_local_spawn(const char *const argv[], bool quiet, struct ds *output);
 char *pvctl_local_get_remote(void);
 bool pvctl_local_use_keys(void);
 
