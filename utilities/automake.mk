@@ -182,8 +182,10 @@ dist_bench_DATA = \
 	utilities/bench/middleware.py \
 	utilities/bench/tcp.py
 
-# For pvrdma-metrics.service.
-dist_pkglibexec_SCRIPTS = utilities/pvrdma-write-metrics
+# For the systemd units.
+dist_pkglibexec_SCRIPTS = \
+	utilities/pvrdma-check-defaults \
+	utilities/pvrdma-write-metrics
 
 # A sandbox needs ovs-vsctl, which Debian packages only together with a system
 # switch, and the schema.

@@ -3,7 +3,6 @@
 """Tests of pvrdma-ctl on an empty database; the argument names one."""
 import json
 import os
-import re
 import shlex
 import subprocess
 import sys
@@ -159,25 +158,25 @@ def late_hosts():
 
 def vm_defaults():
     """The check that pvrdma-vm's unit makes before it starts the program."""
-    with open(os.path.join(os.path.dirname(__file__), '../../../debian',
-                           'ovs-pvrdma@.pvrdma-vm.service')) as file:
-        unit = file.read().replace('\\\n', ' ').replace('$$', '$')
-    command = shlex.split(re.search('^ExecStartPre=(.*)', unit, re.M)[1]
-                          .replace('/etc/default/', '').replace('%i', 'vm1'))
-    line = 'OPTIONS=--doorbells=polled\n'
-    for data, found, status in ((line.encode(), True, 0),
-                                (b'# ' + line.encode(), False, 0),
-                                (b'export ' + line.encode(), False, 2),
-                                (line.encode('utf-8-sig'), False, 2),
-                                (line.encode('utf-16'), False, 2)):
-        with open('pvrdma-vm-vm1', 'wb') as file:
+    program = os.path.join(os.path.dirname(__file__),
+                           '../../../utilities/pvrdma-check-defaults')
+    line = b'OPTIONS=--doorbells=polled\n'
+    for data, number in ((line + b'PVRDMA_RXE_WINDOWS=yes\r\n\r\n', None),
+                         (b'# ' + line, None),
+                         (b'OPTIONS="--a\n --b"\n', None),
+                         (b'OPTIONS=--a \\\n --b\n', None),
+                         (b'export ' + line, 1),
+                         (line.decode().encode('utf-8-sig'), 1),
+                         (line.decode().encode('utf-16'), 1),
+                         (b'OPTS=--a\n', 1),
+                         (line + line, 2),
+                         (b'OPTIONS="--a"\n --user=b\n', 2)):
+        with open('defaults', 'wb') as file:
             file.write(data)
-        env = {'PATH': os.environ['PATH']}
-        if found:
-            env['OPTIONS'] = '--doorbells=polled'
-        done = subprocess.run(command, env=env, capture_output=True,
-                              check=False)
-        assert done.returncode == status, (data, done)
+        done = subprocess.run([program, 'defaults'], capture_output=True,
+                              text=True, check=False)
+        assert done.returncode == (2 if number else 0), (data, done)
+        assert not number or 'line %d ' % number in done.stderr, (data, done)
 
 
 if __name__ == '__main__':

@@ -107,6 +107,15 @@ def defaults_files():
         bad(call(A, 'start', '--defaults=defaults'),
             '--raft-port=7: the cluster uses port 6647')
     bad(call(A, 'start', '--defaults=' + os.devnull), 'has no line')
+    for text, number in ((line + '\n  --private-key=k\n', 2),
+                         ('# a\n\n%s\n%s\n' % (line, line), 3),
+                         (line + " # it's\nKEYS='--ca-cert=c'", 2)):
+        with open('defaults', 'w') as file:
+            file.write(text)
+        for server in A, B:
+            bad(call(server, 'start', '--defaults=defaults'),
+                'line %d would have no effect' % number)
+        assert not os.path.exists(path(B, 'pvrdma-cluster.db'))
 
 
 def changes():
