@@ -30,6 +30,7 @@ EXTRA_DIST += \
 	.clang-format \
 	CONTRIBUTING.rst \
 	Documentation/conf.py \
+	Documentation/howto/backup.rst \
 	Documentation/howto/cluster.rst \
 	Documentation/howto/containers.rst \
 	Documentation/howto/first-vm.rst \
