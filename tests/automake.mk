@@ -53,6 +53,7 @@ TESTSUITE_AT = \
 TESTSUITE_HELPERS = \
 	tests/support/database.sh \
 	tests/support/esp-count.py \
+	tests/support/ctl.py \
 	tests/support/far.py \
 	tests/support/fill-database.py \
 	tests/support/pair.sh \
@@ -67,6 +68,8 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/agent-peers.py \
 	tests/system/agent/appctl-json.py \
 	tests/system/agent/cdi.py \
+	tests/system/agent/ctl-file.py \
+	tests/system/agent/ctl-guard.py \
 	tests/system/agent/ctl-values.py \
 	tests/system/agent/diagnosis.py \
 	tests/system/agent/doctor.py \
@@ -89,6 +92,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/vm-domain.xml \
 	tests/system/lib/vm-program.py \
 	tests/system/multihost/central.py \
+	tests/system/multihost/operations.py \
 	tests/system/multihost/far-descriptors.py \
 	tests/system/multihost/far-impostor.py \
 	tests/system/multihost/far-keys.py \

@@ -194,6 +194,42 @@ def group_binds_released_agent():
     assert 'allowed peers of defined' in trace(), trace()
     define('portgroup-set dvs0 g peers=h2p2')
     wait_for('the allowed pair', lambda: 'verdict: tcp' in trace())
+    for peers_ in 'group/all', '10.9.0.0/16':
+        define('--may-exist portgroup-add dvs0 all -- --may-exist port-add'
+               ' dvs0 h2p2 portgroup=all -- portgroup-set dvs0 g peers='
+               + peers_)
+        assert 'allowed peers of defined' in trace(), trace()
+
+
+# --- Central definitions of the second release ---
+
+def defined_under_second():
+    def define(version, words):
+        version.run('', 'pvrdma-ctl', '--timeout=60', '--wait=hosts',
+                    *words.split())
+
+    def reaches():
+        return 'verdict: memcpy' in agent('h1', 'pvrdma/trace', 'a', 'b')
+
+    define(SECOND, 'switch-add s -- switch-add-host s h1 -- portgroup-add s g'
+           ' peers=a,b -- port-add s a portgroup=g host=h1 ip=10.9.0.1'
+           ' -- port-add s b portgroup=g host=h1 ip=10.9.0.2')
+    text = NEW.run('', 'pvrdma-ctl', 'export')
+    assert reaches() and 'port b portgroup=g' in text
+    for peers_ in 'g', '10.9.0.0/16':
+        define(NEW, 'portgroup-set s g peers=' + peers_)
+        assert not reaches()
+
+    # The old agent's copy of the list does not become the host's own.
+    define(NEW, 'portgroup-set s g peers=nobody')
+    restart('h1', 'ovs-pvrdmad', NEW)
+    define(NEW, 'sync')
+    define(NEW, 'portgroup-set s g peers=g')
+    assert reaches() and 'was removed' not in agent('h1', 'pvrdma/show')
+    NEW.run('', 'pvrdma-cluster', 'convert')
+    define(SECOND, 'portgroup-set s g peers=a,b')
+    assert stored.served_version() == NEW.schema()['version']
+    assert reaches() and NEW.run('', 'pvrdma-ctl', 'export') == text
 
 
 # --- One host: conf.db, the local database and the run directory ---
@@ -314,4 +350,7 @@ ALL = [
         "c10a582's library with today's, in a group too": second_library}),
     Scenario('direct-agent', sandbox(SECOND, '--ports p1,p2'), {
         "the same under c10a582's agent": second_library}),
+    Scenario('defined', sandbox(SECOND, '--hosts 2 --bare'), {
+        "c10a582's agent fails closed, and its definitions go on":
+            defined_under_second}),
 ]

@@ -411,8 +411,9 @@ pvctl_binding_is_unfit(const struct pvrec_port *port,
 
     if (port->created_by[0]) {
         return NULL;            /* A host decides nothing. */
-    } else if (port->n_vlan && *port->vlan != b->vlan) {
-        return "on another VLAN";
+    } else if (port->n_vlan && *port->vlan != b->vlan
+               && !smap_get(&b->options, "defined")) {
+        return "on another VLAN";       /* A defined port follows. */
     } else if (!port->n_allowed_gids) {
         return NULL;
     }

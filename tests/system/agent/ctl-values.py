@@ -3,30 +3,16 @@
 """Tests of pvrdma-ctl on an empty database; the argument names one."""
 import json
 import os
-import shlex
 import subprocess
 import sys
 import time
 
-
-def call(line):
-    return subprocess.run(['pvrdma-ctl', *shlex.split(line)], check=False,
-                          capture_output=True, text=True, timeout=120)
-
-
-def ctl(line):
-    done = call(line)
-    assert done.returncode == 0, (line, done.stderr)
-    return done.stdout
+sys.dont_write_bytecode = True
+from ctl import call, ctl, libexec, refused     # noqa: E402
 
 
 def query(line):
     return json.loads(ctl('--format=JSON ' + line))
-
-
-def refused(line, cause):
-    done = call(line)
-    assert done.returncode == 1 and cause in done.stderr, (line, done)
 
 
 def stores(line, where, expected):
@@ -98,6 +84,7 @@ def values():
 
 # In an order in which each succeeds.
 COMMANDS = '''init-local; init; sync; switch-add s; switch-add-host s h;
+switch-set s path=tcp; export; apply other.pvrdma;
 portgroup-add s g; portgroup-set s g max-qp=5; portgroup-list;
 portgroup-unset s g max-qp; port-add s p; port-set s p vlan=2;
 port-unset s p vlan; uplink-add s h d; native-add s 10.0.0.1;
@@ -112,6 +99,54 @@ uplink-del s h d; port-del s p; portgroup-del s g; switch-del-host s h;
 host-del h; switch-del s; cdi'''
 
 
+def write_file():
+    with open('other.pvrdma', 'w') as file:
+        file.write('pvrdma-definition 1\nswitch other\n')
+
+
+def sample(column, kind):
+    """A value of the type 'kind'.  Names are those of COMMANDS."""
+    if isinstance(kind, dict) and 'key' in kind:
+        key = sample(column, kind['key'])
+        return (['map', [[key, sample(column, kind['value'])]]]
+                if 'value' in kind else key)
+    if isinstance(kind, dict):
+        return kind['enum'][1][0] if 'enum' in kind else sample(column,
+                                                                kind['type'])
+    if kind == 'string':
+        return ('fd00::1' if 'gid' in column else 'h' if 'host' in column
+                else {'switch': 's', 'port_group': 'g', 'created_by': '',
+                      'encap_ip': '127.0.0.1'}.get(column, 'p'))
+    return {'boolean': True, 'integer': 2 ** 50 if '_at' in column else 1
+            }[kind]
+
+
+def every_column():
+    """No command relies on a table that it has not asked for."""
+    def client(*words):
+        return json.loads(subprocess.check_output(
+            ['ovsdb-client', words[0],
+             'unix:%s/db.sock' % os.environ['OVS_RUNDIR'], *words[1:]]))
+
+    names = {'Switch': 's', 'Host': 'h', 'Port_Group': 'g',
+             'Uplink_Definition': 'd'}
+    for table, schema in client('get-schema', 'Pvrdma')['tables'].items():
+        if schema.get('isRoot') and 'uuid' not in str(schema):
+            row = {name: sample(name, column['type'])
+                   for name, column in schema['columns'].items()}
+            if table in names:
+                row['name'] = names[table]
+            assert 'error' not in str(client('transact', json.dumps(
+                ['Pvrdma', {'op': 'insert', 'table': table, 'row': row}])))
+    assert query('port-list')['data'][0][3:5] == ['h', 'up']
+    write_file()
+    for line in COMMANDS.split(';') + ['doctor', '--force switch-del s',
+                                       '--force host-del h']:
+        for options in '--dry-run ', '--dry-run --format=json ':
+            done = call(options + line)
+            assert done.returncode in (0, 1), done
+
+
 def every_command():
     # No switch runs here, so its checks fail.
     done = call('--format=json doctor')
@@ -119,6 +154,7 @@ def every_command():
 
     os.makedirs(os.path.join(os.environ['OVS_RUNDIR'], 'pvrdma', 'p'))
     walked = {'doctor'}
+    write_file()
     for line in COMMANDS.split(';'):
         query(line)
         walked.update(line.split())
@@ -143,7 +179,8 @@ def late_hosts():
     for name in ('h1', 'h2', 'h3'):
         add_host(name)
     ctl('set Host_Private h2 cfg=100')
-    refused('--wait -t 2s switch-add a', 'acted on it: h1,h3;')
+    done = call('--wait -t 2s switch-add a')
+    assert done.returncode == 1 and 'acted on it: h1,h3;' in done.stderr
     ctl('get Switch a name')
     refused('-t 1 wait-until Switch b', 'timeout after 1 s')
 
@@ -158,8 +195,7 @@ def late_hosts():
 
 def vm_defaults():
     """The check that pvrdma-vm's unit makes before it starts the program."""
-    program = os.path.join(os.path.dirname(__file__),
-                           '../../../utilities/pvrdma-check-defaults')
+    program = libexec('pvrdma-check-defaults')
     line = b'OPTIONS=--doorbells=polled\n'
     for data, number in ((line + b'PVRDMA_RXE_WINDOWS=yes\r\n\r\n', None),
                          (b'# ' + line, None),

@@ -13,6 +13,7 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
+from ctl import libexec     # noqa: E402
 from far import on, peer, run_tests, wait_for    # noqa: E402
 from verbs_peer import connect, talk    # noqa: E402
 
@@ -55,11 +56,7 @@ def test_format():
     for label in labels.values():
         assert 'pvrdma_port_up{switch="dvs0",port="%s"}' % label in parse(text)
 
-    script = Path(os.environ["PVRDMA_BINDIR"],
-                  "../libexec/ovs-pvrdma/pvrdma-write-metrics")
-    if not script.exists():
-        script = Path(os.environ["PVRDMA_TESTDIR"],
-                      "../utilities/pvrdma-write-metrics")
+    script = libexec("pvrdma-write-metrics")
     file = Path("textfile/pvrdma.prom")
     file.parent.mkdir()
     inode = None

@@ -261,7 +261,7 @@ def test_widening():
     for command, words in (
             ("remove Port h1p1 allowed_peers h1p3", "allowed_peers=nobody"),
             ("add Port h1p1 allowed_peers everybody", "beside other peers"),
-            ("add Port h1p1 allowed_peers 10.0.0.0/8", "single addresses")):
+            ("add Port h1p1 allowed_peers 10.0.0.*", "addresses and subnets")):
         status, error = central(command)
         assert status == 1 and words in error, (command, error)
     for command in ("clear Port h1p1 allowed_peers", "destroy Port h1p1",
@@ -286,7 +286,8 @@ def test_widening():
     assert "admits every peer" in central("clear Port h1p1 allowed_peers")[1]
     told("allowed_peers of Port h1p1 were removed")
     for word, result in ("Nobody", "not allowed"), ("everybody", "memcpy"):
-        assert central("set Port h1p1 allowed_peers=" + word) == (0, "")
+        status, error = central("set Port h1p1 allowed_peers=" + word)
+        assert not status and ("widens" in error) == (word == "everybody")
         verdict(result)
     assert "warning" not in path_of("h1")
 

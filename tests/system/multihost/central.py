@@ -211,7 +211,8 @@ def test_running():
     identity = ("--columns=mac find Port_Binding port=vm2"
                 " -- get Port vm2 namespace")
     before = ctl(identity)
-    assert not change("port-set dvs0 vm2 host=h3")
+    change("sync")
+    assert "vm2 of switch dvs0: moved" in change("port-set dvs0 vm2 host=h3")
     got = b.answer()
     assert got["status"] == FLUSHED and not got["bad"], got
     assert a.answer()["status"] != SUCCESS

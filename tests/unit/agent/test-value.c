@@ -92,7 +92,10 @@ test_value_spellings(void)
         { PEERS, "::ffff:10.0.0.1", "10.0.0.1|10.0.0.1/24, 10.0.0.1\r" },
         { PEERS, "all", "everybody| Everybody " },
         { PEERS, "nobody", "nobody|NOBODY" },
-        { PEERS, "refused", "everybody,p2|10.0.0.0/24|*|p2;p3|[p2]" },
+        { PEERS, "10.0.0.0/24", "10.0.0.0/24|::ffff:10.0.0.0/120" },
+        { PEERS, "fd00::/64", "FD00:0::/64" },
+        { PEERS, "group/Web", "Group/Web" },
+        { PEERS, "refused", "everybody,p2|10.0.0.0/33|group/|*|p2;p3|[p2]" },
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {

@@ -235,6 +235,7 @@ stream_done(const struct tunnel_purpose *purpose, int fd, int error)
     bool stale = is_stale(c, purpose);
 
     if (!error && !stale) {
+        data_paths_suspect(c->far->host);
         error = hand_over(c, purpose->lane, fd, purpose->generation);
     }
     if (fd >= 0) {

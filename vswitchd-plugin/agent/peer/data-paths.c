@@ -34,7 +34,8 @@ struct suspect {
 
 static struct shash suspects = SHASH_INITIALIZER(&suspects);   /* By host. */
 
-/* A stream with 'host' has failed. */
+/* A stream with 'host' has failed, or is new: one that loses only its large
+ * segments hangs without a sign. */
 void
 data_paths_suspect(const char *host)
 {

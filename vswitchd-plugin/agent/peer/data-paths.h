@@ -7,7 +7,7 @@
 /* Hosts whose agent answers while their data port does not work.
  * ==============================================================
  *
- * A stream that fails or breaks has the host's data port probed
+ * A stream that is new, fails or breaks has the host's data port probed
  * (common/data-probe.h), and again every few seconds until that succeeds.  The
  * result is only reported: it changes no decision.
  *

@@ -1,0 +1,139 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""What pvrdma-ctl refuses or warns of, on a database without agents.
+
+usage: ctl-guard.py TEST
+"""
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+sys.dont_write_bytecode = True
+from ctl import call, ctl, refused, warned      # noqa: E402
+
+DEFINITION = """switch-add s -- switch-add-host s h1 h2
+    -- portgroup-add s g vlan=20 peers=g,10.0.1.0/24 trust=none
+    -- portgroup-add s other vlan=20 -- native-add s 10.0.0.9 20
+    -- uplink-add s h1 d
+    -- port-add s a portgroup=g host=h1 ip=10.0.0.1 mac=02:00:00:00:00:01
+    -- port-add s b portgroup=g host=h2 ip=10.0.0.2
+    -- port-add s c portgroup=other host=h1 peers=a
+    -- port-add s d vlan=30 ip=10.0.0.1"""
+
+
+def references():
+    for words in ('port-add s e portgroup=g ip=10.0.0.2/24',
+                  'port-set s b ip=::ffff:10.0.0.1', 'set Port d vlan=20',
+                  'portgroup-set s g vlan=30', 'port-set s c ip=10.0.0.9',
+                  'native-add s 10.0.0.2 20', 'port-set s c mac=020000000001',
+                  'portgroup-set s other ip=10.0.0.7'
+                  ' -- port-add s e portgroup=other'):
+        refused(words, 'both have the address')
+    warned('port-set s a ip=10.0.0.2 -- port-set s b ip=10.0.0.1')
+    for words in ('set Switch s name=t', 'destroy Switch s',
+                  'set Port d switch=t', 'set Port_Group other name=x',
+                  'destroy Port_Group other'):
+        refused(words, 'does not exist')
+    refused('set Port a name=x', 'the old name a')
+    warned('port-del s a', 'peer a of port c of switch s matches nothing')
+    warned('port-set s c max-qp=5')
+
+
+def races():
+    """Of two changes that exclude each other, one wins."""
+    with ThreadPoolExecutor() as pool:
+        for i in range(10):
+            ctl(f'switch-add t{i}')
+            done = list(pool.map(call, (
+                f'port-add s x{i} ip=10.5.0.{i + 1}', f'switch-del t{i}',
+                f'port-add s y{i} ip=10.5.0.{i + 1}', f'port-add t{i} p')))
+            assert done[0].returncode + done[2].returncode == 1, done
+            assert not ctl(f'find Port switch=t{i}'), done
+
+
+def peers():
+    for spelling in 'g', '@g', 'group:g', 'GROUP/g', 'portgroup=g':
+        for command in 'port-set s d peers=', 'set Port d allowed_peers=':
+            warned(command + spelling)
+            assert ctl('get Port d allowed_peers') == '["group/g"]\n'
+    for name in 'typo', 'group/typo':
+        warned('port-add s/%s peers=%s' % (name[0] * 2, name),
+               name + ' of port', 'matches nothing')
+    warned('port-add s other peers=other', 'write group/other')
+    for wrong in '10.0.0.0/33', '10.0.0.*', 'group/', 'fd00::/129':
+        refused('port-set s d peers=' + wrong, wrong)
+
+
+def widening():
+    for words, text in (
+            ('portgroup-set s g peers=everybody', 'ports a, b of switch s'),
+            ('portgroup-set s g peers=10.0.0.0/16', 'include 10.0.0.0/16'),
+            ('add Port_Group g allowed_peers c', 'include c'),
+            ('port-set s a peers=other', 'include group/other'),
+            ('port-set s a portgroup=other', 'admits every peer'),
+            ('port-del s a -- port-add s a host=h1', 'admits every peer'),
+            ('port-set s c portgroup=g', 'have group/g among their peers'),
+            ('port-set s c ip=10.0.1.5', 'new address'),
+            ('portgroup-unset s g vlan', 'VLAN 0 is in reach'),
+            ('clear Port d vlan', 'any VLAN'),
+            ('set Port c options:hca=trusted', 'hca=trusted'),
+            ('portgroup-set s other direct-group=x', 'direct-group=x'),
+            ('portgroup-unset s g trust', 'trust=none is lifted')):
+        warned('--dry-run ' + words, text)
+    for words in ('portgroup-set s g peers=b,10.0.1.128/25,10.0.1.1',
+                  'port-set s c peers=nobody hca=off max-qp=9',
+                  'port-add s new portgroup=g',
+                  'switch-del s -- ' + DEFINITION):
+        warned('--dry-run ' + words)
+
+
+def bind(port, host, *columns):
+    ctl(['create', 'Port_Binding', 'switch=s', 'port=' + port, 'host=' + host,
+         'vlan=20', 'up=true', 'ids=namespace', *columns])
+
+
+def traffic():
+    """The rows are written as agents write them."""
+    for host, ports in ('h1', 'a,n,m'), ('h2', 'b'):
+        ctl(f'create Host name={host} features:keeps-ports=true '
+            'features:ports-in-use=true features:peer-groups=true -- create '
+            f'Host_Private host={host} ports_in_use={ports} '
+            f'alive_at={int(time.time() + 3600) * 1000}')
+    ctl('port-add s n host=h1 vlan=20 ids=native -- port-add s m -- create '
+        'Live_Path switch=s host=h1 port=a peer=b path=tcp -- create Port_Gid '
+        'switch=s port=m host=h1 vlan=20 gid=\'"fd00::1"\' type=rocev2')
+    for port, host in ('a', 'h1'), ('b', 'h2'), ('c', 'h1'):
+        bind(port, host, 'options:defined=true')
+    bind('n', 'h1', 'options:defined=true', 'ids=native')
+    bind('m', 'h1')
+    bind('m', 'h2', 'claim=later', 'up=false')
+    refused('port-set s c ip=fd00::1', 'both have the address')
+
+    ending = (
+        ('--force switch-del s', 'ports a, b, n'), ('port-del s b', 'port b'),
+        ('switch-del-host s h2', 'port b'), ('destroy Port b', 'port b'),
+        ('port-set s a host=h2', 'port a'), ('port-unset s a host', 'port a'),
+        ('set Port b name=z', 'port b'), ('port-unset s b ip', 'port b'),
+        ('port-set s a vlan=5', 'ports a, b'), ('host-drain h1', 'port m'),
+        ('port-set s a peers=nobody', 'ports a, b'),
+        ('port-set s b portgroup=other', 'ports a, b'),
+        ('portgroup-set s g path=memcpy', 'ports a, b'),
+        ('native-del s 10.0.0.9 20', 'port n'),
+        ('uplink-del s h1 d', 'port n'), ('port-set s m vlan=5', 'port m'),
+        ('set Port m allowed_gids=fd00::2', 'port m'),
+        ('port-set s m peers=a', 'port m'))
+    for words, ports in ending:
+        warned('--dry-run ' + words, f'ends the traffic of {ports} of')
+    ctl('switch-set s protect-traffic=yes')
+    for words, ports in ending:
+        refused(words, f'traffic of {ports} of', '--end-traffic')
+    for words in ('port-del s c', 'portgroup-set s g vlan=21 path=tcp',
+                  'port-set s a peers=b', 'port-set s b host=h22',
+                  'port-set s b ip=10.0.0.2,10.0.0.3'):
+        ctl(words)
+    warned('port-del s b --end-traffic', 'ends the traffic of port b')
+
+
+if __name__ == '__main__':
+    warned(DEFINITION)
+    globals()[sys.argv[1]]()

@@ -1,0 +1,261 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Changes, outages and restores of a defined switch, with agents and traffic.
+
+usage: operations.py TEST...
+"""
+import os
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+from central import (   # noqa: E402
+    DEFINITION, SANDBOX, agent, change, exact, peer, ports, verdict, vsctl)
+from ctl import ctl, howto_blocks, libexec, refused, warned     # noqa: E402
+from far import ended, on, restart, run_tests, stop, wait_for  # noqa: E402
+from verbs_peer import Stream, connect, talk    # noqa: E402
+
+SERVERS = 'h1', 'h2', 'h3'
+
+
+def pair():
+    return peer('vm1', 'h1'), peer('vm2', 'h2')
+
+
+def converse():
+    a, b = pair()
+    qa, qb = connect(a, b)
+    talk(a, qa, b, qb, n=10)
+    a.kill()
+    b.kill()
+
+
+def doctor(host='h1'):
+    return on(host, 'pvrdma-ctl', 'doctor', check=False)
+
+
+def has_metric(pattern, value=1, host='h1'):
+    return re.search(f'^pvrdma_{pattern}.* {value}$',
+                     agent(host, 'pvrdma/metrics'), re.M)
+
+
+def test_in_use():
+    text = ctl('export')
+    without = re.sub('.*vm2.*\n', '', text)
+    a, b = pair()
+    with exact((a, b)):
+        ctl('wait-until Host_Private h2 ports_in_use=vm2')
+        wait_for('the pair', lambda: ctl('list Live_Path'))
+        refused('apply -', 'port vm2 of', '--end-traffic', data=without)
+        assert 'traffic of port vm2' in ctl('--dry-run apply -', without)
+        ctl('--wait=hosts apply -', text.replace('storage', 'disks')
+            .replace('=20', '=30') + 'port vm3 host=h1\n')
+        assert ports('h1') == ['vm1', 'vm3']
+        ctl('--wait=hosts apply -', text)
+        assert not change('switch-del dvs0 -- ' + DEFINITION % 'h1 h2')
+
+        assert 'h22 was not added' in change('port-set dvs0 vm2 host=h22', 1)
+        restart('h2', 'ovs-pvrdmad')
+        change('sync')
+        assert (ports('h1'), ports('h2')) == (['vm1'], ['vm2'])
+        assert 'port vm2: host h22 was not added' in doctor()
+        assert has_metric('definition_host_not_added.*"vm2".*"h22"')
+    ctl('wait-until Host_Private h2 ports_in_use=vm2')
+    warned('--wait=hosts --end-traffic apply -', 'port vm2 of', data=without)
+    assert not ports('h2')
+    a.kill()
+    ctl('wait-until Host_Private h1 ports_in_use=[]')
+    warned('port-del dvs0 vm1')
+
+
+def test_peers():
+    def check(words, allowed):
+        change(words)
+        for host, ends in ('h1', 'vm1 10.0.20.2'), ('h2', 'vm2 10.0.20.1'):
+            trace = agent(host, 'pvrdma/trace ' + ends)
+            assert ('each is an allowed peer' if allowed
+                    else 'do not include') in trace, (words, trace)
+
+    check('portgroup-add dvs0 web vlan=20 -- port-set dvs0 vm1 peers=web',
+          False)
+    check('port-set dvs0 vm2 portgroup=web', True)
+    converse()
+    check('port-set dvs0 vm2 portgroup=storage', False)
+    check('port-set dvs0 vm1 peers=10.0.20.0/30', True)
+    check('port-set dvs0 vm1 peers=10.0.20.4/30,::/1', False)
+
+    # The host's own list holds beside the cluster's, and widens nothing.
+    own = 'set Interface vm1 other_config:pvrdma-allowed-peers='
+    vsctl('h1', own + 'everybody')
+    check('port-set dvs0 vm1 peers=nobody', False)
+    vsctl('h1', own + 'nobody')
+    restart('h1', 'ovs-pvrdmad')
+    check('port-set dvs0 vm1 peers=everybody', False)
+    vsctl('h1', own + 'group/storage')
+    check('port-set dvs0 vm1 peers=storage', True)
+
+
+def test_restart_alone():
+    """Also the members of a group are known without the database."""
+    pid = int(Path(SANDBOX, 'pvrdma-db.pid').read_text())
+    subprocess.run(['ovs-appctl', '-t', SANDBOX + '/pvrdma-db.ctl', 'exit'],
+                   check=True)
+    wait_for("the server's end", lambda: ended(pid))
+    for host in 'h1', 'h2':
+        restart(host, 'ovs-pvrdmad', stop)
+    for host in 'h1', 'h2':
+        wait_for('the outage', lambda: 'problem' in agent(host, 'pvrdma/show'))
+    converse()
+    assert 'database is not reached' in agent('h1',
+                                              'pvrdma/trace vm1 10.0.20.3')
+
+
+def test_remedies():
+    """The command that the trace advises has a lasting effect."""
+    for mistake in 'vlan=21', 'path=memcpy':
+        change('port-set dvs0 vm1 ' + mistake)
+        change(re.search(r'\(pvrdma-ctl (\S+ \S+ \S+ [\w=]+)',
+                         agent('h1', 'pvrdma/trace vm1 10.0.20.2'))[1])
+        assert verdict('h1', 'vm1', '10.0.20.2') == 'tcp'
+
+
+def test_definitions():
+    assert 'FAIL' not in doctor() and not has_metric('definition')
+    assert 'host h3 was not added' in doctor('h3')
+    vsctl('h2', 'remove Open_vSwitch . external_ids pvrdma-allow-options -- '
+          'add-port dvs0 vm3 -- set Interface vm3 type=internal')
+    change('port-set dvs0 vm2 trust=host -- port-add dvs0 vm3 host=h2', 1)
+    for name, text, metric in (('vm2', 'trust=host', 'option_lost'),
+                               ('vm3', 'made by hand', 'failed')):
+        assert re.search(f'FAIL +definition +port {name} .*{text}', doctor())
+        assert has_metric(f'definition_{metric}.*"{name}"', host='h2')
+
+
+def test_data_path():
+    def on_both(words):
+        for host in 'h1', 'h2':
+            on(host, 'ip', *words.split())
+
+    rule = ' ipproto tcp sport 7471 blackhole'
+    for fault, mend, metric, text in (
+            ('rule add' + rule, 'rule del' + rule, 'data_blocked',
+             'h2, data port'),
+            ('link set eth0 mtu 9000', 'link set eth0 mtu 1500',
+             'drops_large_packets', 'the way to h2 drops large packets')):
+        on_both(fault)
+        a, b = pair()
+        qa, qb = connect(a, b)
+        Stream(a, qa, b, qb, seconds=60)
+        assert re.search('FAIL +peer +' + text, doctor()), doctor()
+        wait_for(metric, lambda: has_metric(f'peer_{metric}.*"h2"'))
+        assert has_metric('peer_unreachable.*"h2"')
+        a.kill()
+        b.kill()
+        on_both(mend)
+        wait_for('the way', lambda: has_metric('peer_unreachable.*"h2"', 0))
+
+
+def test_removal():
+    """rping is told when its port moves, and when it is deleted behind the
+    agent's back."""
+    def unseen(*daemon):
+        stop(*daemon)
+        ctl('port-del dvs0 vm1')
+        vsctl('h2', 'del-port vm1')
+
+    for host, event in (('h1', lambda: change('port-set dvs0 vm1 host=h2')),
+                        ('h2', lambda: restart('h2', 'ovs-pvrdmad', unseen))):
+        said = Path('rping.' + host)
+        with said.open('w') as log, subprocess.Popen(
+                ['on', host, 'timeout', '100', 'pvrdma-run', '--port', 'vm1',
+                 '--', 'rping', '-s', '-a', '10.0.20.1'], stderr=log) as rping:
+            wait_for('rping', lambda: 'listens' in agent(host, 'pvrdma/show'))
+            event()
+            wait_for('the event', lambda: 'device removal' in said.read_text())
+            rping.terminate()
+
+
+def follow(text, commands):
+    """Runs a block of the manual where 'text' says, with the sandbox's
+    directories and addresses."""
+    for host in {'the first': SERVERS[:1], 'each': SERVERS, 'that': ['h3'],
+                 'each other': SERVERS[1:]}[
+                     re.search('.*On (.*) server$', text)[1]]:
+        on(host, 'sh', '-ec', commands.replace('10.0.0.', '10.1.0.')
+           .replace('/run/openvswitch', '$OVS_RUNDIR')
+           .replace('/etc/openvswitch', '$OVS_DBDIR'))
+
+
+def test_backup():
+    def lengthen_log():
+        for i in range(40):
+            ctl(f'portgroup-set dvs0 storage max-qp={1000 + i}')
+        change('port-add dvs0 later host=h1')
+
+    backup, undo, *restore, _ = howto_blocks('backup.rst')
+    text = ctl('export')
+    with exact(pair()):
+        follow(*backup)
+        change('port-add dvs0 typo host=h1')
+        follow(*undo)
+        assert ctl('export') == text and ports('h1') == ['vm1']
+
+        lengthen_log()
+        for block in restore:
+            follow(*block)
+        assert ctl('export') == text and ports('h1') == ['vm1']
+
+        # With the exported file alone.
+        lengthen_log()
+        for where, commands in restore:
+            follow(where, commands.replace('--schema=rows.db', ''))
+        ctl('wait-until Host_Private h1 -- wait-until Host_Private h2')
+        follow(*undo)
+        assert ctl('export') == text and ports('h1') == ['later', 'vm1']
+    change('port-set dvs0 vm1 peers=nobody')
+    assert verdict('h1', 'vm1', '10.0.20.2') == 'none'
+
+
+def test_full_disk():
+    """A limit on the file's size stands for a full disk."""
+    def cluster(words):
+        return on('h3', 'sh', '-c', 'pvrdma-cluster %s 2>&1' % words,
+                  check=False)
+
+    def fail_writes():
+        pid = Path(SANDBOX, 'h3/pvrdma-db.pid').read_text().strip()
+        for limit in file.stat().st_size, 'unlimited':
+            subprocess.run(['prlimit', '--pid', pid, f'--fsize={limit}:'],
+                           check=True)
+            on('h1', 'pvrdma-ctl', f'--db=unix:{SANDBOX}/h1/pvrdma-db.sock',
+               'port-add', 'dvs0', os.urandom(4).hex())
+            wait_for('the report', lambda: 'is damaged' in cluster('status'))
+
+    file = Path(SANDBOX, 'h3/pvrdma-cluster.db')
+    start = 'start 10.1.0.1 10.1.0.2 10.1.0.3'
+    assert re.search('ok +server', doctor('h3')), doctor('h3')
+    fail_writes()
+    assert re.search('FAIL +server .*full disk', doctor('h3'))
+    on('h3', libexec('pvrdma-write-metrics'), 'metrics.prom')
+    assert 'file_damaged 1\n' in Path('metrics.prom').read_text()
+    shutil.copy(file, 'damaged.db')
+    follow(*howto_blocks('backup.rst')[-1])
+    assert not cluster('check')
+
+    fail_writes()
+    assert 'written anew' in cluster('stop')
+    assert 'is in the cluster' in cluster(start)
+    cluster('stop')
+    shutil.copy('damaged.db', file)
+    assert 'move it away' in cluster(start)
+    file.unlink()
+    assert 'is in the cluster' in cluster(start)
+
+
+if __name__ == '__main__':
+    os.environ['PVRDMA_PEER_TIMEOUT'] = '18'    # Eight seconds in all.
+    change(DEFINITION % 'h1 h2')
+    run_tests(globals(), sys.argv[1:])
