@@ -49,6 +49,11 @@ struct bus_map {
     uint64_t gone_addr;         /* First bus address that only that had. */
     uint64_t gone_size;         /* Bytes from there on; 0: nothing is gone. */
     uint64_t size;              /* Bytes in all ranges. */
+
+    /* Copies of the two largest writable ranges, or zeros.  They are tried
+     * before any search: a PC's RAM lies below and above its PCI hole. */
+    struct bus_range largest[2];
+
     size_t n_ranges;
     struct bus_range ranges[];  /* Sorted by address, without overlaps. */
 };
@@ -83,6 +88,26 @@ bus_range_at(const struct bus_map *map, uint64_t addr)
     return NULL;
 }
 
+/* Returns the range of 'bus' in which 'addr' may be read, or with 'write' be
+ * written; or NULL. */
+static inline __attribute__((always_inline)) const struct bus_range *
+bus_range_for(const struct bus *bus, uint64_t addr, bool write)
+{
+    /* Acquire: pairs with the store of the thread that made the map. */
+    const struct bus_map *map = atomic_load_explicit(&bus->map,
+                                                     memory_order_acquire);
+    const struct bus_range *range = map->largest;
+
+    if (addr - range[0].addr < range[0].size) {
+        return &range[0];
+    }
+    if (__builtin_expect(addr - range[1].addr < range[1].size, 1)) {
+        return &range[1];
+    }
+    range = bus_range_at(map, addr);
+    return range && (range->writable || !write) ? range : NULL;
+}
+
 /* Translates 'addr'.  Returns how many of the 'length' > 0 bytes from there on
  * are contiguous, and stores their location in '*basep'.  Returns 0 if 'addr'
  * is not mapped, or is read-only and 'write' is set. */
@@ -90,13 +115,10 @@ static inline size_t
 bus_piece_at(const struct bus *bus, uint64_t addr, size_t length, bool write,
              uint8_t **basep)
 {
-    /* Acquire: pairs with the store of the thread that made the map. */
-    const struct bus_map *map = atomic_load_explicit(&bus->map,
-                                                     memory_order_acquire);
-    const struct bus_range *range = bus_range_at(map, addr);
+    const struct bus_range *range = bus_range_for(bus, addr, write);
 
-    if (!range || (write && !range->writable)) {
-        if (!range && bus->missed) {
+    if (__builtin_expect(!range, 0)) {
+        if (bus->missed && !bus_range_at(atomic_load(&bus->map), addr)) {
             bus->missed(bus, addr);
         }
         return 0;
@@ -106,26 +128,13 @@ bus_piece_at(const struct bus *bus, uint64_t addr, size_t length, bool write,
     return length < range->size - offset ? length : range->size - offset;
 }
 
-/* Returns where 'addr' is, or NULL as bus_piece_at() returns 0.  '*hint' is
- * the index of the range that is tried first, and any thread may update it. */
+/* Returns where 'addr' is, or NULL as bus_piece_at() returns 0. */
 static inline uint8_t *
-bus_find(const struct bus *bus, _Atomic uint32_t *hint, uint64_t addr,
-         bool write)
+bus_find(const struct bus *bus, uint64_t addr, bool write)
 {
-    const struct bus_map *map = atomic_load_explicit(&bus->map,
-                                                     memory_order_acquire);
-    size_t i = atomic_load_explicit(hint, memory_order_relaxed);
-    const struct bus_range *range = i < map->n_ranges ? &map->ranges[i] : NULL;
+    const struct bus_range *range = bus_range_for(bus, addr, write);
 
-    if (__builtin_expect(!range || addr - range->addr >= range->size, 0)) {
-        range = bus_range_at(map, addr);
-        if (!range) {
-            return NULL;
-        }
-        atomic_store_explicit(hint, range - map->ranges, memory_order_relaxed);
-    }
-    return write && !range->writable ? NULL
-                                     : range->base + (addr - range->addr);
+    return range ? range->base + (addr - range->addr) : NULL;
 }
 
 #endif /* lib/verbs/bus.h */

@@ -196,7 +196,7 @@ run_at(const struct mr *mr, uint64_t offset, size_t length, bool write)
 
 /* The part of mr_piece_at() for regions that are not one plain extent.
  * 'offset' counts from the start of 'mr'. */
-struct mr_extent
+PV_FLATTEN struct mr_extent
 mr_scattered_piece(const struct mr *mr, uint64_t offset, size_t length,
                    bool write)
 {

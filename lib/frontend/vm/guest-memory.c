@@ -180,6 +180,19 @@ first_after(const struct bus_map *map, uint64_t addr)
     return low;
 }
 
+static void
+append_range(struct bus_map *map, const struct bus_range *range)
+{
+    map->ranges[map->n_ranges++] = *range;
+    map->size += range->size;
+    if (range->writable && range->size > map->largest[0].size) {
+        map->largest[1] = map->largest[0];
+        map->largest[0] = *range;
+    } else if (range->writable && range->size > map->largest[1].size) {
+        map->largest[1] = *range;
+    }
+}
+
 /* Gives the bus the ranges that the device may access now; without memory for
  * that, none.  It has lost at most the 'gone_size' bytes at 'gone_addr'.
  * Returns when no thread of 'device' uses the previous map or a pointer that
@@ -195,8 +208,7 @@ publish(struct guest_memory *memory, struct device *device, uint64_t gone_addr,
     if (map) {
         for (size_t i = 0; i < all->n_ranges; i++) {
             if (sharing_of(&all->ranges[i]) == RAM_SHARED) {
-                map->ranges[map->n_ranges++] = all->ranges[i];
-                map->size += all->ranges[i].size;
+                append_range(map, &all->ranges[i]);
             }
         }
     } else if (old == memory->empty) {
@@ -443,7 +455,6 @@ bool
 guest_memory_read_pages(const struct bus *bus, uint64_t directory,
                         uint32_t n_pages, uint64_t pages[])
 {
-    _Atomic uint32_t hint = 0;
     uint64_t all_bits = 0;
 
     for (uint32_t i = 0; i < n_pages; i += ABI_TABLE_PAGES) {
@@ -459,7 +470,7 @@ guest_memory_read_pages(const struct bus *bus, uint64_t directory,
     }
     for (uint32_t i = 0; i < n_pages; i++) {
         all_bits |= pages[i];
-        if (!bus_find(bus, &hint, pages[i], false)) {
+        if (!bus_find(bus, pages[i], false)) {
             bus->missed(bus, pages[i]);
         }
     }

@@ -68,11 +68,8 @@ look_at_qp(struct vm_qp *qp)
     return vm_ring_index(&qp->sq) != index;
 }
 
-/* Rings the doorbells that the rings of 'object', a watched QP or SRQ, imply.
- * The device's thread may call this too.  Returns true if the core took a
- * send. */
-bool
-poller_look(struct vm_object *object)
+static bool
+look(struct vm_object *object)
 {
     if (object->watch.key < POLLER_SRQ) {
         return look_at_qp((struct vm_qp *) object);
@@ -81,11 +78,20 @@ poller_look(struct vm_object *object)
     return false;
 }
 
+/* Rings the doorbells that the rings of 'object', a watched QP or SRQ, imply.
+ * The device's thread may call this too.  Returns true if the core took a
+ * send. */
+bool
+poller_look(struct vm_object *object)
+{
+    return look(object);
+}
+
 /* The same in the poller, which remembers the QPs that send. */
-static bool
+static PV_FLATTEN bool
 visit(struct vm_poller *poller, struct vm_object *object)
 {
-    if (!object || !poller_look(object)) {
+    if (!object || !look(object)) {
         return false;
     }
     for (int i = 0; i < POLLER_N_RECENT; i++) {

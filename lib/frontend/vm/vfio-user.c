@@ -12,6 +12,8 @@
 #include <unistd.h>
 
 #include "base/fd-msg.h"
+#include "base/spinlock.h"
+#include "base/syscalls.h"
 
 /* A client that takes no reply for this long has given up on it. */
 #define SEND_TIMEOUT_S 5
@@ -352,9 +354,10 @@ send_reply(const struct vfu_server *server, void *data, size_t size, int fd)
     struct fd_msg m;
     ssize_t n = 0;
 
-    fd_msg_out(&m, data, size, &fd, fd >= 0);
     do {
-        n = sendmsg(server->fd, &m.hdr, MSG_NOSIGNAL);
+        n = (fd < 0 ? sys_send(server->fd, data, size, MSG_NOSIGNAL)
+             : sys_sendmsg(server->fd, fd_msg_out(&m, data, size, &fd, 1),
+                           MSG_NOSIGNAL));
     } while (n < 0 && errno == EINTR);
     if (n == (ssize_t) size) {
         return 0;
@@ -441,7 +444,8 @@ receive(struct vfu_server *server)
     fd_msg_in(&m, server->input + server->n_bytes,
               server->n_bytes ? header.size - server->n_bytes
                               : sizeof server->input, VFU_MAX_FDS);
-    ssize_t n = recvmsg(server->fd, &m.hdr, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+    ssize_t n = sys_recvmsg(server->fd, &m.hdr,
+                            MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
 
     if (n < 0) {
         return errno == EAGAIN || errno == EINTR ? 0 : errno;
@@ -458,7 +462,7 @@ receive(struct vfu_server *server)
 /* Reads once from the connection, and handles the messages that are complete.
  * Returns 0; ECONNRESET if the client has left; or another positive errno if
  * the connection cannot go on. */
-int
+PV_FLATTEN int
 vfu_run(struct vfu_server *server)
 {
     struct vfu_header header;
@@ -485,7 +489,9 @@ vfu_run(struct vfu_server *server)
         done += header.size;
     }
     server->n_bytes -= done;
-    memmove(server->input, server->input + done, server->n_bytes);
+    if (server->n_bytes) {
+        memmove(server->input, server->input + done, server->n_bytes);
+    }
     return error;
 }
 

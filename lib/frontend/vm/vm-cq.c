@@ -19,13 +19,16 @@ encode_opcode(uint32_t opcode)
            : opcode == WC_REG_MR ? ABI_WC_REG_MR : opcode;
 }
 
-static bool
-push(struct cq *core, const struct wc *wc, bool solicited)
+/* Writes 'wc' to 'cqe' in the guest's ring, and reads nothing there. */
+static inline void
+encode(const struct vm_device *dev, const struct wc *restrict wc,
+       struct abi_cqe *restrict cqe)
 {
-    struct vm_cq *cq = core->aux;
-    const struct vm_device *dev = cq->up.dev;
     const struct vm_qp *qp = id_table_lookup(&dev->qps_by_qpn, wc->qp_num);
-    struct abi_cqe cqe = {
+    uint32_t flags = (wc->wc_flags & (WC_GRH | WC_WITH_IMM))
+                     | (wc->wc_flags & WC_WITH_INV ? ABI_WC_WITH_INV : 0);
+
+    *cqe = (struct abi_cqe) {
         .wr_id = wc->wr_id,
         .qp = qp ? qp->up.handle : 0,
         .opcode = encode_opcode(wc->opcode),
@@ -33,24 +36,32 @@ push(struct cq *core, const struct wc *wc, bool solicited)
         .byte_len = wc->byte_len,
         .imm = wc->imm,
         .src_qpn = wc->src_qp,
-        .flags = (wc->wc_flags & (WC_GRH | WC_WITH_IMM))
-                 | (wc->wc_flags & WC_WITH_INV ? ABI_WC_WITH_INV : 0),
+        .flags = flags,
         .vendor_err = wc->vendor_err,
+        .sl = wc->sl,
         .port = 1,
     };
-
-    if (wc->qp_num == VM_GSI && wc->wc_flags & WC_GRH) {
-        cqe.flags |= ABI_WC_WITH_NETWORK;
-        cqe.network = dev->gsi.network;
-    } else {
-        /* Not for QP 1: the guest's kernel would take it for a priority. */
-        cqe.sl = wc->sl;
+    if (PV_UNLIKELY(wc->qp_num == VM_GSI && flags & WC_GRH)) {
+        cqe->flags = flags | ABI_WC_WITH_NETWORK;
+        cqe->network = dev->gsi.network;
+        cqe->sl = 0;            /* The kernel would take it for a priority. */
     }
+}
+
+static PV_FLATTEN bool
+push(struct cq *core, const struct wc *wc, bool solicited)
+{
+    struct vm_cq *cq = core->aux;
+    struct abi_indices *indices = vm_ring_indices(&cq->ring);
+    struct abi_cqe *cqe = vm_ring_free_entry(&cq->ring, indices);
+
     cq->n_announced = cq_is_armed_for(core, solicited)
-                      ? vm_ring_count(&cq->ring, false) + 1 : 0;
-    if (!vm_ring_push(&cq->ring, &cqe, sizeof cqe)) {
+                      ? vm_ring_count_at(&cq->ring, indices, false) + 1 : 0;
+    if (!cqe) {
         return false;
     }
+    encode(cq->up.dev, wc, cqe);
+    vm_ring_advance(&cq->ring, indices, false);
     if (solicited) {
         cq->n_unsolicited = 0;
     } else if (cq->n_unsolicited < cq->ring.n_entries) {

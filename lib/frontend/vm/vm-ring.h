@@ -36,13 +36,10 @@ struct vm_ring {
     uint64_t indices;           /* Bus address of the struct abi_indices. */
     const uint64_t *pages;      /* Of the entries; the user's memory. */
     uint32_t n_entries;         /* A power of two; 0: there is no ring. */
+    uint32_t index_mask;        /* 2 * 'n_entries' - 1. */
     uint32_t stride;            /* Bytes; a power of two up to a page. */
 
     _Atomic uint32_t index;     /* The device's, modulo 2 * 'n_entries'. */
-
-    /* For bus_find(). */
-    _Atomic uint32_t indices_hint;
-    _Atomic uint32_t entry_hint;
 };
 
 /* Returns the number of pages that 'n_entries' of 'stride' bytes take. */
@@ -60,6 +57,7 @@ vm_ring_init(struct vm_ring *ring, const struct bus *bus, uint64_t indices,
     ring->indices = indices;
     ring->pages = pages;
     ring->n_entries = n_entries;
+    ring->index_mask = 2 * n_entries - 1;
     ring->stride = stride;
     atomic_store_explicit(&ring->index, 0, memory_order_relaxed);
 }
@@ -74,7 +72,7 @@ vm_ring_index(const struct vm_ring *ring)
 static inline uint32_t
 vm_ring_distance(const struct vm_ring *ring, uint32_t a, uint32_t b)
 {
-    return (a - b) & (2 * ring->n_entries - 1);
+    return (a - b) & ring->index_mask;
 }
 
 /* Returns where the indices of 'ring' are, or NULL.  Ranges of the bus are
@@ -82,10 +80,8 @@ vm_ring_distance(const struct vm_ring *ring, uint32_t a, uint32_t b)
 static inline struct abi_indices *
 vm_ring_indices(const struct vm_ring *ring)
 {
-    _Atomic uint32_t *hint = (_Atomic uint32_t *) &ring->indices_hint;
-
     return ring->n_entries
-           ? (void *) bus_find(ring->bus, hint, ring->indices, true) : NULL;
+           ? (void *) bus_find(ring->bus, ring->indices, true) : NULL;
 }
 
 /* Returns the number of entries in 'ring', whose 'indices' are as
@@ -107,7 +103,7 @@ vm_ring_count_at(const struct vm_ring *ring, const struct abi_indices *indices,
     uint32_t n = consumer ? vm_ring_distance(ring, guest_index, index)
                           : vm_ring_distance(ring, index, guest_index);
 
-    return guest_index < 2 * ring->n_entries && n <= ring->n_entries
+    return guest_index <= ring->index_mask && n <= ring->n_entries
            ? (int) n : RING_BROKEN;
 }
 
@@ -124,9 +120,8 @@ vm_ring_entry(struct vm_ring *ring, bool write)
     size_t offset = (size_t) (vm_ring_index(ring) & (ring->n_entries - 1))
                     * ring->stride;
 
-    return bus_find(ring->bus, &ring->entry_hint,
-                    ring->pages[offset / ABI_PAGE_SIZE]
-                    + offset % ABI_PAGE_SIZE, write);
+    return bus_find(ring->bus, ring->pages[offset / ABI_PAGE_SIZE]
+                               + offset % ABI_PAGE_SIZE, write);
 }
 
 /* Moves the device's index past the entry that it has read or written. */
@@ -143,14 +138,23 @@ vm_ring_advance(struct vm_ring *ring, struct abi_indices *indices,
                      __ATOMIC_RELEASE);
 }
 
+/* Returns the entry that the device writes next, or NULL if 'ring' is full or
+ * broken. */
+static inline void *
+vm_ring_free_entry(struct vm_ring *ring, const struct abi_indices *indices)
+{
+    uint32_t n = vm_ring_count_at(ring, indices, false);
+
+    return n < ring->n_entries ? vm_ring_entry(ring, true) : NULL;
+}
+
 /* Appends the 'size' <= 'stride' bytes at 'entry'.  Returns false if 'ring' is
  * full or broken. */
 static inline bool
 vm_ring_push(struct vm_ring *ring, const void *entry, size_t size)
 {
     struct abi_indices *indices = vm_ring_indices(ring);
-    uint32_t n = vm_ring_count_at(ring, indices, false);
-    uint8_t *slot = n < ring->n_entries ? vm_ring_entry(ring, true) : NULL;
+    void *slot = vm_ring_free_entry(ring, indices);
 
     if (slot) {
         __builtin_memcpy(slot, entry, size);

@@ -107,7 +107,7 @@ decode_request(const struct vm_qp *qp, const struct abi_send *send,
 
 /* Moves the oldest send of 'qp' to '*wqe'; one that cannot be executed becomes
  * WR_MALFORMED.  Returns as peek(). */
-int
+PV_FLATTEN int
 vm_wqe_pull_send(struct vm_qp *qp, struct swqe *wqe)
 {
     const uint8_t *entry = NULL;
@@ -139,7 +139,7 @@ vm_wqe_pull_send(struct vm_qp *qp, struct swqe *wqe)
 /* Moves the oldest receive of 'ring' to '*wqe', which has room for 'max_sge'
  * SGEs.  Its 'n_sge' may be larger; then none is copied.  Returns as
  * peek(). */
-int
+PV_FLATTEN int
 vm_wqe_pull_recv(struct vm_ring *ring, uint32_t max_sge, struct rwqe *wqe)
 {
     const uint8_t *entry = NULL;
