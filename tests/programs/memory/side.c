@@ -135,7 +135,8 @@ thread_runs(pid_t pid, const char *tid)
     if (file) {
         fclose(file);
     }
-    return end && end[2] != 'T';
+    /* A thread that waits for one that it made with CLONE_VFORK stays in D. */
+    return end && end[2] != 'T' && end[2] != 'D';
 }
 
 static bool
