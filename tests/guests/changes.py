@@ -52,11 +52,12 @@ class Remote:
 
 
 def prepare(bed):
-    """Hosts with uplinks, where earlier tests have not made them."""
+    """Hosts with uplinks, where earlier tests have not left them."""
     first, second = bed.machines[:2]
     if 'ready' not in first.run('ls /run/pv 2>/dev/null || true'):
         start_hosts(bed)
-        for machine in first, second:
+    for machine in first, second:
+        if 'uplink0' not in machine.run(on_host('ovs-vsctl list-ports dvs0')):
             add_uplink(machine)
     wait_verdict(first, 'm1p1', 'm2p1', second, 'hca')
     wait_verdict(second, 'm2p1', 'm1p1', first, 'hca')

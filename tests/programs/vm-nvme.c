@@ -191,7 +191,8 @@ main(int argc, char *argv[])
     for (;;) {
         putchar('\n');
         fflush(stdout);
-        while (!vm_kernel_run(&kernel, STDIN_FILENO, 1000)) {
+        for (bool has_input = false; !has_input; ) {
+            has_input = vm_kernel_run(&kernel, STDIN_FILENO, 1000);
             role->run();
         }
         if (!fgets(line, sizeof line, stdin)) {

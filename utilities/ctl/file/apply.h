@@ -8,9 +8,9 @@
  * ====================
  *
  * Compares a file with the export of its switches, and writes the rows whose
- * statements differ.  The rest of the transaction cleans and checks them as any
- * others.  The difference that is printed is that of two exports, so another
- * spelling of a value is none.
+ * statements differ.  The rest of the transaction cleans and checks them as
+ * any others.  The difference that is printed is that of two exports, so
+ * another spelling of a value is none.
  *
  * Place: pvrdma-ctl.c.
  *
