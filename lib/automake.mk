@@ -101,6 +101,8 @@ libpvrdma_la_SOURCES = \
 	lib/endpoint/cm.h \
 	lib/endpoint/endpoint.c \
 	lib/endpoint/endpoint.h \
+	lib/endpoint/handover.c \
+	lib/endpoint/handover.h \
 	lib/endpoint/session.c \
 	lib/hca/express-post.h \
 	lib/hca/express.h \

@@ -160,6 +160,7 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/connect/marks.h \
 	vswitchd-plugin/agent/connect/native.c \
 	vswitchd-plugin/agent/connect/native.h \
+	vswitchd-plugin/agent/connect/vm-leave.c \
 	vswitchd-plugin/agent/connect/wish.c \
 	vswitchd-plugin/agent/connect/wish.h \
 	vswitchd-plugin/agent/far.c \

@@ -235,7 +235,7 @@ attach_request(struct attach *attach, struct port_msg_hdr *hdr,
         hdr->flags |= PORT_HELLO_DIRECT;
     }
     if (type == PORT_MSG_HELLO && attach->is_vm) {
-        hdr->flags |= PORT_HELLO_VM | PORT_HELLO_SETTINGS;
+        hdr->flags |= PORT_HELLO_VM | PORT_HELLO_SETTINGS | PORT_HELLO_LEAVE;
     }
     if (type == PORT_MSG_HELLO && attach->was_up) {
         hdr->flags |= PORT_HELLO_RESUMES;
@@ -439,6 +439,7 @@ handle_reply(struct attach *attach, const struct port_msg_hdr *hdr,
         attach->marks_agreed = hdr->flags & PORT_HELLO_MARKS;
         attach->lookup_agreed = hdr->flags & PORT_HELLO_LOOKUP;
         attach->vm_agreed = attach->is_vm && hdr->flags & PORT_HELLO_VM;
+        attach->leave_agreed = attach->is_vm && hdr->flags & PORT_HELLO_LEAVE;
         attach->vm_state_due = attach->vm_agreed;
         send_vm_state(attach);
         attach->ops->hello(attach->aux, (const void *) hdr, fds);
@@ -537,6 +538,11 @@ handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
     case PORT_MSG_NEIGHBOUR:
         if (attach->vm_agreed) {
             attach->ops->neighbour(attach->aux, (const void *) hdr);
+        }
+        break;
+    case PORT_MSG_VM_LEAVE:
+        if (attach->leave_agreed) {
+            attach->ops->vm_leave(attach->aux, (const void *) hdr);
         }
         break;
     case PORT_MSG_VM_SETTINGS:

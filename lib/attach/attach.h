@@ -86,6 +86,7 @@ struct attach_ops {
 
     /* Called only with 'is_vm'. */
     void (*vm_settings)(void *aux, const struct port_msg_vm_settings *);
+    void (*vm_leave)(void *aux, const struct port_msg_vm_leave *);
 
     /* Called only with 'can_direct'.  'fd' is the callee's, or -1. */
     void (*direct)(void *aux, const struct port_msg_direct *, int fd);
@@ -124,6 +125,7 @@ struct attach {
     bool is_vm;                 /* Said in HELLO.  The owner sets it before
                                  * attach_connect(). */
     bool vm_agreed;             /* This agent takes a VM's messages. */
+    bool leave_agreed;          /* VM_LEAVE too. */
     bool vm_state_due;          /* It has yet to be sent 'vm_state'. */
     struct port_msg_vm_state vm_state;  /* The latest report. */
 };

@@ -100,4 +100,19 @@ sys_sendmsg(int fd, const struct msghdr *msg, int flags)
                          : syscall(SYS_sendmsg, fd, msg, flags);
 }
 
+/* These two transfer one message.  The kernel stores its size in 'msg_len'. */
+static inline int
+sys_recvmmsg(int fd, struct mmsghdr *msg, int flags)
+{
+    return SYS_SANITIZED ? recvmmsg(fd, msg, 1, flags, NULL)
+           : (int) sys_transfer(SYS_recvmmsg, fd, msg, 1, flags);
+}
+
+static inline int
+sys_sendmmsg(int fd, struct mmsghdr *msg, int flags)
+{
+    return SYS_SANITIZED ? sendmmsg(fd, msg, 1, flags)
+           : (int) sys_transfer(SYS_sendmmsg, fd, msg, 1, flags);
+}
+
 #endif /* lib/base/syscalls.h */

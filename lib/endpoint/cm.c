@@ -69,6 +69,26 @@ cm_open(struct device *device)
     return error;
 }
 
+/* Stores the name under which peers know 'device' in 'id'. */
+void
+cm_get_name(struct device *device, uint8_t id[PORT_CM_ID_SIZE])
+{
+    pthread_mutex_lock(&device->mutex);
+    memcpy(id, cm(device)->id, PORT_CM_ID_SIZE);
+    pthread_mutex_unlock(&device->mutex);
+}
+
+/* Gives 'device', before cm_open(), the name of its predecessor.  The agent
+ * learns it with the first cm_listen(). */
+void
+cm_set_name(struct device *device, const uint8_t id[PORT_CM_ID_SIZE])
+{
+    pthread_mutex_lock(&device->mutex);
+    memcpy(cm(device)->id, id, PORT_CM_ID_SIZE);
+    cm(device)->has_id = true;
+    pthread_mutex_unlock(&device->mutex);
+}
+
 static struct cm_service *
 find(const struct device *device, uint32_t number)
 {

@@ -24,6 +24,8 @@ struct device;
 struct device_attr;
 
 int cm_open(struct device *);
+void cm_get_name(struct device *, uint8_t id[PORT_CM_ID_SIZE]);
+void cm_set_name(struct device *, const uint8_t id[PORT_CM_ID_SIZE]);
 int cm_listen(struct device *, uint32_t service, enum port_cm_use);
 void cm_unlisten(struct device *, uint32_t service);
 int cm_look_up(struct device *, const uint8_t gid[16]);

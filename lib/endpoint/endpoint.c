@@ -213,10 +213,10 @@ device_open(const char *port_dir, const struct device_ops *ops, void *aux,
 
 /* Lets the agent, if it is busy, hear what we said, such as that a QP goes on
  * elsewhere. */
-static void
-send_last_words(struct device *device)
+void
+endpoint_send_last_words(struct device *device)
 {
-    for (int i = 0; i < LAST_WORDS_MS; i++) {
+    for (int i = 0; i < LAST_WORDS_MS && device->has_thread; i++) {
         pthread_mutex_lock(&device->mutex);
         bool more = attach_wants_write(&device->attach);
         pthread_mutex_unlock(&device->mutex);
@@ -242,7 +242,7 @@ device_close(struct device *device)
     if (!device_usable(device)) {
         return;
     }
-    send_last_words(device);
+    endpoint_send_last_words(device);
     background_stop(device);
     control_cancel_all(device);
     endpoint_free(endpoint_of(device));

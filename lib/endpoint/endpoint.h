@@ -32,6 +32,7 @@ endpoint_of(const struct device *device)
 
 /* endpoint.c */
 void device_agent_is_there(void);
+void endpoint_send_last_words(struct device *);
 
 /* session.c */
 extern const struct attach_ops session_attach_ops;

@@ -15,6 +15,7 @@
 #include "direct/direct.h"
 #include "endpoint/cm.h"
 #include "endpoint/endpoint.h"
+#include "endpoint/handover.h"
 #include "hca/shadow.h"
 #include "rc/marks.h"
 #include "ud/ud.h"
@@ -378,6 +379,7 @@ const struct attach_ops session_attach_ops = {
     .marks = channel_handle_marks,
     .neighbour = handle_neighbour,
     .vm_settings = handle_vm_settings,
+    .vm_leave = handover_handle_answer,
     .direct = direct_handle,
     .down = handle_down,
 };

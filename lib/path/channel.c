@@ -368,8 +368,8 @@ follow_bound(struct device *device, struct qp *qp, struct channel *channel,
     if (channel->is_hca) {
         atomic_store(&qp->awaited_psn, QP_NO_PSN);
         error = channel->error ? channel->error
-                               : shadow_bind(device, qp, channel->lanes[0],
-                                             msg->gid_index);
+                : qp->travels ? EBUSY   /* It would repeat requests there. */
+                : shadow_bind(device, qp, channel->lanes[0], msg->gid_index);
         if (!error) {
             shadow_native_answered(qp);
         } else {
@@ -420,6 +420,7 @@ channel_handle_bound(void *device_, const struct port_msg_bound *msg)
             repeat_both_ways(qp);
         }
     } else if (!msg->channel && qp->bound) {
+        lane_drain(atomic_load(&qp->lane));     /* A NAK is not repeated. */
         qp->travels = true;
         qp_detach(qp);
     }

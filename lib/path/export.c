@@ -4,10 +4,12 @@
 #include "path/export.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "rc/requester.h"
+#include "ud/ud.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
 #include "verbs/pull.h"
@@ -18,7 +20,7 @@
 /* What is exported, in the byte order of the host: a structure, then so many
  * entries behind it. */
 
-#define EXPORT_VERSION 1
+#define EXPORT_VERSION 2
 #define QP_MAGIC 0x50515650u    /* "PVQP" */
 #define CQ_MAGIC 0x51435650u    /* "PVCQ" */
 
@@ -65,9 +67,10 @@ struct export_qp {
     uint64_t va;
     uint8_t op, has_rwqe, established, next_record;
     uint32_t n_recvs;           /* Of an SRQ the one in use. */
-    uint32_t travels;           /* Its peer waits for it. */
+    uint16_t travels;           /* Its peer waits for it. */
+    uint8_t sqd_notify, refusal;
     uint32_t class_flow;        /* Service level << 28 | traffic class << 20 |
-                                 * flow label; old ones have 0. */
+                                 * flow label. */
     struct export_record records[REPLY_MAX];
 };
 
@@ -80,7 +83,13 @@ struct export_send {
     uint32_t imm;
     uint32_t length;
     uint32_t rkey;
-    uint64_t remote_addr, compare_add, swap;
+    union {
+        struct {
+            uint64_t remote_addr, compare_add, swap;
+            uint32_t reg_access, page_shift;    /* WR_REG_MR. */
+        };
+        struct wr_address to;   /* UD. */
+    };
 };
 
 /* n_recvs of these, each followed by its pieces. */
@@ -97,7 +106,8 @@ struct export_cq {
 };
 
 _Static_assert(sizeof(struct export_hdr) == 16, "no holes");
-_Static_assert(sizeof(struct export_send) == 48, "no holes");
+_Static_assert(sizeof(struct export_qp) == 424, "a saved VM has it");
+_Static_assert(sizeof(struct export_send) == 56, "no holes");
 _Static_assert(sizeof(struct export_recv) == 16, "no holes");
 
 /* Output that may be too small, and counts on all the same; and input. */
@@ -148,7 +158,7 @@ qp_freeze(struct qp *qp)
     qp_lock(qp);
     busy = busy || qp->bound == QP_OFFLOADED;
     for (uint32_t i = r->tail; i != r->head; i++) {
-        busy = busy || wqe_is_local(sq_entry(qp, i));
+        busy = busy || sq_entry(qp, i)->opcode == WR_BIND_MW;
     }
     qp_unlock(qp);
     if (!busy) {
@@ -172,7 +182,8 @@ qp_thaw(struct qp *qp)
     }
     pthread_mutex_lock(&device->mutex);
     uint8_t state = atomic_load(&qp->state);
-    if (state >= QPS_RTR && state != QPS_ERR && !qp->wished) {
+    if (qp->type != QP_UD && state >= QPS_RTR && !qp->wished
+        && (state != QPS_ERR || qp->travels)) {
         channel_wish(device, qp);
     }
     pthread_mutex_unlock(&device->mutex);
@@ -230,6 +241,8 @@ put_qp(struct export_qp *x, const struct qp *qp)
     };
     put_attrs(x, &qp->attr);
     x->travels = qp->travels;
+    x->refusal = resp->refusal;
+    x->sqd_notify = qp->attr.en_sqd_async_notify;
     x->n_recvs = qp->srq ? resp->has_rwqe
                  : atomic_load(&qp->rq->head) - atomic_load(&qp->rq->tail);
     if (qp->type == QP_UD) {
@@ -246,16 +259,23 @@ put_qp(struct export_qp *x, const struct qp *qp)
 }
 
 static void
-put_send(struct buffer *b, const struct swqe *wqe)
+put_send(struct buffer *b, const struct qp *qp, const struct swqe *wqe)
 {
     static const uint8_t zeros[8];
     struct export_send x = {
-        .wr_id = wqe->wr_id, .opcode = wqe->opcode, .flags = wqe->flags,
+        .wr_id = wqe->wr_id, .opcode = wqe->opcode,
+        .flags = wqe->flags & ~WR_KEPT,
         .n_sge = wqe->n_sge, .imm = wqe->imm, .length = wqe->length,
         .rkey = wqe->rkey, .remote_addr = wqe->remote_addr,
         .compare_add = wqe->compare_add, .swap = wqe->swap,
     };
 
+    if (qp->type == QP_UD) {
+        x.to = wqe->to;
+    } else if (wqe->opcode == WR_REG_MR) {
+        x.reg_access = wqe->reg_access;
+        x.page_shift = wqe->page_shift;
+    }
     put(b, &x, sizeof x);
     if (wqe->flags & WR_INLINE) {
         put(b, wqe->data, wqe->length);
@@ -286,19 +306,19 @@ qp_export(struct qp *qp, void *bytes, size_t size, size_t *usedp)
 
     qp_lock(qp);
     if (qp->bound || qp->wished || r->sent != r->tail) {
-        qp_unlock(qp);
+        qp_unlock_idle(qp);
         return EBUSY;
     }
     put_qp(&x, qp);
     put(&b, &x, sizeof x);
     for (uint32_t i = 0; i < x.n_sends; i++) {
-        put_send(&b, sq_entry(qp, r->tail + i));
+        put_send(&b, qp, sq_entry(qp, r->tail + i));
     }
     uint32_t tail = atomic_load(&qp->rq->tail);
     for (uint32_t i = 0; i < x.n_recvs; i++) {
         put_recv(&b, qp->srq ? qp->srq_wqe : rq_entry(qp->rq, tail + i));
     }
-    qp_unlock(qp);
+    qp_unlock_idle(qp);
     *usedp = b.used;
     if (b.used > size) {
         return ENOSPC;
@@ -365,12 +385,39 @@ get_attrs(struct qp *qp, const struct export_qp *x)
         .has_grh = x->has_grh != 0, .sl = x->class_flow >> 28,
         .traffic_class = x->class_flow >> 20,
         .flow_label = x->class_flow & 0xfffff,
+        .en_sqd_async_notify = x->sqd_notify != 0,
     };
     memcpy(qp->attr.dgid, x->dgid, sizeof qp->attr.dgid);
     mask |= x->state >= QPS_INIT ? QP_PORT : 0;
-    mask |= x->state >= QPS_RTR ? QP_AV | QP_PATH_MTU : 0;
-    return qp_values_are_valid(&qp->device->attr, &qp->attr,
-                               x->state == QPS_ERR ? 0 : mask) ? 0 : EINVAL;
+    if (x->state >= QPS_RTR && x->state != QPS_ERR && qp->type != QP_UD) {
+        mask |= QP_PATH_MTU;
+    }
+
+    /* The port may have lost the GID since, which is the agent's to refuse. */
+    if (x->sgid_index >= DEVICE_MAX_GIDS
+        || !qp_values_are_valid(&qp->device->attr, &qp->attr, mask)) {
+        return EINVAL;
+    }
+    if (qp->ud) {
+        atomic_store(&qp->ud->qkey, x->qkey);
+    }
+    return 0;
+}
+
+/* As pull_check_send(), for what the core may have made of a request too. */
+static bool
+check_send(const struct qp *qp, struct swqe *wqe)
+{
+    if (wqe->opcode == WR_MALFORMED) {
+        return wqe->flags == WR_SIGNALED && !wqe->n_sge && !wqe->length;
+    }
+    if (qp->type == QP_UD) {
+        return wqe->to.sgid_index < DEVICE_MAX_GIDS
+               && pull_check_send(qp, wqe);
+    }
+    return wqe->opcode != WR_BIND_MW
+           && (wqe->flags & WR_DONE ? wqe_is_local(wqe)
+                                    : pull_check_send(qp, wqe));
 }
 
 /* Reads the send queue.  It begins with what is to be sent next. */
@@ -396,11 +443,15 @@ get_sends(struct qp *qp, struct buffer *b, const struct export_qp *x)
             .n_sge = s.n_sge, .imm = s.imm, .length = s.length,
             .rkey = s.rkey, .remote_addr = s.remote_addr,
             .compare_add = s.compare_add, .swap = s.swap,
+            .reg_access = s.reg_access, .page_shift = s.page_shift,
         };
+        if (qp->type == QP_UD) {
+            wqe->to = s.to;
+        }
         bool ok = s.flags & WR_INLINE
                   ? get(b, wqe->data, s.length) && get(b, pad, -s.length & 7)
                   : get(b, wqe->sge, s.n_sge * sizeof wqe->sge[0]);
-        if (!ok || !pull_check_send(qp, wqe) || wqe_is_local(wqe)) {
+        if (!ok || !check_send(qp, wqe)) {
             return EINVAL;
         }
     }
@@ -443,6 +494,22 @@ get_requester(struct qp *qp, const struct export_qp *x)
     return 0;
 }
 
+static bool
+get_recv(struct buffer *b, uint32_t max_sge, struct rwqe *wqe)
+{
+    struct export_recv recv;
+
+    /* An entry has room for the piece that pull_check_recv() may give it. */
+    if (!get(b, &recv, sizeof recv) || recv.n_sge > (max_sge ? max_sge : 1)
+        || !get(b, wqe->sge, recv.n_sge * sizeof wqe->sge[0])) {
+        return false;
+    }
+    wqe->wr_id = recv.wr_id;
+    wqe->n_sge = recv.n_sge;
+    pull_check_recv(max_sge, wqe);
+    return true;
+}
+
 static int
 get_recvs(struct qp *qp, struct buffer *b, const struct export_qp *x)
 {
@@ -454,15 +521,10 @@ get_recvs(struct qp *qp, struct buffer *b, const struct export_qp *x)
     }
     for (uint32_t i = 0; i < x->n_recvs; i++) {
         struct rwqe *wqe = qp->srq ? qp->srq_wqe : rq_entry(qp->rq, i);
-        struct export_recv recv;
 
-        if (!get(b, &recv, sizeof recv) || recv.n_sge > max_sge
-            || !get(b, wqe->sge, recv.n_sge * sizeof wqe->sge[0])) {
+        if (!get_recv(b, max_sge, wqe)) {
             return EINVAL;
         }
-        wqe->wr_id = recv.wr_id;
-        wqe->n_sge = recv.n_sge;
-        pull_check_recv(max_sge, wqe);
     }
     return 0;
 }
@@ -482,6 +544,7 @@ get_responder(struct qp *qp, const struct export_qp *x)
     resp->psn = x->resp_psn & CHAN_PSN_MASK;
     resp->acked = (resp->psn - 1) & CHAN_PSN_MASK;
     resp->op = x->op;
+    resp->refusal = x->refusal & 0x7f;
     resp->offset = x->offset;
     resp->length = x->length;
     resp->va = x->va;
@@ -541,7 +604,57 @@ qp_import(struct qp *qp, const void *bytes, size_t size)
         sq_reset(qp);
         qp->resp.has_rwqe = false;
     }
-    qp_unlock(qp);
+    qp_unlock_idle(qp);
+    return error;
+}
+
+/* Writes the receives that the core has of 'srq', whose QPs are frozen, as
+ * qp_export(). */
+int
+srq_export(struct srq *srq, void *bytes, size_t size, size_t *usedp)
+{
+    struct buffer b = { .p = bytes, .size = size };
+    const struct rq *rq = &srq->rq;
+
+    spin_lock(&srq->consumer_lock);
+    put(&b, &srq->limit, sizeof srq->limit);
+    LIST_FOR_EACH (const struct srq_loan, loan, node, &srq->returned) {
+        put_recv(&b, &loan->wqe);
+    }
+    for (uint32_t i = atomic_load(&rq->tail); i != atomic_load(&rq->head);
+         i++) {
+        put_recv(&b, rq_entry(rq, i));
+    }
+    spin_unlock(&srq->consumer_lock);
+    *usedp = b.used;
+    return b.used > size ? ENOSPC : 0;
+}
+
+/* Gives 'srq', which is new, the limit and the receives that were exported to
+ * the 'size' bytes at 'bytes'.  Returns 0, EINVAL or ENOMEM. */
+int
+srq_import(struct srq *srq, const void *bytes, size_t size)
+{
+    struct buffer b = { .in = bytes, .size = size };
+    uint32_t limit = 0;
+    int error = get(&b, &limit, sizeof limit) && limit <= srq->rq.wq.max_wr
+                ? 0 : EINVAL;
+
+    spin_lock(&srq->consumer_lock);
+    srq->limit = error ? 0 : limit;
+    while (!error && b.used < size) {
+        struct srq_loan *loan = srq_loan_alloc(srq);
+
+        if (loan && get_recv(&b, srq->rq.wq.max_sge, &loan->wqe)
+            && atomic_load(&srq->rq.n_lent) < 2 * srq->rq.wq.max_wr) {
+            list_push_back(&srq->returned, &loan->node);
+            atomic_fetch_add(&srq->rq.n_lent, 1);
+        } else {
+            error = loan ? EINVAL : ENOMEM;
+            free(loan);
+        }
+    }
+    spin_unlock(&srq->consumer_lock);
     return error;
 }
 

@@ -31,8 +31,11 @@
  * Keys and memory are the front end's to move: regions are registered in the
  * new device with the keys that they had (mr_reg()'s 'key').  Completions
  * that were not polled move with their CQ by cq_export(), cq_import().  What
- * a front end's own rings hold (pull.h) is the front end's.  Not offered: UD
- * QPs, those on a device, memory windows, and an SRQ's receives.
+ * a front end's own rings hold (pull.h) is the front end's.  UD QPs are
+ * frozen only with their whole endpoint (endpoint/handover.h).  Not offered:
+ * QPs on a device, and memory windows.
+ *
+ * The bytes are part of a saved VM: see frontend/vm/state/format.h.
  *
  * Thread-safety: a QP is frozen, exported, imported by one thread; others must
  * not post to it from qp_export() on, nor before qp_import().
@@ -45,12 +48,16 @@
 struct cq;
 struct qp;
 struct qp_init;
+struct srq;
 
 int qp_freeze(struct qp *);
 int qp_thaw(struct qp *);
 int qp_export(struct qp *, void *, size_t size, size_t *usedp);
 int qp_import_init(const void *, size_t size, struct qp_init *);
 int qp_import(struct qp *, const void *, size_t size);
+
+int srq_export(struct srq *, void *, size_t size, size_t *usedp);
+int srq_import(struct srq *, const void *, size_t size);
 
 int cq_export(struct cq *, void *, size_t size, size_t *usedp);
 int cq_import(struct cq *, const void *, size_t size);

@@ -75,10 +75,11 @@ dispatch_other(struct lane *lane, struct qp *qp, const struct transport_rx *rx,
     requester_acked(qp, NULL, chan_acked(rx->hdr.w1), poller);
 
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
-    return PV_UNLIKELY(state == QPS_ERR || state < QPS_RTR)
-           ? hold_up(lane, lane_owe_no_qp(lane, qp->qpn,
-                                          chan_binding(rx->hdr)))
-           : responder_handle(qp, rx, poller);
+    if (PV_LIKELY(state != QPS_ERR && state >= QPS_RTR)) {
+        return responder_handle(qp, rx, poller);
+    }
+    responder_repeat_refusal(qp, chan_psn(rx->hdr.w1));
+    return hold_up(lane, lane_owe_no_qp(lane, qp->qpn, chan_binding(rx->hdr)));
 }
 
 /* Handles the message of 'v'.  Returns false if it has to stay where it is.

@@ -157,6 +157,7 @@ refuse(struct qp *qp, enum chan_syndrome syndrome, struct cq_poller *poller)
         qp->resp.refused = true;
         return;
     }
+    qp->resp.refusal = syndrome;
     if (!qp->resp.told) {
         device_event(qp->device,
                      syndrome == CHAN_NAK_ACCESS ? EVENT_QP_ACCESS_ERR
@@ -164,6 +165,17 @@ refuse(struct qp *qp, enum chan_syndrome syndrome, struct cq_poller *poller)
                      : EVENT_QP_FATAL, qp);
     }
     qp_set_error(qp, poller);
+}
+
+/* The request with 'psn' has come for 'qp', which takes none.  If the QP has
+ * refused that one, or executed it before it refused another, its NAK was lost
+ * with an earlier lane, and is sent again. */
+void
+responder_repeat_refusal(struct qp *qp, uint32_t psn)
+{
+    if (qp->resp.refusal && chan_psn_diff(psn, qp->resp.psn) <= 0) {
+        nak(qp, qp->resp.refusal);
+    }
 }
 
 /* The last reply of 'qp' is out: what it held back follows. */

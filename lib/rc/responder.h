@@ -32,6 +32,7 @@ void responder_send_ack(struct qp *);
 void responder_send_owed(struct qp *);
 void responder_replies_done(struct qp *, struct cq_poller *);
 void responder_replies_failed(struct qp *, uint32_t psn, struct cq_poller *);
+void responder_repeat_refusal(struct qp *, uint32_t psn);
 void responder_leave(struct qp *);
 void responder_reset(struct qp *);
 void responder_flush(struct qp *, struct cq_poller *);

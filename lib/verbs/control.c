@@ -74,7 +74,7 @@ end(struct control_op *op, int error)
 static void
 ask(struct device *device, struct control_op *op)
 {
-    uint32_t first = op->id, count = 1;
+    uint32_t first = op->id, count = 0;
 
     if (op->kind != PORT_LEASE_QP || !op->id) {
         session_ask(device, op->kind);
@@ -89,6 +89,8 @@ ask(struct device *device, struct control_op *op)
             first = QPN_MIN;
             count -= QPN_MIN;
         }
+    } else {
+        count = op->n_ids ? op->n_ids : 1;
     }
     op->asked++;
     attach_lease(&device->attach, PORT_LEASE_QP, first, count,
@@ -118,7 +120,7 @@ control_submit(struct device *device, struct control_op *op)
     op->device = device;
     op->error = 0;
     op->poll = NULL;
-    op->asked = op->kind == PORT_LEASE_QP && op->alone ? CONTROL_ASK_ONE
+    op->asked = op->kind == PORT_LEASE_QP && op->n_ids ? CONTROL_ASK_ONE
                                                        : CONTROL_ASK_BLOCK;
     if (!device_usable(device)) {
         op->abandon(op);

@@ -71,7 +71,8 @@ struct control_op {
     uint64_t deadline_ns;
     uint32_t kind;              /* enum port_lease_kind. */
     uint32_t id;                /* QP: number wanted, 0: any; and got. */
-    bool alone;                 /* QP: not the block around it. */
+    uint32_t n_ids;             /* QP: how many to lease from 'id' on; 0: the
+                                 * block around it. */
     uint8_t asked;              /* QP: enum control_asked. */
     int error;                  /* The agent's; 0: none so far. */
 };
@@ -82,7 +83,7 @@ enum control_asked {
     CONTROL_ASK_BLOCK = 0,      /* For the block around it. */
     CONTROL_ASKED_BLOCK = 1,
     CONTROL_ASK_ONE = 2,        /* The block is not to be had: for the number
-                                 * alone. */
+                                 * alone, or for 'n_ids'. */
     CONTROL_ASKED_ONE = 3,
 };
 

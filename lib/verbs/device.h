@@ -93,6 +93,9 @@ struct device_ops {
      * the mutex held; may be NULL. */
     void (*settings)(void *aux, uint32_t doorbells, uint32_t max_pause_us);
 
+    /* Takes the agent's last word on handover_ask(), with the mutex held. */
+    void (*left)(void *aux, int error);
+
     /* The endpoint cannot use the HCA fully: 'text' has cause and remedy, or
      * is empty when an HCA was opened anew.  Any lock may be held: must not
      * block nor call back.  May be NULL. */

@@ -92,25 +92,21 @@ mr_fast_copy_binding(const struct mr_fast *fast)
     return copy;
 }
 
-/* Binds 'fast', which is free and locked, as 'wqe' of 'qp' says.  Returns
- * false if the request or its page list is invalid. */
+/* Binds 'fast', which is free and locked and has its page list, as 'wqe' of
+ * the QP 'qpn' says.  Returns false if the request or the list is invalid. */
 static bool
-bind_pages(struct mr_fast *fast, struct qp *qp, const struct swqe *wqe)
+open_binding(struct mr_fast *fast, uint32_t qpn, const struct swqe *wqe)
 {
     struct mr *binding = fast->binding;
-    uint32_t n_pages = wqe->imm;
 
-    if (n_pages > fast->max_pages
-        || wqe->page_shift < MR_PAGE_SHIFT || wqe->page_shift > MAX_PAGE_SHIFT
+    if (wqe->page_shift < MR_PAGE_SHIFT || wqe->page_shift > MAX_PAGE_SHIFT
         || wqe->reg_access & ACCESS_ZERO_BASED
-        || !qp->source || !qp->source->read_pages
-        || !qp->source->read_pages(qp, wqe->page_list, n_pages, fast->pages)
-        || !mr_pages_are_valid(fast->pages, n_pages, wqe->page_shift,
+        || !mr_pages_are_valid(fast->pages, wqe->imm, wqe->page_shift,
                                wqe->remote_addr, wqe->mw_length)) {
         return false;
     }
-    fast->n_pages = n_pages;
-    fast->qpn = qp->qpn;
+    fast->n_pages = wqe->imm;
+    fast->qpn = qpn;
     binding->key = wqe->rkey;
     binding->access = wqe->reg_access & RIGHTS;
     binding->iova = wqe->remote_addr;
@@ -119,6 +115,38 @@ bind_pages(struct mr_fast *fast, struct qp *qp, const struct swqe *wqe)
     binding->skip = binding->iova % (UINT64_C(1) << binding->shift);
     door_open(&fast->door);
     return true;
+}
+
+/* The same with the page list that 'wqe' of 'qp' names. */
+static bool
+bind_pages(struct mr_fast *fast, struct qp *qp, const struct swqe *wqe)
+{
+    return wqe->imm <= fast->max_pages && qp->source && qp->source->read_pages
+           && qp->source->read_pages(qp, wqe->page_list, wqe->imm, fast->pages)
+           && open_binding(fast, qp->qpn, wqe);
+}
+
+/* Makes 'mr', a new fast region of a frozen endpoint, as the WR_REG_MR 'wqe'
+ * of the QP 'qpn' has left it: bound to 'pages', or invalidated since if that
+ * is NULL.  Returns false if that cannot be. */
+bool
+mr_fast_restore(struct mr *mr, uint32_t qpn, const struct swqe *wqe,
+                const uint64_t *pages)
+{
+    struct mr_fast *fast = mr->fast;
+    bool ok = wqe->rkey >> 8 == mr->key >> 8 && wqe->imm <= fast->max_pages;
+
+    spin_lock(&fast->lock);
+    fast->binding->key = wqe->rkey;
+    if (ok && pages) {
+        memcpy(fast->pages, pages, wqe->imm * sizeof *pages);
+        ok = open_binding(fast, qpn, wqe);
+        if (ok) {
+            ENGINES_CALL(mr->pd->device, objects.mr_bound, mr);
+        }
+    }
+    spin_unlock(&fast->lock);
+    return ok;
 }
 
 /* Executes 'wqe', a WR_REG_MR of 'qp'.  Returns 0, or EKEYREJECTED if the key

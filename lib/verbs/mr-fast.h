@@ -77,6 +77,8 @@ bool mr_fast_is_bound(const struct mr_fast *, uint32_t key);
 struct mr *mr_fast_copy_binding(const struct mr_fast *);
 
 int mr_fast_register(struct qp *, const struct swqe *);
+bool mr_fast_restore(struct mr *, uint32_t qpn, const struct swqe *,
+                     const uint64_t *pages);
 int mr_fast_invalidate(const struct qp *, uint32_t key, bool by_peer);
 const struct mr *mr_fast_enter(const struct pd *, uint32_t key, uint64_t addr,
                                uint64_t length, uint32_t access,

@@ -242,10 +242,17 @@ mr_pages_are_valid(const uint64_t *pages, size_t n_pages, unsigned int shift,
 {
     uint64_t mask = (UINT64_C(1) << shift) - 1;
 
-    if (iova + size < iova
-        || (size && ((iova & mask) + size - 1) >> shift >= n_pages)) {
-        return false;
-    }
+    return iova + size >= iova
+           && (!size || ((iova & mask) + size - 1) >> shift < n_pages)
+           && mr_pages_are_aligned(pages, n_pages, shift);
+}
+
+/* Are the 'n_pages' addresses at 'pages' multiples of 2**'shift'? */
+bool
+mr_pages_are_aligned(const uint64_t *pages, size_t n_pages, unsigned int shift)
+{
+    uint64_t mask = (UINT64_C(1) << shift) - 1;
+
     for (size_t i = 0; i < n_pages; i++) {
         if (pages[i] & mask) {
             return false;

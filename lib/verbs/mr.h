@@ -155,6 +155,9 @@ struct mr_args {
 
 extern const struct mr mr_none;         /* Covers nothing. */
 
+bool mr_pages_are_aligned(const uint64_t *pages, size_t n_pages,
+                          unsigned int shift);
+
 int pd_alloc(struct device *, void *aux, struct pd **);
 int pd_dealloc(struct pd *);
 

@@ -268,7 +268,9 @@ qp_create_async(struct pd *pd, const struct qp_init *init,
         return;
     }
     op->kind = PORT_LEASE_QP;
-    op->alone = qp->native != NULL;
+    op->n_ids = qp->native ? 1
+                : init->n_qpns < LEASE_MAX_QPNS ? init->n_qpns
+                : LEASE_MAX_QPNS;
     op->object = qp;
     op->finish = finish_qp;
     op->abandon = abandon_qp;

@@ -145,6 +145,8 @@ struct qp_init {
     uint32_t max_inline;        /* Bytes. */
     bool sig_all;               /* Every send completes. */
     uint32_t qpn;               /* 0: the core takes one of its lease. */
+    uint32_t n_qpns;            /* From 'qpn' on, so many will be wanted; 0:
+                                 * not known. */
     const struct qp_source *source;     /* NULL: posts through sq_*(). */
     struct srq *srq;            /* Instead of a receive queue; or NULL. */
     uint32_t thread_domain;     /* Who has the same is used by one thread; 0:
@@ -256,6 +258,8 @@ struct responder {
     uint32_t length;            /* WRITE: announced in the RETH. */
     uint64_t va;                /* WRITE. */
     uint32_t rkey;              /* WRITE. */
+
+    uint8_t refusal;            /* The syndrome that ended the QP, or 0. */
 };
 
 /* How a QP left a device last, see shadow-leave.c. */

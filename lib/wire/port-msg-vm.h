@@ -16,6 +16,8 @@
  *        | <---------------------------- VM_SETTINGS |
  *        | NEIGHBOUR (an address) -----------------> |
  *        | <--- NEIGHBOUR (its MAC), if it was found |
+ *        | VM_LEAVE -------------------------------> |
+ *        | <------------------------ BOUND, VM_LEAVE |
  *
  * Trust: any endpoint can set the flag, so it grants no privilege. */
 
@@ -51,6 +53,24 @@ struct port_msg_vm_settings {
     uint32_t max_pause_us;
 };
 
+/* VM_LEAVE.  Only if both HELLOs have PORT_HELLO_LEAVE.  The device is to go
+ * on in another session.  The agent ends the session's wishes and takes no new
+ * ones.  Both ends of each binding get BOUND with channel 0.  Until a VM
+ * listens at the port again, rdma_cm peers are told to try later.
+ *
+ * The answer's 'error' is 0 when all that is done, or EINPROGRESS if the
+ * device has to ask again for the rest.  Nothing has changed with:
+ *
+ *     EBUSY         a QP is on an HCA, changes its path, or is being resumed
+ *     EHOSTUNREACH  a QP could not be bound again now
+ *     ENOSPC        the port has more objects than its limits allow */
+struct port_msg_vm_leave {
+    struct port_msg_hdr hdr;
+    uint32_t error;             /* 0 in a question. */
+    uint32_t reserved;
+};
+
+_Static_assert(sizeof(struct port_msg_vm_leave) == 24, "wire format");
 _Static_assert(sizeof(struct port_msg_vm_settings) == 24, "wire format");
 _Static_assert(sizeof(struct port_msg_vm_state) == 280, "wire format");
 _Static_assert(sizeof(struct port_msg_neighbour) == 40, "wire format");

@@ -88,9 +88,10 @@ enum port_msg_type {
     PORT_MSG_DIRECT_SHARE = 57,
     PORT_MSG_DIRECT_UNSHARE = 58,
 
-    /* Notices of a VM's device; the agent answers NEIGHBOUR with the same. */
+    /* Notices of a VM's device; the agent answers the last two in kind. */
     PORT_MSG_VM_STATE = 29,     /* Its device version and latest problem. */
     PORT_MSG_NEIGHBOUR = 30,    /* The MAC of another port. */
+    PORT_MSG_VM_LEAVE = 49,     /* It goes on in another session. */
 
     /* Notices of the agent. */
     PORT_MSG_VM_SETTINGS = 31,  /* Options of the port for a VM's device. */
@@ -139,6 +140,7 @@ struct port_ticket {
 #define PORT_HELLO_TRAFFIC 64   /* Also in the reply: see TRAFFIC. */
 #define PORT_HELLO_LOOKUP 256   /* Also in the reply: see CM_LOOKUP. */
 #define PORT_HELLO_SETTINGS 2048        /* See VM_SETTINGS. */
+#define PORT_HELLO_LEAVE 4096   /* Also in the reply: see VM_LEAVE. */
 struct port_msg_hello {
     struct port_msg_hdr hdr;
     uint32_t magic;             /* PORT_MSG_MAGIC. */

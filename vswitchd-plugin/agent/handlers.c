@@ -167,7 +167,7 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
     if (hdr->flags & PORT_HELLO_VM) {
         vm_session_begin(s);
         s->vm->takes_settings = (hdr->flags & PORT_HELLO_SETTINGS) != 0;
-        reply.hdr.flags = PORT_HELLO_VM;
+        reply.hdr.flags = hdr->flags & (PORT_HELLO_VM | PORT_HELLO_LEAVE);
     }
     if (port_check_vm(s->port)) {
         registry_refresh_soon();
@@ -614,6 +614,7 @@ static const struct handler {
     { PORT_MSG_DIRECT_UNSHARE, direct_handle },
     { PORT_MSG_VM_STATE, vm_session_handle_state },
     { PORT_MSG_NEIGHBOUR, neighbour_handle },
+    { PORT_MSG_VM_LEAVE, connect_handle_vm_leave },
 };
 
 /* Handles a message of valid form from 's'. */

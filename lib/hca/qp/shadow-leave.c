@@ -700,6 +700,23 @@ shadow_unfit(struct shadow_qp *s, int why)
     }
 }
 
+/* Has 'qp', which is on a device, leave it although it fits.  Returns false if
+ * it cannot, because it has failed or lost its peer. */
+bool
+shadow_evict(struct qp *qp)
+{
+    struct shadow_qp *s = qp->shadow;
+    struct lane *lane = atomic_load(&qp->lane);
+
+    spin_lock(&lane->lock);
+    bool can = !s->peer_gone && atomic_load(&qp->state) != QPS_ERR;
+    if (can) {
+        shadow_unfit(s, ESHUTDOWN | SHADOW_UNFIT);
+    }
+    spin_unlock(&lane->lock);
+    return can;
+}
+
 /* Says so to the agents, if it is so.  The mutex is held. */
 void
 shadow_unfit_tell(struct shadow_qp *s)

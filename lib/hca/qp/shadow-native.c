@@ -41,6 +41,13 @@
 /* Registrations made in search of a key that is free here. */
 #define MAX_KEYS_TRIED 16
 
+/* Are the QP numbers and keys of 'device' an HCA's?  The mutex is held. */
+bool
+shadow_is_native(const struct device *device)
+{
+    return device->hca->native != NULL;
+}
+
 /* Makes the shadow of 'qp', which is new, and stores its number in '*qpnp'; if
  * that has one, or the device is not in native mode, nothing.  Returns 0 or a
  * positive errno. */

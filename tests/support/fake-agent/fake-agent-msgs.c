@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "wire/chan-shm.h"
+#include "wire/port-msg-vm.h"
 
 #define MAX_QPNS 256
 
@@ -51,6 +52,7 @@ handle_hello(struct fake_agent *agent, struct fake_session *s,
         abort();
     }
     port_msg_init(&reply.hdr, PORT_MSG_HELLO, sizeof reply, hdr->xid);
+    reply.hdr.flags = hdr->flags & PORT_HELLO_LEAVE;
     fake_session_send(s, &reply, sizeof reply, fds, 2);
     close(fds[0]);
 }
@@ -444,10 +446,17 @@ evaluate(struct fake_agent *agent, struct fake_wish *w)
         w->channel = w->session->native;
         w->path = PORT_PATH_HCA;
         send_bound(w, false);
-    } else if (!s || s->dead || !fake_is_alive(s, w->msg.peer_qpn)) {
+    } else if (!(w->msg.hdr.flags & PORT_CONNECT_TRAVELS && (!s || target))
+               && (!s || s->dead || !fake_is_alive(s, w->msg.peer_qpn))) {
         answer(w, PORT_ANSWER_NO_TARGET, "no such QP");
     } else if (target && !target->bound && name_each_other(w, target)) {
+        enum fake_streams streams = agent->streams;
+
+        if (streams == FAKE_HCA && w->msg.hdr.flags & PORT_CONNECT_TRAVELS) {
+            agent->streams = FAKE_UNIX;
+        }
         bind_both(agent, target, w, false);
+        agent->streams = streams;
     } else {
         answer(w, PORT_ANSWER_WAITING, "the peer is not ready yet");
     }
@@ -522,6 +531,31 @@ handle_disconnect(struct fake_agent *agent, struct fake_session *s,
     }
 }
 
+static void
+handle_vm_leave(struct fake_agent *agent, struct fake_session *s)
+{
+    struct port_msg_vm_leave reply = { .error = 0 };
+
+    LIST_FOR_EACH (const struct fake_wish, w, node, &s->wishes) {
+        if (w->bound && (w->path == PORT_PATH_HCA || !w->arrived)) {
+            reply.error = EBUSY;
+        }
+    }
+    s->leaves = !reply.error;
+    if (s->leaves) {
+        LIST_FOR_EACH_POP (struct fake_wish, w, node, &s->wishes) {
+            if (w->bound) {
+                unbind_peer(agent, w, true);
+                w->channel = 0;
+                send_bound(w, false);
+            }
+            free(w);
+        }
+    }
+    port_msg_init(&reply.hdr, PORT_MSG_VM_LEAVE, sizeof reply, 0);
+    fake_session_send(s, &reply, sizeof reply, NULL, 0);
+}
+
 /* Handles a well-formed message. */
 void
 fake_handle(struct fake_agent *agent, struct fake_session *s,
@@ -552,7 +586,12 @@ fake_handle(struct fake_agent *agent, struct fake_session *s,
         handle_resume(agent, s, (const void *) hdr);
         break;
     case PORT_MSG_CONNECT:
-        handle_connect(agent, s, (const void *) hdr);
+        if (!s->leaves) {
+            handle_connect(agent, s, (const void *) hdr);
+        }
+        break;
+    case PORT_MSG_VM_LEAVE:
+        handle_vm_leave(agent, s);
         break;
     case PORT_MSG_WANT_LANE:
         fake_channel_want_lane(agent, s, (const void *) hdr);

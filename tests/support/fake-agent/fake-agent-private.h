@@ -88,6 +88,7 @@ struct fake_session {
     struct list wishes;
     struct list groups;         /* struct fake_group. */
     bool dead;                  /* To be closed. */
+    bool leaves;                /* Its VM_LEAVE was accepted. */
     uint32_t native;            /* Channel to native endpoints, or 0. */
 };
 

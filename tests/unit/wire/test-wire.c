@@ -79,6 +79,7 @@ static const struct rule {
     { PORT_MSG_TRAFFIC, { 16, 80 }, { 0, 0 }, { true, true } },
     { PORT_MSG_VM_STATE, { 280, 0 }, { 0, 0 }, { false, false } },
     { PORT_MSG_NEIGHBOUR, { 40, 40 }, { 0, 0 }, { false, false } },
+    { PORT_MSG_VM_LEAVE, { 24, 24 }, { 0, 0 }, { false, false } },
     { PORT_MSG_VM_SETTINGS, { 0, 24 }, { 0, 0 }, { false, false } },
     { PORT_MSG_MEMBERS, { 0, sizeof(struct port_msg_members) },
       { 0, 0 }, { false, false } },

@@ -19,6 +19,7 @@
 #include "agent/port/denials.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
+#include "agent/port/vm-session.h"
 #include "hash.h"
 #include "openvswitch/hmap.h"
 #include "openvswitch/poll-loop.h"
@@ -214,6 +215,9 @@ listen_to(struct session *s, const struct port_msg_cm_listen *msg)
     } else if (end->n_services >= PORT_CM_MAX_SERVICES) {
         return ENOSPC;
     }
+    if (msg->service == CM_SERVICE_ANY) {
+        s->port->vm_due = 0;
+    }
     service = xzalloc(sizeof *service);
     service->end = end;
     service->number = msg->service;
@@ -334,8 +338,8 @@ cm_deliver(const struct port *port, const struct port_msg_cm *msg)
         }
         end = service && service->listens ? service->end : NULL;
     }
-    if (!end) {
-        return ECONNREFUSED;
+    if (!end || vm_session_leaves(end->session)) {
+        return vm_session_is_awaited(port) ? ENOBUFS : ECONNREFUSED;
     } else if (gone && !find_partner(end, msg->own, msg->own_gid)) {
         return 0;                       /* It never heard of that. */
     } else if (!gone && end->session->n_queued >= MAX_UNREAD) {
@@ -546,7 +550,7 @@ cm_session_gone(struct session *s)
         memcpy(msg.peer, p->id, sizeof msg.peer);
         cm_remove_partner(end, p);         /* It may be itself. */
         if (memcmp(msg.peer, end->id, sizeof end->id)
-            && !port_cm_is_native(msg.peer)) {
+            && !port_cm_is_native(msg.peer) && !vm_session_leaves(s)) {
             route(end, &msg, &host);
         }
     }

@@ -13,6 +13,7 @@
 #include "agent/port/lease.h"
 #include "agent/port/port.h"
 #include "agent/port/session.h"
+#include "agent/port/vm-session.h"
 #include "common/stall-guard.h"
 #include "timeval.h"
 #include "util.h"
@@ -77,7 +78,7 @@ connect_handle_connect(struct session *s, const struct port_msg_hdr *hdr,
                        int fds[] OVS_UNUSED)
 {
     const struct port_msg_connect *msg = (const void *) hdr;
-    if (!check_connect(s, msg)) {
+    if (!check_connect(s, msg) || vm_session_leaves(s)) {
         return;
     }
 

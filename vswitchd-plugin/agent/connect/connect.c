@@ -17,6 +17,7 @@
 #include "agent/port/counters-page.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
+#include "agent/port/vm-session.h"
 #include "agent/util/history.h"
 #include "hash.h"
 #include "timeval.h"
@@ -242,7 +243,8 @@ match_target(struct wish *w, const struct path_decision *d, bool asked)
         match_claims(w, target, d);
     } else if (w->claimed) {
         /* Works without us; its peer is not back yet. */
-    } else if (!alive) {
+    } else if (!alive && !(target && target->travels)
+               && !vm_session_is_awaited(port)) {
         char *reason = xasprintf("%s has no QP 0x%x that is ready%s",
                                  port->name, w->peer_qpn,
                                  s ? " (it is in RESET or ERR)" : "");

@@ -51,6 +51,7 @@ struct port;
 struct session;
 
 session_handler connect_handle_connect;
+session_handler connect_handle_vm_leave;
 void connect_handle_disconnect(struct session *,
                                const struct port_msg_disconnect *);
 void connect_session_gone(struct session *);

@@ -20,6 +20,7 @@
 #include "agent/port/denials.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
+#include "agent/port/vm-session.h"
 #include "agent/util/history.h"
 #include "common/escape.h"
 #include "hash.h"
@@ -112,7 +113,7 @@ send_wish(const struct wish *w)
 {
     const struct channel *c = held_channel(w);
     struct json *json = far_end_encode(w->session, w->gid);
-    bool hca = !w->no_hca && !session_why_no_hca(w->session);
+    bool hca = !w->no_hca && !w->travels && !session_why_no_hca(w->session);
 
     json_object_put_string(json, "switch", w->session->port->bridge);
     far_put_number(json, "qpn", w->qpn);
@@ -205,6 +206,8 @@ match_claims(struct wish *w, const struct far_wish *fw)
         join(w, fw, c);
         send_wish(w);           /* The other end may wait for it. */
         far_move_again(w);      /* The uplink may have gone meanwhile. */
+    } else if (same && w->state == WISH_BOUND && fw->hca) {
+        far_move_again(w);      /* See offer_hca(). */
     } else if (!same && w->state == WISH_CLAIMED && !fw->claims) {
         static const char reason[] = "the peer's QP is not bound any more";
 
@@ -444,7 +447,7 @@ evaluate_far(const struct far_wish *fw)
             wish_set_far(w, fw->end.host, fw->end.port);
         }
         match(w, fw, false);
-    } else if (!alive && !fw->claims) {
+    } else if (!alive && !fw->claims && !vm_session_is_awaited(port)) {
         send_answer(fw, PORT_ANSWER_NO_TARGET,
                     "the peer has no such QP, or it is in RESET or ERR",
                     "the target has no such QP that is ready");
@@ -541,10 +544,21 @@ accept_binding(struct wish *w, struct channel *c)
     return ok;
 }
 
+/* A pair that 'travelled' is bound by tcp, where it can repeat requests.  If
+ * 'w' is that now, tells the other host that it may move on. */
+static void
+offer_hca(const struct wish *w, bool travelled)
+{
+    if (travelled && !wish_why_no_hca(w)) {
+        send_wish(w);
+    }
+}
+
 void
 far_wish_handle_bind(struct wish *w, struct channel *c,
                      const struct json *params)
 {
+    bool travelled = w->travels;
     uint32_t binding = 0;
 
     /* The driver asks again when it has the present wish. */
@@ -555,13 +569,17 @@ far_wish_handle_bind(struct wish *w, struct channel *c,
     far_binding_send(w->far_host, accept_binding(w, c) ? "bound" : "unbind", c,
                      w->qpn, w->peer_qpn,
                      "the peer does not want it any more");
+    offer_hca(w, travelled);
 }
 
 void
 far_wish_handle_bound(struct wish *w, struct channel *c,
                       const struct json *params OVS_UNUSED)
 {
+    bool travelled = w->travels;
+
     accept_binding(w, c);
+    offer_hca(w, travelled);
 }
 
 /* Returns whether 'w' is bound to 'c', or was before our restart; in that case

@@ -22,9 +22,6 @@
 #include "timeval.h"
 #include "util.h"
 
-/* How long a QP is waited for that goes on in another session. */
-#define TRAVEL_MS 60000
-
 static size_t n_no_room;        /* Wishes with 'no_room'. */
 
 /* Makes the wish of QP 'qpn' of 's', which has none, an orphan as yet. */
@@ -94,6 +91,7 @@ wish_why_no_hca(const struct wish *w)
 {
     return (w->no_hca ? describe_hca_error(w->hca_error)
             : w->back.lost ? "this QP lost the HCA a short while ago"
+            : w->travels ? "an HCA would execute twice what this QP repeats"
             : session_why_no_hca(w->session));
 }
 
@@ -137,7 +135,7 @@ wish_answer(struct wish *w, enum port_answer code, bool asked,
     struct port_msg_answer msg = { .qpn = w->qpn };
 
     if (w->travels && code == PORT_ANSWER_NO_TARGET
-        && time_msec() < w->since + TRAVEL_MS) {
+        && time_msec() < w->since + WISH_TRAVEL_MS) {
         code = PORT_ANSWER_WAITING;     /* It is on its way. */
     }
     if (code == PORT_ANSWER_REFUSED) {
@@ -302,23 +300,32 @@ wish_unbind(struct wish *w, const char *reason)
     wish_lose_peer(w, reason);
 }
 
+/* Tells the endpoint of 'w' to take its QP off the channel, and to wait. */
+void
+wish_send_hold(const struct wish *w)
+{
+    struct port_msg_bound msg = { .qpn = w->qpn, .peer_qpn = w->peer_qpn };
+
+    port_msg_init(&msg.hdr, PORT_MSG_BOUND, sizeof msg, 0);
+    msg.hdr.flags = w->binding << PORT_BOUND_BINDING_SHIFT;
+    session_send(w->session, &msg, sizeof msg, NULL, 0);
+}
+
 /* The peer of 'w', which is bound, goes on in another session: 'w' waits for
  * it, off the channel. */
 void
 wish_await_peer(struct wish *w)
 {
-    struct port_msg_bound msg = { .qpn = w->qpn, .peer_qpn = w->peer_qpn };
-
     history_add("%s qp 0x%x - %s qp 0x%x: the peer goes on elsewhere",
                 w->session->port->name, w->qpn, wish_peer_port(w),
                 w->peer_qpn);
     leave_channel(w);
     w->travels = true;
+    w->no_hca = false;          /* The path is decided anew. */
+    w->hca_error = 0;
     w->since = time_msec();
     wish_set_state(w, WISH_PENDING, "the peer goes on elsewhere");
-    port_msg_init(&msg.hdr, PORT_MSG_BOUND, sizeof msg, 0);
-    msg.hdr.flags = w->binding << PORT_BOUND_BINDING_SHIFT;
-    session_send(w->session, &msg, sizeof msg, NULL, 0);
+    wish_send_hold(w);
 }
 
 /* The QP of 'w' goes on in another session: its peer is to wait. */

@@ -33,6 +33,9 @@
 struct channel;
 struct session;
 
+/* How long a QP is waited for that goes on in another session. */
+#define WISH_TRAVEL_MS 60000
+
 enum wish_state {
     WISH_PENDING,
     WISH_BOUND,
@@ -106,6 +109,7 @@ bool wish_has_moved(struct wish *);
 void wish_unbind(struct wish *, const char *reason);
 void wish_lose_peer(struct wish *, const char *reason);
 void wish_await_peer(struct wish *);
+void wish_send_hold(const struct wish *);
 void wish_let_travel(struct wish *);
 void wish_set_no_room(struct wish *, bool no_room);
 size_t wish_count_no_room(void);

@@ -96,6 +96,8 @@ struct port {
     struct ovs_list sessions;   /* Contains "struct session"s. */
     size_t n_sessions;
     size_t n_vms;               /* Sessions that claim to be a VM. */
+    long long int vm_due;       /* One has left, and its successor is awaited
+                                 * until then; or 0. */
     bool for_vm;                /* It has, or last had, a trusted VM. */
     size_t queued_bytes, queued_fds;    /* Waiting for them to read. */
     struct lease_space qps;

@@ -10,6 +10,7 @@
 
 #include "agent/port/session.h"
 #include "openvswitch/vlog.h"
+#include "timeval.h"
 #include "util.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_vm);
@@ -97,6 +98,20 @@ vm_session_tell_settings(struct session *s)
         port_msg_init(&msg.hdr, PORT_MSG_VM_SETTINGS, sizeof msg, 0);
         session_send(s, &msg, sizeof msg, NULL, 0);
     }
+}
+
+/* Is 's' the device of a VM that goes on in another session? */
+bool
+vm_session_leaves(const struct session *s)
+{
+    return s->vm && s->vm->leaves;
+}
+
+/* Is the VM of 'port' between two sessions? */
+bool
+vm_session_is_awaited(const struct port *port)
+{
+    return port->vm_due && time_msec() < port->vm_due;
 }
 
 /* Returns whether a session of 'port' is a trusted VM. */

@@ -27,6 +27,7 @@ struct session;
 
 struct vm_session {
     bool takes_settings;        /* It knows VM_SETTINGS. */
+    bool leaves;                /* Its VM_LEAVE was accepted. */
     uint32_t device_version;    /* As reported; 0: not yet. */
     char problem[PORT_VM_PROBLEM_SIZE]; /* Printable ASCII; empty: none. */
 
@@ -36,6 +37,8 @@ struct vm_session {
 
 void vm_session_begin(struct session *);
 bool vm_session_any_trusted(const struct port *);
+bool vm_session_leaves(const struct session *);
+bool vm_session_is_awaited(const struct port *);
 void vm_session_end(struct session *);
 const char *vm_session_get_problem(const struct port *);
 void vm_session_tell_settings(struct session *);

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef ENDPOINT_HANDOVER_H
+#define ENDPOINT_HANDOVER_H 1
+
+/* The end of a VM's session whose QPs go on in another.
+ * =====================================================
+ *
+ *     old endpoint                        new endpoint
+ *     handover_ask(), until 'left'        device_open(); makes the objects
+ *     handover_freeze()                   handover_freeze()
+ *     path/export.h  ------ bytes ----->  path/export.h
+ *     device_close()                      handover_thaw()
+ *
+ * A frozen endpoint has no progress thread and no QP on a lane.  Only its
+ * caller changes it, and calls that wait for the agent must not be made.
+ *
+ * Thread-safety: one thread. */
+
+struct device;
+struct port_msg_vm_leave;
+
+int handover_ask(struct device *);
+void handover_freeze(struct device *);
+int handover_thaw(struct device *);
+
+/* For the core. */
+void handover_handle_answer(void *device, const struct port_msg_vm_leave *);
+
+#endif /* lib/endpoint/handover.h */
