@@ -23,7 +23,7 @@ packages_full="mmdebstrap rsync debhelper lintian libvirt-daemon
 # The conformance modes of each run without --full.  There is too little time
 # for each mode in each build; stage_modes checks that no case is left out.
 modes_check="memcpy tcp hca vm direct"
-modes_gcc="delays trickle unix vm-polled vm-tcp vm-hca vm-direct"
+modes_gcc="delays trickle unix vm-polled vm-tcp vm-hca vm-direct vm-reload"
 modes_asan="memcpy dummy drops tcp vm-auto hca direct-mixed"
 
 # limit SECONDS FULL-SECONDS COMMAND...

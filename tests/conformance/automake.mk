@@ -110,6 +110,7 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/vm/vm-native.c \
 	tests/conformance/vm/vm-pinning.c \
 	tests/conformance/vm/vm-protocol.c \
+	tests/conformance/vm/vm-state.c \
 	tests/conformance/vm/vm-rings.c
 CONFORMANCE_WRAP = -Wl,--wrap=memcpy_lane_open -Wl,--wrap=sysconf
 CONFORMANCE_LDADD = tests/libstandin.la libpvrdma.la -lcunit

@@ -18,7 +18,8 @@ FUZZERS = \
 	tests/fuzz/fuzz-ticket \
 	tests/fuzz/fuzz-vfio-user \
 	tests/fuzz/fuzz-vm-cm \
-	tests/fuzz/fuzz-vm-driver
+	tests/fuzz/fuzz-vm-driver \
+	tests/fuzz/fuzz-vm-state
 EXTRA_DIST += tests/fuzz/corpus tests/fuzz/run-fuzzers
 FUZZER_LINK = $(AM_LDFLAGS) -fsanitize=fuzzer
 FUZZ_CORE_INCLUDES = $(PV_CPPFLAGS) -I$(srcdir)/tests
@@ -127,4 +128,10 @@ tests_fuzz_fuzz_vm_driver_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
 tests_fuzz_fuzz_vm_driver_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_vm_driver_LDADD = tests/libstandin.la libpvrdma.la
 tests_fuzz_fuzz_vm_driver_SOURCES = tests/fuzz/fuzz.h \
-	tests/fuzz/fuzz-vm-driver.c
+	tests/fuzz/fuzz-vm-driver.c tests/fuzz/vm-guest.c tests/fuzz/vm-guest.h
+
+tests_fuzz_fuzz_vm_state_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
+tests_fuzz_fuzz_vm_state_LDFLAGS = $(FUZZER_LINK)
+tests_fuzz_fuzz_vm_state_LDADD = tests/libstandin.la libpvrdma.la
+tests_fuzz_fuzz_vm_state_SOURCES = tests/fuzz/fuzz.h \
+	tests/fuzz/fuzz-vm-state.c tests/fuzz/vm-guest.c tests/fuzz/vm-guest.h

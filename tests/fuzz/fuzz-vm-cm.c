@@ -13,6 +13,7 @@
 
 #include "frontend/vm/cm-mad.h"
 #include "frontend/vm/cm-proxy.h"
+#include "frontend/vm/state/state.h"
 #include "wire/cm-msg.h"
 #include "wire/port-msg-cm.h"
 
@@ -114,6 +115,28 @@ peer_gone(struct cm_proxy *proxy, uint8_t how)
     cm_proxy_from_peer(proxy, &msg);
 }
 
+/* Saves all connections and loads them again, which must change nothing. */
+static void
+reload(struct cm_proxy *proxy)
+{
+    struct record_writer before = { .bytes = NULL };
+    struct record_writer after = { .bytes = NULL };
+    struct records records;
+
+    state_put_connections(&before, proxy);
+    cm_proxy_forget(proxy);
+    FUZZ_CHECK(!records_index(&records, before.bytes, before.size));
+    for (size_t i = 0; i < records.n; i++) {
+        FUZZ_CHECK(!state_load_connection(proxy, records.all[i]));
+    }
+    state_put_connections(&after, proxy);
+    FUZZ_CHECK(records_checksum(before.bytes, before.size)
+               == records_checksum(after.bytes, after.size));
+    free(records.all);
+    free(before.bytes);
+    free(after.bytes);
+}
+
 static void
 step(struct cm_proxy *proxy, struct fuzz_input *in)
 {
@@ -179,6 +202,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     memset(&last, 0, sizeof last);
     for (int i = 0; i < MAX_STEPS && in.left; i++) {
         step(proxy, &in);
+        if (i % 8 == 2) {
+            reload(proxy);
+        }
     }
     for (uint8_t how = 0; how < 4; how++) {
         peer_gone(proxy, how);

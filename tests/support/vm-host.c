@@ -4,8 +4,10 @@
 #include "support/vm-host.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -15,6 +17,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "frontend/vm/state/journal.h"
 #include "frontend/vm/vm-device.h"
 
 #define MAX_HOSTS 32
@@ -27,6 +30,14 @@ struct vm_host {
     int stop_fd;                /* An eventfd that ends the thread. */
     int ended_fd;               /* An eventfd: the device is closed. */
     size_t slot;                /* In 'devices'. */
+
+    /* The thread's, but for a reload's request and result. */
+    struct vm_keeper keeper;
+    int kept[VM_N_SLOTS];
+    vm_host_edit_func *edit;    /* Or NULL. */
+    void *edit_aux;
+    int result;
+    sem_t reloaded;
 
     pthread_mutex_t mutex;
     char log[8192];             /* The first lines; guarded by 'mutex'. */
@@ -74,15 +85,139 @@ keep_line(void *host_, const char *line)
     }
 }
 
+/* The keeper. */
+
+static void
+keep(void *host_, unsigned int slot, int fd)
+{
+    struct vm_host *host = host_;
+
+    if (host->kept[slot] >= 0) {
+        close(host->kept[slot]);
+    }
+    host->kept[slot] = fd < 0 ? -1 : fcntl(fd, F_DUPFD_CLOEXEC, 0);
+}
+
+static void
+stay(void *host_, const char *why)
+{
+    struct vm_host *host = host_;
+
+    keep_line(host, why);
+    host->result = EBUSY;
+    sem_post(&host->reloaded);
+}
+
+static void
+must_transfer(ssize_t n, size_t size)
+{
+    if (n != (ssize_t) size) {
+        abort();
+    }
+}
+
+/* Returns a copy of the journal's log.  The device executes no command. */
+struct vm_host_log
+vm_host_read_log(struct vm_host *host)
+{
+    struct journal journal = { .fd = -1 };
+    struct vm_host_log log = { .size = 0 };
+    void *bytes = NULL;
+
+    if (journal_open(&journal, host->kept, &bytes, &log.size)) {
+        abort();
+    }
+    journal_close(&journal);
+    log.bytes = bytes;
+    return log;
+}
+
+/* Makes 'log' the journal's, and frees it. */
+static void
+write_log(struct vm_host *host, struct vm_host_log log)
+{
+    const struct journal_extent extent = { sizeof(struct journal_head),
+                                           log.size };
+    const struct journal_extent both[2] = { extent, extent };
+    int fd = host->kept[VM_SLOT_JOURNAL];
+
+    must_transfer(pwrite(fd, log.bytes, log.size, (off_t) extent.offset),
+                  log.size);
+    must_transfer(pwrite(fd, both, sizeof both,
+                         offsetof(struct journal_head, extents)), sizeof both);
+    free(log.bytes);
+}
+
+static struct vm_device *
+load_successor(struct vm_host *host)
+{
+    struct vm_device *dev = NULL;
+
+    host->result = 0;
+    if (host->edit) {
+        struct vm_host_log original = vm_host_read_log(host);
+        struct vm_host_log edited = vm_host_read_log(host);
+
+        host->edit(host->edit_aux, &edited);
+        write_log(host, edited);
+        host->result = vm_device_load(&host->config, host->kept, true, &dev);
+        write_log(host, original);
+    }
+    int error = dev ? 0
+                : vm_device_load(&host->config, host->kept, true, &dev);
+    if (error) {
+        fprintf(stderr, "a saved device is refused: %s\n", strerror(error));
+        abort();
+    }
+    return dev;
+}
+
+/* Replaces the device by a successor, from the log as 'edit' leaves it, if
+ * that is not NULL.  Returns 0; EBUSY if the device stays; or the error for
+ * the edited log, and then the successor has the original one. */
+int
+vm_host_reload(struct vm_host *host, vm_host_edit_func *edit, void *aux)
+{
+    host->edit = edit;
+    host->edit_aux = aux;
+    eventfd_write(host->keeper.leave_fd, 1);
+    TEMP_FAILURE_RETRY(sem_wait(&host->reloaded));
+    return host->result;
+}
+
+static void
+replace_log(void *other, struct vm_host_log *log)
+{
+    free(log->bytes);
+    *log = *(struct vm_host_log *) other;
+}
+
+/* The same with a successor that finds the journal as after a crash. */
+int
+vm_host_crash(struct vm_host *host)
+{
+    struct vm_host_log log = vm_host_read_log(host);
+
+    return vm_host_reload(host, replace_log, &log);
+}
+
+/* Life cycle. */
+
 static void *
 serve(void *host_)
 {
     struct vm_host *host = host_;
     struct vm_device *dev = vm_host_device(host);
 
-    vm_device_serve(dev, host->fd, -1, -1, host->stop_fd);
-    atomic_store(&devices[host->slot], NULL);
-    vm_device_close(dev);
+    for (int fd = host->fd; dev; fd = -1) {
+        int error = vm_device_serve(dev, fd, -1, -1, host->stop_fd);
+
+        atomic_store(&devices[host->slot], NULL);
+        vm_device_close(dev);
+        dev = error == ESHUTDOWN ? load_successor(host) : NULL;
+        atomic_store(&devices[host->slot], dev);
+        sem_post(&host->reloaded);
+    }
     eventfd_write(host->ended_fd, 1);
     return NULL;
 }
@@ -92,6 +227,8 @@ free_host(struct vm_host *host)
 {
     close(host->stop_fd);
     close(host->ended_fd);
+    close(host->keeper.leave_fd);
+    sem_destroy(&host->reloaded);
     pthread_mutex_destroy(&host->mutex);
     atomic_store(&slot_is_taken[host->slot], false);
     free(host);
@@ -121,7 +258,14 @@ vm_host_start(const char *port_dir, enum doorbells doorbells,
     host->config = (struct vm_config) {
         .port_dir = port_dir, .log = keep_line, .aux = host,
         .doorbells = doorbells ? doorbells : DOORBELLS_TRAPPED,
+        .keeper = &host->keeper,
     };
+    host->keeper = (struct vm_keeper) {
+        .keep = keep, .stays = stay, .leave_fd = eventfd(0, EFD_CLOEXEC),
+        .aux = host,
+    };
+    memset(host->kept, -1, sizeof host->kept);
+    sem_init(&host->reloaded, 0, 0);
     host->stop_fd = eventfd(0, EFD_CLOEXEC);
     host->ended_fd = eventfd(0, EFD_CLOEXEC);
     pthread_mutex_init(&host->mutex, NULL);
@@ -156,7 +300,8 @@ vm_host_stop(struct vm_host *host)
     }
 }
 
-/* Returns the device, which is valid until its connection ends. */
+/* Returns the device, which is valid until it is replaced or its connection
+ * ends. */
 struct vm_device *
 vm_host_device(struct vm_host *host)
 {

@@ -9,7 +9,7 @@
  *
  * Does what pvrdma-vm does for one QEMU, on a socketpair: it serves the device
  * until the connection ends, closes the device, keeps its log, and passes
- * SIGBUS to vm_device_fault().
+ * SIGBUS to vm_device_fault().  It is the device's keeper too.
  *
  *     vm_host_start(port_dir, DOORBELLS_AUTO, &host, &fd);
  *     vm_driver_open(fd, &config, &driver);
@@ -22,6 +22,8 @@
  * Thread-safety: one thread per host. */
 
 #include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
 
 #include "wire/doorbells.h"
 
@@ -31,6 +33,17 @@ struct vm_host;
 int vm_host_start(const char *port_dir, enum doorbells, struct vm_host **,
                   int *fdp);
 void vm_host_stop(struct vm_host *);
+
+/* The records of a device's journal, in memory from malloc(). */
+struct vm_host_log {
+    uint8_t *bytes;
+    size_t size;
+};
+typedef void vm_host_edit_func(void *aux, struct vm_host_log *);
+
+struct vm_host_log vm_host_read_log(struct vm_host *);
+int vm_host_reload(struct vm_host *, vm_host_edit_func *, void *aux);
+int vm_host_crash(struct vm_host *);
 
 struct vm_device *vm_host_device(struct vm_host *);
 bool vm_host_wait_for_end(struct vm_host *, int timeout_ms);

@@ -40,7 +40,8 @@ static const char *const plain_calls[] = {
 
     /* Sockets: QEMU's, the agent's and the streams that the agent passes. */
     "accept", "accept4", "connect", "getsockopt", "recv", "recvfrom",
-    "recvmsg", "send", "sendmsg", "sendto", "setsockopt", "shutdown",
+    "recvmmsg", "recvmsg", "send", "sendmmsg", "sendmsg", "sendto",
+    "setsockopt", "shutdown",
 
     /* The tcp transport's zero-copy path. */
     "pipe2", "rt_sigpending", "splice", "vmsplice",

@@ -11,6 +11,7 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/batch.h \
 	lib/frontend/vm/cm-mad.c \
 	lib/frontend/vm/cm-mad.h \
+	lib/frontend/vm/cm-proxy-private.h \
 	lib/frontend/vm/cm-proxy.c \
 	lib/frontend/vm/cm-proxy.h \
 	lib/frontend/vm/command.c \
@@ -30,6 +31,19 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/ram-sharing.c \
 	lib/frontend/vm/ram-sharing.h \
 	lib/frontend/vm/ring-order.h \
+	lib/frontend/vm/state/connections.c \
+	lib/frontend/vm/state/format.h \
+	lib/frontend/vm/state/journal.c \
+	lib/frontend/vm/state/journal.h \
+	lib/frontend/vm/state/live.c \
+	lib/frontend/vm/state/objects.c \
+	lib/frontend/vm/state/records.c \
+	lib/frontend/vm/state/records.h \
+	lib/frontend/vm/state/recover.c \
+	lib/frontend/vm/state/state.c \
+	lib/frontend/vm/state/state.h \
+	lib/frontend/vm/state/succession.c \
+	lib/frontend/vm/state/succession.h \
 	lib/frontend/vm/vfio-user-msg.h \
 	lib/frontend/vm/vfio-user.c \
 	lib/frontend/vm/vfio-user.h \

@@ -13,8 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cm/conn.h"
-#include "frontend/vm/cm-mad.h"
+#include "frontend/vm/cm-proxy-private.h"
 
 _Static_assert(CM_PROXY_MAD_SIZE == CM_MAD_SIZE, "one size");
 
@@ -30,37 +29,6 @@ _Static_assert(CM_PROXY_MAD_SIZE == CM_MAD_SIZE, "one size");
 #define MAX_MTU 5
 
 #define MASK_24 0xffffffu       /* Of a PSN. */
-
-/* The guest's end of a connection.  It knows the peer by 'cm.number'. */
-struct conn {
-    struct cm_conn cm;          /* The peer's end. */
-    struct list pending_node;   /* In the proxy's 'pending', or alone. */
-    uint64_t tid;               /* Transaction ID of the request. */
-    unsigned int n_silent;      /* Ticks without a MAD in this state. */
-    bool owes_drep;             /* Closed, but the guest has yet to answer. */
-
-    /* Each is 0 until the guest has named it. */
-    uint32_t guest_id;          /* Communication ID. */
-    uint32_t guest_qpn;         /* QP number. */
-    uint32_t guest_psn;         /* Receive PSN that the guest chose. */
-
-    struct cm_mad mad;          /* Last REQ, REP, REJ or DREQ to the guest. */
-};
-
-struct cm_proxy {
-    const struct cm_proxy_ops *ops;     /* Moves the messages. */
-    void *aux;                  /* For 'ops'. */
-    struct cm_table table;      /* At most CM_PROXY_MAX_CONNS. */
-
-    /* Peers' requests.  Those that are settled leave at the next request. */
-    struct list pending;
-};
-
-static struct conn *
-conn_cast(const struct cm_conn *cm)
-{
-    return cm ? LIST_ELEMENT(cm, struct conn, cm) : NULL;
-}
 
 static struct cm_proxy *
 proxy_cast(const struct cm_table *table)
@@ -757,15 +725,22 @@ cm_proxy_reset(struct cm_proxy *proxy)
     }
 }
 
+/* Forgets all connections, and sends nothing. */
+void
+cm_proxy_forget(struct cm_proxy *proxy)
+{
+    CM_TABLE_FOR_EACH (cm, &proxy->table) {
+        conn_destroy(conn_cast(cm));
+    }
+}
+
 /* Frees 'proxy', which may be NULL, and sends nothing: the agent tells the
  * peers when the session ends. */
 void
 cm_proxy_destroy(struct cm_proxy *proxy)
 {
     if (proxy) {
-        CM_TABLE_FOR_EACH (cm, &proxy->table) {
-            conn_destroy(conn_cast(cm));
-        }
+        cm_proxy_forget(proxy);
         free(proxy);
     }
 }

@@ -72,6 +72,7 @@ void cm_proxy_from_guest(struct cm_proxy *,
 void cm_proxy_from_peer(struct cm_proxy *, const struct port_msg_cm *);
 bool cm_proxy_again(struct cm_proxy *, bool new_agent);
 void cm_proxy_reset(struct cm_proxy *);
+void cm_proxy_forget(struct cm_proxy *);
 
 void cm_proxy_correct_rtr(const struct cm_proxy *, uint32_t qpn,
                           const uint8_t peer_gid[16], uint32_t dest_qpn,

@@ -14,8 +14,10 @@
  * was made in vain. */
 
 #include <errno.h>
+#include <poll.h>
 #include <sched.h>
 #include <string.h>
+#include <sys/eventfd.h>
 
 #include "frontend/vm/vm-private.h"
 
@@ -72,6 +74,11 @@ respond(struct vm_device *dev, int error)
     struct vm_request *request = &dev->request;
     struct abi_response *response = &request->response;
 
+    if (request->made) {
+        journal_note_object(request->made, true);
+        request->made = NULL;
+    }
+    journal_note_device(dev);
     response->cookie = request->command.cookie;
     response->ack = error ? 0 : ABI_ACK | request->command.opcode;
     if (error) {
@@ -232,4 +239,53 @@ command_execute(struct vm_device *dev)
     }
     log_failure(dev, error);
     return error || !command->responds ? error : respond(dev, 0);
+}
+
+/* Leaves the command that waits, if there is one, to command_resume(). */
+void
+command_postpone(struct vm_device *dev)
+{
+    command_run(dev);
+    dev->request.postponed = dev->request.object != NULL;
+    command_cancel(dev);
+}
+
+/* Executes the command that a predecessor has left unanswered, if any. */
+void
+command_resume(struct vm_device *dev)
+{
+    if (dev->request.postponed) {
+        dev->request.postponed = false;
+
+        int error = command_execute(dev);
+        if (error && dev->active) {
+            respond(dev, error);
+        }
+    }
+}
+
+/* Makes 'original' again by 'create', and waits for the agent if need be.  The
+ * guest is not told.  Returns 0 or a positive errno. */
+int
+command_replay(struct vm_device *dev, const struct abi_command *create,
+               const struct vm_original *original)
+{
+    struct pollfd wake = { .fd = dev->wake_fd, .events = POLLIN };
+    struct vm_request *request = &dev->request;
+    eventfd_t unused = 0;
+
+    request->command = *create;
+    request->original = *original;
+
+    /* The core ends each operation within TIMEOUT_MS. */
+    int error = commands[create->opcode].run(dev);
+    while (error == EINPROGRESS) {
+        if (!is_done(request) && poll(&wake, 1, -1) > 0) {
+            eventfd_read(wake.fd, &unused);
+        }
+        error = try_finish(request);
+    }
+    request->original = (struct vm_original) { .handle = 0 };
+    request->made = NULL;
+    return error;
 }

@@ -88,8 +88,8 @@ file_at(struct guest_memory *memory, const void *p)
 }
 
 /* Returns the file of 'range', or NULL. */
-static struct guest_file *
-file_of(const struct bus_range *range)
+struct guest_file *
+guest_file_of(const struct bus_range *range)
 {
     return range->file ? LIST_ELEMENT(range->file, struct guest_file, shared)
                        : NULL;
@@ -98,7 +98,7 @@ file_of(const struct bus_range *range)
 static enum ram_sharing
 sharing_of(const struct bus_range *range)
 {
-    return range->file ? file_of(range)->sharing : RAM_PRIVATE;
+    return range->file ? guest_file_of(range)->sharing : RAM_PRIVATE;
 }
 
 /* Returns the size of the pages in which the file 'fd' can be mapped. */
@@ -112,9 +112,10 @@ get_page_size(int fd)
 }
 
 /* Finds or makes a mapping of the file 'fd' that reaches up to 'end'.  Returns
- * it, or NULL with errno set. */
+ * it, one of the 'n' 'files', or NULL with errno set. */
 static struct guest_file *
-open_file(struct guest_memory *memory, int fd, uint64_t end, bool writable)
+open_file(struct guest_file files[], size_t n, int fd, uint64_t end,
+          bool writable)
 {
     struct guest_file *unused = NULL;
     struct stat st;
@@ -124,8 +125,8 @@ open_file(struct guest_memory *memory, int fd, uint64_t end, bool writable)
         errno = EINVAL;
         return NULL;
     }
-    for (size_t i = 0; i < GUEST_MEMORY_MAX_FILES; i++) {
-        struct guest_file *file = &memory->files[i];
+    for (size_t i = 0; i < n; i++) {
+        struct guest_file *file = &files[i];
 
         if (!file->base) {
             unused = unused ? unused : file;
@@ -159,6 +160,15 @@ open_file(struct guest_memory *memory, int fd, uint64_t end, bool writable)
     unused->size = st.st_size;
     atomic_store(&unused->base, base);
     return unused;
+}
+
+/* Maps the file 'fd', which stays the caller's, as the entry 'index' of
+ * 'files', unless it is that already.  Returns 0 or a positive errno. */
+int
+guest_memory_open_at(struct guest_memory *memory, size_t index, int fd,
+                     bool writable)
+{
+    return open_file(&memory->files[index], 1, fd, 0, writable) ? 0 : errno;
 }
 
 /* Returns the index of the first range of 'map' that ends after 'addr'. */
@@ -276,8 +286,9 @@ guest_memory_map(struct guest_memory *memory, struct device *device,
     memory->all = all;
 
     if (fd >= 0) {
-        struct guest_file *file = open_file(memory, fd, offset + size,
-                                            range.writable);
+        struct guest_file *file = open_file(memory->files,
+                                            GUEST_MEMORY_MAX_FILES, fd,
+                                            offset + size, range.writable);
         if (!file) {
             return errno;
         }
@@ -292,6 +303,7 @@ guest_memory_map(struct guest_memory *memory, struct device *device,
     memmove(all->ranges + at + 1, all->ranges + at,
             (all->n_ranges++ - at) * sizeof all->ranges[0]);
     all->ranges[at] = range;
+    memory->changed(memory, &range, true);
     publish(memory, device, 0, 0);
     return 0;
 }
@@ -318,8 +330,9 @@ guest_memory_unmap(struct guest_memory *memory, struct device *device,
     }
     for (size_t i = first; i < last; i++) {
         if (all->ranges[i].file) {
-            file_of(&all->ranges[i])->n_ranges--;
+            guest_file_of(&all->ranges[i])->n_ranges--;
         }
+        memory->changed(memory, &all->ranges[i], false);
     }
     memmove(all->ranges + first, all->ranges + last,
             (all->n_ranges - last) * sizeof all->ranges[0]);
@@ -344,7 +357,7 @@ guest_memory_prove(struct guest_memory *memory, struct device *device,
 
     if (memory->master && range && sharing_of(range) == RAM_UNKNOWN
         && range->base[addr - range->addr]) {
-        struct guest_file *file = file_of(range);
+        struct guest_file *file = guest_file_of(range);
 
         file->sharing = RAM_SHARED;
         memory->proven_dev = file->st_dev;

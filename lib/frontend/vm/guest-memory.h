@@ -62,11 +62,18 @@ struct guest_memory {
     ino_t proven_ino;           /* ...which QEMU may unmap and map again. */
     const struct vm_poller *poller;     /* It reads 'bus' too. */
     _Atomic bool shrunk;        /* An access went past the end of a file. */
+
+    /* Is told that 'range' has begun or ceased to exist. */
+    void (*changed)(struct guest_memory *, const struct bus_range *range,
+                    bool exists);
 };
 
 int guest_memory_init(struct guest_memory *);
 void guest_memory_uninit(struct guest_memory *);
 
+struct guest_file *guest_file_of(const struct bus_range *);
+int guest_memory_open_at(struct guest_memory *, size_t index, int fd,
+                         bool writable);
 int guest_memory_map(struct guest_memory *, struct device *,
                      const struct vfu_dma_map *, int fd,
                      enum ram_sharing (*look_up)(void *aux, int fd),

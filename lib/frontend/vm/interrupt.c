@@ -203,6 +203,16 @@ interrupt_notify_cq(struct vm_device *dev, uint32_t handle)
     pthread_mutex_unlock(&irq->lock);
 }
 
+/* Does a notification of the CQ with 'handle' wait for room? */
+bool
+interrupt_is_deferred(struct vm_interrupts *irq, uint32_t handle)
+{
+    pthread_mutex_lock(&irq->lock);
+    bool deferred = irq->deferred[handle / 64] >> handle % 64 & 1;
+    pthread_mutex_unlock(&irq->lock);
+    return deferred;
+}
+
 /* Delivers deferred notifications.  Returns true if some still wait: the guest
  * does not say when it makes room, so the caller has to come again. */
 bool

@@ -125,6 +125,27 @@ frame_size(const struct nic *nic)
              | p[3];
 }
 
+struct nic_position
+nic_get_position(const struct nic *nic)
+{
+    struct nic_position position = { .n_received = nic->n_received };
+
+    memcpy(position.prefix, nic->input, sizeof position.prefix);
+    return position;
+}
+
+/* Lets 'nic', which is new, go on at 'position'.  A frame that was begun is
+ * lost. */
+void
+nic_set_position(struct nic *nic, struct nic_position position)
+{
+    memcpy(nic->input, position.prefix, sizeof position.prefix);
+    nic->n_received = position.n_received;
+    if (nic->n_received >= NIC_PREFIX_SIZE + frame_size(nic)) {
+        nic->n_received = 0;
+    }
+}
+
 /* Notes the VLAN of the 'size' bytes at 'frame', if they have a new one. */
 static void
 note_vlan(struct nic *nic, const uint8_t *frame, size_t size)

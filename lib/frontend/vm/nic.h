@@ -24,9 +24,17 @@
 struct device;
 struct nic;
 
+/* How far the stream has been read, for a successor. */
+struct nic_position {
+    uint32_t n_received;        /* Bytes of the current prefix and frame. */
+    uint8_t prefix[4];
+};
+
 struct nic *nic_create(struct device *, int fd);
 void nic_destroy(struct nic *);
 int nic_run(struct nic *);
+struct nic_position nic_get_position(const struct nic *);
+void nic_set_position(struct nic *, struct nic_position);
 uint16_t nic_take_vlan(struct nic *);
 void nic_answer(struct nic *, const uint8_t gid[16], const uint8_t mac[6]);
 

@@ -77,18 +77,40 @@ has_msix(const struct vm_device *dev)
 }
 
 static void
+store_config(struct vm_device *dev, uint32_t offset, const uint8_t *data,
+             uint32_t size)
+{
+    for (uint32_t i = 0; i < size; i++) {
+        uint8_t *byte = &dev->pci_config[offset + i];
+        uint8_t bits = writable_bits(dev, offset + i);
+
+        *byte = (*byte & ~bits) | (data[i] & bits);
+    }
+}
+
+/* Takes the writable bits of a saved 'config', without their effects. */
+void
+pci_load_config(struct vm_device *dev, const uint8_t config[256])
+{
+    store_config(dev, 0, config, sizeof dev->pci_config);
+}
+
+/* Switches the bus and the interrupts as Bus Master Enable says. */
+void
+pci_follow_master(struct vm_device *dev)
+{
+    interrupt_set_master(&dev->interrupts, is_master(dev));
+    guest_memory_set_master(&dev->memory, dev->core, is_master(dev));
+}
+
+static void
 write_config(struct vm_device *dev, const struct vfu_access *access,
              const uint8_t *data)
 {
     bool was_master = is_master(dev);
     bool had_msix = has_msix(dev);
 
-    for (uint32_t i = 0; i < access->count; i++) {
-        uint8_t *byte = &dev->pci_config[access->offset + i];
-        uint8_t bits = writable_bits(dev, access->offset + i);
-
-        *byte = (*byte & ~bits) | (data[i] & bits);
-    }
+    store_config(dev, access->offset, data, access->count);
 
     /* A kernel that starts by kexec disables MSI-X when it scans the bus.  Its
      * driver sets Bus Master Enable before it first writes a register, which
@@ -97,8 +119,7 @@ write_config(struct vm_device *dev, const struct vfu_access *access,
         vm_device_reset(dev);
     }
     if (was_master != is_master(dev)) {
-        interrupt_set_master(&dev->interrupts, !was_master);
-        guest_memory_set_master(&dev->memory, dev->core, !was_master);
+        pci_follow_master(dev);
         vm_qp_resume_absent(dev);
     }
 }
@@ -276,12 +297,14 @@ pci_write(void *dev_, const struct vfu_access *access, const uint8_t *data)
 
     if (access->region == VFIO_PCI_CONFIG_REGION_INDEX) {
         write_config(dev, access, data);
+        journal_note_device(dev);
     } else if (access->count == sizeof value) {
         memcpy(&value, data, sizeof value);
         if (access->region == ABI_BAR_UAR) {
             write_doorbell(dev, access->offset, value);
         } else if (access->region == ABI_BAR_REGS) {
             write_register(dev, access->offset, value);
+            journal_note_device(dev);
         }
     }
     return 0;
@@ -315,19 +338,24 @@ pci_dma_unmap(void *dev_, uint64_t addr, uint64_t size)
     int error = guest_memory_unmap(&dev->memory, dev->core, addr, size);
 
     vm_port_review_ram(dev);
+    journal_note_device(dev);
     return error;
 }
 
 static void
-pci_set_vector(void *dev, unsigned int vector, int fd)
+pci_set_vector(void *dev_, unsigned int vector, int fd)
 {
-    interrupt_set_fd(&((struct vm_device *) dev)->interrupts, vector, fd);
+    struct vm_device *dev = dev_;
+
+    journal_keep(&dev->journal, VM_SLOT_VECTORS + vector, fd);
+    interrupt_set_fd(&dev->interrupts, vector, fd);
 }
 
 static void
 pci_reset(void *dev)
 {
     vm_device_reset(dev);
+    journal_note_device(dev);
 }
 
 static void

@@ -343,20 +343,22 @@ poller_init(struct vm_poller *poller)
     sem_init(&poller->alarm, 0, 0);
 }
 
-/* Makes the UAR pages that QEMU is to map in 'mode', if any, and starts the
- * thread.  Returns 0 or a positive errno. */
+/* Makes the UAR pages that QEMU is to map in 'mode', if any, or takes those of
+ * 'fd' unless that is -1.  Returns 0 or a positive errno. */
 int
-poller_start(struct vm_device *dev, enum doorbells mode)
+poller_map(struct vm_device *dev, enum doorbells mode, int fd)
 {
     struct vfu_region *region = &dev->server.regions[ABI_BAR_UAR];
     struct vm_poller *poller = &dev->poller;
 
+    poller->mode = mode;
     if (mode == DOORBELLS_TRAPPED) {
         return 0;
     }
     poller->n_pages = mode == DOORBELLS_POLLED ? VM_N_UARS : 1;
     region->map_size = (uint64_t) poller->n_pages * ABI_PAGE_SIZE;
-    region->fd = memfd_create("pvrdma-uar", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    region->fd = fd >= 0 ? fd : memfd_create("pvrdma-uar",
+                                             MFD_CLOEXEC | MFD_ALLOW_SEALING);
     if (region->fd < 0 || ftruncate(region->fd, UAR_SIZE)
         || fcntl(region->fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW)) {
         return errno;
@@ -367,7 +369,16 @@ poller_start(struct vm_device *dev, enum doorbells mode)
         return errno;
     }
     poller->uar = uar;
+    return 0;
+}
 
+/* Starts the thread, if there are pages.  Returns 0 or a positive errno. */
+int
+poller_start(struct vm_poller *poller)
+{
+    if (!poller->uar) {
+        return 0;
+    }
     int error = pthread_create(&poller->thread, NULL, poller_main, poller);
     poller->started = !error;
     return error;

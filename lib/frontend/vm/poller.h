@@ -74,6 +74,7 @@ struct poller_cq {
 
 struct vm_poller {
     /* Immutable after poller_start(). */
+    enum doorbells mode;
     uint32_t *uar;              /* The UAR pages. */
     uint32_t n_pages;           /* The first ones, which QEMU maps. */
     pthread_t thread;
@@ -107,7 +108,8 @@ struct vm_poller {
 
 /* poller.c */
 void poller_init(struct vm_poller *);
-int poller_start(struct vm_device *, enum doorbells);
+int poller_map(struct vm_device *, enum doorbells, int fd);
+int poller_start(struct vm_poller *);
 void poller_uninit(struct vm_device *);
 void poller_stop(struct vm_poller *);
 int poller_add(struct vm_object *, enum poller_kind);

@@ -61,7 +61,7 @@ handle_version(struct vfu_server *server, struct call *call)
     version.minor = 0;
     put(call, &version, sizeof version);
     put(call, capabilities, sizeof capabilities);
-    server->greeted = true;
+    server->stream->greeted = true;
     return 0;
 }
 
@@ -325,7 +325,7 @@ dispatch(struct vfu_server *server, const struct vfu_header *header,
     }
     if (!h || header->flags & VFU_TYPE_MASK) {
         error = ENOTSUP;
-    } else if (server->greeted == (header->command == VFU_VERSION)) {
+    } else if (server->stream->greeted == (header->command == VFU_VERSION)) {
         error = EPROTO;
     } else if (call->size < h->size || (call->size > h->size && !h->more)) {
         error = EMSGSIZE;
@@ -351,15 +351,15 @@ dispatch(struct vfu_server *server, const struct vfu_header *header,
 static int
 send_reply(const struct vfu_server *server, void *data, size_t size, int fd)
 {
+    struct mmsghdr *tx = &server->stream->tx;
     struct fd_msg m;
-    ssize_t n = 0;
+    int n = 0;
 
+    tx->msg_hdr = *fd_msg_out(&m, data, size, &fd, fd >= 0);
     do {
-        n = (fd < 0 ? sys_send(server->fd, data, size, MSG_NOSIGNAL)
-             : sys_sendmsg(server->fd, fd_msg_out(&m, data, size, &fd, 1),
-                           MSG_NOSIGNAL));
+        n = sys_sendmmsg(server->fd, tx, MSG_NOSIGNAL);
     } while (n < 0 && errno == EINTR);
-    if (n == (ssize_t) size) {
+    if (tx->msg_len == size) {
         return 0;
     }
     if (n < 0 && errno != EAGAIN) {
@@ -427,6 +427,13 @@ take_fds(struct vfu_server *server, struct fd_msg *m)
     }
 }
 
+/* The transfer of 'msg' is accounted for. */
+static inline void
+forget_transfer(struct mmsghdr *msg)
+{
+    *(volatile unsigned int *) &msg->msg_len = 0;
+}
+
 /* Appends to the input.  The kernel ends a read with the bytes that carried
  * descriptors, so those belong to the last message that was read.  To keep
  * that true, a message that came in part is completed by itself.
@@ -435,42 +442,49 @@ take_fds(struct vfu_server *server, struct fd_msg *m)
 static int
 receive(struct vfu_server *server)
 {
+    struct vfu_stream *s = server->stream;
     struct vfu_header header = { .size = sizeof header };
+    uint32_t start = s->n_bytes;
+    uint32_t n_begun = start - s->n_done;
     struct fd_msg m;
 
-    if (server->n_bytes >= sizeof header) {
-        memcpy(&header, server->input, sizeof header);
+    if (n_begun >= sizeof header) {
+        memcpy(&header, s->input + s->n_done, sizeof header);
     }
-    fd_msg_in(&m, server->input + server->n_bytes,
-              server->n_bytes ? header.size - server->n_bytes
-                              : sizeof server->input, VFU_MAX_FDS);
-    ssize_t n = sys_recvmsg(server->fd, &m.hdr,
-                            MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
-
-    if (n < 0) {
+    s->rx_start = start;
+    s->rx.msg_hdr = *fd_msg_in(&m, s->input + start,
+                               start ? header.size - n_begun : VFU_MAX_MESSAGE,
+                               VFU_MAX_FDS);
+    if (sys_recvmmsg(server->fd, &s->rx,
+                     MSG_DONTWAIT | MSG_CMSG_CLOEXEC) < 0) {
         return errno == EAGAIN || errno == EINTR ? 0 : errno;
     }
-    take_fds(server, &m);
-    server->n_bytes += n;
-    if (!n && server->n_bytes) {
+    uint32_t n = s->rx.msg_len;
+    s->n_bytes = start + n;
+    forget_transfer(&s->rx);
+    if (PV_UNLIKELY(s->rx.msg_hdr.msg_controllen
+                    || s->rx.msg_hdr.msg_flags & MSG_CTRUNC)) {
+        m.hdr = s->rx.msg_hdr;
+        take_fds(server, &m);
+    }
+    if (!n && start) {
         server->ops->complain(server->aux, "vfio-user: the client left in "
                               "the middle of a message");
     }
     return n ? 0 : ECONNRESET;
 }
 
-/* Reads once from the connection, and handles the messages that are complete.
- * Returns 0; ECONNRESET if the client has left; or another positive errno if
- * the connection cannot go on. */
-PV_FLATTEN int
-vfu_run(struct vfu_server *server)
+static inline int
+handle_input(struct vfu_server *server)
 {
+    struct vfu_stream *s = server->stream;
+    const uint32_t n_bytes = s->n_bytes;
+    uint32_t done = s->n_done;
     struct vfu_header header;
-    size_t done = 0;
-    int error = receive(server);
+    int error = 0;
 
-    while (!error && server->n_bytes - done >= sizeof header) {
-        memcpy(&header, server->input + done, sizeof header);
+    while (!error && n_bytes - done >= sizeof header) {
+        memcpy(&header, s->input + done, sizeof header);
         if (header.size < sizeof header || header.size > VFU_MAX_MESSAGE) {
             char line[160];
 
@@ -480,34 +494,83 @@ vfu_run(struct vfu_server *server)
             server->ops->complain(server->aux, line);
             return EPROTO;
         }
-        if (header.size > server->n_bytes - done) {
+        if (header.size > n_bytes - done) {
             break;
         }
-        error = handle_message(server, header,
-                               server->input + done + sizeof header,
-                               done + header.size == server->n_bytes);
+        const uint8_t *payload = s->input + done + sizeof header;
         done += header.size;
+        s->tx_end = done;
+        error = handle_message(server, header, payload, done == n_bytes);
+        s->n_done = done;
+        forget_transfer(&s->tx);
     }
-    server->n_bytes -= done;
-    if (server->n_bytes) {
-        memmove(server->input, server->input + done, server->n_bytes);
+    if (done == n_bytes) {
+        s->n_bytes = 0;
+        s->n_done = 0;
     }
     return error;
 }
 
-/* Begins to serve the connected socket 'fd', which becomes the server's. */
+/* Reads once from the connection, and handles the messages that are complete.
+ * Returns 0; ECONNRESET if the client has left; or another positive errno if
+ * the connection cannot go on. */
+PV_FLATTEN int
+vfu_run(struct vfu_server *server)
+{
+    int error = receive(server);
+
+    return error ? error : handle_input(server);
+}
+
+/* The same without reading.  It follows vfu_resume(). */
+int
+vfu_handle_input(struct vfu_server *server)
+{
+    int error = handle_input(server);
+
+    return error ? error
+           : server->stream->n_done >= VFU_MAX_MESSAGE ? EPROTO : 0;
+}
+
+/* Begins to serve the connected socket 'fd', which becomes the server's.
+ * 'stream' is all zeros. */
 void
-vfu_init(struct vfu_server *server, int fd)
+vfu_init(struct vfu_server *server, int fd, struct vfu_stream *stream)
 {
     const struct timeval timeout = { .tv_sec = SEND_TIMEOUT_S };
 
     fcntl(fd, F_SETFL, 0);
     setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
     server->fd = fd;
-    server->greeted = false;
-    server->n_bytes = 0;
+    server->stream = stream;
     server->n_fds = 0;
     server->lost_fds = false;
+}
+
+/* The same with the stream 's' as a predecessor has left it.  A message whose
+ * descriptors went with the predecessor will get an error. */
+void
+vfu_resume(struct vfu_server *server, int fd, struct vfu_stream *s)
+{
+    struct vfu_header header = { .command = 0 };
+
+    vfu_init(server, fd, s);
+    if (s->rx.msg_len) {
+        s->n_bytes = s->rx_start + s->rx.msg_len;
+    }
+    if (s->tx.msg_len) {
+        s->n_done = s->tx_end;
+    }
+    forget_transfer(&s->rx);
+    forget_transfer(&s->tx);
+    if (s->n_done >= s->n_bytes || s->n_bytes > sizeof s->input) {
+        s->n_bytes = 0;
+        s->n_done = 0;
+    } else if (s->n_bytes - s->n_done >= sizeof header) {
+        memcpy(&header, s->input + s->n_done, sizeof header);
+        server->lost_fds = s->rx.msg_hdr.msg_controllen != 0;
+    }
+    s->greeted = s->greeted && header.command != VFU_VERSION;
 }
 
 /* Lets the client send no more, and answers what it has sent. */

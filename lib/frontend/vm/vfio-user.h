@@ -25,6 +25,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/socket.h>
 
 #include "frontend/vm/vfio-user-msg.h"
 
@@ -56,6 +57,22 @@ struct vfu_ops {
     void (*complain)(void *aux, const char *line);
 };
 
+/* The server's place in the client's stream.  A successor can go on from it
+ * wherever the process is killed, and answers each message exactly once.  That
+ * is why the system calls are recvmmsg() and sendmmsg(): the kernel itself
+ * stores here that it has transferred something. */
+struct vfu_stream {
+    volatile uint32_t greeted;  /* VERSION has been answered, or is being. */
+    volatile uint32_t n_bytes;  /* Received, in 'input'... */
+    volatile uint32_t n_done;   /* ...and handled. */
+    volatile uint32_t rx_start; /* Where 'rx' puts its bytes. */
+    volatile uint32_t tx_end;   /* Behind the message that 'tx' answers. */
+    struct mmsghdr rx, tx;      /* 'msg_len' is 0 between two transfers. */
+
+    /* A message begins in the first half. */
+    uint8_t input[2 * VFU_MAX_MESSAGE];
+};
+
 struct vfu_server {
     /* The user sets these before the first vfu_run(). */
     const struct vfu_ops *ops;
@@ -64,19 +81,26 @@ struct vfu_server {
     unsigned int n_vectors;     /* Of MSI-X. */
 
     int fd;                     /* The connection. */
-    bool greeted;               /* VERSION has been exchanged. */
-    size_t n_bytes;             /* Received and not handled, in 'input'. */
-    uint8_t input[VFU_MAX_MESSAGE];
-    int fds[VFU_MAX_FDS];       /* Of the last message that 'input' has. */
+    struct vfu_stream *stream;  /* The user's memory. */
+    int fds[VFU_MAX_FDS];       /* Of the last message of the input. */
     size_t n_fds;
     bool lost_fds;              /* That message had more. */
 };
 
-void vfu_init(struct vfu_server *, int fd);
+void vfu_init(struct vfu_server *, int fd, struct vfu_stream *);
+void vfu_resume(struct vfu_server *, int fd, struct vfu_stream *);
 void vfu_uninit(struct vfu_server *);
 int vfu_run(struct vfu_server *);
+int vfu_handle_input(struct vfu_server *);
 void vfu_finish(struct vfu_server *);
 
 void vfu_refuse(int fd);
+
+/* Has the server handled all that it has received? */
+static inline bool
+vfu_is_between_messages(const struct vfu_server *server)
+{
+    return !server->stream->n_bytes;
+}
 
 #endif /* lib/frontend/vm/vfio-user.h */

@@ -11,6 +11,7 @@
 #include "frontend/vm/vm-private.h"
 #include "progress/cq-poll.h"
 #include "verbs/cq.h"
+#include "verbs/qp.h"
 
 static uint32_t
 encode_opcode(uint32_t opcode)
@@ -21,10 +22,9 @@ encode_opcode(uint32_t opcode)
 
 /* Writes 'wc' to 'cqe' in the guest's ring, and reads nothing there. */
 static inline void
-encode(const struct vm_device *dev, const struct wc *restrict wc,
-       struct abi_cqe *restrict cqe)
+encode(const struct vm_device *dev, const struct vm_qp *qp,
+       const struct wc *restrict wc, struct abi_cqe *restrict cqe)
 {
-    const struct vm_qp *qp = id_table_lookup(&dev->qps_by_qpn, wc->qp_num);
     uint32_t flags = (wc->wc_flags & (WC_GRH | WC_WITH_IMM))
                      | (wc->wc_flags & WC_WITH_INV ? ABI_WC_WITH_INV : 0);
 
@@ -48,6 +48,17 @@ encode(const struct vm_device *dev, const struct wc *restrict wc,
     }
 }
 
+/* Moves a mark of 'qp' past the request of 'wc'. */
+static inline void
+mark(const struct vm_qp *qp, const struct wc *wc)
+{
+    if (wc->opcode & WC_RECV) {
+        qp->marks->recv++;
+    } else if (PV_LIKELY(qp->core)) {
+        qp->marks->send = qp->first_index + qp->core->sq.tail;
+    }
+}
+
 static PV_FLATTEN bool
 push(struct cq *core, const struct wc *wc, bool solicited)
 {
@@ -60,7 +71,12 @@ push(struct cq *core, const struct wc *wc, bool solicited)
     if (!cqe) {
         return false;
     }
-    encode(cq->up.dev, wc, cqe);
+    const struct vm_qp *qp = id_table_lookup(&cq->up.dev->qps_by_qpn,
+                                             wc->qp_num);
+    encode(cq->up.dev, qp, wc, cqe);
+    if (PV_LIKELY(qp)) {
+        mark(qp, wc);
+    }
     vm_ring_advance(&cq->ring, indices, false);
     if (solicited) {
         cq->n_unsolicited = 0;

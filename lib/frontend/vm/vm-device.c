@@ -15,6 +15,7 @@
 
 #include "base/clock.h"
 #include "endpoint/cm.h"
+#include "frontend/vm/cm-proxy.h"
 #include "frontend/vm/nic.h"
 #include "frontend/vm/vm-private.h"
 #include "verbs/cq.h"
@@ -29,6 +30,9 @@
 
 /* Between two attempts at notifications that found their ring full. */
 #define DEFERRED_MS 5
+
+_Static_assert(VM_SLOT_FILES - VM_SLOT_VECTORS == ABI_N_VECTORS, "slots");
+_Static_assert(VM_N_SLOTS - VM_SLOT_FILES == GUEST_MEMORY_MAX_FILES, "slots");
 
 /* Logs a line for the operator, if the rate allows.  Any thread may call. */
 void
@@ -143,6 +147,7 @@ static const struct device_ops core_ops = {
     .neighbour = handle_neighbour,
     .hca_problem = handle_hca_problem,
     .settings = handle_settings,
+    .left = succession_handle_left,
     .vm = true,
 };
 
@@ -179,17 +184,12 @@ vm_device_reset(struct vm_device *dev)
     dev->error = 0;
 }
 
-/* Opens the session and sizes the tables by the port's limits. */
-static int
-attach(struct vm_device *dev)
+/* Sizes the tables by the capabilities.  Returns 0 or ENOMEM. */
+int
+vm_device_make_tables(struct vm_device *dev)
 {
     const struct abi_caps *caps = &dev->caps;
-    int error = device_open(dev->config.port_dir, &core_ops, dev, &dev->core);
 
-    if (error) {
-        return error;
-    }
-    vm_port_init(dev);
     if (vm_table_init(&dev->pds, 1, caps->max_pd)
         || vm_table_init(&dev->mrs, 1, caps->max_mr)
         || vm_table_init(&dev->cqs, 1, caps->max_cq)
@@ -197,27 +197,37 @@ attach(struct vm_device *dev)
         || vm_table_init(&dev->srqs, 1, caps->max_srq)) {
         return ENOMEM;
     }
+    return 0;
+}
 
-    /* The guest does not tell where it listens. */
-    error = cm_open(dev->core);
+/* Takes the requests for all services, since the guest does not tell where it
+ * listens.  Returns as cm_listen(). */
+int
+vm_device_listen(struct vm_device *dev)
+{
+    int error = cm_open(dev->core);
+
     return error ? error
                  : cm_listen(dev->core, CM_SERVICE_ANY, PORT_CM_LISTENING);
 }
 
-/* Makes a device on the port of 'config', whose strings must outlive it.
- * Returns 0; EADDRINUSE if the port has a VM already; or as device_open(). */
-int
-vm_device_open(const struct vm_config *config, struct vm_device **devp)
+/* Makes a device that has only its session.  Stores it in '*devp', where it is
+ * to be closed also on failure.  Returns as device_open(). */
+static int
+create(const struct vm_config *config, struct vm_device **devp)
 {
     struct vm_device *dev = calloc(1, sizeof *dev);
 
-    *devp = NULL;
+    *devp = dev;
     if (!dev) {
         return ENOMEM;
     }
     dev->config = *config;
     dev->memory.bus.missed = handle_miss;
     dev->memory.poller = &dev->poller;
+    dev->memory.changed = journal_note_range;
+    dev->journal.fd = -1;
+    dev->succession.client_fd = dev->succession.nic_fd = -1;
     pthread_mutex_init(&dev->misc_lock, NULL);
     id_table_init(&dev->qps_by_qpn);
     interrupt_init(&dev->interrupts);
@@ -232,14 +242,62 @@ vm_device_open(const struct vm_config *config, struct vm_device **devp)
 
     error = error ? error : gsi_error;
     if (!error) {
-        error = attach(dev);
+        error = device_open(config->port_dir, &core_ops, dev, &dev->core);
     }
+    if (!error) {
+        vm_port_init(dev);
+    }
+    return error;
+}
+
+static int
+close_on_error(struct vm_device **devp, int error)
+{
     if (error) {
-        vm_device_close(dev);
-        return error;
+        vm_device_close(*devp);
+        *devp = NULL;
     }
-    *devp = dev;
-    return 0;
+    return error;
+}
+
+/* Makes a device on the port of 'config', whose strings must outlive it.
+ * Returns 0; EADDRINUSE if the port has a VM already; or as device_open(). */
+int
+vm_device_open(const struct vm_config *config, struct vm_device **devp)
+{
+    int error = create(config, devp);
+
+    error = error ? error : journal_create(&(*devp)->journal);
+    error = error ? error : vm_device_make_tables(*devp);
+    error = error ? error : vm_device_listen(*devp);
+    return close_on_error(devp, error);
+}
+
+/* Makes the successor of a device that is closed or has crashed, from the
+ * keeper's 'fds', which stay the caller's.  Nothing changes for the guest and
+ * its peers until vm_device_serve().  Without 'with_objects' the guest finds
+ * its objects gone, which is for when they cannot be made.
+ *
+ * Returns 0; EBADMSG or EPROTONOSUPPORT for a state that is damaged or of
+ * another version; ENOMEM, also at a limit of the port; EEXIST if another
+ * session has a QP's number; EAGAIN if the agent does not answer; or as
+ * device_open(). */
+int
+vm_device_load(const struct vm_config *config, const int fds[VM_N_SLOTS],
+               bool with_objects, struct vm_device **devp)
+{
+    int error = create(config, devp);
+
+    error = error ? error : succession_load(*devp, fds, with_objects);
+    return close_on_error(devp, error);
+}
+
+static void
+close_if_open(int fd)
+{
+    if (fd >= 0) {
+        close(fd);
+    }
 }
 
 /* Ends the session and frees 'dev', which serves no client; takes NULL. */
@@ -250,6 +308,12 @@ vm_device_close(struct vm_device *dev)
         return;
     }
     poller_stop(&dev->poller);
+    if (dev->core) {
+        /* Objects that are left are a successor's, so nobody is told. */
+        guest_memory_set_master(&dev->memory, dev->core, false);
+        cm_proxy_forget(dev->gsi.proxy);
+        vm_device_reset(dev);
+    }
     device_close(dev->core);
     poller_uninit(dev);
     gsi_uninit(dev);
@@ -261,9 +325,10 @@ vm_device_close(struct vm_device *dev)
     vm_table_uninit(&dev->qps);
     vm_table_uninit(&dev->srqs);
     id_table_uninit(&dev->qps_by_qpn);
-    if (dev->wake_fd >= 0) {
-        close(dev->wake_fd);
-    }
+    journal_close(&dev->journal);
+    close_if_open(dev->succession.client_fd);
+    close_if_open(dev->succession.nic_fd);
+    close_if_open(dev->wake_fd);
     pthread_mutex_destroy(&dev->misc_lock);
     free(dev);
 }
@@ -296,6 +361,7 @@ vm_device_fault(struct vm_device *dev, void *addr)
 enum source {
     WAKE,
     STOP,
+    LEAVE,
     LISTENER,
     REFUSED,                    /* A second client, until it has spoken. */
     NIC_LISTENER,
@@ -318,6 +384,7 @@ set_nic(struct vm_device *dev, struct pollfd *source, int fd)
         nic_destroy(old);
     }
     source->fd = nic ? fd : -1;
+    journal_keep(&dev->journal, VM_SLOT_NIC, source->fd);
 }
 
 /* Returns the process that connected 'fd'; 0 if it is in another PID
@@ -382,6 +449,8 @@ run_nic(struct vm_device *dev, struct pollfd *nic)
         set_nic(dev, nic, -1);
         return;
     }
+    dev->journal.head->nic = nic_get_position(dev->nic);
+
     unsigned int vlan = nic_take_vlan(dev->nic);
     if (vlan) {
         vm_device_log(dev, "the guest sends on VLAN %u, which the RDMA-only "
@@ -405,6 +474,7 @@ run_nic_listener(struct vm_device *dev, struct pollfd sources[N_SOURCES])
     int client = get_peer_pid(dev->server.fd);
     if (nic->fd < 0
         || (get_peer_pid(fd) == client && get_peer_pid(nic->fd) != client)) {
+        dev->journal.head->nic.n_received = 0;
         set_nic(dev, nic, fd);
     } else {
         log_refusal(dev, "vmxnet3", fd);
@@ -442,16 +512,10 @@ run_woken(struct vm_device *dev)
     return 0;
 }
 
-/* Fixes the mode of the doorbells, which QEMU asks for once.  Returns 0 or a
- * positive errno, which it has logged. */
+/* Logs 'error' of the poller's start, if it is one, and returns it. */
 static int
-start_doorbells(struct vm_device *dev)
+check_poller(struct vm_device *dev, int error)
 {
-    enum doorbells mode = dev->config.doorbells
-                          ? dev->config.doorbells
-                          : atomic_load(&dev->port_doorbells);
-    int error = poller_start(dev, mode ? mode : DOORBELLS_AUTO);
-
     if (error) {
         vm_device_log(dev, "cannot watch doorbells: %s; give "
                       "--doorbells=trapped", strerror(error));
@@ -459,30 +523,77 @@ start_doorbells(struct vm_device *dev)
     return error;
 }
 
+/* Begins with the new client on 'fd', and fixes the mode of the doorbells,
+ * which QEMU asks for once.  Returns 0 or a positive errno. */
+static int
+begin_client(struct vm_device *dev, int fd)
+{
+    enum doorbells mode = dev->config.doorbells
+                          ? dev->config.doorbells
+                          : atomic_load(&dev->port_doorbells);
+    int error = poller_map(dev, mode ? mode : DOORBELLS_AUTO, -1);
+
+    vfu_init(&dev->server, fd, &dev->journal.head->stream);
+    journal_start(dev);
+    return check_poller(dev, error ? error : poller_start(&dev->poller));
+}
+
+/* The same for the client and the vmxnet3 of a predecessor. */
+static int
+resume_client(struct vm_device *dev, struct pollfd sources[N_SOURCES])
+{
+    int error = succession_start(dev);
+
+    sources[CLIENT].fd = dev->server.fd;
+    set_nic(dev, &sources[NIC], dev->succession.nic_fd);
+    dev->succession.nic_fd = -1;
+    if (dev->nic) {
+        nic_set_position(dev->nic, dev->journal.head->nic);
+    }
+    error = error ? error : check_poller(dev, poller_start(&dev->poller));
+    return error ? error : vfu_handle_input(&dev->server);
+}
+
+/* Ends the connection, and all that the guest has. */
+static void
+end_client(struct vm_device *dev, int error)
+{
+    if (error == ECANCELED) {
+        vfu_finish(&dev->server);
+    }
+    journal_discard(&dev->journal);
+    vm_device_reset(dev);
+    guest_memory_unmap(&dev->memory, dev->core, 0, UINT64_MAX);
+    atomic_store(&dev->memory.shrunk, false);
+    vfu_uninit(&dev->server);
+}
+
 /* Serves the vfio-user client on the connected socket 'fd', which it closes,
  * and the vmxnet3 that connects to 'nic_listen_fd'.  Refuses clients that
- * connect to 'listen_fd' meanwhile.  All but 'fd' may be -1.  On return the
- * guest's objects and memory are gone.
+ * connect to 'listen_fd' meanwhile.  'fd' is -1 after vm_device_load(), and
+ * the others may be.  On return 'dev' can only be closed.
  *
- * Returns 0 when the client has left; ECANCELED when 'stop_fd' is readable; or
- * another positive errno, which it has logged, if the client is broken. */
+ * Returns 0 when the client has left; ECANCELED when 'stop_fd' is readable;
+ * ESHUTDOWN when the device has left the client to a successor; or another
+ * positive errno, which it has logged, if the client is broken. */
 int
 vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
                 int nic_listen_fd, int stop_fd)
 {
+    const struct vm_keeper *keeper = dev->config.keeper;
     struct pollfd sources[N_SOURCES] = {
         [CLIENT] = { fd, POLLIN },
         [WAKE] = { dev->wake_fd, POLLIN },
         [STOP] = { stop_fd, POLLIN },
+        [LEAVE] = { keeper ? keeper->leave_fd : -1, POLLIN },
         [LISTENER] = { listen_fd, POLLIN },
         [REFUSED] = { -1, POLLIN },
         [NIC_LISTENER] = { nic_listen_fd, POLLIN },
         [NIC] = { -1, POLLIN },
     };
     int timeout_ms = -1;
-    int error = start_doorbells(dev);
+    int error = fd >= 0 ? begin_client(dev, fd) : resume_client(dev, sources);
 
-    vfu_init(&dev->server, fd);
     while (!error) {
         if (poll(sources, N_SOURCES, timeout_ms) < 0) {
             continue;           /* Interrupted, or short of memory. */
@@ -500,16 +611,21 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
             error = vfu_run(&dev->server);
         }
         timeout_ms = interrupt_run(&dev->interrupts) ? DEFERRED_MS : -1;
+        if (sources[LEAVE].revents) {
+            succession_request(dev);
+        }
+        if (!error && succession_is_due(&dev->succession)) {
+            error = succession_run(dev);
+            timeout_ms = SUCCESSION_ASK_MS;
+        }
     }
 
-    if (error == ECANCELED) {
-        vfu_finish(&dev->server);
+    if (error == ESHUTDOWN) {
+        close(dev->server.fd);
+    } else {
+        end_client(dev, error);
     }
-    vm_device_reset(dev);
-    guest_memory_unmap(&dev->memory, dev->core, 0, UINT64_MAX);
-    atomic_store(&dev->memory.shrunk, false);
     set_nic(dev, &sources[NIC], -1);
     set_refused(&sources[REFUSED], -1);
-    vfu_uninit(&dev->server);
     return error == ECONNRESET ? 0 : error;
 }

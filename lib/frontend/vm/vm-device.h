@@ -10,8 +10,7 @@
  * A vfio-user server that shows QEMU the PCI function which Linux's vmw_pvrdma
  * drives, and an endpoint of a port that executes what the driver asks for.
  *
- * Place: utilities/pvrdma-vm.c owns the listening sockets and calls this; the
- * device calls the verbs core.
+ * Place: utilities/vm/worker.c calls this; the device calls the verbs core.
  *
  * Life cycle: one device serves one QEMU.  Closing it ends the session with
  * the agent, which reclaims everything that the guest had.
@@ -19,6 +18,9 @@
  *     vm_device_open(&config, &dev);
  *     vm_device_serve(dev, accept(...), listen_fd, nic_listen_fd, stop_fd);
  *     vm_device_close(dev);
+ *
+ * With a keeper, a successor can take the QEMU over after the device has left
+ * or crashed.  It begins with vm_device_load() instead.
  *
  * Thread-safety: one thread calls all functions but vm_device_fault().  The
  * core runs a second thread.
@@ -33,6 +35,30 @@
 
 struct vm_device;
 
+/* The descriptors that a successor needs. */
+enum vm_slot {
+    VM_SLOT_JOURNAL,            /* Without it there is no client. */
+    VM_SLOT_CLIENT,
+    VM_SLOT_NIC,
+    VM_SLOT_UAR,
+    VM_SLOT_VECTORS,
+    VM_SLOT_FILES = VM_SLOT_VECTORS + 3,        /* Of the guest's memory. */
+    VM_N_SLOTS = VM_SLOT_FILES + 512
+};
+
+/* Something that outlives the device. */
+struct vm_keeper {
+    /* Keeps a duplicate of 'fd' in 'slot', or nothing for -1. */
+    void (*keep)(void *aux, unsigned int slot, int fd);
+
+    /* Up to 8 bytes on this descriptor ask the device to leave.  It does so by
+     * returning from vm_device_serve(), or calls 'stays' with cause and
+     * remedy.  If the agent was only late, it then still leaves. */
+    int leave_fd;
+    void (*stays)(void *aux, const char *why);
+    void *aux;
+};
+
 struct vm_config {
     const char *port_dir;       /* Directory of the port's socket. */
 
@@ -43,6 +69,8 @@ struct vm_config {
     /* For a process that cannot call ram_sharing_look_up() itself, or NULL. */
     ram_sharing_func *look_up_sharing;
 
+    const struct vm_keeper *keeper;     /* Or NULL. */
+
     /* Takes a line for the operator, without a newline.  Any thread may call
      * it; the device limits the rate. */
     void (*log)(void *aux, const char *line);
@@ -50,6 +78,8 @@ struct vm_config {
 };
 
 int vm_device_open(const struct vm_config *, struct vm_device **);
+int vm_device_load(const struct vm_config *, const int fds[VM_N_SLOTS],
+                   bool with_objects, struct vm_device **);
 int vm_device_serve(struct vm_device *, int fd, int listen_fd,
                     int nic_listen_fd, int stop_fd);
 void vm_device_close(struct vm_device *);

@@ -141,7 +141,8 @@ vm_mr_create(struct vm_device *dev)
 
     /* The driver passes on flags that only concern the guest's kernel. */
     struct mr_args args = { .pd = pd->core, .bus = &dev->memory.bus,
-                            .access = create->access & RIGHTS, .aux = mr };
+                            .access = create->access & RIGHTS,
+                            .key = dev->request.original.id, .aux = mr };
     int error = describe_mr(mr, create, &args);
     if (error) {
         return vm_mr_finish(&mr->up, NULL, error);
@@ -164,7 +165,8 @@ vm_mr_finish(struct vm_object *object, void *core, int error)
     }
     mr->core = core;
     mr->key = mr->core->key;
-    if (request->command.create_mr.flags == ABI_MR_DMA && !mr->pd->dma_key) {
+    if (request->command.create_mr.flags == ABI_MR_DMA && !mr->pd->dma_key
+        && !request->original.handle) {
         mr->pd->dma_key = mr->key;
     }
     request->response.create_mr.handle = object->handle;

@@ -8,8 +8,10 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "frontend/vm/vm-private.h"
+#include "verbs/mr.h"
 
 /* Returns a zeroed object of 'size' bytes, which begins with a struct
  * vm_object, with 'handle' in 'table'; 0 asks for any handle.  Returns NULL if
@@ -18,7 +20,10 @@ void *
 vm_object_create(struct vm_device *dev, struct vm_table *table, size_t size,
                  uint32_t handle)
 {
-    if (!handle) {
+    if (dev->request.original.handle) {
+        handle = dev->request.original.handle;
+        table->next = handle + 1;
+    } else if (!handle) {
         handle = vm_table_find_free(table);
     }
     struct vm_object *object = handle && !vm_table_get(table, handle)
@@ -27,6 +32,7 @@ vm_object_create(struct vm_device *dev, struct vm_table *table, size_t size,
         object->dev = dev;
         object->handle = handle;
         vm_table_set(table, handle, object);
+        dev->request.made = object;
     }
     return object;
 }
@@ -35,6 +41,11 @@ vm_object_create(struct vm_device *dev, struct vm_table *table, size_t size,
 void
 vm_object_destroy(struct vm_object *object, struct vm_table *table)
 {
+    if (object == object->dev->request.made) {
+        object->dev->request.made = NULL;
+    } else {
+        journal_note_object(object, false);
+    }
     vm_table_set(table, object->handle, NULL);
     object->dev->n_bytes -= object->n_bytes;
     free(object->pages);
@@ -119,7 +130,10 @@ int
 vm_object_read_pages(struct vm_object *object, uint64_t directory,
                      uint32_t n_pages)
 {
-    if (!n_pages || n_pages > ABI_MAX_PAGES) {
+    const struct vm_original *original = &object->dev->request.original;
+
+    if (!n_pages || n_pages > ABI_MAX_PAGES
+        || (original->handle && original->n_pages != n_pages)) {
         return EINVAL;
     }
     int error = vm_object_charge(object, n_pages * sizeof *object->pages);
@@ -129,6 +143,13 @@ vm_object_read_pages(struct vm_object *object, uint64_t directory,
     object->pages = malloc(n_pages * sizeof *object->pages);
     if (!object->pages) {
         return ENOMEM;
+    }
+    object->n_pages = n_pages;
+    if (original->handle) {
+        memcpy(object->pages, original->pages,
+               n_pages * sizeof *object->pages);
+        return mr_pages_are_aligned(object->pages, n_pages, ABI_PAGE_SHIFT)
+               ? 0 : EINVAL;
     }
     return guest_memory_read_pages(&object->dev->memory.bus, directory,
                                    n_pages, object->pages) ? 0 : EFAULT;

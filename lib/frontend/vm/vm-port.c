@@ -17,6 +17,7 @@
 #include "rc/reply.h"
 
 #define MAX_CQE (1U << 20)
+#define MAX_MRS (1U << 20)
 #define DEFAULT_PKEY 0xffff
 
 /* Values of struct abi_port_attr (IBTA 14.2.5.6). */
@@ -72,7 +73,7 @@ vm_port_init(struct vm_device *dev)
         .max_sge_rd = attr.max_sge,
         .max_cq = min32(attr.max_cq, VM_MAX_QUEUES - 1) + 1,
         .max_cqe = min32(abi_pow2(attr.max_cqe + 1) / 2, MAX_CQE),
-        .max_mr = min32(attr.max_mr, (1U << 20) - 1) + 1,
+        .max_mr = min32(attr.max_mr, MAX_MRS - 1) + 1,
         .max_pd = max_qp,
         .max_qp_rd_atom = REPLY_MAX,
         .max_res_rd_atom = REPLY_MAX * max_qp,
@@ -95,6 +96,28 @@ vm_port_init(struct vm_device *dev)
     memcpy(dev->caps.sys_image_guid, attr.guid, sizeof attr.guid);
     vm_port_map_gids(dev);
     vm_port_report(dev);
+}
+
+/* Can 'dev' keep the promises of 'caps', which a guest was told elsewhere?
+ * Counts of objects may exceed the port's limits, which the agent enforces. */
+bool
+vm_port_can_offer(const struct vm_device *dev, const struct abi_caps *caps)
+{
+    const uint32_t counts[] = { caps->max_pd, caps->max_cq, caps->max_srq,
+                                caps->max_qp };
+    const struct abi_caps *own = &dev->caps;
+
+    for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
+        if (!counts[i] || counts[i] > VM_MAX_QUEUES) {
+            return false;
+        }
+    }
+    return caps->max_qp > VM_GSI && caps->max_mr && caps->max_mr <= MAX_MRS
+           && caps->max_qp_wr <= own->max_qp_wr
+           && caps->max_srq_wr <= own->max_srq_wr
+           && caps->max_sge <= own->max_sge
+           && caps->max_srq_sge <= own->max_srq_sge
+           && caps->max_cqe <= own->max_cqe;
 }
 
 /* Tells the agent the version in use and what the operator has to mend. */

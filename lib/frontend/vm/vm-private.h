@@ -17,6 +17,7 @@
  *     gsi.c          QP 1
  *     interrupt.c    event rings and interrupts
  *     poller.h       doorbells in mapped pages
+ *     state/state.h  saving and loading
  *
  * Thread-safety: only the device's thread creates, finds or destroys objects,
  * and all is its own that does not say otherwise.  The core's progress thread
@@ -38,6 +39,8 @@
 #include "frontend/vm/abi.h"
 #include "frontend/vm/guest-memory.h"
 #include "frontend/vm/poller.h"
+#include "frontend/vm/state/journal.h"
+#include "frontend/vm/state/succession.h"
 #include "frontend/vm/vfio-user.h"
 #include "frontend/vm/vm-device.h"
 #include "frontend/vm/vm-ring.h"
@@ -64,6 +67,7 @@ struct vm_object {
     uint32_t context;           /* Its UAR page; 0: it is the kernel's. */
     uint64_t n_bytes;           /* Its share of the device's 'n_bytes'. */
     uint64_t *pages;            /* Of its rings, or NULL. */
+    uint32_t n_pages;           /* Of its rings, or of its region. */
     struct poller_node watch;
 };
 
@@ -116,12 +120,26 @@ struct vm_qp {
                                  * attributes. */
     struct vm_ring sq, rq;      /* Guarded by the lane of 'core'. */
     _Atomic bool broken;        /* A ring failed; the QP is to go to ERR. */
+    struct journal_marks *marks;        /* Each is guarded by its CQ. */
+    uint32_t first_index;       /* In 'sq', of the core's request 0. */
+};
+
+/* What an object that is made again has to keep. */
+struct vm_original {
+    uint32_t handle;            /* 0: the object is new. */
+    uint32_t id;                /* A QP's number, or a region's key. */
+    uint32_t n_qpns;            /* As in struct qp_init. */
+    const uint64_t *pages;      /* Instead of the command's directory. */
+    uint32_t n_pages;
 };
 
 /* The command that is being executed. */
 struct vm_request {
     struct abi_command command; /* The device's copy. */
     struct abi_response response;
+    struct vm_original original;
+    struct vm_object *made;     /* Until the command is complete; or NULL. */
+    bool postponed;             /* It is left to a successor. */
 
     /* For a command that has to ask the agent. */
     struct control_op op;
@@ -212,6 +230,8 @@ struct vm_device {
     struct vm_interrupts interrupts;
     struct vm_gsi gsi;
     struct vm_poller poller;
+    struct journal journal;
+    struct succession succession;
 
     /* These have a lock of their own, since any thread uses them. */
     pthread_mutex_t misc_lock;
@@ -229,6 +249,8 @@ void vm_device_log(struct vm_device *, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void vm_device_wake(struct vm_device *);
 void vm_device_reset(struct vm_device *);
+int vm_device_make_tables(struct vm_device *);
+int vm_device_listen(struct vm_device *);
 
 /* vm-object.c */
 void *vm_object_create(struct vm_device *, struct vm_table *, size_t size,
@@ -242,15 +264,22 @@ int vm_object_read_pages(struct vm_object *, uint64_t directory,
 
 /* pci.c */
 void pci_init(struct vm_device *);
+void pci_load_config(struct vm_device *, const uint8_t config[256]);
+void pci_follow_master(struct vm_device *);
 
 /* command.c */
 int command_execute(struct vm_device *);
 struct control_op *command_defer(struct vm_object *);
 void command_run(struct vm_device *);
 void command_cancel(struct vm_device *);
+void command_postpone(struct vm_device *);
+void command_resume(struct vm_device *);
+int command_replay(struct vm_device *, const struct abi_command *,
+                   const struct vm_original *);
 
 /* vm-port.c */
 void vm_port_init(struct vm_device *);
+bool vm_port_can_offer(const struct vm_device *, const struct abi_caps *);
 void vm_port_reset(struct vm_device *);
 void vm_port_report(struct vm_device *);
 void vm_port_explain_miss(struct vm_device *, uint64_t addr);
@@ -300,6 +329,8 @@ int vm_qp_finish_modify(struct vm_object *, void *core, int error);
 int vm_qp_query(struct vm_object *);
 int vm_qp_destroy(struct vm_object *);
 void vm_qp_doorbell(struct vm_qp *, uint32_t bits);
+uint32_t vm_qp_state(const struct vm_qp *);
+void vm_qp_set_indices(struct vm_qp *, uint32_t send, uint32_t recv);
 void vm_qp_fail_broken(struct vm_device *);
 void vm_qp_resume_absent(struct vm_device *);
 
@@ -330,6 +361,7 @@ uint32_t interrupt_take_causes(struct vm_interrupts *);
 void interrupt_respond(struct vm_interrupts *);
 void interrupt_event(struct vm_device *, enum device_event, uint32_t info);
 void interrupt_notify_cq(struct vm_device *, uint32_t handle);
+bool interrupt_is_deferred(struct vm_interrupts *, uint32_t handle);
 bool interrupt_run(struct vm_interrupts *);
 
 /* Does the poller watch 'object'? */

@@ -79,6 +79,30 @@ static const struct qp_source source = {
     .read_pages = read_pages,
 };
 
+/* Returns an enum qp_state. */
+uint32_t
+vm_qp_state(const struct vm_qp *qp)
+{
+    return qp->core ? atomic_load(&qp->core->state) : qp->attr.state;
+}
+
+/* Sets where 'qp' goes on pulling from its rings.  It is frozen or in RESET,
+ * and the core's queues hold the requests just before those indices. */
+void
+vm_qp_set_indices(struct vm_qp *qp, uint32_t send, uint32_t recv)
+{
+    const struct qp *core = qp->core;
+
+    vm_ring_set_index(&qp->sq, send);
+    vm_ring_set_index(&qp->rq, recv);
+    if (core) {
+        qp->first_index = send - core->sq.head;
+        qp->marks->send = qp->first_index + core->sq.tail;
+        qp->marks->recv = recv - (atomic_load(&core->rq->head)
+                                  - atomic_load(&core->rq->tail));
+    }
+}
+
 /* The guest rang the doorbell of 'qp' with the ABI_UAR_QP_* 'bits'. */
 void
 vm_qp_doorbell(struct vm_qp *qp, uint32_t bits)
@@ -215,7 +239,9 @@ create_core(struct vm_qp *qp)
         .max_send_sge = qp->attr.cap.max_send_sge,
         .max_recv_sge = qp->attr.cap.max_recv_sge,
         .sig_all = qp->sig_all,
-        .qpn = dev->common_version < ABI_VERSION_QP_HANDLE ? qp->up.handle : 0,
+        .qpn = dev->common_version < ABI_VERSION_QP_HANDLE
+               ? qp->up.handle : dev->request.original.id,
+        .n_qpns = dev->request.original.n_qpns,
         .source = &source,
         .srq = qp->srq ? qp->srq->core : NULL,
         .aux = qp,
@@ -293,11 +319,15 @@ vm_qp_finish(struct vm_object *object, void *core, int error)
     struct abi_response *response = &dev->request.response;
     struct vm_qp *qp = (struct vm_qp *) object;
 
-    if (error == EEXIST && ++dev->request.n_tries < MAX_TRIES
-        && change_handle(qp)) {
+    if (error == EEXIST && !dev->request.original.handle
+        && ++dev->request.n_tries < MAX_TRIES && change_handle(qp)) {
         return create_core(qp);
     }
     qp->core = core;
+    qp->marks = &dev->journal.head->marks[object->handle];
+    if (!dev->request.original.handle) {
+        vm_qp_set_indices(qp, 0, 0);
+    }
     uint32_t qpn = qp->core ? qp->core->qpn : VM_GSI;
     if (!error) {
         error = id_table_add_at(&dev->qps_by_qpn, qpn, qp);
@@ -431,9 +461,11 @@ vm_qp_finish_modify(struct vm_object *object, void *core, int error)
     if (!error && mask & QP_STATE && guest->state == QPS_RESET) {
         /* Nothing pulls in this state.  The driver zeroes the indices. */
         poller_remove(object);
-        atomic_store(&qp->sq.index, 0);
-        atomic_store(&qp->rq.index, 0);
+        vm_qp_set_indices(qp, 0, 0);
         atomic_store(&qp->broken, false);
+    }
+    if (!qp->core) {
+        journal_note_object(object, true);
     }
     return 0;
 }

@@ -68,6 +68,13 @@ vm_ring_index(const struct vm_ring *ring)
     return atomic_load_explicit(&ring->index, memory_order_relaxed);
 }
 
+/* Takes any 'index', modulo its range. */
+static inline void
+vm_ring_set_index(struct vm_ring *ring, uint32_t index)
+{
+    atomic_store(&ring->index, index & ring->index_mask);
+}
+
 /* Returns how far index 'a' is ahead of 'b'. */
 static inline uint32_t
 vm_ring_distance(const struct vm_ring *ring, uint32_t a, uint32_t b)

@@ -36,4 +36,22 @@ vm_table_get(const struct vm_table *table, uint32_t guest_handle)
     return guest_handle < table->size ? table->slots[guest_handle] : 0;
 }
 
+/* Returns the first object with a handle of at least '*handlep', which it
+ * moves past that; or NULL. */
+static inline void *
+vm_table_next(const struct vm_table *table, uint32_t *handlep)
+{
+    void *object = 0;
+
+    while (!object && *handlep < table->size) {
+        object = table->slots[(*handlep)++];
+    }
+    return object;
+}
+
+/* Runs OBJECT, a new pointer to TYPE, over the objects of TABLE. */
+#define VM_TABLE_FOR_EACH(TYPE, OBJECT, TABLE)                          \
+    for (uint32_t at_ = 0, once_ = 1; once_; once_ = 0)                 \
+        for (TYPE *OBJECT; ((OBJECT) = vm_table_next(TABLE, &at_)); )
+
 #endif /* lib/frontend/vm/vm-table.h */

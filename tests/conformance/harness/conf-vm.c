@@ -13,10 +13,12 @@
 #include <unistd.h>
 
 #include "frontend/vm/vm-private.h"
+#include "verbs/device-private.h"
 #include "verbs/srq.h"
 
 #define RAM_FOR_QUEUES ((size_t) 96 << 20)      /* Costs only when touched. */
 #define POLL_BATCH 16
+#define N_RECENT 8              /* Stand-ins that each call refreshes. */
 
 enum kind { KIND_NONE, KIND_MR, KIND_CQ, KIND_SRQ, KIND_QP };
 
@@ -24,16 +26,18 @@ struct conf_vm_object {
     struct conf_vm_object *next;        /* In the VM's 'objects'. */
     enum kind kind;
     uint32_t handle;
-    void *core;                 /* The core's object in the device. */
+    void *core;                 /* The core's object, or its stand-in. */
     union {
         struct drv_mr mr;
         struct drv_cq cq;
         struct drv_srq srq;
         struct drv_qp qp;
     };
+    struct qp stand_in;         /* The largest of the kinds. */
 };
 
 static void take_interrupts(struct conf_vm *);
+static void meet_device(struct conf_vm *);
 
 /* Objects. */
 
@@ -62,10 +66,100 @@ lock_object(struct conf_vm *vm, const void *core)
     return find(vm, core);
 }
 
+/* Returns what 'object' is in the core of the present device. */
+static void *
+find_in_device(struct conf_vm *vm, const struct conf_vm_object *object)
+{
+    const struct vm_device *dev = vm_host_device(vm->host);
+    uint32_t handle = object->handle;
+
+    switch (object->kind) {
+    case KIND_MR:
+        return ((struct vm_mr *) vm_table_get(&dev->mrs, handle))->core;
+    case KIND_CQ:
+        return ((struct vm_cq *) vm_table_get(&dev->cqs, handle))->core;
+    case KIND_SRQ:
+        return ((struct vm_srq *) vm_table_get(&dev->srqs, handle))->core;
+    default:
+        return ((struct vm_qp *) vm_table_get(&dev->qps, handle))->core;
+    }
+}
+
+/* Brings the stand-ins of the first 'n' objects up to date, if the mode has
+ * those. */
+static void
+refresh(struct conf_vm *vm, size_t n)
+{
+    static const size_t sizes[] = {
+        [KIND_MR] = sizeof(struct mr), [KIND_CQ] = sizeof(struct cq),
+        [KIND_SRQ] = sizeof(struct srq), [KIND_QP] = sizeof(struct qp),
+    };
+
+    for (struct conf_vm_object *o = vm->objects; o && n && conf_mode->reloads;
+         o = o->next, n--) {
+        struct qp copy;
+
+        memcpy(&copy, find_in_device(vm, o), sizes[o->kind]);
+        if (o->kind == KIND_QP) {
+            copy.aux = vm->ep;  /* For conf_ep_of(). */
+        }
+        memcpy(o->core, &copy, sizes[o->kind]);
+    }
+}
+
+/* Lets the endpoint and the stand-ins show the present device of 'vm'. */
+void
+conf_vm_follow(struct conf_vm *vm)
+{
+    meet_device(vm);
+
+    const struct vm_device *dev = vm_host_device(vm->host);
+    const struct vm_pd *pd = vm_table_get(&dev->pds, vm->pd.handle);
+    vm->ep->device = vm_device_core(dev);
+    vm->ep->pd = pd->core;
+    refresh(vm, SIZE_MAX);
+}
+
+static bool
+any_travels(struct device *device)
+{
+    bool any = false;
+
+    pthread_mutex_lock(&device->mutex);
+    LIST_FOR_EACH (const struct qp, qp, device_node, &device->qp_list) {
+        any = any || qp->travels;
+    }
+    pthread_mutex_unlock(&device->mutex);
+    return any;
+}
+
+/* Reloads the device by chance, if the mode does that.  The chance falls, so
+ * that a long case takes only some more reloads than a short one.  It is lower
+ * by an HCA, to which the fake agent brings no QP back. */
+static void
+take_step(struct conf_vm *vm)
+{
+    if (conf_mode->reloads && !vm->stays
+        && rand_r(&vm->seed) % (12 + vm->n_steps++)
+           < (conf_mode->streams == FAKE_HCA ? 1 : 4)) {
+        if (vm_host_reload(vm->host, NULL, NULL)) {
+            CU_FAIL("the device has refused to leave");
+        }
+        conf_vm_follow(vm);
+
+        /* A peer that ended now would be waited for. */
+        CONF_WHILE (conf_ms(1000), any_travels(vm->ep->device)) {
+            usleep(100);
+        }
+    }
+    refresh(vm, N_RECENT);
+}
+
 /* Releases the mutex and returns 'result'. */
 static int
 unlock(struct conf_vm *vm, int result)
 {
+    take_step(vm);
     pthread_mutex_unlock(&vm->mutex);
     return result;
 }
@@ -133,34 +227,24 @@ begin_create(struct conf_vm *vm, enum kind kind)
 static void *
 end_create(struct conf_vm *vm, struct conf_vm_object *object, int error)
 {
-    struct vm_device *dev = vm_host_device(vm->host);
-
     if (error) {
         pthread_mutex_unlock(&vm->mutex);
         free(object);
         return NULL;
     }
     meet_device(vm);
-    if (object->kind == KIND_MR) {
-        object->handle = object->mr.handle;
-        const struct vm_mr *mr = vm_table_get(&dev->mrs, object->handle);
-        object->core = mr->core;
-    } else if (object->kind == KIND_CQ) {
-        object->handle = object->cq.handle;
-        const struct vm_cq *cq = vm_table_get(&dev->cqs, object->handle);
-        object->core = cq->core;
-    } else if (object->kind == KIND_SRQ) {
-        object->handle = object->srq.handle;
-        const struct vm_srq *srq = vm_table_get(&dev->srqs, object->handle);
-        object->core = srq->core;
-    } else {
-        object->handle = object->qp.handle;
-        const struct vm_qp *qp = vm_table_get(&dev->qps, object->handle);
-        object->core = qp->core;
+    object->handle = object->kind == KIND_MR ? object->mr.handle
+                     : object->kind == KIND_CQ ? object->cq.handle
+                     : object->kind == KIND_SRQ ? object->srq.handle
+                     : object->qp.handle;
+    if (object->kind == KIND_QP) {
         vm->qpns[(uint16_t) object->handle] = object->qp.qpn;
     }
+    object->core = conf_mode->reloads ? &object->stand_in
+                                      : find_in_device(vm, object);
     object->next = vm->objects;
     vm->objects = object;
+    refresh(vm, 1);
     pthread_mutex_unlock(&vm->mutex);
     return object->core;
 }
@@ -231,6 +315,7 @@ conf_vm_destroy(struct conf_vm *vm, const void *core)
 {
     struct conf_vm_object *object = lock_object(vm, core);
 
+    refresh(vm, 1);
     if ((object->kind == KIND_CQ && cq_is_used(core))
         || (object->kind == KIND_SRQ
             && atomic_load(&((const struct srq *) core)->n_users))) {
@@ -374,6 +459,10 @@ conf_vm_poll(struct conf_vm *vm, struct cq *cq, int n, struct wc *wc)
     if (got && vm->stop_fd >= 0) {
         take_interrupts(vm);    /* A guest's would have come first. */
     }
+    if (got) {
+        take_step(vm);
+    }
+    refresh(vm, N_RECENT);
     pthread_mutex_unlock(&vm->mutex);
     if (!got && conf_mode->doorbells == DOORBELLS_POLLED) {
         sched_yield();          /* The device may need this processor. */
@@ -488,6 +577,19 @@ boot(struct conf_vm *vm)
     return error ? error : vm_driver_create_pd(&vm->context, &vm->pd);
 }
 
+/* Each case has its own seeds, also when it runs alone. */
+static unsigned int
+seed_of(const struct conf_ep *ep)
+{
+    const char *chosen = getenv("PVRDMA_TEST_SEED");
+    unsigned int seed = ep->port + (chosen ? strtoul(chosen, NULL, 0) : 0) * 8;
+
+    for (const char *p = CU_get_current_test()->pName; *p; p++) {
+        seed = seed * 31 + (unsigned char) *p;
+    }
+    return seed;
+}
+
 /* Boots a guest for 'ep' and sets its 'vm', also on failure, and its 'device',
  * 'pd' and 'buf'. */
 int
@@ -500,6 +602,7 @@ conf_vm_open(struct conf_ep *ep)
     }
     ep->vm = vm;
     vm->ep = ep;
+    vm->seed = seed_of(ep);
     vm->stop_fd = -1;
     pthread_mutex_init(&vm->mutex, NULL);
 
@@ -514,10 +617,7 @@ conf_vm_open(struct conf_ep *ep)
         return errno;
     }
 
-    struct vm_device *dev = vm_host_device(vm->host);
-    const struct vm_pd *pd = vm_table_get(&dev->pds, vm->pd.handle);
-    ep->device = vm_device_core(dev);
-    ep->pd = pd->core;
+    conf_vm_follow(vm);
     ep->buf = vm_ram_alloc(&vm->driver->ram, ep->size)->va;
 
     vm->stop_fd = eventfd(0, EFD_CLOEXEC);

@@ -13,6 +13,10 @@
  * they can inspect them; this module finds the driver's object for each.  A
  * thread takes the interrupts and counts events in the endpoint.
  *
+ * A mode with 'reloads' replaces the device at seeded random calls, and
+ * PVRDMA_TEST_SEED chooses other ones.  Cases then get stand-ins for the
+ * core's objects: copies that keep their addresses, and that calls refresh.
+ *
  * Place: conf.c and conf-io.c call it for an endpoint with a 'vm'.  Cases that
  * misbehave take the driver's objects from here.
  *
@@ -37,11 +41,14 @@ struct conf_vm {
     /* Guarded by 'mutex', as are the driver and its rings. */
     pthread_mutex_t mutex;
     struct conf_vm_object *objects;     /* A list. */
+    unsigned int seed, n_steps; /* For the reloads... */
+    bool stays;                 /* ...unless the case does them itself. */
     uint32_t qpns[1 << 16];     /* By handle. */
 };
 
 int conf_vm_open(struct conf_ep *);
 void conf_vm_close(struct conf_vm *);
+void conf_vm_follow(struct conf_vm *);
 void conf_vm_stop_interrupts(struct conf_vm *);
 
 struct drv_qp *conf_vm_qp(const struct qp *);

@@ -198,6 +198,9 @@ conf_cleanup(void)
 struct conf_ep *
 conf_ep_of(const struct qp *qp)
 {
+    if (conf_mode->vm && conf_mode->reloads) {
+        return qp->aux;
+    }
     for (size_t i = 0; i < CONF_MAX_EPS; i++) {
         if (conf_eps[i] && conf_eps[i]->device == qp->device) {
             return conf_eps[i];

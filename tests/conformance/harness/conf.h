@@ -69,6 +69,7 @@ struct conf_mode {
     uint32_t trickle;
     enum fake_streams streams;
     bool vm;                    /* Each endpoint is a VM, see conf-vm.h. */
+    bool reloads;               /* Their devices are replaced at random. */
     enum doorbells doorbells;   /* Of the VMs; 0 means trapped. */
     unsigned int direct_ports;  /* As fake_agent_set_direct() takes them... */
     unsigned int ring_owners;   /* ...and these. */
@@ -88,6 +89,7 @@ enum conf_where {
     ON_VM,                      /* Between VMs over shared memory only. */
     ON_ANY_VM,                  /* Between VMs only, on any path. */
     ON_MAPPED_VM,               /* The same, if doorbells are mapped. */
+    ON_RELOADED_VM,             /* The same, if devices are replaced. */
     ON_HCA,                     /* By an HCA only. */
     ON_VM_HCA,                  /* Between VMs by an HCA only. */
     ON_DIRECT,                  /* In a direct group only. */
@@ -97,6 +99,8 @@ enum conf_where {
     NOT_HCA = 1 << 5,           /* With one of the others: not by an HCA. */
     NOT_DIRECT = 1 << 6,        /* Likewise: it needs WRITEs in the ring. */
     NOT_MAPPED = 1 << 7,        /* Likewise: doorbells must act at once. */
+    NOT_RELOADED = 1 << 8,      /* Likewise: it ends the agent, or needs the
+                                 * same counters, objects or channel. */
 };
 
 struct conf_case {
@@ -145,7 +149,7 @@ extern const struct conf_case ud_cases[], ud_error_cases[], mcast_cases[];
 extern const struct conf_case ud_native_cases[];
 extern const struct conf_case vm_command_cases[], vm_ring_cases[],
     vm_protocol_cases[], vm_memory_cases[], vm_event_cases[],
-    vm_direct_cases[], vm_doorbell_cases[];
+    vm_direct_cases[], vm_doorbell_cases[], vm_state_cases[];
 extern const struct conf_case export_cases[];
 extern const struct conf_case hca_cases[], hca_limit_cases[], hca_fast_cases[];
 extern const struct conf_case hca_pin_cases[], hca_key_cases[],

@@ -51,6 +51,15 @@ static const struct conf_mode modes[] = {
     { .name = "direct", .direct_ports = ~0u },
     { .name = "direct-mixed", .direct_ports = ~0u, .ring_owners = 1 << 0 },
     { .name = "vm-direct", .vm = true, .direct_ports = ~0u },
+#ifndef ONE_MAPPING                     /* Stand-ins are copied unlocked. */
+    { .name = "vm-reload", .vm = true, .reloads = true },
+    { .name = "vm-reload-tcp", .vm = true, .reloads = true,
+      .streams = FAKE_TCP, .doorbells = DOORBELLS_POLLED },
+    { .name = "vm-reload-hca", .vm = true, .reloads = true,
+      .streams = FAKE_HCA },
+    { .name = "vm-reload-direct", .vm = true, .reloads = true,
+      .direct_ports = ~0u, .doorbells = DOORBELLS_AUTO },
+#endif
 };
 
 #define VM_SAME_HCA "a VM uses the code that mode hca tests"
@@ -94,8 +103,9 @@ static const struct {
     { "vm-events", vm_event_cases },
     { "vm-direct", vm_direct_cases },
     { "vm-doorbells", vm_doorbell_cases },
+    { "vm-state", vm_state_cases },
     { "export", export_cases, .not_by_hca = true,
-      .not_vm = "the device has no migration" },
+      .not_vm = VM_CALLS_CORE },
     { "pages", pages_cases, .not_vm = VM_CALLS_CORE },
     { "bus", bus_cases, .not_vm = VM_CALLS_CORE },
     { "direct", direct_cases, .not_by_hca = true },
@@ -229,10 +239,17 @@ static bool
 is_for(const struct conf_mode *mode, enum conf_where where)
 {
     if (where == NOWHERE || (where & NOT_DIRECT && mode->direct_ports)
-        || (where & NOT_MAPPED && mode->doorbells)) {
+        || (where & NOT_MAPPED && mode->doorbells)
+        || (where & NOT_RELOADED && mode->reloads)) {
         return false;
     }
-    where &= ~(NOT_DIRECT | NOT_MAPPED);
+    where &= ~(NOT_DIRECT | NOT_MAPPED | NOT_RELOADED);
+    if (where == ON_RELOADED_VM) {
+        return mode->reloads;
+    }
+    if (mode->reloads && (where == ON_HCA || where == ON_VM_HCA)) {
+        return false;           /* A reload takes QPs off the HCA. */
+    }
     if (where == ON_DIRECT || where == ON_VM_DIRECT) {
         return mode->direct_ports && (where == ON_DIRECT || mode->vm);
     }
@@ -270,7 +287,7 @@ is_for(const struct conf_mode *mode, enum conf_where where)
 static const char *
 why_not_vm(size_t suite, const struct conf_case *c, bool polled)
 {
-    enum conf_where where = c->where & ~NOT_HCA;
+    enum conf_where where = c->where & ~(NOT_HCA | NOT_RELOADED);
 
     return suites[suite].not_vm ? suites[suite].not_vm
            : c->not_vm ? c->not_vm
@@ -317,6 +334,10 @@ is_chosen(size_t mode, size_t suite, const struct conf_case *c,
     if (suites[suite].cases == thread_cases && modes[mode].vm
         && modes[mode].streams == FAKE_HCA && !conf_is_full()) {
         return false;           /* It takes a quarter of the mode's time. */
+    }
+    if (suites[suite].cases == srq_cases && modes[mode].reloads
+        && modes[mode].streams == FAKE_HCA) {
+        return false;           /* It needs all QPs of an SRQ on one path. */
     }
     snprintf(name, sizeof name, "%s/%s/%s", modes[mode].name,
              suites[suite].name, c->name);

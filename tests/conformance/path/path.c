@@ -193,9 +193,10 @@ test_path_change_of_receivers(void)
 }
 
 const struct conf_case path_cases[] = {
-    CASE(test_path_changes_under_traffic, NOT_LOSSY),
-    CASE(test_path_changes_while_streams_break, NOT_LOSSY),
-    CASE(test_path_change_waits_for_receive, NOT_LOSSY | NOT_HCA),
-    CASE(test_path_change_of_receivers, NOT_LOSSY | NOT_HCA),
+    CASE(test_path_changes_under_traffic, NOT_LOSSY | NOT_RELOADED),
+    CASE(test_path_changes_while_streams_break, NOT_LOSSY | NOT_RELOADED),
+    CASE(test_path_change_waits_for_receive,
+         NOT_LOSSY | NOT_HCA | NOT_RELOADED),
+    CASE(test_path_change_of_receivers, NOT_LOSSY | NOT_HCA | NOT_RELOADED),
     { 0 },
 };

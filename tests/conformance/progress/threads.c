@@ -327,7 +327,7 @@ const struct conf_case thread_cases[] = {
     CASE_NOT_VM(test_objects_come_and_go_beside_traffic, NOT_LOSSY,
                 VM_CALLS_CORE),
     CASE(test_many_qps_on_one_channel, ON_ALL),
-    CASE(test_qps_take_turns, NOT_HCA | NOT_LOSSY),
+    CASE(test_qps_take_turns, NOT_HCA | NOT_LOSSY | NOT_RELOADED),
     { 0 },
 };
 

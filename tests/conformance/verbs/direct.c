@@ -386,11 +386,11 @@ test_direct_keeps_to_the_domain(void)
 }
 
 const struct conf_case direct_cases[] = {
-    CASE(test_direct_matches_model, NOT_LOSSY),
+    CASE(test_direct_matches_model, NOT_LOSSY | NOT_RELOADED),
     CASE_NOT_VM(test_direct_path_changes, ON_DIRECT, "the path suite has it"),
-    CASE(test_direct_large_send, ON_DIRECT),
-    CASE(test_direct_stale_reference, ON_DIRECT),
-    CASE(test_direct_ends_with_its_rights, ON_DIRECT),
+    CASE(test_direct_large_send, ON_DIRECT | NOT_RELOADED),
+    CASE(test_direct_stale_reference, ON_DIRECT | NOT_RELOADED),
+    CASE(test_direct_ends_with_its_rights, ON_DIRECT | NOT_RELOADED),
     CASE_NOT_VM(test_direct_keeps_to_the_domain, ON_DIRECT, VM_CALLS_CORE),
     { NULL },
 };

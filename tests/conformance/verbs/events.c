@@ -193,6 +193,6 @@ const struct conf_case event_cases[] = {
     CASE(test_event_of_bad_request, NOT_LOSSY),
     CASE_NOT_VM(test_event_port_and_gids, ON_MEMCPY,
                 "a guest has its own table of GIDs"),
-    CASE(test_event_port_removed, ON_MEMCPY),
+    CASE(test_event_port_removed, ON_MEMCPY | NOT_RELOADED),
     { 0 },
 };

@@ -169,11 +169,13 @@ test_rule_check_before_posting(void)
 }
 
 const struct conf_case rule_cases[] = {
-    CASE(test_rule_rnr_budget_is_each_messages, NOT_HCA | NOT_LOSSY),
-    CASE(test_rule_rnr_retry_seven_is_for_ever, NOT_HCA | NOT_LOSSY),
+    CASE(test_rule_rnr_budget_is_each_messages,
+         NOT_HCA | NOT_LOSSY | NOT_RELOADED),
+    CASE(test_rule_rnr_retry_seven_is_for_ever,
+         NOT_HCA | NOT_LOSSY | NOT_RELOADED),
     CASE(test_rule_nothing_needs_no_key, ON_ALL),
     CASE(test_rule_rights_at_registration, ON_MEMCPY),
     CASE_NOT_VM(test_rule_cq_resize_under_traffic, ON_ALL, VM_NO_RESIZE),
-    CASE(test_rule_check_before_posting, ON_MEMCPY),
+    CASE(test_rule_check_before_posting, ON_MEMCPY | NOT_RELOADED),
     { 0 },
 };

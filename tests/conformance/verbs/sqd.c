@@ -376,11 +376,12 @@ test_uc_local_error_is_sqe(void)
 }
 
 const struct conf_case sqd_cases[] = {
-    CASE(test_sqd_completes_what_was_begun, NOT_HCA | NOT_DIRECT | ON_ALL),
+    CASE(test_sqd_completes_what_was_begun,
+         NOT_HCA | NOT_DIRECT | ON_ALL | NOT_RELOADED),
     CASE(test_sqd_event_only_when_wished, ON_MEMCPY),
     CASE(test_sqd_holds_new_requests, ON_ALL),
     CASE(test_sqd_receiving_goes_on, ON_ALL),
-    CASE(test_sqd_waits_for_receive, NOT_HCA | ON_ALL),
+    CASE(test_sqd_waits_for_receive, NOT_HCA | ON_ALL | NOT_RELOADED),
     CASE(test_sqd_under_traffic, ON_ALL),
     CASE(test_sqd_error_flushes_all, NOT_LOSSY),
     CASE(test_sqd_held_requests_outlive_the_peer, NOT_LOSSY),

@@ -527,6 +527,6 @@ const struct conf_case vm_command_cases[] = {
     CASE(test_guest_memory_is_bounded, ON_VM),
     CASE(test_guest_forgets_objects, ON_ANY_VM),
     CASE(test_guest_commands_are_prompt, ON_VM),
-    CASE(test_guest_finds_no_old_response, ON_VM),
+    CASE(test_guest_finds_no_old_response, ON_VM | NOT_RELOADED),
     { 0 },
 };

@@ -283,11 +283,12 @@ test_fast_ends_with_bus_mastering(void)
 }
 
 const struct conf_case vm_direct_cases[] = {
-    CASE(test_fast_io_takes_one_copy, ON_VM_DIRECT),
-    CASE(test_fast_io_before_receives, ON_VM_DIRECT),
-    CASE(test_fast_ends_with_local_invalidation, ON_VM_DIRECT),
-    CASE(test_fast_write_stays_behind_its_invalidation, ON_VM_DIRECT),
-    CASE(test_fast_invalidation_awaits_copies, ON_VM_DIRECT),
-    CASE(test_fast_ends_with_bus_mastering, ON_VM_DIRECT),
+    CASE(test_fast_io_takes_one_copy, ON_VM_DIRECT | NOT_RELOADED),
+    CASE(test_fast_io_before_receives, ON_VM_DIRECT | NOT_RELOADED),
+    CASE(test_fast_ends_with_local_invalidation, ON_VM_DIRECT | NOT_RELOADED),
+    CASE(test_fast_write_stays_behind_its_invalidation,
+         ON_VM_DIRECT | NOT_RELOADED),
+    CASE(test_fast_invalidation_awaits_copies, ON_VM_DIRECT | NOT_RELOADED),
+    CASE(test_fast_ends_with_bus_mastering, ON_VM_DIRECT | NOT_RELOADED),
     { 0 },
 };

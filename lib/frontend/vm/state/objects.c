@@ -1,0 +1,319 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* The state that comes from the guest's register writes and commands. */
+
+#include <errno.h>
+#include <string.h>
+
+#include "frontend/vm/state/state.h"
+#include "verbs/mr-fast.h"
+#include "verbs/mr.h"
+#include "verbs/qp.h"
+
+/* Saving. */
+
+static struct state_event_ring
+describe_event_ring(const struct vm_event_ring *ring)
+{
+    struct state_event_ring saved = { .n_entries = ring->ring.n_entries };
+
+    memcpy(saved.pages, ring->pages, sizeof saved.pages);
+    return saved;
+}
+
+void
+state_describe_device(const struct vm_device *dev, struct state_device *saved)
+{
+    *saved = (struct state_device) {
+        .caps = dev->caps,
+        .shared = dev->shared,
+        .async_ring = describe_event_ring(&dev->interrupts.async),
+        .cq_ring = describe_event_ring(&dev->interrupts.cq),
+        .shared_addr = dev->shared_addr,
+        .version = dev->version,
+        .common_version = dev->common_version,
+        .error = dev->error,
+        .interrupt_mask = dev->interrupts.mask,
+        .active = dev->active,
+        .command_waits = dev->request.object || dev->request.postponed,
+    };
+    memcpy(saved->pci_config, dev->pci_config, sizeof saved->pci_config);
+    memcpy(saved->contexts, dev->contexts, sizeof saved->contexts);
+    memcpy(saved->gids, dev->gids, sizeof saved->gids);
+}
+
+static const struct vm_table *
+table_of(const struct vm_device *dev, enum state_kind kind)
+{
+    return kind == STATE_PD ? &dev->pds
+           : kind == STATE_CQ ? &dev->cqs
+           : kind == STATE_SRQ ? &dev->srqs
+           : kind == STATE_MR ? &dev->mrs : &dev->qps;
+}
+
+enum state_kind
+state_kind_of(const struct vm_object *object)
+{
+    enum state_kind kind = STATE_PD;
+
+    while (kind < STATE_QP && vm_table_get(table_of(object->dev, kind),
+                                           object->handle) != object) {
+        kind++;
+    }
+    return kind;
+}
+
+static void
+describe_cq(const struct vm_cq *cq, struct abi_create_cq *create)
+{
+    create->context = cq->up.context;
+    create->n_entries = cq->ring.n_entries;
+    create->n_pages = cq->up.n_pages;
+}
+
+static void
+describe_srq(const struct vm_srq *srq, struct abi_create_srq *create)
+{
+    create->pd = srq->pd->up.handle;
+    create->n_pages = srq->up.n_pages;
+    create->attr.max_wr = srq->ring.n_entries;
+    create->attr.max_sge = srq->max_sge;
+}
+
+static void
+describe_mr(const struct vm_mr *mr, struct state_object *saved)
+{
+    struct abi_create_mr *create = &saved->create.mr;
+    const struct mr *core = mr->core;
+
+    saved->id = mr->key;
+    saved->is_dma_key = mr->pd->dma_key == mr->key;
+    create->start = core->iova;
+    create->length = core->size;
+    create->pd = mr->pd->up.handle;
+    create->access = core->access;
+    create->flags = core->fast ? ABI_MR_FAST
+                    : core->kind == MR_DMA ? ABI_MR_DMA : 0;
+    create->n_pages = core->fast ? core->fast->max_pages : mr->up.n_pages;
+}
+
+static void
+describe_qp(const struct vm_qp *qp, struct state_object *saved)
+{
+    struct abi_create_qp *create = &saved->create.qp;
+
+    saved->id = qp->core ? qp->core->qpn : VM_GSI;
+    saved->gsi_state = qp->attr.state;
+    create->pd = qp->pd->up.handle;
+    create->send_cq = qp->send_cq->up.handle;
+    create->recv_cq = qp->recv_cq->up.handle;
+    create->srq = qp->srq ? qp->srq->up.handle : 0;
+    create->has_srq = qp->srq != NULL;
+    create->cap = qp->attr.cap;
+    create->n_pages = qp->up.n_pages;
+    create->n_send_pages = qp->rq.pages - qp->sq.pages;
+    create->sig_all = qp->sig_all;
+    create->type = qp->type;
+}
+
+/* Adds the record of 'object', whose creation is complete. */
+void
+state_put_object(struct record_writer *w, const struct vm_object *object)
+{
+    enum state_kind kind = state_kind_of(object);
+    const uint64_t *pages = object->pages;
+    size_t size = object->n_pages * sizeof *pages;
+    struct state_object *saved = record_add(w, kind, object->handle,
+                                            sizeof *saved + size);
+
+    if (!saved) {
+        return;
+    }
+    if (kind == STATE_PD) {
+        saved->create.context = object->context;
+    } else if (kind == STATE_CQ) {
+        describe_cq((const struct vm_cq *) object, &saved->create.cq);
+    } else if (kind == STATE_SRQ) {
+        describe_srq((const struct vm_srq *) object, &saved->create.srq);
+    } else if (kind == STATE_MR) {
+        describe_mr((const struct vm_mr *) object, saved);
+        pages = ((const struct vm_mr *) object)->core->pages;
+    } else {
+        describe_qp((const struct vm_qp *) object, saved);
+    }
+    if (size) {
+        memcpy(saved + 1, pages, size);
+    }
+}
+
+/* Adds the records from STATE_DEVICE to STATE_QP. */
+void
+state_put_objects(struct record_writer *w, const struct vm_device *dev)
+{
+    struct state_device *saved = record_add(w, STATE_DEVICE, 0, sizeof *saved);
+
+    if (saved) {
+        state_describe_device(dev, saved);
+    }
+    for (enum state_kind kind = STATE_PD; kind <= STATE_QP; kind++) {
+        VM_TABLE_FOR_EACH (const struct vm_object, object,
+                           table_of(dev, kind)) {
+            if (object != dev->request.made) {
+                state_put_object(w, object);
+            }
+        }
+    }
+}
+
+/* Loading. */
+
+static bool
+load_event_ring(struct vm_event_ring *ring, const struct bus *bus,
+                const struct state_event_ring *saved, uint32_t stride)
+{
+    const size_t n_pages = sizeof ring->pages / sizeof ring->pages[0];
+    uint64_t n = saved->n_entries;
+
+    if (!n) {
+        return true;
+    }
+    if (n & (n - 1) || n > (n_pages - 1) * ABI_PAGE_SIZE / stride
+        || !mr_pages_are_aligned(saved->pages, 1 + vm_ring_n_pages(n, stride),
+                                 ABI_PAGE_SHIFT)) {
+        return false;
+    }
+    memcpy(ring->pages, saved->pages, sizeof ring->pages);
+    vm_ring_init(&ring->ring, bus, ring->pages[0] + ABI_RX_INDICES,
+                 ring->pages + 1, n, stride);
+    return true;
+}
+
+/* Gives 'dev', which has only its session, its registers and tables.  Its bus
+ * stays off. */
+int
+state_load_device(struct vm_device *dev, const struct records *records)
+{
+    const struct state_device *saved
+        = record_payload(records_find(records, STATE_DEVICE, 0),
+                         sizeof *saved);
+    struct vm_interrupts *irq = &dev->interrupts;
+
+    if (!saved || saved->version < ABI_VERSION_ROCE_V1
+        || saved->version > ABI_VERSION_QP_HANDLE
+        || saved->common_version > saved->version
+        || !vm_port_can_offer(dev, &saved->caps)) {
+        return EBADMSG;
+    }
+    dev->caps = saved->caps;
+    dev->shared = saved->shared;
+    dev->shared_addr = saved->shared_addr;
+    dev->version = saved->version;
+    dev->common_version = saved->common_version;
+    dev->error = saved->error;
+    dev->active = saved->active != 0;
+    dev->request.postponed = saved->command_waits != 0;
+    pci_load_config(dev, saved->pci_config);
+    for (size_t i = 1; i < VM_N_UARS; i++) {
+        dev->contexts[i] = saved->contexts[i] != 0;
+    }
+    memcpy(dev->gids, saved->gids, sizeof dev->gids);
+    vm_port_map_gids(dev);
+    vm_port_report(dev);
+
+    pthread_mutex_lock(&irq->lock);
+    irq->mask = saved->interrupt_mask;
+    bool ok = load_event_ring(&irq->async, &dev->memory.bus,
+                              &saved->async_ring, sizeof(struct abi_event))
+              && load_event_ring(&irq->cq, &dev->memory.bus, &saved->cq_ring,
+                                 sizeof(uint32_t));
+    pthread_mutex_unlock(&irq->lock);
+    return ok ? vm_device_make_tables(dev) : EBADMSG;
+}
+
+/* Returns how many QPs from the 'first' record on have the numbers from 'qpn'
+ * on.  Leasing just those keeps a port at its limit within it. */
+static uint32_t
+count_run(const struct records *records, size_t first, uint32_t qpn)
+{
+    enum { MAX_RUN = 256 };
+    uint32_t n = 0;
+
+    for (; n < MAX_RUN && first + n < records->n; n++) {
+        const struct state_record *record = records->all[first + n];
+        const struct state_object *saved = record_payload(record,
+                                                          sizeof *saved);
+
+        if (record->kind != STATE_QP || !saved || saved->id != qpn + n) {
+            break;
+        }
+    }
+    return n;
+}
+
+static int
+load_object(struct vm_device *dev, const struct records *records, size_t i)
+{
+    static const uint32_t opcodes[] = {
+        [STATE_PD] = ABI_CREATE_PD, [STATE_CQ] = ABI_CREATE_CQ,
+        [STATE_SRQ] = ABI_CREATE_SRQ, [STATE_MR] = ABI_CREATE_MR,
+        [STATE_QP] = ABI_CREATE_QP,
+    };
+    const struct state_record *record = records->all[i];
+    const struct state_object *saved = record_payload(record, sizeof *saved);
+    const struct vm_table *table = table_of(dev, record->kind);
+    bool is_qp = record->kind == STATE_QP;
+
+    if (!saved || !record->key || record->key >= table->size
+        || (record->kind >= STATE_MR && !saved->id)
+        || saved->gsi_state > QPS_ERR
+        || (is_qp && (record->key == VM_GSI)
+                     != (saved->create.qp.type == ABI_QP_GSI))) {
+        return EBADMSG;
+    }
+    const struct vm_original original = {
+        .handle = record->key,
+        .id = saved->id,
+        .n_qpns = count_run(records, i, saved->id),
+        .pages = (const uint64_t *) (saved + 1),
+        .n_pages = (record->size - sizeof *saved) / sizeof(uint64_t),
+    };
+    struct abi_command command = { .opcode = opcodes[record->kind] };
+    memcpy(&command.create_qp, &saved->create, sizeof saved->create);
+
+    int error = command_replay(dev, &command, &original);
+    if (error) {
+        return error == ENOMEM || error == EAGAIN || error == EEXIST
+               ? error : EBADMSG;
+    }
+    if (is_qp && record->key == VM_GSI) {
+        const struct abi_qp_attr attr = { .state = saved->gsi_state };
+
+        gsi_modify(vm_table_get(table, VM_GSI), &attr, QP_STATE);
+    } else if (record->kind == STATE_MR && saved->is_dma_key
+               && saved->create.mr.flags == ABI_MR_DMA) {
+        const struct vm_mr *mr = vm_table_get(table, record->key);
+
+        mr->pd->dma_key = mr->key;
+    }
+    return 0;
+}
+
+/* Makes the objects of 'records' after state_load_device().  Waits for the
+ * agent.  ENOMEM is for a limit of the port too, EAGAIN for a silent agent,
+ * and EEXIST for a QP number that another session has. */
+int
+state_load_objects(struct vm_device *dev, const struct records *records)
+{
+    int error = 0;
+
+    for (size_t i = 0; i < records->n && !error; i++) {
+        uint32_t kind = records->all[i]->kind;
+
+        if (kind >= STATE_PD && kind <= STATE_QP) {
+            error = load_object(dev, records, i);
+        }
+    }
+    return error;
+}

@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "frontend/vm/state/state.h"
+
+#include <stdlib.h>
+
+#include "endpoint/handover.h"
+#include "frontend/vm/cm-proxy.h"
+
+/* Stops all activity of 'dev', which the agent has let leave. */
+void
+state_freeze(struct vm_device *dev)
+{
+    poller_stop(&dev->poller);
+    command_postpone(dev);
+    gsi_run(dev);               /* The agent sends QP 1 no more. */
+    handover_freeze(dev->core);
+}
+
+/* Writes all of 'dev', which is frozen, to 'w', which is empty. */
+void
+state_save(struct vm_device *dev, struct record_writer *w)
+{
+    records_begin_saved(w);
+    state_put_objects(w, dev);
+    state_put_live(w, dev);
+    records_end_saved(w);
+}
+
+/* Makes 'dev', which has only its session and its doorbell pages, the device
+ * that was saved to the 'size' bytes at 'bytes'.  It is frozen then, and has
+ * neither touched the guest's memory nor told any peer. */
+int
+state_load(struct vm_device *dev, const void *bytes, size_t size)
+{
+    struct records records;
+    int error = records_index_saved(&records, bytes, size);
+
+    error = error ? error : state_load_device(dev, &records);
+    error = error ? error : state_load_objects(dev, &records);
+    if (!error) {
+        handover_freeze(dev->core);
+        error = state_load_live(dev, &records);
+    }
+    free(records.all);
+    return error;
+}
+
+/* Lets 'dev', which was loaded and has its bus, go on.  Returns 0 or a
+ * positive errno. */
+int
+state_thaw(struct vm_device *dev)
+{
+    int error = handover_thaw(dev->core);
+
+    error = error ? error : vm_device_listen(dev);
+    if (error) {
+        return error;
+    }
+    cm_proxy_again(dev->gsi.proxy, true);
+
+    /* Doorbells and work for the main loop may have been under way. */
+    atomic_store(&dev->rings_absent, true);
+    vm_qp_resume_absent(dev);
+    vm_qp_fail_broken(dev);
+    command_resume(dev);
+    vm_device_wake(dev);
+    return 0;
+}

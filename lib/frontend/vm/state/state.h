@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef FRONTEND_VM_STATE_STATE_H
+#define FRONTEND_VM_STATE_STATE_H 1
+
+/* Saving and loading a device.
+ * ============================
+ *
+ *     format.h        what is stored
+ *     records.c       its framing
+ *     objects.c       the registers and what commands have made
+ *     live.c          what traffic has made of that
+ *     connections.c   the same for rdma_cm
+ *     recover.c       what stands in for those two after a crash
+ *     state.c         freezing, saving, loading and thawing
+ *
+ * These know nothing of how a state travels.  Between two processes behind one
+ * QEMU it does so by journal.c and succession.c.
+ *
+ * Thread-safety: the device's thread calls everything.
+ *
+ * Trust: a state is as untrusted as the guest.  Objects are made again by the
+ * guest's own commands, with their checks. */
+
+#include "frontend/vm/state/records.h"
+
+/* Functions that load return 0, EBADMSG for a state that cannot be, or another
+ * positive errno.  After an error the device can only be closed. */
+
+/* state.c */
+void state_freeze(struct vm_device *);
+void state_save(struct vm_device *, struct record_writer *);
+int state_load(struct vm_device *, const void *bytes, size_t size);
+int state_thaw(struct vm_device *);
+
+/* objects.c */
+void state_describe_device(const struct vm_device *, struct state_device *);
+enum state_kind state_kind_of(const struct vm_object *);
+void state_put_object(struct record_writer *, const struct vm_object *);
+void state_put_objects(struct record_writer *, const struct vm_device *);
+int state_load_device(struct vm_device *, const struct records *);
+int state_load_objects(struct vm_device *, const struct records *);
+
+/* live.c */
+void state_put_live(struct record_writer *, struct vm_device *);
+int state_load_live(struct vm_device *, const struct records *);
+
+/* connections.c */
+void state_put_connections(struct record_writer *, const struct cm_proxy *);
+int state_load_connection(struct cm_proxy *, const struct state_record *);
+
+/* recover.c */
+void state_recover(struct vm_device *);
+
+#endif /* lib/frontend/vm/state/state.h */

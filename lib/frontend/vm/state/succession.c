@@ -1,0 +1,271 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "frontend/vm/state/succession.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "endpoint/handover.h"
+#include "frontend/vm/state/state.h"
+
+/* How long an obstacle may take to pass.  A package's upgrade restarts the
+ * agent just before, and a QP may take 5 s to leave an HCA. */
+#define PATIENCE_NS (10 * CLOCK_NS_PER_S)
+
+/* The predecessor. */
+
+/* The keeper's 'leave_fd' is readable. */
+void
+succession_request(struct vm_device *dev)
+{
+    struct succession *s = &dev->succession;
+    uint64_t request = 0;
+
+    if (read(dev->config.keeper->leave_fd, &request, sizeof request) > 0) {
+        s->deadline_ns = clock_now_ns() + PATIENCE_NS;
+        s->ask_ns = 0;
+        atomic_store(&s->refusal, ENOTCONN);
+    }
+}
+
+/* The core's 'left'. */
+void
+succession_handle_left(void *dev_, int error)
+{
+    struct vm_device *dev = dev_;
+
+    if (error) {
+        atomic_store(&dev->succession.refusal, error);
+    } else {
+        atomic_store(&dev->succession.has_left, true);
+        vm_device_wake(dev);
+    }
+}
+
+static const char *
+explain_refusal(int error)
+{
+    switch (error) {
+    case EOPNOTSUPP:
+        return "in native mode the HCA owns its QP numbers and keys; reload "
+               "when the VM is down";
+    case ENOTCONN:
+        return "the agent does not answer; start ovs-pvrdmad";
+    case EPROTONOSUPPORT:
+        return "the agent is too old; restart ovs-pvrdmad after its upgrade";
+    case EBUSY:
+        return "a QP cannot leave its HCA, or is changing its path; see "
+               "pvrdma/show, and pvrdma/trace for a software path";
+    case EHOSTUNREACH:
+        return "a peer could not be reached again; start the agent of its "
+               "host and the cluster database";
+    case ENOSPC:
+        return "the port's max-qp, max-cq or max-mr is below what was granted "
+               "already; raise it";
+    case ENODATA:
+        return "it has no journal; reload when the VM is down";
+    default:
+        return strerror(error);
+    }
+}
+
+/* Goes on with a request to leave.  Returns ESHUTDOWN if 'dev' is frozen and
+ * saved now, otherwise 0. */
+int
+succession_run(struct vm_device *dev)
+{
+    const struct vm_keeper *keeper = dev->config.keeper;
+    struct succession *s = &dev->succession;
+    uint64_t now_ns = clock_now_ns();
+
+    if (atomic_load(&s->has_left)) {
+        if (!vfu_is_between_messages(&dev->server)) {
+            return 0;
+        }
+        dev->journal.head->frozen_ns = now_ns;
+        state_freeze(dev);
+        journal_end(dev);
+        return ESHUTDOWN;
+    }
+    if (now_ns < s->ask_ns) {
+        return 0;
+    }
+    s->ask_ns = now_ns + SUCCESSION_ASK_MS * CLOCK_NS_PER_MS;
+
+    int refusal = atomic_load(&s->refusal);
+    if (now_ns >= s->deadline_ns || refusal == EOPNOTSUPP || refusal == ENOSPC
+        || refusal == ENODATA) {
+        s->deadline_ns = 0;
+        keeper->stays(keeper->aux, explain_refusal(refusal));
+        return 0;
+    }
+    refusal = dev->journal.keeper ? handover_ask(dev->core) : ENODATA;
+    if (refusal) {
+        atomic_store(&s->refusal, refusal);
+    }
+    return 0;
+}
+
+/* The successor. */
+
+/* Stores a duplicate of 'fd' in '*fdp', or -1 for -1.  Returns false if there
+ * is no room for it. */
+static bool
+duplicate(int fd, int *fdp)
+{
+    *fdp = fd < 0 ? -1 : fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    return fd < 0 || *fdp >= 0;
+}
+
+static enum ram_sharing
+recall_sharing(void *saved, int fd)
+{
+    return ((const struct state_range *) saved)->sharing;
+}
+
+static int
+load_range(struct vm_device *dev, const struct state_record *record,
+           const int fds[VM_N_SLOTS])
+{
+    const struct state_range *saved = record_payload(record, sizeof *saved);
+    int fd = -1;
+
+    if (!saved || saved->sharing > RAM_SHARED) {
+        return EBADMSG;
+    }
+    if (saved->file != STATE_NO_FILE) {
+        if (saved->file >= GUEST_MEMORY_MAX_FILES) {
+            return EBADMSG;
+        }
+        fd = fds[VM_SLOT_FILES + saved->file];
+
+        int error = guest_memory_open_at(&dev->memory, saved->file, fd,
+                                         saved->file_writable != 0);
+        if (error) {
+            return error;
+        }
+    }
+    const struct vfu_dma_map map = {
+        .flags = saved->writable ? VFU_DMA_WRITE : 0,
+        .offset = saved->offset, .addr = record->key, .size = saved->size,
+    };
+    return guest_memory_map(&dev->memory, dev->core, &map, fd, recall_sharing,
+                            (void *) saved);
+}
+
+/* Loads what QEMU does not repeat. */
+static int
+load_client(struct vm_device *dev, const struct records *records,
+            const int fds[VM_N_SLOTS])
+{
+    const struct state_client *saved
+        = record_payload(records_find(records, STATE_CLIENT, 0),
+                         sizeof *saved);
+    struct succession *s = &dev->succession;
+    int fd = -1;
+
+    if (!saved || !saved->doorbells || saved->doorbells > DOORBELLS_POLLED
+        || (saved->doorbells == DOORBELLS_TRAPPED) != (fds[VM_SLOT_UAR] < 0)
+        || fds[VM_SLOT_CLIENT] < 0) {
+        return EBADMSG;
+    }
+    for (unsigned int i = 0; i < ABI_N_VECTORS; i++) {
+        if (!duplicate(fds[VM_SLOT_VECTORS + i], &fd)) {
+            return EMFILE;
+        }
+        interrupt_set_fd(&dev->interrupts, i, fd);
+    }
+    if (!duplicate(fds[VM_SLOT_CLIENT], &s->client_fd)
+        || !duplicate(fds[VM_SLOT_NIC], &s->nic_fd)
+        || !duplicate(fds[VM_SLOT_UAR], &fd)) {
+        return EMFILE;
+    }
+    dev->memory.proven_dev = saved->proven_dev;
+    dev->memory.proven_ino = saved->proven_ino;
+
+    int error = poller_map(dev, saved->doorbells, fd);
+    for (size_t i = 0; i < records->n && !error; i++) {
+        if (records->all[i]->kind == STATE_RANGE) {
+            error = load_range(dev, records->all[i], fds);
+        }
+    }
+    return error;
+}
+
+static int
+load_guest(struct vm_device *dev, const struct records *records,
+           bool with_objects)
+{
+    const struct state_record *saved = records_find(records, STATE_SAVED, 0);
+    struct records inner = { .all = NULL };
+
+    dev->succession.origin = !with_objects ? ORIGIN_LOST
+                             : saved ? ORIGIN_SAVED : ORIGIN_CRASHED;
+    if (saved && with_objects) {
+        dev->succession.n_bytes = saved->size;
+        return state_load(dev, saved + 1, saved->size);
+    }
+    int error = saved ? records_index_saved(&inner, saved + 1, saved->size)
+                      : 0;
+    error = error ? error : state_load_device(dev, saved ? &inner : records);
+    if (!error && with_objects) {
+        error = state_load_objects(dev, records);
+    }
+    handover_freeze(dev->core);
+    free(inner.all);
+    return error;
+}
+
+/* The part of vm_device_load() after 'dev' has its session. */
+int
+succession_load(struct vm_device *dev, const int fds[VM_N_SLOTS],
+                bool with_objects)
+{
+    struct records records = { .all = NULL };
+    void *log = NULL;
+    size_t size = 0;
+    int error = journal_open(&dev->journal, fds, &log, &size);
+
+    error = error ? error : records_index(&records, log, size);
+    error = error ? error : load_client(dev, &records, fds);
+    error = error ? error : load_guest(dev, &records, with_objects);
+    free(records.all);
+    free(log);
+    return error;
+}
+
+/* Makes 'dev', which was loaded, the guest's device.  Returns 0 or a positive
+ * errno, which it has logged. */
+int
+succession_start(struct vm_device *dev)
+{
+    struct succession *s = &dev->succession;
+
+    vfu_resume(&dev->server, s->client_fd, &dev->journal.head->stream);
+    s->client_fd = -1;
+    journal_start(dev);
+    pci_follow_master(dev);
+    if (s->origin != ORIGIN_SAVED) {
+        state_recover(dev);
+    }
+    if (s->origin == ORIGIN_LOST) {
+        interrupt_event(dev, EVENT_DEVICE_FATAL, 1);
+    }
+
+    int error = state_thaw(dev);
+    if (error) {
+        vm_device_log(dev, "cannot take the VM over: %s", strerror(error));
+    } else if (s->origin == ORIGIN_SAVED) {
+        uint64_t ns = clock_now_ns() - dev->journal.head->frozen_ns;
+
+        vm_device_log(dev, "the device stood for %.1f ms, with %u QPs in %zu "
+                      "bytes of state", (double) ns / CLOCK_NS_PER_MS,
+                      dev->qps.n_used, s->n_bytes);
+    }
+    return error;
+}

@@ -1,0 +1,295 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "fuzz/vm-guest.h"
+
+#include "frontend/vm/vm-private.h"
+#include "support/fake-agent/fake-agent.h"
+#include "verbs/qp.h"
+
+#define PAGE ((size_t) ABI_PAGE_SIZE)
+#define BUF_PAGES 8
+#define RIGHTS (ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE | ACCESS_REMOTE_READ \
+                | ACCESS_REMOTE_ATOMIC)
+
+static struct fake_agent *agent;
+
+static void
+remove_agent(void)
+{
+    fake_agent_destroy(agent);
+}
+
+int
+LLVMFuzzerInitialize(int *argc, char ***argv)
+{
+    agent = fake_agent_create();
+    atexit(remove_agent);
+    return 0;
+}
+
+static void
+make_qp(struct guest *g, int index, enum abi_qp_type type, int owner)
+{
+    const struct drv_qp_init init = {
+        .type = type, .send_cq = &g->cqs[owner], .recv_cq = &g->cqs[owner],
+        .srq = index == SHARED_RC ? &g->srq : NULL,
+        .max_send_wr = 8, .max_recv_wr = 8, .max_sge = 2,
+    };
+    static const uint32_t masks[] = {
+        [QPS_INIT] = QP_PKEY_INDEX | QP_QKEY, [QPS_RTS] = QP_SQ_PSN,
+    };
+    struct drv_qp *qp = &g->qps[index];
+
+    FUZZ_CHECK(!vm_driver_create_qp(&g->pds[owner], &init, qp));
+    for (uint32_t state = QPS_INIT; type != ABI_QP_RC && state <= QPS_RTS;
+         state++) {
+        const struct abi_qp_attr attr = { .state = state, .port = 1 };
+        bool port = type == ABI_QP_UD && state == QPS_INIT;
+
+        FUZZ_CHECK(!vm_driver_modify_qp(qp, &attr, QP_STATE | masks[state]
+                                                   | (port ? QP_PORT : 0)));
+    }
+}
+
+static void
+make_objects(struct guest *g)
+{
+    struct vm_driver *d = g->d;
+
+    fake_agent_gid(0, g->gid);
+    g->buf = vm_ram_alloc(&d->ram, BUF_PAGES * PAGE);
+    g->directory = vm_ram_directory(&d->ram, g->buf->pages, BUF_PAGES);
+    FUZZ_CHECK(!vm_driver_bind(d, 0, g->gid));
+    FUZZ_CHECK(!vm_driver_create_context(d, &g->program));
+    for (int i = 0; i < N_OWNERS; i++) {
+        struct drv_context *context = i == KERNEL ? &d->kernel : &g->program;
+
+        FUZZ_CHECK(!vm_driver_create_pd(context, &g->pds[i]));
+        FUZZ_CHECK(!vm_driver_create_cq(context, 16, &g->cqs[i]));
+        FUZZ_CHECK(!vm_driver_create_mr(&g->pds[i], g->buf->va,
+                                        BUF_PAGES * PAGE, RIGHTS, &g->mrs[i]));
+    }
+    FUZZ_CHECK(!vm_driver_create_dma_mr(&g->pds[KERNEL], &g->mrs[DMA_MR]));
+    FUZZ_CHECK(!vm_driver_create_fast_mr(&g->pds[KERNEL], BUF_PAGES,
+                                         &g->mrs[FAST_MR]));
+    FUZZ_CHECK(!vm_driver_create_srq(&g->pds[PROGRAM], 8, 2, &g->srq));
+    make_qp(g, KERNEL_RC, ABI_QP_RC, KERNEL);
+    make_qp(g, PROGRAM_RC, ABI_QP_RC, PROGRAM);
+    make_qp(g, SHARED_RC, ABI_QP_RC, PROGRAM);
+    make_qp(g, DATAGRAM, ABI_QP_UD, PROGRAM);
+    make_qp(g, GSI, ABI_QP_GSI, KERNEL);
+
+    struct drv_qp *qps = g->qps;
+    FUZZ_CHECK(!vm_driver_connect(&qps[KERNEL_RC], g->gid, qps[KERNEL_RC].qpn)
+               && !vm_driver_connect(&qps[PROGRAM_RC], g->gid,
+                                     qps[SHARED_RC].qpn)
+               && !vm_driver_connect(&qps[SHARED_RC], g->gid,
+                                     qps[PROGRAM_RC].qpn));
+}
+
+/* Returns a range of one of the guest's regions, or any. */
+static struct sge
+choose_sge(const struct guest *g, struct fuzz_input *in)
+{
+    uint8_t which = fuzz_u8(in);
+    struct sge sge;
+
+    if (which >= 0xf0) {
+        fuzz_bytes(in, &sge, sizeof sge);
+        return sge;
+    }
+    which %= N_MRS;
+    sge.addr = which == DMA_MR ? g->buf->pages[0] : (uintptr_t) g->buf->va;
+    sge.addr += (uint64_t) fuzz_u8(in) * 136;
+    sge.length = fuzz_u8(in);
+    sge.length <<= fuzz_u8(in) % 9;
+    sge.lkey = g->mrs[which].lkey;
+    return sge;
+}
+
+static void
+post_send(struct guest *g, struct fuzz_input *in)
+{
+    int index = fuzz_u8(in) % N_QPS;
+    struct drv_qp *qp = &g->qps[index];
+    struct abi_send send = { .opcode = fuzz_u8(in) % 16 };
+    struct sge remote = choose_sge(g, in);
+
+    if (index >= DATAGRAM) {
+        send.ud.qpn = qp->qpn;
+        memcpy(send.ud.av.dgid, g->gid, sizeof g->gid);
+    } else if (send.opcode == ABI_WR_REG_MR) {
+        send = vm_driver_reg_mr(&g->mrs[FAST_MR], g->buf->va, BUF_PAGES * PAGE,
+                                RIGHTS, fuzz_u8(in));
+    } else if (send.opcode == WR_ATOMIC_CMP_AND_SWP
+               || send.opcode == WR_ATOMIC_FETCH_AND_ADD) {
+        send.atomic.addr = remote.addr;
+        send.atomic.rkey = remote.lkey;
+    } else {
+        send.rdma.addr = remote.addr;
+        send.rdma.rkey = send.imm = remote.lkey;
+    }
+    send.flags = fuzz_u8(in);
+    send.n_sge = fuzz_u8(in) % 3;
+    fuzz_damage(in, &send, sizeof send);
+
+    struct abi_send *entry = vm_driver_next_free(&qp->send);
+    if (entry) {
+        struct sge *sges = (void *) (entry + 1);
+
+        *entry = send;
+        sges[0] = choose_sge(g, in);
+        sges[1] = choose_sge(g, in);
+        vm_driver_produce(&qp->send);
+    }
+    FUZZ_CHECK(!vm_driver_ring_send(qp));
+}
+
+static void
+post_recv(struct guest *g, struct fuzz_input *in)
+{
+    int index = fuzz_u8(in) % N_QPS;
+    struct drv_qp *qp = &g->qps[index];
+    struct drv_ring *ring = index == SHARED_RC ? &g->srq.ring : &qp->recv;
+    struct abi_recv *entry = vm_driver_next_free(ring);
+
+    if (entry) {
+        struct sge *sges = (void *) (entry + 1);
+
+        *entry = (struct abi_recv) { .n_sge = fuzz_u8(in) % 3 };
+        sges[0] = choose_sge(g, in);
+        sges[1] = choose_sge(g, in);
+        fuzz_damage(in, entry, sizeof *entry);
+        vm_driver_produce(ring);
+    }
+    FUZZ_CHECK(!vm_driver_doorbell(
+        qp->context, index == SHARED_RC ? ABI_UAR_SRQ : ABI_UAR_QP,
+        index == SHARED_RC ? ABI_UAR_SRQ_RECV | g->srq.handle
+                           : ABI_UAR_QP_RECV | qp->handle));
+}
+
+/* Does not wait for the response, which the guest may have masked. */
+static void
+send_command(struct guest *g, struct fuzz_input *in)
+{
+    struct abi_command command = { .opcode = fuzz_u8(in) % 32 };
+    const size_t offset = offsetof(struct abi_command, handle);
+    uint8_t form = fuzz_u8(in);
+
+    fuzz_bytes(in, (char *) &command + offset,
+               fuzz_u8(in) % (sizeof command - offset + 1));
+    if (form & 1) {
+        command.create_qp.directory = g->directory->pages[0];
+    } else if (form & 2) {
+        command.create_mr.directory = g->directory->pages[0];
+    }
+    *g->d->command = command;
+    FUZZ_CHECK(!vm_client_write32(&g->d->client, ABI_BAR_REGS, ABI_REG_REQUEST,
+                                  0));
+}
+
+static void
+change_index(struct guest *g, struct fuzz_input *in)
+{
+    uint8_t which = fuzz_u8(in);
+    struct drv_qp *qp = &g->qps[which / 16 % N_QPS];
+    const struct drv_ring *rings[8] = {
+        &qp->send, &qp->recv, &g->srq.ring, &g->cqs[KERNEL].ring,
+        &g->cqs[PROGRAM].ring, &g->d->async_ring, &g->d->notice_ring,
+        &qp->send,
+    };
+    const struct drv_ring *ring = rings[which % 8];
+
+    atomic_store(which & 8 ? ring->head : ring->tail, fuzz_u32(in));
+}
+
+static void
+operate(struct guest *g, struct fuzz_input *in)
+{
+    struct vm_driver *d = g->d;
+    uint8_t operation = fuzz_u8(in);
+    unsigned int which = operation >> 4;
+    struct abi_cqe cqes[4];
+
+    switch (operation % 16) {
+    case 0:
+        send_command(g, in);
+        break;
+    case 1:
+        post_recv(g, in);
+        break;
+    case 2:
+        change_index(g, in);
+        break;
+    case 3:
+        vm_driver_poll(&g->cqs[which % 2], 4, cqes);
+        break;
+    case 4:
+        FUZZ_CHECK(!vm_driver_doorbell(which % 2 ? &g->program : &d->kernel,
+                                       which / 2 * 4, fuzz_u32(in)));
+        break;
+    case 5:                     /* The last two name no register. */
+        FUZZ_CHECK(!(which == 14 ? vm_driver_set_master(d, fuzz_u8(in) & 1)
+                     : which == 15 ? vm_driver_set_msix(d, fuzz_u8(in) & 1)
+                     : vm_client_write32(&d->client, ABI_BAR_REGS,
+                                         (uint64_t) which * 4, fuzz_u32(in))));
+        break;
+    case 6:
+        FUZZ_CHECK(!vm_client_dma_unmap(&d->client,
+                                        vm_ram_bank_addr(which % 2),
+                                        d->ram.bank_size));
+        FUZZ_CHECK(which & 2 || !vm_driver_map_bank(d, which % 2));
+        break;
+    case 7:
+        fuzz_damage(in, which % 2 ? g->directory->va + PAGE
+                                  : (void *) d->shared,
+                    offsetof(struct abi_shared, caps));
+        break;
+    case 8:                     /* A payload, such as a MAD. */
+        fuzz_bytes(in, g->buf->va, fuzz_u8(in));
+        break;
+    default:
+        post_send(g, in);
+        break;
+    }
+}
+
+/* Boots 'g' on the device that the next byte of 'in' chooses. */
+void
+guest_open(struct guest *g, struct fuzz_input *in)
+{
+    const struct drv_config config = { .ram_size = 1 << 20 };
+    uint8_t device = fuzz_u8(in);
+    int fd = -1;
+
+    /* The poller is rare, because it takes a processor. */
+    fake_agent_set_hw_version(agent, 13 + device % 8);
+    FUZZ_CHECK(!vm_host_start(fake_agent_dir(agent, 0),
+                              device >= 0xf0 ? DOORBELLS_POLLED
+                              : DOORBELLS_TRAPPED, &g->host, &fd));
+    FUZZ_CHECK(!vm_driver_open(fd, &config, &g->d));
+    make_objects(g);
+}
+
+/* Does the next 'n' operations of 'in', or as many as it has. */
+void
+guest_operate(struct guest *g, struct fuzz_input *in, int n)
+{
+    for (int i = 0; i < n && in->left; i++) {
+        operate(g, in);
+    }
+}
+
+/* Ends 'g', and checks that the device has everything back. */
+void
+guest_close(struct guest *g)
+{
+    const struct vm_device *dev = vm_host_device(g->host);
+
+    FUZZ_CHECK(!vm_client_reset(&g->d->client));
+    FUZZ_CHECK(!dev->n_bytes && !dev->pds.n_used && !dev->cqs.n_used);
+    FUZZ_CHECK(vm_ram_guards_are_intact(&g->d->ram));
+    vm_driver_close(g->d);
+    vm_host_stop(g->host);
+}
