@@ -77,6 +77,7 @@ EXTRA_DIST += \
 	Documentation/topics/tcp.rst \
 	Documentation/topics/trust.rst \
 	Documentation/topics/vm-device.rst \
+	Documentation/topics/vm-state.rst \
 	LICENSE \
 	NEWS \
 	README.rst \

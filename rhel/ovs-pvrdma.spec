@@ -81,6 +81,9 @@ systemd-sysusers %{_sysusersdir}/ovs-pvrdma.conf || :
 %systemd_postun_with_restart ovs-pvrdmad.service
 %systemd_postun pvrdma-cluster.service
 
+%posttrans
+%{_libexecdir}/ovs-pvrdma/pvrdma-reload-vms || :
+
 %files
 %doc Documentation/howto Documentation/internals Documentation/intro
 %doc Documentation/index.rst Documentation/ref Documentation/topics

@@ -38,6 +38,7 @@ TESTSUITE_AT = \
 	tests/system/lib/verbs-device.at \
 	tests/system/lib/vm-domain.at \
 	tests/system/lib/vm-program.at \
+	tests/system/lib/vm-succession.at \
 	tests/system/lib/vm-switch.at \
 	tests/system/lint.at \
 	tests/system/multihost/central.at \
@@ -91,6 +92,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/vm-domain.py \
 	tests/system/lib/vm-domain.xml \
 	tests/system/lib/vm-program.py \
+	tests/system/lib/vm-succession.py \
 	tests/system/multihost/central.py \
 	tests/system/multihost/operations.py \
 	tests/system/multihost/far-descriptors.py \
@@ -145,7 +147,8 @@ GUESTS = \
 	tests/vms/programs.py \
 	tests/vms/run \
 	tests/vms/setups.py \
-	tests/vms/storage.py
+	tests/vms/storage.py \
+	tests/vms/succession.py
 EXTRA_DIST += \
 	tests/release/direct.py \
 	tests/release/exchange.py \

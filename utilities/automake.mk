@@ -41,6 +41,10 @@ utilities_pvrdma_vm_SOURCES = \
 	utilities/vm/identity.h \
 	utilities/vm/inspector.c \
 	utilities/vm/inspector.h \
+	utilities/vm/keeper-msg.c \
+	utilities/vm/keeper-msg.h \
+	utilities/vm/keeper.c \
+	utilities/vm/keeper.h \
 	utilities/vm/listener.c \
 	utilities/vm/listener.h \
 	utilities/vm/print.c \
@@ -49,6 +53,10 @@ utilities_pvrdma_vm_SOURCES = \
 	utilities/vm/providers.h \
 	utilities/vm/qemu-option.c \
 	utilities/vm/qemu-option.h \
+	utilities/vm/waiting.c \
+	utilities/vm/waiting.h \
+	utilities/vm/worker.c \
+	utilities/vm/worker.h \
 	utilities/vm/xml-edit.c \
 	utilities/vm/xml-edit.h
 utilities_pvrdma_vm_LDADD = libpvrdma-vm.la libpvrdma.la -lseccomp $(XML_LIBS)
@@ -185,6 +193,7 @@ dist_bench_DATA = \
 # For the systemd units.
 dist_pkglibexec_SCRIPTS = \
 	utilities/pvrdma-check-defaults \
+	utilities/pvrdma-reload-vms \
 	utilities/pvrdma-write-metrics
 
 # A sandbox needs ovs-vsctl, which Debian packages only together with a system

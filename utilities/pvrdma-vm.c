@@ -5,20 +5,19 @@
 /* pvrdma-vm: gives a virtual machine a port of the switch as a PVRDMA device.
  *
  * The device itself is lib/frontend/vm.  This program waits for the port,
- * makes the sockets for QEMU, gives up its privileges, and then opens a new
- * device for each QEMU that connects. */
+ * makes the sockets for QEMU, gives up its privileges, and then keeps a child
+ * running that serves them (vm/keeper.h). */
 
 #include <ctype.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <getopt.h>
+#include <limits.h>
 #include <net/if.h>
-#include <poll.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
-#include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <sys/wait.h>
@@ -32,20 +31,17 @@
 #include "vm/domain.h"
 #include "vm/identity.h"
 #include "vm/inspector.h"
+#include "vm/keeper.h"
 #include "vm/listener.h"
 #include "vm/print.h"
-#include "vm/providers.h"
 #include "vm/qemu-option.h"
+#include "vm/waiting.h"
+#include "vm/worker.h"
 
 #define DEFAULT_USER "pvrdma-vm"
 #define DEFAULT_SOCKET_DIR "/run/pvrdma-vm"
 #define DEFAULT_MEMORY_MIB 1024
 #define EXIT_USAGE 2
-
-/* Pause between attempts while the port or its agent is absent, and after any
- * other error, which the agent may log each time. */
-#define RETRY_ABSENT_MS 100
-#define RETRY_REFUSED_MS 1000
 
 const char tool_name[] = "pvrdma-vm";
 const int tool_failure = EXIT_FAILURE;
@@ -82,6 +78,7 @@ static const char usage_text[] =
     "  -h, --help           this text\n"
     "  -V, --version        version\n"
     "\n"
+    "SIGUSR2 hands the VM to the installed program, without loss.\n"
     "Ports are looked up in $PVRDMA_RUNDIR, else $OVS_RUNDIR, else\n"
     PVRDMA_DEFAULT_RUNDIR ".\n";
 
@@ -90,8 +87,8 @@ static struct {
     const char *port;           /* The port's name. */
     char *port_dir;             /* The port's directory. */
     char *socket_path;          /* Absolute with --print. */
-    enum doorbells doorbells;   /* --doorbells, or 0. */
-    uint32_t max_pause_us;      /* --max-pause, or 0. */
+    struct vm_config worker;    /* With --doorbells and --max-pause, or 0. */
+    int keeper_fd;              /* --keeper, or 0. */
     const char *user;           /* --user, or NULL. */
     struct listener_owner owner;                /* --socket-owner. */
     void (*print)(const struct print_vm *);     /* --print, or NULL. */
@@ -103,12 +100,7 @@ static struct {
 
 static struct listener vfio_listener;
 static struct listener nic_listener;
-
-/* Readable once a signal has asked the program to stop. */
-static int stop_fd = -1;
-
-/* The open device or NULL.  The SIGBUS handler reads it in any thread. */
-static struct vm_device *_Atomic device;
+static pid_t main_pid;          /* The process that removes those. */
 
 /* --- Options --- */
 
@@ -140,6 +132,19 @@ slot_from_string(const char *string)
               "give 1 to 31, or 0x01 to 0x1f", string);
     }
     return slot;
+}
+
+static int
+keeper_fd_from_string(const char *string)
+{
+    char *end = NULL;
+    long fd = strtol(string, &end, 10);
+
+    if (*end || fd <= 0 || fd > INT_MAX || fcntl((int) fd, F_GETFD) < 0) {
+        fatal(EXIT_USAGE, "--keeper is for the program's own children; leave "
+              "it out");
+    }
+    return (int) fd;
 }
 
 /* Returns false if 'value' is 'first' and true if it is 'second'. */
@@ -186,6 +191,7 @@ resolve_paths(const char *path)
                        : options.print ? port_dir_find(options.port)
                        : port_dir_path(options.port);
     options.port = basename(options.port_dir);
+    options.worker.port_dir = options.port_dir;
 
     if (!path) {
         options.socket_path = xasprintf(DEFAULT_SOCKET_DIR "/%s.sock",
@@ -218,6 +224,7 @@ parse_options(int argc, char *argv[])
         OPT_TAP,
         OPT_SLOT,
         OPT_DOMAIN,
+        OPT_KEEPER,
     };
     static const struct option known[] = {
         { "port", required_argument, NULL, 'p' },
@@ -231,6 +238,7 @@ parse_options(int argc, char *argv[])
         { "tap", required_argument, NULL, OPT_TAP },
         { "slot", required_argument, NULL, OPT_SLOT },
         { "domain", required_argument, NULL, OPT_DOMAIN },
+        { "keeper", required_argument, NULL, OPT_KEEPER },
         { "help", no_argument, NULL, 'h' },
         { "version", no_argument, NULL, 'V' },
         { NULL, 0, NULL, 0 },
@@ -248,11 +256,13 @@ parse_options(int argc, char *argv[])
             break;
         case OPT_DOORBELLS:
             check_value("--doorbells", optarg,
-                        doorbells_parse_mode(optarg, &options.doorbells));
+                        doorbells_parse_mode(optarg,
+                                             &options.worker.doorbells));
             break;
         case OPT_MAX_PAUSE:
             check_value("--max-pause", optarg,
-                        doorbells_parse_pause(optarg, &options.max_pause_us));
+                        doorbells_parse_pause(optarg,
+                                              &options.worker.max_pause_us));
             break;
         case OPT_USER:
             options.user = optarg;
@@ -275,6 +285,9 @@ parse_options(int argc, char *argv[])
             break;
         case OPT_DOMAIN:
             options.domain = parse_name("--domain", optarg);
+            break;
+        case OPT_KEEPER:
+            options.keeper_fd = keeper_fd_from_string(optarg);
             break;
         case 'h':
             fputs(usage_text, stdout);
@@ -314,153 +327,6 @@ parse_options(int argc, char *argv[])
     resolve_paths(path);
 }
 
-/* --- Signals --- */
-
-/* A file of guest memory that shrinks under its mapping raises SIGBUS. */
-static void
-handle_sigbus(int signal_number, siginfo_t *info, void *context)
-{
-    struct vm_device *dev = device;
-    int saved_errno = errno;
-
-    if (info->si_code <= 0 || !dev || !vm_device_fault(dev, info->si_addr)) {
-        signal(signal_number, SIG_DFL);
-        raise(signal_number);
-    }
-    errno = saved_errno;
-}
-
-static void
-init_signals(void)
-{
-    static const int stop_signals[] = { SIGHUP, SIGINT, SIGTERM };
-    const struct sigaction sigbus = { .sa_sigaction = handle_sigbus,
-                                      .sa_flags = SA_SIGINFO };
-    sigset_t set;
-
-    sigaction(SIGBUS, &sigbus, NULL);
-    signal(SIGCHLD, SIG_DFL);
-    signal(SIGPIPE, SIG_IGN);
-
-    sigemptyset(&set);
-    for (size_t i = 0; i < sizeof stop_signals / sizeof *stop_signals; i++) {
-        struct sigaction old;
-
-        /* A signal that nohup(1) or a shell ignores for us stays ignored. */
-        sigaction(stop_signals[i], NULL, &old);
-        if (old.sa_handler != SIG_IGN) {
-            sigaddset(&set, stop_signals[i]);
-        }
-    }
-    sigprocmask(SIG_SETMASK, &set, NULL);
-    stop_fd = signalfd(-1, &set, SFD_CLOEXEC);
-    if (stop_fd < 0) {
-        fatal(tool_failure, "cannot make a signalfd: %s", strerror(errno));
-    }
-}
-
-/* Waits until 'fd', which may be -1, is readable, or for 'timeout_ms'.
- * Returns false if the program is to stop. */
-static bool
-wait_for(int fd, int timeout_ms)
-{
-    struct pollfd fds[] = { { stop_fd, POLLIN }, { fd, POLLIN } };
-
-    poll(fds, 2, timeout_ms);
-    return !fds[0].revents;
-}
-
-/* --- The port --- */
-
-/* Returns the cause of, and the remedy for, an 'error' of device_open(). */
-static const char *
-explain(int error)
-{
-    switch (error) {
-    case ENOENT:
-        return "it does not exist; add an interface of type pvrdma with this "
-               "name, and start ovs-pvrdmad";
-    case ECONNREFUSED:
-    case ETIMEDOUT:
-        return "the agent does not answer; start ovs-pvrdmad";
-    case EACCES:
-    case EPERM:
-        return "this user may not open its socket; set the port's "
-               "options:socket-owner";
-    case EUSERS:
-        return "it has as many sessions as it may have; end one, or raise "
-               "options:max-sessions";
-    case ECONNRESET:
-        return "the agent refused the session; see the log of ovs-pvrdmad";
-    case ENAMETOOLONG:
-        return "its socket's name is too long; use a shorter run directory";
-    default:
-        return strerror(error);
-    }
-}
-
-/* Pauses after an attempt to open the port failed with 'error'.  Logs the
- * cause unless it is that of '*last_errorp', the previous attempt's error or
- * 0.  Returns false if the program is to stop. */
-static bool
-wait_to_retry(int error, int *last_errorp)
-{
-    if (error == ENAMETOOLONG) {
-        fatal(tool_failure, "port %s: %s", options.port, explain(error));
-    }
-    if (error != *last_errorp) {
-        tool_log("waiting for port %s: %s", options.port, explain(error));
-        *last_errorp = error;
-    }
-    return wait_for(-1, error == ENOENT || error == ECONNREFUSED
-                        ? RETRY_ABSENT_MS : RETRY_REFUSED_MS);
-}
-
-static void
-log_device_line(void *aux, const char *line)
-{
-    tool_log("%s", line);
-}
-
-/* Opens 'device'.  Returns 0 or a positive errno. */
-static int
-try_open_device(void)
-{
-    static struct vm_config config = { .look_up_sharing = inspector_ask,
-                                       .log = log_device_line };
-    struct vm_device *dev;
-
-    config.port_dir = options.port_dir;
-    config.doorbells = options.doorbells;
-    config.max_pause_us = options.max_pause_us;
-    int error = vm_device_open(&config, &dev);
-    device = error ? NULL : dev;
-    return error;
-}
-
-/* Opens 'device', however long that takes.  Returns false if the program is to
- * stop instead. */
-static bool
-open_device(void)
-{
-    int last_error = 0;
-    int error;
-
-    do {
-        error = try_open_device();
-    } while (error && wait_to_retry(error, &last_error));
-    return !error;
-}
-
-static void
-close_device(void)
-{
-    if (device) {
-        vm_device_close(device);
-        device = NULL;
-    }
-}
-
 /* --- Start-up --- */
 
 /* Tries whether 'id' can open the device.  A child does that, since this
@@ -474,9 +340,11 @@ probe_as(const struct identity *id)
     pid_t pid = fork();
 
     if (!pid) {
-        int error = identity_assume(id) ? CANNOT_BECOME : try_open_device();
+        struct vm_device *dev = NULL;
+        int error = identity_assume(id) ? CANNOT_BECOME
+                    : vm_device_open(&options.worker, &dev);
 
-        close_device();
+        vm_device_close(dev);
         _exit(error);
     }
     if (pid < 0 || waitpid(pid, &status, 0) < 0) {
@@ -513,15 +381,17 @@ wait_for_port(const struct identity *user, const struct identity *self)
                 return self;
             }
         }
-    } while (error && wait_to_retry(error, &last_error));
+    } while (error && waiting_retry(options.port, error, &last_error));
     return error ? NULL : wanted;
 }
 
 static void
 close_listeners(void)
 {
-    listener_close(&vfio_listener);
-    listener_close(&nic_listener);
+    if (getpid() == main_pid) {
+        listener_close(&vfio_listener);
+        listener_close(&nic_listener);
+    }
 }
 
 /* Returns a socket connected to the service manager, or -1. */
@@ -549,11 +419,10 @@ connect_notify_socket(void)
     return fd;
 }
 
-/* Waits for the port, makes the sockets, and confines the process.  Stores the
- * service manager's socket or -1 in '*notify_fdp'.  Returns false if the
- * program is to stop. */
+/* Waits for the port, makes the sockets, gives up all privileges, and
+ * completes '*config'.  Returns false if the program is to stop. */
 static bool
-start(int *notify_fdp)
+start(struct keeper_config *config)
 {
     struct identity self;
     struct identity user = { 0 };
@@ -582,13 +451,14 @@ start(int *notify_fdp)
                        "--user");
         }
 
-        inspector_start();
+        config->inspector_fd = inspector_start();
 
         /* The vfio-user socket is last: scripts wait for that one. */
+        main_pid = getpid();
         atexit(close_listeners);
         listener_open(&nic_listener, nic_path, &options.owner);
         listener_open(&vfio_listener, options.socket_path, &options.owner);
-        *notify_fdp = connect_notify_socket();
+        config->notify_fd = connect_notify_socket();
         confine_keep_hca_directory();
 
         int error = identity_assume(id);
@@ -596,11 +466,9 @@ start(int *notify_fdp)
             fatal(tool_failure, "cannot become user id %u: %s",
                   (unsigned) id->uid, strerror(error));
         }
-        bool hca = confine_can_allow_hca();
-        if (!hca) {
-            providers_disable();
-        }
-        confine_process(options.socket_path, hca && providers_load());
+        config->listen_fd = vfio_listener.fd;
+        config->nic_listen_fd = nic_listener.fd;
+        config->socket_path = options.socket_path;
     }
     free(nic_path);
     identity_uninit(&user);
@@ -630,96 +498,19 @@ raise_limits(void)
 
 /* --- Serving --- */
 
-/* Returns the next client's socket, or -1 if the program is to stop. */
+/* Returns an exit status. */
 static int
-accept_client(void)
+serve(char *argv[])
 {
-    while (wait_for(vfio_listener.fd, -1)) {
-        int fd = accept4(vfio_listener.fd, NULL, NULL, SOCK_CLOEXEC);
+    struct keeper_config config = { .worker = &options.worker, .argv = argv };
 
-        if (fd >= 0) {
-            return fd;
-        }
-        if (errno != EAGAIN && errno != EINTR && errno != ECONNABORTED) {
-            tool_log("%s: cannot accept a client: %s", options.socket_path,
-                     strerror(errno));
-            wait_for(-1, RETRY_REFUSED_MS);
-        }
+    waiting_init();
+    if (options.keeper_fd) {
+        return worker_run(&options.worker, options.keeper_fd);
     }
-    return -1;
-}
-
-/* Returns true if the port has a socket on which no agent listens. */
-static bool
-agent_is_down(void)
-{
-    struct sockaddr_un un = { .sun_family = AF_UNIX };
-    int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-
-    if (fd < 0) {
-        return false;
-    }
-    snprintf(un.sun_path, sizeof un.sun_path, "%s/sock", options.port_dir);
-    bool down = connect(fd, (struct sockaddr *) &un, sizeof un)
-                && errno == ECONNREFUSED;
-    close(fd);
-    return down;
-}
-
-/* Serves the next client; 'device' is open.  Returns false if the program is
- * to stop. */
-static bool
-serve_client(void)
-{
-    int fd = accept_client();
-
-    if (fd < 0) {
-        return false;
-    }
-
-    /* A device keeps the version, address and limits that it was opened with,
-     * and the agent does not announce every change of them.  So the client
-     * gets a new device, or the waiting one while the agent is down. */
-    if (!agent_is_down()) {
-        close_device();
-        if (!open_device()) {
-            close(fd);
-            return false;
-        }
-    }
-
-    tool_log("port %s: a client connected", options.port);
-    if (vm_device_serve(device, fd, vfio_listener.fd, nic_listener.fd, stop_fd)
-        == ECANCELED) {
-        return false;
-    }
-    tool_log("port %s: the client is gone", options.port);
-    return true;
-}
-
-static void
-serve(void)
-{
-    int notify_fd = -1;
-
-    init_signals();
+    keeper_catch_signals();
     raise_limits();
-    if (!start(&notify_fd) || !open_device()) {
-        return;
-    }
-
-    tool_log("port %s: ready at %s for -device vfio-user-pci, which needs "
-             "QEMU 10.1 or later", options.port, options.socket_path);
-    if (notify_fd >= 0) {
-        send(notify_fd, "READY=1", strlen("READY=1"), 0);
-        close(notify_fd);
-    }
-
-    bool go_on;
-    do {
-        go_on = serve_client();
-        close_device();
-    } while (go_on && open_device());
+    return start(&config) ? keeper_run(&config) : EXIT_SUCCESS;
 }
 
 /* Prints the domain of --domain with the device 'vm' added. */
@@ -767,7 +558,8 @@ print_configuration(void)
 
     int error = device_open(options.port_dir, &no_ops, NULL, &core);
     if (error) {
-        fatal(tool_failure, "port %s: %s", options.port, explain(error));
+        fatal(tool_failure, "port %s: %s", options.port,
+              waiting_explain(error));
     }
     device_get_attr(core, &attr);
     device_close(core);
@@ -796,10 +588,9 @@ int
 main(int argc, char *argv[])
 {
     parse_options(argc, argv);
-    if (options.print) {
-        print_configuration();
-    } else {
-        serve();
+    if (!options.print) {
+        return serve(argv);
     }
+    print_configuration();
     return EXIT_SUCCESS;
 }

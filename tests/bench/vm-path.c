@@ -12,6 +12,7 @@
  *   -g  those devices are in a direct group
  *   -1  both QPs belong to one guest
  *   -i  with count: each guest also has N idle QPs and CQs
+ *       with pause: N more connected QPs, each with ten regions
  *   -c  the pages of the buffers are contiguous
  *
  * TEST is one of:
@@ -20,6 +21,8 @@
  *   stream  N SENDs one way; prints MiB/s and the interrupts that they caused
  *   events  the same in batches, each of which the receiver sleeps for
  *   empty   N poll doorbells for an empty CQ
+ *   pause   SENDs in turn until standard input ends; for each byte there,
+ *           prints the milliseconds of the longest one since the last
  *   count   for tests/bench/instructions, with -p: N SENDs in a ping-pong and
  *           N in a stream, with this thread in place of the devices' threads
  *
@@ -29,6 +32,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -397,6 +401,73 @@ run_count(uint64_t n)
     }
 }
 
+/* Connects 'n_idle_qps' more pairs of QPs. */
+static void
+add_connections(void)
+{
+    const struct abi_command create_mr = {
+        .opcode = ABI_CREATE_MR,
+        .create_mr = { .length = 1, .pd = guests[0].pd.handle, .n_pages = 1,
+                       .directory = ends[0].mr.directory->pages[0] },
+    };
+    struct abi_response unused;
+
+    for (unsigned long i = 0; i < n_idle_qps; i++) {
+        struct drv_qp qps[2];
+
+        for (int j = 0; j < 2; j++) {
+            const struct drv_qp_init init = { ABI_QP_RC, &ends[j].cq,
+                                              &ends[j].cq, NULL, 1, 1, 1,
+                                              false };
+
+            check(vm_driver_create_qp(&ends[j].guest->pd, &init, &qps[j]),
+                  "an idle QP");
+        }
+        for (int j = 0; j < 2; j++) {
+            check(vm_driver_connect(&qps[j], ends[!j].guest->gid, qps[!j].qpn),
+                  "connecting it");
+
+            /* The next QP gets the same empty rings.  A mapping for each page
+             * would pass the kernel's limit. */
+            vm_ram_free(&ends[j].guest->driver->ram, qps[j].pages.directory);
+            vm_ram_free(&ends[j].guest->driver->ram, qps[j].pages.buffer);
+        }
+        for (int j = 0; j < 10; j++) {
+            check(vm_driver_command(guests[0].driver, &create_mr, &unused),
+                  "its regions");
+        }
+    }
+}
+
+static void
+run_pause(void)
+{
+    struct pollfd input = { .fd = STDIN_FILENO, .events = POLLIN };
+    uint64_t longest_ns = 0;
+    char byte = 0;
+
+    add_connections();
+    for (uint64_t i = 0; ; i++) {
+        uint64_t start_ns = clock_now_ns();
+
+        post_send(&ends[i % 2]);
+        while (ends[!(i % 2)].n_received <= i / 2) {
+            if (!take(&ends[!(i % 2)], false)) {
+                idle(true);
+            }
+        }
+        uint64_t ns = clock_now_ns() - start_ns;
+        longest_ns = ns > longest_ns ? ns : longest_ns;
+        if (poll(&input, 1, 0) > 0) {
+            if (read(STDIN_FILENO, &byte, 1) <= 0) {
+                return;
+            }
+            dprintf(STDOUT_FILENO, "%.1f\n", (double) longest_ns / 1e6);
+            longest_ns = 0;
+        }
+    }
+}
+
 static void
 run(const char *test, uint64_t n, uint32_t size)
 {
@@ -410,6 +481,8 @@ run(const char *test, uint64_t n, uint32_t size)
         run_stream(n, size);
     } else if (!strcmp(test, "events")) {
         run_events(n);
+    } else if (!strcmp(test, "pause")) {
+        run_pause();
     } else if (!strcmp(test, "count")) {
         run_count(n);
     } else {

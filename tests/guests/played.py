@@ -71,8 +71,21 @@ class Played:
         self.machine.run('kill -9 $(cat %s.guest) && rm %s.guest'
                          % (self.path, self.path))
         self.machine.until('grep "VmPin:[[:space:]]*0 kB" '
-                           '/proc/$(cat %s.device)/status' % self.path)
+                           '/proc/%s/status' % self.worker())
         wait_none_held(self.machine)
+        self.machine.run('! grep -E "the device (exited|died of signal [^9])" '
+                         '%s.log' % self.path)
+
+    def worker(self):
+        """Returns the ID of the process that runs the device."""
+        return self.machine.run('pgrep -n -P $(cat %s.device)'
+                                % self.path).strip()
+
+    def reload(self, outcome):
+        self.machine.run('kill -USR2 $(cat %s.device)' % self.path)
+        self.machine.until('grep reloaded %s.log' % self.path)
+        want(outcome in self.machine.run('cat %s.log' % self.path),
+             '%s: no "%s" in its log' % (self.port, outcome))
 
     def exchange(self, command, timeout):
         line = self.machine.run(

@@ -186,6 +186,24 @@ def test_array_resets(bed):
         guest.kill()
 
 
+@case('array-crash', 'a device in native mode stays at a reload, and crashes',
+      3, when=LONG, before='third')
+def test_array_crash(bed):
+    with array_and_guest(bed) as (_, guest, connect):
+        guest(connect)
+        fill(guest)
+        start_io(guest)
+        guest.reload('in native mode')
+        guest('stop')
+
+        start_io(guest)
+        guest.machine.run('kill -9 ' + guest.worker())
+        want_failure(guest, 'completion')
+        reconnect(guest, connect)
+        verify(guest)
+        guest.kill()
+
+
 @case('array-cable', 'the array stops answering; the uplink goes down', 3,
       when=LONG, before='third')
 def test_array_cable(bed):
@@ -327,6 +345,26 @@ def test_vms_back(bed):
         want(guest.disk_hash() == target.disk_hash(), 'the disks differ')
 
 
+@case('vms-reload', 'devices on hca are reloaded, and crash, under I/O', 2,
+      when=LONG)
+def test_vms_reload(bed):
+    with two_guests(bed) as (guest, target, connect):
+        guest(connect)
+        fill(guest)
+        start_io(guest)
+        for one in guest, target:
+            one.reload(': reloaded')
+            want_path(guest, target, 'hca')
+        guest('stop')
+        want(guest.disk_hash() == target.disk_hash(), 'the disks differ')
+
+        start_io(guest)
+        guest.machine.run('kill -9 ' + guest.worker())
+        want_failure(guest, 'completion')
+        reconnect(guest, connect)
+        verify(guest)
+
+
 def want_refused(guest, target, words):
     digest = guest('digest')['digest']
     target('access ' + words, status=REMOTE_ACCESS_ERROR)
@@ -408,11 +446,12 @@ def read_line(size, pages):
 def count_calls(guest, line):
     """Returns the system calls of pvrdma-vm during 'line', by name."""
     machine = guest.machine
+    worker = guest.worker()
     tracer = machine.start(
         'echo $$ >/run/strace.pid; exec strace -f -c -U calls,name -o '
-        '/run/strace -p $(cat %s.device)' % guest.path, 600)
+        '/run/strace -p ' + worker, 600)
     machine.until('! grep "TracerPid:[[:space:]]*0" '
-                  '/proc/$(cat %s.device)/task/*/status' % guest.path)
+                  '/proc/%s/task/*/status' % worker)
     guest(line, done=N_READS)
     machine.run('kill -INT $(cat /run/strace.pid)')
     tracer.done.wait(60)

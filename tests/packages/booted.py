@@ -208,6 +208,26 @@ def vm_traffic():
     target.end()
 
 
+def vm_upgrade():
+    """two guests outlive systemctl reload and the packages' upgrade"""
+    def wait_reloaded(one, n):
+        wait_for('the reload', lambda: n == sh(
+            'journalctl -u ' + one.unit).count(': reloaded '))
+
+    guest = Guest('vm5', 'initiator', '10.8.0.5')
+    target = Guest('vm6', 'target', '10.8.0.6')
+    guest.run('connect to=10.8.0.6', *IO)
+    sh('systemctl reload ' + guest.unit)
+    wait_reloaded(guest, 1)
+    sh('dpkg -i %s/*.deb' % HERE)
+    wait_reloaded(guest, 2)
+    wait_reloaded(target, 1)
+    guest.run(*IO)
+    assert guest.disk() == target.disk()
+    guest.end()
+    target.end()
+
+
 def vm_hca():
     """pvrdma-vm@ reaches the kernel's NVMe target by an HCA"""
     sh('''rdma link add rxe0 type rxe netdev lan
@@ -253,7 +273,7 @@ def purge():
 
 
 STEPS = (install, cluster, traffic, confinement, vm_device, vm_traffic,
-         vm_hca, metrics, purge)
+         vm_upgrade, vm_hca, metrics, purge)
 
 
 def main():

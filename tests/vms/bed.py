@@ -27,6 +27,7 @@ GUEST_PORTS = {'a': Port('h1p1', 1, 'h1'), 'b': Port('h1p2', 2, 'h1'),
                'c': Port('h2p1', 3, 'h2')}
 PROCESS_PORTS = (Port('h1p3', 11, 'h1'), Port('h2p3', 12, 'h2'))
 DEFAULT = 'default'                     # Doorbells: pvrdma-vm gets no flag.
+CRASH = re.compile(r'the device (exited|died of signal (?!9 ))')
 KERNEL_TROUBLE = re.compile(r'.*(?:BUG:|WARNING:|Oops|Kernel panic).*')
 
 
@@ -134,7 +135,9 @@ class Bed(runner.Bed):
         for name, (guest, settings) in list(self.running.items()):
             trouble = KERNEL_TROUBLE.search(guest.log('console'))
             want(not trouble, f'kernel of {name}: {trouble and trouble[0]}')
-            want(guest.device.poll() is None, f'the device of {name} died')
+            want(guest.device.poll() is None
+                 and not CRASH.search(guest.log('device')),
+                 f'the device of {name} died')
             if not settings:
                 self.stop(name)
 

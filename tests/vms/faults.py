@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Tests in which a part fails, or goes away, under traffic."""
+import os
 import signal
 import time
 from pathlib import Path
@@ -9,6 +10,7 @@ import programs
 import storage
 from bed import end_daemon, expect_path, need_namespaces
 from machines import TIMEOUT_S, Failure, output, spawn, wait_for, workloads
+from machines.usage import find_worker
 from machines.workloads import NQN, NVMET
 from runner import LONG, case, want
 
@@ -124,22 +126,27 @@ def master(bed):
 @case('term', 'SIGTERM to a device that has a message unread', LONG)
 def term(bed):
     guest, = bed.guests('b')
-    guest.device.send_signal(signal.SIGSTOP)
+    worker = find_worker(guest.device.pid)
+    os.kill(worker, signal.SIGSTOP)
     guest.channels['shell'].write('ibv_devinfo')
     time.sleep(2)                       # QEMU waits up to 5 s for the reply.
     guest.device.terminate()
-    guest.device.send_signal(signal.SIGCONT)
+    os.kill(worker, signal.SIGCONT)
     guest.device.wait(TIMEOUT_S)
     want('return' in guest.qmp('query-status'), 'QEMU does not answer')
     bed.stop('b')
 
 
 def holds_ram(guest):
-    """Whether the device has the guest's RAM mapped; None if it is not ours to
-    look at."""
+    """Whether the device maps the guest's RAM, or its keeper has it open; None
+    if they are not ours to look at."""
+    pid = guest.device.pid
     try:
-        return 'memory-backend-memfd' in Path(
-            f'/proc/{guest.device.pid}/maps').read_text()
+        return 'memory-backend-memfd' in (
+            Path(f'/proc/{find_worker(pid)}/maps').read_text()
+            + ''.join(map(os.readlink, Path(f'/proc/{pid}/fd').iterdir())))
+    except FileNotFoundError:
+        return True                     # The keeper is closing descriptors.
     except PermissionError:
         return None
 

@@ -28,6 +28,13 @@ def read_threads(pid: int) -> dict[str, tuple[int, int]]:
     return threads
 
 
+def find_worker(pid: int) -> int:
+    """Returns the newest child of the pvrdma-vm 'pid', which runs the device.
+    """
+    children = Path(f'/proc/{pid}/task/{pid}/children').read_text()
+    return int(children.split()[-1])
+
+
 @contextlib.contextmanager
 def measure(pid: int) -> Iterator[Usage]:
     """Yields a Usage that is filled in at the end of the block."""

@@ -5,7 +5,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <linux/landlock.h>
 #include <linux/netlink.h>
 #include <linux/sockios.h>
@@ -67,9 +66,6 @@ static const char *const plain_calls[] = {
 
     /* Initial keys and sequence numbers; qsort() asks for the size of RAM. */
     "getrandom", "sysinfo",
-
-    /* Removal of the sockets at exit; see confine_files(). */
-    "unlink", "unlinkat",
 };
 
 /* What libibverbs and its providers need beyond those. */
@@ -327,11 +323,10 @@ allow_path(int ruleset, const char *path, uint64_t access)
     }
 }
 
-/* Limits the removal of files to the directory of 'socket_path' and, with
- * 'hca', their opening to what libibverbs needs, if the kernel has Landlock.
- * A seccomp filter cannot see a path. */
+/* With 'hca', limits the opening of files to what libibverbs needs.  A seccomp
+ * filter cannot see a path. */
 static void
-confine_files(const char *socket_path, bool hca)
+confine_files(bool hca)
 {
     const uint64_t reading = LANDLOCK_ACCESS_FS_READ_FILE
                              | LANDLOCK_ACCESS_FS_READ_DIR;
@@ -352,9 +347,6 @@ confine_files(const char *socket_path, bool hca)
         return;
     }
 
-    char *copy = xasprintf("%s", socket_path);
-    allow_path(ruleset, dirname(copy), LANDLOCK_ACCESS_FS_REMOVE_FILE);
-    free(copy);
     if (limit_opening) {
         allow_path(ruleset, "/dev/infiniband", opening);
         allow_path(ruleset, "/sys", reading);
@@ -386,11 +378,10 @@ handle_sigsys(int signal_number, siginfo_t *info, void *context)
     raise(signal_number);
 }
 
-/* Confines the process for good, or exits.  It can still remove the sockets
- * beside 'socket_path' and, with 'hca', open HCAs.  'hca' requires
- * confine_can_allow_hca(). */
+/* Confines the process for good, or exits.  With 'hca', which requires
+ * confine_can_allow_hca(), it can still open HCAs. */
 void
-confine_process(const char *socket_path, bool hca)
+confine_process(bool hca)
 {
     const struct sigaction action = { .sa_sigaction = handle_sigsys,
                                       .sa_flags = SA_SIGINFO | SA_RESETHAND };
@@ -399,7 +390,7 @@ confine_process(const char *socket_path, bool hca)
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)) {
         fatal(tool_failure, "cannot set no_new_privs: %s", strerror(errno));
     }
-    confine_files(socket_path, hca);
+    confine_files(hca);
     confine_calls(hca);
 }
 

@@ -17,7 +17,7 @@
  * A new system call in lib/ needs a line in confine.c.  Without one the
  * process ends with a message that has the call's number.
  *
- * Place: pvrdma-vm.c, after it has dropped its privileges.
+ * Place: worker.c.  The keeper has dropped all privileges.
  *
  * Thread-safety: the process should have one thread, since others get only the
  * seccomp filter.  Later ones inherit all limits. */
@@ -26,7 +26,7 @@
 
 bool confine_can_allow_hca(void);
 void confine_keep_hca_directory(void);
-void confine_process(const char *socket_path, bool hca);
+void confine_process(bool hca);
 void confine_inspector(void);
 
 #endif /* utilities/vm/confine.h */

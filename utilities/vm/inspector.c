@@ -16,7 +16,7 @@
 #include "tool.h"
 #include "vm/confine.h"
 
-/* The parent's end of the connection. */
+/* The device's end of the connection. */
 static int inspector_fd = -1;
 
 /* Answers one request on 'fd'.  Returns false if the parent is gone, or has
@@ -38,8 +38,9 @@ answer(int fd)
     return write(fd, &sharing, sizeof sharing) > 0;
 }
 
-/* Starts the child, or exits.  The process has one thread. */
-void
+/* Starts the child, or exits.  The process has one thread.  Returns the
+ * socket to it. */
+int
 inspector_start(void)
 {
     int fds[2];
@@ -58,7 +59,14 @@ inspector_start(void)
         _exit(EXIT_SUCCESS);
     }
     close(fds[1]);
-    inspector_fd = fds[0];
+    return fds[0];
+}
+
+/* Lets this process ask on 'fd', a result of inspector_start(). */
+void
+inspector_use(int fd)
+{
+    inspector_fd = fd;
 }
 
 /* As ram_sharing_look_up(), with the child's rights. */
@@ -69,6 +77,8 @@ inspector_ask(int client_fd, int fd)
     uint8_t sharing = RAM_UNKNOWN;
     struct fd_msg m;
 
+    /* A worker that has crashed may have left an answer. */
+    recv(inspector_fd, NULL, 0, MSG_DONTWAIT);
     if (sendmsg(inspector_fd, fd_msg_out(&m, "", 1, fds, 2), MSG_NOSIGNAL) <= 0
         || read(inspector_fd, &sharing, sizeof sharing) <= 0) {
         tool_log("process pvrdma-inspect has ended, so new RAM cannot be "

@@ -21,7 +21,8 @@
 
 #include "frontend/vm/ram-sharing.h"
 
-void inspector_start(void);
+int inspector_start(void);
+void inspector_use(int fd);
 ram_sharing_func inspector_ask;
 
 #endif /* utilities/vm/inspector.h */

@@ -51,7 +51,7 @@ run_confined(int (*action)(void))
 
     if (!pid) {
         setrlimit(RLIMIT_CORE, &(struct rlimit) { 0, 0 });
-        confine_process("sockets/vm", with_hca);
+        confine_process(with_hca);
         _exit(action());
     }
     CU_ASSERT(pid > 0 && waitpid(pid, &status, 0) == pid);
@@ -148,12 +148,6 @@ map_code(void)
 }
 
 static int
-remove_socket(void)
-{
-    return errno_of(unlink("sockets/vm"));
-}
-
-static int
 remove_other_file(void)
 {
     return errno_of(unlink("other"));
@@ -222,14 +216,8 @@ test_confine_runtime_calls(void)
 static void
 test_confine_removal(void)
 {
-    bool has_landlock = confine_can_allow_hca();
-
-    CU_ASSERT(!mknod("sockets/vm", S_IFREG | 0600, 0));
     CU_ASSERT(!mknod("other", S_IFREG | 0600, 0));
-    CU_ASSERT_EQUAL(run_confined(remove_socket), 0);
-    CU_ASSERT_EQUAL(run_confined(remove_other_file),
-                    has_landlock ? EACCES : 0);
-    unlink("sockets/vm");
+    CU_ASSERT_EQUAL(run_confined(remove_other_file), REFUSED);
     unlink("other");
 }
 

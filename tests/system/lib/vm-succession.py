@@ -1,0 +1,268 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Reloads and crashes of pvrdma-vm, with vm-nvme as QEMU and the guest.
+
+usage: vm-succession.py TEST...
+"""
+import contextlib
+import importlib
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import threading
+import time
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+from ctl import libexec     # noqa: E402
+from far import ended, kill, on, restart, run_tests, wait_for  # noqa: E402
+
+ADDRESSES = {'h1p1': '10.9.0.1', 'h1p2': '10.9.0.2', 'h2p1': '10.9.0.3'}
+PROGRAM = Path('pvrdma-vm').absolute()
+IO = 'op=mix size=16384 depth=8'
+
+
+def install(content=None):
+    """Replaces the program's file as a package manager does."""
+    shutil.copy(shutil.which('pvrdma-vm'), 'new')
+    if content:
+        Path('new').write_bytes(content)
+    os.rename('new', PROGRAM)
+
+
+def set_option(port, option):
+    """The agent has seen the option when it shows the new address."""
+    set_option.n = getattr(set_option, 'n', 100) + 1
+    address = f'10.9.1.{set_option.n}'
+    on(port[:2], 'ovs-vsctl', 'set', 'Interface', port, 'options:' + option,
+       f'options:ip="{ADDRESSES[port]},{address}"')
+    wait_for(option, lambda: address in on(port[:2], 'ovs-appctl',
+                                           'pvrdma/show', port))
+
+
+class Vm:
+    def __init__(self, port, role=None, doorbells='auto'):
+        self.port = port
+        with open(port + '.log', 'w', encoding='utf-8') as log:
+            self.device = subprocess.Popen(
+                ['on', port[:2], PROGRAM, '--user', str(os.getuid()), '--port',
+                 port, '--socket', port + '.sock', '--doorbells', doorbells],
+                stderr=log)
+        wait_for('the device', lambda: ': ready at' in self.log())
+        self.guest = role and subprocess.Popen(
+            [os.environ['PVRDMA_PROGDIR'] + '/vm-nvme', role, port + '.sock',
+             ADDRESSES[port]], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            text=True, bufsize=1)
+        if role:
+            self.answer()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, exception, *_):
+        if self.guest:
+            self.guest.kill()
+            self.guest.communicate()
+        self.device.terminate()
+        status = self.device.wait()
+        print(self.log())
+        assert exception or status == ('keeps crashing' in self.log())
+        assert not re.search('the device (exited|died of signal [^9])',
+                             self.log())
+
+    def log(self):
+        return Path(self.port + '.log').read_text(encoding='utf-8')
+
+    def worker(self):
+        pid = self.device.pid
+        children = Path(f'/proc/{pid}/task/{pid}/children').read_text().split()
+        return int(children[-1]) if len(children) == 2 else None
+
+    def answer(self, fails=False):
+        line = self.guest.stdout.readline()
+        assert line and not re.search('fatal|bad=[1-9]', line), line
+        assert bool(re.search('error=(?!none)', line)) == fails, line
+        return line
+
+    def run(self, line, fails=False):
+        print(line, file=self.guest.stdin)
+        return self.answer(fails)
+
+    def connect(self, target):
+        self.run('connect to=' + ADDRESSES[target.port])
+
+    def wait_for_io(self):
+        first = self.run('status')
+        wait_for('I/O', lambda: self.run('status') != first)
+
+    def disk(self):
+        self.run('dump path=disk')
+        return Path('disk').read_bytes()
+
+    @contextlib.contextmanager
+    def reloading(self, refusal=None):
+        start, old = len(self.log()), self.worker()
+        subprocess.run([libexec('pvrdma-reload-vms'), str(self.device.pid)],
+                       check=True)
+        yield
+        wait_for('the reload', lambda: 'reloaded' in self.log()[start:])
+        assert (refusal or ': reloaded') in self.log()[start:]
+        assert (self.worker() == old) == bool(refusal)
+        assert refusal or PROGRAM.samefile(f'/proc/{self.worker()}/exe')
+
+    def reload(self, refusal=None):
+        with self.reloading(refusal):
+            pass
+
+    def crash(self):
+        wait_for('a worker', self.worker)
+        old = self.worker()
+        os.kill(old, signal.SIGKILL)
+        wait_for('its end', lambda: not Path(f'/proc/{old}').exists())
+
+
+@contextlib.contextmanager
+def traffic(port='h1p2', doorbells='auto'):
+    """Yields an initiator and a target, whose I/O must stay exact."""
+    with Vm('h1p1', 'initiator', doorbells) as guest, \
+            Vm(port, 'target', doorbells) as target:
+        guest.connect(target)
+        guest.run(f'start n=0 {IO}')
+        yield guest, target
+        guest.wait_for_io()
+        guest.run('stop')
+        assert guest.disk() == target.disk()
+
+        # Both ends of rdma_cm still know the connection.
+        guest.run('disconnect')
+        wait_for('the DREQ', lambda: 'queues=0' in target.run('status'))
+
+
+def test_reload():
+    for port, doorbells in ('h1p2', 'trapped'), ('h2p1', 'auto'):
+        with traffic(port, doorbells) as (guest, target):
+            install()
+            for _ in range(4):
+                guest.reload()
+                target.reload()
+                with guest.reloading():
+                    target.reload()
+                guest.wait_for_io()
+    assert 'is handed over' in on('h1', 'ovs-appctl', 'pvrdma/history')
+
+
+def test_connecting():
+    with Vm('h1p1', 'initiator') as guest, Vm('h2p1', 'target') as target:
+        for i in range(6):
+            with (guest, target)[i % 2].reloading():
+                time.sleep(i * 0.002)
+                guest.connect(target)
+                guest.run(f'io n=16 {IO}')
+            guest.run('disconnect')
+
+
+def test_bad_programs():
+    """The last one fails only when the old one has left."""
+    code = PROGRAM.read_bytes()
+    with traffic() as (guest, _):
+        for content, refusal in (
+                (b'no program', 'Exec format error'),
+                (Path('/bin/false').read_bytes(), 'exited with status 1'),
+                (code.replace(b'%s/sock\0', b'%s/none\0'),
+                 'cannot take the VM over')):
+            install(content)
+            guest.reload(refusal)
+            guest.wait_for_io()
+        PROGRAM.unlink()
+        guest.reload('cannot open')
+        install()
+        guest.reload()
+
+
+def test_obstacles():
+    set_option('h1p1', 'max-sessions=1')
+    set_option('h1p1', 'max-qp=2')
+    with traffic('h2p1') as (guest, _):
+        guest.reload()
+        set_option('h1p1', 'max-qp=1')
+        guest.reload('max-qp')
+        set_option('h1p1', 'max-qp=2')
+
+        # It waits for either agent, and serves meanwhile.
+        for host in 'h1', 'h2':
+            kill(host, 'ovs-pvrdmad')
+            with guest.reloading():
+                guest.wait_for_io()
+                restart(host, 'ovs-pvrdmad', end=lambda *_: None)
+            guest.wait_for_io()
+
+
+def test_old_release():
+    """Such a program would die of the signal."""
+    with subprocess.Popen(['cat'], stdin=subprocess.PIPE) as old:
+        done = subprocess.run([libexec('pvrdma-reload-vms'), str(old.pid)],
+                              capture_output=True, text=True, check=False)
+    assert done.returncode and 'runs on' in done.stderr, done
+    assert not old.returncode
+
+
+def test_crash():
+    """The second crash is that of a program that has been removed since."""
+    with Vm('h1p1', 'initiator') as guest, Vm('h1p2', 'target') as target:
+        for victim in guest, guest, target:
+            guest.connect(target)
+            guest.run(f'start n=0 {IO}')
+            guest.wait_for_io()
+            PROGRAM.unlink()
+            victim.crash()
+            guest.run('wait', fails=True)
+            guest.run('disconnect')
+            install()
+            guest.reload()
+        guest.run('reset')
+        guest.connect(target)
+        guest.run('io op=write n=64')
+        guest.run(f'io n=64 {IO}')
+
+
+def test_crash_loop():
+    """Each request is answered once, wherever the device is killed."""
+    played = importlib.import_module('vm-program')
+    counts = {'right': 0, 'wrong': 0}
+
+    def ask(client):
+        with contextlib.suppress(OSError, played.struct.error):
+            while not counts['wrong']:
+                access = played.struct.pack('<QII', counts['right'] % 256,
+                                            played.CONFIG_REGION, 1)
+                reply = client.call(played.VFIO_USER_REGION_READ, access)
+                counts['right' if reply[:-1] == access else 'wrong'] += 1
+
+    with Vm('h1p1') as vm:
+        thread = threading.Thread(target=ask, daemon=True,
+                                  args=[played.Client('h1p1.sock')])
+        thread.start()
+        for _ in range(200):
+            goal = counts['right'] + 10
+            wait_for('answers', lambda: counts['right'] > goal
+                     or not thread.is_alive())
+            if not thread.is_alive():
+                break
+            vm.crash()
+        assert not counts['wrong']
+        wait_for('the end', lambda: ended(vm.device.pid))
+        assert 'keeps crashing' in vm.log()
+
+
+if __name__ == '__main__':
+    install()
+    for name in ADDRESSES:
+        set_option(name, 'trust=host')
+    for name, other in ('h1p1', 'h2p1'), ('h2p1', 'h1p1'):
+        wait_for('the path', lambda: 'verdict: tcp' in on(
+            name[:2], 'ovs-appctl', 'pvrdma/trace', name, ADDRESSES[other],
+            check=False))
+    run_tests(globals(), sys.argv[1:])

@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "vm/waiting.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/signalfd.h>
+
+#include "tool.h"
+
+/* Pause between attempts while the port or its agent is absent, and after any
+ * other error, which the agent may log each time. */
+#define RETRY_ABSENT_MS 100
+#define RETRY_REFUSED_MS 1000
+
+static int stop_fd = -1;
+static int other_fd = -1;
+
+void
+waiting_init(void)
+{
+    static const int stop_signals[] = { SIGHUP, SIGINT, SIGTERM };
+    sigset_t set;
+
+    signal(SIGCHLD, SIG_DFL);
+    signal(SIGPIPE, SIG_IGN);
+
+    sigemptyset(&set);
+    for (size_t i = 0; i < sizeof stop_signals / sizeof *stop_signals; i++) {
+        struct sigaction old;
+
+        /* A signal that nohup(1) or a shell ignores for us stays ignored. */
+        sigaction(stop_signals[i], NULL, &old);
+        if (old.sa_handler != SIG_IGN) {
+            sigaddset(&set, stop_signals[i]);
+        }
+    }
+    stop_fd = signalfd(-1, &set, SFD_CLOEXEC);
+    if (stop_fd < 0) {
+        fatal(tool_failure, "cannot make a signalfd: %s", strerror(errno));
+    }
+
+    /* pkill(1) sends the keeper's signal to its children too. */
+    sigaddset(&set, SIGUSR2);
+    sigprocmask(SIG_SETMASK, &set, NULL);
+}
+
+/* Returns a signalfd that is readable once the process is to stop. */
+int
+waiting_stop_fd(void)
+{
+    return stop_fd;
+}
+
+/* Lets 'fd' end all waits while it is readable, as a signal does. */
+void
+waiting_end_also_by(int fd)
+{
+    other_fd = fd;
+}
+
+/* Waits until 'fd', which may be -1, is readable, or for 'timeout_ms'.
+ * Returns false if the wait was ended instead. */
+bool
+waiting_for(int fd, int timeout_ms)
+{
+    struct pollfd fds[] = { { stop_fd, POLLIN }, { other_fd, POLLIN },
+                            { fd, POLLIN } };
+
+    poll(fds, 3, timeout_ms);
+    return !fds[0].revents && !fds[1].revents;
+}
+
+/* Returns the cause of, and the remedy for, an 'error' of device_open(). */
+const char *
+waiting_explain(int error)
+{
+    switch (error) {
+    case ENOENT:
+        return "it does not exist; add an interface of type pvrdma with this "
+               "name, and start ovs-pvrdmad";
+    case ECONNREFUSED:
+    case ETIMEDOUT:
+        return "the agent does not answer; start ovs-pvrdmad";
+    case EACCES:
+    case EPERM:
+        return "this user may not open its socket; set the port's "
+               "options:socket-owner";
+    case EUSERS:
+        return "it has as many sessions as it may have; end one, or raise "
+               "options:max-sessions";
+    case ECONNRESET:
+        return "the agent refused the session; see the log of ovs-pvrdmad";
+    case ENAMETOOLONG:
+        return "its socket's name is too long; use a shorter run directory";
+    default:
+        return strerror(error);
+    }
+}
+
+/* Pauses after an attempt to open 'port' failed with 'error'.  Logs the cause
+ * unless it is that of '*last_errorp', the previous attempt's error or 0.
+ * Returns as waiting_for(). */
+bool
+waiting_retry(const char *port, int error, int *last_errorp)
+{
+    if (error == ENAMETOOLONG) {
+        fatal(tool_failure, "port %s: %s", port, waiting_explain(error));
+    }
+    if (error != *last_errorp) {
+        tool_log("waiting for port %s: %s", port, waiting_explain(error));
+        *last_errorp = error;
+    }
+    return waiting_for(-1, error == ENOENT || error == ECONNREFUSED
+                           ? RETRY_ABSENT_MS : RETRY_REFUSED_MS);
+}
