@@ -58,6 +58,7 @@ TESTSUITE_HELPERS = \
 	tests/support/far.py \
 	tests/support/fill-database.py \
 	tests/support/pair.sh \
+	tests/support/played_vm.py \
 	tests/support/port_client.py \
 	tests/support/sealed.h \
 	tests/support/cunit-run.h \

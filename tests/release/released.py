@@ -13,11 +13,12 @@ from runner import Failure, Skip
 FIRST = '62e2614c3b0181646393fd3eeaaf47d2bb61a7a9'
 SECOND = 'c10a58200e663e0cfb4336ea7b3b3c1a37060a1c'
 
-# What a host runs; no tests, and not the device for virtual machines.
+# What a host runs; no tests.
 TARGETS = ['libpvrdma-ibverbs.la', 'utilities/pvrdma-cluster',
            'utilities/pvrdma-ctl', 'utilities/pvrdma-run',
            'utilities/pvrdma-sandbox', 'vswitchd-plugin/ovs-pvrdma-relay',
            'vswitchd-plugin/ovs-pvrdmad', 'vswitchd-plugin/ovs-vswitchd']
+MORE_TARGETS = {FIRST: [], SECOND: ['utilities/pvrdma-vm']}
 
 STEPS = r'''
 git -C "$1" archive "$2" | tar -x -C src
@@ -68,8 +69,8 @@ def build_into(folder, source, commit, ovs_source, ovs_build):
     with open(log_name, 'wb') as log:
         done = subprocess.run(
             ['sh', '-ec', STEPS, 'sh', source, commit, ovs_source, ovs_build,
-             jobs, *TARGETS], cwd=folder, stdin=subprocess.DEVNULL,
-            stdout=log, stderr=log, check=False)
+             jobs, *TARGETS, *MORE_TARGETS[commit]], cwd=folder,
+            stdin=subprocess.DEVNULL, stdout=log, stderr=log, check=False)
     if done.returncode:
         raise Failure('%s does not build; see %s' % (commit[:7], log_name))
 
@@ -84,7 +85,8 @@ def find(source, build, commit):
     check_ovs(ovs_build)
     cache = os.path.join(os.environ.get('XDG_CACHE_HOME')
                          or os.path.expanduser('~/.cache'), 'ovs-pvrdma')
-    key = zlib.crc32(' '.join([ovs_build, STEPS, *TARGETS]).encode())
+    key = zlib.crc32(' '.join([ovs_build, STEPS, *TARGETS,
+                               *MORE_TARGETS[commit]]).encode())
     folder = os.path.join(cache, 'release-%s-%d' % (commit[:7], key))
     complete = os.path.join(folder, 'complete')
     os.makedirs(cache, exist_ok=True)

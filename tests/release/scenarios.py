@@ -14,6 +14,7 @@ import stored
 from exchange import (End, address_of, compare_all, compare_verbs, peers,
                       traffic, wait_for_path)
 from far import wait_for
+from played_vm import Vm, exact
 from versions import (agent, check_agent, from_environment, host_of,
                       in_rundir, read, restart, run, start, stop, vsctl)
 
@@ -315,6 +316,24 @@ def second_library():
     direct.compare_copies(*ends)
 
 
+def reloads_beside_second():
+    def start_vm(version, port, role):
+        return Vm(version.path('utilities', 'pvrdma-vm'), port,
+                  address_of(port), role)
+
+    prepare_hosts()
+    for port in 'h1p2', 'h2p1':
+        with start_vm(NEW, 'h1p1', 'initiator') as guest, \
+                start_vm(SECOND, port, 'target') as old, exact(guest, old):
+            if port == 'h1p2':
+                guest.reload('the agent is too old')
+                restart('h1', 'ovs-pvrdmad', NEW)
+            for _ in range(5):
+                guest.reload()
+            done = old.ask_to_reload()
+            assert done.returncode and 'runs on' in done.stderr, done
+
+
 class Scenario(NamedTuple):
     name: str
     sandbox: list[str]                  # Command, up to its COMMAND.
@@ -353,4 +372,7 @@ ALL = [
     Scenario('defined', sandbox(SECOND, '--hosts 2 --bare'), {
         "c10a582's agent fails closed, and its definitions go on":
             defined_under_second}),
+    Scenario('reload', sandbox(SECOND, '--hosts 2'), {
+        "a device is reloaded beside c10a582's agents and devices":
+            reloads_beside_second}),
 ]

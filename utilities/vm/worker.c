@@ -174,8 +174,8 @@ load_device(bool trial)
             fatal(tool_failure, "port %s: cannot take the VM over: %s", port,
                   lasting ? lasting : waiting_explain(error));
         } else if (lasting) {
-            tool_log("port %s: the VM has no RDMA until its guest reboots: %s",
-                     port, lasting);
+            tool_log("port %s: the VM has lost its RDMA objects: %s; then "
+                     "reload pvrdma-vm and reboot the guest", port, lasting);
             with_objects = false;
         } else if (!waiting_retry(port, error, &last_error)) {
             return false;

@@ -574,8 +574,9 @@ end_client(struct vm_device *dev, int error)
  * the others may be.  On return 'dev' can only be closed.
  *
  * Returns 0 when the client has left; ECANCELED when 'stop_fd' is readable;
- * ESHUTDOWN when the device has left the client to a successor; or another
- * positive errno, which it has logged, if the client is broken. */
+ * ESHUTDOWN when the device was asked to leave and has, with or without a
+ * client; or another positive errno, which it has logged, if the client is
+ * broken. */
 int
 vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
                 int nic_listen_fd, int stop_fd)
@@ -611,8 +612,8 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
             error = vfu_run(&dev->server);
         }
         timeout_ms = interrupt_run(&dev->interrupts) ? DEFERRED_MS : -1;
-        if (sources[LEAVE].revents) {
-            succession_request(dev);
+        if (!error && sources[LEAVE].revents) {
+            error = succession_request(dev);
         }
         if (!error && succession_is_due(&dev->succession)) {
             error = succession_run(dev);
@@ -627,5 +628,8 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
     }
     set_nic(dev, &sources[NIC], -1);
     set_refused(&sources[REFUSED], -1);
+    if (error != ECANCELED && succession_is_due(&dev->succession)) {
+        return ESHUTDOWN;
+    }
     return error == ECONNRESET ? 0 : error;
 }

@@ -101,6 +101,30 @@ test_both_ends_reload_under_traffic(void)
     REQUIRE(ok && traffic_is_exact(ts));
 }
 
+/* Before version 20, each of these QPs waits for the agent to lease its
+ * number.  The successor has to answer such a command. */
+static void
+test_commands_outlive_reloads(void)
+{
+    struct reloaders r = { .n_running = 1 };
+    int error = 0;
+
+    fake_agent_set_hw_version(conf_agent, 15);
+
+    struct conf_ep *ep = conf_ep_open(0, PAGE);
+    REQUIRE(ep);
+    struct drv_cq *cq = conf_vm_cq(ep->vm, ep->cq);
+    const struct drv_qp_init init = { ABI_QP_RC, cq, cq, NULL, 1, 1, 1, true };
+    REQUIRE(!pthread_create(&r.threads[0], NULL, reload_often, ep->vm));
+    while (!have_ended(&r)) {
+        struct drv_qp qp;
+
+        error = error ? error : vm_driver_create_qp(&ep->vm->pd, &init, &qp);
+        error = error ? error : vm_driver_destroy_qp(&qp);
+    }
+    REQUIRE(!error && !vm_host_device(ep->vm->host)->qps.n_used);
+}
+
 /* Returns whether the peer's WRITE of two pages by 'mr' ends with 'status'. */
 static bool
 peer_writes(const struct conf_pair *p, const struct drv_mr *mr, uint8_t *to,
@@ -326,6 +350,7 @@ test_native_mode_stays(void)
 
 const struct conf_case vm_state_cases[] = {
     CASE(test_both_ends_reload_under_traffic, ON_RELOADED_VM),
+    CASE(test_commands_outlive_reloads, ON_RELOADED_VM),
     CASE(test_fast_regions_with_requests_queued, ON_RELOADED_VM),
     CASE(test_crash_flushes_each_request_once, ON_RELOADED_VM),
     CASE(test_journal_does_not_grow, ON_RELOADED_VM),

@@ -7,22 +7,18 @@ usage: vm-succession.py TEST...
 import contextlib
 import importlib
 import os
-import re
 import shutil
-import signal
-import subprocess
 import sys
 import threading
 import time
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from ctl import libexec     # noqa: E402
 from far import ended, kill, on, restart, run_tests, wait_for  # noqa: E402
+from played_vm import IO, Vm, exact     # noqa: E402
 
 ADDRESSES = {'h1p1': '10.9.0.1', 'h1p2': '10.9.0.2', 'h2p1': '10.9.0.3'}
 PROGRAM = Path('pvrdma-vm').absolute()
-IO = 'op=mix size=16384 depth=8'
 
 
 def install(content=None):
@@ -43,102 +39,15 @@ def set_option(port, option):
                                            'pvrdma/show', port))
 
 
-class Vm:
-    def __init__(self, port, role=None, doorbells='auto'):
-        self.port = port
-        with open(port + '.log', 'w', encoding='utf-8') as log:
-            self.device = subprocess.Popen(
-                ['on', port[:2], PROGRAM, '--user', str(os.getuid()), '--port',
-                 port, '--socket', port + '.sock', '--doorbells', doorbells],
-                stderr=log)
-        wait_for('the device', lambda: ': ready at' in self.log())
-        self.guest = role and subprocess.Popen(
-            [os.environ['PVRDMA_PROGDIR'] + '/vm-nvme', role, port + '.sock',
-             ADDRESSES[port]], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-            text=True, bufsize=1)
-        if role:
-            self.answer()
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, exception, *_):
-        if self.guest:
-            self.guest.kill()
-            self.guest.communicate()
-        self.device.terminate()
-        status = self.device.wait()
-        print(self.log())
-        assert exception or status == ('keeps crashing' in self.log())
-        assert not re.search('the device (exited|died of signal [^9])',
-                             self.log())
-
-    def log(self):
-        return Path(self.port + '.log').read_text(encoding='utf-8')
-
-    def worker(self):
-        pid = self.device.pid
-        children = Path(f'/proc/{pid}/task/{pid}/children').read_text().split()
-        return int(children[-1]) if len(children) == 2 else None
-
-    def answer(self, fails=False):
-        line = self.guest.stdout.readline()
-        assert line and not re.search('fatal|bad=[1-9]', line), line
-        assert bool(re.search('error=(?!none)', line)) == fails, line
-        return line
-
-    def run(self, line, fails=False):
-        print(line, file=self.guest.stdin)
-        return self.answer(fails)
-
-    def connect(self, target):
-        self.run('connect to=' + ADDRESSES[target.port])
-
-    def wait_for_io(self):
-        first = self.run('status')
-        wait_for('I/O', lambda: self.run('status') != first)
-
-    def disk(self):
-        self.run('dump path=disk')
-        return Path('disk').read_bytes()
-
-    @contextlib.contextmanager
-    def reloading(self, refusal=None):
-        start, old = len(self.log()), self.worker()
-        subprocess.run([libexec('pvrdma-reload-vms'), str(self.device.pid)],
-                       check=True)
-        yield
-        wait_for('the reload', lambda: 'reloaded' in self.log()[start:])
-        assert (refusal or ': reloaded') in self.log()[start:]
-        assert (self.worker() == old) == bool(refusal)
-        assert refusal or PROGRAM.samefile(f'/proc/{self.worker()}/exe')
-
-    def reload(self, refusal=None):
-        with self.reloading(refusal):
-            pass
-
-    def crash(self):
-        wait_for('a worker', self.worker)
-        old = self.worker()
-        os.kill(old, signal.SIGKILL)
-        wait_for('its end', lambda: not Path(f'/proc/{old}').exists())
+def start(port, role='initiator', doorbells='auto'):
+    return Vm(PROGRAM, port, ADDRESSES[port], role, '--doorbells', doorbells)
 
 
 @contextlib.contextmanager
 def traffic(port='h1p2', doorbells='auto'):
-    """Yields an initiator and a target, whose I/O must stay exact."""
-    with Vm('h1p1', 'initiator', doorbells) as guest, \
-            Vm(port, 'target', doorbells) as target:
-        guest.connect(target)
-        guest.run(f'start n=0 {IO}')
+    with start('h1p1', 'initiator', doorbells) as guest, \
+            start(port, 'target', doorbells) as target, exact(guest, target):
         yield guest, target
-        guest.wait_for_io()
-        guest.run('stop')
-        assert guest.disk() == target.disk()
-
-        # Both ends of rdma_cm still know the connection.
-        guest.run('disconnect')
-        wait_for('the DREQ', lambda: 'queues=0' in target.run('status'))
 
 
 def test_reload():
@@ -155,7 +64,7 @@ def test_reload():
 
 
 def test_connecting():
-    with Vm('h1p1', 'initiator') as guest, Vm('h2p1', 'target') as target:
+    with start('h1p1') as guest, start('h2p1', 'target') as target:
         for i in range(6):
             with (guest, target)[i % 2].reloading():
                 time.sleep(i * 0.002)
@@ -200,18 +109,20 @@ def test_obstacles():
             guest.wait_for_io()
 
 
-def test_old_release():
-    """Such a program would die of the signal."""
-    with subprocess.Popen(['cat'], stdin=subprocess.PIPE) as old:
-        done = subprocess.run([libexec('pvrdma-reload-vms'), str(old.pid)],
-                              capture_output=True, text=True, check=False)
-    assert done.returncode and 'runs on' in done.stderr, done
-    assert not old.returncode
+def test_client_leaves():
+    """A reload that waits for the agent goes on without the client."""
+    with start('h1p1') as guest:
+        kill('h1', 'ovs-pvrdmad')
+        with guest.reloading():
+            time.sleep(0.5)
+            guest.guest.kill()
+            restart('h1', 'ovs-pvrdmad', end=lambda *_: None)
+        guest.reload()
 
 
 def test_crash():
     """The second crash is that of a program that has been removed since."""
-    with Vm('h1p1', 'initiator') as guest, Vm('h1p2', 'target') as target:
+    with start('h1p1') as guest, start('h1p2', 'target') as target:
         for victim in guest, guest, target:
             guest.connect(target)
             guest.run(f'start n=0 {IO}')
@@ -228,6 +139,20 @@ def test_crash():
         guest.run(f'io n=64 {IO}')
 
 
+def test_no_room():
+    """QEMU stays although the guest's objects cannot be made again."""
+    with start('h1p1') as guest, start('h1p2', 'target') as target:
+        guest.connect(target)
+        set_option('h1p1', 'max-qp=1')
+        guest.crash()
+        wait_for('the verdict', lambda: 'reboot the guest' in guest.log())
+        set_option('h1p1', 'max-qp=100')
+        guest.reload()
+        guest.run('reset')
+        guest.connect(target)
+        guest.run(f'io n=64 {IO}')
+
+
 def test_crash_loop():
     """Each request is answered once, wherever the device is killed."""
     played = importlib.import_module('vm-program')
@@ -241,7 +166,7 @@ def test_crash_loop():
                 reply = client.call(played.VFIO_USER_REGION_READ, access)
                 counts['right' if reply[:-1] == access else 'wrong'] += 1
 
-    with Vm('h1p1') as vm:
+    with start('h1p1', None) as vm:
         thread = threading.Thread(target=ask, daemon=True,
                                   args=[played.Client('h1p1.sock')])
         thread.start()

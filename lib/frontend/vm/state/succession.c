@@ -19,18 +19,21 @@
 
 /* The predecessor. */
 
-/* The keeper's 'leave_fd' is readable. */
-void
+/* The keeper's 'leave_fd' is readable.  Returns 0, or ECANCELED if the keeper
+ * is gone. */
+int
 succession_request(struct vm_device *dev)
 {
     struct succession *s = &dev->succession;
     uint64_t request = 0;
 
-    if (read(dev->config.keeper->leave_fd, &request, sizeof request) > 0) {
-        s->deadline_ns = clock_now_ns() + PATIENCE_NS;
-        s->ask_ns = 0;
-        atomic_store(&s->refusal, ENOTCONN);
+    if (read(dev->config.keeper->leave_fd, &request, sizeof request) <= 0) {
+        return ECANCELED;
     }
+    s->deadline_ns = clock_now_ns() + PATIENCE_NS;
+    s->ask_ns = 0;
+    atomic_store(&s->refusal, ENOTCONN);
+    return 0;
 }
 
 /* The core's 'left'. */

@@ -41,7 +41,7 @@ struct succession {
     _Atomic bool has_left;      /* The agent has consented. */
 };
 
-void succession_request(struct vm_device *);
+int succession_request(struct vm_device *);
 void succession_handle_left(void *dev, int error);
 int succession_run(struct vm_device *);
 

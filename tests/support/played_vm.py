@@ -1,0 +1,114 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""A pvrdma-vm in a sandbox with hosts, and vm-nvme as QEMU and the guest."""
+import contextlib
+import os
+import re
+import signal
+import subprocess
+from pathlib import Path
+
+from ctl import libexec
+from far import wait_for
+
+IO = 'op=mix size=16384 depth=8'
+
+
+class Vm:
+    def __init__(self, program, port, address, role, *options):
+        self.program, self.port, self.address = program, port, address
+        with open(port + '.log', 'w', encoding='utf-8') as log:
+            self.device = subprocess.Popen(
+                ['on', port[:2], program, '--user', str(os.getuid()), '--port',
+                 port, '--socket', port + '.sock', *options], stderr=log)
+        wait_for('the device', lambda: ': ready at' in self.log())
+        self.guest = role and subprocess.Popen(
+            [os.environ['PVRDMA_PROGDIR'] + '/vm-nvme', role, port + '.sock',
+             address], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            text=True, bufsize=1)
+        if role:
+            self.answer()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, exception, *_):
+        if self.guest:
+            self.guest.kill()
+            self.guest.communicate()
+        self.device.terminate()
+        status = self.device.wait()
+        print(self.log())
+        assert exception or status == ('keeps crashing' in self.log())
+        assert not re.search('the device (exited|died of signal [^9])',
+                             self.log())
+
+    def log(self):
+        return Path(self.port + '.log').read_text(encoding='utf-8')
+
+    def worker(self):
+        pid = self.device.pid
+        children = Path(f'/proc/{pid}/task/{pid}/children').read_text().split()
+        return int(children[-1]) if len(children) == 2 else None
+
+    def answer(self, fails=False):
+        line = self.guest.stdout.readline()
+        assert line and not re.search('fatal|bad=[1-9]', line), line
+        assert bool(re.search('error=(?!none)', line)) == fails, line
+        return line
+
+    def run(self, line, fails=False):
+        print(line, file=self.guest.stdin)
+        return self.answer(fails)
+
+    def connect(self, target):
+        self.run('connect to=' + target.address)
+
+    def wait_for_io(self):
+        first = self.run('status')
+        wait_for('I/O', lambda: self.run('status') != first)
+
+    def disk(self):
+        self.run('dump path=disk')
+        return Path('disk').read_bytes()
+
+    def ask_to_reload(self):
+        return subprocess.run(
+            [libexec('pvrdma-reload-vms'), str(self.device.pid)],
+            capture_output=True, text=True, check=False)
+
+    @contextlib.contextmanager
+    def reloading(self, refusal=None):
+        start, old = len(self.log()), self.worker()
+        assert not self.ask_to_reload().returncode
+        yield
+        wait_for('the reload', lambda: 'reloaded' in self.log()[start:])
+        assert (refusal or ': reloaded') in self.log()[start:]
+        assert (self.worker() == old) == bool(refusal)
+        assert refusal or os.path.samefile(self.program,
+                                           f'/proc/{self.worker()}/exe')
+
+    def reload(self, refusal=None):
+        with self.reloading(refusal):
+            pass
+
+    def crash(self):
+        wait_for('a worker', self.worker)
+        old = self.worker()
+        os.kill(old, signal.SIGKILL)
+        wait_for('its end', lambda: not Path(f'/proc/{old}').exists())
+
+
+@contextlib.contextmanager
+def exact(guest, target):
+    """I/O runs during the block, and must stay exact."""
+    guest.connect(target)
+    guest.run(f'start n=0 {IO}')
+    yield
+    guest.wait_for_io()
+    guest.run('stop')
+    assert guest.disk() == target.disk()
+
+    # Both ends of rdma_cm still know the connection.
+    guest.run('disconnect')
+    wait_for('the DREQ', lambda: 'queues=0' in target.run('status'))
