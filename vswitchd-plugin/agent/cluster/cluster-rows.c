@@ -54,6 +54,9 @@ cluster_rows_add_columns(struct ovsdb_idl *idl)
     }
     ovsdb_idl_add_column(idl, &pvrec_global_col_cfg);
     ovsdb_idl_set_write_changed_only_all(idl, true);
+
+    /* It changes as programs come and go, and no decision depends on it. */
+    ovsdb_idl_omit_alert(idl, &pvrec_host_private_col_ports_in_use);
 }
 
 /* The names of the switches that this host has ports or uplinks on. */
