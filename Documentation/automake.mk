@@ -10,8 +10,10 @@ rst_pages = \
 	Documentation/ref/ovs-vswitchd-pvrdma.8 \
 	Documentation/ref/pvrdma-bench.1 \
 	Documentation/ref/pvrdma-demo.1 \
+	Documentation/ref/pvrdma-check-defaults.8 \
 	Documentation/ref/pvrdma-cluster.8 \
 	Documentation/ref/pvrdma-ctl.8 \
+	Documentation/ref/pvrdma-reload-vms.8 \
 	Documentation/ref/pvrdma-run.1 \
 	Documentation/ref/pvrdma-sandbox.1 \
 	Documentation/ref/pvrdma-vm.8 \

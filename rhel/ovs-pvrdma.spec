@@ -106,8 +106,10 @@ systemd-sysusers %{_sysusersdir}/ovs-pvrdma.conf || :
 %{_mandir}/man8/ovs-pvrdma-relay.8*
 %{_mandir}/man8/ovs-pvrdmad.8*
 %{_mandir}/man8/ovs-vswitchd-pvrdma.8*
+%{_mandir}/man8/pvrdma-check-defaults.8*
 %{_mandir}/man8/pvrdma-cluster.8*
 %{_mandir}/man8/pvrdma-ctl.8*
+%{_mandir}/man8/pvrdma-reload-vms.8*
 %{_mandir}/man8/pvrdma-vm.8*
 %{_mandir}/man8/pvrdma-write-metrics.8*
 %{_sbindir}/ovs-pvrdmad
