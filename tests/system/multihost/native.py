@@ -33,6 +33,12 @@ def gid(address):
 ARRAY = gid("10.9.0.50")        # The native endpoint that there is.
 
 
+def delete_array():
+    """Takes ARRAY off the list, which warns of the traffic that it ends."""
+    subprocess.run(("pvrdma-ctl", "native-del", "dvs0", "10.9.0.50"),
+                   check=True, timeout=60, stderr=subprocess.STDOUT)
+
+
 class Native(Endpoint):
     """An endpoint that can open devices, or not."""
 
@@ -130,8 +136,7 @@ def test_bound():
     a.wish(other, ARRAY, 0x777, index=0)
     assert a.refused() == errno.EADDRNOTAVAIL
     # Off the list: its binding ends.
-    subprocess.run(("pvrdma-ctl", "native-del", "dvs0", "10.9.0.50"),
-                   check=True, timeout=60)
+    delete_array()
     assert struct.unpack_from("=II", a.next(REVOKE)[3]) == (channel, qpn)
     # With a bridge that admits any it does not have to be on it.
     vsctl("set", "Bridge", "dvs0", "other_config:pvrdma-native=any")
@@ -239,8 +244,7 @@ def test_datagrams():
     assert b.resolved() == (0, 0, errno.EOPNOTSUPP)
     assert "options:ids=native" in trace("p2", "UD")
     # Nobody is there any more, which is no error.
-    subprocess.run(("pvrdma-ctl", "native-del", "dvs0", "10.9.0.50"),
-                   check=True, timeout=60)
+    delete_array()
     assert a.resolved() == (0, 0, 0)
     a.resolve(0x1700)
     assert a.resolved() == (0, 0, 0)
@@ -325,8 +329,7 @@ def test_restart(late_database=False):
         ("ovs-appctl", "pvrdma/qps", "p1"), check=True, capture_output=True,
         text=True).stdout)
     # The agent knows again what it takes back.
-    subprocess.run(("pvrdma-ctl", "native-del", "dvs0", "10.9.0.50"),
-                   check=True, timeout=60)
+    delete_array()
     kinds = []
     while len(kinds) < 2:
         kinds += {a.notice(timeout=SECONDS)[0]} - {CHANGED}
