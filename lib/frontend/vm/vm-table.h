@@ -49,9 +49,11 @@ vm_table_next(const struct vm_table *table, uint32_t *handlep)
     return object;
 }
 
-/* Runs OBJECT, a new pointer to TYPE, over the objects of TABLE. */
+/* Runs OBJECT, a new pointer to TYPE, over the objects of TABLE.
+ * NOLINTBEGIN(bugprone-macro-parentheses): they form a declaration. */
 #define VM_TABLE_FOR_EACH(TYPE, OBJECT, TABLE)                          \
     for (uint32_t at_ = 0, once_ = 1; once_; once_ = 0)                 \
         for (TYPE *OBJECT; ((OBJECT) = vm_table_next(TABLE, &at_)); )
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 #endif /* lib/frontend/vm/vm-table.h */
