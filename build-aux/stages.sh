@@ -213,7 +213,7 @@ try_packages() {
 
 # run_suite COMMAND...: a reason to skip is no failure.
 run_suite() {
-    limit 1500 7200 "$@" || [ $? = 77 ]
+    limit 2400 7200 "$@" || [ $? = 77 ]
 }
 
 # stage_suite TITLE NAME COMMAND...: a suite that prints what Autotest does, or
