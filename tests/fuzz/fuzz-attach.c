@@ -176,6 +176,12 @@ handle_vm_settings(void *aux, const struct port_msg_vm_settings *msg)
 }
 
 static void
+handle_vm_leave(void *aux, const struct port_msg_vm_leave *msg)
+{
+    see(msg, sizeof *msg);
+}
+
+static void
 handle_word(void *aux)
 {
 }
@@ -192,7 +198,7 @@ static const struct attach_ops ops = {
     .answered = handle_answered, .cm = handle_cm, .down = handle_word,
     .neighbour = handle_neighbour, .marks = handle_marks,
     .no_room = handle_word, .direct = handle_direct,
-    .vm_settings = handle_vm_settings,
+    .vm_settings = handle_vm_settings, .vm_leave = handle_vm_leave,
 };
 
 /* A callback that 'ops' lacks would crash only the rare run that reaches it,
