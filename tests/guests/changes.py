@@ -139,8 +139,9 @@ def go_by(bed, path, n_pairs):
 def test_back(bed):
     prepare(bed)
     first, second = bed.machines[:2]
-    pairs = [(Remote(bed, first, 'm1p1'), Remote(bed, second, 'm2p1'))
-             for _ in range(2)]
+    bursts = 'env PVRDMA_PEER_BURSTS=yes '
+    pairs = [(Remote(bed, first, 'm1p1', under=bursts),
+              Remote(bed, second, 'm2p1', under=bursts)) for _ in range(2)]
     (a, b), (c, d) = pairs
     (qa, qb), (qc, qd) = connect(a, b), connect(c, d)
     talk(a, qa, b, qb, 20)

@@ -63,11 +63,36 @@ post_mixed(struct peer *p, struct mix *mix)
     return ibv_post_send(p->qp, &wr, &bad);
 }
 
+/* With PVRDMA_PEER_BURSTS, DEPTH requests are followed by a rest of twice the
+ * time that they took.  An emulated machine whose rdma_rxe is never idle has
+ * no time left for its daemons. */
+struct bursts {
+    uint64_t n_allowed;         /* Requests until the next rest. */
+    uint64_t start;             /* Of the present burst, in now_ms(). */
+};
+
+static bool
+may_post(const struct mix *mix, struct bursts *bursts)
+{
+    uint64_t now = now_ms();
+
+    if (mix->n_done == bursts->n_allowed) {
+        bursts->n_allowed += DEPTH;
+        bursts->start = now + 2 * (now - bursts->start);
+    }
+    return mix_under_way(mix) < DEPTH && mix->n_posted < bursts->n_allowed
+           && now >= bursts->start;
+}
+
 static void
 run_mix(struct peer *p, struct mix *mix, uint64_t ms)
 {
     enum ibv_wc_status status = IBV_WC_SUCCESS;
     uint64_t start = now_ms();
+    struct bursts bursts = {
+        .n_allowed = getenv("PVRDMA_PEER_BURSTS") ? DEPTH : UINT64_MAX,
+        .start = start,
+    };
     int error = 0;
 
     while (status == IBV_WC_SUCCESS && !error
@@ -79,7 +104,7 @@ run_mix(struct peer *p, struct mix *mix, uint64_t ms)
         }
         bool more = now_ms() - start < ms;
 
-        if (more && mix_under_way(mix) < DEPTH) {
+        if (more && may_post(mix, &bursts)) {
             error = post_mixed(p, mix);
         } else if (!more && !mix_under_way(mix)) {
             break;
