@@ -45,6 +45,8 @@ def neighbours():
     stream between them."""
     on("h1", "ovs-vsctl", "set", "Interface", "h1p1",
        "other_config:pvrdma-path=tcp")
+    # The default retries end 40 ms after the agent has tried again.
+    os.environ["PVRDMA_PEER_TIMEOUT"] = "18"
     a, b = peer("h1p1"), peer("h1p2")
     qa, qb = connect(a, b)
     talk(a, qa, b, qb)
