@@ -304,7 +304,8 @@ dial_next(const struct in6_addr *peer)
             next = conn;
         }
     }
-    if (!next || n >= CROWD_MAX_PER_SOURCE) {
+    /* The probes of this agent and of the doctor count at the peer too. */
+    if (!next || n >= CROWD_MAX_PER_SOURCE - 2) {
         return;
     }
     int fd = tunnel_socket_dial(&next->target);
