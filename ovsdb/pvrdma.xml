@@ -83,6 +83,18 @@
     and that is alive.
   </p>
 
+  <p>
+    A port with <ref table="Port" column="hosts"/> has another rule.  Only the
+    bindings of those hosts count, and the one with the highest
+    <code>options:turn</code> holds the port, even if its host is drained or
+    dead.  An odd turn means that the host has let the port go.  A host whose
+    VM runs may then write the next even turn, in a transaction that verifies
+    the other bindings.  It may also do so if the holder is dead.  Such
+    bindings have four more options: <code>in-use</code>, <code>wanted</code>
+    (a VM runs there without the port), <code>moving</code> (peers are to
+    wait) and <code>image</code> (the number of the VM's last saved state).
+  </p>
+
   <h2>Common columns</h2>
 
   <dl>
@@ -208,6 +220,13 @@
       The host that should have the port.  Set by operators alone; it decides
       claims, see above.  If the host is in <ref table="Switch"
       column="hosts"/>, its agent creates the port.
+    </column>
+
+    <column name="hosts">
+      If not empty, the port follows its VM among these hosts, and <ref
+      column="requested_host"/> has it first.  <code>*</code> stands for all
+      hosts of the switch.  Set by operators alone.  Each of them that is in
+      <ref table="Switch" column="hosts"/> creates the port.
     </column>
 
     <column name="allowed_gids">

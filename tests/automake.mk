@@ -38,6 +38,7 @@ TESTSUITE_AT = \
 	tests/system/lib/verbs-device.at \
 	tests/system/lib/vm-domain.at \
 	tests/system/lib/vm-program.at \
+	tests/system/lib/vm-migration.at \
 	tests/system/lib/vm-succession.at \
 	tests/system/lib/vm-switch.at \
 	tests/system/lint.at \
@@ -58,6 +59,7 @@ TESTSUITE_HELPERS = \
 	tests/support/far.py \
 	tests/support/fill-database.py \
 	tests/support/pair.sh \
+	tests/support/played_qemu.py \
 	tests/support/played_vm.py \
 	tests/support/port_client.py \
 	tests/support/sealed.h \
@@ -93,6 +95,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/vm-domain.py \
 	tests/system/lib/vm-domain.xml \
 	tests/system/lib/vm-program.py \
+	tests/system/lib/vm-migration.py \
 	tests/system/lib/vm-succession.py \
 	tests/system/multihost/central.py \
 	tests/system/multihost/operations.py \
@@ -145,6 +148,7 @@ GUESTS = \
 	tests/vms/doorbells.py \
 	tests/vms/faults.py \
 	tests/vms/managed.py \
+	tests/vms/moves.py \
 	tests/vms/programs.py \
 	tests/vms/run \
 	tests/vms/setups.py \

@@ -113,6 +113,8 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/leftovers.h \
 	utilities/ctl/outcome.c \
 	utilities/ctl/outcome.h \
+	utilities/ctl/port-hosts.c \
+	utilities/ctl/port-hosts.h \
 	utilities/ctl/probe.c \
 	utilities/ctl/probe.h \
 	utilities/ctl/settings.c \
@@ -164,6 +166,7 @@ dist_machines_DATA = \
 	utilities/machines/guest.py \
 	utilities/machines/image.py \
 	utilities/machines/lan.py \
+	utilities/machines/migration.py \
 	utilities/machines/qemu.py \
 	utilities/machines/shell.py \
 	utilities/machines/switch.py \

@@ -72,6 +72,7 @@ static const char usage_text[] =
     "  --slot SLOT          with --print: the PCI slot, as 17 or 0x11 (0x10);"
     "\n"
     "                       another slot gets RAM only with --memory\n"
+    "  --migratable         with --print: the VM can be migrated and saved\n"
     "  --domain FILE|-      with --print libvirt: print this domain with the\n"
     "                       device added\n"
     "\n"
@@ -95,11 +96,16 @@ static struct {
     uint64_t memory_mib;        /* --memory, or 0. */
     const char *tap;            /* --tap, or NULL. */
     unsigned int slot;          /* --slot, or 0. */
+    bool migratable;            /* --migratable. */
     const char *domain;         /* --domain, or NULL. */
 } options = { .owner = { (uid_t) -1, (gid_t) -1 } };
 
-static struct listener vfio_listener;
-static struct listener nic_listener;
+/* The vfio-user socket is last: scripts wait for that one. */
+enum { CARRIER, QTEST, NIC, VFIO, N_LISTENERS };
+static const char *const suffixes[N_LISTENERS] = {
+    LISTENER_CARRIER_SUFFIX, LISTENER_QTEST_SUFFIX, LISTENER_NIC_SUFFIX, "",
+};
+static struct listener listeners[N_LISTENERS];
 static pid_t main_pid;          /* The process that removes those. */
 
 /* --- Options --- */
@@ -223,6 +229,7 @@ parse_options(int argc, char *argv[])
         OPT_MEMORY,
         OPT_TAP,
         OPT_SLOT,
+        OPT_MIGRATABLE,
         OPT_DOMAIN,
         OPT_KEEPER,
     };
@@ -237,6 +244,7 @@ parse_options(int argc, char *argv[])
         { "memory", required_argument, NULL, OPT_MEMORY },
         { "tap", required_argument, NULL, OPT_TAP },
         { "slot", required_argument, NULL, OPT_SLOT },
+        { "migratable", no_argument, NULL, OPT_MIGRATABLE },
         { "domain", required_argument, NULL, OPT_DOMAIN },
         { "keeper", required_argument, NULL, OPT_KEEPER },
         { "help", no_argument, NULL, 'h' },
@@ -283,6 +291,9 @@ parse_options(int argc, char *argv[])
         case OPT_SLOT:
             options.slot = slot_from_string(optarg);
             break;
+        case OPT_MIGRATABLE:
+            options.migratable = true;
+            break;
         case OPT_DOMAIN:
             options.domain = parse_name("--domain", optarg);
             break;
@@ -311,6 +322,10 @@ parse_options(int argc, char *argv[])
     if (!options.print && options.slot) {
         fatal(EXIT_USAGE, "--slot describes the VM; give it only with "
               "--print");
+    }
+    if (!options.print && options.migratable) {
+        fatal(EXIT_USAGE, "--migratable describes the VM; give it only with "
+              "--print, since the device needs no option");
     }
     if (options.domain && options.print != print_libvirt) {
         fatal(EXIT_USAGE, "--domain names libvirt's XML; give it only with "
@@ -388,9 +403,8 @@ wait_for_port(const struct identity *user, const struct identity *self)
 static void
 close_listeners(void)
 {
-    if (getpid() == main_pid) {
-        listener_close(&vfio_listener);
-        listener_close(&nic_listener);
+    for (int i = N_LISTENERS - 1; i >= 0 && getpid() == main_pid; i--) {
+        listener_close(&listeners[i]);
     }
 }
 
@@ -436,9 +450,11 @@ start(struct keeper_config *config)
     }
     bool other_user = has_user && user.uid != self.uid;
 
-    char *nic_path = xasprintf("%s" LISTENER_NIC_SUFFIX, options.socket_path);
-    listener_prepare(options.socket_path);
-    listener_prepare(nic_path);
+    char *paths[N_LISTENERS];
+    for (int i = N_LISTENERS - 1; i >= 0; i--) {
+        paths[i] = xasprintf("%s%s", options.socket_path, suffixes[i]);
+        listener_prepare(paths[i]);
+    }
 
     const struct identity *id = wait_for_port(other_user ? &user : NULL,
                                               &self);
@@ -453,11 +469,11 @@ start(struct keeper_config *config)
 
         config->inspector_fd = inspector_start();
 
-        /* The vfio-user socket is last: scripts wait for that one. */
         main_pid = getpid();
         atexit(close_listeners);
-        listener_open(&nic_listener, nic_path, &options.owner);
-        listener_open(&vfio_listener, options.socket_path, &options.owner);
+        for (int i = 0; i < N_LISTENERS; i++) {
+            listener_open(&listeners[i], paths[i], &options.owner);
+        }
         config->notify_fd = connect_notify_socket();
         confine_keep_hca_directory();
 
@@ -466,11 +482,15 @@ start(struct keeper_config *config)
             fatal(tool_failure, "cannot become user id %u: %s",
                   (unsigned) id->uid, strerror(error));
         }
-        config->listen_fd = vfio_listener.fd;
-        config->nic_listen_fd = nic_listener.fd;
+        config->listen_fd = listeners[VFIO].fd;
+        config->nic_listen_fd = listeners[NIC].fd;
+        config->carrier_listen_fd = listeners[CARRIER].fd;
+        config->qtest_listen_fd = listeners[QTEST].fd;
         config->socket_path = options.socket_path;
     }
-    free(nic_path);
+    for (int i = 0; i < N_LISTENERS; i++) {
+        free(paths[i]);
+    }
     identity_uninit(&user);
     identity_uninit(&self);
     return id != NULL;
@@ -552,6 +572,7 @@ print_configuration(void)
         .tap = options.tap,
         .memory_mib = options.memory_mib,
         .slot = options.slot,
+        .migratable = options.migratable,
     };
     struct device_attr attr;
     struct device *core;

@@ -113,6 +113,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/cluster/remote-ports.h \
 	vswitchd-plugin/agent/cluster/remote-uplinks.c \
 	vswitchd-plugin/agent/cluster/remote-uplinks.h \
+	vswitchd-plugin/agent/cluster/turns.c \
+	vswitchd-plugin/agent/cluster/turns.h \
 	vswitchd-plugin/agent/cluster/unused-rows.c \
 	vswitchd-plugin/agent/cluster/unused-rows.h \
 	vswitchd-plugin/agent/cm/bridge-link.c \
@@ -201,6 +203,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/port/down-list.h \
 	vswitchd-plugin/agent/port/lease.c \
 	vswitchd-plugin/agent/port/lease.h \
+	vswitchd-plugin/agent/port/mobility.c \
+	vswitchd-plugin/agent/port/mobility.h \
 	vswitchd-plugin/agent/port/pins.c \
 	vswitchd-plugin/agent/port/pins.h \
 	vswitchd-plugin/agent/port/port-memory.c \

@@ -334,7 +334,8 @@ attach_report_vm(struct attach *attach, uint32_t device_version,
 {
     struct port_msg_vm_state *state = &attach->vm_state;
 
-    *state = (struct port_msg_vm_state) { .device_version = device_version };
+    *state = (struct port_msg_vm_state) { .device_version = device_version,
+                                          .presence = state->presence };
     snprintf(state->problem, sizeof state->problem, "%s",
              problem ? problem : "");
     attach->vm_state_due = attach->vm_agreed;

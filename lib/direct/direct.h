@@ -33,6 +33,7 @@ struct device;
 extern const struct engine direct_engine;
 
 void direct_handle(void *device, const struct port_msg_direct *msg, int fd);
+void direct_update_gates(struct device *device);
 void direct_channel_closed(struct device *device,
                            const struct channel *channel);
 

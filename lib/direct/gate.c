@@ -20,12 +20,14 @@ rights_of(const struct qp *qp)
 {
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
     uint32_t answered = ACCESS_REMOTE_READ | ACCESS_REMOTE_ATOMIC;
+    uint32_t allowed = qp->device->sole_writer ? ACCESS_REMOTE_READ
+                                               : UINT32_MAX;
 
     if (qp->type != QP_RC || state < QPS_RTR || state > QPS_SQD) {
         return 0;
     }
     return DIRECT_GATE_OPEN
-           | (qp->attr.access
+           | (qp->attr.access & allowed
               & (ACCESS_REMOTE_WRITE
                  | (qp->attr.max_dest_rd_atomic ? answered : 0)));
 }
@@ -82,6 +84,17 @@ gate_update_link(struct direct_link *link, bool is_open)
             spin_unlock(&lane->lock);
         }
     }
+}
+
+/* Makes all gates agree with the device's 'sole_writer', and waits for the
+ * copies that have passed them. */
+void
+direct_update_gates(struct device *device)
+{
+    LIST_FOR_EACH (struct direct_link, link, node, &device->direct->links) {
+        gate_update_link(link, !link->is_shut);
+    }
+    offer_await_users(device);
 }
 
 /* Returns whether the peer of 'channel' has ended, or has closed the channel,

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 
+#include "direct/direct.h"
 #include "endpoint/endpoint.h"
 #include "hca/shadow.h"
 #include "path/export.h"
@@ -13,51 +14,73 @@
 #include "verbs/qp.h"
 
 static void
-send_question(struct device *device)
+send_question(struct device *device, uint32_t step, uint64_t image)
 {
-    struct port_msg_vm_leave msg = { .error = 0 };
+    struct port_msg_vm_leave msg = { .step = step, .image = image };
 
     attach_notify(&device->attach, &msg.hdr, PORT_MSG_VM_LEAVE, sizeof msg);
     session_sent(device);
 }
 
 /* Sends the QPs of 'device' from their HCAs to software paths.  One whose
- * connection is over cannot move, and gives its binding up.  Returns true if
- * none has to be waited for. */
-static bool
+ * connection is over cannot move, and gives its binding up. */
+static void
 vacate_hcas(struct device *device)
 {
-    bool done = true;
-
     LIST_FOR_EACH (struct qp, qp, device_node, &device->qp_list) {
-        bool offloaded = qp->bound == QP_OFFLOADED;
-
-        if (offloaded && shadow_evict(qp)) {
-            done = false;
-        } else if (offloaded || (qp->goal && qp->goal->is_hca
-                                 && atomic_load(&qp->state) == QPS_ERR)) {
+        if (qp->bound == QP_OFFLOADED ? !shadow_evict(qp)
+            : qp->goal && qp->goal->is_hca
+              && atomic_load(&qp->state) == QPS_ERR) {
             channel_unwish(device, qp);
         }
     }
-    return done;
 }
 
-/* Asks the agent to let the peers of 'device' wait for its successor.  Does
- * not block, and may be repeated.
+/* With 'on', keeps direct peers from writing to the memory of 'device', and
+ * its QPs from going to an HCA.  Returns 0; EBUSY if some are on one, which
+ * handover_ask() ends; or EOPNOTSUPP in native mode, where nothing changes. */
+int
+handover_claim_writes(struct device *device, bool on)
+{
+    pthread_mutex_lock(&device->mutex);
+    int error = on && shadow_is_native(device) ? EOPNOTSUPP : 0;
+    if (!error) {
+        atomic_store(&device->sole_writer, on);
+        direct_update_gates(device);
+        LIST_FOR_EACH (struct qp, qp, device_node, &device->qp_list) {
+            if (qp->bound == QP_OFFLOADED || (qp->goal && qp->goal->is_hca)) {
+                error = EBUSY;
+            }
+        }
+    }
+    pthread_mutex_unlock(&device->mutex);
+    return error;
+}
+
+/* Sets what the next device_report_vm() says of the guest. */
+void
+handover_set_presence(struct device *device, enum port_vm_presence presence)
+{
+    pthread_mutex_lock(&device->mutex);
+    device->attach.vm_state.presence = presence;
+    pthread_mutex_unlock(&device->mutex);
+}
+
+/* Asks the agent for 'step'.  Does not block, and may be repeated.  QPs leave
+ * their HCAs if that is all that the agent waits for.
  *
  * Returns 0 if the answer goes to the device's 'left', unless the agent ends
- * first.  Otherwise EOPNOTSUPP in native mode, ENOTCONN without an agent,
- * EPROTONOSUPPORT for an older agent, or EBUSY while QPs leave an HCA. */
+ * first.  Otherwise EOPNOTSUPP in native mode, ENOTCONN without an agent, or
+ * EPROTONOSUPPORT for an older agent. */
 int
-handover_ask(struct device *device)
+handover_ask(struct device *device, enum port_vm_step step, uint64_t image)
 {
     pthread_mutex_lock(&device->mutex);
     int error = shadow_is_native(device) ? EOPNOTSUPP
                 : device->attach.state != ATTACH_UP || device->down ? ENOTCONN
-                : !device->attach.leave_agreed ? EPROTONOSUPPORT
-                : !vacate_hcas(device) ? EBUSY : 0;
+                : !device->attach.leave_agreed ? EPROTONOSUPPORT : 0;
     if (!error) {
-        send_question(device);
+        send_question(device, step, image);
     }
     pthread_mutex_unlock(&device->mutex);
     return error;
@@ -69,10 +92,13 @@ handover_handle_answer(void *device_, const struct port_msg_vm_leave *msg)
 {
     struct device *device = device_;
 
+    if (msg->error == EBUSY) {
+        vacate_hcas(device);
+    }
     if (msg->error == EINPROGRESS) {
-        send_question(device);
+        send_question(device, msg->step, msg->image);
     } else if (device->ops->left) {
-        device->ops->left(device->aux, (int) msg->error);
+        device->ops->left(device->aux, msg->step, (int) msg->error);
     }
 }
 

@@ -18,10 +18,15 @@
  *
  * Thread-safety: one thread. */
 
-struct device;
-struct port_msg_vm_leave;
+#include <stdbool.h>
 
-int handover_ask(struct device *);
+#include "wire/port-msg-vm.h"
+
+struct device;
+
+int handover_claim_writes(struct device *, bool on);
+void handover_set_presence(struct device *, enum port_vm_presence);
+int handover_ask(struct device *, enum port_vm_step, uint64_t image);
 void handover_freeze(struct device *);
 int handover_thaw(struct device *);
 

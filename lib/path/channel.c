@@ -352,7 +352,9 @@ follow_bound(struct device *device, struct qp *qp, struct channel *channel,
     int error = 0;
 
     if (may_go_to(qp, channel) && msg->hdr.flags & PORT_BOUND_MOVE) {
-        if (channel->lanes[0]) {
+        if (channel->is_hca && device->sole_writer) {
+            shadow_tell_failed(device, qp, channel, ESHUTDOWN);
+        } else if (channel->lanes[0]) {
             qp_goal_set(qp, channel, !msg->side);
         } else if (channel->is_hca) {
             shadow_tell_failed(device, qp, channel, channel->error);
@@ -368,6 +370,7 @@ follow_bound(struct device *device, struct qp *qp, struct channel *channel,
     if (channel->is_hca) {
         atomic_store(&qp->awaited_psn, QP_NO_PSN);
         error = channel->error ? channel->error
+                : device->sole_writer ? ESHUTDOWN
                 : qp->travels ? EBUSY   /* It would repeat requests there. */
                 : shadow_bind(device, qp, channel->lanes[0], msg->gid_index);
         if (!error) {
@@ -470,7 +473,8 @@ channel_handle_answer(void *device_, const struct port_msg_answer *msg)
         qp_detach(qp);          /* It never came to more. */
     }
     if (!qp->bound && !qp->refusal_reported
-        && (msg->answer == PORT_ANSWER_REFUSED || !device->attr.up)) {
+        && (msg->answer == PORT_ANSWER_REFUSED
+            || (msg->answer != PORT_ANSWER_WAITING && !device->attr.up))) {
         qp->refusal_reported = true;
         refusal_report_path(device, msg->reason);
     }

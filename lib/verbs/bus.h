@@ -29,11 +29,14 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#define BUS_PAGE_SIZE 4096      /* Bytes for each bit of 'dirty'. */
+
 /* A file of the guest's memory, which path hca maps again in another order. */
 struct bus_file {
     int fd;
     uint8_t *base;              /* Where its first byte is in this process. */
     size_t page_size;           /* Bytes; mappings are aligned to this. */
+    _Atomic uint64_t *dirty;    /* A bit for each page, if a map is tracked. */
 };
 
 struct bus_range {
@@ -53,6 +56,10 @@ struct bus_map {
     /* Copies of the two largest writable ranges, or zeros.  They are tried
      * before any search: a PC's RAM lies below and above its PCI hole. */
     struct bus_range largest[2];
+
+    /* A page is marked in its file's 'dirty' when it is translated for
+     * writing.  Such a map has no 'largest', so other maps pay nothing. */
+    bool tracked;
 
     size_t n_ranges;
     struct bus_range ranges[];  /* Sorted by address, without overlaps. */
@@ -88,10 +95,25 @@ bus_range_at(const struct bus_map *map, uint64_t addr)
     return NULL;
 }
 
+/* Marks the pages of 'range' that have some of the 'length' > 0 bytes at
+ * 'addr'.  The thread that clears a bit then waits for the bus's readers. */
+static inline __attribute__((always_inline)) void
+bus_mark(const struct bus_range *range, uint64_t addr, size_t length)
+{
+    uint64_t at = range->base - range->file->base + (addr - range->addr);
+    uint64_t left = range->size - (addr - range->addr);
+    uint64_t last = (at + (length < left ? length : left) - 1) / BUS_PAGE_SIZE;
+
+    for (uint64_t page = at / BUS_PAGE_SIZE; page <= last; page++) {
+        atomic_fetch_or(&range->file->dirty[page / 64],
+                        UINT64_C(1) << page % 64);
+    }
+}
+
 /* Returns the range of 'bus' in which 'addr' may be read, or with 'write' be
- * written; or NULL. */
+ * written; or NULL.  The caller accesses at most 'length' > 0 bytes. */
 static inline __attribute__((always_inline)) const struct bus_range *
-bus_range_for(const struct bus *bus, uint64_t addr, bool write)
+bus_range_for(const struct bus *bus, uint64_t addr, size_t length, bool write)
 {
     /* Acquire: pairs with the store of the thread that made the map. */
     const struct bus_map *map = atomic_load_explicit(&bus->map,
@@ -105,7 +127,13 @@ bus_range_for(const struct bus *bus, uint64_t addr, bool write)
         return &range[1];
     }
     range = bus_range_at(map, addr);
-    return range && (range->writable || !write) ? range : NULL;
+    if (!range || (write && !range->writable)) {
+        return NULL;
+    }
+    if (__builtin_expect(write && map->tracked, 0)) {
+        bus_mark(range, addr, length);
+    }
+    return range;
 }
 
 /* Translates 'addr'.  Returns how many of the 'length' > 0 bytes from there on
@@ -115,7 +143,7 @@ static inline size_t
 bus_piece_at(const struct bus *bus, uint64_t addr, size_t length, bool write,
              uint8_t **basep)
 {
-    const struct bus_range *range = bus_range_for(bus, addr, write);
+    const struct bus_range *range = bus_range_for(bus, addr, length, write);
 
     if (__builtin_expect(!range, 0)) {
         if (bus->missed && !bus_range_at(atomic_load(&bus->map), addr)) {
@@ -128,11 +156,12 @@ bus_piece_at(const struct bus *bus, uint64_t addr, size_t length, bool write,
     return length < range->size - offset ? length : range->size - offset;
 }
 
-/* Returns where 'addr' is, or NULL as bus_piece_at() returns 0. */
+/* Returns where 'addr' is, or NULL as bus_piece_at() returns 0.  The caller
+ * stays within the page. */
 static inline uint8_t *
 bus_find(const struct bus *bus, uint64_t addr, bool write)
 {
-    const struct bus_range *range = bus_range_for(bus, addr, write);
+    const struct bus_range *range = bus_range_for(bus, addr, 1, write);
 
     return range ? range->base + (addr - range->addr) : NULL;
 }

@@ -122,6 +122,8 @@ struct device {
     struct attach attach;
     uint32_t session;           /* Its id, as the agent counts. */
     bool down;                  /* The agent went; its successor is awaited. */
+    _Atomic bool sole_writer;   /* See handover_claim_writes(); read under a
+                                 * lane too. */
     struct device_attr attr;    /* 'max_*' are constant. */
     struct quota quotas[N_LEASE_KINDS];
     struct list waiting;        /* Control operations, for the agent. */

@@ -94,7 +94,7 @@ struct device_ops {
     void (*settings)(void *aux, uint32_t doorbells, uint32_t max_pause_us);
 
     /* Takes the agent's last word on handover_ask(), with the mutex held. */
-    void (*left)(void *aux, int error);
+    void (*left)(void *aux, unsigned int step, int error);
 
     /* The endpoint cannot use the HCA fully: 'text' has cause and remedy, or
      * is empty when an HCA was opened anew.  Any lock may be held: must not

@@ -184,14 +184,16 @@ run_at(const struct mr *mr, uint64_t offset, size_t length, bool write)
     const uint64_t *page = &mr->pages[at >> mr->shift];
     uint64_t in_page = at & (page_size - 1);
     uint8_t *base = NULL;
-    size_t most = bus_piece_at(mr->bus, *page + in_page, length, write, &base);
+    uint64_t addr = *page + in_page;
     uint64_t run = page_size - in_page;
 
     /* While 'run' < 'length' the region has another page. */
-    for (; run < most && page[1] == page[0] + page_size; page++) {
+    for (; run < length && page[1] == page[0] + page_size; page++) {
         run += page_size;
     }
-    return (struct mr_extent) { base, run < most ? run : most };
+    size_t size = bus_piece_at(mr->bus, addr, run < length ? run : length,
+                               write, &base);
+    return (struct mr_extent) { base, size };
 }
 
 /* The part of mr_piece_at() for regions that are not one plain extent.

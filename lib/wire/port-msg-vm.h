@@ -27,11 +27,17 @@
 
 #define PORT_VM_PROBLEM_SIZE 256        /* With the final null. */
 
+enum port_vm_presence {
+    PORT_VM_UNKNOWN,            /* An older device, or a frozen one. */
+    PORT_VM_ABSENT,             /* No guest has used the device yet. */
+    PORT_VM_RUNS,
+};
+
 /* VM_STATE.  Replaces what the session reported before. */
 struct port_msg_vm_state {
     struct port_msg_hdr hdr;
     uint32_t device_version;    /* PVRDMA device version; 0: not known. */
-    uint32_t reserved;
+    uint32_t presence;          /* enum port_vm_presence. */
     char problem[PORT_VM_PROBLEM_SIZE]; /* For the operator; empty: none. */
 };
 
@@ -53,24 +59,51 @@ struct port_msg_vm_settings {
     uint32_t max_pause_us;
 };
 
-/* VM_LEAVE.  Only if both HELLOs have PORT_HELLO_LEAVE.  The device is to go
- * on in another session.  The agent ends the session's wishes and takes no new
- * ones.  Both ends of each binding get BOUND with channel 0.  Until a VM
- * listens at the port again, rdma_cm peers are told to try later.
- *
- * The answer's 'error' is 0 when all that is done, or EINPROGRESS if the
- * device has to ask again for the rest.  Nothing has changed with:
- *
- *     EBUSY         a QP is on an HCA, changes its path, or is being resumed
- *     EHOSTUNREACH  a QP could not be bound again now
- *     ENOSPC        the port has more objects than its limits allow */
+/* The questions of VM_LEAVE.  Only if both HELLOs have PORT_HELLO_LEAVE. */
+enum port_vm_step {
+    /* The device is to go on in another session.  The agent ends the session's
+     * wishes and takes no new ones.  Both ends of each binding get BOUND with
+     * channel 0.  Until a VM listens at the port again, rdma_cm peers are told
+     * to try later.
+     *
+     * The answer's 'error' is 0 when all that is done, or EINPROGRESS if the
+     * device has to ask again for the rest.  Nothing has changed with:
+     *
+     *     EBUSY         a QP is on an HCA, or is getting or changing its path
+     *     EHOSTUNREACH  a QP could not be bound again now
+     *     ENOSPC        the port has more objects than its limits allow */
+    PORT_VM_RELOAD,
+
+    /* The same for a VM that is saved as 'image'.  A port that follows its VM
+     * goes down.  Such a port can also give:
+     *
+     *     ENETDOWN      the cluster database is not reached
+     *     EAGAIN        it has yet to store 'image' */
+    PORT_VM_SAVE,
+
+    /* Changes nothing, and answers as PORT_VM_SAVE would. */
+    PORT_VM_PREPARE,
+
+    /* May the VM of 'image' run on this port?
+     *
+     *     0             yes, and its peers wait for it
+     *     ESTALE        yes, but it has run since it was saved
+     *     EADDRINUSE    the port is in use on another host
+     *     EPERM         the port is down, and would not follow the VM here
+     *     ENETDOWN      the cluster database is not reached
+     *     ENOPROTOOPT   some host of the switch has an older agent */
+    PORT_VM_ARRIVE,
+};
+
+/* An answer repeats its question. */
 struct port_msg_vm_leave {
     struct port_msg_hdr hdr;
     uint32_t error;             /* 0 in a question. */
-    uint32_t reserved;
+    uint32_t step;              /* enum port_vm_step. */
+    uint64_t image;             /* A random number for each saved state. */
 };
 
-_Static_assert(sizeof(struct port_msg_vm_leave) == 24, "wire format");
+_Static_assert(sizeof(struct port_msg_vm_leave) == 32, "wire format");
 _Static_assert(sizeof(struct port_msg_vm_settings) == 24, "wire format");
 _Static_assert(sizeof(struct port_msg_vm_state) == 280, "wire format");
 _Static_assert(sizeof(struct port_msg_neighbour) == 40, "wire format");

@@ -21,8 +21,9 @@
  *   stream  N SENDs one way; prints MiB/s and the interrupts that they caused
  *   events  the same in batches, each of which the receiver sleeps for
  *   empty   N poll doorbells for an empty CQ
- *   pause   SENDs in turn until standard input ends; for each byte there,
- *           prints the milliseconds of the longest one since the last
+ *   pause   SENDs in turn until standard input ends; for each empty line,
+ *           prints the milliseconds of the longest one since the last; other
+ *           lines are for the first guest, as in support/vm-monitor.h
  *   count   for tests/bench/instructions, with -p: N SENDs in a ping-pong and
  *           N in a stream, with this thread in place of the devices' threads
  *
@@ -46,6 +47,7 @@
 #include "frontend/vm/vm-private.h"
 #include "support/fake-agent/fake-agent.h"
 #include "support/vm-driver.h"
+#include "support/vm-monitor.h"
 #include "verbs/qp.h"
 
 #define DEPTH 256U              /* Of each queue. */
@@ -444,12 +446,10 @@ run_pause(void)
 {
     struct pollfd input = { .fd = STDIN_FILENO, .events = POLLIN };
     uint64_t longest_ns = 0;
-    char byte = 0;
+    char line[512];
 
     add_connections();
-    for (uint64_t i = 0; ; i++) {
-        uint64_t start_ns = clock_now_ns();
-
+    for (uint64_t i = 0, start_ns = clock_now_ns(); ; i++) {
         post_send(&ends[i % 2]);
         while (ends[!(i % 2)].n_received <= i / 2) {
             if (!take(&ends[!(i % 2)], false)) {
@@ -458,12 +458,14 @@ run_pause(void)
         }
         uint64_t ns = clock_now_ns() - start_ns;
         longest_ns = ns > longest_ns ? ns : longest_ns;
+        start_ns += ns;
         if (poll(&input, 1, 0) > 0) {
-            if (read(STDIN_FILENO, &byte, 1) <= 0) {
+            if (!fgets(line, sizeof line, stdin)) {
                 return;
             }
+            bool is_command = vm_monitor_execute(guests[0].driver, line);
             dprintf(STDOUT_FILENO, "%.1f\n", (double) longest_ns / 1e6);
-            longest_ns = 0;
+            longest_ns = is_command ? longest_ns : 0;
         }
     }
 }

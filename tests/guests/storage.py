@@ -365,6 +365,18 @@ def test_vms_reload(bed):
         verify(guest)
 
 
+@case('vms-move', 'a VM whose QPs are on hca moves, under I/O', 2, when=LONG,
+      after='uplinks')
+def test_vms_move(bed):
+    """Both hosts are on m1, since a played guest keeps its RAM."""
+    bed.machines[0].run(
+        'cd $(mktemp -d) && ulimit -l unlimited && PVRDMA_RXE_WINDOWS=yes '
+        'PVRDMA_PROGDIR={0}/tests PYTHONPATH={1}/tests/support '
+        '{0}/utilities/pvrdma-sandbox --hosts 2 --ports p1 --network loopback '
+        '-- python3 {1}/tests/system/lib/vm-migration.py hca'
+        .format(bed.build, bed.source), 900)
+
+
 def want_refused(guest, target, words):
     digest = guest('digest')['digest']
     target('access ' + words, status=REMOTE_ACCESS_ERROR)

@@ -16,7 +16,7 @@
  *
  *   reset       Resets the device, as a reboot does, and probes it again.
  *
- * The roles' files list the others. */
+ * The roles' files and support/vm-monitor.h list the others. */
 
 #include "programs/vm-nvme.h"
 
@@ -29,6 +29,7 @@
 #include <unistd.h>
 
 #include "support/vm-host.h"
+#include "support/vm-monitor.h"
 
 #define RAM_SIZE (16 << 20)
 #define MAX_WORDS 16
@@ -200,6 +201,8 @@ main(int argc, char *argv[])
             vm_host_stop(host);
             return 0;
         }
-        execute(line);
+        if (!vm_monitor_execute(driver, line)) {
+            execute(line);
+        }
     }
 }

@@ -9,6 +9,8 @@ tests_libvmdriver_la_SOURCES = \
 	tests/support/vm-client.h \
 	tests/support/vm-driver.c \
 	tests/support/vm-driver.h \
+	tests/support/vm-monitor.c \
+	tests/support/vm-monitor.h \
 	tests/support/vm-ram.c \
 	tests/support/vm-ram.h
 

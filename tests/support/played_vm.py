@@ -15,27 +15,39 @@ IO = 'op=mix size=16384 depth=8'
 
 
 class Vm:
-    def __init__(self, program, port, address, role, *options):
+    def __init__(self, program, port, address, role, *options, host=None):
+        """Without 'host', the port's name begins with its host's."""
+        self.name = f'{port}-{host}' if host else port
+        self.socket = self.name + '.sock'
         self.program, self.port, self.address = program, port, address
-        with open(port + '.log', 'w', encoding='utf-8') as log:
+        with open(self.name + '.log', 'w', encoding='utf-8') as log:
             self.device = subprocess.Popen(
-                ['on', port[:2], program, '--user', str(os.getuid()), '--port',
-                 port, '--socket', port + '.sock', *options], stderr=log)
+                ['on', host or port[:2], program, '--user', str(os.getuid()),
+                 '--port', port, '--socket', self.socket, *options],
+                stderr=log)
         wait_for('the device', lambda: ': ready at' in self.log())
-        self.guest = role and subprocess.Popen(
-            [os.environ['PVRDMA_PROGDIR'] + '/vm-nvme', role, port + '.sock',
-             address], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-            text=True, bufsize=1)
+        self.guest = None
         if role:
-            self.answer()
+            self.boot(role)
+
+    def boot(self, role):
+        self.guest = subprocess.Popen(
+            [os.environ['PVRDMA_PROGDIR'] + '/vm-nvme', role, self.socket,
+             self.address], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            text=True, bufsize=1)
+        self.answer()
+
+    def kill_guest(self):
+        if self.guest:
+            self.guest.kill()
+            self.guest.communicate()
+            self.guest = None
 
     def __enter__(self):
         return self
 
     def __exit__(self, exception, *_):
-        if self.guest:
-            self.guest.kill()
-            self.guest.communicate()
+        self.kill_guest()
         self.device.terminate()
         status = self.device.wait()
         print(self.log())
@@ -44,7 +56,7 @@ class Vm:
                              self.log())
 
     def log(self):
-        return Path(self.port + '.log').read_text(encoding='utf-8')
+        return Path(self.name + '.log').read_text(encoding='utf-8')
 
     def worker(self):
         pid = self.device.pid

@@ -39,7 +39,7 @@ def agent(bed):
     for target, guest in bed.pairs():
         with storage.disk(target, guest):
             guest.run('dmesg -c >/dev/null')
-            traffic = storage.Traffic(target, guest)
+            traffic = workloads.Traffic(target, guest)
             restart_agent(bed, guest, traffic)
             traffic.finish()
             text = guest.run('dmesg')
@@ -51,7 +51,7 @@ def link(bed):
     need_namespaces()
     target, guest = bed.guests('ac')
     with storage.disk(target, guest):
-        traffic = storage.Traffic(target, guest)
+        traffic = workloads.Traffic(target, guest)
         output('link-cut', 'h2')
         time.sleep(1)                   # The length of the cut.
         output('link-restore', 'h2')
@@ -81,7 +81,7 @@ def rmmod(bed):
     target, guest = bed.guests('ab')
     with storage.disk(target, guest):
         guest.run('dmesg -c >/dev/null')
-        traffic = storage.Traffic(target, guest)
+        traffic = workloads.Traffic(target, guest)
         target.run('rmmod vmw_pvrdma')
         expect_reclaimed(target, 0)
         guest.wait_until('dmesg | grep -q "nvme0: Reconnecting"')

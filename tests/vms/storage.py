@@ -5,7 +5,6 @@ import contextlib
 
 from bed import expect_path
 from machines import wait_for, workloads
-from machines.workloads import DISK
 from runner import LONG, case, want
 
 
@@ -32,46 +31,6 @@ def nvme(target, guest):
 def nvmes(bed):
     for target, guest in bed.pairs():
         nvme(target, guest)
-
-
-class Traffic:
-    """Rounds in which a guest writes new data to DISK and compares what it
-    reads back."""
-
-    def __init__(self, target, guest):
-        self.target = target
-        self.guest = guest
-        guest.run('rm -f /tmp/stop; : >/tmp/rounds')
-        self.job = guest.start(
-            'while test ! -e /tmp/stop; do '
-            'head -c 1048576 /dev/urandom >/tmp/data; '
-            'for i in 0 1 2 3; do '
-            f'dd if=/tmp/data of={DISK} bs=64k seek=$((i * 16)) oflag=direct '
-            'status=none; done; for i in 0 1 2 3; do '
-            f'dd if={DISK} of=/tmp/back bs=64k skip=$((i * 16)) count=16 '
-            'iflag=direct status=none; cmp /tmp/data /tmp/back; done; '
-            'echo >>/tmp/rounds; done')
-        self.wait_rounds(1)
-
-    def n_rounds(self):
-        if not self.job.is_running():
-            want(False, f'the traffic has ended: {self.job.result()}')
-        return int(self.guest.run('wc -l </tmp/rounds'))
-
-    def wait_rounds(self, n):
-        goal = self.n_rounds() + n
-        wait_for('NVMe traffic', lambda: self.n_rounds() >= goal)
-
-    def finish(self):
-        """Lets the round in progress and one more end, and compares the last
-        with what the target holds."""
-        self.wait_rounds(1)
-        self.guest.run('touch /tmp/stop')
-        self.job.wait()
-        written = self.guest.run(
-            'for i in 0 1 2 3; do cat /tmp/data; done | md5sum')
-        held = workloads.checksum(self.target, '/dev/ram0', 4)
-        want(written.startswith(held), f'wrote {written}, disk has {held}')
 
 
 @case('nfs', 'NFS over RDMA', LONG)

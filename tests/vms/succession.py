@@ -8,7 +8,7 @@ import signal
 import connections
 import storage
 from bed import expect_path
-from machines import wait_for
+from machines import wait_for, workloads
 from machines.usage import find_worker
 from runner import LONG, case, want
 
@@ -29,7 +29,7 @@ def reload_under_traffic(target, guest):
         nvme_qps = [qp['qpn'] for qp in guest.port.qps()]
         server = connections.serve(target, rping + ' -s')
         guest.run('dmesg -c >/dev/null')
-        traffic = storage.Traffic(target, guest)
+        traffic = workloads.Traffic(target, guest)
         reload(target)
         client = guest.start(rping + ' -c')
         wait_for('rping', lambda: any(
@@ -62,7 +62,7 @@ def reload_on_one_host(bed):
 def crash(bed):
     target, guest = bed.guests('ac')
     with storage.disk(target, guest):
-        traffic = storage.Traffic(target, guest)
+        traffic = workloads.Traffic(target, guest)
         for victim in guest, target:
             guest.run('dmesg -c >/dev/null')
             os.kill(find_worker(victim.device.pid), signal.SIGKILL)

@@ -13,6 +13,7 @@
 #include "common/uplink-options.h"
 #include "ctl/inherit.h"
 #include "ctl/outcome.h"
+#include "ctl/port-hosts.h"
 #include "ctl/pvctl.h"
 #include "ctl/settings.h"
 #include "random.h"
@@ -383,7 +384,10 @@ define_set_port(struct ctl_context *ctx, const struct pvrec_port *port,
         inherit_forget(port, "vlan");
     }
     if (s->host) {
-        pvrec_port_set_requested_host(port, s->host);
+        port_hosts_set(ctx, port, s->host);
+        if (ctx->error) {
+            return;
+        }
     }
     set_port_options(ctx, port, s);
     if (s->group && !ctx->error && define_check_schema(ctx)) {
@@ -484,7 +488,7 @@ unset_port(struct ctl_context *ctx, const struct pvrec_port *port,
     if (!strcmp(key, "vlan")) {
         pvrec_port_set_vlan(port, NULL, 0);
     } else if (!strcmp(key, "host")) {
-        pvrec_port_set_requested_host(port, NULL);
+        port_hosts_clear(port);
     } else if (!strcmp(key, "portgroup")) {
         if (port->n_allowed_peers && !inherit_owns_peers(port)) {
             ctl_error(ctx, "port %s would lose its group's peers and reach "

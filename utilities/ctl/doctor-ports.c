@@ -84,7 +84,10 @@ check_state(struct doctor *doctor, const char *name, const struct json *port)
     const struct json *defined = probe_get(doctor->health, "defined",
                                            JSON_OBJECT);
 
-    if (strcmp(probe_get_string(port, "state"), "up") != 0) {
+    if (probe_get(port, "standby", JSON_TRUE)) {
+        doctor_report(doctor, DOCTOR_OK, "port", NULL, "%s stands by: %s",
+                      name, reason);
+    } else if (strcmp(probe_get_string(port, "state"), "up") != 0) {
         doctor_report(doctor, DOCTOR_FAIL, "port", NULL, "%s is down: %s",
                       name, reason);
     } else if (error[0]) {

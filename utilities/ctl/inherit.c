@@ -8,10 +8,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/cluster/claims.h"
 #include "common/definition.h"
 #include "common/uplink-options.h"
 #include "ctl/file/origin.h"
 #include "ctl/outcome.h"
+#include "ctl/port-hosts.h"
 #include "ctl/pvctl.h"
 #include "ctl/pvctl-options.h"
 #include "openvswitch/dynamic-string.h"
@@ -136,12 +138,12 @@ lock_group(const struct pvrec_port_group *group)
                                     (group->generation + 1) & INT32_MAX);
 }
 
-/* Warns if the switch of 'port' has hosts, and the port names another one. */
+/* Warns if the switch of 'port' has hosts, and 'host' is another one. */
 static void
-check_host(struct ctl_context *ctx, const struct pvrec_port *port)
+check_host(struct ctl_context *ctx, const struct pvrec_port *port,
+           const char *host)
 {
     const struct pvrec_switch *sw = pvctl_switch_find(ctx, port->switch_);
-    const char *host = port->requested_host;
 
     if (sw && sw->n_hosts && !outcome_has_host(sw, host)) {
         ovs_error(0, "warning: port %s: host %s was not added to switch %s, "
@@ -172,11 +174,19 @@ run_port(struct ctl_context *ctx, const struct pvrec_port *port)
             copy_group(port, group);
         }
         if (port->requested_host) {
-            outcome_expect(port->switch_, "port", port->requested_host,
+            outcome_expect(port->switch_, "port", port_hosts_get_place(port),
                            port->name);
         }
         if (changed && port->requested_host) {
-            check_host(ctx, port);
+            check_host(ctx, port, port->requested_host);
+        }
+        for (size_t i = 0; changed && i < port->n_hosts; i++) {
+            const char *host = port->hosts[i];
+
+            if (strcmp(host, CLAIMS_ALL_HOSTS) != 0
+                && !nullable_string_is_equal(host, port->requested_host)) {
+                check_host(ctx, port, host);
+            }
         }
     }
 }

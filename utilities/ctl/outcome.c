@@ -11,6 +11,7 @@
 
 #include "common/escape.h"
 #include "ctl/inherit.h"
+#include "ctl/port-hosts.h"
 #include "ctl/pvctl.h"
 #include "openvswitch/dynamic-string.h"
 #include "smap.h"
@@ -240,7 +241,7 @@ static bool
 describe_port(struct outcome *o, const struct pvrec_switch *sw,
               const struct pvrec_port *port)
 {
-    const char *host = port->requested_host;
+    const char *host = port_hosts_get_place(port);
 
     if (port->created_by[0]
         || (!port->port_group && smap_is_empty(&port->options)
@@ -248,6 +249,12 @@ describe_port(struct outcome *o, const struct pvrec_switch *sw,
         return false;
     }
     outcome_init(o, "port", port->name, host ? host : "");
+    if (port->n_hosts) {
+        char *hosts = port_hosts_format(port);
+
+        put_setting(&o->settings, "host", hosts);
+        free(hosts);
+    }
     if (port->port_group) {
         put_setting(&o->settings, "portgroup", port->port_group);
     }

@@ -11,9 +11,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/cluster/claims.h"
 #include "common/escape.h"
 #include "ctl/json-output.h"
 #include "ctl/outcome.h"
+#include "ctl/port-hosts.h"
 #include "openvswitch/dynamic-string.h"
 #include "svec.h"
 #include "util.h"
@@ -45,6 +47,17 @@ show_other_claims(struct ctl_context *ctx, const struct pvrec_port *port,
         const char *unfit = pvctl_binding_is_unfit(port, b);
 
         if (b == holder) {
+            continue;
+        }
+        if (holder && !unfit && port_hosts_are_several(port)) {
+            uint64_t turn = claims_get_turn(&b->options);
+            bool was_last = turn > CLAIMS_FIRST_TURN
+                && turn / 2 + 1 == claims_get_turn(&holder->options) / 2;
+
+            escape_format(&ctx->output, "        %s %s: %s\n",
+                          was_last ? "moved from" : "prepared on", b->host,
+                          pvctl_host_alive(b->host) ? b->reason
+                                                    : "the host is dead");
             continue;
         }
         escape_format(&ctx->output, "        claimed by %s, %s", b->host,
@@ -89,8 +102,13 @@ show_port(struct ctl_context *ctx, const struct pvrec_port *port)
     } else {
         ds_put_cstr(&ctx->output, "on no host");
     }
-    if (port->requested_host
-        && (!holder || strcmp(holder->host, port->requested_host))) {
+    if (port_hosts_are_several(port)) {
+        char *hosts = port_hosts_format(port);
+
+        escape_format(&ctx->output, " (follows its VM among %s)", hosts);
+        free(hosts);
+    } else if (port->requested_host
+               && (!holder || strcmp(holder->host, port->requested_host))) {
         escape_format(&ctx->output, " (requested: %s)", port->requested_host);
     }
     ds_put_char(&ctx->output, '\n');

@@ -13,6 +13,7 @@
 #include "bitmap.h"
 #include "common/value.h"
 #include "ctl/clean.h"
+#include "ctl/port-hosts.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
 #include "ovsdb-data.h"
@@ -133,7 +134,7 @@ pvctl_clear_port(const struct pvrec_port *port)
         &pvrec_port_col_vlan, &pvrec_port_col_requested_host,
         &pvrec_port_col_allowed_gids, &pvrec_port_col_allowed_peers,
         &pvrec_port_col_port_group, &pvrec_port_col_options,
-        &pvrec_port_col_inherited, NULL
+        &pvrec_port_col_inherited, &pvrec_port_col_hosts, NULL
     };
 
     clear_unwritten(&port->header_, columns);
@@ -411,6 +412,8 @@ pvctl_binding_is_unfit(const struct pvrec_port *port,
 
     if (port->created_by[0]) {
         return NULL;            /* A host decides nothing. */
+    } else if (port->n_hosts && !port_hosts_include(port, b->host)) {
+        return "which is not among its hosts";
     } else if (port->n_vlan && *port->vlan != b->vlan
                && !smap_get(&b->options, "defined")) {
         return "on another VLAN";       /* A defined port follows. */
@@ -482,11 +485,15 @@ pvctl_port_holder(const struct pvrec_port *port)
             .dead = !pvctl_host_alive(b->host),
             .drained = host && host->drain,
             .unfit = pvctl_binding_is_unfit(port, b) != NULL,
+            .turn = claims_get_turn(&b->options),
         };
     }
 
-    const struct claim *winner = claims_get_holder(
-        claims, n, port->created_by[0] ? NULL : port->requested_host);
+    const struct claim *winner
+        = port_hosts_are_several(port)
+          ? claims_get_latest(claims, n, port->requested_host)
+          : claims_get_holder(claims, n, port->created_by[0]
+                                         ? NULL : port->requested_host);
     PVREC_PORT_BINDING_FOR_EACH_EQUAL (b, target, pvctl_indexes.binding) {
         if (winner && !winner->dead && b->host == winner->host) {
             holder = b;         /* The string is the row's own. */

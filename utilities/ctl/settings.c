@@ -25,6 +25,7 @@ settings_normalize_key(const char *word)
     static const char *const synonyms[][2] = {
         { "tag", "vlan" },
         { "requested-host", "host" },
+        { "hosts", "host" },
         { "port-group", "portgroup" },
         { "allowed-peers", "peers" },
         { "pvrdma-allowed-peers", "peers" },

@@ -66,7 +66,7 @@ def output(*command: Word, cwd: Optional[Path] = None,
 
 
 def wait_for(what: str, condition: Callable[[], Optional[T]],
-             timeout_s: float = TIMEOUT_S) -> T:
+             timeout_s: float = TIMEOUT_S, pause_s: float = 0.05) -> T:
     """Returns the first true value of condition()."""
     deadline = time.monotonic() + timeout_s
     while True:
@@ -75,7 +75,7 @@ def wait_for(what: str, condition: Callable[[], Optional[T]],
             return value
         if time.monotonic() > deadline:
             raise Failure(f'waited {timeout_s:.0f} s in vain for {what}')
-        time.sleep(0.05)
+        time.sleep(pause_s)
 
 
 def spawn(command: Sequence[str], log: Path) -> 'subprocess.Popen[bytes]':

@@ -2,14 +2,14 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Boots two virtual machines with the stock vmw_pvrdma driver on a switch of
 their own, runs a ping-pong between them, and has one serve an NVMe disk to the
-other."""
+other.  On two hosts, that one then moves to the disk's host."""
 import argparse
 import os
 import shlex
 import sys
 from pathlib import Path
 
-from . import Failure, Unavailable, image, step, switch, workloads
+from . import Failure, Unavailable, image, migration, step, switch, workloads
 from .guest import Guest, Site
 from .switch import Port
 
@@ -33,11 +33,33 @@ def boot(guests: list[Guest]) -> None:
     with step(f'Booting vm1 and vm2 with Linux {what.version}, '
               + ('under KVM' if what.kvm else 'emulated')):
         for guest in guests:
-            guest.start_qemu()
+            guest.start_qemu(guest.device_arguments('--migratable'))
         for guest in guests:
             guest.wait_ready()
     say('The device, as the stock driver sees it')
     show(guests[0], 'ibv_devinfo')
+
+
+def paths_of(guest: Guest) -> str:
+    return ', '.join(sorted({qp.get('path', 'none') for qp in guest.port.qps()
+                             if qp['type'] == 'RC'}))
+
+
+def demonstrate_move(target: Guest, guest: Guest) -> None:
+    host = target.port.host
+    say(f'vm2 moves to {host} while it reads and writes the disk')
+    print('$', shlex.join(migration.allow(guest.port, host)))
+    traffic = workloads.Traffic(target, guest)
+    before = paths_of(guest)
+    with step('Migrating'):
+        vm_ms, device_ms = migration.move(guest, host)
+    digest = traffic.finish()
+    print(f'The path was {before} and is {paths_of(guest)}.\n'
+          f'The VM paused for {vm_ms} ms, its device for {device_ms:.0f} ms.\n'
+          f'Written, read back and held by vm1: the same, MD5 {digest}')
+    if guest.succeeds('dmesg | grep -qi "nvme.*reconnect"'):
+        raise Failure('NVMe has lost its connection')
+    print('NVMe has kept its connection.')
 
 
 def demonstrate(vm1: Guest, vm2: Guest) -> None:
@@ -61,6 +83,8 @@ def demonstrate(vm1: Guest, vm2: Guest) -> None:
     for guest in vm1, vm2:
         say(f'The switch: ovs-appctl pvrdma/show {guest.port.name}')
         print(guest.port.show(), end='')
+    if vm1.port.host != vm2.port.host:
+        demonstrate_move(vm1, vm2)
     workloads.disconnect_disk(vm2)
 
 

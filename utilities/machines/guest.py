@@ -35,11 +35,16 @@ class Guest(Shell):
         self.lan_ip = f'192.168.0.{port.number}'
         self.device: Optional[subprocess.Popen[bytes]] = None
 
+        # For a second QEMU of the same machine.
+        self.device_options: Sequence[str] = ()
+        self.arguments: Sequence[str] = ()
+
     def device_command(self, *options: str) -> list[str]:
         return [self.site.pvrdma_vm, '--port', self.port.name,
                 '--socket', str(self.path('vfio')), *options]
 
     def start_device(self, *options: str) -> None:
+        self.device_options = options
         self.path('vfio').unlink(missing_ok=True)
         device = self.device = spawn(
             self.port.on_host(*self.device_command(*options)),
@@ -69,8 +74,10 @@ class Guest(Shell):
         """'arguments' replace those of device_arguments()."""
         command = self.site.image.command(
             f'{self.kernel_options()} {kernel_options}')
-        command += self.device_arguments() if arguments is None else arguments
-        self.boot(self.port.on_host(*command, *self.lan_arguments()))
+        self.arguments = (self.device_arguments() if arguments is None
+                          else arguments)
+        self.boot(self.port.on_host(*command, *self.arguments,
+                                    *self.lan_arguments()))
 
     def wait_ready(self) -> None:
         """Waits for the boot, and for the GID of the guest's address."""

@@ -97,6 +97,13 @@ class Machine:
                          for line in self.log(suffix).splitlines()[-8:]
                          if not ROUTINE.search(line))
 
+    def ask(self, command: str, **arguments: object) -> Any:
+        """Returns the result of a QMP command, or raises Failure."""
+        answer = self.qmp(command, **arguments)
+        if 'error' in answer:
+            raise Failure(f'{self.name}: {command}: {answer["error"]["desc"]}')
+        return answer['return']
+
     def qmp(self, command: str, **arguments: object) -> dict[str, Any]:
         """Returns QEMU's answer, which has "return" or "error"."""
         deadline = time.monotonic() + TIMEOUT_S

@@ -61,11 +61,12 @@ def serve_disk(guest: Guest) -> None:
     export_disk(guest, 1, NQN, 'rdma', guest.port.ip)
 
 
-def connect_disk(guest: Guest, target: Guest) -> None:
+def connect_disk(guest: Guest, target: Guest, *options: str) -> None:
     """Makes the disk of 'target' appear as DISK in 'guest'."""
+    more = ','.join(['reconnect_delay=1', *options])
     guest.run('modprobe nvme_rdma; '
               f'echo transport=rdma,traddr={target.port.ip},trsvcid=4420,'
-              f'nqn={NQN},reconnect_delay=1 >/dev/nvme-fabrics')
+              f'nqn={NQN},{more} >/dev/nvme-fabrics')
     guest.wait_until(f'dd if={DISK} of=/dev/null bs=4k count=1 iflag=direct')
 
 
@@ -93,3 +94,45 @@ def write_and_compare(guest: Guest, target: Guest, mib: int,
         raise Failure(f'{DISK} of {guest.name}: wrote {written}, read {read}, '
                       f'and {target.name} holds {held}')
     return written
+
+
+class Traffic:
+    """Rounds in which a guest writes new data to DISK and compares what it
+    reads back."""
+
+    def __init__(self, target: Guest, guest: Guest) -> None:
+        self.target = target
+        self.guest = guest
+        guest.run('rm -f /tmp/stop; : >/tmp/rounds')
+        self.job = guest.start(
+            'while test ! -e /tmp/stop; do '
+            'head -c 1048576 /dev/urandom >/tmp/data; '
+            'for i in 0 1 2 3; do '
+            f'dd if=/tmp/data of={DISK} bs=64k seek=$((i * 16)) oflag=direct '
+            'status=none; done; for i in 0 1 2 3; do '
+            f'dd if={DISK} of=/tmp/back bs=64k skip=$((i * 16)) count=16 '
+            'iflag=direct status=none; cmp /tmp/data /tmp/back; done; '
+            'echo >>/tmp/rounds; done')
+        self.wait_rounds(1)
+
+    def n_rounds(self) -> int:
+        if not self.job.is_running():
+            raise Failure(f'the traffic has ended: {self.job.result()}')
+        return int(self.guest.run('wc -l </tmp/rounds'))
+
+    def wait_rounds(self, n: int) -> None:
+        goal = self.n_rounds() + n
+        wait_for('NVMe traffic', lambda: self.n_rounds() >= goal)
+
+    def finish(self) -> str:
+        """Lets the round in progress and one more end, and compares the last
+        with what the target holds.  Returns its MD5 sum."""
+        self.wait_rounds(1)
+        self.guest.run('touch /tmp/stop')
+        self.job.wait()
+        written = self.guest.run(
+            'for i in 0 1 2 3; do cat /tmp/data; done | md5sum')
+        held = checksum(self.target, '/dev/ram0', 4)
+        if not written.startswith(held):
+            raise Failure(f'wrote {written}, disk has {held}')
+        return held

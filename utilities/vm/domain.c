@@ -93,7 +93,7 @@ next_option(const struct domain *d, struct option_pair *pair)
         name += !strncmp(name, "--", 2);
         pair->is_device = !strcmp(name, "-device");
         if (pair->is_device || !strcmp(name, "-netdev")
-            || !strcmp(name, "-object")) {
+            || !strcmp(name, "-object") || !strcmp(name, "-chardev")) {
             pair->name_arg = arg;
             pair->value_arg = arg_after(d, arg);
             pair->value = xml_get(pair->value_arg, "value");
@@ -240,6 +240,11 @@ check_ids(const struct domain *d)
             error = ERROR_AT(pair.value_arg, "this argument has an id that "
                              "the device in slot 0x%02x needs; remove it, or "
                              "give another --slot", d->vm.slot);
+        } else if (d->vm.migratable && !option_belongs(&pair, d->old_id)
+                   && option_has(&pair, "driver", "vfio-user-pci")) {
+            error = ERROR_AT(pair.value_arg, "a VM with two devices cannot "
+                             "migrate; remove this one, or leave --migratable "
+                             "out");
         }
     }
     free(id);

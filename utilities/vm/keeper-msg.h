@@ -38,7 +38,9 @@ enum keeper_msg_type {
 
 /* The slots below these are the device's: enum vm_slot. */
 enum keeper_slot {
-    KEEPER_SLOT_LISTENER = 1021,
+    KEEPER_SLOT_CARRIER = 1019, /* These four listen. */
+    KEEPER_SLOT_QTEST,
+    KEEPER_SLOT_LISTENER,
     KEEPER_SLOT_NIC_LISTENER,
     KEEPER_SLOT_INSPECTOR,
     KEEPER_N_SLOTS

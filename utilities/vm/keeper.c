@@ -372,6 +372,8 @@ keeper_run(const struct keeper_config *config)
     memset(k.slots, -1, sizeof k.slots);
     k.slots[KEEPER_SLOT_LISTENER] = config->listen_fd;
     k.slots[KEEPER_SLOT_NIC_LISTENER] = config->nic_listen_fd;
+    k.slots[KEEPER_SLOT_CARRIER] = config->carrier_listen_fd;
+    k.slots[KEEPER_SLOT_QTEST] = config->qtest_listen_fd;
     k.slots[KEEPER_SLOT_INSPECTOR] = config->inspector_fd;
     sigemptyset(&set);
     sigaddset(&set, SIGUSR2);

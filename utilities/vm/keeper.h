@@ -28,6 +28,7 @@ struct keeper_config {
     char **argv;                /* Of this program. */
     const char *socket_path;
     int listen_fd, nic_listen_fd, inspector_fd;
+    int carrier_listen_fd, qtest_listen_fd;
     int notify_fd;              /* To the service manager, or -1. */
 };
 

@@ -17,8 +17,11 @@
 
 #include <sys/types.h>
 
-/* What follows the vfio-user socket's name in that of the vmxnet3's. */
+/* What follows the vfio-user socket's name in those of the others, which are
+ * equally long. */
 #define LISTENER_NIC_SUFFIX ".net"
+#define LISTENER_CARRIER_SUFFIX ".vhu"
+#define LISTENER_QTEST_SUFFIX ".pci"
 
 struct listener_owner {
     uid_t uid;                  /* -1: the creator. */

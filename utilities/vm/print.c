@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "frontend/vm/state/carrier.h"
 #include "tool.h"
 #include "vm/listener.h"
 
@@ -56,7 +57,8 @@ bool
 print_id_belongs(const char *id, const char *device_id)
 {
     static const char *const suffixes[] = {
-        "", "-net", "-nic", "-blocker", "-blocker-ram",
+        "", "-net", "-nic", "-blocker", "-blocker-ram", "-carrier",
+        "-carrier-socket", "-qtest", "-qtest-socket",
     };
     size_t n = strlen(device_id);
 
@@ -91,6 +93,44 @@ print_nic(const struct print_vm *vm, const char *id, print_option_func *print,
                     mac));
 }
 
+static void
+print_blocker(const struct print_vm *vm, const char *id,
+              print_option_func *print, void *aux)
+{
+    print(aux, "-object", xasprintf("memory-backend-memfd,id=%s-blocker-ram,"
+                                    "size=4096,share=on", id));
+    print(aux, "-device", xasprintf("ivshmem-plain,id=%s-blocker,"
+                                    "memdev=%s-blocker-ram,master=off,"
+                                    "addr=%02x.2", id, id, vm->slot));
+}
+
+static void
+print_carrier(const struct print_vm *vm, const char *id,
+              print_option_func *print, void *aux)
+{
+    unsigned int n_queues = (vm->slot - CARRIER_FIRST_SLOT) % CARRIER_N_SLOTS
+                            + 1;
+    char *path = escape(vm->socket_path, ",", ',');
+
+    print(aux, "-chardev", xasprintf("socket,id=%s-carrier-socket,path=%s"
+                                     LISTENER_CARRIER_SUFFIX, id, path));
+
+    /* QEMU makes the devices that are in JSON last, and pvrdma-vm answers the
+     * carrier only once it has the vfio-user client. */
+    print(aux, "-device",
+          xasprintf("{\"driver\":\"vhost-user-fs-pci\",\"id\":\"%s-carrier\","
+                    "\"addr\":\"%02x.2\",\"chardev\":\"%s-carrier-socket\","
+                    "\"tag\":\"%s\",\"queue-size\":16,"
+                    "\"num-request-queues\":%u}", id, vm->slot, id, id,
+                    n_queues));
+    print(aux, "-chardev", xasprintf("socket,id=%s-qtest-socket,path=%s"
+                                     LISTENER_QTEST_SUFFIX, id, path));
+    print(aux, "-object", xasprintf("qtest,id=%s-qtest,"
+                                    "chardev=%s-qtest-socket,log=none", id,
+                                    id));
+    free(path);
+}
+
 /* Passes the options for the slot's functions to 'print', those for function 0
  * only 'with_nic'. */
 void
@@ -113,11 +153,7 @@ print_options(const struct print_vm *vm, bool with_nic,
                     "\"socket\":{\"type\":\"unix\",\"path\":\"%s\"}}", id,
                     vm->slot, path));
 
-    print(aux, "-object", xasprintf("memory-backend-memfd,id=%s-blocker-ram,"
-                                    "size=4096,share=on", id));
-    print(aux, "-device", xasprintf("ivshmem-plain,id=%s-blocker,"
-                                    "memdev=%s-blocker-ram,master=off,"
-                                    "addr=%02x.2", id, id, vm->slot));
+    (vm->migratable ? print_carrier : print_blocker)(vm, id, print, aux);
     free(id);
     free(path);
 }

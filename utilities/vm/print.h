@@ -14,6 +14,9 @@
  *     2  ivshmem-plain  Makes QEMU refuse to migrate or save the VM, which
  *                       would silently leave the device behind.
  *
+ * A VM that can migrate has the carrier (frontend/vm/state/carrier.h) as
+ * function 2 instead, and a qtest object, of which QEMU allows one.
+ *
  * QEMU's ids of these contain the slot, unless that is the default, so that a
  * VM can have several devices.
  *
@@ -35,6 +38,7 @@ struct print_vm {
     const char *tap;            /* Companion's tap; NULL for RDMA only. */
     uint64_t memory_mib;        /* The VM's RAM; 0 leaves it out. */
     unsigned int slot;          /* 1 to 31; 0 lets domain.c choose. */
+    bool migratable;
     uint8_t mac[6];             /* The port's. */
 };
 

@@ -27,7 +27,7 @@
 
 #define RETRY_ACCEPT_MS 1000
 
-_Static_assert((int) VM_N_SLOTS <= (int) KEEPER_SLOT_LISTENER, "slots");
+_Static_assert((int) VM_N_SLOTS <= (int) KEEPER_SLOT_CARRIER, "slots");
 
 static struct vm_config config;
 static struct vm_keeper keeper;
@@ -135,28 +135,6 @@ try_load(bool with_objects)
     return error;
 }
 
-/* Returns the cause of an 'error' of vm_device_load() that will not pass, or
- * NULL for one that may. */
-static const char *
-explain_lasting(int error)
-{
-    switch (error) {
-    case EBADMSG:
-    case EINVAL:
-        return "its state is damaged; report this as a bug";
-    case EPROTONOSUPPORT:
-        return "its state has another version; install a newer pvrdma-vm";
-    case ENOMEM:
-        return "there is no room for its objects; see the port's options "
-               "max-qp, max-cq and max-mr";
-    case EEXIST:
-        return "another session has its QP numbers; give the VM a port of "
-               "its own";
-    default:
-        return NULL;
-    }
-}
-
 /* Loads 'device', or exits.  Unless it is only a 'trial', waits for the port,
  * and gives up the guest's objects rather than QEMU.  Returns false if the
  * wait was ended. */
@@ -168,7 +146,7 @@ load_device(bool trial)
     int error = 0;
 
     while ((error = try_load(with_objects)) != 0) {
-        const char *lasting = explain_lasting(error);
+        const char *lasting = vm_device_explain(error);
 
         if (trial || (lasting && !with_objects)) {
             fatal(tool_failure, "port %s: cannot take the VM over: %s", port,
@@ -302,6 +280,7 @@ worker_run(const struct vm_config *options, int keeper_fd)
     config = *options;
     config.look_up_sharing = inspector_ask;
     config.keeper = &keeper;
+    config.carrier_listen_fds = &slots[KEEPER_SLOT_CARRIER];
     config.log = log_line;
     port = basename(config.port_dir);
     memset(slots, -1, sizeof slots);

@@ -31,6 +31,7 @@
 #include "agent/connect/connect.h"
 #include "agent/far.h"
 #include "agent/observers.h"
+#include "agent/port/mobility.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/privileges.h"
@@ -377,6 +378,7 @@ run_once(struct ovs_view *view, struct host_config *hc)
     registry_run();
     events_run();
     session_reap();
+    mobility_run();
     connect_run();
     companion_run();
     top_run();

@@ -31,12 +31,21 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/ram-sharing.c \
 	lib/frontend/vm/ram-sharing.h \
 	lib/frontend/vm/ring-order.h \
+	lib/frontend/vm/state/carrier.c \
+	lib/frontend/vm/state/carrier.h \
 	lib/frontend/vm/state/connections.c \
+	lib/frontend/vm/state/dirty.c \
+	lib/frontend/vm/state/dirty.h \
 	lib/frontend/vm/state/format.h \
+	lib/frontend/vm/state/image.c \
 	lib/frontend/vm/state/journal.c \
 	lib/frontend/vm/state/journal.h \
 	lib/frontend/vm/state/live.c \
+	lib/frontend/vm/state/migration.c \
+	lib/frontend/vm/state/migration.h \
 	lib/frontend/vm/state/objects.c \
+	lib/frontend/vm/state/qtest.c \
+	lib/frontend/vm/state/qtest.h \
 	lib/frontend/vm/state/records.c \
 	lib/frontend/vm/state/records.h \
 	lib/frontend/vm/state/recover.c \
@@ -44,6 +53,8 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/state/state.h \
 	lib/frontend/vm/state/succession.c \
 	lib/frontend/vm/state/succession.h \
+	lib/frontend/vm/state/vhost-user.c \
+	lib/frontend/vm/state/vhost-user.h \
 	lib/frontend/vm/vfio-user-msg.h \
 	lib/frontend/vm/vfio-user.c \
 	lib/frontend/vm/vfio-user.h \

@@ -55,6 +55,7 @@ close_file(struct guest_file *file)
     if (base) {
         munmap(base, file->size);
         close(file->shared.fd);
+        munmap(file->shared.dirty, guest_file_dirty_size(file));
     }
 }
 
@@ -152,12 +153,23 @@ open_file(struct guest_file files[], size_t n, int fd, uint64_t end,
         errno = EMFILE;
         return NULL;
     }
+
+    /* These pages cost nothing until writes are tracked. */
+    unused->size = st.st_size;
+    void *dirty = mmap(NULL, guest_file_dirty_size(unused),
+                       PROT_READ | PROT_WRITE,
+                       MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    if (dirty == MAP_FAILED) {
+        munmap(base, st.st_size);
+        close(copy);
+        errno = ENOMEM;
+        return NULL;
+    }
     madvise(base, st.st_size, MADV_DONTDUMP);
-    unused->shared = (struct bus_file) { copy, base, get_page_size(fd) };
+    unused->shared = (struct bus_file) { copy, base, get_page_size(fd), dirty };
     unused->st_dev = st.st_dev;
     unused->st_ino = st.st_ino;
     unused->writable = writable;
-    unused->size = st.st_size;
     atomic_store(&unused->base, base);
     return unused;
 }
@@ -195,6 +207,9 @@ append_range(struct bus_map *map, const struct bus_range *range)
 {
     map->ranges[map->n_ranges++] = *range;
     map->size += range->size;
+    if (map->tracked) {
+        return;
+    }
     if (range->writable && range->size > map->largest[0].size) {
         map->largest[1] = map->largest[0];
         map->largest[0] = *range;
@@ -216,6 +231,7 @@ publish(struct guest_memory *memory, struct device *device, uint64_t gone_addr,
     struct bus_map *map = memory->master ? alloc_map(all->n_ranges) : NULL;
 
     if (map) {
+        map->tracked = memory->tracked;
         for (size_t i = 0; i < all->n_ranges; i++) {
             if (sharing_of(&all->ranges[i]) == RAM_SHARED) {
                 append_range(map, &all->ranges[i]);
@@ -249,6 +265,23 @@ guest_memory_set_master(struct guest_memory *memory, struct device *device,
 {
     memory->master = master;
     publish(memory, device, 0, 0);
+}
+
+/* Begins to mark the pages that the threads of 'device' write, or ends that
+ * and forgets the marks. */
+void
+guest_memory_track(struct guest_memory *memory, struct device *device, bool on)
+{
+    memory->tracked = on;
+    publish(memory, device, 0, 0);
+    for (size_t i = 0; i < GUEST_MEMORY_MAX_FILES && !on; i++) {
+        const struct guest_file *file = &memory->files[i];
+
+        if (file->base) {
+            madvise(file->shared.dirty, guest_file_dirty_size(file),
+                    MADV_DONTNEED);
+        }
+    }
 }
 
 /* Adds the range 'guest' of 'fd', which stays the caller's.  ROM and RAM

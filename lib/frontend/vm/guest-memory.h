@@ -50,6 +50,13 @@ struct guest_file {
     size_t n_ranges;            /* Ranges that point into it. */
 };
 
+/* Returns the bytes of 'file->shared.dirty'. */
+static inline size_t
+guest_file_dirty_size(const struct guest_file *file)
+{
+    return (file->size / BUS_PAGE_SIZE / 64 + 1) * sizeof(uint64_t);
+}
+
 struct guest_memory {
     struct bus bus;             /* What the device may access. */
     struct bus_map *all;        /* What QEMU has mapped.  A range that came
@@ -57,6 +64,7 @@ struct guest_memory {
     struct bus_map *empty;      /* For 'bus'; taking memory away cannot wait
                                  * for an allocation to succeed. */
     bool master;                /* Bus Master Enable is set. */
+    bool tracked;               /* As in struct bus_map. */
     struct guest_file files[GUEST_MEMORY_MAX_FILES];
     dev_t proven_dev;           /* The file of guest_memory_prove()... */
     ino_t proven_ino;           /* ...which QEMU may unmap and map again. */
@@ -81,6 +89,7 @@ int guest_memory_map(struct guest_memory *, struct device *,
 int guest_memory_unmap(struct guest_memory *, struct device *, uint64_t addr,
                        uint64_t size);
 void guest_memory_set_master(struct guest_memory *, struct device *, bool);
+void guest_memory_track(struct guest_memory *, struct device *, bool on);
 void guest_memory_prove(struct guest_memory *, struct device *, uint64_t addr);
 bool guest_memory_is_withheld(const struct guest_memory *, uint64_t addr,
                               enum ram_sharing *);

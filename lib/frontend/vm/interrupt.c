@@ -42,7 +42,8 @@ raise_vector(struct vm_interrupts *irq, unsigned int vector)
     uint32_t bit = 1U << vector;
 
     irq->causes |= bit;
-    if (!irq->master || irq->mask & bit || irq->fds[vector] < 0) {
+    if (!irq->master || irq->paused || irq->mask & bit
+        || irq->fds[vector] < 0) {
         irq->held |= bit;
     } else {
         irq->held &= ~bit;
@@ -88,6 +89,15 @@ interrupt_set_master(struct vm_interrupts *irq, bool master)
 {
     pthread_mutex_lock(&irq->lock);
     irq->master = master;
+    raise_held(irq);
+    pthread_mutex_unlock(&irq->lock);
+}
+
+void
+interrupt_set_paused(struct vm_interrupts *irq, bool paused)
+{
+    pthread_mutex_lock(&irq->lock);
+    irq->paused = paused;
     raise_held(irq);
     pthread_mutex_unlock(&irq->lock);
 }

@@ -159,7 +159,7 @@ activate(struct vm_device *dev)
     }
     dev->common_version = dev->shared.driver_version < dev->version
                           ? dev->shared.driver_version : dev->version;
-    vm_port_report(dev);
+    migration_note_running(dev);
 
     int error = interrupt_activate(dev);
     dev->active = !error;

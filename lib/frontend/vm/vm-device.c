@@ -15,6 +15,7 @@
 
 #include "base/clock.h"
 #include "endpoint/cm.h"
+#include "endpoint/handover.h"
 #include "frontend/vm/cm-proxy.h"
 #include "frontend/vm/nic.h"
 #include "frontend/vm/vm-private.h"
@@ -76,6 +77,9 @@ handle_event(void *dev_, enum device_event event, void *core)
         atomic_store(&dev->gids_changed, true);
         vm_device_wake(dev);
         return;
+    case EVENT_PORT_ACTIVE:     /* Messages to peers were refused so far. */
+        gsi_handle_again(dev, true);
+        break;
     case EVENT_CQ_ERR:
         object = ((struct cq *) core)->aux;
         break;
@@ -228,6 +232,8 @@ create(const struct vm_config *config, struct vm_device **devp)
     dev->memory.changed = journal_note_range;
     dev->journal.fd = -1;
     dev->succession.client_fd = dev->succession.nic_fd = -1;
+    dev->carrier.fd = dev->carrier.qtest.fd = -1;
+    sem_init(&dev->succession.answered, 0, 0);
     pthread_mutex_init(&dev->misc_lock, NULL);
     id_table_init(&dev->qps_by_qpn);
     interrupt_init(&dev->interrupts);
@@ -270,6 +276,10 @@ vm_device_open(const struct vm_config *config, struct vm_device **devp)
     error = error ? error : journal_create(&(*devp)->journal);
     error = error ? error : vm_device_make_tables(*devp);
     error = error ? error : vm_device_listen(*devp);
+    if (!error) {
+        handover_set_presence((*devp)->core, PORT_VM_ABSENT);
+        vm_port_report(*devp);
+    }
     return close_on_error(devp, error);
 }
 
@@ -286,10 +296,36 @@ int
 vm_device_load(const struct vm_config *config, const int fds[VM_N_SLOTS],
                bool with_objects, struct vm_device **devp)
 {
-    int error = create(config, devp);
+    int error = ERESTART;
 
-    error = error ? error : succession_load(*devp, fds, with_objects);
-    return close_on_error(devp, error);
+    for (int i = 0; i < 2 && error == ERESTART; i++) {
+        error = create(config, devp);
+        error = error ? error : succession_load(*devp, fds, with_objects);
+        close_on_error(devp, error);
+    }
+    return error;
+}
+
+/* Returns the cause of an 'error' of vm_device_load() that will not pass, or
+ * NULL for one that may. */
+const char *
+vm_device_explain(int error)
+{
+    switch (error) {
+    case EBADMSG:
+    case EINVAL:
+        return "its state is damaged; report this as a bug";
+    case EPROTONOSUPPORT:
+        return "its state has another version; install a newer pvrdma-vm";
+    case ENOMEM:
+        return "there is no room for its objects; see the port's options "
+               "max-qp, max-cq and max-mr";
+    case EEXIST:
+        return "another session has its QP numbers; give the VM a port of "
+               "its own";
+    default:
+        return NULL;
+    }
 }
 
 static void
@@ -326,6 +362,8 @@ vm_device_close(struct vm_device *dev)
     vm_table_uninit(&dev->srqs);
     id_table_uninit(&dev->qps_by_qpn);
     journal_close(&dev->journal);
+    carrier_uninit(&dev->carrier);
+    sem_destroy(&dev->succession.answered);
     close_if_open(dev->succession.client_fd);
     close_if_open(dev->succession.nic_fd);
     close_if_open(dev->wake_fd);
@@ -366,6 +404,10 @@ enum source {
     REFUSED,                    /* A second client, until it has spoken. */
     NIC_LISTENER,
     NIC,
+    CARRIER_LISTENER,
+    QTEST_LISTENER,
+    CARRIER,
+    QTEST,
     CLIENT,
     N_SOURCES
 };
@@ -459,27 +501,78 @@ run_nic(struct vm_device *dev, struct pollfd *nic)
     }
 }
 
-/* The first vmxnet3 keeps its back end, unless only the new one is the
- * client's: two QEMUs that start together may reach the sockets in different
- * orders. */
+/* Returns a new connection of 'listener' that is to replace 'old_fd', or -1.
+ * The first connection stays, unless only the new one is the client's: two
+ * QEMUs that start together may reach the sockets in different orders. */
+static int
+take_own_connection(struct vm_device *dev, const struct pollfd *listener,
+                    const char *socket, int old_fd)
+{
+    int fd = take_connection(listener);
+
+    if (fd < 0 || old_fd < 0) {
+        return fd;
+    }
+    int client = get_peer_pid(dev->server.fd);
+    if (get_peer_pid(fd) == client && get_peer_pid(old_fd) != client) {
+        return fd;
+    }
+    log_refusal(dev, socket, fd);
+    close(fd);
+    return -1;
+}
+
 static void
 run_nic_listener(struct vm_device *dev, struct pollfd sources[N_SOURCES])
 {
-    struct pollfd *nic = &sources[NIC];
-    int fd = take_connection(&sources[NIC_LISTENER]);
+    int fd = sources[NIC_LISTENER].revents
+             ? take_own_connection(dev, &sources[NIC_LISTENER], "vmxnet3",
+                                   sources[NIC].fd) : -1;
 
-    if (fd < 0) {
-        return;
-    }
-    int client = get_peer_pid(dev->server.fd);
-    if (nic->fd < 0
-        || (get_peer_pid(fd) == client && get_peer_pid(nic->fd) != client)) {
+    if (fd >= 0) {
         dev->journal.head->nic.n_received = 0;
-        set_nic(dev, nic, fd);
-    } else {
-        log_refusal(dev, "vmxnet3", fd);
-        close(fd);
+        set_nic(dev, &sources[NIC], fd);
     }
+}
+
+static bool
+carrier_has_work(const struct vm_device *dev,
+                 const struct pollfd sources[N_SOURCES])
+{
+    return (sources[CARRIER_LISTENER].revents | sources[QTEST_LISTENER].revents
+            | sources[CARRIER].revents | sources[QTEST].revents
+            || dev->carrier.log.bits)
+           && !(sources[CLIENT].revents & POLLHUP);
+}
+
+/* Returns as carrier_run(). */
+static int
+run_carrier(struct vm_device *dev, struct pollfd sources[N_SOURCES])
+{
+    const struct carrier *c = &dev->carrier;
+
+    if (sources[QTEST].revents) {
+        carrier_run_qtest(dev);
+    }
+    int error = sources[CARRIER].revents ? carrier_run(dev, sources[STOP].fd)
+                                         : 0;
+    if (error) {
+        return error;
+    }
+    int fd = take_own_connection(dev, &sources[CARRIER_LISTENER], "vhost-user",
+                                 c->fd);
+    if (fd >= 0) {
+        carrier_set_fd(dev, fd);
+    }
+    fd = take_own_connection(dev, &sources[QTEST_LISTENER], "qtest",
+                             c->qtest.fd);
+    if (fd >= 0) {
+        carrier_set_qtest_fd(dev, fd);
+    }
+    carrier_run_log(dev);
+    sources[CARRIER].fd = c->fd;
+    sources[QTEST].fd = c->qtest.fd;
+    return 0;
 }
 
 /* Does what other threads have left.  Returns 0, or EFAULT if the connection
@@ -494,6 +587,9 @@ run_woken(struct vm_device *dev)
         vm_device_log(dev, "a file of the guest's memory has shrunk; closing "
                       "the connection (a memory-backend-memfd cannot)");
         return EFAULT;
+    }
+    if (dev->frozen) {
+        return 0;               /* state_thaw() wakes it again. */
     }
     if (atomic_exchange(&dev->missed, false)) {
         vm_port_explain_miss(dev, atomic_load(&dev->missed_addr));
@@ -550,7 +646,8 @@ resume_client(struct vm_device *dev, struct pollfd sources[N_SOURCES])
     if (dev->nic) {
         nic_set_position(dev->nic, dev->journal.head->nic);
     }
-    error = error ? error : check_poller(dev, poller_start(&dev->poller));
+    sources[CARRIER].fd = dev->carrier.fd;
+    sources[QTEST].fd = dev->carrier.qtest.fd;
     return error ? error : vfu_handle_input(&dev->server);
 }
 
@@ -562,6 +659,10 @@ end_client(struct vm_device *dev, int error)
         vfu_finish(&dev->server);
     }
     journal_discard(&dev->journal);
+    if (dev->frozen) {          /* The VM may run elsewhere: tell no peer. */
+        guest_memory_set_master(&dev->memory, dev->core, false);
+        cm_proxy_forget(dev->gsi.proxy);
+    }
     vm_device_reset(dev);
     guest_memory_unmap(&dev->memory, dev->core, 0, UINT64_MAX);
     atomic_store(&dev->memory.shrunk, false);
@@ -582,6 +683,7 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
                 int nic_listen_fd, int stop_fd)
 {
     const struct vm_keeper *keeper = dev->config.keeper;
+    const int *carrier_fds = dev->config.carrier_listen_fds;
     struct pollfd sources[N_SOURCES] = {
         [CLIENT] = { fd, POLLIN },
         [WAKE] = { dev->wake_fd, POLLIN },
@@ -591,6 +693,10 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
         [REFUSED] = { -1, POLLIN },
         [NIC_LISTENER] = { nic_listen_fd, POLLIN },
         [NIC] = { -1, POLLIN },
+        [CARRIER_LISTENER] = { carrier_fds ? carrier_fds[0] : -1, POLLIN },
+        [QTEST_LISTENER] = { carrier_fds ? carrier_fds[1] : -1, POLLIN },
+        [CARRIER] = { -1, POLLIN },
+        [QTEST] = { -1, POLLIN },
     };
     int timeout_ms = -1;
     int error = fd >= 0 ? begin_client(dev, fd) : resume_client(dev, sources);
@@ -611,13 +717,21 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
         if (!error && sources[CLIENT].revents) {
             error = vfu_run(&dev->server);
         }
-        timeout_ms = interrupt_run(&dev->interrupts) ? DEFERRED_MS : -1;
+        timeout_ms = -1;
+        if (!error && carrier_has_work(dev, sources)) {
+            error = run_carrier(dev, sources);
+            timeout_ms = dev->carrier.log.bits ? CARRIER_FLUSH_MS : -1;
+        }
+        if (!dev->frozen && interrupt_run(&dev->interrupts)) {
+            timeout_ms = DEFERRED_MS;
+        }
         if (!error && sources[LEAVE].revents) {
             error = succession_request(dev);
         }
         if (!error && succession_is_due(&dev->succession)) {
             error = succession_run(dev);
-            timeout_ms = SUCCESSION_ASK_MS;
+            timeout_ms = dev->frozen && !dev->succession.deadline_ns
+                         ? -1 : SUCCESSION_ASK_MS;
         }
     }
 

@@ -41,6 +41,8 @@ enum vm_slot {
     VM_SLOT_CLIENT,
     VM_SLOT_NIC,
     VM_SLOT_UAR,
+    VM_SLOT_CARRIER,
+    VM_SLOT_QTEST,
     VM_SLOT_VECTORS,
     VM_SLOT_FILES = VM_SLOT_VECTORS + 3,        /* Of the guest's memory. */
     VM_N_SLOTS = VM_SLOT_FILES + 512
@@ -71,6 +73,10 @@ struct vm_config {
 
     const struct vm_keeper *keeper;     /* Or NULL. */
 
+    /* The listening sockets for vhost-user and qtest (state/carrier.h), or
+     * NULL.  They take a keeper. */
+    const int *carrier_listen_fds;
+
     /* Takes a line for the operator, without a newline.  Any thread may call
      * it; the device limits the rate. */
     void (*log)(void *aux, const char *line);
@@ -82,6 +88,7 @@ int vm_device_load(const struct vm_config *, const int fds[VM_N_SLOTS],
                    bool with_objects, struct vm_device **);
 int vm_device_serve(struct vm_device *, int fd, int listen_fd,
                     int nic_listen_fd, int stop_fd);
+const char *vm_device_explain(int load_error);
 void vm_device_close(struct vm_device *);
 
 struct device *vm_device_core(const struct vm_device *);

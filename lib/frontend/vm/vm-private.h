@@ -161,8 +161,9 @@ struct vm_interrupts {
     int fds[ABI_N_VECTORS];     /* QEMU's eventfds; -1: none. */
     uint32_t mask;              /* The IMR register. */
     bool master;                /* Bus Master Enable is set. */
-    uint32_t held;              /* Vectors that were raised while masked, or
-                                 * without 'master'. */
+    bool paused;                /* The VM stands, and may be saved. */
+    uint32_t held;              /* Vectors that were raised while masked or
+                                 * 'paused', or without 'master'. */
     uint32_t causes;            /* The ICR register. */
     struct vm_event_ring async, cq;
     uint64_t deferred[VM_MAX_QUEUES / 64];      /* CQs whose notification
@@ -232,6 +233,9 @@ struct vm_device {
     struct vm_poller poller;
     struct journal journal;
     struct succession succession;
+    struct carrier carrier;
+    bool frozen;                /* Nothing may change: see state.h. */
+    int tracking_error;         /* Why writes could not be tracked, or 0. */
 
     /* These have a lock of their own, since any thread uses them. */
     pthread_mutex_t misc_lock;
@@ -357,6 +361,7 @@ void interrupt_reset(struct vm_interrupts *);
 void interrupt_set_fd(struct vm_interrupts *, unsigned int vector, int fd);
 void interrupt_set_mask(struct vm_interrupts *, uint32_t mask);
 void interrupt_set_master(struct vm_interrupts *, bool master);
+void interrupt_set_paused(struct vm_interrupts *, bool paused);
 uint32_t interrupt_take_causes(struct vm_interrupts *);
 void interrupt_respond(struct vm_interrupts *);
 void interrupt_event(struct vm_device *, enum device_event, uint32_t info);

@@ -247,9 +247,6 @@ is_for(const struct conf_mode *mode, enum conf_where where)
     if (where == ON_RELOADED_VM) {
         return mode->reloads;
     }
-    if (mode->reloads && !conf_is_full()) {
-        return false;           /* See "vm-reload" in testing.rst. */
-    }
     if (mode->reloads && (where == ON_HCA || where == ON_VM_HCA)) {
         return false;           /* A reload takes QPs off the HCA. */
     }

@@ -15,6 +15,7 @@
 #include "ctl/clean.h"
 #include "ctl/file/statement.h"
 #include "ctl/inherit.h"
+#include "ctl/port-hosts.h"
 #include "ctl/pvctl.h"
 #include "ctl/settings.h"
 #include "svec.h"
@@ -162,9 +163,11 @@ add_port(struct statements *list, const struct pvrec_port *port)
 {
     struct statement *s = add_row(list, STATEMENT_PORT, port->switch_,
                                   port->name, port, &port->external_ids);
+    char *hosts = port_hosts_format(port);
 
     put_optional(s, "portgroup", port->port_group);
-    put_optional(s, "host", port->requested_host);
+    put_optional(s, "host", hosts);
+    free(hosts);
     if (inherit_owns_vlan(port)) {
         smap_add_format(&s->settings, "vlan", "%"PRId64, *port->vlan);
     }

@@ -17,6 +17,7 @@
 #include "common/value.h"
 #include "ctl/clean.h"
 #include "ctl/inherit.h"
+#include "ctl/port-hosts.h"
 #include "ctl/pvctl.h"
 #include "ctl/settings.h"
 #include "packets.h"
@@ -166,7 +167,7 @@ read_definition(struct port_state *state, const struct pvrec_port *port)
     state->wrote_peers = pvctl_column_is_written(
         &port->header_, &pvrec_port_col_allowed_peers);
     state->group = nullable_xstrdup(port->port_group);
-    state->host = nullable_xstrdup(port->requested_host);
+    state->host = nullable_xstrdup(port_hosts_get_place(port));
     state->path = nullable_xstrdup(definition_merge(
         group ? &group->options : NULL, &port->options, &state->options));
     if (port->n_vlan) {

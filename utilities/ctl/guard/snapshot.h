@@ -42,7 +42,7 @@ struct port_state {
     /* The rest of its definition. */
     bool is_operators;          /* If not, it has none. */
     char *group;                /* Or NULL. */
-    char *host;                 /* Port:requested_host, or NULL. */
+    char *host;                 /* Where it is defined to be, or NULL. */
     int vlan;                   /* -1: its host decides. */
     struct sset allowed_gids;   /* Canonical; empty: any. */
     struct smap options;        /* Its own over its group's. */

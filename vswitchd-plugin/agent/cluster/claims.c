@@ -9,6 +9,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "smap.h"
 #include "util.h"
 
 /* A host that could serve is before one that is to give up its ports, both
@@ -51,6 +52,45 @@ claims_get_holder(const struct claim *claims, size_t n,
         }
         if (!best || is_better(&claims[i], best)) {
             best = &claims[i];
+        }
+    }
+    return best;
+}
+
+uint64_t
+claims_get_turn(const struct smap *binding_options)
+{
+    return MIN(smap_get_ullong(binding_options, "turn", 0), INT64_MAX);
+}
+
+/* Do the 'n' 'hosts' of a port include 'host'? */
+bool
+claims_lists_host(char *const hosts[], size_t n, const char *host)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (!strcmp(hosts[i], host) || !strcmp(hosts[i], CLAIMS_ALL_HOSTS)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* As claims_get_holder(), for a port that follows its VM.  Claims of hosts
+ * that it does not list must be 'unfit'. */
+const struct claim *
+claims_get_latest(const struct claim *claims, size_t n,
+                  const char *requested_host)
+{
+    const struct claim *best = NULL;
+
+    for (const struct claim *c = claims; c < claims + n; c++) {
+        if (!c->unfit
+            && (c->turn >= CLAIMS_FIRST_TURN
+                || nullable_string_is_equal(c->host, requested_host))
+            && (!best || c->turn > best->turn
+                || (c->turn == best->turn
+                    && strcmp(c->host, best->host) < 0))) {
+            best = c;
         }
     }
     return best;

@@ -27,6 +27,7 @@ struct claim {
     bool first;                 /* Before all others, as the server saw to. */
     bool idle;                  /* Its port, which has the GID, is down for a
                                  * reason of its own. */
+    uint64_t turn;              /* Of a port that follows its VM. */
 };
 
 /* Room for a GID in text, or for the beginning of what is none. */
@@ -34,6 +35,18 @@ struct claim {
 
 const struct claim *claims_get_holder(const struct claim *, size_t n,
                                       const char *requested_host);
+
+/* Ports that follow their VMs; see agent/cluster/turns.h. */
+#define CLAIMS_ALL_HOSTS "*"
+#define CLAIMS_FIRST_TURN 2     /* Lower turns have never been committed. */
+
+struct smap;
+
+uint64_t claims_get_turn(const struct smap *binding_options);
+bool claims_lists_host(char *const hosts[], size_t n, const char *host);
+const struct claim *claims_get_latest(const struct claim *, size_t n,
+                                      const char *requested_host);
+
 const char *claims_format_gid(const char *s, char gid[CLAIMS_GID_SIZE]);
 bool claims_gid_is_formatted(const char *s);
 

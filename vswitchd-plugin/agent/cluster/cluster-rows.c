@@ -306,6 +306,7 @@ sync_host(const struct rows *rows, const struct host_config *hc,
     smap_add_format(&features, "control-port", "%d", hc->encap_port + 1);
     smap_add(&features, "paths", "memcpy hca tcp");
     smap_add(&features, "ports-in-use", "true");
+    smap_add(&features, "turns", "true");
     realise_add_features(&features);
     pvrec_host_set_hostname(row, hc->hostname);
     pvrec_host_set_encap_ip(row, hc->has_encap ? hc->encap_ip_string : "");
@@ -387,14 +388,45 @@ fill_options(const struct port *port, struct smap *options)
     }
 }
 
+/* Lets the transaction fail if a binding of 'port' has changed its turn. */
+static void
+verify_turns(const struct rows *rows, const struct port *port)
+{
+    const struct pvrec_port_binding *row;
+
+    PVREC_PORT_BINDING_FOR_EACH (row, rows->idl) {
+        if (!strcmp(row->port, port->name)
+            && !strcmp(row->switch_, port->bridge)) {
+            pvrec_port_binding_verify_options(row);
+        }
+    }
+}
+
+/* Adds this host's turn to 'options'.  Returns why 'port' is down once those
+ * are committed, or NULL. */
+static const char *
+put_turn(const struct rows *rows, const struct port *port,
+         struct smap *options)
+{
+    struct turn turn = port->mobility.turn;
+
+    if (turns_next(turns_lookup(port->bridge, port->name), &turn)) {
+        verify_turns(rows, port);
+    }
+    turn_format(&turn, options);
+    return port_stands_by(port) && !turn_is_over(&turn) ? NULL
+                                                        : port->path.reason;
+}
+
 /* Makes the columns of 'row' that may change what 'port' is.  The generation
  * is for people, who see by it that the port was another one. */
 static void
-set_binding(const struct pvrec_port_binding *row, const struct port *port,
-            bool is_new)
+set_binding(const struct rows *rows, const struct pvrec_port_binding *row,
+            const struct port *port, bool is_new)
 {
     char mac[ETH_ADDR_STRLEN + 1];
     struct smap options = SMAP_INITIALIZER(&options);
+    const char *reason = put_turn(rows, port, &options);
 
     snprintf(mac, sizeof mac, ETH_ADDR_FMT, ETH_ADDR_ARGS(port->id.mac));
     fill_options(port, &options);
@@ -403,9 +435,8 @@ set_binding(const struct pvrec_port_binding *row, const struct port *port,
     }
     pvrec_port_binding_set_vlan(row, port->vlan);
     pvrec_port_binding_set_mac(row, mac);
-    pvrec_port_binding_set_up(row, port->path.up);
-    pvrec_port_binding_set_reason(row, port->path.reason ? port->path.reason
-                                                         : "");
+    pvrec_port_binding_set_up(row, !reason);
+    pvrec_port_binding_set_reason(row, reason ? reason : "");
     pvrec_port_binding_set_hw_version(row, port->options.hw_version);
     pvrec_port_binding_set_ids(row, port_ids_name(&port->options));
     pvrec_port_binding_set_options(row, &options);
@@ -452,8 +483,9 @@ sync_bindings(const struct rows *rows)
         port = cluster_source->find_port(row->port);
         if (port && !strcmp(port->bridge, row->switch_)
             && sset_add(&done, row->port)) {
-            set_binding(row, port, false);
-            if (row->claim[0] && !sset_contains(&taken, row->port)) {
+            set_binding(rows, row, port, false);
+            if (row->claim[0] && !sset_contains(&taken, row->port)
+                && !port_stands_by(port)) {
                 pvrec_port_binding_set_claim(row, "");
             }
         } else {
@@ -468,12 +500,12 @@ sync_bindings(const struct rows *rows)
             pvrec_port_binding_set_host(row, rows->host);
             pvrec_port_binding_set_generation(row, 1);
             pvrec_port_binding_set_claimed_at(row, time_wall_msec());
-            if (sset_contains(&taken, port->name)) {
+            if (sset_contains(&taken, port->name) || port_stands_by(port)) {
                 char *claim = later_claim();
                 pvrec_port_binding_set_claim(row, claim);
                 free(claim);
             }
-            set_binding(row, port, true);
+            set_binding(rows, row, port, true);
         }
     }
     sset_destroy(&taken);
@@ -591,7 +623,8 @@ sync_gids(const struct rows *rows)
         if (port && !strcmp(port->name, row->port)
             && !strcmp(type, row->type)) {
             shash_find_and_delete(&wanted, key);
-            bool later = sset_contains(&taken, key);
+            bool later = sset_contains(&taken, key)
+                         || (row->claim[0] && port_stands_by(port));
             if (later == !row->claim[0]) {
                 set_gid_claim(row, later);
             }
@@ -602,7 +635,8 @@ sync_gids(const struct rows *rows)
     }
     SHASH_FOR_EACH (node, &wanted) {
         insert_gid(rows, node->data, strrchr(node->name, '\t') + 1,
-                   sset_contains(&taken, node->name));
+                   sset_contains(&taken, node->name)
+                   || port_stands_by(node->data));
     }
     sset_destroy(&taken);
     shash_destroy(&wanted);

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/cluster/claims.h"
 #include "common/definition.h"
 #include "common/port-options.h"
 #include "common/uplink-options.h"
@@ -90,6 +91,12 @@ scoped_key(const char *bridge, const char *name)
     return xasprintf("%s\t%s", bridge, name);
 }
 
+static bool
+is_listed(const struct pvrec_port *row)
+{
+    return claims_lists_host(row->hosts, row->n_hosts, current.host);
+}
+
 static void
 add_port(const struct pvrec_port *row, const struct shash *groups)
 {
@@ -97,7 +104,7 @@ add_port(const struct pvrec_port *row, const struct shash *groups)
     const struct pvrec_port_group *group = NULL;
     struct ds peers = DS_EMPTY_INITIALIZER;
 
-    if (strcmp(row->requested_host, current.host) != 0) {
+    if (strcmp(row->requested_host, current.host) != 0 && !is_listed(row)) {
         d->stray_host = xstrdup(row->requested_host);
     }
     if (row->port_group) {
@@ -163,7 +170,7 @@ read_ports(const struct ovsdb_idl *idl)
             && sset_contains(&current.bridges, row->switch_)) {
             char *key = scoped_key(row->switch_, row->requested_host);
 
-            if (!sset_contains(&others, key)) {
+            if (!sset_contains(&others, key) || is_listed(row)) {
                 add_port(row, &groups);
             }
             free(key);

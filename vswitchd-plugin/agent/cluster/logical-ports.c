@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/cluster/claims.h"
 #include "agent/config/policy.h"
 #include "common/setting.h"
 #include "openvswitch/shash.h"
@@ -52,6 +53,7 @@ logical_ports_clear(void)
 
         sset_destroy(&lp->allowed_gids);
         sset_destroy(&lp->allowed_peers);
+        sset_destroy(&lp->hosts);
         free(lp->requested_host);
         free(lp->group);
     }
@@ -91,6 +93,7 @@ logical_port_ensure(const char *key, bool with_gids)
         lp = xzalloc(sizeof *lp);
         sset_init(&lp->allowed_gids);
         sset_init(&lp->allowed_peers);
+        sset_init(&lp->hosts);
         lp->vlan = -1;
         shash_add(&logical_ports, key, lp);
     }
@@ -122,8 +125,26 @@ add_items(struct sset *list, char *const items[], size_t n)
     }
 }
 
+/* On a switch to which no host was added, "*" stays, and stands for each host
+ * that has made the port by hand. */
 static void
-add_row(const struct pvrec_port *row)
+add_hosts(struct logical_port *lp, const struct pvrec_port *row,
+          const struct shash *switches)
+{
+    const struct pvrec_switch *sw = shash_find_data(switches, row->switch_);
+
+    sset_add_array(&lp->hosts, row->hosts, row->n_hosts);
+    if (sw && sw->n_hosts && !sw->created_by[0]
+        && sset_find_and_delete(&lp->hosts, CLAIMS_ALL_HOSTS)) {
+        sset_add_array(&lp->hosts, sw->hosts, sw->n_hosts);
+    }
+    if (row->requested_host) {
+        sset_add(&lp->hosts, row->requested_host);
+    }
+}
+
+static void
+add_row(const struct pvrec_port *row, const struct shash *switches)
 {
     char *key = port_key(row->switch_, row->name);
     struct logical_port *lp = logical_port_ensure(key, false);
@@ -131,13 +152,16 @@ add_row(const struct pvrec_port *row)
     free(key);
     lp->namespace_id = row->namespace_;
     if (!is_operators(row->created_by, "Port", row->name,
-                      row->n_vlan || row->requested_host
+                      row->n_vlan || row->requested_host || row->n_hosts
                       || row->n_allowed_gids || row->n_allowed_peers)) {
         return;
     }
     lp->vlan = row->n_vlan ? *row->vlan : -1;
     free(lp->requested_host);
     lp->requested_host = nullable_xstrdup(row->requested_host);
+    if (row->n_hosts) {
+        add_hosts(lp, row, switches);
+    }
     free(lp->group);
     lp->group = nullable_xstrdup(row->port_group);
     lp->is_operators = true;
@@ -187,16 +211,33 @@ switch_pin_lookup(const char *bridge)
 void
 logical_ports_update(struct ovsdb_idl *idl)
 {
+    struct shash switches = SHASH_INITIALIZER(&switches);
     const struct pvrec_switch *sw;
     const struct pvrec_port *row;
 
     logical_ports_clear();
     PVREC_SWITCH_FOR_EACH (sw, idl) {
         add_pin(sw);
+        shash_add(&switches, sw->name, sw);
     }
     PVREC_PORT_FOR_EACH (row, idl) {
-        add_row(row);
+        add_row(row, &switches);
     }
+    shash_destroy(&switches);
+}
+
+/* These two take NULL for 'lp'. */
+bool
+logical_port_follows_vm(const struct logical_port *lp)
+{
+    return lp && !sset_is_empty(&lp->hosts);
+}
+
+bool
+logical_port_lists_host(const struct logical_port *lp, const char *host)
+{
+    return lp && (sset_contains(&lp->hosts, host)
+                  || sset_contains(&lp->hosts, CLAIMS_ALL_HOSTS));
 }
 
 /* Returns whom alone the port may talk to, or NULL if that is everybody;

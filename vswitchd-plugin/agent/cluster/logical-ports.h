@@ -35,6 +35,7 @@ struct logical_port {
     struct sset allowed_gids;   /* In their one form.  Empty: any. */
     struct sset allowed_peers;  /* Empty: all. */
     char *requested_host;       /* Or NULL. */
+    struct sset hosts;          /* Among which it follows its VM; or empty. */
     char *group;                /* Its port group, or NULL. */
     bool is_operators;          /* Has the database an operator's row? */
 };
@@ -57,6 +58,8 @@ const struct logical_port *logical_port_lookup(const char *bridge,
                                                const char *port);
 const struct switch_pin *switch_pin_lookup(const char *bridge);
 const struct sset *logical_port_get_peers(const struct logical_port *);
+bool logical_port_follows_vm(const struct logical_port *);
+bool logical_port_lists_host(const struct logical_port *, const char *host);
 bool logical_ports_restrict_gids(void);
 bool logical_port_allows_gid(const struct logical_port *, const char *gid);
 char *logical_port_check(const struct logical_port *, const char *name,

@@ -16,6 +16,7 @@
 #include "agent/cluster/remote-hosts.h"
 #include "agent/cluster/remote-natives.h"
 #include "agent/cluster/remote-uplinks.h"
+#include "agent/cluster/turns.h"
 #include "agent/config/policy.h"
 #include "hash.h"
 #include "openvswitch/shash.h"
@@ -151,6 +152,7 @@ remote_ports_clear(void)
     sset_clear(&contenders);
     sset_clear(&rivals);
     remote_natives_clear();
+    turns_clear();
 }
 
 /* Reading. */
@@ -313,6 +315,43 @@ add_contender(const char *host, const char *own_name, bool is_ours)
     }
 }
 
+/* The rest of decide_contest() for a port that follows its VM.  Its holder may
+ * be taken for dead only after the full time, and only a host whose VM waits
+ * needs signs of life. */
+static void
+decide_turn(struct contest *c, const char *key, const struct logical_port *lp,
+            struct claim claims[], const char *own_name)
+{
+    const struct pvrec_port_binding *own = find_binding(c, own_name);
+    bool is_unsettled = false;
+
+    for (size_t i = 0; i < c->n; i++) {
+        const struct pvrec_port_binding *b = c->bindings[i];
+
+        claims[i].dead = make_claim(b, NULL, false, own_name, false).dead;
+        claims[i].turn = claims_get_turn(&b->options);
+        claims[i].unfit |= !logical_port_lists_host(lp, b->host);
+        is_unsettled |= smap_get(&b->options, "wanted")
+                        || smap_get(&b->options, "moving");
+    }
+    const struct claim *holder = claims_get_latest(claims, c->n,
+                                                   lp->requested_host);
+    c->holder = holder ? c->bindings[holder - claims] : NULL;
+    turns_read(c->bindings, claims, c->n, holder, own_name);
+    for (size_t i = 0; is_unsettled && i < c->n; i++) {
+        if (&claims[i] == holder
+            || smap_get(&c->bindings[i]->options, "wanted")) {
+            add_contender(claims[i].host, own_name, own);
+        }
+    }
+    if (own && !logical_port_lists_host(lp, own_name)) {
+        shash_add(&losses, key, xasprintf(
+            "port %s may not be on host %s: remove it here, or add the host "
+            "(pvrdma-ctl add Port %s hosts %s)", own->port, own_name,
+            own->port, own_name));
+    }
+}
+
 /* Decides who holds the port of 'c'; notes it if that is a loss for us. */
 static void
 decide_contest(struct contest *c, const char *key,
@@ -329,6 +368,11 @@ decide_contest(struct contest *c, const char *key,
         claims[i].first = !c->bindings[i]->claim[0];
         claims[i].claimed_at = c->bindings[i]->claimed_at;
         claims[i].unfit = is_unfit(c->bindings[i], lp, excess);
+    }
+    if (logical_port_follows_vm(lp)) {
+        decide_turn(c, key, lp, claims, own_name);
+        free(claims);
+        return;
     }
     const struct claim *holder
         = claims_get_holder(claims, c->n, lp ? lp->requested_host : NULL);
@@ -357,6 +401,7 @@ add_port(const struct pvrec_port_binding *binding,
     const struct smap *options = &binding->options;
     const struct switch_pin *pin = switch_pin_lookup(binding->switch_);
     const char *peers = smap_get(options, "allowed-peers");
+    const struct turns *turns = turns_lookup(binding->switch_, binding->port);
 
     port->name = xstrdup(binding->port);
     port->bridge = xstrdup(binding->switch_);
@@ -373,6 +418,7 @@ add_port(const struct pvrec_port_binding *binding,
         .name = port->name, .bridge = port->bridge,
         .vlan = get_vlan(binding, lp),
         .up = binding->up, .reason = port->reason,
+        .moving = turns->latest.moving && !turns->holder_is_dead,
         .host = &host->path, .hw_version = binding->hw_version,
         .native_ids = !strcmp(binding->ids, "native"),
         .hca_trusted = !strcmp(smap_get_def(options, "hca", ""), "trusted"),
@@ -455,20 +501,41 @@ gid_key(const struct pvrec_port_gid *row)
 struct gid_claim {
     const struct pvrec_port_gid *row;
     const struct pvrec_port_binding *binding;
+    bool first;                 /* On another of its hosts. */
 };
+
+static bool
+is_first(const struct pvrec_port_gid *row)
+{
+    return !row->claim[0] && row->vlan == get_gid_vlan(row);
+}
+
+/* A port that follows its VM stays the first with a GID on all its hosts.
+ * Maps the key of each such GID to its port in 'firsts'. */
+static void
+find_moving_firsts(struct ovsdb_idl *idl, struct smap *firsts)
+{
+    const struct pvrec_port_gid *row;
+
+    PVREC_PORT_GID_FOR_EACH (row, idl) {
+        if (turns_lookup(row->switch_, row->port)->holder && is_first(row)) {
+            smap_add_nocopy(firsts, gid_key(row), xstrdup(row->port));
+        }
+    }
+}
 
 static struct claim
 make_gid_claim(const struct gid_claim *c, const struct gid_claim *rival,
                const struct pvrec_port_binding *own, const char *own_name,
                bool own_drained)
 {
-    bool is_lost = rival->binding->up && rival->row->claim[0]
+    bool is_lost = rival->binding->up && rival->row->claim[0] && !rival->first
                    && strcmp(rival->row->host, own_name);
     struct claim claim = make_claim(c->binding, own, is_lost, own_name,
                                     own_drained);
 
     claim.idle = smap_get_bool(&c->binding->options, "idle", false);
-    claim.first = !c->row->claim[0] && c->row->vlan == get_gid_vlan(c->row);
+    claim.first = c->first || is_first(c->row);
     claim.claimed_at = c->row->claimed_at;
     return claim;
 }
@@ -501,10 +568,11 @@ contest_gid(struct gid_owner *owner, const struct gid_claim *rival,
 /* Adds 'row' to 'owners', if it is of the binding that holds its port. */
 static void
 gather_gid(struct shash *owners, const struct pvrec_port_gid *row,
-           const struct shash *contests, const char *own_name,
-           bool own_drained)
+           const struct shash *contests, const struct smap *firsts,
+           const char *own_name, bool own_drained)
 {
-    const struct gid_claim claim = { row, get_holder(row, contests) };
+    struct gid_claim claim = { .row = row,
+                               .binding = get_holder(row, contests) };
 
     if (!claim.binding) {
         return;
@@ -512,6 +580,7 @@ gather_gid(struct shash *owners, const struct pvrec_port_gid *row,
     char *key = gid_key(row);
     struct gid_owner *owner = shash_find_data(owners, key);
 
+    claim.first = nullable_string_is_equal(smap_get(firsts, key), row->port);
     if (owner) {
         contest_gid(owner, &claim, own_name, own_drained);
     } else {
@@ -535,6 +604,7 @@ check_own_gid(const struct pvrec_port_gid *row, const struct shash *owners,
     char *port = port_key(row->switch_, row->port);
 
     if (owner && strcmp(owner->claim.row->host, own_name)
+        && strcmp(owner->claim.row->port, row->port) != 0
         && !shash_find(&losses, port)) {
         shash_add(&losses, port, xasprintf(
             "port %s of host %s has gid %s: give one of them another address",
@@ -551,13 +621,16 @@ read_gids(struct ovsdb_idl *idl, const struct shash *contests,
           const char *own_name, bool own_drained)
 {
     struct shash owners = SHASH_INITIALIZER(&owners);
+    struct smap firsts = SMAP_INITIALIZER(&firsts);
     const struct pvrec_port_gid *row;
     struct shash_node *node;
 
+    find_moving_firsts(idl, &firsts);
     for (int own = 1; own >= 0; own--) {
         PVREC_PORT_GID_FOR_EACH (row, idl) {
             if (own == !strcmp(row->host, own_name)) {
-                gather_gid(&owners, row, contests, own_name, own_drained);
+                gather_gid(&owners, row, contests, &firsts, own_name,
+                           own_drained);
             }
         }
     }
@@ -572,6 +645,7 @@ read_gids(struct ovsdb_idl *idl, const struct shash *contests,
         add_gid(owner->claim.row);
     }
     shash_destroy_free_data(&owners);
+    smap_destroy(&firsts);
 }
 
 /* Reads everything anew from 'idl', as the host 'own_name'. */

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "agent/channel/far-held.h"
+#include "agent/cluster/logical-ports.h"
 #include "agent/cm/cm-native.h"
 #include "agent/cm/cm-private.h"
 #include "agent/path/path.h"
@@ -215,7 +216,7 @@ listen_to(struct session *s, const struct port_msg_cm_listen *msg)
     } else if (end->n_services >= PORT_CM_MAX_SERVICES) {
         return ENOSPC;
     }
-    if (msg->service == CM_SERVICE_ANY) {
+    if (msg->service == CM_SERVICE_ANY && !s->port->mobility.turn.image) {
         s->port->vm_due = 0;
     }
     service = xzalloc(sizeof *service);
@@ -338,7 +339,9 @@ cm_deliver(const struct port *port, const struct port_msg_cm *msg)
         }
         end = service && service->listens ? service->end : NULL;
     }
-    if (!end || vm_session_leaves(end->session)) {
+    if (!end || vm_session_leaves(end->session)
+        || (end->session->vm && end->session->vm->presence == PORT_VM_ABSENT
+            && vm_session_is_awaited(port))) {
         return vm_session_is_awaited(port) ? ENOBUFS : ECONNREFUSED;
     } else if (gone && !find_partner(end, msg->own, msg->own_gid)) {
         return 0;                       /* It never heard of that. */
@@ -452,6 +455,8 @@ route(struct cm_end *end, const struct port_msg_cm *msg, const char **hostp)
     bool waits = d.dst && d.answer == PORT_ANSWER_WAITING;  /* For a host. */
     if (d.held_path && !memcmp(msg->peer, nobody, sizeof nobody)) {
         return unless_new(ENETDOWN);    /* A request for a new connection. */
+    } else if (d.answer == PORT_ANSWER_WAITING && !d.dst && !d.native) {
+        return ENOBUFS;                 /* A VM is moving. */
     } else if (port_cm_is_native(msg->peer)
                || (d.native && !memcmp(msg->peer, nobody, sizeof nobody))) {
         return cm_native_send(end, msg, &d);
@@ -588,6 +593,11 @@ cm_handle_far(const char *host, const struct json *params)
                 ? unless_new(EHOSTUNREACH) : cm_deliver(port, &msg);
     if (error == ECONNREFUSED && memcmp(msg.peer, nobody, sizeof nobody)) {
         error = unless_new(error);
+    }
+    if (error == EHOSTUNREACH && port
+        && (port_stands_by(port)
+            || logical_port_follows_vm(logical_port_lookup(bridge, from)))) {
+        error = ENOBUFS;        /* One of the hosts has yet to see a move. */
     }
     if (error && !(msg.hdr.flags & PORT_CM_GONE)) {
         struct json *json = json_deep_clone(params);

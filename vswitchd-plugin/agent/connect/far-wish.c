@@ -11,6 +11,7 @@
 
 #include "agent/channel/far-channel-private.h"
 #include "agent/channel/far-held.h"
+#include "agent/cluster/logical-ports.h"
 #include "agent/connect/connect.h"
 #include "agent/connect/far-binding.h"
 #include "agent/connect/far-move.h"
@@ -174,6 +175,19 @@ name_each_other(const struct wish *w, const struct far_wish *fw)
     return (wish_names(w, fw->qpn, fw->end.gid, fw->qp_type)
             && fw->peer_qpn == w->qpn && !memcmp(fw->peer_gid, w->gid, 16)
             && (w->state == WISH_BOUND || w->travels == fw->travels));
+}
+
+/* May the other host have bound the peer of 'w', which is pending, already? */
+bool
+far_wish_is_being_bound(const struct wish *w)
+{
+    const struct far_wish *fw
+        = w->far_host ? far_wish_lookup(w->far_host, w->session->port->bridge,
+                                        w->far_port, w->peer_qpn) : NULL;
+
+    return fw && !fw->claims && name_each_other(w, fw)
+           && w->answer == PORT_ANSWER_WAITING
+           && far_channel_drives(w->far_host);
 }
 
 /* Binds 'w' to 'c' at our end. */
@@ -421,6 +435,12 @@ evaluate_far(const struct far_wish *fw)
                 &d);
     if ((d.path != PORT_PATH_TCP && d.path != PORT_PATH_HCA)
         || !path_is_at(d.dst, fw->end.host, fw->end.port)) {
+        if (port_stands_by(port)
+            || (d.dst && logical_port_follows_vm(
+                    logical_port_lookup(fw->bridge, fw->end.port))
+                && !path_is_at(d.dst, fw->end.host, fw->end.port))) {
+            d.answer = PORT_ANSWER_WAITING;     /* For news of a move. */
+        }
         if (d.answer != PORT_ANSWER_WAITING) {
             denials_explain(&(struct denial) {
                 .port = port,

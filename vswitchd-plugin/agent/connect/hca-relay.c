@@ -5,6 +5,8 @@
 
 #include "agent/connect/hca-relay.h"
 
+#include <errno.h>
+
 #include "agent/channel/far-channel-private.h"
 #include "agent/channel/far-hca.h"
 #include "agent/connect/connect.h"
@@ -19,6 +21,19 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_far_hca);
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
+/* Keeps 'w' off the HCA for its QP's 'error'.  ESHUTDOWN passes: the QP is of
+ * a VM that is paused or may move. */
+static void
+shun_hca(struct wish *w, int error)
+{
+    if (error == ESHUTDOWN) {
+        far_back_note_lost(w);
+    } else {
+        w->no_hca = true;
+        w->hca_error = error;
+    }
+}
+
 /* The HCA cannot carry 'w', which is bound to it: binds it to another path.
  * The other end's agent does the same. */
 static void
@@ -29,8 +44,7 @@ leave_hca(struct wish *w, int error)
     if (far_move_return(w, reason)) {
         return;                 /* It was on its way there. */
     }
-    w->no_hca = true;
-    w->hca_error = error;
+    shun_hca(w, error);
     wish_unbind(w, reason);
     wish_set_state(w, WISH_PENDING, "%s", reason);
     connect_evaluate(w, true);
@@ -42,8 +56,7 @@ static void
 note_unfit(struct wish *w, const struct channel *c, int error)
 {
     if (w->channel == c) {
-        w->no_hca = true;
-        w->hca_error = error;
+        shun_hca(w, error);
         VLOG_INFO_RL(&rl, "%s qp 0x%x: not by hca any more: %s",
                      w->session->port->name, w->qpn, wish_why_no_hca(w));
         connect_recheck_wish(w);

@@ -13,6 +13,7 @@
 
 #include "agent/channel/channel.h"
 #include "agent/connect/connect-private.h"
+#include "agent/connect/far-wish.h"
 #include "agent/path/path.h"
 #include "agent/peer/peers.h"
 #include "agent/port/port.h"
@@ -42,10 +43,12 @@ check_wish(const struct wish *w)
     struct path_decision d;
 
     if (w->state != WISH_BOUND) {
-        return w->state == WISH_CLAIMED ? EBUSY : 0;
+        return w->state == WISH_CLAIMED
+               || (w->state == WISH_PENDING && far_wish_is_being_bound(w))
+               ? EBUSY : 0;
     }
-    path_decide(registry_get_view(), &w->session->port->path, w->peer_gid,
-                w->qp_type, &d);
+    path_decide_qp(registry_get_view(), &w->session->port->path, w->peer_gid,
+                   w->qp_type, "its device is handed over", &d);
     if (d.path == PORT_PATH_NONE || d.held_path
         || (w->far_host && !peers_is_up(w->far_host))) {
         return EHOSTUNREACH;
@@ -58,6 +61,7 @@ check_session(const struct session *s)
 {
     const struct port *port = s->port;
     const struct wish *w = NULL;
+    bool busy = false;
 
     if (port->qps.n_qpns > port->options.max_qp
         || port->n_cqs > port->options.max_cq
@@ -67,11 +71,12 @@ check_session(const struct session *s)
     HMAP_FOR_EACH (w, node, &s->wishes) {
         int error = check_wish(w);
 
-        if (error) {
+        if (error && error != EBUSY) {
             return error;
         }
+        busy |= error == EBUSY;
     }
-    return 0;
+    return busy ? EBUSY : 0;
 }
 
 /* Ends wishes of 's'.  Returns true if none is left. */
@@ -94,28 +99,65 @@ end_wishes(struct session *s)
     return hmap_is_empty(&s->wishes);
 }
 
+static int
+prepare(struct session *s, const struct port_msg_vm_leave *msg)
+{
+    int error = msg->step == PORT_VM_RELOAD
+                ? 0 : mobility_prepare_save(s->port, msg->image);
+
+    return error ? error : check_session(s);
+}
+
+static int
+leave(struct session *s, const struct port_msg_vm_leave *msg)
+{
+    if (!s->vm->leaves) {
+        int error = prepare(s, msg);
+
+        if (error) {
+            return error;
+        }
+        s->vm->leaves = true;
+        s->port->vm_due = time_msec() + WISH_TRAVEL_MS;
+        history_add("%s: the VM%s", s->port->name,
+                    msg->step == PORT_VM_SAVE ? " is saved, or moves"
+                                              : "'s device is handed over");
+    }
+    if (!end_wishes(s)) {
+        return EINPROGRESS;
+    }
+    if (msg->step == PORT_VM_SAVE) {
+        mobility_note_saved(s->port);
+    }
+    return 0;
+}
+
+static int
+arrive(struct port *port, uint64_t image)
+{
+    int error = mobility_check_arrival(port, image);
+
+    if (!error) {
+        port->vm_due = time_msec() + WISH_TRAVEL_MS;
+    }
+    return error;
+}
+
 void
-connect_handle_vm_leave(struct session *s,
-                        const struct port_msg_hdr *hdr OVS_UNUSED,
+connect_handle_vm_leave(struct session *s, const struct port_msg_hdr *hdr,
                         int fds[] OVS_UNUSED)
 {
-    struct port_msg_vm_leave answer = { .error = 0 };
+    struct port_msg_vm_leave msg = *(const struct port_msg_vm_leave *) hdr;
 
     if (!s->vm) {
         session_violation(s, "vm-leave, though its hello named no VM");
         return;
     }
-    if (!s->vm->leaves) {
-        answer.error = check_session(s);
-        s->vm->leaves = !answer.error;
-        if (s->vm->leaves) {
-            s->port->vm_due = time_msec() + WISH_TRAVEL_MS;
-            history_add("%s: the VM's device is handed over", s->port->name);
-        }
-    }
-    if (s->vm->leaves && !end_wishes(s)) {
-        answer.error = EINPROGRESS;
-    }
-    port_msg_init(&answer.hdr, PORT_MSG_VM_LEAVE, sizeof answer, 0);
-    session_send(s, &answer, sizeof answer, NULL, 0);
+    msg.error = msg.step == PORT_VM_RELOAD || msg.step == PORT_VM_SAVE
+                ? leave(s, &msg)
+                : msg.step == PORT_VM_PREPARE ? prepare(s, &msg)
+                : msg.step == PORT_VM_ARRIVE ? arrive(s->port, msg.image)
+                : EPROTONOSUPPORT;
+    port_msg_init(&msg.hdr, PORT_MSG_VM_LEAVE, sizeof msg, 0);
+    session_send(s, &msg, sizeof msg, NULL, 0);
 }

@@ -134,9 +134,9 @@ wish_answer(struct wish *w, enum port_answer code, bool asked,
 {
     struct port_msg_answer msg = { .qpn = w->qpn };
 
-    if (w->travels && code == PORT_ANSWER_NO_TARGET
-        && time_msec() < w->since + WISH_TRAVEL_MS) {
-        code = PORT_ANSWER_WAITING;     /* It is on its way. */
+    if (w->travels && code != PORT_ANSWER_REFUSED) {
+        code = time_msec() < w->since + WISH_TRAVEL_MS
+               ? PORT_ANSWER_WAITING : PORT_ANSWER_NO_TARGET;
     }
     if (code == PORT_ANSWER_REFUSED) {
         wish_note_denial(w, reason);
@@ -323,6 +323,7 @@ wish_await_peer(struct wish *w)
     w->travels = true;
     w->no_hca = false;          /* The path is decided anew. */
     w->hca_error = 0;
+    w->back = (struct far_back) { .at = 0 };
     w->since = time_msec();
     wish_set_state(w, WISH_PENDING, "the peer goes on elsewhere");
     wish_send_hold(w);

@@ -124,6 +124,15 @@ set_command(const struct path_port *port, bool option)
     return c;
 }
 
+static bool
+await_move(const struct path_query *q, struct path_decision *d,
+           const struct path_port *port)
+{
+    d->dst = NULL;
+    return refuse(q, d, PORT_ANSWER_WAITING, "a VM is moving",
+                  "%s is down for now: %s", port->name, port->reason);
+}
+
 /* The rules. */
 
 static bool
@@ -132,6 +141,9 @@ rule_source_up(struct path_query *q, struct path_decision *d)
     if (q->src->up) {
         found(q, "%s is up", q->src->name);
         return false;
+    }
+    if (q->src->moving) {
+        return await_move(q, d, q->src);
     }
     return refuse(q, d, PORT_ANSWER_REFUSED, "this port is down",
                   "%s is down: %s", q->src->name,
@@ -226,6 +238,9 @@ rule_destination_up(struct path_query *q, struct path_decision *d)
     } else if (q->dst->up) {
         found(q, "%s is up", q->dst->name);
         return false;
+    }
+    if (q->dst->moving) {
+        return await_move(q, d, q->dst);
     }
     return refuse(q, d, PORT_ANSWER_NO_TARGET,
                   "the port of this GID is down",

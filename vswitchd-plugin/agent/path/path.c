@@ -101,9 +101,9 @@ path_find_port(const struct path_query *q)
             continue;
         }
         bool same_switch = !strcmp(g->port->bridge, q->src->bridge);
-        int score = (4 * same_switch
-                     + 2 * (same_switch && g->port->vlan == q->src->vlan)
-                     + g->port->up);
+        int score = (8 * same_switch
+                     + 4 * (same_switch && g->port->vlan == q->src->vlan)
+                     + 2 * g->port->up + g->port->moving);
         if (score > best_score) {
             best_score = score;
             best = g->port;

@@ -64,6 +64,7 @@ struct path_port {
     uint16_t vlan;              /* 0: none. */
     bool up;
     const char *reason;         /* Why it is down, or NULL. */
+    bool moving;                /* It is down while its VM is on its way. */
     const uint8_t (*gids)[16];
     size_t n_gids;
 

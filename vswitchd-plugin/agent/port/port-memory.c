@@ -24,7 +24,9 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_port_memory);
 
 #define COMPANION "companion"
 #define COMPANION_MAC "companion_mac"
+#define IMAGE "image"
 #define REFUSED "refused"
+#define TURN "turn"
 #define VM "vm"
 
 static const char *base_dir;
@@ -50,6 +52,14 @@ get_string(const struct json *json, const char *key)
     return member && member->type == JSON_STRING ? json_string(member) : "";
 }
 
+static uint64_t
+get_number(const struct json *json, const char *key)
+{
+    const struct json *member = shash_find_data(json_object(json), key);
+
+    return member && member->type == JSON_INTEGER ? json_integer(member) : 0;
+}
+
 /* Fills '*memory', of which the caller frees 'companion', with what is known
  * of 'port'. */
 void
@@ -65,6 +75,8 @@ port_memory_load(const char *port, struct port_memory *memory)
         const struct json *vm = shash_find_data(json_object(json), VM);
         memory->for_vm = vm && vm->type == JSON_TRUE;
         memory->refused = refused && refused->type == JSON_TRUE;
+        memory->turn = get_number(json, TURN);
+        memory->image = get_number(json, IMAGE);
         if (eth_addr_from_string(get_string(json, COMPANION_MAC),
                                  &memory->companion_mac)) {
             memory->companion = xstrdup(get_string(json, COMPANION));
@@ -109,8 +121,13 @@ port_memory_save(const char *port, const struct port_memory *memory)
     char *path = path_of(port);
     int error = 0;
 
-    if (memory->refused || memory->for_vm || memory->companion) {
+    if (memory->refused || memory->for_vm || memory->companion
+        || memory->turn || memory->image) {
         struct json *json = json_object_create();
+        if (memory->turn || memory->image) {
+            json_object_put(json, TURN, json_integer_create(memory->turn));
+            json_object_put(json, IMAGE, json_integer_create(memory->image));
+        }
         if (memory->refused) {
             json_object_put(json, REFUSED, json_boolean_create(true));
         }

@@ -13,7 +13,7 @@
  * can write:
  *
  *     {"companion": "tap1", "companion_mac": "02:...", "refused": true,
- *      "vm": true}
+ *      "vm": true, "turn": 3, "image": 4711}
  *
  * Place: agent/port/port.c.  A file that is no such thing counts as none. */
 
@@ -26,6 +26,7 @@ struct sset;
 struct port_memory {
     bool refused;               /* Another port was left one of its GIDs. */
     bool for_vm;                /* It has, or last had, a trusted VM. */
+    uint64_t turn, image;       /* As in agent/cluster/turns.h. */
     char *companion;            /* Owned; NULL: it had no MAC from one. */
     struct eth_addr companion_mac;
 };

@@ -61,6 +61,8 @@ port_create(const char *name, uint32_t first_qpn)
     free(bad_name);
     port->refused = memory.refused;
     port->for_vm = memory.for_vm;
+    port->mobility.turn.number = memory.turn;
+    port->mobility.turn.image = memory.image;
     port->companion = memory.companion;
     port->has_companion_mac = memory.companion;
     port->companion_mac = memory.companion_mac;
@@ -74,12 +76,14 @@ port_create(const char *name, uint32_t first_qpn)
 }
 
 /* Tells the next agent what this one knows. */
-static void
-remember(struct port *port)
+void
+port_remember(struct port *port)
 {
     port->forgetful = port_memory_save(port->name, &(struct port_memory) {
         .refused = port->refused,
         .for_vm = port->for_vm,
+        .turn = port->mobility.turn.number,
+        .image = port->mobility.turn.image,
         .companion = port->has_companion_mac ? port->companion : NULL,
         .companion_mac = port->companion_mac });
 }
@@ -112,6 +116,7 @@ port_destroy(struct port *port, bool remove_socket)
     lease_space_uninit(&port->qps);
     port_options_uninit(&port->options);
     policy_uninit(&port->policy);
+    mobility_uninit(&port->mobility);
     free(port->options_key);
     free(port->companion);
     free(port->config_error);
@@ -274,7 +279,7 @@ follow_companion(struct port *port, const struct port_config *config)
         free(port->companion);
         port->companion = nullable_xstrdup(companion);
     }
-    remember(port);
+    port_remember(port);
 }
 
 /* Puts a centrally defined 'port' into the VLAN that the cluster has for it,
@@ -334,7 +339,7 @@ port_configure(struct port *port, const struct port_config *config,
 
         follow_companion(port, config);
         if (port->forgetful) {
-            remember(port);
+            port_remember(port);
         }
         identity_init(&port->id, port->bridge, port->name, &port->options,
                       port->has_companion_mac ? &port->companion_mac : NULL);
@@ -370,7 +375,7 @@ port_set_refused(struct port *port, bool refused)
 {
     if (refused != port->refused) {
         port->refused = refused;
-        remember(port);
+        port_remember(port);
     }
 }
 
@@ -379,7 +384,9 @@ port_set_refused(struct port *port, bool refused)
 void
 port_set_loss(struct port *port, const char *loss)
 {
-    if (loss && !nullable_string_is_equal(loss, port->loss)) {
+    /* A host that is taken off a defined port's list is about to delete it. */
+    if (loss && !nullable_string_is_equal(loss, port->loss)
+        && !(port->defined && port->mobility.holder)) {
         VLOG_WARN("%s: %s", port->name, loss);
     }
     if (!nullable_string_is_equal(loss, port->loss)) {
@@ -398,7 +405,7 @@ port_check_vm(struct port *port)
         return false;
     }
     port->for_vm = !port->for_vm;
-    remember(port);
+    port_remember(port);
     return true;
 }
 
@@ -411,7 +418,8 @@ port_update_state(struct port *port, const struct path_host *host)
                           : port->problem ? port->problem
                           : port->listen_fd < 0 && port->socket_error
                           ? port->socket_error
-                          : port->conflict ? port->conflict : port->loss);
+                          : port->conflict ? port->conflict
+                          : port->loss ? port->loss : port->mobility.reason);
     const struct logical_port *lp = logical_port_lookup(port->bridge,
                                                         port->name);
     const struct switch_pin *pin = switch_pin_lookup(port->bridge);
@@ -425,6 +433,8 @@ port_update_state(struct port *port, const struct path_host *host)
         .vlan = port->vlan,
         .up = !reason,
         .reason = reason,
+        .moving = reason == port->mobility.reason
+                  && port->mobility.turn.moving,
         .gids = (const uint8_t (*)[16]) port->id.gids,
         .n_gids = port->id.n_gids,
         .hw_version = port->options.hw_version,
@@ -586,6 +596,7 @@ port_mend_socket(struct port *port)
 void
 port_wait(struct port *port)
 {
+    mobility_wait(port);
     if (port->socket_error) {
         poll_timer_wait_until(port->mend_at);
     }

@@ -25,6 +25,7 @@
 #include "agent/config/policy.h"
 #include "agent/path/path.h"
 #include "agent/port/lease.h"
+#include "agent/port/mobility.h"
 #include "agent/port/pins.h"
 #include "agent/util/events.h"
 #include "agent/util/ticket.h"
@@ -76,6 +77,7 @@ struct port {
     bool forgetful;             /* What is to be remembered was not written. */
     char *loss;                 /* Which other host has the port, or a GID. */
     bool denied;                /* The cluster says that it may not be so. */
+    struct mobility mobility;
     char *companion;            /* Its name, or NULL. */
     bool has_companion_mac;     /* As in struct port_config, or before. */
     struct eth_addr companion_mac;
@@ -128,6 +130,13 @@ port_get_config_error(const struct port *port)
            : port->listen_fd >= 0 ? port->socket_error : NULL;
 }
 
+/* Is 'port' down only because its VM is elsewhere, or on its way? */
+static inline bool
+port_stands_by(const struct port *port)
+{
+    return port->path.reason && port->path.reason == port->mobility.reason;
+}
+
 /* Does 'port' claim its GIDs?  One that is down for a reason of its own does
  * not: others may have them. */
 static inline bool
@@ -163,6 +172,7 @@ void port_destroy(struct port *, bool remove_socket);
 
 bool port_configure(struct port *, const struct port_config *,
                     const struct host_key *);
+void port_remember(struct port *);
 bool port_follow_vlan(struct port *);
 void port_set_conflict(struct port *, char *conflict);
 bool port_check_vm(struct port *);

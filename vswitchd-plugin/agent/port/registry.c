@@ -402,8 +402,13 @@ update_loss(struct port *port)
     char *denial = lp ? logical_port_check(lp, port->name, port->vlan, gids,
                                            port->id.n_gids) : NULL;
 
+    /* After a restart the port's list of hosts may come after its bindings. */
+    bool too_early = port->mobility.turn.number
+                     && !logical_port_follows_vm(lp);
+
     port_set_loss(port, host_claim_get_loss() ? host_claim_get_loss()
                   : denial ? denial
+                  : too_early ? NULL
                   : remote_ports_get_loss(port->bridge, port->name));
     port->denied = denial;
     free(denial);
@@ -425,6 +430,7 @@ update_states(struct sset *changed)
         bool was_up = port->path.up;
         bool was_held = port->path.hold;
 
+        mobility_update(port, own_host.name);
         update_loss(port);
         port_update_state(port, &own_host);
         path_view_add(&view, &port->path);

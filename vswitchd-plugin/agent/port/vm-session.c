@@ -167,6 +167,12 @@ vm_session_handle_state(struct session *s, const struct port_msg_hdr *hdr,
         VLOG_WARN_RL(&rl, "%s: the VM of pid %ld reports: %s", s->port->name,
                      (long int) s->pid, problem);
     }
+
+    bool was_running = s->vm->presence == PORT_VM_RUNS;
+    s->vm->presence = msg->presence;
+    if (msg->presence == PORT_VM_RUNS && !was_running) {
+        mobility_note_running(s->port);
+    }
     s->vm->device_version = msg->device_version;
     memcpy(s->vm->problem, problem, sizeof problem);
     vm_session_check_port(s->port);

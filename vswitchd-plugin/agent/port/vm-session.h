@@ -28,6 +28,7 @@ struct session;
 struct vm_session {
     bool takes_settings;        /* It knows VM_SETTINGS. */
     bool leaves;                /* Its VM_LEAVE was accepted. */
+    uint32_t presence;          /* enum port_vm_presence, as reported. */
     uint32_t device_version;    /* As reported; 0: not yet. */
     char problem[PORT_VM_PROBLEM_SIZE]; /* Printable ASCII; empty: none. */
 

@@ -57,6 +57,10 @@ enum state_kind {
     STATE_CLIENT,               /* struct state_client; key 0. */
     STATE_RANGE,                /* struct state_range; key: bus address. */
     STATE_SAVED,                /* A saved device, for the above; key 0. */
+
+    /* An image, which is what travels with a VM, has STATE_SAVED and these. */
+    STATE_IMAGE,                /* struct state_image; key 0. */
+    STATE_PAGE,                 /* A page of RAM; key: its bus address. */
     STATE_N_KINDS
 };
 
@@ -170,6 +174,17 @@ struct state_range {
     uint16_t sharing;           /* enum ram_sharing. */
 };
 
+struct state_image {
+    uint64_t number;            /* As in struct port_msg_vm_leave. */
+    uint64_t saved_ns;          /* CLOCK_REALTIME. */
+    char port[64];              /* Its name. */
+    uint8_t port_gids[VM_N_GIDS];       /* As in struct vm_device. */
+    uint32_t doorbells;         /* enum doorbells. */
+    uint32_t reserved;
+    struct state_pci pci;
+};
+
+_Static_assert(sizeof(struct state_image) == 176, "stored format");
 _Static_assert(sizeof(struct state_device) == 1944, "stored format");
 _Static_assert(sizeof(struct state_object) == 72, "stored format");
 _Static_assert(sizeof(struct state_live_qp) == 56, "stored format");

@@ -253,17 +253,10 @@ journal_start(struct vm_device *dev)
 void
 journal_end(struct vm_device *dev)
 {
-    struct record_writer saved = { .bytes = NULL };
+    struct record_writer w = { .bytes = NULL };
 
-    state_save(dev, &saved);
-
-    struct record_writer w = { .error = saved.error };
     put_client_and_ranges(&w, dev);
-    void *payload = record_add(&w, STATE_SAVED, 0, saved.size);
-    if (payload) {
-        memcpy(payload, saved.bytes, saved.size);
-    }
-    free(saved.bytes);
+    state_put_saved(&w, dev);
 
     int error = try_write(&dev->journal, &w, true);
     if (error) {
@@ -271,6 +264,28 @@ journal_end(struct vm_device *dev)
                       "end", strerror(error));
     }
     dev->journal.keeper = NULL;
+}
+
+/* Leaves the journal to a successor, with 'saved', the STATE_SAVED of another
+ * device.  It keeps what it says of 'dev', in case that cannot be loaded.
+ * Returns 0, or a positive errno with the journal as it was. */
+int
+journal_end_with(struct vm_device *dev, const struct state_record *saved)
+{
+    struct record_writer w = { .bytes = NULL };
+
+    put_client_and_ranges(&w, dev);
+    state_put_objects(&w, dev);
+
+    void *payload = record_add(&w, STATE_SAVED, 0, saved->size);
+    if (payload) {
+        memcpy(payload, saved + 1, saved->size);
+    }
+    int error = try_write(&dev->journal, &w, true);
+    if (!error) {
+        dev->journal.keeper = NULL;
+    }
+    return error;
 }
 
 /* Notes what has changed of the registers.  The caller is between two changes

@@ -28,11 +28,14 @@
 
 #include "frontend/vm/nic.h"
 #include "frontend/vm/poller.h"
+#include "frontend/vm/state/carrier.h"
+#include "frontend/vm/state/migration.h"
 #include "frontend/vm/vfio-user.h"
 #include "frontend/vm/vm-device.h"
 
 struct bus_range;
 struct guest_memory;
+struct state_record;
 struct vm_object;
 
 /* For each ring of a QP, the index behind the last request that has a
@@ -51,6 +54,8 @@ struct journal_head {
     } extents[2];
     uint64_t frozen_ns;         /* When the last predecessor stopped. */
     struct nic_position nic;
+    struct migration migration;
+    struct carrier_status carrier;
     struct journal_marks marks[VM_MAX_QUEUES];  /* By handle. */
     struct vfu_stream stream;
 };
@@ -71,6 +76,7 @@ void journal_close(struct journal *);
 
 void journal_start(struct vm_device *);
 void journal_end(struct vm_device *);
+int journal_end_with(struct vm_device *, const struct state_record *saved);
 void journal_discard(struct journal *);
 
 void journal_keep(struct journal *, unsigned int slot, int fd);

@@ -4,28 +4,46 @@
 #include "frontend/vm/state/state.h"
 
 #include <stdlib.h>
+#include <string.h>
 
+#include "base/clock.h"
 #include "endpoint/handover.h"
 #include "frontend/vm/cm-proxy.h"
 
-/* Stops all activity of 'dev', which the agent has let leave. */
+/* Stops all activity of 'dev', which the agent has let leave, unless that is
+ * done. */
 void
 state_freeze(struct vm_device *dev)
 {
+    if (dev->frozen) {
+        return;
+    }
+    dev->journal.head->frozen_ns = clock_now_ns();
     poller_stop(&dev->poller);
+    poller_run_round(&dev->poller, false);      /* The pages stay behind. */
     command_postpone(dev);
     gsi_run(dev);               /* The agent sends QP 1 no more. */
     handover_freeze(dev->core);
+    dev->frozen = true;
 }
 
-/* Writes all of 'dev', which is frozen, to 'w', which is empty. */
+/* Adds a STATE_SAVED with all of 'dev', which is frozen. */
 void
-state_save(struct vm_device *dev, struct record_writer *w)
+state_put_saved(struct record_writer *w, struct vm_device *dev)
 {
-    records_begin_saved(w);
-    state_put_objects(w, dev);
-    state_put_live(w, dev);
-    records_end_saved(w);
+    struct record_writer saved = { .error = w->error };
+
+    records_begin_saved(&saved);
+    state_put_objects(&saved, dev);
+    state_put_live(&saved, dev);
+    records_end_saved(&saved);
+    w->error = saved.error;
+
+    void *payload = record_add(w, STATE_SAVED, 0, saved.size);
+    if (payload) {
+        memcpy(payload, saved.bytes, saved.size);
+    }
+    free(saved.bytes);
 }
 
 /* Makes 'dev', which has only its session and its doorbell pages, the device
@@ -58,6 +76,7 @@ state_thaw(struct vm_device *dev)
     if (error) {
         return error;
     }
+    dev->frozen = false;
     cm_proxy_again(dev->gsi.proxy, true);
 
     /* Doorbells and work for the main loop may have been under way. */

@@ -13,10 +13,13 @@
  *     live.c          what traffic has made of that
  *     connections.c   the same for rdma_cm
  *     recover.c       what stands in for those two after a crash
+ *     image.c         a saved device on its way to another QEMU
+ *     dirty.c         the pages that go with it
  *     state.c         freezing, saving, loading and thawing
  *
  * These know nothing of how a state travels.  Between two processes behind one
- * QEMU it does so by journal.c and succession.c.
+ * QEMU it does so by journal.c and succession.c.  Between two QEMUs it does so
+ * by migration.c, which carrier.c and qtest.c connect to them.
  *
  * Thread-safety: the device's thread calls everything.
  *
@@ -30,7 +33,7 @@
 
 /* state.c */
 void state_freeze(struct vm_device *);
-void state_save(struct vm_device *, struct record_writer *);
+void state_put_saved(struct record_writer *, struct vm_device *);
 int state_load(struct vm_device *, const void *bytes, size_t size);
 int state_thaw(struct vm_device *);
 
@@ -49,6 +52,14 @@ int state_load_live(struct vm_device *, const struct records *);
 /* connections.c */
 void state_put_connections(struct record_writer *, const struct cm_proxy *);
 int state_load_connection(struct cm_proxy *, const struct state_record *);
+
+/* image.c */
+void state_put_image(struct record_writer *, struct vm_device *,
+                     const struct state_pci *);
+const struct state_image *state_check_image(struct vm_device *,
+                                            const struct records *);
+bool state_refuse_image(struct vm_device *, int error);
+uint64_t state_image_frozen_ns(const struct state_image *);
 
 /* recover.c */
 void state_recover(struct vm_device *);

@@ -17,6 +17,8 @@
  * agent just before, and a QP may take 5 s to leave an HCA. */
 #define PATIENCE_NS (10 * CLOCK_NS_PER_S)
 
+#define ASK_AGAIN_US 1000
+
 /* The predecessor. */
 
 /* The keeper's 'leave_fd' is readable.  Returns 0, or ECANCELED if the keeper
@@ -38,25 +40,65 @@ succession_request(struct vm_device *dev)
 
 /* The core's 'left'. */
 void
-succession_handle_left(void *dev_, int error)
+succession_handle_left(void *dev_, unsigned int step, int error)
 {
     struct vm_device *dev = dev_;
+    struct succession *s = &dev->succession;
 
-    if (error) {
-        atomic_store(&dev->succession.refusal, error);
-    } else {
-        atomic_store(&dev->succession.has_left, true);
+    if (!error && (step == PORT_VM_RELOAD || step == PORT_VM_SAVE)) {
+        atomic_store(&s->has_left, true);
         vm_device_wake(dev);
+    } else if (step == PORT_VM_RELOAD) {
+        atomic_store(&s->refusal, error);
+    }
+    if (step != PORT_VM_RELOAD && step == atomic_load(&s->step)) {
+        atomic_store(&s->answer, error);
+        sem_post(&s->answered);
     }
 }
 
-static const char *
-explain_refusal(int error)
+/* Asks the agent for 'step', and waits up to 'patience_ms' for obstacles that
+ * pass.  Returns as handover_ask(), or the agent's answer.  If that comes
+ * later and lets the device leave, succession_run() reloads it. */
+int
+succession_ask(struct vm_device *dev, enum port_vm_step step, uint64_t image,
+               unsigned int patience_ms)
+{
+    struct succession *s = &dev->succession;
+    uint64_t end_ns = clock_now_ns() + patience_ms * CLOCK_NS_PER_MS;
+    const struct timespec end = { .tv_sec = end_ns / CLOCK_NS_PER_S,
+                                  .tv_nsec = end_ns % CLOCK_NS_PER_S };
+    int error = ENOTCONN;
+
+    atomic_store(&s->step, step);
+    while (!sem_trywait(&s->answered)) {
+        continue;
+    }
+    do {
+        int own_error = handover_ask(dev->core, step, image);
+
+        if (own_error) {
+            return own_error;
+        }
+        if (TEMP_FAILURE_RETRY(sem_clockwait(&s->answered, CLOCK_MONOTONIC,
+                                             &end))) {
+            break;
+        }
+        error = atomic_load(&s->answer);
+    } while ((error == EBUSY || error == EAGAIN || error == EADDRINUSE
+              || error == EHOSTUNREACH)
+             && clock_now_ns() < end_ns && !usleep(ASK_AGAIN_US));
+    return error;
+}
+
+/* Returns cause and remedy for an 'error' that keeps a device where it is. */
+const char *
+succession_explain(int error)
 {
     switch (error) {
     case EOPNOTSUPP:
-        return "in native mode the HCA owns its QP numbers and keys; reload "
-               "when the VM is down";
+        return "in native mode the HCA owns its QP numbers and keys; shut "
+               "the VM down first";
     case ENOTCONN:
         return "the agent does not answer; start ovs-pvrdmad";
     case EPROTONOSUPPORT:
@@ -66,12 +108,30 @@ explain_refusal(int error)
                "pvrdma/show, and pvrdma/trace for a software path";
     case EHOSTUNREACH:
         return "a peer could not be reached again; start the agent of its "
-               "host and the cluster database";
+               "host and the cluster database, and pin no pair to hca";
     case ENOSPC:
         return "the port's max-qp, max-cq or max-mr is below what was granted "
                "already; raise it";
     case ENODATA:
-        return "it has no journal; reload when the VM is down";
+        return "it has no journal; shut the VM down first";
+    case EALREADY:
+        return "the VM is being migrated; reload after that";
+    case EAGAIN:
+    case ENETDOWN:
+        return "the cluster database does not answer; start it";
+    case EADDRINUSE:
+        return "its port is in use on another host, or that host's agent or "
+               "the cluster database is away; see pvrdma-ctl show, and stop "
+               "any other copy of the VM";
+    case EPERM:
+        return "its port is down here; see pvrdma/show, and name both hosts "
+               "with \"pvrdma-ctl port-set SWITCH PORT host=h1,h2\"";
+    case ENOPROTOOPT:
+        return "a host of the switch has an older agent, which the log of "
+               "ovs-pvrdmad names; upgrade it";
+    case EFBIG:
+        return "its state and what peers wrote during its pause exceed 2 GiB; "
+               "try again with less traffic";
     default:
         return strerror(error);
     }
@@ -84,30 +144,32 @@ succession_run(struct vm_device *dev)
 {
     const struct vm_keeper *keeper = dev->config.keeper;
     struct succession *s = &dev->succession;
+    const struct migration *m = &dev->journal.head->migration;
     uint64_t now_ns = clock_now_ns();
 
-    if (atomic_load(&s->has_left)) {
+    if (atomic_load(&s->has_left) && !migration_is_frozen(m)) {
         if (!vfu_is_between_messages(&dev->server)) {
             return 0;
         }
-        dev->journal.head->frozen_ns = now_ns;
         state_freeze(dev);
         journal_end(dev);
         return ESHUTDOWN;
     }
-    if (now_ns < s->ask_ns) {
+    if (!s->deadline_ns || now_ns < s->ask_ns) {
         return 0;
     }
     s->ask_ns = now_ns + SUCCESSION_ASK_MS * CLOCK_NS_PER_MS;
 
-    int refusal = atomic_load(&s->refusal);
+    int refusal = m->logging || dev->frozen ? EALREADY
+                                            : atomic_load(&s->refusal);
     if (now_ns >= s->deadline_ns || refusal == EOPNOTSUPP || refusal == ENOSPC
-        || refusal == ENODATA) {
+        || refusal == ENODATA || refusal == EALREADY) {
         s->deadline_ns = 0;
-        keeper->stays(keeper->aux, explain_refusal(refusal));
+        keeper->stays(keeper->aux, succession_explain(refusal));
         return 0;
     }
-    refusal = dev->journal.keeper ? handover_ask(dev->core) : ENODATA;
+    refusal = dev->journal.keeper ? handover_ask(dev->core, PORT_VM_RELOAD, 0)
+                                  : ENODATA;
     if (refusal) {
         atomic_store(&s->refusal, refusal);
     }
@@ -185,6 +247,8 @@ load_client(struct vm_device *dev, const struct records *records,
     }
     if (!duplicate(fds[VM_SLOT_CLIENT], &s->client_fd)
         || !duplicate(fds[VM_SLOT_NIC], &s->nic_fd)
+        || !duplicate(fds[VM_SLOT_CARRIER], &dev->carrier.fd)
+        || !duplicate(fds[VM_SLOT_QTEST], &dev->carrier.qtest.fd)
         || !duplicate(fds[VM_SLOT_UAR], &fd)) {
         return EMFILE;
     }
@@ -202,9 +266,8 @@ load_client(struct vm_device *dev, const struct records *records,
 
 static int
 load_guest(struct vm_device *dev, const struct records *records,
-           bool with_objects)
+           const struct state_record *saved, bool with_objects)
 {
-    const struct state_record *saved = records_find(records, STATE_SAVED, 0);
     struct records inner = { .all = NULL };
 
     dev->succession.origin = !with_objects ? ORIGIN_LOST
@@ -224,6 +287,31 @@ load_guest(struct vm_device *dev, const struct records *records,
     return error;
 }
 
+/* As load_guest().  An image gets one try, so that it cannot keep the client
+ * from its answer: ERESTART says that the next device will do without it. */
+static int
+load_guest_or_image(struct vm_device *dev, const struct records *records,
+                    bool with_objects)
+{
+    struct migration *m = &dev->journal.head->migration;
+    const struct state_record *saved
+        = m->phase == MIGRATION_REFUSED
+          ? NULL : records_find(records, STATE_SAVED, 0);
+
+    if (m->phase != MIGRATION_LOADING) {
+        return load_guest(dev, records, saved, with_objects);
+    }
+    m->phase = MIGRATION_REFUSED;
+
+    int error = saved ? load_guest(dev, records, saved, true) : EBADMSG;
+    if (error) {
+        state_refuse_image(dev, error);
+        return ERESTART;
+    }
+    m->phase = MIGRATION_LOADED;
+    return 0;
+}
+
 /* The part of vm_device_load() after 'dev' has its session. */
 int
 succession_load(struct vm_device *dev, const int fds[VM_N_SLOTS],
@@ -236,7 +324,8 @@ succession_load(struct vm_device *dev, const int fds[VM_N_SLOTS],
 
     error = error ? error : records_index(&records, log, size);
     error = error ? error : load_client(dev, &records, fds);
-    error = error ? error : load_guest(dev, &records, with_objects);
+    error = error ? error : load_guest_or_image(dev, &records, with_objects);
+    dev->frozen = true;
     free(records.all);
     free(log);
     return error;
@@ -247,12 +336,33 @@ succession_load(struct vm_device *dev, const int fds[VM_N_SLOTS],
 int
 succession_start(struct vm_device *dev)
 {
+    struct migration *m = &dev->journal.head->migration;
     struct succession *s = &dev->succession;
 
     vfu_resume(&dev->server, s->client_fd, &dev->journal.head->stream);
     s->client_fd = -1;
     journal_start(dev);
+    if (m->phase == MIGRATION_REFUSED) {
+        *m = (struct migration) { .phase = MIGRATION_RUNNING };
+    }
+    return migration_is_frozen(m) ? 0 : succession_go_on(dev);
+}
+
+/* The rest of that, which has to wait while the VM may run elsewhere. */
+int
+succession_go_on(struct vm_device *dev)
+{
+    const struct succession *s = &dev->succession;
+
+    if (dev->journal.head->migration.has_run) {
+        migration_note_running(dev);
+    }
     pci_follow_master(dev);
+    if (dev->active) {
+        guest_memory_prove(&dev->memory, dev->core, dev->shared_addr
+                           + offsetof(struct abi_shared, driver_version));
+    }
+    migration_fail_stale(dev);
     if (s->origin != ORIGIN_SAVED) {
         state_recover(dev);
     }
@@ -261,10 +371,11 @@ succession_start(struct vm_device *dev)
     }
 
     int error = state_thaw(dev);
+    error = error ? error : poller_start(&dev->poller);
     if (error) {
         vm_device_log(dev, "cannot take the VM over: %s", strerror(error));
     } else if (s->origin == ORIGIN_SAVED) {
-        uint64_t ns = clock_now_ns() - dev->journal.head->frozen_ns;
+        int64_t ns = (int64_t) (clock_now_ns() - dev->journal.head->frozen_ns);
 
         vm_device_log(dev, "the device stood for %.1f ms, with %u QPs in %zu "
                       "bytes of state", (double) ns / CLOCK_NS_PER_MS,

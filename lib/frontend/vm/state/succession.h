@@ -12,16 +12,18 @@
  * closed.  The successor loads the journal.  Until it is started the journal
  * stays as it is, so another successor can try if it fails.
  *
- * Place: vm-device.c calls this.
+ * Place: vm-device.c and migration.c call this.
  *
  * Thread-safety: the device's thread, but for succession_handle_left(). */
 
+#include <semaphore.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 #include "frontend/vm/vm-device.h"
+#include "wire/port-msg-vm.h"
 
 enum succession_origin {
     ORIGIN_NEW,                 /* There is no predecessor. */
@@ -39,10 +41,18 @@ struct succession {
     uint64_t ask_ns;            /* When to ask again. */
     _Atomic int refusal;        /* The last one. */
     _Atomic bool has_left;      /* The agent has consented. */
+
+    /* For succession_ask(). */
+    _Atomic uint32_t step;      /* That was asked for last. */
+    _Atomic int answer;         /* The last one to 'step'. */
+    sem_t answered;
 };
 
 int succession_request(struct vm_device *);
-void succession_handle_left(void *dev, int error);
+void succession_handle_left(void *dev, unsigned int step, int error);
+int succession_ask(struct vm_device *, enum port_vm_step, uint64_t image,
+                   unsigned int patience_ms);
+const char *succession_explain(int error);
 int succession_run(struct vm_device *);
 
 /* Is succession_run() to be called, every SUCCESSION_ASK_MS at least? */
@@ -56,5 +66,6 @@ succession_is_due(const struct succession *s)
 int succession_load(struct vm_device *, const int fds[VM_N_SLOTS],
                     bool with_objects);
 int succession_start(struct vm_device *);
+int succession_go_on(struct vm_device *);
 
 #endif /* lib/frontend/vm/state/succession.h */

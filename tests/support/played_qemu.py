@@ -1,0 +1,149 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""QEMU's part in a migration, as pvrdma-vm sees it on two of its sockets."""
+import contextlib
+import fcntl
+import mmap
+import os
+import socket
+import struct
+
+GET_FEATURES, SET_FEATURES, SET_LOG_BASE, GET_VRING_BASE = 1, 2, 6, 11
+SET_VRING_CALL, SET_VRING_ENABLE, RESET_DEVICE = 13, 18, 34
+SET_STATE_FD, CHECK_STATE = 42, 43
+NEED_REPLY = 1 | 8
+LOG_ALL = 1 << 26
+LOG_SIZE = 256 << 10            # For 8 GiB.
+
+
+def connect(path):
+    sock = socket.socket(socket.AF_UNIX)
+    sock.settimeout(90)
+    sock.connect(path)
+    return sock
+
+
+def make_log(size):
+    fd = os.memfd_create('log', os.MFD_ALLOW_SEALING)
+    os.ftruncate(fd, size)
+    fcntl.fcntl(fd, fcntl.F_ADD_SEALS, fcntl.F_SEAL_SHRINK)
+    return fd
+
+
+class Carrier:
+    """The methods that can be refused return something false then."""
+
+    def __init__(self, path):
+        self.qtest = connect(path + '.pci')
+        self.vhost = connect(path + '.vhu')
+        self.call(SET_VRING_CALL, struct.pack('Q', 0x101))
+
+    def close(self):
+        self.vhost.close()
+        self.qtest.close()
+
+    def call(self, request, payload=b'', *fds):
+        """Returns whether the answer is zero."""
+        socket.send_fds(self.vhost, [struct.pack(
+            'III', request, NEED_REPLY, len(payload)) + payload], fds)
+        answer = self.vhost.recv(20)
+        assert struct.unpack_from('I', answer) == (request,), answer
+        return not any(answer[12:])
+
+    def answer_qtest(self):
+        for line in self.qtest.recv(1024).splitlines():
+            word = line.split()[0]
+            answer = {b'inl': b'OK 0x0', b'read': b'OK 0x' + b'00' * 48}.get(
+                word, b'FAIL ' + word if b'-' in word else b'OK')
+            self.qtest.sendall(answer + b'\n')
+
+    def start(self):
+        self.end_log()
+        self.call(SET_VRING_ENABLE, struct.pack('II', 0, 1))
+        self.call(GET_FEATURES)
+
+    def stop(self):
+        self.call(GET_VRING_BASE, bytes(8))
+        self.answer_qtest()
+
+    def begin_log(self):
+        """Returns the log."""
+        fd = make_log(LOG_SIZE)
+        log = mmap.mmap(fd, LOG_SIZE)
+        self.call(SET_LOG_BASE, struct.pack('QQ', LOG_SIZE, 0), fd)
+        os.close(fd)
+        return self.call(SET_FEATURES, struct.pack('Q', LOG_ALL)) and log
+
+    def end_log(self):
+        self.call(SET_FEATURES, bytes(8))
+
+    def open_pipe(self, is_load):
+        ends = os.pipe()
+        self.call(SET_STATE_FD, struct.pack('II', is_load, 0),
+                  ends[not is_load])
+        os.close(ends[not is_load])
+        return open(ends[is_load], 'wb' if is_load else 'rb')
+
+    def save(self):
+        """Returns the image."""
+        with self.open_pipe(False) as pipe:
+            image = pipe.read()
+        return self.call(CHECK_STATE) and image
+
+    def load(self, image):
+        with self.open_pipe(True) as pipe:
+            pipe.write(image)
+        loaded = self.call(CHECK_STATE)
+        if loaded:
+            self.answer_qtest()
+        return loaded
+
+
+class Mover:
+    """Moves a guest between the devices on two sockets.  tell(line) gives it
+    a command of vm-monitor.h."""
+
+    def __init__(self, tell, here, there):
+        self.tell = tell
+        self.paths = [here, there]
+        self.source = Carrier(here)
+        self.source.start()
+        self.destination = None
+
+    @contextlib.contextmanager
+    def second_qemu(self):
+        """At the end, the QEMU that does not have the guest exits."""
+        self.tell('plug ' + self.paths[1])
+        self.destination = Carrier(self.paths[1])
+        yield self.destination
+        self.tell('unplug')
+        self.destination.close()
+
+    @contextlib.contextmanager
+    def paused(self):
+        self.tell('pause')
+        self.source.stop()
+        yield
+        self.source.start()
+        self.tell('cont')
+
+    def swap(self):
+        self.tell('swap')
+        self.source, self.destination = self.destination, self.source
+        self.paths.reverse()
+
+    @contextlib.contextmanager
+    def moving(self):
+        """The block runs between the save and the load, with the image."""
+        with self.second_qemu():
+            assert self.source.begin_log()
+            with self.paused():
+                image = self.source.save()
+                assert image
+                yield image
+                assert self.destination.load(image)
+                self.swap()
+
+    def move(self):
+        with self.moving():
+            pass

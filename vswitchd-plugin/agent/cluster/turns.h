@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_CLUSTER_TURNS_H
+#define AGENT_CLUSTER_TURNS_H 1
+
+/* Which host has a port that follows its VM.
+ * ==========================================
+ *
+ * Each host of the port's list binds it and keeps a number, its turn, which
+ * only grows.  The port is down on a host whose turn is odd.
+ *
+ *     h1  2 --- saves the VM --> 3
+ *     h2  1 ---------------------+--- runs the VM --> 4
+ *
+ * A host makes its turn odd by itself, at once.  It makes it even only by a
+ * transaction that verifies all bindings, and believes that only when the
+ * database shows it.  So the port is never up on two live hosts.
+ *
+ * Place: remote-ports.c has the bindings read, cluster-rows.c has this host's
+ * written, and agent/port/mobility.c acts on the result.
+ *
+ * Life cycle: pointers are good until the next remote_ports_update().
+ *
+ * Trust: only hosts that an operator has listed count. */
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct claim;
+struct pvrec_port_binding;
+struct smap;
+
+/* What this host says of the port.  All zeros for other ports, but 'image'. */
+struct turn {
+    uint64_t number;
+    uint64_t image;             /* Of the saved VM that is awaited, or 0. */
+    bool in_use;                /* By a VM or a program. */
+    bool wanted;                /* A VM runs here, and 'number' is odd. */
+    bool moving;                /* Peers are to wait for the VM. */
+};
+
+/* What the database says. */
+struct turns {
+    char *holder;               /* The host with the highest turn, or NULL. */
+    bool holder_is_own;
+    bool holder_is_dead;
+    struct turn latest;         /* The holder's. */
+    struct turn own;            /* This host's. */
+    bool own_counts;            /* This host has a binding that could hold. */
+    bool wanted_elsewhere;      /* By a host that is alive. */
+};
+
+static inline bool
+turn_is_over(const struct turn *turn)
+{
+    return turn->number & 1;
+}
+
+void turns_clear(void);
+void turns_read(const struct pvrec_port_binding *const[], const struct claim *,
+                size_t n, const struct claim *holder, const char *own_name);
+const struct turns *turns_lookup(const char *bridge, const char *port);
+bool turns_next(const struct turns *, struct turn *);
+void turn_format(const struct turn *, struct smap *binding_options);
+
+#endif /* agent/cluster/turns.h */

@@ -1,0 +1,293 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/port/mobility.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+
+#include "agent/cluster/claims.h"
+#include "agent/cluster/cluster.h"
+#include "agent/cluster/last-policy.h"
+#include "agent/cluster/logical-ports.h"
+#include "agent/cluster/remote-hosts.h"
+#include "agent/cluster/remote-ports.h"
+#include "agent/port/registry.h"
+#include "agent/port/session.h"
+#include "agent/port/vm-session.h"
+#include "agent/util/history.h"
+#include "openvswitch/poll-loop.h"
+#include "openvswitch/vlog.h"
+#include "timeval.h"
+#include "util.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_mobility);
+
+/* A port stays in use for so long after its last session, which may be that of
+ * a device that has crashed and is starting again. */
+#define GRACE_MS 2000
+
+/* How long the QPs of a VM wait for its port. */
+#define ARRIVAL_MS 60000
+
+void
+mobility_uninit(struct mobility *m)
+{
+    free(m->reason);
+    free(m->holder);
+}
+
+static const struct turns *
+turns_of(const struct port *port)
+{
+    return turns_lookup(port->bridge, port->name);
+}
+
+static bool
+follows_vm(const struct port *port)
+{
+    return port->mobility.turn.number || turns_of(port)->own_counts;
+}
+
+static void
+set_turn(struct port *port, uint64_t number, uint64_t image)
+{
+    struct turn *turn = &port->mobility.turn;
+
+    if (turn->number != number || turn->image != image) {
+        turn->number = number;
+        turn->image = image;
+        port_remember(port);
+        cluster_ports_changed();
+    }
+}
+
+/* Derives the flags of the turn of 'port' from its sessions.  Returns true if
+ * they have changed. */
+static bool
+derive_flags(struct port *port)
+{
+    struct mobility *m = &port->mobility;
+    const struct turn old = m->turn;
+    const struct session *s = NULL;
+    bool runs = false;
+    bool used = false;
+
+    if (!old.number) {
+        m->turn = (struct turn) { .image = old.image };
+        return false;
+    }
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        if (s->greeted && !vm_session_leaves(s)) {
+            runs |= s->vm && s->vm->presence == PORT_VM_RUNS;
+            used |= !s->vm || s->vm->presence != PORT_VM_ABSENT;
+        }
+    }
+
+    long long int now = time_msec();
+    bool is_over = turn_is_over(&old);
+    bool awaited = vm_session_is_awaited(port);
+
+    m->used_until = used ? LLONG_MAX : MIN(m->used_until, now + GRACE_MS);
+    m->wanted_since = old.wanted ? m->wanted_since : now;
+    m->turn.in_use = !is_over && (now < m->used_until || awaited
+                                  || registry_is_resuming());
+    m->turn.wanted = is_over && runs;
+    m->turn.moving = m->turn.wanted ? now < m->wanted_since + ARRIVAL_MS
+                                    : is_over && old.image && awaited;
+    return m->turn.in_use != old.in_use || m->turn.wanted != old.wanted
+           || m->turn.moving != old.moving;
+}
+
+/* Follows the sessions that have begun or ended. */
+void
+mobility_run(void)
+{
+    struct port *port = NULL;
+
+    REGISTRY_FOR_EACH_PORT (port) {
+        if (derive_flags(port)) {
+            registry_refresh_soon();
+        }
+    }
+}
+
+void
+mobility_wait(const struct port *port)
+{
+    const struct mobility *m = &port->mobility;
+
+    if (m->turn.moving || (m->turn.in_use && m->used_until != LLONG_MAX)) {
+        poll_timer_wait(GRACE_MS / 8);
+    }
+}
+
+static void
+note_holder(struct port *port, const struct turns *t)
+{
+    struct mobility *m = &port->mobility;
+
+    if (t->holder && !nullable_string_is_equal(m->holder, t->holder)) {
+        if (m->holder) {
+            history_add("port %s moved from host %s to host %s", port->name,
+                        m->holder, t->holder);
+        }
+        free(m->holder);
+        m->holder = xstrdup(t->holder);
+    }
+}
+
+static void
+follow_database(struct port *port, const char *own_name)
+{
+    const struct logical_port *lp = logical_port_lookup(port->bridge,
+                                                        port->name);
+    const struct turn *own = &port->mobility.turn;
+    const struct turns *t = turns_of(port);
+    uint64_t number = MAX(own->number, t->own.number);
+
+    if (!logical_port_follows_vm(lp)) {
+        set_turn(port, 0, own->image);
+        return;
+    }
+    set_turn(port, number, own->image);
+    derive_flags(port);
+    if (!t->holder_is_own
+        && t->latest.number >= MAX(number, CLAIMS_FIRST_TURN)) {
+        set_turn(port, number | 1, 0);
+    } else if (number ? t->wanted_elsewhere && !own->in_use
+               : !nullable_string_is_equal(lp->requested_host, own_name)) {
+        set_turn(port, number | 1, own->image);
+    }
+    note_holder(port, t);
+}
+
+static char *
+explain(const struct port *port)
+{
+    const struct turn *own = &port->mobility.turn;
+    const struct turns *t = turns_of(port);
+    bool is_elsewhere = t->holder && !t->holder_is_own
+                        && !turn_is_over(&t->latest);
+
+    if (own->wanted) {
+        return is_elsewhere && t->latest.in_use
+               ? xasprintf("it is in use on host %s; stop the VM there or "
+                           "here", t->holder)
+               : xstrdup("its VM has arrived, and waits for the cluster "
+                         "database and the host that had the port");
+    }
+    return is_elsewhere
+           ? xasprintf("host %s has it; it comes here with its VM", t->holder)
+           : xstrdup("its VM is saved or moving; it comes up where that runs");
+}
+
+/* Brings the turn of 'port' and its reason up to date.  port_update_state()
+ * must follow, since the port's path borrows the reason. */
+void
+mobility_update(struct port *port, const char *own_name)
+{
+    struct mobility *m = &port->mobility;
+
+    if (cluster_is_complete() && !last_policy_is_stale()) {
+        follow_database(port, own_name);
+    }
+    derive_flags(port);
+    free(m->reason);
+    m->reason = turn_is_over(&m->turn) ? explain(port) : NULL;
+}
+
+/* The device's questions.  The errors are those of enum port_vm_step. */
+
+/* Notes that the VM of 'port' is about to be saved as 'image', unless that is
+ * 0.  The database has to store the number first, which shows that it would
+ * also give the port back. */
+int
+mobility_prepare_save(struct port *port, uint64_t image)
+{
+    const struct turn *own = &port->mobility.turn;
+    bool needs_database = follows_vm(port) && !turn_is_over(own);
+
+    if (needs_database && !cluster_is_connected()) {
+        return ENETDOWN;
+    }
+    if (!image) {
+        return 0;
+    }
+    set_turn(port, own->number, image);
+    return needs_database && turns_of(port)->own.image != image ? EAGAIN : 0;
+}
+
+void
+mobility_note_saved(struct port *port)
+{
+    const struct turn *own = &port->mobility.turn;
+
+    if (own->number) {
+        set_turn(port, own->number | 1, own->image);
+        registry_refresh_soon();
+    }
+}
+
+/* An older agent would go on sending to the port's first host. */
+static bool
+all_hosts_know_turns(const struct port *port)
+{
+    struct sset hosts = SSET_INITIALIZER(&hosts);
+    const char *name = NULL;
+    bool all = true;
+
+    remote_ports_get_hosts(port->bridge, port->vlan, &hosts);
+    SSET_FOR_EACH (name, &hosts) {
+        if (!remote_host_lookup(name)->knows_turns) {
+            static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 5);
+
+            VLOG_WARN_RL(&rl, "%s: the agent of host %s cannot follow a VM "
+                         "that moves; upgrade it", port->name, name);
+            all = false;
+        }
+    }
+    sset_destroy(&hosts);
+    return all;
+}
+
+int
+mobility_check_arrival(const struct port *port, uint64_t image)
+{
+    const struct turns *t = turns_of(port);
+    uint64_t awaited = port->mobility.turn.image;
+
+    if (!port->path.up) {
+        if (!port_stands_by(port)) {
+            return EPERM;
+        }
+        if (!cluster_is_connected() || !t->own_counts) {
+            return ENETDOWN;
+        }
+        if (!t->holder_is_own) {
+            if (t->latest.in_use && !t->holder_is_dead) {
+                return EADDRINUSE;
+            }
+            if (!all_hosts_know_turns(port)) {
+                return ENOPROTOOPT;
+            }
+            awaited = t->latest.image;
+        }
+    }
+    return image && image == awaited ? 0 : ESTALE;
+}
+
+/* A VM has begun to run on 'port', which outdates all its saved states. */
+void
+mobility_note_running(struct port *port)
+{
+    set_turn(port, port->mobility.turn.number, 0);
+    if (port->mobility.turn.number) {
+        derive_flags(port);
+        port->path.moving = port_stands_by(port) && port->mobility.turn.moving;
+        registry_refresh_soon();
+    }
+}
