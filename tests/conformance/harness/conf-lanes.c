@@ -40,14 +40,14 @@ conf_want_lanes(struct qp *qp, unsigned int n)
     pthread_mutex_unlock(&device->mutex);
 }
 
-/* Waits until the channel of 'p' has 'n' lanes at both ends; asks for
- * them if 'ask'. */
+/* Waits until the channel of 'p' has at least 'n' lanes at both ends; asks for
+ * them if 'ask'.  Threads that meet on a lane ask for another too. */
 bool
 conf_lanes_become(struct conf_pair *p, unsigned int n, bool ask)
 {
     uint64_t deadline = clock_now_ns() + conf_ms(2000) * CLOCK_NS_PER_MS;
 
-    while (conf_count_lanes(p->qa) != n || conf_count_lanes(p->qb) != n) {
+    while (conf_count_lanes(p->qa) < n || conf_count_lanes(p->qb) < n) {
         if (clock_now_ns() > deadline) {
             return false;
         }

@@ -348,7 +348,10 @@ test_read_dereg_in_use(void)
             REQUIRE(conf_wait(p.a, &wc, conf_ms(2000)));
             REQUIRE(wc.wr_id == n++);
         } while (!wc.status && n < 64);
-        REQUIRE(!wc.status || wc.status == WC_REM_ACCESS_ERR);
+
+        /* As on a wire, a QP that has failed repeats no lost response. */
+        REQUIRE(!wc.status || wc.status == WC_REM_ACCESS_ERR
+                || (conf_mode->reloads && wc.status == WC_RETRY_EXC_ERR));
         REQUIRE(conf_is_byte(p.a->buf, 1 << 20, GUARD));
         conf_cleanup();
     }

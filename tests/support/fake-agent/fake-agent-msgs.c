@@ -53,6 +53,7 @@ handle_hello(struct fake_agent *agent, struct fake_session *s,
     }
     port_msg_init(&reply.hdr, PORT_MSG_HELLO, sizeof reply, hdr->xid);
     reply.hdr.flags = hdr->flags & PORT_HELLO_LEAVE;
+    s->is_vm = hdr->flags & PORT_HELLO_VM;
     fake_session_send(s, &reply, sizeof reply, fds, 2);
     close(fds[0]);
 }
@@ -440,13 +441,15 @@ evaluate(struct fake_agent *agent, struct fake_wish *w)
                                              w->msg.peer_qpn);
     struct fake_wish *target = s ? find_wish(s, w->msg.peer_qpn) : NULL;
     static const uint8_t native[16] = FAKE_NATIVE_GID;
+    bool may_come = !s && (!w->session->is_vm || agent->awaited_ports);
 
     if (w->session->native && !memcmp(w->msg.peer_gid, native, 16)) {
         w->bound = w->arrived = true;
         w->channel = w->session->native;
         w->path = PORT_PATH_HCA;
         send_bound(w, false);
-    } else if (!(w->msg.hdr.flags & PORT_CONNECT_TRAVELS && (!s || target))
+    } else if (!(w->msg.hdr.flags & PORT_CONNECT_TRAVELS
+                 && (may_come || target))
                && (!s || s->dead || !fake_is_alive(s, w->msg.peer_qpn))) {
         answer(w, PORT_ANSWER_NO_TARGET, "no such QP");
     } else if (target && !target->bound && name_each_other(w, target)) {
@@ -532,17 +535,19 @@ handle_disconnect(struct fake_agent *agent, struct fake_session *s,
 }
 
 static void
-handle_vm_leave(struct fake_agent *agent, struct fake_session *s)
+handle_vm_leave(struct fake_agent *agent, struct fake_session *s,
+                const struct port_msg_vm_leave *msg)
 {
-    struct port_msg_vm_leave reply = { .error = 0 };
+    struct port_msg_vm_leave reply = *msg;
 
     LIST_FOR_EACH (const struct fake_wish, w, node, &s->wishes) {
         if (w->bound && (w->path == PORT_PATH_HCA || !w->arrived)) {
             reply.error = EBUSY;
         }
     }
-    s->leaves = !reply.error;
+    s->leaves = !reply.error && msg->step <= PORT_VM_SAVE;
     if (s->leaves) {
+        agent->awaited_ports |= 1U << s->port;
         LIST_FOR_EACH_POP (struct fake_wish, w, node, &s->wishes) {
             if (w->bound) {
                 unbind_peer(agent, w, true);
@@ -591,7 +596,7 @@ fake_handle(struct fake_agent *agent, struct fake_session *s,
         }
         break;
     case PORT_MSG_VM_LEAVE:
-        handle_vm_leave(agent, s);
+        handle_vm_leave(agent, s, (const void *) hdr);
         break;
     case PORT_MSG_WANT_LANE:
         fake_channel_want_lane(agent, s, (const void *) hdr);
@@ -618,6 +623,7 @@ fake_handle(struct fake_agent *agent, struct fake_session *s,
     case PORT_MSG_CM_LISTEN: {
         struct port_msg_hdr reply;
 
+        agent->awaited_ports &= ~(1U << s->port);
         port_msg_init(&reply, hdr->type, sizeof reply, hdr->xid);
         fake_session_send(s, &reply, sizeof reply, NULL, 0);
         break;

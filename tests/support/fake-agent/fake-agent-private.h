@@ -88,6 +88,7 @@ struct fake_session {
     struct list wishes;
     struct list groups;         /* struct fake_group. */
     bool dead;                  /* To be closed. */
+    bool is_vm;
     bool leaves;                /* Its VM_LEAVE was accepted. */
     uint32_t native;            /* Channel to native endpoints, or 0. */
 };
@@ -114,6 +115,7 @@ struct fake_agent {
     bool refuse_leases;         /* As a port at its limits would. */
     unsigned int direct_ports;  /* A bit for each in the direct group. */
     unsigned int ring_owners;  /* A bit for each whose memory is not passed. */
+    uint32_t awaited_ports;     /* A bit for each whose VM has left. */
     bool no_bindings;           /* It knows no binding numbers. */
     unsigned int bound_gap_ms;  /* Between the BOUNDs of both ends. */
     uint64_t max_pinned;        /* Bytes, of each port. */

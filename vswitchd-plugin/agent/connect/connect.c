@@ -248,6 +248,9 @@ match_target(struct wish *w, const struct path_decision *d, bool asked)
         char *reason = xasprintf("%s has no QP 0x%x that is ready%s",
                                  port->name, w->peer_qpn,
                                  s ? " (it is in RESET or ERR)" : "");
+        if (!registry_is_resuming()) {
+            wish_note_peer_gone(w);
+        }
         wish_answer(w, PORT_ANSWER_NO_TARGET, asked,
                "the peer has no such QP, or it is in RESET or ERR", reason);
         free(reason);

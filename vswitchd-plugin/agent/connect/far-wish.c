@@ -400,8 +400,8 @@ parse_wish(const char *host, const struct json *params, struct far_wish *fw)
            && far_get_number(params, "qp_type", 255, &fw->qp_type);
 }
 
-static void
-send_answer(const struct far_wish *fw, enum port_answer code,
+static struct json *
+make_answer(const struct far_wish *fw, enum port_answer code,
             const char *guest_reason, const char *reason)
 {
     struct json *json = json_object_create();
@@ -414,6 +414,27 @@ send_answer(const struct far_wish *fw, enum port_answer code,
     /* A part of it may have been cut, and the peer takes only UTF-8. */
     json_object_put(json, "reason", json_string_create_nocopy(
         escape_string(reason, TEXT_LINE)));
+    return json;
+}
+
+static void
+send_answer(const struct far_wish *fw, enum port_answer code,
+            const char *guest_reason, const char *reason)
+{
+    peers_send(fw->end.host, "answer",
+               make_answer(fw, code, guest_reason, reason));
+}
+
+static void
+send_no_qp(const struct far_wish *fw)
+{
+    struct json *json = make_answer(
+        fw, PORT_ANSWER_NO_TARGET,
+        "the peer has no such QP, or it is in RESET or ERR",
+        "the target has no such QP that is ready");
+
+    json_object_put(json, "gone",
+                    json_boolean_create(!registry_is_resuming()));
     peers_send(fw->end.host, "answer", json);
 }
 
@@ -468,9 +489,7 @@ evaluate_far(const struct far_wish *fw)
         }
         match(w, fw, false);
     } else if (!alive && !fw->claims && !vm_session_is_awaited(port)) {
-        send_answer(fw, PORT_ANSWER_NO_TARGET,
-                    "the peer has no such QP, or it is in RESET or ERR",
-                    "the target has no such QP that is ready");
+        send_no_qp(fw);
     } else if (!fw->claims) {
         if (w && w->state == WISH_ORPHAN && name_each_other(w, fw)) {
             wish_call_back(w);
@@ -537,6 +556,9 @@ far_wish_handle_answer(const char *host, const struct json *params)
     struct wish *w = s ? connect_lookup(s, qpn) : NULL;
     if (w && w->state == WISH_PENDING && w->far_host
         && !strcmp(w->far_host, host)) {
+        if (far_get_bool(params, "gone")) {
+            wish_note_peer_gone(w);
+        }
         wish_answer(w, code, true, guest_reason, reason);
     }
 }

@@ -155,6 +155,17 @@ wish_answer(struct wish *w, enum port_answer code, bool asked,
     session_send(w->session, &msg, sizeof msg, NULL, 0);
 }
 
+/* The port of the peer of 'w' is up, awaits no VM, and lacks the peer.  If 'w'
+ * is a VM's, its peer was destroyed while the VM travelled, and is not waited
+ * for.  A process's peer may be between two processes. */
+void
+wish_note_peer_gone(struct wish *w)
+{
+    if (w->travels && w->session->vm) {
+        w->since = MIN(w->since, time_msec() - WISH_TRAVEL_MS);
+    }
+}
+
 /* Tells the endpoint of 'w', an orphan that another QP names, to connect again
  * if its QP can begin with that.  Once is enough: if it cannot now it never
  * will, and who names it may do so very often. */

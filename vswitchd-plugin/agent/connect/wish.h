@@ -111,6 +111,7 @@ void wish_lose_peer(struct wish *, const char *reason);
 void wish_await_peer(struct wish *);
 void wish_send_hold(const struct wish *);
 void wish_let_travel(struct wish *);
+void wish_note_peer_gone(struct wish *);
 void wish_set_no_room(struct wish *, bool no_room);
 size_t wish_count_no_room(void);
 const char *wish_peer_port(const struct wish *);
