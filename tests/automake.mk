@@ -148,6 +148,7 @@ GUESTS = \
 	tests/vms/doorbells.py \
 	tests/vms/faults.py \
 	tests/vms/managed.py \
+	tests/vms/managed_moves.py \
 	tests/vms/moves.py \
 	tests/vms/programs.py \
 	tests/vms/run \

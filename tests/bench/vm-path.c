@@ -12,7 +12,7 @@
  *   -g  those devices are in a direct group
  *   -1  both QPs belong to one guest
  *   -i  with count: each guest also has N idle QPs and CQs
- *       with pause: N more connected QPs, each with ten regions
+ *       with pause: N + 1 more connected QPs, N with ten regions each
  *   -c  the pages of the buffers are contiguous
  *
  * TEST is one of:
@@ -403,6 +403,24 @@ run_count(uint64_t n)
     }
 }
 
+/* Makes both ends anew, in the first guest and in 'second'. */
+static void
+connect_ends(struct guest *second, uint32_t size)
+{
+    open_end(&ends[0], &guests[0], size);
+    open_end(&ends[1], second, size);
+    for (uint32_t i = 0; i < size; i++) {
+        ends[0].data[i] = i % 251 + 1;
+    }
+    for (int i = 0; i < 2; i++) {
+        check(vm_driver_connect(&ends[i].qp, ends[!i].guest->gid,
+                                ends[!i].qp.qpn), "connecting the QPs");
+        for (uint32_t j = 0; j < DEPTH; j++) {
+            post_recv(&ends[i]);
+        }
+    }
+}
+
 /* Connects 'n_idle_qps' more pairs of QPs. */
 static void
 add_connections(void)
@@ -448,7 +466,9 @@ run_pause(void)
     uint64_t longest_ns = 0;
     char line[512];
 
+    /* The newest QP is the last to get its path back. */
     add_connections();
+    connect_ends(ends[1].guest, ends[0].sge.length);
     for (uint64_t i = 0, start_ns = clock_now_ns(); ; i++) {
         post_send(&ends[i % 2]);
         while (ends[!(i % 2)].n_received <= i / 2) {
@@ -473,9 +493,6 @@ run_pause(void)
 static void
 run(const char *test, uint64_t n, uint32_t size)
 {
-    for (uint32_t i = 0; i < size; i++) {
-        ends[0].data[i] = i % 251 + 1;
-    }
     deadline_ns = clock_now_ns() + TIMEOUT_NS;
     if (!strcmp(test, "lat")) {
         run_lat(n);
@@ -549,15 +566,7 @@ main(int argc, char *argv[])
         check(agent ? 0 : vm_client_connect(guests[i].socket, &fd), "connect");
         open_guest(&guests[i], fd, contiguous);
     }
-    open_end(&ends[0], &guests[0], size);
-    open_end(&ends[1], &guests[n_guests - 1], size);
-    for (int i = 0; i < 2; i++) {
-        check(vm_driver_connect(&ends[i].qp, ends[!i].guest->gid,
-                                ends[!i].qp.qpn), "connecting the QPs");
-        for (uint32_t j = 0; j < DEPTH; j++) {
-            post_recv(&ends[i]);
-        }
-    }
+    connect_ends(&guests[n_guests - 1], size);
     run(argv[optind], n, size);
     if (!strcmp(argv[optind], "count")) {
         (void) fflush(stdout);

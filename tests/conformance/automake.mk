@@ -150,7 +150,7 @@ tests_bench_message_path_SOURCES = tests/bench/message-path.c \
 
 # What the PVRDMA device costs; run by tests/bench/vm.
 noinst_PROGRAMS += tests/bench/vm-path
-EXTRA_DIST += tests/bench/vm
+EXTRA_DIST += tests/bench/vm tests/bench/vm-moves
 tests_bench_vm_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
 tests_bench_vm_path_LDADD = tests/libvmdriver.la tests/libstandin.la \
 	libpvrdma-vm.la libpvrdma.la

@@ -17,6 +17,7 @@ FUZZERS = \
 	tests/fuzz/fuzz-state-file \
 	tests/fuzz/fuzz-ticket \
 	tests/fuzz/fuzz-vfio-user \
+	tests/fuzz/fuzz-vm-carrier \
 	tests/fuzz/fuzz-vm-cm \
 	tests/fuzz/fuzz-vm-driver \
 	tests/fuzz/fuzz-vm-state
@@ -129,6 +130,12 @@ tests_fuzz_fuzz_vm_driver_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_vm_driver_LDADD = tests/libstandin.la libpvrdma.la
 tests_fuzz_fuzz_vm_driver_SOURCES = tests/fuzz/fuzz.h \
 	tests/fuzz/fuzz-vm-driver.c tests/fuzz/vm-guest.c tests/fuzz/vm-guest.h
+
+tests_fuzz_fuzz_vm_carrier_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
+tests_fuzz_fuzz_vm_carrier_LDFLAGS = $(FUZZER_LINK)
+tests_fuzz_fuzz_vm_carrier_LDADD = tests/libstandin.la libpvrdma.la
+tests_fuzz_fuzz_vm_carrier_SOURCES = tests/fuzz/fuzz.h \
+	tests/fuzz/fuzz-vm-carrier.c tests/fuzz/vm-guest.c tests/fuzz/vm-guest.h
 
 tests_fuzz_fuzz_vm_state_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
 tests_fuzz_fuzz_vm_state_LDFLAGS = $(FUZZER_LINK)

@@ -186,7 +186,7 @@ def test_array_resets(bed):
         guest.kill()
 
 
-@case('array-crash', 'a device in native mode stays at a reload, and crashes',
+@case('array-crash', 'a device in native mode refuses to leave, and crashes',
       3, when=LONG, before='third')
 def test_array_crash(bed):
     with array_and_guest(bed) as (_, guest, connect):
@@ -194,6 +194,13 @@ def test_array_crash(bed):
         fill(guest)
         start_io(guest)
         guest.reload('in native mode')
+        guest.machine.run(
+            'PYTHONPATH=%s/tests/support python3 -Bc "import played_qemu; '
+            "c = played_qemu.Carrier('%s.sock'); c.start(); "
+            'assert not c.begin_log(); c.stop(); assert not c.save(); '
+            'c.start()"' % (bed.source, guest.path))
+        want(guest.log().count('migrate the VM: in native mode') == 2,
+             guest.log())
         guest('stop')
 
         start_io(guest)

@@ -7,13 +7,14 @@ upgrade uses only the commands that the documentation gives to operators.
 """
 import contextlib
 import json
+import os
 from typing import Callable, NamedTuple
 
 import direct
 import stored
 from exchange import (End, address_of, compare_all, compare_verbs, peers,
                       traffic, wait_for_path)
-from far import wait_for
+from far import on, wait_for
 from played_vm import Vm, exact
 from versions import (agent, check_agent, from_environment, host_of,
                       in_rundir, read, restart, run, start, stop, vsctl)
@@ -334,6 +335,13 @@ def reloads_beside_second():
             assert done.returncode and 'runs on' in done.stderr, done
 
 
+def moves_beside_second():
+    on('h1', 'env', 'PYTHONPATH=%s/support' % os.environ['PVRDMA_TESTDIR'],
+       'PVRDMA_OLD_VM=' + SECOND.path('utilities', 'pvrdma-vm'), 'python3',
+       os.environ['PVRDMA_TESTDIR'] + '/system/lib/vm-migration.py',
+       'old_peer')
+
+
 class Scenario(NamedTuple):
     name: str
     sandbox: list[str]                  # Command, up to its COMMAND.
@@ -375,4 +383,6 @@ ALL = [
     Scenario('reload', sandbox(SECOND, '--hosts 2'), {
         "a device is reloaded beside c10a582's agents and devices":
             reloads_beside_second}),
+    Scenario('move', sandbox(NEW, '--hosts 2'), {
+        "a VM moves whose peer is c10a582's device": moves_beside_second}),
 ]

@@ -15,6 +15,7 @@
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "frontend/vm/state/journal.h"
@@ -29,6 +30,7 @@ struct vm_host {
     int fd;                     /* The connection; the device closes it. */
     int stop_fd;                /* An eventfd that ends the thread. */
     int ended_fd;               /* An eventfd: the device is closed. */
+    int carrier_listen_fds[2];
     size_t slot;                /* In 'devices'. */
 
     /* The thread's, but for a reload's request and result. */
@@ -201,6 +203,39 @@ vm_host_crash(struct vm_host *host)
     return vm_host_reload(host, replace_log, &log);
 }
 
+/* The carrier. */
+
+/* Returns a listening socket whose abstract name the kernel has chosen. */
+static int
+listen_anywhere(void)
+{
+    const struct sockaddr_un un = { .sun_family = AF_UNIX };
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+    if (fd < 0 || bind(fd, (const void *) &un, sizeof un.sun_family)
+        || listen(fd, 1)) {
+        abort();
+    }
+    return fd;
+}
+
+/* Returns a connection to the device's vhost-user socket, or its 'qtest'
+ * one. */
+int
+vm_host_connect_carrier(const struct vm_host *host, bool qtest)
+{
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    struct sockaddr_un un;
+    socklen_t size = sizeof un;
+
+    if (fd < 0
+        || getsockname(host->carrier_listen_fds[qtest], (void *) &un, &size)
+        || connect(fd, (void *) &un, size)) {
+        abort();
+    }
+    return fd;
+}
+
 /* Life cycle. */
 
 static void *
@@ -227,6 +262,8 @@ free_host(struct vm_host *host)
 {
     close(host->stop_fd);
     close(host->ended_fd);
+    close(host->carrier_listen_fds[0]);
+    close(host->carrier_listen_fds[1]);
     close(host->keeper.leave_fd);
     sem_destroy(&host->reloaded);
     pthread_mutex_destroy(&host->mutex);
@@ -259,7 +296,10 @@ vm_host_start(const char *port_dir, enum doorbells doorbells,
         .port_dir = port_dir, .log = keep_line, .aux = host,
         .doorbells = doorbells ? doorbells : DOORBELLS_TRAPPED,
         .keeper = &host->keeper,
+        .carrier_listen_fds = host->carrier_listen_fds,
     };
+    host->carrier_listen_fds[0] = listen_anywhere();
+    host->carrier_listen_fds[1] = listen_anywhere();
     host->keeper = (struct vm_keeper) {
         .keep = keep, .stays = stay, .leave_fd = eventfd(0, EFD_CLOEXEC),
         .aux = host,

@@ -168,6 +168,9 @@ def make_bed(options, chosen):
     bindir = options.build / 'utilities'
     what = image.for_guests([options.build / 'tests/verbs-peer'])
     if not switch.is_inside():
+        for case in chosen:
+            if 'fetch' in case.needs:
+                case.needs['fetch']()
         switch.enter(bindir, *SANDBOX, '--log-dir',
                      tempfile.mkdtemp(prefix='pvv', dir='/tmp'))
     print(f'Guests run Linux {what.version}, '

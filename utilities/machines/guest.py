@@ -102,6 +102,12 @@ class Guest(Shell):
                 raise Failure(f'pvrdma-vm of {self.name} ended with status '
                               f'{device.returncode}\n{self.last_words()}')
 
+    def change_places(self, twin: 'Guest') -> None:
+        """The VM has moved to the host, device and QEMU of 'twin', which gets
+        the old ones.  So this object and its jobs stay valid."""
+        twin.n_jobs = self.n_jobs
+        self.__dict__, twin.__dict__ = twin.__dict__, self.__dict__
+
     def device_use(self) -> ContextManager[usage.Usage]:
         assert self.device
         return usage.measure(self.device.pid)

@@ -38,7 +38,6 @@ def make_twin(guest: Guest, host: str) -> Guest:
     """Returns a guest like 'guest' on 'host', with a device and no QEMU."""
     twin = Guest(guest.site, f'{guest.name.split(".")[0]}.{next(NUMBERS)}',
                  dataclasses.replace(guest.port, host=host))
-    twin.n_jobs = guest.n_jobs
     twin.arguments = [word.replace(str(guest.path('vfio')),
                                    str(twin.path('vfio')))
                       for word in guest.arguments]
@@ -87,12 +86,11 @@ def finish(guest: Guest) -> int:
 
 
 def take_over(guest: Guest, twin: Guest) -> None:
-    """Runs the VM in the QEMU of 'twin'.  The two change places, so that
-    'guest' and its jobs stay valid, and 'twin' is left to be stopped."""
+    """Runs the VM in the QEMU of 'twin'.  The two change places, so 'twin'
+    is left to be stopped."""
     reach(twin, 'completed')
     twin.ask('cont')
-    twin.n_jobs = guest.n_jobs
-    guest.__dict__, twin.__dict__ = twin.__dict__, guest.__dict__
+    guest.change_places(twin)
 
 
 def move(guest: Guest, host: str) -> tuple[int, float]:

@@ -125,6 +125,18 @@ option_belongs(const struct option_pair *pair, const char *device_id)
     return belongs;
 }
 
+static bool
+has_old_carrier(const struct domain *d)
+{
+    for (struct option_pair pair = { 0 }; next_option(d, &pair);) {
+        if (option_belongs(&pair, d->old_id)
+            && option_has(&pair, "driver", "vhost-user-fs-pci")) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static char *
 find_old_device(struct domain *d)
 {
@@ -463,6 +475,7 @@ edit(struct domain *d)
     char *error = check_root(d);
 
     error = error ? error : find_old_device(d);
+    d->vm.migratable |= !error && has_old_carrier(d);
     if (!d->vm.slot) {
         d->vm.slot = d->old_slot > 0 ? d->old_slot : PRINT_DEFAULT_SLOT;
     }

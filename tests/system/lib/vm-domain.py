@@ -108,6 +108,14 @@ def adds():
     assert arguments(add(with_arguments('-s', *old, *own))) \
         == ['-s', *wanted(), *own]
 
+    # The carrier replaces the blocker, and moves with the device.
+    text = add(add(add(SAMPLE), '--migratable'), '--slot=0x12')
+    assert arguments(text) == shlex.split(printed(
+        '--print=qemu', '--migratable', '--slot=0x12'))
+    assert 'ivshmem' not in text
+    assert json.loads(arguments(text)[9])['num-request-queues'] == 3
+    refuse(text, 'two devices', '--migratable', port='p2')
+
     odd = ('--socket', '/a b,\'"\\$x&<é')
     text = printed(*DOMAIN, *odd, data=SAMPLE)
     assert arguments(text) == wanted(*odd)
@@ -242,6 +250,7 @@ def refusals():
             (('--print=qemu', '--domain=-'), 2, 'only with --print libvirt'),
             (('--domain=-',), 2, 'only with --print libvirt'),
             (('--slot=5',), 2, 'only with --print'),
+            (('--migratable',), 2, 'only with --print'),
             ((*DOMAIN, '--memory=1G'), 2, 'keeps its own size')):
         result = run(*words)
         assert result.returncode == status and not result.stdout \

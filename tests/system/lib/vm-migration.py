@@ -147,6 +147,30 @@ def test_both_ends():
             check_paths(guest, target)
 
 
+def test_peer_ends():
+    """A QP that is destroyed during the move is not waited for."""
+    for host in 'h2', 'h3':
+        with pair(target_hosts=(host, 'h1')) as (guest, target):
+            guest.connect(target)
+            with guest.qemu.moving():
+                target.kill_guest()
+                wait_for('the end', lambda: not target.paths())
+            wait_for('the answer', lambda: 'no-target' in appctl(
+                'h2', 'pvrdma/show', guest.port))
+
+
+def test_old_peer():
+    """The peer is the program that PVRDMA_OLD_VM names."""
+    add_by_hand('h2', 'h2old', 'ip=10.9.1.1')
+    with Vm(os.environ['PVRDMA_OLD_VM'], 'h2old', '10.9.1.1',
+            'target') as target, \
+            Traveller('initiator', 'h1', 'h2') as guest, exact(guest, target):
+        for path in ['memcpy', 'tcp'] * 3:
+            guest.qemu.move()
+            wait_for(path, lambda: guest.paths() == {path})
+            guest.wait_for_io()
+
+
 def test_connecting():
     """The request is made while its listener moves."""
     with pair() as (guest, target):
@@ -330,12 +354,13 @@ def test_replaced():
             qemu.move()
 
 
-def check_refused(guest, target, text, during=contextlib.nullcontext):
+def check_refused(guest, text, during=contextlib.nullcontext):
     with guest.qemu.second_qemu() as destination, guest.qemu.paused():
         image = guest.qemu.source.save()
         with during(), logs(guest.spare, text):
             assert image and not destination.load(image)
-    check_paths(guest, target)
+    wait_for('its port', lambda: state('h1', guest.port)['state'] == 'up')
+    guest.wait_for_io()
 
 
 def test_destinations():
@@ -344,14 +369,18 @@ def test_destinations():
                        'doorbells=trapped', 'ip=10.9.0.99'):
             key = option.split('=')[0]
             add_by_hand('h2', guest.port, option)
-            check_refused(guest, target, 'options:' + key)
+            check_refused(guest, 'options:' + key)
             on('h2', 'ovs-vsctl', 'remove', 'Interface', guest.port,
                'options', key)
         add_by_hand('h2', guest.port, 'ip=' + guest.address)
         for hosts in 'h1,h3', 'h1':
             ctl(f'--wait=hosts port-set dvs0 {guest.port} host={hosts}')
-            check_refused(guest, target, 'name both hosts')
+            check_refused(guest, 'name both hosts')
         ctl(f'--wait=hosts port-set dvs0 {guest.port} host=*')
+        with stopped('h3', 'ovs-pvrdmad'):
+            ctl('remove Host h3 features turns')
+            check_refused(guest, 'older agent')
+        ctl('--wait=hosts sync')
         guest.qemu.move()
         check_paths(guest, target)
 
@@ -374,8 +403,7 @@ def test_outages():
             with stopped(*daemon), qemu.paused(), logs(guest, text):
                 assert not qemu.source.save()
             check_paths(guest, target)
-        check_refused(guest, target, 'agent',
-                      lambda: stopped('h2', 'ovs-pvrdmad'))
+        check_refused(guest, 'agent', lambda: stopped('h2', 'ovs-pvrdmad'))
 
         # After the load there is no way back.
         with qemu.second_qemu(), contextlib.ExitStack() as outage:
