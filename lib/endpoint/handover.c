@@ -97,7 +97,8 @@ handover_handle_answer(void *device_, const struct port_msg_vm_leave *msg)
     }
     if (msg->error == EINPROGRESS) {
         send_question(device, msg->step, msg->image);
-    } else if (device->ops->left) {
+    }
+    if (device->ops->left) {
         device->ops->left(device->aux, msg->step, (int) msg->error);
     }
 }

@@ -93,7 +93,7 @@ struct device_ops {
      * the mutex held; may be NULL. */
     void (*settings)(void *aux, uint32_t doorbells, uint32_t max_pause_us);
 
-    /* Takes the agent's last word on handover_ask(), with the mutex held. */
+    /* Takes the agent's answers to handover_ask(), with the mutex held. */
     void (*left)(void *aux, unsigned int step, int error);
 
     /* The endpoint cannot use the HCA fully: 'text' has cause and remedy, or

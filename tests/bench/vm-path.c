@@ -449,8 +449,12 @@ add_connections(void)
 
             /* The next QP gets the same empty rings.  A mapping for each page
              * would pass the kernel's limit. */
-            vm_ram_free(&ends[j].guest->driver->ram, qps[j].pages.directory);
-            vm_ram_free(&ends[j].guest->driver->ram, qps[j].pages.buffer);
+            if (i + 1 < n_idle_qps) {
+                struct vm_ram *ram = &ends[j].guest->driver->ram;
+
+                vm_ram_free(ram, qps[j].pages.directory);
+                vm_ram_free(ram, qps[j].pages.buffer);
+            }
         }
         for (int j = 0; j < 10; j++) {
             check(vm_driver_command(guests[0].driver, &create_mr, &unused),

@@ -464,6 +464,33 @@ def test_restore():
             assert not second.load(image)
 
 
+def test_race():
+    """Two copies ask the database for the port at the same time."""
+    def n_ups():
+        return sum(appctl(host, 'pvrdma/history').count(f'{guest.port} up')
+                   for host in HOSTS)
+
+    with Traveller('initiator', 'h1', 'h2') as guest:
+        qemu = guest.qemu
+        guest.run('pause')
+        with qemu.second_qemu() as second:
+            qemu.source.stop()
+            assert second.load(qemu.source.save())
+            ctl('--wait=hosts sync')
+            before = n_ups()
+            with stopped('.', 'pvrdma-db'):
+                for host, copy in ('h2', second), ('h1', qemu.source):
+                    copy.start()
+                    wait_for('the request', lambda: 'has arrived'
+                             in state(host, guest.port)['reason'])
+            wait_for('a winner', lambda: hosts_with(guest.port))
+            ctl('--wait=hosts sync')
+            assert len(hosts_with(guest.port)) == 1 and n_ups() == before + 1
+            turns = ctl('--bare --columns=options find Port_Binding port='
+                        + guest.port)
+            assert turns.count('turn=4') == 1 and 'turn=5' not in turns, turns
+
+
 def test_cold_start():
     """The port follows a VM that is started elsewhere, too."""
     with pair() as (guest, target):

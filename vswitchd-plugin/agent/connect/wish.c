@@ -143,6 +143,11 @@ wish_answer(struct wish *w, enum port_answer code, bool asked,
     }
     msg.answer = code;
     msg.error = code == PORT_ANSWER_REFUSED ? w->error : 0;
+    if (w->travels && code == PORT_ANSWER_WAITING && !asked) {
+        w->answer = code;       /* The QP waits anyway. */
+        wish_set_state(w, WISH_PENDING, "%s", reason);
+        return;
+    }
     if (w->answer != code) {
         w->since = w->travels ? w->since : time_msec();
     } else if (!asked && !strcmp(w->reason, reason)) {

@@ -465,9 +465,12 @@ static void
 enqueue(struct session *s, const void *data, size_t size, const int fds[],
         size_t n_fds)
 {
-    if (s->n_queued >= SESSION_MAX_QUEUE) {
-        session_violation(s, "%d messages wait and it does not read",
-                          SESSION_MAX_QUEUE);
+    size_t limit = SESSION_MAX_QUEUE
+                   + SESSION_QUEUE_PER_WISH * hmap_count(&s->wishes);
+
+    if (s->n_queued >= limit) {
+        session_violation(s, "%"PRIuSIZE" messages wait and it does not read",
+                          limit);
     }
     make_room(s->port, n_fds);
     if (s->dead) {

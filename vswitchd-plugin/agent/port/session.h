@@ -41,6 +41,9 @@
 
 #define SESSION_MAX_QUEUE 4096  /* Packets; then the endpoint is given up. */
 
+/* So many more: one change of the switch may have news for each QP. */
+#define SESSION_QUEUE_PER_WISH 4
+
 /* Of all sessions of a port together; then the one that reads least is. */
 #define SESSION_MAX_QUEUED_BYTES (64 << 20)
 #define SESSION_MAX_QUEUED_FDS 1024

@@ -45,6 +45,10 @@ succession_handle_left(void *dev_, unsigned int step, int error)
     struct vm_device *dev = dev_;
     struct succession *s = &dev->succession;
 
+    if (error == EINPROGRESS) {
+        atomic_store(&s->progresses, true);
+        return;
+    }
     if (!error && (step == PORT_VM_RELOAD || step == PORT_VM_SAVE)) {
         atomic_store(&s->has_left, true);
         vm_device_wake(dev);
@@ -57,6 +61,23 @@ succession_handle_left(void *dev_, unsigned int step, int error)
     }
 }
 
+/* Waits until 'end_ns', and beyond that while the agent is ending wishes. */
+static bool
+await_answer(struct succession *s, uint64_t end_ns)
+{
+    struct timespec end = { .tv_sec = (time_t) (end_ns / CLOCK_NS_PER_S),
+                            .tv_nsec = (long) (end_ns % CLOCK_NS_PER_S) };
+
+    while (TEMP_FAILURE_RETRY(sem_clockwait(&s->answered, CLOCK_MONOTONIC,
+                                            &end))) {
+        if (!atomic_exchange(&s->progresses, false)) {
+            return false;
+        }
+        end.tv_sec++;
+    }
+    return true;
+}
+
 /* Asks the agent for 'step', and waits up to 'patience_ms' for obstacles that
  * pass.  Returns as handover_ask(), or the agent's answer.  If that comes
  * later and lets the device leave, succession_run() reloads it. */
@@ -66,8 +87,6 @@ succession_ask(struct vm_device *dev, enum port_vm_step step, uint64_t image,
 {
     struct succession *s = &dev->succession;
     uint64_t end_ns = clock_now_ns() + patience_ms * CLOCK_NS_PER_MS;
-    const struct timespec end = { .tv_sec = end_ns / CLOCK_NS_PER_S,
-                                  .tv_nsec = end_ns % CLOCK_NS_PER_S };
     int error = ENOTCONN;
 
     atomic_store(&s->step, step);
@@ -80,8 +99,7 @@ succession_ask(struct vm_device *dev, enum port_vm_step step, uint64_t image,
         if (own_error) {
             return own_error;
         }
-        if (TEMP_FAILURE_RETRY(sem_clockwait(&s->answered, CLOCK_MONOTONIC,
-                                             &end))) {
+        if (!await_answer(s, end_ns)) {
             break;
         }
         error = atomic_load(&s->answer);

@@ -45,6 +45,7 @@ struct succession {
     /* For succession_ask(). */
     _Atomic uint32_t step;      /* That was asked for last. */
     _Atomic int answer;         /* The last one to 'step'. */
+    _Atomic bool progresses;    /* EINPROGRESS has come lately. */
     sem_t answered;
 };
 
