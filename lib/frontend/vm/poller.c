@@ -237,7 +237,9 @@ take_pause(struct vm_poller *poller, uint64_t end_ns)
 
     urcu_qsbr_thread_offline();
     atomic_store(&poller->asleep, true);
-    if (!atomic_load(&poller->woken)) {
+
+    /* The last round may have taken the wake-up of poller_stop(). */
+    if (!atomic_load(&poller->woken) && !atomic_load(&poller->stop)) {
         if (end_ns) {
             sem_clockwait(&poller->alarm, CLOCK_MONOTONIC, &end);
         } else {
