@@ -91,10 +91,12 @@ def restart(host, daemon, end=kill, options=""):
     """Ends a daemon and starts it again, with 'options' added."""
     end(host, daemon)
     with open(host + ".restart", "ab") as log:
-        subprocess.Popen(
+        process = subprocess.Popen(
             ["on", host, "sh", "-c",
              'exec "$OVS_RUNDIR/%s.start" %s' % (daemon, options)],
             stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+    with open("pids", "a", encoding="ascii") as pids:
+        print(process.pid, file=pids)   # For pv_stop of pair.sh.
     wait_for("the new " + daemon, lambda: subprocess.run(
         ["on", host, "ovs-appctl", "-t", daemon, "version"],
         capture_output=True, check=False).returncode == 0)
