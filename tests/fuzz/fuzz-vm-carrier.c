@@ -9,6 +9,7 @@
  * An input is a number of operations, those as for fuzz-vm-driver.c, and then
  * actions. */
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/mman.h>

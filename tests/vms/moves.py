@@ -20,9 +20,9 @@ PAGE = 4096
 
 
 @contextlib.contextmanager
-def traveller(bed):
+def traveller(bed, doorbells=None):
     """Yields guest c, without a QEMU, whose port may be on h1 too."""
-    guest = bed.unbooted('c')
+    guest = bed.unbooted('c', doorbells)
     port = GUEST_PORTS['c']
     migration.allow(port, 'h1')
     try:
@@ -276,6 +276,46 @@ def move_connecting(bed):
         for job in jobs:
             want(job.wait().count('ok') > 1, 'too few connections')
         target.run('kill $(pidof rping)')
+
+
+def move_under(target, guest, kind):
+    """A ping-pong does not repeat a datagram, so that one takes a rest."""
+    program = f'ibv_{kind}_pingpong'
+
+    def signal(name):
+        for one in target, guest:
+            one.run(f'kill -{name} $(pidof {program})')
+
+    def wait_for_messages():
+        def n_sent():
+            return sum(qp['tx_messages'] for qp in guest.port.qps())
+
+        goal = n_sent() + 200
+        wait_for(program, lambda: n_sent() > goal)
+
+    jobs = workloads.start_pair(target, guest,
+                                program + ' -g {gid} -e -s 1000 -n 100000000')
+    for _ in range(2):
+        wait_for_messages()
+        if kind == 'ud':
+            signal('STOP')
+        migration.move(guest, other_host(guest))
+        output('pvrdma-ctl', '--wait=hosts', 'sync')
+        signal('CONT')
+    wait_for_messages()
+    for job in jobs:
+        job.guest.attempt(f'kill $(pidof {program})')
+        job.result()
+
+
+@case('move-programs', 'SRQs, datagrams and events, with other doorbells',
+      LONG)
+def move_programs(bed):
+    for doorbells in 'polled', 'trapped':
+        with traveller(bed, doorbells) as guest:
+            target = boot(bed, guest)
+            for kind in 'srq', 'ud':
+                move_under(target, guest, kind)
 
 
 @case('restore', 'a saved guest is restored late, and again', LONG)

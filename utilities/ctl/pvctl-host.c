@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "ctl/leftovers.h"
+#include "ctl/port-hosts.h"
 #include "table.h"
 #include "util.h"
 
@@ -72,7 +73,8 @@ count_ports(const char *host, int64_t *n_heldp, int64_t *n_claimedp)
 
         if (port && pvctl_port_holder(port) == b) {
             ++*n_heldp;
-        } else {
+        } else if (!port || !port_hosts_are_several(port)
+                   || !port_hosts_include(port, host)) {
             ++*n_claimedp;
         }
     }

@@ -8,6 +8,7 @@ import contextlib
 import itertools
 import json
 import os
+import re
 import shutil
 import signal
 import struct
@@ -424,6 +425,20 @@ def test_outages():
         check_paths(guest, target)
 
 
+def test_in_place():
+    """A port with one host, whose device is idle between two QEMUs."""
+    with traffic() as (guest, target):
+        ctl(f'--wait=hosts port-set dvs0 {guest.port} host=h1')
+        qemu = guest.qemu
+        with qemu.paused():
+            image = qemu.source.save()
+            for line in 'swap', 'unplug', 'plug ' + guest.socket, 'swap':
+                guest.run(line)
+            qemu.source = Carrier(guest.socket)
+            assert qemu.source.load(image)
+        check_paths(guest, target)
+
+
 def test_restore():
     with pair() as (guest, target):
         qemu = guest.qemu
@@ -519,7 +534,9 @@ def test_lists():
         ctl('apply -', text)
         assert ctl('export') == text
     ctl('--wait=hosts port-set dvs0 a host=h2,h1')
-    assert 'a stands by' in on('h1', 'pvrdma-ctl', 'doctor', check=False)
+    assert 'a stands by' in on('h1', 'pvrdma-ctl', 'doctor')
+    assert re.search(r'_port_standby{.*"a".*} 1',
+                     appctl('h1', 'pvrdma/metrics'))
     ctl('port-unset dvs0 a host')
     assert ctl('get Port a requested_host hosts') == '[]\n[]\n'
 

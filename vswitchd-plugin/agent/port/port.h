@@ -137,6 +137,13 @@ port_stands_by(const struct port *port)
     return port->path.reason && port->path.reason == port->mobility.reason;
 }
 
+/* The same, and no VM waits for it here, so nothing is wrong. */
+static inline bool
+port_is_spare(const struct port *port)
+{
+    return port_stands_by(port) && !port->mobility.turn.wanted;
+}
+
 /* Does 'port' claim its GIDs?  One that is down for a reason of its own does
  * not: others may have them. */
 static inline bool

@@ -58,6 +58,8 @@
     METRIC(NOT_ADDED, "definition_host_not_added",                          \
            "1 if the port's host is no host of the switch.")                \
     METRIC(PORT_UP, "port_up", "1 if the port is up.")                      \
+    METRIC(PORT_STANDBY, "port_standby",                                    \
+           "1 if the port is down because its VM is elsewhere.")            \
     METRIC(PORT_ERROR, "port_config_error",                                 \
            "1 if a setting of the port is not in force.")                   \
     METRIC(SESSIONS, "port_sessions", "Programs and VMs on the port.")      \
@@ -225,6 +227,7 @@ put_port(struct page *page, struct port *port)
     add_label(page, "switch", port->bridge);
     add_label(page, "port", port->name);
     put(page, M_PORT_UP, port->path.up);
+    put(page, M_PORT_STANDBY, port_is_spare(port));
     put(page, M_PORT_ERROR, port->config_error || port->socket_error);
     put(page, M_CHANNELS, port->n_channels);
     put(page, M_SHM, port->shm_bytes);

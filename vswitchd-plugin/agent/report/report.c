@@ -325,7 +325,7 @@ port_to_json(const struct port *port)
         json_object_put_string(json, "config_error",
                                port_get_config_error(port));
     }
-    if (port_stands_by(port) && !port->mobility.turn.wanted) {
+    if (port_is_spare(port)) {
         json_object_put(json, "standby", json_boolean_create(true));
     }
     port_put_warning(port, json);
