@@ -166,7 +166,9 @@ open_file(struct guest_file files[], size_t n, int fd, uint64_t end,
         return NULL;
     }
     madvise(base, st.st_size, MADV_DONTDUMP);
-    unused->shared = (struct bus_file) { copy, base, get_page_size(fd), dirty };
+    unused->shared = (struct bus_file) {
+        copy, base, get_page_size(fd), dirty,
+    };
     unused->st_dev = st.st_dev;
     unused->st_ino = st.st_ino;
     unused->writable = writable;

@@ -34,8 +34,8 @@
 /* When what was said is said again to a peer that seems not to have heard. */
 #define AGAIN_NS (200 * CLOCK_NS_PER_MS)
 
-/* How long a QP that has left waits for a word of its peer; and for it to
- * leave, too, and to hear where to go. */
+/* How long a QP that has left waits for a word of its peer, at least; and for
+ * it to leave, too, and to hear where to go. */
 #define ANSWER_NS (500 * CLOCK_NS_PER_MS)
 #define PARK_NS (20000 * CLOCK_NS_PER_MS)
 
@@ -410,6 +410,20 @@ run_holds(struct shadow_qp *s, uint64_t now_ns)
     }
 }
 
+/* Returns how long 's', which has left, waits for a word of its peer.  A QP
+ * that has lost its own port or device still has its retries to spend. */
+static uint64_t
+answer_time_ns(const struct shadow_qp *s)
+{
+    uint64_t timeout_ns = sq_ack_timeout_ns(s->qp);
+
+    if (s->failed) {
+        return ANSWER_NS;
+    }
+    return timeout_ns < PARK_NS
+           ? ANSWER_NS + timeout_ns * (s->qp->attr.retry_cnt + 1u) : PARK_NS;
+}
+
 /* Goes on with 's', which has left. */
 static void
 run_left(struct shadow_qp *s, uint64_t now_ns)
@@ -427,7 +441,7 @@ run_left(struct shadow_qp *s, uint64_t now_ns)
         arrive(s, now_ns);
     } else if ((now_ns >= s->leave_ns
                 || (!s->peer_leave
-                    && now_ns + PARK_NS >= s->leave_ns + ANSWER_NS))
+                    && now_ns + PARK_NS >= s->leave_ns + answer_time_ns(s)))
                && !s->peer_gone) {
         spin_lock(&lane->lock);
         s->peer_gone = true;

@@ -403,6 +403,24 @@ test_hca_port_flushes(void)
     REQUIRE(came_once(&p) && conf_roundtrip(&p));
 }
 
+/* A QP whose port goes down spends its retries on waiting for slow agents. */
+static void
+test_hca_port_down_with_slow_agent(void)
+{
+    struct conf_pair p;
+
+    SKIP_ON_REAL_HCA();
+    REQUIRE(open_on_device(&p));
+    fake_set_wire(FAKE_WIRE_CUT);
+    REQUIRE(post_some(&p) && conf_quiet(p.b, 20));
+    fake_agent_stall(conf_agent, true);
+    fake_break(FAKE_BREAK_PORT);
+    bool waited = conf_quiet(p.a, 900);
+    fake_agent_stall(conf_agent, false);
+    REQUIRE(waited);
+    REQUIRE(go(&p, FAKE_UNIX) && all_complete(&p));
+}
+
 /* It went before the QPs could send. */
 static void
 test_hca_device_gone_early(void)
@@ -553,6 +571,7 @@ const struct conf_case path_hca_cases[] = {
     CASE(test_hca_lost_goes_on, ON_HCA),
     CASE(test_hca_device_gone, ON_HCA),
     CASE(test_hca_port_flushes, ON_HCA),
+    CASE(test_hca_port_down_with_slow_agent, ON_HCA),
     CASE(test_hca_device_gone_early, ON_HCA),
     CASE(test_hca_device_gone_with_unread, ON_HCA),
     CASE(test_hca_dumb_device, ON_HCA),

@@ -198,6 +198,18 @@ fake_agent_set_qos(struct fake_agent *agent, uint16_t qos)
     pthread_mutex_unlock(&agent->mutex);
 }
 
+/* A stalled agent relays nothing, like one on a busy host.  Call no other
+ * function of 'agent' meanwhile. */
+void
+fake_agent_stall(struct fake_agent *agent, bool stall)
+{
+    if (stall) {
+        pthread_mutex_lock(&agent->mutex);
+    } else {
+        pthread_mutex_unlock(&agent->mutex);
+    }
+}
+
 /* From now on HCA_KEYs with an operation of 'ops', a bit each, get lost. */
 void
 fake_agent_lose_keys(struct fake_agent *agent, unsigned int ops)

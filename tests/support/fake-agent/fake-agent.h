@@ -70,6 +70,7 @@ void fake_agent_set_translated(struct fake_agent *, bool);
 void fake_agent_hide_windows(struct fake_agent *, bool hide);
 void fake_agent_lose_keys(struct fake_agent *, unsigned int ops);
 void fake_agent_say_again(struct fake_agent *);
+void fake_agent_stall(struct fake_agent *, bool);
 unsigned int fake_agent_n_keys(struct fake_agent *, unsigned int op);
 void fake_agent_set_streams(struct fake_agent *, enum fake_streams);
 void fake_agent_change_path(struct fake_agent *, enum fake_streams);
