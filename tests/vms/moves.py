@@ -12,7 +12,6 @@ import connections
 import storage
 from bed import GUEST_PORTS, expect_path
 from machines import Failure, migration, output, wait_for, workloads
-from machines.workloads import DISK
 from played_qemu import SET_LOG_BASE, connect, make_log
 from runner import LONG, case, want
 
@@ -46,7 +45,7 @@ def boot(bed, guest, *options):
 def unbroken_traffic(target, guest):
     """NVMe and rping compare their data during the block, and keep their
     connections."""
-    rping = f'rping -V -S 2000 -a {target.port.ip}'
+    rping = f'rping -V -S 60000 -a {target.port.ip}'
     workloads.serve_disk(target)
 
     # An emulated machine may stand for longer than NVMe's default of 5 s.
@@ -99,14 +98,16 @@ def open_ram(guest):
 
 
 def copy_and_compare(guest, twin):
-    """Returns the number of pages that differ after a migration.  When most of
-    the RAM is copied, the device alone writes to the guest's page cache."""
-    migration.begin(guest, migration.receive(twin), 24)
-    wait_for('the first pass', lambda: 0 < guest.ask('query-migrate').get(
-        'ram', {}).get('remaining', 0) < 128 << 20, pause_s=0.005)
-    guest.ask('migrate-set-parameters', **{'max-bandwidth': 50000})
-    guest.run(f'echo 1 >/proc/sys/vm/drop_caches; exec 3<{DISK}; '
-              'dd of=/dev/null bs=1M count=4 <&3; sleep 5 >/dev/null &')
+    """Returns the number of pages that differ after a migration.  Only the
+    device writes to CQs and to rping's sink, and it does so after QEMU has
+    copied them."""
+    def has_made_two_passes():
+        info = guest.ask('query-migrate')
+        return (info.get('ram', {}).get('dirty-sync-count', 0) > 2
+                or info['status'] not in ('setup', 'active'))
+
+    migration.begin(guest, migration.receive(twin), 32)
+    wait_for('two passes over the RAM', has_made_two_passes)
     guest.ask('migrate-set-parameters', **{'max-bandwidth': 1 << 30})
     migration.finish(guest)
     migration.reach(twin, 'completed')
