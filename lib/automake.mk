@@ -181,6 +181,7 @@ libpvrdma_la_SOURCES = \
 	lib/rc/responder.c \
 	lib/rc/responder.h \
 	lib/transport/memcpy.c \
+	lib/transport/packet.h \
 	lib/transport/ring.h \
 	lib/transport/tcp-private.h \
 	lib/transport/tcp-rx.c \
@@ -238,7 +239,11 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/sq.h \
 	lib/verbs/srq.c \
 	lib/verbs/srq.h \
+	lib/verbs/tap.h \
 	lib/verbs/turn.c \
 	lib/verbs/turn.h \
 	lib/verbs/volley.h \
 	lib/verbs/wr.h
+
+# RoCEv2.  It is apart so that only its users depend on libdeflate.
+EXTRA_DIST += lib/transport/roce/roce.h

@@ -42,6 +42,8 @@
 
 #include "wire/chan-msg.h"
 
+struct packet_flow;
+struct packet_lane;
 struct ring_end;
 struct transport_lane;
 
@@ -204,6 +206,9 @@ struct transport_lane {
      * plus the value (0 or 1) that its top bit will have then; 0 if the
      * transport has no such word.  Changed by peek() and consume(). */
     uintptr_t next;
+
+    struct packet_lane *packets;        /* See packet.h; or NULL. */
+    const struct packet_flow *flow;     /* Set by the core before send(). */
 };
 
 /* memcpy.c */

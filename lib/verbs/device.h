@@ -39,6 +39,7 @@ struct device;
 struct port_msg_cm;
 struct qp;
 struct cq;
+struct tap_ops;
 
 enum device_event {             /* As enum ibv_event_type. */
     EVENT_CQ_ERR = 0,
@@ -100,6 +101,9 @@ struct device_ops {
      * is empty when an HCA was opened anew.  Any lock may be held: must not
      * block nor call back.  May be NULL. */
     void (*hca_problem)(void *aux, const char *text);
+
+    /* See tap.h.  NULL: the endpoint cannot take path roce. */
+    const struct tap_ops *tap;
 };
 
 #define DEVICE_MAX_GIDS 32

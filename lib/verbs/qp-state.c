@@ -171,9 +171,11 @@ copy_attrs(struct qp_attr *dst, const struct qp_attr *src, uint32_t mask)
     COPY(QP_AV, sl)
     COPY(QP_AV, traffic_class)
     COPY(QP_AV, flow_label)
+    COPY(QP_AV, hop_limit)
 #undef COPY
     if (mask & QP_AV) {
         memcpy(dst->dgid, src->dgid, sizeof dst->dgid);
+        memcpy(dst->dmac, src->dmac, sizeof dst->dmac);
     }
     dst->rq_psn &= CHAN_PSN_MASK;
     dst->sq_psn &= CHAN_PSN_MASK;

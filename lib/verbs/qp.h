@@ -91,7 +91,7 @@ enum qp_attr_mask {             /* As enum ibv_qp_attr_mask. */
 };
 
 /* Attributes that the core acts upon.  A front end keeps whatever else its
- * users may ask back (hop limit, alternate path). */
+ * users may ask back (alternate path). */
 struct qp_attr {
     uint8_t state;              /* enum qp_state. */
     uint8_t cur_state;          /* enum qp_state. */
@@ -119,6 +119,8 @@ struct qp_attr {
     uint8_t path_mig_state;     /* 0: migrated, what there is. */
     bool en_sqd_async_notify;   /* Report when the send queue is drained. */
     bool sq_draining;           /* Only told: SQD, but not yet drained. */
+    uint8_t hop_limit;          /* QP_AV, for path roce; 0: the default. */
+    uint8_t dmac[6];            /* QP_AV, for path roce: the next hop. */
 };
 
 /* Where a device-like front end's WQEs come from, see pull.h. */
@@ -205,6 +207,8 @@ struct send_queue {
     };
     uint8_t n_passed_over;      /* Requests in a row that could have waited for
                                  * the bypass, and did not. */
+    uint8_t psn_shift;          /* Log2 of the bytes that a PSN stands for, in
+                                 * both directions. */
     uint32_t bypassed_index;    /* The WQE of which the bypass... */
     uint32_t bypassed;          /* ...has copied so many bytes. */
     uint32_t held_from;

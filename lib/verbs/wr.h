@@ -117,9 +117,14 @@ struct swqe {
         struct wr_address to;   /* UD. */
     };
 
-    /* Requester's. */
-    uint32_t psn_first;         /* Of the first and the last message... */
-    uint32_t psn_last;          /* ...that carry it; valid once sent. */
+    union {
+        struct {                /* Requester's. */
+            uint32_t psn_first; /* Of the first and the last message... */
+            uint32_t psn_last;  /* ...that carry it; valid once sent. */
+        };
+        uint8_t dmac[6];        /* UD: the next hop on path roce.  A front end
+                                 * with a tap fills it. */
+    };
 
     union {
         struct sge sge[0];      /* n_sge entries. */

@@ -13,6 +13,7 @@
  * destroying objects, and counting bytes, costs no message.
  *
  *     0      struct counters_head
+ *     1024   enum counters_roce, 8 bytes each
  *     2048   struct counters_memory
  *     4096   struct counters_row    x n_rows, 64 bytes each
  *     then   execution marks        x n_rows, 8 bytes each (marks.h), if the
@@ -61,6 +62,38 @@ struct counters_head {
     _Atomic uint64_t mr_bytes;  /* Registered now. */
     _Atomic uint32_t n_refusals[N_REFUSALS];    /* In this session. */
 };
+
+/* Events on the session's tap.  New kinds go to the end. */
+enum counters_roce {
+    ROCE_TX_PACKETS,            /* Frames written. */
+    ROCE_RX_PACKETS,            /* Frames read. */
+    ROCE_TX_ERRORS,             /* Frames that the tap refused. */
+    ROCE_TX_TOO_LONG,           /* Packets that exceed the link's MTU. */
+    ROCE_RX_MALFORMED,          /* A wrong header or length. */
+    ROCE_RX_BAD_ICRC,           /* A wrong invariant CRC. */
+    ROCE_RX_BAD_ADDRESS,        /* Not from the QP's peer or an admitted
+                                 * endpoint, or not for this port. */
+    ROCE_RX_NO_QP,              /* For no QP of that type that receives. */
+    ROCE_RX_BAD_QKEY,           /* A datagram with a wrong Q_Key. */
+    ROCE_RX_DUPLICATES,         /* Requests that were executed before. */
+    ROCE_RX_OUT_OF_SEQUENCE,    /* Requests and responses behind a gap. */
+    ROCE_TX_NAKS,               /* NAKs sent, other than RNR. */
+    ROCE_RX_NAKS,               /* NAKs received, other than RNR. */
+    ROCE_RETRANSMITS,           /* Request packets that were sent again. */
+    ROCE_TIMEOUTS,              /* Expirations of a QP's ACK time-out. */
+    ROCE_TX_CNPS,               /* Congestion notifications sent. */
+    ROCE_RX_CNPS,               /* Congestion notifications received. */
+    N_ROCE_COUNTERS
+};
+
+#define COUNTERS_ROCE_OFS 1024
+
+/* Returns the N_ROCE_COUNTERS words of the page 'head'. */
+static inline _Atomic uint64_t *
+counters_roce(struct counters_head *head)
+{
+    return (_Atomic uint64_t *) (void *) ((char *) head + COUNTERS_ROCE_OFS);
+}
 
 /* Why a region takes no direct copies.  New kinds go to the end. */
 enum counters_not_direct {
@@ -117,7 +150,7 @@ struct counters_row {
                                          * with a wrong Q_Key or address. */
 };
 
-_Static_assert(sizeof(struct counters_head) <= COUNTERS_MEMORY_OFS, "head");
+_Static_assert(sizeof(struct counters_head) <= COUNTERS_ROCE_OFS, "head");
 _Static_assert(sizeof(struct counters_row) == 64, "one row a cache line");
 
 static inline uint64_t

@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef TRANSPORT_PACKET_H
+#define TRANSPORT_PACKET_H 1
+
+/* The contract of a transport over a packet network.
+ * ==================================================
+ *
+ * Such a transport extends transport-provider.h.  Its one lane leads to many
+ * peers, which are IBTA devices, so these rules differ:
+ *
+ * - A message is one packet.  A PSN stands for the QP's path MTU.
+ * - send() needs the lane's 'flow'.  It returns EMSGSIZE for a packet that
+ *   exceeds the link's MTU, and EINVAL for one that the network cannot
+ *   express.  It discards NO_QP and MOVE messages.
+ * - Requests carry no acknowledgement, and no message has a binding number.
+ * - Only the last packet of a message has an op with _IMM or _INV.  A request
+ *   that the transport does not know has op 0.
+ * - Packets may be lost, duplicated and reordered.
+ *
+ * Place: progress/lane-packets.c receives, the engines and verbs/tap.c send.
+ *
+ * Thread-safety: as in transport-provider.h.
+ *
+ * Trust: any host of the network can send any frame.  peek() checks its form,
+ * its checksums and its destination MAC.  The core checks its IP addresses. */
+
+#include "transport/transport-provider.h"
+#include "wire/counters.h"
+
+/* The addresses and header fields that the packets of a QP share. */
+struct packet_flow {
+    uint8_t own_gid[16];        /* An IPv6 or IPv4-mapped address. */
+    uint8_t peer_gid[16];       /* An address of the same family. */
+    uint8_t peer_mac[6];        /* Of the peer, or of the router to it. */
+    uint8_t hop_limit;          /* 0: the transport's default. */
+    bool unreliable;            /* The QP is of type UC. */
+    uint32_t class_flow;        /* Traffic class << 20 | flow label. */
+    uint32_t own_qpn;           /* The local QP. */
+    uint32_t msn;               /* For the next ACK or response. */
+    uint32_t ack_mask;          /* A request asks for an ACK if it ends a
+                                 * message, or its PSN has all these bits. */
+};
+
+/* What peek() has found. */
+enum packet_kind {
+    PACKET_MESSAGE,             /* A message for a QP. */
+    PACKET_FOREIGN,             /* A frame of another protocol, which is the
+                                 * payload. */
+    PACKET_DISCARDED,           /* A frame that is counted and of no use. */
+};
+
+struct packet_link {
+    uint8_t mac[6];             /* The port's. */
+    uint32_t mtu;               /* The longest IP packet, in bytes. */
+
+    /* The session's counters page, or NULL.  It is replaced at any time, but
+     * stays mapped while the lane is held. */
+    struct counters_head *_Atomic const *counters;
+};
+
+struct packet_lane {
+    struct transport_lane up;   /* Its 'packets' points here. */
+
+    /* Immutable. */
+    const struct packet_ops *ops;       /* The additional operations. */
+    struct packet_link link;            /* The local end. */
+
+    /* Set by peek().  All of the payload is at the message's 'payload'. */
+    enum packet_kind kind;      /* The next two are for a PACKET_MESSAGE. */
+    struct packet_flow from;    /* Its flow, as the receiver sees it. */
+    bool congested;             /* A switch has marked it with ECN's CE. */
+
+    /* The core's. */
+    uint64_t notified_ns;       /* The last CNP for a datagram. */
+};
+
+struct packet_ops {
+    /* Sends the Ethernet frame of 'size' bytes as it is.  Returns as
+     * send(). */
+    int (*send_frame)(struct packet_lane *, const void *frame, size_t size);
+
+    /* Tells QP 'peer_qpn' of 'flow' that its packets meet congestion. */
+    void (*send_cnp)(struct packet_lane *, const struct packet_flow *flow,
+                     uint32_t peer_qpn);
+
+    /* Returns the link MTU that 'flow' needs for 'path_mtu', in bytes. */
+    uint32_t (*link_mtu)(const struct packet_flow *flow, uint32_t path_mtu);
+};
+
+static inline void
+packet_count(const struct packet_lane *lane, enum counters_roce counter)
+{
+    /* Acquire: pairs with the store of a new page in endpoint/session.c. */
+    struct counters_head *head
+        = atomic_load_explicit(lane->link.counters, memory_order_acquire);
+
+    if (head) {
+        counters_add(&counters_roce(head)[counter], 1);
+    }
+}
+
+#endif /* lib/transport/packet.h */
