@@ -51,6 +51,7 @@ libpvrdma_base_la_SOURCES = \
 	lib/wire/port-msg-cm.h \
 	lib/wire/port-msg-hca.c \
 	lib/wire/port-msg-hca.h \
+	lib/wire/port-msg-roce.h \
 	lib/wire/port-msg-vm.h \
 	lib/wire/port-msg.c \
 	lib/wire/port-msg.h \

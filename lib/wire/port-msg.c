@@ -10,6 +10,7 @@
 #include "wire/marks.h"
 #include "wire/port-msg-cm.h"
 #include "wire/port-msg-hca.h"
+#include "wire/port-msg-roce.h"
 #include "wire/port-msg-vm.h"
 
 /* What a message may look like, by direction.  'size' 0: not in that
@@ -118,6 +119,12 @@ static const struct port_msg_rule rules[] = {
       NONE, { sizeof(struct port_msg_members), 0, false } },
     { PORT_MSG_HCA_CHANNEL, "hca-channel",
       NONE, { sizeof(struct port_msg_hca_channel), 0, false } },
+    { PORT_MSG_ROCE_LINK, "roce-link",
+      NONE, { sizeof(struct port_msg_roce_link), 0, false } },
+    { PORT_MSG_ROCE_DENIED, "roce-denied",
+      { sizeof(struct port_msg_roce_denied), 0, false }, NONE },
+    { PORT_MSG_ROCE_TAP, "roce-tap",
+      { sizeof(struct port_msg_hdr), 1, false }, NONE },
     { PORT_MSG_HCA_AGAIN, "hca-again",
       NONE, { sizeof(struct port_msg_hca_again), 0, false } },
 };
@@ -140,7 +147,7 @@ n_channel_fds(const void *packet)
     struct port_msg_channel msg;
 
     memcpy(&msg, packet, sizeof msg);
-    return msg.path == PORT_PATH_TCP ? 1 : 2;
+    return msg.path == PORT_PATH_TCP || msg.path == PORT_PATH_ROCE ? 1 : 2;
 }
 
 /* Checks that the 'size' bytes at 'packet', which came with 'n_fds'
@@ -207,7 +214,8 @@ port_msg_type_name(uint16_t type)
 const char *
 port_path_name(uint8_t path)
 {
-    static const char *const names[] = { "none", "memcpy", "hca", "tcp" };
+    static const char *const names[] = { "none", "memcpy", "hca", "tcp",
+                                         "roce" };
     return path < sizeof names / sizeof names[0] ? names[path] : "unknown";
 }
 

@@ -83,6 +83,11 @@ enum port_msg_type {
     PORT_MSG_CM = 28,           /* A connection message. */
     PORT_MSG_MARKS = 48,        /* What responders executed: marks.h. */
 
+    /* Path roce: port-msg-roce.h. */
+    PORT_MSG_ROCE_LINK = 64,
+    PORT_MSG_ROCE_DENIED = 65,
+    PORT_MSG_ROCE_TAP = 66,
+
     /* Direct copies: direct.h. */
     PORT_MSG_DIRECT_GROUP = 56,
     PORT_MSG_DIRECT_SHARE = 57,
@@ -136,6 +141,7 @@ struct port_ticket {
 #define PORT_HELLO_HCA 1
 #define PORT_HELLO_RESUMES 2    /* It has tickets of an earlier agent. */
 #define PORT_HELLO_VM 4         /* Also in the reply: see port-msg-vm.h. */
+#define PORT_HELLO_ROCE 32768   /* Also in the reply: see port-msg-roce.h. */
 #define PORT_HELLO_MARKS 128    /* Also in the reply: see marks.h. */
 #define PORT_HELLO_TRAFFIC 64   /* Also in the reply: see TRAFFIC. */
 #define PORT_HELLO_LOOKUP 256   /* Also in the reply: see CM_LOOKUP. */
@@ -316,6 +322,7 @@ enum port_path {
     PORT_PATH_MEMCPY = 1,
     PORT_PATH_HCA = 2,
     PORT_PATH_TCP = 3,
+    PORT_PATH_ROCE = 4,         /* See port-msg-roce.h. */
 };
 
 struct port_msg_channel {
