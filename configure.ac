@@ -85,6 +85,8 @@ AC_CHECK_HEADER([seccomp.h], [],
   [AC_MSG_ERROR([seccomp.h is missing: install libseccomp-dev])])
 AC_CHECK_HEADER([urcu/urcu-qsbr.h], [],
   [AC_MSG_ERROR([urcu/urcu-qsbr.h is missing: install liburcu-dev])])
+AC_CHECK_HEADER([libdeflate.h], [],
+  [AC_MSG_ERROR([libdeflate.h is missing: install libdeflate-dev])])
 AS_IF([pkg-config --exists libxml-2.0], [],
   [AC_MSG_ERROR([libxml2 is missing: install libxml2-dev and pkg-config])])
 # -isystem keeps warnings and linters out of its headers.

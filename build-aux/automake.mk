@@ -25,6 +25,7 @@ check-includes:
 	$(AM_V_at)$(PYTHON3) $(srcdir)/build-aux/check-includes $(srcdir)
 LAYER_OBJECTS = $(libpvrdma_base_la_OBJECTS) \
 	$(libpvrdma_memory_la_OBJECTS) $(libpvrdma_la_OBJECTS) \
+	$(libpvrdma_roce_la_OBJECTS) \
 	$(libpvrdma_frontend_la_OBJECTS) $(libpvrdma_vm_la_OBJECTS) \
 	$(libpvrdma_agent_la_OBJECTS) $(vswitchd_plugin_ovs_pvrdmad_OBJECTS)
 CHECK_LOCAL += check-layers

@@ -161,6 +161,7 @@ libpvrdma_la_SOURCES = \
 	lib/progress/background-lanes.c \
 	lib/progress/cq-poll.c \
 	lib/progress/cq-poll.h \
+	lib/progress/lane-packets.c \
 	lib/progress/lane-progress.c \
 	lib/progress/lane-stream.c \
 	lib/progress/lane-unknown.c \
@@ -169,6 +170,8 @@ libpvrdma_la_SOURCES = \
 	lib/rc/bypass.c \
 	lib/rc/bypass.h \
 	lib/rc/execute.h \
+	lib/rc/flow.c \
+	lib/rc/flow.h \
 	lib/rc/marks.c \
 	lib/rc/marks.h \
 	lib/rc/rc.c \
@@ -240,6 +243,7 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/sq.h \
 	lib/verbs/srq.c \
 	lib/verbs/srq.h \
+	lib/verbs/tap.c \
 	lib/verbs/tap.h \
 	lib/verbs/turn.c \
 	lib/verbs/turn.h \
@@ -247,4 +251,15 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/wr.h
 
 # RoCEv2.  It is apart so that only its users depend on libdeflate.
-EXTRA_DIST += lib/transport/roce/roce.h
+noinst_LTLIBRARIES += libpvrdma-roce.la
+libpvrdma_roce_la_CPPFLAGS = $(PV_CPPFLAGS)
+libpvrdma_roce_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
+libpvrdma_roce_la_LIBADD = -ldeflate
+libpvrdma_roce_la_SOURCES = \
+	lib/transport/roce/big-endian.h \
+	lib/transport/roce/bth.c \
+	lib/transport/roce/bth.h \
+	lib/transport/roce/frame.c \
+	lib/transport/roce/frame.h \
+	lib/transport/roce/roce.c \
+	lib/transport/roce/roce.h

@@ -31,6 +31,7 @@
 #include "verbs/qp-private.h"
 #include "verbs/refusal.h"
 #include "verbs/srq.h"
+#include "verbs/tap.h"
 #include "wire/chan-shm.h"
 
 /* Notes that the agent, a new one, calls 'channel' by 'id'; 0: that it does
@@ -112,6 +113,57 @@ open_memory(struct device *device, struct channel *channel, int fd,
     return error;
 }
 
+/* Gives 'channel' the lane with 'number' over 'transport', which becomes the
+ * lane's, also on failure.  Returns 0 or a positive errno. */
+static int
+add_watched_lane(struct device *device, struct channel *channel,
+                 unsigned int number, struct transport_lane *transport,
+                 struct lane_stream stream)
+{
+    struct lane *lane;
+    int error = device_new_lane(device, &lane);
+
+    if (error) {
+        transport->ops->close(transport);
+        return error;
+    }
+    spin_lock(&lane->lock);
+    lane_set_transport(lane, transport);
+    lane->channel = channel->id;
+    lane->path = channel->is_tap ? PORT_PATH_ROCE : PORT_PATH_TCP;
+    lane->side = channel->side;
+    lane->number = number;
+    lane->owner = channel;
+    lane->stream = stream;
+    spin_unlock(&lane->lock);
+    channel->lanes[number] = lane;
+    ENGINES_CALL(device, device.lane_added, device, lane, channel);
+    return 0;
+}
+
+/* Opens the tap 'fd', which becomes ours, as the lane of 'channel'.  Returns 0
+ * or a positive errno. */
+static int
+open_tap(struct device *device, struct channel *channel, int fd, uint32_t mtu)
+{
+    const struct tap_ops *ops = device->ops->tap;
+    struct packet_link link = { .mtu = mtu, .counters = &device->counters };
+    struct packet_lane *packets;
+
+    memcpy(link.mac, device->attr.mac, sizeof link.mac);
+    int error = ops ? ops->open(fd, &link, &packets) : EOPNOTSUPP;
+    if (error) {
+        close(fd);
+        return error;
+    }
+    error = add_watched_lane(device, channel, 0, &packets->up,
+                             (struct lane_stream) { .fd = fd });
+    if (!error && ops->opened) {
+        ops->opened(device->aux);
+    }
+    return error;
+}
+
 /* CHANNEL: there is a way to another endpoint.  'fds' become ours. */
 void
 channel_handle_new(void *device_, const struct port_msg_channel *msg,
@@ -119,7 +171,8 @@ channel_handle_new(void *device_, const struct port_msg_channel *msg,
 {
     struct device *device = device_;
     struct channel *channel = calloc(1, sizeof *channel);
-    bool stream = msg->path == PORT_PATH_TCP;
+    bool is_tap = msg->path == PORT_PATH_ROCE;
+    bool stream = msg->path == PORT_PATH_TCP || is_tap;
 
     if (!channel || (msg->path != PORT_PATH_MEMCPY && !stream)
         || msg->side > 1 || (stream && msg->loop)) {
@@ -134,13 +187,15 @@ channel_handle_new(void *device_, const struct port_msg_channel *msg,
     channel->loop = msg->loop;
     channel->side = msg->side;
     channel->stream = stream;
+    channel->is_tap = is_tap;
     channel->ticket = msg->ticket;
     channel->doorbell = stream ? -1 : fds[1];
     channel->n_lanes = 1;
     list_push_back(&device->channels, &channel->node);
 
-    int error = stream ? channel_stream_open(device, channel, fds[0], 0, 0)
-                       : open_memory(device, channel, fds[0], msg);
+    int error = is_tap ? open_tap(device, channel, fds[0], msg->size)
+                : stream ? channel_stream_open(device, channel, fds[0], 0, 0)
+                : open_memory(device, channel, fds[0], msg);
     if (error) {
         device_log(device, "channel %u: %s", (unsigned) msg->channel,
                    strerror(error));
@@ -270,7 +325,8 @@ bind_qp(struct device *device, struct qp *qp, struct lane *lane)
     }
 
     spin_lock(&lane->lock);
-    bool again = !qp->binding.peer && lane_is_gone(lane, qp->qpn);
+    bool again = !qp->binding.peer && lane_is_gone(lane, qp->qpn)
+                 && !lane_packets(lane);
     spin_unlock(&lane->lock);
     if (again) {
         lane_drain(lane);       /* What its last peer said is not for it. */
@@ -290,6 +346,7 @@ bind_qp(struct device *device, struct qp *qp, struct lane *lane)
         qp->peer_qpn = qp->attr.dest_qpn;
         atomic_store(&qp->lane, lane);
         atomic_store(&qp->awaited_psn, QP_NO_PSN);
+        flow_bind(qp);
         requester_run(qp, NULL);
     }
     lane_unlock(lane);
@@ -312,6 +369,7 @@ may_go_to(const struct qp *qp, const struct channel *channel)
     const struct channel *old = atomic_load(&qp->lane)->owner;
 
     return qp->bound && old && !old->loop && !channel->loop
+           && !old->is_tap && !channel->is_tap
            && (!channel->is_hca || qp->bound != QP_OFFLOADED);
 }
 
@@ -366,6 +424,9 @@ follow_bound(struct device *device, struct qp *qp, struct channel *channel,
         qp_detach(qp);          /* The peer has moved, see export.h. */
     }
     if (channel->is_hca) {
+        qp_lock(qp);
+        flow_set_psn_shift(qp, CHAN_SEGMENT_SHIFT);
+        qp_unlock_idle(qp);
         atomic_store(&qp->awaited_psn, QP_NO_PSN);
         error = channel->error ? channel->error
                 : qp->travels ? EBUSY   /* It would repeat requests there. */
@@ -571,7 +632,7 @@ channel_ask_again(struct device *device, uint64_t now_ns)
 static bool
 takes_lanes(const struct channel *channel)
 {
-    return !channel->loop && channel->lanes[0]
+    return !channel->loop && !channel->is_tap && channel->lanes[0]
            && (channel->stream || channel->doorbell >= 0);
 }
 
@@ -698,31 +759,14 @@ channel_stream_open(struct device *device, struct channel *channel, int fd,
                     unsigned int number, uint32_t generation)
 {
     struct transport_lane *transport;
-    struct lane *lane;
 
     int error = tcp_lane_open(fd, &transport);
     if (error) {
         close(fd);
         return error;
     }
-    error = device_new_lane(device, &lane);
-    if (error) {
-        transport->ops->close(transport);
-        return error;
-    }
-    spin_lock(&lane->lock);
-    lane_set_transport(lane, transport);
-    lane->channel = channel->id;
-    lane->path = PORT_PATH_TCP;
-    lane->side = channel->side;
-    lane->number = number;
-    lane->owner = channel;
-    lane->stream = (struct lane_stream) { .fd = fd,
-                                          .generation = generation };
-    spin_unlock(&lane->lock);
-    channel->lanes[number] = lane;
-    ENGINES_CALL(device, device.lane_added, device, lane, channel);
-    return 0;
+    const struct lane_stream stream = { .fd = fd, .generation = generation };
+    return add_watched_lane(device, channel, number, transport, stream);
 }
 
 /* Has 'channel' a stream that is a TCP socket, no relay's? */
@@ -731,7 +775,7 @@ channel_has_tcp(const struct channel *channel)
 {
     for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
         const struct lane *lane = channel->lanes[i];
-        if (lane && tcp_is_socket(lane->stream.fd)) {
+        if (lane && !channel->is_tap && tcp_is_socket(lane->stream.fd)) {
             return true;
         }
     }
@@ -769,6 +813,9 @@ channel_handle_stream(void *device_, const struct port_msg_stream *msg,
 {
     struct device *device = device_;
     struct channel *channel = channel_find(device, msg->channel);
+    if (channel && channel->is_tap) {
+        channel = NULL;
+    }
     struct lane *lane = channel && msg->lane < PORT_CHANNEL_MAX_LANES
                         ? channel->lanes[msg->lane] : NULL;
     bool ok = false;

@@ -20,7 +20,7 @@
 /* What is exported, in the byte order of the host: a structure, then so many
  * entries behind it. */
 
-#define EXPORT_VERSION 2
+#define EXPORT_VERSION 3
 #define QP_MAGIC 0x50515650u    /* "PVQP" */
 #define CQ_MAGIC 0x51435650u    /* "PVCQ" */
 
@@ -72,6 +72,13 @@ struct export_qp {
     uint32_t class_flow;        /* Service level << 28 | traffic class << 20 |
                                  * flow label. */
     struct export_record records[REPLY_MAX];
+
+    /* Path roce. */
+    uint8_t dmac[6];
+    uint8_t hop_limit;
+    uint8_t has_packets;        /* A PSN stands for the path MTU. */
+    uint32_t msn;
+    uint32_t reserved;
 };
 
 /* n_sends of these, each followed by its pieces, or its data to a multiple of
@@ -90,6 +97,8 @@ struct export_send {
         };
         struct wr_address to;   /* UD. */
     };
+    uint8_t dmac[6];            /* UD. */
+    uint16_t reserved;
 };
 
 /* n_recvs of these, each followed by its pieces. */
@@ -106,8 +115,8 @@ struct export_cq {
 };
 
 _Static_assert(sizeof(struct export_hdr) == 16, "no holes");
-_Static_assert(sizeof(struct export_qp) == 424, "a saved VM has it");
-_Static_assert(sizeof(struct export_send) == 56, "no holes");
+_Static_assert(sizeof(struct export_qp) == 440, "a saved VM has it");
+_Static_assert(sizeof(struct export_send) == 64, "no holes");
 _Static_assert(sizeof(struct export_recv) == 16, "no holes");
 
 /* Output that may be too small, and counts on all the same; and input. */
@@ -212,6 +221,8 @@ put_attrs(struct export_qp *x, const struct qp_attr *a)
     x->class_flow = (uint32_t) a->sl << 28 | (uint32_t) a->traffic_class << 20
                     | a->flow_label;
     memcpy(x->dgid, a->dgid, sizeof x->dgid);
+    memcpy(x->dmac, a->dmac, sizeof x->dmac);
+    x->hop_limit = a->hop_limit;
 }
 
 /* Stores what 'qp', which is owned, is like, but for its queues. */
@@ -248,6 +259,8 @@ put_qp(struct export_qp *x, const struct qp *qp)
     if (qp->type == QP_UD) {
         return;
     }
+    x->has_packets = qp_has_packets(qp) && qp->attr.path_mtu;
+    x->msn = qp_rc(qp)->flow.msn;
     x->retry_left = qp_rc(qp)->retry_left;
     x->rnr_left = qp_rc(qp)->rnr_left;
     x->next_record = qp_rc(qp)->replies.next_record;
@@ -272,6 +285,7 @@ put_send(struct buffer *b, const struct qp *qp, const struct swqe *wqe)
 
     if (qp->type == QP_UD) {
         x.to = wqe->to;
+        memcpy(x.dmac, wqe->dmac, sizeof x.dmac);
     } else if (wqe->opcode == WR_REG_MR) {
         x.reg_access = wqe->reg_access;
         x.page_shift = wqe->page_shift;
@@ -385,11 +399,13 @@ get_attrs(struct qp *qp, const struct export_qp *x)
         .has_grh = x->has_grh != 0, .sl = x->class_flow >> 28,
         .traffic_class = x->class_flow >> 20,
         .flow_label = x->class_flow & 0xfffff,
-        .en_sqd_async_notify = x->sqd_notify != 0,
+        .en_sqd_async_notify = x->sqd_notify != 0, .hop_limit = x->hop_limit,
     };
     memcpy(qp->attr.dgid, x->dgid, sizeof qp->attr.dgid);
+    memcpy(qp->attr.dmac, x->dmac, sizeof qp->attr.dmac);
     mask |= x->state >= QPS_INIT ? QP_PORT : 0;
-    if (x->state >= QPS_RTR && x->state != QPS_ERR && qp->type != QP_UD) {
+    if (x->path_mtu || x->has_packets
+        || (x->state >= QPS_RTR && x->state != QPS_ERR && qp->type != QP_UD)) {
         mask |= QP_PATH_MTU;
     }
 
@@ -400,6 +416,8 @@ get_attrs(struct qp *qp, const struct export_qp *x)
     }
     if (qp->ud) {
         atomic_store(&qp->ud->qkey, x->qkey);
+    } else if (x->has_packets) {
+        qp->sq.psn_shift = x->path_mtu + FLOW_MTU_SHIFT;
     }
     return 0;
 }
@@ -447,6 +465,7 @@ get_sends(struct qp *qp, struct buffer *b, const struct export_qp *x)
         };
         if (qp->type == QP_UD) {
             wqe->to = s.to;
+            memcpy(wqe->dmac, s.dmac, sizeof wqe->dmac);
         }
         bool ok = s.flags & WR_INLINE
                   ? get(b, wqe->data, s.length) && get(b, pad, -s.length & 7)
@@ -468,15 +487,16 @@ get_requester(struct qp *qp, const struct export_qp *x)
     /* Without requests there is nothing that was sent and is not known. */
     uint32_t high = (x->n_sends ? x->psn_high : x->psn) & CHAN_PSN_MASK;
     uint32_t n_ahead = (psn - first) & CHAN_PSN_MASK;
-    uint32_t end = first;
+    uint32_t n_sent = (high - first) & CHAN_PSN_MASK;
+    uint64_t n_queued = 0;
 
     for (uint32_t i = 0; i < x->n_sends; i++) {
         const struct swqe *wqe = sq_entry(qp, i);
-        r->n_rd += wqe_is_rd(wqe) && chan_psn_diff(end, high) < 0;
-        end = (end + wqe_n_psns(wqe)) & CHAN_PSN_MASK;
+        r->n_rd += wqe_is_rd(wqe) && n_queued < n_sent;
+        n_queued += qp_wqe_psns(qp, wqe);
     }
-    if (chan_psn_diff(high, psn) < 0 || chan_psn_diff(end, high) < 0
-        || x->sent_ofs != (uint64_t) n_ahead * CHAN_MAX_SEGMENT
+    if (chan_psn_diff(high, psn) < 0 || n_queued < n_sent
+        || x->sent_ofs != (uint64_t) n_ahead << r->psn_shift
         || (x->sent_ofs && (!x->n_sends
                             || x->sent_ofs >= sq_entry(qp, 0)->length))
         || (x->held && x->n_before_held > x->n_sends)) {
@@ -487,7 +507,9 @@ get_requester(struct qp *qp, const struct export_qp *x)
     r->psn_high = high;
     r->acked = (psn - 1) & CHAN_PSN_MASK;
     r->sent_ofs = x->sent_ofs;
-    sq_entry(qp, 0)->psn_first = first;
+    if (qp->type != QP_UD) {
+        sq_entry(qp, 0)->psn_first = first;
+    }
     r->held = x->held != 0;
     r->draining = x->held && x->draining;
     r->held_from = x->n_before_held;
@@ -554,6 +576,7 @@ get_responder(struct qp *qp, const struct export_qp *x)
     if (qp->type == QP_UD) {
         return 0;
     }
+    qp_rc(qp)->flow.msn = x->msn;
     qp_rc(qp)->retry_left = x->retry_left & 7;
     qp_rc(qp)->rnr_left = x->rnr_left & 7;
     qp_rc(qp)->replies.next_record = x->next_record;

@@ -269,6 +269,8 @@ lane_timeout_ms(const struct lane *lane, bool tick)
 {
     if (tick || needs_tick(lane)) {
         return BACKGROUND_TICK_MS;
+    } else if (lane->transport->packets) {
+        return lane->stream.watched ? LANE_PACKETS_TICK_MS : INT_MAX;
     } else if (lane->stream.fd >= 0) {
         return lane->stream.watched || lane->transport->wants_looks
                ? STREAM_CHECK_MS : INT_MAX;

@@ -311,6 +311,9 @@ lane_progress(struct lane *lane, struct cq_poller *poller)
     t->quiet = false;
     t->got = false;
     lane->held_up = false;
+    if (PV_UNLIKELY(t->packets != NULL)) {
+        return lane_packets_progress(lane, poller);
+    }
     while ((!lane->ring || lane_has_message(lane))
            && (more = take_from_transport(lane, poller)) > 0) {
         n += more;

@@ -83,6 +83,9 @@ lane_stream_run_timers(struct lane *lane, uint64_t now_ns)
     atomic_store_explicit(&s->check_asked, false, memory_order_relaxed);
     if (now_ns < atomic_load_explicit(&s->check_ns, memory_order_relaxed)) {
         return;
+    } else if (t->packets) {
+        lane_packets_run_timers(lane, now_ns);
+        return;
     }
     uint64_t silent_ns = t->ops->silent(t, now_ns);     /* See wants_looks. */
     uint64_t since_ns = s->broken_ns;

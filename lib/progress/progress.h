@@ -128,6 +128,11 @@ void lane_die(struct lane *);
 bool lane_note_told(struct lane *, const struct transport_rx *);
 bool lane_unknown_qp(struct lane *, const struct transport_rx *);
 
+/* lane-packets.c */
+#define LANE_PACKETS_TICK_MS 2  /* The resolution of the ACK time-out. */
+unsigned int lane_packets_progress(struct lane *, struct cq_poller *);
+void lane_packets_run_timers(struct lane *, uint64_t now_ns);
+
 /* lane-stream.c */
 void lane_stream_over(struct lane *, int error);
 void lane_stream_report(struct device *, struct lane *);

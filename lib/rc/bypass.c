@@ -126,8 +126,8 @@ bypass_send_reference(struct qp *qp, const struct swqe *wqe, uint64_t w0)
         requester_w1(qp),
     };
 
-    return lane_send(qp_lane(qp), hdr, &reference, 0, (uint8_t *) &reference,
-                     sizeof reference);
+    return lane_send(qp_lane(qp), NULL, hdr, &reference, 0,
+                     (uint8_t *) &reference, sizeof reference);
 }
 
 /* Stores in '*segment' the segment that the reference 'rx' stands for, and

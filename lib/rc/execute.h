@@ -175,6 +175,7 @@ execute_finish(struct qp *qp, const struct visit *v, const struct rwqe *rwqe,
         qp_count(&qp->row->rx_messages, 1);
         if (!v->whole) {
             resp->op = 0;
+            qp_rc(qp)->flow.msn++;
         }
         if (PV_LIKELY(reliable)) {
             marks_store(v->lane, v->ring, qp, psn);     /* Before the WC. */

@@ -7,6 +7,7 @@
 #include "rc/responder.h"
 #include "verbs/device-private.h"
 #include "verbs/qp-private.h"
+#include "verbs/qp-private.h"
 
 /* The responder. */
 
@@ -46,6 +47,7 @@ report(struct qp *qp, const struct lane *lane)
 
     if (mark_qpn(mark) == qp->qpn && !qp->resp.mark_reported
         && device->attach.marks_agreed && !device->down
+        && !qp_has_packets(qp)
         && lane->stream.fd >= 0 && lane->owner && lane->owner->id) {
         struct port_msg_marks msg = {
             .channel = lane->owner->id,

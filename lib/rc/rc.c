@@ -28,6 +28,7 @@ send_replies(struct lane *lane, struct turn *turn, struct cq_poller *poller)
 static int
 create(struct qp *qp)
 {
+    qp->sq.psn_shift = CHAN_SEGMENT_SHIFT;
     turn_init(&qp->sq.turn, send_requests);
     turn_init(&qp_rc(qp)->replies.turn, send_replies);
     return 0;
@@ -145,6 +146,10 @@ modify(struct qp *qp, uint8_t from, uint8_t to, uint32_t mask)
         responder_reset(qp);
     } else if (from == QPS_INIT && to == QPS_RTR) {
         marks_set_word(qp, qp->mark);
+        qp->sq.psn_shift = CHAN_SEGMENT_SHIFT;
+        rc->flow.msn = 0;
+    } else if (mask & QP_AV) {
+        flow_set_addresses(qp);
     }
 }
 

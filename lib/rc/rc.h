@@ -7,6 +7,7 @@
 /* The software engine of RC and UC QPs: a requester (requester.h) and a
  * responder (responder.h) that exchange messages on a lane. */
 
+#include "rc/flow.h"
 #include "rc/reply.h"
 #include "verbs/qp.h"
 
@@ -33,6 +34,7 @@ struct rc_qp {
     uint64_t stalled_ns;        /* See requester_stalled(). */
 
     struct reply_queue replies; /* The responder's. */
+    struct rc_flow flow;        /* On a packet transport. */
 };
 
 extern const struct engine rc_engine;
@@ -42,6 +44,13 @@ static inline struct rc_qp *
 qp_rc(const struct qp *qp)
 {
     return (struct rc_qp *) qp;
+}
+
+/* Returns the flow that a packet transport needs to send for 'qp'. */
+static inline struct packet_flow *
+qp_flow(const struct qp *qp)
+{
+    return &qp_rc(qp)->flow.header;
 }
 
 /* Returns what may be acknowledged: all that was executed, but nothing may

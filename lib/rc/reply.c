@@ -30,6 +30,14 @@ add_reply(struct qp *qp)
     return &q->ring[(q->first + qp->resp.n_replies++) % REPLY_MAX];
 }
 
+/* Returns the MSN of a new reply. */
+static uint32_t
+take_msn(struct qp *qp, bool repeated)
+{
+    qp_rc(qp)->flow.msn += !repeated;
+    return qp_rc(qp)->flow.msn;
+}
+
 static void
 add_read(struct qp *qp, const struct chan_reth *reth, struct chan_hdr hdr,
          bool repeated)
@@ -41,6 +49,7 @@ add_read(struct qp *qp, const struct chan_reth *reth, struct chan_hdr hdr,
         .psn = psn, .psn_first = psn, .op = CHAN_OP_READ_RESP,
         .flags = CHAN_FIRST, .repeated = repeated,
         .may_be_long = chan_flags(hdr.w0) & CHAN_LONG_RESP,
+        .msn = take_msn(qp, repeated),
     };
 }
 
@@ -50,7 +59,7 @@ add_result(struct qp *qp, uint64_t result, uint32_t psn, bool repeated)
     *add_reply(qp) = (struct reply) {
         .result = result, .psn = psn, .psn_first = psn,
         .op = CHAN_OP_ATOMIC_RESP, .flags = CHAN_FIRST,
-        .repeated = repeated,
+        .repeated = repeated, .msn = take_msn(qp, repeated),
     };
 }
 
@@ -68,7 +77,9 @@ answer_at_once(struct qp *qp, enum chan_op op, uint32_t psn,
     };
 
     if (qp->resp.n_replies || !list_is_empty(&lane->turns)
-        || lane_send(lane, hdr, ext, ext ? sizeof *ext : 0, base, length)) {
+        || qp_has_packets(qp)
+        || lane_send(lane, NULL, hdr, ext, ext ? sizeof *ext : 0, base,
+                     length)) {
         return false;
     }
     lane->sent_last = true;
@@ -99,7 +110,7 @@ accept_read(struct qp *qp, const struct transport_rx *rx, uint32_t *n_psnsp)
         return CHAN_NAK_ACCESS;
     }
     add_read(qp, &peer_reth, rx->hdr, false);
-    *n_psnsp = chan_n_segments(peer_reth.length);
+    *n_psnsp = qp_n_psns(qp, peer_reth.length);
     return CHAN_ACK;
 }
 
@@ -219,23 +230,63 @@ reply_accept(struct qp *qp, const struct transport_rx *rx, uint32_t *n_psnsp)
            ? accept_read(qp, rx, n_psnsp) : accept_atomic(qp, rx);
 }
 
-/* Is a reply to the request with 'psn' still to go out, from its start? */
-static bool
-is_queued(const struct qp *qp, uint32_t psn)
+/* Returns the reply that has 'i' others before it. */
+static struct reply *
+reply_at(const struct qp *qp, unsigned int i)
 {
-    const struct reply_queue *q = &qp_rc(qp)->replies;
+    struct reply_queue *q = &qp_rc(qp)->replies;
 
+    return &q->ring[(q->first + i) % REPLY_MAX];
+}
+
+/* Returns the queued reply that 'psn' belongs to, or NULL. */
+static struct reply *
+find_queued(const struct qp *qp, uint32_t psn)
+{
     for (unsigned int i = 0; i < qp->resp.n_replies; i++) {
-        const struct reply *reply = &q->ring[(q->first + i) % REPLY_MAX];
+        struct reply *reply = reply_at(qp, i);
         uint32_t n_left = reply->op == CHAN_OP_READ_RESP
-                          ? chan_n_segments(reply->left) : 1;
+                          ? qp_n_psns(qp, reply->left) : 1;
         uint32_t end = (reply->psn + n_left) & CHAN_PSN_MASK;
         if (chan_psn_diff(psn, reply->psn_first) >= 0
             && chan_psn_diff(psn, end) < 0) {
-            return true;
+            return reply;
         }
     }
-    return false;
+    return NULL;
+}
+
+/* Makes 'reply' go back to its packet 'psn', if that was sent. */
+static void
+restart(const struct qp *qp, struct reply *reply, uint32_t psn)
+{
+    int32_t n_sent = chan_psn_diff(reply->psn, psn);
+
+    if (n_sent >= 0) {
+        uint32_t size = (uint32_t) n_sent << qp->sq.psn_shift;
+
+        reply->va -= size;
+        reply->left += size;
+        reply->psn = psn;
+        reply->flags = CHAN_FIRST;
+    }
+}
+
+/* Moves the newest reply before those with later PSNs, which the requester
+ * would discard until it has this one. */
+static void
+sort_in(const struct qp *qp)
+{
+    for (unsigned int i = qp->resp.n_replies; i > 1; i--) {
+        struct reply *before = reply_at(qp, i - 2);
+        const struct reply newest = *reply_at(qp, i - 1);
+
+        if (!chan_psn_is_before(newest.psn, before->psn)) {
+            break;
+        }
+        *reply_at(qp, i - 1) = *before;
+        *before = newest;
+    }
 }
 
 /* Answers 'rx', a READ or atomic request that was executed before, again.
@@ -246,15 +297,19 @@ reply_repeat(struct qp *qp, const struct transport_rx *rx,
 {
     const struct reply_queue *q = &qp_rc(qp)->replies;
     uint32_t psn = chan_psn(rx->hdr.w1);
+    struct reply *queued = find_queued(qp, psn);
 
-    if (qp->resp.n_replies >= REPLY_MAX || is_queued(qp, psn)) {
+    if (queued && qp_has_packets(qp)) {
+        restart(qp, queued, psn);
+    }
+    if (qp->resp.n_replies >= REPLY_MAX || queued) {
         return;                 /* It comes again, or is answered anyway. */
     }
     if (chan_op(rx->hdr.w0) == CHAN_OP_READ_REQ) {
         struct chan_reth peer_reth;
         memcpy(&peer_reth, rx->ext, sizeof peer_reth);
         uint32_t n_known = chan_psn_diff(qp->resp.psn, psn);
-        if (chan_n_segments(peer_reth.length) <= n_known) {
+        if (qp_n_psns(qp, peer_reth.length) <= n_known) {
             add_read(qp, &peer_reth, rx->hdr, true);
         }
     } else {
@@ -267,6 +322,9 @@ reply_repeat(struct qp *qp, const struct transport_rx *rx,
                 break;
             }
         }
+    }
+    if (qp_has_packets(qp)) {
+        sort_in(qp);
     }
     reply_run(qp, poller);
 }
@@ -320,8 +378,9 @@ send_response(struct qp *qp, struct lane *lane)
     struct transport_lane *t = lane->transport;
     bool read = reply->op == CHAN_OP_READ_RESP;
     uint32_t left = read ? reply->left : 0;
-    uint32_t size = turn_segment_size(lane, &qp_rc(qp)->replies.turn, left,
-                                      reply->may_be_long ? UINT32_MAX : 1);
+    uint32_t size = qp_has_packets(qp) ? qp_packet_size(qp, left)
+                    : turn_segment_size(lane, &qp_rc(qp)->replies.turn, left,
+                                        reply->may_be_long ? UINT32_MAX : 1);
     unsigned int flags = reply->flags | (size == left ? CHAN_LAST : 0);
 
     struct chan_hdr hdr = {
@@ -330,24 +389,34 @@ send_response(struct qp *qp, struct lane *lane)
                       (reply->psn - 1) & CHAN_PSN_MASK),
     };
     uint64_t ext = reply->result;
+    bool is_duplicate = qp_has_packets(qp) && reply->repeated;
+
+    qp_flow(qp)->msn = reply->msn;
+    t->flow = qp_flow(qp);
     int error = size ? send_memory(qp, t, reply, hdr, size)
                 : t->ops->send(t, hdr, &ext, read ? 0 : sizeof ext, NULL, 0,
                                0);
     if (PV_UNLIKELY(error == EACCES) && size > CHAN_MAX_SEGMENT) {
         reply->may_be_long = false;     /* It has many pieces, perhaps. */
         return 0;
+    } else if (error == EACCES && is_duplicate) {
+        /* The requester may have had the first reply, and given the key up. */
+        flags |= CHAN_LAST;
     } else if (error) {
         return error;
     }
     turn_charge(&qp_rc(qp)->replies.turn, size);
     lane->sent_last = true;
-    qp->resp.acked = (reply->psn + chan_n_segments(size) - 1) & CHAN_PSN_MASK;
+    uint32_t last = (reply->psn + chan_n_segments(size) - 1) & CHAN_PSN_MASK;
+    if (!is_duplicate) {
+        qp->resp.acked = last;
+    }
     if (flags & CHAN_LAST) {
         qp_rc(qp)->replies.first = (qp_rc(qp)->replies.first + 1) % REPLY_MAX;
         qp->resp.n_replies--;
     } else {
         reply->flags = 0;
-        reply->psn = (qp->resp.acked + 1) & CHAN_PSN_MASK;
+        reply->psn = (last + 1) & CHAN_PSN_MASK;
         reply->va += size;
         reply->left -= size;
     }

@@ -51,6 +51,7 @@ struct reply {
     uint32_t left;              /* READ: bytes to be sent. */
     uint32_t psn;               /* Of the next response. */
     uint32_t psn_first;         /* Of the request. */
+    uint32_t msn;               /* For a packet transport. */
     bool repeated;              /* Asked for again: not one of the requests
                                  * that max_dest_rd_atomic allows. */
     bool may_be_long;           /* READ: see CHAN_LONG_RESP. */

@@ -21,21 +21,21 @@
 #include "verbs/qp-private.h"
 #include "wire/counters.h"
 
-/* Sends the request for 'wqe' with the second header word 'w1'.  Returns 0 or
- * EAGAIN. */
+/* Sends the request for 'size' bytes of 'wqe' with the second header word
+ * 'w1'.  Returns as lane_send(). */
 static PV_INLINE int
 send_request(const struct qp *qp, struct lane *lane, const struct swqe *wqe,
-             uint64_t w1)
+             uint32_t size, uint64_t w1)
 {
     const unsigned int flags = CHAN_FIRST | CHAN_LAST;
 
     if (wqe->opcode == WR_RDMA_READ) {
         struct chan_reth reth = { wqe->remote_addr + qp->sq.sent_ofs,
-                                  wqe->rkey, wqe->length - qp->sq.sent_ofs };
+                                  wqe->rkey, size };
         struct chan_hdr hdr = { chan_w0(CHAN_OP_READ_REQ, 0,
                                         flags | CHAN_LONG_RESP, qp->peer_qpn),
                                 w1 };
-        return lane_send(lane, hdr, &reth, sizeof reth, NULL, 0);
+        return lane_send(lane, qp_flow(qp), hdr, &reth, sizeof reth, NULL, 0);
     }
     bool swap = wqe->opcode == WR_ATOMIC_CMP_AND_SWP;
     struct chan_atomic_eth eth = {
@@ -45,7 +45,7 @@ send_request(const struct qp *qp, struct lane *lane, const struct swqe *wqe,
     };
     struct chan_hdr hdr = { chan_w0(swap ? CHAN_OP_CMP_SWP : CHAN_OP_FETCH_ADD,
                                     0, flags, qp->peer_qpn), w1 };
-    return lane_send(lane, hdr, &eth, sizeof eth, NULL, 0);
+    return lane_send(lane, qp_flow(qp), hdr, &eth, sizeof eth, NULL, 0);
 }
 
 /* Returns whether the first SGE of 'wqe' takes 'size' bytes in one piece, and
@@ -59,11 +59,11 @@ find_target(const struct qp *qp, const struct swqe *wqe, uint32_t size,
                       basep);
 }
 
-/* Sends the request for 'wqe', the one at 'sent': of a READ that was answered
- * in part the rest.  Returns 0; EAGAIN if there is no room; EACCES for a bad
- * local key or range; EINVAL if the QP may have none outstanding. */
-int
-requester_rd_send(struct qp *qp, struct swqe *wqe)
+/* As requester_rd_send(), for the next 'size' bytes of 'wqe', which take
+ * 'n_psns'.  With 'is_last' they are all that is left. */
+static PV_INLINE int
+ask_for(struct qp *qp, struct swqe *wqe, uint32_t size, uint32_t n_psns,
+        bool is_last)
 {
     struct send_queue *r = &qp->sq;
     struct lane *lane = qp_lane(qp);
@@ -78,27 +78,58 @@ requester_rd_send(struct qp *qp, struct swqe *wqe)
         return EACCES;
     }
     uint64_t w1 = requester_w1(qp);
-    int error = send_request(qp, lane, wqe, w1);
+    int error = send_request(qp, lane, wqe, size, w1);
     if (error) {
         return error;
     }
 
-    uint32_t n = chan_n_segments(wqe->length - r->sent_ofs);
     if (!r->sent_ofs) {
         wqe->psn_first = first;
     }
-    r->psn = (first + n) & CHAN_PSN_MASK;
+    r->psn = (first + n_psns) & CHAN_PSN_MASK;
     if (chan_psn_diff(r->psn, r->psn_high) > 0) {
         r->psn_high = r->psn;
-        r->n_rd++;              /* For the first time. */
+        r->n_rd += !r->sent_ofs;        /* For the first time. */
     }
     wqe->psn_last = (r->psn - 1) & CHAN_PSN_MASK;
-    r->sent_ofs = 0;
-    r->sent++;
+    r->sent_ofs = is_last ? 0 : r->sent_ofs + size;
+    r->sent += is_last;
     qp->resp.acked = chan_acked(w1);
     lane->sent_last = true;
-    qp_count(&qp->row->tx_messages, 1);
+    qp_count(&qp->row->tx_messages, is_last);
     return 0;
+}
+
+/* A long READ goes in parts, one at a time, so that it counts once toward
+ * max_rd_atomic.  The parts have fixed bounds, because a repeated request must
+ * lie within the original. */
+static PV_NOINLINE int
+ask_for_packets(struct qp *qp, struct swqe *wqe)
+{
+    const struct send_queue *r = &qp->sq;
+    uint32_t part = FLOW_READ_PACKETS << r->psn_shift;
+    uint32_t left = wqe->length - r->sent_ofs;
+    uint32_t size = part - r->sent_ofs % part;
+
+    if (r->sent_ofs && chan_psn_diff(r->psn, r->acked) != 1) {
+        return EBUSY;
+    }
+    size = size < left ? size : left;
+    return ask_for(qp, wqe, size, qp_n_psns(qp, size), size == left);
+}
+
+/* Sends the request for 'wqe', the one at 'sent': of a READ that was answered
+ * in part the rest.  Returns 0; EAGAIN if there is no room; EBUSY if responses
+ * have to come first; EACCES for a bad local key or range; EINVAL if the QP
+ * may have none outstanding. */
+int
+requester_rd_send(struct qp *qp, struct swqe *wqe)
+{
+    uint32_t left = wqe->length - qp->sq.sent_ofs;
+
+    return qp_has_packets(qp)
+           ? ask_for_packets(qp, wqe)
+           : ask_for(qp, wqe, left, chan_n_segments(left), true);
 }
 
 /* The response that is due is lost: asks again, once until it comes. */
@@ -134,7 +165,7 @@ requester_rd_acked(struct qp *qp, uint32_t psn, struct cq_poller *poller)
             limit = i == r->tail ? r->acked : (first - 1) & CHAN_PSN_MASK;
             break;
         }
-        first = (first + wqe_n_psns(wqe)) & CHAN_PSN_MASK;
+        first = (first + qp_wqe_psns(qp, wqe)) & CHAN_PSN_MASK;
     }
     requester_ack_to(qp, limit, poller);
     if (limit != psn) {
@@ -152,9 +183,9 @@ take_response(const struct qp *qp, const struct transport_rx *rx,
     uint8_t *base = NULL;
 
     if (wqe->opcode == WR_RDMA_READ) {
-        uint32_t offset = index * CHAN_MAX_SEGMENT;
+        uint32_t offset = index << qp->sq.psn_shift;
         uint32_t left = wqe->length - offset;
-        uint32_t whole = chan_n_segments(rx->length) * CHAN_MAX_SEGMENT;
+        uint32_t whole = chan_n_segments(rx->length) << qp->sq.psn_shift;
         uint32_t size = left < whole ? left : whole;
         if (chan_op(rx->hdr.w0) != CHAN_OP_READ_RESP || rx->length != size
             || (index && offset >= wqe->length)) {

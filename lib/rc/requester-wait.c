@@ -194,7 +194,7 @@ requester_drop(struct qp *qp, struct cq_poller *poller)
             sq_fail(qp, WC_LOC_PROT_ERR, EACCES, poller);
             break;
         }
-        uint32_t n = chan_n_segments(wqe->length - r->sent_ofs);
+        uint32_t n = qp_n_psns(qp, wqe->length - r->sent_ofs);
 
         r->psn = (r->psn + n) & CHAN_PSN_MASK;
         r->psn_high = r->hold_psn = r->psn;

@@ -112,6 +112,7 @@ send_pieces(struct qp *qp, struct lane *lane, const struct swqe *wqe,
         if (PV_UNLIKELY(size >= CHAN_MAX_SEGMENT)) {
             t->rest = wqe->length - qp->sq.sent_ofs - size + next_length(qp);
         }
+        t->flow = qp_flow(qp);
         error = t->ops->send(t, hdr, ext,
                              put_ext(wqe, wqe->opcode, flags, ext), iov, n_iov,
                              size);
@@ -178,7 +179,8 @@ send_next_segment(struct qp *qp, struct lane *lane, struct swqe *wqe,
 {
     struct send_queue *r = &qp->sq;
     uint32_t left = wqe->length - r->sent_ofs;
-    uint32_t size = turn_segment_size(lane, &r->turn, left, max_psns);
+    uint32_t size = qp_has_packets(qp) ? qp_packet_size(qp, left)
+                    : turn_segment_size(lane, &r->turn, left, max_psns);
     int error = send_segment(qp, lane, wqe, wqe->opcode, size,
                              (r->sent_ofs ? 0 : CHAN_FIRST)
                              | (size == left ? CHAN_LAST : 0),
@@ -203,8 +205,8 @@ may_start(const struct qp *qp, const struct swqe *wqe)
 {
     const struct send_queue *r = &qp->sq;
 
-    if (chan_psn_diff(r->psn, r->psn_high) < 0) {
-        return true;            /* A repetition. */
+    if (chan_psn_diff(r->psn, r->psn_high) < 0 || r->sent_ofs) {
+        return true;            /* A repetition, or it has begun. */
     }
     return !r->n_rd || (!(wqe->flags & WR_FENCE)
                         && (!wqe_is_rd(wqe)
@@ -214,7 +216,7 @@ may_start(const struct qp *qp, const struct swqe *wqe)
 /* Sends the next message of 'wqe', the one at 'sent', or executes it.  As
  * send_segment(); EBUSY if it has to wait for READs or atomic operations to
  * complete; EKEYREJECTED if it is a local one and fails. */
-static inline int
+static PV_INLINE int
 send_next(struct qp *qp, struct lane *lane, struct swqe *wqe,
           uint32_t max_psns, struct cq_poller *poller)
 {
@@ -239,6 +241,25 @@ send_next(struct qp *qp, struct lane *lane, struct swqe *wqe,
         }
     }
     return send_next_segment(qp, lane, wqe, max_psns);
+}
+
+/* As send_next(), on a packet transport.  EBUSY also stands for a full window,
+ * which the next ACK or response opens. */
+static PV_NOINLINE int
+send_packet(struct qp *qp, struct lane *lane, struct swqe *wqe,
+            struct cq_poller *poller)
+{
+    const struct send_queue *r = &qp->sq;
+    bool repeats = r->psn != r->psn_high && !wqe_is_local(wqe);
+
+    if (chan_psn_diff(r->psn, r->acked) > (int32_t) qp_rc(qp)->flow.window) {
+        return EBUSY;
+    }
+    int error = send_next(qp, lane, wqe, 1, poller);
+    if (!error && repeats) {
+        packet_count(lane_packets(lane), ROCE_RETRANSMITS);
+    }
+    return error;
 }
 
 /* Sends what 'qp' has to send, as far as there is room; the rest waits in the
@@ -285,8 +306,9 @@ requester_run(struct qp *qp, struct cq_poller *poller)
             }
             return;
         }
-        int error = send_next(qp, lane, wqe, max_in_flight - in_flight + 1,
-                              poller);
+        int error = qp_has_packets(qp) ? send_packet(qp, lane, wqe, poller)
+                    : send_next(qp, lane, wqe, max_in_flight - in_flight + 1,
+                                poller);
         if (PV_UNLIKELY(error == EAGAIN)) {
             turn_blocked(lane, &r->turn);
             return;
@@ -373,7 +395,8 @@ post(struct qp *qp, uint32_t n_under_way, bool has_bypass) PV_NO_ANALYSIS
 
     if (PV_LIKELY(atomic_load_explicit(&qp->state, memory_order_relaxed)
                   == QPS_RTS && qp->bound == QP_BOUND && !r->unusual
-                  && r->psn == r->psn_high && list_is_empty(&lane->turns))) {
+                  && r->psn == r->psn_high && list_is_empty(&lane->turns)
+                  && !qp_has_packets(qp))) {
         while (send_new(qp, lane, sq_entry(qp, r->sent), has_bypass)) {
             if (PV_LIKELY(r->sent == r->head)) {
                 if (PV_UNLIKELY(!lane->ring)) {
@@ -423,7 +446,7 @@ seek(struct qp *qp, uint32_t psn)
     r->sent_ofs = 0;
     for (r->sent = r->tail; r->sent != r->head; r->sent++) {
         struct swqe *wqe = sq_entry(qp, r->sent);
-        uint32_t n = wqe_n_psns(wqe);
+        uint32_t n = qp_wqe_psns(qp, wqe);
         int32_t ahead = chan_psn_diff(psn, base);
 
         wqe->psn_first = base;
@@ -432,7 +455,7 @@ seek(struct qp *qp, uint32_t psn)
             break;
         }
         if (ahead < (int32_t) n) {
-            r->sent_ofs = ahead * CHAN_MAX_SEGMENT;
+            r->sent_ofs = (uint32_t) ahead << r->psn_shift;
             break;
         }
         base = (base + n) & CHAN_PSN_MASK;

@@ -7,8 +7,8 @@
 /* The requester: sends WQEs, keeps them until they are known executed.
  * ====================================================================
  *
- * A WQE goes out as segments, with a PSN for each CHAN_MAX_SEGMENT bytes; so
- * the PSN of a NAK says where in which WQE to go on.  WQE and
+ * A WQE goes out as segments, with a PSN for each CHAN_MAX_SEGMENT bytes or
+ * packet; so the PSN of a NAK says where in which WQE to go on.  WQE and
  * payload are kept until the acknowledgement, and a completion with SUCCESS
  * says that the responder executed the request.
  *

@@ -107,7 +107,8 @@ responder_send_ack(struct qp *qp)
 
     /* Otherwise it is dead, or not yet: see responder_replies_done(). */
     if (lane->transport && !resp->n_replies) {
-        if (lane_send(lane, hdr, NULL, 0, NULL, 0)) {
+        qp_flow(qp)->msn = qp_rc(qp)->flow.msn;
+        if (lane_send(lane, qp_flow(qp), hdr, NULL, 0, NULL, 0)) {
             return;
         }
         resp->syndrome = 0;
@@ -189,7 +190,7 @@ responder_replies_done(struct qp *qp, struct cq_poller *poller)
         refuse(qp, resp->syndrome, poller);
     } else if (resp->syndrome) {
         nak(qp, resp->syndrome);
-    } else if (resp->acked != responder_ack_psn(qp)) {
+    } else if (resp->again || resp->acked != responder_ack_psn(qp)) {
         responder_enlist(qp, qp_lane(qp));
     }
 }

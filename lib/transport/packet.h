@@ -74,6 +74,7 @@ struct packet_lane {
 
     /* The core's. */
     uint64_t notified_ns;       /* The last CNP for a datagram. */
+    uint32_t reported_mtu;      /* The largest need that was reported. */
 };
 
 struct packet_ops {

@@ -20,6 +20,7 @@
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
 #include "verbs/srq.h"
+#include "verbs/tap.h"
 #include "wire/counters.h"
 #include "wire/grh.h"
 
@@ -175,13 +176,14 @@ free_waiting(struct ud *ud, struct waiting *w)
 }
 
 /* Lets 'd' wait for a receive of 'ud', whose rx_lock is held, if not too many
- * bytes do so. */
+ * bytes do so.  A packet from the wire is dropped, as an HCA drops it. */
 static PV_NOINLINE void
 wait_for_recv(struct ud *ud, const struct datagram *d)
 {
     struct waiting *w = NULL;
 
-    if (ud->waiting_bytes + sizeof *w + d->length <= UD_WAIT_BYTES) {
+    if (ud->waiting_bytes + sizeof *w + d->length <= UD_WAIT_BYTES
+        && !(d->lane && lane_packets(d->lane))) {
         w = malloc(sizeof *w + d->length);
     }
     if (!w) {
@@ -401,6 +403,81 @@ ud_receive(struct lane *lane, const struct transport_rx *rx,
         deliver(qp, deth.qkey, &d, poller);
     }
     return true;
+}
+
+/* Gives the packet 'rx' for QP 1 to the front end. */
+static void
+receive_mad(const struct lane *lane, const struct transport_rx *rx,
+            const struct chan_deth *deth)
+{
+    const struct packet_lane *packets = lane_packets(lane);
+    const struct device *device = lane->device;
+
+    if (!device->ops->tap->mad) {
+        packet_count(packets, ROCE_RX_NO_QP);
+    } else if (deth->qkey != TAP_GSI_QKEY) {
+        packet_count(packets, ROCE_RX_BAD_QKEY);
+    } else if (rx->length != TAP_MAD_SIZE) {
+        packet_count(packets, ROCE_RX_MALFORMED);
+    } else {
+        device->ops->tap->mad(device->aux, &packets->from, deth->src,
+                              rx->payload);
+    }
+}
+
+static void
+deliver_packet(struct qp *qp, struct lane *lane, const struct transport_rx *rx,
+               const struct chan_deth *deth, struct cq_poller *poller)
+{
+    struct packet_lane *packets = lane_packets(lane);
+    struct packet_flow from = packets->from;
+    struct grh grh = { .v2 = true, .class_flow = from.class_flow,
+                       .hop_limit = from.hop_limit };
+    struct datagram d = {
+        .length = rx->length, .src_qpn = deth->src, .imm = deth->imm,
+        .has_imm = chan_op(rx->hdr.w0) == CHAN_OP_UD_IMM,
+        .solicited = chan_flags(rx->hdr.w0) & CHAN_SOLICITED,
+        .lane = lane, .rx = rx,
+    };
+
+    memcpy(grh.sgid, from.peer_gid, sizeof grh.sgid);
+    memcpy(grh.dgid, from.own_gid, sizeof grh.dgid);
+    d.grh_type = grh_encode(d.grh, &grh, d.length, d.has_imm);
+    if (deth->qkey != atomic_load(&qp->ud->qkey)) {
+        packet_count(packets, ROCE_RX_BAD_QKEY);
+    } else {
+        from.hop_limit = 0;
+        tap_answer_congestion(lane, &from, deth->src, &packets->notified_ns);
+    }
+    deliver(qp, deth->qkey, &d, poller);
+}
+
+/* Takes the datagram 'rx' from the packet transport of 'lane', which is
+ * held. */
+void
+ud_receive_packet(struct lane *lane, const struct transport_rx *rx,
+                  struct cq_poller *poller)
+{
+    const struct packet_lane *packets = lane_packets(lane);
+    const struct packet_flow *from = &packets->from;
+    struct device *device = lane->device;
+    struct qp *qp = id_table_use(&device->qps, from->own_qpn);
+    struct chan_deth deth;
+    bool v2 = false;
+
+    memcpy(&deth, rx->ext, sizeof deth);
+    if (gid_is_multicast(from->own_gid)
+        || !find_gid(device, from->own_gid, &v2)
+        || !device->ops->tap->admits(device->aux, from->peer_gid)) {
+        packet_count(packets, ROCE_RX_BAD_ADDRESS);
+    } else if (from->own_qpn == TAP_GSI_QPN) {
+        receive_mad(lane, rx, &deth);
+    } else if (qp && qp->ud) {
+        deliver_packet(qp, lane, rx, &deth, poller);
+    } else {
+        packet_count(packets, ROCE_RX_NO_QP);
+        stray(device);
+    }
 }
 
 /* Takes the datagram that '*wc' of a device tells of, GRH and all at 'data',

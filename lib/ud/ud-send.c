@@ -20,6 +20,7 @@
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
 #include "verbs/sq.h"
+#include "verbs/tap.h"
 #include "verbs/turn.h"
 #include "wire/counters.h"
 
@@ -140,6 +141,39 @@ ud_gather(const struct qp *qp, const struct swqe *wqe,
     return cursor_gather_wqe(qp, wqe, iov, np, holds);
 }
 
+/* Sends 'wqe', whose payload is at 'iov', to a native endpoint by the packet
+ * transport of 'lane'.  Returns 0, EAGAIN, EPERM as ud_native_check(), or
+ * ENETUNREACH if the link cannot carry it. */
+static PV_NOINLINE int
+send_packet(const struct qp *qp, struct lane *lane, const struct swqe *wqe,
+            struct chan_hdr hdr, const struct chan_deth *deth,
+            const struct transport_iov *iov, size_t n_iov)
+{
+    /* Acquire: pairs with the release in ud_update_gids(). */
+    const struct ud_gids *gids
+        = atomic_load_explicit(&qp->device->ud->gids, memory_order_acquire);
+    struct transport_lane *t = lane->transport;
+    struct packet_flow flow = { .hop_limit = deth->hop_limit,
+                                .class_flow = deth->class_flow,
+                                .own_qpn = qp->qpn };
+    int error = ud_native_check(qp, wqe);
+
+    if (error || !gids || wqe->to.sgid_index >= gids->n) {
+        return error ? error : ENETUNREACH;
+    }
+    memcpy(flow.own_gid, gids->gids[wqe->to.sgid_index].raw,
+           sizeof flow.own_gid);
+    memcpy(flow.peer_gid, deth->dgid, sizeof flow.peer_gid);
+    memcpy(flow.peer_mac, wqe->dmac, sizeof flow.peer_mac);
+    t->flow = &flow;
+    error = t->ops->send(t, hdr, deth, sizeof *deth, iov, n_iov, wqe->length);
+    t->flow = NULL;
+    if (error == EMSGSIZE) {
+        tap_check_mtu(lane, &flow, qp->ud->mtu);
+    }
+    return error && error != EAGAIN ? ENETUNREACH : error;
+}
+
 /* Gives 'wqe' with 'hdr' and 'deth' to the transport's send().  Returns as
  * transmit(). */
 static PV_NOINLINE int
@@ -152,7 +186,9 @@ send_pieces(struct qp *qp, struct lane *lane, const struct swqe *wqe,
 
     mr_holds_init(&holds);
     int error = wqe->length ? ud_gather(qp, wqe, iov, &n_iov, &holds) : 0;
-    if (!error) {
+    if (!error && PV_UNLIKELY(lane->transport->packets != NULL)) {
+        error = send_packet(qp, lane, wqe, hdr, &deth, iov, n_iov);
+    } else if (!error) {
         error = lane->transport->ops->send(lane->transport, hdr, &deth,
                                            sizeof deth, iov, n_iov,
                                            wqe->length);
@@ -182,7 +218,8 @@ deth_of(const struct qp *qp, const struct swqe *wqe)
 }
 
 /* Puts 'wqe' into 'lane', which is held, for the QP 'qpn'.  Returns 0, EAGAIN
- * if there is no room, or EACCES for a bad local key or range. */
+ * if there is no room, EACCES for a bad local key or range, or as
+ * send_packet(). */
 static PV_INLINE int
 transmit(struct qp *qp, struct lane *lane, const struct swqe *wqe,
          uint32_t qpn)
@@ -376,6 +413,7 @@ ud_run(struct qp *qp, struct lane *held)
         if (error == EAGAIN) {
             return;
         } else if (PV_UNLIKELY(error && error != ENOENT)) {
+            refused = refused || error == EPERM;
             sq_fail(qp, refused ? WC_LOC_QP_OP_ERR : WC_LOC_PROT_ERR,
                            error, NULL);
             return;

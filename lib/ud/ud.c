@@ -42,6 +42,7 @@ ud_create(struct qp *qp)
     list_init(&ud->dests);
     spin_init(&ud->rx_lock);
     list_init(&ud->waiting);
+    qp->sq.psn_shift = CHAN_SEGMENT_SHIFT;
     turn_init(&qp->sq.turn, ud_run_waiting);
     atomic_init(&qp->lane, &ud->home);
     qp->ud = ud;

@@ -162,6 +162,8 @@ bool ud_lane_stalled(struct lane *, uint64_t now_ns);
 /* ud-recv.c */
 bool ud_receive(struct lane *, const struct transport_rx *,
                 struct cq_poller *);
+void ud_receive_packet(struct lane *, const struct transport_rx *,
+                       struct cq_poller *);
 void ud_receive_native(struct qp *, const uint8_t *data,
                        const struct wc *, struct cq_poller *);
 bool ud_receives_posted(struct qp *);

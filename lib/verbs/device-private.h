@@ -67,6 +67,7 @@ struct channel {
     int doorbell;               /* Ours to read; -1: closed, or none. */
     _Atomic bool hung_up;       /* The peer closed its end of that. */
     struct port_ticket ticket;
+    bool is_tap;                /* With 'stream': see tap.h. */
     bool is_hca;                /* By a device, see shadow.h... */
     bool is_native;             /* ...and to native endpoints. */
     int error;                  /* With 'is_hca': why it has no lane. */

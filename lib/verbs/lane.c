@@ -289,7 +289,7 @@ lane_send_no_qp(struct lane *lane, uint32_t qpn, uint8_t binding)
         .w0 = chan_w0(CHAN_OP_NO_QP, 0, CHAN_FIRST | CHAN_LAST, qpn),
         .w1 = chan_w1(0, binding, 0),
     };
-    return !lane_send(lane, hdr, NULL, 0, NULL, 0);
+    return !lane_send(lane, NULL, hdr, NULL, 0, NULL, 0);
 }
 
 /* Tells the peer that its target 'qpn' does not take requests; where there is

@@ -111,7 +111,7 @@ struct lane_missing {
 
 /* Of a lane over a stream.  When the stream is over the lane waits for another
  * one: its QPs keep what they have to send, as long as their retry budgets
- * allow. */
+ * allow.  A tap is watched in the same way, but is not replaced. */
 struct lane_stream {
     int fd;                     /* The transport's, for the background thread
                                  * to watch.  -1: the lane has no stream. */
@@ -292,10 +292,12 @@ lane_map_hash(uint32_t qpn)
 }
 
 /* Sends a message on 'lane', which is held and has a transport.  Its payload
- * is the 'length' bytes at 'base'.  Returns as the transport's send(). */
+ * is the 'length' bytes at 'base'.  Only a packet transport reads 'flow'.
+ * Returns as the transport's send(). */
 static PV_INLINE int
-lane_send(struct lane *lane, struct chan_hdr hdr, const void *ext,
-          uint32_t ext_size, uint8_t *base, uint32_t length)
+lane_send(struct lane *lane, const struct packet_flow *flow,
+          struct chan_hdr hdr, const void *ext, uint32_t ext_size,
+          uint8_t *base, uint32_t length)
 {
     struct ring_end *ring = lane->ring;
 
@@ -304,6 +306,7 @@ lane_send(struct lane *lane, struct chan_hdr hdr, const void *ext,
         uint8_t copy[CHAN_MAX_EXT];     /* '*ext' can stay in registers. */
 
         copy_small(copy, ext, ext_size);
+        lane->transport->flow = flow;
         return lane->transport->ops->send(lane->transport, hdr,
                                           ext_size ? copy : NULL, ext_size,
                                           &iov, length != 0, length);
@@ -394,6 +397,13 @@ lane_settle(struct lane *lane)
     if (t && PV_UNLIKELY(t->unsent)) {
         t->ops->settle(t);
     }
+}
+
+/* Returns the packet transport of 'lane', which is held, or NULL. */
+static inline struct packet_lane *
+lane_packets(const struct lane *lane)
+{
+    return lane->transport ? lane->transport->packets : NULL;
 }
 
 /* Can QPs go to 'lane'? */

@@ -58,11 +58,32 @@ wqe_is_local(const struct swqe *wqe)
            || (wqe->opcode >= WR_REG_MR && wqe->opcode <= WR_WAS_READ);
 }
 
-/* Returns the number of PSNs that 'wqe' takes. */
-static inline uint32_t
-wqe_n_psns(const struct swqe *wqe)
+/* Returns true if a PSN of 'qp' stands for a packet. */
+static inline bool
+qp_has_packets(const struct qp *qp)
 {
-    return PV_UNLIKELY(wqe_is_local(wqe)) ? 0 : chan_n_segments(wqe->length);
+    return PV_UNLIKELY(qp->sq.psn_shift != CHAN_SEGMENT_SHIFT);
+}
+
+/* Returns how many of 'size' bytes fit into a packet of 'qp'. */
+static inline uint32_t
+qp_packet_size(const struct qp *qp, uint32_t size)
+{
+    return size >> qp->sq.psn_shift ? 1U << qp->sq.psn_shift : size;
+}
+
+/* Returns the number of PSNs that 'length' bytes take on 'qp'. */
+static inline uint32_t
+qp_n_psns(const struct qp *qp, uint32_t length)
+{
+    return length ? ((length - 1) >> qp->sq.psn_shift) + 1 : 1;
+}
+
+/* Returns the number of PSNs that 'wqe' takes on 'qp'. */
+static inline uint32_t
+qp_wqe_psns(const struct qp *qp, const struct swqe *wqe)
+{
+    return PV_UNLIKELY(wqe_is_local(wqe)) ? 0 : qp_n_psns(qp, wqe->length);
 }
 
 #endif /* lib/verbs/qp-private.h */

@@ -160,7 +160,7 @@ first_not_begun(const struct qp *qp, uint32_t *psnp)
             && !(wqe->flags & WR_DONE)) {
             break;
         }
-        psn = (psn + wqe_n_psns(wqe)) & CHAN_PSN_MASK;
+        psn = (psn + qp_wqe_psns(qp, wqe)) & CHAN_PSN_MASK;
     }
     *psnp = psn;
     return i;

@@ -13,7 +13,7 @@
  *
  * Life cycle: from the agent's CHANNEL to its REVOKE.
  *
- * Thread-safety: the functions take the device's mutex.  The callbacks run in
+ * Thread-safety: the two that send take the device's mutex.  The callbacks run in
  * any thread, with the mutex or a lane held, and must neither block nor call
  * the core.  Their arguments are valid during the call only.
  *
@@ -24,6 +24,7 @@
 #include "transport/packet.h"
 
 struct device;
+struct lane;
 
 #define TAP_GSI_QPN 1
 #define TAP_GSI_QKEY 0x80010000U
@@ -57,5 +58,11 @@ struct tap_ops {
 int tap_send_frame(struct device *, const void *frame, size_t size);
 int tap_send_mad(struct device *, const struct packet_flow *,
                  uint32_t peer_qpn, const uint8_t mad[TAP_MAD_SIZE]);
+
+/* For the engines, which hold the lane. */
+void tap_check_mtu(struct lane *, const struct packet_flow *,
+                   uint32_t path_mtu);
+void tap_answer_congestion(struct lane *, const struct packet_flow *,
+                           uint32_t peer_qpn, uint64_t *notified_nsp);
 
 #endif /* lib/verbs/tap.h */

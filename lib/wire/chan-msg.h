@@ -181,7 +181,8 @@ _Static_assert(sizeof(struct chan_deth) == 40, "no holes");
 #define CHAN_MAX_BINDING 127    /* Binding numbers are 1 to this. */
 
 /* Largest payload of a segment, bytes. */
-#define CHAN_MAX_SEGMENT (64u << 10)
+#define CHAN_SEGMENT_SHIFT 16
+#define CHAN_MAX_SEGMENT (1u << CHAN_SEGMENT_SHIFT)
 
 /* Largest payload of a datagram, bytes. */
 #define CHAN_MAX_DATAGRAM 4096

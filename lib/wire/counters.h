@@ -67,7 +67,7 @@ struct counters_head {
 enum counters_roce {
     ROCE_TX_PACKETS,            /* Frames written. */
     ROCE_RX_PACKETS,            /* Frames read. */
-    ROCE_TX_ERRORS,             /* Frames that the tap refused. */
+    ROCE_TX_ERRORS,             /* Frames that could not be sent. */
     ROCE_TX_TOO_LONG,           /* Packets that exceed the link's MTU. */
     ROCE_RX_MALFORMED,          /* A wrong header or length. */
     ROCE_RX_BAD_ICRC,           /* A wrong invariant CRC. */

@@ -657,7 +657,7 @@ shadow_settle(struct shadow_qp *s)
             return false;       /* Its result is lost. */
         }
         n_rd += wqe_is_rd(wqe);
-        n_psns += wqe_n_psns(wqe);
+        n_psns += wqe_is_local(wqe) ? 0 : chan_n_segments(wqe->length);
     }
     if (r->sent != r->tail) {
         qp_count32(&qp->row->retries, 1);
