@@ -117,12 +117,15 @@ leave_lane(struct qp *qp, struct lane *lane)
     qp->sq.wait = REQUESTER_GO;
 }
 
-/* Tells the peer's requester to come again. */
+/* Tells the peer's requester to come again.  An IBTA device waits for its RNR
+ * timer anyway. */
 static bool
 take_receives(struct qp *qp)
 {
-    responder_owe(qp);
-    lane_flush(qp_lane(qp));
+    if (!qp_has_packets(qp)) {
+        responder_owe(qp);
+        lane_flush(qp_lane(qp));
+    }
     return true;
 }
 

@@ -56,13 +56,14 @@ out_body(struct roce_lane *lane)
     return lane->out + FRAME_MAX_HEADERS;
 }
 
-/* Sends the 'size' bytes at out_body().  Returns as send(). */
+/* Sends the 'size' bytes at out_body(), where 0 is bth_encode()'s refusal.
+ * Returns as send(). */
 static int
 send_body(struct roce_lane *lane, const struct packet_flow *flow, size_t size)
 {
     uint8_t *frame = out_body(lane) - frame_headers_size(flow);
 
-    if (!frame_can_address(flow)) {
+    if (!size || !frame_can_address(flow)) {
         packet_count(&lane->up, ROCE_TX_ERRORS);
         return EINVAL;
     }
