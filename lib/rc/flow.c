@@ -293,7 +293,8 @@ flow_run_timer(struct qp *qp, uint64_t now_ns)
         note_progress(flow, waited_ns);
         flow->started_ns = 0;
     }
-    if (!is_requester(qp) || sq->wait || !sq_is_outstanding(sq)) {
+    if (!is_requester(qp) || sq->wait
+        || chan_psn_diff(sq->psn_high, sq->acked) == 1) {
         flow->started_ns = 0;
     } else if (!flow->started_ns) {
         flow->started_ns = now_ns;
