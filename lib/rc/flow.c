@@ -218,7 +218,7 @@ receive_request(struct qp *qp, struct transport_rx *rx,
 void
 flow_receive(struct qp *qp, struct transport_rx *rx, struct cq_poller *poller)
 {
-    const struct packet_flow *from = &lane_packets(qp_lane(qp))->from;
+    const struct packet_flow *from = &qp_lane(qp)->transport->packets->from;
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
     unsigned int op = chan_op(rx->hdr.w0);
     struct rc_flow *flow = flow_of(qp);

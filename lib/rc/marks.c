@@ -7,7 +7,6 @@
 #include "rc/responder.h"
 #include "verbs/device-private.h"
 #include "verbs/qp-private.h"
-#include "verbs/qp-private.h"
 
 /* The responder. */
 

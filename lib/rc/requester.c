@@ -100,6 +100,9 @@ send_pieces(struct qp *qp, struct lane *lane, const struct swqe *wqe,
         iov[n_iov++].size = size;
     } else if (size == wqe->length) {
         error = size ? cursor_gather_wqe(qp, wqe, iov, &n_iov, &holds) : 0;
+    } else if (wqe->flags & WR_INLINE) {
+        iov[n_iov++] = (struct transport_iov) {
+            (uint8_t *) wqe->data + qp->sq.sent_ofs, size };
     } else {
         cursor_init(&cursor, qp->pd, wqe->sge, wqe->n_sge, qp->sq.sent_ofs, 0,
                     &holds);

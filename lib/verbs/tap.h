@@ -13,7 +13,7 @@
  *
  * Life cycle: from the agent's CHANNEL to its REVOKE.
  *
- * Thread-safety: the two that send take the device's mutex.  The callbacks run in
+ * Thread-safety: sending takes the device's mutex.  The callbacks run in
  * any thread, with the mutex or a lane held, and must neither block nor call
  * the core.  Their arguments are valid during the call only.
  *
