@@ -24,7 +24,8 @@ packages_full="mmdebstrap rsync debhelper lintian libvirt-daemon
 # for each mode in each build; stage_modes checks that no case is left out.
 modes_check="memcpy tcp hca vm direct"
 modes_gcc="delays trickle unix vm-polled vm-tcp vm-hca vm-direct vm-reload"
-modes_asan="memcpy dummy drops tcp vm-auto hca direct-mixed"
+modes_gcc="$modes_gcc roce"
+modes_asan="memcpy dummy drops tcp vm-auto hca direct-mixed roce-lossy"
 
 # limit SECONDS FULL-SECONDS COMMAND...
 limit() {

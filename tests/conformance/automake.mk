@@ -6,7 +6,8 @@ if HAVE_CUNIT
 # What stands in for the world in more than one program: an agent, a libibverbs
 # without a device, and virtual machines (see conf-vm.h).
 noinst_LTLIBRARIES += tests/libstandin.la
-tests_libstandin_la_LIBADD = tests/libvmdriver.la libpvrdma-vm.la
+tests_libstandin_la_LIBADD = tests/libvmdriver.la libpvrdma-vm.la \
+	libpvrdma-roce.la
 tests_libstandin_la_SOURCES = \
 	tests/conformance/harness/conf-io.c \
 	tests/conformance/harness/conf-vm.c \
@@ -18,10 +19,13 @@ tests_libstandin_la_SOURCES = \
 	tests/support/fake-agent/fake-agent-hca.c \
 	tests/support/fake-agent/fake-agent-msgs.c \
 	tests/support/fake-agent/fake-agent-private.h \
+	tests/support/fake-agent/fake-agent-roce.c \
 	tests/support/fake-agent/fake-agent-stream.c \
 	tests/support/fake-agent/fake-agent-ud.c \
 	tests/support/fake-agent/fake-agent.c \
 	tests/support/fake-agent/fake-agent.h \
+	tests/support/fake-agent/fake-router.c \
+	tests/support/fake-agent/fake-router.h \
 	tests/conformance/harness/hca-ends.c \
 	tests/conformance/harness/hca-ends.h \
 	tests/support/fake-ibverbs/datagrams.c \
@@ -136,6 +140,30 @@ tests_conformance_test_conformance_tsan_LDADD = $(CONFORMANCE_LDADD)
 tests_conformance_test_conformance_tsan_SOURCES = $(CONFORMANCE_SOURCES) \
 	tests/conformance/harness/one-mapping.c \
 	tests/conformance/harness/socket-order.c
+
+# Path roce, packet by packet.
+check_PROGRAMS += tests/conformance/test-roce
+TESTS += tests/conformance/test-roce
+tests_conformance_test_roce_LDFLAGS = $(AM_LDFLAGS) \
+	-Wl,--wrap=malloc -Wl,--wrap=calloc
+tests_conformance_test_roce_LDADD = $(CONFORMANCE_LDADD)
+tests_conformance_test_roce_SOURCES = \
+	tests/conformance/roce/bridge.c \
+	tests/conformance/roce/bridge.h \
+	tests/conformance/roce/link.c \
+	tests/conformance/roce/network.c \
+	tests/conformance/roce/peer.c \
+	tests/conformance/roce/peer.h \
+	tests/conformance/roce/requester.c \
+	tests/conformance/roce/responder.c \
+	tests/conformance/roce/test-roce.c \
+	tests/conformance/roce/test-roce.h
+
+# What path roce costs beside a bare tap.
+noinst_PROGRAMS += tests/bench/roce-path
+tests_bench_roce_path_LDADD = $(CONFORMANCE_LDADD)
+tests_bench_roce_path_SOURCES = tests/bench/roce-path.c \
+	tests/conformance/roce/bridge.c
 
 # Two ends by the front end, an agent and a device in one process.
 HCA_ENDS_LDADD = tests/libstandin.la libpvrdma-frontend.la libpvrdma.la

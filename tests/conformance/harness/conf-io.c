@@ -42,6 +42,7 @@ fill_wqe(const struct qp *qp, struct swqe *wqe, const struct conf_wr *wr)
     }
     if (qp->type == QP_UD) {
         wqe->to = wr->to;
+        memset(wqe->dmac, 0, sizeof wqe->dmac);
     }
     wqe->length = 0;
     for (uint32_t i = 0; i < wr->n_sge; i++) {

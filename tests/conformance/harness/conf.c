@@ -12,6 +12,7 @@
 
 #include "direct/direct-private.h"
 #include "support/sealed.h"
+#include "transport/roce/roce.h"
 #include "verbs/control.h"
 
 struct fake_agent *conf_agent;
@@ -79,7 +80,16 @@ ep_cq_event(struct cq *cq)
 #define EP_ACCESS (ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE \
                    | ACCESS_REMOTE_READ)
 
-static const struct device_ops ep_device_ops = { .event = conf_note_event };
+static bool
+admit_all(void *aux, const uint8_t peer_gid[16])
+{
+    return true;
+}
+
+struct tap_ops conf_tap_ops = { .open = roce_lane_open, .admits = admit_all };
+
+static const struct device_ops ep_device_ops = { .event = conf_note_event,
+                                                 .tap = &conf_tap_ops };
 static const struct cq_ops ep_cq_ops = { .event = ep_cq_event };
 
 /* Opens the device, PD, CQ and buffer of 'ep', a guest. */
@@ -295,9 +305,11 @@ int
 conf_qp_rtr(struct qp *qp, unsigned int port, uint32_t qpn,
             const struct conf_opts *opts)
 {
-    struct qp_attr attr = { .state = QPS_RTR, .path_mtu = 5,
+    uint8_t path_mtu = conf_mode->path_mtu ? conf_mode->path_mtu : 5;
+    struct qp_attr attr = { .state = QPS_RTR, .path_mtu = path_mtu,
                             .dest_qpn = qpn, .rq_psn = opts->psn,
                             .max_dest_rd_atomic = opts->dest_rd_atomic,
+                            .dmac = { 2, [5] = port + 1 },
                             .has_grh = true, .sl = opts->sl,
                             .traffic_class = opts->traffic_class,
                             .flow_label = opts->flow_label,

@@ -43,6 +43,7 @@
 #include "verbs/mr.h"
 #include "verbs/mw.h"
 #include "verbs/qp.h"
+#include "verbs/tap.h"
 #include "wire/doorbells.h"
 
 /* Checks; on failure notes it and leaves the case. */
@@ -73,6 +74,8 @@ struct conf_mode {
     enum doorbells doorbells;   /* Of the VMs; 0 means trapped. */
     unsigned int direct_ports;  /* As fake_agent_set_direct() takes them... */
     unsigned int ring_owners;   /* ...and these. */
+    uint8_t path_mtu;           /* As enum ibv_mtu; 0 means 4096 bytes. */
+    struct fake_router_faults faults;   /* With FAKE_ROCE. */
 };
 
 /* Where a case makes sense. */
@@ -101,6 +104,8 @@ enum conf_where {
     NOT_MAPPED = 1 << 7,        /* Likewise: doorbells must act at once. */
     NOT_RELOADED = 1 << 8,      /* Likewise: it ends the agent, or needs the
                                  * same counters, objects or channel. */
+    NOT_ROCE = 1 << 9,          /* Likewise: it needs a peer that is a port,
+                                 * of which the agent or the lane tells. */
 };
 
 struct conf_case {
@@ -234,6 +239,7 @@ extern struct fake_agent *conf_agent;
 extern struct dummy_control conf_dummy;
 extern const struct conf_mode *conf_mode;
 extern void (*conf_shm_hook)(int shm_fd);       /* Sees each channel's. */
+extern struct tap_ops conf_tap_ops;     /* Of endpoints that are no VMs. */
 extern bool conf_is_busy;       /* Threads run: no time to look for leaks. */
 extern bool conf_own_network;   /* The process has a network namespace. */
 extern struct conf_ep *conf_eps[CONF_MAX_EPS];

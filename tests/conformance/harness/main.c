@@ -51,6 +51,10 @@ static const struct conf_mode modes[] = {
     { .name = "direct", .direct_ports = ~0u },
     { .name = "direct-mixed", .direct_ports = ~0u, .ring_owners = 1 << 0 },
     { .name = "vm-direct", .vm = true, .direct_ports = ~0u },
+    { .name = "roce", .streams = FAKE_ROCE },
+    { .name = "roce-256", .streams = FAKE_ROCE, .path_mtu = 1 },
+    { .name = "roce-lossy", .streams = FAKE_ROCE,
+      .faults = { .lost = 10, .doubled = 10, .late = 10 } },
 #ifndef ONE_MAPPING                     /* Stand-ins are copied unlocked. */
     { .name = "vm-reload", .vm = true, .reloads = true },
     { .name = "vm-reload-tcp", .vm = true, .reloads = true,
@@ -71,6 +75,7 @@ static const struct {
     const char *not_vm;         /* Why a VM cannot run it, or NULL. */
     bool not_by_hca;            /* Datagrams do not go by an HCA, and moves
                                  * have cases of their own. */
+    bool not_by_roce;           /* A tap has one lane and no multicast. */
 } suites[] = {
     { "data", data_cases },
     { "order", order_cases },
@@ -89,7 +94,7 @@ static const struct {
     { "ud-errors", ud_error_cases, .not_by_hca = true },
     { "ud-native", ud_native_cases, .not_by_hca = true,
       .not_vm = VM_CALLS_CORE },
-    { "mcast", mcast_cases, .not_by_hca = true,
+    { "mcast", mcast_cases, .not_by_hca = true, .not_by_roce = true,
       .not_vm = "the device has no multicast attach" },
     { "state", state_cases },
     { "cq", cq_cases },
@@ -110,10 +115,12 @@ static const struct {
     { "bus", bus_cases, .not_vm = VM_CALLS_CORE },
     { "direct", direct_cases, .not_by_hca = true },
     { "threads", thread_cases },
-    { "lanes", lane_cases, .not_by_hca = true, .not_vm = VM_NO_LANES },
-    { "moves", move_cases, .not_by_hca = true, .not_vm = VM_NO_LANES },
-    { "moves-trouble", move_trouble_cases, .not_by_hca = true,
+    { "lanes", lane_cases, .not_by_hca = true, .not_by_roce = true,
       .not_vm = VM_NO_LANES },
+    { "moves", move_cases, .not_by_hca = true, .not_by_roce = true,
+      .not_vm = VM_NO_LANES },
+    { "moves-trouble", move_trouble_cases, .not_by_hca = true,
+      .not_by_roce = true, .not_vm = VM_NO_LANES },
     { "loop", loop_cases },
     { "manners", manners_cases,
       .not_vm = "it is about a library in a program's process" },
@@ -121,7 +128,7 @@ static const struct {
     { "partial", partial_cases },
     { "stream", stream_cases },
     { "sleep", sleep_cases, .not_vm = VM_NO_LANES },
-    { "path", path_cases },
+    { "path", path_cases, .not_by_roce = true },
     { "path-hca", path_hca_cases },
     { "path-back", path_back_cases },
     { "device", hca_cases, .not_vm = VM_CALLS_CORE },
@@ -136,7 +143,7 @@ static const struct {
     { "pinning", vm_pinning_cases },
     { "adapters", vm_adapter_cases },
     { "windows", hca_fast_cases, .not_vm = VM_CALLS_CORE },
-    { "binding", binding_cases, .not_by_hca = true,
+    { "binding", binding_cases, .not_by_hca = true, .not_by_roce = true,
       .not_vm = VM_CALLS_CORE },
     { "turns", turn_cases, .not_by_hca = true, .not_vm = VM_NO_LANES },
 #ifndef ONE_MAPPING                     /* It races by intent. */
@@ -190,6 +197,9 @@ set_up(void)
     fake_agent_set_streams(conf_agent, conf_mode->streams);
     fake_agent_set_direct(conf_agent, conf_mode->direct_ports,
                           conf_mode->ring_owners);
+    if (conf_mode->streams == FAKE_ROCE) {
+        fake_agent_set_faults(conf_agent, conf_mode->faults);
+    }
     fake_agent_set_native(conf_agent, false);
     fake_agent_set_hw_version(conf_agent, FAKE_HW_VERSION);
     fake_agent_set_max_pinned(conf_agent, UINT64_MAX);
@@ -236,14 +246,22 @@ is_for_hca(enum conf_where where)
 }
 
 static bool
+is_for_roce(const struct conf_mode *mode, enum conf_where where)
+{
+    where &= ~NOT_HCA;
+    return where == ON_ALL || (where == NOT_LOSSY && !mode->faults.lost);
+}
+
+static bool
 is_for(const struct conf_mode *mode, enum conf_where where)
 {
     if (where == NOWHERE || (where & NOT_DIRECT && mode->direct_ports)
         || (where & NOT_MAPPED && mode->doorbells)
+        || (where & NOT_ROCE && mode->streams == FAKE_ROCE)
         || (where & NOT_RELOADED && mode->reloads)) {
         return false;
     }
-    where &= ~(NOT_DIRECT | NOT_MAPPED | NOT_RELOADED);
+    where &= ~(NOT_DIRECT | NOT_MAPPED | NOT_RELOADED | NOT_ROCE);
     if (where == ON_RELOADED_VM) {
         return mode->reloads;
     }
@@ -264,6 +282,9 @@ is_for(const struct conf_mode *mode, enum conf_where where)
     }
     if (where == ON_VM_HCA) {
         return mode->vm && mode->streams == FAKE_HCA;
+    }
+    if (mode->streams == FAKE_ROCE) {
+        return is_for_roce(mode, where);
     }
     if (mode->streams == FAKE_HCA) {
         return is_for_hca(where);
@@ -290,7 +311,7 @@ is_for(const struct conf_mode *mode, enum conf_where where)
 static const char *
 why_not_vm(size_t suite, const struct conf_case *c, bool polled)
 {
-    enum conf_where where = c->where & ~(NOT_HCA | NOT_RELOADED);
+    enum conf_where where = c->where & ~(NOT_HCA | NOT_RELOADED | NOT_ROCE);
 
     return suites[suite].not_vm ? suites[suite].not_vm
            : c->not_vm ? c->not_vm
@@ -329,6 +350,7 @@ is_chosen(size_t mode, size_t suite, const struct conf_case *c,
     char name[400];
 
     if ((suites[suite].not_by_hca && modes[mode].streams == FAKE_HCA)
+        || (suites[suite].not_by_roce && modes[mode].streams == FAKE_ROCE)
         || (modes[mode].vm
             && why_not_vm(suite, c, modes[mode].doorbells == DOORBELLS_POLLED))
         || !is_for(&modes[mode], c->where)) {

@@ -333,7 +333,7 @@ const struct conf_case thread_cases[] = {
 
 const struct conf_case loop_cases[] = {
     CASE(test_loop_two_qps_of_one_device, ON_ALL),
-    CASE(test_loop_qp_to_itself, ON_ALL),
+    CASE(test_loop_qp_to_itself, ON_ALL | NOT_ROCE),
     CASE(test_loop_two_devices_of_one_port, ON_ALL),
     { 0 },
 };

@@ -351,7 +351,7 @@ test_dereg_in_use_by_peer(void)
 const struct conf_case rnr_cases[] = {
     CASE(test_rnr_receive_posted_later, ON_ALL),
     CASE(test_rnr_write_with_immediate, ON_ALL),
-    CASE(test_rnr_ends_with_the_receive, NOT_HCA | NOT_LOSSY),
+    CASE(test_rnr_ends_with_the_receive, NOT_HCA | NOT_LOSSY | NOT_ROCE),
     CASE(test_rnr_before_local_error, ON_ALL),
     CASE(test_rnr_retries_are_counted, NOT_HCA | NOT_LOSSY | NOT_RELOADED),
     { 0 },

@@ -489,6 +489,6 @@ const struct conf_case mw_cases[] = {
     CASE(test_mw_fence_before_invalidate, ON_ALL),
     CASE(test_mw_bind_before_the_peer_is_there, ON_MEMCPY),
     CASE(test_mw_ends, ON_MEMCPY),
-    CASE(test_mw_on_uc, NOT_LOSSY),
+    CASE(test_mw_on_uc, NOT_LOSSY | NOT_ROCE),
     { 0 },
 };

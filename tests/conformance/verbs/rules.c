@@ -170,7 +170,7 @@ test_rule_check_before_posting(void)
 
 const struct conf_case rule_cases[] = {
     CASE(test_rule_rnr_budget_is_each_messages,
-         NOT_HCA | NOT_LOSSY | NOT_RELOADED),
+         NOT_HCA | NOT_LOSSY | NOT_RELOADED | NOT_ROCE),
     CASE(test_rule_rnr_retry_seven_is_for_ever,
          NOT_HCA | NOT_LOSSY | NOT_RELOADED),
     CASE(test_rule_nothing_needs_no_key, ON_ALL),

@@ -366,8 +366,8 @@ const struct conf_case state_cases[] = {
     CASE(test_destroy_under_traffic, NOT_LOSSY),
     CASE_NOT_VM(test_first_message_waits, NOT_LOSSY | NOT_HCA, VM_NO_UC),
     CASE(test_first_message_comes_again, NOT_LOSSY | NOT_HCA),
-    CASE(test_old_message_is_not_taken, NOT_LOSSY | NOT_HCA),
-    CASE(test_old_ack_is_not_taken, NOT_LOSSY | NOT_HCA),
+    CASE(test_old_message_is_not_taken, NOT_LOSSY | NOT_HCA | NOT_ROCE),
+    CASE(test_old_ack_is_not_taken, NOT_LOSSY | NOT_HCA | NOT_ROCE),
     CASE(test_busy_objects_stay, ON_MEMCPY),
     { 0 },
 };

@@ -182,7 +182,7 @@ test_uc_peer_gone(void)
 const struct conf_case uc_cases[] = {
     CASE(test_uc_send_and_write, NOT_LOSSY),
     CASE(test_uc_without_receive_is_dropped, NOT_HCA | NOT_LOSSY),
-    CASE(test_uc_losses, ON_ALL),
+    CASE(test_uc_losses, ON_ALL | NOT_ROCE),
     CASE(test_uc_bad_requests_are_dropped, NOT_LOSSY),
     CASE(test_uc_peer_gone, ON_MEMCPY),
     { 0 },

@@ -473,7 +473,8 @@ test_ud_peer_gone(void)
         REQUIRE(!ud_send(p.qa, i, p.a->buf, 4096, &to));
         REQUIRE(conf_expect(p.a, i, WC_SUCCESS));
     }
-    REQUIRE(ud_drops_reach(&p.qa->row->tx_drops, 1));
+    REQUIRE(conf_mode->streams == FAKE_ROCE     /* A wire does not tell. */
+            || ud_drops_reach(&p.qa->row->tx_drops, 1));
     REQUIRE(conf_state(p.qa) == QPS_RTS);
 }
 
@@ -509,16 +510,16 @@ test_ud_agent_restarts(void)
 
 const struct conf_case ud_error_cases[] = {
     CASE(test_ud_wrong_qkey_is_dropped, NOT_LOSSY | NOT_RELOADED),
-    CASE(test_ud_privileged_qkey, NOT_LOSSY | NOT_RELOADED),
-    CASE(test_ud_missing_receive, NOT_LOSSY | NOT_RELOADED),
+    CASE(test_ud_privileged_qkey, NOT_LOSSY | NOT_RELOADED | NOT_ROCE),
+    CASE(test_ud_missing_receive, NOT_LOSSY | NOT_RELOADED | NOT_ROCE),
     CASE(test_ud_flood_without_receives, NOT_LOSSY | NOT_RELOADED),
     CASE_NOT_VM(test_ud_bad_requests_are_refused, NOT_LOSSY,
                 "a guest learns of a bad request from its completion"),
     CASE(test_ud_too_long_for_receive, NOT_LOSSY | NOT_RELOADED),
-    CASE_NOT_VM(test_ud_no_target, NOT_LOSSY, VM_CALLS_CORE),
-    CASE(test_ud_target_destroyed, NOT_LOSSY | NOT_RELOADED),
+    CASE_NOT_VM(test_ud_no_target, NOT_LOSSY | NOT_ROCE, VM_CALLS_CORE),
+    CASE(test_ud_target_destroyed, NOT_LOSSY | NOT_RELOADED | NOT_ROCE),
     CASE(test_ud_network_gone, ON_STREAM | NOT_RELOADED),
-    CASE(test_ud_forged, NOT_LOSSY | NOT_RELOADED),
+    CASE(test_ud_forged, NOT_LOSSY | NOT_RELOADED | NOT_ROCE),
     CASE(test_ud_bad_lkey_is_sqe, NOT_LOSSY | NOT_RELOADED),
     CASE(test_ud_bad_receive_is_err, NOT_LOSSY),
     CASE(test_ud_transitions, ON_MEMCPY),

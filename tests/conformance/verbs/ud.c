@@ -16,7 +16,7 @@
 #include "wire/counters.h"
 
 #define GUARD 0xa5
-#define TCLASS 0x5a
+#define TCLASS 0x58             /* Path roce clears the two ECN bits. */
 #define FLOW 0x12345
 #define HOPS 33
 
@@ -492,7 +492,7 @@ const struct conf_case ud_cases[] = {
     CASE_NOT_VM(test_ud_answer_from_completion, NOT_LOSSY, VM_CALLS_CORE),
     CASE(test_ud_loops, NOT_LOSSY),
     CASE(test_ud_many_destinations, ON_MEMCPY | NOT_RELOADED),
-    CASE(test_ud_none_doubled, ON_ALL | NOT_RELOADED),
+    CASE(test_ud_none_doubled, ON_ALL | NOT_RELOADED | NOT_ROCE),
     CASE(test_ud_shared_receive_queue, NOT_LOSSY),
     CASE_NOT_VM(test_ud_waits_for_room, ON_MEMCPY, VM_HOLDS_LANE),
     CASE_NOT_VM(test_ud_keeps_payload, NOT_LOSSY,

@@ -49,7 +49,7 @@ fake_channel_find(struct fake_agent *agent, const struct fake_session *a,
          node = node->next) {
         struct fake_channel *c = LIST_ELEMENT(node, struct fake_channel,
                                               node);
-        if (!c->leaving
+        if (!c->leaving && !c->tap
             && (c->loop || c->hca == (agent->streams == FAKE_HCA))
             && ((c->ends[0] == a && c->ends[1] == b)
                 || (c->ends[0] == b && c->ends[1] == a))) {

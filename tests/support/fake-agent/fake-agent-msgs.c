@@ -45,6 +45,7 @@ handle_hello(struct fake_agent *agent, struct fake_session *s,
     };
 
     s->pidfd = pidfd;
+    s->resumes = hdr->flags & PORT_HELLO_RESUMES;
     s->counters = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fds[0],
                        0);
     if (s->counters == MAP_FAILED) {
@@ -227,6 +228,7 @@ resume_channel(struct fake_agent *agent, struct fake_session *s,
         c->loop = body->loop;
         c->stream = body->stream;
         c->hca = body->hca;
+        c->tap = body->tap;
         fake_streams_init(c);
         list_push_back(&agent->channels, &c->node);
     }
@@ -440,8 +442,14 @@ evaluate(struct fake_agent *agent, struct fake_wish *w)
                                              w->msg.peer_qpn);
     struct fake_wish *target = s ? find_wish(s, w->msg.peer_qpn) : NULL;
     static const uint8_t native[16] = FAKE_NATIVE_GID;
+    uint32_t tap = fake_tap_to(agent, w->session, s);
 
-    if (w->session->native && !memcmp(w->msg.peer_gid, native, 16)) {
+    if (tap) {
+        w->bound = w->arrived = true;
+        w->channel = tap;
+        w->path = PORT_PATH_ROCE;
+        send_bound(w, false);
+    } else if (w->session->native && !memcmp(w->msg.peer_gid, native, 16)) {
         w->bound = w->arrived = true;
         w->channel = w->session->native;
         w->path = PORT_PATH_HCA;
@@ -472,7 +480,8 @@ unbind_peer(struct fake_agent *agent, const struct fake_wish *w, bool waits)
         struct fake_session *s = LIST_ELEMENT(node, struct fake_session,
                                               node);
         struct fake_wish *peer = find_wish(s, w->msg.peer_qpn);
-        if (peer && peer != w && peer->bound && name_each_other(w, peer)) {
+        if (peer && peer != w && peer->bound && name_each_other(w, peer)
+            && agent->streams != FAKE_ROCE) {
             peer->bound = false;
             peer->channel = 0;
             if (waits) {
@@ -575,6 +584,9 @@ fake_handle(struct fake_agent *agent, struct fake_session *s,
         fake_native_offer(agent, s);
         fake_direct_tell_session(agent, s);
         handle_attrs(agent, s, hdr);
+        if (!s->resumes) {
+            fake_tap_get(agent, s);
+        }
         break;
     case PORT_MSG_LEASE:
         handle_lease(agent, s, (const void *) hdr);

@@ -11,6 +11,7 @@
  *     fake-agent-channels.c channels
  *     fake-agent-stream.c   channels over streams
  *     fake-agent-hca.c      channels by a device
+ *     fake-agent-roce.c     taps
  *     fake-agent-direct.c   the direct group
  *     fake-agent-ud.c       the same, for UD
  *
@@ -69,6 +70,7 @@ struct fake_channel {
     unsigned int told[2];       /* Lanes that each end knows of. */
 
     bool hca;                   /* By a device. */
+    bool tap;                   /* Of path roce. */
     bool leaving;               /* Its QPs are to be on another one. */
 
     bool stream;                /* Its lanes are streams... */
@@ -88,6 +90,7 @@ struct fake_session {
     struct list wishes;
     struct list groups;         /* struct fake_group. */
     bool dead;                  /* To be closed. */
+    bool resumes;               /* It has tickets of an earlier agent. */
     bool leaves;                /* Its VM_LEAVE was accepted. */
     uint32_t native;            /* Channel to native endpoints, or 0. */
 };
@@ -126,6 +129,10 @@ struct fake_agent {
     struct pins *pins[FAKE_AGENT_PORTS];
     int pins_fds[FAKE_AGENT_PORTS];
 
+    struct fake_router *router; /* For FAKE_ROCE; or NULL. */
+    uint32_t tap_mtu;           /* If not 0, the next session gets 'tap_fd'. */
+    int tap_fd;
+
     enum fake_streams streams;
     uint32_t cut_after;         /* Mean bytes until a stream breaks, or 0. */
     bool hold_streams;          /* Broken ones are not replaced. */
@@ -148,6 +155,7 @@ struct fake_ticket {
     uint8_t n_lanes;
     uint8_t stream;
     uint8_t hca;
+    uint8_t tap;
 };
 
 #define FAKE_TICKET_MAGIC 0x46414b45u
@@ -198,6 +206,11 @@ void fake_hca_handle_qp(struct fake_agent *, struct fake_session *,
                         const struct port_msg_hca_qp *);
 void fake_hca_handle_key(struct fake_agent *, struct fake_session *,
                          const struct port_msg_hca_key *);
+
+/* fake-agent-roce.c */
+uint32_t fake_tap_get(struct fake_agent *, struct fake_session *);
+uint32_t fake_tap_to(struct fake_agent *, struct fake_session *,
+                     struct fake_session *target);
 
 /* fake-agent-direct.c */
 void fake_direct_tell_session(struct fake_agent *, struct fake_session *);

@@ -154,7 +154,11 @@ fake_handle_resolve(struct fake_agent *agent, struct fake_session *s,
         send_resolved(s, msg, s->native, s->native ? 0 : EOPNOTSUPP);
         return;
     }
-    if (!target || target->dead || !fake_is_alive(target, msg->peer_qpn)) {
+    uint32_t tap = fake_tap_to(agent, s, target);
+    if (tap) {
+        send_resolved(s, msg, tap, 0);
+    } else if (!target || target->dead
+               || !fake_is_alive(target, msg->peer_qpn)) {
         send_resolved(s, msg, 0, 0);
     } else {
         send_resolved(s, msg, fake_channel_get(agent, s, target)->id, 0);

@@ -28,6 +28,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "support/fake-agent/fake-router.h"
+
 struct fake_agent;
 
 #define FAKE_AGENT_PORTS 4
@@ -41,6 +43,7 @@ enum fake_streams {
                                  * small buffers, so that they fill. */
     FAKE_UNIX,                  /* Unix streams. */
     FAKE_HCA,                   /* The device that fake-ibverbs has. */
+    FAKE_ROCE,                  /* Taps: see fake-router.h. */
 };
 
 struct fake_agent *fake_agent_create(void);
@@ -72,6 +75,8 @@ void fake_agent_lose_keys(struct fake_agent *, unsigned int ops);
 void fake_agent_say_again(struct fake_agent *);
 unsigned int fake_agent_n_keys(struct fake_agent *, unsigned int op);
 void fake_agent_set_streams(struct fake_agent *, enum fake_streams);
+void fake_agent_set_faults(struct fake_agent *, struct fake_router_faults);
+void fake_agent_give_tap(struct fake_agent *, int fd, uint32_t mtu);
 void fake_agent_change_path(struct fake_agent *, enum fake_streams);
 bool fake_agent_end_old_paths(struct fake_agent *);
 void fake_agent_cut_after(struct fake_agent *, uint32_t mean);
