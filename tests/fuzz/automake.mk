@@ -13,6 +13,7 @@ FUZZERS = \
 	tests/fuzz/fuzz-nic \
 	tests/fuzz/fuzz-peer \
 	tests/fuzz/fuzz-port-options \
+	tests/fuzz/fuzz-roce \
 	tests/fuzz/fuzz-session \
 	tests/fuzz/fuzz-state-file \
 	tests/fuzz/fuzz-ticket \
@@ -95,6 +96,12 @@ tests_fuzz_fuzz_port_options_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_port_options_LDADD = $(FUZZ_AGENT_LIBS)
 tests_fuzz_fuzz_port_options_SOURCES = tests/fuzz/fuzz.h \
 	tests/fuzz/fuzz-port-options.c
+
+tests_fuzz_fuzz_roce_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
+tests_fuzz_fuzz_roce_LDFLAGS = $(FUZZER_LINK)
+tests_fuzz_fuzz_roce_LDADD = $(CONFORMANCE_LDADD)
+tests_fuzz_fuzz_roce_SOURCES = tests/conformance/roce/peer.c \
+	tests/fuzz/fuzz.h tests/fuzz/fuzz-roce.c
 
 tests_fuzz_fuzz_session_CPPFLAGS = $(FUZZ_AGENT_INCLUDES)
 tests_fuzz_fuzz_session_LDFLAGS = $(FUZZER_LINK)
