@@ -74,6 +74,7 @@ EXTRA_DIST += \
 	Documentation/topics/policy.rst \
 	Documentation/topics/progress.rst \
 	Documentation/topics/reliability.rst \
+	Documentation/topics/roce.rst \
 	Documentation/topics/shared-memory.rst \
 	Documentation/topics/speed.rst \
 	Documentation/topics/tcp.rst \
