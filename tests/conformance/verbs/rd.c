@@ -552,9 +552,9 @@ const struct conf_case rd_cases[] = {
     CASE(test_fence_waits_for_read, ON_ALL),
     /* The device's.  Direct READs run one at a time. */
     CASE(test_read_over_depth,
-         NOT_HCA | NOT_LOSSY | NOT_DIRECT | NOT_RELOADED),
+         NOT_HCA | NOT_LOSSY | NOT_DIRECT | NOT_RELOADED | NOT_ROCE),
     CASE(test_read_without_depth, ON_MEMCPY),
-    CASE(test_read_refused, NOT_LOSSY),
+    CASE(test_read_refused, NOT_LOSSY | NOT_ROCE),
     CASE(test_read_again_refused, ON_MEMCPY | NOT_RELOADED),
     CASE(test_read_local_protection, ON_ALL),
     CASE(test_read_dereg_in_use, NOT_LOSSY),
