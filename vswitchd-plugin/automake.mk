@@ -32,6 +32,8 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/peer-list.h \
 	vswitchd-plugin/common/port-options.c \
 	vswitchd-plugin/common/port-options.h \
+	vswitchd-plugin/common/roce-options.c \
+	vswitchd-plugin/common/roce-options.h \
 	vswitchd-plugin/common/setting.c \
 	vswitchd-plugin/common/setting.h \
 	vswitchd-plugin/common/sinks.c \
@@ -77,6 +79,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/channel/far-stream.h \
 	vswitchd-plugin/agent/channel/native-channel.c \
 	vswitchd-plugin/agent/channel/native-channel.h \
+	vswitchd-plugin/agent/channel/roce-channel.c \
+	vswitchd-plugin/agent/channel/roce-channel.h \
 	vswitchd-plugin/agent/cluster/claims.c \
 	vswitchd-plugin/agent/cluster/claims.h \
 	vswitchd-plugin/agent/cluster/cluster-rows.c \
@@ -173,6 +177,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/path/path-rules.h \
 	vswitchd-plugin/agent/path/path.c \
 	vswitchd-plugin/agent/path/path.h \
+	vswitchd-plugin/agent/path/roce-peers.c \
+	vswitchd-plugin/agent/path/roce-peers.h \
 	vswitchd-plugin/agent/peer/crowd.c \
 	vswitchd-plugin/agent/peer/crowd.h \
 	vswitchd-plugin/agent/peer/data-paths.c \
@@ -213,6 +219,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/port/refusals.h \
 	vswitchd-plugin/agent/port/registry.c \
 	vswitchd-plugin/agent/port/registry.h \
+	vswitchd-plugin/agent/port/roce-port.c \
+	vswitchd-plugin/agent/port/roce-port.h \
 	vswitchd-plugin/agent/port/session.c \
 	vswitchd-plugin/agent/port/session.h \
 	vswitchd-plugin/agent/port/vm-session.c \
@@ -234,6 +242,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/report/report-text.c \
 	vswitchd-plugin/agent/report/report.c \
 	vswitchd-plugin/agent/report/report.h \
+	vswitchd-plugin/agent/report/roce-report.c \
+	vswitchd-plugin/agent/report/roce-report.h \
 	vswitchd-plugin/agent/report/top.c \
 	vswitchd-plugin/agent/report/top.h \
 	vswitchd-plugin/agent/report/trace.c \
@@ -258,6 +268,12 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/uplink/hca-watch.h \
 	vswitchd-plugin/agent/uplink/link-vlan.c \
 	vswitchd-plugin/agent/uplink/link-vlan.h \
+	vswitchd-plugin/agent/uplink/roce-uplinks.c \
+	vswitchd-plugin/agent/uplink/roce-uplinks.h \
+	vswitchd-plugin/agent/uplink/tap-device.c \
+	vswitchd-plugin/agent/uplink/tap-device.h \
+	vswitchd-plugin/agent/uplink/taps.c \
+	vswitchd-plugin/agent/uplink/taps.h \
 	vswitchd-plugin/agent/uplink/uplinks.c \
 	vswitchd-plugin/agent/uplink/uplinks.h \
 	vswitchd-plugin/agent/util/events.c \
@@ -280,9 +296,11 @@ vswitchd_plugin_ovs_pvrdmad_CPPFLAGS = $(AGENT_CPPFLAGS)
 vswitchd_plugin_ovs_pvrdmad_SOURCES = \
 	vswitchd-plugin/agent/ovs-pvrdmad.c \
 	vswitchd-plugin/agent/privileges.c \
-	vswitchd-plugin/agent/privileges.h
+	vswitchd-plugin/agent/privileges.h \
+	vswitchd-plugin/agent/tap-maker.c \
+	vswitchd-plugin/agent/tap-maker.h
 vswitchd_plugin_ovs_pvrdmad_LDFLAGS = $(AM_LDFLAGS) $(WRAP_SINKS)
-vswitchd_plugin_ovs_pvrdmad_LDADD = libpvrdma-agent.la -lcap-ng \
+vswitchd_plugin_ovs_pvrdmad_LDADD = libpvrdma-agent.la -lcap-ng -lseccomp \
 	$(OVS_LIBOPENVSWITCH) $(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA)
 
 # Moves bytes for guests that must not hold a socket of the host.
@@ -333,7 +351,7 @@ vswitchd_plugin_ovs_vswitchd_SOURCES = \
 	vswitchd-plugin/switch/netdev-pvrdma.c \
 	vswitchd-plugin/switch/netdev-pvrdma.h
 vswitchd_plugin_ovs_vswitchd_LDFLAGS = $(AM_LDFLAGS) $(WRAP_SINKS) \
-	-Wl,--wrap=ovsrec_interface_set_status \
+	-Wl,--wrap=ovsrec_interface_set_status -Wl,--wrap=socket \
 	-Wl,--wrap=bridge_init -Wl,--wrap=netdev_vport_is_patch
 vswitchd_plugin_ovs_vswitchd_LDADD = \
 	$(OVSBUILDDIR)/vswitchd/ovs-vswitchd.o \

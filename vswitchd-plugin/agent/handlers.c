@@ -15,6 +15,7 @@
 #include "agent/channel/direct.h"
 #include "agent/channel/far-hca.h"
 #include "agent/channel/native-channel.h"
+#include "agent/channel/roce-channel.h"
 #include "agent/cm/cm.h"
 #include "agent/connect/connect.h"
 #include "agent/connect/far-move.h"
@@ -169,6 +170,10 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
         s->vm->takes_settings = (hdr->flags & PORT_HELLO_SETTINGS) != 0;
         reply.hdr.flags = hdr->flags & (PORT_HELLO_VM | PORT_HELLO_LEAVE);
     }
+    if (s->vm && hdr->flags & PORT_HELLO_ROCE) {
+        s->roce = xzalloc(sizeof *s->roce);
+        reply.hdr.flags |= PORT_HELLO_ROCE;
+    }
     if (port_check_vm(s->port)) {
         registry_refresh_soon();
     }
@@ -197,6 +202,7 @@ handle_attrs(struct session *s, const struct port_msg_hdr *hdr,
     direct_tell_session(s);
     vm_session_tell_settings(s);
     session_send(s, &reply, sizeof reply, NULL, 0);
+    roce_channel_offer(s);
 }
 
 /* Rows of counters pages whose reading costs as much as one message. */
@@ -346,6 +352,7 @@ send_lease(struct session *s, const struct port_msg_hdr *request,
         .namespace_id = s->port->namespace_id,
         .serial = next_serial(),
     };
+    bool is_first = !s->granted;
 
     memcpy(body.port, s->port->ticket_id, TICKET_ID_SIZE);
     memcpy(body.session, s->ticket_id, TICKET_ID_SIZE);
@@ -353,6 +360,9 @@ send_lease(struct session *s, const struct port_msg_hdr *request,
     port_msg_init(&reply.hdr, request->type, sizeof reply, request->xid);
     ticket_make(registry_get_key(), &body, &reply.ticket);
     session_send(s, &reply, sizeof reply, NULL, 0);
+    if (s->resumes && is_first) {
+        roce_channel_offer(s);
+    }
 }
 
 static void
@@ -527,6 +537,7 @@ refuse_ticket(struct session *s, const struct port_msg_hdr *hdr, int error)
     enum vlog_level level = error == EACCES ? VLL_WARN : VLL_INFO;
 
     s->port->n_tickets_refused++;
+    roce_channel_ticket_refused(s);
     VLOG_RL(&rl, level, "%s: session %"PRIu32" of pid %ld (%s) cannot resume: "
             "%s", s->port->name, s->id, (long int) s->pid, s->comm,
             error == EACCES ? "the ticket is forged, or another's"
@@ -612,6 +623,8 @@ static const struct handler {
     { PORT_MSG_MARKS, marks_handle },
     { PORT_MSG_DIRECT_SHARE, direct_handle },
     { PORT_MSG_DIRECT_UNSHARE, direct_handle },
+    { PORT_MSG_ROCE_DENIED, roce_channel_handle_denied },
+    { PORT_MSG_ROCE_TAP, roce_channel_handle_tap },
     { PORT_MSG_VM_STATE, vm_session_handle_state },
     { PORT_MSG_NEIGHBOUR, neighbour_handle },
     { PORT_MSG_VM_LEAVE, connect_handle_vm_leave },

@@ -7,6 +7,7 @@
 
 #include "agent/channel/channel.h"
 #include "agent/channel/native-channel.h"
+#include "agent/channel/roce-channel.h"
 #include "agent/cluster/cluster.h"
 #include "agent/cm/cm-native.h"
 #include "agent/cm/cm.h"
@@ -30,6 +31,9 @@ session_caught_up(struct session *s)
 {
     channel_stream_catch_up(s);
     mcast_catch_up(s);
+    if (s->roce) {
+        roce_channel_recheck();
+    }
 }
 
 static void
@@ -48,6 +52,7 @@ session_gone(struct session *s)
         connect_hear_last_words(s);
     }
     marks_session_gone(s);
+    roce_channel_session_gone(s);
     connect_session_gone(s);
     cm_session_gone(s);
     resolve_session_gone(s);
@@ -61,6 +66,7 @@ switch_changed(void)
     connect_recheck();
     native_recheck();
     cm_native_recheck();
+    roce_channel_recheck();
     resolve_recheck();
     mcast_recheck();
 }
@@ -100,6 +106,9 @@ channel_revoked(struct channel *c, const char *guest_reason,
         far_binding_send_close(c, guest_reason, peer_gone);
     }
     connect_channel_gone(c, reason);
+    if (c->path == PORT_PATH_ROCE) {
+        roce_channel_recheck();
+    }
 }
 
 static bool

@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "agent/channel/channel.h"
+#include "agent/channel/roce-channel.h"
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/last-policy.h"
 #include "agent/cluster/realise.h"
@@ -36,7 +37,10 @@
 #include "agent/privileges.h"
 #include "agent/report/commands.h"
 #include "agent/report/top.h"
+#include "agent/tap-maker.h"
 #include "agent/ud/companion.h"
+#include "agent/uplink/roce-uplinks.h"
+#include "agent/uplink/taps.h"
 #include "agent/uplink/uplinks.h"
 #include "agent/util/events.h"
 #include "command-line.h"
@@ -357,7 +361,10 @@ run_once(struct ovs_view *view, struct host_config *hc)
 
         configure_host(view, hc);
         vm_user_configure(ovs_view_get_vm_user(view));
-        ovs_view_get_uplinks(view, &configs);
+        ovs_view_get_uplinks(view, ROCE_TYPE, &configs);
+        roce_uplinks_configure(&configs);
+        uplink_configs_clear(&configs);
+        ovs_view_get_uplinks(view, "hca", &configs);
         uplinks_configure(&configs);
         uplink_configs_clear(&configs);
         ovs_view_get_ports(view, &configs);
@@ -378,6 +385,7 @@ run_once(struct ovs_view *view, struct host_config *hc)
     events_run();
     session_reap();
     connect_run();
+    roce_channel_run();
     companion_run();
     top_run();
 }
@@ -393,6 +401,7 @@ wait_once(const struct agent_exit *exit, struct ovs_view *view,
     channel_stream_wait();
     registry_wait();
     session_wait();
+    roce_channel_wait();
     companion_wait();
     vm_user_wait();
     last_policy_wait();
@@ -423,6 +432,7 @@ main(int argc, char *argv[])
 
     compat_daemonize_start();
     raise_limits();
+    tap_device_set_maker(tap_maker_start());
     privileges_drop();
     struct unixctl_server *unixctl = create_control(unixctl_path);
     appctl_register("exit", "[--cleanup]", 0, 1, handle_exit,
@@ -442,6 +452,7 @@ main(int argc, char *argv[])
     far_init();
     struct ovs_view *view = ovs_view_create(remote);
     realise_init(ovs_view_get_idl(view));
+    taps_init(ovs_view_get_idl(view));
     commands_init(view);
     daemonize_complete();
     error = stall_guard_init();

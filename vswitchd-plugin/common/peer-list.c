@@ -73,6 +73,26 @@ peer_list_clean_subnet(const char *s)
                      ? subnet.length - IPV4_OFFSET : subnet.length);
 }
 
+/* If the clean 'item' is an address or a subnet, stores its first and its last
+ * GID and returns true. */
+bool
+peer_list_get_range(const char *item, uint8_t first[16], uint8_t last[16])
+{
+    struct subnet subnet = { .length = 128 };
+
+    if (inet_pton(AF_INET6, item, &subnet.address) != 1
+        && !parse_subnet(item, &subnet)) {
+        return false;
+    }
+
+    struct in6_addr mask = ipv6_create_mask((int) subnet.length);
+    for (size_t i = 0; i < 16; i++) {
+        first[i] = subnet.address.s6_addr[i];
+        last[i] = first[i] | ~mask.s6_addr[i];
+    }
+    return true;
+}
+
 /* Returns the name of the port group that 'item' stands for, or NULL. */
 const char *
 peer_list_get_group(const char *item)

@@ -41,6 +41,8 @@ struct peer_identity {
 bool peer_list_admits(const struct sset *, const struct peer_identity *);
 bool peer_list_covers(const struct sset *, const char *item);
 
+bool peer_list_get_range(const char *item, uint8_t first[16],
+                         uint8_t last[16]);
 const char *peer_list_get_group(const char *item);
 bool peer_list_is_port(const char *item);
 char *peer_list_clean_subnet(const char *);

@@ -4,7 +4,7 @@
 
 /* Where our code enters ovs-vswitchd.
  *
- * Open vSwitch's own objects are linked unmodified; 'ld --wrap' sends three
+ * Open vSwitch's own objects are linked unmodified; 'ld --wrap' sends four
  * of their calls here:
  *
  *   - main() calls bridge_init() once, after daemonizing and after the
@@ -20,16 +20,22 @@
  *   - bridge.c writes an Interface's status.  "ovs-vsctl show" prints only the
  *     "error" column, so the reason why a port is down goes there too.
  *
+ *   - The user-space datapath reads each device by a packet socket, whose
+ *     default buffer holds less than one large RDMA message.  The sandbox
+ *     cannot change that default, and sets PVRDMA_PACKET_BUFFER instead.
+ *
  * common/sinks.h has the wrapped output functions. */
 
 #include <config.h>
 
 #include <stdbool.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 
 #include "common/sinks.h"
 #include "switch/forward.h"
 #include "switch/netdev-pvrdma.h"
+#include "util.h"
 #include "vswitch-idl.h"
 
 struct netdev;
@@ -42,6 +48,22 @@ void __real_bridge_init(const char *remote);
 void __wrap_bridge_init(const char *remote);
 bool __real_netdev_vport_is_patch(const struct netdev *);
 bool __wrap_netdev_vport_is_patch(const struct netdev *);
+int __real_socket(int domain, int type, int protocol);
+int __wrap_socket(int domain, int type, int protocol);
+
+int
+__wrap_socket(int domain, int type, int protocol)
+{
+    const char *bytes = getenv("PVRDMA_PACKET_BUFFER");
+    int fd = __real_socket(domain, type, protocol);
+    int size;
+
+    if (fd >= 0 && domain == AF_PACKET && bytes && str_to_int(bytes, 10, &size)
+        && setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &size, sizeof size)) {
+        setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof size);
+    }
+    return fd;
+}
 
 void
 __wrap_bridge_init(const char *remote)

@@ -12,6 +12,7 @@
 
 #include "common/escape.h"
 #include "common/port-options.h"
+#include "common/roce-options.h"
 #include "common/state-file.h"
 #include "common/uplink-device.h"
 #include "common/uplink-options.h"
@@ -303,6 +304,16 @@ netdev_hca_set_config(struct netdev *netdev, const struct smap *args,
 }
 
 static int
+netdev_roce_set_config(struct netdev *netdev, const struct smap *args,
+                       char **errp)
+{
+    struct roce_options options;
+    char *error = roce_options_parse(netdev_get_name(netdev), args, &options);
+
+    return take_config(netdev, args, error, NULL, errp);
+}
+
+static int
 netdev_pvrdma_get_config(const struct netdev *netdev, struct smap *args)
 {
     struct netdev_pvrdma *dev = netdev_pvrdma_cast(netdev);
@@ -449,13 +460,28 @@ static const struct netdev_class hca_class = {
     .update_flags = netdev_pvrdma_update_flags,
 };
 
+static const struct netdev_class roce_class = {
+    .type = ROCE_TYPE,
+    .alloc = netdev_pvrdma_alloc,
+    .construct = netdev_pvrdma_construct,
+    .destruct = netdev_pvrdma_destruct,
+    .dealloc = netdev_pvrdma_dealloc,
+    .get_config = netdev_pvrdma_get_config,
+    .set_config = netdev_roce_set_config,
+    .get_etheraddr = netdev_pvrdma_get_etheraddr,
+    .get_carrier = netdev_pvrdma_get_carrier,
+    .get_status = netdev_pvrdma_get_status,
+    .update_flags = netdev_pvrdma_update_flags,
+};
+
 /* Is 'netdev' of one of our classes? */
 bool
 netdev_is_pvrdma(const struct netdev *netdev)
 {
     const struct netdev_class *class = netdev_get_class(netdev);
 
-    return class == &pvrdma_class || class == &hca_class;
+    return class == &pvrdma_class || class == &hca_class
+           || class == &roce_class;
 }
 
 /* Returns false unless 'name' is a pvrdma port.  Otherwise stores the text for
@@ -489,4 +515,5 @@ netdev_pvrdma_register(void)
 {
     netdev_register_provider(&pvrdma_class);
     netdev_register_provider(&hca_class);
+    netdev_register_provider(&roce_class);
 }

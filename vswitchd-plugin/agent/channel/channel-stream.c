@@ -129,6 +129,10 @@ channel_handle_broken(struct session *s, const struct port_msg_hdr *hdr,
     const struct port_msg_broken *msg = (const void *) hdr;
     struct channel *c = channel_lookup(msg->channel);
 
+    if (c && c->path == PORT_PATH_ROCE && channel_has_session(c, s)) {
+        channel_revoke(c, "the tap has failed", "the tap has failed", false);
+        return;
+    }
     if (!c || !channel_has_session(c, s)
         || (c->path != PORT_PATH_TCP && msg->error != EMFILE)) {
         return;                 /* It may have been revoked just now. */

@@ -17,6 +17,7 @@
 #include "agent/channel/far-hca.h"
 #include "agent/channel/far-stream.h"
 #include "agent/channel/native-channel.h"
+#include "agent/channel/roce-channel.h"
 #include "agent/config/identity.h"
 #include "agent/path/path.h"
 #include "agent/port/registry.h"
@@ -268,6 +269,7 @@ channel_make_ticket(const struct channel *c, int side,
         .namespace_id = port->namespace_id,
         .shm_size = c->shm_size,
         .n_lanes = c->n_lanes,
+        .uplink = c->roce_link,
     };
 
     memcpy(body.port, port->ticket_id, TICKET_ID_SIZE);
@@ -473,7 +475,7 @@ channel_handle_want_lane(struct session *s, const struct port_msg_hdr *hdr,
         return;
     }
     if (c->loop || !channel_is_complete(c) || c->path == PORT_PATH_HCA
-        || c->n_lanes >= PORT_CHANNEL_MAX_LANES
+        || c->native || c->n_lanes >= PORT_CHANNEL_MAX_LANES
         || msg->n_lanes < c->ends[channel_side(c, s)].n_lanes) {
         return;
     }
@@ -494,6 +496,9 @@ is_path_of(const struct ticket_body *body)
         return body->shm_size != 0;
     case PORT_PATH_TCP:
         return !body->shm_size;
+    case PORT_PATH_ROCE:
+        return !body->shm_size && !body->loop && !body->side
+               && !body->peer_host[0];
     case PORT_PATH_HCA:
         /* Without a host it is one to native endpoints. */
         return !body->shm_size && !body->loop
@@ -522,6 +527,9 @@ channel_resume(struct session *s, const struct ticket_body *body, bool tcp,
         || n_lanes > PORT_CHANNEL_MAX_LANES
         || body->shm_size > UINT64_C(1) << 40) {
         return EINVAL;
+    }
+    if (body->path == PORT_PATH_ROCE && (!s->roce || roce_channel_find(s))) {
+        return EEXIST;
     }
     if (c && (c->ends[side].session || c->loop != body->loop
               || c->path != body->path || c->far)) {
@@ -560,6 +568,8 @@ channel_resume(struct session *s, const struct ticket_body *body, bool tcp,
         far_channel_resume(c, body, tcp);
     } else if (c->path == PORT_PATH_HCA) {
         native_resumed(c);
+    } else if (c->path == PORT_PATH_ROCE) {
+        roce_channel_resumed(c, body->uplink);
     }
     channel_account(c, 0, true);
     channel_account(c, 1, true);

@@ -75,6 +75,7 @@ struct channel {
     struct channel_far *far;    /* The other end, if it is on another host
                                  * (agent/channel/far-channel.h); or NULL. */
     struct channel_hca *hca;    /* Path hca (far-hca.h); or NULL. */
+    uint64_t roce_link;         /* Path roce: stands for tap, MAC and MTU. */
 
     int loop_fd;                /* Loops: keeps the doorbell from looking
                                  * hung up.  -1: none. */

@@ -30,7 +30,7 @@ native_find(const struct session *s)
     const struct channel_end *end;
 
     LIST_FOR_EACH (end, node, &s->ends) {
-        if (end->channel->native) {
+        if (end->channel->native && end->channel->hca) {
             return end->channel;
         }
     }
@@ -99,7 +99,7 @@ native_resumed(struct channel *c)
 
     c->native = true;
     LIST_FOR_EACH_SAFE (end, node, &s->ends) {
-        if (end->channel->native && end->channel != c) {
+        if (end->channel->native && end->channel->hca && end->channel != c) {
             channel_revoke(end->channel, "it was there before",
                            "it was there before", true);
         }
@@ -158,7 +158,7 @@ native_find_way(const struct port *port, const uint8_t gid[16],
                 const struct channel *c, uint8_t *indexp,
                 const char **reasonp)
 {
-    if (!c || !c->native) {
+    if (!c || !c->native || !c->hca) {
         *reasonp = ("the guest's program opened the port when it had no "
                     "uplink that was up: start it again");
         return ENXIO;

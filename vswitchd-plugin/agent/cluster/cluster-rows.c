@@ -16,6 +16,7 @@
 #include "agent/cluster/unused-rows.h"
 #include "agent/config/host-config.h"
 #include "agent/port/port.h"
+#include "agent/uplink/roce-uplinks.h"
 #include "agent/uplink/uplinks.h"
 #include "openvswitch/shash.h"
 #include "ovsdb-idl.h"
@@ -307,6 +308,7 @@ sync_host(const struct rows *rows, const struct host_config *hc,
     smap_add(&features, "paths", "memcpy hca tcp");
     smap_add(&features, "ports-in-use", "true");
     realise_add_features(&features);
+    roce_uplinks_add_features(&features);
     pvrec_host_set_hostname(row, hc->hostname);
     pvrec_host_set_encap_ip(row, hc->has_encap ? hc->encap_ip_string : "");
     pvrec_host_set_encap_port(row, hc->encap_port);
@@ -372,6 +374,9 @@ fill_options(const struct port *port, struct smap *options)
     }
     if (port_may_use_hca(port)) {
         smap_add(options, "hca", "trusted");
+    }
+    if (port->path.roce_uplink && !port->path.no_roce) {
+        smap_add(options, "roce", "true");
     }
     smap_add(options, "trust", port->options.trust_host ? "host" : "none");
     if (port->defined) {

@@ -10,7 +10,7 @@
 
 #include "common/definition.h"
 #include "common/port-options.h"
-#include "common/uplink-options.h"
+#include "common/roce-options.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/shash.h"
 #include "ovsdb/pvrdma-idl.h"
@@ -181,11 +181,13 @@ read_uplinks(const struct ovsdb_idl *idl)
     PVREC_UPLINK_DEFINITION_FOR_EACH (row, idl) {
         if (!strcmp(row->host, current.host)
             && sset_contains(&current.bridges, row->switch_)) {
-            struct definition *d = append(row->name, row->switch_, "hca");
-            struct uplink_options options;
+            struct definition *d = append(
+                row->name, row->switch_,
+                roce_options_are_defined(&row->options) ? ROCE_TYPE : "hca");
 
             smap_clone(&d->options, &row->options);
-            d->failure = uplink_options_parse(d->name, &d->options, &options);
+            d->failure = roce_options_check_definition(d->name, &d->options);
+            smap_remove(&d->options, "type");
         }
     }
 }

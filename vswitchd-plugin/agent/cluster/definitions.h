@@ -31,7 +31,7 @@ struct ovsdb_idl;
 struct definition {
     char *name;                 /* Of its Port and Interface. */
     char *bridge;               /* Its switch. */
-    const char *type;           /* "pvrdma" or "hca". */
+    const char *type;           /* "pvrdma", "hca" or "roce". */
     int64_t vlan;               /* 0: untagged. */
     struct smap options;        /* Its own over its group's. */
     char *path;                 /* NULL: the rules choose. */

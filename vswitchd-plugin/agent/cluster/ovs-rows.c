@@ -405,7 +405,7 @@ sync_definition(struct pass *p, const struct definition *d,
     choose_options(p, d, &options);
     sync_port_row(port, d, &what);
     sync_interface_row(iface, d, &options, &what);
-    record(p, strcmp(d->type, "hca") ? "port" : "uplink", d->name,
+    record(p, strcmp(d->type, "pvrdma") ? "uplink" : "port", d->name,
            hash_definition(p, d, &options), old ? ds_cstr(&what) : "created");
     smap_destroy(&options);
     ds_destroy(&what);

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "agent/channel/native-channel.h"
+#include "agent/channel/roce-channel.h"
 #include "agent/cluster/cluster.h"
 #include "agent/cm/bridge-link.h"
 #include "agent/cm/cm-private.h"
@@ -403,6 +404,10 @@ check_request(const struct session *s, const struct port_msg_cm *cm,
     const char *reason = NULL;
     uint8_t index = 0;
 
+    if (d->path == PORT_PATH_ROCE && !roce_port_trusts(s)) {
+        deny(s->port, cm, ROCE_CHANNEL_NOT_VM);
+        return EOPNOTSUPP;
+    }
     if (!admits_new(d)) {
         return d->error ? d->error : EHOSTUNREACH;
     }

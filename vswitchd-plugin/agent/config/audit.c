@@ -9,6 +9,7 @@
 
 #include "agent/config/complaints.h"
 #include "common/definition.h"
+#include "common/roce-options.h"
 #include "common/setting.h"
 #include "common/value.h"
 #include "ovsdb-idl.h"
@@ -65,6 +66,7 @@ audit_keys(const struct subject *s, const char *column, const struct smap *map)
         bool with_value = s->with_values || !strcmp(node->key, PEERS_KEY);
 
         if (!strcmp(node->key, DEFINITION_MARK)
+            || !strcmp(node->key, ROCE_TAP_MARK)
             || !strcmp(node->key, DEFINITION_PEERS)) {
             continue;           /* The agent's own, on any kind of row. */
         }
@@ -98,7 +100,8 @@ is_port(const struct ovsrec_interface *iface)
 static bool
 is_ours(const struct ovsrec_interface *iface)
 {
-    return is_port(iface) || !strcmp(iface->type, "hca");
+    return is_port(iface) || !strcmp(iface->type, "hca")
+           || !strcmp(iface->type, ROCE_TYPE);
 }
 
 /* Of 's' only those whom it concerns count. */

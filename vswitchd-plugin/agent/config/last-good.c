@@ -11,6 +11,7 @@
 #include "agent/config/complaints.h"
 #include "common/definition.h"
 #include "common/port-options.h"
+#include "common/roce-options.h"
 #include "common/setting.h"
 #include "common/state-file.h"
 #include "common/uplink-options.h"
@@ -41,8 +42,12 @@ static char *
 check_options(const struct ovsrec_interface *iface, const struct smap *options)
 {
     struct uplink_options uplink;
+    struct roce_options roce;
     struct port_options port;
 
+    if (!strcmp(iface->type, ROCE_TYPE)) {
+        return roce_options_parse(iface->name, options, &roce);
+    }
     if (!is_port(iface)) {
         return uplink_options_parse(iface->name, options, &uplink);
     }
@@ -255,7 +260,8 @@ add_entry(const char *bridge, const struct ovsrec_interface *iface,
 {
     const struct last_good *old = shash_find_data(old_entries, iface->name);
 
-    if ((!is_port(iface) && strcmp(iface->type, "hca") != 0)
+    if ((!is_port(iface) && strcmp(iface->type, "hca") != 0
+         && strcmp(iface->type, ROCE_TYPE) != 0)
         || shash_find(&entries, iface->name)) {
         return;
     }

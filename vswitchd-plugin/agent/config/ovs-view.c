@@ -329,11 +329,13 @@ ovs_view_get_ports(const struct ovs_view *view, struct shash *configs)
     get_configs(view, "pvrdma", make_port_config, configs);
 }
 
-/* Adds a "struct uplink_config" for each uplink to 'configs', by name. */
+/* Adds a "struct uplink_config" for each uplink of 'type' to 'configs', by
+ * name. */
 void
-ovs_view_get_uplinks(const struct ovs_view *view, struct shash *configs)
+ovs_view_get_uplinks(const struct ovs_view *view, const char *type,
+                     struct shash *configs)
 {
-    get_configs(view, "hca", make_uplink_config, configs);
+    get_configs(view, type, make_uplink_config, configs);
 }
 
 /* Frees all of 'configs', but not the shash itself. */

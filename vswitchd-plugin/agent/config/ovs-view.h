@@ -52,7 +52,8 @@ bool ovs_view_is_complete(const struct ovs_view *);
 void ovs_view_get_host(const struct ovs_view *, struct host_config *);
 const char *ovs_view_get_vm_user(const struct ovs_view *);
 void ovs_view_get_ports(const struct ovs_view *, struct shash *configs);
-void ovs_view_get_uplinks(const struct ovs_view *, struct shash *configs);
+void ovs_view_get_uplinks(const struct ovs_view *, const char *type,
+                          struct shash *configs);
 void port_configs_clear(struct shash *configs);
 
 #endif /* agent/config/ovs-view.h */

@@ -298,7 +298,7 @@ connect_evaluate(struct wish *w, bool asked)
         return;                 /* The database has the peer's admission. */
     }
     w->error = w->no_hca && d.error ? w->hca_error : d.error;
-    if (d.path == PORT_PATH_HCA && !far) {
+    if (d.path == PORT_PATH_ROCE || (d.path == PORT_PATH_HCA && !far)) {
         native_evaluate(w, &d, asked);
     } else if (far && d.path != PORT_PATH_NONE) {
         far_wish_evaluate(w, &d, asked);

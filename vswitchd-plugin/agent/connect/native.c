@@ -12,6 +12,8 @@
 
 #include "agent/channel/channel.h"
 #include "agent/channel/native-channel.h"
+#include "agent/channel/roce-channel.h"
+#include "agent/connect/connect-private.h"
 #include "agent/connect/wish.h"
 #include "agent/port/session.h"
 #include "agent/util/history.h"
@@ -47,23 +49,46 @@ bind_wish(struct wish *w, struct channel *c, uint8_t gid_index,
 
     wish_join(w, NULL, c, 0, rule);
     w->hca_gid_index = gid_index;
-    w->hca_qpn = w->qpn;
-    w->peer_hca_qpn = w->peer_qpn;
-    history_add("%s qp 0x%x - native endpoint qp 0x%x: hca, channel %"PRIu32
-                " (%s)", w->session->port->name, w->qpn, w->peer_qpn, c->id,
-                rule);
+    if (c->hca) {
+        w->hca_qpn = w->qpn;
+        w->peer_hca_qpn = w->peer_qpn;
+    }
+    history_add("%s qp 0x%x - native endpoint qp 0x%x: %s, channel %"PRIu32
+                " (%s)", w->session->port->name, w->qpn, w->peer_qpn,
+                port_path_name(c->path), c->id, rule);
     if (!claimed) {
         wish_send_bound(w);
     }
 }
 
-/* 'd' has the path hca on this host for 'w', which is not bound, or none to a
- * native endpoint. */
+static void
+evaluate_roce(struct wish *w, const struct path_decision *d, bool asked)
+{
+    static const char waits[] = "the port's tap is not on the bridge yet";
+    static const char other[] = "another path is in force";
+    struct channel *c = roce_channel_find(w->session);
+
+    if (w->claimed && (!c || c->id != w->claimed)) {
+        connect_drop_claim(w, other, other);
+    } else if (c) {
+        bind_wish(w, c, 0, d->rule);
+    } else if (roce_port_trusts(w->session)) {
+        wish_answer(w, PORT_ANSWER_WAITING, asked, waits, waits);
+    } else {
+        refuse(w, EOPNOTSUPP, asked, NATIVE_UNREACHABLE, ROCE_CHANNEL_NOT_VM);
+    }
+}
+
+/* 'd' has the path roce, or hca on this host, for 'w', which is not bound; or
+ * none to a native endpoint. */
 void
 native_evaluate(struct wish *w, const struct path_decision *d, bool asked)
 {
     if (d->path == PORT_PATH_NONE) {
         refuse(w, w->error, asked, d->guest_reason, d->reason);
+        return;
+    } else if (d->path == PORT_PATH_ROCE) {
+        evaluate_roce(w, d, asked);
         return;
     }
     struct channel *c = w->claimed ? channel_lookup(w->claimed)
@@ -93,6 +118,9 @@ native_evaluate(struct wish *w, const struct path_decision *d, bool asked)
 bool
 native_may_stay(const struct wish *w, const struct path_decision *d)
 {
+    if (w->channel->path == PORT_PATH_ROCE) {
+        return d->path == PORT_PATH_ROCE;
+    }
     return (d->native && d->path == PORT_PATH_HCA
             && native_find_gid(w->session->port, w->gid, w->channel));
 }

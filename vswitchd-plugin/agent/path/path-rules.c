@@ -361,18 +361,14 @@ refuse_native(struct path_query *q, struct path_decision *d, int error,
                   "this port cannot reach native endpoints", "%s", reason);
 }
 
-/* Native endpoints are reached by an HCA, by ports whose guest knows physical
- * ids, or not at all. */
+/* An HCA leads to native endpoints for ports whose guest knows physical
+ * ids. */
 static bool
-rule_native(struct path_query *q, struct path_decision *d)
+decide_native_hca(struct path_query *q, struct path_decision *d)
 {
     const struct path_port *src = q->src;
     const char *why = NULL;
 
-    if (!q->native) {
-        found(q, "%s is a port of the switch", q->dst->name);
-        return false;
-    }
     const struct path_uplink *uplink = usable_uplink(src, &why);
     if (hw_version(src) < NATIVE_HW_VERSION) {
         return refuse_native(q, d, EPROTONOSUPPORT,
@@ -387,8 +383,9 @@ rule_native(struct path_query *q, struct path_decision *d)
                       port_path_name(src->pin), src->pinned_by);
     } else if (!src->native_ids) {
         return refuse_native(q, d, EOPNOTSUPP,
-                      "native endpoints need physical ids (%sids=native)",
-                      set_command(src, true).text);
+                      "native endpoints need physical ids (%sids=native)%s",
+                      set_command(src, true).text,
+                      src->vm_version ? ", or an uplink of type=roce" : "");
     } else if (!src->hca_trusted) {
         return refuse_native(q, d, EACCES,
                       "native endpoints are reached by an HCA, which %s may "
@@ -424,6 +421,70 @@ rule_native(struct path_query *q, struct path_decision *d)
     }
     return choose(q, d, PORT_PATH_HCA, "native endpoint, by uplink %s",
                   uplink->name);
+}
+
+static bool
+is_group(const uint8_t gid[16])
+{
+    static const uint8_t ipv4[12] = { [10] = 0xff, [11] = 0xff };
+
+    return gid[0] == 0xff
+           || (!memcmp(gid, ipv4, sizeof ipv4) && gid[12] >= 224);
+}
+
+/* Decides for a port whose bridge has a roce uplink.  'no_hca' says why its
+ * native mode is of no use, or is NULL in another mode. */
+static bool
+decide_native_roce(struct path_query *q, struct path_decision *d,
+                   const char *no_hca)
+{
+    const struct path_port *src = q->src;
+
+    if (src->no_roce) {
+        return refuse_native(q, d, EOPNOTSUPP, "%s cannot take path roce: %s",
+                             src->name, src->no_roce);
+    } else if (src->pin) {
+        return refuse_native(q, d, EACCES,
+                      "pvrdma-path=%s of %s excludes path roce: remove it",
+                      port_path_name(src->pin), src->pinned_by);
+    } else if (is_group(q->gid)) {
+        return refuse_native(q, d, EOPNOTSUPP, "gid %s is a group, and path "
+                             "roce has no multicast", q->gid_string);
+    }
+    d->answer = 0;
+    d->error = 0;
+    d->guest_reason[0] = '\0';
+    return choose(q, d, PORT_PATH_ROCE, "native endpoint, by uplink %s; not "
+                  "by hca: %s", src->roce_uplink,
+                  no_hca ? no_hca : "the port is not in native mode");
+}
+
+/* A port in native mode falls back to roce unless the host has its address:
+ * both would answer for that. */
+static bool
+rule_native(struct path_query *q, struct path_decision *d)
+{
+    const struct path_port *src = q->src;
+    char no_hca[sizeof d->reason];
+
+    if (!q->native) {
+        found(q, "%s is a port of the switch", q->dst->name);
+        return false;
+    } else if (src->roce_uplink && !src->native_ids) {
+        return decide_native_roce(q, d, NULL);
+    }
+    decide_native_hca(q, d);
+    if (d->path || !src->roce_uplink || src->no_roce || src->pin) {
+        return true;
+    }
+    for (size_t i = 0; src->host && i < src->host->n_uplinks; i++) {
+        if (src->host->uplinks[i].up
+            && has_gid_on(src, &src->host->uplinks[i])) {
+            return true;
+        }
+    }
+    text_copy(no_hca, d->reason, sizeof no_hca);
+    return decide_native_roce(q, d, no_hca);
 }
 
 /* Can an HCA carry this?  If not, says why in 'why'. */

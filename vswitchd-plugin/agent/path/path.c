@@ -86,6 +86,26 @@ path_view_has_port(const struct path_view *view, const uint8_t gid[16])
     return false;
 }
 
+/* Calls 'visit' for the GID of each native endpoint, and 'with_ports' for
+ * those of all ports. */
+void
+path_view_visit_gids(const struct path_view *view, bool with_ports,
+                     void (*visit)(void *aux, const uint8_t gid[16]),
+                     void *aux)
+{
+    const struct path_native_node *n;
+    const struct path_gid *g;
+
+    HMAP_FOR_EACH (n, node, &view->natives) {
+        visit(aux, n->native->gid);
+    }
+    if (with_ports) {
+        HMAP_FOR_EACH (g, node, &view->gids) {
+            visit(aux, g->raw);
+        }
+    }
+}
+
 /* Of several ports that have the GID the one that can be reached is meant,
  * and a port that is up before one that is down. */
 const struct path_port *
@@ -287,7 +307,7 @@ path_check_native(const struct path_port *port, struct path_decision *d)
     path_view_init(&empty);
     path_decide(&empty, &source, any_gid, PORT_QP_RC, d);
     path_view_uninit(&empty);
-    return d->path == PORT_PATH_HCA;
+    return d->path != PORT_PATH_NONE;
 }
 
 /* Decides as path_decide() where the destination's port is known, whichever of

@@ -79,6 +79,8 @@ struct path_port {
                                  * no VM, or it has not said. */
     bool vm_companion;          /* It has a VM, and options:companion. */
     const char *vm_no_hca;      /* Why its VM can use no HCA, or NULL. */
+    const char *roce_uplink;    /* Its bridge's, up or down; or NULL. */
+    const char *no_roce;        /* Why it has no tap all the same, or NULL. */
     enum port_path pin;         /* Path that policy demands, or NONE. */
     const char *pinned_by;      /* "Interface vm1", "Switch dvs0". */
     const struct sset *allowed_peers;   /* As in common/peer-list.h; NULL:
@@ -135,6 +137,9 @@ void path_view_uninit(struct path_view *);
 void path_view_add(struct path_view *, const struct path_port *);
 void path_view_add_native(struct path_view *, const struct path_native *);
 bool path_view_has_port(const struct path_view *, const uint8_t gid[16]);
+void path_view_visit_gids(const struct path_view *, bool with_ports,
+                          void (*visit)(void *aux, const uint8_t gid[16]),
+                          void *aux);
 
 const struct hca_gid *path_uplink_find_gid(const struct path_uplink *,
                                            const struct path_port *,

@@ -443,6 +443,7 @@ port_update_state(struct port *port, const struct path_host *host)
         .hold = last_policy_get_hold(port->bridge),
         .host = host,
     };
+    roce_port_describe(port);
     vm_session_check_port(port);
 }
 

@@ -26,6 +26,7 @@
 #include "agent/path/path.h"
 #include "agent/port/lease.h"
 #include "agent/port/pins.h"
+#include "agent/port/roce-port.h"
 #include "agent/util/events.h"
 #include "agent/util/ticket.h"
 #include "common/port-options.h"
@@ -47,7 +48,7 @@ struct traffic {
 
 /* It is summed up by path (enum port_path); under PORT_PATH_NONE that of UD
  * QPs, which count all their destinations together. */
-#define N_TRAFFIC (PORT_PATH_TCP + 1)
+#define N_TRAFFIC (PORT_PATH_ROCE + 1)
 
 /* N_REFUSALS of wire/counters.h.  That header is not included here because
  * with clang its <stdatomic.h> conflicts with Open vSwitch's "coverage.h". */
@@ -105,6 +106,7 @@ struct port {
     uint32_t n_channels;
     uint64_t shm_bytes;
     struct port_pins pins;      /* What they have pinned. */
+    struct roce_port roce;      /* Its VM's tap. */
     struct token_bucket calls;  /* In thousandths of a message. */
 
     /* Counters. */

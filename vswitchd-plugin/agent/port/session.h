@@ -90,6 +90,7 @@ struct session {
     uint32_t n_attached;        /* QPs x groups. */
     int pins_slot;              /* See agent/port/pins.h; -1: none. */
     struct cm_end *cm;          /* See agent/cm/cm.c; NULL: takes no part. */
+    struct roce_session *roce;  /* NULL unless it can take a tap. */
     struct vm_session *vm;      /* NULL unless it claims to be a VM. */
 
     /* Counters page, shared with the guest. */

@@ -81,7 +81,9 @@ run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
             json_object_put(admitted, port->name, json_boolean_create(
                 path_admits_natives(registry_get_view(), &port->path)));
         }
-        if (port->path.native_ids && port->path.up) {
+        if ((port->path.native_ids
+             || (port->path.roce_uplink && !port->path.no_roce))
+            && port->path.up) {
             put_native(native, port);
         }
         if (port->path.hca_trusted && uplinks_get_active(port->bridge)) {

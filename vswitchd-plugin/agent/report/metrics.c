@@ -27,9 +27,11 @@
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/report/report.h"
+#include "agent/uplink/roce-uplinks.h"
 #include "agent/uplink/uplinks.h"
 #include "common/appctl.h"
 #include "openvswitch/dynamic-string.h"
+#include "openvswitch/shash.h"
 #include "util.h"
 
 /* Identifier, name and help of each metric.  A name that ends in "_total" is
@@ -84,6 +86,8 @@
            "Datagrams dropped by the receiver.")                            \
     METRIC(RETRIES, "port_retries_total", "Retransmissions.")               \
     METRIC(RNR_NAKS, "port_rnr_naks_total", "Receiver-not-ready NAKs.")     \
+    METRIC(ROCE, "port_roce_events_total",                                  \
+           "Packets, faults and drops on path roce, by event.")             \
     METRIC(UPLINK_UP, "uplink_up", "1 if the uplink is up.")                \
     METRIC(UPLINK_ACTIVE, "uplink_active",                                  \
            "1 if new channels use the uplink.")                             \
@@ -214,7 +218,38 @@ put_sessions(struct page *page, const struct port *port)
     put(page, M_MRS, MIN(n_mrs, port->n_mrs));
     put(page, M_PINNED, pinned);
     for (int i = 0; i < N_TRAFFIC; i++) {
-        put_path(page, i, &traffic[i], n_connected[i]);
+        if (i != PORT_PATH_ROCE || port->path.roce_uplink) {
+            put_path(page, i, &traffic[i], n_connected[i]);
+        }
+    }
+}
+
+static void
+put_roce(struct page *page, struct port *port)
+{
+    size_t length = page->labels.length;
+
+    roce_port_sample(port);
+    for (size_t i = 0; i < ROCE_PORT_N_COUNTERS; i++) {
+        add_label(page, "event", roce_port_counter_name(i));
+        put(page, M_ROCE, port->roce.counters[i]);
+        ds_truncate(&page->labels, length);
+    }
+}
+
+static void
+put_roce_uplinks(struct page *page)
+{
+    const struct shash_node *node;
+
+    SHASH_FOR_EACH (node, roce_uplinks_get_all()) {
+        const struct roce_uplink *uplink = node->data;
+
+        ds_clear(&page->labels);
+        add_label(page, "switch", uplink->bridge);
+        add_label(page, "uplink", uplink->name);
+        add_label(page, "device", "");
+        put(page, M_UPLINK_UP, !uplink->reason);
     }
 }
 
@@ -231,6 +266,9 @@ put_port(struct page *page, struct port *port)
     put(page, M_CALLS, port->calls_group.n_served);
     put(page, M_VIOLATIONS, port->n_violations);
     put_sessions(page, port);
+    if (port->path.roce_uplink && port->for_vm) {
+        put_roce(page, port);
+    }
 
     put_refusal(page, "sessions", port->n_refused);
     put_refusal(page, "connections", port->n_denied);
@@ -315,7 +353,8 @@ put_definitions(struct page *page)
         const struct remote_port *far = remote_port_lookup(d->bridge, d->name);
 
         label_definition(page, d->bridge,
-                         strcmp(d->type, "hca") ? "port" : "uplink", d->name);
+                         strcmp(d->type, "pvrdma") ? "uplink" : "port",
+                         d->name);
         if (!d->stray_host) {
             put(page, M_FAILED, realise_has_failed(d->bridge, d->name));
             put(page, M_OPTION_LOST, realise_get_note(d->name) != NULL);
@@ -344,6 +383,7 @@ run_metrics(struct unixctl_conn *conn, int argc OVS_UNUSED,
     for (size_t i = 0; i < uplinks_count(); i++) {
         put_uplink(&page, uplinks_get(i));
     }
+    put_roce_uplinks(&page);
     for (int i = 0; i < N_METRICS; i++) {
         const char *name = metrics[i].name;
 

@@ -15,6 +15,7 @@
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/report/translations.h"
+#include "agent/uplink/roce-uplinks.h"
 #include "agent/uplink/uplinks.h"
 #include "coverage.h"
 #include "openvswitch/dynamic-string.h"
@@ -25,7 +26,7 @@ COVERAGE_DEFINE(port_status_built);
 
 static void
 put_status(struct json *status, const struct port *port,
-           const size_t n_bound[PORT_PATH_TCP + 1])
+           const size_t n_bound[N_TRAFFIC])
 {
     struct ds gids = DS_EMPTY_INITIALIZER;
     struct ds pids = DS_EMPTY_INITIALIZER;
@@ -67,6 +68,10 @@ put_status(struct json *status, const struct port *port,
                            " hca=%"PRIuSIZE" tcp=%"PRIuSIZE,
                            n_bound[PORT_PATH_MEMCPY], n_bound[PORT_PATH_HCA],
                            n_bound[PORT_PATH_TCP]);
+    if (n_bound[PORT_PATH_ROCE]) {
+        json_object_put_format(status, "roce_qps", "%"PRIuSIZE,
+                               n_bound[PORT_PATH_ROCE]);
+    }
     translations_put_status(port, status);
     ds_destroy(&gids);
     ds_destroy(&pids);
@@ -119,7 +124,7 @@ port_status(const struct port *port)
     struct json *objects = json_object_create();
     struct traffic traffic[N_TRAFFIC];
     uint64_t n_qps = 0, n_mrs = 0, n_cqs = 0;
-    size_t n_bound[PORT_PATH_TCP + 1] = { 0 };
+    size_t n_bound[N_TRAFFIC] = { 0 };
     struct session *s;
 
     COVERAGE_INC(port_status_built);
@@ -202,6 +207,7 @@ report_port_status(void)
         json_object_put(json, port->name, port_status(port));
     }
     uplinks_report_status(json, report_get_pinned);
+    roce_uplinks_report_status(json);
     return json;
 }
 
@@ -248,6 +254,7 @@ report_port_changes(const char *token)
         }
     }
     uplinks_report_status(ports, report_get_pinned);
+    roce_uplinks_report_status(ports);
 
     struct uuid uuid = uuid_random();
     snprintf(last_token, sizeof last_token, UUID_FMT, UUID_ARGS(&uuid));

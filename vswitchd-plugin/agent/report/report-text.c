@@ -10,6 +10,7 @@
 
 #include "agent/port/refusals.h"
 #include "agent/report/memory-report.h"
+#include "agent/report/roce-report.h"
 #include "common/ovs-compat.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
@@ -164,9 +165,15 @@ format_uplink(const struct json *uplink, struct ds *ds)
 {
     const char *gid = get_string(uplink, "gid");
 
-    ds_put_format(ds, "uplink %s (bridge %s) %s port %"PRId64,
-                  get_string(uplink, "uplink"), get_string(uplink, "bridge"),
-                  get_string(uplink, "device"), get_int(uplink, "port"));
+    ds_put_format(ds, "uplink %s (bridge %s)",
+                  get_string(uplink, "uplink"), get_string(uplink, "bridge"));
+    if (get(uplink, "type")) {
+        ds_put_format(ds, " type %s mtu %"PRId64, get_string(uplink, "type"),
+                      get_int(uplink, "mtu"));
+    } else {
+        ds_put_format(ds, " %s port %"PRId64, get_string(uplink, "device"),
+                      get_int(uplink, "port"));
+    }
     if (gid) {
         ds_put_format(ds, " gid %s mtu %"PRId64, gid,
                       get_int(uplink, "mtu"));
@@ -250,6 +257,7 @@ report_format_show(const struct json *json, struct ds *ds)
         }
         format_port(port, ds);
         format_calls(port, ds);
+        roce_report_format(ds, port);
         FOR_EACH_ELEMENT (session, get(port, "sessions")) {
             ds_put_format(ds, "  session %"PRId64" pid %"PRId64" %s  qps %"
                           PRId64" mrs %"PRId64"\n",

@@ -31,10 +31,12 @@
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/port/vm-session.h"
+#include "agent/report/roce-report.h"
 #include "agent/report/translations.h"
 #include "agent/ud/companion.h"
 #include "agent/ud/mcast.h"
 #include "agent/ud/resolve.h"
+#include "agent/uplink/roce-uplinks.h"
 #include "agent/uplink/uplinks.h"
 #include "common/escape.h"
 #include "common/ovs-compat.h"
@@ -408,6 +410,7 @@ report_show(const struct port *only)
             struct json *json = port_to_json(sorted[i]);
 
             report_put_calls(json, sorted[i]);
+            roce_report_put(json, sorted[i]);
             json_object_put(json, "sessions",
                             sessions_of_port(sorted[i], true));
             json_array_add(array, json);
@@ -416,6 +419,7 @@ report_show(const struct port *only)
     free(sorted);
     if (!only) {
         uplinks_report(array);
+        roce_uplinks_report(array);
         peers_report(array);
         report_problems(array);
         data_paths_report(array);
@@ -538,7 +542,8 @@ report_channels(const struct port *only)
                         json_boolean_create(channel_is_complete(c)));
         put_int(json, "lanes", c->n_lanes);
         put_int(json, "bytes",
-                c->path == PORT_PATH_TCP ? c->n_carried : c->shm_size);
+                c->path == PORT_PATH_TCP || c->path == PORT_PATH_ROCE
+                ? c->n_carried : c->shm_size);
         put_int(json, "carried_bytes", c->n_carried);
         put_int(json, "qps", ovs_list_size(&c->wishes));
         put_seconds(json, "since_s", c->since);

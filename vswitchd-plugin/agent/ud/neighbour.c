@@ -50,13 +50,17 @@ lookup_native(const struct session *s, const uint8_t gid[16], uint8_t mac[6])
     struct path_decision d;
 
     path_decide(registry_get_view(), &port->path, gid, PORT_QP_RC, &d);
-    if (d.native && (d.path != PORT_PATH_NONE || d.error)) {
+    if (d.path == PORT_PATH_ROCE) {
+        return false;           /* The device asks the wire. */
+    }
+    if (d.native && (d.path != PORT_PATH_NONE
+                     || (d.error && !port->path.roce_uplink))) {
         mac[0] = 0x02;          /* Locally administered. */
         mac[1] = 0;
         memcpy(&mac[2], &gid[12], 4);
         return true;
     }
-    if (port->path.native_ids && !d.dst) {
+    if ((port->path.native_ids || port->path.roce_uplink) && !d.dst) {
         denials_add(&(struct denial) { .port = port, .kind = "ARP",
                                        .peer_gid = gid, .attempt = s->id },
                     d.reason);

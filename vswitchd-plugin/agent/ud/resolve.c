@@ -5,12 +5,14 @@
 
 #include "agent/ud/resolve.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "agent/channel/channel.h"
 #include "agent/channel/far-channel.h"
 #include "agent/channel/native-channel.h"
+#include "agent/channel/roce-channel.h"
 #include "agent/cluster/cluster.h"
 #include "agent/port/counters-page.h"
 #include "agent/port/denials.h"
@@ -273,6 +275,22 @@ native_resolve(struct resolve *r, const struct path_decision *d)
     resolve_answer(s, r, c, "");
 }
 
+/* The same for path roce. */
+static void
+roce_resolve(struct resolve *r)
+{
+    struct session *s = r->session;
+    const struct channel *c = roce_channel_find(s);
+
+    if (c || roce_port_trusts(s)) {
+        resolve_answer(s, r, c, c ? "" : "the port has no tap yet");
+    } else {
+        r->error = EOPNOTSUPP;
+        resolve_note_denial(r, ROCE_CHANNEL_NOT_VM);
+        resolve_answer(s, r, NULL, NATIVE_UNREACHABLE);
+    }
+}
+
 /* Finds out where what 'msg' names is, and tells 's'. */
 static void
 resolve(struct session *s, const struct port_msg_resolve *msg)
@@ -286,6 +304,9 @@ resolve(struct session *s, const struct port_msg_resolve *msg)
                    PORT_QP_UD, session_why_no_hca(s), &d);
     if (msg->gid_index >= s->port->id.n_gids) {
         reason = "this port has no such GID";
+    } else if (d.path == PORT_PATH_ROCE) {
+        roce_resolve(keep(s, msg, 0, NULL));
+        return;
     } else if (d.native) {
         native_resolve(keep(s, msg, 0, NULL), &d);
         return;
@@ -446,6 +467,8 @@ is_true(const struct port *port, const struct resolve *r,
               : "the way to this GID changed";
     if (c->far && d->answer == PORT_ANSWER_WAITING) {
         return true;            /* Its host is not reached at the moment. */
+    } else if (c->path == PORT_PATH_ROCE) {
+        return d->path == PORT_PATH_ROCE;
     } else if (c->native) {
         return (d->native && d->path == PORT_PATH_HCA
                 && r->gid_index < port->id.n_gids

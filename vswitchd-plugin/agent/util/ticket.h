@@ -67,7 +67,8 @@ struct ticket_body {
     char peer_host[TICKET_HOST_SIZE];   /* Null-terminated; empty: this. */
     uint8_t reserved[6];
     uint64_t uplink;            /* Path hca: host_key_uplink() of this host's;
-                                 * 0: older versions did not say. */
+                                 * 0: older versions did not say.  Path roce:
+                                 * the channel's 'roce_link'. */
 };
 
 _Static_assert(sizeof(struct ticket_body) == PORT_TICKET_BODY_SIZE, "body");

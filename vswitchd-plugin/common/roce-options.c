@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "common/roce-options.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/uplink-options.h"
+#include "common/value.h"
+#include "smap.h"
+#include "util.h"
+
+#define MIN_MTU 576
+#define MAX_MTU 16000
+#define MAX_ACK_TIMEOUT 31
+#define MAX_QUEUE_LENGTH (1 << 20)
+
+static char *
+parse_traffic_class(const char *uplink, const char *value, uint8_t *classp)
+{
+    const struct smap one = SMAP_CONST1(&one, "traffic-class", value);
+    struct uplink_options hca;
+    char *error = uplink_options_parse(uplink, &one, &hca);
+
+    *classp = hca.traffic_class;
+    return error;
+}
+
+static char *
+parse_option(const char *uplink, const char *key, const char *value,
+             struct roce_options *o)
+{
+    char *must = NULL;
+    uint64_t n = 0;
+
+    if (!strcmp(key, "mtu")) {
+        must = value_parse_number(value, MIN_MTU, MAX_MTU, &n);
+        o->mtu = n;
+    } else if (!strcmp(key, "ack-timeout")) {
+        must = value_parse_number(value, 0, MAX_ACK_TIMEOUT, &n);
+        o->ack_timeout = n;
+    } else if (!strcmp(key, "queue-length")) {
+        must = value_parse_number(value, 1, MAX_QUEUE_LENGTH, &n);
+        o->queue_length = n;
+    } else if (!strcmp(key, "traffic-class")) {
+        return parse_traffic_class(uplink, value, &o->traffic_class);
+    } else {
+        return xasprintf("%s: unknown option \"%s\"; a roce uplink takes mtu, "
+                         "traffic-class, ack-timeout, queue-length", uplink,
+                         key);
+    }
+
+    char *error = must ? xasprintf("%s: options:%s %s, not \"%s\"", uplink,
+                                   key, must, value) : NULL;
+    free(must);
+    return error;
+}
+
+/* Fills '*o' from 'args', the options of 'uplink'.  Returns NULL, or a
+ * malloc()ed sentence about the first mistake. */
+char *
+roce_options_parse(const char *uplink, const struct smap *args,
+                   struct roce_options *o)
+{
+    const struct smap_node **nodes = smap_sort(args);
+    char *error = NULL;
+
+    *o = (struct roce_options) { .mtu = 1500, .ack_timeout = 18,
+                                 .queue_length = 8192 };
+    for (size_t i = 0; i < smap_count(args) && !error; i++) {
+        error = parse_option(uplink, nodes[i]->key, nodes[i]->value, o);
+    }
+    free((void *) nodes);
+    return error;
+}
+
+/* Are these the options of a central definition of a roce uplink? */
+bool
+roce_options_are_defined(const struct smap *definition)
+{
+    return value_is_word(smap_get_def(definition, "type", ""), ROCE_TYPE);
+}
+
+/* Checks the central definition of an uplink of either type.  Returns as
+ * roce_options_parse(). */
+char *
+roce_options_check_definition(const char *uplink,
+                              const struct smap *definition)
+{
+    const char *type = smap_get_def(definition, "type", "hca");
+    struct uplink_options hca;
+    struct roce_options roce;
+    struct smap options;
+
+    smap_clone(&options, definition);
+    smap_remove(&options, "type");
+
+    char *error = value_is_word(type, ROCE_TYPE)
+                  ? roce_options_parse(uplink, &options, &roce)
+                  : value_is_word(type, "hca")
+                  ? uplink_options_parse(uplink, &options, &hca)
+                  : xasprintf("%s: type must be hca or roce, not \"%s\"",
+                              uplink, type);
+    smap_destroy(&options);
+    return error;
+}
