@@ -104,6 +104,8 @@ libpvrdma_la_SOURCES = \
 	lib/endpoint/endpoint.h \
 	lib/endpoint/handover.c \
 	lib/endpoint/handover.h \
+	lib/endpoint/roce-session.c \
+	lib/endpoint/roce-session.h \
 	lib/endpoint/session.c \
 	lib/hca/express-post.h \
 	lib/hca/express.h \

@@ -76,7 +76,7 @@ attach_down(struct attach *attach)
     attach->state = ATTACH_DOWN;
     attach->vm_agreed = attach->vm_state_due = false;
     attach->marks_agreed = attach->direct_agreed = false;
-    attach->lookup_agreed = false;
+    attach->lookup_agreed = attach->roce_agreed = false;
     while (!list_is_empty(&attach->output)) {
         free_packet(LIST_ELEMENT(attach->output.next, struct attach_packet,
                                  node));
@@ -230,6 +230,9 @@ attach_request(struct attach *attach, struct port_msg_hdr *hdr,
     }
     if (type == PORT_MSG_HELLO && attach->can_hca) {
         hdr->flags |= PORT_HELLO_HCA;
+    }
+    if (type == PORT_MSG_HELLO && attach->can_roce) {
+        hdr->flags |= PORT_HELLO_ROCE;
     }
     if (type == PORT_MSG_HELLO && attach->can_direct) {
         hdr->flags |= PORT_HELLO_DIRECT;
@@ -437,6 +440,7 @@ handle_reply(struct attach *attach, const struct port_msg_hdr *hdr,
         }
         attach->state = ATTACH_ATTRS;
         attach->marks_agreed = hdr->flags & PORT_HELLO_MARKS;
+        attach->roce_agreed = attach->can_roce && hdr->flags & PORT_HELLO_ROCE;
         attach->lookup_agreed = hdr->flags & PORT_HELLO_LOOKUP;
         attach->vm_agreed = attach->is_vm && hdr->flags & PORT_HELLO_VM;
         attach->leave_agreed = attach->is_vm && hdr->flags & PORT_HELLO_LEAVE;
@@ -534,6 +538,11 @@ handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
         attach->direct_agreed = true;
         attach->ops->direct(attach->aux, (const void *) hdr,
                             hdr->type == PORT_MSG_DIRECT_SHARE ? fds[0] : -1);
+        break;
+    case PORT_MSG_ROCE_LINK:
+        if (attach->roce_agreed) {
+            attach->ops->roce_link(attach->aux, (const void *) hdr);
+        }
         break;
     case PORT_MSG_NEIGHBOUR:
         if (attach->vm_agreed) {

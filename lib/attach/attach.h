@@ -34,6 +34,7 @@
 #include "wire/marks.h"
 #include "wire/port-msg-cm.h"
 #include "wire/port-msg-hca.h"
+#include "wire/port-msg-roce.h"
 #include "wire/port-msg-vm.h"
 
 struct attach;
@@ -88,6 +89,9 @@ struct attach_ops {
     void (*vm_settings)(void *aux, const struct port_msg_vm_settings *);
     void (*vm_leave)(void *aux, const struct port_msg_vm_leave *);
 
+    /* Called only with 'can_roce'. */
+    void (*roce_link)(void *aux, const struct port_msg_roce_link *);
+
     /* Called only with 'can_direct'.  'fd' is the callee's, or -1. */
     void (*direct)(void *aux, const struct port_msg_direct *, int fd);
 
@@ -112,6 +116,8 @@ struct attach {
                                  * attach_connect(). */
     bool can_direct;            /* As 'can_hca', for direct copies. */
     bool direct_agreed;         /* This agent knows direct copies. */
+    bool can_roce;              /* As 'can_hca', for path roce. */
+    bool roce_agreed;           /* This agent knows path roce. */
     bool was_up;                /* Said in HELLO, too: it has been UP. */
     bool marks_agreed;          /* This agent knows execution marks. */
     bool lookup_agreed;         /* This agent knows CM_LOOKUP. */

@@ -16,6 +16,7 @@
 #include "endpoint/cm.h"
 #include "endpoint/endpoint.h"
 #include "endpoint/handover.h"
+#include "endpoint/roce-session.h"
 #include "hca/shadow.h"
 #include "rc/marks.h"
 #include "ud/ud.h"
@@ -64,6 +65,7 @@ handle_hello(void *device_, const struct port_msg_hello_reply *reply,
 
     close(fds[0]);
     device->session = reply->session;
+    roce_session_greeted(device);
     shadow_pins_open(device, fds[1], reply->pins_slot);
     if (p == MAP_FAILED) {
         device_log(device, "no counters: mmap: %s", strerror(errno));
@@ -301,7 +303,9 @@ handle_leased(void *device_, uintptr_t cookie, int error,
     }
     struct lease *lease = find_lease(device, cookie);
     struct channel *channel = channel_find_serial(device, cookie);
-    if (channel) {
+    if (channel && channel->is_tap && error && error != ECONNRESET) {
+        roce_session_refused(device, channel);
+    } else if (channel) {
         channel_set_id(channel, reply ? reply->first : 0);
     } else if (lease && error != ECONNRESET) {
         resumed_lease(device, lease, reply);
@@ -380,6 +384,7 @@ const struct attach_ops session_attach_ops = {
     .neighbour = handle_neighbour,
     .vm_settings = handle_vm_settings,
     .vm_leave = handover_handle_answer,
+    .roce_link = roce_session_handle_link,
     .direct = direct_handle,
     .down = handle_down,
 };

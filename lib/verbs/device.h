@@ -37,6 +37,7 @@
 
 struct device;
 struct port_msg_cm;
+struct port_msg_roce_link;
 struct qp;
 struct cq;
 struct tap_ops;
@@ -104,6 +105,9 @@ struct device_ops {
 
     /* See tap.h.  NULL: the endpoint cannot take path roce. */
     const struct tap_ops *tap;
+
+    /* Takes ROCE_LINK, with the device's mutex held.  NULL without 'tap'. */
+    void (*roce_link)(void *aux, const struct port_msg_roce_link *);
 };
 
 #define DEVICE_MAX_GIDS 32

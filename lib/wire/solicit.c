@@ -41,6 +41,8 @@ enum {
 #define ND_ADVERTISEMENT 136
 #define ND_HOP_LIMIT 255
 #define ND_FLAG_SOLICITED 0x40
+#define ND_FLAG_OVERRIDE 0x20
+#define ND_OPTION_SOURCE_MAC 1
 #define ND_OPTION_TARGET_MAC 2
 #define ND_OPTION_UNIT 8
 
@@ -209,4 +211,89 @@ solicit_encode_answer(const struct solicit *solicit, const uint8_t mac[6],
     memcpy(&frame[AT_ND_OPTIONS + 2], mac, 6);
     put16(&frame[AT_ND_CHECKSUM], nd_checksum(frame, SOLICIT_MAX_ANSWER));
     return SOLICIT_MAX_ANSWER;
+}
+
+/* Returns true if the 'size' bytes at 'frame' answer or announce that 'gid'
+ * has 'mac', and stores both. */
+bool
+solicit_decode_claim(const uint8_t *frame, size_t size, uint8_t gid[16],
+                     uint8_t mac[6])
+{
+    if (is_arp(frame, size, ARP_REPLY)
+        || (is_arp(frame, size, ARP_REQUEST)
+            && !memcmp(&frame[AT_ARP_SENDER], &frame[AT_ARP_TARGET], 4))) {
+        get_ip4(&frame[AT_ARP_SENDER], gid);
+        memcpy(mac, &frame[AT_ARP_SENDER_MAC], 6);
+    } else if (is_nd(frame, size, ND_ADVERTISEMENT)) {
+        bool has_mac = AT_ND_TYPE + get16(&frame[AT_IP6_LENGTH])
+                       > AT_ND_OPTIONS
+                       && frame[AT_ND_OPTIONS] == ND_OPTION_TARGET_MAC;
+
+        memcpy(gid, &frame[AT_ND_TARGET], 16);
+        memcpy(mac, &frame[has_mac ? AT_ND_OPTIONS + 2 : AT_ETH_SRC], 6);
+    } else {
+        return false;
+    }
+    return is_unicast(gid) && !(mac[0] & 1);
+}
+
+/* Addresses the ND message in 'frame' to 'group', and renews its checksum. */
+static void
+send_to_group(uint8_t frame[SOLICIT_MAX_ANSWER], const uint8_t group[16])
+{
+    put16(&frame[AT_ETH_DST], 0x3333);
+    memcpy(&frame[AT_ETH_DST + 2], &group[12], 4);
+    memcpy(&frame[AT_IP6_DST], group, 16);
+    put16(&frame[AT_ND_CHECKSUM], 0);
+    put16(&frame[AT_ND_CHECKSUM], nd_checksum(frame, SOLICIT_MAX_ANSWER));
+}
+
+/* Writes the question '*solicit' to 'frame', for all who may know the answer.
+ * Returns its size in bytes. */
+size_t
+solicit_encode(const struct solicit *solicit,
+               uint8_t frame[SOLICIT_MAX_ANSWER])
+{
+    uint8_t group[16] = { 0xff, 0x02, [11] = 0x01, 0xff };
+    struct solicit reverse = { .sender_mac = { 0 } };
+
+    /* A question differs little from its sender's answer to the target. */
+    memcpy(reverse.target, solicit->sender, 16);
+    memcpy(reverse.sender, solicit->target, 16);
+
+    size_t size = solicit_encode_answer(&reverse, solicit->sender_mac, frame);
+    if (is_ip4(solicit->sender)) {
+        memset(&frame[AT_ETH_DST], 0xff, 6);
+        put16(&frame[AT_ARP_OPERATION], ARP_REQUEST);
+    } else {
+        frame[AT_ND_TYPE] = ND_SOLICITATION;
+        frame[AT_ND_FLAGS] = 0;
+        frame[AT_ND_OPTIONS] = ND_OPTION_SOURCE_MAC;
+        memcpy(&frame[AT_ND_TARGET], solicit->target, 16);
+        memcpy(&group[13], &solicit->target[13], 3);
+        send_to_group(frame, group);
+    }
+    return size;
+}
+
+/* Writes to 'frame' the announcement that 'gid' has 'mac' (RFC 5227, 2.3;
+ * RFC 4861, 7.2.6).  Returns its size in bytes. */
+size_t
+solicit_encode_announcement(const uint8_t gid[16], const uint8_t mac[6],
+                            uint8_t frame[SOLICIT_MAX_ANSWER])
+{
+    static const uint8_t all_nodes[16] = { 0xff, 0x02, [15] = 0x01 };
+    struct solicit self;
+
+    memcpy(self.target, gid, 16);
+    memcpy(self.sender, gid, 16);
+    memcpy(self.sender_mac, mac, 6);
+    if (is_ip4(gid)) {
+        return solicit_encode(&self, frame);
+    }
+
+    size_t size = solicit_encode_answer(&self, mac, frame);
+    frame[AT_ND_FLAGS] = ND_FLAG_OVERRIDE;
+    send_to_group(frame, all_nodes);
+    return size;
 }

@@ -12,8 +12,9 @@
  * 7.2.8).  Frames are untagged Ethernet without the frame check sequence.
  * Addresses are GIDs, with IPv4 as ::ffff:a.b.c.d.
  *
- * Place: the back end of an RDMA-only vmxnet3 (frontend/vm/nic.c) and the
- * agent's responder on a companion (agent/ud/companion.c).
+ * Place: the back end of an RDMA-only vmxnet3 (frontend/vm/nic.c), the tap of
+ * a VM (frontend/vm/vm-roce.c) and the agent's responder on a companion
+ * (agent/ud/companion.c).
  *
  * Thread-safety: pure functions.
  *
@@ -42,5 +43,12 @@ bool solicit_decode_answer(const uint8_t *frame, size_t size,
                            uint8_t target[16]);
 size_t solicit_encode_answer(const struct solicit *, const uint8_t mac[6],
                              uint8_t frame[SOLICIT_MAX_ANSWER]);
+
+bool solicit_decode_claim(const uint8_t *frame, size_t size, uint8_t gid[16],
+                          uint8_t mac[6]);
+size_t solicit_encode(const struct solicit *,
+                      uint8_t frame[SOLICIT_MAX_ANSWER]);
+size_t solicit_encode_announcement(const uint8_t gid[16], const uint8_t mac[6],
+                                   uint8_t frame[SOLICIT_MAX_ANSWER]);
 
 #endif /* lib/wire/solicit.h */

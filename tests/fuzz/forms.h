@@ -12,8 +12,8 @@
 
 #include "wire/port-msg.h"
 
-#define FUZZ_MAX_FORMS 32
-#define FUZZ_MAX_TYPE 64
+#define FUZZ_MAX_FORMS 64
+#define FUZZ_MAX_TYPE 128
 
 struct fuzz_form {
     uint16_t type;

@@ -182,6 +182,12 @@ handle_vm_leave(void *aux, const struct port_msg_vm_leave *msg)
 }
 
 static void
+handle_roce_link(void *aux, const struct port_msg_roce_link *msg)
+{
+    see(msg, sizeof *msg);
+}
+
+static void
 handle_word(void *aux)
 {
 }
@@ -199,6 +205,7 @@ static const struct attach_ops ops = {
     .neighbour = handle_neighbour, .marks = handle_marks,
     .no_room = handle_word, .direct = handle_direct,
     .vm_settings = handle_vm_settings, .vm_leave = handle_vm_leave,
+    .roce_link = handle_roce_link,
 };
 
 /* A callback that 'ops' lacks would crash only the rare run that reaches it,
@@ -300,7 +307,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     last_xid = 0;
     FUZZ_CHECK(!attach_init(&attach, dir, &ops, NULL));
-    attach.is_vm = attach.can_direct = true;
+    attach.is_vm = attach.can_direct = attach.can_roce = true;
     FUZZ_CHECK(!attach_connect(&attach));
     int sock = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
     FUZZ_CHECK(sock >= 0);

@@ -5,9 +5,11 @@
 noinst_LTLIBRARIES += libpvrdma-vm.la
 libpvrdma_vm_la_CPPFLAGS = $(PV_CPPFLAGS)
 libpvrdma_vm_la_CFLAGS = $(AM_CFLAGS)
-libpvrdma_vm_la_LIBADD = -lurcu-qsbr
+libpvrdma_vm_la_LIBADD = libpvrdma-roce.la -lurcu-qsbr
 libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/abi.h \
+	lib/frontend/vm/admission.c \
+	lib/frontend/vm/admission.h \
 	lib/frontend/vm/batch.h \
 	lib/frontend/vm/cm-mad.c \
 	lib/frontend/vm/cm-mad.h \
@@ -56,6 +58,8 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/vm-private.h \
 	lib/frontend/vm/vm-qp.c \
 	lib/frontend/vm/vm-ring.h \
+	lib/frontend/vm/vm-roce.c \
+	lib/frontend/vm/vm-roce.h \
 	lib/frontend/vm/vm-srq.c \
 	lib/frontend/vm/vm-table.c \
 	lib/frontend/vm/vm-table.h \

@@ -17,6 +17,9 @@ static const uint8_t preamble[4] = { 1, 7, 2, 3 };
  * do. */
 #define REQ_SGID 56
 #define REQ_DGID 72
+#define REQ_CLASS 92
+#define REQ_ACK_TIMEOUT 95
+#define REQ_ALTERNATE 96
 #define REQ_IP 140
 #define SIDR_REQ_IP 16
 
@@ -24,6 +27,12 @@ static const uint8_t preamble[4] = { 1, 7, 2, 3 };
 #define IP_SRC 4
 #define IP_DST 20
 #define IP_SIZE 36
+
+/* The upper 40 bits of the service IDs that have such a header. */
+#define IP_SERVICE_PREFIX 1
+
+/* A REJ for this reason names its sender's CA. */
+#define REASON_TIMEOUT 4
 
 /* A big-endian field.  It is a member of struct cm_mad, or a constant that
  * only encoding uses. */
@@ -65,9 +74,9 @@ static const struct field fields[] = {
     FIELD(REQ, 51, 4, 1, srq),
     FIXED(REQ, 52, 0, 16, 0xffff),      /* Local LID: permissive. */
     FIXED(REQ, 54, 0, 16, 0xffff),      /* Remote LID: permissive. */
-    FIELD(REQ, 92, 0, 8, traffic_class),
+    FIELD(REQ, REQ_CLASS, 0, 8, traffic_class),
     FIXED(REQ, 93, 0, 8, 64),           /* Hop limit. */
-    FIELD(REQ, 95, 0, 5, ack_timeout),
+    FIELD(REQ, REQ_ACK_TIMEOUT, 0, 5, ack_timeout),
     FIELD(REQ, REQ_IP + 1, 0, 4, ip_version),
     FIELD(REQ, REQ_IP + 2, 0, 16, port),
 
@@ -232,5 +241,73 @@ cm_mad_encode(const struct cm_mad *mad, const uint8_t sgid[16],
         encode_ip(body + SIDR_REQ_IP, sgid, dgid);
     } else if (mad->kind == CM_MAD_REJ && mad->guid) {
         put_bits(body + REJ_INFO_LENGTH, 0, 7, sizeof mad->guid);
+    }
+}
+
+/* Has the request '*mad' no IP header at 'ip', or one with these addresses? */
+static bool
+has_addresses(const struct cm_mad *mad, const uint8_t *ip,
+              const uint8_t sgid[16], const uint8_t dgid[16])
+{
+    uint8_t expected[IP_SIZE];
+
+    memcpy(expected, ip, IP_SIZE);
+    encode_ip(expected, sgid, dgid);
+    return mad->service_id >> 24 != IP_SERVICE_PREFIX
+           || !memcmp(expected, ip, IP_SIZE);
+}
+
+/* Returns true if 'raw' is a CM MAD that names no addresses but 'sgid' and
+ * 'dgid', those of its packet.  A receiver trusts what the MAD names.
+ *
+ * Unless the 8 bytes of 'guid' are NULL, it must not name another CA either:
+ * a receiver ends an older connection of the same CA and QP as stale. */
+bool
+cm_mad_is_from(const uint8_t raw[CM_MAD_SIZE], const uint8_t sgid[16],
+               const uint8_t dgid[16], const uint8_t *guid)
+{
+    static const uint8_t no_path[REQ_IP - REQ_ALTERNATE];
+    const uint8_t *body = raw + HDR_SIZE;
+    struct cm_mad mad;
+
+    if (!cm_mad_decode(raw, &mad)) {
+        return false;
+    }
+
+    bool own_ca = !guid || mad.guid == get_bits(guid, 0, 64);
+    switch (mad.kind) {
+    case CM_MAD_REQ:
+        return own_ca && !memcmp(body + REQ_SGID, sgid, 16)
+               && !memcmp(body + REQ_DGID, dgid, 16)
+               && !memcmp(body + REQ_ALTERNATE, no_path, sizeof no_path)
+               && has_addresses(&mad, body + REQ_IP, sgid, dgid);
+    case CM_MAD_SIDR_REQ:
+        return has_addresses(&mad, body + SIDR_REQ_IP, sgid, dgid);
+    case CM_MAD_REP:
+        return own_ca;
+    case CM_MAD_REJ:
+        return own_ca || mad.reason != REASON_TIMEOUT;
+    default:
+        return true;
+    }
+}
+
+/* If the CM MAD 'raw' is a REQ, changes what it asks of the receiver's QP: a
+ * finite time-out is raised, and a traffic class of 0 is replaced. */
+void
+cm_mad_adjust_req(uint8_t raw[CM_MAD_SIZE], uint8_t min_ack_timeout,
+                  uint8_t traffic_class)
+{
+    uint8_t *body = raw + HDR_SIZE;
+    uint64_t timeout = get_bits(body + REQ_ACK_TIMEOUT, 0, 5);
+
+    if (get_bits(raw + HDR_KIND, 0, 16) != CM_MAD_REQ) {
+        return;
+    }
+    if (timeout && timeout < min_ack_timeout) {
+        put_bits(body + REQ_ACK_TIMEOUT, 0, 5, min_ack_timeout);
+    }
+    if (!body[REQ_CLASS]) {
+        body[REQ_CLASS] = traffic_class;
     }
 }

@@ -12,7 +12,7 @@
  * and SIDR_REQ begin with rdma_cm's IP header (IBTA A11.4), which decoding
  * strips and encoding builds from the GIDs.
  *
- * Place: cm-proxy.c calls this.
+ * Place: cm-proxy.c and vm-roce.c call this.
  *
  * Thread-safety: the functions have no state.
  *
@@ -83,5 +83,10 @@ size_t cm_mad_private_size(uint64_t kind);
 bool cm_mad_decode(const uint8_t raw[CM_MAD_SIZE], struct cm_mad *);
 void cm_mad_encode(const struct cm_mad *, const uint8_t sgid[16],
                    const uint8_t dgid[16], uint8_t raw[CM_MAD_SIZE]);
+
+bool cm_mad_is_from(const uint8_t raw[CM_MAD_SIZE], const uint8_t sgid[16],
+                    const uint8_t dgid[16], const uint8_t *guid);
+void cm_mad_adjust_req(uint8_t raw[CM_MAD_SIZE], uint8_t min_ack_timeout,
+                       uint8_t traffic_class);
 
 #endif /* lib/frontend/vm/cm-mad.h */

@@ -101,7 +101,8 @@ send_mad(struct vm_qp *qp, const struct swqe *wqe)
     }
     const uint8_t *own_gid = status ? NULL
                                     : own_gid_of(dev, wqe->to.sgid_index);
-    if (own_gid && wqe->to.qpn == VM_GSI) {
+    if (own_gid && wqe->to.qpn == VM_GSI
+        && !vm_roce_send_mad(dev, wqe, own_gid, mad)) {
         cm_proxy_from_guest(dev->gsi.proxy, mad, own_gid, wqe->to.dgid);
     }
 }
@@ -160,9 +161,10 @@ gsi_destroy(struct vm_qp *qp)
     cm_proxy_reset(qp->up.dev->gsi.proxy);
 }
 
-static void
-to_guest(void *dev_, const uint8_t mad[CM_PROXY_MAD_SIZE],
-         const uint8_t own_gid[16], const uint8_t peer_gid[16])
+/* Gives 'mad' to the guest.  It is lost if no receive is posted. */
+void
+gsi_deliver(void *dev_, const uint8_t *mad, const uint8_t own_gid[16],
+            const uint8_t peer_gid[16])
 {
     static const uint8_t ipv4[12] = { [10] = 0xff, [11] = 0xff };
     struct vm_device *dev = dev_;
@@ -275,6 +277,7 @@ gsi_run(struct vm_device *dev)
         cm_proxy_from_peer(gsi->proxy, &m->msg);
         free(m);
     }
+    vm_roce_run(dev);
     unsigned int due = atomic_exchange(&gsi->due, 0);
     struct vm_qp *qp = vm_table_get(&dev->qps, VM_GSI);
     if (due & GSI_DUE_DOORBELL && qp) {
@@ -290,7 +293,8 @@ gsi_run(struct vm_device *dev)
 int
 gsi_init(struct vm_device *dev)
 {
-    static const struct cm_proxy_ops ops = { to_guest, to_peer, is_native_qp };
+    static const struct cm_proxy_ops ops = { gsi_deliver, to_peer,
+                                             is_native_qp };
 
     pthread_mutex_init(&dev->gsi.lock, NULL);
     list_init(&dev->gsi.inbox);

@@ -32,6 +32,8 @@ struct nic {
     int fd;                     /* The socket to QEMU. */
 
     /* Owned by the thread that calls nic_run(). */
+    nic_resolver *resolver;     /* Is asked before the agent; or NULL. */
+    void *aux;                  /* For 'resolver'. */
     size_t n_received;          /* Bytes of the current prefix and frame. */
     uint8_t input[NIC_PREFIX_SIZE + SOLICIT_MAX_FRAME]; /* Their beginning. */
     uint16_t new_vlan;          /* For nic_take_vlan(), or 0. */
@@ -76,6 +78,13 @@ nic_destroy(struct nic *nic)
         pthread_mutex_destroy(&nic->mutex);
         free(nic);
     }
+}
+
+void
+nic_set_resolver(struct nic *nic, nic_resolver *resolver, void *aux)
+{
+    nic->resolver = resolver;
+    nic->aux = aux;
 }
 
 /* Sends what the socket takes of the output.  Returns true if none is left.
@@ -182,7 +191,9 @@ handle_frame(struct nic *nic, size_t size)
     note_vlan(nic, &nic->input[NIC_PREFIX_SIZE], size);
     if (solicit_decode(&nic->input[NIC_PREFIX_SIZE], size, &solicit)) {
         remember_question(nic, &solicit);
-        device_ask_neighbour(nic->device, solicit.target);
+        if (!nic->resolver || !nic->resolver(nic->aux, &solicit)) {
+            device_ask_neighbour(nic->device, solicit.target);
+        }
     }
 }
 
@@ -237,6 +248,28 @@ nic_run(struct nic *nic)
     return n ? handle_bytes(nic, data, (size_t) n) : ECONNRESET;
 }
 
+/* Sends the frame of 'size' bytes that is in the output behind its prefix. */
+static void
+send_output(struct nic *nic, size_t size)
+{
+    memset(nic->output, 0, NIC_PREFIX_SIZE);
+    nic->output[NIC_PREFIX_SIZE - 1] = (uint8_t) size;
+    nic->output_size = NIC_PREFIX_SIZE + size;
+    flush_output(nic);
+}
+
+/* As nic_answer(), but unasked.  It replaces a MAC that the guest knows. */
+void
+nic_announce(struct nic *nic, const uint8_t gid[16], const uint8_t mac[6])
+{
+    pthread_mutex_lock(&nic->mutex);
+    if (flush_output(nic)) {
+        send_output(nic, solicit_encode_announcement(
+                             gid, mac, &nic->output[NIC_PREFIX_SIZE]));
+    }
+    pthread_mutex_unlock(&nic->mutex);
+}
+
 /* Tells the guest that 'gid' has 'mac', if it asked.  Never blocks: while QEMU
  * does not read, answers are dropped and the guest asks again. */
 void
@@ -254,10 +287,7 @@ nic_answer(struct nic *nic, const uint8_t gid[16], const uint8_t mac[6])
             size_t size = solicit_encode_answer(&q->solicit, mac,
                                                 &nic->output[NIC_PREFIX_SIZE]);
 
-            memset(nic->output, 0, NIC_PREFIX_SIZE);
-            nic->output[NIC_PREFIX_SIZE - 1] = (uint8_t) size;
-            nic->output_size = NIC_PREFIX_SIZE + size;
-            flush_output(nic);
+            send_output(nic, size);
         }
     }
     pthread_mutex_unlock(&nic->mutex);

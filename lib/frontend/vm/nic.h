@@ -19,10 +19,15 @@
  *
  * Trust: frames are the guest's, their framing is QEMU's. */
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct device;
 struct nic;
+struct solicit;
+
+/* Returns true if it takes the question, and the agent is not to be asked. */
+typedef bool nic_resolver(void *aux, const struct solicit *);
 
 /* How far the stream has been read, for a successor. */
 struct nic_position {
@@ -32,10 +37,12 @@ struct nic_position {
 
 struct nic *nic_create(struct device *, int fd);
 void nic_destroy(struct nic *);
+void nic_set_resolver(struct nic *, nic_resolver *, void *aux);
 int nic_run(struct nic *);
 struct nic_position nic_get_position(const struct nic *);
 void nic_set_position(struct nic *, struct nic_position);
 uint16_t nic_take_vlan(struct nic *);
 void nic_answer(struct nic *, const uint8_t gid[16], const uint8_t mac[6]);
+void nic_announce(struct nic *, const uint8_t gid[16], const uint8_t mac[6]);
 
 #endif /* lib/frontend/vm/nic.h */

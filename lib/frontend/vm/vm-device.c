@@ -149,6 +149,8 @@ static const struct device_ops core_ops = {
     .settings = handle_settings,
     .left = succession_handle_left,
     .vm = true,
+    .tap = &vm_roce_tap_ops,
+    .roce_link = vm_roce_handle_link,
 };
 
 /* Life cycle. */
@@ -232,6 +234,7 @@ create(const struct vm_config *config, struct vm_device **devp)
     id_table_init(&dev->qps_by_qpn);
     interrupt_init(&dev->interrupts);
     pci_init(dev);
+    vm_roce_init(&dev->roce);
     poller_init(&dev->poller);
     handle_settings(dev, DOORBELLS_UNSET, 0);
 
@@ -317,6 +320,7 @@ vm_device_close(struct vm_device *dev)
     device_close(dev->core);
     poller_uninit(dev);
     gsi_uninit(dev);
+    vm_roce_uninit(&dev->roce);
     interrupt_uninit(&dev->interrupts);
     guest_memory_uninit(&dev->memory);
     vm_table_uninit(&dev->pds);
@@ -376,6 +380,9 @@ set_nic(struct vm_device *dev, struct pollfd *source, int fd)
 {
     struct nic *nic = fd >= 0 ? nic_create(dev->core, fd) : NULL;
 
+    if (nic) {
+        nic_set_resolver(nic, vm_roce_solicit, dev);
+    }
     pthread_mutex_lock(&dev->misc_lock);
     struct nic *old = dev->nic;
     dev->nic = nic;
@@ -612,6 +619,7 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
             error = vfu_run(&dev->server);
         }
         timeout_ms = interrupt_run(&dev->interrupts) ? DEFERRED_MS : -1;
+        timeout_ms = vm_roce_run_timer(dev, timeout_ms);
         if (!error && sources[LEAVE].revents) {
             error = succession_request(dev);
         }

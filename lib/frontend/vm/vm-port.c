@@ -124,12 +124,14 @@ vm_port_can_offer(const struct vm_device *dev, const struct abi_caps *caps)
 void
 vm_port_report(struct vm_device *dev)
 {
-    char hca[VM_PROBLEM_SIZE];
-    const char *const problems[] = { dev->ram_problem, hca, dev->gid_problem };
-    char all[3 * (VM_PROBLEM_SIZE + 2)] = "";
+    char hca[VM_PROBLEM_SIZE], roce[VM_PROBLEM_SIZE];
+    const char *const problems[] = { dev->ram_problem, hca, roce,
+                                     dev->gid_problem };
+    char all[4 * (VM_PROBLEM_SIZE + 2)] = "";
 
     pthread_mutex_lock(&dev->misc_lock);
     memcpy(hca, dev->hca_problem, sizeof hca);
+    memcpy(roce, dev->roce_problem, sizeof roce);
     pthread_mutex_unlock(&dev->misc_lock);
 
     for (size_t i = 0; i < sizeof problems / sizeof problems[0]; i++) {
@@ -231,6 +233,7 @@ vm_port_query(struct vm_device *dev)
         return EINVAL;
     }
     device_get_attr(dev->core, &attr);
+    attr.active_mtu = vm_roce_limit_mtu(&dev->roce, attr.active_mtu);
     dev->request.response.port = (struct abi_port_attr) {
         .state = attr.up ? PORT_ACTIVE : PORT_DOWN,
         .max_mtu = MTU_4096,
@@ -318,6 +321,7 @@ vm_port_bind(struct vm_device *dev)
     }
     memcpy(dev->gids[bind->index], bind->gid, sizeof bind->gid);
     atomic_store(&dev->port_gids[bind->index], index);
+    vm_roce_announce(dev);
     return 0;
 }
 

@@ -15,6 +15,7 @@
  *     vm-cq.c, vm-qp.c, vm-srq.c    those objects and their rings
  *     vm-wqe.c       work requests, from the guest's form to the core's
  *     gsi.c          QP 1
+ *     vm-roce.h      ARP and MADs on path roce
  *     interrupt.c    event rings and interrupts
  *     poller.h       doorbells in mapped pages
  *     state/state.h  saving and loading
@@ -44,6 +45,7 @@
 #include "frontend/vm/vfio-user.h"
 #include "frontend/vm/vm-device.h"
 #include "frontend/vm/vm-ring.h"
+#include "frontend/vm/vm-roce.h"
 #include "frontend/vm/vm-table.h"
 #include "verbs/control.h"
 #include "verbs/device.h"
@@ -223,12 +225,13 @@ struct vm_device {
     _Atomic bool missed;        /* An access found nothing on the bus... */
     _Atomic uint64_t missed_addr;       /* ...at this address. */
     _Atomic bool gids_changed;  /* The port's GIDs. */
-    _Atomic bool hca_changed;   /* 'hca_problem'. */
+    _Atomic bool hca_changed;   /* 'hca_problem' or 'roce_problem'. */
     _Atomic bool rings_broken;  /* Some QP is 'broken'. */
     _Atomic bool rings_absent;  /* A pull has met RING_ABSENT. */
 
     struct vm_interrupts interrupts;
     struct vm_gsi gsi;
+    struct vm_roce roce;
     struct vm_poller poller;
     struct journal journal;
     struct succession succession;
@@ -237,6 +240,7 @@ struct vm_device {
     pthread_mutex_t misc_lock;
     struct nic *nic;            /* NULL: QEMU has not connected one. */
     char hca_problem[VM_PROBLEM_SIZE];  /* The core's last, or empty. */
+    char roce_problem[VM_PROBLEM_SIZE]; /* The same of the tap. */
     uint64_t log_ns;            /* The rate limit's clock. */
 };
 
@@ -343,6 +347,8 @@ int gsi_init(struct vm_device *);
 void gsi_uninit(struct vm_device *);
 int gsi_modify(struct vm_qp *, const struct abi_qp_attr *, uint32_t mask);
 void gsi_doorbell(struct vm_qp *);
+void gsi_deliver(void *dev, const uint8_t *mad, const uint8_t own_gid[16],
+                 const uint8_t peer_gid[16]);
 void gsi_ring(struct vm_device *);
 void gsi_destroy(struct vm_qp *);
 void gsi_handle_message(void *dev, const struct port_msg_cm *);

@@ -404,13 +404,17 @@ modify_core(struct vm_qp *qp, const struct abi_qp_attr *guest, uint32_t mask)
         .sgid_index = vm_port_gid(qp->up.dev, guest->ah.sgid_index),
         .has_grh = guest->ah.flags & ABI_AH_GRH,
         .sl = guest->ah.sl,
-        .traffic_class = guest->ah.traffic_class,
+        .traffic_class = vm_roce_traffic_class(&qp->up.dev->roce,
+                                               guest->ah.dgid,
+                                               guest->ah.traffic_class),
+        .hop_limit = guest->ah.hop_limit,
         .flow_label = guest->ah.flow_label,
         .path_mig_state = narrow(guest->path_mig_state),
         .en_sqd_async_notify = guest->en_sqd_async_notify,
     };
 
     memcpy(attr.dgid, guest->ah.dgid, sizeof attr.dgid);
+    memcpy(attr.dmac, guest->ah.dmac, sizeof attr.dmac);
     if (mask & QP_RQ_PSN) {
         struct cm_proxy_rtr rtr = { attr.rq_psn, attr.path_mtu };
 

@@ -17,6 +17,7 @@
 /* An entry has no inline data: with that flag it still has SGEs. */
 #define SEND_FLAGS (WR_FENCE | WR_SIGNALED | WR_SOLICITED)
 #define CLASS_FLOW_MASK 0xfffffffU
+#define CLASS_SHIFT 20
 
 /* Returns the oldest entry of 'ring' in '*entryp', and 1; 0 if there is none;
  * RING_ABSENT; or RING_BROKEN. */
@@ -56,6 +57,12 @@ decode_datagram(const struct vm_qp *qp, const struct abi_send *send,
         .qkey = send->ud.qkey,
     };
     memcpy(wqe->to.dgid, av->dgid, sizeof av->dgid);
+    memcpy(wqe->dmac, av->dmac, sizeof av->dmac);
+    if (PV_UNLIKELY(atomic_load(&qp->up.dev->roce.traffic_class))) {
+        wqe->to.class_flow |= vm_roce_traffic_class(
+            &qp->up.dev->roce, wqe->to.dgid,
+            wqe->to.class_flow >> CLASS_SHIFT) << CLASS_SHIFT;
+    }
     return (send->opcode == WR_SEND || send->opcode == WR_SEND_WITH_IMM)
            && wqe->to.sgid_index != VM_NO_GID;
 }
