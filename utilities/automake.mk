@@ -80,6 +80,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/doctor-definitions.c \
 	utilities/ctl/doctor-keys.c \
 	utilities/ctl/doctor-ports.c \
+	utilities/ctl/doctor-roce.c \
 	utilities/ctl/doctor-server.c \
 	utilities/ctl/doctor.c \
 	utilities/ctl/doctor.h \
@@ -158,6 +159,7 @@ EXTRA_DIST += \
 machinesdir = $(pkgdatadir)/machines
 dist_machines_DATA = \
 	utilities/machines/__init__.py \
+	utilities/machines/array.py \
 	utilities/machines/bench.py \
 	utilities/machines/cache.py \
 	utilities/machines/demo.py \

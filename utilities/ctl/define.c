@@ -10,7 +10,9 @@
 #include <string.h>
 
 #include "common/port-options.h"
+#include "common/roce-options.h"
 #include "common/uplink-options.h"
+#include "common/value.h"
 #include "ctl/inherit.h"
 #include "ctl/outcome.h"
 #include "ctl/pvctl.h"
@@ -540,14 +542,20 @@ take_uplink_name(struct ctl_context *ctx, struct smap *options)
     struct uplink_options parsed;
 
     smap_remove(options, "name");
-    ctx->error = uplink_options_parse("uplink-add", options, &parsed);
+    ctx->error = roce_options_check_definition("uplink-add", options);
     if (ctx->error || (name && !settings_check_name(ctx, "an uplink", name))) {
         free(name);
         return NULL;
     }
+    if (roce_options_are_defined(options)) {
+        smap_replace(options, "type", ROCE_TYPE);
+        return name ? name : xasprintf("%s-" ROCE_TYPE, ctx->argv[1]);
+    }
+    smap_remove(options, "type");       /* Older agents refuse the key. */
     if (name) {
         return name;
     }
+    free(uplink_options_parse("", options, &parsed));
     return parsed.port == 1 ? xstrdup(parsed.device)
                             : xasprintf("%s-%u", parsed.device, parsed.port);
 }
@@ -575,6 +583,19 @@ add_uplink(struct ctl_context *ctx, const char *name,
     pvrec_uplink_definition_set_options(row, options);
 }
 
+/* Adds the argument DEVICE of uplink-add to 'options'.  Returns false if they
+ * have it already. */
+static bool
+add_device(struct smap *options, const char *device)
+{
+    bool is_roce = value_is_word(device, "type=" ROCE_TYPE)
+                   || (value_is_word(device, ROCE_TYPE)
+                       && !smap_get(options, "type"));
+
+    return is_roce ? smap_add_once(options, "type", ROCE_TYPE)
+                   : smap_add_once(options, "device", device);
+}
+
 static void
 cmd_uplink_add(struct ctl_context *ctx)
 {
@@ -592,7 +613,7 @@ cmd_uplink_add(struct ctl_context *ctx)
     }
     if (settings_init(&s, ctx, sw->name, 4)
         && (!settings_are_options(&s)
-            || !smap_add_once(&s.options, "device", ctx->argv[3]))) {
+            || !add_device(&s.options, ctx->argv[3]))) {
         ctl_error(ctx, "uplink-add: the settings of an uplink are name, port, "
                   "gid-index, priority, traffic-class and service-level");
     }

@@ -114,7 +114,8 @@ check_native(struct doctor *doctor, const char *name)
         if (probe_get(admitted, name, JSON_TRUE)) {
             doctor_report(doctor, DOCTOR_OK, "native", NULL,
                           "%s: the VM reaches only ports; native endpoints "
-                          "need options:ids=native", name);
+                          "need options:ids=native, or an uplink of type=roce",
+                          name);
         }
         return;
     }
@@ -165,6 +166,7 @@ check_port(struct doctor *doctor, const char *name)
         check_state(doctor, name, port);
         check_native(doctor, name);
         check_vm(doctor, name, port);
+        doctor_check_tap(doctor, name, port);
     } else if (error[0]) {
         doctor_report(doctor, DOCTOR_FAIL, "port", NULL, "%s: %s", name,
                       error);
@@ -195,7 +197,9 @@ check_uplinks(struct doctor *doctor, const char *bridge)
             continue;
         }
         any = true;
-        if (!strcmp(probe_get_string(item, "state"), "up")) {
+        if (probe_get(item, "type", JSON_STRING)) {
+            doctor_check_roce_uplink(doctor, item);
+        } else if (!strcmp(probe_get_string(item, "state"), "up")) {
             doctor_report(doctor, DOCTOR_OK, "uplink", NULL,
                           "%s is up, on device %s", name,
                           probe_get_string(item, "device"));

@@ -66,6 +66,9 @@ void doctor_check_cluster(struct doctor *);
 void doctor_check_definitions(struct doctor *, const char *server);
 void doctor_check_server(struct doctor *);
 void doctor_check_ports(struct doctor *);
+void doctor_check_roce_uplink(struct doctor *, const struct json *uplink);
+void doctor_check_tap(struct doctor *, const char *name,
+                      const struct json *port);
 void doctor_check_limits(struct doctor *);
 
 #endif /* ctl/doctor.h */

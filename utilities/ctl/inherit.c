@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "common/definition.h"
-#include "common/uplink-options.h"
+#include "common/roce-options.h"
 #include "ctl/file/origin.h"
 #include "ctl/outcome.h"
 #include "ctl/pvctl.h"
@@ -195,11 +195,9 @@ check_definitions(struct ctl_context *ctx)
         }
     }
     PVREC_UPLINK_DEFINITION_FOR_EACH (uplink, ctx->idl) {
-        struct uplink_options options;
-
         if (!ctx->error && pvctl_row_is_written(&uplink->header_)) {
-            ctx->error = uplink_options_parse(uplink->name, &uplink->options,
-                                              &options);
+            ctx->error = roce_options_check_definition(uplink->name,
+                                                       &uplink->options);
             origin_blame(ctx, &uplink->header_.uuid);
             outcome_expect(uplink->switch_, "uplink", uplink->host,
                            uplink->name);

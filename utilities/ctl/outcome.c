@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "common/escape.h"
+#include "common/roce-options.h"
 #include "ctl/inherit.h"
 #include "ctl/pvctl.h"
 #include "openvswitch/dynamic-string.h"
@@ -195,8 +196,16 @@ describe_uplink(struct outcome *o, const struct pvrec_switch *sw,
 
     outcome_init(o, "uplink", definition->name, definition->host);
     put_options(&o->settings, &definition->options);
-    if (!check_host(o, sw, o->name)) {
+
+    const struct pvrec_host *host = check_host(o, sw, o->name);
+    if (!host) {
         return;
+    }
+
+    const char *roce = get_report(host, ROCE_TYPE, sw, o->name);
+    if (roce) {
+        o->state = "realised";
+        ds_put_cstr(&o->detail, strncmp(roce, "up", 2) ? roce : "");
     }
     struct pvrec_uplink *target = pvctl_uplinks_of(o->host);
     PVREC_UPLINK_FOR_EACH_EQUAL (u, target, pvctl_indexes.uplink) {

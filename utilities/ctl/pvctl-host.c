@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/roce-options.h"
 #include "ctl/leftovers.h"
 #include "table.h"
 #include "util.h"
@@ -197,6 +198,35 @@ cmd_host_del(struct ctl_context *ctx)
     leftovers_collect(ctx);
 }
 
+/* Adds a row for each roce uplink that 'host' has among its features. */
+static void
+list_roce_uplinks(struct table *table, const struct pvrec_host *host)
+{
+    const struct smap_node **nodes = smap_sort(&host->features);
+
+    for (size_t i = 0; i < smap_count(&host->features); i++) {
+        char switch_[256], name[256];
+        int mtu = 0;
+
+        if (ovs_scan(nodes[i]->key, ROCE_TYPE "/%255[^/]/%255[^/]", switch_,
+                     name)) {
+            bool up = ovs_scan(nodes[i]->value, "up %5d", &mtu);
+
+            table_add_row(table);
+            pvctl_cell_string(table, host->name);
+            pvctl_cell_string(table, switch_);
+            pvctl_cell_string(table, name);
+            pvctl_cell_string(table, ROCE_TYPE);
+            pvctl_cell_integer(table, 0);
+            pvctl_cell_string(table, "");
+            pvctl_cell_integer(table, mtu);
+            pvctl_cell_string(table, up ? "up" : "down");
+            pvctl_cell_integer(table, 0);
+        }
+    }
+    free(nodes);
+}
+
 static void
 cmd_uplink_list(struct ctl_context *ctx)
 {
@@ -224,6 +254,13 @@ cmd_uplink_list(struct ctl_context *ctx)
         pvctl_cell_integer(ctx->table, u->mtu);
         pvctl_cell_string(ctx->table, u->state);
         pvctl_cell_integer(ctx->table, u->priority);
+    }
+
+    const struct pvrec_host *host;
+    PVREC_HOST_FOR_EACH_BYINDEX (host, pvctl_indexes.host) {
+        if (ctx->argc == 1 || !strcmp(host->name, ctx->argv[1])) {
+            list_roce_uplinks(ctx->table, host);
+        }
     }
 }
 

@@ -13,6 +13,7 @@
 #include "agent/report/live-paths.h"
 #include "common/definition.h"
 #include "common/peer-list.h"
+#include "common/roce-options.h"
 #include "common/setting.h"
 #include "common/value.h"
 #include "ctl/clean.h"
@@ -35,6 +36,7 @@ snapshot_get_switch(struct snapshot *snapshot, const char *name)
         sw->name = xstrdup(name);
         sset_init(&sw->hosts);
         sset_init(&sw->uplink_hosts);
+        smap_init(&sw->roce_mtus);
         shash_init(&sw->natives);
         shash_init(&sw->groups);
         shash_init(&sw->ports);
@@ -190,6 +192,7 @@ read_holder(struct port_state *state, const struct pvrec_port_binding *b,
     state->holder = xstrdup(b->host);
     state->realised = smap_get(&b->options, "defined");
     state->native_ids = !strcmp(b->ids, "native");
+    state->has_tap = smap_get(&b->options, ROCE_TYPE);
     state->bound_vlan = (int) b->vlan;
     state->in_use = b->up && sset_contains(in_use, key);
     free(key);
@@ -313,8 +316,15 @@ read_switches(struct snapshot *snapshot, const struct ovsdb_idl *idl)
         sw->has_row = true;
     }
     PVREC_UPLINK_DEFINITION_FOR_EACH (uplink, idl) {
-        sset_add(&get_defining_switch(snapshot, uplink->switch_)->uplink_hosts,
-                 uplink->host);
+        struct switch_state *sw = get_defining_switch(snapshot,
+                                                      uplink->switch_);
+
+        if (roce_options_are_defined(&uplink->options)) {
+            smap_replace(&sw->roce_mtus, uplink->host,
+                         smap_get_def(&uplink->options, "mtu", ""));
+        } else {
+            sset_add(&sw->uplink_hosts, uplink->host);
+        }
     }
     PVREC_NATIVE_ENDPOINT_FOR_EACH (native, idl) {
         shash_add_nocopy(
@@ -369,6 +379,7 @@ snapshot_uninit(struct snapshot *snapshot)
         free(sw->path);
         sset_destroy(&sw->hosts);
         sset_destroy(&sw->uplink_hosts);
+        smap_destroy(&sw->roce_mtus);
         shash_destroy_free_data(&sw->natives);
         shash_destroy(&sw->groups);
         shash_destroy(&sw->ports);

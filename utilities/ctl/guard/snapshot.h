@@ -53,6 +53,7 @@ struct port_state {
     char *holder;               /* The host that has it, or NULL. */
     bool realised;              /* Did 'holder' create it from a definition? */
     bool native_ids;            /* Is it in native mode there? */
+    bool has_tap;               /* Can its VM take path roce there? */
     int bound_vlan;             /* Its VLAN there. */
     struct sset bound_gids;     /* Its GIDs there. */
     bool in_use;                /* Has it a program or a VM? */
@@ -66,7 +67,8 @@ struct switch_state {
     bool protects_traffic;      /* See settings_protect_traffic(). */
     char *path;                 /* That it demands, or NULL. */
     struct sset hosts;          /* Switch:hosts. */
-    struct sset uplink_hosts;   /* The hosts with a defined uplink. */
+    struct sset uplink_hosts;   /* The hosts with a defined hca uplink. */
+    struct smap roce_mtus;      /* By host: of its defined roce uplink. */
     struct shash natives;       /* Rows' UUIDs, by snapshot_address(). */
     struct shash groups;        /* "struct port_state"s by name. */
     struct shash ports;         /* The same. */

@@ -224,7 +224,22 @@ narrows(const struct end *old, const struct end *new)
     return get_vlan(old) != get_vlan(new)
            || (to && to != from && (!from || !is_subset(from, to)))
            || (pin && !nullable_string_is_equal(pin, get_pin(old))
-               && !value_is_word(pin, old->bound->native_ids ? "hca" : "tcp"));
+               && (old->bound->has_tap
+                   || !value_is_word(pin, old->bound->native_ids ? "hca"
+                                                                 : "tcp")));
+}
+
+/* Does the VM of 'end' have to give its tap back? */
+static bool
+loses_tap(const struct end *end)
+{
+    const struct port_state *old = end->bound;
+    const char *mtu = smap_get(&old->sw->roce_mtus, old->holder);
+
+    return (mtu && !nullable_string_is_equal(
+                mtu, smap_get(&end->sw->roce_mtus, old->holder)))
+           || (changes_option(old, end->defined, "trust")
+               && has_option(end->defined, "trust", "none"));
 }
 
 static bool
@@ -232,7 +247,8 @@ loses_natives(const struct change *c, const struct end *new)
 {
     char *on_vlan = snapshot_address(new->bound->bound_vlan, "");
     const struct shash_node *node;
-    bool loses = (loses_hca(new)
+    bool loses = ((new->bound->has_tap && loses_tap(new))
+                  || (new->bound->native_ids && loses_hca(new))
                   || changes_option(new->bound, new->defined, "ids"));
 
     SHASH_FOR_EACH (node, &c->old->natives) {
@@ -248,10 +264,11 @@ check_reach(struct change *c, const struct port_state *port)
 {
     const struct end old = { port, port, c->old };
     const struct end new = { port, get_new(c, port), c->new };
-    bool knows_all = (check_partners(c, &old, &new) && !port->native_ids
+    bool has_natives = port->native_ids || port->has_tap;
+    bool knows_all = (check_partners(c, &old, &new) && !has_natives
                       && !c->before->partners_missing);
 
-    if (port->native_ids && loses_natives(c, &new)) {
+    if (has_natives && loses_natives(c, &new)) {
         change_find(c, FINDING_ENDS, port->name,
                     "native endpoints are put out of reach");
     } else if (!knows_all && narrows(&old, &new)) {
