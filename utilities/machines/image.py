@@ -22,7 +22,7 @@ DRIVER = 'drivers/infiniband/hw/vmw_pvrdma'
 LIBRARIES = 'usr/lib/x86_64-linux-gnu'
 MODULES = '''vmxnet3 virtio_pci virtio_net ib_uverbs rdma_ucm nvme_rdma
     nvmet_rdma brd rpcrdma nfsd nfsv4 crc32c_generic nvme_tcp nvmet_tcp
-    rdma_rxe crc32_generic'''.split()
+    rdma_rxe crc32_generic virtiofs ext4'''.split()
 HOST_MODULES = '''virtio_pci virtio_net virtio_console 9p 9pnet_virtio overlay
     crc32_generic crc32c_generic rdma_rxe ib_uverbs rdma_ucm veth macvlan
     8021q openvswitch tun dummy esp4 xfrm_user gcm ctr ghash_generic seqiv

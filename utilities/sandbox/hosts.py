@@ -13,10 +13,12 @@ import shlex
 import socket
 
 import database
-from processes import in_new_host, run_tool
-from switch import Switch, base_environment
+from processes import Error, in_new_host, run_tool
+from switch import BRIDGE, Switch, base_environment
 
 FABRIC_BRIDGE = 'br0'
+ETHERNET_BRIDGE = 'br1'
+ETHERNET_MTU = '4200'           # Enough for a path MTU of 4096.
 HOST_TOOLS = ('on', 'link-cut', 'link-restore', 'link-slow', 'host-kill')
 MAX_HOSTS = 250
 
@@ -97,6 +99,18 @@ class Hosts:
         self.add_network(namespace)
         return pid
 
+    def make_ethernet(self):
+        """Joins the hosts' bridges, each by a device eth1."""
+        self.ip('link', 'add', ETHERNET_BRIDGE, 'up', 'type', 'bridge',
+                'mcast_snooping', '0')
+        for host in self.hosts:
+            self.ip('link', 'add', 'e-' + host.name, 'mtu', ETHERNET_MTU,
+                    'master', ETHERNET_BRIDGE, 'up', 'type', 'veth', 'peer',
+                    'name', 'eth1', 'mtu', ETHERNET_MTU, 'netns',
+                    host.namespace)
+            self.ip('link', 'set', 'eth1', 'up', namespace=host.namespace)
+            host.tool('ovs-vsctl', 'add-port', BRIDGE, 'eth1')
+
     # --- Hosts ---
 
     def make_host(self, number):
@@ -107,6 +121,8 @@ class Hosts:
                                self.sandbox.bindir, self.sandbox.places)
         env['PVRDMA_SANDBOX'] = self.sandbox.dir
         env['PVRDMA_HOST'] = name
+        if self.options.ethernet:
+            env['PVRDMA_PACKET_BUFFER'] = str(4 << 20)
         env['PVRDMA_ADDRESS'] = self.address(number)
         env['PVRDMA_DB'] = self.database.admin_remote()
         host = Switch(self.sandbox.daemons, self.sandbox.places, name,
@@ -132,6 +148,9 @@ class Hosts:
                'external_ids:hostname=' + host.name,
                'external_ids:pvrdma-encap-ip=' + host.env['PVRDMA_ADDRESS'],
                'external_ids:pvrdma-remote="%s"' % self.database.remote()]
+        if self.options.ethernet:
+            host.datapath = 'netdev'
+            ids.append('external_ids:pvrdma-vm-user=0')
         if self.options.bare:
             ids.append('external_ids:pvrdma-allow-options=trust')
         host.tool('ovs-vsctl', '--no-wait', 'set', 'Open_vSwitch', '.', *ids)
@@ -147,6 +166,10 @@ class Hosts:
         self.env['PVRDMA_DB'] = self.database.admin_remote()
         for name in HOST_TOOLS:
             os.symlink(sandbox.host_tool, os.path.join(sandbox.bindir, name))
+        if self.options.ethernet \
+                and not os.access('/dev/net/tun', os.R_OK | os.W_OK):
+            raise Error('/dev/net/tun: no access; load the module tun, or '
+                        'give the container that device')
         self.make_fabric()
         for number in range(1, self.options.hosts + 1):
             self.make_host(number)
@@ -158,6 +181,8 @@ class Hosts:
         for host in [] if self.options.bare else self.hosts:
             host.add_ports([host.name + port for port in self.options.ports],
                            'options:trust=host')
+        if self.options.ethernet:
+            self.make_ethernet()
         self.wait_for_hosts()
 
     def wait_for_hosts(self):

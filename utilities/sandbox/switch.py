@@ -80,6 +80,7 @@ class Switch:
         self.env = env
         self.namespace = None           # File of its network namespace.
         self.enter = ''                 # What leads a shell's command there.
+        self.datapath = 'dummy'         # Or 'netdev', with real devices.
 
     def tool(self, *command):
         return run_tool(command, self.env, self.namespace)
@@ -121,9 +122,10 @@ class Switch:
 
     def start_switch(self):
         remote = 'unix:' + os.path.join(self.dir, 'db.sock')
+        dummy = ['--enable-dummy=override'] * (self.datapath == 'dummy')
         self.start('ovs-vswitchd',
                    [self.places.daemon('ovs-vswitchd'),
-                    '--enable-dummy=override', '--disable-system', remote])
+                    *dummy, '--disable-system', remote])
         pidfile = os.path.join(self.dir, 'ovs-vswitchd.pid')
         self.daemons.wait_until(lambda: os.path.exists(pidfile), pidfile)
         self.start('ovs-pvrdmad', [self.places.daemon('ovs-pvrdmad'),
@@ -136,7 +138,7 @@ class Switch:
         """Makes the bridge and the ports, and waits until they answer."""
         command = ['ovs-vsctl', '--timeout=%d' % START_TIMEOUT_S, 'add-br',
                    BRIDGE, '--', 'set', 'Bridge', BRIDGE,
-                   'datapath_type=dummy']
+                   'datapath_type=' + self.datapath]
         for port in ports:
             command += ['--', 'add-port', BRIDGE, port, '--', 'set',
                         'Interface', port, 'type=pvrdma', *settings]
