@@ -12,7 +12,7 @@
  *   -g  those devices are in a direct group
  *   -1  both QPs belong to one guest
  *   -i  with count: each guest also has N idle QPs and CQs
- *       with pause: N more connected QPs, each with ten regions
+ *       with pause: N + 1 more connected QPs, N with ten regions each
  *   -c  the pages of the buffers are contiguous
  *
  * TEST is one of:
@@ -21,8 +21,9 @@
  *   stream  N SENDs one way; prints MiB/s and the interrupts that they caused
  *   events  the same in batches, each of which the receiver sleeps for
  *   empty   N poll doorbells for an empty CQ
- *   pause   SENDs in turn until standard input ends; for each byte there,
- *           prints the milliseconds of the longest one since the last
+ *   pause   SENDs in turn until standard input ends; for each empty line,
+ *           prints the milliseconds of the longest one since the last; other
+ *           lines are for the first guest, as in support/vm-monitor.h
  *   count   for tests/bench/instructions, with -p: N SENDs in a ping-pong and
  *           N in a stream, with this thread in place of the devices' threads
  *
@@ -46,6 +47,7 @@
 #include "frontend/vm/vm-private.h"
 #include "support/fake-agent/fake-agent.h"
 #include "support/vm-driver.h"
+#include "support/vm-monitor.h"
 #include "verbs/qp.h"
 
 #define DEPTH 256U              /* Of each queue. */
@@ -401,6 +403,24 @@ run_count(uint64_t n)
     }
 }
 
+/* Makes both ends anew, in the first guest and in 'second'. */
+static void
+connect_ends(struct guest *second, uint32_t size)
+{
+    open_end(&ends[0], &guests[0], size);
+    open_end(&ends[1], second, size);
+    for (uint32_t i = 0; i < size; i++) {
+        ends[0].data[i] = i % 251 + 1;
+    }
+    for (int i = 0; i < 2; i++) {
+        check(vm_driver_connect(&ends[i].qp, ends[!i].guest->gid,
+                                ends[!i].qp.qpn), "connecting the QPs");
+        for (uint32_t j = 0; j < DEPTH; j++) {
+            post_recv(&ends[i]);
+        }
+    }
+}
+
 /* Connects 'n_idle_qps' more pairs of QPs. */
 static void
 add_connections(void)
@@ -429,8 +449,12 @@ add_connections(void)
 
             /* The next QP gets the same empty rings.  A mapping for each page
              * would pass the kernel's limit. */
-            vm_ram_free(&ends[j].guest->driver->ram, qps[j].pages.directory);
-            vm_ram_free(&ends[j].guest->driver->ram, qps[j].pages.buffer);
+            if (i + 1 < n_idle_qps) {
+                struct vm_ram *ram = &ends[j].guest->driver->ram;
+
+                vm_ram_free(ram, qps[j].pages.directory);
+                vm_ram_free(ram, qps[j].pages.buffer);
+            }
         }
         for (int j = 0; j < 10; j++) {
             check(vm_driver_command(guests[0].driver, &create_mr, &unused),
@@ -444,12 +468,12 @@ run_pause(void)
 {
     struct pollfd input = { .fd = STDIN_FILENO, .events = POLLIN };
     uint64_t longest_ns = 0;
-    char byte = 0;
+    char line[512];
 
+    /* The newest QP is the last to get its path back. */
     add_connections();
-    for (uint64_t i = 0; ; i++) {
-        uint64_t start_ns = clock_now_ns();
-
+    connect_ends(ends[1].guest, ends[0].sge.length);
+    for (uint64_t i = 0, start_ns = clock_now_ns(); ; i++) {
         post_send(&ends[i % 2]);
         while (ends[!(i % 2)].n_received <= i / 2) {
             if (!take(&ends[!(i % 2)], false)) {
@@ -458,12 +482,14 @@ run_pause(void)
         }
         uint64_t ns = clock_now_ns() - start_ns;
         longest_ns = ns > longest_ns ? ns : longest_ns;
+        start_ns += ns;
         if (poll(&input, 1, 0) > 0) {
-            if (read(STDIN_FILENO, &byte, 1) <= 0) {
+            if (!fgets(line, sizeof line, stdin)) {
                 return;
             }
+            bool is_command = vm_monitor_execute(guests[0].driver, line);
             dprintf(STDOUT_FILENO, "%.1f\n", (double) longest_ns / 1e6);
-            longest_ns = 0;
+            longest_ns = is_command ? longest_ns : 0;
         }
     }
 }
@@ -471,9 +497,6 @@ run_pause(void)
 static void
 run(const char *test, uint64_t n, uint32_t size)
 {
-    for (uint32_t i = 0; i < size; i++) {
-        ends[0].data[i] = i % 251 + 1;
-    }
     deadline_ns = clock_now_ns() + TIMEOUT_NS;
     if (!strcmp(test, "lat")) {
         run_lat(n);
@@ -547,15 +570,7 @@ main(int argc, char *argv[])
         check(agent ? 0 : vm_client_connect(guests[i].socket, &fd), "connect");
         open_guest(&guests[i], fd, contiguous);
     }
-    open_end(&ends[0], &guests[0], size);
-    open_end(&ends[1], &guests[n_guests - 1], size);
-    for (int i = 0; i < 2; i++) {
-        check(vm_driver_connect(&ends[i].qp, ends[!i].guest->gid,
-                                ends[!i].qp.qpn), "connecting the QPs");
-        for (uint32_t j = 0; j < DEPTH; j++) {
-            post_recv(&ends[i]);
-        }
-    }
+    connect_ends(&guests[n_guests - 1], size);
     run(argv[optind], n, size);
     if (!strcmp(argv[optind], "count")) {
         (void) fflush(stdout);

@@ -186,7 +186,7 @@ def test_array_resets(bed):
         guest.kill()
 
 
-@case('array-crash', 'a device in native mode stays at a reload, and crashes',
+@case('array-crash', 'a device in native mode refuses to leave, and crashes',
       3, when=LONG, before='third')
 def test_array_crash(bed):
     with array_and_guest(bed) as (_, guest, connect):
@@ -194,6 +194,13 @@ def test_array_crash(bed):
         fill(guest)
         start_io(guest)
         guest.reload('in native mode')
+        guest.machine.run(
+            'PYTHONPATH=%s/tests/support python3 -Bc "import played_qemu; '
+            "c = played_qemu.Carrier('%s.sock'); c.start(); "
+            'assert not c.begin_log(); c.stop(); assert not c.save(); '
+            'c.start()"' % (bed.source, guest.path))
+        want(guest.log().count('migrate the VM: in native mode') == 2,
+             guest.log())
         guest('stop')
 
         start_io(guest)
@@ -363,6 +370,18 @@ def test_vms_reload(bed):
         want_failure(guest, 'completion')
         reconnect(guest, connect)
         verify(guest)
+
+
+@case('vms-move', 'a VM whose QPs are on hca moves, under I/O', 2, when=LONG,
+      after='uplinks')
+def test_vms_move(bed):
+    """Both hosts are on m1, since a played guest keeps its RAM."""
+    bed.machines[0].run(
+        'cd $(mktemp -d) && ulimit -l unlimited && PVRDMA_RXE_WINDOWS=yes '
+        'PVRDMA_PROGDIR={0}/tests PYTHONPATH={1}/tests/support '
+        '{0}/utilities/pvrdma-sandbox --hosts 2 --ports p1 --network loopback '
+        '-- python3 {1}/tests/system/lib/vm-migration.py hca'
+        .format(bed.build, bed.source), 900)
 
 
 def want_refused(guest, target, words):

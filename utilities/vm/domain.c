@@ -93,7 +93,7 @@ next_option(const struct domain *d, struct option_pair *pair)
         name += !strncmp(name, "--", 2);
         pair->is_device = !strcmp(name, "-device");
         if (pair->is_device || !strcmp(name, "-netdev")
-            || !strcmp(name, "-object")) {
+            || !strcmp(name, "-object") || !strcmp(name, "-chardev")) {
             pair->name_arg = arg;
             pair->value_arg = arg_after(d, arg);
             pair->value = xml_get(pair->value_arg, "value");
@@ -123,6 +123,18 @@ option_belongs(const struct option_pair *pair, const char *device_id)
 
     free(id);
     return belongs;
+}
+
+static bool
+has_old_carrier(const struct domain *d)
+{
+    for (struct option_pair pair = { 0 }; next_option(d, &pair);) {
+        if (option_belongs(&pair, d->old_id)
+            && option_has(&pair, "driver", "vhost-user-fs-pci")) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static char *
@@ -240,6 +252,11 @@ check_ids(const struct domain *d)
             error = ERROR_AT(pair.value_arg, "this argument has an id that "
                              "the device in slot 0x%02x needs; remove it, or "
                              "give another --slot", d->vm.slot);
+        } else if (d->vm.migratable && !option_belongs(&pair, d->old_id)
+                   && option_has(&pair, "driver", "vfio-user-pci")) {
+            error = ERROR_AT(pair.value_arg, "a VM with two devices cannot "
+                             "migrate; remove this one, or leave --migratable "
+                             "out");
         }
     }
     free(id);
@@ -458,6 +475,7 @@ edit(struct domain *d)
     char *error = check_root(d);
 
     error = error ? error : find_old_device(d);
+    d->vm.migratable |= !error && has_old_carrier(d);
     if (!d->vm.slot) {
         d->vm.slot = d->old_slot > 0 ? d->old_slot : PRINT_DEFAULT_SLOT;
     }

@@ -32,6 +32,7 @@
 #include "agent/connect/connect.h"
 #include "agent/far.h"
 #include "agent/observers.h"
+#include "agent/port/mobility.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/privileges.h"
@@ -384,6 +385,7 @@ run_once(struct ovs_view *view, struct host_config *hc)
     registry_run();
     events_run();
     session_reap();
+    mobility_run();
     connect_run();
     roce_channel_run();
     companion_run();

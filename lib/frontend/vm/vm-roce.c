@@ -411,7 +411,7 @@ send_announcements(struct vm_device *dev)
 }
 
 /* Sends the announcements that are due.  Returns 'timeout_ms', for poll(), or
- * less if the next ones come sooner. */
+ * less if the next ones come sooner.  A frozen VM may be running elsewhere. */
 int
 vm_roce_run_timer(struct vm_device *dev, int timeout_ms)
 {
@@ -422,7 +422,7 @@ vm_roce_run_timer(struct vm_device *dev, int timeout_ms)
         roce->n_announcements = N_ANNOUNCEMENTS;
         roce->announce_ns = 0;
     }
-    if (!roce->n_announcements) {
+    if (!roce->n_announcements || dev->frozen) {
         return timeout_ms;
     }
 

@@ -11,6 +11,7 @@
 
 #include "agent/channel/far-channel-private.h"
 #include "agent/channel/far-held.h"
+#include "agent/cluster/logical-ports.h"
 #include "agent/connect/connect.h"
 #include "agent/connect/far-binding.h"
 #include "agent/connect/far-move.h"
@@ -174,6 +175,19 @@ name_each_other(const struct wish *w, const struct far_wish *fw)
     return (wish_names(w, fw->qpn, fw->end.gid, fw->qp_type)
             && fw->peer_qpn == w->qpn && !memcmp(fw->peer_gid, w->gid, 16)
             && (w->state == WISH_BOUND || w->travels == fw->travels));
+}
+
+/* May the other host have bound the peer of 'w', which is pending, already? */
+bool
+far_wish_is_being_bound(const struct wish *w)
+{
+    const struct far_wish *fw
+        = w->far_host ? far_wish_lookup(w->far_host, w->session->port->bridge,
+                                        w->far_port, w->peer_qpn) : NULL;
+
+    return fw && !fw->claims && name_each_other(w, fw)
+           && w->answer == PORT_ANSWER_WAITING
+           && far_channel_drives(w->far_host);
 }
 
 /* Binds 'w' to 'c' at our end. */
@@ -386,8 +400,8 @@ parse_wish(const char *host, const struct json *params, struct far_wish *fw)
            && far_get_number(params, "qp_type", 255, &fw->qp_type);
 }
 
-static void
-send_answer(const struct far_wish *fw, enum port_answer code,
+static struct json *
+make_answer(const struct far_wish *fw, enum port_answer code,
             const char *guest_reason, const char *reason)
 {
     struct json *json = json_object_create();
@@ -400,6 +414,27 @@ send_answer(const struct far_wish *fw, enum port_answer code,
     /* A part of it may have been cut, and the peer takes only UTF-8. */
     json_object_put(json, "reason", json_string_create_nocopy(
         escape_string(reason, TEXT_LINE)));
+    return json;
+}
+
+static void
+send_answer(const struct far_wish *fw, enum port_answer code,
+            const char *guest_reason, const char *reason)
+{
+    peers_send(fw->end.host, "answer",
+               make_answer(fw, code, guest_reason, reason));
+}
+
+static void
+send_no_qp(const struct far_wish *fw)
+{
+    struct json *json = make_answer(
+        fw, PORT_ANSWER_NO_TARGET,
+        "the peer has no such QP, or it is in RESET or ERR",
+        "the target has no such QP that is ready");
+
+    json_object_put(json, "gone",
+                    json_boolean_create(!registry_is_resuming()));
     peers_send(fw->end.host, "answer", json);
 }
 
@@ -421,6 +456,12 @@ evaluate_far(const struct far_wish *fw)
                 &d);
     if ((d.path != PORT_PATH_TCP && d.path != PORT_PATH_HCA)
         || !path_is_at(d.dst, fw->end.host, fw->end.port)) {
+        if (port_stands_by(port)
+            || (d.dst && logical_port_follows_vm(
+                    logical_port_lookup(fw->bridge, fw->end.port))
+                && !path_is_at(d.dst, fw->end.host, fw->end.port))) {
+            d.answer = PORT_ANSWER_WAITING;     /* For news of a move. */
+        }
         if (d.answer != PORT_ANSWER_WAITING) {
             denials_explain(&(struct denial) {
                 .port = port,
@@ -448,9 +489,7 @@ evaluate_far(const struct far_wish *fw)
         }
         match(w, fw, false);
     } else if (!alive && !fw->claims && !vm_session_is_awaited(port)) {
-        send_answer(fw, PORT_ANSWER_NO_TARGET,
-                    "the peer has no such QP, or it is in RESET or ERR",
-                    "the target has no such QP that is ready");
+        send_no_qp(fw);
     } else if (!fw->claims) {
         if (w && w->state == WISH_ORPHAN && name_each_other(w, fw)) {
             wish_call_back(w);
@@ -517,6 +556,9 @@ far_wish_handle_answer(const char *host, const struct json *params)
     struct wish *w = s ? connect_lookup(s, qpn) : NULL;
     if (w && w->state == WISH_PENDING && w->far_host
         && !strcmp(w->far_host, host)) {
+        if (far_get_bool(params, "gone")) {
+            wish_note_peer_gone(w);
+        }
         wish_answer(w, code, true, guest_reason, reason);
     }
 }

@@ -134,15 +134,20 @@ wish_answer(struct wish *w, enum port_answer code, bool asked,
 {
     struct port_msg_answer msg = { .qpn = w->qpn };
 
-    if (w->travels && code == PORT_ANSWER_NO_TARGET
-        && time_msec() < w->since + WISH_TRAVEL_MS) {
-        code = PORT_ANSWER_WAITING;     /* It is on its way. */
+    if (w->travels && code != PORT_ANSWER_REFUSED) {
+        code = time_msec() < w->since + WISH_TRAVEL_MS
+               ? PORT_ANSWER_WAITING : PORT_ANSWER_NO_TARGET;
     }
     if (code == PORT_ANSWER_REFUSED) {
         wish_note_denial(w, reason);
     }
     msg.answer = code;
     msg.error = code == PORT_ANSWER_REFUSED ? w->error : 0;
+    if (w->travels && code == PORT_ANSWER_WAITING && !asked) {
+        w->answer = code;       /* The QP waits anyway. */
+        wish_set_state(w, WISH_PENDING, "%s", reason);
+        return;
+    }
     if (w->answer != code) {
         w->since = w->travels ? w->since : time_msec();
     } else if (!asked && !strcmp(w->reason, reason)) {
@@ -153,6 +158,17 @@ wish_answer(struct wish *w, enum port_answer code, bool asked,
     port_msg_init(&msg.hdr, PORT_MSG_ANSWER, sizeof msg, 0);
     text_copy(msg.reason, guest_reason, sizeof msg.reason);
     session_send(w->session, &msg, sizeof msg, NULL, 0);
+}
+
+/* The port of the peer of 'w' is up, awaits no VM, and lacks the peer.  If 'w'
+ * is a VM's, its peer was destroyed while the VM travelled, and is not waited
+ * for.  A process's peer may be between two processes. */
+void
+wish_note_peer_gone(struct wish *w)
+{
+    if (w->travels && w->session->vm) {
+        w->since = MIN(w->since, time_msec() - WISH_TRAVEL_MS);
+    }
 }
 
 /* Tells the endpoint of 'w', an orphan that another QP names, to connect again
@@ -323,6 +339,7 @@ wish_await_peer(struct wish *w)
     w->travels = true;
     w->no_hca = false;          /* The path is decided anew. */
     w->hca_error = 0;
+    w->back = (struct far_back) { .at = 0 };
     w->since = time_msec();
     wish_set_state(w, WISH_PENDING, "the peer goes on elsewhere");
     wish_send_hold(w);
