@@ -8,9 +8,11 @@
 #include <cap-ng.h>
 #include <errno.h>
 #include <linux/if_tun.h>
+#include <linux/rtnetlink.h>
 #include <seccomp.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
@@ -22,12 +24,16 @@
 
 #define AGENT_FD 0
 
+/* The kernel refuses SIOCSIFTXQLEN to the root of a user namespace.  Only
+ * there the child keeps this socket, which no filter can restrict. */
+static int netlink_fd = -1;
+
 static bool
 confine(void)
 {
     static const int calls[] = { SCMP_SYS(close), SCMP_SYS(exit_group),
-                                 SCMP_SYS(recvmsg), SCMP_SYS(sigaltstack),
-                                 SCMP_SYS(write) };
+                                 SCMP_SYS(read), SCMP_SYS(recvmsg),
+                                 SCMP_SYS(sigaltstack), SCMP_SYS(write) };
     static const uint32_t ioctls[] = { TUNSETIFF, SIOCSIFTXQLEN,
                                        SIOCSIFFLAGS };
     scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ERRNO(EPERM));
@@ -51,6 +57,38 @@ confine(void)
     return ok && !seccomp_load(filter);
 }
 
+/* Does SIOCSIFTXQLEN with '*ifr'.  Returns 0 or a positive errno. */
+static int
+set_queue_length(struct ifreq *ifr)
+{
+    struct {
+        struct nlmsghdr hdr;
+        struct ifinfomsg link;
+        struct rtattr length_attr;
+        uint32_t length;
+        struct rtattr name_attr;
+        char name[IFNAMSIZ];
+    } msg = {
+        .hdr = { .nlmsg_len = sizeof msg, .nlmsg_type = RTM_SETLINK,
+                 .nlmsg_flags = NLM_F_REQUEST | NLM_F_ACK },
+        .length_attr = { RTA_LENGTH(sizeof msg.length), IFLA_TXQLEN },
+        .length = ifr->ifr_qlen,
+        .name_attr = { RTA_LENGTH(IFNAMSIZ), IFLA_IFNAME },
+    };
+    struct {
+        struct nlmsghdr hdr;
+        struct nlmsgerr result;
+    } ack;
+
+    if (netlink_fd < 0) {
+        return ioctl(AGENT_FD, SIOCSIFTXQLEN, ifr) ? errno : 0;
+    }
+    memcpy(msg.name, ifr->ifr_name, IFNAMSIZ);
+    return write(netlink_fd, &msg, sizeof msg) == sizeof msg
+           && read(netlink_fd, &ack, sizeof ack) == sizeof ack
+           ? -ack.result.error : EIO;
+}
+
 /* Turns 'fd', of /dev/net/tun, into a tap.  Returns 0 or a positive errno. */
 static int
 make_tap(int fd, const struct tap_request *request)
@@ -64,8 +102,10 @@ make_tap(int fd, const struct tap_request *request)
         return errno;
     }
     ifr.ifr_qlen = (int) request->queue_length;
-    if (ioctl(AGENT_FD, SIOCSIFTXQLEN, &ifr)) {
-        return errno;
+
+    int error = set_queue_length(&ifr);
+    if (error) {
+        return error;
     }
 
     /* On the user-space datapath the host's stack sees the frames too. */
@@ -102,6 +142,9 @@ run_child(int fd)
 
     bool ok = dup2(fd, AGENT_FD) == AGENT_FD;
     closefrom(AGENT_FD + 1);
+    if (set_queue_length(&(struct ifreq) { .ifr_name = "" }) == EPERM) {
+        netlink_fd = socket(AF_NETLINK, SOCK_RAW, NETLINK_ROUTE);
+    }
     ok = ok && confine();
     while (ok) {
         ok = serve();
