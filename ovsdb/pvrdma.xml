@@ -303,7 +303,9 @@
     <column name="options">
       The Interface's options: <code>device</code>, <code>port</code>,
       <code>gid-index</code>, <code>priority</code>,
-      <code>traffic-class</code>, <code>service-level</code>.
+      <code>traffic-class</code>, <code>service-level</code>.  With
+      <code>type=roce</code> the Interface has that type and its options, and
+      the state is in <ref table="Host" column="features"/>.
     </column>
     <column name="external_ids">See above.</column>
   </table>
@@ -347,7 +349,7 @@
       <code>defined</code> the agent created the port from its <ref
       table="Port"/> row, whose VLAN counts even while <ref column="vlan"/>
       lags behind; <code>note</code> names what of that definition is not in
-      force.
+      force.  With <code>roce</code> its VM can take that path, at that MTU.
     </column>
   </table>
 
@@ -403,6 +405,9 @@
       <code>peer-groups</code> the agent knows port groups and subnets in lists
       of peers.  With <code>ports-in-use</code> it writes <ref
       table="Host_Private" column="ports_in_use"/>.
+      An uplink of type <code>roce</code> has the key
+      <code>roce/</code><var>switch</var><code>/</code><var>name</var>, with
+      <code>up</code> and its MTU, or <code>down:</code> and the reason.
     </column>
     <column name="features" key="rival">
       Set for a moment by a host that finds this row to be another's: its

@@ -91,6 +91,7 @@ enum port_vm_step {
      *     EADDRINUSE    the port is in use on another host
      *     EPERM         the port is down, and would not follow the VM here
      *     ENETDOWN      the cluster database is not reached
+     *     ENETUNREACH   the VM would lose path roce
      *     ENOPROTOOPT   some host of the switch has an older agent */
     PORT_VM_ARRIVE,
 };

@@ -376,8 +376,8 @@ fill_options(const struct port *port, struct smap *options)
     if (port_may_use_hca(port)) {
         smap_add(options, "hca", "trusted");
     }
-    if (port->path.roce_uplink && !port->path.no_roce) {
-        smap_add(options, "roce", "true");
+    if (port->roce.mtu) {
+        smap_add_format(options, ROCE_TYPE, "%u", port->roce.mtu);
     }
     smap_add(options, "trust", port->options.trust_host ? "host" : "none");
     if (port->defined) {

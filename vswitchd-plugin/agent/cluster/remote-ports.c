@@ -413,6 +413,7 @@ add_port(const struct pvrec_port_binding *binding,
     sset_from_delimited_string(&port->allowed_peers, peers ? peers : "",
                                ",");
     port->namespace_id = lp ? lp->namespace_id : 0;
+    port->roce_mtu = smap_get_uint(options, "roce", 0);
     port->has_mac = eth_addr_from_string(binding->mac, &port->mac);
     port->path = (struct path_port) {
         .name = port->name, .bridge = port->bridge,

@@ -39,6 +39,7 @@ struct remote_port {
     uint64_t namespace_id;
     bool has_mac;               /* Did its host write a valid 'mac'? */
     struct eth_addr mac;
+    unsigned int roce_mtu;      /* 0: its VM cannot take path roce. */
     struct sset allowed_peers;
     uint8_t (*gids)[16];
     struct path_port path;      /* Borrows from the rest. */

@@ -274,6 +274,9 @@ mobility_check_arrival(const struct port *port, uint64_t image)
             if (!all_hosts_know_turns(port)) {
                 return ENOPROTOOPT;
             }
+            if (!roce_port_can_take_vm(port)) {
+                return ENETUNREACH;
+            }
             awaited = t->latest.image;
         }
     }

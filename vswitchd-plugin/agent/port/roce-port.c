@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/cluster/remote-ports.h"
+#include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/uplink/roce-uplinks.h"
 #include "agent/uplink/taps.h"
@@ -127,7 +129,19 @@ roce_port_describe(struct port *port)
     text_copy(roce->uplink, uplink ? uplink->name : "", sizeof roce->uplink);
     port->path.roce_uplink = uplink ? roce->uplink : NULL;
     port->path.no_roce = problem[0] ? roce->problem : NULL;
+    roce->mtu = uplink && !problem[0] ? uplink->options.mtu : 0;
     return changed;
+}
+
+/* Would the VM that another host has on 'port' keep path roce here? */
+bool
+roce_port_can_take_vm(const struct port *port)
+{
+    const struct remote_port *there = remote_port_lookup(port->bridge,
+                                                         port->name);
+
+    return !there || there->roce_mtu <= port->roce.mtu
+           || !path_admits_natives(registry_get_view(), &port->path);
 }
 
 /* Counters. */

@@ -29,6 +29,7 @@ struct session;
 struct roce_port {
     char uplink[PORT_MSG_NAME_SIZE];    /* For 'path.roce_uplink'. */
     char problem[192];          /* For 'path.no_roce'. */
+    uint16_t mtu;               /* 0: it cannot take the path, even if up. */
     long long int keep_until;   /* Its tap awaits a device until then. */
     uint64_t counters[ROCE_PORT_N_COUNTERS];    /* They never decrease. */
     uint64_t seen_drops;        /* The tap's own count, when last read. */
@@ -50,6 +51,7 @@ struct roce_session {
 bool roce_port_may_have_tap(const struct port *);
 bool roce_port_trusts(const struct session *);
 bool roce_port_describe(struct port *);
+bool roce_port_can_take_vm(const struct port *);
 
 void roce_port_sample(struct port *);
 const char *roce_port_counter_name(size_t i);

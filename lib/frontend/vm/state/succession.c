@@ -144,6 +144,9 @@ succession_explain(int error)
     case EPERM:
         return "its port is down here; see pvrdma/show, and name both hosts "
                "with \"pvrdma-ctl port-set SWITCH PORT host=h1,h2\"";
+    case ENETUNREACH:
+        return "it would lose path roce; give this host a roce uplink with "
+               "the source's MTU, and run pvrdma-vm as the VMs' user";
     case ENOPROTOOPT:
         return "a host of the switch has an older agent, which the log of "
                "ovs-pvrdmad names; upgrade it";
