@@ -54,7 +54,7 @@ Switches:\n\
                               vlan, path, peers, or any option of a port\n\
   portgroup-unset SWITCH GROUP KEY...\n\
   portgroup-del SWITCH GROUP, portgroup-list [SWITCH]\n\
-  uplink-add SWITCH HOST DEVICE [KEY=VALUE]...\n\
+  uplink-add SWITCH HOST DEVICE|type=roce [KEY=VALUE]...\n\
   uplink-del SWITCH HOST UPLINK\n\
   port-add|port-set SWITCH PORT [KEY=VALUE]...\n\
                               host, portgroup, or what overrides the group\n\

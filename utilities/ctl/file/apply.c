@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/roce-options.h"
 #include "common/value.h"
 #include "ctl/define.h"
 #include "ctl/file/export.h"
@@ -122,7 +123,11 @@ write_uplink(struct ctl_context *ctx, const struct statement *s,
                   s->switch_, s->host, s->host);
     }
     row = row ? row : pvrec_uplink_definition_insert(ctx->txn);
-    smap_add_once(&parts->settings.options, "device", s->name);
+    if (roce_options_are_defined(&parts->settings.options)) {
+        smap_replace(&parts->settings.options, "type", ROCE_TYPE);
+    } else {
+        smap_add_once(&parts->settings.options, "device", s->name);
+    }
     pvrec_uplink_definition_set_switch_(row, s->switch_);
     pvrec_uplink_definition_set_host(row, s->host);
     pvrec_uplink_definition_set_name(row, s->name);
