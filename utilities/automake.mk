@@ -162,6 +162,7 @@ machinesdir = $(pkgdatadir)/machines
 dist_machines_DATA = \
 	utilities/machines/__init__.py \
 	utilities/machines/array.py \
+	utilities/machines/array_demo.py \
 	utilities/machines/bench.py \
 	utilities/machines/cache.py \
 	utilities/machines/demo.py \
@@ -172,6 +173,7 @@ dist_machines_DATA = \
 	utilities/machines/qemu.py \
 	utilities/machines/shell.py \
 	utilities/machines/switch.py \
+	utilities/machines/transcript.py \
 	utilities/machines/usage.py \
 	utilities/machines/workloads.py
 dist_machines_SCRIPTS = utilities/machines/init

@@ -2,7 +2,7 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """A machine that stands for a storage array: stock Linux with Soft-RoCE, on
 the Ethernet of a sandbox that was started with --ethernet."""
-from . import output, wait_for
+from . import Failure, output, wait_for
 from .guest import MEMORY, Guest, Site
 from .switch import Port
 
@@ -26,12 +26,12 @@ def tap_backend(tap: str) -> str:
     return f'tap,ifname={tap},script=no,downscript=no,vnet_hdr=off'
 
 
-def add_uplink(port: Port, *options: str) -> list[str]:
-    """Gives the host of 'port' a roce uplink.  Returns the command."""
+def add_uplink(host: str, *options: str) -> list[str]:
+    """Gives 'host' a roce uplink.  Returns the command."""
     command = ['ovs-vsctl', 'add-port', 'dvs0', 'roce0', '--', 'set',
                'Interface', 'roce0', 'type=roce',
                *(f'options:{option}' for option in options)]
-    port.tool(*command)
+    output('on', host, *command)
     return command
 
 
@@ -41,9 +41,12 @@ def trace(port: Port, address: str) -> str:
 
 
 def wait_for_path(port: Port, address: str) -> None:
-    wait_for(f'path roce from {port.name} to {address}',
-             lambda: 'tap' in port.state().get('roce', {})
-             and 'verdict: roce' in trace(port, address))
+    try:
+        wait_for(f'path roce from {port.name} to {address}',
+                 lambda: 'tap' in port.state().get('roce', {})
+                 and 'verdict: roce' in trace(port, address))
+    except Failure as failure:
+        raise Failure(f'{failure}\n{port.show()}') from None
 
 
 class Array(Guest):

@@ -2,6 +2,7 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """pvrdma-bench --vms: our device beside NVMe/TCP and Soft-RoCE over
 virtio-net, in turn and in the same two guests."""
+import contextlib
 import dataclasses
 import os
 import re
@@ -10,7 +11,8 @@ import sys
 from pathlib import Path
 from typing import Callable, Iterable, Sequence
 
-from . import Failure, Unavailable, find_tool, image, switch, workloads
+from . import (Failure, Unavailable, array, find_tool, image, output, switch,
+               workloads)
 from .guest import Guest, Site
 from .switch import Port
 
@@ -18,12 +20,14 @@ MODES = ('auto', 'trapped', 'polled')
 PLACES = {'one-host': Port('h1p2', 2, 'h1'),
           'two-hosts': Port('h2p1', 3, 'h2')}
 TARGET_PORT = Port('h1p1', 1, 'h1')
-TCP_DISK = '/dev/nvme1n1'
+ARRAY = 'array'                 # A place that runs only if it is named.
+RIVAL_DISK = '/dev/nvme1n1'
 FIO_SECONDS = 2
 
 # Fields of fio's terse output, version 3.
 FIO_IOPS = 7
 FIO_MEAN_LATENCY_US = 39
+FIO_WRITE_IOPS = 48
 
 
 class WiredGuest(Guest):
@@ -35,6 +39,15 @@ class WiredGuest(Guest):
         server = 'on' if self.port is TARGET_PORT else 'off'
         arguments[1] = (f'stream,id=lan,server={server},addr.type=unix,'
                         f'addr.path={self.site.directory / "cable"}')
+        return arguments
+
+
+class BridgedGuest(Guest):
+    """Its second NIC is a tap on the bridge, as our device has one."""
+
+    def lan_arguments(self) -> list[str]:
+        arguments = super().lan_arguments()
+        arguments[1] = array.tap_backend('rival') + ',id=lan'
         return arguments
 
 
@@ -54,8 +67,9 @@ class Test:
 
 def fio(field: int, options: str) -> Callable[[Pair, bool], float]:
     def run(pair: Pair, ours: bool) -> float:
+        disk = workloads.DISK if ours else RIVAL_DISK
         text = pair.client.run(
-            f'fio --name=x --filename={workloads.DISK if ours else TCP_DISK} '
+            f'fio --name=x --filename={disk} '
             '--direct=1 --rw=randread --ioengine=libaio --minimal '
             f'--runtime={FIO_SECONDS} --time_based {options}')
         return float(text.splitlines()[-1].split(';')[field])
@@ -81,6 +95,9 @@ TESTS = {
                        fio(FIO_IOPS, '--bs=4k --iodepth=32')),
     'nvme-128k': Test('NVMe, 128 KiB, depth 8', 'reads/s', 'NVMe/TCP',
                       fio(FIO_IOPS, '--bs=128k --iodepth=8')),
+    'nvme-write': Test('NVMe, 128 KiB, depth 8', 'writes/s', 'NVMe/TCP',
+                       fio(FIO_WRITE_IOPS,
+                           '--bs=128k --iodepth=8 --rw=randwrite')),
     'nvme-lone': Test('NVMe, 4 KiB, after 1 s', 'us', 'NVMe/TCP',
                       fio(FIO_MEAN_LATENCY_US, '--bs=4k --thinktime=1s')),
     'send-lat': Test('ib_send_lat, 64 B', 'us', 'Soft-RoCE',
@@ -111,30 +128,35 @@ def set_up(pair: Pair) -> None:
     pair.client.run('modprobe nvme_tcp; echo transport=tcp,trsvcid=4420,'
                     f'traddr={pair.target.lan_ip},nqn={nqn} '
                     '>/dev/nvme-fabrics')
-    pair.client.wait_until(f'test -e {TCP_DISK}')
+    pair.client.wait_until(f'test -e {RIVAL_DISK}')
 
 
 def measure(pair: Pair, test: Test, n_rounds: int) -> None:
     ours, theirs, loads = [], [], []
     for _ in range(n_rounds):
-        with pair.target.device_use() as first, \
-                pair.client.device_use() as second:
+        with contextlib.ExitStack() as stack:
+            uses = [stack.enter_context(guest.device_use())
+                    for guest in (pair.target, pair.client) if guest.device]
             ours.append(test.run(pair, True))
-        loads.append(first.load + second.load)
+        loads.append(sum(use.load for use in uses))
         theirs.append(test.run(pair, False))
     ratio = statistics.median(a / b for a, b in zip(ours, theirs))
     print(f'  {test.title:<24} {statistics.median(ours):>9.5g} '
-          f'{statistics.median(theirs):>9.5g} {test.unit:<8}'
-          f'{test.rival:<10} {ratio:>6.2f} {statistics.median(loads):>8.0%}',
+          f'{statistics.median(theirs):>9.5g} {test.unit:<9}'
+          f'{test.rival:<9} {ratio:>6.2f} {statistics.median(loads):>8.0%}',
           flush=True)
+
+
+def print_heading(mode: str, place: str) -> None:
+    print(f'\n{f"--doorbells={mode}, {place}":<32}ours     rival'
+          '                     ratio  devices', flush=True)
 
 
 def run_setting(site: Site, mode: str, place: str, tests: Sequence[str],
                 n_rounds: int) -> None:
     pair = Pair(WiredGuest(site, 'target', TARGET_PORT),
                 WiredGuest(site, 'client', PLACES[place]))
-    print(f'\n{f"--doorbells={mode}, {place}":<32}ours     rival'
-          '                     ratio  devices', flush=True)
+    print_heading(mode, place)
     try:
         for guest in pair.target, pair.client:
             guest.port.configure()
@@ -150,29 +172,86 @@ def run_setting(site: Site, mode: str, place: str, tests: Sequence[str],
         pair.target.stop()
 
 
+def set_up_array(pair: Pair) -> None:
+    """Gives the client the array's disk by both devices."""
+    target, client = pair.target, pair.client
+    for guest in target, client:
+        guest.start_qemu()
+    for guest in target, client:
+        guest.wait_ready()
+        guest.run(f'ip link set eth0 mtu {array.MTU}')
+    client.port.tool('ip', 'link', 'set', 'rival', 'mtu', str(array.MTU), 'up')
+    client.port.tool('ovs-vsctl', 'add-port', 'dvs0', 'rival')
+    client.run(f'ip link set eth1 mtu {array.MTU}; modprobe crc32_generic; '
+               'modprobe rdma_rxe; rdma link add rxe0 type rxe netdev eth1; '
+               'echo 1 >/proc/sys/net/ipv4/conf/all/arp_ignore')
+    target.run('ip address flush dev eth1; '
+               f'ip address add {target.lan_ip}/24 dev eth0')
+    array.wait_for_path(client.port, target.port.ip)
+    workloads.serve_disk(target)
+    workloads.connect_disk(client, target)
+
+    nqn = workloads.NQN + '-rxe'
+    workloads.export_disk(target, 2, nqn, 'rdma', target.lan_ip)
+    client.run(f'echo transport=rdma,trsvcid=4420,traddr={target.lan_ip},'
+               f'nqn={nqn} >/dev/nvme-fabrics')
+    client.wait_until(f'test -e {RIVAL_DISK}')
+
+
+def run_array(site: Site, mode: str, tests: Sequence[str],
+              n_rounds: int) -> None:
+    """Path roce beside Soft-RoCE in the guest, against one array."""
+    pair = Pair(array.Array(site), BridgedGuest(site, 'client', TARGET_PORT))
+    print_heading(mode, ARRAY)
+    array.add_uplink(TARGET_PORT.host, f'mtu={array.MTU}')
+    output('pvrdma-ctl', 'native-add', 'dvs0', pair.target.port.ip)
+    try:
+        TARGET_PORT.configure()
+        pair.client.start_device(f'--doorbells={mode}', *array.DEVICE_OPTIONS)
+        set_up_array(pair)
+        for name in tests:
+            if name.startswith('nvme'):
+                measure(pair, dataclasses.replace(TESTS[name],
+                                                  rival='Soft-RoCE'), n_rounds)
+    finally:
+        pair.target.stop()
+        pair.client.stop()
+    output('pvrdma-ctl', 'native-del', 'dvs0', pair.target.port.ip)
+    TARGET_PORT.tool('ovs-vsctl', 'del-port', 'rival', '--', 'del-port',
+                     'roce0')
+
+
 def main(bindir: Path, choice: Sequence[str], n_rounds: int) -> int:
     """'bindir' has pvrdma-sandbox and pvrdma-vm.  'choice' may narrow the
     tests, the modes and the places, each by itself."""
     def chosen(names: Iterable[str]) -> list[str]:
         return [name for name in names if name in choice] or list(names)
 
-    known = [*TESTS, *MODES, *PLACES]
+    known = [*TESTS, *MODES, *PLACES, ARRAY]
     if not set(choice) <= set(known):
         print('pvrdma-bench: --tests: with --vms there are '
               + ', '.join(known), file=sys.stderr)
         return 2
+    if ARRAY in choice and not any('nvme' in name for name in chosen(TESTS)):
+        print('pvrdma-bench: --tests: the array has only the nvme tests',
+              file=sys.stderr)
+        return 2
     try:
         what = image.for_guests([Path(find_tool('fio', 'fio'))])
         if not switch.is_inside():
-            switch.enter(bindir, '--hosts', '2', '--ports', 'p1,p2')
+            switch.enter(bindir, '--hosts', '2', '--ports', 'p1,p2',
+                         *['--ethernet'] * (ARRAY in choice))
         print(f'Guests run Linux {what.version}, '
               + ('under KVM.' if what.kvm else
                  'emulated.  That slows them and not the devices.')
               + '\n"devices" is the share of a processor that both took.')
         site = Site(what, bindir, Path(os.environ['PVRDMA_SANDBOX']))
-        for place in chosen(PLACES):
+        for place in chosen([*PLACES, ARRAY] if ARRAY in choice else PLACES):
             for mode in chosen(MODES):
-                run_setting(site, mode, place, chosen(TESTS), n_rounds)
+                if place == ARRAY:
+                    run_array(site, mode, chosen(TESTS), n_rounds)
+                else:
+                    run_setting(site, mode, place, chosen(TESTS), n_rounds)
     except (Failure, Unavailable) as error:
         print(f'pvrdma-bench: {error}', file=sys.stderr)
         return 1

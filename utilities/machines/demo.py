@@ -9,17 +9,11 @@ import shlex
 import sys
 from pathlib import Path
 
-from . import Failure, Unavailable, image, migration, step, switch, workloads
+from . import (Failure, Unavailable, array_demo, image, migration, step,
+               switch, workloads)
 from .guest import Guest, Site
 from .switch import Port
-
-
-def say(title: str) -> None:
-    print(f'\n=== {title}', flush=True)
-
-
-def show(guest: Guest, command: str) -> None:
-    print(f'{guest.name}# {command}\n{guest.run(command)}', flush=True)
+from .transcript import say, show
 
 
 def boot(guests: list[Guest]) -> None:
@@ -117,15 +111,24 @@ def run(bindir: Path, n_hosts: int) -> None:
 def main(bindir: Path, version: str) -> int:
     """'bindir' has pvrdma-sandbox and pvrdma-vm."""
     parser = argparse.ArgumentParser(prog='pvrdma-demo', description=__doc__)
-    parser.add_argument('--hosts', type=int, default=1, metavar='N',
+    parser.add_argument('--hosts', type=int, metavar='N',
                         help='with 2 or more, the guests are on two hosts')
+    parser.add_argument('--array', action='store_true',
+                        help='instead, one VM uses a storage array by RoCEv2, '
+                        'and moves to a second host')
     parser.add_argument('-V', '--version', action='version',
                         version=f'pvrdma-demo (ovs-pvrdma) {version}')
-    n_hosts = parser.parse_args().hosts
+    options = parser.parse_args()
+    if options.array and options.hosts not in (None, 2):
+        parser.error('--array has two hosts: leave out --hosts')
+    n_hosts = 1 if options.hosts is None else options.hosts
     if not 1 <= n_hosts <= 99:
         parser.error('--hosts takes a number from 1 to 99')
     try:
-        run(bindir, n_hosts)
+        if options.array:
+            array_demo.run(bindir)
+        else:
+            run(bindir, n_hosts)
     except (Failure, Unavailable) as error:
         print(f'pvrdma-demo: {error}', file=sys.stderr)
         return 1

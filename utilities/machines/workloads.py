@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Stock programs and kernel users of RDMA, run between guests."""
+import uuid
+
 from . import Failure, wait_for
 from .guest import Guest
 from .shell import Job
@@ -45,7 +47,8 @@ def export_disk(guest: Guest, number: int, nqn: str, transport: str,
     guest.run(f'mkdir {NVMET}/subsystems/{nqn}; cd {NVMET}/subsystems/{nqn}; '
               'echo 1 >attr_allow_any_host; mkdir namespaces/1; '
               'echo -n /dev/ram0 >namespaces/1/device_path; '
-              'echo 1 >namespaces/1/enable')
+              f'echo {uuid.uuid5(uuid.NAMESPACE_URL, nqn)} '
+              '>namespaces/1/device_uuid; echo 1 >namespaces/1/enable')
     guest.run(f'mkdir {NVMET}/ports/{number}; cd {NVMET}/ports/{number}; '
               f'echo ipv4 >addr_adrfam; echo {transport} >addr_trtype; '
               f'echo {address} >addr_traddr; echo 4420 >addr_trsvcid; '
