@@ -17,6 +17,7 @@ packages_quick="ibverbs-utils perftest rdmacm-utils libcunit1-dev"
 packages_deep="libclang-rt-dev python3-sphinx git"
 
 # With packages_vms; where they cannot be had, booting is skipped.
+packages_array="tshark python3-scapy"
 packages_full="mmdebstrap rsync debhelper lintian libvirt-daemon
     libvirt-clients"
 
@@ -260,6 +261,7 @@ stages_of_check() {
     unpack_promtool
     stage_system gcc '!lint'
     stage_booted "Tests of virtual machines" vms
+    stage_booted "Tests with a storage array" array
 }
 
 stages_without_deadlines() {
@@ -305,7 +307,7 @@ stages_of_deep() {
 }
 
 do_check() {
-    local packages=$packages_check booted=$packages_vms
+    local packages=$packages_check booted="$packages_vms $packages_array"
     case $scope in
     quick) packages=$packages_quick booted= ;;
     deep | full) packages="$packages $packages_lint $packages_deep" ;;

@@ -47,6 +47,7 @@ TESTSUITE_AT = \
 	tests/system/multihost/far.at \
 	tests/system/multihost/hosts.at \
 	tests/system/multihost/native.at \
+	tests/system/multihost/roce.at \
 	tests/system/multihost/rbac.at \
 	tests/system/multihost/uplinks.at \
 	tests/system/quickstart.at \
@@ -111,9 +112,17 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/held_sockets.py \
 	tests/system/multihost/impostor.py \
 	tests/system/multihost/native-vm.py \
+	tests/system/multihost/roce.py \
+	tests/system/multihost/roce_wire.py \
 	tests/system/multihost/native.py \
 	tests/system/multihost/tcp-probe.py
 GUESTS = \
+	tests/array/array_bed.py \
+	tests/array/cable.py \
+	tests/array/disruptions.py \
+	tests/array/icrc.py \
+	tests/array/interworking.py \
+	tests/array/run \
 	tests/guests/cases.py \
 	tests/guests/changes.py \
 	tests/guests/hardware.py \
@@ -130,6 +139,7 @@ GUESTS = \
 	tests/guests/nvmet.py \
 	tests/guests/played.py \
 	tests/guests/refusals.py \
+	tests/guests/roce.py \
 	tests/guests/run \
 	tests/guests/speed.py \
 	tests/guests/storage.py \

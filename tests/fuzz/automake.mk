@@ -21,6 +21,7 @@ FUZZERS = \
 	tests/fuzz/fuzz-vm-carrier \
 	tests/fuzz/fuzz-vm-cm \
 	tests/fuzz/fuzz-vm-driver \
+	tests/fuzz/fuzz-vm-roce \
 	tests/fuzz/fuzz-vm-state
 EXTRA_DIST += tests/fuzz/corpus tests/fuzz/run-fuzzers
 FUZZER_LINK = $(AM_LDFLAGS) -fsanitize=fuzzer
@@ -120,6 +121,11 @@ tests_fuzz_fuzz_ticket_CPPFLAGS = $(FUZZ_AGENT_INCLUDES)
 tests_fuzz_fuzz_ticket_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_ticket_LDADD = $(FUZZ_AGENT_LIBS)
 tests_fuzz_fuzz_ticket_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-ticket.c
+
+tests_fuzz_fuzz_vm_roce_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
+tests_fuzz_fuzz_vm_roce_LDFLAGS = $(FUZZER_LINK)
+tests_fuzz_fuzz_vm_roce_LDADD = libpvrdma-vm.la libpvrdma-base.la
+tests_fuzz_fuzz_vm_roce_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-vm-roce.c
 
 tests_fuzz_fuzz_vm_cm_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
 tests_fuzz_fuzz_vm_cm_LDFLAGS = $(FUZZER_LINK)

@@ -10,6 +10,7 @@
 #include "fuzz/fuzz.h"
 
 #include "common/port-options.h"
+#include "common/roce-options.h"
 #include "smap.h"
 #include "util.h"
 
@@ -39,6 +40,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     port_options_uninit(&parsed);
     free(error);
+    free(roce_options_check_definition("u1", &options));
     free(port_name_check(text));
     free(text);
     smap_destroy(&options);

@@ -225,6 +225,15 @@ join_group(struct peer *p, const char *mgid)
            ? ibv_attach_mcast(p->qp, &gid, 0) : EINVAL;
 }
 
+/* Returns the number in the environment variable 'name', or 'otherwise'. */
+static int
+setting(const char *name, int otherwise)
+{
+    const char *value = getenv(name);
+
+    return value ? atoi(value) : otherwise;
+}
+
 static void
 make_peer(enum ibv_qp_type type)
 {
@@ -241,7 +250,8 @@ make_peer(enum ibv_qp_type type)
     p->mr = p->buffer ? ibv_reg_mr(pd, p->buffer, 2 * DEPTH * slot_size,
                                    IBV_ACCESS_LOCAL_WRITE) : NULL;
     p->qp = p->cq ? create_qp(p->cq, DEPTH, type) : NULL;
-    if (!p->qp || !p->mr || ibv_query_gid(context, 1, 0, &gid)
+    if (!p->qp || !p->mr
+        || ibv_query_gid(context, 1, setting("PVRDMA_PEER_GID", 0), &gid)
         || (type == IBV_QPT_UD && start_ud(p))) {
         printf("error %s\n", strerror(errno));
         return;
@@ -253,7 +263,6 @@ make_peer(enum ibv_qp_type type)
 static int
 connect_peer(struct peer *p, uint32_t qpn, const char *gid)
 {
-    const char *timeout = getenv("PVRDMA_PEER_TIMEOUT");
     union ibv_gid raw;
 
     if (inet_pton(AF_INET6, gid, &raw) != 1) {
@@ -262,10 +271,12 @@ connect_peer(struct peer *p, uint32_t qpn, const char *gid)
     struct ibv_qp_attr attr = qp_usual_attr(raw, qpn);
     attr.qp_access_flags = IBV_ACCESS_REMOTE_WRITE | IBV_ACCESS_REMOTE_READ
                            | IBV_ACCESS_REMOTE_ATOMIC;
-    attr.path_mtu = IBV_MTU_4096;
+    attr.path_mtu = setting("PVRDMA_PEER_MTU", IBV_MTU_4096);
+    attr.ah_attr.grh.sgid_index = setting("PVRDMA_PEER_GID", 0);
     attr.max_rd_atomic = attr.max_dest_rd_atomic = MIX_RD_ATOMIC;
     /* 14: 67 ms; seven retries make half a second. */
-    attr.timeout = timeout ? atoi(timeout) : 14;
+    attr.timeout = setting("PVRDMA_PEER_TIMEOUT", 14);
+    attr.retry_cnt = setting("PVRDMA_PEER_RETRIES", attr.retry_cnt);
     return qp_raise(p->qp, attr, IBV_QPS_INIT, IBV_QPS_RTS);
 }
 

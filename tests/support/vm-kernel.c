@@ -54,6 +54,13 @@ post_mad_buffer(struct vm_kernel *k, size_t index)
     return vm_driver_post_recv(&k->gsi, index, &sge, 1);
 }
 
+/* There is no ARP: a peer's MAC follows from the last byte of its address. */
+static void
+find_mac(const uint8_t gid[16], uint8_t mac[6])
+{
+    memcpy(mac, (const uint8_t[6]) { 0x52, 0x54, [5] = gid[15] }, 6);
+}
+
 static int
 send_mad(struct vm_kernel *k, const struct cm_mad *mad, const uint8_t gid[16])
 {
@@ -65,6 +72,7 @@ send_mad(struct vm_kernel *k, const struct cm_mad *mad, const uint8_t gid[16])
     };
 
     memcpy(send.ud.av.dgid, gid, sizeof send.ud.av.dgid);
+    find_mac(gid, send.ud.av.dmac);
     cm_mad_encode(mad, k->gid, gid, k->mads->va + index * MAD_STRIDE);
     return vm_driver_post_send(&k->gsi, &send, &sge);
 }
@@ -173,12 +181,16 @@ link_mad(const struct vm_link *link, enum cm_mad_kind kind, const void *data,
 {
     struct cm_mad mad = {
         .kind = kind, .tid = link->id, .local_id = link->id,
-        .remote_id = link->peer_id, .guid = 1, .psn = receive_psn(link),
+        .remote_id = link->peer_id, .psn = receive_psn(link),
         .qpn = kind == CM_MAD_DREQ ? link->peer_qpn : link->qp.qpn,
         .flow_control = 1, .rnr_retry_count = RETRIES,
         .reason = CM_REJ_CONSUMER,
     };
 
+    for (size_t i = 0; i < sizeof mad.guid; i++) {
+        mad.guid = mad.guid << 8
+                   | link->kernel->driver->shared->caps.node_guid[i];
+    }
     if (size) {
         memcpy(mad.private_data, data, size);
     }
@@ -214,6 +226,7 @@ ready_qp(struct vm_link *link, const struct cm_mad *mad)
     link->peer_id = mad->local_id;
     link->peer_qpn = mad->qpn;
     memcpy(attr.ah.dgid, link->peer_gid, sizeof attr.ah.dgid);
+    find_mac(link->peer_gid, attr.ah.dmac);
 
     int error = set_state(link, QPS_INIT, ACCESS_REMOTE_WRITE | reads);
     if (!error) {

@@ -50,6 +50,14 @@ tests_unit_test_vm_cm_LDADD = libpvrdma-vm.la libpvrdma-base.la -lcunit
 tests_unit_test_vm_cm_SOURCES = tests/unit/vm/test-vm-cm.c
 endif
 
+# The checks of a VM's MADs on path roce.
+if HAVE_CUNIT
+check_PROGRAMS += tests/unit/test-vm-mad
+TESTS += tests/unit/test-vm-mad
+tests_unit_test_vm_mad_LDADD = libpvrdma-vm.la libpvrdma-base.la -lcunit
+tests_unit_test_vm_mad_SOURCES = tests/unit/vm/test-vm-mad.c
+endif
+
 # When the poller of a VM's device spins and pauses.
 if HAVE_CUNIT
 check_PROGRAMS += tests/unit/test-vm-pace

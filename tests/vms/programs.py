@@ -84,11 +84,11 @@ class Peer:
     """tests/verbs-peer in a guest.  It checks every byte, which perftest does
     not."""
 
-    def __init__(self, guest):
+    def __init__(self, guest, environment=''):
         self.guest = guest
         self.n_lines = 0
         guest.run('rm -f /tmp/peer; mkfifo /tmp/peer')
-        self.job = guest.start('exec verbs-peer <>/tmp/peer')
+        self.job = guest.start(f'{environment} exec verbs-peer <>/tmp/peer')
         self.answer()
 
     def tell(self, line):
@@ -112,8 +112,13 @@ class Peer:
 
 
 def mix(server, client):
+    mix_until(Peer(server), Peer(client), lambda: any(
+        qp['type'] == 'RC' and qp['tx_messages'] > 500
+        for qp in client.port.qps()))
+
+
+def mix_until(target, source, is_enough):
     size = 20000
-    target, source = Peer(server), Peer(client)
     ends = target.ask('qp'), source.ask('qp')
     target.ask('connect 0 {qpn} {gid}'.format(**ends[1]))
     source.ask('connect 0 {qpn} {gid}'.format(**ends[0]))
@@ -122,9 +127,7 @@ def mix(server, client):
     target.tell(f'wait 0 {1 << 30} {size} {TIMEOUT_S * 1000}')
     source.tell(f'mix 0 {size} {TIMEOUT_S * 1000} {memory["addr"]} '
                 f'{memory["rkey"]}')
-    wait_for('500 messages', lambda: any(
-        qp['type'] == 'RC' and qp['tx_messages'] > 500
-        for qp in client.port.qps()))
+    wait_for('enough messages', is_enough)
     sent = source.ask('enough')
     received = target.ask('enough')
     held = target.ask(f'verify 0 {sent["writes"]} {size}')

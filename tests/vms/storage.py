@@ -33,9 +33,8 @@ def nvmes(bed):
         nvme(target, guest)
 
 
-@case('nfs', 'NFS over RDMA', LONG)
-def nfs(bed):
-    server, *clients = bed.guests('abc')
+@contextlib.contextmanager
+def nfs_server(server):
     server.run('modprobe -a rpcrdma nfsd; mkdir -p /var/lib/nfs/v4recovery '
                '/export; touch /var/lib/nfs/etab /etc/exports; '
                'mount -t tmpfs x /export; mount -t nfsd x /proc/fs/nfsd')
@@ -43,16 +42,30 @@ def nfs(bed):
                '10.0.0.0/24:/export; rpc.mountd -N 3; cd /proc/fs/nfsd; '
                'echo -3 >versions; echo 10 >nfsv4gracetime; '
                'echo rdma 20049 >portlist; echo 2 >threads')
-    for client in clients:
-        client.run('modprobe -a rpcrdma nfsv4; mount -t nfs4 -o vers=4.2,'
-                   f'proto=rdma,port=20049,addr={server.port.ip},'
-                   f'clientaddr={client.port.ip} {server.port.ip}:/ /mnt')
-        written = client.run(
-            'head -c 8000001 /dev/urandom >/tmp/data; cp /tmp/data /mnt/data; '
-            'sync; echo 3 >/proc/sys/vm/drop_caches; cmp /tmp/data /mnt/data; '
-            'md5sum </tmp/data')
-        held = server.run('md5sum </export/data')
-        want(written == held, f'wrote {written}, the server has {held}')
-        expect_path(client.port, server.port)
-        client.run('umount /mnt')
+    yield
     server.run('echo 0 >/proc/fs/nfsd/threads; kill $(pidof rpc.mountd)')
+
+
+@contextlib.contextmanager
+def nfs_data(server, client):
+    """Writes and compares a file; the mount stays during the block."""
+    client.run('modprobe -a rpcrdma nfsv4; mount -t nfs4 -o vers=4.2,'
+               f'proto=rdma,port=20049,addr={server.port.ip},'
+               f'clientaddr={client.port.ip} {server.port.ip}:/ /mnt')
+    written = client.run(
+        'head -c 8000001 /dev/urandom >/tmp/data; cp /tmp/data /mnt/data; '
+        'sync; echo 3 >/proc/sys/vm/drop_caches; cmp /tmp/data /mnt/data; '
+        'md5sum </tmp/data')
+    held = server.run('md5sum </export/data')
+    want(written == held, f'wrote {written}, the server has {held}')
+    yield
+    client.run('umount /mnt')
+
+
+@case('nfs', 'NFS over RDMA', LONG)
+def nfs(bed):
+    server, *clients = bed.guests('abc')
+    with nfs_server(server):
+        for client in clients:
+            with nfs_data(server, client):
+                expect_path(client.port, server.port)

@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Path roce on the kernel's datapath, within one machine:
+
+    played VM - tap, tag=10 - dvs0 - trunk0 - far0.10 - rdma_rxe, nvmet-rdma
+"""
+import contextlib
+
+import nvmet
+from cases import case, on_host, want, want_in
+from played import DISK_SIZE, Played
+from runner import LONG
+from storage import fill, verify
+
+ARRAY, ARRAY_MAC = '10.7.0.50', '52:54:00:00:00:32'     # See vm-kernel.c.
+LISTENER = nvmet.PORT + '0'
+
+
+@contextlib.contextmanager
+def array_on_vlan(host):
+    nvmet.start(host)
+    nvmet.set_listening(host, False)
+    host.run(on_host(f"""set -e; modprobe -a tun veth 8021q
+        ip link add trunk0 up type veth peer far0 address {ARRAY_MAC}
+        ip link set far0 up
+        ip link add link far0 name far0.10 up type vlan id 10
+        ip address add {ARRAY}/24 dev far0.10
+        rdma link add rxefar type rxe netdev far0
+        mkdir {LISTENER}; cd {LISTENER}
+        echo rdma >addr_trtype; echo ipv4 >addr_adrfam
+        echo {ARRAY} >addr_traddr; echo {nvmet.SERVICE} >addr_trsvcid
+        ln -s {nvmet.SUBSYSTEM} subsystems/
+        ovs-vsctl --timeout=60 add-port dvs0 trunk0 -- add-port dvs0 roce0 \
+            -- set Interface roce0 type=roce
+        pvrdma-ctl native-add dvs0 {ARRAY} 10"""))
+    try:
+        yield
+    finally:
+        host.run(on_host(f"""set -e; pvrdma-ctl native-del dvs0 {ARRAY} 10
+            ovs-vsctl --timeout=60 del-port trunk0 -- del-port roce0
+            rm {LISTENER}/subsystems/*; rmdir {LISTENER}
+            rdma link delete rxefar; ip link delete trunk0"""))
+
+
+@case('roce-vlan', "path roce on a VLAN of the kernel's datapath", 2,
+      when=LONG, after='uplinks')
+def test_vlan(bed):
+    host = bed.machines[0]
+    with array_on_vlan(host), Played(bed, host, 'initiator', '10.7.0.1') as vm:
+        host.until(on_host('ovs-appctl pvrdma/channels | grep " roce "'))
+        host.run(on_host(
+            f'ovs-vsctl --timeout=60 set Port {vm.port} tag=10 && ovs-vsctl '
+            '--timeout=60 wait-until Port $(ls /sys/class/net | grep ^pvr) '
+            'tag=10'))
+        vm.boot()
+        host.until(on_host('ovs-appctl fdb/show dvs0 | grep "  10  $(ovs-vsctl'
+                           f' get Interface {vm.port} mac_in_use | xargs)"'))
+        vm(f'connect to={ARRAY} nqn={nvmet.NQN}')
+        fill(vm)
+        verify(vm)
+        flows = host.run(on_host('ovs-appctl dpctl/dump-flows '
+                                 'system@ovs-system'))
+        want_in('push_vlan(vid=10', flows)
+        want(vm.disk_hash() == host.run(
+            f'dd if={nvmet.DISK} bs={DISK_SIZE} count=1 iflag=direct '
+            'status=none | md5sum'), 'the array holds other data')
+        vm('disconnect')
