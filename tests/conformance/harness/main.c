@@ -55,12 +55,15 @@ static const struct conf_mode modes[] = {
     { .name = "roce-256", .streams = FAKE_ROCE, .path_mtu = 1 },
     { .name = "roce-lossy", .streams = FAKE_ROCE,
       .faults = { .lost = 10, .doubled = 10, .late = 10 } },
+    { .name = "vm-roce", .vm = true, .streams = FAKE_ROCE, .path_mtu = 3 },
 #ifndef ONE_MAPPING                     /* Stand-ins are copied unlocked. */
     { .name = "vm-reload", .vm = true, .reloads = true },
     { .name = "vm-reload-tcp", .vm = true, .reloads = true,
       .streams = FAKE_TCP, .doorbells = DOORBELLS_POLLED },
     { .name = "vm-reload-hca", .vm = true, .reloads = true,
       .streams = FAKE_HCA },
+    { .name = "vm-reload-roce", .vm = true, .reloads = true,
+      .streams = FAKE_ROCE, .path_mtu = 3 },
     { .name = "vm-reload-direct", .vm = true, .reloads = true,
       .direct_ports = ~0u, .doorbells = DOORBELLS_AUTO },
 #endif

@@ -46,6 +46,7 @@ handle_hello(struct fake_agent *agent, struct fake_session *s,
 
     s->pidfd = pidfd;
     s->resumes = hdr->flags & PORT_HELLO_RESUMES;
+    s->takes_link = hdr->flags & PORT_HELLO_ROCE;
     s->counters = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fds[0],
                        0);
     if (s->counters == MAP_FAILED) {
@@ -53,8 +54,8 @@ handle_hello(struct fake_agent *agent, struct fake_session *s,
         abort();
     }
     port_msg_init(&reply.hdr, PORT_MSG_HELLO, sizeof reply, hdr->xid);
-    reply.hdr.flags = hdr->flags & PORT_HELLO_LEAVE;
     s->is_vm = hdr->flags & PORT_HELLO_VM;
+    reply.hdr.flags = hdr->flags & (PORT_HELLO_LEAVE | PORT_HELLO_ROCE);
     fake_session_send(s, &reply, sizeof reply, fds, 2);
     close(fds[0]);
 }

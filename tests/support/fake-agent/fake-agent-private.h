@@ -90,6 +90,7 @@ struct fake_session {
     struct list wishes;
     struct list groups;         /* struct fake_group. */
     bool dead;                  /* To be closed. */
+    bool takes_link;            /* It has set PORT_HELLO_ROCE. */
     bool resumes;               /* It has tickets of an earlier agent. */
     bool is_vm;
     bool leaves;                /* Its VM_LEAVE was accepted. */

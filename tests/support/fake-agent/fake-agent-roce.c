@@ -5,7 +5,6 @@
 /* The fake agent's taps.  A tap is a channel with one session at both ends. */
 
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "support/fake-agent/fake-agent-private.h"
@@ -43,6 +42,18 @@ fake_agent_give_tap(struct fake_agent *agent, int fd, uint32_t mtu)
     pthread_mutex_unlock(&agent->mutex);
 }
 
+/* Admits the addresses of all ports. */
+static void
+send_link(struct fake_session *s, uint32_t mtu)
+{
+    struct port_msg_roce_link msg = { .n_ranges = 1, .mtu = mtu };
+
+    fake_agent_gid(0, msg.ranges[0].first);
+    fake_agent_gid(FAKE_AGENT_PORTS - 1, msg.ranges[0].last);
+    port_msg_init(&msg.hdr, PORT_MSG_ROCE_LINK, sizeof msg, 0);
+    fake_session_send(s, &msg, sizeof msg, NULL, 0);
+}
+
 static void
 send_tap(struct fake_agent *agent, struct fake_session *s, int fd,
          uint32_t mtu)
@@ -55,6 +66,9 @@ send_tap(struct fake_agent *agent, struct fake_session *s, int fd,
     c->loop = c->tap = true;
     fake_streams_init(c);
     list_push_back(&agent->channels, &c->node);
+    if (s->takes_link) {
+        send_link(s, mtu);
+    }
 
     struct port_msg_channel msg = { .channel = c->id, .path = PORT_PATH_ROCE,
                                     .size = mtu };
