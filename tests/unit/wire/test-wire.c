@@ -79,7 +79,7 @@ static const struct rule {
     { PORT_MSG_TRAFFIC, { 16, 80 }, { 0, 0 }, { true, true } },
     { PORT_MSG_VM_STATE, { 280, 0 }, { 0, 0 }, { false, false } },
     { PORT_MSG_NEIGHBOUR, { 40, 40 }, { 0, 0 }, { false, false } },
-    { PORT_MSG_VM_LEAVE, { 24, 24 }, { 0, 0 }, { false, false } },
+    { PORT_MSG_VM_LEAVE, { 32, 32 }, { 0, 0 }, { false, false } },
     { PORT_MSG_VM_SETTINGS, { 0, 24 }, { 0, 0 }, { false, false } },
     { PORT_MSG_MEMBERS, { 0, sizeof(struct port_msg_members) },
       { 0, 0 }, { false, false } },
@@ -236,13 +236,15 @@ test_wire_channel_of_a_stream(void)
     struct port_msg_channel *msg = (void *) &packet;
 
     for (unsigned int n = 0; n <= PORT_MSG_MAX_FDS; n++) {
-        for (uint8_t path = 0; path < 5; path++) {
+        for (uint8_t path = 0; path < 6; path++) {
+            bool has_one = path == PORT_PATH_TCP || path == PORT_PATH_ROCE;
+
             memset(&packet, 0, sizeof packet);
             port_msg_init(&msg->hdr, PORT_MSG_CHANNEL, sizeof *msg, 0);
             msg->path = path;
             CU_ASSERT_EQUAL(port_msg_validate(msg, sizeof *msg, n,
                                               PORT_MSG_FROM_AGENT),
-                            n == (path == PORT_PATH_TCP ? 1 : 2) ? 0 : EBADF);
+                            n == (has_one ? 1 : 2) ? 0 : EBADF);
         }
     }
 }
