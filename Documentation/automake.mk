@@ -43,6 +43,7 @@ EXTRA_DIST += \
 	Documentation/howto/mpi.rst \
 	Documentation/howto/native.rst \
 	Documentation/howto/packages.rst \
+	Documentation/howto/roce.rst \
 	Documentation/howto/storage.rst \
 	Documentation/howto/troubleshooting.rst \
 	Documentation/howto/tuning.rst \
@@ -75,6 +76,7 @@ EXTRA_DIST += \
 	Documentation/topics/policy.rst \
 	Documentation/topics/progress.rst \
 	Documentation/topics/reliability.rst \
+	Documentation/topics/roce.rst \
 	Documentation/topics/shared-memory.rst \
 	Documentation/topics/speed.rst \
 	Documentation/topics/tcp.rst \

@@ -51,6 +51,7 @@ libpvrdma_base_la_SOURCES = \
 	lib/wire/port-msg-cm.h \
 	lib/wire/port-msg-hca.c \
 	lib/wire/port-msg-hca.h \
+	lib/wire/port-msg-roce.h \
 	lib/wire/port-msg-vm.h \
 	lib/wire/port-msg.c \
 	lib/wire/port-msg.h \
@@ -103,6 +104,8 @@ libpvrdma_la_SOURCES = \
 	lib/endpoint/endpoint.h \
 	lib/endpoint/handover.c \
 	lib/endpoint/handover.h \
+	lib/endpoint/roce-session.c \
+	lib/endpoint/roce-session.h \
 	lib/endpoint/session.c \
 	lib/hca/express-post.h \
 	lib/hca/express.h \
@@ -160,6 +163,7 @@ libpvrdma_la_SOURCES = \
 	lib/progress/background-lanes.c \
 	lib/progress/cq-poll.c \
 	lib/progress/cq-poll.h \
+	lib/progress/lane-packets.c \
 	lib/progress/lane-progress.c \
 	lib/progress/lane-stream.c \
 	lib/progress/lane-unknown.c \
@@ -168,6 +172,8 @@ libpvrdma_la_SOURCES = \
 	lib/rc/bypass.c \
 	lib/rc/bypass.h \
 	lib/rc/execute.h \
+	lib/rc/flow.c \
+	lib/rc/flow.h \
 	lib/rc/marks.c \
 	lib/rc/marks.h \
 	lib/rc/rc.c \
@@ -181,6 +187,7 @@ libpvrdma_la_SOURCES = \
 	lib/rc/responder.c \
 	lib/rc/responder.h \
 	lib/transport/memcpy.c \
+	lib/transport/packet.h \
 	lib/transport/ring.h \
 	lib/transport/tcp-private.h \
 	lib/transport/tcp-rx.c \
@@ -238,7 +245,23 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/sq.h \
 	lib/verbs/srq.c \
 	lib/verbs/srq.h \
+	lib/verbs/tap.c \
+	lib/verbs/tap.h \
 	lib/verbs/turn.c \
 	lib/verbs/turn.h \
 	lib/verbs/volley.h \
 	lib/verbs/wr.h
+
+# RoCEv2.  It is apart so that only its users depend on libdeflate.
+noinst_LTLIBRARIES += libpvrdma-roce.la
+libpvrdma_roce_la_CPPFLAGS = $(PV_CPPFLAGS)
+libpvrdma_roce_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
+libpvrdma_roce_la_LIBADD = -ldeflate
+libpvrdma_roce_la_SOURCES = \
+	lib/transport/roce/big-endian.h \
+	lib/transport/roce/bth.c \
+	lib/transport/roce/bth.h \
+	lib/transport/roce/frame.c \
+	lib/transport/roce/frame.h \
+	lib/transport/roce/roce.c \
+	lib/transport/roce/roce.h

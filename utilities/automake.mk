@@ -80,6 +80,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/doctor-definitions.c \
 	utilities/ctl/doctor-keys.c \
 	utilities/ctl/doctor-ports.c \
+	utilities/ctl/doctor-roce.c \
 	utilities/ctl/doctor-server.c \
 	utilities/ctl/doctor.c \
 	utilities/ctl/doctor.h \
@@ -160,6 +161,8 @@ EXTRA_DIST += \
 machinesdir = $(pkgdatadir)/machines
 dist_machines_DATA = \
 	utilities/machines/__init__.py \
+	utilities/machines/array.py \
+	utilities/machines/array_demo.py \
 	utilities/machines/bench.py \
 	utilities/machines/cache.py \
 	utilities/machines/demo.py \
@@ -170,6 +173,7 @@ dist_machines_DATA = \
 	utilities/machines/qemu.py \
 	utilities/machines/shell.py \
 	utilities/machines/switch.py \
+	utilities/machines/transcript.py \
 	utilities/machines/usage.py \
 	utilities/machines/workloads.py
 dist_machines_SCRIPTS = utilities/machines/init

@@ -46,6 +46,7 @@ report(struct qp *qp, const struct lane *lane)
 
     if (mark_qpn(mark) == qp->qpn && !qp->resp.mark_reported
         && device->attach.marks_agreed && !device->down
+        && !qp_has_packets(qp)
         && lane->stream.fd >= 0 && lane->owner && lane->owner->id) {
         struct port_msg_marks msg = {
             .channel = lane->owner->id,

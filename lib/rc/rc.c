@@ -28,6 +28,7 @@ send_replies(struct lane *lane, struct turn *turn, struct cq_poller *poller)
 static int
 create(struct qp *qp)
 {
+    qp->sq.psn_shift = CHAN_SEGMENT_SHIFT;
     turn_init(&qp->sq.turn, send_requests);
     turn_init(&qp_rc(qp)->replies.turn, send_replies);
     return 0;
@@ -116,12 +117,15 @@ leave_lane(struct qp *qp, struct lane *lane)
     qp->sq.wait = REQUESTER_GO;
 }
 
-/* Tells the peer's requester to come again. */
+/* Tells the peer's requester to come again.  An IBTA device waits for its RNR
+ * timer anyway. */
 static bool
 take_receives(struct qp *qp)
 {
-    responder_owe(qp);
-    lane_flush(qp_lane(qp));
+    if (!qp_has_packets(qp)) {
+        responder_owe(qp);
+        lane_flush(qp_lane(qp));
+    }
     return true;
 }
 
@@ -145,6 +149,10 @@ modify(struct qp *qp, uint8_t from, uint8_t to, uint32_t mask)
         responder_reset(qp);
     } else if (from == QPS_INIT && to == QPS_RTR) {
         marks_set_word(qp, qp->mark);
+        qp->sq.psn_shift = CHAN_SEGMENT_SHIFT;
+        rc->flow.msn = 0;
+    } else if (mask & QP_AV) {
+        flow_set_addresses(qp);
     }
 }
 

@@ -37,8 +37,10 @@
 
 struct device;
 struct port_msg_cm;
+struct port_msg_roce_link;
 struct qp;
 struct cq;
+struct tap_ops;
 
 enum device_event {             /* As enum ibv_event_type. */
     EVENT_CQ_ERR = 0,
@@ -100,6 +102,12 @@ struct device_ops {
      * is empty when an HCA was opened anew.  Any lock may be held: must not
      * block nor call back.  May be NULL. */
     void (*hca_problem)(void *aux, const char *text);
+
+    /* See tap.h.  NULL: the endpoint cannot take path roce. */
+    const struct tap_ops *tap;
+
+    /* Takes ROCE_LINK, with the device's mutex held.  NULL without 'tap'. */
+    void (*roce_link)(void *aux, const struct port_msg_roce_link *);
 };
 
 #define DEVICE_MAX_GIDS 32

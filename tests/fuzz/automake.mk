@@ -13,6 +13,7 @@ FUZZERS = \
 	tests/fuzz/fuzz-nic \
 	tests/fuzz/fuzz-peer \
 	tests/fuzz/fuzz-port-options \
+	tests/fuzz/fuzz-roce \
 	tests/fuzz/fuzz-session \
 	tests/fuzz/fuzz-state-file \
 	tests/fuzz/fuzz-ticket \
@@ -20,6 +21,7 @@ FUZZERS = \
 	tests/fuzz/fuzz-vm-carrier \
 	tests/fuzz/fuzz-vm-cm \
 	tests/fuzz/fuzz-vm-driver \
+	tests/fuzz/fuzz-vm-roce \
 	tests/fuzz/fuzz-vm-state
 EXTRA_DIST += tests/fuzz/corpus tests/fuzz/run-fuzzers
 FUZZER_LINK = $(AM_LDFLAGS) -fsanitize=fuzzer
@@ -97,6 +99,12 @@ tests_fuzz_fuzz_port_options_LDADD = $(FUZZ_AGENT_LIBS)
 tests_fuzz_fuzz_port_options_SOURCES = tests/fuzz/fuzz.h \
 	tests/fuzz/fuzz-port-options.c
 
+tests_fuzz_fuzz_roce_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
+tests_fuzz_fuzz_roce_LDFLAGS = $(FUZZER_LINK)
+tests_fuzz_fuzz_roce_LDADD = $(CONFORMANCE_LDADD)
+tests_fuzz_fuzz_roce_SOURCES = tests/conformance/roce/peer.c \
+	tests/fuzz/fuzz.h tests/fuzz/fuzz-roce.c
+
 tests_fuzz_fuzz_session_CPPFLAGS = $(FUZZ_AGENT_INCLUDES)
 tests_fuzz_fuzz_session_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_session_LDADD = $(FUZZ_AGENT_LIBS)
@@ -113,6 +121,11 @@ tests_fuzz_fuzz_ticket_CPPFLAGS = $(FUZZ_AGENT_INCLUDES)
 tests_fuzz_fuzz_ticket_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_ticket_LDADD = $(FUZZ_AGENT_LIBS)
 tests_fuzz_fuzz_ticket_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-ticket.c
+
+tests_fuzz_fuzz_vm_roce_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
+tests_fuzz_fuzz_vm_roce_LDFLAGS = $(FUZZER_LINK)
+tests_fuzz_fuzz_vm_roce_LDADD = libpvrdma-vm.la libpvrdma-base.la
+tests_fuzz_fuzz_vm_roce_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-vm-roce.c
 
 tests_fuzz_fuzz_vm_cm_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
 tests_fuzz_fuzz_vm_cm_LDFLAGS = $(FUZZER_LINK)

@@ -45,6 +45,8 @@ handle_hello(struct fake_agent *agent, struct fake_session *s,
     };
 
     s->pidfd = pidfd;
+    s->resumes = hdr->flags & PORT_HELLO_RESUMES;
+    s->takes_link = hdr->flags & PORT_HELLO_ROCE;
     s->counters = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fds[0],
                        0);
     if (s->counters == MAP_FAILED) {
@@ -52,8 +54,8 @@ handle_hello(struct fake_agent *agent, struct fake_session *s,
         abort();
     }
     port_msg_init(&reply.hdr, PORT_MSG_HELLO, sizeof reply, hdr->xid);
-    reply.hdr.flags = hdr->flags & PORT_HELLO_LEAVE;
     s->is_vm = hdr->flags & PORT_HELLO_VM;
+    reply.hdr.flags = hdr->flags & (PORT_HELLO_LEAVE | PORT_HELLO_ROCE);
     fake_session_send(s, &reply, sizeof reply, fds, 2);
     close(fds[0]);
 }
@@ -228,6 +230,7 @@ resume_channel(struct fake_agent *agent, struct fake_session *s,
         c->loop = body->loop;
         c->stream = body->stream;
         c->hca = body->hca;
+        c->tap = body->tap;
         fake_streams_init(c);
         list_push_back(&agent->channels, &c->node);
     }
@@ -441,9 +444,15 @@ evaluate(struct fake_agent *agent, struct fake_wish *w)
                                              w->msg.peer_qpn);
     struct fake_wish *target = s ? find_wish(s, w->msg.peer_qpn) : NULL;
     static const uint8_t native[16] = FAKE_NATIVE_GID;
+    uint32_t tap = fake_tap_to(agent, w->session, s);
     bool may_come = !s && (!w->session->is_vm || agent->awaited_ports);
 
-    if (w->session->native && !memcmp(w->msg.peer_gid, native, 16)) {
+    if (tap) {
+        w->bound = w->arrived = true;
+        w->channel = tap;
+        w->path = PORT_PATH_ROCE;
+        send_bound(w, false);
+    } else if (w->session->native && !memcmp(w->msg.peer_gid, native, 16)) {
         w->bound = w->arrived = true;
         w->channel = w->session->native;
         w->path = PORT_PATH_HCA;
@@ -475,7 +484,8 @@ unbind_peer(struct fake_agent *agent, const struct fake_wish *w, bool waits)
         struct fake_session *s = LIST_ELEMENT(node, struct fake_session,
                                               node);
         struct fake_wish *peer = find_wish(s, w->msg.peer_qpn);
-        if (peer && peer != w && peer->bound && name_each_other(w, peer)) {
+        if (peer && peer != w && peer->bound && name_each_other(w, peer)
+            && agent->streams != FAKE_ROCE) {
             peer->bound = false;
             peer->channel = 0;
             if (waits) {
@@ -580,6 +590,9 @@ fake_handle(struct fake_agent *agent, struct fake_session *s,
         fake_native_offer(agent, s);
         fake_direct_tell_session(agent, s);
         handle_attrs(agent, s, hdr);
+        if (!s->resumes) {
+            fake_tap_get(agent, s);
+        }
         break;
     case PORT_MSG_LEASE:
         handle_lease(agent, s, (const void *) hdr);

@@ -16,6 +16,7 @@
 #include "agent/cluster/unused-rows.h"
 #include "agent/config/host-config.h"
 #include "agent/port/port.h"
+#include "agent/uplink/roce-uplinks.h"
 #include "agent/uplink/uplinks.h"
 #include "openvswitch/shash.h"
 #include "ovsdb-idl.h"
@@ -308,6 +309,7 @@ sync_host(const struct rows *rows, const struct host_config *hc,
     smap_add(&features, "ports-in-use", "true");
     smap_add(&features, "turns", "true");
     realise_add_features(&features);
+    roce_uplinks_add_features(&features);
     pvrec_host_set_hostname(row, hc->hostname);
     pvrec_host_set_encap_ip(row, hc->has_encap ? hc->encap_ip_string : "");
     pvrec_host_set_encap_port(row, hc->encap_port);
@@ -373,6 +375,9 @@ fill_options(const struct port *port, struct smap *options)
     }
     if (port_may_use_hca(port)) {
         smap_add(options, "hca", "trusted");
+    }
+    if (port->roce.mtu) {
+        smap_add_format(options, ROCE_TYPE, "%u", port->roce.mtu);
     }
     smap_add(options, "trust", port->options.trust_host ? "host" : "none");
     if (port->defined) {

@@ -11,7 +11,7 @@
 #include "agent/cluster/claims.h"
 #include "common/definition.h"
 #include "common/port-options.h"
-#include "common/uplink-options.h"
+#include "common/roce-options.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/shash.h"
 #include "ovsdb/pvrdma-idl.h"
@@ -188,11 +188,13 @@ read_uplinks(const struct ovsdb_idl *idl)
     PVREC_UPLINK_DEFINITION_FOR_EACH (row, idl) {
         if (!strcmp(row->host, current.host)
             && sset_contains(&current.bridges, row->switch_)) {
-            struct definition *d = append(row->name, row->switch_, "hca");
-            struct uplink_options options;
+            struct definition *d = append(
+                row->name, row->switch_,
+                roce_options_are_defined(&row->options) ? ROCE_TYPE : "hca");
 
             smap_clone(&d->options, &row->options);
-            d->failure = uplink_options_parse(d->name, &d->options, &options);
+            d->failure = roce_options_check_definition(d->name, &d->options);
+            smap_remove(&d->options, "type");
         }
     }
 }
