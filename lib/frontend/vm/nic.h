@@ -13,7 +13,7 @@
  * ports that the guest may reach.  It drops all other frames, also those
  * with a VLAN tag: the port decides the VLAN.
  *
- * Place: vm-device.c owns it.
+ * Place: vm-loop.c owns it.
  *
  * Thread-safety: nic_answer() may run in any thread beside nic_run().
  *

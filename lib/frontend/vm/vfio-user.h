@@ -12,7 +12,7 @@
  * The server never sends a command: it reaches the guest's memory through the
  * descriptors of DMA_MAP only.
  *
- * Place: vm-device.c calls vfu_run() when the socket is readable; pci.c
+ * Place: vm-loop.c calls vfu_run() when the socket is readable; pci.c
  * provides the operations.
  *
  * Thread-safety: none.

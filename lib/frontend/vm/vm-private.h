@@ -7,7 +7,8 @@
 /* The inside of the PVRDMA device.
  * ================================
  *
- *     vm-device.c    life cycle and main loop
+ *     vm-device.c    life cycle
+ *     vm-loop.c      main loop
  *     pci.c          configuration space, registers, doorbells
  *     command.c      the command slot
  *     vm-port.c      capabilities, port attributes, GIDs

@@ -18,7 +18,7 @@
  *     SET_VRING_ENABLE        migration_resume()
  *     RESET_DEVICE            the same: the stop was the driver's
  *
- * Place: vm-device.c calls this.
+ * Place: vm-loop.c calls this.
  *
  * Thread-safety: the device's thread.
  *

@@ -12,7 +12,7 @@
  * closed.  The successor loads the journal.  Until it is started the journal
  * stays as it is, so another successor can try if it fails.
  *
- * Place: vm-device.c and migration.c call this.
+ * Place: vm-device.c, vm-loop.c and migration.c call this.
  *
  * Thread-safety: the device's thread, but for succession_handle_left(). */
 

@@ -1,0 +1,379 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* The device's main loop: it serves one QEMU, on all of its sockets. */
+
+#include "frontend/vm/vm-device.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "frontend/vm/cm-proxy.h"
+#include "frontend/vm/nic.h"
+#include "frontend/vm/vm-private.h"
+
+/* Between two attempts at notifications that found their ring full. */
+#define DEFERRED_MS 5
+
+/* poll() looks in this order, so with a connection that came after the client
+ * left it also reports the hangup. */
+enum source {
+    WAKE,
+    STOP,
+    LEAVE,
+    LISTENER,
+    REFUSED,                    /* A second client, until it has spoken. */
+    NIC_LISTENER,
+    NIC,
+    CARRIER_LISTENER,
+    QTEST_LISTENER,
+    CARRIER,
+    QTEST,
+    CLIENT,
+    N_SOURCES
+};
+
+/* Replaces the vmxnet3's back end by one on 'fd', or by none if it is -1. */
+static void
+set_nic(struct vm_device *dev, struct pollfd *source, int fd)
+{
+    struct nic *nic = fd >= 0 ? nic_create(dev->core, fd) : NULL;
+
+    if (nic) {
+        nic_set_resolver(nic, vm_roce_solicit, dev);
+    }
+    pthread_mutex_lock(&dev->misc_lock);
+    struct nic *old = dev->nic;
+    dev->nic = nic;
+    pthread_mutex_unlock(&dev->misc_lock);
+    if (old) {
+        nic_destroy(old);
+    }
+    source->fd = nic ? fd : -1;
+    journal_keep(&dev->journal, VM_SLOT_NIC, source->fd);
+}
+
+/* Returns the process that connected 'fd'; 0 if it is in another PID
+ * namespace. */
+static int
+get_peer_pid(int fd)
+{
+    struct ucred peer = { .pid = 0 };
+    socklen_t size = sizeof peer;
+
+    getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size);
+    return peer.pid;
+}
+
+/* Returns a new connection of 'listener', or -1. */
+static int
+take_connection(const struct pollfd *listener)
+{
+    return listener->revents ? accept4(listener->fd, NULL, NULL,
+                                       SOCK_CLOEXEC | SOCK_NONBLOCK) : -1;
+}
+
+static void
+log_refusal(struct vm_device *dev, const char *socket, int fd)
+{
+    vm_device_log(dev, "%s socket: refusing a second QEMU (pid %d), since pid "
+                  "%d has the device; give each VM a port and a pvrdma-vm of "
+                  "its own", socket, get_peer_pid(fd),
+                  get_peer_pid(dev->server.fd));
+}
+
+/* Refuses the waiting second client, if any, and lets 'fd' wait instead. */
+static void
+set_refused(struct pollfd *source, int fd)
+{
+    if (source->fd >= 0) {
+        vfu_refuse(source->fd);
+    }
+    source->fd = fd;
+}
+
+static void
+run_listener(struct vm_device *dev, struct pollfd sources[N_SOURCES])
+{
+    int fd = take_connection(&sources[LISTENER]);
+
+    if (fd >= 0) {
+        log_refusal(dev, "vfio-user", fd);
+    }
+    if (fd >= 0 || sources[REFUSED].revents) {
+        set_refused(&sources[REFUSED], fd);
+    }
+}
+
+static void
+run_nic(struct vm_device *dev, struct pollfd *nic)
+{
+    if (!nic->revents) {
+        return;
+    }
+    if (nic->revents & POLLHUP || nic_run(dev->nic)) {
+        set_nic(dev, nic, -1);
+        return;
+    }
+    dev->journal.head->nic = nic_get_position(dev->nic);
+
+    unsigned int vlan = nic_take_vlan(dev->nic);
+    if (vlan) {
+        vm_device_log(dev, "the guest sends on VLAN %u, which the RDMA-only "
+                      "vmxnet3 drops; put the address on the vmxnet3 itself, "
+                      "and the port into the VLAN with tag=%u", vlan, vlan);
+    }
+}
+
+/* Returns a new connection of 'listener' that is to replace 'old_fd', or -1.
+ * The first connection stays, unless only the new one is the client's: two
+ * QEMUs that start together may reach the sockets in different orders. */
+static int
+take_own_connection(struct vm_device *dev, const struct pollfd *listener,
+                    const char *socket, int old_fd)
+{
+    int fd = take_connection(listener);
+
+    if (fd < 0 || old_fd < 0) {
+        return fd;
+    }
+    int client = get_peer_pid(dev->server.fd);
+    if (get_peer_pid(fd) == client && get_peer_pid(old_fd) != client) {
+        return fd;
+    }
+    log_refusal(dev, socket, fd);
+    close(fd);
+    return -1;
+}
+
+static void
+run_nic_listener(struct vm_device *dev, struct pollfd sources[N_SOURCES])
+{
+    int fd = sources[NIC_LISTENER].revents
+             ? take_own_connection(dev, &sources[NIC_LISTENER], "vmxnet3",
+                                   sources[NIC].fd) : -1;
+
+    if (fd >= 0) {
+        dev->journal.head->nic.n_received = 0;
+        set_nic(dev, &sources[NIC], fd);
+    }
+}
+
+static bool
+carrier_has_work(const struct vm_device *dev,
+                 const struct pollfd sources[N_SOURCES])
+{
+    return (sources[CARRIER_LISTENER].revents | sources[QTEST_LISTENER].revents
+            | sources[CARRIER].revents | sources[QTEST].revents
+            || dev->carrier.log.bits)
+           && !(sources[CLIENT].revents & POLLHUP);
+}
+
+/* Returns as carrier_run(). */
+static int
+run_carrier(struct vm_device *dev, struct pollfd sources[N_SOURCES])
+{
+    const struct carrier *c = &dev->carrier;
+
+    if (sources[QTEST].revents) {
+        carrier_run_qtest(dev);
+    }
+    int error = sources[CARRIER].revents ? carrier_run(dev, sources[STOP].fd)
+                                         : 0;
+    if (error) {
+        return error;
+    }
+    int fd = take_own_connection(dev, &sources[CARRIER_LISTENER], "vhost-user",
+                                 c->fd);
+    if (fd >= 0) {
+        carrier_set_fd(dev, fd);
+    }
+    fd = take_own_connection(dev, &sources[QTEST_LISTENER], "qtest",
+                             c->qtest.fd);
+    if (fd >= 0) {
+        carrier_set_qtest_fd(dev, fd);
+    }
+    carrier_run_log(dev);
+    sources[CARRIER].fd = c->fd;
+    sources[QTEST].fd = c->qtest.fd;
+    return 0;
+}
+
+/* Does what other threads have left.  Returns 0, or EFAULT if the connection
+ * is to end. */
+static int
+run_woken(struct vm_device *dev)
+{
+    eventfd_t unused = 0;
+
+    eventfd_read(dev->wake_fd, &unused);
+    if (atomic_load(&dev->memory.shrunk)) {
+        vm_device_log(dev, "a file of the guest's memory has shrunk; closing "
+                      "the connection (a memory-backend-memfd cannot)");
+        return EFAULT;
+    }
+    if (dev->frozen) {
+        return 0;               /* state_thaw() wakes it again. */
+    }
+    if (atomic_exchange(&dev->missed, false)) {
+        vm_port_explain_miss(dev, atomic_load(&dev->missed_addr));
+    }
+    if (atomic_exchange(&dev->gids_changed, false)) {
+        vm_port_map_gids(dev);
+    }
+    if (atomic_exchange(&dev->hca_changed, false)) {
+        vm_port_report(dev);
+    }
+    if (atomic_exchange(&dev->rings_broken, false)) {
+        vm_qp_fail_broken(dev);
+    }
+    command_run(dev);
+    gsi_run(dev);
+    return 0;
+}
+
+/* Logs 'error' of the poller's start, if it is one, and returns it. */
+static int
+check_poller(struct vm_device *dev, int error)
+{
+    if (error) {
+        vm_device_log(dev, "cannot watch doorbells: %s; give "
+                      "--doorbells=trapped", strerror(error));
+    }
+    return error;
+}
+
+/* Begins with the new client on 'fd', and fixes the mode of the doorbells,
+ * which QEMU asks for once.  Returns 0 or a positive errno. */
+static int
+begin_client(struct vm_device *dev, int fd)
+{
+    enum doorbells mode = dev->config.doorbells
+                          ? dev->config.doorbells
+                          : atomic_load(&dev->port_doorbells);
+    int error = poller_map(dev, mode ? mode : DOORBELLS_AUTO, -1);
+
+    vfu_init(&dev->server, fd, &dev->journal.head->stream);
+    journal_start(dev);
+    return check_poller(dev, error ? error : poller_start(&dev->poller));
+}
+
+/* The same for the client and the vmxnet3 of a predecessor. */
+static int
+resume_client(struct vm_device *dev, struct pollfd sources[N_SOURCES])
+{
+    int error = succession_start(dev);
+
+    sources[CLIENT].fd = dev->server.fd;
+    set_nic(dev, &sources[NIC], dev->succession.nic_fd);
+    dev->succession.nic_fd = -1;
+    if (dev->nic) {
+        nic_set_position(dev->nic, dev->journal.head->nic);
+    }
+    sources[CARRIER].fd = dev->carrier.fd;
+    sources[QTEST].fd = dev->carrier.qtest.fd;
+    return error ? error : vfu_handle_input(&dev->server);
+}
+
+/* Ends the connection, and all that the guest has. */
+static void
+end_client(struct vm_device *dev, int error)
+{
+    if (error == ECANCELED) {
+        vfu_finish(&dev->server);
+    }
+    journal_discard(&dev->journal);
+    if (dev->frozen) {          /* The VM may run elsewhere: tell no peer. */
+        guest_memory_set_master(&dev->memory, dev->core, false);
+        cm_proxy_forget(dev->gsi.proxy);
+    }
+    vm_device_reset(dev);
+    guest_memory_unmap(&dev->memory, dev->core, 0, UINT64_MAX);
+    atomic_store(&dev->memory.shrunk, false);
+    vfu_uninit(&dev->server);
+}
+
+/* Serves the vfio-user client on the connected socket 'fd', which it closes,
+ * and the vmxnet3 that connects to 'nic_listen_fd'.  Refuses clients that
+ * connect to 'listen_fd' meanwhile.  'fd' is -1 after vm_device_load(), and
+ * the others may be.  On return 'dev' can only be closed.
+ *
+ * Returns 0 when the client has left; ECANCELED when 'stop_fd' is readable;
+ * ESHUTDOWN when the device was asked to leave and has, with or without a
+ * client; or another positive errno, which it has logged, if the client is
+ * broken. */
+int
+vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
+                int nic_listen_fd, int stop_fd)
+{
+    const struct vm_keeper *keeper = dev->config.keeper;
+    const int *carrier_fds = dev->config.carrier_listen_fds;
+    struct pollfd sources[N_SOURCES] = {
+        [CLIENT] = { fd, POLLIN },
+        [WAKE] = { dev->wake_fd, POLLIN },
+        [STOP] = { stop_fd, POLLIN },
+        [LEAVE] = { keeper ? keeper->leave_fd : -1, POLLIN },
+        [LISTENER] = { listen_fd, POLLIN },
+        [REFUSED] = { -1, POLLIN },
+        [NIC_LISTENER] = { nic_listen_fd, POLLIN },
+        [NIC] = { -1, POLLIN },
+        [CARRIER_LISTENER] = { carrier_fds ? carrier_fds[0] : -1, POLLIN },
+        [QTEST_LISTENER] = { carrier_fds ? carrier_fds[1] : -1, POLLIN },
+        [CARRIER] = { -1, POLLIN },
+        [QTEST] = { -1, POLLIN },
+    };
+    int timeout_ms = -1;
+    int error = fd >= 0 ? begin_client(dev, fd) : resume_client(dev, sources);
+
+    while (!error) {
+        if (poll(sources, N_SOURCES, timeout_ms) < 0) {
+            continue;           /* Interrupted, or short of memory. */
+        }
+        run_nic(dev, &sources[NIC]);
+
+        /* Connections that come after the client has left are the next VM. */
+        if (!(sources[CLIENT].revents & POLLHUP)) {
+            run_listener(dev, sources);
+            run_nic_listener(dev, sources);
+        }
+        error = sources[STOP].revents ? ECANCELED
+                : sources[WAKE].revents ? run_woken(dev) : 0;
+        if (!error && sources[CLIENT].revents) {
+            error = vfu_run(&dev->server);
+        }
+        timeout_ms = -1;
+        if (!error && carrier_has_work(dev, sources)) {
+            error = run_carrier(dev, sources);
+            timeout_ms = dev->carrier.log.bits ? CARRIER_FLUSH_MS : -1;
+        }
+        if (!dev->frozen && interrupt_run(&dev->interrupts)) {
+            timeout_ms = DEFERRED_MS;
+        }
+        timeout_ms = vm_roce_run_timer(dev, timeout_ms);
+        if (!error && sources[LEAVE].revents) {
+            error = succession_request(dev);
+        }
+        if (!error && succession_is_due(&dev->succession)) {
+            error = succession_run(dev);
+            timeout_ms = dev->frozen && !dev->succession.deadline_ns
+                         ? -1 : SUCCESSION_ASK_MS;
+        }
+    }
+
+    if (error == ESHUTDOWN) {
+        close(dev->server.fd);
+    } else {
+        end_client(dev, error);
+    }
+    set_nic(dev, &sources[NIC], -1);
+    set_refused(&sources[REFUSED], -1);
+    if (error != ECANCELED && succession_is_due(&dev->succession)) {
+        return ESHUTDOWN;
+    }
+    return error == ECONNRESET ? 0 : error;
+}
