@@ -28,8 +28,10 @@ static const uint8_t preamble[4] = { 1, 7, 2, 3 };
 #define IP_DST 20
 #define IP_SIZE 36
 
-/* The upper 40 bits of the service IDs that have such a header. */
+/* The service IDs that have such a header: those with these upper 40 bits, and
+ * in Linux those of this port space. */
 #define IP_SERVICE_PREFIX 1
+#define IPOIB_PORT_SPACE 2
 
 /* A REJ for this reason names its sender's CA. */
 #define REASON_TIMEOUT 4
@@ -253,7 +255,8 @@ has_addresses(const struct cm_mad *mad, const uint8_t *ip,
 
     memcpy(expected, ip, IP_SIZE);
     encode_ip(expected, sgid, dgid);
-    return mad->service_id >> 24 != IP_SERVICE_PREFIX
+    return (mad->service_id >> 24 != IP_SERVICE_PREFIX
+            && mad->service_id >> 16 != IPOIB_PORT_SPACE)
            || !memcmp(expected, ip, IP_SIZE);
 }
 

@@ -50,6 +50,18 @@ test_mad_names_only_its_sender(void)
 }
 
 static void
+test_mad_of_ipoib_names_only_its_sender(void)
+{
+    const struct cm_mad mad = { CM_MAD_SIDR_REQ, .service_id = 0x21144 };
+    uint8_t raw[CM_MAD_SIZE];
+
+    cm_mad_encode(&mad, own, peer, raw);
+    CU_ASSERT(cm_mad_is_from(raw, own, peer, guid));
+    raw[BODY + 35] ^= 0x20;
+    CU_ASSERT(!cm_mad_is_from(raw, own, peer, guid));
+}
+
+static void
 expect_adjusted(struct cm_mad mad, uint8_t timeout, uint8_t traffic_class)
 {
     uint8_t raw[CM_MAD_SIZE], expected[CM_MAD_SIZE];
@@ -82,6 +94,7 @@ main(void)
 
     CU_pSuite suite = CU_add_suite("mad", NULL, NULL);
     CU_ADD_TEST(suite, test_mad_names_only_its_sender);
+    CU_ADD_TEST(suite, test_mad_of_ipoib_names_only_its_sender);
     CU_ADD_TEST(suite, test_mad_timeout_is_only_raised);
     return cunit_run();
 }
