@@ -62,6 +62,16 @@ create_indexes(struct ovsdb_idl *idl,
     }
 }
 
+static void
+add_table(struct ovsdb_idl *idl, const struct ovsdb_idl_table_class *table)
+{
+    ovsdb_idl_add_table(idl, table);
+    for (size_t i = 0; i < table->n_columns; i++) {
+        ovsdb_idl_add_column(idl, &table->columns[i]);
+    }
+    create_indexes(idl, table);
+}
+
 /* Asks for all columns of 'tables', an array that ends with NULL, and makes
  * their indexes.  To be called before the IDL runs first. */
 void
@@ -69,11 +79,12 @@ pvctl_pre__(struct ctl_context *ctx,
             const struct ovsdb_idl_table_class *const tables[])
 {
     for (; *tables; tables++) {
-        ovsdb_idl_add_table(ctx->idl, *tables);
-        for (size_t i = 0; i < (*tables)->n_columns; i++) {
-            ovsdb_idl_add_column(ctx->idl, &(*tables)->columns[i]);
+        add_table(ctx->idl, *tables);
+        if (*tables == &pvrec_table_port_binding) {
+            /* pvctl_binding_is_unfit() reads these. */
+            add_table(ctx->idl, &pvrec_table_switch);
+            add_table(ctx->idl, &pvrec_table_port_gid);
         }
-        create_indexes(ctx->idl, *tables);
     }
 }
 
