@@ -49,12 +49,16 @@ conf_ms(uint64_t promise_ms)
 struct conf_opts
 conf_default_opts(void)
 {
+    /* On a wire, a peer that is only slow runs the retry budget too. */
+    bool on_wire = conf_mode && conf_mode->streams == FAKE_ROCE;
+
     return (struct conf_opts) {
         .max_send_wr = 256, .max_recv_wr = 512, .max_sge = WR_MAX_SGE,
         .access = ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE
                   | ACCESS_REMOTE_READ,
         .psn = 0xfffff0,        /* Wraps around soon. */
-        .timeout = 14, .retry_cnt = 7, .rnr_retry = 7, .min_rnr_timer = 12,
+        .timeout = on_wire ? 16 : 14,
+        .retry_cnt = 7, .rnr_retry = 7, .min_rnr_timer = 12,
         .rd_atomic = 1, .dest_rd_atomic = 1,
     };
 }

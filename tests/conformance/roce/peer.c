@@ -65,6 +65,8 @@ peer_open(struct peer *peer)
                    fds)) {
         return false;
     }
+    /* Some cases need a long reply to fill the tap. */
+    setsockopt(fds[0], SOL_SOCKET, SO_SNDBUF, &(int) { 100000 }, sizeof(int));
     inet_pton(AF_INET6, peer->v6 ? "fe80::9" : "::ffff:10.0.0.9", peer->gid);
     inet_pton(AF_INET6, peer->v6 ? "fe80::1" : "::ffff:10.0.0.1",
               peer->ep_gid);

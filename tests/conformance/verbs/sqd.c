@@ -267,7 +267,9 @@ test_sqd_held_requests_outlive_the_peer(void)
 {
     struct conf_pair p;
     struct conf_opts opts = conf_default_opts();
-    opts.timeout = 10;          /* 4 ms. */
+    if (conf_mode->streams != FAKE_ROCE) {
+        opts.timeout = 10;      /* 4 ms. */
+    }
     REQUIRE(conf_pair_open(&p, &opts));
     REQUIRE(!conf_write(p.qa, 0, p.a->buf, 8, p.b, p.b->buf));
     REQUIRE(conf_expect(p.a, 0, WC_SUCCESS));
