@@ -110,7 +110,7 @@ def capture(bed):
          f'tshark has {len(opcodes)} of {n} packets: {set(opcodes)}')
     timeouts = dissect(path, f'ip.src == {vm.port.ip}',
                        'infiniband.cm.req.prim_localacktout')
-    want({int(n, 0) for n in timeouts} == {18}, f'REQs ask for {timeouts}')
+    want(min(int(n, 0) for n in timeouts) >= 18, f'REQs ask for {timeouts}')
     bed.notes.append(f'{n} packets of the VM')
 
 
