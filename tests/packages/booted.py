@@ -255,6 +255,29 @@ def vm_hca():
     guest.end()
 
 
+def vm_roce():
+    """pvrdma-vm@ reaches that target by a tap of the stock switch"""
+    sh('''ip link add trunk up type veth peer far address 52:54:00:00:00:32
+          ip address add 10.7.0.50/24 dev far; ip link set far up
+          rdma link add rxe1 type rxe netdev far
+          cd /sys/kernel/config/nvmet; mkdir ports/2
+          for word in trtype=rdma adrfam=ipv4 traddr=10.7.0.50 trsvcid=4420; do
+              echo ${word#*=} >ports/2/addr_${word%=*}
+          done
+          ln -s $PWD/subsystems/array ports/2/subsystems
+          ovs-vsctl --no-wait add-port dvs0 trunk -- add-port dvs0 up1 \\
+              -- set Interface up1 type=roce
+          pvrdma-ctl native-add dvs0 10.7.0.50''')
+    guest = Guest('vm7', 'initiator', '10.7.0.7')
+    wait_for('the tap', lambda: 'roce vm7' in sh(
+        'ovs-appctl -t ovs-pvrdmad pvrdma/channels'))
+    guest.run('connect to=10.7.0.50 nqn=array', *IO)
+    sh('systemctl restart ovs-pvrdmad')
+    wait_for('the new agent', lambda: 'roce since' in show())
+    guest.run(*IO)
+    guest.end()
+
+
 def metrics():
     """the timer writes the agent's metrics"""
     path = '/var/lib/prometheus/node-exporter/pvrdma.prom'
@@ -273,7 +296,7 @@ def purge():
 
 
 STEPS = (install, cluster, traffic, confinement, vm_device, vm_traffic,
-         vm_upgrade, vm_hca, metrics, purge)
+         vm_upgrade, vm_hca, vm_roce, metrics, purge)
 
 
 def main():
