@@ -42,7 +42,8 @@ def agent_pid():
 def relay_pid():
     with open('/sys/fs/cgroup/system.slice/ovs-pvrdmad.service/cgroup.procs',
               encoding='ascii') as file:
-        (pid,) = set(map(int, file)) - {agent_pid()}
+        (pid,) = (pid for pid in map(int, file)
+                  if os.readlink('/proc/%d/exe' % pid).endswith('-relay'))
     return pid
 
 
