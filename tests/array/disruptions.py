@@ -67,13 +67,13 @@ def data(bed):
     before = counters(vm)
     for pair in bed.pair(), bed.pair()[::-1]:
         peers = [programs.Peer(guest, 'PVRDMA_PEER_RETRIES=6 '
-                               'PVRDMA_PEER_TIMEOUT=16 PVRDMA_PEER_MTU=3 '
+                               'PVRDMA_PEER_TIMEOUT=17 PVRDMA_PEER_MTU=3 '
                                'PVRDMA_PEER_PAUSE_US=1000 '
                                f'PVRDMA_PEER_GID={guest.gid_index()}')
                  for guest in pair]
         with bed.cable.losing(0.05):
             programs.mix_until(*peers, lambda: any(
-                qp['tx_messages'] + qp['rx_messages'] > 60
+                qp['tx_messages'] + qp['rx_messages'] > 40
                 for qp in vm.port.qps()))
     want(counters(vm)['retransmits'] > before['retransmits'], vm.port.show())
 
