@@ -134,8 +134,8 @@ tests_conformance_test_conformance_tsan_CPPFLAGS = \
 	$(AM_CPPFLAGS) -DONE_MAPPING
 tests_conformance_test_conformance_tsan_LDFLAGS = $(AM_LDFLAGS) \
 	$(CONFORMANCE_WRAP) -Wl,--wrap=mmap \
-	-Wl,--wrap=send -Wl,--wrap=sendmsg -Wl,--wrap=write \
-	-Wl,--wrap=recv -Wl,--wrap=recvmsg -Wl,--wrap=read
+	-Wl,--wrap=send -Wl,--wrap=sendmsg \
+	-Wl,--wrap=recv -Wl,--wrap=recvmsg
 tests_conformance_test_conformance_tsan_LDADD = $(CONFORMANCE_LDADD)
 tests_conformance_test_conformance_tsan_SOURCES = $(CONFORMANCE_SOURCES) \
 	tests/conformance/harness/one-mapping.c \

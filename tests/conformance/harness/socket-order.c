@@ -12,9 +12,7 @@
  * returned, and the receiver may have answered by then, and the memory be used
  * again: so it is not to. */
 
-#include <errno.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <sys/socket.h>
 
 const char *__tsan_default_options(void);
@@ -47,10 +45,6 @@ ssize_t __real_recv(int, void *, size_t, int);
 ssize_t __wrap_recv(int, void *, size_t, int);
 ssize_t __real_recvmsg(int, struct msghdr *, int);
 ssize_t __wrap_recvmsg(int, struct msghdr *, int);
-ssize_t __real_write(int, const void *, size_t);
-ssize_t __wrap_write(int, const void *, size_t);
-ssize_t __real_read(int, void *, size_t);
-ssize_t __wrap_read(int, void *, size_t);
 
 ssize_t
 __wrap_send(int fd, const void *p, size_t size, int flags)
@@ -79,38 +73,5 @@ __wrap_recvmsg(int fd, struct msghdr *msg, int flags)
 {
     ssize_t n = __real_recvmsg(fd, msg, flags);
     after_receive();
-    return n;
-}
-
-/* The sockets that stand for taps are written and read. */
-static bool
-is_socket(int fd)
-{
-    int saved_errno = errno;
-    int type = 0;
-    socklen_t size = sizeof type;
-    bool is = !getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &size);
-
-    errno = saved_errno;
-    return is;
-}
-
-ssize_t
-__wrap_write(int fd, const void *p, size_t size)
-{
-    if (is_socket(fd)) {
-        before_send();
-    }
-    return __real_write(fd, p, size);
-}
-
-ssize_t
-__wrap_read(int fd, void *p, size_t size)
-{
-    ssize_t n = __real_read(fd, p, size);
-
-    if (n > 0 && is_socket(fd)) {
-        after_receive();
-    }
     return n;
 }
