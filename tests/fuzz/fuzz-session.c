@@ -225,6 +225,9 @@ make_plausible(struct guest *g, struct port_msg_hdr *msg,
         hello->magic = PORT_MSG_MAGIC;
         hello->version_min = hello->version_max = PORT_MSG_VERSION;
         msg->flags = i % 2 ? PORT_HELLO_MARKS : 0;
+        if (i >= 6) {
+            msg->flags |= PORT_HELLO_VM | PORT_HELLO_LEAVE | PORT_HELLO_ROCE;
+        }
     } else if (msg->type == PORT_MSG_LEASE) {
         struct port_msg_lease *lease = (void *) msg;
         lease->kind = 1 + i % 3;
