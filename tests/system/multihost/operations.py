@@ -7,15 +7,18 @@ usage: operations.py TEST...
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 sys.dont_write_bytecode = True
 from central import (   # noqa: E402
     DEFINITION, SANDBOX, agent, change, exact, peer, ports, verdict, vsctl)
 from ctl import ctl, howto_blocks, libexec, refused, warned     # noqa: E402
-from far import ended, on, restart, run_tests, stop, wait_for  # noqa: E402
+from far import (   # noqa: E402
+    ended, on, pid_of, restart, run_tests, stop, wait_for)
 from verbs_peer import Stream, connect, talk    # noqa: E402
 
 SERVERS = 'h1', 'h2', 'h3'
@@ -208,10 +211,15 @@ def test_backup():
             follow(*block)
         assert ctl('export') == text and ports('h1') == ['vm1']
 
-        # With the exported file alone.
+        # With the exported file alone, and an agent that comes late.
         lengthen_log()
-        for where, commands in restore:
+        late = pid_of('h2', 'ovs-pvrdmad')
+        os.kill(late, signal.SIGSTOP)
+        for where, commands in restore[:-1]:
             follow(where, commands.replace('--schema=rows.db', ''))
+        ctl('wait-until Host h1')
+        time.sleep(1.5)         # Longer than a deleted port is awaited.
+        os.kill(late, signal.SIGCONT)
         ctl('wait-until Host_Private h1 -- wait-until Host_Private h2')
         follow(*undo)
         assert ctl('export') == text and ports('h1') == ['later', 'vm1']

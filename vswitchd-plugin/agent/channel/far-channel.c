@@ -12,6 +12,7 @@
 #include "agent/channel/far-channel-private.h"
 #include "agent/channel/far-hca.h"
 #include "agent/channel/far-held.h"
+#include "agent/cluster/refill.h"
 #include "agent/cluster/remote-ports.h"
 #include "agent/config/host-config.h"
 #include "agent/config/identity.h"
@@ -819,7 +820,8 @@ far_channel_awaits(struct channel *c)
         = remote_port_lookup(far_own_session(c)->port->bridge, far->port);
 
     if ((port && !strcmp(port->path.host->name, far->host))
-        || !far->port[0] || !peers_is_up(far->host)) {
+        || !far->port[0] || !peers_is_up(far->host)
+        || (!port && refill_is_under_way())) {
         far->gone_at = 0;
         return false;
     }

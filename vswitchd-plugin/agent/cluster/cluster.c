@@ -17,6 +17,7 @@
 #include "agent/cluster/local-db.h"
 #include "agent/cluster/outage.h"
 #include "agent/cluster/realise.h"
+#include "agent/cluster/refill.h"
 #include "agent/cluster/remote-ports.h"
 #include "agent/cluster/unused-rows.h"
 #include "agent/config/host-config.h"
@@ -382,6 +383,7 @@ cluster_run(const struct host_config *hc)
     if (txn) {
         finish_txn();
     }
+    read_again = refill_run(cluster_is_connected()) || read_again;
 
     if (seqno != ovsdb_idl_get_seqno(idl) && may_write() && !unproven) {
         outage_end();
@@ -407,6 +409,9 @@ cluster_run(const struct host_config *hc)
     bool changed = (read_again || seqno != ovsdb_idl_get_seqno(idl)
                     || last_policy_is_stale());
     if (changed) {
+        if (seqno != ovsdb_idl_get_seqno(idl)) {
+            refill_read(idl, own_name);
+        }
         read_again = false;
         seqno = ovsdb_idl_get_seqno(idl);
         dirty = true;           /* Somebody may have touched ours. */
@@ -461,6 +466,7 @@ cluster_wait(void)
     }
     host_claim_wait();
     outage_wait();
+    refill_wait();
     last_view_wait();
     realise_wait();
     local_db_wait(idl_remote, cluster_is_connected());

@@ -181,6 +181,11 @@ rule_destination_known(struct path_query *q, struct path_decision *d)
                       other->vlan, q->src->name, q->src->vlan, q->src->bridge,
                       q->gid_string, q->src->vlan);
     }
+    if (q->view && q->view->is_partial && q->view->is_partial()) {
+        return refuse(q, d, PORT_ANSWER_WAITING, "no port has this GID yet",
+                      "no port has gid %s yet: the cluster database is new, "
+                      "and other hosts are still to find it", q->gid_string);
+    }
     if (q->view && q->view->is_stale && q->view->is_stale()) {
         return refuse(q, d, PORT_ANSWER_NO_TARGET, "no port has this GID",
                       "no port has gid %s as far as this host knows, but the "

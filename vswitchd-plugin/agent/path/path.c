@@ -31,6 +31,7 @@ path_view_init(struct path_view *view)
     hmap_init(&view->gids);
     hmap_init(&view->natives);
     view->is_stale = NULL;
+    view->is_partial = NULL;
 }
 
 void

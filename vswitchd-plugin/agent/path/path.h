@@ -107,6 +107,7 @@ struct path_view {
     struct hmap gids;           /* Contains "struct path_gid"s. */
     struct hmap natives;        /* Contains "struct path_native_node"s. */
     bool (*is_stale)(void);     /* Is the database away?  May be NULL. */
+    bool (*is_partial)(void);   /* Are hosts still to fill it?  Likewise. */
 };
 
 struct path_decision {
