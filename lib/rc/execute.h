@@ -170,6 +170,9 @@ execute_finish(struct qp *qp, const struct visit *v, const struct rwqe *rwqe,
                               & CHAN_PSN_MASK;
 
     resp->psn = (psn + 1) & CHAN_PSN_MASK;
+    if (!v->whole) {
+        qp_flow(qp)->ack_psn = psn;
+    }
     qp_count(&qp->row->rx_bytes, v->length);
     if (v->whole || v->flags & CHAN_LAST) {
         qp_count(&qp->row->rx_messages, 1);

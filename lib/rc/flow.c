@@ -114,6 +114,7 @@ flow_bind(struct qp *qp)
     }
     flow_set_addresses(qp);
     set_window(flow, FIRST_WINDOW);
+    flow->header.ack_psn = PACKET_NO_ACK;
     flow->started_ns = 0;
     flow->probe_ns = MAX_PROBE_NS;
     flow_set_psn_shift(qp, qp->attr.path_mtu + FLOW_MTU_SHIFT);
@@ -183,6 +184,18 @@ plain_op(unsigned int op)
            : op == CHAN_OP_WRITE_IMM ? CHAN_OP_WRITE : op;
 }
 
+/* An ACK names only a packet of a SEND or WRITE.  Soft-RoCE would take the ACK
+ * of a READ or an atomic operation for its lost response, and report success
+ * without the data.  execute_finish() notes the packets that are new. */
+static void
+note_duplicate_data(struct packet_flow *header, uint32_t psn)
+{
+    if (header->ack_psn == PACKET_NO_ACK
+        || chan_psn_is_before(header->ack_psn, psn)) {
+        header->ack_psn = psn;
+    }
+}
+
 static void
 receive_request(struct qp *qp, struct transport_rx *rx,
                 struct cq_poller *poller)
@@ -200,8 +213,15 @@ receive_request(struct qp *qp, struct transport_rx *rx,
         /* The responder answers op 0 as an invalid request. */
         count(qp, ROCE_RX_MALFORMED);
         rx->hdr.w0 = chan_w0(0, rx->length, flags, qp->qpn);
-    } else if (ahead) {
-        count(qp, ahead < 0 ? ROCE_RX_DUPLICATES : ROCE_RX_OUT_OF_SEQUENCE);
+    } else if (ahead > 0) {
+        count(qp, ROCE_RX_OUT_OF_SEQUENCE);
+    } else if (ahead < 0) {
+        count(qp, ROCE_RX_DUPLICATES);
+        if (op < CHAN_OP_READ_REQ) {
+            note_duplicate_data(qp_flow(qp), chan_psn(rx->hdr.w1));
+        }
+    } else if (op >= CHAN_OP_READ_REQ) {
+        qp_flow(qp)->ack_psn = PACKET_NO_ACK;   /* Its response implies it. */
     } else if (plain_op(resp->op) == plain_op(op)) {
         resp->op = op;
     }

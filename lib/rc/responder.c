@@ -202,6 +202,7 @@ responder_replies_failed(struct qp *qp, uint32_t psn,
                          struct cq_poller *poller)
 {
     qp->resp.psn = psn;
+    qp_flow(qp)->ack_psn = PACKET_NO_ACK;
     refuse(qp, CHAN_NAK_ACCESS, poller);
 }
 

@@ -39,9 +39,12 @@ struct packet_flow {
     uint32_t class_flow;        /* Traffic class << 20 | flow label. */
     uint32_t own_qpn;           /* The local QP. */
     uint32_t msn;               /* For the next ACK or response. */
+    uint32_t ack_psn;           /* For the next ACK, or PACKET_NO_ACK. */
     uint32_t ack_mask;          /* A request asks for an ACK if it ends a
                                  * message, or its PSN has all these bits. */
 };
+
+#define PACKET_NO_ACK UINT32_MAX
 
 /* What peek() has found. */
 enum packet_kind {

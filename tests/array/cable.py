@@ -22,10 +22,39 @@ def is_roce(frame):
             or frame[12:14] == b'\x86\xdd' and frame[56:58] == ROCE_PORT)
 
 
+class LostResponses:
+    """Drops the last response to every seventh READ or atomic operation, and
+    the request behind it, once each.  For IPv4 and a path MTU of 1024."""
+    READ, FETCH_ADD, RESPONSES, ACK = 0x0c, 0x14, range(0x0d, 0x13), 0x11
+
+    def __init__(self):
+        self.requests = set()   # Their last PSNs.
+        self.doomed = set()     # Of (is a response, PSN).
+        self.n_dropped = 0
+
+    def __call__(self, frame):
+        opcode, psn = frame[42], int.from_bytes(frame[51:54], 'big')
+        if opcode == self.READ:
+            self.note(psn + (int.from_bytes(frame[66:70], 'big') - 1) // 1024)
+        elif opcode == self.FETCH_ADD:
+            self.note(psn)
+        packet = opcode in self.RESPONSES, psn
+        if opcode == self.ACK or packet not in self.doomed:
+            return False
+        self.doomed.remove(packet)
+        self.n_dropped += 1
+        return True
+
+    def note(self, psn):
+        if psn not in self.requests and len(self.requests) % 7 == 6:
+            self.doomed |= {(True, psn), (False, psn + 1)}
+        self.requests.add(psn)
+
+
 class Cable:
     def __init__(self, path):
         self.backend = f'stream,server=off,addr.type=unix,addr.path={path}'
-        self.loss = 0           # The share of RoCE packets, each way.
+        self.drops = None       # Says whether a RoCE packet is lost.
         self.frames = None      # A list while it records.
         self.link = None
         self.tap = os.open('/dev/net/tun', os.O_RDWR)
@@ -39,7 +68,8 @@ class Cable:
     def passes(self, frame):
         if (frames := self.frames) is not None:
             frames.append(frame)
-        return not (random.random() < self.loss and is_roce(frame))
+        drops = self.drops
+        return not (drops and is_roce(frame) and drops(frame))
 
     def from_array(self):
         while True:
@@ -58,12 +88,15 @@ class Cable:
                     self.link.sendall(len(frame).to_bytes(4, 'big') + frame)
 
     @contextlib.contextmanager
-    def losing(self, share):
-        self.loss = share
+    def dropping(self, drops):
+        self.drops = drops
         try:
             yield
         finally:
-            self.loss = 0
+            self.drops = None
+
+    def losing(self, share):
+        return self.dropping(lambda frame: random.random() < share)
 
     @contextlib.contextmanager
     def recording(self, path):

@@ -11,6 +11,7 @@ import programs
 import succession
 from array_bed import counters, disk, expect_roce
 from bed import PROCESS_PORTS, end_daemon
+from cable import LostResponses
 from connections import serve
 from machines import (Failure, migration, output, spawn, switch, wait_for,
                       workloads)
@@ -60,22 +61,38 @@ def loss(bed):
         expect_unnoticed(vm)
 
 
+def mix(bed, target, source):
+    """Soft-RoCE takes 7 retries as endless.  READs are checked from the 128th
+    request on."""
+    vm = bed.pair()[1]
+    peers = [programs.Peer(guest, 'PVRDMA_PEER_RETRIES=6 '
+                           'PVRDMA_PEER_TIMEOUT=17 PVRDMA_PEER_MTU=3 '
+                           'PVRDMA_PEER_PAUSE_US=1000 '
+                           f'PVRDMA_PEER_GID={guest.gid_index()}')
+             for guest in (target, source)]
+    sent = programs.mix_until(*peers, lambda: any(
+        qp['rx_messages'] > 160 if vm is target
+        else qp['rx_bytes'] > 40 * programs.MIX_SIZE for qp in vm.port.qps()))
+    want(int(sent['posted']) >= 160, f'too few requests: {sent}')
+
+
 @case('data', 'all operations with 5 % loss and 6 retries')
 def data(bed):
-    """Soft-RoCE takes 7 retries as endless."""
-    vm = bed.pair()[1]
+    array, vm = bed.pair()
     before = counters(vm)
-    for pair in bed.pair(), bed.pair()[::-1]:
-        peers = [programs.Peer(guest, 'PVRDMA_PEER_RETRIES=6 '
-                               'PVRDMA_PEER_TIMEOUT=17 PVRDMA_PEER_MTU=3 '
-                               'PVRDMA_PEER_PAUSE_US=1000 '
-                               f'PVRDMA_PEER_GID={guest.gid_index()}')
-                 for guest in pair]
-        with bed.cable.losing(0.05):
-            programs.mix_until(*peers, lambda: any(
-                qp['tx_messages'] + qp['rx_messages'] > 40
-                for qp in vm.port.qps()))
+    with bed.cable.losing(0.05):
+        mix(bed, array, vm)
+        mix(bed, vm, array)
     want(counters(vm)['retransmits'] > before['retransmits'], vm.port.show())
+
+
+@case('responses', 'a response and the next request are lost')
+def responses(bed):
+    for pair in bed.pair(), bed.pair()[::-1]:
+        drops = LostResponses()
+        with bed.cable.dropping(drops):
+            mix(bed, *pair)
+        want(drops.n_dropped >= 20, f'{drops.n_dropped} packets were lost')
 
 
 @case('restarts', 'a reload, a new agent, and ports at the same time')

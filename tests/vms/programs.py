@@ -8,6 +8,7 @@ from machines import TIMEOUT_S, wait_for, workloads
 from runner import case, want
 
 CM_LISTENS = 'rdma resource show cm_id | grep -q "LISTEN.*rping"'
+MIX_SIZE = 20000
 N_PINGS = 20
 RPING = ['rping', '-V', '-v', '-C', str(N_PINGS), '-S', '2000']
 
@@ -94,11 +95,13 @@ class Peer:
     def tell(self, line):
         self.guest.run(f'echo {line} >/tmp/peer')
 
+    def peek(self):
+        return self.guest.run(f'sed -n {self.n_lines + 1}p {self.job.file}')
+
     def answer(self):
+        line = wait_for(f'an answer of verbs-peer in {self.guest.name}',
+                        self.peek)
         self.n_lines += 1
-        line = wait_for(
-            f'an answer of verbs-peer in {self.guest.name}',
-            lambda: self.guest.run(f'sed -n {self.n_lines}p {self.job.file}'))
         want(line.startswith('ok'), f'verbs-peer: {line}')
         return dict(word.split('=') for word in line.split()[1:])
 
@@ -118,7 +121,8 @@ def mix(server, client):
 
 
 def mix_until(target, source, is_enough):
-    size = 20000
+    """Returns the source's counts."""
+    size = MIX_SIZE
     ends = target.ask('qp'), source.ask('qp')
     target.ask('connect 0 {qpn} {gid}'.format(**ends[1]))
     source.ask('connect 0 {qpn} {gid}'.format(**ends[0]))
@@ -127,7 +131,7 @@ def mix_until(target, source, is_enough):
     target.tell(f'wait 0 {1 << 30} {size} {TIMEOUT_S * 1000}')
     source.tell(f'mix 0 {size} {TIMEOUT_S * 1000} {memory["addr"]} '
                 f'{memory["rkey"]}')
-    wait_for('enough messages', is_enough)
+    wait_for('enough messages', lambda: is_enough() or source.peek())
     sent = source.ask('enough')
     received = target.ask('enough')
     held = target.ask(f'verify 0 {sent["writes"]} {size}')
@@ -137,6 +141,7 @@ def mix_until(target, source, is_enough):
          f'sent {sent}, received {received}, held {held}')
     source.end()
     target.end()
+    return sent
 
 
 @case('data', 'SEND, WRITE, READ and atomics, every byte checked')

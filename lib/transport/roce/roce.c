@@ -71,17 +71,20 @@ send_body(struct roce_lane *lane, const struct packet_flow *flow, size_t size)
                            frame_encode(frame, lane->up.link.mac, flow, size));
 }
 
-/* Sends the ACK or NAK 'hdr'.  An ACK precedes each NAK, because only an ACK
- * renews the retry count of Soft-RoCE.  Returns 0 or EAGAIN. */
+/* Sends the ACK that 'flow' has, if any, and then 'hdr' if it is a NAK.  Only
+ * an ACK renews the retry count of Soft-RoCE.  Returns 0 or EAGAIN. */
 static int
 send_ack(struct roce_lane *lane, const struct packet_flow *flow,
          struct chan_hdr hdr)
 {
-    const struct chan_hdr ack = { hdr.w0,
-                                  chan_w1(0, CHAN_ACK, chan_acked(hdr.w1)) };
     uint8_t *body = out_body(lane);
-    int error = send_body(lane, flow, bth_encode(body, ack, NULL, flow));
+    int error = 0;
 
+    if (flow->ack_psn != PACKET_NO_ACK) {
+        struct chan_hdr ack = { hdr.w0, chan_w1(0, CHAN_ACK, flow->ack_psn) };
+
+        error = send_body(lane, flow, bth_encode(body, ack, NULL, flow));
+    }
     if (!error && chan_syndrome(hdr.w1)) {
         error = send_body(lane, flow, bth_encode(body, hdr, NULL, flow));
         if (!error && chan_syndrome(hdr.w1) >= CHAN_NAK_SEQUENCE) {

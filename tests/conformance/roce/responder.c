@@ -35,11 +35,28 @@ test_responder_naks_each_gap_once(void)
     REQUIRE(send_rdma(OP_WRITE, 0, key, 0, 8) && expect_ack(0, 1));
     REQUIRE(send_rdma(OP_WRITE, 0, key, 8, 8) && expect_ack(0, 1));
     REQUIRE(send_rdma(OP_WRITE, 2, key, 8, 8));
-    REQUIRE(expect_nak(1, CHAN_NAK_SEQUENCE));
+    REQUIRE(expect_ack(0, 1) && expect_nak(1, CHAN_NAK_SEQUENCE));
     REQUIRE(conf_is_filled(peer.ep->buf, 8, 0));
     REQUIRE(conf_is_byte(peer.ep->buf + 8, 8, 0));
     REQUIRE(COUNTER(RX_OUT_OF_SEQUENCE) == 3 && COUNTER(RX_DUPLICATES) == 1);
     REQUIRE(COUNTER(TX_NAKS) == 2);
+}
+
+static void
+test_responder_never_acks_a_read(void)
+{
+    REQUIRE(peer_open(&peer));
+    uint32_t key = peer.ep->mr->key;
+
+    REQUIRE(send_rdma(OP_WRITE, 0, key, 0, 8) && expect_ack(0, 1));
+    REQUIRE(send_rdma(OP_READ, 1, key, 0, 8) && expect(OP_DATA, 1, 12));
+    REQUIRE(send_rdma(OP_WRITE, 3, key, 0, 8));
+    REQUIRE(expect_nak(2, CHAN_NAK_SEQUENCE));
+    REQUIRE(send_rdma(OP_WRITE, 0, key, 0, 8) && expect_ack(0, 2));
+    REQUIRE(send_data(OP_SEND, 2, 8));
+    REQUIRE(expect_ack(0, 2) && expect_nak(2, CHAN_RNR_NAK | 12));
+    REQUIRE(send_rdma(OP_WRITE, 2, key, 0, 8) && expect_ack(2, 3));
+    REQUIRE(send_rdma(OP_WRITE, 0, key, 0, 8) && expect_ack(2, 3));
 }
 
 static void
@@ -48,7 +65,7 @@ test_responder_is_not_ready(void)
     REQUIRE(peer_open(&peer));
     REQUIRE(send_rdma(OP_WRITE_FIRST, 0, peer.ep->mr->key, 0, MTU + 4));
     REQUIRE(send_data(OP_WRITE_LAST_IMM, 1, 8));
-    REQUIRE(expect_nak(1, CHAN_RNR_NAK | 12));
+    REQUIRE(expect_ack(0, 0) && expect_nak(1, CHAN_RNR_NAK | 12));
     REQUIRE(!conf_recv(peer.qp, 0, NULL, 0));
     REQUIRE(send_data(OP_WRITE_LAST_IMM, 1, 8) && expect_ack(1, 1));
     REQUIRE(conf_expect(peer.ep, 0, WC_SUCCESS));
@@ -219,6 +236,7 @@ test_responder_travels_within_messages(void)
 CU_TestInfo responder_tests[] = {
     TEST(test_responder_acks_when_asked),
     TEST(test_responder_naks_each_gap_once),
+    TEST(test_responder_never_acks_a_read),
     TEST(test_responder_is_not_ready),
     TEST(test_responder_refuses_wrong_key),
     TEST(test_responder_refuses_invalid_requests),

@@ -63,8 +63,7 @@ expect_ack(uint32_t seq, uint32_t msn)
 bool
 expect_nak(uint32_t seq, uint8_t syndrome)
 {
-    return expect(OP_ACK, seq - 1, 4) && got.data[0] == ACK
-           && expect(OP_ACK, seq, 4) && got.data[0] == syndrome;
+    return expect(OP_ACK, seq, 4) && got.data[0] == syndrome;
 }
 
 /* Each payload is conf_fill()'s pattern for the packet's 'seq'. */
