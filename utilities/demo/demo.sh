@@ -108,7 +108,7 @@ say "The device that a program on port p1 sees"
 pvrdma-run --port p1 -- ibv_devinfo || status=1
 
 say "Latency of 8-byte messages, p1 to p2 (microseconds)"
-{ start ib_send_lat -F -x 0 -s 8 -n 100000 && finish; } || status=1
+{ start ib_send_lat -F -x 0 -s 8 -n 5000 && finish; } || status=1
 
 say "Bandwidth of 64 KiB RDMA writes, p1 to p2, for 3 seconds"
 if start ib_write_bw -F -x 0 -s 65536 -D 3; then
