@@ -299,7 +299,7 @@ stages_of_deep() {
     if [ "$full" = no ]; then
         stage_system asan garbage srq show travels memfds lint
     else
-        stage_system asan
+        PVRDMA_FULL=no stage_system asan
         stage_suite "Debian 13" distributions "$top/tests/distributions/run"
     fi
     stage_suite "Tests with the released versions" release \

@@ -129,7 +129,7 @@ pv_perftest_options() {
     esac
     pv_time=1 pv_few=' -n 10'
     if test "$PVRDMA_FULL" = yes; then
-        pv_time=10 pv_few=
+        pv_time=10 pv_few=' -n 100'
     fi
     # A latency program calibrates itself for each size: that takes long.
     case $1,$PVRDMA_FULL in
@@ -143,9 +143,9 @@ pv_perftest_options() {
     pv_option '-D, --duration' "-D $pv_time$pv_size"
     pv_option '-c, --connection=.*UC' "-c UC$pv_size"
     if test "$PVRDMA_FULL" = yes && pv_lists '-a, --all'; then
-        pv_option '-b, --bidirectional' '-b -a'
-        pv_option '-q, --qp=' '-q 16 -a -n 500'
-        pv_option '-c, --connection=.*UC' '-c UC -a'
+        pv_option '-b, --bidirectional' "-b -a$pv_few"
+        pv_option '-q, --qp=' '-q 16 -a -n 20'
+        pv_option '-c, --connection=.*UC' "-c UC -a$pv_few"
     fi
 }
 

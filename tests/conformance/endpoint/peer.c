@@ -319,7 +319,7 @@ test_full_ring_of_stopped_peer(void)
 static void
 test_stopped_peer_goes_on(void)
 {
-    const uint64_t stop_ms = conf_is_full() ? 30000 : 2000;
+    const uint64_t stop_ms = conf_is_long() ? 30000 : 2000;
     const uint32_t n = 3000;
     uint32_t posted = 0, done = 0;
     struct peer p;

@@ -39,6 +39,14 @@ conf_is_full(void)
     return full && !strcmp(full, "yes");
 }
 
+/* Do cases repeat their steps many times?  Under a sanitizer that would take
+ * minutes in each mode. */
+bool
+conf_is_long(void)
+{
+    return conf_is_full() && !conf_is_sanitized();
+}
+
 /* Returns how long to wait for what is promised within 'promise_ms'. */
 uint64_t
 conf_ms(uint64_t promise_ms)

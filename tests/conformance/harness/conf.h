@@ -249,6 +249,7 @@ struct conf_opts conf_patient_opts(void);
 uint64_t conf_ms(uint64_t promise_ms);
 bool conf_is_sanitized(void);
 bool conf_is_full(void);
+bool conf_is_long(void);
 
 struct conf_ep *conf_ep_open(unsigned int port, size_t size);
 struct qp *conf_qp_create(struct conf_ep *, const struct conf_opts *);

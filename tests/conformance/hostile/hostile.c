@@ -86,12 +86,19 @@ scribble(struct scribbler *s, _Atomic uint64_t *word, uint64_t value)
 #define N_HEAD ((offsetof(struct chan_dir, asleep) + 8) / sizeof(uint64_t))
 #define N_POOL (CHAN_POOL_SIZE / sizeof(uint64_t))
 
+/* The long run is made once, where a sanitizer sees each stray access. */
+static bool
+is_thorough(void)
+{
+    return conf_is_full() && conf_is_sanitized() && !conf_mode->direct_ports;
+}
+
 /* Of so many words of a sweep the last one is of a pool: in a short run, the
  * sweep gets round rings and control lines; with --full round pools, too. */
 static unsigned int
 words_per_pool_word(void)
 {
-    return conf_is_full() ? 4 : 16;
+    return is_thorough() ? 4 : 16;
 }
 
 /* Was each word there is to be swept? */
@@ -101,7 +108,7 @@ is_swept(uint64_t sweep)
     uint64_t n_rounds = sweep / 8 / words_per_pool_word();
 
     return n_rounds * (words_per_pool_word() - 1) >= N_HEAD
-           && (!conf_is_full() || n_rounds >= N_POOL);
+           && (!is_thorough() || n_rounds >= N_POOL);
 }
 
 /* The next word of the sweep, of either direction in turn; each four times,
@@ -299,7 +306,7 @@ scribble_some(struct scribbler *s)
 static void
 scribble_burst(struct scribbler *s)
 {
-    unsigned int burst = conf_is_full() ? BURST_FULL : BURST;
+    unsigned int burst = is_thorough() ? BURST_FULL : BURST;
 
     for (unsigned int i = 0; i < burst; i++) {
         scribble_some(s);
@@ -514,8 +521,8 @@ run_victim(struct shared *shared)
 static void
 test_scribbles_harm_nobody(void)
 {
-    unsigned int n = conf_is_full() ? N_VICTIMS_FULL : N_VICTIMS;
-    uint64_t per_victim = conf_is_full() ? PER_VICTIM_FULL : PER_VICTIM;
+    unsigned int n = is_thorough() ? N_VICTIMS_FULL : N_VICTIMS;
+    uint64_t per_victim = is_thorough() ? PER_VICTIM_FULL : PER_VICTIM;
     uint64_t n_scribbles = 0, n_channels = 0, n_good = 0, sweep = 0;
 
     for (unsigned int i = 0; i < n; i++) {

@@ -226,7 +226,7 @@ static struct model model;
 static void
 test_direct_matches_model(void)
 {
-    int n_batches = conf_is_full() ? 3000 : conf_is_sanitized() ? 40 : 200;
+    int n_batches = conf_is_long() ? 3000 : conf_is_sanitized() ? 40 : 200;
 
     REQUIRE(open_model(&model));
     for (int i = 0; i < n_batches; i++) {

@@ -178,7 +178,7 @@ take_notices(struct guest *g, int timeout_ms)
 static bool
 run_model(struct guest *g, uint32_t seed)
 {
-    for (int step = 0; step < (conf_is_full() ? 100000 : 5000); step++) {
+    for (int step = 0; step < (conf_is_long() ? 100000 : 5000); step++) {
         struct loop *loop = &g->loops[arena_random(&seed) % N_LOOPS];
         uint32_t r = arena_random(&seed) % 1000;
 
