@@ -240,10 +240,10 @@ stage_booted() {
     stage_suite "$1" "$2" "$top/tests/$2/run" --build "$top/_build/gcc" $all
 }
 
-# beside FUNCTION: runs stages that have no deadlines with what booted machines
-# leave of the processors.  join_beside waits for them and shows their lines.
+# beside NICENESS FUNCTION: runs stages in the background.  join_beside waits
+# for them and shows their lines.
 beside() {
-    (renice -n 15 "$BASHPID" >/dev/null; "$1") >"$log_dir/beside.log" 2>&1 &
+    (renice -n "$1" "$BASHPID" >/dev/null; "$2") >"$log_dir/beside.log" 2>&1 &
     beside_pid=$!
     trap 'kill "$beside_pid" 2>/dev/null' EXIT
 }
@@ -277,33 +277,46 @@ stages_without_deadlines() {
     [ "$full" = no ] || stage_fuzz
 }
 
+stage_release() {
+    stage_suite "Tests with the released versions" release \
+        "$top/tests/release/run" --build "$top/_build/gcc"
+}
+
 stages_of_deep() {
     build gcc tests
-    beside stages_without_deadlines
-    if [ "$full" = yes ]; then
-        stage_booted "Debian packages under systemd" packages
-        stage_suite "Registered memory on Linux 6.1" old-kernel \
-            "$top/tests/guests/run" --build "$top/_build/gcc" --kernel 6.1 \
-            memory
-    fi
+    beside 15 stages_without_deadlines
     stage_booted "Tests on booted machines" guests
     join_beside
-    if [ "$full" = no ]; then
-        stage_fuzz
-        stage_unit gcc "$modes_gcc" tests/conformance/test-conformance
-    fi
+    stage_fuzz
+    stage_unit gcc "$modes_gcc" tests/conformance/test-conformance
     stage_tsan
     stage_unit asan "$modes_asan"
     unpack_rdma_core_tests
     unpack_promtool
-    if [ "$full" = no ]; then
-        stage_system asan garbage srq show travels memfds lint
-    else
-        PVRDMA_FULL=no stage_system asan
-        stage_suite "Debian 13" distributions "$top/tests/distributions/run"
-    fi
-    stage_suite "Tests with the released versions" release \
-        "$top/tests/release/run" --build "$top/_build/gcc"
+    stage_system asan garbage srq show travels memfds lint
+    stage_release
+}
+
+# These keep one processor busy, which conformance often leaves idle.
+stages_of_one_machine() {
+    stage_booted "Debian packages under systemd" packages
+    stage_suite "Registered memory on Linux 6.1" old-kernel \
+        "$top/tests/guests/run" --build "$top/_build/gcc" --kernel 6.1 memory
+}
+
+stages_of_full() {
+    build gcc tests
+    beside 15 stages_without_deadlines
+    stage_booted "Tests on booted machines" guests
+    join_beside
+    stages_of_check
+    beside 0 stages_of_one_machine
+    stage_unit asan ""
+    stage_tsan
+    join_beside
+    PVRDMA_FULL=no stage_system asan
+    stage_suite "Debian 13" distributions "$top/tests/distributions/run"
+    stage_release
 }
 
 do_check() {
@@ -325,9 +338,7 @@ do_check() {
         stage_modes
         stage_system gcc core ;;
     deep) stages_of_deep ;;
-    full)
-        stages_of_deep
-        stages_of_check ;;
+    full) stages_of_full ;;
     *) stages_of_check ;;
     esac
     say "All of it took $SECONDS s."
