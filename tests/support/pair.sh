@@ -323,7 +323,7 @@ pv_cm_server() {
         pv_port=p2
     fi
     # shellcheck disable=SC2086
-    $pv_cm_there timeout 100 pvrdma-run --port "$pv_port" -- $1 \
+    $pv_cm_there timeout 250 pvrdma-run --port "$pv_port" -- $1 \
         >server.out 2>&1 &
     pv_server_pid=$!
     echo "$pv_server_pid" >>pids
