@@ -137,11 +137,13 @@ test_back_refused(void)
         fake_agent_change_path(conf_agent, FAKE_HCA);
         REQUIRE(conf_quiet(p.a, 100));
         REQUIRE(conf_arrive());      /* The agent was told, and understood. */
-        fake_break(FAKE_BREAK_NONE);
-        REQUIRE(are_on(&p, PORT_PATH_TCP));
         REQUIRE(!conf_send(p.qa, 2, p.a->buf, 64));
         REQUIRE(conf_expect(p.a, 2, WC_SUCCESS));
         REQUIRE(conf_expect(p.b, 1, WC_SUCCESS));
+
+        /* A VM learns of the refusal when its pinning thread has run. */
+        REQUIRE(are_on(&p, PORT_PATH_TCP));
+        fake_break(FAKE_BREAK_NONE);
         REQUIRE(go(FAKE_TCP));
         REQUIRE(are_on(&p, PORT_PATH_TCP) && conf_roundtrip(&p));
         counts = fake_count();

@@ -162,9 +162,13 @@ test_read_both_ways(void)
         REQUIRE(!post_read(p.qb, i, p.b->buf + (2 << 20), 1 << 20, p.a,
                            p.a->buf));
     }
-    for (uint32_t i = 0; i < 32; i++) {
-        REQUIRE(conf_expect(p.a, i, WC_SUCCESS));
-        REQUIRE(conf_expect(p.b, i, WC_SUCCESS));
+
+    /* A device may serve all READs of one side first. */
+    for (uint32_t i = 0; i < 2 * 32; i++) {
+        struct wc wc;
+
+        REQUIRE(conf_wait(i % 2 ? p.b : p.a, &wc, conf_ms(10000)));
+        REQUIRE(wc.wr_id == i / 2 && !wc.status);
     }
     REQUIRE(conf_is_filled(p.a->buf + (2 << 20), 1 << 20, 2));
     REQUIRE(conf_is_filled(p.b->buf + (2 << 20), 1 << 20, 1));
