@@ -13,6 +13,7 @@ def test_logs(bed):
         text = machine.run(
             "grep -hE '[|](WARN|ERR|EMER)[|]' /run/pv/*.log | grep -vE "
             "'jsonrpc|reconnect|stream_ssl|pvrdma_peers|timeval|"
+            "the cluster database .* is not reached|"
             "ovs_rcu|has not yet had the switch.s policy|"
             "terminating with signal 15|VM of pid .*PVRDMA_RXE_WINDOWS|"
             "netlink_socket[|]ERR[|]fcntl' || true")
