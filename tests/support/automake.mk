@@ -4,6 +4,7 @@
 # A vfio-user client that plays a guest's PVRDMA driver (see vm-driver.h).
 noinst_LTLIBRARIES += tests/libvmdriver.la
 tests_libvmdriver_la_SOURCES = \
+	tests/support/calm-fork.h \
 	tests/support/skip.h \
 	tests/support/vm-client.c \
 	tests/support/vm-client.h \

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "conformance/harness/conf.h"
+#include "support/calm-fork.h"
 
 #define N_SIGNALS 65
 
@@ -40,7 +41,7 @@ list_after_exec(bool with_devices, char *text, size_t size)
         return false;
     }
     fflush(NULL);
-    pid_t pid = fork();
+    pid_t pid = calm_fork();
     if (!pid) {
         static struct conf_pair p;
         memset(conf_eps, 0, sizeof conf_eps);

@@ -15,6 +15,7 @@
 
 #include "conformance/harness/conf.h"
 #include "conformance/harness/conf-vm.h"
+#include "support/calm-fork.h"
 #include "verbs/device-private.h"
 #include "verbs/srq.h"
 
@@ -375,7 +376,7 @@ pid_t
 conf_fork(int (*run)(void *), void *aux)
 {
     fflush(NULL);
-    pid_t pid = fork();
+    pid_t pid = calm_fork();
     if (!pid) {
         struct conf_mode mode = *conf_mode;
 

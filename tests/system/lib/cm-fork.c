@@ -22,6 +22,7 @@
 #include <unistd.h>
 
 #include "cm-echo.h"
+#include "support/calm-fork.h"
 
 #define PORT "7471"
 #define N_FDS 64                /* A daemon opens files up to this number. */
@@ -30,6 +31,10 @@
 static const char *program, *server_ip, *own_ip;
 static struct echo *inherited;  /* The parent's connection. */
 static _Atomic bool stop;       /* Ends the parent's threads. */
+
+/* The parent's threads hold it for reading while they work. */
+static pthread_rwlock_t work_lock
+    = PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP;
 
 static void
 connect_once(void)
@@ -40,7 +45,7 @@ connect_once(void)
 static pid_t
 start(void (*function)(void))
 {
-    pid_t pid = fork();
+    pid_t pid = calm_fork();
 
     CHECK(pid >= 0);
     if (!pid) {
@@ -94,11 +99,11 @@ daemonize(void)
     char byte;
 
     CHECK(!pipe(done));
-    pid_t pid = fork();
+    pid_t pid = calm_fork();
     if (!pid) {
         echo_connect(server_ip, PORT, IBV_QPT_RC);
         CHECK(!pipe(gone));
-        if (fork()) {
+        if (calm_fork()) {
             _exit(0);
         }
         alarm(100);
@@ -215,7 +220,9 @@ static void *
 keep_pinging(void *aux)
 {
     while (!stop) {
+        pthread_rwlock_rdlock(&work_lock);
         echo_ping(inherited);
+        pthread_rwlock_unlock(&work_lock);
         poll(NULL, 0, 1);
     }
     return aux;
@@ -225,14 +232,28 @@ static void *
 keep_creating(void *aux)
 {
     while (!stop) {
+        pthread_rwlock_rdlock(&work_lock);
+
         struct ibv_cq *cq = ibv_create_cq(inherited->id->verbs, 1, NULL, NULL,
                                           0);
         struct ibv_mr *mr = ibv_reg_mr(inherited->id->pd, &aux, 1, 0);
 
         CHECK(cq && !ibv_destroy_cq(cq));
         CHECK(mr && !ibv_dereg_mr(mr));
+        pthread_rwlock_unlock(&work_lock);
     }
     return aux;
+}
+
+/* Runs 'function' in a child of the parent, whose threads keep working during
+ * fork() unless the build forbids that. */
+static void
+run_child(void (*function)(void))
+{
+    CHECK(!FORK_NEEDS_CALM || !pthread_rwlock_wrlock(&work_lock));
+    pid_t pid = start(function);
+    CHECK(!FORK_NEEDS_CALM || !pthread_rwlock_unlock(&work_lock));
+    finish(pid);
 }
 
 static void
@@ -256,13 +277,13 @@ run_cases(void)
     inherited = echo_connect(server_ip, PORT, IBV_QPT_RC);
     CHECK(!pthread_create(&pinger, NULL, keep_pinging, NULL));
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        finish(start(cases[i].function));
+        run_child(cases[i].function);
         dprintf(STDOUT_FILENO, "%s\n", cases[i].name);
     }
 
     CHECK(!pthread_create(&creator, NULL, keep_creating, NULL));
     for (int i = 0; i < N_FORKS; i++) {
-        finish(start(connect_once));
+        run_child(connect_once);
     }
     stop = true;
     CHECK(!pthread_join(creator, NULL) && !pthread_join(pinger, NULL));
