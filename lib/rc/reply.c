@@ -369,6 +369,42 @@ send_memory(const struct qp *qp, struct transport_lane *t,
     return error;
 }
 
+static void
+remove_first_reply(struct qp *qp)
+{
+    qp_rc(qp)->replies.first = (qp_rc(qp)->replies.first + 1) % REPLY_MAX;
+    qp->resp.n_replies--;
+}
+
+/* Drops the oldest reply, a repeated READ whose key is gone.  The QP does not
+ * fail: the requester may have had the first response and reported that, so
+ * that the key was rightly given up.
+ *
+ * Without packets the requester has no timer, so it gets a NAK, which it
+ * ignores unless it waits for that PSN.  If it waits for a later one, the ACK
+ * that follows makes it ask again.  Returns 0, or EAGAIN if there is no
+ * room. */
+static int
+decline_repeat(struct qp *qp, struct lane *lane)
+{
+    if (!qp_has_packets(qp)) {
+        const struct chan_hdr hdr = {
+            .w0 = chan_w0(CHAN_OP_ACK, 0, CHAN_FIRST | CHAN_LAST,
+                          qp->peer_qpn),
+            .w1 = chan_w1(qp->binding.peer, CHAN_NAK_ACCESS,
+                          responder_ack_psn(qp)),
+        };
+        int error = lane_send(lane, NULL, hdr, NULL, 0, NULL, 0);
+
+        if (error) {
+            return error;
+        }
+        qp->resp.again = true;
+    }
+    remove_first_reply(qp);
+    return 0;
+}
+
 /* Sends the next response of the oldest reply, or finds that it has to be
  * shorter.  Returns 0, EAGAIN if there is no room, or EACCES. */
 static int
@@ -399,9 +435,8 @@ send_response(struct qp *qp, struct lane *lane)
     if (PV_UNLIKELY(error == EACCES) && size > CHAN_MAX_SEGMENT) {
         reply->may_be_long = false;     /* It has many pieces, perhaps. */
         return 0;
-    } else if (error == EACCES && is_duplicate) {
-        /* The requester may have had the first reply, and given the key up. */
-        flags |= CHAN_LAST;
+    } else if (error == EACCES && reply->repeated) {
+        return decline_repeat(qp, lane);
     } else if (error) {
         return error;
     }
@@ -412,8 +447,7 @@ send_response(struct qp *qp, struct lane *lane)
         qp->resp.acked = last;
     }
     if (flags & CHAN_LAST) {
-        qp_rc(qp)->replies.first = (qp_rc(qp)->replies.first + 1) % REPLY_MAX;
-        qp->resp.n_replies--;
+        remove_first_reply(qp);
     } else {
         reply->flags = 0;
         reply->psn = (last + 1) & CHAN_PSN_MASK;

@@ -537,6 +537,10 @@ requester_handle_ack(struct qp *qp, uint64_t w1, struct cq_poller *poller)
            == QPS_ERR) {
         if (acked == r->acked && qp->sq.wait == REQUESTER_RNR) {
             requester_resume(qp, poller);
+        } else if (syndrome > CHAN_NAK_SEQUENCE && !qp_has_packets(qp)
+                   && chan_psn_is_before(r->acked, acked)) {
+            /* A peer that has failed will not repeat the missing response. */
+            requester_no_qp(qp, poller);
         }
         return;
     }

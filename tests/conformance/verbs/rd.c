@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "conformance/harness/conf.h"
+#include "rc/rc.h"
 #include "rc/responder.h"
 #include "verbs/lane.h"
 
@@ -550,6 +551,99 @@ test_read_again_refused(void)
     }
 }
 
+/* Opens '*p', completes the READ '*wr' of 8 bytes, and deregisters the region
+ * that it has read. */
+static bool
+read_and_give_key_up(struct conf_pair *p, struct conf_wr *wr)
+{
+    struct conf_opts opts = rd_opts(4);
+
+    if (!conf_pair_open(p, &opts)) {
+        return false;
+    }
+    struct mr *mr = conf_mr(p->b, p->b->buf, 8, ACCESS_REMOTE_READ);
+    *wr = (struct conf_wr) {
+        .wr_id = 1, .opcode = WR_RDMA_READ, .flags = WR_SIGNALED,
+        .sge = { conf_sge(p->a, p->a->buf, 8) }, .n_sge = 1,
+        .remote_addr = (uintptr_t) p->b->buf, .rkey = mr->key };
+    return !conf_post(p->qa, wr) && conf_expect(p->a, 1, WC_SUCCESS)
+           && !conf_mr_dereg(p->b, mr);
+}
+
+/* Storage protocols give a key up as soon as its READ has completed.  A
+ * duplicate of that READ does not end the connection. */
+static void
+test_read_duplicate_without_key(void)
+{
+    struct conf_pair p;
+    struct conf_wr wr;
+
+    REQUIRE(read_and_give_key_up(&p, &wr));
+    struct chan_reth reth = { wr.remote_addr, wr.rkey, 8 };
+    struct transport_rx rx = { .hdr = {
+        .w0 = chan_w0(CHAN_OP_READ_REQ, 0, CHAN_FIRST | CHAN_LAST, p.qb->qpn),
+        .w1 = chan_w1(p.qb->attr.rq_psn, CHAN_ACK, 0),
+    } };
+
+    memcpy(rx.ext, &reth, sizeof reth);
+    qp_lock(p.qb);
+    responder_handle(p.qb, &rx, NULL);
+    qp_unlock(p.qb);
+
+    memset(p.b->buf, GUARD, 8);
+    REQUIRE(!post_read(p.qa, 2, p.a->buf, 8, p.b, p.b->buf));
+    REQUIRE(conf_expect(p.a, 2, WC_SUCCESS));
+    REQUIRE(conf_is_byte(p.a->buf, 8, GUARD));
+}
+
+/* A requester that has lost the first response gets an error, and no data. */
+static void
+test_read_repeated_without_key(void)
+{
+    struct conf_pair p;
+    struct conf_wr wr;
+
+    REQUIRE(read_and_give_key_up(&p, &wr));
+    qp_lock(p.qb);
+    p.qb->resp.acked = p.qb->resp.psn++;        /* As if it had answered. */
+    qp_unlock(p.qb);
+
+    memset(p.a->buf, GUARD, 8);
+    memset(p.b->buf, 1, 8);
+    REQUIRE(!conf_post(p.qa, &wr));
+    REQUIRE(conf_expect(p.a, 1, WC_REM_ACCESS_ERR));
+    REQUIRE(conf_is_byte(p.a->buf, 8, GUARD));
+}
+
+/* The responder refuses a later request, and so drops the repetition of a
+ * READ.  The requester does not wait for ever. */
+static void
+test_read_lost_before_refusal(void)
+{
+    struct conf_opts opts = rd_opts(4);
+    struct conf_pair p;
+
+    REQUIRE(conf_pair_open(&p, &opts) && conf_roundtrip(&p));
+    qp_lock(p.qb);
+    p.qb->resp.refused = true;
+    qp_unlock(p.qb);
+    REQUIRE(!post_read(p.qa, 1, p.a->buf, 8, p.b, p.b->buf));
+    REQUIRE(!post_read(p.qa, 2, p.a->buf, 8, p.b, p.b->buf));
+    REQUIRE(conf_quiet(p.a, 5));
+
+    qp_lock(p.qa);
+    qp_rc(p.qa)->rd_asked_again = true;
+    qp_unlock(p.qa);
+    qp_lock(p.qb);
+    responder_replies_failed(p.qb, p.qb->resp.psn + 1, NULL);
+    qp_unlock(p.qb);
+    REQUIRE(conf_expect(p.a, 1, WC_RETRY_EXC_ERR));
+}
+
+/* For cases that change the state of a QP on a software path. */
+#define IN_CORE (NOT_LOSSY | NOT_HCA | NOT_DIRECT | NOT_MAPPED | NOT_RELOADED \
+                 | NOT_ROCE)
+
 const struct conf_case rd_cases[] = {
     CASE(test_read_sizes, ON_ALL),
     CASE(test_read_into_pieces, ON_ALL),
@@ -563,6 +657,9 @@ const struct conf_case rd_cases[] = {
     CASE(test_read_without_depth, ON_MEMCPY),
     CASE(test_read_refused, NOT_LOSSY | NOT_ROCE),
     CASE(test_read_again_refused, ON_MEMCPY | NOT_RELOADED),
+    CASE(test_read_duplicate_without_key, IN_CORE),
+    CASE(test_read_repeated_without_key, IN_CORE),
+    CASE(test_read_lost_before_refusal, IN_CORE),
     CASE(test_read_local_protection, ON_ALL),
     CASE(test_read_dereg_in_use, NOT_LOSSY),
     CASE(test_read_peer_qp_ends, NOT_LOSSY),
