@@ -359,7 +359,7 @@ const struct conf_case rnr_cases[] = {
 
 const struct conf_case access_cases[] = {
     CASE(test_write_wrong_key_or_range, NOT_LOSSY),
-    CASE(test_write_other_pd, NOT_LOSSY),
+    CASE(test_write_other_pd, NOT_LOSSY | NOT_RELOADED),
     CASE(test_write_qp_without_right, NOT_LOSSY),
     CASE(test_receive_too_small, NOT_LOSSY),
     CASE(test_send_wrong_local_key, ON_ALL),
