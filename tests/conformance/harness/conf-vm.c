@@ -155,6 +155,32 @@ take_step(struct conf_vm *vm)
     refresh(vm, N_RECENT);
 }
 
+/* Might a datagram for 'vm' be in the router, now that it has sent or got a
+ * message?  A reload would rightly lose that. */
+static bool
+may_lose_datagram(const struct conf_vm *vm)
+{
+    for (const struct conf_vm_object *o = vm->objects;
+         o && conf_mode->reloads && conf_mode->streams == FAKE_ROCE;
+         o = o->next) {
+        if (o->kind == KIND_QP && o->stand_in.type == QP_UD) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* take_step() after a send or a completion. */
+static void
+take_step_in_traffic(struct conf_vm *vm)
+{
+    if (may_lose_datagram(vm)) {
+        refresh(vm, N_RECENT);
+    } else {
+        take_step(vm);
+    }
+}
+
 /* Releases the mutex and returns 'result'. */
 static int
 unlock(struct conf_vm *vm, int result)
@@ -415,8 +441,10 @@ conf_vm_post(struct conf_vm *vm, struct qp *qp, const struct conf_wr *wr)
     if (atomic_load(&qp->state) < QPS_RTS) {
         return EINVAL;          /* The drivers check this themselves. */
     }
-    return unlock(vm, vm_driver_post_send(&lock_object(vm, qp)->qp, &send,
-                                          wr->sge));
+    int error = vm_driver_post_send(&lock_object(vm, qp)->qp, &send, wr->sge);
+    take_step_in_traffic(vm);
+    pthread_mutex_unlock(&vm->mutex);
+    return error;
 }
 
 int
@@ -460,7 +488,7 @@ conf_vm_poll(struct conf_vm *vm, struct cq *cq, int n, struct wc *wc)
         take_interrupts(vm);    /* A guest's would have come first. */
     }
     if (got) {
-        take_step(vm);
+        take_step_in_traffic(vm);
     }
     refresh(vm, N_RECENT);
     pthread_mutex_unlock(&vm->mutex);
