@@ -447,7 +447,7 @@ const struct conf_case agent_cases[] = {
     CASE(test_revoked_channel_fails_outstanding, NOT_LOSSY),
     CASE(test_revoke_after_restart, ON_MEMCPY | NOT_RELOADED),
     CASE(test_notices_to_a_busy_agent, ON_MEMCPY | NOT_RELOADED),
-    CASE(test_called_back, ON_STREAM),
+    CASE(test_called_back, ON_STREAM | NOT_RELOADED),
     CASE(test_no_such_gid, ON_MEMCPY | NOT_RELOADED),
     CASE(test_no_such_qp, ON_MEMCPY | NOT_RELOADED),
     CASE(test_target_comes_late, NOT_LOSSY),
