@@ -9,6 +9,7 @@
 
 #include "conformance/harness/conf.h"
 #include "rc/rc.h"
+#include "rc/requester.h"
 #include "rc/responder.h"
 #include "verbs/lane.h"
 
@@ -570,6 +571,23 @@ read_and_give_key_up(struct conf_pair *p, struct conf_wr *wr)
            && !conf_mr_dereg(p->b, mr);
 }
 
+/* Hands the responder 'qp' a request with 'psn' for the READ '*wr'. */
+static void
+deliver_read(struct qp *qp, const struct conf_wr *wr, uint32_t psn)
+{
+    struct chan_reth reth = { wr->remote_addr, wr->rkey, wr->sge[0].length };
+    struct transport_rx rx = { .hdr = {
+        .w0 = chan_w0(CHAN_OP_READ_REQ, 0, CHAN_FIRST | CHAN_LAST, qp->qpn),
+        .w1 = chan_w1(psn, CHAN_ACK, 0),
+    } };
+
+    memcpy(rx.ext, &reth, sizeof reth);
+    qp_lock(qp);
+    responder_handle(qp, &rx, NULL);
+    lane_flush(qp_lane(qp));
+    qp_unlock(qp);
+}
+
 /* Storage protocols give a key up as soon as its READ has completed.  A
  * duplicate of that READ does not end the connection. */
 static void
@@ -579,16 +597,7 @@ test_read_duplicate_without_key(void)
     struct conf_wr wr;
 
     REQUIRE(read_and_give_key_up(&p, &wr));
-    struct chan_reth reth = { wr.remote_addr, wr.rkey, 8 };
-    struct transport_rx rx = { .hdr = {
-        .w0 = chan_w0(CHAN_OP_READ_REQ, 0, CHAN_FIRST | CHAN_LAST, p.qb->qpn),
-        .w1 = chan_w1(p.qb->attr.rq_psn, CHAN_ACK, 0),
-    } };
-
-    memcpy(rx.ext, &reth, sizeof reth);
-    qp_lock(p.qb);
-    responder_handle(p.qb, &rx, NULL);
-    qp_unlock(p.qb);
+    deliver_read(p.qb, &wr, p.qb->attr.rq_psn);
 
     memset(p.b->buf, GUARD, 8);
     REQUIRE(!post_read(p.qa, 2, p.a->buf, 8, p.b, p.b->buf));
@@ -613,6 +622,48 @@ test_read_repeated_without_key(void)
     REQUIRE(!conf_post(p.qa, &wr));
     REQUIRE(conf_expect(p.a, 1, WC_REM_ACCESS_ERR));
     REQUIRE(conf_is_byte(p.a->buf, 8, GUARD));
+}
+
+/* Makes the requester 'qp' believe that it has the response 'psn'.  Returns
+ * false if it has not asked for that yet. */
+static bool
+pretend_response(struct qp *qp, uint32_t psn)
+{
+    qp_lock(qp);
+    requester_ack_to(qp, psn, NULL);
+    bool is_taken = qp->sq.acked == psn;
+    qp_unlock(qp);
+    return is_taken;
+}
+
+/* A requester that has half of the first response ignores the NAK for the
+ * READ's beginning.  It has to ask for the rest, and then gets the error. */
+static void
+test_read_half_repeated_without_key(void)
+{
+    struct conf_pair p;
+    struct conf_wr wr;
+
+    REQUIRE(read_and_give_key_up(&p, &wr));
+    qp_lock(p.qb);
+    uint32_t psn = p.qb->resp.psn;
+    p.qb->resp.refused = true;
+    qp_unlock(p.qb);
+
+    wr.sge[0].length = 2 * CHAN_MAX_SEGMENT;
+    REQUIRE(!conf_post(p.qa, &wr));
+    CONF_WHILE (conf_ms(1000), !pretend_response(p.qa, psn)) {
+        conf_pump();
+    }
+    REQUIRE(pretend_response(p.qa, psn) && conf_quiet(p.a, 5));
+
+    qp_lock(p.qb);
+    p.qb->resp.refused = false;
+    p.qb->resp.acked = psn + 1;                 /* As if it had answered. */
+    p.qb->resp.psn = psn + 2;
+    qp_unlock(p.qb);
+    deliver_read(p.qb, &wr, psn);
+    REQUIRE(conf_expect(p.a, 1, WC_REM_ACCESS_ERR));
 }
 
 /* The responder refuses a later request, and so drops the repetition of a
@@ -659,6 +710,7 @@ const struct conf_case rd_cases[] = {
     CASE(test_read_again_refused, ON_MEMCPY | NOT_RELOADED),
     CASE(test_read_duplicate_without_key, IN_CORE),
     CASE(test_read_repeated_without_key, IN_CORE),
+    CASE(test_read_half_repeated_without_key, IN_CORE),
     CASE(test_read_lost_before_refusal, IN_CORE),
     CASE(test_read_local_protection, ON_ALL),
     CASE(test_read_dereg_in_use, NOT_LOSSY),
