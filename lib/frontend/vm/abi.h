@@ -388,12 +388,22 @@ abi_pow2(uint32_t n)
     return n <= 1 ? 1 : 1U << (32 - __builtin_clz(n - 1));
 }
 
+/* Returns the SGEs that an entry has room for if a command says 'max_sge'.
+ * The writer of a ring sends the count that it has laid the ring out by: Linux
+ * and early providers round it up to a power of two, later providers do
+ * not. */
+static inline uint32_t
+abi_max_sge(uint32_t max_sge)
+{
+    return max_sge ? max_sge : 1;
+}
+
 /* Returns the distance between entries of 'header' bytes and 'max_sge'
  * SGEs. */
 static inline uint32_t
 abi_stride(uint32_t header, uint32_t max_sge)
 {
-    return abi_pow2(header + 16 * abi_pow2(max_sge));
+    return abi_pow2(header + 16 * abi_max_sge(max_sge));
 }
 
 _Static_assert(sizeof(struct abi_caps) == 208, "ABI");

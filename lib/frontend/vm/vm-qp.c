@@ -192,9 +192,9 @@ init_rings(struct vm_qp *qp, const struct abi_create_qp *create)
         return EINVAL;
     }
     cap->max_send_wr = abi_pow2(asked->max_send_wr);
-    cap->max_send_sge = abi_pow2(asked->max_send_sge);
+    cap->max_send_sge = abi_max_sge(asked->max_send_sge);
     cap->max_recv_wr = create->has_srq ? 0 : abi_pow2(asked->max_recv_wr);
-    cap->max_recv_sge = create->has_srq ? 0 : abi_pow2(asked->max_recv_sge);
+    cap->max_recv_sge = create->has_srq ? 0 : abi_max_sge(asked->max_recv_sge);
 
     uint32_t send_stride = abi_stride(sizeof(struct abi_send),
                                       cap->max_send_sge);

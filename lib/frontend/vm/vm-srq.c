@@ -67,7 +67,7 @@ vm_srq_create(struct vm_device *dev)
     }
     srq->up.context = pd->up.context;
     srq->pd = pd;
-    srq->max_sge = abi_pow2(attr->max_sge);
+    srq->max_sge = abi_max_sge(attr->max_sge);
 
     int error = vm_object_read_pages(&srq->up, create->directory, n_pages);
     if (!error) {

@@ -265,7 +265,7 @@ damage(void *kind_, struct vm_host_log *log)
         free(records.all);
         header->checksum = records_checksum(header + 1, header->size);
     } else {
-        header->version++;
+        header->version = STATE_VERSION_LAST + 1;
     }
 }
 

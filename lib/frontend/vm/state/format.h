@@ -16,7 +16,7 @@
  * their entries are not here: they are in the guest's memory.
  *
  * A change to anything here, to the structures that these contain, or to
- * path/export.c needs a new STATE_VERSION, and a loader for the old one. */
+ * path/export.c needs a new version, and a loader for the old one. */
 
 #include <stdint.h>
 
@@ -25,12 +25,20 @@
 #include "wire/port-msg-cm.h"
 
 #define STATE_MAGIC 0x4d565650U /* "PVVM" */
-#define STATE_VERSION 1
 #define STATE_MAX_SIZE (UINT64_C(1) << 31)      /* Bytes. */
+
+/* A device is saved in the lowest version that describes it, so that a VM can
+ * move to a host with an older release. */
+enum state_version {
+    STATE_VERSION_FIRST = 1,    /* SGE counts are powers of two. */
+    STATE_VERSION_ANY_SGE,      /* They need not be.  A loader of version 1
+                                 * would round them up, and misread rings. */
+    STATE_VERSION_LAST = STATE_VERSION_ANY_SGE
+};
 
 struct state_header {
     uint32_t magic;
-    uint32_t version;
+    uint32_t version;           /* enum state_version. */
     uint64_t size;              /* Of the records, bytes. */
     uint64_t checksum;          /* Of the records: see records.c. */
 };

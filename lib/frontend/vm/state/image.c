@@ -75,7 +75,7 @@ state_put_image(struct record_writer *w, struct vm_device *dev,
     repeat_interrupts(dev, pci);
     state_put_saved(w, dev);
     dirty_put_pages(w, &dev->memory);
-    records_end_saved(w);
+    records_end_saved(w, STATE_VERSION_FIRST);
 }
 
 /* Logs 'error' of a loader as the reason to refuse an image.  Returns

@@ -44,7 +44,7 @@ journal_create(struct journal *j)
     int error = map_head(j);
     if (!error) {
         j->head->magic = JOURNAL_MAGIC;
-        j->head->version = STATE_VERSION;
+        j->head->version = JOURNAL_VERSION;
         j->head->extents[0].offset = sizeof *j->head;
     }
     return error;
@@ -75,7 +75,7 @@ journal_open(struct journal *j, const int fds[VM_N_SLOTS], void **logp,
         || start[0] != JOURNAL_MAGIC) {
         return EBADMSG;
     }
-    int error = start[1] != STATE_VERSION ? EPROTONOSUPPORT
+    int error = start[1] != JOURNAL_VERSION ? EPROTONOSUPPORT
                 : (uint64_t) st.st_size < sizeof *j->head ? EBADMSG
                 : map_head(j);
     if (error) {

@@ -45,7 +45,9 @@ struct journal_marks {
     uint32_t send, recv;
 };
 
-/* A change needs a new STATE_VERSION. */
+#define JOURNAL_VERSION 1
+
+/* A change needs a new JOURNAL_VERSION. */
 struct journal_head {
     uint32_t magic, version;
     volatile uint64_t current;  /* Its lowest bit selects of 'extents'. */

@@ -167,6 +167,28 @@ state_put_objects(struct record_writer *w, const struct vm_device *dev)
     }
 }
 
+static bool
+is_rounded(uint32_t n_sge)
+{
+    return !(n_sge & (n_sge - 1));
+}
+
+/* Returns the lowest version of the format that describes 'dev'. */
+enum state_version
+state_version_of(const struct vm_device *dev)
+{
+    bool rounded = true;
+
+    VM_TABLE_FOR_EACH (const struct vm_srq, srq, &dev->srqs) {
+        rounded &= is_rounded(srq->max_sge);
+    }
+    VM_TABLE_FOR_EACH (const struct vm_qp, qp, &dev->qps) {
+        rounded &= is_rounded(qp->attr.cap.max_send_sge)
+                   && is_rounded(qp->attr.cap.max_recv_sge);
+    }
+    return rounded ? STATE_VERSION_FIRST : STATE_VERSION_ANY_SGE;
+}
+
 /* Loading. */
 
 static bool

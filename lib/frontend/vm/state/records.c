@@ -77,13 +77,13 @@ records_begin_saved(struct record_writer *w)
 }
 
 void
-records_end_saved(struct record_writer *w)
+records_end_saved(struct record_writer *w, enum state_version version)
 {
     if (!w->error) {
         struct state_header *header = (void *) w->bytes;
 
         header->magic = STATE_MAGIC;
-        header->version = STATE_VERSION;
+        header->version = version;
         header->size = w->size - sizeof *header;
         header->checksum = records_checksum(header + 1, header->size);
     }
@@ -168,7 +168,8 @@ records_index_saved(struct records *records, const void *bytes, size_t size)
     if (size < sizeof *header || header->magic != STATE_MAGIC) {
         return EBADMSG;
     }
-    if (header->version != STATE_VERSION) {
+    if (header->version < STATE_VERSION_FIRST
+        || header->version > STATE_VERSION_LAST) {
         return EPROTONOSUPPORT;
     }
     size -= sizeof *header;

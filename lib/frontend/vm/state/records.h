@@ -30,7 +30,7 @@ struct record_writer {
 void *record_add(struct record_writer *, enum state_kind, uint64_t key,
                  size_t size);
 void records_begin_saved(struct record_writer *);
-void records_end_saved(struct record_writer *);
+void records_end_saved(struct record_writer *, enum state_version);
 
 /* The records that count, sorted by kind and key.  The user frees 'all'. */
 struct records {

@@ -36,7 +36,7 @@ state_put_saved(struct record_writer *w, struct vm_device *dev)
     records_begin_saved(&saved);
     state_put_objects(&saved, dev);
     state_put_live(&saved, dev);
-    records_end_saved(&saved);
+    records_end_saved(&saved, state_version_of(dev));
     w->error = saved.error;
 
     void *payload = record_add(w, STATE_SAVED, 0, saved.size);

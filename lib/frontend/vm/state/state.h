@@ -41,6 +41,7 @@ int state_thaw(struct vm_device *);
 void state_describe_device(const struct vm_device *, struct state_device *);
 enum state_kind state_kind_of(const struct vm_object *);
 void state_put_object(struct record_writer *, const struct vm_object *);
+enum state_version state_version_of(const struct vm_device *);
 void state_put_objects(struct record_writer *, const struct vm_device *);
 int state_load_device(struct vm_device *, const struct records *);
 int state_load_objects(struct vm_device *, const struct records *);
