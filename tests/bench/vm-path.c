@@ -73,7 +73,7 @@ struct end {
     struct drv_qp qp;
     struct drv_mr mr;
     uint8_t *data;
-    struct sge sge;
+    struct pvrdma_sge sge;
     uint64_t n_sent, n_received;        /* Completions so far. */
 };
 
@@ -138,7 +138,7 @@ static void
 open_end(struct end *end, struct guest *guest, uint32_t size)
 {
     const struct drv_qp_init init = {
-        .type = ABI_QP_RC, .send_cq = &end->cq, .recv_cq = &end->cq,
+        .type = DRV_QP_RC, .send_cq = &end->cq, .recv_cq = &end->cq,
         .max_send_wr = DEPTH, .max_recv_wr = DEPTH, .max_sge = 1,
         .sig_all = true,
     };
@@ -151,13 +151,17 @@ open_end(struct end *end, struct guest *guest, uint32_t size)
     check(vm_driver_create_mr(&guest->pd, end->data, size, ACCESS_LOCAL_WRITE,
                               &end->mr), "region");
     check(vm_driver_create_qp(&guest->pd, &init, &end->qp), "QP");
-    end->sge = (struct sge) { (uintptr_t) end->data, size, end->mr.lkey };
+    end->sge = (struct pvrdma_sge) {
+        (uintptr_t) end->data, size, end->mr.lkey,
+    };
 }
 
 static void
 post_send(struct end *end)
 {
-    const struct abi_send send = { .n_sge = 1, .opcode = WR_SEND };
+    const struct pvrdma_sq_wqe_hdr send = {
+        .num_sge = 1, .opcode = PVRDMA_WR_SEND,
+    };
 
     check(vm_driver_post_send(&end->qp, &send, &end->sge), "posting a send");
 }
@@ -174,7 +178,7 @@ post_recv(struct end *end)
 static bool
 take(struct end *end, bool ring)
 {
-    struct abi_cqe cqe;
+    struct pvrdma_cqe cqe;
 
     if (ring ? vm_driver_poll(&end->cq, 1, &cqe) != 1
              : !vm_driver_consume(&end->cq.ring, &cqe)) {
@@ -227,8 +231,8 @@ count_interrupts(void)
     uint64_t n = 0;
 
     for (int i = 0; i < 2 && guests[i].driver; i++) {
-        vm_driver_wait_irq(guests[i].driver, ABI_VECTOR_CQ, 0);
-        n += guests[i].driver->n_interrupts[ABI_VECTOR_CQ];
+        vm_driver_wait_irq(guests[i].driver, DRV_VECTOR_CQ, 0);
+        n += guests[i].driver->n_interrupts[DRV_VECTOR_CQ];
     }
     return n;
 }
@@ -282,7 +286,7 @@ run_events(uint64_t n)
         for (uint32_t j = 0; j < BATCH; j++) {
             post_send(&ends[0]);
         }
-        check(vm_driver_wait_irq(receiver, ABI_VECTOR_CQ, 60000)
+        check(vm_driver_wait_irq(receiver, DRV_VECTOR_CQ, 60000)
               ? 0 : ETIMEDOUT, "interrupt");
         take_notices(receiver);
         while (ends[0].n_sent < i * BATCH || ends[1].n_received < i * BATCH) {
@@ -358,13 +362,13 @@ add_idle_qps(struct guest *guest)
     for (unsigned long i = 0; i < n_idle_qps; i++) {
         struct drv_cq cq;
         struct drv_qp qp;
-        const struct drv_qp_init init = { ABI_QP_UD, &cq, &cq, NULL, 1, 1, 1,
+        const struct drv_qp_init init = { DRV_QP_UD, &cq, &cq, NULL, 1, 1, 1,
                                           false };
 
         check(vm_driver_create_cq(&guest->context, 1, &cq), "an idle CQ");
         check(vm_driver_create_qp(&guest->pd, &init, &qp), "an idle QP");
         for (uint32_t state = QPS_INIT; state <= QPS_RTS; state++) {
-            const struct abi_qp_attr attr = { .state = state, .port = 1 };
+            const struct drv_qp_attr attr = { .state = state, .port = 1 };
 
             check(vm_driver_modify_qp(&qp, &attr, QP_STATE | masks[state]),
                   "its state");
@@ -425,18 +429,18 @@ connect_ends(struct guest *second, uint32_t size)
 static void
 add_connections(void)
 {
-    const struct abi_command create_mr = {
-        .opcode = ABI_CREATE_MR,
+    const struct drv_command create_mr = {
+        .opcode = DRV_CREATE_MR,
         .create_mr = { .length = 1, .pd = guests[0].pd.handle, .n_pages = 1,
                        .directory = ends[0].mr.directory->pages[0] },
     };
-    struct abi_response unused;
+    struct drv_response unused;
 
     for (unsigned long i = 0; i < n_idle_qps; i++) {
         struct drv_qp qps[2];
 
         for (int j = 0; j < 2; j++) {
-            const struct drv_qp_init init = { ABI_QP_RC, &ends[j].cq,
+            const struct drv_qp_init init = { DRV_QP_RC, &ends[j].cq,
                                               &ends[j].cq, NULL, 1, 1, 1,
                                               false };
 

@@ -57,7 +57,7 @@ static void
 send_message(struct vm_client *client, struct fuzz_input *in)
 {
     struct {
-        struct vfu_header header;
+        struct vfc_header header;
         uint8_t payload[UINT8_MAX];
     } message;
     uint8_t form = fuzz_u8(in);
@@ -65,9 +65,9 @@ send_message(struct vm_client *client, struct fuzz_input *in)
     size_t size = fuzz_u8(in);
     int fds[FORM_N_FDS];
 
-    message.header = (struct vfu_header) {
+    message.header = (struct vfc_header) {
         .command = command, .size = sizeof message.header + size,
-        .flags = form & FORM_NO_REPLY ? VFU_NO_REPLY : 0,
+        .flags = form & FORM_NO_REPLY ? VFC_NO_REPLY : 0,
     };
     fuzz_bytes(in, message.payload, size);
     for (size_t i = 0; i < FORM_N_FDS; i++) {

@@ -7,7 +7,7 @@
 #include "support/fake-agent/fake-agent.h"
 #include "verbs/qp.h"
 
-#define PAGE ((size_t) ABI_PAGE_SIZE)
+#define PAGE ((size_t) DRV_PAGE_SIZE)
 #define BUF_PAGES 8
 #define RIGHTS (ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE | ACCESS_REMOTE_READ \
                 | ACCESS_REMOTE_ATOMIC)
@@ -29,7 +29,7 @@ LLVMFuzzerInitialize(int *argc, char ***argv)
 }
 
 static void
-make_qp(struct guest *g, int index, enum abi_qp_type type, int owner)
+make_qp(struct guest *g, int index, enum drv_qp_type type, int owner)
 {
     const struct drv_qp_init init = {
         .type = type, .send_cq = &g->cqs[owner], .recv_cq = &g->cqs[owner],
@@ -42,10 +42,10 @@ make_qp(struct guest *g, int index, enum abi_qp_type type, int owner)
     struct drv_qp *qp = &g->qps[index];
 
     FUZZ_CHECK(!vm_driver_create_qp(&g->pds[owner], &init, qp));
-    for (uint32_t state = QPS_INIT; type != ABI_QP_RC && state <= QPS_RTS;
+    for (uint32_t state = QPS_INIT; type != DRV_QP_RC && state <= QPS_RTS;
          state++) {
-        const struct abi_qp_attr attr = { .state = state, .port = 1 };
-        bool port = type == ABI_QP_UD && state == QPS_INIT;
+        const struct drv_qp_attr attr = { .state = state, .port = 1 };
+        bool port = type == DRV_QP_UD && state == QPS_INIT;
 
         FUZZ_CHECK(!vm_driver_modify_qp(qp, &attr, QP_STATE | masks[state]
                                                    | (port ? QP_PORT : 0)));
@@ -74,11 +74,11 @@ make_objects(struct guest *g)
     FUZZ_CHECK(!vm_driver_create_fast_mr(&g->pds[KERNEL], BUF_PAGES,
                                          &g->mrs[FAST_MR]));
     FUZZ_CHECK(!vm_driver_create_srq(&g->pds[PROGRAM], 8, 2, &g->srq));
-    make_qp(g, KERNEL_RC, ABI_QP_RC, KERNEL);
-    make_qp(g, PROGRAM_RC, ABI_QP_RC, PROGRAM);
-    make_qp(g, SHARED_RC, ABI_QP_RC, PROGRAM);
-    make_qp(g, DATAGRAM, ABI_QP_UD, PROGRAM);
-    make_qp(g, GSI, ABI_QP_GSI, KERNEL);
+    make_qp(g, KERNEL_RC, DRV_QP_RC, KERNEL);
+    make_qp(g, PROGRAM_RC, DRV_QP_RC, PROGRAM);
+    make_qp(g, SHARED_RC, DRV_QP_RC, PROGRAM);
+    make_qp(g, DATAGRAM, DRV_QP_UD, PROGRAM);
+    make_qp(g, GSI, DRV_QP_GSI, KERNEL);
 
     struct drv_qp *qps = g->qps;
     FUZZ_CHECK(!vm_driver_connect(&qps[KERNEL_RC], g->gid, qps[KERNEL_RC].qpn)
@@ -89,11 +89,11 @@ make_objects(struct guest *g)
 }
 
 /* Returns a range of one of the guest's regions, or any. */
-static struct sge
+static struct pvrdma_sge
 choose_sge(const struct guest *g, struct fuzz_input *in)
 {
     uint8_t which = fuzz_u8(in);
-    struct sge sge;
+    struct pvrdma_sge sge;
 
     if (which >= 0xf0) {
         fuzz_bytes(in, &sge, sizeof sge);
@@ -113,30 +113,30 @@ post_send(struct guest *g, struct fuzz_input *in)
 {
     int index = fuzz_u8(in) % N_QPS;
     struct drv_qp *qp = &g->qps[index];
-    struct abi_send send = { .opcode = fuzz_u8(in) % 16 };
-    struct sge remote = choose_sge(g, in);
+    struct pvrdma_sq_wqe_hdr send = { .opcode = fuzz_u8(in) % 16 };
+    struct pvrdma_sge remote = choose_sge(g, in);
 
     if (index >= DATAGRAM) {
-        send.ud.qpn = qp->qpn;
-        memcpy(send.ud.av.dgid, g->gid, sizeof g->gid);
-    } else if (send.opcode == ABI_WR_REG_MR) {
+        send.wr.ud.remote_qpn = qp->qpn;
+        memcpy(send.wr.ud.av.dgid, g->gid, sizeof g->gid);
+    } else if (send.opcode == PVRDMA_WR_FAST_REG_MR) {
         send = vm_driver_reg_mr(&g->mrs[FAST_MR], g->buf->va, BUF_PAGES * PAGE,
                                 RIGHTS, fuzz_u8(in));
     } else if (send.opcode == WR_ATOMIC_CMP_AND_SWP
                || send.opcode == WR_ATOMIC_FETCH_AND_ADD) {
-        send.atomic.addr = remote.addr;
-        send.atomic.rkey = remote.lkey;
+        send.wr.atomic.remote_addr = remote.addr;
+        send.wr.atomic.rkey = remote.lkey;
     } else {
-        send.rdma.addr = remote.addr;
-        send.rdma.rkey = send.imm = remote.lkey;
+        send.wr.rdma.remote_addr = remote.addr;
+        send.wr.rdma.rkey = send.ex.invalidate_rkey = remote.lkey;
     }
-    send.flags = fuzz_u8(in);
-    send.n_sge = fuzz_u8(in) % 3;
+    send.send_flags = fuzz_u8(in);
+    send.num_sge = fuzz_u8(in) % 3;
     fuzz_damage(in, &send, sizeof send);
 
-    struct abi_send *entry = vm_driver_next_free(&qp->send);
+    struct pvrdma_sq_wqe_hdr *entry = vm_driver_next_free(&qp->send);
     if (entry) {
-        struct sge *sges = (void *) (entry + 1);
+        struct pvrdma_sge *sges = (void *) (entry + 1);
 
         *entry = send;
         sges[0] = choose_sge(g, in);
@@ -152,29 +152,30 @@ post_recv(struct guest *g, struct fuzz_input *in)
     int index = fuzz_u8(in) % N_QPS;
     struct drv_qp *qp = &g->qps[index];
     struct drv_ring *ring = index == SHARED_RC ? &g->srq.ring : &qp->recv;
-    struct abi_recv *entry = vm_driver_next_free(ring);
+    struct pvrdma_rq_wqe_hdr *entry = vm_driver_next_free(ring);
 
     if (entry) {
-        struct sge *sges = (void *) (entry + 1);
+        struct pvrdma_sge *sges = (void *) (entry + 1);
 
-        *entry = (struct abi_recv) { .n_sge = fuzz_u8(in) % 3 };
+        *entry = (struct pvrdma_rq_wqe_hdr) { .num_sge = fuzz_u8(in) % 3 };
         sges[0] = choose_sge(g, in);
         sges[1] = choose_sge(g, in);
         fuzz_damage(in, entry, sizeof *entry);
         vm_driver_produce(ring);
     }
     FUZZ_CHECK(!vm_driver_doorbell(
-        qp->context, index == SHARED_RC ? ABI_UAR_SRQ : ABI_UAR_QP,
-        index == SHARED_RC ? ABI_UAR_SRQ_RECV | g->srq.handle
-                           : ABI_UAR_QP_RECV | qp->handle));
+        qp->context,
+        index == SHARED_RC ? PVRDMA_UAR_SRQ_OFFSET : PVRDMA_UAR_QP_OFFSET,
+        index == SHARED_RC ? PVRDMA_UAR_SRQ_RECV | g->srq.handle
+                           : PVRDMA_UAR_QP_RECV | qp->handle));
 }
 
 /* Does not wait for the response, which the guest may have masked. */
 static void
 send_command(struct guest *g, struct fuzz_input *in)
 {
-    struct abi_command command = { .opcode = fuzz_u8(in) % 32 };
-    const size_t offset = offsetof(struct abi_command, handle);
+    struct drv_command command = { .opcode = fuzz_u8(in) % 32 };
+    const size_t offset = offsetof(struct drv_command, handle);
     uint8_t form = fuzz_u8(in);
 
     fuzz_bytes(in, (char *) &command + offset,
@@ -185,7 +186,7 @@ send_command(struct guest *g, struct fuzz_input *in)
         command.create_mr.directory = g->directory->pages[0];
     }
     *g->d->command = command;
-    FUZZ_CHECK(!vm_client_write32(&g->d->client, ABI_BAR_REGS, ABI_REG_REQUEST,
+    FUZZ_CHECK(!vm_client_write32(&g->d->client, DRV_BAR_REGS, DRV_REG_REQUEST,
                                   0));
 }
 
@@ -210,7 +211,7 @@ operate(struct guest *g, struct fuzz_input *in)
     struct vm_driver *d = g->d;
     uint8_t operation = fuzz_u8(in);
     unsigned int which = operation >> 4;
-    struct abi_cqe cqes[4];
+    struct pvrdma_cqe cqes[4];
 
     switch (operation % 16) {
     case 0:
@@ -232,7 +233,7 @@ operate(struct guest *g, struct fuzz_input *in)
     case 5:                     /* The last two name no register. */
         FUZZ_CHECK(!(which == 14 ? vm_driver_set_master(d, fuzz_u8(in) & 1)
                      : which == 15 ? vm_driver_set_msix(d, fuzz_u8(in) & 1)
-                     : vm_client_write32(&d->client, ABI_BAR_REGS,
+                     : vm_client_write32(&d->client, DRV_BAR_REGS,
                                          (uint64_t) which * 4, fuzz_u32(in))));
         break;
     case 6:
@@ -244,7 +245,7 @@ operate(struct guest *g, struct fuzz_input *in)
     case 7:
         fuzz_damage(in, which % 2 ? g->directory->va + PAGE
                                   : (void *) d->shared,
-                    offsetof(struct abi_shared, caps));
+                    offsetof(struct drv_shared, caps));
         break;
     case 8:                     /* A payload, such as a MAD. */
         fuzz_bytes(in, g->buf->va, fuzz_u8(in));

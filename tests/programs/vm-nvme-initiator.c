@@ -37,7 +37,8 @@
 #define SLOT_PAGES (2 * MAX_PAGES)      /* Scattered I/O uses every other. */
 #define RESPONSES (MAX_DEPTH * sizeof(struct nvme_command))
 #define CC_ENABLE 0x460001      /* With entries of 64 and 16 bytes. */
-#define RIGHTS (ACCESS_LOCAL_WRITE | ACCESS_REMOTE_READ | ACCESS_REMOTE_WRITE)
+#define RIGHTS \
+    (IBV_ACCESS_LOCAL_WRITE | IBV_ACCESS_REMOTE_READ | IBV_ACCESS_REMOTE_WRITE)
 
 enum wr_kind { KIND_RECV, KIND_SEND, KIND_REG, KIND_INV };
 #define WR_ID(KIND, INDEX) ((uint64_t) (KIND) << 32 | (INDEX))
@@ -190,10 +191,10 @@ account_data(const struct request *r)
 
 /* Commands on the wire. */
 
-static struct sge
+static struct pvrdma_sge
 capsule_sge(const struct queue *q, size_t offset, uint32_t size)
 {
-    return (struct sge) { .addr = q->capsules->pages[0] + offset,
+    return (struct pvrdma_sge) { .addr = q->capsules->pages[0] + offset,
                           .length = size, .lkey = kernel.dma.lkey };
 }
 
@@ -201,7 +202,8 @@ static void
 post_response(struct queue *q, size_t index)
 {
     const size_t size = sizeof(struct nvme_response);
-    const struct sge sge = capsule_sge(q, RESPONSES + index * size, size);
+    const struct pvrdma_sge sge = capsule_sge(q, RESPONSES + index * size,
+                                              size);
 
     must(vm_driver_post_recv(&q->link.qp, WR_ID(KIND_RECV, index), &sge, 1),
          "posting a receive");
@@ -221,13 +223,15 @@ queue_registration(struct queue *q, struct request *r, uint32_t flags)
     r->mr.rkey = (r->mr.rkey & ~0xffU) | ((r->mr.rkey + 1) & 0xff);
     r->registered = true;
 
-    const struct abi_send reg = {
-        .wr_id = WR_ID(KIND_REG, r->command.id), .opcode = ABI_WR_REG_MR,
-        .flags = flags,
-        .reg = { .iova = bus_addr_of(r, 0),
-                 .directory = r->mr.directory->pages[0],
-                 .page_shift = ABI_PAGE_SHIFT, .n_pages = n_pages,
-                 .length = r->size, .access = RIGHTS, .key = r->mr.rkey },
+    const struct pvrdma_sq_wqe_hdr reg = {
+        .wr_id = WR_ID(KIND_REG, r->command.id),
+        .opcode = PVRDMA_WR_FAST_REG_MR, .send_flags = flags,
+        .wr.fast_reg = {
+            .iova_start = bus_addr_of(r, 0),
+            .pl_pdir_dma = r->mr.directory->pages[0],
+            .page_shift = DRV_PAGE_SHIFT, .page_list_len = n_pages,
+            .length = r->size, .access_flags = RIGHTS, .rkey = r->mr.rkey,
+        },
     };
     must(vm_driver_queue_send(&q->link.qp, &reg, NULL), "posting a REG_MR");
 }
@@ -237,10 +241,11 @@ submit(struct queue *q, struct request *r)
 {
     struct nvme_command *command = &r->command;
     size_t offset = command->id * sizeof *command;
-    struct sge sges[3] = { capsule_sge(q, offset, sizeof *command) };
-    struct abi_send send = { .wr_id = WR_ID(KIND_SEND, command->id),
-                             .n_sge = 1, .opcode = WR_SEND,
-                             .flags = WR_SIGNALED };
+    struct pvrdma_sge sges[3] = { capsule_sge(q, offset, sizeof *command) };
+    struct pvrdma_sq_wqe_hdr send = {
+        .wr_id = WR_ID(KIND_SEND, command->id), .num_sge = 1,
+        .opcode = PVRDMA_WR_SEND, .send_flags = IBV_SEND_SIGNALED,
+    };
     uint64_t type = NVME_SGL_KEYED;
 
     command->flags = NVME_USES_SGL;
@@ -250,9 +255,10 @@ submit(struct queue *q, struct request *r)
         for (size_t at = 0, n = 0; at < r->size; at += n) {
             n = PAGE - (r->skew + at) % PAGE;
             n = n < r->size - at ? n : r->size - at;
-            sges[send.n_sge++] = (struct sge) { .addr = bus_addr_of(r, at),
-                                                .length = n,
-                                                .lkey = kernel.dma.lkey };
+            sges[send.num_sge++] = (struct pvrdma_sge) {
+                .addr = bus_addr_of(r, at), .length = n,
+                .lkey = kernel.dma.lkey,
+            };
         }
     } else if (r->size) {
         queue_registration(q, r, 0);
@@ -309,7 +315,7 @@ advance(struct queue *q, struct request *r)
 }
 
 static void
-handle_response(struct queue *q, size_t index, const struct abi_cqe *cqe)
+handle_response(struct queue *q, size_t index, const struct pvrdma_cqe *cqe)
 {
     struct nvme_response response;
 
@@ -324,15 +330,16 @@ handle_response(struct queue *q, size_t index, const struct abi_cqe *cqe)
 
     struct request *r = &q->requests[response.id];
     r->response = response;
-    if (cqe->flags & ABI_WC_WITH_INV) {
-        if (!r->registered || cqe->imm != r->mr.rkey) {
-            fail("wrong-key", cqe->imm);
+    if (cqe->wc_flags & PVRDMA_WC_WITH_INVALIDATE) {
+        if (!r->registered || cqe->imm_data != r->mr.rkey) {
+            fail("wrong-key", cqe->imm_data);
         }
         job.n_remote++;
     } else if (r->registered) {
-        const struct abi_send inv = {
-            .wr_id = WR_ID(KIND_INV, response.id), .imm = r->mr.rkey,
-            .opcode = ABI_WR_LOCAL_INV, .flags = WR_SIGNALED,
+        const struct pvrdma_sq_wqe_hdr inv = {
+            .wr_id = WR_ID(KIND_INV, response.id),
+            .ex.invalidate_rkey = r->mr.rkey, .opcode = PVRDMA_WR_LOCAL_INV,
+            .send_flags = IBV_SEND_SIGNALED,
         };
 
         must(vm_driver_post_send(&q->link.qp, &inv, NULL), "LOCAL_INV");
@@ -344,7 +351,7 @@ handle_response(struct queue *q, size_t index, const struct abi_cqe *cqe)
 }
 
 static void
-complete(struct vm_link *link, const struct abi_cqe *cqe)
+complete(struct vm_link *link, const struct pvrdma_cqe *cqe)
 {
     struct queue *q = link == &io.link ? &io : &admin;
     size_t index = (uint32_t) cqe->wr_id;
@@ -632,7 +639,7 @@ do_expose(void)
         .command = { .opcode = NVME_FABRICS, .id = MAX_DEPTH - 1 },
         .deadline_ms = vm_kernel_now_ms() + timeout_ms,
     };
-    queue_registration(&io, r, WR_SIGNALED);
+    queue_registration(&io, r, IBV_SEND_SIGNALED);
     must(vm_driver_ring_send(&io.link.qp), "doorbell");
     await(r);
     printf("key=%" PRIu32 " addr=%" PRIu64 " dma_key=%" PRIu32 " ", r->mr.rkey,

@@ -70,21 +70,23 @@ register_memory(struct memory *memory)
 {
     must(vm_driver_create_mr(&program_pd, memory->buffer->va,
                              memory->buffer->n_pages * PAGE,
-                             ACCESS_LOCAL_WRITE, &memory->mr), "a region");
+                             IBV_ACCESS_LOCAL_WRITE, &memory->mr), "a region");
 }
 
 /* Returns an SGE for as many of 'size' bytes at 'offset' as one can name. */
-static struct sge
+static struct pvrdma_sge
 sge_of(const struct queue *q, const struct memory *memory, size_t offset,
        size_t size)
 {
     size_t room = PAGE - offset % PAGE;
 
     if (q->is_program) {
-        return (struct sge) { .addr = (uintptr_t) memory->buffer->va + offset,
-                              .length = size, .lkey = memory->mr.lkey };
+        return (struct pvrdma_sge) {
+            .addr = (uintptr_t) memory->buffer->va + offset, .length = size,
+            .lkey = memory->mr.lkey,
+        };
     }
-    return (struct sge) {
+    return (struct pvrdma_sge) {
         .addr = memory->buffer->pages[offset / PAGE] + offset % PAGE,
         .length = size < room ? size : room, .lkey = kernel.dma.lkey,
     };
@@ -99,7 +101,7 @@ command_of(const struct queue *q, size_t slot)
 static void
 post_slot(struct queue *q, size_t slot)
 {
-    const struct sge sges[] = {
+    const struct pvrdma_sge sges[] = {
         sge_of(q, &q->slots, slot * SLOT_SIZE, sizeof(struct nvme_command)),
         sge_of(q, &q->slots, slot * SLOT_SIZE + PAGE, MAX_INLINE),
     };
@@ -111,7 +113,7 @@ post_slot(struct queue *q, size_t slot)
 /* Queues the WRITEs or READs between the data of the command in 'slot' and
  * 'memory' at 'offset'.  The last READ is signaled. */
 static void
-queue_transfer(struct queue *q, size_t slot, enum wr_opcode opcode,
+queue_transfer(struct queue *q, size_t slot, enum pvrdma_wr_opcode opcode,
                const struct memory *memory, size_t offset)
 {
     const struct nvme_command *command = command_of(q, slot);
@@ -119,19 +121,19 @@ queue_transfer(struct queue *q, size_t slot, enum wr_opcode opcode,
 
     last_keyed = *command;
     for (size_t done = 0; done < size;) {
-        struct abi_send send = {
+        struct pvrdma_sq_wqe_hdr send = {
             .wr_id = WR_ID(KIND_DATA, slot), .opcode = opcode,
-            .rdma = { command->addr + done, key_of(command) },
+            .wr.rdma = { command->addr + done, key_of(command) },
         };
-        struct sge sges[MAX_SGE];
+        struct pvrdma_sge sges[MAX_SGE];
 
-        while (done < size && send.n_sge < MAX_SGE) {
-            sges[send.n_sge] = sge_of(q, memory, offset + done, size - done);
-            done += sges[send.n_sge++].length;
+        while (done < size && send.num_sge < MAX_SGE) {
+            sges[send.num_sge] = sge_of(q, memory, offset + done, size - done);
+            done += sges[send.num_sge++].length;
         }
-        if (done == size && opcode == WR_RDMA_READ) {
+        if (done == size && opcode == PVRDMA_WR_RDMA_READ) {
             send.wr_id = WR_ID(KIND_FETCH, slot);
-            send.flags = WR_SIGNALED;
+            send.send_flags = IBV_SEND_SIGNALED;
         }
         must(vm_driver_queue_send(&q->link.qp, &send, sges), "a transfer");
     }
@@ -145,14 +147,17 @@ respond(struct queue *q, size_t slot, uint16_t status)
     /* 1 is the controller's ID, and its status "ready". */
     const struct nvme_response response = { .result = 1, .id = command->id,
                                             .status = status };
-    const struct sge sge = sge_of(q, &q->slots, offset, sizeof response);
-    struct abi_send send = { .wr_id = WR_ID(KIND_SEND, slot), .n_sge = 1,
-                             .opcode = WR_SEND, .flags = WR_SIGNALED };
+    const struct pvrdma_sge sge = sge_of(q, &q->slots, offset,
+                                         sizeof response);
+    struct pvrdma_sq_wqe_hdr send = {
+        .wr_id = WR_ID(KIND_SEND, slot), .num_sge = 1,
+        .opcode = PVRDMA_WR_SEND, .send_flags = IBV_SEND_SIGNALED,
+    };
 
     if (!q->is_program
         && command->sgl >> 56 == (NVME_SGL_KEYED | NVME_SGL_INVALIDATE)) {
-        send.opcode = ABI_WR_SEND_WITH_INV;
-        send.imm = key_of(command);
+        send.opcode = PVRDMA_WR_SEND_WITH_INV;
+        send.ex.invalidate_rkey = key_of(command);
     }
     memcpy(q->slots.buffer->va + offset, &response, sizeof response);
     must(vm_driver_post_send(&q->link.qp, &send, &sge), "a response");
@@ -161,7 +166,7 @@ respond(struct queue *q, size_t slot, uint16_t status)
 static void
 fetch(struct queue *q, size_t slot, const struct memory *memory, size_t offset)
 {
-    queue_transfer(q, slot, WR_RDMA_READ, memory, offset);
+    queue_transfer(q, slot, PVRDMA_WR_RDMA_READ, memory, offset);
     must(vm_driver_ring_send(&q->link.qp), "doorbell");
 }
 
@@ -184,7 +189,7 @@ execute(struct queue *q, size_t slot, size_t capsule_size)
             respond(q, slot, 0);
         }
     } else if (command->opcode == NVME_READ) {
-        queue_transfer(q, slot, WR_RDMA_WRITE, &disk, offset);
+        queue_transfer(q, slot, PVRDMA_WR_RDMA_WRITE, &disk, offset);
         respond(q, slot, 0);
     } else if (is_inline) {
         memcpy(disk.buffer->va + offset, (const uint8_t *) command + PAGE,
@@ -196,7 +201,7 @@ execute(struct queue *q, size_t slot, size_t capsule_size)
 }
 
 static void
-complete(struct vm_link *link, const struct abi_cqe *cqe)
+complete(struct vm_link *link, const struct pvrdma_cqe *cqe)
 {
     struct queue *q = (struct queue *) link;
     enum wr_kind kind = cqe->wr_id >> 32;
@@ -217,7 +222,7 @@ complete(struct vm_link *link, const struct abi_cqe *cqe)
 }
 
 static bool
-handle_request(struct vm_kernel *k, const struct cm_mad *req,
+handle_request(struct vm_kernel *k, const struct drv_mad *req,
                const uint8_t gid[16])
 {
     const struct vm_link_init init = { QUEUE_SIZE * MAX_WRS, QUEUE_SIZE,
@@ -297,18 +302,20 @@ do_access(void)
 {
     int64_t deadline_ms = vm_kernel_now_ms() + ACCESS_TIMEOUT_MS;
     const char *op = word_option("op", "write");
-    struct abi_send send = {
-        .wr_id = WR_ID(KIND_ACCESS, 0), .n_sge = 1, .flags = WR_SIGNALED,
-        .opcode = !strcmp(op, "write") ? WR_RDMA_WRITE
-                  : !strcmp(op, "read") ? WR_RDMA_READ : ABI_WR_SEND_WITH_INV,
+    struct pvrdma_sq_wqe_hdr send = {
+        .wr_id = WR_ID(KIND_ACCESS, 0), .num_sge = 1,
+        .send_flags = IBV_SEND_SIGNALED,
+        .opcode = !strcmp(op, "write") ? PVRDMA_WR_RDMA_WRITE
+                  : !strcmp(op, "read") ? PVRDMA_WR_RDMA_READ
+                  : PVRDMA_WR_SEND_WITH_INV,
     };
 
-    send.rdma.addr = number_option("addr", last_keyed.addr);
-    send.rdma.rkey = number_option("key", key_of(&last_keyed));
-    send.imm = send.rdma.rkey;
+    send.wr.rdma.remote_addr = number_option("addr", last_keyed.addr);
+    send.wr.rdma.rkey = number_option("key", key_of(&last_keyed));
+    send.ex.invalidate_rkey = send.wr.rdma.rkey;
     must(newest && newest->link.kernel ? 0 : ENOTCONN, "access");
 
-    const struct sge sge = sge_of(newest, &newest->slots, SLOT_CONNECT,
+    const struct pvrdma_sge sge = sge_of(newest, &newest->slots, SLOT_CONNECT,
                                   sizeof(struct nvme_response));
     memset(newest->slots.buffer->va + SLOT_CONNECT, 0xee, sge.length);
     access_status = -1;

@@ -11,7 +11,7 @@
 
 #include "support/vm-kernel.h"
 
-#define PAGE ((size_t) ABI_PAGE_SIZE)
+#define PAGE ((size_t) DRV_PAGE_SIZE)
 #define BLOCK ((size_t) 512)
 #define DISK_SIZE ((size_t) 512 << 10)  /* What is used of a namespace. */
 #define MAX_IO_SIZE ((size_t) 128 << 10)

@@ -8,6 +8,7 @@ tests_libvmdriver_la_SOURCES = \
 	tests/support/skip.h \
 	tests/support/vm-client.c \
 	tests/support/vm-client.h \
+	tests/support/vm-driver-abi.h \
 	tests/support/vm-driver.c \
 	tests/support/vm-driver.h \
 	tests/support/vm-monitor.c \
@@ -26,4 +27,6 @@ tests_vm_nvme_SOURCES = \
 	tests/programs/vm-nvme.h \
 	tests/support/vm-host.c \
 	tests/support/vm-kernel.c \
-	tests/support/vm-kernel.h
+	tests/support/vm-kernel.h \
+	tests/support/vm-mad.c \
+	tests/support/vm-mad.h

@@ -12,10 +12,14 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "base/fd-msg.h"
-
 /* Longer than QEMU's 5 s, for sanitizers on a busy machine. */
 #define TIMEOUT_S 20
+
+/* A control message with descriptors. */
+union rights {
+    struct cmsghdr header;
+    char bytes[CMSG_SPACE(VM_CLIENT_MAX_FDS * sizeof(int))];
+};
 
 /* Connects to the server's socket 'path' and stores the connection in
  * '*fdp'. */
@@ -76,11 +80,17 @@ vm_client_send(struct vm_client *client, const void *data, size_t size,
                const int *fds, size_t n_fds)
 {
     for (size_t done = 0; done < size;) {
-        struct fd_msg m;
+        struct iovec iov = { (char *) data + done, size - done };
+        struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1 };
+        union rights rights = { .header = { CMSG_LEN(n_fds * sizeof *fds),
+                                            SOL_SOCKET, SCM_RIGHTS } };
 
-        fd_msg_out(&m, (const char *) data + done, size - done, fds,
-                   done ? 0 : n_fds);
-        ssize_t n = sendmsg(client->fd, &m.hdr, MSG_NOSIGNAL);
+        if (n_fds && !done) {
+            memcpy(rights.bytes + CMSG_LEN(0), fds, n_fds * sizeof *fds);
+            msg.msg_control = &rights;
+            msg.msg_controllen = rights.header.cmsg_len;
+        }
+        ssize_t n = sendmsg(client->fd, &msg, MSG_NOSIGNAL);
         if (n >= 0) {
             done += n;
         } else if (errno != EINTR) {
@@ -96,12 +106,17 @@ static int
 receive_bytes(struct vm_client *client, void *data, size_t size, int *fdp)
 {
     for (size_t done = 0; done < size;) {
-        struct fd_msg m;
+        struct iovec iov = { (char *) data + done, size - done };
+        union rights rights;
+        struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1,
+                              .msg_control = &rights,
+                              .msg_controllen = CMSG_LEN(sizeof *fdp) };
 
-        fd_msg_in(&m, (char *) data + done, size - done, 1);
-        ssize_t n = recvmsg(client->fd, &m.hdr, MSG_CMSG_CLOEXEC);
+        ssize_t n = recvmsg(client->fd, &msg, MSG_CMSG_CLOEXEC);
         if (n > 0) {
-            fd_msg_take(&m, fdp);
+            if (msg.msg_controllen) {
+                memcpy(fdp, rights.bytes + CMSG_LEN(0), sizeof *fdp);
+            }
             done += n;
         } else if (!n) {
             return ECONNRESET;
@@ -116,13 +131,13 @@ receive_bytes(struct vm_client *client, void *data, size_t size, int *fdp)
 int
 vm_client_receive(struct vm_client *client, struct vm_reply *reply)
 {
-    struct vfu_header *header = &reply->header;
+    struct vfc_header *header = &reply->header;
 
     reply->fd = -1;
     reply->size = 0;
 
     int error = receive_bytes(client, header, sizeof *header, &reply->fd);
-    if (!error && ((header->flags & VFU_TYPE_MASK) != VFU_REPLY
+    if (!error && ((header->flags & VFC_TYPE_MASK) != VFC_REPLY
                    || header->size < sizeof *header
                    || header->size - sizeof *header > sizeof reply->payload)) {
         error = EBADMSG;
@@ -131,7 +146,7 @@ vm_client_receive(struct vm_client *client, struct vm_reply *reply)
         reply->size = header->size - sizeof *header;
         error = receive_bytes(client, reply->payload, reply->size, &reply->fd);
     }
-    if (!error && header->flags & VFU_ERROR) {
+    if (!error && header->flags & VFC_ERROR) {
         error = header->error ? (int) header->error : EBADMSG;
     }
     if (error && reply->fd >= 0) {
@@ -149,7 +164,7 @@ vm_client_call(struct vm_client *client, uint16_t command, const void *payload,
                struct vm_reply *reply)
 {
     struct {
-        struct vfu_header header;
+        struct vfc_header header;
         uint8_t payload[VM_CLIENT_MAX_PAYLOAD];
     } request;
     struct vm_reply ignored;
@@ -164,7 +179,7 @@ vm_client_call(struct vm_client *client, uint16_t command, const void *payload,
     reply->fd = -1;
 
     pthread_mutex_lock(&client->mutex);
-    request.header = (struct vfu_header) {
+    request.header = (struct vfc_header) {
         .id = ++client->last_id, .command = command,
         .size = sizeof request.header + size,
     };
@@ -191,34 +206,34 @@ int
 vm_client_version(struct vm_client *client)
 {
     static const struct {
-        struct vfu_version version;
+        struct vfc_version version;
         char json[sizeof "{\"capabilities\":{\"max_msg_fds\":16}}"];
     } request = { { 0, 0 }, "{\"capabilities\":{\"max_msg_fds\":16}}" };
 
-    return vm_client_call(client, VFU_VERSION, &request,
+    return vm_client_call(client, VFC_VERSION, &request,
                           sizeof request.version + sizeof request.json, NULL,
                           0, NULL);
 }
 
 /* Puts 'size' bytes of the file 'fd', from 'offset' on, at the bus address
  * 'addr'.  An 'fd' of -1 stands for memory that is not shared.  'flags' are
- * VFU_DMA_READ and VFU_DMA_WRITE. */
+ * VFC_DMA_READ and VFC_DMA_WRITE. */
 int
 vm_client_dma_map(struct vm_client *client, int fd, uint64_t offset,
                   uint64_t addr, uint64_t size, uint32_t flags)
 {
-    const struct vfu_dma_map map = { sizeof map, flags, offset, addr, size };
+    const struct vfc_dma_map map = { sizeof map, flags, offset, addr, size };
 
-    return vm_client_call(client, VFU_DMA_MAP, &map, sizeof map, &fd, fd >= 0,
+    return vm_client_call(client, VFC_DMA_MAP, &map, sizeof map, &fd, fd >= 0,
                           NULL);
 }
 
 int
 vm_client_dma_unmap(struct vm_client *client, uint64_t addr, uint64_t size)
 {
-    const struct vfu_dma_unmap unmap = { sizeof unmap, 0, addr, size };
+    const struct vfc_dma_unmap unmap = { sizeof unmap, 0, addr, size };
 
-    return vm_client_call(client, VFU_DMA_UNMAP, &unmap, sizeof unmap, NULL, 0,
+    return vm_client_call(client, VFC_DMA_UNMAP, &unmap, sizeof unmap, NULL, 0,
                           NULL);
 }
 
@@ -265,7 +280,7 @@ vm_client_region_open(struct vm_client *client, uint32_t index,
         struct vfio_region_info info = { .argsz = room, .index = index };
         struct vm_reply reply;
 
-        int error = vm_client_call(client, VFU_DEVICE_GET_REGION_INFO, &info,
+        int error = vm_client_call(client, VFC_DEVICE_GET_REGION_INFO, &info,
                                    sizeof info, NULL, 0, &reply);
         if (error) {
             return error;
@@ -310,7 +325,7 @@ vm_client_set_irqs(struct vm_client *client, const int *fds, uint32_t n_fds)
         .index = VFIO_PCI_MSIX_IRQ_INDEX, .count = n_fds,
     };
 
-    return vm_client_call(client, VFU_DEVICE_SET_IRQS, &set, sizeof set, fds,
+    return vm_client_call(client, VFC_DEVICE_SET_IRQS, &set, sizeof set, fds,
                           n_fds, NULL);
 }
 
@@ -318,12 +333,12 @@ int
 vm_client_read32(struct vm_client *client, uint32_t region, uint64_t offset,
                  uint32_t *valuep)
 {
-    const struct vfu_access access = { offset, region, sizeof *valuep };
+    const struct vfc_access access = { offset, region, sizeof *valuep };
     struct vm_reply reply;
 
     *valuep = UINT32_MAX;
 
-    int error = vm_client_call(client, VFU_REGION_READ, &access, sizeof access,
+    int error = vm_client_call(client, VFC_REGION_READ, &access, sizeof access,
                                NULL, 0, &reply);
     if (error) {
         return error;
@@ -341,10 +356,10 @@ int
 vm_client_write32(struct vm_client *client, uint32_t region, uint64_t offset,
                   uint32_t value)
 {
-    struct vfu_write request = { .access = { offset, region, sizeof value } };
+    struct vfc_write request = { .access = { offset, region, sizeof value } };
 
     memcpy(request.data, &value, sizeof value);
-    return vm_client_call(client, VFU_REGION_WRITE, &request,
+    return vm_client_call(client, VFC_REGION_WRITE, &request,
                           sizeof request.access + sizeof value, NULL, 0, NULL);
 }
 
@@ -352,5 +367,5 @@ vm_client_write32(struct vm_client *client, uint32_t region, uint64_t offset,
 int
 vm_client_reset(struct vm_client *client)
 {
-    return vm_client_call(client, VFU_DEVICE_RESET, NULL, 0, NULL, 0, NULL);
+    return vm_client_call(client, VFC_DEVICE_RESET, NULL, 0, NULL, 0, NULL);
 }

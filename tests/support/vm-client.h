@@ -12,6 +12,9 @@
  *
  * Place: vm-driver.h builds on it; tests of the protocol call it directly.
  *
+ * Source: the messages, "vfc_*", follow QEMU's docs/interop/vfio-user.rst and
+ * not the server's header.
+ *
  * Errors: functions return 0, the errno of the server's error reply,
  * ECONNRESET if the server has closed the connection, ETIMEDOUT if it does not
  * answer, or EBADMSG if its reply does not fit the request.
@@ -24,10 +27,62 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "frontend/vm/vfio-user-msg.h"
-
 #define VM_CLIENT_MAX_FDS 32
 #define VM_CLIENT_MAX_PAYLOAD 8192
+
+enum vfc_command {
+    VFC_VERSION = 1,
+    VFC_DMA_MAP, VFC_DMA_UNMAP,
+    VFC_DEVICE_GET_INFO, VFC_DEVICE_GET_REGION_INFO,
+    VFC_DEVICE_GET_REGION_IO_FDS, VFC_DEVICE_GET_IRQ_INFO, VFC_DEVICE_SET_IRQS,
+    VFC_REGION_READ, VFC_REGION_WRITE,
+    VFC_DEVICE_RESET = 13,
+    VFC_REGION_WRITE_MULTI = 15,
+};
+
+enum vfc_header_flags {
+    VFC_TYPE_MASK = 0x0f,
+    VFC_REPLY = 0x01,           /* A type. */
+    VFC_NO_REPLY = 0x10,
+    VFC_ERROR = 0x20,
+};
+
+enum vfc_dma_flags { VFC_DMA_READ = 0x01, VFC_DMA_WRITE = 0x02 };
+
+struct vfc_header {
+    uint16_t id, command;
+    uint32_t size;              /* Of the whole message, bytes. */
+    uint32_t flags, error;
+};
+
+/* Payloads. */
+struct vfc_version {
+    uint16_t major, minor;
+};
+
+struct vfc_dma_map {
+    uint32_t argsz, flags;
+    uint64_t offset, addr, size;
+};
+
+struct vfc_dma_unmap {
+    uint32_t argsz, flags;
+    uint64_t addr, size;
+};
+
+struct vfc_device_info {
+    uint32_t argsz, flags, n_regions, n_irqs;
+};
+
+struct vfc_access {
+    uint64_t offset;
+    uint32_t region, count;
+};
+
+struct vfc_write {
+    struct vfc_access access;
+    uint8_t data[8];
+};
 
 struct vm_client {
     int fd;                     /* The connection. */
@@ -36,7 +91,7 @@ struct vm_client {
 };
 
 struct vm_reply {
-    struct vfu_header header;
+    struct vfc_header header;
     int fd;                     /* The caller's to close; -1 if none came. */
     size_t size;                /* Of 'payload', bytes. */
     uint8_t payload[VM_CLIENT_MAX_PAYLOAD];

@@ -13,9 +13,8 @@
 #include <unistd.h>
 
 #include "frontend/vm/ring-order.h"
-#include "verbs/qp.h"
 
-#define PAGE ((size_t) ABI_PAGE_SIZE)
+#define PAGE ((size_t) DRV_PAGE_SIZE)
 #define UAR_ADDR 0xe0000000U    /* Where the firmware puts the BAR. */
 #define EVENT_RING_PAGES 3      /* Of entries, as in Linux. */
 #define RESPONSE_TIMEOUT_MS 10000
@@ -27,6 +26,12 @@ pages_for(uint64_t size)
 }
 
 /* Queue memory. */
+
+static uint32_t
+stride_for(uint32_t header, uint32_t max_sge)
+{
+    return drv_pow2(header + drv_pow2(max_sge) * sizeof(struct pvrdma_sge));
+}
 
 static void
 free_pages(struct vm_driver *d, struct drv_pages *pages)
@@ -68,29 +73,29 @@ ring_in(const struct drv_pages *pages, size_t indices, uint32_t first,
 /* The machine. */
 
 static int
-write_reg(struct vm_driver *d, enum abi_reg reg, uint32_t value)
+write_reg(struct vm_driver *d, enum drv_reg reg, uint32_t value)
 {
-    return vm_client_write32(&d->client, ABI_BAR_REGS, reg, value);
+    return vm_client_write32(&d->client, DRV_BAR_REGS, reg, value);
 }
 
 /* Writes a register whose result shows in ERR. */
 static int
-write_reg_checked(struct vm_driver *d, enum abi_reg reg, uint32_t value)
+write_reg_checked(struct vm_driver *d, enum drv_reg reg, uint32_t value)
 {
     uint32_t result = 0;
     int error = write_reg(d, reg, value);
 
     if (!error) {
-        error = vm_client_read32(&d->client, ABI_BAR_REGS, ABI_REG_ERR,
+        error = vm_client_read32(&d->client, DRV_BAR_REGS, DRV_REG_ERR,
                                  &result);
     }
     return error ? error : result ? EREMOTEIO : 0;
 }
 
 int
-vm_driver_control(struct vm_driver *d, enum abi_ctl ctl)
+vm_driver_control(struct vm_driver *d, enum drv_ctl ctl)
 {
-    return write_reg_checked(d, ABI_REG_CTL, ctl);
+    return write_reg_checked(d, DRV_REG_CTL, ctl);
 }
 
 /* Gives 'bank' of the RAM to the device. */
@@ -100,7 +105,7 @@ vm_driver_map_bank(struct vm_driver *d, unsigned int bank)
     return vm_client_dma_map(&d->client, d->ram.fd,
                              vm_ram_bank_offset(&d->ram, bank),
                              vm_ram_bank_addr(bank), d->ram.bank_size,
-                             VFU_DMA_READ | VFU_DMA_WRITE);
+                             VFC_DMA_READ | VFC_DMA_WRITE);
 }
 
 /* Does what QEMU does before the guest runs.  Takes ownership of the
@@ -121,7 +126,7 @@ vm_driver_attach(int fd, const struct drv_config *config,
     d->kernel.driver = d;
 
     int error = 0;
-    for (int i = 0; i < ABI_N_VECTORS; i++) {
+    for (int i = 0; i < DRV_N_VECTORS; i++) {
         d->irq_fds[i] = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
         error = d->irq_fds[i] < 0 ? errno : error;
     }
@@ -129,7 +134,7 @@ vm_driver_attach(int fd, const struct drv_config *config,
         error = vm_client_version(&d->client);
     }
     if (!error) {
-        error = vm_client_region_open(&d->client, ABI_BAR_UAR, &d->uar);
+        error = vm_client_region_open(&d->client, DRV_BAR_UAR, &d->uar);
     }
     for (unsigned int i = 0; !error && i < VM_RAM_N_BANKS; i++) {
         error = vm_driver_map_bank(d, i);
@@ -173,7 +178,7 @@ enable_function(struct vm_driver *d)
     uint32_t id;
 
     int error = vm_client_read32(&d->client, config, PCI_VENDOR_ID, &id);
-    if (!error && id != (ABI_DEVICE_ID << 16 | ABI_VENDOR_ID)) {
+    if (!error && id != (DRV_DEVICE_ID << 16 | DRV_VENDOR_ID)) {
         error = ENODEV;
     }
     if (!error) {
@@ -187,7 +192,7 @@ enable_function(struct vm_driver *d)
         error = vm_driver_set_msix(d, true);
     }
     return error ? error
-                 : vm_client_set_irqs(&d->client, d->irq_fds, ABI_N_VECTORS);
+                 : vm_client_set_irqs(&d->client, d->irq_fds, DRV_N_VECTORS);
 }
 
 /* Allocates and fills the shared region and what it points to. */
@@ -206,8 +211,8 @@ make_shared_region(struct vm_driver *d)
     d->shared = (void *) d->slots->va;
     d->command = (void *) (d->slots->va + PAGE);
     d->response = (void *) (d->slots->va + 2 * PAGE);
-    *d->shared = (struct abi_shared) {
-        .driver_version = ABI_VERSION_QP_HANDLE,
+    *d->shared = (struct drv_shared) {
+        .driver_version = DRV_VERSION_QP_HANDLE,
         .command_slot = d->slots->pages[1],
         .response_slot = d->slots->pages[2],
         .async_ring = { .n_pages = 1 + EVENT_RING_PAGES,
@@ -216,10 +221,10 @@ make_shared_region(struct vm_driver *d)
                      .directory = d->notice_pages.directory->pages[0] },
         .uar_pfn = UAR_ADDR / PAGE,
     };
-    d->async_ring = ring_in(&d->async_pages, ABI_RX_INDICES, 1,
-                            EVENT_RING_PAGES * PAGE / sizeof(struct abi_event),
-                            sizeof(struct abi_event));
-    d->notice_ring = ring_in(&d->notice_pages, ABI_RX_INDICES, 1,
+    d->async_ring = ring_in(&d->async_pages, DRV_RX_INDICES, 1,
+                            EVENT_RING_PAGES * PAGE / sizeof(struct drv_event),
+                            sizeof(struct drv_event));
+    d->notice_ring = ring_in(&d->notice_pages, DRV_RX_INDICES, 1,
                              EVENT_RING_PAGES * PAGE / sizeof(uint32_t),
                              sizeof(uint32_t));
     return 0;
@@ -232,26 +237,26 @@ vm_driver_probe(struct vm_driver *d)
     int error = enable_function(d);
 
     if (!error) {
-        error = vm_client_read32(&d->client, ABI_BAR_REGS, ABI_REG_VERSION,
+        error = vm_client_read32(&d->client, DRV_BAR_REGS, DRV_REG_VERSION,
                                  &d->version);
     }
     if (!error) {
         error = make_shared_region(d);
     }
     if (!error) {
-        error = write_reg(d, ABI_REG_DSR_LOW, (uint32_t) d->slots->pages[0]);
+        error = write_reg(d, DRV_REG_DSR_LOW, (uint32_t) d->slots->pages[0]);
     }
     if (!error) {
-        error = write_reg(d, ABI_REG_DSR_HIGH, d->slots->pages[0] >> 32);
+        error = write_reg(d, DRV_REG_DSR_HIGH, d->slots->pages[0] >> 32);
     }
     if (!error && !d->shared->caps.gid_types) {
         error = ENODEV;
     }
     if (!error) {
-        error = write_reg(d, ABI_REG_IMR, 0);
+        error = write_reg(d, DRV_REG_IMR, 0);
     }
     d->last_uar_page = 0;
-    return error ? error : vm_driver_control(d, ABI_CTL_ACTIVATE);
+    return error ? error : vm_driver_control(d, DRV_CTL_ACTIVATE);
 }
 
 /* Attaches and probes.  Takes ownership of 'fd', also on failure. */
@@ -279,7 +284,7 @@ vm_driver_close(struct vm_driver *d)
     }
     vm_client_uninit(&d->client);
     vm_client_region_close(&d->uar);
-    for (int i = 0; i < ABI_N_VECTORS; i++) {
+    for (int i = 0; i < DRV_N_VECTORS; i++) {
         if (d->irq_fds[i] >= 0) {
             close(d->irq_fds[i]);
         }
@@ -291,7 +296,7 @@ vm_driver_close(struct vm_driver *d)
 /* Waits up to 'timeout_ms' for 'vector'.  Returns how often the device has
  * raised it since the last call. */
 uint64_t
-vm_driver_wait_irq(struct vm_driver *d, enum abi_vector vector, int timeout_ms)
+vm_driver_wait_irq(struct vm_driver *d, enum drv_vector vector, int timeout_ms)
 {
     struct pollfd pfd = { .fd = d->irq_fds[vector], .events = POLLIN };
     eventfd_t n;
@@ -310,15 +315,15 @@ static bool
 has_response(uint32_t opcode)
 {
     switch (opcode) {
-    case ABI_DESTROY_PD:
-    case ABI_DESTROY_MR:
-    case ABI_DESTROY_CQ:
-    case ABI_DESTROY_QP:
-    case ABI_DESTROY_UC:
-    case ABI_MODIFY_SRQ:
-    case ABI_DESTROY_SRQ:
-    case ABI_CREATE_BIND:
-    case ABI_DESTROY_BIND:
+    case DRV_DESTROY_PD:
+    case DRV_DESTROY_MR:
+    case DRV_DESTROY_CQ:
+    case DRV_DESTROY_QP:
+    case DRV_DESTROY_UC:
+    case DRV_MODIFY_SRQ:
+    case DRV_DESTROY_SRQ:
+    case DRV_CREATE_BIND:
+    case DRV_DESTROY_BIND:
         return false;
     default:
         return true;
@@ -328,19 +333,19 @@ has_response(uint32_t opcode)
 /* Executes '*command' under a cookie of its own.  Stores the response, if the
  * command has one, in '*response' unless that is NULL. */
 int
-vm_driver_command(struct vm_driver *d, const struct abi_command *command,
-                  struct abi_response *response)
+vm_driver_command(struct vm_driver *d, const struct drv_command *command,
+                  struct drv_response *response)
 {
-    struct abi_response copy;
+    struct drv_response copy;
 
     memcpy(d->command, command, sizeof *command);
     d->command->cookie = ++d->last_cookie;
 
-    int error = write_reg_checked(d, ABI_REG_REQUEST, 0);
+    int error = write_reg_checked(d, DRV_REG_REQUEST, 0);
     if (error || !has_response(command->opcode)) {
         return error;
     }
-    if (!vm_driver_wait_irq(d, ABI_VECTOR_RESPONSE, RESPONSE_TIMEOUT_MS)) {
+    if (!vm_driver_wait_irq(d, DRV_VECTOR_RESPONSE, RESPONSE_TIMEOUT_MS)) {
         return ETIMEDOUT;
     }
     memcpy(&copy, d->response, sizeof copy);
@@ -350,16 +355,16 @@ vm_driver_command(struct vm_driver *d, const struct abi_command *command,
     if (copy.cookie != d->last_cookie) {
         return EBADMSG;
     }
-    return (copy.ack != (ABI_ACK | command->opcode)
-            || (command->opcode == ABI_MODIFY_QP && copy.error))
+    return (copy.ack != (DRV_ACK | command->opcode)
+            || (command->opcode == DRV_MODIFY_QP && copy.error))
            ? EREMOTEIO : 0;
 }
 
 /* Sends the command 'opcode', which takes only a handle. */
 int
-vm_driver_destroy(struct vm_driver *d, enum abi_opcode opcode, uint32_t handle)
+vm_driver_destroy(struct vm_driver *d, enum drv_opcode opcode, uint32_t handle)
 {
-    const struct abi_command command = { .opcode = opcode, .handle = handle };
+    const struct drv_command command = { .opcode = opcode, .handle = handle };
 
     return vm_driver_command(d, &command, NULL);
 }
@@ -368,8 +373,8 @@ vm_driver_destroy(struct vm_driver *d, enum abi_opcode opcode, uint32_t handle)
 int
 vm_driver_bind(struct vm_driver *d, uint32_t index, const uint8_t gid[16])
 {
-    struct abi_command command = {
-        .opcode = ABI_CREATE_BIND,
+    struct drv_command command = {
+        .opcode = DRV_CREATE_BIND,
         .create_bind = { .mtu = 1024, .vlan = 0xfff, .index = index,
                          .type = d->shared->caps.gid_types },
     };
@@ -383,9 +388,9 @@ int
 vm_driver_create_context(struct vm_driver *d, struct drv_context *context)
 {
     uint32_t page = d->last_uar_page + 1;
-    const struct abi_command command = { .opcode = ABI_CREATE_UC,
+    const struct drv_command command = { .opcode = DRV_CREATE_UC,
                                          .uar_pfn = UAR_ADDR / PAGE + page };
-    struct abi_response response;
+    struct drv_response response;
 
     int error = vm_driver_command(d, &command, &response);
     if (!error) {
@@ -398,9 +403,9 @@ vm_driver_create_context(struct vm_driver *d, struct drv_context *context)
 int
 vm_driver_create_pd(struct drv_context *context, struct drv_pd *pd)
 {
-    const struct abi_command command = { .opcode = ABI_CREATE_PD,
+    const struct drv_command command = { .opcode = DRV_CREATE_PD,
                                          .handle = context->handle };
-    struct abi_response response;
+    struct drv_response response;
 
     int error = vm_driver_command(context->driver, &command, &response);
     if (!error) {
@@ -411,13 +416,13 @@ vm_driver_create_pd(struct drv_context *context, struct drv_pd *pd)
 
 /* Sends '*create' for 'pd'.  Takes ownership of 'directory'. */
 static int
-create_mr(const struct drv_pd *pd, const struct abi_create_mr *create,
+create_mr(const struct drv_pd *pd, const struct drv_create_mr *create,
           struct vm_buffer *directory, struct drv_mr *mr)
 {
-    struct abi_command command = { .opcode = ABI_CREATE_MR,
+    struct drv_command command = { .opcode = DRV_CREATE_MR,
                                    .create_mr = *create };
     struct vm_driver *d = pd->context->driver;
-    struct abi_response response;
+    struct drv_response response;
 
     command.create_mr.pd = pd->handle;
 
@@ -450,7 +455,7 @@ vm_driver_create_mr(const struct drv_pd *pd, const void *p, size_t size,
     if (!directory) {
         return ENOMEM;
     }
-    return create_mr(pd, &(struct abi_create_mr) {
+    return create_mr(pd, &(struct drv_create_mr) {
                          .start = (uintptr_t) p, .length = size,
                          .directory = directory->pages[0], .access = access,
                          .n_pages = n_pages }, directory, mr);
@@ -460,9 +465,9 @@ vm_driver_create_mr(const struct drv_pd *pd, const void *p, size_t size,
 int
 vm_driver_create_dma_mr(const struct drv_pd *pd, struct drv_mr *mr)
 {
-    return create_mr(pd, &(struct abi_create_mr) {
-                         .access = ACCESS_LOCAL_WRITE, .flags = ABI_MR_DMA },
-                     NULL, mr);
+    return create_mr(pd, &(struct drv_create_mr) {
+                         .access = IBV_ACCESS_LOCAL_WRITE,
+                         .flags = DRV_MR_DMA }, NULL, mr);
 }
 
 /* Makes a region for vm_driver_reg_mr(). */
@@ -470,22 +475,22 @@ int
 vm_driver_create_fast_mr(const struct drv_pd *pd, uint32_t max_pages,
                          struct drv_mr *mr)
 {
-    static const uint64_t none[ABI_MAX_FAST_PAGES];
+    static const uint64_t none[DRV_MAX_FAST_PAGES];
     struct vm_buffer *directory = vm_ram_directory(&pd->context->driver->ram,
-                                                   none, ABI_MAX_FAST_PAGES);
+                                                   none, DRV_MAX_FAST_PAGES);
 
     if (!directory) {
         return ENOMEM;
     }
-    return create_mr(pd, &(struct abi_create_mr) {
-                         .flags = ABI_MR_FAST, .n_pages = max_pages },
+    return create_mr(pd, &(struct drv_create_mr) {
+                         .flags = DRV_MR_FAST, .n_pages = max_pages },
                      directory, mr);
 }
 
 int
 vm_driver_destroy_mr(struct drv_mr *mr)
 {
-    int error = vm_driver_destroy(mr->driver, ABI_DESTROY_MR, mr->handle);
+    int error = vm_driver_destroy(mr->driver, DRV_DESTROY_MR, mr->handle);
 
     if (!error) {
         vm_ram_free(&mr->driver->ram, mr->directory);
@@ -496,8 +501,8 @@ vm_driver_destroy_mr(struct drv_mr *mr)
 
 /* Sends '*command', which makes a queue in 'pages'; frees them on failure. */
 static int
-create_queue(struct vm_driver *d, const struct abi_command *command,
-             struct drv_pages *pages, struct abi_response *response)
+create_queue(struct vm_driver *d, const struct drv_command *command,
+             struct drv_pages *pages, struct drv_response *response)
 {
     int error = vm_driver_command(d, command, response);
 
@@ -508,7 +513,7 @@ create_queue(struct vm_driver *d, const struct abi_command *command,
 }
 
 static int
-destroy_queue(struct drv_context *context, enum abi_opcode opcode,
+destroy_queue(struct drv_context *context, enum drv_opcode opcode,
               uint32_t handle, struct drv_pages *pages)
 {
     int error = vm_driver_destroy(context->driver, opcode, handle);
@@ -523,9 +528,9 @@ int
 vm_driver_create_cq(struct drv_context *context, uint32_t depth,
                     struct drv_cq *cq)
 {
-    const uint32_t stride = sizeof(struct abi_cqe);
-    uint32_t n = abi_pow2(depth);
-    struct abi_response response;
+    const uint32_t stride = sizeof(struct pvrdma_cqe);
+    uint32_t n = drv_pow2(depth);
+    struct drv_response response;
 
     *cq = (struct drv_cq) { .context = context };
     if (alloc_pages(context->driver, pages_for((uint64_t) n * stride),
@@ -533,15 +538,15 @@ vm_driver_create_cq(struct drv_context *context, uint32_t depth,
         return ENOMEM;
     }
 
-    const struct abi_command command = {
-        .opcode = ABI_CREATE_CQ,
+    const struct drv_command command = {
+        .opcode = DRV_CREATE_CQ,
         .create_cq = { cq->pages.directory->pages[0], context->handle, n,
                        cq->pages.buffer->n_pages },
     };
     int error = create_queue(context->driver, &command, &cq->pages, &response);
     if (!error) {
         cq->handle = response.create_cq.handle;
-        cq->ring = ring_in(&cq->pages, ABI_RX_INDICES, 1, n, stride);
+        cq->ring = ring_in(&cq->pages, DRV_RX_INDICES, 1, n, stride);
     }
     return error;
 }
@@ -549,26 +554,26 @@ vm_driver_create_cq(struct drv_context *context, uint32_t depth,
 int
 vm_driver_destroy_cq(struct drv_cq *cq)
 {
-    return destroy_queue(cq->context, ABI_DESTROY_CQ, cq->handle, &cq->pages);
+    return destroy_queue(cq->context, DRV_DESTROY_CQ, cq->handle, &cq->pages);
 }
 
 int
 vm_driver_create_srq(const struct drv_pd *pd, uint32_t max_wr,
                      uint32_t max_sge, struct drv_srq *srq)
 {
-    uint32_t stride = abi_stride(sizeof(struct abi_recv), max_sge);
+    uint32_t stride = stride_for(sizeof(struct pvrdma_rq_wqe_hdr), max_sge);
     struct vm_driver *d = pd->context->driver;
-    uint32_t n = abi_pow2(max_wr);
-    struct abi_response response;
+    uint32_t n = drv_pow2(max_wr);
+    struct drv_response response;
 
     *srq = (struct drv_srq) { .context = pd->context,
-                              .max_sge = abi_pow2(max_sge) };
+                              .max_sge = drv_pow2(max_sge) };
     if (alloc_pages(d, pages_for((uint64_t) n * stride), &srq->pages)) {
         return ENOMEM;
     }
 
-    const struct abi_command command = {
-        .opcode = ABI_CREATE_SRQ,
+    const struct drv_command command = {
+        .opcode = DRV_CREATE_SRQ,
         .create_srq = { .directory = srq->pages.directory->pages[0],
                         .pd = pd->handle,
                         .n_pages = srq->pages.buffer->n_pages,
@@ -577,7 +582,7 @@ vm_driver_create_srq(const struct drv_pd *pd, uint32_t max_wr,
     int error = create_queue(d, &command, &srq->pages, &response);
     if (!error) {
         srq->handle = response.handle;
-        srq->ring = ring_in(&srq->pages, ABI_RX_INDICES, 1, n, stride);
+        srq->ring = ring_in(&srq->pages, DRV_RX_INDICES, 1, n, stride);
     }
     return error;
 }
@@ -585,9 +590,9 @@ vm_driver_create_srq(const struct drv_pd *pd, uint32_t max_wr,
 int
 vm_driver_arm_srq(struct drv_srq *srq, uint32_t limit)
 {
-    const struct abi_command command = {
-        .opcode = ABI_MODIFY_SRQ,
-        .modify_srq = { srq->handle, ABI_SRQ_LIMIT, { .limit = limit } },
+    const struct drv_command command = {
+        .opcode = DRV_MODIFY_SRQ,
+        .modify_srq = { srq->handle, IBV_SRQ_LIMIT, { .limit = limit } },
     };
 
     return vm_driver_command(srq->context->driver, &command, NULL);
@@ -596,7 +601,7 @@ vm_driver_arm_srq(struct drv_srq *srq, uint32_t limit)
 int
 vm_driver_destroy_srq(struct drv_srq *srq)
 {
-    return destroy_queue(srq->context, ABI_DESTROY_SRQ, srq->handle,
+    return destroy_queue(srq->context, DRV_DESTROY_SRQ, srq->handle,
                          &srq->pages);
 }
 
@@ -604,57 +609,60 @@ int
 vm_driver_create_qp(const struct drv_pd *pd, const struct drv_qp_init *init,
                     struct drv_qp *qp)
 {
-    uint32_t max_sge = abi_pow2(init->max_sge);
-    uint32_t n_send = abi_pow2(init->max_send_wr);
-    uint32_t n_recv = init->srq ? 0 : abi_pow2(init->max_recv_wr);
-    uint32_t send_stride = abi_stride(sizeof(struct abi_send), max_sge);
-    uint32_t recv_stride = abi_stride(sizeof(struct abi_recv), max_sge);
+    uint32_t max_sge = drv_pow2(init->max_sge);
+    uint32_t n_send = drv_pow2(init->max_send_wr);
+    uint32_t n_recv = init->srq ? 0 : drv_pow2(init->max_recv_wr);
+    uint32_t send_stride = stride_for(sizeof(struct pvrdma_sq_wqe_hdr),
+                                      max_sge);
+    uint32_t recv_stride = stride_for(sizeof(struct pvrdma_rq_wqe_hdr),
+                                      max_sge);
     uint32_t n_send_pages = pages_for((uint64_t) n_send * send_stride);
     uint32_t n_recv_pages = pages_for((uint64_t) n_recv * recv_stride);
     struct vm_driver *d = pd->context->driver;
-    struct abi_response response;
+    struct drv_response response;
 
     *qp = (struct drv_qp) { .context = pd->context, .max_sge = max_sge };
     if (alloc_pages(d, n_send_pages + n_recv_pages, &qp->pages)) {
         return ENOMEM;
     }
 
-    const struct abi_command command = {
-        .opcode = ABI_CREATE_QP,
+    const struct drv_command command = {
+        .opcode = DRV_CREATE_QP,
         .create_qp = {
             .directory = qp->pages.directory->pages[0], .pd = pd->handle,
             .send_cq = init->send_cq->handle, .recv_cq = init->recv_cq->handle,
             .srq = init->srq ? init->srq->handle : 0,
             .cap = { n_send, n_recv, max_sge, init->srq ? 0 : max_sge, 0 },
-            .access = ACCESS_LOCAL_WRITE, .n_pages = qp->pages.buffer->n_pages,
-            .n_send_pages = n_send_pages, .sig_all = init->sig_all,
-            .type = init->type, .has_srq = init->srq != NULL,
+            .access = IBV_ACCESS_LOCAL_WRITE,
+            .n_pages = qp->pages.buffer->n_pages, .n_send_pages = n_send_pages,
+            .sig_all = init->sig_all, .type = init->type,
+            .has_srq = init->srq != NULL,
         },
     };
     int error = create_queue(d, &command, &qp->pages, &response);
     if (!error) {
         qp->qpn = response.create_qp.qpn;
-        qp->handle = d->version >= ABI_VERSION_QP_HANDLE
+        qp->handle = d->version >= DRV_VERSION_QP_HANDLE
                      ? response.create_qp.handle : qp->qpn;
-        qp->send = ring_in(&qp->pages, ABI_TX_INDICES, 1, n_send, send_stride);
-        qp->recv = ring_in(&qp->pages, ABI_RX_INDICES, 1 + n_send_pages,
+        qp->send = ring_in(&qp->pages, DRV_TX_INDICES, 1, n_send, send_stride);
+        qp->recv = ring_in(&qp->pages, DRV_RX_INDICES, 1 + n_send_pages,
                            n_recv, recv_stride);
     }
     return error;
 }
 
-/* 'mask' has the bits of enum qp_attr_mask.  Empties the rings of a QP that
- * goes to RESET, as the drivers do. */
+/* 'mask' has the bits of enum ibv_qp_attr_mask.  Empties the rings of a QP
+ * that goes to RESET, as the drivers do. */
 int
-vm_driver_modify_qp(struct drv_qp *qp, const struct abi_qp_attr *attr,
+vm_driver_modify_qp(struct drv_qp *qp, const struct drv_qp_attr *attr,
                     uint32_t mask)
 {
-    const struct abi_command command = {
-        .opcode = ABI_MODIFY_QP, .modify_qp = { qp->handle, mask, *attr },
+    const struct drv_command command = {
+        .opcode = DRV_MODIFY_QP, .modify_qp = { qp->handle, mask, *attr },
     };
 
     int error = vm_driver_command(qp->context->driver, &command, NULL);
-    if (!error && mask & QP_STATE && attr->state == QPS_RESET) {
+    if (!error && mask & IBV_QP_STATE && attr->state == IBV_QPS_RESET) {
         atomic_store(qp->recv.head, 0);
         atomic_store(qp->recv.tail, 0);
         atomic_store(qp->send.head, 0);
@@ -664,11 +672,11 @@ vm_driver_modify_qp(struct drv_qp *qp, const struct abi_qp_attr *attr,
 }
 
 int
-vm_driver_query_qp(struct drv_qp *qp, struct abi_qp_attr *attr)
+vm_driver_query_qp(struct drv_qp *qp, struct drv_qp_attr *attr)
 {
-    const struct abi_command command = { .opcode = ABI_QUERY_QP,
+    const struct drv_command command = { .opcode = DRV_QUERY_QP,
                                          .handle = qp->handle };
-    struct abi_response response;
+    struct drv_response response;
 
     int error = vm_driver_command(qp->context->driver, &command, &response);
     if (!error) {
@@ -683,26 +691,28 @@ int
 vm_driver_connect(struct drv_qp *qp, const uint8_t gid[16], uint32_t qpn)
 {
     static const uint32_t masks[] = {
-        [QPS_INIT] = QP_PKEY_INDEX | QP_PORT | QP_ACCESS_FLAGS,
-        [QPS_RTR] = QP_AV | QP_PATH_MTU | QP_DEST_QPN | QP_RQ_PSN
-                    | QP_MAX_DEST_RD_ATOMIC | QP_MIN_RNR_TIMER,
-        [QPS_RTS] = QP_SQ_PSN | QP_TIMEOUT | QP_RETRY_CNT | QP_RNR_RETRY
-                    | QP_MAX_QP_RD_ATOMIC,
+        [IBV_QPS_INIT] = IBV_QP_PKEY_INDEX | IBV_QP_PORT | IBV_QP_ACCESS_FLAGS,
+        [IBV_QPS_RTR] = IBV_QP_AV | IBV_QP_PATH_MTU | IBV_QP_DEST_QPN
+                        | IBV_QP_RQ_PSN | IBV_QP_MAX_DEST_RD_ATOMIC
+                        | IBV_QP_MIN_RNR_TIMER,
+        [IBV_QPS_RTS] = IBV_QP_SQ_PSN | IBV_QP_TIMEOUT | IBV_QP_RETRY_CNT
+                        | IBV_QP_RNR_RETRY | IBV_QP_MAX_QP_RD_ATOMIC,
     };
-    struct abi_qp_attr attr = {
-        .path_mtu = 5, .dest_qpn = qpn, .port = 1,
-        .access = ACCESS_REMOTE_WRITE | ACCESS_REMOTE_READ
-                  | ACCESS_REMOTE_ATOMIC,
+    struct drv_qp_attr attr = {
+        .path_mtu = IBV_MTU_4096, .dest_qpn = qpn, .port = 1,
+        .access = IBV_ACCESS_REMOTE_WRITE | IBV_ACCESS_REMOTE_READ
+                  | IBV_ACCESS_REMOTE_ATOMIC,
         .max_rd_atomic = 16, .max_dest_rd_atomic = 16, .min_rnr_timer = 12,
         .timeout = 14, .retry_cnt = 7, .rnr_retry = 7,
-        .ah = { .hop_limit = 64, .flags = ABI_AH_GRH, .port = 1 },
+        .ah = { .hop_limit = 64, .flags = DRV_AH_GRH, .port = 1 },
     };
     int error = 0;
 
     memcpy(attr.ah.dgid, gid, sizeof attr.ah.dgid);
-    for (attr.state = QPS_INIT; !error && attr.state <= QPS_RTS;
+    for (attr.state = IBV_QPS_INIT; !error && attr.state <= IBV_QPS_RTS;
          attr.state++) {
-        error = vm_driver_modify_qp(qp, &attr, QP_STATE | masks[attr.state]);
+        error = vm_driver_modify_qp(qp, &attr,
+                                    IBV_QP_STATE | masks[attr.state]);
     }
     return error;
 }
@@ -710,7 +720,7 @@ vm_driver_connect(struct drv_qp *qp, const uint8_t gid[16], uint32_t qpn)
 int
 vm_driver_destroy_qp(struct drv_qp *qp)
 {
-    return destroy_queue(qp->context, ABI_DESTROY_QP, qp->handle, &qp->pages);
+    return destroy_queue(qp->context, DRV_DESTROY_QP, qp->handle, &qp->pages);
 }
 
 /* Rings and doorbells.  The masks are Linux's, which also applies them to its
@@ -789,23 +799,23 @@ vm_driver_doorbell(struct drv_context *context, uint32_t offset,
         return 0;
     }
     atomic_fetch_add_explicit(&d->n_traps, 1, memory_order_relaxed);
-    return vm_client_write32(&d->client, ABI_BAR_UAR, at, value);
+    return vm_client_write32(&d->client, DRV_BAR_UAR, at, value);
 }
 
-/* Puts '*send' and its 'send->n_sge' entries of 'sge' into the send ring,
+/* Puts '*send' and its 'send->num_sge' entries of 'sge' into the send ring,
  * without a doorbell.  Returns 0, ENOMEM if the ring is full, or EINVAL. */
 int
-vm_driver_queue_send(struct drv_qp *qp, const struct abi_send *send,
-                     const struct sge *sge)
+vm_driver_queue_send(struct drv_qp *qp, const struct pvrdma_sq_wqe_hdr *send,
+                     const struct pvrdma_sge *sge)
 {
-    struct abi_send *entry = vm_driver_next_free(&qp->send);
+    struct pvrdma_sq_wqe_hdr *entry = vm_driver_next_free(&qp->send);
 
-    if (!entry || send->n_sge > qp->max_sge) {
+    if (!entry || send->num_sge > qp->max_sge) {
         return entry ? EINVAL : ENOMEM;
     }
     *entry = *send;
-    if (send->n_sge) {
-        memcpy(entry + 1, sge, send->n_sge * sizeof *sge);
+    if (send->num_sge) {
+        memcpy(entry + 1, sge, send->num_sge * sizeof *sge);
     }
     vm_driver_produce(&qp->send);
     return 0;
@@ -814,13 +824,13 @@ vm_driver_queue_send(struct drv_qp *qp, const struct abi_send *send,
 int
 vm_driver_ring_send(struct drv_qp *qp)
 {
-    return vm_driver_doorbell(qp->context, ABI_UAR_QP,
-                              ABI_UAR_QP_SEND | qp->handle);
+    return vm_driver_doorbell(qp->context, PVRDMA_UAR_QP_OFFSET,
+                              PVRDMA_UAR_QP_SEND | qp->handle);
 }
 
 int
-vm_driver_post_send(struct drv_qp *qp, const struct abi_send *send,
-                    const struct sge *sge)
+vm_driver_post_send(struct drv_qp *qp, const struct pvrdma_sq_wqe_hdr *send,
+                    const struct pvrdma_sge *sge)
 {
     int error = vm_driver_queue_send(qp, send, sge);
 
@@ -829,14 +839,14 @@ vm_driver_post_send(struct drv_qp *qp, const struct abi_send *send,
 
 static int
 queue_recv(struct drv_ring *ring, uint32_t max_sge, uint64_t wr_id,
-           const struct sge *sge, uint32_t n_sge)
+           const struct pvrdma_sge *sge, uint32_t n_sge)
 {
-    struct abi_recv *entry = vm_driver_next_free(ring);
+    struct pvrdma_rq_wqe_hdr *entry = vm_driver_next_free(ring);
 
     if (!entry || n_sge > max_sge) {
         return entry ? EINVAL : ENOMEM;
     }
-    *entry = (struct abi_recv) { .wr_id = wr_id, .n_sge = n_sge };
+    *entry = (struct pvrdma_rq_wqe_hdr) { .wr_id = wr_id, .num_sge = n_sge };
     if (n_sge) {
         memcpy(entry + 1, sge, n_sge * sizeof *sge);
     }
@@ -845,52 +855,57 @@ queue_recv(struct drv_ring *ring, uint32_t max_sge, uint64_t wr_id,
 }
 
 int
-vm_driver_post_recv(struct drv_qp *qp, uint64_t wr_id, const struct sge *sge,
-                    uint32_t n_sge)
+vm_driver_post_recv(struct drv_qp *qp, uint64_t wr_id,
+                    const struct pvrdma_sge *sge, uint32_t n_sge)
 {
     int error = queue_recv(&qp->recv, qp->max_sge, wr_id, sge, n_sge);
 
-    return error ? error : vm_driver_doorbell(qp->context, ABI_UAR_QP,
-                                              ABI_UAR_QP_RECV | qp->handle);
+    return error ? error
+                 : vm_driver_doorbell(qp->context, PVRDMA_UAR_QP_OFFSET,
+                                      PVRDMA_UAR_QP_RECV | qp->handle);
 }
 
 int
-vm_driver_post_srq(struct drv_srq *srq, uint64_t wr_id, const struct sge *sge,
-                   uint32_t n_sge)
+vm_driver_post_srq(struct drv_srq *srq, uint64_t wr_id,
+                   const struct pvrdma_sge *sge, uint32_t n_sge)
 {
     int error = queue_recv(&srq->ring, srq->max_sge, wr_id, sge, n_sge);
 
-    return error ? error : vm_driver_doorbell(srq->context, ABI_UAR_SRQ,
-                                              ABI_UAR_SRQ_RECV | srq->handle);
+    return error ? error
+                 : vm_driver_doorbell(srq->context, PVRDMA_UAR_SRQ_OFFSET,
+                                      PVRDMA_UAR_SRQ_RECV | srq->handle);
 }
 
-/* Lists the pages of the 'size' bytes at 'p', at most ABI_MAX_FAST_PAGES of
+/* Lists the pages of the 'size' bytes at 'p', at most DRV_MAX_FAST_PAGES of
  * one buffer, in the directory of the fast region 'mr', and changes the last
  * byte of its keys to 'tag'.  Returns the signaled REG_MR request that binds
  * the bytes under their own addresses. */
-struct abi_send
+struct pvrdma_sq_wqe_hdr
 vm_driver_reg_mr(struct drv_mr *mr, const void *p, size_t size,
                  uint32_t access, uint8_t tag)
 {
     const uint64_t *pages = vm_ram_pages(&mr->driver->ram, p, size);
     uint32_t n_pages = pages_for((uintptr_t) p % PAGE + size);
 
-    if (!pages || n_pages > ABI_MAX_FAST_PAGES) {
+    if (!pages || n_pages > DRV_MAX_FAST_PAGES) {
         abort();
     }
     memcpy(mr->directory->va + PAGE, pages, n_pages * sizeof *pages);
     mr->lkey = (mr->lkey & ~0xffU) | tag;
     mr->rkey = (mr->rkey & ~0xffU) | tag;
-    return (struct abi_send) {
-        .opcode = ABI_WR_REG_MR, .flags = WR_SIGNALED,
-        .reg = { .iova = (uintptr_t) p, .directory = mr->directory->pages[0],
-                 .page_shift = ABI_PAGE_SHIFT, .n_pages = n_pages,
-                 .length = size, .access = access, .key = mr->rkey },
+    return (struct pvrdma_sq_wqe_hdr) {
+        .opcode = PVRDMA_WR_FAST_REG_MR, .send_flags = IBV_SEND_SIGNALED,
+        .wr.fast_reg = {
+            .iova_start = (uintptr_t) p,
+            .pl_pdir_dma = mr->directory->pages[0],
+            .page_shift = DRV_PAGE_SHIFT, .page_list_len = n_pages,
+            .length = size, .access_flags = access, .rkey = mr->rkey,
+        },
     };
 }
 
 static int
-take_completions(struct drv_cq *cq, int n, struct abi_cqe *cqes)
+take_completions(struct drv_cq *cq, int n, struct pvrdma_cqe *cqes)
 {
     int got = 0;
 
@@ -903,12 +918,12 @@ take_completions(struct drv_cq *cq, int n, struct abi_cqe *cqes)
 /* Moves up to 'n' completions to 'cqes' and returns their number.  If there is
  * none, it rings the poll doorbell and looks once more. */
 int
-vm_driver_poll(struct drv_cq *cq, int n, struct abi_cqe *cqes)
+vm_driver_poll(struct drv_cq *cq, int n, struct pvrdma_cqe *cqes)
 {
     int got = take_completions(cq, n, cqes);
 
-    if (!got && !vm_driver_doorbell(cq->context, ABI_UAR_CQ,
-                                    ABI_UAR_CQ_POLL | cq->handle)) {
+    if (!got && !vm_driver_doorbell(cq->context, PVRDMA_UAR_CQ_OFFSET,
+                                    PVRDMA_UAR_CQ_POLL | cq->handle)) {
         got = take_completions(cq, n, cqes);
     }
     return got;
@@ -917,7 +932,8 @@ vm_driver_poll(struct drv_cq *cq, int n, struct abi_cqe *cqes)
 int
 vm_driver_arm(struct drv_cq *cq, bool solicited_only)
 {
-    uint32_t bit = solicited_only ? ABI_UAR_CQ_ARM_SOLICITED : ABI_UAR_CQ_ARM;
+    uint32_t bit = solicited_only ? PVRDMA_UAR_CQ_ARM_SOL : PVRDMA_UAR_CQ_ARM;
 
-    return vm_driver_doorbell(cq->context, ABI_UAR_CQ, bit | cq->handle);
+    return vm_driver_doorbell(cq->context, PVRDMA_UAR_CQ_OFFSET,
+                              bit | cq->handle);
 }

@@ -22,7 +22,7 @@
  *     vm_driver_create_pd(&context, &pd);
  *     vm_driver_create_cq(&context, 256, &cq);
  *     buffer = vm_ram_alloc(&d->ram, size);
- *     vm_driver_create_mr(&pd, buffer->va, size, ACCESS_LOCAL_WRITE, &mr);
+ *     vm_driver_create_mr(&pd, buffer->va, size, IBV_ACCESS_LOCAL_WRITE, &mr);
  *     vm_driver_create_qp(&pd, &init, &qp);
  *     vm_driver_connect(&qp, peer_gid, peer_qpn);
  *     vm_driver_post_send(&qp, &send, &sge);
@@ -39,10 +39,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "frontend/vm/abi.h"
 #include "support/vm-client.h"
+#include "support/vm-driver-abi.h"
 #include "support/vm-ram.h"
-#include "verbs/wr.h"
 
 /* The driver's end of a ring. */
 struct drv_ring {
@@ -94,7 +93,7 @@ struct drv_srq {
 };
 
 struct drv_qp_init {
-    enum abi_qp_type type;
+    enum drv_qp_type type;
     struct drv_cq *send_cq, *recv_cq;
     struct drv_srq *srq;        /* Or NULL. */
     uint32_t max_send_wr, max_recv_wr, max_sge; /* Are rounded up. */
@@ -119,16 +118,16 @@ struct vm_driver {
     struct vm_client client;
     struct vm_ram ram;
     struct vm_region uar;       /* The BAR of the doorbells. */
-    int irq_fds[ABI_N_VECTORS]; /* Eventfds. */
+    int irq_fds[DRV_N_VECTORS]; /* Eventfds. */
 
     /* Set by vm_driver_probe(). */
-    uint32_t version;           /* enum abi_version. */
+    uint32_t version;           /* enum drv_version. */
     struct vm_buffer *slots;    /* A page for each of the next three. */
-    struct abi_shared *shared;
-    struct abi_command *command;
-    struct abi_response *response;
+    struct drv_shared *shared;
+    struct drv_command *command;
+    struct drv_response *response;
     struct drv_pages async_pages, notice_pages;
-    struct drv_ring async_ring; /* Of struct abi_event. */
+    struct drv_ring async_ring; /* Of struct drv_event. */
     struct drv_ring notice_ring;        /* Of handles of CQs. */
     struct drv_context kernel;
     uint32_t last_uar_page;     /* Given to a context. */
@@ -136,7 +135,7 @@ struct vm_driver {
 
     /* Statistics. */
     _Atomic uint64_t n_traps;   /* Doorbells that went by the socket. */
-    _Atomic uint64_t n_interrupts[ABI_N_VECTORS];       /* Taken so far. */
+    _Atomic uint64_t n_interrupts[DRV_N_VECTORS];       /* Taken so far. */
 };
 
 /* The machine. */
@@ -147,14 +146,14 @@ int vm_driver_set_msix(struct vm_driver *, bool);
 int vm_driver_probe(struct vm_driver *);
 int vm_driver_open(int fd, const struct drv_config *, struct vm_driver **);
 void vm_driver_close(struct vm_driver *);
-int vm_driver_control(struct vm_driver *, enum abi_ctl);
-uint64_t vm_driver_wait_irq(struct vm_driver *, enum abi_vector,
+int vm_driver_control(struct vm_driver *, enum drv_ctl);
+uint64_t vm_driver_wait_irq(struct vm_driver *, enum drv_vector,
                             int timeout_ms);
 
 /* Commands. */
-int vm_driver_command(struct vm_driver *, const struct abi_command *,
-                      struct abi_response *);
-int vm_driver_destroy(struct vm_driver *, enum abi_opcode, uint32_t handle);
+int vm_driver_command(struct vm_driver *, const struct drv_command *,
+                      struct drv_response *);
+int vm_driver_destroy(struct vm_driver *, enum drv_opcode, uint32_t handle);
 int vm_driver_bind(struct vm_driver *, uint32_t index, const uint8_t gid[16]);
 int vm_driver_create_context(struct vm_driver *, struct drv_context *);
 int vm_driver_create_pd(struct drv_context *, struct drv_pd *);
@@ -172,9 +171,9 @@ int vm_driver_arm_srq(struct drv_srq *, uint32_t limit);
 int vm_driver_destroy_srq(struct drv_srq *);
 int vm_driver_create_qp(const struct drv_pd *, const struct drv_qp_init *,
                         struct drv_qp *);
-int vm_driver_modify_qp(struct drv_qp *, const struct abi_qp_attr *,
+int vm_driver_modify_qp(struct drv_qp *, const struct drv_qp_attr *,
                         uint32_t mask);
-int vm_driver_query_qp(struct drv_qp *, struct abi_qp_attr *);
+int vm_driver_query_qp(struct drv_qp *, struct drv_qp_attr *);
 int vm_driver_connect(struct drv_qp *, const uint8_t gid[16], uint32_t qpn);
 int vm_driver_destroy_qp(struct drv_qp *);
 
@@ -183,18 +182,19 @@ void *vm_driver_next_free(const struct drv_ring *);
 void vm_driver_produce(struct drv_ring *);
 bool vm_driver_consume(struct drv_ring *, void *entry);
 int vm_driver_doorbell(struct drv_context *, uint32_t offset, uint32_t value);
-int vm_driver_queue_send(struct drv_qp *, const struct abi_send *,
-                         const struct sge *);
+int vm_driver_queue_send(struct drv_qp *, const struct pvrdma_sq_wqe_hdr *,
+                         const struct pvrdma_sge *);
 int vm_driver_ring_send(struct drv_qp *);
-int vm_driver_post_send(struct drv_qp *, const struct abi_send *,
-                        const struct sge *);
-int vm_driver_post_recv(struct drv_qp *, uint64_t wr_id, const struct sge *,
-                        uint32_t n_sge);
-int vm_driver_post_srq(struct drv_srq *, uint64_t wr_id, const struct sge *,
-                       uint32_t n_sge);
-struct abi_send vm_driver_reg_mr(struct drv_mr *, const void *, size_t,
-                                 uint32_t access, uint8_t tag);
-int vm_driver_poll(struct drv_cq *, int n, struct abi_cqe *);
+int vm_driver_post_send(struct drv_qp *, const struct pvrdma_sq_wqe_hdr *,
+                        const struct pvrdma_sge *);
+int vm_driver_post_recv(struct drv_qp *, uint64_t wr_id,
+                        const struct pvrdma_sge *, uint32_t n_sge);
+int vm_driver_post_srq(struct drv_srq *, uint64_t wr_id,
+                       const struct pvrdma_sge *, uint32_t n_sge);
+struct pvrdma_sq_wqe_hdr vm_driver_reg_mr(struct drv_mr *, const void *,
+                                          size_t, uint32_t access,
+                                          uint8_t tag);
+int vm_driver_poll(struct drv_cq *, int n, struct pvrdma_cqe *);
 int vm_driver_arm(struct drv_cq *, bool solicited_only);
 
 #endif /* tests/support/vm-driver.h */

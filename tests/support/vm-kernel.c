@@ -8,12 +8,9 @@
 #include <string.h>
 #include <time.h>
 
-#include "verbs/qp.h"
-
 #define N_MADS 32               /* Buffers for each direction. */
 #define MAD_STRIDE ((size_t) 512)
 #define MAD_GRH_SIZE 40
-#define REQ_SGID 80             /* Offset of the sender's GID in a REQ. */
 #define GSI_QKEY 0x80010000U
 #define PORT_SPACE_TCP 0x106
 
@@ -36,10 +33,10 @@ vm_kernel_now_ms(void)
 
 /* QP 1. */
 
-static struct sge
+static struct pvrdma_sge
 mad_sge(const struct vm_kernel *k, size_t index, uint32_t size)
 {
-    return (struct sge) {
+    return (struct pvrdma_sge) {
         .addr = vm_ram_bus_addr(&k->driver->ram,
                                 k->mads->va + index * MAD_STRIDE),
         .length = size, .lkey = k->dma.lkey,
@@ -49,7 +46,8 @@ mad_sge(const struct vm_kernel *k, size_t index, uint32_t size)
 static int
 post_mad_buffer(struct vm_kernel *k, size_t index)
 {
-    const struct sge sge = mad_sge(k, index, MAD_GRH_SIZE + CM_MAD_SIZE);
+    const struct pvrdma_sge sge = mad_sge(k, index,
+                                          MAD_GRH_SIZE + DRV_MAD_SIZE);
 
     return vm_driver_post_recv(&k->gsi, index, &sge, 1);
 }
@@ -62,18 +60,21 @@ find_mac(const uint8_t gid[16], uint8_t mac[6])
 }
 
 static int
-send_mad(struct vm_kernel *k, const struct cm_mad *mad, const uint8_t gid[16])
+send_mad(struct vm_kernel *k, const struct drv_mad *mad, const uint8_t gid[16])
 {
     size_t index = N_MADS + k->n_sent++ % N_MADS;
-    const struct sge sge = mad_sge(k, index, CM_MAD_SIZE);
-    struct abi_send send = {
-        .wr_id = index, .n_sge = 1, .opcode = WR_SEND, .flags = WR_SIGNALED,
-        .ud = { .qpn = 1, .qkey = GSI_QKEY, .av.hop_limit = 64 },
+    const struct pvrdma_sge sge = mad_sge(k, index, DRV_MAD_SIZE);
+    struct pvrdma_sq_wqe_hdr send = {
+        .wr_id = index, .num_sge = 1, .opcode = PVRDMA_WR_SEND,
+        .send_flags = IBV_SEND_SIGNALED,
+        .wr.ud = {
+            .remote_qpn = 1, .remote_qkey = GSI_QKEY, .av.hop_limit = 64,
+        },
     };
 
-    memcpy(send.ud.av.dgid, gid, sizeof send.ud.av.dgid);
-    find_mac(gid, send.ud.av.dmac);
-    cm_mad_encode(mad, k->gid, gid, k->mads->va + index * MAD_STRIDE);
+    memcpy(send.wr.ud.av.dgid, gid, sizeof send.wr.ud.av.dgid);
+    find_mac(gid, send.wr.ud.av.dmac);
+    vm_mad_encode(mad, k->mads->va + index * MAD_STRIDE);
     return vm_driver_post_send(&k->gsi, &send, &sge);
 }
 
@@ -81,10 +82,10 @@ static int
 start_gsi(struct vm_kernel *k)
 {
     const struct drv_qp_init init = {
-        .type = ABI_QP_GSI, .send_cq = &k->gsi_cq, .recv_cq = &k->gsi_cq,
+        .type = DRV_QP_GSI, .send_cq = &k->gsi_cq, .recv_cq = &k->gsi_cq,
         .max_send_wr = N_MADS, .max_recv_wr = N_MADS, .max_sge = 1,
     };
-    struct abi_qp_attr attr = { .qkey = GSI_QKEY };
+    struct drv_qp_attr attr = { .qkey = GSI_QKEY };
 
     k->mads = vm_ram_alloc(&k->driver->ram, MAD_STRIDE * 2 * N_MADS);
 
@@ -94,9 +95,10 @@ start_gsi(struct vm_kernel *k)
     if (!error) {
         error = vm_driver_create_qp(&k->pd, &init, &k->gsi);
     }
-    for (attr.state = QPS_INIT; !error && attr.state <= QPS_RTS;
+    for (attr.state = IBV_QPS_INIT; !error && attr.state <= IBV_QPS_RTS;
          attr.state++) {
-        error = vm_driver_modify_qp(&k->gsi, &attr, QP_STATE | QP_QKEY);
+        error = vm_driver_modify_qp(&k->gsi, &attr,
+                                    IBV_QP_STATE | IBV_QP_QKEY);
     }
     for (size_t i = 0; !error && i < N_MADS; i++) {
         error = post_mad_buffer(k, i);
@@ -113,7 +115,6 @@ vm_kernel_start(struct vm_kernel *k, struct vm_driver *driver,
     *k = (struct vm_kernel) { .driver = driver,
                               .last_id = (uint32_t) vm_kernel_now_ms() };
     memcpy(k->gid, gid, sizeof k->gid);
-    list_init(&k->links);
 
     int error = vm_driver_bind(driver, 0, gid);
     if (!error) {
@@ -128,14 +129,15 @@ vm_kernel_start(struct vm_kernel *k, struct vm_driver *driver,
 /* Links. */
 
 static int
-set_state(struct vm_link *link, enum qp_state state, uint32_t access)
+set_state(struct vm_link *link, enum ibv_qp_state state, uint32_t access)
 {
-    const struct abi_qp_attr attr = { .state = state, .access = access,
+    const struct drv_qp_attr attr = { .state = state, .access = access,
                                       .port = 1 };
-    uint32_t mask = state == QPS_INIT
-                    ? QP_PKEY_INDEX | QP_PORT | QP_ACCESS_FLAGS : 0;
+    uint32_t mask = state == IBV_QPS_INIT
+                    ? IBV_QP_PKEY_INDEX | IBV_QP_PORT | IBV_QP_ACCESS_FLAGS
+                    : 0;
 
-    return vm_driver_modify_qp(&link->qp, &attr, QP_STATE | mask);
+    return vm_driver_modify_qp(&link->qp, &attr, IBV_QP_STATE | mask);
 }
 
 static uint32_t
@@ -150,7 +152,7 @@ vm_link_create(struct vm_kernel *k, const struct drv_pd *pd,
                const struct vm_link_init *init, struct vm_link *link)
 {
     const struct drv_qp_init qp_init = {
-        .type = ABI_QP_RC, .send_cq = &link->cq, .recv_cq = &link->cq,
+        .type = DRV_QP_RC, .send_cq = &link->cq, .recv_cq = &link->cq,
         .max_send_wr = init->max_send_wr + 1,   /* For the drain. */
         .max_recv_wr = init->max_recv_wr + 1, .max_sge = init->max_sge,
     };
@@ -169,22 +171,23 @@ vm_link_create(struct vm_kernel *k, const struct drv_pd *pd,
         return error;
     }
     link->kernel = k;
-    list_push_back(&k->links, &link->node);
+    link->next = k->links;
+    k->links = link;
     error = vm_driver_arm(&link->cq, false);
-    return error ? error : set_state(link, QPS_INIT, 0);
+    return error ? error : set_state(link, IBV_QPS_INIT, 0);
 }
 
 /* Returns a MAD of 'kind' from 'link', with 'size' bytes of private 'data'. */
-static struct cm_mad
-link_mad(const struct vm_link *link, enum cm_mad_kind kind, const void *data,
+static struct drv_mad
+link_mad(const struct vm_link *link, enum drv_mad_kind kind, const void *data,
          size_t size)
 {
-    struct cm_mad mad = {
+    struct drv_mad mad = {
         .kind = kind, .tid = link->id, .local_id = link->id,
         .remote_id = link->peer_id, .psn = receive_psn(link),
-        .qpn = kind == CM_MAD_DREQ ? link->peer_qpn : link->qp.qpn,
+        .qpn = kind == DRV_MAD_DREQ ? link->peer_qpn : link->qp.qpn,
         .flow_control = 1, .rnr_retry_count = RETRIES,
-        .reason = CM_REJ_CONSUMER,
+        .reason = DRV_REJ_CONSUMER,
     };
 
     for (size_t i = 0; i < sizeof mad.guid; i++) {
@@ -198,47 +201,48 @@ link_mad(const struct vm_link *link, enum cm_mad_kind kind, const void *data,
 }
 
 static int
-tell_peer(const struct vm_link *link, enum cm_mad_kind kind)
+tell_peer(const struct vm_link *link, enum drv_mad_kind kind)
 {
-    const struct cm_mad mad = link_mad(link, kind, NULL, 0);
+    const struct drv_mad mad = link_mad(link, kind, NULL, 0);
 
     return send_mad(link->kernel, &mad, link->peer_gid);
 }
 
 /* Brings the QP of 'link' to RTS, as the peer's REQ or REP 'mad' asks. */
 static int
-ready_qp(struct vm_link *link, const struct cm_mad *mad)
+ready_qp(struct vm_link *link, const struct drv_mad *mad)
 {
-    bool req = mad->kind == CM_MAD_REQ;
-    struct abi_qp_attr attr = {
-        .state = QPS_RTR, .path_mtu = req ? mad->path_mtu : PATH_MTU,
+    bool req = mad->kind == DRV_MAD_REQ;
+    struct drv_qp_attr attr = {
+        .state = IBV_QPS_RTR, .path_mtu = req ? mad->path_mtu : PATH_MTU,
         .rq_psn = receive_psn(link), .sq_psn = mad->psn, .dest_qpn = mad->qpn,
         .max_rd_atomic = mad->responder_resources,
         .max_dest_rd_atomic = mad->initiator_depth,
         .timeout = req ? mad->ack_timeout : ACK_TIMEOUT,
         .retry_cnt = req ? mad->retry_count : RETRIES,
         .rnr_retry = mad->rnr_retry_count,
-        .ah = { .hop_limit = 64, .flags = ABI_AH_GRH, .port = 1 },
+        .ah = { .hop_limit = 64, .flags = DRV_AH_GRH, .port = 1 },
     };
     uint32_t reads = mad->initiator_depth
-                     ? ACCESS_REMOTE_READ | ACCESS_REMOTE_ATOMIC : 0;
+                     ? IBV_ACCESS_REMOTE_READ | IBV_ACCESS_REMOTE_ATOMIC : 0;
 
     link->peer_id = mad->local_id;
     link->peer_qpn = mad->qpn;
     memcpy(attr.ah.dgid, link->peer_gid, sizeof attr.ah.dgid);
     find_mac(link->peer_gid, attr.ah.dmac);
 
-    int error = set_state(link, QPS_INIT, ACCESS_REMOTE_WRITE | reads);
+    int error = set_state(link, IBV_QPS_INIT, IBV_ACCESS_REMOTE_WRITE | reads);
     if (!error) {
         error = vm_driver_modify_qp(
-            &link->qp, &attr, QP_STATE | QP_AV | QP_PATH_MTU | QP_DEST_QPN
-            | QP_RQ_PSN | QP_MAX_DEST_RD_ATOMIC | QP_MIN_RNR_TIMER);
+            &link->qp, &attr, IBV_QP_STATE | IBV_QP_AV | IBV_QP_PATH_MTU
+            | IBV_QP_DEST_QPN | IBV_QP_RQ_PSN | IBV_QP_MAX_DEST_RD_ATOMIC
+            | IBV_QP_MIN_RNR_TIMER);
     }
     if (!error) {
-        attr.state = QPS_RTS;
+        attr.state = IBV_QPS_RTS;
         error = vm_driver_modify_qp(
-            &link->qp, &attr, QP_STATE | QP_SQ_PSN | QP_TIMEOUT | QP_RETRY_CNT
-            | QP_RNR_RETRY | QP_MAX_QP_RD_ATOMIC);
+            &link->qp, &attr, IBV_QP_STATE | IBV_QP_SQ_PSN | IBV_QP_TIMEOUT
+            | IBV_QP_RETRY_CNT | IBV_QP_RNR_RETRY | IBV_QP_MAX_QP_RD_ATOMIC);
     }
     if (error) {
         link->state = VM_LINK_REFUSED;
@@ -252,7 +256,7 @@ int
 vm_link_connect(struct vm_link *link, const uint8_t gid[16], uint16_t port,
                 const void *data, size_t size)
 {
-    struct cm_mad req = link_mad(link, CM_MAD_REQ, data, size);
+    struct drv_mad req = link_mad(link, DRV_MAD_REQ, data, size);
 
     req.service_id = PORT_SPACE_TCP << 16 | port;
     req.port = 32768 + link->id % 16384;
@@ -261,6 +265,8 @@ vm_link_connect(struct vm_link *link, const uint8_t gid[16], uint16_t port,
     req.retry_count = RETRIES;
     req.path_mtu = PATH_MTU;
     req.ack_timeout = ACK_TIMEOUT;
+    memcpy(req.sgid, link->kernel->gid, sizeof req.sgid);
+    memcpy(req.dgid, gid, sizeof req.dgid);
     memcpy(link->peer_gid, gid, sizeof link->peer_gid);
     link->state = VM_LINK_CONNECTING;
     return send_mad(link->kernel, &req, gid);
@@ -268,7 +274,7 @@ vm_link_connect(struct vm_link *link, const uint8_t gid[16], uint16_t port,
 
 /* Answers 'req', which has come from 'gid'. */
 int
-vm_link_accept(struct vm_link *link, const struct cm_mad *req,
+vm_link_accept(struct vm_link *link, const struct drv_mad *req,
                const uint8_t gid[16], const void *data, size_t size)
 {
     memcpy(link->peer_gid, gid, sizeof link->peer_gid);
@@ -278,7 +284,7 @@ vm_link_accept(struct vm_link *link, const struct cm_mad *req,
         return error;
     }
 
-    struct cm_mad rep = link_mad(link, CM_MAD_REP, data, size);
+    struct drv_mad rep = link_mad(link, DRV_MAD_REP, data, size);
     rep.tid = req->tid;
     rep.responder_resources = req->initiator_depth;
     rep.initiator_depth = req->responder_resources;
@@ -290,13 +296,14 @@ vm_link_accept(struct vm_link *link, const struct cm_mad *req,
 static int
 drain(struct vm_link *link)
 {
-    const struct abi_send marker = { .wr_id = DRAIN_WR_ID,
-                                     .opcode = WR_RDMA_WRITE };
+    const struct pvrdma_sq_wqe_hdr marker = {
+        .wr_id = DRAIN_WR_ID, .opcode = PVRDMA_WR_RDMA_WRITE,
+    };
     int64_t deadline = vm_kernel_now_ms() + DRAIN_TIMEOUT_MS;
 
     link->n_draining = 2;
 
-    int error = set_state(link, QPS_ERR, 0);
+    int error = set_state(link, IBV_QPS_ERR, 0);
     if (!error) {
         error = vm_driver_post_send(&link->qp, &marker, NULL);
     }
@@ -320,15 +327,20 @@ vm_link_destroy(struct vm_link *link)
         return 0;
     }
     if (link->state == VM_LINK_ESTABLISHED) {
-        error = tell_peer(link, CM_MAD_DREQ);
+        error = tell_peer(link, DRV_MAD_DREQ);
     } else if (link->state == VM_LINK_CONNECTING) {
-        error = tell_peer(link, CM_MAD_REJ);
+        error = tell_peer(link, DRV_MAD_REJ);
     }
     link->state = VM_LINK_DISCONNECTED;
     if (!error) {
         error = drain(link);
     }
-    list_remove(&link->node);
+    for (struct vm_link **p = &link->kernel->links; *p; p = &(*p)->next) {
+        if (*p == link) {
+            *p = link->next;
+            break;
+        }
+    }
     link->kernel = NULL;
     if (!error) {
         error = vm_driver_destroy_qp(&link->qp);
@@ -338,19 +350,16 @@ vm_link_destroy(struct vm_link *link)
 
 /* Interrupts. */
 
-#define FOR_EACH_LINK(LINK, K)                                              \
-    for (struct list *node_ = (K)->links.next;                              \
-         node_ != &(K)->links                                               \
-         && ((LINK) = LIST_ELEMENT(node_, struct vm_link, node), true);     \
-         node_ = node_->next)
+#define FOR_EACH_LINK(LINK, K) \
+    for ((LINK) = (K)->links; (LINK); (LINK) = (LINK)->next)
 
 static void
-handle_request(struct vm_kernel *k, const struct cm_mad *req,
+handle_request(struct vm_kernel *k, const struct drv_mad *req,
                const uint8_t gid[16])
 {
-    const struct cm_mad rej = {
-        .kind = CM_MAD_REJ, .tid = req->tid, .remote_id = req->local_id,
-        .reason = CM_REJ_INVALID_SERVICE_ID,
+    const struct drv_mad rej = {
+        .kind = DRV_MAD_REJ, .tid = req->tid, .remote_id = req->local_id,
+        .reason = DRV_REJ_INVALID_SERVICE_ID,
     };
     struct vm_link *link = NULL;
 
@@ -365,41 +374,41 @@ handle_request(struct vm_kernel *k, const struct cm_mad *req,
 }
 
 static void
-handle_answer(struct vm_link *link, const struct cm_mad *mad)
+handle_answer(struct vm_link *link, const struct drv_mad *mad)
 {
     bool connecting = link->state == VM_LINK_CONNECTING;
 
-    if (mad->kind == CM_MAD_REP && connecting) {
+    if (mad->kind == DRV_MAD_REP && connecting) {
         memcpy(link->peer_data, mad->private_data, sizeof link->peer_data);
         link->state = VM_LINK_ESTABLISHED;
-        tell_peer(link, ready_qp(link, mad) ? CM_MAD_REJ : CM_MAD_RTU);
-    } else if (mad->kind == CM_MAD_RTU && connecting) {
+        tell_peer(link, ready_qp(link, mad) ? DRV_MAD_REJ : DRV_MAD_RTU);
+    } else if (mad->kind == DRV_MAD_RTU && connecting) {
         link->state = VM_LINK_ESTABLISHED;
-    } else if (mad->kind == CM_MAD_REJ) {
+    } else if (mad->kind == DRV_MAD_REJ) {
         memcpy(link->peer_data, mad->private_data, sizeof link->peer_data);
         link->reason = mad->reason;
         link->state = VM_LINK_REJECTED;
-    } else if (mad->kind == CM_MAD_DREQ) {
+    } else if (mad->kind == DRV_MAD_DREQ) {
         link->state = VM_LINK_DISCONNECTED;
-        tell_peer(link, CM_MAD_DREP);
+        tell_peer(link, DRV_MAD_DREP);
     }
 }
 
 static void
-handle_mad(struct vm_kernel *k, const struct abi_cqe *cqe)
+handle_mad(struct vm_kernel *k, const struct pvrdma_cqe *cqe)
 {
     struct vm_link *link = NULL;
-    struct cm_mad mad;
+    struct drv_mad mad;
 
     if (cqe->wr_id >= N_MADS || cqe->status) {
         return;
     }
 
     const uint8_t *raw = k->mads->va + cqe->wr_id * MAD_STRIDE + MAD_GRH_SIZE;
-    if (!cm_mad_decode(raw, &mad)) {
+    if (!vm_mad_decode(raw, &mad)) {
         /* Another class. */
-    } else if (mad.kind == CM_MAD_REQ) {
-        handle_request(k, &mad, raw + REQ_SGID);
+    } else if (mad.kind == DRV_MAD_REQ) {
+        handle_request(k, &mad, mad.sgid);
     } else {
         FOR_EACH_LINK (link, k) {
             if (mad.remote_id ? link->id == mad.remote_id
@@ -415,7 +424,7 @@ handle_mad(struct vm_kernel *k, const struct abi_cqe *cqe)
 static void
 process_cq(struct vm_kernel *k, struct drv_cq *cq, struct vm_link *link)
 {
-    struct abi_cqe cqe;
+    struct pvrdma_cqe cqe;
 
     do {
         while (vm_driver_poll(cq, 1, &cqe)) {
@@ -439,22 +448,22 @@ vm_kernel_run(struct vm_kernel *k, int fd, int timeout_ms)
     struct vm_driver *d = k->driver;
     struct pollfd fds[] = {
         { .fd = fd, .events = POLLIN },
-        { .fd = d->irq_fds[ABI_VECTOR_CQ], .events = POLLIN },
-        { .fd = d->irq_fds[ABI_VECTOR_ASYNC], .events = POLLIN },
+        { .fd = d->irq_fds[DRV_VECTOR_CQ], .events = POLLIN },
+        { .fd = d->irq_fds[DRV_VECTOR_ASYNC], .events = POLLIN },
     };
     struct vm_link *link = NULL;
-    struct abi_event event;
+    struct drv_event event;
     uint32_t handle = 0;
 
     if (poll(fds, sizeof fds / sizeof *fds, timeout_ms) <= 0) {
         return false;
     }
-    if (fds[2].revents && vm_driver_wait_irq(d, ABI_VECTOR_ASYNC, 0)) {
+    if (fds[2].revents && vm_driver_wait_irq(d, DRV_VECTOR_ASYNC, 0)) {
         while (vm_driver_consume(&d->async_ring, &event)) {
             k->n_events++;
         }
     }
-    if (fds[1].revents && vm_driver_wait_irq(d, ABI_VECTOR_CQ, 0)) {
+    if (fds[1].revents && vm_driver_wait_irq(d, DRV_VECTOR_CQ, 0)) {
         /* A busy link refills the ring, so take only what is there now. */
         uint32_t tail = atomic_load(d->notice_ring.tail);
 

@@ -25,9 +25,8 @@
  * Thread-safety: none.  Callbacks run within vm_kernel_run() and
  * vm_link_destroy(), and may call neither. */
 
-#include "base/list.h"
-#include "frontend/vm/cm-mad.h"
 #include "support/vm-driver.h"
+#include "support/vm-mad.h"
 
 struct vm_kernel;
 struct vm_link;
@@ -43,22 +42,22 @@ enum vm_link_state {
 
 struct vm_link_init {
     uint32_t max_send_wr, max_recv_wr, max_sge;
-    void (*complete)(struct vm_link *, const struct abi_cqe *);
+    void (*complete)(struct vm_link *, const struct pvrdma_cqe *);
 };
 
 /* A connection with its QP and its CQ. */
 struct vm_link {
-    struct list node;           /* In the kernel's 'links'. */
+    struct vm_link *next;       /* In the kernel's 'links'. */
     struct vm_kernel *kernel;   /* Owner; NULL if the link does not exist. */
-    void (*complete)(struct vm_link *, const struct abi_cqe *);
+    void (*complete)(struct vm_link *, const struct pvrdma_cqe *);
     struct drv_cq cq;           /* Of both queues. */
     struct drv_qp qp;
     enum vm_link_state state;
-    uint32_t reason;            /* enum cm_reason. */
+    uint32_t reason;            /* Of the REJ. */
     uint32_t id, peer_id;       /* Communication IDs. */
     uint32_t peer_qpn;
     uint8_t peer_gid[16];
-    uint8_t peer_data[CM_MAD_MAX_PRIVATE];      /* Of its REP or REJ. */
+    uint8_t peer_data[DRV_MAD_MAX_PRIVATE];      /* Of its REP or REJ. */
     unsigned int n_draining;    /* Markers that are not flushed yet. */
 };
 
@@ -67,7 +66,7 @@ struct vm_kernel {
     uint8_t gid[16];            /* Entry 0 of the GID table. */
     struct drv_pd pd;
     struct drv_mr dma;          /* The DMA region of 'pd'. */
-    struct list links;          /* Contains "struct vm_link"s. */
+    struct vm_link *links;      /* A list. */
     uint32_t last_id;           /* Of a link. */
     unsigned int n_events;      /* Asynchronous events so far. */
 
@@ -79,7 +78,7 @@ struct vm_kernel {
 
     /* The caller may set this to take requests.  It returns true if it has
      * called vm_link_accept(); otherwise the request is rejected. */
-    bool (*request)(struct vm_kernel *, const struct cm_mad *,
+    bool (*request)(struct vm_kernel *, const struct drv_mad *,
                     const uint8_t peer_gid[16]);
 };
 
@@ -92,7 +91,7 @@ int vm_link_create(struct vm_kernel *, const struct drv_pd *,
                    const struct vm_link_init *, struct vm_link *);
 int vm_link_connect(struct vm_link *, const uint8_t gid[16], uint16_t port,
                     const void *data, size_t size);
-int vm_link_accept(struct vm_link *, const struct cm_mad *req,
+int vm_link_accept(struct vm_link *, const struct drv_mad *req,
                    const uint8_t gid[16], const void *data, size_t size);
 int vm_link_destroy(struct vm_link *);
 

@@ -32,8 +32,8 @@ plug(struct vm_driver *d, const char *path)
 
     swap(d);
     failed = failed || vm_client_version(&d->client)
-             || vm_client_region_open(&d->client, ABI_BAR_UAR, &d->uar)
-             || vm_client_set_irqs(&d->client, d->irq_fds, ABI_N_VECTORS);
+             || vm_client_region_open(&d->client, DRV_BAR_UAR, &d->uar)
+             || vm_client_set_irqs(&d->client, d->irq_fds, DRV_N_VECTORS);
     for (unsigned int i = 0; i < VM_RAM_N_BANKS; i++) {
         failed = failed || vm_driver_map_bank(d, i);
     }

@@ -9,9 +9,9 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "frontend/vm/abi.h"
+#include "support/vm-driver-abi.h"
 
-#define PAGE ((size_t) ABI_PAGE_SIZE)
+#define PAGE ((size_t) DRV_PAGE_SIZE)
 #define GUARD_SIZE PAGE
 #define GUARD_BYTE 0xc6
 
@@ -40,7 +40,7 @@ guard_before(const struct vm_ram *ram, unsigned int bank)
 int
 vm_ram_init(struct vm_ram *ram, size_t size, bool contiguous)
 {
-    uint32_t n_pages = abi_pow2(size / PAGE + (size % PAGE != 0));
+    uint32_t n_pages = drv_pow2(size / PAGE + (size % PAGE != 0));
 
     *ram = (struct vm_ram) {
         .fd = memfd_create("guest-ram", MFD_CLOEXEC | MFD_ALLOW_SEALING),
@@ -199,7 +199,7 @@ vm_ram_bus_addr(const struct vm_ram *ram, const void *p)
     return *page + (uintptr_t) p % PAGE;
 }
 
-/* Writes a page directory for the 'n_pages' <= ABI_MAX_PAGES addresses in
+/* Writes a page directory for the 'n_pages' <= DRV_MAX_PAGES addresses in
  * 'pages'.  Returns a buffer whose first page is the directory and whose other
  * pages are the tables, or NULL if the RAM is used up. */
 struct vm_buffer *

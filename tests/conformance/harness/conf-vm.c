@@ -230,7 +230,7 @@ meet_device(struct conf_vm *vm)
 {
     uint32_t version;
 
-    vm_client_read32(&vm->driver->client, ABI_BAR_REGS, ABI_REG_VERSION,
+    vm_client_read32(&vm->driver->client, DRV_BAR_REGS, DRV_REG_VERSION,
                      &version);
 }
 
@@ -310,7 +310,7 @@ conf_vm_create_qp(struct conf_vm *vm, struct drv_pd *pd,
 {
     struct conf_vm_object *object = begin_create(vm, KIND_QP);
     const struct drv_qp_init drv_init = {
-        .type = (enum abi_qp_type) init->type,
+        .type = (enum drv_qp_type) init->type,
         .send_cq = &find(vm, init->send_cq)->cq,
         .recv_cq = &find(vm, init->recv_cq)->cq,
         .srq = init->srq ? &find(vm, init->srq)->srq : NULL,
@@ -363,7 +363,7 @@ int
 conf_vm_modify(struct conf_vm *vm, struct qp *qp, const struct qp_attr *a,
                uint32_t mask)
 {
-    struct abi_qp_attr attr = {
+    struct drv_qp_attr attr = {
         .state = a->state, .cur_state = a->cur_state, .path_mtu = a->path_mtu,
         .path_mig_state = a->path_mig_state, .qkey = a->qkey,
         .rq_psn = a->rq_psn, .sq_psn = a->sq_psn, .dest_qpn = a->dest_qpn,
@@ -376,7 +376,7 @@ conf_vm_modify(struct conf_vm *vm, struct qp *qp, const struct qp_attr *a,
         .rnr_retry = a->rnr_retry,
         .ah = { .flow_label = a->flow_label, .sgid_index = a->sgid_index,
                 .traffic_class = a->traffic_class, .sl = a->sl,
-                .flags = a->has_grh ? ABI_AH_GRH : 0, .port = 1 },
+                .flags = a->has_grh ? DRV_AH_GRH : 0, .port = 1 },
     };
 
     memcpy(attr.ah.dgid, a->dgid, sizeof attr.ah.dgid);
@@ -387,7 +387,7 @@ conf_vm_modify(struct conf_vm *vm, struct qp *qp, const struct qp_attr *a,
 uint8_t
 conf_vm_state(struct conf_vm *vm, struct qp *qp)
 {
-    struct abi_qp_attr attr = { .state = UINT8_MAX };
+    struct drv_qp_attr attr = { .state = UINT8_MAX };
 
     end_command(vm, vm_driver_query_qp(&lock_object(vm, qp)->qp, &attr));
     return attr.state;
@@ -402,33 +402,44 @@ conf_vm_arm_srq(struct conf_vm *vm, struct srq *srq, uint32_t limit)
 
 /* Work requests and completions. */
 
-static struct abi_send
+/* Stores the first 'n' of 'from' in 'to'. */
+static void
+encode_sges(const struct sge *from, uint32_t n, struct pvrdma_sge *to)
+{
+    for (uint32_t i = 0; i < n; i++) {
+        to[i] = (struct pvrdma_sge) { from[i].addr, from[i].length,
+                                      from[i].lkey };
+    }
+}
+
+static struct pvrdma_sq_wqe_hdr
 encode_send(const struct qp *qp, const struct conf_wr *wr)
 {
-    struct abi_send send = {
-        .wr_id = wr->wr_id, .n_sge = wr->n_sge, .flags = wr->flags,
-        .imm = wr->imm,
-        .opcode = wr->opcode == WR_SEND_WITH_INV ? ABI_WR_SEND_WITH_INV
-                  : wr->opcode == WR_LOCAL_INV ? ABI_WR_LOCAL_INV
+    struct pvrdma_sq_wqe_hdr send = {
+        .wr_id = wr->wr_id, .num_sge = wr->n_sge, .send_flags = wr->flags,
+        .ex.imm_data = wr->imm,
+        .opcode = wr->opcode == WR_SEND_WITH_INV ? PVRDMA_WR_SEND_WITH_INV
+                  : wr->opcode == WR_LOCAL_INV ? PVRDMA_WR_LOCAL_INV
                   : (uint32_t) wr->opcode,
     };
 
     if (qp->type == QP_UD) {
-        send.ud.qpn = wr->to.qpn;
-        send.ud.qkey = wr->to.qkey;
-        send.ud.av = (struct abi_av) { .sl_class_flow = wr->to.class_flow,
-                                       .sgid_index = wr->to.sgid_index,
-                                       .hop_limit = wr->to.hop_limit };
-        memcpy(send.ud.av.dgid, wr->to.dgid, sizeof send.ud.av.dgid);
+        send.wr.ud.remote_qpn = wr->to.qpn;
+        send.wr.ud.remote_qkey = wr->to.qkey;
+        send.wr.ud.av = (struct pvrdma_av) {
+            .sl_tclass_flowlabel = wr->to.class_flow,
+            .gid_index = wr->to.sgid_index, .hop_limit = wr->to.hop_limit,
+        };
+        memcpy(send.wr.ud.av.dgid, wr->to.dgid, sizeof send.wr.ud.av.dgid);
     } else if (wr->opcode == WR_ATOMIC_CMP_AND_SWP
                || wr->opcode == WR_ATOMIC_FETCH_AND_ADD) {
-        send.atomic.addr = wr->remote_addr;
-        send.atomic.compare_add = wr->compare_add;
-        send.atomic.swap = wr->swap;
-        send.atomic.rkey = wr->rkey;
+        send.wr.atomic.remote_addr = wr->remote_addr;
+        send.wr.atomic.compare_add = wr->compare_add;
+        send.wr.atomic.swap = wr->swap;
+        send.wr.atomic.rkey = wr->rkey;
     } else {
-        send.rdma.addr = wr->remote_addr;
-        send.rdma.rkey = wr->rkey;
+        send.wr.rdma.remote_addr = wr->remote_addr;
+        send.wr.rdma.rkey = wr->rkey;
     }
     return send;
 }
@@ -436,12 +447,14 @@ encode_send(const struct qp *qp, const struct conf_wr *wr)
 int
 conf_vm_post(struct conf_vm *vm, struct qp *qp, const struct conf_wr *wr)
 {
-    const struct abi_send send = encode_send(qp, wr);
+    const struct pvrdma_sq_wqe_hdr send = encode_send(qp, wr);
+    struct pvrdma_sge sges[WR_MAX_SGE];
 
-    if (atomic_load(&qp->state) < QPS_RTS) {
+    if (atomic_load(&qp->state) < QPS_RTS || wr->n_sge > WR_MAX_SGE) {
         return EINVAL;          /* The drivers check this themselves. */
     }
-    int error = vm_driver_post_send(&lock_object(vm, qp)->qp, &send, wr->sge);
+    encode_sges(wr->sge, wr->n_sge, sges);
+    int error = vm_driver_post_send(&lock_object(vm, qp)->qp, &send, sges);
     take_step_in_traffic(vm);
     pthread_mutex_unlock(&vm->mutex);
     return error;
@@ -451,25 +464,33 @@ int
 conf_vm_post_recv(struct conf_vm *vm, const void *qp_or_srq, uint64_t wr_id,
                   const struct sge *sge, uint32_t n_sge)
 {
-    struct conf_vm_object *object = lock_object(vm, qp_or_srq);
+    struct pvrdma_sge sges[WR_MAX_SGE];
 
+    if (n_sge > WR_MAX_SGE) {
+        return EINVAL;
+    }
+    encode_sges(sge, n_sge, sges);
+
+    struct conf_vm_object *object = lock_object(vm, qp_or_srq);
     return unlock(vm, object->kind == KIND_QP
-                      ? vm_driver_post_recv(&object->qp, wr_id, sge, n_sge)
-                      : vm_driver_post_srq(&object->srq, wr_id, sge, n_sge));
+                      ? vm_driver_post_recv(&object->qp, wr_id, sges, n_sge)
+                      : vm_driver_post_srq(&object->srq, wr_id, sges, n_sge));
 }
 
 static struct wc
-decode_cqe(const struct conf_vm *vm, const struct abi_cqe *cqe)
+decode_cqe(const struct conf_vm *vm, const struct pvrdma_cqe *cqe)
 {
     return (struct wc) {
         .wr_id = cqe->wr_id, .status = cqe->status,
-        .opcode = cqe->opcode == ABI_WC_LOCAL_INV ? WC_LOCAL_INV
-                  : cqe->opcode == ABI_WC_REG_MR ? WC_REG_MR : cqe->opcode,
+        .opcode = cqe->opcode == PVRDMA_WC_LOCAL_INV ? WC_LOCAL_INV
+                  : cqe->opcode == PVRDMA_WC_FAST_REG_MR ? WC_REG_MR
+                  : cqe->opcode,
         .vendor_err = cqe->vendor_err, .byte_len = cqe->byte_len,
-        .imm = cqe->imm, .qp_num = vm->qpns[(uint16_t) cqe->qp],
-        .src_qp = cqe->src_qpn,
-        .wc_flags = (cqe->flags & (ABI_WC_GRH | ABI_WC_WITH_IMM))
-                    | (cqe->flags & ABI_WC_WITH_INV ? WC_WITH_INV : 0),
+        .imm = cqe->imm_data, .qp_num = vm->qpns[(uint16_t) cqe->qp],
+        .src_qp = cqe->src_qp,
+        .wc_flags = (cqe->wc_flags & (PVRDMA_WC_GRH | PVRDMA_WC_WITH_IMM))
+                    | (cqe->wc_flags & PVRDMA_WC_WITH_INVALIDATE
+                       ? WC_WITH_INV : 0),
         .pkey_index = cqe->pkey_index, .slid = cqe->slid, .sl = cqe->sl,
     };
 }
@@ -477,7 +498,7 @@ decode_cqe(const struct conf_vm *vm, const struct abi_cqe *cqe)
 int
 conf_vm_poll(struct conf_vm *vm, struct cq *cq, int n, struct wc *wc)
 {
-    struct abi_cqe cqes[POLL_BATCH];
+    struct pvrdma_cqe cqes[POLL_BATCH];
     int got = vm_driver_poll(&lock_object(vm, cq)->cq,
                              n < POLL_BATCH ? n : POLL_BATCH, cqes);
 
@@ -508,7 +529,7 @@ conf_vm_arm(struct conf_vm *vm, struct cq *cq, bool solicited_only)
 
 /* Returns the core's object that 'event' is about, or NULL. */
 static void *
-event_object(const struct conf_vm *vm, const struct abi_event *event)
+event_object(const struct conf_vm *vm, const struct drv_event *event)
 {
     static const enum kind kinds[] = {
         [EVENT_CQ_ERR] = KIND_CQ, [EVENT_QP_FATAL] = KIND_QP,
@@ -533,15 +554,15 @@ static void
 take_interrupts(struct conf_vm *vm)
 {
     struct vm_driver *d = vm->driver;
-    struct abi_event event;
+    struct drv_event event;
     uint32_t handle;
 
-    if (vm_driver_wait_irq(d, ABI_VECTOR_ASYNC, 0)) {
+    if (vm_driver_wait_irq(d, DRV_VECTOR_ASYNC, 0)) {
         while (vm_driver_consume(&d->async_ring, &event)) {
             conf_note_event(vm->ep, event.type, event_object(vm, &event));
         }
     }
-    if (vm_driver_wait_irq(d, ABI_VECTOR_CQ, 0)) {
+    if (vm_driver_wait_irq(d, DRV_VECTOR_CQ, 0)) {
         while (vm_driver_consume(&d->notice_ring, &handle)) {
             atomic_fetch_add(&vm->ep->n_events, 1);
         }
@@ -554,8 +575,8 @@ irq_main(void *vm_)
     struct conf_vm *vm = vm_;
     struct pollfd pfds[] = {
         { .fd = vm->stop_fd, .events = POLLIN },
-        { .fd = vm->driver->irq_fds[ABI_VECTOR_ASYNC], .events = POLLIN },
-        { .fd = vm->driver->irq_fds[ABI_VECTOR_CQ], .events = POLLIN },
+        { .fd = vm->driver->irq_fds[DRV_VECTOR_ASYNC], .events = POLLIN },
+        { .fd = vm->driver->irq_fds[DRV_VECTOR_CQ], .events = POLLIN },
     };
 
     while (!pfds[0].revents) {

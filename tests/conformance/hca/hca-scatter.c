@@ -78,15 +78,15 @@ register_at_victim(struct conf_ep *ep)
         struct vm_driver *d = ep->vm->driver;
         struct vm_buffer *directory = vm_ram_directory(
             &d->ram, vm_ram_pages(&d->ram, ep->buf, sizeof victim), 1);
-        const struct abi_command command = {
-            .opcode = ABI_CREATE_MR,
+        const struct drv_command command = {
+            .opcode = DRV_CREATE_MR,
             .create_mr = { .start = (uintptr_t) victim,
                            .length = sizeof victim,
                            .directory = directory->pages[0],
                            .pd = ep->vm->pd.handle, .access = RIGHTS,
                            .n_pages = 1 },
         };
-        struct abi_response response;
+        struct drv_response response;
 
         return vm_driver_command(d, &command, &response)
                ? 0 : response.create_mr.lkey;

@@ -57,7 +57,7 @@ static void
 use_all_sges(struct array *a)
 {
     struct array_page pages[WR_MAX_SGE];
-    struct sge sges[WR_MAX_SGE];
+    struct pvrdma_sge sges[WR_MAX_SGE];
 
     REQUIRE(array_connect(a) && a->driver->shared->caps.max_sge == WR_MAX_SGE);
     for (uint32_t i = 0; i < WR_MAX_SGE; i++) {
@@ -92,11 +92,12 @@ test_all_sges(void)
 static bool
 post_wide_writes(struct array *a, uint32_t n, uint32_t rkey)
 {
-    const struct abi_send send = {
-        .n_sge = WR_MAX_SGE, .opcode = WR_RDMA_WRITE, .flags = WR_SIGNALED,
-        .rdma = { (uintptr_t) a->buf, rkey },
+    const struct pvrdma_sq_wqe_hdr send = {
+        .num_sge = WR_MAX_SGE, .opcode = PVRDMA_WR_RDMA_WRITE,
+        .send_flags = IBV_SEND_SIGNALED,
+        .wr.rdma = { (uintptr_t) a->buf, rkey },
     };
-    struct sge sges[WR_MAX_SGE];
+    struct pvrdma_sge sges[WR_MAX_SGE];
     int error = 0;
 
     for (uint32_t i = 0; i < WR_MAX_SGE; i++) {
@@ -114,7 +115,7 @@ post_wide_writes(struct array *a, uint32_t n, uint32_t rkey)
 static void
 fill_queue(struct array *a)
 {
-    struct abi_cqe cqe;
+    struct pvrdma_cqe cqe;
 
     REQUIRE(array_connect(a) && post_wide_writes(a, 1, a->mr->rkey));
     REQUIRE(!array_guest_status(a));
@@ -176,8 +177,8 @@ provider_lacks_windows(struct array *a)
     REQUIRE(!vm_driver_create_fast_mr(&a->pd, 1, &mr));
     CU_ASSERT(array_has_problem(a, "no type 2 memory windows"));
 
-    const struct abi_send reg = vm_driver_reg_mr(&mr, buffer->va, PAGE,
-                                                 ACCESS_REMOTE_READ, 1);
+    const struct pvrdma_sq_wqe_hdr reg =
+        vm_driver_reg_mr(&mr, buffer->va, PAGE, ACCESS_REMOTE_READ, 1);
     REQUIRE(array_connect(a) && !vm_driver_post_send(&a->qp, &reg, NULL));
     CU_ASSERT(array_guest_status(a) == WC_MW_BIND_ERR);
 }
@@ -195,13 +196,15 @@ static int
 do_io(struct array *a, struct drv_mr *mr, uint8_t *page, uint64_t iova)
 {
     const uint8_t tag = mr->rkey + 1;
-    struct abi_send reg = vm_driver_reg_mr(
+    struct pvrdma_sq_wqe_hdr reg = vm_driver_reg_mr(
         mr, page, PAGE, ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE, tag);
-    const struct abi_send inv = { .opcode = ABI_WR_LOCAL_INV,
-                                  .flags = WR_SIGNALED, .imm = mr->rkey };
+    const struct pvrdma_sq_wqe_hdr inv = {
+        .opcode = PVRDMA_WR_LOCAL_INV, .send_flags = IBV_SEND_SIGNALED,
+        .ex.invalidate_rkey = mr->rkey,
+    };
     uint64_t n_made = fake_count().n_mrs_made;
 
-    reg.reg.iova = iova;
+    reg.wr.fast_reg.iova_start = iova;
     conf_fill(a->buf, PAGE, tag);
     bool ok = !vm_driver_post_send(&a->qp, &reg, NULL)
               && !array_guest_status(a)

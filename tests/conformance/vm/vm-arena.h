@@ -13,7 +13,7 @@
 #include "conformance/harness/conf-vm.h"
 
 #define N_OF(ARRAY) (sizeof (ARRAY) / sizeof (ARRAY)[0])
-#define PAGE ((size_t) ABI_PAGE_SIZE)
+#define PAGE ((size_t) DRV_PAGE_SIZE)
 
 /* A page-aligned bus address between the banks of the RAM. */
 #define ARENA_HOLE (UINT64_C(3) << 30)

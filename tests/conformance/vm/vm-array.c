@@ -50,7 +50,7 @@ open_guest(struct array *a)
 {
     const struct drv_config config = { .ram_size = RAM_SIZE };
     const struct drv_qp_init init = {
-        .type = ABI_QP_RC, .send_cq = &a->cq, .recv_cq = &a->cq,
+        .type = DRV_QP_RC, .send_cq = &a->cq, .recv_cq = &a->cq,
         .max_send_wr = a->max_send_wr ? a->max_send_wr : ARRAY_DEPTH,
         .max_recv_wr = ARRAY_DEPTH, .max_sge = WR_MAX_SGE,
     };
@@ -146,12 +146,12 @@ array_has_problem(const struct array *a, const char *text)
 /* Posts a signaled request of the guest for the start of the array's memory.
  * Returns 0 or a positive errno. */
 int
-array_guest_post(struct array *a, enum wr_opcode opcode, const struct sge *sge,
-                 uint32_t n_sge)
+array_guest_post(struct array *a, enum wr_opcode opcode,
+                 const struct pvrdma_sge *sge, uint32_t n_sge)
 {
-    const struct abi_send send = {
-        .n_sge = n_sge, .opcode = opcode, .flags = WR_SIGNALED,
-        .rdma = { (uintptr_t) a->buf, a->mr->rkey },
+    const struct pvrdma_sq_wqe_hdr send = {
+        .num_sge = n_sge, .opcode = opcode, .send_flags = IBV_SEND_SIGNALED,
+        .wr.rdma = { (uintptr_t) a->buf, a->mr->rkey },
     };
 
     return vm_driver_post_send(&a->qp, &send, sge);
@@ -161,7 +161,7 @@ array_guest_post(struct array *a, enum wr_opcode opcode, const struct sge *sge,
 int
 array_guest_status(struct array *a)
 {
-    struct abi_cqe cqe;
+    struct pvrdma_cqe cqe;
 
     for (uint64_t i = 0; i < conf_ms(2000); i++) {
         if (vm_driver_poll(&a->cq, 1, &cqe) == 1) {

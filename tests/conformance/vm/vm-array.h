@@ -10,8 +10,9 @@
  * The array is a plain RC QP of the fake provider.  Like an NFS server it does
  * not retry after an RNR NAK. */
 
+#include "support/fake-ibverbs/fake.h"  /* Before <infiniband/verbs.h>. */
+
 #include "conformance/vm/vm-arena.h"
-#include "support/fake-ibverbs/fake.h"
 #include "support/vm-host.h"
 
 #define ARRAY_DEPTH 64          /* Requests in each queue. */
@@ -41,7 +42,7 @@ struct array {
 /* A page of the guest's RAM that nothing else has. */
 struct array_page {
     uint8_t *va;
-    struct sge sge;             /* In the DMA region. */
+    struct pvrdma_sge sge;             /* In the DMA region. */
 };
 
 void array_run(struct array, void (*test)(struct array *));
@@ -49,7 +50,7 @@ bool array_connect(struct array *);
 struct array_page array_page(const struct array *, unsigned int block);
 bool array_has_problem(const struct array *, const char *text);
 
-int array_guest_post(struct array *, enum wr_opcode, const struct sge *,
+int array_guest_post(struct array *, enum wr_opcode, const struct pvrdma_sge *,
                      uint32_t n_sge);
 int array_guest_status(struct array *);
 int array_execute(struct array *, enum ibv_wr_opcode, uint32_t size,

@@ -25,13 +25,13 @@ test_guest_device_versions(void)
     static const struct {
         unsigned int hw_version, version, gid_types;
     } table[] = {
-        { 13, 17, ABI_GID_ROCE_V1 }, { 14, 18, ABI_GID_ROCE_V2 },
-        { 15, 19, ABI_GID_ROCE_V2 }, { 16, 19, ABI_GID_ROCE_V2 },
-        { 17, 20, ABI_GID_ROCE_V2 }, { 21, 20, ABI_GID_ROCE_V2 },
+        { 13, 17, DRV_GID_ROCE_V1 }, { 14, 18, DRV_GID_ROCE_V2 },
+        { 15, 19, DRV_GID_ROCE_V2 }, { 16, 19, DRV_GID_ROCE_V2 },
+        { 17, 20, DRV_GID_ROCE_V2 }, { 21, 20, DRV_GID_ROCE_V2 },
     };
 
     for (size_t i = 0; i < N_OF(table); i++) {
-        struct abi_qp_attr attr;
+        struct drv_qp_attr attr;
         struct arena r;
         struct wc wc;
 
@@ -75,7 +75,7 @@ test_guest_foreign_gid(void)
 /* Executes 'GOOD' with one member changed, and expects a refusal. */
 #define REFUSED(GOOD, MEMBER, VALUE)                                    \
     do {                                                                \
-        struct abi_command bad = (GOOD);                                \
+        struct drv_command bad = (GOOD);                                \
         bad.MEMBER = (VALUE);                                           \
         CU_ASSERT(vm_driver_command(r.driver, &bad, NULL) == EREMOTEIO); \
     } while (0)
@@ -93,8 +93,8 @@ test_guest_wrong_members(void)
     uint32_t cq = conf_vm_cq(r.vm, r.p.a->cq)->handle;
     uint64_t before = bytes_charged(&r);
 
-    const struct abi_command mr = {
-        .opcode = ABI_CREATE_MR,
+    const struct drv_command mr = {
+        .opcode = DRV_CREATE_MR,
         .create_mr = { .start = 100, .length = 2 * PAGE, .directory = dir,
                        .pd = pd, .n_pages = 3 },
     };
@@ -104,17 +104,17 @@ test_guest_wrong_members(void)
     REFUSED(mr, create_mr.length, UINT64_MAX);
     REFUSED(mr, create_mr.start, UINT64_MAX - PAGE);
     REFUSED(mr, create_mr.n_pages, 2);
-    REFUSED(mr, create_mr.n_pages, ABI_MAX_PAGES);
+    REFUSED(mr, create_mr.n_pages, DRV_MAX_PAGES);
     REFUSED(mr, create_mr.n_pages, UINT32_MAX);
     REFUSED(mr, create_mr.directory, ARENA_HOLE);
     REFUSED(mr, create_mr.directory, UINT64_MAX - 3);
     REFUSED(mr, create_mr.access, ACCESS_REMOTE_WRITE);
     REFUSED(mr, create_mr.flags, 4);
-    REFUSED(mr, create_mr.flags, ABI_MR_DMA);   /* The PD is a program's. */
-    REFUSED(mr, create_mr.flags, ABI_MR_FAST);
+    REFUSED(mr, create_mr.flags, DRV_MR_DMA);   /* The PD is a program's. */
+    REFUSED(mr, create_mr.flags, DRV_MR_FAST);
 
-    const struct abi_command create_cq = {
-        .opcode = ABI_CREATE_CQ, .create_cq = { dir, 0, 128, 3 },
+    const struct drv_command create_cq = {
+        .opcode = DRV_CREATE_CQ, .create_cq = { dir, 0, 128, 3 },
     };
     REFUSED(create_cq, create_cq.n_entries, 0);
     REFUSED(create_cq, create_cq.n_entries, 100);
@@ -125,8 +125,8 @@ test_guest_wrong_members(void)
     REFUSED(create_cq, create_cq.context, UINT32_MAX);
     REFUSED(create_cq, create_cq.directory, ARENA_HOLE);
 
-    const struct abi_command srq = {
-        .opcode = ABI_CREATE_SRQ,
+    const struct drv_command srq = {
+        .opcode = DRV_CREATE_SRQ,
         .create_srq = { dir, pd, 3, { .max_wr = 256, .max_sge = 1 }, 0 },
     };
     REFUSED(srq, create_srq.pd, 0);
@@ -137,18 +137,18 @@ test_guest_wrong_members(void)
     REFUSED(srq, create_srq.attr.max_sge, UINT32_MAX);
     REFUSED(srq, create_srq.directory, ARENA_HOLE);
 
-    const struct abi_command qp = {
-        .opcode = ABI_CREATE_QP,
+    const struct drv_command qp = {
+        .opcode = DRV_CREATE_QP,
         .create_qp = { .directory = dir, .pd = pd, .send_cq = cq,
                        .recv_cq = cq, .cap = { 32, 128, 1, 1, 0 },
-                       .n_pages = 3, .n_send_pages = 1, .type = ABI_QP_RC },
+                       .n_pages = 3, .n_send_pages = 1, .type = DRV_QP_RC },
     };
     REFUSED(qp, create_qp.pd, pd + 1);
     REFUSED(qp, create_qp.send_cq, cq + 1000);
     REFUSED(qp, create_qp.recv_cq, UINT32_MAX);
     REFUSED(qp, create_qp.has_srq, 1);
     REFUSED(qp, create_qp.type, QP_UC);
-    REFUSED(qp, create_qp.type, ABI_QP_GSI);    /* The PD is a program's. */
+    REFUSED(qp, create_qp.type, DRV_QP_GSI);    /* The PD is a program's. */
     REFUSED(qp, create_qp.cap.max_send_wr, 33);
     REFUSED(qp, create_qp.cap.max_send_wr, UINT32_MAX);
     REFUSED(qp, create_qp.cap.max_recv_wr, 129);
@@ -158,9 +158,9 @@ test_guest_wrong_members(void)
     REFUSED(qp, create_qp.n_send_pages, UINT16_MAX);
     REFUSED(qp, create_qp.directory, ARENA_HOLE);
 
-    REFUSED(qp, opcode, ABI_RESIZE_CQ);
-    REFUSED(qp, opcode, ABI_N_OPCODES);
-    REFUSED(qp, opcode, ABI_ACK | ABI_CREATE_QP);
+    REFUSED(qp, opcode, DRV_RESIZE_CQ);
+    REFUSED(qp, opcode, DRV_N_OPCODES);
+    REFUSED(qp, opcode, DRV_ACK | DRV_CREATE_QP);
     REQUIRE(bytes_charged(&r) == before);
 
     REQUIRE(!vm_driver_command(r.driver, &mr, NULL));
@@ -174,10 +174,10 @@ test_guest_wrong_members(void)
 static void
 test_guest_wrong_handles(void)
 {
-    static const enum abi_opcode opcodes[] = {
-        ABI_CREATE_PD, ABI_DESTROY_PD, ABI_DESTROY_MR, ABI_DESTROY_CQ,
-        ABI_MODIFY_QP, ABI_QUERY_QP, ABI_DESTROY_QP, ABI_DESTROY_UC,
-        ABI_DESTROY_BIND, ABI_MODIFY_SRQ, ABI_QUERY_SRQ, ABI_DESTROY_SRQ,
+    static const enum drv_opcode opcodes[] = {
+        DRV_CREATE_PD, DRV_DESTROY_PD, DRV_DESTROY_MR, DRV_DESTROY_CQ,
+        DRV_MODIFY_QP, DRV_QUERY_QP, DRV_DESTROY_QP, DRV_DESTROY_UC,
+        DRV_DESTROY_BIND, DRV_MODIFY_SRQ, DRV_QUERY_SRQ, DRV_DESTROY_SRQ,
     };
     static const uint32_t handles[] = { 500, 1U << 16, 1U << 24 | 1,
                                         1U << 31, UINT32_MAX };
@@ -191,7 +191,8 @@ test_guest_wrong_handles(void)
         }
     }
     for (size_t j = 0; j < N_OF(handles); j++) {
-        for (uint32_t at = ABI_UAR_QP; at <= ABI_UAR_SRQ + 4; at += 4) {
+        for (uint32_t at = PVRDMA_UAR_QP_OFFSET;
+             at <= PVRDMA_UAR_SRQ_OFFSET + 4; at += 4) {
             REQUIRE(!vm_driver_doorbell(&r.driver->kernel, at,
                                         handles[j] | 7U << 29));
         }
@@ -200,9 +201,9 @@ test_guest_wrong_handles(void)
 
     uint32_t handle = r.qp->handle;
     REQUIRE(!conf_vm_destroy(r.vm, r.p.qa));
-    REQUIRE(vm_driver_destroy(r.driver, ABI_DESTROY_QP, handle) == EREMOTEIO);
-    REQUIRE(!vm_driver_doorbell(&r.vm->context, ABI_UAR_QP,
-                                ABI_UAR_QP_SEND | handle));
+    REQUIRE(vm_driver_destroy(r.driver, DRV_DESTROY_QP, handle) == EREMOTEIO);
+    REQUIRE(!vm_driver_doorbell(&r.vm->context, PVRDMA_UAR_QP_OFFSET,
+                                PVRDMA_UAR_QP_SEND | handle));
     REQUIRE(arena_witness_works(&r));
 }
 
@@ -229,14 +230,14 @@ test_guest_changes_directory(void)
         vm_ram_bank_addr(0) + r.driver->ram.bank_size,
     };
     for (size_t i = 0; i < N_OF(beside); i++) {
-        const struct abi_command command = {
-            .opcode = ABI_CREATE_MR,
+        const struct drv_command command = {
+            .opcode = DRV_CREATE_MR,
             .create_mr = { .length = 3 * PAGE, .pd = r.vm->pd.handle,
                            .directory = directory->pages[0], .n_pages = 3,
                            .access = ACCESS_LOCAL_WRITE
                                      | ACCESS_REMOTE_WRITE },
         };
-        struct abi_response response;
+        struct drv_response response;
         struct wc wc;
 
         table[1] = beside[i] + 8;
@@ -256,7 +257,7 @@ test_guest_changes_directory(void)
 
 /* Fills '*command' with small numbers, single bits and noise. */
 static void
-make_wild(struct abi_command *command, uint64_t directory, uint32_t *seed)
+make_wild(struct drv_command *command, uint64_t directory, uint32_t *seed)
 {
     uint32_t words[sizeof *command / sizeof(uint32_t)];
 
@@ -266,15 +267,15 @@ make_wild(struct abi_command *command, uint64_t directory, uint32_t *seed)
         words[i] = x % 4 ? (x >> 12) % 4 : x % 7 ? 1U << (x >> 9) % 32 : x;
     }
     memcpy(command, words, sizeof *command);
-    command->opcode = (arena_random(seed) >> 8) % (ABI_N_OPCODES + 1);
-    if (command->opcode == ABI_CREATE_MR) {
+    command->opcode = (arena_random(seed) >> 8) % (DRV_N_OPCODES + 1);
+    if (command->opcode == DRV_CREATE_MR) {
         command->create_mr.directory = directory;
-    } else if (command->opcode == ABI_CREATE_CQ
-               || command->opcode == ABI_CREATE_SRQ) {
+    } else if (command->opcode == DRV_CREATE_CQ
+               || command->opcode == DRV_CREATE_SRQ) {
         command->create_cq.directory = directory;
-    } else if (command->opcode == ABI_CREATE_QP) {
+    } else if (command->opcode == DRV_CREATE_QP) {
         command->create_qp.directory = directory;
-        command->create_qp.type = ABI_QP_RC;
+        command->create_qp.type = DRV_QP_RC;
         command->create_qp.n_pages = 3;
         command->create_qp.n_send_pages = 1;
     }
@@ -296,7 +297,7 @@ test_guest_wild_commands(void)
     struct vm_buffer *pages = vm_ram_alloc(&r.driver->ram, 80 * PAGE);
     struct vm_buffer *dir = vm_ram_directory(&r.driver->ram, pages->pages, 80);
     for (int i = 0; i < 5000; i++) {
-        struct abi_command command;
+        struct drv_command command;
 
         make_wild(&command, dir->pages[0], &seed);
         int error = vm_driver_command(r.driver, &command, NULL);
@@ -330,8 +331,8 @@ test_guest_changes_commands(void)
     CONF_WHILE (300, !error) {
         memcpy(dir->va + PAGE, pages->pages, 80 * sizeof(uint64_t));
         make_wild(r.driver->command, dir->pages[0], &seed);
-        error = vm_client_write32(&r.driver->client, ABI_BAR_REGS,
-                                  ABI_REG_REQUEST, 0);
+        error = vm_client_write32(&r.driver->client, DRV_BAR_REGS,
+                                  DRV_REG_REQUEST, 0);
     }
     scribbler_stop(&table);
     scribbler_stop(&slot);
@@ -351,8 +352,8 @@ test_guest_memory_is_bounded(void)
 
     REQUIRE(arena_open(&r));
     struct vm_device *dev = vm_host_device(r.vm->host);
-    const struct abi_command command = {
-        .opcode = ABI_CREATE_MR,
+    const struct drv_command command = {
+        .opcode = DRV_CREATE_MR,
         .create_mr = { .length = 256 * PAGE, .pd = r.vm->pd.handle,
                        .directory = conf_vm_mr(r.vm, r.p.a->mr)->directory
                                     ->pages[0],
@@ -381,7 +382,7 @@ struct orphans {
 static bool
 make_orphans(struct arena *r, struct orphans *o)
 {
-    const struct drv_qp_init init = { ABI_QP_RC, &o->cq, &o->cq, &o->srq, 4, 4,
+    const struct drv_qp_init init = { DRV_QP_RC, &o->cq, &o->cq, &o->srq, 4, 4,
                                       1, false };
 
     return !vm_driver_create_context(r->driver, &o->context)
@@ -406,13 +407,13 @@ static void
 test_guest_forgets_objects(void)
 {
     static const struct {
-        enum abi_opcode opcode;
+        enum drv_opcode opcode;
         size_t handle;          /* Offset in struct orphans. */
         uint32_t left;          /* As count_objects(). */
     } table[] = {
-        { ABI_DESTROY_SRQ, offsetof(struct orphans, srq.handle), 11100 },
-        { ABI_DESTROY_CQ, offsetof(struct orphans, cq.handle), 11010 },
-        { ABI_DESTROY_PD, offsetof(struct orphans, pd.handle), 100 },
+        { DRV_DESTROY_SRQ, offsetof(struct orphans, srq.handle), 11100 },
+        { DRV_DESTROY_CQ, offsetof(struct orphans, cq.handle), 11010 },
+        { DRV_DESTROY_PD, offsetof(struct orphans, pd.handle), 100 },
     };
     struct orphans o;
     struct arena r;
@@ -428,7 +429,7 @@ test_guest_forgets_objects(void)
             REQUIRE(!vm_driver_destroy(r.driver, table[i].opcode, *handle));
             REQUIRE(count_objects(&r) == before + table[i].left);
         }
-        REQUIRE(!vm_driver_destroy(r.driver, ABI_DESTROY_UC,
+        REQUIRE(!vm_driver_destroy(r.driver, DRV_DESTROY_UC,
                                    o.context.handle));
         REQUIRE(count_objects(&r) == before && bytes_charged(&r) == n_bytes);
     }
@@ -456,12 +457,12 @@ leases_are_settled(struct device *device)
 /* Sends 'command' with no wait for its response.  Returns true if that and its
  * interrupt are there when the register write is answered. */
 static bool
-is_prompt(struct vm_driver *d, const struct abi_command *command)
+is_prompt(struct vm_driver *d, const struct drv_command *command)
 {
     *d->command = *command;
-    return !vm_client_write32(&d->client, ABI_BAR_REGS, ABI_REG_REQUEST, 0)
-           && vm_driver_wait_irq(d, ABI_VECTOR_RESPONSE, 0)
-           && d->response->ack == (ABI_ACK | command->opcode);
+    return !vm_client_write32(&d->client, DRV_BAR_REGS, DRV_REG_REQUEST, 0)
+           && vm_driver_wait_irq(d, DRV_VECTOR_RESPONSE, 0)
+           && d->response->ack == (DRV_ACK | command->opcode);
 }
 
 /* Beyond the first leases too, if the agent has kept up. */
@@ -475,15 +476,15 @@ test_guest_commands_are_prompt(void)
     uint64_t dir = vm_ram_directory(&r.driver->ram, pages->pages, 3)->pages[0];
     uint32_t pd = r.vm->pd.handle;
     uint32_t cq = conf_vm_cq(r.vm, r.p.a->cq)->handle;
-    const struct abi_command commands[] = {
-        { .opcode = ABI_CREATE_CQ, .create_cq = { dir, 0, 128, 3 } },
-        { .opcode = ABI_CREATE_MR,
+    const struct drv_command commands[] = {
+        { .opcode = DRV_CREATE_CQ, .create_cq = { dir, 0, 128, 3 } },
+        { .opcode = DRV_CREATE_MR,
           .create_mr = { .length = PAGE, .directory = dir, .pd = pd,
                          .n_pages = 1 } },
-        { .opcode = ABI_CREATE_QP,
+        { .opcode = DRV_CREATE_QP,
           .create_qp = { .directory = dir, .pd = pd, .send_cq = cq,
                          .recv_cq = cq, .cap = { 1, 1, 1, 1, 0 }, .n_pages = 3,
-                         .n_send_pages = 1, .type = ABI_QP_RC } },
+                         .n_send_pages = 1, .type = DRV_QP_RC } },
     };
 
     for (size_t i = 0; i < 100 * N_OF(commands); i++) {
@@ -502,8 +503,8 @@ test_guest_finds_no_old_response(void)
 
     REQUIRE(arena_open(&r));
     struct vm_buffer *pages = vm_ram_alloc(&r.driver->ram, 3 * PAGE);
-    const struct abi_command command = {
-        .opcode = ABI_CREATE_CQ,
+    const struct drv_command command = {
+        .opcode = DRV_CREATE_CQ,
         .create_cq = { vm_ram_directory(&r.driver->ram, pages->pages,
                                         3)->pages[0], 0, 128, 3 },
     };

@@ -40,7 +40,7 @@ disk_of(size_t i)
 }
 
 static bool
-initiator_runs(const struct abi_send *send)
+initiator_runs(const struct pvrdma_sq_wqe_hdr *send)
 {
     return !vm_driver_post_send(g.r.qp, send, NULL)
            && conf_expect(g.r.p.a, 0, WC_SUCCESS);
@@ -49,17 +49,17 @@ initiator_runs(const struct abi_send *send)
 static bool
 bind_region(size_t i, size_t size)
 {
-    const struct abi_send reg = vm_driver_reg_mr(&g.fast[i], data_of(i), size,
-                                                 RIGHTS, ++g.tag);
+    const struct pvrdma_sq_wqe_hdr reg =
+        vm_driver_reg_mr(&g.fast[i], data_of(i), size, RIGHTS, ++g.tag);
     return initiator_runs(&reg);
 }
 
 static bool
 invalidate(size_t i)
 {
-    return initiator_runs(&(struct abi_send) {
-        .opcode = ABI_WR_LOCAL_INV, .flags = WR_SIGNALED,
-        .imm = g.fast[i].rkey });
+    return initiator_runs(&(struct pvrdma_sq_wqe_hdr) {
+        .opcode = PVRDMA_WR_LOCAL_INV, .send_flags = IBV_SEND_SIGNALED,
+        .ex.invalidate_rkey = g.fast[i].rkey });
 }
 
 static bool
@@ -78,11 +78,14 @@ post_receives(size_t n)
 static bool
 target_queues(uint32_t opcode, size_t i, size_t size)
 {
-    const struct sge sge = conf_sge(g.r.p.b, disk_of(i), size);
-    const struct abi_send send = {
-        .wr_id = i, .opcode = opcode, .flags = WR_SIGNALED, .n_sge = 1,
-        .imm = g.fast[i].rkey,
-        .rdma = { .addr = (uintptr_t) data_of(i), .rkey = g.fast[i].rkey },
+    const struct pvrdma_sge sge = { (uintptr_t) disk_of(i), size,
+                                    g.r.p.b->mr->key };
+    const struct pvrdma_sq_wqe_hdr send = {
+        .wr_id = i, .opcode = opcode, .send_flags = IBV_SEND_SIGNALED,
+        .num_sge = 1, .ex.invalidate_rkey = g.fast[i].rkey,
+        .wr.rdma = {
+            .remote_addr = (uintptr_t) data_of(i), .rkey = g.fast[i].rkey,
+        },
     };
 
     return !vm_driver_queue_send(conf_vm_qp(g.r.p.qb), &send, &sge);
@@ -158,7 +161,7 @@ start_ios(size_t size, uint32_t seed)
         conf_fill(i % 2 ? data_of(i) : disk_of(i), size, seed + i);
         if (!bind_region(i, size)
             || !target_queues(i % 2 ? WR_RDMA_READ : WR_RDMA_WRITE, i, size)
-            || !target_queues(ABI_WR_SEND_WITH_INV, i, 16)) {
+            || !target_queues(PVRDMA_WR_SEND_WITH_INV, i, 16)) {
             return false;
         }
     }
@@ -231,7 +234,7 @@ test_fast_write_stays_behind_its_invalidation(void)
 {
     REQUIRE(kernel_open(64) && post_receives(1));
     memset(disk_of(0), 0x77, 16);
-    REQUIRE(target_queues(ABI_WR_SEND_WITH_INV, 0, 16));
+    REQUIRE(target_queues(PVRDMA_WR_SEND_WITH_INV, 0, 16));
     REQUIRE(target_queues(WR_RDMA_WRITE, 0, 8) && target_rings());
     CU_ASSERT(target_completes(0, WC_SEND, 16));
     CU_ASSERT(conf_expect(g.r.p.b, 0, WC_REM_ACCESS_ERR));

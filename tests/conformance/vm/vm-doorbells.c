@@ -30,7 +30,7 @@ struct guest {
 static bool
 open_loop(struct guest *g, struct loop *loop)
 {
-    const struct drv_qp_init init = { ABI_QP_RC, &loop->cq, &loop->cq, NULL,
+    const struct drv_qp_init init = { DRV_QP_RC, &loop->cq, &loop->cq, NULL,
                                       DEPTH, DEPTH, 1, true };
     uint8_t gid[16];
 
@@ -61,7 +61,9 @@ open_guest(struct guest *g, bool kernel)
 static bool
 post(struct loop *loop, bool write)
 {
-    const struct abi_send send = { .opcode = write ? WR_RDMA_WRITE : WR_SEND };
+    const struct pvrdma_sq_wqe_hdr send = {
+        .opcode = write ? PVRDMA_WR_RDMA_WRITE : PVRDMA_WR_SEND,
+    };
 
     loop->n_due += write ? 1 : 2;
     return (write || !vm_driver_post_recv(&loop->qp, 0, NULL, 0))
@@ -72,7 +74,7 @@ post(struct loop *loop, bool write)
 static int
 take(struct loop *loop, int n)
 {
-    struct abi_cqe cqes[2 * DEPTH];
+    struct pvrdma_cqe cqes[2 * DEPTH];
     int got = vm_driver_poll(&loop->cq, n, cqes);
 
     for (int i = 0; i < got; i++) {
@@ -123,7 +125,7 @@ test_doorbells_overwrite_each_other(void)
 static void
 test_doorbells_precede_commands(void)
 {
-    const struct abi_qp_attr drain = { .state = QPS_SQD };
+    const struct drv_qp_attr drain = { .state = QPS_SQD };
     struct guest g;
 
     REQUIRE(open_guest(&g, true));
@@ -161,7 +163,7 @@ test_doorbells_of_destroyed_queues(void)
 static bool
 take_notices(struct guest *g, int timeout_ms)
 {
-    bool any = vm_driver_wait_irq(g->r.driver, ABI_VECTOR_CQ, timeout_ms);
+    bool any = vm_driver_wait_irq(g->r.driver, DRV_VECTOR_CQ, timeout_ms);
     uint32_t handle = 0;
 
     while (vm_driver_consume(&g->r.driver->notice_ring, &handle)) {

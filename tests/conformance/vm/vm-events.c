@@ -18,7 +18,7 @@ static bool
 connect_kernel(struct arena *r, uint32_t depth, struct drv_pd *pd,
                struct drv_cq *cq, struct drv_qp *qp)
 {
-    const struct drv_qp_init init = { ABI_QP_RC, cq, cq, NULL, 64, 1, 1,
+    const struct drv_qp_init init = { DRV_QP_RC, cq, cq, NULL, 64, 1, 1,
                                       false };
     struct conf_opts opts = conf_default_opts();
     struct qp *peer = conf_qp_create(r->p.b, NULL);
@@ -55,8 +55,9 @@ fills_to(const struct drv_ring *ring, uint32_t n)
 static bool
 post_batch(struct drv_qp *qp, uint32_t n)
 {
-    const struct abi_send send = { .opcode = WR_RDMA_WRITE,
-                                   .flags = WR_SIGNALED };
+    const struct pvrdma_sq_wqe_hdr send = {
+        .opcode = PVRDMA_WR_RDMA_WRITE, .send_flags = IBV_SEND_SIGNALED,
+    };
 
     for (uint32_t i = 0; i < n; i++) {
         if (vm_driver_queue_send(qp, &send, NULL)) {
@@ -68,7 +69,7 @@ post_batch(struct drv_qp *qp, uint32_t n)
 
 /* Returns how often 'vector' was raised, once the core is done with it. */
 static uint64_t
-n_raised(const struct arena *r, enum abi_vector vector)
+n_raised(const struct arena *r, enum drv_vector vector)
 {
     device_quiesce(r->p.a->device);
     return vm_driver_wait_irq(r->driver, vector, 0);
@@ -78,7 +79,7 @@ static void
 test_guest_one_interrupt_per_batch(void)
 {
     enum { BATCH = 64 };
-    struct abi_cqe cqes[BATCH];
+    struct pvrdma_cqe cqes[BATCH];
     struct arena r;
     struct drv_pd pd;
     struct drv_cq cq;
@@ -92,7 +93,7 @@ test_guest_one_interrupt_per_batch(void)
 
         REQUIRE(!armed || !vm_driver_arm(&cq, false));
         REQUIRE(post_batch(&qp, BATCH) && fills_to(&cq.ring, BATCH));
-        REQUIRE(n_raised(&r, ABI_VECTOR_CQ) == armed);
+        REQUIRE(n_raised(&r, DRV_VECTOR_CQ) == armed);
         REQUIRE(n_entries_in(&r.driver->notice_ring) == armed);
         REQUIRE(!armed || (vm_driver_consume(&r.driver->notice_ring, &handle)
                            && handle == cq.handle));
@@ -105,7 +106,7 @@ test_guest_one_interrupt_per_batch(void)
 static void
 test_guest_arms_again(void)
 {
-    struct abi_cqe cqe;
+    struct pvrdma_cqe cqe;
     struct arena r;
     struct drv_pd pd;
     struct drv_cq cq;
@@ -114,21 +115,21 @@ test_guest_arms_again(void)
     REQUIRE(arena_open(&r) && connect_kernel(&r, 4, &pd, &cq, &qp));
     conf_vm_stop_interrupts(r.vm);
     REQUIRE(post_batch(&qp, 2) && fills_to(&cq.ring, 2));
-    REQUIRE(!vm_driver_arm(&cq, false) && n_raised(&r, ABI_VECTOR_CQ) == 1);
+    REQUIRE(!vm_driver_arm(&cq, false) && n_raised(&r, DRV_VECTOR_CQ) == 1);
 
     /* A program that sleeps without having taken all, as UCX may. */
     REQUIRE(vm_driver_consume(&cq.ring, &cqe));
-    REQUIRE(!vm_driver_arm(&cq, false) && n_raised(&r, ABI_VECTOR_CQ) == 1);
+    REQUIRE(!vm_driver_arm(&cq, false) && n_raised(&r, DRV_VECTOR_CQ) == 1);
 
     /* As many entries as at the last event, but another one. */
     REQUIRE(vm_driver_consume(&cq.ring, &cqe));
     REQUIRE(post_batch(&qp, 1) && fills_to(&cq.ring, 1));
-    REQUIRE(!vm_driver_arm(&cq, false) && n_raised(&r, ABI_VECTOR_CQ) == 1);
+    REQUIRE(!vm_driver_arm(&cq, false) && n_raised(&r, DRV_VECTOR_CQ) == 1);
 
     for (uint32_t n = 2; n <= 3; n++) {
-        REQUIRE(!vm_driver_arm(&cq, false) && !n_raised(&r, ABI_VECTOR_CQ));
+        REQUIRE(!vm_driver_arm(&cq, false) && !n_raised(&r, DRV_VECTOR_CQ));
         REQUIRE(post_batch(&qp, 1) && fills_to(&cq.ring, n));
-        REQUIRE(n_raised(&r, ABI_VECTOR_CQ) == 1);
+        REQUIRE(n_raised(&r, DRV_VECTOR_CQ) == 1);
     }
 }
 
@@ -149,7 +150,7 @@ test_guest_program_doorbells(void)
         REQUIRE(!conf_arm(r.p.a, r.p.a->cq, false));
         REQUIRE(!conf_poll(r.p.a, r.p.a->cq, 1, &wc));
         REQUIRE(!conf_post(r.p.qb, &(struct conf_wr) { .opcode = WR_SEND }));
-        REQUIRE(vm_driver_wait_irq(r.driver, ABI_VECTOR_CQ,
+        REQUIRE(vm_driver_wait_irq(r.driver, DRV_VECTOR_CQ,
                                    (int) conf_ms(1000)) == 1);
         REQUIRE(vm_driver_consume(&r.driver->notice_ring, &handle));
         REQUIRE(conf_poll(r.p.a, r.p.a->cq, 1, &wc) == 1);
@@ -169,14 +170,14 @@ test_guest_masks_interrupts(void)
 
     REQUIRE(arena_open(&r) && connect_kernel(&r, 4, &pd, &cq, &qp));
     conf_vm_stop_interrupts(r.vm);
-    REQUIRE(!vm_client_write32(&r.driver->client, ABI_BAR_REGS, ABI_REG_IMR,
+    REQUIRE(!vm_client_write32(&r.driver->client, DRV_BAR_REGS, DRV_REG_IMR,
                                UINT32_MAX));
     REQUIRE(!vm_driver_arm(&cq, false) && post_batch(&qp, 1));
     REQUIRE(fills_to(&r.driver->notice_ring, 1));
-    REQUIRE(!n_raised(&r, ABI_VECTOR_CQ));
-    REQUIRE(!vm_client_write32(&r.driver->client, ABI_BAR_REGS, ABI_REG_IMR,
+    REQUIRE(!n_raised(&r, DRV_VECTOR_CQ));
+    REQUIRE(!vm_client_write32(&r.driver->client, DRV_BAR_REGS, DRV_REG_IMR,
                                0));
-    REQUIRE(n_raised(&r, ABI_VECTOR_CQ) == 1);
+    REQUIRE(n_raised(&r, DRV_VECTOR_CQ) == 1);
 }
 
 /* The same for Bus Master Enable. */
@@ -190,23 +191,23 @@ test_guest_interrupts_need_bus_master(void)
 
     REQUIRE(arena_open(&r) && connect_kernel(&r, 4, &pd, &cq, &qp));
     conf_vm_stop_interrupts(r.vm);
-    REQUIRE(!vm_client_write32(&r.driver->client, ABI_BAR_REGS, ABI_REG_IMR,
+    REQUIRE(!vm_client_write32(&r.driver->client, DRV_BAR_REGS, DRV_REG_IMR,
                                UINT32_MAX));
     REQUIRE(!vm_driver_arm(&cq, false) && post_batch(&qp, 1));
     REQUIRE(fills_to(&r.driver->notice_ring, 1));
     REQUIRE(!vm_driver_set_master(r.driver, false));
-    REQUIRE(!vm_client_write32(&r.driver->client, ABI_BAR_REGS, ABI_REG_IMR,
+    REQUIRE(!vm_client_write32(&r.driver->client, DRV_BAR_REGS, DRV_REG_IMR,
                                0));
-    REQUIRE(!n_raised(&r, ABI_VECTOR_CQ));
+    REQUIRE(!n_raised(&r, DRV_VECTOR_CQ));
     REQUIRE(!vm_driver_set_master(r.driver, true));
-    REQUIRE(n_raised(&r, ABI_VECTOR_CQ) == 1);
+    REQUIRE(n_raised(&r, DRV_VECTOR_CQ) == 1);
 }
 
 /* A full CQ keeps its entries, reports an error and fails its QP. */
 static void
 test_guest_never_polls(void)
 {
-    struct abi_qp_attr attr;
+    struct drv_qp_attr attr;
     struct arena r;
     struct drv_pd pd;
     struct drv_cq cq;
@@ -243,7 +244,7 @@ test_guest_never_reads_notices(void)
     /* Arming a CQ that has a new entry notifies at once. */
     struct drv_ring *ring = &r.driver->notice_ring;
     for (int i = 0; i < N_NOTICES + 100; i++) {
-        struct abi_cqe cqe;
+        struct pvrdma_cqe cqe;
 
         REQUIRE(!vm_driver_arm(&cqs[0], false));
         REQUIRE(vm_driver_consume(&cqs[0].ring, &cqe));
@@ -265,10 +266,10 @@ test_guest_never_reads_notices(void)
 static void
 test_guest_never_reads_events(void)
 {
-    const struct abi_qp_attr drain = { .state = QPS_SQD,
+    const struct drv_qp_attr drain = { .state = QPS_SQD,
                                        .en_sqd_async_notify = 1 };
-    const struct abi_qp_attr resume = { .state = QPS_RTS };
-    struct abi_event event;
+    const struct drv_qp_attr resume = { .state = QPS_RTS };
+    struct drv_event event;
     struct arena r;
 
     REQUIRE(arena_open(&r));

@@ -264,7 +264,7 @@ plug(struct kernel *k, struct page *page)
     page->sge.addr = DIMM_ADDR;
     return !vm_client_dma_map(&k->r.driver->client, ram->fd,
                               (uint64_t) (page->va - ram->file), DIMM_ADDR,
-                              PAGE, VFU_DMA_READ | VFU_DMA_WRITE);
+                              PAGE, VFC_DMA_READ | VFC_DMA_WRITE);
 }
 
 /* The HCA has a receive in a DIMM when that is unplugged. */
@@ -311,7 +311,7 @@ test_unplug_part_of_a_region(void)
 {
     const unsigned int n_dropped = fake_agent_n_keys(conf_agent,
                                                      PORT_HCA_KEY_INVALIDATED);
-    struct abi_response response;
+    struct drv_response response;
     struct page dimm;
     struct kernel k;
 
@@ -320,8 +320,8 @@ test_unplug_part_of_a_region(void)
     const struct page page = page_in(&k, 0, 0);
     const struct vm_buffer *directory = vm_ram_directory(
         &k.r.driver->ram, (uint64_t[]) { page.sge.addr, DIMM_ADDR }, 2);
-    REQUIRE(!vm_driver_command(k.r.driver, &(struct abi_command) {
-        .opcode = ABI_CREATE_MR,
+    REQUIRE(!vm_driver_command(k.r.driver, &(struct drv_command) {
+        .opcode = DRV_CREATE_MR,
         .create_mr = { .length = 2 * PAGE, .directory = directory->pages[0],
                        .pd = k.pd.handle, .n_pages = 2,
                        .access = ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE },

@@ -114,21 +114,23 @@ static bool
 starts_again(struct arena *r)
 {
     const struct vm_device *dev = vm_host_device(r->vm->host);
-    const struct abi_send send = { .wr_id = 5, .opcode = WR_RDMA_WRITE,
-                                   .flags = WR_SIGNALED };
+    const struct pvrdma_sq_wqe_hdr send = {
+        .wr_id = 5, .opcode = PVRDMA_WR_RDMA_WRITE,
+        .send_flags = IBV_SEND_SIGNALED,
+    };
     struct qp *peer = conf_qp_create(r->p.b, NULL);
     struct vm_driver *d = r->driver;
     uint8_t own[16], other[16];
-    struct abi_cqe cqe;
+    struct pvrdma_cqe cqe;
     struct drv_cq cq;
     struct drv_pd pd;
     struct drv_qp qp;
-    const struct drv_qp_init init = { ABI_QP_RC, &cq, &cq, NULL, 4, 4, 1,
+    const struct drv_qp_init init = { DRV_QP_RC, &cq, &cq, NULL, 4, 4, 1,
                                       false };
     struct conf_opts opts = conf_default_opts();
 
     opts.psn = 0;
-    vm_driver_wait_irq(d, ABI_VECTOR_CQ, 0);    /* The last driver's. */
+    vm_driver_wait_irq(d, DRV_VECTOR_CQ, 0);    /* The last driver's. */
     fake_agent_gid(r->p.a->port, own);
     fake_agent_gid(r->p.b->port, other);
     if (dev->n_bytes || dev->qps.n_used || dev->cqs.n_used || dev->mrs.n_used
@@ -142,7 +144,7 @@ starts_again(struct arena *r)
         || vm_driver_post_send(&qp, &send, NULL)) {
         return false;
     }
-    return vm_driver_wait_irq(d, ABI_VECTOR_CQ, (int) conf_ms(2000))
+    return vm_driver_wait_irq(d, DRV_VECTOR_CQ, (int) conf_ms(2000))
            && vm_driver_poll(&cq, 1, &cqe) && cqe.wr_id == 5 && !cqe.status;
 }
 
@@ -167,7 +169,7 @@ reboot(struct arena *r)
 static bool
 remove_driver(struct arena *r)
 {
-    return !vm_driver_control(r->driver, ABI_CTL_RESET);
+    return !vm_driver_control(r->driver, DRV_CTL_RESET);
 }
 
 static bool
@@ -255,7 +257,7 @@ test_guest_is_no_bus_master(void)
     struct arena r;
 
     REQUIRE(stops_idle_peer(&r, clear_master));
-    REQUIRE(vm_driver_destroy(r.driver, ABI_CREATE_PD, 0) == EREMOTEIO);
+    REQUIRE(vm_driver_destroy(r.driver, DRV_CREATE_PD, 0) == EREMOTEIO);
     REQUIRE(arena_witness_works(&r));
 }
 
@@ -298,7 +300,7 @@ test_guest_is_bus_master_again(void)
     REQUIRE(arena_open(&r));
     REQUIRE(clear_master(&r));
     REQUIRE(unmap_banks(&r) && map_banks(&r));
-    REQUIRE(vm_driver_destroy(r.driver, ABI_CREATE_PD, 0) == EREMOTEIO);
+    REQUIRE(vm_driver_destroy(r.driver, DRV_CREATE_PD, 0) == EREMOTEIO);
     REQUIRE(set_master(&r));
     conf_fill(r.p.a->buf, 64, 9);
     REQUIRE(conf_roundtrip(&r.p) && conf_is_filled(r.p.b->buf, 64, 9));
@@ -368,7 +370,7 @@ test_guest_memory_comes_back(void)
     REQUIRE(arena_open(&r));
     REQUIRE(conf_roundtrip(&r.p));
     REQUIRE(unmap_banks(&r));
-    REQUIRE(vm_driver_destroy(r.driver, ABI_CREATE_PD, 0) == EREMOTEIO);
+    REQUIRE(vm_driver_destroy(r.driver, DRV_CREATE_PD, 0) == EREMOTEIO);
     REQUIRE(conf_quiet(r.p.a, 10));
     REQUIRE(!vm_driver_map_bank(r.driver, 1));
     REQUIRE(!vm_driver_map_bank(r.driver, 0));
@@ -382,7 +384,7 @@ check_shrinking(struct arena *r, uint32_t rkey)
     REQUIRE(!ftruncate(r->driver->ram.fd, 0));
 
     /* The device reads the command slot, if the traffic has ended. */
-    vm_client_write32(&r->driver->client, ABI_BAR_REGS, ABI_REG_REQUEST, 0);
+    vm_client_write32(&r->driver->client, DRV_BAR_REGS, DRV_REG_REQUEST, 0);
     bool ended = vm_host_wait_for_end(r->vm->host, (int) conf_ms(1000));
     vm_driver_close(r->driver);
     r->vm->driver = NULL;
@@ -426,7 +428,7 @@ test_guest_ram_is_not_shared(void)
                 &d->client, shared ? d->ram.fd : -1,
                 vm_ram_bank_offset(&d->ram, i), vm_ram_bank_addr(i),
                 d->ram.bank_size,
-                shared ? VFU_DMA_READ : VFU_DMA_READ | VFU_DMA_WRITE));
+                shared ? VFC_DMA_READ : VFC_DMA_READ | VFC_DMA_WRITE));
         }
         REQUIRE(vm_driver_probe(d) == ENODEV);
         REQUIRE(vm_host_has_logged(r.vm->host, "share=on"));
@@ -447,7 +449,7 @@ plug_dimm(struct arena *r, enum backend backend)
                      backend == SHARED_FILE ? MAP_SHARED : MAP_PRIVATE, fd, 0);
     int error = vm_client_dma_map(&r->driver->client,
                                   backend == NO_FILE ? -1 : fd, 0, ARENA_HOLE,
-                                  DIMM_SIZE, VFU_DMA_READ | VFU_DMA_WRITE);
+                                  DIMM_SIZE, VFC_DMA_READ | VFC_DMA_WRITE);
 
     close(fd);
     return error || p == MAP_FAILED ? NULL : p;
@@ -483,15 +485,15 @@ write_to_dimm(struct arena *r, uint8_t *dimm)
 {
     const uint64_t pages[] = { ARENA_HOLE, ARENA_HOLE + PAGE,
                                ARENA_HOLE + 2 * PAGE, ARENA_HOLE + 3 * PAGE };
-    const struct abi_command command = {
-        .opcode = ABI_CREATE_MR,
+    const struct drv_command command = {
+        .opcode = DRV_CREATE_MR,
         .create_mr = { .length = DIMM_SIZE, .pd = r->vm->pd.handle,
                        .directory = vm_ram_directory(&r->driver->ram, pages,
                                                      N_OF(pages))->pages[0],
                        .n_pages = N_OF(pages),
                        .access = ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE },
     };
-    struct abi_response response;
+    struct drv_response response;
     struct wc wc;
 
     memset(dimm, 0, DIMM_SIZE);

@@ -58,7 +58,7 @@ receives(struct array *a, const uint8_t *va, uint32_t seed)
 static bool
 post_wide_write(struct array *a)
 {
-    struct sge sges[WR_MAX_SGE];
+    struct pvrdma_sge sges[WR_MAX_SGE];
 
     for (unsigned int i = 0; i < WR_MAX_SGE; i++) {
         const struct array_page page = array_page(a, i);
@@ -95,7 +95,7 @@ send_holds_nothing(struct array *a)
     REQUIRE(!vm_driver_create_pd(&a->driver->kernel, &pd)
             && !vm_driver_create_dma_mr(&pd, &mr)
             && !vm_driver_destroy_mr(&mr)
-            && !vm_driver_destroy(a->driver, ABI_DESTROY_PD, pd.handle));
+            && !vm_driver_destroy(a->driver, DRV_DESTROY_PD, pd.handle));
 
     const struct array_page page = array_page(a, 40);
     REQUIRE(!vm_driver_post_recv(&a->qp, 1, &page.sge, 1));
@@ -121,7 +121,7 @@ registration_holds_nothing(struct array *a)
 
     REQUIRE(array_connect(a) && !vm_driver_create_fast_mr(&a->pd, 8, &mr));
 
-    const struct abi_send reg = vm_driver_reg_mr(
+    const struct pvrdma_sq_wqe_hdr reg = vm_driver_reg_mr(
         &mr, buffer->va, 8 * PAGE, ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE,
         1);
     fake_stall();
@@ -130,8 +130,8 @@ registration_holds_nothing(struct array *a)
     fake_resume();
     conf_fill(a->buf, 8 * PAGE, 3);
     REQUIRE(!array_guest_status(a));
-    REQUIRE(!array_execute(a, IBV_WR_RDMA_WRITE, 8 * PAGE, reg.reg.iova,
-                           mr.rkey));
+    REQUIRE(!array_execute(a, IBV_WR_RDMA_WRITE, 8 * PAGE,
+                           reg.wr.fast_reg.iova_start, mr.rkey));
     CU_ASSERT(conf_is_filled(buffer->va, 8 * PAGE, 3));
 }
 
@@ -246,9 +246,9 @@ queue_receives(struct array *a, struct drv_ring *ring, uint8_t *vas[])
 {
     for (unsigned int i = 0; i < N_RECEIVES; i++) {
         const struct array_page page = array_page(a, i);
-        struct abi_recv *recv = vm_driver_next_free(ring);
+        struct pvrdma_rq_wqe_hdr *recv = vm_driver_next_free(ring);
 
-        *recv = (struct abi_recv) { .wr_id = i, .n_sge = 1 };
+        *recv = (struct pvrdma_rq_wqe_hdr) { .wr_id = i, .num_sge = 1 };
         memcpy(recv + 1, &page.sge, sizeof page.sge);
         vm_driver_produce(ring);
         vas[i] = page.va;
@@ -277,8 +277,8 @@ list_after_connecting(struct array *a)
 
     REQUIRE(array_connect(a));
     queue_receives(a, &a->qp.recv, vas);
-    REQUIRE(!vm_driver_doorbell(a->qp.context, ABI_UAR_QP,
-                                ABI_UAR_QP_RECV | a->qp.handle));
+    REQUIRE(!vm_driver_doorbell(a->qp.context, PVRDMA_UAR_QP_OFFSET,
+                                PVRDMA_UAR_QP_RECV | a->qp.handle));
     CU_ASSERT(all_receive(a, vas));
 }
 
@@ -298,15 +298,15 @@ list_in_srq(struct array *a)
 {
     uint8_t *vas[N_RECEIVES];
     struct drv_srq srq;
-    const struct drv_qp_init init = { .type = ABI_QP_RC, .send_cq = &a->cq,
+    const struct drv_qp_init init = { .type = DRV_QP_RC, .send_cq = &a->cq,
                                       .recv_cq = &a->cq, .srq = &srq,
                                       .max_send_wr = 1, .max_sge = 1 };
 
     REQUIRE(!vm_driver_create_srq(&a->pd, ARRAY_DEPTH, 1, &srq));
     REQUIRE(!vm_driver_create_qp(&a->pd, &init, &a->qp) && array_connect(a));
     queue_receives(a, &srq.ring, vas);
-    REQUIRE(!vm_driver_doorbell(srq.context, ABI_UAR_SRQ,
-                                ABI_UAR_SRQ_RECV | srq.handle));
+    REQUIRE(!vm_driver_doorbell(srq.context, PVRDMA_UAR_SRQ_OFFSET,
+                                PVRDMA_UAR_SRQ_RECV | srq.handle));
 
     pthread_mutex_lock(&fake_mutex);
     const struct fake_rq *rq = fake_qps[a->qp.qpn]->rq;
@@ -414,8 +414,8 @@ test_poller_does_not_wait(void)
     uint64_t start_ns = clock_now_ns();
     fake_stall();
     CU_ASSERT(!conf_recv(p.qb, 2, p.b->buf, PAGE) && stalls());
-    CU_ASSERT(!vm_client_read32(&p.b->vm->driver->client, ABI_BAR_REGS,
-                                ABI_REG_ERR, &value));
+    CU_ASSERT(!vm_client_read32(&p.b->vm->driver->client, DRV_BAR_REGS,
+                                DRV_REG_ERR, &value));
     CU_ASSERT(clock_now_ns() - start_ns < QEMU_TIMEOUT_NS / 2);
     fake_resume();
     conf_fill(p.a->buf, PAGE, 8);
@@ -533,7 +533,9 @@ memlock_is_short(struct array *a)
 static void
 receive_is_refused(struct array *a)
 {
-    const struct sge sges[] = { array_page(a, 0).sge, array_page(a, 1).sge };
+    const struct pvrdma_sge sges[] = {
+        array_page(a, 0).sge, array_page(a, 1).sge,
+    };
 
     REQUIRE(array_connect(a));
     limit_memlock(0);

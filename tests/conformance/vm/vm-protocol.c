@@ -15,7 +15,7 @@
 
 #include "conformance/vm/vm-arena.h"
 
-#define BOTH (VFU_DMA_READ | VFU_DMA_WRITE)
+#define BOTH (VFC_DMA_READ | VFC_DMA_WRITE)
 
 /* Returns how many of the process's descriptors refer to the file of 'fd',
  * which is a pipe or a memfd. */
@@ -46,15 +46,15 @@ test_client_wrong_sizes(void)
         uint16_t command;
         size_t size;            /* The right one. */
     } table[] = {
-        { VFU_DMA_MAP, sizeof(struct vfu_dma_map) },
-        { VFU_DMA_UNMAP, sizeof(struct vfu_dma_unmap) },
-        { VFU_DEVICE_GET_INFO, sizeof(struct vfu_device_info) },
-        { VFU_DEVICE_GET_REGION_INFO, sizeof(struct vfio_region_info) },
-        { VFU_DEVICE_GET_IRQ_INFO, sizeof(struct vfio_irq_info) },
-        { VFU_DEVICE_SET_IRQS, sizeof(struct vfio_irq_set) },
-        { VFU_REGION_READ, sizeof(struct vfu_access) },
-        { VFU_REGION_WRITE, sizeof(struct vfu_access) },
-        { VFU_REGION_WRITE_MULTI, sizeof(uint64_t) },
+        { VFC_DMA_MAP, sizeof(struct vfc_dma_map) },
+        { VFC_DMA_UNMAP, sizeof(struct vfc_dma_unmap) },
+        { VFC_DEVICE_GET_INFO, sizeof(struct vfc_device_info) },
+        { VFC_DEVICE_GET_REGION_INFO, sizeof(struct vfio_region_info) },
+        { VFC_DEVICE_GET_IRQ_INFO, sizeof(struct vfio_irq_info) },
+        { VFC_DEVICE_SET_IRQS, sizeof(struct vfio_irq_set) },
+        { VFC_REGION_READ, sizeof(struct vfc_access) },
+        { VFC_REGION_WRITE, sizeof(struct vfc_access) },
+        { VFC_REGION_WRITE_MULTI, sizeof(uint64_t) },
     };
     static const uint8_t zeros[4096];
     struct arena r;
@@ -67,9 +67,9 @@ test_client_wrong_sizes(void)
                                    NULL) == EMSGSIZE);
         }
     }
-    REQUIRE(vm_client_call(c, VFU_DMA_UNMAP, zeros, sizeof zeros, NULL, 0,
+    REQUIRE(vm_client_call(c, VFC_DMA_UNMAP, zeros, sizeof zeros, NULL, 0,
                            NULL) == EMSGSIZE);
-    REQUIRE(vm_client_call(c, VFU_DEVICE_RESET, zeros, 1, NULL, 0, NULL)
+    REQUIRE(vm_client_call(c, VFC_DEVICE_RESET, zeros, 1, NULL, 0, NULL)
             == EMSGSIZE);
     REQUIRE(vm_host_has_logged(r.vm->host, "refusing command 2 (DMA_MAP)"));
     REQUIRE(conf_roundtrip(&r.p));
@@ -79,9 +79,9 @@ static void
 test_client_unknown_commands(void)
 {
     static const uint16_t unknown[] = { 0, 6, 11, 12, 14, 16, UINT16_MAX };
-    const struct vfu_header reply = { .command = VFU_DEVICE_RESET,
+    const struct vfc_header reply = { .command = VFC_DEVICE_RESET,
                                       .size = sizeof reply,
-                                      .flags = VFU_REPLY };
+                                      .flags = VFC_REPLY };
     struct vm_reply answer;
     struct arena r;
 
@@ -101,12 +101,12 @@ test_client_unknown_commands(void)
 static void
 test_client_accesses_outside(void)
 {
-    static const struct vfu_access outside[] = {
+    static const struct vfc_access outside[] = {
         { 0, 3, 4 }, { 0, VFIO_PCI_NUM_REGIONS, 4 }, { 0, UINT32_MAX, 4 },
         { 253, VFIO_PCI_CONFIG_REGION_INDEX, 4 },
         { UINT64_MAX - 1, VFIO_PCI_CONFIG_REGION_INDEX, 4 },
         { 0, VFIO_PCI_CONFIG_REGION_INDEX, 257 },
-        { 0, ABI_BAR_UAR, 1U << 20 }, { 4, ABI_BAR_REGS, UINT32_MAX },
+        { 0, DRV_BAR_UAR, 1U << 20 }, { 4, DRV_BAR_REGS, UINT32_MAX },
     };
     struct arena r;
 
@@ -115,15 +115,15 @@ test_client_accesses_outside(void)
     for (size_t i = 0; i < N_OF(outside); i++) {
         const struct {
             uint64_t count;
-            struct vfu_write write;
+            struct vfc_write write;
         } multi = { 1, { .access = outside[i] } };
 
-        REQUIRE(vm_client_call(c, VFU_REGION_READ, &outside[i],
+        REQUIRE(vm_client_call(c, VFC_REGION_READ, &outside[i],
                                sizeof outside[i], NULL, 0, NULL) == EINVAL);
-        REQUIRE(vm_client_call(c, VFU_REGION_WRITE, &multi.write,
+        REQUIRE(vm_client_call(c, VFC_REGION_WRITE, &multi.write,
                                sizeof outside[i] + 4, NULL, 0, NULL)
                 == EINVAL);
-        REQUIRE(vm_client_call(c, VFU_REGION_WRITE_MULTI, &multi, sizeof multi,
+        REQUIRE(vm_client_call(c, VFC_REGION_WRITE_MULTI, &multi, sizeof multi,
                                NULL, 0, NULL) == EINVAL);
     }
     REQUIRE(conf_roundtrip(&r.p));
@@ -132,12 +132,12 @@ test_client_accesses_outside(void)
 static void
 test_client_wrong_descriptors(void)
 {
-    const struct vfu_access access = { 0, ABI_BAR_REGS, 4 };
-    const struct vfu_dma_map map = { sizeof map, BOTH, 0, ARENA_HOLE, PAGE };
+    const struct vfc_access access = { 0, DRV_BAR_REGS, 4 };
+    const struct vfc_dma_map map = { sizeof map, BOTH, 0, ARENA_HOLE, PAGE };
     const struct vfio_irq_set set = {
         .argsz = sizeof set, .index = VFIO_PCI_MSIX_IRQ_INDEX,
         .flags = VFIO_IRQ_SET_DATA_EVENTFD | VFIO_IRQ_SET_ACTION_TRIGGER,
-        .count = ABI_N_VECTORS,
+        .count = DRV_N_VECTORS,
     };
     int fds[VM_CLIENT_MAX_FDS];
     struct arena r;
@@ -150,16 +150,16 @@ test_client_wrong_descriptors(void)
         fds[i] = r.driver->ram.fd;
     }
     for (size_t n = 1; n <= N_OF(fds); n++) {
-        REQUIRE(vm_client_call(c, VFU_REGION_READ, &access, sizeof access, fds,
+        REQUIRE(vm_client_call(c, VFC_REGION_READ, &access, sizeof access, fds,
                                n, NULL) == EBADF);
-        REQUIRE(n == 1 || vm_client_call(c, VFU_DMA_MAP, &map, sizeof map, fds,
+        REQUIRE(n == 1 || vm_client_call(c, VFC_DMA_MAP, &map, sizeof map, fds,
                                          n, NULL) == EBADF);
     }
-    REQUIRE(vm_client_call(c, VFU_DEVICE_SET_IRQS, &set, sizeof set,
-                           r.driver->irq_fds, ABI_N_VECTORS - 1, NULL)
+    REQUIRE(vm_client_call(c, VFC_DEVICE_SET_IRQS, &set, sizeof set,
+                           r.driver->irq_fds, DRV_N_VECTORS - 1, NULL)
             == EINVAL);
-    REQUIRE(vm_client_set_irqs(c, fds, ABI_N_VECTORS) == EBADF);
-    REQUIRE(vm_client_set_irqs(c, fds, ABI_N_VECTORS + 1) == EINVAL);
+    REQUIRE(vm_client_set_irqs(c, fds, DRV_N_VECTORS) == EBADF);
+    REQUIRE(vm_client_set_irqs(c, fds, DRV_N_VECTORS + 1) == EINVAL);
     REQUIRE(count_copies(r.driver->ram.fd) == n_copies);
 
     REQUIRE(!pipe(ends));
@@ -171,7 +171,7 @@ test_client_wrong_descriptors(void)
     close(ends[1]);
 
     /* The vectors are as they were. */
-    REQUIRE(!vm_driver_destroy(r.driver, ABI_CREATE_PD, 0));
+    REQUIRE(!vm_driver_destroy(r.driver, DRV_CREATE_PD, 0));
     REQUIRE(conf_roundtrip(&r.p));
 }
 
@@ -216,8 +216,8 @@ static void
 test_client_splits_messages(void)
 {
     struct {
-        struct vfu_header header;
-        struct vfu_access access;
+        struct vfc_header header;
+        struct vfc_access access;
     } reads[3];
     struct vm_reply reply;
     struct arena r;
@@ -225,9 +225,9 @@ test_client_splits_messages(void)
     REQUIRE(arena_open(&r));
     struct vm_client *c = &r.driver->client;
     for (size_t i = 0; i < N_OF(reads); i++) {
-        reads[i].header = (struct vfu_header) { i, VFU_REGION_READ,
+        reads[i].header = (struct vfc_header) { i, VFC_REGION_READ,
                                                 sizeof reads[i], 0, 0 };
-        reads[i].access = (struct vfu_access) { 0, ABI_BAR_REGS, 4 };
+        reads[i].access = (struct vfc_access) { 0, DRV_BAR_REGS, 4 };
     }
     for (size_t cut = 1; cut < sizeof reads; cut++) {
         size_t n_whole = cut / sizeof reads[0];
@@ -238,7 +238,7 @@ test_client_splits_messages(void)
                                                     sizeof reads - cut, NULL,
                                                     0));
             REQUIRE(!vm_client_receive(c, &reply) && reply.header.id == i);
-            REQUIRE(reply.payload[sizeof(struct vfu_access)]
+            REQUIRE(reply.payload[sizeof(struct vfc_access)]
                     == r.driver->version);
         }
     }
@@ -254,7 +254,7 @@ test_client_cannot_be_framed(void)
 
     REQUIRE(arena_open(&r));
     for (size_t i = 0; i < N_OF(sizes); i++) {
-        const struct vfu_header header = { .command = VFU_REGION_WRITE,
+        const struct vfc_header header = { .command = VFC_REGION_WRITE,
                                            .size = sizes[i] };
         struct vm_client *c = &r.p.a->vm->driver->client;
         struct vm_host *host = r.p.a->vm->host;
@@ -277,7 +277,7 @@ test_client_cannot_be_framed(void)
 static void
 test_client_version_comes_first(void)
 {
-    const struct vfu_version future = { .major = 1 };
+    const struct vfc_version future = { .major = 1 };
     struct vm_client client;
     struct vm_host *host;
     int fd;
@@ -287,7 +287,7 @@ test_client_version_comes_first(void)
                            &host, &fd));
     vm_client_init(&client, fd);
     CU_ASSERT(vm_client_reset(&client) == EPROTO);
-    CU_ASSERT(vm_client_call(&client, VFU_VERSION, &future, sizeof future,
+    CU_ASSERT(vm_client_call(&client, VFC_VERSION, &future, sizeof future,
                              NULL, 0, NULL) == ENOTSUP);
     CU_ASSERT(vm_host_has_logged(host, "QEMU 10.1"));
     CU_ASSERT(!vm_client_version(&client));
@@ -302,10 +302,10 @@ static void
 test_client_never_reads(void)
 {
     const struct {
-        struct vfu_header header;
-        struct vfu_access access;
-    } request = { { 0, VFU_REGION_READ, sizeof request, 0, 0 },
-                  { 0, ABI_BAR_REGS, PAGE } };
+        struct vfc_header header;
+        struct vfc_access access;
+    } request = { { 0, VFC_REGION_READ, sizeof request, 0, 0 },
+                  { 0, DRV_BAR_REGS, PAGE } };
     struct arena r;
 
     REQUIRE(arena_open(&r));

@@ -11,12 +11,21 @@
 
 #define RIGHTS (ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE | ACCESS_REMOTE_READ)
 
+/* Stores 'sge' as the 'i'th of the SGEs at 'sges' in a ring. */
+static void
+put_sge(void *sges, uint32_t i, struct sge sge)
+{
+    ((struct pvrdma_sge *) sges)[i] = (struct pvrdma_sge) {
+        .addr = sge.addr, .length = sge.length, .lkey = sge.lkey,
+    };
+}
+
 /* Posts '*send' unchecked, each SGE a copy of 'sge', between two good
  * requests.  Returns true if it fails with 'status' in its turn, and gives 'r'
  * a new connection. */
 static bool
-send_fails(struct arena *r, const struct abi_send *send, struct sge sge,
-           enum wc_status status)
+send_fails(struct arena *r, const struct pvrdma_sq_wqe_hdr *send,
+           struct sge sge, enum wc_status status)
 {
     struct conf_pair *p = &r->p;
 
@@ -24,11 +33,11 @@ send_fails(struct arena *r, const struct abi_send *send, struct sge sge,
         return false;
     }
 
-    struct abi_send *entry = vm_driver_next_free(&r->qp->send);
+    struct pvrdma_sq_wqe_hdr *entry = vm_driver_next_free(&r->qp->send);
     *entry = *send;
     entry->wr_id = 2;
     for (uint32_t i = 0; i < r->qp->max_sge; i++) {
-        memcpy((struct sge *) (void *) (entry + 1) + i, &sge, sizeof sge);
+        put_sge(entry + 1, i, sge);
     }
     vm_driver_produce(&r->qp->send);
     return !conf_write(p->qa, 3, p->a->buf, 8, p->b, p->b->buf)
@@ -40,16 +49,16 @@ send_fails(struct arena *r, const struct abi_send *send, struct sge sge,
 static void
 test_guest_malformed_sends(void)
 {
-    static const struct abi_send bad[] = {
+    static const struct pvrdma_sq_wqe_hdr bad[] = {
         { .opcode = 7 }, { .opcode = 9 }, { .opcode = WR_REG_MR },
         { .opcode = WR_WRITTEN }, { .opcode = WR_WAS_READ },
-        { .opcode = WR_MALFORMED }, { .opcode = 0x100 | WR_SEND },
+        { .opcode = WR_MALFORMED }, { .opcode = 0x100 | PVRDMA_WR_SEND },
         { .opcode = UINT32_MAX },
-        { .opcode = WR_SEND, .n_sge = WR_MAX_SGE + 1 },
-        { .opcode = WR_SEND, .n_sge = 0x10001 },
-        { .opcode = WR_RDMA_WRITE, .n_sge = UINT32_MAX },
-        { .opcode = WR_ATOMIC_FETCH_AND_ADD },
-        { .opcode = WR_ATOMIC_CMP_AND_SWP },
+        { .opcode = PVRDMA_WR_SEND, .num_sge = WR_MAX_SGE + 1 },
+        { .opcode = PVRDMA_WR_SEND, .num_sge = 0x10001 },
+        { .opcode = PVRDMA_WR_RDMA_WRITE, .num_sge = UINT32_MAX },
+        { .opcode = PVRDMA_WR_ATOMIC_FETCH_AND_ADD },
+        { .opcode = PVRDMA_WR_ATOMIC_CMP_AND_SWP },
     };
     struct arena r;
 
@@ -69,17 +78,17 @@ test_guest_absurd_lengths(void)
         { 1, (1U << 30) + 1 }, { 1, UINT32_MAX }, { 2, 1U << 31 },
         { 16, UINT32_MAX }, { 16, 1U << 28 }, { 15, 0x11111112 },
     };
-    struct abi_send send = { .opcode = WR_SEND };
+    struct pvrdma_sq_wqe_hdr send = { .opcode = PVRDMA_WR_SEND };
     struct arena r;
 
     REQUIRE(arena_open(&r));
     for (size_t i = 0; i < N_OF(absurd); i++) {
-        send.n_sge = absurd[i].n;
+        send.num_sge = absurd[i].n;
         REQUIRE(send_fails(&r, &send,
                            conf_sge(r.p.a, r.p.a->buf, absurd[i].length),
                            WC_LOC_QP_OP_ERR));
     }
-    send.n_sge = 1;
+    send.num_sge = 1;
     REQUIRE(send_fails(&r, &send,
                        (struct sge) { UINT64_MAX - 3, 8, r.p.a->mr->key },
                        WC_LOC_PROT_ERR));
@@ -97,12 +106,13 @@ test_guest_malformed_receives(void)
 
     REQUIRE(arena_open(&r));
     for (size_t i = 0; i < N_OF(bad); i++) {
-        struct abi_recv *entry = vm_driver_next_free(&r.qp->recv);
-        struct sge *sges = (void *) (entry + 1);
+        struct pvrdma_rq_wqe_hdr *entry = vm_driver_next_free(&r.qp->recv);
 
-        *entry = (struct abi_recv) { .wr_id = 1, .n_sge = bad[i].n };
+        *entry = (struct pvrdma_rq_wqe_hdr) {
+            .wr_id = 1, .num_sge = bad[i].n,
+        };
         for (uint32_t j = 0; j < r.qp->max_sge; j++) {
-            sges[j] = conf_sge(r.p.a, r.p.a->buf, bad[i].length);
+            put_sge(entry + 1, j, conf_sge(r.p.a, r.p.a->buf, bad[i].length));
         }
         vm_driver_produce(&r.qp->recv);
         REQUIRE(!conf_recv(r.p.qa, 2, r.p.a->buf, 64));
@@ -300,8 +310,8 @@ test_guest_kernel_registers(void)
     uint8_t *data = r.p.a->buf + 100;
     for (uint8_t tag = 1; tag < 5; tag++) {
         data += 8 * PAGE;
-        struct abi_send reg = vm_driver_reg_mr(&k.fast, data, size, RIGHTS,
-                                               tag);
+        struct pvrdma_sq_wqe_hdr reg = vm_driver_reg_mr(&k.fast, data, size,
+                                                        RIGHTS, tag);
         REQUIRE(!vm_driver_post_send(r.qp, &reg, NULL));
         REQUIRE(conf_wait(r.p.a, &wc, conf_ms(2000)));
         REQUIRE(!wc.status && wc.opcode == WC_REG_MR);
@@ -336,10 +346,12 @@ test_guest_program_uses_kernel_keys(void)
     REQUIRE(arena_open(&r) && kernel_user_open(&r, &k));
     const struct sge dma = { vm_ram_bus_addr(&r.driver->ram, r.p.a->buf), 64,
                              k.dma.lkey };
-    struct abi_send send = vm_driver_reg_mr(&k.fast, r.p.a->buf, PAGE, RIGHTS,
-                                            1);
+    struct pvrdma_sq_wqe_hdr send = vm_driver_reg_mr(&k.fast, r.p.a->buf, PAGE,
+                                                     RIGHTS, 1);
     REQUIRE(send_fails(&r, &send, dma, WC_LOC_QP_OP_ERR));
-    send = (struct abi_send) { .opcode = WR_SEND, .n_sge = 1 };
+    send = (struct pvrdma_sq_wqe_hdr) {
+        .opcode = PVRDMA_WR_SEND, .num_sge = 1,
+    };
     REQUIRE(send_fails(&r, &send, dma, WC_LOC_PROT_ERR));
 
     conf_fill(r.p.b->buf, 64, 1);
@@ -354,8 +366,10 @@ test_guest_program_uses_kernel_keys(void)
 static void
 test_guest_program_rings_for_kernel(void)
 {
-    const struct abi_send send = { .wr_id = 1, .opcode = WR_RDMA_WRITE,
-                                   .flags = WR_SIGNALED };
+    const struct pvrdma_sq_wqe_hdr send = {
+        .wr_id = 1, .opcode = PVRDMA_WR_RDMA_WRITE,
+        .send_flags = IBV_SEND_SIGNALED,
+    };
     struct kernel_user k;
     struct arena r;
 
@@ -365,8 +379,8 @@ test_guest_program_rings_for_kernel(void)
     REQUIRE(conf_expect(r.p.a, 1, WC_SUCCESS));
 
     REQUIRE(!vm_driver_queue_send(r.qp, &send, NULL));
-    REQUIRE(!vm_driver_doorbell(&r.vm->context, ABI_UAR_QP,
-                                ABI_UAR_QP_SEND | r.qp->handle));
+    REQUIRE(!vm_driver_doorbell(&r.vm->context, PVRDMA_UAR_QP_OFFSET,
+                                PVRDMA_UAR_QP_SEND | r.qp->handle));
     REQUIRE(conf_quiet(r.p.a, 20));
     REQUIRE(!vm_driver_ring_send(r.qp));
     REQUIRE(conf_expect(r.p.a, 1, WC_SUCCESS));
@@ -380,17 +394,19 @@ test_guest_malformed_registrations(void)
     struct arena r;
 
     REQUIRE(arena_open(&r) && kernel_user_open(&r, &k));
-    const struct abi_send good = vm_driver_reg_mr(&k.fast, r.p.a->buf,
-                                                  2 * PAGE, RIGHTS, 1);
-    struct abi_send bad[] = { good, good, good, good, good, good, good, good };
-    bad[0].reg.n_pages = 9;
-    bad[1].reg.n_pages = UINT32_MAX;
-    bad[2].reg.length = 2 * PAGE + 1;
-    bad[3].reg.page_shift = 64;
-    bad[4].reg.directory = ARENA_HOLE;
-    bad[5].reg.key = k.dma.lkey;
-    bad[6].reg.key = r.p.a->mr->key;
-    bad[7].reg.iova = UINT64_MAX - PAGE + 1;
+    const struct pvrdma_sq_wqe_hdr good =
+        vm_driver_reg_mr(&k.fast, r.p.a->buf, 2 * PAGE, RIGHTS, 1);
+    struct pvrdma_sq_wqe_hdr bad[] = {
+        good, good, good, good, good, good, good, good,
+    };
+    bad[0].wr.fast_reg.page_list_len = 9;
+    bad[1].wr.fast_reg.page_list_len = UINT32_MAX;
+    bad[2].wr.fast_reg.length = 2 * PAGE + 1;
+    bad[3].wr.fast_reg.page_shift = 64;
+    bad[4].wr.fast_reg.pl_pdir_dma = ARENA_HOLE;
+    bad[5].wr.fast_reg.rkey = k.dma.lkey;
+    bad[6].wr.fast_reg.rkey = r.p.a->mr->key;
+    bad[7].wr.fast_reg.iova_start = UINT64_MAX - PAGE + 1;
     for (size_t i = 0; i <= N_OF(bad); i++) {
         bool is_bad = i < N_OF(bad);
         struct wc wc;

@@ -114,7 +114,7 @@ test_commands_outlive_reloads(void)
     struct conf_ep *ep = conf_ep_open(0, PAGE);
     REQUIRE(ep);
     struct drv_cq *cq = conf_vm_cq(ep->vm, ep->cq);
-    const struct drv_qp_init init = { ABI_QP_RC, cq, cq, NULL, 1, 1, 1, true };
+    const struct drv_qp_init init = { DRV_QP_RC, cq, cq, NULL, 1, 1, 1, true };
     REQUIRE(!pthread_create(&r.threads[0], NULL, reload_often, ep->vm));
     while (!have_ended(&r)) {
         struct drv_qp qp;
@@ -153,21 +153,21 @@ test_fast_regions_with_requests_queued(void)
     r.vm->stays = r.p.b->vm->stays = true;
 
     uint8_t *buf = r.p.a->buf + 100;
-    struct abi_send regs[3];
+    struct pvrdma_sq_wqe_hdr regs[3];
     for (size_t i = 0; i < 3; i++) {
         REQUIRE(!vm_driver_create_fast_mr(&pd, 4, &fast[i]));
         regs[i] = vm_driver_reg_mr(&fast[i], buf + i * 4 * PAGE, 2 * PAGE,
                                    RIGHTS, 7 + i);
     }
-    regs[2].flags |= WR_FENCE;
-    const struct abi_send sends[] = {
+    regs[2].send_flags |= IBV_SEND_FENCE;
+    const struct pvrdma_sq_wqe_hdr sends[] = {
         regs[0],
-        { .opcode = WR_SEND, .flags = WR_SIGNALED },
+        { .opcode = PVRDMA_WR_SEND, .send_flags = IBV_SEND_SIGNALED },
         regs[1],
-        { .opcode = WR_RDMA_READ, .flags = WR_SIGNALED },
+        { .opcode = PVRDMA_WR_RDMA_READ, .send_flags = IBV_SEND_SIGNALED },
         regs[2],
-        { .opcode = ABI_WR_LOCAL_INV, .flags = WR_SIGNALED,
-          .imm = fast[0].rkey },
+        { .opcode = PVRDMA_WR_LOCAL_INV, .send_flags = IBV_SEND_SIGNALED,
+          .ex.invalidate_rkey = fast[0].rkey },
     };
     for (size_t i = 0; i < N_OF(sends); i++) {
         REQUIRE(!vm_driver_queue_send(r.qp, &sends[i], NULL));
