@@ -139,8 +139,7 @@ open_end(struct end *end, struct guest *guest, uint32_t size)
 {
     const struct drv_qp_init init = {
         .type = DRV_QP_RC, .send_cq = &end->cq, .recv_cq = &end->cq,
-        .max_send_wr = DEPTH, .max_recv_wr = DEPTH, .max_sge = 1,
-        .sig_all = true,
+        .max_send_wr = DEPTH, .max_recv_wr = DEPTH, .sig_all = true,
     };
     struct vm_buffer *buffer = vm_ram_alloc(&guest->driver->ram, size);
 

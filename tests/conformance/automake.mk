@@ -110,6 +110,7 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/vm/vm-doorbells.c \
 	tests/conformance/vm/vm-events.c \
 	tests/conformance/vm/vm-hca.c \
+	tests/conformance/vm/vm-layouts.c \
 	tests/conformance/vm/vm-memory.c \
 	tests/conformance/vm/vm-native.c \
 	tests/conformance/vm/vm-pinning.c \

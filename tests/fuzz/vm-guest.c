@@ -34,7 +34,8 @@ make_qp(struct guest *g, int index, enum drv_qp_type type, int owner)
     const struct drv_qp_init init = {
         .type = type, .send_cq = &g->cqs[owner], .recv_cq = &g->cqs[owner],
         .srq = index == SHARED_RC ? &g->srq : NULL,
-        .max_send_wr = 8, .max_recv_wr = 8, .max_sge = 2,
+        .max_send_wr = 8, .max_recv_wr = 8, .max_send_sge = 2,
+        .max_recv_sge = 2,
     };
     static const uint32_t masks[] = {
         [QPS_INIT] = QP_PKEY_INDEX | QP_QKEY, [QPS_RTS] = QP_SQ_PSN,

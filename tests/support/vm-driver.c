@@ -27,12 +27,6 @@ pages_for(uint64_t size)
 
 /* Queue memory. */
 
-static uint32_t
-stride_for(uint32_t header, uint32_t max_sge)
-{
-    return drv_pow2(header + drv_pow2(max_sge) * sizeof(struct pvrdma_sge));
-}
-
 static void
 free_pages(struct vm_driver *d, struct drv_pages *pages)
 {
@@ -68,6 +62,51 @@ ring_in(const struct drv_pages *pages, size_t indices, uint32_t first,
     return (struct drv_ring) { tail, tail + 1,
                                pages->buffer->va + first * PAGE, n_entries,
                                stride, pages->buffer->pages[0] + indices };
+}
+
+/* How a ring of requests is laid out. */
+struct layout {
+    uint32_t n_entries;
+    uint32_t max_sge;           /* Goes into the command. */
+    uint32_t stride;            /* Bytes. */
+    uint32_t n_pages;           /* Of the entries. */
+};
+
+/* Returns the layout that the writer of 'context' chooses for 'max_wr' entries
+ * of 'header' bytes and 'max_sge' SGEs.
+ *
+ * The kernel's driver and early providers round the SGE count up to a power of
+ * two.  Today's provider only raises 0 to 1.  None makes room for inline data:
+ * the kernel always tells the device 0 bytes.
+ *
+ * Source: pvrdma_qp.c in Linux, providers/vmw_pvrdma/qp.c in rdma-core. */
+static struct layout
+lay_out(const struct drv_context *context, size_t header, uint32_t max_wr,
+        uint32_t max_sge)
+{
+    struct layout layout = { .n_entries = drv_pow2(max_wr) };
+
+    if (context == &context->driver->kernel || context->rounds_sges) {
+        layout.max_sge = drv_pow2(max_sge);
+    } else {
+        layout.max_sge = max_sge ? max_sge : 1;
+    }
+    layout.stride = drv_pow2(header
+                             + layout.max_sge * sizeof(struct pvrdma_sge));
+    layout.n_pages = pages_for((uint64_t) layout.n_entries * layout.stride);
+    return layout;
+}
+
+/* ring_in() for a ring of requests. */
+static struct drv_ring
+request_ring_in(const struct drv_pages *pages, size_t indices, uint32_t first,
+                const struct layout *layout)
+{
+    struct drv_ring ring = ring_in(pages, indices, first, layout->n_entries,
+                                   layout->stride);
+
+    ring.max_sge = layout->max_sge;
+    return ring;
 }
 
 /* The machine. */
@@ -561,14 +600,13 @@ int
 vm_driver_create_srq(const struct drv_pd *pd, uint32_t max_wr,
                      uint32_t max_sge, struct drv_srq *srq)
 {
-    uint32_t stride = stride_for(sizeof(struct pvrdma_rq_wqe_hdr), max_sge);
+    const struct layout recv = lay_out(
+        pd->context, sizeof(struct pvrdma_rq_wqe_hdr), max_wr, max_sge);
     struct vm_driver *d = pd->context->driver;
-    uint32_t n = drv_pow2(max_wr);
     struct drv_response response;
 
-    *srq = (struct drv_srq) { .context = pd->context,
-                              .max_sge = drv_pow2(max_sge) };
-    if (alloc_pages(d, pages_for((uint64_t) n * stride), &srq->pages)) {
+    *srq = (struct drv_srq) { .context = pd->context };
+    if (alloc_pages(d, recv.n_pages, &srq->pages)) {
         return ENOMEM;
     }
 
@@ -577,12 +615,12 @@ vm_driver_create_srq(const struct drv_pd *pd, uint32_t max_wr,
         .create_srq = { .directory = srq->pages.directory->pages[0],
                         .pd = pd->handle,
                         .n_pages = srq->pages.buffer->n_pages,
-                        .attr = { .max_wr = n, .max_sge = srq->max_sge } },
+                        .attr = { recv.n_entries, recv.max_sge } },
     };
     int error = create_queue(d, &command, &srq->pages, &response);
     if (!error) {
         srq->handle = response.handle;
-        srq->ring = ring_in(&srq->pages, DRV_RX_INDICES, 1, n, stride);
+        srq->ring = request_ring_in(&srq->pages, DRV_RX_INDICES, 1, &recv);
     }
     return error;
 }
@@ -609,20 +647,19 @@ int
 vm_driver_create_qp(const struct drv_pd *pd, const struct drv_qp_init *init,
                     struct drv_qp *qp)
 {
-    uint32_t max_sge = drv_pow2(init->max_sge);
-    uint32_t n_send = drv_pow2(init->max_send_wr);
-    uint32_t n_recv = init->srq ? 0 : drv_pow2(init->max_recv_wr);
-    uint32_t send_stride = stride_for(sizeof(struct pvrdma_sq_wqe_hdr),
-                                      max_sge);
-    uint32_t recv_stride = stride_for(sizeof(struct pvrdma_rq_wqe_hdr),
-                                      max_sge);
-    uint32_t n_send_pages = pages_for((uint64_t) n_send * send_stride);
-    uint32_t n_recv_pages = pages_for((uint64_t) n_recv * recv_stride);
+    const struct layout send = lay_out(
+        pd->context, sizeof(struct pvrdma_sq_wqe_hdr), init->max_send_wr,
+        init->max_send_sge);
+    struct layout recv = { .n_entries = 0 };
     struct vm_driver *d = pd->context->driver;
     struct drv_response response;
 
-    *qp = (struct drv_qp) { .context = pd->context, .max_sge = max_sge };
-    if (alloc_pages(d, n_send_pages + n_recv_pages, &qp->pages)) {
+    if (!init->srq) {
+        recv = lay_out(pd->context, sizeof(struct pvrdma_rq_wqe_hdr),
+                       init->max_recv_wr, init->max_recv_sge);
+    }
+    *qp = (struct drv_qp) { .context = pd->context };
+    if (alloc_pages(d, send.n_pages + recv.n_pages, &qp->pages)) {
         return ENOMEM;
     }
 
@@ -632,9 +669,10 @@ vm_driver_create_qp(const struct drv_pd *pd, const struct drv_qp_init *init,
             .directory = qp->pages.directory->pages[0], .pd = pd->handle,
             .send_cq = init->send_cq->handle, .recv_cq = init->recv_cq->handle,
             .srq = init->srq ? init->srq->handle : 0,
-            .cap = { n_send, n_recv, max_sge, init->srq ? 0 : max_sge, 0 },
+            .cap = { send.n_entries, recv.n_entries, send.max_sge,
+                     recv.max_sge, 0 },
             .access = IBV_ACCESS_LOCAL_WRITE,
-            .n_pages = qp->pages.buffer->n_pages, .n_send_pages = n_send_pages,
+            .n_pages = qp->pages.buffer->n_pages, .n_send_pages = send.n_pages,
             .sig_all = init->sig_all, .type = init->type,
             .has_srq = init->srq != NULL,
         },
@@ -644,9 +682,9 @@ vm_driver_create_qp(const struct drv_pd *pd, const struct drv_qp_init *init,
         qp->qpn = response.create_qp.qpn;
         qp->handle = d->version >= DRV_VERSION_QP_HANDLE
                      ? response.create_qp.handle : qp->qpn;
-        qp->send = ring_in(&qp->pages, DRV_TX_INDICES, 1, n_send, send_stride);
-        qp->recv = ring_in(&qp->pages, DRV_RX_INDICES, 1 + n_send_pages,
-                           n_recv, recv_stride);
+        qp->send = request_ring_in(&qp->pages, DRV_TX_INDICES, 1, &send);
+        qp->recv = request_ring_in(&qp->pages, DRV_RX_INDICES,
+                                   1 + send.n_pages, &recv);
     }
     return error;
 }
@@ -810,7 +848,7 @@ vm_driver_queue_send(struct drv_qp *qp, const struct pvrdma_sq_wqe_hdr *send,
 {
     struct pvrdma_sq_wqe_hdr *entry = vm_driver_next_free(&qp->send);
 
-    if (!entry || send->num_sge > qp->max_sge) {
+    if (!entry || send->num_sge > qp->send.max_sge) {
         return entry ? EINVAL : ENOMEM;
     }
     *entry = *send;
@@ -838,12 +876,12 @@ vm_driver_post_send(struct drv_qp *qp, const struct pvrdma_sq_wqe_hdr *send,
 }
 
 static int
-queue_recv(struct drv_ring *ring, uint32_t max_sge, uint64_t wr_id,
+queue_recv(struct drv_ring *ring, uint64_t wr_id,
            const struct pvrdma_sge *sge, uint32_t n_sge)
 {
     struct pvrdma_rq_wqe_hdr *entry = vm_driver_next_free(ring);
 
-    if (!entry || n_sge > max_sge) {
+    if (!entry || n_sge > ring->max_sge) {
         return entry ? EINVAL : ENOMEM;
     }
     *entry = (struct pvrdma_rq_wqe_hdr) { .wr_id = wr_id, .num_sge = n_sge };
@@ -858,7 +896,7 @@ int
 vm_driver_post_recv(struct drv_qp *qp, uint64_t wr_id,
                     const struct pvrdma_sge *sge, uint32_t n_sge)
 {
-    int error = queue_recv(&qp->recv, qp->max_sge, wr_id, sge, n_sge);
+    int error = queue_recv(&qp->recv, wr_id, sge, n_sge);
 
     return error ? error
                  : vm_driver_doorbell(qp->context, PVRDMA_UAR_QP_OFFSET,
@@ -869,7 +907,7 @@ int
 vm_driver_post_srq(struct drv_srq *srq, uint64_t wr_id,
                    const struct pvrdma_sge *sge, uint32_t n_sge)
 {
-    int error = queue_recv(&srq->ring, srq->max_sge, wr_id, sge, n_sge);
+    int error = queue_recv(&srq->ring, wr_id, sge, n_sge);
 
     return error ? error
                  : vm_driver_doorbell(srq->context, PVRDMA_UAR_SRQ_OFFSET,

@@ -51,6 +51,7 @@ struct drv_ring {
     uint32_t n_entries;         /* Indices count modulo twice this. */
     uint32_t stride;            /* Bytes. */
     uint64_t indices;           /* Bus address of 'tail'. */
+    uint32_t max_sge;           /* Of an entry, if those are requests. */
 };
 
 /* The memory of a queue. */
@@ -64,6 +65,7 @@ struct drv_context {
     struct vm_driver *driver;
     uint32_t handle;            /* 0 for the kernel. */
     uint32_t uar_page;          /* Index in the BAR. */
+    bool rounds_sges;           /* Set this to play an early provider. */
 };
 
 struct drv_pd {
@@ -87,7 +89,6 @@ struct drv_cq {
 struct drv_srq {
     struct drv_context *context;
     uint32_t handle;
-    uint32_t max_sge;
     struct drv_pages pages;
     struct drv_ring ring;
 };
@@ -96,14 +97,15 @@ struct drv_qp_init {
     enum drv_qp_type type;
     struct drv_cq *send_cq, *recv_cq;
     struct drv_srq *srq;        /* Or NULL. */
-    uint32_t max_send_wr, max_recv_wr, max_sge; /* Are rounded up. */
+    uint32_t max_send_wr, max_recv_wr;  /* Are rounded up. */
+    uint32_t max_send_sge;      /* As a caller of verbs asks: 0 gives 1. */
     bool sig_all;
+    uint32_t max_recv_sge;      /* Like 'max_send_sge'. */
 };
 
 struct drv_qp {
     struct drv_context *context;
     uint32_t handle, qpn;
-    uint32_t max_sge;
     struct drv_pages pages;
     struct drv_ring send, recv; /* With an SRQ, 'recv' has no entries. */
 };

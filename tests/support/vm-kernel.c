@@ -83,7 +83,7 @@ start_gsi(struct vm_kernel *k)
 {
     const struct drv_qp_init init = {
         .type = DRV_QP_GSI, .send_cq = &k->gsi_cq, .recv_cq = &k->gsi_cq,
-        .max_send_wr = N_MADS, .max_recv_wr = N_MADS, .max_sge = 1,
+        .max_send_wr = N_MADS, .max_recv_wr = N_MADS,
     };
     struct drv_qp_attr attr = { .qkey = GSI_QKEY };
 
@@ -154,7 +154,8 @@ vm_link_create(struct vm_kernel *k, const struct drv_pd *pd,
     const struct drv_qp_init qp_init = {
         .type = DRV_QP_RC, .send_cq = &link->cq, .recv_cq = &link->cq,
         .max_send_wr = init->max_send_wr + 1,   /* For the drain. */
-        .max_recv_wr = init->max_recv_wr + 1, .max_sge = init->max_sge,
+        .max_recv_wr = init->max_recv_wr + 1,
+        .max_send_sge = init->max_sge, .max_recv_sge = init->max_sge,
     };
 
     *link = (struct vm_link) { .complete = init->complete,

@@ -315,7 +315,8 @@ conf_vm_create_qp(struct conf_vm *vm, struct drv_pd *pd,
         .recv_cq = &find(vm, init->recv_cq)->cq,
         .srq = init->srq ? &find(vm, init->srq)->srq : NULL,
         .max_send_wr = init->max_send_wr, .max_recv_wr = init->max_recv_wr,
-        .max_sge = init->max_send_sge, .sig_all = init->sig_all,
+        .max_send_sge = init->max_send_sge, .max_recv_sge = init->max_recv_sge,
+        .sig_all = init->sig_all,
     };
 
     return end_create(vm, object,

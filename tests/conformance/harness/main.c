@@ -109,6 +109,7 @@ static const struct {
     { "control", control_cases, .not_vm = VM_CALLS_CORE },
     { "vm-commands", vm_command_cases },
     { "vm-rings", vm_ring_cases },
+    { "vm-layouts", vm_layout_cases },
     { "vm-protocol", vm_protocol_cases },
     { "vm-memory", vm_memory_cases },
     { "vm-events", vm_event_cases },

@@ -20,7 +20,7 @@ arena_reconnect(struct arena *r, struct drv_pd *pd, struct srq *srq)
     const struct qp_init init = {
         .type = QP_RC, .send_cq = p->a->cq, .recv_cq = p->a->cq, .srq = srq,
         .max_send_wr = opts.max_send_wr, .max_recv_wr = opts.max_recv_wr,
-        .max_send_sge = opts.max_sge,
+        .max_send_sge = opts.max_sge, .max_recv_sge = opts.max_sge,
     };
 
     p->qa = conf_vm_create_qp(r->vm, pd, &init);

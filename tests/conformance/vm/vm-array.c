@@ -52,7 +52,8 @@ open_guest(struct array *a)
     const struct drv_qp_init init = {
         .type = DRV_QP_RC, .send_cq = &a->cq, .recv_cq = &a->cq,
         .max_send_wr = a->max_send_wr ? a->max_send_wr : ARRAY_DEPTH,
-        .max_recv_wr = ARRAY_DEPTH, .max_sge = WR_MAX_SGE,
+        .max_recv_wr = ARRAY_DEPTH, .max_send_sge = WR_MAX_SGE,
+        .max_recv_sge = WR_MAX_SGE,
     };
     uint8_t gid[16];
     int fd = -1;

@@ -300,7 +300,7 @@ list_in_srq(struct array *a)
     struct drv_srq srq;
     const struct drv_qp_init init = { .type = DRV_QP_RC, .send_cq = &a->cq,
                                       .recv_cq = &a->cq, .srq = &srq,
-                                      .max_send_wr = 1, .max_sge = 1 };
+                                      .max_send_wr = 1 };
 
     REQUIRE(!vm_driver_create_srq(&a->pd, ARRAY_DEPTH, 1, &srq));
     REQUIRE(!vm_driver_create_qp(&a->pd, &init, &a->qp) && array_connect(a));

@@ -36,7 +36,7 @@ send_fails(struct arena *r, const struct pvrdma_sq_wqe_hdr *send,
     struct pvrdma_sq_wqe_hdr *entry = vm_driver_next_free(&r->qp->send);
     *entry = *send;
     entry->wr_id = 2;
-    for (uint32_t i = 0; i < r->qp->max_sge; i++) {
+    for (uint32_t i = 0; i < r->qp->send.max_sge; i++) {
         put_sge(entry + 1, i, sge);
     }
     vm_driver_produce(&r->qp->send);
@@ -111,7 +111,7 @@ test_guest_malformed_receives(void)
         *entry = (struct pvrdma_rq_wqe_hdr) {
             .wr_id = 1, .num_sge = bad[i].n,
         };
-        for (uint32_t j = 0; j < r.qp->max_sge; j++) {
+        for (uint32_t j = 0; j < r.qp->recv.max_sge; j++) {
             put_sge(entry + 1, j, conf_sge(r.p.a, r.p.a->buf, bad[i].length));
         }
         vm_driver_produce(&r.qp->recv);
