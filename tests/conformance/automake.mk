@@ -135,8 +135,8 @@ tests_conformance_test_conformance_tsan_CPPFLAGS = \
 	$(AM_CPPFLAGS) -DONE_MAPPING
 tests_conformance_test_conformance_tsan_LDFLAGS = $(AM_LDFLAGS) \
 	$(CONFORMANCE_WRAP) -Wl,--wrap=mmap \
-	-Wl,--wrap=send -Wl,--wrap=sendmsg \
-	-Wl,--wrap=recv -Wl,--wrap=recvmsg
+	-Wl,--wrap=send,--wrap=sendmsg,--wrap=sendmmsg,--wrap=write \
+	-Wl,--wrap=recv,--wrap=recvmsg,--wrap=recvmmsg,--wrap=read
 tests_conformance_test_conformance_tsan_LDADD = $(CONFORMANCE_LDADD)
 tests_conformance_test_conformance_tsan_SOURCES = $(CONFORMANCE_SOURCES) \
 	tests/conformance/harness/one-mapping.c \

@@ -12,7 +12,9 @@
  * returned, and the receiver may have answered by then, and the memory be used
  * again: so it is not to. */
 
+#include <errno.h>
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <sys/socket.h>
 
 const char *__tsan_default_options(void);
@@ -41,10 +43,18 @@ ssize_t __real_send(int, const void *, size_t, int);
 ssize_t __wrap_send(int, const void *, size_t, int);
 ssize_t __real_sendmsg(int, const struct msghdr *, int);
 ssize_t __wrap_sendmsg(int, const struct msghdr *, int);
+int __real_sendmmsg(int, struct mmsghdr *, unsigned, int);
+int __wrap_sendmmsg(int, struct mmsghdr *, unsigned, int);
 ssize_t __real_recv(int, void *, size_t, int);
 ssize_t __wrap_recv(int, void *, size_t, int);
 ssize_t __real_recvmsg(int, struct msghdr *, int);
 ssize_t __wrap_recvmsg(int, struct msghdr *, int);
+int __real_recvmmsg(int, struct mmsghdr *, unsigned, int, struct timespec *);
+int __wrap_recvmmsg(int, struct mmsghdr *, unsigned, int, struct timespec *);
+ssize_t __real_write(int, const void *, size_t);
+ssize_t __wrap_write(int, const void *, size_t);
+ssize_t __real_read(int, void *, size_t);
+ssize_t __wrap_read(int, void *, size_t);
 
 ssize_t
 __wrap_send(int fd, const void *p, size_t size, int flags)
@@ -60,6 +70,13 @@ __wrap_sendmsg(int fd, const struct msghdr *msg, int flags)
     return __real_sendmsg(fd, msg, flags);
 }
 
+int
+__wrap_sendmmsg(int fd, struct mmsghdr *msgs, unsigned int n_msgs, int flags)
+{
+    before_send();
+    return __real_sendmmsg(fd, msgs, n_msgs, flags);
+}
+
 ssize_t
 __wrap_recv(int fd, void *p, size_t size, int flags)
 {
@@ -73,5 +90,47 @@ __wrap_recvmsg(int fd, struct msghdr *msg, int flags)
 {
     ssize_t n = __real_recvmsg(fd, msg, flags);
     after_receive();
+    return n;
+}
+
+int
+__wrap_recvmmsg(int fd, struct mmsghdr *msgs, unsigned int n_msgs, int flags,
+                struct timespec *timeout)
+{
+    int n = __real_recvmmsg(fd, msgs, n_msgs, flags, timeout);
+    after_receive();
+    return n;
+}
+
+/* The sockets that stand for taps are written and read. */
+static bool
+is_socket(int fd)
+{
+    int saved_errno = errno;
+    int type = 0;
+    socklen_t size = sizeof type;
+    bool is = !getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &size);
+
+    errno = saved_errno;
+    return is;
+}
+
+ssize_t
+__wrap_write(int fd, const void *p, size_t size)
+{
+    if (is_socket(fd)) {
+        before_send();
+    }
+    return __real_write(fd, p, size);
+}
+
+ssize_t
+__wrap_read(int fd, void *p, size_t size)
+{
+    ssize_t n = __real_read(fd, p, size);
+
+    if (n > 0 && is_socket(fd)) {
+        after_receive();
+    }
     return n;
 }
