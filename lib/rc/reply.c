@@ -339,6 +339,19 @@ next_length(const struct qp *qp)
                                   : 0;
 }
 
+/* A READ that is repeated by packets may have completed at the requester, so
+ * the application may be writing the memory again.  The requester discards
+ * such a response.  ThreadSanitizer is told to ignore its transmission. */
+#ifdef __SANITIZE_THREAD__
+void AnnotateIgnoreReadsBegin(const char *file, int line);
+void AnnotateIgnoreReadsEnd(const char *file, int line);
+#define IGNORE_IF_DUPLICATE(QP, REPLY, EDGE)                            \
+    (qp_has_packets(QP) && (REPLY)->repeated                            \
+     ? AnnotateIgnoreReads##EDGE(__FILE__, __LINE__) : (void) 0)
+#else
+#define IGNORE_IF_DUPLICATE(QP, REPLY, EDGE) ((void) 0)
+#endif
+
 /* Sends a response with 'hdr' and the 'size' > 0 bytes that 'reply', a READ's,
  * is to send next.  Returns 0, EAGAIN, or EACCES if the peer may not read
  * them any more. */
@@ -363,7 +376,9 @@ send_memory(const struct qp *qp, struct transport_lane *t,
         if (size >= CHAN_MAX_SEGMENT) {
             t->rest = reply->left - size + next_length(qp);
         }
+        IGNORE_IF_DUPLICATE(qp, reply, Begin);
         error = t->ops->send(t, hdr, NULL, 0, iov, n, size);
+        IGNORE_IF_DUPLICATE(qp, reply, End);
     }
     cursor_release_sent(&holds, t);
     return error;
