@@ -20,6 +20,14 @@
 #define POLL_BATCH 16
 #define N_RECENT 8              /* Stand-ins that each call refreshes. */
 
+/* Of 12 calls at first.  A reload starts threads and maps the guest's RAM,
+ * which is slow under ThreadSanitizer. */
+#ifdef __SANITIZE_THREAD__
+#define N_RELOADS 1
+#else
+#define N_RELOADS 4
+#endif
+
 enum kind { KIND_NONE, KIND_MR, KIND_CQ, KIND_SRQ, KIND_QP };
 
 struct conf_vm_object {
@@ -85,8 +93,26 @@ find_in_device(struct conf_vm *vm, const struct conf_vm_object *object)
     }
 }
 
+typedef uintptr_t __attribute__((may_alias)) word;
+
+/* Returns the first index from 'i' to 'n' at which 'live' differs from 'copy',
+ * and stores that word of 'live' in '*valuep'; or returns 'n'.
+ *
+ * The device's threads may be changing 'live'.  A case relies on a member that
+ * they change only when the object is at rest. */
+static size_t __attribute__((no_sanitize("thread")))
+next_change(const volatile word *live, const word *copy, size_t i, size_t n,
+            word *valuep)
+{
+    while (i < n && (*valuep = live[i]) == copy[i]) {
+        i++;
+    }
+    return i;
+}
+
 /* Brings the stand-ins of the first 'n' objects up to date, if the mode has
- * those. */
+ * those.  It writes only what has changed, because other threads of a case
+ * read the constant members without the mutex. */
 static void
 refresh(struct conf_vm *vm, size_t n)
 {
@@ -97,13 +123,18 @@ refresh(struct conf_vm *vm, size_t n)
 
     for (struct conf_vm_object *o = vm->objects; o && n && conf_mode->reloads;
          o = o->next, n--) {
-        struct qp copy;
+        const word *live = find_in_device(vm, o);
+        size_t n_words = sizes[o->kind] / sizeof *live;
+        word *copy = o->core;
+        word value = 0;
 
-        memcpy(&copy, find_in_device(vm, o), sizes[o->kind]);
-        if (o->kind == KIND_QP) {
-            copy.aux = vm->ep;  /* For conf_ep_of(). */
+        for (size_t i = 0;
+             (i = next_change(live, copy, i, n_words, &value)) < n_words;
+             i++) {
+            if (o->kind != KIND_QP || &copy[i] != (word *) &o->stand_in.aux) {
+                __atomic_store_n(&copy[i], value, __ATOMIC_RELAXED);
+            }
         }
-        memcpy(o->core, &copy, sizes[o->kind]);
     }
 }
 
@@ -139,9 +170,10 @@ any_travels(struct device *device)
 static void
 take_step(struct conf_vm *vm)
 {
+    unsigned int chance = conf_mode->streams == FAKE_HCA ? 1 : N_RELOADS;
+
     if (conf_mode->reloads && !vm->stays
-        && rand_r(&vm->seed) % (12 + vm->n_steps++)
-           < (conf_mode->streams == FAKE_HCA ? 1 : 4)) {
+        && rand_r(&vm->seed) % (12 + vm->n_steps++) < chance) {
         if (vm_host_reload(vm->host, NULL, NULL)) {
             CU_FAIL("the device has refused to leave");
         }
@@ -265,6 +297,7 @@ end_create(struct conf_vm *vm, struct conf_vm_object *object, int error)
                      : object->qp.handle;
     if (object->kind == KIND_QP) {
         vm->qpns[(uint16_t) object->handle] = object->qp.qpn;
+        object->stand_in.aux = vm->ep;  /* For conf_ep_of(). */
     }
     object->core = conf_mode->reloads ? &object->stand_in
                                       : find_in_device(vm, object);

@@ -51,15 +51,11 @@ static const struct conf_mode modes[] = {
     { .name = "direct", .direct_ports = ~0u },
     { .name = "direct-mixed", .direct_ports = ~0u, .ring_owners = 1 << 0 },
     { .name = "vm-direct", .vm = true, .direct_ports = ~0u },
-#ifndef ONE_MAPPING                     /* A duplicate READ races with the
-                                         * next use of its buffer. */
     { .name = "roce", .streams = FAKE_ROCE },
     { .name = "roce-256", .streams = FAKE_ROCE, .path_mtu = 1 },
     { .name = "roce-lossy", .streams = FAKE_ROCE,
       .faults = { .lost = 10, .doubled = 10, .late = 10 } },
     { .name = "vm-roce", .vm = true, .streams = FAKE_ROCE, .path_mtu = 3 },
-#endif
-#ifndef ONE_MAPPING                     /* Stand-ins are copied unlocked. */
     { .name = "vm-reload", .vm = true, .reloads = true },
     { .name = "vm-reload-tcp", .vm = true, .reloads = true,
       .streams = FAKE_TCP, .doorbells = DOORBELLS_POLLED },
@@ -69,7 +65,6 @@ static const struct conf_mode modes[] = {
       .streams = FAKE_ROCE, .path_mtu = 3 },
     { .name = "vm-reload-direct", .vm = true, .reloads = true,
       .direct_ports = ~0u, .doorbells = DOORBELLS_AUTO },
-#endif
 };
 
 #define VM_SAME_HCA "a VM uses the code that mode hca tests"
