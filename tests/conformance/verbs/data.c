@@ -191,7 +191,11 @@ test_send_several_pieces(void)
 static void
 test_deepest_queues(void)
 {
+#ifdef __SANITIZE_THREAD__      /* A VM's doorbells would take minutes. */
+    const uint32_t DEPTH = conf_mode->vm ? 1024 : 32768;
+#else
     enum { DEPTH = 32768 };
+#endif
     struct conf_opts opts = conf_default_opts();
     struct conf_pair p;
 
