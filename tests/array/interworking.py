@@ -108,9 +108,6 @@ def capture(bed):
     want(len(opcodes) == n and set(map(int, opcodes))
          >= {0, 1, 2, 4, 6, 7, 8, 12, 13, 14, 15, 17, 18, 20, 100},
          f'tshark has {len(opcodes)} of {n} packets: {set(opcodes)}')
-    timeouts = dissect(path, f'ip.src == {vm.port.ip}',
-                       'infiniband.cm.req.prim_localacktout')
-    want(min(int(n, 0) for n in timeouts) >= 18, f'REQs ask for {timeouts}')
     bed.notes.append(f'{n} packets of the VM')
 
 
@@ -162,6 +159,29 @@ def ipv6(bed):
 def set_uplink(vm, *options):
     vm.port.tool('ovs-vsctl', 'set', 'Interface', 'roce0',
                  *(f'options:{option}' for option in options))
+
+
+@case('ack-timeout', 'the device raises the time-out in a REQ')
+def ack_timeout(bed):
+    """The guest's kernel asks for 19, so the default of 18 changes nothing.
+    The device learns of the option some time after ovs-vsctl has ended."""
+    def asks_for_21():
+        with bed.cable.recording(bed.directory / 'req.pcap') as frames:
+            rping(peer, vm)
+        # UD SENDs to QP 1 over IPv4; attribute 0x10 is a REQ.
+        mads = [frame[62:] for frame in frames_of(vm, frames)
+                if frame[42:43] == b'\x64' and frame[47:50] == b'\0\0\1']
+        timeouts = {mad[24 + 95] >> 3 for mad in mads if mad[17] == 0x10}
+        bed.notes = [f'REQs ask for {timeouts}']
+        return timeouts == {21}
+
+    peer, vm = bed.pair()
+    set_uplink(vm, 'ack-timeout=21')
+    try:
+        wait_for('a REQ with the time-out 21', asks_for_21, 20)
+    finally:
+        vm.port.tool('ovs-vsctl', 'remove', 'Interface', 'roce0', 'options',
+                     'ack-timeout')
 
 
 @contextlib.contextmanager
