@@ -108,8 +108,8 @@ tests_fuzz_fuzz_roce_SOURCES = tests/conformance/roce/peer.c \
 tests_fuzz_fuzz_session_CPPFLAGS = $(FUZZ_AGENT_INCLUDES)
 tests_fuzz_fuzz_session_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_session_LDADD = $(FUZZ_AGENT_LIBS)
-tests_fuzz_fuzz_session_SOURCES = tests/fuzz/forms.h tests/fuzz/fuzz.h \
-	tests/fuzz/fuzz-session.c
+tests_fuzz_fuzz_session_SOURCES = tests/fuzz/agent.c tests/fuzz/agent.h \
+	tests/fuzz/forms.h tests/fuzz/fuzz.h tests/fuzz/fuzz-session.c
 
 tests_fuzz_fuzz_state_file_CPPFLAGS = $(FUZZ_AGENT_INCLUDES)
 tests_fuzz_fuzz_state_file_LDFLAGS = $(FUZZER_LINK)

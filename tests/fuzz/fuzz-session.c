@@ -13,27 +13,18 @@
 
 #include <fcntl.h>
 #include <sys/mman.h>
-#include <sys/socket.h>
 #include <sys/syscall.h>
-#include <sys/un.h>
 #include <unistd.h>
 
-#include "agent/config/ovs-view.h"
-#include "agent/connect/connect.h"
-#include "agent/observers.h"
 #include "agent/port/registry.h"
-#include "agent/port/session.h"
-#include "agent/util/events.h"
-#include "base/fd-msg.h"
+#include "fuzz/agent.h"
 #include "fuzz/forms.h"
-#include "openvswitch/vlog.h"
-#include "util.h"
+#include "openvswitch/shash.h"
 #include "wire/counters.h"
 
 #define N_GUESTS 4
 #define LIMIT 64u               /* Of QPs and more. */
 
-static char dir[64];
 static struct fuzz_form forms[FUZZ_MAX_FORMS];
 static size_t n_forms;
 static int pidfd, some_fd;
@@ -49,56 +40,18 @@ struct guest {
 
 static struct guest guests[N_GUESTS];
 
-static void
-remove_dir(void)
-{
-    char command[96];
-
-    registry_destroy(true);
-    snprintf(command, sizeof command, "rm -rf '%s'", dir);
-    if (system(command)) {
-        perror(dir);
-    }
-}
-
-static void
-add_config(struct shash *configs, const char *name)
-{
-    struct port_config *config = xzalloc(sizeof *config);
-
-    config->name = xstrdup(name);
-    config->bridge = xstrdup("dvs0");
-    smap_init(&config->options);
-    smap_add(&config->options, "max-qp", OVS_STRINGIZE(64));
-    smap_add(&config->options, "max-cq", OVS_STRINGIZE(64));
-    smap_add(&config->options, "max-mr", OVS_STRINGIZE(64));
-    smap_add(&config->options, "max-sessions", "3");
-    smap_add(&config->options, "max-channels", "3");
-    smap_add(&config->options, "calls-per-second", "1000000");
-    sset_init(&config->policy.allowed_peers);
-    shash_add(configs, name, config);
-}
-
 int
 LLVMFuzzerInitialize(int *argc, char ***argv)
 {
     struct shash configs = SHASH_INITIALIZER(&configs);
 
-    vlog_set_levels(NULL, VLF_ANY_DESTINATION, VLL_OFF);
-    strcpy(dir, "/tmp/pvrdma-fuzz-XXXXXX");
-    FUZZ_CHECK(mkdtemp(dir));
     pidfd = syscall(SYS_pidfd_open, getpid(), 0);
     some_fd = open("/dev/null", O_RDWR | O_CLOEXEC);
     FUZZ_CHECK(pidfd >= 0 && some_fd >= 0);
-    FUZZ_CHECK(!events_init());
-    observers_init();
-    FUZZ_CHECK(!registry_init(dir));
-    atexit(remove_dir);
-    add_config(&configs, "p1");
-    add_config(&configs, "p2");
-    registry_update(&configs);
-    port_configs_clear(&configs);
-    shash_destroy(&configs);
+    fuzz_agent_init();
+    fuzz_agent_add_port(&configs, "p1");
+    fuzz_agent_add_port(&configs, "p2");
+    fuzz_agent_set_ports(&configs);
     n_forms = fuzz_find_forms(PORT_MSG_FROM_ENDPOINT, forms);
     FUZZ_CHECK(n_forms > 5);
     return 0;
@@ -109,23 +62,14 @@ static void
 run_agent(void)
 {
     for (int i = 0; i < 3; i++) {
-        registry_run();
-        events_run();
-        session_reap();
-        connect_run();
+        fuzz_agent_run_once();
     }
 }
 
 static void
 guest_open(struct guest *g, size_t i)
 {
-    struct sockaddr_un un = { .sun_family = AF_UNIX };
-
-    *g = (struct guest) { .sock = socket(AF_UNIX, SOCK_SEQPACKET
-                                         | SOCK_CLOEXEC | SOCK_NONBLOCK, 0) };
-    snprintf(un.sun_path, sizeof un.sun_path, "%s/pvrdma/p%d/sock", dir,
-             (int) i / 2 + 1);
-    FUZZ_CHECK(!connect(g->sock, (struct sockaddr *) &un, sizeof un));
+    *g = (struct guest) { .sock = fuzz_guest_connect(i / 2 ? "p2" : "p1") };
 }
 
 static void
@@ -143,8 +87,7 @@ guest_close(struct guest *g)
 
 /* Remembers what the agent said. */
 static void
-guest_hear(struct guest *g, const struct port_msg_hdr *hdr, ssize_t size,
-           int fd)
+guest_hear(struct guest *g, const struct port_msg_hdr *hdr, int fd)
 {
     if (hdr->type == PORT_MSG_HELLO && !hdr->status && fd >= 0
         && !g->counters) {
@@ -160,54 +103,22 @@ guest_hear(struct guest *g, const struct port_msg_hdr *hdr, ssize_t size,
         g->ticket = msg->ticket;
         g->has_ticket = true;
     }
-    FUZZ_CHECK(!port_msg_validate(hdr, size, 0, PORT_MSG_FROM_AGENT)
-               || fd >= 0);
 }
 
 /* Takes one packet of the agent.  Returns false if there is none. */
 static bool
 guest_receive(struct guest *g)
 {
-    union {
-        struct cmsghdr align;
-        char space[CMSG_SPACE(PORT_MSG_MAX_FDS * sizeof(int))];
-    } control;
-    union {
-        struct port_msg_hdr hdr;
-        uint8_t bytes[PORT_MSG_MAX_SIZE];
-        uint64_t align;
-    } packet;
-    struct iovec iov = { &packet, sizeof packet };
-    struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1,
-                          .msg_control = &control,
-                          .msg_controllen = sizeof control };
-    int fds[PORT_MSG_MAX_FDS] = { -1, -1, -1, -1 };
-    size_t n_fds = 0;
+    struct fuzz_packet packet;
 
-    ssize_t n = recvmsg(g->sock, &msg, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
-    if (n <= 0) {
+    if (!fuzz_guest_receive(g->sock, &packet)) {
         return false;
     }
-    struct cmsghdr *c = CMSG_FIRSTHDR(&msg);
-    if (c) {
-        n_fds = (c->cmsg_len - CMSG_LEN(0)) / sizeof(int);
-        memcpy(fds, CMSG_DATA(c), n_fds * sizeof(int));
-    }
-    guest_hear(g, &packet.hdr, n, fds[0]);
-    for (size_t i = 0; i < n_fds; i++) {
-        close(fds[i]);
+    guest_hear(g, &packet.hdr, packet.fd);
+    if (packet.fd >= 0) {
+        close(packet.fd);
     }
     return true;
-}
-
-static void
-send_packet(int sock, const void *data, size_t size, int fd, size_t n_fds)
-{
-    const int fds[] = { fd, fd, fd, fd, fd, fd, fd, fd };
-    struct fd_msg m;
-
-    sendmsg(sock, fd_msg_out(&m, data, size, fds, n_fds),
-            MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
 /* Writes into 'msg' what an honest guest would have there: its own numbers,
@@ -283,7 +194,7 @@ guest_send(struct guest *g, struct fuzz_input *in)
     } else if (!(how & 8)) {
         make_plausible(g, &packet.hdr, in);
     }
-    send_packet(g->sock, &packet, size, how & 32 ? some_fd : pidfd, n_fds);
+    fuzz_guest_send(g->sock, &packet, size, how & 32 ? some_fd : pidfd, n_fds);
 }
 
 /* Writes a word, perhaps one that makes QPs look alive, into the counters. */
@@ -302,22 +213,6 @@ guest_scribble(struct guest *g, struct fuzz_input *in)
         memcpy((char *) g->counters + at % (g->counters_size / 4) * 4,
                &value, sizeof value);
     }
-}
-
-/* Everybody is gone: is everything back? */
-static void
-check_clean(uint64_t fds)
-{
-    const struct port *port;
-
-    run_agent();
-    FUZZ_CHECK(!session_count());
-    REGISTRY_FOR_EACH_PORT (port) {
-        FUZZ_CHECK(!port->n_sessions && !port->n_cqs && !port->n_mrs
-                   && !port->n_channels && !port->shm_bytes
-                   && !port->qps.n_qpns);
-    }
-    FUZZ_CHECK(fuzz_fds_are(fds));
 }
 
 int
@@ -356,6 +251,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (size_t i = 0; i < N_GUESTS; i++) {
         guest_close(&guests[i]);
     }
-    check_clean(fds);
+    run_agent();
+    fuzz_agent_check_clean(fds);
     return 0;
 }
