@@ -16,6 +16,7 @@ FUZZERS = \
 	tests/fuzz/fuzz-roce \
 	tests/fuzz/fuzz-session \
 	tests/fuzz/fuzz-state-file \
+	tests/fuzz/fuzz-stream \
 	tests/fuzz/fuzz-ticket \
 	tests/fuzz/fuzz-vfio-user \
 	tests/fuzz/fuzz-vm-carrier \
@@ -116,6 +117,11 @@ tests_fuzz_fuzz_state_file_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_state_file_LDADD = $(FUZZ_AGENT_LIBS)
 tests_fuzz_fuzz_state_file_SOURCES = tests/fuzz/fuzz.h \
 	tests/fuzz/fuzz-state-file.c
+
+tests_fuzz_fuzz_stream_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
+tests_fuzz_fuzz_stream_LDFLAGS = $(FUZZER_LINK)
+tests_fuzz_fuzz_stream_LDADD = libpvrdma.la
+tests_fuzz_fuzz_stream_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-stream.c
 
 tests_fuzz_fuzz_ticket_CPPFLAGS = $(FUZZ_AGENT_INCLUDES)
 tests_fuzz_fuzz_ticket_LDFLAGS = $(FUZZER_LINK)
