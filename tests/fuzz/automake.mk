@@ -18,6 +18,7 @@ FUZZERS = \
 	tests/fuzz/fuzz-state-file \
 	tests/fuzz/fuzz-stream \
 	tests/fuzz/fuzz-ticket \
+	tests/fuzz/fuzz-tunnel \
 	tests/fuzz/fuzz-vfio-user \
 	tests/fuzz/fuzz-vm-carrier \
 	tests/fuzz/fuzz-vm-cm \
@@ -127,6 +128,12 @@ tests_fuzz_fuzz_ticket_CPPFLAGS = $(FUZZ_AGENT_INCLUDES)
 tests_fuzz_fuzz_ticket_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_ticket_LDADD = $(FUZZ_AGENT_LIBS)
 tests_fuzz_fuzz_ticket_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-ticket.c
+
+tests_fuzz_fuzz_tunnel_CPPFLAGS = $(FUZZ_AGENT_INCLUDES)
+tests_fuzz_fuzz_tunnel_LDFLAGS = $(FUZZER_LINK) -Wl,--wrap=time_msec
+tests_fuzz_fuzz_tunnel_LDADD = $(FUZZ_AGENT_LIBS)
+tests_fuzz_fuzz_tunnel_SOURCES = tests/fuzz/clock.h tests/fuzz/fuzz.h \
+	tests/fuzz/fuzz-tunnel.c
 
 tests_fuzz_fuzz_vm_roce_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
 tests_fuzz_fuzz_vm_roce_LDFLAGS = $(FUZZER_LINK)
