@@ -9,6 +9,7 @@ FUZZERS = \
 	tests/fuzz/fuzz-definition \
 	tests/fuzz/fuzz-direct \
 	tests/fuzz/fuzz-domain \
+	tests/fuzz/fuzz-far \
 	tests/fuzz/fuzz-memcpy \
 	tests/fuzz/fuzz-nic \
 	tests/fuzz/fuzz-peer \
@@ -75,6 +76,15 @@ tests_fuzz_fuzz_domain_LDADD = libpvrdma-base.la $(XML_LIBS)
 tests_fuzz_fuzz_domain_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-domain.c \
 	utilities/tool.c utilities/vm/domain.c utilities/vm/print.c \
 	utilities/vm/qemu-option.c utilities/vm/xml-edit.c
+
+tests_fuzz_fuzz_far_CPPFLAGS = $(FUZZ_AGENT_INCLUDES)
+tests_fuzz_fuzz_far_LDFLAGS = $(FUZZER_LINK) \
+	-Wl,--wrap=cluster_is_complete,--wrap=hca_state_read \
+	-Wl,--wrap=jsonrpc_session_open,--wrap=time_msec \
+	-Wl,--wrap=tunnel_dial,--wrap=tunnel_expect
+tests_fuzz_fuzz_far_LDADD = $(FUZZ_AGENT_LIBS)
+tests_fuzz_fuzz_far_SOURCES = tests/fuzz/agent.c tests/fuzz/agent.h \
+	tests/fuzz/clock.h tests/fuzz/fuzz.h tests/fuzz/fuzz-far.c
 
 tests_fuzz_fuzz_memcpy_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
 tests_fuzz_fuzz_memcpy_LDFLAGS = $(FUZZER_LINK)
