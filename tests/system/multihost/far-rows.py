@@ -10,6 +10,7 @@ As far.py.
 """
 import json
 import os
+import re
 import subprocess
 import sys
 import time
@@ -410,7 +411,8 @@ def test_address_of_third():
         before, started = set(seen_of_h1()), time.monotonic()
         a("to", sends["qp"], receives["qpn"], receives["gid"])
         a("send", sends["qp"], 30, 2000, 20000)
-        wait_for("h1 to try", lambda: "host h2 not reached" in path_of("h1"))
+        wait_for("h1 to try", lambda: re.search(
+            "host h2 not reached.* has another name", path_of("h1")))
         new_pairs_talk(5)
         with open("logs/h1-ovs-pvrdmad.log", encoding="utf-8") as f:
             n = f.read().count("10.1.0.3:7472: connecting")

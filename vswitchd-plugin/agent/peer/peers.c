@@ -343,38 +343,48 @@ greeted_up(void)
 
 /* Running. */
 
+/* Logs that 'peer' broke the protocol, and returns that as a reason. */
+static const char *
+peer_blame(const struct peer *peer)
+{
+    VLOG_WARN_RL(&rl, "host %s: broke the protocol", peer->name);
+    return "it broke the protocol";
+}
+
 /* Takes what 'peer' sent; after its hello nothing more in this round.  Returns
- * false if its connection has to go. */
-static bool
+ * why its connection has to go, or NULL. */
+static const char *
 peer_receive(struct peer *peer)
 {
     for (int i = 0; i < MESSAGES_PER_RUN && !peer->greeted; i++) {
         struct peer_link *link = peer->link;
         struct jsonrpc_msg *msg = peer_link_receive(link);
-        bool ok = true;
+        const char *why = NULL;
 
         if (!msg) {
-            return !peer_link_exceeds(link, MAX_MESSAGE_BYTES);
+            return (peer_link_exceeds(link, MAX_MESSAGE_BYTES)
+                    ? peer_blame(peer) : NULL);
         }
         const struct json *params = peer_link_params(msg);
-        if (!params) {
-            ok = false;
+        if (!params || (!link->greeted && strcmp(msg->method, "hello") != 0)) {
+            why = peer_blame(peer);
         } else if (!link->greeted) {
-            ok = !strcmp(msg->method, "hello")
-                 && handle_hello(link, params, peer);
-            if (ok) {
+            if (handle_hello(link, params, peer)) {
                 peer_link_greet(link, own_name);
                 peer->greeted = true;
+            } else {
+                why = "the agent at its address has another name, certificate "
+                      "or version";
             }
         } else {
             ops->message(peer->name, msg->method, params);
         }
         jsonrpc_msg_destroy(msg);
-        if (!ok) {
-            return false;
+        if (why) {
+            return why;
         }
     }
-    return true;
+    return NULL;
 }
 
 static void
@@ -405,12 +415,13 @@ peer_run(struct peer *peer)
         }
     }
     peer_link_begin(link, own_name);
-    if (!peer_receive(peer)) {
-        VLOG_WARN_RL(&rl, "host %s: broke the protocol", peer->name);
+
+    const char *why = peer_receive(peer);
+    if (why) {
         peer_link_destroy(peer->link);
         peer->link = NULL;
         peer->dial_after = time_msec() + REDIAL_MS;
-        peer_down(peer, "it broke the protocol");
+        peer_down(peer, why);
     }
 }
 
