@@ -252,8 +252,9 @@ pv_end_restarted() {
     done
 }
 
-# pv_stop [ALLOWED]: ends the sandbox; fails on what the daemons complained
-# of, but for lines that match the extended regular expression ALLOWED.
+# pv_stop [ALLOWED [hostile]]: ends the sandbox; fails on what the daemons
+# complained of, but for lines that match the extended regular expression
+# ALLOWED.  Only a "hostile" peer may be blamed for what it sent.
 pv_stop() {
     pv_end_restarted
     kill "$pv_sandbox_pid"
@@ -265,6 +266,14 @@ pv_stop() {
         echo "the sandbox ended with status $pv_status"
     fi
     cat sandbox.out
+    pv_blame='pvrdma_peers\|WARN\|.*(broke the protocol|hello)'
+    pv_blame="$pv_blame|\|WARN\|.*(error parsing stream|bad JSON-RPC)"
+    pv_blame="$pv_blame|\|WARN\|tcp:.*Protocol error"
+    if test "$2" = hostile; then
+        set -- "${1:-^$}|$pv_blame|pvrdma_peers\|WARN\|.*: refused"
+    else
+        grep -hE "$pv_blame" logs/*.log
+    fi
     # What stock Open vSwitch says on a machine that is slow or has no kernel
     # datapath is none of our business; nor that a client of the database, or
     # the agent, has ended while it was being told, or asked, something.  Of
