@@ -54,6 +54,7 @@ TESTSUITE_AT = \
 	tests/system/sandbox.at \
 	tests/testsuite.at
 TESTSUITE_HELPERS = \
+	tests/support/commands.py \
 	tests/support/database.sh \
 	tests/support/esp-count.py \
 	tests/support/ctl.py \

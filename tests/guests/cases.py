@@ -178,7 +178,7 @@ def add_uplink(machine):
                 'rdma link add rxe0 type rxe netdev eth0; }; '
                 'ip link set eth0 mtu 4200')
     machine.run(on_host(
-        'ovs-vsctl --timeout=30 add-port dvs0 uplink0 -- set Interface '
+        'ovs-vsctl add-port dvs0 uplink0 -- set Interface '
         'uplink0 type=hca options:device=rxe0 -- set Interface %sp1 '
         'options:hca=trusted -- set Interface %sp2 options:hca=trusted'
         % (machine.name, machine.name)))
@@ -293,11 +293,11 @@ def test_ethernet(bed):
         'ip link set veth1 netns far && ip link set veth0 up && '
         'ip -n far addr add 10.9.0.2/24 dev veth1 && '
         'ip -n far link set veth1 up && '
-        'ovs-vsctl --timeout=30 add-port dvs0 veth0 && '
+        'ovs-vsctl add-port dvs0 veth0 && '
         'ip addr add 10.9.0.1/24 dev dvs0 && ip link set dvs0 up'))
     first.until('busybox ping -c 1 -W 1 10.9.0.2')
     talk(bed, 'm1p1', 'm1p2', 'memcpy', 20)
-    first.run(on_host('ovs-vsctl --timeout=30 del-port veth0 && '
+    first.run(on_host('ovs-vsctl del-port veth0 && '
                       'ip link del veth0 && ip netns del far'))
 
 
@@ -414,7 +414,7 @@ def test_deleted(bed):
     first, second = bed.machines[:2]
     wait_verdict(second, 'm2p1', 'm1p1', first, 'hca')
     start_traffic(bed)
-    second.run('timeout 30 rdma link delete rxe0')
+    second.run('rdma link delete rxe0', 30)
     second.until(on_host('ovs-appctl pvrdma/show | '
                          'grep "^uplink uplink0.*there is no RDMA device"'))
     # Within a second, says the promise; this waits for three, as others may

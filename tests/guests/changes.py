@@ -11,6 +11,7 @@ import time
 
 from cases import (add_uplink, case, on_host, resources, start_hosts, trace,
                    wait_verdict, want, want_in)
+from commands import scaled
 from runner import LONG
 from verbs_peer import Mix, connect, parse, talk, talk_alike
 
@@ -40,8 +41,8 @@ class Remote:
 
     def answer(self, timeout=60):
         return parse(self.machine.run(
-            'read -t %d line <>%s.out && echo "$line"' % (timeout, self.path),
-            timeout + 1))
+            'read -t %d line <>%s.out && echo "$line"'
+            % (scaled(timeout), self.path), timeout + 1))
 
     def __call__(self, *words, timeout=60):
         self.start(*words)
@@ -206,11 +207,11 @@ def renew_ports(machine):
     """Makes both ports anew: the first QPs and keys of both have the same
     numbers."""
     ports = machine.name + 'p1', machine.name + 'p2'
-    machine.run(on_host('ovs-vsctl --timeout=30 ' + ' -- '.join(
+    machine.run(on_host('ovs-vsctl ' + ' -- '.join(
         'del-port ' + port for port in ports)))
     machine.until(on_host('! ovs-appctl pvrdma/show | grep -E "^port (%s)\\b"'
                           % '|'.join(ports)))
-    machine.run(on_host('ovs-vsctl --timeout=30 ' + ' -- '.join(
+    machine.run(on_host('ovs-vsctl ' + ' -- '.join(
         'add-port dvs0 %s -- set Interface %s type=pvrdma options:trust=host '
         'options:hca=trusted' % (port, port) for port in ports)))
 

@@ -88,7 +88,7 @@ class Host:
                         [self.places.daemon('ovs-vswitchd'), remote])
         self.host.start('ovs-pvrdmad',
                         [self.places.daemon('ovs-pvrdmad'), remote])
-        command = ['ovs-vsctl', '--timeout=60', 'add-br', 'dvs0']
+        command = ['ovs-vsctl', 'add-br', 'dvs0']
         for port in ports:
             command += ['--', 'add-port', 'dvs0', port, '--', 'set',
                         'Interface', port, 'type=pvrdma',

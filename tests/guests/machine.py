@@ -4,7 +4,8 @@
 
 The root file system of each is this machine's own, read-only over 9p, with a
 RAM disk over it.  All are on one Ethernet: the first one's QEMU has a hub that
-the others connect to.  They are emulated.
+the others connect to.  They are emulated.  The methods of Machine and Running
+scale the time limits that they are given.
 """
 import contextlib
 import json
@@ -13,6 +14,7 @@ import re
 import threading
 import time
 
+from commands import FACTOR, scaled
 from machines import Failure, qemu
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -42,12 +44,12 @@ class Running:
 
     def wait(self, timeout):
         """Returns its output; it must have ended well."""
-        deadline = time.monotonic() + timeout
+        deadline = time.monotonic() + scaled(timeout)
         while not self.done.wait(0.2):
             self.machine.check_alive()
             if time.monotonic() > deadline:
                 raise Failure('%s: no answer after %d s: %s' % (
-                    self.machine.name, timeout, self.command))
+                    self.machine.name, scaled(timeout), self.command))
         if self.status:
             raise Failure('%s: status %d: %s\n%s' % (
                 self.machine.name, self.status, self.command, self.output))
@@ -81,7 +83,8 @@ class Machine(qemu.Machine):
     def boot(self, image, n_machines, memory_mb):
         self.launch(image.command(
             'panic=-1 randomize_kstack_offset=0 %s pv.name=%s '
-            'pv.inside=%s/inside.py' % (clock_options(), self.name, HERE)) + [
+            'pv.inside=%s/inside.py PVRDMA_TIME_FACTOR=%s'
+            % (clock_options(), self.name, HERE, FACTOR)) + [
             '-m', str(memory_mb), '-no-reboot', '-virtfs',
             'local,path=/,mount_tag=root,security_model=none,readonly=on,'
             'multidevs=remap', '-device', 'virtio-serial-pci',
@@ -98,7 +101,7 @@ class Machine(qemu.Machine):
         talk = self.channel('talk')
         if self.qemu:
             try:
-                talk.read(time.monotonic() + BOOT_S)
+                talk.read(time.monotonic() + scaled(BOOT_S))
             except Failure as failure:
                 raise Failure('%s\n%s' % (failure, self.last_words()))
         talk.socket.settimeout(None)
@@ -130,7 +133,7 @@ class Machine(qemu.Machine):
             self.last_id += 1
             self.running[self.last_id] = running
             request = {'id': self.last_id, 'command': command,
-                       'timeout': timeout}
+                       'timeout': scaled(timeout)}
             self.channel('talk').write(json.dumps(request))
         return running
 
@@ -143,7 +146,7 @@ class Machine(qemu.Machine):
         return self.run('end=$((SECONDS + %d)); until out=$({ %s; } 2>&1); do '
                         '[ $SECONDS -lt $end ] || { echo "waited in vain: '
                         '$out"; exit 1; }; sleep 0.1; done; echo "$out"'
-                        % (timeout, command), timeout + COMMAND_S)
+                        % (scaled(timeout), command), timeout + COMMAND_S)
 
     def set_link(self, up):
         """Plugs the machine's Ethernet cable in, or out."""

@@ -11,6 +11,7 @@ import re
 import secrets
 
 from cases import case, on_host, packets, resources, want, want_in
+from commands import scaled
 from runner import BENCHMARK, LONG
 
 IP = '10.2.0.104'           # Of port m1p4, on m1's Ethernet device.
@@ -56,7 +57,7 @@ class Background:
 
     def text(self):
         """Waits for the end, and returns the output."""
-        self.running.done.wait(200)
+        self.running.done.wait(scaled(200))
         text = self.machine.run('cat ' + self.log)
         want(self.running.status == 0, 'it failed:\n' + text)
         return text
@@ -95,7 +96,7 @@ def add_ports(bed):
     first.run('modprobe rdma_ucm && ip addr replace %s/24 dev eth0' % IP)
     third.run('ip addr replace %s/24 dev eth0' % STRANGER_IP)
     first.run(on_host(
-        'ovs-vsctl --timeout=30 --may-exist add-port dvs0 m1p4 -- set '
+        'ovs-vsctl --may-exist add-port dvs0 m1p4 -- set '
         'Interface m1p4 type=pvrdma options:ip=%s options:ids=native '
         'options:hca=trusted -- --may-exist add-port dvs0 m1p5 -- set '
         'Interface m1p5 type=pvrdma options:ip=%s' % (IP, NEIGHBOUR_IP)))

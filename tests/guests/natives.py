@@ -3,6 +3,7 @@
 """Tests with a machine that knows nothing of us: plain verbs on rdma_rxe."""
 from cases import (add_uplink, case, make_rxe, on_host, packets, resources,
                    start_host, talk, wait_verdict, want, want_in)
+from commands import scaled
 from runner import LONG
 
 # What m1p3 is called, on the wire too: an address of m1's Ethernet device.
@@ -15,7 +16,7 @@ def add_native_port(bed):
     make_rxe(third)
     first.run('ip addr add %s/24 dev eth0' % NATIVE_IP)
     first.run(on_host(
-        'ovs-vsctl --timeout=30 add-port dvs0 m1p3 -- set Interface m1p3 '
+        'ovs-vsctl add-port dvs0 m1p3 -- set Interface m1p3 '
         'type=pvrdma options:ip=%s options:ids=native options:hca=trusted '
         'options:trust=host && pvrdma-ctl native-add dvs0 %s "plain verbs"'
         % (NATIVE_IP, third.address)))
@@ -135,12 +136,12 @@ def test_native_bad(bed):
     first.run('ip addr del %s/24 dev eth0' % NATIVE_IP)
     first.until(on_host('ovs-appctl pvrdma/trace m1p3 ::ffff:%s | grep -F '
                         '"no GID of m1p3 is on rxe0"' % third.address))
-    server = third.start('timeout 20 ' + words + 'data')
+    server = third.start(words + 'data', 20)
     third.until('ss -Hltn "sport = :18641" | grep .')
     text = first.run(on_host('pvrdma-run --port m1p3 -- %s %s || true' % (
         words + 'data', third.address)))
     want_in('RTR: Cannot assign requested address', text)
-    server.done.wait(30)
+    server.done.wait(scaled(30))
 
 
 @case('native-vlan', "a port's tag is on the wire to a native endpoint", 3,

@@ -37,7 +37,7 @@ def native_port(bed):
     nvmet.start(array)
     host.run('modprobe rdma_ucm && ip addr add %s/24 dev eth0' % ADDRESS)
     host.run(on_host(
-        'ovs-vsctl --timeout=60 set Open_vSwitch . '
+        'ovs-vsctl set Open_vSwitch . '
         'external_ids:pvrdma-vm-user=0 -- add-port dvs0 {0} -- set Interface '
         '{0} type=pvrdma options:ip={1} options:ids=native && '
         '{{ pvrdma-ctl native-add dvs0 {2} array || true; }}'.format(
@@ -46,7 +46,7 @@ def native_port(bed):
         yield
     finally:
         host.run(on_host(
-            'ovs-vsctl --timeout=60 del-port %s -- remove Open_vSwitch . '
+            'ovs-vsctl del-port %s -- remove Open_vSwitch . '
             'external_ids pvrdma-vm-user && ip addr del %s/24 dev eth0'
             % (PORT, ADDRESS)))
 

@@ -6,6 +6,7 @@ import itertools
 import re
 
 from cases import on_host, wait_none_held, want
+from commands import scaled
 
 ANSWER_S = 150                  # Beyond the guest's own time limits.
 DISK_SIZE = 512 << 10           # What the initiator uses.
@@ -32,7 +33,7 @@ class Played:
         if self.native:
             self.machine.run('ip addr replace %s/24 dev eth0' % self.address)
         self.machine.run(on_host(
-            'mkfifo {0}.in {0}.out && ovs-vsctl --timeout=60 --may-exist '
+            'mkfifo {0}.in {0}.out && ovs-vsctl --may-exist '
             'add-port dvs0 {1} -- set Interface {1} type=pvrdma '
             'options:ip={2} options:ids={3} options:trust=host -- set '
             'Open_vSwitch . external_ids:pvrdma-vm-user=root'.format(
@@ -46,7 +47,7 @@ class Played:
     def __exit__(self, *exception):
         self.machine.run(on_host(
             'kill -9 $(cat {0}.guest {0}.device); cat {0}.log; ovs-appctl '
-            'pvrdma/show {1}; ovs-vsctl --timeout=60 del-port {1} -- remove '
+            'pvrdma/show {1}; ovs-vsctl del-port {1} -- remove '
             'Open_vSwitch . external_ids pvrdma-vm-user'.format(
                 self.path, self.port)))
         if self.native:
@@ -90,7 +91,7 @@ class Played:
     def exchange(self, command, timeout):
         line = self.machine.run(
             '%s && read -t %d line <>%s.out && echo "$line"'
-            % (command, timeout, self.path), timeout + 10)
+            % (command, scaled(timeout), self.path), timeout + 10)
         want('fatal' not in line, '%s: %s: %s' % (self.port, command, line))
         return {key: int(value) if value.isdigit() else value
                 for key, value in re.findall(r'(\w+)=(\S+)', line)}

@@ -30,14 +30,14 @@ def array_on_vlan(host):
         echo rdma >addr_trtype; echo ipv4 >addr_adrfam
         echo {ARRAY} >addr_traddr; echo {nvmet.SERVICE} >addr_trsvcid
         ln -s {nvmet.SUBSYSTEM} subsystems/
-        ovs-vsctl --timeout=60 add-port dvs0 trunk0 -- add-port dvs0 roce0 \
+        ovs-vsctl add-port dvs0 trunk0 -- add-port dvs0 roce0 \
             -- set Interface roce0 type=roce
         pvrdma-ctl native-add dvs0 {ARRAY} 10"""))
     try:
         yield
     finally:
         host.run(on_host(f"""set -e; pvrdma-ctl native-del dvs0 {ARRAY} 10
-            ovs-vsctl --timeout=60 del-port trunk0 -- del-port roce0
+            ovs-vsctl del-port trunk0 -- del-port roce0
             rm {LISTENER}/subsystems/*; rmdir {LISTENER}
             rdma link delete rxefar; ip link delete trunk0"""))
 
@@ -49,8 +49,8 @@ def test_vlan(bed):
     with array_on_vlan(host), Played(bed, host, 'initiator', '10.7.0.1') as vm:
         host.until(on_host('ovs-appctl pvrdma/channels | grep " roce "'))
         host.run(on_host(
-            f'ovs-vsctl --timeout=60 set Port {vm.port} tag=10 && ovs-vsctl '
-            '--timeout=60 wait-until Port $(ls /sys/class/net | grep ^pvr) '
+            f'ovs-vsctl set Port {vm.port} tag=10 && ovs-vsctl '
+            'wait-until Port $(ls /sys/class/net | grep ^pvr) '
             'tag=10'))
         vm.boot()
         host.until(on_host('ovs-appctl fdb/show dvs0 | grep "  10  $(ovs-vsctl'

@@ -12,6 +12,7 @@ import time
 
 import nvmet
 from cases import case, on_host, packets, want, want_in
+from commands import scaled, wait_for
 from runner import BENCHMARK, LONG
 from changes import TESTS, WATCH, prepare
 from played import DISK_SIZE, Played
@@ -91,9 +92,7 @@ def hold_counts(guest, *others):
 def start_io(guest, words=''):
     """Starts endless I/O, and waits until some is done."""
     guest('start op=mix size=16384 ' + words)
-    deadline = time.monotonic() + 60
-    while guest('status')['done'] < 8:
-        want(time.monotonic() < deadline, 'no I/O completes')
+    wait_for('I/O', lambda: guest('status')['done'] >= 8)
 
 
 def want_failure(guest, *errors):
@@ -104,7 +103,7 @@ def want_failure(guest, *errors):
 
 def reconnect(guest, line):
     """Tries until it works, as nvme-rdma does."""
-    deadline = time.monotonic() + 90
+    deadline = time.monotonic() + scaled(90)
     while (answer := guest.attempt(line))['error'] != 'none':
         want(time.monotonic() < deadline, '%s: %s' % (line, answer))
         time.sleep(0.5)
@@ -425,8 +424,7 @@ def test_vms_resets(bed):
         start_io(guest)
         want_path(guest, target, 'hca')
         # Without rdma_ucm this leaves /dev/infiniband without a device.
-        target.machine.run('modprobe -r rdma_ucm && '
-                           'timeout 30 rdma link delete rxe0')
+        target.machine.run('modprobe -r rdma_ucm && rdma link delete rxe0', 30)
         try:
             want_path(guest, target, 'tcp')
         finally:

@@ -5,9 +5,9 @@ noticed, and what takes over."""
 import contextlib
 import datetime
 import re
-import time
 
 from cases import case, on_host, want
+from commands import wait_for
 from runner import LONG
 from changes import (QP_SIZE, Mix, Remote, connect, prepare, talk, wait_path,
                      want_none_left)
@@ -45,12 +45,8 @@ def events(machine):
 
 def first_time(told, machine, words, since):
     """When 'told' first has 'words' after the time 'since'."""
-    deadline = time.monotonic() + 60
-    while time.monotonic() < deadline:
-        for when, text in told(machine):
-            if when >= since and words in text:
-                return when
-    want(False, 'waited in vain for "%s"' % words)
+    return wait_for(words, lambda: [when for when, text in told(machine)
+                                    if when >= since and words in text])[0]
 
 
 @case('events', 'what a device tells its programs the switch notices, too', 2)

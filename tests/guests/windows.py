@@ -3,6 +3,7 @@
 """Memory windows of ports that use RDMA devices, on booted machines."""
 from cases import case, want
 from changes import Remote, connect, prepare, wait_path, want_none_left
+from commands import scaled
 
 
 @case('windows', 'SENDs take windows back, by the devices', 2)
@@ -13,8 +14,8 @@ def test_windows(bed):
     qa, qb = connect(a, b)
     for _ in range(3):
         key = b('window', qb)['rkey']
-        b.start('wait', qb, 1, 64, 30000)
-        sent = a('send', qa, 1, 64, 30000, key)
+        b.start('wait', qb, 1, 64, scaled(30) * 1000)
+        sent = a('send', qa, 1, 64, scaled(30) * 1000, key)
         got = b.answer()
         want((sent['done'], got['done'], got['bad'], got['key'])
              == (1, 1, 0, key), 'key %d: %s, %s' % (key, sent, got))

@@ -9,6 +9,7 @@ import re
 import subprocess
 
 import verbs_peer
+from commands import scaled
 from ends import OnPort, Plain, run_pair
 from machines import Failure, wait_for
 from runner import Skip
@@ -24,7 +25,7 @@ VERBS = ('data/', 'order/', 'rd/test_read_sizes', 'rd/test_read_into_pieces',
          'uc/test_uc_send_and_write', 'cq/', 'device/',
          'limits/test_limits_key_of_another_namespace',
          'access/test_dereg_in_use_by_peer')
-VERBS_S = 300
+VERBS_S = scaled(300)
 
 
 class Bed:

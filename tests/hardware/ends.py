@@ -11,9 +11,10 @@ import signal
 import subprocess
 import tempfile
 
+from commands import scaled
 from machines import Failure, wait_for
 
-SECONDS = 60
+SECONDS = scaled(60)
 PORT = 18750                    # Of TCP or rdma_cm, where servers listen.
 
 # The command, and what each end prints when all is well.  With -c and -V a

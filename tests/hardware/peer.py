@@ -9,11 +9,12 @@ named, and runs only the programs of ends.py, against that host.
 import json
 import socket
 
+from commands import scaled
 from device import Unusable
 from ends import PROGRAMS, SECONDS, Failure
 
 CONTROL_PORT = 18751
-WAIT_S = 1800                   # For the tested host, and between requests.
+WAIT_S = scaled(1800)           # For the tested host, and between requests.
 MAX_LINE = 65536
 
 
@@ -40,7 +41,7 @@ class Remote:
         self.address = address
         try:
             self.lines = Lines(socket.create_connection(
-                (address, CONTROL_PORT), 10, (device.address, 0)))
+                (address, CONTROL_PORT), scaled(10), (device.address, 0)))
             hello = self.lines.receive()
             self.has_atomics = bool(hello['has_atomics'])
             self.description = str(hello['description'])

@@ -8,6 +8,7 @@ has the device's GIDs.  Nothing outside the sandbox's directory is changed.
 import os
 import subprocess
 
+from commands import attempt
 from ends import SECONDS
 from machines import Failure, wait_for
 
@@ -29,8 +30,7 @@ class Sandbox:
         return [os.path.join(self.dir, 'bin/on'), host, *words]
 
     def run(self, host, *words):
-        result = subprocess.run(self.on(host, *words), capture_output=True,
-                                text=True, check=False)
+        result = attempt(*self.on(host, *words))
         if result.returncode:
             raise Failure('%s: %s' % (' '.join(words), result.stderr.strip()))
         return result.stdout

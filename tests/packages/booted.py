@@ -5,17 +5,22 @@
 The machine is the host h1, whose daemons are all systemd's.  The host h2 is a
 network namespace in it, with a database server and an agent started by hand.
 """
+import functools
 import os
 import pwd
 import re
 import subprocess
 import time
 
+import commands
+
 HERE = os.path.dirname(os.path.abspath(__file__))
 H2 = ('ip netns exec h2 env OVS_RUNDIR=/run/h2 OVS_DBDIR=/run/h2 '
       'OVS_LOGDIR=/run/h2 OVS_SYSCONFDIR=/run/h2 ')
 KEYS = '/etc/pvrdma/%s.key /etc/pvrdma/%s.pem /etc/pvrdma/ca.pem'
-WAIT_S = 120
+
+# Each attempt prints a line, and the machine is emulated.
+wait_for = functools.partial(commands.wait_for, seconds=120, pause_s=0.5)
 
 
 def sh(script):
@@ -26,13 +31,6 @@ def sh(script):
 
 def show(prefix=''):
     return sh(prefix + 'ovs-appctl -t ovs-pvrdmad pvrdma/show')
-
-
-def wait_for(what, condition):
-    deadline = time.monotonic() + WAIT_S
-    while not condition():
-        assert time.monotonic() < deadline, 'waited in vain for ' + what
-        time.sleep(0.5)
 
 
 def agent_pid():

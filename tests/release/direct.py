@@ -4,15 +4,15 @@
 import re
 from fractions import Fraction
 
+from commands import vsctl, wait_for
 from exchange import peers
-from far import wait_for
 from verbs_peer import Mix, connect, talk
-from versions import agent, vsctl
+from versions import agent
 
 
 def join_group(one, other):
     for port in one, other:
-        vsctl('', 'set Interface %s options:direct-group=g' % port)
+        vsctl('set Interface %s options:direct-group=g' % port)
     wait_for('the group', lambda: 'direct copies: yes' in agent(
         '', 'pvrdma/trace', one, other))
 

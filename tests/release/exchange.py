@@ -8,9 +8,10 @@ import subprocess
 from fractions import Fraction
 from typing import NamedTuple
 
-from far import datagrams, ud, wait_for
+from commands import on, scaled, wait_for
+from far import datagrams, ud
 from verbs_peer import Mix, Peer, connect, talk
-from versions import Version, agent, check_runs, host_of, read, run
+from versions import Version, agent, check_runs, host_of, read
 
 
 class End(NamedTuple):
@@ -66,7 +67,7 @@ def check_rping(process, log):
 
     Debian 12's rping may close its event channel at exit while its thread
     reads it, with any device; pv_cm_status in pair.sh has the same."""
-    status = process.wait(100)
+    status = process.wait(scaled(100))
     said = read(log).decode()
     stumbled = ('DISCONNECT EVENT' in said and 'Bad file descriptor' in said
                 and not re.search('rping [a-z]* failed', said))
@@ -141,7 +142,7 @@ def traffic(*pairs):
         mixes = [Mix(*link, seconds=600) for link in links]
         for link in links:
             # They spin, and the daemons need the processors as well.
-            run('', 'renice', '-n', '5', '-p', str(link[0].pid),
+            on('', 'renice', '-n', '5', '-p', str(link[0].pid),
                 str(link[2].pid))
         yield
         for (one, other), (a, _, b, _) in zip(pairs, links):

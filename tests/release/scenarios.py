@@ -12,12 +12,13 @@ from typing import Callable, NamedTuple
 
 import direct
 import stored
+from commands import TIMEOUT, on, vsctl, wait_for
 from exchange import (End, address_of, compare_all, compare_verbs, peers,
                       traffic, wait_for_path)
-from far import on, wait_for
 from played_vm import Vm, exact
-from versions import (agent, check_agent, from_environment, host_of,
-                      in_rundir, read, restart, run, start, stop, vsctl)
+from versions import (
+    agent, check_agent, from_environment, host_of, in_rundir, read, restart,
+    start, stop)
 
 OLD = from_environment('PVRDMA_RELEASED')
 SECOND = from_environment('PVRDMA_SECOND')
@@ -32,21 +33,21 @@ saved = {}
 
 def give_addresses(*ports):
     for port in ports:
-        vsctl(host_of(port), 'set Interface %s options:ip=%s'
-              % (port, address_of(port)))
+        vsctl('set Interface %s options:ip=%s'
+              % (port, address_of(port)), host=host_of(port))
     for port in ports:
         wait_for('the address of ' + port, lambda p=port: address_of(p)
                  in agent(host_of(p), 'pvrdma/show', p))
 
 
 def sync():
-    OLD.run('', 'pvrdma-ctl', '--timeout=60', '--wait=hosts', 'sync')
+    OLD.run('', 'pvrdma-ctl', TIMEOUT, '--wait=hosts', 'sync')
 
 
 def prepare_hosts():
     """The ports named p2 are untrusted: their streams go through the relay."""
     for host in 'h1', 'h2':
-        vsctl(host, 'set Interface %sp2 options:trust=none' % host)
+        vsctl('set Interface %sp2 options:trust=none' % host, host=host)
     give_addresses('h1p1', 'h1p2', 'h2p1', 'h2p2')
     wait_for('the addresses in the database', lambda: OLD.run(
         '', 'pvrdma-ctl', 'list', 'Port_Gid').count('::ffff:10.9.') == 4)
@@ -140,8 +141,8 @@ def agents_side_by_side():
 
 
 def standalone_converted():
-    refusal = run('', 'sh', '-c', '"$0" switch-add-host dvs0 h1 2>&1; :',
-                      NEW.path('utilities', 'pvrdma-ctl'))
+    refusal = on('', 'sh', '-c', '"$0" switch-add-host dvs0 h1 2>&1; :',
+                 NEW.path('utilities', 'pvrdma-ctl'))
     assert 'pvrdma-cluster convert' in refusal, refusal
     with released_traffic():
         restart('', 'pvrdma-db', NEW)
@@ -161,7 +162,7 @@ def cluster_converted():
     with traffic((End('h1p1', OLD), End('h2p1', OLD))):
         for host in 'h1', 'h2', 'h3':
             restart(host, 'pvrdma-db', NEW)
-            run(host, 'ovsdb-client', '--timeout=60', 'wait',
+            on(host, 'ovsdb-client', TIMEOUT, 'wait',
                 'unix:' + in_rundir(host, 'pvrdma-db.sock'), 'Pvrdma',
                 'connected')
         NEW.run('h1', 'pvrdma-cluster', 'convert')
@@ -174,17 +175,17 @@ def both_agents_write_the_cluster():
     check_rows()
     for host in 'h1', 'h2':
         port = host + 'p2'
-        vsctl(host, 'add-port dvs0 %s -- set Interface %s type=pvrdma '
-              'options:ip=%s' % (port, port, address_of(port)))
+        vsctl('add-port dvs0 %s -- set Interface %s type=pvrdma '
+              'options:ip=%s' % (port, port, address_of(port)), host=host)
     wait_for_path('h1p2', 'h2p2', 'tcp')
-    NEW.run('', 'pvrdma-ctl', '--timeout=60', '--wait=hosts', 'sync')
+    NEW.run('', 'pvrdma-ctl', TIMEOUT, '--wait=hosts', 'sync')
     compare_all(End('h1p2', NEW), End('h2p2', OLD))
 
 
 def group_binds_released_agent():
     """h1 has today's agent and h2 the released one."""
     def define(words):
-        NEW.run('', 'pvrdma-ctl', '--timeout=60', '--wait=hosts',
+        NEW.run('', 'pvrdma-ctl', TIMEOUT, '--wait=hosts',
                 *words.split())
 
     def trace():
@@ -207,7 +208,7 @@ def group_binds_released_agent():
 
 def defined_under_second():
     def define(version, words):
-        version.run('', 'pvrdma-ctl', '--timeout=60', '--wait=hosts',
+        version.run('', 'pvrdma-ctl', TIMEOUT, '--wait=hosts',
                     *words.split())
 
     def reaches():
@@ -240,7 +241,7 @@ def identities():
     """Returns what programs see of each port's device."""
     seen = {}
     for port in 'p1', 'p2', 'p3':
-        shown = run('', *OLD.on_port(port), 'ibv_devinfo', '-v')
+        shown = on('', *OLD.on_port(port), 'ibv_devinfo', '-v')
         seen[port] = [line.split() for line in shown.splitlines()
                       if 'GID[' in line or '_guid:' in line]
         assert seen[port], shown
@@ -255,7 +256,7 @@ def check_policy():
 
 def configure_host():
     give_addresses('p1', 'p2')
-    vsctl('', 'set Port p4 tag=20 -- set Interface p1 '
+    vsctl('set Port p4 tag=20 -- set Interface p1 '
           'other_config:pvrdma-allowed-peers=p2,p4 -- set Interface p2 '
           'options:mac=\'"02:00:00:00:12:34"\' -- add-port dvs0 tap1 -- '
           'set Interface tap1 type=absent external_ids:attached-mac=%s -- '
@@ -263,7 +264,7 @@ def configure_host():
     wait_for('the MAC of the companion',
              lambda: COMPANION_GID in agent('', 'pvrdma/show', 'p3'))
     # The companion has no device, so from here on only .p3.json has the MAC.
-    vsctl('', 'clear Interface tap1 external_ids')
+    vsctl('clear Interface tap1 external_ids')
     memory = json.loads(read(in_rundir('', 'pvrdma', '.p3.json')))
     assert memory['companion_mac'] == COMPANION_MAC, memory
     check_policy()
@@ -290,7 +291,7 @@ def run_directory_opened():
     assert read(in_rundir('', 'pvrdma', 'host.key')) == key
     assert identities() == saved['identities']
     # An upgrade of the packages leaves the released ovs-vswitchd running.
-    wait_for('the released switch', lambda: COMPANION_GID in run(
+    wait_for('the released switch', lambda: COMPANION_GID in on(
         '', 'ovs-appctl', 'pvrdma/show', 'p3', check=False))
 
 

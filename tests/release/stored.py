@@ -4,7 +4,8 @@
 import json
 import os
 
-from versions import in_rundir, run, vsctl
+from commands import TIMEOUT, on, vsctl
+from versions import in_rundir
 
 # The tables that operators write are compared in full.  Agents write the
 # others again and again, so only the columns that identify things count.
@@ -25,13 +26,13 @@ SWITCH_TABLES = {
 def fill(version, host):
     """Writes a row with every kind of setting into the Pvrdma database."""
     version.run(
-        host, 'pvrdma-ctl', '--timeout=60', 'switch-add', 'stored',
+        host, 'pvrdma-ctl', TIMEOUT, 'switch-add', 'stored',
         '--', 'set', 'Switch', 'stored', 'options:pvrdma-path=tcp',
         'external_ids:owner=operator',
         '--', 'port-add', 'stored', 'vm1', 'vlan=20', 'host=h9',
         '--', 'native-add', 'stored', '192.0.2.1', '20', 'a box')
     version.run(
-        host, 'pvrdma-ctl', '--timeout=60', 'set', 'Port', 'vm1',
+        host, 'pvrdma-ctl', TIMEOUT, 'set', 'Port', 'vm1',
         'allowed_peers=vm2,vm3', 'allowed_gids="::ffff:10.0.0.1"')
 
 
@@ -39,8 +40,8 @@ def select(remote, database, tables):
     """Returns the sorted rows of each of 'tables', a map to their columns."""
     query = [{'op': 'select', 'table': table, 'where': [], 'columns': columns}
              for table, columns in tables.items()]
-    answer = json.loads(run('', 'ovsdb-client', '--timeout=60', 'transact',
-                            remote, json.dumps([database, *query])))
+    answer = json.loads(on('', 'ovsdb-client', TIMEOUT, 'transact',
+                           remote, json.dumps([database, *query])))
     assert all('rows' in result for result in answer), answer
     return {table: sorted(json.dumps(row, sort_keys=True)
                           for row in result['rows'])
@@ -64,14 +65,14 @@ def pvrdma_rows(released):
 
 def switch_rows(host):
     """Returns the settings in the conf.db of 'host'."""
-    vsctl(host, 'wait-until Open_vSwitch .')
+    vsctl('wait-until Open_vSwitch .', host=host)
     return select('unix:' + in_rundir(host, 'db.sock'), 'Open_vSwitch',
                   SWITCH_TABLES)
 
 
 def served_version():
-    return run('', 'ovsdb-client', '--timeout=60', 'get-schema-version',
-               pvrdma_remote(), 'Pvrdma').strip()
+    return on('', 'ovsdb-client', TIMEOUT, 'get-schema-version',
+              pvrdma_remote(), 'Pvrdma').strip()
 
 
 def differences(before, after):

@@ -7,7 +7,8 @@ import shlex
 import subprocess
 from typing import NamedTuple
 
-from far import ended, wait_for
+from commands import appctl, on, wait_for
+from far import ended
 
 
 class Version(NamedTuple):
@@ -29,7 +30,7 @@ class Version(NamedTuple):
             self.path('utilities', program), *words]
 
     def run(self, host, program, *words):
-        return run('', *self.command(host, program, *words))
+        return on('', *self.command(host, program, *words))
 
     def on_port(self, port):
         """Returns the prefix that gives a program this version's library."""
@@ -55,24 +56,9 @@ def prefix(host):
     return ['on', host] if host else []
 
 
-def run(host, *command, check=True):
-    """Runs 'command' on 'host' and returns its output."""
-    done = subprocess.run(prefix(host) + list(command), text=True,
-                          stdin=subprocess.DEVNULL, capture_output=True,
-                          timeout=150, check=False)
-    assert not (check and done.returncode), (
-        '%s: status %d: %s' % (shlex.join(done.args), done.returncode,
-                               done.stderr))
-    return done.stdout
-
-
-def vsctl(host, words):
-    return run(host, 'ovs-vsctl', '--timeout=60', *shlex.split(words))
-
-
 def agent(host, *words):
     """Returns the agent's answer, or '' if it gives none."""
-    return run(host, 'ovs-appctl', '-t', 'ovs-pvrdmad', *words, check=False)
+    return appctl(*words, host=host, check=False)
 
 
 def in_rundir(host, *parts):
@@ -96,7 +82,7 @@ def control_of(host, daemon):
 
 def stop(host, daemon):
     pid = pid_of(host, daemon)
-    run(host, 'ovs-appctl', '-t', control_of(host, daemon), 'exit')
+    on(host, 'ovs-appctl', '-t', control_of(host, daemon), 'exit')
     wait_for('the end of ' + daemon, lambda: ended(pid))
 
 
@@ -120,8 +106,8 @@ def start(host, daemon, version):
 
     def answers():
         assert process.poll() is None, '%s ended at its start' % daemon
-        return run(host, 'ovs-appctl', '-t', control_of(host, daemon),
-                   'version', check=False)
+        return on(host, 'ovs-appctl', '-t', control_of(host, daemon),
+                  'version', check=False)
 
     wait_for('the start of ' + daemon, answers)
 

@@ -18,24 +18,15 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
+from commands import appctl, ctl, on, scaled, wait_for  # noqa: E402
 from port_client import (   # noqa: E402
-    BOUND, DISCONNECT, Endpoint, Place, packet, wait_for)
+    BOUND, DISCONNECT, Endpoint, Place, packet)
 from verbs_peer import (    # noqa: E402
     RETRY_EXC, SUCCESS, Mix, Peer, Stream, connect, talk)
 
 FULL = os.environ.get("PVRDMA_FULL") == "yes"
 FLUSHED = 5                     # IBV_WC_WR_FLUSH_ERR
 WITHIN_S = 5                    # Five times the promise, a second.
-
-
-def on(host, *command, check=True):
-    done = subprocess.run(("on", host) + command, check=False, text=True,
-                          capture_output=True, timeout=150,
-                          stdin=subprocess.DEVNULL)
-    if check and done.returncode:
-        raise AssertionError("on %s: %s: %d: %s" % (
-            host, command, done.returncode, done.stderr))
-    return done.stdout
 
 
 def rundir(host):
@@ -103,7 +94,7 @@ def restart(host, daemon, end=kill, options=""):
 
 
 def path_of(host):
-    return on(host, "ovs-appctl", "-t", "ovs-pvrdmad", "pvrdma/show")
+    return appctl("pvrdma/show", host=host)
 
 
 def pair():
@@ -120,8 +111,8 @@ def exact_meanwhile(source="h1p1", target="h2p1", seconds=60):
     (a, b), (d, c) = pairs
     (qa, qb), (qd, qc) = (connect(*ends) for ends in pairs)
     talk(a, qa, b, qb)
-    mixes = (Mix(a, qa, b, qb, seconds=seconds),
-             Mix(c, qc, d, qd, seconds=seconds))
+    mixes = (Mix(a, qa, b, qb, seconds=scaled(seconds)),
+             Mix(c, qc, d, qd, seconds=scaled(seconds)))
     time.sleep(0.3)
     yield
     for mix in mixes:
@@ -156,8 +147,7 @@ FAR_EDGE, NEAR_EDGE = ('"port dvs0/h1p1" -- "port dvs0/' + edge for edge in (
 
 def graph_edges():
     """The live paths that pvrdma-ctl graph draws."""
-    drawn = subprocess.run(["pvrdma-ctl", "graph"], check=True, text=True,
-                           capture_output=True).stdout
+    drawn = ctl("graph")
     return {line.split(", color=blue")[0].strip()
             for line in drawn.splitlines() if "color=blue" in line}
 
@@ -401,8 +391,8 @@ def test_travels():
 def datagrams(sender, sends, receivers, n=30, size=2000):
     """n datagrams reach each of the receivers, (peer, QP), once."""
     for receiver, receives in receivers:
-        receiver.start("wait", receives, n, size, 20000)
-    sent = sender("send", sends, n, size, 20000)
+        receiver.start("wait", receives, n, size, scaled(20) * 1000)
+    sent = sender("send", sends, n, size, scaled(20) * 1000)
     assert sent["done"] == n and sent["status"] == SUCCESS, sent
     for receiver, _ in receivers:
         got = receiver.answer()
@@ -480,11 +470,6 @@ def test_datagrams():
     subprocess.run(["link-restore", "h2"], check=True)
     for p in a, c, d:
         p.kill()
-
-
-def ctl(*args):
-    return subprocess.run(("pvrdma-ctl", "--timeout=60") + args, check=True,
-                          capture_output=True, text=True).stdout
 
 
 def rows_of(host, claim):

@@ -8,6 +8,8 @@ import os
 import socket
 import struct
 
+from commands import scaled
+
 GET_FEATURES, SET_FEATURES, SET_LOG_BASE, GET_VRING_BASE = 1, 2, 6, 11
 SET_VRING_CALL, SET_VRING_ENABLE, RESET_DEVICE = 13, 18, 34
 SET_STATE_FD, CHECK_STATE = 42, 43
@@ -18,7 +20,7 @@ LOG_SIZE = 256 << 10            # For 8 GiB.
 
 def connect(path):
     sock = socket.socket(socket.AF_UNIX)
-    sock.settimeout(90)
+    sock.settimeout(scaled(90))
     sock.connect(path)
     return sock
 

@@ -8,8 +8,8 @@ import signal
 import subprocess
 from pathlib import Path
 
+from commands import wait_for
 from ctl import libexec
-from far import wait_for
 
 IO = 'op=mix size=16384 depth=8'
 

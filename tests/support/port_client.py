@@ -16,6 +16,8 @@ import subprocess
 import sys
 import time
 
+from commands import appctl, scaled, vsctl, wait_for
+
 HELLO, ATTRS, LEASE, RESUME = 1, 2, 3, 4
 RELEASE, CONNECT, DISCONNECT = 16, 17, 18
 CHANNEL, BOUND, ANSWER, REVOKE, CHANGED = 32, 33, 34, 35, 36
@@ -54,14 +56,14 @@ class Endpoint:
             self.hello()
 
     def connect(self):
-        for _ in range(100):
+        for _ in range(scaled(100)):
             self.sock = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
             try:
                 self.sock.connect(self.path)
                 break
             except OSError:
                 time.sleep(0.05)
-        self.sock.settimeout(5)
+        self.sock.settimeout(scaled(5))
 
     def send(self, data, fds=()):
         anc = [(socket.SOL_SOCKET, socket.SCM_RIGHTS,
@@ -75,7 +77,7 @@ class Endpoint:
                 return m
 
     def recv_any(self, timeout):
-        self.sock.settimeout(timeout)
+        self.sock.settimeout(scaled(timeout))
         try:
             data, anc, _, _ = self.sock.recvmsg(4096, 256)
         except ConnectionResetError:
@@ -236,11 +238,6 @@ def restart():
                    stdout=subprocess.DEVNULL)
 
 
-def appctl(*args):
-    return subprocess.run(("ovs-appctl", "-t", "ovs-pvrdmad") + args,
-                          check=True, capture_output=True, text=True).stdout
-
-
 def shown(port, command="show"):
     """What the agent shows of a port."""
     return json.loads(appctl("pvrdma/" + command, port, "--format=json"))[0]
@@ -258,21 +255,12 @@ def set_options(port, **options):
                   "options:%s=%s" % (name, value)])
     # Another port's VLAN, in the same transaction, shows when it is in force.
     set_options.n += 1
-    subprocess.run(["ovs-vsctl"] + args[1:]
-                   + ["--", "set", "Port", "p3", "tag=%d" % set_options.n],
-                   check=True)
+    vsctl(*args[1:], "--", "set", "Port", "p3", "tag=%d" % set_options.n)
     wait_for("the port's options",
              lambda: shown("p3")["vlan"] == set_options.n)
 
 
 set_options.n = 0
-
-
-def wait_for(what, condition, seconds=60):
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, "waited in vain for " + what
-        time.sleep(0.02)
 
 
 def lingering():

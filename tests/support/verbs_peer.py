@@ -6,6 +6,8 @@ import select
 import subprocess
 import time
 
+from commands import scaled
+
 SUCCESS, RETRY_EXC = 0, 12              # enum ibv_wc_status
 DEPTH = 64
 KINDS = 4                       # Of requests in a mix.
@@ -46,7 +48,7 @@ class Peer:
         self.process.stdin.flush()
 
     def answer(self, timeout=60):
-        deadline = time.monotonic() + timeout
+        deadline = time.monotonic() + scaled(timeout)
         while b"\n" not in self.buffer:
             left = deadline - time.monotonic()
             assert left > 0, "no answer"
@@ -77,7 +79,7 @@ class Receiver:
 
     def __init__(self, b, qb, size, seconds):
         self.b = b
-        b.start("wait", qb, 10 ** 9, size, (seconds + 100) * 1000)
+        b.start("wait", qb, 10 ** 9, size, (seconds + scaled(100)) * 1000)
 
     def end(self):
         self.b.start("enough")
@@ -200,8 +202,8 @@ def talk_alike(pairs, alike=True, seconds=2):
 def talk(a, qa, b, qb, n=200, size=4096, seconds=30):
     """n messages from a to b, and as many back; checks every byte."""
     for src, qs, dst, qd in (a, qa, b, qb), (b, qb, a, qa):
-        dst.start("wait", qd, n, size, seconds * 1000)
-        sent = src("send", qs, n, size, seconds * 1000)
+        dst.start("wait", qd, n, size, scaled(seconds) * 1000)
+        sent = src("send", qs, n, size, scaled(seconds) * 1000)
         got = dst.answer()
         assert sent["done"] == n and sent["status"] == SUCCESS, sent
         assert got == {"done": n, "bad": 0, "status": SUCCESS}, got

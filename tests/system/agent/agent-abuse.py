@@ -18,10 +18,11 @@ import subprocess
 import sys
 
 sys.dont_write_bytecode = True
+from commands import appctl, scaled, wait_for  # noqa: E402
 from port_client import (   # noqa: E402
     ANSWER, ATTRS, CHANNEL, CQ, ERR, HELLO, LEASE, MR, QP, RELEASE, RTR,
-    Endpoint, Place, appctl, fails, lingering, packet, pair, restart, run,
-    set_options, shown, wait_for)
+    Endpoint, Place, fails, lingering, packet, pair, restart, run, set_options,
+    shown)
 
 EPERM, ENOMEM, EACCES, EEXIST, EINVAL, EUSERS = 1, 12, 13, 17, 22, 87
 ENETUNREACH = 101
@@ -341,7 +342,7 @@ def test_flood_processes():
     for i in range(4):
         pid = os.fork()
         if not pid:
-            signal.alarm(60)
+            signal.alarm(scaled(60))
             while True:
                 e = Endpoint(Place.port1, hello=False)
                 try:

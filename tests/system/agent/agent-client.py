@@ -17,6 +17,7 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
+from commands import appctl, wait_for  # noqa: E402
 from port_client import *       # noqa: E402,F401,F403
 
 

@@ -15,8 +15,8 @@ import threading
 import time
 
 sys.dont_write_bytecode = True
-from port_client import (   # noqa: E402
-    Place, appctl, restart, run, set_options, shown, wait_for)
+from commands import appctl, vsctl, wait_for  # noqa: E402
+from port_client import Place, restart, run, set_options, shown   # noqa: E402
 from verbs_peer import (    # noqa: E402
     RETRY_EXC, SUCCESS, Peer, Stream, connect, talk, talk_alike)
 
@@ -24,11 +24,6 @@ ENOMEM = 12
 QPS_ERR = 6
 PORT_DOWN, PORT_ACTIVE = 1, 4
 WITHIN_S = 5                    # Five times the promise, a second.
-
-
-def vsctl(*args):
-    return subprocess.run(("ovs-vsctl",) + args, check=True,
-                          capture_output=True, text=True).stdout
 
 
 def agent_pid():
@@ -295,7 +290,7 @@ def test_companion():
     vsctl("add-port", "dvs0", "tap1", "--", "set", "Interface", "tap1",
           "type=internal")
     vsctl("set", "Interface", Place.port1, "options:companion=tap1")
-    mac = vsctl("get", "Interface", "tap1", "mac_in_use").strip().strip('"')
+    mac = vsctl("get", "Interface", "tap1", "mac_in_use").strip('"')
     wait_for("tap1's MAC", lambda: shown(Place.port1)["mac"] == mac)
     a, b = Peer(Place.port1), Peer(Place.port2)
     qa, qb = connect(a, b)

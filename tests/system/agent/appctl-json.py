@@ -10,14 +10,11 @@ import json
 import re
 import subprocess
 
+from commands import appctl
+
 ARGUMENTS = {'pvrdma/trace': ['p1', 'p2'], 'pvrdma/top': ['--interval=100'],
              'pvrdma/show': ['p1']}
 OPTION = '--format=json'
-
-
-def appctl(daemon, *words):
-    return subprocess.check_output(['ovs-appctl', '-t', daemon, *words],
-                                   text=True)
 
 
 def shape(value):
@@ -31,13 +28,13 @@ def shape(value):
 
 def check(daemon):
     commands = re.findall(r'(pvrdma/\S+) .*' + OPTION,
-                          appctl(daemon, 'list-commands'))
+                          appctl('list-commands', daemon=daemon))
     assert set(ARGUMENTS) < set(commands), commands
     for command in commands:
         words = [command, *ARGUMENTS.get(command, [])]
-        expected = shape(json.loads(appctl(daemon, *words, OPTION)))
+        expected = shape(json.loads(appctl(*words, OPTION, daemon=daemon)))
         for more in [], [OPTION]:
-            value = json.loads(appctl(daemon, OPTION, *words, *more))
+            value = json.loads(appctl(OPTION, *words, *more, daemon=daemon))
             assert shape(value) == expected, (daemon, words, value)
 
     refusal = subprocess.run(
@@ -48,5 +45,4 @@ def check(daemon):
 
 check('ovs-pvrdmad')
 check('ovs-vswitchd')
-assert 'reply-format' not in appctl('ovs-pvrdmad', OPTION,
-                                    'pvrdma/port-status')
+assert 'reply-format' not in appctl(OPTION, 'pvrdma/port-status')

@@ -13,7 +13,8 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from far import run_tests, wait_for    # noqa: E402
+from commands import scaled, wait_for  # noqa: E402
+from far import run_tests  # noqa: E402
 from verbs_peer import Peer, connect, talk    # noqa: E402
 
 PORTS = Path(os.environ["OVS_RUNDIR"], "pvrdma")
@@ -126,9 +127,9 @@ def test_containers():
     server = subprocess.Popen(container("p2") + rping + ["-s"])
     shown(r'"listens":\[[^]]')
     pings = subprocess.check_output(container("p1") + rping + ["-c", "-v"],
-                                    text=True, timeout=60)
+                                    text=True, timeout=scaled(60))
     assert pings.count("ping data: rdma-ping-") == 100, pings
-    assert server.wait(60) == 0
+    assert server.wait(scaled(60)) == 0
 
 
 if __name__ == "__main__":

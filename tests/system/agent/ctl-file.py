@@ -12,7 +12,8 @@ import subprocess
 import sys
 
 sys.dont_write_bytecode = True
-from ctl import ctl, howto_blocks, refused, warned      # noqa: E402
+from commands import ctl                                # noqa: E402
+from ctl import howto_blocks, refused, warned  # noqa: E402
 
 FULL = os.environ.get('PVRDMA_FULL') == 'yes'
 HEAD = 'pvrdma-definition 1\n'
@@ -101,20 +102,20 @@ def round_trips():
         states = []
         for _ in range(2):
             empty()
-            ctl([word for switch in switches
-                 for command in random_switch(rng, switch)
-                 for word in ('--', *command)])
+            ctl(*[word for switch in switches
+                  for command in random_switch(rng, switch)
+                  for word in ('--', *command)])
             states.append((ctl('export'), rows()))
 
         # Into an empty database, and then over another definition.
         empty()
         for text, stored in states:
-            ctl('apply -', text)
+            ctl('apply -', data=text)
             assert (ctl('export'), rows()) == (text, stored), (seed, text)
             assert text.replace('\n', '').replace('\u00a0', '').isprintable()
-            assert not ctl('apply -', text)
-        assert not ctl('apply -', ''.join(ctl(['export', name])
-                                          for name in switches))
+            assert not ctl('apply -', data=text)
+        assert not ctl('apply -', data=''.join(ctl('export', name)
+                                               for name in switches))
 
 
 def differences():
@@ -125,19 +126,19 @@ def differences():
     warned('apply -', data=FILE)
     kept = ctl('get Port a _uuid namespace')
     new = FILE.replace('port b vlan=3', 'port c vlan=3').replace('0/24', '0/8')
-    plan = ctl('apply - --dry-run', new).splitlines()
+    plan = ctl('apply - --dry-run', data=new).splitlines()
     assert [' '.join(line.split()[:3]) for line in plan[:-1]] == [
         'switch s path=tcp', '- portgroup g', '+ portgroup g', '- port b',
         '+ port c'], plan
     assert 'widens the access of port a of switch s' in plan[-1], plan
     assert ctl('export s') == FILE
-    assert ctl('apply -', new).splitlines() == plan[:-1]
+    assert ctl('apply -', data=new).splitlines() == plan[:-1]
     assert ctl('export s') == new and ctl('export dvs0') == text
     assert ctl('get Port a _uuid namespace') == kept
 
     # Rows that hosts made are neither exported nor removed.
     ctl('create Port switch=s name=h vlan=9 created_by=h1')
-    ctl('apply -', HEAD + 'switch s')
+    ctl('apply -', data=HEAD + 'switch s')
     assert ctl('export s') == HEAD + '\nswitch s\n'
     assert ctl('get Port h created_by') == 'h1\n'
 
@@ -157,11 +158,11 @@ def as_saved():
                  .replace('group/g', 'g').replace('0.9 ', '0.9/24 ')):
         empty()
         warned('apply -', data=text)
-        assert ctl('export') == FILE and not ctl('apply -', text), text
+        assert ctl('export') == FILE and not ctl('apply -', data=text), text
 
 
 def mistakes():
-    ctl('apply -', FILE)
+    ctl('apply -', data=FILE)
     for line, cause in (
             ('prot c', 'not "prot"'), ('port', 'name is missing'),
             ('port vlan=1', 'name is missing'), ('port a', 'first in line 8'),
@@ -210,7 +211,7 @@ def large():
         empty()
         warned('apply -', data=text)
         peaks.append(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)
-        assert ctl('export') == text and not ctl('apply -', text)
+        assert ctl('export') == text and not ctl('apply -', data=text)
     assert peaks[1] < 4.4 * peaks[0], peaks
 
 

@@ -9,7 +9,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 sys.dont_write_bytecode = True
-from ctl import call, ctl, refused, warned      # noqa: E402
+from commands import ctl, try_ctl               # noqa: E402
+from ctl import refused, warned  # noqa: E402
 
 DEFINITION = """switch-add s -- switch-add-host s h1 h2
     -- portgroup-add s g vlan=20 peers=g,10.0.1.0/24 trust=none
@@ -44,7 +45,7 @@ def races():
     with ThreadPoolExecutor() as pool:
         for i in range(10):
             ctl(f'switch-add t{i}')
-            done = list(pool.map(call, (
+            done = list(pool.map(try_ctl, (
                 f'port-add s x{i} ip=10.5.0.{i + 1}', f'switch-del t{i}',
                 f'port-add s y{i} ip=10.5.0.{i + 1}', f'port-add t{i} p')))
             assert done[0].returncode + done[2].returncode == 1, done
@@ -88,8 +89,8 @@ def widening():
 
 
 def bind(port, host, *columns):
-    ctl(['create', 'Port_Binding', 'switch=s', 'port=' + port, 'host=' + host,
-         'vlan=20', 'up=true', 'ids=namespace', *columns])
+    ctl('create', 'Port_Binding', 'switch=s', 'port=' + port, 'host=' + host,
+        'vlan=20', 'up=true', 'ids=namespace', *columns)
 
 
 def traffic():

@@ -8,7 +8,8 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-from ctl import call, ctl, libexec, refused     # noqa: E402
+from commands import ctl, scaled, try_ctl       # noqa: E402
+from ctl import libexec, refused  # noqa: E402
 
 
 def query(line):
@@ -143,13 +144,13 @@ def every_column():
     for line in COMMANDS.split(';') + ['doctor', '--force switch-del s',
                                        '--force host-del h']:
         for options in '--dry-run ', '--dry-run --format=json ':
-            done = call(options + line)
+            done = try_ctl(options + line)
             assert done.returncode in (0, 1), done
 
 
 def every_command():
     # No switch runs here, so its checks fail.
-    done = call('--format=json doctor')
+    done = try_ctl('--format=json doctor')
     assert done.returncode == 1 and json.loads(done.stdout), done
 
     os.makedirs(os.path.join(os.environ['OVS_RUNDIR'], 'pvrdma', 'p'))
@@ -179,7 +180,7 @@ def late_hosts():
     for name in ('h1', 'h2', 'h3'):
         add_host(name)
     ctl('set Host_Private h2 cfg=100')
-    done = call('--wait -t 2s switch-add a')
+    done = try_ctl('--wait -t 2s switch-add a')
     assert done.returncode == 1 and 'acted on it: h1,h3;' in done.stderr
     ctl('get Switch a name')
     refused('-t 1 wait-until Switch b', 'timeout after 1 s')
@@ -187,9 +188,9 @@ def late_hosts():
     # Without a timeout: hosts that die while they are waited for.
     with subprocess.Popen(['pvrdma-ctl', 'sync'], text=True,
                           stderr=subprocess.PIPE) as waiting:
-        ctl('-t 60 wait-until Global . cfg=2')
+        ctl('wait-until Global . cfg=2')
         ctl('set Host_Private h1 alive_at=1 -- set Host_Private h3 cfg=100')
-        _, message = waiting.communicate(timeout=60)
+        _, message = waiting.communicate(timeout=scaled(60))
     assert waiting.returncode == 1 and 'on it: h1;' in message, message
 
 

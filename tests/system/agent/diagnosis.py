@@ -17,8 +17,8 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from far import (    # noqa: E402
-    ctl, on, path_of, peer, run_tests, rundir, stop, ud, wait_for)
+from commands import appctl, ctl, on, scaled, vsctl, wait_for  # noqa: E402
+from far import path_of, peer, run_tests, rundir, stop, ud    # noqa: E402
 from verbs_peer import connect    # noqa: E402
 
 SANDBOX = Path(os.environ["PVRDMA_SANDBOX"])
@@ -26,14 +26,6 @@ GROUP = "ff12::7"
 EVIL = "evil\x1b[2J\x9b\x7f\u202e\r\nFORGED\"\\\u00e9"
 UNSAFE = re.compile(
     "[\x00-\x09\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]|\nFORGED")
-
-
-def vsctl(*words, host="h1"):
-    return on(host, "ovs-vsctl", *words)
-
-
-def appctl(*words, host="h1"):
-    return on(host, "ovs-appctl", "-t", "ovs-pvrdmad", *words)
 
 
 def quoted(s):
@@ -111,8 +103,9 @@ def test_keys():
 def test_stream_bytes():
     a, b = peer("h1p1"), peer("h2p1")
     qa, qb = connect(a, b)
-    b.start("wait", qb, 10, 1000, 20000)
-    assert a("send", qa, 10, 1000, 20000)["done"] == b.answer()["done"] == 10
+    ms = scaled(20) * 1000
+    b.start("wait", qb, 10, 1000, ms)
+    assert a("send", qa, 10, 1000, ms)["done"] == b.answer()["done"] == 10
     for host in "h1", "h2":
         wait_for("the bytes", lambda host=host: " bytes 10000 " in appctl(
             "pvrdma/channels", host=host), 20)
@@ -146,9 +139,8 @@ def test_refusals():
         for _ in range(3):
             a("send", sends["qp"], 5, 100, 5000)
         refused("UD", n + 2)
-        subprocess.run(["on", "h1", "pvrdma-run", "--port", "h1p1", "--",
-                        "rping", "-c", "-C", "1", "-a", ip], timeout=60,
-                       check=False)
+        on("h1", "pvrdma-run", "--port", "h1p1", "--",
+           "rping", "-c", "-C", "1", "-a", ip, check=False)
         refused("rdma_cm", n + 3)
         n += 3
         b("join", receives["qp"], GROUP)
@@ -164,7 +156,7 @@ def test_refusals():
         b.kill()
     wait_for("the counter", lambda: vsctl(
         "--if-exists", "get", "Interface", "h1p1",
-        "statistics:rdma_refused") == "%d\n" % n)
+        "statistics:rdma_refused") == str(n))
     assert "refused %d connections" % n in path_of("h1")
 
 
@@ -201,7 +193,7 @@ def scan(what, data):
 
 
 def output(*command):
-    done = subprocess.run(command, capture_output=True, timeout=100,
+    done = subprocess.run(command, capture_output=True, timeout=scaled(100),
                           check=False)
     scan(command, done.stderr)
     return scan(command, done.stdout)

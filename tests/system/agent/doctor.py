@@ -15,18 +15,18 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
+from commands import attempt, ctl, on, scaled, vsctl, wait_for  # noqa: E402
 from far import (    # noqa: E402
-    ended, limit_descriptors, on, pid_of, run_tests, stop, wait_for)
+    ended, limit_descriptors, pid_of, run_tests, stop)
 
 RUNDIR = Path(os.environ["OVS_RUNDIR"])
 H1 = ("on", "h1")
 
 
-def doctor(*args, prefix=(), timeout=60):
+def doctor(*args, prefix=(), timeout=scaled(60)):
     """Returns the findings, each as "STATUS CHECK MESSAGE"."""
-    done = subprocess.run(
-        [*prefix, "pvrdma-ctl", "-t", str(timeout), "doctor", "--format=json",
-         *args], capture_output=True, text=True, check=False, timeout=100)
+    done = attempt(*prefix, "pvrdma-ctl", "-t", str(timeout), "doctor",
+                   "--format=json", *args)
     lines = ["{status} {check} {message}".format(**finding)
              for finding in json.loads(done.stdout)]
     print(*lines, "", sep="\n")
@@ -48,10 +48,6 @@ def healthy(*args, **options):
         x.startswith("fail") for x in doctor(*args, **options)), 30)
 
 
-def vsctl(command):
-    subprocess.run(["ovs-vsctl"] + command.split(), check=True)
-
-
 def pid(daemon):
     return int((RUNDIR / (daemon + ".pid")).read_text())
 
@@ -69,8 +65,7 @@ def frozen(*pids):
 
 def test_ports():
     healthy()
-    assert json.loads(subprocess.check_output(
-        ["pvrdma-ctl", "-t", "60", "--format=json", "doctor"]))
+    assert json.loads(ctl("--format=json doctor"))
     finds("ok port p1 is up", "ok socket", "ok version", args=["dvs0/p1"])
     finds("fail port p1 is on switch dvs0", args=["other/p1"])
     done = subprocess.run(["pvrdma-ctl", "doctor", "x\x1b[2J"], check=False,

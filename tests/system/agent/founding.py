@@ -4,10 +4,11 @@
 import os
 import re
 import socket
-import subprocess
 import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
+
+from commands import TIMEOUT, attempt
 
 NET = '127.%d.%d.' % (3 + os.getpid() // 256 % 250, os.getpid() % 256)
 # As text, the first would sort last.
@@ -23,8 +24,7 @@ def call(server, *words, program='pvrdma-cluster'):
     os.makedirs(path(server), exist_ok=True)
     env = dict(os.environ, OVS_RUNDIR=path(server), OVS_DBDIR=path(server),
                OVS_LOGDIR=path(server), PVRDMA_DB='')
-    return subprocess.run([program, *words], env=env, text=True, check=False,
-                          capture_output=True, timeout=200)
+    return attempt(program, *words, env=env)
 
 
 def good(done):
@@ -37,7 +37,7 @@ def bad(done, cause):
 
 
 def ctl(server, *words):
-    return good(call(server, '-t', '60', *words, program='pvrdma-ctl'))
+    return good(call(server, TIMEOUT, *words, program='pvrdma-ctl'))
 
 
 def start(server, *words):

@@ -9,47 +9,30 @@ In a sandbox of one host with the ports p1 and p2.  COMMAND restarts the
 agent.
 """
 import json
-import subprocess
 import sys
-import time
 
 sys.dont_write_bytecode = True
+from commands import appctl, on, vsctl, wait_for    # noqa: E402
 from verbs_peer import Mix, Peer, connect, talk     # noqa: E402
 
 PIN = "other_config:pvrdma-path=tcp"
 UNPIN = "other_config", "pvrdma-path"
 
 
-def run(*command):
-    return subprocess.run(command, check=True, text=True, timeout=60,
-                          capture_output=True).stdout
-
-
-def vsctl(*words):
-    run("ovs-vsctl", *words)
-
-
 def qps():
-    ports = json.loads(run("ovs-appctl", "-t", "ovs-pvrdmad", "pvrdma/qps",
-                           "--format=json"))
+    ports = json.loads(appctl("pvrdma/qps", "--format=json"))
     return [qp for qp in ports if qp.get("peer_qpn")]
 
 
 def channels():
-    return json.loads(run("ovs-appctl", "-t", "ovs-pvrdmad",
-                          "pvrdma/channels", "--format=json"))
+    return json.loads(appctl("pvrdma/channels", "--format=json"))
 
 
-def wait_for(path, n):
+def wait_for_path(path, n):
     """All 'n' QPs are on 'path', and there is no other channel."""
-    deadline = time.monotonic() + 20
-    while True:
-        found = [qp["path"] for qp in qps()]
-        paths = {c["path"] for c in channels()}
-        if found == n * [path] and paths == {path}:
-            return
-        assert time.monotonic() < deadline, (path, found, paths)
-        time.sleep(0.02)
+    wait_for("%d QPs on %s" % (n, path), lambda: (
+        [qp["path"] for qp in qps()] == n * [path]
+        and {c["path"] for c in channels()} == {path}), 20)
 
 
 def main():
@@ -57,34 +40,34 @@ def main():
     pairs = [connect(a, b) for _ in range(3)]
     qa, qb = pairs[0]
     talk(a, qa, b, qb)
-    wait_for("memcpy", 6)
+    wait_for_path("memcpy", 6)
     mix = Mix(a, qa, b, qb, seconds=5)
     for _ in range(3):
         vsctl("set", "Interface", "p1", PIN)
-        wait_for("tcp", 6)
+        wait_for_path("tcp", 6)
         vsctl("remove", "Interface", "p1", *UNPIN)
-        wait_for("memcpy", 6)
+        wait_for_path("memcpy", 6)
     vsctl("set", "Bridge", "dvs0", PIN)
-    wait_for("tcp", 6)
-    shown = run("ovs-appctl", "pvrdma/show")
+    wait_for_path("tcp", 6)
+    shown = appctl("pvrdma/show")
     assert "tcp since" in shown and "pinned" in shown, shown
     # There and back before anybody could follow; and by a new agent.
     vsctl("remove", "Bridge", "dvs0", *UNPIN)
     vsctl("set", "Bridge", "dvs0", PIN)
     vsctl("remove", "Bridge", "dvs0", *UNPIN)
-    wait_for("memcpy", 6)
-    run("sh", "-c", sys.argv[1])
-    wait_for("memcpy", 6)
+    wait_for_path("memcpy", 6)
+    on("", "sh", "-c", sys.argv[1])
+    wait_for_path("memcpy", 6)
     vsctl("set", "Interface", "p2", PIN)
-    wait_for("tcp", 6)
+    wait_for_path("tcp", 6)
     mix.end_exact()
     for qa, qb in pairs:
         talk(a, qa, b, qb)              # Also those that only waited.
     vsctl("remove", "Interface", "p2", *UNPIN)
-    wait_for("memcpy", 6)
+    wait_for_path("memcpy", 6)
     for qa, qb in pairs:
         talk(a, qa, b, qb)
-    history = run("ovs-appctl", "pvrdma/history")
+    history = appctl("pvrdma/history")
     assert "from memcpy to tcp" in history, history
     assert "from tcp to memcpy" in history, history
     a.kill()

@@ -10,16 +10,16 @@ Runs in a sandbox with the hosts h1 and h2, each with the ports p1 to p3.
 import json
 import os
 import re
-import shlex
 import signal
 import subprocess
 import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
+from commands import (  # noqa: E402
+    appctl, attempt, ctl, on, try_ctl, vsctl, wait_for)
 from far import (    # noqa: E402
-    ctl, datagrams, ended, on, path_of, peer, restart, run_tests, rundir, stop,
-    ud, wait_for)
+    datagrams, ended, path_of, peer, restart, run_tests, rundir, stop, ud)
 from verbs_peer import connect, talk    # noqa: E402
 
 SANDBOX = Path(os.environ["PVRDMA_SANDBOX"])
@@ -28,19 +28,10 @@ HELD = "makes no new connection"
 PEERS = "other_config:pvrdma-allowed-peers"
 
 
-def vsctl(command, host="h1"):
-    return on(host, "ovs-vsctl", *shlex.split(command))
-
-
 def central(command):
     """Returns the exit status and the standard error of pvrdma-ctl."""
-    done = subprocess.run(["pvrdma-ctl", "-t", "60"] + shlex.split(command),
-                          capture_output=True, text=True, check=False)
+    done = try_ctl(command)
     return done.returncode, done.stderr
-
-
-def appctl(*words, host="h1"):
-    return on(host, "ovs-appctl", "-t", "ovs-pvrdmad", *words, check=False)
 
 
 def verdict(words, source="h1p1", target="h1p2"):
@@ -49,7 +40,7 @@ def verdict(words, source="h1p1", target="h1p2"):
         wait_for("%s to %s: %s" % (source, target, words), lambda: re.search(
             "verdict: .*" + words, appctl(
                 "pvrdma/trace", source, target, "--qp-type=" + qp_type,
-                host=source[:2])))
+                host=source[:2], check=False)))
 
 
 def shown(words, host="h1"):
@@ -175,7 +166,8 @@ def test_held():
     c = peer("h1p3")
     qc, qd = connect(c, b)
     wait_for("the new pair's reason, beside the port's",
-             lambda: appctl("pvrdma/show", "h1p3").count(HELD) > 1)
+             lambda: appctl("pvrdma/show", "h1p3",
+                            check=False).count(HELD) > 1)
     late = ud(c)
     c("join", late["qp"], GROUP)
     datagrams(a, to_group["qp"], [(b, member["qp"])])
@@ -198,8 +190,7 @@ def test_held_cm():
                 "-C", "1", "-a", "10.9.0.2", *options]
 
     def client():
-        return subprocess.run(rping("h1p1", "-c"), capture_output=True,
-                              text=True, timeout=100, check=False)
+        return attempt(*rping("h1p1", "-c"))
 
     vsctl("set Interface h1p1 options:ip=10.9.0.1 "
           "-- set Interface h1p2 options:ip=10.9.0.2")
@@ -244,7 +235,7 @@ def test_last_good():
     limits_are(50, 30)
     verdict("peer not allowed")
     told("the nearest is options:max-qp")
-    assert vsctl("get Interface h1p1 error") == "[]\n"
+    assert vsctl("get Interface h1p1 error") == "[]"
     shown("none7")
 
     # A new Interface of that name has no last good options.
@@ -302,7 +293,7 @@ def test_widening():
 
 def test_complaints():
     vsctl("set Port h1p1 protected=true -- set Port h1p2 protected=true")
-    vsctl("set Port h2p1 protected=true", "h2")
+    vsctl("set Port h2p1 protected=true", host="h2")
     for source, target in ("h1p1", "h1p2"), ("h1p1", "h2p1"), ("h2p1", "h1p2"):
         verdict("peer not allowed", source, target)
     verdict("memcpy", target="h1p3")
@@ -344,10 +335,10 @@ def test_spellings():
         "ibv_devinfo", "-v", check=False))
 
     vsctl("set Open_vSwitch . external_ids:pvrdma-encap-port=7500/tcp "
-          "external_ids:pvrdma-encap-ip=10.1.0.2/24", "h2")
+          "external_ids:pvrdma-encap-ip=10.1.0.2/24", host="h2")
     wait_for("the address", lambda: "10.1.0.2:7500" in ctl("host-list"))
     vsctl("set Open_vSwitch . external_ids:pvrdma-encap-ip=0.0.0.0 "
-          "external_ids:pvrdma-monitor-all=maybe", "h2")
+          "external_ids:pvrdma-monitor-all=maybe", host="h2")
     shown("pvrdma-encap-ip must be a unicast", "h2")
     shown("pvrdma-monitor-all must be true or false", "h2")
     wait_for("no address", lambda: ":7500" not in ctl("host-list"))

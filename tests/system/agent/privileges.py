@@ -11,6 +11,8 @@ import os
 import socket
 import sys
 
+from commands import scaled
+
 CHOWN, DAC_OVERRIDE, FOWNER, SETGID, SETUID, SETPCAP = 0, 1, 3, 6, 7, 8
 NET_BIND_SERVICE, NET_ADMIN, NET_RAW, SYS_CHROOT = 10, 12, 13, 18
 AGENT = {CHOWN, DAC_OVERRIDE, FOWNER, NET_BIND_SERVICE, NET_ADMIN, NET_RAW}
@@ -96,8 +98,8 @@ def test_stalled_streams():
         with a_inner, b_inner:
             socket.send_fds(agent, [b'x'], [a_inner.fileno(),
                                             b_inner.fileno()])
-        a.settimeout(30)
-        b.settimeout(30)
+        a.settimeout(scaled(30))
+        b.settimeout(scaled(30))
         return a, b
 
     def check_stream():

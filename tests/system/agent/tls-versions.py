@@ -14,8 +14,10 @@ import subprocess
 import sys
 import warnings
 
+from commands import scaled
+
 CIPHERS = 'ALL:@SECLEVEL=0'     # OpenSSL's default level forbids TLS 1.1.
-TIMEOUT_S = 60
+TIMEOUT_S = scaled(60)
 
 
 def speaks(agent, version):

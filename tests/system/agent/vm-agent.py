@@ -17,7 +17,8 @@ import subprocess
 import sys
 
 sys.dont_write_bytecode = True
-from far import kill, on, restart, run_tests, rundir, wait_for  # noqa: E402
+from commands import on, vsctl, wait_for                        # noqa: E402
+from far import kill, restart, run_tests, rundir  # noqa: E402
 from port_client import (   # noqa: E402
     ATTRS, CHANNEL, HELLO, Endpoint, Place, packet)
 
@@ -66,10 +67,6 @@ class Device(Endpoint):
                 return self.stream.family
 
 
-def vsctl(host, command):
-    on(host, "ovs-vsctl", *command.split())
-
-
 def show(host, *args):
     return on(host, "ovs-appctl", "-t", "ovs-pvrdmad", "pvrdma/show", *args)
 
@@ -96,14 +93,14 @@ def set_user(user):
 def settle():
     """Returns when the agent of h1 has seen what the database has now."""
     tag = shown("h1p2")["vlan"] + 1
-    vsctl("h1", "set Port h1p2 tag=%d" % tag)
+    vsctl("set Port h1p2 tag=%d" % tag)
     wait_for("the agent", lambda: shown("h1p2")["vlan"] == tag)
 
 
 def give_addresses():
     for port, n in ("h1p1", 1), ("h1p2", 2), ("h2p1", 3):
-        vsctl(port[:2], "set Interface %s options:ip=10.9.0.%d,fd09::%d"
-              % (port, n, n))
+        vsctl("set Interface %s options:ip=10.9.0.%d,fd09::%d"
+              % (port, n, n), host=port[:2])
         wait_for("addresses", lambda: "fd09::%d" % n in shown(port)["gids"])
 
 
@@ -131,7 +128,7 @@ def test_shown():
     vm.report(18)
     assert shown_vm("h1p1") == {"device_version": 18, "relayed": False}
 
-    vsctl("h1", "set Interface h1p1 options:ids=native")
+    vsctl("set Interface h1p1 options:ids=native")
     wait_for("the problem", lambda: "port_problem" in shown_vm("h1p1"))
     assert "    problem: native endpoints are reached" in show("h1", "h1p1")
     assert "h1p1: the VM reaches no native endpoints" in log("h1")
@@ -155,18 +152,19 @@ def test_neighbours():
                 ("set Port %s trunks=5", "clear Port %s trunks"),   # Down.
                 ("set Interface %s other_config:pvrdma-allowed-peers=x",
                  "clear Interface %s other_config")):
-            vsctl(port[:2], hide % port)
+            vsctl(hide % port, host=port[:2])
             wait_for(hide, lambda: vm.ask(address) is None)
-            vsctl(port[:2], undo % port)
+            vsctl(undo % port, host=port[:2])
             wait_for(undo, lambda: vm.ask(address))
-        vsctl(port[:2], "set Interface %s options:mac=%s" % (port, GUEST_MAC))
+        vsctl("set Interface %s options:mac=%s" % (port, GUEST_MAC),
+              host=port[:2])
         wait_for("the new MAC", lambda: vm.ask(address) == GUEST_MAC)
-        vsctl(port[:2], "remove Interface %s options mac" % port)
+        vsctl("remove Interface %s options mac" % port, host=port[:2])
 
 
 def test_trust():
     uid = int(on("h1", "id", "-u"))
-    vsctl("h1", "remove Interface h1p1 options trust")
+    vsctl("remove Interface h1p1 options trust")
     settle()
 
     def relayed():
@@ -191,9 +189,9 @@ def test_trust():
 
     set_user(uid)
     expect(socket.AF_INET)
-    vsctl("h1", "set Interface h1p1 options:trust=none")
+    vsctl("set Interface h1p1 options:trust=none")
     expect(socket.AF_UNIX)
-    vsctl("h1", "remove Interface h1p1 options trust")
+    vsctl("remove Interface h1p1 options trust")
     expect(socket.AF_INET)
 
     for other in "", "no-such-user", 2**32 + uid, "-1", "%dx" % uid:
@@ -238,18 +236,18 @@ def test_socket_access():
     set_user(60002)
     assert admitted() == [60002]
 
-    vsctl("h1", "set Interface h1p1 options:socket-owner=60003")
+    vsctl("set Interface h1p1 options:socket-owner=60003")
     assert admitted() == [60003]
     assert may_open(60002, "h1p2")
-    vsctl("h1", "remove Interface h1p1 options socket-owner")
+    vsctl("remove Interface h1p1 options socket-owner")
     assert admitted() == [60002]
-    vsctl("h1", "remove Open_vSwitch . external_ids pvrdma-vm-user")
+    vsctl("remove Open_vSwitch . external_ids pvrdma-vm-user")
     assert admitted() == []
     assert os.stat(rundir("h1") + "/pvrdma/h1p1/sock").st_mode & 0o777 == 0o660
 
     # A port that is added later.
     set_user(60001)
-    vsctl("h1", "add-port dvs0 h1p9 -- set Interface h1p9 type=pvrdma")
+    vsctl("add-port dvs0 h1p9 -- set Interface h1p9 type=pvrdma")
     settle()
     assert may_open(60001, "h1p9")
 
@@ -326,7 +324,7 @@ def test_companion():
         return shown_vm("h1p1").get("companion_problem", "")
 
     give_addresses()
-    vsctl("h1", "add-port dvs0 tap1 -- set Interface tap1 external_ids:"
+    vsctl("add-port dvs0 tap1 -- set Interface tap1 external_ids:"
           "attached-mac=%s -- set Interface h1p1 options:companion=tap1"
           % GUEST_MAC)
     wait_for("the tap's MAC", lambda: shown("h1p1")["mac"] == GUEST_MAC)

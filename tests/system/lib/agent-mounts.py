@@ -10,13 +10,14 @@ As agent-peers.py.  The containers are made by ./container.sh, which is the
 script in Documentation/howto/containers.rst.
 """
 import os
+import select
 import signal
 import subprocess
 import sys
 
 sys.dont_write_bytecode = True
-from port_client import (   # noqa: E402
-    Place, appctl, restart, run, shown, wait_for)
+from commands import appctl, scaled, wait_for  # noqa: E402
+from port_client import Place, restart, run, shown   # noqa: E402
 from verbs_peer import SUCCESS, Peer, Stream, connect, talk     # noqa: E402
 
 
@@ -143,14 +144,9 @@ def test_container_new_qps_wait():
     kill_daemon("ovs-pvrdmad")
     kill_daemon("ovs-vswitchd")
     qc, qd = connect(a, b)
-    b.start("wait", qd, 100, 4096, 60000)
-    a.start("send", qc, 100, 4096, 60000)
-    try:
-        a.answer(timeout=1)
-    except AssertionError as e:
-        assert str(e) == "no answer", e
-    else:
-        raise AssertionError("it did not wait")
+    b.start("wait", qd, 100, 4096, scaled(60) * 1000)
+    a.start("send", qc, 100, 4096, scaled(60) * 1000)
+    assert not select.select([a.process.stdout], [], [], 1)[0], "no wait"
     start_switch_and_agent()
     assert a.answer()["status"] == SUCCESS
     assert b.answer() == {"done": 100, "bad": 0, "status": SUCCESS}

@@ -16,9 +16,10 @@ import struct
 import sys
 
 sys.dont_write_bytecode = True
+from commands import appctl  # noqa: E402
 from port_client import (   # noqa: E402
     ATTRS, CHANNEL, DISCONNECT, ERR, PEER_GIDS, RESOLVED, REVOKE, Endpoint,
-    Place, appctl, packet, resolve, restart, run, shown, skip_to, ud_qp)
+    Place, packet, resolve, restart, run, shown, skip_to, ud_qp)
 
 ATTACH, DETACH, MEMBERS = 5, 6, 39
 BROKEN, STREAM = 25, 41

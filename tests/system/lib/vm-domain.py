@@ -11,6 +11,8 @@ import sys
 from pathlib import Path
 from xml.etree import ElementTree
 
+from commands import scaled
+
 URI = 'http://libvirt.org/schemas/domain/qemu/1.0'
 SAMPLE = Path(__file__).with_suffix('.xml').read_text(encoding='utf-8')
 DOMAIN = ('--print', 'libvirt', '--domain', '-')
@@ -19,8 +21,8 @@ DOMAIN = ('--print', 'libvirt', '--domain', '-')
 def run(*words, data=b'', port='p1'):
     return subprocess.run(
         ['pvrdma-vm', '--port', port, *words], capture_output=True,
-        input=data.encode() if isinstance(data, str) else data, timeout=60,
-        check=False)
+        input=data.encode() if isinstance(data, str) else data,
+        timeout=scaled(60), check=False)
 
 
 def printed(*words, **options):

@@ -16,8 +16,9 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from ctl import ctl, refused, warned    # noqa: E402
-from far import kill, on, restart, run_tests, wait_for  # noqa: E402
+from commands import appctl, ctl, on, wait_for  # noqa: E402
+from ctl import refused, warned  # noqa: E402
+from far import kill, restart, run_tests  # noqa: E402
 from played_qemu import RESET_DEVICE, Carrier, Mover    # noqa: E402
 from played_vm import IO, Vm, exact     # noqa: E402
 
@@ -28,13 +29,9 @@ PAGE = 4096
 STATE_QP, STATE_SAVED, STATE_PAGE = 6, 15, 17
 
 
-def appctl(host, *words):
-    return on(host, 'ovs-appctl', '-t', 'ovs-pvrdmad', *words, check=False)
-
-
 def state(host, port):
-    return json.loads(appctl(host, 'pvrdma/show', '--format=json', port)
-                      or '[{}]')[0]
+    return json.loads(appctl('pvrdma/show', '--format=json', port, host=host,
+                             check=False) or '[{}]')[0]
 
 
 def hosts_with(port):
@@ -65,9 +62,9 @@ class Traveller(Vm):
             ctl(f'--wait=hosts port-set dvs0 {port} host={first},{second}')
             add_by_hand(second, port, *options)
         else:
-            ctl(['--may-exist', 'switch-add-host', 'dvs0', *HOSTS])
-            ctl(['--wait=hosts', 'port-add', 'dvs0', port,
-                 f'host={first},{second}', *options])
+            ctl('--may-exist', 'switch-add-host', 'dvs0', *HOSTS)
+            ctl('--wait=hosts', 'port-add', 'dvs0', port,
+                f'host={first},{second}', *options)
         ctl('--wait=hosts sync')
         program = shutil.which('pvrdma-vm')
         self.spare = Vm(program, port, address, None, host=second)
@@ -125,7 +122,7 @@ def test_move():
             check_paths(guest, target)
         for host in 'h1', 'h2':
             assert (f'port {guest.port} moved from host h1 to host h2'
-                    in appctl(host, 'pvrdma/history'))
+                    in appctl('pvrdma/history', host=host, check=False))
         text = ctl('show')
         assert f'port {guest.port}: up on h2' in text, text
         assert 'moved from h1' in text, text
@@ -157,7 +154,7 @@ def test_peer_ends():
                 target.kill_guest()
                 wait_for('the end', lambda: not target.paths())
             wait_for('the answer', lambda: 'no-target' in appctl(
-                'h2', 'pvrdma/show', guest.port))
+                'pvrdma/show', guest.port, host='h2', check=False))
 
 
 def test_old_peer():
@@ -482,8 +479,8 @@ def test_restore():
 def test_race():
     """Two copies ask the database for the port at the same time."""
     def n_ups():
-        return sum(appctl(host, 'pvrdma/history').count(f'{guest.port} up')
-                   for host in HOSTS)
+        return sum(appctl('pvrdma/history', host=host, check=False)
+                   .count(f'{guest.port} up') for host in HOSTS)
 
     with Traveller('initiator', 'h1', 'h2') as guest:
         qemu = guest.qemu
@@ -519,24 +516,24 @@ def test_cold_start():
 
 def test_lists():
     refused('port-add dvs0 a host=*', 'names no host')
-    ctl(['switch-add-host', 'dvs0', *HOSTS])
+    ctl('switch-add-host', 'dvs0', *HOSTS)
     refused('port-add dvs0 a host=,', 'names no host')
     warned('port-add dvs0 a host=h2,h9', 'host h9 was not added')
     for value, exported, hosts in (
             ('h2,h1', 'h2,h1', 'h1 h2'), (' h2, h3 ,h2', 'h2,h3', 'h2 h3'),
             ('*', 'h2,*', 'h1 h2 h3'), ('h2,', 'h2', 'h2')):
-        warned(['--wait=hosts', 'port-set', 'dvs0', 'a', 'host=' + value])
+        warned(f'--wait=hosts port-set dvs0 a "host={value}"')
         assert [host for host in HOSTS if state(host, 'a')] == hosts.split()
         assert hosts_with('a') == ['h2']
         assert ctl('get Port a requested_host') == 'h2\n'
         text = ctl('export')
         assert f'port a host={exported}\n' in text.replace('"', ''), text
-        ctl('apply -', text)
+        ctl('apply -', data=text)
         assert ctl('export') == text
     ctl('--wait=hosts port-set dvs0 a host=h2,h1')
     assert 'a stands by' in on('h1', 'pvrdma-ctl', 'doctor')
     assert re.search(r'_port_standby{.*"a".*} 1',
-                     appctl('h1', 'pvrdma/metrics'))
+                     appctl('pvrdma/metrics', check=False))
     ctl('port-unset dvs0 a host')
     assert ctl('get Port a requested_host hosts') == '[]\n[]\n'
 

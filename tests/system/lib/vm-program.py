@@ -24,8 +24,9 @@ import socket
 import struct
 import subprocess
 import sys
-import time
 import xml.etree.ElementTree
+
+from commands import scaled, wait_for
 
 HEADER = struct.Struct('<HHIII')
 VFIO_USER_VERSION = 1
@@ -35,7 +36,7 @@ VFIO_USER_REGION_WRITE = 10
 REGISTERS_BAR = 1
 CONFIG_REGION = 7
 PAGE = 4096
-TIMEOUT_S = 60
+TIMEOUT_S = scaled(60)
 
 
 def connect(path):
@@ -153,11 +154,8 @@ def is_stopped(pid):
 
 def stop(path, pid):
     client = Client(path)
-    deadline = time.monotonic() + TIMEOUT_S
     os.kill(int(pid), signal.SIGSTOP)
-    while not is_stopped(pid):
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
+    wait_for('the stop', lambda: is_stopped(pid))
     client.ask_version()
     os.kill(int(pid), signal.SIGTERM)
     os.kill(int(pid), signal.SIGCONT)

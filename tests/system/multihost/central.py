@@ -15,8 +15,8 @@ import subprocess
 import sys
 
 sys.dont_write_bytecode = True
-from far import (   # noqa: E402
-    FLUSHED, ended, on, restart, run_tests, stop, wait_for)
+from commands import ctl, on, try_ctl, vsctl, wait_for  # noqa: E402
+from far import FLUSHED, ended, restart, run_tests, stop   # noqa: E402
 from verbs_peer import (    # noqa: E402
     SUCCESS, Mix, Peer, Stream, connect, talk)
 
@@ -27,21 +27,11 @@ DEFINITION = """switch-add dvs0 -- switch-add-host dvs0 %s
     -- port-add dvs0 vm2 portgroup=storage host=h2 ip=10.0.20.2"""
 
 
-def ctl(words, status=0):
-    """Returns what pvrdma-ctl prints on both of its outputs."""
-    done = subprocess.run(["pvrdma-ctl", "--timeout=60"] + words.split(),
-                          check=False, text=True, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT)
-    assert done.returncode == status, (words, done.returncode, done.stdout)
-    return done.stdout
-
-
 def change(words, status=0):
-    return ctl("--wait=hosts " + words, status)
-
-
-def vsctl(host, words):
-    return on(host, "ovs-vsctl", *words.split()).strip()
+    """Returns what pvrdma-ctl prints on both of its outputs."""
+    done = try_ctl("--wait=hosts " + words)
+    assert done.returncode == status, done
+    return done.stdout + done.stderr
 
 
 def agent(host, words):
@@ -49,7 +39,7 @@ def agent(host, words):
 
 
 def ports(host, bridge="dvs0"):
-    return vsctl(host, "list-ports " + bridge).split()
+    return vsctl("list-ports " + bridge, host=host).split()
 
 
 def verdict(host, source, target):
@@ -80,11 +70,11 @@ def comparisons(host):
 def test_defined():
     assert not change(DEFINITION % "h1 h2" + " -- uplink-add dvs0 h1 mlx5_0")
     assert ports("h1") == ["mlx5_0", "vm1"] and ports("h2") == ["vm2"]
-    assert not vsctl("h3", "list-br")
+    assert not vsctl("list-br", host="h3")
     assert "host h9 was not added" in change("port-add dvs0 typo host=h9")
     change("port-del dvs0 typo")
-    assert vsctl("h1", "get Port vm1 tag") == "20"
-    assert vsctl("h1", "get Interface vm1 type options") \
+    assert vsctl("get Port vm1 tag") == "20"
+    assert vsctl("get Interface vm1 type options") \
         == 'pvrdma\n{ip="10.0.20.1", max-pinned="8G"}'
     assert set(outcomes().values()) == {("realised", ""), ("", "")}
     assert "defined on h1 (portgroup=storage ip=10.0.20.1): realised\n" \
@@ -93,7 +83,7 @@ def test_defined():
 
     change("portgroup-set dvs0 storage peers=vm1,vm2 path=tcp"
            " -- port-add dvs0 vm3 portgroup=storage host=h1 max-pinned=1G")
-    assert vsctl("h1", "get Interface vm3 options:max-pinned") == '"1G"'
+    assert vsctl("get Interface vm3 options:max-pinned") == '"1G"'
     assert verdict("h1", "vm1", "vm3") == "none"
     change("portgroup-set dvs0 storage peers=everybody")
     assert verdict("h1", "vm1", "vm3") == "tcp"
@@ -114,34 +104,34 @@ def test_drift():
                   "type", "options", "other_config", check=False)
 
     right = state()
-    vsctl("h1", "add-br other")
+    vsctl("add-br other")
     for number, drift in enumerate((
             "set Port vm1 tag=99", "set Port vm1 trunks=5",
             "set Interface vm1 options:trust=host",
             "set Interface vm1 other_config:pvrdma-path=tcp",
             "del-port vm1", "del-br dvs0"), 1):
-        vsctl("h1", "--no-wait " + drift)
+        vsctl("--no-wait " + drift)
         wait_for("the repair of " + drift, lambda n=number: log_of("h1").count(
             "port vm1 was changed by hand") == n and state() == right)
     assert ports("h1") == ["mlx5_0", "vm1"]
 
 
 def test_entrusted():
-    vsctl("h1", "remove Open_vSwitch . external_ids pvrdma-allow-options")
+    vsctl("remove Open_vSwitch . external_ids pvrdma-allow-options")
     said = change("port-set dvs0 vm1 trust=HOST hca=off direct-group=g")
     remedy = "external_ids:pvrdma-allow-options=direct-group,trust"
     assert remedy in said and remedy in ctl("show"), said
-    options = vsctl("h1", "get Interface vm1 options")
+    options = vsctl("get Interface vm1 options")
     assert "hca=off" in options and "trust" not in options, options
     assert "direct-group" not in options, options
 
-    vsctl("h1", "set Open_vSwitch . external_ids:pvrdma-allow-options=Trust")
+    vsctl("set Open_vSwitch . external_ids:pvrdma-allow-options=Trust")
     change("sync")
-    options = vsctl("h1", "get Interface vm1 options")
+    options = vsctl("get Interface vm1 options")
     assert "trust" in options and "direct-group" not in options, options
-    vsctl("h1", "set Open_vSwitch . external_ids:pvrdma-allow-options=none")
+    vsctl("set Open_vSwitch . external_ids:pvrdma-allow-options=none")
     change("sync")
-    assert "trust" not in vsctl("h1", "get Interface vm1 options")
+    assert "trust" not in vsctl("get Interface vm1 options")
 
 
 def test_removed():
@@ -151,9 +141,9 @@ def test_removed():
     restart("h2", "ovs-pvrdmad", lambda *daemon: (
         stop(*daemon), ctl("switch-del-host dvs0 h2")))
     change("sync")
-    assert not vsctl("h2", "list-br")
+    assert not vsctl("list-br", host="h2")
     change("switch-del dvs0")
-    assert vsctl("h1", "list-br") == "other"
+    assert vsctl("list-br") == "other"
     assert not names("Switch") and not names("Port")
 
 
@@ -186,7 +176,7 @@ def test_running():
     with exact(far, near):
         for vlan in "30", "0", "40":
             change("portgroup-set dvs0 storage vlan=" + vlan)
-            tag = vsctl("h2", "get Port vm2 tag")
+            tag = vsctl("get Port vm2 tag", host="h2")
             assert tag == ("[]" if vlan == "0" else vlan), tag
         assert ": down" not in log_of("h1") + log_of("h2")
         restart("h1", "ovs-pvrdmad")
@@ -229,7 +219,7 @@ def test_running():
 
 def test_by_hand():
     def hand_made():
-        return vsctl("h1", "--columns=_uuid,datapath_type,external_ids list"
+        return vsctl("--columns=_uuid,datapath_type,external_ids list"
                      " Bridge dvs0 -- --columns=_uuid,tag,external_ids list"
                      " Port h1p1 -- --columns=options,external_ids list"
                      " Interface h1p1")
@@ -247,26 +237,26 @@ def test_by_hand():
         "switch-add a -- switch-add-host a h1 -- port-add a vm1 host=h1", 1)
     assert "has a port named h1p2" in change(
         "switch-add h1p2 -- switch-add-host h1p2 h1", 1)
-    assert vsctl("h1", "port-to-br vm1") == "dvs0"
+    assert vsctl("port-to-br vm1") == "dvs0"
 
     # A port by hand keeps the agent's bridge.
-    vsctl("h1", "add-port a mine -- set Interface mine type=internal")
+    vsctl("add-port a mine -- set Interface mine type=internal")
     change("switch-del a -- switch-del h1p2 -- switch-del-host dvs0 h1")
     assert ports("h1", "a") == ["mine"] and ports("h1") == ["h1p1", "h1p2"]
     assert hand_made() == before
-    vsctl("h1", "del-port mine")
-    wait_for("the bridge's end", lambda: vsctl("h1", "list-br") == "dvs0")
+    vsctl("del-port mine")
+    wait_for("the bridge's end", lambda: vsctl("list-br") == "dvs0")
 
     change("switch-add-host dvs0 h1")
-    vsctl("h1", "del-port h1p1")
+    vsctl("del-port h1p1")
     wait_for("the defined h1p1",
              lambda: outcomes()["dvs0", "h1p1"] == ("realised", ""))
-    assert vsctl("h1", "get Interface h1p1 options") == '{max-qp="5"}'
+    assert vsctl("get Interface h1p1 options") == '{max-qp="5"}'
 
 
 def test_lost():
     def rows():
-        return vsctl("h1", "get Port vm1 _uuid tag -- get Interface vm1"
+        return vsctl("get Port vm1 _uuid tag -- get Interface vm1"
                      " other_config -- get Port vm3 _uuid")
 
     change(DEFINITION % "h1 h2" + " -- portgroup-set dvs0 storage peers=vm1,"
@@ -277,7 +267,7 @@ def test_lost():
     subprocess.run(["ovs-appctl", "-t", SANDBOX + "/pvrdma-db.ctl", "exit"],
                    check=True)
     wait_for("the server's end", lambda: ended(pid))
-    vsctl("h1", "set Port vm1 tag=99")
+    vsctl("set Port vm1 tag=99")
     wait_for("the repair without a database", lambda: rows() == before)
     restart("h1", "ovs-pvrdmad")
     wait_for("the ports", lambda: "vm3" in agent("h1", "pvrdma/show"))
@@ -349,30 +339,31 @@ def test_forged():
             assert "error" not in answer, answer
         ctl("port-add dvs0 seen host=h1")
         wait_for("a later port", lambda: "seen" in ports("h1"))
-        assert "x" not in ports("h1") and vsctl("h1", "list-br") == "dvs0"
+        assert "x" not in ports("h1") and vsctl("list-br") == "dvs0"
         ctl("set Port x vlan=5 -- set Switch x external_ids:a=b")
 
     restart("h2", "ovs-pvrdmad", forge)
     change("sync")
-    assert "x" not in ports("h1") and vsctl("h1", "list-br") == "dvs0"
+    assert "x" not in ports("h1") and vsctl("list-br") == "dvs0"
     assert ctl("get Port x requested_host options vlan") == "[]\n{}\n5\n"
 
 
 def test_collected():
     add = " -- add-port %s %s -- set Interface %s type=pvrdma"
-    vsctl("h2", "add-br b" + add % ("b", "gone", "gone")
-          + add % ("dvs0", "kept", "kept") + add % ("dvs0", "moved", "moved"))
+    vsctl("add-br b" + add % ("b", "gone", "gone")
+          + add % ("dvs0", "kept", "kept") + add % ("dvs0", "moved", "moved"),
+          host="h2")
     wait_for("the rows", lambda: {"gone", "moved"} <= set(names("Port")))
-    vsctl("h1", add % ("dvs0", "moved", "moved"))
+    vsctl(add % ("dvs0", "moved", "moved"))
     change("port-set dvs0 kept vlan=0 -- port-set dvs0 h2p1 vlan=0")
     before = set(names("Port"))
-    vsctl("h2", "del-br b -- del-port kept -- del-port moved")
+    vsctl("del-br b -- del-port kept -- del-port moved", host="h2")
     wait_for("the collection", lambda: "b" not in names("Switch"))
     assert set(names("Port")) == before - {"gone"}
 
     # Those of a host that is gone go with it.
     stop("h2", "ovs-pvrdmad")
-    vsctl("h1", "del-port moved")
+    vsctl("del-port moved")
     wait_for("the binding's end",
              lambda: not ctl("find Port_Binding port=moved"))
     ctl("--force host-del h2")

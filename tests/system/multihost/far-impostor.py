@@ -21,9 +21,10 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
+from commands import TIMEOUT, on, scaled, wait_for  # noqa: E402
 from far import (   # noqa: E402
-    connect, datagrams, exact_meanwhile, on, pair, path_of, peer, pid_of,
-    run_tests, talk, ud, wait_for)
+    connect, datagrams, exact_meanwhile, pair, path_of, peer, pid_of,
+    run_tests, talk, ud)
 from impostor import (  # noqa: E402
     ADDRESS, CONTROL, DATA, GID, H1, QPN, REFUSED, Agent, become_h0, crowd_in,
     run_inside, want_h0p1)
@@ -40,7 +41,7 @@ MANY = 30                               # More than that.
 
 def dial(ticket, channel, generation=0, version=STREAM_VERSION, lane=0):
     """Dials the tunnel with a ticket."""
-    s = socket.create_connection((H1, DATA), 20)
+    s = socket.create_connection((H1, DATA), scaled(20))
     s.sendall(HELLO.pack(b"PVRDMAST", 1, version, generation,
                          bytes.fromhex(ticket), bytes.fromhex(channel), lane))
     return s
@@ -233,7 +234,7 @@ def inside_endless():
     """Messages without an end, from a host that has said hello."""
     with socket.create_server((ADDRESS, CONTROL)) as listener:
         print("ready", flush=True)
-        listener.settimeout(20)
+        listener.settimeout(scaled(20))
         dialed = Agent(raw=listener.accept()[0])
         assert dialed.hear_of("wish")
         is_cut_off(dialed.socket)
@@ -266,7 +267,7 @@ def is_heard_at_once():
     started = time.monotonic()
     idle = []
     for _ in range(70):
-        idle.append(socket.create_connection((H1, CONTROL), 20))
+        idle.append(socket.create_connection((H1, CONTROL), scaled(20)))
         time.sleep(0.01)                # Ten may wait to be accepted.
     heard = Agent().hear()
     for s in idle:
@@ -283,17 +284,17 @@ def inside_strangers():
     crowd_in(CONTROL, hello, 1000)
     assert any(is_heard_at_once() for _ in range(3))
     # A ticket that nobody gave: closed without an answer.
-    with socket.create_connection((H1, DATA), 20) as s:
+    with socket.create_connection((H1, DATA), scaled(20)) as s:
         try:
             s.sendall(hello)
         except ConnectionError:
             pass                        # Too many from this address.
         assert is_closed(s)
     # A hello without an end: cut off long before all of it is there.
-    with socket.create_connection((H1, CONTROL), 20) as s:
+    with socket.create_connection((H1, CONTROL), scaled(20)) as s:
         is_cut_off(s)
     # Silence: closed after a while.
-    with socket.create_connection((H1, DATA), 20) as s:
+    with socket.create_connection((H1, DATA), scaled(20)) as s:
         assert is_closed(s)
 
 
@@ -365,7 +366,7 @@ def test_many_hosts():
         came = refreshes()
         os.kill(agent, signal.SIGSTOP)
         child.stdin.close()
-        assert child.wait(20) == 0
+        assert child.wait(scaled(20)) == 0
         end_pause("not reached")
         counts.extend((came, refreshes()))
 
@@ -396,7 +397,7 @@ def test_given_back():
     """A connection message that is given back for another than it was for."""
     become_h0()
     subprocess.run(
-        ["pvrdma-ctl", "--timeout=30", "--", "create", "Port_Gid",
+        ["pvrdma-ctl", TIMEOUT, "--", "create", "Port_Gid",
          "switch=dvs0", "port=h0p1", "host=h0", 'gid="::ffff:%s"' % H0P1,
          "type=rocev2", "claimed_at=1"], check=True,
         stdout=subprocess.DEVNULL)

@@ -16,9 +16,9 @@ import subprocess
 import sys
 
 sys.dont_write_bytecode = True
+from commands import ctl, on, scaled, wait_for  # noqa: E402
 from far import (   # noqa: E402
-    ctl, exact_meanwhile, kill, on, pair, path_of, restart, run_tests, talk,
-    wait_for)
+    exact_meanwhile, kill, pair, path_of, restart, run_tests, talk)
 from impostor import (  # noqa: E402
     CONTROL, H1, QPN, REFUSED, Agent, crowd_in, run_inside)
 
@@ -58,7 +58,7 @@ def inside_strangers():
             assert not heard, ("a foreign certificate was accepted", version)
     crowd_in(CONTROL, client_hello(), 1000)
     assert Agent().hear_until_end()
-    with socket.create_connection((H1, CONTROL), 20) as s:
+    with socket.create_connection((H1, CONTROL), scaled(20)) as s:
         s.sendall(client_hello()[:20])  # Silent from here on...
         assert Agent("h2", os.path.join(PKI, "h2")).hear()
         assert s.recv(16) == b""        # ...and cut off after a while.

@@ -16,10 +16,10 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
+from commands import TIMEOUT, ctl, on, wait_for  # noqa: E402
 from far import (    # noqa: E402
-    FLUSHED, WITHIN_S, ctl, datagrams, ended, exact_meanwhile, kill, on, pair,
-    path_of, peer, pid_of, processor_time, restart, run_tests, rundir, ud,
-    wait_for)
+    FLUSHED, WITHIN_S, datagrams, ended, exact_meanwhile, kill, pair, path_of,
+    peer, pid_of, processor_time, restart, run_tests, rundir, ud)
 from verbs_peer import RETRY_EXC, Stream, connect, talk     # noqa: E402
 
 
@@ -148,7 +148,7 @@ def test_pairs():
 
 
 def transact(*operations):
-    subprocess.run(["ovsdb-client", "--timeout=30", "transact",
+    subprocess.run(["ovsdb-client", TIMEOUT, "transact",
                     os.environ["PVRDMA_DB"],
                     json.dumps(["Pvrdma"] + list(operations))], check=True)
 

@@ -18,14 +18,15 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
+from commands import on, scaled, wait_for  # noqa: E402
 from far import (                                                # noqa: E402
-    channel_of, endpoint, move_port, on, path_of, peer, pid_of, rundir,
-    run_tests, wait_for, wait_until_free)
+    channel_of, endpoint, move_port, path_of, peer, pid_of, rundir, run_tests,
+    wait_until_free)
 from port_client import DISCONNECT, packet                       # noqa: E402
 from verbs_peer import (                                         # noqa: E402
     SUCCESS, Mix, Peer, check_prefix, connect)
 
-SECONDS = 100                   # At most.
+SECONDS = scaled(100)           # At most.
 TRAVELS = 1                     # PORT_DISCONNECT_TRAVELS
 
 
@@ -43,7 +44,7 @@ class Traveller(Peer):
 
     def freeze(self):
         went = self("freeze", self.file)
-        self.process.wait(20)
+        self.process.wait(scaled(20))
         self.n_outstanding += went["outstanding"]
 
     def thaw(self, host):

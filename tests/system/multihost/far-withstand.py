@@ -19,10 +19,11 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
+from commands import ctl, on, scaled, wait_for  # noqa: E402
 from far import (    # noqa: E402
-    FULL, channel_of, ctl, ended, endpoint, exact_meanwhile, exact_over, kill,
-    limit_descriptors, on, pair, path_of, peer, pid_of, processor_time,
-    relay_of, restart, run_tests, rundir, test_link_cut_for_good, wait_for)
+    FULL, channel_of, ended, endpoint, exact_meanwhile, exact_over, kill,
+    limit_descriptors, pair, path_of, peer, pid_of, processor_time, relay_of,
+    restart, run_tests, rundir, test_link_cut_for_good)
 from held_sockets import sockets_of, streams_of     # noqa: E402
 from port_client import lingering       # noqa: E402
 from verbs_peer import (                                      # noqa: E402
@@ -327,7 +328,8 @@ def lose_sight():
                               "status")
         # Nor keeps it, should an earlier agent have had it.
         restart("h1", "ovs-pvrdmad", say_up)
-        wait_for("h1's loss", lambda: H2_HOLDS in path_of("h1"), dead_s() / 2)
+        wait_for("h1's loss", lambda: H2_HOLDS in path_of("h1"), dead_s() / 2,
+                 scale=False)
     finally:
         on("h2", "ip", "route", "del", "blackhole", "10.1.0.1")
     wait_for("the connection", lambda: "verdict: tcp" in trace("h2p1"))
@@ -359,7 +361,7 @@ def test_host_goes():
         subprocess.run(["host-kill", "h2"], check=True)
         sent = a.answer(60)
     assert sent["status"] == RETRY_EXC and not sent["wrong"], sent
-    assert b.process.wait(20) == -signal.SIGKILL
+    assert b.process.wait(scaled(20)) == -signal.SIGKILL
     wait_for("h2p2 on h1", lambda: "memcpy" in trace("h2p2"))
     wait_for("h3p2", lambda: "verdict: tcp" in trace("10.9.9.9"))
     b = Peer("h2p2", ["on", "h1", "pvrdma-run", "--port", "h2p2", "--"])

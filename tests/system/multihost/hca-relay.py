@@ -17,13 +17,14 @@ import struct
 import sys
 
 sys.dont_write_bytecode = True
+from commands import on, wait_for                       # noqa: E402
 from far import restart                                 # noqa: E402
 from hca_client import (                                # noqa: E402
     ASK, ASK_WINDOW, EXPECT, EXPECTED, FAILED, HCA_AGAIN, HCA_CHANNEL, HCA_KEY,
     HCA_QP, INVALIDATE, INVALIDATED, LEAVING, LEFT, MADE, MAX_PINNED, PATH_HCA,
     PATH_TCP, READY, REPLY, SEALED, TELL, TOLD, UNFIT, WINDOW, HcaEndpoint,
-    Pair, on)
-from port_client import CHANNEL, REVOKE, wait_for       # noqa: E402
+    Pair)
+from port_client import CHANNEL, REVOKE  # noqa: E402
 
 
 def set_link(number, state):

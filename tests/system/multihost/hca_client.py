@@ -5,8 +5,8 @@ agents can tell: nothing opens a device."""
 import copy
 import os
 import struct
-import subprocess
 
+from commands import scaled
 from port_client import (
     ANSWER, BOUND, CHANNEL, HELLO, REVOKE, Endpoint, Place, packet)
 
@@ -18,11 +18,6 @@ ASK_WINDOW, WINDOW = 9, 10
 PATH_HCA, PATH_TCP = 2, 3
 MAX_PINNED = 1 << 30
 SECONDS = 20
-
-
-def on(host, *command):
-    return subprocess.run(("on", host) + command, check=True, text=True,
-                          capture_output=True, timeout=60).stdout
 
 
 class HcaEndpoint(Endpoint):
@@ -87,9 +82,9 @@ class HcaEndpoint(Endpoint):
         m = struct.unpack("=9I", self.next(HCA_QP)[3])
         return m[3], m[7]
 
-    def next_end(self, channel, seconds=SECONDS):
+    def next_end(self, channel, seconds=None):
         """Is 'channel' over within so long?  Takes what comes before."""
-        while not self.silent(seconds):
+        while not self.silent(seconds or scaled(SECONDS)):
             m = self.notice()
             if m[0] == REVOKE:
                 assert struct.unpack_from("=I", m[3])[0] == channel["channel"]

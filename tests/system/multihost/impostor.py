@@ -9,7 +9,8 @@ import subprocess
 import sys
 import time
 
-from far import on, peer, pid_of, wait_for
+from commands import TIMEOUT, on, scaled, wait_for
+from far import peer, pid_of
 
 ADDRESS, H1 = "10.1.0.50", "10.1.0.1"
 DATA, CONTROL = 7471, 7472
@@ -23,7 +24,7 @@ class Agent:
     """A control connection to the agent of h1."""
 
     def __init__(self, name="h0", keys=None, newest=None, raw=None):
-        raw = raw or socket.create_connection((H1, CONTROL), 20)
+        raw = raw or socket.create_connection((H1, CONTROL), scaled(20))
         if keys:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
             context.check_hostname = False
@@ -45,7 +46,7 @@ class Agent:
         self.socket.sendall(json.dumps(
             {"method": method, "params": [params], "id": None}).encode())
 
-    def hear(self, timeout=20):
+    def hear(self, timeout=scaled(20)):
         """The next notification, or None at the connection's end."""
         deadline = time.monotonic() + timeout
         while True:
@@ -70,7 +71,7 @@ class Agent:
             elif message.get("method"):
                 return message["method"], message["params"][0]
 
-    def hear_of(self, *methods, timeout=20):
+    def hear_of(self, *methods, timeout=scaled(20)):
         """The next one of these methods."""
         deadline = time.monotonic() + timeout
         while True:
@@ -99,7 +100,7 @@ def become_h0():
     """A host with a port, for the database and for the network."""
     on("h2", "ip", "address", "add", ADDRESS + "/24", "dev", "eth0")
     subprocess.run(
-        ["pvrdma-ctl", "--timeout=30", "--", "create", "Host", "name=h0",
+        ["pvrdma-ctl", TIMEOUT, "--", "create", "Host", "name=h0",
          'encap_ip="%s"' % ADDRESS, "encap_port=%d" % DATA, "--", "create",
          "Port", "switch=dvs0", "name=h0p1", "namespace=50", "--", "create",
          "Port_Binding", "switch=dvs0", "port=h0p1", "host=h0", "up=true",
@@ -115,7 +116,7 @@ def run_inside(name, before_end=lambda child: None, seconds=60):
     child = inside(name)
     assert child.stdout.readline() == "ready\n"
     before_end(child)
-    assert child.wait(seconds) == 0
+    assert child.wait(scaled(seconds)) == 0
 
 
 def want_h0p1():

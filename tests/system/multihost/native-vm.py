@@ -9,13 +9,13 @@ import json
 import os
 import re
 import struct
-import subprocess
 import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from native import Native, gid, trace, vsctl                 # noqa: E402
-from port_client import ATTRS, packet, run, wait_for         # noqa: E402
+from commands import ctl, try_ctl, vsctl, wait_for           # noqa: E402
+from native import Native, gid, trace  # noqa: E402
+from port_client import ATTRS, packet, run  # noqa: E402
 
 VM_STATE, NEIGHBOUR = 29, 30
 HELLO_VM = 4
@@ -43,14 +43,9 @@ class Device(Native):
         return bool(macs)
 
 
-def ctl(*words: str) -> str:
-    return subprocess.run(("pvrdma-ctl", "-t", "60") + words, check=False,
-                          capture_output=True, text=True, timeout=100).stdout
-
-
 def doctor() -> str:
     return "\n".join("{status} {check} {message}".format(**finding) for finding
-                     in json.loads(ctl("doctor", "--format=json", "p1")))
+                     in json.loads(try_ctl("doctor --format=json p1").stdout))
 
 
 def logs(text: str) -> None:

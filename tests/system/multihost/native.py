@@ -14,9 +14,11 @@ import subprocess
 import sys
 
 sys.dont_write_bytecode = True
+from commands import appctl, ctl, vsctl, wait_for  # noqa: E402
+from ctl import warned  # noqa: E402
 from port_client import (                               # noqa: E402
     ANSWER, ATTRS, BOUND, CHANGED, HELLO, QP, REFUSED, REVOKE, Endpoint, Place,
-    packet, run, wait_for)
+    packet, run)
 
 HCA_QP, HCA_CHANNEL, HCA_AGAIN = 26, 42, 43
 RESOLVE, RESOLVED = 19, 37
@@ -35,8 +37,7 @@ ARRAY = gid("10.9.0.50")        # The native endpoint that there is.
 
 def delete_array():
     """Takes ARRAY off the list, which warns of the traffic that it ends."""
-    subprocess.run(("pvrdma-ctl", "native-del", "dvs0", "10.9.0.50"),
-                   check=True, timeout=60, stderr=subprocess.STDOUT)
+    ctl("native-del dvs0 10.9.0.50")
 
 
 class Native(Endpoint):
@@ -99,15 +100,9 @@ class Native(Endpoint):
         return channel, index, error
 
 
-def vsctl(*args):
-    subprocess.run(("ovs-vsctl",) + args, check=True, timeout=60)
-
-
 def trace(port="p1", qp_type="RC"):
-    return subprocess.run(
-        ("ovs-appctl", "pvrdma/trace", port, "::ffff:10.9.0.50",
-         "--qp-type=" + qp_type), check=True,
-        capture_output=True, text=True, timeout=60).stdout
+    return appctl("pvrdma/trace", port, "::ffff:10.9.0.50",
+                  "--qp-type=" + qp_type)
 
 
 def wait_trace(text, port="p1"):
@@ -146,8 +141,7 @@ def test_bound():
     assert struct.unpack_from("=III", a.next(BOUND)[3]) == (
         third, 0x777, channel)
     vsctl("remove", "Bridge", "dvs0", "other_config", "pvrdma-native")
-    subprocess.run(("pvrdma-ctl", "native-add", "dvs0", "10.9.0.50"),
-                   check=True, timeout=60)
+    warned("native-add dvs0 10.9.0.50")
     a.close()
 
 
@@ -249,8 +243,7 @@ def test_datagrams():
     a.resolve(0x1700)
     assert a.resolved() == (0, 0, 0)
     assert "pvrdma-ctl native-add" in trace(qp_type="UD")
-    subprocess.run(("pvrdma-ctl", "native-add", "dvs0", "10.9.0.50"),
-                   check=True, timeout=60)
+    warned("native-add dvs0 10.9.0.50")
     wait_trace("verdict: hca (native endpoint)")
     a.resolve(0x1700)
     assert a.resolved() == (channel, 3, 0)

@@ -15,10 +15,10 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 from central import (   # noqa: E402
-    DEFINITION, SANDBOX, agent, change, exact, peer, ports, verdict, vsctl)
-from ctl import ctl, howto_blocks, libexec, refused, warned     # noqa: E402
-from far import (   # noqa: E402
-    ended, on, pid_of, restart, run_tests, stop, wait_for)
+    DEFINITION, SANDBOX, agent, change, exact, peer, ports, verdict)
+from commands import ctl, on, vsctl, wait_for                   # noqa: E402
+from ctl import howto_blocks, libexec, refused, warned  # noqa: E402
+from far import ended, pid_of, restart, run_tests, stop   # noqa: E402
 from verbs_peer import Stream, connect, talk    # noqa: E402
 
 SERVERS = 'h1', 'h2', 'h3'
@@ -53,11 +53,11 @@ def test_in_use():
         ctl('wait-until Host_Private h2 ports_in_use=vm2')
         wait_for('the pair', lambda: ctl('list Live_Path'))
         refused('apply -', 'port vm2 of', '--end-traffic', data=without)
-        assert 'traffic of port vm2' in ctl('--dry-run apply -', without)
-        ctl('--wait=hosts apply -', text.replace('storage', 'disks')
+        assert 'traffic of port vm2' in ctl('--dry-run apply -', data=without)
+        ctl('--wait=hosts apply -', data=text.replace('storage', 'disks')
             .replace('=20', '=30') + 'port vm3 host=h1\n')
         assert ports('h1') == ['vm1', 'vm3']
-        ctl('--wait=hosts apply -', text)
+        ctl('--wait=hosts apply -', data=text)
         assert not change('switch-del dvs0 -- ' + DEFINITION % 'h1 h2')
 
         assert 'h22 was not added' in change('port-set dvs0 vm2 host=h22', 1)
@@ -92,12 +92,12 @@ def test_peers():
 
     # The host's own list holds beside the cluster's, and widens nothing.
     own = 'set Interface vm1 other_config:pvrdma-allowed-peers='
-    vsctl('h1', own + 'everybody')
+    vsctl(own + 'everybody')
     check('port-set dvs0 vm1 peers=nobody', False)
-    vsctl('h1', own + 'nobody')
+    vsctl(own + 'nobody')
     restart('h1', 'ovs-pvrdmad')
     check('port-set dvs0 vm1 peers=everybody', False)
-    vsctl('h1', own + 'group/storage')
+    vsctl(own + 'group/storage')
     check('port-set dvs0 vm1 peers=storage', True)
 
 
@@ -128,8 +128,8 @@ def test_remedies():
 def test_definitions():
     assert 'FAIL' not in doctor() and not has_metric('definition')
     assert 'host h3 was not added' in doctor('h3')
-    vsctl('h2', 'remove Open_vSwitch . external_ids pvrdma-allow-options -- '
-          'add-port dvs0 vm3 -- set Interface vm3 type=internal')
+    vsctl('remove Open_vSwitch . external_ids pvrdma-allow-options -- '
+          'add-port dvs0 vm3 -- set Interface vm3 type=internal', host='h2')
     change('port-set dvs0 vm2 trust=host -- port-add dvs0 vm3 host=h2', 1)
     for name, text, metric in (('vm2', 'trust=host', 'option_lost'),
                                ('vm3', 'made by hand', 'failed')):
@@ -167,7 +167,7 @@ def test_removal():
     def unseen(*daemon):
         stop(*daemon)
         ctl('port-del dvs0 vm1')
-        vsctl('h2', 'del-port vm1')
+        vsctl('del-port vm1', host='h2')
 
     for host, event in (('h1', lambda: change('port-set dvs0 vm1 host=h2')),
                         ('h2', lambda: restart('h2', 'ovs-pvrdmad', unseen))):

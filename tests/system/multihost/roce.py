@@ -7,28 +7,18 @@ import os
 import re
 import shutil
 import signal
-import subprocess
 import sys
 import threading
 from pathlib import Path
 
-from far import on, pid_of, restart, run_tests, wait_for
+from commands import ctl, on, try_ctl, vsctl, wait_for
+from ctl import refused
+from far import pid_of, restart, run_tests
 from played_vm import IO, Vm, exact
 from roce_wire import REPLY, REQUEST, Nic, Wire, arp, datagram, mac_of
 
 OWN, NEIGHBOUR, ARRAY, STRANGER = (f'10.0.0.{n}' for n in (1, 2, 50, 51))
 CAP_NET_ADMIN = 12
-
-
-def vsctl(words, host='h1'):
-    return on(host, 'ovs-vsctl', *words.split()).strip()
-
-
-def ctl(words, status=0):
-    done = subprocess.run(['pvrdma-ctl', '-t', '60', *words.split()],
-                          text=True, capture_output=True, check=False)
-    assert done.returncode == status, done
-    return done.stdout + done.stderr
 
 
 def ask(words, host='h1'):
@@ -66,12 +56,12 @@ def has_channel(port='h1p1'):
 
 def add_uplink(host='h1', options=''):
     vsctl('--may-exist add-port dvs0 up -- set Interface up type=roce '
-          + options, host)
+          + options, host=host)
 
 
 def played(port, address, role):
     vsctl(f'set Interface {port} options:ip={address} '
-          f'options:mac="{mac_of(address).hex(":")}"', port[:2])
+          f'options:mac=\'"{mac_of(address).hex(":")}"\'', host=port[:2])
     shows(f'show {port}', address, port[:2])
     return Vm(shutil.which('pvrdma-vm'), port, address, role)
 
@@ -97,7 +87,7 @@ def test_refusals():
         shows('history', "path roce is for the port's VM")
 
         vsctl('add-port dvs0 nic -- set Interface nic type=internal '
-              f'external_ids:attached-mac="{mac_of(OWN).hex(":")}"')
+              f'external_ids:attached-mac=\'"{mac_of(OWN).hex(":")}"\'')
         on('h1', 'ip', 'link', 'set', 'nic', 'up')
         for change, text, undo in (
                 ('set Interface h1p1 options:companion=nic',
@@ -128,9 +118,9 @@ def test_refusals():
         # The tap follows its port, and comes back.
         tap = state()['tap']
         vsctl('set Port h1p1 tag=7 protected=true')
-        vsctl(f'--timeout=60 wait-until Port {tap} tag=7 protected=true')
+        vsctl(f'wait-until Port {tap} tag=7 protected=true')
         vsctl(f'del-port {tap}')
-        vsctl(f'--timeout=60 wait-until Port {tap} tag=7')
+        vsctl(f'wait-until Port {tap} tag=7')
         on('h1', 'ip', 'link', 'del', tap)
         wait_for('a new tap', lambda: tap in on('h1', 'ip', 'link'))
         has_channel()
@@ -147,8 +137,8 @@ def test_refusals():
 
 def test_central():
     ctl('--may-exist switch-add dvs0 -- switch-add-host dvs0 h1')
-    assert 'a roce uplink takes' in ctl('uplink-add dvs0 h1 roce port=2', 1)
-    assert 'hca or roce' in ctl('uplink-add dvs0 h1 x type=iwarp', 1)
+    refused('uplink-add dvs0 h1 roce port=2', 'a roce uplink takes')
+    refused('uplink-add dvs0 h1 x type=iwarp', 'hca or roce')
     ctl('--wait=hosts uplink-add dvs0 h1 type=RoCE mtu=4200')
     assert re.search('dvs0-roce.*realised', ctl('definition-list'))
     assert re.search('dvs0-roce.* 4200 +up', ctl('uplink-list'))
@@ -160,7 +150,7 @@ def test_central():
         for words in 'uplink-del dvs0 h1 dvs0-roce', \
                 f'native-del dvs0 {ARRAY}':
             wait_for('the warning', lambda: 'out of reach'
-                     in ctl('--dry-run ' + words))
+                     in try_ctl('--dry-run ' + words).stderr)
         ctl('uplink-del dvs0 h1 dvs0-roce')
         wait_for('the end of the tap', has_no_tap)
         ctl('apply switch')
@@ -271,7 +261,7 @@ def test_flood():
 def test_succession():
     """The array is a VM of h2, which has left the cluster."""
     vsctl('remove Open_vSwitch . external_ids pvrdma-remote '
-          '-- set Bridge dvs0 other_config:pvrdma-native=any', 'h2')
+          '-- set Bridge dvs0 other_config:pvrdma-native=any', host='h2')
     add_uplink('h2')
     with running() as vm, played('h2p1', ARRAY, 'target') as target:
         has_channel('h2p1')

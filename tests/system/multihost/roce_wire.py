@@ -5,10 +5,12 @@ import socket
 import struct
 import zlib
 
+from commands import scaled
+
 BROADCAST = b'\xff' * 6
 REQUEST, REPLY = 1, 2
 GSI_QKEY = 0x80010000
-TIMEOUT_S = 60
+TIMEOUT_S = scaled(60)
 
 
 def mac_of(address):

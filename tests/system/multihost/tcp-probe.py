@@ -14,6 +14,8 @@ import sys
 import time
 import zlib
 
+from commands import scaled
+
 
 def listen(port, ready):
     server = socket.socket(socket.AF_INET6)
@@ -25,7 +27,7 @@ def listen(port, ready):
         pass
     while True:
         peer, _ = server.accept()
-        peer.settimeout(60)
+        peer.settimeout(scaled(60))
         try:
             total = 0
             while True:

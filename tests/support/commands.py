@@ -1,0 +1,98 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Commands, waits and time limits of the Python tests.
+
+A 'host' is a host of the sandbox, such as 'h2', or '' for the caller's own
+namespaces and environment.  vsctl() and appctl() default to h1 in a sandbox
+with hosts, and to '' in any other.
+"""
+import math
+import os
+import re
+import shlex
+import subprocess
+import sys
+import time
+
+
+def read_factor():
+    text = os.environ.get('PVRDMA_TIME_FACTOR', '1')
+    if not re.fullmatch(r'[0-9]+(\.[0-9]+)?', text) or float(text) < 1:
+        sys.exit(f'PVRDMA_TIME_FACTOR: "{text}" is not a decimal number of at '
+                 'least 1; give one such as 2.5, or unset it')
+    return float(text)
+
+
+FACTOR = read_factor()
+
+
+def scaled(seconds):
+    """Returns a time limit multiplied by the factor, in whole seconds."""
+    return math.ceil(seconds * FACTOR)
+
+
+# The time limit of pvrdma-ctl and of Open vSwitch's utilities.
+TIMEOUT = f'--timeout={scaled(150)}'
+
+
+def wait_for(what, condition, seconds=60, scale=True, pause_s=0.02):
+    """Returns the first true value of condition().  'scale' is False if
+    'seconds' is a limit that the product must keep."""
+    deadline = time.monotonic() + (scaled(seconds) if scale else seconds)
+    while not (value := condition()):
+        assert time.monotonic() < deadline, 'waited in vain for ' + what
+        time.sleep(pause_s)
+    return value
+
+
+def attempt(*command, host='', data=b'', env=None):
+    """Runs 'command' with the input 'data', text or bytes.  Returns its
+    CompletedProcess with the outputs as text, whatever its status."""
+    done = subprocess.run(
+        ('on', host, *command) if host else command, env=env, check=False,
+        input=data.encode() if isinstance(data, str) else data,
+        capture_output=True, timeout=scaled(200))
+    done.stdout, done.stderr = done.stdout.decode(), done.stderr.decode()
+    return done
+
+
+def output_of(done, check=True):
+    assert not (check and done.returncode), done
+    return done.stdout
+
+
+def on(host, *command, check=True):
+    """Returns the output of 'command', which must succeed if 'check'."""
+    return output_of(attempt(*command, host=host), check)
+
+
+def default_host():
+    sandbox = os.environ.get('PVRDMA_SANDBOX')
+    return 'h1' if sandbox and os.path.isdir(sandbox + '/h1') else ''
+
+
+def split(words):
+    """A single word is a line, which is split as a shell would."""
+    return shlex.split(words[0]) if len(words) == 1 else words
+
+
+def vsctl(*words, host=None):
+    """Returns the stripped output.  Warnings go to standard error."""
+    done = attempt('ovs-vsctl', TIMEOUT, *split(words),
+                   host=default_host() if host is None else host)
+    sys.stderr.write(done.stderr)
+    return output_of(done).strip()
+
+
+def appctl(*words, host=None, daemon='ovs-pvrdmad', check=True):
+    return on(default_host() if host is None else host,
+              'ovs-appctl', '-t', daemon, *words, check=check)
+
+
+def try_ctl(*words, data=b''):
+    """Runs pvrdma-ctl as attempt() does."""
+    return attempt('pvrdma-ctl', TIMEOUT, *split(words), data=data)
+
+
+def ctl(*words, data=b''):
+    return output_of(try_ctl(*words, data=data))
