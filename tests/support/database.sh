@@ -111,7 +111,7 @@ pv_key_options() {
 # that listens at $pv_db_port; fails, with the reason, if it was refused.
 pv_as() {
     # shellcheck disable=SC2046
-    ovsdb-client --timeout=30 $(pv_key_options "$1") transact \
+    ovsdb-client "$PV_TIMEOUT" $(pv_key_options "$1") transact \
         "ssl:127.0.0.1:$pv_db_port" "$(python3 -c '
 import json, sys
 print(json.dumps(["Pvrdma"] + json.loads(sys.argv[1])))' "$2")" \

@@ -4,9 +4,23 @@
 #
 # Shell functions of the Autotest suite.  Every wait is bounded.
 
-# pv_wait COMMAND...: until COMMAND succeeds, at most PV_WAIT_S seconds.
+# pv_scale SECONDS: prints that time limit multiplied by PVRDMA_TIME_FACTOR, in
+# whole seconds.
+pv_scale() {
+    LC_ALL=C awk -v seconds="$1" -v factor="${PVRDMA_TIME_FACTOR-1}" 'BEGIN {
+        if (factor !~ /^[0-9]+(\.[0-9]+)?$/ || factor + 0 < 1) {
+            print "PVRDMA_TIME_FACTOR: \"" factor "\" is not a decimal " \
+                "number of at least 1; give one such as 2.5, or unset it" \
+                >"/dev/stderr"
+            exit 1
+        }
+        printf "%d\n", seconds * factor + 0.999 }'
+}
+
+# pv_wait COMMAND...: until COMMAND succeeds, at most PV_WAIT_S seconds, which
+# are scaled, or PV_WITHIN_S, a limit that the product must keep.
 pv_wait() {
-    pv_tries=$((${PV_WAIT_S:-60} * 20))
+    pv_tries=$((${PV_WITHIN_S:-$(pv_scale "${PV_WAIT_S:-60}")} * 20))
     while test "$pv_tries" -gt 0; do
         "$@" >/dev/null 2>&1 && return 0
         pv_tries=$((pv_tries - 1))
@@ -48,13 +62,14 @@ pv_listening() {
 # pv_far_pair PROGRAM [OPTION...]: a server on h2p1, a client on h1p1, of a
 # sandbox with two hosts.
 pv_far_pair() {
-    on h2 timeout 150 pvrdma-run --port h2p1 -- "$@" >server.out 2>&1 &
+    on h2 timeout "$(pv_scale 150)" pvrdma-run --port h2p1 -- "$@" \
+        >server.out 2>&1 &
     pv_server_pid=$!
     echo "$pv_server_pid" >>pids
     # What listens is in h2's namespace.
     pv_wait on h2 sh -c 'ss -Hltn | grep -q ":18515 "' || cat server.out
-    on h1 timeout 150 pvrdma-run --port h1p1 -- "$@" 10.1.0.2 ||
-        cat server.out
+    on h1 timeout "$(pv_scale 150)" pvrdma-run --port h1p1 -- "$@" \
+        10.1.0.2 || cat server.out
     wait "$pv_server_pid"
 }
 
@@ -85,8 +100,8 @@ pv_server() {
 pv_client() {
     pv_port=$1
     shift
-    timeout "${PV_RUN_S:-150}" pvrdma-run --port "$pv_port" -- "$@" \
-        -p "$pv_tcp_port" 127.0.0.1 <"$(pv_input "$@")"
+    timeout "$(pv_scale "${PV_RUN_S:-150}")" pvrdma-run --port "$pv_port" -- \
+        "$@" -p "$pv_tcp_port" 127.0.0.1 <"$(pv_input "$@")"
 }
 
 # pv_finish STATUS: waits for the server; both must have ended well.
@@ -223,7 +238,7 @@ pv_start() {
         export -p | grep -E "^export (PATH|OVS_[A-Z]*|PVRDMA_[A-Z]*)=" \
             >env.tmp
         mv env.tmp sandbox.env
-        exec sleep 900' </dev/null >sandbox.out 2>&1 &
+        exec sleep "$0"' "$(pv_scale 900)" </dev/null >sandbox.out 2>&1 &
     pv_sandbox_pid=$!
     PV_WAIT_S=150 pv_wait pv_started || return 1
     if test ! -f sandbox.env; then
@@ -332,7 +347,7 @@ pv_cm_server() {
         pv_port=p2
     fi
     # shellcheck disable=SC2086
-    $pv_cm_there timeout 250 pvrdma-run --port "$pv_port" -- $1 \
+    $pv_cm_there timeout "$(pv_scale 250)" pvrdma-run --port "$pv_port" -- $1 \
         >server.out 2>&1 &
     pv_server_pid=$!
     echo "$pv_server_pid" >>pids
@@ -366,7 +381,7 @@ pv_cm_client() {
         set -- "" p1 "$1"
     fi
     # shellcheck disable=SC2086
-    $1 timeout 100 pvrdma-run --port "$2" -- $3 2>client.err
+    $1 timeout "$(pv_scale 100)" pvrdma-run --port "$2" -- $3 2>client.err
     set -- $?
     cat client.err >&2
     pv_cm_status "$1" client.err

@@ -47,11 +47,22 @@ conf_is_long(void)
     return conf_is_full() && !conf_is_sanitized();
 }
 
-/* Returns how long to wait for what is promised within 'promise_ms'. */
+/* Returns how long to wait for what is promised within 'promise_ms'.  Exits if
+ * PVRDMA_TIME_FACTOR, which scales that, is not valid. */
 uint64_t
 conf_ms(uint64_t promise_ms)
 {
-    return promise_ms * (conf_is_sanitized() ? 20 : 5);
+    const char *text = getenv("PVRDMA_TIME_FACTOR");
+    char *end = NULL;
+    double factor = text ? strtod(text, &end) : 1;
+
+    if (text && (factor < 1 || *end || end[-1] == '.'
+                 || text[strspn(text, "0123456789.")])) {
+        fprintf(stderr, "PVRDMA_TIME_FACTOR: \"%s\" is not a decimal number "
+                "of at least 1; give one such as 2.5, or unset it\n", text);
+        exit(EXIT_FAILURE);
+    }
+    return promise_ms * factor * (conf_is_sanitized() ? 20 : 5);
 }
 
 struct conf_opts
