@@ -3,7 +3,6 @@
 """Tests of a device that refuses something, on booted machines: memory, queue
 pairs, its GID.  Traffic takes tcp, and operators see why."""
 import re
-import time
 
 from cases import case, on_host, packets, trace, want, want_in
 from runner import LONG
@@ -76,6 +75,12 @@ def test_no_qps(bed):
     second.run('umount /run/cgroup && rmdir /run/cgroup')
 
 
+def wait_for_traffic(machine):
+    counter = '/sys/class/net/eth0/statistics/rx_bytes'
+    old = int(machine.run('cat ' + counter))
+    machine.until('test $(cat %s) -gt %d' % (counter, old + (256 << 10)))
+
+
 @case('gid-gone', 'a GID goes and comes back under traffic, exact', 2,
       when=LONG)
 def test_gid_gone(bed):
@@ -97,12 +102,12 @@ def test_gid_gone(bed):
     # No atomic operations: one whose result is lost costs the queue pair.
     stream = Stream(a, qa, b, qb)
     wait_path(second, 'm1p1', 'hca', 1)
-    time.sleep(2)
+    wait_for_traffic(second)
     second.run('ip addr del 10.7.0.2/24 dev eth0')
     wait_path(second, 'm1p1', 'tcp', 1)
     second.until(on_host('ovs-vsctl get Interface uplink0 status:reason | '
                          'grep "rxe0 has no GID"'))
-    time.sleep(2)
+    wait_for_traffic(second)
     second.run('ip addr add 10.7.0.2/24 dev eth0')
     wait_path(second, 'm1p1', 'hca', 1)
     stream.end_exact()

@@ -9,6 +9,7 @@ Runs in a sandbox with the hosts h1 and h2; the programs are
 tests/programs/verbs-peer.c.
 """
 import contextlib
+import json
 import os
 import re
 import signal
@@ -102,6 +103,17 @@ def pair():
     return (a, b) + connect(a, b)
 
 
+def wait_for_traffic(*senders):
+    """Waits until the agents have counted 500 messages of each of these peers:
+    more than one talk() and a full send queue."""
+    def n_sent(sender):
+        port, = json.loads(appctl("pvrdma/show", sender.port, "--format=json",
+                                  host=sender.port[:2]))
+        return sum(qp["tx_messages"] for session in port["sessions"]
+                   if session["pid"] == sender.pid for qp in session["qp"])
+    wait_for("traffic", lambda: all(n_sent(each) >= 500 for each in senders))
+
+
 @contextlib.contextmanager
 def exact_meanwhile(source="h1p1", target="h2p1", seconds=60):
     """Nothing between the two ports, whose QPs are up before, is lost, doubled
@@ -113,7 +125,7 @@ def exact_meanwhile(source="h1p1", target="h2p1", seconds=60):
     talk(a, qa, b, qb)
     mixes = (Mix(a, qa, b, qb, seconds=scaled(seconds)),
              Mix(c, qc, d, qd, seconds=scaled(seconds)))
-    time.sleep(0.3)
+    wait_for_traffic(a, c)
     yield
     for mix in mixes:
         mix.stop()
@@ -130,7 +142,6 @@ def exact_over(event):
     os.environ["PVRDMA_PEER_TIMEOUT"] = "18"    # Eight seconds in all.
     try:
         with exact_meanwhile(seconds=150):
-            time.sleep(0.5)
             event()
             time.sleep(1)
     except AssertionError:
@@ -246,7 +257,7 @@ def test_killed_peer():
     """What a dead process's peer sends fails within a second."""
     a, b, qa, qb = pair()
     stream = Stream(a, qa, b, qb, seconds=30)
-    time.sleep(0.5)
+    wait_for_traffic(a)
     b.process.send_signal(signal.SIGKILL)
     started = time.monotonic()
     sent = stream.a.answer()
@@ -264,7 +275,7 @@ def test_link_cut_for_good():
     c, d = peer("h2p2"), peer("h1p2")
     qc, qd = connect(c, d)
     mixes = (Mix(a, qa, b, qb, seconds=40), Mix(c, qc, d, qd, seconds=40))
-    time.sleep(0.5)
+    wait_for_traffic(a, c)
     subprocess.run(["link-cut", "h2"], check=True)
     for mix in mixes:
         mix.a_end = mix.a.answer(90)
@@ -313,7 +324,7 @@ def test_port_moves():
     """A moved port's old QPs fail; on its new host it works."""
     a, b, qa, qb = pair()
     Stream(a, qa, b, qb, seconds=30)
-    time.sleep(0.5)
+    wait_for_traffic(a)
     on("h2", "ovs-vsctl", "del-port", "h2p1")
     started = time.monotonic()
     got = b.answer()                    # What was the port's is flushed...

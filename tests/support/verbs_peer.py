@@ -26,6 +26,7 @@ class Peer:
 
     def __init__(self, port, command=None):
         command = command or ["pvrdma-run", "--port", port, "--"]
+        self.port = port
         self.log = open("peer-%s.err" % port, "ab")
         self.run(command + [os.environ["PVRDMA_PEER"]])
 

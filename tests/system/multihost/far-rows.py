@@ -19,7 +19,8 @@ sys.dont_write_bytecode = True
 from commands import TIMEOUT, ctl, on, wait_for  # noqa: E402
 from far import (    # noqa: E402
     FLUSHED, WITHIN_S, datagrams, ended, exact_meanwhile, kill, pair, path_of,
-    peer, pid_of, processor_time, restart, run_tests, rundir, ud)
+    peer, pid_of, processor_time, restart, run_tests, rundir, ud,
+    wait_for_traffic)
 from verbs_peer import RETRY_EXC, Stream, connect, talk     # noqa: E402
 
 
@@ -59,7 +60,7 @@ def test_port_vlan():
     a, b, qa, qb = pair()
     talk(a, qa, b, qb)
     stream = Stream(a, qa, b, qb, seconds=30)
-    time.sleep(0.3)
+    wait_for_traffic(a)
     started = time.monotonic()
     ctl("set", "Port", "h2p1", "vlan=20")
     sent = stream.a.answer(60)          # It is cut off, at both ends.
@@ -98,7 +99,7 @@ def test_port_gids():
     a, b, qa, qb = pair()
     talk(a, qa, b, qb)
     stream = Stream(a, qa, b, qb, seconds=30)
-    time.sleep(0.3)
+    wait_for_traffic(a)
     on("h2", "ovs-vsctl", "set", "Interface", "h2p1", "options:ip=10.0.0.8")
     dies(stream)
     reason_is("h2p1", "but here it has ::ffff:10.0.0.8: change that")
@@ -187,7 +188,7 @@ def test_vlan_changes():
     qc, qd = connect(c, d)
     stream = Stream(a, qa, b, qb, seconds=20)
     other = Stream(c, qc, d, qd, seconds=3)
-    time.sleep(0.3)
+    wait_for_traffic(a)
     on("h2", "ovs-vsctl", "set", "Port", "h2p1", "tag=30")
     dies(stream)
     sent, got = other.end()             # Others do not notice.

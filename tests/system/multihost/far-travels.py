@@ -20,8 +20,8 @@ import time
 sys.dont_write_bytecode = True
 from commands import on, scaled, wait_for  # noqa: E402
 from far import (                                                # noqa: E402
-    channel_of, endpoint, move_port, path_of, peer, pid_of, rundir, run_tests,
-    wait_until_free)
+    channel_of, endpoint, move_port, path_of, peer, pid_of, run_tests, rundir,
+    wait_for_traffic, wait_until_free)
 from port_client import DISCONNECT, packet                       # noqa: E402
 from verbs_peer import (                                         # noqa: E402
     SUCCESS, Mix, Peer, check_prefix, connect)
@@ -34,7 +34,7 @@ class Traveller(Peer):
     """Lives on 'host', for now."""
 
     def __init__(self, port, host):
-        self.port, self.host, self.n_outstanding = port, host, 0
+        self.host, self.n_outstanding = host, 0
         self.file = os.path.abspath("luggage-%d" % id(self))
         super().__init__(port, [])
 
@@ -134,7 +134,7 @@ def test_travels():
 def test_link_cut_for_good():
     """While both ends of a QP pair have requests under way."""
     both = Both(Traveller("h1p1", "h1"), Traveller("h2p1", "h2"))
-    time.sleep(0.5)
+    wait_for_traffic(*both.ends)
     subprocess.run(["link-cut", "h2"], check=True)
     both.end_failed()
     subprocess.run(["link-restore", "h2"], check=True)
@@ -261,7 +261,9 @@ def test_binding_is_lost():
     agent = pid_of("h1", "ovs-pvrdmad")
     os.kill(agent, signal.SIGSTOP)
     b.wish(qb, gid, qa)
-    time.sleep(0.5)                     # It lies there, and is read below.
+    # The wish, which is longer than a probe, lies there and is read below.
+    wait_for("the wish", lambda: re.search(r"^\d{3,} ", on(
+        "h1", "ss", "-Htn", "state", "established", "dst", "10.1.0.2"), re.M))
     on("h2", "ip", "route", "add", "blackhole", "10.1.0.1")
     try:
         os.kill(agent, signal.SIGCONT)

@@ -23,7 +23,7 @@ from commands import ctl, on, scaled, wait_for  # noqa: E402
 from far import (    # noqa: E402
     FULL, channel_of, ended, endpoint, exact_meanwhile, exact_over, kill,
     limit_descriptors, pair, path_of, peer, pid_of, processor_time, relay_of,
-    restart, run_tests, rundir, test_link_cut_for_good)
+    restart, run_tests, rundir, test_link_cut_for_good, wait_for_traffic)
 from held_sockets import sockets_of, streams_of     # noqa: E402
 from port_client import lingering       # noqa: E402
 from verbs_peer import (                                      # noqa: E402
@@ -219,7 +219,7 @@ def test_peer_stops_reading():
     c, d = peer("h2p2"), peer("h1p2")
     qc, qd = connect(c, d)
     mixes = Mix(a, qa, b, qb, seconds=6), Mix(c, qc, d, qd, seconds=6)
-    time.sleep(0.5)
+    wait_for_traffic(a, c)
     for stopped in b, d:
         os.kill(stopped.pid, signal.SIGSTOP)
     time.sleep(2.5)
@@ -276,7 +276,7 @@ def test_readers_stop_for_long():
         qa, qb = connect(a, b, size)
         talk(a, qa, b, qb, size=size)
         streams.append(Stream(a, qa, b, qb, size, seconds=seconds + 2))
-    time.sleep(0.5)
+    wait_for_traffic(*(a for a, _ in pairs))
     before = [sockets_at(a) for a, _ in pairs]
     with stopped(*(b for _, b in pairs)):
         time.sleep(seconds)
@@ -357,7 +357,7 @@ def test_host_goes():
     a, b, qa, qb = pair()
     with exact_meanwhile("h1p1", "h3p1"):       # Who has no part in it.
         Mix(a, qa, b, qb, seconds=60)
-        time.sleep(0.5)
+        wait_for_traffic(a)
         subprocess.run(["host-kill", "h2"], check=True)
         sent = a.answer(60)
     assert sent["status"] == RETRY_EXC and not sent["wrong"], sent
