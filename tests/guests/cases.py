@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """The tests on booted machines."""
+import contextlib
 import datetime
 import re
 import secrets
+import shlex
 
 import runner
 from machine import BOOT_S
@@ -12,10 +14,42 @@ from runner import want
 # The time limit of daemons that serve a whole run.
 RUN_S = 4 * 3600
 
+# Warnings that some cases provoke, as regular expressions.
+NO_DATABASE = 'the cluster database .* is not reached'
+NO_POLICY = "has not yet had the switch's policy"
+NO_WINDOWS = 'VM of pid .*PVRDMA_RXE_WINDOWS'
+TERMINATED = 'terminating with signal 15'
+UNREACHABLE = (r'(jsonrpc|reconnect)\|WARN\|tcp:.*'
+               '(timed out|unreachable|No route)')
+LINK_CUT = NO_DATABASE + '|' + UNREACHABLE
 
-def case(name, title, n_machines, memory_mb=512, **options):
-    return runner.case(name, title, n_machines=n_machines, memory_mb=memory_mb,
-                       **options)
+# Each machine's record for logs.py, by its own clock: "BEGIN END PATTERN".
+PROVOKED = '/run/provoked'
+
+
+@contextlib.contextmanager
+def provoking(machines, pattern):
+    """Lets the daemons of 'machines' warn of 'pattern' during the block."""
+    begun = [machine.run('echo -n $EPOCHREALTIME') for machine in machines]
+    try:
+        yield
+    finally:
+        for machine, begin in zip(machines, begun):
+            machine.run('echo %s $EPOCHREALTIME %s >>%s'
+                        % (begin, shlex.quote(pattern), PROVOKED))
+
+
+def case(name, title, n_machines, memory_mb=512, warns=None, **options):
+    """'warns' matches the warnings that the case provokes."""
+    register = runner.case(name, title, n_machines=n_machines,
+                           memory_mb=memory_mb, **options)
+
+    def register_provoking(function):
+        def run(bed):
+            with provoking(bed.machines, warns):
+                function(bed)
+        return register(run)
+    return register_provoking if warns else register
 
 
 def want_in(word, text):
@@ -66,7 +100,9 @@ def start_host(bed, machine):
                      bed.machines[0].address,
                      ' '.join('%sp%d' % (machine.name, n)
                               for n in (1, 2))), RUN_S)
-    machine.until('cat /run/pv/ready', BOOT_S)
+    # The ports may be there before the database first answers.
+    with provoking([machine], NO_POLICY):
+        machine.until('cat /run/pv/ready', BOOT_S)
 
 
 def start_hosts(bed, n_hosts=2):
@@ -191,7 +227,7 @@ def wait_verdict(machine, source, target, machine_of_target, verdict):
 
 
 @case('uplinks', 'RDMA devices are uplinks, followed as they change', 2,
-      after='tcp')
+      after='tcp', warns=LINK_CUT)
 def test_uplinks(bed):
     first, second = bed.machines[:2]
     for machine in (first, second):

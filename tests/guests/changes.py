@@ -9,8 +9,8 @@ import json
 import re
 import time
 
-from cases import (add_uplink, case, on_host, resources, start_hosts, trace,
-                   wait_verdict, want, want_in)
+from cases import (LINK_CUT, add_uplink, case, on_host, resources, start_hosts,
+                   trace, wait_verdict, want, want_in)
 from commands import scaled
 from runner import LONG
 from verbs_peer import Mix, connect, parse, talk, talk_alike
@@ -170,7 +170,7 @@ def test_back(bed):
 # --- The cable ---------------------------------------------------------------
 
 @case('cable', 'a cable is pulled under traffic: for a second, for good', 2,
-      when=LONG)
+      when=LONG, warns=LINK_CUT)
 def test_cable(bed):
     prepare(bed)
     first, second = bed.machines[:2]

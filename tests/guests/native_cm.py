@@ -10,7 +10,8 @@ import itertools
 import re
 import secrets
 
-from cases import case, on_host, packets, resources, want, want_in
+from cases import (LINK_CUT, TERMINATED, case, on_host, packets, resources,
+                   want, want_in)
 from commands import scaled
 from runner import BENCHMARK, LONG
 
@@ -305,7 +306,7 @@ def kernel_and_port(bed, address):
 
 
 @case('cm-worse', 'native-del, a dead uplink, a silent or absent peer', 3,
-      when=LONG, after='cm')
+      when=LONG, after='cm', warns=LINK_CUT)
 def test_cm_worse(bed):
     first, third = bed.machines[0], bed.machines[-1]
     server, client = hold(bed)
@@ -400,7 +401,7 @@ def test_cm_ud(bed):
 
 
 @case('cm-restart', 'connections and listeners outlive the agent', 3,
-      when=LONG, after='cm')
+      when=LONG, after='cm', warns=TERMINATED)
 def test_cm_restart(bed):
     first, third = bed.machines[0], bed.machines[-1]
     number = next(numbers)

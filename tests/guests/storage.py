@@ -11,7 +11,7 @@ import struct
 import time
 
 import nvmet
-from cases import case, on_host, packets, want, want_in
+from cases import LINK_CUT, NO_WINDOWS, case, on_host, packets, want, want_in
 from commands import scaled, wait_for
 from runner import BENCHMARK, LONG
 from changes import TESTS, WATCH, prepare
@@ -211,7 +211,7 @@ def test_array_crash(bed):
 
 
 @case('array-cable', 'the array stops answering; the uplink goes down', 3,
-      when=LONG, before='third')
+      when=LONG, before='third', warns=LINK_CUT)
 def test_array_cable(bed):
     with array_and_guest(bed) as (array, guest, connect):
         guest(connect)
@@ -233,7 +233,7 @@ def test_array_cable(bed):
 
 
 @case('array-no-windows', 'rdma_rxe gets no windows unless they are allowed',
-      3, when=LONG, before='third')
+      3, when=LONG, before='third', warns=NO_WINDOWS)
 def test_array_no_windows(bed):
     with array_and_guest(bed, windows=False) as (_, guest, connect):
         answer = guest.attempt(connect)
@@ -437,7 +437,7 @@ def test_vms_resets(bed):
 
 
 @case('vms-no-windows', 'without windows, NVMe between VMs takes tcp', 2,
-      when=LONG)
+      when=LONG, warns=NO_WINDOWS)
 def test_vms_no_windows(bed):
     with two_guests(bed, windows=False) as (guest, target, connect):
         guest(connect)

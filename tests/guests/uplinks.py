@@ -6,7 +6,7 @@ import contextlib
 import datetime
 import re
 
-from cases import case, on_host, want
+from cases import LINK_CUT, case, on_host, want
 from commands import wait_for
 from runner import LONG
 from changes import (QP_SIZE, Mix, Remote, connect, prepare, talk, wait_path,
@@ -49,7 +49,8 @@ def first_time(told, machine, words, since):
                                     if when >= since and words in text])[0]
 
 
-@case('events', 'what a device tells its programs the switch notices, too', 2)
+@case('events', 'what a device tells its programs the switch notices, too', 2,
+      warns=LINK_CUT)
 def test_events(bed):
     prepare(bed)
     second = bed.machines[1]
