@@ -182,24 +182,32 @@ unpack_promtool() {
             "$top/build-aux/unpack-promtool" "$cache" "$top/_build/promtool"
 }
 
-# stage_system VARIANT [KEYWORD...]: the sandbox tests, or some of them.  They
-# often wait, so one more than there are processors runs at a time.
+# stage_system VARIANT [KEYWORD...]: the sandbox tests, or some of them.  Most
+# often wait, so one more than there are processors runs at a time.  Those with
+# the keyword "busy-poll" follow in a second pass, with two processors each.
 stage_system() {
-    local variant=$1 log=system-$1.log keyword flags=-j$((jobs + 1))
+    local variant=$1 tests=$top/_build/$1/tests pass title log flags keyword
     shift
-    for keyword; do
-        flags="$flags -k $keyword"
+    for pass in '!busy-poll' busy-poll; do
+        title="Sandbox tests" log=system-$variant.log flags=-j$((jobs + 1))
+        if [ "$pass" = busy-poll ]; then
+            title="Sandbox tests that poll" log=system-$variant-poll.log
+            flags=-j$((jobs > 1 ? jobs / 2 : 1))
+        fi
+        for keyword in "${@:-}"; do
+            flags="$flags -k $pass${keyword:+,$keyword}"
+        done
+        run_logged "$title ($variant)" "$log" \
+            limit 1200 3600 make -C "$top/_build/$variant" check-system \
+            TESTSUITEFLAGS="$flags"
+        count autotest "$results" "system-$variant" "$log_dir/$log"
+        if [ -e "$tests/testsuite.log" ] \
+            && grep -qE 'ERROR: (Address|Leak)Sanitizer|: runtime error: ' \
+                "$tests/testsuite.log"; then
+            count fail "$results" "system-$variant" "sanitizer report"
+        fi
     done
-    run_logged "Sandbox tests ($variant)" "$log" \
-        limit 1200 3600 make -C "$top/_build/$variant" check-system \
-        TESTSUITEFLAGS="$flags"
-    "$top/build-aux/show-failed" "$top/_build/$variant/tests"
-    count autotest "$results" "system-$variant" "$log_dir/$log"
-    if [ -e "$top/_build/$variant/tests/testsuite.log" ] \
-        && grep -qE 'ERROR: (Address|Leak)Sanitizer|: runtime error: ' \
-            "$top/_build/$variant/tests/testsuite.log"; then
-        count fail "$results" "system-$variant" "sanitizer report"
-    fi
+    "$top/build-aux/show-failed" "$tests"
 }
 
 # try_packages PACKAGE...: installs them if it can; who needs them else skips.
