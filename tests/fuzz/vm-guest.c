@@ -168,7 +168,7 @@ post_recv(struct guest *g, struct fuzz_input *in)
         qp->context,
         index == SHARED_RC ? PVRDMA_UAR_SRQ_OFFSET : PVRDMA_UAR_QP_OFFSET,
         index == SHARED_RC ? PVRDMA_UAR_SRQ_RECV | g->srq.handle
-                           : PVRDMA_UAR_QP_RECV | qp->handle));
+                           : DRV_UAR_QP_RECV | qp->handle));
 }
 
 /* Does not wait for the response, which the guest may have masked. */

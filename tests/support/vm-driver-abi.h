@@ -26,6 +26,10 @@
 #define DRV_VENDOR_ID 0x15ad
 #define DRV_DEVICE_ID 0x0820
 
+/* The kernel's header has these doorbell bits as 1 << 31, which overflows. */
+#define DRV_UAR_QP_RECV (1U << 31)
+#define DRV_UAR_CQ_POLL (1U << 31)
+
 #define DRV_PAGE_SHIFT 12
 #define DRV_PAGE_SIZE (1U << DRV_PAGE_SHIFT)
 #define DRV_MAX_PAGES (1U << 18)        /* Of a page directory. */

@@ -900,7 +900,7 @@ vm_driver_post_recv(struct drv_qp *qp, uint64_t wr_id,
 
     return error ? error
                  : vm_driver_doorbell(qp->context, PVRDMA_UAR_QP_OFFSET,
-                                      PVRDMA_UAR_QP_RECV | qp->handle);
+                                      DRV_UAR_QP_RECV | qp->handle);
 }
 
 int
@@ -961,7 +961,7 @@ vm_driver_poll(struct drv_cq *cq, int n, struct pvrdma_cqe *cqes)
     int got = take_completions(cq, n, cqes);
 
     if (!got && !vm_driver_doorbell(cq->context, PVRDMA_UAR_CQ_OFFSET,
-                                    PVRDMA_UAR_CQ_POLL | cq->handle)) {
+                                    DRV_UAR_CQ_POLL | cq->handle)) {
         got = take_completions(cq, n, cqes);
     }
     return got;

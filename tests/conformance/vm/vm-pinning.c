@@ -278,7 +278,7 @@ list_after_connecting(struct array *a)
     REQUIRE(array_connect(a));
     queue_receives(a, &a->qp.recv, vas);
     REQUIRE(!vm_driver_doorbell(a->qp.context, PVRDMA_UAR_QP_OFFSET,
-                                PVRDMA_UAR_QP_RECV | a->qp.handle));
+                                DRV_UAR_QP_RECV | a->qp.handle));
     CU_ASSERT(all_receive(a, vas));
 }
 
