@@ -411,7 +411,7 @@ get_attrs(struct qp *qp, const struct export_qp *x)
 
     /* The port may have lost the GID since, which is the agent's to refuse. */
     if (x->sgid_index >= DEVICE_MAX_GIDS
-        || !qp_values_are_valid(&qp->device->attr, &qp->attr, mask)) {
+        || qp_values_fault(&qp->device->attr, &qp->attr, mask)) {
         return EINVAL;
     }
     if (qp->ud) {

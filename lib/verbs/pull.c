@@ -64,6 +64,9 @@ pull_sends(struct qp *qp)
 
     while ((wqe = sq_next(qp)) && qp->source->pull_send(qp, wqe)) {
         if (!pull_check_send(qp, wqe)) {
+            if (qp->source->refuse_send) {
+                qp->source->refuse_send(qp, wqe);
+            }
             wqe->opcode = WR_MALFORMED;
             wqe->flags = WR_SIGNALED;
             wqe->n_sge = 0;

@@ -22,8 +22,8 @@ void qp_set_sq_error(struct qp *, struct cq_poller *);
 void qp_set_state(struct qp *, enum qp_state);
 void qp_unbind(struct qp *);
 void qp_detach(struct qp *);
-bool qp_values_are_valid(const struct device_attr *, const struct qp_attr *,
-                         uint32_t mask);
+const char *qp_values_fault(const struct device_attr *, const struct qp_attr *,
+                            uint32_t mask);
 void rq_flush(struct qp *, struct cq_poller *);
 void rq_reset(struct qp *);
 

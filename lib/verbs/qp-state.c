@@ -107,28 +107,45 @@ is_legal(enum qp_type type, uint8_t from, uint8_t to, uint32_t mask)
     return false;
 }
 
-/* Are the values that 'mask' selects of '*attr' possible?  There is no second
- * path to migrate to, as on any RoCE device. */
-bool
-qp_values_are_valid(const struct device_attr *device,
-                    const struct qp_attr *attr, uint32_t mask)
+/* Returns in words which of the values that 'mask' selects of '*attr' is
+ * impossible, or NULL.  There is no second path to migrate to, as on any RoCE
+ * device. */
+const char *
+qp_values_fault(const struct device_attr *device, const struct qp_attr *attr,
+                uint32_t mask)
 {
-    return !((mask & QP_PORT && attr->port != 1)
-             || (mask & QP_PKEY_INDEX && attr->pkey_index)
-             || mask & QP_ALT_PATH
-             || (mask & QP_PATH_MIG_STATE && attr->path_mig_state)
-             || (mask & QP_TIMEOUT && attr->timeout > 31)
-             || (mask & QP_RETRY_CNT && attr->retry_cnt > 7)
-             || (mask & QP_RNR_RETRY && attr->rnr_retry > 7)
-             || (mask & QP_MIN_RNR_TIMER && attr->min_rnr_timer > 31)
-             || (mask & QP_MAX_QP_RD_ATOMIC
-                 && attr->max_rd_atomic > REPLY_MAX)
-             || (mask & QP_MAX_DEST_RD_ATOMIC
-                 && attr->max_dest_rd_atomic > REPLY_MAX)
-             || (mask & QP_PATH_MTU
-                 && (attr->path_mtu < 1 || attr->path_mtu > 5))
-             || (mask & QP_AV && (!attr->has_grh
-                                  || attr->sgid_index >= device->n_gids)));
+    const struct {
+        uint32_t bit;           /* In 'mask'. */
+        bool is_wrong;
+        const char *fault;
+    } checks[] = {
+        { QP_PORT, attr->port != 1, "port_num is not 1" },
+        { QP_PKEY_INDEX, attr->pkey_index, "pkey_index is not 0" },
+        { QP_ALT_PATH, true, "the device has no alternate paths" },
+        { QP_PATH_MIG_STATE, attr->path_mig_state,
+          "the device has no alternate paths" },
+        { QP_TIMEOUT, attr->timeout > 31, "timeout exceeds 31" },
+        { QP_RETRY_CNT, attr->retry_cnt > 7, "retry_cnt exceeds 7" },
+        { QP_RNR_RETRY, attr->rnr_retry > 7, "rnr_retry exceeds 7" },
+        { QP_MIN_RNR_TIMER, attr->min_rnr_timer > 31,
+          "min_rnr_timer exceeds 31" },
+        { QP_MAX_QP_RD_ATOMIC, attr->max_rd_atomic > REPLY_MAX,
+          "max_rd_atomic exceeds the device's max_qp_init_rd_atom" },
+        { QP_MAX_DEST_RD_ATOMIC, attr->max_dest_rd_atomic > REPLY_MAX,
+          "max_dest_rd_atomic exceeds the device's max_qp_rd_atom" },
+        { QP_PATH_MTU, attr->path_mtu < 1 || attr->path_mtu > 5,
+          "path_mtu is no enum ibv_mtu" },
+        { QP_AV, !attr->has_grh, "RoCE needs an address with is_global" },
+        { QP_AV, attr->sgid_index >= device->n_gids,
+          "sgid_index names no GID of the port" },
+    };
+
+    for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++) {
+        if (mask & checks[i].bit && checks[i].is_wrong) {
+            return checks[i].fault;
+        }
+    }
+    return NULL;
 }
 
 /* May the address that 'mask' and '*attr' have become that of 'qp'?  Once a
@@ -141,6 +158,39 @@ address_is_valid(const struct qp *qp, const struct qp_attr *attr,
     return !(mask & QP_AV) || from != QPS_SQD
            || (attr->sgid_index == qp->attr.sgid_index
                && !memcmp(attr->dgid, qp->attr.dgid, sizeof attr->dgid));
+}
+
+/* As qp_modify_fault(), with the lane of 'qp' held. */
+static const char *
+find_fault(const struct qp *qp, const struct qp_attr *attr, uint32_t mask)
+{
+    uint8_t from = atomic_load(&qp->state);
+    uint8_t to = mask & QP_STATE ? attr->state : from;
+
+    if (mask & QP_CUR_STATE && attr->cur_state != from) {
+        return "cur_qp_state is not the QP's state";
+    }
+    if (!is_legal(qp->type, from, to, mask)) {
+        return "there is no such change of state, or it takes other "
+               "attributes";
+    }
+    if (!address_is_valid(qp, attr, mask, from)) {
+        return "the GIDs of a connected QP cannot change";
+    }
+    return qp_values_fault(&qp->device->attr, attr, mask);
+}
+
+/* Returns in words why qp_modify() refuses these arguments as invalid, or NULL
+ * if it does not. */
+const char *
+qp_modify_fault(struct qp *qp, const struct qp_attr *attr, uint32_t mask)
+{
+    pthread_mutex_lock(&qp->device->mutex);
+    qp_lock(qp);
+    const char *fault = find_fault(qp, attr, mask);
+    qp_unlock(qp);
+    pthread_mutex_unlock(&qp->device->mutex);
+    return fault;
 }
 
 /* Copies what 'mask' selects of '*src' to '*dst'. */
@@ -307,11 +357,7 @@ modify(struct qp *qp, const struct qp_attr *attr, uint32_t mask)
     qp_lock(qp);
     uint8_t from = atomic_load(&qp->state);
     uint8_t to = mask & QP_STATE ? attr->state : from;
-    bool ok = to <= QPS_ERR
-              && !(mask & QP_CUR_STATE && attr->cur_state != from)
-              && is_legal(qp->type, from, to, mask)
-              && qp_values_are_valid(&device->attr, attr, mask)
-              && address_is_valid(qp, attr, mask, from);
+    bool ok = !find_fault(qp, attr, mask);
     if (ok && to != QPS_RESET) {
         if (from == QPS_RTS && to == QPS_SQD) {
             qp->attr.en_sqd_async_notify = false;

@@ -137,6 +137,10 @@ struct qp_source {
      * executed.  The request fails if this returns false or is NULL. */
     bool (*read_pages)(struct qp *, uint64_t page_list, uint32_t n_pages,
                        uint64_t pages[]);
+
+    /* Is told of a WQE from pull_send() that cannot be executed.  Called as
+     * the others; may be NULL. */
+    void (*refuse_send)(struct qp *, const struct swqe *);
 };
 
 struct qp_init {
@@ -361,6 +365,8 @@ int qp_destroy(struct qp *);
 int qp_modify(struct qp *, const struct qp_attr *, uint32_t mask);
 void qp_modify_async(struct qp *, const struct qp_attr *, uint32_t mask,
                      struct control_op *);
+const char *qp_modify_fault(struct qp *, const struct qp_attr *,
+                            uint32_t mask);
 bool qp_is_native(const struct qp *);
 void qp_query(struct qp *, struct qp_attr *);
 void qp_doorbell(struct qp *);

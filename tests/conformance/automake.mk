@@ -115,6 +115,7 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/vm/vm-native.c \
 	tests/conformance/vm/vm-pinning.c \
 	tests/conformance/vm/vm-protocol.c \
+	tests/conformance/vm/vm-refusals.c \
 	tests/conformance/vm/vm-state.c \
 	tests/conformance/vm/vm-rings.c
 CONFORMANCE_WRAP = -Wl,--wrap=memcpy_lane_open -Wl,--wrap=sysconf

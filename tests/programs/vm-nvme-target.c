@@ -9,7 +9,7 @@
  *               How later connections are served.  The kernel, as nvmet-rdma,
  *               names each page by the DMA region and answers by SEND with
  *               invalidate.  A program has registered regions, and answers by
- *               plain SENDs.
+ *               SEND with invalidate too, which arrives as a plain SEND.
  *   status      The number of queues.
  *   dump path=  Writes the disk to a file.
  *   access op=write|read|invalidate [key=] [addr=]
@@ -154,10 +154,11 @@ respond(struct queue *q, size_t slot, uint16_t status)
         .opcode = PVRDMA_WR_SEND, .send_flags = IBV_SEND_SIGNALED,
     };
 
-    if (!q->is_program
-        && command->sgl >> 56 == (NVME_SGL_KEYED | NVME_SGL_INVALIDATE)) {
-        send.opcode = PVRDMA_WR_SEND_WITH_INV;
-        send.ex.invalidate_rkey = key_of(command);
+    /* A program answers as SPDK does, and its provider drops the key. */
+    if (command->sgl >> 56 == (NVME_SGL_KEYED | NVME_SGL_INVALIDATE)) {
+        send.opcode = q->is_program ? (uint32_t) IBV_WR_SEND_WITH_INV
+                                    : PVRDMA_WR_SEND_WITH_INV;
+        send.ex.invalidate_rkey = q->is_program ? 0 : key_of(command);
     }
     memcpy(q->slots.buffer->va + offset, &response, sizeof response);
     must(vm_driver_post_send(&q->link.qp, &send, &sge), "a response");

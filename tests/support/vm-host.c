@@ -42,7 +42,7 @@ struct vm_host {
     sem_t reloaded;
 
     pthread_mutex_t mutex;
-    char log[8192];             /* The first lines; guarded by 'mutex'. */
+    char log[32768];            /* The first lines; guarded by 'mutex'. */
 };
 
 /* The open devices, for the signal handler. */
@@ -366,4 +366,18 @@ vm_host_has_logged(struct vm_host *host, const char *text)
     bool found = host->log[0] && strstr(host->log, text);
     pthread_mutex_unlock(&host->mutex);
     return found;
+}
+
+/* Returns how often the log contains 'text', which is not empty. */
+size_t
+vm_host_count_logged(struct vm_host *host, const char *text)
+{
+    size_t n = 0;
+
+    pthread_mutex_lock(&host->mutex);
+    for (const char *p = host->log; (p = strstr(p, text)); p++) {
+        n++;
+    }
+    pthread_mutex_unlock(&host->mutex);
+    return n;
 }

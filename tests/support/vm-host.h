@@ -49,5 +49,6 @@ int vm_host_connect_carrier(const struct vm_host *, bool qtest);
 struct vm_device *vm_host_device(struct vm_host *);
 bool vm_host_wait_for_end(struct vm_host *, int timeout_ms);
 bool vm_host_has_logged(struct vm_host *, const char *text);
+size_t vm_host_count_logged(struct vm_host *, const char *text);
 
 #endif /* tests/support/vm-host.h */

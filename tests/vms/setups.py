@@ -6,7 +6,6 @@ import re
 import programs
 import storage
 from machines import TIMEOUT_S, spawn, wait_for
-from machines.guest import MEMORY
 from runner import LONG, case, want
 
 
@@ -15,7 +14,7 @@ def wait_logged(guest, offset, pattern):
              lambda: re.search(pattern, guest.log('device')[offset:]))
 
 
-@case('gid', 'an address that the port lacks is refused')
+@case('gid', 'an address that the port lacks is refused', LONG)
 def gid(bed):
     guest, peer = bed.guests('ba')
     offset = len(guest.log('device'))
@@ -28,6 +27,29 @@ def gid(bed):
          'the guest has the GID')
     guest.run('ip address del 10.0.0.99/32 dev eth0')
     programs.pingpong(guest, peer, 'rc', '-e')
+
+
+@case('containers', "a guest's macvlan and ipvlan are no problem of the port")
+def containers(bed):
+    """Linux offers the device the addresses of both, in any namespace."""
+    for kind in 'macvlan', 'ipvlan':
+        guest = bed.unbooted('c')
+        offset = len(guest.log('device'))
+        guest.start_qemu()
+        peer, = bed.guests('a')
+        guest.wait_ready()
+        guest.run(f'modprobe {kind}; ip link add link eth0 upper type {kind}; '
+                  'unshare -n sleep 1000 >/dev/null 2>&1 &')
+        guest.wait_until('pidof sleep')
+        guest.run('pid=$(pidof sleep); ip link set upper netns $pid; '
+                  'nsenter -t $pid -n sh -ec "ip address add 10.0.0.77/24 dev '
+                  'upper; ip link set upper up"')
+        for refused in r'GID 10\.0\.0\.77 refused', 'GID fe80:.* refused':
+            wait_logged(guest, offset, refused)
+        wait_for('a port without a problem',
+                 lambda: 'problem' not in guest.port.show())
+        want('MAC' not in guest.log('device')[offset:], guest.last_words())
+        programs.pingpong(guest, peer, 'rc', '-e')
 
 
 @case('migrate', 'QEMU refuses to migrate')
@@ -51,8 +73,8 @@ def unshared(bed):
         offset = len(guest.log('device'))
         guest.start_qemu(replaced(
             guest.device_arguments(),
-            f'memfd,id=pvrdma-ram,size={MEMORY},share=on',
-            f'{backend},id=pvrdma-ram,size={MEMORY},share=off'))
+            f'memfd,id=pvrdma-ram,size={bed.site.memory},share=on',
+            f'{backend},id=pvrdma-ram,size={bed.site.memory},share=off'))
         wait_logged(guest, offset, 'share=on')
 
 
@@ -78,7 +100,8 @@ def dimm(bed):
         guest = bed.unbooted('b')
         offset = len(guest.log('device'))
         guest.start_qemu(
-            guest.device_arguments() + ['-m', f'{MEMORY},slots=1,maxmem=2G'],
+            guest.device_arguments()
+            + ['-m', f'{bed.site.memory},slots=1,maxmem=2G'],
             'memhp_default_state=online_kernel')
         guest.wait_ready()
         plug_dimm(guest, share)
@@ -110,7 +133,7 @@ def twice(bed):
     programs.rping(peer, guest)
 
 
-@case('mac', 'a wrong MAC is reported')
+@case('mac', 'a wrong MAC is reported', LONG)
 def mac(bed):
     guest = bed.unbooted('c')
     offset = len(guest.log('device'))
@@ -119,7 +142,7 @@ def mac(bed):
     wait_logged(guest, offset, 'options:mac|mac=')
 
 
-@case('polled', 'polled doorbells, also with events')
+@case('polled', 'polled doorbells, also with events', LONG)
 def polled(bed):
     """The peer across hosts is polled, the one on the same host is not."""
     a, c = bed.guests('ac', doorbells='polled')

@@ -303,9 +303,16 @@ struct abi_indices {
 #define ABI_RX_INDICES 8
 
 enum abi_wr_opcode {            /* 0 to 6: as enum wr_opcode. */
+    /* The kernel translates its opcodes to these. */
     ABI_WR_SEND_WITH_INV = 8,
     ABI_WR_LOCAL_INV = 10,
     ABI_WR_REG_MR = 11,
+
+    /* The provider writes a program's enum ibv_wr_opcode as it is, and none of
+     * the operands of these. */
+    ABI_PROGRAM_WR_LOCAL_INV = 7,
+    ABI_PROGRAM_WR_BIND_MW = 8,
+    ABI_PROGRAM_WR_SEND_WITH_INV = 9,
 };
 
 enum abi_wc_opcode {            /* Others: as enum wc_opcode. */

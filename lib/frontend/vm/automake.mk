@@ -63,6 +63,10 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/vm-cq.c \
 	lib/frontend/vm/vm-device.c \
 	lib/frontend/vm/vm-device.h \
+	lib/frontend/vm/vm-explain.c \
+	lib/frontend/vm/vm-gid.c \
+	lib/frontend/vm/vm-log.c \
+	lib/frontend/vm/vm-log.h \
 	lib/frontend/vm/vm-loop.c \
 	lib/frontend/vm/vm-mr.c \
 	lib/frontend/vm/vm-object.c \

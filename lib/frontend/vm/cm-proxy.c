@@ -472,8 +472,9 @@ handle_guest_mad(const struct cm_proxy *proxy, struct conn *conn,
 }
 
 /* Handles 'raw', which the guest has sent from 'own_gid' to QP 1 of
- * 'peer_gid'.  MADs of other classes, and LAP and APR, are dropped. */
-void
+ * 'peer_gid'.  Drops MADs of other classes, and LAP and APR, and then returns
+ * false. */
+bool
 cm_proxy_from_guest(struct cm_proxy *proxy,
                     const uint8_t raw[CM_PROXY_MAD_SIZE],
                     const uint8_t own_gid[16], const uint8_t peer_gid[16])
@@ -481,7 +482,7 @@ cm_proxy_from_guest(struct cm_proxy *proxy,
     struct cm_mad mad;
 
     if (!cm_mad_decode(raw, &mad)) {
-        return;
+        return false;
     }
 
     struct conn *conn = find_by_mad(proxy, &mad, own_gid, peer_gid);
@@ -492,6 +493,7 @@ cm_proxy_from_guest(struct cm_proxy *proxy,
     } else if (mad.kind == CM_MAD_REP || mad.kind == CM_MAD_DREQ) {
         answer_guest(proxy, &mad, own_gid, peer_gid, CM_REJ_CONSUMER);
     }
+    return true;
 }
 
 /* Peers. */

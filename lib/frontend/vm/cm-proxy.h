@@ -65,7 +65,7 @@ struct cm_proxy_rtr {
 struct cm_proxy *cm_proxy_create(const struct cm_proxy_ops *, void *aux);
 void cm_proxy_destroy(struct cm_proxy *);
 
-void cm_proxy_from_guest(struct cm_proxy *,
+bool cm_proxy_from_guest(struct cm_proxy *,
                          const uint8_t raw[CM_PROXY_MAD_SIZE],
                          const uint8_t own_gid[16],
                          const uint8_t peer_gid[16]);

@@ -14,8 +14,11 @@
  * was made in vain. */
 
 #include <errno.h>
+#include <inttypes.h>
 #include <poll.h>
 #include <sched.h>
+#include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/eventfd.h>
 
@@ -25,8 +28,18 @@
 #define TIMEOUT_MS 8000
 
 #define TABLE(NAME) offsetof(struct vm_device, NAME)
+#define COMMAND(NAME, ...) [ABI_##NAME] = { #NAME, __VA_ARGS__ }
+
+static int
+refuse_resize(struct vm_object *cq)
+{
+    return command_refuse(cq->dev, EOPNOTSUPP, "a CQ keeps its size");
+}
 
 static const struct command {
+    const char *name;           /* For the log. */
+    const char *subject;        /* The kind of its object, for the log. */
+
     /* One of these two: the second gets the object that the command names in
      * the table at offset 'table' of the device. */
     int (*run)(struct vm_device *);
@@ -40,31 +53,154 @@ static const struct command {
     int (*finish)(struct vm_object *, void *core, int error);
     int (*undo)(struct vm_object *);
 } commands[ABI_N_OPCODES] = {
-    [ABI_QUERY_PORT] = { vm_port_query, .responds = true },
-    [ABI_QUERY_PKEY] = { vm_port_query_pkey, .responds = true },
-    [ABI_CREATE_BIND] = { vm_port_bind },
-    [ABI_DESTROY_BIND] = { vm_port_unbind },
-    [ABI_CREATE_UC] = { vm_context_create, .responds = true },
-    [ABI_DESTROY_UC] = { vm_context_destroy },
-    [ABI_CREATE_PD] = { vm_pd_create, .responds = true },
-    [ABI_DESTROY_PD] = { NULL, vm_pd_destroy, TABLE(pds) },
-    [ABI_CREATE_MR] = { vm_mr_create, .responds = true,
-                        .finish = vm_mr_finish, .undo = vm_mr_destroy },
-    [ABI_DESTROY_MR] = { NULL, vm_mr_destroy, TABLE(mrs) },
-    [ABI_CREATE_CQ] = { vm_cq_create, .responds = true,
-                        .finish = vm_cq_finish, .undo = vm_cq_destroy },
-    [ABI_DESTROY_CQ] = { NULL, vm_cq_destroy, TABLE(cqs) },
-    [ABI_CREATE_QP] = { vm_qp_create, .responds = true,
-                        .finish = vm_qp_finish, .undo = vm_qp_destroy },
-    [ABI_MODIFY_QP] = { NULL, vm_qp_modify, TABLE(qps), .responds = true,
-                        .finish = vm_qp_finish_modify },
-    [ABI_QUERY_QP] = { NULL, vm_qp_query, TABLE(qps), .responds = true },
-    [ABI_DESTROY_QP] = { NULL, vm_qp_destroy, TABLE(qps) },
-    [ABI_CREATE_SRQ] = { vm_srq_create, .responds = true },
-    [ABI_MODIFY_SRQ] = { NULL, vm_srq_modify, TABLE(srqs) },
-    [ABI_QUERY_SRQ] = { NULL, vm_srq_query, TABLE(srqs), .responds = true },
-    [ABI_DESTROY_SRQ] = { NULL, vm_srq_destroy, TABLE(srqs) },
+    COMMAND(QUERY_PORT, "port", vm_port_query, .responds = true),
+    COMMAND(QUERY_PKEY, "port", vm_port_query_pkey, .responds = true),
+    COMMAND(CREATE_BIND, "GID table", vm_gid_bind),
+    COMMAND(DESTROY_BIND, "GID table", vm_gid_unbind),
+    COMMAND(CREATE_UC, "new context", vm_context_create, .responds = true),
+    COMMAND(DESTROY_UC, "context", vm_context_destroy),
+    COMMAND(CREATE_PD, "new PD", vm_pd_create, .responds = true),
+    COMMAND(DESTROY_PD, "PD", NULL, vm_pd_destroy, TABLE(pds)),
+    COMMAND(CREATE_MR, "new region", vm_mr_create, .responds = true,
+            .finish = vm_mr_finish, .undo = vm_mr_destroy),
+    COMMAND(DESTROY_MR, "region", NULL, vm_mr_destroy, TABLE(mrs)),
+    COMMAND(CREATE_CQ, "new CQ", vm_cq_create, .responds = true,
+            .finish = vm_cq_finish, .undo = vm_cq_destroy),
+    COMMAND(RESIZE_CQ, "CQ", NULL, refuse_resize, TABLE(cqs)),
+    COMMAND(DESTROY_CQ, "CQ", NULL, vm_cq_destroy, TABLE(cqs)),
+    COMMAND(CREATE_QP, "new QP", vm_qp_create, .responds = true,
+            .finish = vm_qp_finish, .undo = vm_qp_destroy),
+    COMMAND(MODIFY_QP, "QP", NULL, vm_qp_modify, TABLE(qps), .responds = true,
+            .finish = vm_qp_finish_modify),
+    COMMAND(QUERY_QP, "QP", NULL, vm_qp_query, TABLE(qps), .responds = true),
+    COMMAND(DESTROY_QP, "QP", NULL, vm_qp_destroy, TABLE(qps)),
+    COMMAND(CREATE_SRQ, "new SRQ", vm_srq_create, .responds = true),
+    COMMAND(MODIFY_SRQ, "SRQ", NULL, vm_srq_modify, TABLE(srqs)),
+    COMMAND(QUERY_SRQ, "SRQ", NULL, vm_srq_query, TABLE(srqs),
+            .responds = true),
+    COMMAND(DESTROY_SRQ, "SRQ", NULL, vm_srq_destroy, TABLE(srqs)),
 };
+
+static const struct vm_table *
+table_of(const struct vm_device *dev, const struct command *command)
+{
+    return (const void *) ((const char *) dev + command->table);
+}
+
+/* Refusals. */
+
+/* Notes why the current command fails with 'error', unless it has a cause
+ * already.  Returns 'error'. */
+int
+command_refuse(struct vm_device *dev, int error, const char *format, ...)
+{
+    char *cause = dev->request.cause;
+    va_list args;
+
+    if (!cause[0]) {
+        va_start(args, format);
+        vsnprintf(cause, sizeof dev->request.cause, format, args);
+        va_end(args);
+    }
+    return error;
+}
+
+/* Each of these checks returns 0, or refuses the command with EINVAL. */
+
+int
+command_check_limit(struct vm_device *dev, const char *name, uint32_t value,
+                    uint32_t limit)
+{
+    return value <= limit ? 0
+           : command_refuse(dev, EINVAL, "%s is %"PRIu32", and can be at most "
+                            "%"PRIu32, name, value, limit);
+}
+
+int
+command_check_pages(struct vm_device *dev, uint64_t n_given, uint64_t n_needed)
+{
+    return n_given >= n_needed ? 0
+           : command_refuse(dev, EINVAL, "its ring needs %"PRIu64" pages, and "
+                            "the guest gives %"PRIu64, n_needed, n_given);
+}
+
+/* 0 is the kernel's context, which always exists. */
+int
+command_check_context(struct vm_device *dev, uint32_t context)
+{
+    return !context || (context < VM_N_UARS && dev->contexts[context]) ? 0
+           : command_refuse(dev, EINVAL, "there is no context %"PRIu32,
+                            context);
+}
+
+/* Returns the object with 'handle' in 'table', whose objects are of 'kind'.
+ * If there is none, refuses the command and returns NULL. */
+void *
+command_find(struct vm_device *dev, const struct vm_table *table,
+             const char *kind, uint32_t handle)
+{
+    void *object = vm_table_get(table, handle);
+
+    if (!object) {
+        command_refuse(dev, EINVAL, "there is no %s with handle %"PRIu32, kind,
+                       handle);
+    }
+    return object;
+}
+
+/* Returns the cause of an 'error' of the core. */
+static const char *
+explain(int error)
+{
+    switch (error) {
+    case EAGAIN:
+        return "the agent does not answer; start ovs-pvrdmad";
+    case ENOMEM:
+        return "a limit is reached; see the port's options max-qp, max-cq, "
+               "max-mr and max-pinned";
+    case EEXIST:
+        return "processes on the port have the QP numbers that were tried; "
+               "give the VM a port of its own";
+    default:
+        return strerror(error);
+    }
+}
+
+/* Logs the current command if it has ended with an 'error', or has one in its
+ * response. */
+static void
+log_failure(struct vm_device *dev, int error)
+{
+    const struct vm_request *request = &dev->request;
+    const struct command *command = &commands[request->command.opcode];
+    char number[16] = "";
+
+    if (!error && !request->response.error) {
+        return;
+    }
+    const struct vm_object *object
+        = command->run ? NULL : vm_table_get(table_of(dev, command),
+                                             request->command.handle);
+    if (object && command->table == TABLE(qps)) {
+        snprintf(number, sizeof number, " %#"PRIx32,
+                 vm_qp_number((const struct vm_qp *) object));
+    } else if (object) {
+        snprintf(number, sizeof number, " %"PRIu32, object->handle);
+    }
+    vm_log_guest_error(dev, "%s%s: refusing %s: %s", command->subject, number,
+                       command->name,
+                       request->cause[0] ? request->cause : explain(error));
+}
+
+/* Logs why no command can be taken from the slot.  Returns 'error'. */
+static int
+refuse_slot(struct vm_device *dev, int error, const char *cause)
+{
+    vm_log_guest_error(dev, "command slot: refusing a command: %s", cause);
+    return error;
+}
+
+/* Execution. */
 
 /* Writes the response, which tells of 'error' if that is not 0, and interrupts
  * the guest.  Returns 0, or EFAULT if the slot is not mapped. */
@@ -86,6 +222,8 @@ respond(struct vm_device *dev, int error)
     }
     if (!guest_memory_write(&dev->memory.bus, dev->shared.response_slot,
                             response, sizeof *response)) {
+        vm_log_guest_error(dev, "response slot: it is outside the guest's "
+                           "RAM, so the driver gets no response");
         return EFAULT;
     }
     interrupt_respond(&dev->interrupts);
@@ -142,18 +280,6 @@ try_finish(struct vm_request *request)
     return error;
 }
 
-static void
-log_failure(struct vm_device *dev, int error)
-{
-    if (error == EAGAIN) {
-        vm_device_log(dev, "a command of the guest failed because the agent "
-                      "does not answer; start ovs-pvrdmad");
-    } else if (error == ENOMEM) {
-        vm_device_log(dev, "a command of the guest failed at a limit; see the "
-                      "port's options max-qp, max-cq and max-mr");
-    }
-}
-
 /* Answers the command that waited, if its result has come. */
 void
 command_run(struct vm_device *dev)
@@ -197,26 +323,26 @@ command_execute(struct vm_device *dev)
 
     command_cancel(dev);
     if (!dev->active) {
-        return ENODEV;
+        return refuse_slot(dev, ENODEV, "the device is not activated");
     }
     if (!guest_memory_read(&dev->memory.bus, dev->shared.command_slot,
                            &request->command, sizeof request->command)) {
-        return EFAULT;
+        return refuse_slot(dev, EFAULT, "the slot is outside the guest's RAM");
     }
     if (request->command.opcode >= ABI_N_OPCODES) {
-        return EOPNOTSUPP;
+        return refuse_slot(dev, EOPNOTSUPP, "its opcode is unknown");
     }
     memset(&request->response, 0, sizeof request->response);
     request->n_tries = 0;
+    request->cause[0] = '\0';
 
     const struct command *command = &commands[request->command.opcode];
-    int error = EOPNOTSUPP;
+    int error = EINVAL;
     if (command->run) {
         error = command->run(dev);
-    } else if (command->run_on) {
-        const struct vm_table *table = (void *) ((char *) dev
-                                                 + command->table);
-        struct vm_object *object = vm_table_get(table,
+    } else {
+        struct vm_object *object = command_find(dev, table_of(dev, command),
+                                                command->subject,
                                                 request->command.handle);
         error = object ? command->run_on(object) : EINVAL;
     }

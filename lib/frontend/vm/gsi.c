@@ -10,6 +10,7 @@
  * taken. */
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -26,6 +27,10 @@
 #define MAX_INBOX 1024
 
 #define HOP_LIMIT 64
+
+/* Offsets in a MAD's header (IBTA 13.4.3). */
+#define MAD_CLASS 1
+#define MAD_ATTRIBUTE 16
 
 #define GSI_DUE_AGAIN 1U
 #define GSI_DUE_NEW_AGENT 2U
@@ -101,9 +106,15 @@ send_mad(struct vm_qp *qp, const struct swqe *wqe)
     }
     const uint8_t *own_gid = status ? NULL
                                     : own_gid_of(dev, wqe->to.sgid_index);
-    if (own_gid && wqe->to.qpn == VM_GSI
-        && !vm_roce_send_mad(dev, wqe, own_gid, mad)) {
-        cm_proxy_from_guest(dev->gsi.proxy, mad, own_gid, wqe->to.dgid);
+    if (own_gid && wqe->to.qpn != VM_GSI) {
+        vm_explain_malformed(qp, "a MAD goes to QP 1, and not to QP %#"PRIx32,
+                             wqe->to.qpn);
+    } else if (own_gid && !vm_roce_send_mad(dev, wqe, own_gid, mad)
+               && !cm_proxy_from_guest(dev->gsi.proxy, mad, own_gid,
+                                       wqe->to.dgid)) {
+        vm_explain_malformed(qp, "the device carries no MAD of class %u with "
+                             "attribute %#x", mad[MAD_CLASS],
+                             mad[MAD_ATTRIBUTE] << 8 | mad[MAD_ATTRIBUTE + 1]);
     }
 }
 
@@ -138,7 +149,9 @@ gsi_ring(struct vm_device *dev)
 int
 gsi_modify(struct vm_qp *qp, const struct abi_qp_attr *guest, uint32_t mask)
 {
-    if (mask & QP_STATE && guest->state > QPS_ERR) {
+    if (mask & QP_STATE
+        && command_check_limit(qp->up.dev, "qp_state", guest->state,
+                               QPS_ERR)) {
         return EINVAL;
     }
     if (mask & QP_QKEY) {

@@ -8,6 +8,7 @@
  * vector. */
 
 #include <errno.h>
+#include <inttypes.h>
 #include <linux/pci_regs.h>
 #include <string.h>
 
@@ -126,6 +127,15 @@ write_config(struct vm_device *dev, const struct vfu_access *access,
 
 /* Registers. */
 
+/* Logs that the driver cannot start, for 'cause'.  Returns 'error'. */
+static int
+refuse_start(struct vm_device *dev, int error, const char *cause)
+{
+    vm_log_guest_error(dev, "shared region at %#"PRIx64": the driver cannot "
+                       "start: %s", dev->shared_addr, cause);
+    return error;
+}
+
 /* The driver has told where its shared region is.  A driver that starts while
  * the device is active, as after kexec, finds none of the old objects. */
 static void
@@ -143,6 +153,7 @@ publish_caps(struct vm_device *dev)
     if (!guest_memory_write(&dev->memory.bus,
                             addr + offsetof(struct abi_shared, caps),
                             &dev->caps, sizeof dev->caps)) {
+        refuse_start(dev, EFAULT, "the device cannot write there");
         vm_port_explain_miss(dev, addr);
     }
 }
@@ -155,7 +166,7 @@ activate(struct vm_device *dev)
     }
     if (!guest_memory_read(&dev->memory.bus, dev->shared_addr, &dev->shared,
                            sizeof dev->shared)) {
-        return EFAULT;
+        return refuse_start(dev, EFAULT, "the device cannot read there");
     }
     dev->common_version = dev->shared.driver_version < dev->version
                           ? dev->shared.driver_version : dev->version;
@@ -163,7 +174,8 @@ activate(struct vm_device *dev)
 
     int error = interrupt_activate(dev);
     dev->active = !error;
-    return error;
+    return error ? refuse_start(dev, error, "an event ring has a wrong size "
+                                "or is outside the guest's RAM") : 0;
 }
 
 static int
@@ -178,6 +190,8 @@ control(struct vm_device *dev, uint32_t value)
         vm_device_reset(dev);
         return 0;
     default:
+        vm_log_guest_error(dev, "register CTL: refusing the unknown value "
+                           "%"PRIu32, value);
         return EINVAL;
     }
 }
@@ -237,14 +251,22 @@ read_register(struct vm_device *dev, uint64_t offset)
 /* Doorbells. */
 
 /* Returns the object of 'table' that 'value' names, if UAR 'page' may ring for
- * it: a program rings for its own objects only. */
+ * it: a program rings for its own objects only.  Otherwise logs the doorbell
+ * with the objects' 'kind', and returns NULL. */
 static void *
-find_rung(const struct vm_table *table, uint64_t page, uint32_t value)
+find_rung(struct vm_device *dev, const struct vm_table *table,
+          const char *kind, uint64_t page, uint32_t value)
 {
-    struct vm_object *object = vm_table_get(table,
-                                            value & ABI_UAR_HANDLE_MASK);
+    uint32_t handle = value & ABI_UAR_HANDLE_MASK;
+    struct vm_object *object = vm_table_get(table, handle);
 
-    return object && (!page || object->context == page) ? object : NULL;
+    if (object && (!page || object->context == page)) {
+        return object;
+    }
+    vm_log_guest_error(dev, "context %"PRIu64": ignoring a doorbell: the "
+                       "context has no %s with handle %"PRIu32, page, kind,
+                       handle);
+    return NULL;
 }
 
 static void
@@ -253,17 +275,17 @@ write_doorbell(struct vm_device *dev, uint64_t offset, uint32_t value)
     uint64_t page = offset / ABI_PAGE_SIZE;
 
     if (offset % ABI_PAGE_SIZE == ABI_UAR_QP) {
-        struct vm_qp *qp = find_rung(&dev->qps, page, value);
+        struct vm_qp *qp = find_rung(dev, &dev->qps, "QP", page, value);
         if (qp) {
             vm_qp_doorbell(qp, value);
         }
     } else if (offset % ABI_PAGE_SIZE == ABI_UAR_CQ) {
-        struct vm_cq *cq = find_rung(&dev->cqs, page, value);
+        struct vm_cq *cq = find_rung(dev, &dev->cqs, "CQ", page, value);
         if (cq) {
             vm_cq_doorbell(cq, value);
         }
     } else if (offset % ABI_PAGE_SIZE == ABI_UAR_SRQ) {
-        struct vm_srq *srq = find_rung(&dev->srqs, page, value);
+        struct vm_srq *srq = find_rung(dev, &dev->srqs, "SRQ", page, value);
         if (srq) {
             srq_posted(srq->core);
         }

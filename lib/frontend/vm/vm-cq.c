@@ -7,6 +7,7 @@
  * guest gets the event, and the QPs that use the CQ go to the error state. */
 
 #include <errno.h>
+#include <inttypes.h>
 
 #include "frontend/vm/vm-private.h"
 #include "progress/cq-poll.h"
@@ -76,6 +77,9 @@ push(struct cq *core, const struct wc *wc, bool solicited)
     encode(cq->up.dev, qp, wc, cqe);
     if (PV_LIKELY(qp)) {
         mark(qp, wc);
+        if (PV_UNLIKELY(wc->status)) {
+            vm_explain_completion(qp, wc);
+        }
     }
     vm_ring_advance(&cq->ring, indices, false);
     if (solicited) {
@@ -126,10 +130,14 @@ vm_cq_create(struct vm_device *dev)
     uint32_t n = create->n_entries;
     uint64_t n_pages = 1 + vm_ring_n_pages(n, sizeof(struct abi_cqe));
 
-    if (!n || n > dev->caps.max_cqe || n != abi_pow2(n)
-        || create->n_pages < n_pages || create->context >= VM_N_UARS
-        || (create->context && !dev->contexts[create->context])) {
+    if (command_check_limit(dev, "cqe", n, dev->caps.max_cqe)
+        || command_check_pages(dev, create->n_pages, n_pages)
+        || command_check_context(dev, create->context)) {
         return EINVAL;
+    }
+    if (n != abi_pow2(n)) {
+        return command_refuse(dev, EINVAL, "cqe is %"PRIu32", which is no "
+                              "power of two", n);
     }
     struct vm_cq *cq = vm_object_create(dev, &dev->cqs, sizeof *cq, 0);
     if (!cq) {

@@ -4,7 +4,6 @@
 #include "frontend/vm/vm-device.h"
 
 #include <errno.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,35 +21,8 @@
 #include "verbs/srq.h"
 #include "wire/port-msg-cm.h"
 
-/* The guest can cause log lines at will: one a second passes, after a burst of
- * this many. */
-#define LOG_BURST 30
-#define LOG_INTERVAL_NS (1000 * CLOCK_NS_PER_MS)
-
 _Static_assert(VM_SLOT_FILES - VM_SLOT_VECTORS == ABI_N_VECTORS, "slots");
 _Static_assert(VM_N_SLOTS - VM_SLOT_FILES == GUEST_MEMORY_MAX_FILES, "slots");
-
-/* Logs a line for the operator, if the rate allows.  Any thread may call. */
-void
-vm_device_log(struct vm_device *dev, const char *format, ...)
-{
-    uint64_t now_ns = clock_now_ns();
-    char line[320];
-    va_list args;
-
-    pthread_mutex_lock(&dev->misc_lock);
-    dev->log_ns = dev->log_ns > now_ns ? dev->log_ns : now_ns;
-    bool allowed = dev->log_ns - now_ns < LOG_BURST * LOG_INTERVAL_NS;
-    dev->log_ns += allowed ? LOG_INTERVAL_NS : 0;
-    pthread_mutex_unlock(&dev->misc_lock);
-
-    if (allowed && dev->config.log) {
-        va_start(args, format);
-        vsnprintf(line, sizeof line, format, args);
-        va_end(args);
-        dev->config.log(dev->config.aux, line);
-    }
-}
 
 /* Wakes the main loop.  Async-signal-safe. */
 void
@@ -85,6 +57,9 @@ handle_event(void *dev_, enum device_event event, void *core)
     default:
         object = core ? ((struct qp *) core)->aux : NULL;
         break;
+    }
+    if (object) {
+        vm_explain_event(object, event);
     }
     interrupt_event(dev, event, object ? object->handle : 1);
 }
@@ -180,7 +155,7 @@ vm_device_reset(struct vm_device *dev)
     destroy_all(&dev->cqs, vm_cq_destroy);
     destroy_all(&dev->pds, vm_pd_destroy);
     memset(dev->contexts, 0, sizeof dev->contexts);
-    vm_port_reset(dev);
+    vm_gid_reset(dev);
     dev->shared_addr = 0;
     dev->error = 0;
 }

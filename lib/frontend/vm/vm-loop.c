@@ -224,7 +224,7 @@ run_woken(struct vm_device *dev)
         vm_port_explain_miss(dev, atomic_load(&dev->missed_addr));
     }
     if (atomic_exchange(&dev->gids_changed, false)) {
-        vm_port_map_gids(dev);
+        vm_gid_map(dev);
     }
     if (atomic_exchange(&dev->hca_changed, false)) {
         vm_port_report(dev);

@@ -10,6 +10,7 @@
  * all of the guest's memory. */
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "frontend/vm/vm-private.h"
@@ -32,7 +33,9 @@ vm_context_create(struct vm_device *dev)
         page = (uint32_t) page;
     }
     if (!page || page >= VM_N_UARS) {
-        return EINVAL;
+        return command_refuse(dev, EINVAL, "page frame %#"PRIx64" is no "
+                              "program's UAR page",
+                              dev->request.command.uar_pfn);
     }
     /* The page may be marked already: a driver whose wait for the response is
      * interrupted frees it without a command. */
@@ -46,7 +49,10 @@ vm_context_destroy(struct vm_device *dev)
 {
     uint32_t handle = dev->request.command.handle;
 
-    if (handle >= VM_N_UARS || !dev->contexts[handle]) {
+    if (!handle) {
+        return command_refuse(dev, EINVAL, "context 0 is the kernel's");
+    }
+    if (command_check_context(dev, handle)) {
         return EINVAL;
     }
     vm_object_reclaim_context(dev, handle);
@@ -59,7 +65,7 @@ vm_pd_create(struct vm_device *dev)
 {
     uint32_t context = dev->request.command.handle;
 
-    if (context && (context >= VM_N_UARS || !dev->contexts[context])) {
+    if (command_check_context(dev, context)) {
         return EINVAL;
     }
     struct vm_pd *pd = vm_object_create(dev, &dev->pds, sizeof *pd, 0);
@@ -97,17 +103,20 @@ static int
 describe_mr(struct vm_mr *mr, const struct abi_create_mr *create,
             struct mr_args *args)
 {
+    struct vm_device *dev = mr->up.dev;
     int error = 0;
 
     if (create->flags && mr->up.context) {
-        return EPERM;
+        return command_refuse(dev, EPERM, "a program's PD can have no DMA "
+                              "region and no fast region");
     }
     if (create->flags == ABI_MR_DMA) {
         args->kind = MR_DMA;
     } else if (create->flags == ABI_MR_FAST) {
         args->kind = MR_FAST;
         args->n_pages = create->n_pages;
-        error = create->n_pages <= ABI_MAX_FAST_PAGES ? 0 : EINVAL;
+        error = command_check_limit(dev, "the number of pages",
+                                    create->n_pages, ABI_MAX_FAST_PAGES);
     } else if (!create->flags) {
         error = vm_object_read_pages(&mr->up, create->directory,
                                      create->n_pages);
@@ -117,7 +126,8 @@ describe_mr(struct vm_mr *mr, const struct abi_create_mr *create,
         args->iova = create->start;
         args->size = create->length;
     } else {
-        error = EINVAL;
+        error = command_refuse(dev, EINVAL, "its flags %#"PRIx32" are unknown",
+                               create->flags);
     }
     return error ? error
                  : vm_object_charge(&mr->up, args->n_pages * BYTES_PER_PAGE);
@@ -127,7 +137,7 @@ int
 vm_mr_create(struct vm_device *dev)
 {
     const struct abi_create_mr *create = &dev->request.command.create_mr;
-    struct vm_pd *pd = vm_table_get(&dev->pds, create->pd);
+    struct vm_pd *pd = command_find(dev, &dev->pds, "PD", create->pd);
 
     if (!pd) {
         return EINVAL;
@@ -153,12 +163,28 @@ vm_mr_create(struct vm_device *dev)
     return EINPROGRESS;
 }
 
+/* Returns why the core has found 'create' invalid. */
+static const char *
+explain_invalid(const struct abi_create_mr *create)
+{
+    return create->flags == ABI_MR_DMA
+           ? "a DMA region can have no remote rights"
+           : create->access & (ACCESS_REMOTE_WRITE | ACCESS_REMOTE_ATOMIC)
+             && !(create->access & ACCESS_LOCAL_WRITE)
+           ? "the right to remote writes needs that to local writes"
+           : "its pages do not cover its start and length";
+}
+
 int
 vm_mr_finish(struct vm_object *object, void *core, int error)
 {
     struct vm_request *request = &object->dev->request;
     struct vm_mr *mr = (struct vm_mr *) object;
 
+    if (error == EINVAL) {
+        command_refuse(object->dev, error, "%s",
+                       explain_invalid(&request->command.create_mr));
+    }
     if (error) {
         vm_object_destroy(object, &object->dev->mrs);
         return error;

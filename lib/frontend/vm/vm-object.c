@@ -114,10 +114,10 @@ vm_object_charge(struct vm_object *object, uint64_t n_bytes)
     struct vm_device *dev = object->dev;
 
     if (n_bytes > VM_MAX_BYTES - dev->n_bytes) {
-        vm_device_log(dev, "the guest's queues and regions would take more "
-                      "than %"PRIu64" MiB of the device's memory; use fewer "
-                      "or smaller ones", VM_MAX_BYTES >> 20);
-        return ENOMEM;
+        return command_refuse(dev, ENOMEM, "the guest's queues and regions "
+                              "would take more than %"PRIu64" MiB of the "
+                              "device's memory; use fewer or smaller ones",
+                              VM_MAX_BYTES >> 20);
     }
     dev->n_bytes += n_bytes;
     object->n_bytes += n_bytes;
@@ -134,7 +134,9 @@ vm_object_read_pages(struct vm_object *object, uint64_t directory,
 
     if (!n_pages || n_pages > ABI_MAX_PAGES
         || (original->handle && original->n_pages != n_pages)) {
-        return EINVAL;
+        return command_refuse(object->dev, EINVAL, "it has %"PRIu32" pages, "
+                              "and a directory has 1 to %u", n_pages,
+                              ABI_MAX_PAGES);
     }
     int error = vm_object_charge(object, n_pages * sizeof *object->pages);
     if (error) {
@@ -152,5 +154,8 @@ vm_object_read_pages(struct vm_object *object, uint64_t directory,
                ? 0 : EINVAL;
     }
     return guest_memory_read_pages(&object->dev->memory.bus, directory,
-                                   n_pages, object->pages) ? 0 : EFAULT;
+                                   n_pages, object->pages) ? 0
+           : command_refuse(object->dev, EFAULT, "its page directory at "
+                            "%#"PRIx64" is outside the guest's RAM, or has an "
+                            "address that is not aligned", directory);
 }

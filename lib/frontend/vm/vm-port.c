@@ -2,12 +2,9 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* What the guest sees of its port: capabilities, attributes, GIDs.
- *
- * The guest fills its GID table from its vmxnet3's addresses, in an order of
- * its own.  An entry is admitted only if the port has that GID. */
+/* What the guest sees of its port: capabilities and attributes.  And what the
+ * operator sees of the guest: the port's problems. */
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -30,8 +27,6 @@
 #define WIDTH_4X 2
 #define SPEED_EDR 32
 #define MTU_4096 5
-
-static const uint8_t no_gid[16];
 
 static uint32_t
 min32(uint32_t a, uint32_t b)
@@ -94,7 +89,7 @@ vm_port_init(struct vm_device *dev)
     };
     memcpy(dev->caps.node_guid, attr.guid, sizeof attr.guid);
     memcpy(dev->caps.sys_image_guid, attr.guid, sizeof attr.guid);
-    vm_port_map_gids(dev);
+    vm_gid_map(dev);
     vm_port_report(dev);
 }
 
@@ -181,56 +176,13 @@ vm_port_review_ram(struct vm_device *dev)
     }
 }
 
-/* Returns the index of 'gid' at the port, or VM_NO_GID. */
-static uint8_t
-find_gid(const struct device_attr *attr, const uint8_t gid[16])
-{
-    for (uint32_t i = 0; i < attr->n_gids; i++) {
-        if (!memcmp(attr->gids[i].raw, gid, 16)) {
-            return i;
-        }
-    }
-    return VM_NO_GID;
-}
-
-/* Finds the guest's GIDs among the port's, after either have changed. */
-void
-vm_port_map_gids(struct vm_device *dev)
-{
-    struct device_attr attr;
-
-    device_get_attr(dev->core, &attr);
-    for (size_t i = 0; i < VM_N_GIDS; i++) {
-        atomic_store(&dev->port_gids[i], find_gid(&attr, dev->gids[i]));
-    }
-}
-
-static void
-forget_refusal(struct vm_device *dev)
-{
-    if (memcmp(dev->refused_gid, no_gid, sizeof no_gid) != 0) {
-        memset(dev->refused_gid, 0, sizeof dev->refused_gid);
-        dev->gid_problem[0] = '\0';
-        vm_port_report(dev);
-    }
-}
-
-/* Empties the guest's GID table. */
-void
-vm_port_reset(struct vm_device *dev)
-{
-    memset(dev->gids, 0, sizeof dev->gids);
-    vm_port_map_gids(dev);
-    forget_refusal(dev);
-}
-
 int
 vm_port_query(struct vm_device *dev)
 {
     struct device_attr attr;
 
     if (dev->request.command.query.port != 1) {
-        return EINVAL;
+        return command_refuse(dev, EINVAL, "the device has only port 1");
     }
     device_get_attr(dev->core, &attr);
     attr.active_mtu = vm_roce_limit_mtu(&dev->roce, attr.active_mtu);
@@ -256,84 +208,7 @@ vm_port_query_pkey(struct vm_device *dev)
     const struct abi_command *command = &dev->request.command;
 
     dev->request.response.pkey = DEFAULT_PKEY;
-    return command->query.port == 1 && !command->query.index ? 0 : EINVAL;
-}
-
-/* Is 'gid' the link-local address that a MAC gives (RFC 4291, appendix A)? */
-static bool
-is_from_mac(const uint8_t gid[16])
-{
-    static const uint8_t prefix[8] = { 0xfe, 0x80 };
-
-    return !memcmp(gid, prefix, sizeof prefix) && gid[11] == 0xff
-           && gid[12] == 0xfe;
-}
-
-/* Tells the operator that the port lacks 'gid', and what to set. */
-static void
-refuse(struct vm_device *dev, const struct device_attr *attr,
-       const uint8_t gid[16])
-{
-    static const uint8_t ipv4[12] = { [10] = 0xff, [11] = 0xff };
-    const uint8_t *mac = attr->mac;
-    char text[INET6_ADDRSTRLEN];
-    char line[192];
-
-    if (is_from_mac(gid)) {
-        snprintf(line, sizeof line, "the vmxnet3 has MAC "
-                 "%02x:%02x:%02x:%02x:%02x:%02x; give it "
-                 "mac=%02x:%02x:%02x:%02x:%02x:%02x, or set the port's "
-                 "options:mac", gid[8] ^ 2, gid[9], gid[10], gid[13], gid[14],
-                 gid[15], mac[0], mac[1], mac[2], mac[3], mac[4], mac[5]);
-    } else {
-        bool v4 = !memcmp(gid, ipv4, sizeof ipv4);
-
-        inet_ntop(v4 ? AF_INET : AF_INET6, v4 ? gid + sizeof ipv4 : gid, text,
-                  sizeof text);
-        snprintf(line, sizeof line, "GID %s refused; add it to the port's "
-                 "options:ip, then add it in the guest again", text);
-    }
-    vm_device_log(dev, "%s", line);
-    if (memcmp(dev->refused_gid, gid, sizeof dev->refused_gid) != 0) {
-        memcpy(dev->refused_gid, gid, sizeof dev->refused_gid);
-        snprintf(dev->gid_problem, sizeof dev->gid_problem, "%s", line);
-        vm_port_report(dev);
-    }
-}
-
-int
-vm_port_bind(struct vm_device *dev)
-{
-    const struct abi_create_bind *bind = &dev->request.command.create_bind;
-    struct device_attr attr;
-
-    if (bind->index >= VM_N_GIDS) {
-        return EINVAL;
-    }
-    device_get_attr(dev->core, &attr);
-    uint8_t index = find_gid(&attr, bind->gid);
-    if (index == VM_NO_GID) {
-        refuse(dev, &attr, bind->gid);
-        return EACCES;
-    }
-    if (!memcmp(dev->refused_gid, bind->gid, sizeof bind->gid)) {
-        forget_refusal(dev);
-    }
-    memcpy(dev->gids[bind->index], bind->gid, sizeof bind->gid);
-    atomic_store(&dev->port_gids[bind->index], index);
-    vm_roce_announce(dev);
-    return 0;
-}
-
-int
-vm_port_unbind(struct vm_device *dev)
-{
-    uint32_t index = dev->request.command.handle;
-
-    if (index >= VM_N_GIDS) {
-        return EINVAL;
-    }
-    memset(dev->gids[index], 0, sizeof dev->gids[index]);
-    atomic_store(&dev->port_gids[index], VM_NO_GID);
-    return 0;
+    return command->query.port == 1 && !command->query.index ? 0
+           : command_refuse(dev, EINVAL, "the device has only port 1, with "
+                            "one P_Key");
 }

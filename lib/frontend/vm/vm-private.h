@@ -11,10 +11,13 @@
  *     vm-loop.c      main loop
  *     pci.c          configuration space, registers, doorbells
  *     command.c      the command slot
- *     vm-port.c      capabilities, port attributes, GIDs
+ *     vm-port.c      capabilities, port attributes, the port's problems
+ *     vm-gid.c       the guest's GID table
  *     vm-mr.c        user contexts, protection domains, regions
  *     vm-cq.c, vm-qp.c, vm-srq.c    those objects and their rings
  *     vm-wqe.c       work requests, from the guest's form to the core's
+ *     vm-explain.c   why a work request has failed, in words
+ *     vm-log.h       the log and its rate
  *     gsi.c          QP 1
  *     vm-roce.h      ARP and MADs on path roce
  *     interrupt.c    event rings and interrupts
@@ -45,6 +48,7 @@
 #include "frontend/vm/state/succession.h"
 #include "frontend/vm/vfio-user.h"
 #include "frontend/vm/vm-device.h"
+#include "frontend/vm/vm-log.h"
 #include "frontend/vm/vm-ring.h"
 #include "frontend/vm/vm-roce.h"
 #include "frontend/vm/vm-table.h"
@@ -143,6 +147,7 @@ struct vm_request {
     struct vm_original original;
     struct vm_object *made;     /* Until the command is complete; or NULL. */
     bool postponed;             /* It is left to a successor. */
+    char cause[VM_PROBLEM_SIZE];        /* Of its refusal, or empty. */
 
     /* For a command that has to ask the agent. */
     struct control_op op;
@@ -186,6 +191,13 @@ struct vm_gsi {
     size_t n_inbox;
 };
 
+/* GIDs of the guest that the port lacked.  Zeros: none. */
+struct vm_refused_gids {
+    uint8_t of_mac[16];         /* The one that the vmxnet3's MAC gives. */
+    uint8_t address[16];        /* The last that was not link-local. */
+    bool has_upper_interface;   /* One was of a macvlan or an ipvlan. */
+};
+
 struct vm_device {
     /* Immutable after vm_device_open(). */
     struct vm_config config;
@@ -216,8 +228,9 @@ struct vm_device {
     uint8_t gids[VM_N_GIDS][16];        /* Zeros: the entry is free. */
     _Atomic uint8_t port_gids[VM_N_GIDS];       /* Each one's index at the
                                                  * port, or VM_NO_GID. */
-    uint8_t refused_gid[16];    /* The last that the port lacked... */
-    char gid_problem[VM_PROBLEM_SIZE];  /* ...in words, or empty. */
+    struct vm_refused_gids refused;
+    char gid_problem[VM_PROBLEM_SIZE];  /* What those mean for the port, or
+                                         * empty. */
 
     /* RAM that the guest has used and the device may not. */
     uint64_t withheld_addr;     /* A bus address in it... */
@@ -246,16 +259,20 @@ struct vm_device {
     struct nic *nic;            /* NULL: QEMU has not connected one. */
     char hca_problem[VM_PROBLEM_SIZE];  /* The core's last, or empty. */
     char roce_problem[VM_PROBLEM_SIZE]; /* The same of the tap. */
-    uint64_t log_ns;            /* The rate limit's clock. */
+
+    /* Any thread uses these without a lock. */
+    struct vm_log_limit log_limit;      /* Of vm_device_log(). */
+    struct vm_log_limit guest_log_limit;        /* Of vm_log_guest_error(). */
+    _Atomic bool told_of_lost_key;      /* The log has a line on a program's
+                                         * SEND with invalidate. */
 };
 
 /* A command's handler returns 0, a positive errno, or EINPROGRESS after
  * command_defer().  It finds the command and fills the response in the
- * device's 'request'. */
+ * device's 'request'.  It gives the cause of an error that it finds itself to
+ * command_refuse(). */
 
 /* vm-device.c */
-void vm_device_log(struct vm_device *, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
 void vm_device_wake(struct vm_device *);
 void vm_device_reset(struct vm_device *);
 int vm_device_make_tables(struct vm_device *);
@@ -278,6 +295,15 @@ void pci_follow_master(struct vm_device *);
 
 /* command.c */
 int command_execute(struct vm_device *);
+int command_refuse(struct vm_device *, int error, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+int command_check_limit(struct vm_device *, const char *name, uint32_t value,
+                        uint32_t limit);
+int command_check_pages(struct vm_device *, uint64_t n_given,
+                        uint64_t n_needed);
+int command_check_context(struct vm_device *, uint32_t context);
+void *command_find(struct vm_device *, const struct vm_table *,
+                   const char *kind, uint32_t handle);
 struct control_op *command_defer(struct vm_object *);
 void command_run(struct vm_device *);
 void command_cancel(struct vm_device *);
@@ -289,15 +315,17 @@ int command_replay(struct vm_device *, const struct abi_command *,
 /* vm-port.c */
 void vm_port_init(struct vm_device *);
 bool vm_port_can_offer(const struct vm_device *, const struct abi_caps *);
-void vm_port_reset(struct vm_device *);
 void vm_port_report(struct vm_device *);
 void vm_port_explain_miss(struct vm_device *, uint64_t addr);
 void vm_port_review_ram(struct vm_device *);
-void vm_port_map_gids(struct vm_device *);
 int vm_port_query(struct vm_device *);
 int vm_port_query_pkey(struct vm_device *);
-int vm_port_bind(struct vm_device *);
-int vm_port_unbind(struct vm_device *);
+
+/* vm-gid.c */
+int vm_gid_bind(struct vm_device *);
+int vm_gid_unbind(struct vm_device *);
+void vm_gid_map(struct vm_device *);
+void vm_gid_reset(struct vm_device *);
 
 /* Returns the port's index for the guest's GID index, or VM_NO_GID. */
 static inline uint8_t
@@ -338,6 +366,7 @@ int vm_qp_finish_modify(struct vm_object *, void *core, int error);
 int vm_qp_query(struct vm_object *);
 int vm_qp_destroy(struct vm_object *);
 void vm_qp_doorbell(struct vm_qp *, uint32_t bits);
+uint32_t vm_qp_number(const struct vm_qp *);
 uint32_t vm_qp_state(const struct vm_qp *);
 void vm_qp_set_indices(struct vm_qp *, uint32_t send, uint32_t recv);
 void vm_qp_fail_broken(struct vm_device *);
@@ -346,6 +375,16 @@ void vm_qp_resume_absent(struct vm_device *);
 /* vm-wqe.c */
 int vm_wqe_pull_send(struct vm_qp *, struct swqe *);
 int vm_wqe_pull_recv(struct vm_ring *, uint32_t max_sge, struct rwqe *);
+
+/* vm-explain.c */
+bool vm_explain_malformed(const struct vm_qp *, const char *format, ...)
+    __attribute__((cold, format(printf, 2, 3)));
+bool vm_explain_opcode(const struct vm_qp *, uint32_t opcode)
+    __attribute__((cold));
+void vm_explain_refused_send(const struct vm_qp *, const struct swqe *);
+void vm_explain_completion(const struct vm_qp *, const struct wc *)
+    __attribute__((cold));
+void vm_explain_event(const struct vm_object *, enum device_event);
 
 /* gsi.c */
 int gsi_init(struct vm_device *);

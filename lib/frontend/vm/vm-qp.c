@@ -6,6 +6,7 @@
  * with an impossible index or without memory is a fatal error of its QP. */
 
 #include <errno.h>
+#include <inttypes.h>
 #include <string.h>
 
 #include "frontend/vm/cm-proxy.h"
@@ -58,10 +59,25 @@ static bool
 pull_recv(struct qp *core, struct rwqe *wqe)
 {
     struct vm_qp *qp = core->aux;
+    uint32_t max_sge = qp->attr.cap.max_recv_sge;
 
-    return qp->rq.n_entries
-           && pulled(qp, vm_wqe_pull_recv(&qp->rq, qp->attr.cap.max_recv_sge,
-                                          wqe));
+    if (!qp->rq.n_entries
+        || !pulled(qp, vm_wqe_pull_recv(&qp->rq, max_sge, wqe))) {
+        return false;
+    }
+    if (PV_UNLIKELY(wqe->n_sge > max_sge)) {
+        vm_explain_malformed(qp, "it has %"PRIu32" SGEs, and the QP's "
+                             "max_recv_sge is %"PRIu32, wqe->n_sge, max_sge);
+    }
+    return true;
+}
+
+static void
+refuse_send(struct qp *core, const struct swqe *wqe)
+{
+    if (wqe->opcode != WR_MALFORMED) {
+        vm_explain_refused_send(core->aux, wqe);
+    }
 }
 
 static bool
@@ -77,7 +93,15 @@ static const struct qp_source source = {
     .pull_send = pull_send,
     .pull_recv = pull_recv,
     .read_pages = read_pages,
+    .refuse_send = refuse_send,
 };
+
+/* Returns the number by which the guest and its peers know 'qp'. */
+uint32_t
+vm_qp_number(const struct vm_qp *qp)
+{
+    return qp->core ? qp->core->qpn : VM_GSI;
+}
 
 /* Returns an enum qp_state. */
 uint32_t
@@ -175,20 +199,35 @@ vm_qp_fail_broken(struct vm_device *dev)
 
 /* Creation. */
 
+static int
+check_cap(struct vm_device *dev, const struct abi_create_qp *create)
+{
+    const struct abi_qp_cap *asked = &create->cap;
+    uint32_t max_wr = dev->caps.max_qp_wr;
+    uint32_t max_sge = dev->caps.max_sge;
+
+    return command_check_limit(dev, "max_send_wr", asked->max_send_wr, max_wr)
+           || command_check_limit(dev, "max_send_sge", asked->max_send_sge,
+                                  max_sge)
+           || (!create->has_srq
+               && (command_check_limit(dev, "max_recv_wr", asked->max_recv_wr,
+                                       max_wr)
+                   || command_check_limit(dev, "max_recv_sge",
+                                          asked->max_recv_sge, max_sge)))
+           ? EINVAL : 0;
+}
+
 /* Sizes the queues of 'qp' as the driver has, and finds its rings.  Returns 0
  * or a positive errno. */
 static int
 init_rings(struct vm_qp *qp, const struct abi_create_qp *create)
 {
-    const struct abi_caps *caps = &qp->up.dev->caps;
-    const struct bus *bus = &qp->up.dev->memory.bus;
+    struct vm_device *dev = qp->up.dev;
+    const struct bus *bus = &dev->memory.bus;
     const struct abi_qp_cap *asked = &create->cap;
     struct abi_qp_cap *cap = &qp->attr.cap;
 
-    if (asked->max_send_wr > caps->max_qp_wr
-        || asked->max_send_sge > caps->max_sge
-        || (!create->has_srq && (asked->max_recv_wr > caps->max_qp_wr
-                                 || asked->max_recv_sge > caps->max_sge))) {
+    if (check_cap(dev, create)) {
         return EINVAL;
     }
     cap->max_send_wr = abi_pow2(asked->max_send_wr);
@@ -203,8 +242,9 @@ init_rings(struct vm_qp *qp, const struct abi_create_qp *create)
     uint32_t recv_page = 1U + create->n_send_pages;
     uint64_t n_pages = recv_page
                        + vm_ring_n_pages(cap->max_recv_wr, recv_stride);
-    if (create->n_send_pages < vm_ring_n_pages(cap->max_send_wr, send_stride)
-        || create->n_pages < n_pages) {
+    if (command_check_pages(dev, create->n_send_pages,
+                            vm_ring_n_pages(cap->max_send_wr, send_stride))
+        || command_check_pages(dev, create->n_pages, n_pages)) {
         return EINVAL;
     }
     int error = vm_object_read_pages(&qp->up, create->directory, n_pages);
@@ -264,20 +304,26 @@ int
 vm_qp_create(struct vm_device *dev)
 {
     const struct abi_create_qp *create = &dev->request.command.create_qp;
-    struct vm_pd *pd = vm_table_get(&dev->pds, create->pd);
-    struct vm_cq *send_cq = vm_table_get(&dev->cqs, create->send_cq);
-    struct vm_cq *recv_cq = vm_table_get(&dev->cqs, create->recv_cq);
-    struct vm_srq *srq = create->has_srq
-                         ? vm_table_get(&dev->srqs, create->srq) : NULL;
     bool gsi = create->type == ABI_QP_GSI;
 
     if (!gsi && create->type != ABI_QP_RC && create->type != ABI_QP_UD) {
-        return EOPNOTSUPP;
+        return command_refuse(dev, EOPNOTSUPP, "its type is %u, and the "
+                              "device has only RC and UD", create->type);
     }
-    if (!pd || !send_cq || !recv_cq || (create->has_srq && !srq)
-        || (gsi && (pd->up.context || create->has_srq
-                    || vm_table_get(&dev->qps, VM_GSI)))) {
+    struct vm_pd *pd = command_find(dev, &dev->pds, "PD", create->pd);
+    struct vm_cq *send_cq = command_find(dev, &dev->cqs, "CQ",
+                                         create->send_cq);
+    struct vm_cq *recv_cq = command_find(dev, &dev->cqs, "CQ",
+                                         create->recv_cq);
+    struct vm_srq *srq = create->has_srq
+                         ? command_find(dev, &dev->srqs, "SRQ", create->srq)
+                         : NULL;
+    if (!pd || !send_cq || !recv_cq || (create->has_srq && !srq)) {
         return EINVAL;
+    }
+    if (gsi && (pd->up.context || srq || vm_table_get(&dev->qps, VM_GSI))) {
+        return command_refuse(dev, EINVAL, "there is one QP 1, of the kernel "
+                              "and without an SRQ");
     }
     struct vm_qp *qp = vm_object_create(dev, &dev->qps, sizeof *qp,
                                         gsi ? VM_GSI : 0);
@@ -328,7 +374,7 @@ vm_qp_finish(struct vm_object *object, void *core, int error)
     if (!dev->request.original.handle) {
         vm_qp_set_indices(qp, 0, 0);
     }
-    uint32_t qpn = qp->core ? qp->core->qpn : VM_GSI;
+    uint32_t qpn = vm_qp_number(qp);
     if (!error) {
         error = id_table_add_at(&dev->qps_by_qpn, qpn, qp);
     }
@@ -356,7 +402,7 @@ vm_qp_destroy(struct vm_object *object)
 {
     struct vm_device *dev = object->dev;
     struct vm_qp *qp = (struct vm_qp *) object;
-    uint32_t qpn = qp->core ? qp->core->qpn : VM_GSI;
+    uint32_t qpn = vm_qp_number(qp);
 
     poller_remove(object);
     if (!qp->core) {
@@ -380,9 +426,8 @@ narrow(uint32_t guest_value)
     return guest_value < UINT8_MAX ? guest_value : UINT8_MAX;
 }
 
-/* Starts the change in the core.  Returns EINPROGRESS. */
-static int
-modify_core(struct vm_qp *qp, const struct abi_qp_attr *guest, uint32_t mask)
+static struct qp_attr
+decode_attr(struct vm_qp *qp, const struct abi_qp_attr *guest, uint32_t mask)
 {
     struct qp_attr attr = {
         .state = narrow(guest->state),
@@ -423,8 +468,36 @@ modify_core(struct vm_qp *qp, const struct abi_qp_attr *guest, uint32_t mask)
         attr.rq_psn = rtr.rq_psn;
         attr.path_mtu = rtr.path_mtu;
     }
+    return attr;
+}
+
+/* Starts the change in the core.  Returns EINPROGRESS. */
+static int
+modify_core(struct vm_qp *qp, const struct abi_qp_attr *guest, uint32_t mask)
+{
+    const struct qp_attr attr = decode_attr(qp, guest, mask);
+
     qp_modify_async(qp->core, &attr, mask, command_defer(&qp->up));
     return EINPROGRESS;
+}
+
+/* Notes why the core has refused that change with 'error'. */
+static void
+explain_refusal(struct vm_qp *qp, const struct abi_qp_attr *guest,
+                uint32_t mask, int error)
+{
+    const struct qp_attr attr = decode_attr(qp, guest, mask);
+    const char *fault = qp_modify_fault(qp->core, &attr, mask);
+
+    if (fault) {
+        command_refuse(qp->up.dev, error, "%s (the QP is in state %"PRIu32", "
+                       "and attr_mask is %#"PRIx32")", fault, vm_qp_state(qp),
+                       mask);
+    } else {
+        command_refuse(qp->up.dev, error, "it gets no path to its peer: %s; "
+                       "\"ovs-appctl pvrdma/trace\" gives the reason",
+                       strerror(error));
+    }
 }
 
 int
@@ -459,6 +532,9 @@ vm_qp_finish_modify(struct vm_object *object, void *core, int error)
 
     (void) core;
     request->response.error = error;
+    if (error && qp->core) {
+        explain_refusal(qp, guest, mask, error);
+    }
     if (!error && mask & QP_AV) {
         qp->attr.ah = guest->ah;
     }

@@ -6,6 +6,7 @@
  * needs one. */
 
 #include <errno.h>
+#include <inttypes.h>
 
 #include "frontend/vm/vm-private.h"
 #include "verbs/srq.h"
@@ -29,6 +30,11 @@ pull(struct srq *core, struct rwqe *wqe)
     } else if (n == RING_ABSENT) {
         atomic_store(&srq->up.dev->rings_absent, true);
         return false;
+    } else if (n && wqe->n_sge > srq->max_sge) {
+        vm_log_guest_error(srq->up.dev, "SRQ %"PRIu32": refusing a work "
+                           "request: it has %"PRIu32" SGEs, and the SRQ's "
+                           "max_sge is %"PRIu32, srq->up.handle, wqe->n_sge,
+                           srq->max_sge);
     }
     return n != 0;
 }
@@ -49,16 +55,19 @@ vm_srq_create(struct vm_device *dev)
 {
     const struct abi_create_srq *create = &dev->request.command.create_srq;
     const struct abi_srq_attr *attr = &create->attr;
-    struct vm_pd *pd = vm_table_get(&dev->pds, create->pd);
+    struct vm_pd *pd = command_find(dev, &dev->pds, "PD", create->pd);
 
-    if (!pd || create->type || attr->max_wr > dev->caps.max_srq_wr
-        || attr->max_sge > dev->caps.max_srq_sge) {
+    if (!pd || command_check_limit(dev, "srq_type", create->type, 0)
+        || command_check_limit(dev, "max_wr", attr->max_wr,
+                               dev->caps.max_srq_wr)
+        || command_check_limit(dev, "max_sge", attr->max_sge,
+                               dev->caps.max_srq_sge)) {
         return EINVAL;
     }
     uint32_t n = abi_pow2(attr->max_wr);
     uint32_t stride = abi_stride(sizeof(struct abi_recv), attr->max_sge);
     uint64_t n_pages = 1 + vm_ring_n_pages(n, stride);
-    if (create->n_pages < n_pages) {
+    if (command_check_pages(dev, create->n_pages, n_pages)) {
         return EINVAL;
     }
     struct vm_srq *srq = vm_object_create(dev, &dev->srqs, sizeof *srq, 0);
@@ -95,12 +104,15 @@ vm_srq_create(struct vm_device *dev)
 int
 vm_srq_modify(struct vm_object *object)
 {
-    const struct abi_command *command = &object->dev->request.command;
+    struct vm_device *dev = object->dev;
+    const struct vm_srq *srq = (struct vm_srq *) object;
+    uint32_t limit = dev->request.command.modify_srq.attr.limit;
 
-    return command->modify_srq.mask == ABI_SRQ_LIMIT
-           ? srq_arm_limit(((struct vm_srq *) object)->core,
-                           command->modify_srq.attr.limit)
-           : EINVAL;
+    if (dev->request.command.modify_srq.mask != ABI_SRQ_LIMIT) {
+        return command_refuse(dev, EINVAL, "only srq_limit can be changed");
+    }
+    return command_check_limit(dev, "srq_limit", limit, srq->ring.n_entries)
+           ? EINVAL : srq_arm_limit(srq->core, limit);
 }
 
 int

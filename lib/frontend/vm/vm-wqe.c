@@ -8,6 +8,7 @@
  * SGEs are copied straight to the core's entry, where verbs/pull.h checks
  * them. */
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/copy.h"
@@ -63,8 +64,70 @@ decode_datagram(const struct vm_qp *qp, const struct abi_send *send,
             &qp->up.dev->roce, wqe->to.dgid,
             wqe->to.class_flow >> CLASS_SHIFT) << CLASS_SHIFT;
     }
-    return (send->opcode == WR_SEND || send->opcode == WR_SEND_WITH_IMM)
-           && wqe->to.sgid_index != VM_NO_GID;
+    if (send->opcode != WR_SEND && send->opcode != WR_SEND_WITH_IMM) {
+        return vm_explain_opcode(qp, send->opcode);
+    }
+    return wqe->to.sgid_index != VM_NO_GID
+           || vm_explain_malformed(qp, "its address handle has GID index %u, "
+                                   "which is no GID of the port",
+                                   av->sgid_index);
+}
+
+/* Decodes an opcode beyond the atomics on a program's QP.
+ *
+ * The provider drops the key of a SEND with invalidate, so that becomes a
+ * plain SEND.  The peer's completion then reports no invalidation, and a peer
+ * that offered the key, such as Linux's NVMe host, invalidates it itself. */
+static PV_NOINLINE bool
+decode_program_extension(const struct vm_qp *qp, uint32_t opcode,
+                         struct swqe *wqe)
+{
+    struct vm_device *dev = qp->up.dev;
+
+    if (opcode != ABI_PROGRAM_WR_SEND_WITH_INV) {
+        return vm_explain_opcode(qp, opcode);
+    }
+    wqe->opcode = WR_SEND;
+    if (!atomic_load_explicit(&dev->told_of_lost_key, memory_order_relaxed)
+        && !atomic_exchange(&dev->told_of_lost_key, true)) {
+        vm_device_log(dev, "QP %#"PRIx32": a program's SEND with invalidate "
+                      "goes as a plain SEND, because the guest's provider "
+                      "drops the key; the peer has to invalidate the key "
+                      "itself (logged once)", vm_qp_number(qp));
+    }
+    return true;
+}
+
+/* The same on a QP of the guest's kernel. */
+static inline bool
+decode_kernel_extension(const struct vm_qp *qp, const struct abi_send *send,
+                        struct swqe *wqe)
+{
+    switch (send->opcode) {
+    case ABI_WR_SEND_WITH_INV:
+        wqe->opcode = WR_SEND_WITH_INV;
+        return true;
+    case ABI_WR_LOCAL_INV:
+        wqe->opcode = WR_LOCAL_INV;
+        wqe->n_sge = 0;
+        return true;
+    case ABI_WR_REG_MR:
+        wqe->opcode = WR_REG_MR;
+        wqe->n_sge = 0;
+        wqe->rkey = send->reg.key;
+        wqe->remote_addr = send->reg.iova;
+        wqe->mw_length = send->reg.length;
+        wqe->page_list = send->reg.directory;
+        wqe->imm = send->reg.n_pages;
+        wqe->page_shift = ABI_PAGE_SHIFT;
+        wqe->reg_access = send->reg.access;
+        return send->reg.page_shift == ABI_PAGE_SHIFT
+               || vm_explain_malformed(qp, "a fast registration has page "
+                                       "shift %"PRIu32" instead of %d",
+                                       send->reg.page_shift, ABI_PAGE_SHIFT);
+    default:
+        return vm_explain_opcode(qp, send->opcode);
+    }
 }
 
 static inline bool
@@ -89,31 +152,14 @@ decode_request(const struct vm_qp *qp, const struct abi_send *send,
         wqe->compare_add = send->atomic.compare_add;
         wqe->swap = send->atomic.swap;
         return true;
-    case ABI_WR_SEND_WITH_INV:
-        wqe->opcode = WR_SEND_WITH_INV;
-        return true;
-    case ABI_WR_LOCAL_INV:
-        wqe->opcode = WR_LOCAL_INV;
-        wqe->n_sge = 0;
-        return true;
-    case ABI_WR_REG_MR:
-        wqe->opcode = WR_REG_MR;
-        wqe->n_sge = 0;
-        wqe->rkey = send->reg.key;
-        wqe->remote_addr = send->reg.iova;
-        wqe->mw_length = send->reg.length;
-        wqe->page_list = send->reg.directory;
-        wqe->imm = send->reg.n_pages;
-        wqe->page_shift = ABI_PAGE_SHIFT;
-        wqe->reg_access = send->reg.access;
-        return !qp->up.context && send->reg.page_shift == ABI_PAGE_SHIFT;
     default:
-        return false;
+        return qp->up.context ? decode_program_extension(qp, send->opcode, wqe)
+                              : decode_kernel_extension(qp, send, wqe);
     }
 }
 
 /* Moves the oldest send of 'qp' to '*wqe'; one that cannot be executed becomes
- * WR_MALFORMED.  Returns as peek(). */
+ * WR_MALFORMED, and is logged.  Returns as peek(). */
 PV_FLATTEN int
 vm_wqe_pull_send(struct vm_qp *qp, struct swqe *wqe)
 {
@@ -134,7 +180,12 @@ vm_wqe_pull_send(struct vm_qp *qp, struct swqe *wqe)
 
     bool valid = qp->type == ABI_QP_RC ? decode_request(qp, &send, wqe)
                                        : decode_datagram(qp, &send, wqe);
-    if (!valid || wqe->n_sge > qp->attr.cap.max_send_sge) {
+    if (valid && wqe->n_sge > qp->attr.cap.max_send_sge) {
+        valid = vm_explain_malformed(qp, "it has %"PRIu32" SGEs, and the QP's "
+                                     "max_send_sge is %"PRIu32, send.n_sge,
+                                     qp->attr.cap.max_send_sge);
+    }
+    if (!valid) {
         wqe->opcode = WR_MALFORMED;
         wqe->n_sge = 0;
     }

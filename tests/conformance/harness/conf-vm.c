@@ -446,13 +446,15 @@ encode_sges(const struct sge *from, uint32_t n, struct pvrdma_sge *to)
     }
 }
 
+/* Only the kernel translates opcodes. */
 static struct pvrdma_sq_wqe_hdr
-encode_send(const struct qp *qp, const struct conf_wr *wr)
+encode_send(const struct qp *qp, const struct conf_wr *wr, bool is_program)
 {
     struct pvrdma_sq_wqe_hdr send = {
         .wr_id = wr->wr_id, .num_sge = wr->n_sge, .send_flags = wr->flags,
         .ex.imm_data = wr->imm,
-        .opcode = wr->opcode == WR_SEND_WITH_INV ? PVRDMA_WR_SEND_WITH_INV
+        .opcode = is_program ? (uint32_t) wr->opcode
+                  : wr->opcode == WR_SEND_WITH_INV ? PVRDMA_WR_SEND_WITH_INV
                   : wr->opcode == WR_LOCAL_INV ? PVRDMA_WR_LOCAL_INV
                   : (uint32_t) wr->opcode,
     };
@@ -481,14 +483,17 @@ encode_send(const struct qp *qp, const struct conf_wr *wr)
 int
 conf_vm_post(struct conf_vm *vm, struct qp *qp, const struct conf_wr *wr)
 {
-    const struct pvrdma_sq_wqe_hdr send = encode_send(qp, wr);
     struct pvrdma_sge sges[WR_MAX_SGE];
 
     if (atomic_load(&qp->state) < QPS_RTS || wr->n_sge > WR_MAX_SGE) {
         return EINVAL;          /* The drivers check this themselves. */
     }
     encode_sges(wr->sge, wr->n_sge, sges);
-    int error = vm_driver_post_send(&lock_object(vm, qp)->qp, &send, sges);
+
+    struct drv_qp *drv_qp = &lock_object(vm, qp)->qp;
+    const struct pvrdma_sq_wqe_hdr send
+        = encode_send(qp, wr, drv_qp->context->handle != 0);
+    int error = vm_driver_post_send(drv_qp, &send, sges);
     take_step_in_traffic(vm);
     pthread_mutex_unlock(&vm->mutex);
     return error;
@@ -637,6 +642,8 @@ conf_vm_stop_interrupts(struct conf_vm *vm)
 
 /* Life cycle. */
 
+unsigned int conf_vm_kernel_ports;
+
 static int
 boot(struct conf_vm *vm)
 {
@@ -654,7 +661,9 @@ boot(struct conf_vm *vm)
         fake_agent_gid(ep->port, gid);
         error = vm_driver_bind(vm->driver, 0, gid);
     }
-    if (!error) {
+    if (!error && conf_vm_kernel_ports & 1U << ep->port) {
+        vm->context = vm->driver->kernel;
+    } else if (!error) {
         error = vm_driver_create_context(vm->driver, &vm->context);
     }
     return error ? error : vm_driver_create_pd(&vm->context, &vm->pd);

@@ -33,7 +33,7 @@ struct conf_vm {
     struct conf_ep *ep;
     struct vm_host *host;
     struct vm_driver *driver;
-    struct drv_context context; /* The program's. */
+    struct drv_context context; /* The program's, or the kernel's. */
     struct drv_pd pd;
     pthread_t irq_thread;
     int stop_fd;                /* An eventfd that ends 'irq_thread'. */
@@ -45,6 +45,10 @@ struct conf_vm {
     bool stays;                 /* ...unless the case does them itself. */
     uint32_t qpns[1 << 16];     /* By handle. */
 };
+
+/* A bit for each port whose next endpoint is a user of the guest's kernel, and
+ * no program. */
+extern unsigned int conf_vm_kernel_ports;
 
 int conf_vm_open(struct conf_ep *);
 void conf_vm_close(struct conf_vm *);

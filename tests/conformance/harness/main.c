@@ -105,6 +105,7 @@ static const struct {
     { "vm-commands", vm_command_cases },
     { "vm-rings", vm_ring_cases },
     { "vm-layouts", vm_layout_cases },
+    { "vm-refusals", vm_refusal_cases },
     { "vm-protocol", vm_protocol_cases },
     { "vm-memory", vm_memory_cases },
     { "vm-events", vm_event_cases },

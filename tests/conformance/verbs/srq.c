@@ -287,6 +287,7 @@ const struct conf_case srq_cases[] = {
     CASE(test_srq_limit, ON_ALL),
     CASE_NOT_VM(test_srq_resize, ON_ALL, VM_NO_RESIZE),
     CASE(test_srq_one_qp_fails, NOT_LOSSY),
-    CASE(test_send_with_invalidate_refused, NOT_LOSSY),
+    CASE_NOT_VM(test_send_with_invalidate_refused, NOT_LOSSY,
+                "the provider drops the key"),
     { 0 },
 };

@@ -46,6 +46,16 @@ arena_open(struct arena *r)
            && conf_pair_more(&r->witness, &r->witness, NULL);
 }
 
+/* The same with a peer in its guest's kernel, which can invalidate keys. */
+bool
+arena_open_to_kernel(struct arena *r)
+{
+    conf_vm_kernel_ports = 1U << 1;
+    bool ok = arena_open(r);
+    conf_vm_kernel_ports = 0;
+    return ok;
+}
+
 /* Returns true if the witness can write a page to the peer and read it
  * back. */
 bool

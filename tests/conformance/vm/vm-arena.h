@@ -27,6 +27,7 @@ struct arena {
 };
 
 bool arena_open(struct arena *);
+bool arena_open_to_kernel(struct arena *);
 bool arena_reconnect(struct arena *, struct drv_pd *, struct srq *);
 bool arena_witness_works(struct arena *);
 bool arena_qp_fails(struct qp *);

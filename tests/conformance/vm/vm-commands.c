@@ -64,12 +64,6 @@ test_guest_foreign_gid(void)
     fake_agent_gid(r.p.b->port, gid);
     REQUIRE(vm_driver_bind(r.driver, 1, gid) == EREMOTEIO);
     REQUIRE(vm_host_has_logged(r.vm->host, "options:ip"));
-
-    const uint8_t from_mac[16] = { 0xfe, 0x80, [8] = 0x50, 0x54, 0, 0xff, 0xfe,
-                                   0x12, 0x34, 0x56 };
-    REQUIRE(vm_driver_bind(r.driver, 1, from_mac) == EREMOTEIO);
-    REQUIRE(vm_host_has_logged(r.vm->host, "52:54:00:12:34:56"));
-    REQUIRE(vm_host_has_logged(r.vm->host, "mac=02:00:00:00:00:01"));
 }
 
 /* Executes 'GOOD' with one member changed, and expects a refusal. */

@@ -130,7 +130,7 @@ kernel_open(size_t size)
     uint64_t end_ns = clock_now_ns() + conf_ms(2000) * CLOCK_NS_PER_MS;
     struct conf_pair *p = &g.r.p;
 
-    if (!arena_open(&g.r)) {
+    if (!arena_open_to_kernel(&g.r)) {
         return false;
     }
     while (!conf_count_direct(p->b)) {

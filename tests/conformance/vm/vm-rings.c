@@ -50,7 +50,8 @@ static void
 test_guest_malformed_sends(void)
 {
     static const struct pvrdma_sq_wqe_hdr bad[] = {
-        { .opcode = 7 }, { .opcode = 9 }, { .opcode = WR_REG_MR },
+        { .opcode = IBV_WR_LOCAL_INV }, { .opcode = IBV_WR_BIND_MW },
+        { .opcode = IBV_WR_TSO }, { .opcode = WR_REG_MR },
         { .opcode = WR_WRITTEN }, { .opcode = WR_WAS_READ },
         { .opcode = WR_MALFORMED }, { .opcode = 0x100 | PVRDMA_WR_SEND },
         { .opcode = UINT32_MAX },
@@ -303,7 +304,7 @@ test_guest_kernel_registers(void)
     struct arena r;
     struct wc wc;
 
-    REQUIRE(arena_open(&r) && kernel_user_open(&r, &k));
+    REQUIRE(arena_open_to_kernel(&r) && kernel_user_open(&r, &k));
     REQUIRE(arena_reconnect(&r, &k.pd, NULL));
     const struct sge sge = { vm_ram_bus_addr(&r.driver->ram, r.p.a->buf), 64,
                              k.dma.lkey };

@@ -286,6 +286,45 @@ test_bad_state_is_refused(void)
             && conf_expect(p.a, 5, WC_SUCCESS) && exchange(&p, 1));
 }
 
+static void
+read_version(void *versionp, struct vm_host_log *log)
+{
+    struct records records;
+
+    records_index(&records, log->bytes, log->size);
+    const struct state_header *header
+        = (const void *) (records_find(&records, STATE_SAVED, 0) + 1);
+    *(uint32_t *) versionp = header->version;
+    free(records.all);
+}
+
+static uint32_t
+saved_version(struct conf_vm *vm)
+{
+    uint32_t version = 0;
+    int error = vm_host_reload(vm->host, read_version, &version);
+
+    conf_vm_follow(vm);
+    return error ? 0 : version;
+}
+
+/* Release 0.3.0 loads version 1, and would round other SGE counts up. */
+static void
+test_state_has_the_lowest_version(void)
+{
+    struct conf_pair p;
+
+    REQUIRE(conf_pair_open(&p, NULL) && saved_version(p.a->vm) == 1);
+    REQUIRE(conf_srq(p.a, 4, 3) && saved_version(p.a->vm) == 2);
+
+    struct conf_opts opts = conf_default_opts();
+    opts.max_sge = 5;
+    struct qp *qp = conf_qp_create(p.b, &opts);
+    REQUIRE(qp && saved_version(p.b->vm) == 2);
+    conf_qp_destroy(p.b, qp);
+    REQUIRE(saved_version(p.b->vm) == 1 && exchange(&p, 1));
+}
+
 /* An HCA has borrowed receives, which have left the guest's ring. */
 static void
 test_srq_keeps_its_receives_and_its_limit(void)
@@ -355,6 +394,7 @@ const struct conf_case vm_state_cases[] = {
     CASE(test_crash_flushes_each_request_once, ON_RELOADED_VM),
     CASE(test_journal_does_not_grow, ON_RELOADED_VM),
     CASE(test_bad_state_is_refused, ON_RELOADED_VM),
+    CASE(test_state_has_the_lowest_version, ON_RELOADED_VM),
     CASE(test_srq_keeps_its_receives_and_its_limit, ON_RELOADED_VM),
     CASE(test_direct_copies_resume, ON_VM_DIRECT),
     CASE(test_native_mode_stays, ON_VM_HCA),

@@ -104,7 +104,7 @@ describe_qp(const struct vm_qp *qp, struct state_object *saved)
 {
     struct abi_create_qp *create = &saved->create.qp;
 
-    saved->id = qp->core ? qp->core->qpn : VM_GSI;
+    saved->id = vm_qp_number(qp);
     saved->gsi_state = qp->attr.state;
     create->pd = qp->pd->up.handle;
     create->send_cq = qp->send_cq->up.handle;
@@ -241,7 +241,7 @@ state_load_device(struct vm_device *dev, const struct records *records)
         dev->contexts[i] = saved->contexts[i] != 0;
     }
     memcpy(dev->gids, saved->gids, sizeof dev->gids);
-    vm_port_map_gids(dev);
+    vm_gid_map(dev);
     vm_port_report(dev);
 
     pthread_mutex_lock(&irq->lock);
