@@ -80,7 +80,10 @@ def wait_for(what: str, condition: Callable[[], Optional[T]],
 
 def spawn(command: Sequence[str], log: Path) -> 'subprocess.Popen[bytes]':
     """Starts 'command', out of reach of the terminal's signals.  The sandbox
-    ends it if the caller does not."""
+    ends it if the caller does not.
+
+    It stays in the caller's session.  Linux may schedule each session as a
+    group, and "nice" would then not rank a build below a machine."""
     with open(log, 'ab') as file:
         return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=file,
-                                stderr=file, start_new_session=True)
+                                stderr=file, process_group=0)
