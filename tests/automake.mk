@@ -161,7 +161,13 @@ GUESTS = \
 	tests/vms/managed.py \
 	tests/vms/managed_moves.py \
 	tests/vms/moves.py \
+	tests/vms/processors.py \
 	tests/vms/programs.py \
+	tests/vms/ram.py \
+	tests/vms/rdma_core.py \
+	tests/vms/inside/provider_tests.py \
+	tests/vms/inside/run_suite.py \
+	tests/kvm/run \
 	tests/vms/run \
 	tests/vms/setups.py \
 	tests/vms/storage.py \

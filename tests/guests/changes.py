@@ -136,7 +136,7 @@ def go_by(bed, path, n_pairs):
         running.wait(300)
 
 
-@case('back', 'QPs in use go from hca to tcp and back, exact', 2)
+@case('back', 'QPs in use go from hca to tcp and back, exact', 2, when=LONG)
 def test_back(bed):
     prepare(bed)
     first, second = bed.machines[:2]

@@ -22,13 +22,14 @@ BOOT_S = 300
 COMMAND_S = 60
 
 
-def clock_options():
+def clock_options(fine_timers):
     """Returns kernel options that replace the calibration of timers, which
     goes far wrong if QEMU loses its processor meanwhile.  The emulated TSC is
-    the host's, whose BogoMIPS are twice its MHz."""
+    the host's, whose BogoMIPS are twice its MHz.  The APIC's timer cannot do
+    without calibration, so only 'fine_timers' turns it on."""
     with open('/proc/cpuinfo', encoding='ascii') as info:
         found = re.search(r'bogomips\s*: ([\d.]+)', info.read())
-    return 'nolapic_timer' + (
+    return ('' if fine_timers else 'nolapic_timer') + (
         ' tsc_early_khz=%d' % (float(found.group(1)) * 500) if found else '')
 
 
@@ -80,11 +81,11 @@ class Machine(qemu.Machine):
             words += ['-netdev', 'hubport,id=h%d,hubid=0,netdev=s%d' % (n, n)]
         return words
 
-    def boot(self, image, n_machines, memory_mb):
+    def boot(self, image, n_machines, memory_mb, fine_timers=False):
         self.launch(image.command(
             'panic=-1 randomize_kstack_offset=0 %s pv.name=%s '
             'pv.inside=%s/inside.py PVRDMA_TIME_FACTOR=%s'
-            % (clock_options(), self.name, HERE, FACTOR)) + [
+            % (clock_options(fine_timers), self.name, HERE, FACTOR)) + [
             '-m', str(memory_mb), '-no-reboot', '-virtfs',
             'local,path=/,mount_tag=root,security_model=none,readonly=on,'
             'multidevs=remap', '-device', 'virtio-serial-pci',

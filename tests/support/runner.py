@@ -7,13 +7,17 @@ The cases share a bed, which the suite makes: a subclass of Bed.
 """
 import argparse
 import collections
+import os
 import shutil
 import sys
 import time
 import traceback
 from pathlib import Path
 
+from commands import scaled
+
 SOURCE = Path(__file__).resolve().parents[2]
+os.environ.setdefault('PVRDMA_VMS_TIMEOUT', str(scaled(120)))
 sys.path.insert(1, str(SOURCE / 'utilities'))
 from machines import Failure, Unavailable               # noqa: E402
 

@@ -69,9 +69,10 @@ def expect_path(port, peer):
 
 
 class Bed(runner.Bed):
-    def __init__(self, site, doorbells):
+    def __init__(self, site, doorbells, max_pause=None):
         self.site = site
         self.doorbells = doorbells      # For the tests that name no mode.
+        self.device_options = [f'--max-pause={max_pause}'] if max_pause else []
         self.directory = site.directory
         self.running = {}               # Name -> (Guest, its settings).
         self.n_processes = 0
@@ -102,7 +103,8 @@ class Bed(runner.Bed):
         guest.port.configure(
             f'hw-version={hw_version}',
             'protocol=' + ('rocev1' if hw_version == 13 else 'rocev2'))
-        guest.start_device(*([] if doorbells == DEFAULT
+        guest.start_device(*self.device_options,
+                           *([] if doorbells == DEFAULT
                              else [f'--doorbells={doorbells}']))
         return guest
 
@@ -164,9 +166,23 @@ class Bed(runner.Bed):
             self.stop(name)
 
 
+def make_image(options):
+    what = image.for_guests([options.build / 'tests/verbs-peer'], options.kvm)
+    what.arguments = ['-smp', str(options.vcpus)]
+    if options.dirty_ring:
+        want(what.kvm, '--dirty-ring: the guests do not run under KVM; '
+             'tests/kvm/run has a host with KVM')
+        what.kvm_options = ',dirty-ring-size=4096'
+    if options.uefi:
+        what.use_uefi()
+    return what
+
+
 def make_bed(options, chosen):
     bindir = options.build / 'utilities'
-    what = image.for_guests([options.build / 'tests/verbs-peer'])
+    what = make_image(options)
+    if not what.kvm and not options.cases:      # tests/kvm/run has those.
+        chosen[:] = [case for case in chosen if 'kvm' not in case.needs]
     if not switch.is_inside():
         for case in chosen:
             if 'fetch' in case.needs:
@@ -176,5 +192,7 @@ def make_bed(options, chosen):
     print(f'Guests run Linux {what.version}, '
           + ('under KVM.' if what.kvm else 'emulated.'), flush=True)
     chosen.sort(key=lambda case: case.when == LONG)     # For fewer boots.
-    return Bed(Site(what, bindir, Path(os.environ['OVS_LOGDIR'])),
-               options.doorbells)
+    site = Site(what, bindir, Path(os.environ['OVS_LOGDIR']))
+    site.memory = options.memory
+    site.ram_options = ',hugetlb=on' * options.huge_pages
+    return Bed(site, options.doorbells, options.max_pause)

@@ -28,9 +28,15 @@ def count_traps(guests, action):
             for guest, offset in zip(guests, offsets)]
 
 
+def count_interrupts_by_vcpu(guest):
+    header, *rows = guest.run(
+        'grep -E "CPU0|pvrdma" /proc/interrupts').splitlines()
+    return [sum(int(row.split()[1 + vcpu]) for row in rows)
+            for vcpu in range(len(header.split()))]
+
+
 def count_interrupts(guest):
-    return sum(int(line.split()[1]) for line in
-               guest.run('grep pvrdma /proc/interrupts').splitlines())
+    return sum(count_interrupts_by_vcpu(guest))
 
 
 def read(guest, depth, n_reads=N_READS):

@@ -34,7 +34,7 @@ def restart_agent(bed, guest, traffic):
     wait_for('the device to return to the agent', is_back)
 
 
-@case('agent', 'kill -9 of the agent under NVMe traffic')
+@case('agent', 'kill -9 of the agent under NVMe traffic', LONG)
 def agent(bed):
     for target, guest in bed.pairs():
         with storage.disk(target, guest):
@@ -46,7 +46,7 @@ def agent(bed):
             want('nvme' not in text, f'NVMe noticed:\n{text}')
 
 
-@case('link', 'a link cut for 1 s under NVMe traffic')
+@case('link', 'a link cut for 1 s under NVMe traffic', LONG)
 def link(bed):
     need_namespaces()
     target, guest = bed.guests('ac')
@@ -151,7 +151,7 @@ def holds_ram(guest):
         return None
 
 
-@case('kill', 'kill -9 of QEMU under traffic')
+@case('kill', 'kill -9 of QEMU under traffic', LONG)
 def kill(bed):
     victim, peer = bed.guests('ba')
     job = programs.start_stream(victim, peer)[1]

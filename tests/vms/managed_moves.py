@@ -12,7 +12,7 @@ import managed
 import moves
 from bed import need_namespaces
 from machines import Failure, cache, image, output, spawn, step, wait_for
-from runner import LONG, case
+from runner import case
 
 PACKAGES = ('qemu-system-x86', 'libvirt-daemon', 'libvirt-daemon-driver-qemu',
             'libvirt-clients')
@@ -76,7 +76,7 @@ def write_domain(guest):
     return xml
 
 
-@case('virsh', 'virsh migrate, save and restore under traffic', LONG,
+@case('virsh', 'virsh migrate, save and restore under traffic',
       fetch=find_libvirt)
 def virsh(bed):
     def migrate(here, there, twin, *options):

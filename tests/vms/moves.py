@@ -6,16 +6,14 @@ import os
 import socket
 import struct
 import threading
-from pathlib import Path
 
 import connections
+import ram
 import storage
 from bed import GUEST_PORTS, expect_path
 from machines import Failure, migration, output, wait_for, workloads
 from played_qemu import SET_LOG_BASE, connect, make_log
 from runner import LONG, case, want
-
-PAGE = 4096
 
 
 @contextlib.contextmanager
@@ -39,6 +37,12 @@ def boot(bed, guest, *options):
     target, = bed.guests('a')
     guest.wait_ready()
     return target
+
+
+def want_unnoticed(guest):
+    text = guest.run('dmesg')
+    want('nvme' not in text and 'pvrdma' not in text,
+         f'the guest noticed:\n{text}')
 
 
 @contextlib.contextmanager
@@ -71,9 +75,7 @@ def unbroken_traffic(target, guest):
     guest.run('kill $(pidof rping)')
     want('DISCONNECT' in server.result()[1], 'rping missed the end')
     traffic.finish()
-    text = guest.run('dmesg')
-    want('nvme' not in text and 'pvrdma' not in text,
-         f'the guest noticed:\n{text}')
+    want_unnoticed(guest)
     workloads.disconnect_disk(guest)
 
 
@@ -92,32 +94,34 @@ def destination(guest, host=None):
         twin.stop()
 
 
-def open_ram(guest):
-    return open(next(fd for fd in Path(f'/proc/{guest.qemu.pid}/fd').iterdir()
-                     if 'memory-backend' in os.readlink(fd)), 'rb')
-
-
 def copy_and_compare(guest, twin):
-    """Returns the number of pages that differ after a migration.  Only the
-    device writes to CQs and to rping's sink, and it does so after QEMU has
-    copied them."""
+    """Returns the pages that differ after a migration, as ram.compare() does.
+    Only the device writes to CQs and to rping's sink, and it does so after
+    QEMU has copied them."""
     def has_made_two_passes():
         info = guest.ask('query-migrate')
         return (info.get('ram', {}).get('dirty-sync-count', 0) > 2
                 or info['status'] not in ('setup', 'active'))
 
+    of_kvm = ram.find_kvm_records(guest)
     migration.begin(guest, migration.receive(twin), 32)
     wait_for('two passes over the RAM', has_made_two_passes)
     guest.ask('migrate-set-parameters', **{'max-bandwidth': 1 << 30})
     migration.finish(guest)
     migration.reach(twin, 'completed')
-    n = 0
-    with open_ram(guest) as old, open_ram(twin) as new:
-        while one := old.read(1 << 20):
-            other = new.read(1 << 20)
-            n += one != other and sum(one[at:at + PAGE] != other[at:at + PAGE]
-                                      for at in range(0, len(one), PAGE))
-    return n
+    return ram.compare(guest, twin, of_kvm)
+
+
+def move_and_compare(bed, guest):
+    """Moves 'guest' to the other host, where its RAM must be the same."""
+    with destination(guest) as twin:
+        pages, excused = copy_and_compare(guest, twin)
+        bed.notes += excused
+        want(not pages, '\n'.join([f'{len(pages)} pages of RAM differ:',
+                                   *pages[:20]]))
+        guest.ask('quit')
+        guest.qemu.wait()
+        migration.take_over(guest, twin)
 
 
 class LogThief:
@@ -162,19 +166,14 @@ def move_and_back(bed):
         with unbroken_traffic(target, guest) as check:
             thief.steals = True
             with destination(guest) as twin:
-                n = copy_and_compare(guest, twin)
+                n = len(copy_and_compare(guest, twin)[0])
             want(n, 'no page differs without the dirty log')
             bed.notes.append(f'{n} pages differ without the dirty log')
             thief.steals = False
             guest.ask('cont')
             check()
             for _ in range(2):
-                with destination(guest) as twin:
-                    n = copy_and_compare(guest, twin)
-                    want(not n, f'{n} pages of RAM differ')
-                    guest.ask('quit')
-                    guest.qemu.wait()
-                    migration.take_over(guest, twin)
+                move_and_compare(bed, guest)
                 check()
 
 
@@ -205,7 +204,7 @@ def want_refused(guest, words, interfere=lambda twin: None):
     wait_for('the VM', lambda: guest.ask('query-status')['running'])
 
 
-@case('move-fails', 'migrations that are cancelled, fail or are refused', LONG)
+@case('move-fails', 'migrations that are cancelled, fail or are refused')
 def move_fails(bed):
     def kill(twin):
         migration.reach(guest, 'pre-switchover')
@@ -319,7 +318,7 @@ def move_programs(bed):
                 move_under(target, guest, kind)
 
 
-@case('restore', 'a saved guest is restored late, and again', LONG)
+@case('restore', 'a saved guest is restored late, and again')
 def restore(bed):
     with traveller(bed) as guest:
         target = boot(bed, guest)

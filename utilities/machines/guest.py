@@ -25,6 +25,8 @@ class Site:
         self.pvrdma_vm = str(bindir.absolute() / 'pvrdma-vm')
         self.directory = directory
         self.lan = Lan(directory / 'lan')
+        self.memory = MEMORY
+        self.ram_options = ''           # Such as ",hugetlb=on".
 
 
 class Guest(Shell):
@@ -57,8 +59,10 @@ class Guest(Shell):
 
     def device_arguments(self, *options: str) -> list[str]:
         """Returns what pvrdma-vm says that QEMU needs."""
-        return shlex.split(self.port.tool(*self.device_command(
-            '--memory', MEMORY, '--print', 'qemu', *options)))
+        words = shlex.split(self.port.tool(*self.device_command(
+            '--memory', self.site.memory, '--print', 'qemu', *options)))
+        return [word + self.site.ram_options if 'id=pvrdma-ram,' in word
+                else word for word in words]
 
     def kernel_options(self) -> str:
         return f'rdma_ip={self.port.ip}/24 lan_ip={self.lan_ip}/24'

@@ -12,7 +12,7 @@ import re
 import shutil
 import subprocess
 from pathlib import Path
-from typing import Sequence
+from typing import Optional, Sequence
 
 from . import PATH, Failure, Unavailable, cache, find_tool, output, step
 
@@ -22,12 +22,13 @@ DRIVER = 'drivers/infiniband/hw/vmw_pvrdma'
 LIBRARIES = 'usr/lib/x86_64-linux-gnu'
 MODULES = '''vmxnet3 virtio_pci virtio_net ib_uverbs rdma_ucm nvme_rdma
     nvmet_rdma brd rpcrdma nfsd nfsv4 crc32c_generic nvme_tcp nvmet_tcp
-    rdma_rxe crc32_generic virtiofs ext4'''.split()
+    rdma_rxe crc32_generic virtiofs ext4 9p 9pnet_virtio macvlan ipvlan
+    msr'''.split()
 HOST_MODULES = '''virtio_pci virtio_net virtio_console 9p 9pnet_virtio overlay
     crc32_generic crc32c_generic rdma_rxe ib_uverbs rdma_ucm veth macvlan
     8021q openvswitch tun dummy esp4 xfrm_user gcm ctr ghash_generic seqiv
     aes_generic drbg sha512_generic configfs brd nvmet nvmet_rdma
-    nvme_rdma'''.split()
+    nvme_rdma bridge kvm_amd'''.split()
 NFS_PACKAGES = ('nfs-kernel-server', 'libwrap0')
 NFS_FILES = ('usr/sbin/exportfs', 'usr/sbin/rpc.mountd',
              LIBRARIES + '/libwrap.so.0')
@@ -59,15 +60,22 @@ class Image:
     initramfs: Path
     version: str                # As "uname -r" prints it.
     kvm: bool = False           # Whether this kernel boots under KVM here.
+    kvm_options: str = ''       # Such as ",dirty-ring-size=4096".
+    arguments: Sequence[str] = ()       # More for QEMU; later ones win.
 
     def command(self, kernel_options: str = '') -> list[str]:
         """Returns QEMU's command for a machine without RAM and devices."""
         return self.qemu + [
-            '-accel', 'kvm' if self.kvm else 'tcg',
+            '-accel', f'kvm{self.kvm_options}' if self.kvm else 'tcg',
             '-cpu', 'host' if self.kvm else 'qemu64',
             '-nodefaults', '-no-user-config', '-display', 'none',
             '-kernel', str(self.kernel), '-initrd', str(self.initramfs),
-            '-append', f'{KERNEL_OPTIONS} {kernel_options}']
+            '-append', f'{KERNEL_OPTIONS} {kernel_options}', *self.arguments]
+
+    def use_uefi(self) -> None:
+        """Boots by OVMF, which starts only a kernel with an EFI stub."""
+        self.kernel = self.kernel.with_name('vmlinuz')
+        self.arguments = [*self.arguments, '-bios', str(find_ovmf())]
 
 
 # --- QEMU -------------------------------------------------------------------
@@ -105,6 +113,18 @@ def find_qemu() -> list[str]:
         raise Unavailable(f'{root}: this QEMU does not run or is older than '
                           '10.1; remove the directory to fetch another')
     return qemu
+
+
+def find_ovmf() -> Path:
+    def fetch(target: Path, scratch: Path) -> None:
+        with step("Fetching Debian's OVMF (once)"):
+            apt = cache.Apt(scratch / 'apt', [cache.release()])
+            apt.get('download', 'ovmf')
+            apt.unpack(scratch / 'root')
+            install(scratch / 'root/usr/share/ovmf/OVMF.fd',
+                    target / 'OVMF.fd')
+
+    return cache.entry('ovmf', cache.release(), fetch) / 'OVMF.fd'
 
 
 # --- The kernel and the driver ----------------------------------------------
@@ -166,7 +186,8 @@ def install_kernel(root: Path, version: str, modules: Sequence[str],
         if copy.suffix == '.xz':        # Slow to unpack under emulation.
             output('xz', '-d', copy)
     output(find_tool('depmod', 'kmod'), '-b', target / 'root', version)
-    extract_kernel(root / f'boot/vmlinuz-{version}', target / 'vmlinux')
+    install(root / f'boot/vmlinuz-{version}', target / 'vmlinuz')
+    extract_kernel(target / 'vmlinuz', target / 'vmlinux')
     (target / 'version').write_text(version)
 
 
@@ -321,16 +342,19 @@ def kvm_works(image: Image) -> bool:
     return (cache.entry('kvm', (boot, image.qemu), probe) / 'works').exists()
 
 
-def for_guests(extras: Sequence[Path] = ()) -> Image:
+def for_guests(extras: Sequence[Path] = (),
+               kvm: Optional[bool] = None) -> Image:
     """Returns the image of guests, after making the parts that the cache
-    lacks.  They have the programs 'extras' besides PROGRAMS."""
+    lacks.  They have the programs 'extras' besides PROGRAMS.  Unless 'kvm'
+    says otherwise, they use KVM where it works."""
     require({**TOOLS, **DRIVER_TOOLS, **PROGRAMS})
     files = {file: str(file) for file in host_files()}
     files.update({file: f'/bin/{file.name}' for file in extras})
     kernel = cache.entry('kernel', (cache.release(), MODULES, NFS_FILES),
                          fetch_guest_kernel)
     image = assemble(kernel, Path(__file__).with_name('init'), files)
-    image.kvm = os.environ.get('PVRDMA_KVM') != 'no' and kvm_works(image)
+    image.kvm = (os.environ.get('PVRDMA_KVM') != 'no' and kvm_works(image)
+                 if kvm is None else kvm)
     return image
 
 
