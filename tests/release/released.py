@@ -12,13 +12,17 @@ from runner import Failure, Skip
 
 FIRST = '62e2614c3b0181646393fd3eeaaf47d2bb61a7a9'
 SECOND = 'c10a58200e663e0cfb4336ea7b3b3c1a37060a1c'
+LAST = '98ac580ad2843e59fce5ca8a1718cdcd51f866d7'
 
 # What a host runs; no tests.
 TARGETS = ['libpvrdma-ibverbs.la', 'utilities/pvrdma-cluster',
            'utilities/pvrdma-ctl', 'utilities/pvrdma-run',
            'utilities/pvrdma-sandbox', 'vswitchd-plugin/ovs-pvrdma-relay',
            'vswitchd-plugin/ovs-pvrdmad', 'vswitchd-plugin/ovs-vswitchd']
-MORE_TARGETS = {FIRST: [], SECOND: ['utilities/pvrdma-vm']}
+MORE_TARGETS = {
+    FIRST: [], SECOND: ['utilities/pvrdma-vm'],
+    LAST: ['utilities/pvrdma-vm'],
+}
 
 STEPS = r'''
 git -C "$1" archive "$2" | tar -x -C src
@@ -82,7 +86,8 @@ def find(source, build, commit):
     the file 'complete' was interrupted and is made again."""
     ovs_source = make_variable(build, 'OVSDIR')
     ovs_build = make_variable(build, 'OVSBUILDDIR')
-    check_ovs(ovs_build)
+    if commit == FIRST:
+        check_ovs(ovs_build)
     cache = os.path.join(os.environ.get('XDG_CACHE_HOME')
                          or os.path.expanduser('~/.cache'), 'ovs-pvrdma')
     key = zlib.crc32(' '.join([ovs_build, STEPS, *TARGETS,

@@ -11,18 +11,19 @@ import os
 from typing import Callable, NamedTuple
 
 import direct
+import released
 import stored
 from commands import TIMEOUT, on, vsctl, wait_for
 from exchange import (End, address_of, compare_all, compare_verbs, peers,
                       traffic, wait_for_path)
 from played_vm import Vm, exact
 from versions import (
-    agent, check_agent, from_environment, host_of, in_rundir, read, restart,
-    start, stop)
+    Version, agent, check_agent, from_environment, host_of, in_rundir, read,
+    restart, start, stop)
 
 OLD = from_environment('PVRDMA_RELEASED')
-SECOND = from_environment('PVRDMA_SECOND')
 NEW = from_environment('PVRDMA_TODAY')
+IS_FIRST = OLD.name == released.FIRST[:7]
 
 COMPANION_MAC = '52:54:00:00:00:01'
 COMPANION_GID = 'fe80::5054:ff:fe00:1'
@@ -74,7 +75,7 @@ def released_traffic():
 
 def save_rows():
     stored.fill(OLD, '')
-    assert stored.served_version() == '1.1.0'
+    assert stored.served_version() == OLD.schema()['version']
     saved['rows'] = stored.pvrdma_rows(OLD)
 
 
@@ -141,9 +142,10 @@ def agents_side_by_side():
 
 
 def standalone_converted():
-    refusal = on('', 'sh', '-c', '"$0" switch-add-host dvs0 h1 2>&1; :',
-                 NEW.path('utilities', 'pvrdma-ctl'))
-    assert 'pvrdma-cluster convert' in refusal, refusal
+    if IS_FIRST:
+        refusal = on('', 'sh', '-c', '"$0" switch-add-host dvs0 h1 2>&1; :',
+                     NEW.path('utilities', 'pvrdma-ctl'))
+        assert 'pvrdma-cluster convert' in refusal, refusal
     with released_traffic():
         restart('', 'pvrdma-db', NEW)
         NEW.run('', 'pvrdma-cluster', 'convert')
@@ -201,7 +203,8 @@ def group_binds_released_agent():
         define('--may-exist portgroup-add dvs0 all -- --may-exist port-add'
                ' dvs0 h2p2 portgroup=all -- portgroup-set dvs0 g peers='
                + peers_)
-        assert 'allowed peers of defined' in trace(), trace()
+        assert ('allowed peers of defined' if IS_FIRST
+                else 'verdict: tcp') in trace(), trace()
 
 
 # --- Central definitions of the second release ---
@@ -214,7 +217,7 @@ def defined_under_second():
     def reaches():
         return 'verdict: memcpy' in agent('h1', 'pvrdma/trace', 'a', 'b')
 
-    define(SECOND, 'switch-add s -- switch-add-host s h1 -- portgroup-add s g'
+    define(OLD, 'switch-add s -- switch-add-host s h1 -- portgroup-add s g'
            ' peers=a,b -- port-add s a portgroup=g host=h1 ip=10.9.0.1'
            ' -- port-add s b portgroup=g host=h1 ip=10.9.0.2')
     text = NEW.run('', 'pvrdma-ctl', 'export')
@@ -230,7 +233,7 @@ def defined_under_second():
     define(NEW, 'portgroup-set s g peers=g')
     assert reaches() and 'was removed' not in agent('h1', 'pvrdma/show')
     NEW.run('', 'pvrdma-cluster', 'convert')
-    define(SECOND, 'portgroup-set s g peers=a,b')
+    define(OLD, 'portgroup-set s g peers=a,b')
     assert stored.served_version() == NEW.schema()['version']
     assert reaches() and NEW.run('', 'pvrdma-ctl', 'export') == text
 
@@ -310,7 +313,7 @@ def databases_opened():
 
 
 def second_library():
-    ends = End('p1', SECOND), End('p2', NEW)
+    ends = End('p1', OLD), End('p2', NEW)
     give_addresses('p1', 'p2')
     compare_all(*ends)
     direct.join_group('p1', 'p2')
@@ -318,15 +321,34 @@ def second_library():
     direct.compare_copies(*ends)
 
 
-def reloads_beside_second():
-    def start_vm(version, port, role):
-        return Vm(version.path('utilities', 'pvrdma-vm'), port,
-                  address_of(port), role)
+def start_vm(version, port, role):
+    return Vm(version.path('utilities', 'pvrdma-vm'), port, address_of(port),
+              role)
 
+
+def released_device_upgraded():
+    """A keeper runs again the name by which it was started.  The way
+    back works because the guest's kernel rounds its SGE counts."""
+    def install(version):
+        os.symlink(version.path('utilities', 'pvrdma-vm'), 'new')
+        os.rename('new', program)
+
+    program = os.path.abspath('pvrdma-vm')
+    prepare_hosts()
+    install(OLD)
+    with Vm(program, 'h1p1', address_of('h1p1'), 'initiator') as guest, \
+            start_vm(OLD, 'h2p1', 'target') as old, exact(guest, old):
+        for version in NEW, OLD, NEW:
+            install(version)
+            guest.reload()
+            guest.wait_for_io()
+
+
+def reloads_beside_second():
     prepare_hosts()
     for port in 'h1p2', 'h2p1':
         with start_vm(NEW, 'h1p1', 'initiator') as guest, \
-                start_vm(SECOND, port, 'target') as old, exact(guest, old):
+                start_vm(OLD, port, 'target') as old, exact(guest, old):
             if port == 'h1p2':
                 guest.reload('the agent is too old')
                 restart('h1', 'ovs-pvrdmad', NEW)
@@ -338,7 +360,7 @@ def reloads_beside_second():
 
 def moves_beside_second():
     on('h1', 'env', 'PYTHONPATH=%s/support' % os.environ['PVRDMA_TESTDIR'],
-       'PVRDMA_OLD_VM=' + SECOND.path('utilities', 'pvrdma-vm'), 'python3',
+       'PVRDMA_OLD_VM=' + OLD.path('utilities', 'pvrdma-vm'), 'python3',
        os.environ['PVRDMA_TESTDIR'] + '/system/lib/vm-migration.py',
        'old_peer')
 
@@ -347,13 +369,14 @@ class Scenario(NamedTuple):
     name: str
     sandbox: list[str]                  # Command, up to its COMMAND.
     steps: dict[str, Callable]          # By title.
+    old: Version = OLD
 
 
 def sandbox(version, options):
     return [version.path('utilities', 'pvrdma-sandbox'), *options.split()]
 
 
-ALL = [
+OF_ANY = [
     Scenario('library', sandbox(NEW, '--hosts 2'), {
         "its library with today's agent and peers":
             released_library_with_todays,
@@ -374,16 +397,25 @@ ALL = [
     Scenario('host', sandbox(OLD, '--ports p1,p2,p3,p4'), {
         'its run directory and tickets are opened': run_directory_opened,
         'its conf.db and local database are opened': databases_opened}),
+]
+OF_SECOND = [
     Scenario('direct', sandbox(NEW, '--ports p1,p2'), {
-        "c10a582's library with today's, in a group too": second_library}),
-    Scenario('direct-agent', sandbox(SECOND, '--ports p1,p2'), {
-        "the same under c10a582's agent": second_library}),
-    Scenario('defined', sandbox(SECOND, '--hosts 2 --bare'), {
-        "c10a582's agent fails closed, and its definitions go on":
+        "its library with today's, in a group too": second_library}),
+    Scenario('direct-agent', sandbox(OLD, '--ports p1,p2'), {
+        'the same under its agent': second_library}),
+    Scenario('defined', sandbox(OLD, '--hosts 2 --bare'), {
+        'its agent fails closed, and its definitions go on':
             defined_under_second}),
-    Scenario('reload', sandbox(SECOND, '--hosts 2'), {
-        "a device is reloaded beside c10a582's agents and devices":
+    Scenario('reload', sandbox(OLD, '--hosts 2'), {
+        'a device is reloaded beside its agents and devices':
             reloads_beside_second}),
     Scenario('move', sandbox(NEW, '--hosts 2'), {
-        "a VM moves whose peer is c10a582's device": moves_beside_second}),
+        'a VM moves whose peer is its device': moves_beside_second}),
 ]
+OF_LAST = [
+    Scenario('device', sandbox(NEW, '--hosts 2'), {
+        "its device's state and keeper go on with today's, and back":
+            released_device_upgraded}),
+]
+ALL = {released.FIRST[:7]: OF_ANY, released.SECOND[:7]: OF_SECOND,
+       released.LAST[:7]: OF_ANY + OF_LAST}[OLD.name]
