@@ -11,12 +11,13 @@
 
 results=$top/_build/results
 full=no
-[ "$scope" != full ] || full=yes
+all=                            # The suites' option for their long tests.
+[ "$scope" != full ] || full=yes all=--all
 
 packages_quick="ibverbs-utils perftest rdmacm-utils libcunit1-dev"
 packages_deep="libclang-rt-dev python3-sphinx git"
 
-# With packages_vms; where they cannot be had, booting is skipped.
+# With packages_vms, for the stages that boot machines.
 packages_array="tshark python3-scapy"
 packages_full="mmdebstrap rsync debhelper lintian libvirt-daemon
     libvirt-clients"
@@ -24,9 +25,11 @@ packages_full="mmdebstrap rsync debhelper lintian libvirt-daemon
 # The conformance modes of each run without --full.  There is too little time
 # for each mode in each build; stage_modes checks that no case is left out.
 modes_check="memcpy tcp hca vm direct"
-modes_gcc="delays trickle unix vm-polled vm-tcp vm-hca vm-direct vm-reload"
-modes_gcc="$modes_gcc roce"
-modes_asan="memcpy dummy drops tcp vm-auto hca direct-mixed roce-lossy"
+modes_gcc="delays trickle roce vm-hca vm-direct vm-roce vm-reload"
+modes_gcc="$modes_gcc vm-reload-tcp vm-reload-hca vm-reload-roce"
+modes_gcc="$modes_gcc vm-reload-direct"
+modes_asan="memcpy drops tcp vm-auto hca direct-mixed roce-lossy dummy"
+modes_tsan="memcpy tcp hca"
 
 # limit SECONDS FULL-SECONDS COMMAND...
 limit() {
@@ -87,8 +90,7 @@ stage_modes() {
 run_tsan_tests() {
     local dir=$1 test result status=0
     shift
-    # The dummy's modes add faults, not threads; a guest is a process.
-    [ "$full" = yes ] || export PVRDMA_TEST_MODES="memcpy tcp hca"
+    [ "$full" = yes ] || export PVRDMA_TEST_MODES=$modes_tsan
     cd "$dir" || return 1
     for test; do
         result=PASS
@@ -210,13 +212,13 @@ stage_system() {
     "$top/build-aux/show-failed" "$tests"
 }
 
-# try_packages PACKAGE...: installs them if it can; who needs them else skips.
+# try_packages PACKAGE...: installs them as root.  Only root runs their tests.
 try_packages() {
     local missing
     missing=$(missing_packages "$@" 2>/dev/null)
     if [ -n "$missing" ] && [ "$(id -u)" = 0 ] \
         && command -v apt-get >/dev/null; then
-        run_logged "Installing what booted machines take" packages-booted.log \
+        run_logged "Installing what the long stages take" packages-booted.log \
             apt_install "" $missing
     fi
 }
@@ -243,8 +245,6 @@ stage_suite() {
 
 # stage_booted TITLE SUITE: tests on machines with a kernel of their own.
 stage_booted() {
-    local all=
-    [ "$full" = no ] || all=--all
     stage_suite "$1" "$2" "$top/tests/$2/run" --build "$top/_build/gcc" $all
 }
 
@@ -281,13 +281,18 @@ stages_without_deadlines() {
     build tsan tests
     build fuzz
     run_logged "Building the released versions" release-build.log run_suite \
-        "$top/tests/release/run" --build "$top/_build/gcc" --build-only
+        "$top/tests/release/run" --build "$top/_build/gcc" --build-only $all
     [ "$full" = no ] || stage_fuzz
 }
 
 stage_release() {
     stage_suite "Tests with the released versions" release \
-        "$top/tests/release/run" --build "$top/_build/gcc"
+        "$top/tests/release/run" --build "$top/_build/gcc" $all
+}
+
+# Nothing may run beside this stage.
+stage_kvm() {
+    stage_booted "Tests under KVM in an emulated host" kvm
 }
 
 stages_of_deep() {
@@ -302,6 +307,7 @@ stages_of_deep() {
     unpack_rdma_core_tests
     unpack_promtool
     stage_system asan garbage srq show travels memfds lint
+    stage_kvm
     stage_release
 }
 
@@ -323,20 +329,20 @@ stages_of_full() {
     stage_tsan
     join_beside
     PVRDMA_FULL=no stage_system asan
+    stage_kvm
     stage_suite "Debian 13" distributions "$top/tests/distributions/run"
     stage_release
 }
 
 do_check() {
-    local packages=$packages_check booted="$packages_vms $packages_array"
+    local packages="$packages_check $packages_vms $packages_array"
     case $scope in
-    quick) packages=$packages_quick booted= ;;
+    quick) packages=$packages_quick ;;
     deep | full) packages="$packages $packages_lint $packages_deep" ;;
     esac
-    [ "$full" = no ] || booted="$booted $packages_full"
     export PVRDMA_FULL=$full
     build_all $packages_build $packages
-    try_packages $booted
+    [ "$full" = no ] || try_packages $packages_full
 
     # .ci/run collects the results of several runs, and sums up itself.
     [ -n "${PVRDMA_NO_SUMMARY-}" ] || : >"$results" || exit 1
