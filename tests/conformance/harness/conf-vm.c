@@ -45,7 +45,6 @@ struct conf_vm_object {
 };
 
 static void take_interrupts(struct conf_vm *);
-static void meet_device(struct conf_vm *);
 
 /* Objects. */
 
@@ -142,7 +141,7 @@ refresh(struct conf_vm *vm, size_t n)
 void
 conf_vm_follow(struct conf_vm *vm)
 {
-    meet_device(vm);
+    conf_vm_meet_device(vm);
 
     const struct vm_device *dev = vm_host_device(vm->host);
     const struct vm_pd *pd = vm_table_get(&dev->pds, vm->pd.handle);
@@ -164,6 +163,21 @@ any_travels(struct device *device)
     return any;
 }
 
+/* Lets the device of 'vm' handle all that the agent has to say by now.  A
+ * device that does not yet know of a peer's reload would send a datagram to
+ * the peer's old session, and one that does not yet know of a channel would
+ * leave its datagrams behind.  Both are rightly lost. */
+static void
+hear_agent(const struct conf_vm *vm)
+{
+    struct device *device = vm->ep->device;
+
+    fake_agent_catch_up(conf_agent);
+    pthread_mutex_lock(&device->mutex);
+    device_read_agent(device);
+    pthread_mutex_unlock(&device->mutex);
+}
+
 /* Reloads the device by chance, if the mode does that.  The chance falls, so
  * that a long case takes only some more reloads than a short one.  It is lower
  * by an HCA, to which the fake agent brings no QP back. */
@@ -174,6 +188,7 @@ take_step(struct conf_vm *vm)
 
     if (conf_mode->reloads && !vm->stays
         && rand_r(&vm->seed) % (12 + vm->n_steps++) < chance) {
+        hear_agent(vm);
         if (vm_host_reload(vm->host, NULL, NULL)) {
             CU_FAIL("the device has refused to leave");
         }
@@ -257,8 +272,8 @@ conf_vm_mr(struct conf_vm *vm, const struct mr *mr)
 
 /* Makes a round trip to the device's thread, which orders its accesses to the
  * core's objects with the case's in a way that ThreadSanitizer sees. */
-static void
-meet_device(struct conf_vm *vm)
+void
+conf_vm_meet_device(struct conf_vm *vm)
 {
     uint32_t version;
 
@@ -290,7 +305,7 @@ end_create(struct conf_vm *vm, struct conf_vm_object *object, int error)
         free(object);
         return NULL;
     }
-    meet_device(vm);
+    conf_vm_meet_device(vm);
     object->handle = object->kind == KIND_MR ? object->mr.handle
                      : object->kind == KIND_CQ ? object->cq.handle
                      : object->kind == KIND_SRQ ? object->srq.handle
@@ -493,6 +508,9 @@ conf_vm_post(struct conf_vm *vm, struct qp *qp, const struct conf_wr *wr)
     struct drv_qp *drv_qp = &lock_object(vm, qp)->qp;
     const struct pvrdma_sq_wqe_hdr send
         = encode_send(qp, wr, drv_qp->context->handle != 0);
+    if (conf_mode->reloads && qp->type == QP_UD) {
+        hear_agent(vm);
+    }
     int error = vm_driver_post_send(drv_qp, &send, sges);
     take_step_in_traffic(vm);
     pthread_mutex_unlock(&vm->mutex);
@@ -726,7 +744,7 @@ conf_vm_close(struct conf_vm *vm)
 {
     conf_vm_stop_interrupts(vm);
     if (vm->driver) {
-        meet_device(vm);
+        conf_vm_meet_device(vm);
     }
     vm_host_stop(vm->host);
     CU_ASSERT(!vm->driver || vm_ram_guards_are_intact(&vm->driver->ram));

@@ -53,6 +53,7 @@ extern unsigned int conf_vm_kernel_ports;
 int conf_vm_open(struct conf_ep *);
 void conf_vm_close(struct conf_vm *);
 void conf_vm_follow(struct conf_vm *);
+void conf_vm_meet_device(struct conf_vm *);
 void conf_vm_stop_interrupts(struct conf_vm *);
 
 struct drv_qp *conf_vm_qp(const struct qp *);

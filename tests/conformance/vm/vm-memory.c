@@ -181,6 +181,7 @@ clear_master(struct arena *r)
 static bool
 kill_qemu(struct arena *r)
 {
+    conf_vm_meet_device(r->vm);         /* shutdown() orders nothing. */
     return !shutdown(r->driver->client.fd, SHUT_RDWR)
            && vm_host_wait_for_end(r->vm->host, (int) conf_ms(1000));
 }

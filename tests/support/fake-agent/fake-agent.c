@@ -433,6 +433,17 @@ fake_agent_set_max_pinned(struct fake_agent *agent, uint64_t max_pinned)
     pthread_mutex_unlock(&agent->mutex);
 }
 
+/* Handles all that the sessions have sent by now, and their ends. */
+void
+fake_agent_catch_up(struct fake_agent *agent)
+{
+    pthread_mutex_lock(&agent->mutex);
+    if (agent->running) {
+        serve_sessions(agent);
+    }
+    pthread_mutex_unlock(&agent->mutex);
+}
+
 unsigned int
 fake_agent_n_sessions(struct fake_agent *agent)
 {

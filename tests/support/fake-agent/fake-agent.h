@@ -85,6 +85,7 @@ void fake_agent_cut_streams(struct fake_agent *);
 bool fake_agent_inject(struct fake_agent *, const void *, size_t);
 void fake_agent_hold_streams(struct fake_agent *, bool);
 unsigned int fake_agent_n_streams(struct fake_agent *);
+void fake_agent_catch_up(struct fake_agent *);
 unsigned int fake_agent_n_sessions(struct fake_agent *);
 unsigned int fake_agent_n_resumed(struct fake_agent *);
 unsigned int fake_agent_n_resolves(struct fake_agent *);
