@@ -316,6 +316,9 @@ stages_of_one_machine() {
     stage_booted "Debian packages under systemd" packages
     stage_suite "Registered memory on Linux 6.1" old-kernel \
         "$top/tests/guests/run" --build "$top/_build/gcc" --kernel 6.1 memory
+    stage_suite "Guests that boot by OVMF" uefi \
+        "$top/tests/vms/run" --build "$top/_build/gcc" --uefi \
+        device data nvme move
 }
 
 stages_of_full() {
