@@ -319,6 +319,12 @@ noinst_PROGRAMS += tests/cm-peer
 tests_cm_peer_SOURCES = tests/programs/cm-peer.c
 tests_cm_peer_LDADD = -lrdmacm -libverbs
 
+# Holds the second connection of the program that preloads it.
+noinst_PROGRAMS += tests/connect-gate.so
+tests_connect_gate_so_SOURCES = tests/programs/connect-gate.c
+tests_connect_gate_so_CFLAGS = $(AM_CFLAGS) -fPIC
+tests_connect_gate_so_LDFLAGS = -Wc,-shared
+
 # One end of a connection whose data are checked, by plain libibverbs.
 noinst_PROGRAMS += tests/native-peer
 tests_native_peer_SOURCES = \

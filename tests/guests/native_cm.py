@@ -104,7 +104,21 @@ def add_ports(bed):
     wait_admitted(first, third.address)
 
 
-def both_ways(bed, server_words, client_words, pattern, fixed_number=None):
+def connect_twice(bed, machine, client, server_machine, number):
+    """Runs a 'client' whose server listens anew for its second connection,
+    and holds that connection until then.  Returns the client's output."""
+    gate = '/tmp/gate-%d' % number
+    running = Background(machine, 'export CONNECT_GATE=%s '
+                         'LD_PRELOAD=%s/tests/connect-gate.so; %s'
+                         % (gate, bed.build, client))
+    running.expect('at the gate')
+    wait_listener(server_machine, '', number)
+    machine.run('touch ' + gate)
+    return running.text()
+
+
+def both_ways(bed, server_words, client_words, pattern, fixed_number=None,
+              twice=False):
     """Runs a program's server on m3 and then on the port, and its client on
     the other.  The words have places for an address and a port number."""
     first, third = bed.machines[0], bed.machines[-1]
@@ -118,7 +132,8 @@ def both_ways(bed, server_words, client_words, pattern, fixed_number=None):
         before = packets(first)
         running = at.start(server)
         wait_listener(at, '', number)
-        text = other.run(client) + running.wait(60)
+        text = (connect_twice(bed, other, client, at, number) if twice
+                else other.run(client)) + running.wait(60)
         want_in(pattern, text)
         want('mismatch' not in text, text)
         want(packets(first) >= before + 20, client + ': not by the device')
@@ -132,7 +147,7 @@ def test_cm(bed):
               'rping -c -a {address} -p {number} -C 10 -S 9000 -V -d',
               'ESTABLISHED')
     words = 'ib_write_bw -R -F -s 65536 -n 20 -p {number}'
-    both_ways(bed, words, words + ' {address}', '#iterations')
+    both_ways(bed, words, words + ' {address}', '#iterations', twice=True)
     want_nothing_left(bed.machines[0])
 
 
