@@ -84,12 +84,15 @@ class Guest(Shell):
                                     *self.lan_arguments()))
 
     def wait_ready(self) -> None:
-        """Waits for the boot, and for the GID of the guest's address."""
+        """Waits for the boot, and for the GIDs of the guest's addresses.  A
+        tentative link-local address has a GID, but resolves no neighbour."""
         self.wait_booted()
         if not self.succeeds('test -e /sys/class/infiniband/*'):
             raise Failure(f'{self.name} has no RDMA device\n'
                           + self.last_words())
         self.gid_index()
+        self.wait_until('ip -6 address show dev eth0 | grep "scope link" '
+                        '| grep -v tentative')
 
     def stop(self) -> None:
         """Ends QEMU and the device; raises Failure if the device had died or
