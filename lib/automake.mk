@@ -47,6 +47,7 @@ libpvrdma_base_la_SOURCES = \
 	lib/wire/grh.h \
 	lib/wire/marks.h \
 	lib/wire/pins.h \
+	lib/wire/rate.h \
 	lib/wire/cm-msg.h \
 	lib/wire/port-msg-cm.h \
 	lib/wire/port-msg-hca.c \
@@ -230,6 +231,8 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/mr.h \
 	lib/verbs/mw.c \
 	lib/verbs/mw.h \
+	lib/verbs/pacer.c \
+	lib/verbs/pacer.h \
 	lib/verbs/pull.c \
 	lib/verbs/pull.h \
 	lib/verbs/qp-post.c \

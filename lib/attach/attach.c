@@ -226,7 +226,7 @@ attach_request(struct attach *attach, struct port_msg_hdr *hdr,
     port_msg_init(hdr, type, size, rq->xid);
     hdr->flags = flags;
     if (type == PORT_MSG_HELLO) {
-        hdr->flags |= PORT_HELLO_MARKS | PORT_HELLO_LOOKUP;
+        hdr->flags |= PORT_HELLO_MARKS | PORT_HELLO_LOOKUP | PORT_HELLO_RATE;
     }
     if (type == PORT_MSG_HELLO && attach->can_hca) {
         hdr->flags |= PORT_HELLO_HCA;
@@ -540,6 +540,9 @@ handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
         attach->ops->direct(attach->aux, (const void *) hdr,
                             hdr->type == PORT_MSG_DIRECT_SHARE ? fds[0] : -1);
         break;
+    case PORT_MSG_RATE:
+        attach->ops->rate(attach->aux, (const void *) hdr, fds[0]);
+        break;
     case PORT_MSG_ROCE_LINK:
         if (attach->roce_agreed) {
             attach->ops->roce_link(attach->aux, (const void *) hdr);
@@ -585,14 +588,16 @@ attach_refuse_channel(struct attach *attach, uint32_t id)
 
 /* The descriptors of 'packet', 'size' bytes, found no room in this process,
  * which is no reason to lose all that it has.  A channel is refused: others
- * may have wanted it.  A further lane or a peer's memory can be done without,
- * and a stream is said to be over.  Returns false for anything else. */
+ * may have wanted it.  A further lane, a peer's memory or the port's bucket
+ * can be done without, and a stream is said to be over.  Returns false for
+ * anything else. */
 static bool
 lose_descriptors(struct attach *attach, const void *packet, size_t size)
 {
     struct port_msg_channel channel;
     struct port_msg_stream stream;
     struct port_msg_lane lane;
+    struct port_msg_rate rate;
     struct port_msg_hdr hdr;
 
     memcpy(&hdr, packet, sizeof hdr);
@@ -611,6 +616,9 @@ lose_descriptors(struct attach *attach, const void *packet, size_t size)
     } else if (hdr.type == PORT_MSG_LANE && size == sizeof lane) {
         memcpy(&lane, packet, sizeof lane);
         attach->ops->lane(attach->aux, &lane, -1);
+    } else if (hdr.type == PORT_MSG_RATE && size == sizeof rate) {
+        memcpy(&rate, packet, sizeof rate);
+        attach->ops->rate(attach->aux, &rate, -1);
     } else if (hdr.type != PORT_MSG_DIRECT_SHARE) {
         return false;
     }

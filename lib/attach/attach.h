@@ -36,6 +36,7 @@
 #include "wire/port-msg-hca.h"
 #include "wire/port-msg-roce.h"
 #include "wire/port-msg-vm.h"
+#include "wire/rate.h"
 
 struct attach;
 
@@ -94,6 +95,9 @@ struct attach_ops {
 
     /* Called only with 'can_direct'.  'fd' is the callee's, or -1. */
     void (*direct)(void *aux, const struct port_msg_direct *, int fd);
+
+    /* 'fd' is the callee's, or -1. */
+    void (*rate)(void *aux, const struct port_msg_rate *, int fd);
 
     /* The connection is gone. */
     void (*down)(void *aux);

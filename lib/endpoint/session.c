@@ -66,6 +66,9 @@ handle_hello(void *device_, const struct port_msg_hello_reply *reply,
     close(fds[0]);
     device->session = reply->session;
     roce_session_greeted(device);
+    if (!(reply->hdr.flags & PORT_HELLO_RATE)) {
+        pacer_lift(device);     /* This agent would never lift it. */
+    }
     shadow_pins_open(device, fds[1], reply->pins_slot);
     if (p == MAP_FAILED) {
         device_log(device, "no counters: mmap: %s", strerror(errno));
@@ -386,6 +389,7 @@ const struct attach_ops session_attach_ops = {
     .vm_leave = handover_handle_answer,
     .roce_link = roce_session_handle_link,
     .direct = direct_handle,
+    .rate = pacer_handle_rate,
     .down = handle_down,
 };
 
@@ -398,6 +402,7 @@ session_uninit(struct device *device)
                                            struct channel, node));
     }
     channel_reap(device);
+    pacer_lift(device);
     LIST_FOR_EACH_POP (struct lease, lease, node, &device->leases) {
         free(lease);
     }

@@ -76,6 +76,7 @@ channel_open_lane(struct device *device, struct channel *channel, int shm_fd,
     }
     spin_lock(&lane->lock);
     lane_set_transport(lane, transport);
+    pacer_attach(lane);
     lane->channel = channel ? channel->id : 0;
     lane->path = PORT_PATH_MEMCPY;
     lane->side = side;
@@ -129,6 +130,7 @@ add_watched_lane(struct device *device, struct channel *channel,
     }
     spin_lock(&lane->lock);
     lane_set_transport(lane, transport);
+    pacer_attach(lane);
     lane->channel = channel->id;
     lane->path = channel->is_tap ? PORT_PATH_ROCE : PORT_PATH_TCP;
     lane->side = channel->side;

@@ -299,6 +299,20 @@ time_out(struct qp *qp)
     }
 }
 
+/* Stops the time of 'qp' while it waits for its port's rate.  The last packet
+ * that it sent may have asked for no ACK. */
+static void
+leave_out_pacing(const struct qp *qp, uint64_t now_ns)
+{
+    struct rc_flow *flow = flow_of(qp);
+
+    if (flow->started_ns && qp_lane(qp)->pacer.inner
+        && turn_is_in_line(&qp->sq.turn)) {
+        flow->started_ns += now_ns - flow->ran_ns;
+    }
+    flow->ran_ns = now_ns;
+}
+
 /* Repeats the requests of 'qp', or fails them, if its peer is silent.  Time
  * runs from the first call that finds them unanswered, so sending reads no
  * clock.  Returns true if the QP has requests, and needs further calls. */
@@ -307,8 +321,9 @@ flow_run_timer(struct qp *qp, uint64_t now_ns)
 {
     const struct send_queue *sq = &qp->sq;
     struct rc_flow *flow = flow_of(qp);
-    uint64_t waited_ns = now_ns - flow->started_ns;
 
+    leave_out_pacing(qp, now_ns);
+    uint64_t waited_ns = now_ns - flow->started_ns;
     if (flow->started_ns && flow->acked != sq->acked) {
         note_progress(flow, waited_ns);
         flow->started_ns = 0;

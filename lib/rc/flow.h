@@ -40,6 +40,7 @@ struct rc_flow {
 
     /* The requester's timer. */
     uint64_t started_ns;        /* When it began to run; 0: it is stopped. */
+    uint64_t ran_ns;            /* The last call of flow_run_timer(). */
     uint64_t probe_ns;          /* Silence before the first probe. */
     uint32_t acked;             /* The send queue's, at 'started_ns'. */
     uint32_t n_probes;          /* Probes since the last progress. */

@@ -137,6 +137,8 @@ struct device {
     uint32_t n_freed;           /* QP numbers given back, free-running. */
     struct lane **lanes;        /* All there are, [0] is the limbo. */
     size_t n_lanes, allocated_lanes;
+    struct pacer_limit limit;
+    struct rate_bucket spare_bucket;    /* If the port's cannot be mapped. */
 
     /* Counters page. */
     struct counters_head *_Atomic counters;

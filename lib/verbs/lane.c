@@ -57,6 +57,7 @@ lane_set_transport(struct lane *lane, struct transport_lane *transport)
 {
     lane->transport = transport;
     lane->ring = transport ? transport->ring : NULL;
+    lane->pacer.inner = NULL;
     if (transport) {
         lane->pace = transport->ops->pace ? transport->ops->pace
                                           : &memcpy_pace;

@@ -33,6 +33,7 @@
 #include "base/spinlock.h"
 #include "transport/ring.h"
 #include "transport/transport-provider.h"
+#include "verbs/pacer.h"
 #include "verbs/room.h"
 #include "verbs/volley.h"
 #include "wire/chan-msg.h"
@@ -268,6 +269,8 @@ struct lane {
     _Atomic bool armed;         /* One of its CQs was: it is background's. */
     bool rung;                  /* Someone asks us to serve it. */
     bool guarded;               /* 'asleep' was set. */
+
+    struct pacer pacer;         /* Guarded by 'lock'. */
 };
 
 /* Visits of a lane that seems to have nothing between two real ones. */

@@ -12,6 +12,7 @@
 #include "wire/port-msg-hca.h"
 #include "wire/port-msg-roce.h"
 #include "wire/port-msg-vm.h"
+#include "wire/rate.h"
 
 /* What a message may look like, by direction.  'size' 0: not in that
  * direction.  An error reply is a bare header. */
@@ -127,6 +128,8 @@ static const struct port_msg_rule rules[] = {
       { sizeof(struct port_msg_hdr), 1, false }, NONE },
     { PORT_MSG_HCA_AGAIN, "hca-again",
       NONE, { sizeof(struct port_msg_hca_again), 0, false } },
+    { PORT_MSG_RATE, "rate",            /* fds: n_rate_fds(). */
+      NONE, { sizeof(struct port_msg_rate), 1, false } },
 };
 
 static const struct port_msg_rule *
@@ -148,6 +151,16 @@ n_channel_fds(const void *packet)
 
     memcpy(&msg, packet, sizeof msg);
     return msg.path == PORT_PATH_TCP || msg.path == PORT_PATH_ROCE ? 1 : 2;
+}
+
+/* Returns the number of descriptors of a RATE message. */
+static unsigned int
+n_rate_fds(const void *packet)
+{
+    struct port_msg_rate msg;
+
+    memcpy(&msg, packet, sizeof msg);
+    return msg.rate != 0;
 }
 
 /* Checks that the 'size' bytes at 'packet', which came with 'n_fds'
@@ -198,6 +211,8 @@ port_msg_validate(const void *packet, size_t size, unsigned int n_fds,
     }
     if (hdr.type == PORT_MSG_CHANNEL) {
         want_fds = n_channel_fds(packet);
+    } else if (hdr.type == PORT_MSG_RATE) {
+        want_fds = n_rate_fds(packet);
     }
     return n_fds == want_fds ? 0 : EBADF;
 }

@@ -112,6 +112,7 @@ enum port_msg_type {
     PORT_MSG_MEMBERS = 39,      /* Where a multicast group's members are. */
     PORT_MSG_HCA_CHANNEL = 42,  /* A channel by an RDMA device. */
     PORT_MSG_HCA_AGAIN = 43,    /* What was said on it may be lost. */
+    PORT_MSG_RATE = 44,         /* The port's rate limit: rate.h. */
 };
 
 struct port_msg_hdr {

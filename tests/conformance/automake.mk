@@ -19,6 +19,7 @@ tests_libstandin_la_SOURCES = \
 	tests/support/fake-agent/fake-agent-hca.c \
 	tests/support/fake-agent/fake-agent-msgs.c \
 	tests/support/fake-agent/fake-agent-private.h \
+	tests/support/fake-agent/fake-agent-rate.c \
 	tests/support/fake-agent/fake-agent-roce.c \
 	tests/support/fake-agent/fake-agent-stream.c \
 	tests/support/fake-agent/fake-agent-ud.c \
@@ -81,6 +82,7 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/progress/partial.c \
 	tests/conformance/verbs/rd.c \
 	tests/conformance/verbs/rules.c \
+	tests/conformance/progress/rate.c \
 	tests/conformance/progress/sleep.c \
 	tests/conformance/verbs/sqd.c \
 	tests/conformance/verbs/srq.c \

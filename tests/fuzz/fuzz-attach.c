@@ -188,6 +188,13 @@ handle_roce_link(void *aux, const struct port_msg_roce_link *msg)
 }
 
 static void
+handle_rate(void *aux, const struct port_msg_rate *msg, int fd)
+{
+    see(msg, sizeof *msg);
+    FUZZ_CHECK(fd < 0 || (msg->rate && !close(fd)));
+}
+
+static void
 handle_word(void *aux)
 {
 }
@@ -205,7 +212,7 @@ static const struct attach_ops ops = {
     .neighbour = handle_neighbour, .marks = handle_marks,
     .no_room = handle_word, .direct = handle_direct,
     .vm_settings = handle_vm_settings, .vm_leave = handle_vm_leave,
-    .roce_link = handle_roce_link,
+    .roce_link = handle_roce_link, .rate = handle_rate,
 };
 
 /* A callback that 'ops' lacks would crash only the rare run that reaches it,

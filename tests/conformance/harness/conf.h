@@ -163,7 +163,7 @@ extern const struct conf_case hca_pin_cases[], hca_key_cases[],
 extern const struct conf_case hca_scatter_cases[], vm_hca_cases[];
 extern const struct conf_case vm_native_cases[], vm_pinning_cases[];
 extern const struct conf_case vm_adapter_cases[];
-extern const struct conf_case turn_cases[];
+extern const struct conf_case turn_cases[], rate_cases[];
 
 #define CONF_MAX_EPS 16
 #define CONF_MAX_QPS 2048

@@ -149,6 +149,7 @@ static const struct {
     { "binding", binding_cases, .not_by_hca = true, .not_by_roce = true,
       .not_vm = VM_CALLS_CORE },
     { "turns", turn_cases, .not_by_hca = true, .not_vm = VM_NO_LANES },
+    { "rate", rate_cases, .not_by_hca = true },
 #ifndef ONE_MAPPING                     /* It races by intent. */
     { "hostile", hostile_cases, .not_vm = VM_CALLS_CORE },
 #endif
@@ -208,6 +209,7 @@ set_up(void)
     fake_agent_set_max_pinned(conf_agent, UINT64_MAX);
     fake_agent_set_translated(conf_agent, false);
     fake_agent_set_qos(conf_agent, 0);
+    fake_agent_set_rate(conf_agent, 0);
     fake_agent_set_bound_gap(conf_agent, 0);
     fake_agent_set_bindings(conf_agent, true);
     fake_agent_lose_keys(conf_agent, 0);

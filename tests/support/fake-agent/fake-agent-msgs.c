@@ -18,6 +18,7 @@
 
 #include "wire/chan-shm.h"
 #include "wire/port-msg-vm.h"
+#include "wire/rate.h"
 
 #define MAX_QPNS 256
 
@@ -47,6 +48,7 @@ handle_hello(struct fake_agent *agent, struct fake_session *s,
     s->pidfd = pidfd;
     s->resumes = hdr->flags & PORT_HELLO_RESUMES;
     s->takes_link = hdr->flags & PORT_HELLO_ROCE;
+    s->paces = hdr->flags & PORT_HELLO_RATE;
     s->counters = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fds[0],
                        0);
     if (s->counters == MAP_FAILED) {
@@ -55,7 +57,8 @@ handle_hello(struct fake_agent *agent, struct fake_session *s,
     }
     port_msg_init(&reply.hdr, PORT_MSG_HELLO, sizeof reply, hdr->xid);
     s->is_vm = hdr->flags & PORT_HELLO_VM;
-    reply.hdr.flags = hdr->flags & (PORT_HELLO_LEAVE | PORT_HELLO_ROCE);
+    reply.hdr.flags = hdr->flags & (PORT_HELLO_LEAVE | PORT_HELLO_ROCE
+                                    | PORT_HELLO_RATE);
     fake_session_send(s, &reply, sizeof reply, fds, 2);
     close(fds[0]);
 }
@@ -89,6 +92,7 @@ handle_attrs(const struct fake_agent *agent, struct fake_session *s,
         reply.gids[1] = (struct port_msg_gid) {
             { [10] = 0xff, 0xff, 10, 0, 0, 1 }, PORT_GID_ROCE_V2 };
     }
+    fake_rate_tell(agent, s);
     port_msg_init(&reply.hdr, PORT_MSG_ATTRS, sizeof reply, hdr->xid);
     fake_session_send(s, &reply, sizeof reply, NULL, 0);
 }

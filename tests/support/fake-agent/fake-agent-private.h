@@ -13,6 +13,7 @@
  *     fake-agent-hca.c      channels by a device
  *     fake-agent-roce.c     taps
  *     fake-agent-direct.c   the direct group
+ *     fake-agent-rate.c     the rate limit
  *     fake-agent-ud.c       the same, for UD
  *
  * Everything but 'mutex' is guarded by it. */
@@ -91,6 +92,7 @@ struct fake_session {
     struct list groups;         /* struct fake_group. */
     bool dead;                  /* To be closed. */
     bool takes_link;            /* It has set PORT_HELLO_ROCE. */
+    bool paces;                 /* It has set PORT_HELLO_RATE. */
     bool resumes;               /* It has tickets of an earlier agent. */
     bool is_vm;
     bool leaves;                /* Its VM_LEAVE was accepted. */
@@ -123,6 +125,8 @@ struct fake_agent {
     bool no_bindings;           /* It knows no binding numbers. */
     unsigned int bound_gap_ms;  /* Between the BOUNDs of both ends. */
     uint64_t max_pinned;        /* Bytes, of each port. */
+    uint64_t rate;              /* Of port 0, in bits a second; or 0. */
+    int bucket_fd;              /* With 'rate'. */
     uint16_t qos;               /* 'hdr.flags' of HCA_CHANNEL. */
     bool translated;            /* Ports are in mode "translated". */
     unsigned int lost_keys;     /* HCA_KEYs that do not arrive: a bit for each
@@ -221,6 +225,9 @@ void fake_direct_tell_channel(struct fake_agent *, struct fake_channel *);
 void fake_direct_pass(struct fake_agent *, struct fake_session *,
                       const struct port_msg_hdr *, const int *fds,
                       unsigned int n_fds);
+
+/* fake-agent-rate.c */
+void fake_rate_tell(const struct fake_agent *, struct fake_session *);
 
 /* fake-agent-ud.c */
 void fake_send_peer_gids(struct fake_channel *);

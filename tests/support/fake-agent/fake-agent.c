@@ -294,6 +294,7 @@ fake_agent_destroy(struct fake_agent *agent)
     fake_agent_stop(agent);
     fake_relays_wait(agent);
     fake_router_destroy(agent->router);
+    fake_agent_set_rate(agent, 0);
     for (unsigned int i = 0; i < FAKE_AGENT_PORTS; i++) {
         rmdir(agent->port_dirs[i]);
     }

@@ -34,6 +34,7 @@ struct fake_agent;
 
 #define FAKE_AGENT_PORTS 4
 #define FAKE_HW_VERSION 18      /* Of the ports, unless it is changed. */
+#define FAKE_BURST_NS 4000000   /* Of a rate limit. */
 #define FAKE_NATIVE_GID { 0xfe, 0x80, [8] = 2, [15] = 1 }
 
 /* What joins two endpoints. */
@@ -68,6 +69,8 @@ void fake_agent_refuse_leases(struct fake_agent *, bool);
 void fake_agent_set_bindings(struct fake_agent *, bool);
 void fake_agent_set_bound_gap(struct fake_agent *, unsigned int ms);
 void fake_agent_set_max_pinned(struct fake_agent *, uint64_t);
+void fake_agent_set_rate(struct fake_agent *, uint64_t rate);
+uint64_t fake_agent_get_waited_ns(struct fake_agent *);
 void fake_agent_set_qos(struct fake_agent *, uint16_t qos);
 void fake_agent_set_translated(struct fake_agent *, bool);
 void fake_agent_hide_windows(struct fake_agent *, bool hide);
