@@ -47,6 +47,7 @@ TESTSUITE_AT = \
 	tests/system/multihost/far.at \
 	tests/system/multihost/hosts.at \
 	tests/system/multihost/native.at \
+	tests/system/multihost/rate.at \
 	tests/system/multihost/roce.at \
 	tests/system/multihost/rbac.at \
 	tests/system/multihost/uplinks.at \
@@ -113,6 +114,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/held_sockets.py \
 	tests/system/multihost/impostor.py \
 	tests/system/multihost/native-vm.py \
+	tests/system/multihost/rate.py \
 	tests/system/multihost/roce.py \
 	tests/system/multihost/roce_wire.py \
 	tests/system/multihost/native.py \

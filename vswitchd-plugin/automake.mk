@@ -221,6 +221,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/port/port-socket.h \
 	vswitchd-plugin/agent/port/port.c \
 	vswitchd-plugin/agent/port/port.h \
+	vswitchd-plugin/agent/port/rate-limit.c \
+	vswitchd-plugin/agent/port/rate-limit.h \
 	vswitchd-plugin/agent/port/refusals.c \
 	vswitchd-plugin/agent/port/refusals.h \
 	vswitchd-plugin/agent/port/registry.c \
@@ -320,6 +322,9 @@ vswitchd_plugin_ovs_pvrdma_relay_SOURCES = \
 	vswitchd-plugin/relay/jail.c \
 	vswitchd-plugin/relay/jail.h \
 	vswitchd-plugin/relay/ovs-pvrdma-relay.c \
+	vswitchd-plugin/relay/relay-cap.c \
+	vswitchd-plugin/relay/relay-cap.h \
+	vswitchd-plugin/relay/relay-msg.h \
 	vswitchd-plugin/relay/relay-pair.c \
 	vswitchd-plugin/relay/relay-pair.h
 vswitchd_plugin_ovs_pvrdma_relay_LDADD = libpvrdma-base.la -lcap-ng -lseccomp
@@ -376,4 +381,4 @@ tests_bench_decide_CPPFLAGS = $(AGENT_CPPFLAGS)
 tests_bench_decide_SOURCES = tests/bench/decide.c
 tests_bench_decide_LDADD = libpvrdma-agent.la \
 	$(OVS_LIBOPENVSWITCH) $(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA)
-EXTRA_DIST += tests/bench/scale tests/bench/slices
+EXTRA_DIST += tests/bench/rate tests/bench/scale tests/bench/slices

@@ -117,6 +117,18 @@ def released_library_with_itself():
     compare_paths(OLD, OLD)
 
 
+def released_library_limited():
+    """It keeps no rate limit, so its trust gives way to the relay's cap."""
+    def is_told():
+        shown = agent('h1', 'pvrdma/show', 'h1p1')
+        return 'tcp (relayed)' in shown and 'its library is older' in shown
+
+    with traffic((End('h1p1', OLD), End('h2p1', NEW))):
+        assert 'relayed' not in agent('h1', 'pvrdma/show', 'h1p1')
+        vsctl('set Interface h1p1 options:max-rate=1G', host='h1')
+        wait_for('the relay and the warning', is_told)
+
+
 # --- Two hosts and a standalone database; the agents are upgraded first ---
 
 def todays_library_under_released_agent():
@@ -381,7 +393,8 @@ OF_ANY = [
         "its library with today's agent and peers":
             released_library_with_todays,
         "its library at both ends, with today's agent":
-            released_library_with_itself}),
+            released_library_with_itself,
+        'its library on a port with a rate limit': released_library_limited}),
     Scenario('agents', sandbox(OLD, '--hosts 2'), {
         "today's library under its agent":
             todays_library_under_released_agent,

@@ -33,6 +33,7 @@
 #include "openvswitch/vlog.h"
 #include "util.h"
 #include "wire/direct.h"
+#include "wire/rate.h"
 #include "uuid.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_handlers);
@@ -179,7 +180,9 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
     }
     s->direct = (hdr->flags & PORT_HELLO_DIRECT) != 0;
     s->marks = (hdr->flags & PORT_HELLO_MARKS) != 0;
-    reply.hdr.flags |= hdr->flags & (PORT_HELLO_MARKS | PORT_HELLO_LOOKUP);
+    s->paces = (hdr->flags & PORT_HELLO_RATE) != 0;
+    reply.hdr.flags |= hdr->flags & (PORT_HELLO_MARKS | PORT_HELLO_LOOKUP
+                                     | PORT_HELLO_RATE);
     s->reader = (hdr->flags & PORT_HELLO_TRAFFIC) != 0;
     reply.hdr.flags |= hdr->flags & PORT_HELLO_TRAFFIC;
     pages[1] = s->port->pins.fd;
@@ -195,6 +198,9 @@ handle_attrs(struct session *s, const struct port_msg_hdr *hdr,
 {
     struct port_msg_attrs_reply reply;
 
+    if (!rate_limit_tell(s)) {
+        return;
+    }
     memset(&reply, 0, sizeof reply);
     port_msg_init(&reply.hdr, PORT_MSG_ATTRS, sizeof reply, hdr->xid);
     port_get_attrs(s->port, &reply);

@@ -16,6 +16,7 @@
 #include "agent/connect/far-wish.h"
 #include "agent/connect/marks.h"
 #include "agent/handlers.h"
+#include "agent/peer/relay.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/report/live-paths.h"
@@ -63,6 +64,7 @@ session_gone(struct session *s)
 static void
 switch_changed(void)
 {
+    relay_follow_limits(registry_get_ports());
     connect_recheck();
     native_recheck();
     cm_native_recheck();

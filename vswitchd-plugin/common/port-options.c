@@ -253,6 +253,13 @@ parse_max_pause(const struct port_option *option OVS_UNUSED, const char *value,
     return nullable_xstrdup(doorbells_parse_pause(value, &o->max_pause_us));
 }
 
+static char *
+parse_max_rate(const struct port_option *option OVS_UNUSED, const char *value,
+               struct port_options *o)
+{
+    return value_parse_rate(value, &o->max_rate);
+}
+
 #define NUMBER(NAME, MEMBER, MIN, MAX)                                  \
     { NAME, parse_number, offsetof(struct port_options, MEMBER),        \
       sizeof(((struct port_options *) 0)->MEMBER) == 8, MIN, MAX }
@@ -279,6 +286,7 @@ static const struct port_option port_option_table[] = {
     { .name = "native-listen", .parse = parse_native_listen },
     { .name = "doorbells", .parse = parse_doorbells },
     { .name = "max-pause", .parse = parse_max_pause },
+    { .name = "max-rate", .parse = parse_max_rate },
 };
 
 static const struct port_option *

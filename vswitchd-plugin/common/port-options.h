@@ -79,6 +79,7 @@ struct port_options {
     uint32_t calls_per_second;  /* Messages on the port socket. */
     uint64_t max_pinned;        /* Bytes. */
     uint64_t max_shm;           /* Bytes of channels' shared memory. */
+    uint64_t max_rate;          /* Bits of payload a second; 0: no limit. */
 };
 
 char *port_options_parse(const char *port, const struct smap *,

@@ -18,6 +18,9 @@
 
 #define MAX_KEY_SIZE 64         /* Longer strings are near nothing. */
 
+#define MIN_RATE UINT64_C(100000)
+#define MAX_RATE UINT64_C(10000000000000)
+
 static const char *
 skip_blanks(const char *s)
 {
@@ -135,40 +138,71 @@ value_parse_number(const char *s, uint64_t min, uint64_t max, uint64_t *np)
     return NULL;
 }
 
+/* A number with a decimal point, and a power of some base as its unit. */
+struct amount {
+    uint64_t whole;
+    uint64_t fraction, scale;   /* 1.25 has 25 and 100. */
+    unsigned int power;         /* 0, or 1 to 4 for K, M, G, T. */
+};
+
+/* Reads a number and any letter of a unit, and advances '*sp'. */
+static bool
+scan_amount(const char **sp, struct amount *a)
+{
+    static const char units[] = "kmgt";
+
+    *a = (struct amount) { .scale = 1 };
+    *sp = skip_blanks(*sp);
+    if (!scan_decimal(sp, &a->whole)) {
+        return false;
+    }
+    if (skip_prefix(sp, ".")) {
+        const char *start = *sp;
+
+        if (!scan_decimal(sp, &a->fraction) || *sp - start > 6) {
+            return false;
+        }
+        for (; start < *sp; start++) {
+            a->scale *= 10;
+        }
+    }
+
+    *sp = skip_blanks(*sp);
+    const char *letter = **sp ? strchr(units, tolower((unsigned char) **sp))
+                              : NULL;
+    if (letter) {
+        a->power = letter - units + 1;
+        ++*sp;
+    }
+    return letter || a->scale == 1;
+}
+
+/* Stores the value of 'a'.  Returns false on overflow. */
+static bool
+evaluate(const struct amount *a, uint64_t base, uint64_t *np)
+{
+    uint64_t unit = 1;
+
+    for (unsigned int i = 0; i < a->power; i++) {
+        unit *= base;
+    }
+    return (!__builtin_mul_overflow(a->whole, unit, np)
+            && !__builtin_add_overflow(*np, a->fraction * unit / a->scale, np));
+}
+
 static bool
 scan_size(const char *s, uint64_t *np)
 {
-    static const char units[] = "kmgt";
-    uint64_t fraction = 0, scale = 1;
-    uint64_t unit = 1;
+    struct amount a;
 
-    s = skip_blanks(s);
-    if (!scan_decimal(&s, np)) {
+    if (!scan_amount(&s, &a)) {
         return false;
     }
-    if (skip_prefix(&s, ".")) {
-        const char *start = s;
-
-        if (!scan_decimal(&s, &fraction) || s - start > 6) {
-            return false;
-        }
-        for (; start < s; start++) {
-            scale *= 10;
-        }
-    }
-
-    s = skip_blanks(s);
-    const char *letter = *s ? strchr(units, tolower((unsigned char) *s))
-                            : NULL;
-    if (letter) {
-        unit <<= 10 * (letter - units + 1);
-        s++;
+    if (a.power) {
         skip_prefix(&s, "i");
     }
     skip_prefix(&s, "b");
-    return (at_end(s) && (letter || scale == 1)
-            && !__builtin_mul_overflow(*np, unit, np)
-            && !__builtin_add_overflow(*np, fraction * unit / scale, np));
+    return at_end(s) && evaluate(&a, 1024, np);
 }
 
 /* A number of bytes: 4096, 4G, 4GiB, 4GB, 4Gi, "4 G", 1.5G.  All units are
@@ -184,6 +218,61 @@ value_parse_size(const char *s, uint64_t min, uint64_t max, uint64_t *np)
     }
     *np = n;
     return NULL;
+}
+
+/* Is 's' what people write behind the number of a bit rate?  A capital "B" by
+ * itself or before "/s" stands for bytes, and so does "Bps" in "MBps". */
+static bool
+is_bit_unit(const char *s)
+{
+    if (skip_prefix(&s, "bit")) {
+        skip_prefix(&s, "s");
+    } else if (!strncmp(s, "BPS", 3) || *s == 'b') {
+        s++;
+    } else {
+        return at_end(s);
+    }
+    return (at_end(s) || value_is_word(s, "ps") || value_is_word(s, "/s")
+            || value_is_word(s, "/sec"));
+}
+
+/* Bits a second, or 0 for no limit: 10G, 10Gbit, "10 Gbit/s", 500Mbps, 2.5Gb/s,
+ * 0, none.  Units are powers of 1000.  Bytes are refused, and so is a small
+ * number without a unit, which is more likely meant as kbit/s or Mbit/s. */
+char *
+value_parse_rate(const char *s, uint64_t *np)
+{
+    static const char *const none[] = { "none", "off", "unlimited" };
+    struct amount a;
+    uint64_t n;
+
+    for (size_t i = 0; i < ARRAY_SIZE(none); i++) {
+        if (value_is_word(s, none[i])) {
+            *np = 0;
+            return NULL;
+        }
+    }
+    if (!scan_amount(&s, &a) || !is_bit_unit(s) || !evaluate(&a, 1000, &n)
+        || n > MAX_RATE || (n < MIN_RATE && (a.whole || a.fraction))) {
+        return xstrdup("must be a rate in bits a second from 100k to 10T, "
+                       "such as 500M, 10Gbit or 2.5Gbps, or 0 for no limit");
+    }
+    *np = n;
+    return NULL;
+}
+
+/* Writes 'rate' to 's' as value_parse_rate() takes it.  Returns 's'. */
+const char *
+value_format_rate(uint64_t rate, char s[VALUE_RATE_SIZE])
+{
+    static const char *const units[] = { "", "k", "M", "G", "T" };
+    size_t i = 0;
+
+    for (; i + 1 < ARRAY_SIZE(units) && rate && !(rate % 1000); i++) {
+        rate /= 1000;
+    }
+    snprintf(s, VALUE_RATE_SIZE, "%"PRIu64"%sbit/s", rate, units[i]);
+    return s;
 }
 
 /* A virtual hardware version: 18, vmx-18, vmx18. */

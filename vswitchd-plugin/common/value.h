@@ -36,6 +36,7 @@ char *value_parse_word(const char *, const char *const words[], int *indexp);
 char *value_parse_bool(const char *, bool *);
 char *value_parse_number(const char *, uint64_t min, uint64_t max, uint64_t *);
 char *value_parse_size(const char *, uint64_t min, uint64_t max, uint64_t *);
+char *value_parse_rate(const char *, uint64_t *);
 char *value_parse_hw_version(const char *, unsigned int *);
 char *value_parse_vlan(const char *, uint16_t *);
 char *value_parse_tcp_port(const char *, uint16_t max, uint16_t *);
@@ -43,6 +44,9 @@ char *value_parse_mac(const char *, struct eth_addr *);
 char *value_parse_ip(const char *, struct in6_addr *);
 
 void value_format_ip(const struct in6_addr *, char s[INET6_ADDRSTRLEN]);
+
+#define VALUE_RATE_SIZE 32
+const char *value_format_rate(uint64_t, char s[VALUE_RATE_SIZE]);
 
 unsigned int value_distance(const char *, const char *);
 bool value_is_near(const char *typed, const char *right);

@@ -25,6 +25,7 @@
 #include "base/text.h"
 #include "common/stall-guard.h"
 #include "relay/jail.h"
+#include "relay/relay-msg.h"
 #include "relay/relay-pair.h"
 
 /* How long it waits for its first agent, in milliseconds. */
@@ -35,6 +36,8 @@
 
 /* How long no agent is accepted after that failed for want of descriptors. */
 #define PAUSE_MS 500
+
+#define MAX_EVENTS 64           /* Handled in one round. */
 
 static int epoll_fd = -1;
 static int listen_fd = -1;
@@ -70,19 +73,19 @@ open_listener(const char *path)
 {
     struct sockaddr_un sun = { .sun_family = AF_UNIX };
 
-    if (strlen(path) >= sizeof sun.sun_path) {
+    if (snprintf(sun.sun_path, sizeof sun.sun_path, "%s" RELAY_VERSION_SUFFIX,
+                 path) >= (int) sizeof sun.sun_path) {
         return ENAMETOOLONG;
     }
-    strcpy(sun.sun_path, path);
     listen_fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC,
                        0);
     if (listen_fd < 0) {
         return errno;
     }
-    unlink(path);               /* Of one that is no more. */
+    unlink(sun.sun_path);       /* Of one that is no more. */
     umask(077);
     if (bind(listen_fd, (struct sockaddr *) &sun, sizeof sun)
-        || listen(listen_fd, 4)) {
+        || listen(listen_fd, 4) || rename(sun.sun_path, path)) {
         return errno;
     }
     return watch_tag(listen_fd, &listener_tag);
@@ -136,15 +139,17 @@ end_pause(int timeout_ms)
             ? PAUSE_MS : timeout_ms);
 }
 
-/* Takes one pair of streams. */
+/* Takes one message of the agent. */
 static void
-receive_pair(void)
+receive_message(void)
 {
+    static struct relay_msg msg;
     int fds[2] = { -1, -1 };
     struct relay_pair *pair;
     struct fd_msg m;
-    char byte;
-    ssize_t n = recvmsg(agent_fd, fd_msg_in(&m, &byte, 1, 2),
+
+    msg.hdr = (struct relay_msg_hdr) { .port = 0 };     /* For version 1. */
+    ssize_t n = recvmsg(agent_fd, fd_msg_in(&m, &msg, sizeof msg, 2),
                         MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
 
     if (n < 0) {
@@ -158,7 +163,11 @@ receive_pair(void)
     }
     /* One alone if there was no descriptor left for the other. */
     fd_msg_take(&m, fds);
-    if (n && fds[1] >= 0 && !relay_pair_create(epoll_fd, fds, &pair)) {
+    if (msg.hdr.type == RELAY_MSG_LIMITS && n >= (ssize_t) sizeof msg.hdr) {
+        relay_cap_set_limits(msg.limits,
+                             (n - sizeof msg.hdr) / sizeof msg.limits[0]);
+    } else if (n && msg.hdr.type == RELAY_MSG_PAIR && fds[1] >= 0
+               && !relay_pair_create(epoll_fd, fds, msg.hdr.port, &pair)) {
         list_push_back(&pairs, &pair->node);
         return;
     }
@@ -179,7 +188,7 @@ end_pair(struct relay_pair *pair)
 static void
 handle_events(const struct epoll_event *events, int n)
 {
-    struct relay_pair *dead[64];
+    struct relay_pair *dead[MAX_EVENTS];
     int n_dead = 0;
 
     for (int i = 0; i < n; i++) {
@@ -187,7 +196,7 @@ handle_events(const struct epoll_event *events, int n)
         if (ptr == &listener_tag) {
             accept_agent();
         } else if (ptr == &agent_tag) {
-            receive_pair();
+            receive_message();
         } else {
             struct relay_side *side = ptr;
 
@@ -200,6 +209,24 @@ handle_events(const struct epoll_event *events, int n)
     }
     for (int i = 0; i < n_dead; i++) {
         end_pair(dead[i]);
+    }
+}
+
+/* Lets the guests go on that have waited for their ports' caps. */
+static void
+serve_capped(void)
+{
+    for (int i = 0; i < MAX_EVENTS; i++) {
+        struct relay_share *share = relay_cap_next_ready();
+        if (!share) {
+            break;
+        }
+
+        struct relay_pair *pair = LIST_ELEMENT(&share->node, struct relay_pair,
+                                               share.node);
+        if (!relay_pair_run(epoll_fd, &pair->sides[RELAY_GUEST], EPOLLIN)) {
+            end_pair(pair);
+        }
     }
 }
 
@@ -237,7 +264,7 @@ look_for_silence(bool moved)
 static void
 serve(void)
 {
-    struct epoll_event events[64];
+    struct epoll_event events[MAX_EVENTS];
     int timeout_ms = LONELY_MS;
 
     for (;;) {
@@ -251,10 +278,11 @@ serve(void)
         }
         stall_guard_work();
         handle_events(events, n);
+        serve_capped();
         if (list_is_empty(&pairs) && agent_fd < 0) {
             return;
         }
-        timeout_ms = end_pause(look_for_silence(n > 0));
+        timeout_ms = relay_cap_timeout_ms(end_pause(look_for_silence(n > 0)));
     }
 }
 

@@ -84,6 +84,7 @@ relay_pair_destroy(struct relay_pair *pair)
         close(pair->fds[i]);
         close_pipe(&pair->flows[i]);
     }
+    relay_share_uninit(&pair->share);
     free(pair);
 }
 
@@ -96,7 +97,8 @@ watch(int epoll_fd, struct relay_pair *pair, int i)
 {
     const struct relay_flow *from = &pair->flows[i];
     const struct relay_flow *to = &pair->flows[!i];
-    bool reads = !from->ended && !from->full && from->n_bytes < PIPE_SIZE / 2;
+    bool reads = !from->ended && !from->full && from->n_bytes < PIPE_SIZE / 2
+                 && !(i == RELAY_GUEST && relay_share_waits(&pair->share));
     uint32_t events = (reads ? EPOLLIN : 0) | (to->n_bytes ? EPOLLOUT : 0);
 
     if (events != pair->events[i]) {
@@ -110,9 +112,11 @@ watch(int epoll_fd, struct relay_pair *pair, int i)
 }
 
 /* Makes a pair of 'fds', the stream to the other host and the guest's, which
- * it takes on success.  Returns 0 or a positive errno. */
+ * it takes on success.  The guest is on 'port'.  Returns 0 or a positive
+ * errno. */
 int
-relay_pair_create(int epoll_fd, const int fds[2], struct relay_pair **pairp)
+relay_pair_create(int epoll_fd, const int fds[2], uint64_t port,
+                  struct relay_pair **pairp)
 {
     struct relay_pair *pair = calloc(1, sizeof *pair);
     int error = 0;
@@ -139,6 +143,9 @@ relay_pair_create(int epoll_fd, const int fds[2], struct relay_pair **pairp)
         memcpy(pair->flows[i].pipe, pair->flows[i].own,
                sizeof pair->flows[i].pipe);
     }
+    if (!error) {
+        error = relay_share_init(&pair->share, port);
+    }
     if (error) {
         for (int i = 0; i < 2; i++) {
             epoll_ctl(epoll_fd, EPOLL_CTL_DEL, fds[i], NULL);
@@ -153,15 +160,15 @@ relay_pair_create(int epoll_fd, const int fds[2], struct relay_pair **pairp)
     return 0;
 }
 
-/* Fills the pipe of 'flow' from 'fd', to which 'events' happened.  Returns
- * false if that is no use any more. */
+/* Fills the pipe of 'flow' with at most 'max' > 0 bytes from 'fd', to which
+ * 'events' happened.  Returns false if that is no use any more. */
 static bool
-fill(struct relay_flow *flow, int fd, uint32_t events)
+fill(struct relay_flow *flow, int fd, size_t max, uint32_t events)
 {
     size_t moved = 0;
 
     do {
-        ssize_t n = splice(fd, NULL, flow->pipe[1], NULL, BATCH,
+        ssize_t n = splice(fd, NULL, flow->pipe[1], NULL, max - moved,
                            SPLICE_F_NONBLOCK | SPLICE_F_MOVE);
         if (n > 0) {
             moved += n;
@@ -177,8 +184,30 @@ fill(struct relay_flow *flow, int fd, uint32_t events)
             return false;
         }
         /* Who holds us up has had its turn. */
-    } while (moved < BATCH && !stall_guard_rang());
+    } while (moved < max && !stall_guard_rang());
     return true;
+}
+
+/* Reads from side 'i' of 'pair', as far as its port may send.  As fill(). */
+static bool
+read_side(struct relay_pair *pair, int i, uint32_t events)
+{
+    struct relay_flow *flow = &pair->flows[i];
+    size_t max = i == RELAY_GUEST ? relay_share_allow(&pair->share) : BATCH;
+    size_t before = flow->n_bytes;
+
+    if (!max) {
+        return true;
+    }
+    borrow_pipe(flow);
+
+    bool ok = fill(flow, pair->fds[i], max < BATCH ? max : BATCH, events);
+    if (i == RELAY_GUEST) {
+        relay_share_sent(&pair->share, flow->n_bytes - before);
+    } else {
+        relay_share_received(&pair->share, flow->n_bytes - before);
+    }
+    return ok;
 }
 
 /* Empties the pipe of 'flow' into 'fd'. */
@@ -208,8 +237,7 @@ relay_pair_run(int epoll_fd, struct relay_side *side, uint32_t events)
     bool ok = true;
 
     if (events & (EPOLLIN | EPOLLHUP | EPOLLERR)) {
-        borrow_pipe(&pair->flows[i]);
-        ok = fill(&pair->flows[i], pair->fds[i], events);
+        ok = read_side(pair, i, events);
     }
     /* What has just come most often can go at once. */
     for (int j = 0; j < 2 && ok; j++) {

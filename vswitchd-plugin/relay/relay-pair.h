@@ -29,8 +29,11 @@
 
 #include "base/list.h"
 #include "base/tcp-silence.h"
+#include "relay/relay-cap.h"
 
 #define RELAY_SILENT_MS 5000
+
+#define RELAY_GUEST 1           /* The index of the guest's side. */
 
 struct relay_pair;
 
@@ -55,10 +58,12 @@ struct relay_pair {
     struct tcp_silence silence; /* Of fds[0]. */
     uint32_t events[2];         /* That epoll watches for; 0: it does not. */
     struct relay_flow flows[2]; /* flows[i] reads fds[i]. */
+    struct relay_share share;   /* Limits flows[RELAY_GUEST]. */
     bool dead;
 };
 
-int relay_pair_create(int epoll_fd, const int fds[2], struct relay_pair **);
+int relay_pair_create(int epoll_fd, const int fds[2], uint64_t port,
+                      struct relay_pair **);
 void relay_pair_destroy(struct relay_pair *);
 bool relay_pair_run(int epoll_fd, struct relay_side *, uint32_t events);
 bool relay_pair_look(struct relay_pair *, uint64_t now_ns, bool *busy);

@@ -301,14 +301,14 @@ def test_complaints():
 
     vsctl("set Port h1p1 {0}=x qos=@q -- --id=@q create QoS type=linux-htb "
           "-- set Bridge dvs0 {0}=x fail_mode=secure -- set Interface h1p1 "
-          "external_ids:pvrdma-pth=tcp ingress_policing_rate=1000 "
+          "external_ids:pvrdma-pth=tcp ingress_policing_kpkts_rate=1000 "
           "-- set Interface dvs0 {0}=x "
           "-- set Open_vSwitch . other_config:pvrdma-remote=x".format(PEERS))
     set_switch_option("pvrdma_path", "tcp")
     for words in ("peers of Port h1p1 is ignored", "Bridge dvs0 is ignored",
                   "the nearest is other_config:pvrdma-path of the Interface",
                   "qos of Port h1p1 is not applied", "fail_mode of Bridge",
-                  "ingress_policing_rate of Interface h1p1 is not applied",
+                  "ingress_policing_kpkts_rate of Interface h1p1 is not",
                   "pvrdma_path of Switch dvs0 is ignored"):
         told(words)
     shown("the nearest is external_ids:pvrdma-remote of the Open_vSwitch")

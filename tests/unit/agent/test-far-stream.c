@@ -111,7 +111,8 @@ session_may_hold_tcp(const struct session *s)
 }
 
 int
-relay_start(int fd OVS_UNUSED, int *guest_fd OVS_UNUSED)
+relay_start(int fd OVS_UNUSED, const struct port *owner OVS_UNUSED,
+            int *guest_fd OVS_UNUSED)
 {
     return EMFILE;
 }

@@ -151,6 +151,44 @@ test_path_qp_without_hca(void)
     CU_ASSERT_PTR_NOT_NULL(strstr(d.reason, "remove Interface p1 "));
 }
 
+/* Either port's limit keeps a pair off the HCA, whatever the pin says. */
+static void
+test_path_rate_limit(void)
+{
+    static const struct path_uplink uplink = { "up0", "dvs0", true, NULL };
+    static const struct path_host here = { "a", true, NULL, &uplink, 1 };
+    static const struct path_host there = { "b", false, NULL, &uplink, 1 };
+
+    for (int i = 0; i < 4; i++) {
+        struct path_port ports[] = { path_ports[0], path_ports[1] };
+        struct path_port *limited = &ports[i % 2];
+        struct path_step steps[PATH_MAX_STEPS];
+        struct path_decision d;
+        struct path_view view;
+        bool is_explained = false;
+        char words[64];
+
+        ports[0].host = &here;
+        ports[1].host = &there;
+        ports[0].hca_trusted = ports[1].hca_trusted = true;
+        ports[0].pin = i / 2 ? PORT_PATH_HCA : PORT_PATH_NONE;
+        ports[0].pinned_by = "Interface p1";
+        limited->is_limited = true;
+        snprintf(words, sizeof words, "%s has a rate limit", limited->name);
+        path_view_init(&view);
+        path_view_add(&view, &ports[1]);
+
+        size_t n = path_trace(&view, &ports[0], ports[1].gids[0], PORT_QP_RC,
+                              &d, steps);
+        for (size_t j = 0; j < n; j++) {
+            is_explained = is_explained || strstr(steps[j].found, words);
+        }
+        CU_ASSERT_EQUAL(d.path, PORT_PATH_TCP);
+        CU_ASSERT_TRUE(is_explained);
+        path_view_uninit(&view);
+    }
+}
+
 /* A policy of path tcp, while the peer's host is not reached: who is bound
  * stays, and others wait. */
 static void
@@ -201,6 +239,7 @@ CU_TestInfo path_tests[] = {
     { "by a tunnel", test_path_tunnel },
     { "pinned, and not reached", test_path_pinned_and_not_reached },
     { "a QP that an HCA cannot carry", test_path_qp_without_hca },
+    { "a rate limit", test_path_rate_limit },
     { "table", test_path_table },
     { "prefers reachable twin", test_path_prefers_reachable_twin },
     { "of two ports", test_path_of_two_ports },

@@ -16,7 +16,7 @@
 #include "sset.h"
 #include "util.h"
 
-enum kind { BOOLEAN, SIZE, VMX, VLAN, TCP_PORT, MAC, IP, PEERS };
+enum kind { BOOLEAN, SIZE, RATE, VMX, VLAN, TCP_PORT, MAC, IP, PEERS };
 
 /* Returns the clean form of 's', or "refused". */
 static char *
@@ -45,6 +45,7 @@ clean(enum kind kind, const char *s)
     } else {
         must = (kind == BOOLEAN ? value_parse_bool(s, &flag)
                 : kind == SIZE ? value_parse_size(s, 0, INT64_MAX, &size)
+                : kind == RATE ? value_parse_rate(s, &size)
                 : kind == VMX ? value_parse_hw_version(s, &version)
                 : kind == VLAN ? value_parse_vlan(s, &number)
                 : value_parse_tcp_port(s, 65534, &number));
@@ -74,6 +75,12 @@ test_value_spellings(void)
         { SIZE, "1610612736", "1.5G" },
         { SIZE, "refused", "|G|-1|1.5|4GG|4iB|4,096|0x10|1e9|4.G|8388608T"
           "|18446744073709551617" },
+        { RATE, "10000000000", "10G|10g|10Gbit|10 Gbit/s|10Gbps|10GBPS|10Gb"
+          "|10gb/s|10 Gbits/sec|10GBit|10000M|0.01T|10000000000bps" },
+        { RATE, "2500000", "2.5M|2500k|2500Kbps| 2500000 " },
+        { RATE, "0", "0|0G|none|OFF|Unlimited" },
+        { RATE, "refused", "|G|-1G|500|99k|11T|10GB|10GB/s|10MBps|10Gi|10Gibit"
+          "|10Gbyte|1e9|1,5G|10G/h|0.0000001k|18446744073709551617" },
         { VMX, "18", "18|vmx-18|VMX-18|vmx18|018" },
         { VMX, "refused", "vmx|vmx-12|-18|18.0|vmx--18" },
         { VLAN, "20", "20|vlan=20|VLAN=20|tag=20|vlan20| 020" },

@@ -23,6 +23,14 @@ direct_ports_match(const struct port *a, const struct port *b)
            && !strcmp(a->options.direct_group, b->options.direct_group);
 }
 
+/* Returns one of 'a' and 'b' that has a rate limit, or NULL.  A direct READ of
+ * its memory would not count against that limit. */
+const struct port *
+direct_find_limited(const struct port *a, const struct port *b)
+{
+    return a->limit.rate ? a : b->limit.rate ? b : NULL;
+}
+
 /* Returns whether the ends of 'c' may map each other's memory. */
 bool
 direct_is_allowed(const struct channel *c)
@@ -31,7 +39,8 @@ direct_is_allowed(const struct channel *c)
     const struct session *b = c->ends[1].session;
 
     return c->path == PORT_PATH_MEMCPY && a && b && a->direct && b->direct
-           && direct_ports_match(a->port, b->port);
+           && direct_ports_match(a->port, b->port)
+           && !direct_find_limited(a->port, b->port);
 }
 
 static void

@@ -24,6 +24,8 @@ struct channel;
 struct port;
 
 bool direct_ports_match(const struct port *a, const struct port *b);
+const struct port *direct_find_limited(const struct port *,
+                                       const struct port *);
 bool direct_is_allowed(const struct channel *c);
 
 void direct_tell_session(struct session *s);

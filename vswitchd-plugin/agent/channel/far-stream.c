@@ -182,7 +182,7 @@ hand_over(struct channel *c, unsigned int lane, int fd, uint32_t generation)
     int guest_fd = fd;
 
     if (relayed) {
-        int error = relay_start(fd, &guest_fd);
+        int error = relay_start(fd, far_own_session(c)->port, &guest_fd);
         if (error) {
             return error;
         }

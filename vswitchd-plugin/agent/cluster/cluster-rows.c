@@ -376,6 +376,9 @@ fill_options(const struct port *port, struct smap *options)
     if (port_may_use_hca(port)) {
         smap_add(options, "hca", "trusted");
     }
+    if (port->limit.rate) {
+        smap_add_format(options, "max-rate", "%"PRIu64, port->limit.rate);
+    }
     if (port->roce.mtu) {
         smap_add_format(options, ROCE_TYPE, "%u", port->roce.mtu);
     }

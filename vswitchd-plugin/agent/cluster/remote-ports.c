@@ -424,6 +424,7 @@ add_port(const struct pvrec_port_binding *binding,
         .host = &host->path, .hw_version = binding->hw_version,
         .native_ids = !strcmp(binding->ids, "native"),
         .hca_trusted = !strcmp(smap_get_def(options, "hca", ""), "trusted"),
+        .is_limited = smap_get(options, "max-rate"),
         .pin = (pin ? pin->path
                 : policy_path_from_string(smap_get_def(options, "pin", ""))),
         .pinned_by = port->pinned_by,

@@ -45,7 +45,6 @@ audit_add_columns(struct ovsdb_idl *ovs_idl)
         &ovsrec_port_col_cvlans,
         &ovsrec_port_col_qos,
         &ovsrec_qos_col_type,
-        &ovsrec_interface_col_ingress_policing_rate,
         &ovsrec_interface_col_ingress_policing_kpkts_rate,
         &ovsrec_interface_col_mtu_request,
         &ovsrec_interface_col_mac,
@@ -109,15 +108,15 @@ static void
 audit_rates(struct subject s, const struct ovsrec_port *port,
             const struct ovsrec_interface *iface)
 {
-    static const char why[] = "that bypasses the datapath, and pvrdma has no "
-                              "rate limit";
+    static const char why[] = "that bypasses the datapath; limit it with "
+                              "options:max-rate of a pvrdma port";
 
     s.table = "Port";
     s.record = port->name;
     audit_column(&s, port->qos, "qos", why);
     s.table = "Interface";
     s.record = iface->name;
-    audit_column(&s, iface->ingress_policing_rate > 0,
+    audit_column(&s, iface->ingress_policing_rate > 0 && !s.port,
                  "ingress_policing_rate", why);
     audit_column(&s, iface->ingress_policing_kpkts_rate > 0,
                  "ingress_policing_kpkts_rate", why);

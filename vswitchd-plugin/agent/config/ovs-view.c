@@ -51,6 +51,8 @@ add_columns(struct ovsdb_idl *idl)
         &ovsrec_interface_col_external_ids,
         &ovsrec_interface_col_admin_state,
         &ovsrec_interface_col_mac_in_use,
+        &ovsrec_interface_col_ingress_policing_rate,
+        &ovsrec_interface_col_ingress_policing_burst,
     };
     static const struct ovsdb_idl_table_class *const tables[] = {
         &ovsrec_table_open_vswitch, &ovsrec_table_bridge,
@@ -151,6 +153,15 @@ set_problem(struct port_config *config, char *problem)
     }
 }
 
+static struct policing
+policing_of(const struct ovsrec_interface *iface)
+{
+    return (struct policing) {
+        .rate_kbps = MIN(iface->ingress_policing_rate, UINT32_MAX),
+        .burst_kb = MIN(iface->ingress_policing_burst, UINT32_MAX),
+    };
+}
+
 static void
 follow_companion(const struct ovsrec_bridge *br, const char *name,
                  struct port_config *config)
@@ -172,6 +183,7 @@ follow_companion(const struct ovsrec_bridge *br, const char *name,
             free(must);
             config->policy.is_protected |= port->protected_;
             config->awaits_companion_mac = !mac;
+            config->companion_policing = policing_of(iface);
             if (port->n_tag) {
                 config->vlan = port->tag[0];
             }
@@ -214,6 +226,7 @@ port_config_create(const struct ovsrec_bridge *br,
         policy_set_peers(&config->policy, copy);
     }
     config->policy.is_protected = port->protected_;
+    config->policing = policing_of(iface);
 
     char *companion = value_trim(smap_get_def(&config->options, "companion",
                                               ""));

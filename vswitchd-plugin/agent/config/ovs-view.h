@@ -25,6 +25,12 @@
 #include "openvswitch/types.h"
 #include "smap.h"
 
+/* An Interface's ingress_policing_rate and ingress_policing_burst. */
+struct policing {
+    uint32_t rate_kbps;
+    uint32_t burst_kb;
+};
+
 /* What the database wants one port to be. */
 struct port_config {
     char *name;
@@ -38,6 +44,7 @@ struct port_config {
     struct smap options;        /* In force; wrong if none ever were. */
     char *options_error;        /* Why they are not the latest, or NULL. */
     struct policy policy;
+    struct policing policing, companion_policing;
 };
 
 struct ovs_view;

@@ -507,6 +507,19 @@ rule_native(struct path_query *q, struct path_decision *d)
     return decide_native_roce(q, d, no_hca);
 }
 
+/* Does a rate limit keep this off an HCA?  If so, says whose in 'why'. */
+static bool
+is_limited(const struct path_query *q, char *why, size_t size)
+{
+    const struct path_port *port = q->src->is_limited ? q->src : q->dst;
+
+    if (port->is_limited) {
+        snprintf(why, size, "%s has a rate limit, which an HCA would not keep",
+                 port->name);
+    }
+    return port->is_limited;
+}
+
 /* Can an HCA carry this?  If not, says why in 'why'. */
 static bool
 hca_can(const struct path_query *q, char *why, size_t size)
@@ -519,6 +532,8 @@ hca_can(const struct path_query *q, char *why, size_t size)
         if (!usable_uplink(ports[i], &reason)) {
             snprintf(why, size, "the host of %s (%s) %s", ports[i]->name,
                      host_name(ports[i]), reason);
+            return false;
+        } else if (is_limited(q, why, size)) {
             return false;
         } else if (!ports[i]->hca_trusted) {
             snprintf(why, size, "%s may not use the HCA "
@@ -598,6 +613,9 @@ rule_pinned(struct path_query *q, struct path_decision *d)
         snprintf(why, sizeof why, "%s and %s are both on %s", src->name,
                  dst->name, host_name(src));
         return refuse_pin(q, d, by, why);
+    } else if (by->pin == PORT_PATH_HCA && is_limited(q, why, sizeof why)) {
+        found(q, "pvrdma-path=hca of %s gives way: %s", by->pinned_by, why);
+        return false;
     } else if (by->pin == PORT_PATH_HCA && !hca_can(q, why, sizeof why)) {
         return refuse_pin(q, d, by, why);
     } else if (by->pin == PORT_PATH_TCP && !tcp_can(q, &why_tcp)) {

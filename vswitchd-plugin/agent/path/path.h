@@ -76,6 +76,7 @@ struct path_port {
                                  * native endpoint. */
     bool roce_v1;               /* Its GIDs are for RoCE v1. */
     bool hca_trusted;           /* Its guests may open the uplink's device. */
+    bool is_limited;            /* It has a rate limit in force. */
     unsigned int vm_version;    /* PVRDMA version that its VM uses; 0: there is
                                  * no VM, or it has not said. */
     bool vm_companion;          /* It has a VM, and options:companion. */

@@ -17,6 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent/port/port.h"
 #include "agent/util/guest-pair.h"
 #include "agent/util/programs.h"
 #include "base/fd-msg.h"
@@ -24,6 +25,7 @@
 #include "dirs.h"
 #include "openvswitch/vlog.h"
 #include "relay/jail.h"
+#include "relay/relay-msg.h"
 #include "timeval.h"
 #include "util.h"
 #include "wire/chan-stream.h"
@@ -41,7 +43,29 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
 static int relay_fd = -1;       /* Connected to the relay. */
 
-/* Connects to a relay that runs.  Returns 0 or a positive errno. */
+/* The LIMITS message for the ports as they are, and whether a relay may have
+ * other limits. */
+static struct relay_msg limits = { .hdr.type = RELAY_MSG_LIMITS };
+static size_t n_limits;
+static bool limits_are_due = true;
+
+/* Is the relay at the other end of 'fd' of this version? */
+static bool
+is_current(int fd)
+{
+    struct sockaddr_un sun = { .sun_family = AF_UNIX };
+    socklen_t size = sizeof sun - 1;
+
+    if (getpeername(fd, (struct sockaddr *) &sun, &size)) {
+        return false;
+    }
+
+    const char *suffix = strrchr(sun.sun_path, '.');
+    return suffix && !strcmp(suffix, RELAY_VERSION_SUFFIX);
+}
+
+/* Connects to a relay that runs.  Returns 0 or a positive errno; ECONNREFUSED
+ * also for a relay of another version. */
 static int
 connect_relay(const char *path)
 {
@@ -56,13 +80,15 @@ connect_relay(const char *path)
         error = ENAMETOOLONG;
     } else {
         ovs_strlcpy(sun.sun_path, path, sizeof sun.sun_path);
-        error = connect(fd, (struct sockaddr *) &sun, sizeof sun) ? errno : 0;
+        error = connect(fd, (struct sockaddr *) &sun, sizeof sun) ? errno
+                : is_current(fd) ? 0 : ECONNREFUSED;
     }
     if (error) {
         close(fd);
         return error;
     }
     relay_fd = fd;
+    limits_are_due = true;
     return 0;
 }
 
@@ -98,13 +124,15 @@ spawn_relay(const char *path)
     return error;
 }
 
+/* Connects to the relay, and with 'may_spawn' starts one if there is none.
+ * Returns 0 or a positive errno. */
 static int
-find_relay(void)
+find_relay(bool may_spawn)
 {
     char *path = xasprintf("%s/pvrdma-relay.sock", ovs_rundir());
     int error = connect_relay(path);
 
-    if (error == ENOENT || error == ECONNREFUSED) {
+    if (may_spawn && (error == ENOENT || error == ECONNREFUSED)) {
         error = spawn_relay(path);
         if (!error) {
             error = connect_relay(path);
@@ -114,15 +142,84 @@ find_relay(void)
     return error;
 }
 
+/* Returns the relay's name for 'port', which each agent of the host finds. */
+static uint64_t
+port_key(const struct port *port)
+{
+    uint64_t key;
+
+    BUILD_ASSERT(sizeof port->ticket_id >= sizeof key);
+    memcpy(&key, port->ticket_id, sizeof key);
+    return key;
+}
+
+/* Sends the limits, if the relay may lack them.  Returns 0 or a positive
+ * errno. */
+static int
+send_limits(void)
+{
+    size_t size = sizeof limits.hdr + n_limits * sizeof limits.limits[0];
+
+    if (limits_are_due
+        && send(relay_fd, &limits, size, MSG_NOSIGNAL | MSG_DONTWAIT) < 0) {
+        return errno;
+    }
+    limits_are_due = false;
+    return 0;
+}
+
 /* Hands both to the relay.  Returns 0 or a positive errno. */
 static int
-send_pair(int stream_fd, int unix_fd)
+send_pair(int stream_fd, int unix_fd, const struct port *port)
 {
+    const struct relay_msg_hdr msg = { .type = RELAY_MSG_PAIR,
+                                       .port = port_key(port) };
     const int fds[2] = { stream_fd, unix_fd };
     struct fd_msg m;
 
-    return sendmsg(relay_fd, fd_msg_out(&m, "", 1, fds, 2),
+    int error = send_limits();
+    if (error) {
+        return error;
+    }
+    return sendmsg(relay_fd, fd_msg_out(&m, &msg, sizeof msg, fds, 2),
                    MSG_NOSIGNAL | MSG_DONTWAIT) < 0 ? errno : 0;
+}
+
+/* Makes 'limits' say what 'ports' have now. */
+static void
+collect_limits(const struct hmap *ports)
+{
+    const struct port *port;
+    size_t n = 0;
+
+    HMAP_FOR_EACH (port, node, ports) {
+        const struct relay_limit limit = { port_key(port), port->limit.rate,
+                                           port->limit.burst_ns };
+
+        if (limit.rate && n < RELAY_MAX_LIMITS) {
+            limits_are_due |= memcmp(&limits.limits[n], &limit, sizeof limit);
+            limits.limits[n++] = limit;
+        }
+    }
+    limits_are_due |= n != n_limits;
+    n_limits = n;
+}
+
+/* Tells the relay, if one runs, of changes to the rate limits of 'ports', which
+ * contains "struct port"s.  A relay that does not read gets them with the next
+ * change of the switch, or the next stream. */
+void
+relay_follow_limits(const struct hmap *ports)
+{
+    collect_limits(ports);
+    if (relay_fd >= 0) {
+        send_limits();
+    } else if (limits_are_due && !find_relay(false)) {
+        send_limits();
+        relay_close();          /* It is an earlier agent's, and may end. */
+    } else {
+        limits_are_due = false; /* connect_relay() sets it again. */
+    }
 }
 
 /* Gives what is sent by 'fd' room.  Without privileges it gets as much as
@@ -158,10 +255,10 @@ relay_exceeds_wmem_max(void)
 }
 
 /* Has 'stream_fd', which stays the caller's, relayed, and stores the guest's
- * end, the caller's to close, in '*guest_fd'.  Returns 0 or a positive
- * errno. */
+ * end, the caller's to close, in '*guest_fd'.  The guest is on 'port'.  Returns
+ * 0 or a positive errno. */
 int
-relay_start(int stream_fd, int *guest_fd)
+relay_start(int stream_fd, const struct port *port, int *guest_fd)
 {
     int pair[2];
 
@@ -171,13 +268,13 @@ relay_start(int stream_fd, int *guest_fd)
     }
     widen(pair[0]);
     widen(pair[1]);
-    error = relay_fd < 0 ? find_relay() : 0;
+    error = relay_fd < 0 ? find_relay(true) : 0;
     if (!error) {
-        error = send_pair(stream_fd, pair[1]);
+        error = send_pair(stream_fd, pair[1], port);
         if (error == EPIPE || error == ECONNRESET) {
             relay_close();      /* It died: another one. */
-            error = find_relay();
-            error = error ? error : send_pair(stream_fd, pair[1]);
+            error = find_relay(true);
+            error = error ? error : send_pair(stream_fd, pair[1], port);
         }
     }
     close(pair[1]);

@@ -13,12 +13,17 @@
  * own that outlives the agent, moves bytes between the two.
  *
  * Place: agent/channel/far-channel.c.  The relay listens on
- * '<rundir>/pvrdma-relay.sock'; it is started when there is none. */
+ * '<rundir>/pvrdma-relay.sock'; it is started when there is none, or only one
+ * of an older version, which keeps its streams. */
 
 #include <stdbool.h>
 
+struct hmap;
+struct port;
+
 bool relay_exceeds_wmem_max(void);
-int relay_start(int stream_fd, int *guest_fd);
+int relay_start(int stream_fd, const struct port *, int *guest_fd);
+void relay_follow_limits(const struct hmap *ports);
 void relay_close(void);
 
 #endif /* agent/peer/relay.h */

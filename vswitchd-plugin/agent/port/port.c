@@ -117,6 +117,7 @@ port_destroy(struct port *port, bool remove_socket)
     port_options_uninit(&port->options);
     policy_uninit(&port->policy);
     mobility_uninit(&port->mobility);
+    rate_limit_uninit(&port->limit);
     free(port->options_key);
     free(port->companion);
     free(port->config_error);
@@ -332,6 +333,8 @@ port_configure(struct port *port, const struct port_config *config,
     port->problem = nullable_xstrdup(config->problem);
     policy_uninit(&port->policy);
     policy_clone(&port->policy, &config->policy);
+    port->policing = config->policing;
+    port->companion_policing = config->companion_policing;
 
     if (port->configured) {
         uint32_t rate = port->options.calls_per_second;
@@ -410,8 +413,9 @@ port_check_vm(struct port *port)
 }
 
 /* Derives the port's state from all that can keep it down.  'host' is this
- * one and must outlive the port's path. */
-void
+ * one and must outlive the port's path.  Returns true if the port's rate limit
+ * has changed. */
+bool
 port_update_state(struct port *port, const struct path_host *host)
 {
     const char *reason = (!port->configured ? port->config_error
@@ -427,6 +431,8 @@ port_update_state(struct port *port, const struct path_host *host)
     if (port->n_vms) {
         port_check_vm(port);    /* The VM user may have changed. */
     }
+
+    bool limit_changed = rate_limit_update(port);
     port->path = (struct path_port) {
         .name = port->name,
         .bridge = port->bridge,
@@ -442,6 +448,7 @@ port_update_state(struct port *port, const struct path_host *host)
         .native_any = port->policy.native_any,
         .roce_v1 = port->id.gid_type == PORT_GID_ROCE_V1,
         .hca_trusted = port_may_use_hca(port),
+        .is_limited = port->limit.rate != 0,
         .pin = pin ? pin->path : port->policy.pin,
         .pinned_by = pin ? pin->by : port->policy.pinned_by,
         .allowed_peers = (port->policy.restricted
@@ -455,21 +462,26 @@ port_update_state(struct port *port, const struct path_host *host)
     };
     roce_port_describe(port);
     vm_session_check_port(port);
+    return limit_changed;
 }
 
-/* Adds "warning" to 'object' if there are complaints about 'port', or if its
- * new connections are held. */
+/* Adds "warning" to 'object' if there are complaints about 'port', if its new
+ * connections are held, or if its rate limit does not hold. */
 void
 port_put_warning(const struct port *port, struct json *object)
 {
     char *complaints = complaints_of_port(port->bridge, port->name);
     const char *hold = port->path.hold;
+    struct ds ds = DS_EMPTY_INITIALIZER;
 
-    if (complaints || hold) {
-        json_object_put_format(object, "warning", "%s%s%s", hold ? hold : "",
-                               hold && complaints ? ".  " : "",
-                               complaints ? complaints : "");
+    ds_put_format(&ds, "%s%s%s", hold ? hold : "",
+                  hold && complaints ? ".  " : "",
+                  complaints ? complaints : "");
+    rate_limit_put_warning(port, &ds);
+    if (ds.length) {
+        json_object_put_string(object, "warning", ds_cstr(&ds));
     }
+    ds_destroy(&ds);
     free(complaints);
 }
 

@@ -22,11 +22,13 @@
 #include <sys/types.h>
 
 #include "agent/config/identity.h"
+#include "agent/config/ovs-view.h"
 #include "agent/config/policy.h"
 #include "agent/path/path.h"
 #include "agent/port/lease.h"
 #include "agent/port/mobility.h"
 #include "agent/port/pins.h"
+#include "agent/port/rate-limit.h"
 #include "agent/port/roce-port.h"
 #include "agent/util/events.h"
 #include "agent/util/ticket.h"
@@ -36,7 +38,6 @@
 #include "openvswitch/token-bucket.h"
 
 struct json;
-struct port_config;
 struct port;
 
 /* Traffic, as endpoints claim it. */
@@ -67,6 +68,7 @@ struct port {
     struct port_options options;
     char *options_key;          /* The options as one string. */
     struct policy policy;
+    struct policing policing, companion_policing;
     char *config_error;         /* Why the latest options are not in force. */
     char *problem;              /* The database's reason to be down. */
     char *socket_error;         /* Why there is no socket, or not its owner's;
@@ -108,6 +110,7 @@ struct port {
     uint32_t n_channels;
     uint64_t shm_bytes;
     struct port_pins pins;      /* What they have pinned. */
+    struct rate_limit limit;    /* What they may send. */
     struct roce_port roce;      /* Its VM's tap. */
     struct token_bucket calls;  /* In thousandths of a message. */
 
@@ -161,19 +164,27 @@ port_lends_hca_to_vm(const struct port *port)
     return !port->options.hca_off && !port->options.trust_none;
 }
 
-/* Returns whether some sessions of 'port' may use an HCA.
- * session_why_no_hca() tells which. */
+/* Returns whether the operator trusts some sessions of 'port' with an HCA. */
 static inline bool
-port_may_use_hca(const struct port *port)
+port_is_trusted_with_hca(const struct port *port)
 {
     return port->options.hca_trusted
            || (port->for_vm && port_lends_hca_to_vm(port));
 }
 
+/* Returns whether some sessions of 'port' may use an HCA, which would know
+ * nothing of a rate limit.  session_why_no_hca() tells which. */
+static inline bool
+port_may_use_hca(const struct port *port)
+{
+    return port_is_trusted_with_hca(port) && !port->limit.rate;
+}
+
 static inline bool
 port_is_native(const struct port *port)
 {
-    return port->options.ids == PORT_IDS_NATIVE && port_may_use_hca(port);
+    return port->options.ids == PORT_IDS_NATIVE
+           && port_is_trusted_with_hca(port);
 }
 
 struct port *port_create(const char *name, uint32_t first_qpn);
@@ -187,7 +198,7 @@ void port_set_conflict(struct port *, char *conflict);
 bool port_check_vm(struct port *);
 void port_set_refused(struct port *, bool refused);
 void port_set_loss(struct port *, const char *loss);
-void port_update_state(struct port *, const struct path_host *);
+bool port_update_state(struct port *, const struct path_host *);
 
 void port_put_warning(const struct port *, struct json *object);
 void port_get_attrs(const struct port *, struct port_msg_attrs_reply *);

@@ -432,9 +432,9 @@ update_states(struct sset *changed)
 
         mobility_update(port, own_host.name);
         update_loss(port);
-        port_update_state(port, &own_host);
+        bool limit_changed = port_update_state(port, &own_host);
         path_view_add(&view, &port->path);
-        if (was_held && !port->path.hold) {
+        if (limit_changed || (was_held && !port->path.hold)) {
             sset_add(changed, port->name);
         }
         if (port->path.up != was_up) {

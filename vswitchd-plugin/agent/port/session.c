@@ -235,6 +235,9 @@ session_may_hold_tcp(const struct session *s)
 {
     const struct port_options *o = &s->port->options;
 
+    if (s->port->limit.rate && !s->paces) {
+        return false;           /* Only the relay can limit it. */
+    }
     return o->trust_host || (!o->trust_none && s->uid != VM_USER_NONE
                              && s->uid == vm_user_get());
 }
@@ -250,8 +253,9 @@ session_is_trusted_vm(const struct session *s)
 bool
 session_may_use_hca(const struct session *s)
 {
-    return s->port->options.hca_trusted
-           || (session_is_trusted_vm(s) && port_lends_hca_to_vm(s->port));
+    return !s->port->limit.rate
+           && (s->port->options.hca_trusted
+               || (session_is_trusted_vm(s) && port_lends_hca_to_vm(s->port)));
 }
 
 /* Returns why 's' cannot use an HCA even if its port may, a constant, or NULL

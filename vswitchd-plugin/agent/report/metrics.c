@@ -71,6 +71,10 @@
     METRIC(CHANNELS, "port_channels", "Channels to other sessions.")        \
     METRIC(SHM, "port_shm_bytes", "Shared memory of channels.")             \
     METRIC(PINNED, "port_pinned_bytes", "Memory pinned on uplinks.")        \
+    METRIC(RATE, "port_rate_limit_bytes_per_second",                        \
+           "The limit in force on the payload that the port sends.")        \
+    METRIC(RATE_WAIT, "port_rate_limit_wait_seconds_total",                 \
+           "Time in which a sender waited for the rate limit.")             \
     METRIC(CALLS, "port_calls_total", "Messages served on the socket.")     \
     METRIC(VIOLATIONS, "port_violations_total",                             \
            "Sessions closed for a protocol violation.")                     \
@@ -153,6 +157,17 @@ put(struct page *page, enum metric metric, uint64_t value)
     ds_put_format(&page->samples[metric], "%s%s%s%s %"PRIu64"\n",
                   metrics[metric].name, labeled ? "{" : "",
                   ds_cstr(&page->labels), labeled ? "}" : "", value);
+}
+
+static void
+put_rate_limit(struct page *page, const struct rate_limit *limit)
+{
+    if (limit->rate) {
+        put(page, M_RATE, limit->rate / CHAR_BIT);
+        ds_put_format(&page->samples[M_RATE_WAIT], "%s{%s} %.3f\n",
+                      metrics[M_RATE_WAIT].name, ds_cstr(&page->labels),
+                      rate_limit_get_waited_ns(limit) / 1e9);
+    }
 }
 
 static void
@@ -268,6 +283,7 @@ put_port(struct page *page, struct port *port)
     put(page, M_SHM, port->shm_bytes);
     put(page, M_CALLS, port->calls_group.n_served);
     put(page, M_VIOLATIONS, port->n_violations);
+    put_rate_limit(page, &port->limit);
     put_sessions(page, port);
     if (port->path.roce_uplink && port->for_vm) {
         put_roce(page, port);

@@ -12,6 +12,7 @@
 #include "agent/report/memory-report.h"
 #include "agent/report/roce-report.h"
 #include "common/ovs-compat.h"
+#include "common/value.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
 #include "openvswitch/shash.h"
@@ -108,6 +109,14 @@ format_port(const struct json *port, struct ds *ds)
         ds_put_format(ds, ": %s", get_string(port, "reason"));
     }
     ds_put_char(ds, '\n');
+    if (get(port, "max_rate_bits_s")) {
+        char rate[VALUE_RATE_SIZE];
+
+        ds_put_format(ds, "  limited to %s by %s, waited %"PRId64" ms\n",
+                      value_format_rate(get_int(port, "max_rate_bits_s"), rate),
+                      get_string(port, "max_rate_by"),
+                      get_int(port, "max_rate_waited_ms"));
+    }
     if (get_string(port, "config_error")) {
         ds_put_format(ds, "  not in force: %s\n",
                       get_string(port, "config_error"));

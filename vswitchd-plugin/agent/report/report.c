@@ -331,6 +331,7 @@ port_to_json(const struct port *port)
         json_object_put(json, "standby", json_boolean_create(true));
     }
     port_put_warning(port, json);
+    rate_limit_put_json(&port->limit, json);
     return json;
 }
 

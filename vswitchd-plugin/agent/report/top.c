@@ -15,9 +15,11 @@
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/report/report.h"
+#include "base/clock.h"
 #include "common/appctl.h"
 #include "common/escape.h"
 #include "common/ovs-compat.h"
+#include "common/value.h"
 #include "hash.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
@@ -36,6 +38,7 @@
 #define ANY_PATH "datagrams"
 
 #define DOWN_PATH "down"        /* In the row of a port that is down. */
+#define LIMIT_PATH "limit"      /* In the row of a port's rate limit. */
 
 /* Somebody who waits for the second reading. */
 struct top {
@@ -46,6 +49,7 @@ struct top {
     long long int started;      /* time_msec()... */
     long long int deadline;
     struct hmap readings;       /* Contains "struct reading"s. */
+    struct shash waited_ns;     /* A uint64_t for each port, by name. */
 };
 
 /* A QP's counters, first time. */
@@ -279,6 +283,15 @@ format_text(const struct json *rows)
                           get_string(row, "port"), get_string(row, "reason"));
             continue;
         }
+        if (!strcmp(get_string(row, "path"), LIMIT_PATH)) {
+            char rate[VALUE_RATE_SIZE];
+
+            value_format_rate(get_int(row, "max_rate_bits_s"), rate);
+            ds_put_format(&ds, "port %s is limited to %s, and waited %"PRId64
+                          " %% of the time\n", get_string(row, "port"), rate,
+                          get_int(row, "waited_percent"));
+            continue;
+        }
         ds_put_format(&ds, "%-15s %-15s %-13s %6"PRId64" %14"PRId64" %12"PRId64
                       " %14"PRId64" %12"PRId64"\n", get_string(row, "port"),
                       get_string(row, "peer"), get_string(row, "path"),
@@ -341,6 +354,47 @@ add_down_ports(struct json *rows, const char *only)
     free(sorted);
 }
 
+static void
+read_waits(struct top *top)
+{
+    const struct port *port;
+
+    REGISTRY_FOR_EACH_PORT (port) {
+        uint64_t ns = rate_limit_get_waited_ns(&port->limit);
+
+        shash_add(&top->waited_ns, port->name, xmemdup(&ns, sizeof ns));
+    }
+}
+
+/* Adds an idle row for each port with a rate limit. */
+static void
+add_limited_ports(struct json *rows, const struct top *top)
+{
+    uint64_t ns = MAX(1, time_msec() - top->started) * CLOCK_NS_PER_MS;
+    size_t n;
+    const struct port **sorted = registry_get_sorted(&n);
+
+    for (size_t i = 0; i < n; i++) {
+        const struct rate_limit *limit = &sorted[i]->limit;
+        const struct pair pair = { .ports = { sorted[i]->name, ANY_PEER },
+                                   .path = LIMIT_PATH };
+
+        if (limit->rate && pair_is_of(&pair, top->only)) {
+            const uint64_t *before = shash_find_data(&top->waited_ns,
+                                                     sorted[i]->name);
+            uint64_t waited_ns = since(rate_limit_get_waited_ns(limit),
+                                       before ? *before : 0);
+            struct json *row = pair_to_json(&pair, 1);
+
+            rate_limit_put_json(limit, row);
+            json_object_put(row, "waited_percent",
+                            json_integer_create(MIN(waited_ns, ns) * 100 / ns));
+            json_array_add(rows, row);
+        }
+    }
+    free(sorted);
+}
+
 /* The command. */
 
 static void
@@ -352,6 +406,7 @@ free_top(struct top *top)
         free(r);
     }
     hmap_destroy(&top->readings);
+    shash_destroy_free_data(&top->waited_ns);
     ovs_list_remove(&top->node);
     free(top->only);
     free(top);
@@ -362,6 +417,7 @@ finish(struct top *top)
 {
     struct json *rows = compare_readings(top);
 
+    add_limited_ports(rows, top);
     add_down_ports(rows, top->only);
     rows = top->as_json ? rows : escape_json(rows);
 
@@ -432,8 +488,10 @@ run_command(struct unixctl_conn *conn, int argc, const char *argv[],
         .deadline = time_msec() + interval,
     };
     hmap_init(&top->readings);
+    shash_init(&top->waited_ns);
     ovs_list_push_back(&tops, &top->node);
     for_each_qp(add_reading, top);
+    read_waits(top);
 }
 
 void

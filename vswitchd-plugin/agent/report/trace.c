@@ -189,8 +189,13 @@ static void
 put_direct(const struct trace *t, struct ds *ds)
 {
     const struct port *dst = find_direct_peer(t);
+    const struct port *limited = dst ? direct_find_limited(t->src, dst) : NULL;
 
-    if (dst && direct_ports_match(t->src, dst) && t->qp_type == PORT_QP_RC) {
+    if (limited) {
+        escape_format(ds, "direct copies: no; %s has a rate limit, which they "
+                      "would not keep\n", limited->name);
+    } else if (dst && direct_ports_match(t->src, dst)
+               && t->qp_type == PORT_QP_RC) {
         escape_format(ds, "direct copies: yes, in group %s; pvrdma/show says "
                       "which regions take them\n", dst->options.direct_group);
     } else if (dst) {
@@ -311,7 +316,8 @@ format_json(const struct trace *t)
     if (find_direct_peer(t)) {
         json_object_put(top, "direct", json_boolean_create(
             t->qp_type == PORT_QP_RC
-            && direct_ports_match(t->src, find_direct_peer(t))));
+            && direct_ports_match(t->src, find_direct_peer(t))
+            && !direct_find_limited(t->src, find_direct_peer(t))));
     }
     json_object_put_string(top, "rule", d->rule);
     json_object_put_string(top, "reason", d->reason);
