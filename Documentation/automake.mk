@@ -43,6 +43,7 @@ EXTRA_DIST += \
 	Documentation/howto/mpi.rst \
 	Documentation/howto/native.rst \
 	Documentation/howto/packages.rst \
+	Documentation/howto/rate-limits.rst \
 	Documentation/howto/roce.rst \
 	Documentation/howto/storage.rst \
 	Documentation/howto/troubleshooting.rst \

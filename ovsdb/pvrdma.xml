@@ -350,6 +350,7 @@
       table="Port"/> row, whose VLAN counts even while <ref column="vlan"/>
       lags behind; <code>note</code> names what of that definition is not in
       force.  With <code>roce</code> its VM can take that path, at that MTU.
+      <code>max-rate</code> is its rate limit in force, in bits a second.
     </column>
   </table>
 
