@@ -142,6 +142,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/config/identity.h \
 	vswitchd-plugin/agent/config/last-good.c \
 	vswitchd-plugin/agent/config/last-good.h \
+	vswitchd-plugin/agent/config/ovn.c \
+	vswitchd-plugin/agent/config/ovn.h \
 	vswitchd-plugin/agent/config/ovs-view.c \
 	vswitchd-plugin/agent/config/ovs-view.h \
 	vswitchd-plugin/agent/config/policy.c \
@@ -229,6 +231,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/port/registry.h \
 	vswitchd-plugin/agent/port/roce-port.c \
 	vswitchd-plugin/agent/port/roce-port.h \
+	vswitchd-plugin/agent/port/separation.c \
+	vswitchd-plugin/agent/port/separation.h \
 	vswitchd-plugin/agent/port/session.c \
 	vswitchd-plugin/agent/port/session.h \
 	vswitchd-plugin/agent/port/vm-session.c \

@@ -74,6 +74,27 @@ check_socket(struct doctor *doctor, const char *port)
     free(path);
 }
 
+/* Returns the malloc()ed commands that separate the port 'name' from other
+ * tenants of OVN on 'bridge'. */
+static char *
+format_separation(const char *bridge, const char *name, bool is_defined)
+{
+    char *own = (is_defined
+                 ? xasprintf("\"pvrdma-ctl port-set %s %s vlan=VLAN\", or "
+                             "\"pvrdma-ctl port-set %s %s peers=PORT,...\"",
+                             bridge, name, bridge, name)
+                 : xasprintf("\"ovs-vsctl set Port %s tag=VLAN\", or "
+                             "\"ovs-vsctl set Interface %s other_config:"
+                             "pvrdma-allowed-peers=PORT,...\"", name, name));
+    char *all = xasprintf("%s, or, if all tenants may reach each other, "
+                          "\"ovs-vsctl set Bridge %s other_config:"
+                          "pvrdma-bypass-ovn=true\"; see "
+                          "Documentation/howto/ovn.rst", own, bridge);
+
+    free(own);
+    return all;
+}
+
 /* Checks the port 'name', which the agent shows as 'port'. */
 static void
 check_state(struct doctor *doctor, const char *name, const struct json *port)
@@ -87,6 +108,19 @@ check_state(struct doctor *doctor, const char *name, const struct json *port)
     if (probe_get(port, "standby", JSON_TRUE)) {
         doctor_report(doctor, DOCTOR_OK, "port", NULL, "%s stands by: %s",
                       name, reason);
+    } else if (probe_get(port, "unseparated", JSON_TRUE)) {
+        char *remedy = format_separation(probe_get_string(port, "bridge"),
+                                         name,
+                                         probe_get(defined, name, JSON_TRUE));
+
+        doctor_report(doctor, DOCTOR_FAIL, "port", remedy, "%s is down: %s",
+                      name, reason);
+        free(remedy);
+        if (warning[0]) {
+            /* It may say why a remedy that was tried is not in force. */
+            doctor_report(doctor, DOCTOR_WARN, "port", NULL, "%s: %s", name,
+                          warning);
+        }
     } else if (strcmp(probe_get_string(port, "state"), "up") != 0) {
         doctor_report(doctor, DOCTOR_FAIL, "port", NULL, "%s is down: %s",
                       name, reason);

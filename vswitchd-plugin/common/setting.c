@@ -175,6 +175,7 @@ static const struct setting settings[] = {
     { "path", "Switch", "options", check_path },
     { "protect-traffic", "Switch", "options", check_bool },
     { "native", "Bridge", "other_config", check_native },
+    { "bypass-ovn", "Bridge", "other_config", check_bool },
     { "remote", "Open_vSwitch", "external_ids", NULL },
     { "encap-ip", "Open_vSwitch", "external_ids", check_ip },
     { "encap-port", "Open_vSwitch", "external_ids", check_encap_port },

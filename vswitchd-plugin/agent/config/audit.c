@@ -8,10 +8,12 @@
 #include <string.h>
 
 #include "agent/config/complaints.h"
+#include "agent/config/ovn.h"
 #include "common/definition.h"
 #include "common/roce-options.h"
 #include "common/setting.h"
 #include "common/value.h"
+#include "openvswitch/shash.h"
 #include "ovsdb-idl.h"
 #include "ovsdb/pvrdma-idl.h"
 #include "smap.h"
@@ -36,7 +38,6 @@ audit_add_columns(struct ovsdb_idl *ovs_idl)
 {
     static const struct ovsdb_idl_column *const columns[] = {
         &ovsrec_open_vswitch_col_other_config,
-        &ovsrec_bridge_col_external_ids,
         &ovsrec_bridge_col_fail_mode,
         &ovsrec_bridge_col_controller,
         &ovsrec_controller_col_target,
@@ -62,7 +63,8 @@ audit_keys(const struct subject *s, const char *column, const struct smap *map)
     const struct smap_node *node;
 
     SMAP_FOR_EACH (node, map) {
-        bool with_value = s->with_values || !strcmp(node->key, PEERS_KEY);
+        bool with_value = (s->with_values || !strcmp(node->key, PEERS_KEY)
+                           || !strcmp(node->key, OVN_BYPASS_KEY));
 
         if (!strcmp(node->key, DEFINITION_MARK)
             || !strcmp(node->key, ROCE_TAP_MARK)
@@ -184,8 +186,49 @@ audit_interface(const struct ovsrec_bridge *br,
     audit_column(&s, iface->mac, "mac", "set options:mac of the pvrdma port");
 }
 
+/* Complains if the pvrdma port 'iface' has the iface-id of 'other'. */
 static void
-audit_bridge(const struct ovsrec_bridge *br)
+audit_iface_id(const struct ovsrec_bridge *br,
+               const struct ovsrec_interface *iface,
+               const struct ovsrec_interface *other)
+{
+    if (is_port(iface)) {
+        complaints_add(br->name, iface->name, xasprintf(
+            "Interface %s has the iface-id of %s, and OVN binds only one of "
+            "them, so a VM can lose its Ethernet: remove the copy (ovs-vsctl "
+            "remove Interface %s external_ids iface-id); options:companion "
+            "ties a port to a tap", iface->name, other->name, iface->name));
+    }
+}
+
+/* Finds the pvrdma ports of 'br' that share an iface-id. */
+static void
+audit_iface_ids(const struct ovsrec_bridge *br)
+{
+    struct shash seen = SHASH_INITIALIZER(&seen);
+
+    for (size_t i = 0; i < br->n_ports; i++) {
+        const struct ovsrec_port *port = br->ports[i];
+
+        for (size_t j = 0; j < port->n_interfaces; j++) {
+            const struct ovsrec_interface *iface = port->interfaces[j];
+            const char *id = ovn_get_iface_id(iface);
+            const struct ovsrec_interface *other
+                = id ? shash_find_data(&seen, id) : NULL;
+
+            if (other) {
+                audit_iface_id(br, iface, other);
+                audit_iface_id(br, other, iface);
+            } else if (id) {
+                shash_add(&seen, id, iface);
+            }
+        }
+    }
+    shash_destroy(&seen);
+}
+
+static void
+audit_bridge(const struct ovsrec_bridge *br, bool is_ovns)
 {
     static const char no_flows[] = "OpenFlow rules do not see it; restrict "
                                    "it with tag, protected or other_config:"
@@ -217,8 +260,14 @@ audit_bridge(const struct ovsrec_bridge *br)
     audit_keys(&s, "other_config", &br->other_config);
     audit_keys(&s, "external_ids", &br->external_ids);
     audit_column(&s, br->n_controller, "controller", no_flows);
-    audit_column(&s, br->fail_mode && !strcmp(br->fail_mode, "secure"),
-                 "fail_mode", no_flows);
+    if (is_ovns) {
+        /* ovn-controller enforces its fail_mode.  What that means for each
+         * port is reported by agent/port/separation.c. */
+        audit_iface_ids(br);
+    } else {
+        audit_column(&s, br->fail_mode && !strcmp(br->fail_mode, "secure"),
+                     "fail_mode", no_flows);
+    }
 }
 
 /* Audits the Open_vSwitch database. */
@@ -234,7 +283,9 @@ audit_local(const struct ovsdb_idl *ovs_idl)
         audit_keys(&s, "external_ids", &ovs->external_ids);
     }
     OVSREC_BRIDGE_FOR_EACH (br, ovs_idl) {
-        audit_bridge(br);
+        audit_bridge(br, ovs && ovn_manages_bridge(&ovs->external_ids,
+                                                   br->name,
+                                                   &br->external_ids));
     }
 }
 

@@ -38,6 +38,7 @@ add_columns(struct ovsdb_idl *idl)
         &ovsrec_bridge_col_name,
         &ovsrec_bridge_col_ports,
         &ovsrec_bridge_col_other_config,
+        &ovsrec_bridge_col_external_ids,
         &ovsrec_port_col_name,
         &ovsrec_port_col_interfaces,
         &ovsrec_port_col_tag,
@@ -162,7 +163,8 @@ policing_of(const struct ovsrec_interface *iface)
     };
 }
 
-static void
+/* Returns the Interface 'name' of 'br', or NULL. */
+static const struct ovsrec_interface *
 follow_companion(const struct ovsrec_bridge *br, const char *name,
                  struct port_config *config)
 {
@@ -192,16 +194,18 @@ follow_companion(const struct ovsrec_bridge *br, const char *name,
                     "its companion %s is administratively down (ovs-ofctl "
                     "mod-port %s %s up)", name, br->name, name));
             }
-            return;
+            return iface;
         }
     }
     set_problem(config, xasprintf("its companion %s is not on bridge %s: add "
                                   "it, or remove options:companion", name,
                                   br->name));
+    return NULL;
 }
 
 static struct port_config *
-port_config_create(const struct ovsrec_bridge *br,
+port_config_create(const struct ovsrec_open_vswitch *ovs,
+                   const struct ovsrec_bridge *br,
                    const struct ovsrec_port *port,
                    const struct ovsrec_interface *iface)
 {
@@ -230,10 +234,12 @@ port_config_create(const struct ovsrec_bridge *br,
 
     char *companion = value_trim(smap_get_def(&config->options, "companion",
                                               ""));
+    const struct ovsrec_interface *tap = NULL;
     if (companion[0] && strcmp(companion, iface->name)) {
-        follow_companion(br, companion, config);
+        tap = follow_companion(br, companion, config);
     }
     free(companion);
+    config->ovn_role = ovn_get_role(&ovs->external_ids, br, iface, tap);
     if (policy_problem) {
         set_problem(config, policy_problem);
     }
@@ -278,15 +284,17 @@ ovs_view_get_vm_user(const struct ovs_view *view)
 }
 
 static void *
-make_port_config(const struct ovsrec_bridge *br,
+make_port_config(const struct ovsrec_open_vswitch *ovs,
+                 const struct ovsrec_bridge *br,
                  const struct ovsrec_port *port,
                  const struct ovsrec_interface *iface)
 {
-    return port_config_create(br, port, iface);
+    return port_config_create(ovs, br, port, iface);
 }
 
 static void *
-make_uplink_config(const struct ovsrec_bridge *br,
+make_uplink_config(const struct ovsrec_open_vswitch *ovs OVS_UNUSED,
+                   const struct ovsrec_bridge *br,
                    const struct ovsrec_port *port,
                    const struct ovsrec_interface *iface)
 {
@@ -312,13 +320,19 @@ make_uplink_config(const struct ovsrec_bridge *br,
 /* Adds what 'make' makes of each Interface of 'type' to 'configs', by name. */
 static void
 get_configs(const struct ovs_view *view, const char *type,
-            void *(*make)(const struct ovsrec_bridge *,
+            void *(*make)(const struct ovsrec_open_vswitch *,
+                          const struct ovsrec_bridge *,
                           const struct ovsrec_port *,
                           const struct ovsrec_interface *),
             struct shash *configs)
 {
+    const struct ovsrec_open_vswitch *ovs
+        = ovsrec_open_vswitch_first(view->idl);
     const struct ovsrec_bridge *br;
 
+    if (!ovs) {
+        return;                 /* Bridges exist only under that row. */
+    }
     OVSREC_BRIDGE_FOR_EACH (br, view->idl) {
         for (size_t i = 0; i < br->n_ports; i++) {
             const struct ovsrec_port *port = br->ports[i];
@@ -328,7 +342,8 @@ get_configs(const struct ovs_view *view, const char *type,
 
                 if (!strcmp(iface->type, type)
                     && !shash_find(configs, iface->name)) {
-                    shash_add(configs, iface->name, make(br, port, iface));
+                    shash_add(configs, iface->name,
+                              make(ovs, br, port, iface));
                 }
             }
         }

@@ -20,6 +20,7 @@
 #include <stdint.h>
 
 #include "agent/config/host-config.h"
+#include "agent/config/ovn.h"
 #include "agent/config/policy.h"
 #include "openvswitch/shash.h"
 #include "openvswitch/types.h"
@@ -37,6 +38,7 @@ struct port_config {
     char *bridge;
     uint16_t vlan;
     bool defined;               /* Created from a central definition? */
+    enum ovn_role ovn_role;     /* What it is to an ovn-controller. */
     char *problem;              /* Why it cannot be up, or NULL. */
     bool has_companion_mac;
     bool awaits_companion_mac;  /* ovs-vswitchd has not written it yet. */

@@ -118,6 +118,7 @@ port_destroy(struct port *port, bool remove_socket)
     policy_uninit(&port->policy);
     mobility_uninit(&port->mobility);
     rate_limit_uninit(&port->limit);
+    separation_uninit(&port->separation);
     free(port->options_key);
     free(port->companion);
     free(port->config_error);
@@ -327,6 +328,7 @@ port_configure(struct port *port, const struct port_config *config,
         host_key_port_id(key, "", port->name, port->ticket_id);
     }
     port->defined = config->defined;
+    port->separation.role = config->ovn_role;
     port->vlan = config->vlan;
     port_follow_vlan(port);
     free(port->problem);
@@ -420,6 +422,7 @@ port_update_state(struct port *port, const struct path_host *host)
 {
     const char *reason = (!port->configured ? port->config_error
                           : port->problem ? port->problem
+                          : port->separation.reason ? port->separation.reason
                           : port->listen_fd < 0 && port->socket_error
                           ? port->socket_error
                           : port->conflict ? port->conflict
@@ -465,18 +468,22 @@ port_update_state(struct port *port, const struct path_host *host)
     return limit_changed;
 }
 
-/* Adds "warning" to 'object' if there are complaints about 'port', if its new
- * connections are held, or if its rate limit does not hold. */
+/* Adds "warning" to 'object' if there are complaints about 'port' or its
+ * separation, if its new connections are held, or if its rate limit does not
+ * hold. */
 void
 port_put_warning(const struct port *port, struct json *object)
 {
     char *complaints = complaints_of_port(port->bridge, port->name);
-    const char *hold = port->path.hold;
+    const char *parts[] = { port->path.hold, port->separation.warning,
+                            complaints };
     struct ds ds = DS_EMPTY_INITIALIZER;
 
-    ds_put_format(&ds, "%s%s%s", hold ? hold : "",
-                  hold && complaints ? ".  " : "",
-                  complaints ? complaints : "");
+    for (size_t i = 0; i < ARRAY_SIZE(parts); i++) {
+        if (parts[i]) {
+            ds_put_format(&ds, "%s%s", ds.length ? ".  " : "", parts[i]);
+        }
+    }
     rate_limit_put_warning(port, &ds);
     if (ds.length) {
         json_object_put_string(object, "warning", ds_cstr(&ds));

@@ -30,6 +30,7 @@
 #include "agent/port/pins.h"
 #include "agent/port/rate-limit.h"
 #include "agent/port/roce-port.h"
+#include "agent/port/separation.h"
 #include "agent/util/events.h"
 #include "agent/util/ticket.h"
 #include "common/port-options.h"
@@ -71,6 +72,7 @@ struct port {
     struct policing policing, companion_policing;
     char *config_error;         /* Why the latest options are not in force. */
     char *problem;              /* The database's reason to be down. */
+    struct separation separation;       /* From other tenants of OVN. */
     char *socket_error;         /* Why there is no socket, or not its owner's;
                                  * tried again at 'mend_at'. */
     long long int mend_at;
@@ -154,7 +156,8 @@ port_is_spare(const struct port *port)
 static inline bool
 port_wants_gids(const struct port *port)
 {
-    return port->configured && !port->problem && port->listen_fd >= 0;
+    return port->configured && !port->problem && !port->separation.reason
+           && port->listen_fd >= 0;
 }
 
 /* Returns whether the options of 'port' leave the HCA to a trusted VM. */

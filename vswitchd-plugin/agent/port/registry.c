@@ -422,6 +422,9 @@ update_states(struct sset *changed)
     const struct port **sorted = registry_get_sorted(&n);
 
     own_host.uplinks = uplinks_get_paths(&own_host.n_uplinks);
+    for (size_t i = 0; i < n; i++) {
+        separation_update(CONST_CAST(struct port *, sorted[i]));
+    }
     resolve_gids(sorted, n, changed);
     path_view_uninit(&view);
     path_view_init(&view);

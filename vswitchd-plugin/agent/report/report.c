@@ -330,6 +330,9 @@ port_to_json(const struct port *port)
     if (port_is_spare(port)) {
         json_object_put(json, "standby", json_boolean_create(true));
     }
+    if (port->path.reason && port->path.reason == port->separation.reason) {
+        json_object_put(json, "unseparated", json_boolean_create(true));
+    }
     port_put_warning(port, json);
     rate_limit_put_json(&port->limit, json);
     return json;
