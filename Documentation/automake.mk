@@ -42,6 +42,7 @@ EXTRA_DIST += \
 	Documentation/howto/monitoring.rst \
 	Documentation/howto/mpi.rst \
 	Documentation/howto/native.rst \
+	Documentation/howto/ovn.rst \
 	Documentation/howto/packages.rst \
 	Documentation/howto/rate-limits.rst \
 	Documentation/howto/roce.rst \

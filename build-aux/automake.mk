@@ -16,6 +16,7 @@ EXTRA_DIST += \
 	build-aux/stages.sh \
 	build-aux/show-failed \
 	build-aux/show-reports \
+	build-aux/unpack-ovn \
 	build-aux/unpack-promtool \
 	build-aux/unpack-rdma-core-tests
 

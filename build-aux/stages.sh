@@ -184,6 +184,12 @@ unpack_promtool() {
             "$top/build-aux/unpack-promtool" "$cache" "$top/_build/promtool"
 }
 
+unpack_ovn() {
+    [ "$strict" = no ] \
+        || run_logged "Unpacking OVN" ovn.log \
+            "$top/build-aux/unpack-ovn" "$cache" "$top/_build/ovn"
+}
+
 # stage_system VARIANT [KEYWORD...]: the sandbox tests, or some of them.  Most
 # often wait, so one more than there are processors runs at a time.  Those with
 # the keyword "busy-poll" follow in a second pass, with two processors each.
@@ -267,6 +273,7 @@ stages_of_check() {
     stage_modes
     unpack_rdma_core_tests
     unpack_promtool
+    unpack_ovn
     stage_system gcc '!lint'
     stage_booted "Tests of virtual machines" vms
     stage_booted "Tests with a storage array" array

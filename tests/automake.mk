@@ -10,6 +10,7 @@ TESTSUITE_AT = \
 	tests/system/agent/diagnosis.at \
 	tests/system/agent/health.at \
 	tests/system/agent/idle-ports.at \
+	tests/system/agent/ovn.at \
 	tests/system/agent/ovs-versions.at \
 	tests/system/agent/paths.at \
 	tests/system/agent/policy.at \
@@ -82,6 +83,7 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/doctor.py \
 	tests/system/agent/founding.py \
 	tests/system/agent/metrics.py \
+	tests/system/agent/ovn.py \
 	tests/system/agent/path-changes.py \
 	tests/system/agent/policy.py \
 	tests/system/agent/privileges.py \
