@@ -243,7 +243,9 @@
       pair, and so must what hosts say of their own ports
       (<code>other_config:pvrdma-allowed-peers</code>), which can narrow this
       list and not widen it.  <code>nobody</code> admits no peer, and
-      <code>everybody</code>, alone, admits all.
+      <code>everybody</code>, alone, admits all.  In <ref
+      column="external_ids"/>, <code>pvrdma-ctl</code> keeps the groups that
+      were given by a bare name under the key <code>bare-peers</code>.
     </column>
 
     <column name="port_group">

@@ -78,6 +78,7 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/cdi.py \
 	tests/system/agent/ctl-file.py \
 	tests/system/agent/ctl-guard.py \
+	tests/system/agent/ctl-names.py \
 	tests/system/agent/ctl-values.py \
 	tests/system/agent/diagnosis.py \
 	tests/system/agent/doctor.py \

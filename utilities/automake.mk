@@ -68,6 +68,8 @@ utilities_pvrdma_ctl_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/utilities \
 	-DPVRDMA_PKGLIBDIR='"$(pkglibdir)"' \
 	-DPVRDMA_PKGDATADIR='"$(pkgdatadir)"'
 utilities_pvrdma_ctl_SOURCES = \
+	utilities/ctl/bare-names.c \
+	utilities/ctl/bare-names.h \
 	utilities/ctl/cdi.c \
 	utilities/ctl/cdi.h \
 	utilities/ctl/clean.c \

@@ -15,7 +15,9 @@
 #include "common/port-options.h"
 #include "common/setting.h"
 #include "common/value.h"
+#include "ctl/bare-names.h"
 #include "ctl/file/origin.h"
+#include "ctl/guard/guard.h"
 #include "ctl/pvctl.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
@@ -83,16 +85,18 @@ clean_peer_as_group(const char *switch_, const char *s)
 }
 
 /* Returns the malloc()ed clean form of the allowed peer 's' of a port of
- * 'switch_', or a copy of 's' if it has none.  SWITCH/NAME is never a
- * group. */
+ * 'switch_', or a copy of 's' if it has none.  SWITCH/NAME and port/NAME are
+ * never a group. */
 char *
 clean_peer(const char *switch_, const char *s)
 {
     size_t n = strlen(switch_);
-    bool is_port = !strncmp(s, switch_, n) && s[n] == '/';
+    bool has_switch = !strncmp(s, switch_, n) && s[n] == '/';
+    bool is_port = has_switch || !strncasecmp(s, PEER_LIST_PORT,
+                                              strlen(PEER_LIST_PORT));
     char *clean = NULL;
 
-    s += is_port ? n + 1 : 0;
+    s += has_switch ? n + 1 : 0;
     free(setting_parse_peer(s, &clean));
 
     const char *group = (is_port || (clean && !peer_list_is_port(clean)) ? NULL
@@ -102,6 +106,30 @@ clean_peer(const char *switch_, const char *s)
         return xasprintf(PEER_LIST_GROUP "%s", group);
     }
     return clean ? clean : xstrdup(s);
+}
+
+/* As clean_peer(), for an item that is to be stored.  Every agent reads a
+ * plain address in any spelling, so it stays as it was typed. */
+char *
+clean_new_peer(const char *switch_, const char *s)
+{
+    struct in6_addr ip;
+
+    return is_plain_address(s, &ip) ? xstrdup(s) : clean_peer(switch_, s);
+}
+
+/* Is the peer 's' both a possible name of a port and, without a prefix, the
+ * name of a port group of 'switch_'? */
+bool
+clean_peer_is_bare_group(const char *switch_, const char *s)
+{
+    char *clean = NULL;
+    bool is_bare = (clean_peer_as_group(switch_, s) == s
+                    && parsed(setting_parse_peer(s, &clean))
+                    && peer_list_is_port(clean) && !strcmp(clean, s));
+
+    free(clean);
+    return is_bare;
 }
 
 static char *
@@ -187,9 +215,10 @@ clean_port_option(const char *key, const char *value)
 
 /* Did 'column' of 'row' lack the string 'key' before the transaction, or, if
  * 'value' is nonnull, have another value for it? */
-static bool
-is_new(const struct ovsdb_idl_row *row, const struct ovsdb_idl_column *column,
-       const char *key, const char *value)
+bool
+clean_is_new(const struct ovsdb_idl_row *row,
+             const struct ovsdb_idl_column *column, const char *key,
+             const char *value)
 {
     if (!pvctl_column_is_written(row, column)) {
         return false;
@@ -220,55 +249,41 @@ clean_port_options(const struct ovsdb_idl_row *row,
     smap_init(clean);
     SMAP_FOR_EACH (node, options) {
         smap_add_nocopy(clean, xstrdup(node->key),
-                        is_new(row, column, node->key, node->value)
+                        clean_is_new(row, column, node->key, node->value)
                         ? clean_port_option(node->key, node->value)
                         : xstrdup(node->value));
     }
     return !smap_equal(clean, options);
 }
 
-/* Rewrites the new items of 'column', a set of peers of a port of 'switch_',
- * or of GIDs if 'switch_' is NULL.  Every agent reads a plain address in any
- * spelling, so it stays as it was typed. */
+/* Rewrites the new items of the allowed GIDs of 'port'.  A plain address stays
+ * as it was typed. */
 static void
-clean_list(struct ctl_context *ctx, const struct ovsdb_idl_row *row,
-           const struct ovsdb_idl_column *column, const char *switch_)
+clean_gids(struct ctl_context *ctx, const struct pvrec_port *port)
 {
-    if (!pvctl_column_is_written(row, column)
-        || !ovsdb_idl_read(row, column)->n) {
+    const struct ovsdb_idl_column *column = &pvrec_port_col_allowed_gids;
+    struct sset items = SSET_INITIALIZER(&items);
+
+    if (!pvctl_column_is_written(&port->header_, column)) {
         return;
     }
-
-    const struct ovsdb_datum *typed = ovsdb_idl_read(row, column);
-    struct sset items = SSET_INITIALIZER(&items);
-    struct ds text = DS_EMPTY_INITIALIZER;
-    struct ovsdb_datum datum;
-    const char *item;
-
-    for (size_t i = 0; i < typed->n && !ctx->error; i++) {
-        const char *s = json_string(typed->keys[i].s);
+    for (size_t i = 0; i < port->n_allowed_gids && !ctx->error; i++) {
+        const char *s = port->allowed_gids[i];
         struct in6_addr ip;
-        char *clean = (!is_new(row, column, s, NULL)
+        char *clean = (!clean_is_new(&port->header_, column, s, NULL)
                        || is_plain_address(s, &ip) ? xstrdup(s)
-                       : switch_ ? clean_peer(switch_, s)
                        : pvctl_parse_gid(ctx, s));
 
         if (clean) {
             sset_add_and_free(&items, clean);
         }
     }
-    SSET_FOR_EACH (item, &items) {
-        json_string_escape(item, &text);
-        ds_put_char(&text, ' ');
-    }
     if (!ctx->error) {
-        ctx->error = ovsdb_datum_from_string(&datum, &column->type,
-                                             ds_cstr(&text), NULL);
+        const char **gids = sset_array(&items);
+
+        pvrec_port_set_allowed_gids(port, gids, sset_count(&items));
+        free((void *) gids);
     }
-    if (!ctx->error) {
-        ovsdb_idl_txn_write(row, column, &datum);
-    }
-    ds_destroy(&text);
     sset_destroy(&items);
 }
 
@@ -284,11 +299,11 @@ check_keys(struct ctl_context *ctx, const struct ovsdb_idl_row *row,
 
     SMAP_FOR_EACH (node, map) {
         char *error = (!ctx->error
-                       && is_new(row, column, node->key, node->value)
+                       && clean_is_new(row, column, node->key, node->value)
                        ? setting_check(&place, node->key, node->value) : NULL);
 
         if (error && !strcmp(column->name, "external_ids")) {
-            ovs_error(0, "warning: %s", error);
+            guard_warn("%s", error);
         } else if (error) {
             ctl_error(ctx, "%s", error);
         }
@@ -329,8 +344,8 @@ clean_port(struct ctl_context *ctx, const struct pvrec_port *port)
         pvrec_port_set_options(port, &options);
     }
     smap_destroy(&options);
-    clean_list(ctx, row, &pvrec_port_col_allowed_peers, port->switch_);
-    clean_list(ctx, row, &pvrec_port_col_allowed_gids, NULL);
+    bare_names_resolve(row);
+    clean_gids(ctx, port);
     check_keys(ctx, row, &pvrec_port_col_external_ids, &port->external_ids,
                "Pvrdma Port", port->name);
 }
@@ -346,7 +361,7 @@ clean_group(struct ctl_context *ctx, const struct pvrec_port_group *group)
         pvrec_port_group_set_options(group, &options);
     }
     smap_destroy(&options);
-    clean_list(ctx, row, &pvrec_port_group_col_allowed_peers, group->switch_);
+    bare_names_resolve(row);
     check_keys(ctx, row, &pvrec_port_group_col_external_ids,
                &group->external_ids, "Pvrdma Port_Group", group->name);
 }

@@ -17,12 +17,21 @@
  *
  * Thread-safety: one thread. */
 
+#include <stdbool.h>
+
 struct ctl_context;
+struct ovsdb_idl_column;
+struct ovsdb_idl_row;
 
 void clean_run(struct ctl_context *);
+bool clean_is_new(const struct ovsdb_idl_row *,
+                  const struct ovsdb_idl_column *, const char *key,
+                  const char *value);
 
 char *clean_gid(const char *);
 char *clean_peer(const char *switch_, const char *);
+char *clean_new_peer(const char *switch_, const char *);
+bool clean_peer_is_bare_group(const char *switch_, const char *);
 const char *clean_peer_as_group(const char *switch_, const char *);
 char *clean_port_option(const char *key, const char *value);
 

@@ -6,12 +6,15 @@
 
 #include <config.h>
 
+#include <stdlib.h>
 #include <string.h>
 
+#include "ctl/bare-names.h"
 #include "ctl/doctor.h"
 #include "ctl/outcome.h"
 #include "ctl/pvctl.h"
 #include "openvswitch/poll-loop.h"
+#include "sset.h"
 #include "timeval.h"
 #include "util.h"
 
@@ -87,6 +90,49 @@ check_hosts(struct review *r, const struct pvrec_switch *sw)
     }
 }
 
+/* 'row' is that of the port or port group 'name'. */
+static void
+check_bare_names(struct review *r, const struct ovsdb_idl_row *row,
+                 const char *kind, const char *switch_, const char *name)
+{
+    struct sset names;
+    const char *peer;
+
+    bare_names_get(row, &names);
+    SSET_FOR_EACH (peer, &names) {
+        char *remedy = xasprintf("set the peers again, with %s%s or port/%s",
+                                 bare_names_group_prefix(switch_), peer, peer);
+
+        doctor_report(r->doctor, DOCTOR_WARN, "definition", remedy,
+                      "the peer %s of %s %s of switch %s stands for a whole "
+                      "port group%s", peer, kind, name, switch_,
+                      pvctl_port_find(switch_, peer)
+                      ? ", although a port has that name" : "");
+        free(remedy);
+    }
+    sset_destroy(&names);
+}
+
+static void
+check_peers(struct review *r, const struct pvrec_switch *sw)
+{
+    const struct pvrec_port_group *group;
+    const struct pvrec_port *port;
+
+    PVREC_PORT_GROUP_FOR_EACH_BYINDEX (group, pvctl_indexes.group) {
+        if (!strcmp(group->switch_, sw->name) && !r->doctor->port) {
+            check_bare_names(r, &group->header_, "port group", sw->name,
+                             group->name);
+        }
+    }
+    PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
+        if (!strcmp(port->switch_, sw->name)
+            && is_asked_for(r->doctor, sw, "port", port->name)) {
+            check_bare_names(r, &port->header_, "port", sw->name, port->name);
+        }
+    }
+}
+
 static void
 review(struct review *r)
 {
@@ -97,6 +143,7 @@ review(struct review *r)
     PVREC_SWITCH_FOR_EACH (sw, r->ctx.idl) {
         outcome_visit(&r->ctx, sw, check_outcome);
         check_hosts(r, sw);
+        check_peers(r, sw);
         is_added = is_added || (host && outcome_has_host(sw, host));
     }
     if (r->n_seen && !r->n_wrong) {

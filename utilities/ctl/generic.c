@@ -9,13 +9,17 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/setting.h"
 #include "common/value.h"
+#include "ctl/bare-names.h"
 #include "ctl/clean.h"
+#include "ctl/inherit.h"
 #include "ctl/pvctl.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
 #include "ovsdb-data.h"
 #include "ovsdb-idl-provider.h"
+#include "sset.h"
 #include "svec.h"
 #include "util.h"
 #include "uuid.h"
@@ -226,8 +230,13 @@ put_stored_items(struct ds *list, const struct ovsdb_idl_row *row,
 
     for (size_t i = 0; i < stored->n; i++) {
         const char *item = json_string(stored->keys[i].s);
-        char *clean = clean_peer(switch_, item);
+        char *clean = NULL;
 
+        /* A name that the database has is a port's. */
+        if (!clean_is_new(row, column, item, NULL)) {
+            free(setting_parse_peer(item, &clean));
+        }
+        clean = clean ? clean : clean_peer(switch_, item);
         if (!strcmp(clean, wanted) && strcmp(item, typed) != 0) {
             put_item(list, item);
         }
@@ -342,6 +351,49 @@ translate(struct ctl_context *ctx, const struct generic *generic,
     svec_terminate(args);
 }
 
+/* If 'ctx' has the translated arguments of the first "add" or "remove" of a
+ * list of peers, returns its row, otherwise NULL. */
+static const struct ovsdb_idl_row *
+find_edited_list(struct ctl_context *ctx, const struct generic *generic,
+                 const struct ovsdb_idl_table_class *table)
+{
+    const struct ovsdb_idl_column *column
+        = (generic->form == FORM_VALUES
+           ? find_column(table, ctx->argv[3], strlen(ctx->argv[3])) : NULL);
+    const struct ovsdb_idl_row *row = NULL;
+
+    if (column == &pvrec_port_col_allowed_peers
+        || column == &pvrec_port_group_col_allowed_peers) {
+        free(ctl_get_row(ctx, table, ctx->argv[2], false, &row));
+    }
+    return row && !pvctl_column_is_written(row, column) ? row : NULL;
+}
+
+/* Runs 'command', which edits the list of 'row'.  The items that stay keep
+ * their bare names, also those that a port had from its group. */
+static void
+edit_list(const struct ctl_command *command, struct ctl_context *ctx,
+          const struct ovsdb_idl_row *row)
+{
+    const struct pvrec_port_group *group = NULL;
+    struct sset names;
+
+    if (row->table->class_ == &pvrec_table_port) {
+        const struct pvrec_port *port
+            = CONTAINER_OF(row, struct pvrec_port, header_);
+
+        if (port->port_group && !inherit_owns_peers(port)) {
+            group = pvctl_group_find(port->switch_, port->port_group);
+        }
+    }
+    bare_names_get(group ? &group->header_ : row, &names);
+    command->syntax->run(ctx);
+    if (!ctx->error && !sset_is_empty(&names)) {
+        bare_names_respell(row, &names);
+    }
+    sset_destroy(&names);
+}
+
 /* Runs 'command', for which 'ctx' is initialized; any command may be given. */
 void
 generic_run(const struct ctl_command *command, struct ctl_context *ctx)
@@ -350,12 +402,16 @@ generic_run(const struct ctl_command *command, struct ctl_context *ctx)
     const struct ovsdb_idl_table_class *table
         = generic ? find_table(ctx->argv[1]) : NULL;
     struct svec args = SVEC_EMPTY_INITIALIZER;
+    const struct ovsdb_idl_row *edited = NULL;
 
     if (table) {
         translate(ctx, generic, table, &args);
         ctx->argv = args.names;
+        edited = ctx->error ? NULL : find_edited_list(ctx, generic, table);
     }
-    if (!ctx->error) {
+    if (edited) {
+        edit_list(command, ctx, edited);
+    } else if (!ctx->error) {
         command->syntax->run(ctx);
     }
     ctx->argv = command->argv;

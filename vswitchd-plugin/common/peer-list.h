@@ -15,7 +15,8 @@
  *     group/storage      the ports of a port group
  *
  * The last two have a '/', which no port's name has.  An agent that does not
- * know these forms therefore matches them with nothing.
+ * know these forms therefore matches them with nothing.  "port/vm2" is only a
+ * spelling of "vm2", and pvrdma-ctl never stores it.
  *
  * Place: the agent's path decision, and pvrdma-ctl, which predicts it.
  *
@@ -29,6 +30,7 @@
 struct sset;
 
 #define PEER_LIST_GROUP "group/"
+#define PEER_LIST_PORT "port/"
 
 /* What a list may know a peer by. */
 struct peer_identity {

@@ -19,6 +19,9 @@
 
 #define PREFIX "pvrdma-"
 
+/* A list of peers cannot name a port whose name has one of these. */
+#define NOT_IN_NAMES "/*;\"'[]" VALUE_SEPARATORS
+
 /* A path.  Stores its constant name in lower case. */
 char *
 setting_parse_path(const char *s, const char **namep)
@@ -47,6 +50,30 @@ setting_parse_native(const char *s, bool *anyp)
     return must;
 }
 
+/* Returns the NAME in "port/NAME", or NULL if 'word' has another form or a
+ * list would not take NAME for a port. */
+static const char *
+get_explicit_port(const char *word)
+{
+    size_t n = strlen(PEER_LIST_PORT);
+    struct in6_addr ip;
+
+    if (strncasecmp(word, PEER_LIST_PORT, n) != 0) {
+        return NULL;
+    }
+
+    const char *name = word + n;
+    char *not_ip = value_parse_ip(name, &ip);
+    bool is_port = (not_ip && name[0] && !strpbrk(name, NOT_IN_NAMES)
+                    && inet_pton(AF_INET, name, &ip) != 1
+                    && inet_pton(AF_INET6, name, &ip) != 1
+                    && !value_is_word(name, SETTING_NOBODY)
+                    && !value_is_word(name, SETTING_EVERYBODY));
+
+    free(not_ip);
+    return is_port ? name : NULL;
+}
+
 /* One allowed peer.  Stores its malloc()ed clean form: SETTING_NOBODY,
  * SETTING_EVERYBODY, or an item as in common/peer-list.h. */
 char *
@@ -58,6 +85,7 @@ setting_parse_peer(const char *s, char **cleanp)
     char *not_ip = value_parse_ip(word, &ip);
     char *subnet = peer_list_clean_subnet(word);
     const char *group = peer_list_get_group(word);
+    const char *port = get_explicit_port(word);
     char *must = NULL;
 
     /* A multicast GID is no host's address, but may be listed. */
@@ -69,11 +97,13 @@ setting_parse_peer(const char *s, char **cleanp)
         *cleanp = xstrdup(subnet);
     } else if (group) {
         *cleanp = xasprintf(PEER_LIST_GROUP "%s", group);
+    } else if (port) {
+        *cleanp = xstrdup(port);
     } else if (value_is_word(word, SETTING_NOBODY)) {
         *cleanp = xstrdup(SETTING_NOBODY);
     } else if (value_is_word(word, SETTING_EVERYBODY)) {
         *cleanp = xstrdup(SETTING_EVERYBODY);
-    } else if (!word[0] || strpbrk(word, "/*;\"'[]" VALUE_SEPARATORS)) {
+    } else if (!word[0] || strpbrk(word, NOT_IN_NAMES)) {
         must = xstrdup("must list names of ports, " PEER_LIST_GROUP "NAME, "
                        "addresses and subnets, or be \"" SETTING_NOBODY
                        "\" or \"" SETTING_EVERYBODY "\"");

@@ -155,7 +155,7 @@ def as_saved():
                  '# a\n\n' + FILE.replace('\n', ' \t# it\'s "b\n\n'), shouted,
                  FILE.replace('"', "'"), ''.join(lines[:3] + lines[:2:-1]),
                  FILE.replace('8G', '8192MiB').replace('vlan=', 'tag=')
-                 .replace('group/g', 'g').replace('0.9 ', '0.9/24 ')):
+                 .replace('group/g', '@g').replace('0.9 ', '0.9/24 ')):
         empty()
         warned('apply -', data=text)
         assert ctl('export') == FILE and not ctl('apply -', data=text), text

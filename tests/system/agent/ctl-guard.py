@@ -13,7 +13,7 @@ from commands import ctl, try_ctl               # noqa: E402
 from ctl import refused, warned  # noqa: E402
 
 DEFINITION = """switch-add s -- switch-add-host s h1 h2
-    -- portgroup-add s g vlan=20 peers=g,10.0.1.0/24 trust=none
+    -- portgroup-add s g vlan=20 peers=@g,10.0.1.0/24 trust=none
     -- portgroup-add s other vlan=20 -- native-add s 10.0.0.9 20
     -- uplink-add s h1 d
     -- port-add s a portgroup=g host=h1 ip=10.0.0.1 mac=02:00:00:00:00:01
@@ -55,7 +55,7 @@ def races():
 def peers():
     for spelling in 'g', '@g', 'group:g', 'GROUP/g', 'portgroup=g':
         for command in 'port-set s d peers=', 'set Port d allowed_peers=':
-            warned(command + spelling)
+            warned(command + spelling, *['port/g'] * (spelling == 'g'))
             assert ctl('get Port d allowed_peers') == '["group/g"]\n'
     for name in 'typo', 'group/typo':
         warned('port-add s/%s peers=%s' % (name[0] * 2, name),

@@ -102,6 +102,8 @@ test_value_spellings(void)
         { PEERS, "10.0.0.0/24", "10.0.0.0/24|::ffff:10.0.0.0/120" },
         { PEERS, "fd00::/64", "FD00:0::/64" },
         { PEERS, "group/Web", "Group/Web" },
+        { PEERS, "Web", "port/Web|PORT/Web" },
+        { PEERS, "refused", "port/|port/everybody|port/10.0.0.1|port/a/b" },
         { PEERS, "refused", "everybody,p2|10.0.0.0/33|group/|*|p2;p3|[p2]" },
     };
 

@@ -10,6 +10,7 @@
 
 #include "common/roce-options.h"
 #include "common/value.h"
+#include "ctl/bare-names.h"
 #include "ctl/define.h"
 #include "ctl/file/export.h"
 #include "ctl/file/load.h"
@@ -272,6 +273,23 @@ delete_row(const struct statement *s)
     ovsdb_idl_txn_delete(s->row);
 }
 
+/* Has the row of 'old' a group by its bare name?  Equal lines may then mean
+ * different peers, depending on the file's ports. */
+static bool
+has_bare_names(const struct statement *old)
+{
+    struct sset names;
+
+    if (old->kind != STATEMENT_PORT && old->kind != STATEMENT_GROUP) {
+        return false;
+    }
+    bare_names_get(old->row, &names);
+
+    bool has = !sset_is_empty(&names);
+    sset_destroy(&names);
+    return has;
+}
+
 static void
 apply_statement(struct ctl_context *ctx, size_t index)
 {
@@ -280,7 +298,7 @@ apply_statement(struct ctl_context *ctx, size_t index)
     const void *row = old ? old->row : NULL;
 
     if (!old || !smap_equal(&old->settings, &s->settings)
-        || (!row && s->kind == STATEMENT_SWITCH)) {
+        || (!row && s->kind == STATEMENT_SWITCH) || has_bare_names(old)) {
         row = write_statement(ctx, s, row);
     }
     if (ctx->error) {

@@ -12,6 +12,7 @@
 #include "common/peer-list.h"
 #include "common/setting.h"
 #include "common/value.h"
+#include "ctl/bare-names.h"
 #include "ctl/clean.h"
 #include "ctl/file/statement.h"
 #include "ctl/inherit.h"
@@ -38,33 +39,52 @@ export_address(const char *s)
     return xstrdup(s);
 }
 
-/* Returns a malloc()ed spelling that clean_peer() makes 'item' of again,
- * whichever ports the switch then has. */
+/* Returns a malloc()ed spelling that means 'item' again, whichever ports the
+ * switch then has.  A group in 'bare' keeps its bare name while that means the
+ * group.  A port is SWITCH/NAME, which release 0.3.0 reads too. */
 static char *
-export_peer(const char *switch_, const char *item)
+export_peer(const char *switch_, const char *item, const struct sset *bare)
 {
     const char *group = peer_list_get_group(item);
 
-    if (group && !strcmp(switch_, "group")) {
-        return xasprintf("portgroup/%s", group);
+    if (group) {
+        bool is_bare = (bare && sset_contains(bare, group)
+                        && clean_peer_is_bare_group(switch_, group)
+                        && !pvctl_port_find(switch_, group));
+
+        return xasprintf("%s%s", is_bare ? ""
+                         : bare_names_group_prefix(switch_), group);
     }
     return (peer_list_is_port(item) && clean_peer_as_group(switch_, item)
             ? xasprintf("%s/%s", switch_, item) : export_address(item));
 }
 
 static void
-put_list(struct statement *s, const char *key, char *const items[], size_t n)
+put_list(struct statement *s, const char *key, char *const items[], size_t n,
+         const struct sset *bare)
 {
     struct svec list = SVEC_EMPTY_INITIALIZER;
 
     for (size_t i = 0; i < n; i++) {
-        svec_add_nocopy(&list, export_peer(s->switch_, items[i]));
+        svec_add_nocopy(&list, export_peer(s->switch_, items[i], bare));
     }
     if (n) {
         svec_sort_unique(&list);
         smap_add_nocopy(&s->settings, xstrdup(key), svec_join(&list, ",", ""));
     }
     svec_destroy(&list);
+}
+
+/* The spelling of the peers stands for the record of bare names. */
+static void
+put_peers(struct statement *s, char *const items[], size_t n)
+{
+    struct sset bare;
+
+    bare_names_get(s->row, &bare);
+    put_list(s, "peers", items, n, &bare);
+    smap_remove(&s->settings, STATEMENT_EXTERNAL_IDS BARE_NAMES_KEY);
+    sset_destroy(&bare);
 }
 
 static void
@@ -154,7 +174,7 @@ add_group(struct statements *list, const struct pvrec_port_group *group)
                                   group->name, group, &group->external_ids);
 
     smap_add_format(&s->settings, "vlan", "%"PRId64, group->vlan);
-    put_list(s, "peers", group->allowed_peers, group->n_allowed_peers);
+    put_peers(s, group->allowed_peers, group->n_allowed_peers);
     put_port_options(s, &group->options);
 }
 
@@ -171,10 +191,10 @@ add_port(struct statements *list, const struct pvrec_port *port)
     if (inherit_owns_vlan(port)) {
         smap_add_format(&s->settings, "vlan", "%"PRId64, *port->vlan);
     }
-    if (inherit_owns_peers(port)) {
-        put_list(s, "peers", port->allowed_peers, port->n_allowed_peers);
-    }
-    put_list(s, "allowed-gids", port->allowed_gids, port->n_allowed_gids);
+    put_peers(s, port->allowed_peers,
+              inherit_owns_peers(port) ? port->n_allowed_peers : 0);
+    put_list(s, "allowed-gids", port->allowed_gids, port->n_allowed_gids,
+             NULL);
     put_port_options(s, &port->options);
 }
 

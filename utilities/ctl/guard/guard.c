@@ -5,6 +5,7 @@
 
 #include "ctl/guard/guard.h"
 
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -56,6 +57,25 @@ guard_pre(const struct ctl_command *command, struct ovsdb_idl *idl)
                   &pvrec_table_port_gid, &pvrec_table_live_path);
         ovsdb_idl_add_column(idl, &pvrec_global_col_options);
     }
+}
+
+/* May the commands change a port?  Then the IDL has all of its tables. */
+bool
+guard_is_active(void)
+{
+    return active;
+}
+
+/* Adds a warning, which is printed once, and only if this run of the commands
+ * is not refused. */
+void
+guard_warn(const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    svec_add_nocopy(&warnings, xvasprintf(format, args));
+    va_end(args);
 }
 
 /* Counts the rows of operators; if 'unwritten', only those that the

@@ -25,7 +25,10 @@
  * guard_end() after each run of the commands; guard_report() after the commit.
  */
 
+#include <stdbool.h>
 #include <stddef.h>
+
+#include "compiler.h"
 
 struct ctl_command;
 struct ctl_context;
@@ -35,5 +38,8 @@ void guard_pre(const struct ctl_command *, struct ovsdb_idl *);
 void guard_begin(const struct ovsdb_idl *);
 void guard_end(struct ctl_context *, struct ctl_command *, size_t n);
 void guard_report(void);
+
+bool guard_is_active(void);
+void guard_warn(const char *format, ...) OVS_PRINTF_FORMAT(1, 2);
 
 #endif /* ctl/guard/guard.h */

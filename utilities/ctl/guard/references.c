@@ -74,11 +74,6 @@ check_name(struct change *c, const struct port_state *owner, const char *item)
 {
     const struct port_state *was = find_named(c->old, item);
 
-    if (owner->wrote_peers && shash_find(&c->new->groups, item)) {
-        change_warn(c, "the peer %s of "PORT_STATE_FMT" stands for a port; "
-                    "write " PEER_LIST_GROUP "%s for the port group", item,
-                    PORT_STATE_ARGS(owner), item);
-    }
     if (find_named(c->new, item)) {
         return;
     }

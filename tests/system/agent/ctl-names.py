@@ -1,0 +1,98 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Names that are ambiguous or match nothing, on a database without agents.
+
+usage: ctl-names.py TEST
+"""
+import json
+import os
+import sys
+
+sys.dont_write_bytecode = True
+from commands import ctl, on, try_ctl           # noqa: E402
+from ctl import refused, warned  # noqa: E402
+
+GROUP = 'whole port group', 'group/db', 'port/db'
+PORT = 'peer db of', 'now stands for the port', 'group/db', 'port/db'
+
+
+def peers(name, table='Port'):
+    value = json.loads(ctl(f'-f json get {table} s/{name} allowed_peers'))
+    return set(value if isinstance(value, list) else [value])
+
+
+def write(table, name, **row):
+    """Changes a row without the checks of pvrdma-ctl."""
+    answer = on('', 'ovsdb-client', 'transact',
+                'unix:%s/db.sock' % os.environ['OVS_RUNDIR'],
+                json.dumps(['Pvrdma', {'op': 'update', 'table': table,
+                                       'where': [['name', '==', name]],
+                                       'row': row}]))
+    assert json.loads(answer) == [{'count': 1}], answer
+
+
+def bare_names():
+    warned('switch-add s -- portgroup-add s db -- port-add s x portgroup=db')
+    for words in ('port-add s web peers=db', 'portgroup-add s front peers=db',
+                  'port-add s edited -- set Port edited allowed_peers=db',
+                  'add Port edited allowed_peers x 10.0.0.1',
+                  'remove Port edited allowed_peers 10.0.0.1',
+                  'port-add s pinned peers=db', 'port-add s gone peers=db,x'):
+        warned(words, *GROUP)
+    warned('port-add s heir portgroup=front -- port-add s own portgroup=front '
+           '-- port-set s pinned peers=group/db -- port-add s both '
+           'peers=db,group/db -- remove Port gone allowed_peers group/db')
+    warned('add Port own allowed_peers x', *GROUP)
+    warned('port-add s named peers=PORT/db', 'matches nothing')
+    before = {'web': {'group/db'}, 'heir': {'group/db'}, 'named': {'db'},
+              'edited': {'group/db', 'x'}, 'own': {'group/db', 'x'},
+              'pinned': {'group/db'}, 'both': {'group/db'}, 'gone': {'x'}}
+    after = dict(before, web={'db'}, heir={'db'}, edited={'db', 'x'},
+                 own={'db', 'x'})
+
+    def check(expected):
+        assert {name: peers(name) for name in expected} == expected
+
+    check(before)
+    text = ctl('export')
+    assert 'web peers=db\n' in text and 'named peers=s/db\n' in text, text
+    assert 'external-ids' not in text, text
+
+    # Each way to define the port, each time after a restore.
+    for words, data in (('port-add s db', ''),
+                        ('port-add s y -- set Port y name=db', ''),
+                        ('apply -', text + 'port db\n')):
+        ctl('switch-del s')
+        warned('apply -', *GROUP, data=text)
+        assert ctl('export') == text and not ctl('apply -', data=text)
+        warned(words, *PORT, data=data)
+        check(after)
+    assert 'bare-peers' not in ctl('list Port -- list Port_Group')
+    ctl('port-del s db')
+    check(after)
+
+    # A port that a host makes changes no list, until an operator defines it.
+    ctl('switch-del s')
+    ctl('apply -', data=text)
+    ctl('create Port switch=s name=db created_by=h1')
+    warned('port-set s x max-qp=5')
+    check(before)
+    assert 'web peers=group/db\n' in ctl('export')
+    assert 'although a port has that name' in try_ctl(
+        '--db=unix:%s/db.sock doctor' % os.environ['OVS_RUNDIR']).stdout
+    warned('port-add s db', *PORT)
+    check(after)
+
+    # port/NAME is nothing but a port.
+    warned('port-set s web peers=port/db')
+    for name in 'everybody', 'Nobody', '10.0.0.1', 'fd00::1', 'group/db', '':
+        refused('port-set s web peers=port/' + name, 'port/' + name)
+    ctl('port-del s db -- port-set s web peers=port/db,group/db,x')
+    ctl('remove Port web allowed_peers group/db')
+    assert peers('web') == {'db', 'x'}
+    ctl('remove Port web allowed_peers port/db')
+    assert peers('web') == {'x'}
+
+
+if __name__ == '__main__':
+    globals()[sys.argv[1]]()
