@@ -104,6 +104,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/guard/change.h \
 	utilities/ctl/guard/guard.c \
 	utilities/ctl/guard/guard.h \
+	utilities/ctl/guard/hosts.c \
 	utilities/ctl/guard/references.c \
 	utilities/ctl/guard/snapshot.c \
 	utilities/ctl/guard/snapshot.h \

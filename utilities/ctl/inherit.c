@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/cluster/claims.h"
 #include "common/definition.h"
 #include "common/roce-options.h"
 #include "ctl/file/origin.h"
@@ -138,21 +137,6 @@ lock_group(const struct pvrec_port_group *group)
                                     (group->generation + 1) & INT32_MAX);
 }
 
-/* Warns if the switch of 'port' has hosts, and 'host' is another one. */
-static void
-check_host(struct ctl_context *ctx, const struct pvrec_port *port,
-           const char *host)
-{
-    const struct pvrec_switch *sw = pvctl_switch_find(ctx, port->switch_);
-
-    if (sw && sw->n_hosts && !outcome_has_host(sw, host)) {
-        ovs_error(0, "warning: port %s: host %s was not added to switch %s, "
-                  "so no agent creates the port there; correct the name, or "
-                  "run \"switch-add-host %s %s\"", port->name, host, sw->name,
-                  sw->name, host);
-    }
-}
-
 static void
 run_port(struct ctl_context *ctx, const struct pvrec_port *port)
 {
@@ -176,17 +160,6 @@ run_port(struct ctl_context *ctx, const struct pvrec_port *port)
         if (port->requested_host) {
             outcome_expect(port->switch_, "port", port_hosts_get_place(port),
                            port->name);
-        }
-        if (changed && port->requested_host) {
-            check_host(ctx, port, port->requested_host);
-        }
-        for (size_t i = 0; changed && i < port->n_hosts; i++) {
-            const char *host = port->hosts[i];
-
-            if (strcmp(host, CLAIMS_ALL_HOSTS) != 0
-                && !nullable_string_is_equal(host, port->requested_host)) {
-                check_host(ctx, port, host);
-            }
         }
     }
 }

@@ -94,5 +94,35 @@ def bare_names():
     assert peers('web') == {'x'}
 
 
+def mistyped():
+    ctl('create Host name=h1 -- create Host name=h2 -- create Host name=idle')
+    warned('switch-add s -- switch-add-host s h1 h2 idle -- uplink-add s h2 d '
+           '-- port-add s a host=h2 peers=b -- port-add s b host=h1,h2')
+    text = ctl('export')
+    stray = 'ports a, b: host h2 was not added', 'uplink d: switch s has no'
+    for old, new, texts in (
+            ('host h2', 'host H2', (*stray, 'H2 of switch s matches no agent')),
+            ('host h2', '', stray), (' host ', ' #host ', stray),
+            ('h2', 'hh2', ['hh2 of switch s matches no agent, but h2 does']),
+            ('host idle', 'host idel', ['matches no agent, but idle does']),
+            ('host=h2', 'host=H2', ['port a: host H2 was not added']),
+            ('peers=b', 'peers=B', ['peer B of port a']),
+            ('port b', 'port B', ['peer b of port a'])):
+        wrong = text.replace(old, new)
+        plan = ctl('apply - --dry-run', data=wrong)
+        assert all(each in plan for each in texts), plan
+        warned('apply -', *texts, data=wrong)
+
+        # The mistake is still in the file when the database has it too.
+        if '#' not in wrong and 'matches no agent' not in texts[0]:
+            warned('apply -', texts[0], data=wrong)
+        warned('apply -', data=text)
+    warned('--dry-run set Switch s hosts=h1,idle', *stray)
+    warned('--dry-run switch-add-host s H1', 'but h1 does')
+    warned('--dry-run switch-del-host s h2 -- switch-add-host s later')
+    warned('apply -', 'new one beside switch s',
+           data='pvrdma-definition 1\nswitch S')
+
+
 if __name__ == '__main__':
     globals()[sys.argv[1]]()

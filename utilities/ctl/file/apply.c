@@ -103,8 +103,6 @@ static const void *
 write_uplink(struct ctl_context *ctx, const struct statement *s,
              struct parts *parts, const void *old)
 {
-    const struct statement host = { .kind = STATEMENT_HOST,
-                                    .switch_ = s->switch_, .name = s->host };
     const struct pvrec_uplink_definition *row
         = pvctl_uplink_definition_find(s->host, s->name);
 
@@ -117,11 +115,6 @@ write_uplink(struct ctl_context *ctx, const struct statement *s,
     }
     if (ctx->error || !settings_check_name(ctx, "an uplink", s->name)) {
         return NULL;
-    }
-    if (!statements_find(&wanted, &host)) {
-        ovs_error(0, "warning: " ORIGIN_FMT "switch %s has no host %s, so no "
-                  "agent creates the uplink; add \"host %s\"", file, s->line,
-                  s->switch_, s->host, s->host);
     }
     row = row ? row : pvrec_uplink_definition_insert(ctx->txn);
     if (roce_options_are_defined(&parts->settings.options)) {
@@ -352,6 +345,13 @@ pre_apply(struct ctl_context *ctx)
         ovs_error(0, "warning: %s names no switch, so nothing changes; "
                   "\"switch-del\" deletes one", file);
     }
+}
+
+/* Does the file of "apply" have the switch 'name'? */
+bool
+apply_names_switch(const char *name)
+{
+    return sset_contains(&wanted.switches, name);
 }
 
 static void

@@ -19,10 +19,13 @@
  *
  * Thread-safety: one thread. */
 
+#include <stdbool.h>
+
 #include "db-ctl-base.h"
 
 extern const struct ctl_command_syntax apply_commands[];
 
+bool apply_names_switch(const char *);
 void apply_end(const struct ovsdb_idl *, struct ctl_command *, size_t n);
 
 #endif /* ctl/file/apply.h */

@@ -7,7 +7,7 @@
 /* What a transaction does to one switch, and the guard's findings.
  * ================================================================
  *
- * Place: guard.c gives a change to each of the three checks.
+ * Place: guard.c gives a change to each of the checks.
  *
  * Thread-safety: one thread. */
 
@@ -32,6 +32,8 @@ struct change {
     const struct switch_state *old;     /* The switch in 'before'. */
     const struct switch_state *new;     /* In 'after'. */
     bool removes;               /* Is "remove" among the commands? */
+    bool deletes_hosts;         /* Is "switch-del-host"? */
+    bool is_applied;            /* Does the file of "apply" name the switch? */
 
     struct svec *warnings;      /* Sentences. */
     struct shash findings[N_FINDINGS];  /* An sset of ports for each cause. */
@@ -48,6 +50,7 @@ void change_take_findings(struct change *, enum finding, struct svec *);
 char *change_join(const struct sset *, size_t max);
 
 void references_check(struct change *);
+void hosts_check(struct change *);
 void access_check(struct change *);
 void traffic_check(struct change *);
 

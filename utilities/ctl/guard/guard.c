@@ -11,6 +11,7 @@
 
 #include "common/escape.h"
 #include "common/setting.h"
+#include "ctl/file/apply.h"
 #include "ctl/guard/change.h"
 #include "ctl/inherit.h"
 #include "ctl/pvctl-options.h"
@@ -215,6 +216,7 @@ check_change(struct change *c, struct svec *ended)
         shash_init(&c->findings[i]);
     }
     references_check(c);
+    hosts_check(c);
     access_check(c);
     traffic_check(c);
     change_take_findings(c, FINDING_WIDENS, &warnings);
@@ -260,6 +262,9 @@ guard_end(struct ctl_context *ctx, struct ctl_command *commands, size_t n)
             .ctx = ctx, .before = before, .after = &after, .old = node->data,
             .new = snapshot_get_switch(&after, node->name),
             .removes = find_command(commands, n, "remove") != NULL,
+            .deletes_hosts = find_command(commands, n,
+                                          "switch-del-host") != NULL,
+            .is_applied = apply && apply_names_switch(node->name),
             .warnings = &warnings,
         };
         bool protects = ((apply || c.old->protects_traffic)

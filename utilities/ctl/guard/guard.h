@@ -12,10 +12,12 @@
  *
  *     snapshot.c     what is compared
  *     references.c   refuses a definition that cannot be right
+ *     hosts.c        warns of hosts that match nothing
  *     access.c       warns of wider access
  *     traffic.c      finds the ports whose traffic ends
  *
- * It judges only what is new, so that an old mistake blocks no other change.
+ * It refuses only what is new, so that an old mistake blocks no other change.
+ * It warns of each name in the file of "apply", changed or not.
  * Transactions that change definitions conflict with each other, so each is
  * judged against all that came before it.
  *

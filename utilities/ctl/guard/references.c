@@ -48,6 +48,26 @@ check_switch(struct change *c)
     }
 }
 
+/* The commands refuse a switch that does not exist, but a file makes it. */
+static void
+check_new_switch(struct change *c)
+{
+    const struct shash_node *node;
+
+    if (!c->is_applied || c->old->has_row) {
+        return;
+    }
+    SHASH_FOR_EACH (node, &c->before->switches) {
+        const struct switch_state *other = node->data;
+
+        if (other->has_row && !strcasecmp(other->name, c->new->name)) {
+            change_warn(c, "switch %s is a new one beside switch %s, which "
+                        "does not change; correct the name if that one is "
+                        "meant", c->new->name, other->name);
+        }
+    }
+}
+
 static void
 check_group(struct change *c, const struct port_state *port)
 {
@@ -81,7 +101,7 @@ check_name(struct change *c, const struct port_state *owner, const char *item)
         change_refuse(c, &owner->uuid, "the peers of "PORT_STATE_FMT" have "
                       "the old name %s; " RENAME_REMEDY,
                       PORT_STATE_ARGS(owner), item);
-    } else if (was ? !was->by_hand : owner->wrote_peers) {
+    } else if (was ? !was->by_hand : owner->wrote_peers || c->is_applied) {
         change_warn(c, "the peer %s of "PORT_STATE_FMT" matches nothing; "
                     "correct the name, or define such a port or port group",
                     item, PORT_STATE_ARGS(owner));
@@ -217,6 +237,7 @@ references_check(struct change *c)
     bool has_new_forms = false;
 
     check_switch(c);
+    check_new_switch(c);
     SHASH_FOR_EACH (node, &c->new->ports) {
         check_group(c, node->data);
         has_new_forms = check_peers(c, node->data) || has_new_forms;
