@@ -191,52 +191,6 @@ check_served(const char *socket, bool *servedp)
 
 /* --- The database --- */
 
-/* The server does not have it: make the file, or bring it up to our
- * version. */
-static char *
-prepare_file(const char *file, const char *schema, const char *version)
-{
-    struct ds output = DS_EMPTY_INITIALIZER;
-    char *problem = NULL;
-
-    if (access(file, F_OK)) {
-        problem = RUN_TOOL(&output, "ovsdb-tool", "create", file, schema);
-    } else if ((problem = RUN_TOOL(&output, "ovsdb-tool", "db-is-standalone",
-                                   file))) {
-        free(problem);
-        problem = xasprintf("%s is no standalone database: a member of a "
-                            "cluster is served by pvrdma-cluster; else name "
-                            "another with --file", file);
-    } else {
-        problem = RUN_TOOL(&output, "ovsdb-tool", "db-version", file);
-        if (!problem && version_is_older(ds_cstr(&output), version)) {
-            problem = RUN_TOOL(&output, "ovsdb-tool", "convert", file,
-                               schema);
-        }
-    }
-    ds_destroy(&output);
-    return problem;
-}
-
-static char *
-add_database(const char *socket, char *file)
-{
-    char *problem = call_server(socket, "ovsdb-server/add-db", file, NULL);
-    bool served;
-
-    /* Another, the agent perhaps, may have been faster. */
-    if (problem) {
-        char *other = check_served(socket, &served);
-
-        if (!other && served) {
-            free(problem);
-            problem = NULL;
-        }
-        free(other);
-    }
-    return problem;
-}
-
 /* Does somebody serve 'file'?  ovsdb-server locks a file beside it. */
 static bool
 is_in_use(const char *file)
@@ -260,38 +214,108 @@ is_in_use(const char *file)
     return in_use;
 }
 
-/* The server has the database: bring it up to our version if it is older.
- * "ovsdb-client convert" would do, but a server (seen with 3.1) then goes on
- * to describe the old schema to its clients. */
+/* Has the server serve 'file'.  The agent may have asked for that first. */
+static char *
+add_database(const char *socket, char *file)
+{
+    char *problem = call_server(socket, "ovsdb-server/add-db", file, NULL);
+    bool served;
+
+    if (problem) {
+        char *other = check_served(socket, &served);
+
+        if (!other && served && is_in_use(file)) {
+            free(problem);
+            problem = NULL;
+        }
+        free(other);
+    }
+    return problem;
+}
+
+/* The server does not have the database: make the file if there is none, and
+ * have it served in the version that it has. */
+static char *
+serve_file(const char *socket, char *file, const char *schema)
+{
+    struct ds output = DS_EMPTY_INITIALIZER;
+    char *problem = NULL;
+
+    if (access(file, F_OK)) {
+        problem = RUN_TOOL(&output, "ovsdb-tool", "create", file, schema);
+    } else if ((problem = RUN_TOOL(&output, "ovsdb-tool", "db-is-standalone",
+                                   file))) {
+        free(problem);
+        problem = xasprintf("%s is no standalone database: a member of a "
+                            "cluster is served by pvrdma-cluster; else name "
+                            "another with --file", file);
+    }
+    ds_destroy(&output);
+    return problem ? problem : add_database(socket, file);
+}
+
+/* Appends the version of the schema that the server at 'remote' describes to
+ * its clients.  After a conversion, that of Open vSwitch 3.1 is the old one
+ * until the database is added again. */
+static char *
+get_described_version(const char *remote, struct ds *version)
+{
+    static const char query[] =
+        "[\"_Server\", {\"op\": \"select\", \"table\": \"Database\", "
+        "\"where\": [[\"name\", \"==\", \"" DATABASE "\"]], "
+        "\"columns\": [\"schema\"]}]";
+    static const char key[] = "\\\"version\\\":\\\"";   /* JSON in a string. */
+    struct ds answer = DS_EMPTY_INITIALIZER;
+    char *problem = RUN_TOOL(&answer, "ovsdb-client", "transact", remote,
+                             query);
+    const char *found = problem ? NULL : strstr(ds_cstr(&answer), key);
+
+    if (found) {
+        found += strlen(key);
+        ds_put_buffer(version, found, strspn(found, "0123456789."));
+    } else if (!problem) {
+        problem = xasprintf("%s has no database " DATABASE ": name the server "
+                            "of that socket with --server", remote);
+    }
+    ds_destroy(&answer);
+    return problem;
+}
+
+/* Brings the served database up to our version if it is older.  The server
+ * converts the file itself and keeps its lock meanwhile.  Whoever adds the
+ * database after its removal, this program or an agent, adds the new one. */
 static char *
 convert_served(const char *socket, char *file, const char *schema,
                const char *version)
 {
     char *remote = xasprintf("unix:%s/db.sock", ovs_rundir());
-    struct ds old = DS_EMPTY_INITIALIZER;
+    struct ds described = DS_EMPTY_INITIALIZER;
+    struct ds stored = DS_EMPTY_INITIALIZER;
     char database[] = DATABASE;
-    char *problem = RUN_TOOL(&old, "ovsdb-client", "get-schema-version",
-                             remote, DATABASE);
+    char *problem = get_described_version(remote, &described);
 
-    if (!problem && version_is_older(ds_cstr(&old), version)) {
-        VLOG_INFO("converting from version %s to %s", ds_cstr(&old), version);
-        if (!is_in_use(file)) {
-            problem = xasprintf("the server has an older database from "
-                                "another file than %s: name that with --file",
-                                file);
+    if (!problem && version_is_older(ds_cstr(&described), version)) {
+        VLOG_INFO("converting from version %s to %s", ds_cstr(&described),
+                  version);
+        problem = (is_in_use(file)
+                   ? RUN_TOOL(&stored, "ovsdb-client", "get-schema-version",
+                              remote, DATABASE)
+                   : xasprintf("the server has an older database from another "
+                               "file than %s: name that with --file", file));
+        if (!problem && version_is_older(ds_cstr(&stored), version)) {
+            problem = RUN_TOOL(&stored, "ovsdb-client", "convert", remote,
+                               schema);
         }
         if (!problem) {
             problem = call_server(socket, "ovsdb-server/remove-db", database,
                                   NULL);
         }
         if (!problem) {
-            problem = prepare_file(file, schema, version);
-        }
-        if (!problem) {
             problem = add_database(socket, file);
         }
     }
-    ds_destroy(&old);
+    ds_destroy(&stored);
+    ds_destroy(&described);
     free(remote);
     return problem;
 }
@@ -324,14 +348,12 @@ pvctl_local_init(const struct pvctl_local *local)
                             "than %s: leave --file out, or first give "
                             "\"ovs-appctl -t %s ovsdb-server/remove-db "
                             DATABASE"\"", file, local->server);
-    } else if (!problem && served) {
+    } else if (!problem && !served) {
+        problem = serve_file(socket, file, local->schema);
+    }
+    if (!problem) {
         problem = convert_served(socket, file, local->schema,
                                  ds_cstr(&version));
-    } else if (!problem) {
-        problem = prepare_file(file, local->schema, ds_cstr(&version));
-        if (!problem) {
-            problem = add_database(socket, file);
-        }
     }
     ds_destroy(&version);
     free(socket);
