@@ -95,6 +95,8 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/file/origin.c \
 	utilities/ctl/file/origin.h \
 	utilities/ctl/file/parse.c \
+	utilities/ctl/file/rehearse.c \
+	utilities/ctl/file/rehearse.h \
 	utilities/ctl/file/statement.c \
 	utilities/ctl/file/statement.h \
 	utilities/ctl/generic.c \

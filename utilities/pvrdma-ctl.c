@@ -21,6 +21,7 @@
 #include "ctl/doctor.h"
 #include "ctl/file/apply.h"
 #include "ctl/file/export.h"
+#include "ctl/file/rehearse.h"
 #include "ctl/generic.h"
 #include "ctl/guard/guard.h"
 #include "ctl/inherit.h"
@@ -564,6 +565,7 @@ run_all(const char *args, struct ctl_command *commands, size_t n)
             pvrdma_ctl_exit(EXIT_FAILURE);
         }
     }
+    rehearse_run(idl);
     ovsdb_idl_destroy(idl);
     the_idl = NULL;
 }

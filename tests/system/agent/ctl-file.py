@@ -12,7 +12,7 @@ import subprocess
 import sys
 
 sys.dont_write_bytecode = True
-from commands import ctl                                # noqa: E402
+from commands import ctl, try_ctl                       # noqa: E402
 from ctl import howto_blocks, refused, warned  # noqa: E402
 
 FULL = os.environ.get('PVRDMA_FULL') == 'yes'
@@ -105,7 +105,9 @@ def round_trips():
             ctl(*[word for switch in switches
                   for command in random_switch(rng, switch)
                   for word in ('--', *command)])
-            states.append((ctl('export'), rows()))
+            done = try_ctl('export')
+            assert not done.stderr, done
+            states.append((done.stdout, rows()))
 
         # Into an empty database, and then over another definition.
         empty()

@@ -1,12 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""Names that are ambiguous or match nothing, on a database without agents.
+"""Ambiguous and mistyped names, and old rows, on a database without agents.
 
 usage: ctl-names.py TEST
 """
 import json
 import os
 import sys
+import time
 
 sys.dont_write_bytecode = True
 from commands import ctl, on, try_ctl           # noqa: E402
@@ -21,7 +22,7 @@ def peers(name, table='Port'):
     return set(value if isinstance(value, list) else [value])
 
 
-def write(table, name, **row):
+def write(table, name, row):
     """Changes a row without the checks of pvrdma-ctl."""
     answer = on('', 'ovsdb-client', 'transact',
                 'unix:%s/db.sock' % os.environ['OVS_RUNDIR'],
@@ -116,12 +117,56 @@ def mistyped():
         # The mistake is still in the file when the database has it too.
         if '#' not in wrong and 'matches no agent' not in texts[0]:
             warned('apply -', texts[0], data=wrong)
+        ctl('apply -', data=text)
         warned('apply -', data=text)
     warned('--dry-run set Switch s hosts=h1,idle', *stray)
     warned('--dry-run switch-add-host s H1', 'but h1 does')
     warned('--dry-run switch-del-host s h2 -- switch-add-host s later')
     warned('apply -', 'new one beside switch s',
            data='pvrdma-definition 1\nswitch S')
+
+
+def old_rows():
+    """Export warns exactly if its text does not restore."""
+    def pairs(**values):
+        return ['map', list(values.items())]
+
+    warned('switch-add s -- portgroup-add s g -- port-add s a ip=10.0.0.1 '
+           '-- port-add s b')
+    warned('export')
+    good = ctl('export')
+    for table, name, row, cause in (
+            ('Port', 'b', {'options': pairs(ip='10.0.0.1')}, 'both have'),
+            ('Port', 'b', {'options': pairs(colour='red')}, 'colour'),
+            ('Port', 'b', {'port_group': 'gone'}, 'no port group gone'),
+            ('Port', 'b', {'allowed_peers': '10.0.0.*'}, '10.0.0.*'),
+            ('Port', 'b', {'allowed_gids': 'box'}, 'a GID is'),
+            ('Port', 'b', {'allowed_peers': ['set', ['a', 'Everybody']]},
+             'alone'),
+            ('Port', 'b', {'name': '.b'}, 'cannot be the name'),
+            ('Port_Group', 'g', {'name': 'g h'}, 'cannot name'),
+            ('Switch', 's', {'hosts': 'h/1'}, 'cannot name'),
+            ('Port', 'b', {'allowed_peers': 'x y'}, "as 'port b peers=x,y'")):
+        write(table, name, row)
+        done = try_ctl('export')
+        assert not done.returncode and cause in done.stderr, done
+        assert 'warning: export: line ' in done.stderr, done
+        ctl('switch-del s')
+        if 'will refuse' in done.stderr:
+            refused('apply -', cause, data=done.stdout)
+        else:
+            assert 'peers=x,y' in ctl('apply -', data=done.stdout)
+        ctl('apply -', data=good)
+
+    # A port that was made by hand has the address of a defined one.
+    ctl('create Port switch=s name=h created_by=h1 -- create Host_Private '
+        f'host=h1 alive_at={int(time.time()) * 1000} -- create Port_Binding '
+        'switch=s port=h host=h1 up=true ids=namespace')
+    warned('export')
+    ctl('create Port_Gid switch=s port=h host=h1 type=rocev2 '
+        'gid=\'"::ffff:10.0.0.1"\'')
+    warned('export s', 'both have the address 10.0.0.1')
+    assert ctl('export') == good
 
 
 if __name__ == '__main__':

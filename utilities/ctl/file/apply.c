@@ -329,6 +329,27 @@ cmd_apply(struct ctl_context *ctx)
     }
 }
 
+/* Runs "apply" for a file 'name' that holds 'text'.  This replaces the file of
+ * the command, which must be over. */
+void
+apply_text(struct ctl_context *ctx, const char *name, const char *text)
+{
+    static char command[] = "apply";
+    static char *argv[] = { command, NULL };
+
+    if (file) {
+        statements_uninit(&wanted);
+    } else {
+        statements_init(&before);
+    }
+    file = name;
+    ctx->argv = argv;
+    ctx->error = load_text(file, text, strlen(text), &wanted);
+    if (!ctx->error) {
+        cmd_apply(ctx);
+    }
+}
+
 /* The guard asks for the tables. */
 static void
 pre_apply(struct ctl_context *ctx)

@@ -12,7 +12,7 @@
  * any others.  The difference that is printed is that of two exports, so
  * another spelling of a value is none.
  *
- * Place: pvrdma-ctl.c.
+ * Place: pvrdma-ctl.c, and rehearse.c.
  *
  * Life cycle: apply_end() after each run of the commands, when their rows are
  * clean.
@@ -25,6 +25,7 @@
 
 extern const struct ctl_command_syntax apply_commands[];
 
+void apply_text(struct ctl_context *, const char *name, const char *text);
 bool apply_names_switch(const char *);
 void apply_end(const struct ovsdb_idl *, struct ctl_command *, size_t n);
 

@@ -14,7 +14,9 @@
 #include "common/value.h"
 #include "ctl/bare-names.h"
 #include "ctl/clean.h"
+#include "ctl/file/rehearse.h"
 #include "ctl/file/statement.h"
+#include "ctl/guard/guard.h"
 #include "ctl/inherit.h"
 #include "ctl/port-hosts.h"
 #include "ctl/pvctl.h"
@@ -270,9 +272,7 @@ export_read(const struct ovsdb_idl *idl, const struct sset *switches,
 static void
 pre_export(struct ctl_context *ctx)
 {
-    pvctl_pre(ctx, &pvrec_table_switch, &pvrec_table_port,
-              &pvrec_table_port_group, &pvrec_table_uplink_definition,
-              &pvrec_table_native_endpoint);
+    guard_add_tables(ctx->idl);
 }
 
 static void
@@ -289,14 +289,21 @@ cmd_export(struct ctl_context *ctx)
     statements_format(&list, &ctx->output);
     if (list.n > STATEMENTS_MAX
         || ctx->output.length > (size_t) STATEMENTS_MAX_MIB << 20) {
-        ovs_error(0, "warning: this is more than \"apply\" takes at once; "
-                  "export each switch by itself");
+        guard_warn("this is more than \"apply\" takes at once; export each "
+                   "switch by itself");
     }
     statements_uninit(&list);
     sset_destroy(&only);
 }
 
+static void
+post_export(struct ctl_context *ctx)
+{
+    rehearse_add(ds_cstr(&ctx->output));
+}
+
 const struct ctl_command_syntax export_commands[] = {
-    { "export", 0, 1, "[SWITCH]", pre_export, cmd_export, NULL, "", RO },
+    { "export", 0, 1, "[SWITCH]", pre_export, cmd_export, post_export, "",
+      RO },
     { NULL, 0, 0, NULL, NULL, NULL, NULL, NULL, RO },
 };

@@ -149,24 +149,36 @@ normalize(struct statements *list, unsigned int *linep)
     return NULL;
 }
 
-/* Initializes 'list' with the statements of 'file', or for "-" of the standard
- * input, with the order and the keys of an export.  Returns NULL, or a
- * malloc()ed sentence about a mistake. */
+/* Initializes 'list' with the statements in the 'size' bytes of 'text', with
+ * the order and the keys of an export.  Returns NULL, or a malloc()ed sentence
+ * about a mistake, which names 'file'. */
+char *
+load_text(const char *file, const char *text, size_t size,
+          struct statements *list)
+{
+    unsigned int line = 0;
+
+    statements_init(list);
+
+    char *cause = statements_parse(list, text, size, &line);
+    cause = cause ? cause : normalize(list, &line);
+
+    char *error = cause ? xasprintf(ORIGIN_FMT "%s", file, line, cause) : NULL;
+    free(cause);
+    return error;
+}
+
+/* The same for 'file', or with "-" for the standard input. */
 char *
 load_file(const char *file, struct statements *list)
 {
     struct ds text = DS_EMPTY_INITIALIZER;
     char *error = read_file(file, &text);
 
-    statements_init(list);
-    if (!error) {
-        unsigned int line = 0;
-        char *cause = statements_parse(list, ds_cstr(&text), text.length,
-                                       &line);
-
-        cause = cause ? cause : normalize(list, &line);
-        error = cause ? xasprintf(ORIGIN_FMT "%s", file, line, cause) : NULL;
-        free(cause);
+    if (error) {
+        statements_init(list);
+    } else {
+        error = load_text(file, ds_cstr(&text), text.length, list);
     }
     ds_destroy(&text);
     return error;

@@ -13,8 +13,12 @@
  *
  * Trust: the file may hold anything, and be of any size. */
 
+#include <stddef.h>
+
 struct statements;
 
+char *load_text(const char *file, const char *text, size_t size,
+                struct statements *);
 char *load_file(const char *file, struct statements *);
 
 #endif /* ctl/file/load.h */

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "ctl/file/origin.h"
+#include "ctl/guard/guard.h"
 #include "ctl/pvctl-options.h"
 #include "openvswitch/dynamic-string.h"
 #include "svec.h"
@@ -29,7 +30,7 @@ change_refuse(struct change *c, const struct uuid *row, const char *format,
     if (c->ctx->error) {
         return;
     }
-    ds_put_cstr(&sentence, "nothing was changed, because afterwards ");
+    ds_put_cstr(&sentence, GUARD_REFUSAL);
     va_start(args, format);
     ds_put_format_valist(&sentence, format, args);
     va_end(args);

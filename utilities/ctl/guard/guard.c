@@ -12,6 +12,7 @@
 #include "common/escape.h"
 #include "common/setting.h"
 #include "ctl/file/apply.h"
+#include "ctl/file/origin.h"
 #include "ctl/guard/change.h"
 #include "ctl/inherit.h"
 #include "ctl/pvctl-options.h"
@@ -46,17 +47,23 @@ may_change_ports(const struct ctl_command *command)
 /* Asks for the tables that the guard reads, and ctl/clean.c and ctl/inherit.c
  * before it. */
 void
-guard_pre(const struct ctl_command *command, struct ovsdb_idl *idl)
+guard_add_tables(struct ovsdb_idl *idl)
 {
     struct ctl_context ctx = { .idl = idl };
 
+    inherit_pre(&ctx);
+    pvctl_pre(&ctx, &pvrec_table_native_endpoint, &pvrec_table_host,
+              &pvrec_table_host_private, &pvrec_table_port_binding,
+              &pvrec_table_port_gid, &pvrec_table_live_path);
+    ovsdb_idl_add_column(idl, &pvrec_global_col_options);
+}
+
+void
+guard_pre(const struct ctl_command *command, struct ovsdb_idl *idl)
+{
     if (may_change_ports(command)) {
         active = true;
-        inherit_pre(&ctx);
-        pvctl_pre(&ctx, &pvrec_table_native_endpoint, &pvrec_table_host,
-                  &pvrec_table_host_private, &pvrec_table_port_binding,
-                  &pvrec_table_port_gid, &pvrec_table_live_path);
-        ovsdb_idl_add_column(idl, &pvrec_global_col_options);
+        guard_add_tables(idl);
     }
 }
 
@@ -152,10 +159,19 @@ guard_begin(const struct ovsdb_idl *idl)
     }
 }
 
+/* As guard_begin(), for a transaction that is not the commands'.  Needs
+ * guard_add_tables(). */
+void
+guard_begin_rehearsal(const struct ovsdb_idl *idl)
+{
+    active = true;
+    guard_begin(idl);
+}
+
 /* Refuses a list that this transaction wrote, if agents would not take each
  * item for what it says. */
 static void
-check_peers(const struct ovsdb_idl_row *row,
+check_peers(struct ctl_context *ctx, const struct ovsdb_idl_row *row,
             const struct ovsdb_idl_column *column, const char *name,
             char *const peers[], size_t n)
 {
@@ -164,36 +180,37 @@ check_peers(const struct ovsdb_idl_row *row,
     if (!pvctl_column_is_written(row, column)) {
         return;
     }
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0; i < n && !ctx->error; i++) {
         char *clean = NULL;
         char *must = setting_parse_peer(peers[i], &clean);
 
         if (must) {
-            ctl_fatal("allowed_peers of %s %s %s, not \"%s\"", table->name,
-                      name, must, peers[i]);
+            ctl_error(ctx, "allowed_peers of %s %s %s, not \"%s\"",
+                      table->name, name, must, peers[i]);
+        } else if (n > 1 && !strcmp(clean, SETTING_EVERYBODY)) {
+            ctl_error(ctx, "allowed_peers of %s %s cannot have \""
+                      SETTING_EVERYBODY "\" beside other peers: set the whole "
+                      "list", table->name, name);
         }
-        if (n > 1 && !strcmp(clean, SETTING_EVERYBODY)) {
-            ctl_fatal("allowed_peers of %s %s cannot have \"" SETTING_EVERYBODY
-                      "\" beside other peers: set the whole list",
-                      table->name, name);
-        }
+        origin_blame(ctx, &row->uuid);
+        free(must);
         free(clean);
     }
 }
 
 static void
-check_lists(const struct ovsdb_idl *idl)
+check_lists(struct ctl_context *ctx)
 {
     const struct pvrec_port_group *group;
     const struct pvrec_port *port;
 
-    PVREC_PORT_GROUP_FOR_EACH (group, idl) {
-        check_peers(&group->header_, &pvrec_port_group_col_allowed_peers,
+    PVREC_PORT_GROUP_FOR_EACH (group, ctx->idl) {
+        check_peers(ctx, &group->header_, &pvrec_port_group_col_allowed_peers,
                     group->name, group->allowed_peers, group->n_allowed_peers);
     }
-    PVREC_PORT_FOR_EACH (port, idl) {
-        check_peers(&port->header_, &pvrec_port_col_allowed_peers, port->name,
-                    port->allowed_peers, port->n_allowed_peers);
+    PVREC_PORT_FOR_EACH (port, ctx->idl) {
+        check_peers(ctx, &port->header_, &pvrec_port_col_allowed_peers,
+                    port->name, port->allowed_peers, port->n_allowed_peers);
     }
 }
 
@@ -252,7 +269,10 @@ guard_end(struct ctl_context *ctx, struct ctl_command *commands, size_t n)
     if (!active) {
         return;
     }
-    check_lists(ctx->idl);
+    check_lists(ctx);
+    if (ctx->error) {
+        return;
+    }
     snapshot_init(&after, ctx->idl);
     SHASH_FOR_EACH (node, &after.switches) {
         snapshot_get_switch(before, node->name);
