@@ -88,6 +88,10 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/path-changes.py \
 	tests/system/agent/policy.py \
 	tests/system/agent/privileges.py \
+	tests/system/agent/released-state/0.2.0/pvrdma-options.state \
+	tests/system/agent/released-state/0.2.0/pvrdma-policy.state \
+	tests/system/agent/released-state/0.3.0/pvrdma-options.state \
+	tests/system/agent/released-state/0.3.0/pvrdma-policy.state \
 	tests/system/agent/tls-versions.py \
 	tests/system/agent/vm-agent.py \
 	tests/system/lib/agent-cm.py \

@@ -16,12 +16,16 @@
 #include "dirs.h"
 #include "openvswitch/shash.h"
 #include "sha1.h"
+#include "smap.h"
 #include "socket-util.h"
 #include "util.h"
 
 #define MAGIC "PVRDMA STATE "
 #define HEADER_SIZE (sizeof MAGIC - 1 + SHA1_HEX_DIGEST_LEN + 1)
 #define MAX_SIZE (64 << 20)
+
+/* For each file of an unknown version, the path that it is to be kept at. */
+static struct smap foreign = SMAP_INITIALIZER(&foreign);
 
 /* Returns the malloc()ed first line for the 'size' bytes of 'body'. */
 static char *
@@ -71,6 +75,27 @@ state_file_member(const struct json *json, const char *name,
     return member && member->type == type ? member : NULL;
 }
 
+/* Returns the member of STATE_FILE_OPTIONS that is for 'interface'. */
+const char *
+state_file_options_key(const char *interface)
+{
+    return (strcmp(interface, STATE_FILE_VERSION_KEY) ? interface
+            : "/" STATE_FILE_VERSION_KEY);
+}
+
+/* Returns the record of 'interface' in 'json', the object of
+ * STATE_FILE_OPTIONS, or NULL.  A file without a version has each record under
+ * the plain name. */
+const struct json *
+state_file_find_options(const struct json *json, const char *interface)
+{
+    const struct json *record = state_file_member(json, interface,
+                                                  JSON_OBJECT);
+
+    return record ? record : state_file_member(
+        json, state_file_options_key(interface), JSON_OBJECT);
+}
+
 /* Stores the object in the file 'name' into '*jsonp', or NULL.  Returns a
  * malloc()ed sentence if the file exists but cannot be used, otherwise
  * NULL. */
@@ -102,6 +127,54 @@ state_file_read(const char *name, struct json **jsonp)
     }
     free(path);
     return problem;
+}
+
+/* Returns the version of the file's object 'json', or 0 if that is no positive
+ * number.  An object in the version's place is the record of a port. */
+static long long int
+get_version(const struct json *json)
+{
+    const struct json *member = shash_find_data(json_object(json),
+                                                STATE_FILE_VERSION_KEY);
+
+    return (!member || member->type == JSON_OBJECT ? 1
+            : member->type == JSON_INTEGER ? MAX(json_integer(member), 0) : 0);
+}
+
+/* As state_file_read(), but only for a file of the versions 1 to 'version'. */
+char *
+state_file_read_version(const char *name, int version, struct json **jsonp)
+{
+    char *problem = state_file_read(name, jsonp);
+    long long int found = *jsonp ? get_version(*jsonp) : 1;
+
+    smap_remove(&foreign, name);
+    if (found >= 1 && found <= version) {
+        return problem;
+    }
+    json_destroy(*jsonp);
+    *jsonp = NULL;
+    free(problem);
+    smap_add_format(&foreign, name, "%s/%s.v%lld", ovs_dbdir(), name, found);
+    return xasprintf("%s/%s: the file has format version %lld, which this "
+                     "release cannot read; it will be kept as %s for the "
+                     "release that wrote it", ovs_dbdir(), name, found,
+                     smap_get(&foreign, name));
+}
+
+/* Moves the file 'name', at 'path', out of the way if its version is unknown.
+ * Returns NULL or a malloc()ed sentence. */
+static char *
+set_aside(const char *name, const char *path)
+{
+    const char *aside = smap_get(&foreign, name);
+
+    if (aside && rename(path, aside) && errno != ENOENT) {
+        return xasprintf("cannot rename %s to %s: %s", path, aside,
+                         ovs_strerror(errno));
+    }
+    smap_remove(&foreign, name);
+    return NULL;
 }
 
 /* Makes the file 'path', which holds 'json' on the disk when this returns 0.
@@ -143,9 +216,15 @@ char *
 state_file_write(const char *name, const struct json *json)
 {
     char *path = xasprintf("%s/%s", ovs_dbdir(), name);
+    char *problem = set_aside(name, path);
+
+    if (problem) {
+        free(path);
+        return problem;
+    }
+
     char *temporary = xasprintf("%s.new", path);
     int error = json ? create(temporary, json) : 0;
-    char *problem = NULL;
 
     if (json && !error) {
         error = rename(temporary, path) ? errno : fsync_parent_dir(path);

@@ -15,26 +15,46 @@
  *
  * It is replaced as a whole.  The hash reveals damage that leaves valid JSON.
  *
+ * The member "version" numbers the object's format.  Releases 0.2.0 and 0.3.0
+ * wrote the options and the policy without it, which counts as version 1.
+ * Those releases also ignore the member, so a later format must either be safe
+ * for them to read, or lack the members that they need.  The first line is the
+ * same in all versions.
+ *
+ * A file of an unknown version is not used.  Before it would be replaced or
+ * removed, it is renamed to NAME.vVERSION.
+ *
  * Place: the agent writes them; the agent and the switch's plug-in read them.
+ *
+ * Thread-safety: one thread.
  *
  * Trust: a file may hold anything.  The caller checks the object's members. */
 
 #include "openvswitch/json.h"
 
+#define STATE_FILE_VERSION_KEY "version"
+
 /* The last good options of each port and uplink: agent/config/last-good.h. */
 #define STATE_FILE_OPTIONS "pvrdma-options.state"
+#define STATE_FILE_OPTIONS_VERSION 1
 
 /* The cluster's last policy: agent/cluster/last-policy.h. */
 #define STATE_FILE_POLICY "pvrdma-policy.state"
+#define STATE_FILE_POLICY_VERSION 1
 
 /* The other hosts and their ports: agent/cluster/last-view.h. */
 #define STATE_FILE_VIEW "pvrdma-view.state"
 
 char *state_file_read(const char *name, struct json **);
+char *state_file_read_version(const char *name, int version, struct json **);
 char *state_file_write(const char *name, const struct json *);
 
 struct json *state_file_decode(const char *text, size_t size);
 const struct json *state_file_member(const struct json *, const char *name,
                                      enum json_type);
+
+const char *state_file_options_key(const char *interface);
+const struct json *state_file_find_options(const struct json *,
+                                           const char *interface);
 
 #endif /* common/state-file.h */

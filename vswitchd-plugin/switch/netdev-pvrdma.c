@@ -210,11 +210,12 @@ agent_has_options(const struct netdev *netdev)
 {
     struct json *records;
 
-    free(state_file_read(STATE_FILE_OPTIONS, &records));
+    free(state_file_read_version(STATE_FILE_OPTIONS,
+                                 STATE_FILE_OPTIONS_VERSION, &records));
 
     const struct json *type = state_file_member(
-        state_file_member(records, netdev_get_name(netdev), JSON_OBJECT),
-        "type", JSON_STRING);
+        state_file_find_options(records, netdev_get_name(netdev)), "type",
+        JSON_STRING);
     bool has = type && !strcmp(json_string(type), netdev_get_type(netdev));
 
     json_destroy(records);

@@ -7,6 +7,7 @@ usage: policy.py TEST...
 
 Runs in a sandbox with the hosts h1 and h2, each with the ports p1 to p3.
 """
+import hashlib
 import json
 import os
 import re
@@ -135,6 +136,86 @@ def test_outlives():
     verdict("memcpy", target="h1p3")
     logged("restrictions are lifted")
     assert not policy_file().exists()
+
+
+def read_state(path):
+    return json.loads(path.read_text().partition("\n")[2])
+
+
+def write_state(path, state):
+    body = json.dumps(state) + "\n"
+    digest = hashlib.sha1(body.encode()).hexdigest()
+    path.write_text("PVRDMA STATE %s\n%s" % (digest, body))
+
+
+def make_wrong_ports(records):
+    """Makes the sample's Interfaces anew, with their UUIDs and a mistake."""
+    operations = []
+    for name in "version", "kept":
+        vsctl("--if-exists del-port " + name)
+        uuid = records[name]["uuid"]
+        operations += [
+            {"op": "insert", "table": "Interface", "uuid": uuid, "row": {
+                "name": name, "type": "pvrdma",
+                "options": ["map", [["max-qp", "lots"]]]}},
+            {"op": "insert", "table": "Port", "uuid-name": name,
+             "row": {"name": name, "interfaces": ["uuid", uuid]}},
+            {"op": "mutate", "table": "Bridge", "where": [],
+             "mutations": [["ports", "insert", ["named-uuid", name]]]}]
+    answer = on("h1", "ovsdb-client", "transact",
+                json.dumps(["Open_vSwitch", *operations]))
+    assert "error" not in answer, answer
+
+
+def test_versions():
+    """released-state has the files as the releases' agents wrote them."""
+    def in_force():
+        verdict("peer not allowed")
+        verdict("memcpy", target="h1p3")
+        for port, n in ("version", 50), ("kept", 60):
+            wait_for("the options of " + port, lambda port=port, n=n: re.search(
+                r"max_qp:\s+%d\n" % n, on("h1", "pvrdma-run", "--port", port,
+                                         "--", "ibv_devinfo", "-v",
+                                         check=False)))
+
+    def install(sample):
+        for file in files:
+            file.write_bytes((sample / file.name).read_bytes())
+        make_wrong_ports(read_state(options))
+
+    def make_later():
+        for file in files:
+            write_state(file, dict(read_state(file), version=2))
+            later[file] = file.read_bytes()
+
+    options = policy_file().with_name("pvrdma-options.state")
+    files, later = (options, policy_file()), {}
+    ctl("sync")
+    assert [read_state(file)["version"] for file in files] == [1, 1]
+    stop_database()
+    for release in "0.2.0", "0.3.0":
+        sample = Path(__file__).with_name("released-state") / release
+        restart_agent(lambda sample=sample: install(sample))
+        in_force()
+        shown("peers of Interface kept was removed")
+
+    # Today's file has the version and a port of that name.  The other records
+    # are where the releases look for them.
+    assert read_state(options)["version"] == 1
+    assert read_state(options)["kept"]["options"] == {"max-qp": "60"}
+    restart_agent()
+    in_force()
+
+    restart_agent(make_later)
+    verdict("no policy")
+    for file in files:
+        logged(file.name + ": the file has format version 2")
+    start_database()
+    verdict("memcpy")
+    for file in files:
+        assert read_state(file)["version"] == 1
+        assert Path(f"{file}.v2").read_bytes() == later[file]
+    assert "kept" not in read_state(options)
 
 
 def test_held():

@@ -131,7 +131,8 @@ void
 last_policy_init(void)
 {
     struct json *json;
-    char *problem = state_file_read(STATE_FILE_POLICY, &json);
+    char *problem = state_file_read_version(STATE_FILE_POLICY,
+                                            STATE_FILE_POLICY_VERSION, &json);
 
     if (json && !last_policy_restore(json)) {
         problem = xasprintf("%s/" STATE_FILE_POLICY ": unknown contents",
@@ -370,6 +371,8 @@ last_policy_update(struct ovsdb_idl *idl)
 
     struct json *rules = policy_rules_collect();
     find_opened(rules);
+    json_object_put(new_state, STATE_FILE_VERSION_KEY,
+                    json_integer_create(STATE_FILE_POLICY_VERSION));
     json_object_put(new_state, "rules", rules);
     json_object_put(new_state, "switches", note_switches());
     json_object_put(new_state, "remote", json_boolean_create(has_remote));

@@ -11,7 +11,8 @@
  * them only by a complete view of the database, and keeps them in
  * STATE_FILE_POLICY for the next agent:
  *
- *     {"database": UUID of the Global row,
+ *     {"version": 1,
+ *      "database": UUID of the Global row,
  *      "remote": true if external_ids:pvrdma-remote named the database,
  *      "switches": [the switches whose policy is known],
  *      "rules": {as in agent/cluster/policy-rules.h},
@@ -28,7 +29,8 @@
  *
  * Thread-safety: one thread.
  *
- * Trust: a file that is not valid as a whole counts as no policy. */
+ * Trust: a file that is not valid as a whole, or is of an unknown version,
+ * counts as no policy. */
 
 #include <stdbool.h>
 

@@ -203,10 +203,22 @@ clear_entries(struct shash *table)
     shash_clear(table);
 }
 
+/* Returns the object of a file without records. */
+static struct json *
+create_records(void)
+{
+    struct json *json = json_object_create();
+
+    json_object_put(json, STATE_FILE_VERSION_KEY,
+                    json_integer_create(STATE_FILE_OPTIONS_VERSION));
+    return json;
+}
+
 static void
 load(void)
 {
-    char *problem = state_file_read(STATE_FILE_OPTIONS, &records);
+    char *problem = state_file_read_version(
+        STATE_FILE_OPTIONS, STATE_FILE_OPTIONS_VERSION, &records);
 
     if (problem) {
         VLOG_WARN("%s; ports with a wrong option stay down until it is "
@@ -214,7 +226,7 @@ load(void)
         unsaved = true;
     }
     if (!records) {
-        records = json_object_create();
+        records = create_records();
     }
     free(problem);
 }
@@ -267,12 +279,13 @@ add_entry(const char *bridge, const struct ovsrec_interface *iface,
     }
 
     struct last_good *entry = last_good_create(
-        iface, state_file_member(records, iface->name, JSON_OBJECT));
+        iface, state_file_find_options(records, iface->name));
     if (entry) {
         entry->opened |= old && old->opened && !entry->peers;
         complain_of_peers(bridge, iface, entry);
         shash_add(&entries, iface->name, entry);
-        json_object_put(new_records, iface->name, json_clone(entry->record));
+        json_object_put(new_records, state_file_options_key(iface->name),
+                        json_clone(entry->record));
     }
 }
 
@@ -281,7 +294,7 @@ void
 last_good_update(const struct ovsdb_idl *idl)
 {
     struct shash old_entries = SHASH_INITIALIZER(&old_entries);
-    struct json *new_records = json_object_create();
+    struct json *new_records = create_records();
     const struct ovsrec_bridge *br;
 
     if (!records) {

@@ -11,8 +11,11 @@
  * value in force, also after a restart of the agent or of the host.  The
  * values are in STATE_FILE_OPTIONS, by the Interface's name:
  *
- *     {"vm1": {"uuid": "...", "type": "pvrdma", "options": {"max-qp": "64"},
+ *     {"version": 1,
+ *      "vm1": {"uuid": "...", "type": "pvrdma", "options": {"max-qp": "64"},
  *              "peers": "vm2,vm3"}}
+ *
+ * An Interface that is called "version" has the member "/version".
  *
  * The UUID keeps a new Interface from inheriting from one of the same name.
  *
