@@ -104,6 +104,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/sysfs.py \
 	tests/system/lib/vm-domain.py \
 	tests/system/lib/vm-domain.xml \
+	tests/system/lib/vm-print.py \
 	tests/system/lib/vm-program.py \
 	tests/system/lib/vm-migration.py \
 	tests/system/lib/vm-succession.py \

@@ -577,6 +577,13 @@ print_configuration(void)
     struct device_attr attr;
     struct device *core;
 
+    char *flaw = print_check(&vm, options.print == print_libvirt);
+    if (flaw) {
+        tool_log("%s", flaw);
+        free(flaw);
+        exit(tool_failure);
+    }
+
     int error = device_open(options.port_dir, &no_ops, NULL, &core);
     if (error) {
         fatal(tool_failure, "port %s: %s", options.port,

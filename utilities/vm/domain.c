@@ -43,12 +43,7 @@ check_root(const struct domain *d)
         return ERROR_AT(d->root, "a domain of type \"%s\" cannot have the "
                         "device; give one of type kvm or qemu", type);
     }
-    if (!xmlCheckUTF8(BAD_CAST d->vm.socket_path)
-        || (d->vm.tap && !xmlCheckUTF8(BAD_CAST d->vm.tap))) {
-        return xasprintf("XML cannot hold the name of the socket or the tap; "
-                         "give names in UTF-8");
-    }
-    return NULL;
+    return print_check(&d->vm, true);
 }
 
 /* --- Arguments that the domain has --- */

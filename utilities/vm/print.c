@@ -34,6 +34,73 @@ escape(const char *string, const char *special, char prefix)
     return copy;
 }
 
+/* Decodes the UTF-8 character at '*pp' and advances past it.  Returns 0 for
+ * bytes that are no character. */
+static uint32_t
+decode_utf8(const unsigned char **pp)
+{
+    static const uint32_t least[] = { 0, 0x80, 0x800, 0x10000 };
+    uint32_t c = *(*pp)++;
+
+    if (c < 0x80) {
+        return c;
+    }
+    if (c < 0xc0 || c >= 0xf8) {
+        return 0;
+    }
+
+    unsigned int n_more = c < 0xe0 ? 1 : c < 0xf0 ? 2 : 3;
+    c &= 0x3fU >> n_more;
+    for (unsigned int i = 0; i < n_more; i++) {
+        if ((**pp & 0xc0) != 0x80) {
+            return 0;
+        }
+        c = c << 6 | (*(*pp)++ & 0x3f);
+    }
+    return c < least[n_more] || c > 0x10ffff || (c >= 0xd800 && c <= 0xdfff)
+           ? 0 : c;
+}
+
+/* Returns what keeps 'name' out of JSON and XML, or NULL.  QEMU's JSON parser
+ * refuses all of Unicode's noncharacters, and XML two of them. */
+static const char *
+find_flaw(const char *name)
+{
+    for (const unsigned char *p = (const unsigned char *) name; *p;) {
+        uint32_t c = decode_utf8(&p);
+
+        if (!c) {
+            return "is not in UTF-8";
+        }
+        if (c < ' ') {
+            return "has a control character";
+        }
+        if ((c & 0xfffe) == 0xfffe || (c >= 0xfdd0 && c <= 0xfdef)) {
+            return "has a Unicode noncharacter";
+        }
+    }
+    return NULL;
+}
+
+/* Returns NULL if the names in 'vm' can be printed, otherwise a message that
+ * the caller frees.  QEMU's arguments have the socket in JSON, but the tap in
+ * plain bytes. */
+char *
+print_check(const struct print_vm *vm, bool as_xml)
+{
+    const char *flaw = find_flaw(vm->socket_path);
+
+    if (flaw) {
+        return xasprintf("the socket's name, %s, %s, so QEMU's arguments "
+                         "cannot hold it; give --socket another absolute "
+                         "name, here and to the running device",
+                         vm->socket_path, flaw);
+    }
+    flaw = as_xml && vm->tap ? find_flaw(vm->tap) : NULL;
+    return flaw ? xasprintf("the tap's name, %s, %s, so XML cannot hold it; "
+                            "rename the tap", vm->tap, flaw) : NULL;
+}
+
 void
 print_format_mac(const struct print_vm *vm, char text[PRINT_MAC_SIZE])
 {

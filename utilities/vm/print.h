@@ -34,7 +34,7 @@
 #define PRINT_QEMU_XMLNS "http://libvirt.org/schemas/domain/qemu/1.0"
 
 struct print_vm {
-    const char *socket_path;    /* Absolute; without control characters. */
+    const char *socket_path;    /* Absolute; see print_check(). */
     const char *tap;            /* Companion's tap; NULL for RDMA only. */
     uint64_t memory_mib;        /* The VM's RAM; 0 leaves it out. */
     unsigned int slot;          /* 1 to 31; 0 lets domain.c choose. */
@@ -42,6 +42,7 @@ struct print_vm {
     uint8_t mac[6];             /* The port's. */
 };
 
+char *print_check(const struct print_vm *, bool as_xml);
 void print_qemu(const struct print_vm *);
 void print_libvirt(const struct print_vm *);
 
