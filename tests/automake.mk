@@ -71,6 +71,7 @@ TESTSUITE_HELPERS = \
 	tests/support/qp-states.h \
 	tests/support/runner.py \
 	tests/support/verbs_peer.py \
+	tests/system/abbreviations.py \
 	tests/system/agent/agent-abuse.py \
 	tests/system/agent/agent-client.py \
 	tests/system/agent/agent-peers.py \
