@@ -51,6 +51,7 @@ TESTSUITE_AT = \
 	tests/system/multihost/rate.at \
 	tests/system/multihost/roce.at \
 	tests/system/multihost/rbac.at \
+	tests/system/multihost/upkeep.at \
 	tests/system/multihost/uplinks.at \
 	tests/system/quickstart.at \
 	tests/system/sandbox.at \
@@ -124,6 +125,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/impostor.py \
 	tests/system/multihost/native-vm.py \
 	tests/system/multihost/rate.py \
+	tests/system/multihost/renumber.py \
 	tests/system/multihost/roce.py \
 	tests/system/multihost/roce_wire.py \
 	tests/system/multihost/native.py \

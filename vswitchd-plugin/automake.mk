@@ -193,6 +193,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/peer/far-json.h \
 	vswitchd-plugin/agent/peer/far-share.c \
 	vswitchd-plugin/agent/peer/far-share.h \
+	vswitchd-plugin/agent/peer/own-address.c \
+	vswitchd-plugin/agent/peer/own-address.h \
 	vswitchd-plugin/agent/peer/peer-link.c \
 	vswitchd-plugin/agent/peer/peer-link.h \
 	vswitchd-plugin/agent/peer/peer-listener.c \

@@ -9,6 +9,7 @@
 
 #include "agent/channel/channel.h"
 #include "agent/channel/far-channel.h"
+#include "agent/cluster/cluster.h"
 #include "agent/cluster/dead-hosts.h"
 #include "agent/cm/cm.h"
 #include "agent/config/host-config.h"
@@ -19,6 +20,7 @@
 #include "agent/connect/hca-relay.h"
 #include "agent/connect/marks.h"
 #include "agent/peer/data-paths.h"
+#include "agent/peer/own-address.h"
 #include "agent/peer/peer-listener.h"
 #include "agent/peer/peers.h"
 #include "agent/peer/relay.h"
@@ -185,6 +187,7 @@ far_init(void)
     static const struct peers_ops ops = {
         .up = hosts_up,
         .down = host_down,
+        .moved = far_channel_replace_streams,
         .message = message,
         .has_business = has_business,
     };
@@ -200,6 +203,7 @@ far_configure(const struct host_config *hc)
 {
     config = hc;
     far_channel_set_own_host(hc->name);
+    own_address_configure(hc);
     tunnel_configure(hc);
     peers_configure(hc);
     want_hosts_of_channels();
@@ -211,9 +215,24 @@ has_problem(void)
     return config && (peer_listener_get_problem() || tunnel_get_problem());
 }
 
+/* Replaces each connection that may have an address which this host has given
+ * up. */
+static void
+reconnect(void)
+{
+    retry_at = 0;
+    cluster_reconnect();
+    peers_disconnect();
+    want_hosts_of_channels();
+    far_channel_replace_streams(NULL);
+}
+
 void
 far_run(void)
 {
+    if (own_address_run()) {
+        reconnect();
+    }
     if (has_problem() && time_msec() >= retry_at) {
         retry_at = time_msec() + RETRY_MS;
         tunnel_configure(config);
@@ -235,6 +254,7 @@ far_run(void)
 void
 far_wait(void)
 {
+    own_address_wait();
     peers_wait();
     dead_hosts_wait();
     tunnel_wait();
@@ -264,6 +284,7 @@ far_destroy(void)
 {
     peers_destroy();
     dead_hosts_clear();
+    own_address_destroy();
     tunnel_destroy();
     data_paths_clear();
     far_binding_clear();

@@ -334,6 +334,21 @@ far_channel_host_up(const char *host)
     }
 }
 
+/* Replaces the streams to 'host', or with NULL to all hosts, because one end
+ * has a new address. */
+void
+far_channel_replace_streams(const char *host)
+{
+    struct channel *c;
+
+    HMAP_FOR_EACH (c, id_node, channel_get_all()) {
+        if (c->far && c->path == PORT_PATH_TCP && c->far->host[0]
+            && (!host || !strcmp(c->far->host, host))) {
+            far_stream_replace(c);
+        }
+    }
+}
+
 /* Forgets the duplicates of streams, by which we would end them. */
 void
 far_channel_let_go(void)

@@ -54,6 +54,7 @@ bool far_channel_drives(const char *host);
 void far_channel_set_own_host(const char *name);
 bool far_channel_awaits(struct channel *);
 void far_channel_host_up(const char *host);
+void far_channel_replace_streams(const char *host);
 void far_channel_let_go(void);
 void far_channel_run(void);
 void far_channel_wait(void);

@@ -349,6 +349,19 @@ far_stream_host_up(struct channel *c)
     }
 }
 
+/* Gives up the attempts under way, and asks for new streams for 'c'.  Each old
+ * stream carries traffic, if it can, until the new one is there. */
+void
+far_stream_replace(struct channel *c)
+{
+    for (int lane = 0; lane < PORT_CHANNEL_MAX_LANES; lane++) {
+        struct far_stream *s = &c->far->streams[lane];
+
+        s->broken = s->broken || s->open;
+    }
+    far_stream_host_up(c);
+}
+
 /* Running. */
 
 /* Is the lane to be seen to at 's->retry_at'?  Who does not drive has tickets,

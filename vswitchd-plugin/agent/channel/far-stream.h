@@ -57,6 +57,7 @@ void far_stream_broken(struct channel *, unsigned int lane,
                        uint32_t generation);
 
 void far_stream_host_up(struct channel *);
+void far_stream_replace(struct channel *);
 void far_stream_run(struct channel *, long long int now);
 void far_stream_wait(const struct channel *);
 

@@ -159,6 +159,18 @@ connect_to(const struct host_config *hc)
     VLOG_INFO("host %s, database %s", own_name, idl_remote);
 }
 
+/* Replaces the connection to a server on the network, and keeps the rows.
+ * ovsdb_idl_force_reconnect() would first wait for a second or more. */
+void
+cluster_reconnect(void)
+{
+    if (idl && strncmp(idl_remote, "unix:", 5) != 0) {
+        ovsdb_idl_set_remote(idl, NULL, true);
+        ovsdb_idl_set_remote(idl, idl_remote, true);
+        poll_immediate_wake();
+    }
+}
+
 static char *
 describe_refusal(const char *error)
 {

@@ -44,6 +44,7 @@ extern const struct cluster_source *cluster_source;
 
 bool cluster_run(const struct host_config *);
 void cluster_read_again(void);
+void cluster_reconnect(void);
 void cluster_wait(void);
 void cluster_ports_changed(void);
 void cluster_withdraw(void);

@@ -44,6 +44,8 @@ struct peer {
     char *name;
     struct peer_link *link;     /* The one in use, or being dialed. */
     char *target;               /* Dialed: "ssl:1.2.3.4:7472". */
+    char *address;              /* As last in the database, or NULL. */
+    bool moved;                 /* 'address' has changed; 'ops' is to hear. */
     bool up;
     bool greeted;               /* In this round; up at its end. */
     bool look;                  /* Has it moved?  See peers_want(). */
@@ -115,9 +117,22 @@ peer_destroy(struct peer *peer)
     hmap_remove(&peers, &peer->node);   /* Who wants it now gets another. */
     peer_down(peer, "closed");
     free(peer->target);
+    free(peer->address);
     free(peer->why);
     free(peer->name);
     free(peer);
+}
+
+/* 'host', which may be NULL, is what the database has about 'peer'. */
+static void
+peer_note_address(struct peer *peer, const struct remote_host *host)
+{
+    if (host && host->encap_ip[0]
+        && !nullable_string_is_equal(peer->address, host->encap_ip)) {
+        peer->moved = peer->address != NULL;
+        free(peer->address);
+        peer->address = xstrdup(host->encap_ip);
+    }
 }
 
 static struct peer *
@@ -126,6 +141,7 @@ peer_create(const char *name)
     struct peer *peer = xzalloc(sizeof *peer);
 
     peer->name = xstrdup(name);
+    peer_note_address(peer, remote_host_lookup(name));
     hmap_insert(&peers, &peer->node, hash_string(name, 0));
     return peer;
 }
@@ -229,15 +245,19 @@ peers_probe(const char *name, bool dial, bool *silentp)
     return peers_is_up(name);
 }
 
-/* Tells the path decision which hosts do not answer. */
+/* Tells the path decision which hosts do not answer, and takes in their
+ * addresses. */
 void
 peers_refresh_reachability(void)
 {
     struct remote_host *host;
 
     REMOTE_HOST_FOR_EACH (host) {
-        const struct peer *peer = peer_lookup(host->name);
+        struct peer *peer = peer_lookup(host->name);
 
+        if (peer) {
+            peer_note_address(peer, host);
+        }
         if (host->encap_ip[0]) {
             free(host->unreachable);
             host->unreachable = (peer && !peer->up
@@ -480,6 +500,13 @@ peers_run(void)
             }
             peer->wanted_until = time_msec() + wanted_ms;
         }
+        if (peer->moved) {
+            VLOG_INFO("host %s is at %s now", peer->name, peer->address);
+            history_add("host %s is at %s now", peer->name, peer->address);
+            peer->moved = false;
+            peer->look = true;
+            ops->moved(peer->name);
+        }
         if (peer->look || !peer->up || !host_claim_holds(own_name)) {
             peer->look = false;
             peer_dial(peer);
@@ -502,7 +529,7 @@ peers_wait(void)
         poll_immediate_wake();
     }
     HMAP_FOR_EACH (peer, node, &peers) {
-        poll_timer_wait_until(peer->wanted_until);
+        poll_timer_wait_until(peer->moved ? 0 : peer->wanted_until);
         if (peer->link) {
             jsonrpc_session_wait(peer->link->session);
             jsonrpc_session_recv_wait(peer->link->session);
@@ -526,8 +553,9 @@ peers_init(const struct peers_ops *ops_)
     ops = ops_;
 }
 
-static void
-drop_everybody(void)
+/* Closes all connections.  peers_want() makes new ones. */
+void
+peers_disconnect(void)
 {
     while (!hmap_is_empty(&peers)) {
         peer_destroy(CONTAINER_OF(hmap_first(&peers), struct peer, node));
@@ -549,7 +577,7 @@ peers_configure(const struct host_config *hc)
 
     if (!nullable_string_is_equal(own_name, hc->name) || secure != keys
         || !peer_listener_is_at(name)) {
-        drop_everybody();
+        peers_disconnect();
         free(own_name);
         own_name = xstrdup(hc->name);
         secure = keys;
@@ -561,7 +589,7 @@ peers_configure(const struct host_config *hc)
 void
 peers_destroy(void)
 {
-    drop_everybody();
+    peers_disconnect();
     hmap_destroy(&peers);
     hmap_init(&peers);
     peer_listener_close();

@@ -46,6 +46,9 @@ struct peers_ops {
      * one is up by then. */
     void (*down)(const char *host);
 
+    /* The database has a new address for 'host'. */
+    void (*moved)(const char *host);
+
     /* 'host' says 'method'; 'params' is an object, and stays the caller's. */
     void (*message)(const char *host, const char *method,
                     const struct json *params);
@@ -59,6 +62,7 @@ void peers_init(const struct peers_ops *);
 void peers_configure(const struct host_config *);
 bool peers_run(void);
 void peers_wait(void);
+void peers_disconnect(void);
 void peers_destroy(void);
 
 void peers_want(const char *host);

@@ -23,6 +23,7 @@
 #include "agent/config/vm-user.h"
 #include "agent/connect/connect.h"
 #include "agent/peer/data-paths.h"
+#include "agent/peer/own-address.h"
 #include "agent/peer/peer-listener.h"
 #include "agent/peer/peers.h"
 #include "agent/peer/tunnel.h"
@@ -391,6 +392,7 @@ report_problems(struct json *array)
         outage_get_problem(), certificate_get_problem(), peers_get_problem(),
         host_claim_get_loss(), host_claim_get_rival(),
         remote_hosts_get_clash(), cluster_get_problem(),
+        own_address_get_problem(),
         peer_listener_get_problem(), tunnel_get_problem(),
         vm_user_get_problem(), last_policy_get_problem(),
     };
