@@ -337,8 +337,8 @@
       sees that there is none.
     </column>
     <column name="claimed_at">
-      When the host bound the port, by its own clock.  Never changed in a
-      row's life.
+      When the host bound the port, by its own clock, but later than the other
+      bindings of the port.  Never changed in a row's life.
     </column>
     <column name="hw_version">The port's VM hardware version.</column>
     <column name="ids">How the port's ids are made; see the design.</column>
@@ -371,7 +371,7 @@
     <column name="type">The RoCE version that it is used with.</column>
     <column name="claim">As in <ref table="Port_Binding"/>.</column>
     <column name="claimed_at">
-      When the host inserted the row.  Never changed in a row's life.
+      When the host inserted the row, as in <ref table="Port_Binding"/>.
     </column>
   </table>
 
@@ -411,6 +411,11 @@
       An uplink of type <code>roce</code> has the key
       <code>roce/</code><var>switch</var><code>/</code><var>name</var>, with
       <code>up</code> and its MTU, or <code>down:</code> and the reason.
+      With <code>witness</code> the agent times other hosts' <ref
+      table="Host_Private" column="alive_at"/>.  Then
+      <code>dead/</code><var>host</var> has a value that has not changed for 150
+      seconds, and <code>late/</code><var>host</var> has the value and its age
+      in seconds when that host did not answer a question.
     </column>
     <column name="features" key="rival">
       Set for a moment by a host that finds this row to be another's: its
@@ -431,18 +436,21 @@
 
   <table name="Host_Private" title="Whether a host lives">
     Apart from <ref table="Host"/>, so that agents are not woken by it: they
-    read only the rows of hosts with a port that another one has bound, too.
+    read only the rows of hosts with a port that another one has bound, too,
+    and of the few hosts whose witnesses they are.
 
     <column name="host">Name of the host.</column>
     <column name="alive_at">
       When the agent wrote this row last: every 60 seconds, or every 10 while
       another host has bound a port of its, too, give or take a random part.
-      <code>pvrdma-ctl</code> takes a host whose row is older than 150 seconds
-      for dead.  For agents it is dead if it does not answer them and this has
-      not changed for 30 seconds.
+      The time is of the host's own clock.  A host is dead if it does not answer
+      and this has not changed for 30 seconds, for agents, or for 150 seconds,
+      for <code>pvrdma-ctl</code>.
     </column>
     <column name="cfg">
       The last <ref table="Global" column="cfg"/> that the agent has acted on.
+      <code>pvrdma-ctl</code> writes -1 to ask whether the agent runs, and -2
+      when the agent has not restored the value within 5 seconds.
     </column>
     <column name="ports_in_use">
       The host's ports that a program or a VM has open, by name, as of the last

@@ -111,6 +111,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/vm-migration.py \
 	tests/system/lib/vm-succession.py \
 	tests/system/multihost/central.py \
+	tests/system/multihost/clocks.py \
 	tests/system/multihost/operations.py \
 	tests/system/multihost/far-descriptors.py \
 	tests/system/multihost/far-impostor.py \
@@ -296,6 +297,12 @@ tests_jail_probe_LDADD = -lcap-ng -lseccomp
 # Tries what cgroup programs leave to the holder of a socket.
 noinst_PROGRAMS += tests/confined-socket
 tests_confined_socket_SOURCES = tests/programs/confined-socket.c
+
+# Shifts the wall clock of the program that preloads it.
+noinst_PROGRAMS += tests/wall-clock.so
+tests_wall_clock_so_SOURCES = tests/programs/wall-clock.c
+tests_wall_clock_so_CFLAGS = $(AM_CFLAGS) -fPIC
+tests_wall_clock_so_LDFLAGS = -Wc,-shared
 
 # What registering a large region costs.
 noinst_PROGRAMS += tests/bench/registration

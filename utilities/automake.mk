@@ -78,6 +78,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/deadline.h \
 	utilities/ctl/define.c \
 	utilities/ctl/define.h \
+	utilities/ctl/doctor-clocks.c \
 	utilities/ctl/doctor-cluster.c \
 	utilities/ctl/doctor-definitions.c \
 	utilities/ctl/doctor-keys.c \
@@ -117,6 +118,8 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/json-output.h \
 	utilities/ctl/leftovers.c \
 	utilities/ctl/leftovers.h \
+	utilities/ctl/liveness.c \
+	utilities/ctl/liveness.h \
 	utilities/ctl/outcome.c \
 	utilities/ctl/outcome.h \
 	utilities/ctl/port-hosts.c \

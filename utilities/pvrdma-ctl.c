@@ -26,6 +26,7 @@
 #include "ctl/guard/guard.h"
 #include "ctl/inherit.h"
 #include "ctl/json-output.h"
+#include "ctl/liveness.h"
 #include "ctl/outcome.h"
 #include "ctl/pvctl.h"
 #include "ctl/pvctl-options.h"
@@ -476,6 +477,7 @@ wait_for_hosts(struct ovsdb_idl *idl, int64_t cfg)
         unsigned int seqno = ovsdb_idl_get_seqno(idl);
         bool behind = false;
 
+        liveness_ask(idl, deadline_limit_ms(LIVENESS_ANSWER_MS));
         PVREC_HOST_PRIVATE_FOR_EACH (priv, idl) {
             bool alive = pvctl_host_alive(priv->host);
 
@@ -545,6 +547,7 @@ run_all(const char *args, struct ctl_command *commands, size_t n)
     for (;;) {
         run_idl(idl);
         if (seqno != ovsdb_idl_get_seqno(idl)) {
+            liveness_ask(idl, deadline_limit_ms(LIVENESS_ANSWER_MS));
             seqno = ovsdb_idl_get_seqno(idl);
             if (transact(args, commands, n, idl, &cfg)) {
                 break;

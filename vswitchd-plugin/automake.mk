@@ -27,6 +27,7 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/appctl.h \
 	vswitchd-plugin/common/escape.c \
 	vswitchd-plugin/common/escape.h \
+	vswitchd-plugin/common/heartbeat.h \
 	vswitchd-plugin/common/ovs-compat.h \
 	vswitchd-plugin/common/peer-list.c \
 	vswitchd-plugin/common/peer-list.h \
@@ -123,6 +124,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/cluster/turns.h \
 	vswitchd-plugin/agent/cluster/unused-rows.c \
 	vswitchd-plugin/agent/cluster/unused-rows.h \
+	vswitchd-plugin/agent/cluster/witness.c \
+	vswitchd-plugin/agent/cluster/witness.h \
 	vswitchd-plugin/agent/cm/bridge-link.c \
 	vswitchd-plugin/agent/cm/bridge-link.h \
 	vswitchd-plugin/agent/cm/cm-native.c \

@@ -44,6 +44,14 @@ deadline_start(unsigned int timeout_s)
     }
 }
 
+/* Returns 'ms', or less if a wait so long would take more than a quarter of the
+ * time limit. */
+int
+deadline_limit_ms(int ms)
+{
+    return limit_s ? (int) MIN(ms, limit_s * 250LL) : ms;
+}
+
 /* Makes 'sentence', which it takes over, the cause that a timeout reports. */
 void
 deadline_describe(char *sentence)

@@ -16,6 +16,7 @@
  * Thread-safety: one thread. */
 
 void deadline_start(unsigned int timeout_s);
+int deadline_limit_ms(int ms);
 void deadline_describe(char *sentence);
 
 #endif /* ctl/deadline.h */

@@ -31,24 +31,18 @@ static void
 start_peer_probes(struct probe probes[2], const struct json *host,
                   int timeout_ms)
 {
-    const char *method = stream_ssl_is_configured() ? "ssl" : "tcp";
     long long int port = probe_get_integer(host, "encap_port");
     char ip[INET6_ADDRSTRLEN];
     struct in6_addr address;
-    char *error = value_parse_ip(probe_get_string(host, "encap_ip"), &address);
 
-    if (error || port <= 0 || port >= UINT16_MAX) {
-        probes[0] = probes[1] = (struct probe) { .error = EDESTADDRREQ };
+    probe_start_agent(&probes[1], probe_get_string(host, "encap_ip"), port);
+    if (probes[1].error == EDESTADDRREQ) {
+        probes[0] = probes[1];
     } else {
+        free(value_parse_ip(probe_get_string(host, "encap_ip"), &address));
         value_format_ip(&address, ip);
-
-        char *target = xasprintf(strchr(ip, ':') ? "%s:[%s]:%lld"
-                                 : "%s:%s:%lld", method, ip, port + 1);
         probe_start_data(&probes[0], ip, port, timeout_ms);
-        probe_start(&probes[1], target, NULL, NULL);
-        free(target);
     }
-    free(error);
 }
 
 /* Reports on 'host', whose data and control port were probed by 'probes'. */
@@ -89,6 +83,7 @@ report_peer(struct doctor *doctor, const struct json *host,
                       probe_get_string(host, "encap_ip"),
                       error ? probe_strerror(&probes[i]) : "reachable");
     }
+    doctor_read_clock(doctor, name, &probes[1]);
     if (version[0] && strcmp(version, PVRDMA_VERSION)) {
         doctor_report(doctor, DOCTOR_WARN, "version", "finish the upgrade",
                       "host %s runs %s, this is " PVRDMA_VERSION, name,
@@ -257,5 +252,6 @@ doctor_check_cluster(struct doctor *doctor)
         doctor_report(doctor, DOCTOR_SKIP, "peer", NULL,
                       "hosts are unknown without the database and the agent");
     }
+    doctor_check_clocks(doctor);
     json_destroy(hosts);
 }

@@ -11,6 +11,7 @@
 
 #include "ctl/bare-names.h"
 #include "ctl/doctor.h"
+#include "ctl/liveness.h"
 #include "ctl/outcome.h"
 #include "ctl/pvctl.h"
 #include "openvswitch/poll-loop.h"
@@ -179,6 +180,8 @@ doctor_check_definitions(struct doctor *doctor, const char *server)
         poll_block();
     }
     if (ovsdb_idl_has_ever_connected(idl)) {
+        liveness_ask(idl, MIN(doctor->timeout_ms, LIVENESS_ANSWER_MS));
+        doctor_read_heartbeats(doctor, idl);
         review(&r);
     } else {
         doctor_report(doctor, DOCTOR_SKIP, "definition",

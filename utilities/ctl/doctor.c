@@ -195,6 +195,9 @@ check_host(struct doctor *doctor, struct probe probes[N_LOCAL_PROBES])
     doctor->show = probes[SHOW].result;
     doctor->health = probes[HEALTH].result;
     read_config(doctor, &probes[CONFIG]);
+    if (doctor->host) {
+        doctor_read_clock(doctor, doctor->host, &probes[HEALTH]);
+    }
 
     check_daemon(doctor, "ovsdb-server", &probes[CONFIG],
                  "systemctl start ovsdb-server, or set OVS_RUNDIR");
@@ -299,6 +302,8 @@ doctor_main(int argc, char *argv[], const char *db)
     struct probe probes[N_LOCAL_PROBES] = { { .error = 0 } };
     bool as_json = parse_arguments(&doctor, argc, argv);
 
+    shash_init(&doctor.clocks);
+
     /* The findings repeat what the libraries would log. */
     vlog_set_levels(NULL, VLF_CONSOLE, VLL_EMER);
     vlog_set_levels(NULL, VLF_SYSLOG, VLL_OFF);
@@ -319,6 +324,7 @@ doctor_main(int argc, char *argv[], const char *db)
     for (size_t i = 0; i < N_LOCAL_PROBES; i++) {
         probe_uninit(&probes[i]);
     }
+    shash_destroy_free_data(&doctor.clocks);
     json_destroy(doctor.findings);
     free(doctor.host);
     return doctor.failed ? EXIT_FAILURE : EXIT_SUCCESS;

@@ -21,8 +21,11 @@
 #include <stdbool.h>
 
 #include "compiler.h"
+#include "openvswitch/shash.h"
 
 struct json;
+struct ovsdb_idl;
+struct probe;
 
 enum doctor_status {
     DOCTOR_OK,
@@ -51,6 +54,7 @@ struct doctor {
 
     /* Results. */
     bool keys_closed;           /* This user may not read the host's keys. */
+    struct shash clocks;        /* Of doctor-clocks.c, by host. */
     struct json *findings;      /* An array with an object for each line. */
     bool failed;                /* A finding has DOCTOR_FAIL. */
 };
@@ -64,6 +68,9 @@ void doctor_report(struct doctor *, enum doctor_status, const char *check,
 void doctor_check_keys(struct doctor *);
 void doctor_check_cluster(struct doctor *);
 void doctor_check_definitions(struct doctor *, const char *server);
+void doctor_read_heartbeats(struct doctor *, const struct ovsdb_idl *);
+void doctor_read_clock(struct doctor *, const char *host, const struct probe *);
+void doctor_check_clocks(struct doctor *);
 void doctor_check_server(struct doctor *);
 void doctor_check_ports(struct doctor *);
 void doctor_check_roce_uplink(struct doctor *, const struct json *uplink);

@@ -11,13 +11,19 @@
 #include <string.h>
 
 #include "common/ovs-compat.h"
+#include "common/value.h"
 #include "dirs.h"
 #include "jsonrpc.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/shash.h"
 #include "socket-util.h"
+#include "stream-ssl.h"
 #include "stream.h"
 #include "timeval.h"
+
+/* How long an agent may take to say hello.  One with keys says nothing to a
+ * caller without. */
+#define HELLO_MS 1000
 
 /* Starts to connect to 'target'.  Unless 'method' is NULL, also calls it with
  * 'params', the text of a JSON array. */
@@ -69,6 +75,31 @@ probe_start_appctl(struct probe *probe, const char *daemon,
     free(name);
 }
 
+/* Starts to connect to the control port of the agent with 'ip' and 'data_port',
+ * which are as a host wrote them.  The error is EDESTADDRREQ if they are no
+ * address.  A connection is a success, with or without the agent's hello. */
+void
+probe_start_agent(struct probe *probe, const char *ip, long long int data_port)
+{
+    char clean[INET6_ADDRSTRLEN];
+    struct in6_addr address;
+    char *error = value_parse_ip(ip, &address);
+
+    if (error || data_port <= 0 || data_port >= UINT16_MAX) {
+        *probe = (struct probe) { .error = EDESTADDRREQ };
+        free(error);
+        return;
+    }
+    value_format_ip(&address, clean);
+
+    char *target = xasprintf(strchr(clean, ':') ? "%s:[%s]:%lld" : "%s:%s:%lld",
+                             stream_ssl_is_configured() ? "ssl" : "tcp", clean,
+                             data_port + 1);
+    probe_start(probe, target, NULL, NULL);
+    probe->wants_hello = true;
+    free(target);
+}
+
 /* Starts to test a data port.  The error is as in common/data-probe.h. */
 void
 probe_start_data(struct probe *probe, const char *ip, uint16_t port,
@@ -91,6 +122,7 @@ receive_reply(struct probe *probe)
     }
     if (msg->type == JSONRPC_REPLY) {
         probe->result = json_clone(msg->result);
+        probe->result_at = time_wall_msec();
     } else if (msg->type == JSONRPC_ERROR) {
         const char *text = (msg->error->type == JSON_STRING
                             ? json_string(msg->error)
@@ -106,6 +138,27 @@ receive_reply(struct probe *probe)
     return error;
 }
 
+/* Returns EAGAIN while the hello may still come, then 0. */
+static int
+receive_hello(struct probe *probe, bool expired)
+{
+    struct jsonrpc_msg *msg;
+    int error = jsonrpc_recv(probe->rpc, &msg);
+
+    if (!error) {
+        const struct json *hello = probe_get_element(msg->params, 0);
+
+        probe->result = hello ? json_clone(hello) : NULL;
+        probe->result_at = time_wall_msec();
+        jsonrpc_msg_destroy(msg);
+    } else if (error == EAGAIN && !expired
+               && time_msec() < probe->hello_until) {
+        poll_timer_wait_until(probe->hello_until);
+        return EAGAIN;
+    }
+    return 0;
+}
+
 /* Advances 'probe'.  Returns true, with a wakeup arranged, if it goes on. */
 static bool
 probe_step(struct probe *probe, bool expired)
@@ -119,8 +172,18 @@ probe_step(struct probe *probe, bool expired)
         probe->error = probe->data.error;
         return probe->error == EAGAIN;
     }
-    probe->error = (probe->rpc ? receive_reply(probe)
-                    : stream_connect(probe->stream));
+    if (probe->stream) {
+        probe->error = stream_connect(probe->stream);
+        if (!probe->error && probe->wants_hello) {
+            probe->rpc = jsonrpc_open(probe->stream);
+            probe->stream = NULL;
+            probe->hello_until = time_msec() + HELLO_MS;
+        }
+    }
+    if (probe->rpc) {
+        probe->error = (probe->wants_hello ? receive_hello(probe, expired)
+                        : receive_reply(probe));
+    }
     if (probe->error == EAGAIN && expired) {
         probe->error = ETIMEDOUT;
     }

@@ -10,7 +10,7 @@
  * The probes of a batch run at the same time, so that any number of silent
  * servers costs one timeout.
  *
- * Place: "pvrdma-ctl doctor".
+ * Place: "pvrdma-ctl doctor", and ctl/liveness.c.
  *
  * Life cycle: one of the probe_start*() functions for each probe, probe_run()
  * for the batch, probe_uninit() for each.
@@ -27,18 +27,22 @@ struct probe {
     /* Outcome, after probe_run(). */
     int error;                  /* 0, errno, EOF; EPROTO with 'refusal'. */
     char *refusal;              /* The server's error message, or NULL. */
-    struct json *result;        /* The reply, or NULL. */
+    struct json *result;        /* The reply, an agent's hello, or NULL. */
+    long long int result_at;    /* time_wall_msec() when 'result' came. */
 
     /* While 'error' is EAGAIN, one of these is open. */
     struct stream *stream;      /* Without a request. */
     struct jsonrpc *rpc;        /* With one. */
     struct data_probe data;     /* To a data port. */
+    bool wants_hello;           /* 'stream' leads to an agent's control port. */
+    long long int hello_until;  /* Once it is connected, in time_msec(). */
 };
 
 void probe_start(struct probe *, const char *target, const char *method,
                  const char *params);
 void probe_start_appctl(struct probe *, const char *daemon,
                         const char *command, const char *params);
+void probe_start_agent(struct probe *, const char *ip, long long int data_port);
 void probe_start_data(struct probe *, const char *ip, uint16_t port,
                       int timeout_ms);
 void probe_run(struct probe[], size_t n, int timeout_ms);

@@ -13,6 +13,7 @@
 
 #include "common/roce-options.h"
 #include "ctl/leftovers.h"
+#include "ctl/liveness.h"
 #include "ctl/port-hosts.h"
 #include "table.h"
 #include "util.h"
@@ -93,7 +94,7 @@ cmd_host_list(struct ctl_context *ctx)
 
     ctx->table = pvctl_table_create(headings);
     PVREC_HOST_FOR_EACH_BYINDEX (host, pvctl_indexes.host) {
-        int64_t age = pvctl_host_age(host->name);
+        int64_t age = liveness_get_age_ms(host->name);
         int64_t n_held, n_claimed;
 
         count_ports(host->name, &n_held, &n_claimed);
@@ -192,7 +193,7 @@ cmd_host_del(struct ctl_context *ctx)
         ctl_error(ctx, "host %s was alive %"PRId64" s ago and would come "
                   "back: end its agent first (ovs-appctl -t ovs-pvrdmad exit "
                   "--cleanup), or give --force",
-                  name, pvctl_host_age(name) / 1000);
+                  name, liveness_get_age_ms(name) / 1000);
         return;
     }
     delete_host_rows(ctx, name);

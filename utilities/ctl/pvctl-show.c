@@ -14,6 +14,7 @@
 #include "agent/cluster/claims.h"
 #include "common/escape.h"
 #include "ctl/json-output.h"
+#include "ctl/liveness.h"
 #include "ctl/outcome.h"
 #include "ctl/port-hosts.h"
 #include "openvswitch/dynamic-string.h"
@@ -121,7 +122,7 @@ show_port(struct ctl_context *ctx, const struct pvrec_port *port)
 static void
 show_host(struct ctl_context *ctx, const struct pvrec_host *host)
 {
-    int64_t age = pvctl_host_age(host->name);
+    int64_t age = liveness_get_age_ms(host->name);
     char *address = pvctl_host_address(host);
     struct pvrec_uplink *target = pvctl_uplinks_of(host->name);
     const struct pvrec_uplink *u;

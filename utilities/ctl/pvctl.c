@@ -11,15 +11,16 @@
 
 #include "agent/cluster/claims.h"
 #include "bitmap.h"
+#include "common/heartbeat.h"
 #include "common/value.h"
 #include "ctl/clean.h"
+#include "ctl/liveness.h"
 #include "ctl/port-hosts.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
 #include "ovsdb-data.h"
 #include "ovsdb-idl-provider.h"
 #include "table.h"
-#include "timeval.h"
 #include "util.h"
 
 struct pvctl_indexes pvctl_indexes;
@@ -84,6 +85,8 @@ pvctl_pre__(struct ctl_context *ctx,
             /* pvctl_binding_is_unfit() reads these. */
             add_table(ctx->idl, &pvrec_table_switch);
             add_table(ctx->idl, &pvrec_table_port_gid);
+        } else if (*tables == &pvrec_table_host_private) {
+            add_table(ctx->idl, &pvrec_table_host);     /* ctl/liveness.c. */
         }
     }
 }
@@ -390,26 +393,12 @@ pvctl_host_address(const struct pvrec_host *host)
                      : "%s:%"PRId64, host->encap_ip, host->encap_port);
 }
 
-/* Returns the milliseconds since the host said that it is alive, or -1 if it
- * never did.  A clock that is ahead of ours counts as now. */
-int64_t
-pvctl_host_age(const char *name)
-{
-    const struct pvrec_host_private *priv = pvctl_host_private_find(name);
-    int64_t now = time_wall_msec();
-
-    if (!priv) {
-        return -1;
-    }
-    return priv->alive_at < now ? now - priv->alive_at : 0;
-}
-
 bool
 pvctl_host_alive(const char *name)
 {
-    int64_t age = pvctl_host_age(name);
+    int64_t age = liveness_get_age_ms(name);
 
-    return age >= 0 && age < PVCTL_HOST_DEAD_MS;
+    return age >= 0 && age < HEARTBEAT_DEAD_MS;
 }
 
 /* Returns what about 'b' keeps it from holding 'port', or NULL. */

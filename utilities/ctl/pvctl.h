@@ -26,10 +26,6 @@
 #include "db-ctl-base.h"
 #include "ovsdb/pvrdma-idl.h"
 
-/* A host is taken for dead when it has not said for this long that it is
- * alive; it does so every 60 s. */
-#define PVCTL_HOST_DEAD_MS (150 * 1000)
-
 #define PVCTL_HOST_ROLE "pvrdma-host"
 
 /* Tables of commands, each ended by an all-NULL one. */
@@ -112,7 +108,6 @@ const struct pvrec_port_group *pvctl_group_find(const char *switch_,
 const struct pvrec_uplink_definition *
 pvctl_uplink_definition_find(const char *host, const char *name);
 char *pvctl_host_address(const struct pvrec_host *);
-int64_t pvctl_host_age(const char *name);
 bool pvctl_host_alive(const char *name);
 
 /* Who holds a port; the rows belong to the IDL. */

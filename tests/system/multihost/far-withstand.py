@@ -328,8 +328,8 @@ def lose_sight():
                               "status")
         # Nor keeps it, should an earlier agent have had it.
         restart("h1", "ovs-pvrdmad", say_up)
-        wait_for("h1's loss", lambda: H2_HOLDS in path_of("h1"), dead_s() / 2,
-                 scale=False)
+        wait_for("h1's loss", lambda: H2_HOLDS in path_of("h1"),
+                 0.8 * dead_s(), scale=False)
     finally:
         on("h2", "ip", "route", "del", "blackhole", "10.1.0.1")
     wait_for("the connection", lambda: "verdict: tcp" in trace("h2p1"))

@@ -41,6 +41,8 @@ static struct remote_host remote;
 static char said[16];
 static uint32_t said_generation;
 static int n_said;
+static uint32_t broken_generation;      /* In the last "broken". */
+static bool said_current;
 
 static bool remote_is_known;
 static int n_dialed;
@@ -133,6 +135,10 @@ peers_send(const char *host OVS_UNUSED, const char *method,
 {
     ovs_strlcpy(said, method, sizeof said);
     far_get_number(params, "generation", UINT32_MAX, &said_generation);
+    said_current = far_get_bool(params, "current");
+    if (!strcmp(method, "broken")) {
+        broken_generation = said_generation;
+    }
     n_said++;
     json_destroy(params);
     return true;
@@ -299,6 +305,27 @@ test_far_stream_unread(void)
     CU_ASSERT(far_stream_may_follow(&channel, 0));
 }
 
+/* A restarted agent guesses generations by its clock, which may be behind the
+ * other host's. */
+static void
+test_far_stream_clocks_differ(void)
+{
+    begin();
+    far.driver = false;
+    channel.generations[0] = 2000;
+    far_stream_expect(&channel, 0, 1000);
+    CU_ASSERT_EQUAL(broken_generation, 2000);
+    CU_ASSERT_STRING_EQUAL(said, "later");
+
+    begin();
+    far.driver = false;
+    far_stream_replace(&channel);
+    CU_ASSERT_FALSE(said_current);
+    far_stream_run(&channel, time_msec() + 1000);
+    CU_ASSERT_STRING_EQUAL(said, "broken");
+    CU_ASSERT_TRUE(said_current);
+}
+
 int
 main(void)
 {
@@ -308,6 +335,7 @@ main(void)
         { "generations grow", test_far_stream_generations_grow },
         { "host comes back", test_far_stream_host_comes_back },
         { "unread", test_far_stream_unread },
+        { "clocks differ", test_far_stream_clocks_differ },
         CU_TEST_INFO_NULL,
     };
     CU_SuiteInfo suites[] = {

@@ -875,6 +875,10 @@ far_channel_handle_broken(const char *host, const struct json *params)
     } else if (get_lane(params, &lane)
                && far_get_number(params, "generation", UINT32_MAX,
                                  &generation)) {
+        if (far_get_bool(params, "current")) {
+            /* After its restart it guesses the generation by its clock. */
+            generation = MAX(generation, c->generations[lane]);
+        }
         far_stream_broken(c, lane, generation);
     }
 }

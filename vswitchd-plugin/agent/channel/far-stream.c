@@ -246,6 +246,22 @@ stream_done(const struct tunnel_purpose *purpose, int fd, int error)
     }
 }
 
+/* Says 'method' about the stream with 'generation' to the other agent.  With
+ * 'current', about the stream that 'lane' has now, if that is a later one. */
+static void
+send_about_lane(const struct channel *c, const char *method, unsigned int lane,
+                uint32_t generation, bool current)
+{
+    struct json *json = far_channel_about(c);
+
+    far_put_number(json, "lane", lane);
+    far_put_number(json, "generation", generation);
+    if (current) {
+        json_object_put(json, "current", json_boolean_create(true));
+    }
+    peers_send(c->far->host, method, json);
+}
+
 /* The other agent, which drives, asks for a stream for 'c'. */
 void
 far_stream_expect(struct channel *c, unsigned int lane, uint32_t generation)
@@ -254,8 +270,14 @@ far_stream_expect(struct channel *c, unsigned int lane, uint32_t generation)
     uint8_t ticket[TUNNEL_TICKET_SIZE];
     struct tunnel_purpose purpose = { .lane = lane, .generation = generation };
 
-    if (c->far->driver || (s->open && generation <= c->generations[lane])) {
+    if (c->far->driver) {
         return;                 /* It does not keep to the rules. */
+    }
+    if (s->open && generation <= c->generations[lane]) {
+        /* It was restarted, and its clock is behind the last generation. */
+        send_about_lane(c, "broken", lane, c->generations[lane], false);
+        send_about_lane(c, "later", lane, generation, false);
+        return;
     }
     memcpy(purpose.channel, c->uuid, sizeof purpose.channel);
     s->wanted_generation = generation;
@@ -299,9 +321,10 @@ far_stream_dial(struct channel *c, unsigned int lane,
 
 /* Breaking. */
 
-/* The stream with 'generation' of 'lane' has ended. */
-void
-far_stream_broken(struct channel *c, unsigned int lane, uint32_t generation)
+/* As far_stream_broken().  'current': 'generation' is a guess at that of the
+ * stream in use. */
+static void
+mend(struct channel *c, unsigned int lane, uint32_t generation, bool current)
 {
     struct channel_far *far = c->far;
     struct far_stream *s = &far->streams[lane];
@@ -319,14 +342,17 @@ far_stream_broken(struct channel *c, unsigned int lane, uint32_t generation)
     if (far->driver) {
         far_stream_ask(c, lane);
     } else {
-        struct json *json = far_channel_about(c);
-
         s->retry_at = time_msec() + RETRY_MAX_MS;
-        far_put_number(json, "lane", lane);
-        far_put_number(json, "generation", generation);
         peers_want(far->host);
-        peers_send(far->host, "broken", json);
+        send_about_lane(c, "broken", lane, generation, current);
     }
+}
+
+/* The stream with 'generation' of 'lane' has ended. */
+void
+far_stream_broken(struct channel *c, unsigned int lane, uint32_t generation)
+{
+    mend(c, lane, generation, false);
 }
 
 /* The control connection to the other host of 'c' is up again: what broke
@@ -389,14 +415,14 @@ run_lane(struct channel *c, unsigned int lane, long long int now)
              * get_clock() counts.  Here it stays, lest its answer is too low
              * for us. */
             uint32_t last = c->generations[lane];
-            far_stream_broken(c, lane, MAX(last, get_clock()));
+            mend(c, lane, MAX(last, get_clock()), true);
             c->generations[lane] = last;
         }
     } else if (s->open && !s->broken && c->path == PORT_PATH_TCP
                && s->relayed != is_to_be_relayed(c)) {
         /* options:trust or the VM user has changed.  After our restart nobody
          * here knows the stream's generation. */
-        far_stream_broken(c, lane, MAX(c->generations[lane], get_clock()));
+        mend(c, lane, MAX(c->generations[lane], get_clock()), true);
     }
 }
 

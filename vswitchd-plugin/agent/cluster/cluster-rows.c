@@ -14,6 +14,7 @@
 #include "agent/cluster/definitions.h"
 #include "agent/cluster/realise.h"
 #include "agent/cluster/unused-rows.h"
+#include "agent/cluster/witness.h"
 #include "agent/config/host-config.h"
 #include "agent/port/port.h"
 #include "agent/uplink/roce-uplinks.h"
@@ -122,6 +123,7 @@ cluster_rows_set_conditions(struct ovsdb_idl *idl, const char *host,
     }
     pvrec_host_private_add_clause_host(&alive, OVSDB_F_EQ, host);
     dead_hosts_add_conditions(&alive);
+    witness_add_conditions(&alive);
     pvrec_translation_add_clause_host(&own_ids, OVSDB_F_EQ, host);
     pvrec_live_path_add_clause_host(&own_paths, OVSDB_F_EQ, host);
     unsigned int seqnos[] = {
@@ -308,6 +310,7 @@ sync_host(const struct rows *rows, const struct host_config *hc,
     smap_add(&features, "paths", "memcpy hca tcp");
     smap_add(&features, "ports-in-use", "true");
     smap_add(&features, "turns", "true");
+    witness_add_features(&features);
     realise_add_features(&features);
     roce_uplinks_add_features(&features);
     pvrec_host_set_hostname(row, hc->hostname);
@@ -353,6 +356,31 @@ later_claim(void)
 
     uuid_generate(&uuid);
     return xasprintf(UUID_FMT, UUID_ARGS(&uuid));
+}
+
+/* Claims that are not the first rank by 'claimed_at'.  A new one gets a time
+ * after those of its rivals, whatever the hosts' clocks show.  Notes in
+ * 'latest' that another host claims 'key' since 'claimed_at'. */
+static void
+note_rival(struct shash *latest, const char *key, int64_t claimed_at)
+{
+    int64_t *known = shash_find_data(latest, key);
+
+    if (known) {
+        *known = MAX(*known, claimed_at);
+    } else {
+        shash_add(latest, key, xmemdup(&claimed_at, sizeof claimed_at));
+    }
+}
+
+/* Returns the 'claimed_at' of a new claim to 'key'. */
+static int64_t
+get_claim_time(const struct shash *latest, const char *key)
+{
+    const int64_t *rival = shash_find_data(latest, key);
+    int64_t now = time_wall_msec();
+
+    return rival && *rival >= now ? MIN(*rival, INT64_MAX - 1) + 1 : now;
 }
 
 static void
@@ -479,16 +507,20 @@ sync_bindings(const struct rows *rows)
 {
     struct sset done = SSET_INITIALIZER(&done);
     struct sset taken = SSET_INITIALIZER(&taken);
+    struct shash latest = SHASH_INITIALIZER(&latest);
     const struct pvrec_port_binding *row;
     const struct port *port;
 
     find_taken_ports(rows, &taken);
 
     PVREC_PORT_BINDING_FOR_EACH_SAFE (row, rows->idl) {
+        port = cluster_source->find_port(row->port);
         if (strcmp(row->host, rows->host)) {
+            if (port && !strcmp(port->bridge, row->switch_)) {
+                note_rival(&latest, row->port, row->claimed_at);
+            }
             continue;
         }
-        port = cluster_source->find_port(row->port);
         if (port && !strcmp(port->bridge, row->switch_)
             && sset_add(&done, row->port)) {
             set_binding(rows, row, port, false);
@@ -507,7 +539,8 @@ sync_bindings(const struct rows *rows)
             pvrec_port_binding_set_port(row, port->name);
             pvrec_port_binding_set_host(row, rows->host);
             pvrec_port_binding_set_generation(row, 1);
-            pvrec_port_binding_set_claimed_at(row, time_wall_msec());
+            pvrec_port_binding_set_claimed_at(
+                row, get_claim_time(&latest, port->name));
             if (sset_contains(&taken, port->name) || port_stands_by(port)) {
                 char *claim = later_claim();
                 pvrec_port_binding_set_claim(row, claim);
@@ -516,6 +549,7 @@ sync_bindings(const struct rows *rows)
             set_binding(rows, row, port, true);
         }
     }
+    shash_destroy_free_data(&latest);
     sset_destroy(&taken);
     sset_destroy(&done);
 }
@@ -554,29 +588,33 @@ wanted_gids(struct shash *wanted)
 }
 
 /* Adds to 'taken' the keys of those of 'wanted' that another host was the
- * first to claim, or may be while the port here does not. */
+ * first to claim, or may be while the port here does not.  Notes all claims of
+ * other hosts to them in 'latest'. */
 static void
 find_taken_gids(const struct rows *rows, const struct shash *wanted,
-                struct sset *taken)
+                struct sset *taken, struct shash *latest)
 {
+    bool has_claims = ovsdb_idl_server_has_column(rows->idl,
+                                                  &pvrec_port_gid_col_claim);
     struct sset gids = SSET_INITIALIZER(&gids);
     const struct pvrec_port_gid *row;
     const struct shash_node *node;
 
-    if (!ovsdb_idl_server_has_column(rows->idl, &pvrec_port_gid_col_claim)) {
-        return;
-    }
     SHASH_FOR_EACH (node, wanted) {
         sset_add(&gids, strrchr(node->name, '\t') + 1);
-        if (!port_wants_gids(node->data)) {
+        if (has_claims && !port_wants_gids(node->data)) {
             sset_add(taken, node->name);
         }
     }
     PVREC_PORT_GID_FOR_EACH (row, rows->idl) {
-        if (!row->claim[0] && strcmp(row->host, rows->host)
-            && sset_contains(&gids, row->gid)) {
-            sset_add_and_free(taken, gid_key(row->switch_, row->vlan,
-                                             row->gid));
+        if (strcmp(row->host, rows->host) && sset_contains(&gids, row->gid)) {
+            char *key = gid_key(row->switch_, row->vlan, row->gid);
+
+            note_rival(latest, key, row->claimed_at);
+            if (has_claims && !row->claim[0]) {
+                sset_add(taken, key);
+            }
+            free(key);
         }
     }
     sset_destroy(&gids);
@@ -593,7 +631,7 @@ set_gid_claim(const struct pvrec_port_gid *row, bool taken)
 
 static void
 insert_gid(const struct rows *rows, const struct port *port, const char *gid,
-           bool taken)
+           int64_t claimed_at, bool taken)
 {
     const struct pvrec_port_gid *row = pvrec_port_gid_insert(rows->txn);
 
@@ -604,7 +642,7 @@ insert_gid(const struct rows *rows, const struct port *port, const char *gid,
     pvrec_port_gid_set_host(row, rows->host);
     pvrec_port_gid_set_type(row, port->id.gid_type == PORT_GID_ROCE_V1
                                  ? "rocev1" : "rocev2");
-    pvrec_port_gid_set_claimed_at(row, time_wall_msec());
+    pvrec_port_gid_set_claimed_at(row, claimed_at);
     if (taken) {
         set_gid_claim(row, true);
     }
@@ -615,11 +653,12 @@ sync_gids(const struct rows *rows)
 {
     struct shash wanted = SHASH_INITIALIZER(&wanted);
     struct sset taken = SSET_INITIALIZER(&taken);
+    struct shash latest = SHASH_INITIALIZER(&latest);
     const struct pvrec_port_gid *row;
     struct shash_node *node;
 
     wanted_gids(&wanted);
-    find_taken_gids(rows, &wanted, &taken);
+    find_taken_gids(rows, &wanted, &taken, &latest);
     PVREC_PORT_GID_FOR_EACH_SAFE (row, rows->idl) {
         if (strcmp(row->host, rows->host)) {
             continue;
@@ -643,9 +682,11 @@ sync_gids(const struct rows *rows)
     }
     SHASH_FOR_EACH (node, &wanted) {
         insert_gid(rows, node->data, strrchr(node->name, '\t') + 1,
+                   get_claim_time(&latest, node->name),
                    sset_contains(&taken, node->name)
                    || port_stands_by(node->data));
     }
+    shash_destroy_free_data(&latest);
     sset_destroy(&taken);
     shash_destroy(&wanted);
 }

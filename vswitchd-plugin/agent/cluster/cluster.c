@@ -20,8 +20,10 @@
 #include "agent/cluster/refill.h"
 #include "agent/cluster/remote-ports.h"
 #include "agent/cluster/unused-rows.h"
+#include "agent/cluster/witness.h"
 #include "agent/config/host-config.h"
 #include "agent/util/ticket.h"
+#include "common/heartbeat.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
 #include "ovsdb-idl.h"
@@ -36,10 +38,6 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_cluster);
 const struct cluster_source *cluster_source;
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 5);
-
-/* How often a host says that it is alive, give or take a fifth, unless others
- * want its ports. */
-#define ALIVE_MS 60000
 
 /* Between two attempts at a transaction that the server refused. */
 #define BACKOFF_MS 1000
@@ -132,6 +130,7 @@ drop_idl(void)
     host_claim_reset();
     unproven = false;
     unused_rows_clear();
+    witness_clear();
 }
 
 static void
@@ -241,13 +240,14 @@ get_instance(void)
 static long long int
 get_next_sign(void)
 {
-    int ms = remote_ports_has_rivals() ? dead_hosts_get_sign_ms() : ALIVE_MS;
+    long long int ms = (remote_ports_has_rivals() ? dead_hosts_get_sign_ms()
+                        : dead_hosts_scale(HEARTBEAT_MS));
 
     return time_msec() + ms * 4 / 5 + random_range(ms * 2 / 5);
 }
 
 /* Has the database a sign of this host's life?  One that was made anew has
- * none. */
+ * none, and pvrdma-ctl may have asked for a new one. */
 static bool
 has_sign(void)
 {
@@ -255,7 +255,7 @@ has_sign(void)
 
     PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
         if (!strcmp(row->host, own_name)) {
-            return true;
+            return row->cfg >= 0;
         }
     }
     return false;
@@ -428,6 +428,7 @@ cluster_run(const struct host_config *hc)
         seqno = ovsdb_idl_get_seqno(idl);
         dirty = true;           /* Somebody may have touched ours. */
         dead_hosts_read(idl);
+        witness_read(idl, own_name);
         remote_ports_update(idl, own_name, instance);
         dead_hosts_watch();
         if (hc->has_remote) {
@@ -451,6 +452,7 @@ cluster_run(const struct host_config *hc)
         undecided = false;
         changed = true;
     }
+    witness_run();
     save_view(false);
     follow_definitions();
     begin_txn(hc);
@@ -477,6 +479,7 @@ cluster_wait(void)
                               ? not_before : MAX(next, not_before));
     }
     host_claim_wait();
+    witness_wait();
     outage_wait();
     refill_wait();
     last_view_wait();

@@ -31,10 +31,12 @@ struct watched {
     bool unheard;               /* Since before this agent. */
 };
 
+#define DEAD_MS 30000           /* Without a sign of life. */
+
 static struct shash watched = SHASH_INITIALIZER(&watched);   /* By name. */
 static bool fresh = true;       /* Until the database was seen once. */
 static long long int last_run;
-static int dead_ms = 30000;     /* Without a sign of life. */
+static int dead_ms = DEAD_MS;
 
 /* Is 'own', this host's binding of a port or NULL, up since before this agent?
  * The row alone does not say that: what is written may be older than what was
@@ -79,6 +81,13 @@ dead_hosts_get_sign_ms(void)
     return dead_ms / 3;
 }
 
+/* Returns 'ms', a time that concerns heartbeats, as PVRDMA_DEAD_MS has it. */
+long long int
+dead_hosts_scale(int ms)
+{
+    return MAX((long long int) ms * dead_ms / DEAD_MS, 10);
+}
+
 static void
 note(const char *name, const char *state)
 {
@@ -100,15 +109,6 @@ hear(const char *name, struct watched *w)
     w->dead = w->unheard = false;
 }
 
-/* Is 'alive_at', which is read for the first time, a sign of life?  The clock
- * is another's and may be wrong: then a port that was kept is lost until that
- * host is dead for this agent, too, or is kept until its next sign. */
-static bool
-is_recent(int64_t alive_at)
-{
-    return time_wall_msec() - alive_at < dead_ms * 2 / 3;
-}
-
 /* Takes in the signs of life in 'idl'. */
 void
 dead_hosts_read(struct ovsdb_idl *idl)
@@ -119,7 +119,7 @@ dead_hosts_read(struct ovsdb_idl *idl)
         struct watched *w = shash_find_data(&watched, row->host);
 
         if (w && w->alive_at != row->alive_at) {
-            if (w->alive_at || is_recent(row->alive_at)) {
+            if (w->alive_at) {  /* The first one may be of any age. */
                 hear(row->host, w);
             }
             w->alive_at = row->alive_at;

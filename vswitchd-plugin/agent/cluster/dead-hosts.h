@@ -22,7 +22,7 @@
  *
  * An agent that begins has seen nobody's silence.  What its predecessor took
  * over from a dead host it keeps until that one answers or gives a sign of
- * life; here a time that is of late is one, too.
+ * life.
  *
  * Who is cut off from the database himself takes nobody for dead.
  *
@@ -44,6 +44,7 @@ void dead_hosts_wait(void);
 void dead_hosts_clear(void);
 
 int dead_hosts_get_sign_ms(void);
+long long int dead_hosts_scale(int ms);
 void dead_hosts_read(struct ovsdb_idl *);
 void dead_hosts_watch(void);
 void dead_hosts_add_conditions(struct ovsdb_idl_condition *host_private);

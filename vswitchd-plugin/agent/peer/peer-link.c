@@ -92,6 +92,7 @@ peer_link_greet(struct peer_link *link, const char *own_name)
 
     json_object_put(hello, "version", json_integer_create(PEERS_VERSION));
     json_object_put_string(hello, "host", own_name);
+    json_object_put(hello, "clock", json_integer_create(time_wall_msec()));
     peer_link_send(link, "hello", hello);
 }
 

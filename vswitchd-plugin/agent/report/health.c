@@ -16,6 +16,7 @@
 #include "agent/report/report-private.h"
 #include "agent/uplink/uplinks.h"
 #include "common/appctl.h"
+#include "timeval.h"
 
 static void
 put_descriptors(struct json *json)
@@ -91,6 +92,7 @@ run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
         }
     }
     json_object_put_string(json, "version", PVRDMA_AGENT_VERSION);
+    put_int(json, "clock", time_wall_msec());
     json_object_put(json, "database_connected",
                     json_boolean_create(cluster_is_connected()));
     json_object_put(json, "defined", defined);

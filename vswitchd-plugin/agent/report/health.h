@@ -10,6 +10,7 @@
  * The command "pvrdma/health" returns what pvrdma/show lacks, as one object:
  *
  *     version             the agent's
+ *     clock               its wall clock, in milliseconds
  *     database_connected  boolean, of the Pvrdma database
  *     defined             by name, whether a port is centrally defined
  *     fds, max_fds        open descriptors and RLIMIT_NOFILE
