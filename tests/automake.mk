@@ -112,6 +112,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/vm-succession.py \
 	tests/system/multihost/central.py \
 	tests/system/multihost/clocks.py \
+	tests/system/multihost/expiry.py \
 	tests/system/multihost/operations.py \
 	tests/system/multihost/far-descriptors.py \
 	tests/system/multihost/far-impostor.py \

@@ -81,6 +81,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/doctor-clocks.c \
 	utilities/ctl/doctor-cluster.c \
 	utilities/ctl/doctor-definitions.c \
+	utilities/ctl/doctor-expiry.c \
 	utilities/ctl/doctor-keys.c \
 	utilities/ctl/doctor-ports.c \
 	utilities/ctl/doctor-roce.c \

@@ -27,6 +27,8 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/appctl.h \
 	vswitchd-plugin/common/escape.c \
 	vswitchd-plugin/common/escape.h \
+	vswitchd-plugin/common/expiry.c \
+	vswitchd-plugin/common/expiry.h \
 	vswitchd-plugin/common/heartbeat.h \
 	vswitchd-plugin/common/ovs-compat.h \
 	vswitchd-plugin/common/peer-list.c \
@@ -120,6 +122,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/cluster/remote-ports.h \
 	vswitchd-plugin/agent/cluster/remote-uplinks.c \
 	vswitchd-plugin/agent/cluster/remote-uplinks.h \
+	vswitchd-plugin/agent/cluster/server-certificates.c \
+	vswitchd-plugin/agent/cluster/server-certificates.h \
 	vswitchd-plugin/agent/cluster/turns.c \
 	vswitchd-plugin/agent/cluster/turns.h \
 	vswitchd-plugin/agent/cluster/unused-rows.c \

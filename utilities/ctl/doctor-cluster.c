@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/expiry.h"
 #include "common/ovs-compat.h"
 #include "common/value.h"
 #include "ctl/define.h"
@@ -45,6 +46,34 @@ start_peer_probes(struct probe probes[2], const struct json *host,
     }
 }
 
+/* Reports it if the control connection 'probe' to 'host' has failed for the
+ * period of that host's certificate.  Returns true if so. */
+static bool
+report_expired_peer(struct doctor *doctor, const struct json *host,
+                    const struct probe *probe)
+{
+    const char *ip = probe_get_string(host, "encap_ip");
+    char *target = xasprintf(strchr(ip, ':') ? "ssl:[%s]:%lld" : "ssl:%s:%lld",
+                             ip, probe_get_integer(host, "encap_port") + 1);
+    struct expiry_chain chain;
+
+    doctor_fetch_expiry(doctor, target, probe, &chain);
+    free(target);
+
+    bool is_ca = expiry_is_invalid(&chain.ca);
+    if (!is_ca && !expiry_is_invalid(&chain.leaf)) {
+        return false;
+    }
+
+    char *state = expiry_format(is_ca ? &chain.ca : &chain.leaf);
+    doctor_report(doctor, DOCTOR_FAIL, "peer",
+                  "issue a new one, or correct the clock",
+                  "%s, control port: its %scertificate %s",
+                  probe_get_string(host, "name"), is_ca ? "CA's " : "", state);
+    free(state);
+    return true;
+}
+
 /* Reports on 'host', whose data and control port were probed by 'probes'. */
 static void
 report_peer(struct doctor *doctor, const struct json *host,
@@ -67,6 +96,9 @@ report_peer(struct doctor *doctor, const struct json *host,
                           "the way to %s drops large packets: a TCP segment "
                           "of %d bytes did not arrive", name,
                           probes[i].data.size);
+            continue;
+        }
+        if (i && error && report_expired_peer(doctor, host, &probes[i])) {
             continue;
         }
         doctor_report(doctor, error ? DOCTOR_FAIL : DOCTOR_OK, "peer",
@@ -151,7 +183,14 @@ report_server(struct doctor *doctor, const char *server,
     const char *schema = probe_get_string(probes[1].result, "version");
     bool needs_keys = (!strncmp(server, "ssl:", 4)
                        && !stream_ssl_is_configured());
+    char *owner = xasprintf("server %s", server);
+    struct expiry_chain chain;
 
+    doctor_fetch_expiry(doctor, server, &probes[0], &chain);
+
+    bool in_period = doctor_check_expiry(doctor, &chain, owner,
+                                         DOCTOR_RENEW_SERVER);
+    free(owner);
     if (probe_get_rows(&probes[0], 0)) {
         bool old = schema[0] && strverscmp(schema, pvrec_get_db_version()) < 0;
 
@@ -166,6 +205,14 @@ report_server(struct doctor *doctor, const char *server,
                       "--private-key, --certificate and --ca-cert",
                       "%s cannot be asked without %s", server,
                       needs_keys ? "valid keys" : "access to its socket");
+    } else if (!in_period) {
+        bool is_ca = expiry_is_invalid(&chain.ca);
+        char *state = expiry_format(is_ca ? &chain.ca : &chain.leaf);
+
+        doctor_report(doctor, status, "database", DOCTOR_RENEW_SERVER,
+                      "%s: its %scertificate %s", server, is_ca ? "CA's " : "",
+                      state);
+        free(state);
     } else {
         doctor_report(doctor, status, "database",
                       "start the server (\"pvrdma-cluster status\" there), or "

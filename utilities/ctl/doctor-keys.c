@@ -19,13 +19,13 @@
 #include <openssl/x509v3.h>
 #endif
 
+#include "common/expiry.h"
 #include "ctl/probe.h"
 #include "stream-ssl.h"
 #include "util.h"
 
 #define SET_SSL "ovs-vsctl set-ssl KEY CERTIFICATE CA-CERTIFICATE"
 #define NEW_KEY "make a key for this host's name with ovs-pki, then " SET_SSL
-#define EXPIRY_WARNING_DAYS 14
 
 #ifdef HAVE_OPENSSL
 /* Returns why the CA in 'ca_file' does not vouch for 'cert' now, or NULL. */
@@ -74,9 +74,17 @@ check_certificate(struct doctor *doctor, X509 *cert, const char *cert_file,
 {
     const char *problem = verify(cert, ca_file);
     char *name = get_name(cert);
-    int days = 0, seconds;
+    struct expiry_chain chain;
 
-    if (problem) {
+    expiry_read(cert_file, ca_file, &chain);
+
+    char *state = expiry_format(&chain.leaf);
+    if (!doctor_check_expiry(doctor, &chain, NULL, NULL)) {
+        doctor_report(doctor,
+                      expiry_is_invalid(&chain.leaf) ? DOCTOR_FAIL : DOCTOR_OK,
+                      "keys", NEW_KEY ", or correct the clock",
+                      "the certificate %s of this host %s", cert_file, state);
+    } else if (problem) {
         doctor_report(doctor, DOCTOR_FAIL, "keys", NEW_KEY,
                       "%s is not valid under %s: %s", cert_file, ca_file,
                       problem);
@@ -86,12 +94,12 @@ check_certificate(struct doctor *doctor, X509 *cert, const char *cert_file,
                       "or " NEW_KEY, "%s names \"%s\", but this host is "
                       "\"%s\"", cert_file, name, doctor->host);
     } else {
-        ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(cert));
         doctor_report(doctor,
-                      days < EXPIRY_WARNING_DAYS ? DOCTOR_WARN : DOCTOR_OK,
-                      "keys", NEW_KEY, "%s names this host and expires in %d "
-                      "days", cert_file, days);
+                      expiry_get_remaining_s(&chain.leaf) < EXPIRY_WARNING_S
+                      ? DOCTOR_WARN : DOCTOR_OK, "keys", NEW_KEY,
+                      "%s names this host and %s", cert_file, state);
     }
+    free(state);
     free(name);
 }
 
@@ -120,6 +128,9 @@ check_contents(struct doctor *doctor, const char *key_file,
         if (!stream_ssl_is_configured()) {
             stream_ssl_set_key_and_cert(key_file, cert_file);
             stream_ssl_set_ca_cert_file(ca_file, false);
+            doctor->private_key = key_file;
+            doctor->certificate = cert_file;
+            doctor->ca_cert = ca_file;
         }
     }
     X509_free(cert);

@@ -303,6 +303,9 @@ doctor_main(int argc, char *argv[], const char *db)
     bool as_json = parse_arguments(&doctor, argc, argv);
 
     shash_init(&doctor.clocks);
+    doctor.private_key = pvctl_options.private_key;
+    doctor.certificate = pvctl_options.certificate;
+    doctor.ca_cert = pvctl_options.ca_cert;
 
     /* The findings repeat what the libraries would log. */
     vlog_set_levels(NULL, VLF_CONSOLE, VLL_EMER);
@@ -319,6 +322,7 @@ doctor_main(int argc, char *argv[], const char *db)
         check_host(&doctor, probes);
     }
     doctor_check_server(&doctor);
+    doctor_check_server_keys(&doctor);
     print_findings(doctor.findings, as_json);
 
     for (size_t i = 0; i < N_LOCAL_PROBES; i++) {

@@ -19,10 +19,12 @@
  * Trust: names and messages come from any host, and are escaped on output. */
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "compiler.h"
 #include "openvswitch/shash.h"
 
+struct expiry_chain;
 struct json;
 struct ovsdb_idl;
 struct probe;
@@ -33,6 +35,9 @@ enum doctor_status {
     DOCTOR_WARN,                /* Ports work, but may not for long. */
     DOCTOR_FAIL,                /* The exit status is 1. */
 };
+
+#define DOCTOR_RENEW_SERVER \
+    "issue a new one and restart the server, or correct the clock"
 
 struct doctor {
     /* From the command line. */
@@ -52,7 +57,14 @@ struct doctor {
     const struct json *show;    /* pvrdma/show. */
     const struct json *health;  /* pvrdma/health. */
 
+    /* The files of the keys that probes use, or NULL. */
+    const char *private_key;
+    const char *certificate;
+    const char *ca_cert;
+
     /* Results. */
+    int64_t ca_not_after;       /* Of the CA that was reported last, or 0. */
+    int handshakes_ms;          /* Spent on fetching certificates. */
     bool keys_closed;           /* This user may not read the host's keys. */
     struct shash clocks;        /* Of doctor-clocks.c, by host. */
     struct json *findings;      /* An array with an object for each line. */
@@ -66,6 +78,11 @@ void doctor_report(struct doctor *, enum doctor_status, const char *check,
     OVS_PRINTF_FORMAT(5, 6);
 
 void doctor_check_keys(struct doctor *);
+bool doctor_check_expiry(struct doctor *, const struct expiry_chain *,
+                         const char *owner, const char *remedy);
+void doctor_fetch_expiry(struct doctor *, const char *target,
+                         const struct probe *, struct expiry_chain *);
+void doctor_check_server_keys(struct doctor *);
 void doctor_check_cluster(struct doctor *);
 void doctor_check_definitions(struct doctor *, const char *server);
 void doctor_read_heartbeats(struct doctor *, const struct ovsdb_idl *);

@@ -236,6 +236,13 @@ handle_simple_option(int c)
 static void
 handle_option(int c, const char *name, struct shash *command_options)
 {
+    if (c == 'p') {
+        pvctl_options.private_key = optarg;
+    } else if (c == 'c') {
+        pvctl_options.certificate = optarg;
+    } else if (c == 'C' || c == OPT_BOOTSTRAP_CA_CERT) {
+        pvctl_options.ca_cert = optarg;
+    }
     switch (c) {
     case OPT_COMMAND:
         add_command_option(command_options, name);

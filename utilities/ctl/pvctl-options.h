@@ -28,6 +28,9 @@ struct pvctl_options {
     bool wait_hosts;            /* --wait=hosts. */
     bool format_given;          /* --format or --bare. */
     unsigned int timeout;       /* --timeout, in seconds, or 0. */
+    const char *private_key;    /* --private-key, or NULL. */
+    const char *certificate;    /* --certificate, or NULL. */
+    const char *ca_cert;        /* --ca-cert, or NULL. */
     struct table_style style;   /* How tables look. */
     struct pvctl_local local;   /* For init-local. */
 };

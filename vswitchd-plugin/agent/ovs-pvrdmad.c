@@ -71,6 +71,7 @@ VLOG_DEFINE_THIS_MODULE(ovs_pvrdmad);
 static long long int keys_due = LLONG_MAX;      /* When they are to be read. */
 
 static const char *certificate_option;  /* --certificate, or NULL. */
+static const char *ca_cert_option;      /* --ca-cert, or NULL. */
 
 struct agent_exit {
     bool exiting;
@@ -127,6 +128,8 @@ parse_options(int argc, char *argv[], char **unixctl_pathp)
         }
         if (c == 'c') {
             certificate_option = optarg;
+        } else if (c == 'C' || c == OPT_BOOTSTRAP_CA_CERT) {
+            ca_cert_option = optarg;
         }
         if (c == OPT_SSL_PROTOCOLS) {
             char *error = tls_versions_set(optarg);
@@ -286,7 +289,7 @@ check_certificate(const struct host_config *hc)
 {
     certificate_check(!hc->has_remote && !hc->has_encap ? NULL
                       : hc->certificate ? hc->certificate : certificate_option,
-                      hc->name);
+                      hc->ca_cert ? hc->ca_cert : ca_cert_option, hc->name);
 }
 
 /* Reads the keys of '*hc', which is 'new', or whose files may have changed:

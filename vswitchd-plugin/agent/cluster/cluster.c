@@ -19,6 +19,7 @@
 #include "agent/cluster/realise.h"
 #include "agent/cluster/refill.h"
 #include "agent/cluster/remote-ports.h"
+#include "agent/cluster/server-certificates.h"
 #include "agent/cluster/unused-rows.h"
 #include "agent/cluster/witness.h"
 #include "agent/config/host-config.h"
@@ -131,6 +132,7 @@ drop_idl(void)
     unproven = false;
     unused_rows_clear();
     witness_clear();
+    server_certificates_configure(NULL);
 }
 
 static void
@@ -145,6 +147,7 @@ connect_to(const struct host_config *hc)
     idl_remote = xstrdup(hc->remote);
     own_name = xstrdup(hc->name);
     monitor_all = hc->monitor_all;
+    server_certificates_configure(idl_remote);
     last_view_configure(own_name, instance, idl_remote);
     idl = ovsdb_idl_create_unconnected(&pvrec_idl_class, false);
     cluster_rows_add_columns(idl);
@@ -403,6 +406,8 @@ cluster_run(const struct host_config *hc)
     if (outage_run(idl, hc) && !txn) {
         alive_after = 0;        /* A sign of life gets an answer. */
     }
+    server_certificates_run(cluster_is_connected()
+                            && ovsdb_idl_has_ever_connected(idl));
     if (outage_is_reported() && !cluster_is_connected()) {
         distrust_server();
     }
@@ -481,6 +486,7 @@ cluster_wait(void)
     host_claim_wait();
     witness_wait();
     outage_wait();
+    server_certificates_wait();
     refill_wait();
     last_view_wait();
     realise_wait();

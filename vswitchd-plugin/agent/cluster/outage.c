@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/cluster/server-certificates.h"
+#include "agent/config/certificate.h"
 #include "agent/config/host-config.h"
 #include "agent/util/history.h"
 #include "openvswitch/poll-loop.h"
@@ -89,6 +91,11 @@ diagnose(const struct host_config *hc, bool connected)
     case EPIPE:
     case ECONNRESET:
     case EOF:
+        if (tls && (certificate_get_problem()
+                    || server_certificates_get_problem())) {
+            return (certificate_get_problem() ? certificate_get_problem()
+                    : server_certificates_get_problem());
+        }
         return (tls ? "the TLS session fails; check that the server listens "
                       "with pssl: and that one CA signed both certificates "
                       "(ovs-vsctl get-ssl), or " SET_REMOTE

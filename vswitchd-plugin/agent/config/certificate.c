@@ -16,6 +16,7 @@
 #include <openssl/x509.h>
 #endif
 
+#include "common/expiry.h"
 #include "openvswitch/vlog.h"
 #include "util.h"
 
@@ -23,7 +24,12 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_certificate);
 
 #define REFUSED "so other hosts and the cluster database refuse this host"
 
-static char *problem;
+static uint64_t seqno;          /* Counts the checks. */
+static char *cert_name;         /* The files of the last check, or NULL. */
+static char *ca_name;
+static struct expiry_chain chain;       /* Of these. */
+static char *flaw;              /* What is wrong at any time, or NULL. */
+static char *problem;           /* As last returned. */
 
 #ifdef HAVE_OPENSSL
 /* Returns what is wrong with 'cert', from 'file', malloc()ed, or NULL. */
@@ -46,10 +52,6 @@ examine(const X509 *cert, const char *file, const char *host_name)
                          "system-id to the certificate's name, or issue one "
                          "with the CN \"%s\"", file, name, host_name,
                          host_name);
-    }
-    if (X509_cmp_current_time(X509_get0_notAfter(cert)) < 0) {
-        return xasprintf("the certificate %s has expired, " REFUSED ": issue "
-                         "a new one, or correct the clock", file);
     }
     return NULL;
 }
@@ -83,22 +85,70 @@ find_problem(const char *file, const char *host_name OVS_UNUSED)
 }
 #endif
 
-/* Checks that 'file', unless it is NULL, identifies the host 'host_name'. */
+/* Checks that 'file', unless it is NULL, identifies the host 'host_name'.
+ * 'ca_file' may be NULL too. */
 void
-certificate_check(const char *file, const char *host_name)
+certificate_check(const char *file, const char *ca_file, const char *host_name)
 {
-    char *found = file ? find_problem(file, host_name) : NULL;
+    seqno++;
+    free(cert_name);
+    free(ca_name);
+    free(flaw);
+    cert_name = nullable_xstrdup(file);
+    ca_name = nullable_xstrdup(ca_file);
+    flaw = file ? find_problem(file, host_name) : NULL;
+    expiry_read(file, ca_file, &chain);
+    certificate_get_problem();
+}
+
+/* Returns a number that changes whenever the keys were read. */
+uint64_t
+certificate_get_seqno(void)
+{
+    return seqno;
+}
+
+const char *
+certificate_get_ca_file(void)
+{
+    return ca_name;
+}
+
+const struct expiry_chain *
+certificate_get_chain(void)
+{
+    return &chain;
+}
+
+/* Returns a malloc()ed sentence if the wall clock is outside a period. */
+static char *
+find_lapse(void)
+{
+    bool is_ca = expiry_is_invalid(&chain.ca);
+
+    if (!is_ca && !expiry_is_invalid(&chain.leaf)) {
+        return NULL;
+    }
+
+    char *state = expiry_format(is_ca ? &chain.ca : &chain.leaf);
+    char *lapse = xasprintf("the %scertificate %s %s, " REFUSED ": issue a new "
+                            "one, or correct the clock", is_ca ? "CA's " : "",
+                            is_ca && ca_name ? ca_name : cert_name, state);
+    free(state);
+    return lapse;
+}
+
+/* Returns a sentence about the certificate, or NULL, and logs a new one.  It is
+ * good until the next call. */
+const char *
+certificate_get_problem(void)
+{
+    char *found = flaw ? xstrdup(flaw) : find_lapse();
 
     if (found && !nullable_string_is_equal(found, problem)) {
         VLOG_WARN("%s", found);
     }
     free(problem);
     problem = found;
-}
-
-/* Returns a sentence about the certificate, or NULL. */
-const char *
-certificate_get_problem(void)
-{
     return problem;
 }

@@ -52,6 +52,13 @@ tls_versions_init(void)
     SSL_CTX_set_num_tickets(context, 0);
 }
 
+/* Returns Open vSwitch's context, with the agent's keys, or NULL. */
+SSL_CTX *
+tls_versions_get_context(void)
+{
+    return context;
+}
+
 /* Returns the version that the 'length' bytes at 'name' name, or 0. */
 static int
 version_from_name(const char *name, size_t length)
@@ -132,6 +139,12 @@ tls_versions_set(const char *protocols)
 void
 tls_versions_init(void)
 {
+}
+
+struct ssl_ctx_st *
+tls_versions_get_context(void)
+{
+    return NULL;
 }
 
 char *

@@ -19,7 +19,10 @@
  *
  * Thread-safety: the main thread only. */
 
+struct ssl_ctx_st;
+
 void tls_versions_init(void);
+struct ssl_ctx_st *tls_versions_get_context(void);
 char *tls_versions_set(const char *protocols);
 
 #endif /* agent/config/tls-versions.h */

@@ -17,6 +17,8 @@
 #include "agent/cluster/realise.h"
 #include "agent/cluster/remote-hosts.h"
 #include "agent/cluster/remote-ports.h"
+#include "agent/cluster/server-certificates.h"
+#include "agent/config/certificate.h"
 #include "agent/config/ovs-view.h"
 #include "agent/connect/wish.h"
 #include "agent/peer/data-paths.h"
@@ -30,6 +32,7 @@
 #include "agent/uplink/roce-uplinks.h"
 #include "agent/uplink/uplinks.h"
 #include "common/appctl.h"
+#include "common/expiry.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/shash.h"
 #include "util.h"
@@ -45,6 +48,8 @@
            "1 if the agent is connected to the Pvrdma database.")           \
     METRIC(WRITES, "database_refuses_writes",                               \
            "1 if the Pvrdma database does not store this host's rows.")     \
+    METRIC(EXPIRY, "certificate_expiry_seconds",                            \
+           "Time until the certificate expires; 0 or less afterwards.")     \
     METRIC(PEER, "peer_connected",                                          \
            "1 if a control connection to the host is open.")                \
     METRIC(PEER_UNREACHABLE, "peer_unreachable",                            \
@@ -347,6 +352,39 @@ put_host(struct page *page, const struct ovs_view *view)
     }
 }
 
+/* Not by put(), since the value may be negative. */
+static void
+put_expiry(struct page *page, const char *owner, const char *server,
+           const struct expiry *e)
+{
+    if (e->known) {
+        ds_clear(&page->labels);
+        add_label(page, "certificate", owner);
+        add_label(page, "server", server);
+        ds_put_format(&page->samples[M_EXPIRY], "%s{%s} %"PRId64"\n",
+                      metrics[M_EXPIRY].name, ds_cstr(&page->labels),
+                      expiry_get_remaining_s(e));
+    }
+}
+
+static void
+put_certificates(struct page *page)
+{
+    const struct expiry_chain *chain = certificate_get_chain();
+    struct expiry ca = chain->ca;
+    const char *server;
+
+    put_expiry(page, "host", "", &chain->leaf);
+    for (size_t i = 0; (chain = server_certificates_get(i, &server)); i++) {
+        put_expiry(page, "server", server, &chain->leaf);
+        if (chain->ca.known
+            && (!ca.known || chain->ca.not_after < ca.not_after)) {
+            ca = chain->ca;
+        }
+    }
+    put_expiry(page, "ca", "", &ca);
+}
+
 static void
 label_definition(struct page *page, const char *bridge, const char *kind,
                  const char *name)
@@ -395,6 +433,7 @@ run_metrics(struct unixctl_conn *conn, int argc OVS_UNUSED,
     const struct port **ports = registry_get_sorted(&n_ports);
 
     put_host(&page, view);
+    put_certificates(&page);
     put_definitions(&page);
     for (size_t i = 0; i < n_ports; i++) {
         put_port(&page, CONST_CAST(struct port *, ports[i]));

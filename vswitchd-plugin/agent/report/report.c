@@ -17,6 +17,7 @@
 #include "agent/cluster/last-policy.h"
 #include "agent/cluster/outage.h"
 #include "agent/cluster/remote-hosts.h"
+#include "agent/cluster/server-certificates.h"
 #include "agent/cm/cm.h"
 #include "agent/config/certificate.h"
 #include "agent/config/complaints.h"
@@ -392,7 +393,7 @@ report_problems(struct json *array)
         outage_get_problem(), certificate_get_problem(), peers_get_problem(),
         host_claim_get_loss(), host_claim_get_rival(),
         remote_hosts_get_clash(), cluster_get_problem(),
-        own_address_get_problem(),
+        own_address_get_problem(), server_certificates_get_problem(),
         peer_listener_get_problem(), tunnel_get_problem(),
         vm_user_get_problem(), last_policy_get_problem(),
     };
