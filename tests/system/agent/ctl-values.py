@@ -118,6 +118,8 @@ def sample(column, kind):
         return ('fd00::1' if 'gid' in column else 'h' if 'host' in column
                 else {'switch': 's', 'port_group': 'g', 'created_by': '',
                       'encap_ip': '127.0.0.1'}.get(column, 'p'))
+    if column == 'alive_at':
+        return int(time.time() * 1000)
     return {'boolean': True, 'integer': 2 ** 50 if '_at' in column else 1
             }[kind]
 
