@@ -413,9 +413,9 @@
       <code>up</code> and its MTU, or <code>down:</code> and the reason.
       With <code>witness</code> the agent times other hosts' <ref
       table="Host_Private" column="alive_at"/>.  Then
-      <code>dead/</code><var>host</var> has a value that has not changed for 150
-      seconds, and <code>late/</code><var>host</var> has the value and its age
-      in seconds when that host did not answer a question.
+      <code>dead/</code><var>host</var> has a value that has not changed for
+      150 seconds, and <code>late/</code><var>host</var> has the value and its
+      age in seconds when that host did not answer a question.
     </column>
     <column name="features" key="rival">
       Set for a moment by a host that finds this row to be another's: its
@@ -443,9 +443,9 @@
     <column name="alive_at">
       When the agent wrote this row last: every 60 seconds, or every 10 while
       another host has bound a port of its, too, give or take a random part.
-      The time is of the host's own clock.  A host is dead if it does not answer
-      and this has not changed for 30 seconds, for agents, or for 150 seconds,
-      for <code>pvrdma-ctl</code>.
+      The time is of the host's own clock.  A host is dead if it does not
+      answer and this has not changed for 30 seconds, for agents, or for 150
+      seconds, for <code>pvrdma-ctl</code>.
     </column>
     <column name="cfg">
       The last <ref table="Global" column="cfg"/> that the agent has acted on.

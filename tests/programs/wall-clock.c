@@ -2,8 +2,9 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* A library for LD_PRELOAD that shifts a program's wall clock by the seconds in
- * the file that $WALL_CLOCK names.  The clock jumps when the file changes. */
+/* A library for LD_PRELOAD that shifts a program's wall clock by the seconds
+ * in the file that $WALL_CLOCK names.  The clock jumps when the file
+ * changes. */
 
 #include <fcntl.h>
 #include <stdlib.h>
@@ -28,7 +29,7 @@ read_shift(void)
 }
 
 __attribute__((visibility("default"))) int
-/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): libc. */
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name) */
 clock_gettime(clockid_t clock, struct timespec *now)
 {
     int result = (int) syscall(SYS_clock_gettime, clock, now);

@@ -44,8 +44,8 @@ deadline_start(unsigned int timeout_s)
     }
 }
 
-/* Returns 'ms', or less if a wait so long would take more than a quarter of the
- * time limit. */
+/* Returns 'ms', or less if a wait so long would take more than a quarter of
+ * the time limit. */
 int
 deadline_limit_ms(int ms)
 {

@@ -58,8 +58,8 @@ doctor_check_expiry(struct doctor *doctor, const struct expiry_chain *chain,
     return !expiry_is_invalid(&chain->ca) && !expiry_is_invalid(&chain->leaf);
 }
 
-/* Fills '*chain' for 'target' if 'earlier', a probe of it, came as far as a TLS
- * handshake.  All calls together take at most the time of one round. */
+/* Fills '*chain' for 'target' if 'earlier', a probe of it, came as far as a
+ * TLS handshake.  All calls together take at most the time of one round. */
 void
 doctor_fetch_expiry(struct doctor *doctor, const char *target,
                     const struct probe *earlier, struct expiry_chain *chain)
@@ -98,7 +98,7 @@ doctor_fetch_expiry(struct doctor *doctor, const char *target,
     *chain = probe.chain;
 }
 
-/* Opens the command line of this machine's database server, or returns NULL. */
+/* Opens the command line of the local database server, or returns NULL. */
 static FILE *
 open_server_arguments(void)
 {
@@ -129,8 +129,8 @@ take_option(const char *argument, const char *option, char **valuep)
     }
 }
 
-/* Checks the files of this machine's database server, if it has one.  There the
- * doctor may have no keys for a handshake. */
+/* Checks the files of this machine's database server, if it has one.  There
+ * the doctor may have no keys for a handshake. */
 void
 doctor_check_server_keys(struct doctor *doctor)
 {
@@ -143,7 +143,8 @@ doctor_check_server_keys(struct doctor *doctor)
         return;
     }
     for (int i = 0;
-         i < MAX_ARGUMENTS && getdelim(&argument, &size, '\0', file) > 0; i++) {
+         i < MAX_ARGUMENTS && getdelim(&argument, &size, '\0', file) > 0;
+         i++) {
         take_option(argument, "--certificate=", &certificate);
         take_option(argument, "--ca-cert=", &ca_cert);
     }

@@ -86,7 +86,8 @@ void doctor_check_server_keys(struct doctor *);
 void doctor_check_cluster(struct doctor *);
 void doctor_check_definitions(struct doctor *, const char *server);
 void doctor_read_heartbeats(struct doctor *, const struct ovsdb_idl *);
-void doctor_read_clock(struct doctor *, const char *host, const struct probe *);
+void doctor_read_clock(struct doctor *, const char *host,
+                       const struct probe *);
 void doctor_check_clocks(struct doctor *);
 void doctor_check_server(struct doctor *);
 void doctor_check_ports(struct doctor *);

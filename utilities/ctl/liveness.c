@@ -81,7 +81,8 @@ get_own_age(const struct pvrec_host_private *row)
 {
     const struct question *q = find_question(row->host);
 
-    if (q && (q->answered || (row->alive_at != q->alive_at && row->cfg >= 0))) {
+    if (q
+        && (q->answered || (row->alive_at != q->alive_at && row->cfg >= 0))) {
         return time_msec() - q->at;
     }
     return (is_in_doubt(row) && !must_ask(row) ? -1
@@ -97,7 +98,8 @@ parse_report(const struct smap_node *node, const char *prefix, char **restp)
         = (strncmp(node->key, prefix, strlen(prefix)) ? NULL
            : pvctl_host_private_find(node->key + strlen(prefix)));
 
-    return row && strtoll(node->value, restp, 10) == row->alive_at ? row : NULL;
+    return (row && strtoll(node->value, restp, 10) == row->alive_at ? row
+            : NULL);
 }
 
 static void

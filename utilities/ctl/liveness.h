@@ -7,8 +7,8 @@
 /* Whether hosts are alive.
  * ========================
  *
- * The age of a heartbeat by this machine's clock may be wrong by any amount, so
- * it only selects the hosts that are asked (common/heartbeat.h):
+ * The age of a heartbeat by this machine's clock may be wrong by any amount,
+ * so it only selects the hosts that are asked (common/heartbeat.h):
  *
  *   1. A host is in doubt if its heartbeat seems HEARTBEAT_DEAD_MS old or as
  *      far in the future, or if a witness reports it dead, or if an earlier
@@ -25,8 +25,8 @@
  * Place: pvrdma-ctl.c and the doctor call liveness_ask() outside transactions,
  * before they use the verdicts.
  *
- * Trust: any host can write reports.  A false one causes a question, or keeps a
- * silent host alive until an honest witness reports it. */
+ * Trust: any host can write reports.  A false one causes a question, or keeps
+ * a silent host alive until an honest witness reports it. */
 
 #include <stdbool.h>
 #include <stdint.h>

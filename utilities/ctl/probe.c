@@ -75,9 +75,10 @@ probe_start_appctl(struct probe *probe, const char *daemon,
     free(name);
 }
 
-/* Starts to connect to the control port of the agent with 'ip' and 'data_port',
- * which are as a host wrote them.  The error is EDESTADDRREQ if they are no
- * address.  A connection is a success, with or without the agent's hello. */
+/* Starts to connect to the control port of the agent with 'ip' and
+ * 'data_port', which are as a host wrote them.  The error is EDESTADDRREQ if
+ * they are no address.  A connection is a success, with or without the agent's
+ * hello. */
 void
 probe_start_agent(struct probe *probe, const char *ip, long long int data_port)
 {
@@ -92,7 +93,8 @@ probe_start_agent(struct probe *probe, const char *ip, long long int data_port)
     }
     value_format_ip(&address, clean);
 
-    char *target = xasprintf(strchr(clean, ':') ? "%s:[%s]:%lld" : "%s:%s:%lld",
+    char *target = xasprintf(strchr(clean, ':') ? "%s:[%s]:%lld"
+                             : "%s:%s:%lld",
                              stream_ssl_is_configured() ? "ssl" : "tcp", clean,
                              data_port + 1);
     probe_start(probe, target, NULL, NULL);

@@ -34,7 +34,7 @@ struct probe {
     struct stream *stream;      /* Without a request. */
     struct jsonrpc *rpc;        /* With one. */
     struct data_probe data;     /* To a data port. */
-    bool wants_hello;           /* 'stream' leads to an agent's control port. */
+    bool wants_hello;           /* 'stream' leads to a control port. */
     long long int hello_until;  /* Once it is connected, in time_msec(). */
 };
 
@@ -42,7 +42,8 @@ void probe_start(struct probe *, const char *target, const char *method,
                  const char *params);
 void probe_start_appctl(struct probe *, const char *daemon,
                         const char *command, const char *params);
-void probe_start_agent(struct probe *, const char *ip, long long int data_port);
+void probe_start_agent(struct probe *, const char *ip,
+                       long long int data_port);
 void probe_start_data(struct probe *, const char *ip, uint16_t port,
                       int timeout_ms);
 void probe_run(struct probe[], size_t n, int timeout_ms);

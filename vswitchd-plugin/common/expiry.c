@@ -44,7 +44,8 @@ bool
 expiry_is_invalid(const struct expiry *e)
 {
     return (e->known
-            && (expiry_get_remaining_s(e) <= 0 || time_wall() < e->not_before));
+            && (expiry_get_remaining_s(e) <= 0
+                || time_wall() < e->not_before));
 }
 
 /* Returns what follows the certificate's name in a sentence, such as "expires
@@ -99,8 +100,9 @@ read_all(const char *file)
     return certs;
 }
 
-/* Returns the issuer of 'cert' among 'pool', or NULL.  Of a CA's old and renewed
- * certificates it takes one that is valid, and then the one that ends last. */
+/* Returns the issuer of 'cert' among 'pool', or NULL.  Of a CA's old and
+ * renewed certificates it takes one that is valid, and then the one that ends
+ * last. */
 static X509 *
 find_issuer(X509 *cert, STACK_OF(X509) *pool)
 {
@@ -165,8 +167,8 @@ expiry_read(const char *file, const char *ca_file, struct expiry_chain *chain)
     sk_X509_pop_free(certs, X509_free);
 }
 
-/* Starts a handshake with 'target', "ssl:HOST:PORT", with the keys and versions
- * of 'context'.  '*probe' must not be running. */
+/* Starts a handshake with 'target', "ssl:HOST:PORT", with the keys and
+ * versions of 'context'.  '*probe' must not be running. */
 void
 expiry_probe_start(struct expiry_probe *probe, SSL_CTX *context,
                    const char *target, const char *ca_file, int timeout_ms)

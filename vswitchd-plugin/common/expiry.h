@@ -21,8 +21,8 @@
  *
  * Thread-safety: one thread for each probe.
  *
- * Trust: a probe does not authenticate the server, since an expired certificate
- * would fail that.  Its result serves diagnosis only. */
+ * Trust: a probe does not authenticate the server, since an expired
+ * certificate would fail that.  Its result serves diagnosis only. */
 
 #include <stdbool.h>
 #include <stdint.h>

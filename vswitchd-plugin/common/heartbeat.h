@@ -14,8 +14,8 @@
  *     A running agent of any release restores its own value at once.
  *
  *   - Reports of witnesses, in their Host:features.  A witness times another
- *     host's heartbeat on its own monotonic clock.  A report names the value of
- *     alive_at, and is void once that has changed.
+ *     host's heartbeat on its own monotonic clock.  A report names the value
+ *     of alive_at, and is void once that has changed.
  *
  * Place: agent/cluster/witness.c and utilities/ctl/liveness.c. */
 

@@ -46,9 +46,10 @@ def restart_server():
 
 
 def days_left():
-    return {owner: round(int(seconds) / DAY_S) for owner, seconds in re.findall(
+    samples = re.findall(
         r'^pvrdma_certificate_expiry_seconds\{certificate="(\w+)".* (\S+)$',
-        appctl('pvrdma/metrics'), re.M)}
+        appctl('pvrdma/metrics'), re.M)
+    return {owner: round(int(seconds) / DAY_S) for owner, seconds in samples}
 
 
 def metrics_have(**days):

@@ -141,8 +141,8 @@ server_certificates_get(size_t i, const char **serverp)
     return &servers[i].chain;
 }
 
-/* Returns a sentence about a server whose certificate this host refuses for its
- * period, or NULL, and logs a new one.  It is good until the next call. */
+/* Returns a sentence about a server whose certificate this host refuses for
+ * its period, or NULL, and logs a new one.  It is good until the next call. */
 const char *
 server_certificates_get_problem(void)
 {
@@ -155,10 +155,11 @@ server_certificates_get_problem(void)
         if (is_ca || expiry_is_invalid(&chain->leaf)) {
             char *state = expiry_format(is_ca ? &chain->ca : &chain->leaf);
 
-            found = xasprintf("the %scertificate of the database server %s %s, "
-                              "so no agent can connect to it: issue a new one "
-                              "and restart the server, or correct the clock",
-                              is_ca ? "CA's " : "", servers[i].name, state);
+            found = xasprintf("the %scertificate of the database server %s "
+                              "%s, so no agent can connect to it: issue a new "
+                              "one and restart the server, or correct the "
+                              "clock", is_ca ? "CA's " : "", servers[i].name,
+                              state);
             free(state);
         }
     }

@@ -9,8 +9,9 @@
  *
  * The agent is connected to one server, perhaps for longer than a certificate
  * lasts.  So it fetches the certificate of each "ssl:" server in
- * external_ids:pvrdma-remote now and then (common/expiry.h), and whenever it has
- * connected or read its keys.  A server that is down keeps its last result.
+ * external_ids:pvrdma-remote now and then (common/expiry.h), and whenever it
+ * has connected or read its keys.  A server that is down keeps its last
+ * result.
  *
  * Place: cluster.c runs it; the metrics, pvrdma/show and outage.c read it.
  *

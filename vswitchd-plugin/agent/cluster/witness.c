@@ -126,8 +126,8 @@ get_ring(struct ovsdb_idl *idl, const char *own_name, size_t *np)
     return ring;
 }
 
-/* Takes in the heartbeats in 'idl', and chooses the hosts to watch.  The caller
- * then sets the conditions and compares this host's rows. */
+/* Takes in the heartbeats in 'idl', and chooses the hosts to watch.  The
+ * caller then sets the conditions and compares this host's rows. */
 void
 witness_read(struct ovsdb_idl *idl, const char *own_name)
 {

@@ -7,10 +7,10 @@
 /* Reports on other hosts' heartbeats, for pvrdma-ctl.
  * ===================================================
  *
- * pvrdma-ctl does not run long enough to time a heartbeat, so agents do it; see
- * common/heartbeat.h.  The hosts form a ring, by name.  An agent watches its
- * successors up to the second one that lives and is a witness too.  Each host
- * thus has two witnesses, and the cost does not grow with the cluster.  A
+ * pvrdma-ctl does not run long enough to time a heartbeat, so agents do it;
+ * see common/heartbeat.h.  The hosts form a ring, by name.  An agent watches
+ * its successors up to the second one that lives and is a witness too.  Each
+ * host thus has two witnesses, and the cost does not grow with the cluster.  A
  * witness writes nothing about a host that lives and answers.
  *
  * No port changes its holder because of a report; that is dead-hosts.h.

@@ -131,15 +131,16 @@ find_lapse(void)
     }
 
     char *state = expiry_format(is_ca ? &chain.ca : &chain.leaf);
-    char *lapse = xasprintf("the %scertificate %s %s, " REFUSED ": issue a new "
-                            "one, or correct the clock", is_ca ? "CA's " : "",
+    char *lapse = xasprintf("the %scertificate %s %s, " REFUSED ": issue a "
+                            "new one, or correct the clock",
+                            is_ca ? "CA's " : "",
                             is_ca && ca_name ? ca_name : cert_name, state);
     free(state);
     return lapse;
 }
 
-/* Returns a sentence about the certificate, or NULL, and logs a new one.  It is
- * good until the next call. */
+/* Returns a sentence about the certificate, or NULL, and logs a new one.  It
+ * is good until the next call. */
 const char *
 certificate_get_problem(void)
 {

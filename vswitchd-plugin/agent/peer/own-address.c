@@ -33,8 +33,8 @@ static bool changed;            /* Since own_address_run() returned true. */
 /* Earlier values of 'address' that the host still has. */
 static struct sset formers = SSET_INITIALIZER(&formers);
 
-/* Returns false if the host is known to lack 'ip'.  bind() alone does not tell,
- * because of the setting ip_nonlocal_bind.  No packet is sent. */
+/* Returns false if the host is known to lack 'ip'.  bind() alone does not
+ * tell, because of the setting ip_nonlocal_bind.  No packet is sent. */
 static bool
 is_local(const char *ip)
 {

@@ -8,14 +8,14 @@
  * ===============================
  *
  * A TCP connection whose local address is deleted reports no error: it hangs
- * until a timeout that is longer than a QP's retry budget.  The agent therefore
- * replaces its connections when the host is renumbered.
+ * until a timeout that is longer than a QP's retry budget.  The agent
+ * therefore replaces its connections when the host is renumbered.
  *
  * An operator adds the new address, sets external_ids:pvrdma-encap-ip and
  * deletes the old address, in any order.  Until the last step the kernel may
- * choose the old address as the source of new connections.  This module follows
- * the configured address and its predecessors through rtnetlink, and reports
- * each step after which the host has the configured address.
+ * choose the old address as the source of new connections.  This module
+ * follows the configured address and its predecessors through rtnetlink, and
+ * reports each step after which the host has the configured address.
  *
  * Place: agent/far.c runs it and replaces the connections; pvrdma/show has the
  * problem.
