@@ -183,11 +183,12 @@ print_carrier(const struct print_vm *vm, const char *id,
                                      LISTENER_CARRIER_SUFFIX, id, path));
 
     /* QEMU makes the devices that are in JSON last, and pvrdma-vm answers the
-     * carrier only once it has the vfio-user client. */
+     * carrier only once it has the vfio-user client.  OVMF would wait forever
+     * for the carrier's file system, but skips one whose tag is not ASCII. */
     print(aux, "-device",
           xasprintf("{\"driver\":\"vhost-user-fs-pci\",\"id\":\"%s-carrier\","
                     "\"addr\":\"%02x.2\",\"chardev\":\"%s-carrier-socket\","
-                    "\"tag\":\"%s\",\"queue-size\":16,"
+                    "\"tag\":\"%s\\u00b7carrier\",\"queue-size\":16,"
                     "\"num-request-queues\":%u}", id, vm->slot, id, id,
                     n_queues));
     print(aux, "-chardev", xasprintf("socket,id=%s-qtest-socket,path=%s"

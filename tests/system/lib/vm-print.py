@@ -38,6 +38,10 @@ def check_taken(path, *words):
         devices = [json.loads(arg) for arg in args if arg[0] == '{']
         assert devices[0]['socket']['path'] == path, args
 
+        # OVMF must skip the carrier.
+        if '--migratable' in form:
+            assert not devices[1]['tag'].isascii(), args
+
         # QEMU reads two commas as one, and a single one as a separator.
         assert 'addr.path=' + path + '.net' in [
             part.replace('\0', ',') for arg in args
