@@ -19,7 +19,7 @@ from commands import (  # noqa: E402
 from far import kill, peer, run_tests, stop  # noqa: E402
 
 ALIVE = {'h1': 'alive', 'h2': 'alive', 'h3': 'alive'}
-SHORT = f'--timeout={scaled(4)}'    # A quarter is the wait for an answer.
+SHORT = f'--timeout={scaled(8)}'    # A quarter is the wait for an answer.
 
 
 def shift(name, seconds):

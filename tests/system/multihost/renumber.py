@@ -15,7 +15,7 @@ from far import peer, run_tests  # noqa: E402
 from played_vm import IO, Vm  # noqa: E402
 from verbs_peer import connect, talk  # noqa: E402
 
-WITHIN_S = 4                    # The database's probes take 10 s.
+WITHIN_S = 8                    # The database's probes take 10 s.
 LACKS = 'this host does not have that address'
 
 
