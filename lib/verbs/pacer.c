@@ -40,13 +40,14 @@ slice_bytes(const struct pacer_limit *limit)
 static uint64_t
 reserve(const struct pacer_limit *limit, uint32_t size, uint64_t now_ns)
 {
-    uint64_t cost_ns = howmany((uint64_t) size * BITS_PER_BYTE * CLOCK_NS_PER_S,
-                               limit->rate);
+    uint64_t bits = (uint64_t) size * BITS_PER_BYTE;
+    uint64_t cost_ns = howmany(bits * CLOCK_NS_PER_S, limit->rate);
     uint64_t earliest_ns = now_ns - MIN(now_ns, limit->burst_ns);
     uint64_t free_ns = atomic_load(&limit->bucket->free_ns);
 
-    while (!atomic_compare_exchange_weak(&limit->bucket->free_ns, &free_ns,
-                                         MAX(free_ns, earliest_ns) + cost_ns)) {
+    while (!atomic_compare_exchange_weak(
+               &limit->bucket->free_ns, &free_ns,
+               MAX(free_ns, earliest_ns) + cost_ns)) {
         continue;
     }
     return MAX(free_ns, earliest_ns);

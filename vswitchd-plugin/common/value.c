@@ -187,7 +187,8 @@ evaluate(const struct amount *a, uint64_t base, uint64_t *np)
         unit *= base;
     }
     return (!__builtin_mul_overflow(a->whole, unit, np)
-            && !__builtin_add_overflow(*np, a->fraction * unit / a->scale, np));
+            && !__builtin_add_overflow(*np, a->fraction * unit / a->scale,
+                                       np));
 }
 
 static bool
@@ -236,9 +237,10 @@ is_bit_unit(const char *s)
             || value_is_word(s, "/sec"));
 }
 
-/* Bits a second, or 0 for no limit: 10G, 10Gbit, "10 Gbit/s", 500Mbps, 2.5Gb/s,
- * 0, none.  Units are powers of 1000.  Bytes are refused, and so is a small
- * number without a unit, which is more likely meant as kbit/s or Mbit/s. */
+/* Bits a second, or 0 for no limit: 10G, 10Gbit, "10 Gbit/s", 500Mbps,
+ * 2.5Gb/s, 0, none.  Units are powers of 1000.  Bytes are refused, and so is a
+ * small number without a unit, which is more likely meant as kbit/s or
+ * Mbit/s. */
 char *
 value_parse_rate(const char *s, uint64_t *np)
 {

@@ -19,7 +19,7 @@
 #define RELAY_VERSION_SUFFIX ".2"
 
 enum relay_msg_type {
-    RELAY_MSG_PAIR,             /* fds: [0] to the other host, [1] the guest. */
+    RELAY_MSG_PAIR,             /* fds: [0] the other host, [1] the guest. */
     RELAY_MSG_LIMITS,           /* Replaces all limits. */
 };
 

@@ -154,7 +154,8 @@ test_sessions_share_the_rate(void)
 
     uint64_t start_ns = clock_now_ns();
     REQUIRE(!conf_write(p.qa, 1, p.a->buf, SIZE, p.b, p.b->buf));
-    REQUIRE(!conf_write(other.qa, 2, other.a->buf, SIZE, p.b, p.b->buf + SIZE));
+    REQUIRE(!conf_write(other.qa, 2, other.a->buf, SIZE, p.b,
+                        p.b->buf + SIZE));
     REQUIRE(conf_expect(p.a, 1, WC_SUCCESS));
     REQUIRE(conf_expect(other.a, 2, WC_SUCCESS));
     CU_ASSERT(took_its_time(start_ns, 2 * SIZE - SEGMENT, RATE));

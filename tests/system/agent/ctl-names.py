@@ -102,7 +102,8 @@ def mistyped():
     text = ctl('export')
     stray = 'ports a, b: host h2 was not added', 'uplink d: switch s has no'
     for old, new, texts in (
-            ('host h2', 'host H2', (*stray, 'H2 of switch s matches no agent')),
+            ('host h2', 'host H2',
+             (*stray, 'H2 of switch s matches no agent')),
             ('host h2', '', stray), (' host ', ' #host ', stray),
             ('h2', 'hh2', ['hh2 of switch s matches no agent, but h2 does']),
             ('host idle', 'host idel', ['matches no agent, but idle does']),

@@ -173,7 +173,7 @@ def test_versions():
         verdict("peer not allowed")
         verdict("memcpy", target="h1p3")
         for port, n in ("version", 50), ("kept", 60):
-            wait_for("the options of " + port, lambda port=port, n=n: re.search(
+            wait_for(port + "'s options", lambda port=port, n=n: re.search(
                 r"max_qp:\s+%d\n" % n, on("h1", "pvrdma-run", "--port", port,
                                          "--", "ibv_devinfo", "-v",
                                          check=False)))

@@ -205,9 +205,9 @@ collect_limits(const struct hmap *ports)
     n_limits = n;
 }
 
-/* Tells the relay, if one runs, of changes to the rate limits of 'ports', which
- * contains "struct port"s.  A relay that does not read gets them with the next
- * change of the switch, or the next stream. */
+/* Tells the relay, if one runs, of changes to the rate limits of 'ports',
+ * which contains "struct port"s.  A relay that does not read gets them with
+ * the next change of the switch, or the next stream. */
 void
 relay_follow_limits(const struct hmap *ports)
 {
@@ -255,8 +255,8 @@ relay_exceeds_wmem_max(void)
 }
 
 /* Has 'stream_fd', which stays the caller's, relayed, and stores the guest's
- * end, the caller's to close, in '*guest_fd'.  The guest is on 'port'.  Returns
- * 0 or a positive errno. */
+ * end, the caller's to close, in '*guest_fd'.  The guest is on 'port'.
+ * Returns 0 or a positive errno. */
 int
 relay_start(int stream_fd, const struct port *port, int *guest_fd)
 {

@@ -46,7 +46,8 @@ consider(struct rate_limit *limit, uint64_t rate, const char *setting)
 static uint64_t
 burst_ns_of(uint64_t kbits, uint64_t rate)
 {
-    double ns = (double) kbits * BITS_PER_KBIT * CLOCK_NS_PER_S / (double) rate;
+    double bits = (double) (kbits * BITS_PER_KBIT);
+    double ns = bits * CLOCK_NS_PER_S / (double) rate;
 
     return !kbits ? DEFAULT_BURST_NS
            : (uint64_t) MIN(MAX(ns, MIN_BURST_NS), MAX_BURST_NS);

@@ -55,7 +55,8 @@ put_status(struct json *status, const struct port *port,
     }
     port_put_warning(port, status);
     if (port->limit.rate) {
-        json_object_put_format(status, "max_rate", "%"PRIu64, port->limit.rate);
+        json_object_put_format(status, "max_rate", "%"PRIu64,
+                               port->limit.rate);
     }
     if (gids.length) {
         json_object_put_string(status, "gids", ds_cstr(&gids));

@@ -112,9 +112,9 @@ format_port(const struct json *port, struct ds *ds)
     if (get(port, "max_rate_bits_s")) {
         char rate[VALUE_RATE_SIZE];
 
+        value_format_rate(get_int(port, "max_rate_bits_s"), rate);
         ds_put_format(ds, "  limited to %s by %s, waited %"PRId64" ms\n",
-                      value_format_rate(get_int(port, "max_rate_bits_s"), rate),
-                      get_string(port, "max_rate_by"),
+                      rate, get_string(port, "max_rate_by"),
                       get_int(port, "max_rate_waited_ms"));
     }
     if (get_string(port, "config_error")) {

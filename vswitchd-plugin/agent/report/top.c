@@ -387,8 +387,8 @@ add_limited_ports(struct json *rows, const struct top *top)
             struct json *row = pair_to_json(&pair, 1);
 
             rate_limit_put_json(limit, row);
-            json_object_put(row, "waited_percent",
-                            json_integer_create(MIN(waited_ns, ns) * 100 / ns));
+            json_object_put(row, "waited_percent", json_integer_create(
+                                MIN(waited_ns, ns) * 100 / ns));
             json_array_add(rows, row);
         }
     }
