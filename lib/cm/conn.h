@@ -14,7 +14,7 @@
  *
  * Place: an adapter owns a table, embeds a connection in each of its own
  * objects, and translates for a program (frontend/rdmacm/ucma-conn.c), a
- * guest's MADs (frontend/vm/cm-proxy.c) or the host's librdmacm
+ * guest's MADs (frontend/vm/net/cm-proxy.c) or the host's librdmacm
  * (cm-bridge/bridge-conn.c).  This module does no I/O and allocates nothing.
  *
  * Thread-safety: none; the adapter serializes all calls for a table.

@@ -12,9 +12,9 @@
  * 7.2.8).  Frames are untagged Ethernet without the frame check sequence.
  * Addresses are GIDs, with IPv4 as ::ffff:a.b.c.d.
  *
- * Place: the back end of an RDMA-only vmxnet3 (frontend/vm/nic.c), the tap of
- * a VM (frontend/vm/vm-roce.c) and the agent's responder on a companion
- * (agent/ud/companion.c).
+ * Place: the back end of an RDMA-only vmxnet3 (frontend/vm/net/nic.c), the
+ * tap of a VM (frontend/vm/net/vm-roce.c) and the agent's responder on a
+ * companion (agent/ud/companion.c).
  *
  * Thread-safety: pure functions.
  *

@@ -94,7 +94,7 @@ tests_fuzz_fuzz_memcpy_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-memcpy.c
 tests_fuzz_fuzz_nic_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
 tests_fuzz_fuzz_nic_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_nic_LDADD = libpvrdma-base.la
-tests_fuzz_fuzz_nic_SOURCES = lib/frontend/vm/nic.c tests/fuzz/fuzz.h \
+tests_fuzz_fuzz_nic_SOURCES = lib/frontend/vm/net/nic.c tests/fuzz/fuzz.h \
 	tests/fuzz/fuzz-nic.c
 
 # The whole harness of the conformance suite, but for its main().

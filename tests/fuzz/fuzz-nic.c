@@ -10,7 +10,7 @@
 
 #include <sys/socket.h>
 
-#include "frontend/vm/nic.h"
+#include "frontend/vm/net/nic.h"
 #include "verbs/device.h"
 #include "wire/solicit.h"
 

@@ -11,8 +11,8 @@
 #include <arpa/inet.h>
 #include <errno.h>
 
-#include "frontend/vm/cm-mad.h"
-#include "frontend/vm/cm-proxy.h"
+#include "frontend/vm/net/cm-mad.h"
+#include "frontend/vm/net/cm-proxy.h"
 #include "frontend/vm/state/state.h"
 #include "wire/cm-msg.h"
 #include "wire/port-msg-cm.h"

@@ -7,8 +7,8 @@
 
 #include "fuzz/fuzz.h"
 
-#include "frontend/vm/admission.h"
-#include "frontend/vm/cm-mad.h"
+#include "frontend/vm/net/admission.h"
+#include "frontend/vm/net/cm-mad.h"
 #include "wire/solicit.h"
 
 /* What is decoded must survive being written anew. */

@@ -18,7 +18,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "frontend/vm/state/journal.h"
+#include "frontend/vm/reload/journal.h"
 #include "frontend/vm/vm-device.h"
 
 #define MAX_HOSTS 32

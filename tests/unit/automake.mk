@@ -6,7 +6,8 @@ if HAVE_CUNIT
 check_PROGRAMS += tests/unit/test-nic
 TESTS += tests/unit/test-nic
 tests_unit_test_nic_LDADD = libpvrdma-base.la -lcunit
-tests_unit_test_nic_SOURCES = lib/frontend/vm/nic.c tests/unit/vm/test-nic.c
+tests_unit_test_nic_SOURCES = lib/frontend/vm/net/nic.c \
+	tests/unit/vm/test-nic.c
 endif
 
 # What the library finds out about the process's memory.

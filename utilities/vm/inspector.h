@@ -19,7 +19,7 @@
  * Trust: the child does not trust the device.  A request is two descriptors,
  * and the answer is one byte. */
 
-#include "frontend/vm/ram-sharing.h"
+#include "frontend/vm/host/ram-sharing.h"
 
 int inspector_start(void);
 void inspector_use(int fd);

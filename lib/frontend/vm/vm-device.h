@@ -30,7 +30,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "frontend/vm/ram-sharing.h"
+#include "frontend/vm/host/ram-sharing.h"
 #include "wire/doorbells.h"
 
 struct vm_device;
@@ -73,7 +73,7 @@ struct vm_config {
 
     const struct vm_keeper *keeper;     /* Or NULL. */
 
-    /* The listening sockets for vhost-user and qtest (state/carrier.h), or
+    /* The listening sockets for vhost-user and qtest (migration/carrier.h), or
      * NULL.  They take a keeper. */
     const int *carrier_listen_fds;
 

@@ -13,8 +13,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "frontend/vm/cm-proxy.h"
-#include "frontend/vm/nic.h"
+#include "frontend/vm/net/cm-proxy.h"
+#include "frontend/vm/net/nic.h"
 #include "frontend/vm/vm-private.h"
 
 /* Between two attempts at notifications that found their ring full. */

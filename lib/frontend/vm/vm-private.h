@@ -18,16 +18,18 @@
  *     vm-wqe.c       work requests, from the guest's form to the core's
  *     vm-explain.c   why a work request has failed, in words
  *     vm-log.h       the log and its rate
- *     gsi.c          QP 1
- *     vm-roce.h      ARP and MADs on path roce
  *     interrupt.c    event rings and interrupts
- *     poller.h       doorbells in mapped pages
- *     state/state.h  saving and loading
+ *     host/          vfio-user, and the guest's memory
+ *     poller/        doorbells in mapped pages
+ *     net/           QP 1, rdma_cm, the vmxnet3, and ARP and MADs on path roce
+ *     state/         saving and loading the objects
+ *     reload/        the journal, and the way from one worker to the next
+ *     migration/     the image, the dirty log, and QEMU's carrier
  *
  * Thread-safety: only the device's thread creates, finds or destroys objects,
  * and all is its own that does not say otherwise.  The core's progress thread
  * reaches an object through its callbacks, with a lane or the core's mutex
- * held.  For the poller see poller.h.  The core's locks come before the
+ * held.  For the poller see poller/poller.h.  The core's locks come before the
  * interrupts' lock.
  *
  * Trust: a command is copied once, and the copy is checked.  The guest's
@@ -42,15 +44,15 @@
 #include "base/id-table.h"
 #include "base/list.h"
 #include "frontend/vm/abi.h"
-#include "frontend/vm/guest-memory.h"
-#include "frontend/vm/poller.h"
-#include "frontend/vm/state/journal.h"
-#include "frontend/vm/state/succession.h"
-#include "frontend/vm/vfio-user.h"
+#include "frontend/vm/host/guest-memory.h"
+#include "frontend/vm/host/vfio-user.h"
+#include "frontend/vm/net/vm-roce.h"
+#include "frontend/vm/poller/poller.h"
+#include "frontend/vm/reload/journal.h"
+#include "frontend/vm/reload/succession.h"
 #include "frontend/vm/vm-device.h"
 #include "frontend/vm/vm-log.h"
 #include "frontend/vm/vm-ring.h"
-#include "frontend/vm/vm-roce.h"
 #include "frontend/vm/vm-table.h"
 #include "verbs/control.h"
 #include "verbs/device.h"

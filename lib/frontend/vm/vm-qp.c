@@ -9,7 +9,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "frontend/vm/cm-proxy.h"
+#include "frontend/vm/net/cm-proxy.h"
 #include "frontend/vm/vm-private.h"
 #include "ud/ud.h"
 #include "verbs/cq.h"

@@ -12,7 +12,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "frontend/vm/nic.h"
+#include "frontend/vm/net/nic.h"
 #include "support/cunit-run.h"
 #include "verbs/device.h"
 #include "wire/solicit.h"

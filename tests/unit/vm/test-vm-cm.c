@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "frontend/vm/cm-proxy.h"
+#include "frontend/vm/net/cm-proxy.h"
 #include "support/cunit-run.h"
 #include "wire/cm-msg.h"
 #include "wire/port-msg-cm.h"

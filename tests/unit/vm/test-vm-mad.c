@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "frontend/vm/cm-mad.h"
+#include "frontend/vm/net/cm-mad.h"
 #include "support/cunit-run.h"
 
 #define BODY 24

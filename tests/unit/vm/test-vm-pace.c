@@ -6,8 +6,8 @@
 
 #include <CUnit/Basic.h>
 
-#include "frontend/vm/batch.h"
-#include "frontend/vm/pace.h"
+#include "frontend/vm/poller/batch.h"
+#include "frontend/vm/poller/pace.h"
 #include "support/cunit-run.h"
 #include "wire/doorbells.h"
 

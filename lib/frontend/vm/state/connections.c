@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "frontend/vm/cm-proxy-private.h"
+#include "frontend/vm/net/cm-proxy-private.h"
 #include "frontend/vm/state/state.h"
 
 static void

@@ -20,7 +20,7 @@
 
 #include <stdint.h>
 
-#include "frontend/vm/cm-mad.h"
+#include "frontend/vm/net/cm-mad.h"
 #include "frontend/vm/vm-private.h"
 #include "wire/port-msg-cm.h"
 

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "endpoint/cm.h"
-#include "frontend/vm/cm-proxy-private.h"
+#include "frontend/vm/net/cm-proxy-private.h"
 #include "frontend/vm/state/state.h"
 #include "path/export.h"
 #include "verbs/cq.h"

@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "endpoint/handover.h"
-#include "frontend/vm/cm-proxy.h"
+#include "frontend/vm/net/cm-proxy.h"
 
 /* Stops all activity of 'dev', which the agent has let leave, unless that is
  * done. */

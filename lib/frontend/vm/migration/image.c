@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* An image: a saved device, with what it expects of its next host. */
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <linux/pci_regs.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/clock.h"
+#include "base/text.h"
+#include "frontend/vm/migration/dirty.h"
+#include "frontend/vm/state/state.h"
+
+/* Returns how far the wall clock is ahead of clock_now_ns(). */
+static uint64_t
+wall_offset_ns(void)
+{
+    struct timespec now = { .tv_sec = 0 };
+
+    clock_gettime(CLOCK_REALTIME, &now);
+    return now.tv_sec * CLOCK_NS_PER_S + now.tv_nsec - clock_now_ns();
+}
+
+/* Returns when the device of 'image' was frozen, by this host's
+ * clock_now_ns().  It is only as right as the hosts' wall clocks. */
+uint64_t
+state_image_frozen_ns(const struct state_image *image)
+{
+    return image->saved_ns - wall_offset_ns();
+}
+
+/* QEMU does not save an interrupt that waits behind a mask.  Those for the
+ * event rings do no harm if they come twice. */
+static void
+repeat_interrupts(struct vm_device *dev, const struct state_pci *pci)
+{
+    const uint8_t *response = pci->msix_table[ABI_VECTOR_RESPONSE];
+
+    if (dev->active) {
+        dev->interrupts.held |= 1U << ABI_VECTOR_ASYNC | 1U << ABI_VECTOR_CQ;
+        if (response[PCI_MSIX_ENTRY_VECTOR_CTRL] & PCI_MSIX_ENTRY_CTRL_MASKBIT
+            && !dev->request.postponed) {
+            dev->interrupts.held |= 1U << ABI_VECTOR_RESPONSE;
+        }
+    }
+}
+
+/* Writes the image of 'dev', which is frozen, to 'w', which is empty. */
+void
+state_put_image(struct record_writer *w, struct vm_device *dev,
+                const struct state_pci *pci)
+{
+    const struct journal_head *head = dev->journal.head;
+    struct device_attr attr;
+
+    device_get_attr(dev->core, &attr);
+    records_begin_saved(w);
+
+    struct state_image *image = record_add(w, STATE_IMAGE, 0, sizeof *image);
+    if (image) {
+        image->number = head->migration.image;
+        image->saved_ns = head->frozen_ns + wall_offset_ns();
+        text_copy(image->port, attr.port, sizeof image->port);
+        for (uint32_t i = 0; i < VM_N_GIDS; i++) {
+            image->port_gids[i] = vm_port_gid(dev, i);
+        }
+        image->doorbells = dev->poller.mode;
+        image->pci = *pci;
+    }
+    repeat_interrupts(dev, pci);
+    state_put_saved(w, dev);
+    dirty_put_pages(w, &dev->memory);
+    records_end_saved(w, STATE_VERSION_FIRST);
+}
+
+/* Logs 'error' of a loader as the reason to refuse an image.  Returns
+ * false. */
+bool
+state_refuse_image(struct vm_device *dev, int error)
+{
+    const char *cause
+        = error == EBADMSG ? "its state is damaged, cut short, or not that of "
+                             "this device; see the source's log, or restore "
+                             "another copy"
+          : vm_device_explain(error);
+
+    return migration_refuse(dev, "%s", cause ? cause : strerror(error));
+}
+
+/* QPs and queued datagrams name their GIDs by the port's indexes. */
+static bool
+check_port(struct vm_device *dev, const struct state_image *image,
+           const struct state_device *saved)
+{
+    struct device_attr attr;
+
+    device_get_attr(dev->core, &attr);
+    if (strncmp(image->port, attr.port, sizeof image->port - 1) != 0) {
+        return migration_refuse(dev, "it was on another port than %s; give "
+                                "pvrdma-vm the same --port", attr.port);
+    }
+    for (size_t i = 0; i < VM_N_GIDS; i++) {
+        uint8_t index = image->port_gids[i];
+        char gid[INET6_ADDRSTRLEN];
+
+        if (index != VM_NO_GID
+            && (index >= attr.n_gids
+                || memcmp(attr.gids[index].raw, saved->gids[i], 16) != 0)) {
+            inet_ntop(AF_INET6, saved->gids[i], gid, sizeof gid);
+            return migration_refuse(dev, "GID %u of port %s is not %s here; "
+                                    "give it the same options:mac and "
+                                    "options:ip", index, attr.port, gid);
+        }
+    }
+    return true;
+}
+
+/* 'wanted' and 'offered' include 'n_reserved' handles that no object has. */
+static bool
+check_limit(struct vm_device *dev, const char *option, uint32_t wanted,
+            uint32_t offered, uint32_t n_reserved)
+{
+    return wanted <= offered
+           || migration_refuse(dev, "the port has a lower limit here; set its "
+                               "options:%s to %u or more", option,
+                               wanted - n_reserved);
+}
+
+static bool
+check_device(struct vm_device *dev, const struct state_image *image,
+             const struct state_device *saved)
+{
+    const struct abi_caps *caps = &saved->caps;
+    enum ram_sharing sharing = RAM_SHARED;
+
+    if (saved->version > dev->version
+        || caps->gid_types != dev->caps.gid_types) {
+        return migration_refuse(dev, "the port has an older device or another "
+                                "protocol here; give it the same "
+                                "options:hw-version and options:protocol");
+    }
+    if (image->doorbells != dev->poller.mode) {
+        return migration_refuse(dev, "its doorbells have another mode here; "
+                                "give the same options:doorbells and "
+                                "--doorbells");
+    }
+    guest_memory_is_withheld(&dev->memory, saved->shared_addr, &sharing);
+    if (saved->active && sharing == RAM_PRIVATE) {
+        return migration_refuse(dev, "its RAM is not shared here; give QEMU "
+                                "all RAM with share=on");
+    }
+    return check_limit(dev, "max-qp", caps->max_qp, dev->caps.max_qp, 2)
+           && check_limit(dev, "max-cq", caps->max_cq, dev->caps.max_cq, 1)
+           && check_limit(dev, "max-mr", caps->max_mr, dev->caps.max_mr, 1);
+}
+
+/* Returns the STATE_IMAGE of 'records' if its guest would find in 'dev' all
+ * that it was promised.  Otherwise logs why not, and returns NULL. */
+const struct state_image *
+state_check_image(struct vm_device *dev, const struct records *records)
+{
+    const struct state_image *image
+        = record_payload(records_find(records, STATE_IMAGE, 0), sizeof *image);
+    const struct state_record *record = records_find(records, STATE_SAVED, 0);
+    struct records inner = { .all = NULL };
+    int error = record ? records_index_saved(&inner, record + 1, record->size)
+                       : EBADMSG;
+    const struct state_device *saved
+        = record_payload(records_find(&inner, STATE_DEVICE, 0), sizeof *saved);
+    bool ok = image && saved
+              ? check_port(dev, image, saved)
+                && check_device(dev, image, saved)
+              : state_refuse_image(dev, error ? error : EBADMSG);
+
+    free(inner.all);
+    return ok ? image : NULL;
+}

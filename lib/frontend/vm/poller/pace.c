@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "frontend/vm/poller/pace.h"
+
+#define SILENCE_PER_PAUSE 8
+
+/* Trying to spin on a crowded host costs this share of the time. */
+#define TIME_PER_LOSS 64
+#define MAX_CROWDED_NS (250 * CLOCK_NS_PER_MS)
+
+static uint64_t
+least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+void
+pace_note_work(struct pace *pace, uint64_t now_ns)
+{
+    uint64_t gap_ns = now_ns - pace->work_ns;
+
+    if (gap_ns > PACE_MAX_SPIN_NS) {
+        pace->spin_ns /= 2;
+    } else if (2 * gap_ns > pace->spin_ns) {
+        pace->spin_ns = least(2 * gap_ns + PACE_MIN_PAUSE_NS,
+                              PACE_MAX_SPIN_NS);
+    }
+    pace->heard_ns = pace->work_ns = now_ns;
+}
+
+/* The thread was without a processor for 'lost_ns' while it spun. */
+void
+pace_note_loss(struct pace *pace, uint64_t now_ns, uint64_t lost_ns)
+{
+    if (lost_ns >= PACE_STALL_NS) {
+        pace->crowded_ns = now_ns + least(TIME_PER_LOSS * lost_ns,
+                                          MAX_CROWDED_NS);
+    }
+}
+
+/* Returns how long to pause, at most 'max_ns', or 0 to spin. */
+uint64_t
+pace_pause(const struct pace *pace, uint64_t now_ns, uint64_t max_ns)
+{
+    uint64_t pause_ns = (now_ns - pace->heard_ns) / SILENCE_PER_PAUSE;
+
+    if (now_ns - pace->work_ns < pace->spin_ns && now_ns >= pace->crowded_ns) {
+        return 0;
+    }
+    return least(pause_ns > PACE_MIN_PAUSE_NS ? pause_ns : PACE_MIN_PAUSE_NS,
+                 max_ns);
+}

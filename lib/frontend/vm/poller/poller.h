@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef FRONTEND_VM_POLLER_POLLER_H
+#define FRONTEND_VM_POLLER_POLLER_H 1
+
+/* Doorbells in pages that QEMU maps to plain memory.
+ * ==================================================
+ *
+ * They cause no exit, so a thread has to look at them.  The objects that ring
+ * there are "watched".
+ *
+ *     poller.c         the thread and its rounds
+ *     poller-queues.c  which QPs and SRQs have rung
+ *     poller-cqs.c     when a CQ is notified
+ *     pace.c           when the thread spins or pauses
+ *
+ * Thread-safety: the device's thread adds and removes objects.  The poller
+ * reads them and the bus under RCU, and keeps only keys from one round to the
+ * next.
+ *
+ * Trust: the pages are the guest's.  A doorbell is only a hint where to look,
+ * and a round's cost is bounded whatever the pages hold. */
+
+#include <pthread.h>
+#include <semaphore.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/id-table.h"
+#include "frontend/vm/poller/batch.h"
+#include "wire/doorbells.h"
+
+#define VM_N_UARS 512           /* UAR pages; page 0 is the kernel's. */
+#define VM_MAX_QUEUES 32768     /* QPs, CQs, SRQs and PDs, each. */
+
+#define POLLER_N_RECENT 4
+
+struct vm_cq;
+struct vm_device;
+struct vm_object;
+struct wc;
+
+/* A key is one of these plus a handle, and never 0. */
+enum poller_kind {
+    POLLER_QP = 0,
+    POLLER_SRQ = VM_MAX_QUEUES,
+    POLLER_CQ = 2 * VM_MAX_QUEUES,
+};
+
+/* A member of every object. */
+struct poller_node {
+    uint32_t key;               /* 0: it is not watched. */
+
+    /* In the poller's 'queues', if it is a QP or an SRQ. */
+    struct vm_object *_Atomic next;
+    struct vm_object *_Atomic *link;    /* What points to this object. */
+};
+
+/* A member of a CQ, guarded by the lock of its core.  The counts are of
+ * completions, and free-running. */
+struct poller_cq {
+    uint32_t n_pushed;          /* So far. */
+    uint32_t n_notified;        /* 'n_pushed' at the last notification. */
+    uint32_t seen_pushed;       /* 'n_pushed' at the last tick. */
+    uint32_t seen_taken;        /* What the guest had taken of those. */
+    uint64_t pushed_ns;         /* The last tick that found new ones. */
+    uint64_t gap_ns;            /* The mean time between such ticks. */
+    struct batch batch;         /* If it is the kernel's. */
+    bool armed;                 /* A program was seen to arm it. */
+    bool busy;                  /* In the poller's 'new_cqs' or 'busy_cqs'. */
+};
+
+struct vm_poller {
+    /* Immutable after poller_start(). */
+    enum doorbells mode;
+    uint32_t *uar;              /* The UAR pages. */
+    uint32_t n_pages;           /* The first ones, which QEMU maps. */
+    pthread_t thread;
+    bool started;               /* 'thread' runs. */
+
+    /* The device's thread writes these. */
+    _Atomic bool stop;          /* 'thread' is to end. */
+    struct id_table objects;    /* The watched ones, by key. */
+    struct vm_object *_Atomic queues;   /* The QPs and SRQs among them. */
+    _Atomic uint32_t n_queues;  /* Length of 'queues'. */
+    uint32_t n_users[VM_N_UARS];        /* Watched objects of each page. */
+    _Atomic uint64_t used_pages[VM_N_UARS / 64];        /* Those with any. */
+    _Atomic uint32_t used_words;        /* Those of 'used_pages' with any. */
+
+    /* Any thread writes these. */
+    _Atomic uint64_t max_pause_ns;      /* While QPs are connected. */
+    _Atomic bool woken;         /* The silence is over. */
+    _Atomic bool asleep;        /* 'thread' waits for 'alarm'. */
+    sem_t alarm;
+    _Atomic bool any_new_cqs;
+    _Atomic uint64_t new_cqs[VM_MAX_QUEUES / 64];       /* Now busy. */
+
+    /* The poller's own. */
+    uint32_t recent[POLLER_N_RECENT];   /* Keys of QPs that have sent. */
+    uint32_t n_recent;          /* Entries made in 'recent', free-running. */
+    uint32_t sweep_key;         /* Where the sweep goes on; 0: none runs. */
+    bool sweep_due;             /* Another has to follow. */
+    uint32_t n_busy_cqs;
+    uint16_t busy_cqs[VM_MAX_QUEUES];   /* Handles of those in use lately. */
+};
+
+/* poller.c */
+void poller_init(struct vm_poller *);
+int poller_map(struct vm_device *, enum doorbells, int fd);
+int poller_start(struct vm_poller *);
+void poller_uninit(struct vm_device *);
+void poller_stop(struct vm_poller *);
+int poller_add(struct vm_object *, enum poller_kind);
+void poller_remove(struct vm_object *);
+void poller_synchronize(const struct vm_poller *);
+void poller_wake(struct vm_poller *);
+bool poller_run_round(struct vm_poller *, bool serve);
+
+/* poller-queues.c */
+bool poller_look(struct vm_object *);
+bool poller_answer(struct vm_poller *, uint32_t key);
+bool poller_sweep(struct vm_poller *, uint32_t done_key);
+
+/* poller-cqs.c */
+void poller_note_push(struct vm_cq *, const struct wc *);
+void poller_note_arm(struct vm_cq *);
+void poller_serve_cqs(struct vm_poller *);
+void poller_leave_cqs(struct vm_poller *);
+bool poller_tick_cqs(struct vm_poller *, uint64_t now_ns);
+void poller_take_new_cqs(struct vm_poller *);
+
+/* Returns the watched object with 'key', or NULL. */
+static inline void *
+poller_find(const struct vm_poller *poller, uint32_t key)
+{
+    return id_table_lookup(&poller->objects, key);
+}
+
+#endif /* lib/frontend/vm/poller/poller.h */
