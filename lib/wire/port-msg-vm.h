@@ -21,6 +21,7 @@
  *
  * Trust: any endpoint can set the flag, so it grants no privilege. */
 
+#include <errno.h>
 #include <stdint.h>
 
 #include "wire/port-msg.h"
@@ -64,42 +65,51 @@ enum port_vm_step {
     /* The device is to go on in another session.  The agent ends the session's
      * wishes and takes no new ones.  Both ends of each binding get BOUND with
      * channel 0.  Until a VM listens at the port again, rdma_cm peers are told
-     * to try later.
-     *
-     * The answer's 'error' is 0 when all that is done, or EINPROGRESS if the
-     * device has to ask again for the rest.  Nothing has changed with:
-     *
-     *     EBUSY         a QP is on an HCA, or is getting or changing its path
-     *     EHOSTUNREACH  a QP could not be bound again now
-     *     ENOSPC        the port has more objects than its limits allow */
+     * to try later. */
     PORT_VM_RELOAD,
 
     /* The same for a VM that is saved as 'image'.  A port that follows its VM
-     * goes down.  Such a port can also give:
-     *
-     *     ENETDOWN      the cluster database is not reached
-     *     EAGAIN        it has yet to store 'image' */
+     * goes down. */
     PORT_VM_SAVE,
 
     /* Changes nothing, and answers as PORT_VM_SAVE would. */
     PORT_VM_PREPARE,
 
-    /* May the VM of 'image' run on this port?
-     *
-     *     0             yes, and its peers wait for it
-     *     ESTALE        yes, but it has run since it was saved
-     *     EADDRINUSE    the port is in use on another host
-     *     EPERM         the port is down, and would not follow the VM here
-     *     ENETDOWN      the cluster database is not reached
-     *     ENETUNREACH   the VM would lose path roce
-     *     ENOPROTOOPT   some host of the switch has an older agent */
+    /* May the VM of 'image' run on this port? */
     PORT_VM_ARRIVE,
+};
+
+/* The answers.  Their values are those of released agents. */
+enum port_vm_answer {
+    PORT_VM_AGREED = 0,
+    PORT_VM_ASK_AGAIN = EINPROGRESS,    /* Some wishes have yet to be ended. */
+
+    /* Refusals of RELOAD, SAVE and PREPARE, which change nothing. */
+    PORT_VM_QP_BUSY = EBUSY,            /* On an HCA, or changing its path. */
+    PORT_VM_PEER_AWAY = EHOSTUNREACH,   /* A QP could not be bound again. */
+    PORT_VM_OVER_QUOTA = ENOSPC,        /* More objects than the limits. */
+
+    /* For a port that follows its VM. */
+    PORT_VM_NO_DATABASE = ENETDOWN,     /* The cluster's is not reached. */
+    PORT_VM_STORING = EAGAIN,           /* It has yet to store 'image'. */
+
+    /* Of ARRIVE.  The first is no refusal. */
+    PORT_VM_STALE = ESTALE,             /* It has run since it was saved. */
+    PORT_VM_PORT_IN_USE = EADDRINUSE,   /* On another host. */
+    PORT_VM_PORT_DOWN = EPERM,          /* It would not follow the VM here. */
+    PORT_VM_NO_ROCE = ENETUNREACH,      /* The VM would lose that path. */
+    PORT_VM_OLD_HOST = ENOPROTOOPT,     /* One of the switch's agents. */
+
+    /* The endpoint's own, which are never sent. */
+    PORT_VM_NATIVE = EOPNOTSUPP,        /* An HCA owns its ids. */
+    PORT_VM_NO_AGENT = ENOTCONN,
+    PORT_VM_OLD_AGENT = EPROTONOSUPPORT,
 };
 
 /* An answer repeats its question. */
 struct port_msg_vm_leave {
     struct port_msg_hdr hdr;
-    uint32_t error;             /* 0 in a question. */
+    uint32_t error;             /* enum port_vm_answer; 0 in a question. */
     uint32_t step;              /* enum port_vm_step. */
     uint64_t image;             /* A random number for each saved state. */
 };
