@@ -222,6 +222,8 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/device.h \
 	lib/verbs/door.h \
 	lib/verbs/engine.h \
+	lib/verbs/intake.c \
+	lib/verbs/intake.h \
 	lib/verbs/lane.c \
 	lib/verbs/lane.h \
 	lib/verbs/mr-fast.c \

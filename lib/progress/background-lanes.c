@@ -437,7 +437,10 @@ prepare_lane(struct device *device, struct lane_watch *w, uint64_t now)
             run_lane_timers(w, now);
         }
         lane_push(lane);
-        if (!polled && lane->stream.fd >= 0 && !lane_stream_is_over(lane)) {
+        if (lane->held_up && intake_is_limited(&device->intake)) {
+            tick = true;        /* A stream would wake us at once. */
+        } else if (!polled && lane->stream.fd >= 0
+                   && !lane_stream_is_over(lane)) {
             tick = !watch_stream(device, lane) || tick;
         }
         timeout = lane_timeout_ms(lane, tick);

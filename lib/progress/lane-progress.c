@@ -207,6 +207,10 @@ take_from_transport(struct lane *lane, struct cq_poller *poller)
     if (error) {
         return error == EAGAIN || peek_failed(lane, error) ? 0 : -1;
     }
+    if (PV_UNLIKELY(intake_is_limited(&lane->device->intake))
+        && !hold_up(lane, intake_admits(&lane->device->intake, &rx))) {
+        return 0;
+    }
     struct visit v = visit_of(lane, lane->ring, poller, &rx);
     expect_reply(&v, rx.slots);
     if (!dispatch(&v, false)) {

@@ -26,6 +26,7 @@
 #include "verbs/control.h"
 #include "verbs/device.h"
 #include "verbs/engine.h"
+#include "verbs/intake.h"
 #include "verbs/lane.h"
 #include "wire/counters.h"
 
@@ -137,6 +138,7 @@ struct device {
     uint32_t n_freed;           /* QP numbers given back, free-running. */
     struct lane **lanes;        /* All there are, [0] is the limbo. */
     size_t n_lanes, allocated_lanes;
+    struct intake intake;
     struct pacer_limit limit;
     struct rate_bucket spare_bucket;    /* If the port's cannot be mapped. */
 

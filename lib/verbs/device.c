@@ -162,6 +162,13 @@ device_quiesce(struct device *device)
     pthread_mutex_unlock(&device->mutex);
 }
 
+/* Lets 'device' receive 'rate' bytes a second (intake.h), or with 0 any. */
+void
+device_limit_intake(struct device *device, uint64_t rate)
+{
+    intake_set_rate(&device->intake, rate);
+}
+
 /* Counts a region of 'size' bytes, or one less. */
 void
 device_count_mr(struct device *device, uint64_t size, bool add)

@@ -38,6 +38,9 @@ class Carrier:
     def __init__(self, path):
         self.qtest = connect(path + '.pci')
         self.vhost = connect(path + '.vhu')
+        self.table = bytearray(48)      # Of MSI-X.
+        self.pending = 0                # Its pending bits.
+        self.address = 0                # In port 0xcf8.
         self.call(SET_VRING_CALL, struct.pack('Q', 0x101))
 
     def close(self):
@@ -52,21 +55,35 @@ class Carrier:
         assert struct.unpack_from('I', answer) == (request,), answer
         return not any(answer[12:])
 
+    def execute(self, word, *arguments):
+        if word == 'write':
+            self.table[:] = bytes.fromhex(arguments[2][2:])
+        elif word == 'outl' and arguments[0] == '0xcf8':
+            self.address = int(arguments[1], 16)
+        return {'inl': f'OK {self.address:#x}',
+                'read': 'OK 0x' + self.table.hex(),
+                'readl': f'OK {self.pending:#x}'}.get(
+                    word, 'FAIL ' + word if '-' in word else 'OK')
+
     def answer_qtest(self):
-        for line in self.qtest.recv(1024).splitlines():
-            word = line.split()[0]
-            answer = {b'inl': b'OK 0x0', b'read': b'OK 0x' + b'00' * 48}.get(
-                word, b'FAIL ' + word if b'-' in word else b'OK')
-            self.qtest.sendall(answer + b'\n')
+        """Waits for commands, and runs all that have come."""
+        text = self.qtest.recv(1 << 20).decode()
+        self.qtest.sendall(''.join(self.execute(*line.split()) + '\n'
+                                   for line in text.splitlines()).encode())
 
     def start(self):
         self.end_log()
+        self.enable()
+
+    def enable(self):
         self.call(SET_VRING_ENABLE, struct.pack('II', 0, 1))
         self.call(GET_FEATURES)
 
-    def stop(self):
+    def stop(self, answers=True):
+        """A plain "migrate" 'answers' no qtest command any more."""
         self.call(GET_VRING_BASE, bytes(8))
-        self.answer_qtest()
+        if answers:
+            self.answer_qtest()
 
     def begin_log(self):
         """Returns the log."""

@@ -10,6 +10,18 @@ tests_unit_test_nic_SOURCES = lib/frontend/vm/net/nic.c \
 	tests/unit/vm/test-nic.c
 endif
 
+# The life cycle of a VM's device.
+if HAVE_CUNIT
+check_PROGRAMS += tests/unit/test-life-cycle
+TESTS += tests/unit/test-life-cycle
+tests_unit_test_life_cycle_LDADD = libpvrdma-base.la -lcunit
+tests_unit_test_life_cycle_SOURCES = \
+	lib/frontend/vm/life-cycle.c \
+	lib/frontend/vm/migration/brake.c \
+	lib/frontend/vm/refusal.c \
+	tests/unit/vm/test-life-cycle.c
+endif
+
 # What the library finds out about the process's memory.
 if HAVE_CUNIT
 check_PROGRAMS += tests/unit/test-memory

@@ -17,6 +17,10 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/host/vfio-user.c \
 	lib/frontend/vm/host/vfio-user.h \
 	lib/frontend/vm/interrupt.c \
+	lib/frontend/vm/life-cycle.c \
+	lib/frontend/vm/life-cycle.h \
+	lib/frontend/vm/migration/brake.c \
+	lib/frontend/vm/migration/brake.h \
 	lib/frontend/vm/migration/carrier.c \
 	lib/frontend/vm/migration/carrier.h \
 	lib/frontend/vm/migration/dirty.c \
@@ -48,6 +52,10 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/poller/poller-queues.c \
 	lib/frontend/vm/poller/poller.c \
 	lib/frontend/vm/poller/poller.h \
+	lib/frontend/vm/refusal.c \
+	lib/frontend/vm/refusal.h \
+	lib/frontend/vm/reload/consent.c \
+	lib/frontend/vm/reload/consent.h \
 	lib/frontend/vm/reload/journal.c \
 	lib/frontend/vm/reload/journal.h \
 	lib/frontend/vm/reload/recover.c \
@@ -67,6 +75,8 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/vm-device.h \
 	lib/frontend/vm/vm-explain.c \
 	lib/frontend/vm/vm-gid.c \
+	lib/frontend/vm/vm-life.c \
+	lib/frontend/vm/vm-life.h \
 	lib/frontend/vm/vm-log.c \
 	lib/frontend/vm/vm-log.h \
 	lib/frontend/vm/vm-loop.c \

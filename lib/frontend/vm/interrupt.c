@@ -9,6 +9,7 @@
  * ring full is lost and logged. */
 
 #include <errno.h>
+#include <poll.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -42,7 +43,7 @@ raise_vector(struct vm_interrupts *irq, unsigned int vector)
     uint32_t bit = 1U << vector;
 
     irq->causes |= bit;
-    if (!irq->master || irq->paused || irq->mask & bit
+    if (!irq->master || (irq->withheld | irq->mask) & bit
         || irq->fds[vector] < 0) {
         irq->held |= bit;
     } else {
@@ -93,12 +94,30 @@ interrupt_set_master(struct vm_interrupts *irq, bool master)
     pthread_mutex_unlock(&irq->lock);
 }
 
+/* Holds the interrupts of 'vectors', a bit for each, and no others. */
 void
-interrupt_set_paused(struct vm_interrupts *irq, bool paused)
+interrupt_withhold(struct vm_interrupts *irq, uint32_t vectors)
 {
     pthread_mutex_lock(&irq->lock);
-    irq->paused = paused;
+    irq->withheld = vectors;
     raise_held(irq);
+    pthread_mutex_unlock(&irq->lock);
+}
+
+/* Holds 'vectors' as raised, and those whose eventfds QEMU has not read. */
+void
+interrupt_take_back(struct vm_interrupts *irq, uint32_t vectors)
+{
+    pthread_mutex_lock(&irq->lock);
+    for (unsigned int i = 0; i < ABI_N_VECTORS; i++) {
+        struct pollfd unread = { irq->fds[i], POLLIN, 0 };
+        eventfd_t count = 0;
+
+        if (vectors & 1U << i || (poll(&unread, 1, 0) > 0
+                                  && !eventfd_read(unread.fd, &count))) {
+            irq->held |= 1U << i;
+        }
+    }
     pthread_mutex_unlock(&irq->lock);
 }
 

@@ -70,11 +70,18 @@ is_master(const struct vm_device *dev)
     return dev->pci_config[PCI_COMMAND] & PCI_COMMAND_MASTER;
 }
 
-static bool
-has_msix(const struct vm_device *dev)
+bool
+pci_has_msix(const struct vm_device *dev)
 {
     return dev->pci_config[MSIX_CAPABILITY + PCI_MSIX_FLAGS + 1]
            & PCI_MSIX_FLAGS_ENABLE >> 8;
+}
+
+bool
+pci_masks_all(const struct vm_device *dev)
+{
+    return dev->pci_config[MSIX_CAPABILITY + PCI_MSIX_FLAGS + 1]
+           & PCI_MSIX_FLAGS_MASKALL >> 8;
 }
 
 static void
@@ -109,20 +116,21 @@ write_config(struct vm_device *dev, const struct vfu_access *access,
              const uint8_t *data)
 {
     bool was_master = is_master(dev);
-    bool had_msix = has_msix(dev);
+    bool had_msix = pci_has_msix(dev);
 
     store_config(dev, access->offset, data, access->count);
 
     /* A kernel that starts by kexec disables MSI-X when it scans the bus.  Its
      * driver sets Bus Master Enable before it first writes a register, which
      * must not give the old kernel's objects their memory back. */
-    if (dev->active && had_msix && !has_msix(dev)) {
+    if (dev->active && had_msix && !pci_has_msix(dev)) {
         vm_device_reset(dev);
     }
     if (was_master != is_master(dev)) {
         pci_follow_master(dev);
         vm_qp_resume_absent(dev);
     }
+    carrier_note_pci_change(dev);
 }
 
 /* Registers. */
@@ -170,7 +178,7 @@ activate(struct vm_device *dev)
     }
     dev->common_version = dev->shared.driver_version < dev->version
                           ? dev->shared.driver_version : dev->version;
-    migration_note_running(dev);
+    vm_port_claim(dev);
 
     int error = interrupt_activate(dev);
     dev->active = !error;
@@ -325,6 +333,8 @@ pci_write(void *dev_, const struct vfu_access *access, const uint8_t *data)
         if (access->region == ABI_BAR_UAR) {
             write_doorbell(dev, access->offset, value);
         } else if (access->region == ABI_BAR_REGS) {
+            vm_life_handle(dev, LIFE_GUEST_WRITES);
+            dev->life.has_written = true;
             write_register(dev, access->offset, value);
             journal_note_device(dev);
         }
@@ -371,11 +381,16 @@ pci_set_vector(void *dev_, unsigned int vector, int fd)
 
     journal_keep(&dev->journal, VM_SLOT_VECTORS + vector, fd);
     interrupt_set_fd(&dev->interrupts, vector, fd);
+    carrier_note_pci_change(dev);
 }
 
+/* The VM is reset, and has no more use for what its RAM holds. */
 static void
-pci_reset(void *dev)
+pci_reset(void *dev_)
 {
+    struct vm_device *dev = dev_;
+
+    dev->life.has_written = false;
     vm_device_reset(dev);
     journal_note_device(dev);
 }

@@ -121,7 +121,7 @@ static const struct device_ops core_ops = {
     .neighbour = handle_neighbour,
     .hca_problem = handle_hca_problem,
     .settings = handle_settings,
-    .left = succession_handle_left,
+    .left = consent_handle_answer,
     .vm = true,
     .tap = &vm_roce_tap_ops,
     .roce_link = vm_roce_handle_link,
@@ -205,7 +205,7 @@ create(const struct vm_config *config, struct vm_device **devp)
     dev->journal.fd = -1;
     dev->succession.client_fd = dev->succession.nic_fd = -1;
     dev->carrier.fd = dev->carrier.qtest.fd = -1;
-    sem_init(&dev->succession.answered, 0, 0);
+    consent_init(&dev->consent);
     pthread_mutex_init(&dev->misc_lock, NULL);
     id_table_init(&dev->qps_by_qpn);
     interrupt_init(&dev->interrupts);
@@ -337,7 +337,7 @@ vm_device_close(struct vm_device *dev)
     id_table_uninit(&dev->qps_by_qpn);
     journal_close(&dev->journal);
     carrier_uninit(&dev->carrier);
-    sem_destroy(&dev->succession.answered);
+    consent_uninit(&dev->consent);
     close_if_open(dev->succession.client_fd);
     close_if_open(dev->succession.nic_fd);
     close_if_open(dev->wake_fd);

@@ -37,7 +37,7 @@ static __attribute__((format(printf, 3, 0))) void
 write_line(const struct vm_config *config, struct vm_log_limit *limit,
            const char *format, va_list args)
 {
-    char line[400];
+    char line[600];
 
     if (!config->log || !admits(limit)) {
         return;

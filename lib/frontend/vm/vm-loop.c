@@ -174,19 +174,23 @@ carrier_has_work(const struct vm_device *dev,
            && !(sources[CLIENT].revents & POLLHUP);
 }
 
-/* Returns as carrier_run(). */
-static int
+static void
 run_carrier(struct vm_device *dev, struct pollfd sources[N_SOURCES])
 {
     const struct carrier *c = &dev->carrier;
 
+    if (dev->life.state == LIFE_LEAVING) {
+        sources[CARRIER].fd = sources[QTEST].fd = -1;   /* The successor's. */
+        return;
+    }
     if (sources[QTEST].revents) {
         carrier_run_qtest(dev);
     }
-    int error = sources[CARRIER].revents ? carrier_run(dev, sources[STOP].fd)
-                                         : 0;
-    if (error) {
-        return error;
+    if (sources[CARRIER].revents) {
+        carrier_run(dev, sources[STOP].fd);
+    }
+    if (dev->life.state == LIFE_LOADING) {
+        return;
     }
     int fd = take_own_connection(dev, &sources[CARRIER_LISTENER], "vhost-user",
                                  c->fd);
@@ -201,7 +205,6 @@ run_carrier(struct vm_device *dev, struct pollfd sources[N_SOURCES])
     carrier_run_log(dev);
     sources[CARRIER].fd = c->fd;
     sources[QTEST].fd = c->qtest.fd;
-    return 0;
 }
 
 /* Does what other threads have left.  Returns 0, or EFAULT if the connection
@@ -217,7 +220,7 @@ run_woken(struct vm_device *dev)
                       "the connection (a memory-backend-memfd cannot)");
         return EFAULT;
     }
-    if (dev->frozen) {
+    if (vm_device_is_frozen(dev)) {
         return 0;               /* state_thaw() wakes it again. */
     }
     if (atomic_exchange(&dev->missed, false)) {
@@ -267,8 +270,7 @@ begin_client(struct vm_device *dev, int fd)
 static int
 resume_client(struct vm_device *dev, struct pollfd sources[N_SOURCES])
 {
-    int error = succession_start(dev);
-
+    succession_start(dev);
     sources[CLIENT].fd = dev->server.fd;
     set_nic(dev, &sources[NIC], dev->succession.nic_fd);
     dev->succession.nic_fd = -1;
@@ -277,7 +279,13 @@ resume_client(struct vm_device *dev, struct pollfd sources[N_SOURCES])
     }
     sources[CARRIER].fd = dev->carrier.fd;
     sources[QTEST].fd = dev->carrier.qtest.fd;
-    return error ? error : vfu_handle_input(&dev->server);
+    return dev->life.error ? dev->life.error : vfu_handle_input(&dev->server);
+}
+
+static bool
+is_to_leave(const struct vm_device *dev)
+{
+    return consent_is_wanted(&dev->consent) || consent_is_given(&dev->consent);
 }
 
 /* Ends the connection, and all that the guest has. */
@@ -288,7 +296,7 @@ end_client(struct vm_device *dev, int error)
         vfu_finish(&dev->server);
     }
     journal_discard(&dev->journal);
-    if (dev->frozen) {          /* The VM may run elsewhere: tell no peer. */
+    if (vm_device_is_frozen(dev)) {     /* Tell no peer. */
         guest_memory_set_master(&dev->memory, dev->core, false);
         cm_proxy_forget(dev->gsi.proxy);
     }
@@ -348,20 +356,20 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
         }
         timeout_ms = -1;
         if (!error && carrier_has_work(dev, sources)) {
-            error = run_carrier(dev, sources);
+            run_carrier(dev, sources);
             timeout_ms = dev->carrier.log.bits ? CARRIER_FLUSH_MS : -1;
         }
-        if (!dev->frozen && interrupt_run(&dev->interrupts)) {
+        if (!vm_device_is_frozen(dev) && interrupt_run(&dev->interrupts)) {
             timeout_ms = DEFERRED_MS;
         }
         timeout_ms = vm_roce_run_timer(dev, timeout_ms);
         if (!error && sources[LEAVE].revents) {
-            error = succession_request(dev);
+            error = consent_read_request(dev);
         }
-        if (!error && succession_is_due(&dev->succession)) {
-            error = succession_run(dev);
-            timeout_ms = dev->frozen && !dev->succession.deadline_ns
-                         ? -1 : SUCCESSION_ASK_MS;
+        if (!error && (is_to_leave(dev) || vm_device_is_frozen(dev))) {
+            error = vm_life_run(dev);
+            timeout_ms = consent_is_wanted(&dev->consent) ? CONSENT_ASK_MS
+                                                          : timeout_ms;
         }
     }
 
@@ -372,7 +380,7 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
     }
     set_nic(dev, &sources[NIC], -1);
     set_refused(&sources[REFUSED], -1);
-    if (error != ECANCELED && succession_is_due(&dev->succession)) {
+    if (error != ECANCELED && is_to_leave(dev)) {
         return ESHUTDOWN;
     }
     return error == ECONNRESET ? 0 : error;

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "endpoint/handover.h"
 #include "frontend/vm/vm-private.h"
 #include "rc/reply.h"
 
@@ -113,6 +114,15 @@ vm_port_can_offer(const struct vm_device *dev, const struct abi_caps *caps)
            && caps->max_sge <= own->max_sge
            && caps->max_srq_sge <= own->max_srq_sge
            && caps->max_cqe <= own->max_cqe;
+}
+
+/* Tells the agent that the guest runs here, which brings the port. */
+void
+vm_port_claim(struct vm_device *dev)
+{
+    dev->journal.head->migration.has_run = true;
+    handover_set_presence(dev->core, PORT_VM_RUNS);
+    vm_port_report(dev);
 }
 
 /* Tells the agent the version in use and what the operator has to mend. */

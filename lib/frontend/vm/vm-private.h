@@ -7,7 +7,9 @@
 /* The inside of the PVRDMA device.
  * ================================
  *
- *     vm-device.c    life cycle
+ *     vm-device.c    opening, resetting and closing
+ *     life-cycle.h   states and events, from a pause to a move; vm-life.h
+ *                    takes the steps
  *     vm-loop.c      main loop
  *     pci.c          configuration space, registers, doorbells
  *     command.c      the command slot
@@ -47,10 +49,13 @@
 #include "frontend/vm/host/guest-memory.h"
 #include "frontend/vm/host/vfio-user.h"
 #include "frontend/vm/net/vm-roce.h"
+#include "frontend/vm/migration/brake.h"
 #include "frontend/vm/poller/poller.h"
+#include "frontend/vm/reload/consent.h"
 #include "frontend/vm/reload/journal.h"
 #include "frontend/vm/reload/succession.h"
 #include "frontend/vm/vm-device.h"
+#include "frontend/vm/vm-life.h"
 #include "frontend/vm/vm-log.h"
 #include "frontend/vm/vm-ring.h"
 #include "frontend/vm/vm-table.h"
@@ -171,9 +176,9 @@ struct vm_interrupts {
     int fds[ABI_N_VECTORS];     /* QEMU's eventfds; -1: none. */
     uint32_t mask;              /* The IMR register. */
     bool master;                /* Bus Master Enable is set. */
-    bool paused;                /* The VM stands, and may be saved. */
+    uint32_t withheld;          /* Vectors that a saved VM would lose. */
     uint32_t held;              /* Vectors that were raised while masked or
-                                 * 'paused', or without 'master'. */
+                                 * 'withheld', or without 'master'. */
     uint32_t causes;            /* The ICR register. */
     struct vm_event_ring async, cq;
     uint64_t deferred[VM_MAX_QUEUES / 64];      /* CQs whose notification
@@ -250,11 +255,12 @@ struct vm_device {
     struct vm_gsi gsi;
     struct vm_roce roce;
     struct vm_poller poller;
+    struct vm_life life;
     struct journal journal;
+    struct consent consent;
     struct succession succession;
     struct carrier carrier;
-    bool frozen;                /* Nothing may change: see state.h. */
-    int tracking_error;         /* Why writes could not be tracked, or 0. */
+    struct brake brake;
 
     /* These have a lock of their own, since any thread uses them. */
     pthread_mutex_t misc_lock;
@@ -280,6 +286,13 @@ void vm_device_reset(struct vm_device *);
 int vm_device_make_tables(struct vm_device *);
 int vm_device_listen(struct vm_device *);
 
+/* Nothing may change in a frozen device: its VM may run elsewhere. */
+static inline bool
+vm_device_is_frozen(const struct vm_device *dev)
+{
+    return life_cycle_is_frozen(dev->life.state);
+}
+
 /* vm-object.c */
 void *vm_object_create(struct vm_device *, struct vm_table *, size_t size,
                        uint32_t handle);
@@ -294,6 +307,8 @@ int vm_object_read_pages(struct vm_object *, uint64_t directory,
 void pci_init(struct vm_device *);
 void pci_load_config(struct vm_device *, const uint8_t config[256]);
 void pci_follow_master(struct vm_device *);
+bool pci_has_msix(const struct vm_device *);
+bool pci_masks_all(const struct vm_device *);
 
 /* command.c */
 int command_execute(struct vm_device *);
@@ -317,6 +332,7 @@ int command_replay(struct vm_device *, const struct abi_command *,
 /* vm-port.c */
 void vm_port_init(struct vm_device *);
 bool vm_port_can_offer(const struct vm_device *, const struct abi_caps *);
+void vm_port_claim(struct vm_device *);
 void vm_port_report(struct vm_device *);
 void vm_port_explain_miss(struct vm_device *, uint64_t addr);
 void vm_port_review_ram(struct vm_device *);
@@ -409,7 +425,8 @@ void interrupt_reset(struct vm_interrupts *);
 void interrupt_set_fd(struct vm_interrupts *, unsigned int vector, int fd);
 void interrupt_set_mask(struct vm_interrupts *, uint32_t mask);
 void interrupt_set_master(struct vm_interrupts *, bool master);
-void interrupt_set_paused(struct vm_interrupts *, bool paused);
+void interrupt_withhold(struct vm_interrupts *, uint32_t vectors);
+void interrupt_take_back(struct vm_interrupts *, uint32_t vectors);
 uint32_t interrupt_take_causes(struct vm_interrupts *);
 void interrupt_respond(struct vm_interrupts *);
 void interrupt_event(struct vm_device *, enum device_event, uint32_t info);

@@ -152,7 +152,8 @@ vm_qp_doorbell(struct vm_qp *qp, uint32_t bits)
 void
 vm_qp_resume_absent(struct vm_device *dev)
 {
-    if (dev->frozen || !atomic_exchange(&dev->rings_absent, false)) {
+    if (vm_device_is_frozen(dev)
+        || !atomic_exchange(&dev->rings_absent, false)) {
         return;
     }
     for (uint32_t handle = 0; handle < dev->qps.size; handle++) {

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/pci_regs.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -21,10 +22,6 @@
     (VHU_PROTOCOL_LOG_SHMFD | VHU_PROTOCOL_REPLY_ACK            \
      | VHU_PROTOCOL_RESET_DEVICE | VHU_PROTOCOL_MEM_SLOTS       \
      | VHU_PROTOCOL_DEVICE_STATE)
-
-#define NO_QTEST \
-    "QEMU has no qtest connection to the device; start it with all that " \
-    "--print --migratable gives"
 
 static struct carrier_status *
 status_of(const struct vm_device *dev)
@@ -57,8 +54,9 @@ open_log(struct carrier *c, const struct vhu_request *r)
         void *bits = mmap(NULL, r->log.size, PROT_READ | PROT_WRITE,
                           MAP_SHARED, r->fd, (off_t) r->log.offset);
 
-        c->log = (struct dirty_log) { bits == MAP_FAILED ? NULL : bits,
-                                      r->log.size };
+        c->log = (struct dirty_log) { .bits = bits == MAP_FAILED ? NULL : bits,
+                                      .size = r->log.size };
+        c->pass_ns = clock_now_ns();
     }
 }
 
@@ -69,79 +67,71 @@ carrier_run_log(struct vm_device *dev)
     struct carrier *c = &dev->carrier;
     uint64_t start_ns = clock_now_ns();
 
-    if (start_ns >= c->flush_ns && status_of(dev)->started) {
-        dirty_flush(dev, &c->log);
-        c->flush_ns = start_ns + 4 * (clock_now_ns() - start_ns)
-                      + CARRIER_FLUSH_MS * CLOCK_NS_PER_MS;
+    if (start_ns < c->flush_ns || dev->life.state != LIFE_COPYING) {
+        return;
     }
+
+    uint64_t n_pages = dirty_count_taken(&c->log);
+    if (n_pages) {
+        migration_end_pass(dev, n_pages, start_ns - c->pass_ns);
+        c->pass_ns = start_ns;
+    }
+    dirty_flush(dev, &c->log);
+    c->flush_ns = start_ns + 4 * (clock_now_ns() - start_ns)
+                  + CARRIER_FLUSH_MS * CLOCK_NS_PER_MS;
 }
 
-/* A carrier that is starting must not fail.  Its VM is refused at the save. */
 static bool
 set_logging(struct vm_device *dev, bool on)
 {
-    bool started = status_of(dev)->started;
-    struct migration *m = &dev->journal.head->migration;
+    bool ok = migration_report(
+        dev, vm_life_handle(dev, on ? LIFE_COPY_BEGINS : LIFE_COPY_ENDS));
 
-    if (on && !started && m->phase == MIGRATION_RUNNING) {
-        m->logging = true;
-        return true;
-    }
-    bool ok = on && started && dev->carrier.qtest.fd < 0
-              ? migration_refuse(dev, NO_QTEST)
-              : migration_set_logging(dev, on);
     if (!on || !ok) {
         close_log(&dev->carrier);
     }
     return ok;
 }
 
-/* Stopping and starting. */
+/* QEMU's state of the PCI function. */
 
-/* QEMU would not carry an interrupt that is raised while the VM stands, and
- * cannot route one before it has the table. */
-static void
-update_interrupts(struct vm_device *dev)
-{
-    interrupt_set_paused(&dev->interrupts,
-                         dev->journal.head->migration.phase
-                         != MIGRATION_RUNNING || dev->carrier.restoring);
-}
-
-/* QEMU reads the log for the last time when it has the answer. */
-static void
-stop(struct vm_device *dev)
+/* The guest may have changed it.  A restore has such effects too. */
+void
+carrier_note_pci_change(struct vm_device *dev)
 {
     struct carrier *c = &dev->carrier;
 
-    migration_pause(dev);
-    update_interrupts(dev);
-    qtest_read_pci(&c->qtest, dev->pci_config);
-    dirty_flush(dev, &c->log);
-    close_log(c);
-    status_of(dev)->started = status_of(dev)->has_pci = false;
-}
-
-static int
-resume(struct vm_device *dev)
-{
-    update_interrupts(dev);
-
-    int error = migration_resume(dev);
-    if (!dev->frozen) {
-        update_interrupts(dev);
+    if (c->qtest.fd < 0 || c->restoring || vm_device_is_frozen(dev)) {
+        return;
     }
-    return error;
+    status_of(dev)->has_pci = c->has_recent_pci = c->reads_stop = false;
+    c->qtest.serial = 0;
+    if (pci_has_msix(dev)) {
+        qtest_read_pci(&c->qtest, dev->pci_config);
+    }
 }
 
-/* The carrier is reset, or gone.  QEMU tells it of no migration then. */
-static int
-reset(struct vm_device *dev)
+/* QEMU has answered the restore with 'pci'. */
+static void
+end_restore(struct vm_device *dev, const struct state_pci *pci)
 {
-    status_of(dev)->started = false;
-    set_logging(dev, false);
-    return dev->journal.head->migration.phase != MIGRATION_RUNNING
-           ? resume(dev) : 0;
+    const struct state_pci *wanted = &status_of(dev)->pci;
+    struct carrier *c = &dev->carrier;
+
+    if (pci_has_msix(dev) && memcmp(pci, wanted, sizeof *pci) != 0) {
+        vm_device_log(dev, "QEMU has not taken the device's PCI state; keep "
+                      "the addresses that --print gives, and reboot the "
+                      "guest");
+    }
+
+    /* QEMU has migrated that port itself, which the source may not know. */
+    if (!wanted->config_address && c->qtest.found_address
+        && dev->life.state == LIFE_LOADED) {
+        qtest_set_address(&c->qtest, c->qtest.found_address);
+    }
+    c->restoring = false;
+    vm_life_update_interrupts(dev);
+    carrier_note_pci_change(dev);
 }
 
 /* Reads what the qtest connection has. */
@@ -158,42 +148,106 @@ carrier_run_qtest(struct vm_device *dev)
     }
     if (error) {
         carrier_set_qtest_fd(dev, -1);
-    } else if (c->restoring && status->has_pci
-               && memcmp(&pci, &status->pci, sizeof pci) != 0) {
-        vm_device_log(dev, "QEMU has not taken the device's PCI state; keep "
-                      "the addresses that --print gives, and reboot the "
-                      "guest");
+        c->restoring = false;
+        vm_life_update_interrupts(dev);
+    } else if (c->restoring) {
+        end_restore(dev, &pci);
     } else {
         status->pci = pci;
-        status->has_pci = true;
+        status->has_pci = c->reads_stop;
+        c->has_recent_pci = true;
     }
-    c->restoring = false;
-    update_interrupts(dev);
+}
+
+/* A masked vector may have changed unseen, or have an interrupt pending. */
+static bool
+has_masked_vector(const struct vm_device *dev, const struct state_pci *pci)
+{
+    bool masked = pci_masks_all(dev);
+
+    for (size_t i = 0; i < ABI_N_VECTORS; i++) {
+        masked = masked || pci->msix_table[i][PCI_MSIX_ENTRY_VECTOR_CTRL]
+                           & PCI_MSIX_ENTRY_CTRL_MASKBIT;
+    }
+    return masked;
+}
+
+/* Stores what the image is to say of the PCI function, and the vectors that
+ * wait behind their masks. */
+static enum refusal
+get_pci(struct vm_device *dev, struct state_pci *pci, uint32_t *pendingp)
+{
+    const struct carrier_status *status = status_of(dev);
+    const struct carrier *c = &dev->carrier;
+
+    carrier_run_qtest(dev);
+    *pci = status->pci;
+    *pendingp = 0;
+    if (!pci_has_msix(dev)) {
+        *pci = (struct state_pci) { .config_address = 0 };
+        for (size_t i = 0; i < ABI_N_VECTORS; i++) {
+            pci->msix_table[i][PCI_MSIX_ENTRY_VECTOR_CTRL]
+                = PCI_MSIX_ENTRY_CTRL_MASKBIT;
+        }
+    } else if (status->has_pci) {
+        *pendingp = c->qtest.pending;
+    } else if (c->has_recent_pci && !has_masked_vector(dev, pci)) {
+        pci->config_address = 0;
+    } else if (c->qtest.fd >= 0) {
+        return REFUSAL_VECTOR_CHANGES;
+    }
+    return c->qtest.fd < 0 ? REFUSAL_NO_QTEST : REFUSAL_NONE;
+}
+
+/* Stopping. */
+
+/* QEMU reads the log for the last time when it has the answer. */
+static void
+stop(struct vm_device *dev)
+{
+    enum life_state old = dev->life.state;
+    struct carrier *c = &dev->carrier;
+
+    vm_life_handle(dev, LIFE_VM_STOPS);
+    if (dev->life.state != old) {
+        status_of(dev)->has_pci = status_of(dev)->has_pci && c->restoring;
+        c->reads_stop = c->restoring
+                        || qtest_read_pci(&c->qtest, dev->pci_config);
+        dirty_flush(dev, &c->log);
+        close_log(c);
+    }
+}
+
+/* The carrier is reset, or gone.  QEMU tells it of no migration then. */
+static void
+reset(struct vm_device *dev)
+{
+    vm_life_handle(dev, LIFE_REPORTS_END);
+    close_log(&dev->carrier);
 }
 
 /* The state. */
 
-static bool
-may_save(struct vm_device *dev)
+/* The device may be frozen also after a refusal. */
+static enum refusal
+make_image(struct vm_device *dev, struct record_writer *w)
 {
-    carrier_run_qtest(dev);
-    if (dev->journal.head->migration.phase == MIGRATION_RUNNING) {
-        return migration_refuse(dev, "the guest has no driver on the "
-                                "vhost-user-fs device; run \"modprobe "
-                                "virtiofs\" in it");
-    }
-    return status_of(dev)->has_pci
-           || migration_refuse(dev, dev->carrier.qtest.fd < 0 ? NO_QTEST
-                               : "QEMU left no time to read the PCI state; "
-                                 "set the capability pause-before-switchover, "
-                                 "or stop the VM first");
+    enum life_event event = dev->life.has_written ? LIFE_SAVE
+                                                  : LIFE_SAVE_UNUSED;
+    enum refusal refusal = vm_life_foresee(dev, event);
+    struct state_pci pci;
+    uint32_t pending = 0;
+
+    refusal = refusal ? refusal : get_pci(dev, &pci, &pending);
+    refusal = refusal ? refusal : vm_life_handle(dev, event);
+    return refusal ? refusal : migration_put_image(dev, &pci, pending, w);
 }
 
 static bool
 save(struct vm_device *dev, int fd, int stop_fd)
 {
     struct record_writer w = { .bytes = NULL };
-    bool ok = may_save(dev) && migration_save(dev, &status_of(dev)->pci, &w);
+    bool ok = migration_report(dev, make_image(dev, &w));
     int error = ok ? vhu_write_state(fd, stop_fd, w.bytes, w.size) : 0;
 
     free(w.bytes);
@@ -207,29 +261,27 @@ load(struct vm_device *dev, int fd, int stop_fd)
     uint8_t *bytes = NULL;
     size_t size = 0;
     int error = vhu_read_state(fd, stop_fd, STATE_MAX_SIZE, &bytes, &size);
-    bool ok = error ? state_refuse_image(dev, error)
-              : dev->carrier.qtest.fd < 0 ? migration_refuse(dev, NO_QTEST)
-              : migration_load(dev, bytes, size, &status_of(dev)->pci);
+    bool ok = error ? state_refuse_image(dev, error) : migration_report(
+        dev, dev->carrier.qtest.fd < 0 ? REFUSAL_NO_QTEST
+             : vm_life_load(dev, bytes, size, &status_of(dev)->pci));
 
     free(bytes);
     return ok;
 }
 
-/* Follows the answer to SET_DEVICE_STATE_FD.  Returns as carrier_run(). */
-static int
+/* Follows the answer to SET_DEVICE_STATE_FD. */
+static void
 transfer(struct vm_device *dev, const struct vhu_request *r, int stop_fd)
 {
     struct carrier_status *status = status_of(dev);
 
     if (!r->is_load && save(dev, r->fd, stop_fd)) {
         status->transfer = CARRIER_SAVED;
-    } else if (r->is_load && load(dev, r->fd, stop_fd)) {
-        status->transfer = CARRIER_LOADING;
-        status->started = false;
-        status->has_pci = true;
-        return ESHUTDOWN;
+    } else if (r->is_load) {
+        status->transfer = load(dev, r->fd, stop_fd) ? CARRIER_LOADING
+                                                     : CARRIER_NOT_LOADED;
+        status->has_pci = status->transfer == CARRIER_LOADING;
     }
-    return 0;
 }
 
 /* Returns true if the last transfer has succeeded. */
@@ -241,90 +293,81 @@ check_transfer(struct vm_device *dev)
                         % CARRIER_N_SLOTS;
     struct carrier *c = &dev->carrier;
 
-    if (status->transfer != CARRIER_LOADING) {
+    if (status->transfer == CARRIER_SAVED
+        || status->transfer == CARRIER_FAILED) {
         return status->transfer == CARRIER_SAVED;
     }
-    if (dev->journal.head->migration.phase != MIGRATION_LOADED) {
-        return false;
+    if (status->transfer == CARRIER_LOADING
+        && dev->life.state == LIFE_LOADED) {
+        c->restoring = qtest_restore_pci(&c->qtest, slot, dev->pci_config,
+                                         &status->pci);
+        if (migration_report(dev, c->restoring ? REFUSAL_NONE
+                                               : REFUSAL_NO_QTEST)) {
+            return true;
+        }
     }
-    c->restoring = qtest_restore_pci(&c->qtest, slot, dev->pci_config,
-                                     &status->pci);
-    return c->restoring || migration_refuse(dev, NO_QTEST);
+    vm_device_log(dev, "without the capability return-path the source does "
+                  "not learn that; give its QEMU the command \"cont\"");
+    return false;
 }
 
 /* Requests. */
 
-/* Stores the reply to 'r' in '*valuep', unless that is 0.  Returns 0, or a
- * positive errno if the device cannot go on. */
-static int
-handle_request(struct vm_device *dev, const struct vhu_request *r,
-               uint64_t *valuep)
+/* Returns the reply to 'r'. */
+static uint64_t
+handle_request(struct vm_device *dev, const struct vhu_request *r)
 {
     struct carrier_status *status = status_of(dev);
 
     switch (r->header.type) {
     case VHU_GET_FEATURES:
-        *valuep = FEATURES;
-        break;
+        return FEATURES;
     case VHU_GET_PROTOCOL_FEATURES:
-        *valuep = PROTOCOL_FEATURES;
-        break;
+        return PROTOCOL_FEATURES;
     case VHU_GET_MAX_MEM_SLOTS:
-        *valuep = GUEST_MEMORY_MAX_FILES;
-        break;
+        return GUEST_MEMORY_MAX_FILES;
     case VHU_SET_VRING_CALL:
         if ((uint8_t) r->value > status->last_queue) {
             status->last_queue = r->value;
         }
-        break;
+        return 0;
     case VHU_SET_LOG_BASE:
         open_log(&dev->carrier, r);
-        break;
+        return 0;
     case VHU_SET_FEATURES:
-        *valuep = !set_logging(dev, r->value & VHU_F_LOG_ALL);
-        break;
+        return !set_logging(dev, r->value & VHU_F_LOG_ALL);
     case VHU_SET_VRING_ENABLE:
-        if (r->ring.value && !status->started) {
-            int error = resume(dev);
-
-            status->started = true;
-            return error;
+        if (r->ring.value) {
+            vm_life_handle(dev, LIFE_VM_STARTS);
         }
-        break;
+        return 0;
     case VHU_GET_VRING_BASE:
-        if (status->started) {
-            stop(dev);
-        }
-        *valuep = r->ring.index;
-        break;
+        stop(dev);
+        return r->ring.index;
     case VHU_RESET_DEVICE:
-        return reset(dev);
+        reset(dev);
+        return 0;
     case VHU_SET_DEVICE_STATE_FD:
         status->transfer = CARRIER_FAILED;
-        *valuep = VHU_STATE_ACCEPTED;
-        break;
+        return VHU_STATE_ACCEPTED;
     case VHU_CHECK_DEVICE_STATE:
-        *valuep = !check_transfer(dev);
-        break;
+        return !check_transfer(dev);
     default:
-        break;
+        return 0;
     }
-    return 0;
 }
 
-/* Handles a request, if there is one.  Returns 0, ESHUTDOWN if the client is a
- * successor's now, or another positive errno if the device cannot go on. */
-int
+/* Handles a request, if there is one. */
+void
 carrier_run(struct vm_device *dev, int stop_fd)
 {
     struct vhu_request r;
-    uint64_t value = 0;
     int broken = vhu_peek(dev->carrier.fd, &r);
-    int error = broken ? 0 : handle_request(dev, &r, &value);
 
-    broken = broken ? broken : vhu_answer(dev->carrier.fd, &r, value);
+    broken = broken ? broken
+             : vhu_answer(dev->carrier.fd, &r, handle_request(dev, &r));
     if (!broken && r.header.type == VHU_SET_DEVICE_STATE_FD) {
-        error = transfer(dev, &r, stop_fd);
+        transfer(dev, &r, stop_fd);
     }
     if (r.fd >= 0) {
         close(r.fd);
@@ -337,9 +380,10 @@ carrier_run(struct vm_device *dev, int stop_fd)
         carrier_set_fd(dev, -1);
 
         /* A saved VM's QEMU is ending, and must not get the port back. */
-        error = error || dev->frozen ? error : reset(dev);
+        if (!vm_device_is_frozen(dev)) {
+            reset(dev);
+        }
     }
-    return error;
 }
 
 /* Connections. */
@@ -366,6 +410,7 @@ carrier_set_qtest_fd(struct vm_device *dev, int fd)
 {
     replace_fd(&dev->carrier.qtest.fd, fd);
     journal_keep(&dev->journal, VM_SLOT_QTEST, fd);
+    carrier_note_pci_change(dev);
 }
 
 void

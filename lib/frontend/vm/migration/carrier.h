@@ -11,14 +11,18 @@
  * end.  Once the guest's virtiofs driver has bound it, QEMU gives it a dirty
  * log, tells it when the VM stops and starts, and carries its state.
  *
- *     SET_FEATURES, LOG_ALL   migration_set_logging()
- *     GET_VRING_BASE          migration_pause(), qtest_read_pci()
- *     SET_DEVICE_STATE_FD     migration_save() or migration_load()
+ *     SET_FEATURES            LIFE_COPY_BEGINS with LOG_ALL, or LIFE_COPY_ENDS
+ *     SET_VRING_ENABLE        LIFE_VM_STARTS
+ *     GET_VRING_BASE          LIFE_VM_STOPS
+ *     RESET_DEVICE            LIFE_REPORTS_END: the stop was the driver's
+ *     SET_DEVICE_STATE_FD     LIFE_SAVE, LIFE_SAVE_UNUSED or LIFE_LOAD
  *     CHECK_DEVICE_STATE      their result; qtest_restore_pci() after a load
- *     SET_VRING_ENABLE        migration_resume()
- *     RESET_DEVICE            the same: the stop was the driver's
  *
- * Place: vm-loop.c calls this.
+ * QEMU may answer no qtest command between a stop and the save.  So the MSI-X
+ * table is read after each change that the device hears of, as well as at a
+ * stop.  A guest masks a vector while it changes the vector's message.
+ *
+ * Place: vm-loop.c and pci.c call this.  It makes events for vm-life.c.
  *
  * Thread-safety: the device's thread.
  *
@@ -40,13 +44,14 @@ enum carrier_transfer {
     CARRIER_FAILED,
     CARRIER_SAVED,
     CARRIER_LOADING,
+    CARRIER_NOT_LOADED,         /* To release 0.3.0 the same as FAILED. */
 };
 
 /* In the journal's head. */
 struct carrier_status {
     struct state_pci pci;
     uint8_t has_pci;            /* 'pci' is that of the present stop. */
-    uint8_t started;            /* The VM runs, and drives the carrier. */
+    uint8_t started;            /* Of a struct life_record. */
     uint8_t last_queue;         /* Its highest index. */
     uint8_t transfer;           /* The last one: enum carrier_transfer. */
 };
@@ -55,16 +60,20 @@ struct carrier {
     int fd;                     /* The vhost-user connection, or -1. */
     struct qtest qtest;
     bool restoring;             /* 'qtest' has yet to finish that. */
+    bool reads_stop;            /* It was asked at the present stop. */
+    bool has_recent_pci;        /* It was read after the last known change. */
     struct dirty_log log;       /* While QEMU reads it. */
     uint64_t flush_ns;          /* When 'log' is due. */
+    uint64_t pass_ns;           /* When QEMU began its present pass. */
 };
 
 void carrier_uninit(struct carrier *);
 void carrier_set_fd(struct vm_device *, int fd);
 void carrier_set_qtest_fd(struct vm_device *, int fd);
 
-int carrier_run(struct vm_device *, int stop_fd);
+void carrier_run(struct vm_device *, int stop_fd);
 void carrier_run_qtest(struct vm_device *);
+void carrier_note_pci_change(struct vm_device *);
 
 /* To be called at least this often while there is a log. */
 #define CARRIER_FLUSH_MS 20

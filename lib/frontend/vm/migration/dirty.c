@@ -67,7 +67,7 @@ find_marked(const struct guest_memory *memory, struct marked *m)
 
 /* Moves the marks of 'dev' to 'log', as far as that reaches. */
 void
-dirty_flush(struct vm_device *dev, const struct dirty_log *log)
+dirty_flush(struct vm_device *dev, struct dirty_log *log)
 {
     struct marked m = { .range = 0 };
     uint64_t pages[BATCH];
@@ -84,9 +84,50 @@ dirty_flush(struct vm_device *dev, const struct dirty_log *log)
             device_quiesce(dev->core);
         }
         for (size_t i = 0; i < n; i++) {
-            atomic_fetch_or(&log->bits[pages[i] / 8], 1U << pages[i] % 8);
+            uint8_t bit = 1U << pages[i] % 8;
+
+            if (!(atomic_fetch_or(&log->bits[pages[i] / 8], bit) & bit)) {
+                log->n_pages++;
+                log->last_page = pages[i];
+            }
         }
     }
+}
+
+/* Sets the bits of 'log' for all RAM that 'dev' can write.  Returns false if
+ * there is no log. */
+bool
+dirty_mark_all(const struct vm_device *dev, const struct dirty_log *log)
+{
+    const struct bus_map *all = dev->memory.all;
+
+    for (size_t i = 0; i < all->n_ranges && log->bits; i++) {
+        const struct bus_range *range = &all->ranges[i];
+        uint64_t last = (range->addr + range->size - 1) / BUS_PAGE_SIZE / 8;
+
+        for (uint64_t byte = range->addr / BUS_PAGE_SIZE / 8;
+             range->file && byte <= last && byte < log->size; byte++) {
+            atomic_store_explicit(&log->bits[byte], UINT8_MAX,
+                                  memory_order_relaxed);
+        }
+    }
+    return log->bits != NULL;
+}
+
+/* If the hypervisor has taken the bits of 'log', which ends a pass, returns
+ * how many the device had set.  Otherwise returns 0. */
+uint64_t
+dirty_count_taken(struct dirty_log *log)
+{
+    uint64_t n_pages = log->n_pages;
+
+    if (!log->bits || !n_pages
+        || atomic_load(&log->bits[log->last_page / 8])
+           & 1U << log->last_page % 8) {
+        return 0;
+    }
+    log->n_pages = 0;
+    return n_pages;
 }
 
 /* Adds a STATE_PAGE for each marked page.  The device is frozen. */

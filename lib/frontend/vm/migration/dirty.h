@@ -29,10 +29,16 @@ struct vm_device;
 struct dirty_log {
     _Atomic uint8_t *bits;      /* NULL: there is no log. */
     uint64_t size;              /* Bytes. */
+
+    /* Since the hypervisor last took the bits. */
+    uint64_t n_pages;           /* Whose bits the device has set. */
+    uint64_t last_page;         /* The latest of those. */
 };
 
 bool dirty_can_log(const struct guest_memory *);
-void dirty_flush(struct vm_device *, const struct dirty_log *);
+void dirty_flush(struct vm_device *, struct dirty_log *);
+bool dirty_mark_all(const struct vm_device *, const struct dirty_log *);
+uint64_t dirty_count_taken(struct dirty_log *);
 void dirty_put_pages(struct record_writer *, const struct guest_memory *);
 bool dirty_load_pages(const struct guest_memory *, const struct records *);
 

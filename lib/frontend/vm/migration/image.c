@@ -6,7 +6,6 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <linux/pci_regs.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -34,26 +33,22 @@ state_image_frozen_ns(const struct state_image *image)
     return image->saved_ns - wall_offset_ns();
 }
 
-/* QEMU does not save an interrupt that waits behind a mask.  Those for the
- * event rings do no harm if they come twice. */
+/* QEMU saves neither an interrupt that is 'pending' behind its mask, nor one
+ * that it has yet to read.  Those for the event rings do no harm if they come
+ * twice. */
 static void
-repeat_interrupts(struct vm_device *dev, const struct state_pci *pci)
+repeat_interrupts(struct vm_device *dev, uint32_t pending)
 {
-    const uint8_t *response = pci->msix_table[ABI_VECTOR_RESPONSE];
-
     if (dev->active) {
-        dev->interrupts.held |= 1U << ABI_VECTOR_ASYNC | 1U << ABI_VECTOR_CQ;
-        if (response[PCI_MSIX_ENTRY_VECTOR_CTRL] & PCI_MSIX_ENTRY_CTRL_MASKBIT
-            && !dev->request.postponed) {
-            dev->interrupts.held |= 1U << ABI_VECTOR_RESPONSE;
-        }
+        interrupt_take_back(&dev->interrupts, pending | 1U << ABI_VECTOR_ASYNC
+                                              | 1U << ABI_VECTOR_CQ);
     }
 }
 
 /* Writes the image of 'dev', which is frozen, to 'w', which is empty. */
 void
 state_put_image(struct record_writer *w, struct vm_device *dev,
-                const struct state_pci *pci)
+                const struct state_pci *pci, uint32_t pending)
 {
     const struct journal_head *head = dev->journal.head;
     struct device_attr attr;
@@ -72,7 +67,7 @@ state_put_image(struct record_writer *w, struct vm_device *dev,
         image->doorbells = dev->poller.mode;
         image->pci = *pci;
     }
-    repeat_interrupts(dev, pci);
+    repeat_interrupts(dev, pending);
     state_put_saved(w, dev);
     dirty_put_pages(w, &dev->memory);
     records_end_saved(w, STATE_VERSION_FIRST);

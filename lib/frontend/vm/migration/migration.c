@@ -4,6 +4,7 @@
 #include "frontend/vm/migration/migration.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,14 +14,6 @@
 #include "frontend/vm/migration/dirty.h"
 #include "frontend/vm/state/state.h"
 #include "verbs/qp.h"
-
-/* How long the VM stands at most for an answer of the agent.  An NVMe target
- * gives a silent host up after 5 s. */
-#define PATIENCE_MS 3000
-
-#define IOMMU_PROBLEM \
-    "it has a virtual IOMMU, or no shared RAM; boot the guest with iommu=pt " \
-    "or without the IOMMU"
 
 static struct migration *
 migration_of(const struct vm_device *dev)
@@ -32,7 +25,7 @@ migration_of(const struct vm_device *dev)
 bool
 migration_refuse(struct vm_device *dev, const char *format, ...)
 {
-    char cause[256];
+    char cause[CONSENT_TEXT_SIZE];
     va_list args;
 
     va_start(args, format);
@@ -42,225 +35,205 @@ migration_refuse(struct vm_device *dev, const char *format, ...)
     return false;
 }
 
-static bool
-check_answer(struct vm_device *dev, int error)
+/* The same for 'refusal'.  Returns true if there is none. */
+bool
+migration_report(struct vm_device *dev, enum refusal refusal)
 {
-    return !error || migration_refuse(dev, "%s", succession_explain(error));
+    char cause[CONSENT_TEXT_SIZE];
+
+    if (refusal && refusal != REFUSAL_IMAGE) {
+        consent_explain(dev, refusal, cause);
+        migration_refuse(dev, "%s", cause);
+    }
+    return !refusal;
 }
 
-/* Tells the agent that the guest runs here, which brings the port. */
-void
-migration_note_running(struct vm_device *dev)
-{
-    migration_of(dev)->has_run = true;
-    handover_set_presence(dev->core, PORT_VM_RUNS);
-    vm_port_report(dev);
-}
-
-/* Tracking.  Writes are tracked from the moment at which the hypervisor may
- * begin to copy RAM, or the VM cannot be saved. */
-
-static bool
-may_be_copied(const struct migration *m)
-{
-    return m->logging || m->phase != MIGRATION_RUNNING;
-}
+/* Tracking. */
 
 /* Makes the threads of 'dev' the only writers of the guest's memory, and has
  * them mark it.  With 'ask', also finds out whether the agent would let the VM
- * go.  Returns 0, or an error for succession_explain(). */
-static int
+ * go. */
+static enum refusal
 begin_tracking(struct vm_device *dev, bool ask)
 {
-    int error = handover_claim_writes(dev->core, true);
+    int answer = handover_claim_writes(dev->core, true);
 
-    if (error == EBUSY || (ask && !error)) {
-        error = succession_ask(dev, PORT_VM_PREPARE, 0, PATIENCE_MS);
+    if (answer == PORT_VM_QP_BUSY || (ask && !answer)) {
+        answer = consent_await(dev, PORT_VM_PREPARE, 0);
     }
-    if (error) {
+    if (answer) {
         handover_claim_writes(dev->core, false);
     } else {
         guest_memory_track(&dev->memory, dev->core, true);
     }
-    dev->tracking_error = error;
-    return error;
+    dev->life.untracked = refusal_of_answer(answer);
+    return dev->life.untracked;
+}
+
+/* The hypervisor begins to copy the RAM of the running VM.  Gives now each
+ * refusal that can be known. */
+enum refusal
+migration_prepare(struct vm_device *dev)
+{
+    enum refusal refusal = dev->carrier.qtest.fd < 0 ? REFUSAL_NO_QTEST
+                           : !dirty_can_log(&dev->memory) ? REFUSAL_IOMMU
+                           : !dev->journal.keeper ? REFUSAL_NO_JOURNAL
+                           : begin_tracking(dev, true);
+
+    if (!refusal) {
+        vm_device_log(dev, "a migration begins");
+    }
+    return refusal;
+}
+
+/* The VM has stopped, perhaps to be saved. */
+void
+migration_track(struct vm_device *dev)
+{
+    begin_tracking(dev, false);
+}
+
+/* The VM runs, and its RAM is being copied.  If the device has written there
+ * unseen, as during a reboot, the hypervisor has to copy all of it again. */
+void
+migration_catch_up(struct vm_device *dev)
+{
+    if (dev->memory.tracked || begin_tracking(dev, false)) {
+        return;
+    }
+    if (dev->life.has_written && !dirty_mark_all(dev, &dev->carrier.log)) {
+        migration_untrack(dev);
+        dev->life.untracked = REFUSAL_NO_LOG;
+    }
+}
+
+/* The hypervisor has copied the RAM once more, in 'ns'.  The device has
+ * written 'n_pages' meanwhile. */
+void
+migration_end_pass(struct vm_device *dev, uint64_t n_pages, uint64_t ns)
+{
+    if (brake_end_pass(&dev->brake, n_pages * BUS_PAGE_SIZE, ns)) {
+        vm_device_log(dev, "peers write faster than the migration copies; "
+                      "slowing them to %" PRIu64 " MiB/s until it ends",
+                      dev->brake.rate >> 20);
+        device_limit_intake(dev->core, dev->brake.rate);
+    }
 }
 
 static void
-end_tracking(struct vm_device *dev)
+release_brake(struct vm_device *dev)
 {
-    if (dev->memory.tracked && !may_be_copied(migration_of(dev))) {
+    dev->brake = (struct brake) { .rate = 0 };
+    device_limit_intake(dev->core, 0);
+}
+
+void
+migration_untrack(struct vm_device *dev)
+{
+    if (dev->memory.tracked) {
+        release_brake(dev);
         guest_memory_track(&dev->memory, dev->core, false);
         handover_claim_writes(dev->core, false);
     }
 }
 
-/* The hypervisor begins or ends to copy the RAM of the running VM. */
-bool
-migration_set_logging(struct vm_device *dev, bool on)
-{
-    struct migration *m = migration_of(dev);
+/* Saving. */
 
-    if (on && !may_be_copied(m)) {
-        if (!dirty_can_log(&dev->memory)) {
-            return migration_refuse(dev, IOMMU_PROBLEM);
-        }
-        if (!check_answer(dev, begin_tracking(dev, true))) {
-            return false;
-        }
-        vm_device_log(dev, "a migration begins");
-    } else if (!on && m->logging) {
-        vm_device_log(dev, "the migration was cancelled or has failed, and "
-                      "the VM stays; QEMU and the destination log the cause");
-    }
-    m->logging = on;
-    end_tracking(dev);
-    return true;
+enum refusal
+migration_check_writes(const struct vm_device *dev)
+{
+    return dev->life.untracked ? dev->life.untracked
+           : !dirty_can_log(&dev->memory) ? REFUSAL_IOMMU : REFUSAL_NONE;
 }
 
-/* The VM has stopped, perhaps to be saved. */
-void
-migration_pause(struct vm_device *dev)
+/* Gives the next image its number, and has the peers of 'dev' wait. */
+enum refusal
+migration_ask_to_save(struct vm_device *dev)
 {
     struct migration *m = migration_of(dev);
 
-    if (!may_be_copied(m)) {
-        begin_tracking(dev, false);
-    }
-    if (m->phase == MIGRATION_RUNNING) {
-        m->phase = MIGRATION_PAUSED;
-    }
-}
-
-/* The VM runs, or was reset.  Returns 0, or a positive errno if the device
- * cannot go on. */
-int
-migration_resume(struct vm_device *dev)
-{
-    struct migration *m = migration_of(dev);
-    bool was_frozen = migration_is_frozen(m);
-
-    if (was_frozen) {
-        vm_device_log(dev, m->phase == MIGRATION_SAVED
-                      ? "the VM goes on here" : "the VM has arrived");
-    }
-    m->phase = MIGRATION_RUNNING;
-    m->has_run = true;
-    if (atomic_load(&dev->succession.has_left)) {
-        return 0;               /* succession_run() follows. */
-    }
-    if (was_frozen) {
-        return succession_go_on(dev);
-    }
-    end_tracking(dev);
-    migration_note_running(dev);
-    return 0;
-}
-
-/* Saving and loading. */
-
-/* Has the peers of 'dev' wait, and freezes it. */
-static bool
-leave(struct vm_device *dev)
-{
-    struct migration *m = migration_of(dev);
-
-    if (!dirty_can_log(&dev->memory)) {
-        return migration_refuse(dev, IOMMU_PROBLEM);
-    }
     if (!dev->journal.keeper) {
-        return check_answer(dev, ENODATA);
+        return REFUSAL_NO_JOURNAL;
     }
     if (getrandom(&m->image, sizeof m->image, 0) < 0) {
-        return check_answer(dev, errno);
+        return REFUSAL_NO_MEMORY;
     }
     m->image = (m->image & INT64_MAX) | 1;
-    if (!check_answer(dev, succession_ask(dev, PORT_VM_SAVE, m->image,
-                                          PATIENCE_MS))) {
-        return false;
-    }
-    m->phase = MIGRATION_SAVED;
-    state_freeze(dev);
-    return true;
+    release_brake(dev);         /* The lanes have to drain. */
+    return refusal_of_answer(consent_await(dev, PORT_VM_SAVE, m->image));
 }
 
-/* Writes the image of 'dev' and 'pci' to 'w', which is empty.  The VM is
- * paused.  The device may be frozen also after a refusal. */
-bool
-migration_save(struct vm_device *dev, const struct state_pci *pci,
-               struct record_writer *w)
+static enum refusal
+refusal_of_writing(int error)
 {
-    const struct migration *m = migration_of(dev);
-    bool is_as_loaded = m->phase == MIGRATION_LOADED
-                        && dev->succession.origin == ORIGIN_SAVED;
-
-    if (!dev->memory.tracked && !is_as_loaded) {
-        return dev->tracking_error
-               ? check_answer(dev, dev->tracking_error)
-               : migration_refuse(dev, "its device was replaced meanwhile; "
-                                  "let the VM run, and try again");
-    }
-    if (!migration_is_frozen(m) && !leave(dev)) {
-        return false;
-    }
-    state_put_image(w, dev, pci);
-    if (!w->error) {
-        vm_device_log(dev, "saved the device, with %u QPs in %zu bytes",
-                      dev->qps.n_used, w->size);
-    }
-    return check_answer(dev, w->error);
+    return !error ? REFUSAL_NONE
+           : error == EFBIG ? REFUSAL_TOO_LARGE : REFUSAL_NO_MEMORY;
 }
 
-static bool
-load_image(struct vm_device *dev, const struct records *records,
-           struct state_pci *pci)
+/* Writes the image of 'dev', which is frozen, and of 'pci' to 'w', which is
+ * empty.  'pending' has a bit for each vector that waits behind its mask. */
+enum refusal
+migration_put_image(struct vm_device *dev, const struct state_pci *pci,
+                    uint32_t pending, struct record_writer *w)
+{
+    state_put_image(w, dev, pci, pending);
+    if (!w->error) {
+        vm_device_log(dev, "saved the device, with %u QPs in %zu bytes; if "
+                      "the VM does not arrive and stays paused here, give "
+                      "QEMU's command \"cont\"", dev->qps.n_used, w->size);
+    }
+    return refusal_of_writing(w->error);
+}
+
+/* Loading. */
+
+static enum refusal
+take_records(struct vm_device *dev, const struct records *records,
+             struct state_pci *pci)
 {
     const struct state_image *image = state_check_image(dev, records);
     struct migration *m = migration_of(dev);
 
     if (!image) {
-        return false;
+        return REFUSAL_IMAGE;
     }
-    if (migration_is_frozen(m) || !dev->journal.keeper
-        || !vfu_is_between_messages(&dev->server)) {
-        return migration_refuse(dev, "this QEMU's device cannot take a state "
-                                "now; load the VM into a new QEMU");
+    if (!dev->journal.keeper || !vfu_is_between_messages(&dev->server)) {
+        return REFUSAL_OCCUPIED;
     }
-    int error = succession_ask(dev, PORT_VM_ARRIVE, image->number,
-                               PATIENCE_MS);
-    if (error != ESTALE && !check_answer(dev, error)) {
-        return false;
+    int answer = consent_await(dev, PORT_VM_ARRIVE, image->number);
+    if (answer && answer != PORT_VM_STALE) {
+        return refusal_of_answer(answer);
     }
     vm_device_reset(dev);
     if (!dirty_load_pages(&dev->memory, records)) {
-        return migration_refuse(dev, "it lacks shared RAM that it had; give "
-                                "QEMU the same memory, with share=on");
+        return REFUSAL_LACKS_RAM;
     }
     *pci = image->pci;
-    *m = (struct migration) { .image = image->number, .stale = error != 0,
-                              .phase = MIGRATION_LOADING };
+    m->image = image->number;
+    m->has_run = false;
+    m->stale = answer == PORT_VM_STALE;
     dev->journal.head->frozen_ns = state_image_frozen_ns(image);
-    error = journal_end_with(dev, records_find(records, STATE_SAVED, 0));
-    if (error) {
-        m->phase = MIGRATION_RUNNING;
-    }
-    return check_answer(dev, error);
+    return refusal_of_writing(
+        journal_end_with(dev, records_find(records, STATE_SAVED, 0)));
 }
 
 /* Leaves the image in the 'size' bytes at 'bytes' to a successor, and stores
- * its part for QEMU in '*pci'.  After success 'dev' can only be closed.  The
- * successor's phase tells whether it could make the objects. */
-bool
-migration_load(struct vm_device *dev, const void *bytes, size_t size,
-               struct state_pci *pci)
+ * its part for QEMU in '*pci'.  After success 'dev' can only be closed. */
+enum refusal
+migration_take_image(struct vm_device *dev, const void *bytes, size_t size,
+                     struct state_pci *pci)
 {
     struct records records;
+    enum refusal refusal = REFUSAL_IMAGE;
     int error = records_index_saved(&records, bytes, size);
-    bool ok = error ? state_refuse_image(dev, error)
-                    : load_image(dev, &records, pci);
 
+    if (error) {
+        state_refuse_image(dev, error);
+    } else {
+        refusal = take_records(dev, &records, pci);
+    }
     free(records.all);
-    return ok;
+    return refusal;
 }
 
 /* Fails the connections of 'dev' if they have gone on since it was saved.  It

@@ -7,19 +7,11 @@
 /* The device's part in saving, restoring and moving a VM.
  * =======================================================
  *
- *     source                          destination
- *     migration_set_logging(true)
- *     migration_pause()
- *     migration_save() ---- image --> migration_load()
- *                                     migration_resume()
+ * Writes to the guest's RAM are tracked from the moment at which the
+ * hypervisor may begin to copy it.  After an untracked write the VM cannot be
+ * saved.
  *
- * A frozen device does not thaw, and a new one does not turn into another.  So
- * a load, and a resume after a save, pass the client to a successor
- * (succession.h), and all that this module must remember is in the journal.
- *
- * Place: carrier.c calls this, which knows nothing of it.
- *
- * Errors: functions that can refuse log cause and remedy, and return false.
+ * Place: these are actions of vm-life.c.  carrier.c asks for the image.
  *
  * Thread-safety: the device's thread.
  *
@@ -30,6 +22,7 @@
 #include <stdint.h>
 
 #include "frontend/vm/abi.h"
+#include "frontend/vm/refusal.h"
 
 struct record_writer;
 struct vm_device;
@@ -42,41 +35,31 @@ struct state_pci {
     uint8_t msix_table[ABI_N_VECTORS][16];
 };
 
-enum migration_phase {
-    MIGRATION_RUNNING,
-    MIGRATION_PAUSED,           /* The VM stands, and the device runs. */
-    MIGRATION_SAVED,            /* Frozen. */
-    MIGRATION_LOADING,          /* The successor is to load the image. */
-    MIGRATION_REFUSED,          /* That has failed, or crashed it. */
-    MIGRATION_LOADED,           /* Frozen. */
-};
-
 /* In the journal's head.  The bytes are truth values. */
 struct migration {
     uint64_t image;             /* Its number, while the device is frozen. */
-    uint32_t phase;             /* enum migration_phase. */
-    uint8_t logging;            /* The hypervisor is copying RAM. */
+    uint32_t phase;             /* These two are of a struct life_record. */
+    uint8_t logging;
     uint8_t has_run;            /* A guest has used this client. */
     uint8_t stale;              /* The VM has run since it was saved. */
 };
 
-bool migration_set_logging(struct vm_device *, bool on);
-void migration_pause(struct vm_device *);
-int migration_resume(struct vm_device *);
-bool migration_save(struct vm_device *, const struct state_pci *,
-                    struct record_writer *);
-bool migration_load(struct vm_device *, const void *bytes, size_t size,
-                    struct state_pci *);
+enum refusal migration_prepare(struct vm_device *);
+void migration_track(struct vm_device *);
+void migration_catch_up(struct vm_device *);
+void migration_end_pass(struct vm_device *, uint64_t n_pages, uint64_t ns);
+void migration_untrack(struct vm_device *);
+
+enum refusal migration_check_writes(const struct vm_device *);
+enum refusal migration_ask_to_save(struct vm_device *);
+enum refusal migration_put_image(struct vm_device *, const struct state_pci *,
+                                 uint32_t pending, struct record_writer *);
+enum refusal migration_take_image(struct vm_device *, const void *bytes,
+                                  size_t size, struct state_pci *);
+void migration_fail_stale(struct vm_device *);
 
 bool migration_refuse(struct vm_device *, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-void migration_note_running(struct vm_device *);
-void migration_fail_stale(struct vm_device *);
-
-static inline bool
-migration_is_frozen(const struct migration *m)
-{
-    return m->phase == MIGRATION_SAVED || m->phase == MIGRATION_LOADED;
-}
+bool migration_report(struct vm_device *, enum refusal);
 
 #endif /* lib/frontend/vm/migration/migration.h */

@@ -19,6 +19,7 @@
 #define FUNCTION 1              /* Of the device, in its slot. */
 #define CONFIG_ENABLE 0x80000000U       /* In port 0xcf8. */
 #define END_FORMAT "pvrdma-%" PRIu64
+#define FOUND_MARK "found-address"      /* An unknown command, too. */
 
 struct batch {
     char text[1024];
@@ -56,10 +57,13 @@ table_address(const uint8_t config[256])
 static bool
 send_batch(struct qtest *q, struct batch *b, const uint8_t config[256])
 {
+    uint32_t table = table_address(config);
+    uint32_t pba = get_config(config, config[PCI_CAPABILITY_LIST]
+                                      + PCI_MSIX_PBA, 4) & PCI_MSIX_PBA_OFFSET;
     uint64_t serial = clock_now_ns();
 
-    add(b, "inl 0xcf8\nread 0x%x %zu\n" END_FORMAT "\n", table_address(config),
-        TABLE_SIZE, serial);
+    add(b, "readl 0x%x\ninl 0xcf8\nread 0x%x %zu\n" END_FORMAT "\n",
+        table + pba, table, TABLE_SIZE, serial);
 
     ssize_t size = (ssize_t) strlen(b->text);
     bool ok = send(q->fd, b->text, size, MSG_DONTWAIT | MSG_NOSIGNAL) == size;
@@ -96,6 +100,8 @@ qtest_restore_pci(struct qtest *q, unsigned int slot,
     const uint8_t *table = (const uint8_t *) pci->msix_table;
     struct batch b = { .text = "" };
 
+    q->found_address = pci->config_address;
+    add(&b, "inl 0xcf8\n" FOUND_MARK "\n");
     for (unsigned int bar = 0; bar <= ABI_BAR_UAR; bar++) {
         add_config(&b, slot, config, PCI_BASE_ADDRESS_0 + 4 * bar, 4);
     }
@@ -113,6 +119,16 @@ qtest_restore_pci(struct qtest *q, unsigned int slot,
     return send_batch(q, &b, config);
 }
 
+/* Writes 'address' to port 0xcf8. */
+void
+qtest_set_address(const struct qtest *q, uint32_t address)
+{
+    struct batch b = { .text = "" };
+
+    add(&b, "outl 0xcf8 0x%x\n", address);
+    send(q->fd, b.text, strlen(b.text), MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
 /* Returns the digits of the answer 'line', or "" if it is no number. */
 static const char *
 digits_of(const char *line)
@@ -125,14 +141,15 @@ digits_of(const char *line)
 }
 
 static int
-parse_answers(const struct qtest *q, struct state_pci *pci)
+parse_answers(struct qtest *q, struct state_pci *pci)
 {
-    const char *address = digits_of(q->lines[0]);
-    const char *table = digits_of(q->lines[1]);
+    const char *address = digits_of(q->lines[1]);
+    const char *table = digits_of(q->lines[2]);
 
     if (!address[0] || strlen(table) != 2 * TABLE_SIZE) {
         return EPROTO;
     }
+    q->pending = strtoul(digits_of(q->lines[0]), NULL, 16);
     *pci = (struct state_pci) { .config_address = strtoul(address, NULL, 16) };
     for (size_t i = 0; i < TABLE_SIZE; i++) {
         const char byte[] = { table[2 * i], table[2 * i + 1], '\0' };
@@ -156,15 +173,17 @@ qtest_run(struct qtest *q, struct state_pci *pci)
     snprintf(end, sizeof end, END_FORMAT, q->serial);
     for (ssize_t i = 0; i < n; i++) {
         if (input[i] == '\n') {
-            q->lines[2][q->length] = '\0';
+            q->lines[3][q->length] = '\0';
             q->length = 0;
-            if (q->serial && strstr(q->lines[2], end)) {
+            if (q->serial && strstr(q->lines[3], end)) {
                 q->serial = 0;
                 error = parse_answers(q, pci);
+            } else if (strstr(q->lines[3], FOUND_MARK)) {
+                q->found_address = strtoul(digits_of(q->lines[2]), NULL, 16);
             }
-            memmove(q->lines, q->lines + 1, 2 * sizeof q->lines[0]);
+            memmove(q->lines, q->lines + 1, 3 * sizeof q->lines[0]);
         } else if (q->length < QTEST_LINE_SIZE - 1) {
-            q->lines[2][q->length++] = input[i];
+            q->lines[3][q->length++] = input[i];
         }
     }
     return error;

@@ -31,13 +31,18 @@ struct state_pci;
 struct qtest {
     int fd;                     /* The connection, or -1. */
     uint64_t serial;            /* Of the batch that is awaited, or 0. */
-    char lines[3][QTEST_LINE_SIZE];     /* The last two, and the next. */
+    char lines[4][QTEST_LINE_SIZE];     /* The last three, and the next. */
     size_t length;              /* Of the next, so far. */
+
+    /* Further results of the last batch. */
+    uint32_t pending;           /* MSI-X's pending bits. */
+    uint32_t found_address;     /* Port 0xcf8 before a restore. */
 };
 
 bool qtest_read_pci(struct qtest *, const uint8_t config[256]);
 bool qtest_restore_pci(struct qtest *, unsigned int slot,
                        const uint8_t config[256], const struct state_pci *);
+void qtest_set_address(const struct qtest *, uint32_t address);
 int qtest_run(struct qtest *, struct state_pci *);
 
 #endif /* lib/frontend/vm/migration/qtest.h */

@@ -422,7 +422,7 @@ vm_roce_run_timer(struct vm_device *dev, int timeout_ms)
         roce->n_announcements = N_ANNOUNCEMENTS;
         roce->announce_ns = 0;
     }
-    if (!roce->n_announcements || dev->frozen) {
+    if (!roce->n_announcements || vm_device_is_frozen(dev)) {
         return timeout_ms;
     }
 

@@ -10,21 +10,16 @@
 #include "endpoint/handover.h"
 #include "frontend/vm/net/cm-proxy.h"
 
-/* Stops all activity of 'dev', which the agent has let leave, unless that is
- * done. */
+/* Stops all activity of 'dev', which the agent has let leave. */
 void
 state_freeze(struct vm_device *dev)
 {
-    if (dev->frozen) {
-        return;
-    }
     dev->journal.head->frozen_ns = clock_now_ns();
     poller_stop(&dev->poller);
     poller_run_round(&dev->poller, false);      /* The pages stay behind. */
     command_postpone(dev);
     gsi_run(dev);               /* The agent sends QP 1 no more. */
     handover_freeze(dev->core);
-    dev->frozen = true;
 }
 
 /* Adds a STATE_SAVED with all of 'dev', which is frozen. */
@@ -76,7 +71,6 @@ state_thaw(struct vm_device *dev)
     if (error) {
         return error;
     }
-    dev->frozen = false;
     cm_proxy_again(dev->gsi.proxy, true);
 
     /* Doorbells and work for the main loop may have been under way. */

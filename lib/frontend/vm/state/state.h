@@ -12,14 +12,11 @@
  *     objects.c       the registers and what commands have made
  *     live.c          what traffic has made of that
  *     connections.c   the same for rdma_cm
- *     recover.c       what stands in for those two after a crash
- *     image.c         a saved device on its way to another QEMU
- *     dirty.c         the pages that go with it
  *     state.c         freezing, saving, loading and thawing
  *
  * These know nothing of how a state travels.  Between two processes behind one
- * QEMU it does so by journal.c and succession.c.  Between two QEMUs it does so
- * by migration.c, which carrier.c and qtest.c connect to them.
+ * QEMU it does so by reload/, where recover.c stands in for live.c after a
+ * crash.  Between two QEMUs it does so in an image, by migration/.
  *
  * Thread-safety: the device's thread calls everything.
  *
@@ -54,15 +51,15 @@ int state_load_live(struct vm_device *, const struct records *);
 void state_put_connections(struct record_writer *, const struct cm_proxy *);
 int state_load_connection(struct cm_proxy *, const struct state_record *);
 
-/* image.c */
+/* migration/image.c */
 void state_put_image(struct record_writer *, struct vm_device *,
-                     const struct state_pci *);
+                     const struct state_pci *, uint32_t pending);
 const struct state_image *state_check_image(struct vm_device *,
                                             const struct records *);
 bool state_refuse_image(struct vm_device *, int error);
 uint64_t state_image_frozen_ns(const struct state_image *);
 
-/* recover.c */
+/* reload/recover.c */
 void state_recover(struct vm_device *);
 
 #endif /* lib/frontend/vm/state/state.h */
