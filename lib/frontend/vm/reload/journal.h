@@ -27,6 +27,7 @@
 #include <stdint.h>
 
 #include "frontend/vm/host/vfio-user.h"
+#include "frontend/vm/life-cycle.h"
 #include "frontend/vm/migration/carrier.h"
 #include "frontend/vm/migration/migration.h"
 #include "frontend/vm/net/nic.h"
@@ -61,6 +62,59 @@ struct journal_head {
     struct journal_marks marks[VM_MAX_QUEUES];  /* By handle. */
     struct vfu_stream stream;
 };
+
+/* The released layout and numbers.  tests/system/lib/vm-formats.py checks
+ * their meanings. */
+#define HEAD(CONDITION) _Static_assert(CONDITION, "the journal's head")
+#define HEAD_AT(MEMBER, OFFSET) \
+    HEAD(offsetof(struct journal_head, MEMBER) == (OFFSET))
+
+HEAD_AT(version, 4);
+HEAD_AT(current, 8);
+HEAD_AT(extents[0].offset, 16);
+HEAD_AT(extents[0].size, 24);
+HEAD_AT(extents[1].offset, 32);
+HEAD_AT(frozen_ns, 48);
+HEAD_AT(nic.n_received, 56);
+HEAD_AT(nic.prefix, 60);
+
+HEAD(sizeof(struct migration) == 16);
+HEAD_AT(migration.image, 64);
+HEAD_AT(migration.phase, 72);
+HEAD_AT(migration.logging, 76);
+HEAD_AT(migration.has_run, 77);
+HEAD_AT(migration.stale, 78);
+HEAD(LIFE_PHASE_RUNNING == 0 && LIFE_PHASE_PAUSED == 1
+     && LIFE_PHASE_SAVED == 2 && LIFE_PHASE_LOADING == 3
+     && LIFE_PHASE_REFUSED == 4 && LIFE_PHASE_LOADED == 5);
+
+HEAD(sizeof(struct carrier_status) == 60);
+HEAD_AT(carrier.pci, 80);
+HEAD_AT(carrier.has_pci, 136);
+HEAD_AT(carrier.started, 137);
+HEAD_AT(carrier.last_queue, 138);
+HEAD_AT(carrier.transfer, 139);
+HEAD(CARRIER_FAILED == 0 && CARRIER_SAVED == 1 && CARRIER_LOADING == 2
+     && CARRIER_NOT_LOADED == 3);
+
+HEAD_AT(marks[0].send, 140);
+HEAD_AT(marks[0].recv, 144);
+HEAD_AT(marks[1].send, 148);
+
+#ifdef __LP64__                 /* The stream has pointers. */
+HEAD_AT(stream.greeted, 262288);
+HEAD_AT(stream.n_bytes, 262292);
+HEAD_AT(stream.n_done, 262296);
+HEAD_AT(stream.rx_start, 262300);
+HEAD_AT(stream.tx_end, 262304);
+HEAD_AT(stream.rx, 262312);
+HEAD_AT(stream.tx, 262376);
+HEAD_AT(stream.input, 262440);
+HEAD(sizeof(struct journal_head) == 278824);
+#endif
+
+#undef HEAD_AT
+#undef HEAD
 
 struct journal {
     int fd;                     /* The memfd, or -1. */

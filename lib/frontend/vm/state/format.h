@@ -18,10 +18,13 @@
  * A change to anything here, to the structures that these contain, or to
  * path/export.c needs a new version, and a loader for the old one. */
 
+#include <stddef.h>
 #include <stdint.h>
 
+#include "cm/conn.h"
 #include "frontend/vm/net/cm-mad.h"
 #include "frontend/vm/vm-private.h"
+#include "verbs/cq.h"
 #include "wire/port-msg-cm.h"
 
 #define STATE_MAGIC 0x4d565650U /* "PVVM" */
@@ -192,10 +195,159 @@ struct state_image {
     struct state_pci pci;
 };
 
-_Static_assert(sizeof(struct state_image) == 176, "stored format");
-_Static_assert(sizeof(struct state_device) == 1944, "stored format");
-_Static_assert(sizeof(struct state_object) == 72, "stored format");
-_Static_assert(sizeof(struct state_live_qp) == 56, "stored format");
-_Static_assert(sizeof(struct state_connection) == 1072, "stored format");
+/* The released layouts and numbers.  tests/system/lib/vm-formats.py checks
+ * their meanings. */
+#define STORED(CONDITION) _Static_assert(CONDITION, "stored format")
+#define STORED_AT(TYPE, MEMBER, OFFSET) \
+    STORED(offsetof(struct TYPE, MEMBER) == (OFFSET))
+
+STORED(STATE_DEVICE == 1 && STATE_PD == 2 && STATE_CQ == 3 && STATE_SRQ == 4
+       && STATE_MR == 5 && STATE_QP == 6);
+STORED(STATE_LIVE_DEVICE == 7 && STATE_LIVE_CQ == 8 && STATE_LIVE_SRQ == 9
+       && STATE_LIVE_MR == 10 && STATE_LIVE_QP == 11
+       && STATE_CONNECTION == 12);
+STORED(STATE_CLIENT == 13 && STATE_RANGE == 14 && STATE_SAVED == 15
+       && STATE_IMAGE == 16 && STATE_PAGE == 17);
+STORED(CQ_ARMED_NOT == 0 && CQ_ARMED_SOLICITED == 1 && CQ_ARMED_ALL == 2);
+STORED(CM_REQ_SENT == 2 && CM_REQ_RECEIVED == 3 && CM_REP_SENT == 4
+       && CM_REP_RECEIVED == 5 && CM_ESTABLISHED == 6 && CM_DREQ_SENT == 7
+       && CM_DREQ_RECEIVED == 8 && CM_CLOSED == 9);
+STORED(DOORBELLS_AUTO == 1 && DOORBELLS_TRAPPED == 2 && DOORBELLS_POLLED == 3);
+STORED(RAM_UNKNOWN == 0 && RAM_PRIVATE == 1 && RAM_SHARED == 2);
+STORED(VM_NO_GID == 255);
+
+STORED(sizeof(struct state_header) == 24);
+STORED_AT(state_header, version, 4);
+STORED_AT(state_header, size, 8);
+STORED_AT(state_header, checksum, 16);
+
+STORED(sizeof(struct state_record) == 16);
+STORED_AT(state_record, size, 4);
+STORED_AT(state_record, key, 8);
+
+STORED(sizeof(struct state_event_ring) == 72);
+STORED_AT(state_event_ring, n_entries, 64);
+
+STORED(sizeof(struct state_device) == 1944);
+STORED_AT(state_device, shared, 208);
+STORED_AT(state_device, async_ring, 488);
+STORED_AT(state_device, cq_ring, 560);
+STORED_AT(state_device, shared_addr, 632);
+STORED_AT(state_device, version, 640);
+STORED_AT(state_device, common_version, 644);
+STORED_AT(state_device, error, 648);
+STORED_AT(state_device, interrupt_mask, 652);
+STORED_AT(state_device, active, 656);
+STORED_AT(state_device, command_waits, 660);
+STORED_AT(state_device, pci_config, 664);
+STORED_AT(state_device, contexts, 920);
+STORED_AT(state_device, gids, 1432);
+
+STORED(sizeof(struct state_object) == 72);
+STORED_AT(state_object, gsi_state, 4);
+STORED_AT(state_object, is_dma_key, 6);
+STORED_AT(state_object, create, 8);
+
+STORED(sizeof(struct state_live_device) == 40);
+STORED_AT(state_live_device, causes, 4);
+STORED_AT(state_live_device, async_index, 8);
+STORED_AT(state_live_device, cq_index, 12);
+STORED_AT(state_live_device, cm_name, 16);
+STORED_AT(state_live_device, cm_last_number, 32);
+
+STORED(sizeof(struct state_live_cq) == 16);
+STORED_AT(state_live_cq, n_unsolicited, 4);
+STORED_AT(state_live_cq, n_announced, 8);
+STORED_AT(state_live_cq, armed, 12);
+STORED_AT(state_live_cq, watch_armed, 13);
+STORED_AT(state_live_cq, overflowed, 14);
+STORED_AT(state_live_cq, owes_notice, 15);
+
+STORED(sizeof(struct state_live_srq) == 8);
+STORED_AT(state_live_srq, broken, 4);
+
+STORED(sizeof(struct state_live_mr) == 32);
+STORED_AT(state_live_mr, size, 8);
+STORED_AT(state_live_mr, key, 16);
+STORED_AT(state_live_mr, access, 20);
+STORED_AT(state_live_mr, qpn, 24);
+STORED_AT(state_live_mr, valid, 28);
+
+STORED(sizeof(struct state_live_qp) == 56);
+STORED_AT(state_live_qp, recv_index, 4);
+STORED_AT(state_live_qp, broken, 8);
+STORED_AT(state_live_qp, qkey, 12);
+STORED_AT(state_live_qp, ah, 16);
+
+STORED(sizeof(struct state_connection) == 1072);
+STORED_AT(state_connection, number, 8);
+STORED_AT(state_connection, request_key, 12);
+STORED_AT(state_connection, service, 16);
+STORED_AT(state_connection, peer_number, 20);
+STORED_AT(state_connection, guest_id, 24);
+STORED_AT(state_connection, guest_qpn, 28);
+STORED_AT(state_connection, guest_psn, 32);
+STORED_AT(state_connection, n_ticks, 36);
+STORED_AT(state_connection, n_silent, 40);
+STORED_AT(state_connection, state, 44);
+STORED_AT(state_connection, n_failed, 45);
+STORED_AT(state_connection, active, 46);
+STORED_AT(state_connection, datagram, 47);
+STORED_AT(state_connection, own_gid, 48);
+STORED_AT(state_connection, peer_gid, 64);
+STORED_AT(state_connection, peer, 80);
+STORED_AT(state_connection, sent, 96);
+STORED_AT(state_connection, heard, 388);
+STORED_AT(state_connection, owes_drep, 680);
+STORED_AT(state_connection, mad, 688);
+
+STORED(sizeof(struct cm_mad) == 384);
+STORED_AT(cm_mad, tid, 8);
+STORED_AT(cm_mad, local_id, 16);
+STORED_AT(cm_mad, remote_id, 24);
+STORED_AT(cm_mad, service_id, 32);
+STORED_AT(cm_mad, guid, 40);
+STORED_AT(cm_mad, qpn, 48);
+STORED_AT(cm_mad, qkey, 56);
+STORED_AT(cm_mad, psn, 64);
+STORED_AT(cm_mad, responder_resources, 72);
+STORED_AT(cm_mad, initiator_depth, 80);
+STORED_AT(cm_mad, transport, 88);
+STORED_AT(cm_mad, flow_control, 96);
+STORED_AT(cm_mad, retry_count, 104);
+STORED_AT(cm_mad, rnr_retry_count, 112);
+STORED_AT(cm_mad, srq, 120);
+STORED_AT(cm_mad, path_mtu, 128);
+STORED_AT(cm_mad, traffic_class, 136);
+STORED_AT(cm_mad, ack_timeout, 144);
+STORED_AT(cm_mad, subject, 152);
+STORED_AT(cm_mad, reason, 160);
+STORED_AT(cm_mad, ip_version, 168);
+STORED_AT(cm_mad, port, 176);
+STORED_AT(cm_mad, private_data, 184);
+
+STORED(sizeof(struct state_client) == 24);
+STORED_AT(state_client, proven_ino, 8);
+STORED_AT(state_client, doorbells, 16);
+
+STORED(sizeof(struct state_range) == 24);
+STORED_AT(state_range, offset, 8);
+STORED_AT(state_range, file, 16);
+STORED_AT(state_range, writable, 20);
+STORED_AT(state_range, file_writable, 21);
+STORED_AT(state_range, sharing, 22);
+
+STORED(sizeof(struct state_image) == 176);
+STORED_AT(state_image, saved_ns, 8);
+STORED_AT(state_image, port, 16);
+STORED_AT(state_image, port_gids, 80);
+STORED_AT(state_image, doorbells, 112);
+STORED_AT(state_image, pci, 120);
+
+STORED(sizeof(struct state_pci) == 56);
+STORED_AT(state_pci, msix_table, 8);
+
+#undef STORED_AT
+#undef STORED
 
 #endif /* lib/frontend/vm/state/format.h */
