@@ -38,6 +38,7 @@ TESTSUITE_AT = \
 	tests/system/lib/ud.at \
 	tests/system/lib/verbs-device.at \
 	tests/system/lib/vm-domain.at \
+	tests/system/lib/vm-formats.at \
 	tests/system/lib/vm-program.at \
 	tests/system/lib/vm-migration.at \
 	tests/system/lib/vm-succession.at \
@@ -64,6 +65,7 @@ TESTSUITE_HELPERS = \
 	tests/support/far.py \
 	tests/support/fill-database.py \
 	tests/support/pair.sh \
+	tests/support/played_keeper.py \
 	tests/support/played_qemu.py \
 	tests/support/played_vm.py \
 	tests/support/port_client.py \
@@ -71,7 +73,10 @@ TESTSUITE_HELPERS = \
 	tests/support/cunit-run.h \
 	tests/support/qp-states.h \
 	tests/support/runner.py \
+	tests/support/sample_guest.py \
+	tests/support/sample_qemu.py \
 	tests/support/verbs_peer.py \
+	tests/support/vm_samples.py \
 	tests/system/abbreviations.py \
 	tests/system/agent/agent-abuse.py \
 	tests/system/agent/agent-client.py \
@@ -106,6 +111,10 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/sysfs.py \
 	tests/system/lib/vm-domain.py \
 	tests/system/lib/vm-domain.xml \
+	tests/system/lib/released-vm/0.3.0/keeper.txt \
+	tests/system/lib/released-vm/0.3.0/states.tar.xz \
+	tests/system/lib/released-vm/README \
+	tests/system/lib/vm-formats.py \
 	tests/system/lib/vm-print.py \
 	tests/system/lib/vm-program.py \
 	tests/system/lib/vm-migration.py \
@@ -190,6 +199,8 @@ GUESTS = \
 EXTRA_DIST += \
 	tests/release/direct.py \
 	tests/release/exchange.py \
+	tests/release/keeper-spy \
+	tests/release/make-samples \
 	tests/release/released.py \
 	tests/packages/booted.py \
 	tests/packages/init \

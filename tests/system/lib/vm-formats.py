@@ -1,0 +1,221 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Today's pvrdma-vm takes over what a release's has stored.
+
+usage: vm-formats.py RELEASE [TEST...]
+
+released-vm/README describes the samples.  The tests check what the guest and
+QEMU see, and so what the stored bytes mean.
+"""
+import contextlib
+import json
+import shutil
+import socket
+import struct
+import sys
+import tarfile
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+import vm_samples                       # noqa: E402
+from far import run_tests               # noqa: E402
+from played_keeper import Keeper        # noqa: E402
+from sample_guest import ADDRESS, MAC, Guest    # noqa: E402
+from sample_qemu import Qemu            # noqa: E402
+from vm_samples import IMAGE, N_RECEIVED, SAVED, edit, payloads  # noqa: E402
+
+FOLDER = Path(__file__).with_name('released-vm') / sys.argv[1]
+with tarfile.open(FOLDER / 'states.tar.xz') as archive:
+    FILES = {member.name: archive.extractfile(member).read()
+             for member in archive}
+
+# It has the interrupts that are to be repeated, which a load may add to.
+LIVE_DEVICE = 7
+
+
+@contextlib.contextmanager
+def worker():
+    with Keeper(shutil.which('pvrdma-vm'),
+                (FOLDER / 'keeper.txt').read_text('ascii')) as keeper:
+        keeper.expect('READY')
+        yield keeper
+
+
+@contextlib.contextmanager
+def guest_of(name, keeper):
+    with Qemu(keeper.path, FILES[name + '.ram']) as qemu:
+        yield Guest(qemu, json.loads(FILES['guest.json']))
+
+
+@contextlib.contextmanager
+def successor(name, how='SERVE'):
+    """A worker that has taken the journal 'name' over."""
+    with worker() as keeper, guest_of(name, keeper) as guest:
+        keeper.inherit(guest.qemu, FILES[name + '.journal'])
+        keeper.serve(how)
+        keeper.expect('SERVING')
+        yield keeper, guest.qemu, guest
+
+
+def check_frozen(qemu, name):
+    qemu.sync()
+    assert qemu.ram[:] == FILES[name + '.ram']
+
+
+def check_goes_on(guest):
+    guest.finish_requests()
+    guest.check_intact()
+
+
+def check_can_be_saved(qemu):
+    """The carrier is known to be started, or its stop would be ignored."""
+    qemu.stop()
+    assert qemu.save()
+
+
+# The image.
+
+def check_saved_again(qemu, image):
+    """A device that has not run saves the records that it has loaded."""
+    old, new = payloads(image), payloads(qemu.save())
+    assert old[IMAGE, 0][:8] == new[IMAGE, 0][:8]
+    assert old[IMAGE, 0][16:] == new[IMAGE, 0][16:]
+    old, new = payloads(old[SAVED, 0]), payloads(new[SAVED, 0])
+    assert {kind for kind, _ in old} == set(range(1, 13))
+    for state in old, new:
+        state[LIVE_DEVICE, 0] = state[LIVE_DEVICE, 0][8:]
+    assert not [key for key in old if old[key] != new.get(key)]
+
+
+def test_image():
+    with worker() as keeper:
+        keeper.serve()
+        keeper.expect('SERVING')
+
+        # The switch does not await the sample's id.
+        with guest_of('image', keeper) as guest:
+            qemu = guest.qemu
+            qemu.plug()
+            assert qemu.load(FILES['image']) and qemu.has_pci()
+            qemu.start()
+            guest.check_failed()
+            qemu.stop()
+            awaited = payloads(qemu.save())[IMAGE, 0][:8]
+
+        image = edit(FILES['image'], IMAGE, lambda head: awaited + head[8:])
+        with guest_of('image', keeper) as guest:
+            qemu = guest.qemu
+            qemu.plug()
+            assert qemu.load(image) and qemu.has_pci()
+            check_saved_again(qemu, image)
+            qemu.start()
+            check_goes_on(guest)
+
+
+# The journal of a worker that has left.
+
+def test_left():
+    with successor('left', 'TRY') as (keeper, qemu, guest):
+        keeper.reload()
+        check_goes_on(guest)
+        qemu.start()
+        check_can_be_saved(qemu)
+
+
+def test_paused():
+    """The device runs, but has not seen the writes since the VM's stop.  The
+    save in test_left() has taken the port down, so only the journal's word
+    that a guest has run brings it up again."""
+    with successor('paused', 'TRY') as (_, qemu, guest):
+        guest.finish_requests()
+        assert not qemu.save()
+        qemu.start()
+        guest.check_intact()
+
+
+def check_arrived(qemu, name):
+    qemu.forget_pci()
+    assert qemu.check_transfer() and qemu.has_pci()
+    check_frozen(qemu, name)
+
+
+def test_loading():
+    with successor('loading') as (_, qemu, guest):
+        check_arrived(qemu, 'loading')
+        head = payloads(qemu.save())[IMAGE, 0]
+        assert head[:8] == FILES['loading.journal'][64:72]
+        qemu.start()
+        check_goes_on(guest)
+
+
+def test_stale():
+    with successor('stale') as (_, qemu, guest):
+        check_arrived(qemu, 'stale')
+        qemu.start()
+        guest.check_failed()
+
+
+# The journal of a worker that has crashed.
+
+def check_streams(qemu):
+    """Both streams go on in the middle of a message."""
+    qemu.sockets['vfio-user'].send(vm_samples.READ_VERSION[N_RECEIVED:])
+    assert qemu.reply()[16:] == struct.pack('I', 20)
+
+    mac, neighbour = (bytes.fromhex(text.replace(':', ''))
+                      for text in (MAC, vm_samples.NEIGHBOUR_MAC))
+    arp = struct.pack('>6s6sHHHBBH6s4s6x4s18x', b'\xff' * 6, mac, 0x806, 1,
+                      0x800, 6, 4, 1, mac, socket.inet_aton(ADDRESS),
+                      socket.inet_aton(vm_samples.NEIGHBOUR))
+    nic = qemu.sockets['nic']
+    nic.send(vm_samples.FRAME[N_RECEIVED:] + struct.pack('>I', len(arp)) + arp)
+    assert nic.recv(1024)[4:16] == mac + neighbour
+
+
+def test_running():
+    with successor('running') as (_, qemu, guest):
+        check_streams(qemu)
+        guest.check_failed('datagrams')
+        check_can_be_saved(qemu)
+
+
+def test_copying():
+    """The dirty bits are lost, so this migration must fail."""
+    with successor('copying') as (keeper, qemu, guest):
+        keeper.say('LEAVE')
+        keeper.expect('STAYS')
+        guest.check_failed('datagrams')
+        qemu.stop()
+        assert not qemu.save()
+        qemu.start()
+        check_can_be_saved(qemu)
+
+
+def test_saved():
+    with successor('saved') as (_, qemu, guest):
+        assert qemu.check_transfer() and not qemu.configured_slots
+        check_frozen(qemu, 'saved')
+        qemu.start()
+        guest.check_failed('datagrams')
+
+
+def test_loaded():
+    with successor('loaded') as (_, qemu, guest):
+        check_arrived(qemu, 'loaded')
+        qemu.start()
+        guest.check_failed('datagrams')
+
+
+def test_refused():
+    """The image is not tried again, and the device serves a new guest."""
+    with successor('refused', 'TRY') as (_, qemu, _):
+        assert not qemu.check_transfer()
+        check_frozen(qemu, 'refused')
+        qemu.start()
+        Guest(qemu).boot()
+
+
+if __name__ == '__main__':
+    vm_samples.configure_ports()
+    run_tests(globals(), sys.argv[2:] or [
+        name[5:] for name in globals() if name.startswith('test_')])
