@@ -201,6 +201,7 @@ EXTRA_DIST += \
 	tests/release/exchange.py \
 	tests/release/keeper-spy \
 	tests/release/make-samples \
+	tests/release/moves.py \
 	tests/release/released.py \
 	tests/packages/booted.py \
 	tests/packages/init \

@@ -5,11 +5,12 @@
 /* The target, with a disk of scattered pages.  It knows the commands that the
  * initiator of this program sends.
  *
- *   serve as=kernel|program
+ *   serve as=kernel|program [sges=]
  *               How later connections are served.  The kernel, as nvmet-rdma,
  *               names each page by the DMA region and answers by SEND with
  *               invalidate.  A program has registered regions, and answers by
  *               SEND with invalidate too, which arrives as a plain SEND.
+ *               The QPs ask for 'sges' SGEs, at least the default of 8.
  *   status      The number of queues.
  *   dump path=  Writes the disk to a file.
  *   access op=write|read|invalidate [key=] [addr=]
@@ -53,6 +54,7 @@ static struct memory disk;
 static struct drv_context context;      /* The program's. */
 static struct drv_pd program_pd;
 static bool serves_as_program;
+static uint32_t n_sges;
 
 /* For "access". */
 static struct queue *newest;
@@ -227,7 +229,7 @@ handle_request(struct vm_kernel *k, const struct drv_mad *req,
                const uint8_t gid[16])
 {
     const struct vm_link_init init = { QUEUE_SIZE * MAX_WRS, QUEUE_SIZE,
-                                       MAX_SGE, complete };
+                                       n_sges, complete };
     const uint16_t reply[16] = { 0, QUEUE_SIZE };
     struct queue *q = queues;
 
@@ -284,6 +286,8 @@ static void
 do_serve(void)
 {
     serves_as_program = !strcmp(word_option("as", "kernel"), "program");
+    n_sges = number_option("sges", MAX_SGE);
+    must(n_sges < MAX_SGE ? EINVAL : 0, "sges");
     if (serves_as_program && !disk.mr.directory) {
         must(vm_driver_create_context(kernel.driver, &context), "a context");
         must(vm_driver_create_pd(&context, &program_pd), "a PD");
@@ -335,6 +339,7 @@ start(void)
     };
     memset(queues, 0, sizeof queues);
     serves_as_program = false;
+    n_sges = MAX_SGE;
     kernel.request = handle_request;
 }
 

@@ -11,6 +11,7 @@ import os
 from typing import Callable, NamedTuple
 
 import direct
+import moves
 import released
 import stored
 from commands import TIMEOUT, on, vsctl, wait_for
@@ -339,21 +340,17 @@ def start_vm(version, port, role):
 
 
 def released_device_upgraded():
-    """A keeper runs again the name by which it was started.  The way
-    back works because the guest's kernel rounds its SGE counts."""
-    def install(version):
-        os.symlink(version.path('utilities', 'pvrdma-vm'), 'new')
-        os.rename('new', program)
-
-    program = os.path.abspath('pvrdma-vm')
+    """Each keeper runs the workers of both versions.  The way back works
+    because the guest's kernel rounds its SGE counts."""
     prepare_hosts()
-    install(OLD)
-    with Vm(program, 'h1p1', address_of('h1p1'), 'initiator') as guest, \
-            start_vm(OLD, 'h2p1', 'target') as old, exact(guest, old):
-        for version in NEW, OLD, NEW:
-            install(version)
-            guest.reload()
-            guest.wait_for_io()
+    for keeper, other in (OLD, NEW), (NEW, OLD):
+        with Vm(moves.install(keeper, 'h1'), 'h1p1', address_of('h1p1'),
+                'initiator') as guest, \
+                start_vm(OLD, 'h2p1', 'target') as old, exact(guest, old):
+            for version in other, keeper, other:
+                moves.install(version, 'h1')
+                guest.reload()
+                guest.wait_for_io()
 
 
 def reloads_beside_second():
@@ -429,6 +426,11 @@ OF_LAST = [
     Scenario('device', sandbox(NEW, '--hosts 2'), {
         "its device's state and keeper go on with today's, and back":
             released_device_upgraded}),
+    Scenario('migration', sandbox(OLD, '--hosts 2 --ports p1'), {
+        "a VM moves from its host to today's, and back": moves.there_and_back,
+        'its device refuses a state of version 2': moves.version_2_refused,
+        'a VM that began under its device is reloaded, and moves':
+            moves.reloaded_and_moved}),
 ]
 ALL = {released.FIRST[:7]: OF_ANY, released.SECOND[:7]: OF_SECOND,
        released.LAST[:7]: OF_ANY + OF_LAST}[OLD.name]

@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""A VM migrates between h1, which runs the release, and h2, which is upgraded.
+
+The VM is the target of NVMe over RDMA.  Its initiator stays on h1, and
+compares all that it reads.
+"""
+import contextlib
+import os
+import struct
+
+import vm_samples
+from commands import TIMEOUT, vsctl, wait_for
+from played_qemu import Mover
+from played_vm import Vm, exact
+from versions import agent, check_agent, from_environment, restart
+
+
+def versions():
+    return map(from_environment, ('PVRDMA_RELEASED', 'PVRDMA_TODAY'))
+
+
+def install(version, host):
+    """Returns the name of the host's pvrdma-vm, which a keeper runs again for
+    a reload."""
+    program = os.path.abspath(host + '-pvrdma-vm')
+    os.symlink(version.path('utilities', 'pvrdma-vm'), 'new')
+    os.rename('new', program)
+    return program
+
+
+class Traveller:
+    """A VM that boots on h1, on a new port, and its initiator."""
+
+    def __init__(self, stack, number):
+        old, new = versions()
+        port, address = 'vm%d' % number, '10.9.9.%d' % number
+        old.run('', 'pvrdma-ctl', TIMEOUT, '--wait=hosts', '--may-exist',
+                'switch-add-host', 'dvs0', 'h1', 'h2', '--', 'port-add',
+                'dvs0', port, 'host=h1,h2', 'ip=' + address)
+        self.devices = {
+            host: stack.enter_context(Vm(install(version, host), port, address,
+                                         role, host=host))
+            for host, version, role in (('h1', old, 'target'),
+                                        ('h2', new, None))}
+        self.vm = self.devices['h1']
+        self.qemu = Mover(self.vm.run, self.vm.socket,
+                          self.devices['h2'].socket)
+        self.initiator = stack.enter_context(Vm(
+            old.path('utilities', 'pvrdma-vm'), 'h1p1', '10.9.1.1',
+            'initiator'))
+
+    def traffic(self):
+        return exact(self.initiator, self.vm)
+
+    def check_on(self, host):
+        path = 'memcpy' if host == 'h1' else 'tcp'
+        wait_for('path %s on %s' % (path, host), lambda: path in agent(
+            host, 'pvrdma/show', self.vm.port))
+        self.initiator.wait_for_io()
+
+    def move_to(self, host):
+        with self.qemu.moving() as image:
+            assert state_version(image) == 1
+        self.check_on(host)
+
+
+@contextlib.contextmanager
+def traveller(number):
+    with contextlib.ExitStack() as stack:
+        yield Traveller(stack, number)
+
+
+def state_version(image):
+    saved = vm_samples.payloads(image)[vm_samples.SAVED, 0]
+    return struct.unpack_from('I', saved, 4)[0]
+
+
+def there_and_back():
+    old, new = versions()
+    vsctl('set Interface h1p1 options:ip=10.9.1.1', host='h1')
+    restart('h2', 'ovs-pvrdmad', new)
+    check_agent('h1', old)
+    check_agent('h2', new)
+    with traveller(1) as one, one.traffic():
+        for host in 'h2', 'h1', 'h2':
+            one.move_to(host)
+
+
+def version_2_refused():
+    """The release would lay a ring of 9 SGEs out as one of 16."""
+    old, _ = versions()
+    refusal = 'its state has another version'
+    with traveller(2) as one:
+        qemu = one.qemu
+        qemu.move()
+        one.vm.run('serve as=program sges=9')
+        with one.traffic():
+            with qemu.second_qemu() as destination:
+                assert qemu.source.begin_log()
+                with qemu.paused():
+                    image = qemu.source.save()
+                    assert state_version(image) == 2
+                    assert not destination.load(image)
+            assert refusal in one.devices['h1'].log()
+            one.check_on('h2')
+
+            install(old, 'h2')
+            one.devices['h2'].reload(refusal)
+            one.check_on('h2')
+
+        # Without such a queue it moves again.
+        one.vm.run('serve as=kernel')
+        with one.traffic():
+            one.move_to('h1')
+
+
+def reloaded_and_moved():
+    """Today's worker inherits the carrier in the released journal."""
+    _, new = versions()
+    with traveller(3) as one, one.traffic():
+        install(new, 'h1')
+        one.vm.reload()
+        for host in 'h2', 'h1':
+            one.move_to(host)
