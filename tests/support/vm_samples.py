@@ -3,12 +3,9 @@
 """What the maker and the test of tests/system/lib/released-vm share."""
 import struct
 
-from commands import appctl, ctl, vsctl, wait_for
-from sample_guest import ADDRESS, MAC
 from sample_qemu import BAR_REGS, REGION_READ, Qemu
 
 PORT = 'p1'
-NEIGHBOUR, NEIGHBOUR_MAC = '10.9.0.2', '52:54:00:00:00:02'
 
 HEADER_SIZE = 24
 QP, SAVED, IMAGE, PAGE_OF_RAM = 6, 15, 16, 17   # Kinds of records.
@@ -17,16 +14,6 @@ QP, SAVED, IMAGE, PAGE_OF_RAM = 6, 15, 16, 17   # Kinds of records.
 N_RECEIVED = 10
 READ_VERSION = Qemu.message(REGION_READ, struct.pack('QII', 0, BAR_REGS, 4))
 FRAME = struct.pack('>I', 60) + b'\x77' * 60
-
-
-def configure_ports():
-    for port, ip, mac in ((PORT, ADDRESS, MAC),
-                          ('p2', NEIGHBOUR, NEIGHBOUR_MAC)):
-        vsctl('set', 'Interface', port, 'options:ip=' + ip,
-              'options:mac="%s"' % mac)
-        wait_for('the address', lambda p=port, a=ip: a in appctl('pvrdma/show',
-                                                                 p))
-    ctl('--wait=hosts sync')
 
 
 def records(saved):

@@ -2,10 +2,11 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Today's pvrdma-vm takes over what a release's has stored.
 
-usage: vm-formats.py RELEASE [TEST...]
+usage: vm-formats.py RELEASE
 
-released-vm/README describes the samples.  The tests check what the guest and
-QEMU see, and so what the stored bytes mean.
+Runs on h1 of a sandbox with two hosts.  released-vm/README describes the
+samples.  The tests check what the guest and QEMU see, and so what the stored
+bytes mean.
 """
 import contextlib
 import json
@@ -18,6 +19,7 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 import vm_samples                       # noqa: E402
+from commands import appctl, ctl, wait_for      # noqa: E402
 from far import run_tests               # noqa: E402
 from played_keeper import Keeper        # noqa: E402
 from sample_guest import ADDRESS, MAC, Guest    # noqa: E402
@@ -31,6 +33,8 @@ with tarfile.open(FOLDER / 'states.tar.xz') as archive:
 
 # It has the interrupts that are to be repeated, which a load may add to.
 LIVE_DEVICE = 7
+
+NEIGHBOUR, NEIGHBOUR_MAC = '10.9.0.2', '52:54:00:00:00:02'
 
 
 @contextlib.contextmanager
@@ -73,6 +77,22 @@ def check_can_be_saved(qemu):
     assert qemu.save()
 
 
+def is_up_here():
+    return json.loads(appctl('pvrdma/show', '--format=json',
+                             vm_samples.PORT))[0]['state'] == 'up'
+
+
+def test_left():
+    """The journal says that a guest has run, which brings the port to h1.  So
+    this test is the first."""
+    assert not is_up_here()
+    with successor('left', 'TRY') as (keeper, qemu, guest):
+        wait_for('the port', is_up_here, seconds=30)
+        keeper.reload()
+        check_goes_on(guest)
+        check_can_be_saved(qemu)
+
+
 # The image.
 
 def check_saved_again(qemu, image):
@@ -112,20 +132,10 @@ def test_image():
             check_goes_on(guest)
 
 
-# The journal of a worker that has left.
-
-def test_left():
-    with successor('left', 'TRY') as (keeper, qemu, guest):
-        keeper.reload()
-        check_goes_on(guest)
-        qemu.start()
-        check_can_be_saved(qemu)
-
+# Other journals of a worker that has left.
 
 def test_paused():
-    """The device runs, but has not seen the writes since the VM's stop.  The
-    save in test_left() has taken the port down, so only the journal's word
-    that a guest has run brings it up again."""
+    """The device runs, but has not seen the writes since the VM's stop."""
     with successor('paused', 'TRY') as (_, qemu, guest):
         guest.finish_requests()
         assert not qemu.save()
@@ -155,7 +165,7 @@ def test_stale():
         guest.check_failed()
 
 
-# The journal of a worker that has crashed.
+# Journals of a worker that has crashed.
 
 def check_streams(qemu):
     """Both streams go on in the middle of a message."""
@@ -163,10 +173,10 @@ def check_streams(qemu):
     assert qemu.reply()[16:] == struct.pack('I', 20)
 
     mac, neighbour = (bytes.fromhex(text.replace(':', ''))
-                      for text in (MAC, vm_samples.NEIGHBOUR_MAC))
+                      for text in (MAC, NEIGHBOUR_MAC))
     arp = struct.pack('>6s6sHHHBBH6s4s6x4s18x', b'\xff' * 6, mac, 0x806, 1,
                       0x800, 6, 4, 1, mac, socket.inet_aton(ADDRESS),
-                      socket.inet_aton(vm_samples.NEIGHBOUR))
+                      socket.inet_aton(NEIGHBOUR))
     nic = qemu.sockets['nic']
     nic.send(vm_samples.FRAME[N_RECEIVED:] + struct.pack('>I', len(arp)) + arp)
     assert nic.recv(1024)[4:16] == mac + neighbour
@@ -216,6 +226,10 @@ def test_refused():
 
 
 if __name__ == '__main__':
-    vm_samples.configure_ports()
-    run_tests(globals(), sys.argv[2:] or [
-        name[5:] for name in globals() if name.startswith('test_')])
+    ctl('--wait=hosts --may-exist switch-add-host dvs0 h1 h2'
+        f' -- port-add dvs0 {vm_samples.PORT} host=h2,h1 ip={ADDRESS}'
+        f' mac={MAC} -- port-add dvs0 neighbour host=h1 ip={NEIGHBOUR}'
+        f' mac={NEIGHBOUR_MAC}')
+    ctl('--wait=hosts sync')
+    run_tests(globals(), [name.removeprefix('test_') for name in globals()
+                          if name.startswith('test_')])
