@@ -7,10 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "rc/requester.h"
 #include "ud/ud.h"
-#include "verbs/cq.h"
 #include "verbs/device-private.h"
 #include "verbs/pull.h"
 #include "verbs/qp.h"
@@ -22,7 +20,6 @@
 
 #define EXPORT_VERSION 3
 #define QP_MAGIC 0x50515650u    /* "PVQP" */
-#define CQ_MAGIC 0x51435650u    /* "PVCQ" */
 
 struct export_hdr {
     uint32_t magic;
@@ -108,12 +105,6 @@ struct export_recv {
     uint32_t reserved;
 };
 
-struct export_cq {
-    struct export_hdr hdr;
-    uint32_t n;                 /* struct wc that follow. */
-    uint32_t reserved;
-};
-
 _Static_assert(sizeof(struct export_hdr) == 16, "no holes");
 _Static_assert(sizeof(struct export_qp) == 440, "a saved VM has it");
 _Static_assert(sizeof(struct export_send) == 64, "no holes");
@@ -148,38 +139,7 @@ get(struct buffer *b, void *dst, size_t size)
     return true;
 }
 
-/* Takes 'qp', of type RC or UC, off its lane: it neither sends nor receives
- * until qp_thaw().  Returns 0; EOPNOTSUPP for a UD QP; EBUSY if memory windows
- * are bound to it or being so, or if it is on a device; EIO. */
-int
-qp_freeze(struct qp *qp)
-{
-    struct device *device = qp->device;
-    const struct send_queue *r = &qp->sq;
-    bool busy = !list_is_empty(&qp->windows);
-
-    if (!device_usable(device)) {
-        return EIO;
-    } else if (qp->type == QP_UD) {
-        return EOPNOTSUPP;
-    }
-    pthread_mutex_lock(&device->mutex);
-    qp_lock(qp);
-    busy = busy || qp->bound == QP_OFFLOADED;
-    for (uint32_t i = r->tail; i != r->head; i++) {
-        busy = busy || sq_entry(qp, i)->opcode == WR_BIND_MW;
-    }
-    qp_unlock(qp);
-    if (!busy) {
-        qp->travels = qp->travels || qp->bound;
-        channel_unwish(device, qp);
-        qp_detach(qp);
-    }
-    pthread_mutex_unlock(&device->mutex);
-    return busy ? EBUSY : 0;
-}
-
-/* Lets 'qp', which was frozen or imported, look for its peer and go on.
+/* Lets 'qp', which was imported, look for its peer and go on.
  * Returns 0 or EIO. */
 int
 qp_thaw(struct qp *qp)
@@ -342,41 +302,15 @@ qp_export(struct qp *qp, void *bytes, size_t size, size_t *usedp)
     return 0;
 }
 
-/* Reads the structure of 'size' bytes that 'b' begins with. */
+/* Reads the structure that 'b' begins with. */
 static int
-get_first(struct buffer *b, uint32_t magic, void *dst, size_t size)
+get_first(struct buffer *b, struct export_qp *x)
 {
-    struct export_hdr hdr;
-
-    if (!get(b, dst, size)) {
+    if (!get(b, x, sizeof *x)) {
         return EINVAL;
     }
-    memcpy(&hdr, dst, sizeof hdr);
-    return hdr.magic != magic || hdr.size != b->size ? EINVAL
-           : hdr.version != EXPORT_VERSION ? EPROTONOSUPPORT : 0;
-}
-
-/* Sets the members of '*init' that the QP exported to the 'size' bytes at
- * 'bytes' had: number, type and limits; the others are the caller's.  Returns
- * 0, EINVAL for bytes that are none, or EPROTONOSUPPORT. */
-int
-qp_import_init(const void *bytes, size_t size, struct qp_init *init)
-{
-    struct buffer b = { .in = bytes, .size = size };
-    struct export_qp x;
-    int error = get_first(&b, QP_MAGIC, &x, sizeof x);
-
-    if (!error) {
-        init->type = x.type;
-        init->qpn = x.qpn;
-        init->sig_all = x.sig_all != 0;
-        init->max_send_wr = x.max_send_wr;
-        init->max_send_sge = x.max_send_sge;
-        init->max_inline = x.max_inline;
-        init->max_recv_wr = x.max_recv_wr;
-        init->max_recv_sge = x.max_recv_sge;
-    }
-    return error;
+    return x->hdr.magic != QP_MAGIC || x->hdr.size != b->size ? EINVAL
+           : x->hdr.version != EXPORT_VERSION ? EPROTONOSUPPORT : 0;
 }
 
 static int
@@ -590,16 +524,16 @@ get_responder(struct qp *qp, const struct export_qp *x)
     return 0;
 }
 
-/* Makes 'qp', which is new and was made with what qp_import_init() said, the
- * one that was exported to the 'size' bytes at 'bytes'; frozen.  Returns 0;
- * EINVAL for bytes that cannot be, or that are of another QP; 'qp' is good
- * for nothing but qp_destroy() then. */
+/* Makes 'qp', which is new and has the same number, type and limits, the one
+ * that was exported to the 'size' bytes at 'bytes'; frozen.  Returns 0; EINVAL
+ * for bytes that cannot be, or that are of another QP; or EPROTONOSUPPORT.
+ * After an error 'qp' is good for nothing but qp_destroy(). */
 int
 qp_import(struct qp *qp, const void *bytes, size_t size)
 {
     struct buffer b = { .in = bytes, .size = size };
     struct export_qp x;
-    int error = get_first(&b, QP_MAGIC, &x, sizeof x);
+    int error = get_first(&b, &x);
 
     if (error) {
         return error;
@@ -679,52 +613,4 @@ srq_import(struct srq *srq, const void *bytes, size_t size)
     }
     spin_unlock(&srq->consumer_lock);
     return error;
-}
-
-/* Writes the completions of 'cq' that were not polled, as qp_export(). */
-int
-cq_export(struct cq *cq, void *bytes, size_t size, size_t *usedp)
-{
-    struct buffer b = { .p = bytes, .size = size };
-    struct export_cq x = { .hdr = { CQ_MAGIC, EXPORT_VERSION, 0 } };
-
-    spin_lock(&cq->lock);
-    uint32_t tail = atomic_load(&cq->tail);
-    x.n = atomic_load(&cq->head) - tail;
-    x.hdr.size = sizeof x + (size_t) x.n * sizeof cq->ring[0];
-    put(&b, &x, sizeof x);
-    for (uint32_t i = 0; i < x.n; i++) {
-        put(&b, &cq->ring[(tail + i) & cq->mask], sizeof cq->ring[0]);
-    }
-    spin_unlock(&cq->lock);
-    *usedp = b.used;
-    return b.used > size ? ENOSPC : 0;
-}
-
-/* Puts the completions exported to the 'size' bytes at 'bytes' into 'cq',
- * which is new.  Returns 0; EINVAL for bytes that cannot be, or more
- * completions than it has room for. */
-int
-cq_import(struct cq *cq, const void *bytes, size_t size)
-{
-    struct buffer b = { .in = bytes, .size = size };
-    struct export_cq x;
-    int error = get_first(&b, CQ_MAGIC, &x, sizeof x);
-
-    if (error || x.n > cq->depth
-        || size - sizeof x != (size_t) x.n * sizeof cq->ring[0]) {
-        return error ? error : EINVAL;
-    }
-    spin_lock(&cq->lock);
-    for (uint32_t i = 0; i < x.n; i++) {
-        get(&b, &cq->ring[i], sizeof cq->ring[0]);
-        if (cq->keeps_times) {
-            cq->stamps[i] = clock_now_ns();
-        }
-    }
-    atomic_store(&cq->tail, 0);
-    atomic_store(&cq->head, x.n);
-    cq_set_detour(cq, CQ_DETOUR_QUEUED, x.n);
-    spin_unlock(&cq->lock);
-    return 0;
 }

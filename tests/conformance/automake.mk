@@ -9,6 +9,8 @@ noinst_LTLIBRARIES += tests/libstandin.la
 tests_libstandin_la_LIBADD = tests/libvmdriver.la libpvrdma-vm.la \
 	libpvrdma-roce.la
 tests_libstandin_la_SOURCES = \
+	tests/conformance/harness/conf-handover.c \
+	tests/conformance/harness/conf-handover.h \
 	tests/conformance/harness/conf-io.c \
 	tests/conformance/harness/conf-vm.c \
 	tests/conformance/harness/conf-vm.h \

@@ -10,7 +10,8 @@
  * It is a front end of its own on the verbs core, with one QP.  All that it
  * knows (what it sends, has received, is written to, and how far it is) lies
  * in one piece of memory at a fixed address, its RAM, which travels with the
- * QP and the CQ as bytes in a file:
+ * QP as bytes in a file.  It leaves and arrives by endpoint/handover.h, as a
+ * VM's device does:
  *
  *     freeze FILE           stops, writes all of it to FILE, and ends:
  *                           outstanding=N unpolled=M
@@ -31,12 +32,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "endpoint/handover.h"
 #include "path/export.h"
 #include "programs/verbs-peer.h"
 #include "progress/cq-poll.h"
@@ -69,11 +72,12 @@ struct ram {
     uint64_t n_received, n_bad;
     uint64_t last_ms;           /* When the last one came. */
     uint32_t recv_status;
-};
 
-/* A file has this, the RAM, the CQ and the QP. */
-struct luggage {
-    uint64_t cq_size, qp_size;
+    uint32_t qpn;
+
+    /* What the CQ had at the freeze. */
+    struct wc unpolled[4 * DEPTH];
+    int n_unpolled;
 };
 
 static struct ram *const ram = (struct ram *) UINT64_C(0x5a0000000000);
@@ -83,6 +87,9 @@ static struct pd *pd_;
 static struct mr *mr;
 static struct cq *cq;
 static struct qp *qp;
+
+static sem_t answered;          /* The agent has answered handover_ask()... */
+static int answer;              /* ...with this. */
 
 static uint64_t
 clock_ms(void)
@@ -99,6 +106,17 @@ device_event(void *aux, enum device_event event, void *object)
     (void) aux;
     (void) object;
     fprintf(stderr, "event %d\n", (int) event);
+}
+
+static void
+device_left(void *aux, unsigned int step, int error)
+{
+    (void) aux;
+    (void) step;
+    if (error != PORT_VM_ASK_AGAIN) {
+        answer = error;
+        sem_post(&answered);
+    }
 }
 
 static void
@@ -132,24 +150,32 @@ open_ram(void)
     return error ? error : cq_create(device, 4 * DEPTH, &ops, NULL, &cq);
 }
 
-static void
-make_qp(void)
+/* 'qpn' is 0 for any number. */
+static int
+create_qp(uint32_t qpn)
 {
     struct qp_init init = {
-        .type = QP_RC, .send_cq = cq, .recv_cq = cq,
+        .type = QP_RC, .send_cq = cq, .recv_cq = cq, .qpn = qpn,
         .max_send_wr = DEPTH, .max_recv_wr = DEPTH,
         .max_send_sge = 1, .max_recv_sge = 1,
     };
+
+    return qp_create(pd_, &init, &qp);
+}
+
+static void
+make_qp(void)
+{
     char gid[INET6_ADDRSTRLEN];
     struct device_attr attr;
     int error = open_ram();
 
-    init.send_cq = init.recv_cq = cq;
-    error = error ? error : qp_create(pd_, &init, &qp);
+    error = error ? error : create_qp(0);
     if (error) {
         say(error);
         return;
     }
+    ram->qpn = qp->qpn;
     device_get_attr(device, &attr);
     inet_ntop(AF_INET6, attr.gids[0].raw, gid, sizeof gid);
     printf("ok qp=0 qpn=%u gid=%s\n", qp->qpn, gid);
@@ -276,6 +302,18 @@ take_received(const struct wc *wc)
     post_recv(ram->size);
 }
 
+static void
+take_completions(const struct wc *wc, int n)
+{
+    for (int i = 0; i < n; i++) {
+        if (wc[i].wr_id & RECEIVED) {
+            take_received(&wc[i]);
+        } else {
+            take_sent(&wc[i]);
+        }
+    }
+}
+
 /* Says what 'mix', 'wait' and 'both' came to, when they are over. */
 static void
 end_traffic(uint64_t now)
@@ -315,13 +353,7 @@ run_traffic(void)
         post_mixed();
     }
     int n = cq_poll(cq, 16, wc);
-    for (int i = 0; i < n; i++) {
-        if (wc[i].wr_id & RECEIVED) {
-            take_received(&wc[i]);
-        } else {
-            take_sent(&wc[i]);
-        }
-    }
+    take_completions(wc, n);
     if (!n) {
         sched_yield();
     }
@@ -340,38 +372,52 @@ start_traffic(bool mixes, bool waits, uint32_t size, uint64_t ms)
 
 /* Another life. */
 
+/* A file has the RAM, and then the QP. */
+static uint8_t qp_bytes[65536];
+
 static int
-write_all(const char *name, const struct luggage *luggage, const void *bytes)
+write_all(const char *name, size_t qp_size)
 {
     FILE *f = fopen(name, "wb");
 
     if (!f) {
         return errno;
     }
-    bool ok = fwrite(luggage, sizeof *luggage, 1, f) == 1
-              && fwrite(ram, sizeof *ram, 1, f) == 1
-              && fwrite(bytes, luggage->cq_size + luggage->qp_size, 1, f) == 1;
+    bool ok = fwrite(ram, sizeof *ram, 1, f) == 1
+              && fwrite(qp_bytes, qp_size, 1, f) == 1;
     return fclose(f) || !ok ? EIO : 0;
 }
 
+/* Returns 0 once the agent lets the endpoint leave. */
 static int
-leave(const char *name, uint32_t *n_unpolled)
+ask_to_leave(void)
 {
-    struct luggage luggage;
-    size_t cq_size, qp_size;
-    int error = qp_freeze(qp);
+    uint64_t deadline = clock_ms() + DRAIN_MS;
 
-    if (error || cq_export(cq, NULL, 0, &cq_size) != ENOSPC
-        || qp_export(qp, NULL, 0, &qp_size) != ENOSPC) {
-        return error ? error : EBUSY;
+    do {
+        int error = handover_ask(device, PORT_VM_RELOAD, 0);
+
+        if (error) {
+            return error;
+        }
+        TEMP_FAILURE_RETRY(sem_wait(&answered));
+    } while (answer == PORT_VM_QP_BUSY && clock_ms() < deadline);
+    return answer;
+}
+
+static int
+leave(const char *name)
+{
+    size_t size;
+    int error = ask_to_leave();
+
+    if (error) {
+        return error;
     }
-    *n_unpolled = atomic_load(&cq->head) - atomic_load(&cq->tail);
-    luggage = (struct luggage) { cq_size, qp_size };
-    uint8_t *bytes = malloc(cq_size + qp_size);
-    error = !bytes ? ENOMEM : cq_export(cq, bytes, cq_size, &cq_size);
-    error = error ? error : qp_export(qp, bytes + cq_size, qp_size, &qp_size);
-    error = error ? error : write_all(name, &luggage, bytes);
-    free(bytes);
+    handover_freeze(device);
+    ram->n_unpolled = cq_poll(cq, 4 * DEPTH, ram->unpolled);
+    error = qp_export(qp, qp_bytes, sizeof qp_bytes, &size);
+    error = error ? error : write_all(name, size);
     error = error ? error : qp_destroy(qp);
     error = error ? error : cq_destroy(cq);
     error = error ? error : mr_dereg(mr);
@@ -386,62 +432,54 @@ static void
 freeze(const char *name)
 {
     uint64_t outstanding = mix_under_way(&ram->mix);
-    uint32_t n_unpolled = 0;
-    int error = leave(name, &n_unpolled);
+    int error = leave(name);
 
     if (error) {
         say(error);
         return;
     }
-    printf("ok outstanding=%llu unpolled=%u\n",
-           (unsigned long long) outstanding, n_unpolled);
+    printf("ok outstanding=%llu unpolled=%d\n",
+           (unsigned long long) outstanding, ram->n_unpolled);
     exit(0);
 }
 
-/* Makes the QP that was exported to 'bytes'.  The agent may hear of it before
- * it has heard that the old process is gone: its number is not free then. */
+/* Makes the QP that was exported to 'qp_bytes'.  The agent may hear of it
+ * before it has heard that the old process is gone: its number is not free
+ * then. */
 static int
-make_qp_again(const uint8_t *bytes, size_t size)
+make_qp_again(size_t size)
 {
-    struct qp_init init = { .send_cq = cq, .recv_cq = cq };
     uint64_t deadline = clock_ms() + DRAIN_MS;
-    int error = qp_import_init(bytes, size, &init);
+    int error;
 
+    while ((error = create_qp(ram->qpn)) && clock_ms() < deadline) {
+        usleep(1000);
+    }
     if (error) {
         return error;
     }
-    while ((error = qp_create(pd_, &init, &qp)) && clock_ms() < deadline) {
-        usleep(1000);
-    }
-    error = error ? error : qp_import(qp, bytes, size);
-    return error ? error : qp_thaw(qp);
+    handover_freeze(device);
+    error = qp_import(qp, qp_bytes, size);
+    return error ? error : handover_thaw(device);
 }
 
 static int
 thaw(const char *name)
 {
-    struct luggage luggage;
     FILE *f = fopen(name, "rb");
     int error = f ? open_ram() : errno;
-    uint8_t *bytes = NULL;
 
-    if (!error && (fread(&luggage, sizeof luggage, 1, f) != 1
-                   || fread(ram, sizeof *ram, 1, f) != 1)) {
-        error = EINVAL;
+    if (!error) {
+        error = fread(ram, sizeof *ram, 1, f) == 1
+                ? make_qp_again(fread(qp_bytes, 1, sizeof qp_bytes, f))
+                : EINVAL;
     }
     if (!error) {
-        size_t size = luggage.cq_size + luggage.qp_size;
-        bytes = malloc(size);
-        error = bytes && fread(bytes, size, 1, f) == 1
-                ? cq_import(cq, bytes, luggage.cq_size) : EINVAL;
-    }
-    if (!error) {
-        error = make_qp_again(bytes + luggage.cq_size, luggage.qp_size);
+        take_completions(ram->unpolled, ram->n_unpolled);
     }
     if (f) {
         fclose(f);
     }
-    free(bytes);
     return error;
 }
 
@@ -533,12 +571,15 @@ run(void)
 int
 main(int argc, char *argv[])
 {
-    static const struct device_ops ops = { .event = device_event };
+    static const struct device_ops ops = {
+        .event = device_event, .vm = true, .left = device_left,
+    };
 
     if (argc != 2) {
         fprintf(stderr, "usage: %s PORT-DIRECTORY\n", argv[0]);
         return 2;
     }
+    sem_init(&answered, 0, 0);
     int error = device_open(argv[1], &ops, NULL, &device);
     error = error ? error : pd_alloc(device, NULL, &pd_);
     say(error);

@@ -128,6 +128,27 @@ open_guest(struct conf_ep *ep)
     return error;
 }
 
+/* Opens the device, PD, CQ and region of 'ep', which has its buffer.  'key' is
+ * the region's, or 0 for any. */
+int
+conf_ep_attach(struct conf_ep *ep, uint32_t key)
+{
+    int error = device_open(fake_agent_dir(conf_agent, ep->port), ep->ops, ep,
+                            &ep->device);
+    if (!error) {
+        error = pd_alloc(ep->device, NULL, &ep->pd);
+    }
+    if (!error) {
+        error = cq_create(ep->device, CONF_QUEUE, &ep_cq_ops, ep, &ep->cq);
+    }
+    if (!error) {
+        struct mr_extent extent = { ep->buf, ep->size };
+        error = mr_reg(ep->pd, &extent, 1, (uintptr_t) ep->buf, ep->access,
+                       key, NULL, &ep->mr);
+    }
+    return error;
+}
+
 static int
 open_here(struct conf_ep *ep)
 {
@@ -137,26 +158,22 @@ open_here(struct conf_ep *ep)
     ep->buf = conf_mode->direct_ports ? sealed_map(size, &ep->buf_fd)
                                       : aligned_alloc(4096, size);
     memset(ep->buf, 0, ep->size);
-    int error = device_open(fake_agent_dir(conf_agent, ep->port),
-                            &ep_device_ops, ep, &ep->device);
-    if (!error) {
-        error = pd_alloc(ep->device, NULL, &ep->pd);
-    }
-    if (!error) {
-        error = cq_create(ep->device, CONF_QUEUE, &ep_cq_ops, ep, &ep->cq);
-    }
-    if (!error) {
-        struct mr_extent extent = { ep->buf, ep->size };
-        error = mr_reg(ep->pd, &extent, 1, (uintptr_t) ep->buf, EP_ACCESS, 0,
-                       NULL, &ep->mr);
-    }
-    return error;
+    return conf_ep_attach(ep, 0);
 }
 
 /* Opens an endpoint of 'port' with a buffer of 'size' bytes, or returns
  * NULL. */
 struct conf_ep *
 conf_ep_open(unsigned int port, size_t size)
+{
+    return conf_ep_open_with(port, size, &ep_device_ops, 0);
+}
+
+/* The same with 'ops' for its device and 'more_access' to its buffer, unless
+ * the endpoint is a guest. */
+struct conf_ep *
+conf_ep_open_with(unsigned int port, size_t size, const struct device_ops *ops,
+                  uint32_t more_access)
 {
     size_t i = 0;
     while (i < CONF_MAX_EPS && conf_eps[i]) {
@@ -169,6 +186,8 @@ conf_ep_open(unsigned int port, size_t size)
     conf_eps[i] = ep;
     ep->port = port;
     ep->size = size;
+    ep->ops = ops;
+    ep->access = EP_ACCESS | more_access;
     int error = conf_mode->vm ? open_guest(ep) : open_here(ep);
     if (error) {
         fprintf(stderr, "conf_ep_open: %s\n", strerror(error));
@@ -177,20 +196,10 @@ conf_ep_open(unsigned int port, size_t size)
     return ep;
 }
 
-/* Closes 'ep' and all that is in it. */
+/* Closes the device of 'ep' and all that is in it.  The buffer stays. */
 void
-conf_ep_close(struct conf_ep *ep)
+conf_ep_detach(struct conf_ep *ep)
 {
-    for (size_t i = 0; i < CONF_MAX_EPS; i++) {
-        if (conf_eps[i] == ep) {
-            conf_eps[i] = NULL;
-        }
-    }
-    if (ep->vm) {
-        conf_vm_close(ep->vm);   /* Which ends what is left. */
-        free(ep);
-        return;
-    }
     for (size_t i = 0; i < ep->n_qps; i++) {
         qp_destroy(ep->qps[i]);
     }
@@ -207,6 +216,27 @@ conf_ep_close(struct conf_ep *ep)
     CU_ASSERT_EQUAL(cq_destroy(ep->cq), 0);
     CU_ASSERT_EQUAL(pd_dealloc(ep->pd), 0);
     device_close(ep->device);
+    ep->device = NULL;
+    ep->n_qps = ep->n_mws = ep->n_mrs = ep->n_cqs = 0;
+}
+
+/* Closes 'ep' and all that is in it. */
+void
+conf_ep_close(struct conf_ep *ep)
+{
+    for (size_t i = 0; i < CONF_MAX_EPS; i++) {
+        if (conf_eps[i] == ep) {
+            conf_eps[i] = NULL;
+        }
+    }
+    if (ep->vm) {
+        conf_vm_close(ep->vm);   /* Which ends what is left. */
+        free(ep);
+        return;
+    }
+    if (ep->device) {
+        conf_ep_detach(ep);
+    }
     if (ep->buf_fd >= 0) {
         munmap(ep->buf, ep->size);
         close(ep->buf_fd);

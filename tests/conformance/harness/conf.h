@@ -171,9 +171,11 @@ extern const struct conf_case turn_cases[], rate_cases[];
 
 struct conf_ep {
     struct device *device;
+    const struct device_ops *ops;       /* Of 'device'. */
     struct pd *pd;
     struct cq *cq;
     struct mr *mr;              /* Of 'buf'; all rights. */
+    uint32_t access;            /* Of 'mr'. */
     uint8_t *buf;
     int buf_fd;                 /* The memfd of a process's 'buf', or -1. */
     size_t size;
@@ -253,6 +255,11 @@ bool conf_is_full(void);
 bool conf_is_long(void);
 
 struct conf_ep *conf_ep_open(unsigned int port, size_t size);
+struct conf_ep *conf_ep_open_with(unsigned int port, size_t size,
+                                  const struct device_ops *,
+                                  uint32_t more_access);
+int conf_ep_attach(struct conf_ep *, uint32_t key);
+void conf_ep_detach(struct conf_ep *);
 struct qp *conf_qp_create(struct conf_ep *, const struct conf_opts *);
 void conf_qp_destroy(struct conf_ep *, struct qp *);
 int conf_qp_init(struct qp *, const struct conf_opts *);

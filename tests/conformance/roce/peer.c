@@ -11,6 +11,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "conformance/harness/conf-handover.h"
 #include "verbs/device-private.h"
 
 #define WAIT_MS 20000
@@ -55,9 +56,9 @@ peer_connect(struct peer *peer)
            && !conf_qp_rts(peer->qp, &opts) && peer_await_path(peer->qp);
 }
 
-/* Opens an endpoint of port 0 with a tap, and connects a QP to 'peer'. */
-bool
-peer_open(struct peer *peer)
+/* Makes a tap for the next session of the endpoint. */
+static bool
+open_tap(struct peer *peer)
 {
     int fds[2];
 
@@ -67,17 +68,42 @@ peer_open(struct peer *peer)
     }
     /* Some cases need a long reply to fill the tap. */
     setsockopt(fds[0], SOL_SOCKET, SO_SNDBUF, &(int) { 100000 }, sizeof(int));
-    inet_pton(AF_INET6, peer->v6 ? "fe80::9" : "::ffff:10.0.0.9", peer->gid);
-    inet_pton(AF_INET6, peer->v6 ? "fe80::1" : "::ffff:10.0.0.1",
-              peer->ep_gid);
-    fake_agent_use_ipv4(conf_agent);
     fake_agent_give_tap(conf_agent, fds[0],
                         peer->link_mtu ? peer->link_mtu : 9000);
     peer->fd = fds[1];
     peer->n_sent = 0;
-    peer->ep = conf_ep_open(0, 4 << 20);
+    return true;
+}
+
+/* Opens an endpoint of port 0 with a tap, and connects a QP to 'peer'. */
+bool
+peer_open(struct peer *peer)
+{
+    if (!open_tap(peer)) {
+        return false;
+    }
+    inet_pton(AF_INET6, peer->v6 ? "fe80::9" : "::ffff:10.0.0.9", peer->gid);
+    inet_pton(AF_INET6, peer->v6 ? "fe80::1" : "::ffff:10.0.0.1",
+              peer->ep_gid);
+    fake_agent_use_ipv4(conf_agent);
+    peer->ep = peer->leaves ? conf_handover_open(0, 4 << 20)
+                            : conf_ep_open(0, 4 << 20);
     peer->qp = peer->ep ? conf_qp_create(peer->ep, NULL) : NULL;
     return peer->qp && peer_connect(peer);
+}
+
+/* Moves the endpoint and its QP to a new session, which has a new tap. */
+bool
+peer_hand_over(struct peer *peer)
+{
+    int old_fd = peer->fd;
+
+    if (!open_tap(peer)) {
+        return false;
+    }
+    peer->qp = conf_hand_over(peer->ep);
+    close(old_fd);
+    return peer->qp != NULL;
 }
 
 /* Returns a UD QP of the endpoint, in RTS with PEER_QKEY, or NULL. */

@@ -46,6 +46,7 @@ struct peer {
     uint8_t path_mtu;           /* As enum ibv_mtu; 0: 1024 bytes. */
     uint8_t timeout;            /* The QP's.  If this and 'retry_cnt' are 0, */
     uint8_t retry_cnt;          /* it repeats only what a NAK asks for. */
+    bool leaves;                /* For peer_hand_over(). */
 
     struct conf_ep *ep;         /* The endpoint under test. */
     struct qp *qp;              /* Its RC QP, connected to PEER_QPN. */
@@ -61,6 +62,7 @@ bool peer_open(struct peer *);
 bool peer_connect(struct peer *);
 bool peer_await_path(const struct qp *);
 struct qp *peer_open_ud(const struct peer *);
+bool peer_hand_over(struct peer *);
 void peer_close(struct peer *);
 uint64_t peer_counter(const struct conf_ep *, enum counters_roce);
 

@@ -5,7 +5,6 @@
 /* A QP's answers to right and wrong requests from the wire. */
 
 #include "conformance/roce/test-roce.h"
-#include "path/export.h"
 
 static void
 test_responder_acks_when_asked(void)
@@ -195,37 +194,17 @@ test_responder_survives_stale_read(void)
     REQUIRE(conf_state(peer.qp) == QPS_RTS);
 }
 
-/* Replaces the QP by an imported copy. */
-static bool
-travel(void)
-{
-    struct conf_ep *ep = peer.ep;
-    struct qp_init init = { .send_cq = ep->cq, .recv_cq = ep->cq };
-    uint8_t bytes[2048];
-    size_t size = 0;
-
-    if (qp_freeze(peer.qp) || qp_export(peer.qp, bytes, sizeof bytes, &size)) {
-        return false;
-    }
-    conf_qp_destroy(ep, peer.qp);
-    if (qp_import_init(bytes, size, &init)
-        || qp_create(ep->pd, &init, &peer.qp)) {
-        return false;
-    }
-    ep->qps[ep->n_qps++] = peer.qp;
-    return !qp_import(peer.qp, bytes, size) && !qp_thaw(peer.qp);
-}
-
 static void
 test_responder_travels_within_messages(void)
 {
+    peer.leaves = true;
     REQUIRE(peer_open(&peer) && post(WR_SEND, MTU + 5));
     REQUIRE(expect(OP_SEND_FIRST, 0, MTU) && expect(OP_SEND_LAST, 1, 5));
     REQUIRE(send_answer(OP_ACK, 0, ACK, 0));
     REQUIRE(send_rdma(OP_WRITE, 0, 0, 0, 0) && expect_ack(0, 1));
     REQUIRE(send_rdma(OP_WRITE_FIRST, 1, peer.ep->mr->key, 0, MTU + 9));
 
-    REQUIRE(travel());
+    REQUIRE(peer_hand_over(&peer));
     REQUIRE(expect_nak(2, CHAN_NAK_SEQUENCE) && expect(OP_SEND_LAST, 1, 5));
     REQUIRE(send_data(OP_WRITE_LAST, 2, 9) && expect_ack(2, 2));
     REQUIRE(conf_is_filled(peer.ep->buf + MTU, 9, 2));
