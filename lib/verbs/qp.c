@@ -382,7 +382,6 @@ qp_destroy(struct qp *qp)
         return EIO;
     }
     pthread_mutex_lock(&device->mutex);
-    bool travels = qp->travels;
     ENGINES_CALL(device, objects.qp_stopping, qp);
     channel_unwish(device, qp);
     qp_unbind(qp);
@@ -393,10 +392,8 @@ qp_destroy(struct qp *qp)
     qp->engine->leave(qp);
     atomic_store_explicit(&qp->row->qp, 0, memory_order_relaxed);
     list_remove(&qp->device_node);
-    if (!travels) {             /* Else they are of use elsewhere. */
-        cq_forget_qp(qp->send_cq, qp->qpn);
-        cq_forget_qp(qp->recv_cq, qp->qpn);
-    }
+    cq_forget_qp(qp->send_cq, qp->qpn);
+    cq_forget_qp(qp->recv_cq, qp->qpn);
     session_put_qpn(device, qp->qpn);
     count_qps(device, -1);
     pthread_mutex_unlock(&device->mutex);

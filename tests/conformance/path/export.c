@@ -13,6 +13,7 @@
 #include "conformance/harness/conf-handover.h"
 #include "endpoint/handover.h"
 #include "path/export.h"
+#include "verbs/device-private.h"
 
 #define N_MOVES 6
 #define N_DAMAGES 500
@@ -240,10 +241,38 @@ test_import_is_hostile(void)
     REQUIRE(conf_expect(p.a, 5, WC_SUCCESS));
 }
 
+/* A QP that is destroyed while it waits for its peer takes its completions
+ * along, as any other does. */
+static void
+test_destroy_while_peer_moves(void)
+{
+    static struct conf_saved saved;
+    struct travel t;
+    struct wc wc;
+
+    REQUIRE(travel_open(&t));
+    struct conf_ep *ep = t.ends[0];
+    ep->deaf = true;
+    REQUIRE(!conf_recv(t.qp[0], 1, ep->buf, 8)
+            && !conf_send(t.qp[1], 2, t.ends[1]->buf, 8)
+            && conf_expect(t.ends[1], 2, WC_SUCCESS));
+    REQUIRE(conf_handover_save(t.ends[1], &saved));
+
+    fake_agent_catch_up(conf_agent);
+    pthread_mutex_lock(&ep->device->mutex);
+    device_read_agent(ep->device);
+    bool waits = t.qp[0]->travels;
+    pthread_mutex_unlock(&ep->device->mutex);
+    REQUIRE(waits);
+    conf_qp_destroy(ep, t.qp[0]);
+    REQUIRE(!cq_poll(ep->cq, 1, &wc));
+}
+
 const struct conf_case export_cases[] = {
     CASE(test_export_responder_end, NOT_LOSSY),
     CASE(test_export_requester_end, NOT_LOSSY),
     CASE(test_export_both_ends, NOT_LOSSY),
     CASE(test_import_is_hostile, ON_MEMCPY),
+    CASE(test_destroy_while_peer_moves, ON_MEMCPY),
     { 0 },
 };
