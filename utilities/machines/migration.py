@@ -95,6 +95,7 @@ def take_over(guest: Guest, twin: Guest) -> None:
 
 def move(guest: Guest, host: str) -> tuple[int, float]:
     """Returns the milliseconds for which the VM and its device stood."""
+    guest.check_migratable()
     twin = make_twin(guest, host)
     try:
         begin(guest, receive(twin))

@@ -104,6 +104,17 @@ class Machine:
             raise Failure(f'{self.name}: {command}: {answer["error"]["desc"]}')
         return answer['return']
 
+    def check_migratable(self) -> None:
+        """Raises Failure if QEMU would refuse to migrate the machine."""
+        reasons = self.ask('query-migrate').get('blocked-reasons')
+        if reasons:
+            version = '{major}.{minor}.{micro}'.format_map(
+                self.ask('query-version')['qemu'])
+            raise Failure(f'{self.name} cannot move, because QEMU {version} '
+                          f'blocks its migration: {"; ".join(reasons)}\n'
+                          'Put a QEMU without that blocker, such as 11.1.4, '
+                          'first in PATH as qemu-system-x86_64.')
+
     def qmp(self, command: str, **arguments: object) -> dict[str, Any]:
         """Returns QEMU's answer, which has "return" or "error"."""
         deadline = time.monotonic() + TIMEOUT_S
