@@ -88,7 +88,9 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/ctl-names.py \
 	tests/system/agent/ctl-values.py \
 	tests/system/agent/diagnosis.py \
+	tests/system/agent/doctor-qemu.py \
 	tests/system/agent/doctor.py \
+	tests/system/agent/played-qemu.py \
 	tests/system/agent/founding.py \
 	tests/system/agent/metrics.py \
 	tests/system/agent/ovn.py \
@@ -179,6 +181,7 @@ GUESTS = \
 	tests/hardware/vms.py \
 	tests/vms/bed.py \
 	tests/vms/connections.py \
+	tests/vms/blockers.py \
 	tests/vms/companion.py \
 	tests/vms/doorbells.py \
 	tests/vms/faults.py \

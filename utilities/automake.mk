@@ -61,6 +61,10 @@ utilities_pvrdma_vm_SOURCES = \
 	utilities/vm/xml-edit.h
 utilities_pvrdma_vm_LDADD = libpvrdma-vm.la libpvrdma.la -lseccomp $(XML_LIBS)
 
+# The device's vfio-user server alone, for the doctor's probe of QEMU.
+noinst_LTLIBRARIES += libpvrdma-vfio-user.la
+libpvrdma_vfio_user_la_SOURCES = lib/frontend/vm/host/vfio-user.c
+
 bin_PROGRAMS += utilities/pvrdma-ctl
 utilities_pvrdma_ctl_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/utilities \
 	-DPVRDMA_VERSION='"$(VERSION)"' \
@@ -84,6 +88,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/doctor-expiry.c \
 	utilities/ctl/doctor-keys.c \
 	utilities/ctl/doctor-ports.c \
+	utilities/ctl/doctor-qemu.c \
 	utilities/ctl/doctor-roce.c \
 	utilities/ctl/doctor-server.c \
 	utilities/ctl/doctor.c \
@@ -127,6 +132,8 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/port-hosts.h \
 	utilities/ctl/probe.c \
 	utilities/ctl/probe.h \
+	utilities/ctl/qemu-probe.c \
+	utilities/ctl/qemu-probe.h \
 	utilities/ctl/settings.c \
 	utilities/ctl/settings.h \
 	utilities/ctl/pvctl.c \
@@ -145,6 +152,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	vswitchd-plugin/agent/cluster/claims.h
 utilities_pvrdma_ctl_LDFLAGS = $(AM_LDFLAGS) $(WRAP_SINKS)
 utilities_pvrdma_ctl_LDADD = libpvrdma-idl.la libpvrdma-settings.la \
+	libpvrdma-vfio-user.la \
 	$(OVS_LIBOPENVSWITCH) $(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA)
 
 bin_SCRIPTS += \

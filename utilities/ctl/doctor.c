@@ -211,6 +211,7 @@ check_host(struct doctor *doctor, struct probe probes[N_LOCAL_PROBES])
     doctor_check_cluster(doctor);
     doctor_check_ports(doctor);
     doctor_check_limits(doctor);
+    doctor_check_qemu(doctor);
 }
 
 static bool
@@ -260,6 +261,19 @@ print_findings(const struct json *findings, bool as_json)
     ds_destroy(&ds);
 }
 
+static void
+set_qemu(struct doctor *doctor, const char *program)
+{
+    if (!program[0] || program[0] == '-') {
+        ctl_fatal("doctor: --qemu names no program; write, for example, "
+                  "--qemu=/usr/bin/qemu-system-x86_64");
+    } else if (doctor->qemu) {
+        ctl_fatal("doctor: --qemu is given twice; run the command once for "
+                  "each QEMU");
+    }
+    doctor->qemu = program;
+}
+
 /* Stores the arguments in 'doctor'.  Returns true for output in JSON. */
 static bool
 parse_arguments(struct doctor *doctor, int argc, char *argv[])
@@ -274,9 +288,14 @@ parse_arguments(struct doctor *doctor, int argc, char *argv[])
             format = TF_JSON;
         } else if (!strcasecmp(argv[i], "--format=text")) {
             format = TF_TABLE;
+        } else if (!strncmp(argv[i], "--qemu=", strlen("--qemu="))) {
+            set_qemu(doctor, argv[i] + strlen("--qemu="));
+        } else if (!strcmp(argv[i], "--qemu")) {
+            set_qemu(doctor, i + 1 < argc ? argv[++i] : "");
         } else if (argv[i][0] == '-' || !argv[i][0] || doctor->port) {
             ctl_fatal("doctor: unexpected argument; usage: pvrdma-ctl "
-                      "[OPTIONS] doctor [--format=json] [PORT]");
+                      "[OPTIONS] doctor [--format=json] [--qemu=PROGRAM] "
+                      "[PORT]");
         } else if (slash) {
             *slash = '\0';
             doctor->bridge = argv[i];
@@ -312,12 +331,15 @@ doctor_main(int argc, char *argv[], const char *db)
     vlog_set_levels(NULL, VLF_SYSLOG, VLL_OFF);
 
     /* Resolving a server's name blocks, outside the probes' deadlines. */
-    time_alarm(N_ROUNDS * doctor.timeout_ms / 1000 + GRACE_S);
+    time_alarm((N_ROUNDS + 1) * doctor.timeout_ms / 1000 + GRACE_S);
     if (db && !doctor.port && !has_switch()) {
         doctor_report(&doctor, DOCTOR_SKIP, "host",
                       "run this command on each host, too",
                       "this machine has no switch");
         doctor_check_cluster(&doctor);
+        if (doctor.qemu) {
+            doctor_check_qemu(&doctor);
+        }
     } else {
         check_host(&doctor, probes);
     }

@@ -10,8 +10,8 @@
  * Checks what a working port needs and prints a line for each check.  It runs
  * outside pvrdma-ctl's transaction, because any server may be down.  There are
  * four rounds of probes, each with a deadline: this host's daemons, the
- * database servers, the definitions, the other hosts.  A check whose input is
- * missing is skipped.
+ * database servers, the definitions, the other hosts.  QEMU has a deadline of
+ * its own.  A check whose input is missing is skipped.
  *
  * Place: main() calls doctor_main().  doctor.c has the arguments, the output
  * and the daemons; each doctor-SUBJECT.c the checks of one subject.
@@ -44,6 +44,7 @@ struct doctor {
     const char *port;           /* The only port to check, or NULL. */
     const char *bridge;         /* The switch of "SWITCH/PORT", or NULL. */
     const char *db;             /* For a host that names none, or NULL. */
+    const char *qemu;           /* The program that runs VMs, or NULL. */
     int timeout_ms;             /* Of one round of probes. */
 
     /* From the Open_vSwitch database; NULL where it did not answer. */
@@ -95,5 +96,6 @@ void doctor_check_roce_uplink(struct doctor *, const struct json *uplink);
 void doctor_check_tap(struct doctor *, const char *name,
                       const struct json *port);
 void doctor_check_limits(struct doctor *);
+void doctor_check_qemu(struct doctor *);
 
 #endif /* ctl/doctor.h */

@@ -35,7 +35,8 @@ usage: %s [OPTIONS] COMMAND [ARG...] [-- COMMAND [ARG...]]...\n\
 At a glance:\n\
   show                        print switches, ports and hosts\n\
   graph                       print a graph in the language of Graphviz\n\
-  doctor [PORT]               check what this host's ports need\n\
+  doctor [--qemu=PROGRAM] [PORT]\n\
+                              check what this host's ports need\n\
   cdi [--output=FILE] [PORT]...\n\
                               describe ports to container runtimes\n\
 \n\
