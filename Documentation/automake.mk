@@ -38,6 +38,7 @@ EXTRA_DIST += \
 	Documentation/howto/first-vm.rst \
 	Documentation/howto/getting-started.rst \
 	Documentation/howto/ipsec.rst \
+	Documentation/howto/maintenance.rst \
 	Documentation/howto/migration.rst \
 	Documentation/howto/monitoring.rst \
 	Documentation/howto/mpi.rst \

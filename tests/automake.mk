@@ -124,6 +124,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/central.py \
 	tests/system/multihost/clocks.py \
 	tests/system/multihost/expiry.py \
+	tests/system/multihost/maintenance.py \
 	tests/system/multihost/operations.py \
 	tests/system/multihost/far-descriptors.py \
 	tests/system/multihost/far-impostor.py \
