@@ -108,6 +108,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/cluster/outage.h \
 	vswitchd-plugin/agent/cluster/ovs-rows.c \
 	vswitchd-plugin/agent/cluster/ovs-rows.h \
+	vswitchd-plugin/agent/cluster/ownership.c \
+	vswitchd-plugin/agent/cluster/ownership.h \
 	vswitchd-plugin/agent/cluster/policy-rules.c \
 	vswitchd-plugin/agent/cluster/policy-rules.h \
 	vswitchd-plugin/agent/cluster/realise.c \
@@ -124,8 +126,6 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/cluster/remote-uplinks.h \
 	vswitchd-plugin/agent/cluster/server-certificates.c \
 	vswitchd-plugin/agent/cluster/server-certificates.h \
-	vswitchd-plugin/agent/cluster/turns.c \
-	vswitchd-plugin/agent/cluster/turns.h \
 	vswitchd-plugin/agent/cluster/unused-rows.c \
 	vswitchd-plugin/agent/cluster/unused-rows.h \
 	vswitchd-plugin/agent/cluster/witness.c \

@@ -36,7 +36,7 @@ struct claim {
 const struct claim *claims_get_holder(const struct claim *, size_t n,
                                       const char *requested_host);
 
-/* Ports that follow their VMs; see agent/cluster/turns.h. */
+/* Ports that follow their VMs; see agent/cluster/ownership.h. */
 #define CLAIMS_ALL_HOSTS "*"
 #define CLAIMS_FIRST_TURN 2     /* Lower turns have never been committed. */
 

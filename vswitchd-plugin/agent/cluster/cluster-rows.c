@@ -424,32 +424,15 @@ fill_options(const struct port *port, struct smap *options)
     }
 }
 
-/* Lets the transaction fail if a binding of 'port' has changed its turn. */
-static void
-verify_turns(const struct rows *rows, const struct port *port)
-{
-    const struct pvrec_port_binding *row;
-
-    PVREC_PORT_BINDING_FOR_EACH (row, rows->idl) {
-        if (!strcmp(row->port, port->name)
-            && !strcmp(row->switch_, port->bridge)) {
-            pvrec_port_binding_verify_options(row);
-        }
-    }
-}
-
 /* Adds this host's turn to 'options'.  Returns why 'port' is down once those
  * are committed, or NULL. */
 static const char *
-put_turn(const struct rows *rows, const struct port *port,
-         struct smap *options)
+put_turn(const struct rows *rows, const struct pvrec_port_binding *row,
+         const struct port *port, struct smap *options)
 {
     struct turn turn = port->mobility.turn;
 
-    if (turns_next(turns_lookup(port->bridge, port->name), &turn)) {
-        verify_turns(rows, port);
-    }
-    turn_format(&turn, options);
+    ownership_write(rows->idl, row, &turn, options);
     return port_stands_by(port) && !turn_is_over(&turn) ? NULL
                                                         : port->path.reason;
 }
@@ -462,7 +445,7 @@ set_binding(const struct rows *rows, const struct pvrec_port_binding *row,
 {
     char mac[ETH_ADDR_STRLEN + 1];
     struct smap options = SMAP_INITIALIZER(&options);
-    const char *reason = put_turn(rows, port, &options);
+    const char *reason = put_turn(rows, row, port, &options);
 
     snprintf(mac, sizeof mac, ETH_ADDR_FMT, ETH_ADDR_ARGS(port->id.mac));
     fill_options(port, &options);

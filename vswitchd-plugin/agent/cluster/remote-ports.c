@@ -13,11 +13,11 @@
 #include "agent/cluster/last-policy.h"
 #include "agent/cluster/logical-ports.h"
 #include "agent/cluster/outage.h"
+#include "agent/cluster/ownership.h"
 #include "agent/cluster/refill.h"
 #include "agent/cluster/remote-hosts.h"
 #include "agent/cluster/remote-natives.h"
 #include "agent/cluster/remote-uplinks.h"
-#include "agent/cluster/turns.h"
 #include "agent/config/policy.h"
 #include "hash.h"
 #include "openvswitch/shash.h"
@@ -153,7 +153,7 @@ remote_ports_clear(void)
     sset_clear(&contenders);
     sset_clear(&rivals);
     remote_natives_clear();
-    turns_clear();
+    ownership_clear();
 }
 
 /* Reading. */
@@ -330,15 +330,13 @@ decide_turn(struct contest *c, const char *key, const struct logical_port *lp,
         const struct pvrec_port_binding *b = c->bindings[i];
 
         claims[i].dead = make_claim(b, NULL, false, own_name, false).dead;
-        claims[i].turn = claims_get_turn(&b->options);
         claims[i].unfit |= !logical_port_lists_host(lp, b->host);
         is_unsettled |= smap_get(&b->options, "wanted")
                         || smap_get(&b->options, "moving");
     }
-    const struct claim *holder = claims_get_latest(claims, c->n,
-                                                   lp->requested_host);
+    const struct claim *holder = ownership_read(c->bindings, claims, c->n,
+                                                lp->requested_host, own_name);
     c->holder = holder ? c->bindings[holder - claims] : NULL;
-    turns_read(c->bindings, claims, c->n, holder, own_name);
     for (size_t i = 0; is_unsettled && i < c->n; i++) {
         if (&claims[i] == holder
             || smap_get(&c->bindings[i]->options, "wanted")) {
@@ -402,7 +400,8 @@ add_port(const struct pvrec_port_binding *binding,
     const struct smap *options = &binding->options;
     const struct switch_pin *pin = switch_pin_lookup(binding->switch_);
     const char *peers = smap_get(options, "allowed-peers");
-    const struct turns *turns = turns_lookup(binding->switch_, binding->port);
+    const struct ownership *o = ownership_lookup(binding->switch_,
+                                                 binding->port);
 
     port->name = xstrdup(binding->port);
     port->bridge = xstrdup(binding->switch_);
@@ -420,7 +419,7 @@ add_port(const struct pvrec_port_binding *binding,
         .name = port->name, .bridge = port->bridge,
         .vlan = get_vlan(binding, lp),
         .up = binding->up, .reason = port->reason,
-        .moving = turns->latest.moving && !turns->holder_is_dead,
+        .moving = o->latest.moving && !o->holder_is_dead,
         .host = &host->path, .hw_version = binding->hw_version,
         .native_ids = !strcmp(binding->ids, "native"),
         .hca_trusted = !strcmp(smap_get_def(options, "hca", ""), "trusted"),
@@ -521,7 +520,8 @@ find_moving_firsts(struct ovsdb_idl *idl, struct smap *firsts)
     const struct pvrec_port_gid *row;
 
     PVREC_PORT_GID_FOR_EACH (row, idl) {
-        if (turns_lookup(row->switch_, row->port)->holder && is_first(row)) {
+        if (ownership_lookup(row->switch_, row->port)->holder
+            && is_first(row)) {
             smap_add_nocopy(firsts, gid_key(row), xstrdup(row->port));
         }
     }

@@ -40,16 +40,16 @@ mobility_uninit(struct mobility *m)
     free(m->holder);
 }
 
-static const struct turns *
-turns_of(const struct port *port)
+static const struct ownership *
+ownership_of(const struct port *port)
 {
-    return turns_lookup(port->bridge, port->name);
+    return ownership_lookup(port->bridge, port->name);
 }
 
 static bool
 follows_vm(const struct port *port)
 {
-    return port->mobility.turn.number || turns_of(port)->own_counts;
+    return port->mobility.turn.number || ownership_of(port)->own_counts;
 }
 
 static void
@@ -126,17 +126,17 @@ mobility_wait(const struct port *port)
 }
 
 static void
-note_holder(struct port *port, const struct turns *t)
+note_holder(struct port *port, const struct ownership *o)
 {
     struct mobility *m = &port->mobility;
 
-    if (t->holder && !nullable_string_is_equal(m->holder, t->holder)) {
+    if (o->holder && !nullable_string_is_equal(m->holder, o->holder)) {
         if (m->holder) {
             history_add("port %s moved from host %s to host %s", port->name,
-                        m->holder, t->holder);
+                        m->holder, o->holder);
         }
         free(m->holder);
-        m->holder = xstrdup(t->holder);
+        m->holder = xstrdup(o->holder);
     }
 }
 
@@ -146,8 +146,8 @@ follow_database(struct port *port, const char *own_name)
     const struct logical_port *lp = logical_port_lookup(port->bridge,
                                                         port->name);
     const struct turn *own = &port->mobility.turn;
-    const struct turns *t = turns_of(port);
-    uint64_t number = MAX(own->number, t->own.number);
+    const struct ownership *o = ownership_of(port);
+    uint64_t number = MAX(own->number, o->own.number);
 
     if (!logical_port_follows_vm(lp)) {
         set_turn(port, 0, own->image);
@@ -155,33 +155,33 @@ follow_database(struct port *port, const char *own_name)
     }
     set_turn(port, number, own->image);
     derive_flags(port);
-    if (!t->holder_is_own
-        && t->latest.number >= MAX(number, CLAIMS_FIRST_TURN)) {
+    if (!o->holder_is_own
+        && o->latest.number >= MAX(number, CLAIMS_FIRST_TURN)) {
         set_turn(port, number | 1, 0);
-    } else if (number ? t->wanted_elsewhere && !own->in_use
+    } else if (number ? o->wanted_elsewhere && !own->in_use
                : !nullable_string_is_equal(lp->requested_host, own_name)) {
         set_turn(port, number | 1, own->image);
     }
-    note_holder(port, t);
+    note_holder(port, o);
 }
 
 static char *
 explain(const struct port *port)
 {
     const struct turn *own = &port->mobility.turn;
-    const struct turns *t = turns_of(port);
-    bool is_elsewhere = t->holder && !t->holder_is_own
-                        && !turn_is_over(&t->latest);
+    const struct ownership *o = ownership_of(port);
+    bool is_elsewhere = o->holder && !o->holder_is_own
+                        && !turn_is_over(&o->latest);
 
     if (own->wanted) {
-        return is_elsewhere && t->latest.in_use
+        return is_elsewhere && o->latest.in_use
                ? xasprintf("it is in use on host %s; stop the VM there or "
-                           "here", t->holder)
+                           "here", o->holder)
                : xstrdup("its VM has arrived, and waits for the cluster "
                          "database and the host that had the port");
     }
     return is_elsewhere
-           ? xasprintf("host %s has it; it comes here with its VM", t->holder)
+           ? xasprintf("host %s has it; it comes here with its VM", o->holder)
            : xstrdup("its VM is saved or moving; it comes up where that runs");
 }
 
@@ -218,7 +218,7 @@ mobility_prepare_save(struct port *port, uint64_t image)
         return 0;
     }
     set_turn(port, own->number, image);
-    return needs_database && turns_of(port)->own.image != image ? EAGAIN : 0;
+    return needs_database && ownership_of(port)->own.image != image ? EAGAIN : 0;
 }
 
 void
@@ -257,18 +257,18 @@ all_hosts_know_turns(const struct port *port)
 int
 mobility_check_arrival(const struct port *port, uint64_t image)
 {
-    const struct turns *t = turns_of(port);
+    const struct ownership *o = ownership_of(port);
     uint64_t awaited = port->mobility.turn.image;
 
     if (!port->path.up) {
         if (!port_stands_by(port)) {
             return EPERM;
         }
-        if (!cluster_is_connected() || !t->own_counts) {
+        if (!cluster_is_connected() || !o->own_counts) {
             return ENETDOWN;
         }
-        if (!t->holder_is_own) {
-            if (t->latest.in_use && !t->holder_is_dead) {
+        if (!o->holder_is_own) {
+            if (o->latest.in_use && !o->holder_is_dead) {
                 return EADDRINUSE;
             }
             if (!all_hosts_know_turns(port)) {
@@ -277,7 +277,7 @@ mobility_check_arrival(const struct port *port, uint64_t image)
             if (!roce_port_can_take_vm(port)) {
                 return ENETUNREACH;
             }
-            awaited = t->latest.image;
+            awaited = o->latest.image;
         }
     }
     return image && image == awaited ? 0 : ESTALE;

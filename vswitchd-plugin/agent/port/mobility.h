@@ -7,7 +7,7 @@
 /* A port whose VM is saved, or moves between hosts.
  * =================================================
  *
- * Keeps this host's turn (agent/cluster/turns.h) in step with the port's
+ * Keeps this host's turn (agent/cluster/ownership.h) in step with the port's
  * sessions.  The host lets the port go when its VM is saved, or when nothing
  * uses the port and another host's VM wants it.
  *
@@ -21,7 +21,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "agent/cluster/turns.h"
+#include "agent/cluster/ownership.h"
 
 struct port;
 

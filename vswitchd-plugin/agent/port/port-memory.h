@@ -26,7 +26,7 @@ struct sset;
 struct port_memory {
     bool refused;               /* Another port was left one of its GIDs. */
     bool for_vm;                /* It has, or last had, a trusted VM. */
-    uint64_t turn, image;       /* As in agent/cluster/turns.h. */
+    uint64_t turn, image;       /* As in agent/cluster/ownership.h. */
     char *companion;            /* Owned; NULL: it had no MAC from one. */
     struct eth_addr companion_mac;
 };

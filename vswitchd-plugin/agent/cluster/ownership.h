@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#ifndef AGENT_CLUSTER_TURNS_H
-#define AGENT_CLUSTER_TURNS_H 1
+#ifndef AGENT_CLUSTER_OWNERSHIP_H
+#define AGENT_CLUSTER_OWNERSHIP_H 1
 
 /* Which host has a port that follows its VM.
  * ==========================================
@@ -29,6 +29,7 @@
 #include <stdint.h>
 
 struct claim;
+struct ovsdb_idl;
 struct pvrec_port_binding;
 struct smap;
 
@@ -42,7 +43,7 @@ struct turn {
 };
 
 /* What the database says. */
-struct turns {
+struct ownership {
     char *holder;               /* The host with the highest turn, or NULL. */
     bool holder_is_own;
     bool holder_is_dead;
@@ -58,11 +59,14 @@ turn_is_over(const struct turn *turn)
     return turn->number & 1;
 }
 
-void turns_clear(void);
-void turns_read(const struct pvrec_port_binding *const[], const struct claim *,
-                size_t n, const struct claim *holder, const char *own_name);
-const struct turns *turns_lookup(const char *bridge, const char *port);
-bool turns_next(const struct turns *, struct turn *);
-void turn_format(const struct turn *, struct smap *binding_options);
+void ownership_clear(void);
+const struct claim *ownership_read(const struct pvrec_port_binding *const[],
+                                   struct claim[], size_t n,
+                                   const char *requested_host,
+                                   const char *own_name);
+const struct ownership *ownership_lookup(const char *bridge, const char *port);
+void ownership_write(const struct ovsdb_idl *,
+                     const struct pvrec_port_binding *, struct turn *,
+                     struct smap *options);
 
-#endif /* agent/cluster/turns.h */
+#endif /* agent/cluster/ownership.h */

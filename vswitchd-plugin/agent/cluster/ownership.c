@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/cluster/ownership.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/cluster/claims.h"
+#include "openvswitch/shash.h"
+#include "ovsdb/pvrdma-idl.h"
+#include "smap.h"
+#include "util.h"
+
+static struct shash all = SHASH_INITIALIZER(&all);      /* By make_key(). */
+
+static char *
+make_key(const char *bridge, const char *port)
+{
+    return xasprintf("%s\t%s", bridge, port);
+}
+
+void
+ownership_clear(void)
+{
+    const struct shash_node *node = NULL;
+
+    SHASH_FOR_EACH (node, &all) {
+        free(((struct ownership *) node->data)->holder);
+    }
+    shash_clear_free_data(&all);
+}
+
+static struct turn
+parse_turn(const struct smap *options)
+{
+    return (struct turn) {
+        .number = claims_get_turn(options),
+        .image = smap_get_ullong(options, "image", 0),
+        .in_use = smap_get_bool(options, "in-use", false),
+        .wanted = smap_get_bool(options, "wanted", false),
+        .moving = smap_get_bool(options, "moving", false),
+    };
+}
+
+static void
+put_flag(struct smap *options, const char *key, bool value)
+{
+    if (value) {
+        smap_add(options, key, "true");
+    }
+}
+
+static void
+turn_format(const struct turn *turn, struct smap *binding_options)
+{
+    if (!turn->number) {
+        return;
+    }
+    smap_add_format(binding_options, "turn", "%"PRIu64, turn->number);
+    if (turn->image) {
+        smap_add_format(binding_options, "image", "%"PRIu64, turn->image);
+    }
+    put_flag(binding_options, "in-use", turn->in_use);
+    put_flag(binding_options, "wanted", turn->wanted);
+    put_flag(binding_options, "moving", turn->moving);
+}
+
+/* Notes the 'n' > 0 'bindings' of one port, and stores their turns in the
+ * corresponding 'claims'.  Returns the holder's claim, or NULL. */
+const struct claim *
+ownership_read(const struct pvrec_port_binding *const bindings[],
+               struct claim claims[], size_t n, const char *requested_host,
+               const char *own_name)
+{
+    struct ownership *o = xzalloc(sizeof *o);
+
+    for (size_t i = 0; i < n; i++) {
+        claims[i].turn = claims_get_turn(&bindings[i]->options);
+    }
+
+    const struct claim *holder = claims_get_latest(claims, n, requested_host);
+    for (size_t i = 0; i < n; i++) {
+        struct turn turn = parse_turn(&bindings[i]->options);
+        bool is_own = !strcmp(claims[i].host, own_name);
+
+        if (is_own) {
+            o->own = turn;
+            o->own_counts = !claims[i].unfit;
+        } else if (turn.wanted && !claims[i].unfit && !claims[i].dead) {
+            o->wanted_elsewhere = true;
+        }
+        if (&claims[i] == holder) {
+            o->holder = xstrdup(holder->host);
+            o->holder_is_own = is_own;
+            o->holder_is_dead = holder->dead;
+            o->latest = turn;
+        }
+    }
+    shash_add_nocopy(&all, make_key(bindings[0]->switch_, bindings[0]->port),
+                     o);
+    return holder;
+}
+
+/* Returns all zeros for a port that does not follow its VM, or is unbound. */
+const struct ownership *
+ownership_lookup(const char *bridge, const char *port)
+{
+    static const struct ownership none;
+
+    if (shash_is_empty(&all)) {
+        return &none;
+    }
+    char *key = make_key(bridge, port);
+    const struct ownership *o = shash_find_data(&all, key);
+
+    free(key);
+    return o ? o : &none;
+}
+
+static bool
+may_take(const struct ownership *o, const struct turn *own)
+{
+    if (o->holder_is_own && own->number < CLAIMS_FIRST_TURN) {
+        return true;
+    }
+    return o->own_counts && own->wanted && turn_is_over(own)
+           && (!o->holder || o->holder_is_own || o->holder_is_dead
+               || turn_is_over(&o->latest));
+}
+
+/* Lets the transaction fail if a binding of 'port' has changed its turn. */
+static void
+verify_turns(const struct ovsdb_idl *idl, const char *bridge, const char *port)
+{
+    const struct pvrec_port_binding *row = NULL;
+
+    PVREC_PORT_BINDING_FOR_EACH (row, idl) {
+        if (!strcmp(row->port, port) && !strcmp(row->switch_, bridge)) {
+            pvrec_port_binding_verify_options(row);
+        }
+    }
+}
+
+/* Changes '*own', which is what this host knows, to what it is to write, and
+ * adds that to 'options'.  The open transaction of 'idl' must write those to
+ * this host's 'binding'. */
+void
+ownership_write(const struct ovsdb_idl *idl,
+                const struct pvrec_port_binding *binding, struct turn *own,
+                struct smap *options)
+{
+    const struct ownership *o = ownership_lookup(binding->switch_,
+                                                 binding->port);
+
+    own->number = MAX(own->number, o->own.number);
+    if (may_take(o, own)) {
+        verify_turns(idl, binding->switch_, binding->port);
+        own->number = (MAX(own->number, o->latest.number) | 1) + 1;
+    }
+    if (!turn_is_over(own)) {
+        own->wanted = own->moving = false;
+    }
+    turn_format(own, options);
+}
