@@ -37,4 +37,12 @@ TESTS += tests/unit/test-far-stream
 tests_unit_test_far_stream_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/tests
 tests_unit_test_far_stream_SOURCES = tests/unit/agent/test-far-stream.c
 tests_unit_test_far_stream_LDADD = $(AGENT_UNIT_LIBS)
+
+# Plays the rest of three agents, their database and the clock.
+check_PROGRAMS += tests/unit/test-ownership
+TESTS += tests/unit/test-ownership
+tests_unit_test_ownership_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/tests
+tests_unit_test_ownership_SOURCES = tests/unit/agent/test-ownership.c
+tests_unit_test_ownership_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=time_msec
+tests_unit_test_ownership_LDADD = $(AGENT_UNIT_LIBS)
 endif

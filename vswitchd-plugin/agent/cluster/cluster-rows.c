@@ -445,10 +445,11 @@ set_binding(const struct rows *rows, const struct pvrec_port_binding *row,
 {
     char mac[ETH_ADDR_STRLEN + 1];
     struct smap options = SMAP_INITIALIZER(&options);
-    const char *reason = put_turn(rows, row, port, &options);
 
     snprintf(mac, sizeof mac, ETH_ADDR_FMT, ETH_ADDR_ARGS(port->id.mac));
     fill_options(port, &options);
+
+    const char *reason = put_turn(rows, row, port, &options);
     if (!is_new && (row->vlan != port->vlan || strcmp(row->mac, mac))) {
         pvrec_port_binding_set_generation(row, row->generation + 1);
     }

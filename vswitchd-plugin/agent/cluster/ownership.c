@@ -144,9 +144,22 @@ verify_turns(const struct ovsdb_idl *idl, const char *bridge, const char *port)
     }
 }
 
+/* Lets the transaction fail if 'host' has written another heartbeat. */
+static void
+verify_heartbeat(const struct ovsdb_idl *idl, const char *host)
+{
+    const struct pvrec_host_private *row = NULL;
+
+    PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
+        if (!strcmp(row->host, host)) {
+            pvrec_host_private_verify_alive_at(row);
+        }
+    }
+}
+
 /* Changes '*own', which is what this host knows, to what it is to write, and
- * adds that to 'options'.  The open transaction of 'idl' must write those to
- * this host's 'binding'. */
+ * adds that to 'options', which have all other keys.  The open transaction of
+ * 'idl' must then write those to this host's 'binding'. */
 void
 ownership_write(const struct ovsdb_idl *idl,
                 const struct pvrec_port_binding *binding, struct turn *own,
@@ -158,10 +171,19 @@ ownership_write(const struct ovsdb_idl *idl,
     own->number = MAX(own->number, o->own.number);
     if (may_take(o, own)) {
         verify_turns(idl, binding->switch_, binding->port);
+        if (o->holder_is_dead) {
+            verify_heartbeat(idl, o->holder);
+        }
         own->number = (MAX(own->number, o->latest.number) | 1) + 1;
     }
     if (!turn_is_over(own)) {
         own->wanted = own->moving = false;
     }
     turn_format(own, options);
+
+    /* A new agent may read from a server that lags, and must not lower a turn
+     * that its predecessor took. */
+    if (own->number && !smap_equal(options, &binding->options)) {
+        pvrec_port_binding_verify_options(binding);
+    }
 }

@@ -15,7 +15,9 @@
  *
  * A host makes its turn odd by itself, at once.  It makes it even only by a
  * transaction that verifies all bindings, and believes that only when the
- * database shows it.  So the port is never up on two live hosts.
+ * database shows it.  If it takes the port from a dead host, the transaction
+ * also verifies that host's heartbeat.  So the port is never up on two live
+ * hosts; tests/unit/agent/test-ownership.c checks that on a model.
  *
  * Place: remote-ports.c has the bindings read, cluster-rows.c has this host's
  * written, and agent/port/mobility.c acts on the result.
@@ -61,7 +63,7 @@ turn_is_over(const struct turn *turn)
 
 void ownership_clear(void);
 const struct claim *ownership_read(const struct pvrec_port_binding *const[],
-                                   struct claim[], size_t n,
+                                   struct claim *, size_t n,
                                    const char *requested_host,
                                    const char *own_name);
 const struct ownership *ownership_lookup(const char *bridge, const char *port);
