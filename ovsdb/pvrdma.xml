@@ -89,10 +89,12 @@
     <code>options:turn</code> holds the port, even if its host is drained or
     dead.  An odd turn means that the host has let the port go.  A host whose
     VM runs may then write the next even turn, in a transaction that verifies
-    the other bindings.  It may also do so if the holder is dead.  Such
-    bindings have four more options: <code>in-use</code>, <code>wanted</code>
-    (a VM runs there without the port), <code>moving</code> (peers are to
-    wait) and <code>image</code> (the number of the VM's last saved state).
+    the other bindings.  It may also do so if the holder is dead, and then
+    verifies the holder's <ref table="Host_Private" column="alive_at"/> too.
+    Such bindings have four more options: <code>in-use</code>,
+    <code>wanted</code> (a VM runs there without the port), <code>moving</code>
+    (peers are to wait) and <code>image</code> (the number of the VM's last
+    saved state).
   </p>
 
   <h2>Common columns</h2>
@@ -437,7 +439,8 @@
   <table name="Host_Private" title="Whether a host lives">
     Apart from <ref table="Host"/>, so that agents are not woken by it: they
     read only the rows of hosts with a port that another one has bound, too,
-    and of the few hosts whose witnesses they are.
+    of the few hosts whose witnesses they are, and of hosts that a witness
+    reports dead.
 
     <column name="host">Name of the host.</column>
     <column name="alive_at">
@@ -445,7 +448,9 @@
       another host has bound a port of its, too, give or take a random part.
       The time is of the host's own clock.  A host is dead if it does not
       answer and this has not changed for 30 seconds, for agents, or for 150
-      seconds, for <code>pvrdma-ctl</code>.
+      seconds, for <code>pvrdma-ctl</code>.  For a port with <ref table="Port"
+      column="hosts"/>, and for the peers of a VM, agents also take a witness's
+      report of 150 seconds.
     </column>
     <column name="cfg">
       The last <ref table="Global" column="cfg"/> that the agent has acted on.

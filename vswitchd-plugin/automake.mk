@@ -124,6 +124,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/cluster/remote-ports.h \
 	vswitchd-plugin/agent/cluster/remote-uplinks.c \
 	vswitchd-plugin/agent/cluster/remote-uplinks.h \
+	vswitchd-plugin/agent/cluster/reported-hosts.c \
+	vswitchd-plugin/agent/cluster/reported-hosts.h \
 	vswitchd-plugin/agent/cluster/server-certificates.c \
 	vswitchd-plugin/agent/cluster/server-certificates.h \
 	vswitchd-plugin/agent/cluster/unused-rows.c \

@@ -11,6 +11,7 @@
 #include "agent/channel/far-channel.h"
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/dead-hosts.h"
+#include "agent/cluster/reported-hosts.h"
 #include "agent/cm/cm.h"
 #include "agent/config/host-config.h"
 #include "agent/connect/far-back.h"
@@ -242,6 +243,7 @@ far_run(void)
         registry_refresh();
     }
     dead_hosts_run(peers_probe);
+    reported_hosts_run(peers_probe);
     tunnel_run();
     data_paths_run();
     far_channel_run();
@@ -257,6 +259,7 @@ far_wait(void)
     own_address_wait();
     peers_wait();
     dead_hosts_wait();
+    reported_hosts_wait();
     tunnel_wait();
     data_paths_wait();
     far_channel_wait();

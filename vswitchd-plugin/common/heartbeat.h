@@ -17,12 +17,13 @@
  *     host's heartbeat on its own monotonic clock.  A report names the value
  *     of alive_at, and is void once that has changed.
  *
- * Place: agent/cluster/witness.c and utilities/ctl/liveness.c. */
+ * Place: agent/cluster/witness.c and reported-hosts.c, and
+ * utilities/ctl/liveness.c. */
 
 /* Between two heartbeats, give or take a fifth. */
 #define HEARTBEAT_MS 60000
 
-/* A host without a heartbeat for this long is dead for pvrdma-ctl. */
+/* A host without a heartbeat for this long is reported dead. */
 #define HEARTBEAT_DEAD_MS 150000
 
 /* Values of Host_Private:cfg.  Those of agents are not negative. */

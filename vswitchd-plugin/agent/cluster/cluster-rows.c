@@ -13,6 +13,7 @@
 #include "agent/cluster/dead-hosts.h"
 #include "agent/cluster/definitions.h"
 #include "agent/cluster/realise.h"
+#include "agent/cluster/reported-hosts.h"
 #include "agent/cluster/unused-rows.h"
 #include "agent/cluster/witness.h"
 #include "agent/config/host-config.h"
@@ -124,6 +125,7 @@ cluster_rows_set_conditions(struct ovsdb_idl *idl, const char *host,
     pvrec_host_private_add_clause_host(&alive, OVSDB_F_EQ, host);
     dead_hosts_add_conditions(&alive);
     witness_add_conditions(&alive);
+    reported_hosts_add_conditions(&alive);
     pvrec_translation_add_clause_host(&own_ids, OVSDB_F_EQ, host);
     pvrec_live_path_add_clause_host(&own_paths, OVSDB_F_EQ, host);
     unsigned int seqnos[] = {

@@ -19,6 +19,7 @@
 #include "agent/cluster/realise.h"
 #include "agent/cluster/refill.h"
 #include "agent/cluster/remote-ports.h"
+#include "agent/cluster/reported-hosts.h"
 #include "agent/cluster/server-certificates.h"
 #include "agent/cluster/unused-rows.h"
 #include "agent/cluster/witness.h"
@@ -132,6 +133,7 @@ drop_idl(void)
     unproven = false;
     unused_rows_clear();
     witness_clear();
+    reported_hosts_clear();
     server_certificates_configure(NULL);
 }
 
@@ -434,6 +436,7 @@ cluster_run(const struct host_config *hc)
         dirty = true;           /* Somebody may have touched ours. */
         dead_hosts_read(idl);
         witness_read(idl, own_name);
+        reported_hosts_read(idl);
         remote_ports_update(idl, own_name, instance);
         dead_hosts_watch();
         if (hc->has_remote) {

@@ -10,6 +10,7 @@
 
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/remote-ports.h"
+#include "agent/cluster/reported-hosts.h"
 #include "agent/port/port.h"
 #include "agent/util/history.h"
 #include "openvswitch/poll-loop.h"
@@ -31,12 +32,10 @@ struct watched {
     bool unheard;               /* Since before this agent. */
 };
 
-#define DEAD_MS 30000           /* Without a sign of life. */
-
 static struct shash watched = SHASH_INITIALIZER(&watched);   /* By name. */
 static bool fresh = true;       /* Until the database was seen once. */
 static long long int last_run;
-static int dead_ms = DEAD_MS;
+static int dead_ms = DEAD_HOSTS_MS;
 
 /* Is 'own', this host's binding of a port or NULL, up since before this agent?
  * The row alone does not say that: what is written may be older than what was
@@ -62,6 +61,15 @@ is_dead(const char *name, const struct pvrec_port_binding *own, bool is_lost)
            || ((w ? w->unheard : fresh) && (is_lost || is_kept(own)));
 }
 
+/* Is the host 'name' dead, by this agent's timing or by its witnesses'? */
+bool
+dead_hosts_contains(const char *name)
+{
+    const struct watched *w = shash_find_data(&watched, name);
+
+    return (w && w->dead) || reported_hosts_is_dead(name);
+}
+
 void
 dead_hosts_init(void)
 {
@@ -85,7 +93,7 @@ dead_hosts_get_sign_ms(void)
 long long int
 dead_hosts_scale(int ms)
 {
-    return MAX((long long int) ms * dead_ms / DEAD_MS, 10);
+    return MAX((long long int) ms * dead_ms / DEAD_HOSTS_MS, 10);
 }
 
 static void

@@ -34,6 +34,8 @@
 struct ovsdb_idl;
 struct ovsdb_idl_condition;
 
+#define DEAD_HOSTS_MS 30000     /* Without a sign of life. */
+
 /* Returns whether the agent of 'host' is connected, after asking for that if
  * 'dial' is true.  Stores in '*silentp' whether it was dialed in vain. */
 typedef bool dead_hosts_probe(const char *host, bool dial, bool *silentp);
@@ -43,6 +45,7 @@ void dead_hosts_run(dead_hosts_probe *);
 void dead_hosts_wait(void);
 void dead_hosts_clear(void);
 
+bool dead_hosts_contains(const char *name);
 int dead_hosts_get_sign_ms(void);
 long long int dead_hosts_scale(int ms);
 void dead_hosts_read(struct ovsdb_idl *);

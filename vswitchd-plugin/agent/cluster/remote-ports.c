@@ -18,6 +18,7 @@
 #include "agent/cluster/remote-hosts.h"
 #include "agent/cluster/remote-natives.h"
 #include "agent/cluster/remote-uplinks.h"
+#include "agent/cluster/reported-hosts.h"
 #include "agent/config/policy.h"
 #include "hash.h"
 #include "openvswitch/shash.h"
@@ -317,8 +318,8 @@ add_contender(const char *host, const char *own_name, bool is_ours)
 }
 
 /* The rest of decide_contest() for a port that follows its VM.  Its holder may
- * be taken for dead only after the full time, and only a host whose VM waits
- * needs signs of life. */
+ * be taken for dead only after the full time, which witnesses may have
+ * measured, and only a host whose VM waits needs signs of life. */
 static void
 decide_turn(struct contest *c, const char *key, const struct logical_port *lp,
             struct claim claims[], const char *own_name)
@@ -329,7 +330,8 @@ decide_turn(struct contest *c, const char *key, const struct logical_port *lp,
     for (size_t i = 0; i < c->n; i++) {
         const struct pvrec_port_binding *b = c->bindings[i];
 
-        claims[i].dead = make_claim(b, NULL, false, own_name, false).dead;
+        claims[i].dead = make_claim(b, NULL, false, own_name, false).dead
+                         || reported_hosts_is_dead(b->host);
         claims[i].unfit |= !logical_port_lists_host(lp, b->host);
         is_unsettled |= smap_get(&b->options, "wanted")
                         || smap_get(&b->options, "moving");
@@ -337,6 +339,9 @@ decide_turn(struct contest *c, const char *key, const struct logical_port *lp,
     const struct claim *holder = ownership_read(c->bindings, claims, c->n,
                                                 lp->requested_host, own_name);
     c->holder = holder ? c->bindings[holder - claims] : NULL;
+    if (own && holder) {
+        reported_hosts_dial(holder->host);
+    }
     for (size_t i = 0; is_unsettled && i < c->n; i++) {
         if (&claims[i] == holder
             || smap_get(&c->bindings[i]->options, "wanted")) {

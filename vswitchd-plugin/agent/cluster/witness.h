@@ -4,8 +4,8 @@
 #ifndef AGENT_CLUSTER_WITNESS_H
 #define AGENT_CLUSTER_WITNESS_H 1
 
-/* Reports on other hosts' heartbeats, for pvrdma-ctl.
- * ===================================================
+/* Reports on other hosts' heartbeats.
+ * ===================================
  *
  * pvrdma-ctl does not run long enough to time a heartbeat, so agents do it;
  * see common/heartbeat.h.  The hosts form a ring, by name.  An agent watches
@@ -13,7 +13,7 @@
  * host thus has two witnesses, and the cost does not grow with the cluster.  A
  * witness writes nothing about a host that lives and answers.
  *
- * No port changes its holder because of a report; that is dead-hosts.h.
+ * Agents read the reports in reported-hosts.c.
  *
  * Place: cluster.c runs it; cluster-rows.c asks for conditions and features.
  *
