@@ -238,7 +238,8 @@ attach_request(struct attach *attach, struct port_msg_hdr *hdr,
         hdr->flags |= PORT_HELLO_DIRECT;
     }
     if (type == PORT_MSG_HELLO && attach->is_vm) {
-        hdr->flags |= PORT_HELLO_VM | PORT_HELLO_SETTINGS | PORT_HELLO_LEAVE;
+        hdr->flags |= PORT_HELLO_VM | PORT_HELLO_SETTINGS | PORT_HELLO_LEAVE
+                      | PORT_HELLO_DETAIL;
     }
     if (type == PORT_MSG_HELLO && attach->was_up) {
         hdr->flags |= PORT_HELLO_RESUMES;
@@ -445,6 +446,7 @@ handle_reply(struct attach *attach, const struct port_msg_hdr *hdr,
         attach->lookup_agreed = hdr->flags & PORT_HELLO_LOOKUP;
         attach->vm_agreed = attach->is_vm && hdr->flags & PORT_HELLO_VM;
         attach->leave_agreed = attach->is_vm && hdr->flags & PORT_HELLO_LEAVE;
+        attach->vm_detail[0] = '\0';
         attach->vm_state_due = attach->vm_agreed;
         send_vm_state(attach);
         attach->ops->hello(attach->aux, (const void *) hdr, fds);
@@ -557,6 +559,9 @@ handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
         if (attach->leave_agreed) {
             attach->ops->vm_leave(attach->aux, (const void *) hdr);
         }
+        break;
+    case PORT_MSG_VM_DETAIL:
+        memcpy(attach->vm_detail, hdr + 1, sizeof attach->vm_detail - 1);
         break;
     case PORT_MSG_VM_SETTINGS:
         if (attach->vm_agreed) {

@@ -138,6 +138,7 @@ struct attach {
     bool leave_agreed;          /* VM_LEAVE too. */
     bool vm_state_due;          /* It has yet to be sent 'vm_state'. */
     struct port_msg_vm_state vm_state;  /* The latest report. */
+    char vm_detail[PORT_VM_DETAIL_SIZE];        /* The latest VM_DETAIL. */
 };
 
 int attach_init(struct attach *, const char *port_dir,

@@ -3,8 +3,7 @@
  */
 #include "endpoint/handover.h"
 
-#include <errno.h>
-
+#include "base/text.h"
 #include "direct/direct.h"
 #include "endpoint/endpoint.h"
 #include "hca/shadow.h"
@@ -37,19 +36,19 @@ vacate_hcas(struct device *device)
 }
 
 /* With 'on', keeps direct peers from writing to the memory of 'device', and
- * its QPs from going to an HCA.  Returns 0; EBUSY if some are on one, which
- * handover_ask() ends; or EOPNOTSUPP in native mode, where nothing changes. */
+ * its QPs from going to an HCA.  Returns 0; PORT_VM_QP_BUSY if some are on
+ * one, which handover_ask() ends; or PORT_VM_NATIVE, and nothing changes. */
 int
 handover_claim_writes(struct device *device, bool on)
 {
     pthread_mutex_lock(&device->mutex);
-    int error = on && shadow_is_native(device) ? EOPNOTSUPP : 0;
+    int error = on && shadow_is_native(device) ? PORT_VM_NATIVE : 0;
     if (!error) {
         atomic_store(&device->sole_writer, on);
         direct_update_gates(device);
         LIST_FOR_EACH (struct qp, qp, device_node, &device->qp_list) {
             if (qp->bound == QP_OFFLOADED || (qp->goal && qp->goal->is_hca)) {
-                error = EBUSY;
+                error = PORT_VM_QP_BUSY;
             }
         }
     }
@@ -70,20 +69,35 @@ handover_set_presence(struct device *device, enum port_vm_presence presence)
  * their HCAs if that is all that the agent waits for.
  *
  * Returns 0 if the answer goes to the device's 'left', unless the agent ends
- * first.  Otherwise EOPNOTSUPP in native mode, ENOTCONN without an agent, or
- * EPROTONOSUPPORT for an older agent. */
+ * first.  Otherwise PORT_VM_NATIVE, PORT_VM_NO_AGENT or PORT_VM_OLD_AGENT. */
 int
 handover_ask(struct device *device, enum port_vm_step step, uint64_t image)
 {
     pthread_mutex_lock(&device->mutex);
-    int error = shadow_is_native(device) ? EOPNOTSUPP
-                : device->attach.state != ATTACH_UP || device->down ? ENOTCONN
-                : !device->attach.leave_agreed ? EPROTONOSUPPORT : 0;
-    if (!error) {
+    bool has_agent = device->attach.state == ATTACH_UP && !device->down;
+    int error = shadow_is_native(device) ? PORT_VM_NATIVE
+                : !has_agent ? PORT_VM_NO_AGENT
+                : !device->attach.leave_agreed ? PORT_VM_OLD_AGENT : 0;
+    if (error) {
+        device->attach.vm_detail[0] = '\0';
+    } else {
         send_question(device, step, image);
     }
     pthread_mutex_unlock(&device->mutex);
     return error;
+}
+
+/* Stores in the 'size' > 0 bytes at 'text' which QP, peer or host the agent
+ * named as the cause of its last answer, as one line without control
+ * characters.  PORT_VM_DETAIL_SIZE bytes suffice.  The text is empty if that
+ * was no refusal, if the agent named nothing, or if handover_ask() has failed
+ * since.  Takes the mutex, so 'left' must not call this. */
+void
+handover_get_detail(struct device *device, char *text, size_t size)
+{
+    pthread_mutex_lock(&device->mutex);
+    text_escape(text, size, device->attach.vm_detail, TEXT_LINE);
+    pthread_mutex_unlock(&device->mutex);
 }
 
 /* Handles VM_LEAVE from the agent.  The mutex is held. */
@@ -92,10 +106,10 @@ handover_handle_answer(void *device_, const struct port_msg_vm_leave *msg)
 {
     struct device *device = device_;
 
-    if (msg->error == EBUSY) {
+    if (msg->error == PORT_VM_QP_BUSY) {
         vacate_hcas(device);
     }
-    if (msg->error == EINPROGRESS) {
+    if (msg->error == PORT_VM_ASK_AGAIN) {
         send_question(device, msg->step, msg->image);
     }
     if (device->ops->left) {

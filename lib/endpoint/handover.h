@@ -19,6 +19,7 @@
  * Thread-safety: one thread. */
 
 #include <stdbool.h>
+#include <stddef.h>
 
 #include "wire/port-msg-vm.h"
 
@@ -27,6 +28,7 @@ struct device;
 int handover_claim_writes(struct device *, bool on);
 void handover_set_presence(struct device *, enum port_vm_presence);
 int handover_ask(struct device *, enum port_vm_step, uint64_t image);
+void handover_get_detail(struct device *, char *text, size_t size);
 void handover_freeze(struct device *);
 int handover_thaw(struct device *);
 

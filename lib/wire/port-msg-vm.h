@@ -17,7 +17,7 @@
  *        | NEIGHBOUR (an address) -----------------> |
  *        | <--- NEIGHBOUR (its MAC), if it was found |
  *        | VM_LEAVE -------------------------------> |
- *        | <------------------------ BOUND, VM_LEAVE |
+ *        | <----- BOUND, REVOKE, VM_DETAIL, VM_LEAVE |
  *
  * Trust: any endpoint can set the flag, so it grants no privilege. */
 
@@ -27,6 +27,7 @@
 #include "wire/port-msg.h"
 
 #define PORT_VM_PROBLEM_SIZE 256        /* With the final null. */
+#define PORT_VM_DETAIL_SIZE 512         /* With the final null. */
 
 enum port_vm_presence {
     PORT_VM_UNKNOWN,            /* An older device, or a frozen one. */
@@ -65,14 +66,15 @@ enum port_vm_step {
     /* The device is to go on in another session.  The agent ends the session's
      * wishes and takes no new ones.  Both ends of each binding get BOUND with
      * channel 0.  Until a VM listens at the port again, rdma_cm peers are told
-     * to try later. */
+     * to try later.  Channels to dead hosts are revoked, so their QPs fail. */
     PORT_VM_RELOAD,
 
     /* The same for a VM that is saved as 'image'.  A port that follows its VM
      * goes down. */
     PORT_VM_SAVE,
 
-    /* Changes nothing, and answers as PORT_VM_SAVE would. */
+    /* Answers as PORT_VM_SAVE would.  It changes nothing, except that HCA
+     * channels to dead hosts are revoked. */
     PORT_VM_PREPARE,
 
     /* May the VM of 'image' run on this port? */
@@ -100,7 +102,7 @@ enum port_vm_answer {
     PORT_VM_NO_ROCE = ENETUNREACH,      /* The VM would lose that path. */
     PORT_VM_OLD_HOST = ENOPROTOOPT,     /* One of the switch's agents. */
 
-    /* The endpoint's own, which are never sent. */
+    /* The endpoint's own.  The last also answers an unknown step. */
     PORT_VM_NATIVE = EOPNOTSUPP,        /* An HCA owns its ids. */
     PORT_VM_NO_AGENT = ENOTCONN,
     PORT_VM_OLD_AGENT = EPROTONOSUPPORT,
@@ -114,6 +116,15 @@ struct port_msg_vm_leave {
     uint64_t image;             /* A random number for each saved state. */
 };
 
+/* VM_DETAIL.  Precedes each answer to VM_LEAVE, if the device has set
+ * PORT_HELLO_DETAIL too. */
+struct port_msg_vm_detail {
+    struct port_msg_hdr hdr;
+    char text[PORT_VM_DETAIL_SIZE];     /* Names the QP, peer or host that
+                                         * causes a refusal; or is empty. */
+};
+
+_Static_assert(sizeof(struct port_msg_vm_detail) == 528, "wire format");
 _Static_assert(sizeof(struct port_msg_vm_leave) == 32, "wire format");
 _Static_assert(sizeof(struct port_msg_vm_settings) == 24, "wire format");
 _Static_assert(sizeof(struct port_msg_vm_state) == 280, "wire format");

@@ -96,6 +96,8 @@ static const struct port_msg_rule rules[] = {
     { PORT_MSG_VM_LEAVE, "vm-leave",
       { sizeof(struct port_msg_vm_leave), 0, false },
       { sizeof(struct port_msg_vm_leave), 0, false } },
+    { PORT_MSG_VM_DETAIL, "vm-detail",
+      NONE, { sizeof(struct port_msg_vm_detail), 0, false } },
     { PORT_MSG_VM_SETTINGS, "vm-settings",
       NONE, { sizeof(struct port_msg_vm_settings), 0, false } },
     { PORT_MSG_CHANNEL, "channel",      /* fds: n_channel_fds(). */

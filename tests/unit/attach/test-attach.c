@@ -136,7 +136,7 @@ greet(struct attach *attach, int listener, uint16_t flags)
     CU_ASSERT_EQUAL(hello.hdr.flags,
                     PORT_HELLO_VM | PORT_HELLO_SETTINGS | PORT_HELLO_MARKS
                     | PORT_HELLO_LOOKUP
-                    | PORT_HELLO_LEAVE);
+                    | PORT_HELLO_LEAVE | PORT_HELLO_DETAIL);
     port_msg_init(&reply.hdr, PORT_MSG_HELLO, sizeof reply, hello.hdr.xid);
     reply.hdr.flags = flags;
     send_with_fds(sock, &reply.hdr);
@@ -195,6 +195,14 @@ test_attach_vm(void)
     attach_ask_neighbour(&attach, gid);
     CU_ASSERT_EQUAL(read_vm_messages(&attach, sock, &state), 2);
     CU_ASSERT(state.device_version == 19 && !strcmp(state.problem, "refused"));
+
+    /* The detail of a refusal is cut if it has no end. */
+    struct port_msg_vm_detail detail;
+    memset(&detail, 'x', sizeof detail);
+    port_msg_init(&detail.hdr, PORT_MSG_VM_DETAIL, sizeof detail, 0);
+    CU_ASSERT_EQUAL(send(sock, &detail, sizeof detail, 0), sizeof detail);
+    attach_run(&attach);
+    CU_ASSERT_EQUAL(strspn(attach.vm_detail, "x"), PORT_VM_DETAIL_SIZE - 1);
 
     for (uint32_t i = 1; i <= FLOOD; i++) {
         attach_ask_neighbour(&attach, gid);

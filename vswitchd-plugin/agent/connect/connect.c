@@ -11,9 +11,11 @@
 #include "agent/channel/channel.h"
 #include "agent/channel/far-channel.h"
 #include "agent/cluster/cluster.h"
+#include "agent/cluster/dead-hosts.h"
 #include "agent/connect/far-move.h"
 #include "agent/connect/far-wish.h"
 #include "agent/connect/native.h"
+#include "agent/peer/peers.h"
 #include "agent/port/counters-page.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
@@ -267,6 +269,19 @@ match_target(struct wish *w, const struct path_decision *d, bool asked)
     }
 }
 
+/* The peer of 'w', a VM's, is on the dead 'host'.  The QP's requests spend
+ * their retries instead of waiting for that host. */
+static void
+answer_dead_host(struct wish *w, const char *host, bool asked)
+{
+    char *reason = xasprintf("host %s is dead", host);
+
+    wish_note_peer_gone(w);
+    wish_answer(w, PORT_ANSWER_NO_TARGET, asked, "the peer's host is dead",
+                reason);
+    free(reason);
+}
+
 /* Looks for a path for 'w', which is not bound.  'asked': its endpoint just
  * asked, so it gets an answer even if that is the old one. */
 void
@@ -303,6 +318,11 @@ connect_evaluate(struct wish *w, bool asked)
     w->error = w->no_hca && d.error ? w->hca_error : d.error;
     if (d.path == PORT_PATH_ROCE || (d.path == PORT_PATH_HCA && !far)) {
         native_evaluate(w, &d, asked);
+    } else if (far && w->session->vm && !w->claimed
+               && d.answer != PORT_ANSWER_REFUSED
+               && dead_hosts_contains(d.dst->host->name)) {
+        peers_want(d.dst->host->name);  /* It may be back. */
+        answer_dead_host(w, d.dst->host->name, asked);
     } else if (far && d.path != PORT_PATH_NONE) {
         far_wish_evaluate(w, &d, asked);
     } else if (d.path != PORT_PATH_NONE) {

@@ -5,13 +5,21 @@
 /* A VM's device goes on in another session: VM_LEAVE of wire/port-msg-vm.h.
  *
  * The agent says which QPs travel, because a BOUND may be on its way to the
- * device, and a QP there may have lost its peer without knowing. */
+ * device, and a QP there may have lost its peer without knowing.
+ *
+ * A QP whose peer's host is silent keeps the device where it is, because the
+ * connection may still work, and could not be bound again.  Once that host is
+ * dead the QP fails instead. */
 
 #include <config.h>
 
-#include <errno.h>
+#include <arpa/inet.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "agent/channel/channel.h"
+#include "agent/channel/far-channel.h"
+#include "agent/cluster/dead-hosts.h"
 #include "agent/connect/connect-private.h"
 #include "agent/connect/far-wish.h"
 #include "agent/path/path.h"
@@ -21,12 +29,23 @@
 #include "agent/port/session.h"
 #include "agent/port/vm-session.h"
 #include "agent/util/history.h"
+#include "base/text.h"
+#include "common/heartbeat.h"
+#include "openvswitch/dynamic-string.h"
+#include "openvswitch/vlog.h"
+#include "packets.h"
 #include "timeval.h"
 #include "util.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_vm_leave);
 
 /* Bindings that one question ends.  Each queues a packet for both endpoints,
  * and an endpoint with SESSION_MAX_QUEUE of those is given up. */
 #define BATCH 128
+
+/* Refusals that a good move meets for a moment are logged after this time.  A
+ * question after a pause as long begins another attempt. */
+#define PASSING_MS 1000
 
 /* Only an HCA knows what it has executed. */
 static bool
@@ -35,48 +54,144 @@ may_be_on_hca(const struct wish *w)
     return w->channel->path == PORT_PATH_HCA || w->from;
 }
 
-/* Returns 0 if the QP of 'w' would lose nothing, else the error for VM_LEAVE's
- * answer. */
-static int
-check_wish(const struct wish *w)
+/* Returns the channel that the QP of 'w' is on, or claims to be, or NULL. */
+static const struct channel *
+get_channel(const struct wish *w)
 {
+    return w->state == WISH_BOUND ? w->channel
+           : w->state == WISH_CLAIMED ? channel_lookup(w->claimed) : NULL;
+}
+
+static bool
+leads_to_dead_host(const struct channel *c)
+{
+    return c && c->far && dead_hosts_contains(far_channel_get_host(c));
+}
+
+/* Names the QP of 'w', its peer and the peer's host in 'detail'. */
+static void
+put_peer(const struct wish *w, struct ds *detail)
+{
+    const struct channel *c = get_channel(w);
+    const char *host = c ? far_channel_get_host(c) : w->far_host;
+    const char *port = c && c->far ? far_channel_get_port(c)
+                       : wish_peer_port(w);
+    char address[INET6_ADDRSTRLEN] = "";
+    struct in6_addr gid;
+
+    memcpy(&gid, w->peer_gid, sizeof gid);
+    ipv6_string_mapped(address, &gid);
+    ds_put_format(detail, "QP 0x%"PRIx32" has its peer at %s", w->qpn,
+                  address);
+    if (port[0] && strcmp(port, "?") != 0) {
+        ds_put_format(detail, " (%s)", port);
+    }
+    if (host) {
+        ds_put_format(detail, " on host %s", host);
+    } else if (!c || !c->native) {
+        ds_put_cstr(detail, " on this host");
+    }
+}
+
+/* Returns PORT_VM_AGREED if the QP of 'w' would lose nothing, or has lost its
+ * peer already.  For PORT_VM_PEER_AWAY, puts the cause into 'detail'. */
+static enum port_vm_answer
+check_wish(const struct wish *w, struct ds *detail)
+{
+    const struct channel *c = get_channel(w);
+    const char *host = c ? far_channel_get_host(c) : NULL;
     struct path_decision d;
 
+    if (leads_to_dead_host(c)) {
+        return PORT_VM_AGREED;
+    }
+    if (host && !peers_is_up(host)) {
+        put_peer(w, detail);
+        ds_put_format(detail, ", whose agent does not answer; a host counts "
+                      "as dead after %lld s without a heartbeat",
+                      dead_hosts_scale(HEARTBEAT_DEAD_MS) / 1000);
+        return PORT_VM_PEER_AWAY;
+    }
     if (w->state != WISH_BOUND) {
         return w->state == WISH_CLAIMED
                || (w->state == WISH_PENDING && far_wish_is_being_bound(w))
-               ? EBUSY : 0;
+               ? PORT_VM_QP_BUSY : PORT_VM_AGREED;
     }
     path_decide_qp(registry_get_view(), &w->session->port->path, w->peer_gid,
                    w->qp_type, "its device is handed over", &d);
-    if (d.path == PORT_PATH_NONE || d.held_path
-        || (w->far_host && !peers_is_up(w->far_host))) {
-        return EHOSTUNREACH;
+    if (d.path == PORT_PATH_NONE || d.held_path) {
+        put_peer(w, detail);
+        ds_put_format(detail, ": %s", d.reason);
+        return PORT_VM_PEER_AWAY;
     }
-    return may_be_on_hca(w) ? EBUSY : 0;
+    return may_be_on_hca(w) ? PORT_VM_QP_BUSY : PORT_VM_AGREED;
 }
 
-static int
-check_session(const struct session *s)
+static enum port_vm_answer
+check_session(const struct session *s, struct ds *detail)
 {
     const struct port *port = s->port;
+    const struct wish *busy = NULL;
     const struct wish *w = NULL;
-    bool busy = false;
 
     if (port->qps.n_qpns > port->options.max_qp
         || port->n_cqs > port->options.max_cq
         || port->n_mrs > port->options.max_mr) {
-        return ENOSPC;
+        return PORT_VM_OVER_QUOTA;
     }
     HMAP_FOR_EACH (w, node, &s->wishes) {
-        int error = check_wish(w);
+        enum port_vm_answer answer = check_wish(w, detail);
 
-        if (error && error != EBUSY) {
-            return error;
+        if (answer == PORT_VM_QP_BUSY) {
+            busy = w;
+        } else if (answer) {
+            return answer;
         }
-        busy |= error == EBUSY;
     }
-    return busy ? EBUSY : 0;
+    if (busy) {
+        put_peer(busy, detail);
+    }
+    return busy ? PORT_VM_QP_BUSY : PORT_VM_AGREED;
+}
+
+/* Revokes 'c', which leads from 's' to a dead host. */
+static void
+fail_channel(struct session *s, struct channel *c)
+{
+    char *reason = xasprintf("host %s is dead", far_channel_get_host(c));
+    struct wish *w = NULL;
+
+    VLOG_INFO("%s: the VM's QPs to port %s fail: %s", s->port->name,
+              far_channel_get_port(c), reason);
+    HMAP_FOR_EACH (w, node, &s->wishes) {
+        if (w->state == WISH_CLAIMED && w->claimed == c->id) {
+            w->claimed = 0;
+            wish_set_state(w, WISH_ORPHAN, "%s", reason);
+        }
+    }
+    channel_revoke(c, "the peer's host is dead", reason, false);
+    free(reason);
+}
+
+/* Fails QPs of 's' whose peers are on dead hosts, or with 'only_hca' those of
+ * them that an HCA carries.  Returns true if none is left. */
+static bool
+fail_dead_peers(struct session *s, bool only_hca)
+{
+    unsigned int n_channels = 0;
+    struct channel_end *end = NULL;
+
+    LIST_FOR_EACH_SAFE (end, node, &s->ends) {
+        struct channel *c = end->channel;
+
+        if (leads_to_dead_host(c) && (!only_hca || c->path == PORT_PATH_HCA)) {
+            if (n_channels++ >= BATCH) {
+                return false;
+            }
+            fail_channel(s, c);
+        }
+    }
+    return true;
 }
 
 /* Ends wishes of 's'.  Returns true if none is left. */
@@ -99,23 +214,37 @@ end_wishes(struct session *s)
     return hmap_is_empty(&s->wishes);
 }
 
-static int
-prepare(struct session *s, const struct port_msg_vm_leave *msg)
+static enum port_vm_answer
+check(struct session *s, const struct port_msg_vm_leave *msg,
+      struct ds *detail)
 {
-    int error = msg->step == PORT_VM_RELOAD
-                ? 0 : mobility_prepare_save(s->port, msg->image);
+    enum port_vm_answer answer = msg->step == PORT_VM_RELOAD
+                                 ? PORT_VM_AGREED
+                                 : mobility_prepare_save(s->port, msg->image);
 
-    return error ? error : check_session(s);
+    return answer ? answer : check_session(s, detail);
 }
 
-static int
-leave(struct session *s, const struct port_msg_vm_leave *msg)
+/* The device logs writes from now on, and cannot see those of an HCA.  A QP
+ * leaves its HCA only with its peer, so one with a dead peer fails now. */
+static enum port_vm_answer
+prepare(struct session *s, const struct port_msg_vm_leave *msg,
+        struct ds *detail)
+{
+    enum port_vm_answer answer = check(s, msg, detail);
+
+    return answer || fail_dead_peers(s, true) ? answer : PORT_VM_ASK_AGAIN;
+}
+
+static enum port_vm_answer
+leave(struct session *s, const struct port_msg_vm_leave *msg,
+      struct ds *detail)
 {
     if (!s->vm->leaves) {
-        int error = prepare(s, msg);
+        enum port_vm_answer answer = check(s, msg, detail);
 
-        if (error) {
-            return error;
+        if (answer) {
+            return answer;
         }
         s->vm->leaves = true;
         s->port->vm_due = time_msec() + WISH_TRAVEL_MS;
@@ -123,24 +252,63 @@ leave(struct session *s, const struct port_msg_vm_leave *msg)
                     msg->step == PORT_VM_SAVE ? " is saved, or moves"
                                               : "'s device is handed over");
     }
-    if (!end_wishes(s)) {
-        return EINPROGRESS;
+    if (!fail_dead_peers(s, false) || !end_wishes(s)) {
+        return PORT_VM_ASK_AGAIN;
     }
     if (msg->step == PORT_VM_SAVE) {
         mobility_note_saved(s->port);
     }
-    return 0;
+    return PORT_VM_AGREED;
 }
 
-static int
-arrive(struct port *port, uint64_t image)
+static enum port_vm_answer
+arrive(struct port *port, uint64_t image, struct ds *detail)
 {
-    int error = mobility_check_arrival(port, image);
+    enum port_vm_answer answer = mobility_check_arrival(port, image, detail);
 
-    if (!error) {
+    if (!answer) {
         port->vm_due = time_msec() + WISH_TRAVEL_MS;
     }
-    return error;
+    return answer;
+}
+
+/* Logs the refusal 'msg' with its 'detail', once for each attempt. */
+static void
+log_refusal(struct session *s, const struct port_msg_vm_leave *msg,
+            const char *detail)
+{
+    static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(10, 20);
+    struct vm_session *vm = s->vm;
+    long long int now = time_msec();
+
+    if (now - vm->refused_at > PASSING_MS) {
+        vm->refused_since = now;
+        vm->logged = PORT_VM_AGREED;
+    }
+    vm->refused_at = now;
+    if (vm->logged == msg->error
+        || (msg->error != PORT_VM_PEER_AWAY
+            && now - vm->refused_since < PASSING_MS)) {
+        return;
+    }
+    vm->logged = msg->error;
+
+    const char *what = msg->step == PORT_VM_RELOAD
+                       ? "the VM's device cannot be reloaded"
+                       : msg->step == PORT_VM_ARRIVE ? "the VM cannot arrive"
+                       : "the VM cannot be moved or saved";
+    VLOG_INFO_RL(&rl, "%s: %s: %s", s->port->name, what, detail);
+    history_add("%s: %s: %s", s->port->name, what, detail);
+}
+
+static void
+send_detail(struct session *s, const char *detail)
+{
+    struct port_msg_vm_detail msg = { .text = "" };
+
+    port_msg_init(&msg.hdr, PORT_MSG_VM_DETAIL, sizeof msg, 0);
+    text_copy(msg.text, detail, sizeof msg.text);
+    session_send(s, &msg, sizeof msg, NULL, 0);
 }
 
 void
@@ -148,16 +316,24 @@ connect_handle_vm_leave(struct session *s, const struct port_msg_hdr *hdr,
                         int fds[] OVS_UNUSED)
 {
     struct port_msg_vm_leave msg = *(const struct port_msg_vm_leave *) hdr;
+    struct ds detail = DS_EMPTY_INITIALIZER;
 
     if (!s->vm) {
         session_violation(s, "vm-leave, though its hello named no VM");
         return;
     }
     msg.error = msg.step == PORT_VM_RELOAD || msg.step == PORT_VM_SAVE
-                ? leave(s, &msg)
-                : msg.step == PORT_VM_PREPARE ? prepare(s, &msg)
-                : msg.step == PORT_VM_ARRIVE ? arrive(s->port, msg.image)
-                : EPROTONOSUPPORT;
+                ? leave(s, &msg, &detail)
+                : msg.step == PORT_VM_PREPARE ? prepare(s, &msg, &detail)
+                : msg.step == PORT_VM_ARRIVE
+                ? arrive(s->port, msg.image, &detail) : PORT_VM_OLD_AGENT;
+    if (detail.length) {
+        log_refusal(s, &msg, ds_cstr(&detail));
+    }
+    if (s->vm->takes_detail) {
+        send_detail(s, ds_cstr(&detail));
+    }
+    ds_destroy(&detail);
     port_msg_init(&msg.hdr, PORT_MSG_VM_LEAVE, sizeof msg, 0);
     session_send(s, &msg, sizeof msg, NULL, 0);
 }

@@ -5,7 +5,6 @@
 
 #include "agent/port/mobility.h"
 
-#include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
 
@@ -19,6 +18,7 @@
 #include "agent/port/session.h"
 #include "agent/port/vm-session.h"
 #include "agent/util/history.h"
+#include "openvswitch/dynamic-string.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
 #include "timeval.h"
@@ -200,25 +200,26 @@ mobility_update(struct port *port, const char *own_name)
     m->reason = turn_is_over(&m->turn) ? explain(port) : NULL;
 }
 
-/* The device's questions.  The errors are those of enum port_vm_step. */
+/* The device's questions. */
 
 /* Notes that the VM of 'port' is about to be saved as 'image', unless that is
  * 0.  The database has to store the number first, which shows that it would
  * also give the port back. */
-int
+enum port_vm_answer
 mobility_prepare_save(struct port *port, uint64_t image)
 {
     const struct turn *own = &port->mobility.turn;
     bool needs_database = follows_vm(port) && !turn_is_over(own);
 
     if (needs_database && !cluster_is_connected()) {
-        return ENETDOWN;
+        return PORT_VM_NO_DATABASE;
     }
     if (!image) {
-        return 0;
+        return PORT_VM_AGREED;
     }
     set_turn(port, own->number, image);
-    return needs_database && ownership_of(port)->own.image != image ? EAGAIN : 0;
+    return needs_database && ownership_of(port)->own.image != image
+           ? PORT_VM_STORING : PORT_VM_AGREED;
 }
 
 void
@@ -232,9 +233,10 @@ mobility_note_saved(struct port *port)
     }
 }
 
-/* An older agent would go on sending to the port's first host. */
+/* An older agent would go on sending to the port's first host.  Names such
+ * a host in 'detail'. */
 static bool
-all_hosts_know_turns(const struct port *port)
+all_hosts_know_turns(const struct port *port, struct ds *detail)
 {
     struct sset hosts = SSET_INITIALIZER(&hosts);
     const char *name = NULL;
@@ -247,6 +249,8 @@ all_hosts_know_turns(const struct port *port)
 
             VLOG_WARN_RL(&rl, "%s: the agent of host %s cannot follow a VM "
                          "that moves; upgrade it", port->name, name);
+            ds_clear(detail);
+            ds_put_format(detail, "host %s has the older agent", name);
             all = false;
         }
     }
@@ -254,33 +258,38 @@ all_hosts_know_turns(const struct port *port)
     return all;
 }
 
-int
-mobility_check_arrival(const struct port *port, uint64_t image)
+/* May the VM of 'image' run on 'port'?  If another host is the cause of a
+ * refusal, names it in 'detail'. */
+enum port_vm_answer
+mobility_check_arrival(const struct port *port, uint64_t image,
+                       struct ds *detail)
 {
     const struct ownership *o = ownership_of(port);
     uint64_t awaited = port->mobility.turn.image;
 
     if (!port->path.up) {
         if (!port_stands_by(port)) {
-            return EPERM;
+            return PORT_VM_PORT_DOWN;
         }
         if (!cluster_is_connected() || !o->own_counts) {
-            return ENETDOWN;
+            return PORT_VM_NO_DATABASE;
         }
         if (!o->holder_is_own) {
             if (o->latest.in_use && !o->holder_is_dead) {
-                return EADDRINUSE;
+                ds_put_format(detail, "host %s has port %s", o->holder,
+                              port->name);
+                return PORT_VM_PORT_IN_USE;
             }
-            if (!all_hosts_know_turns(port)) {
-                return ENOPROTOOPT;
+            if (!all_hosts_know_turns(port, detail)) {
+                return PORT_VM_OLD_HOST;
             }
             if (!roce_port_can_take_vm(port)) {
-                return ENETUNREACH;
+                return PORT_VM_NO_ROCE;
             }
             awaited = o->latest.image;
         }
     }
-    return image && image == awaited ? 0 : ESTALE;
+    return image && image == awaited ? PORT_VM_AGREED : PORT_VM_STALE;
 }
 
 /* A VM has begun to run on 'port', which outdates all its saved states. */

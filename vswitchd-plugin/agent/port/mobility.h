@@ -22,7 +22,9 @@
 #include <stdint.h>
 
 #include "agent/cluster/ownership.h"
+#include "wire/port-msg-vm.h"
 
+struct ds;
 struct port;
 
 struct mobility {
@@ -40,9 +42,10 @@ void mobility_update(struct port *, const char *own_name);
 void mobility_run(void);
 void mobility_wait(const struct port *);
 
-int mobility_prepare_save(struct port *, uint64_t image);
+enum port_vm_answer mobility_prepare_save(struct port *, uint64_t image);
 void mobility_note_saved(struct port *);
-int mobility_check_arrival(const struct port *, uint64_t image);
+enum port_vm_answer mobility_check_arrival(const struct port *, uint64_t image,
+                                           struct ds *detail);
 void mobility_note_running(struct port *);
 
 #endif /* agent/port/mobility.h */

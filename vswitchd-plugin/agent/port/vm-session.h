@@ -27,6 +27,7 @@ struct session;
 
 struct vm_session {
     bool takes_settings;        /* It knows VM_SETTINGS. */
+    bool takes_detail;          /* It knows VM_DETAIL. */
     bool leaves;                /* Its VM_LEAVE was accepted. */
     uint32_t presence;          /* enum port_vm_presence, as reported. */
     uint32_t device_version;    /* As reported; 0: not yet. */
@@ -34,6 +35,11 @@ struct vm_session {
 
     /* The agent's finding: what native mode lacks, or empty. */
     char port_problem[PORT_VM_PROBLEM_SIZE];
+
+    /* The device repeats a refused VM_LEAVE, and the log has it once. */
+    long long int refused_since;        /* time_msec() of the first... */
+    long long int refused_at;           /* ...and of the last refusal. */
+    enum port_vm_answer logged;         /* Since 'refused_since'. */
 };
 
 void vm_session_begin(struct session *);
