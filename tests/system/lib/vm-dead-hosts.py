@@ -65,10 +65,12 @@ def check_detail(vm):
 def check_false_report(vm):
     """A host that answers is alive, whatever a witness says."""
     alive_at = ctl('get Host_Private h3 alive_at').strip()
-    row = ctl('create', 'Host', 'name=h0', f'features:"dead/h3"={alive_at}')
-    ctl('--wait=hosts sync')
-    check_detail(vm)
-    ctl('destroy Host ' + row.strip())
+    ctl(f'create Host name=h0 features:dead/h3={alive_at}')
+
+    # No barrier: "pvrdma-ctl sync" would make h3 void the report.
+    for _ in range(3):
+        check_detail(vm)
+    ctl('destroy Host h0')
 
 
 def check_silent(guest, target):
@@ -123,7 +125,6 @@ def test_death():
         migration.wait_until_on('h3', target.port)
         mover.run(f'io n=16 {IO}')
         ctl('--wait=hosts sync')
-        check_detail(target)
         check_false_report(target)
 
         # The host dies while one VM is between two hosts.
