@@ -8,6 +8,7 @@ import contextlib
 import importlib
 import os
 import shutil
+import signal
 import sys
 import threading
 import time
@@ -95,7 +96,7 @@ def test_bad_programs():
 def test_obstacles():
     set_option('h1p1', 'max-sessions=1')
     set_option('h1p1', 'max-qp=2')
-    with traffic('h2p1') as (guest, _):
+    with traffic('h2p1') as (guest, target):
         guest.reload()
         set_option('h1p1', 'max-qp=1')
         guest.reload('max-qp')
@@ -108,6 +109,20 @@ def test_obstacles():
                 guest.wait_for_io()
                 restart(host, 'ovs-pvrdmad', end=lambda *_: None)
             guest.wait_for_io()
+
+        # The peer's agent is back before the peer, which it cannot tell yet.
+        def n_refusals():
+            return on('h1', 'ovs-appctl', 'pvrdma/history').count('not heard')
+
+        peer, before = target.worker(), n_refusals()
+        os.kill(peer, signal.SIGSTOP)
+        restart('h2', 'ovs-pvrdmad')
+        with guest.reloading():
+            try:
+                wait_for('a refusal', lambda: n_refusals() > before)
+            finally:
+                os.kill(peer, signal.SIGCONT)
+        guest.wait_for_io()
 
 
 def test_client_leaves():

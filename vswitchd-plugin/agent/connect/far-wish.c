@@ -190,6 +190,16 @@ far_wish_is_being_bound(const struct wish *w)
            && far_channel_drives(w->far_host);
 }
 
+/* May the peer of 'w', which is bound, be on its way to a new agent?  That
+ * agent would drop what it is told about the binding. */
+bool
+far_wish_peer_is_resuming(const struct wish *w)
+{
+    return w->far_host && peers_came_up(w->far_host, REGISTRY_RESUME_MS)
+           && !far_wish_lookup(w->far_host, w->session->port->bridge,
+                               w->far_port, w->peer_qpn);
+}
+
 /* Binds 'w' to 'c' at our end. */
 static void
 join(struct wish *w, const struct far_wish *fw, struct channel *c)

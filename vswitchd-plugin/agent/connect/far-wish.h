@@ -42,6 +42,7 @@ void far_wish_evaluate(struct wish *, const struct path_decision *,
 void far_wish_gone(const struct wish *);
 void far_wish_unbound(const struct wish *, const char *reason, bool travels);
 bool far_wish_is_being_bound(const struct wish *);
+bool far_wish_peer_is_resuming(const struct wish *);
 bool far_wish_peer_can_hca(const struct wish *);
 
 far_handler far_wish_handle_wish, far_wish_handle_unwish,

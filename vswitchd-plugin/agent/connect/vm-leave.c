@@ -31,6 +31,7 @@
 #include "agent/util/history.h"
 #include "base/text.h"
 #include "common/heartbeat.h"
+#include "hash.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/vlog.h"
 #include "packets.h"
@@ -116,6 +117,12 @@ check_wish(const struct wish *w, struct ds *detail)
         return w->state == WISH_CLAIMED
                || (w->state == WISH_PENDING && far_wish_is_being_bound(w))
                ? PORT_VM_QP_BUSY : PORT_VM_AGREED;
+    }
+    if (far_wish_peer_is_resuming(w)) {
+        put_peer(w, detail);
+        ds_put_cstr(detail, ", whose agent has just started, and has not "
+                    "heard from that QP yet");
+        return PORT_VM_PEER_AWAY;
     }
     path_decide_qp(registry_get_view(), &w->session->port->path, w->peer_gid,
                    w->qp_type, "its device is handed over", &d);
@@ -279,19 +286,20 @@ log_refusal(struct session *s, const struct port_msg_vm_leave *msg,
 {
     static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(10, 20);
     struct vm_session *vm = s->vm;
+    uint32_t hash = hash_string(detail, msg->error);
     long long int now = time_msec();
 
     if (now - vm->refused_at > PASSING_MS) {
         vm->refused_since = now;
-        vm->logged = PORT_VM_AGREED;
+        vm->logged = 0;
     }
     vm->refused_at = now;
-    if (vm->logged == msg->error
+    if (vm->logged == hash
         || (msg->error != PORT_VM_PEER_AWAY
             && now - vm->refused_since < PASSING_MS)) {
         return;
     }
-    vm->logged = msg->error;
+    vm->logged = hash;
 
     const char *what = msg->step == PORT_VM_RELOAD
                        ? "the VM's device cannot be reloaded"

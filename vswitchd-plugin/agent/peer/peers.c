@@ -47,6 +47,7 @@ struct peer {
     char *address;              /* As last in the database, or NULL. */
     bool moved;                 /* 'address' has changed; 'ops' is to hear. */
     bool up;
+    long long int up_at;        /* time_msec() when it last came up. */
     bool greeted;               /* In this round; up at its end. */
     bool look;                  /* Has it moved?  See peers_want(). */
     long long int wanted_until;
@@ -232,6 +233,15 @@ peers_is_up(const char *name)
     return peer && peer->up;
 }
 
+/* Has the connection to 'name' come up within the last 'ms'? */
+bool
+peers_came_up(const char *name, long long int ms)
+{
+    const struct peer *peer = peer_lookup(name);
+
+    return peer && peer->up && time_msec() < peer->up_at + ms;
+}
+
 /* A dead_hosts_probe. */
 bool
 peers_probe(const char *name, bool dial, bool *silentp)
@@ -349,6 +359,7 @@ greeted_up(void)
         if (peer->greeted) {
             peer->greeted = false;
             peer->up = true;
+            peer->up_at = time_msec();
             peer_set_why(peer, NULL);
             VLOG_INFO("host %s: control connection is up%s", peer->name,
                       secure ? "" : ", unauthenticated");

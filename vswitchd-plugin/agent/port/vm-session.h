@@ -39,7 +39,7 @@ struct vm_session {
     /* The device repeats a refused VM_LEAVE, and the log has it once. */
     long long int refused_since;        /* time_msec() of the first... */
     long long int refused_at;           /* ...and of the last refusal. */
-    enum port_vm_answer logged;         /* Since 'refused_since'. */
+    uint32_t logged;                    /* Hash of the last line since. */
 };
 
 void vm_session_begin(struct session *);
