@@ -40,6 +40,14 @@ refusal_of_answer(int answer)
     }
 }
 
+/* Does the agent name a QP, peer or host with its answer? */
+bool
+refusal_has_detail(enum refusal refusal)
+{
+    return refusal == REFUSAL_QP_BUSY || refusal == REFUSAL_PEER_AWAY
+           || refusal == REFUSAL_PORT_IN_USE || refusal == REFUSAL_OLD_HOST;
+}
+
 static const char *const explanations[N_VM_REFUSALS] = {
     [REFUSAL_NONE] = "nothing is refused",
     [REFUSAL_NATIVE] =

@@ -12,6 +12,8 @@
  *
  * Thread-safety: no state. */
 
+#include <stdbool.h>
+
 enum refusal {
     REFUSAL_NONE,
 
@@ -51,6 +53,7 @@ enum refusal {
 };
 
 enum refusal refusal_of_answer(int answer);
+bool refusal_has_detail(enum refusal);
 const char *refusal_explain(enum refusal);
 
 #endif /* lib/frontend/vm/refusal.h */

@@ -81,6 +81,7 @@ def check_silent(guest, target):
     text = (f'has its peer at {target.address} ({target.port}) on host h3, '
             'whose agent does not answer')
     assert history('h1').count(text) == 1, history('h1')
+    assert text in guest.log()
     assert text in Path('logs/h1-ovs-pvrdmad.log').read_text('utf-8')
     guest.run(f'io n=16 {IO}')
 

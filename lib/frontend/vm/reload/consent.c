@@ -61,7 +61,13 @@ void
 consent_explain(struct vm_device *dev, enum refusal refusal,
                 char text[CONSENT_TEXT_SIZE])
 {
-    snprintf(text, CONSENT_TEXT_SIZE, "%s", refusal_explain(refusal));
+    char detail[PORT_VM_DETAIL_SIZE] = "";
+
+    if (refusal_has_detail(refusal)) {
+        handover_get_detail(dev->core, detail, sizeof detail);
+    }
+    snprintf(text, CONSENT_TEXT_SIZE, detail[0] ? "%s (%s)" : "%s%s",
+             refusal_explain(refusal), detail);
 }
 
 /* A reload. */
