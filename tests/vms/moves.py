@@ -83,15 +83,8 @@ def other_host(guest):
     return 'h1' if guest.port.host == 'h2' else 'h2'
 
 
-@contextlib.contextmanager
 def destination(guest, host=None):
-    twin = migration.make_twin(guest, host or other_host(guest))
-    try:
-        yield twin
-    except Failure as failure:
-        raise Failure(f'{failure}\n{twin.last_words()}') from None
-    finally:
-        twin.stop()
+    return migration.destination(guest, host or other_host(guest))
 
 
 def copy_and_compare(guest, twin):
@@ -131,19 +124,22 @@ class LogThief:
     def __init__(self, guest):
         self.steals = False
         path = guest.path('vfio.vhu')
-        device = connect(str(path))
-        device.settimeout(None)
-        path.unlink()
+        hidden = path.rename(guest.path('robbed'))
         listener = socket.create_server(str(path), family=socket.AF_UNIX)
-        threading.Thread(target=self.relay, args=(listener, device),
+        threading.Thread(target=self.relay, args=(listener, path, hidden),
                          daemon=True).start()
 
-    def relay(self, listener, device):
+    def relay(self, listener, path, hidden):
+        """Serves the first QEMU.  Later ones find the device's own socket."""
         with listener:
             qemu = listener.accept()[0]
-        threading.Thread(target=self.copy, args=(device, qemu),
-                         daemon=True).start()
-        self.copy(qemu, device)
+        hidden.rename(path)
+        with qemu, connect(str(path)) as device:
+            device.settimeout(None)
+            threading.Thread(target=self.copy, args=(device, qemu),
+                             daemon=True).start()
+            self.copy(qemu, device)
+            device.shutdown(socket.SHUT_RDWR)
 
     def copy(self, source, target):
         with contextlib.suppress(OSError, struct.error):

@@ -40,6 +40,7 @@ class Guest(Shell):
         # For a second QEMU of the same machine.
         self.device_options: Sequence[str] = ()
         self.arguments: Sequence[str] = ()
+        self.twins: dict[str, Guest] = {}       # By host; without a QEMU.
 
     def device_command(self, *options: str) -> list[str]:
         return [self.site.pvrdma_vm, '--port', self.port.name,
@@ -95,9 +96,11 @@ class Guest(Shell):
                         '| grep -v tentative')
 
     def stop(self) -> None:
-        """Ends QEMU and the device; raises Failure if the device had died or
+        """Ends QEMU and the devices; raises Failure if a device had died or
         does not end well."""
         self.kill_qemu()
+        while self.twins:
+            self.twins.popitem()[1].stop()
         device, self.device = self.device, None
         if device:
             device.terminate()
@@ -113,6 +116,7 @@ class Guest(Shell):
         """The VM has moved to the host, device and QEMU of 'twin', which gets
         the old ones.  So this object and its jobs stay valid."""
         twin.n_jobs = self.n_jobs
+        twin.twins, self.twins = self.twins, {}
         self.__dict__, twin.__dict__ = twin.__dict__, self.__dict__
 
     def device_use(self) -> ContextManager[usage.Usage]:

@@ -7,10 +7,11 @@
     ...
     migration.move(guest, 'h2')
 """
+import contextlib
 import dataclasses
 import itertools
 import re
-from typing import Any
+from typing import Any, Iterator
 
 from . import Failure, output, wait_for
 from .guest import Guest
@@ -35,14 +36,28 @@ def allow(port: Port, host: str) -> list[str]:
 
 
 def make_twin(guest: Guest, host: str) -> Guest:
-    """Returns a guest like 'guest' on 'host', with a device and no QEMU."""
     twin = Guest(guest.site, f'{guest.name.split(".")[0]}.{next(NUMBERS)}',
                  dataclasses.replace(guest.port, host=host))
+    twin.start_device(*guest.device_options)
+    return twin
+
+
+@contextlib.contextmanager
+def destination(guest: Guest, host: str) -> Iterator[Guest]:
+    """Yields a guest like 'guest' on 'host', with a device and no QEMU.  Each
+    host's pvrdma-vm runs until 'guest' is stopped, as under systemd."""
+    twin = guest.twins.pop(host, None) or make_twin(guest, host)
     twin.arguments = [word.replace(str(guest.path('vfio')),
                                    str(twin.path('vfio')))
                       for word in guest.arguments]
-    twin.start_device(*guest.device_options)
-    return twin
+    try:
+        yield twin
+    except Failure as failure:
+        raise Failure(f'{failure}\n{twin.last_words()}') from None
+    finally:
+        twin.kill_qemu()
+        if twin.device:
+            guest.twins[twin.port.host] = twin
 
 
 def receive(twin: Guest, uri: str = '') -> str:
@@ -87,7 +102,7 @@ def finish(guest: Guest) -> int:
 
 def take_over(guest: Guest, twin: Guest) -> None:
     """Runs the VM in the QEMU of 'twin'.  The two change places, so 'twin'
-    is left to be stopped."""
+    has the QEMU that is left to be ended."""
     reach(twin, 'completed')
     twin.ask('cont')
     guest.change_places(twin)
@@ -96,14 +111,9 @@ def take_over(guest: Guest, twin: Guest) -> None:
 def move(guest: Guest, host: str) -> tuple[int, float]:
     """Returns the milliseconds for which the VM and its device stood."""
     guest.check_migratable()
-    twin = make_twin(guest, host)
-    try:
+    with destination(guest, host) as twin:
         begin(guest, receive(twin))
         downtime_ms = finish(guest)
         take_over(guest, twin)
-    except Failure as failure:
-        raise Failure(f'{failure}\n{twin.last_words()}') from None
-    finally:
-        twin.stop()
     return downtime_ms, float(re.findall(r'stood for (\S+) ms',
                                          guest.log('device'))[-1])
