@@ -121,6 +121,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/vm-print.py \
 	tests/system/lib/vm-program.py \
 	tests/system/lib/vm-dead-hosts.py \
+	tests/system/lib/vm-hard-moves.py \
 	tests/system/lib/vm-migration.py \
 	tests/system/lib/vm-succession.py \
 	tests/system/multihost/central.py \
@@ -188,6 +189,7 @@ GUESTS = \
 	tests/vms/companion.py \
 	tests/vms/doorbells.py \
 	tests/vms/faults.py \
+	tests/vms/hard_moves.py \
 	tests/vms/managed.py \
 	tests/vms/managed_moves.py \
 	tests/vms/moves.py \

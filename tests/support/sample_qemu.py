@@ -43,6 +43,7 @@ class Qemu:
         self.ram[:len(ram)] = ram
         self.vectors = [os.eventfd(0, os.EFD_NONBLOCK) for _ in range(3)]
         self.config_address, self.table = CONFIG_ADDRESS, MSIX_TABLE
+        self.pending = 0        # The table's pending bits.
         self.configured_slots = set()
 
     def __enter__(self):
@@ -103,6 +104,8 @@ class Qemu:
             return 'OK 0x%x' % self.config_address
         if word == 'read':
             return 'OK 0x' + self.table.hex()
+        if word == 'readl':
+            return 'OK 0x%x' % self.pending
         if word == 'write':
             self.table = bytes.fromhex(arguments[2][2:])
         elif (word, *arguments[:1]) == ('outl', '0xcf8'):

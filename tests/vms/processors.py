@@ -40,6 +40,14 @@ def wait_for_both(guest, jobs):
         new >= old + 2 for new, old in zip(count(), before)), pause_s=0.5)
 
 
+def start_vector_mover(guest):
+    """The job prints how often it has moved the CQs' vector."""
+    return guest.start(
+        f'irq={CQ_IRQ}; n=0; while test ! -e /tmp/stop; do n=$((n + 1)); '
+        f'echo $((n % {N_VCPUS})) >/proc/irq/$irq/smp_affinity_list; '
+        'usleep 20000; done; echo $n')
+
+
 @case('vcpus', 'two vCPUs do I/O while the vector moves between them')
 def vcpus(bed):
     """Linux masks a vector to move it, and QEMU then gives the device another
@@ -51,10 +59,7 @@ def vcpus(bed):
     workloads.serve_disk(target)
     workloads.connect_disk(guest, target, 'keep_alive_tmo=120')
     guest.run('dmesg -c >/dev/null')
-    mover = guest.start(
-        f'irq={CQ_IRQ}; n=0; while test ! -e /tmp/stop; do n=$((n + 1)); '
-        f'echo $((n % {N_VCPUS})) >/proc/irq/$irq/smp_affinity_list; '
-        'usleep 20000; done; echo $n')
+    mover = start_vector_mover(guest)
     jobs = [start_io(guest, vcpu) for vcpu in range(N_VCPUS)]
     for _ in range(2):
         wait_for_both(guest, jobs)

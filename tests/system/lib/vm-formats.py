@@ -10,6 +10,7 @@ bytes mean.
 """
 import contextlib
 import json
+import select
 import shutil
 import socket
 import struct
@@ -130,6 +131,27 @@ def test_image():
             check_saved_again(qemu, image)
             qemu.start()
             check_goes_on(guest)
+
+
+def test_pending():
+    """A command's answer waits in QEMU, behind the mask of its vector."""
+    with worker() as keeper:
+        keeper.serve()
+        keeper.expect('SERVING')
+        image, ram = FILES['image'], FILES['image.ram']
+        was_pending = False
+        for is_pending in False, True, False, False:
+            with Qemu(keeper.path, ram) as qemu:
+                qemu.plug()
+                assert qemu.load(image)
+                qemu.start()
+                raised = select.select(qemu.vectors[:1], [], [], 0)[0]
+                assert bool(raised) == was_pending
+                if raised:
+                    qemu.take_interrupt(0)
+                qemu.pending = was_pending = is_pending
+                qemu.stop()
+                image, ram = qemu.save(), qemu.ram[:]
 
 
 # Other journals of a worker that has left.
