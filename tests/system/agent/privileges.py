@@ -96,8 +96,8 @@ def test_stalled_streams():
     def new_stream():
         (a, a_inner), (b, b_inner) = socket.socketpair(), socket.socketpair()
         with a_inner, b_inner:
-            socket.send_fds(agent, [b'x'], [a_inner.fileno(),
-                                            b_inner.fileno()])
+            socket.send_fds(agent, [b'\0'], [a_inner.fileno(),
+                                             b_inner.fileno()])
         a.settimeout(scaled(30))
         b.settimeout(scaled(30))
         return a, b
