@@ -306,9 +306,9 @@ stages_of_deep() {
     build gcc tests
     beside 15 stages_without_deadlines
     stage_booted "Tests on booted machines" guests
+    stage_unit gcc "$modes_gcc" tests/conformance/test-conformance
     join_beside
     stage_fuzz
-    stage_unit gcc "$modes_gcc" tests/conformance/test-conformance
     stage_tsan
     stage_unit asan "$modes_asan"
     unpack_rdma_core_tests
