@@ -154,6 +154,19 @@ class LogThief:
                     os.close(fd)
 
 
+def count_unlogged_pages(guest, check):
+    """The image carries what peers write after the stop.  That can be all the
+    pages which the log should have had, so one copy may show nothing."""
+    for _ in range(5):
+        with destination(guest) as twin:
+            n = len(copy_and_compare(guest, twin)[0])
+        guest.ask('cont')
+        check()
+        if n:
+            return n
+    raise Failure('no page differs without the dirty log')
+
+
 @case('move', "a guest moves to its peer's host and back under traffic")
 def move_and_back(bed):
     with traveller(bed) as guest:
@@ -161,13 +174,9 @@ def move_and_back(bed):
         target = boot(bed, guest)
         with unbroken_traffic(target, guest) as check:
             thief.steals = True
-            with destination(guest) as twin:
-                n = len(copy_and_compare(guest, twin)[0])
-            want(n, 'no page differs without the dirty log')
+            n = count_unlogged_pages(guest, check)
             bed.notes.append(f'{n} pages differ without the dirty log')
             thief.steals = False
-            guest.ask('cont')
-            check()
             for _ in range(2):
                 move_and_compare(bed, guest)
                 check()
