@@ -175,8 +175,8 @@ def test_versions():
         for port, n in ("version", 50), ("kept", 60):
             wait_for(port + "'s options", lambda port=port, n=n: re.search(
                 r"max_qp:\s+%d\n" % n, on("h1", "pvrdma-run", "--port", port,
-                                         "--", "ibv_devinfo", "-v",
-                                         check=False)))
+                                          "--", "ibv_devinfo", "-v",
+                                          check=False)))
 
     def install(sample):
         for file in files:
