@@ -36,6 +36,7 @@ EXTRA_DIST += \
 	Documentation/howto/cluster.rst \
 	Documentation/howto/containers.rst \
 	Documentation/howto/first-vm.rst \
+	Documentation/howto/libvirt.rst \
 	Documentation/howto/getting-started.rst \
 	Documentation/howto/ipsec.rst \
 	Documentation/howto/maintenance.rst \
