@@ -22,7 +22,9 @@ pv_database_start() {
         --remote="punix:$OVS_RUNDIR/db.sock" "$@" db/pvrdma.db \
         </dev/null >logs/db.err 2>&1 &
     pv_database_pid=$!
-    pv_wait test -S "$OVS_RUNDIR/db.sock" || return 1
+    # The socket's file exists before the server listens.
+    pv_wait ovsdb-client list-dbs "unix:$OVS_RUNDIR/db.sock" >/dev/null 2>&1 \
+        || return 1
     pvrdma-ctl init
 }
 

@@ -281,6 +281,15 @@ get_described_version(const char *remote, struct ds *version)
     return problem;
 }
 
+/* ovsdb-server describes its databases at the end of each round of its main
+ * loop, so a client may still see the state before "add-db" after the answer.
+ * A new control connection is accepted only in a later round. */
+static char *
+wait_for_description(const char *socket)
+{
+    return call_server(socket, "version", NULL, NULL);
+}
+
 /* Brings the served database up to our version if it is older.  The server
  * converts the file itself and keeps its lock meanwhile.  Whoever adds the
  * database after its removal, this program or an agent, adds the new one. */
@@ -292,8 +301,11 @@ convert_served(const char *socket, char *file, const char *schema,
     struct ds described = DS_EMPTY_INITIALIZER;
     struct ds stored = DS_EMPTY_INITIALIZER;
     char database[] = DATABASE;
-    char *problem = get_described_version(remote, &described);
+    char *problem = wait_for_description(socket);
 
+    if (!problem) {
+        problem = get_described_version(remote, &described);
+    }
     if (!problem && version_is_older(ds_cstr(&described), version)) {
         VLOG_INFO("converting from version %s to %s", ds_cstr(&described),
                   version);
