@@ -14,9 +14,11 @@
 #include <getopt.h>
 #include <limits.h>
 #include <net/if.h>
+#include <netinet/ether.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -71,7 +73,9 @@ static const char usage_text[] =
     "  --tap NAME           with --print: attach the vmxnet3 to this tap\n"
     "  --slot SLOT          with --print: the PCI slot, as 17 or 0x11 (0x10);"
     "\n"
-    "                       another slot gets RAM only with --memory\n"
+    "                       another slot gets RAM only with --memory; with\n"
+    "                       --domain, auto takes a free one\n"
+    "  --mac MAC            with --print: the port's MAC, if it has none yet\n"
     "  --migratable         with --print: the VM can be migrated and saved\n"
     "  --domain FILE|-      with --print libvirt: print this domain with the\n"
     "                       device added\n"
@@ -96,6 +100,7 @@ static struct {
     uint64_t memory_mib;        /* --memory, or 0. */
     const char *tap;            /* --tap, or NULL. */
     unsigned int slot;          /* --slot, or 0. */
+    const char *mac;            /* --mac, or NULL. */
     bool migratable;            /* --migratable. */
     const char *domain;         /* --domain, or NULL. */
 } options = { .owner = { (uid_t) -1, (gid_t) -1 } };
@@ -128,6 +133,10 @@ memory_from_string(const char *string)
 static unsigned int
 slot_from_string(const char *string)
 {
+    if (!strcasecmp(string, "auto")) {
+        return DOMAIN_FREE_SLOT;
+    }
+
     bool is_decimal = !string[strspn(string, "0123456789")];
     char *end = NULL;
     unsigned long slot = strtoul(string, &end, is_decimal ? 10 : 16);
@@ -194,7 +203,8 @@ static void
 resolve_paths(const char *path)
 {
     options.port_dir = !options.port ? port_dir_find_only()
-                       : options.print ? port_dir_find(options.port)
+                       : options.print && !options.mac
+                       ? port_dir_find(options.port)
                        : port_dir_path(options.port);
     options.port = basename(options.port_dir);
     options.worker.port_dir = options.port_dir;
@@ -229,6 +239,7 @@ parse_options(int argc, char *argv[])
         OPT_MEMORY,
         OPT_TAP,
         OPT_SLOT,
+        OPT_MAC,
         OPT_MIGRATABLE,
         OPT_DOMAIN,
         OPT_KEEPER,
@@ -244,16 +255,18 @@ parse_options(int argc, char *argv[])
         { "memory", required_argument, NULL, OPT_MEMORY },
         { "tap", required_argument, NULL, OPT_TAP },
         { "slot", required_argument, NULL, OPT_SLOT },
+        { "mac", required_argument, NULL, OPT_MAC },
         { "migratable", no_argument, NULL, OPT_MIGRATABLE },
         { "domain", required_argument, NULL, OPT_DOMAIN },
         { "keeper", required_argument, NULL, OPT_KEEPER },
         { "help", no_argument, NULL, 'h' },
         { "version", no_argument, NULL, 'V' },
 
-        /* Abbreviations that were unambiguous in release 0.2.0. */
+        /* Abbreviations that were unambiguous in earlier releases. */
         { "d", required_argument, NULL, OPT_DOORBELLS },
         { "do", required_argument, NULL, OPT_DOORBELLS },
         { "m", required_argument, NULL, OPT_MEMORY },
+        { "ma", required_argument, NULL, OPT_MAX_PAUSE },
         { NULL, 0, NULL, 0 },
     };
     const char *path = NULL;
@@ -296,6 +309,9 @@ parse_options(int argc, char *argv[])
         case OPT_SLOT:
             options.slot = slot_from_string(optarg);
             break;
+        case OPT_MAC:
+            options.mac = optarg;
+            break;
         case OPT_MIGRATABLE:
             options.migratable = true;
             break;
@@ -327,6 +343,14 @@ parse_options(int argc, char *argv[])
     if (!options.print && options.slot) {
         fatal(EXIT_USAGE, "--slot describes the VM; give it only with "
               "--print");
+    }
+    if (options.slot == DOMAIN_FREE_SLOT && !options.domain) {
+        fatal(EXIT_USAGE, "--slot: only a domain tells which slots are free; "
+              "give --domain, or a number");
+    }
+    if (!options.print && options.mac) {
+        fatal(EXIT_USAGE, "--mac describes the VM; give it only with --print, "
+              "and set the port's options:mac");
     }
     if (!options.print && options.migratable) {
         fatal(EXIT_USAGE, "--migratable describes the VM; give it only with "
@@ -567,26 +591,24 @@ print_domain(const struct print_vm *vm)
     free(result);
 }
 
+/* Stores the MAC of --mac in 'mac', or else that of the port. */
 static void
-print_configuration(void)
+get_mac(uint8_t mac[6])
 {
     static const struct device_ops no_ops;
     static const uint8_t no_mac[6];
-    struct print_vm vm = {
-        .socket_path = options.socket_path,
-        .tap = options.tap,
-        .memory_mib = options.memory_mib,
-        .slot = options.slot,
-        .migratable = options.migratable,
-    };
     struct device_attr attr;
     struct device *core;
 
-    char *flaw = print_check(&vm, options.print == print_libvirt);
-    if (flaw) {
-        tool_log("%s", flaw);
-        free(flaw);
-        exit(tool_failure);
+    if (options.mac) {
+        const struct ether_addr *given = ether_aton(options.mac);
+
+        if (!given || strlen(options.mac) != PRINT_MAC_SIZE - 1) {
+            fatal(EXIT_USAGE, "--mac: \"%s\" is not a MAC address; give one "
+                  "as 52:54:00:00:00:01", options.mac);
+        }
+        memcpy(mac, given, sizeof no_mac);
+        return;
     }
 
     int error = device_open(options.port_dir, &no_ops, NULL, &core);
@@ -600,8 +622,28 @@ print_configuration(void)
         fatal(tool_failure, "port %s: the agent does not tell its MAC "
               "address; upgrade ovs-pvrdmad", options.port);
     }
+    memcpy(mac, attr.mac, sizeof no_mac);
+}
 
-    memcpy(vm.mac, attr.mac, sizeof vm.mac);
+static void
+print_configuration(void)
+{
+    struct print_vm vm = {
+        .socket_path = options.socket_path,
+        .tap = options.tap,
+        .memory_mib = options.memory_mib,
+        .slot = options.slot,
+        .migratable = options.migratable,
+    };
+
+    char *flaw = print_check(&vm, options.print == print_libvirt);
+    if (flaw) {
+        tool_log("%s", flaw);
+        free(flaw);
+        exit(tool_failure);
+    }
+
+    get_mac(vm.mac);
     if (options.domain) {
         print_domain(&vm);
     } else {

@@ -204,25 +204,44 @@ find_slot_owners(const struct domain *d, xmlNode *owners[QEMU_N_SLOTS])
     }
 }
 
+/* Returns the first slot without an owner from the default on, or 0. */
+static unsigned int
+find_free_slot(xmlNode *const owners[QEMU_N_SLOTS])
+{
+    for (unsigned int i = 0; i < QEMU_N_SLOTS; i++) {
+        unsigned int slot = (PRINT_DEFAULT_SLOT + i) % QEMU_N_SLOTS;
+
+        if (slot && !owners[slot]) {
+            return slot;
+        }
+    }
+    return 0;
+}
+
+/* Completes 'd->vm.slot', and checks that the slot is free. */
 static char *
-check_slot(const struct domain *d)
+choose_slot(struct domain *d)
 {
     xmlNode *owners[QEMU_N_SLOTS] = { NULL };
     char remedy[32] = "free a slot of the root bus";
+    bool may_be_any = d->vm.slot == DOMAIN_FREE_SLOT;
 
     find_slot_owners(d, owners);
+
+    unsigned int free_slot = find_free_slot(owners);
+    if (!d->vm.slot || may_be_any) {
+        d->vm.slot = d->old_slot > 0 ? d->old_slot : PRINT_DEFAULT_SLOT;
+    }
+    if (may_be_any && owners[d->vm.slot] && free_slot) {
+        d->vm.slot = free_slot;
+    }
 
     const xmlNode *owner = owners[d->vm.slot];
     if (!owner) {
         return NULL;
     }
-    for (unsigned int i = 0; i < QEMU_N_SLOTS; i++) {
-        unsigned int slot = (PRINT_DEFAULT_SLOT + i) % QEMU_N_SLOTS;
-
-        if (slot && !owners[slot]) {
-            snprintf(remedy, sizeof remedy, "give --slot 0x%02x", slot);
-            break;
-        }
+    if (free_slot) {
+        snprintf(remedy, sizeof remedy, "give --slot 0x%02x", free_slot);
     }
     if (strstr(xml_get(owner, "value"), PRINT_ID)) {
         return ERROR_AT(owner, "PCI slot 0x%02x has the device of another "
@@ -471,11 +490,8 @@ edit(struct domain *d)
 
     error = error ? error : find_old_device(d);
     d->vm.migratable |= !error && has_old_carrier(d);
-    if (!d->vm.slot) {
-        d->vm.slot = d->old_slot > 0 ? d->old_slot : PRINT_DEFAULT_SLOT;
-    }
     error = error ? error : find_nic(d);
-    error = error ? error : check_slot(d);
+    error = error ? error : choose_slot(d);
     error = error ? error : check_ids(d);
     error = error ? error : check_nvdimms(d);
     error = error ? error : find_place(d);

@@ -15,11 +15,15 @@
  *
  * Trust: the XML is any bytes. */
 
+#include <limits.h>
 #include <stddef.h>
 
 struct print_vm;
 
 #define DOMAIN_MAX_SIZE (10 << 20)      /* Bytes of XML. */
+
+/* As print_vm's 'slot': the device's present slot, or else a free one. */
+#define DOMAIN_FREE_SLOT UINT_MAX
 
 char *domain_add_device(const char *xml, size_t size, const struct print_vm *,
                         char **resultp);
