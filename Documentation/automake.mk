@@ -13,7 +13,9 @@ rst_pages = \
 	Documentation/ref/pvrdma-check-defaults.8 \
 	Documentation/ref/pvrdma-cluster.8 \
 	Documentation/ref/pvrdma-ctl.8 \
+	Documentation/ref/pvrdma-libvirt.8 \
 	Documentation/ref/pvrdma-reload-vms.8 \
+	Documentation/ref/pvrdma-vm-unit.8 \
 	Documentation/ref/pvrdma-run.1 \
 	Documentation/ref/pvrdma-sandbox.1 \
 	Documentation/ref/pvrdma-vm.8 \

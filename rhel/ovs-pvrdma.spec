@@ -68,9 +68,15 @@ for unit in pvrdma-metrics.service pvrdma-metrics.timer; do
 done
 install -D -m 644 debian/ovs-pvrdma.sysusers \
     %{buildroot}%{_sysusersdir}/ovs-pvrdma.conf
+install -D %{buildroot}%{_datadir}/ovs-pvrdma/attach/qemu-hook \
+    %{buildroot}%{_sysconfdir}/libvirt/hooks/qemu.d/ovs-pvrdma
 
 %post
 systemd-sysusers %{_sysusersdir}/ovs-pvrdma.conf || :
+# libvirt looks for hooks only when it starts or reloads.
+for unit in libvirtd.service virtqemud.service; do
+    ! systemctl --quiet is-active $unit || systemctl reload $unit || :
+done
 %systemd_post ovs-pvrdmad.service pvrdma-cluster.service pvrdma-metrics.timer
 
 %preun
@@ -89,6 +95,7 @@ systemd-sysusers %{_sysusersdir}/ovs-pvrdma.conf || :
 %doc Documentation/index.rst Documentation/ref Documentation/topics
 %license LICENSE
 %doc NEWS README.rst
+%config(noreplace) %{_sysconfdir}/libvirt/hooks/qemu.d/ovs-pvrdma
 %{_bindir}/pvrdma-bench
 %{_bindir}/pvrdma-cluster
 %{_bindir}/pvrdma-ctl
@@ -109,7 +116,9 @@ systemd-sysusers %{_sysusersdir}/ovs-pvrdma.conf || :
 %{_mandir}/man8/pvrdma-check-defaults.8*
 %{_mandir}/man8/pvrdma-cluster.8*
 %{_mandir}/man8/pvrdma-ctl.8*
+%{_mandir}/man8/pvrdma-libvirt.8*
 %{_mandir}/man8/pvrdma-reload-vms.8*
+%{_mandir}/man8/pvrdma-vm-unit.8*
 %{_mandir}/man8/pvrdma-vm.8*
 %{_mandir}/man8/pvrdma-write-metrics.8*
 %{_sbindir}/ovs-pvrdmad

@@ -70,8 +70,11 @@ utilities_pvrdma_ctl_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/utilities \
 	-DPVRDMA_VERSION='"$(VERSION)"' \
 	-DPVRDMA_BINDIR='"$(bindir)"' \
 	-DPVRDMA_PKGLIBDIR='"$(pkglibdir)"' \
+	-DPVRDMA_PKGLIBEXECDIR='"$(pkglibexecdir)"' \
 	-DPVRDMA_PKGDATADIR='"$(pkgdatadir)"'
 utilities_pvrdma_ctl_SOURCES = \
+	utilities/ctl/attach/attach.c \
+	utilities/ctl/attach/attach.h \
 	utilities/ctl/bare-names.c \
 	utilities/ctl/bare-names.h \
 	utilities/ctl/cdi.c \
@@ -247,6 +250,34 @@ utilities/pvrdma-sandbox:
 	$(AM_V_GEN)$(MKDIR_P) utilities && rm -f $@ $@.tmp && \
 	$(PV_SUBST) $(srcdir)/$@.in > $@.tmp && chmod a+x $@.tmp && \
 	mv $@.tmp $@
+
+# vm-attach, vm-detach and the hooks.  The packages copy libvirt's hook and the
+# rule of AppArmor to /etc.
+attachdir = $(pkgdatadir)/attach
+dist_attach_DATA = \
+	utilities/ctl/attach/__init__.py \
+	utilities/ctl/attach/apparmor \
+	utilities/ctl/attach/commands.py \
+	utilities/ctl/attach/devices.py \
+	utilities/ctl/attach/hook.py \
+	utilities/ctl/attach/mark.py \
+	utilities/ctl/attach/port.py \
+	utilities/ctl/attach/undo.py \
+	utilities/ctl/attach/virsh.py \
+	utilities/ctl/attach/xmltree.py
+attach_SCRIPTS = utilities/qemu-hook
+attach_launchers = utilities/pvrdma-libvirt utilities/pvrdma-vm-unit
+pkglibexec_SCRIPTS += $(attach_launchers)
+CLEANFILES += $(attach_SCRIPTS) $(attach_launchers)
+EXTRA_DIST += \
+	utilities/ctl/attach/launcher.in \
+	utilities/ctl/attach/qemu-hook.in
+PV_SUBST_SCRIPT = $(MKDIR_P) utilities && $(PV_SUBST) $< > $@.tmp && \
+	chmod a+x $@.tmp && mv $@.tmp $@
+$(attach_launchers): utilities/ctl/attach/launcher.in Makefile
+	$(AM_V_GEN)$(PV_SUBST_SCRIPT)
+$(attach_SCRIPTS): utilities/ctl/attach/qemu-hook.in Makefile
+	$(AM_V_GEN)$(PV_SUBST_SCRIPT)
 
 # bash looks for a command's completion under the command's name.
 bashcompletiondir = $(datadir)/bash-completion/completions

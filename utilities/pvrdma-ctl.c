@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "common/escape.h"
+#include "ctl/attach/attach.h"
 #include "ctl/cdi.h"
 #include "ctl/clean.h"
 #include "ctl/deadline.h"
@@ -164,6 +165,7 @@ register_commands(void)
              pvrdma_ctl_exit);
     ctl_register_commands(own_commands);
     ctl_register_commands(apply_commands);
+    ctl_register_commands(attach_commands);
     ctl_register_commands(define_commands);
     ctl_register_commands(export_commands);
     ctl_register_commands(outcome_commands);
@@ -625,7 +627,10 @@ main(int argc, char *argv[])
     register_commands();
     pvctl_options.db = default_db();
     char *args = process_escape_args(argv);
+    char **as_typed = xmemdup(argv, (argc + 1) * sizeof *argv);
     argc = pvctl_options_parse(argc, argv, &command_options);
+    attach_exec_if_named(as_typed, optind);
+    free(as_typed);
     if (optind < argc && !strcmp(argv[optind], "cdi")
         && shash_count(&command_options)
            == (shash_find(&command_options, "--output") != NULL)) {

@@ -40,6 +40,11 @@ At a glance:\n\
   cdi [--output=FILE] [PORT]...\n\
                               describe ports to container runtimes\n\
 \n\
+Domains of libvirt:\n\
+  vm-attach SWITCH DOMAIN [KEY=VALUE]...\n\
+                              give it a port, as port-add, and a device\n\
+  vm-detach [SWITCH] DOMAIN   take them back\n\
+\n\
 Switches:\n\
   export [SWITCH]             print all that is defined, as a file\n\
   apply FILE                  make the switches in FILE equal to it\n\

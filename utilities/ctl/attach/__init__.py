@@ -1,0 +1,57 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Gives libvirt's domains a device, and runs the device beside its VM.
+
+    commands.py   vm-attach and vm-detach, which pvrdma-ctl hands over
+      port.py       the port, through pvrdma-ctl
+      virsh.py      the domain and its QEMU
+      undo.py       what "pvrdma-vm --print libvirt" changed, and the way back
+    hook.py       libvirt's hook
+      devices.py    starts and stops pvrdma-vm; also for Proxmox's hookscript
+    mark.py       the element by which the hook knows a domain
+
+This module has what all others use: errors, messages and commands."""
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+from typing import Optional, Union
+
+Word = Union[str, Path]
+Result = subprocess.CompletedProcess[str]
+
+SOCKET_DIR = Path('/run/pvrdma-vm')     # Of the unit pvrdma-vm@.
+
+# A port's name that is also an instance of a unit, without escapes.
+PORT_NAME = re.compile(r'[A-Za-z0-9_][A-Za-z0-9_.:-]{0,62}')
+
+
+class Error(Exception):
+    """The cause and the remedy of a failure."""
+
+
+def printable(text: str) -> str:
+    """Escapes control characters, since names come from others."""
+    return re.sub(r'[\x00-\x09\x0b-\x1f\x7f-\x9f]',
+                  lambda match: f'\\x{ord(match[0]):02x}', text)
+
+
+def complain(program: str, text: str) -> None:
+    print(printable(f'{program}: {text}'), file=sys.stderr)
+
+
+def run(*command: Word, text_in: str = '',
+        timeout_s: Optional[float] = None) -> Result:
+    """Runs 'command' with messages in English.  Raises OSError if it cannot
+    start, and subprocess.TimeoutExpired."""
+    return subprocess.run(command, input=text_in, capture_output=True,
+                          encoding='utf-8', errors='surrogateescape',
+                          env={**os.environ, 'LC_ALL': 'C'}, check=False,
+                          timeout=timeout_s)
+
+
+def reason(result: Result) -> str:
+    """Returns what a command has complained of, without its own name."""
+    text = re.sub(r'(?m)^(error|pvrdma-\w+|ovs-vsctl): ', '', result.stderr)
+    return text.strip() or f'exit status {result.returncode}'

@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "ctl/attach/attach.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "ctl/json-output.h"
+#include "svec.h"
+#include "util.h"
+
+#define PROGRAM "pvrdma-libvirt"
+
+static void
+refuse_company(struct ctl_context *ctx)
+{
+    ctl_error(ctx, "%s cannot be combined with other commands; run it alone",
+              ctx->argv[0]);
+}
+
+const struct ctl_command_syntax attach_commands[] = {
+    { "vm-attach", 0, INT_MAX, "SWITCH DOMAIN [SETTING]...", refuse_company,
+      NULL, NULL, "--connect=,--port=,--slot=", RW },
+    { "vm-detach", 0, INT_MAX, "[SWITCH] DOMAIN", refuse_company, NULL, NULL,
+      "--connect=,--port=", RW },
+    { NULL, 0, 0, NULL, NULL, NULL, NULL, NULL, RO },
+};
+
+/* Returns PROGRAM's path: beside this program in a build tree, otherwise where
+ * it is installed, also if the installed tree was moved to another root. */
+static char *
+find_program(void)
+{
+    char *self = follow_symlinks("/proc/self/exe");
+    char *dir = dir_name(self);
+    char *path = xasprintf("%s/" PROGRAM, dir);
+
+    if (access(path, F_OK)) {
+        int n_root = (int) strlen(dir) - (int) strlen(PVRDMA_BINDIR);
+
+        if (n_root < 0 || strcmp(dir + n_root, PVRDMA_BINDIR) != 0) {
+            n_root = 0;
+        }
+        free(path);
+        path = xasprintf("%.*s" PVRDMA_PKGLIBEXECDIR "/" PROGRAM, n_root, dir);
+    }
+    free(dir);
+    free(self);
+    return path;
+}
+
+/* Becomes PROGRAM if 'argv[command]' is one of attach_commands[].  'argv' is
+ * the command line as it was typed. */
+void
+attach_exec_if_named(char *const argv[], int command)
+{
+    const struct ctl_command_syntax *syntax = attach_commands;
+    struct svec words = SVEC_EMPTY_INITIALIZER;
+
+    while (syntax->name
+           && !nullable_string_is_equal(syntax->name, argv[command])) {
+        syntax++;
+    }
+    if (!syntax->name) {
+        return;
+    }
+    svec_add_nocopy(&words, find_program());
+    svec_add(&words, syntax->name);
+    if (json_output_is_wanted()) {
+        svec_add(&words, "--json");
+    }
+    for (int i = 1; argv[i]; i++) {
+        if (i == command) {
+            svec_add(&words, "--");
+        } else if (i > command || strcmp(argv[i], "--") != 0) {
+            svec_add(&words, argv[i]);
+        }
+    }
+    svec_terminate(&words);
+    execv(words.names[0], words.names);
+    ctl_fatal("%s: %s; install ovs-pvrdma completely, with Python 3",
+              words.names[0], ovs_strerror(errno));
+}

@@ -1,0 +1,214 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Starts pvrdma-vm before a VM's QEMU, and stops it afterwards.
+
+A VM manager reports the end of a VM that failed to start, too.  That VM may
+name the port of one that runs, so a file records whom a device was started
+for, and only that VM stops the device."""
+import argparse
+import contextlib
+import grp
+import json
+import os
+import select
+import signal
+import socket
+import subprocess
+import time
+from pathlib import Path
+from typing import Any, Union
+
+from . import PORT_NAME, SOCKET_DIR, Error, complain, printable, reason, run
+
+TIMEOUT_S = 30
+STOP_TIMEOUT_S = 30
+
+# Not SOCKET_DIR, which the devices may write.
+CLAIMS_DIR = Path('/run/pvrdma-vm-unit')
+CLAIM_VERSION = 1
+
+Claim = dict[str, Any]
+
+
+class Unit:
+    """The device as the unit pvrdma-vm@PORT."""
+
+    def __init__(self, port: str) -> None:
+        self.name = f'pvrdma-vm@{port}.service'
+        self.claim_file = CLAIMS_DIR / port
+        self.remedy = f'systemctl stop {self.name}'
+
+    def holds(self, question: str) -> bool:
+        return not run('systemctl', question, self.name).returncode
+
+    def is_running(self) -> bool:
+        return self.holds('is-active')
+
+    def start(self, timeout_s: float) -> Claim:
+        since = f'--since=@{time.time():.6f}'
+        try:
+            result = run('systemctl', 'start', self.name, timeout_s=timeout_s)
+            if not result.returncode:
+                return {}
+            problem = 'does not start'
+            fallback = reason(result)
+        except subprocess.TimeoutExpired:
+            problem = f'has no port after {timeout_s:g} s'
+            fallback = f'see "journalctl -u {self.name}"'
+        self.stop({})
+        run('journalctl', '--sync')
+        log = run('journalctl', '--quiet', '--output=cat', since,
+                  f'_SYSTEMD_UNIT={self.name}').stdout
+        raise Error(f'{problem}: {last_words(log) or fallback}')
+
+    def stop(self, _claim: Claim) -> None:
+        """Leaves a unit that the operator has enabled.  The unit is ordered
+        before libvirt's, whose own stop may be waiting for this one."""
+        if not self.holds('is-enabled'):
+            run('systemctl', 'stop', '--job-mode=ignore-dependencies',
+                self.name)
+            run('systemctl', 'reset-failed', self.name)
+
+
+class Process:
+    """The device as a plain process: for a user's own libvirtd, and on a host
+    without systemd.  Its log is beside its socket."""
+
+    def __init__(self, bindir: Path, port: str, path: Path) -> None:
+        self.command = [str(bindir / 'pvrdma-vm'), f'--port={port}',
+                        f'--socket={path}']
+        with contextlib.suppress(KeyError):
+            if not os.geteuid():
+                self.command.append('--socket-owner=0:'
+                                    + grp.getgrnam('kvm').gr_name)
+        self.path = path
+        self.log = path.with_suffix('.log')
+        self.claim_file = path.with_suffix('.claim')
+        self.remedy = f'end the pvrdma-vm that listens on {path}'
+
+    def is_running(self) -> bool:
+        """A stream socket that listens refuses a datagram socket for its type,
+        and its server sees no client."""
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as probe:
+            try:
+                probe.connect(str(self.path))
+            except (FileNotFoundError, ConnectionRefusedError):
+                return False
+            except OSError:
+                pass
+        return True
+
+    def start(self, timeout_s: float) -> Claim:
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as ready, \
+                open(self.log, 'wb') as log:
+            ready.bind('')              # Linux chooses an abstract name.
+            device = subprocess.Popen(
+                self.command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                cwd='/', start_new_session=True,
+                env={**os.environ,
+                     'NOTIFY_SOCKET': '@' + ready.getsockname()[1:].decode()})
+            claim = {'pid': device.pid, 'born': birth(device.pid)}
+            ended = os.pidfd_open(device.pid)
+            events = select.select([ready.fileno(), ended], [], [],
+                                   timeout_s)[0]
+            os.close(ended)
+        if events and ended not in events:
+            return claim
+        self.stop(claim)
+        device.wait()
+        raise Error(('does not start' if events
+                     else f'has no port after {timeout_s:g} s') + ': '
+                    + (last_words(self.log.read_text(errors='replace'))
+                       or f'exit status {device.returncode}'))
+
+    def stop(self, claim: Claim) -> None:
+        with contextlib.suppress(ProcessLookupError, FileNotFoundError), \
+                contextlib.ExitStack() as stack:
+            if 'pid' not in claim:
+                return                  # The operator has started it.
+            pidfd = os.pidfd_open(claim['pid'])
+            stack.callback(os.close, pidfd)
+            if birth(claim['pid']) == claim['born']:
+                for number in signal.SIGTERM, signal.SIGKILL:
+                    signal.pidfd_send_signal(pidfd, number)
+                    if select.select([pidfd], [], [], STOP_TIMEOUT_S)[0]:
+                        break
+
+
+def birth(pid: int) -> str:
+    """Returns the start time, which tells processes of one pid apart."""
+    return Path(f'/proc/{pid}/stat').read_text().rpartition(')')[2].split()[19]
+
+
+def last_words(log: str) -> str:
+    """A unit that systemd restarts says the same each time."""
+    return '; '.join(list(dict.fromkeys(log.strip().splitlines()))[-5:])
+
+
+class Device:
+    def __init__(self, bindir: Path, port: str, path: Path, vm: str) -> None:
+        """'path' is the device's socket; 'vm' is any name of the VM."""
+        self.port = port
+        self.vm = vm
+        self.service: Union[Unit, Process] = (
+            Unit(port) if path == SOCKET_DIR / f'{port}.sock'
+            and os.path.isdir('/run/systemd/system')
+            else Process(bindir, port, path))
+        self.file = self.service.claim_file
+
+    def claim(self) -> Claim:
+        with contextlib.suppress(FileNotFoundError, ValueError):
+            return dict(json.loads(self.file.read_text()))
+        return {}
+
+    def start(self, timeout_s: float) -> None:
+        """Returns when the device has its port and listens for QEMU."""
+        self.file.parent.mkdir(0o755, parents=True, exist_ok=True)
+        try:
+            claim = (self.claim() if self.service.is_running()
+                     else self.service.start(timeout_s))
+        except Error as error:
+            raise Error(f'the device of port {self.port} {error}') from None
+        if claim.get('vm', self.vm) != self.vm:
+            raise Error(f'the device of port {self.port} serves another VM, '
+                        f'"{claim["vm"]}"; give each VM a port of its own.  '
+                        f'If that VM is down: {self.service.remedy}')
+        self.file.write_text(json.dumps(
+            {**claim, 'version': CLAIM_VERSION, 'vm': self.vm}))
+
+    def stop(self) -> None:
+        claim = self.claim()
+        if claim.get('vm') == self.vm:
+            self.service.stop(claim)
+            self.file.unlink()
+
+
+def main(bindir: Path, words: list[str]) -> int:
+    """The program pvrdma-vm-unit."""
+    parser = argparse.ArgumentParser(
+        prog='pvrdma-vm-unit', description="Starts or stops a VM's devices.")
+    parser.add_argument('--vm', default='', help='any name of the VM')
+    parser.add_argument('--timeout', type=float, default=TIMEOUT_S,
+                        metavar='SECS', help='the longest wait for a port')
+    parser.add_argument('action', choices=('start', 'stop'))
+    parser.add_argument('ports', nargs='+', metavar='PORT')
+    options = parser.parse_args(words)
+    for port in options.ports:
+        if not PORT_NAME.fullmatch(port):
+            parser.error(f'"{printable(port)}" cannot name a unit; give '
+                         'the port a name of letters, digits, "_", "." and '
+                         '"-"')
+    try:
+        with contextlib.ExitStack() as started:
+            for port in options.ports:
+                device = Device(bindir, port, SOCKET_DIR / f'{port}.sock',
+                                options.vm)
+                if options.action == 'start':
+                    device.start(options.timeout)
+                started.callback(device.stop)
+            if options.action == 'start':
+                started.pop_all()
+    except (Error, OSError) as error:
+        complain(parser.prog, str(error))
+        return 1
+    return 0

@@ -1,0 +1,38 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""libvirt's hook: runs the device of a marked domain while its QEMU runs.
+
+libvirt calls "prepare" before each QEMU that it starts, also for an incoming
+migration or a restore, and "release" after that QEMU or its failed start.  The
+standard error of a failed "prepare" becomes the error of virsh.  libvirt waits
+for the hook, so the hook must not call libvirt."""
+import sys
+from pathlib import Path
+
+from . import Error, complain, mark, xmltree
+from .devices import Device
+
+
+def main(bindir: Path, operation: str, timeout_s: float) -> int:
+    try:
+        domain = xmltree.parse(
+            sys.stdin.buffer.read().decode(errors='surrogateescape'))
+        own = mark.read(domain)
+        if not own:
+            return 0
+        uuid = xmltree.get(domain, 'uuid')
+        device = Device(bindir, own.port, own.socket, uuid)
+        if operation == 'release':
+            device.stop()
+        elif own.domain == uuid:
+            device.start(timeout_s)
+        else:
+            name = xmltree.get(domain, 'name')
+            raise Error(f'domain {name} is a copy of the domain that has port '
+                        f'{own.port}; give it a port of its own with '
+                        f'"pvrdma-ctl vm-attach {own.switch} {name} ip=...", '
+                        'or none with vm-detach')
+    except (Error, OSError) as error:
+        complain('ovs-pvrdma', str(error))
+        return 1
+    return 0

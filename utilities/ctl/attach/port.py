@@ -1,0 +1,198 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""A domain's port in the switch's database, through pvrdma-ctl.
+
+A port that vm-attach has defined has the domain's UUID in its external_ids.
+Any other port is the operator's, and is neither changed nor deleted."""
+import json
+import re
+import shlex
+import socket
+from pathlib import Path
+from typing import Any, Optional, Sequence
+
+from . import Error, Result, complain, reason, run
+
+OWNER_KEY = 'pvrdma-domain'
+TIMEOUT_S = 30
+HOST_KEYS = ('host', 'hosts', 'requested-host')
+
+# Words of pvrdma-ctl.
+DENIED = 'this connection may not do that'
+IN_USE = 'removed while in use'
+
+
+class Denied(Error):
+    """This host's role in the database may not define."""
+
+
+def rows(result: Result) -> list[dict[str, Any]]:
+    """Returns the table that a command has printed last, with maps as dicts
+    and without other structured cells."""
+    table = json.loads(result.stdout.splitlines()[-1])
+    return [{heading: dict(cell[1]) if isinstance(cell, list) else cell
+             for heading, cell in zip(table['headings'], row)
+             if not isinstance(cell, list) or cell[0] == 'map'}
+            for row in table['data']]
+
+
+def ask_switch(*words: str) -> list[dict[str, Any]]:
+    """Reads this host's own Open vSwitch."""
+    result = run('ovs-vsctl', f'--timeout={TIMEOUT_S}', '--format=json',
+                 *words)
+    if result.returncode:
+        raise Error(f"this host's Open vSwitch does not answer: "
+                    f'{reason(result)}\nStart it, and run this as root')
+    return rows(result)
+
+
+def this_host() -> str:
+    """Returns the name that the agent gives this host."""
+    ids = ask_switch('list', 'Open_vSwitch')[0]['external_ids']
+    return str(ids.get('system-id') or ids.get('hostname')
+               or socket.gethostname())
+
+
+def find_setting(settings: Sequence[str], *keys: str) -> Optional[str]:
+    """Returns the value of one of 'keys', as port-add would read it."""
+    for setting in settings:
+        key, _, value = setting.partition('=')
+        if key.lower().removeprefix('options:').replace('_', '-') in keys:
+            return value
+    return None
+
+
+class Port:
+    def __init__(self, bindir: Path, options: Sequence[str], switch: str,
+                 name: str, domain: str) -> None:
+        """'options' are the user's for pvrdma-ctl; 'domain' is a UUID."""
+        self.command = [str(bindir / 'pvrdma-ctl'), f'--timeout={TIMEOUT_S}',
+                        *options, '--format=json', '--data=json']
+        self.switch = switch
+        self.name = name
+        self.domain = domain
+
+    def attempt(self, *words: str) -> Result:
+        return run(*self.command, *words)
+
+    def ctl(self, *words: str) -> Result:
+        result = self.attempt(*words)
+        if result.returncode:
+            raise (Denied if DENIED in result.stderr else Error)(
+                reason(result))
+        return result
+
+    def owner(self) -> Optional[str]:
+        """Returns the UUID of the port's domain, '' for the operator's port,
+        or None if the port does not exist."""
+        for row in rows(self.ctl('find', 'Port', 'name=' + json.dumps(
+                self.name), 'switch=' + json.dumps(self.switch))):
+            return str(row['external_ids'].get(OWNER_KEY, ''))
+        return None
+
+    def definitions(self, kind: str, *trial: str) -> dict[str, dict[str, Any]]:
+        """Returns the switch's definitions of 'kind' by their names, as they
+        would be after the commands 'trial'."""
+        result = self.ctl('--dry-run', *trial, '--', 'definition-list',
+                          self.switch)
+        return {row['name']: row for row in rows(result)
+                if row['kind'] == kind}
+
+    def companion(self) -> Optional[str]:
+        for row in ask_switch('--if-exists', 'list', 'Interface', self.name):
+            return str(row['options'].get('companion', '')) or None
+        return None
+
+    # --- An existing port ---
+
+    def check_settings(self, settings: Sequence[str]) -> None:
+        """Raises Error unless the port has 'settings' already."""
+        if not settings:
+            return
+        words = ['port-set', self.switch, self.name, *settings]
+        try:
+            if (self.definitions('port', *words).get(self.name)
+                    == self.definitions('port').get(self.name, {})):
+                return
+        except Denied:
+            pass                        # So it would be a change.
+        raise Error(f'switch {self.switch} has a port {self.name} with other '
+                    'settings.  To use that port, give no settings; to change '
+                    f'it, give "pvrdma-ctl {shlex.join(words)}"; for another '
+                    'port, give --port')
+
+    # --- A new port ---
+
+    def complete(self, settings: Sequence[str]) -> list[str]:
+        """Returns 'settings' with the defaults of vm-attach."""
+        host = this_host()
+        exists = any(row['name'] == self.switch
+                     for row in rows(self.ctl('list', 'Switch')))
+        if not exists or host not in self.definitions('host'):
+            words = ['--may-exist', 'switch-add', self.switch, '--',
+                     'switch-add-host', self.switch, host]
+            raise Error((f'host {host} was not added to switch {self.switch}'
+                         if exists else f'there is no switch {self.switch}')
+                        + '; "switch-list" shows the switches.  In a cluster, '
+                        'run "pvrdma-ctl host-join"; on a single host, '
+                        f'"pvrdma-ctl {shlex.join(words)}"')
+        result = list(settings)
+        hosts = find_setting(settings, *HOST_KEYS)
+        if hosts is None:
+            result.append(f'host={host},*')
+        elif not {host, '*'} & set(re.split(r'[\s,;]+', hosts)):
+            raise Error(f'host={hosts} lacks {host}, where the domain is '
+                        'defined; add it to the list')
+        address = re.search(r'(?<![:\d])(\d+\.){3}\d+(/\d+)?',
+                            find_setting(settings, 'ip') or '')
+        if address and find_setting(settings, 'dhcp', 'companion') is None:
+            if address[2]:
+                result.append('dhcp=true')
+            else:
+                complain('pvrdma-ctl', f'warning: {address[0]} has no prefix '
+                         'length, so the guest gets no DHCP; give it as '
+                         f'ip={address[0]}/24, or set it in the guest')
+        return result
+
+    def addition(self, settings: Sequence[str]) -> list[str]:
+        return ['port-add', self.switch, self.name, *settings, '--', 'set',
+                'Port', f'{self.switch}/{self.name}',
+                f'external_ids:{OWNER_KEY}={self.domain}']
+
+    def rehearse(self, settings: Sequence[str]) -> str:
+        """Returns the settings as the database would store them."""
+        words = self.addition(settings)
+        try:
+            return str(self.definitions('port', *words)[self.name]['settings'])
+        except Denied:
+            raise Error("this host's role may not define ports.  Run this on "
+                        "a server of the cluster's database, and then repeat "
+                        'the command here:\n'
+                        f'    pvrdma-ctl --wait {shlex.join(words)}') from None
+
+    def add(self, settings: Sequence[str]) -> None:
+        """Defines the port, and waits for the hosts.  That another host is
+        late is only a warning."""
+        result = self.attempt('--wait=hosts', *self.addition(settings))
+        if result.returncode and not (
+                self.owner() == self.domain and 'realised'
+                == self.definitions('port')[self.name]['state']):
+            raise Error(reason(result))
+        if result.stderr:
+            complain('pvrdma-ctl', reason(result))
+
+    # --- Its end ---
+
+    def is_in_use(self) -> bool:
+        """Raises Denied if this host may not delete the port."""
+        self.attempt('sync')            # Agents then have reported all use.
+        return IN_USE in self.ctl('--dry-run', '--end-traffic', 'port-del',
+                                  self.switch, self.name).stderr
+
+    def delete(self) -> None:
+        result = self.attempt('--wait=hosts', '--end-traffic', '--if-exists',
+                              'port-del', self.switch, self.name)
+        if result.returncode and self.owner() is not None:
+            raise Error(reason(result))
+        if result.stderr:
+            complain('pvrdma-ctl', reason(result))

@@ -1,0 +1,153 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Records what "pvrdma-vm --print libvirt" has changed, and takes that back.
+
+The domain's owner may edit it in between, so the record is a list of single
+changes in the mark, and not a copy of the old XML:
+
+    <added path=>                       an element that is new
+    <set path= name= to= [from=]>       an attribute
+    <option id=>                        an option of QEMU, new or rewritten
+    <former name= value=>               an option that was replaced
+    <sharers count=>                    other devices that need shared RAM
+"""
+import re
+from typing import Iterator, NamedTuple, Optional
+from xml.dom.minidom import Element
+
+from . import xmltree
+from .mark import Mark
+
+QEMU_URI = 'http://libvirt.org/schemas/domain/qemu/1.0'
+OPTION_ID = re.compile(r'(?:,id=|"id":")(pvrdma[^,"]*)')
+
+
+class Option(NamedTuple):
+    """Two <qemu:arg>, of which the second has an id of pvrdma-vm's."""
+
+    id: str
+    name: Element
+    value: Element
+
+
+def commandlines(domain: Element) -> list[Element]:
+    return [child for child in xmltree.elements(domain)
+            if (child.namespaceURI, child.localName)
+            == (QEMU_URI, 'commandline')]
+
+
+def options(domain: Element) -> list[Option]:
+    args = [child for line in commandlines(domain)
+            for child in xmltree.elements(line) if child.localName == 'arg']
+    return [Option(match[1], name, value)
+            for name, value in zip(args, args[1:])
+            if (match := OPTION_ID.search(value.getAttribute('value')))]
+
+
+def count_sharers(domain: Element) -> int:
+    """Counts the devices that libvirt refuses without shared RAM."""
+    return sum(device.getAttribute('type') == 'vhostuser'
+               or xmltree.get(device, 'driver', 'type') == 'virtiofs'
+               or xmltree.get(device, 'driver', 'name') == 'vhostuser'
+               for device in xmltree.elements(xmltree.find(domain, 'devices')))
+
+
+def step(element: Element) -> str:
+    """Names 'element' among its siblings in a way that outlasts edits."""
+    identity = {
+        'cell': element.getAttribute('id'),
+        'interface': xmltree.get(element, 'mac', 'address'),
+        'memory': ','.join(filter(None, (
+            xmltree.get(element, 'address', name)
+            for name in ('type', 'bus', 'slot', 'function')))),
+    }.get(element.tagName)
+    return f'{element.tagName}[{identity}]' if identity else element.tagName
+
+
+def lookup(domain: Element, path: str) -> Optional[Element]:
+    found: Optional[Element] = domain
+    for name in path.split('/'):
+        found = next((child for child in xmltree.elements(found)
+                      if step(child) == name), None)
+    return found
+
+
+def pair(old: Optional[Element], new: Element,
+         path: str = '') -> Iterator[tuple[str, Optional[Element], Element]]:
+    """Yields each element below 'new' with its path and its former self, if
+    any.  pvrdma-vm removes and reorders none outside QEMU's options."""
+    formers = xmltree.elements(old)
+    for child in xmltree.elements(new):
+        former = (formers.pop(0)
+                  if formers and formers[0].tagName == child.tagName else None)
+        if child.tagName != 'metadata' and not child.namespaceURI:
+            yield path + step(child), former, child
+            yield from pair(former, child, f'{path}{step(child)}/')
+
+
+def record(mark: Mark, before: Element, after: Element) -> None:
+    for path, old, new in pair(before, after):
+        if re.match(r'devices/interface[^/]*/', path) and any(
+                path.startswith(added['path'] + '/')
+                for added in mark.records('added')):
+            continue                    # A new interface goes as a whole.
+        if not old:
+            mark.add('added', {'path': path})
+        values = xmltree.attributes(old) if old else {}
+        for name, value in xmltree.attributes(new).items():
+            if values.get(name) != value:
+                mark.add('set', {'path': path, 'name': name, 'to': value} | (
+                    {'from': values[name]} if name in values else {}))
+    for option in options(after):
+        mark.add('option', {'id': option.id})
+    for option in options(before):
+        mark.add('former', {'name': option.name.getAttribute('value'),
+                            'value': option.value.getAttribute('value')})
+    mark.add('sharers', {'count': str(count_sharers(before))})
+
+
+def revert_options(mark: Mark, domain: Element) -> None:
+    ids = {one.get('id') for one in mark.records('option')}
+    ours = [option for option in options(domain) if option.id in ids]
+    for former in mark.records('former') if ours else []:
+        for key in 'name', 'value':
+            arg = ours[0].name.cloneNode(False)
+            arg.setAttribute('value', former.get(key, ''))
+            ours[0].name.parentNode.insertBefore(arg, ours[0].name)
+    for option in ours:
+        xmltree.remove(option.name)
+        xmltree.remove(option.value)
+    for line in commandlines(domain):
+        if not xmltree.elements(line):
+            xmltree.remove(line)
+
+
+def revert(mark: Mark, domain: Element) -> bool:
+    """Takes back the changes in 'mark', but for values that were edited since,
+    and removes the mark.  Returns True if the RAM has to stay shared."""
+    stays_shared = any(str(count) == one.get('count')
+                       for one in mark.records('sharers')
+                       for count in range(count_sharers(domain)))
+
+    def located(tag: str) -> list[tuple[Element, dict[str, str]]]:
+        return [(element, change) for change in mark.records(tag)
+                if (element := lookup(domain, change.get('path', '')))
+                and (not stays_shared
+                     or change['path'].startswith('devices/interface'))]
+
+    # Reverting an attribute may change a path.
+    sets, additions = located('set'), located('added')
+    for element, change in sets:
+        name = change.get('name', '')
+        if xmltree.attributes(element).get(name) == change.get('to', ''):
+            if 'from' in change:
+                element.setAttribute(name, change['from'])
+            else:
+                element.removeAttribute(name)
+    for element, _ in reversed(additions):
+        if element.tagName == 'interface' or not (
+                xmltree.attributes(element) or xmltree.elements(element)):
+            xmltree.remove(element)
+    revert_options(mark, domain)
+    mark.remove()
+    return stays_shared
