@@ -48,6 +48,7 @@ EXTRA_DIST += \
 	Documentation/howto/native.rst \
 	Documentation/howto/ovn.rst \
 	Documentation/howto/packages.rst \
+	Documentation/howto/proxmox.rst \
 	Documentation/howto/rate-limits.rst \
 	Documentation/howto/roce.rst \
 	Documentation/howto/storage.rst \

@@ -40,6 +40,7 @@ TESTSUITE_AT = \
 	tests/system/lib/vm-domain.at \
 	tests/system/lib/vm-formats.at \
 	tests/system/lib/vm-program.at \
+	tests/system/lib/vm-proxmox.at \
 	tests/system/lib/vm-dead-hosts.at \
 	tests/system/lib/vm-migration.at \
 	tests/system/lib/vm-succession.at \
@@ -60,6 +61,7 @@ TESTSUITE_AT = \
 	tests/testsuite.at
 TESTSUITE_HELPERS = \
 	tests/support/commands.py \
+	tests/support/proxmox_args.py \
 	tests/support/database.sh \
 	tests/support/esp-count.py \
 	tests/support/ctl.py \
@@ -120,6 +122,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/vm-formats.py \
 	tests/system/lib/vm-print.py \
 	tests/system/lib/vm-program.py \
+	tests/system/lib/vm-proxmox.py \
 	tests/system/lib/vm-dead-hosts.py \
 	tests/system/lib/vm-hard-moves.py \
 	tests/system/lib/vm-migration.py \
@@ -195,6 +198,7 @@ GUESTS = \
 	tests/vms/moves.py \
 	tests/vms/processors.py \
 	tests/vms/programs.py \
+	tests/vms/proxmox.py \
 	tests/vms/ram.py \
 	tests/vms/rdma_core.py \
 	tests/vms/inside/provider_tests.py \

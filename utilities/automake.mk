@@ -26,6 +26,7 @@ bin_PROGRAMS += utilities/pvrdma-vm
 utilities_pvrdma_vm_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/utilities \
 	$(XML_CFLAGS) \
 	-DPVRDMA_VERSION='"$(VERSION)"' \
+	-DPVRDMA_PKGLIBEXECDIR='"$(pkglibexecdir)"' \
 	-DPVRDMA_DEFAULT_RUNDIR='"$(OVS_RUNDIR_DEFAULT)"'
 utilities_pvrdma_vm_SOURCES = \
 	utilities/port-dir.c \
@@ -51,6 +52,14 @@ utilities_pvrdma_vm_SOURCES = \
 	utilities/vm/print.h \
 	utilities/vm/providers.c \
 	utilities/vm/providers.h \
+	utilities/vm/proxmox/args.c \
+	utilities/vm/proxmox/args.h \
+	utilities/vm/proxmox/conf.c \
+	utilities/vm/proxmox/conf.h \
+	utilities/vm/proxmox/proxmox.c \
+	utilities/vm/proxmox/proxmox.h \
+	utilities/vm/proxmox/slots.c \
+	utilities/vm/proxmox/slots.h \
 	utilities/vm/qemu-option.c \
 	utilities/vm/qemu-option.h \
 	utilities/vm/waiting.c \

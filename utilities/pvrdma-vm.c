@@ -36,6 +36,7 @@
 #include "vm/keeper.h"
 #include "vm/listener.h"
 #include "vm/print.h"
+#include "vm/proxmox/proxmox.h"
 #include "vm/qemu-option.h"
 #include "vm/waiting.h"
 #include "vm/worker.h"
@@ -51,6 +52,7 @@ const int tool_failure = EXIT_FAILURE;
 static const char usage_text[] =
     "usage: pvrdma-vm [--port NAME] [--socket PATH] [OPTION]...\n"
     "       pvrdma-vm [--port NAME] [--socket PATH] --print qemu|libvirt\n"
+    "       pvrdma-vm [--port NAME] --print proxmox --domain FILE|-\n"
     "\n"
     "Serves a port of the switch to QEMU (10.1 or later) as a PVRDMA device.\n"
     "\n"
@@ -69,6 +71,7 @@ static const char usage_text[] =
     "                       the user and group that may connect to PATH\n"
     "\n"
     "  --print qemu|libvirt print the arguments or XML for the VM, and exit\n"
+    "  --print proxmox      print the VM's args and hookscript, and exit\n"
     "  --memory SIZE        with --print: the VM's RAM, as 512M or 4G (1G)\n"
     "  --tap NAME           with --print: attach the vmxnet3 to this tap\n"
     "  --slot SLOT          with --print: the PCI slot, as 17 or 0x11 (0x10);"
@@ -78,7 +81,7 @@ static const char usage_text[] =
     "  --mac MAC            with --print: the port's MAC, if it has none yet\n"
     "  --migratable         with --print: the VM can be migrated and saved\n"
     "  --domain FILE|-      with --print libvirt: print this domain with the\n"
-    "                       device added\n"
+    "                       device added; with proxmox: the VM's ID.conf\n"
     "\n"
     "  -h, --help           this text\n"
     "  -V, --version        version\n"
@@ -86,6 +89,8 @@ static const char usage_text[] =
     "SIGUSR2 hands the VM to the installed program, without loss.\n"
     "Ports are looked up in $PVRDMA_RUNDIR, else $OVS_RUNDIR, else\n"
     PVRDMA_DEFAULT_RUNDIR ".\n";
+
+enum format { FORMAT_NONE, FORMAT_QEMU, FORMAT_LIBVIRT, FORMAT_PROXMOX };
 
 /* The command line. */
 static struct {
@@ -96,7 +101,7 @@ static struct {
     int keeper_fd;              /* --keeper, or 0. */
     const char *user;           /* --user, or NULL. */
     struct listener_owner owner;                /* --socket-owner. */
-    void (*print)(const struct print_vm *);     /* --print, or NULL. */
+    enum format print;          /* --print. */
     uint64_t memory_mib;        /* --memory, or 0. */
     const char *tap;            /* --tap, or NULL. */
     unsigned int slot;          /* --slot, or 0. */
@@ -162,16 +167,19 @@ keeper_fd_from_string(const char *string)
     return (int) fd;
 }
 
-/* Returns false if 'value' is 'first' and true if it is 'second'. */
-static bool
-parse_choice(const char *option, const char *value, const char *first,
-             const char *second)
+static enum format
+format_from_string(const char *string)
 {
-    if (strcmp(value, first) != 0 && strcmp(value, second) != 0) {
-        fatal(EXIT_USAGE, "%s: \"%s\" is unknown; give %s or %s", option,
-              value, first, second);
+    enum format format = !strcmp(string, "qemu") ? FORMAT_QEMU
+                         : !strcmp(string, "libvirt") ? FORMAT_LIBVIRT
+                         : !strcmp(string, "proxmox") ? FORMAT_PROXMOX
+                         : FORMAT_NONE;
+
+    if (!format) {
+        fatal(EXIT_USAGE, "--print: \"%s\" is unknown; give qemu, libvirt or "
+              "proxmox", string);
     }
-    return !strcmp(value, second);
+    return format;
 }
 
 /* 'must' is what a parser has said of 'value', or NULL. */
@@ -297,8 +305,7 @@ parse_options(int argc, char *argv[])
             listener_owner_from_string(optarg, &options.owner);
             break;
         case OPT_PRINT:
-            options.print = parse_choice("--print", optarg, "qemu", "libvirt")
-                            ? print_libvirt : print_qemu;
+            options.print = format_from_string(optarg);
             break;
         case OPT_MEMORY:
             options.memory_mib = memory_from_string(optarg);
@@ -356,9 +363,15 @@ parse_options(int argc, char *argv[])
         fatal(EXIT_USAGE, "--migratable describes the VM; give it only with "
               "--print, since the device needs no option");
     }
-    if (options.domain && options.print != print_libvirt) {
-        fatal(EXIT_USAGE, "--domain names libvirt's XML; give it only with "
-              "--print libvirt");
+    if (options.domain && (!options.print || options.print == FORMAT_QEMU)) {
+        fatal(EXIT_USAGE, "--domain names a VM's definition; give it only "
+              "with --print libvirt or --print proxmox");
+    }
+    if (options.print == FORMAT_PROXMOX
+        && (!options.domain || options.memory_mib)) {
+        fatal(EXIT_USAGE, "--print proxmox takes the VM's size and machine "
+              "type from its file; give --domain "
+              "/etc/pve/qemu-server/ID.conf, and no --memory");
     }
     if (options.domain && options.memory_mib) {
         fatal(EXIT_USAGE, "--memory: the domain keeps its own size; leave "
@@ -562,28 +575,74 @@ serve(char *argv[])
     return start(&config) ? keeper_run(&config) : EXIT_SUCCESS;
 }
 
+static const char *
+domain_name(void)
+{
+    return strcmp(options.domain, "-") != 0 ? options.domain
+                                            : "standard input";
+}
+
+/* Returns the bytes of --domain, which the caller frees.  'wanted' describes
+ * the right file. */
+static char *
+read_domain(const char *wanted, size_t *sizep)
+{
+    bool is_stdin = !strcmp(options.domain, "-");
+    FILE *file = is_stdin ? stdin : fopen(options.domain, "re");
+    char *data = file ? malloc(DOMAIN_MAX_SIZE + 1) : NULL;
+
+    *sizep = data ? fread(data, 1, DOMAIN_MAX_SIZE + 1, file) : 0;
+    if (!data || ferror(file)) {
+        fatal(tool_failure, "%s: %s; give --domain %s, or - for standard "
+              "input", domain_name(), strerror(errno), wanted);
+    }
+    fclose(file);
+    return data;
+}
+
+static void
+print_proxmox(const struct print_vm *vm)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyz0123456789"
+                                "ABCDEFGHIJKLMNOPQRSTUVWXYZ_.:-";
+    const char *port = options.port;
+
+    if (port[strspn(port, plain)] || strchr(".:-", port[0])) {
+        fatal(tool_failure, "port %s: the hookscript cannot start a unit of "
+              "that name; use letters, digits and \"_\", and after the first "
+              "of those also \".\", \":\" and \"-\"", port);
+    }
+
+    size_t size = 0;
+    char *data = read_domain("the VM's file in /etc/pve/qemu-server", &size);
+    bool ok = proxmox_print(domain_name(), data, size, port, vm, stdout);
+
+    free(data);
+    if (!ok) {
+        exit(tool_failure);
+    }
+
+    char *usual = xasprintf(DEFAULT_SOCKET_DIR "/%s.sock", port);
+    if (strcmp(vm->socket_path, usual) != 0) {
+        tool_log("--socket: the hookscript starts the unit, whose socket is "
+                 "%s; add the option to OPTIONS in /etc/default/pvrdma-vm-%s",
+                 usual, port);
+    }
+    free(usual);
+}
+
 /* Prints the domain of --domain with the device 'vm' added. */
 static void
 print_domain(const struct print_vm *vm)
 {
-    bool is_stdin = !strcmp(options.domain, "-");
-    const char *name = is_stdin ? "standard input" : options.domain;
-    FILE *file = is_stdin ? stdin : fopen(name, "re");
-    char *xml = file ? malloc(DOMAIN_MAX_SIZE + 1) : NULL;
-    size_t size = xml ? fread(xml, 1, DOMAIN_MAX_SIZE + 1, file) : 0;
+    size_t size = 0;
+    char *xml = read_domain("a file with the output of \"virsh dumpxml\"",
+                            &size);
     char *result = NULL;
-
-    if (!xml || ferror(file)) {
-        fatal(tool_failure, "%s: %s; give --domain a file with the output of "
-              "\"virsh dumpxml\", or - for standard input", name,
-              strerror(errno));
-    }
-    fclose(file);
-
     char *error = domain_add_device(xml, size, vm, &result);
     free(xml);
     if (error) {
-        tool_log("%s: %s", name, error);
+        tool_log("%s: %s", domain_name(), error);
         free(error);
         exit(tool_failure);
     }
@@ -636,7 +695,7 @@ print_configuration(void)
         .migratable = options.migratable,
     };
 
-    char *flaw = print_check(&vm, options.print == print_libvirt);
+    char *flaw = print_check(&vm, options.print == FORMAT_LIBVIRT);
     if (flaw) {
         tool_log("%s", flaw);
         free(flaw);
@@ -644,7 +703,9 @@ print_configuration(void)
     }
 
     get_mac(vm.mac);
-    if (options.domain) {
+    if (options.print == FORMAT_PROXMOX) {
+        print_proxmox(&vm);
+    } else if (options.domain) {
         print_domain(&vm);
     } else {
         /* The default size must not replace that of a VM's first device. */
@@ -652,7 +713,7 @@ print_configuration(void)
         if (!vm.memory_mib && vm.slot == PRINT_DEFAULT_SLOT) {
             vm.memory_mib = DEFAULT_MEMORY_MIB;
         }
-        options.print(&vm);
+        (options.print == FORMAT_QEMU ? print_qemu : print_libvirt)(&vm);
     }
     if (fflush(stdout) || ferror(stdout)) {
         fatal(tool_failure, "standard output: %s", strerror(errno));

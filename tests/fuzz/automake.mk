@@ -14,6 +14,7 @@ FUZZERS = \
 	tests/fuzz/fuzz-nic \
 	tests/fuzz/fuzz-peer \
 	tests/fuzz/fuzz-port-options \
+	tests/fuzz/fuzz-proxmox \
 	tests/fuzz/fuzz-roce \
 	tests/fuzz/fuzz-session \
 	tests/fuzz/fuzz-state-file \
@@ -76,6 +77,15 @@ tests_fuzz_fuzz_domain_LDADD = libpvrdma-base.la $(XML_LIBS)
 tests_fuzz_fuzz_domain_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-domain.c \
 	utilities/tool.c utilities/vm/domain.c utilities/vm/print.c \
 	utilities/vm/qemu-option.c utilities/vm/xml-edit.c
+
+tests_fuzz_fuzz_proxmox_CPPFLAGS = $(FUZZ_CORE_INCLUDES) \
+	-I$(srcdir)/utilities -DPVRDMA_PKGLIBEXECDIR='"$(pkglibexecdir)"'
+tests_fuzz_fuzz_proxmox_LDFLAGS = $(FUZZER_LINK) -Wl,--wrap=tool_log
+tests_fuzz_fuzz_proxmox_LDADD = libpvrdma-base.la
+tests_fuzz_fuzz_proxmox_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-proxmox.c \
+	utilities/tool.c utilities/vm/print.c utilities/vm/proxmox/args.c \
+	utilities/vm/proxmox/conf.c utilities/vm/proxmox/proxmox.c \
+	utilities/vm/proxmox/slots.c utilities/vm/qemu-option.c
 
 tests_fuzz_fuzz_far_CPPFLAGS = $(FUZZ_AGENT_INCLUDES)
 tests_fuzz_fuzz_far_LDFLAGS = $(FUZZER_LINK) \

@@ -20,7 +20,7 @@
  * QEMU's ids of these contain the slot, unless that is the default, so that a
  * VM can have several devices.
  *
- * Place: pvrdma-vm.c, for --print, and domain.c.  The output goes to
+ * Place: pvrdma-vm.c, for --print, domain.c and proxmox/.  The output goes to
  * stdout. */
 
 #include <stdbool.h>

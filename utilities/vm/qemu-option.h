@@ -12,7 +12,7 @@
  *     e1000,id=lan,addr=0x8
  *     {"driver":"e1000","id":"lan","addr":"0x8"}
  *
- * Place: domain.c, for the arguments that a domain already has.
+ * Place: domain.c and proxmox/, for the arguments that a VM already has.
  *
  * Trust: the value is any string.  QEMU, not this module, validates it. */
 
