@@ -45,6 +45,7 @@ RELEASES = {
 
 # Where a prefix is an option of its own, a value shows what it means.
 ALIASES = {
+    ('pvrdma-vm', 'max-pause'): ('=x', '--max-pause: "x"'),
     ('pvrdma-vm', 'doorbells'): ('=x', '--doorbells: "x" is unknown'),
     ('pvrdma-vm', 'memory'): ('=x', '--memory: "x" is not a size'),
     ('pvrdma-bench', 'version'): ('', 'pvrdma-bench (ovs-pvrdma)'),
