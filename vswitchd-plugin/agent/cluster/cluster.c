@@ -51,6 +51,7 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 5);
 
 static struct ovsdb_idl *idl;
 static char *idl_remote;
+static bool has_remote;         /* Is 'idl_remote' a cluster's? */
 static char *own_name;          /* As last read and written. */
 static char *instance;          /* Of all that have ever had it. */
 static bool monitor_all;
@@ -86,6 +87,20 @@ const char *
 cluster_get_problem(void)
 {
     return problem;
+}
+
+/* Returns the external_ids:pvrdma-remote in use, or "". */
+const char *
+cluster_get_remote(void)
+{
+    return has_remote && idl_remote ? idl_remote : "";
+}
+
+/* Returns this host's Host:instance, or "" before the first run. */
+const char *
+cluster_get_instance(void)
+{
+    return instance ? instance : "";
 }
 
 bool
@@ -140,6 +155,13 @@ drop_idl(void)
 static void
 connect_to(const struct host_config *hc)
 {
+    if (has_remote && !hc->has_remote) {
+        /* The host has left.  No database may ever replace what was read. */
+        definitions_clear();
+        set_problem(NULL);
+        read_again = true;
+    }
+    has_remote = hc->has_remote;
     if (idl && !strcmp(idl_remote, hc->remote)
         && !strcmp(own_name, hc->name) && monitor_all == hc->monitor_all) {
         return;

@@ -54,5 +54,7 @@ bool cluster_is_connected(void);
 bool cluster_is_complete(void);
 bool cluster_is_awaited(void);
 const char *cluster_get_problem(void);
+const char *cluster_get_remote(void);
+const char *cluster_get_instance(void);
 
 #endif /* agent/cluster/cluster.h */

@@ -11,6 +11,7 @@
 #include "agent/cluster/cluster-rows.h"
 #include "agent/cluster/remote-uplinks.h"
 #include "agent/config/host-config.h"
+#include "common/host-digest.h"
 #include "hash.h"
 #include "ovsdb/pvrdma-idl.h"
 #include "smap.h"
@@ -18,6 +19,7 @@
 
 static struct hmap hosts = HMAP_INITIALIZER(&hosts);
 static char *encap_clash;       /* Who else has our address, or NULL. */
+static uint32_t digest;         /* See common/host-digest.h. */
 
 struct remote_host *
 remote_host_lookup(const char *name)
@@ -38,6 +40,12 @@ remote_hosts_get_all(void)
     return &hosts;
 }
 
+uint32_t
+remote_hosts_get_digest(void)
+{
+    return digest;
+}
+
 void
 remote_hosts_clear(void)
 {
@@ -54,6 +62,7 @@ remote_hosts_clear(void)
     }
     free(encap_clash);
     encap_clash = NULL;
+    digest = 0;
 }
 
 /* Returns a sentence about another host with our address, or NULL. */
@@ -89,6 +98,7 @@ remote_hosts_read(struct ovsdb_idl *idl, const char *own_name,
     const struct pvrec_host *row;
 
     PVREC_HOST_FOR_EACH (row, idl) {
+        digest += host_digest_term(row->name, row->encap_ip);
         if (!strcmp(row->name, own_name) || !strcmp(row->instance, instance)) {
             continue;           /* The second is what it was called. */
         }

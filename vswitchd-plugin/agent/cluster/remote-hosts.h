@@ -40,6 +40,7 @@ bool remote_hosts_read(struct ovsdb_idl *, const char *own_name,
                        const char *instance);
 void remote_hosts_clear(void);
 
+uint32_t remote_hosts_get_digest(void);
 const char *remote_hosts_get_clash(void);
 struct remote_host *remote_host_lookup(const char *name);
 

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/cluster/remote-hosts.h"
 #include "common/ovs-compat.h"
 #include "jsonrpc.h"
 #include "openvswitch/shash.h"
@@ -93,6 +94,8 @@ peer_link_greet(struct peer_link *link, const char *own_name)
     json_object_put(hello, "version", json_integer_create(PEERS_VERSION));
     json_object_put_string(hello, "host", own_name);
     json_object_put(hello, "clock", json_integer_create(time_wall_msec()));
+    json_object_put(hello, "hosts",
+                    json_integer_create(remote_hosts_get_digest()));
     peer_link_send(link, "hello", hello);
 }
 
