@@ -49,6 +49,7 @@ TESTSUITE_AT = \
 	tests/system/multihost/cluster.at \
 	tests/system/multihost/far.at \
 	tests/system/multihost/hosts.at \
+	tests/system/multihost/join.at \
 	tests/system/multihost/native.at \
 	tests/system/multihost/rate.at \
 	tests/system/multihost/roce.at \
@@ -127,6 +128,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/central.py \
 	tests/system/multihost/clocks.py \
 	tests/system/multihost/expiry.py \
+	tests/system/multihost/join.py \
 	tests/system/multihost/maintenance.py \
 	tests/system/multihost/operations.py \
 	tests/system/multihost/far-descriptors.py \

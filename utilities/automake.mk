@@ -123,6 +123,14 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/guard/traffic.c \
 	utilities/ctl/inherit.c \
 	utilities/ctl/inherit.h \
+	utilities/ctl/join/address.c \
+	utilities/ctl/join/database.c \
+	utilities/ctl/join/host.c \
+	utilities/ctl/join/join-private.h \
+	utilities/ctl/join/join.c \
+	utilities/ctl/join/join.h \
+	utilities/ctl/join/leave.c \
+	utilities/ctl/join/request.c \
 	utilities/ctl/json-output.c \
 	utilities/ctl/json-output.h \
 	utilities/ctl/leftovers.c \

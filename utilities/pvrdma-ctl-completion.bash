@@ -44,6 +44,19 @@ _pvrdma_ctl_argument() {
     esac
 }
 
+# _pvrdma_ctl_join: candidates after host-join, whose options follow it.
+_pvrdma_ctl_join() {
+    local option=${COMP_WORDS[COMP_CWORD - 1]}
+    [ "$option" != = ] || option=${COMP_WORDS[COMP_CWORD - 2]}
+    case $option in
+    --switch) _pvrdma_ctl_argument SWITCH ;;
+    --private-key | --certificate | --ca-cert) _pvrdma_ctl_argument FILE ;;
+    host-join | --name | --ip | --timeout) ;;
+    *) echo --{switch,name,ip,timeout,dry-run} \
+            --{private-key,certificate,ca-cert} ;;
+    esac
+}
+
 _pvrdma_ctl() {
     local current=${COMP_WORDS[COMP_CWORD]} command='' table='' i n=0 words=''
     local -a what
@@ -73,6 +86,10 @@ $(pvrdma-ctl --commands 2>/dev/null | sed 's/,.*//' \
     | tr -d '[]' | tr ' ,' '\n\n')" ;;
         *) words=$(pvrdma-ctl --commands 2>/dev/null | cut -d, -f2) ;;
         esac
+    elif [ "$command" = host-join ]; then
+        words=$(_pvrdma_ctl_join)
+    elif [ "$command" = host-leave ]; then
+        words='--end-traffic --force --timeout --dry-run'
     else
         read -ra what < <(pvrdma-ctl --commands 2>/dev/null \
             | awk -F, -v c="$command" '$2 == c { print $3 }')

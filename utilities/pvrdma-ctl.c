@@ -26,6 +26,7 @@
 #include "ctl/generic.h"
 #include "ctl/guard/guard.h"
 #include "ctl/inherit.h"
+#include "ctl/join/join.h"
 #include "ctl/json-output.h"
 #include "ctl/liveness.h"
 #include "ctl/outcome.h"
@@ -153,6 +154,10 @@ static const struct ctl_command_syntax own_commands[] = {
     { "cdi", 0, INT_MAX, "[PORT]...", pre_standalone, NULL, NULL, "--output=",
       RO },
     { "doctor", 0, 1, "[PORT]", pre_standalone, NULL, NULL, "", RO },
+    /* These two change two databases; main() runs them. */
+    { "host-join", 1, INT_MAX, "REMOTE...", pre_standalone, NULL, NULL,
+      "--switch=,--name=,--ip=", RW },
+    { "host-leave", 0, 0, "", pre_standalone, NULL, NULL, "--force", RW },
     /* Runs before there is a database; then "init" runs under its name. */
     { "init-local", 0, 0, "", NULL, NULL, NULL, "", RW },
     { NULL, 0, 0, NULL, NULL, NULL, NULL, NULL, RO },
@@ -641,6 +646,12 @@ main(int argc, char *argv[])
         exit(doctor_main(argc - optind, argv + optind,
                          pvctl_options.db == local_db ? NULL
                                                       : pvctl_options.db));
+    }
+    if (optind < argc && (!strcmp(argv[optind], "host-join")
+                          || !strcmp(argv[optind], "host-leave"))) {
+        exit((strcmp(argv[optind], "host-join") ? leave_main : join_main)(
+            argc - optind, argv + optind, &command_options,
+            pvctl_options.db == local_db ? NULL : pvctl_options.db));
     }
     deadline_start(pvctl_options.timeout);
     if (optind < argc && !strcmp(argv[optind], "init-local")) {

@@ -68,6 +68,19 @@ get_name(X509 *cert)
     return name;
 }
 
+/* Returns the name in the file 'certificate', malloc()ed, or NULL. */
+char *
+doctor_read_common_name(const char *certificate)
+{
+    BIO *bio = BIO_new_file(certificate, "r");
+    X509 *cert = bio ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
+    char *name = cert ? get_name(cert) : NULL;
+
+    X509_free(cert);
+    BIO_free(bio);
+    return name;
+}
+
 static void
 check_certificate(struct doctor *doctor, X509 *cert, const char *cert_file,
                   const char *ca_file)
@@ -139,6 +152,12 @@ check_contents(struct doctor *doctor, const char *key_file,
     BIO_free(key_bio);
 }
 #else
+char *
+doctor_read_common_name(const char *certificate OVS_UNUSED)
+{
+    return NULL;
+}
+
 static void
 check_contents(struct doctor *doctor, const char *key_file,
                const char *cert_file OVS_UNUSED,

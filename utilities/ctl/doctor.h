@@ -79,6 +79,7 @@ void doctor_report(struct doctor *, enum doctor_status, const char *check,
     OVS_PRINTF_FORMAT(5, 6);
 
 void doctor_check_keys(struct doctor *);
+char *doctor_read_common_name(const char *certificate);
 bool doctor_check_expiry(struct doctor *, const struct expiry_chain *,
                          const char *owner, const char *remedy);
 void doctor_fetch_expiry(struct doctor *, const char *target,

@@ -74,6 +74,9 @@ Switches:\n\
   native-list [SWITCH]        list them\n\
 \n\
 Hosts:\n\
+  host-join REMOTE [--switch=SWITCH] [--name=NAME] [--ip=ADDRESS]\n\
+                              put this host into the cluster at REMOTE\n\
+  host-leave [--force]        take this host out of its cluster\n\
   host-list                   list hosts, alive and dead\n\
   host-drain HOST             move ports away that others can take\n\
   host-undrain HOST           let it have ports again\n\
@@ -174,8 +177,8 @@ set_wait(const char *arg)
 }
 
 /* Takes SECS, or a number with the unit "s" or "m". */
-static void
-set_timeout(const char *arg)
+void
+pvctl_options_set_timeout(const char *arg)
 {
     size_t n = strspn(arg, "0123456789");
     const char *unit = arg + n;
@@ -263,7 +266,7 @@ handle_option(int c, const char *name, struct shash *command_options)
         set_wait(optarg);
         break;
     case 't':
-        set_timeout(optarg);
+        pvctl_options_set_timeout(optarg);
         break;
     case 'h':
         usage();

@@ -38,5 +38,6 @@ extern struct pvctl_options pvctl_options;
 
 int pvctl_options_parse(int argc, char *argv[],
                         struct shash *command_options);
+void pvctl_options_set_timeout(const char *);
 
 #endif /* pvctl-options.h */

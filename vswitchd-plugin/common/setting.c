@@ -213,6 +213,7 @@ static const struct setting settings[] = {
     { "allow-options", "Open_vSwitch", "external_ids",
       definition_check_allowed },
     { "datapath-type", "Open_vSwitch", "external_ids", NULL },
+    { "joined", "Open_vSwitch", "external_ids", NULL },
     { "vm-user", "Open_vSwitch", "external_ids", NULL },
 };
 

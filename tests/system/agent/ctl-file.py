@@ -121,7 +121,8 @@ def round_trips():
 
 
 def differences():
-    (_, commands), (_, text) = howto_blocks('cluster.rst')[:2]
+    commands, text = (block for _, block in howto_blocks('cluster.rst')
+                      if 'protect-traffic' in block)
     subprocess.run(['sh', '-ec', commands], check=True)
     assert ctl('export') == text
 

@@ -156,7 +156,7 @@ def every_command():
     assert done.returncode == 1 and json.loads(done.stdout), done
 
     os.makedirs(os.path.join(os.environ['OVS_RUNDIR'], 'pvrdma', 'p'))
-    walked = {'doctor'}
+    walked = {'doctor', 'host-join', 'host-leave'}      # See join.py.
     write_file()
     for line in COMMANDS.split(';'):
         query(line)
