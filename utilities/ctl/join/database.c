@@ -87,8 +87,8 @@ check_server(const char *server, const struct probe probes[2])
                || error == ENETUNREACH) {
         remedy = "check the address and port, the routes and the firewalls";
     } else if (!strncmp(server, "ssl:", 4)) {
-        remedy = "give this host keys of the cluster's CA, or write tcp: if "
-                 "the cluster has no keys";
+        remedy = "give this host keys of the cluster's CA, write tcp: if the "
+                 "cluster has no keys, or correct the port (6646 for clients)";
     } else {
         remedy = "write ssl: and give keys if the cluster has keys, or "
                  "correct the port (6646 for clients)";

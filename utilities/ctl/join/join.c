@@ -562,10 +562,12 @@ join_main(int argc, char *argv[], const struct shash *options, const char *db)
     }
     join_catch_signals(false);
     await_others(j);
-    print_result(j, "is in");
 
     char *doctor[] = { "doctor", NULL };
-    if (doctor_main(1, doctor, NULL)) {
+    bool has_fault = doctor_main(1, doctor, NULL) != EXIT_SUCCESS;
+
+    print_result(j, "is in");
+    if (has_fault) {
         join_say("The host has joined, but the doctor has found a fault: see "
                  "the lines with FAIL.");
         return JOIN_EXIT_INCOMPLETE;
