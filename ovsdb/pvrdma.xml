@@ -259,7 +259,9 @@
       The options of the Interface that realises the port (<code>ip</code>,
       <code>max-pinned</code> and so on, see
       <code>ovs-pvrdmad</code>(8)), and <code>path</code>.  Each key overrides
-      the group's.
+      the group's.  The option <code>dhcp</code> is the key
+      <code>guest-dhcp</code> of <ref column="external_ids"/> instead, which
+      agents that lack the option ignore.
     </column>
 
     <column name="inherited">
@@ -409,7 +411,8 @@
       table="Port" column="requested_host"/> is no host of the switch.  With
       <code>peer-groups</code> the agent knows port groups and subnets in lists
       of peers.  With <code>ports-in-use</code> it writes <ref
-      table="Host_Private" column="ports_in_use"/>.
+      table="Host_Private" column="ports_in_use"/>.  With <code>dhcp</code> it
+      knows the port option of that name.
       An uplink of type <code>roce</code> has the key
       <code>roce/</code><var>switch</var><code>/</code><var>name</var>, with
       <code>up</code> and its MTU, or <code>down:</code> and the reason.

@@ -85,6 +85,8 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/deadline.h \
 	utilities/ctl/define.c \
 	utilities/ctl/define.h \
+	utilities/ctl/dhcp-setting.c \
+	utilities/ctl/dhcp-setting.h \
 	utilities/ctl/doctor-clocks.c \
 	utilities/ctl/doctor-cluster.c \
 	utilities/ctl/doctor-definitions.c \
@@ -114,6 +116,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/guard/access.c \
 	utilities/ctl/guard/change.c \
 	utilities/ctl/guard/change.h \
+	utilities/ctl/guard/dhcp.c \
 	utilities/ctl/guard/guard.c \
 	utilities/ctl/guard/guard.h \
 	utilities/ctl/guard/hosts.c \

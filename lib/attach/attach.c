@@ -239,7 +239,7 @@ attach_request(struct attach *attach, struct port_msg_hdr *hdr,
     }
     if (type == PORT_MSG_HELLO && attach->is_vm) {
         hdr->flags |= PORT_HELLO_VM | PORT_HELLO_SETTINGS | PORT_HELLO_LEAVE
-                      | PORT_HELLO_DETAIL;
+                      | PORT_HELLO_DETAIL | PORT_HELLO_DHCP;
     }
     if (type == PORT_MSG_HELLO && attach->was_up) {
         hdr->flags |= PORT_HELLO_RESUMES;
@@ -566,6 +566,11 @@ handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
     case PORT_MSG_VM_SETTINGS:
         if (attach->vm_agreed) {
             attach->ops->vm_settings(attach->aux, (const void *) hdr);
+        }
+        break;
+    case PORT_MSG_VM_DHCP:
+        if (attach->vm_agreed) {
+            attach->ops->vm_dhcp(attach->aux, (const void *) hdr);
         }
         break;
     case PORT_MSG_CHANGED: {

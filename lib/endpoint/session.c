@@ -344,6 +344,16 @@ handle_vm_settings(void *device_, const struct port_msg_vm_settings *msg)
 }
 
 static void
+handle_vm_dhcp(void *device_, const struct port_msg_vm_dhcp *msg)
+{
+    struct device *device = device_;
+
+    if (device->ops->dhcp) {
+        device->ops->dhcp(device->aux, msg);
+    }
+}
+
+static void
 handle_no_room(void *device)
 {
     refusal_report_resource(device, "open a channel to a peer", EMFILE);
@@ -386,6 +396,7 @@ const struct attach_ops session_attach_ops = {
     .marks = channel_handle_marks,
     .neighbour = handle_neighbour,
     .vm_settings = handle_vm_settings,
+    .vm_dhcp = handle_vm_dhcp,
     .vm_leave = handover_handle_answer,
     .roce_link = roce_session_handle_link,
     .direct = direct_handle,

@@ -38,6 +38,7 @@
 struct device;
 struct port_msg_cm;
 struct port_msg_roce_link;
+struct port_msg_vm_dhcp;
 struct qp;
 struct cq;
 struct tap_ops;
@@ -94,6 +95,9 @@ struct device_ops {
     /* Takes the port's options as struct port_msg_vm_settings has them, with
      * the mutex held; may be NULL. */
     void (*settings)(void *aux, uint32_t doorbells, uint32_t max_pause_us);
+
+    /* Takes VM_DHCP, with the mutex held; may be NULL. */
+    void (*dhcp)(void *aux, const struct port_msg_vm_dhcp *);
 
     /* Takes the agent's answers to handover_ask(), with the mutex held. */
     void (*left)(void *aux, unsigned int step, int error);

@@ -13,7 +13,7 @@
  *
  *     endpoint                                     agent
  *        | VM_STATE -------------------------------> |
- *        | <---------------------------- VM_SETTINGS |
+ *        | <------------------- VM_SETTINGS, VM_DHCP |
  *        | NEIGHBOUR (an address) -----------------> |
  *        | <--- NEIGHBOUR (its MAC), if it was found |
  *        | VM_LEAVE -------------------------------> |
@@ -59,6 +59,16 @@ struct port_msg_vm_settings {
     struct port_msg_hdr hdr;
     uint32_t doorbells;         /* enum doorbells, of wire/doorbells.h. */
     uint32_t max_pause_us;
+};
+
+/* VM_DHCP.  Precedes the first reply to ATTRS, and comes again at each change,
+ * if the device has set PORT_HELLO_DHCP too.  All zeros: the port has no
+ * DHCP. */
+struct port_msg_vm_dhcp {
+    struct port_msg_hdr hdr;
+    uint32_t address;           /* The guest's, IPv4, in network order. */
+    uint16_t prefix;            /* Its prefix length. */
+    uint16_t mtu;               /* Of the switch's roce uplink; 0: none. */
 };
 
 /* The questions of VM_LEAVE.  Only if both HELLOs have PORT_HELLO_LEAVE. */
@@ -125,6 +135,7 @@ struct port_msg_vm_detail {
 };
 
 _Static_assert(sizeof(struct port_msg_vm_detail) == 528, "wire format");
+_Static_assert(sizeof(struct port_msg_vm_dhcp) == 24, "wire format");
 _Static_assert(sizeof(struct port_msg_vm_leave) == 32, "wire format");
 _Static_assert(sizeof(struct port_msg_vm_settings) == 24, "wire format");
 _Static_assert(sizeof(struct port_msg_vm_state) == 280, "wire format");

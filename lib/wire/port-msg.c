@@ -98,6 +98,8 @@ static const struct port_msg_rule rules[] = {
       { sizeof(struct port_msg_vm_leave), 0, false } },
     { PORT_MSG_VM_DETAIL, "vm-detail",
       NONE, { sizeof(struct port_msg_vm_detail), 0, false } },
+    { PORT_MSG_VM_DHCP, "vm-dhcp",
+      NONE, { sizeof(struct port_msg_vm_dhcp), 0, false } },
     { PORT_MSG_VM_SETTINGS, "vm-settings",
       NONE, { sizeof(struct port_msg_vm_settings), 0, false } },
     { PORT_MSG_CHANNEL, "channel",      /* fds: n_channel_fds(). */

@@ -101,6 +101,7 @@ enum port_msg_type {
     /* Notices of the agent. */
     PORT_MSG_VM_SETTINGS = 31,  /* Options of the port for a VM's device. */
     PORT_MSG_VM_DETAIL = 50,    /* What the next VM_LEAVE is about. */
+    PORT_MSG_VM_DHCP = 51,      /* What a VM's device tells its guest. */
     PORT_MSG_CHANNEL = 32,      /* A channel to another endpoint. */
     PORT_MSG_BOUND = 33,        /* A QP's path is this channel. */
     PORT_MSG_ANSWER = 34,       /* Why a wish is not bound yet. */
@@ -150,6 +151,7 @@ struct port_ticket {
 #define PORT_HELLO_SETTINGS 2048        /* See VM_SETTINGS. */
 #define PORT_HELLO_LEAVE 4096   /* Also in the reply: see VM_LEAVE. */
 #define PORT_HELLO_DETAIL 8192  /* See VM_DETAIL. */
+#define PORT_HELLO_DHCP 16384   /* See VM_DHCP. */
 struct port_msg_hello {
     struct port_msg_hdr hdr;
     uint32_t magic;             /* PORT_MSG_MAGIC. */

@@ -7,6 +7,7 @@ FUZZ_SECONDS = 30
 FUZZERS = \
 	tests/fuzz/fuzz-attach \
 	tests/fuzz/fuzz-definition \
+	tests/fuzz/fuzz-dhcp \
 	tests/fuzz/fuzz-direct \
 	tests/fuzz/fuzz-domain \
 	tests/fuzz/fuzz-far \
@@ -91,6 +92,11 @@ tests_fuzz_fuzz_memcpy_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_memcpy_LDADD = libpvrdma.la
 tests_fuzz_fuzz_memcpy_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-memcpy.c
 
+tests_fuzz_fuzz_dhcp_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
+tests_fuzz_fuzz_dhcp_LDFLAGS = $(FUZZER_LINK)
+tests_fuzz_fuzz_dhcp_LDADD = libpvrdma-base.la
+tests_fuzz_fuzz_dhcp_SOURCES = lib/frontend/vm/net/dhcp.c tests/fuzz/fuzz.h \
+	tests/fuzz/fuzz-dhcp.c
 tests_fuzz_fuzz_nic_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
 tests_fuzz_fuzz_nic_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_nic_LDADD = libpvrdma-base.la

@@ -176,6 +176,12 @@ handle_vm_settings(void *aux, const struct port_msg_vm_settings *msg)
 }
 
 static void
+handle_vm_dhcp(void *aux, const struct port_msg_vm_dhcp *msg)
+{
+    see(msg, sizeof *msg);
+}
+
+static void
 handle_vm_leave(void *aux, const struct port_msg_vm_leave *msg)
 {
     see(msg, sizeof *msg);
@@ -213,6 +219,7 @@ static const struct attach_ops ops = {
     .no_room = handle_word, .direct = handle_direct,
     .vm_settings = handle_vm_settings, .vm_leave = handle_vm_leave,
     .roce_link = handle_roce_link, .rate = handle_rate,
+    .vm_dhcp = handle_vm_dhcp,
 };
 
 /* A callback that 'ops' lacks would crash only the rare run that reaches it,

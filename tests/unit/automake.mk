@@ -10,6 +10,15 @@ tests_unit_test_nic_SOURCES = lib/frontend/vm/net/nic.c \
 	tests/unit/vm/test-nic.c
 endif
 
+# The DHCP server of that back end.
+if HAVE_CUNIT
+check_PROGRAMS += tests/unit/test-dhcp
+TESTS += tests/unit/test-dhcp
+tests_unit_test_dhcp_LDADD = libpvrdma-base.la -lcunit
+tests_unit_test_dhcp_SOURCES = lib/frontend/vm/net/dhcp.c \
+	tests/unit/vm/test-dhcp.c
+endif
+
 # The life cycle of a VM's device.
 if HAVE_CUNIT
 check_PROGRAMS += tests/unit/test-life-cycle

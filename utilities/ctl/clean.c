@@ -16,6 +16,7 @@
 #include "common/setting.h"
 #include "common/value.h"
 #include "ctl/bare-names.h"
+#include "ctl/dhcp-setting.h"
 #include "ctl/file/origin.h"
 #include "ctl/guard/guard.h"
 #include "ctl/pvctl.h"
@@ -145,7 +146,7 @@ clean_size(uint64_t n)
 }
 
 static char *
-clean_ips(const char *value)
+clean_ips(const char *value, bool keep_prefixes)
 {
     struct ds list = DS_EMPTY_INITIALIZER;
     char *copy = xstrdup(value);
@@ -159,6 +160,9 @@ clean_ips(const char *value)
         if (parsed(value_parse_ip(s, &ip))) {
             value_format_ip(&ip, text);
             ds_put_format(&list, "%s%s", list.length ? "," : "", text);
+            if (keep_prefixes && value_get_prefix(s) >= 0) {
+                ds_put_format(&list, "/%d", value_get_prefix(s));
+            }
         }
     }
     free(copy);
@@ -176,10 +180,11 @@ clean_word(const char *value)
     return word;
 }
 
-/* Returns the malloc()ed clean form of an option of a port or group.  A wrong
- * value is returned as it is. */
+/* Returns the malloc()ed clean form of an option of 'row', a port or group.
+ * A wrong value is returned as it is. */
 char *
-clean_port_option(const char *key, const char *value)
+clean_port_option(const struct ovsdb_idl_row *row, const char *key,
+                  const char *value)
 {
     static const char *const words[] = { "ids", "protocol", "trust", "hca",
                                          "doorbells", NULL };
@@ -197,7 +202,7 @@ clean_port_option(const char *key, const char *value)
         return clean_word(value);
     }
     if (!strcmp(key, "ip")) {
-        return clean_ips(value);
+        return clean_ips(value, dhcp_setting_is_given(row));
     }
     if (!strcmp(key, "mac") && parsed(value_parse_mac(value, &mac))) {
         return xasprintf(ETH_ADDR_FMT, ETH_ADDR_ARGS(mac));
@@ -246,12 +251,17 @@ clean_port_options(const struct ovsdb_idl_row *row,
 {
     const struct smap_node *node;
 
-    smap_init(clean);
+    smap_clone(clean, options);
+    if (pvctl_column_is_written(row, column)) {
+        dhcp_setting_move(row, clean);
+    }
     SMAP_FOR_EACH (node, options) {
-        smap_add_nocopy(clean, xstrdup(node->key),
-                        clean_is_new(row, column, node->key, node->value)
-                        ? clean_port_option(node->key, node->value)
-                        : xstrdup(node->value));
+        if (smap_get(clean, node->key)
+            && clean_is_new(row, column, node->key, node->value)) {
+            smap_replace_nocopy(clean, node->key,
+                                clean_port_option(row, node->key,
+                                                  node->value));
+        }
     }
     return !smap_equal(clean, options);
 }

@@ -33,6 +33,7 @@ char *clean_peer(const char *switch_, const char *);
 char *clean_new_peer(const char *switch_, const char *);
 bool clean_peer_is_bare_group(const char *switch_, const char *);
 const char *clean_peer_as_group(const char *switch_, const char *);
-char *clean_port_option(const char *key, const char *value);
+char *clean_port_option(const struct ovsdb_idl_row *, const char *key,
+                        const char *value);
 
 #endif /* ctl/clean.h */

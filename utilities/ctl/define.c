@@ -13,6 +13,7 @@
 #include "common/roce-options.h"
 #include "common/uplink-options.h"
 #include "common/value.h"
+#include "ctl/dhcp-setting.h"
 #include "ctl/inherit.h"
 #include "ctl/outcome.h"
 #include "ctl/port-hosts.h"
@@ -282,13 +283,15 @@ cmd_portgroup_set(struct ctl_context *ctx)
     }
 }
 
-/* Removes 'key' from 'options' of the object 'name'.  Sets ctx->error if it is
- * not there. */
+/* Removes 'key' from 'options' of 'row', the object 'name'.  Sets ctx->error
+ * if it is not there. */
 static void
-unset_option(struct ctl_context *ctx, const char *name, struct smap *options,
-             const char *key)
+unset_option(struct ctl_context *ctx, const struct ovsdb_idl_row *row,
+             const char *name, struct smap *options, const char *key)
 {
-    if (!smap_get(options, key) && !has_flag(ctx, "--if-exists")) {
+    bool removed = !strcmp(key, "dhcp") && dhcp_setting_remove(row);
+
+    if (!removed && !smap_get(options, key) && !has_flag(ctx, "--if-exists")) {
         ctl_error(ctx, "%s has no setting %s of its own; \"definition-list\" "
                   "shows those that it has", name, key);
     }
@@ -316,7 +319,7 @@ cmd_portgroup_unset(struct ctl_context *ctx)
                       "everybody; set peers=everybody or peers=nobody",
                       group->name);
         } else {
-            unset_option(ctx, group->name, &options, key);
+            unset_option(ctx, &group->header_, group->name, &options, key);
         }
         free(key);
     }
@@ -506,7 +509,7 @@ unset_port(struct ctl_context *ctx, const struct pvrec_port *port,
         }
         pvrec_port_set_allowed_peers(port, NULL, 0);
     } else {
-        unset_option(ctx, port->name, options, key);
+        unset_option(ctx, &port->header_, port->name, options, key);
     }
 }
 

@@ -10,6 +10,7 @@
 
 #include "common/definition.h"
 #include "common/roce-options.h"
+#include "ctl/dhcp-setting.h"
 #include "ctl/file/origin.h"
 #include "ctl/outcome.h"
 #include "ctl/port-hosts.h"
@@ -116,14 +117,19 @@ copy_group(const struct pvrec_port *port, const struct pvrec_port_group *group)
     smap_destroy(&inherited);
 }
 
-/* Sets ctx->error if 'own' over 'group', which may be NULL, is not valid. */
+/* Sets ctx->error if 'own' over 'group', which may be NULL, is not valid.
+ * 'port' is NULL for a group, whose DHCP needs the address of a port. */
 static void
 check_options(struct ctl_context *ctx, const char *name,
-              const struct smap *group, const struct smap *own)
+              const struct pvrec_port *port, const struct smap *group,
+              const struct smap *own)
 {
     struct smap options;
     const char *path = definition_merge(group, own, &options);
 
+    if (port) {
+        dhcp_setting_inherit(&port->header_, &options);
+    }
     ctx->error = definition_check(name, &options, path);
     smap_destroy(&options);
 }
@@ -152,7 +158,7 @@ run_port(struct ctl_context *ctx, const struct pvrec_port *port)
                       port->switch_, port->port_group, port->name);
         }
     } else if (changed || (group && pvctl_row_is_written(&group->header_))) {
-        check_options(ctx, port->name, group ? &group->options : NULL,
+        check_options(ctx, port->name, port, group ? &group->options : NULL,
                       &port->options);
         if (group || !smap_is_empty(&port->inherited)) {
             copy_group(port, group);
@@ -172,7 +178,7 @@ check_definitions(struct ctl_context *ctx)
 
     PVREC_PORT_GROUP_FOR_EACH (group, ctx->idl) {
         if (!ctx->error && pvctl_row_is_written(&group->header_)) {
-            check_options(ctx, group->name, NULL, &group->options);
+            check_options(ctx, group->name, NULL, NULL, &group->options);
             origin_blame(ctx, &group->header_.uuid);
             lock_group(group);
         }

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/definition.h"
 #include "common/escape.h"
 #include "common/roce-options.h"
 #include "ctl/inherit.h"
@@ -99,6 +100,18 @@ put_options(struct ds *settings, const struct smap *options)
     free((void *) nodes);
 }
 
+static void
+put_port_options(struct ds *settings, const struct smap *options,
+                 const struct smap *external_ids)
+{
+    struct smap all;
+
+    smap_clone(&all, options);
+    definition_add_dhcp(external_ids, &all);
+    put_options(settings, &all);
+    smap_destroy(&all);
+}
+
 /* --- States --- */
 
 static void
@@ -186,7 +199,7 @@ describe_group(struct outcome *o, const struct pvrec_port_group *group)
     outcome_init(o, "portgroup", group->name, "");
     put_vlan(&o->settings, group->vlan);
     put_peers(&o->settings, group->allowed_peers, group->n_allowed_peers);
-    put_options(&o->settings, &group->options);
+    put_port_options(&o->settings, &group->options, &group->external_ids);
 }
 
 static void
@@ -273,7 +286,7 @@ describe_port(struct outcome *o, const struct pvrec_switch *sw,
     if (inherit_owns_peers(port)) {
         put_peers(&o->settings, port->allowed_peers, port->n_allowed_peers);
     }
-    put_options(&o->settings, &port->options);
+    put_port_options(&o->settings, &port->options, &port->external_ids);
     if (!host) {
         o->state = "pending";
         ds_put_format(&o->detail, "it has no host (pvrdma-ctl port-set %s %s "
@@ -519,7 +532,7 @@ list_group(struct ctl_context *ctx, const struct pvrec_port_group *group)
         n_ports += outcome_port_is_in(port, group);
     }
     put_peers(&settings, group->allowed_peers, group->n_allowed_peers);
-    put_options(&settings, &group->options);
+    put_port_options(&settings, &group->options, &group->external_ids);
     table_add_row(ctx->table);
     add_text_cell(ctx->table, group->switch_);
     add_text_cell(ctx->table, group->name);

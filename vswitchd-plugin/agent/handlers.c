@@ -170,6 +170,7 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
         vm_session_begin(s);
         s->vm->takes_settings = (hdr->flags & PORT_HELLO_SETTINGS) != 0;
         s->vm->takes_detail = (hdr->flags & PORT_HELLO_DETAIL) != 0;
+        s->vm->takes_dhcp = (hdr->flags & PORT_HELLO_DHCP) != 0;
         reply.hdr.flags = hdr->flags & (PORT_HELLO_VM | PORT_HELLO_LEAVE);
     }
     if (s->vm && hdr->flags & PORT_HELLO_ROCE) {

@@ -27,6 +27,19 @@ static const struct {
     { "trust", "none" },
 };
 
+/* Adds the option "dhcp" in the 'external_ids' of a port or group to
+ * 'options', unless they have one.  A port therefore comes before its
+ * group. */
+void
+definition_add_dhcp(const struct smap *external_ids, struct smap *options)
+{
+    const char *dhcp = smap_get(external_ids, DEFINITION_DHCP_KEY);
+
+    if (dhcp) {
+        smap_add_once(options, "dhcp", dhcp);
+    }
+}
+
 /* Initializes 'options' with the Interface options that result from 'group',
  * which may be NULL, and 'port'.  Returns the path, which points into one of
  * the two, or NULL if the rules choose it. */

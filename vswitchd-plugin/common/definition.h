@@ -30,6 +30,13 @@ struct smap;
  * definitions may use on a host. */
 #define DEFINITION_ALLOW_KEY "pvrdma-allow-options"
 
+/* The key of external_ids, in Port and Port_Group, that holds the option
+ * "dhcp".  An agent creates no port with an option that it does not know, and
+ * it complains of unknown keys with "pvrdma-". */
+#define DEFINITION_DHCP_KEY "guest-dhcp"
+
+void definition_add_dhcp(const struct smap *external_ids,
+                         struct smap *options);
 const char *definition_merge(const struct smap *group, const struct smap *port,
                              struct smap *options);
 char *definition_check(const char *name, const struct smap *options,

@@ -94,6 +94,10 @@ parse_ip(const struct port_option *option OVS_UNUSED, const char *value,
         if (!error) {
             o->ips[o->n_ips++] = ip;
         }
+        if (!error && !o->dhcp_address && IN6_IS_ADDR_V4MAPPED(&ip)) {
+            o->dhcp_address = in6_addr_get_mapped_ipv4(&ip);
+            o->dhcp_prefix = value_get_prefix(s);
+        }
     }
     if (!error && !o->n_ips) {
         error = xstrdup("must list at least one address, or be left out");
@@ -260,6 +264,13 @@ parse_max_rate(const struct port_option *option OVS_UNUSED, const char *value,
     return value_parse_rate(value, &o->max_rate);
 }
 
+static char *
+parse_dhcp(const struct port_option *option OVS_UNUSED, const char *value,
+           struct port_options *o)
+{
+    return value_parse_bool(value, &o->dhcp);
+}
+
 #define NUMBER(NAME, MEMBER, MIN, MAX)                                  \
     { NAME, parse_number, offsetof(struct port_options, MEMBER),        \
       sizeof(((struct port_options *) 0)->MEMBER) == 8, MIN, MAX }
@@ -287,6 +298,7 @@ static const struct port_option port_option_table[] = {
     { .name = "doorbells", .parse = parse_doorbells },
     { .name = "max-pause", .parse = parse_max_pause },
     { .name = "max-rate", .parse = parse_max_rate },
+    { .name = "dhcp", .parse = parse_dhcp },
 };
 
 static const struct port_option *
@@ -317,6 +329,36 @@ set_defaults(struct port_options *o)
     };
 }
 
+/* A prefix of 32 bits has no peers, and a very short one would take the place
+ * of the guest's default route. */
+static char *
+check_dhcp(const char *port, const struct port_options *o)
+{
+    if (o->companion) {
+        return xasprintf("%s: options:dhcp needs an RDMA-only vmxnet3, but "
+                         "the guest's DHCP goes to options:companion; remove "
+                         "one of the two", port);
+    }
+    if (!o->dhcp_address) {
+        return xasprintf("%s: options:dhcp needs an IPv4 address in "
+                         "options:ip; give one, such as ip=10.0.0.1/24, or "
+                         "dhcp=false", port);
+    }
+    if (o->dhcp_prefix < 8 || o->dhcp_prefix > 31) {
+        return xasprintf("%s: options:dhcp needs a prefix length from 8 to 31 "
+                         "in options:ip; give both together, such as ip="
+                         IP_FMT"/24 dhcp=true", port,
+                         IP_ARGS(o->dhcp_address));
+    }
+    if (o->dhcp_prefix < 31
+        && !(~ntohl(o->dhcp_address) << o->dhcp_prefix)) {
+        return xasprintf("%s: options:dhcp cannot give "IP_FMT"/%d, which is "
+                         "a broadcast address; choose another options:ip",
+                         port, IP_ARGS(o->dhcp_address), o->dhcp_prefix);
+    }
+    return NULL;
+}
+
 static char *
 check_together(const char *port, const struct port_options *o)
 {
@@ -332,7 +374,7 @@ check_together(const char *port, const struct port_options *o)
         return xasprintf("%s: options:ids=native needs options:hw-version "
                          "of 18 or more", port);
     }
-    return NULL;
+    return o->dhcp ? check_dhcp(port, o) : NULL;
 }
 
 /* Returns the name of the port option number 'i', or NULL past the last. */
@@ -486,9 +528,19 @@ port_options_merge(const char *port, const struct smap *asked,
         keep_good(merged, good, "companion");
     }
     free(trimmed);
+
+    /* DHCP is judged last, and is off if the rest does not allow it. */
+    char *dhcp = nullable_xstrdup(smap_get(merged, "dhcp"));
+    smap_remove(merged, "dhcp");
     if (!are_valid(port, merged)) {
         keep_good(merged, good, "ids");
         keep_good(merged, good, "hw-version");
+    }
+    if (dhcp) {
+        smap_add_nocopy(merged, xstrdup("dhcp"), dhcp);
+        if (!are_valid(port, merged)) {
+            smap_remove(merged, "dhcp");
+        }
     }
 }
 

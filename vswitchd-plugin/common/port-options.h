@@ -62,6 +62,11 @@ struct port_options {
     enum doorbells doorbells;
     uint32_t max_pause_us;
 
+    /* For DHCP on a VM's RDMA-only vmxnet3. */
+    bool dhcp;                  /* Does the device answer? */
+    ovs_be32 dhcp_address;      /* The first IPv4 address in 'ips', or 0. */
+    int dhcp_prefix;            /* Its prefix length; -1: not given. */
+
     /* Trust. */
     bool trust_host;            /* May hold a socket of the host's network. */
     bool trust_none;            /* Is trust=none given, not the default? */

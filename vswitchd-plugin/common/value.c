@@ -440,6 +440,23 @@ value_parse_ip(const char *s, struct in6_addr *ipp)
     return must;
 }
 
+/* Returns the prefix length in 's', which value_parse_ip() accepts, or -1 if
+ * it has none.  The length of ::ffff:a.b.c.d/N is returned as that of IPv4. */
+int
+value_get_prefix(const char *s)
+{
+    const char *slash = strchr(s, '/');
+    struct in6_addr ip = in6addr_any;
+    uint64_t length = 0;
+
+    if (!slash || !is_number(slash + 1, 0, 128, &length)) {
+        return -1;
+    }
+    free(value_parse_ip(s, &ip));
+    return (IN6_IS_ADDR_V4MAPPED(&ip) && strchr(s, ':')
+            ? MAX((int) length - 96, -1) : (int) length);
+}
+
 /* Writes the clean form of 'ip' to 's': a.b.c.d for an IPv4 address. */
 void
 value_format_ip(const struct in6_addr *ip, char s[INET6_ADDRSTRLEN])

@@ -42,6 +42,7 @@ char *value_parse_vlan(const char *, uint16_t *);
 char *value_parse_tcp_port(const char *, uint16_t max, uint16_t *);
 char *value_parse_mac(const char *, struct eth_addr *);
 char *value_parse_ip(const char *, struct in6_addr *);
+int value_get_prefix(const char *);
 
 void value_format_ip(const struct in6_addr *, char s[INET6_ADDRSTRLEN]);
 

@@ -39,9 +39,13 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/net/cm-proxy-private.h \
 	lib/frontend/vm/net/cm-proxy.c \
 	lib/frontend/vm/net/cm-proxy.h \
+	lib/frontend/vm/net/dhcp.c \
+	lib/frontend/vm/net/dhcp.h \
 	lib/frontend/vm/net/gsi.c \
 	lib/frontend/vm/net/nic.c \
 	lib/frontend/vm/net/nic.h \
+	lib/frontend/vm/net/vm-dhcp.c \
+	lib/frontend/vm/net/vm-dhcp.h \
 	lib/frontend/vm/net/vm-roce.c \
 	lib/frontend/vm/net/vm-roce.h \
 	lib/frontend/vm/pci.c \

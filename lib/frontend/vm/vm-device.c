@@ -121,6 +121,7 @@ static const struct device_ops core_ops = {
     .neighbour = handle_neighbour,
     .hca_problem = handle_hca_problem,
     .settings = handle_settings,
+    .dhcp = vm_dhcp_handle_lease,
     .left = consent_handle_answer,
     .vm = true,
     .tap = &vm_roce_tap_ops,

@@ -22,10 +22,6 @@
 
 #include "frontend/vm/vm-private.h"
 
-#define MAC_FORMAT "%02x:%02x:%02x:%02x:%02x:%02x"
-#define MAC_ARGS(MAC) (MAC)[0], (MAC)[1], (MAC)[2], (MAC)[3], (MAC)[4], \
-                      (MAC)[5]
-
 static bool
 is_set(const uint8_t gid[16])
 {

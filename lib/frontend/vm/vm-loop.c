@@ -45,7 +45,7 @@ set_nic(struct vm_device *dev, struct pollfd *source, int fd)
     struct nic *nic = fd >= 0 ? nic_create(dev->core, fd) : NULL;
 
     if (nic) {
-        nic_set_resolver(nic, vm_roce_solicit, dev);
+        nic_set_handlers(nic, vm_dhcp_serve, vm_roce_solicit, dev);
     }
     pthread_mutex_lock(&dev->misc_lock);
     struct nic *old = dev->nic;

@@ -23,7 +23,8 @@
  *     interrupt.c    event rings and interrupts
  *     host/          vfio-user, and the guest's memory
  *     poller/        doorbells in mapped pages
- *     net/           QP 1, rdma_cm, the vmxnet3, and ARP and MADs on path roce
+ *     net/           QP 1, rdma_cm, the vmxnet3 and its DHCP, and ARP and MADs
+ *                    on path roce
  *     state/         saving and loading the objects
  *     reload/        the journal, and the way from one worker to the next
  *     migration/     the image, the dirty log, and QEMU's carrier
@@ -48,6 +49,7 @@
 #include "frontend/vm/abi.h"
 #include "frontend/vm/host/guest-memory.h"
 #include "frontend/vm/host/vfio-user.h"
+#include "frontend/vm/net/vm-dhcp.h"
 #include "frontend/vm/net/vm-roce.h"
 #include "frontend/vm/migration/brake.h"
 #include "frontend/vm/poller/poller.h"
@@ -69,6 +71,10 @@
 
 /* The device's own memory that a guest's queues and page lists may take. */
 #define VM_MAX_BYTES (UINT64_C(1) << 30)
+
+#define MAC_FORMAT "%02x:%02x:%02x:%02x:%02x:%02x"
+#define MAC_ARGS(MAC) (MAC)[0], (MAC)[1], (MAC)[2], (MAC)[3], (MAC)[4], \
+                      (MAC)[5]
 
 struct rwqe;
 struct swqe;
@@ -254,6 +260,7 @@ struct vm_device {
     struct vm_interrupts interrupts;
     struct vm_gsi gsi;
     struct vm_roce roce;
+    struct vm_dhcp dhcp;
     struct vm_poller poller;
     struct vm_life life;
     struct journal journal;

@@ -135,8 +135,59 @@ test_port_options_ids(void)
     }
 }
 
+static void
+test_port_options_dhcp(void)
+{
+    static const struct {
+        const char *ip;
+        int prefix;             /* Of 10.0.0.1, or 0 with... */
+        const char *error;
+    } cases[] = {
+        { "fd00::1/64, 10.0.0.1/8, 10.0.1.1", 8, NULL },
+        { "10.0.0.1/31", 31, NULL },
+        { "::ffff:10.0.0.1/120", 24, NULL },
+        { "fd00::1/64", 0, "an IPv4 address" },
+        { "10.0.0.1,10.0.1.1/24", 0, "ip=10.0.0.1/24" },
+        { "10.0.0.1/0", 0, "from 8 to 31" },
+        { "10.0.0.1/32", 0, "from 8 to 31" },
+        { "10.0.0.3/30", 0, "broadcast" },
+    };
+    struct smap args = SMAP_INITIALIZER(&args);
+    struct port_options o;
+    char *error = NULL;
+
+    smap_add(&args, "dhcp", "Yes");
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        smap_replace(&args, "ip", cases[i].ip);
+        error = port_options_parse("p1", &args, &o);
+        CU_ASSERT(cases[i].error ? error && strstr(error, cases[i].error)
+                  : (!error && o.dhcp && o.dhcp_prefix == cases[i].prefix
+                     && o.dhcp_address == htonl(0x0a000001)));
+        free(error);
+        port_options_uninit(&o);
+    }
+
+    smap_replace(&args, "ip", "10.0.0.1/24");
+    smap_add(&args, "companion", "tap0");
+    error = port_options_parse("p1", &args, &o);
+    CU_ASSERT(error && strstr(error, "options:companion"));
+    free(error);
+    port_options_uninit(&o);
+
+    /* The mistake holds back no other option. */
+    struct smap good = SMAP_INITIALIZER(&good);
+    struct smap merged = SMAP_INITIALIZER(&merged);
+    smap_add(&args, "hw-version", "17");
+    port_options_merge("p1", &args, &good, &merged);
+    smap_remove(&args, "dhcp");
+    CU_ASSERT(smap_equal(&merged, &args));
+    smap_destroy(&merged);
+    smap_destroy(&args);
+}
+
 CU_TestInfo port_options_tests[] = {
     { "defaults", test_port_options_defaults },
+    { "dhcp", test_port_options_dhcp },
     { "ids", test_port_options_ids },
     { "mistakes", test_port_options_mistakes },
     { "identity", test_port_options_identity },

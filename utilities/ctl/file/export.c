@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/definition.h"
 #include "common/peer-list.h"
 #include "common/setting.h"
 #include "common/value.h"
@@ -101,14 +102,17 @@ put_map(struct statement *s, const char *prefix, const struct smap *map)
 }
 
 static void
-put_port_options(struct statement *s, const struct smap *options)
+put_port_options(struct statement *s, const struct smap *options,
+                 const struct smap *external_ids)
 {
     const struct smap_node *node;
 
     SMAP_FOR_EACH (node, options) {
         smap_add_nocopy(&s->settings, xstrdup(node->key),
-                        clean_port_option(node->key, node->value));
+                        clean_port_option(s->row, node->key, node->value));
     }
+    definition_add_dhcp(external_ids, &s->settings);
+    smap_remove(&s->settings, STATEMENT_EXTERNAL_IDS DEFINITION_DHCP_KEY);
 }
 
 static void
@@ -177,7 +181,7 @@ add_group(struct statements *list, const struct pvrec_port_group *group)
 
     smap_add_format(&s->settings, "vlan", "%"PRId64, group->vlan);
     put_peers(s, group->allowed_peers, group->n_allowed_peers);
-    put_port_options(s, &group->options);
+    put_port_options(s, &group->options, &group->external_ids);
 }
 
 static void
@@ -197,7 +201,7 @@ add_port(struct statements *list, const struct pvrec_port *port)
               inherit_owns_peers(port) ? port->n_allowed_peers : 0);
     put_list(s, "allowed-gids", port->allowed_gids, port->n_allowed_gids,
              NULL);
-    put_port_options(s, &port->options);
+    put_port_options(s, &port->options, &port->external_ids);
 }
 
 static bool

@@ -13,6 +13,7 @@
  *     snapshot.c     what is compared
  *     references.c   refuses a definition that cannot be right
  *     hosts.c        warns of hosts that match nothing
+ *     dhcp.c         warns of addresses that DHCP does not give
  *     access.c       warns of wider access
  *     traffic.c      finds the ports whose traffic ends
  *

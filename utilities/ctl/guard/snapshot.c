@@ -17,6 +17,7 @@
 #include "common/setting.h"
 #include "common/value.h"
 #include "ctl/clean.h"
+#include "ctl/dhcp-setting.h"
 #include "ctl/inherit.h"
 #include "ctl/port-hosts.h"
 #include "ctl/pvctl.h"
@@ -172,6 +173,7 @@ read_definition(struct port_state *state, const struct pvrec_port *port)
     state->host = nullable_xstrdup(port_hosts_get_place(port));
     state->path = nullable_xstrdup(definition_merge(
         group ? &group->options : NULL, &port->options, &state->options));
+    dhcp_setting_inherit(&port->header_, &state->options);
     if (port->n_vlan) {
         state->vlan = (int) *port->vlan;
     }

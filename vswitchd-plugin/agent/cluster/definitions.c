@@ -115,6 +115,10 @@ add_port(const struct pvrec_port *row, const struct shash *groups)
     }
     d->path = nullable_xstrdup(definition_merge(group ? &group->options : NULL,
                                                 &row->options, &d->options));
+    definition_add_dhcp(&row->external_ids, &d->options);
+    if (group) {
+        definition_add_dhcp(&group->external_ids, &d->options);
+    }
     d->mistake = definition_check(d->name, &d->options, d->path);
     d->vlan = row->n_vlan ? *row->vlan : group ? group->vlan : 0;
 

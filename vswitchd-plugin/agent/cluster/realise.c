@@ -88,6 +88,7 @@ realise_add_features(struct smap *features)
     const char *bridge;
 
     smap_add(features, "definitions", "true");
+    smap_add(features, "dhcp", "true");
     smap_add(features, "keeps-ports", "true");
     smap_add(features, "peer-groups", "true");
     if (!result) {

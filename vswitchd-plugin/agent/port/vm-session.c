@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "agent/port/session.h"
+#include "agent/uplink/roce-uplinks.h"
 #include "openvswitch/vlog.h"
 #include "timeval.h"
 #include "util.h"
@@ -35,13 +36,43 @@ describe(struct port *port)
     }
 }
 
-/* Brings 'port->path', and the 'port_problem' of its VM, up to date after a
- * change of the port, the VM or the uplinks. */
+/* Sends VM_DHCP to 's', a VM's device, if it differs from the last one.  The
+ * MTU does not depend on the uplink's state, since a guest resets its vmxnet3
+ * at each change. */
+static void
+tell_dhcp(struct session *s)
+{
+    const struct port_options *options = &s->port->options;
+    struct port_msg_vm_dhcp msg = { .address = 0 };
+
+    port_msg_init(&msg.hdr, PORT_MSG_VM_DHCP, sizeof msg, 0);
+    if (options->dhcp) {
+        const struct roce_uplink *uplink = roce_uplinks_find(s->port->bridge);
+
+        msg.address = (OVS_FORCE uint32_t) options->dhcp_address;
+        msg.prefix = options->dhcp_prefix;
+        msg.mtu = uplink ? uplink->options.mtu : 0;
+    }
+    if (!memcmp(&msg, &s->vm->dhcp, sizeof msg)) {
+        return;
+    }
+    s->vm->dhcp = msg;
+    if (s->vm->takes_dhcp) {
+        session_send(s, &msg, sizeof msg, NULL, 0);
+    } else if (options->dhcp) {
+        VLOG_WARN_RL(&rl, "%s: options:dhcp is not in force: the pvrdma-vm of "
+                     "pid %ld is too old; upgrade and reload it",
+                     s->port->name, (long int) s->pid);
+    }
+}
+
+/* Brings 'port->path', and the 'port_problem' and DHCP of its VM, up to date
+ * after a change of the port, the VM or the uplinks. */
 void
 vm_session_check_port(struct port *port)
 {
     struct path_decision d;
-    const struct session *s;
+    struct session *s;
 
     describe(port);
     if (!port->n_vms) {
@@ -51,6 +82,9 @@ vm_session_check_port(struct port *port)
                           && !path_check_native(&port->path, &d)
                           ? d.reason : "";
     LIST_FOR_EACH (s, node, &port->sessions) {
+        if (s->vm && s->vm->dhcp.hdr.size) {
+            tell_dhcp(s);
+        }
         if (s->vm && strcmp(s->vm->port_problem, problem) != 0) {
             ovs_strlcpy(s->vm->port_problem, problem,
                         sizeof s->vm->port_problem);
@@ -85,7 +119,8 @@ vm_session_begin(struct session *s)
     vm_session_check_port(s->port);
 }
 
-/* Sends VM_SETTINGS to 's', if it is a VM's device that knows them. */
+/* Sends VM_SETTINGS and VM_DHCP to 's', if it is a VM's device that knows
+ * them. */
 void
 vm_session_tell_settings(struct session *s)
 {
@@ -97,6 +132,9 @@ vm_session_tell_settings(struct session *s)
     if (s->vm && s->vm->takes_settings) {
         port_msg_init(&msg.hdr, PORT_MSG_VM_SETTINGS, sizeof msg, 0);
         session_send(s, &msg, sizeof msg, NULL, 0);
+    }
+    if (s->vm) {
+        tell_dhcp(s);
     }
 }
 

@@ -28,10 +28,14 @@ struct session;
 struct vm_session {
     bool takes_settings;        /* It knows VM_SETTINGS. */
     bool takes_detail;          /* It knows VM_DETAIL. */
+    bool takes_dhcp;            /* It knows VM_DHCP. */
     bool leaves;                /* Its VM_LEAVE was accepted. */
     uint32_t presence;          /* enum port_vm_presence, as reported. */
     uint32_t device_version;    /* As reported; 0: not yet. */
     char problem[PORT_VM_PROBLEM_SIZE]; /* Printable ASCII; empty: none. */
+
+    /* The last VM_DHCP; all zeros before the first ATTRS. */
+    struct port_msg_vm_dhcp dhcp;
 
     /* The agent's finding: what native mode lacks, or empty. */
     char port_problem[PORT_VM_PROBLEM_SIZE];

@@ -21,6 +21,8 @@
 #define NIC_MAX_QUESTIONS 256
 #define NIC_N_VLANS 4096
 
+_Static_assert(SOLICIT_MAX_ANSWER <= NIC_MAX_ANSWER, "output");
+
 struct nic_question {
     bool open;                  /* Waits for the agent's answer. */
     struct solicit solicit;     /* What the guest asked. */
@@ -32,10 +34,11 @@ struct nic {
     int fd;                     /* The socket to QEMU. */
 
     /* Owned by the thread that calls nic_run(). */
+    nic_server *server;         /* Sees each frame first; or NULL. */
     nic_resolver *resolver;     /* Is asked before the agent; or NULL. */
-    void *aux;                  /* For 'resolver'. */
+    void *aux;                  /* For 'server' and 'resolver'. */
     size_t n_received;          /* Bytes of the current prefix and frame. */
-    uint8_t input[NIC_PREFIX_SIZE + SOLICIT_MAX_FRAME]; /* Their beginning. */
+    uint8_t input[NIC_PREFIX_SIZE + ETH_FRAME_LEN];     /* Their beginning. */
     uint16_t new_vlan;          /* For nic_take_vlan(), or 0. */
     bool told_vlans[NIC_N_VLANS];       /* By id: it was 'new_vlan'. */
 
@@ -47,7 +50,7 @@ struct nic {
      * so a new question replaces the oldest one. */
     struct nic_question questions[NIC_MAX_QUESTIONS];
     size_t next_question;       /* The slot to be replaced next. */
-    uint8_t output[NIC_PREFIX_SIZE + SOLICIT_MAX_ANSWER];   /* Unsent. */
+    uint8_t output[NIC_PREFIX_SIZE + NIC_MAX_ANSWER];   /* Unsent. */
     size_t output_size;         /* Bytes in 'output'. */
 };
 
@@ -81,8 +84,10 @@ nic_destroy(struct nic *nic)
 }
 
 void
-nic_set_resolver(struct nic *nic, nic_resolver *resolver, void *aux)
+nic_set_handlers(struct nic *nic, nic_server *server, nic_resolver *resolver,
+                 void *aux)
 {
+    nic->server = server;
     nic->resolver = resolver;
     nic->aux = aux;
 }
@@ -101,6 +106,17 @@ flush_output(struct nic *nic)
         }
     }
     return !nic->output_size;
+}
+
+/* Sends the frame of 'size' bytes that is in the output behind its prefix. */
+static void
+send_output(struct nic *nic, size_t size)
+{
+    memset(nic->output, 0, NIC_PREFIX_SIZE);
+    nic->output[NIC_PREFIX_SIZE - 2] = (uint8_t) (size >> 8);
+    nic->output[NIC_PREFIX_SIZE - 1] = (uint8_t) size;
+    nic->output_size = NIC_PREFIX_SIZE + size;
+    flush_output(nic);
 }
 
 static void
@@ -180,16 +196,36 @@ nic_take_vlan(struct nic *nic)
     return vlan;
 }
 
+/* Returns true if the server takes the 'size' bytes at 'frame'. */
+static bool
+serve(struct nic *nic, const uint8_t *frame, size_t size)
+{
+    uint8_t answer[NIC_MAX_ANSWER];
+    size_t n = nic->server ? nic->server(nic->aux, frame, size, answer) : 0;
+
+    if (!n) {
+        return false;
+    }
+    pthread_mutex_lock(&nic->mutex);
+    if (flush_output(nic)) {
+        memcpy(&nic->output[NIC_PREFIX_SIZE], answer, n);
+        send_output(nic, n);
+    }
+    pthread_mutex_unlock(&nic->mutex);
+    return true;
+}
+
 static void
 handle_frame(struct nic *nic, size_t size)
 {
+    const uint8_t *frame = &nic->input[NIC_PREFIX_SIZE];
     struct solicit solicit;
 
-    if (size > SOLICIT_MAX_FRAME) {
+    if (size > ETH_FRAME_LEN) {
         return;
     }
-    note_vlan(nic, &nic->input[NIC_PREFIX_SIZE], size);
-    if (solicit_decode(&nic->input[NIC_PREFIX_SIZE], size, &solicit)) {
+    note_vlan(nic, frame, size);
+    if (!serve(nic, frame, size) && solicit_decode(frame, size, &solicit)) {
         remember_question(nic, &solicit);
         if (!nic->resolver || !nic->resolver(nic->aux, &solicit)) {
             device_ask_neighbour(nic->device, solicit.target);
@@ -246,16 +282,6 @@ nic_run(struct nic *nic)
         return errno == EAGAIN || errno == EINTR ? 0 : errno;
     }
     return n ? handle_bytes(nic, data, (size_t) n) : ECONNRESET;
-}
-
-/* Sends the frame of 'size' bytes that is in the output behind its prefix. */
-static void
-send_output(struct nic *nic, size_t size)
-{
-    memset(nic->output, 0, NIC_PREFIX_SIZE);
-    nic->output[NIC_PREFIX_SIZE - 1] = (uint8_t) size;
-    nic->output_size = NIC_PREFIX_SIZE + size;
-    flush_output(nic);
 }
 
 /* As nic_answer(), but unasked.  It replaces a MAC that the guest knows. */

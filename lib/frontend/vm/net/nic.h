@@ -10,8 +10,8 @@
  * The guest's RDMA stack resolves a peer's address by ARP or neighbour
  * discovery on its vmxnet3.  This back end takes the frames of QEMU's "stream"
  * netdev, asks the agent about each solicited address, and answers for the
- * ports that the guest may reach.  It drops all other frames, also those
- * with a VLAN tag: the port decides the VLAN.
+ * ports that the guest may reach.  A server may answer further frames.  The
+ * rest is dropped, also all with a VLAN tag: the port decides the VLAN.
  *
  * Place: vm-loop.c owns it.
  *
@@ -20,7 +20,10 @@
  * Trust: frames are the guest's, their framing is QEMU's. */
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
+
+#define NIC_MAX_ANSWER 512      /* Bytes of a frame for the guest. */
 
 struct device;
 struct nic;
@@ -28,6 +31,11 @@ struct solicit;
 
 /* Returns true if it takes the question, and the agent is not to be asked. */
 typedef bool nic_resolver(void *aux, const struct solicit *);
+
+/* Writes its answer to 'frame' to 'answer' and returns the answer's size, or
+ * returns 0 if the frame is not for it. */
+typedef size_t nic_server(void *aux, const uint8_t *frame, size_t size,
+                          uint8_t *answer);
 
 /* How far the stream has been read, for a successor. */
 struct nic_position {
@@ -37,7 +45,7 @@ struct nic_position {
 
 struct nic *nic_create(struct device *, int fd);
 void nic_destroy(struct nic *);
-void nic_set_resolver(struct nic *, nic_resolver *, void *aux);
+void nic_set_handlers(struct nic *, nic_server *, nic_resolver *, void *aux);
 int nic_run(struct nic *);
 struct nic_position nic_get_position(const struct nic *);
 void nic_set_position(struct nic *, struct nic_position);
