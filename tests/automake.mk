@@ -41,6 +41,7 @@ TESTSUITE_AT = \
 	tests/system/lib/vm-formats.at \
 	tests/system/lib/vm-program.at \
 	tests/system/lib/vm-dead-hosts.at \
+	tests/system/lib/vm-dhcp.at \
 	tests/system/lib/vm-migration.at \
 	tests/system/lib/vm-succession.at \
 	tests/system/lib/vm-switch.at \
@@ -121,6 +122,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/vm-print.py \
 	tests/system/lib/vm-program.py \
 	tests/system/lib/vm-dead-hosts.py \
+	tests/system/lib/vm-dhcp.py \
 	tests/system/lib/vm-hard-moves.py \
 	tests/system/lib/vm-migration.py \
 	tests/system/lib/vm-succession.py \

@@ -219,6 +219,12 @@ def group_binds_released_agent():
         assert ('allowed peers of defined' if IS_FIRST
                 else 'verdict: tcp') in trace(), trace()
 
+    if not IS_FIRST:            # The agent creates a port that has DHCP.
+        define('switch-add-host dvs0 h2'
+               ' -- port-add dvs0 leased host=h2 ip=10.9.8.1/24 dhcp=true')
+        wait_for('the port', lambda: '10.9.8.1' in NEW.run(
+            '', 'pvrdma-ctl', 'list', 'Port_Gid'))
+
 
 # --- Central definitions of the second release ---
 

@@ -29,15 +29,33 @@ def gid(bed):
     programs.pingpong(guest, peer, 'rc', '-e')
 
 
+def lease_address(guest):
+    """Replaces the guest's address by the one that DHCP gives."""
+    port = guest.port
+    port.tool('ovs-vsctl', 'set', 'Interface', port.name, 'options:dhcp=true',
+              f'options:ip={port.ip}/24')
+    try:
+        guest.run("printf '%s\\n' '#!/bin/sh' '[ $1 != bound ] || ip address "
+                  "add $ip/$mask dev eth0' >/lease; chmod +x /lease; "
+                  'ip -4 address flush dev eth0; '
+                  'udhcpc -f -q -i eth0 -T 1 -t 0 -s /lease')
+    finally:
+        port.tool('ovs-vsctl', 'remove', 'Interface', port.name, 'options',
+                  'dhcp')
+    guest.run(f'ip address show eth0 | grep "inet {port.ip}/24"')
+
+
 @case('containers', "a guest's macvlan and ipvlan are no problem of the port")
 def containers(bed):
-    """Linux offers the device the addresses of both, in any namespace."""
+    """Linux offers the device the addresses of both, in any namespace.  The
+    vmxnet3 has its own address from DHCP."""
     for kind in 'macvlan', 'ipvlan':
         guest = bed.unbooted('c')
         offset = len(guest.log('device'))
         guest.start_qemu()
         peer, = bed.guests('a')
         guest.wait_ready()
+        lease_address(guest)
         guest.run(f'modprobe {kind}; ip link add link eth0 upper type {kind}; '
                   'unshare -n sleep 1000 >/dev/null 2>&1 &')
         guest.wait_until('pidof sleep')
