@@ -40,6 +40,7 @@ EXTRA_DIST += \
 	Documentation/howto/first-vm.rst \
 	Documentation/howto/libvirt.rst \
 	Documentation/howto/getting-started.rst \
+	Documentation/howto/guests.rst \
 	Documentation/howto/ipsec.rst \
 	Documentation/howto/maintenance.rst \
 	Documentation/howto/migration.rst \

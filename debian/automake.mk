@@ -6,6 +6,9 @@ EXTRA_DIST += \
 	debian/clean \
 	debian/control \
 	debian/copyright \
+	debian/ovs-pvrdma-guest.postinst \
+	debian/ovs-pvrdma-guest.prerm \
+	debian/ovs-pvrdma-guest.triggers \
 	debian/ovs-pvrdma.docs \
 	debian/ovs-pvrdma.install \
 	debian/ovs-pvrdma.ovs-pvrdmad.service \
@@ -19,4 +22,9 @@ EXTRA_DIST += \
 	debian/ovs-pvrdma.sysusers \
 	debian/pvrdma-run.install \
 	debian/rules \
-	debian/source/format
+	debian/source/format \
+	utilities/guest/dkms.conf \
+	utilities/guest/dkms.mk \
+	utilities/guest/driver \
+	utilities/guest/modprobe.conf \
+	utilities/guest/modules-load.conf
