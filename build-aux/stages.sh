@@ -20,7 +20,7 @@ packages_deep="libclang-rt-dev python3-sphinx git"
 # With packages_vms, for the stages that boot machines.
 packages_array="tshark python3-scapy"
 packages_full="mmdebstrap rsync debhelper lintian libvirt-daemon
-    libvirt-clients"
+    libvirt-clients rpm e2fsprogs"
 
 # The conformance modes of each run without --full.  There is too little time
 # for each mode in each build; stage_modes checks that no case is left out.
@@ -277,6 +277,7 @@ stages_of_check() {
     stage_system gcc '!lint'
     stage_booted "Tests of virtual machines" vms
     stage_booted "Tests with a storage array" array
+    stage_booted "Tests with libvirt" attach
 }
 
 stages_without_deadlines() {
@@ -320,7 +321,6 @@ stages_of_deep() {
 
 # These keep one processor busy, which conformance often leaves idle.
 stages_of_one_machine() {
-    stage_booted "Debian packages under systemd" packages
     stage_suite "Registered memory on Linux 6.1" old-kernel \
         "$top/tests/guests/run" --build "$top/_build/gcc" --kernel 6.1 memory
     stage_suite "Guests that boot by OVMF" uefi \
@@ -340,6 +340,7 @@ stages_of_full() {
     join_beside
     PVRDMA_FULL=no stage_system asan
     stage_kvm
+    stage_booted "Packages on booted hosts and guests" packages
     stage_suite "Debian 13" distributions "$top/tests/distributions/run"
     stage_release
 }

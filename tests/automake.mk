@@ -207,6 +207,13 @@ GUESTS = \
 	tests/vms/rdma_core.py \
 	tests/vms/inside/provider_tests.py \
 	tests/vms/inside/run_suite.py \
+	tests/attach/definitions.py \
+	tests/attach/run \
+	tests/attach/sessions.py \
+	tests/attach/starts.py \
+	tests/attach/walk.py \
+	tests/support/libvirt_lab.py \
+	tests/support/new_libvirt.py \
 	tests/kvm/run \
 	tests/vms/run \
 	tests/vms/setups.py \
@@ -220,7 +227,12 @@ EXTRA_DIST += \
 	tests/release/moves.py \
 	tests/release/released.py \
 	tests/packages/booted.py \
+	tests/packages/console \
+	tests/packages/debian_guests.py \
 	tests/packages/init \
+	tests/packages/libvirt_hosts.py \
+	tests/packages/roots.py \
+	tests/packages/rpms.py \
 	tests/packages/run \
 	tests/release/run \
 	tests/release/scenarios.py \

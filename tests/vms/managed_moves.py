@@ -1,45 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""virsh migrates, saves and restores a guest, with a libvirtd for each host.
-
-Debian 12's libvirt cannot migrate a VM of the QEMU that the guests need.  So
-the one from that QEMU's suite is laid over /usr, in a mount namespace.
-"""
+"""virsh migrates, saves and restores a guest whose devices were started by
+hand, with a libvirtd for each host."""
 import contextlib
 import uuid
 
 import managed
 import moves
+import new_libvirt
 from bed import need_namespaces
-from machines import Failure, cache, image, output, spawn, step, wait_for
+from machines import Failure, output, spawn, wait_for
 from runner import case
 
-PACKAGES = ('qemu-system-x86', 'libvirt-daemon', 'libvirt-daemon-driver-qemu',
-            'libvirt-clients')
 UUID = f'<uuid>{uuid.uuid4()}</uuid>'
-
-
-def fetch(target, scratch):
-    with step('Fetching libvirt (once)'):
-        apt = cache.Apt(scratch, image.QEMU_SUITES)
-        apt.get('install', '-y', '--download-only', '--no-install-recommends',
-                '-t', image.QEMU_SUITES[-1], *PACKAGES)
-        apt.unpack(target)
-
-
-def find_libvirt():
-    """The first call needs the network, which the sandbox lacks."""
-    return cache.entry('libvirt', (image.QEMU_SUITES, PACKAGES), fetch)
 
 
 class Libvirt:
     def __init__(self, home):
-        root = find_libvirt()
-        self.prefix = [
-            'unshare', '--mount', 'sh', '-c',
-            'mount -t overlay -o "lowerdir=$0/usr:/usr" none /usr && '
-            f'mount --bind "$0/{image.LIBRARIES}/qemu" '
-            f'/{image.LIBRARIES}/qemu && exec "$@"', str(root)]
+        self.prefix = ['unshare', '--mount', 'sh', '-ec',
+                       new_libvirt.mounts() + 'exec "$@"', 'sh']
         (home / 'libvirt').mkdir(parents=True)
         (home / 'libvirt/qemu.conf').write_text(managed.QEMU_CONF
                                                 + 'max_core = 0\n')
@@ -48,8 +27,7 @@ class Libvirt:
         self.daemon = spawn([
             *self.prefix, *managed.UNPRIVILEGED, 'env', f'HOME={home}',
             f'XDG_CONFIG_HOME={home}', f'XDG_CACHE_HOME={home}',
-            f'XDG_RUNTIME_DIR={home}/run', 'LIBVIRT_DRIVER_DIR='
-            f'{root}/{image.LIBRARIES}/libvirt/connection-driver',
+            f'XDG_RUNTIME_DIR={home}/run', new_libvirt.drivers(),
             '/usr/sbin/libvirtd'], home / 'log')
         path = home / 'run/libvirt/libvirt-sock'
         self.uri = f'qemu+unix:///session?socket={path}'
@@ -77,7 +55,7 @@ def write_domain(guest):
 
 
 @case('virsh', 'virsh migrate, save and restore under traffic',
-      fetch=find_libvirt)
+      fetch=new_libvirt.find)
 def virsh(bed):
     def migrate(here, there, twin, *options):
         here.virsh('migrate', 'guest', there.uri, '--xml', write_domain(twin),

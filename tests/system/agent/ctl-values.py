@@ -156,7 +156,8 @@ def every_command():
     assert done.returncode == 1 and json.loads(done.stdout), done
 
     os.makedirs(os.path.join(os.environ['OVS_RUNDIR'], 'pvrdma', 'p'))
-    walked = {'doctor', 'host-join', 'host-leave'}      # See join.py.
+    walked = {'doctor', 'host-join', 'host-leave',      # See join.py.
+              'vm-attach', 'vm-detach'}                 # See tests/attach.
     write_file()
     for line in COMMANDS.split(';'):
         query(line)

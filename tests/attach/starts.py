@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""The hook, with QEMUs that start paused and have no guest."""
+import re
+
+from definitions import ATTACH, DETACH, want_same
+from machines import TIMEOUT_S
+from runner import case, want
+
+
+@case('hook', 'libvirt - the device runs while its VM does', after='join')
+def hook(bed):
+    h1 = bed.h1
+    with h1.domain('vm') as before:
+        # A domain without the mark does not even reach the program.
+        h1.set_in_hook('program', '/bin/false')
+        h1.sh('virsh start --paused vm')
+        h1.set_in_hook('program', bed.bindir / 'pvrdma-libvirt')
+        want('Restart the domain' in h1.sh(ATTACH + 'vm'), 'no word of it')
+        h1.sh('virsh destroy vm; virsh start --paused vm')
+        want(h1.has_device('vm'), 'the device does not run')
+        h1.sh('virsh managedsave vm')
+        want(not h1.has_device('vm'), 'the device of a saved VM runs')
+        want('saved VM needs it' in h1.sh(DETACH + 'vm --dry-run'), 'no word')
+        h1.sh('virsh start vm')
+        want(h1.has_device('vm'), 'the restored VM has no device')
+
+        # A clone neither shares the device, nor stops it, nor takes the port.
+        h1.define(re.sub('<uuid>.*', '', h1.xml('vm'))
+                  .replace('<name>vm', '<name>copy'))
+        h1.refuses('virsh start copy', 'is a copy', 'vm-attach dvs0 copy')
+        h1.refuses(ATTACH + 'copy --port vm', 'belongs to the domain')
+        h1.sh(f'{ATTACH} copy; virsh start --paused copy; virsh destroy copy; '
+              f'{DETACH} copy')
+        want('pvrdma' not in h1.xml('copy'), 'the clone keeps a device')
+        h1.sh('virsh undefine copy')
+
+        want('it is in use' in h1.sh(DETACH + 'vm'), 'no warning')
+        want(h1.has_device('vm'), 'the VM has lost its port')
+        want_same(h1.xml('vm'), before)
+        h1.sh('virsh destroy vm')
+        want(not h1.has_device('vm'), 'the device runs on')
+        want('Deleted port vm' in h1.sh(DETACH + 'vm'), 'the port stays')
+
+
+@case('failure', "libvirt - a device's failure is that of its VM",
+      after='join')
+def failure(bed):
+    h1 = bed.h1
+    obstacle = h1.run_dir / 'pvrdma-vm/vm.sock.net'
+    with h1.domain('vm'):
+        h1.sh(ATTACH + 'vm')
+        obstacle.parent.mkdir(exist_ok=True)
+        obstacle.touch()
+        h1.refuses('virsh start vm', 'does not start', 'is not a socket')
+        obstacle.unlink()
+
+        # The limit must pass, but not before the device has said a word.
+        h1.sh('pvrdma-ctl --wait port-del dvs0 vm')
+        for seconds in 1, 10:
+            h1.set_in_hook('timeout', seconds)
+            status, text = h1.attempt('virsh start vm')
+            if 'waiting for port vm' in text:
+                break
+        h1.set_in_hook('timeout', TIMEOUT_S)
+        want(status and f'has no port after {seconds} s' in text
+             and 'waiting for port vm' in text, text)
+        h1.sh(f'pvrdma-ctl --wait port-add dvs0 vm host=h1; {DETACH} vm')
+        want(not h1.has_device('vm'), 'the device waits on')
+        h1.sh('pvrdma-ctl port-del dvs0 vm')

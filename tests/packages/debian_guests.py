@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""ovs-pvrdma-guest in Debian's cloud kernels, before and after an upgrade to
+a later series.  The guest's peer is a process port."""
+import functools
+import re
+import shutil
+import textwrap
+
+import roots
+from machines import spawn, wait_for
+from machines.guest import Guest, Site
+from machines.switch import Port
+from runner import SOURCE, case, want
+
+# By release: the suite with a later kernel, and that kernel's packages.
+UPGRADES = {'bookworm': ('bookworm-security', 'linux-{}-6.12-cloud-amd64'),
+            'trixie': ('trixie-backports', 'linux-{}-cloud-amd64')}
+
+
+def network_file():
+    page = (SOURCE / 'Documentation/howto/guests.rst').read_text()
+    return textwrap.dedent(re.search(r'^    \[Match\]\n(    .*\n|\n)*', page,
+                                     re.M)[0])
+
+
+def rping(guest):
+    peer = Port('p2', 2)
+    peer.configure()
+    guest.gid_index()
+    server = spawn(['pvrdma-run', '--port', peer.name, '--', 'rping', '-s',
+                    '-V', '-C', '5', '-a', peer.ip], guest.path('peer'))
+    try:
+        text = wait_for('rping', lambda: guest.attempt(
+            f'rping -c -vV -C 5 -a {peer.ip} >/tmp/pings 2>&1 '
+            '&& cat /tmp/pings')[1])
+        want(text.count('ping data: rdma-ping-') == 5, text)
+    finally:
+        server.kill()
+        server.wait()
+
+
+def boot_and_ping(bed, root):
+    """Nothing but the package loads a module, and DHCP gives the address."""
+    what = root.make_image()
+    logs = bed.directory / what.version
+    logs.mkdir()
+    port = Port('p1', 1)
+    port.configure('dhcp=true', f'ip={port.ip}/24')
+    guest = Guest(Site(what, bed.options.build / 'utilities', logs), 'vm',
+                  port)
+    try:
+        guest.start_device()
+        guest.start_qemu(kernel_options=roots.KERNEL_OPTIONS)
+        guest.wait_booted()
+        rping(guest)
+        want(not guest.run('ip route show default'), 'a default route')
+
+        # An installation in a running guest needs no reboot.
+        guest.run('rmmod rdma_ucm vmw_pvrdma; dpkg-trigger --no-await /boot; '
+                  'dpkg --triggers-only ovs-pvrdma-guest')
+        rping(guest)
+        bed.notes.append('rping on Linux ' + guest.run('uname -r'))
+    finally:
+        guest.stop()
+
+
+def install_and_upgrade(release, bed):
+    suite, later = UPGRADES[release]
+    root = roots.make(bed.directory / release, (release, suite),
+                      'rdmacm-utils dkms')
+    root.write('etc/systemd/network/rdma.network', network_file())
+    root.sh('systemctl enable systemd-networkd; apt-get update')
+    shutil.copy(bed.debs['ovs-pvrdma-guest'], root.path / 'guest.deb')
+    text = root.install('/guest.deb linux-image-cloud-amd64 '
+                        'linux-headers-cloud-amd64')
+    want('no RDMA driver' not in text, text)
+    boot_and_ping(bed, root)
+
+    text = root.install(
+        f'-t {suite} {later.format("image")} {later.format("headers")}')
+    kernel = root.newest_kernel()
+    source = 'linux-source-' + re.match(r'\d+\.\d+', kernel)[0]
+    want(f'Linux {kernel} has no RDMA driver' in text
+         and f'apt-get install {source}\n' in text, text)
+    text = root.install(f'-t {suite} {source}')
+    want('no RDMA driver' not in text, text)
+    boot_and_ping(bed, root)
+
+    root.sh('dpkg --purge ovs-pvrdma-guest')
+    left = root.sh('find /usr/lib/modules /var/lib/dkms -name "*pvrdma*"')
+    want(not left, f'the package leaves {left}')
+
+
+for name in UPGRADES:
+    case(f'guest-{name}', f'packages - a guest of {name} upgrades its kernel',
+         after='build')(functools.partial(install_and_upgrade, name))
