@@ -206,6 +206,8 @@ dist_machines_DATA = \
 	utilities/machines/bench.py \
 	utilities/machines/cache.py \
 	utilities/machines/demo.py \
+	utilities/machines/device_bench.py \
+	utilities/machines/device_load.py \
 	utilities/machines/guest.py \
 	utilities/machines/image.py \
 	utilities/machines/lan.py \

@@ -191,6 +191,18 @@ tests_bench_vm_path_LDADD = tests/libvmdriver.la tests/libstandin.la \
 tests_bench_vm_path_SOURCES = tests/bench/vm-path.c \
 	tests/bench/no-pidfd.c
 
+# The guests of pvrdma-bench --device.
+noinst_PROGRAMS += tests/bench/nvme-load
+tests_bench_nvme_load_CPPFLAGS = $(AM_CPPFLAGS)
+tests_bench_nvme_load_LDADD = tests/libvmdriver.la libpvrdma-vm.la libpvrdma.la
+tests_bench_nvme_load_SOURCES = \
+	tests/bench/nvme/floor.c \
+	tests/bench/nvme/guests.c \
+	tests/bench/nvme/load.h \
+	tests/bench/nvme/main.c \
+	tests/bench/nvme/stepped.c \
+	tests/support/vm-host.c
+
 # What QPs and regions cost with peers; run by tests/bench/resources.
 noinst_PROGRAMS += tests/bench/make-resources
 EXTRA_DIST += tests/bench/resources

@@ -741,12 +741,14 @@ vm_driver_connect(struct drv_qp *qp, const uint8_t gid[16], uint32_t qpn)
         .access = IBV_ACCESS_REMOTE_WRITE | IBV_ACCESS_REMOTE_READ
                   | IBV_ACCESS_REMOTE_ATOMIC,
         .max_rd_atomic = 16, .max_dest_rd_atomic = 16, .min_rnr_timer = 12,
-        .timeout = 14, .retry_cnt = 7, .rnr_retry = 7,
+        .timeout = qp->ack_timeout ? qp->ack_timeout : 14,
+        .retry_cnt = 7, .rnr_retry = 7,
         .ah = { .hop_limit = 64, .flags = DRV_AH_GRH, .port = 1 },
     };
     int error = 0;
 
     memcpy(attr.ah.dgid, gid, sizeof attr.ah.dgid);
+    memcpy(attr.ah.dmac, qp->peer_mac, sizeof attr.ah.dmac);
     for (attr.state = IBV_QPS_INIT; !error && attr.state <= IBV_QPS_RTS;
          attr.state++) {
         error = vm_driver_modify_qp(qp, &attr,
@@ -914,15 +916,10 @@ vm_driver_post_srq(struct drv_srq *srq, uint64_t wr_id,
                                       PVRDMA_UAR_SRQ_RECV | srq->handle);
 }
 
-/* Lists the pages of the 'size' bytes at 'p', at most DRV_MAX_FAST_PAGES of
- * one buffer, in the directory of the fast region 'mr', and changes the last
- * byte of its keys to 'tag'.  Returns the signaled REG_MR request that binds
- * the bytes under their own addresses. */
-struct pvrdma_sq_wqe_hdr
-vm_driver_reg_mr(struct drv_mr *mr, const void *p, size_t size,
-                 uint32_t access, uint8_t tag)
+static struct pvrdma_sq_wqe_hdr
+reg_pages(struct drv_mr *mr, const uint64_t *pages, const void *p, size_t size,
+          uint32_t access, uint8_t tag)
 {
-    const uint64_t *pages = vm_ram_pages(&mr->driver->ram, p, size);
     uint32_t n_pages = pages_for((uintptr_t) p % PAGE + size);
 
     if (!pages || n_pages > DRV_MAX_FAST_PAGES) {
@@ -940,6 +937,27 @@ vm_driver_reg_mr(struct drv_mr *mr, const void *p, size_t size,
             .length = size, .access_flags = access, .rkey = mr->rkey,
         },
     };
+}
+
+/* Lists the pages of the 'size' bytes at 'p', at most DRV_MAX_FAST_PAGES of
+ * one buffer, in the directory of the fast region 'mr', and changes the last
+ * byte of its keys to 'tag'.  Returns the signaled REG_MR request that binds
+ * the bytes under their own addresses. */
+struct pvrdma_sq_wqe_hdr
+vm_driver_reg_mr(struct drv_mr *mr, const void *p, size_t size,
+                 uint32_t access, uint8_t tag)
+{
+    return reg_pages(mr, vm_ram_pages(&mr->driver->ram, p, size), p, size,
+                     access, tag);
+}
+
+/* The same for all of 'buffer', without a search for its pages. */
+struct pvrdma_sq_wqe_hdr
+vm_driver_reg_buffer(struct drv_mr *mr, const struct vm_buffer *buffer,
+                     uint32_t access, uint8_t tag)
+{
+    return reg_pages(mr, buffer->pages, buffer->va, buffer->n_pages * PAGE,
+                     access, tag);
 }
 
 static int

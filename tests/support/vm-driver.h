@@ -108,6 +108,10 @@ struct drv_qp {
     uint32_t handle, qpn;
     struct drv_pages pages;
     struct drv_ring send, recv; /* With an SRQ, 'recv' has no entries. */
+
+    /* The caller may set these for vm_driver_connect(). */
+    uint8_t peer_mac[6];
+    uint8_t ack_timeout;        /* 0 gives 14. */
 };
 
 struct drv_config {
@@ -196,6 +200,9 @@ int vm_driver_post_srq(struct drv_srq *, uint64_t wr_id,
 struct pvrdma_sq_wqe_hdr vm_driver_reg_mr(struct drv_mr *, const void *,
                                           size_t, uint32_t access,
                                           uint8_t tag);
+struct pvrdma_sq_wqe_hdr vm_driver_reg_buffer(struct drv_mr *,
+                                              const struct vm_buffer *,
+                                              uint32_t access, uint8_t tag);
 int vm_driver_poll(struct drv_cq *, int n, struct pvrdma_cqe *);
 int vm_driver_arm(struct drv_cq *, bool solicited_only);
 

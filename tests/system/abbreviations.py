@@ -48,6 +48,7 @@ ALIASES = {
     ('pvrdma-vm', 'max-pause'): ('=x', '--max-pause: "x"'),
     ('pvrdma-vm', 'doorbells'): ('=x', '--doorbells: "x" is unknown'),
     ('pvrdma-vm', 'memory'): ('=x', '--memory: "x" is not a size'),
+    ('pvrdma-bench', 'direct'): (' --tcp', 'direct copies stay on one host'),
     ('pvrdma-bench', 'version'): ('', 'pvrdma-bench (ovs-pvrdma)'),
 }
 
@@ -85,7 +86,8 @@ def check(program, option, prefix):
     assert found, (program, prefix, said)
     if name not in re.split('/?--', found[1] or found[2]):
         value, meaning = ALIASES[program, name]
-        assert meaning in answer(program, '--' + prefix + value), prefix
+        assert meaning in answer(program, *f'--{prefix}{value}'.split()), \
+            prefix
 
         # Only a true abbreviation vouches for the longer ones.
         check(program, option, name[:len(prefix) + 1])

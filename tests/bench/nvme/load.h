@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef TESTS_BENCH_NVME_LOAD_H
+#define TESTS_BENCH_NVME_LOAD_H 1
+
+/* The load of "pvrdma-bench --device".
+ * ====================================
+ *
+ *     guests.c   two simulated guests, which post what NVMe over RDMA posts
+ *     stepped.c  their devices, with this thread in place of the pollers
+ *     floor.c    the same messages by plain TCP, or by memcpy()
+ *     main.c     the command line, and the dialogue with device_load.py
+ *
+ * Thread-safety: one thread. */
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define PAGE 4096U
+#define COMMAND_SIZE 64U
+#define RESPONSE_SIZE 16U
+
+enum side { INITIATOR, TARGET, N_SIDES };
+
+struct work {
+    bool writes;
+    uint32_t size;              /* Bytes of an I/O: whole pages. */
+    uint32_t n_queues;
+    uint32_t depth;             /* I/Os under way on each queue. */
+};
+
+/* main.c */
+_Noreturn void fail(int error, const char *what);
+
+static inline void
+must(int error, const char *what)
+{
+    if (error) {
+        fail(error, what);
+    }
+}
+
+/* guests.c */
+void guests_open(const struct work *, const int fds[N_SIDES]);
+void guests_submit(uint64_t n, bool compare);
+bool guests_are_done(void);
+bool guests_handle_notices(enum side);
+void guests_take_interrupts(void);
+uint64_t guests_count_interrupts(void);
+
+/* stepped.c */
+int stepped_open(enum side, const char *port_dir);
+void stepped_take_over(void);
+uint64_t stepped_run(void);
+
+/* floor.c */
+void floor_open(const struct work *, char *const namespaces[N_SIDES]);
+void floor_run(uint64_t n);
+
+#endif /* tests/bench/nvme/load.h */

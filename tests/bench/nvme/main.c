@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* usage: nvme-load read|write SIZE QUEUES DEPTH HOW INITIATOR TARGET
+ *
+ *     HOW       INITIATOR and TARGET
+ *     free      sockets of pvrdma-vm
+ *     stepped   directories of ports
+ *     tcp       network namespaces
+ *     memcpy    not used
+ *
+ * Each line of the input has a number of I/Os to do.  The answer has their
+ * nanoseconds and their interrupts.  The first line's data are compared. */
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "bench/nvme/load.h"
+#include "support/vm-client.h"
+
+_Noreturn void
+fail(int error, const char *what)
+{
+    fprintf(stderr, "nvme-load: %s: %s\n", what, strerror(error));
+    _exit(EXIT_FAILURE);
+}
+
+static void
+open_guests(const struct work *work, bool stepped, char *const places[])
+{
+    int fds[N_SIDES] = { -1, -1 };
+
+    for (enum side side = 0; side < N_SIDES; side++) {
+        if (stepped) {
+            fds[side] = stepped_open(side, places[side]);
+        } else {
+            must(vm_client_connect(places[side], &fds[side]), places[side]);
+        }
+    }
+    guests_open(work, fds);
+
+    /* Each QP gets its path while the devices' own threads run. */
+    guests_submit(work->n_queues, true);
+    guests_take_interrupts();
+    if (stepped) {
+        stepped_take_over();
+    }
+}
+
+int
+main(int argc, char *argv[])
+{
+    must(argc == 8 ? 0 : EINVAL, "run \"pvrdma-bench --device\" instead");
+
+    const struct work work = {
+        .writes = !strcmp(argv[1], "write"),
+        .size = strtoul(argv[2], NULL, 10),
+        .n_queues = strtoul(argv[3], NULL, 10),
+        .depth = strtoul(argv[4], NULL, 10),
+    };
+    bool stepped = !strcmp(argv[5], "stepped");
+    bool has_guests = stepped || !strcmp(argv[5], "free");
+    uint64_t n_counted = 0;
+    char line[32];
+
+    if (has_guests) {
+        open_guests(&work, stepped, argv + 6);
+    } else {
+        floor_open(&work, !strcmp(argv[5], "tcp") ? argv + 6 : NULL);
+    }
+    for (bool first = true; fgets(line, sizeof line, stdin); first = false) {
+        uint64_t n = strtoull(line, NULL, 10);
+        uint64_t start_ns = clock_now_ns(), ns = 0;
+
+        if (!has_guests) {
+            floor_run(n);
+        } else if (stepped) {
+            guests_submit(n, first);
+            ns = stepped_run();
+        } else {
+            guests_submit(n, first);
+            guests_take_interrupts();
+        }
+        ns = stepped ? ns : clock_now_ns() - start_ns;
+        uint64_t n_interrupts = has_guests ? guests_count_interrupts() : 0;
+        printf("%"PRIu64" %"PRIu64"\n", ns, n_interrupts - n_counted);
+        fflush(stdout);
+        n_counted = n_interrupts;
+    }
+    _exit(EXIT_SUCCESS);        /* A stepped device cannot close. */
+}
