@@ -197,6 +197,10 @@ class Command:
                  "the cluster's database:\n    pvrdma-ctl port-del "
                  + shlex.join([self.port.switch, self.port.name]))
             return False
+
+        # The agent reports no use before the guest has loaded its driver.
+        if self.domain.is_running and mark.read(self.domain.read(live=True)):
+            in_use = True
         if (in_use or self.domain.is_saved) and not self.options.end_traffic:
             warn(f'{self.title} stays, because '
                  + ('it is in use' if in_use else 'the saved VM needs it')

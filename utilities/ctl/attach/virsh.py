@@ -62,10 +62,11 @@ class Domain:
         return Path(os.environ.get('XDG_RUNTIME_DIR')
                     or f'/run/user/{os.getuid()}') / 'pvrdma-vm'
 
-    def read(self) -> Element:
-        """Returns the definition for the next start, with its passwords."""
-        result = self.virsh('dumpxml', '--inactive', '--security-info',
-                            self.uuid)
+    def read(self, live: bool = False) -> Element:
+        """Returns the definition for the next start, or that of the running
+        VM, with its passwords."""
+        result = self.virsh('dumpxml', *['--inactive'] * (not live),
+                            '--security-info', self.uuid)
         if result.returncode:
             raise Error(f'domain {self.name} cannot be read: {reason(result)}')
         return xmltree.parse(result.stdout)
