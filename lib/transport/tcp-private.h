@@ -29,7 +29,7 @@
 #define TCP_SPILL_SIZE (5u << 20)
 
 /* Pieces that may wait to be sent, and large messages in them. */
-#define TCP_MAX_PIECES 128
+#define TCP_MAX_PIECES 512
 #define TCP_MAX_MARKS 64
 
 /* Header, extension and padding at most. */
@@ -41,6 +41,7 @@ struct tcp_rx {
     uint32_t start, end;        /* What it holds. */
     uint32_t need;              /* Bytes that the next step takes at least. */
     uint32_t ahead;             /* Bytes to read beyond what is needed. */
+    bool filled;                /* Short messages have used 'ahead' up. */
     uint32_t skip;              /* Of the stream: of a message done with. */
     uint64_t total;             /* Bytes received... */
     uint64_t sure;              /* ...and that will be: what is known to be
@@ -135,6 +136,8 @@ void tcp_rx_reset(struct tcp_lane *);
 int tcp_peek(struct transport_lane *, struct transport_rx *);
 uint32_t tcp_copy(struct transport_lane *, const struct transport_rx *,
                   uint32_t offset, void *dst, uint32_t size);
+uint32_t tcp_scatter(struct transport_lane *, const struct transport_iov *,
+                     size_t n_iov);
 void tcp_consume(struct transport_lane *, const struct transport_rx *);
 void tcp_set_asleep(struct transport_lane *, bool asleep);
 bool tcp_may_nap(struct transport_lane *);

@@ -6,8 +6,10 @@
  *
  * One recv() fills a buffer that may hold many small messages.  Of a large
  * one the buffer has the head; its payload is received where it belongs, and
- * with it just enough of what follows to see the next head: reading further
- * ahead would copy the next payload twice. */
+ * with it just enough of what follows to see the next heads: reading further
+ * ahead would copy the next payload twice.  Storage protocols put a short
+ * message between two large ones, so the read-ahead grows again only when
+ * short messages use it up. */
 
 #include "transport/tcp-private.h"
 
@@ -21,9 +23,8 @@
 
 /* Behind a payload that is larger than this little is read ahead. */
 #define LARGE 8192
-
-/* Pieces smaller than this are received through the buffer. */
-#define DIRECT_MIN 2048
+#define LITTLE 512U
+#define AHEAD_GROWTH 4
 
 /* Who naps is to find at least so much. */
 #define NAP_MAX_NS (100 * CLOCK_NS_PER_US)
@@ -48,7 +49,7 @@ tcp_rx_reset(struct tcp_lane *lane)
     in->need = sizeof(struct chan_hdr);
     in->ahead = TCP_RX_SIZE;
     in->skip = in->idle = 0;
-    in->partial = false;
+    in->partial = in->filled = false;
     in->total = in->sure = in->asleep_total = 0;
     in->receipt_at = UINT64_MAX;
     lane->up.due = 0;
@@ -111,6 +112,9 @@ refill(struct tcp_lane *lane)
         in->start = 0;
         in->end = have;
     }
+    if (PV_UNLIKELY(in->filled) && in->ahead < TCP_RX_SIZE) {
+        in->ahead *= AHEAD_GROWTH;
+    }
     uint32_t want = in->need - have;
     uint32_t room = TCP_RX_SIZE - in->end;
     want = want < in->ahead ? in->ahead : want;
@@ -119,6 +123,7 @@ refill(struct tcp_lane *lane)
     ssize_t n = sys_recv(lane->fd, in->buf + in->end, want,
                          TCP_RECV_FLAGS);
     int error = received(lane, n, want);
+    in->filled = lane->up.fresh && !in->partial;
     if (!error) {
         in->end += n;
     }
@@ -198,8 +203,9 @@ parse(struct tcp_lane *lane, struct transport_rx *rx)
     rx->taken = 0;
     rx->payload = p + sizeof rx->hdr + ext_size;
     rx->slots = in->need;       /* Bytes that it takes in the buffer. */
-    in->ahead = length > LARGE ? TCP_MAX_HEAD : TCP_RX_SIZE;
     if (PV_UNLIKELY(!whole)) {
+        in->ahead = length > LARGE ? LITTLE : TCP_RX_SIZE;
+        in->filled = false;
         expect(lane, in->need + length + more);
         in->start += in->need;
         lane->one_way = 0;
@@ -249,30 +255,6 @@ tcp_peek(struct transport_lane *lane_, struct transport_rx *rx)
     }
 }
 
-/* Receives up to 'size' bytes at 'dst', behind what the buffer had, and the
- * next head with them.  Returns how many bytes of the former came. */
-static uint32_t
-receive_direct(struct tcp_lane *lane, uint8_t *dst, uint32_t size)
-{
-    struct tcp_rx *in = &lane->rx;
-    uint32_t done = 0;
-
-    while (done < size && lane->up.fresh && !lane->error) {
-        struct iovec iov[2] = { { dst + done, size - done },
-                                { in->buf, TCP_MAX_HEAD } };
-        struct msghdr msg = { .msg_iov = iov, .msg_iovlen = 2 };
-        ssize_t n = sys_recvmsg(lane->fd, &msg, TCP_RECV_FLAGS);
-        if (received(lane, n, iov[0].iov_len + iov[1].iov_len)) {
-            break;
-        }
-        uint32_t here = n < size - done ? n : size - done;
-        done += here;
-        in->start = 0;
-        in->end = n - here;
-    }
-    return done;
-}
-
 /* Takes up to 'size' bytes of payload from the buffer.  Returns how many. */
 static uint32_t
 take_buffered(struct tcp_rx *in, uint8_t *dst, uint32_t size)
@@ -285,31 +267,61 @@ take_buffered(struct tcp_rx *in, uint8_t *dst, uint32_t size)
     return n;
 }
 
+/* As transport_ops has it.  What the buffer lacks is received in one call, and
+ * the next heads with it. */
+uint32_t
+tcp_scatter(struct transport_lane *lane_, const struct transport_iov *iov,
+            size_t n_iov)
+{
+    struct tcp_lane *lane = tcp_lane_cast(lane_);
+    struct iovec missing[TRANSPORT_MAX_SCATTER + 1];
+    struct msghdr msg = { .msg_iov = missing };
+    struct tcp_rx *in = &lane->rx;
+    uint32_t n_placed = 0, n_missing = 0;
+
+    for (const struct transport_iov *end = iov + n_iov; iov < end; iov++) {
+        uint32_t n = n_missing ? 0 : take_buffered(in, iov->base, iov->size);
+
+        n_placed += n;
+        if (n < iov->size) {
+            missing[msg.msg_iovlen++] = (struct iovec) { iov->base + n,
+                                                         iov->size - n };
+            n_missing += iov->size - n;
+        }
+    }
+    if (n_missing && lane->up.fresh && !lane->error) {
+        uint32_t ahead = in->ahead < TCP_RX_SIZE ? in->ahead : TCP_RX_SIZE;
+
+        missing[msg.msg_iovlen++] = (struct iovec) { in->buf, ahead };
+        ssize_t n = sys_recvmsg(lane->fd, &msg, TCP_RECV_FLAGS);
+        if (!received(lane, n, n_missing + ahead)) {
+            in->start = 0;
+            in->end = n > n_missing ? n - n_missing : 0;
+            n_placed += n - in->end;
+        }
+    }
+    in->cur.taken += n_placed;
+    return n_placed;
+}
+
 static uint32_t
 copy_partial(struct tcp_lane *lane, uint8_t *dst, uint32_t size)
 {
     struct tcp_rx *in = &lane->rx;
-    uint32_t n = 0;
 
-    if (size >= DIRECT_MIN) {
-        n = take_buffered(in, dst, size);
-        if (n < size) {
-            n += receive_direct(lane, dst + n, size - n);
-        }
-    } else {
-        in->need = size;
-        if (in->end - in->start < size) {
-            uint32_t ahead = in->ahead;
-            in->ahead = size <= TRANSPORT_TAIL ? TCP_MAX_HEAD : TCP_RX_SIZE;
-            refill(lane);
-            in->ahead = ahead;
-        }
-        if (size > TRANSPORT_TAIL || in->end - in->start >= size) {
-            n = take_buffered(in, dst, size);
-        }
+    if (size > TRANSPORT_TAIL) {
+        return tcp_scatter(&lane->up, &(struct transport_iov) { dst, size },
+                           1);
     }
-    in->cur.taken += n;
-    return n;
+    in->need = size;
+    if (in->end - in->start < size) {
+        refill(lane);
+    }
+    if (in->end - in->start < size) {
+        return 0;
+    }
+    in->cur.taken += size;
+    return take_buffered(in, dst, size);
 }
 
 uint32_t

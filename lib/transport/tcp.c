@@ -199,6 +199,7 @@ static const struct transport_ops tcp_ops = {
     .acked = tcp_acked,
     .peek = tcp_peek,
     .copy = tcp_copy,
+    .scatter = tcp_scatter,
     .consume = tcp_consume,
     .flush = tcp_nothing,
     .pending = tcp_pending,

@@ -73,6 +73,9 @@ struct transport_rx {
 #define TRANSPORT_WHOLE 4096
 #define TRANSPORT_TAIL 8
 
+/* Pieces that scatter() takes. */
+#define TRANSPORT_MAX_SCATTER 64
+
 /* See may_nap(). */
 #define TRANSPORT_NAP_NS (20 * CLOCK_NS_PER_US)
 
@@ -141,6 +144,11 @@ struct transport_ops {
      * copied in any order and more than once. */
     uint32_t (*copy)(struct transport_lane *, const struct transport_rx *rx,
                      uint32_t offset, void *dst, uint32_t size);
+
+    /* As copy(), for the next bytes of a payload of more than TRANSPORT_WHOLE
+     * bytes, to 'n_iov' pieces.  NULL: a copy() for each costs no more. */
+    uint32_t (*scatter)(struct transport_lane *,
+                        const struct transport_iov *iov, size_t n_iov);
 
     /* The message of the last peek() is done with: what was not copied of
      * its payload is skipped, even if it has not come yet. */

@@ -181,13 +181,44 @@ cursor_flatten(struct lane *lane, const struct qp *qp, const struct swqe *wqe,
     return true;
 }
 
+/* As cursor_place(), for the next 'size' bytes, by the scatter() of 't'. */
+static PV_NOINLINE __attribute__((unused)) int
+cursor_place_pieces(struct cursor cursor, struct transport_lane *t,
+                    uint32_t size)
+{
+    struct transport_iov iov[TRANSPORT_MAX_SCATTER];
+    uint32_t n_listed = 0;
+    size_t n_iov = 0;
+
+    while (size) {
+        uint32_t n = cursor_next(&cursor, size, &iov[n_iov].base);
+
+        if (PV_UNLIKELY(!n)) {
+            return EACCES;
+        }
+        iov[n_iov++].size = n;
+        n_listed += n;
+        size -= n;
+        if (!size || n_iov == TRANSPORT_MAX_SCATTER) {
+            if (t->ops->scatter(t, iov, n_iov) < n_listed) {
+                return EAGAIN;
+            }
+            n_listed = n_iov = 0;
+        }
+    }
+    return 0;
+}
+
 /* Copies bytes ['from', 'to') of the payload of 'rx' from 't' to the cursor.
  * Returns 0, EACCES for a protection error, or EAGAIN if some of the bytes
- * have not arrived yet. */
+ * have not arrived yet.  The cursor must not be used afterward. */
 static inline __attribute__((always_inline)) int
 cursor_place(struct cursor *cursor, struct transport_lane *t,
              const struct transport_rx *rx, uint32_t from, uint32_t to)
 {
+    if (PV_UNLIKELY(rx->length > TRANSPORT_WHOLE) && t->ops->scatter) {
+        return cursor_place_pieces(*cursor, t, to - from);
+    }
     while (from < to) {
         uint8_t *base;
         uint32_t n = cursor_next(cursor, to - from, &base);
