@@ -214,6 +214,8 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/channel-table.c \
 	lib/verbs/control.c \
 	lib/verbs/control.h \
+	lib/verbs/cork.c \
+	lib/verbs/cork.h \
 	lib/verbs/cq.c \
 	lib/verbs/cq.h \
 	lib/verbs/cursor.h \

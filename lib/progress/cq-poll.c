@@ -24,6 +24,10 @@
 /* Lanes of a CQ that are looked at for each completion from its ring. */
 #define LEAVE_MAX_LANES 16
 
+/* Full batches that a pass takes from a stream.  What is answered together
+ * costs one system call. */
+#define PASS_BATCHES 4
+
 /* Do both ends of 'lane' write in turn?  Needs no lock. */
 static inline bool
 is_in_volley(const struct lane *lane)
@@ -317,6 +321,61 @@ cq_poll_sole(struct cq *cq, int n, struct wc *wc, struct lane *lane)
     count_loosely(&lane->polls);
     spin_unlock(&lane->lock);
     return 1;
+}
+
+/* cq_serve() for one 'lane', which is 'first' in the pass or not. */
+static void
+serve_in_pass(struct cq *cq, struct lane *lane, struct cq_pass *pass,
+              bool first) PV_NO_ANALYSIS
+{
+    struct wc unused;
+    struct cq_poller poller = { .cq = cq, .wc = &unused, .n = 1 };
+    uint32_t polls = lane_count_polls(lane, 1);
+
+    lane_be_patient(lane);
+    bool has_message = lane_has_message(lane);
+    if (!has_message && polls % LANE_LOOK_EVERY) {
+        lane_pause(lane);
+        return;
+    }
+    if (!spin_trylock(&lane->lock)) {
+        spread_note_miss(lane, &cq->user);
+    } else if (has_message && lane->ring) {
+        lane_poll(cq, 1, &unused, lane);
+        pass->busy = true;
+    } else {
+        unsigned int n = LANE_BATCH;
+
+        for (int i = 0; i < PASS_BATCHES && n >= LANE_BATCH; i++) {
+            n = lane_progress(lane, &poller);
+            pass->busy = pass->busy || n;
+        }
+        leave_lane(lane, cq, false);
+    }
+    if (first && !pass->busy) {
+        let_others_run(cq, lane);
+    }
+}
+
+/* Serves those lanes of 'cq' that 'pass' has not visited for another CQ. */
+void
+cq_serve(struct cq *cq, struct cq_pass *pass)
+{
+    uint32_t n_lanes = 0;
+    const struct cq_lanes *lanes = cq_get_lanes(cq, &n_lanes);
+    struct wc unused;
+
+    for (uint32_t i = 0; i < n_lanes; i++) {
+        struct lane *lane = atomic_load_explicit(&lanes->entries[i].lane,
+                                                 memory_order_acquire);
+
+        if (PV_UNLIKELY(lane->path == PORT_PATH_HCA)) {
+            cq_poll(cq, 1, &unused);    /* For its express way. */
+            return;
+        } else if (lane_set_add(&pass->visited, lane)) {
+            serve_in_pass(cq, lane, pass, pass->visited.n == 1);
+        }
+    }
 }
 
 /* Moves one completion of 'cq', which keeps times, to '*wc', and its time

@@ -4,8 +4,16 @@
 #ifndef PROGRESS_CQ_POLL_H
 #define PROGRESS_CQ_POLL_H 1
 
+#include "verbs/cork.h"
 #include "verbs/cq.h"
 
+/* A pass over CQs that put their completions elsewhere, as a VM's do. */
+struct cq_pass {
+    struct lane_set visited;
+    bool busy;                  /* There was work, so no visit yields. */
+};
+
+void cq_serve(struct cq *, struct cq_pass *);
 int cq_poll_lanes(struct cq *, int n, struct wc *);
 int cq_poll_sole(struct cq *, int n, struct wc *, struct lane *);
 int cq_poll_stamped(struct cq *, struct wc *, uint64_t *ns);

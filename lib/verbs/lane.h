@@ -193,6 +193,7 @@ struct lane {
     _Atomic bool may_lose;      /* As the transport's; the background thread
                                  * reads it without the lock. */
     bool sent_last;             /* A message went out since the last came. */
+    bool corked;                /* Posts do not push: see cork.h. */
     uint32_t n_one_way;         /* Messages that came since one went out. */
 
     /* A message for an unknown QP waits until the agent's messages that were
@@ -457,6 +458,7 @@ lane_leave(struct lane *lane)
     return true;
 }
 
+void lane_end_post(struct lane *lane, bool left) PV_RELEASES(lane->lock);
 void lane_set_transport(struct lane *, struct transport_lane *);
 int lane_init(struct lane *, struct device *);
 void lane_close(struct lane *);

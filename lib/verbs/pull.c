@@ -78,18 +78,26 @@ pull_sends(struct qp *qp)
     return r->head != head;
 }
 
-/* Takes the WQEs that the QP's source has, and sends them.  Before RTS they
- * stay with the source; in the error states they are flushed. */
+/* Takes the WQEs that the QP's source has.  Before RTS they stay with the
+ * source; in the error states they are flushed. */
 void
-qp_doorbell(struct qp *qp)
+pull_rung(struct qp *qp)
 {
-    qp_lock(qp);
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
+
     if (state >= QPS_SQE) {
         sq_flush(qp, NULL);
     } else if (state >= QPS_RTS) {
         pull_sends(qp);
     }
+}
+
+/* The same without the lane held, and sends them. */
+void
+qp_doorbell(struct qp *qp)
+{
+    qp_lock(qp);
+    pull_rung(qp);
     qp_unlock(qp);
 }
 

@@ -40,6 +40,7 @@ struct swqe;
 
 bool pull_check_send(const struct qp *, struct swqe *);
 void pull_check_recv(uint32_t max_sge, struct rwqe *);
+void pull_rung(struct qp *);
 bool pull_sends(struct qp *);
 bool pull_recv(struct qp *);
 bool pull_shared_recv(struct srq *);

@@ -64,29 +64,37 @@ qp_unlock(struct qp *qp)
            ? qp->engine->post(qp, n_under_way) : qp_release(qp, n_under_way);
 }
 
-/* Gives 'qp' up, which had 'n_under_way' requests without an answer before the
- * last were posted.  Returns 0. */
-int
-qp_release(struct qp *qp, uint32_t n_under_way) PV_NO_ANALYSIS
+/* Releases 'lane' after a post.  What is 'left' to do is for pollers, or,
+ * where nobody polls, for the progress thread. */
+void
+lane_end_post(struct lane *lane, bool left)
 {
-    struct lane *lane = qp_lane(qp);
-    struct device *device = qp->device;
-
-    if (!may_gather(lane, n_under_way)) {
-        lane_push(lane);
-    }
-    /* What did not go out is for pollers, or, where nobody polls, for the
-     * background thread. */
-    bool left = qp->sq.sent != qp->sq.head || lane_is_left(lane);
     if (PV_UNLIKELY(left)) {
         lane->stream.watched = true;
         lane->stream.busy_ns = 0;
         left = lane_leave(lane);
     }
-    spin_unlock(&lane->lock);   /* From here on 'qp' may go. */
+    spin_unlock(&lane->lock);   /* From here on its QPs may go. */
     if (PV_UNLIKELY(left)) {
-        device_kick(device);
+        device_kick(lane->device);
     }
+}
+
+/* Gives 'qp' up, which had 'n_under_way' requests without an answer before the
+ * last were posted.  Returns 0. */
+PV_FLATTEN int
+qp_release(struct qp *qp, uint32_t n_under_way) PV_NO_ANALYSIS
+{
+    struct lane *lane = qp_lane(qp);
+    bool left = qp->sq.sent != qp->sq.head;
+
+    if (!lane->corked) {
+        if (!may_gather(lane, n_under_way)) {
+            lane_push(lane);
+        }
+        left = left || lane_is_left(lane);
+    }
+    lane_end_post(lane, left);
     return 0;
 }
 

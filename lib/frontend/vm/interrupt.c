@@ -16,6 +16,13 @@
 
 #include "frontend/vm/vm-private.h"
 
+/* Between interrupt_gather() and interrupt_flush().  Other threads do not wait
+ * for this one, which may have lost its processor. */
+static _Thread_local struct {
+    bool gathers;
+    struct vm_interrupts *owed; /* Has a notice without an interrupt. */
+} this_thread;
+
 void
 interrupt_init(struct vm_interrupts *irq)
 {
@@ -222,7 +229,11 @@ interrupt_notify_cq(struct vm_device *dev, uint32_t handle)
 
     pthread_mutex_lock(&irq->lock);
     if (vm_ring_push(&irq->cq.ring, &handle, sizeof handle)) {
-        raise_vector(irq, ABI_VECTOR_CQ);
+        if (this_thread.gathers) {
+            this_thread.owed = irq;
+        } else {
+            raise_vector(irq, ABI_VECTOR_CQ);
+        }
     } else if (irq->cq.ring.n_entries) {
         irq->deferred[handle / 64] |= UINT64_C(1) << handle % 64;
         if (!atomic_exchange(&irq->any_deferred, true)) {
@@ -230,6 +241,36 @@ interrupt_notify_cq(struct vm_device *dev, uint32_t handle)
         }
     }
     pthread_mutex_unlock(&irq->lock);
+}
+
+/* Lets the calling thread's notifications, of one device's CQs, share the
+ * interrupt that interrupt_flush() raises. */
+void
+interrupt_gather(void)
+{
+    this_thread.gathers = true;
+}
+
+bool
+interrupt_is_owed(void)
+{
+    return this_thread.owed != NULL;
+}
+
+void
+interrupt_flush(void)
+{
+    struct vm_interrupts *irq = this_thread.owed;
+
+    this_thread.gathers = false;
+    this_thread.owed = NULL;
+    if (irq) {
+        pthread_mutex_lock(&irq->lock);
+        if (irq->cq.ring.n_entries) {   /* Otherwise the device was reset. */
+            raise_vector(irq, ABI_VECTOR_CQ);
+        }
+        pthread_mutex_unlock(&irq->lock);
+    }
 }
 
 /* Does a notification of the CQ with 'handle' wait for room? */

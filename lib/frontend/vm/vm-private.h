@@ -438,6 +438,9 @@ uint32_t interrupt_take_causes(struct vm_interrupts *);
 void interrupt_respond(struct vm_interrupts *);
 void interrupt_event(struct vm_device *, enum device_event, uint32_t info);
 void interrupt_notify_cq(struct vm_device *, uint32_t handle);
+void interrupt_gather(void);
+bool interrupt_is_owed(void);
+void interrupt_flush(void);
 bool interrupt_is_deferred(struct vm_interrupts *, uint32_t handle);
 bool interrupt_run(struct vm_interrupts *);
 

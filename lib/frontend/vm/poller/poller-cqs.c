@@ -133,22 +133,50 @@ busy_cq(const struct vm_poller *poller, uint32_t i)
     return poller_find(poller, POLLER_CQ + poller->busy_cqs[i]);
 }
 
-/* Serves the lanes of the busy CQs, as a polling process does. */
+/* Serves each lane of the busy CQs once, as a polling process does.  The round
+ * has had 'work' so far, or not. */
 void
-poller_serve_cqs(struct vm_poller *poller)
+poller_serve_cqs(struct vm_poller *poller, bool work)
 {
+    struct cq_pass pass;
+
+    pass.visited.n = 0;
+    pass.busy = work;
     for (uint32_t i = 0; i < poller->n_busy_cqs; i++) {
         const struct vm_cq *cq = busy_cq(poller, i);
-        struct wc unused;
 
         if (cq) {
-            cq_poll(cq->core, 1, &unused);
+            cq_serve(cq->core, &pass);
         }
     }
 }
 
-/* Gives those lanes back to the progress thread, which would otherwise take a
- * millisecond or two to miss their poller. */
+/* Ends interrupt_gather().  If an interrupt is due, the kernel's other CQs
+ * share it, and need none for the rest of their batches. */
+void
+poller_interrupt(struct vm_poller *poller)
+{
+    for (uint32_t i = 0; interrupt_is_owed() && i < poller->n_busy_cqs; i++) {
+        struct vm_cq *cq = busy_cq(poller, i);
+
+        if (cq && !cq->up.context) {
+            spin_lock(&cq->core->lock);
+            bool waits = cq->watch.batch.n_held
+                         && vm_ring_count(&cq->ring, false);
+            if (waits) {
+                mark_notified(&cq->watch, false);
+            }
+            spin_unlock(&cq->core->lock);
+            if (waits) {
+                interrupt_notify_cq(cq->up.dev, cq->up.handle);
+            }
+        }
+    }
+    interrupt_flush();
+}
+
+/* Gives the busy CQs' lanes back to the progress thread, which would otherwise
+ * take a millisecond or two to miss their poller. */
 void
 poller_leave_cqs(struct vm_poller *poller)
 {
@@ -210,6 +238,7 @@ poller_tick_cqs(struct vm_poller *poller, uint64_t now_ns)
 {
     bool work = false;
 
+    interrupt_gather();
     for (uint32_t i = poller->n_busy_cqs; i-- > 0; ) {
         struct vm_cq *cq = busy_cq(poller, i);
 
@@ -217,5 +246,6 @@ poller_tick_cqs(struct vm_poller *poller, uint64_t now_ns)
             poller->busy_cqs[i] = poller->busy_cqs[--poller->n_busy_cqs];
         }
     }
+    poller_interrupt(poller);
     return work;
 }

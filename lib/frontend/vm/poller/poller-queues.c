@@ -14,6 +14,7 @@
 #include "verbs/srq.h"
 
 #define SWEEP_STEP 4            /* Queues in a round. */
+#define N_LOOKS 256             /* At a QP, after its last send. */
 
 /* Does 'ring' of 'object' have something for the device?  A broken one has, so
  * that the core finds out.  QEMU may unmap a ring for a moment, which must not
@@ -39,7 +40,7 @@ look_at_srq(struct vm_srq *srq)
 }
 
 static bool
-look_at_qp(struct vm_qp *qp)
+look_at_qp(struct vm_qp *qp, struct lane_set *corked)
 {
     uint32_t index = vm_ring_index(&qp->sq);
 
@@ -63,16 +64,16 @@ look_at_qp(struct vm_qp *qp)
         rq_posted(qp->core);
     }
     if (has_entries(&qp->up, &qp->sq)) {
-        qp_doorbell(qp->core);
+        cork_doorbell(qp->core, corked);
     }
     return vm_ring_index(&qp->sq) != index;
 }
 
 static bool
-look(struct vm_object *object)
+look(struct vm_object *object, struct lane_set *corked)
 {
     if (object->watch.key < POLLER_SRQ) {
-        return look_at_qp((struct vm_qp *) object);
+        return look_at_qp((struct vm_qp *) object, corked);
     }
     look_at_srq((struct vm_srq *) object);
     return false;
@@ -84,22 +85,27 @@ look(struct vm_object *object)
 bool
 poller_look(struct vm_object *object)
 {
-    return look(object);
+    struct lane_set corked = { .n = 0 };
+    bool work = look(object, &corked);
+
+    cork_release(&corked);
+    return work;
 }
 
 /* The same in the poller, which remembers the QPs that send. */
 static PV_FLATTEN bool
 visit(struct vm_poller *poller, struct vm_object *object)
 {
-    if (!object || !look(object)) {
+    if (!object || !look(object, &poller->corked)) {
         return false;
     }
-    for (int i = 0; i < POLLER_N_RECENT; i++) {
-        if (poller->recent[i] == object->watch.key) {
+    if (!object->watch.n_looks_left) {
+        if (poller->n_recent == POLLER_N_RECENT) {
             return true;
         }
+        poller->recent[poller->n_recent++] = object->watch.key;
     }
-    poller->recent[poller->n_recent++ % POLLER_N_RECENT] = object->watch.key;
+    object->watch.n_looks_left = N_LOOKS;
     return true;
 }
 
@@ -108,14 +114,29 @@ visit(struct vm_poller *poller, struct vm_object *object)
 bool
 poller_answer(struct vm_poller *poller, uint32_t key)
 {
-    bool work = visit(poller, poller_find(poller, key));
+    poller->sweep_due = true;
+    return visit(poller, poller_find(poller, key));
+}
 
-    for (int i = 0; i < POLLER_N_RECENT && poller->recent[i]; i++) {
-        if (poller->recent[i] != key) {
-            work |= visit(poller, poller_find(poller, poller->recent[i]));
+/* Looks at the QPs that have sent lately, but for that with 'done_key'.
+ * Returns true if the core took a send. */
+bool
+poller_visit_recent(struct vm_poller *poller, uint32_t done_key)
+{
+    bool work = false;
+
+    for (uint32_t i = 0; i < poller->n_recent; i++) {
+        if (poller->recent[i] == done_key) {
+            continue;
+        }
+        struct vm_object *object = poller_find(poller, poller->recent[i]);
+        if (object && object->watch.n_looks_left
+            && --object->watch.n_looks_left) {
+            work |= visit(poller, object);
+        } else {
+            poller->recent[i--] = poller->recent[--poller->n_recent];
         }
     }
-    poller->sweep_due = true;
     return work;
 }
 

@@ -123,7 +123,7 @@ poller_remove(struct vm_object *object)
     id_table_remove(&poller->objects, node->key);
     count_user(poller, object->context, -1);
     poller_synchronize(poller);
-    node->key = 0;
+    node->key = node->n_looks_left = 0;
 }
 
 /* Rounds. */
@@ -190,8 +190,14 @@ bool
 poller_run_round(struct vm_poller *poller, bool serve)
 {
     uint32_t key = 0;
+    bool gathers = poller->n_busy_cqs > 1;
     bool work = false;
 
+    /* A single CQ has batches of its own, and its guest had better work on one
+     * while the round copies the next. */
+    if (gathers) {
+        interrupt_gather();
+    }
     for (uint32_t words = atomic_load(&poller->used_words); words;
          words &= words - 1) {
         uint32_t i = __builtin_ctz(words);
@@ -202,14 +208,23 @@ poller_run_round(struct vm_poller *poller, bool serve)
             work |= read_page(poller, i * 64 + __builtin_ctzll(bits), &key);
         }
     }
+    if (key) {
+        work |= poller_visit_recent(poller, key);
+    }
     if (is_sweeping(poller)) {
         work |= poller_sweep(poller, key);
+    }
+    if (poller->corked.n) {
+        cork_release(&poller->corked);
     }
     if (atomic_load_explicit(&poller->any_new_cqs, memory_order_relaxed)) {
         poller_take_new_cqs(poller);
     }
     if (serve) {
-        poller_serve_cqs(poller);
+        poller_serve_cqs(poller, work);
+    }
+    if (gathers) {
+        poller_interrupt(poller);
     }
     return work;
 }

@@ -30,12 +30,13 @@
 
 #include "base/id-table.h"
 #include "frontend/vm/poller/batch.h"
+#include "verbs/cork.h"
 #include "wire/doorbells.h"
 
 #define VM_N_UARS 512           /* UAR pages; page 0 is the kernel's. */
 #define VM_MAX_QUEUES 32768     /* QPs, CQs, SRQs and PDs, each. */
 
-#define POLLER_N_RECENT 4
+#define POLLER_N_RECENT 256
 
 struct vm_cq;
 struct vm_device;
@@ -52,6 +53,8 @@ enum poller_kind {
 /* A member of every object. */
 struct poller_node {
     uint32_t key;               /* 0: it is not watched. */
+    uint32_t n_looks_left;      /* Fruitless ones, until it leaves the poller's
+                                 * 'recent'; 0: it is not there. */
 
     /* In the poller's 'queues', if it is a QP or an SRQ. */
     struct vm_object *_Atomic next;
@@ -99,7 +102,8 @@ struct vm_poller {
 
     /* The poller's own. */
     uint32_t recent[POLLER_N_RECENT];   /* Keys of QPs that have sent. */
-    uint32_t n_recent;          /* Entries made in 'recent', free-running. */
+    uint32_t n_recent;          /* Length of 'recent'. */
+    struct lane_set corked;     /* Empty between rounds. */
     uint32_t sweep_key;         /* Where the sweep goes on; 0: none runs. */
     bool sweep_due;             /* Another has to follow. */
     uint32_t n_busy_cqs;
@@ -121,12 +125,14 @@ bool poller_run_round(struct vm_poller *, bool serve);
 /* poller-queues.c */
 bool poller_look(struct vm_object *);
 bool poller_answer(struct vm_poller *, uint32_t key);
+bool poller_visit_recent(struct vm_poller *, uint32_t done_key);
 bool poller_sweep(struct vm_poller *, uint32_t done_key);
 
 /* poller-cqs.c */
 void poller_note_push(struct vm_cq *, const struct wc *);
 void poller_note_arm(struct vm_cq *);
-void poller_serve_cqs(struct vm_poller *);
+void poller_serve_cqs(struct vm_poller *, bool work);
+void poller_interrupt(struct vm_poller *);
 void poller_leave_cqs(struct vm_poller *);
 bool poller_tick_cqs(struct vm_poller *, uint64_t now_ns);
 void poller_take_new_cqs(struct vm_poller *);
