@@ -87,6 +87,8 @@ AC_CHECK_HEADER([urcu/urcu-qsbr.h], [],
   [AC_MSG_ERROR([urcu/urcu-qsbr.h is missing: install liburcu-dev])])
 AC_CHECK_HEADER([libdeflate.h], [],
   [AC_MSG_ERROR([libdeflate.h is missing: install libdeflate-dev])])
+AS_IF([pkg-config --exists fuse3], [],
+  [AC_MSG_ERROR([libfuse3 is missing: install libfuse3-dev and pkg-config])])
 AS_IF([pkg-config --exists libxml-2.0], [],
   [AC_MSG_ERROR([libxml2 is missing: install libxml2-dev and pkg-config])])
 # -isystem keeps warnings and linters out of its headers.

@@ -20,7 +20,7 @@ Source1:        https://www.openvswitch.org/releases/openvswitch-%{ovs_version}.
 BuildRequires:  autoconf automake libtool make gcc pkgconfig
 BuildRequires:  libatomic libcap-ng-devel openssl-devel unbound-devel
 BuildRequires:  libseccomp-devel libxml2-devel python3 rdma-core-devel
-BuildRequires:  libdeflate-devel userspace-rcu-devel
+BuildRequires:  fuse3-devel libdeflate-devel userspace-rcu-devel
 BuildRequires:  python3-docutils systemd-rpm-macros
 Requires(post): systemd
 Requires:       openvswitch python3

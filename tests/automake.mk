@@ -125,6 +125,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/vm-print.py \
 	tests/system/lib/vm-program.py \
 	tests/system/lib/vm-proxmox.py \
+	tests/system/lib/vm-sleep.py \
 	tests/system/lib/vm-dead-hosts.py \
 	tests/system/lib/vm-dhcp.py \
 	tests/system/lib/vm-hard-moves.py \

@@ -38,6 +38,10 @@ utilities_pvrdma_vm_SOURCES = \
 	utilities/vm/confine.h \
 	utilities/vm/domain.c \
 	utilities/vm/domain.h \
+	utilities/vm/doorbell-mount.c \
+	utilities/vm/doorbell-mount.h \
+	utilities/vm/doorbell-server.c \
+	utilities/vm/doorbell-server.h \
 	utilities/vm/identity.c \
 	utilities/vm/identity.h \
 	utilities/vm/inspector.c \
@@ -48,6 +52,8 @@ utilities_pvrdma_vm_SOURCES = \
 	utilities/vm/keeper.h \
 	utilities/vm/listener.c \
 	utilities/vm/listener.h \
+	utilities/vm/notify.c \
+	utilities/vm/notify.h \
 	utilities/vm/print.c \
 	utilities/vm/print.h \
 	utilities/vm/providers.c \
@@ -68,7 +74,8 @@ utilities_pvrdma_vm_SOURCES = \
 	utilities/vm/worker.h \
 	utilities/vm/xml-edit.c \
 	utilities/vm/xml-edit.h
-utilities_pvrdma_vm_LDADD = libpvrdma-vm.la libpvrdma.la -lseccomp $(XML_LIBS)
+utilities_pvrdma_vm_LDADD = libpvrdma-vm.la libpvrdma.la -lfuse3 -lseccomp \
+	$(XML_LIBS)
 
 # The device's vfio-user server alone, for the doctor's probe of QEMU.
 noinst_LTLIBRARIES += libpvrdma-vfio-user.la

@@ -31,10 +31,12 @@
 #include "verbs/device.h"
 #include "vm/confine.h"
 #include "vm/domain.h"
+#include "vm/doorbell-mount.h"
 #include "vm/identity.h"
 #include "vm/inspector.h"
 #include "vm/keeper.h"
 #include "vm/listener.h"
+#include "vm/notify.h"
 #include "vm/print.h"
 #include "vm/proxmox/proxmox.h"
 #include "vm/qemu-option.h"
@@ -66,6 +68,7 @@ static const char usage_text[] =
     "auto)\n"
     "  --max-pause TIME     the longest wait of such a doorbell (the port's\n"
     "                       option, else 2ms)\n"
+    "  --no-fuse            poll such doorbells also while idle, not sleep\n"
     "  --user USER          started as root, become USER (" DEFAULT_USER ")\n"
     "  --socket-owner USER[:GROUP]\n"
     "                       the user and group that may connect to PATH\n"
@@ -98,6 +101,7 @@ static struct {
     char *port_dir;             /* The port's directory. */
     char *socket_path;          /* Absolute with --print. */
     struct vm_config worker;    /* With --doorbells and --max-pause, or 0. */
+    bool no_fuse;               /* --no-fuse. */
     int keeper_fd;              /* --keeper, or 0. */
     const char *user;           /* --user, or NULL. */
     struct listener_owner owner;                /* --socket-owner. */
@@ -241,6 +245,8 @@ parse_options(int argc, char *argv[])
     enum {
         OPT_DOORBELLS = 256,
         OPT_MAX_PAUSE,
+        OPT_NO_FUSE,
+        OPT_MOUNT_DOORBELLS,
         OPT_USER,
         OPT_SOCKET_OWNER,
         OPT_PRINT,
@@ -257,6 +263,8 @@ parse_options(int argc, char *argv[])
         { "socket", required_argument, NULL, 's' },
         { "doorbells", required_argument, NULL, OPT_DOORBELLS },
         { "max-pause", required_argument, NULL, OPT_MAX_PAUSE },
+        { "no-fuse", no_argument, NULL, OPT_NO_FUSE },
+        { "mount-doorbells", no_argument, NULL, OPT_MOUNT_DOORBELLS },
         { "user", required_argument, NULL, OPT_USER },
         { "socket-owner", required_argument, NULL, OPT_SOCKET_OWNER },
         { "print", required_argument, NULL, OPT_PRINT },
@@ -298,6 +306,15 @@ parse_options(int argc, char *argv[])
                         doorbells_parse_pause(optarg,
                                               &options.worker.max_pause_us));
             break;
+        case OPT_NO_FUSE:
+            options.no_fuse = true;
+            break;
+        case OPT_MOUNT_DOORBELLS:
+            if (argc > 2) {
+                fatal(EXIT_USAGE, "--mount-doorbells is a step of its own in "
+                      "the unit; give it without other options");
+            }
+            exit(doorbell_mount_store());
         case OPT_USER:
             options.user = optarg;
             break;
@@ -450,29 +467,19 @@ close_listeners(void)
     }
 }
 
-/* Returns a socket connected to the service manager, or -1. */
-static int
-connect_notify_socket(void)
+/* As doorbell_mount_get(), if the options have a use for the mount.  The unit
+ * makes one in any case. */
+static bool
+get_mount(struct doorbell_mount *mount)
 {
-    const char *name = getenv("NOTIFY_SOCKET");
-    struct sockaddr_un un = { .sun_family = AF_UNIX };
-    size_t size = name ? strnlen(name, sizeof un.sun_path) : 0;
-
-    if (!size) {
-        return -1;
+    if (!doorbell_mount_get(mount)) {
+        return false;
     }
-    memcpy(un.sun_path, name, size);
-    if (name[0] == '@') {
-        un.sun_path[0] = '\0';  /* The abstract namespace. */
+    if (options.no_fuse || options.worker.doorbells == DOORBELLS_TRAPPED) {
+        doorbell_mount_close(mount);
+        return false;
     }
-    int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (fd >= 0 && connect(fd, (struct sockaddr *) &un,
-                           offsetof(struct sockaddr_un, sun_path) + size)) {
-        tool_log("NOTIFY_SOCKET %s: %s", name, strerror(errno));
-        close(fd);
-        fd = -1;
-    }
-    return fd;
+    return true;
 }
 
 /* Waits for the port, makes the sockets, gives up all privileges, and
@@ -516,14 +523,18 @@ start(struct keeper_config *config)
         for (int i = 0; i < N_LISTENERS; i++) {
             listener_open(&listeners[i], paths[i], &options.owner);
         }
-        config->notify_fd = connect_notify_socket();
+        config->notify_fd = notify_connect();
         confine_keep_hca_directory();
 
+        struct doorbell_mount mount;
+        bool has_mount = get_mount(&mount);
         int error = identity_assume(id);
         if (error) {
             fatal(tool_failure, "cannot become user id %u: %s",
                   (unsigned) id->uid, strerror(error));
         }
+        config->doorbells = has_mount ? doorbell_server_start(&mount)
+                                      : DOORBELL_SERVER_NONE;
         config->listen_fd = listeners[VFIO].fd;
         config->nic_listen_fd = listeners[NIC].fd;
         config->carrier_listen_fd = listeners[CARRIER].fd;

@@ -35,7 +35,17 @@ enum port_vm_presence {
     PORT_VM_RUNS,
 };
 
-/* VM_STATE.  Replaces what the session reported before. */
+/* How an idle device learns of a doorbell. */
+enum port_vm_waking {
+    PORT_VM_WAKING_UNKNOWN,     /* An older device, or one without QEMU. */
+    PORT_VM_BY_TRAP,
+    PORT_VM_BY_POLLING,
+    PORT_VM_BY_FAULT,
+};
+#define PORT_VM_WAKING_MASK 3
+
+/* VM_STATE.  Replaces what the session reported before.  The header's flags
+ * have an enum port_vm_waking, which older agents do not read. */
 struct port_msg_vm_state {
     struct port_msg_hdr hdr;
     uint32_t device_version;    /* PVRDMA device version; 0: not known. */

@@ -193,6 +193,7 @@ tests_bench_vm_path_SOURCES = tests/bench/vm-path.c \
 
 # The guests of pvrdma-bench --device.
 noinst_PROGRAMS += tests/bench/nvme-load
+EXTRA_DIST += tests/bench/device-counts
 tests_bench_nvme_load_CPPFLAGS = $(AM_CPPFLAGS)
 tests_bench_nvme_load_LDADD = tests/libvmdriver.la libpvrdma-vm.la libpvrdma.la
 tests_bench_nvme_load_SOURCES = \

@@ -10,7 +10,7 @@ import shutil
 import libvirt_lab
 import roots
 from machine import clock_options
-from machines import Failure, image
+from machines import Failure, cache, image, output
 from machines.lan import Lan
 from machines.shell import Shell
 from runner import case, want
@@ -87,6 +87,8 @@ def make_image(bed):
     for name in GUESTS:         # At 2 ms idle devices take half of a host.
         root.write(f'etc/default/pvrdma-vm-{name}',
                    'OPTIONS=--max-pause=100ms\n')
+    if cache.release() == 'bookworm':   # Debian 13 has a later soname.
+        output('apt-get', 'download', 'libfuse3-3', cwd=root.path / 'opt')
     root.sh('''rm -f /etc/hostname /etc/openvswitch/system-id.conf
         ssh-keygen -qt ed25519 -N '' -f /root/.ssh/id_ed25519; cd /root/.ssh
         cp id_ed25519.pub authorized_keys
@@ -129,4 +131,9 @@ def unit(bed):
               'systemctl is-active pvrdma-vm@vm')
         info = h1.sh('virsh dominfo vm')
         want('apparmor' in info and '(enforcing)' in info, info)
-        h1.sh('virsh destroy vm; ! systemctl is-active pvrdma-vm@vm')
+        h1.sh('grep /pvrdma-doorbells /proc/$(pidof qemu-system-x86_64)/maps')
+
+        # The doorbells' server outlives the unit, and ends with QEMU.
+        h1.sh('systemctl stop pvrdma-vm@vm; pgrep pvrdma-wake; '
+              'virsh destroy vm')
+        h1.machine.wait_until('! pgrep pvrdma-wake')

@@ -58,10 +58,24 @@ class Vm:
     def log(self):
         return Path(self.name + '.log').read_text(encoding='utf-8')
 
-    def worker(self):
+    def children(self):
+        """Returns the name of each child of the keeper, by its pid."""
         pid = self.device.pid
-        children = Path(f'/proc/{pid}/task/{pid}/children').read_text().split()
-        return int(children[-1]) if len(children) == 2 else None
+        names = {}
+        for child in Path(f'/proc/{pid}/task/{pid}/children').read_text() \
+                .split():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                names[int(child)] = Path(f'/proc/{child}/comm').read_text()
+        return names
+
+    def child(self, name):
+        return next((pid for pid, its in self.children().items()
+                     if its == name + '\n'), None)
+
+    def worker(self):
+        pids = [pid for pid, name in self.children().items()
+                if name != 'pvrdma-wake\n']
+        return pids[-1] if len(pids) == 2 else None
 
     def answer(self, fails=False):
         line = self.guest.stdout.readline()

@@ -835,7 +835,16 @@ vm_driver_doorbell(struct drv_context *context, uint32_t offset,
         _Atomic uint32_t *bell = (void *) &d->uar.map[at - d->uar.map_offset];
 
         /* Release: pairs with the device's read of the doorbell. */
-        atomic_store_explicit(bell, value, memory_order_release);
+        if (!d->loses_doorbells) {
+            atomic_store_explicit(bell, value, memory_order_release);
+        }
+
+        /* A dropped page of a memfd has lost the mark in its last word. */
+        if (d->alarm_fd
+            && !atomic_exchange(bell + (PAGE - offset) / 4 - 1, 1)) {
+            atomic_fetch_add(&d->n_faults, 1);
+            eventfd_write(d->alarm_fd, 1);
+        }
         return 0;
     }
     atomic_fetch_add_explicit(&d->n_traps, 1, memory_order_relaxed);

@@ -139,7 +139,12 @@ struct vm_driver {
     uint32_t last_uar_page;     /* Given to a context. */
     uint64_t last_cookie;       /* Of a command. */
 
+    /* The caller may set these, to play a FUSE file under the doorbells. */
+    int alarm_fd;               /* Not 0: signalled at each page fault. */
+    bool loses_doorbells;       /* Each comes just before its page's drop. */
+
     /* Statistics. */
+    _Atomic uint64_t n_faults;  /* Doorbells that found their page dropped. */
     _Atomic uint64_t n_traps;   /* Doorbells that went by the socket. */
     _Atomic uint64_t n_interrupts[DRV_N_VECTORS];       /* Taken so far. */
 };

@@ -14,10 +14,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "frontend/vm/poller/poller.h"
 #include "frontend/vm/reload/journal.h"
 #include "frontend/vm/vm-device.h"
 
@@ -26,6 +28,7 @@
 struct vm_host {
     /* Immutable after creation. */
     struct vm_config config;
+    int waking_fds[2];          /* Of 'config'. */
     pthread_t thread;
     int fd;                     /* The connection; the device closes it. */
     int stop_fd;                /* An eventfd that ends the thread. */
@@ -260,6 +263,9 @@ serve(void *host_)
 static void
 free_host(struct vm_host *host)
 {
+    for (int i = 0; i < 2 && host->waking_fds[i] >= 0; i++) {
+        close(host->waking_fds[i]);
+    }
     close(host->stop_fd);
     close(host->ended_fd);
     close(host->carrier_listen_fds[0]);
@@ -277,6 +283,15 @@ free_host(struct vm_host *host)
 int
 vm_host_start(const char *port_dir, enum doorbells doorbells,
               struct vm_host **hostp, int *fdp)
+{
+    return vm_host_start_waking(port_dir, doorbells, hostp, fdp, NULL);
+}
+
+/* The same.  Unless 'alarm_fdp' is NULL, the poller sleeps when it is idle,
+ * and the driver has to get '*alarm_fdp', which stays the host's. */
+int
+vm_host_start_waking(const char *port_dir, enum doorbells doorbells,
+                     struct vm_host **hostp, int *fdp, int *alarm_fdp)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     struct vm_host *host = calloc(1, sizeof *host);
@@ -297,7 +312,17 @@ vm_host_start(const char *port_dir, enum doorbells doorbells,
         .doorbells = doorbells ? doorbells : DOORBELLS_TRAPPED,
         .keeper = &host->keeper,
         .carrier_listen_fds = host->carrier_listen_fds,
+        .waking_fds = host->waking_fds,
     };
+    host->waking_fds[0] = -1;
+    if (alarm_fdp) {
+        host->waking_fds[0] = memfd_create("doorbells", MFD_CLOEXEC);
+        host->waking_fds[1] = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+        *alarm_fdp = host->waking_fds[1];
+        if (ftruncate(host->waking_fds[0], VM_UAR_SIZE)) {
+            abort();
+        }
+    }
     host->carrier_listen_fds[0] = listen_anywhere();
     host->carrier_listen_fds[1] = listen_anywhere();
     host->keeper = (struct vm_keeper) {

@@ -32,6 +32,8 @@ struct vm_host;
 
 int vm_host_start(const char *port_dir, enum doorbells, struct vm_host **,
                   int *fdp);
+int vm_host_start_waking(const char *port_dir, enum doorbells,
+                         struct vm_host **, int *fdp, int *alarm_fdp);
 void vm_host_stop(struct vm_host *);
 
 /* The records of a device's journal, in memory from malloc(). */

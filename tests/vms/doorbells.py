@@ -62,14 +62,17 @@ def doorbells(bed):
         want(0 < min(shares) <= max(shares) <= 0.5,
              f'{shares} interrupts for each read at depth 32')
 
+        sleeps = 'wakes by page fault' in guest.port.show()
         connected = guest.idle_device_use().wake_ups
-        want(0 < connected <= 550, f'{connected} wake-ups a second')
+        want(connected <= (40 if sleeps else 550),      # With keep-alives.
+             f'{connected} wake-ups a second')
 
-        guest.port.configure('max-pause=20ms')
-        slow = guest.idle_device_use().wake_ups
+        # So short a pause takes the place of the sleep.
+        guest.port.configure(f'max-pause={"400us" if sleeps else "20ms"}')
+        other = guest.idle_device_use().wake_ups
         guest.port.tool('ovs-vsctl', 'remove', 'Interface', guest.port.name,
                         'options', 'max-pause')
-        want(slow <= 150, f'{slow} wake-ups a second with max-pause=20ms')
+        want((other > 150) == sleeps, f'{other} wake-ups with max-pause')
     unconnected = guest.idle_device_use().wake_ups
     want(unconnected <= 20, f'{unconnected} wake-ups a second without QPs')
     bed.notes.append(f'interrupts per read: {shares[0]:.2f}, {shares[1]:.2f}; '

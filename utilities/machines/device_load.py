@@ -98,8 +98,10 @@ def device(port: Port, *options: str) -> Iterator[int]:
                                  f'--socket={log.with_suffix(".sock")}',
                                  *options), log)
     try:
-        wait_for(f'the device, with the log {log}',
-                 lambda: 'ready at' in log.read_text())
+        wait_for('the device', lambda: 'ready at' in log.read_text()
+                 or process.poll() is not None)
+        if process.returncode is not None:
+            raise Failure(f'pvrdma-vm has ended: {log.read_text()}')
         yield process.pid
     finally:
         process.terminate()

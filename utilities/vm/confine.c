@@ -211,11 +211,11 @@ allow_hca_calls(scmp_filter_ctx filter)
     add(filter, SCMP_ACT_ALLOW, "prlimit64", 2, memlock);
 }
 
-/* Returns a filter that allows the 'n' 'calls'. */
+/* Returns a filter that allows the 'n' 'calls', and gives others 'action'. */
 static scmp_filter_ctx
-create_filter(const char *const calls[], size_t n)
+create_filter(uint32_t action, const char *const calls[], size_t n)
 {
-    scmp_filter_ctx filter = seccomp_init(SCMP_ACT_TRAP);
+    scmp_filter_ctx filter = seccomp_init(action);
 
     if (!filter) {
         fatal(tool_failure, "seccomp filter: the kernel does not support it; "
@@ -233,7 +233,7 @@ create_filter(const char *const calls[], size_t n)
 static void
 confine_calls(bool hca)
 {
-    scmp_filter_ctx filter = create_filter(plain_calls,
+    scmp_filter_ctx filter = create_filter(SCMP_ACT_TRAP, plain_calls,
                                            N_ELEMENTS(plain_calls));
     const uint32_t pid = getpid();
 
@@ -394,6 +394,16 @@ confine_process(bool hca)
     confine_calls(hca);
 }
 
+/* Lets 'filter' allow the allocation of memory, loads it and frees it. */
+static void
+load_with_mmap(scmp_filter_ctx filter)
+{
+    add_rule(filter, (struct rule) { "mmap", 2, PROT_EXEC, 0 });
+    add_rule(filter, (struct rule) { "mmap2", 2, PROT_EXEC, 0 });
+    check(seccomp_load(filter), "load");        /* Sets no_new_privs. */
+    seccomp_release(filter);
+}
+
 /* Confines the process of inspector.h for good, or exits.  It can open files
  * only for reading.  Landlock would hide QEMU's mappings. */
 void
@@ -401,13 +411,27 @@ confine_inspector(void)
 {
     /* A sanitizer's allocator makes any of the device's calls. */
     scmp_filter_ctx filter
-        = SYS_SANITIZED ? create_filter(plain_calls, N_ELEMENTS(plain_calls))
-          : create_filter(inspector_calls, N_ELEMENTS(inspector_calls));
+        = SYS_SANITIZED
+          ? create_filter(SCMP_ACT_TRAP, plain_calls, N_ELEMENTS(plain_calls))
+          : create_filter(SCMP_ACT_TRAP, inspector_calls,
+                          N_ELEMENTS(inspector_calls));
     const uint32_t changing = O_ACCMODE | O_CREAT | O_TRUNC;
 
     add_rule(filter, (struct rule) { "openat", 2, changing, O_RDONLY });
-    add_rule(filter, (struct rule) { "mmap", 2, PROT_EXEC, 0 });
-    add_rule(filter, (struct rule) { "mmap2", 2, PROT_EXEC, 0 });
-    check(seccomp_load(filter), "load");        /* Sets no_new_privs. */
-    seccomp_release(filter);
+    load_with_mmap(filter);
+}
+
+/* Confines the process of doorbell-server.h for good, or exits.  Other calls
+ * fail without a signal, since the server's death would be the VM's. */
+void
+confine_doorbell_server(void)
+{
+    static const char *const calls[] = {
+        "brk", "exit_group", "futex", "madvise", "munmap", "read",
+        "restart_syscall", "write", "writev",
+    };
+    scmp_filter_ctx filter = create_filter(SCMP_ACT_ERRNO(EPERM), calls,
+                                           N_ELEMENTS(calls));
+
+    load_with_mmap(filter);
 }

@@ -28,5 +28,6 @@ bool confine_can_allow_hca(void);
 void confine_keep_hca_directory(void);
 void confine_process(bool hca);
 void confine_inspector(void);
+void confine_doorbell_server(void);
 
 #endif /* utilities/vm/confine.h */

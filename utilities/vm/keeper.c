@@ -20,6 +20,7 @@
 #include "frontend/vm/vm-device.h"
 #include "tool.h"
 #include "vm/keeper-msg.h"
+#include "vm/notify.h"
 #include "vm/waiting.h"
 #include "vm/worker.h"
 
@@ -95,7 +96,8 @@ static _Noreturn void
 become_worker(struct keeper *k, int program_fd, int fd)
 {
     int own_fds[] = { k->current.fd, k->next.fd, k->next.program_fd,
-                      k->reload_fd, k->config->notify_fd };
+                      k->reload_fd, k->config->notify_fd,
+                      k->config->doorbells.life_fd };
 
     /* If the keeper has died already, the worker finds 'fd' closed. */
     prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
@@ -273,9 +275,7 @@ announce(struct keeper *k)
     k->announced = true;
     tool_log("port %s: ready at %s for -device vfio-user-pci, which needs "
              "QEMU 10.1 or later", k->port, k->config->socket_path);
-    if (k->config->notify_fd >= 0) {
-        send(k->config->notify_fd, "READY=1", strlen("READY=1"), 0);
-    }
+    notify_send(k->config->notify_fd, "READY=1", -1);
 }
 
 static void
@@ -328,13 +328,18 @@ run_once(struct keeper *k)
         { k->next.fd, POLLIN },
         { k->announced && !k->next.pid ? k->reload_fd : -1, POLLIN },
         { k->current.fd, POLLIN },
+        { k->config->doorbells.life_fd, POLLIN },
     };
 
     poll(fds, sizeof fds / sizeof fds[0], k->next.pid ? 1000 : -1);
     if (fds[0].revents) {
         return false;
     }
-    if (fds[1].revents) {
+    if (fds[4].revents) {
+        fatal(tool_failure, "port %s: process pvrdma-wake has died, so a VM "
+              "ends at its next doorbell; start pvrdma-vm and the VM again",
+              k->port);
+    } else if (fds[1].revents) {
         hear(k, &k->next);
     } else if (fds[2].revents) {
         take_signal(k->reload_fd);
@@ -375,6 +380,8 @@ keeper_run(const struct keeper_config *config)
     k.slots[KEEPER_SLOT_CARRIER] = config->carrier_listen_fd;
     k.slots[KEEPER_SLOT_QTEST] = config->qtest_listen_fd;
     k.slots[KEEPER_SLOT_INSPECTOR] = config->inspector_fd;
+    k.slots[KEEPER_SLOT_DOORBELLS] = config->doorbells.file_fd;
+    k.slots[KEEPER_SLOT_ALARM] = config->doorbells.alarm_fd;
     sigemptyset(&set);
     sigaddset(&set, SIGUSR2);
     k.reload_fd = signalfd(-1, &set, SFD_CLOEXEC);

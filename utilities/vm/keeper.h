@@ -21,6 +21,8 @@
  * Trust: it reads nothing of the guest's or QEMU's.  Of a worker it takes
  * descriptors, which it only passes on, and two numbers. */
 
+#include "vm/doorbell-server.h"
+
 struct vm_config;
 
 struct keeper_config {
@@ -29,6 +31,7 @@ struct keeper_config {
     const char *socket_path;
     int listen_fd, nic_listen_fd, inspector_fd;
     int carrier_listen_fd, qtest_listen_fd;
+    struct doorbell_server doorbells;
     int notify_fd;              /* To the service manager, or -1. */
 };
 

@@ -27,7 +27,7 @@
 
 #define RETRY_ACCEPT_MS 1000
 
-_Static_assert((int) VM_N_SLOTS <= (int) KEEPER_SLOT_CARRIER, "slots");
+_Static_assert((int) VM_N_SLOTS <= (int) KEEPER_SLOT_DOORBELLS, "slots");
 
 static struct vm_config config;
 static struct vm_keeper keeper;
@@ -281,6 +281,7 @@ worker_run(const struct vm_config *options, int keeper_fd)
     config.look_up_sharing = inspector_ask;
     config.keeper = &keeper;
     config.carrier_listen_fds = &slots[KEEPER_SLOT_CARRIER];
+    config.waking_fds = &slots[KEEPER_SLOT_DOORBELLS];
     config.log = log_line;
     port = basename(config.port_dir);
     memset(slots, -1, sizeof slots);

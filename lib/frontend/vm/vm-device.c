@@ -101,6 +101,7 @@ handle_settings(void *dev_, uint32_t doorbells, uint32_t max_pause_us)
     atomic_store(&dev->port_doorbells,
                  doorbells <= DOORBELLS_POLLED ? doorbells : DOORBELLS_UNSET);
     atomic_store(&dev->poller.max_pause_ns, us * CLOCK_NS_PER_US);
+    poller_wake(&dev->poller);
 }
 
 static void

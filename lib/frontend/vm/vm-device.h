@@ -77,6 +77,11 @@ struct vm_config {
      * NULL.  They take a keeper. */
     const int *carrier_listen_fds;
 
+    /* A file of VM_UAR_SIZE bytes for the doorbell pages, and an eventfd.  The
+     * first access to a page after MADV_REMOVE signals the eventfd, so an idle
+     * poller can sleep.  NULL, or -1 for both: the poller only pauses. */
+    const int *waking_fds;
+
     /* Takes a line for the operator, without a newline.  Any thread may call
      * it; the device limits the rate. */
     void (*log)(void *aux, const char *line);

@@ -145,7 +145,11 @@ vm_port_report(struct vm_device *dev)
         snprintf(all + n, sizeof all - n, "%s%s",
                  n && problems[i][0] ? ". " : "", problems[i]);
     }
-    device_report_vm(dev->core, dev->common_version, all);
+    device_report_vm(dev->core, dev->common_version,
+                     !dev->poller.mode ? PORT_VM_WAKING_UNKNOWN
+                     : !dev->poller.uar ? PORT_VM_BY_TRAP
+                     : dev->poller.may_sleep ? PORT_VM_BY_FAULT
+                     : PORT_VM_BY_POLLING, all);
 }
 
 /* An access to bus address 'addr' has failed.  If the guest has RAM there,

@@ -668,14 +668,17 @@ boot(struct conf_vm *vm)
     const struct conf_ep *ep = vm->ep;
     const struct drv_config config = { .ram_size = ep->size + RAM_FOR_QUEUES };
     uint8_t gid[16];
-    int fd;
+    int fd, alarm_fd = 0;
 
-    int error = vm_host_start(fake_agent_dir(conf_agent, ep->port),
-                              conf_mode->doorbells, &vm->host, &fd);
+    /* The idle pollers of even ports sleep, and the others pause. */
+    int error = vm_host_start_waking(fake_agent_dir(conf_agent, ep->port),
+                                     conf_mode->doorbells, &vm->host, &fd,
+                                     ep->port % 2 ? NULL : &alarm_fd);
     if (!error) {
         error = vm_driver_open(fd, &config, &vm->driver);
     }
     if (!error) {
+        vm->driver->alarm_fd = alarm_fd;
         fake_agent_gid(ep->port, gid);
         error = vm_driver_bind(vm->driver, 0, gid);
     }

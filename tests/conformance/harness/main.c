@@ -44,6 +44,8 @@ static const struct conf_mode modes[] = {
     { .name = "vm-polled", .vm = true, .doorbells = DOORBELLS_POLLED },
     { .name = "vm-auto", .vm = true, .doorbells = DOORBELLS_AUTO },
     { .name = "vm-tcp", .vm = true, .streams = FAKE_TCP },
+    { .name = "vm-tcp-polled", .vm = true, .streams = FAKE_TCP,
+      .doorbells = DOORBELLS_POLLED },
     { .name = "hca", .streams = FAKE_HCA },
     { .name = "vm-hca", .vm = true, .streams = FAKE_HCA },
     { .name = "vm-hca-auto", .vm = true, .streams = FAKE_HCA,

@@ -544,7 +544,7 @@ const struct conf_case stream_cases[] = {
     CASE(test_stream_breaks_anywhere, ON_STREAM | NOT_RELOADED),
     CASE(test_stream_breaks_in_large_messages, ON_STREAM | NOT_RELOADED),
     CASE_NOT_VM(test_stream_long_responses, ON_STREAM, VM_HOLDS_LANE),
-    CASE(test_stream_odd_responses, ON_STREAM | NOT_RELOADED),
+    CASE(test_stream_odd_responses, ON_STREAM | NOT_RELOADED | NOT_MAPPED),
     CASE(test_stream_comes_back, ON_STREAM | NOT_RELOADED),
     CASE(test_stream_does_not_come_back, ON_STREAM | NOT_RELOADED),
     CASE(test_stream_slow_peer, ON_STREAM | NOT_RELOADED),
@@ -552,6 +552,6 @@ const struct conf_case stream_cases[] = {
     CASE_NOT_VM(test_stream_memory_taken_back, ON_STREAM, VM_HOLDS_LANE),
     CASE(test_stream_garbage, ON_STREAM | NOT_RELOADED),
     CASE(test_stream_silent_network, ON_TCP | NOT_RELOADED),
-    CASE(test_stream_older_clock, ON_STREAM | NOT_RELOADED),
+    CASE(test_stream_older_clock, ON_STREAM | NOT_RELOADED | NOT_MAPPED),
     { 0 },
 };

@@ -199,7 +199,7 @@ run_model(struct guest *g, uint32_t seed)
             CU_ASSERT(!vm_driver_arm(&loop->cq, false));
             loop->asleep = !take(loop, 2 * DEPTH);
         } else {
-            usleep(arena_random(&seed) % 3000);
+            usleep(arena_random(&seed) % 12000);        /* Some sleeps. */
         }
     }
     return take_all(g);
@@ -223,6 +223,27 @@ test_doorbells_wake_a_program(void)
     REQUIRE(open_guest(&g, false));
     conf_vm_stop_interrupts(g.r.vm);
     REQUIRE(run_model(&g, 2));
+}
+
+/* The poller sleeps, and a doorbell that its page takes along is not lost. */
+static void
+test_doorbells_around_a_sleep(void)
+{
+    struct guest g;
+
+    REQUIRE(open_guest(&g, true));
+    struct vm_driver *driver = g.r.driver;
+    for (int i = 0; i < 2 * N_LOOPS; i++) {
+        uint64_t n_faults = driver->n_faults;
+
+        driver->loses_doorbells = i % 2;
+        for (int ms = 8; driver->n_faults == n_faults; ms *= 2) {
+            REQUIRE(ms < (int) conf_ms(10000));
+            usleep(ms * 1000);
+            REQUIRE(post(&g.loops[i / 2], true) && take_all(&g));
+        }
+    }
+    driver->loses_doorbells = false;
 }
 
 /* Nonsense in the mapped pages can only hide the guest's own doorbells. */
@@ -254,6 +275,7 @@ const struct conf_case vm_doorbell_cases[] = {
     CASE(test_doorbells_of_destroyed_queues, ON_MAPPED_VM),
     CASE(test_doorbells_wake_the_kernel, ON_VM),
     CASE(test_doorbells_wake_a_program, ON_VM),
+    CASE(test_doorbells_around_a_sleep, ON_MAPPED_VM),
     CASE(test_doorbells_scribbled, RACING(ON_MAPPED_VM)),
     { 0 },
 };

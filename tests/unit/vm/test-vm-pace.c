@@ -131,6 +131,31 @@ test_pace_settings(void)
               && mode == DOORBELLS_POLLED);
 }
 
+static void
+test_pace_sleeps_unless_woken_in_vain(void)
+{
+    const uint64_t ms = CLOCK_NS_PER_MS;
+    struct pace pace = { .heard_ns = 0 };
+    uint64_t now = 1000 * ms;
+    int n_sleeps = 0;
+
+    pace_note_work(&pace, now);
+    CU_ASSERT(!pace_should_sleep(&pace, now + 3 * ms, 2 * ms));
+    CU_ASSERT(pace_should_sleep(&pace, now + 4 * ms, 2 * ms));
+    CU_ASSERT(!pace_should_sleep(&pace, now + 1000 * ms, ms / 10));
+
+    /* A program polls an empty CQ for ten seconds. */
+    for (; now < 11000 * ms; now += ms) {
+        if (pace_should_sleep(&pace, now, 2 * ms)) {
+            pace_note_sleep(&pace, now, now);
+            n_sleeps++;
+        }
+    }
+    CU_ASSERT(n_sleeps >= 10 && n_sleeps <= 20);
+    pace_note_sleep(&pace, now, now + 100 * ms);
+    CU_ASSERT(pace_should_sleep(&pace, now + 104 * ms, 2 * ms));
+}
+
 int
 main(void)
 {
@@ -142,6 +167,7 @@ main(void)
     CU_ADD_TEST(suite, test_pace_pauses_grow_with_silence);
     CU_ADD_TEST(suite, test_pace_spins_while_it_pays);
     CU_ADD_TEST(suite, test_pace_yields_a_crowded_host);
+    CU_ADD_TEST(suite, test_pace_sleeps_unless_woken_in_vain);
     CU_ADD_TEST(suite, test_pace_batches_follow_the_depth);
     CU_ADD_TEST(suite, test_pace_settings);
     return cunit_run();

@@ -32,6 +32,7 @@ struct vm_session {
     bool leaves;                /* Its VM_LEAVE was accepted. */
     uint32_t presence;          /* enum port_vm_presence, as reported. */
     uint32_t device_version;    /* As reported; 0: not yet. */
+    enum port_vm_waking waking; /* As reported. */
     char problem[PORT_VM_PROBLEM_SIZE]; /* Printable ASCII; empty: none. */
 
     /* The last VM_DHCP; all zeros before the first ATTRS. */

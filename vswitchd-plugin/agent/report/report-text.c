@@ -239,6 +239,10 @@ format_vm(const struct json *vm, struct ds *ds)
     }
     ds_put_cstr(ds, json_boolean(get(vm, "relayed")) ? ", tcp by a relay\n"
                                                      : "\n");
+    if (get(vm, "wakes_by")) {
+        ds_put_format(ds, "    when idle, wakes by %s\n",
+                      get_string(vm, "wakes_by"));
+    }
     for (size_t i = 0; i < ARRAY_SIZE(problems); i++) {
         if (get(vm, problems[i])) {
             ds_put_format(ds, "    problem: %s\n",

@@ -256,9 +256,17 @@ qps_of_session(const struct session *s)
 static struct json *
 vm_to_json(const struct session *s)
 {
+    static const char *const wakings[] = {
+        [PORT_VM_BY_TRAP] = "trap",
+        [PORT_VM_BY_POLLING] = "polling",
+        [PORT_VM_BY_FAULT] = "page fault",
+    };
     struct json *json = json_object_create();
 
     put_int(json, "device_version", s->vm->device_version);
+    if (s->vm->waking) {
+        json_object_put_string(json, "wakes_by", wakings[s->vm->waking]);
+    }
     json_object_put(json, "relayed",
                     json_boolean_create(!session_may_hold_tcp(s)));
     if (s->vm->problem[0]) {

@@ -9,6 +9,9 @@
 #define TIME_PER_LOSS 64
 #define MAX_CROWDED_NS (250 * CLOCK_NS_PER_MS)
 
+#define SLEEP_AFTER_NS (SILENCE_PER_PAUSE * PACE_SLEEP_NS)
+#define MAX_VAIN_SLEEPS 8
+
 static uint64_t
 least(uint64_t a, uint64_t b)
 {
@@ -27,6 +30,7 @@ pace_note_work(struct pace *pace, uint64_t now_ns)
                               PACE_MAX_SPIN_NS);
     }
     pace->heard_ns = pace->work_ns = now_ns;
+    pace->n_vain_sleeps = 0;
 }
 
 /* The thread was without a processor for 'lost_ns' while it spun. */
@@ -50,4 +54,21 @@ pace_pause(const struct pace *pace, uint64_t now_ns, uint64_t max_ns)
     }
     return least(pause_ns > PACE_MIN_PAUSE_NS ? pause_ns : PACE_MIN_PAUSE_NS,
                  max_ns);
+}
+
+/* Should the thread sleep instead of a pause of at most 'max_ns'? */
+bool
+pace_should_sleep(const struct pace *pace, uint64_t now_ns, uint64_t max_ns)
+{
+    return max_ns >= PACE_SLEEP_NS
+           && now_ns - pace->heard_ns >= SLEEP_AFTER_NS << pace->n_vain_sleeps;
+}
+
+/* The thread has slept from 'start_ns' until now. */
+void
+pace_note_sleep(struct pace *pace, uint64_t start_ns, uint64_t now_ns)
+{
+    pace->n_vain_sleeps = now_ns - start_ns >= SLEEP_AFTER_NS ? 0
+                          : least(pace->n_vain_sleeps + 1, MAX_VAIN_SLEEPS);
+    pace->heard_ns = now_ns;
 }

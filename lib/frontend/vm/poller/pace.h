@@ -4,8 +4,8 @@
 #ifndef FRONTEND_VM_POLLER_PACE_H
 #define FRONTEND_VM_POLLER_PACE_H 1
 
-/* When the poller spins, and how long it pauses.
- * ==============================================
+/* When the poller spins, how long it pauses, and when it sleeps.
+ * ==============================================================
  *
  * A pause is an eighth of the silence before it, so a guest waits for a small
  * share of its own think time.
@@ -15,6 +15,10 @@
  * its processor to a spinning vCPU waits for a whole time slice, whereas one
  * that wakes from a pause preempts it.  So a long loss ends all spinning for a
  * while.
+ *
+ * A sleep begins when a pause would be several times the wake-up.  A program
+ * that polls an empty CQ writes its page all the time, and ends each sleep at
+ * once.  Each such sleep doubles the silence before the next.
  *
  * Place: poller.c gives the times.  This module reads no clock. */
 
@@ -26,6 +30,7 @@
 #define PACE_MIN_PAUSE_NS (50 * CLOCK_NS_PER_US)
 #define PACE_MAX_SPIN_NS (500 * CLOCK_NS_PER_US)
 #define PACE_STALL_NS (500 * CLOCK_NS_PER_US)   /* The least long loss. */
+#define PACE_SLEEP_NS (500 * CLOCK_NS_PER_US)   /* Replaces such a pause. */
 
 /* All zeros is a device that has been silent for long. */
 struct pace {
@@ -33,10 +38,13 @@ struct pace {
     uint64_t work_ns;           /* When there was work last. */
     uint64_t spin_ns;           /* How long to spin after that. */
     uint64_t crowded_ns;        /* No spinning before this time. */
+    unsigned int n_vain_sleeps; /* In a row, without work between them. */
 };
 
 void pace_note_work(struct pace *, uint64_t now_ns);
 void pace_note_loss(struct pace *, uint64_t now_ns, uint64_t lost_ns);
 uint64_t pace_pause(const struct pace *, uint64_t now_ns, uint64_t max_ns);
+bool pace_should_sleep(const struct pace *, uint64_t now_ns, uint64_t max_ns);
+void pace_note_sleep(struct pace *, uint64_t start_ns, uint64_t now_ns);
 
 #endif /* lib/frontend/vm/poller/pace.h */

@@ -162,3 +162,18 @@ poller_sweep(struct vm_poller *poller, uint32_t done_key)
     poller->sweep_key = object ? object->watch.key : 0;
     return work;
 }
+
+/* Looks at all queues, and at no doorbell.  Returns true if the core took a
+ * send. */
+bool
+poller_sweep_all(struct vm_poller *poller)
+{
+    bool work = false;
+
+    for (struct vm_object *object = atomic_load(&poller->queues); object;
+         object = atomic_load(&object->watch.next)) {
+        work |= visit(poller, object);
+    }
+    cork_release(&poller->corked);
+    return work;
+}

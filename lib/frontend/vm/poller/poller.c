@@ -6,6 +6,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
+#include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <unistd.h>
@@ -28,8 +30,6 @@
 
 /* The default, 50 us, would double the shortest pause. */
 #define TIMER_SLACK_NS 1000
-
-#define UAR_SIZE ((size_t) VM_N_UARS * ABI_PAGE_SIZE)
 
 /* Grace periods.  ThreadSanitizer does not see the order that liburcu gives,
  * so this word repeats it. */
@@ -239,30 +239,50 @@ poller_wake(struct vm_poller *poller)
     atomic_store(&poller->woken, true);
     if (atomic_load(&poller->asleep)
         && atomic_exchange(&poller->asleep, false)) {
-        sem_post(&poller->alarm);
+        eventfd_write(poller->alarm_fd, 1);
     }
 }
 
-/* Waits until 'end_ns', if that is not 0, or for poller_wake(). */
+/* Waits for poller_wake() or a page fault, but for at most 'ns' unless that is
+ * 0. */
 static void
-take_pause(struct vm_poller *poller, uint64_t end_ns)
+take_pause(struct vm_poller *poller, uint64_t ns)
 {
-    const struct timespec end = { .tv_sec = end_ns / CLOCK_NS_PER_S,
-                                  .tv_nsec = end_ns % CLOCK_NS_PER_S };
+    const struct timespec timeout = { .tv_sec = ns / CLOCK_NS_PER_S,
+                                      .tv_nsec = ns % CLOCK_NS_PER_S };
+    struct pollfd alarm = { poller->alarm_fd, POLLIN, 0 };
+    eventfd_t count = 0;
 
     urcu_qsbr_thread_offline();
     atomic_store(&poller->asleep, true);
 
     /* The last round may have taken the wake-up of poller_stop(). */
-    if (!atomic_load(&poller->woken) && !atomic_load(&poller->stop)) {
-        if (end_ns) {
-            sem_clockwait(&poller->alarm, CLOCK_MONOTONIC, &end);
-        } else {
-            sem_wait(&poller->alarm);
-        }
+    if (!atomic_load(&poller->woken) && !atomic_load(&poller->stop)
+        && ppoll(&alarm, 1, ns ? &timeout : NULL, NULL) > 0) {
+        eventfd_read(alarm.fd, &count);
     }
     atomic_store(&poller->asleep, false);
     urcu_qsbr_thread_online();
+}
+
+/* Drops the pages, so that the next doorbell is a page fault, and waits for
+ * that.  A doorbell since the last look goes with its page, but its request
+ * was in the ring before. */
+static void
+sleep_until_rung(struct vm_poller *poller, struct pace *pace)
+{
+    uint64_t start_ns = clock_now_ns();
+
+    urcu_qsbr_thread_offline();
+    bool dropped = !madvise(poller->uar, VM_UAR_SIZE, MADV_REMOVE);
+    urcu_qsbr_thread_online();
+
+    bool work = poller_sweep_all(poller);
+    SHOW_RCU_ORDER();
+    if (dropped && !work) {
+        take_pause(poller, 0);
+    }
+    pace_note_sleep(pace, start_ns, clock_now_ns());
 }
 
 /* Returns how long this thread has been without a processor, from some time in
@@ -344,9 +364,13 @@ poller_main(void *poller_)
         SHOW_RCU_ORDER();
         if (shift.spinning || is_sweeping(poller)) {
             urcu_qsbr_quiescent_state();
+        } else if (poller->n_busy_cqs) {
+            take_pause(poller, pause_ns);
+        } else if (poller->may_sleep && n_queues
+                   && pace_should_sleep(&shift.pace, shift.look_ns, max_ns)) {
+            sleep_until_rung(poller, &shift.pace);
         } else {
-            take_pause(poller, n_queues || poller->n_busy_cqs
-                               ? shift.look_ns + pause_ns : 0);
+            take_pause(poller, n_queues ? pause_ns : 0);
         }
     }
     urcu_qsbr_unregister_thread();
@@ -357,7 +381,29 @@ void
 poller_init(struct vm_poller *poller)
 {
     id_table_init(&poller->objects);
-    sem_init(&poller->alarm, 0, 0);
+    poller->alarm_fd = -1;
+}
+
+/* Returns a file for the pages of a poller that never sleeps, or -1. */
+static int
+create_plain_pages(void)
+{
+    int fd = memfd_create("pvrdma-uar", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+
+    if (fd >= 0 && (ftruncate(fd, VM_UAR_SIZE)
+                    || fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW))) {
+        close(fd);
+        return -1;
+    }
+    return fd;
+}
+
+static bool
+are_plain_pages(int fd)
+{
+    int seals = fcntl(fd, F_GET_SEALS);
+
+    return seals > 0 && seals & F_SEAL_SHRINK;
 }
 
 /* Makes the UAR pages that QEMU is to map in 'mode', if any, or takes those of
@@ -374,13 +420,21 @@ poller_map(struct vm_device *dev, enum doorbells mode, int fd)
     }
     poller->n_pages = mode == DOORBELLS_POLLED ? VM_N_UARS : 1;
     region->map_size = (uint64_t) poller->n_pages * ABI_PAGE_SIZE;
-    region->fd = fd >= 0 ? fd : memfd_create("pvrdma-uar",
-                                             MFD_CLOEXEC | MFD_ALLOW_SEALING);
-    if (region->fd < 0 || ftruncate(region->fd, UAR_SIZE)
-        || fcntl(region->fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW)) {
+
+    const int *waking = dev->config.waking_fds;
+    poller->may_sleep = waking && waking[0] >= 0
+                        && (fd < 0 || !are_plain_pages(fd));
+    if (poller->may_sleep) {
+        region->fd = fd >= 0 ? fd : fcntl(waking[0], F_DUPFD_CLOEXEC, 0);
+        poller->alarm_fd = fcntl(waking[1], F_DUPFD_CLOEXEC, 0);
+    } else {
+        region->fd = fd >= 0 ? fd : create_plain_pages();
+        poller->alarm_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    }
+    if (region->fd < 0 || poller->alarm_fd < 0) {
         return errno;
     }
-    void *uar = mmap(NULL, UAR_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED,
+    void *uar = mmap(NULL, VM_UAR_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED,
                      region->fd, 0);
     if (uar == MAP_FAILED) {
         return errno;
@@ -421,11 +475,13 @@ poller_uninit(struct vm_device *dev)
     int fd = dev->server.regions[ABI_BAR_UAR].fd;
 
     if (poller->uar) {
-        munmap(poller->uar, UAR_SIZE);
+        munmap(poller->uar, VM_UAR_SIZE);
     }
     if (fd >= 0) {
         close(fd);
     }
-    sem_destroy(&poller->alarm);
+    if (poller->alarm_fd >= 0) {
+        close(poller->alarm_fd);
+    }
     id_table_uninit(&poller->objects);
 }

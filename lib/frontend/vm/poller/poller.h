@@ -13,7 +13,7 @@
  *     poller.c         the thread and its rounds
  *     poller-queues.c  which QPs and SRQs have rung
  *     poller-cqs.c     when a CQ is notified
- *     pace.c           when the thread spins or pauses
+ *     pace.c           when the thread spins, pauses or sleeps
  *
  * Thread-safety: the device's thread adds and removes objects.  The poller
  * reads them and the bus under RCU, and keeps only keys from one round to the
@@ -23,17 +23,18 @@
  * and a round's cost is bounded whatever the pages hold. */
 
 #include <pthread.h>
-#include <semaphore.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "base/id-table.h"
+#include "frontend/vm/abi.h"
 #include "frontend/vm/poller/batch.h"
 #include "verbs/cork.h"
 #include "wire/doorbells.h"
 
 #define VM_N_UARS 512           /* UAR pages; page 0 is the kernel's. */
+#define VM_UAR_SIZE ((size_t) VM_N_UARS * ABI_PAGE_SIZE)
 #define VM_MAX_QUEUES 32768     /* QPs, CQs, SRQs and PDs, each. */
 
 #define POLLER_N_RECENT 256
@@ -80,6 +81,8 @@ struct vm_poller {
     enum doorbells mode;
     uint32_t *uar;              /* The UAR pages. */
     uint32_t n_pages;           /* The first ones, which QEMU maps. */
+    bool may_sleep;             /* They are those of 'waking_fds'. */
+    int alarm_fd;               /* An eventfd that ends a pause or a sleep. */
     pthread_t thread;
     bool started;               /* 'thread' runs. */
 
@@ -95,8 +98,7 @@ struct vm_poller {
     /* Any thread writes these. */
     _Atomic uint64_t max_pause_ns;      /* While QPs are connected. */
     _Atomic bool woken;         /* The silence is over. */
-    _Atomic bool asleep;        /* 'thread' waits for 'alarm'. */
-    sem_t alarm;
+    _Atomic bool asleep;        /* 'thread' waits for 'alarm_fd'. */
     _Atomic bool any_new_cqs;
     _Atomic uint64_t new_cqs[VM_MAX_QUEUES / 64];       /* Now busy. */
 
@@ -126,6 +128,7 @@ bool poller_run_round(struct vm_poller *, bool serve);
 bool poller_look(struct vm_object *);
 bool poller_answer(struct vm_poller *, uint32_t key);
 bool poller_visit_recent(struct vm_poller *, uint32_t done_key);
+bool poller_sweep_all(struct vm_poller *);
 bool poller_sweep(struct vm_poller *, uint32_t done_key);
 
 /* poller-cqs.c */
