@@ -222,6 +222,7 @@ receive_request(struct qp *qp, struct transport_rx *rx,
         }
     } else if (op >= CHAN_OP_READ_REQ) {
         qp_flow(qp)->ack_psn = PACKET_NO_ACK;   /* Its response implies it. */
+        reply_drop_completed(qp);
     } else if (plain_op(resp->op) == plain_op(op)) {
         resp->op = op;
     }

@@ -239,53 +239,145 @@ reply_at(const struct qp *qp, unsigned int i)
     return &q->ring[(q->first + i) % REPLY_MAX];
 }
 
+static void
+remove_first_reply(struct qp *qp)
+{
+    qp_rc(qp)->replies.first = (qp_rc(qp)->replies.first + 1) % REPLY_MAX;
+    qp->resp.n_replies--;
+}
+
+/* Returns the PSN behind the last response of 'reply'. */
+static uint32_t
+end_of(const struct qp *qp, const struct reply *reply)
+{
+    uint32_t n_left = reply->op == CHAN_OP_READ_RESP
+                      ? qp_n_psns(qp, reply->left) : 1;
+
+    return (reply->psn + n_left) & CHAN_PSN_MASK;
+}
+
 /* Returns the queued reply that 'psn' belongs to, or NULL. */
 static struct reply *
 find_queued(const struct qp *qp, uint32_t psn)
 {
     for (unsigned int i = 0; i < qp->resp.n_replies; i++) {
         struct reply *reply = reply_at(qp, i);
-        uint32_t n_left = reply->op == CHAN_OP_READ_RESP
-                          ? qp_n_psns(qp, reply->left) : 1;
-        uint32_t end = (reply->psn + n_left) & CHAN_PSN_MASK;
+
         if (chan_psn_diff(psn, reply->psn_first) >= 0
-            && chan_psn_diff(psn, end) < 0) {
+            && chan_psn_diff(psn, end_of(qp, reply)) < 0) {
             return reply;
         }
     }
     return NULL;
 }
 
-/* Makes 'reply' go back to its packet 'psn', if that was sent. */
+/* Makes 'reply' continue with its packet 'psn'. */
 static void
 restart(const struct qp *qp, struct reply *reply, uint32_t psn)
 {
-    int32_t n_sent = chan_psn_diff(reply->psn, psn);
+    int64_t size = chan_psn_diff(reply->psn, psn)
+                   * (INT64_C(1) << qp->sq.psn_shift);
 
-    if (n_sent >= 0) {
-        uint32_t size = (uint32_t) n_sent << qp->sq.psn_shift;
+    reply->va -= size;
+    reply->left += size;
+    reply->psn = psn;
+    reply->flags = CHAN_FIRST;
+}
 
-        reply->va -= size;
-        reply->left += size;
-        reply->psn = psn;
-        reply->flags = CHAN_FIRST;
+/* Drops the replies to the requests behind 'psn', and notes those that were
+ * never completed. */
+static void
+drop_behind(struct qp *qp, uint32_t psn)
+{
+    struct reply_queue *q = &qp_rc(qp)->replies;
+
+    for (; qp->resp.n_replies; qp->resp.n_replies--) {
+        const struct reply *last = reply_at(qp, qp->resp.n_replies - 1);
+
+        if (!chan_psn_is_before(psn, last->psn_first)) {
+            break;
+        }
+        if (!last->repeated) {
+            bool is_only = q->owed_psn == q->owed_end;
+
+            if (is_only || chan_psn_is_before(last->psn_first, q->owed_psn)) {
+                q->owed_psn = last->psn_first;
+            }
+            if (is_only || chan_psn_is_before(q->owed_end, end_of(qp, last))) {
+                q->owed_end = end_of(qp, last);
+            }
+        }
     }
 }
 
-/* Moves the newest reply before those with later PSNs, which the requester
- * would discard until it has this one. */
-static void
-sort_in(const struct qp *qp)
+/* Has the request with 'psn' lost its reply in drop_behind()? */
+static bool
+is_owed(const struct qp *qp, uint32_t psn)
 {
-    for (unsigned int i = qp->resp.n_replies; i > 1; i--) {
-        struct reply *before = reply_at(qp, i - 2);
-        const struct reply newest = *reply_at(qp, i - 1);
+    const struct reply_queue *q = &qp_rc(qp)->replies;
 
-        if (!chan_psn_is_before(newest.psn, before->psn)) {
+    return ((psn - q->owed_psn) & CHAN_PSN_MASK)
+           < ((q->owed_end - q->owed_psn) & CHAN_PSN_MASK);
+}
+
+/* If the newest reply is owed, its requester still waits for it.  It then
+ * counts as the first reply, which fails the QP if its key goes. */
+static void
+restore_owed(struct qp *qp)
+{
+    struct reply_queue *q = &qp_rc(qp)->replies;
+    struct reply *reply = reply_at(qp, qp->resp.n_replies - 1);
+    uint32_t end = end_of(qp, reply);
+
+    if (is_owed(qp, reply->psn)) {
+        reply->repeated = false;
+        q->owed_psn = is_owed(qp, end) ? end : q->owed_end;
+    }
+}
+
+/* Returns true if there is room for a repeated reply with 'psn'.  On a packet
+ * transport it replaces the later ones: the requester has gone back, discards
+ * their responses and asks for them again. */
+static bool
+make_room(struct qp *qp, uint32_t psn)
+{
+    if (qp_has_packets(qp)) {
+        drop_behind(qp, psn);
+    }
+    return qp->resp.n_replies < REPLY_MAX;
+}
+
+static void
+repeat_read(struct qp *qp, const struct transport_rx *rx)
+{
+    uint32_t psn = chan_psn(rx->hdr.w1);
+    uint32_t n_known = chan_psn_diff(qp->resp.psn, psn);
+    struct chan_reth peer_reth;
+
+    memcpy(&peer_reth, rx->ext, sizeof peer_reth);
+    if (qp_n_psns(qp, peer_reth.length) <= n_known
+        && (!qp_has_packets(qp) || is_owed(qp, psn)
+            || responder_may_access(qp, &peer_reth, ACCESS_REMOTE_READ))
+        && make_room(qp, psn)) {
+        add_read(qp, &peer_reth, rx->hdr, true);
+        restore_owed(qp);
+    }
+}
+
+static void
+repeat_atomic(struct qp *qp, uint32_t psn)
+{
+    const struct reply_queue *q = &qp_rc(qp)->replies;
+
+    /* The last first: PSNs come again. */
+    for (unsigned int i = 1; i <= REPLY_MAX; i++) {
+        const struct reply_record *record
+            = &q->records[(q->next_record + REPLY_MAX - i) % REPLY_MAX];
+        if (record->valid && record->psn == psn && make_room(qp, psn)) {
+            add_result(qp, record->result, psn, true);
+            restore_owed(qp);
             break;
         }
-        *reply_at(qp, i - 1) = *before;
-        *before = newest;
     }
 }
 
@@ -295,38 +387,37 @@ void
 reply_repeat(struct qp *qp, const struct transport_rx *rx,
              struct cq_poller *poller)
 {
-    const struct reply_queue *q = &qp_rc(qp)->replies;
     uint32_t psn = chan_psn(rx->hdr.w1);
     struct reply *queued = find_queued(qp, psn);
 
-    if (queued && qp_has_packets(qp)) {
-        restart(qp, queued, psn);
-    }
-    if (qp->resp.n_replies >= REPLY_MAX || queued) {
+    if (!qp_has_packets(qp) && (qp->resp.n_replies >= REPLY_MAX || queued)) {
         return;                 /* It comes again, or is answered anyway. */
     }
-    if (chan_op(rx->hdr.w0) == CHAN_OP_READ_REQ) {
-        struct chan_reth peer_reth;
-        memcpy(&peer_reth, rx->ext, sizeof peer_reth);
-        uint32_t n_known = chan_psn_diff(qp->resp.psn, psn);
-        if (qp_n_psns(qp, peer_reth.length) <= n_known) {
-            add_read(qp, &peer_reth, rx->hdr, true);
-        }
+    if (queued) {
+        drop_behind(qp, psn);
+        restart(qp, queued, psn);
+    } else if (chan_op(rx->hdr.w0) == CHAN_OP_READ_REQ) {
+        repeat_read(qp, rx);
     } else {
-        /* The last first: PSNs come again. */
-        for (unsigned int i = 1; i <= REPLY_MAX; i++) {
-            const struct reply_record *record
-                = &q->records[(q->next_record + REPLY_MAX - i) % REPLY_MAX];
-            if (record->valid && record->psn == psn) {
-                add_result(qp, record->result, psn, true);
-                break;
-            }
-        }
+        repeat_atomic(qp, psn);
     }
-    if (qp_has_packets(qp)) {
-        sort_in(qp);
+    if (!qp_has_packets(qp)) {
+        reply_run(qp, poller);
+    } else if (qp->resp.n_replies) {
+        /* The turn comes after the batch, which may have newer duplicates. */
+        turn_wait(qp_lane(qp), &qp_rc(qp)->replies.turn);
     }
-    reply_run(qp, poller);
+}
+
+/* A new READ or atomic request has come.  Drops the repeated replies that its
+ * requester must have completed before it could send that request. */
+void
+reply_drop_completed(struct qp *qp)
+{
+    while (qp->resp.n_replies && first_reply(qp)->repeated
+           && qp->resp.n_replies >= qp->attr.max_dest_rd_atomic) {
+        remove_first_reply(qp);
+    }
 }
 
 /* Returns the payload of the reply behind the oldest; 0: there is none. */
@@ -382,13 +473,6 @@ send_memory(const struct qp *qp, struct transport_lane *t,
     }
     cursor_release_sent(&holds, t);
     return error;
-}
-
-static void
-remove_first_reply(struct qp *qp)
-{
-    qp_rc(qp)->replies.first = (qp_rc(qp)->replies.first + 1) % REPLY_MAX;
-    qp->resp.n_replies--;
 }
 
 /* Drops the oldest reply, a repeated READ whose key is gone.  The QP does not
@@ -543,6 +627,7 @@ reply_reset(struct qp *qp)
 
     turn_leave(&q->turn);
     q->first = q->next_record = 0;
+    q->owed_psn = q->owed_end = 0;
     qp->resp.n_replies = 0;
     for (unsigned int i = 0; i < REPLY_MAX; i++) {
         q->records[i].valid = false;

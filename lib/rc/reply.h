@@ -73,12 +73,17 @@ struct reply_queue {
     uint8_t next_record;        /* Index of the record to be replaced. */
     struct reply ring[REPLY_MAX];
     struct reply_record records[REPLY_MAX];
+
+    /* The PSNs whose first replies a duplicate has displaced. */
+    uint32_t owed_psn;          /* The first one. */
+    uint32_t owed_end;          /* Behind the last; 'owed_psn' if none. */
 };
 
 unsigned int reply_accept(struct qp *, const struct transport_rx *,
                           uint32_t *n_psnsp);
 void reply_repeat(struct qp *, const struct transport_rx *,
                   struct cq_poller *);
+void reply_drop_completed(struct qp *);
 void reply_run(struct qp *, struct cq_poller *);
 void reply_abandon(struct qp *);
 void reply_forget(struct qp *, struct cq_poller *);
