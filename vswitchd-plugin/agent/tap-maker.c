@@ -89,6 +89,26 @@ set_queue_length(struct ifreq *ifr)
            ? -ack.result.error : EIO;
 }
 
+/* Sets the longest queue up to 'length' that the kernel takes for the tap in
+ * '*ifr'.  Returns 0, or a positive errno if it takes none. */
+static int
+fit_queue_length(struct ifreq *ifr, uint32_t length)
+{
+    uint64_t taken = 0, refused = (uint64_t) length + 1;
+    int error = 0;
+
+    for (uint64_t n = length; n > taken; n = (taken + refused) / 2) {
+        ifr->ifr_qlen = (int) n;
+        error = set_queue_length(ifr);
+        if (error) {
+            refused = n;
+        } else {
+            taken = n;
+        }
+    }
+    return taken ? 0 : error;
+}
+
 /* Turns 'fd', of /dev/net/tun, into a tap.  Returns 0 or a positive errno. */
 static int
 make_tap(int fd, const struct tap_request *request)
@@ -101,9 +121,8 @@ make_tap(int fd, const struct tap_request *request)
     if (ioctl(fd, TUNSETIFF, &ifr)) {
         return errno;
     }
-    ifr.ifr_qlen = (int) request->queue_length;
 
-    int error = set_queue_length(&ifr);
+    int error = fit_queue_length(&ifr, request->queue_length);
     if (error) {
         return error;
     }

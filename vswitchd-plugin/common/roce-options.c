@@ -18,6 +18,9 @@
 #define MAX_ACK_TIMEOUT 31
 #define MAX_QUEUE_LENGTH (1 << 20)
 
+/* The most that all kernels take.  An empty slot costs a pointer. */
+#define DEFAULT_QUEUE_LENGTH 32767
+
 static char *
 parse_traffic_class(const char *uplink, const char *value, uint8_t *classp)
 {
@@ -69,7 +72,7 @@ roce_options_parse(const char *uplink, const struct smap *args,
     char *error = NULL;
 
     *o = (struct roce_options) { .mtu = 1500, .ack_timeout = 18,
-                                 .queue_length = 8192 };
+                                 .queue_length = DEFAULT_QUEUE_LENGTH };
     for (size_t i = 0; i < smap_count(args) && !error; i++) {
         error = parse_option(uplink, nodes[i]->key, nodes[i]->value, o);
     }

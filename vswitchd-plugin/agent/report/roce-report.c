@@ -32,6 +32,7 @@ roce_report_put(struct json *object, const struct port *port)
         json_object_put_string(json, "tap", tap->name);
         put_int(json, "mtu", tap->config.mtu);
         put_int(json, "bridge_mtu", tap->widest_mtu);
+        put_int(json, "queue_length", tap->queue_length);
     } else {
         json_object_put_string(json, "problem", "the switch has not taken the "
                                "tap yet; see that ovs-vswitchd runs");

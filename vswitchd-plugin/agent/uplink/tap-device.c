@@ -20,6 +20,7 @@
 #include "netlink-socket.h"
 #include "netlink.h"
 #include "openvswitch/ofpbuf.h"
+#include "socket-util.h"
 #include "timeval.h"
 #include "util.h"
 
@@ -106,6 +107,16 @@ tap_device_is_named(int fd, const char *name)
     return !fstat(fd, &file) && !stat(TUN_FILE, &tun) && S_ISCHR(file.st_mode)
            && file.st_rdev == tun.st_rdev && !ioctl(fd, TUNGETIFF, &ifr)
            && !strncmp(ifr.ifr_name, name, IFNAMSIZ);
+}
+
+/* Returns the number of frames that tap 'name' can queue, or 0. */
+uint32_t
+tap_device_get_queue_length(const char *name)
+{
+    struct ifreq ifr = { .ifr_qlen = 0 };
+
+    return af_inet_ifreq_ioctl(name, &ifr, SIOCGIFTXQLEN, "SIOCGIFTXQLEN")
+           ? 0 : ifr.ifr_qlen;
 }
 
 /* Returns the number of frames that found the queue of tap 'name' full. */

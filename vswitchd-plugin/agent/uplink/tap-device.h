@@ -22,7 +22,7 @@
 /* To the maker, with a descriptor of /dev/net/tun.  It answers with an int: 0
  * or a positive errno. */
 struct tap_request {
-    uint32_t queue_length;      /* In frames. */
+    uint32_t queue_length;      /* In frames; the kernel may take fewer. */
     uint8_t id[TAP_ID_SIZE];    /* Gives the name. */
     uint8_t reserved[2];
 };
@@ -32,6 +32,7 @@ void tap_device_format_name(const uint8_t id[TAP_ID_SIZE],
                             char name[IFNAMSIZ]);
 char *tap_device_create(const struct tap_request *, int *fdp);
 bool tap_device_is_named(int fd, const char *name);
+uint32_t tap_device_get_queue_length(const char *name);
 uint64_t tap_device_count_drops(const char *name);
 
 #endif /* agent/uplink/tap-device.h */

@@ -5,6 +5,7 @@
 
 #include "agent/uplink/taps.h"
 
+#include <inttypes.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -109,6 +110,22 @@ taps_begin(void)
     }
 }
 
+static void
+create_device(struct tap *tap)
+{
+    const struct tap_request *request = &tap->config.device;
+
+    set_state(tap, false, tap_device_create(request, &tap->fd));
+    tap->ifindex = if_nametoindex(tap->name);
+    tap->queue_length = tap_device_get_queue_length(tap->name);
+    tap->is_cut = tap->fd >= 0 && tap->queue_length < request->queue_length;
+    if (tap->is_cut) {
+        VLOG_WARN("%s: the kernel refuses a queue of %"PRIu32" frames, so the "
+                  "tap has %"PRIu32"; lower the uplink's options:queue-length",
+                  tap->config.port, request->queue_length, tap->queue_length);
+    }
+}
+
 /* Returns the tap of 'config', which it makes if there is none or it was
  * deleted.  It is valid until taps_run(). */
 const struct tap *
@@ -126,8 +143,9 @@ taps_want(const struct tap_config *config)
         tap->fd = -1;
     }
     if (tap->fd < 0) {
-        set_state(tap, false, tap_device_create(&config->device, &tap->fd));
-        tap->ifindex = if_nametoindex(tap->name);
+        create_device(tap);
+    } else {
+        tap->queue_length = tap_device_get_queue_length(tap->name);
     }
     if (tap->fd < 0) {
         retry_later();

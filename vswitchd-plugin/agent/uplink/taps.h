@@ -35,6 +35,8 @@ struct tap {
     bool wanted;                /* In this round. */
     int fd;                     /* -1: it could not be made. */
     unsigned int ifindex;       /* Tells it from earlier ones of its name. */
+    uint32_t queue_length;      /* In force, in frames. */
+    bool is_cut;                /* The kernel has refused a longer queue. */
     bool attached;              /* The switch forwards its frames. */
     char *problem;              /* Why it is not made or attached, or NULL. */
     int64_t widest_mtu;         /* Of the bridge's other devices; 0: none. */
