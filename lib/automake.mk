@@ -179,6 +179,8 @@ libpvrdma_la_SOURCES = \
 	lib/rc/marks.h \
 	lib/rc/rc.c \
 	lib/rc/rc.h \
+	lib/rc/reminder.c \
+	lib/rc/reminder.h \
 	lib/rc/reply.c \
 	lib/rc/reply.h \
 	lib/rc/requester-rd.c \

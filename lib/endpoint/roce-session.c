@@ -6,6 +6,10 @@
 #include <string.h>
 
 #include "endpoint/endpoint.h"
+#include "verbs/tap.h"
+
+/* The default of the agents that do not tell the length of a tap's queue. */
+#define UNTOLD_QUEUE_LENGTH 8192
 
 /* Shows the tap of 'device', if it has one, to a new agent. */
 void
@@ -41,6 +45,10 @@ roce_session_handle_link(void *device_, const struct port_msg_roce_link *msg)
 {
     struct device *device = device_;
 
+    tap_configure(device, &(struct packet_settings) {
+        .queue_length = msg->queue_length ? msg->queue_length
+                                          : UNTOLD_QUEUE_LENGTH,
+    });
     device->ops->roce_link(device->aux, msg);
 }
 

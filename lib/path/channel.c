@@ -158,6 +158,7 @@ open_tap(struct device *device, struct channel *channel, int fd, uint32_t mtu)
         close(fd);
         return error;
     }
+    packets->settings = device->tap_settings;
     error = add_watched_lane(device, channel, 0, &packets->up,
                              (struct lane_stream) { .fd = fd });
     if (!error && ops->opened) {

@@ -6,6 +6,7 @@
  * is held. */
 
 #include <errno.h>
+#include <sys/param.h>
 
 #include "progress/progress.h"
 #include "rc/flow.h"
@@ -16,6 +17,9 @@
 
 /* Frames that a visit takes, whether they are of use or not. */
 #define BATCH 64
+
+/* The kernel frees the slots of a tap's queue in groups of up to so many. */
+#define QUEUE_SLACK 32U
 
 /* Empty visits in a row that make a lane idle. */
 #define IDLE_VISITS 64
@@ -91,11 +95,39 @@ pace_pollers(struct lane *lane, unsigned int n_frames)
                           memory_order_relaxed);
 }
 
+/* Counts the 'n_frames' of a visit, after which the queue 'is_empty' or not.
+ * Returns true if the queue may have dropped frames: it cannot have been full
+ * unless a whole queue of frames comes in a row. */
+static bool
+watch_queue(struct packet_lane *packets, unsigned int n_frames, bool is_empty)
+{
+    uint32_t length = packets->settings.queue_length;
+    uint32_t full = length - MIN(length / 2, QUEUE_SLACK);
+    uint64_t n = packets->n_in_row + n_frames;
+    bool was_full = full && n >= full && (is_empty || n % full < n_frames);
+
+    packets->n_in_row = is_empty ? 0 : n;
+    packets->n_overflows += was_full;
+    return was_full;
+}
+
+static void
+start_timers(struct lane *lane)
+{
+    lane_packets(lane)->wants_timers = false;
+    lane->stream.busy_ns = 0;
+    if (!lane->stream.watched) {
+        lane->stream.watched = true;
+        device_kick(lane->device);
+    }
+}
+
 /* As lane_progress().  No request can carry an ACK, so none is delayed beyond
  * the batch. */
 unsigned int
 lane_packets_progress(struct lane *lane, struct cq_poller *poller)
 {
+    struct packet_lane *packets = lane_packets(lane);
     unsigned int n = 0;
     int error = 0;
 
@@ -109,6 +141,12 @@ lane_packets_progress(struct lane *lane, struct cq_poller *poller)
     }
     lane->n_heard += n;
     pace_pollers(lane, n);
+    if (watch_queue(packets, n, error && !lane->held_up)) {
+        start_timers(lane);
+        lane_packets_run_timers(lane, clock_now_ns());  /* Pauses begin now. */
+    } else if (packets->wants_timers) {
+        start_timers(lane);
+    }
     lane_flush(lane);
     if (!list_is_empty(&lane->turns)) {
         n += turn_run(lane, poller);

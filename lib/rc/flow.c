@@ -117,6 +117,7 @@ flow_bind(struct qp *qp)
     flow->header.ack_psn = PACKET_NO_ACK;
     flow->started_ns = 0;
     flow->probe_ns = MAX_PROBE_NS;
+    reminder_init(qp);
     flow_set_psn_shift(qp, qp->attr.path_mtu + FLOW_MTU_SHIFT);
     tap_check_mtu(lane, &flow->header, 1U << qp->sq.psn_shift);
     lane->stream.watched = true;
@@ -227,6 +228,9 @@ receive_request(struct qp *qp, struct transport_rx *rx,
         resp->op = op;
     }
     responder_handle(qp, rx, poller);
+    if (qp->type == QP_RC) {
+        reminder_note_request(qp, chan_psn(rx->hdr.w1), ahead);
+    }
 
     /* An ACK costs as much as a packet of data. */
     if (!is_asked && !resp->again) {
@@ -316,7 +320,7 @@ leave_out_pacing(const struct qp *qp, uint64_t now_ns)
 
 /* Repeats the requests of 'qp', or fails them, if its peer is silent.  Time
  * runs from the first call that finds them unanswered, so sending reads no
- * clock.  Returns true if the QP has requests, and needs further calls. */
+ * clock.  Also sends reminders.  Returns true if the QP needs more calls. */
 bool
 flow_run_timer(struct qp *qp, uint64_t now_ns)
 {
@@ -345,5 +349,6 @@ flow_run_timer(struct qp *qp, uint64_t now_ns)
         flow->n_probes++;
         retransmit(qp);
     }
-    return sq->tail != sq->head;
+    return (qp->type == QP_RC && reminder_run(qp, now_ns))
+           || sq->tail != sq->head;
 }

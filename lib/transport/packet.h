@@ -63,6 +63,11 @@ struct packet_link {
     struct counters_head *_Atomic const *counters;
 };
 
+/* The settings of the uplink that may change under an open lane. */
+struct packet_settings {
+    uint32_t queue_length;      /* Frames that may wait for peek(). */
+};
+
 struct packet_lane {
     struct transport_lane up;   /* Its 'packets' points here. */
 
@@ -76,6 +81,10 @@ struct packet_lane {
     bool congested;             /* A switch has marked it with ECN's CE. */
 
     /* The core's. */
+    struct packet_settings settings;    /* The transport reads them too. */
+    uint64_t n_in_row;          /* Frames since the queue was last empty. */
+    uint32_t n_overflows;       /* Times that the queue may have been full. */
+    bool wants_timers;          /* A QP has found a gap in this visit. */
     uint64_t notified_ns;       /* The last CNP for a datagram. */
     uint32_t reported_mtu;      /* The largest need that was reported. */
 };

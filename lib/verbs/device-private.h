@@ -23,6 +23,7 @@
 #include "base/id-table.h"
 #include "base/list.h"
 #include "base/spinlock.h"
+#include "transport/packet.h"
 #include "verbs/control.h"
 #include "verbs/device.h"
 #include "verbs/engine.h"
@@ -141,6 +142,7 @@ struct device {
     struct intake intake;
     struct pacer_limit limit;
     struct rate_bucket spare_bucket;    /* If the port's cannot be mapped. */
+    struct packet_settings tap_settings;        /* See tap_configure(). */
 
     /* Counters page. */
     struct counters_head *_Atomic counters;

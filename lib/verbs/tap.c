@@ -28,6 +28,21 @@ find_lane(const struct device *device)
     return lane;
 }
 
+/* Applies '*settings' to the tap of 'device' and to later ones.  The mutex is
+ * held. */
+void
+tap_configure(struct device *device, const struct packet_settings *settings)
+{
+    struct lane *lane = find_lane(device);
+
+    device->tap_settings = *settings;
+    spin_lock(&lane->lock);
+    if (lane_packets(lane)) {
+        lane_packets(lane)->settings = *settings;
+    }
+    spin_unlock(&lane->lock);
+}
+
 /* Sends the Ethernet 'frame' of 'size' bytes as it is.  Returns 0, ENOTCONN
  * without a tap, EMSGSIZE, or EAGAIN. */
 int

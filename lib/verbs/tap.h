@@ -55,6 +55,7 @@ struct tap_ops {
     void (*problem)(void *aux, const char *text);
 };
 
+void tap_configure(struct device *, const struct packet_settings *);
 int tap_send_frame(struct device *, const void *frame, size_t size);
 int tap_send_mad(struct device *, const struct packet_flow *,
                  uint32_t peer_qpn, const uint8_t mad[TAP_MAD_SIZE]);

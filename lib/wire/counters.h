@@ -83,6 +83,7 @@ enum counters_roce {
     ROCE_TIMEOUTS,              /* Expirations of a QP's ACK time-out. */
     ROCE_TX_CNPS,               /* Congestion notifications sent. */
     ROCE_RX_CNPS,               /* Congestion notifications received. */
+    ROCE_TX_REMINDERS,          /* Sequence NAKs sent after a silence. */
     N_ROCE_COUNTERS
 };
 

@@ -51,7 +51,9 @@ struct port_msg_roce_link {
     uint16_t mtu;               /* Of the tap: the largest IP packet. */
     uint8_t traffic_class;      /* For packets whose sender sets none. */
     uint8_t ack_timeout;        /* The least that a REQ asks of the peer. */
-    uint32_t reserved;
+    uint16_t queue_length;      /* The tap holds at least so many frames; 0:
+                                 * unknown. */
+    uint16_t reserved;
     struct port_gid_range ranges[PORT_ROCE_RANGES];
 };
 

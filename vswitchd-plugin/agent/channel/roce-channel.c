@@ -87,9 +87,10 @@ send_link(struct session *s)
 }
 
 /* Sends ROCE_LINK to 's' if it has changed.  Without 'options' it admits
- * nobody. */
+ * nobody.  'tap' is the port's, or NULL. */
 static void
-update_link(struct session *s, const struct roce_options *options)
+update_link(struct session *s, const struct roce_options *options,
+            const struct tap *tap)
 {
     static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(1, 1);
     struct port_msg_roce_link link = { .n_ranges = 0 };
@@ -107,6 +108,7 @@ update_link(struct session *s, const struct roce_options *options)
         link.mtu = options->mtu;
         link.traffic_class = options->traffic_class;
         link.ack_timeout = options->ack_timeout;
+        link.queue_length = tap ? MIN(tap->queue_length, UINT16_MAX) : 0;
     }
     if (n > PORT_ROCE_MAX_RANGES) {
         VLOG_WARN_RL(&rl, "%s: only the first %d ranges of native endpoints "
@@ -260,7 +262,7 @@ update_port(struct port *port)
     }
     LIST_FOR_EACH (s, node, &port->sessions) {
         if (s->roce && s->roce->ready && !s->dead) {
-            update_link(s, roce_port_trusts(s) ? options : NULL);
+            update_link(s, roce_port_trusts(s) ? options : NULL, tap);
             update_channel(s, s == holder ? tap : NULL);
         }
     }

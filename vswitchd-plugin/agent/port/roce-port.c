@@ -42,6 +42,7 @@ static const char *const counter_names[ROCE_PORT_N_COUNTERS] = {
     [ROCE_TIMEOUTS] = "timeouts",
     [ROCE_TX_CNPS] = "tx_cnps",
     [ROCE_RX_CNPS] = "rx_cnps",
+    [ROCE_TX_REMINDERS] = "tx_reminders",
     [TAP_DROPS] = "tap_drops",
 };
 
