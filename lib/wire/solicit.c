@@ -77,14 +77,20 @@ get_ip4(const uint8_t *p, uint8_t gid[16])
     memcpy(&gid[12], p, 4);
 }
 
+static bool
+is_unspecified(const uint8_t gid[16])
+{
+    static const uint8_t zeros[16];
+
+    return is_ip4(gid) ? !memcmp(&gid[12], zeros, 4) : !memcmp(gid, zeros, 16);
+}
+
 /* Is 'gid' neither unspecified nor multicast? */
 static bool
 is_unicast(const uint8_t gid[16])
 {
-    static const uint8_t zeros[16];
-
-    return is_ip4(gid) ? memcmp(&gid[12], zeros, 4) != 0 && gid[12] < 224
-                       : memcmp(gid, zeros, 16) != 0 && gid[0] != 0xff;
+    return !is_unspecified(gid)
+           && (is_ip4(gid) ? gid[12] < 224 : gid[0] != 0xff);
 }
 
 /* Returns the ICMPv6 checksum of 'frame', whose message has an even number of
@@ -137,12 +143,25 @@ is_nd(const uint8_t *frame, size_t size, uint8_t type)
     return at == end && !nd_checksum(frame, end);
 }
 
-/* Returns true, and fills '*solicit', if the 'size' bytes at 'frame' ask for
- * the MAC of an address.  Probes for duplicate addresses (RFC 5227, RFC 4862)
- * and announcements are not such questions: an answer would make the guest
- * give up its address. */
-bool
-solicit_decode(const uint8_t *frame, size_t size, struct solicit *solicit)
+/* Returns the MAC in the 'option' of the valid ND message in 'frame', or else
+ * the frame's source. */
+static const uint8_t *
+find_mac(const uint8_t *frame, uint8_t option)
+{
+    size_t end = AT_ND_TYPE + (size_t) get16(&frame[AT_IP6_LENGTH]);
+
+    for (size_t at = AT_ND_OPTIONS; at < end;
+         at += (size_t) frame[at + 1] * ND_OPTION_UNIT) {
+        if (frame[at] == option) {
+            return &frame[at + 2];
+        }
+    }
+    return &frame[AT_ETH_SRC];
+}
+
+/* Decodes a request or a solicitation, whatever address its sender has. */
+static bool
+decode_question(const uint8_t *frame, size_t size, struct solicit *solicit)
 {
     if (is_arp(frame, size, ARP_REQUEST)) {
         get_ip4(&frame[AT_ARP_TARGET], solicit->target);
@@ -151,13 +170,31 @@ solicit_decode(const uint8_t *frame, size_t size, struct solicit *solicit)
     } else if (is_nd(frame, size, ND_SOLICITATION)) {
         memcpy(solicit->target, &frame[AT_ND_TARGET], 16);
         memcpy(solicit->sender, &frame[AT_IP6_SRC], 16);
-        memcpy(solicit->sender_mac, &frame[AT_ETH_SRC], 6);
+        memcpy(solicit->sender_mac, find_mac(frame, ND_OPTION_SOURCE_MAC), 6);
     } else {
         return false;
     }
-    return is_unicast(solicit->target) && is_unicast(solicit->sender)
-           && !(solicit->sender_mac[0] & 1)
+    return is_unicast(solicit->target) && !(solicit->sender_mac[0] & 1);
+}
+
+/* Returns true, and fills '*solicit', if the 'size' bytes at 'frame' ask for
+ * the MAC of an address.  Probes for duplicate addresses (RFC 5227, RFC 4862)
+ * and announcements are not such questions: an answer would make the guest
+ * give up its address. */
+bool
+solicit_decode(const uint8_t *frame, size_t size, struct solicit *solicit)
+{
+    return decode_question(frame, size, solicit) && is_unicast(solicit->sender)
            && memcmp(solicit->target, solicit->sender, 16) != 0;
+}
+
+/* As solicit_decode(), for a probe, whose sender has no address yet. */
+bool
+solicit_decode_probe(const uint8_t *frame, size_t size,
+                     struct solicit *solicit)
+{
+    return decode_question(frame, size, solicit)
+           && is_unspecified(solicit->sender);
 }
 
 /* Returns true if the 'size' bytes at 'frame' are an ARP reply or a neighbour
@@ -225,12 +262,8 @@ solicit_decode_claim(const uint8_t *frame, size_t size, uint8_t gid[16],
         get_ip4(&frame[AT_ARP_SENDER], gid);
         memcpy(mac, &frame[AT_ARP_SENDER_MAC], 6);
     } else if (is_nd(frame, size, ND_ADVERTISEMENT)) {
-        bool has_mac = AT_ND_TYPE + get16(&frame[AT_IP6_LENGTH])
-                       > AT_ND_OPTIONS
-                       && frame[AT_ND_OPTIONS] == ND_OPTION_TARGET_MAC;
-
         memcpy(gid, &frame[AT_ND_TARGET], 16);
-        memcpy(mac, &frame[has_mac ? AT_ND_OPTIONS + 2 : AT_ETH_SRC], 6);
+        memcpy(mac, find_mac(frame, ND_OPTION_TARGET_MAC), 6);
     } else {
         return false;
     }
@@ -296,4 +329,15 @@ solicit_encode_announcement(const uint8_t gid[16], const uint8_t mac[6],
     frame[AT_ND_FLAGS] = ND_FLAG_OVERRIDE;
     send_to_group(frame, all_nodes);
     return size;
+}
+
+/* Writes to 'frame' the answer to '*probe' that its target is in use by 'mac'
+ * (RFC 5227, 2.5; RFC 4861, 7.2.4).  Returns its size in bytes. */
+size_t
+solicit_encode_defence(const struct solicit *probe, const uint8_t mac[6],
+                       uint8_t frame[SOLICIT_MAX_ANSWER])
+{
+    return is_ip4(probe->target)
+           ? solicit_encode_answer(probe, mac, frame)
+           : solicit_encode_announcement(probe->target, mac, frame);
 }

@@ -13,7 +13,7 @@
  * Addresses are GIDs, with IPv4 as ::ffff:a.b.c.d.
  *
  * Place: the back end of an RDMA-only vmxnet3 (frontend/vm/net/nic.c), the
- * tap of a VM (frontend/vm/net/vm-roce.c) and the agent's responder on a
+ * tap of a VM (frontend/vm/net/neighbours.c) and the agent's responder on a
  * companion (agent/ud/companion.c).
  *
  * Thread-safety: pure functions.
@@ -50,5 +50,9 @@ size_t solicit_encode(const struct solicit *,
                       uint8_t frame[SOLICIT_MAX_ANSWER]);
 size_t solicit_encode_announcement(const uint8_t gid[16], const uint8_t mac[6],
                                    uint8_t frame[SOLICIT_MAX_ANSWER]);
+
+bool solicit_decode_probe(const uint8_t *frame, size_t size, struct solicit *);
+size_t solicit_encode_defence(const struct solicit *, const uint8_t mac[6],
+                              uint8_t frame[SOLICIT_MAX_ANSWER]);
 
 #endif /* lib/wire/solicit.h */

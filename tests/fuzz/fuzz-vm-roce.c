@@ -3,12 +3,13 @@
  */
 
 /* What a VM's device parses on path roce, apart from packets.  Each input is
- * taken as an ARP or ND frame, as a MAD, and as lists of admitted peers. */
+ * taken as an ARP, ND or MLD frame, as a MAD, and as lists of peers. */
 
 #include "fuzz/fuzz.h"
 
 #include "frontend/vm/net/admission.h"
 #include "frontend/vm/net/cm-mad.h"
+#include "frontend/vm/net/mld.h"
 #include "wire/solicit.h"
 
 /* What is decoded must survive being written anew. */
@@ -22,10 +23,32 @@ fuzz_frame(const uint8_t *data, size_t size)
         FUZZ_CHECK(solicit_decode(frame, solicit_encode(&in, frame), &out));
         FUZZ_CHECK(!memcmp(&in, &out, sizeof in));
     }
+    if (solicit_decode_probe(data, size, &in)) {
+        size_t n = solicit_encode_defence(&in, in.sender_mac, frame);
+
+        FUZZ_CHECK(solicit_decode_claim(frame, n, gid[0], mac[0]));
+        FUZZ_CHECK(!memcmp(gid[0], in.target, 16));
+    }
     if (solicit_decode_claim(data, size, gid[0], mac[0])) {
         size = solicit_encode_announcement(gid[0], mac[0], frame);
         FUZZ_CHECK(solicit_decode_claim(frame, size, gid[1], mac[1]));
         FUZZ_CHECK(!memcmp(gid[0], gid[1], 16) && !memcmp(mac[0], mac[1], 6));
+    }
+}
+
+/* A report must not draw further reports. */
+static void
+fuzz_query(const uint8_t *data, size_t size)
+{
+    static const uint8_t source[16] = { 0xfe, 0x80 };
+    uint8_t frame[MLD_MAX_REPORT];
+    struct mld_query query;
+
+    if (mld_decode_query(data, size, &query)
+        && mld_asks_for(&query, query.group)) {
+        size = mld_encode_report(query.is_v1 ? MLD_V1 : MLD_LISTENING,
+                                 query.group, source, data, frame);
+        FUZZ_CHECK(!mld_decode_query(frame, size, &query));
     }
 }
 
@@ -66,6 +89,7 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     fuzz_frame(data, size);
+    fuzz_query(data, size);
     fuzz_mad((struct fuzz_input) { data, size });
     fuzz_lists((struct fuzz_input) { data, size });
     return 0;

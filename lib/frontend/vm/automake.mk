@@ -42,6 +42,10 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/net/dhcp.c \
 	lib/frontend/vm/net/dhcp.h \
 	lib/frontend/vm/net/gsi.c \
+	lib/frontend/vm/net/mld.c \
+	lib/frontend/vm/net/mld.h \
+	lib/frontend/vm/net/neighbours.c \
+	lib/frontend/vm/net/neighbours.h \
 	lib/frontend/vm/net/nic.c \
 	lib/frontend/vm/net/nic.h \
 	lib/frontend/vm/net/vm-dhcp.c \

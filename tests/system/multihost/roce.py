@@ -157,11 +157,22 @@ def test_central():
         has_channel()
 
 
-def answered(wire, addresses):
-    """Returns those of 'addresses' whose ARP requests get an answer."""
-    wire.send(*(arp(REQUEST, a, OWN) for a in [*addresses, ARRAY]))
-    frames = wire.until(arp(REPLY, OWN, ARRAY))
-    return [a for a in addresses if arp(REPLY, OWN, a) in frames]
+def heard(wire, nic, addresses):
+    """Returns those of 'addresses' whose ARP replies reach the guest."""
+    wire.send(*(arp(REPLY, a, OWN) for a in [*addresses, ARRAY]))
+    frames = nic.until(arp(REQUEST, ARRAY, ARRAY))
+    return [a for a in addresses if arp(REQUEST, a, a) in frames]
+
+
+def plugged_nic(wire, vm):
+    """Returns the vmxnet3 of 'vm', once the device serves it."""
+    wire.until(arp(REQUEST, OWN, OWN))
+    nic = Nic(vm)
+    nic.send(arp(REQUEST, OWN, ARRAY))
+    wire.until(arp(REQUEST, OWN, ARRAY))
+    wire.send(arp(REPLY, ARRAY, OWN))
+    nic.until(arp(REPLY, ARRAY, OWN))
+    return nic
 
 
 def test_admission():
@@ -169,15 +180,17 @@ def test_admission():
     others = [NEIGHBOUR, '10.0.0.47', '10.0.0.48', STRANGER, '10.0.0.52']
     many = [f'10.0.1.{2 * n}' for n in range(1, 100)]
     vsctl(f'set Interface h1p2 options:ip={NEIGHBOUR}')
-    with running():
-        wire.until(arp(REQUEST, OWN, OWN))
-        assert not answered(wire, [STRANGER])
+    with running() as vm:
+        nic = plugged_nic(wire, vm)
+        assert not heard(wire, nic, [STRANGER])
+        wire.send(datagram(STRANGER, OWN, bytes(256)))
         shows('history', f'refused frames from ::ffff:{STRANGER}')
 
         # These need two messages.
         ctl(' -- '.join(f'native-add dvs0 {address}' for address in many))
-        wait_for('the list', lambda: answered(
-            wire, [many[0], '10.0.1.197', many[-1]]) == [many[0], many[-1]])
+        wait_for('the list', lambda: heard(
+            wire, nic, [many[0], '10.0.1.197', many[-1]])
+            == [many[0], many[-1]])
         for change, admitted in (
                 ('set Bridge dvs0 other_config:pvrdma-native=any', others[1:]),
                 ('set Interface h1p1 '
@@ -185,7 +198,7 @@ def test_admission():
                  others[2:4]),
                 ('remove Bridge dvs0 other_config pvrdma-native', [])):
             vsctl(change)
-            wait_for(change, lambda: answered(wire, others) == admitted)
+            wait_for(change, lambda: heard(wire, nic, others) == admitted)
 
 
 def test_forgery():

@@ -295,6 +295,15 @@ cm_mad_is_from(const uint8_t raw[CM_MAD_SIZE], const uint8_t sgid[16],
     }
 }
 
+/* Is the CM MAD 'raw' the first that a client sends to a service? */
+bool
+cm_mad_opens(const uint8_t raw[CM_MAD_SIZE])
+{
+    uint64_t kind = get_bits(raw + HDR_KIND, 0, 16);
+
+    return kind == CM_MAD_REQ || kind == CM_MAD_SIDR_REQ;
+}
+
 /* If the CM MAD 'raw' is a REQ, changes what it asks of the receiver's QP: a
  * finite time-out is raised, and a traffic class of 0 is replaced. */
 void

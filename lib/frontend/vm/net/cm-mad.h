@@ -86,6 +86,7 @@ void cm_mad_encode(const struct cm_mad *, const uint8_t sgid[16],
 
 bool cm_mad_is_from(const uint8_t raw[CM_MAD_SIZE], const uint8_t sgid[16],
                     const uint8_t dgid[16], const uint8_t *guid);
+bool cm_mad_opens(const uint8_t raw[CM_MAD_SIZE]);
 void cm_mad_adjust_req(uint8_t raw[CM_MAD_SIZE], uint8_t min_ack_timeout,
                        uint8_t traffic_class);
 

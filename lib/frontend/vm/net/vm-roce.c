@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "endpoint/roce-session.h"
 #include "frontend/vm/net/cm-mad.h"
-#include "frontend/vm/net/nic.h"
+#include "frontend/vm/net/mld.h"
 #include "frontend/vm/vm-private.h"
 #include "transport/roce/roce.h"
 #include "verbs/tap.h"
@@ -22,16 +22,14 @@
 
 #define DENIAL_INTERVAL_NS (1000 * CLOCK_NS_PER_MS)
 
-/* The pause doubles after each announcement. */
-#define N_ANNOUNCEMENTS 6
-#define FIRST_PAUSE_NS (50 * CLOCK_NS_PER_MS)
-
 /* IPv6, UDP, BTH, RETH, immediate data and ICRC. */
 #define MAX_OVERHEAD (40 + 8 + 12 + 16 + 4 + 4)
 #define MIN_PATH_MTU 256
 
 enum roce_event_kind {
-    ROCE_QUESTION,              /* The peer asks who has 'own_gid'. */
+    ROCE_QUESTION,              /* A host asks for the MAC of an address. */
+    ROCE_PROBE,                 /* A host asks whether an address is free. */
+    ROCE_QUERY,                 /* A switch asks for multicast groups. */
     ROCE_CLAIM,                 /* The peer says that it has 'peer_mac'. */
     ROCE_MAD,
     ROCE_DENIAL,                /* The peer is not admitted. */
@@ -40,7 +38,11 @@ enum roce_event_kind {
 struct roce_event {
     enum roce_event_kind kind;
     struct packet_flow flow;    /* Only its addresses count. */
-    uint8_t mad[CM_MAD_SIZE];   /* Of a ROCE_MAD. */
+    union {
+        uint8_t mad[CM_MAD_SIZE];       /* Of a ROCE_MAD. */
+        struct solicit solicit;         /* Of a ROCE_QUESTION or ROCE_PROBE. */
+        struct mld_query query;         /* Of a ROCE_QUERY. */
+    };
 };
 
 void
@@ -58,8 +60,8 @@ vm_roce_uninit(struct vm_roce *roce)
     pthread_mutex_destroy(&roce->lock);
 }
 
-static bool
-is_admitted(struct vm_roce *roce, const uint8_t gid[16])
+bool
+vm_roce_admits(struct vm_roce *roce, const uint8_t gid[16])
 {
     pthread_mutex_lock(&roce->lock);
     bool admitted = admission_has(&roce->admission, gid);
@@ -74,8 +76,8 @@ is_link_local(const uint8_t gid[16])
 }
 
 /* Has the guest bound 'gid', and does the port have it? */
-static bool
-is_own(const struct vm_device *dev, const uint8_t gid[16])
+bool
+vm_roce_is_own(const struct vm_device *dev, const uint8_t gid[16])
 {
     for (uint32_t i = 0; i < VM_N_GIDS; i++) {
         if (vm_port_gid(dev, i) != VM_NO_GID
@@ -106,14 +108,14 @@ push_event(struct vm_device *dev, const struct roce_event *event)
     }
 }
 
-/* As is_admitted(), and has the agent log a refusal. */
+/* As vm_roce_admits(), and has the agent log a refusal. */
 static bool
 check_sender(void *dev_, const uint8_t peer_gid[16])
 {
     struct vm_device *dev = dev_;
     struct vm_roce *roce = &dev->roce;
 
-    if (is_admitted(roce, peer_gid)) {
+    if (vm_roce_admits(roce, peer_gid)) {
         return true;
     }
 
@@ -168,17 +170,19 @@ handle_frame(void *dev_, const uint8_t *peer_frame, size_t size)
     struct roce_event event = { .kind = ROCE_CLAIM };
     struct packet_flow *flow = &event.flow;
     struct vm_device *dev = dev_;
-    struct solicit solicit;
 
-    if (solicit_decode(peer_frame, size, &solicit)) {
+    if (solicit_decode(peer_frame, size, &event.solicit)) {
         event.kind = ROCE_QUESTION;
-        memcpy(flow->own_gid, solicit.target, 16);
-        memcpy(flow->peer_gid, solicit.sender, 16);
-        memcpy(flow->peer_mac, solicit.sender_mac, 6);
+        push_event(dev, &event);
+    } else if (solicit_decode_probe(peer_frame, size, &event.solicit)) {
+        event.kind = ROCE_PROBE;
+        push_event(dev, &event);
+    } else if (mld_decode_query(peer_frame, size, &event.query)) {
+        event.kind = ROCE_QUERY;
         push_event(dev, &event);
     } else if (solicit_decode_claim(peer_frame, size, flow->peer_gid,
                                     flow->peer_mac)
-               && is_admitted(&dev->roce, flow->peer_gid)) {
+               && vm_roce_admits(&dev->roce, flow->peer_gid)) {
         push_event(dev, &event);
     }
 }
@@ -224,27 +228,6 @@ vm_roce_handle_link(void *dev_, const struct port_msg_roce_link *msg)
 
 /* From the wire to the guest. */
 
-/* A Linux peer solicits from its link-local address, whichever one is
- * admitted. */
-static void
-answer_question(struct vm_device *dev, const struct packet_flow *flow)
-{
-    uint8_t frame[SOLICIT_MAX_ANSWER];
-    struct device_attr attr;
-    struct solicit solicit;
-
-    if (is_own(dev, flow->own_gid)
-        && (is_link_local(flow->peer_gid) ? atomic_load(&dev->roce.mtu) != 0
-            : check_sender(dev, flow->peer_gid))) {
-        memcpy(solicit.target, flow->own_gid, 16);
-        memcpy(solicit.sender, flow->peer_gid, 16);
-        memcpy(solicit.sender_mac, flow->peer_mac, 6);
-        device_get_attr(dev->core, &attr);
-        tap_send_frame(dev->core, frame,
-                       solicit_encode_answer(&solicit, attr.mac, frame));
-    }
-}
-
 static void
 run_event(struct vm_device *dev, const struct roce_event *event)
 {
@@ -252,19 +235,26 @@ run_event(struct vm_device *dev, const struct roce_event *event)
 
     switch (event->kind) {
     case ROCE_QUESTION:
-        answer_question(dev, flow);
+        neighbours_handle_question(
+            dev, &event->solicit,
+            vm_roce_admits(&dev->roce, event->solicit.sender)
+            ? NEIGHBOURS_ADMITTED : NEIGHBOURS_STRANGER);
+        break;
+    case ROCE_PROBE:
+        neighbours_handle_question(dev, &event->solicit, NEIGHBOURS_PROBE);
+        break;
+    case ROCE_QUERY:
+        neighbours_handle_query(dev, &event->query);
         break;
     case ROCE_CLAIM:
-        if (dev->nic) {
-            nic_announce(dev->nic, flow->peer_gid, flow->peer_mac);
-            nic_answer(dev->nic, flow->peer_gid, flow->peer_mac);
-        }
+        neighbours_handle_claim(dev, flow->peer_gid, flow->peer_mac);
         break;
     case ROCE_MAD:
         if (!cm_mad_is_from(event->mad, flow->peer_gid, flow->own_gid, NULL)) {
             vm_device_log(dev, "dropped a native endpoint's MAD: it is not "
                           "for the CM, or names others' addresses");
-        } else if (is_own(dev, flow->own_gid)) {
+        } else if (vm_roce_is_own(dev, flow->own_gid)) {
+            neighbours_check_source(dev, flow);
             gsi_deliver(dev, event->mad, flow->own_gid, flow->peer_gid);
         }
         break;
@@ -314,14 +304,14 @@ vm_roce_solicit(void *dev_, const struct solicit *guest_solicit)
     struct vm_device *dev = dev_;
     struct device_attr attr;
 
-    if (!is_admitted(&dev->roce, solicit.target)) {
+    if (!vm_roce_admits(&dev->roce, solicit.target)) {
         return false;
     }
     device_get_attr(dev->core, &attr);
     memcpy(solicit.sender_mac, attr.mac, sizeof attr.mac);
     if (is_link_local(solicit.sender)) {
         memcpy(solicit.sender, attr.gids[0].raw, 16);
-    } else if (!is_own(dev, solicit.sender)) {
+    } else if (!vm_roce_is_own(dev, solicit.sender)) {
         vm_device_log(dev, "dropped the guest's ARP or ND: its sender is no "
                       "GID of the port; add the address to options:ip");
         return true;
@@ -340,7 +330,7 @@ vm_roce_send_mad(struct vm_device *dev, const struct swqe *wqe,
                                 .class_flow = wqe->to.class_flow };
     struct vm_roce *roce = &dev->roce;
 
-    if (!is_admitted(roce, wqe->to.dgid)) {
+    if (!vm_roce_admits(roce, wqe->to.dgid)) {
         return false;
     }
     if (!cm_mad_is_from(mad, own_gid, wqe->to.dgid, dev->caps.node_guid)) {
@@ -353,7 +343,9 @@ vm_roce_send_mad(struct vm_device *dev, const struct swqe *wqe,
     memcpy(flow.own_gid, own_gid, 16);
     memcpy(flow.peer_gid, wqe->to.dgid, 16);
     memcpy(flow.peer_mac, wqe->dmac, 6);
-    tap_send_mad(dev->core, &flow, VM_GSI, mad);
+    if (!tap_send_mad(dev->core, &flow, VM_GSI, mad) && cm_mad_opens(mad)) {
+        neighbours_check_next_hop(dev, &flow);
+    }
     return true;
 }
 
@@ -364,8 +356,8 @@ vm_roce_traffic_class(struct vm_roce *roce, const uint8_t peer_gid[16],
 {
     uint8_t class = atomic_load(&roce->traffic_class);
 
-    return class && !guest_class && is_admitted(roce, peer_gid) ? class
-                                                                : guest_class;
+    return class && !guest_class && vm_roce_admits(roce, peer_gid)
+           ? class : guest_class;
 }
 
 /* Returns the largest path MTU up to 'path_mtu' that the link carries. */
@@ -393,25 +385,7 @@ vm_roce_announce(struct vm_device *dev)
     }
 }
 
-static void
-send_announcements(struct vm_device *dev)
-{
-    uint8_t frame[SOLICIT_MAX_ANSWER];
-    struct device_attr attr;
-
-    device_get_attr(dev->core, &attr);
-    for (uint32_t i = 0; i < attr.n_gids; i++) {
-        const uint8_t *gid = attr.gids[i].raw;
-
-        if (is_own(dev, gid)) {
-            tap_send_frame(dev->core, frame,
-                           solicit_encode_announcement(gid, attr.mac, frame));
-        }
-    }
-}
-
-/* Sends the announcements that are due.  Returns 'timeout_ms', for poll(), or
- * less if the next ones come sooner.  A frozen VM may be running elsewhere. */
+/* As neighbours_run_timer(). */
 int
 vm_roce_run_timer(struct vm_device *dev, int timeout_ms)
 {
@@ -419,21 +393,7 @@ vm_roce_run_timer(struct vm_device *dev, int timeout_ms)
 
     if (atomic_load(&roce->must_announce)) {
         atomic_store(&roce->must_announce, false);
-        roce->n_announcements = N_ANNOUNCEMENTS;
-        roce->announce_ns = 0;
+        neighbours_announce(&roce->neighbours);
     }
-    if (!roce->n_announcements || vm_device_is_frozen(dev)) {
-        return timeout_ms;
-    }
-
-    uint64_t now_ns = clock_now_ns();
-    if (now_ns >= roce->announce_ns) {
-        unsigned int n_sent = N_ANNOUNCEMENTS - roce->n_announcements--;
-
-        send_announcements(dev);
-        roce->announce_ns = now_ns + (FIRST_PAUSE_NS << n_sent);
-    }
-
-    int ms = (int) ((roce->announce_ns - now_ns) / CLOCK_NS_PER_MS) + 1;
-    return timeout_ms >= 0 && timeout_ms < ms ? timeout_ms : ms;
+    return neighbours_run_timer(dev, timeout_ms);
 }

@@ -8,7 +8,7 @@
  * ==============================================
  *
  * The core speaks RoCEv2 on the port's tap (verbs/tap.h).  This module does
- * the rest: admission, ARP and neighbour discovery, and the MADs of QP 1.  It
+ * the rest: admission, the input of neighbours.h, and the MADs of QP 1.  It
  * has no state for a connection, so a successor needs nothing of it.
  *
  * Place: the core calls 'vm_roce_tap_ops'; gsi.c and nic.c hand over what the
@@ -25,6 +25,7 @@
 #include <stdatomic.h>
 
 #include "frontend/vm/net/admission.h"
+#include "frontend/vm/net/neighbours.h"
 
 struct solicit;
 struct swqe;
@@ -47,8 +48,7 @@ struct vm_roce {
     uint64_t next_denial_ns;    /* The agent hears of none before then. */
 
     /* Owned by the main loop. */
-    unsigned int n_announcements;       /* Still to be sent. */
-    uint64_t announce_ns;               /* When the next one is due. */
+    struct neighbours neighbours;       /* ARP, ND and MLD. */
 };
 
 extern const struct tap_ops vm_roce_tap_ops;
@@ -57,6 +57,8 @@ void vm_roce_init(struct vm_roce *);
 void vm_roce_uninit(struct vm_roce *);
 void vm_roce_handle_link(void *dev, const struct port_msg_roce_link *);
 void vm_roce_run(struct vm_device *);
+bool vm_roce_admits(struct vm_roce *, const uint8_t gid[16]);
+bool vm_roce_is_own(const struct vm_device *, const uint8_t gid[16]);
 
 bool vm_roce_solicit(void *dev, const struct solicit *);
 bool vm_roce_send_mad(struct vm_device *, const struct swqe *,
