@@ -272,5 +272,7 @@ libpvrdma_roce_la_SOURCES = \
 	lib/transport/roce/bth.h \
 	lib/transport/roce/frame.c \
 	lib/transport/roce/frame.h \
+	lib/transport/roce/output.c \
+	lib/transport/roce/output.h \
 	lib/transport/roce/roce.c \
 	lib/transport/roce/roce.h

@@ -232,7 +232,7 @@ attach_request(struct attach *attach, struct port_msg_hdr *hdr,
         hdr->flags |= PORT_HELLO_HCA;
     }
     if (type == PORT_MSG_HELLO && attach->can_roce) {
-        hdr->flags |= PORT_HELLO_ROCE;
+        hdr->flags |= PORT_HELLO_ROCE | PORT_HELLO_ROCE_EXT;
     }
     if (type == PORT_MSG_HELLO && attach->can_direct) {
         hdr->flags |= PORT_HELLO_DIRECT;
@@ -443,6 +443,7 @@ handle_reply(struct attach *attach, const struct port_msg_hdr *hdr,
         attach->state = ATTACH_ATTRS;
         attach->marks_agreed = hdr->flags & PORT_HELLO_MARKS;
         attach->roce_agreed = attach->can_roce && hdr->flags & PORT_HELLO_ROCE;
+        attach->roce_extended = hdr->flags & PORT_HELLO_ROCE_EXT;
         attach->lookup_agreed = hdr->flags & PORT_HELLO_LOOKUP;
         attach->vm_agreed = attach->is_vm && hdr->flags & PORT_HELLO_VM;
         attach->leave_agreed = attach->is_vm && hdr->flags & PORT_HELLO_LEAVE;

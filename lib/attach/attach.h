@@ -123,6 +123,7 @@ struct attach {
     bool direct_agreed;         /* This agent knows direct copies. */
     bool can_roce;              /* As 'can_hca', for path roce. */
     bool roce_agreed;           /* This agent knows path roce. */
+    bool roce_extended;         /* It has also set PORT_HELLO_ROCE_EXT. */
     bool was_up;                /* Said in HELLO, too: it has been UP. */
     bool marks_agreed;          /* This agent knows execution marks. */
     bool lookup_agreed;         /* This agent knows CM_LOOKUP. */

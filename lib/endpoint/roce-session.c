@@ -19,6 +19,7 @@ roce_session_greeted(struct device *device)
         struct port_msg_hdr msg;
 
         if (channel->is_tap && device->attach.roce_agreed
+            && (!channel->has_vnet_hdr || device->attach.roce_extended)
             && channel->lanes[0]->stream.fd >= 0) {
             attach_notify_fd(&device->attach, &msg, PORT_MSG_ROCE_TAP,
                              sizeof msg, channel->lanes[0]->stream.fd);
@@ -48,6 +49,9 @@ roce_session_handle_link(void *device_, const struct port_msg_roce_link *msg)
     tap_configure(device, &(struct packet_settings) {
         .queue_length = msg->queue_length ? msg->queue_length
                                           : UNTOLD_QUEUE_LENGTH,
+        .service_level = msg->service_level,
+        .has_vlan = msg->flags & PORT_ROCE_VLAN,
+        .may_batch = msg->flags & PORT_ROCE_BATCH,
     });
     device->ops->roce_link(device->aux, msg);
 }

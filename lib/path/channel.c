@@ -149,7 +149,8 @@ static int
 open_tap(struct device *device, struct channel *channel, int fd, uint32_t mtu)
 {
     const struct tap_ops *ops = device->ops->tap;
-    struct packet_link link = { .mtu = mtu, .counters = &device->counters };
+    struct packet_link link = { .mtu = mtu, .counters = &device->counters,
+                                .has_vnet_hdr = channel->has_vnet_hdr };
     struct packet_lane *packets;
 
     memcpy(link.mac, device->attr.mac, sizeof link.mac);
@@ -191,6 +192,7 @@ channel_handle_new(void *device_, const struct port_msg_channel *msg,
     channel->side = msg->side;
     channel->stream = stream;
     channel->is_tap = is_tap;
+    channel->has_vnet_hdr = is_tap && msg->vnet_hdr;
     channel->ticket = msg->ticket;
     channel->doorbell = stream ? -1 : fds[1];
     channel->n_lanes = 1;

@@ -156,6 +156,7 @@ lane_packets_progress(struct lane *lane, struct cq_poller *poller)
         lane_stream_unlist(lane);
         lane_stream_run_timers(lane, clock_now_ns());
     }
+    lane_push(lane);
     return n;
 }
 

@@ -76,7 +76,8 @@ flow_set_addresses(struct qp *qp)
     memcpy(header->peer_mac, attr->dmac, sizeof header->peer_mac);
     header->hop_limit = attr->hop_limit;
     header->unreliable = qp->type == QP_UC;
-    header->class_flow = (uint32_t) attr->traffic_class << 20
+    header->class_flow = (uint32_t) attr->sl << PACKET_SL_SHIFT
+                         | (uint32_t) attr->traffic_class << 20
                          | attr->flow_label;
     header->own_qpn = qp->qpn;
 }

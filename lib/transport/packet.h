@@ -17,6 +17,8 @@
  * - Requests carry no acknowledgement, and no message has a binding number.
  * - Only the last packet of a message has an op with _IMM or _INV.  A request
  *   that the transport does not know has op 0.
+ * - send() copies the payload.  It may keep a packet back until push(), but
+ *   not the last of a message.
  * - Packets may be lost, duplicated and reordered.
  *
  * Place: progress/lane-packets.c receives, the engines and verbs/tap.c send.
@@ -36,7 +38,8 @@ struct packet_flow {
     uint8_t peer_mac[6];        /* Of the peer, or of the router to it. */
     uint8_t hop_limit;          /* 0: the transport's default. */
     bool unreliable;            /* The QP is of type UC. */
-    uint32_t class_flow;        /* Traffic class << 20 | flow label. */
+    uint32_t class_flow;        /* Service level << 28 | traffic class << 20
+                                 * | flow label. */
     uint32_t own_qpn;           /* The local QP. */
     uint32_t msn;               /* For the next ACK or response. */
     uint32_t ack_psn;           /* For the next ACK, or PACKET_NO_ACK. */
@@ -45,6 +48,7 @@ struct packet_flow {
 };
 
 #define PACKET_NO_ACK UINT32_MAX
+#define PACKET_SL_SHIFT 28
 
 /* What peek() has found. */
 enum packet_kind {
@@ -57,6 +61,7 @@ enum packet_kind {
 struct packet_link {
     uint8_t mac[6];             /* The port's. */
     uint32_t mtu;               /* The longest IP packet, in bytes. */
+    bool has_vnet_hdr;          /* A virtio-net header precedes each frame. */
 
     /* The session's counters page, or NULL.  It is replaced at any time, but
      * stays mapped while the lane is held. */
@@ -66,6 +71,9 @@ struct packet_link {
 /* The settings of the uplink that may change under an open lane. */
 struct packet_settings {
     uint32_t queue_length;      /* Frames that may wait for peek(). */
+    uint8_t service_level;      /* For flows that have none. */
+    bool has_vlan;              /* The switch keeps a frame's priority. */
+    bool may_batch;             /* The switch takes unsegmented frames. */
 };
 
 struct packet_lane {
@@ -103,15 +111,22 @@ struct packet_ops {
 };
 
 static inline void
-packet_count(const struct packet_lane *lane, enum counters_roce counter)
+packet_count_n(const struct packet_lane *lane, enum counters_roce counter,
+               uint64_t n)
 {
     /* Acquire: pairs with the store of a new page in endpoint/session.c. */
     struct counters_head *head
         = atomic_load_explicit(lane->link.counters, memory_order_acquire);
 
     if (head) {
-        counters_add(&counters_roce(head)[counter], 1);
+        counters_add(&counters_roce(head)[counter], n);
     }
+}
+
+static inline void
+packet_count(const struct packet_lane *lane, enum counters_roce counter)
+{
+    packet_count_n(lane, counter, 1);
 }
 
 #endif /* lib/transport/packet.h */

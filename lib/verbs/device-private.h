@@ -70,6 +70,7 @@ struct channel {
     _Atomic bool hung_up;       /* The peer closed its end of that. */
     struct port_ticket ticket;
     bool is_tap;                /* With 'stream': see tap.h. */
+    bool has_vnet_hdr;          /* That tap has virtio-net headers. */
     bool is_hca;                /* By a device, see shadow.h... */
     bool is_native;             /* ...and to native endpoints. */
     int error;                  /* With 'is_hca': why it has no lane. */

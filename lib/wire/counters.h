@@ -84,6 +84,8 @@ enum counters_roce {
     ROCE_TX_CNPS,               /* Congestion notifications sent. */
     ROCE_RX_CNPS,               /* Congestion notifications received. */
     ROCE_TX_REMINDERS,          /* Sequence NAKs sent after a silence. */
+    ROCE_TX_BATCHES,            /* Writes of several packets. */
+    ROCE_TX_BATCH_ERRORS,       /* Such writes that the kernel refused. */
     N_ROCE_COUNTERS
 };
 

@@ -24,6 +24,10 @@
  * read or write.  Its 'size' is the tap's MTU.  The channel is resumed and
  * revoked as any other.
  *
+ * With PORT_HELLO_ROCE_EXT a side knows the 'service_level' and 'flags' of
+ * ROCE_LINK, and taps with virtio-net headers.  Neither side passes such a tap
+ * unless both have set that flag.
+ *
  * Trust: the holder of a tap can send any frame, so the agent gives it only to
  * a VM's device that runs as the VMs' user.  That device enforces
  * ROCE_LINK. */
@@ -41,6 +45,9 @@ struct port_gid_range {
 #define PORT_ROCE_RANGES 62             /* In one message. */
 #define PORT_ROCE_MAX_RANGES 65536      /* In all. */
 
+#define PORT_ROCE_VLAN 1        /* Frames may have a tag with a priority. */
+#define PORT_ROCE_BATCH 2       /* Frames may ask for UDP segmentation. */
+
 /* ROCE_LINK.  The settings of the link, and the native endpoints that the port
  * may exchange frames with, as ascending ranges.  A long list takes several
  * messages, and replaces the old one when it is complete. */
@@ -53,7 +60,8 @@ struct port_msg_roce_link {
     uint8_t ack_timeout;        /* The least that a REQ asks of the peer. */
     uint16_t queue_length;      /* The tap holds at least so many frames; 0:
                                  * unknown. */
-    uint16_t reserved;
+    uint8_t service_level;      /* For packets whose sender sets none. */
+    uint8_t flags;              /* PORT_ROCE_VLAN and PORT_ROCE_BATCH. */
     struct port_gid_range ranges[PORT_ROCE_RANGES];
 };
 

@@ -145,6 +145,7 @@ struct port_ticket {
 #define PORT_HELLO_RESUMES 2    /* It has tickets of an earlier agent. */
 #define PORT_HELLO_VM 4         /* Also in the reply: see port-msg-vm.h. */
 #define PORT_HELLO_ROCE 32768   /* Also in the reply: see port-msg-roce.h. */
+#define PORT_HELLO_ROCE_EXT 32  /* Also in the reply: see port-msg-roce.h. */
 #define PORT_HELLO_MARKS 128    /* Also in the reply: see marks.h. */
 #define PORT_HELLO_TRAFFIC 64   /* Also in the reply: see TRAFFIC. */
 #define PORT_HELLO_LOOKUP 256   /* Also in the reply: see CM_LOOKUP. */
@@ -336,7 +337,7 @@ struct port_msg_channel {
     uint8_t path;               /* enum port_path. */
     uint8_t side;               /* 0 or 1: which end is ours. */
     uint8_t loop;               /* 1: peer is this endpoint itself. */
-    uint8_t reserved;
+    uint8_t vnet_hdr;           /* 1: a tap with virtio-net headers. */
     uint64_t size;              /* Bytes of shared memory. */
     uint8_t peer_gid[16];       /* The first GID that led to it. */
     char peer_port[PORT_MSG_NAME_SIZE];

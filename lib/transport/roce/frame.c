@@ -25,6 +25,7 @@ enum {
 enum { UDP_TARGET = 2, UDP_LENGTH = 4, UDP_CHECKSUM = 6, UDP_SIZE = 8 };
 
 #define V4_NO_OPTIONS 0x45      /* Version and header length. */
+#define PRIORITY_SHIFT 13       /* In a VLAN tag. */
 #define ROCE_PORT 4791
 #define FIRST_SOURCE_PORT 0xc000U
 #define DEFAULT_HOP_LIMIT 64
@@ -76,10 +77,11 @@ v4_checksum(const uint8_t *ip)
     return ~(sum + (sum >> 16));
 }
 
-/* Returns the ICRC of the packet at 'ip', in the byte order of the wire.  The
- * fields that routers change count as ones. */
+/* Returns the ICRC of the headers at 'ip' and of 'body', in the byte order of
+ * the wire.  The fields that routers change count as ones. */
 static uint32_t
-icrc_of(const uint8_t *ip, size_t ip_size, size_t body_size)
+icrc_of(const uint8_t *ip, size_t ip_size, const uint8_t *body,
+        size_t body_size)
 {
     uint8_t masked[LRH_SIZE + V6_SIZE + UDP_SIZE + BTH_SIZE];
     size_t size = ip_size + UDP_SIZE + BTH_SIZE;
@@ -87,24 +89,27 @@ icrc_of(const uint8_t *ip, size_t ip_size, size_t body_size)
 
     memset(masked, 0xff, LRH_SIZE);
     if (ip_size == V4_SIZE) {
-        memcpy(copy, ip, V4_SIZE + UDP_SIZE + BTH_SIZE);
+        memcpy(copy, ip, V4_SIZE + UDP_SIZE);
         copy[V4_TOS] = copy[V4_TTL] = UINT8_MAX;
         be16_put(copy + V4_CHECKSUM, UINT16_MAX);
     } else {
-        memcpy(copy, ip, V6_SIZE + UDP_SIZE + BTH_SIZE);
+        memcpy(copy, ip, V6_SIZE + UDP_SIZE);
         be32_put(copy, be32_get(ip) | DSCP_MASK | ECN_MASK | LABEL_MASK);
         copy[V6_HOP_LIMIT] = UINT8_MAX;
     }
     be16_put(copy + ip_size + UDP_CHECKSUM, UINT16_MAX);
+    memcpy(copy + ip_size + UDP_SIZE, body, BTH_SIZE);
     copy[ip_size + UDP_SIZE + BTH_QPN] = UINT8_MAX;     /* FECN and BECN. */
 
     uint32_t crc = libdeflate_crc32(0, masked, LRH_SIZE + size);
-    return htole32(libdeflate_crc32(crc, ip + size, body_size - BTH_SIZE));
+    return htole32(libdeflate_crc32(crc, body + BTH_SIZE,
+                                    body_size - BTH_SIZE));
 }
 
 /* Packets go without ECT, because CNPs do not slow the sender down. */
 static void
-encode_ip(uint8_t *ip, const struct packet_flow *flow, size_t udp_size)
+encode_ip(uint8_t *ip, const struct packet_flow *flow, size_t udp_size,
+          uint16_t id)
 {
     uint8_t hop_limit = flow->hop_limit ? flow->hop_limit : DEFAULT_HOP_LIMIT;
 
@@ -112,7 +117,7 @@ encode_ip(uint8_t *ip, const struct packet_flow *flow, size_t udp_size)
         ip[0] = V4_NO_OPTIONS;
         ip[V4_TOS] = (flow->class_flow & DSCP_MASK) >> CLASS_SHIFT;
         be16_put(ip + V4_LENGTH, V4_SIZE + udp_size);
-        be16_put(ip + V4_ID, 0);
+        be16_put(ip + V4_ID, id);
         be16_put(ip + V4_FRAGMENT, IP_DF);
         ip[V4_TTL] = hop_limit;
         ip[V4_PROTOCOL] = IPPROTO_UDP;
@@ -140,11 +145,12 @@ source_port(const struct packet_flow *flow)
     return FIRST_SOURCE_PORT | (entropy ^ entropy >> 14);
 }
 
-/* Writes the headers and the ICRC of 'frame', from 'mac', around its body of
- * 'body_size' bytes.  Returns the frame's size. */
-size_t
-frame_encode(uint8_t *frame, const uint8_t mac[6],
-             const struct packet_flow *flow, size_t body_size)
+/* Writes the headers of 'frame', from 'mac' and with the IP identification
+ * 'id', for a body of 'body_size' bytes. */
+void
+frame_encode_headers(uint8_t *frame, const uint8_t mac[6],
+                     const struct packet_flow *flow, size_t body_size,
+                     uint16_t id)
 {
     bool v4 = is_v4(flow->own_gid);
     size_t ip_size = v4 ? V4_SIZE : V6_SIZE;
@@ -155,15 +161,70 @@ frame_encode(uint8_t *frame, const uint8_t mac[6],
     memcpy(frame, flow->peer_mac, ETH_ALEN);
     memcpy(frame + ETH_SOURCE, mac, ETH_ALEN);
     be16_put(frame + ETH_TYPE, v4 ? ETHERTYPE_IP : ETHERTYPE_IPV6);
-    encode_ip(ip, flow, udp_size);
+    encode_ip(ip, flow, udp_size, id);
     be16_put(udp, source_port(flow));
     be16_put(udp + UDP_TARGET, ROCE_PORT);
     be16_put(udp + UDP_LENGTH, udp_size);
     be16_put(udp + UDP_CHECKSUM, 0);
+}
 
-    uint32_t icrc = icrc_of(ip, ip_size, body_size);
-    memcpy(udp + UDP_SIZE + body_size, &icrc, sizeof icrc);
-    return FRAME_ETH_SIZE + ip_size + udp_size;
+static size_t
+ip_size_of(const uint8_t *frame)
+{
+    return be16_get(frame + ETH_TYPE) == ETHERTYPE_IP ? V4_SIZE : V6_SIZE;
+}
+
+/* Appends the ICRC to 'body', which goes on the wire behind 'headers'. */
+void
+frame_seal(const uint8_t *headers, uint8_t *body, size_t body_size)
+{
+    uint32_t icrc = icrc_of(headers + FRAME_ETH_SIZE, ip_size_of(headers),
+                            body, body_size);
+
+    memcpy(body + body_size, &icrc, sizeof icrc);
+}
+
+/* Writes the headers and the ICRC of 'frame', from 'mac', around its body of
+ * 'body_size' bytes.  Returns the frame's size. */
+size_t
+frame_encode(uint8_t *frame, const uint8_t mac[6],
+             const struct packet_flow *flow, size_t body_size)
+{
+    size_t size = frame_headers_size(flow);
+
+    frame_encode_headers(frame, mac, flow, body_size, 0);
+    frame_seal(frame, frame + size, body_size);
+    return size + body_size + FRAME_ICRC_SIZE;
+}
+
+/* Stores the sum of the pseudo-header as the UDP checksum of 'frame', for a
+ * kernel or a NIC that completes it. */
+void
+frame_begin_checksum(uint8_t *frame)
+{
+    size_t ip_size = ip_size_of(frame);
+    uint8_t *ip = frame + FRAME_ETH_SIZE;
+    uint32_t sum = IPPROTO_UDP + be16_get(ip + ip_size + UDP_LENGTH);
+
+    for (size_t i = ip_size == V4_SIZE ? V4_SOURCE : V6_SOURCE; i < ip_size;
+         i += 2) {
+        sum += be16_get(ip + i);
+    }
+    sum = (sum & UINT16_MAX) + (sum >> 16);
+    be16_put(ip + ip_size + UDP_CHECKSUM, sum + (sum >> 16));
+}
+
+/* Gives 'frame' an 802.1Q tag with 'priority' and no VLAN.  Returns its new
+ * start, FRAME_TAG_SIZE bytes earlier. */
+uint8_t *
+frame_push_priority(uint8_t *frame, unsigned int priority)
+{
+    uint8_t *start = frame - FRAME_TAG_SIZE;
+
+    memmove(start, frame, ETH_TYPE);
+    be16_put(start + ETH_TYPE, ETHERTYPE_VLAN);
+    be16_put(start + ETH_TYPE + 2, priority << PRIORITY_SHIFT);
+    return start;
 }
 
 /* Returns the size of the IP header if 'frame' is for RoCEv2's UDP port,
@@ -243,7 +304,7 @@ frame_decode(const uint8_t *frame, size_t size, const uint8_t mac[6],
     body->size = udp_size - UDP_SIZE - FRAME_ICRC_SIZE;
     body->congested = (flow->class_flow & ECN_MASK) == ECN_MASK;
 
-    uint32_t icrc = icrc_of(ip, ip_size, body->size);
+    uint32_t icrc = icrc_of(ip, ip_size, body->data, body->size);
     return memcmp(&icrc, body->data + body->size, sizeof icrc) != 0
            ? FRAME_BAD_ICRC : FRAME_ROCE;
 }

@@ -6,14 +6,19 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/syscalls.h"
 #include "transport/roce/bth.h"
 #include "transport/roce/frame.h"
+#include "transport/roce/output.h"
 
 /* More than the longest RoCEv2 frame. */
-#define BUFFER_SIZE \
-    (FRAME_MAX_HEADERS + BTH_MAX_HEADERS + BTH_MAX_PAYLOAD + FRAME_ICRC_SIZE)
+#define BUFFER_SIZE (OUTPUT_HEADROOM + OUTPUT_MAX_SEGMENT)
+
+/* A copy is slow on some processors if source and target have nearly the same
+ * offset in their pages.  This keeps the payload away from offset 0. */
+#define LANE_ALIGN 4096
 
 /* DSCP 48, as 'class_flow' has it. */
 #define CNP_CLASS (48U << 22)
@@ -24,7 +29,7 @@ struct roce_lane {
     bool has_head;              /* 'head' is not consumed yet. */
     struct transport_rx head;   /* The content of 'in'. */
     uint8_t in[BUFFER_SIZE];    /* The frame that was read last. */
-    uint8_t out[BUFFER_SIZE];   /* The frame that is being built. */
+    struct output out;          /* The frames that are being built. */
 };
 
 static struct roce_lane *
@@ -33,42 +38,32 @@ roce_cast(struct transport_lane *t)
     return (struct roce_lane *) t;
 }
 
-/* A frame that the tap refuses, because it is down for example, counts as
- * lost. */
 static int
 roce_send_frame(struct packet_lane *packets, const void *frame, size_t size)
 {
-    if (size > FRAME_ETH_SIZE + (size_t) packets->link.mtu) {
-        packet_count(packets, ROCE_TX_TOO_LONG);
-        return EMSGSIZE;
-    }
-    ssize_t n = sys_write(roce_cast(&packets->up)->fd, frame, size);
-    if (n < 0 && errno == EAGAIN) {
-        return EAGAIN;
-    }
-    packet_count(packets, n < 0 ? ROCE_TX_ERRORS : ROCE_TX_PACKETS);
-    return 0;
+    return output_send_frame(&roce_cast(&packets->up)->out, frame, size);
 }
 
-static uint8_t *
-out_body(struct roce_lane *lane)
-{
-    return lane->out + FRAME_MAX_HEADERS;
-}
-
-/* Sends the 'size' bytes at out_body(), where 0 is bth_encode()'s refusal.
+/* Sends the 'size' bytes at output_body(), where 0 is bth_encode()'s refusal.
  * Returns as send(). */
 static int
-send_body(struct roce_lane *lane, const struct packet_flow *flow, size_t size)
+send_body(struct roce_lane *lane, const struct packet_flow *flow, size_t size,
+          bool has_more)
 {
-    uint8_t *frame = out_body(lane) - frame_headers_size(flow);
-
     if (!size || !frame_can_address(flow)) {
         packet_count(&lane->up, ROCE_TX_ERRORS);
         return EINVAL;
     }
-    return roce_send_frame(&lane->up, frame,
-                           frame_encode(frame, lane->up.link.mac, flow, size));
+    return output_add(&lane->out, flow, size, has_more);
+}
+
+static int
+send_aeth(struct roce_lane *lane, const struct packet_flow *flow,
+          struct chan_hdr hdr)
+{
+    size_t size = bth_encode(output_body(&lane->out), hdr, NULL, flow);
+
+    return send_body(lane, flow, size, false);
 }
 
 /* Sends the ACK that 'flow' has, if any, and then 'hdr' if it is a NAK.  Only
@@ -77,16 +72,15 @@ static int
 send_ack(struct roce_lane *lane, const struct packet_flow *flow,
          struct chan_hdr hdr)
 {
-    uint8_t *body = out_body(lane);
     int error = 0;
 
     if (flow->ack_psn != PACKET_NO_ACK) {
         struct chan_hdr ack = { hdr.w0, chan_w1(0, CHAN_ACK, flow->ack_psn) };
 
-        error = send_body(lane, flow, bth_encode(body, ack, NULL, flow));
+        error = send_aeth(lane, flow, ack);
     }
     if (!error && chan_syndrome(hdr.w1)) {
-        error = send_body(lane, flow, bth_encode(body, hdr, NULL, flow));
+        error = send_aeth(lane, flow, hdr);
         if (!error && chan_syndrome(hdr.w1) >= CHAN_NAK_SEQUENCE) {
             packet_count(&lane->up, ROCE_TX_NAKS);
         }
@@ -103,7 +97,7 @@ roce_send(struct transport_lane *t, struct chan_hdr hdr, const void *ext,
 {
     struct roce_lane *lane = roce_cast(t);
     unsigned int op = chan_op(hdr.w0);
-    uint8_t *body = out_body(lane);
+    uint8_t *body = output_body(&lane->out);
 
     (void) ext_size;
     if (op == CHAN_OP_NO_QP || op >= CHAN_OP_MOVE_ASK) {
@@ -123,7 +117,7 @@ roce_send(struct transport_lane *t, struct chan_hdr hdr, const void *ext,
     while (size % 4) {
         body[size++] = 0;
     }
-    return send_body(lane, t->flow, size);
+    return send_body(lane, t->flow, size, !(chan_flags(hdr.w0) & CHAN_LAST));
 }
 
 static void
@@ -131,10 +125,12 @@ roce_send_cnp(struct packet_lane *packets, const struct packet_flow *flow,
               uint32_t peer_qpn)
 {
     struct roce_lane *lane = roce_cast(&packets->up);
+    size_t size = bth_encode_cnp(output_body(&lane->out), peer_qpn);
     struct packet_flow urgent = *flow;
 
-    urgent.class_flow = CNP_CLASS;
-    if (!send_body(lane, &urgent, bth_encode_cnp(out_body(lane), peer_qpn))) {
+    urgent.class_flow = flow->class_flow >> PACKET_SL_SHIFT << PACKET_SL_SHIFT
+                        | CNP_CLASS;
+    if (!send_body(lane, &urgent, size, false)) {
         packet_count(packets, ROCE_TX_CNPS);
     }
 }
@@ -153,18 +149,22 @@ discard(const struct roce_lane *lane, enum counters_roce reason)
     return PACKET_DISCARDED;
 }
 
-/* Makes the 'size' bytes of 'in' the head of 'lane'. */
+/* Makes the 'size' bytes of 'in' the head of 'lane'.  The tap has no receive
+ * offloads, so a virtio-net header says nothing. */
 static enum packet_kind
 decode(struct roce_lane *lane, size_t size)
 {
     struct packet_lane *up = &lane->up;
+    size_t skipped = up->link.has_vnet_hdr ? OUTPUT_VNET_SIZE : 0;
+    const uint8_t *frame = lane->in + skipped;
     struct frame_body body;
 
-    switch (frame_decode(lane->in, size, up->link.mac, &up->from, &body)) {
+    size = size > skipped ? size - skipped : 0;
+    switch (frame_decode(frame, size, up->link.mac, &up->from, &body)) {
     case FRAME_ROCE:
         break;
     case FRAME_FOREIGN:
-        lane->head = (struct transport_rx) { .payload = lane->in,
+        lane->head = (struct transport_rx) { .payload = frame,
                                              .length = size };
         return PACKET_FOREIGN;
     case FRAME_MALFORMED:
@@ -221,7 +221,19 @@ roce_consume(struct transport_lane *t, const struct transport_rx *rx)
     roce_cast(t)->has_head = false;
 }
 
-/* send() keeps nothing back, and sleepers wait for the descriptor. */
+static void
+roce_push(struct transport_lane *t)
+{
+    output_flush(&roce_cast(t)->out);
+}
+
+static void
+roce_acked(struct transport_lane *t, uint32_t qpn, uint32_t psn)
+{
+    (void) t, (void) qpn, (void) psn;
+}
+
+/* send() keeps only copies, and sleepers wait for the descriptor. */
 static void
 roce_nothing(struct transport_lane *t)
 {
@@ -257,7 +269,8 @@ static const struct transport_ops roce_ops = {
     .pace = &roce_pace,
     .max_segment = CHAN_MAX_SEGMENT,
     .send = roce_send,
-    .push = roce_nothing,
+    .push = roce_push,
+    .acked = roce_acked,
     .settle = roce_nothing,
     .peek = roce_peek,
     .copy = roce_copy,
@@ -282,17 +295,20 @@ int
 roce_lane_open(int fd, const struct packet_link *link,
                struct packet_lane **lanep)
 {
-    struct roce_lane *lane = calloc(1, sizeof *lane);
+    struct roce_lane *lane = aligned_alloc(LANE_ALIGN,
+                                           roundup(sizeof *lane, LANE_ALIGN));
 
     if (!lane) {
         return ENOMEM;
     }
+    memset(lane, 0, offsetof(struct roce_lane, out.buffer));
     lane->up = (struct packet_lane) {
         .up = { .ops = &roce_ops, .packets = &lane->up },
         .ops = &roce_packet_ops,
         .link = *link,
     };
-    lane->fd = fd;
+    lane->fd = lane->out.fd = fd;
+    lane->out.lane = &lane->up;
     *lanep = &lane->up;
     return 0;
 }

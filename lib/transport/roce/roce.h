@@ -8,8 +8,7 @@
  * ================
  *
  * A packet transport (transport/packet.h) that writes and reads Ethernet
- * frames, one for each system call.  Documentation/topics/roce.rst has the
- * design.
+ * frames.  Documentation/topics/roce.rst has the design.
  *
  * Place: a front end names roce_lane_open() in its struct tap_ops.  Only such
  * a program links with this folder, and so with libdeflate.

@@ -43,6 +43,8 @@ static const char *const counter_names[ROCE_PORT_N_COUNTERS] = {
     [ROCE_TX_CNPS] = "tx_cnps",
     [ROCE_RX_CNPS] = "rx_cnps",
     [ROCE_TX_REMINDERS] = "tx_reminders",
+    [ROCE_TX_BATCHES] = "tx_batches",
+    [ROCE_TX_BATCH_ERRORS] = "tx_batch_errors",
     [TAP_DROPS] = "tap_drops",
 };
 

@@ -24,7 +24,7 @@ struct port;
 struct session;
 
 /* Those of enum counters_roce, and the drops of the tap's queue. */
-#define ROCE_PORT_N_COUNTERS 19
+#define ROCE_PORT_N_COUNTERS 21
 
 struct roce_port {
     char uplink[PORT_MSG_NAME_SIZE];    /* For 'path.roce_uplink'. */
@@ -39,6 +39,7 @@ struct roce_port {
 /* Of a VM's session whose HELLO had PORT_HELLO_ROCE. */
 struct roce_session {
     bool ready;                 /* It has been sent its attributes. */
+    bool is_extended;           /* Its HELLO had PORT_HELLO_ROCE_EXT. */
     bool brought_tap;           /* It has a tap of an earlier agent. */
     bool will_resume;           /* Its ticket for that tap is still to come. */
     bool told;                  /* It has been sent a ROCE_LINK. */

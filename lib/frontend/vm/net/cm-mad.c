@@ -18,6 +18,7 @@ static const uint8_t preamble[4] = { 1, 7, 2, 3 };
 #define REQ_SGID 56
 #define REQ_DGID 72
 #define REQ_CLASS 92
+#define REQ_LEVEL 94
 #define REQ_ACK_TIMEOUT 95
 #define REQ_ALTERNATE 96
 #define REQ_IP 140
@@ -321,5 +322,18 @@ cm_mad_adjust_req(uint8_t raw[CM_MAD_SIZE], uint8_t min_ack_timeout,
     }
     if (!body[REQ_CLASS]) {
         body[REQ_CLASS] = traffic_class;
+    }
+}
+
+/* If the CM MAD 'raw' is a REQ with the service level 0, asks the receiver's
+ * QP for 'service_level' instead. */
+void
+cm_mad_default_level(uint8_t raw[CM_MAD_SIZE], uint8_t service_level)
+{
+    uint8_t *level = raw + HDR_SIZE + REQ_LEVEL;
+
+    if (get_bits(raw + HDR_KIND, 0, 16) == CM_MAD_REQ
+        && !get_bits(level, 0, 4)) {
+        put_bits(level, 0, 4, service_level);
     }
 }

@@ -89,5 +89,6 @@ bool cm_mad_is_from(const uint8_t raw[CM_MAD_SIZE], const uint8_t sgid[16],
 bool cm_mad_opens(const uint8_t raw[CM_MAD_SIZE]);
 void cm_mad_adjust_req(uint8_t raw[CM_MAD_SIZE], uint8_t min_ack_timeout,
                        uint8_t traffic_class);
+void cm_mad_default_level(uint8_t raw[CM_MAD_SIZE], uint8_t service_level);
 
 #endif /* lib/frontend/vm/net/cm-mad.h */

@@ -219,6 +219,7 @@ vm_roce_handle_link(void *dev_, const struct port_msg_roce_link *msg)
     bool is_complete = admission_update(&roce->admission, msg);
     atomic_store(&roce->mtu, roce->admission.n_ranges ? msg->mtu : 0);
     atomic_store(&roce->traffic_class, msg->traffic_class);
+    atomic_store(&roce->service_level, msg->service_level);
     atomic_store(&roce->ack_timeout, msg->ack_timeout);
     pthread_mutex_unlock(&roce->lock);
     if (is_complete && was_empty) {
@@ -340,6 +341,7 @@ vm_roce_send_mad(struct vm_device *dev, const struct swqe *wqe,
     }
     cm_mad_adjust_req(mad, atomic_load(&roce->ack_timeout),
                       atomic_load(&roce->traffic_class));
+    cm_mad_default_level(mad, atomic_load(&roce->service_level));
     memcpy(flow.own_gid, own_gid, 16);
     memcpy(flow.peer_gid, wqe->to.dgid, 16);
     memcpy(flow.peer_mac, wqe->dmac, 6);

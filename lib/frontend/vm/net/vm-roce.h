@@ -36,6 +36,7 @@ struct vm_roce {
     /* From the agent's last ROCE_LINK; 'mtu' is 0 if it admitted nobody. */
     _Atomic uint16_t mtu;
     _Atomic uint8_t traffic_class;
+    _Atomic uint8_t service_level;
     _Atomic uint8_t ack_timeout;
 
     _Atomic bool must_announce; /* The announcements are to begin anew. */
