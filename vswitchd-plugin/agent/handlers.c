@@ -175,7 +175,9 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
     }
     if (s->vm && hdr->flags & PORT_HELLO_ROCE) {
         s->roce = xzalloc(sizeof *s->roce);
-        reply.hdr.flags |= PORT_HELLO_ROCE;
+        s->roce->is_extended = (hdr->flags & PORT_HELLO_ROCE_EXT) != 0;
+        reply.hdr.flags |= hdr->flags & (PORT_HELLO_ROCE
+                                         | PORT_HELLO_ROCE_EXT);
     }
     if (port_check_vm(s->port)) {
         registry_refresh_soon();

@@ -114,7 +114,8 @@ static int
 make_tap(int fd, const struct tap_request *request)
 {
     struct ifreq ifr = {
-        .ifr_flags = (short int) (IFF_TAP | IFF_NO_PI | IFF_TUN_EXCL),
+        .ifr_flags = (short int) (IFF_TAP | IFF_NO_PI | IFF_TUN_EXCL
+                                  | (request->vnet_hdr ? IFF_VNET_HDR : 0)),
     };
 
     tap_device_format_name(request->id, ifr.ifr_name);

@@ -21,14 +21,19 @@
 /* The most that all kernels take.  An empty slot costs a pointer. */
 #define DEFAULT_QUEUE_LENGTH 32767
 
+/* Parses an option that an uplink of type hca has too. */
 static char *
-parse_traffic_class(const char *uplink, const char *value, uint8_t *classp)
+parse_shared(const char *uplink, const char *key, const char *value,
+             struct roce_options *o)
 {
-    const struct smap one = SMAP_CONST1(&one, "traffic-class", value);
+    struct smap one = SMAP_INITIALIZER(&one);
     struct uplink_options hca;
-    char *error = uplink_options_parse(uplink, &one, &hca);
 
-    *classp = hca.traffic_class;
+    smap_add(&one, key, value);
+    char *error = uplink_options_parse(uplink, &one, &hca);
+    smap_destroy(&one);
+    o->traffic_class |= hca.traffic_class;
+    o->service_level |= hca.service_level;
     return error;
 }
 
@@ -48,12 +53,15 @@ parse_option(const char *uplink, const char *key, const char *value,
     } else if (!strcmp(key, "queue-length")) {
         must = value_parse_number(value, 1, MAX_QUEUE_LENGTH, &n);
         o->queue_length = n;
-    } else if (!strcmp(key, "traffic-class")) {
-        return parse_traffic_class(uplink, value, &o->traffic_class);
+    } else if (!strcmp(key, "offload")) {
+        must = value_parse_bool(value, &o->offload);
+    } else if (!strcmp(key, "traffic-class")
+               || !strcmp(key, "service-level")) {
+        return parse_shared(uplink, key, value, o);
     } else {
         return xasprintf("%s: unknown option \"%s\"; a roce uplink takes mtu, "
-                         "traffic-class, ack-timeout, queue-length", uplink,
-                         key);
+                         "traffic-class, service-level, ack-timeout, "
+                         "queue-length, offload", uplink, key);
     }
 
     char *error = must ? xasprintf("%s: options:%s %s, not \"%s\"", uplink,

@@ -27,8 +27,10 @@ struct smap;
 struct roce_options {
     uint16_t mtu;               /* The largest IP packet, in bytes. */
     uint8_t traffic_class;      /* For QPs and datagrams that set none. */
+    uint8_t service_level;      /* For QPs and datagrams that set none. */
     uint8_t ack_timeout;        /* The least in a REQ: 4.096 us << this. */
     uint32_t queue_length;      /* Frames that may wait in a tap. */
+    bool offload;               /* UDP segmentation offload is wanted. */
 };
 
 char *roce_options_parse(const char *uplink, const struct smap *,

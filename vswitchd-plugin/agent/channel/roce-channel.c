@@ -109,6 +109,10 @@ update_link(struct session *s, const struct roce_options *options,
         link.traffic_class = options->traffic_class;
         link.ack_timeout = options->ack_timeout;
         link.queue_length = tap ? MIN(tap->queue_length, UINT16_MAX) : 0;
+        link.service_level = options->service_level;
+        link.flags = (s->port->vlan ? PORT_ROCE_VLAN : 0)
+                     | (options->offload && tap && tap->in_kernel
+                        ? PORT_ROCE_BATCH : 0);
     }
     if (n > PORT_ROCE_MAX_RANGES) {
         VLOG_WARN_RL(&rl, "%s: only the first %d ranges of native endpoints "
@@ -158,7 +162,8 @@ static uint64_t
 identify_link(const struct port *port, const struct tap *tap)
 {
     return (uint64_t) tap->ifindex << 32
-           | hash_bytes(&port->id.mac, sizeof port->id.mac, tap->config.mtu);
+           | hash_bytes(&port->id.mac, sizeof port->id.mac,
+                        tap->config.mtu | tap->has_vnet_hdr << 16);
 }
 
 /* The channel is not refused at max-channels: a port has only one. */
@@ -167,6 +172,7 @@ hand_over(struct session *s, const struct tap *tap)
 {
     struct port_msg_channel msg = { .path = PORT_PATH_ROCE,
                                     .size = tap->config.mtu,
+                                    .vnet_hdr = tap->has_vnet_hdr,
                                     .peer_port = "native endpoints" };
     struct uuid uuid;
 
@@ -189,11 +195,18 @@ hand_over(struct session *s, const struct tap *tap)
     paths_changed = true;
 }
 
+/* Returns the tap for 'holder', which is NULL between two devices.  Returns
+ * NULL while a tap of the wrong kind is being closed: the kernel cannot add or
+ * remove the virtio-net header. */
 static const struct tap *
-want_tap(const struct port *port, const struct roce_options *options)
+want_tap(const struct port *port, const struct roce_options *options,
+         const struct session *holder)
 {
+    const struct tap *old = taps_lookup(port->ticket_id);
+    bool is_extended = holder && holder->roce->is_extended;
     struct tap_config config = {
         .device.queue_length = options->queue_length,
+        .device.vnet_hdr = options->offload && is_extended,
         .port = port->name,
         .bridge = port->bridge,
         .vlan = port->vlan,
@@ -201,6 +214,13 @@ want_tap(const struct port *port, const struct roce_options *options)
         .is_protected = port->path.is_protected,
     };
 
+    if (holder && old && old->fd >= 0
+        && (old->has_vnet_hdr ? !is_extended : config.device.vnet_hdr)) {
+        if (old->wanted) {
+            roce_channel_recheck();
+        }
+        return NULL;
+    }
     memcpy(config.device.id, port->ticket_id, TAP_ID_SIZE);
     return taps_want(&config);
 }
@@ -228,8 +248,10 @@ update_channel(struct session *s, const struct tap *tap)
     struct channel *c = roce_channel_find(s);
 
     if (c && (!tap || c->roce_link != identify_link(s->port, tap))) {
-        const char *reason = tap ? "the port's MAC, MTU or tap has changed"
-                                 : "the port has lost path roce";
+        const char *reason = tap || (roce_port_may_have_tap(s->port)
+                                     && roce_port_trusts(s))
+                             ? "the port's MAC, MTU or tap has changed"
+                             : "the port has lost path roce";
 
         channel_revoke(c, reason, reason, false);
         s->port->roce.keep_until = 0;
@@ -253,7 +275,7 @@ update_port(struct port *port)
     const struct session *holder = options ? find_holder(port) : NULL;
     const struct tap *tap
         = options && (holder || is_before(port->roce.keep_until))
-          ? want_tap(port, options) : NULL;
+          ? want_tap(port, options, holder) : NULL;
     struct session *s;
 
     if (roce_port_describe(port)) {

@@ -171,7 +171,7 @@ roce_uplinks_report(struct json *array)
         json_object_put(json, "active", json_boolean_create(!u->reason));
         put_int(json, "port", 0);
         put_int(json, "priority", 0);
-        put_int(json, "service_level", 0);
+        put_int(json, "service_level", u->options.service_level);
         put_int(json, "traffic_class", u->options.traffic_class);
         put_int(json, "mtu", u->options.mtu);
         put_int(json, "since_s", MAX(0, time_msec() - u->since) / 1000);

@@ -109,6 +109,15 @@ tap_device_is_named(int fd, const char *name)
            && !strncmp(ifr.ifr_name, name, IFNAMSIZ);
 }
 
+/* Do the frames of the tap 'fd' have a virtio-net header? */
+bool
+tap_device_has_vnet_hdr(int fd)
+{
+    struct ifreq ifr = { .ifr_flags = 0 };
+
+    return !ioctl(fd, TUNGETIFF, &ifr) && ifr.ifr_flags & IFF_VNET_HDR;
+}
+
 /* Returns the number of frames that tap 'name' can queue, or 0. */
 uint32_t
 tap_device_get_queue_length(const char *name)

@@ -24,7 +24,8 @@
 struct tap_request {
     uint32_t queue_length;      /* In frames; the kernel may take fewer. */
     uint8_t id[TAP_ID_SIZE];    /* Gives the name. */
-    uint8_t reserved[2];
+    uint8_t vnet_hdr;           /* 1: frames have a virtio-net header. */
+    uint8_t reserved;
 };
 
 void tap_device_set_maker(int fd);
@@ -32,6 +33,7 @@ void tap_device_format_name(const uint8_t id[TAP_ID_SIZE],
                             char name[IFNAMSIZ]);
 char *tap_device_create(const struct tap_request *, int *fdp);
 bool tap_device_is_named(int fd, const char *name);
+bool tap_device_has_vnet_hdr(int fd);
 uint32_t tap_device_get_queue_length(const char *name);
 uint64_t tap_device_count_drops(const char *name);
 

@@ -44,6 +44,7 @@ taps_init(struct ovsdb_idl *ovs_idl)
     idl = ovs_idl;
     ovsdb_idl_add_column(idl, &ovsrec_interface_col_ofport);
     ovsdb_idl_add_column(idl, &ovsrec_interface_col_mtu);
+    ovsdb_idl_add_column(idl, &ovsrec_bridge_col_datapath_type);
 }
 
 static void
@@ -118,6 +119,7 @@ create_device(struct tap *tap)
     set_state(tap, false, tap_device_create(request, &tap->fd));
     tap->ifindex = if_nametoindex(tap->name);
     tap->queue_length = tap_device_get_queue_length(tap->name);
+    tap->has_vnet_hdr = request->vnet_hdr;
     tap->is_cut = tap->fd >= 0 && tap->queue_length < request->queue_length;
     if (tap->is_cut) {
         VLOG_WARN("%s: the kernel refuses a queue of %"PRIu32" frames, so the "
@@ -164,6 +166,7 @@ taps_adopt(const uint8_t id[TAP_ID_SIZE], int fd)
         return false;
     }
     tap->fd = fd;
+    tap->has_vnet_hdr = tap_device_has_vnet_hdr(fd);
     tap->ifindex = if_nametoindex(tap->name);
     set_state(tap, false, NULL);
     return true;
@@ -267,6 +270,11 @@ sync_port(const struct ovsrec_bridge *br, const struct ovsrec_port *port,
     int64_t ofport = iface->n_ofport ? *iface->ofport : 0;
 
     if (mark && !strcmp(mark, get_mark(port))) {
+        bool in_kernel = !br->datapath_type[0]
+                         || !strcmp(br->datapath_type, "system");
+
+        changed = changed || in_kernel != tap->in_kernel;
+        tap->in_kernel = in_kernel;
         write_settings(tap, port, mtus);
         set_state(tap, ofport > 0, ofport >= 0 ? NULL : xasprintf(
             "the switch refuses the port's tap; see \"ovs-vsctl get Interface "

@@ -37,6 +37,8 @@ struct tap {
     unsigned int ifindex;       /* Tells it from earlier ones of its name. */
     uint32_t queue_length;      /* In force, in frames. */
     bool is_cut;                /* The kernel has refused a longer queue. */
+    bool has_vnet_hdr;          /* Its frames have a virtio-net header. */
+    bool in_kernel;             /* Its bridge has the kernel's datapath. */
     bool attached;              /* The switch forwards its frames. */
     char *problem;              /* Why it is not made or attached, or NULL. */
     int64_t widest_mtu;         /* Of the bridge's other devices; 0: none. */
