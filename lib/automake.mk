@@ -170,6 +170,8 @@ libpvrdma_la_SOURCES = \
 	lib/progress/lane-unknown.c \
 	lib/progress/progress.h \
 	lib/progress/volley.c \
+	lib/rc/black-hole.c \
+	lib/rc/black-hole.h \
 	lib/rc/bypass.c \
 	lib/rc/bypass.h \
 	lib/rc/execute.h \

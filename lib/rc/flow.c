@@ -119,6 +119,7 @@ flow_bind(struct qp *qp)
     flow->started_ns = 0;
     flow->probe_ns = MAX_PROBE_NS;
     reminder_init(qp);
+    flow->black_hole = (struct black_hole) { 0 };
     flow_set_psn_shift(qp, qp->attr.path_mtu + FLOW_MTU_SHIFT);
     tap_check_mtu(lane, &flow->header, 1U << qp->sq.psn_shift);
     lane->stream.watched = true;
@@ -261,6 +262,11 @@ flow_receive(struct qp *qp, struct transport_rx *rx, struct cq_poller *poller)
         return;
     }
     tap_answer_congestion(qp_lane(qp), own, qp->peer_qpn, &flow->notified_ns);
+    if (op >= CHAN_OP_ACK) {
+        black_hole_note_answer(qp, rx);
+    } else if (qp->type == QP_RC && state != QPS_ERR) {
+        black_hole_note_request(qp, rx);
+    }
     if (op == CHAN_OP_ACK) {
         receive_ack(qp, rx->hdr.w1, poller);
     } else if (op > CHAN_OP_ACK) {
@@ -297,6 +303,7 @@ static void
 time_out(struct qp *qp)
 {
     count(qp, ROCE_TIMEOUTS);
+    black_hole_note_timeout(qp);
     if (qp_rc(qp)->retry_left) {
         qp_rc(qp)->retry_left--;
         retransmit(qp);

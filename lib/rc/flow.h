@@ -20,6 +20,7 @@
  * Trust: a packet counts only if it comes from the QP's destination address
  * and goes to its source address. */
 
+#include "rc/black-hole.h"
 #include "rc/reminder.h"
 #include "transport/packet.h"
 
@@ -39,6 +40,7 @@ struct rc_flow {
     uint32_t window;            /* PSNs that may be unacknowledged. */
     uint64_t notified_ns;       /* The time of the last CNP. */
     struct reminder reminder;   /* The responder's timer. */
+    struct black_hole black_hole;       /* Signs of too small an MTU. */
 
     /* The requester's timer. */
     uint64_t started_ns;        /* When it began to run; 0: it is stopped. */

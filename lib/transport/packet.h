@@ -95,6 +95,8 @@ struct packet_lane {
     bool wants_timers;          /* A QP has found a gap in this visit. */
     uint64_t notified_ns;       /* The last CNP for a datagram. */
     uint32_t reported_mtu;      /* The largest need that was reported. */
+    bool has_black_hole;        /* See rc/black-hole.h. */
+    uint8_t black_hole_gid[16]; /* The peer behind it. */
 };
 
 struct packet_ops {

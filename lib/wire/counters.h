@@ -14,6 +14,7 @@
  *
  *     0      struct counters_head
  *     1024   enum counters_roce, 8 bytes each
+ *     2040   counters_lost_mtu()
  *     2048   struct counters_memory
  *     4096   struct counters_row    x n_rows, 64 bytes each
  *     then   execution marks        x n_rows, 8 bytes each (marks.h), if the
@@ -96,6 +97,17 @@ static inline _Atomic uint64_t *
 counters_roce(struct counters_head *head)
 {
     return (_Atomic uint64_t *) (void *) ((char *) head + COUNTERS_ROCE_OFS);
+}
+
+/* Not a counter: the link MTU that the packets of a QP need while only its
+ * short ones seem to pass, or 0.  See rc/black-hole.h. */
+#define COUNTERS_LOST_MTU_OFS 2040
+
+static inline _Atomic uint32_t *
+counters_lost_mtu(struct counters_head *head)
+{
+    return (_Atomic uint32_t *) (void *) ((char *) head
+                                          + COUNTERS_LOST_MTU_OFS);
 }
 
 /* Why a region takes no direct copies.  New kinds go to the end. */

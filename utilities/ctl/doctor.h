@@ -67,6 +67,7 @@ struct doctor {
     int64_t ca_not_after;       /* Of the CA that was reported last, or 0. */
     int handshakes_ms;          /* Spent on fetching certificates. */
     bool keys_closed;           /* This user may not read the host's keys. */
+    bool no_traces;             /* ofproto/trace has failed once. */
     struct shash clocks;        /* Of doctor-clocks.c, by host. */
     struct json *findings;      /* An array with an object for each line. */
     bool failed;                /* A finding has DOCTOR_FAIL. */

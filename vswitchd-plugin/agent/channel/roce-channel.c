@@ -147,6 +147,8 @@ roce_channel_handle_denied(struct session *s, const struct port_msg_hdr *hdr,
     if (!s->roce) {
         session_violation(s, "roce-denied, though its hello named no roce");
     } else if (s->port->path.up) {
+        memcpy(s->port->roce.refused_gid, msg->gid, sizeof msg->gid);
+        s->port->roce.refused_at = time_msec();
         denials_explain(&(struct denial) { .port = s->port, .kind = "frames",
                                            .peer_gid = msg->gid,
                                            .from_native = true,

@@ -227,15 +227,31 @@ audit_iface_ids(const struct ovsrec_bridge *br)
     shash_destroy(&seen);
 }
 
+/* Complains of a 'column' that gives a bridge OpenFlow rules of its own. */
+static void
+audit_rules(const struct subject *s, bool is_set, const char *column,
+            bool has_roce)
+{
+    if (!has_roce) {
+        audit_column(s, is_set, column, "OpenFlow rules do not see it; "
+                     "restrict it with tag, protected or other_config:"
+                     PEERS_KEY);
+    } else if (is_set && !s->foreign) {
+        complaints_add(s->bridge, s->port, xasprintf(
+            "%s of Bridge %s applies only to path roce, where the OpenFlow "
+            "rules must forward the frames of each VM's tap; restrict the "
+            "other paths with tag, protected or other_config:" PEERS_KEY,
+            column, s->record));
+    }
+}
+
 static void
 audit_bridge(const struct ovsrec_bridge *br, bool is_ovns)
 {
-    static const char no_flows[] = "OpenFlow rules do not see it; restrict "
-                                   "it with tag, protected or other_config:"
-                                   PEERS_KEY;
     struct subject s = { .table = "Bridge", .record = br->name,
                          .foreign = true };
     struct smap companions = SMAP_INITIALIZER(&companions);
+    bool has_roce = false;
 
     for (size_t i = 0; i < br->n_ports; i++) {
         const struct ovsrec_port *port = br->ports[i];
@@ -245,6 +261,7 @@ audit_bridge(const struct ovsrec_bridge *br, bool is_ovns)
             const char *companion = smap_get(&iface->options, "companion");
 
             audit_interface(br, port, iface);
+            has_roce = has_roce || !strcmp(iface->type, ROCE_TYPE);
             if (is_port(iface)) {
                 s.bridge = br->name;
                 s.foreign = false;
@@ -259,14 +276,14 @@ audit_bridge(const struct ovsrec_bridge *br, bool is_ovns)
     smap_destroy(&companions);
     audit_keys(&s, "other_config", &br->other_config);
     audit_keys(&s, "external_ids", &br->external_ids);
-    audit_column(&s, br->n_controller, "controller", no_flows);
+    audit_rules(&s, br->n_controller, "controller", has_roce);
     if (is_ovns) {
         /* ovn-controller enforces its fail_mode.  What that means for each
          * port is reported by agent/port/separation.c. */
         audit_iface_ids(br);
     } else {
-        audit_column(&s, br->fail_mode && !strcmp(br->fail_mode, "secure"),
-                     "fail_mode", no_flows);
+        audit_rules(&s, br->fail_mode && !strcmp(br->fail_mode, "secure"),
+                    "fail_mode", has_roce);
     }
 }
 

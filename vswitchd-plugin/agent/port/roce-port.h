@@ -34,6 +34,8 @@ struct roce_port {
     uint64_t counters[ROCE_PORT_N_COUNTERS];    /* They never decrease. */
     uint64_t seen_drops;        /* The tap's own count, when last read. */
     unsigned int seen_ifindex;  /* That tap. */
+    uint8_t refused_gid[16];    /* The sender that was refused last. */
+    long long int refused_at;   /* The time_msec() of that; 0: none was. */
 };
 
 /* Of a VM's session whose HELLO had PORT_HELLO_ROCE. */
