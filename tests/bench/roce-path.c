@@ -142,16 +142,23 @@ median_per_gib(double seconds[N_ROUNDS])
 }
 
 static void
-measure(size_t mtu)
+open_pair(bool offload)
 {
-    double seconds[N_SIDES][N_WAYS][N_ROUNDS];
-
-    need(bridge_open_taps(8192, taps), "making taps, which needs root,");
+    need((offload ? bridge_open_offload_taps : bridge_open_taps)(8192, taps),
+         "making taps, which needs root,");
     need(bridge_open_pair((int[]) { dup(taps[0]), dup(taps[1]) }, &pair),
          "connecting");
     background_stop(pair.a->device);
     background_stop(pair.b->device);
     conf_fill(pair.a->buf, pair.a->size, 1);
+}
+
+static void
+measure(size_t mtu)
+{
+    double seconds[N_SIDES][N_WAYS][N_ROUNDS];
+
+    open_pair(false);
     for (int round = 0; round < N_ROUNDS; round++) {
         for (int way = 0; way < N_WAYS; way++) {
             move(way, mtu);
@@ -170,6 +177,29 @@ measure(size_t mtu)
     }
 }
 
+/* Compares the sender's time with and without batches.  It includes the
+ * segmentation and the UDP checksums, which a NIC may take over. */
+static void
+measure_offload(size_t mtu)
+{
+    double seconds[2][N_ROUNDS];
+
+    open_pair(true);
+    for (int way = WRITE; way <= READ; way++) {
+        for (int i = 0; i < 2 * N_ROUNDS; i++) {
+            bridge_configure(pair.a,
+                             (struct packet_settings) { .may_batch = i % 2 });
+            move(way, mtu);
+            seconds[i % 2][i / 2] = spent[SENDER];
+        }
+
+        double with = median_per_gib(seconds[1]);
+        printf("MTU %zu, offload   s/GiB: %s %.2f (x %.2f of single frames)\n",
+               mtu, way == READ ? "READ" : "WRITE", with,
+               with / median_per_gib(seconds[0]));
+    }
+}
+
 int
 main(void)
 {
@@ -179,6 +209,7 @@ main(void)
     conf_agent = fake_agent_create();
     for (mode.path_mtu = 3; mode.path_mtu <= 5; mode.path_mtu += 2) {
         measure(128U << mode.path_mtu);
+        measure_offload(128U << mode.path_mtu);
     }
     fake_agent_destroy(conf_agent);
     return EXIT_SUCCESS;

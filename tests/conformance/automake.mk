@@ -154,14 +154,17 @@ tests_conformance_test_roce_LDFLAGS = $(AM_LDFLAGS) \
 	-Wl,--wrap=malloc -Wl,--wrap=calloc
 tests_conformance_test_roce_LDADD = $(CONFORMANCE_LDADD)
 tests_conformance_test_roce_SOURCES = \
+	tests/conformance/roce/adapter.c \
 	tests/conformance/roce/bridge.c \
 	tests/conformance/roce/bridge.h \
 	tests/conformance/roce/link.c \
 	tests/conformance/roce/network.c \
+	tests/conformance/roce/offload.c \
 	tests/conformance/roce/peer.c \
 	tests/conformance/roce/peer.h \
 	tests/conformance/roce/requester.c \
 	tests/conformance/roce/responder.c \
+	tests/conformance/roce/small-mtu.c \
 	tests/conformance/roce/test-roce.c \
 	tests/conformance/roce/test-roce.h
 

@@ -62,8 +62,11 @@ open_tap(struct peer *peer)
 {
     int fds[2];
 
-    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0,
-                   fds)) {
+    if (peer->taps) {
+        memcpy(fds, peer->taps, sizeof fds);
+    } else if (socketpair(AF_UNIX,
+                          SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0,
+                          fds)) {
         return false;
     }
     /* Some cases need a long reply to fill the tap. */

@@ -47,6 +47,7 @@ struct peer {
     uint8_t timeout;            /* The QP's.  If this and 'retry_cnt' are 0, */
     uint8_t retry_cnt;          /* it repeats only what a NAK asks for. */
     bool leaves;                /* For peer_hand_over(). */
+    const int *taps;            /* Real ones for both ends, or NULL. */
 
     struct conf_ep *ep;         /* The endpoint under test. */
     struct qp *qp;              /* Its RC QP, connected to PEER_QPN. */

@@ -155,6 +155,10 @@ main(void)
         { "link-ipv4", NULL, NULL, set_up, tear_down, link_tests },
         { "link-ipv6", NULL, NULL, set_up_v6, tear_down, link_tests },
         { "network", NULL, NULL, set_up, tear_down, network_tests },
+        { "adapter", NULL, NULL, set_up, tear_down, adapter_tests },
+        { "small-mtu", NULL, NULL, set_up, tear_down, small_mtu_tests },
+        { "offload-ipv4", NULL, NULL, set_up, tear_down, offload_tests },
+        { "offload-ipv6", NULL, NULL, set_up_v6, tear_down, offload_tests },
         CU_SUITE_INFO_NULL,
     };
 

@@ -19,7 +19,7 @@
 #define TEST(FUNCTION) { #FUNCTION, FUNCTION }
 
 extern CU_TestInfo requester_tests[], responder_tests[], link_tests[],
-    network_tests[];
+    network_tests[], adapter_tests[], small_mtu_tests[], offload_tests[];
 
 extern struct conf_mode mode;   /* A case may change it. */
 extern struct peer peer;        /* Zeroed before each case. */
