@@ -152,6 +152,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/rate.py \
 	tests/system/multihost/renumber.py \
 	tests/system/multihost/roce.py \
+	tests/system/multihost/roce_networks.py \
 	tests/system/multihost/roce_wire.py \
 	tests/system/multihost/native.py \
 	tests/system/multihost/tcp-probe.py

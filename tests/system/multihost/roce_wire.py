@@ -3,6 +3,7 @@
 """Frames for roce.py, and the two places where it sends and sees them."""
 import socket
 import struct
+import sys
 import zlib
 
 from commands import scaled
@@ -43,6 +44,22 @@ def datagram(source, target, payload, qkey=GSI_QKEY):
             + headers(0, 64, ip_sum, 0, 0) + payload + struct.pack('<I', icrc))
 
 
+def ip6(address):
+    return socket.inet_pton(socket.AF_INET6, address)
+
+
+def icmp6(mac, source, target, message, to=None):
+    """Returns a frame with the ND or MLD 'message', whose checksum is 0."""
+    addresses = ip6(source) + ip6(target)
+    total = int.from_bytes(addresses + message, 'big') + len(message) + 58
+    options = b'' if message[0] in (135, 136) else b'\x3a\0\5\2\0\0\1\0'
+    return ((to or b'\x33\x33' + addresses[-4:]) + mac
+            + struct.pack('!HIHBB', 0x86dd, 6 << 28, len(options + message),
+                          *((0, 1) if options else (58, 255)))
+            + addresses + options + message[:2]
+            + struct.pack('!H', -total % 0xffff) + message[4:])
+
+
 class Link:
     def until(self, wanted):
         """Returns the frames that come before 'wanted'."""
@@ -68,6 +85,27 @@ class Wire(Link):
     def receive(self):
         return next(frame for _ in range(20)
                     if (frame := self.socket.recv(9000))[12] == 8)
+
+
+class WholeWire(Wire):
+    """It sees all frames, and keeps the VLAN tag of the last in 'tci'."""
+    SOL_PACKET, PACKET_AUXDATA = 263, 8
+
+    def __init__(self):
+        super().__init__()
+        self.socket.setsockopt(self.SOL_PACKET, self.PACKET_AUXDATA, 1)
+        self.tci = None
+
+    def receive(self):
+        frame, extras, *_ = self.socket.recvmsg(9000, 64)
+        self.tci = int.from_bytes(extras[0][2][16:18], sys.byteorder)
+        return frame
+
+    def packet(self):
+        """Returns the next RoCEv2 packet over IPv4."""
+        return next(frame for _ in range(1000)
+                    if (frame := self.receive())[12:14] == b'\x08\0'
+                    and frame[36:38] == (4791).to_bytes(2, 'big'))
 
 
 class Nic(Link):
