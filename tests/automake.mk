@@ -162,6 +162,7 @@ GUESTS = \
 	tests/array/disruptions.py \
 	tests/array/icrc.py \
 	tests/array/interworking.py \
+	tests/array/networks.py \
 	tests/array/run \
 	tests/guests/cases.py \
 	tests/guests/changes.py \
@@ -180,6 +181,7 @@ GUESTS = \
 	tests/guests/played.py \
 	tests/guests/refusals.py \
 	tests/guests/roce.py \
+	tests/guests/roce_capture.py \
 	tests/guests/run \
 	tests/guests/speed.py \
 	tests/guests/storage.py \

@@ -55,6 +55,7 @@ class Cable:
     def __init__(self, path):
         self.backend = f'stream,server=off,addr.type=unix,addr.path={path}'
         self.drops = None       # Says whether a RoCE packet is lost.
+        self.muted = None       # A MAC whose ARP requests are lost.
         self.frames = None      # A list while it records.
         self.link = None
         self.tap = os.open('/dev/net/tun', os.O_RDWR)
@@ -68,6 +69,8 @@ class Cable:
     def passes(self, frame):
         if (frames := self.frames) is not None:
             frames.append(frame)
+        if frame[12:14] == b'\x08\x06' and frame[21] == 1:
+            return frame[6:12].hex(':') != self.muted
         drops = self.drops
         return not (drops and is_roce(frame) and drops(frame))
 

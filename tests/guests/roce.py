@@ -5,6 +5,7 @@
     played VM - tap, tag=10 - dvs0 - trunk0 - far0.10 - rdma_rxe, nvmet-rdma
 """
 import contextlib
+import json
 
 import nvmet
 from cases import case, on_host, want, want_in
@@ -17,12 +18,13 @@ LISTENER = nvmet.PORT + '0'
 
 
 @contextlib.contextmanager
-def array_on_vlan(host):
+def array_on_vlan(host, options):
+    """A veth would pass batches on whole, which no NIC does."""
     nvmet.start(host)
     nvmet.set_listening(host, False)
     host.run(on_host(f"""set -e; modprobe -a tun veth 8021q
         ip link add trunk0 up type veth peer far0 address {ARRAY_MAC}
-        ip link set far0 up
+        ip link set far0 up; ip link set trunk0 gso_max_size 1500
         ip link add link far0 name far0.10 up type vlan id 10
         ip address add {ARRAY}/24 dev far0.10
         rdma link add rxefar type rxe netdev far0
@@ -31,7 +33,7 @@ def array_on_vlan(host):
         echo {ARRAY} >addr_traddr; echo {nvmet.SERVICE} >addr_trsvcid
         ln -s {nvmet.SUBSYSTEM} subsystems/
         ovs-vsctl add-port dvs0 trunk0 -- add-port dvs0 roce0 \
-            -- set Interface roce0 type=roce
+            -- set Interface roce0 type=roce {options}
         pvrdma-ctl native-add dvs0 {ARRAY} 10"""))
     try:
         yield
@@ -42,11 +44,11 @@ def array_on_vlan(host):
             rdma link delete rxefar; ip link delete trunk0"""))
 
 
-@case('roce-vlan', "path roce on a VLAN of the kernel's datapath", 2,
-      when=LONG, after='uplinks')
-def test_vlan(bed):
+def use_array(bed, options=''):
+    """Returns the summary of a capture, and the port's state."""
     host = bed.machines[0]
-    with array_on_vlan(host), Played(bed, host, 'initiator', '10.7.0.1') as vm:
+    with array_on_vlan(host, options), \
+            Played(bed, host, 'initiator', '10.7.0.1') as vm:
         host.until(on_host('ovs-appctl pvrdma/channels | grep " roce "'))
         host.run(on_host(
             f'ovs-vsctl set Port {vm.port} tag=10 && ovs-vsctl '
@@ -56,6 +58,9 @@ def test_vlan(bed):
         host.until(on_host('ovs-appctl fdb/show dvs0 | grep "  10  $(ovs-vsctl'
                            f' get Interface {vm.port} mac_in_use | xargs)"'))
         vm(f'connect to={ARRAY} nqn={nvmet.NQN}')
+        capture = host.start(f'python3 {bed.here}/roce_capture.py far0 '
+                             f'{vm.address} /run/capturing', 600)
+        host.until('test -e /run/capturing')
         fill(vm)
         verify(vm)
         flows = host.run(on_host('ovs-appctl dpctl/dump-flows '
@@ -65,3 +70,26 @@ def test_vlan(bed):
             f'dd if={nvmet.DISK} bs={DISK_SIZE} count=1 iflag=direct '
             'status=none | md5sum'), 'the array holds other data')
         vm('disconnect')
+        host.run('rm /run/capturing')
+        seen = json.loads(capture.wait(600))
+        want(seen['packets'] >= DISK_SIZE // 1024 and not seen['wrong'], seen)
+        bed.notes.append(str(seen))
+        return seen, host.run(on_host(f'ovs-appctl pvrdma/show {vm.port}'))
+
+
+@case('roce-vlan', "path roce on a VLAN of the kernel's datapath", 2,
+      when=LONG, after='uplinks')
+def test_vlan(bed):
+    seen, _ = use_array(bed)
+    want(seen['tags'] == [10] and not seen['last_id'], seen)
+
+
+@case('roce-offload', "batches with a priority on the kernel's datapath", 2,
+      when=LONG, after='uplinks')
+def test_offload(bed):
+    seen, state = use_array(bed, 'options:offload=on options:service-level=3')
+    want(seen['tags'] == [3 << 13 | 10], seen)
+    if bed.options.kernel == '6.1':
+        want_in('the kernel refuses batches', state)
+    else:
+        want(seen['last_id'] > 1, seen)
