@@ -50,7 +50,8 @@ def read(guest, depth, n_reads=N_READS):
 @case('doorbells', 'NVMe causes no exit, and an idle device rests')
 def doorbells(bed):
     guests = target, guest = bed.guests('ab', doorbells=DEFAULT)
-    with storage.disk(target, guest):
+    # A keep-alive is traffic, after which the poller pauses before it sleeps.
+    with storage.disk(target, guest, 'keep_alive_tmo=600'):
         traps = count_traps(guests, lambda: read(guest, 1))
         want(traps == [0, 0], f'{traps} traps for {N_READS} reads')
 
@@ -64,7 +65,7 @@ def doorbells(bed):
 
         sleeps = 'wakes by page fault' in guest.port.show()
         connected = guest.idle_device_use().wake_ups
-        want(connected <= (40 if sleeps else 550),      # With keep-alives.
+        want(connected <= (20 if sleeps else 550),
              f'{connected} wake-ups a second')
 
         # So short a pause takes the place of the sleep.

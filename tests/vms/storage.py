@@ -9,9 +9,9 @@ from runner import LONG, case, want
 
 
 @contextlib.contextmanager
-def disk(target, guest):
+def disk(target, guest, *options):
     workloads.serve_disk(target)
-    workloads.connect_disk(guest, target)
+    workloads.connect_disk(guest, target, *options)
     yield
     workloads.disconnect_disk(guest)
     wait_for('the end of the NVMe QPs', lambda: not any(
