@@ -81,9 +81,10 @@ def install_and_upgrade(release, bed):
         f'-t {suite} {later.format("image")} {later.format("headers")}')
     kernel = root.newest_kernel()
     source = 'linux-source-' + re.match(r'\d+\.\d+', kernel)[0]
-    want(f'Linux {kernel} has no RDMA driver' in text
-         and f'apt-get install {source}\n' in text, text)
-    text = root.install(f'-t {suite} {source}')
+    if release == 'bookworm':           # Elsewhere apt upgrades the source.
+        want(f'Linux {kernel} has no RDMA driver' in text
+             and f'apt-get install {source}\n' in text, text)
+        text = root.install(f'-t {suite} {source}')
     want('no RDMA driver' not in text, text)
     boot_and_ping(bed, root)
 
