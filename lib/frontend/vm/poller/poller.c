@@ -384,12 +384,14 @@ poller_init(struct vm_poller *poller)
     poller->alarm_fd = -1;
 }
 
-/* Returns a file for the pages of a poller that never sleeps, or -1. */
+/* Returns a file for the pages of a poller that never sleeps, or -1.  Takes
+ * 'fd' for that, unless it is -1. */
 static int
-create_plain_pages(void)
+prepare_plain_pages(int fd)
 {
-    int fd = memfd_create("pvrdma-uar", MFD_CLOEXEC | MFD_ALLOW_SEALING);
-
+    if (fd < 0) {
+        fd = memfd_create("pvrdma-uar", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    }
     if (fd >= 0 && (ftruncate(fd, VM_UAR_SIZE)
                     || fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW))) {
         close(fd);
@@ -428,7 +430,7 @@ poller_map(struct vm_device *dev, enum doorbells mode, int fd)
         region->fd = fd >= 0 ? fd : fcntl(waking[0], F_DUPFD_CLOEXEC, 0);
         poller->alarm_fd = fcntl(waking[1], F_DUPFD_CLOEXEC, 0);
     } else {
-        region->fd = fd >= 0 ? fd : create_plain_pages();
+        region->fd = prepare_plain_pages(fd);
         poller->alarm_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     }
     if (region->fd < 0 || poller->alarm_fd < 0) {
