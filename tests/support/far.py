@@ -438,6 +438,13 @@ def test_sources():
             assert source == gid, (i, source, gid)
 
 
+def meet_agent(peer_):
+    """Returns when 'peer_' and its agent have read each other's messages."""
+    wait_for("the session", lambda: "pid %d " % peer_.pid
+             in path_of(peer_.port[:2]))
+    peer_("join", ud(peer_)["qp"], "ff0e::99")
+
+
 def test_datagrams():
     """UD and a multicast group, from either host, over agents' restarts and
     a cut link."""
@@ -459,10 +466,14 @@ def test_datagrams():
     c("to", qc["qp"], 0xffffff, group)
     both = [(a, qa["qp"]), (b, qb["qp"])]
     datagrams(c, qc["qp"], both)
-    restart("h2", "ovs-pvrdmad")
-    datagrams(c, qc["qp"], both)
-    restart("h1", "ovs-pvrdmad")
-    datagrams(c, qc["qp"], both)
+    for host in "h2", "h1":
+        restart(host, "ovs-pvrdmad")
+        meet_agent(a)
+        meet_agent(b)
+        ctl("--wait=hosts sync")
+        wait_for("both members", lambda: "members in 2" in path_of("h1"))
+        meet_agent(c)
+        datagrams(c, qc["qp"], both)
 
     # Who joins later is found soon; who ends does not matter.
     d = peer("h2p2")
