@@ -56,7 +56,7 @@ def compare(program: str, path: str, ports: list[switch.Port], work: Work,
         with device_load.start([program], work, how, ports) as load:
             rounds[how].append(measure(load, how))
     for how, results in rounds.items():
-        median = Figures(*map(statistics.median, zip(*results)))
+        median = Figures._make(map(statistics.median, zip(*results)))
         ratio = statistics.median(ours.cpu_us / plain.cpu_us for ours, plain
                                   in zip(results, rounds[floor]))
         print(ROW.format(

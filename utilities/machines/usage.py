@@ -91,4 +91,5 @@ def count_calls(pids: Sequence[int], work: Callable[[], object]) -> float:
                 return math.nan
             stack.callback(os.close, fds[-1])
         work()
-        return sum(int.from_bytes(os.read(fd, 8), sys.byteorder) for fd in fds)
+        counts = [os.read(fd, 8) for fd in fds]
+    return sum(int.from_bytes(count, sys.byteorder) for count in counts)

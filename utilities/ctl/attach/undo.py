@@ -111,7 +111,7 @@ def revert_options(mark: Mark, domain: Element) -> None:
     ours = [option for option in options(domain) if option.id in ids]
     for former in mark.records('former') if ours else []:
         for key in 'name', 'value':
-            arg = ours[0].name.cloneNode(False)
+            arg = xmltree.untyped(ours[0].name).cloneNode(False)
             arg.setAttribute('value', former.get(key, ''))
             ours[0].name.parentNode.insertBefore(arg, ours[0].name)
     for option in ours:

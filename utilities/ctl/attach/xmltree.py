@@ -4,13 +4,18 @@
 
 The tree is a DOM, because ElementTree would rename the namespace prefixes in
 other programs' metadata."""
-from typing import Optional
+from typing import Any, Optional
 from xml.dom import minidom
 from xml.dom.minidom import Element
 from xml.parsers.expat import ExpatError
 from xml.sax.saxutils import escape, quoteattr
 
 from . import Error
+
+
+def untyped(node: Element) -> Any:
+    """For the methods that minidom's stubs have without types."""
+    return node
 
 
 def elements(parent: Optional[Element]) -> list[Element]:
@@ -41,7 +46,7 @@ def get(parent: Element, path: str, attribute: str = '') -> str:
 
 
 def attributes(element: Element) -> dict[str, str]:
-    return dict(element.attributes.items())
+    return dict(untyped(element).attributes.items())
 
 
 def add(parent: Element, uri: Optional[str], tag: str,
@@ -49,7 +54,7 @@ def add(parent: Element, uri: Optional[str], tag: str,
     element: Element = parent.ownerDocument.createElementNS(uri, tag)
     for name, value in values.items():
         element.setAttribute(name, value)
-    parent.appendChild(element)
+    untyped(parent).appendChild(element)
     return element
 
 
