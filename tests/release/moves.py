@@ -32,12 +32,13 @@ def install(version, host):
 class Traveller:
     """A VM that boots on h1, on a new port, and its initiator."""
 
-    def __init__(self, stack, number):
+    def __init__(self, stack, number, settings):
         old, new = versions()
         port, address = 'vm%d' % number, '10.9.9.%d' % number
         old.run('', 'pvrdma-ctl', TIMEOUT, '--wait=hosts', '--may-exist',
                 'switch-add-host', 'dvs0', 'h1', 'h2', '--', 'port-add',
-                'dvs0', port, 'host=h1,h2', 'ip=' + address)
+                'dvs0', port, 'host=h1,h2', 'ip=' + address,
+                *settings)
         self.devices = {
             host: stack.enter_context(Vm(install(version, host), port, address,
                                          role, host=host))
@@ -66,9 +67,9 @@ class Traveller:
 
 
 @contextlib.contextmanager
-def traveller(number):
+def traveller(number, *settings):
     with contextlib.ExitStack() as stack:
-        yield Traveller(stack, number)
+        yield Traveller(stack, number, settings)
 
 
 def state_version(image):
@@ -88,10 +89,11 @@ def there_and_back():
 
 
 def version_2_refused():
-    """The release would lay a ring of 9 SGEs out as one of 16."""
+    """The release would lay a ring of 9 SGEs out as one of 16.  It would
+    refuse doorbells in a file of FUSE before it reads the state."""
     old, _ = versions()
     refusal = 'its state has another version'
-    with traveller(2) as one:
+    with traveller(2, 'doorbells=trapped') as one:
         qemu = one.qemu
         qemu.move()
         one.vm.run('serve as=program sges=9')

@@ -347,15 +347,22 @@ def start_vm(version, port, role):
 
 def released_device_upgraded():
     """Each keeper runs the workers of both versions.  The way back works
-    because the guest's kernel rounds its SGE counts."""
+    because the guest's kernel rounds its SGE counts, and while the doorbells
+    are not in a file of FUSE."""
     prepare_hosts()
-    for keeper, other in (OLD, NEW), (NEW, OLD):
+    for keeper, other, doorbells in ((OLD, NEW, 'auto'), (NEW, OLD, 'auto'),
+                                     (NEW, OLD, 'trapped')):
+        vsctl(f'set Interface h1p1 options:doorbells={doorbells}', host='h1')
+        NEW.run('', 'pvrdma-ctl', TIMEOUT, '--wait=hosts', 'sync')
         with Vm(moves.install(keeper, 'h1'), 'h1p1', address_of('h1p1'),
                 'initiator') as guest, \
                 start_vm(OLD, 'h2p1', 'target') as old, exact(guest, old):
+            has_fuse = 'by page fault' in agent('h1', 'pvrdma/show', 'h1p1')
+            assert not has_fuse or (keeper, doorbells) == (NEW, 'auto')
             for version in other, keeper, other:
                 moves.install(version, 'h1')
-                guest.reload()
+                guest.reload('the running program goes on'
+                             if has_fuse and version == OLD else None)
                 guest.wait_for_io()
 
 
