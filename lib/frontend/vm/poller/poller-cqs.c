@@ -167,7 +167,7 @@ poller_serve_cqs(struct vm_poller *poller, bool work)
 }
 
 /* Ends interrupt_gather().  If an interrupt is due, the kernel's other CQs
- * share it, and need none for the rest of their batches. */
+ * share it.  Their batches have not filled, and so count as timed out. */
 void
 poller_interrupt(struct vm_poller *poller)
 {
@@ -179,7 +179,7 @@ poller_interrupt(struct vm_poller *poller)
             bool waits = cq->watch.batch.n_held
                          && vm_ring_count(&cq->ring, false);
             if (waits) {
-                mark_notified(&cq->watch, false);
+                mark_notified(&cq->watch, true);
             }
             spin_unlock(&cq->core->lock);
             if (waits) {
