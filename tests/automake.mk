@@ -150,6 +150,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/impostor.py \
 	tests/system/multihost/native-vm.py \
 	tests/system/multihost/rate.py \
+	tests/system/multihost/refill.py \
 	tests/system/multihost/renumber.py \
 	tests/system/multihost/roce.py \
 	tests/system/multihost/roce_networks.py \

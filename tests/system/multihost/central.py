@@ -11,12 +11,12 @@ and what follows it is checked without further waiting.
 import contextlib
 import json
 import os
-import subprocess
 import sys
 
 sys.dont_write_bytecode = True
 from commands import ctl, on, try_ctl, vsctl, wait_for  # noqa: E402
-from far import FLUSHED, ended, restart, run_tests, stop   # noqa: E402
+from far import FLUSHED, restart, run_tests, stop   # noqa: E402
+from refill import start_empty_database, stop_database  # noqa: E402
 from verbs_peer import (    # noqa: E402
     SUCCESS, Mix, Peer, Stream, connect, talk)
 
@@ -262,26 +262,13 @@ def test_lost():
     change(DEFINITION % "h1 h2" + " -- portgroup-set dvs0 storage peers=vm1,"
            "vm2 -- port-add dvs0 vm3 host=h1")
     before = rows()
-    with open(SANDBOX + "/pvrdma-db.pid", encoding="ascii") as pidfile:
-        pid = int(pidfile.read())
-    subprocess.run(["ovs-appctl", "-t", SANDBOX + "/pvrdma-db.ctl", "exit"],
-                   check=True)
-    wait_for("the server's end", lambda: ended(pid))
+    stop_database()
     vsctl("set Port vm1 tag=99")
     wait_for("the repair without a database", lambda: rows() == before)
     restart("h1", "ovs-pvrdmad")
     wait_for("the ports", lambda: "vm3" in agent("h1", "pvrdma/show"))
 
-    with open(SANDBOX + "/pvrdma.db", "r+b") as file:
-        file.readline()
-        file.readline()                 # The first record is the schema.
-        file.truncate()
-    with open("db.restart", "ab") as log:
-        subprocess.Popen([SANDBOX + "/pvrdma-db.start"], stdout=log,
-                         stderr=log, stdin=subprocess.DEVNULL)
-    wait_for("the server", lambda: not subprocess.run(
-        ["pvrdma-ctl", "init", "ptcp:6646:10.1.0.254"], check=False,
-        capture_output=True).returncode)
+    start_empty_database()
     wait_for("the hosts", lambda: names("Port") == ["vm1", "vm2", "vm3"])
     change("switch-add dvs0 -- switch-add-host dvs0 h1 h2")
     assert rows() == before

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/cluster/refill.h"
 #include "agent/cluster/remote-ports.h"
 #include "common/ovs-compat.h"
 #include "common/state-file.h"
@@ -55,7 +56,19 @@ last_view_destroy(void)
     tried = unsaved = written = false;
 }
 
-/* Says whose view is saved and loaded from now on. */
+static bool
+is_ours(const struct json *json)
+{
+    const struct json *by = state_file_member(json, "owner", JSON_STRING);
+    const struct json *version = state_file_member(json, "version",
+                                                   JSON_INTEGER);
+
+    return version && json_integer(version) == FORMAT_VERSION
+           && by && !strcmp(json_string(by), owner);
+}
+
+/* Says whose view is saved and loaded from now on, and tells refill.c which
+ * hosts the saved view had. */
 void
 last_view_configure(const char *host, const char *instance, const char *remote)
 {
@@ -63,6 +76,12 @@ last_view_configure(const char *host, const char *instance, const char *remote)
     own_name = xstrdup(host);
     own_instance = xstrdup(instance);
     owner = xasprintf("%s %s %s", host, instance, remote);
+
+    struct json *json;
+    free(state_file_read(STATE_FILE_VIEW, &json));
+    refill_restore(is_ours(json)
+                   ? state_file_member(json, "refill", JSON_OBJECT) : NULL);
+    json_destroy(json);
 }
 
 /* Saving. */
@@ -153,18 +172,21 @@ encode_table(const struct ovsdb_idl *idl,
 static void
 save(const struct ovsdb_idl *idl)
 {
-    uint32_t hash = 0;
+    struct json *refill = refill_save();
+    uint32_t hash = json_hash(refill, 0);
 
     for (size_t i = 0; i < ARRAY_SIZE(tables); i++) {
         hash += hash_table(idl, tables[i]);
     }
     if (written && hash == written_hash) {
+        json_destroy(refill);
         return;
     }
 
     struct json *json = json_object_create();
     json_object_put(json, "version", json_integer_create(FORMAT_VERSION));
     json_object_put_string(json, "owner", owner);
+    json_object_put(json, "refill", refill);
     for (size_t i = 0; i < ARRAY_SIZE(tables); i++) {
         json_object_put(json, tables[i]->name, encode_table(idl, tables[i]));
     }
@@ -282,12 +304,7 @@ last_view_load(void)
     tried = true;
 
     char *problem = state_file_read(STATE_FILE_VIEW, &json);
-    const struct json *by = state_file_member(json, "owner", JSON_STRING);
-    const struct json *version = state_file_member(json, "version",
-                                                   JSON_INTEGER);
-    bool loaded = (version && json_integer(version) == FORMAT_VERSION
-                   && by && !strcmp(json_string(by), owner)
-                   && last_view_restore(json));
+    bool loaded = is_ours(json) && last_view_restore(json);
 
     if (loaded) {
         VLOG_INFO("going on with the hosts and ports that were last known");

@@ -7,32 +7,106 @@
 
 #include <string.h>
 
+#include "common/ovs-compat.h"
+#include "common/state-file.h"
 #include "openvswitch/poll-loop.h"
 #include "ovsdb/pvrdma-idl.h"
+#include "sset.h"
 #include "timeval.h"
+#include "uuid.h"
 
 /* An agent tries its next server after at most 8 s. */
-#define REFILL_MS 30000
+#define MIN_MS 30000
 
-static bool had_row;            /* This host was there at the last reading. */
+/* A host that the old database knew may be gone for good. */
+#define MAX_MS 600000
+
+static struct uuid own_row;     /* At the last reading; zero if it had none. */
 static bool was_away;           /* The connection has broken since. */
+
+/* The hosts of the last reading, and during a refill those still missing. */
+static struct sset known = SSET_INITIALIZER(&known);
+
+static long long int start;     /* Of the refill. */
 static long long int end;       /* Of the refill; 0: none is under way. */
 
-/* Begins a refill if 'idl' has lost this host while it was not reached. */
+static void
+begin(void)
+{
+    start = time_msec();
+    end = start + MAX_MS;
+}
+
+/* Begins a refill if 'idl' has lost this host's row while it was not reached,
+ * and shortens the refill once no host is missing. */
 void
 refill_read(const struct ovsdb_idl *idl, const char *own_name)
 {
     const struct pvrec_host *row;
-    bool has_row = false;
+    size_t n_present = 0;
 
-    PVREC_HOST_FOR_EACH (row, idl) {
-        has_row = has_row || !strcmp(row->name, own_name);
+    if (was_away && !uuid_is_zero(&own_row)
+        && !pvrec_host_get_for_uuid(idl, &own_row)) {
+        begin();
     }
-    if (was_away && had_row && !has_row) {
-        end = time_msec() + REFILL_MS;
-    }
-    had_row = has_row;
     was_away = false;
+    uuid_zero(&own_row);
+    if (!end) {
+        sset_clear(&known);
+    }
+    PVREC_HOST_FOR_EACH (row, idl) {
+        if (!strcmp(row->name, own_name)) {
+            own_row = row->header_.uuid;
+        } else {
+            sset_add(&known, row->name);
+            n_present++;
+        }
+    }
+    if (end && n_present == sset_count(&known)) {
+        end = start + MIN_MS;
+    }
+}
+
+/* Returns what the next agent needs to recognize or continue a refill. */
+struct json *
+refill_save(void)
+{
+    struct json *json = json_object_create();
+    struct json *hosts = json_array_create_empty();
+    const char *name;
+
+    SSET_FOR_EACH (name, &known) {
+        json_array_add(hosts, json_string_create(name));
+    }
+    json_object_put(json, "hosts", hosts);
+    json_object_put_format(json, "row", UUID_FMT, UUID_ARGS(&own_row));
+    json_object_put(json, "under-way", json_boolean_create(end != 0));
+    return json;
+}
+
+/* Goes on from what refill_save() returned.  With NULL, as for another
+ * cluster's database, no host is awaited. */
+void
+refill_restore(const struct json *json)
+{
+    const struct json *hosts = state_file_member(json, "hosts", JSON_ARRAY);
+    const struct json *row = state_file_member(json, "row", JSON_STRING);
+
+    sset_clear(&known);
+    if (!hosts || !row || !uuid_from_string(&own_row, json_string(row))) {
+        return;
+    }
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        const struct json *name = json_array_at(hosts, i);
+
+        if (name->type == JSON_STRING) {
+            sset_add(&known, json_string(name));
+        }
+    }
+    was_away = true;
+    if (state_file_member(json, "under-way", JSON_TRUE)) {
+        begin();
+    }
 }
 
 /* Returns true if a refill has just ended. */
