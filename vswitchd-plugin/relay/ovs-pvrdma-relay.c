@@ -5,7 +5,9 @@
 /* ovs-pvrdma-relay: moves bytes between a guest's Unix stream and the TCP
  * stream to its peer's host.  The agent starts it, hands it pairs of sockets,
  * and may end and come back meanwhile: that is why it is a process of its
- * own.  It ends by itself when there is neither a pair nor an agent. */
+ * own.  It ends by itself when there is neither a pair nor an agent.
+ *
+ * With --foreground a container runtime starts it and ends it instead. */
 
 #include <errno.h>
 #include <fcntl.h>
@@ -52,10 +54,11 @@ static char listener_tag, agent_tag;
 static void
 usage(void)
 {
-    printf("usage: ovs-pvrdma-relay SOCKET\n"
+    printf("usage: ovs-pvrdma-relay [--foreground] SOCKET\n"
            "Moves bytes between guests and other hosts, for ovs-pvrdmad, "
            "which starts it\nand hands it sockets over SOCKET.  Ends when "
            "nothing is left to move.\n"
+           "  --foreground   neither detach nor end when idle\n"
            "  -h, --help     this text\n"
            "  -V, --version  the version\n");
 }
@@ -262,7 +265,7 @@ look_for_silence(bool moved)
 }
 
 static void
-serve(void)
+serve(bool stays)
 {
     struct epoll_event events[MAX_EVENTS];
     int timeout_ms = LONELY_MS;
@@ -279,7 +282,7 @@ serve(void)
         stall_guard_work();
         handle_events(events, n);
         serve_capped();
-        if (list_is_empty(&pairs) && agent_fd < 0) {
+        if (!stays && list_is_empty(&pairs) && agent_fd < 0) {
             return;
         }
         timeout_ms = relay_cap_timeout_ms(end_pause(look_for_silence(n > 0)));
@@ -332,6 +335,28 @@ detach(const char *socket_path)
 }
 
 static void
+end_at_once(int signal_number)
+{
+    (void) signal_number;
+    _exit(EXIT_SUCCESS);
+}
+
+/* Confines the process in place.  As process 1 of a container it gets only
+ * the signals that have a handler. */
+static void
+stay_in_foreground(const char *socket_path)
+{
+    signal(SIGINT, end_at_once);
+    signal(SIGTERM, end_at_once);
+    stall_guard_init();
+    if (!jail_enter(socket_path)) {
+        fprintf(stderr, "ovs-pvrdma-relay: runs, but could not confine itself "
+                "fully; allow seccomp(), CAP_SETUID, CAP_SETGID and "
+                "CAP_SETPCAP\n");
+    }
+}
+
+static void
 raise_limits(void)
 {
     struct rlimit limit;
@@ -354,6 +379,10 @@ main(int argc, char *argv[])
         printf("ovs-pvrdma-relay (ovs-pvrdma) %s\n", PVRDMA_VERSION);
         return EXIT_SUCCESS;
     }
+
+    bool foreground = argc > 1 && !strcmp(argv[1], "--foreground");
+    argc -= foreground;
+    argv += foreground;
     if (argc != 2 || argv[1][0] != '/') {
         fprintf(stderr, "ovs-pvrdma-relay: takes one socket's absolute path; "
                 "see --help\n");
@@ -367,7 +396,11 @@ main(int argc, char *argv[])
     epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     int error = epoll_fd < 0 ? errno : open_listener(argv[1]);
     agent_uid = geteuid();
-    error = error ? error : detach(argv[1]);
+    if (!error && foreground) {
+        stay_in_foreground(argv[1]);
+    } else if (!error) {
+        error = detach(argv[1]);
+    }
     if (error) {
         char path[512];
 
@@ -375,7 +408,7 @@ main(int argc, char *argv[])
         fprintf(stderr, "ovs-pvrdma-relay: %s: %s\n", path, strerror(error));
         return EXIT_FAILURE;
     }
-    serve();
+    serve(foreground);
 
     /* The socket's file stays until the next relay replaces it.  Exit handlers
      * are skipped: those of sanitizers need calls that the filter refuses. */
