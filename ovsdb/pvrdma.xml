@@ -357,6 +357,7 @@
       lags behind; <code>note</code> names what of that definition is not in
       force.  With <code>roce</code> its VM can take that path, at that MTU.
       <code>max-rate</code> is its rate limit in force, in bits a second.
+      <code>pod</code> is its Kubernetes pod, as <code>NAMESPACE/POD</code>.
     </column>
   </table>
 

@@ -53,6 +53,7 @@ TESTSUITE_AT = \
 	tests/system/multihost/hosts.at \
 	tests/system/multihost/join.at \
 	tests/system/multihost/native.at \
+	tests/system/multihost/pods.at \
 	tests/system/multihost/rate.at \
 	tests/system/multihost/roce.at \
 	tests/system/multihost/rbac.at \
@@ -149,6 +150,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/held_sockets.py \
 	tests/system/multihost/impostor.py \
 	tests/system/multihost/native-vm.py \
+	tests/system/multihost/pods.py \
 	tests/system/multihost/rate.py \
 	tests/system/multihost/refill.py \
 	tests/system/multihost/renumber.py \

@@ -35,6 +35,8 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/ovs-compat.h \
 	vswitchd-plugin/common/peer-list.c \
 	vswitchd-plugin/common/peer-list.h \
+	vswitchd-plugin/common/pod-name.c \
+	vswitchd-plugin/common/pod-name.h \
 	vswitchd-plugin/common/port-options.c \
 	vswitchd-plugin/common/port-options.h \
 	vswitchd-plugin/common/roce-options.c \

@@ -9,6 +9,7 @@
 
 #include "fuzz/fuzz.h"
 
+#include "common/pod-name.h"
 #include "common/port-options.h"
 #include "common/roce-options.h"
 #include "smap.h"
@@ -21,7 +22,12 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct port_options parsed;
     char *text = xmemdup0((const char *) data, size);
     char *save_ptr = NULL;
+    struct pod_name pod;
 
+    if (pod_name_from_string(text, &pod)) {
+        FUZZ_CHECK(pod_name_is_namespace(pod.namespace));
+        FUZZ_CHECK(strstr(text, pod.name));
+    }
     for (char *line = strtok_r(text, "\n", &save_ptr); line;
          line = strtok_r(NULL, "\n", &save_ptr)) {
         char *value = strchr(line, '=');

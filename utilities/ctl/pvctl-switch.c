@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/pod-name.h"
 #include "common/value.h"
 #include "ctl/define.h"
 #include "ctl/outcome.h"
@@ -355,6 +356,18 @@ add_port_row(struct table *table, const struct pvrec_port *port)
                       : pvctl_port_claim_reasons(port));
 }
 
+/* Stores the pod that 'port' belongs to.  Returns false if there is none. */
+static bool
+get_pod(const struct pvrec_port *port, struct pod_name *pod)
+{
+    const struct pvrec_port_binding *holder = pvctl_port_holder(port);
+
+    return pod_name_from_string(
+        holder ? smap_get(&holder->options, "pod") : NULL, pod);
+}
+
+/* The columns of pods appear only if a listed port has a pod, since scripts
+ * may take the rest of a line for the reason. */
 static void
 cmd_port_list(struct ctl_context *ctx)
 {
@@ -363,14 +376,30 @@ cmd_port_list(struct ctl_context *ctx)
     };
     const char *switch_ = ctx->argc > 1 ? ctx->argv[1] : NULL;
     const struct pvrec_port *port;
+    bool has_pods = false;
+    struct pod_name pod;
 
     if (switch_ && !pvctl_check_switch(ctx, switch_)) {
         return;
     }
     ctx->table = pvctl_table_create(headings);
     PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
+        if ((!switch_ || !strcmp(port->switch_, switch_))
+            && get_pod(port, &pod)) {
+            table_add_column(ctx->table, "namespace");
+            table_add_column(ctx->table, "pod");
+            has_pods = true;
+            break;
+        }
+    }
+    PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
         if (!switch_ || !strcmp(port->switch_, switch_)) {
             add_port_row(ctx->table, port);
+            if (has_pods) {
+                get_pod(port, &pod);
+                pvctl_cell_string(ctx->table, pod.namespace);
+                pvctl_cell_string(ctx->table, pod.name);
+            }
         }
     }
 }

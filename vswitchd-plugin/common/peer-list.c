@@ -9,6 +9,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/pod-name.h"
 #include "common/setting.h"
 #include "common/value.h"
 #include "packets.h"
@@ -103,6 +104,16 @@ peer_list_get_group(const char *item)
            && !strpbrk(item + n, "/" VALUE_SEPARATORS) ? item + n : NULL;
 }
 
+/* Returns the Kubernetes namespace that 'item' stands for, or NULL. */
+const char *
+peer_list_get_namespace(const char *item)
+{
+    size_t n = strlen(PEER_LIST_NAMESPACE);
+
+    return !strncasecmp(item, PEER_LIST_NAMESPACE, n)
+           && pod_name_is_namespace(item + n) ? item + n : NULL;
+}
+
 /* Is the clean 'item' the name of a port? */
 bool
 peer_list_is_port(const char *item)
@@ -142,9 +153,13 @@ peer_list_covers(const struct sset *list, const char *item)
 }
 
 static bool
-has_group(const struct sset *list, const char *group)
+has_item(const struct sset *list, const char *prefix, const char *name)
 {
-    char *item = xasprintf(PEER_LIST_GROUP "%s", group);
+    if (!name || !name[0]) {
+        return false;
+    }
+
+    char *item = xasprintf("%s%s", prefix, name);
     bool found = sset_contains(list, item);
 
     free(item);
@@ -158,7 +173,8 @@ peer_list_admits(const struct sset *list, const struct peer_identity *peer)
     if (!list
         || (peer->name && sset_contains(list, peer->name)
             && !strchr(peer->name, '/'))
-        || (peer->group && has_group(list, peer->group))) {
+        || has_item(list, PEER_LIST_GROUP, peer->group)
+        || has_item(list, PEER_LIST_NAMESPACE, peer->namespace)) {
         return true;
     }
     for (size_t i = 0; i < peer->n_gids; i++) {

@@ -85,6 +85,7 @@ setting_parse_peer(const char *s, char **cleanp)
     char *not_ip = value_parse_ip(word, &ip);
     char *subnet = peer_list_clean_subnet(word);
     const char *group = peer_list_get_group(word);
+    const char *namespace = peer_list_get_namespace(word);
     const char *port = get_explicit_port(word);
     char *must = NULL;
 
@@ -97,6 +98,8 @@ setting_parse_peer(const char *s, char **cleanp)
         *cleanp = xstrdup(subnet);
     } else if (group) {
         *cleanp = xasprintf(PEER_LIST_GROUP "%s", group);
+    } else if (namespace) {
+        *cleanp = xasprintf(PEER_LIST_NAMESPACE "%s", namespace);
     } else if (port) {
         *cleanp = xstrdup(port);
     } else if (value_is_word(word, SETTING_NOBODY)) {
@@ -200,6 +203,7 @@ struct setting {
 
 static const struct setting settings[] = {
     { "allowed-peers", "Interface", "other_config", check_peers },
+    { "pod", "Interface", "other_config", NULL },
     { "path", "Interface", "other_config", check_path },
     { "path", "Bridge", "other_config", check_path },
     { "path", "Switch", "options", check_path },

@@ -400,6 +400,10 @@ fill_options(const struct port *port, struct smap *options)
         smap_add(options, "allowed-peers", peers);
         free(peers);
     }
+    if (port_is_of_pod(port)) {
+        smap_add_format(options, "pod", "%s/%s", policy->pod.namespace,
+                        policy->pod.name);
+    }
     if (policy->is_protected) {
         smap_add(options, "protected", "true");
     }

@@ -109,6 +109,23 @@ cluster_is_connected(void)
     return idl && ovsdb_idl_is_connected(idl);
 }
 
+/* Has the database stored this host's binding of 'port' on 'bridge' as up? */
+bool
+cluster_has_port(const char *bridge, const char *port)
+{
+    const struct pvrec_port_binding *row;
+
+    if (idl && host_claim_is_ours()) {
+        PVREC_PORT_BINDING_FOR_EACH (row, idl) {
+            if (!strcmp(row->port, port) && !strcmp(row->switch_, bridge)
+                && host_claim_holds(row->host)) {
+                return row->up;
+            }
+        }
+    }
+    return false;
+}
+
 /* Has all that concerns this host been seen once? */
 bool
 cluster_is_complete(void)

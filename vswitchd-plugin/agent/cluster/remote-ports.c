@@ -136,6 +136,7 @@ remote_port_destroy(struct remote_port *port)
     free(port->bridge);
     free(port->reason);
     free(port->pinned_by);
+    free(port->pod_namespace);
     sset_destroy(&port->allowed_peers);
     free(port->gids);
     free(port);
@@ -405,6 +406,7 @@ add_port(const struct pvrec_port_binding *binding,
     const struct smap *options = &binding->options;
     const struct switch_pin *pin = switch_pin_lookup(binding->switch_);
     const char *peers = smap_get(options, "allowed-peers");
+    const char *pod = smap_get(options, "pod");
     const struct ownership *o = ownership_lookup(binding->switch_,
                                                  binding->port);
 
@@ -417,6 +419,7 @@ add_port(const struct pvrec_port_binding *binding,
                                              binding->port));
     sset_from_delimited_string(&port->allowed_peers, peers ? peers : "",
                                ",");
+    port->pod_namespace = pod ? xmemdup0(pod, strcspn(pod, "/")) : NULL;
     port->namespace_id = lp ? lp->namespace_id : 0;
     port->roce_mtu = smap_get_uint(options, "roce", 0);
     port->has_mac = eth_addr_from_string(binding->mac, &port->mac);
@@ -435,6 +438,7 @@ add_port(const struct pvrec_port_binding *binding,
         .allowed_peers = peers ? &port->allowed_peers : NULL,
         .cluster_peers = logical_port_get_peers(lp),
         .group = lp ? lp->group : NULL,
+        .pod_namespace = port->pod_namespace,
         .defined = smap_get(options, "defined"),
         .is_protected = smap_get_bool(options, "protected", false),
     };

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/peer-list.h"
 #include "common/setting.h"
 #include "common/value.h"
 #include "smap.h"
@@ -67,11 +68,21 @@ policy_init(struct policy *policy, const char *interface,
     const char *general = smap_get(bridge_config, "pvrdma-path");
     const char *native = smap_get(bridge_config, "pvrdma-native");
     const char *peers = smap_get(interface_config, "pvrdma-allowed-peers");
+    const char *pod = smap_get(interface_config, "pvrdma-pod");
 
     *policy = (struct policy) { .pin = PORT_PATH_NONE };
     sset_init(&policy->allowed_peers);
+    if (pod && !pod_name_from_string(pod, &policy->pod)) {
+        return xasprintf("other_config:pvrdma-pod of Interface %s must be "
+                         "NAMESPACE/POD, in lower case, not \"%s\"", interface,
+                         pod);
+    }
     if (peers) {
         policy_set_peers(policy, peers);
+    } else if (pod) {
+        policy->restricted = true;
+        sset_add_and_free(&policy->allowed_peers, xasprintf(
+            PEER_LIST_NAMESPACE "%s", policy->pod.namespace));
     }
     policy->native_any = native && value_is_word(native, "any");
     if (native && !policy->native_any && !value_is_word(native, "listed")) {

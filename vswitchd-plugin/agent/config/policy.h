@@ -14,6 +14,7 @@
  *     pvrdma-allowed-peers=vm2,fe80::2    only these ports and GIDs, or
  *                                         "nobody", or "everybody"; empty:
  *                                         nobody (Interface only)
+ *     pvrdma-pod=NAMESPACE/POD        the port's pod (Interface only)
  *
  * Place: ovs-view.c reads it, port.c keeps it, agent/path/path-rules.c
  * acts on it.
@@ -22,6 +23,7 @@
 
 #include <stdbool.h>
 
+#include "common/pod-name.h"
 #include "sset.h"
 #include "wire/port-msg.h"
 
@@ -35,6 +37,7 @@ struct policy {
     bool is_protected;          /* Port:protected, or its companion's. */
     bool restricted;            /* Does 'allowed_peers' count? */
     struct sset allowed_peers;  /* As in common/peer-list.h. */
+    struct pod_name pod;        /* The pod that the port belongs to. */
 };
 
 enum port_path policy_path_from_string(const char *);

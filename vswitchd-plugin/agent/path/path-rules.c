@@ -254,6 +254,12 @@ rule_destination_up(struct path_query *q, struct path_decision *d)
                   q->dst->reason ? q->dst->reason : "no reason known");
 }
 
+static bool
+is_of_pod(const struct path_port *port)
+{
+    return port && port->pod_namespace && port->pod_namespace[0];
+}
+
 /* Refuses if 'by', or the cluster for it, does not allow 'other', or with NULL
  * the native endpoint. */
 static bool
@@ -264,7 +270,8 @@ refuse_peer(struct path_query *q, struct path_decision *d,
     const char *whom = other ? other->name : q->gid_string;
     const struct peer_identity peer
         = (other ? (struct peer_identity) { other->name, other->group,
-                                            other->gids, other->n_gids }
+                                            other->gids, other->n_gids,
+                                            other->pod_namespace }
            : (struct peer_identity) { .gids = (const uint8_t (*)[16]) q->gid,
                                       .n_gids = 1 });
 
@@ -276,6 +283,13 @@ refuse_peer(struct path_query *q, struct path_decision *d,
                       by->name, whom, by->name, whom);
     } else if (!peer_list_admits(by->allowed_peers, &peer)) {
         d->dst = NULL;
+        if (is_of_pod(by) && is_of_pod(other)
+            && strcmp(by->pod_namespace, other->pod_namespace) != 0) {
+            return refuse(q, d, PORT_ANSWER_REFUSED, guest_reason,
+                          "namespace %s does not admit pods of namespace %s: "
+                          "give both one label ovs-pvrdma/group",
+                          by->pod_namespace, other->pod_namespace);
+        }
         return refuse(q, d, PORT_ANSWER_REFUSED, guest_reason,
                       "the allowed peers of %s do not include %s (ovs-vsctl "
                       "set Interface %s other_config:pvrdma-allowed-peers="

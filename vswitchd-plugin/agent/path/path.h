@@ -90,6 +90,7 @@ struct path_port {
     const struct sset *cluster_peers;   /* The same by the cluster's word,
                                          * which no host's replaces. */
     const char *group;          /* Its port group, or NULL. */
+    const char *pod_namespace;  /* Empty or NULL if it is no pod's port. */
     bool defined;               /* Created from a central definition? */
     bool is_protected;          /* Does not reach other protected ports. */
     const char *hold;           /* Why it makes no new connection, or NULL. */

@@ -33,15 +33,16 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_socket);
 #define SOCKET_NAME "sock"
 #define SOCKET_NEW ".new"       /* Not longer than SOCKET_NAME. */
 #define SOCKET_MODE 0660
+#define POD_DIR "pod"
 
 static char *base_dir;          /* "<rundir>/pvrdma". */
 
 static int
-make_dir(const char *dir)
+make_dir(const char *dir, mode_t mode)
 {
     struct stat s;
 
-    if (mkdir(dir, 0755) && errno != EEXIST) {
+    if (mkdir(dir, mode) && errno != EEXIST) {
         return errno;
     }
     /* Not through a link that somebody put there. */
@@ -51,8 +52,9 @@ make_dir(const char *dir)
     if (!S_ISDIR(s.st_mode)) {
         return ENOTDIR;
     }
-    if ((s.st_mode & 07777) != 0755 && s.st_uid == geteuid()
-        && chmod(dir, 0755)) {
+    /* Another user's directory keeps its mode, unless it has to be closed. */
+    if ((s.st_mode & 07777) != mode
+        && (s.st_uid == geteuid() || !(mode & S_IXOTH)) && chmod(dir, mode)) {
         return errno;
     }
     return 0;
@@ -65,7 +67,7 @@ port_socket_init(const char *rundir, char **dirp)
 {
     base_dir = xasprintf("%s/pvrdma", rundir);
     *dirp = base_dir;
-    return make_dir(base_dir);
+    return make_dir(base_dir, 0755);
 }
 
 /* Is 's' a numeric user or group?  Then stores it. */
@@ -200,7 +202,7 @@ admit_vm_user(const char *path, const char *owner)
  * from the start: by its name a guest that may write to the directory could
  * have another file's mode changed. */
 static int
-listen_at(const char *path)
+listen_at(const char *path, mode_t mode)
 {
     struct sockaddr_un un = { .sun_family = AF_UNIX };
     int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC,
@@ -209,7 +211,7 @@ listen_at(const char *path)
         return -errno;
     }
     ovs_strlcpy(un.sun_path, path, sizeof un.sun_path);
-    mode_t old = umask(0777 & ~SOCKET_MODE);
+    mode_t old = umask(0777 & ~mode);
     bool bound = !bind(fd, (struct sockaddr *) &un, sizeof un);
     int bind_error = errno;
     umask(old);
@@ -222,11 +224,34 @@ listen_at(const char *path)
     return fd;
 }
 
+/* Links the socket 'path' into the pod's subdirectory of 'dir', in place of an
+ * earlier socket.  Returns NULL or a malloc()ed sentence. */
+static char *
+link_for_pod(const char *dir, const char *path)
+{
+    char *pod_dir = xasprintf("%s/" POD_DIR, dir);
+    char *new = xasprintf("%s/" SOCKET_NEW, pod_dir);
+    char *name = xasprintf("%s/" SOCKET_NAME, pod_dir);
+    int error = make_dir(pod_dir, 0755);
+
+    if (!error) {
+        unlink(new);
+        error = link(path, new) || rename(new, name) ? errno : 0;
+    }
+
+    char *problem = (error ? xasprintf("%s: %s", name, ovs_strerror(error))
+                     : NULL);
+    free(name);
+    free(new);
+    free(pod_dir);
+    return problem;
+}
+
 /* Makes the directory and the socket of 'port', for 'owner' ("user[:group]",
  * or NULL).  Returns NULL and stores the listening descriptor, the caller's
  * to close, into '*fdp', or returns a malloc()ed sentence. */
 char *
-port_socket_open(const char *port, const char *owner, int *fdp)
+port_socket_open(const char *port, const char *owner, bool for_pod, int *fdp)
 {
     char *dir = xasprintf("%s/%s", base_dir, port);
     char *path = xasprintf("%s/" SOCKET_NAME, dir);
@@ -242,20 +267,25 @@ port_socket_open(const char *port, const char *owner, int *fdp)
                           strlen(path), max);
         goto out;
     }
-    int err = make_dir(dir);
+    int err = make_dir(dir, for_pod ? 0700 : 0755);
     if (err) {
         error = xasprintf("%s: %s", dir, ovs_strerror(err));
         goto out;
     }
     unlink(new);
-    fd = listen_at(new);
+    fd = listen_at(new, for_pod && !owner ? 0666 : SOCKET_MODE);
     if (fd < 0) {
         error = xasprintf("%s: %s", path, ovs_strerror(-fd));
         goto out;
     }
-    /* port_socket_admit_vm_user() reports a failure. */
-    admit_vm_user(new, owner);
+    if (!for_pod) {
+        /* port_socket_admit_vm_user() reports a failure. */
+        admit_vm_user(new, owner);
+    }
     error = change_owner(new, owner);
+    if (!error && for_pod) {
+        error = link_for_pod(dir, new);
+    }
     if (!error && rename(new, path)) {
         error = xasprintf("%s: %s", path, ovs_strerror(errno));
     }
@@ -310,12 +340,30 @@ port_socket_admit_vm_user(const char *port, const char *owner)
     return problem;
 }
 
+/* A guest that may write to its port's directory may have made POD_DIR a link
+ * to another port's directory, so the link is not followed. */
+static void
+remove_pod_dir(const char *port)
+{
+    char *dir = xasprintf("%s/%s/" POD_DIR, base_dir, port);
+    int fd = open(dir, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+
+    if (fd >= 0) {
+        unlinkat(fd, SOCKET_NAME, 0);
+        unlinkat(fd, SOCKET_NEW, 0);
+        close(fd);
+        rmdir(dir);
+    }
+    free(dir);
+}
+
 /* Removes the socket and directory of 'port'. */
 void
 port_socket_remove(const char *port)
 {
     static const char *const names[] = { SOCKET_NAME, SOCKET_NEW };
 
+    remove_pod_dir(port);
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
         char *path = xasprintf("%s/%s/%s", base_dir, port, names[i]);
         unlink(path);

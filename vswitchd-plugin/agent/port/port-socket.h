@@ -15,6 +15,11 @@
  * A socket without an owner of its own is also open to the VM user
  * (agent/config/vm-user.h), by a POSIX ACL.
  *
+ * The users of a Kubernetes pod are not known.  Its port's socket is therefore
+ * open to all users (0666) unless it has an owner, and the directory is closed
+ * to them (0700).  The pod mounts the subdirectory 'pod' (0755), which has a
+ * second link to the socket.
+ *
  * Place: agent/port/port.c.  Pure file system work, no knowledge of ports.
  *
  * Life cycle: an ordinary stop leaves everything; endpoints come back by the
@@ -25,7 +30,8 @@
 struct sset;
 
 int port_socket_init(const char *rundir, char **dirp);
-char *port_socket_open(const char *port, const char *owner, int *fdp);
+char *port_socket_open(const char *port, const char *owner, bool for_pod,
+                       int *fdp);
 char *port_socket_set_owner(const char *port, const char *owner);
 char *port_socket_admit_vm_user(const char *port, const char *owner);
 void port_socket_remove(const char *port);

@@ -181,7 +181,7 @@ open_socket(struct port *port)
     }
     char *error = (err ? NULL
                    : port_socket_open(port->name, port->options.socket_owner,
-                                      &port->listen_fd));
+                                      port_is_of_pod(port), &port->listen_fd));
     if (!err && !error) {
         err = events_group_add(&port->calls_group, &port->listen_source,
                                port->listen_fd, EPOLLIN, session_accept);
@@ -209,7 +209,7 @@ update_socket(struct port *port, bool owner_changed)
         return false;
     }
     port->vm_user = vm_user_get();
-    if (port->listen_fd >= 0) {
+    if (port->listen_fd >= 0 && !port_is_of_pod(port)) {
         char *acl_error = port_socket_admit_vm_user(port->name, owner);
 
         if (error) {
@@ -318,6 +318,10 @@ port_configure(struct port *port, const struct port_config *config,
                                                port->options.direct_group);
 
     free(old_group);
+    if (port_is_of_pod(port) != pod_name_is_set(&config->policy.pod)
+        || (port_is_of_pod(port) && owner_changed)) {
+        close_socket(port);     /* The next socket has another mode. */
+    }
     if (moved) {
         free(port->bridge);
         port->bridge = xstrdup(config->bridge);
@@ -458,6 +462,7 @@ port_update_state(struct port *port, const struct path_host *host)
                           ? &port->policy.allowed_peers : NULL),
         .cluster_peers = logical_port_get_peers(lp),
         .group = lp ? lp->group : NULL,
+        .pod_namespace = port->policy.pod.namespace,
         .defined = port->defined,
         .is_protected = port->policy.is_protected,
         .hold = last_policy_get_hold(port->bridge),

@@ -137,6 +137,12 @@ port_get_config_error(const struct port *port)
            : port->listen_fd >= 0 ? port->socket_error : NULL;
 }
 
+static inline bool
+port_is_of_pod(const struct port *port)
+{
+    return pod_name_is_set(&port->policy.pod);
+}
+
 /* Is 'port' down only because its VM is elsewhere, or on its way? */
 static inline bool
 port_stands_by(const struct port *port)

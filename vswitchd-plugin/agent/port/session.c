@@ -229,6 +229,14 @@ session_set_comm(struct session *s, const char guest_comm[16])
     }
 }
 
+/* A pod chooses its own user, so that user proves nothing. */
+static bool
+has_vm_user(const struct session *s)
+{
+    return s->uid != VM_USER_NONE && s->uid == vm_user_get()
+           && !port_is_of_pod(s->port);
+}
+
 /* May 's' hold a socket of the host's network, or does it get a relay? */
 bool
 session_may_hold_tcp(const struct session *s)
@@ -238,15 +246,14 @@ session_may_hold_tcp(const struct session *s)
     if (s->port->limit.rate && !s->paces) {
         return false;           /* Only the relay can limit it. */
     }
-    return o->trust_host || (!o->trust_none && s->uid != VM_USER_NONE
-                             && s->uid == vm_user_get());
+    return o->trust_host || (!o->trust_none && has_vm_user(s));
 }
 
 /* Returns whether 's' is the device of a VM, by its claim and by its user. */
 bool
 session_is_trusted_vm(const struct session *s)
 {
-    return s->vm && s->uid != VM_USER_NONE && s->uid == vm_user_get();
+    return s->vm && has_vm_user(s);
 }
 
 /* Returns whether the operator lets 's' open an HCA. */

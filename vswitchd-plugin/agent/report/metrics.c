@@ -281,6 +281,10 @@ put_port(struct page *page, struct port *port)
     ds_clear(&page->labels);
     add_label(page, "switch", port->bridge);
     add_label(page, "port", port->name);
+    if (port_is_of_pod(port)) {
+        add_label(page, "namespace", port->policy.pod.namespace);
+        add_label(page, "pod", port->policy.pod.name);
+    }
     put(page, M_PORT_UP, port->path.up);
     put(page, M_PORT_STANDBY, port_is_spare(port));
     put(page, M_PORT_ERROR, port->config_error || port->socket_error);

@@ -109,6 +109,9 @@ format_port(const struct json *port, struct ds *ds)
         ds_put_format(ds, ": %s", get_string(port, "reason"));
     }
     ds_put_char(ds, '\n');
+    if (get_string(port, "pod")) {
+        ds_put_format(ds, "  pod %s\n", get_string(port, "pod"));
+    }
     if (get(port, "max_rate_bits_s")) {
         char rate[VALUE_RATE_SIZE];
 

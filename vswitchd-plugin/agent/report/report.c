@@ -337,6 +337,11 @@ port_to_json(const struct port *port)
         json_object_put_string(json, "config_error",
                                port_get_config_error(port));
     }
+    if (port_is_of_pod(port)) {
+        json_object_put_format(json, "pod", "%s/%s",
+                               port->policy.pod.namespace,
+                               port->policy.pod.name);
+    }
     if (port_is_spare(port)) {
         json_object_put(json, "standby", json_boolean_create(true));
     }
@@ -429,6 +434,10 @@ report_show(const struct port *only)
 
             report_put_calls(json, sorted[i]);
             roce_report_put(json, sorted[i]);
+            if (only && port_is_of_pod(only)) {
+                json_object_put(json, "published", json_boolean_create(
+                    cluster_has_port(only->bridge, only->name)));
+            }
             json_object_put(json, "sessions",
                             sessions_of_port(sorted[i], true));
             json_array_add(array, json);
