@@ -41,6 +41,7 @@ include lib/frontend/vm/automake.mk
 include ovsdb/automake.mk
 include vswitchd-plugin/automake.mk
 include utilities/automake.mk
+include utilities/kubernetes/automake.mk
 include tests/automake.mk
 include Documentation/automake.mk
 include build-aux/automake.mk

@@ -150,6 +150,8 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/held_sockets.py \
 	tests/system/multihost/impostor.py \
 	tests/system/multihost/native-vm.py \
+	tests/system/multihost/pods-plugin.py \
+	tests/system/multihost/pods-rules.py \
 	tests/system/multihost/pods.py \
 	tests/system/multihost/rate.py \
 	tests/system/multihost/refill.py \

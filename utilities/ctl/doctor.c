@@ -151,6 +151,7 @@ read_config(struct doctor *doctor, const struct probe *probe)
     doctor->host = xstrdup(name);
     doctor->remote = get_from_map(row, "external_ids", "pvrdma-remote");
     doctor->encap_ip = get_from_map(row, "external_ids", "pvrdma-encap-ip");
+    doctor->in_pod = get_from_map(row, "external_ids", "kubernetes-node")[0];
     doctor->ssl = probe_get_element(probe_get_rows(probe, 1), 0);
     doctor->interfaces = probe_get_rows(probe, 2);
 }
@@ -201,8 +202,10 @@ check_host(struct doctor *doctor, struct probe probes[N_LOCAL_PROBES])
 
     check_daemon(doctor, "ovsdb-server", &probes[CONFIG],
                  "systemctl start ovsdb-server, or set OVS_RUNDIR");
-    check_daemon(doctor, "ovs-vswitchd", &probes[SWITCH],
-                 "systemctl start ovs-vswitchd");
+    if (!doctor->in_pod) {
+        check_daemon(doctor, "ovs-vswitchd", &probes[SWITCH],
+                     "systemctl start ovs-vswitchd");
+    }
     check_daemon(doctor, "ovs-pvrdmad", &probes[SHOW],
                  "systemctl start ovs-pvrdmad");
     check_versions(doctor, probes);

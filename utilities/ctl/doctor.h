@@ -53,6 +53,8 @@ struct doctor {
     const char *encap_ip;       /* external_ids:pvrdma-encap-ip, or "". */
     const struct json *ssl;     /* The row of table SSL, if there is one. */
     const struct json *interfaces;      /* Rows of type pvrdma. */
+    bool in_pod;                /* The manifest for Kubernetes runs the agent,
+                                 * and no ovs-vswitchd. */
 
     /* From the agent; NULL where it did not answer. */
     const struct json *show;    /* pvrdma/show. */

@@ -1,0 +1,172 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""The Kubernetes plugin's ports, with a real agent and a played runtime.
+
+usage: pods-plugin.py TEST...
+"""
+import json
+import os
+import secrets
+import sys
+from pathlib import Path
+from unittest import TestCase, mock
+
+sys.dont_write_bytecode = True
+sys.path.append(os.environ['PVRDMA_TESTDIR'] + '/../utilities/kubernetes')
+from commands import appctl, on, scaled, vsctl, wait_for  # noqa: E402
+from far import restart, run_tests, rundir, stop  # noqa: E402
+from pvrdma_kubernetes import (  # noqa: E402
+    Problem, agent, files, ports, tenants)
+from verbs_peer import SUCCESS, Peer, connect, talk  # noqa: E402
+
+namespaces = {'blue': {}, 'red': {}}
+pods = {}
+
+
+def refused(words):
+    return TestCase().assertRaisesRegex(Problem, words)
+
+
+class Node:
+    def __init__(self, host):
+        self.host = host
+        self.running = []
+        self.address_lists = {}
+        self.slots = Path(f'slots-{host}').absolute()
+        self.rundir = Path(rundir(host))
+
+    @property
+    def plugin(self):
+        """A new one for each call, since a restart must lose nothing."""
+        return ports.Ports(agent.Agent(self.rundir, 'dvs0'), self,
+                           tenants.default_limits(), namespaces.copy,
+                           pods.copy, self.slots, self.rundir)
+
+    def sandboxes(self):
+        return self.running
+
+    def addresses(self, sandbox):
+        return self.address_lists[sandbox.id]
+
+    def start(self, slot, pod, *addresses, **metadata):
+        sandbox = ports.Sandbox(secrets.token_hex(32), pod, *pod.split('/'),
+                                metadata)
+        self.running.append(sandbox)
+        self.address_lists[sandbox.id] = addresses
+        return self.plugin.prepare(slot, *pod.split('/'))
+
+    def peer(self, slot):
+        return Peer(slot, ['on', self.host, 'pvrdma-run', '--socket',
+                           str(self.slots / slot), '--'])
+
+    def port_names(self):
+        return [name for name in vsctl('list-ports dvs0', host=self.host)
+                .split() if not name.startswith(self.host)]
+
+    def end_all(self):
+        self.running.clear()
+        assert not self.plugin.reconcile()
+        assert not self.port_names() and not list(self.slots.iterdir())
+        vsctl('get', 'Interface', self.host + 'p1', 'name', host=self.host)
+
+
+one, two = Node('h1'), Node('h2')
+
+
+def test_life_cycle():
+    first = one.start('0', 'blue/a', '10.1.0.1', 'fd00::1')
+    old = two.start('0', 'blue/b', '10.2.0.1')
+    assert 'gid ::ffff:10.1.0.1 gid fd00::1' in appctl('pvrdma/show', first)
+    a, b = one.peer('0'), two.peer('0')
+    qa, qb = connect(a, b)
+    talk(a, qa, b, qb)
+    assert one.plugin.prepare('1', 'blue', 'a') == first
+
+    # The next pod has the same name, address and slot.
+    two.running.clear()
+    new = two.start('0', 'blue/b', '10.2.0.1')
+    assert new != old and two.port_names() == [new]
+    wait_for('the end of the connection', lambda: a(
+        'send', qa, 1, 64, scaled(30000))['status'] != SUCCESS)
+    c = two.peer('0')
+    qa, qc = connect(a, c)
+    talk(a, qa, c, qc)
+    for each in a, b, c:
+        each.kill()
+    one.end_all()
+    two.end_all()
+
+
+def test_slots():
+    (one.slots / '0').mkdir()
+    blue = one.start('0', 'blue/a', '10.1.0.1')
+    with refused('still has its slot'):
+        one.start('0', 'red/a', '10.1.0.2')
+    assert blue in (one.slots / '0').resolve().parts
+    del one.running[0]
+    red = one.plugin.prepare('0', 'red', 'a')
+    assert red != blue and red in (one.slots / '0').resolve().parts
+    one.end_all()
+
+
+def test_changes():
+    def setting(column):
+        return vsctl('get', 'Interface', port, column).strip('"')
+
+    port = one.start('0', 'blue/a', '10.1.0.1',
+                     annotations={'ovs-pvrdma/max-rate': '2G'})
+    assert setting('options:max-rate') == '2000000000'
+    for name in namespaces:
+        namespaces[name] = {'labels': {'ovs-pvrdma/group': 'g'}}
+    pods['blue/a'] = {'annotations': {'ovs-pvrdma/max-rate': '1G'}}
+    one.plugin.reconcile()
+    assert setting('options:max-rate') == '1000000000'
+    assert setting('other_config:pvrdma-allowed-peers') == (
+        'namespace/blue,namespace/red')
+
+    # A mistake keeps neither a group nor a higher limit.
+    pods['blue/a'] = {'annotations': {'ovs-pvrdma/trust': 'host'}}
+    namespaces['blue'] = {'labels': {'ovs-pvrdma/max-rate': '5M'}}
+    (_, (mistake,)), = one.plugin.reconcile()
+    assert "'trust' is not a limit" in mistake
+    assert setting('options:max-rate') == '5000000'
+    assert setting('other_config:pvrdma-allowed-peers') == 'namespace/blue'
+    assert 'trust' not in setting('options')
+    pods.clear()
+    one.end_all()
+
+
+def test_refusals():
+    with refused('remove hostNetwork'):
+        one.start('0', 'blue/host')
+    with refused("has not heard of the pod's namespace"):
+        one.start('0', 'green/a', '10.1.0.1')
+    with refused('sandbox has ended'):
+        one.plugin.prepare('0', 'blue', 'gone')
+    two.start('0', 'blue/a', '10.2.0.1')
+    with mock.patch.object(agent, 'WAIT_S', scaled(4)):
+        with refused('its port is down: .* has gid ::ffff:10.2.0.1'):
+            one.start('0', 'blue/twin', '10.2.0.1')
+
+    def without_agent(host, daemon):
+        stop(host, daemon)
+        with mock.patch.object(agent, 'WAIT_S', 0.1):
+            with refused("the node's agent does not answer"):
+                one.start('0', 'blue/late', '10.1.0.2')
+        assert not one.port_names() and not list(one.slots.iterdir())
+
+    restart('h1', 'ovs-pvrdmad', without_agent)
+    assert [one.plugin.prepare('0', 'blue', 'late')] == one.port_names()
+    one.end_all()
+    two.end_all()
+
+
+def test_environment():
+    """Pods get what CDI gives to other containers."""
+    edits = json.loads(on('h1', 'pvrdma-ctl', 'cdi'))['containerEdits']
+    assert dict(text.split('=') for text in edits['env']) == files.ENVIRONMENT
+    assert {mount['containerPath'] for mount in edits['mounts']} < {
+        inside for inside, _ in files.mounts('0')}
+
+
+run_tests(globals(), sys.argv[1:])

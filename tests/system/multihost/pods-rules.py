@@ -1,0 +1,157 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""The decisions of the Kubernetes plugin that need no switch.
+
+usage: pods-rules.py TEST...
+"""
+import base64
+import os
+import random
+import sys
+from pathlib import Path
+from unittest import TestCase
+
+sys.dont_write_bytecode = True
+sys.path.append(os.environ['PVRDMA_TESTDIR'] + '/../utilities/kubernetes')
+from commands import on  # noqa: E402
+from far import run_tests  # noqa: E402
+from pvrdma_kubernetes import (  # noqa: E402
+    Problem, files, keys, settings, tenants)
+
+DEFAULTS = tenants.default_limits()
+GIGA = 10 ** 9
+
+
+def refused(words):
+    return TestCase().assertRaisesRegex(Problem, words)
+
+
+def marked(kind='annotations', **values):
+    return {kind: {'ovs-pvrdma/' + key.replace('_', '-'): text
+                   for key, text in values.items()}}
+
+
+def test_limits():
+    def decide(namespace, pod):
+        limits, mistakes = tenants.decide_limits(DEFAULTS, namespace, pod)
+        assert not mistakes, mistakes
+        return dict(limits.items() - DEFAULTS.items())
+
+    assert decide({}, {'labels': {'app': 'pvrdma', 'x/max-qp': '1'}}) == {}
+    for text in '1G', '1Gbit/s', ' 1000Mbps\n':
+        assert decide({}, marked(max_rate=text)) == {'max-rate': GIGA}
+    assert decide({}, marked('labels', max_shm='64Mi')) == {'max-shm': 1 << 26}
+    assert decide(marked(max_rate='2G', max_qp='20000'),
+                  marked(max_rate='1G')) == {'max-rate': GIGA, 'max-qp': 20000}
+
+
+def test_mistakes():
+    earlier = DEFAULTS | {'max-qp': 5}
+    for pod, words in (
+            (marked(max_rate='2G'), 'above the limit of its namespace'),
+            (marked(max_rate='0'), 'above'),
+            (marked(max_rate='unlimited'), 'above'),
+            (marked(max_qp='16385'), 'above'),
+            (marked(max_rate='10MB/s'), 'the pod: max-rate must'),
+            (marked(max_qp='1 options:trust=host'), 'must be a number'),
+            (marked(max_qp='1\0\x1b[2J'), r"not '1\x00\x1b[2J'"),
+            (marked(max_qp='1' * 200000), 'must be a number'),
+            (marked(max_qp='1') | marked('labels', max_qp='2'), 'differ'),
+            (marked('labels', group='g'), 'only as a label of a namespace'),
+            ({'labels': {'pvrdma.io/max-qp': '1'}}, 'wrong prefix'),
+            *((marked(**{option: 'host'}), 'is not a limit') for option in (
+                'trust', 'hca', 'socket_owner', 'companion', 'direct_group',
+                'ip', 'ids', 'peers'))):
+        limits, (mistake,) = tenants.decide_limits(
+            DEFAULTS, marked(max_rate='1G'), pod, earlier)
+        assert words in mistake and len(mistake) < 300, mistake
+        assert limits == earlier | {'max-rate': GIGA}, limits
+    for namespace in marked(max_rate='fast'), marked(group='g'):
+        limits, (mistake,) = tenants.decide_limits(DEFAULTS, namespace, {},
+                                                   earlier)
+        assert limits == earlier and "the pod's namespace" in mistake
+
+
+def test_random_metadata():
+    """No text raises a limit, adds an option or reaches a terminal raw."""
+    dice = random.Random(os.environ.get('PVRDMA_TEST_SEED', '1'))
+    pieces = [*'0123456789' * 3, *'kMGi.-e =,"\\\0\n\x1b\u202e\ud800', 'off']
+    ceilings = DEFAULTS | {'max-rate': GIGA}
+    n_lowered = 0
+    for _ in range(300):
+        text = ''.join(dice.choices(pieces, k=dice.randrange(6)))
+        key = dice.choice([*DEFAULTS, text])
+        limits, mistakes = tenants.decide_limits(
+            ceilings, {}, {'annotations': {'ovs-pvrdma/' + key: text}})
+        assert limits.keys() == ceilings.keys() and limits['max-rate']
+        assert all(limits[name] <= ceilings[name] for name in limits)
+        assert all(mistake.isprintable() for mistake in mistakes), mistakes
+        n_lowered += limits != ceilings
+    assert n_lowered
+
+
+def test_groups():
+    namespaces = {name: marked('labels', group=group) for name, group in (
+        ('a', 'g'), ('b', 'g'), ('c', 'a'), ('d', ''), ('e', ''))}
+    namespaces |= {'f': marked(group='g'), 'g': {}, 'h': {}}
+    assert tenants.decide_peers('b', namespaces) == 'namespace/a,namespace/b'
+    for name in 'cdefgx':
+        assert tenants.decide_peers(name, namespaces) == f'namespace/{name}'
+
+
+def test_settings():
+    assert settings.parse({'database': ' ', 'max-rate': ''}) == (
+        settings.Settings([], 'pods', 0, DEFAULTS))
+    assert settings.parse({
+        'database': 'SSL:10.0.0.1,\r\n ssl:[fd00::1]:1\n', 'switch': 'k8s\n',
+        'metrics-port': '7473', 'max-rate': '1G'}) == settings.Settings(
+            ['ssl:10.0.0.1:6646', 'ssl:[fd00::1]:1'], 'k8s', 7473,
+            DEFAULTS | {'max-rate': GIGA})
+    for key, text in (('databse', ''), ('database', '10.0.0.1'),
+                      ('switch', 'a b'), ('metrics-port', '80'),
+                      ('metrics-port', 'yes'), ('max-qp', 'many')):
+        with refused(key):
+            settings.parse({key: text})
+    names = {settings.host_name('n' * length) for length in (64, 65, 253)}
+    assert len(names) == 3 and max(map(len, names)) == 64
+
+
+def test_signer():
+    """With its own authority and with one of ovs-pki, as OpenSSL judges."""
+    on('', 'ovs-pki', '--dir=pki', '--log=pki.log', 'init')
+    on('', *'openssl req -new -newkey rsa:2048 -nodes -keyout key.pem -out '
+       'request.pem -subj /CN=victim -addext basicConstraints=CA:TRUE'.split())
+    spec = {'username': 'nodes',
+            'extra': {'authentication.kubernetes.io/node-name': ['node1']},
+            'request': base64.b64encode(Path('request.pem').read_bytes())}
+    for authority in keys.Authority.make(), keys.Authority(
+            Path('pki/switchca/private/cakey.pem').read_bytes(),
+            Path('pki/switchca/cacert.pem').read_bytes()):
+        Path('ca.pem').write_bytes(authority.certificate)
+        Path('cert.pem').write_bytes(authority.answer(spec, 'nodes'))
+        on('', 'openssl', 'verify', '-CAfile', 'ca.pem', 'cert.pem')
+        text = on('', 'openssl', 'x509', '-text', '-in', 'cert.pem')
+        assert 'Subject:CN=node1\n' in text.replace(' ', '')
+        assert 'CA:FALSE' in text
+    for change, words in (({'username': 'tenant'}, 'only nodes'),
+                          ({'extra': {}}, 'names no node'),
+                          ({'request': 'AAAA'}, 'no usable key')):
+        with refused(words):
+            authority.answer(spec | change, 'nodes')
+    with refused('cannot sign'):
+        keys.Authority(b'', authority.certificate).answer(spec, 'nodes')
+
+
+def test_profile():
+    """CRI-O's profile has a rule of its own against the call."""
+    forbid = {'action': 'SCMP_ACT_ERRNO'}
+    profile = files.with_userfaultfd({'defaultAction': 'x', 'syscalls': [
+        forbid | {'names': ['swapon', 'userfaultfd']},
+        forbid | {'names': ['userfaultfd']}]})
+    kept, added = profile['syscalls']
+    assert profile['defaultAction'] == 'x'
+    assert kept == forbid | {'names': ['swapon']}
+    assert added['names'] == ['userfaultfd'] and added['args']
+
+
+run_tests(globals(), sys.argv[1:])

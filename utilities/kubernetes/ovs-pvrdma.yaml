@@ -1,0 +1,318 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+#
+# Gives pods RDMA ports: Documentation/howto/kubernetes.rst.  Replace each
+# localhost/ovs-pvrdma:latest with the image that you built from Containerfile.
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: ovs-pvrdma
+  labels: {pod-security.kubernetes.io/enforce: privileged}
+---
+# After a change: kubectl -n ovs-pvrdma rollout restart deploy/database ds/node
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: settings, namespace: ovs-pvrdma}
+data:
+  # The servers of an existing cluster database, as in "ssl:10.0.0.1:6646".
+  # If this is empty, the Deployment below is the server.
+  database: ""
+  # Kubernetes clusters that share a database need a switch each.
+  switch: pods
+  # A TCP port on each node's address for /metrics, such as "7473".
+  metrics-port: ""
+  # Each pod's limit, such as "10G".  Quotas such as max-qp may follow.
+  max-rate: ""
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: database, namespace: ovs-pvrdma}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {name: database, namespace: ovs-pvrdma}
+rules:
+- {apiGroups: [""], resources: [secrets], verbs: [create]}
+- apiGroups: [""]
+  resources: [secrets]
+  resourceNames: [authority]
+  verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: database, namespace: ovs-pvrdma}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: database}
+subjects: [{kind: ServiceAccount, name: database, namespace: ovs-pvrdma}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: ovs-pvrdma-database}
+rules:
+- {apiGroups: [""], resources: [nodes], verbs: [list, watch]}
+- apiGroups: [certificates.k8s.io]
+  resources: [certificatesigningrequests]
+  verbs: [get, list, watch]
+- apiGroups: [certificates.k8s.io]
+  resources:
+  - certificatesigningrequests/approval
+  - certificatesigningrequests/status
+  verbs: [update]
+- apiGroups: [certificates.k8s.io]
+  resources: [signers]
+  resourceNames: [ovs-pvrdma.internal/host]
+  verbs: [approve, sign]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: ovs-pvrdma-database}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: ovs-pvrdma-database
+subjects: [{kind: ServiceAccount, name: database, namespace: ovs-pvrdma}]
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: node, namespace: ovs-pvrdma}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: {name: ovs-pvrdma-node}
+rules:
+- {apiGroups: [""], resources: [namespaces, pods], verbs: [list, watch]}
+- {apiGroups: [""], resources: [events], verbs: [create]}
+- apiGroups: [certificates.k8s.io]
+  resources: [certificatesigningrequests]
+  verbs: [create, get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: ovs-pvrdma-node}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: ovs-pvrdma-node
+subjects: [{kind: ServiceAccount, name: node, namespace: ovs-pvrdma}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: database, namespace: ovs-pvrdma}
+spec:
+  selector: {app: database}
+  ports: [{name: ovsdb, port: 6646}]
+---
+# The database needs no volume, since the agents fill a new one.  Two servers
+# would be two clusters, so there is one replica.
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: database, namespace: ovs-pvrdma}
+spec:
+  replicas: 1
+  strategy: {type: Recreate}
+  selector: {matchLabels: {app: database}}
+  template:
+    metadata: {labels: {app: database}}
+    spec:
+      serviceAccountName: database
+      priorityClassName: system-cluster-critical
+      nodeSelector: {kubernetes.io/os: linux}
+      tolerations:
+      - key: node.kubernetes.io/unreachable
+        effect: NoExecute
+        tolerationSeconds: 10
+      containers:
+      - name: database
+        image: localhost/ovs-pvrdma:latest
+        imagePullPolicy: IfNotPresent
+        args: [database]
+        env:
+        - name: POD_IP
+          valueFrom: {fieldRef: {fieldPath: status.podIP}}
+        - name: POD_NAMESPACE
+          valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+        resources: {requests: {cpu: 10m, memory: 100Mi}}
+        terminationMessagePolicy: FallbackToLogsOnError
+        startupProbe:
+          exec: {command: [test, -e, /run/openvswitch/ready]}
+          periodSeconds: 1
+          failureThreshold: 300
+        securityContext:
+          runAsNonRoot: true
+          runAsUser: 6646
+          runAsGroup: 6646
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          capabilities: {drop: [ALL]}
+          seccompProfile: {type: RuntimeDefault}
+        volumeMounts:
+        - {name: settings, mountPath: /etc/ovs-pvrdma}
+        - {name: keys, mountPath: /etc/pvrdma}
+        - {name: scratch, mountPath: /run/openvswitch}
+        - {name: scratch, mountPath: /tmp}
+      volumes:
+      - {name: settings, configMap: {name: settings}}
+      - {name: keys, emptyDir: {medium: Memory}}
+      - {name: scratch, emptyDir: {}}
+---
+# The relay carries the streams between nodes.  It has a pod of its own, which
+# no upgrade replaces, so that traffic goes on while the node's pod is away.
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: relay, namespace: ovs-pvrdma}
+spec:
+  updateStrategy: {type: OnDelete}
+  selector: {matchLabels: {app: relay}}
+  template:
+    metadata: {labels: {app: relay}}
+    spec:
+      automountServiceAccountToken: false
+      priorityClassName: system-node-critical
+      nodeSelector: {kubernetes.io/os: linux}
+      tolerations: [{operator: Exists}]
+      containers:
+      - name: relay
+        image: localhost/ovs-pvrdma:latest
+        imagePullPolicy: IfNotPresent
+        command:
+        - /usr/libexec/ovs-pvrdma/ovs-pvrdma-relay
+        - --foreground
+        - /run/openvswitch/pvrdma-relay.sock
+        resources: {requests: {cpu: 250m, memory: 20Mi}}
+        securityContext:
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          # It confines itself with these, and keeps none.
+          capabilities:
+            drop: [ALL]
+            add: [SETGID, SETPCAP, SETUID, SYS_CHROOT]
+          seccompProfile: {type: RuntimeDefault}
+        volumeMounts: [{name: run, mountPath: /run/openvswitch}]
+      volumes:
+      - name: run
+        hostPath: {path: /run/ovs-pvrdma, type: DirectoryOrCreate}
+---
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: node, namespace: ovs-pvrdma}
+spec:
+  selector: {matchLabels: {app: node}}
+  template:
+    metadata:
+      labels: {app: node}
+      annotations: {kubectl.kubernetes.io/default-container: agent}
+    spec:
+      serviceAccountName: node
+      # The agent reads what pods and other nodes send, and gets no token.
+      automountServiceAccountToken: false
+      priorityClassName: system-node-critical
+      nodeSelector: {kubernetes.io/os: linux}
+      tolerations: [{operator: Exists}]
+      # The agent listens at the node's address, and watches pods' processes.
+      hostNetwork: true
+      hostPID: true
+      # The pods' seccomp profile is made from the plugin's.
+      securityContext: {seccompProfile: {type: RuntimeDefault}}
+      initContainers:
+      - name: setup
+        image: localhost/ovs-pvrdma:latest
+        imagePullPolicy: IfNotPresent
+        args: [setup]
+        env: &env
+        - name: NODE_NAME
+          valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+        - name: NODE_IP
+          valueFrom: {fieldRef: {fieldPath: status.hostIP}}
+        - name: POD_UID
+          valueFrom: {fieldRef: {fieldPath: metadata.uid}}
+        terminationMessagePolicy: FallbackToLogsOnError
+        securityContext: &unprivileged
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          capabilities: {drop: [ALL]}
+        volumeMounts:
+        - &token
+          name: token
+          mountPath: /var/run/secrets/kubernetes.io/serviceaccount
+        - {name: settings, mountPath: /etc/ovs-pvrdma}
+        - {name: keys, mountPath: /etc/pvrdma}
+        - {name: host-usr, mountPath: /host/usr, readOnly: true}
+      containers:
+      - name: ovsdb
+        image: localhost/ovs-pvrdma:latest
+        imagePullPolicy: IfNotPresent
+        args: [ovsdb]
+        resources: {requests: {cpu: 10m, memory: 20Mi}}
+        securityContext: *unprivileged
+        volumeMounts: &switch
+        - {name: keys, mountPath: /etc/pvrdma, readOnly: true}
+        - {name: run, mountPath: /run/openvswitch}
+        - {name: db, mountPath: /var/lib/openvswitch}
+        - {name: tmp, mountPath: /tmp}
+      - name: agent
+        image: localhost/ovs-pvrdma:latest
+        imagePullPolicy: IfNotPresent
+        args: [agent]
+        env: *env
+        resources: {requests: {cpu: 50m, memory: 50Mi}}
+        securityContext:
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          # NET_ADMIN sizes the streams' buffers.  With the others the agent
+          # starts a relay while the relay's pod is away.
+          capabilities:
+            drop: [ALL]
+            add: [NET_ADMIN, SETGID, SETPCAP, SETUID, SYS_CHROOT]
+        volumeMounts: *switch
+      - name: plugin
+        image: localhost/ovs-pvrdma:latest
+        imagePullPolicy: IfNotPresent
+        args: [plugin]
+        env: *env
+        resources: {requests: {cpu: 50m, memory: 100Mi}}
+        terminationMessagePolicy: FallbackToLogsOnError
+        startupProbe:
+          exec: {command: [test, -e, /tmp/ready]}
+          periodSeconds: 1
+          failureThreshold: 300
+        securityContext:
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          # A node's own Open vSwitch may run as another user.
+          capabilities: {drop: [ALL], add: [DAC_OVERRIDE]}
+        volumeMounts:
+        - *token
+        - {name: keys, mountPath: /etc/pvrdma, readOnly: true}
+        - {name: tmp, mountPath: /tmp}
+        - {name: pods, mountPath: /var/lib/ovs-pvrdma/pods}
+        - {name: plugins, mountPath: /var/lib/kubelet/device-plugins}
+        - {name: resources, mountPath: /var/lib/kubelet/pod-resources}
+        - {name: seccomp, mountPath: /var/lib/kubelet/seccomp}
+        # For the sockets of the container runtime and of the agent.
+        - name: host-run
+          mountPath: /host/run
+          readOnly: true
+          mountPropagation: HostToContainer
+      volumes:
+      - {name: settings, configMap: {name: settings}}
+      - {name: keys, emptyDir: {medium: Memory}}
+      - {name: tmp, emptyDir: {}}
+      - name: token
+        projected:
+          sources:
+          - serviceAccountToken: {path: token}
+          - configMap: {name: kube-root-ca.crt}
+      - {name: host-run, hostPath: {path: /run}}
+      - {name: host-usr, hostPath: {path: /usr}}
+      - name: run
+        hostPath: {path: /run/ovs-pvrdma, type: DirectoryOrCreate}
+      - name: db
+        hostPath: {path: /var/lib/ovs-pvrdma/db, type: DirectoryOrCreate}
+      - name: pods
+        hostPath: {path: /var/lib/ovs-pvrdma/pods, type: DirectoryOrCreate}
+      - name: plugins
+        hostPath: {path: /var/lib/kubelet/device-plugins, type: Directory}
+      # These two follow the kubelet's --root-dir.
+      - name: resources
+        hostPath: {path: /var/lib/kubelet/pod-resources, type: Directory}
+      - name: seccomp
+        hostPath: {path: /var/lib/kubelet/seccomp, type: DirectoryOrCreate}

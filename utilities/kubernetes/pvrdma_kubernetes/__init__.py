@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""The programs of the image for Kubernetes: topics/kubernetes.rst.
+
+    __main__    the command of each container of the manifest
+    settings    the manifest's ConfigMap
+
+    database    the Deployment: the cluster database, and the nodes' signer
+    keys        keys and certificates
+
+    setup       the node's init container: its agent, database and keys
+    daemons     the node's ovsdb-server and agent
+    plugin      the node's plugin, which joins the modules below
+    tenants     which peers and limits a pod gets
+    ports       the life cycle of the pods' ports
+    files       the library and the seccomp profile on the node
+    metrics     the agent's metrics by HTTP
+
+    agent, api, kubelet, runtime        one client for each of these parties
+    rpc         what the last two share
+
+This module has what all others use."""
+import logging
+import os
+import subprocess
+import threading
+from pathlib import Path
+from typing import Any, Callable, Union
+
+PREFIX = 'ovs-pvrdma/'          # Of the resource, labels and annotations.
+RESOURCE = PREFIX + 'port'
+TIMEOUT_S = 10                  # Of one call to another party.
+SCHEMAS = Path('/usr/share/ovs-pvrdma')
+HOST = Path('/host')            # Below it are the node's /run and /usr.
+
+Json = dict[str, Any]
+log = logging.getLogger('pvrdma')
+
+
+class Problem(Exception):
+    """Cause and remedy, for an operator or for the owner of a pod."""
+
+
+def run(*command: Union[str, Path]) -> str:
+    """Returns the output of 'command', or raises its last complaint."""
+    try:
+        done = subprocess.run(command, stdin=subprocess.DEVNULL, check=False,
+                              capture_output=True, text=True,
+                              errors='replace', timeout=TIMEOUT_S)
+    except subprocess.TimeoutExpired:
+        raise Problem(f'{command[0]}: no answer in {TIMEOUT_S} s') from None
+    except OSError as error:
+        raise Problem(f'{command[0]}: {error.strerror}') from None
+    if done.returncode:
+        raise Problem(done.stderr.strip().rpartition('\n')[2]
+                      or f'{command[0]}: exit status {done.returncode}')
+    return done.stdout
+
+
+def replace_file(path: Path, data: bytes, mode: int = 0o644) -> None:
+    """A process that has opened or mapped the old file keeps it."""
+    new = path.with_name(f'.{path.name}.new')
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with open(new, 'wb') as file:
+        os.fchmod(file.fileno(), mode)
+        file.write(data)
+    new.replace(path)
+
+
+def start_thread(work: Callable[[], object]) -> None:
+    """The process ends when work() does, and the kubelet restarts it."""
+    def guarded() -> None:
+        try:
+            work()
+        except Exception:
+            log.exception('a thread has failed')
+        os._exit(1)
+
+    threading.Thread(target=guarded, daemon=True).start()

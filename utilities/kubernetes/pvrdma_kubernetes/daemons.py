@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Starts the daemons of a node that has no agent of its own.  Each replaces
+this program, and the kubelet restarts it.  No ovs-vswitchd is needed."""
+import os
+from pathlib import Path
+
+from . import SCHEMAS, log, run
+from .agent import Agent, assign
+from .settings import KEY_FILES, KEYS, Settings, host_name
+
+RUNDIR = Path('/run/openvswitch')
+FILE = Path('/var/lib/openvswitch/conf.db')
+SCHEMA = SCHEMAS / 'vswitch.ovsschema'
+
+
+def load_or_sleep() -> Settings:
+    settings = Settings.load()
+    if settings.packaged:
+        log.info('idle: the node has the package ovs-pvrdma, and its agent')
+        os.execlp('sleep', 'sleep', 'infinity')
+    return settings
+
+
+def become(*command: str) -> None:
+    os.execlp(command[0], *command, '--pidfile', '-vsyslog:off')
+
+
+def run_ovsdb() -> None:
+    load_or_sleep()
+    if not FILE.exists():
+        run('ovsdb-tool', 'create', FILE, SCHEMA)
+    elif run('ovsdb-tool', 'needs-conversion', FILE, SCHEMA).strip() == 'yes':
+        run('ovsdb-tool', 'convert', FILE, SCHEMA)
+    become('ovsdb-server', f'--remote=punix:{RUNDIR}/db.sock', str(FILE))
+
+
+def run_agent() -> None:
+    settings = load_or_sleep()
+    keys = [str(KEYS / name) for name in KEY_FILES if (KEYS / name).exists()]
+    Agent(RUNDIR, settings.switch).vsctl(
+        '--retry', 'init', '--', 'set-ssl' if keys else 'del-ssl', *keys,
+        '--', 'set', 'Open_vSwitch', '.', *assign('external_ids', {
+            'system-id': host_name(os.environ['NODE_NAME']),
+            'kubernetes-node': os.environ['NODE_NAME'],     # For the doctor.
+            'pvrdma-encap-ip': os.environ['NODE_IP'],
+            'pvrdma-remote': ','.join(settings.database)}))
+    become('ovs-pvrdmad')

@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""The files that the plugin puts on its node, and how a pod sees them."""
+import json
+from pathlib import Path
+
+from . import Json, replace_file
+
+KUBELET = Path('/var/lib/kubelet')
+PROFILE = KUBELET / 'seccomp/ovs-pvrdma.json'
+
+# The node and the plugin have this directory at one path.  The kubelet stores
+# the paths below it for as long as a pod lives, so they must not change.
+STATE = Path('/var/lib/ovs-pvrdma/pods')
+SLOTS = STATE / 'slots'
+LIBRARIES = ('libpvrdma-ibverbs.so', 'libpvrdma-dlopen.so')
+IMAGE_LIBRARIES = Path('/usr/lib/ovs-pvrdma')
+
+# As "pvrdma-ctl cdi" gives them to other containers.
+ENVIRONMENT = {
+    'LD_PRELOAD': f'/run/pvrdma/lib/{LIBRARIES[0]}',
+    'PVRDMA_PORTS_DIR': '/run/pvrdma/ports',
+    'UCX_IB_ROCE_REACHABILITY_MODE': 'all',
+    'UCX_WARN_UNUSED_ENV_VARS': 'n',
+}
+
+UFFD_USER_MODE_ONLY = 1
+
+
+def mounts(slot: str) -> list[tuple[str, Path]]:
+    """Returns the path in the container and on the node of each mount."""
+    return [('/run/pvrdma/ports/pod', SLOTS / slot),
+            *((f'/run/pvrdma/lib/{name}', STATE / name) for name in LIBRARIES)]
+
+
+def install_libraries() -> None:
+    """A container that runs keeps the files that it has mounted."""
+    for name in LIBRARIES:
+        data = (IMAGE_LIBRARIES / name).read_bytes()
+        if not (STATE / name).exists() or (STATE / name).read_bytes() != data:
+            replace_file(STATE / name, data, 0o755)
+
+
+def with_userfaultfd(profile: Json) -> Json:
+    """Returns 'profile' with userfaultfd() allowed for faults in user mode.
+    Runtimes forbid the call because it can stall the kernel's own faults."""
+    rules = [rule | {'names': names} for rule in profile['syscalls']
+             if (names := [n for n in rule['names'] if n != 'userfaultfd'])]
+    return profile | {'syscalls': rules + [{
+        'names': ['userfaultfd'], 'action': 'SCMP_ACT_ALLOW',
+        'args': [{'index': 0, 'op': 'SCMP_CMP_MASKED_EQ',
+                  'value': UFFD_USER_MODE_ONLY,
+                  'valueTwo': UFFD_USER_MODE_ONLY}]}]}
+
+
+def install_profile(default: Json) -> None:
+    replace_file(PROFILE,
+                 json.dumps(with_userfaultfd(default), indent=1).encode())
