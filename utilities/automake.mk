@@ -226,6 +226,13 @@ dist_machines_DATA = \
 	utilities/machines/usage.py \
 	utilities/machines/workloads.py
 dist_machines_SCRIPTS = utilities/machines/init
+EXTRA_DIST += \
+	utilities/machines/kubernetes/__init__.py \
+	utilities/machines/kubernetes/cluster.py \
+	utilities/machines/kubernetes/demo.py \
+	utilities/machines/kubernetes/node.py \
+	utilities/machines/kubernetes/parts.py \
+	utilities/machines/kubernetes/workloads.py
 
 # The parts of pvrdma-sandbox.
 sandboxdir = $(pkgdatadir)/sandbox
