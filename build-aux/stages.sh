@@ -20,7 +20,7 @@ packages_deep="libclang-rt-dev python3-sphinx git"
 # With packages_vms, for the stages that boot machines.
 packages_array="tshark python3-scapy"
 packages_full="mmdebstrap rsync debhelper lintian libvirt-daemon
-    libvirt-clients rpm e2fsprogs"
+    libvirt-clients rpm e2fsprogs $packages_pods"
 
 # The conformance modes of each run without --full.  There is too little time
 # for each mode in each build; stage_modes checks that no case is left out.
@@ -341,6 +341,8 @@ stages_of_full() {
     PVRDMA_FULL=no stage_system asan
     stage_kvm
     stage_booted "Packages on booted hosts and guests" packages
+    stage_suite "Pods in Kubernetes" pods \
+        "$top/tests/pods/run" --build "$top/_build/gcc" --all
     stage_suite "Debian 13" distributions "$top/tests/distributions/run"
     stage_release
 }

@@ -224,6 +224,12 @@ GUESTS = \
 	tests/support/libvirt_lab.py \
 	tests/support/new_libvirt.py \
 	tests/kvm/run \
+	tests/pods/bed.py \
+	tests/pods/many.py \
+	tests/pods/nodes.py \
+	tests/pods/restarts.py \
+	tests/pods/run \
+	tests/pods/tenants.py \
 	tests/vms/run \
 	tests/vms/setups.py \
 	tests/vms/storage.py \

@@ -1,0 +1,169 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""What a pod gets, what it may ask for, and whom it reaches."""
+import contextlib
+import copy
+import io
+import re
+
+from bed import is_refused, ports, wait_described
+from commands import scaled
+from machines import wait_for
+from machines.kubernetes import demo
+from machines.kubernetes.cluster import get, kubectl
+from machines.kubernetes.workloads import (
+    Pod, ask_agent, refusal, rping, start)
+from runner import case, want
+from verbs_peer import SUCCESS, connect, talk
+
+RATE = 'rate_limit_bytes_per_second'
+
+
+@case('demo', 'pods - rping, MPI, and a stranger refused')
+def test_demo(bed):
+    bed.namespaces += ['blue', 'red']
+    with contextlib.redirect_stdout(io.StringIO()) as text:
+        demo.demonstrate()
+    want(text.getvalue().count('hca_id') == 1
+         and 'namespace red does not admit' in text.getvalue(),
+         text.getvalue())
+
+
+@case('device', 'pods - one device for all containers and users')
+def test_device(bed):
+    namespace = bed.namespace()
+    pod, far = Pod(namespace, 'a', 'node1'), Pod(namespace, 'b', 'node2')
+    init, other, without = (copy.deepcopy(pod.container) | {'name': name}
+                            for name in ('init', 'other', 'without'))
+    other['securityContext'] |= {'runAsUser': 2000, 'runAsGroup': 2000,
+                                 'readOnlyRootFilesystem': True}
+    del without['resources']
+    pod.object['spec']['initContainers'] = [
+        init | {'command': ['ibv_devinfo', '-v']}]
+    pod.object['spec']['containers'] += [other, without]
+    start(pod, far)
+
+    def inside(name, script):
+        return kubectl('exec', *pod.words, '-c', name, '--', 'sh', '-c',
+                       script)
+
+    addresses = [one['ip'] for one in get(*pod.words)['status']['podIPs']]
+    seen = {tuple(re.findall(r'GID\[.*\]:\s+(\S+),', text)) for text in (
+        kubectl('logs', *pod.words, '-c', 'init'),
+        inside('main', 'ibv_devinfo -v'), inside('other', 'ibv_devinfo -v'))}
+    want([gids[1:] for gids in seen]
+         == [('::ffff:' + addresses[0], addresses[1])], seen)
+    inside('without', 'test ! -e /run/pvrdma')
+    rping(far, pod, addresses[1])
+
+    # A container that restarts keeps the port.
+    before = ports()
+    inside('other', 'kill 1')
+    wait_for('the restart', lambda: any(
+        one['restartCount'] and one['ready']
+        for one in get(*pod.words)['status']['containerStatuses']))
+    want(addresses[0] in inside('other', 'ibv_devinfo -v'), 'no device')
+    want(ports() == before, ports())
+
+
+@case('seccomp', 'pods - the profile adds userfaultfd, and no more')
+def test_seccomp(bed):
+    namespace = bed.namespace()
+    ours, plain = (Pod(namespace, name, 'node1') for name in ('ours', 'plain'))
+    plain.container['securityContext']['seccompProfile'] = {
+        'type': 'RuntimeDefault'}
+    start(ours, plain)
+    a, b = bed.peer(ours), bed.peer(plain)
+    qa, qb = connect(a, b)
+    talk(a, qa, b, qb)
+    for pod in ours, plain:
+        shown = ask_agent('node1', 'pvrdma/show', ports()[namespace, pod.name])
+        want(('userfaultfd is forbidden' in shown) == (pod is plain), shown)
+        want('not permitted' in pod.run('! unshare --user true'), 'unshare')
+
+
+@case('refusals', 'pods - kubectl describe has the cause of a refusal')
+def test_refusals(bed):
+    namespace = bed.namespace('privileged')
+    kubectl('annotate', 'namespace', namespace, 'ovs-pvrdma/max-rate=1G')
+    for key, text, words in (
+            ('trust', 'host', "'trust' is not a limit"),
+            ('group', 'blue', 'only as a label of a namespace'),
+            ('max-qp', '$(id) -- del-br pods', 'max-qp must be a number'),
+            ('max-rate', '2G', 'above the limit of its namespace')):
+        greedy = Pod(namespace, key, 'node1')
+        greedy.object['metadata']['annotations'] = {f'ovs-pvrdma/{key}': text}
+        is_refused(greedy, words)
+
+    host, two, init = (Pod(namespace, name, 'node2')
+                       for name in ('host', 'two', 'init'))
+    host.object['spec']['hostNetwork'] = True
+    is_refused(host, 'remove hostNetwork')
+    two.container['resources']['limits']['ovs-pvrdma/port'] = 2
+    is_refused(two, 'ask for 1, not 2')
+    init.object['spec']['initContainers'] = [init.container | {'name': 'init'}]
+    del init.container['resources']
+    is_refused(init, 'ask in a main container too')
+    want(not bed.leftovers(), bed.leftovers())
+
+    kubectl('annotate', '--overwrite', *greedy.words, 'ovs-pvrdma/max-rate=8M')
+    greedy.wait()
+    want(greedy.metric(RATE) == 1e6, 'no limit')
+
+
+@case('groups', 'pods - two namespaces meet only if both agree')
+def test_groups(bed):
+    (a, b), (near, far) = bed.pair(), bed.pair()
+
+    def label(pod, change, node, words):
+        kubectl('label', 'namespace', pod.namespace,
+                'ovs-pvrdma/group' + change)
+        source, target = (a, far) if node == 'node1' else (far, a)
+        wait_for(words, lambda: words in ask_agent(
+            node, 'pvrdma/trace', ports()[source.namespace, source.name],
+            target.address))
+
+    with bed.exact_meanwhile((a, b)):
+        label(far, '=team', 'node2', 'does not admit')
+        for client, server in (near, a), (far, a), (a, far):
+            refusal(client, server)
+        label(a, '=team', 'node2', 'verdict: tcp')
+        rping(far, a)
+        rping(near, a)
+        x, y = bed.peer(far, timeout=14), bed.peer(a)
+        qx, qy = connect(x, y)
+        talk(x, qx, y, qy)
+        label(a, '-', 'node1', 'does not admit')
+        want(x('send', qx, 1, 64, scaled(30000))['status'] != SUCCESS,
+             'a connection outlasts the group')
+
+
+def megabits(client, server):
+    """Returns what ib_write_bw measures for 25 MiB."""
+    command = 'ib_write_bw -F -x 1 -s 65536 -n 400 --report_gbits'
+    with server.running(command) as lines:
+        wait_for('the server', lambda: ':4853 00000000:0000 0A' in server.run(
+            'cat /proc/net/tcp'))
+        text = client.run(f'{command} {server.address}')
+        list(lines)
+    return 1000 * float(re.search(r'^ *65536 +400 +\S+ +(\S+)', text, re.M)[1])
+
+
+@case('rate', 'pods - a rate holds, and a pod can only lower it')
+def test_rate(bed):
+    """A slow machine only lowers the rate, so there is no lower bound."""
+    a, far = bed.pair()
+    near = Pod(a.namespace, 'near', 'node1')
+    start(near)
+    for words, limit in (('namespace', a.namespace), 80), (a.words, 40):
+        kubectl('annotate', *words, f'ovs-pvrdma/max-rate={limit}Mbit')
+        wait_for('the limit', lambda: a.metric(RATE) == limit * 1e6 / 8)
+        for server in near, far:
+            waited = a.metric('rate_limit_wait_seconds_total')
+            rate = megabits(a, server)
+            bed.notes.append(f'to {server.node}: {rate:.1f} of {limit} Mbit/s')
+            want(rate < 1.05 * limit, 'too fast')
+            want(a.metric('rate_limit_wait_seconds_total') > waited, 'no wait')
+    kubectl('annotate', '--overwrite', *a.words, 'ovs-pvrdma/max-rate=off')
+    wait_described(a, 'above the limit of its namespace')
+    want(a.metric(RATE) == 5e6, 'the pod has lifted its limit')
