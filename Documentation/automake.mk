@@ -42,6 +42,7 @@ EXTRA_DIST += \
 	Documentation/howto/getting-started.rst \
 	Documentation/howto/guests.rst \
 	Documentation/howto/ipsec.rst \
+	Documentation/howto/kubernetes.rst \
 	Documentation/howto/maintenance.rst \
 	Documentation/howto/migration.rst \
 	Documentation/howto/monitoring.rst \
@@ -80,6 +81,7 @@ EXTRA_DIST += \
 	Documentation/topics/direct-memory.rst \
 	Documentation/topics/front-ends.rst \
 	Documentation/topics/hca.rst \
+	Documentation/topics/kubernetes.rst \
 	Documentation/topics/lanes.rst \
 	Documentation/topics/policy.rst \
 	Documentation/topics/progress.rst \
