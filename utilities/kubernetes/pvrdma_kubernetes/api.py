@@ -13,8 +13,10 @@ from . import TIMEOUT_S, Json, Problem, log, start_thread
 
 WATCH_S = 60                    # A silent connection is replaced after that.
 ApiException = kubernetes.client.ApiException
+
+# A watch raises ValueError if a chunk ends within a character.
 ERRORS = (ApiException, kubernetes.client.rest.urllib3.exceptions.HTTPError,
-          OSError)
+          OSError, ValueError)
 
 kubernetes.config.load_incluster_config()
 core = kubernetes.client.CoreV1Api()
