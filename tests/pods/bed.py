@@ -127,6 +127,12 @@ def is_refused(pod, words):
                 f'{pod.name} has started')
 
 
+def end_container(pod, name):
+    """The command may be killed with the container, so it has no status."""
+    with contextlib.suppress(Failure):
+        kubectl('exec', *pod.words, '-c', name, '--', 'sh', '-c', 'kill 1')
+
+
 def container(node, name):
     """Returns the status of a container of the node's pod."""
     pod = get(SYSTEM, system_pod('node', node.name))

@@ -7,7 +7,7 @@ import json
 import os
 import signal
 
-from bed import container, is_refused, ports
+from bed import container, end_container, is_refused, ports
 from commands import scaled
 from machines import wait_for
 from machines.kubernetes.cluster import SYSTEM, get, kubectl, succeeds
@@ -115,6 +115,7 @@ def test_kubelet(bed):
         server.container['command'] = (
             'tini -- rping -s -S 60000 -a 0.0.0.0'.split())
         start(server)
+        wait_for('the server', lambda: server.metric('sessions'))
         client = Pod(namespace, f'client-{name}', 'node1')
         client.container['command'] = (
             f'tini -- rping -c -V -S 60000 -a {server.address}'.split())
@@ -181,7 +182,7 @@ def test_collection(bed):
     job = Pod(a.namespace, 'job', 'node1')
     job.object['spec']['restartPolicy'] = 'Never'
     start(job)
-    job.run('kill 1')
+    end_container(job, 'main')
     wait_for("the end of a finished pod's port",
              lambda: (a.namespace, 'job') not in ports())
 

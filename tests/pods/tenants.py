@@ -6,7 +6,7 @@ import copy
 import io
 import re
 
-from bed import is_refused, ports, wait_described
+from bed import end_container, is_refused, ports, wait_described
 from commands import scaled
 from machines import wait_for
 from machines.kubernetes import demo
@@ -58,7 +58,7 @@ def test_device(bed):
 
     # A container that restarts keeps the port.
     before = ports()
-    inside('other', 'kill 1')
+    end_container(pod, 'other')
     wait_for('the restart', lambda: any(
         one['restartCount'] and one['ready']
         for one in get(*pod.words)['status']['containerStatuses']))
@@ -90,6 +90,7 @@ def test_refusals(bed):
             ('trust', 'host', "'trust' is not a limit"),
             ('group', 'blue', 'only as a label of a namespace'),
             ('max-qp', '$(id) -- del-br pods', 'max-qp must be a number'),
+            ('max-cq', '\u20ac' * 50000, r"must be a number, not '\u20ac"),
             ('max-rate', '2G', 'above the limit of its namespace')):
         greedy = Pod(namespace, key, 'node1')
         greedy.object['metadata']['annotations'] = {f'ovs-pvrdma/{key}': text}

@@ -14,6 +14,7 @@ from . import SHIPPED
 from .cluster import SYSTEM, Json, create, get, kubectl, succeeds
 
 PINGS = 100
+NO_LISTENER = 'RDMA_CM_EVENT_REJECTED, error 8'
 NETPIPE = 'NPmpich2 -i -u 1048576 -n 3 -o /dev/null'
 port_numbers = itertools.count(7000)
 
@@ -113,9 +114,17 @@ def rping(client: Pod, server: Pod, address: str = '') -> str:
     """Returns the client's last line.  The client compares each reply."""
     options = (f'-V -C {PINGS} -a {address or server.address} '
                f'-p {next(port_numbers)}')
-    with server.running(f'stdbuf -oL rping -s -d {options}') as lines:
-        next(line for line in lines if 'rdma_listen' in line)
-        text = client.run(f'rping -c -v {options}')
+
+    def connect() -> str:
+        try:
+            return client.run(f'rping -c -v {options}')
+        except Failure as failure:
+            if NO_LISTENER in str(failure):
+                return ''
+            raise
+
+    with server.running(f'rping -s {options}'):
+        text = wait_for(f'rping in {server.name}', connect)
     pings = [line for line in text.splitlines() if 'ping data' in line]
     if len(pings) != PINGS or 'mismatch' in text:
         raise Failure(f'rping: {text[-500:]}')
