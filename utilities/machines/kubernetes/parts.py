@@ -135,7 +135,7 @@ def get() -> Parts:
             builder.build_text(BASE, 'FROM scratch\nADD base.tar /\n')
             builder.build_text(PROGRAMS_IMAGE, PROGRAMS_RECIPE)
             programs_image = builder.export(PROGRAMS_IMAGE)
-        with step('Building the Containerfile (5 minutes the first time)'):
+        with step('Building the Containerfile (3 minutes the first time)'):
             # A name saves the first stage's layers from being pruned.
             how = SHIPPED / 'Containerfile', SOURCE, f'--build-arg=BASE={BASE}'
             builder.build('localhost/build', *how, '--target=build')
