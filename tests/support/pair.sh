@@ -292,15 +292,16 @@ pv_stop() {
     # What stock Open vSwitch says on a machine that is slow or has no kernel
     # datapath is none of our business; nor that a client of the database, or
     # the agent, has ended while it was being told, or asked, something.  Of
-    # hosts that come at the same time each makes their switch's row; the
-    # second is told that it is there, and takes that.
+    # hosts that come at the same time each makes the row of their switch or
+    # port, or the first claim; an index refuses the second, which tries again.
     grep -HE '\|(WARN|ERR|EMER)\|' logs/*.log \
         | grep -vE 'pvrdma-db[^:]*:.*WARN\|tcp:.*(Broken pipe|reset by peer)' \
         | sed 's/^[^:]*://' | grep -vE \
         -e 'timeval(\([^)]*\))?\|WARN' \
         -e '(jsonrpc|reconnect)\|WARN\|unix#.*(Broken pipe|reset by peer)' \
         -e 'jsonrpc\|WARN\|unix:.*\.ctl: receive error: .* reset by peer' \
-        -e 'ovsdb_idl\|WARN\|.*multiple rows in ."Switch." table' \
+        -e 'ovsdb_idl\|WARN\|.*multiple rows in ."(Switch|Port)." table' \
+        -e 'ovsdb_idl\|WARN\|.*multiple rows .* and ."claim."\.' \
         -e 'fatal_signal.*\|WARN\|terminating with signal 15' \
         -e 'ovs_numa\|' \
         -e 'jsonrpc\|WARN\|Dropped [0-9]+ log messages' \
