@@ -337,8 +337,8 @@
     </column>
     <column name="claim">
       Empty in the row of the host that bound the port before all others that
-      have rows: an index allows one such row.  Else random, until the host
-      sees that there is none.
+      have rows: an index allows one such row.  Else random, until there is no
+      such row and the host holds the port.
     </column>
     <column name="claimed_at">
       When the host bound the port, by its own clock, but later than the other

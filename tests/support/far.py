@@ -94,6 +94,12 @@ def restart(host, daemon, end=kill, options=""):
         capture_output=True, check=False).returncode == 0)
 
 
+def beat(host):
+    """Has the agent write a heartbeat, and with it all its pending rows."""
+    ctl(f"set Host_Private {host} cfg=-1")
+    ctl(f"wait-until Host_Private {host} cfg>=0")
+
+
 def path_of(host):
     return appctl("pvrdma/show", host=host)
 

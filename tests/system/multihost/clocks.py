@@ -16,7 +16,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 from commands import (  # noqa: E402
     appctl, attempt, ctl, scaled, vsctl, wait_for)
-from far import kill, peer, run_tests, stop  # noqa: E402
+from far import beat, kill, peer, run_tests, stop  # noqa: E402
 
 ALIVE = {'h1': 'alive', 'h2': 'alive', 'h3': 'alive'}
 SHORT = f'--timeout={scaled(8)}'    # A quarter is the wait for an answer.
@@ -42,12 +42,6 @@ def start_agent(host, seconds):
     wait_for('the agent', lambda: '"database_connected":true' in appctl(
         'pvrdma/health', host=host, check=False))
     beat(host)
-
-
-def beat(host):
-    """Has the agent write a heartbeat."""
-    ctl(f'set Host_Private {host} cfg=-1')
-    ctl(f'wait-until Host_Private {host} cfg>=0')
 
 
 def operator(*words, ahead=0, host=''):

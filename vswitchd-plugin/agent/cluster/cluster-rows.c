@@ -13,6 +13,7 @@
 #include "agent/cluster/dead-hosts.h"
 #include "agent/cluster/definitions.h"
 #include "agent/cluster/realise.h"
+#include "agent/cluster/remote-ports.h"
 #include "agent/cluster/reported-hosts.h"
 #include "agent/cluster/unused-rows.h"
 #include "agent/cluster/witness.h"
@@ -346,8 +347,17 @@ delete_former_names(const struct rows *rows, const char *instance)
  *
  * Several hosts may bind one port.  Who was the first has an empty 'claim',
  * and an index has the server refuse a second one; the others' is random, so
- * that nobody can take it away beforehand.  Who sees that the first is gone
- * tries to be it.  What that is for: agent/cluster/claims.h. */
+ * that nobody can take it away beforehand.  When the first is gone, the host
+ * that now holds the port becomes the first.  No other host tries, because it
+ * would take the port from the holder.  See agent/cluster/claims.h. */
+
+/* May the claims of 'port' take the place of first ones that are gone? */
+static bool
+may_become_first(const struct port *port)
+{
+    return !port_stands_by(port)
+           && !remote_ports_get_loss(port->bridge, port->name);
+}
 
 /* Returns a value, malloc()ed, for the 'claim' of a host that is not the
  * first. */
@@ -383,6 +393,17 @@ get_claim_time(const struct shash *latest, const char *key)
     int64_t now = time_wall_msec();
 
     return rival && *rival >= now ? MIN(*rival, INT64_MAX - 1) + 1 : now;
+}
+
+/* Must a new claim to 'key' line up behind another host's?  An older database
+ * has no first claims, and ranks by time alone. */
+static bool
+must_queue(const struct rows *rows, const struct shash *latest,
+           const char *key)
+{
+    return shash_find(latest, key)
+           && ovsdb_idl_server_has_column(rows->idl,
+                                          &pvrec_port_binding_col_claim);
 }
 
 static void
@@ -515,7 +536,7 @@ sync_bindings(const struct rows *rows)
             && sset_add(&done, row->port)) {
             set_binding(rows, row, port, false);
             if (row->claim[0] && !sset_contains(&taken, row->port)
-                && !port_stands_by(port)) {
+                && may_become_first(port)) {
                 pvrec_port_binding_set_claim(row, "");
             }
         } else {
@@ -531,7 +552,8 @@ sync_bindings(const struct rows *rows)
             pvrec_port_binding_set_generation(row, 1);
             pvrec_port_binding_set_claimed_at(
                 row, get_claim_time(&latest, port->name));
-            if (sset_contains(&taken, port->name) || port_stands_by(port)) {
+            if (must_queue(rows, &latest, port->name)
+                || port_stands_by(port)) {
                 char *claim = later_claim();
                 pvrec_port_binding_set_claim(row, claim);
                 free(claim);
@@ -661,11 +683,15 @@ sync_gids(const struct rows *rows)
             && !strcmp(type, row->type)) {
             shash_find_and_delete(&wanted, key);
             bool later = sset_contains(&taken, key)
-                         || (row->claim[0] && port_stands_by(port));
+                         || (row->claim[0] && !may_become_first(port));
             if (later == !row->claim[0]) {
                 set_gid_claim(row, later);
             }
         } else {
+            if (!row->claim[0]) {
+                /* A row that replaces the first one has no rivals. */
+                free(shash_find_and_delete(&latest, key));
+            }
             pvrec_port_gid_delete(row);
         }
         free(key);
@@ -674,6 +700,7 @@ sync_gids(const struct rows *rows)
         insert_gid(rows, node->data, strrchr(node->name, '\t') + 1,
                    get_claim_time(&latest, node->name),
                    sset_contains(&taken, node->name)
+                   || must_queue(rows, &latest, node->name)
                    || port_stands_by(node->data));
     }
     shash_destroy_free_data(&latest);
