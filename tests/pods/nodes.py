@@ -14,7 +14,7 @@ from bed import is_refused, ports
 from machines import output, wait_for
 from machines.kubernetes.cluster import SYSTEM, create, get, kubectl
 from machines.kubernetes.node import GATEWAY, child_of
-from machines.kubernetes.parts import PRODUCT
+from machines.kubernetes.parts import PRODUCT, SHIPPED
 from machines.kubernetes.workloads import (
     Pod, ask_database, rping, start, system_pod)
 from runner import LONG, case, want
@@ -75,6 +75,22 @@ def test_reboot(bed):
     wait_for('both nodes', lambda: (b.namespace, 'b') in ports())
     rping(new, b)
     want(old not in ports().values(), 'the old port is left')
+
+
+@case('reinstall', 'pods - the manifest is deleted, and applied again', LONG)
+def test_reinstall(bed):
+    a, b = bed.pair()
+    rping(a, b)
+    kubectl('delete', '--filename', SHIPPED / 'ovs-pvrdma.yaml')
+    wait_for('nodes without ports', lambda: all(
+        node['status']['allocatable']['ovs-pvrdma/port'] == '0'
+        for node in get('nodes')['items']), pause_s=0.5)
+    bed.cluster.install()
+    new = Pod(a.namespace, 'new', 'node1')
+    start(new)
+    wait_for('the old pods', lambda: len(ports()) == 3)
+    rping(new, b)
+    rping(b, a)
 
 
 def start_own_agent(node):

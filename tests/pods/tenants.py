@@ -8,9 +8,9 @@ import re
 
 from bed import end_container, is_refused, ports, wait_described
 from commands import scaled
-from machines import wait_for
+from machines import Failure, wait_for
 from machines.kubernetes import demo
-from machines.kubernetes.cluster import get, kubectl
+from machines.kubernetes.cluster import create, get, kubectl
 from machines.kubernetes.workloads import (
     Pod, ask_agent, refusal, rping, start)
 from runner import case, want
@@ -110,6 +110,22 @@ def test_refusals(bed):
     kubectl('annotate', '--overwrite', *greedy.words, 'ovs-pvrdma/max-rate=8M')
     greedy.wait()
     want(greedy.metric(RATE) == 1e6, 'no limit')
+
+
+@case('quota', "pods - a ResourceQuota limits a namespace's ports")
+def test_quota(bed):
+    namespace = bed.namespace()
+    kubectl('create', '-n', namespace, 'quota', 'ports',
+            '--hard=requests.ovs-pvrdma/port=1')
+    wait_for('the quota', lambda: 'used' in get(
+        '-n', namespace, 'quota/ports')['status'])
+    start(Pod(namespace, 'a', 'node1'))
+    try:
+        create(Pod(namespace, 'b', 'node2').object)
+    except Failure as failure:
+        want('exceeded quota' in str(failure), failure)
+    else:
+        raise Failure('a second pod was admitted')
 
 
 @case('groups', 'pods - two namespaces meet only if both agree')
