@@ -10,7 +10,7 @@
 %{!?ovs_version: %global ovs_version 3.1.0}
 
 Name:           ovs-pvrdma
-Version:        0.3.90
+Version:        0.4.90
 Release:        1%{?dist}
 Summary:        Para-virtual RDMA for Open vSwitch
 License:        Apache-2.0
@@ -137,8 +137,11 @@ done
 %{_mandir}/man1/pvrdma-run.1*
 
 %changelog
+* Wed Dec 30 2026 The ovs-pvrdma authors <ovs-pvrdma@example.org> - 0.4.90-1
+- Development version after 0.4.0; see NEWS.
+
 * Mon Dec 28 2026 The ovs-pvrdma authors <ovs-pvrdma@example.org> - 0.3.90-1
-- Development version after 0.3.0; see NEWS.
+- Release 0.4.0; see NEWS.
 
 * Sat Dec 26 2026 The ovs-pvrdma authors <ovs-pvrdma@example.org> - 0.2.90-1
 - Release 0.3.0; see NEWS.

@@ -121,6 +121,8 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/vm-domain.xml \
 	tests/system/lib/released-vm/0.3.0/keeper.txt \
 	tests/system/lib/released-vm/0.3.0/states.tar.xz \
+	tests/system/lib/released-vm/0.4.0/keeper.txt \
+	tests/system/lib/released-vm/0.4.0/states.tar.xz \
 	tests/system/lib/released-vm/README \
 	tests/system/lib/vm-formats.py \
 	tests/system/lib/vm-print.py \

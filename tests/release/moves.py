@@ -60,9 +60,9 @@ class Traveller:
             host, 'pvrdma/show', self.vm.port))
         self.initiator.wait_for_io()
 
-    def move_to(self, host):
+    def move_to(self, host, version=1):
         with self.qemu.moving() as image:
-            assert state_version(image) == 1
+            assert state_version(image) == version
         self.check_on(host)
 
 
@@ -88,8 +88,17 @@ def there_and_back():
             one.move_to(host)
 
 
+def version_2_moves():
+    """A queue of 9 SGEs needs that version."""
+    with traveller(2) as one:
+        one.vm.run('serve as=program sges=9')
+        with one.traffic():
+            for host in 'h2', 'h1':
+                one.move_to(host, version=2)
+
+
 def version_2_refused():
-    """The release would lay a ring of 9 SGEs out as one of 16.  It would
+    """Release 0.3.0 would lay a ring of 9 SGEs out as one of 16.  It would
     refuse doorbells in a file of FUSE before it reads the state."""
     old, _ = versions()
     refusal = 'its state has another version'

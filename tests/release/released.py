@@ -12,29 +12,31 @@ from runner import Failure, Skip
 
 FIRST = '62e2614c3b0181646393fd3eeaaf47d2bb61a7a9'
 SECOND = 'c10a58200e663e0cfb4336ea7b3b3c1a37060a1c'
-LAST = '98ac580ad2843e59fce5ca8a1718cdcd51f866d7'
+THIRD = '98ac580ad2843e59fce5ca8a1718cdcd51f866d7'
+LAST = '4a5c48cc433cfac30eaf1f0fc5211c7875a27b4e'
+ALL = LAST, THIRD, SECOND, FIRST
 
 # What a host runs; no tests.
 TARGETS = ['libpvrdma-ibverbs.la', 'utilities/pvrdma-cluster',
            'utilities/pvrdma-ctl', 'utilities/pvrdma-run',
            'utilities/pvrdma-sandbox', 'vswitchd-plugin/ovs-pvrdma-relay',
            'vswitchd-plugin/ovs-pvrdmad', 'vswitchd-plugin/ovs-vswitchd']
-MORE_TARGETS = {
-    FIRST: [], SECOND: ['utilities/pvrdma-vm'],
-    LAST: ['utilities/pvrdma-vm'],
-}
 
 STEPS = r'''
 git -C "$1" archive "$2" | tar -x -C src
 autoreconf --install src
 cd build
-../src/configure -q --disable-dependency-tracking CC=gcc CFLAGS=-O1 \
-    --with-ovs-source="$3" --with-ovs-build="$4"
+CONFIG_SHELL=/bin/sh ../src/configure -q --disable-dependency-tracking \
+    CC=gcc CFLAGS=-O0 --with-ovs-source="$3" --with-ovs-build="$4"
 jobs=$5
 shift 5
 echo 'generated: $(BUILT_SOURCES)' | make -f Makefile -f - generated
 make -j"$jobs" "$@"
 '''
+
+
+def targets(commit):
+    return TARGETS + ['utilities/pvrdma-vm'] * (commit != FIRST)
 
 
 def make_variable(build, name):
@@ -73,7 +75,7 @@ def build_into(folder, source, commit, ovs_source, ovs_build):
     with open(log_name, 'wb') as log:
         done = subprocess.run(
             ['sh', '-ec', STEPS, 'sh', source, commit, ovs_source, ovs_build,
-             jobs, *TARGETS, *MORE_TARGETS[commit]], cwd=folder,
+             jobs, *targets(commit)], cwd=folder,
             stdin=subprocess.DEVNULL, stdout=log, stderr=log, check=False)
     if done.returncode:
         raise Failure('%s does not build; see %s' % (commit[:7], log_name))
@@ -90,8 +92,7 @@ def find(source, build, commit):
         check_ovs(ovs_build)
     cache = os.path.join(os.environ.get('XDG_CACHE_HOME')
                          or os.path.expanduser('~/.cache'), 'ovs-pvrdma')
-    key = zlib.crc32(' '.join([ovs_build, STEPS, *TARGETS,
-                               *MORE_TARGETS[commit]]).encode())
+    key = zlib.crc32(' '.join([ovs_build, STEPS, *targets(commit)]).encode())
     folder = os.path.join(cache, 'release-%s-%d' % (commit[:7], key))
     complete = os.path.join(folder, 'complete')
     os.makedirs(cache, exist_ok=True)

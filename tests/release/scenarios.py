@@ -25,6 +25,8 @@ from versions import (
 OLD = from_environment('PVRDMA_RELEASED')
 NEW = from_environment('PVRDMA_TODAY')
 IS_FIRST = OLD.name == released.FIRST[:7]
+IS_BEFORE_0_4 = OLD.name in [commit[:7] for commit in (
+    released.FIRST, released.SECOND, released.THIRD)]
 
 COMPANION_MAC = '52:54:00:00:00:01'
 COMPANION_GID = 'fe80::5054:ff:fe00:1'
@@ -119,15 +121,25 @@ def released_library_with_itself():
 
 
 def released_library_limited():
-    """It keeps no rate limit, so its trust gives way to the relay's cap."""
+    """A library before 0.4.0 keeps no rate limit, so its trust gives way to
+    the relay's cap."""
     def is_told():
         shown = agent('h1', 'pvrdma/show', 'h1p1')
         return 'tcp (relayed)' in shown and 'its library is older' in shown
 
+    def is_throttled():
+        port, = json.loads(agent('h1', 'pvrdma/show', '--format=json', 'h1p1'))
+        return port.get('max_rate_waited_ms')
+
     with traffic((End('h1p1', OLD), End('h2p1', NEW))):
         assert 'relayed' not in agent('h1', 'pvrdma/show', 'h1p1')
         vsctl('set Interface h1p1 options:max-rate=1G', host='h1')
-        wait_for('the relay and the warning', is_told)
+        if IS_BEFORE_0_4:
+            wait_for('the relay and the warning', is_told)
+        else:
+            vsctl('set Interface h1p1 options:max-rate=20M', host='h1')
+            wait_for('the library to wait for its limit', is_throttled)
+            assert 'relayed' not in agent('h1', 'pvrdma/show', 'h1p1')
 
 
 # --- Two hosts and a standalone database; the agents are upgraded first ---
@@ -346,9 +358,9 @@ def start_vm(version, port, role):
 
 
 def released_device_upgraded():
-    """Each keeper runs the workers of both versions.  The way back works
-    because the guest's kernel rounds its SGE counts, and while the doorbells
-    are not in a file of FUSE."""
+    """Each keeper runs the workers of both versions.  The way back to 0.3.0
+    works because the guest's kernel rounds its SGE counts, and while the
+    doorbells are not in a file of FUSE."""
     prepare_hosts()
     for keeper, other, doorbells in ((OLD, NEW, 'auto'), (NEW, OLD, 'auto'),
                                      (NEW, OLD, 'trapped')):
@@ -358,11 +370,12 @@ def released_device_upgraded():
                 'initiator') as guest, \
                 start_vm(OLD, 'h2p1', 'target') as old, exact(guest, old):
             has_fuse = 'by page fault' in agent('h1', 'pvrdma/show', 'h1p1')
-            assert not has_fuse or (keeper, doorbells) == (NEW, 'auto')
+            assert not has_fuse or doorbells == 'auto'
+            is_one_way = has_fuse and IS_BEFORE_0_4
             for version in other, keeper, other:
                 moves.install(version, 'h1')
                 guest.reload('the running program goes on'
-                             if has_fuse and version == OLD else None)
+                             if is_one_way and version == OLD else None)
                 guest.wait_for_io()
 
 
@@ -435,15 +448,17 @@ OF_SECOND = [
     Scenario('move', sandbox(NEW, '--hosts 2'), {
         'a VM moves whose peer is its device': moves_beside_second}),
 ]
-OF_LAST = [
+OF_MIGRATING = [
     Scenario('device', sandbox(NEW, '--hosts 2'), {
         "its device's state and keeper go on with today's, and back":
             released_device_upgraded}),
     Scenario('migration', sandbox(OLD, '--hosts 2 --ports p1'), {
         "a VM moves from its host to today's, and back": moves.there_and_back,
-        'its device refuses a state of version 2': moves.version_2_refused,
+        'a VM with a state of version 2':
+            moves.version_2_refused if IS_BEFORE_0_4
+            else moves.version_2_moves,
         'a VM that began under its device is reloaded, and moves':
             moves.reloaded_and_moved}),
 ]
-ALL = {released.FIRST[:7]: OF_ANY, released.SECOND[:7]: OF_SECOND,
-       released.LAST[:7]: OF_ANY + OF_LAST}[OLD.name]
+ALL = {released.FIRST[:7]: OF_ANY,
+       released.SECOND[:7]: OF_SECOND}.get(OLD.name, OF_ANY + OF_MIGRATING)

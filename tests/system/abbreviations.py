@@ -17,12 +17,13 @@ OVS = ('verbose? log-file? syslog-method= syslog-target= private-key= '
        'certificate= ca-cert= ssl-protocols= ssl-ciphers= peer-ca-cert= '
        'bootstrap-ca-cert= ')
 
-# The options of 0.1.0, and those that 0.2.0 and 0.3.0 added.  All programs
+# The options of 0.1.0, and those that each later release added.  All programs
 # have --help and --version.
 RELEASES = {
     'pvrdma-vm': (
         '', 'port= socket= doorbells= user= socket-owner= print= memory= tap=',
-        'max-pause= slot= migratable domain= keeper='),
+        'max-pause= slot= migratable domain= keeper=',
+        'no-fuse mount-doorbells mac='),
     'pvrdma-run': ('port= socket=', 'wait= force'),
     'pvrdma-ctl': (
         OVS + 'db= no-syslog dry-run oneline leader-only no-leader-only wait= '
@@ -34,7 +35,7 @@ RELEASES = {
         OVS + 'unixctl= detach no-self-confinement no-chdir pidfile? '
         'overwrite-pidfile monitor user=',),
     'pvrdma-bench': ('rounds= tcp? tests= svg= csv= strict',
-                     'direct goals messages=', 'vms'),
+                     'direct goals messages=', 'vms', 'device'),
     'pvrdma-cluster': (
         'private-key= certificate= ca-cert= local= new port= raft-port= '
         'client= schema= timeout= foreground log-file=', 'defaults='),
