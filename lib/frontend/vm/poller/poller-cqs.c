@@ -133,8 +133,10 @@ busy_cq(const struct vm_poller *poller, uint32_t i)
     return poller_find(poller, POLLER_CQ + poller->busy_cqs[i]);
 }
 
-static PV_NOINLINE void
-run_pass(struct vm_poller *poller, bool work)
+/* Serves each lane of the busy CQs once, as a polling process does.  The round
+ * has had 'work' so far, or not. */
+void
+poller_serve_cqs(struct vm_poller *poller, bool work)
 {
     struct cq_pass pass;
 
@@ -146,23 +148,6 @@ run_pass(struct vm_poller *poller, bool work)
         if (cq) {
             cq_serve(cq->core, &pass);
         }
-    }
-}
-
-/* Serves each lane of the busy CQs once, as a polling process does.  The round
- * has had 'work' so far, or not.  One CQ with one lane in shared memory has no
- * visit and no system call that a pass could save. */
-void
-poller_serve_cqs(struct vm_poller *poller, bool work)
-{
-    const struct vm_cq *cq = poller->n_busy_cqs == 1 ? busy_cq(poller, 0)
-                                                     : NULL;
-    struct wc unused;
-
-    if (cq && atomic_load_explicit(&cq->core->near, memory_order_relaxed)) {
-        cq_poll_lanes(cq->core, 1, &unused);
-    } else {
-        run_pass(poller, work);
     }
 }
 
