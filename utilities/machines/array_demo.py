@@ -69,6 +69,8 @@ def compare(vm: Guest, target: Guest) -> None:
 
 def demonstrate(vm: Guest, target: Guest) -> None:
     say("A file system on the array's NVMe disk")
+    print("NVMe's keep-alive time-out is set to 60 s, since an emulated VM "
+          'may pause\nfor longer than the default of 5 s when it migrates.')
     workloads.connect_disk(vm, target, 'keep_alive_tmo=60')
     show(vm, 'dmesg | grep "new ctrl"')
     show(vm, f'mke2fs -b 4096 {workloads.DISK} >/dev/null; '

@@ -20,6 +20,9 @@ def boot(guests: list[Guest]) -> None:
     what = guests[0].site.image
     say('A device for each virtual machine')
     for guest in guests:
+        # As the packages do for their user, so that devices need no relay.
+        guest.port.tool('ovs-vsctl', 'set', 'Open_vSwitch', '.',
+                        f'external_ids:pvrdma-vm-user={os.geteuid()}')
         guest.port.configure()
         guest.start_device()
         words = ['pvrdma-vm'] + guest.device_command()[1:]
@@ -76,7 +79,11 @@ def demonstrate(vm1: Guest, vm2: Guest) -> None:
 
     for guest in vm1, vm2:
         say(f'The switch: ovs-appctl pvrdma/show {guest.port.name}')
-        print(guest.port.show(), end='')
+        shown = guest.port.show()
+        print(shown, end='')
+        if 'by a relay' in shown:
+            raise Failure(f'the device of {guest.name} takes a relay, so it '
+                          'does not run as the user of this demo')
     if vm1.port.host != vm2.port.host:
         demonstrate_move(vm1, vm2)
     workloads.disconnect_disk(vm2)
