@@ -48,6 +48,17 @@ include build-aux/automake.mk
 include debian/automake.mk
 include rhel/automake.mk
 
+# Parts of "all", for quickstart: what each demo runs.
+SANDBOX_FILES = utilities/pvrdma-ctl $(bin_SCRIPTS) \
+	vswitchd-plugin/ovs-pvrdmad vswitchd-plugin/ovs-pvrdma-relay \
+	vswitchd-plugin/ovs-vswitchd
+generated: $(BUILT_SOURCES)
+vm-programs: generated
+	$(MAKE) utilities/pvrdma-vm $(SANDBOX_FILES)
+process-programs: generated
+	$(MAKE) $(pkglib_LTLIBRARIES) utilities/pvrdma-run $(SANDBOX_FILES)
+.PHONY: generated process-programs vm-programs
+
 all-local: $(ALL_LOCAL)
 check-local: $(CHECK_LOCAL)
 clean-local: $(CLEAN_LOCAL)

@@ -30,6 +30,7 @@ $(rst_pages): %: %.rst
 
 EXTRA_DIST += \
 	$(rst_pages:=.rst) \
+	.ci/as-user \
 	.ci/run \
 	.clang-format \
 	CONTRIBUTING.rst \

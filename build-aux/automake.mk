@@ -3,6 +3,8 @@
 
 EXTRA_DIST += \
 	.clang-tidy \
+	build-aux/build-openvswitch \
+	build-aux/build-tree \
 	build-aux/check-docs \
 	build-aux/check-includes \
 	build-aux/check-layers \
@@ -13,9 +15,16 @@ EXTRA_DIST += \
 	build-aux/layers-allowed \
 	build-aux/lint \
 	build-aux/lint-exempt \
-	build-aux/stages.sh \
 	build-aux/show-failed \
 	build-aux/show-reports \
+	build-aux/stages/__init__.py \
+	build-aux/stages/__main__.py \
+	build-aux/stages/job.py \
+	build-aux/stages/kinds.py \
+	build-aux/stages/sandbox.py \
+	build-aux/stages/schedule.py \
+	build-aux/stages/step.py \
+	build-aux/stages/table.py \
 	build-aux/unpack-ovn \
 	build-aux/unpack-promtool \
 	build-aux/unpack-rdma-core-tests

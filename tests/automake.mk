@@ -260,8 +260,9 @@ EXTRA_DIST += $(TESTSUITE_AT) $(TESTSUITE_HELPERS) $(GUESTS) \
 	tests/allowed-skips \
 	tests/atlocal.in \
 	tests/configure.m4 \
-	tests/distributions/run
-CLEANFILES += tests/package.m4 tests/testsuite
+	tests/distributions/run \
+	tests/stages.ini
+CLEANFILES += tests/package.m4 tests/testsuite tests/times
 DISTCLEANFILES = tests/atconfig
 
 TESTSUITE = tests/testsuite
@@ -293,15 +294,20 @@ CLEAN_LOCAL += clean-testsuite
 clean-testsuite:
 	test ! -f $(TESTSUITE) || (cd tests && $(SHELL) ./testsuite --clean)
 
-# What must have left a result after 'make check', and the programs that
-# ThreadSanitizer can judge; for quickstart.
-TSAN_TESTS =
+# For the stages of stages.ini.
+test-programs: generated
+	$(MAKE) $(TESTSUITE) tests/atlocal $(check_PROGRAMS) all-am
 print-tests:
 	@echo $(TESTS)
-print-tsan-tests:
-	@echo $(TSAN_TESTS)
+
+# For a compiler's warnings: compiles what "make fuzzers" has not, quickly.
+# fuzz-peer has the sources of the conformance programs.
+object_lists = $(filter-out am_tests_conformance_test_conformance%, \
+	$(filter am_%_OBJECTS,$(.VARIABLES)))
+remaining-objects: fuzzers
+	@$(MAKE) CFLAGS=-O0 $(foreach list,$(object_lists),$($(list)))
 .PHONY: check-system check-system-maybe clean-testsuite print-tests \
-	print-tsan-tests
+	remaining-objects test-programs
 
 # In a build by clang with --enable-Werror: does it refuse locking faults?
 EXTRA_DIST += tests/unit/verbs/lock-faults.c
@@ -312,8 +318,12 @@ check-locks:
 .PHONY: check-locks
 
 # The tests' results are worth as much as their counting.
-TESTS += tests/unit/test-count-tests tests/unit/test-show-failed
-EXTRA_DIST += tests/unit/test-count-tests tests/unit/test-show-failed
+script_tests = \
+	tests/unit/test-count-tests \
+	tests/unit/test-show-failed \
+	tests/unit/test-stages
+TESTS += $(script_tests)
+EXTRA_DIST += $(script_tests)
 
 # What pvrdma-bench compares latencies with.
 noinst_PROGRAMS += tests/bench/floor

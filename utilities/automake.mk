@@ -227,6 +227,7 @@ dist_machines_DATA = \
 	utilities/machines/workloads.py
 dist_machines_SCRIPTS = utilities/machines/init
 EXTRA_DIST += \
+	utilities/machines/fetch.py \
 	utilities/machines/kubernetes/__init__.py \
 	utilities/machines/kubernetes/cluster.py \
 	utilities/machines/kubernetes/demo.py \

@@ -16,7 +16,7 @@ from connections import serve
 from machines import (Failure, migration, output, spawn, switch, wait_for,
                       workloads)
 from machines.array import add_uplink
-from runner import LONG, case, want
+from runner import case, want
 
 
 def expect_unnoticed(vm):
@@ -134,7 +134,7 @@ def move(bed):
     expect_unnoticed(vm)
 
 
-@case('stay', 'a VM that was saved goes on where it was', LONG)
+@case('stay', 'a VM that was saved goes on where it was')
 def stay(bed):
     with traffic(bed) as running:
         vm = running.guest
@@ -147,7 +147,7 @@ def stay(bed):
     expect_unnoticed(vm)
 
 
-@case('unfit', 'a host without the uplink refuses the VM', LONG)
+@case('unfit', 'a host without the uplink refuses the VM')
 def unfit(bed):
     with traffic(bed) as running:
         output('on', 'h2', 'ovs-vsctl', 'del-port', 'roce0')
@@ -169,7 +169,7 @@ def outage(bed):
         wait_state(running.guest, 'live')
 
 
-@case('revoked', 'native-del ends the connection', LONG)
+@case('revoked', 'native-del ends the connection')
 def revoked(bed):
     with traffic(bed) as running:
         output('pvrdma-ctl', 'native-del', 'dvs0', bed.array.port.ip)
@@ -178,7 +178,7 @@ def revoked(bed):
         wait_state(running.guest, 'live')
 
 
-@case('reset', 'the array resets', LONG)
+@case('reset', 'the array resets')
 def reset(bed):
     array, vm = bed.pair()
     with disk(array, vm, keep_alive_s=5):
@@ -190,7 +190,7 @@ def reset(bed):
         workloads.write_and_compare(vm, array, 1)
 
 
-@case('demo', 'pvrdma-demo --array', LONG)
+@case('demo', 'pvrdma-demo --array')
 def demo(bed):
     bed.close()
     text = output('env', '-u', switch.INSIDE,

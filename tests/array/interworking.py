@@ -11,7 +11,7 @@ import programs
 import storage
 from array_bed import counters, disk, expect_roce
 from machines import array, output, wait_for, workloads
-from runner import LONG, Skip, case, want
+from runner import Skip, case, want
 
 
 def both_roles(bed):
@@ -128,14 +128,14 @@ def target(bed):
     nvme(bed, *bed.pair()[::-1])
 
 
-@case('nfs', 'NFS over RDMA', LONG)
+@case('nfs', 'NFS over RDMA')
 def nfs(bed):
     server, vm = bed.pair()
     with storage.nfs_server(server), storage.nfs_data(server, vm):
         expect_roce(vm, server)
 
 
-@case('ipv6', 'rping over IPv6', LONG)
+@case('ipv6', 'rping over IPv6')
 def ipv6(bed):
     peer, vm = bed.pair()
     path = bed.directory / 'ipv6.pcap'
@@ -193,7 +193,7 @@ def jumbo_guests(*guests):
         guest.run('ip link set eth0 mtu 1500')
 
 
-@case('mtu', 'an MTU that is too small is named; 4096 works', LONG)
+@case('mtu', 'an MTU that is too small is named; 4096 works')
 def mtu(bed):
     peer, vm = bed.pair()
 

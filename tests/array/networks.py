@@ -5,7 +5,7 @@ from array_bed import counters, disk
 from disruptions import traffic, wait_state
 from interworking import count_right_icrcs, jumbo_guests, nvme, set_uplink
 from machines import array, wait_for, workloads
-from runner import LONG, case, want
+from runner import case, want
 
 
 def wait_for_tap(vm, text):
@@ -16,7 +16,7 @@ def wait_for_tap(vm, text):
     wait_for(f'a tap with {text}', is_ready)
 
 
-@case('failover', 'the array gets another MAC, and tells nobody', LONG)
+@case('failover', 'the array gets another MAC, and tells nobody')
 def failover(bed):
     target, vm = bed.pair()
     with traffic(bed, keep_alive_s=5):
@@ -30,7 +30,7 @@ def failover(bed):
                 bed.cable.muted = None
 
 
-@case('black-hole', 'the doctor finds a link with a small MTU', LONG)
+@case('black-hole', 'the doctor finds a link with a small MTU')
 def black_hole(bed):
     def is_found():
         return 'MTU below 4160' in vm.port.tool(
@@ -54,7 +54,7 @@ def black_hole(bed):
     set_mtu(1500)
 
 
-@case('offload', 'options:offload on the user-space datapath', LONG)
+@case('offload', 'options:offload on the user-space datapath')
 def offload(bed):
     target, vm = bed.pair()
     path = bed.directory / 'offload.pcap'

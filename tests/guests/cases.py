@@ -9,7 +9,7 @@ import shlex
 
 import runner
 from machine import BOOT_S
-from runner import LONG, want
+from runner import want
 
 # The time limit of daemons that serve a whole run.
 RUN_S = 4 * 3600
@@ -306,7 +306,7 @@ def test_hca(bed):
 
 
 @case('memcpy', 'programs of one machine do not use its device', 2,
-      after='uplinks', when=LONG)
+      after='uplinks')
 def test_memcpy(bed):
     first = bed.machines[0]
     talk(bed, 'm1p1', 'm1p2', 'memcpy')
@@ -358,7 +358,7 @@ PROGRAMS = ('ib_write_bw -s 65536 -n 20', 'ib_read_bw -s 65536 -n 20',
 
 
 @case('programs', 'perftest by the devices: write, read, send, atomics', 2,
-      after='uplinks', when=LONG)
+      after='uplinks')
 def test_programs(bed):
     first, second = bed.machines[:2]
     wait_verdict(second, 'm2p1', 'm1p1', first, 'hca')
@@ -397,7 +397,7 @@ def wait_none_held(machine):
 
 
 @case('killed', 'nothing stays held after kill -9 at any point', 2,
-      after='uplinks', when=LONG)
+      after='uplinks')
 def test_killed(bed):
     first, second = bed.machines[:2]
     wait_verdict(second, 'm2p1', 'm1p1', first, 'hca')

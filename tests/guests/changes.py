@@ -12,7 +12,6 @@ import time
 from cases import (LINK_CUT, add_uplink, case, on_host, resources, start_hosts,
                    trace, wait_verdict, want, want_in)
 from commands import scaled
-from runner import LONG
 from verbs_peer import Mix, connect, parse, talk, talk_alike
 
 
@@ -136,7 +135,7 @@ def go_by(bed, path, n_pairs):
         running.wait(300)
 
 
-@case('back', 'QPs in use go from hca to tcp and back, exact', 2, when=LONG)
+@case('back', 'QPs in use go from hca to tcp and back, exact', 2)
 def test_back(bed):
     prepare(bed)
     first, second = bed.machines[:2]
@@ -170,7 +169,7 @@ def test_back(bed):
 # --- The cable ---------------------------------------------------------------
 
 @case('cable', 'a cable is pulled under traffic: for a second, for good', 2,
-      when=LONG, warns=LINK_CUT)
+      warns=LINK_CUT)
 def test_cable(bed):
     prepare(bed)
     first, second = bed.machines[:2]
@@ -253,8 +252,7 @@ def use_new_key(a, b):
         a.machine.run(signal % 'CONT')
 
 
-@case('ids', 'in each mode of ids two ports talk at once', 2, when=LONG,
-      before='native')
+@case('ids', 'in each mode of ids two ports talk at once', 2, before='native')
 def test_ids(bed):
     """It precedes restarts of agents, after which a new port's QP numbers
     begin at random."""
@@ -297,8 +295,7 @@ def want_pinned(machine, least):
          % (machine.name, n))
 
 
-@case('max-pinned', 'a port has no more memory on a device than it may', 2,
-      when=LONG)
+@case('max-pinned', 'a port has no more memory on a device than it may', 2)
 def test_max_pinned(bed):
     prepare(bed)
     first, second = bed.machines[:2]

@@ -2,7 +2,6 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """tests/hardware/run, as the owner of a device runs it."""
 from cases import case, want, want_in
-from runner import LONG
 
 SECOND_ADDRESS = '10.2.0.91'
 STATE = ('ip -o address show dev eth0 | cut -d/ -f1; rdma resource show qp | '
@@ -40,8 +39,7 @@ def test_hardware(bed):
     want_in('\n3 passed, 0 failed, 0 skipped', text)
 
 
-@case('hardware-refuses', 'it says what a host lacks', 2, when=LONG,
-      after='uplinks')
+@case('hardware-refuses', 'it says what a host lacks', 2, after='uplinks')
 def test_hardware_refuses(bed):
     first, second = bed.machines[:2]
     run = '%s/tests/hardware/run --build %s ' % (bed.source, bed.build)
@@ -59,8 +57,7 @@ def test_hardware_refuses(bed):
         want_in(said, first.run(command + '; test $? = 2', 300))
 
 
-@case('hardware-all', 'so do all its cases with programs', 2, when=LONG,
-      after='uplinks')
+@case('hardware-all', 'so do all its cases with programs', 2, after='uplinks')
 def test_hardware_all(bed):
     text = run_with_peer(bed, 'hca,vm,native,peer')
     print(text)

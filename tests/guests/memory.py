@@ -5,7 +5,6 @@
 The library uses other means before Linux 6.11, so run this with --kernel 6.1
 as well."""
 from cases import case
-from runner import LONG
 
 FREED = 'lost kept unsent churn'
 TRACES = 'lazy-free released replaced yield pid-namespace threads'
@@ -23,8 +22,7 @@ done
 '''
 
 
-@case('memory', 'regions outlive their mappings, and take direct copies',
-      1, when=LONG)
+@case('memory', 'regions outlive their mappings, and take direct copies', 1)
 def test_memory(bed):
     def run(names):
         return (f'echo "== {names}"; pvrdma-run --port p1 --port p2 -- '

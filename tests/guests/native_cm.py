@@ -13,7 +13,7 @@ import secrets
 from cases import (LINK_CUT, TERMINATED, case, on_host, packets, resources,
                    want, want_in)
 from commands import scaled
-from runner import BENCHMARK, LONG
+from runner import BENCHMARK
 
 IP = '10.2.0.104'           # Of port m1p4, on m1's Ethernet device.
 NEIGHBOUR_IP = '10.2.0.105'  # Of port m1p5, which is not in native mode.
@@ -277,7 +277,7 @@ def restart_agent(bed, first, signal, meanwhile=None):
 
 
 @case('cm-ends', 'a connection ends with either program or the device', 3,
-      when=LONG, after='cm')
+      after='cm')
 def test_cm_ends(bed):
     first = bed.machines[0]
     server, client = hold(bed)
@@ -321,7 +321,7 @@ def kernel_and_port(bed, address):
 
 
 @case('cm-worse', 'native-del, a dead uplink, a silent or absent peer', 3,
-      when=LONG, after='cm', warns=LINK_CUT)
+      after='cm', warns=LINK_CUT)
 def test_cm_worse(bed):
     first, third = bed.machines[0], bed.machines[-1]
     server, client = hold(bed)
@@ -363,8 +363,7 @@ def test_cm_worse(bed):
     want_nothing_left(first)
 
 
-@case('cm-vlan', 'rdma_cm stays on the VLAN of the port', 3, when=LONG,
-      after='cm')
+@case('cm-vlan', 'rdma_cm stays on the VLAN of the port', 3, after='cm')
 def test_cm_vlan(bed):
     """m3 has one address on VLANs 20 and 21; the port is on 20."""
     first, third = bed.machines[0], bed.machines[-1]
@@ -408,7 +407,7 @@ def test_cm_vlan(bed):
 
 
 @case('cm-ud', 'udaddy finds a service on plain rxe, and is found', 3,
-      when=LONG, after='cm')
+      after='cm')
 def test_cm_ud(bed):
     """The server destroys its QP as soon as its replies have completed."""
     both_ways(bed, 'udaddy -b {address} -C 10', 'udaddy -s {address} -C 10',
@@ -416,7 +415,7 @@ def test_cm_ud(bed):
 
 
 @case('cm-restart', 'connections and listeners outlive the agent', 3,
-      when=LONG, after='cm', warns=TERMINATED)
+      after='cm', warns=TERMINATED)
 def test_cm_restart(bed):
     first, third = bed.machines[0], bed.machines[-1]
     number = next(numbers)

@@ -4,7 +4,6 @@
 from cases import (add_uplink, case, make_rxe, on_host, packets, resources,
                    start_host, talk, wait_verdict, want, want_in)
 from commands import scaled
-from runner import LONG
 
 # What m1p3 is called, on the wire too: an address of m1's Ethernet device.
 NATIVE_IP = '10.2.0.101'
@@ -119,7 +118,7 @@ def suffer(bed, *modes):
         want(text.count('data: ok') == 2, 'not checked:\n' + text)
 
 
-@case('native-worse', 'native peers that do all kinds of wrong', 3, when=LONG,
+@case('native-worse', 'native peers that do all kinds of wrong', 3,
       after='native')
 def test_native_worse(bed):
     suffer(bed, *[mode for mode in MISDEEDS

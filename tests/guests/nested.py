@@ -8,7 +8,6 @@ import time
 import nested_vm
 import nvmet
 from cases import case, on_host, packets, resources, want, want_in
-from runner import LONG
 from changes import prepare
 from machines import Failure, image
 
@@ -113,7 +112,7 @@ def use_disk(bed, vm):
 
 
 @case('nested', "a stock guest uses an array through its host's HCA", 3,
-      when=LONG, memory_mb=1024, before='third')
+      memory_mb=1024, before='third')
 def test_nested(bed):
     host = bed.machines[0]
     what = image.for_guests()

@@ -5,7 +5,6 @@ pairs, its GID.  Traffic takes tcp, and operators see why."""
 import re
 
 from cases import case, on_host, packets, trace, want, want_in
-from runner import LONG
 from changes import (Remote, connect, prepare, talk, wait_path,
                      want_none_left)
 from verbs_peer import Stream
@@ -15,7 +14,7 @@ FEW_BYTES = ('setpriv --bounding-set=-ipc_lock --inh-caps=-ipc_lock '
              'prlimit --memlock=65536 ')
 
 
-@case('memlock', 'who may not pin memory takes tcp', 2, when=LONG)
+@case('memlock', 'who may not pin memory takes tcp', 2)
 def test_memlock(bed):
     prepare(bed)
     first, second = bed.machines[:2]
@@ -44,7 +43,7 @@ def let_have(machine, n):
     machine.run('echo "rxe0 hca_object=%s" >%s/rdma.max' % (n, GROUP))
 
 
-@case('no-qps', 'who gets no more queue pairs takes tcp', 2, when=LONG)
+@case('no-qps', 'who gets no more queue pairs takes tcp', 2)
 def test_no_qps(bed):
     prepare(bed)
     first, second = bed.machines[:2]
@@ -81,8 +80,7 @@ def wait_for_traffic(machine):
     machine.until('test $(cat %s) -gt %d' % (counter, old + (256 << 10)))
 
 
-@case('gid-gone', 'a GID goes and comes back under traffic, exact', 2,
-      when=LONG)
+@case('gid-gone', 'a GID goes and comes back under traffic, exact', 2)
 def test_gid_gone(bed):
     prepare(bed)
     first, second = bed.machines[:2]
@@ -124,7 +122,7 @@ def test_gid_gone(bed):
     prepare(bed)
 
 
-@case('confined', 'cgroup programs do not confine a TCP socket', 1, when=LONG)
+@case('confined', 'cgroup programs do not confine a TCP socket', 1)
 def test_confined(bed):
     """The reason for the relay.  If a kernel fails this test, a guest may be
     able to hold its stream itself there."""

@@ -10,7 +10,6 @@ import json
 import nvmet
 from cases import case, on_host, want, want_in
 from played import DISK_SIZE, Played
-from runner import LONG
 from storage import fill, verify
 
 ARRAY, ARRAY_MAC = '10.7.0.50', '52:54:00:00:00:32'     # See vm-kernel.c.
@@ -78,14 +77,14 @@ def use_array(bed, options=''):
 
 
 @case('roce-vlan', "path roce on a VLAN of the kernel's datapath", 2,
-      when=LONG, after='uplinks')
+      after='uplinks')
 def test_vlan(bed):
     seen, _ = use_array(bed)
     want(seen['tags'] == [10] and not seen['last_id'], seen)
 
 
 @case('roce-offload', "batches with a priority on the kernel's datapath", 2,
-      when=LONG, after='uplinks')
+      after='uplinks')
 def test_offload(bed):
     seen, state = use_array(bed, 'options:offload=on options:service-level=3')
     want(seen['tags'] == [3 << 13 | 10], seen)

@@ -13,7 +13,7 @@ import time
 import nvmet
 from cases import LINK_CUT, NO_WINDOWS, case, on_host, packets, want, want_in
 from commands import scaled, wait_for
-from runner import BENCHMARK, LONG
+from runner import BENCHMARK
 from changes import TESTS, WATCH, prepare
 from played import DISK_SIZE, Played
 
@@ -155,7 +155,7 @@ def test_array(bed):
 
 
 @case('array-resets', 'the array or the VM ends with I/O in flight', 3,
-      when=LONG, before='third')
+      before='third')
 def test_array_resets(bed):
     with array_and_guest(bed) as (array, guest, connect):
         guest(connect)
@@ -186,7 +186,7 @@ def test_array_resets(bed):
 
 
 @case('array-crash', 'a device in native mode refuses to leave, and crashes',
-      3, when=LONG, before='third')
+      3, before='third')
 def test_array_crash(bed):
     with array_and_guest(bed) as (_, guest, connect):
         guest(connect)
@@ -211,7 +211,7 @@ def test_array_crash(bed):
 
 
 @case('array-cable', 'the array stops answering; the uplink goes down', 3,
-      when=LONG, before='third', warns=LINK_CUT)
+      before='third', warns=LINK_CUT)
 def test_array_cable(bed):
     with array_and_guest(bed) as (array, guest, connect):
         guest(connect)
@@ -233,7 +233,7 @@ def test_array_cable(bed):
 
 
 @case('array-no-windows', 'rdma_rxe gets no windows unless they are allowed',
-      3, when=LONG, before='third', warns=NO_WINDOWS)
+      3, before='third', warns=NO_WINDOWS)
 def test_array_no_windows(bed):
     with array_and_guest(bed, windows=False) as (_, guest, connect):
         answer = guest.attempt(connect)
@@ -243,7 +243,7 @@ def test_array_no_windows(bed):
 
 
 @case('vm-listens', 'native endpoints reach a VM at options:native-listen', 3,
-      when=LONG, before='third')
+      before='third')
 def test_vm_listens(bed):
     """The played target accepts at 4420, and rejects other numbers itself."""
     prepare(bed)
@@ -333,8 +333,7 @@ def test_vms(bed):
             want(guest.disk_hash() == target.disk_hash(), 'the disks differ')
 
 
-@case('vms-back', 'VMs go from hca to tcp and back under I/O', 2,
-      when=LONG)
+@case('vms-back', 'VMs go from hca to tcp and back under I/O', 2)
 def test_vms_back(bed):
     with two_guests(bed) as (guest, target, connect):
         guest(connect)
@@ -351,8 +350,7 @@ def test_vms_back(bed):
         want(guest.disk_hash() == target.disk_hash(), 'the disks differ')
 
 
-@case('vms-reload', 'devices on hca are reloaded, and crash, under I/O', 2,
-      when=LONG)
+@case('vms-reload', 'devices on hca are reloaded, and crash, under I/O', 2)
 def test_vms_reload(bed):
     with two_guests(bed) as (guest, target, connect):
         guest(connect)
@@ -371,7 +369,7 @@ def test_vms_reload(bed):
         verify(guest)
 
 
-@case('vms-move', 'a VM whose QPs are on hca moves, under I/O', 2, when=LONG,
+@case('vms-move', 'a VM whose QPs are on hca moves, under I/O', 2,
       after='uplinks')
 def test_vms_move(bed):
     """Both hosts are on m1, since a played guest keeps its RAM."""
@@ -389,8 +387,7 @@ def want_refused(guest, target, words):
     guest('digest', digest=digest)
 
 
-@case('vms-keys', 'a VM refuses invalidated keys and its DMA key', 2,
-      when=LONG)
+@case('vms-keys', 'a VM refuses invalidated keys and its DMA key', 2)
 def test_vms_keys(bed):
     """A second invalidation is not tried: rdma_rxe panics."""
     with two_guests(bed) as (guest, target, connect):
@@ -408,8 +405,7 @@ def test_vms_keys(bed):
                      % (page['dma_key'], page['addr'] + BLOCK))
 
 
-@case('vms-resets', 'a VM ends, or its uplink does, with I/O in flight', 2,
-      when=LONG)
+@case('vms-resets', 'a VM ends, or its uplink does, with I/O in flight', 2)
 def test_vms_resets(bed):
     with two_guests(bed) as (guest, target, connect):
         guest(connect)
@@ -437,7 +433,7 @@ def test_vms_resets(bed):
 
 
 @case('vms-no-windows', 'without windows, NVMe between VMs takes tcp', 2,
-      when=LONG, warns=NO_WINDOWS)
+      warns=NO_WINDOWS)
 def test_vms_no_windows(bed):
     with two_guests(bed, windows=False) as (guest, target, connect):
         guest(connect)

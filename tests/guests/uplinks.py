@@ -8,7 +8,6 @@ import re
 
 from cases import LINK_CUT, case, on_host, want
 from commands import wait_for
-from runner import LONG
 from changes import (QP_SIZE, Mix, Remote, connect, prepare, talk, wait_path,
                      want_none_left)
 from verbs_peer import Stream
@@ -88,7 +87,7 @@ def wait_carried(machine, device, other):
     machine.until('! rdma resource show qp link %s | grep verbs-peer' % other)
 
 
-@case('standby', 'QPs in use follow the active uplink, exact', 2, when=LONG)
+@case('standby', 'QPs in use follow the active uplink, exact', 2)
 def test_standby(bed):
     prepare(bed)
     first, second = bed.machines[:2]

@@ -65,9 +65,8 @@ def boot_and_ping(bed, root):
         guest.stop()
 
 
-def install_and_upgrade(release, bed):
-    suite, later = UPGRADES[release]
-    root = roots.make(bed.directory / release, (release, suite),
+def install(release, bed):
+    root = roots.make(bed.directory / release, (release, UPGRADES[release][0]),
                       'rdmacm-utils dkms')
     root.write('etc/systemd/network/rdma.network', network_file())
     root.sh('systemctl enable systemd-networkd; apt-get update')
@@ -77,6 +76,10 @@ def install_and_upgrade(release, bed):
     want('no RDMA driver' not in text, text)
     boot_and_ping(bed, root)
 
+
+def upgrade(release, bed):
+    suite, later = UPGRADES[release]
+    root = roots.Root(bed.directory / release)
     text = root.install(
         f'-t {suite} {later.format("image")} {later.format("headers")}')
     kernel = root.newest_kernel()
@@ -94,5 +97,7 @@ def install_and_upgrade(release, bed):
 
 
 for name in UPGRADES:
-    case(f'guest-{name}', f'packages - a guest of {name} upgrades its kernel',
-         after='build')(functools.partial(install_and_upgrade, name))
+    case(f'guest-{name}', f'packages - a guest of {name} builds the driver',
+         after='build')(functools.partial(install, name))
+    case(f'kernel-{name}', f'packages - a guest of {name} upgrades its kernel',
+         after=f'guest-{name}')(functools.partial(upgrade, name))

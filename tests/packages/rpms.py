@@ -7,7 +7,7 @@ import shutil
 from pathlib import Path
 
 import roots
-from machines import output
+from machines import find_tool, output
 from runner import SOURCE, case, want
 
 OVS = Path('/usr/src/openvswitch')
@@ -35,7 +35,8 @@ def build(tree, top):
     else:
         output('tar', '-czf', ovs, '-C', OVS.parent, OVS.name)
     output('sh', '-c', '"$@" >build.log 2>&1 || ! tail build.log', 'sh',
-           'rpmbuild', '-bb', '--nodeps', SOURCE / 'rhel/ovs-pvrdma.spec',
+           find_tool('rpmbuild', 'rpm'), '-bb', '--nodeps',
+           SOURCE / 'rhel/ovs-pvrdma.spec',
            *(f'--define={macro}' for macro in (
                *MACROS, f'_topdir {top}', 'ovs_version debian')), cwd=top)
     return sorted(top.glob('RPMS/*/*.rpm'))

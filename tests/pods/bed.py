@@ -19,7 +19,8 @@ from verbs_peer import Mix, Peer, connect, talk
 
 class Bed(runner.Bed):
     def __init__(self, options, _chosen):
-        self.cluster = Cluster()
+        self.cluster = Cluster(None if options.all or options.benchmarks
+                               else options.build)
         self.nodes = self.cluster.nodes
         self.program = options.build / 'tests/verbs-peer'
         self.numbers = itertools.count(1)

@@ -10,7 +10,7 @@ from machines import TIMEOUT_S, wait_for
 from machines.kubernetes.cluster import SYSTEM, create, kubectl
 from machines.kubernetes.workloads import (
     Pod, ask_database, rping, start, system_pod)
-from runner import BENCHMARK, LONG, case, want
+from runner import BENCHMARK, case, want
 
 ROUNDS = 9
 
@@ -32,7 +32,7 @@ def fill(namespace, nodes, n):
     return pods
 
 
-@case('many', 'pods - 200 come and go, and leave nothing', LONG)
+@case('many', 'pods - 200 come and go, and leave nothing')
 def test_many(bed):
     def descriptors():
         return [len(list((process(node, name) / 'fd').iterdir()))

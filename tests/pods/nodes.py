@@ -17,7 +17,7 @@ from machines.kubernetes.node import GATEWAY, child_of
 from machines.kubernetes.parts import PRODUCT, SHIPPED
 from machines.kubernetes.workloads import (
     Pod, ask_database, rping, start, system_pod)
-from runner import LONG, case, want
+from runner import case, want
 
 KEYS = ('--private-key={0}/key.pem --certificate={0}/cert.pem '
         '--ca-cert={0}/ca.pem')
@@ -41,7 +41,7 @@ def test_keys(bed):
     want('certificate' not in get('csr/other')['status'], 'it was signed')
 
 
-@case('settings', 'pods - a default rate, metrics, and a wrong setting', LONG)
+@case('settings', 'pods - a default rate, metrics, and a wrong setting')
 def test_settings(bed):
     kubectl('patch', SYSTEM, 'configmap/settings', '--patch',
             '{"data": {"maxrate": "8G"}}')
@@ -56,7 +56,7 @@ def test_settings(bed):
          text)
 
 
-@case('reboot', 'pods - a node reboots', LONG)
+@case('reboot', 'pods - a node reboots')
 def test_reboot(bed):
     a, b = bed.pair()
     node, old = bed.nodes[0], ports()[a.namespace, 'a']
@@ -77,7 +77,7 @@ def test_reboot(bed):
     want(old not in ports().values(), 'the old port is left')
 
 
-@case('reinstall', 'pods - the manifest is deleted, and applied again', LONG)
+@case('reinstall', 'pods - the manifest is deleted, and applied again')
 def test_reinstall(bed):
     a, b = bed.pair()
     rping(a, b)
@@ -114,7 +114,7 @@ def start_own_agent(node):
     return host
 
 
-@case('packaged', 'pods - a node with the packages keeps its agent', LONG)
+@case('packaged', 'pods - a node with the packages keeps its agent')
 def test_packaged(bed):
     node = bed.nodes[1]
     host = start_own_agent(node)
@@ -147,7 +147,7 @@ def test_packaged(bed):
     bed.configure(database='')
 
 
-@case('named', 'pods - the manifest names an existing database', LONG)
+@case('named', 'pods - the manifest names an existing database')
 def test_named(bed):
     directory, tools = bed.cluster.work / 'named', bed.program.parents[1]
     directory.mkdir()
@@ -177,7 +177,7 @@ def test_named(bed):
     bed.configure(database='', switch='pods')
 
 
-@case('removal', "pods - a deleted node's host is deleted", LONG)
+@case('removal', "pods - a deleted node's host is deleted")
 def test_removal(bed):
     server = get(SYSTEM, 'pods', '-lapp=database')['items'][0]
     node, = (one for one in bed.nodes

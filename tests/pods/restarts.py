@@ -14,7 +14,7 @@ from machines.kubernetes.cluster import SYSTEM, get, kubectl, succeeds
 from machines.kubernetes.node import child_of
 from machines.kubernetes.workloads import (
     Pod, refusal, rping, start, system_pod)
-from runner import LONG, case, want
+from runner import case, want
 from verbs_peer import SUCCESS, connect, talk
 
 
@@ -53,7 +53,7 @@ def check_heirs(bed, a, b):
     refusal(a, replace(bed, b, bed.namespace()))
 
 
-@case('reuse', "pods - an address's next pod gets no old connection", LONG)
+@case('reuse', "pods - an address's next pod gets no old connection")
 def test_reuse(bed):
     """It precedes the restarts, after which QP numbers begin at random."""
     for node in bed.nodes:
@@ -83,7 +83,7 @@ def traffic(bed):
     rping(a, b)
 
 
-@case('crashes', 'pods - plugin, agent and its database are killed', LONG)
+@case('crashes', 'pods - plugin, agent and its database are killed')
 def test_crashes(bed):
     node = bed.nodes[0]
     with traffic(bed) as far:
@@ -96,7 +96,7 @@ def test_crashes(bed):
             newcomer_works(bed, far)
 
 
-@case('upgrade', "pods - the manifest's pods are replaced", LONG)
+@case('upgrade', "pods - the manifest's pods are replaced")
 def test_upgrade(bed):
     with traffic(bed) as far:
         bed.configure(max_rate='')
@@ -105,7 +105,7 @@ def test_upgrade(bed):
         newcomer_works(bed, far)
 
 
-@case('kubelet', 'pods - the kubelet and the API server restart', LONG)
+@case('kubelet', 'pods - the kubelet and the API server restart')
 def test_kubelet(bed):
     """These restarts end "kubectl exec", so rping is the pods' command."""
     node, namespace = bed.nodes[0], bed.namespace()
@@ -166,8 +166,7 @@ def without_node_pod(bed, other):
         bed.cluster.wait_for_plugins()
 
 
-@case('collection', "pods - ports are collected after the plugin's absence",
-      LONG)
+@case('collection', "pods - ports are collected after the plugin's absence")
 def test_collection(bed):
     a, b = bed.pair()
     gone = Pod(a.namespace, 'gone', 'node1')
@@ -187,7 +186,7 @@ def test_collection(bed):
              lambda: (a.namespace, 'job') not in ports())
 
 
-@case('outage', 'pods - without the database new pods wait', LONG)
+@case('outage', 'pods - without the database new pods wait')
 def test_outage(bed):
     with traffic(bed) as far:
         kubectl('scale', SYSTEM, 'deploy/database', '--replicas=0')

@@ -18,12 +18,13 @@ from commands import scaled
 
 SOURCE = Path(__file__).resolve().parents[2]
 os.environ.setdefault('PVRDMA_VMS_TIMEOUT', str(scaled(120)))
-sys.path.insert(1, str(SOURCE / 'utilities'))
+sys.path[1:1] = [str(SOURCE / 'utilities'), str(SOURCE / 'build-aux')]
 from machines import Failure, Unavailable               # noqa: E402
+from stages import table                                # noqa: E402
 
 SKIPPED = 77
 
-# When a case runs, other than if it is named.
+# When a case runs, other than if it is named.  stages.ini lists the long ones.
 ALWAYS, LONG, BENCHMARK = '', ' (with --all)', ' (with --benchmarks)'
 
 Case = collections.namedtuple('Case', 'name title when after needs function')
@@ -133,6 +134,15 @@ def make_parser(suite, description):
     return parser
 
 
+def mark_long_cases(parser, suite):
+    names = [one.name for one in CASES]
+    for name in table.load().stages[suite].long:
+        if name not in names:
+            parser.error(f'{table.PATH}: [{suite}] lists "{name}" as long, '
+                         'and there is no such test')
+        CASES[names.index(name)] = CASES[names.index(name)]._replace(when=LONG)
+
+
 def choose(parser, options):
     known = [one.name for one in CASES]
     for name in options.cases:
@@ -152,6 +162,7 @@ def main(parser, make_bed):
     """make_bed(options, chosen) may change the list 'chosen' of cases.
     Returns the exit status."""
     options = parser.parse_args()
+    mark_long_cases(parser, options.suite)
     if options.list:
         for one in CASES:
             print(f'{one.name:<16} {one.title}{one.when}')

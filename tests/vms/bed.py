@@ -13,6 +13,7 @@ import os
 import re
 import select
 import signal
+import subprocess
 import tempfile
 from pathlib import Path
 
@@ -27,6 +28,7 @@ GUEST_PORTS = {'a': Port('h1p1', 1, 'h1'), 'b': Port('h1p2', 2, 'h1'),
                'c': Port('h2p1', 3, 'h2')}
 PROCESS_PORTS = (Port('h1p3', 11, 'h1'), Port('h2p3', 12, 'h2'))
 DEFAULT = 'default'                     # Doorbells: pvrdma-vm gets no flag.
+MAY_MOUNT = 'PVRDMA_VMS_FUSE'           # Found out before the sandbox starts.
 CRASH = re.compile(r'the device (exited|died of signal (?!9 ))')
 KERNEL_TROUBLE = re.compile(r'.*(?:BUG:|WARNING:|Oops|Kernel panic).*')
 
@@ -38,6 +40,13 @@ def sandbox():
 def need_namespaces():
     if not (sandbox() / 'fabric').read_text():
         raise Skip('no network namespaces')
+
+
+def may_mount_fuse():
+    """Whether this process is the machine's root, with /dev/fuse."""
+    return (not os.geteuid() and os.access('/dev/fuse', os.W_OK)
+            and '4294967295' in Path('/proc/self/uid_map').read_text()
+            and not subprocess.call(['unshare', '--mount', 'true']))
 
 
 def end_daemon(port, name, signal_number):
@@ -184,6 +193,7 @@ def make_bed(options, chosen):
     if not what.kvm and not options.cases:      # tests/kvm/run has those.
         chosen[:] = [case for case in chosen if 'kvm' not in case.needs]
     if not switch.is_inside():
+        os.environ[MAY_MOUNT] = 'yes' * may_mount_fuse()
         for case in chosen:
             if 'fetch' in case.needs:
                 case.needs['fetch']()

@@ -9,7 +9,7 @@ import programs
 import storage
 from bed import PROCESS_PORTS, end_daemon, need_namespaces
 from machines import spawn
-from runner import LONG, Skip, case, want
+from runner import Skip, case, want
 
 
 def restart_switch(bed, port, datapath):
@@ -46,7 +46,7 @@ def tap(guest):
         port.tool('ip', 'link', 'del', name)
 
 
-@case('companion', 'a vmxnet3 that is a tap on the bridge', LONG)
+@case('companion', 'a vmxnet3 that is a tap on the bridge')
 def companion(bed):
     need_namespaces()
     if not os.access('/dev/net/tun', os.R_OK | os.W_OK):

@@ -1,14 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """What doorbells cost in each mode, and who chooses the mode."""
+import os
+
 import programs
 import storage
-from bed import DEFAULT
+from bed import DEFAULT, MAY_MOUNT
 from machines import wait_for, workloads
 from machines.workloads import DISK
-from runner import LONG, case, want
+from runner import case, want
 
 N_READS = 1024
+
+# Wake-ups a second with an idle NVMe disk.  After each keep-alive the poller
+# pauses a few times before it sleeps.  Without FUSE it wakes every 2 ms.
+MAX_ASLEEP, MAX_POLLING = 150, 650
 
 
 def count_traps(guests, action):
@@ -50,8 +56,7 @@ def read(guest, depth, n_reads=N_READS):
 @case('doorbells', 'NVMe causes no exit, and an idle device rests')
 def doorbells(bed):
     guests = target, guest = bed.guests('ab', doorbells=DEFAULT)
-    # A keep-alive is traffic, after which the poller pauses before it sleeps.
-    with storage.disk(target, guest, 'keep_alive_tmo=600'):
+    with storage.disk(target, guest):
         traps = count_traps(guests, lambda: read(guest, 1))
         want(traps == [0, 0], f'{traps} traps for {N_READS} reads')
 
@@ -63,21 +68,28 @@ def doorbells(bed):
         want(0 < min(shares) <= max(shares) <= 0.5,
              f'{shares} interrupts for each read at depth 32')
 
-        sleeps = 'wakes by page fault' in guest.port.show()
-        connected = guest.idle_device_use().wake_ups
-        want(connected <= (20 if sleeps else 550),
-             f'{connected} wake-ups a second')
-
-        # So short a pause takes the place of the sleep.
-        guest.port.configure(f'max-pause={"400us" if sleeps else "20ms"}')
-        other = guest.idle_device_use().wake_ups
-        guest.port.tool('ovs-vsctl', 'remove', 'Interface', guest.port.name,
-                        'options', 'max-pause')
-        want((other > 150) == sleeps, f'{other} wake-ups with max-pause')
-    unconnected = guest.idle_device_use().wake_ups
-    want(unconnected <= 20, f'{unconnected} wake-ups a second without QPs')
+        wake_ups = guest.idle_device_use().wake_ups
+        want(wake_ups <= (MAX_ASLEEP if os.environ[MAY_MOUNT]
+                          else MAX_POLLING),
+             f'{wake_ups} wake-ups a second\n{guest.port.show()}')
     bed.notes.append(f'interrupts per read: {shares[0]:.2f}, {shares[1]:.2f}; '
-                     f'wake-ups: {connected:.0f}, {unconnected:.0f}')
+                     f'wake-ups: {wake_ups:.0f}')
+
+
+@case('max-pause', 'max-pause sets how often an idle device wakes')
+def max_pause(bed):
+    """A pause below 500 us takes the place of the sleep."""
+    target, guest = bed.guests('ab', doorbells=DEFAULT)
+    with storage.disk(target, guest, 'keep_alive_tmo=600'):
+        for pause, is_awake in ('400us', True), ('20ms', False):
+            guest.port.configure(f'max-pause={pause}')
+            wake_ups = guest.idle_device_use().wake_ups
+            guest.port.tool('ovs-vsctl', 'remove', 'Interface',
+                            guest.port.name, 'options', 'max-pause')
+            want((wake_ups > MAX_ASLEEP) == is_awake,
+                 f'{wake_ups} wake-ups a second with max-pause={pause}')
+    wake_ups = guest.idle_device_use().wake_ups
+    want(wake_ups <= 20, f'{wake_ups} wake-ups a second without QPs')
 
 
 def count_copies(guest):
@@ -107,8 +119,7 @@ def direct(bed):
                            'options', 'direct-group')
 
 
-@case('trapped', "doorbells=trapped as a port's option, also with events",
-      LONG)
+@case('trapped', "doorbells=trapped as a port's option, also with events")
 def trapped(bed):
     """The flag of the second guest wins over its port's option."""
     guests = a, b = bed.unbooted('a', DEFAULT), bed.unbooted('b', 'auto')

@@ -12,7 +12,7 @@ from bed import end_daemon, expect_path, need_namespaces
 from machines import TIMEOUT_S, Failure, output, spawn, wait_for, workloads
 from machines.usage import find_worker
 from machines.workloads import NQN, NVMET
-from runner import LONG, case, want
+from runner import case, want
 
 
 def restart_agent(bed, guest, traffic):
@@ -34,7 +34,7 @@ def restart_agent(bed, guest, traffic):
     wait_for('the device to return to the agent', is_back)
 
 
-@case('agent', 'kill -9 of the agent under NVMe traffic', LONG)
+@case('agent', 'kill -9 of the agent under NVMe traffic')
 def agent(bed):
     for target, guest in bed.pairs():
         with storage.disk(target, guest):
@@ -46,7 +46,7 @@ def agent(bed):
             want('nvme' not in text, f'NVMe noticed:\n{text}')
 
 
-@case('link', 'a link cut for 1 s under NVMe traffic', LONG)
+@case('link', 'a link cut for 1 s under NVMe traffic')
 def link(bed):
     need_namespaces()
     target, guest = bed.guests('ac')
@@ -111,7 +111,7 @@ def write_config(guest, offset, byte):
               'of=$(echo /sys/class/infiniband/*/device/config)')
 
 
-@case('master', 'Bus Master Enable is cleared under traffic', LONG)
+@case('master', 'Bus Master Enable is cleared under traffic')
 def master(bed):
     """The guest writes what two kernels write at a kexec."""
     victim, peer = bed.guests('ba')
@@ -123,7 +123,7 @@ def master(bed):
     bed.stop('b')
 
 
-@case('term', 'SIGTERM to a device that has a message unread', LONG)
+@case('term', 'SIGTERM to a device that has a message unread')
 def term(bed):
     guest, = bed.guests('b')
     worker = find_worker(guest.device.pid)
@@ -151,7 +151,7 @@ def holds_ram(guest):
         return None
 
 
-@case('kill', 'kill -9 of QEMU under traffic', LONG)
+@case('kill', 'kill -9 of QEMU under traffic')
 def kill(bed):
     victim, peer = bed.guests('ba')
     job = programs.start_stream(victim, peer)[1]

@@ -6,7 +6,7 @@ import processors
 import programs
 import storage
 from machines import migration, wait_for
-from runner import LONG, case, want
+from runner import case, want
 
 CARRIER = '/sys/bus/pci/devices/0000:00:10.2'
 
@@ -37,7 +37,7 @@ def add_snapshot_disk(guest):
               **{'node-name': 'snapshots'})
 
 
-@case('move-plain', '50 plain moves and savevm, while the vector moves', LONG)
+@case('move-plain', '50 plain moves and savevm, while the vector moves')
 def move_plain(bed):
     with moves.traveller(bed) as guest:
         guest.start_qemu([*guest.device_arguments('--migratable'),
@@ -59,7 +59,7 @@ def move_plain(bed):
         guest.path('qcow2').unlink()
 
 
-@case('move-early', 'a guest moves before it runs, and as it boots', LONG)
+@case('move-early', 'a guest moves before it runs, and as it boots')
 def move_early(bed):
     with moves.traveller(bed) as guest:
         arguments = guest.device_arguments('--migratable')
@@ -73,7 +73,7 @@ def move_early(bed):
         storage.nvme(target, guest)
 
 
-@case('move-reboot', 'a guest reboots while its RAM is copied', LONG)
+@case('move-reboot', 'a guest reboots while its RAM is copied')
 def move_reboot(bed):
     with moves.traveller(bed) as guest:
         target = moves.boot(bed, guest)
@@ -92,7 +92,7 @@ def move_reboot(bed):
                 check()
 
 
-@case('kexec', 'the driver probes while the carrier is no bus master', LONG)
+@case('kexec', 'the driver probes while the carrier is no bus master')
 def kexec(bed):
     """Linux clears that bit of every function before a kexec."""
     with moves.traveller(bed) as guest:

@@ -16,7 +16,7 @@ import storage
 from bed import need_namespaces
 from machines import Failure, wait_for
 from machines.image import KERNEL_OPTIONS
-from runner import LONG, Skip, case, want
+from runner import Skip, case, want
 
 QEMU_NAMESPACE = 'http://libvirt.org/schemas/domain/qemu/1.0'
 
@@ -116,7 +116,7 @@ def need_libvirt():
     need_namespaces()
 
 
-@case('libvirt', 'a guest that libvirt manages', LONG)
+@case('libvirt', 'a guest that libvirt manages')
 def libvirt(bed):
     need_libvirt()
     peer, = bed.guests('a')
@@ -132,7 +132,7 @@ def libvirt(bed):
         storage.nvme(peer, guest)
 
 
-@case('two', 'a guest of libvirt with two devices', LONG)
+@case('two', 'a guest of libvirt with two devices')
 def two_devices(bed):
     """The second device is that of guest a, which is not booted."""
     need_libvirt()

@@ -13,7 +13,7 @@ import storage
 from bed import GUEST_PORTS, expect_path
 from machines import Failure, migration, output, wait_for, workloads
 from played_qemu import SET_LOG_BASE, connect, make_log
-from runner import LONG, case, want
+from runner import case, want
 
 
 @contextlib.contextmanager
@@ -182,7 +182,7 @@ def move_and_back(bed):
                 check()
 
 
-@case('move-often', '50 moves under traffic, in another slot', LONG)
+@case('move-often', '50 moves under traffic, in another slot')
 def move_often(bed):
     with traveller(bed) as guest:
         target = boot(bed, guest, '--slot', '9')
@@ -249,7 +249,7 @@ def move_fails(bed):
             check()
 
 
-@case('move-iommu', 'a guest with a virtual IOMMU is refused', LONG)
+@case('move-iommu', 'a guest with a virtual IOMMU is refused')
 def move_iommu(bed):
     with traveller(bed) as guest:
         guest.start_qemu(['-machine', 'q35', '-device',
@@ -263,7 +263,7 @@ def move_iommu(bed):
             workloads.write_and_compare(guest, target, 1)
 
 
-@case('move-connecting', 'a guest moves while it connects and listens', LONG)
+@case('move-connecting', 'a guest moves while it connects and listens')
 def move_connecting(bed):
     with traveller(bed) as guest:
         target = boot(bed, guest)
@@ -313,8 +313,7 @@ def move_under(target, guest, kind):
         job.result()
 
 
-@case('move-programs', 'SRQs, datagrams and events, with other doorbells',
-      LONG)
+@case('move-programs', 'SRQs, datagrams and events, with other doorbells')
 def move_programs(bed):
     for doorbells in 'polled', 'trapped':
         with traveller(bed, doorbells) as guest:

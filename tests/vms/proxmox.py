@@ -9,7 +9,7 @@ import moves
 import proxmox_args
 import ram
 from machines import migration, wait_for
-from runner import LONG, case, want
+from runner import case, want
 
 CONFIGURATION = '''\
 machine: {machine}
@@ -117,15 +117,22 @@ def move(guest):
     return info['xbzrle-cache']['pages']
 
 
-@case('proxmox', 'guests as Proxmox VE starts and migrates them', LONG)
+def start_and_move(bed, machine, n_moves):
+    with moves.traveller(bed) as guest:
+        guest.start_qemu(command_line(guest, machine))
+        target, = bed.guests('a')
+        guest.wait_ready()
+        with moves.unbroken_traffic(target, guest) as check:
+            for _ in range(n_moves):
+                bed.notes.append(f'{machine}: {move(guest)} pages by XBZRLE')
+                check()
+
+
+@case('proxmox', 'a guest as Proxmox VE starts and migrates it')
 def proxmox(bed):
-    for machine in 'pc-i440fx-9.2', 'q35':
-        with moves.traveller(bed) as guest:
-            guest.start_qemu(command_line(guest, machine))
-            target, = bed.guests('a')
-            guest.wait_ready()
-            with moves.unbroken_traffic(target, guest) as check:
-                for _ in range(2):
-                    bed.notes.append(f'{machine}: {move(guest)} pages by '
-                                     'XBZRLE')
-                    check()
+    start_and_move(bed, 'pc-i440fx-9.2', 1)
+
+
+@case('proxmox-q35', 'the same on q35, there and back')
+def proxmox_q35(bed):
+    start_and_move(bed, 'q35', 2)

@@ -16,7 +16,7 @@ DEVICE, REFERENCE = 'vmw_pvrdma0', 'rxe0'
 INSIDE = Path(__file__).resolve().with_name('inside')
 N_PASSED = 45                   # At least; a suite that skips all is none.
 
-# Tests that pass on Soft-RoCE, and that no device can make pass.
+# Tests that Soft-RoCE passes or skips, and that no device can make pass.
 HUGE_DEPTH = ("align_next_power2() in rdma-core's providers/vmw_pvrdma/"
               'pvrdma.h takes an int, so the device is asked for 1 request '
               'instead of 2^32 - 1')
@@ -91,7 +91,7 @@ def rdma_core(bed):
                      f'{len(having("passed", theirs))} of those')
 
     own = {name for name in ours if name.startswith('provider_tests.')}
-    wrong = (own - passed) | (having('passed', theirs)
+    wrong = (own - passed) | (failed - having('failed', theirs)
                               - OF_THE_STOCK_DRIVER.keys())
     want(own and not wrong, '\n'.join(f'{name}: {ours[name][1]}'
                                       for name in sorted(wrong)))

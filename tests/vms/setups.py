@@ -6,7 +6,7 @@ import re
 import programs
 import storage
 from machines import TIMEOUT_S, spawn, wait_for
-from runner import LONG, case, want
+from runner import case, want
 
 
 def wait_logged(guest, offset, pattern):
@@ -14,7 +14,7 @@ def wait_logged(guest, offset, pattern):
              lambda: re.search(pattern, guest.log('device')[offset:]))
 
 
-@case('gid', 'an address that the port lacks is refused', LONG)
+@case('gid', 'an address that the port lacks is refused')
 def gid(bed):
     guest, peer = bed.guests('ba')
     offset = len(guest.log('device'))
@@ -111,7 +111,7 @@ def plug_dimm(guest, share):
     wait_for('the DIMM', lambda: count_kib() >= before + (256 << 10))
 
 
-@case('dimm', 'a DIMM works with share=on, and fails without', LONG)
+@case('dimm', 'a DIMM works with share=on, and fails without')
 def dimm(bed):
     peer, = bed.guests('a')
     for share in True, False:
@@ -151,7 +151,7 @@ def twice(bed):
     programs.rping(peer, guest)
 
 
-@case('mac', 'a wrong MAC is reported', LONG)
+@case('mac', 'a wrong MAC is reported')
 def mac(bed):
     guest = bed.unbooted('c')
     offset = len(guest.log('device'))
@@ -160,7 +160,7 @@ def mac(bed):
     wait_logged(guest, offset, 'options:mac|mac=')
 
 
-@case('polled', 'polled doorbells, also with events', LONG)
+@case('polled', 'polled doorbells, also with events')
 def polled(bed):
     """The peer across hosts is polled, the one on the same host is not."""
     a, c = bed.guests('ac', doorbells='polled')
@@ -187,11 +187,11 @@ def old_version(bed, hw_version, version):
 
 for _hw_version, _version in (13, 17), (14, 18), (15, 19):
     case(f'v{_version}', f'hw-version {_hw_version}: device version '
-         f'{_version}', LONG)(
+         f'{_version}')(
              lambda bed, h=_hw_version, v=_version: old_version(bed, h, v))
 
 
-@case('iommu', 'a guest with a virtual IOMMU', LONG)
+@case('iommu', 'a guest with a virtual IOMMU')
 def iommu(bed):
     guest = bed.unbooted('b')
     guest.start_qemu(['-machine', 'q35', '-device',

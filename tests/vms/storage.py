@@ -5,7 +5,7 @@ import contextlib
 
 from bed import expect_path
 from machines import wait_for, workloads
-from runner import LONG, case, want
+from runner import case, want
 
 
 @contextlib.contextmanager
@@ -62,7 +62,7 @@ def nfs_data(server, client):
     client.run('umount /mnt')
 
 
-@case('nfs', 'NFS over RDMA', LONG)
+@case('nfs', 'NFS over RDMA')
 def nfs(bed):
     server, *clients = bed.guests('abc')
     with nfs_server(server):

@@ -10,7 +10,7 @@ import storage
 from bed import expect_path
 from machines import wait_for, workloads
 from machines.usage import find_worker
-from runner import LONG, case, want
+from runner import case, want
 
 
 def reload(*guests):
@@ -53,7 +53,7 @@ def reload_across_hosts(bed):
     reload_under_traffic(*bed.guests('ac'))
 
 
-@case('reload-near', 'the same on one host', LONG)
+@case('reload-near', 'the same on one host')
 def reload_on_one_host(bed):
     reload_under_traffic(*bed.guests('ab'))
 

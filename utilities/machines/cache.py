@@ -4,7 +4,8 @@
 
 An entry is a directory of ${XDG_CACHE_HOME:-~/.cache}/ovs-pvrdma/vms.  It is
 made under another name and renamed when it is complete, so an interrupted run
-leaves no entry.  An entry that exists is used without the network.
+leaves no entry.  An entry that exists is used without the network.  Entries
+of different names can be made at the same time.
 """
 import contextlib
 import fcntl
@@ -38,7 +39,7 @@ def entry(name: str, recipe: object,
         return path
     try:
         directory().mkdir(parents=True, exist_ok=True)
-        lock = open(directory() / 'lock', 'wb')
+        lock = open(directory() / f'.{name}.lock', 'wb')
     except OSError as error:
         raise Unavailable(f'{directory()}: {error.strerror}; set '
                           'XDG_CACHE_HOME to a writable directory') from None
@@ -46,10 +47,10 @@ def entry(name: str, recipe: object,
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            with step(f'Waiting for another run that fills {directory()}'):
+            with step(f'Waiting for another run that makes {path}'):
                 fcntl.flock(lock, fcntl.LOCK_EX)
         if not path.exists():
-            work = directory() / 'partial'
+            work = directory() / f'.{name}.partial'
             shutil.rmtree(work, ignore_errors=True)
             try:
                 (work / 'target').mkdir(parents=True)

@@ -11,6 +11,7 @@ import platform
 import re
 import shutil
 import subprocess
+import tarfile
 from pathlib import Path
 from typing import Optional, Sequence
 
@@ -145,11 +146,22 @@ def extract_kernel(source: Path, target: Path) -> None:
         target.write_bytes(lzma.LZMADecompressor().decompress(data[start:]))
 
 
+def extract_driver(source: Path, target: Path) -> None:
+    """Stops behind the driver's files, half way through the archive."""
+    with tarfile.open(source) as archive:
+        for member in archive:
+            if f'/{DRIVER}/' in member.name and (
+                    file := archive.extractfile(member)):
+                target.mkdir(parents=True, exist_ok=True)
+                (target / Path(member.name).name).write_bytes(file.read())
+            elif target.exists():
+                return
+
+
 def build_driver(root: Path, version: str, scratch: Path) -> Path:
     """Returns vmw_pvrdma.ko, which Debian's kernels do not have."""
-    source = next(root.glob('usr/src/linux-source-*.tar.xz'))
-    output('tar', '-xf', source, '--strip-components=1', '--wildcards',
-           f'*/{DRIVER}', cwd=scratch)
+    extract_driver(next(root.glob('usr/src/linux-source-*.tar.xz')),
+                   scratch / DRIVER)
     headers = root / f'usr/src/linux-headers-{version}'
     makefile = headers / 'Makefile'
     makefile.write_text(makefile.read_text().replace(

@@ -279,17 +279,6 @@ conf_expect_event(struct conf_ep *ep, uint32_t event)
     return atomic_load(&ep->last_async) == event;
 }
 
-/* Does nothing complete at 'ep' for that long? */
-bool
-conf_quiet(struct conf_ep *ep, uint64_t for_ms)
-{
-    CONF_WHILE (for_ms, ep->head == ep->tail) {
-        conf_pump();
-        usleep(50);
-    }
-    return ep->head == ep->tail;
-}
-
 /* Sends messages from 'qp', of UC, to 'peer' until one has come: before both
  * ends know of their path there is nobody to receive it.  Nothing is under way
  * afterwards. */

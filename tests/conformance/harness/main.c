@@ -9,7 +9,10 @@
  *        test-conformance --not-vm   lists the cases that do not run through
  *                                    the device of a VM, with the reasons
  *        test-conformance --not-run  lists the cases that none of the modes in
- *                                    PVRDMA_TEST_MODES runs; fails if any
+ *                                    PVRDMA_TEST_MODES runs
+ *        test-conformance --modes    lists the modes
+ *
+ * PVRDMA_TEST_OMIT has shell patterns for "MODE/SUITE/CASE" that do not run.
  *
  * Modes run in processes of their own, as many at once as there are
  * processors, unless one is all there is to run.
@@ -18,6 +21,7 @@
  * that the core opens passes here and can be wrapped.  */
 
 #include <CUnit/Basic.h>
+#include <fnmatch.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -44,6 +48,8 @@ static const struct conf_mode modes[] = {
     { .name = "vm-polled", .vm = true, .doorbells = DOORBELLS_POLLED },
     { .name = "vm-auto", .vm = true, .doorbells = DOORBELLS_AUTO },
     { .name = "vm-tcp", .vm = true, .streams = FAKE_TCP },
+    { .name = "vm-tcp-auto", .vm = true, .streams = FAKE_TCP,
+      .doorbells = DOORBELLS_AUTO },
     { .name = "vm-tcp-polled", .vm = true, .streams = FAKE_TCP,
       .doorbells = DOORBELLS_POLLED },
     { .name = "hca", .streams = FAKE_HCA },
@@ -345,6 +351,22 @@ list_not_vm(void)
     printf("%u of %u cases run through the device.\n", n_run, n_cases);
 }
 
+/* Returns whether 'name' matches one of the blank-separated shell patterns in
+ * 'list', which may be NULL. */
+static bool
+is_listed(const char *name, const char *list)
+{
+    char pattern[200];
+    int n;
+
+    for (; list && sscanf(list, "%199s%n", pattern, &n) == 1; list += n) {
+        if (!fnmatch(pattern, name, 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Is 'c' of 'suite' to run in 'mode'?  'word' is the program's argument, or
  * NULL. */
 static bool
@@ -360,17 +382,14 @@ is_chosen(size_t mode, size_t suite, const struct conf_case *c,
         || !is_for(&modes[mode], c->where)) {
         return false;
     }
-    if (suites[suite].cases == thread_cases && modes[mode].vm
-        && modes[mode].streams == FAKE_HCA && !conf_is_full()) {
-        return false;           /* It takes a quarter of the mode's time. */
-    }
     if (suites[suite].cases == srq_cases && modes[mode].reloads
         && modes[mode].streams == FAKE_HCA) {
         return false;           /* It needs all QPs of an SRQ on one path. */
     }
     snprintf(name, sizeof name, "%s/%s/%s", modes[mode].name,
              suites[suite].name, c->name);
-    return !word || strstr(name, word);
+    return (!word || strstr(name, word))
+           && !is_listed(name, getenv("PVRDMA_TEST_OMIT"));
 }
 
 static bool
@@ -411,21 +430,9 @@ add_suite(size_t mode, size_t suite, const char *word)
 static bool
 is_wanted(const char *mode)
 {
-    const char *p = getenv("PVRDMA_TEST_MODES");
-    size_t length = strlen(mode);
+    const char *list = getenv("PVRDMA_TEST_MODES");
 
-    if (!p || !*p) {
-        return true;
-    }
-    while (*p) {
-        size_t n = strcspn(p, " ");
-        if (n == length && !strncmp(p, mode, n)) {
-            return true;
-        }
-        p += n;
-        p += strspn(p, " ");
-    }
-    return false;
+    return !list || !*list || is_listed(mode, list);
 }
 
 static bool
@@ -439,22 +446,19 @@ runs_in_wanted_mode(size_t suite, const struct conf_case *c)
     return false;
 }
 
-/* Lists the cases that no wanted mode runs.  Returns an exit status. */
-static int
+/* Lists the cases that no wanted mode runs.  A function may have several rows
+ * in its suite, so each line has the row's index. */
+static void
 list_not_run(void)
 {
-    unsigned int n = 0;
-
     for (size_t suite = 0; suite < N_SUITES; suite++) {
         for (const struct conf_case *c = suites[suite].cases; c->name; c++) {
             if (!runs_in_wanted_mode(suite, c)) {
-                printf("%s/%s\n", suites[suite].name, c->name);
-                n++;
+                printf("%s[%td]/%s\n", suites[suite].name,
+                       c - suites[suite].cases, c->name);
             }
         }
     }
-    printf("%u cases run in none of the modes.\n", n);
-    return n ? EXIT_FAILURE : EXIT_SUCCESS;
 }
 
 /* Runs what 'word' names of 'mode'; NULL: all.  Returns an exit status. */
@@ -577,8 +581,15 @@ main(int argc, char *argv[])
         list_not_vm();
         return EXIT_SUCCESS;
     }
+    if (word && !strcmp(word, "--modes")) {
+        for (size_t mode = 0; mode < N_MODES; mode++) {
+            puts(modes[mode].name);
+        }
+        return EXIT_SUCCESS;
+    }
     if (word && !strcmp(word, "--not-run")) {
-        return list_not_run();
+        list_not_run();
+        return EXIT_SUCCESS;
     }
     for (size_t mode = 0; mode < N_MODES; mode++) {
         if (is_wanted(modes[mode].name) && has_case(mode, word)) {

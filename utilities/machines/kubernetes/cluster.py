@@ -14,7 +14,7 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
-from typing import Any
+from typing import Any, Optional
 
 from .. import (PATH, TIMEOUT_S, Failure, Unavailable, Word, output, spawn,
                 step, wait_for)
@@ -29,7 +29,7 @@ SYSTEM = '--namespace=ovs-pvrdma'
 Json = dict[str, Any]
 
 
-def enter() -> tuple[parts.Parts, Path]:
+def enter(tree: Optional[Path]) -> tuple[parts.Parts, Path]:
     """Runs the program again inside the namespaces, and exits as that does.
     There it returns the parts, and a directory that is removed afterwards."""
     os.umask(0o022)
@@ -43,7 +43,7 @@ def enter() -> tuple[parts.Parts, Path]:
     except Failure:
         raise Unavailable('this machine forbids mount, network and process '
                           'namespaces') from None
-    made = parts.get()
+    made = parts.get(tree)
     for number in signal.SIGHUP, signal.SIGTERM:
         signal.signal(number, signal.default_int_handler)
     with tempfile.TemporaryDirectory(prefix='pvrdma-pods-',
@@ -89,8 +89,9 @@ def succeeds(*words: str) -> bool:
 
 
 class Cluster:
-    def __init__(self) -> None:
-        self.parts, self.work = enter()
+    def __init__(self, tree: Optional[Path] = None) -> None:
+        """The image gets the programs of the build tree 'tree', if any."""
+        self.parts, self.work = enter(tree)
         self.logs = self.work / 'logs'
         self.logs.mkdir()
         self.nodes = [Node(number, self.work, self.logs) for number in (1, 2)]

@@ -4,8 +4,9 @@
 import fcntl
 import os
 import shutil
+import tempfile
 from pathlib import Path
-from typing import NamedTuple
+from typing import NamedTuple, Optional
 
 from .. import Failure, Unavailable, Word, cache, find_tool, output, step
 from . import SHIPPED, SOURCE
@@ -122,7 +123,23 @@ class Builder:
         return archive
 
 
-def get() -> Parts:
+def build_product(builder: Builder, tree: Optional[Path]) -> None:
+    how = SHIPPED / 'Containerfile', SOURCE, f'--build-arg=BASE={BASE}'
+    if tree:
+        with step(f'Building the Containerfile with the programs of {tree}'), \
+                tempfile.TemporaryDirectory() as stage:
+            output('make', '-C', tree, 'install-kubernetes', 'prefix=/usr',
+                   f'DESTDIR={stage}/image')
+            builder.build(PRODUCT, *how, f'--build-context=build={stage}')
+    else:
+        with step('Building the Containerfile (minutes, the first time)'):
+            # A name saves the first stage's layers from being pruned.
+            builder.build('localhost/build', *how, '--target=build')
+            builder.build(PRODUCT, *how)
+
+
+def get(tree: Optional[Path]) -> Parts:
+    """The build tree 'tree' replaces the Containerfile's first stage."""
     if os.geteuid():
         raise Unavailable('only root can build images and give nodes their '
                           'users: use sudo')
@@ -135,11 +152,7 @@ def get() -> Parts:
             builder.build_text(BASE, 'FROM scratch\nADD base.tar /\n')
             builder.build_text(PROGRAMS_IMAGE, PROGRAMS_RECIPE)
             programs_image = builder.export(PROGRAMS_IMAGE)
-        with step('Building the Containerfile (3 minutes the first time)'):
-            # A name saves the first stage's layers from being pruned.
-            how = SHIPPED / 'Containerfile', SOURCE, f'--build-arg=BASE={BASE}'
-            builder.build('localhost/build', *how, '--target=build')
-            builder.build(PRODUCT, *how)
-            builder.buildah('rmi', '--prune')
-            product_image = builder.export(PRODUCT)
+        build_product(builder, tree)
+        builder.buildah('rmi', '--prune')
+        product_image = builder.export(PRODUCT)
     return Parts(programs, node_root, product_image, programs_image)
