@@ -212,6 +212,7 @@ GUESTS = \
 	tests/vms/managed.py \
 	tests/vms/managed_moves.py \
 	tests/vms/moves.py \
+	tests/vms/processes.py \
 	tests/vms/processors.py \
 	tests/vms/programs.py \
 	tests/vms/proxmox.py \

@@ -42,10 +42,14 @@ utilities_pvrdma_vm_SOURCES = \
 	utilities/vm/doorbell-mount.h \
 	utilities/vm/doorbell-server.c \
 	utilities/vm/doorbell-server.h \
+	utilities/vm/doorbell-watchdog.c \
+	utilities/vm/doorbell-watchdog.h \
 	utilities/vm/identity.c \
 	utilities/vm/identity.h \
 	utilities/vm/inspector.c \
 	utilities/vm/inspector.h \
+	utilities/vm/keeper-link.c \
+	utilities/vm/keeper-link.h \
 	utilities/vm/keeper-msg.c \
 	utilities/vm/keeper-msg.h \
 	utilities/vm/keeper.c \
@@ -68,6 +72,8 @@ utilities_pvrdma_vm_SOURCES = \
 	utilities/vm/proxmox/slots.h \
 	utilities/vm/qemu-option.c \
 	utilities/vm/qemu-option.h \
+	utilities/vm/title.c \
+	utilities/vm/title.h \
 	utilities/vm/waiting.c \
 	utilities/vm/waiting.h \
 	utilities/vm/worker.c \

@@ -40,6 +40,7 @@
 #include "vm/print.h"
 #include "vm/proxmox/proxmox.h"
 #include "vm/qemu-option.h"
+#include "vm/title.h"
 #include "vm/waiting.h"
 #include "vm/worker.h"
 
@@ -533,8 +534,8 @@ start(struct keeper_config *config)
             fatal(tool_failure, "cannot become user id %u: %s",
                   (unsigned) id->uid, strerror(error));
         }
-        config->doorbells = has_mount ? doorbell_server_start(&mount)
-                                      : DOORBELL_SERVER_NONE;
+        config->doorbells = has_mount ? doorbell_watchdog_start(&mount)
+                                      : DOORBELL_WATCHDOG_NONE;
         config->listen_fd = listeners[VFIO].fd;
         config->nic_listen_fd = listeners[NIC].fd;
         config->carrier_listen_fd = listeners[CARRIER].fd;
@@ -569,6 +570,23 @@ raise_limits(void)
     }
 }
 
+/* The worker maps the guest's RAM, so the OOM killer would rank it with QEMU,
+ * and free nothing by killing it.  Only root can lower the score; the unit has
+ * the same value.  A score that the operator has set stays. */
+static void
+avoid_oom_killer(void)
+{
+    FILE *file = fopen("/proc/self/oom_score_adj", "r+e");
+
+    if (file) {
+        if (fgetc(file) == '0') {
+            rewind(file);
+            fputs("-900", file);
+        }
+        fclose(file);
+    }
+}
+
 /* --- Serving --- */
 
 /* Returns an exit status. */
@@ -577,12 +595,14 @@ serve(char *argv[])
 {
     struct keeper_config config = { .worker = &options.worker, .argv = argv };
 
+    title_set_port(basename(options.worker.port_dir));
     waiting_init();
     if (options.keeper_fd) {
         return worker_run(&options.worker, options.keeper_fd);
     }
     keeper_catch_signals();
     raise_limits();
+    avoid_oom_killer();
     return start(&config) ? keeper_run(&config) : EXIT_SUCCESS;
 }
 
@@ -734,6 +754,7 @@ print_configuration(void)
 int
 main(int argc, char *argv[])
 {
+    title_init(argv);
     parse_options(argc, argv);
     if (!options.print) {
         return serve(argv);

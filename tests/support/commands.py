@@ -6,10 +6,12 @@ A 'host' is a host of the sandbox, such as 'h2', or '' for the caller's own
 namespaces and environment.  vsctl() and appctl() default to h1 in a sandbox
 with hosts, and to '' in any other.
 """
+import contextlib
 import math
 import os
 import re
 import shlex
+import signal
 import subprocess
 import sys
 import time
@@ -96,3 +98,24 @@ def try_ctl(*words, data=b''):
 
 def ctl(*words, data=b''):
     return output_of(try_ctl(*words, data=data))
+
+
+def process_state(pid):
+    """Returns the letter that ps shows, and Z also for a process that is gone.
+    """
+    try:
+        with open(f'/proc/{pid}/stat', encoding='utf-8') as file:
+            return file.read().rpartition(') ')[2][0]
+    except (FileNotFoundError, ProcessLookupError):
+        return 'Z'
+
+
+@contextlib.contextmanager
+def stopped(*pids):
+    """Stops the processes one after the other, for the time of the block."""
+    with contextlib.ExitStack() as stack:
+        for pid in pids:
+            os.kill(pid, signal.SIGSTOP)
+            stack.callback(os.kill, pid, signal.SIGCONT)
+            wait_for('the stop', lambda pid=pid: process_state(pid) == 'T')
+        yield

@@ -8,7 +8,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from commands import wait_for
+from commands import stopped, wait_for
 from ctl import libexec
 
 IO = 'op=mix size=16384 depth=8'
@@ -58,9 +58,10 @@ class Vm:
     def log(self):
         return Path(self.name + '.log').read_text(encoding='utf-8')
 
-    def children(self):
-        """Returns the name of each child of the keeper, by its pid."""
-        pid = self.device.pid
+    def children(self, pid=None):
+        """Returns the name of each child of 'pid', by default the keeper, by
+        its pid."""
+        pid = pid or self.device.pid
         names = {}
         for child in Path(f'/proc/{pid}/task/{pid}/children').read_text() \
                 .split():
@@ -68,13 +69,13 @@ class Vm:
                 names[int(child)] = Path(f'/proc/{child}/comm').read_text()
         return names
 
-    def child(self, name):
-        return next((pid for pid, its in self.children().items()
+    def child(self, name, parent=None):
+        return next((pid for pid, its in self.children(parent).items()
                      if its == name + '\n'), None)
 
     def worker(self):
         pids = [pid for pid, name in self.children().items()
-                if name != 'pvrdma-wake\n']
+                if name not in ('pvrdma-watchdog\n', 'pvrdma-wake\n')]
         return pids[-1] if len(pids) == 2 else None
 
     def answer(self, fails=False):
@@ -117,6 +118,10 @@ class Vm:
     def reload(self, refusal=None):
         with self.reloading(refusal):
             pass
+
+    def worker_stopped(self):
+        """A running keeper would continue the worker."""
+        return stopped(self.device.pid, self.worker())
 
     def crash(self):
         wait_for('a worker', self.worker)

@@ -9,6 +9,7 @@ from pathlib import Path
 import programs
 import storage
 from bed import end_daemon, expect_path, need_namespaces
+from commands import stopped
 from machines import TIMEOUT_S, Failure, output, spawn, wait_for, workloads
 from machines.usage import find_worker
 from machines.workloads import NQN, NVMET
@@ -127,11 +128,10 @@ def master(bed):
 def term(bed):
     guest, = bed.guests('b')
     worker = find_worker(guest.device.pid)
-    os.kill(worker, signal.SIGSTOP)
-    guest.channels['shell'].write('ibv_devinfo')
-    time.sleep(2)                       # QEMU waits up to 5 s for the reply.
-    guest.device.terminate()
-    os.kill(worker, signal.SIGCONT)
+    with stopped(guest.device.pid, worker):
+        guest.channels['shell'].write('ibv_devinfo')
+        time.sleep(2)                   # QEMU waits up to 5 s for the reply.
+        os.kill(worker, signal.SIGTERM)
     guest.device.wait(TIMEOUT_S)
     want('return' in guest.qmp('query-status'), 'QEMU does not answer')
     bed.stop('b')

@@ -427,8 +427,8 @@ void
 confine_doorbell_server(void)
 {
     static const char *const calls[] = {
-        "brk", "exit_group", "futex", "madvise", "munmap", "read",
-        "restart_syscall", "write", "writev",
+        "brk", "exit_group", "futex", "madvise", "munmap", "poll", "ppoll",
+        "read", "restart_syscall", "write", "writev",
     };
     scmp_filter_ctx filter = create_filter(SCMP_ACT_ERRNO(EPERM), calls,
                                            N_ELEMENTS(calls));

@@ -7,24 +7,21 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fuse3/fuse_lowlevel.h>
-#include <signal.h>
+#include <linux/fuse.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <sys/prctl.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "frontend/vm/poller/poller.h"
 #include "tool.h"
 #include "vm/confine.h"
-#include "vm/doorbell-mount.h"
+#include "vm/title.h"
 
-#define FILE_NAME "pvrdma-doorbells"    /* AppArmor's rule has it too. */
 #define FILE_INODE (FUSE_ROOT_ID + 1)
 #define FOR_EVER_S 1e9
-
-/* The server's only descriptors.  It keeps no pipe of its starter open. */
-enum { FUSE_FD = 3, ALARM_FD, LIFE_FD, N_FDS };
 
 static struct stat
 describe(fuse_ino_t inode)
@@ -39,6 +36,7 @@ static void
 handle_init(void *aux, struct fuse_conn_info *connection)
 {
     connection->max_readahead = 0;
+    connection->max_write = DOORBELL_MAX_WRITE;
 }
 
 static void
@@ -73,7 +71,7 @@ handle_read(fuse_req_t request, fuse_ino_t inode, size_t size, off_t offset,
         pages[i][ABI_UAR_QP / 4] = ABI_UAR_QP_SEND;
     }
     fuse_reply_buf(request, (const char *) pages, size);
-    eventfd_write(ALARM_FD, 1);
+    eventfd_write(DOORBELL_ALARM_FD, 1);
 }
 
 static void
@@ -91,24 +89,42 @@ handle_fallocate(fuse_req_t request, fuse_ino_t inode, int mode, off_t offset,
     fuse_reply_err(request, mode & FALLOC_FL_PUNCH_HOLE ? 0 : EPERM);
 }
 
-/* Gives 'fds' the numbers from FUSE_FD on, and closes all others. */
+/* Answers the request at 'bytes', unless they are zeros.  The kernel refuses a
+ * second answer, which does no harm. */
 static void
-keep_only(int fds[N_FDS - FUSE_FD])
+answer(struct fuse_session *session, char *bytes)
 {
-    for (int i = 0; i < N_FDS - FUSE_FD; i++) {
-        fds[i] = fcntl(fds[i], F_DUPFD, N_FDS);
-    }
-    for (int i = 0; i < N_FDS - FUSE_FD; i++) {
-        dup2(fds[i], FUSE_FD + i);
-    }
-    closefrom(N_FDS);
-    for (int fd = 0; fd < FUSE_FD; fd++) {
-        close(fd);
+    const struct fuse_in_header *header = (void *) bytes;
+
+    if (header->len) {
+        fuse_session_process_buf(session, &(struct fuse_buf) {
+            .mem = bytes, .size = header->len,
+        });
     }
 }
 
-static _Noreturn void
-serve(void)
+/* Answers the last request.  libfuse takes FUSE_INIT once, and first. */
+static void
+answer_last(struct fuse_session *session, struct doorbell_requests *requests)
+{
+    const struct fuse_in_header *header = (void *) requests->last;
+    static bool is_initialized;
+
+    if (header->opcode == FUSE_INIT) {
+        memcpy(requests->first, requests->last, sizeof requests->first);
+    }
+    if (header->len && !is_initialized) {
+        answer(session, requests->first);
+        is_initialized = true;
+    }
+    if (header->opcode != FUSE_INIT) {
+        answer(session, requests->last);
+    }
+}
+
+/* Serves the mount until it ends, in a new process. */
+_Noreturn void
+doorbell_server_run(struct doorbell_requests *requests)
 {
     static const struct fuse_lowlevel_ops ops = {
         .init = handle_init, .lookup = handle_lookup,
@@ -118,52 +134,27 @@ serve(void)
     char name[] = "pvrdma-wake";
     char *argv[] = { name, NULL };
     struct fuse_args args = FUSE_ARGS_INIT(1, argv);
-    sigset_t all;
-
-    sigfillset(&all);
-    sigprocmask(SIG_SETMASK, &all, NULL);
-    setpgid(0, 0);
-    prctl(PR_SET_NAME, name, 0, 0, 0);
-
     struct fuse_session *session = fuse_session_new(&args, &ops, sizeof ops,
                                                     NULL);
-    if (!session
-        || fuse_session_mount(session, xasprintf("/dev/fd/%d", FUSE_FD))) {
+
+    title_set(name);
+    if (!session || fuse_session_mount(
+            session, xasprintf("/dev/fd/%d", DOORBELL_FUSE_FD))) {
         _exit(EXIT_FAILURE);
     }
+
+    /* A page fault in read() fails the request if SIGKILL is pending. */
+    mlock(requests, sizeof *requests);
     confine_doorbell_server();
-    _exit(fuse_session_loop(session) ? EXIT_FAILURE : EXIT_SUCCESS);
-}
-
-/* Starts a server for 'mount', and closes that.  The process has one thread,
- * and no privileges. */
-struct doorbell_server
-doorbell_server_start(const struct doorbell_mount *mount)
-{
-    int alarm_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    int life[2] = { -1, -1 };
-    pid_t pid = alarm_fd < 0 || pipe2(life, O_CLOEXEC) ? -1 : fork();
-
-    if (pid < 0) {
-        fatal(tool_failure, "cannot start a process: %s", strerror(errno));
-    } else if (!pid) {
-        keep_only((int[]) { mount->fuse_fd, alarm_fd, life[1] });
-        serve();
+    for (;;) {
+        answer_last(session, requests);
+        requests->n_steps = (requests->n_steps | 1) + 1;
+        poll(&(struct pollfd) { DOORBELL_FUSE_FD, POLLIN }, 1, -1);
+        requests->n_steps++;
+        eventfd_write(DOORBELL_BUSY_FD, 1);
+        if (read(DOORBELL_FUSE_FD, requests->last, sizeof requests->last) < 0
+            && errno != EAGAIN && errno != EINTR && errno != ENOENT) {
+            _exit(EXIT_SUCCESS);
+        }
     }
-    close(life[1]);
-    close(mount->fuse_fd);      /* Now the server's death fails the open. */
-
-    struct doorbell_server server = {
-        openat(mount->root_fd, FILE_NAME, O_RDWR | O_CLOEXEC), alarm_fd,
-        life[0],
-    };
-    if (server.file_fd < 0) {
-        tool_log("cannot open the FUSE file of the doorbells: %s; the idle "
-                 "device polls them, as with --no-fuse", strerror(errno));
-        close(alarm_fd);
-        close(life[0]);
-        server = DOORBELL_SERVER_NONE;
-    }
-    close(mount->root_fd);
-    return server;
 }

@@ -11,23 +11,34 @@
  * from the cache, so the guest's next doorbell is a page fault, and arrives
  * here as a request to read.
  *
- * Life cycle: a page fault without a server would end QEMU.  So the server
- * takes no signal, and outlives the worker and the keeper.  It ends when
- * nobody has the file open or mapped any more.
+ * Place: doorbell-watchdog.c starts it, and replaces it.
+ *
+ * Life cycle: the server ends when nobody has the file open or mapped any
+ * more.  It may be killed at any point.  The kernel never repeats a request,
+ * so the server reads each into shared memory, where a successor finds it.
  *
  * Trust: the server keeps and reads nothing that is written to the file. */
 
-struct doorbell_mount;
+#include <stdalign.h>
+#include <stdint.h>
 
-/* All are -1 if there is no server. */
-struct doorbell_server {
-    int file_fd;                /* As 'waking_fds' of struct vm_config... */
-    int alarm_fd;               /* ...has them. */
-    int life_fd;                /* Hangs up if the server dies. */
+#define DOORBELL_FILE_NAME "pvrdma-doorbells"   /* Also in AppArmor's rule. */
+#define DOORBELL_MAX_WRITE 65536        /* The largest size of a page. */
+
+/* The descriptors that a server inherits. */
+enum {
+    DOORBELL_FUSE_FD = 3,
+    DOORBELL_ALARM_FD,          /* An eventfd: a guest has rung. */
+    DOORBELL_BUSY_FD,           /* An eventfd: 'n_steps' has become odd. */
 };
 
-#define DOORBELL_SERVER_NONE ((struct doorbell_server) { -1, -1, -1 })
+/* What the servers of a mount and their watchdog share.  Zeros at first. */
+struct doorbell_requests {
+    _Atomic uint32_t n_steps;   /* Odd while the server has a request. */
+    alignas(8) char first[256]; /* The kernel's FUSE_INIT. */
+    alignas(8) char last[DOORBELL_MAX_WRITE + 4096];    /* With headers. */
+};
 
-struct doorbell_server doorbell_server_start(const struct doorbell_mount *);
+_Noreturn void doorbell_server_run(struct doorbell_requests *);
 
 #endif /* utilities/vm/doorbell-server.h */

@@ -8,13 +8,13 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/fd-msg.h"
 #include "tool.h"
 #include "vm/confine.h"
+#include "vm/title.h"
 
 /* The device's end of the connection. */
 static int inspector_fd = -1;
@@ -51,7 +51,7 @@ inspector_start(void)
         fatal(tool_failure, "cannot start a process: %s", strerror(errno));
     } else if (!pid) {
         close(fds[0]);
-        prctl(PR_SET_NAME, "pvrdma-inspect", 0, 0, 0);
+        title_set("pvrdma-inspect");
         confine_inspector();
         while (answer(fds[1])) {
             continue;

@@ -41,7 +41,7 @@ enum keeper_msg_type {
 
 /* The slots below these are the device's: enum vm_slot. */
 enum keeper_slot {
-    KEEPER_SLOT_DOORBELLS = 1017,       /* These two are of a doorbell_server,
+    KEEPER_SLOT_DOORBELLS = 1017,       /* These two are of doorbell-server.h,
                                          * which 0.3.0 does not have. */
     KEEPER_SLOT_ALARM,
     KEEPER_SLOT_CARRIER = 1019, /* These four listen. */

@@ -43,6 +43,8 @@ struct keeper {
     const char *port;
     int slots[KEEPER_N_SLOTS];
     int reload_fd;              /* A signalfd for SIGUSR2. */
+    int child_fd;               /* A signalfd for SIGCHLD. */
+    int report_fd;              /* Of the doorbells' watchdog, or -1. */
 
     struct worker current;
     struct worker next;         /* During an upgrade. */
@@ -96,10 +98,10 @@ static _Noreturn void
 become_worker(struct keeper *k, int program_fd, int fd)
 {
     int own_fds[] = { k->current.fd, k->next.fd, k->next.program_fd,
-                      k->reload_fd, k->config->notify_fd,
-                      k->config->doorbells.life_fd };
+                      k->reload_fd, k->child_fd, k->report_fd,
+                      k->config->notify_fd };
 
-    /* If the keeper has died already, the worker finds 'fd' closed. */
+    /* For a released worker, which cannot go on without its keeper. */
     prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
     if (program_fd >= 0) {
         exec_worker(k, program_fd, fd);
@@ -317,6 +319,18 @@ take_signal(int fd)
     return read(fd, &info, sizeof info) > 0 ? (int) info.ssi_signo : SIGTERM;
 }
 
+static void
+continue_children(const struct keeper *k)
+{
+    siginfo_t child = { 0 };
+
+    while (!waitid(P_ALL, 0, &child, WSTOPPED | WNOHANG) && child.si_pid) {
+        tool_log("port %s: process %d was stopped, and is continued, because "
+                 "the VM would freeze", k->port, (int) child.si_pid);
+        kill(child.si_pid, SIGCONT);
+    }
+}
+
 /* Waits for an event and handles it.  Returns false if the program is to stop.
  * Signals wait while an upgrade is under way and they would disturb it. */
 static bool
@@ -328,7 +342,8 @@ run_once(struct keeper *k)
         { k->next.fd, POLLIN },
         { k->announced && !k->next.pid ? k->reload_fd : -1, POLLIN },
         { k->current.fd, POLLIN },
-        { k->config->doorbells.life_fd, POLLIN },
+        { k->report_fd, POLLIN },
+        { k->child_fd, POLLIN },
     };
 
     poll(fds, sizeof fds / sizeof fds[0], k->next.pid ? 1000 : -1);
@@ -336,9 +351,10 @@ run_once(struct keeper *k)
         return false;
     }
     if (fds[4].revents) {
-        fatal(tool_failure, "port %s: process pvrdma-wake has died, so a VM "
-              "ends at its next doorbell; start pvrdma-vm and the VM again",
-              k->port);
+        doorbell_watchdog_report(&k->report_fd, k->port);
+    } else if (fds[5].revents) {
+        take_signal(k->child_fd);
+        continue_children(k);
     } else if (fds[1].revents) {
         hear(k, &k->next);
     } else if (fds[2].revents) {
@@ -364,6 +380,18 @@ keeper_catch_signals(void)
     signal(SIGUSR2, do_nothing);
 }
 
+/* Blocks 'signal_number'.  Returns a signalfd for it, or -1. */
+static int
+open_signal(int signal_number)
+{
+    sigset_t set;
+
+    sigemptyset(&set);
+    sigaddset(&set, signal_number);
+    sigprocmask(SIG_BLOCK, &set, NULL);
+    return signalfd(-1, &set, SFD_CLOEXEC);
+}
+
 /* Keeps a worker running until a signal asks the program to stop.  Returns an
  * exit status. */
 int
@@ -372,7 +400,6 @@ keeper_run(const struct keeper_config *config)
     struct keeper k = { .config = config, .current = no_worker,
                         .next = no_worker,
                         .port = basename(config->worker->port_dir) };
-    sigset_t set;
 
     memset(k.slots, -1, sizeof k.slots);
     k.slots[KEEPER_SLOT_LISTENER] = config->listen_fd;
@@ -382,10 +409,11 @@ keeper_run(const struct keeper_config *config)
     k.slots[KEEPER_SLOT_INSPECTOR] = config->inspector_fd;
     k.slots[KEEPER_SLOT_DOORBELLS] = config->doorbells.file_fd;
     k.slots[KEEPER_SLOT_ALARM] = config->doorbells.alarm_fd;
-    sigemptyset(&set);
-    sigaddset(&set, SIGUSR2);
-    k.reload_fd = signalfd(-1, &set, SFD_CLOEXEC);
-    if (k.reload_fd < 0 || prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)) {
+    k.report_fd = config->doorbells.report_fd;
+    k.reload_fd = open_signal(SIGUSR2);
+    k.child_fd = open_signal(SIGCHLD);
+    if (k.reload_fd < 0 || k.child_fd < 0
+        || prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)) {
         fatal(tool_failure, "cannot prepare the process: %s", strerror(errno));
     }
     if (!start_worker(&k, &k.current)) {

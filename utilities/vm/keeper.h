@@ -11,7 +11,8 @@
  * descriptors that QEMU has sent, and leaves the device to a child, the worker
  * (worker.h).  After a crash it starts the same program again.  At SIGUSR2 it
  * starts the installed one, and passes the VM from one worker to the other
- * (keeper-msg.h).
+ * (keeper-msg.h).  It continues a child that a signal has stopped, since a
+ * vCPU may be waiting for that child.
  *
  * It has no privileges, but no seccomp filter either: workers would inherit
  * that, and a later program may need other system calls.
@@ -21,7 +22,7 @@
  * Trust: it reads nothing of the guest's or QEMU's.  Of a worker it takes
  * descriptors, which it only passes on, and two numbers. */
 
-#include "vm/doorbell-server.h"
+#include "vm/doorbell-watchdog.h"
 
 struct vm_config;
 
@@ -31,7 +32,7 @@ struct keeper_config {
     const char *socket_path;
     int listen_fd, nic_listen_fd, inspector_fd;
     int carrier_listen_fd, qtest_listen_fd;
-    struct doorbell_server doorbells;
+    struct doorbell_watchdog doorbells;
     int notify_fd;              /* To the service manager, or -1. */
 };
 

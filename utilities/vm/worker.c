@@ -17,8 +17,9 @@
 #include "tool.h"
 #include "vm/confine.h"
 #include "vm/inspector.h"
-#include "vm/keeper-msg.h"
+#include "vm/keeper-link.h"
 #include "vm/providers.h"
+#include "vm/title.h"
 #include "vm/waiting.h"
 
 /* The agent may see the predecessor's session end a little late. */
@@ -51,12 +52,6 @@ handle_sigbus(int signal_number, siginfo_t *info, void *context)
     errno = saved_errno;
 }
 
-static void
-tell_keeper(enum keeper_msg_type type)
-{
-    keeper_msg_send(keeper.leave_fd, type, 0, -1);
-}
-
 /* The device's callbacks. */
 
 static void
@@ -68,14 +63,14 @@ log_line(void *aux, const char *line)
 static void
 keep(void *aux, unsigned int slot, int fd)
 {
-    keeper_msg_send(keeper.leave_fd, KEEPER_SLOT, slot, fd);
+    keeper_link_keep(slot, fd);
 }
 
 static void
 stay(void *aux, const char *why)
 {
     tool_log("port %s: the device cannot be handed over: %s", port, why);
-    tell_keeper(KEEPER_STAYS);
+    keeper_link_tell(KEEPER_STAYS);
 }
 
 /* Opening a device.  A wait ends by a signal or by a word of the keeper. */
@@ -221,6 +216,7 @@ serve(bool trial)
 {
     bool has_client = slots[VM_SLOT_JOURNAL] >= 0;
 
+    keeper_link_adopt(slots);
     for (unsigned int i = 0; i < VM_N_SLOTS && !has_client; i++) {
         if (slots[i] >= 0) {
             keep(NULL, i, -1);  /* A crash has left it. */
@@ -228,16 +224,33 @@ serve(bool trial)
     }
     bool ok = has_client ? load_device(trial) : open_device();
     keeper_close_slots(slots, VM_N_SLOTS);
+    waiting_end_also_by(keeper.leave_fd);
     if (!ok) {
         return EINTR;
     }
-    tell_keeper(KEEPER_SERVING);
+    keeper_link_tell(KEEPER_SERVING);
 
     int error = has_client ? serve_client(-1) : serve_next_client();
     while (!error) {
         error = open_device() ? serve_next_client() : EINTR;
     }
     return error;
+}
+
+/* Gives the VM back to the keeper.  If the keeper has died, this worker is the
+ * only possible successor. */
+static void
+leave(void)
+{
+    bool goes_on = true;
+
+    while (goes_on && !keeper_link_tell(KEEPER_LEFT)) {
+        keeper_link_release(slots);
+        waiting_end_also_by(-1);
+        goes_on = slots[VM_SLOT_JOURNAL] >= 0 && serve(false) == ESHUTDOWN;
+    }
+    keeper_link_release(slots);
+    keeper_close_slots(slots, VM_N_SLOTS);
 }
 
 /* Returns the keeper's next message, or 0 if the process is to stop. */
@@ -257,7 +270,9 @@ prepare_process(void)
                                       .sa_flags = SA_SIGINFO };
     bool hca = confine_can_allow_hca();
 
-    prctl(PR_SET_NAME, tool_name, 0, 0, 0);
+    /* The keeper's death ends all waits, but not the service of a VM. */
+    prctl(PR_SET_PDEATHSIG, 0, 0, 0, 0);
+    title_set("pvrdma-worker");
     if (getenv(WORKER_UNDUMPABLE)) {
         prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
     }
@@ -285,6 +300,7 @@ worker_run(const struct vm_config *options, int keeper_fd)
     config.log = log_line;
     port = basename(config.port_dir);
     memset(slots, -1, sizeof slots);
+    keeper_link_init(keeper_fd);
     prepare_process();
 
     /* A predecessor must not end a session that nobody could begin again. */
@@ -293,14 +309,14 @@ worker_run(const struct vm_config *options, int keeper_fd)
             return EXIT_SUCCESS;
         }
     }
-    tell_keeper(KEEPER_READY);
+    keeper_link_tell(KEEPER_READY);
     while ((type = hear_keeper()) != 0) {
         bool serves = type == KEEPER_SERVE || type == KEEPER_TRY;
 
         inspector_use(slots[KEEPER_SLOT_INSPECTOR]);
         if (serves ? serve(type == KEEPER_TRY) == ESHUTDOWN
                    : type == KEEPER_LEAVE) {
-            tell_keeper(KEEPER_LEFT);
+            leave();
         }
     }
     return EXIT_SUCCESS;

@@ -363,8 +363,11 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
             timeout_ms = DEFERRED_MS;
         }
         timeout_ms = vm_roce_run_timer(dev, timeout_ms);
-        if (!error && sources[LEAVE].revents) {
-            error = consent_read_request(dev);
+        if (!error && sources[LEAVE].revents && consent_read_request(dev)) {
+            vm_device_log(dev, "the main process of pvrdma-vm has died, so "
+                          "the device cannot be reloaded or replaced; migrate "
+                          "the VM or shut it down, and start pvrdma-vm again");
+            sources[LEAVE].fd = -1;
         }
         if (!error && (is_to_leave(dev) || vm_device_is_frozen(dev))) {
             error = vm_life_run(dev);

@@ -11,7 +11,8 @@ usage: vm-program.py version SOCKET   prints the device's version register
                                       COMMAND
        vm-program.py second SOCKET    starts a VM twice; prints what becomes of
                                       the second, and the first one's version
-       vm-program.py stop SOCKET PID  sends SIGTERM while PID has not read a
+       vm-program.py stop SOCKET KEEPER WORKER
+                                      sends SIGTERM while WORKER has not read a
                                       request; prints the reply
        vm-program.py vlan SOCKET ID   sends a frame with the VLAN tag ID
        vm-program.py notify SOCKET    prints one message to a service manager
@@ -26,7 +27,7 @@ import subprocess
 import sys
 import xml.etree.ElementTree
 
-from commands import scaled, wait_for
+from commands import scaled, stopped
 
 HEADER = struct.Struct('<HHIII')
 VFIO_USER_VERSION = 1
@@ -147,18 +148,11 @@ def vlan(path, vlan_id):
             client.receive()
 
 
-def is_stopped(pid):
-    with open(f'/proc/{pid}/stat') as file:
-        return file.read().rpartition(') ')[2].startswith('T')
-
-
-def stop(path, pid):
+def stop(path, keeper, worker):
     client = Client(path)
-    os.kill(int(pid), signal.SIGSTOP)
-    wait_for('the stop', lambda: is_stopped(pid))
-    client.ask_version()
-    os.kill(int(pid), signal.SIGTERM)
-    os.kill(int(pid), signal.SIGCONT)
+    with stopped(int(keeper), int(worker)):
+        client.ask_version()
+        os.kill(int(worker), signal.SIGTERM)
     client.print_version()
     assert not client.stream.read()     # QEMU aborts at ECONNRESET.
 

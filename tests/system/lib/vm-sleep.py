@@ -2,13 +2,14 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """An idle device sleeps, and a store to a doorbell page wakes it."""
 import mmap
+import multiprocessing
 import os
 import shutil
 import signal
 import time
 from pathlib import Path
 
-from commands import appctl, vsctl, wait_for
+from commands import appctl, process_state, scaled, vsctl, wait_for
 from played_vm import IO, Vm, exact
 
 
@@ -24,11 +25,8 @@ def status(pid, key):
     return text.split(f'{key}:\t')[1].split()[0]
 
 
-def has_ended(pid):
-    try:
-        return status(pid, 'State') == 'Z'
-    except (FileNotFoundError, ProcessLookupError):
-        return True
+def find_server(vm):
+    return vm.child('pvrdma-wake', vm.child('pvrdma-watchdog'))
 
 
 def wait_asleep(vm):
@@ -49,7 +47,7 @@ def count_idle_wake_ups(vm):
     """A busy machine can only make them fewer."""
     def count():
         return sum(int(status(task, '\nvoluntary_ctxt_switches'))
-                   for pid in [vm.device.pid, *vm.children()]
+                   for pid in [vm.device.pid, *vm.children(), find_server(vm)]
                    for task in os.listdir(f'/proc/{pid}/task'))
 
     wait_asleep(vm)
@@ -84,7 +82,7 @@ def ring_dropped(pages):
 def sleeping():
     with start(1, 'initiator') as guest, \
             start(2, 'target', '--doorbells=polled') as target:
-        server = guest.child('pvrdma-wake')
+        watchdog, server = guest.child('pvrdma-watchdog'), find_server(guest)
         assert status(server, 'Seccomp') == '2'
         assert not int(status(server, 'CapPrm'), 16)
         assert not any('socket' in os.readlink(fd)
@@ -107,13 +105,14 @@ def sleeping():
 
         # A vCPU waits for neither the worker nor the keeper.
         pages = map_pages(guest)
-        os.kill(guest.worker(), signal.SIGSTOP)
-        ring_dropped(pages)
-        os.kill(guest.worker(), signal.SIGCONT)
-    os.kill(server, signal.SIGTERM)
+        with guest.worker_stopped():
+            ring_dropped(pages)
+    for pid in watchdog, server:
+        os.kill(pid, signal.SIGTERM)
     ring_dropped(pages)
     pages.close()
-    wait_for('the end of the mount', lambda: has_ended(server))
+    wait_for('the end of the mount',
+             lambda: process_state(watchdog) == process_state(server) == 'Z')
 
 
 def without_server():
@@ -122,13 +121,56 @@ def without_server():
         with exact(guest, target):
             wakes_by(guest, 'polling')
             wakes_by(target, 'trap')
-        assert not guest.child('pvrdma-wake')
-        assert not target.child('pvrdma-wake')
+        assert not guest.child('pvrdma-watchdog')
+        assert not target.child('pvrdma-watchdog')
 
-    vm = start(1, None)
-    os.kill(vm.child('pvrdma-wake'), signal.SIGKILL)
-    assert vm.device.wait() == 1 and 'pvrdma-wake has died' in vm.log()
+
+def replace_server(vm, signal_number, meanwhile=lambda: None):
+    """Waits for a server that is past its start, and then for its end."""
+    def find_confined():
+        server = find_server(vm)
+        return server and status(server, 'Seccomp') == '2'
+
+    wait_for('a server', find_confined, pause_s=0.005)
+    old = find_server(vm)
+    os.kill(old, signal_number)
+    meanwhile()
+    wait_for('its end', lambda: not Path(f'/proc/{old}').exists(),
+             pause_s=0.005)
+
+
+def server_fails_within_requests():
+    """The ringer stands for a vCPU, and always has a request under way.  One
+    that is lost would hang it, and one that fails is SIGBUS."""
+    def ring():
+        while not is_done.value:
+            ring_dropped(pages)
+
+    with start(1, None) as vm, map_pages(vm) as pages:
+        forking = multiprocessing.get_context('fork')
+        is_done = forking.RawValue('b')
+        ringer = forking.Process(target=ring, daemon=True)
+        ringer.start()
+        for signal_number in [signal.SIGKILL] * 100 + [signal.SIGSTOP] * 2:
+            replace_server(vm, signal_number)
+        is_done.value = True
+        ringer.join(scaled(60))
+        assert ringer.exitcode == 0, ringer.exitcode
+        assert 'pvrdma-wake has died' in vm.log()
+        assert 'pvrdma-wake does not answer' in vm.log()
+
+
+def server_fails_in_silence():
+    """The first doorbell afterwards wakes the device."""
+    with start(1, 'initiator') as guest, start(2, 'target') as target:
+        guest.connect(target)
+        for signal_number in signal.SIGKILL, signal.SIGSTOP:
+            wait_asleep(guest)
+            replace_server(guest, signal_number,
+                           lambda: lone_io(guest, target))
 
 
 sleeping()
 without_server()
+server_fails_within_requests()
+server_fails_in_silence()

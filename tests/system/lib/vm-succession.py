@@ -8,7 +8,6 @@ import contextlib
 import importlib
 import os
 import shutil
-import signal
 import sys
 import threading
 import time
@@ -114,14 +113,13 @@ def test_obstacles():
         def n_refusals():
             return on('h1', 'ovs-appctl', 'pvrdma/history').count('not heard')
 
-        peer, before = target.worker(), n_refusals()
-        os.kill(peer, signal.SIGSTOP)
-        restart('h2', 'ovs-pvrdmad')
-        with guest.reloading():
-            try:
+        before = n_refusals()
+        with contextlib.ExitStack() as pause:
+            pause.enter_context(target.worker_stopped())
+            restart('h2', 'ovs-pvrdmad')
+            with guest.reloading():
                 wait_for('a refusal', lambda: n_refusals() > before)
-            finally:
-                os.kill(peer, signal.SIGCONT)
+                pause.close()
         guest.wait_for_io()
 
 

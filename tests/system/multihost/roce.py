@@ -259,9 +259,8 @@ def test_flood():
             played('h1p2', NEIGHBOUR, 'target') as target, exact(vm, target):
         assert 'qlen 200' in on('h1', 'ip', 'link', 'show', state()['tap'])
         threading.Thread(target=flood, daemon=True).start()
-        os.kill(vm.worker(), signal.SIGSTOP)
-        wait_for('drops', lambda: 'queue full' in doctor())
-        os.kill(vm.worker(), signal.SIGCONT)
+        with vm.worker_stopped():
+            wait_for('drops', lambda: 'queue full' in doctor())
         vm.wait_for_io()
         before = resident_kib()
         wait_for('the flood',

@@ -2,10 +2,8 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Path roce among routers, snooping switches and OpenFlow rules."""
 import contextlib
-import os
 import re
 import shutil
-import signal
 import struct
 import sys
 import time
@@ -184,9 +182,8 @@ def test_taps():
         tap = state()['tap']
         vm.connect(target)
         drops = state()['counters']['tap_drops']
-        os.kill(vm.worker(), signal.SIGSTOP)
-        wait_for('drops', overflows)
-        os.kill(vm.worker(), signal.SIGCONT)
+        with vm.worker_stopped():
+            wait_for('drops', overflows)
         wait_for('a NAK', lambda: state()['counters']['tx_reminders'])
         vm.run('disconnect')
 
