@@ -6,6 +6,7 @@ EXTRA_DIST += \
 	debian/clean \
 	debian/control \
 	debian/copyright \
+	debian/needrestart.conf \
 	debian/ovs-pvrdma-guest.postinst \
 	debian/ovs-pvrdma-guest.prerm \
 	debian/ovs-pvrdma-guest.triggers \

@@ -70,6 +70,8 @@ install -D -m 644 debian/ovs-pvrdma.sysusers \
     %{buildroot}%{_sysusersdir}/ovs-pvrdma.conf
 install -D %{buildroot}%{_datadir}/ovs-pvrdma/attach/qemu-hook \
     %{buildroot}%{_sysconfdir}/libvirt/hooks/qemu.d/ovs-pvrdma
+install -D -m 644 debian/needrestart.conf \
+    %{buildroot}%{_sysconfdir}/needrestart/conf.d/ovs-pvrdma.conf
 
 %post
 systemd-sysusers %{_sysusersdir}/ovs-pvrdma.conf || :
@@ -96,6 +98,7 @@ done
 %license LICENSE
 %doc NEWS README.rst
 %config(noreplace) %{_sysconfdir}/libvirt/hooks/qemu.d/ovs-pvrdma
+%config(noreplace) %{_sysconfdir}/needrestart/conf.d/ovs-pvrdma.conf
 %{_bindir}/pvrdma-bench
 %{_bindir}/pvrdma-cluster
 %{_bindir}/pvrdma-ctl

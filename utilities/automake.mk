@@ -111,6 +111,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/dhcp-setting.h \
 	utilities/ctl/doctor-clocks.c \
 	utilities/ctl/doctor-cluster.c \
+	utilities/ctl/doctor-code.c \
 	utilities/ctl/doctor-definitions.c \
 	utilities/ctl/doctor-expiry.c \
 	utilities/ctl/doctor-keys.c \

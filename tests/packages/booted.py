@@ -209,7 +209,7 @@ def vm_traffic():
 
 
 def vm_upgrade():
-    """two guests outlive systemctl reload and the packages' upgrade"""
+    """two guests outlive updates, and a killed main process"""
     def wait_reloaded(one, n):
         wait_for('the reload', lambda: n == sh(
             'journalctl -u ' + one.unit).count(': reloaded '))
@@ -217,14 +217,34 @@ def vm_upgrade():
     guest = Guest('vm5', 'initiator', '10.8.0.5')
     target = Guest('vm6', 'target', '10.8.0.6')
     guest.run('connect to=10.8.0.6', *IO)
+
+    # What an unattended update of a library and of Open vSwitch does.  The
+    # agent of h2 is in the unit of these steps.
+    agent = agent_pid()
+    sh('''file=$(realpath /usr/lib/*/libseccomp.so.2)
+          cp $file $file.new; mv $file.new $file
+          echo '$nrconf{override_rc}{qr(^test)} = 0;' \\
+              >/etc/needrestart/conf.d/test.conf
+          needrestart -q -l -r a >&2
+          systemctl restart openvswitch-switch''')
+    assert agent_pid() != agent and guest.device_pid() == guest.pid
+    wait_for('the devices to return', lambda: show().count(' memcpy ') >= 4)
+    guest.run(*IO)
+    assert 'reload ' + guest.unit in sh('pvrdma-ctl -t 240 doctor vm5 || :')
+
     sh('systemctl reload ' + guest.unit)
     wait_reloaded(guest, 1)
     sh('dpkg -i %s/*.deb' % HERE)
     wait_reloaded(guest, 2)
     wait_reloaded(target, 1)
+    assert sh('cat /proc/%d/oom_score_adj' % guest.pid) == '-900\n'
+    sh('kill -9 %d' % guest.pid)
+    wait_for('a restart in vain', lambda: 'another process listens' in sh(
+        'journalctl -u ' + guest.unit))
+    sh('systemctl stop ' + guest.unit)
     guest.run(*IO)
     assert guest.disk() == target.disk()
-    guest.end()
+    guest.process.communicate()
     target.end()
 
 

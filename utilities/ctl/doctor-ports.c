@@ -177,9 +177,12 @@ check_vm(struct doctor *doctor, const char *name, const struct json *port)
     const struct json *session;
 
     for (size_t i = 0; (session = probe_get_element(sessions, i)); i++) {
-        const char *problem = probe_get_string(
-            probe_get(session, "vm", JSON_OBJECT), "problem");
+        const struct json *vm = probe_get(session, "vm", JSON_OBJECT);
+        const char *problem = probe_get_string(vm, "problem");
 
+        if (vm) {
+            doctor_check_code(doctor, name, probe_get_integer(session, "pid"));
+        }
         if (problem[0]) {
             doctor_report(doctor, DOCTOR_WARN, "vm", NULL, "%s: %s", name,
                           problem);

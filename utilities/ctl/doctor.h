@@ -96,6 +96,7 @@ void doctor_read_clock(struct doctor *, const char *host,
 void doctor_check_clocks(struct doctor *);
 void doctor_check_server(struct doctor *);
 void doctor_check_ports(struct doctor *);
+void doctor_check_code(struct doctor *, const char *port, long long int pid);
 void doctor_check_roce_uplink(struct doctor *, const struct json *uplink);
 void doctor_check_tap(struct doctor *, const char *name,
                       const struct json *port);

@@ -76,6 +76,9 @@ def test_connecting():
 
 def test_bad_programs():
     """The last one fails only when the old one has left."""
+    def doctor():
+        return on('h1', 'sh', '-c', 'pvrdma-ctl doctor h1p1 || :')
+
     code = PROGRAM.read_bytes()
     with traffic() as (guest, _):
         for content, refusal in (
@@ -89,7 +92,9 @@ def test_bad_programs():
         PROGRAM.unlink()
         guest.reload('cannot open')
         install()
+        assert f'runs an old {PROGRAM.absolute()},' in doctor()
         guest.reload()
+        assert 'runs an old' not in doctor()
 
 
 def test_obstacles():
