@@ -143,6 +143,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/guard/guard.c \
 	utilities/ctl/guard/guard.h \
 	utilities/ctl/guard/hosts.c \
+	utilities/ctl/guard/older-agents.c \
 	utilities/ctl/guard/references.c \
 	utilities/ctl/guard/snapshot.c \
 	utilities/ctl/guard/snapshot.h \

@@ -237,6 +237,11 @@ def group_binds_released_agent():
         wait_for('the port', lambda: '10.9.8.1' in NEW.run(
             '', 'pvrdma-ctl', 'list', 'Port_Gid'))
 
+        said = on('', 'sh', '-c', '"$0" port-set dvs0 leased max-rate=1G 2>&1',
+                  NEW.path('utilities', 'pvrdma-ctl'))
+        assert ('h2 is too old' in said) == IS_BEFORE_0_4, said
+        assert 'h1' not in said, said
+
 
 # --- Central definitions of the second release ---
 

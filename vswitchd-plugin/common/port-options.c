@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/setting.h"
+#include "common/host-features.h"
 #include "common/value.h"
 #include "openvswitch/dynamic-string.h"
 #include "packets.h"
@@ -26,6 +27,8 @@ struct port_option {
     size_t offset;              /* Within struct port_options. */
     bool wide;                  /* uint64_t with a size suffix? */
     uint64_t min, max;
+
+    const char *feature;        /* Of the agents that know it; NULL: all. */
 };
 
 static char *
@@ -295,10 +298,13 @@ static const struct port_option port_option_table[] = {
     NUMBER("max-channels", max_channels, 1, 65535),
     NUMBER("calls-per-second", calls_per_second, 1, 4000000),
     { .name = "native-listen", .parse = parse_native_listen },
-    { .name = "doorbells", .parse = parse_doorbells },
-    { .name = "max-pause", .parse = parse_max_pause },
-    { .name = "max-rate", .parse = parse_max_rate },
-    { .name = "dhcp", .parse = parse_dhcp },
+    { .name = "doorbells", .parse = parse_doorbells,
+      .feature = HOST_FEATURE_SINCE_0_3 },
+    { .name = "max-pause", .parse = parse_max_pause,
+      .feature = HOST_FEATURE_SINCE_0_3 },
+    { .name = "max-rate", .parse = parse_max_rate,
+      .feature = HOST_FEATURE_SINCE_0_4 },
+    { .name = "dhcp", .parse = parse_dhcp, .feature = HOST_FEATURE_SINCE_0_4 },
 };
 
 static const struct port_option *
@@ -383,6 +389,16 @@ port_option_name(size_t i)
 {
     return i < ARRAY_SIZE(port_option_table) ? port_option_table[i].name
                                              : NULL;
+}
+
+/* Returns the key of Host:features that an agent reports if it knows the
+ * option 'key'.  Returns NULL if all agents do, or none. */
+const char *
+port_option_feature(const char *key)
+{
+    const struct port_option *option = find_option(key);
+
+    return option ? option->feature : NULL;
 }
 
 /* Returns the name of the port option that is most like 'key'. */

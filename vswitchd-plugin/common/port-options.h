@@ -95,6 +95,7 @@ void port_options_uninit(struct port_options *);
 
 char *port_option_check(const char *port, const char *key, const char *value);
 const char *port_option_name(size_t i);
+const char *port_option_feature(const char *key);
 const char *port_option_nearest(const char *key);
 
 char *port_name_check(const char *name);

@@ -40,6 +40,25 @@ def references():
     warned('port-set s c max-qp=5')
 
 
+def older_agents():
+    """The features are those that the releases report."""
+    def too_old(host, settings):
+        return f'the agent of host {host} is too old for {settings},'
+
+    ctl('create Host name=h1 features=definitions=true,keeps-ports=true'
+        ' -- create Host name=h2 features=keeps-ports=true,dhcp=true'
+        ' -- create Host name=h3 features=definitions=true')
+    warned('port-set s b doorbells=polled dhcp=false')
+    for words in ('portgroup-set s g max-rate=1G', 'port-set s b host=h1',
+                  'port-add s e portgroup=g host=h1',
+                  'portgroup-add s empty max-rate=1G'):
+        warned(words, too_old('h1', 'max-rate=1G'))
+    warned('port-set s a max-qp=5 -- uplink-add s h2 roce offload=true')
+    warned('uplink-add s h1 roce offload=true', too_old('h1', 'offload=true'))
+    warned('switch-add-host s h3',
+           too_old('h3', 'doorbells=polled, max-rate=1G'))
+
+
 def races():
     """Of two changes that exclude each other, one wins."""
     with ThreadPoolExecutor() as pool:

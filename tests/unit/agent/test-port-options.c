@@ -185,9 +185,23 @@ test_port_options_dhcp(void)
     smap_destroy(&args);
 }
 
+/* Without a feature, pvrdma-ctl would store a new option for an older agent
+ * without a warning. */
+static void
+test_port_options_features(void)
+{
+    const size_t n_of_release_0_2 = 19;
+
+    for (size_t i = 0; port_option_name(i); i++) {
+        CU_ASSERT(!port_option_feature(port_option_name(i))
+                  == (i < n_of_release_0_2));
+    }
+}
+
 CU_TestInfo port_options_tests[] = {
     { "defaults", test_port_options_defaults },
     { "dhcp", test_port_options_dhcp },
+    { "features", test_port_options_features },
     { "ids", test_port_options_ids },
     { "mistakes", test_port_options_mistakes },
     { "identity", test_port_options_identity },

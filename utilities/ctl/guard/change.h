@@ -52,6 +52,7 @@ char *change_join(const struct sset *, size_t max);
 void references_check(struct change *);
 void hosts_check(struct change *);
 void dhcp_check(struct change *);
+void older_agents_check(struct change *);
 void access_check(struct change *);
 void traffic_check(struct change *);
 

@@ -235,6 +235,7 @@ check_change(struct change *c, struct svec *ended)
     references_check(c);
     hosts_check(c);
     dhcp_check(c);
+    older_agents_check(c);
     access_check(c);
     traffic_check(c);
     change_take_findings(c, FINDING_WIDENS, &warnings);

@@ -14,6 +14,7 @@
  *     references.c   refuses a definition that cannot be right
  *     hosts.c        warns of hosts that match nothing
  *     dhcp.c         warns of addresses that DHCP does not give
+ *     older-agents.c warns of options that a host does not know
  *     access.c       warns of wider access
  *     traffic.c      finds the ports whose traffic ends
  *

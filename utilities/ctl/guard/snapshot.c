@@ -340,6 +340,9 @@ read_switches(struct snapshot *snapshot, const struct ovsdb_idl *idl)
             snapshot, &group->header_,
             get_defining_switch(snapshot, group->switch_), group->name);
 
+        smap_destroy(&state->options);
+        smap_clone(&state->options, &group->options);
+        dhcp_setting_inherit(&group->header_, &state->options);
         set_peers(state, group->allowed_peers, group->n_allowed_peers);
         state->wrote_peers = pvctl_column_is_written(
             &group->header_, &pvrec_port_group_col_allowed_peers);

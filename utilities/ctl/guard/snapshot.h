@@ -26,7 +26,7 @@
 
 struct ovsdb_idl;
 
-/* A port, or a port group, which uses only the first two parts. */
+/* A port, or a port group, which uses the first two parts and 'options'. */
 struct port_state {
     char *name;
     struct uuid uuid;           /* Of its row. */

@@ -11,6 +11,7 @@
 
 #include "agent/cluster/definitions.h"
 #include "agent/cluster/ovs-rows.h"
+#include "common/port-options.h"
 #include "coverage.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
@@ -88,9 +89,15 @@ realise_add_features(struct smap *features)
     const char *bridge;
 
     smap_add(features, "definitions", "true");
-    smap_add(features, "dhcp", "true");
     smap_add(features, "keeps-ports", "true");
     smap_add(features, "peer-groups", "true");
+    for (size_t i = 0; port_option_name(i); i++) {
+        const char *feature = port_option_feature(port_option_name(i));
+
+        if (feature) {
+            smap_replace(features, feature, "true");
+        }
+    }
     if (!result) {
         return;
     }
