@@ -155,8 +155,9 @@ class Reader:
             if machine == 'vm1':
                 guest.run(line)
             else:
-                getattr(self, machine).sh(line.replace(
+                said = getattr(self, machine).sh(line.replace(
                     'qemu+ssh://h2/system', shlex.quote(self.h2.uri)))
+                want('pvrdma-ctl: warning' not in said, f'{line}: {said}')
 
     def join(self):
         self.type_through('host-join')

@@ -219,6 +219,7 @@ static const struct setting settings[] = {
     { "datapath-type", "Open_vSwitch", "external_ids", NULL },
     { "joined", "Open_vSwitch", "external_ids", NULL },
     { "vm-user", "Open_vSwitch", "external_ids", NULL },
+    { "domain", "Pvrdma Port", "external_ids", NULL },  /* Of vm-attach. */
 };
 
 /* Returns what follows PREFIX, or a misspelling of it, in 'key'; NULL if 'key'
