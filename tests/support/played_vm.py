@@ -8,7 +8,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from commands import stopped, wait_for
+from commands import on, stopped, wait_for
 from ctl import libexec
 
 IO = 'op=mix size=16384 depth=8'
@@ -20,9 +20,11 @@ class Vm:
         self.name = f'{port}-{host}' if host else port
         self.socket = self.name + '.sock'
         self.program, self.port, self.address = program, port, address
+        host = host or port[:2]
+        user = on(host, 'id', '-u').strip()     # 0 in a user namespace.
         with open(self.name + '.log', 'w', encoding='utf-8') as log:
             self.device = subprocess.Popen(
-                ['on', host or port[:2], program, '--user', str(os.getuid()),
+                ['on', host, program, '--user', user,
                  '--port', port, '--socket', self.socket, *options],
                 stderr=log)
         wait_for('the device', lambda: ': ready at' in self.log())
