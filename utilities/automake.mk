@@ -228,6 +228,7 @@ dist_machines_DATA = \
 	utilities/machines/lan.py \
 	utilities/machines/migration.py \
 	utilities/machines/qemu.py \
+	utilities/machines/rping.py \
 	utilities/machines/shell.py \
 	utilities/machines/switch.py \
 	utilities/machines/transcript.py \

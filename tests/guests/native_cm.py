@@ -13,6 +13,7 @@ import secrets
 from cases import (LINK_CUT, TERMINATED, case, on_host, packets, resources,
                    want, want_in)
 from commands import scaled
+from machines import Failure, rping
 from runner import BENCHMARK
 
 IP = '10.2.0.104'           # Of port m1p4, on m1's Ethernet device.
@@ -117,6 +118,15 @@ def connect_twice(bed, machine, client, server_machine, number):
     return running.text()
 
 
+def finish(running):
+    try:
+        return running.wait(120)
+    except Failure:
+        if running.status and rping.succeeded(running.status, running.output):
+            return running.output
+        raise
+
+
 def both_ways(bed, server_words, client_words, pattern, fixed_number=None,
               twice=False):
     """Runs a program's server on m3 and then on the port, and its client on
@@ -133,7 +143,7 @@ def both_ways(bed, server_words, client_words, pattern, fixed_number=None,
         running = at.start(server)
         wait_listener(at, '', number)
         text = (connect_twice(bed, other, client, at, number) if twice
-                else other.run(client)) + running.wait(60)
+                else finish(other.start(client))) + finish(running)
         want_in(pattern, text)
         want('mismatch' not in text, text)
         want(packets(first) >= before + 20, client + ': not by the device')

@@ -12,7 +12,7 @@ import subprocess
 import tempfile
 
 from commands import scaled
-from machines import Failure, wait_for
+from machines import Failure, rping, wait_for
 
 SECONDS = scaled(60)
 PORT = 18750                    # Of TCP or rdma_cm, where servers listen.
@@ -88,7 +88,9 @@ class Plain:
             status = 'not ended after %d s' % SECONDS
         self.output.seek(0)
         text = self.output.read()
-        if status != 'status 0' or PROGRAMS[self.program][1] not in text \
+        if self.process.returncode is None \
+                or not rping.succeeded(self.process.returncode, text) \
+                or PROGRAMS[self.program][1] not in text \
                 or re.search(COMPLAINTS, text):
             raise Failure('%s: %s\n%s' % (
                 ' '.join(self.process.args), status,

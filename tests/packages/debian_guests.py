@@ -32,8 +32,8 @@ def rping(guest):
                     '-V', '-C', '5', '-a', peer.ip], guest.path('peer'))
     try:
         text = wait_for('rping', lambda: guest.attempt(
-            f'rping -c -vV -C 5 -a {peer.ip} >/tmp/pings 2>&1 '
-            '&& cat /tmp/pings')[1])
+            f'rping -c -vV -C 5 -a {peer.ip} >/tmp/pings 2>&1; '
+            'grep -q "ping data" /tmp/pings && cat /tmp/pings')[1])
         want(text.count('ping data: rdma-ping-') == 5, text)
     finally:
         server.kill()

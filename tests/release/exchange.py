@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from commands import on, scaled, wait_for
 from far import datagrams, ud
+from machines.rping import succeeded
 from verbs_peer import Mix, Peer, connect, talk
 from versions import Version, agent, check_runs, host_of, read
 
@@ -63,15 +64,9 @@ def compare_verbs(one, other, path):
 
 
 def check_rping(process, log):
-    """Checks that an rping has ended well.
-
-    Debian 12's rping may close its event channel at exit while its thread
-    reads it, with any device; pv_cm_status in pair.sh has the same."""
     status = process.wait(scaled(100))
     said = read(log).decode()
-    stumbled = ('DISCONNECT EVENT' in said and 'Bad file descriptor' in said
-                and not re.search('rping [a-z]* failed', said))
-    assert not status or (status == 255 and stumbled), (status, said)
+    assert succeeded(status, said), (status, said)
     assert said.count('ping data: ') == 20, said
 
 

@@ -36,6 +36,11 @@ def scaled(seconds):
 # The time limit of pvrdma-ctl and of Open vSwitch's utilities.
 TIMEOUT = f'--timeout={scaled(150)}'
 
+# Stands before a command that runs rping; see pv_cm_status in pair.sh.
+RPING_STATUS = ['sh', '-c', '. "$PVRDMA_TESTDIR/support/pair.sh"; '
+                '"$@" 2>rping.$$; status=$?; cat rping.$$ >&2; '
+                'pv_cm_status $status rping.$$', 'sh']
+
 
 def wait_for(what, condition, seconds=60, scale=True, pause_s=0.02):
     """Returns the first true value of condition().  'scale' is False if

@@ -273,7 +273,8 @@ def move_connecting(bed):
             connections.serve(server, rping + ' -s -P')
             client.run('rm -f /tmp/stop')
             jobs.append(client.start(
-                f'while test ! -e /tmp/stop; do {rping} -c; echo ok; done'))
+                f'while test ! -e /tmp/stop; do {rping} -c -v '
+                '| grep rdma-ping-1: >/dev/null; echo ok; done'))
         for _ in range(10):
             migration.move(guest, other_host(guest))
         for job in jobs:

@@ -5,6 +5,7 @@ import re
 
 from bed import PROCESS_PORTS, expect_path
 from machines import TIMEOUT_S, wait_for, workloads
+from machines.rping import succeeded
 from runner import case, want
 
 CM_LISTENS = 'rdma resource show cm_id | grep -q "LISTEN.*rping"'
@@ -151,14 +152,8 @@ def data(bed):
 
 
 def expect_success(status, text):
-    """Returns 'text', the output of a program that must have ended well.
-    Debian 12's rping may close its event channel at exit while a thread is
-    about to read it, with any rdma_cm; that counts as success."""
-    want(not status or (
-        status == 255 and 'DISCONNECT EVENT' in text
-        and 'rdma_get_cm_event: Bad file descriptor' in text
-        and not re.search(r'rping \w+ failed', text)),
-        f'status {status}\n{text}')
+    """Returns 'text', the output of a program that must have ended well."""
+    want(succeeded(status, text), f'status {status}\n{text}')
     return text
 
 

@@ -13,7 +13,7 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from commands import scaled, wait_for  # noqa: E402
+from commands import RPING_STATUS, scaled, wait_for  # noqa: E402
 from far import run_tests  # noqa: E402
 from verbs_peer import Peer, connect, talk    # noqa: E402
 
@@ -124,10 +124,11 @@ def test_containers():
 
     shown("10.9.0.2")
     rping = ["rping", "-V", "-C", "100", "-a", "10.9.0.2"]
-    server = subprocess.Popen(container("p2") + rping + ["-s"])
+    server = subprocess.Popen(RPING_STATUS + container("p2") + rping + ["-s"])
     shown(r'"listens":\[[^]]')
-    pings = subprocess.check_output(container("p1") + rping + ["-c", "-v"],
-                                    text=True, timeout=scaled(60))
+    pings = subprocess.check_output(
+        RPING_STATUS + container("p1") + rping + ["-c", "-v"], text=True,
+        timeout=scaled(60))
     assert pings.count("ping data: rdma-ping-") == 100, pings
     assert server.wait(scaled(60)) == 0
 

@@ -21,7 +21,7 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-from commands import TIMEOUT, on, scaled, wait_for  # noqa: E402
+from commands import RPING_STATUS, TIMEOUT, on, scaled, wait_for  # noqa: E402
 from far import (   # noqa: E402
     connect, datagrams, exact_meanwhile, pair, path_of, peer, pid_of,
     run_tests, talk, ud)
@@ -409,11 +409,8 @@ def test_given_back():
             "h1", "ovs-appctl", "pvrdma/trace", "h1p1", to, check=False))
 
     def rping(port, *options):
-        """Its status is what pair.sh makes of it."""
         return subprocess.Popen(
-            ["sh", "-c", '. "$PVRDMA_TESTDIR/support/pair.sh";'
-             ' "$@" 2>"$0"; status=$?;'
-             ' cat "$0" >&2; pv_cm_status $status "$0"', port + ".err",
+            [*RPING_STATUS,
              "on", port[:2], "timeout", "50", "pvrdma-run", "--port", port,
              "--", "rping", "-C", "1", *options], stdin=subprocess.DEVNULL)
 

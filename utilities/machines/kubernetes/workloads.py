@@ -10,6 +10,7 @@ import subprocess
 from typing import Iterator
 
 from .. import TIMEOUT_S, Failure, wait_for
+from ..rping import succeeded
 from . import SHIPPED
 from .cluster import SYSTEM, Json, create, get, kubectl, succeeds
 
@@ -116,12 +117,13 @@ def rping(client: Pod, server: Pod, address: str = '') -> str:
                f'-p {next(port_numbers)}')
 
     def connect() -> str:
-        try:
-            return client.run(f'rping -c -v {options}')
-        except Failure as failure:
-            if NO_LISTENER in str(failure):
-                return ''
-            raise
+        text = client.run(f'rping -c -v {options}; echo " $?"')
+        if NO_LISTENER in text:
+            return ''
+        if not succeeded(int(text.split()[-1]), text):
+            raise Failure(f'rping in {client.name}: '
+                          + re.sub(r'ping data: .*\n', '', text))
+        return text
 
     with server.running(f'rping -s {options}'):
         text = wait_for(f'rping in {server.name}', connect)
