@@ -27,7 +27,10 @@ class Printed:
     """The output for 'data', with one line on stderr for each of 'notes'."""
 
     def __init__(self, data, *words, notes=(), port='p1'):
-        status, self.text, errors = run(*PRINT, *words, data=data, port=port)
+        Path('100.conf').write_bytes(
+            data.encode() if isinstance(data, str) else data)
+        status, self.text, errors = run(*PRINT[:-1], './100.conf', *words,
+                                        port=port)
         assert not status, (data, errors)
         want_lines(errors, notes)
         self.settings, self.script = self.text.split('\n\n')
@@ -172,6 +175,13 @@ def check_hookscript():
         result = subprocess.run(['./hook', '100', phase], capture_output=True,
                                 timeout=scaled(60), check=False)
         assert (result.returncode, result.stderr) == wanted, result
+
+    clone = subprocess.run(['./hook', '101', 'pre-start'], capture_output=True,
+                           timeout=scaled(60), check=False)
+    assert clone.returncode == 1 and re.fullmatch(
+        b'port p1 belongs to VM 100; .* of VM 101, .*\n', clone.stderr), clone
+    status, text, errors = run(*PRINT, data=BASE)
+    assert not status and 'owner' not in text and 'a clone' in errors, errors
 
 
 check_arguments()

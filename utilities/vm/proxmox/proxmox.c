@@ -348,6 +348,39 @@ write_args(const struct proxmox *p, FILE *out)
     fputc('\n', out);
 }
 
+/* Returns the id of the VM whose file is 'name', or 0. */
+static unsigned long
+get_vm_id(const char *name)
+{
+    const char *slash = strrchr(name, '/');
+    const char *base = slash ? slash + 1 : name;
+
+    return strcmp(base + strspn(base, "0123456789"), ".conf") != 0
+           ? 0 : strtoul(base, NULL, 10);
+}
+
+/* A clone keeps its original's "args" and "hookscript". */
+static void
+write_owner_check(const char *name, const char *port, FILE *out)
+{
+    unsigned long id = get_vm_id(name);
+
+    if (!id) {
+        tool_log("%s: the name has no VM's id, so the hookscript cannot keep "
+                 "a clone from the port; give /etc/pve/qemu-server/ID.conf",
+                 name);
+        return;
+    }
+    fprintf(out, "owner=%lu\n"
+            "if [ \"$2\" = pre-start ] && [ \"$1\" != \"$owner\" ]; then\n"
+            "    echo \"port %s belongs to VM $owner; remove the device from\""
+            " \\\n"
+            "        \"'args' and 'hookscript' of VM $1, or change 'owner' in "
+            "$0\" >&2\n"
+            "    exit 1\n"
+            "fi\n", id, port);
+}
+
 /* A VM has one hookscript, and keeps the one that it has. */
 static void
 write_hookscript(const struct conf *conf, const char *port, FILE *out)
@@ -367,8 +400,10 @@ write_hookscript(const struct conf *conf, const char *port, FILE *out)
     fputs("#!/bin/sh\n"
           "# Proxmox VE calls this with a VM's id and a phase.  It runs the "
           "VM's\n"
-          "# PVRDMA device, and must exist on each node that may run the VM.\n"
-          "unit=", out);
+          "# PVRDMA device, and must exist on each node that may run the VM.\n",
+          out);
+    write_owner_check(conf->name, port, out);
+    fputs("unit=", out);
     args_write_word(out, PVRDMA_PKGLIBEXECDIR "/pvrdma-vm-unit");
     fprintf(out, "\ncase $2 in\n"
             "pre-start) exec \"$unit\" --vm \"$1\" start %s ;;\n"
