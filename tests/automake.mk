@@ -221,9 +221,11 @@ GUESTS = \
 	tests/vms/inside/provider_tests.py \
 	tests/vms/inside/run_suite.py \
 	tests/attach/definitions.py \
+	tests/attach/domain-0.4.0.xml \
 	tests/attach/run \
 	tests/attach/sessions.py \
 	tests/attach/starts.py \
+	tests/attach/topologies.py \
 	tests/attach/walk.py \
 	tests/support/libvirt_lab.py \
 	tests/support/new_libvirt.py \

@@ -36,6 +36,8 @@ utilities_pvrdma_vm_SOURCES = \
 	utilities/tool.h \
 	utilities/vm/confine.c \
 	utilities/vm/confine.h \
+	utilities/vm/domain-pci.c \
+	utilities/vm/domain-pci.h \
 	utilities/vm/domain.c \
 	utilities/vm/domain.h \
 	utilities/vm/doorbell-mount.c \
@@ -114,6 +116,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/doctor-code.c \
 	utilities/ctl/doctor-definitions.c \
 	utilities/ctl/doctor-expiry.c \
+	utilities/ctl/doctor-kernel.c \
 	utilities/ctl/doctor-keys.c \
 	utilities/ctl/doctor-ports.c \
 	utilities/ctl/doctor-qemu.c \
@@ -307,7 +310,9 @@ dist_attach_DATA = \
 	utilities/ctl/attach/devices.py \
 	utilities/ctl/attach/hook.py \
 	utilities/ctl/attach/mark.py \
+	utilities/ctl/attach/placement.py \
 	utilities/ctl/attach/port.py \
+	utilities/ctl/attach/ram.py \
 	utilities/ctl/attach/undo.py \
 	utilities/ctl/attach/virsh.py \
 	utilities/ctl/attach/xmltree.py

@@ -82,6 +82,9 @@ static const char usage_text[] =
     "\n"
     "                       another slot gets RAM only with --memory; with\n"
     "                       --domain, auto takes a free one\n"
+    "  --reserve-slot       with --domain: keep libvirt from using that slot\n"
+    "  --root-port          with --print, for q35: the guest's own NICs sort\n"
+    "                       first, as cloud-init needs\n"
     "  --mac MAC            with --print: the port's MAC, if it has none yet\n"
     "  --migratable         with --print: the VM can be migrated and saved\n"
     "  --domain FILE|-      with --print libvirt: print this domain with the\n"
@@ -110,6 +113,8 @@ static struct {
     uint64_t memory_mib;        /* --memory, or 0. */
     const char *tap;            /* --tap, or NULL. */
     unsigned int slot;          /* --slot, or 0. */
+    bool reserve_slot;          /* --reserve-slot. */
+    bool root_port;             /* --root-port. */
     const char *mac;            /* --mac, or NULL. */
     bool migratable;            /* --migratable. */
     const char *domain;         /* --domain, or NULL. */
@@ -254,6 +259,8 @@ parse_options(int argc, char *argv[])
         OPT_MEMORY,
         OPT_TAP,
         OPT_SLOT,
+        OPT_RESERVE_SLOT,
+        OPT_ROOT_PORT,
         OPT_MAC,
         OPT_MIGRATABLE,
         OPT_DOMAIN,
@@ -272,6 +279,8 @@ parse_options(int argc, char *argv[])
         { "memory", required_argument, NULL, OPT_MEMORY },
         { "tap", required_argument, NULL, OPT_TAP },
         { "slot", required_argument, NULL, OPT_SLOT },
+        { "reserve-slot", no_argument, NULL, OPT_RESERVE_SLOT },
+        { "root-port", no_argument, NULL, OPT_ROOT_PORT },
         { "mac", required_argument, NULL, OPT_MAC },
         { "migratable", no_argument, NULL, OPT_MIGRATABLE },
         { "domain", required_argument, NULL, OPT_DOMAIN },
@@ -334,6 +343,12 @@ parse_options(int argc, char *argv[])
         case OPT_SLOT:
             options.slot = slot_from_string(optarg);
             break;
+        case OPT_RESERVE_SLOT:
+            options.reserve_slot = true;
+            break;
+        case OPT_ROOT_PORT:
+            options.root_port = true;
+            break;
         case OPT_MAC:
             options.mac = optarg;
             break;
@@ -372,6 +387,16 @@ parse_options(int argc, char *argv[])
     if (options.slot == DOMAIN_FREE_SLOT && !options.domain) {
         fatal(EXIT_USAGE, "--slot: only a domain tells which slots are free; "
               "give --domain, or a number");
+    }
+
+    bool edits_xml = options.print == FORMAT_LIBVIRT && options.domain;
+    if (options.reserve_slot && !edits_xml) {
+        fatal(EXIT_USAGE, "--reserve-slot changes a domain of libvirt; give "
+              "it only with --print libvirt --domain");
+    }
+    if (options.root_port && !edits_xml && options.print != FORMAT_QEMU) {
+        fatal(EXIT_USAGE, "--root-port adds bridges to the VM; give it only "
+              "with --print qemu, or with --print libvirt --domain");
     }
     if (!options.print && options.mac) {
         fatal(EXIT_USAGE, "--mac describes the VM; give it only with --print, "
@@ -723,6 +748,8 @@ print_configuration(void)
         .tap = options.tap,
         .memory_mib = options.memory_mib,
         .slot = options.slot,
+        .has_root_port = options.root_port,
+        .reserves_slot = options.reserve_slot,
         .migratable = options.migratable,
     };
 

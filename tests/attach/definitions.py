@@ -100,7 +100,7 @@ def undo(bed):
              and 'secret' not in text, text)
         h1.sh(attach)
         xml, export = state(h1, name)
-        want('addr=11.0' in xml and 'vhost-user-fs-pci' in xml
+        want("slot='0x11'" in xml and 'vhost-user-fs-pci' in xml
              and "='private'" not in xml and "passwd='secret'" in xml, xml)
         for word in 'host=h1,*', 'vlan=5', 'ip=10.0.0.8/24', 'dhcp=true':
             want(word in export, f'{word} is not in\n{export}')

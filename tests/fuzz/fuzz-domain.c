@@ -21,6 +21,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .socket_path = "/s",
         .tap = size & 1 ? "t0" : NULL,
         .slot = size & 2 ? 0x11 : 0,
+        .reserves_slot = size & 4,
+        .has_root_port = size & 8,
         .mac = { 2, 0, 0, 0, 0, 1 },
     };
     char *first = NULL;

@@ -17,6 +17,14 @@ from runner import SOURCE, case, want
 UPGRADES = {'bookworm': ('bookworm-security', 'linux-{}-6.12-cloud-amd64'),
             'trixie': ('trixie-backports', 'linux-{}-cloud-amd64')}
 
+# As from virt-install, with the VM's own NIC behind a root port.
+Q35 = ('-machine', 'q35', '-device', 'pcie-root-port,id=r1,chassis=1,addr=2',
+       '-device', 'virtio-net-pci,bus=r1,romfile=')
+
+# The one NIC that a cloud image without a network configuration brings up.
+FALLBACK_NIC = ("python3 -c 'import cloudinit.net; "
+                "print(cloudinit.net.find_fallback_nic())'")
+
 
 def network_file():
     page = (SOURCE / 'Documentation/howto/guests.rst').read_text()
@@ -51,7 +59,9 @@ def boot_and_ping(bed, root):
                   port)
     try:
         guest.start_device()
-        guest.start_qemu(kernel_options=roots.KERNEL_OPTIONS)
+        guest.boot([
+            *what.command(roots.KERNEL_OPTIONS.replace('net.ifnames=0', '')),
+            *Q35, *guest.device_arguments('--root-port')])
         guest.wait_booted()
         rping(guest)
         want(not guest.run('ip route show default'), 'a default route')
@@ -61,13 +71,20 @@ def boot_and_ping(bed, root):
                   'dpkg --triggers-only ovs-pvrdma-guest')
         rping(guest)
         bed.notes.append('rping on Linux ' + guest.run('uname -r'))
+
+        # cloud-init chooses before any link is up.
+        guest.run('ip link set group default down')
+        driver = guest.run(f'readlink /sys/class/net/$({FALLBACK_NIC})/device/'
+                           'driver')
+        want('virtio_net' in driver, f'cloud-init configures {driver}')
     finally:
         guest.stop()
 
 
 def install(release, bed):
     root = roots.make(bed.directory / release, (release, UPGRADES[release][0]),
-                      'rdmacm-utils dkms')
+                      'rdmacm-utils dkms cloud-init')
+    root.write('etc/cloud/cloud-init.disabled', '')
     root.write('etc/systemd/network/rdma.network', network_file())
     root.sh('systemctl enable systemd-networkd; apt-get update')
     shutil.copy(bed.debs['ovs-pvrdma-guest'], root.path / 'guest.deb')

@@ -195,7 +195,8 @@ class Reader:
         """Returns what the guest's kernel has said of NVMe."""
         h1, h2 = self.h1, self.h2
         with h2.domain('target', **h2.guest_parts('target')), \
-                h1.domain('vm1', **h1.guest_parts('vm1')) as before:
+                h1.domain('vm1', machine='q35',
+                          **h1.guest_parts('vm1')) as before:
             port = Port('target', 50)
             h2.sh(f'pvrdma-ctl vm-attach dvs0 target ip={port.ip}/24; '
                   'virsh start --paused target')

@@ -181,6 +181,7 @@ check_vm(struct doctor *doctor, const char *name, const struct json *port)
         const char *problem = probe_get_string(vm, "problem");
 
         if (vm) {
+            doctor->has_vm = true;
             doctor_check_code(doctor, name, probe_get_integer(session, "pid"));
         }
         if (problem[0]) {

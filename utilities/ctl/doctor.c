@@ -214,6 +214,9 @@ check_host(struct doctor *doctor, struct probe probes[N_LOCAL_PROBES])
     doctor_check_cluster(doctor);
     doctor_check_ports(doctor);
     doctor_check_limits(doctor);
+    if (doctor->has_vm) {
+        doctor_check_shared_ram(doctor);
+    }
     doctor_check_qemu(doctor);
 }
 

@@ -69,6 +69,7 @@ struct doctor {
     int64_t ca_not_after;       /* Of the CA that was reported last, or 0. */
     int handshakes_ms;          /* Spent on fetching certificates. */
     bool keys_closed;           /* This user may not read the host's keys. */
+    bool has_vm;                /* A checked port has a VM's device. */
     bool no_traces;             /* ofproto/trace has failed once. */
     struct shash clocks;        /* Of doctor-clocks.c, by host. */
     struct json *findings;      /* An array with an object for each line. */
@@ -101,6 +102,8 @@ void doctor_check_roce_uplink(struct doctor *, const struct json *uplink);
 void doctor_check_tap(struct doctor *, const char *name,
                       const struct json *port);
 void doctor_check_limits(struct doctor *);
+void doctor_check_shared_ram(struct doctor *);
+void doctor_check_selinux(struct doctor *);
 void doctor_check_qemu(struct doctor *);
 
 #endif /* ctl/doctor.h */

@@ -8,7 +8,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "frontend/vm/migration/carrier.h"
 #include "tool.h"
+#include "vm/domain-pci.h"
 #include "vm/print.h"
 #include "vm/qemu-option.h"
 #include "vm/xml-edit.h"
@@ -25,6 +27,7 @@ struct domain {
     char mac[PRINT_MAC_SIZE];   /* 'vm.mac' as text. */
     char *old_id;               /* The device's id in the input, or NULL. */
     int old_slot;               /* The device's slot in the input, or -1. */
+    xmlNode *expander;          /* The device's own in the input, or NULL. */
     xmlNode *nic;               /* The <interface> for function 0, or NULL. */
     xmlNode *commandline;       /* The parent of new arguments. */
     xmlNode *next_arg;          /* The sibling after them, or NULL. */
@@ -145,6 +148,10 @@ find_old_device(struct domain *d)
             free(d->old_id);
             d->old_id = qemu_option_get(pair.value, "id");
             d->old_slot = qemu_option_root_slot(pair.value);
+            if (option_has(&pair, "bus", DOMAIN_PCI_ROOT_PORT)) {
+                d->vm.has_root_port = true;
+                d->expander = domain_pci_find(d->root, DOMAIN_PCI_EXPANDER);
+            }
             if (!is_first || !d->old_id
                 || strncmp(d->old_id, PRINT_ID, strlen(PRINT_ID)) != 0) {
                 return ERROR_AT(pair.value_arg, "a device that --print did "
@@ -175,6 +182,46 @@ slot_of(xmlNode *device)
            && !strtoul(xml_get(address, "bus"), NULL, 0) ? (int) slot : -1;
 }
 
+static bool
+is_q35(const struct domain *d)
+{
+    return strstr(xml_get(xml_child(xml_child(d->root, "os"), "type"),
+                          "machine"), "q35");
+}
+
+/* Sets 'd->vm.bus' wherever QEMU would choose an expander. */
+static char *
+choose_bus(struct domain *d)
+{
+    if (!d->vm.has_root_port) {
+        if (domain_pci_has_expander(d->root)) {
+            d->vm.bus = is_q35(d) ? "pcie.0" : "pci.0";
+        }
+        return NULL;
+    }
+    if (!is_q35(d)) {
+        return ERROR_AT(d->root, "only a q35 machine has root ports; leave "
+                        "--root-port out");
+    }
+
+    const xmlNode *rival = domain_pci_find_bus_rival(d->root);
+    if (d->expander) {
+        d->old_slot = slot_of(d->expander);
+    } else if (!rival) {
+        rival = domain_pci_find(d->root, DOMAIN_PCI_EXPANDER);
+    }
+    if (rival) {
+        return ERROR_AT(rival, "the root port needs the PCI buses %d and %d, "
+                        "and controller %s takes one; give that another "
+                        "busNr, or leave --root-port out",
+                        CARRIER_EXPANDER_BUS, CARRIER_ROOT_PORT_BUS,
+                        xml_get(rival, "index"));
+    }
+    d->vm.bus = DOMAIN_PCI_ROOT_PORT;
+    d->vm.reserves_slot = true;
+    return NULL;
+}
+
 /* Stores the element that occupies each slot in 'owners', apart from those of
  * the device itself. */
 static void
@@ -183,7 +230,7 @@ find_slot_owners(const struct domain *d, xmlNode *owners[QEMU_N_SLOTS])
     xmlNode *type = xml_child(xml_child(d->root, "os"), "type");
 
     /* The chipset's own functions need no element. */
-    if (strstr(xml_get(type, "machine"), "q35")) {
+    if (is_q35(d)) {
         owners[0x1f] = type;
     } else {
         owners[1] = type;
@@ -191,7 +238,7 @@ find_slot_owners(const struct domain *d, xmlNode *owners[QEMU_N_SLOTS])
     XML_FOR_EACH (device, d->devices) {
         int slot = slot_of(device);
 
-        if (slot >= 0 && device != d->nic) {
+        if (slot >= 0 && device != d->nic && device != d->expander) {
             owners[slot] = device;
         }
     }
@@ -279,6 +326,29 @@ check_ids(const struct domain *d)
 
 /* --- The vmxnet3 as an <interface> --- */
 
+/* Returns true if 'device' is the <interface> that reserves the slot of the
+ * device in the input. */
+static bool
+is_placeholder(const struct domain *d, xmlNode *device)
+{
+    const char *alias = domain_pci_get_alias(device);
+
+    return d->old_id && !strncmp(alias, "ua-", 3)
+           && print_id_belongs(alias + 3, d->old_id);
+}
+
+static bool
+is_in_old_slot(const struct domain *d, xmlNode *device)
+{
+    if (!d->expander) {
+        return d->old_slot > 0 && slot_of(device) == d->old_slot;
+    }
+
+    const xmlNode *port = domain_pci_find(d->root, DOMAIN_PCI_ROOT_PORT);
+    return port && strtoul(xml_get(port, "index"), NULL, 0) == strtoul(
+        xml_get(xml_child(device, "address"), "bus"), NULL, 0);
+}
+
 static bool
 is_companion(const struct domain *d, xmlNode *device)
 {
@@ -288,7 +358,7 @@ is_companion(const struct domain *d, xmlNode *device)
            && (!strcasecmp(mac, d->mac)
                || (d->vm.tap
                    && xml_has(xml_child(device, "target"), "dev", d->vm.tap))
-               || (d->old_slot > 0 && slot_of(device) == d->old_slot
+               || (is_in_old_slot(d, device)
                    && xml_has(xml_child(device, "model"), "type", "vmxnet3")));
 }
 
@@ -314,34 +384,61 @@ find_nic(struct domain *d)
     return NULL;
 }
 
+/* libvirt has no type of <interface> for the device's socket.  QEMU gets an
+ * unused back end of type "user", which opens nothing on the host. */
 static void
-write_nic(struct domain *d)
+connect_placeholder(struct domain *d)
 {
-    xmlNode *nic = d->nic;
-    char slot[sizeof "0x00"];
+    char *id = print_device_id(&d->vm);
+    char *alias = xasprintf("ua-%s-nic", id);
+    char *netdev = xasprintf("%s-net", id);
 
-    if (!nic) {
-        nic = xml_add(xml_ensure(d->root, "devices"), NULL, NULL, "interface");
-        xml_set(nic, "type", "ethernet");
+    if (strcmp(domain_pci_get_alias(d->nic), alias) != 0) {
+        domain_pci_remove_override(d->root, domain_pci_get_alias(d->nic));
+        xml_set(xml_ensure(d->nic, "alias"), "name", alias);
     }
-    xml_set(xml_ensure(nic, "mac"), "address", d->mac);
-    if (d->vm.tap) {
-        xml_set(xml_ensure(nic, "target"), "dev", d->vm.tap);
-    }
-    if (!d->nic) {
-        xml_set(xml_child(nic, "target"), "managed", "no");
-        xml_set(xml_ensure(nic, "model"), "type", "vmxnet3");
-        xml_set(xml_ensure(nic, "rom"), "enabled", "no");
+    domain_pci_override(d->root, alias, "netdev", "string", netdev);
+    free(netdev);
+    free(alias);
+    free(id);
+}
+
+static void
+write_nic(struct domain *d, bool as_placeholder)
+{
+    if (!as_placeholder && is_placeholder(d, d->nic)) {
+        domain_pci_remove_override(d->root, domain_pci_get_alias(d->nic));
+        xml_remove(d->nic);
+        d->nic = NULL;
     }
 
-    xmlNode *address = xml_ensure(nic, "address");
-    snprintf(slot, sizeof slot, "0x%02x", d->vm.slot % QEMU_N_SLOTS);
-    xml_set(address, "type", "pci");
-    xml_set(address, "domain", "0x0000");
-    xml_set(address, "bus", "0x00");
-    xml_set(address, "slot", slot);
-    xml_set(address, "function", "0x0");
-    xml_set(address, "multifunction", "on");
+    bool is_new = !d->nic;
+    if (is_new) {
+        d->nic = xml_add(xml_ensure(d->root, "devices"), NULL, NULL,
+                         "interface");
+        xml_set(d->nic, "type", as_placeholder ? "user" : "ethernet");
+    }
+    xml_set(xml_ensure(d->nic, "mac"), "address", d->mac);
+    if (as_placeholder) {
+        connect_placeholder(d);
+    } else if (d->vm.tap) {
+        xml_set(xml_ensure(d->nic, "target"), "dev", d->vm.tap);
+        if (is_new) {
+            xml_set(xml_child(d->nic, "target"), "managed", "no");
+        }
+    }
+    if (is_new) {
+        xml_set(xml_ensure(d->nic, "model"), "type", "vmxnet3");
+        xml_set(xml_ensure(d->nic, "rom"), "enabled", "no");
+    }
+
+    if (d->vm.has_root_port) {
+        domain_pci_set_address(
+            d->nic, domain_pci_write_root_port(d->root, d->vm.slot), 0);
+    } else {
+        domain_pci_set_address(d->nic, 0, d->vm.slot);
+    }
+    xml_set(xml_child(d->nic, "address"), "multifunction", "on");
 }
 
 /* --- RAM --- */
@@ -463,9 +560,12 @@ add_option(void *d_, const char *option, char *value)
 
 /* Adds the new arguments, and removes the old ones, which all follow them. */
 static void
-write_options(struct domain *d, bool with_nic)
+write_options(struct domain *d, bool has_placeholder)
 {
-    print_options(&d->vm, with_nic, add_option, d);
+    if (has_placeholder) {
+        print_netdev(&d->vm, add_option, d);
+    }
+    print_options(&d->vm, !d->nic, add_option, d);
     if (d->old_id) {
         struct option_pair pair = {
             .value_arg = xmlPreviousElementSibling(d->next_arg),
@@ -490,19 +590,21 @@ edit(struct domain *d)
 
     error = error ? error : find_old_device(d);
     d->vm.migratable |= !error && has_old_carrier(d);
+    error = error ? error : choose_bus(d);
     error = error ? error : find_nic(d);
     error = error ? error : choose_slot(d);
     error = error ? error : check_ids(d);
     error = error ? error : check_nvdimms(d);
     error = error ? error : find_place(d);
     if (!error) {
-        bool has_interface = d->nic || d->vm.tap;
+        bool has_placeholder = !d->vm.tap
+            && (d->nic ? is_placeholder(d, d->nic) : d->vm.reserves_slot);
 
         share_ram(d);
-        if (has_interface) {
-            write_nic(d);
+        if (has_placeholder || d->nic || d->vm.tap) {
+            write_nic(d, has_placeholder);
         }
-        write_options(d, !has_interface);
+        write_options(d, has_placeholder);
     }
     return error;
 }

@@ -137,12 +137,37 @@ print_id_belongs(const char *id, const char *device_id)
     return false;
 }
 
+/* Returns the functions' slot on their own bus. */
+static unsigned int
+get_function_slot(const struct print_vm *vm)
+{
+    return vm->has_root_port ? 0 : vm->slot;
+}
+
+/* Prints -device in JSON.  Frees 'members', the further properties. */
 static void
-print_nic(const struct print_vm *vm, const char *id, print_option_func *print,
-          void *aux)
+print_function(const struct print_vm *vm, const char *driver,
+               const char *id_suffix, unsigned int function, char *members,
+               print_option_func *print, void *aux)
+{
+    char *bus = vm->bus ? xasprintf("\"bus\":\"%s\",", vm->bus) : NULL;
+    char *id = print_device_id(vm);
+
+    print(aux, "-device",
+          xasprintf("{\"driver\":\"%s\",\"id\":\"%s%s\",%s"
+                    "\"addr\":\"%02x.%u\",%s}", driver, id, id_suffix,
+                    bus ? bus : "", get_function_slot(vm), function, members));
+    free(id);
+    free(bus);
+    free(members);
+}
+
+/* Passes the option for the vmxnet3's back end to 'print'. */
+void
+print_netdev(const struct print_vm *vm, print_option_func *print, void *aux)
 {
     char *name = escape(vm->tap ? vm->tap : vm->socket_path, ",", ',');
-    char mac[PRINT_MAC_SIZE];
+    char *id = print_device_id(vm);
 
     if (vm->tap) {
         print(aux, "-netdev", xasprintf("tap,id=%s-net,ifname=%s,script=no,"
@@ -152,8 +177,27 @@ print_nic(const struct print_vm *vm, const char *id, print_option_func *print,
               xasprintf("stream,id=%s-net,server=off,addr.type=unix,"
                         "addr.path=%s" LISTENER_NIC_SUFFIX, id, name));
     }
+    free(id);
     free(name);
+}
+
+/* QEMU makes the devices that are in JSON last, so only those can name a bus
+ * that is in JSON.  Scripts may depend on the plain form elsewhere. */
+static void
+print_nic(const struct print_vm *vm, const char *id, print_option_func *print,
+          void *aux)
+{
+    char mac[PRINT_MAC_SIZE];
+
+    print_netdev(vm, print, aux);
     print_format_mac(vm, mac);
+    if (vm->bus) {
+        print_function(vm, "vmxnet3", "-nic", 0,
+                       xasprintf("\"netdev\":\"%s-net\",\"romfile\":\"\","
+                                 "\"multifunction\":true,\"mac\":\"%s\"", id,
+                                 mac), print, aux);
+        return;
+    }
     print(aux, "-device",
           xasprintf("vmxnet3,id=%s-nic,netdev=%s-net,addr=%02x.0,"
                     "multifunction=on,romfile=,mac=%s", id, id, vm->slot,
@@ -166,6 +210,12 @@ print_blocker(const struct print_vm *vm, const char *id,
 {
     print(aux, "-object", xasprintf("memory-backend-memfd,id=%s-blocker-ram,"
                                     "size=4096,share=on", id));
+    if (vm->bus) {
+        print_function(vm, "ivshmem-plain", "-blocker", 2,
+                       xasprintf("\"memdev\":\"%s-blocker-ram\","
+                                 "\"master\":\"off\"", id), print, aux);
+        return;
+    }
     print(aux, "-device", xasprintf("ivshmem-plain,id=%s-blocker,"
                                     "memdev=%s-blocker-ram,master=off,"
                                     "addr=%02x.2", id, id, vm->slot));
@@ -175,8 +225,8 @@ static void
 print_carrier(const struct print_vm *vm, const char *id,
               print_option_func *print, void *aux)
 {
-    unsigned int n_queues = (vm->slot - CARRIER_FIRST_SLOT) % CARRIER_N_SLOTS
-                            + 1;
+    unsigned int n_queues = (get_function_slot(vm) - CARRIER_FIRST_SLOT)
+                            % CARRIER_N_SLOTS + 1;
     char *path = escape(vm->socket_path, ",", ',');
 
     print(aux, "-chardev", xasprintf("socket,id=%s-carrier-socket,path=%s"
@@ -185,12 +235,11 @@ print_carrier(const struct print_vm *vm, const char *id,
     /* QEMU makes the devices that are in JSON last, and pvrdma-vm answers the
      * carrier only once it has the vfio-user client.  OVMF would wait forever
      * for the carrier's file system, but skips one whose tag is not ASCII. */
-    print(aux, "-device",
-          xasprintf("{\"driver\":\"vhost-user-fs-pci\",\"id\":\"%s-carrier\","
-                    "\"addr\":\"%02x.2\",\"chardev\":\"%s-carrier-socket\","
-                    "\"tag\":\"%s\\u00b7carrier\",\"queue-size\":16,"
-                    "\"num-request-queues\":%u}", id, vm->slot, id, id,
-                    n_queues));
+    print_function(vm, "vhost-user-fs-pci", "-carrier", 2,
+                   xasprintf("\"chardev\":\"%s-carrier-socket\","
+                             "\"tag\":\"%s\\u00b7carrier\",\"queue-size\":16,"
+                             "\"num-request-queues\":%u", id, id, n_queues),
+                   print, aux);
     print(aux, "-chardev", xasprintf("socket,id=%s-qtest-socket,path=%s"
                                      LISTENER_QTEST_SUFFIX, id, path));
     print(aux, "-object", xasprintf("qtest,id=%s-qtest,"
@@ -214,16 +263,31 @@ print_options(const struct print_vm *vm, bool with_nic,
 
     /* QEMU takes the socket only as JSON.  Writes must not be posted, since
      * the driver reads the capabilities from RAM straight after one. */
-    print(aux, "-device",
-          xasprintf("{\"driver\":\"vfio-user-pci\",\"id\":\"%s\","
-                    "\"addr\":\"%02x.1\",\"x-no-posted-writes\":true,"
-                    "\"x-msg-timeout\":" MSG_TIMEOUT_MS ","
-                    "\"socket\":{\"type\":\"unix\",\"path\":\"%s\"}}", id,
-                    vm->slot, path));
+    print_function(vm, "vfio-user-pci", "", 1,
+                   xasprintf("\"x-no-posted-writes\":true,"
+                             "\"x-msg-timeout\":" MSG_TIMEOUT_MS ","
+                             "\"socket\":{\"type\":\"unix\",\"path\":\"%s\"}",
+                             path), print, aux);
 
     (vm->migratable ? print_carrier : print_blocker)(vm, id, print, aux);
     free(id);
     free(path);
+}
+
+/* QEMU puts a device without a bus on the latest expander.  In JSON the
+ * expander comes after the VM's other devices.  The I/O space has room for
+ * only about ten bridges' windows, and no function needs one. */
+static void
+print_root_port(const struct print_vm *vm, print_option_func *print, void *aux)
+{
+    print(aux, "-device",
+          xasprintf("{\"driver\":\"pxb-pcie\",\"id\":\"" PRINT_EXPANDER_ID
+                    "\",\"bus\":\"pcie.0\",\"addr\":\"%02x.0\",\"bus_nr\":%d}",
+                    vm->slot, CARRIER_EXPANDER_BUS));
+    print(aux, "-device",
+          xasprintf("{\"driver\":\"pcie-root-port\",\"id\":\""
+                    PRINT_ROOT_PORT_ID "\",\"bus\":\"" PRINT_EXPANDER_ID
+                    "\",\"slot\":" PRINT_PHYSICAL_SLOT ",\"io-reserve\":0}"));
 }
 
 /* '*separatorp_' is the text to print before the option. */
@@ -265,7 +329,13 @@ print_qemu(const struct print_vm *vm)
                                      vm->memory_mib));
         free(id);
     }
-    print_options(vm, true, print_shell_option, &separator);
+
+    struct print_vm placed = *vm;
+    if (vm->has_root_port) {
+        print_root_port(vm, print_shell_option, &separator);
+        placed.bus = PRINT_ROOT_PORT_ID;
+    }
+    print_options(&placed, true, print_shell_option, &separator);
     putchar('\n');
 }
 

@@ -20,6 +20,12 @@
  * QEMU's ids of these contain the slot, unless that is the default, so that a
  * VM can have several devices.
  *
+ * On q35 the VM's own NICs are behind root ports, and the name of a vmxnet3 on
+ * the root bus sorts before theirs.  cloud-init then configures only the
+ * vmxnet3.  With 'has_root_port' the slot holds an expander instead, and the
+ * functions are behind that expander's root port.  An expander has fixed bus
+ * numbers, so it renames no NIC, and no later bridge renames the vmxnet3.
+ *
  * Place: pvrdma-vm.c, for --print, domain.c and proxmox/.  The output goes to
  * stdout. */
 
@@ -30,6 +36,9 @@
 #define PRINT_DEFAULT_SLOT 0x10
 
 #define PRINT_ID "pvrdma"       /* The beginning of each id. */
+#define PRINT_EXPANDER_ID PRINT_ID "-expander"
+#define PRINT_ROOT_PORT_ID PRINT_ID "-root-port"
+#define PRINT_PHYSICAL_SLOT "127"       /* udev names the vmxnet3 after it. */
 #define PRINT_MAC_SIZE sizeof "00:00:00:00:00:00"
 #define PRINT_QEMU_XMLNS "http://libvirt.org/schemas/domain/qemu/1.0"
 
@@ -38,6 +47,9 @@ struct print_vm {
     const char *tap;            /* Companion's tap; NULL for RDMA only. */
     uint64_t memory_mib;        /* The VM's RAM; 0 leaves it out. */
     unsigned int slot;          /* 1 to 31; 0 lets domain.c choose. */
+    const char *bus;            /* The functions' bus; NULL: QEMU's choice. */
+    bool has_root_port;         /* 'bus' is the device's own root port. */
+    bool reserves_slot;         /* For domain.c: the vmxnet3 is an element. */
     bool migratable;
     uint8_t mac[6];             /* The port's. */
 };
@@ -49,6 +61,7 @@ void print_libvirt(const struct print_vm *);
 /* Takes an option of QEMU and its value, and frees the value. */
 typedef void print_option_func(void *aux, const char *option, char *value);
 
+void print_netdev(const struct print_vm *, print_option_func *, void *aux);
 void print_options(const struct print_vm *, bool with_nic, print_option_func *,
                    void *aux);
 char *print_device_id(const struct print_vm *);

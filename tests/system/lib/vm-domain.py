@@ -225,6 +225,33 @@ def companion():
     refuse(own.replace('vmxnet3', 'e1000'), "<model type='vmxnet3'/>")
 
 
+def reserves():
+    def overrides(text):
+        return re.findall(r'property name="(.*?)" type="\w+" value="(.*?)"',
+                          text)
+
+    text = add(add(SAMPLE), '--reserve-slot')
+    assert arguments(text) == wanted()[:2] + wanted()[4:]
+    assert overrides(text) == [('netdev', 'pvrdma-net')]
+    assert overrides(add(text, '--slot=9')) == [('netdev', 'pvrdma-09-net')]
+    assert canonical(add(text, '--tap=t0')) \
+        == canonical(add(SAMPLE, '--tap=t0'))
+
+    text = add(add(text, '--root-port', '--migratable'), '--slot=9')
+    devices = ElementTree.fromstring(text).find('devices')
+    expander, port = devices.findall('controller')[-2:]
+    assert [(one.find('address').get('slot'),
+             str(int(one.find('address').get('bus'), 0)))
+            for one in (expander, port, devices.findall('interface')[-1])] \
+        == [('0x09', '0'), ('0x00', expander.get('index')),
+            ('0x00', port.get('index'))]
+    assert text.count('vmxnet3') == 1
+    assert json.loads(arguments(text)[7])['num-request-queues'] == 17
+    assert 'netdev' not in add(text, '--tap=t0')
+    refuse(text, 'needs the PCI buses 126 and 127', '--root-port', port='p2')
+    refuse(SAMPLE.replace('q35', 'i440fx'), 'only a q35', '--root-port')
+
+
 def refusals():
     refuse('', 'empty.*virsh dumpxml')
     refuse(' ' * (11 << 20), 'too large')
@@ -251,6 +278,8 @@ def refusals():
             (('--print=libvirt', '--domain=.'), 1, 'Is a directory'),
             (('--print=qemu', '--domain=-'), 2, 'only with --print libvirt'),
             (('--domain=-',), 2, 'only with --print libvirt'),
+            (('--print=qemu', '--reserve-slot'), 2, 'libvirt --domain'),
+            (('--print=libvirt', '--root-port'), 2, 'libvirt --domain'),
             (('--slot=5',), 2, 'only with --print'),
             (('--migratable',), 2, 'only with --print'),
             ((*DOMAIN, '--memory=1G'), 2, 'keeps its own size')):

@@ -5,6 +5,8 @@
     commands.py   vm-attach and vm-detach, which pvrdma-ctl hands over
       port.py       the port, through pvrdma-ctl
       virsh.py      the domain and its QEMU
+      placement.py  the device's place on the PCI bus
+      ram.py        what shared RAM costs
       undo.py       what "pvrdma-vm --print libvirt" changed, and the way back
     hook.py       libvirt's hook
       devices.py    starts and stops pvrdma-vm; also for Proxmox's hookscript

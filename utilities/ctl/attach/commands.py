@@ -16,7 +16,7 @@ from typing import NoReturn, Optional
 from xml.dom.minidom import Element
 
 from . import PORT_NAME, Error, complain, mark, printable, reason, run, undo
-from . import xmltree
+from . import placement, ram, xmltree
 from .port import Denied, Port, find_setting
 from .virsh import Domain, check_machine
 
@@ -80,6 +80,7 @@ class Command:
         self.bindir = bindir
         self.options = options
         self.lines: list[str] = []      # For the standard output.
+        self.displacement = ''          # Why the best place is not free.
         self.domain = Domain(options.connect, options.domain)
         self.root = self.domain.read()
         self.mark = mark.read(self.root)
@@ -111,22 +112,29 @@ class Command:
         old = mark.read(root)
         return root, bool(old and undo.revert(old, root))
 
+    def print_domain(self, before: Element, words: list[str]) -> Element:
+        """Has pvrdma-vm add the device, in the best place that is free."""
+        refusal = ''
+        for place in placement.choices(self.root, self.options.slot):
+            result = run(self.bindir / 'pvrdma-vm', f'--port={self.port.name}',
+                         '--print=libvirt', '--migratable', '--domain=-',
+                         *place, *words, text_in=xmltree.to_text(before))
+            if not result.returncode:
+                self.displacement = refusal.partition(';')[0]
+                return xmltree.parse(result.stdout)
+            refusal = re.sub(r'^(standard input: )?(line \d+: )?'
+                             r'|, or leave --[\w-]+ out', '',
+                             reason(result).splitlines()[-1])
+        raise Error(f'domain {self.domain.name}: {refusal}')
+
     def with_device(self, tap: Optional[str], *more: str) -> Element:
         before = self.without_device()[0]
         socket = self.domain.socket_dir() / f'{self.port.name}.sock'
-        result = run(self.bindir / 'pvrdma-vm', f'--port={self.port.name}',
-                     f'--socket={socket}', '--print=libvirt', '--migratable',
-                     '--domain=-', f'--slot={self.options.slot or "auto"}',
-                     *([f'--tap={tap}'] if tap else []), *more,
-                     text_in=xmltree.to_text(before))
-        if result.returncode:
-            raise Error(f'domain {self.domain.name}: ' + re.sub(
-                r'^(standard input: )?(line \d+: )?', '',
-                reason(result).splitlines()[-1]).replace(
-                    ', or leave --migratable out', ''))
-        after = xmltree.parse(result.stdout)
-        undo.record(mark.write(after, self.port.switch, self.port.name,
-                               socket), before, after)
+        after = self.print_domain(before, [
+            f'--socket={socket}', *([f'--tap={tap}'] if tap else []), *more])
+        undo.record(mark.write(after, self.port.switch, self.port.name, socket,
+                               bool(placement.find_expander(after))),
+                    before, after)
         return after
 
     def attach_new_port(self) -> None:
@@ -182,6 +190,11 @@ class Command:
                 f'Restart the domain to give it the device: shut '
                 f'{self.domain.name} down, and start it with virsh.  A reboot '
                 'within the guest is not enough.')
+        self.lines += ram.losses(self.root)
+        if self.displacement:
+            warn(f'{self.displacement}, so the device gets another address; '
+                 "make the guest's network configuration name each NIC by its "
+                 'MAC address')
         if not HOOK.exists():
             warn(f'{HOOK} is missing, so nothing starts the device with the '
                  'domain; install the package ovs-pvrdma, or copy that file '

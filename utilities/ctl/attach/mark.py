@@ -6,7 +6,10 @@
                    domain='UUID' switch='dvs0' port='vm1' socket='PATH'>
 
 Its children are undo.py's.  The element travels with the domain to other
-hosts and into saved images, so later releases must go on reading version 1."""
+hosts and into saved images, so later releases must go on reading version 1.
+
+Version 2 differs only in its number.  It marks a device behind a root port,
+and so keeps the VM from hosts with release 0.4.0, which cannot restore one."""
 import dataclasses
 from pathlib import Path
 from typing import Optional
@@ -15,7 +18,7 @@ from xml.dom.minidom import Element
 from . import PORT_NAME, Error, xmltree
 
 URI = 'urn:ovs-pvrdma:libvirt'          # The hook's script has it too.
-VERSION = '1'
+VERSIONS = ('1', '2')
 
 
 @dataclasses.dataclass
@@ -47,7 +50,7 @@ def read(domain: Element) -> Optional[Mark]:
             continue
         name = xmltree.get(domain, 'name')
         value = element.getAttribute
-        if value('version') != VERSION:
+        if value('version') not in VERSIONS:
             raise Error(f'domain {name} was attached by a later release of '
                         'ovs-pvrdma; upgrade this host')
         mark = Mark(element, value('domain'), value('switch'), value('port'),
@@ -60,11 +63,12 @@ def read(domain: Element) -> Optional[Mark]:
     return None
 
 
-def write(domain: Element, switch: str, port: str, socket: Path) -> Mark:
+def write(domain: Element, switch: str, port: str, socket: Path,
+          has_root_port: bool) -> Mark:
     metadata = (xmltree.find(domain, 'metadata')
                 or xmltree.add(domain, None, 'metadata', {}))
     uuid = xmltree.get(domain, 'uuid')
     element = xmltree.add(metadata, URI, 'pvrdma:device', {
-        'xmlns:pvrdma': URI, 'version': VERSION, 'domain': uuid,
-        'switch': switch, 'port': port, 'socket': str(socket)})
+        'xmlns:pvrdma': URI, 'version': VERSIONS[has_root_port],
+        'domain': uuid, 'switch': switch, 'port': port, 'socket': str(socket)})
     return Mark(element, uuid, switch, port, socket)

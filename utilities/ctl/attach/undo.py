@@ -9,6 +9,7 @@ changes in the mark, and not a copy of the old XML:
     <set path= name= to= [from=]>       an attribute
     <option id=>                        an option of QEMU, new or rewritten
     <former name= value=>               an option that was replaced
+    <override alias=>                   a new device of <qemu:override>
     <sharers count=>                    other devices that need shared RAM
 """
 import re
@@ -21,6 +22,9 @@ from .mark import Mark
 QEMU_URI = 'http://libvirt.org/schemas/domain/qemu/1.0'
 OPTION_ID = re.compile(r'(?:,id=|"id":")(pvrdma[^,"]*)')
 
+# A new element of these kinds goes as a whole.
+WHOLE = ('devices/interface', 'devices/controller')
+
 
 class Option(NamedTuple):
     """Two <qemu:arg>, of which the second has an id of pvrdma-vm's."""
@@ -30,14 +34,19 @@ class Option(NamedTuple):
     value: Element
 
 
-def commandlines(domain: Element) -> list[Element]:
+def sections(domain: Element, name: str) -> list[Element]:
     return [child for child in xmltree.elements(domain)
-            if (child.namespaceURI, child.localName)
-            == (QEMU_URI, 'commandline')]
+            if (child.namespaceURI, child.localName) == (QEMU_URI, name)]
+
+
+def overrides(domain: Element) -> dict[str, Element]:
+    return {device.getAttribute('alias'): device
+            for section in sections(domain, 'override')
+            for device in xmltree.elements(section)}
 
 
 def options(domain: Element) -> list[Option]:
-    args = [child for line in commandlines(domain)
+    args = [child for line in sections(domain, 'commandline')
             for child in xmltree.elements(line) if child.localName == 'arg']
     return [Option(match[1], name, value)
             for name, value in zip(args, args[1:])
@@ -56,6 +65,7 @@ def step(element: Element) -> str:
     """Names 'element' among its siblings in a way that outlasts edits."""
     identity = {
         'cell': element.getAttribute('id'),
+        'controller': xmltree.get(element, 'alias', 'name'),
         'interface': xmltree.get(element, 'mac', 'address'),
         'memory': ','.join(filter(None, (
             xmltree.get(element, 'address', name)
@@ -87,10 +97,10 @@ def pair(old: Optional[Element], new: Element,
 
 def record(mark: Mark, before: Element, after: Element) -> None:
     for path, old, new in pair(before, after):
-        if re.match(r'devices/interface[^/]*/', path) and any(
+        if path.startswith(WHOLE) and any(
                 path.startswith(added['path'] + '/')
                 for added in mark.records('added')):
-            continue                    # A new interface goes as a whole.
+            continue
         if not old:
             mark.add('added', {'path': path})
         values = xmltree.attributes(old) if old else {}
@@ -103,6 +113,8 @@ def record(mark: Mark, before: Element, after: Element) -> None:
     for option in options(before):
         mark.add('former', {'name': option.name.getAttribute('value'),
                             'value': option.value.getAttribute('value')})
+    for alias in sorted(overrides(after).keys() - overrides(before).keys()):
+        mark.add('override', {'alias': alias})
     mark.add('sharers', {'count': str(count_sharers(before))})
 
 
@@ -117,9 +129,12 @@ def revert_options(mark: Mark, domain: Element) -> None:
     for option in ours:
         xmltree.remove(option.name)
         xmltree.remove(option.value)
-    for line in commandlines(domain):
-        if not xmltree.elements(line):
-            xmltree.remove(line)
+    for alias, device in overrides(domain).items():
+        if {'alias': alias} in mark.records('override'):
+            xmltree.remove(device)
+    for one in sections(domain, 'commandline') + sections(domain, 'override'):
+        if not xmltree.elements(one):
+            xmltree.remove(one)
 
 
 def revert(mark: Mark, domain: Element) -> bool:
@@ -132,8 +147,7 @@ def revert(mark: Mark, domain: Element) -> bool:
     def located(tag: str) -> list[tuple[Element, dict[str, str]]]:
         return [(element, change) for change in mark.records(tag)
                 if (element := lookup(domain, change.get('path', '')))
-                and (not stays_shared
-                     or change['path'].startswith('devices/interface'))]
+                and (not stays_shared or change['path'].startswith(WHOLE))]
 
     # Reverting an attribute may change a path.
     sets, additions = located('set'), located('added')
@@ -145,7 +159,7 @@ def revert(mark: Mark, domain: Element) -> bool:
             else:
                 element.removeAttribute(name)
     for element, _ in reversed(additions):
-        if element.tagName == 'interface' or not (
+        if f'devices/{element.tagName}' in WHOLE or not (
                 xmltree.attributes(element) or xmltree.elements(element)):
             xmltree.remove(element)
     revert_options(mark, domain)

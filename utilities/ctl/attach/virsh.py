@@ -15,7 +15,7 @@ QEMU_TIMEOUT_S = 60
 
 # What "pvrdma-vm --print libvirt --migratable" uses, by the option of QEMU.
 QEMU_TYPES = {'-device': ('vfio-user-pci', 'vmxnet3', 'vhost-user-fs-pci'),
-              '-object': ('qtest',)}
+              '-object': ('qtest',), '-netdev': ('user',)}
 
 
 class Domain:

@@ -373,8 +373,8 @@ write_owner_check(const char *name, const char *port, FILE *out)
     }
     fprintf(out, "owner=%lu\n"
             "if [ \"$2\" = pre-start ] && [ \"$1\" != \"$owner\" ]; then\n"
-            "    echo \"port %s belongs to VM $owner; remove the device from\""
-            " \\\n"
+            "    echo \"port %s belongs to VM $owner; remove the device "
+            "from\" \\\n"
             "        \"'args' and 'hookscript' of VM $1, or change 'owner' in "
             "$0\" >&2\n"
             "    exit 1\n"
@@ -400,8 +400,8 @@ write_hookscript(const struct conf *conf, const char *port, FILE *out)
     fputs("#!/bin/sh\n"
           "# Proxmox VE calls this with a VM's id and a phase.  It runs the "
           "VM's\n"
-          "# PVRDMA device, and must exist on each node that may run the VM.\n",
-          out);
+          "# PVRDMA device, and must exist on each node that may run the "
+          "VM.\n", out);
     write_owner_check(conf->name, port, out);
     fputs("unit=", out);
     args_write_word(out, PVRDMA_PKGLIBEXECDIR "/pvrdma-vm-unit");

@@ -299,8 +299,9 @@ check_transfer(struct vm_device *dev)
     }
     if (status->transfer == CARRIER_LOADING
         && dev->life.state == LIFE_LOADED) {
-        c->restoring = qtest_restore_pci(&c->qtest, slot, dev->pci_config,
-                                         &status->pci);
+        c->restoring = qtest_restore_pci(&c->qtest,
+                                         slot ? 0 : CARRIER_ROOT_PORT_BUS,
+                                         slot, dev->pci_config, &status->pci);
         if (migration_report(dev, c->restoring ? REFUSAL_NONE
                                                : REFUSAL_NO_QTEST)) {
             return true;

@@ -36,9 +36,12 @@
 
 /* No message tells the device its PCI slot, so the carrier's number of request
  * queues does: one for this slot, two for the next, and so on around the
- * bus. */
+ * bus.  Slot 0, which the host bridge has on the root bus, stands for the slot
+ * behind the device's own root port.  An expander fixes that bus's number. */
 #define CARRIER_FIRST_SLOT 0x10
 #define CARRIER_N_SLOTS 32
+#define CARRIER_EXPANDER_BUS 126
+#define CARRIER_ROOT_PORT_BUS (CARRIER_EXPANDER_BUS + 1)
 
 enum carrier_transfer {
     CARRIER_FAILED,

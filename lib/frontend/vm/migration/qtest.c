@@ -82,30 +82,31 @@ qtest_read_pci(struct qtest *q, const uint8_t config[256])
 }
 
 static void
-add_config(struct batch *b, unsigned int slot, const uint8_t config[256],
+add_config(struct batch *b, uint32_t address, const uint8_t config[256],
            unsigned int offset, size_t size)
 {
     add(b, "outl 0xcf8 0x%x\nout%c 0x%x 0x%x\n",
-        CONFIG_ENABLE | slot << 11 | FUNCTION << 8 | (offset & ~3U),
-        size == 4 ? 'l' : 'w', 0xcfc + offset % 4,
+        address | (offset & ~3U), size == 4 ? 'l' : 'w', 0xcfc + offset % 4,
         get_config(config, offset, size));
 }
 
-/* The same after giving 'config' and 'pci' to the function in 'slot'.  The
- * guest may have stopped between the two halves of a configuration access. */
+/* The same after giving 'config' and 'pci' to the function in 'slot' of
+ * 'bus'.  The guest may have stopped between the two halves of a configuration
+ * access. */
 bool
-qtest_restore_pci(struct qtest *q, unsigned int slot,
+qtest_restore_pci(struct qtest *q, unsigned int bus, unsigned int slot,
                   const uint8_t config[256], const struct state_pci *pci)
 {
+    uint32_t address = CONFIG_ENABLE | bus << 16 | slot << 11 | FUNCTION << 8;
     const uint8_t *table = (const uint8_t *) pci->msix_table;
     struct batch b = { .text = "" };
 
     q->found_address = pci->config_address;
     add(&b, "inl 0xcf8\n" FOUND_MARK "\n");
     for (unsigned int bar = 0; bar <= ABI_BAR_UAR; bar++) {
-        add_config(&b, slot, config, PCI_BASE_ADDRESS_0 + 4 * bar, 4);
+        add_config(&b, address, config, PCI_BASE_ADDRESS_0 + 4 * bar, 4);
     }
-    add_config(&b, slot, config, PCI_COMMAND, 2);
+    add_config(&b, address, config, PCI_COMMAND, 2);
     if (table_address(config)) {
         add(&b, "write 0x%x %zu 0x", table_address(config), TABLE_SIZE);
         for (size_t i = 0; i < TABLE_SIZE; i++) {
@@ -113,8 +114,8 @@ qtest_restore_pci(struct qtest *q, unsigned int slot,
         }
         add(&b, "\n");
     }
-    add_config(&b, slot, config, config[PCI_CAPABILITY_LIST] + PCI_MSIX_FLAGS,
-               2);
+    add_config(&b, address, config,
+               config[PCI_CAPABILITY_LIST] + PCI_MSIX_FLAGS, 2);
     add(&b, "outl 0xcf8 0x%x\n", pci->config_address);
     return send_batch(q, &b, config);
 }

@@ -40,7 +40,7 @@ struct qtest {
 };
 
 bool qtest_read_pci(struct qtest *, const uint8_t config[256]);
-bool qtest_restore_pci(struct qtest *, unsigned int slot,
+bool qtest_restore_pci(struct qtest *, unsigned int bus, unsigned int slot,
                        const uint8_t config[256], const struct state_pci *);
 void qtest_set_address(const struct qtest *, uint32_t address);
 int qtest_run(struct qtest *, struct state_pci *);

@@ -1,0 +1,37 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""What a VM loses on this host when its RAM becomes shared."""
+import contextlib
+import re
+from pathlib import Path
+from typing import Iterator
+from xml.dom.minidom import Element
+
+from . import xmltree
+
+MM = Path('/sys/kernel/mm')
+SHMEM = 'transparent_hugepage/shmem_enabled'
+
+
+def setting(name: str) -> str:
+    """Returns the value in force, or '' if the kernel has no such file."""
+    with contextlib.suppress(OSError):
+        return re.sub(r'.*\[|\].*', '', (MM / name).read_text().strip())
+    return ''
+
+
+def losses(domain: Element) -> Iterator[str]:
+    """'domain' is the definition without the device."""
+    if (xmltree.find(domain, 'memoryBacking/hugepages')
+            or xmltree.get(domain, 'memoryBacking/access', 'mode')
+            == 'shared'):
+        return
+    if (setting('transparent_hugepage/enabled') != 'never'
+            and setting(SHMEM) in ('never', 'deny')):
+        yield ('The device needs shared RAM, for which this host has no '
+               'transparent huge pages.  To restore them, give this on each '
+               f'host, at each boot:\n    echo advise >{MM / SHMEM}')
+    if (setting('ksm/run') == '1'
+            and not xmltree.find(domain, 'memoryBacking/nosharepages')):
+        yield ('KSM does not merge shared RAM, so the VM may take more of the '
+               "host's memory than before.")
