@@ -150,8 +150,12 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/config/certificate.h \
 	vswitchd-plugin/agent/config/complaints.c \
 	vswitchd-plugin/agent/config/complaints.h \
+	vswitchd-plugin/agent/config/host-backup.c \
+	vswitchd-plugin/agent/config/host-backup.h \
 	vswitchd-plugin/agent/config/host-config.c \
 	vswitchd-plugin/agent/config/host-config.h \
+	vswitchd-plugin/agent/config/host-rows.c \
+	vswitchd-plugin/agent/config/host-rows.h \
 	vswitchd-plugin/agent/config/identity.c \
 	vswitchd-plugin/agent/config/identity.h \
 	vswitchd-plugin/agent/config/last-good.c \

@@ -15,6 +15,7 @@
 #include "agent/cluster/refill.h"
 #include "agent/cluster/remote-hosts.h"
 #include "agent/cluster/remote-ports.h"
+#include "agent/config/host-rows.h"
 #include "agent/config/last-good.h"
 #include "common/port-options.h"
 #include "common/setting.h"
@@ -82,6 +83,21 @@ fuzz_last_good(const struct json *json)
 }
 
 static void
+fuzz_host(const struct json *json)
+{
+    static struct ovsdb_idl *idl;
+
+    idl = idl ? idl : ovsdb_idl_create_unconnected(&ovsrec_idl_class, true);
+
+    struct ovsdb_idl_txn *txn = ovsdb_idl_txn_create(idl);
+    const struct ovsrec_open_vswitch *root = ovsrec_open_vswitch_insert(txn);
+
+    host_rows_restore(json, root, txn);
+    FUZZ_CHECK(!host_rows_conflict(json, root, "system-id"));
+    ovsdb_idl_txn_destroy(txn);
+}
+
+static void
 fuzz_values(const char *text)
 {
     static const struct setting_place place = { "Interface", "p1",
@@ -104,6 +120,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     fuzz_policy(json);
     fuzz_view(json);
     fuzz_last_good(json);
+    fuzz_host(json);
     fuzz_values(text);
     json_destroy(json);
     free(text);

@@ -42,6 +42,10 @@
 #define STATE_FILE_POLICY "pvrdma-policy.state"
 #define STATE_FILE_POLICY_VERSION 1
 
+/* The host's own settings and ports: agent/config/host-backup.h. */
+#define STATE_FILE_HOST "pvrdma-host.state"
+#define STATE_FILE_HOST_VERSION 1
+
 /* The other hosts and their ports: agent/cluster/last-view.h. */
 #define STATE_FILE_VIEW "pvrdma-view.state"
 

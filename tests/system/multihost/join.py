@@ -7,6 +7,7 @@ usage: join.py TEST...
 Runs in a bare sandbox with two hosts, whose own database is another cluster's
 here.  Each test starts where the one before it ends.
 """
+import hashlib
 import json
 import os
 import shlex
@@ -335,6 +336,117 @@ def test_shared():
     assert setting('h1', 'system-id') == 'h1' and name_file('h1').exists()
     assert 'h1-cert.pem' in vsctl('get-ssl')
     on('h1', 'pvrdma-cluster', 'stop')
+
+
+BACKUP = SANDBOX / 'h2/pvrdma-host.state'
+
+
+def delete_conf_db(*commands, reboot=True):
+    """'commands' of ovs-vsctl are the boot scripts of h2."""
+    def delete(host, daemon):
+        stop(host, daemon)
+        on(host, 'sh', '-ec', 'cd "$OVS_DBDIR"; rm conf.db; ovsdb-tool create '
+           'conf.db schema')
+
+    (SANDBOX / 'h2/schema').write_text(
+        on('h2', 'ovsdb-client', 'get-schema', 'Open_vSwitch'))
+    if reboot:
+        stop('h2', 'ovs-pvrdmad')
+    restart('h2', 'ovsdb-server', delete)
+    vsctl(' -- '.join(['--no-wait --retry init', *commands]), host='h2')
+    if reboot:
+        restart('h2', 'ovs-pvrdmad', lambda *_: None)
+
+
+def settings():
+    return select(
+        f'unix:{SANDBOX}/h2/db.sock', 'Open_vSwitch',
+        SSL='private_key certificate ca_cert external_ids',
+        Bridge='name datapath_type other_config external_ids',
+        Port='name tag protected external_ids',
+        Interface='name type options other_config external_ids '
+        'ingress_policing_rate'), [
+            setting('h2', key) for key in (
+                'system-id', 'pvrdma-remote', 'pvrdma-encap-ip',
+                'pvrdma-joined', 'pvrdma-allow-options')]
+
+
+def wait_said(words, *command):
+    wait_for(words, lambda: words in str(attempt(
+        'ovs-appctl', '-t', 'ovs-pvrdmad', *command, host='h2')))
+
+
+def test_deleted():
+    obey(ctl('h2', JOIN + keys('h2')))
+    ctl('h1', '--wait=hosts port-add dvs0 p1 host=h1 ip=10.0.0.1 -- port-add '
+        'dvs0 p3 host=h1 ip=10.0.0.3 -- port-add dvs0 p2 host=h2')
+    vsctl('set Open_vSwitch . external_ids:pvrdma-allow-options=companion -- '
+          'set Bridge dvs0 other_config:pvrdma-path=tcp -- set Interface p2 '
+          'other_config:pvrdma-allowed-peers=p1 -- add-port dvs0 own tag=7 '
+          'protected=true -- set Interface own type=pvrdma options:max-qp=9 '
+          'ingress_policing_rate=5000 -- add-port dvs0 up0 -- set Interface '
+          'up0 type=hca options:device=mlx9', host='h2')
+    before = settings()
+
+    # Release 0.4.0 wrote no file.  A mistake is not what comes back.
+    restart('h2', 'ovs-pvrdmad', lambda *a: (stop(*a), BACKUP.unlink()))
+    wait_for('the file', BACKUP.exists)
+    vsctl('--no-wait set Interface own options:max-qp=lots', host='h2')
+    wait_said('lots', 'pvrdma/show')
+    for reboot in True, False:
+        delete_conf_db(reboot=reboot)
+        wait_for('the settings', lambda: settings() == before)
+    wait_said('do not include p3', 'pvrdma/trace', 'p2', '10.0.0.3')
+    a, b = (Peer(port, ['on', host, 'pvrdma-run', '--port', port, '--'])
+            for port, host in (('p1', 'h1'), ('p2', 'h2')))
+    qa, qb = connect(a, b)
+    talk(a, qa, b, qb, n=10)
+    a.kill()
+    b.kill()
+
+    # What a boot script makes stays, and the cluster's database is not needed.
+    on('h1', 'pvrdma-cluster', 'stop')
+    delete_conf_db('add-br dvs0', 'add-port dvs0 own tag=8',
+                   'set Interface own type=pvrdma',
+                   'set Open_vSwitch . external_ids:pvrdma-allow-options=hca')
+    vsctl('wait-until Interface p2 other_config:pvrdma-allowed-peers=p1',
+          host='h2')
+    assert vsctl('get Port own tag -- get Bridge dvs0 other_config',
+                 host='h2').split() == ['8', '{pvrdma-path=tcp}']
+    assert setting('h2', 'pvrdma-allow-options') == 'hca'
+    wait_said('starting_ms', 'pvrdma/health')
+
+
+def test_not_restored():
+    def check_alone(words):
+        wait_said(words, 'pvrdma/show')
+        assert not setting('h2', 'pvrdma-remote')
+        assert not vsctl('list-br', host='h2')
+
+    whole = BACKUP.read_text()
+    delete_conf_db('set Open_vSwitch . external_ids:system-id=clone')
+    check_alone('has another external_ids:system-id')
+    assert BACKUP.read_text() == whole
+
+    def edited(old, new):
+        body = whole.split('\n', 1)[1].replace(old, new)
+        digest = hashlib.sha1(body.encode()).hexdigest()
+        return f'PVRDMA STATE {digest}\n{body}'
+
+    for text, words in (
+            (whole.replace('p1', 'p3'), 'is damaged'),
+            (edited('"version":1', '"version":2'), 'format version 2'),
+            (edited('"tag":8', '"tag":8000'), 'contents are invalid')):
+        BACKUP.write_text(text)
+        delete_conf_db()
+        check_alone(words)
+        assert BACKUP.read_text() == text
+
+    BACKUP.write_text(whole)
+    delete_conf_db()
+    wait_said('p2', 'pvrdma/show')
+    ctl('h2', 'host-leave --force')
+    assert not BACKUP.exists()
 
 
 run_tests(globals(), sys.argv[1:])

@@ -14,6 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/state-file.h"
 #include "common/value.h"
 #include "ctl/join/join-private.h"
 #include "ctl/json-output.h"
@@ -228,7 +229,9 @@ change(struct leave *l)
         return EXIT_FAILURE;
     }
 
-    bool done = !l->has_agent || join_report(join_host_await_alone());
+    bool done = join_report(l->has_agent
+                            ? join_host_await_alone()
+                            : state_file_write(STATE_FILE_HOST, NULL));
     done = join_report(join_host_remove_defined(l->has_db ? l->db.id : NULL))
            && done;
     join_say("Host %s has left the cluster at %s.", l->name, l->remote);

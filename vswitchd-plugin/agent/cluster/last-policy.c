@@ -15,6 +15,7 @@
 #include "agent/cluster/policy-rules.h"
 #include "agent/config/audit.h"
 #include "agent/config/complaints.h"
+#include "agent/config/host-config.h"
 #include "agent/port/port.h"
 #include "common/appctl.h"
 #include "common/ovs-compat.h"
@@ -154,16 +155,6 @@ last_policy_destroy(void)
     drop_state();
 }
 
-static bool
-has_own_database(void)
-{
-    char *file = xasprintf("%s/pvrdma.db", ovs_dbdir());
-    bool exists = !access(file, F_OK);
-
-    free(file);
-    return exists;
-}
-
 static void
 leave(void)
 {
@@ -188,7 +179,7 @@ last_policy_configure(bool has_remote_)
     }
     configured = true;
     has_remote = has_remote_;
-    has_database = has_remote || has_own_database();
+    has_database = has_remote || host_config_has_own_database();
     holding = false;
     warn_at = LLONG_MAX;
 

@@ -11,6 +11,7 @@
 
 #include "agent/cluster/definitions.h"
 #include "agent/cluster/ovs-rows.h"
+#include "agent/config/host-backup.h"
 #include "common/port-options.h"
 #include "coverage.h"
 #include "openvswitch/poll-loop.h"
@@ -237,8 +238,10 @@ realise_run(bool definitions_changed)
     if (txn) {
         finish_txn();
     }
-    if (idl && !txn && (stale || seqno != ovsdb_idl_get_seqno(idl)
-                        || time_msec() >= retry_at)) {
+    if (host_backup_get_hold()) {
+        retry_at = LLONG_MAX;   /* The hold ends with a new 'seqno'. */
+    } else if (idl && !txn && (stale || seqno != ovsdb_idl_get_seqno(idl)
+                               || time_msec() >= retry_at)) {
         compare();
         return true;
     }

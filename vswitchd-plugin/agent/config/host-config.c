@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/value.h"
+#include "dirs.h"
 #include "openvswitch/dynamic-string.h"
 #include "smap.h"
 #include "util.h"
@@ -170,6 +171,17 @@ host_config_uninit(struct host_config *hc)
     free(hc->certificate);
     free(hc->ca_cert);
     *hc = (struct host_config) { .name = NULL };
+}
+
+/* Has "pvrdma-ctl init-local" given this host a Pvrdma database? */
+bool
+host_config_has_own_database(void)
+{
+    char *file = xasprintf("%s/pvrdma.db", ovs_dbdir());
+    bool exists = !access(file, F_OK);
+
+    free(file);
+    return exists;
 }
 
 bool

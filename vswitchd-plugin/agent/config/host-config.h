@@ -56,6 +56,7 @@ void host_config_init(struct host_config *,
                       const struct ovsrec_open_vswitch *,
                       const char *default_remote);
 void host_config_uninit(struct host_config *);
+bool host_config_has_own_database(void);
 bool host_config_equal(const struct host_config *,
                        const struct host_config *);
 

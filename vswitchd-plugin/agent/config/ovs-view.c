@@ -10,6 +10,7 @@
 
 #include "agent/config/audit.h"
 #include "agent/config/complaints.h"
+#include "agent/config/host-backup.h"
 #include "agent/config/last-good.h"
 #include "agent/uplink/uplinks.h"
 #include "common/definition.h"
@@ -79,6 +80,7 @@ ovs_view_create(const char *remote)
     view->remote = xstrdup(remote);
     ovsdb_idl_set_leader_only(view->idl, false);
     add_columns(view->idl);
+    host_backup_init(view->idl);
     return view;
 }
 
@@ -86,6 +88,7 @@ void
 ovs_view_destroy(struct ovs_view *view)
 {
     if (view) {
+        host_backup_destroy();
         last_good_clear();
         ovsdb_idl_destroy(view->idl);
         free(view->remote);
@@ -102,8 +105,9 @@ review(const struct ovs_view *view)
     complaints_begin(COMPLAINTS_LOCAL);
     ovs_view_get_host(view, &hc);
     complaints_add(NULL, NULL, nullable_xstrdup(hc.problem));
-    host_config_uninit(&hc);
     last_good_update(view->idl);
+    host_backup_update(hc.has_remote || host_config_has_own_database());
+    host_config_uninit(&hc);
     audit_local(view->idl);
     complaints_end();
 }
@@ -114,6 +118,7 @@ bool
 ovs_view_run(struct ovs_view *view)
 {
     ovsdb_idl_run(view->idl);
+    host_backup_run();
 
     unsigned int seqno = ovsdb_idl_get_seqno(view->idl);
     if (seqno == view->seqno || !ovs_view_is_complete(view)) {
@@ -128,6 +133,7 @@ void
 ovs_view_wait(struct ovs_view *view)
 {
     ovsdb_idl_wait(view->idl);
+    host_backup_wait();
 }
 
 /* Returns the IDL, for agent/cluster/realise.c, which writes through it. */
@@ -137,11 +143,11 @@ ovs_view_get_idl(struct ovs_view *view)
     return view->idl;
 }
 
-/* Has the whole database been seen once? */
+/* Has the whole database been seen once, with all that is to be restored? */
 bool
 ovs_view_is_complete(const struct ovs_view *view)
 {
-    return ovsdb_idl_has_ever_connected(view->idl);
+    return ovsdb_idl_has_ever_connected(view->idl) && !host_backup_get_hold();
 }
 
 static void

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/config/host-backup.h"
 #include "agent/config/ovs-view.h"
 #include "agent/port/registry.h"
 #include "agent/report/health.h"
@@ -103,6 +104,10 @@ run_command(struct unixctl_conn *conn, int argc, const char *argv[],
     const struct port *only;
     bool as_json;
 
+    if (host_backup_get_hold()) {
+        unixctl_command_reply_error(conn, host_backup_get_hold());
+        return;
+    }
     if (!ovs_view_is_complete(view)) {
         unixctl_command_reply_error(conn, "the agent has not yet seen the "
                                     "Open_vSwitch database: is ovsdb-server "

@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/config/host-backup.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/config/complaints.h"
+#include "agent/config/host-rows.h"
+#include "common/state-file.h"
+#include "dirs.h"
+#include "openvswitch/vlog.h"
+#include "util.h"
+#include "uuid.h"
+#include "vswitch-idl.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_host_backup);
+
+static struct ovsdb_idl *idl;
+static struct json *copy;       /* The file's object, or NULL. */
+static struct uuid source;      /* The root row that 'copy' is true of. */
+static bool unsaved;            /* The file is not 'copy'. */
+static char *disuse;            /* Why the file was not restored, or NULL. */
+
+static char *hold;              /* Why the agent must wait, or NULL. */
+static struct ovsdb_idl_txn *txn;       /* The restore under way, or NULL. */
+static unsigned int seqno;      /* Of 'idl' at the last attempt. */
+
+static void
+replace(char **textp, char *text)
+{
+    free(*textp);
+    *textp = text;
+}
+
+/* Reads the file.  To be called before 'idl_' first runs. */
+void
+host_backup_init(struct ovsdb_idl *idl_)
+{
+    idl = idl_;
+    ovsdb_idl_add_column(idl, &ovsrec_ssl_col_external_ids);
+    ovsdb_idl_add_column(idl, &ovsrec_bridge_col_datapath_type);
+    ovsdb_idl_add_column(idl, &ovsrec_bridge_col_fail_mode);
+    ovsdb_idl_add_column(idl, &ovsrec_port_col_external_ids);
+
+    disuse = state_file_read_version(STATE_FILE_HOST, STATE_FILE_HOST_VERSION,
+                                     &copy);
+
+    const struct json *uuid = state_file_member(copy, "database", JSON_STRING);
+    uuid_from_string(&source, uuid ? json_string(uuid) : "");
+}
+
+static void
+end_txn(void)
+{
+    if (txn) {
+        ovsdb_idl_txn_destroy(txn);
+        txn = NULL;
+    }
+}
+
+/* Frees the memory; the file stays. */
+void
+host_backup_destroy(void)
+{
+    end_txn();
+    json_destroy(copy);
+    copy = NULL;
+    replace(&disuse, NULL);
+    replace(&hold, NULL);
+}
+
+/* Returns why the agent must not act on the database yet, or NULL. */
+const char *
+host_backup_get_hold(void)
+{
+    return hold;
+}
+
+static void
+fail(const char *cause)
+{
+    char *text = xasprintf(
+        "the Open_vSwitch database is new, and %s/" STATE_FILE_HOST " cannot "
+        "be restored to it (%s), so no port comes up; remove the cause, or "
+        "delete that file, restart the agent and run \"pvrdma-ctl "
+        "host-join\"", ovs_dbdir(), cause);
+
+    VLOG_WARN("%s", text);
+    replace(&hold, text);
+}
+
+static void
+finish_txn(const struct ovsrec_open_vswitch *root)
+{
+    enum ovsdb_idl_txn_status status = ovsdb_idl_txn_commit(txn);
+
+    if (status == TXN_INCOMPLETE) {
+        return;
+    }
+    if (root && (status == TXN_SUCCESS || status == TXN_UNCHANGED)) {
+        VLOG_INFO("the Open_vSwitch database is new; restored this host's "
+                  "settings and ports from " STATE_FILE_HOST);
+        source = root->header_.uuid;
+        replace(&hold, NULL);
+    } else if (status == TXN_ERROR) {
+        fail(ovsdb_idl_txn_get_error(txn));
+    }
+    end_txn();
+}
+
+static void
+begin_restore(const struct ovsrec_open_vswitch *root)
+{
+    static const char *const identity[] = { "system-id", "pvrdma-remote" };
+
+    for (size_t i = 0; i < ARRAY_SIZE(identity); i++) {
+        if (host_rows_conflict(copy, root, identity[i])) {
+            replace(&hold, NULL);
+            replace(&disuse, xasprintf(
+                "%s/" STATE_FILE_HOST " has another external_ids:%s than the "
+                "new Open_vSwitch database", ovs_dbdir(), identity[i]));
+            return;
+        }
+    }
+    replace(&disuse, NULL);
+    replace(&hold, xstrdup("the Open_vSwitch database is new, and the agent "
+                           "is restoring this host's settings"));
+    txn = ovsdb_idl_txn_create(idl);
+    ovsdb_idl_txn_add_comment(txn, "ovs-pvrdmad: restore " STATE_FILE_HOST);
+    if (host_rows_restore(copy, root, txn)) {
+        finish_txn(root);
+    } else {
+        end_txn();
+        fail("its contents are invalid");
+    }
+}
+
+/* Follows each ovsdb_idl_run(). */
+void
+host_backup_run(void)
+{
+    const struct ovsrec_open_vswitch *root = ovsrec_open_vswitch_first(idl);
+
+    if (txn) {
+        finish_txn(root);
+    }
+    if (txn || !copy || !ovsdb_idl_has_ever_connected(idl)
+        || seqno == ovsdb_idl_get_seqno(idl)) {
+        return;
+    }
+    seqno = ovsdb_idl_get_seqno(idl);
+    if (!root) {
+        replace(&hold, xstrdup("the Open_vSwitch database is empty; run "
+                               "\"ovs-vsctl init\""));
+    } else if (uuid_equals(&source, &root->header_.uuid)) {
+        replace(&hold, NULL);
+    } else {
+        begin_restore(root);
+    }
+}
+
+void
+host_backup_wait(void)
+{
+    if (txn) {
+        ovsdb_idl_txn_wait(txn);
+    }
+}
+
+/* Makes the file follow the database.  Adds complaints. */
+void
+host_backup_update(bool has_database)
+{
+    const struct ovsrec_open_vswitch *root = ovsrec_open_vswitch_first(idl);
+    struct json *json = NULL;
+
+    if (disuse && !has_database) {
+        complaints_add(NULL, NULL, xasprintf(
+            "%s, so this host's settings and ports were not restored; run "
+            "\"pvrdma-ctl host-join\", or delete the file and restart the "
+            "agent", disuse));
+        return;
+    }
+    if (disuse) {
+        VLOG_WARN("%s; replacing the file", disuse);
+        replace(&disuse, NULL);
+    }
+    if (root && has_database) {
+        source = root->header_.uuid;
+        json = host_rows_to_json(root);
+        json_object_put(json, STATE_FILE_VERSION_KEY,
+                        json_integer_create(STATE_FILE_HOST_VERSION));
+        json_object_put_format(json, "database", UUID_FMT, UUID_ARGS(&source));
+    }
+    if (unsaved || (json && copy ? !json_equal(json, copy) : json != copy)) {
+        char *problem = state_file_write(STATE_FILE_HOST, json);
+
+        unsaved = problem;
+        if (problem) {
+            complaints_add(NULL, NULL, xasprintf(
+                "%s; this host would lose its settings with its conf.db: make "
+                "room, or mend the directory", problem));
+        }
+        free(problem);
+    }
+    json_destroy(copy);
+    copy = json;
+}

@@ -1,0 +1,373 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/config/host-rows.h"
+
+#include <string.h>
+
+#include "agent/config/last-good.h"
+#include "common/ovs-compat.h"
+#include "common/state-file.h"
+#include "openvswitch/shash.h"
+#include "ovsdb-data.h"
+#include "ovsdb-error.h"
+#include "sset.h"
+#include "util.h"
+#include "vswitch-idl.h"
+
+/* Each list ends with NULL. */
+typedef const struct ovsdb_idl_column *const column_list[];
+
+static column_list host_maps = { &ovsrec_open_vswitch_col_external_ids, NULL };
+static column_list ssl_columns = {
+    &ovsrec_ssl_col_private_key, &ovsrec_ssl_col_certificate,
+    &ovsrec_ssl_col_ca_cert, &ovsrec_ssl_col_external_ids, NULL,
+};
+static column_list bridge_columns = {
+    &ovsrec_bridge_col_datapath_type, &ovsrec_bridge_col_fail_mode,
+    &ovsrec_bridge_col_external_ids, &ovsrec_bridge_col_other_config, NULL,
+};
+static column_list bridge_maps = { &ovsrec_bridge_col_other_config, NULL };
+static column_list port_columns = {
+    &ovsrec_port_col_tag, &ovsrec_port_col_trunks, &ovsrec_port_col_vlan_mode,
+    &ovsrec_port_col_protected_, &ovsrec_port_col_external_ids, NULL,
+};
+static column_list interface_columns = {
+    &ovsrec_interface_col_name, &ovsrec_interface_col_type,
+    &ovsrec_interface_col_options, &ovsrec_interface_col_other_config,
+    &ovsrec_interface_col_external_ids,
+    &ovsrec_interface_col_ingress_policing_rate,
+    &ovsrec_interface_col_ingress_policing_burst, NULL,
+};
+
+/* --- Saving --- */
+
+static struct json *
+row_to_json(const struct ovsdb_idl_row *row, column_list columns)
+{
+    struct json *json = json_object_create();
+
+    for (; *columns; columns++) {
+        const struct ovsdb_datum *datum = ovsdb_idl_read(row, *columns);
+
+        if (!ovsdb_datum_is_default(datum, &(*columns)->type)) {
+            json_object_put(json, (*columns)->name,
+                            ovsdb_datum_to_json(datum, &(*columns)->type));
+        }
+    }
+    return json;
+}
+
+static void
+put_map(struct json *row, const struct ovsdb_idl_column *column,
+        const struct smap *map)
+{
+    struct ovsdb_datum datum;
+
+    ovsdb_datum_from_smap(&datum, map);
+    json_object_put(row, column->name,
+                    ovsdb_datum_to_json(&datum, &column->type));
+    ovsdb_datum_destroy(&datum, &column->type);
+}
+
+/* Stores the keys of 'map' that the agent reads, and returns how many.  OVN's
+ * mark keeps a tenant's ports down until they are separated (ovn.h). */
+static size_t
+put_own_keys(struct json *row, const struct ovsdb_idl_column *column,
+             const struct smap *map)
+{
+    struct smap own = SMAP_INITIALIZER(&own);
+    const struct smap_node *node = NULL;
+
+    SMAP_FOR_EACH (node, map) {
+        if (!strncmp(node->key, "pvrdma-", strlen("pvrdma-"))
+            || !strcmp(node->key, "system-id")
+            || !strcmp(node->key, "ovn-startup-ts")) {
+            smap_add(&own, node->key, node->value);
+        }
+    }
+    put_map(row, column, &own);
+
+    size_t n = smap_count(&own);
+    smap_destroy(&own);
+    return n;
+}
+
+static struct json *
+interface_to_json(const struct ovsrec_interface *iface,
+                  const struct last_good *good)
+{
+    struct json *json = row_to_json(&iface->header_, interface_columns);
+
+    if (good->error) {
+        put_map(json, &ovsrec_interface_col_options, &good->options);
+    }
+    if (good->peers) {
+        struct smap config;
+
+        smap_clone(&config, &iface->other_config);
+        smap_replace(&config, "pvrdma-allowed-peers", good->peers);
+        put_map(json, &ovsrec_interface_col_other_config, &config);
+        smap_destroy(&config);
+    }
+    return json;
+}
+
+/* Adds the ports and uplinks of 'br' to 'ports', and returns how many. */
+static size_t
+put_ports(struct json *ports, const struct ovsrec_bridge *br)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < br->n_ports; i++) {
+        const struct ovsrec_port *port = br->ports[i];
+        const struct last_good *good = port->n_interfaces == 1
+            ? last_good_lookup(port->interfaces[0]->name) : NULL;
+
+        if (good) {
+            struct json *json = json_object_create();
+
+            json_object_put_string(json, "bridge", br->name);
+            json_object_put(json, "port",
+                            row_to_json(&port->header_, port_columns));
+            json_object_put(json, "interface",
+                            interface_to_json(port->interfaces[0], good));
+            json_object_put(ports, port->name, json);
+            n++;
+        }
+    }
+    return n;
+}
+
+/* Returns a new object.  last_good_update() must have seen the same rows. */
+struct json *
+host_rows_to_json(const struct ovsrec_open_vswitch *root)
+{
+    struct json *json = json_object_create();
+    struct json *host = json_object_create();
+    struct json *bridges = json_object_create();
+    struct json *ports = json_object_create();
+
+    put_own_keys(host, host_maps[0], &root->external_ids);
+    for (size_t i = 0; i < root->n_bridges; i++) {
+        const struct ovsrec_bridge *br = root->bridges[i];
+        struct json *row = row_to_json(&br->header_, bridge_columns);
+
+        put_own_keys(row, &ovsrec_bridge_col_external_ids, &br->external_ids);
+        if (put_own_keys(row, bridge_maps[0], &br->other_config)
+            + put_ports(ports, br)) {
+            json_object_put(bridges, br->name, row);
+        } else {
+            json_destroy(row);
+        }
+    }
+    if (root->ssl) {
+        json_object_put(json, "ssl",
+                        row_to_json(&root->ssl->header_, ssl_columns));
+    }
+    json_object_put(json, "host", host);
+    json_object_put(json, "bridges", bridges);
+    json_object_put(json, "ports", ports);
+    return json;
+}
+
+/* --- Restoring --- */
+
+struct restore {
+    const struct ovsrec_open_vswitch *root;
+    struct ovsdb_idl_txn *txn;
+    struct shash bridges;       /* "struct ovsrec_bridge"s by name. */
+    struct sset names;          /* Of the Ports and Interfaces that exist. */
+};
+
+/* Initializes 'datum' with 'column' of the ROW 'json', or returns false. */
+static bool
+parse_column(const struct json *json, const struct ovsdb_idl_column *column,
+             struct ovsdb_datum *datum)
+{
+    if (!json || json->type != JSON_OBJECT) {
+        return false;
+    }
+
+    const struct json *value = shash_find_data(json_object(json),
+                                               column->name);
+    if (!value) {
+        ovsdb_datum_init_default(datum, &column->type);
+        return true;
+    }
+
+    struct ovsdb_error *error = ovsdb_datum_from_json(datum, &column->type,
+                                                      value, NULL);
+    bool ok = !error;
+    ovsdb_error_destroy(error);
+    return ok;
+}
+
+/* Gives 'row' the 'columns' of 'json'.  Its maps keep the keys that they
+ * have. */
+static bool
+fill_row(const struct ovsdb_idl_row *row, column_list columns,
+         const struct json *json)
+{
+    for (; *columns; columns++) {
+        const struct ovsdb_type *type = &(*columns)->type;
+        struct ovsdb_datum datum;
+
+        if (!parse_column(json, *columns, &datum)) {
+            return false;
+        }
+        if (ovsdb_type_is_map(type)) {
+            struct ovsdb_datum stored = datum;
+
+            ovsdb_idl_txn_verify(row, *columns);
+            ovsdb_datum_init_empty(&datum);
+            ovsdb_datum_union(&datum, ovsdb_idl_read(row, *columns), type);
+            ovsdb_datum_union(&datum, &stored, type);
+            ovsdb_datum_destroy(&stored, type);
+        }
+        ovsdb_idl_txn_write(row, *columns, &datum);
+    }
+    return true;
+}
+
+/* Returns true if 'json' and 'root' both have the external_ids 'key', with
+ * different values. */
+bool
+host_rows_conflict(const struct json *json,
+                   const struct ovsrec_open_vswitch *root, const char *key)
+{
+    const char *value = smap_get(&root->external_ids, key);
+    struct ovsdb_datum ids;
+    bool differs = false;
+
+    if (value && parse_column(state_file_member(json, "host", JSON_OBJECT),
+                              host_maps[0], &ids)) {
+        for (size_t i = 0; i < ids.n; i++) {
+            differs |= !strcmp(json_string(ids.keys[i].s), key)
+                       && strcmp(json_string(ids.values[i].s), value) != 0;
+        }
+        ovsdb_datum_destroy(&ids, &host_maps[0]->type);
+    }
+    return differs;
+}
+
+static const struct ovsrec_port *
+insert_port(struct restore *r, const struct ovsrec_bridge *br,
+            const char *name)
+{
+    struct ovsrec_interface *iface = ovsrec_interface_insert(r->txn);
+    const struct ovsrec_port *port = ovsrec_port_insert(r->txn);
+
+    ovsrec_interface_set_name(iface, name);
+    ovsrec_port_set_name(port, name);
+    ovsrec_port_set_interfaces(port, &iface, 1);
+    ovsrec_bridge_update_ports_addvalue(br, port);
+    return port;
+}
+
+static bool
+restore_bridge(struct restore *r, const char *name, const struct json *json)
+{
+    const struct ovsrec_bridge *br = shash_find_data(&r->bridges, name);
+
+    if (br) {
+        return fill_row(&br->header_, bridge_maps, json);
+    }
+    br = ovsrec_bridge_insert(r->txn);
+    ovsrec_bridge_set_name(br, name);
+    ovsrec_interface_set_type(insert_port(r, br, name)->interfaces[0],
+                              "internal");
+    ovsrec_open_vswitch_update_bridges_addvalue(r->root, br);
+    shash_add(&r->bridges, name, br);
+    return fill_row(&br->header_, bridge_columns, json);
+}
+
+static bool
+restore_port(struct restore *r, const char *name, const struct json *json)
+{
+    const struct json *bridge = state_file_member(json, "bridge", JSON_STRING);
+    const struct ovsrec_bridge *br
+        = bridge ? shash_find_data(&r->bridges, json_string(bridge)) : NULL;
+
+    if (!br || sset_contains(&r->names, name)) {
+        return br != NULL;
+    }
+
+    const struct ovsrec_port *port = insert_port(r, br, name);
+    return fill_row(&port->header_, port_columns,
+                    state_file_member(json, "port", JSON_OBJECT))
+           && fill_row(&port->interfaces[0]->header_, interface_columns,
+                       state_file_member(json, "interface", JSON_OBJECT));
+}
+
+static bool
+restore_each(struct restore *r, const struct json *json, const char *member,
+             bool (*restore)(struct restore *, const char *name,
+                             const struct json *))
+{
+    const struct json *rows = state_file_member(json, member, JSON_OBJECT);
+    const struct shash_node *node = NULL;
+
+    if (!rows) {
+        return false;
+    }
+    SHASH_FOR_EACH (node, json_object(rows)) {
+        if (!restore(r, node->name, node->data)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The host's network scripts may be adding rows at the same time. */
+static void
+take_stock(struct restore *r)
+{
+    ovsrec_open_vswitch_verify_bridges(r->root);
+    for (size_t i = 0; i < r->root->n_bridges; i++) {
+        const struct ovsrec_bridge *br = r->root->bridges[i];
+
+        ovsrec_bridge_verify_ports(br);
+        shash_add(&r->bridges, br->name, br);
+        for (size_t j = 0; j < br->n_ports; j++) {
+            const struct ovsrec_port *port = br->ports[j];
+
+            sset_add(&r->names, port->name);
+            for (size_t k = 0; k < port->n_interfaces; k++) {
+                sset_add(&r->names, port->interfaces[k]->name);
+            }
+        }
+    }
+}
+
+/* Adds to 'txn' what 'json' has and the database of 'root' lacks.  Returns
+ * false if 'json' is invalid; 'txn' must then not be committed. */
+bool
+host_rows_restore(const struct json *json,
+                  const struct ovsrec_open_vswitch *root,
+                  struct ovsdb_idl_txn *txn)
+{
+    const struct json *ssl = state_file_member(json, "ssl", JSON_OBJECT);
+    struct restore r = { .root = root, .txn = txn };
+
+    shash_init(&r.bridges);
+    sset_init(&r.names);
+    take_stock(&r);
+
+    bool ok = (fill_row(&root->header_, host_maps,
+                        state_file_member(json, "host", JSON_OBJECT))
+               && restore_each(&r, json, "bridges", restore_bridge)
+               && restore_each(&r, json, "ports", restore_port));
+    if (ok && ssl && !root->ssl) {
+        const struct ovsrec_ssl *row = ovsrec_ssl_insert(txn);
+
+        ovsrec_open_vswitch_verify_ssl(root);
+        ovsrec_open_vswitch_set_ssl(root, row);
+        ok = fill_row(&row->header_, ssl_columns, ssl);
+    }
+    shash_destroy(&r.bridges);
+    sset_destroy(&r.names);
+    return ok;
+}
