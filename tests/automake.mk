@@ -250,6 +250,7 @@ EXTRA_DIST += \
 	tests/packages/booted.py \
 	tests/packages/console \
 	tests/packages/debian_guests.py \
+	tests/packages/guests_unit.py \
 	tests/packages/init \
 	tests/packages/libvirt_hosts.py \
 	tests/packages/roots.py \

@@ -11,6 +11,7 @@ import pwd
 import re
 import subprocess
 import time
+from pathlib import Path
 
 import commands
 
@@ -18,6 +19,35 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 H2 = ('ip netns exec h2 env OVS_RUNDIR=/run/h2 OVS_DBDIR=/run/h2 '
       'OVS_LOGDIR=/run/h2 OVS_SYSCONFDIR=/run/h2 ')
 KEYS = '/etc/pvrdma/%s.key /etc/pvrdma/%s.pem /etc/pvrdma/ca.pem'
+GUESTS_LOG = Path('/var/log/guests')
+
+# The network, a server of the database on h2, and the VMs' manager.
+UNITS = {
+    'lan': '''[Unit]
+        Wants=network.target
+        Before=network.target
+        [Service]
+        Type=oneshot
+        RemainAfterExit=yes
+        ExecStart=sh -ec 'mkdir /run/h2; ip netns add h2; \
+            ip link add lan up type veth peer name lan netns h2; \
+            ip address add 10.0.0.1/24 dev lan; \
+            ip -n h2 address add 10.0.0.2/24 dev lan; \
+            ip -n h2 link set lan up; ip -n h2 link set lo up'
+        ExecStop=ip link delete lan''',
+    'h2-server': f'''[Unit]
+        Before=network.target
+        [Service]
+        Type=forking
+        TimeoutSec=infinity
+        ExecStart={H2} OVS_DBDIR=/var/lib/h2 pvrdma-cluster --timeout=600 \
+            start 10.0.0.2 --defaults=/etc/default/pvrdma-cluster''',
+    'pve-guests': f'''[Service]
+        ExecStart=python3 -B -u {HERE}/guests_unit.py
+        Environment=PVRDMA_TIME_FACTOR={4 * commands.FACTOR}
+        StandardOutput=append:{GUESTS_LOG}
+        TimeoutSec=600''',
+}
 
 # Each attempt prints a line, and the machine is emulated.
 wait_for = functools.partial(commands.wait_for, seconds=120, pause_s=0.5)
@@ -66,13 +96,12 @@ def install():
 
 def cluster():
     """the cluster database serves two hosts, with keys"""
+    for name, text in UNITS.items():
+        Path(f'/etc/systemd/system/{name}.service').write_text(
+            text + '\n[Install]\nWantedBy=multi-user.target\n')
     sh('''
-        ip netns add h2
-        ip link add lan type veth peer name lan netns h2
-        ip address add 10.0.0.1/24 dev lan; ip link set lan up
-        ip -n h2 address add 10.0.0.2/24 dev lan; ip -n h2 link set lan up
-        ip -n h2 link set lo up
-        mkdir /etc/pvrdma /run/h2; cd /etc/pvrdma
+        systemctl enable --now lan
+        mkdir /etc/pvrdma; cd /etc/pvrdma
         new="openssl req -x509 -nodes -newkey ec
              -pkeyopt ec_paramgen_curve:P-256"
         $new -subj /CN=ca -keyout ca.key -out ca.pem 2>/dev/null
@@ -307,28 +336,66 @@ def metrics():
     assert '"h1p1"' in sh('cat ' + path)
 
 
+def wait_guests(words):
+    text = wait_for("the guests' unit", lambda: GUESTS_LOG.exists() and (
+        re.search(words + '|Error', GUESTS_LOG.read_text())), seconds=300)
+    assert text[0] == words
+
+
+def manager():
+    """a VM runs under a manager's unit, with two servers"""
+    sh('''systemctl start h2-server
+          pvrdma-ctl --may-exist switch-add dvs0 -- switch-add-host dvs0 h1 \\
+              -- port-add dvs0 vm8 'host=h1,*' ip=10.9.0.1 \\
+                  mac=52:54:00:00:00:01
+          ovs-vsctl --no-wait wait-until Interface vm8 -- set Interface vm8 \\
+              other_config:pvrdma-allowed-peers=vm8
+          systemctl enable --now pvrdma-cluster pve-guests''')
+    wait_guests('running')
+
+
+def reboot():
+    """the host saves its VM, and boots without a quorum"""
+    sh('systemctl is-active multi-user.target')
+    assert 'Waiting' in sh('systemctl show -P StatusText pvrdma-cluster')
+    wait_for('the device', lambda: os.path.exists('/run/pvrdma-vm-unit/vm8'))
+    assert GUESTS_LOG.read_text() == 'running\nsaved\n'
+
+
+def restore():
+    """the host is joined without its conf.db, and restores the VM"""
+    assert 'restored this host' in sh('cat /var/log/openvswitch/ovs-pvrdmad*')
+    assert 'peers=vm8' in sh('ovs-vsctl get Interface vm8 other_config')
+    sh('systemctl start h2-server')
+    wait_guests('restored')
+    wait_for('the server as the main process', lambda: sh(
+        'cat /run/openvswitch/pvrdma-db.pid') == sh(
+            'systemctl show -P MainPID pvrdma-cluster'))
+
+
 def purge():
     """purging the packages stops the units"""
     sh('dpkg --purge ovs-pvrdma pvrdma-run >&2')
     states = sh('systemctl is-active ovs-pvrdmad pvrdma-cluster '
-                'pvrdma-vm@vm1 || :').split()
+                'pvrdma-vm@vm8 || :').split()
     assert states == ['inactive'] * 3, states
 
 
-STEPS = (install, cluster, traffic, confinement, vm_device, vm_traffic,
-         vm_upgrade, vm_hca, vm_roce, metrics, purge)
+BEFORE_REBOOT = (install, cluster, traffic, confinement, vm_device, vm_traffic,
+                 vm_upgrade, vm_hca, vm_roce, metrics, manager)
+AFTER_REBOOT = (reboot, restore, purge)
 
 
 def main():
     os.environ['PVRDMA_PEER'] = os.path.join(HERE, 'verbs-peer')
     os.environ['PVRDMA_PEER_TIMEOUT'] = '22'    # Emulation is slow.
     try:
-        for step in STEPS:
+        for step in AFTER_REBOOT if GUESTS_LOG.exists() else BEFORE_REBOOT:
             step()
             print('ok ' + step.__doc__)
     except Exception:
         print(sh('journalctl -n 40; tail -n 25 /var/log/openvswitch/*pvrdma* '
-                 '/run/h2/*.log /tmp/*.err || :'))
+                 f'/run/h2/*.log /tmp/*.err {GUESTS_LOG} || :'))
         raise
 
 

@@ -10,9 +10,10 @@ import shutil
 import libvirt_lab
 import roots
 from machine import clock_options
-from machines import Failure, cache, image, output
+from machines import Failure, cache, image, output, workloads
 from machines.lan import Lan
 from machines.shell import Shell
+from machines.switch import Port
 from runner import case, want
 
 PACKAGES = ('linux-image-amd64 openvswitch-switch libvirt-daemon '
@@ -137,3 +138,33 @@ def unit(bed):
         h1.sh('systemctl stop pvrdma-vm@vm; pgrep pvrdma-wake; '
               'virsh destroy vm')
         h1.machine.wait_until('! pgrep pvrdma-wake')
+
+
+@case('libvirt-reboot', 'packages - libvirt-guests saves and restores a VM',
+      after='hosts')
+def reboot(bed):
+    """The guest serves its disk to itself."""
+    h1 = bed.reader.h1
+    h1.sh('cat >/etc/systemd/network/lan.network',
+          '[Match]\nName=eth0\n[Network]\nAddress=10.1.0.1/24\n')
+    h1.sh('cat >/etc/default/libvirt-guests',
+          'ON_BOOT=start\nON_SHUTDOWN=suspend\n')
+    h1.sh('echo PVRDMA_CLUSTER=10.1.0.1 >/etc/default/pvrdma-cluster; '
+          'pvrdma-cluster stop; systemctl enable --now systemd-networkd '
+          'pvrdma-cluster libvirt-guests')
+    with h1.domain('vm1', machine='q35', **h1.guest_parts('vm1')):
+        h1.sh('pvrdma-ctl vm-attach dvs0 vm1 ip=10.0.0.1/24; virsh start vm1')
+        guest = h1.log_in('vm1')
+        guest.port = Port('vm1', 1)
+        libvirt_lab.take_address(guest, guest.port.ip)
+        workloads.serve_disk(guest)
+        workloads.connect_disk(guest, guest)
+        written = workloads.write_and_compare(guest, guest, 1, '64k')
+
+        h1.machine.channel('shell').write(
+            'rm $(realpath /etc/openvswitch/conf.db); systemctl reboot')
+        h1.machine.wait_booted()
+        bed.notes.append(h1.sh('journalctl -o cat -u libvirt-guests'))
+        h1.sh('virsh domstate --reason vm1 | grep restored')
+        want(workloads.checksum(guest, workloads.DISK, 1) == written,
+             'the disk has other data')

@@ -29,7 +29,7 @@ HOST_MODULES = '''virtio_pci virtio_net virtio_console 9p 9pnet_virtio overlay
     crc32_generic crc32c_generic rdma_rxe ib_uverbs rdma_ucm veth macvlan
     8021q openvswitch tun dummy esp4 xfrm_user gcm ctr ghash_generic seqiv
     aes_generic drbg sha512_generic configfs brd nvmet nvmet_rdma
-    nvme_rdma bridge kvm_amd'''.split()
+    nvme_rdma bridge kvm_amd virtio_blk ext4'''.split()
 NFS_PACKAGES = ('nfs-kernel-server', 'libwrap0')
 NFS_FILES = ('usr/sbin/exportfs', 'usr/sbin/rpc.mountd',
              LIBRARIES + '/libwrap.so.0')

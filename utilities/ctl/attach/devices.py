@@ -22,6 +22,7 @@ from . import PORT_NAME, SOCKET_DIR, Error, complain, printable, reason, run
 
 TIMEOUT_S = 30
 STOP_TIMEOUT_S = 30
+DATABASE_TIMEOUT_S = 120        # Counts from the start of the agent.
 
 # Not SOCKET_DIR, which the devices may write.
 CLAIMS_DIR = Path('/run/pvrdma-vm-unit')
@@ -145,6 +146,23 @@ def last_words(log: str) -> str:
     return '; '.join(list(dict.fromkeys(log.strip().splitlines()))[-5:])
 
 
+def await_database(timeout_s: float) -> None:
+    """After a boot, a saved VM is refused until the agent has reached the
+    cluster's database.  Any other VM can start without, so the end of the wait
+    is no error.  The limit holds for all VMs together."""
+    deadline = time.monotonic() + timeout_s
+    while time.monotonic() < deadline:
+        try:
+            age_ms = json.loads(run(
+                'ovs-appctl', f'--timeout={TIMEOUT_S}', '--target=ovs-pvrdmad',
+                'pvrdma/health').stdout)['starting_ms']
+        except (OSError, ValueError, KeyError):
+            return              # It is ready, or this user may not ask.
+        if age_ms >= 1000 * timeout_s:
+            return
+        time.sleep(0.5)
+
+
 class Device:
     def __init__(self, bindir: Path, port: str, path: Path, vm: str) -> None:
         """'path' is the device's socket; 'vm' is any name of the VM."""
@@ -190,6 +208,9 @@ def main(bindir: Path, words: list[str]) -> int:
     parser.add_argument('--vm', default='', help='any name of the VM')
     parser.add_argument('--timeout', type=float, default=TIMEOUT_S,
                         metavar='SECS', help='the longest wait for a port')
+    parser.add_argument('--database-timeout', type=float, metavar='SECS',
+                        default=DATABASE_TIMEOUT_S, help='how long after the '
+                        "agent's start to wait for the cluster's database")
     parser.add_argument('action', choices=('start', 'stop'))
     parser.add_argument('ports', nargs='+', metavar='PORT')
     options = parser.parse_args(words)
@@ -207,6 +228,7 @@ def main(bindir: Path, words: list[str]) -> int:
                     device.start(options.timeout)
                 started.callback(device.stop)
             if options.action == 'start':
+                await_database(options.database_timeout)
                 started.pop_all()
     except (Error, OSError) as error:
         complain(parser.prog, str(error))

@@ -10,10 +10,11 @@ import sys
 from pathlib import Path
 
 from . import Error, complain, mark, xmltree
-from .devices import Device
+from .devices import DATABASE_TIMEOUT_S, Device, await_database
 
 
-def main(bindir: Path, operation: str, timeout_s: float) -> int:
+def main(bindir: Path, operation: str, timeout_s: float,
+         database_timeout_s: float = DATABASE_TIMEOUT_S) -> int:
     try:
         domain = xmltree.parse(
             sys.stdin.buffer.read().decode(errors='surrogateescape'))
@@ -26,6 +27,7 @@ def main(bindir: Path, operation: str, timeout_s: float) -> int:
             device.stop()
         elif own.domain == uuid:
             device.start(timeout_s)
+            await_database(database_timeout_s)
         else:
             name = xmltree.get(domain, 'name')
             raise Error(f'domain {name} is a copy of the domain that has port '

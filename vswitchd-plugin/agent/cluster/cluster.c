@@ -70,6 +70,7 @@ static bool undecided;          /* Others' changes were seen in part. */
 static bool unread;             /* The definitions may have changed. */
 static int64_t seen_cfg;        /* Global:cfg when rows were read last. */
 static int64_t acted_cfg;       /* The last one that was acted on. */
+static bool registered;         /* See cluster_is_starting(). */
 static char *problem;           /* What keeps our rows from being true. */
 
 static void
@@ -107,6 +108,15 @@ bool
 cluster_is_connected(void)
 {
     return idl && ovsdb_idl_is_connected(idl);
+}
+
+/* Returns true until this agent has first stored its ports in the database, if
+ * the host has one.  No saved VM gets its port back before that. */
+bool
+cluster_is_starting(void)
+{
+    return !registered
+           && (!idl || has_remote || host_config_has_own_database());
 }
 
 /* Has the database stored this host's binding of 'port' on 'bridge' as up? */
@@ -503,6 +513,7 @@ cluster_run(const struct host_config *hc)
     save_view(false);
     follow_definitions();
     begin_txn(hc);
+    registered |= may_write() && host_claim_is_ours() && !txn && !dirty;
     return changed;
 }
 

@@ -95,6 +95,9 @@ run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
     put_int(json, "clock", time_wall_msec());
     json_object_put(json, "database_connected",
                     json_boolean_create(cluster_is_connected()));
+    if (cluster_is_starting()) {
+        put_int(json, "starting_ms", time_msec() - time_boot_msec());
+    }
     json_object_put_string(json, "remote", cluster_get_remote());
     json_object_put_string(json, "instance", cluster_get_instance());
     json_object_put(json, "defined", defined);
