@@ -110,6 +110,7 @@ done
 %{_libexecdir}/ovs-pvrdma
 %{_mandir}/man1/pvrdma-bench.1*
 %{_mandir}/man1/pvrdma-demo.1*
+%{_mandir}/man1/pvrdma-echo.1*
 %{_mandir}/man1/pvrdma-sandbox.1*
 %{_mandir}/man5/pvrdma.5*
 %{_mandir}/man8/ovs-pvrdma-cm.8*

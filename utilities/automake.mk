@@ -265,6 +265,18 @@ dist_bench_DATA = \
 	utilities/bench/goals.py \
 	utilities/bench/middleware.py \
 	utilities/bench/tcp.py
+versusdir = $(benchdir)/versus
+dist_versus_DATA = \
+	utilities/bench/versus/__init__.py \
+	utilities/bench/versus/allreduce.py \
+	utilities/bench/versus/beds.py \
+	utilities/bench/versus/counters.py \
+	utilities/bench/versus/programs.py \
+	utilities/bench/versus/table.py
+pkglibexec_PROGRAMS += utilities/pvrdma-echo
+utilities_pvrdma_echo_CPPFLAGS = -D_GNU_SOURCE
+utilities_pvrdma_echo_SOURCES = utilities/bench/pvrdma-echo.c
+utilities_pvrdma_echo_LDADD = -lrdmacm -libverbs
 
 # For the systemd units.
 dist_pkglibexec_SCRIPTS = \

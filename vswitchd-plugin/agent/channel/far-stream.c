@@ -19,12 +19,17 @@
 #include "agent/peer/relay.h"
 #include "agent/peer/tunnel.h"
 #include "agent/port/session.h"
+#include "coverage.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
 #include "timeval.h"
 #include "util.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_far_stream);
+
+/* Streams that endpoints were given, and those of them that were a relay's. */
+COVERAGE_DEFINE(far_stream_all);
+COVERAGE_DEFINE(far_stream_relayed);
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
@@ -186,7 +191,9 @@ hand_over(struct channel *c, unsigned int lane, int fd, uint32_t generation)
         if (error) {
             return error;
         }
+        COVERAGE_INC(far_stream_relayed);
     }
+    COVERAGE_INC(far_stream_all);
     far_stream_uninit(s);
     far_stream_init(s);
     s->open = true;

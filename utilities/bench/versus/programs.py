@@ -1,0 +1,163 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""The programs.  Each function runs one once, over TCP or over the device."""
+import contextlib
+import itertools
+import os
+import re
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+from typing import IO, Callable, Iterator, NamedTuple
+
+from . import Error
+from .beds import TIMEOUT_S, Bed, End, await_text
+from .counters import Counters
+
+# For each message: its time and the values of Counters.read().
+Figures = list[float]
+
+SUMMARY = r'(\d+) messages in ([\d.]+) s'
+tcp_ports = itertools.count(20000)
+
+
+class Run(NamedTuple):
+    bed: Bed
+    rdma: bool
+    counters: Counters
+    echo: Path                  # The program pvrdma-echo.
+
+    def at(self, end: End, *words: object) -> list[str]:
+        return [*end.enter, *end.launcher(self.rdma), *map(str, words)]
+
+
+@contextlib.contextmanager
+def started(command: list[str]) -> Iterator[tuple[IO[str], Callable[[], int]]]:
+    """Yields the output, and a function that waits for the exit status."""
+    with subprocess.Popen(['timeout', str(TIMEOUT_S), *command], text=True,
+                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT) as process:
+        try:
+            assert process.stdout
+            yield process.stdout, process.wait
+        finally:
+            process.terminate()
+
+
+def read_until(output: IO[str], pattern: str) -> list[float]:
+    """Returns the numbers that 'pattern' finds in the first line with it."""
+    seen = ''
+    for line in output:
+        if match := re.search(pattern, line):
+            return [float(group) for group in match.groups()]
+        seen += line
+    raise Error(seen[-1000:].strip() or f'no figure in {TIMEOUT_S} s')
+
+
+def measure(run: Run, command: list[str], begin: str,
+            end: str) -> tuple[list[float], list[float]]:
+    """Returns the numbers of the line 'end', and the counts since 'begin'."""
+    with started(command) as (output, wait):
+        read_until(output, begin)
+        before = run.counters.read()
+        numbers = read_until(output, end)
+        counts = [b - a for a, b in zip(before, run.counters.read())]
+        rest = output.read()
+        if wait():
+            raise Error(rest[-1000:].strip() or f'exit status {wait()}')
+    return numbers, counts
+
+
+def per_message(n: float, seconds: float, counts: list[float]) -> Figures:
+    return [value / n for value in (seconds * 1e6, *counts)]
+
+
+def qperf(run: Run, test: str, size: int, polls: bool) -> Figures:
+    """Its TCP always blocks."""
+    client, server = run.bed
+    port = next(tcp_ports)
+    words = (['--use_cm', 1, '--cq_poll', int(polls), f'rc_{test}'] if run.rdma
+             else [f'tcp_{test}'])
+    with started(run.at(server, 'qperf', '-lp', port)):
+        await_text(server.enter, 'ss -Hltn', f':{port} ')
+        (value,), counts = measure(
+            run, run.at(client, 'stdbuf', '-oL', 'qperf', server.address,
+                        '-lp', port, '-t', 1, '-uu', '-e', 6, '-m', size,
+                        *words), f'_{test}:', r'= +([\d.]+) (?:ns|bytes)')
+    if not value:
+        raise Error('qperf has moved no message')
+    return per_message(value / size if test == 'bw' else 1e9 / value, 1,
+                       counts)
+
+
+def echo(run: Run, n_connections: int) -> Figures:
+    client, server = run.bed
+    words = (run.echo, 'verbs' if run.rdma else 'tcp', server.address,
+             next(tcp_ports), n_connections)
+    with started(run.at(server, *words)) as (output, _):
+        read_until(output, 'listening')
+        (n, seconds), counts = measure(run, run.at(client, *words, 1),
+                                       'running', SUMMARY)
+    return per_message(n, seconds, counts)
+
+
+def mpirun(run: Run, *program: str) -> list[str]:
+    """Both ranks use UCX, which polls on TCP too."""
+    client, server = run.bed
+    shell = Path(os.environ['PVRDMA_SANDBOX'], 'remote-shell')
+    shell.write_text(f'#!/bin/sh\nshift; exec {shlex.join(server.enter)} '
+                     'sh -c "$*"\n')
+    shell.chmod(0o755)
+    settings = {'plm_rsh_agent': str(shell), 'oob_tcp_if_include': 'eth0',
+                'pml': 'ucx', 'pml_ucx_tls': 'any', 'pml_ucx_devices': 'any',
+                'osc': '^ucx', 'btl': 'self'}
+    variables = (['UCX_TLS=rc_verbs,ud_verbs,self'] if run.rdma
+                 else ['UCX_TLS=tcp,self', 'UCX_NET_DEVICES=eth0'])
+    second = client if client.enter == server.enter else server
+    first_rank, second_rank = (
+        shlex.join([*end.launcher(run.rdma), *program]) for end in run.bed)
+    return [*client.enter, 'mpirun', '--allow-run-as-root', '--bind-to',
+            'none', '-np', '2', '--host', f'{client.address},{second.address}',
+            *(word for pair in settings.items() for word in ('--mca', *pair)),
+            'env', *variables, 'sh', '-c', 'test $OMPI_COMM_WORLD_RANK = 0 && '
+            f'exec {first_rank}; exec {second_rank} >/dev/null']
+
+
+def netpipe(run: Run) -> Figures:
+    """NetPIPE reports the best of three trials.  The other rank's greeting may
+    interrupt that line."""
+    (n, us), counts = measure(
+        run, mpirun(run, *'NPopenmpi -l 8 -u 8 -p 0 -o /dev/null'.split()),
+        'Now starting', r'(?s)(\d+) times -->.*? Mbps in +([\d.]+) usec')
+    return [us, *(count / (6 * n) for count in counts)]
+
+
+def allreduce(run: Run) -> Figures:
+    rank = Path(__file__).with_name('allreduce.py')
+    (n, seconds), counts = measure(run, mpirun(run, sys.executable, str(rank)),
+                                   'running', SUMMARY)
+    return per_message(n, seconds, counts)
+
+
+class Program(NamedTuple):
+    title: str
+    run: Callable[[Run], Figures]
+    needs: tuple[str, str] = ('ss', 'iproute2')     # A command, its package.
+
+
+QPERF = 'qperf', 'qperf'
+PROGRAMS = {
+    'block': Program('qperf 1 B, blocking wait',
+                     lambda run: qperf(run, 'lat', 1, False), QPERF),
+    'poll': Program('qperf 1 B, polling',
+                    lambda run: qperf(run, 'lat', 1, True), QPERF),
+    'stream': Program('qperf stream of 64 KiB',
+                      lambda run: qperf(run, 'bw', 65536, False), QPERF),
+    'epoll': Program('epoll, 1 connection', lambda run: echo(run, 1)),
+    'epoll50': Program('epoll, 50 connections', lambda run: echo(run, 50)),
+    'mpi': Program('MPI ping-pong 8 B', netpipe,
+                   ('NPopenmpi', 'netpipe-openmpi')),
+    'allreduce': Program('MPI allreduce 1 MiB', allreduce,
+                         ('mpirun', 'openmpi-bin')),
+}
