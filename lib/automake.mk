@@ -53,6 +53,7 @@ libpvrdma_base_la_SOURCES = \
 	lib/wire/port-msg-hca.c \
 	lib/wire/port-msg-hca.h \
 	lib/wire/port-msg-roce.h \
+	lib/wire/port-msg-socket.h \
 	lib/wire/port-msg-vm.h \
 	lib/wire/port-msg.c \
 	lib/wire/port-msg.h \
@@ -91,6 +92,8 @@ libpvrdma_la_SOURCES = \
 	lib/attach/attach.h \
 	lib/attach/snapshot.c \
 	lib/attach/snapshot.h \
+	lib/attach/sockets.c \
+	lib/attach/sockets.h \
 	lib/direct/copy.c \
 	lib/direct/direct-private.h \
 	lib/direct/direct.c \

@@ -148,6 +148,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/far-rows.py \
 	tests/system/multihost/far-travels.py \
 	tests/system/multihost/far-withstand.py \
+	tests/system/multihost/streams.py \
 	tests/system/multihost/hca-relay.py \
 	tests/system/multihost/hca_client.py \
 	tests/system/multihost/held_sockets.py \

@@ -79,6 +79,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/channel/far-channel-private.h \
 	vswitchd-plugin/agent/channel/far-channel.c \
 	vswitchd-plugin/agent/channel/far-channel.h \
+	vswitchd-plugin/agent/channel/far-direct.c \
+	vswitchd-plugin/agent/channel/far-direct.h \
 	vswitchd-plugin/agent/channel/far-hca.c \
 	vswitchd-plugin/agent/channel/far-hca.h \
 	vswitchd-plugin/agent/channel/far-held.c \
@@ -282,6 +284,15 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/report/trace.h \
 	vswitchd-plugin/agent/report/translations.c \
 	vswitchd-plugin/agent/report/translations.h \
+	vswitchd-plugin/agent/stream/dial.c \
+	vswitchd-plugin/agent/stream/direct-stream.h \
+	vswitchd-plugin/agent/stream/guest-socket.c \
+	vswitchd-plugin/agent/stream/guest-socket.h \
+	vswitchd-plugin/agent/stream/ipsec.c \
+	vswitchd-plugin/agent/stream/ipsec.h \
+	vswitchd-plugin/agent/stream/listen.c \
+	vswitchd-plugin/agent/stream/relay-cause.c \
+	vswitchd-plugin/agent/stream/relay-cause.h \
 	vswitchd-plugin/agent/ud/companion.c \
 	vswitchd-plugin/agent/ud/companion.h \
 	vswitchd-plugin/agent/ud/far-mcast.c \

@@ -14,9 +14,11 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "attach/sockets.h"
 #include "base/fd-msg.h"
 #include "base/high-fd.h"
 #include "base/syscalls.h"
+#include "wire/port-msg-socket.h"
 
 struct attach_request {
     struct list node;
@@ -236,6 +238,9 @@ attach_request(struct attach *attach, struct port_msg_hdr *hdr,
     }
     if (type == PORT_MSG_HELLO && attach->can_direct) {
         hdr->flags |= PORT_HELLO_DIRECT;
+    }
+    if (type == PORT_MSG_HELLO && attach->makes_sockets) {
+        hdr->flags |= PORT_HELLO_SOCKETS;
     }
     if (type == PORT_MSG_HELLO && attach->is_vm) {
         hdr->flags |= PORT_HELLO_VM | PORT_HELLO_SETTINGS | PORT_HELLO_LEAVE
@@ -478,6 +483,24 @@ handle_reply(struct attach *attach, const struct port_msg_hdr *hdr,
     }
 }
 
+/* Answers SOCKET.  Returns false, and leaves 'listener' open, if this endpoint
+ * has not offered that. */
+static bool
+send_socket(struct attach *attach, const void *packet, int listener)
+{
+    struct port_msg_socket msg;
+
+    if (!attach->makes_sockets) {
+        return false;
+    }
+    memcpy(&msg, packet, sizeof msg);
+
+    int fd = sockets_make(&msg, listener);
+    msg.error = fd < 0 ? -fd : 0;
+    attach_send(attach, &msg, sizeof msg, fd < 0 ? -1 : fd);
+    return true;
+}
+
 static int
 handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
               const int *fds)
@@ -495,6 +518,8 @@ handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
     case PORT_MSG_STREAM:
         attach->ops->stream(attach->aux, (const void *) hdr, fds[0]);
         break;
+    case PORT_MSG_SOCKET:
+        return send_socket(attach, hdr, fds[0]) ? 0 : EPROTO;
     case PORT_MSG_BOUND:
         attach->ops->bound(attach->aux, (const void *) hdr);
         break;
@@ -630,6 +655,9 @@ lose_descriptors(struct attach *attach, const void *packet, size_t size)
     } else if (hdr.type == PORT_MSG_RATE && size == sizeof rate) {
         memcpy(&rate, packet, sizeof rate);
         attach->ops->rate(attach->aux, &rate, -1);
+    } else if (hdr.type == PORT_MSG_SOCKET
+               && size == sizeof(struct port_msg_socket)) {
+        return send_socket(attach, packet, -1);
     } else if (hdr.type != PORT_MSG_DIRECT_SHARE) {
         return false;
     }

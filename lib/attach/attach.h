@@ -121,6 +121,7 @@ struct attach {
                                  * attach_connect(). */
     bool can_direct;            /* As 'can_hca', for direct copies. */
     bool direct_agreed;         /* This agent knows direct copies. */
+    bool makes_sockets;         /* As 'can_hca', for direct streams. */
     bool can_roce;              /* As 'can_hca', for path roce. */
     bool roce_agreed;           /* This agent knows path roce. */
     bool roce_extended;         /* It has also set PORT_HELLO_ROCE_EXT. */

@@ -184,6 +184,7 @@ device_open(const char *port_dir, const struct device_ops *ops, void *aux,
         error = attach_init(&device->attach, port_dir, &session_attach_ops,
                             device);
         device->attach.is_vm = ops && ops->vm;
+        device->attach.makes_sockets = !device->attach.is_vm;
         device->attach.can_roce = ops && ops->roce_link;
         device->attach.can_direct = environment_flag("PVRDMA_DIRECT", true);
         device->attach.can_hca = shadow_is_possible();

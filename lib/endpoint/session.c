@@ -212,8 +212,7 @@ handle_attrs(void *device_, const struct port_msg_attrs_reply *msg)
     LIST_FOR_EACH (struct channel, channel, node, &device->channels) {
         device->n_resuming++;
         attach_resume(&device->attach, &channel->ticket,
-                      channel_has_tcp(channel) ? PORT_RESUME_TCP : 0,
-                      channel->serial);
+                      channel_get_resume_flags(channel), channel->serial);
     }
     if (!device->n_resuming) {
         device->down = false;

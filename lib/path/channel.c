@@ -33,6 +33,7 @@
 #include "verbs/srq.h"
 #include "verbs/tap.h"
 #include "wire/chan-shm.h"
+#include "wire/port-msg-socket.h"
 
 /* Notes that the agent, a new one, calls 'channel' by 'id'; 0: that it does
  * not know it. */
@@ -192,6 +193,7 @@ channel_handle_new(void *device_, const struct port_msg_channel *msg,
     channel->side = msg->side;
     channel->stream = stream;
     channel->is_tap = is_tap;
+    channel->direct_streams[0] = msg->hdr.flags & PORT_STREAM_DIRECT;
     channel->has_vnet_hdr = is_tap && msg->vnet_hdr;
     channel->ticket = msg->ticket;
     channel->doorbell = stream ? -1 : fds[1];
@@ -719,6 +721,8 @@ channel_lanes_handle_new(void *device_, const struct port_msg_lane *msg,
         }
         return;
     }
+    channel->direct_streams[msg->lane] = msg->hdr.flags & PORT_STREAM_DIRECT;
+
     int error = fd >= 0 ? open_lane(device, channel, msg, fd) : EMFILE;
     if (error) {
         device_log(device, "channel %u, lane %u: %s",
@@ -778,17 +782,22 @@ channel_stream_open(struct device *device, struct channel *channel, int fd,
     return add_watched_lane(device, channel, number, transport, stream);
 }
 
-/* Has 'channel' a stream that is a TCP socket, no relay's? */
-bool
-channel_has_tcp(const struct channel *channel)
+/* Returns the flags of RESUME that say what the streams of 'channel' are. */
+uint16_t
+channel_get_resume_flags(const struct channel *channel)
 {
+    uint16_t flags = 0;
+
     for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
         const struct lane *lane = channel->lanes[i];
         if (lane && !channel->is_tap && tcp_is_socket(lane->stream.fd)) {
-            return true;
+            if (!channel->direct_streams[i]) {
+                return PORT_RESUME_TCP;
+            }
+            flags = PORT_RESUME_TCP | PORT_RESUME_DIRECT;
         }
     }
-    return false;
+    return flags;
 }
 
 /* How long we wait until we ask for another stream, since this process had no
@@ -827,10 +836,12 @@ channel_handle_stream(void *device_, const struct port_msg_stream *msg,
     }
     struct lane *lane = channel && msg->lane < PORT_CHANNEL_MAX_LANES
                         ? channel->lanes[msg->lane] : NULL;
+    bool is_direct = msg->hdr.flags & PORT_STREAM_DIRECT;
     bool ok = false;
 
     if (!lane && fd >= 0 && channel && channel->stream && msg->lane
         && msg->lane < PORT_CHANNEL_MAX_LANES) {
+        channel->direct_streams[msg->lane] = is_direct;
         channel_stream_open(device, channel, fd, msg->lane, msg->generation);
         if (channel->n_lanes <= msg->lane) {
             channel->n_lanes = msg->lane + 1;
@@ -851,6 +862,7 @@ channel_handle_stream(void *device_, const struct port_msg_stream *msg,
             lane_stream_unlist(lane);
             ok = !lane->transport->ops->resume(lane->transport, fd);
             if (ok) {
+                channel->direct_streams[msg->lane] = is_direct;
                 s->fd = fd;
                 s->generation = msg->generation;
                 s->report_ns = clock_now_ns() + FRUITLESS_NS;

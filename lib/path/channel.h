@@ -31,7 +31,7 @@ void channel_handle_marks(void *device, const struct port_msg_marks *);
 void channel_close(struct device *, struct channel *);
 void channel_hang_up(struct device *, struct channel *);
 void channel_close_hung_up(struct device *);
-bool channel_has_tcp(const struct channel *);
+uint16_t channel_get_resume_flags(const struct channel *);
 void channel_reap(struct device *);
 bool channel_ask_again(struct device *, uint64_t now_ns);
 int channel_open_lane(struct device *, struct channel *, int shm_fd,

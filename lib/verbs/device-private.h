@@ -69,6 +69,7 @@ struct channel {
     int doorbell;               /* Ours to read; -1: closed, or none. */
     _Atomic bool hung_up;       /* The peer closed its end of that. */
     struct port_ticket ticket;
+    bool direct_streams[PORT_CHANNEL_MAX_LANES];    /* PORT_STREAM_DIRECT. */
     bool is_tap;                /* With 'stream': see tap.h. */
     bool has_vnet_hdr;          /* That tap has virtio-net headers. */
     bool is_hca;                /* By a device, see shadow.h... */

@@ -11,6 +11,7 @@
 #include "wire/port-msg-cm.h"
 #include "wire/port-msg-hca.h"
 #include "wire/port-msg-roce.h"
+#include "wire/port-msg-socket.h"
 #include "wire/port-msg-vm.h"
 #include "wire/rate.h"
 
@@ -134,6 +135,9 @@ static const struct port_msg_rule rules[] = {
       NONE, { sizeof(struct port_msg_hca_again), 0, false } },
     { PORT_MSG_RATE, "rate",            /* fds: n_rate_fds(). */
       NONE, { sizeof(struct port_msg_rate), 1, false } },
+    { PORT_MSG_SOCKET, "socket",        /* fds: n_socket_fds(). */
+      { sizeof(struct port_msg_socket), 1, false },
+      { sizeof(struct port_msg_socket), 1, false } },
 };
 
 static const struct port_msg_rule *
@@ -165,6 +169,16 @@ n_rate_fds(const void *packet)
 
     memcpy(&msg, packet, sizeof msg);
     return msg.rate != 0;
+}
+
+/* Returns the number of descriptors of a SOCKET message. */
+static unsigned int
+n_socket_fds(const void *packet, bool from_agent)
+{
+    struct port_msg_socket msg;
+
+    memcpy(&msg, packet, sizeof msg);
+    return from_agent ? msg.op == PORT_SOCKET_ACCEPT : !msg.error;
 }
 
 /* Checks that the 'size' bytes at 'packet', which came with 'n_fds'
@@ -217,6 +231,8 @@ port_msg_validate(const void *packet, size_t size, unsigned int n_fds,
         want_fds = n_channel_fds(packet);
     } else if (hdr.type == PORT_MSG_RATE) {
         want_fds = n_rate_fds(packet);
+    } else if (hdr.type == PORT_MSG_SOCKET) {
+        want_fds = n_socket_fds(packet, agent);
     }
     return n_fds == want_fds ? 0 : EBADF;
 }

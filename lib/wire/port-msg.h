@@ -83,6 +83,9 @@ enum port_msg_type {
     PORT_MSG_CM = 28,           /* A connection message. */
     PORT_MSG_MARKS = 48,        /* What responders executed: marks.h. */
 
+    /* Direct streams: port-msg-socket.h. */
+    PORT_MSG_SOCKET = 45,
+
     /* Path roce: port-msg-roce.h. */
     PORT_MSG_ROCE_LINK = 64,
     PORT_MSG_ROCE_DENIED = 65,

@@ -31,9 +31,11 @@
 #include "agent/peer/far-json.h"
 #include "agent/peer/peer-link.h"
 #include "agent/peer/peer-listener.h"
+#include "agent/peer/relay.h"
 #include "agent/peer/tunnel.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
+#include "agent/stream/guest-socket.h"
 #include "agent/uplink/uplinks.h"
 #include "agent/util/history.h"
 #include "fuzz/agent.h"
@@ -42,6 +44,7 @@
 #include "openvswitch/dynamic-string.h"
 #include "stream.h"
 #include "svec.h"
+#include "wire/chan-stream.h"
 #include "wire/counters.h"
 #include "wire/port-msg-cm.h"
 
@@ -68,8 +71,10 @@ static const struct method {
     bool is_reply;              /* Its members name the ends as the request
                                  * did. */
 } methods[] = {
-    { "open", "channel #lane #generation " ENDS " " UPLINK, false },
-    { "opened", "channel lane generation ticket " UPLINK, false },
+    { "open", "channel #lane #generation #relay ?direct " ENDS " " UPLINK,
+      false },
+    { "opened", "channel lane generation ticket #relay ?address tcp_port "
+                "greeting proof " UPLINK, false },
     { "later", "channel lane reason", false },
     { "refused", "channel reason ?peer_gone", false },
     { "close", "channel reason ?peer_gone", false },
@@ -169,7 +174,10 @@ struct step {
 };
 
 static const uint8_t mgid[16] = { 0xff, 0x0e, [15] = 1 };
-static const struct host_config own_host = { .name = "m" };
+static const uint8_t secret[GUEST_SOCKET_SECRET_SIZE];
+static const struct host_config own_host = {
+    .name = "m", .direct_streams = SETTING_TRUE,
+};
 static char *control_name, *listener_name, *absent_name;
 static bool uplink_is_up;
 static int pidfd;
@@ -180,6 +188,7 @@ __typeof__(cluster_is_complete) __wrap_cluster_is_complete;
 __typeof__(hca_state_read) __wrap_hca_state_read;
 __typeof__(jsonrpc_session_open) __wrap_jsonrpc_session_open;
 __typeof__(jsonrpc_session_open) __real_jsonrpc_session_open;
+__typeof__(relay_start) __wrap_relay_start;
 __typeof__(tunnel_dial) __wrap_tunnel_dial;
 __typeof__(tunnel_expect) __wrap_tunnel_expect;
 
@@ -204,6 +213,13 @@ struct jsonrpc_session *
 __wrap_jsonrpc_session_open(const char *name, bool retry)
 {
     return __real_jsonrpc_session_open(absent_name, retry);
+}
+
+int
+__wrap_relay_start(int stream_fd, const struct port *port, int *guest_fd)
+{
+    *guest_fd = dup(stream_fd);
+    return *guest_fd < 0 ? errno : 0;
 }
 
 void
@@ -271,7 +287,9 @@ LLVMFuzzerInitialize(int *argc, char ***argv)
     for (size_t i = 0; i < N_GUESTS; i++) {
         struct port_config *config = fuzz_agent_add_port(&configs, ports[i]);
 
-        smap_add(&config->options, "trust", "host");    /* No relay. */
+        if (i != 1) {
+            smap_add(&config->options, "trust", "host");
+        }
         smap_add(&config->options, "hca", i == 1 ? "off" : "trusted");
         config->vlan = i == ISOLATED;
     }
@@ -342,7 +360,8 @@ guest_open(struct guest *g)
     g->sock = fuzz_guest_connect(g->port->name);
     g->channel = 0;
     GUEST_SEND(g, hello, PORT_MSG_HELLO, 1,
-               .hdr.flags = PORT_HELLO_HCA | PORT_HELLO_MARKS,
+               .hdr.flags = PORT_HELLO_HCA | PORT_HELLO_MARKS
+                            | PORT_HELLO_SOCKETS,
                .magic = PORT_MSG_MAGIC, .version_min = PORT_MSG_VERSION,
                .version_max = PORT_MSG_VERSION);
     GUEST_SEND(g, lease, PORT_MSG_LEASE, 2, .kind = PORT_LEASE_QP,
@@ -441,6 +460,14 @@ guest_receive(struct guest *g)
         if (type == PORT_MSG_CHANNEL || type == PORT_MSG_HCA_CHANNEL) {
             memcpy(&g->channel, &packet.bytes[sizeof packet.hdr],
                    sizeof g->channel);
+        } else if (type == PORT_MSG_SOCKET) {
+            const struct port_msg_socket *asked = (const void *) &packet.hdr;
+
+            FUZZ_CHECK(asked->op != PORT_SOCKET_CONNECT
+                       || (asked->first_port >= IPPORT_RESERVED
+                           && !memcmp(asked->addresses, hosts[1].gid, 16)));
+            GUEST_SEND(g, socket, PORT_MSG_SOCKET, 0, .serial = asked->serial,
+                       .error = ENETUNREACH);
         } else if (type == PORT_MSG_CM && !cm->error) {
             FUZZ_CHECK(g != &guests[ISOLATED] && cm->size <= sizeof cm->data);
         }
@@ -483,6 +510,11 @@ make_members(const struct step *s, bool is_reply)
     far_put_number(json, "lane", c->lane);
     far_put_number(json, "generation", c->generation);
     far_put_gid(json, "mgid", mgid);
+    far_put_number(json, "direct", CHAN_STREAM_VERSION);
+    far_put_gid(json, "address", from->gid);
+    far_put_number(json, "tcp_port", IPPORT_RESERVED);
+    far_put_bytes(json, "greeting", secret, sizeof secret);
+    far_put_bytes(json, "proof", secret, sizeof secret);
 
     json_object_put_string(json, "port", from->port);
     json_object_put_string(json, "from_port", from->port);

@@ -79,7 +79,8 @@ def connected(*ports):
     """Returns two programs of an ordinary user, each with its QP.  They poll,
     so they get a low priority: the machine has one slow processor."""
     from verbs_peer import Peer, connect
-    a, b = (Peer(port, ['nice', '-n', '19', 'setpriv', '--reuid=alice',
+    a, b = (Peer(port, [*['nsenter', '--net=/run/netns/h2'] * ('h2' in port),
+                        'nice', '-n', '19', 'setpriv', '--reuid=alice',
                         '--regid=alice', '--clear-groups', 'pvrdma-run',
                         '--socket', '%s/pvrdma/%s' % (rundir, port), '--'])
             for port, rundir in ports)
@@ -135,11 +136,17 @@ def traffic():
     """a user's traffic is exact over restarts of the units"""
     from verbs_peer import Mix, talk
     h1, h2 = '/run/openvswitch', '/run/h2'
+    sh('ovs-vsctl set Interface h1p2 options:trust=none')
     pairs = [connected(('h1p1', h1), ('h1p2', h1)),
-             connected(('h1p1', h1), ('h2p1', h2))]
+             connected(('h1p1', h1), ('h2p1', h2)),
+             connected(('h1p2', h1), ('h2p2', h2))]
     for pair in pairs:
         talk(*pair)
-    assert 'memcpy' in show() and 'tcp (relayed)' in show(), show()
+    assert 'memcpy' in show() and 'trust=none' in show(), show()
+
+    # On this machine a program can miss the time limit for a direct stream.
+    wait_for('a direct stream', lambda: 'tcp since' in show() or sh(
+        'ovs-appctl -t ovs-pvrdmad pvrdma/retry-streams'), pause_s=5)
     agent, relay = agent_pid(), relay_pid()
     mixes = [Mix(*pair, seconds=600) for pair in pairs]
     sh('systemctl restart ovs-pvrdmad')

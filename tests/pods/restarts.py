@@ -13,7 +13,7 @@ from machines import wait_for
 from machines.kubernetes.cluster import SYSTEM, get, kubectl, succeeds
 from machines.kubernetes.node import child_of
 from machines.kubernetes.workloads import (
-    Pod, refusal, rping, start, system_pod)
+    Pod, ask_agent, refusal, rping, start, system_pod)
 from runner import case, want
 from verbs_peer import SUCCESS, connect, talk
 
@@ -72,15 +72,48 @@ def newcomer_works(bed, peer):
 
 @contextlib.contextmanager
 def traffic(bed):
-    """Yields a pod of node2.  Pods talk by memcpy, and both ways by tcp."""
+    """Yields a pod of node2.  Pods talk by memcpy, by a direct stream, and by
+    the relay, which a rate limit needs."""
     a, b = bed.pair()
     near = Pod(a.namespace, 'near', 'node1')
     start(near)
+    kubectl('annotate', '-n', a.namespace, 'pod/near',
+            'ovs-pvrdma/max-rate=10G')
     before = ports()
-    with bed.exact_meanwhile((a, near), (a, b), (b, a)):
+    with bed.exact_meanwhile((a, near), (a, b), (b, near)):
         yield b
     want(before.items() <= ports().items(), ports())
     rping(a, b)
+
+
+def crash(node, name):
+    old = container(node, name)['id']
+    node.run(f'ctr -n k8s.io tasks kill --signal KILL {old}')
+    wait_for(f'a new {name}', lambda: (
+        (now := container(node, name))['id'] != old and now['ready']),
+        pause_s=0.5)
+
+
+@case('streams', "pods - direct streams outlast both nodes' agents")
+def test_streams(bed):
+    def streams():
+        """Those of the pod's own network that are established."""
+        rows = map(str.split, a.run('cat /proc/net/tcp').splitlines())
+        return {(row[1], row[2]) for row in rows if row[3] == '01'}
+
+    a, b = bed.pair()
+    with bed.exact_meanwhile((a, b)):
+        before = streams()
+        for node in bed.nodes:
+            crash(node, 'agent')
+        for node in bed.nodes:
+            wait_for('the pod at the new agent', lambda: 'tcp since'
+                     in ask_agent(node.name, 'pvrdma/show'), pause_s=0.5)
+        want(before and streams() == before, before)
+    rping(a, b)
+    for node in bed.nodes:
+        n = ask_agent(node.name, 'coverage/read-counter', 'far_stream_relayed')
+        want(not int(n), f'{node.name} has relayed {n}')
 
 
 @case('crashes', 'pods - plugin, agent and its database are killed')
@@ -88,11 +121,7 @@ def test_crashes(bed):
     node = bed.nodes[0]
     with traffic(bed) as far:
         for name in 'plugin', 'agent', 'ovsdb':
-            old = container(node, name)['id']
-            node.run(f'ctr -n k8s.io tasks kill --signal KILL {old}')
-            wait_for(f'a new {name}', lambda: (
-                (now := container(node, name))['id'] != old and now['ready']),
-                pause_s=0.5)
+            crash(node, name)
             newcomer_works(bed, far)
 
 

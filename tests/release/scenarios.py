@@ -70,6 +70,19 @@ def compare_across(on_h1, on_h2):
     compare_verbs(End('h1p2', on_h1), End('h2p2', on_h2), 'tcp')
 
 
+def compare_defaults(on_h1, on_h2, cause):
+    """Ports without options take the relay, and today's agent says why."""
+    def set_trust(words):
+        for host in 'h1', 'h2':
+            vsctl(words % f'Interface {host}p2 options', host=host)
+        sync()
+
+    set_trust('remove %s trust')
+    with traffic((End('h1p2', on_h1), End('h2p2', on_h2))):
+        assert cause in agent('h1', 'pvrdma/show', 'h1p2')
+    set_trust('set %s:trust=none')
+
+
 def released_traffic():
     return traffic((End('h1p1', OLD), End('h1p2', OLD)),
                    (End('h1p1', OLD), End('h2p1', NEW)),
@@ -114,6 +127,7 @@ def released_library_with_todays():
     prepare_hosts()
     check_agent('h1', NEW)
     compare_paths(OLD, NEW)
+    compare_defaults(NEW, OLD, 'the library of an older release')
 
 
 def released_library_with_itself():
@@ -164,6 +178,7 @@ def agents_side_by_side():
     check_agent('h2', OLD)
     compare_across(NEW, OLD)
     compare_across(OLD, NEW)
+    compare_defaults(NEW, NEW, 'agent is of another release')
 
 
 def standalone_converted():

@@ -341,7 +341,8 @@ class Bench:
     def set_trust(self, trust):
         """Sets options:trust of both ports, or with None removes it, and
         waits until both agents choose the path that follows from it."""
-        verdict = 'verdict: tcp ' + ('(tunnel)' if trust else '(relayed)')
+        verdict = 'verdict: tcp ' + ('(relayed)' if trust == 'none'
+                                     else '(tunnel)')
         deadline = time.monotonic() + TRUST_S
         for host, peer in (SERVER, CLIENT), (CLIENT, SERVER):
             port = host + 'p1'
@@ -360,27 +361,25 @@ class Bench:
         size = SIZES['bw-1m']
         count = self.count_of(size)
 
-        def both(*options):
+        def both():
             return self.latency(rounds=ROUNDS_8B // 4), calibrated(
                 lambda: self.perftest(
-                    'ib_send_bw',
-                    ['-s', str(size), '-n', str(count), *options],
+                    'ib_send_bw', ['-s', str(size), '-n', str(count)],
                     BW_AVERAGE)[0])
 
         figures = []
         for _ in range(rounds):
             self.set_trust(None)
             try:
-                relayed = both('-e')    # The relays need the processors.
+                default = both()
             finally:
                 self.set_trust('host')
-            figures.append(relayed + both()
+            figures.append(default + both()
                            + self.ucx('tag_bw', size, count, UCX_MB_S, 1)[:1])
         latency, bandwidth, trusted_latency, trusted, ucx = zip(*figures)
-        self.line('default ports (relayed): ib_send_lat 8 B', 'ns', latency,
+        self.line('default ports: ib_send_lat 8 B', 'ns', latency,
                   [('trust=host', trusted_latency, '<= 2')])
-        self.line('default ports (relayed): ib_send_bw -e 1 MiB', 'MiB/s',
-                  bandwidth,
+        self.line('default ports: ib_send_bw 1 MiB', 'MiB/s', bandwidth,
                   [('trust=host', trusted, ''), ('UCX tcp, tag_bw', ucx, '')])
         self.line('trust=host: ib_send_bw 1 MiB', 'MiB/s', trusted,
                   [('UCX tcp, tag_bw', ucx, '>= 1')])
@@ -389,7 +388,7 @@ class Bench:
         self.record('trusted-bw1m', 'MiB/s', trusted, ucx)
 
     def test_relayed(self, rounds):
-        self.set_trust(None)
+        self.set_trust('none')
         try:
             latencies = [self.latency() for _ in range(rounds)]
             self.line('relayed: ib_send_lat 8 B', 'ns', latencies, [])
@@ -497,7 +496,7 @@ def main(script, options, cycles, write_csv):
         for host in SERVER, CLIENT:
             on(host, ['sh', '-c', SET_RENO])
     print('Ports have options:trust=host, except in the rows that say '
-          '"relayed".')
+          '"default" or "relayed".')
     print("An RC completion says that the peer executed the request; UCX's "
           'and iperf3\'s do not.')
     bench = Bench(cycles, os.path.join(os.path.dirname(script), os.pardir,

@@ -20,6 +20,7 @@
 #include "dirs.h"
 #include "openvswitch/shash.h"
 #include "socket-util.h"
+#include "sset.h"
 #include "util.h"
 
 #define KIB 1024ULL
@@ -191,6 +192,33 @@ check_vm(struct doctor *doctor, const char *name, const struct json *port)
     }
 }
 
+/* Names each cause of a relay once. */
+static void
+check_relays(struct doctor *doctor, const char *name, const struct json *port)
+{
+    const struct json *sessions = probe_get(port, "sessions", JSON_ARRAY);
+    struct sset seen = SSET_INITIALIZER(&seen);
+    const struct json *session, *relay;
+
+    for (size_t i = 0; (session = probe_get_element(sessions, i)); i++) {
+        const struct json *relays = probe_get(session, "relays", JSON_ARRAY);
+
+        for (size_t j = 0; (relay = probe_get_element(relays, j)); j++) {
+            const char *cause = probe_get_string(relay, "cause");
+            const char *remedy = probe_get_string(relay, "remedy");
+
+            if (sset_add(&seen, cause)) {
+                doctor_report(doctor, remedy[0] ? DOCTOR_WARN : DOCTOR_OK,
+                              "relay", remedy[0] ? remedy : NULL,
+                              "%s: the stream to %s takes the slower relay, "
+                              "because %s", name,
+                              probe_get_string(relay, "peer_port"), cause);
+            }
+        }
+    }
+    sset_destroy(&seen);
+}
+
 static void
 check_port(struct doctor *doctor, const char *name)
 {
@@ -207,6 +235,7 @@ check_port(struct doctor *doctor, const char *name)
         check_state(doctor, name, port);
         check_native(doctor, name);
         check_vm(doctor, name, port);
+        check_relays(doctor, name, port);
         doctor_check_tap(doctor, name, port);
     } else if (error[0]) {
         doctor_report(doctor, DOCTOR_FAIL, "port", NULL, "%s: %s", name,

@@ -21,6 +21,9 @@ data:
   switch: pods
   # A TCP port on each node's address for /metrics, such as "7473".
   metrics-port: ""
+  # Pods connect in their own network, unless IPsec covers the nodes' tunnel.
+  # "true" ignores IPsec, and "false" keeps all streams in the tunnel.
+  direct-streams: auto
   # Each pod's limit, such as "10G".  Quotas such as max-qp may follow.
   max-rate: ""
 ---
@@ -154,7 +157,7 @@ spec:
       - {name: keys, emptyDir: {medium: Memory}}
       - {name: scratch, emptyDir: {}}
 ---
-# The relay carries the streams between nodes.  It has a pod of its own, which
+# The relay carries the streams that are not direct.  It has its own pod, which
 # no upgrade replaces, so that traffic goes on while the node's pod is away.
 apiVersion: apps/v1
 kind: DaemonSet
@@ -257,8 +260,8 @@ spec:
         securityContext:
           allowPrivilegeEscalation: false
           readOnlyRootFilesystem: true
-          # NET_ADMIN sizes the streams' buffers.  With the others the agent
-          # starts a relay while the relay's pod is away.
+          # NET_ADMIN reads the IPsec policies and sizes the streams' buffers.
+          # With the others the agent starts a relay while that pod is away.
           capabilities:
             drop: [ALL]
             add: [NET_ADMIN, SETGID, SETPCAP, SETUID, SYS_CHROOT]

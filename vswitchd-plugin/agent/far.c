@@ -9,6 +9,7 @@
 
 #include "agent/channel/channel.h"
 #include "agent/channel/far-channel.h"
+#include "agent/channel/far-direct.h"
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/dead-hosts.h"
 #include "agent/cluster/reported-hosts.h"
@@ -27,6 +28,8 @@
 #include "agent/peer/relay.h"
 #include "agent/peer/tunnel.h"
 #include "agent/port/registry.h"
+#include "agent/stream/direct-stream.h"
+#include "agent/stream/ipsec.h"
 #include "agent/ud/far-mcast.h"
 #include "agent/ud/far-resolve.h"
 #include "agent/util/history.h"
@@ -195,6 +198,7 @@ far_init(void)
 
     peers_init(&ops);
     dead_hosts_init();
+    far_direct_init();
 }
 
 /* This host is what '*hc', which must outlive far_destroy(), says from now
@@ -206,6 +210,8 @@ far_configure(const struct host_config *hc)
     far_channel_set_own_host(hc->name);
     own_address_configure(hc);
     tunnel_configure(hc);
+    relay_cause_configure(hc);
+    direct_listen_configure(hc);
     peers_configure(hc);
     want_hosts_of_channels();
 }
@@ -231,6 +237,7 @@ reconnect(void)
 void
 far_run(void)
 {
+    ipsec_run();
     if (own_address_run()) {
         reconnect();
     }
@@ -245,6 +252,8 @@ far_run(void)
     dead_hosts_run(peers_probe);
     reported_hosts_run(peers_probe);
     tunnel_run();
+    direct_dial_run();
+    direct_listen_run();
     data_paths_run();
     far_channel_run();
     far_back_run();
@@ -261,6 +270,9 @@ far_wait(void)
     dead_hosts_wait();
     reported_hosts_wait();
     tunnel_wait();
+    direct_dial_wait();
+    direct_listen_wait();
+    ipsec_wait();
     data_paths_wait();
     far_channel_wait();
     far_back_wait();

@@ -27,6 +27,7 @@
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/port/vm-session.h"
+#include "agent/stream/guest-socket.h"
 #include "agent/ud/mcast.h"
 #include "agent/ud/neighbour.h"
 #include "agent/ud/resolve.h"
@@ -184,6 +185,7 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
     }
     s->direct = (hdr->flags & PORT_HELLO_DIRECT) != 0;
     s->marks = (hdr->flags & PORT_HELLO_MARKS) != 0;
+    s->makes_sockets = (hdr->flags & PORT_HELLO_SOCKETS) != 0;
     s->paces = (hdr->flags & PORT_HELLO_RATE) != 0;
     reply.hdr.flags |= hdr->flags & (PORT_HELLO_MARKS | PORT_HELLO_LOOKUP
                                      | PORT_HELLO_RATE);
@@ -520,7 +522,7 @@ resume_channel(struct session *s, const struct port_msg_resume *msg,
                const struct ticket_body *body)
 {
     struct channel *c;
-    int error = channel_resume(s, body, msg->hdr.flags & PORT_RESUME_TCP, &c);
+    int error = channel_resume(s, body, msg->hdr.flags, &c);
 
     if (!error) {
         struct port_msg_lease_reply reply = { .kind = 0, .first = c->id,
@@ -623,6 +625,7 @@ static const struct handler {
     { PORT_MSG_CONNECT, connect_handle_connect },
     { PORT_MSG_DISCONNECT, handle_disconnect },
     { PORT_MSG_BROKEN, channel_handle_broken },
+    { PORT_MSG_SOCKET, guest_socket_handle },
     { PORT_MSG_RESOLVE, resolve_handle },
     { PORT_MSG_WANT_LANE, channel_handle_want_lane },
     { PORT_MSG_HCA_QP, hca_relay_handle_qp },

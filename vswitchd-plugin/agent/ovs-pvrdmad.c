@@ -38,6 +38,7 @@
 #include "agent/privileges.h"
 #include "agent/report/commands.h"
 #include "agent/report/top.h"
+#include "agent/stream/ipsec.h"
 #include "agent/tap-maker.h"
 #include "agent/ud/companion.h"
 #include "agent/uplink/roce-uplinks.h"
@@ -438,6 +439,7 @@ main(int argc, char *argv[])
     compat_daemonize_start();
     raise_limits();
     tap_device_set_maker(tap_maker_start());
+    ipsec_init();
     privileges_drop();
     struct unixctl_server *unixctl = create_control(unixctl_path);
     appctl_register("exit", "[--cleanup]", 0, 1, handle_exit,

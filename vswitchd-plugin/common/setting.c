@@ -22,6 +22,45 @@
 /* A list of peers cannot name a port whose name has one of these. */
 #define NOT_IN_NAMES "/*;\"'[]" VALUE_SEPARATORS
 
+/* "auto" or a truth value. */
+char *
+setting_parse_choice(const char *s, enum setting_choice *choicep)
+{
+    bool value = false;
+    char *must = value_parse_bool(s, &value);
+
+    if (!must) {
+        *choicep = value ? SETTING_TRUE : SETTING_FALSE;
+        return NULL;
+    }
+    free(must);
+    if (!value_is_word(s, "auto")) {
+        return xstrdup("must be auto, true or false");
+    }
+    *choicep = SETTING_AUTO;
+    return NULL;
+}
+
+/* One TCP port or a range, also as iptables spells it. */
+char *
+setting_parse_port_range(const char *s, uint16_t *firstp, uint16_t *lastp)
+{
+    size_t n = strcspn(s, "-:");
+    char *head = xmemdup0(s, n);
+    uint16_t first = 0, last = 0;
+
+    free(value_parse_tcp_port(head, UINT16_MAX, &first));
+    free(value_parse_tcp_port(s[n] ? s + n + 1 : s, UINT16_MAX, &last));
+    free(head);
+    if (first < IPPORT_RESERVED || last < first) {
+        return xstrdup("must be a range of TCP ports from 1024 up, such as "
+                       "7500-7755");
+    }
+    *firstp = first;
+    *lastp = last;
+    return NULL;
+}
+
 /* A path.  Stores its constant name in lower case. */
 char *
 setting_parse_path(const char *s, const char **namep)
@@ -194,6 +233,18 @@ check_encap_port(const char *s)
     return value_parse_tcp_port(s, UINT16_MAX - 1, &(uint16_t) { 0 });
 }
 
+static char *
+check_choice(const char *s)
+{
+    return setting_parse_choice(s, &(enum setting_choice) { SETTING_AUTO });
+}
+
+static char *
+check_port_range(const char *s)
+{
+    return setting_parse_port_range(s, &(uint16_t) { 0 }, &(uint16_t) { 0 });
+}
+
 struct setting {
     const char *name;           /* The key without PREFIX. */
     const char *table;          /* Where it is read. */
@@ -213,6 +264,8 @@ static const struct setting settings[] = {
     { "remote", "Open_vSwitch", "external_ids", NULL },
     { "encap-ip", "Open_vSwitch", "external_ids", check_ip },
     { "encap-port", "Open_vSwitch", "external_ids", check_encap_port },
+    { "direct-streams", "Open_vSwitch", "external_ids", check_choice },
+    { "stream-ports", "Open_vSwitch", "external_ids", check_port_range },
     { "monitor-all", "Open_vSwitch", "external_ids", check_bool },
     { "allow-options", "Open_vSwitch", "external_ids",
       definition_check_allowed },

@@ -17,6 +17,7 @@
  * Thread-safety: no state. */
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct ds;
 struct sset;
@@ -43,6 +44,11 @@ char *setting_check(const struct setting_place *, const char *key,
 const char *setting_meant(const char *key);
 void setting_format_places(const char *name, struct ds *);
 
+enum setting_choice { SETTING_AUTO, SETTING_FALSE, SETTING_TRUE };
+
+char *setting_parse_choice(const char *, enum setting_choice *);
+char *setting_parse_port_range(const char *, uint16_t *firstp,
+                               uint16_t *lastp);
 char *setting_parse_path(const char *, const char **namep);
 char *setting_parse_native(const char *, bool *anyp);
 char *setting_parse_peer(const char *, char **cleanp);

@@ -8,7 +8,9 @@
 
 #include "support/fake-agent/fake-agent-private.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -19,6 +21,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "attach/sockets.h"
+#include "wire/port-msg-socket.h"
+
 #define SMALL_BUFFER (128 << 10)
 
 static void
@@ -28,8 +33,6 @@ die(const char *what)
     abort();
 }
 
-/* The buffers of both ends must be set before they are joined: the receiver's
- * size is agreed on then. */
 static void
 limit_buffers(int fd)
 {
@@ -41,31 +44,38 @@ limit_buffers(int fd)
     }
 }
 
+static int
+make_socket(enum port_socket_op op, uint16_t port, int listener)
+{
+    struct port_msg_socket msg = {
+        .op = op, .first_port = port, .last_port = port, .n_addresses = 1,
+    };
+
+    inet_pton(AF_INET6, "::ffff:127.0.0.1", msg.addresses);
+
+    int fd = sockets_make(&msg, listener);
+    if (fd < 0) {
+        errno = -fd;
+        die("sockets_make");
+    }
+    limit_buffers(fd);
+    return fd;
+}
+
+/* The library makes the sockets, as it does for a direct stream. */
 static void
 tcp_pair(int fds[2])
 {
-    struct sockaddr_in sin = { .sin_family = AF_INET,
-                               .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
-    socklen_t size = sizeof sin;
-    int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int listener = make_socket(PORT_SOCKET_LISTEN, 0, -1);
+    struct sockaddr_in sin = { 0 };
 
-    fds[0] = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (listener < 0 || fds[0] < 0) {
-        die("socket");
+    if (getsockname(listener, (struct sockaddr *) &sin,
+                    &(socklen_t) { sizeof sin })
+        || fcntl(listener, F_SETFL, 0)) {
+        die("listener");
     }
-    limit_buffers(listener);            /* Its children have them, too. */
-    limit_buffers(fds[0]);
-    if (bind(listener, (struct sockaddr *) &sin, sizeof sin)
-        || listen(listener, 1)
-        || getsockname(listener, (struct sockaddr *) &sin, &size)
-        || connect(fds[0], (struct sockaddr *) &sin, sizeof sin)) {
-        die("tcp");
-    }
-    fds[1] = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
-    if (fds[1] < 0) {
-        die("accept");
-    }
-    close(listener);
+    fds[0] = make_socket(PORT_SOCKET_CONNECT, ntohs(sin.sin_port), -1);
+    fds[1] = make_socket(PORT_SOCKET_ACCEPT, 0, listener);
     for (int i = 0, on = 1; i < 2; i++) {
         if (setsockopt(fds[i], IPPROTO_TCP, TCP_NODELAY, &on, sizeof on)) {
             die("TCP_NODELAY");

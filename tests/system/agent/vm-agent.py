@@ -177,8 +177,8 @@ def test_trust():
         assert shown_vm("h1p1")["relayed"] == (family == socket.AF_UNIX)
 
     # Neither the claim to be a VM nor root counts.
-    wait_for("the other host", relayed)
     vm = Device("h1p1")
+    wait_for("the other host", relayed)
     Place.rundir = rundir("h2")
     peer = Endpoint("h2p1")
     qpn, peer_qpn = vm.lease()[1], peer.qp()[0]

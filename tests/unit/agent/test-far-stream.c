@@ -24,6 +24,7 @@
 #include "agent/peer/relay.h"
 #include "agent/peer/tunnel.h"
 #include "agent/port/session.h"
+#include "agent/stream/direct-stream.h"
 #include "support/cunit-run.h"
 #include "timeval.h"
 #include "util.h"
@@ -168,6 +169,36 @@ tunnel_dial(const char *ip OVS_UNUSED, uint16_t data_port OVS_UNUSED,
     n_dialed++;
 }
 
+void
+far_channel_decide(const struct channel *c OVS_UNUSED,
+                   struct path_decision *decision)
+{
+    decision->path = PORT_PATH_NONE;
+}
+
+const struct hmap *
+channel_get_all(void)
+{
+    return NULL;
+}
+
+void
+direct_listen(struct session *s OVS_UNUSED,
+              const struct tunnel_purpose *purpose OVS_UNUSED,
+              direct_offer_func *offered OVS_UNUSED,
+              direct_done_func *done OVS_UNUSED)
+{
+    CU_FAIL("the endpoint makes no sockets");
+}
+
+void
+direct_dial(struct session *s, const struct tunnel_purpose *purpose,
+            const struct direct_offer *offer OVS_UNUSED,
+            direct_done_func *done)
+{
+    direct_listen(s, purpose, NULL, done);
+}
+
 /* The tests. */
 
 /* Begins with a channel that we drive and that an earlier agent opened. */
@@ -182,7 +213,7 @@ begin(void)
         far_stream_init(&far.streams[i]);
     }
     port.options.trust_host = true;
-    far_stream_resume(&channel, true);
+    far_stream_resume(&channel, PORT_RESUME_TCP);
     remote_is_known = true;
     n_said = n_dialed = 0;
 }
@@ -313,7 +344,7 @@ test_far_stream_clocks_differ(void)
     begin();
     far.driver = false;
     channel.generations[0] = 2000;
-    far_stream_expect(&channel, 0, 1000);
+    far_stream_expect(&channel, 0, 1000, NULL);
     CU_ASSERT_EQUAL(broken_generation, 2000);
     CU_ASSERT_STRING_EQUAL(said, "later");
 

@@ -43,6 +43,7 @@ def run_agent() -> None:
         '--', 'set', 'Open_vSwitch', '.', *assign('external_ids', {
             'system-id': host_name(os.environ['NODE_NAME']),
             'kubernetes-node': os.environ['NODE_NAME'],     # For the doctor.
+            'pvrdma-direct-streams': settings.direct_streams,
             'pvrdma-encap-ip': os.environ['NODE_IP'],
             'pvrdma-remote': ','.join(settings.database)}))
     become('ovs-pvrdmad')

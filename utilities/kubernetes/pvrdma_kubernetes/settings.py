@@ -23,6 +23,7 @@ class Settings:
     switch: str
     metrics_port: int           # 0 for none.
     limits: tenants.Limits      # Of a pod whose namespace sets no others.
+    direct_streams: str = 'auto'
 
     # Found by the init container: has the node an agent of its own?
     packaged: bool = False
@@ -49,7 +50,8 @@ def parse_servers(text: str) -> list[str]:
 
 
 def parse(values: dict[str, str]) -> Settings:
-    known = ['database', 'switch', 'metrics-port', *tenants.default_limits()]
+    known = ['database', 'switch', 'metrics-port', 'direct-streams',
+             *tenants.default_limits()]
     for key in values:
         if key not in known:
             raise Problem(f'{key!r} is not a setting; use {", ".join(known)}')
@@ -64,8 +66,13 @@ def parse(values: dict[str, str]) -> Settings:
             port == '0' or 1024 <= int(port) <= 65535):
         raise Problem(f'metrics-port: {port!r} is not a TCP port from 1024 '
                       'up; give one such as 7473, or leave it empty')
+    direct = given.pop('direct-streams', 'auto').lower()
+    if direct not in 'auto true false yes no on off 1 0'.split():
+        raise Problem(f'direct-streams: {direct!r} is unknown; give auto, '
+                      'true or false')
     return Settings(database, switch, int(port),
-                    tenants.default_limits() | tenants.parse_limits(given))
+                    tenants.default_limits() | tenants.parse_limits(given),
+                    direct)
 
 
 def read_config_map() -> dict[str, str]:

@@ -60,4 +60,7 @@ def run_setup() -> None:
     if not node.packaged and any(server.startswith('ssl:')
                                  for server in node.database):
         get_keys(settings.host_name(os.environ['NODE_NAME']))
+    if node.packaged and node.direct_streams != 'auto':
+        log.warning('direct-streams does not apply to a node with its own '
+                    'agent; set external_ids:pvrdma-direct-streams there')
     node.save()

@@ -304,6 +304,7 @@ channel_send(struct channel *c, int side, const int fds[], size_t n_fds)
     };
 
     port_msg_init(&msg.hdr, PORT_MSG_CHANNEL, sizeof msg, 0);
+    msg.hdr.flags = far_stream_get_flags(c, 0);
     memcpy(msg.peer_gid, c->ends[!side].gid, 16);
     text_copy(msg.peer_port,
               peer ? peer->port->name : far_channel_get_port(c),
@@ -322,6 +323,7 @@ channel_send_lane(struct channel *c, int side,
     struct port_msg_lane msg = *about;
 
     port_msg_init(&msg.hdr, PORT_MSG_LANE, sizeof msg, 0);
+    msg.hdr.flags = far_stream_get_flags(c, msg.lane);
     msg.channel = c->id;
     c->n_lanes = MAX(c->n_lanes, msg.lane + 1);
     c->ends[side].n_lanes = c->n_lanes;
@@ -509,14 +511,14 @@ is_path_of(const struct ticket_body *body)
 }
 
 /* Lists the end of a channel for which 's' presented a ticket that says
- * 'body', already checked against its port.  'tcp': it holds a TCP socket.
+ * 'body', already checked against its port.  'flags' are those of RESUME.
  *
  * Returns 0 and stores the channel into '*cp', or a positive errno: EEXIST if
  * somebody is at that end, ENOMEM beyond a limit, EINVAL for what no agent
  * should have written. */
 int
-channel_resume(struct session *s, const struct ticket_body *body, bool tcp,
-               struct channel **cp)
+channel_resume(struct session *s, const struct ticket_body *body,
+               uint16_t flags, struct channel **cp)
 {
     struct channel *c = channel_lookup_uuid(body->channel);
     int side = body->side;
@@ -565,7 +567,7 @@ channel_resume(struct session *s, const struct ticket_body *body, bool tcp,
     if (c->loop) {
         channel_set_end(c, !side, s);
     } else if (body->peer_host[0]) {
-        far_channel_resume(c, body, tcp);
+        far_channel_resume(c, body, flags);
     } else if (c->path == PORT_PATH_HCA) {
         native_resumed(c);
     } else if (c->path == PORT_PATH_ROCE) {

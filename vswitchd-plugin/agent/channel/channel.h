@@ -84,8 +84,8 @@ struct channel {
 char *channel_get(struct session *const sessions[2],
                   const uint8_t *const gids[2], enum port_path,
                   struct channel **);
-int channel_resume(struct session *, const struct ticket_body *, bool tcp,
-                   struct channel **);
+int channel_resume(struct session *, const struct ticket_body *,
+                   uint16_t flags, struct channel **);
 session_handler channel_handle_want_lane;
 session_handler channel_handle_broken;
 void channel_stream_catch_up(struct session *);

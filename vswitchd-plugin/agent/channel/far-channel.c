@@ -413,17 +413,17 @@ far_channel_fill_ticket(const struct channel *c, struct ticket_body *body)
 }
 
 /* 'c', whose near end presented the ticket 'body', is far.  Its endpoint has
- * a stream, or will say that it broke; 'tcp': one that is no relay's. */
+ * a stream, or will say that it broke.  'flags' are those of RESUME. */
 void
 far_channel_resume(struct channel *c, const struct ticket_body *body,
-                   bool tcp)
+                   uint16_t flags)
 {
     char host[TICKET_HOST_SIZE];
 
     ovs_strlcpy(host, body->peer_host, sizeof host);
     add_far(c, host, "", body->peer_session, body->side == 0);
     learn_port(c);
-    far_stream_resume(c, tcp);
+    far_stream_resume(c, flags);
     peers_want(host);
 }
 
@@ -757,7 +757,7 @@ far_channel_handle_open(const char *host, const struct json *params)
     } else if (!may_have_stream(c, lane)) {
         put_off(host, uuid, lane, "no room for another stream");
     } else {
-        far_stream_expect(c, lane, generation);
+        far_stream_expect(c, lane, generation, params);
     }
 }
 

@@ -23,8 +23,8 @@
  * For datagrams either end may want a channel: the one that does not drive
  * asks the driver ("want", "unwanted").
  *
- * A guest that the host does not trust (options:trust=none) gets one end of a
- * relay instead of the socket (agent/peer/relay.h).
+ * A guest that may not hold the host's socket gets a direct stream instead
+ * (far-direct.h), or one end of a relay (agent/peer/relay.h).
  *
  * Place: far-wish.c asks for channels; channel.c for what differs
  * where the other end is far.  Talks by peers.h and agent/peer/tunnel.h.
@@ -76,7 +76,7 @@ const uint8_t *far_channel_get_session(const struct channel *);
 unsigned int far_channel_count_fds(const struct channel *);
 void far_channel_fill_ticket(const struct channel *, struct ticket_body *);
 void far_channel_resume(struct channel *, const struct ticket_body *,
-                        bool tcp);
+                        uint16_t flags);
 void far_channel_uninit(struct channel *);
 void far_channel_decide(const struct channel *, struct path_decision *);
 

@@ -19,6 +19,7 @@
 #include "agent/peer/relay.h"
 #include "agent/peer/tunnel.h"
 #include "agent/port/session.h"
+#include "agent/stream/direct-stream.h"
 #include "coverage.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
@@ -58,7 +59,7 @@ far_stream_uninit(struct far_stream *s)
     }
 }
 
-/* Does the switch want our endpoint of 'c' to have relays' streams? */
+/* Does the switch want our endpoint of 'c' to have relays, on the tunnel? */
 static bool
 is_to_be_relayed(const struct channel *c)
 {
@@ -66,16 +67,43 @@ is_to_be_relayed(const struct channel *c)
             && !session_may_hold_tcp(far_own_session(c)));
 }
 
-/* An earlier agent opened 'c'.  Our endpoint has a stream for each lane, or
- * will say that it broke.  'tcp': at least one is no relay's, whatever the
- * switch wants now. */
-void
-far_stream_resume(struct channel *c, bool tcp)
+/* Has our endpoint a stream for 'lane' that it must not have, or a relay that
+ * it does not need? */
+static bool
+has_wrong_stream(const struct channel *c, unsigned int lane)
 {
+    const struct far_stream *s = &c->far->streams[lane];
+
+    return (!s->direct.in_use && s->relayed != is_to_be_relayed(c))
+           || far_direct_is_outdated(c, lane);
+}
+
+/* An earlier agent opened 'c'.  Our endpoint has a stream for each lane, or
+ * will say that it broke.  The 'flags' of RESUME say what those are, whatever
+ * the switch wants now. */
+void
+far_stream_resume(struct channel *c, uint16_t flags)
+{
+    const struct session *session = far_own_session(c);
+
     for (int i = 0; i < c->n_lanes; i++) {
-        c->far->streams[i].open = true;
-        c->far->streams[i].relayed = c->path == PORT_PATH_TCP && !tcp;
+        struct far_stream *s = &c->far->streams[i];
+
+        s->open = true;
+        s->relayed = c->path == PORT_PATH_TCP && !(flags & PORT_RESUME_TCP);
+        s->direct.in_use = !s->relayed && flags & PORT_RESUME_DIRECT;
+        s->direct.cause = RELAY_RESUMED;
+        s->direct.was_forbidden = relay_cause_of_session(session, c->far->host)
+                                  != RELAY_NO_CAUSE;
     }
+}
+
+/* Returns the 'hdr.flags' with which an endpoint gets 'lane' of any 'c'. */
+uint16_t
+far_stream_get_flags(const struct channel *c, unsigned int lane)
+{
+    return c->far && c->far->streams[lane].direct.in_use ? PORT_STREAM_DIRECT
+                                                         : 0;
 }
 
 /* Asking. */
@@ -117,7 +145,7 @@ bool
 far_stream_may_follow(const struct channel *c, unsigned int lane)
 {
     return far_own_session(c)->n_queued < SESSION_MAX_BEHIND
-           || c->far->streams[lane].relayed != is_to_be_relayed(c);
+           || has_wrong_stream(c, lane);
 }
 
 /* Asks the other agent for a stream; for lane 0 of a channel that it does not
@@ -144,6 +172,9 @@ far_stream_ask(struct channel *c, unsigned int lane)
     far_put_number(json, "lane", lane);
     far_put_number(json, "generation", s->wanted_generation);
     far_channel_put(c, json);
+    if (c->path == PORT_PATH_TCP) {
+        far_direct_put_open(c, lane, json);
+    }
     peers_want(far->host);
     if (!peers_send(far->host, "open", json)) {
         far_stream_retry_later(c, lane);
@@ -180,10 +211,11 @@ far_stream_want(struct channel *c, uint32_t n_lanes)
 /* Gives our endpoint of 'c' its end of the stream 'fd', of which we keep a
  * duplicate, with 'generation'.  Returns 0 or a positive errno. */
 static int
-hand_over(struct channel *c, unsigned int lane, int fd, uint32_t generation)
+hand_over(struct channel *c, unsigned int lane, int fd, uint32_t generation,
+          bool is_direct)
 {
     struct far_stream *s = &c->far->streams[lane];
-    bool relayed = is_to_be_relayed(c), first = !s->open;
+    bool relayed = !is_direct && is_to_be_relayed(c), first = !s->open;
     int guest_fd = fd;
 
     if (relayed) {
@@ -194,8 +226,12 @@ hand_over(struct channel *c, unsigned int lane, int fd, uint32_t generation)
         COVERAGE_INC(far_stream_relayed);
     }
     COVERAGE_INC(far_stream_all);
+    far_direct_note_stream(c, lane, is_direct);
+
+    const struct far_direct direct = s->direct;
     far_stream_uninit(s);
     far_stream_init(s);
+    s->direct = direct;
     s->open = true;
     s->relayed = relayed;
     s->fd = fcntl(guest_fd, F_DUPFD_CLOEXEC, 0);
@@ -210,6 +246,7 @@ hand_over(struct channel *c, unsigned int lane, int fd, uint32_t generation)
         struct port_msg_stream msg = { .channel = c->id, .lane = lane,
                                        .generation = generation };
         port_msg_init(&msg.hdr, PORT_MSG_STREAM, sizeof msg, 0);
+        msg.hdr.flags = far_stream_get_flags(c, lane);
         session_send(far_own_session(c), &msg, sizeof msg, &guest_fd, 1);
     }
     if (guest_fd != fd) {
@@ -243,13 +280,38 @@ stream_done(const struct tunnel_purpose *purpose, int fd, int error)
 
     if (!error && !stale) {
         data_paths_suspect(c->far->host);
-        error = hand_over(c, purpose->lane, fd, purpose->generation);
+        error = hand_over(c, purpose->lane, fd, purpose->generation, false);
     }
     if (fd >= 0) {
         close(fd);
     }
     if (error && !stale) {
         stream_failed(c, purpose->lane, ovs_strerror(error));
+    }
+}
+
+/* The same for a direct stream. */
+static void
+direct_done(const struct tunnel_purpose *purpose, enum relay_cause cause,
+            int fd)
+{
+    struct channel *c = channel_lookup_uuid(purpose->channel);
+
+    if (is_stale(c, purpose)) {
+        if (fd >= 0) {
+            shutdown(fd, SHUT_RDWR);    /* The endpoint may have a copy. */
+        }
+    } else if (!cause) {
+        data_paths_suspect(c->far->host);
+        hand_over(c, purpose->lane, fd, purpose->generation, true);
+    } else if (c->far->driver) {
+        c->far->streams[purpose->lane].direct.failure = cause;
+        far_stream_ask(c, purpose->lane);
+    } else {
+        far_stream_retry_later(c, purpose->lane);
+    }
+    if (fd >= 0) {
+        close(fd);
     }
 }
 
@@ -269,12 +331,39 @@ send_about_lane(const struct channel *c, const char *method, unsigned int lane,
     peers_send(c->far->host, method, json);
 }
 
-/* The other agent, which drives, asks for a stream for 'c'. */
+/* Answers "open" with 'offer' or, if that is NULL, for the tunnel. */
+static void
+send_opened(const struct tunnel_purpose *purpose, enum relay_cause cause,
+            const struct direct_offer *offer)
+{
+    struct channel *c = channel_lookup_uuid(purpose->channel);
+
+    if (is_stale(c, purpose)) {
+        return;
+    }
+
+    struct far_direct *direct = &c->far->streams[purpose->lane].direct;
+    struct json *json = far_channel_about(c);
+
+    far_put_number(json, "lane", purpose->lane);
+    far_put_number(json, "generation", purpose->generation);
+    direct->next_cause = cause;
+    far_direct_put_opened(direct, offer, json);
+    if (!offer) {
+        uint8_t ticket[TUNNEL_TICKET_SIZE];
+
+        tunnel_expect(purpose, stream_done, ticket);
+        far_put_bytes(json, "ticket", ticket, sizeof ticket);
+    }
+    peers_send(c->far->host, "opened", json);
+}
+
+/* The other agent, which drives, asks for a stream for 'c' by 'params'. */
 void
-far_stream_expect(struct channel *c, unsigned int lane, uint32_t generation)
+far_stream_expect(struct channel *c, unsigned int lane, uint32_t generation,
+                  const struct json *params)
 {
     struct far_stream *s = &c->far->streams[lane];
-    uint8_t ticket[TUNNEL_TICKET_SIZE];
     struct tunnel_purpose purpose = { .lane = lane, .generation = generation };
 
     if (c->far->driver) {
@@ -289,13 +378,11 @@ far_stream_expect(struct channel *c, unsigned int lane, uint32_t generation)
     memcpy(purpose.channel, c->uuid, sizeof purpose.channel);
     s->wanted_generation = generation;
     s->under_way = true;
-    tunnel_expect(&purpose, stream_done, ticket);
-
-    struct json *json = far_channel_about(c);
-    far_put_number(json, "lane", lane);
-    far_put_number(json, "generation", generation);
-    far_put_bytes(json, "ticket", ticket, sizeof ticket);
-    peers_send(c->far->host, "opened", json);
+    if (far_direct_get_open(c, lane, params)) {
+        direct_listen(far_own_session(c), &purpose, send_opened, direct_done);
+    } else {
+        send_opened(&purpose, s->direct.next_cause, NULL);
+    }
 }
 
 /* The other agent expects the stream that we asked for, as 'params' say. */
@@ -307,21 +394,32 @@ far_stream_dial(struct channel *c, unsigned int lane,
     const struct remote_host *remote = remote_host_lookup(c->far->host);
     struct tunnel_purpose purpose = { .lane = lane };
     uint8_t ticket[TUNNEL_TICKET_SIZE];
+    struct direct_offer offer;
 
     if (!c->far->driver || !s->under_way
         || !far_get_number(params, "generation", UINT32_MAX,
                            &purpose.generation)
-        || !far_get_bytes(params, "ticket", ticket, sizeof ticket)
         || purpose.generation != s->wanted_generation) {
         return;
     }
     s->answered = true;
+    memcpy(purpose.channel, c->uuid, sizeof purpose.channel);
+    if (far_direct_get_opened(c, lane, params, &offer)) {
+        if (s->direct.failure) {
+            far_stream_ask(c, lane);
+        } else {
+            direct_dial(far_own_session(c), &purpose, &offer, direct_done);
+        }
+        return;
+    }
+    if (!far_get_bytes(params, "ticket", ticket, sizeof ticket)) {
+        return;
+    }
     if (!remote) {
         /* After our restart the database may be away. */
         stream_failed(c, lane, "the host's address is not known yet");
         return;
     }
-    memcpy(purpose.channel, c->uuid, sizeof purpose.channel);
     tunnel_dial(remote->encap_ip, remote->data_port, ticket, &purpose,
                 stream_done);
 }
@@ -426,10 +524,13 @@ run_lane(struct channel *c, unsigned int lane, long long int now)
             c->generations[lane] = last;
         }
     } else if (s->open && !s->broken && c->path == PORT_PATH_TCP
-               && s->relayed != is_to_be_relayed(c)) {
-        /* options:trust or the VM user has changed.  After our restart nobody
-         * here knows the stream's generation. */
+               && !s->under_way && has_wrong_stream(c, lane)) {
+        /* A setting has changed.  After our restart nobody here knows the
+         * stream's generation. */
         mend(c, lane, MAX(c->generations[lane], get_clock()), true);
+    } else if (s->direct.upgrade_at && now >= s->direct.upgrade_at) {
+        s->direct.upgrade_at = 0;
+        far_stream_ask(c, lane);
     }
 }
 
@@ -449,6 +550,8 @@ far_stream_wait(const struct channel *c)
 
         if (has_timer(c, s)) {
             poll_timer_wait_until(s->retry_at);
+        } else if (s->direct.upgrade_at) {
+            poll_timer_wait_until(s->direct.upgrade_at);
         }
     }
 }

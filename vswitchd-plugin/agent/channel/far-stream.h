@@ -23,6 +23,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "agent/channel/far-direct.h"
 #include "openvswitch/json.h"
 #include "wire/port-msg.h"
 
@@ -39,17 +40,19 @@ struct far_stream {
     int fd;                     /* Our duplicate, to revoke; -1: none. */
     long long int retry_at;     /* time_msec(); under way: given up then. */
     int backoff_ms;
+    struct far_direct direct;
 };
 
 void far_stream_init(struct far_stream *);
 void far_stream_uninit(struct far_stream *);
-void far_stream_resume(struct channel *, bool tcp);
+void far_stream_resume(struct channel *, uint16_t flags);
+uint16_t far_stream_get_flags(const struct channel *, unsigned int lane);
 
 bool far_stream_may_follow(const struct channel *, unsigned int lane);
 void far_stream_ask(struct channel *, unsigned int lane);
 void far_stream_retry_later(struct channel *, unsigned int lane);
 void far_stream_expect(struct channel *, unsigned int lane,
-                       uint32_t generation);
+                       uint32_t generation, const struct json *params);
 void far_stream_dial(struct channel *, unsigned int lane,
                      const struct json *params);
 char *far_stream_want(struct channel *, uint32_t n_lanes);

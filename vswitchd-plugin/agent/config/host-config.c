@@ -71,6 +71,25 @@ parse_encap(struct host_config *hc, const struct smap *ids)
     }
 }
 
+/* A mistake turns direct streams off, since the setting may have meant to. */
+static void
+parse_streams(struct host_config *hc, const struct smap *ids)
+{
+    const char *choice = smap_get_def(ids, "pvrdma-direct-streams", "auto");
+    const char *ports = smap_get_def(ids, "pvrdma-stream-ports",
+                                     HOST_CONFIG_STREAM_PORTS);
+
+    if (!check(hc, ids, "pvrdma-direct-streams",
+               setting_parse_choice(choice, &hc->direct_streams),
+               "using false")
+        || !check(hc, ids, "pvrdma-stream-ports",
+                  setting_parse_port_range(ports, &hc->first_stream_port,
+                                           &hc->last_stream_port),
+                  "streams are relayed")) {
+        hc->direct_streams = SETTING_FALSE;
+    }
+}
+
 /* Takes the list of remotes without blanks around them, and with their methods
  * in lower case.  An empty list is the same as none. */
 static void
@@ -150,6 +169,7 @@ host_config_init(struct host_config *hc,
           value_parse_bool(smap_get_def(ids, "pvrdma-monitor-all", "false"),
                            &hc->monitor_all), "using false");
     parse_encap(hc, ids);
+    parse_streams(hc, ids);
     limit_name(hc);
     if (ssl && ssl->private_key[0] && ssl->certificate[0]
         && ssl->ca_cert[0]) {
@@ -198,5 +218,8 @@ host_config_equal(const struct host_config *a, const struct host_config *b)
            && nullable_string_is_equal(a->ca_cert, b->ca_cert)
            && a->has_remote == b->has_remote
            && a->encap_port == b->encap_port
+           && a->direct_streams == b->direct_streams
+           && a->first_stream_port == b->first_stream_port
+           && a->last_stream_port == b->last_stream_port
            && a->monitor_all == b->monitor_all;
 }

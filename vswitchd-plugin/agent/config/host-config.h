@@ -28,11 +28,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/setting.h"
+
 #define HOST_CONFIG_DATA_PORT 7471
 #define HOST_CONFIG_NAME_MAX 64 /* Bytes: those of Linux, and the common names
                                  * of certificates, are no longer. */
 
 struct ovsrec_open_vswitch;
+
+#define HOST_CONFIG_STREAM_PORTS "7500-7755"
 
 struct host_config {
     char *name;                 /* Never NULL once filled. */
@@ -43,6 +47,9 @@ struct host_config {
     struct in6_addr encap_ip;   /* IPv4 as ::ffff:a.b.c.d. */
     char *encap_ip_string;      /* As configured; NULL: none. */
     uint16_t encap_port;
+    enum setting_choice direct_streams;
+    uint16_t first_stream_port; /* The range for their listeners. */
+    uint16_t last_stream_port;
     bool monitor_all;
     char *problem;              /* A sentence about a mistake, or NULL. */
 

@@ -26,6 +26,7 @@
 #include "openvswitch/vlog.h"
 #include "timeval.h"
 #include "util.h"
+#include "wire/port-msg-socket.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_session);
 
@@ -594,6 +595,11 @@ receive(struct session *s)
                      (long int) s->pid, ovs_strerror(EMFILE));
         session_send_error(s, &packet.hdr, EMFILE);
         session_close(s);
+    } else if (m.hdr.msg_flags & MSG_CTRUNC && !n_fds
+               && size == sizeof(struct port_msg_socket)
+               && packet.hdr.type == PORT_MSG_SOCKET) {
+        VLOG_WARN_RL(&rl, "%s: no direct stream: %s", s->port->name,
+                     ovs_strerror(EMFILE));
     } else if (error) {
         session_violation(s, "malformed message of %"PRIdSIZE" bytes with "
                           "%"PRIuSIZE" descriptors (%s)", size, n_fds,

@@ -70,6 +70,7 @@ struct session {
     bool resumes;               /* It has tickets of an earlier agent. */
     bool marks;                 /* It knows execution marks. */
     bool direct;                /* It makes and takes direct copies. */
+    bool makes_sockets;         /* It can have direct streams. */
     bool paces;                 /* It keeps to the port's rate limit. */
     bool reader;                /* It only reads the port's values for sysfs,
                                  * and does not count toward max-sessions. */

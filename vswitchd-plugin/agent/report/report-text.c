@@ -254,6 +254,20 @@ format_vm(const struct json *vm, struct ds *ds)
     }
 }
 
+static void
+format_relays(const struct json *relays, struct ds *ds)
+{
+    const struct json *relay;
+
+    if (relays) {
+        FOR_EACH_ELEMENT (relay, relays) {
+            ds_put_format(ds, "    relay to %s: %s\n",
+                          get_string(relay, "peer_port"),
+                          get_string(relay, "cause"));
+        }
+    }
+}
+
 void
 report_format_show(const struct json *json, struct ds *ds)
 {
@@ -283,6 +297,7 @@ report_format_show(const struct json *json, struct ds *ds)
                           get_int(session, "qps"), get_int(session, "mrs"));
             memory_report_format(ds, session);
             format_vm(get(session, "vm"), ds);
+            format_relays(get(session, "relays"), ds);
             FOR_EACH_ELEMENT (qp, get(session, "qp")) {
                 ds_put_format(ds, "    qp 0x%"PRIx64" %s %s",
                               get_int(qp, "qpn"), get_string(qp, "type"),

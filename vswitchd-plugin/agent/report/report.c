@@ -12,6 +12,7 @@
 
 #include "agent/channel/channel.h"
 #include "agent/channel/far-channel.h"
+#include "agent/channel/far-direct.h"
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/host-claim.h"
 #include "agent/cluster/last-policy.h"
@@ -282,6 +283,36 @@ vm_to_json(const struct session *s)
     return json;
 }
 
+/* Adds each cause for which 's' has a relay, with one peer as an example. */
+static void
+put_relays(struct json *json, const struct session *s)
+{
+    struct hmapx seen = HMAPX_INITIALIZER(&seen);
+    const struct channel_end *end = NULL;
+    struct json *array = NULL;
+
+    LIST_FOR_EACH (end, node, &s->ends) {
+        const struct relay_explanation *why = far_direct_explain(end->channel);
+
+        if (why && hmapx_add(&seen, (void *) why)) {
+            struct json *relay = json_object_create();
+
+            json_object_put_string(relay, "peer_port",
+                                   far_channel_get_port(end->channel));
+            json_object_put_string(relay, "cause", why->cause);
+            if (why->remedy) {
+                json_object_put_string(relay, "remedy", why->remedy);
+            }
+            array = array ? array : json_array_create_empty();
+            json_array_add(array, relay);
+        }
+    }
+    if (array) {
+        json_object_put(json, "relays", array);
+    }
+    hmapx_destroy(&seen);
+}
+
 static struct json *
 session_to_json(const struct session *s, bool with_qps)
 {
@@ -298,6 +329,7 @@ session_to_json(const struct session *s, bool with_qps)
     put_int(json, "cqs", n_cqs);
     put_int(json, "mrs", n_mrs);
     memory_report_put(json, s);
+    put_relays(json, s);
     if (s->vm) {
         json_object_put(json, "vm", vm_to_json(s));
     }

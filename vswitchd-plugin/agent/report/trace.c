@@ -11,12 +11,14 @@
 
 #include "agent/channel/channel.h"
 #include "agent/channel/direct.h"
+#include "agent/channel/far-channel.h"
 #include "agent/cluster/remote-ports.h"
 #include "agent/connect/wish.h"
 #include "agent/path/path.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/port/vm-session.h"
+#include "agent/stream/relay-cause.h"
 #include "common/appctl.h"
 #include "common/escape.h"
 #include "openvswitch/dynamic-string.h"
@@ -148,19 +150,38 @@ parse_arguments(int argc, const char *argv[], struct trace *t)
 
 /* Output. */
 
-/* Does any session of 'port' get relays?  Without a session: would one that
- * is not of the VM user? */
 static bool
-gets_relays(const struct port *port)
+has_relay_to(const struct session *s, const char *peer)
 {
-    const struct session *s;
+    const struct channel_end *end = NULL;
 
-    LIST_FOR_EACH (s, node, &port->sessions) {
-        if (!session_may_hold_tcp(s)) {
+    LIST_FOR_EACH (end, node, &s->ends) {
+        if (far_channel_is_relayed(end->channel)
+            && !strcmp(far_channel_get_port(end->channel), peer)) {
             return true;
         }
     }
-    return !port->n_sessions && !port->options.trust_host;
+    return false;
+}
+
+/* Does any session of 'port' get relays to 'dst'?  Without a session: would an
+ * ordinary process?  The other host's causes show only in existing streams. */
+static bool
+gets_relays(const struct port *port, const struct path_port *dst)
+{
+    const char *host = dst->host->name;
+    bool unreachable = relay_cause_is_unreachable(port, host, dst->name);
+    const struct session *s;
+
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        if (!session_may_hold_tcp(s) && s->greeted && !s->reader
+            && (unreachable || relay_cause_of_session(s, host)
+                || has_relay_to(s, dst->name))) {
+            return true;
+        }
+    }
+    return !port->n_sessions && !port->options.trust_host
+           && (unreachable || relay_cause_of_port(port, host));
 }
 
 /* Does the guest get a relay instead of the tunnel's socket? */
@@ -170,7 +191,7 @@ is_relayed(const struct trace *t)
     const struct path_decision *d = &t->decision;
 
     return d->path == PORT_PATH_TCP && path_is_far(d->dst)
-           && gets_relays(t->src);
+           && gets_relays(t->src, d->dst);
 }
 
 /* Returns the port of this host that 't' leads to by memcpy, if it or the

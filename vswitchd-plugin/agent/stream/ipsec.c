@@ -1,0 +1,248 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/stream/ipsec.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <linux/xfrm.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "common/value.h"
+#include "netlink.h"
+#include "openvswitch/hmap.h"
+#include "openvswitch/ofpbuf.h"
+#include "openvswitch/poll-loop.h"
+#include "openvswitch/vlog.h"
+#include "packets.h"
+#include "simap.h"
+#include "util.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_ipsec);
+
+#define RECEIVE_BUFFER_SIZE (16 << 20)
+#define MAX_DATAGRAM_SIZE 65536
+
+/* A policy that transforms outgoing TCP. */
+struct policy {
+    struct hmap_node node;      /* In 'policies', hashed by XFRM's index. */
+    struct xfrm_selector selector;
+};
+
+static int fd = -1;
+static bool known;              /* 'policies' has all. */
+static struct hmap policies = HMAP_INITIALIZER(&policies);
+static struct simap answers = SIMAP_INITIALIZER(&answers);  /* A cache. */
+
+static void
+remove_policy(struct hmap_node *node)
+{
+    if (node) {
+        hmap_remove(&policies, node);
+        free(CONTAINER_OF(node, struct policy, node));
+    }
+}
+
+static void
+add_policy(struct ofpbuf *body)
+{
+    const void *data = ofpbuf_try_pull(body,
+                                       sizeof(struct xfrm_userpolicy_info));
+    struct xfrm_userpolicy_info info;
+
+    if (!data) {
+        return;
+    }
+    memcpy(&info, data, sizeof info);
+    remove_policy(hmap_first_with_hash(&policies, info.index));
+    if (info.dir == XFRM_POLICY_OUT && nl_attr_find(body, 0, XFRMA_TMPL)
+        && (!info.sel.proto || info.sel.proto == IPPROTO_TCP)) {
+        struct policy *policy = xmalloc(sizeof *policy);
+
+        policy->selector = info.sel;
+        hmap_insert(&policies, &policy->node, info.index);
+    }
+}
+
+/* Copies the attribute 'type' of 'body', if that has it with 'size' bytes. */
+static bool
+get_attribute(const struct ofpbuf *body, uint16_t type, void *data,
+              size_t size)
+{
+    const struct nlattr *attr = nl_attr_find(body, 0, type);
+
+    return attr && nl_attr_get_size(attr) >= size
+           && memcpy(data, nl_attr_get(attr), size);
+}
+
+/* Returns 0, or a positive errno if the kernel has refused the dump. */
+static int
+handle_message(uint16_t type, struct ofpbuf *body)
+{
+    struct xfrm_userpolicy_type flushed = { .type = XFRM_POLICY_TYPE_MAIN };
+    struct xfrm_userpolicy_info info;
+
+    simap_clear(&answers);
+    if (type == XFRM_MSG_NEWPOLICY || type == XFRM_MSG_UPDPOLICY) {
+        add_policy(body);
+    } else if (type == XFRM_MSG_DELPOLICY
+               && ofpbuf_try_pull(body, sizeof(struct xfrm_userpolicy_id))
+               && get_attribute(body, XFRMA_POLICY, &info, sizeof info)) {
+        remove_policy(hmap_first_with_hash(&policies, info.index));
+    } else if (type == XFRM_MSG_FLUSHPOLICY) {
+        get_attribute(body, XFRMA_POLICY_TYPE, &flushed, sizeof flushed);
+        while (flushed.type == XFRM_POLICY_TYPE_MAIN
+               && !hmap_is_empty(&policies)) {
+            remove_policy(hmap_first(&policies));
+        }
+    } else if (type == NLMSG_DONE) {
+        known = true;
+    }
+    return type == NLMSG_ERROR ? EPERM : 0;
+}
+
+/* Handles one datagram.  Returns 0 or a positive errno. */
+static int
+receive(void)
+{
+    static uint64_t buffer[MAX_DATAGRAM_SIZE / 8];
+    ssize_t n = recv(fd, buffer, sizeof buffer, 0);
+    int error = n < 0 ? errno : 0;
+    struct ofpbuf datagram = ofpbuf_const_initializer(buffer, MAX(n, 0));
+    const struct nlmsghdr *hdr = NULL;
+    struct ofpbuf msg;
+
+    while (!error && (hdr = nl_msg_next(&datagram, &msg))) {
+        ofpbuf_pull(&msg, NLMSG_HDRLEN);
+        error = handle_message(hdr->nlmsg_type, &msg);
+    }
+    return error;
+}
+
+static void
+give_up(int error)
+{
+    VLOG_INFO("the IPsec policies are unknown (%s), so direct streams need "
+              "external_ids:pvrdma-direct-streams=true", ovs_strerror(error));
+    known = false;
+    if (fd >= 0) {
+        close(fd);
+        fd = -1;
+    }
+}
+
+void
+ipsec_init(void)
+{
+    const struct sockaddr_nl address = {
+        .nl_family = AF_NETLINK, .nl_groups = 1U << (XFRMNLGRP_POLICY - 1),
+    };
+    const struct {
+        struct nlmsghdr hdr;
+        struct xfrm_userpolicy_id id;
+    } dump = { .hdr = { .nlmsg_len = sizeof dump,
+                        .nlmsg_type = XFRM_MSG_GETPOLICY,
+                        .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP } };
+
+    fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK,
+                NETLINK_XFRM);
+    if (fd < 0 && errno == EPROTONOSUPPORT
+        && access("/proc/net/pfkey", F_OK)) {
+        known = true;           /* The kernel has no interface for policies. */
+    } else if (fd < 0
+               || bind(fd, (const struct sockaddr *) &address, sizeof address)
+               || send(fd, &dump, sizeof dump, 0) < 0) {
+        give_up(errno);
+    } else {
+        setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE,
+                   &(int) { RECEIVE_BUFFER_SIZE }, sizeof(int));
+        ipsec_run();
+    }
+}
+
+void
+ipsec_run(void)
+{
+    int error = fd < 0 ? EAGAIN : 0;
+
+    while (!error) {
+        error = receive();
+    }
+    if (error != EAGAIN) {
+        give_up(error);
+    }
+}
+
+void
+ipsec_wait(void)
+{
+    if (fd >= 0) {
+        poll_fd_wait(fd, POLLIN);
+    }
+}
+
+bool
+ipsec_is_known(void)
+{
+    return known;
+}
+
+bool
+ipsec_is_unused(void)
+{
+    return known && hmap_is_empty(&policies);
+}
+
+static bool
+has_destination(const struct xfrm_selector *sel, const struct in6_addr *ip)
+{
+    bool is_v4 = sel->family == AF_INET;
+    struct in6_addr mask = ipv6_create_mask(MIN(sel->prefixlen_d + 96 * is_v4,
+                                                128));
+    struct in6_addr net = is_v4 ? in6_addr_mapped_ipv4(sel->daddr.a4)
+                                : sel->daddr.in6;
+    struct in6_addr difference = ipv6_addr_bitxor(&net, ip);
+
+    difference = ipv6_addr_bitand(&difference, &mask);
+    return is_v4 == IN6_IS_ADDR_V4MAPPED(ip) && ipv6_is_zero(&difference);
+}
+
+/* One end of a stream has the tunnel's port, and the other any. */
+static bool
+has_ports(const struct xfrm_selector *sel, uint16_t own, uint16_t peer)
+{
+    return (!((sel->sport ^ htons(own)) & sel->sport_mask)
+            && sel->dport_mask != UINT16_MAX)
+           || (!((sel->dport ^ htons(peer)) & sel->dport_mask)
+               && sel->sport_mask != UINT16_MAX);
+}
+
+/* Returns true if a known policy covers the tunnel to the host 'peer_ip'. */
+bool
+ipsec_covers(const char *peer_ip, uint16_t own_port, uint16_t peer_port)
+{
+    char *key = xasprintf("%s %d %d", peer_ip, own_port, peer_port);
+    const struct simap_node *answer = simap_find(&answers, key);
+    bool covers = answer && answer->data;
+
+    if (!answer) {
+        const struct policy *policy = NULL;
+        struct in6_addr ip;
+        char *error = value_parse_ip(peer_ip, &ip);
+
+        HMAP_FOR_EACH (policy, node, &policies) {
+            covers |= error || (has_destination(&policy->selector, &ip)
+                                && has_ports(&policy->selector, own_port,
+                                             peer_port));
+        }
+        simap_put(&answers, key, covers);
+        free(error);
+    }
+    free(key);
+    return covers;
+}

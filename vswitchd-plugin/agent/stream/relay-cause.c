@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/stream/relay-cause.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "agent/cluster/remote-hosts.h"
+#include "agent/config/host-config.h"
+#include "agent/port/session.h"
+#include "agent/stream/ipsec.h"
+#include "sset.h"
+#include "util.h"
+
+/* Pairs of ports that are remembered as unreachable. */
+#define MAX_UNREACHABLE 65536
+
+#define RETRY \
+    "run \"ovs-appctl -t ovs-pvrdmad pvrdma/retry-streams\" on both hosts"
+#define CHOOSE "set external_ids:pvrdma-direct-streams on both hosts, to " \
+    "true if direct streams are encrypted too or need not be, else to false"
+
+static const struct relay_explanation explanations[N_RELAY_CAUSES] = {
+    [RELAY_NO_CAUSE] = { "a direct stream is about to replace it", NULL },
+    [RELAY_OLD_AGENT] = {
+        "the other host's agent is of another release", "upgrade both hosts" },
+    [RELAY_OLD_LIBRARY] = {
+        "a program has the library of an older release",
+        "restart the programs at both ends with the new library" },
+    [RELAY_VM] = {
+        "a VM's device does not run as the VMs' user",
+        "run it as the user in external_ids:pvrdma-vm-user" },
+    [RELAY_TRUSTED_PEER] = {
+        "the peer is a VM or has options:trust=host, and so uses the tunnel",
+        "set options:trust=host if this port's programs may use the host's "
+        "network" },
+    [RELAY_TRUST_NONE] = { "a port has options:trust=none", NULL },
+    [RELAY_RATE] = { "a port has a rate limit", NULL },
+    [RELAY_SETTING] = {
+        "a host has external_ids:pvrdma-direct-streams=false", NULL },
+    [RELAY_IPSEC] = { "an IPsec policy covers the tunnel", CHOOSE },
+    [RELAY_IPSEC_UNKNOWN] = {
+        "an agent cannot tell whether IPsec covers the tunnel", CHOOSE },
+    [RELAY_NO_ADDRESS] = {
+        "a program's network has neither its host's address nor its port's",
+        "give the port an options:ip that is an address in that network" },
+    [RELAY_NO_PORT] = {
+        "no TCP port was free for a listener",
+        "widen external_ids:pvrdma-stream-ports, then " RETRY },
+    [RELAY_NO_SOCKET] = {
+        "a program could not make a TCP socket",
+        "allow it TCP, and raise its limit of descriptors" },
+    [RELAY_SLOW] = {
+        "a program was stopped or slow when it connected", RETRY },
+    [RELAY_UNREACHABLE] = {
+        "the programs cannot reach each other by TCP",
+        "allow the ports of external_ids:pvrdma-stream-ports (by default "
+        HOST_CONFIG_STREAM_PORTS ") between them, then " RETRY },
+    [RELAY_RESUMED] = { "it was relayed before the agent's restart", RETRY },
+};
+
+static const struct host_config *config;
+static struct sset unreachable = SSET_INITIALIZER(&unreachable);
+
+const struct relay_explanation *
+relay_cause_explain(enum relay_cause cause)
+{
+    return &explanations[cause];
+}
+
+/* 'error' is that of an endpoint's socket call. */
+enum relay_cause
+relay_cause_from_errno(int error)
+{
+    return error == EADDRNOTAVAIL ? RELAY_NO_ADDRESS
+           : error == EADDRINUSE ? RELAY_NO_PORT
+           : error == ENETUNREACH || error == EHOSTUNREACH ? RELAY_UNREACHABLE
+           : RELAY_NO_SOCKET;
+}
+
+/* 'hc' must stay valid. */
+void
+relay_cause_configure(const struct host_config *hc)
+{
+    config = hc;
+    relay_cause_forget();
+}
+
+static enum relay_cause
+of_host(const char *name)
+{
+    if (!config || config->direct_streams == SETTING_FALSE) {
+        return RELAY_SETTING;
+    }
+    if (config->direct_streams == SETTING_TRUE || ipsec_is_unused()) {
+        return RELAY_NO_CAUSE;
+    }
+
+    const struct remote_host *host = remote_host_lookup(name);
+    return !host || !ipsec_is_known() ? RELAY_IPSEC_UNKNOWN
+           : ipsec_covers(host->encap_ip, config->encap_port, host->data_port)
+           ? RELAY_IPSEC : RELAY_NO_CAUSE;
+}
+
+/* Returns what keeps any program on 'port' from direct streams to 'host'. */
+enum relay_cause
+relay_cause_of_port(const struct port *port, const char *host)
+{
+    return port->options.trust_none ? RELAY_TRUST_NONE
+           : port->limit.rate ? RELAY_RATE : of_host(host);
+}
+
+/* The same for 's'.  RELAY_TRUSTED_PEER is a cause only for the other end. */
+enum relay_cause
+relay_cause_of_session(const struct session *s, const char *host)
+{
+    if (session_may_hold_tcp(s)) {
+        return RELAY_TRUSTED_PEER;
+    }
+    if (s->makes_sockets || s->port->options.trust_none) {
+        return relay_cause_of_port(s->port, host);
+    }
+    return s->vm ? RELAY_VM : RELAY_OLD_LIBRARY;
+}
+
+/* --- Pairs that a firewall parts, which are not to wait for it again --- */
+
+static char *
+make_key(const struct port *port, const char *host, const char *peer)
+{
+    return xasprintf("%s\n%s\n%s", port->name, host, peer);
+}
+
+void
+relay_cause_note_unreachable(const struct port *port, const char *host,
+                             const char *peer)
+{
+    if (sset_count(&unreachable) >= MAX_UNREACHABLE) {
+        relay_cause_forget();
+    }
+    sset_add_and_free(&unreachable, make_key(port, host, peer));
+}
+
+bool
+relay_cause_is_unreachable(const struct port *port, const char *host,
+                           const char *peer)
+{
+    char *key = make_key(port, host, peer);
+    bool found = sset_contains(&unreachable, key);
+
+    free(key);
+    return found;
+}
+
+void
+relay_cause_forget(void)
+{
+    sset_clear(&unreachable);
+}
