@@ -298,7 +298,7 @@ def test_vms():
     takes("tcp", vm, vm)
 
     on_both("set", "Open_vSwitch", ".",
-            "external_ids:pvrdma-vm-user=%d" % os.getuid())
+            "external_ids:pvrdma-vm-user=" + on("h1", "id", "-u").strip())
     wait_verdict("hca")
     takes("hca", vm, vm)
     takes("tcp", process, vm)
