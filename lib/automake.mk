@@ -33,6 +33,8 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/text.h \
 	lib/base/thread-sched.c \
 	lib/base/thread-sched.h \
+	lib/base/wake.c \
+	lib/base/wake.h \
 	lib/cm/conn.c \
 	lib/cm/conn.h \
 	lib/cm/table.c \
@@ -171,6 +173,8 @@ libpvrdma_la_SOURCES = \
 	lib/progress/lane-progress.c \
 	lib/progress/lane-stream.c \
 	lib/progress/lane-unknown.c \
+	lib/progress/loop.c \
+	lib/progress/loop.h \
 	lib/progress/progress.h \
 	lib/progress/volley.c \
 	lib/rc/black-hole.c \

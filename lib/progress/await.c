@@ -4,6 +4,7 @@
 #include "progress/await.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stddef.h>
 #include <sys/socket.h>
@@ -36,15 +37,15 @@
 void
 await_init(struct await *await, uint64_t away_ns)
 {
-    await->n = 0;
+    await->n = await->n_looks = 0;
     await->away_ns = away_ns;
     await->timeout_ns = -1;
 }
 
 /* Notes that the caller, who had an event 'away_ns' ago, sleeps over 'lane',
  * and whether he is expected to be back at once the next time. */
-static void
-note_sleeper(struct lane *lane, uint64_t away_ns)
+void
+await_note_sleeper(struct lane *lane, uint64_t away_ns)
 {
     struct lane_sleep *sleep = &lane->sleep;
     uint32_t n = atomic_load_explicit(&lane->polls, memory_order_relaxed)
@@ -108,8 +109,8 @@ share(struct lane *lane)
 
 /* Returns what tells that there may be a message on 'lane', which is held; -1
  * if only the background thread can know, or is to know. */
-static int
-sleep_fd(struct lane *lane)
+int
+await_get_fd(struct lane *lane)
 {
     return !lane->transport || lane_stream_is_over(lane) || is_shared(lane)
            ? -1 : lane->stream.fd >= 0 ? lane->stream.fd : lane->bell;
@@ -124,8 +125,8 @@ has_sleeper(const struct lane *lane)
 
 /* Takes what lies in the doorbell 'fd', so that it is heard again.  Returns
  * false if the peer has closed it, of which the background thread hears. */
-static bool
-empty_bell(int fd)
+bool
+await_empty_bell(int fd)
 {
     char buf[4096];
 
@@ -159,7 +160,7 @@ prepare(struct lane *lane, struct pollfd *fd)
     lane->sleep.heard = lane->n_heard;
     atomic_fetch_add_explicit(&lane->sleep.n, 1, memory_order_relaxed);
     *fd = (struct pollfd) {
-        .fd = sleep_fd(lane),
+        .fd = await_get_fd(lane),
         .events = (nap ? 0 : POLLIN) | (t->unsent ? POLLOUT : 0),
     };
     bool tick = !sure || !list_is_empty(&lane->ack_list)
@@ -181,16 +182,12 @@ has_more(struct lane *lane, unsigned int n)
                && (n || (lane->ring && sleep->n_waits < WAIT_LOOKS)));
 }
 
-/* Takes what has come on 'lane', which is held, until there is an event, and
- * prepares the next sleep.  Returns as prepare(), or 0 if it is better to look
- * again; and whether the background thread has to know, in '*kickp'. */
-static int64_t
-take(struct lane *lane, bool slept, struct pollfd *fd, bool *kickp)
+/* As lane_progress(), and makes the caller the poller of a lane that had
+ * something.  Sets '*kickp' if the background thread has to know. */
+unsigned int
+await_progress(struct lane *lane, struct cq_poller *poller, bool *kickp)
 {
-    struct wc unused;
-    struct cq_poller poller = { .wc = &unused, .n = 1 };
-    bool alive = !slept || lane->bell < 0 || empty_bell(lane->bell);
-    unsigned int n = lane_progress(lane, &poller);
+    unsigned int n = lane_progress(lane, poller);
 
     if (n || (lane->transport && lane->transport->got)) {
         lane_count_polls(lane, LANE_POLLS_PER_TICK);    /* It is a poller's. */
@@ -202,6 +199,44 @@ take(struct lane *lane, bool slept, struct pollfd *fd, bool *kickp)
                           atomic_load_explicit(&lane->polls,
                                                memory_order_relaxed),
                           memory_order_relaxed);
+    return n;
+}
+
+/* Releases 'lane' after await_progress(). */
+void
+await_unlock(struct lane *lane, bool kick)
+{
+    bool unknown = lane->unknown;
+
+    spin_unlock(&lane->lock);
+    if (PV_UNLIKELY(unknown)) {
+        device_run_control(lane->device);
+    }
+    if (PV_UNLIKELY(kick)) {
+        device_kick(lane->device);
+    }
+}
+
+/* Returns true if 'lane', which is held and has a transport, has work that no
+ * further message would announce, or is within a long message. */
+bool
+await_is_busy(const struct lane *lane)
+{
+    return lane->transport->unsent || lane->transport->due || lane->held_up
+           || !list_is_empty(&lane->turns);
+}
+
+/* Takes what has come on 'lane', which is held, until there is an event, and
+ * prepares the next sleep.  Returns as prepare(), or 0 if it is better to look
+ * again; and whether the background thread has to know, in '*kickp'. */
+static int64_t
+take(struct lane *lane, bool slept, struct pollfd *fd, bool *kickp)
+{
+    struct wc unused;
+    struct cq_poller poller = { .wc = &unused, .n = 1 };
+    bool alive = !slept || lane->bell < 0 || await_empty_bell(lane->bell);
+    unsigned int n = await_progress(lane, &poller, kickp);
+
     if (poller.got) {
         /* Others who sleep here may have been rung for more than that. */
         *kickp = (has_sleeper(lane) && share(lane)) || *kickp;
@@ -212,7 +247,7 @@ take(struct lane *lane, bool slept, struct pollfd *fd, bool *kickp)
         return -1;
     }
     return has_more(lane, n) ? 0
-           : alive && sleep_fd(lane) >= 0 ? prepare(lane, fd) : -1;
+           : alive && await_get_fd(lane) >= 0 ? prepare(lane, fd) : -1;
 }
 
 /* Takes what has come, until there is an event, and prepares the next sleep.
@@ -227,7 +262,7 @@ await_serve(struct await *await)
             if (await->away_ns
                 && atomic_load_explicit(&lane->sleep.n_armings,
                                         memory_order_relaxed)) {
-                note_sleeper(lane, await->away_ns);
+                await_note_sleeper(lane, await->away_ns);
             }
             continue;
         }
@@ -235,24 +270,48 @@ await_serve(struct await *await)
         bool kick = false;
 
         spin_lock(&lane->lock);
-        if (sleep_fd(lane) >= 0) {
+        if (await_get_fd(lane) >= 0) {
             if (await->away_ns) {
-                note_sleeper(lane, await->away_ns);
+                await_note_sleeper(lane, await->away_ns);
             }
             timeout_ns = take(lane, !await->away_ns, &await->fds[i], &kick);
         }
-        bool unknown = lane->unknown;
-        spin_unlock(&lane->lock);
-        if (PV_UNLIKELY(unknown)) {
-            device_run_control(lane->device);
-        }
-        if (PV_UNLIKELY(kick)) {
-            device_kick(lane->device);
-        }
+        await_unlock(lane, kick);
         if ((uint64_t) timeout_ns < (uint64_t) await->timeout_ns) {
             await->timeout_ns = timeout_ns;     /* -1 is the longest. */
         }
     }
+}
+
+/* Takes what has come, and prepares no sleep.  Returns false if spinning on
+ * this would get in the way of other threads, or of a bulk transfer. */
+bool
+await_look(struct await *await)
+{
+    bool is_due = !(await->n_looks++ % LANE_LOOK_EVERY);
+    bool may_spin = true;
+
+    for (unsigned int i = 0; i < await->n && may_spin; i++) {
+        struct lane *lane = await->lanes[i];
+        struct cq_poller poller = { .n = INT_MAX };
+        bool kick = false;
+
+        if (!(is_due || lane_has_message(lane))
+            || !spin_trylock(&lane->lock)) {
+            lane_pause(lane);
+            continue;
+        }
+        may_spin = await_get_fd(lane) >= 0 && !has_sleeper(lane)
+                   && !await_is_busy(lane);
+        if (may_spin) {
+            if (await->n_looks == 1) {
+                await_note_sleeper(lane, await->away_ns);
+            }
+            await_progress(lane, &poller, &kick);
+        }
+        await_unlock(lane, kick);
+    }
+    return may_spin;
 }
 
 /* Ends what await_serve() prepared: the caller does not sleep, or no more. */

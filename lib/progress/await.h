@@ -45,6 +45,7 @@ struct lane;
 struct await {
     struct lane *lanes[AWAIT_MAX_LANES];
     unsigned int n;
+    unsigned int n_looks;       /* Calls of await_look(). */
     uint64_t away_ns;           /* Since he was woken last. */
     int64_t timeout_ns;         /* For the next sleep; -1: none. */
     struct pollfd fds[AWAIT_MAX_LANES + 1];     /* The last is not ours. */
@@ -52,6 +53,7 @@ struct await {
 
 void await_init(struct await *, uint64_t away_ns);
 bool await_add(struct await *, const struct cq *);
+bool await_look(struct await *);
 void await_serve(struct await *);
 void await_end(struct await *);
 bool await_sleep(struct await *, int fd, uint64_t max_ns);

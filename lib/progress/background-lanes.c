@@ -12,6 +12,8 @@
 #include <sys/epoll.h>
 
 #include "base/clock.h"
+#include "base/wake.h"
+#include "progress/loop.h"
 #include "progress/progress.h"
 #include "rc/requester.h"
 #include "transport/transport-provider.h"
@@ -31,6 +33,9 @@
  * what there is to do, and sleeping for its lock, time and again, costs them
  * more than all else of ours. */
 #define KEPT_NS (20 * CLOCK_NS_PER_MS)
+
+/* So many wake-ups keep the program busy, and its polls serve the lane. */
+#define MANY_WAKES 4
 
 #define SPIN_NS (20 * CLOCK_NS_PER_US)
 #define TICK_NS (BACKGROUND_TICK_MS * CLOCK_NS_PER_MS)
@@ -54,6 +59,7 @@ struct lane_watch {
                                  * this is... */
     uint64_t judged_ns;         /* ...which was then. */
     uint64_t polled_ns;         /* When somebody was seen to poll it last. */
+    uint64_t woke_ns;           /* When a visit woke the program last. */
     uint64_t left_ns;           /* Since when pollers have it. */
     uint64_t kept_ns;           /* Since when others keep it from us, or 0. */
     uint64_t trust_ns;          /* When who polls seldom may have it next. */
@@ -111,12 +117,22 @@ is_quiet(const struct lane *lane)
            && !lane_stream_is_over(lane) && !t->unsent && !needs_tick(lane);
 }
 
-/* Notes that it may be us who have 'lane', or no longer: see spread.h. */
+/* From now on it may be this thread that holds 'lane': see spread.h. */
 static void
-set_served(struct lane *lane, bool served)
+begin_visit(struct lane *lane, struct wake_list *wakes)
 {
-    atomic_store_explicit(&lane->spread.background, served,
+    atomic_store_explicit(&lane->spread.background, true,
                           memory_order_relaxed);
+    wake_defer(wakes);
+}
+
+/* Returns how often the visit has woken the program. */
+static unsigned int
+end_visit(struct lane *lane)
+{
+    atomic_store_explicit(&lane->spread.background, false,
+                          memory_order_relaxed);
+    return wake_flush();
 }
 
 /* What a round of visits found. */
@@ -128,6 +144,8 @@ struct round {
     bool nap;                   /* ...for TRANSPORT_NAP_NS: see may_nap(). */
     bool shared;                /* There was work on a lane that has pollers,
                                  * or had just now. */
+    unsigned int n_wakes;       /* Of the program. */
+    bool more;                  /* A lane has work left. */
 };
 
 /* Serves one lane if that is for us to do.  'start_ns' is a time not long
@@ -143,9 +161,13 @@ serve_lane(struct lane_watch *w, uint64_t start_ns, struct round *round)
     if (polled && !lane->rung) {
         return;
     }
-    set_served(lane, true);
+    struct wake_list wakes;
+    begin_visit(lane, &wakes);
     if (spin_trylock(&lane->lock)) {
-        work = !is_quiet(lane) && lane_progress(lane, NULL);
+        unsigned int n = is_quiet(lane) ? 0 : lane_progress(lane, NULL);
+
+        work = n;
+        round->more |= n >= LANE_BATCH || !list_is_empty(&lane->turns);
         if (work) {
             lane->guarded = false;
         }
@@ -162,11 +184,16 @@ serve_lane(struct lane_watch *w, uint64_t start_ns, struct round *round)
         }
         spin_unlock(&lane->lock);
     }
-    set_served(lane, false);
+    unsigned int n_wakes = end_visit(lane);
+    if (n_wakes) {
+        w->woke_ns = start_ns;
+        round->n_wakes += n_wakes;
+    }
     round->ours = round->ours || !polled || lane->rung;
     round->work = round->work || work;
     round->shared = round->shared
-                    || (work && start_ns - w->polled_ns < SHARED_NS);
+                    || (work && start_ns - w->polled_ns < SHARED_NS
+                        && start_ns - w->woke_ns >= SHARED_NS);
 }
 
 /* Serves the 'watched' lanes but the first, the limbo, until nothing came
@@ -185,6 +212,13 @@ background_serve(struct device *device, struct watched_lanes *watched)
             serve_lane(&watched->lanes[i], start_ns, &round);
         }
 
+        /* A yield could cost a time slice, whereas a sleeper preempts. */
+        if (round.n_wakes >= MANY_WAKES && !round.due) {
+            spin_nap();
+        } else if (round.n_wakes && !round.more && !round.due) {
+            return false;
+        }
+
         uint64_t now = clock_now_ns();
         if (round.work) {
             busy_ns = now;
@@ -194,7 +228,8 @@ background_serve(struct device *device, struct watched_lanes *watched)
         } else {
             spin_pause();
         }
-        if (round.shared) {
+        /* A guest answers too late for a yield to help. */
+        if (round.shared && !device->attach.is_vm) {
             sched_yield();      /* It may be our processor that they want. */
         }
         if (!round.ours || now - busy_ns >= SPIN_NS
@@ -393,9 +428,10 @@ prepare_lane(struct device *device, struct lane_watch *w, uint64_t now)
         return polled_timeout_ms(w, now);    /* Without disturbing them. */
     }
 
-    set_served(lane, true);
+    struct wake_list wakes;
+    begin_visit(lane, &wakes);
     if (!take_lane(lane, w, now)) {
-        set_served(lane, false);
+        end_visit(lane);
         if (armed) {
             atomic_store(&lane->armed, true);   /* It is ours next time. */
         }
@@ -410,8 +446,11 @@ prepare_lane(struct device *device, struct lane_watch *w, uint64_t now)
             at_most = BACKGROUND_TICK_MS;
         }
         spin_unlock(&lane->lock);
-        set_served(lane, false);
+        end_visit(lane);
         return at_most;
+    }
+    if (!polled) {
+        loop_take_back(lane, now);
     }
     bool quiet = !polled && is_quiet(lane);
     if (polled) {
@@ -446,7 +485,7 @@ prepare_lane(struct device *device, struct lane_watch *w, uint64_t now)
         timeout = lane_timeout_ms(lane, tick);
     }
     spin_unlock(&lane->lock);
-    set_served(lane, false);
+    end_visit(lane);
     return timeout;
 }
 

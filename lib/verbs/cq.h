@@ -57,8 +57,8 @@ struct cq_ops {
 
 /* Where a poller wants its completions. */
 struct cq_poller {
-    struct cq *cq;              /* NULL: it waits for an event, of any, and has
-                                 * got it when 'got' is 'n'. */
+    struct cq *cq;              /* NULL: it waits for events, of any, which
+                                 * 'got' counts up to 'n'. */
     struct wc *wc;
     int n;                      /* Entries of 'wc'. */
     int got;                    /* Filled. */
@@ -116,6 +116,8 @@ struct cq {
     _Atomic uint8_t armed;      /* enum cq_armed. */
     _Atomic uint32_t detours;   /* enum cq_detour; changes with 'lock'. */
     _Atomic bool overflowed;
+    _Atomic bool polled_armed;  /* So the program expects empty events. */
+    _Atomic bool wants_solicited;       /* As it was armed last. */
 
     /* Set before the first use. */
     bool keeps_times;           /* There are 'stamps'. */
@@ -145,6 +147,7 @@ int cq_resize(struct cq *, uint32_t depth);
 void cq_forget_qp(struct cq *, uint32_t qpn);
 int cq_stamp(struct cq *);
 int cq_arm(struct cq *, bool solicited_only);
+bool cq_disarm(struct cq *);
 void cq_hand_over(struct cq *);
 
 /* Do QPs or SRQs name 'cq'?  Then it cannot be destroyed. */

@@ -307,8 +307,12 @@ count_channels(void)
     printf("context, below the limit: %d\n", count_below(limit.rlim_cur) - n);
 
     n = count_all();
-    MUST(ibv_create_comp_channel(context));
-    printf("completion channel: %d\n", count_all() - n);
+    int n_below = count_below(limit.rlim_cur);
+    for (int i = 0; i < 10; i++) {
+        MUST(ibv_create_comp_channel(context));
+    }
+    printf("10 completion channels: %d, below the limit: %d\n",
+           count_all() - n, count_below(limit.rlim_cur) - n_below);
 
     MUST(rdma_create_event_channel());  /* librdmacm initializes itself. */
     n = count_all();

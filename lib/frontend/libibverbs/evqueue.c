@@ -11,39 +11,35 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/syscalls.h"
+#include "base/wake.h"
 
-/* Makes 'q''s descriptor readable.  An eventfd's write blocks only near
- * 2^64. */
-static void
-raise_fd(struct evqueue *q)
+static bool
+has_raisers(const struct evqueue *q)
 {
-    uint64_t one = 1;
-    ssize_t n = sys_write(q->fd, &one, sizeof one);
-    (void) n;
+    return atomic_load(&q->n_raising) && getpid() == q->pid;
 }
 
-/* Waits for those that are raising 'q', which takes them a system call.
+/* Waits for those that are raising 'q', which must not be locked.
  * Sleeps meanwhile: a thread that has precedence may be on their processor.
  * In a child of fork() they are not there. */
 static void
 await_raisers(const struct evqueue *q)
 {
-    while (atomic_load(&q->n_raising) && getpid() == q->pid) {
+    while (has_raisers(q)) {
         syscall(SYS_nanosleep, &(struct timespec) { .tv_nsec = 20000 }, NULL);
     }
 }
 
 /* Makes 'q''s descriptor unreadable, without waiting even if the program left
- * it blocking and another thread took the count before us. */
-static void
+ * it blocking and another thread took the count before us.  Returns true if
+ * it was readable. */
+static bool
 clear_fd(struct evqueue *q)
 {
     uint64_t count;
     struct iovec iov = { &count, sizeof count };
     /* Not the C library's, in which a thread can be cancelled. */
-    long int n = syscall(SYS_preadv2, q->fd, &iov, 1, -1L, 0L, RWF_NOWAIT);
-    (void) n;
+    return syscall(SYS_preadv2, q->fd, &iov, 1, -1L, 0L, RWF_NOWAIT) > 0;
 }
 
 /* Returns 0 or errno. */
@@ -98,8 +94,7 @@ evqueue_unlock(struct evqueue *q)
     }
     pthread_mutex_unlock(&q->lock);
     if (raise) {
-        raise_fd(q);
-        atomic_fetch_sub(&q->n_raising, 1);
+        wake_eventfd((struct wake) { q->fd, &q->n_raising });
     }
 }
 
@@ -141,6 +136,37 @@ evqueue_wait(struct evqueue *q, struct list **nodep)
         }
         evqueue_unlock(q);
     }
+}
+
+/* Returns true if evqueue_try() works, as it does since Linux 5.8.  'q' is
+ * empty. */
+bool
+evqueue_can_try(struct evqueue *q)
+{
+    return !clear_fd(q) && errno == EAGAIN;
+}
+
+/* As evqueue_wait(), but returns false instead of waiting for a new node. */
+bool
+evqueue_try(struct evqueue *q, struct list **nodep)
+{
+    evqueue_lock(q);
+    while (!list_is_empty(&q->ready)) {
+        bool is_due = atomic_load(&q->n_raising);
+
+        if (clear_fd(q)) {
+            *nodep = q->ready.next;
+            return true;
+        }
+        if (!is_due) {
+            break;              /* Another thread is about to take it. */
+        }
+        evqueue_unlock(q);
+        await_raisers(q);
+        evqueue_lock(q);
+    }
+    evqueue_unlock(q);
+    return false;
 }
 
 /* The caller will look for what is added to 'q' from now on: evqueue_look().
@@ -186,15 +212,20 @@ evqueue_release(struct evqueue *q, struct list *node, bool more)
     evqueue_unlock(q);
 }
 
-/* Takes 'node' out of 'q', if it is in it.  'q' is locked. */
+/* Takes 'node' out of 'q', if it is in it.  'q' is locked, but may be
+ * unlocked meanwhile. */
 void
 evqueue_forget(struct evqueue *q, struct list *node)
 {
     if (!list_is_empty(node)) {
         list_remove(node);
+        while (list_is_empty(&q->ready) && has_raisers(q)) {
+            evqueue_unlock(q);
+            await_raisers(q);
+            evqueue_lock(q);
+        }
         if (list_is_empty(&q->ready)) {
             q->raise = false;
-            await_raisers(q);
             clear_fd(q);
         }
     }

@@ -5,9 +5,9 @@
 /* Waiting for a completion event, with the semantics of read() on the
  * channel's descriptor.
  *
- * A wait has two phases.  For the first SERVE_NS the thread sleeps in ppoll()
- * on the lanes of its CQs and takes their messages itself (progress/await.h),
- * which saves a thread switch.  After that it calls read().
+ * A wait has two phases.  For the first SERVE_NS the thread takes the messages
+ * of its CQs' lanes itself (progress/await.h), which saves a thread switch: it
+ * spins briefly, and then sleeps in ppoll().  After that it calls read().
  *
  * read() restarts after a handler that has SA_RESTART.  ppoll() fails after
  * any handler and does not report the signal.  So signals stay blocked in the
@@ -15,7 +15,6 @@
 
 #include "frontend.h"
 
-#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 
@@ -28,6 +27,11 @@
 /* Length of the first phase, and so the longest delay of a signal.  It exceeds
  * the scheduler's tick, so that a sleep need not reprogram the timer. */
 #define SERVE_NS (5 * CLOCK_NS_PER_MS)
+
+/* A spin covers a round trip in which the peer has to wake.  Each spin in vain
+ * halves the share of the waits that spin. */
+#define SPIN_NS (50 * CLOCK_NS_PER_US)
+#define MAX_VAIN_SPINS 9
 
 /* Can the caller, who is about to wait for an event of 'channel', and had one
  * 'away_ns' ago, see to it himself?  Fills '*await' if so. */
@@ -45,13 +49,6 @@ may_await(struct fe_channel *channel, uint64_t away_ns, struct await *await)
     }
     evqueue_unlock(&channel->queue);
     return can && await->n;
-}
-
-static bool
-blocks(int fd)
-{
-    int flags = fcntl(fd, F_GETFL);
-    return flags >= 0 && !(flags & O_NONBLOCK);
 }
 
 /* Blocks all signals but those of faults, for which the kernel would end the
@@ -134,6 +131,36 @@ serve(struct evqueue *queue, struct await *await, struct list **nodep)
     return found;
 }
 
+/* Returns true if an event has come by 'end_ns', as evqueue_look().  The
+ * thread does not yield, which could cost it a time slice. */
+static bool
+spin(struct fe_channel *channel, struct await *await, uint64_t end_ns,
+     struct list **nodep)
+{
+    unsigned int n_vain = channel->n_vain_spins;
+    bool found = false, may_spin = true;
+    int old = 0;
+
+    if (n_vain && ++channel->n_waits % (1U << n_vain)) {
+        return false;
+    }
+    pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &old);
+    while (!found && may_spin) {
+        if (!evqueue_attend(&channel->queue)) {
+            found = evqueue_try(&channel->queue, nodep);
+            break;
+        }
+        may_spin = await_look(await) && clock_now_ns() < end_ns;
+        found = evqueue_look(&channel->queue, nodep);
+    }
+    pthread_setcancelstate(old, NULL);
+    atomic_store_explicit(&channel->n_vain_spins,
+                          found ? n_vain / 2
+                                : n_vain + (n_vain < MAX_VAIN_SPINS),
+                          memory_order_relaxed);
+    return found;
+}
+
 /* As evqueue_wait(), but takes what leads to an event off the wire itself
  * where that is possible.  The caller calls fe_signals_unblock() when he has
  * released the channel's queue. */
@@ -146,14 +173,28 @@ fe_wait(struct fe_channel *channel, struct list **nodep,
                                              memory_order_relaxed);
     uint64_t now_ns = clock_now_ns();
     uint64_t end_ns = now_ns + SERVE_NS;
+    bool is_set = channel->ibv.fd != queue->fd;
     struct await await;
 
     pthread_testcancel();
+    if (is_set) {
+        if (fe_loop_serve(channel, now_ns, now_ns - event_ns, nodep)
+            || evqueue_try(queue, nodep)) {
+            return 0;
+        }
+        if (!fe_fd_blocks(channel->ibv.fd)) {
+            channel->had_eagain = true;
+            return EAGAIN;
+        }
+    }
     if (!may_await(channel, now_ns - event_ns + 1, &await)
-        || !blocks(queue->fd)) {
+        || !(is_set || fe_fd_blocks(queue->fd))) {
         return evqueue_wait(queue, nodep);
     }
     block_signals(signals);
+    if (spin(channel, &await, now_ns + SPIN_NS, nodep)) {
+        return 0;
+    }
     do {
         if (serve(queue, &await, nodep)) {
             return 0;

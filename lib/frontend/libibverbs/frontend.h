@@ -185,6 +185,14 @@ struct fe_channel {
     struct list cqs;            /* All; guarded by 'queue'. */
     _Atomic uint64_t event_ns;  /* When the program had an event last; 0:
                                  * never. */
+
+    /* Threads may lose each other's counts. */
+    _Atomic uint8_t n_vain_spins;       /* Less those that found an event. */
+    _Atomic uint32_t n_waits;
+
+    _Atomic bool had_eagain;    /* So the program expects that result. */
+    struct spinlock loop_lock;  /* Taken before a lane. */
+    struct lane *loop_lane;     /* May have made 'ibv.fd' readable. */
 };
 
 struct fe_cq {
@@ -452,6 +460,12 @@ struct fe_signals {
 };
 int fe_wait(struct fe_channel *, struct list **nodep, struct fe_signals *);
 void fe_signals_unblock(struct fe_signals *);
+
+/* fe-wait-loop.c */
+bool fe_fd_blocks(int fd);
+bool fe_loop_serve(struct fe_channel *, uint64_t now_ns, uint64_t gap_ns,
+                   struct list **nodep);
+void fe_loop_leave(struct fe_channel *);
 
 /* fe-cq.c; fe-cq-ex.c */
 int fe_cq_create(struct ibv_context *, uint32_t cqe, void *cq_context,

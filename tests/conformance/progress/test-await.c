@@ -570,6 +570,141 @@ test_await_others_post(void)
     CU_ASSERT_EQUAL(ibv_destroy_cq(sent), 0);
 }
 
+/* --- Event loops --- */
+
+/* Returns true if the kernel shows a lane beside the channel's eventfd. */
+static bool
+is_listed(const struct ibv_comp_channel *channel)
+{
+    char line[256];
+    int n = 0;
+
+    snprintf(line, sizeof line, "/proc/self/fdinfo/%d", channel->fd);
+    FILE *file = fopen(line, "r");
+    CU_ASSERT_PTR_NOT_NULL_FATAL(file);
+    while (fgets(line, sizeof line, file)) {
+        n += !strncmp(line, "tfd:", 4);
+    }
+    fclose(file);
+    return n > 1;
+}
+
+/* One turn of the loop of end 'i'.  Returns its completions, or -1 if the
+ * descriptor is not ready within 'ms'. */
+static int
+turn_loop(struct sleepers *s, int i, int ms)
+{
+    struct pollfd fd = { .fd = s->channel[i]->fd, .events = POLLIN };
+    struct ibv_cq *cq = NULL;
+    void *aux = NULL;
+    struct ibv_wc wc;
+    int n = 0;
+
+    if (poll(&fd, 1, ms) != 1) {
+        return -1;
+    }
+    CU_ASSERT_FATAL(!ibv_get_cq_event(s->channel[i], &cq, &aux));
+    ibv_ack_cq_events(cq, 1);
+    CU_ASSERT(!ibv_req_notify_cq(cq, 0));
+    for (; ibv_poll_cq(cq, 1, &wc); n++) {
+        CU_ASSERT(!wc.status);
+    }
+    return n;
+}
+
+static void
+loop_for_one(struct sleepers *s, int i)
+{
+    int n = 0;
+
+    for (int n_empty = 0; !n && n_empty < 100; n_empty++) {
+        n = turn_loop(s, i, 60000);
+    }
+    CU_ASSERT_EQUAL_FATAL(n, 1);
+}
+
+static void
+pass_message(struct sleepers *s, int from, unsigned int flags)
+{
+    ends[from].buf[0]++;
+    CU_ASSERT(!post_recv(s, !from, SIZE) && !post_send(s, from, 8, flags));
+    loop_for_one(s, !from);
+    CU_ASSERT_EQUAL(ends[!from].buf[SIZE], ends[from].buf[0]);
+}
+
+/* Exchanges messages until the loop of end 1 has had its lane for a while. */
+static void
+open_loops(struct sleepers *s)
+{
+    time_t end = time(NULL) + 120;
+
+    open_sleepers(s);
+    for (int i = 0; i < 2; i++) {
+        CU_ASSERT(!fcntl(s->channel[i]->fd, F_SETFL, O_NONBLOCK)
+                  && !ibv_req_notify_cq(s->cq[i], 0));
+    }
+    for (int n = 0; n < 20; n = is_listed(s->channel[1]) ? n + 1 : 0) {
+        CU_ASSERT_FATAL(time(NULL) < end);
+        pass_message(s, 0, 0);
+        pass_message(s, 1, 0);
+    }
+}
+
+/* The ACK waits for a reply, but the program has none and stays away. */
+static void
+test_await_loop_does_not_reply(void)
+{
+    struct sleepers s;
+
+    open_loops(&s);
+    for (int i = 0; i < 2; i++) {
+        pass_message(&s, 0, IBV_SEND_SIGNALED);
+        loop_for_one(&s, 0);
+    }
+    for (int i = 0; i < 3000 && is_listed(s.channel[1]); i++) {
+        usleep(A_WHILE_US);
+    }
+    CU_ASSERT(!is_listed(s.channel[1]));
+    close_sleepers(&s);
+}
+
+/* WRITEs complete nothing at their target, and soon wake it no more. */
+static void
+test_await_loop_without_completions(void)
+{
+    struct ibv_send_wr *bad, wr = { .opcode = IBV_WR_RDMA_WRITE,
+                                    .send_flags = IBV_SEND_SIGNALED };
+    struct sleepers s;
+    int n_woken = 0;
+
+    open_loops(&s);
+    for (int i = 0; i < 100; i++) {
+        CU_ASSERT(!ibv_post_send(s.qp[0], &wr, &bad));
+        n_woken += turn_loop(&s, 1, 0) >= 0;
+        loop_for_one(&s, 0);
+    }
+    CU_ASSERT(n_woken < 10);
+    close_sleepers(&s);
+}
+
+/* Empty events end, for a program that takes events until there is none. */
+static void
+test_await_loop_drains_events(void)
+{
+    struct ibv_cq *cq = NULL;
+    void *aux = NULL;
+    struct sleepers s;
+    int n = 0;
+
+    open_loops(&s);
+    for (; n < 10 && !ibv_get_cq_event(s.channel[1], &cq, &aux); n++) {
+        ibv_ack_cq_events(cq, 1);
+        CU_ASSERT(!ibv_req_notify_cq(cq, 0));
+    }
+    CU_ASSERT(n < 10 && errno == EAGAIN);
+    close_sleepers(&s);
+}
+
 int
 main(void)
 {
@@ -585,6 +720,10 @@ main(void)
         { "test_await_cancelled", test_await_cancelled },
 #endif
         { "test_await_others_post", test_await_others_post },
+        { "test_await_loop_does_not_reply", test_await_loop_does_not_reply },
+        { "test_await_loop_without_completions",
+          test_await_loop_without_completions },
+        { "test_await_loop_drains_events", test_await_loop_drains_events },
         CU_TEST_INFO_NULL,
     };
     int status;
