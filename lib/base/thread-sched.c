@@ -5,6 +5,7 @@
 
 #include <sched.h>
 #include <stdbool.h>
+#include <stdint.h>
 #include <string.h>
 #include <sys/resource.h>
 
@@ -137,5 +138,26 @@ thread_sched_await_exit(pid_t tid)
 {
     for (int i = 0; i < 10000 && !syscall(SYS_tgkill, getpid(), tid, 0); i++) {
         spin_nap();
+    }
+}
+
+/* Asks for the shortest time slice, for the calling thread and its later ones.
+ * Since Linux 6.12 such a thread preempts others when it wakes.  Its share of
+ * the processor stays the same. */
+void
+thread_sched_shorten_slice(void)
+{
+    enum { SLICE_NS = 100000 };
+    struct {                    /* The kernel's first struct sched_attr. */
+        uint32_t size, policy;
+        uint64_t flags;
+        int32_t nice, priority;
+        uint64_t runtime_ns, deadline_ns, period_ns;
+    } attr = { 0 };
+
+    if (!syscall(SYS_sched_getattr, 0, &attr, sizeof attr, 0)
+        && attr.policy == SCHED_OTHER) {
+        attr.runtime_ns = SLICE_NS;
+        syscall(SYS_sched_setattr, 0, &attr, 0);
     }
 }

@@ -31,6 +31,7 @@
 void thread_sched_detach(pthread_t thread);
 void thread_sched_outrank_caller(pthread_t thread);
 void thread_sched_reset_nice(void);
+void thread_sched_shorten_slice(void);
 void thread_sched_await_exit(pid_t tid);
 
 #endif /* lib/base/thread-sched.h */

@@ -16,7 +16,7 @@ from .device_load import ON_ONE_HOST, PATHS, Load, Work
 
 DEFAULT_PATHS = ('memcpy', 'tcp')
 DEFAULT_TESTS = ('read-4k-1x1', 'read-4k-1x32', 'read-4k-32x1',
-                 'read-128k-1x8', 'write-128k-1x8', 'idle')
+                 'read-128k-1x8', 'write-128k-1x8', 'idle', 'busy')
 ROUND_S = 0.3
 SILENCE_S = 1
 ROW = '{:<7} {:<15} {:<12} {:>10} {:>8} {:>7} {:>7} {:>11}'
@@ -85,9 +85,27 @@ def measure_idle(program: str, path: str, ports: list[switch.Port],
           'processor', flush=True)
 
 
+def measure_busy(program: str, path: str, ports: list[switch.Port],
+                 n_rounds: int) -> None:
+    with contextlib.ExitStack() as stack:
+        load = stack.enter_context(device_load.start(
+            [program], Work('read', 4096, 1, 1), 'free', ports))
+        for cpu in os.sched_getaffinity(0):
+            stack.callback(stack.enter_context(subprocess.Popen([
+                'setpriv', '--pdeathsig=KILL', 'taskset', '-c', str(cpu), 'sh',
+                '-c', 'while :; do :; done'])).kill)
+        rate = statistics.median(measure(load, 'free').rate
+                                 for _ in range(n_rounds))
+    print(f'{path:<7} busy: {rate:,.0f} reads a second at depth 1, beside '
+          'computing work on each processor', flush=True)
+
+
+SPECIAL_TESTS = {'idle': measure_idle, 'busy': measure_busy}
+
+
 def run(bindir: Path, names: Sequence[str], n_rounds: int) -> int:
     program = str(bindir.parent / 'tests/bench/nvme-load')
-    tests = [None if name == 'idle' else device_load.parse_work(name) for name
+    tests = [SPECIAL_TESTS.get(name) or device_load.parse_work(name) for name
              in [name for name in names if name not in PATHS] or DEFAULT_TESTS]
     if not os.path.exists(program):
         raise Failure('the simulated guests are only in a build tree; run '
@@ -105,11 +123,11 @@ def run(bindir: Path, names: Sequence[str], n_rounds: int) -> int:
             or DEFAULT_PATHS)
     path = os.environ[switch.INSIDE]
     ports = device_load.make_ports(path)
-    for work in tests:
-        if work:
-            compare(program, path, ports, work, n_rounds)
+    for test in tests:
+        if isinstance(test, Work):
+            compare(program, path, ports, test, n_rounds)
         else:
-            measure_idle(program, path, ports, n_rounds)
+            test(program, path, ports, n_rounds)
     return 0
 
 

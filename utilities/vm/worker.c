@@ -13,6 +13,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/thread-sched.h"
 #include "frontend/vm/vm-device.h"
 #include "tool.h"
 #include "vm/confine.h"
@@ -280,6 +281,7 @@ prepare_process(void)
     if (!hca) {
         providers_disable();
     }
+    thread_sched_shorten_slice();
     confine_process(hca && providers_load());
 }
 

@@ -60,7 +60,20 @@ test_pace_yields_a_crowded_host(void)
     pace_note_loss(&pace, now_ns, 20 * US);
     CU_ASSERT_EQUAL(pace_pause(&pace, now_ns, MAX_PAUSE), 0);
 
-    pace_note_loss(&pace, now_ns, 2 * MS);
+    /* A tenth of the time, and once a long stop. */
+    for (int i = 0; i < 100; i++) {
+        uint64_t lost_ns = i == 50 ? 300 * MS : 2 * MS;
+
+        pace_note_loss(&pace, now_ns += lost_ns, lost_ns);
+        now_ns = work(&pace, now_ns, 180, 100 * US);
+        CU_ASSERT_EQUAL(pace_pause(&pace, now_ns, MAX_PAUSE), 0);
+    }
+
+    /* Half of the time. */
+    for (int i = 0; i < 12; i++) {
+        now_ns = work(&pace, now_ns, 20, 100 * US);
+        pace_note_loss(&pace, now_ns += 2 * MS, 2 * MS);
+    }
     now_ns = work(&pace, now_ns, 1000, 100 * US);
     CU_ASSERT_EQUAL(pace_pause(&pace, now_ns, MAX_PAUSE), 50 * US);
     now_ns = work(&pace, now_ns, 2000, 100 * US);

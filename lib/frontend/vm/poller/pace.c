@@ -5,6 +5,11 @@
 
 #define SILENCE_PER_PAUSE 8
 
+/* Losses may take this share of the time in which spinning is allowed, and
+ * this much more.  No single one exhausts that. */
+#define TIME_PER_DEBT 4
+#define MAX_DEBT_NS (10 * CLOCK_NS_PER_MS)
+
 /* Trying to spin on a crowded host costs this share of the time. */
 #define TIME_PER_LOSS 64
 #define MAX_CROWDED_NS (250 * CLOCK_NS_PER_MS)
@@ -37,9 +42,20 @@ pace_note_work(struct pace *pace, uint64_t now_ns)
 void
 pace_note_loss(struct pace *pace, uint64_t now_ns, uint64_t lost_ns)
 {
-    if (lost_ns >= PACE_STALL_NS) {
+    const uint64_t credit_ns = TIME_PER_DEBT * MAX_DEBT_NS;
+
+    if (lost_ns < PACE_STALL_NS) {
+        return;
+    }
+    if (pace->repaid_ns + lost_ns < now_ns) {
+        pace->repaid_ns = now_ns - lost_ns;
+    }
+    pace->repaid_ns += lost_ns
+                       + (TIME_PER_DEBT - 1) * least(lost_ns, MAX_DEBT_NS / 2);
+    if (pace->repaid_ns >= now_ns + credit_ns) {
         pace->crowded_ns = now_ns + least(TIME_PER_LOSS * lost_ns,
                                           MAX_CROWDED_NS);
+        pace->repaid_ns = pace->crowded_ns + credit_ns;
     }
 }
 

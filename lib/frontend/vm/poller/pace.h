@@ -13,8 +13,8 @@
  * Spinning pays if work comes before it ends and the processor is free.  The
  * time to spin therefore follows the gaps between work.  A thread that loses
  * its processor to a spinning vCPU waits for a whole time slice, whereas one
- * that wakes from a pause preempts it.  So a long loss ends all spinning for a
- * while.
+ * that wakes from a pause preempts it.  So frequent long losses end all
+ * spinning for a while.  Rare ones occur on any host, and do not.
  *
  * A sleep begins when a pause would be several times the wake-up.  A program
  * that polls an empty CQ writes its page all the time, and ends each sleep at
@@ -38,6 +38,7 @@ struct pace {
     uint64_t work_ns;           /* When there was work last. */
     uint64_t spin_ns;           /* How long to spin after that. */
     uint64_t crowded_ns;        /* No spinning before this time. */
+    uint64_t repaid_ns;         /* When the losses so far are forgiven. */
     unsigned int n_vain_sleeps; /* In a row, without work between them. */
 };
 
