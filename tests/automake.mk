@@ -148,6 +148,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/far-rows.py \
 	tests/system/multihost/far-travels.py \
 	tests/system/multihost/far-withstand.py \
+	tests/system/multihost/ranks.py \
 	tests/system/multihost/streams.py \
 	tests/system/multihost/hca-relay.py \
 	tests/system/multihost/hca_client.py \
@@ -343,6 +344,9 @@ BENCH_PAIR = tests/bench/pair.c tests/bench/pair.h
 noinst_PROGRAMS += tests/bench/qps
 tests_bench_qps_SOURCES = $(BENCH_PAIR) tests/bench/qps.c
 tests_bench_qps_LDADD = -libverbs
+noinst_PROGRAMS += tests/bench/idle-lanes
+tests_bench_idle_lanes_SOURCES = $(BENCH_PAIR) tests/bench/idle-lanes.c
+tests_bench_idle_lanes_LDADD = -libverbs
 noinst_PROGRAMS += tests/bench/fair
 tests_bench_fair_SOURCES = \
 	tests/bench/fair.c \

@@ -228,7 +228,8 @@ attach_request(struct attach *attach, struct port_msg_hdr *hdr,
     port_msg_init(hdr, type, size, rq->xid);
     hdr->flags = flags;
     if (type == PORT_MSG_HELLO) {
-        hdr->flags |= PORT_HELLO_MARKS | PORT_HELLO_LOOKUP | PORT_HELLO_RATE;
+        hdr->flags |= PORT_HELLO_MARKS | PORT_HELLO_LOOKUP | PORT_HELLO_RATE
+                      | PORT_HELLO_SMALL;
     }
     if (type == PORT_MSG_HELLO && attach->can_hca) {
         hdr->flags |= PORT_HELLO_HCA;

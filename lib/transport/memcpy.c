@@ -19,11 +19,13 @@
 
 /* How much may be consumed before the producer is told. */
 #define PUBLISH_SLOTS 64
-#define PUBLISH_GRANULES (64u * 1024 / CHAN_POOL_GRANULE)
+#define PUBLISHES_PER_POOL 16
+
+_Static_assert(CHAN_SMALL_POOL_SIZE >= 2 * CHAN_MAX_SEGMENT, "small pool");
 
 /* Where a pool payload lies; follows the extension in the head's body. */
 struct pool_ref {
-    uint32_t start;             /* Granule, < CHAN_POOL_GRANULES. */
+    uint32_t start;             /* Granule in the pool. */
     uint32_t end;               /* Producer's free-running count after it. */
 };
 
@@ -176,14 +178,13 @@ send_slots(struct ring_end *lane, struct chan_hdr hdr,
 static int
 pool_alloc(struct ring_end *lane, uint32_t n, uint32_t *startp)
 {
-    uint32_t start = lane->pool_head & (CHAN_POOL_GRANULES - 1);
-    uint32_t skip = start + n > CHAN_POOL_GRANULES
-                    ? CHAN_POOL_GRANULES - start : 0;
+    uint32_t size = lane->n_granules;
+    uint32_t start = lane->pool_head & (size - 1);
+    uint32_t skip = start + n > size ? size - start : 0;
 
     for (int try = 0; ; try++) {
         uint32_t used = lane->pool_head - lane->pool_consumed;
-        if (used <= CHAN_POOL_GRANULES
-            && CHAN_POOL_GRANULES - used >= skip + n) {
+        if (used <= size && size - used >= skip + n) {
             break;
         }
         if (try) {
@@ -254,8 +255,8 @@ memcpy_peek(struct transport_lane *lane_, struct transport_rx *rx)
         return fits ? 0 : EPROTO;
     }
     copy_once(&ref, rx->payload, sizeof ref);
-    if (rx->length > CHAN_MAX_SEGMENT || ref.start >= CHAN_POOL_GRANULES
-        || rx->length > CHAN_POOL_SIZE - ref.start * CHAN_POOL_GRANULE) {
+    if (rx->length > CHAN_MAX_SEGMENT || ref.start >= lane->n_granules
+        || rx->length > (lane->n_granules - ref.start) * CHAN_POOL_GRANULE) {
         return EPROTO;
     }
     rx->n_direct = 0;
@@ -347,7 +348,8 @@ ring_rx_update(struct ring_end *lane)
         lane->rx_lap += CHAN_N_SLOTS;
     }
     if (rx_tail(lane) - lane->published >= PUBLISH_SLOTS
-        || lane->pool_tail - lane->pool_published >= PUBLISH_GRANULES) {
+        || lane->pool_tail - lane->pool_published
+           >= lane->n_granules / PUBLISHES_PER_POOL) {
         memcpy_flush(&lane->up);
     }
     uint32_t limit = lane->published + PUBLISH_SLOTS - lane->rx_lap;
@@ -427,8 +429,8 @@ static const struct transport_ops memcpy_ops = {
  * 'shm_fd' (not taken; -1 for private memory of this process).  'flags' says
  * who the peer is: see enum memcpy_flags.  'doorbell_fd' becomes the lane's,
  * on success only: a connected Unix stream; with MEMCPY_LOCAL an eventfd.
- * The memory is mapped at 'va', 'size' bytes of address space that the caller
- * owns and that stay readable after close().
+ * The memory is mapped at 'va', CHAN_SHM_SIZE bytes of address space that the
+ * caller owns and that stay readable after close().
  *
  * Returns 0, EINVAL for a wrong 'size', or what mmap() and malloc() say. */
 int
@@ -437,7 +439,7 @@ memcpy_lane_open(int shm_fd, uint64_t size, unsigned int side,
                  struct transport_lane **lanep)
 {
     *lanep = NULL;
-    if (size != CHAN_SHM_SIZE || side > 1) {
+    if ((size != CHAN_SHM_SIZE && size != CHAN_SMALL_SHM_SIZE) || side > 1) {
         return EINVAL;
     }
 
@@ -456,8 +458,11 @@ memcpy_lane_open(int shm_fd, uint64_t size, unsigned int side,
         return error;
     }
     lane->shm = p;
-    lane->tx = &lane->shm->dir[side];
-    lane->rx = flags & MEMCPY_SELF ? lane->tx : &lane->shm->dir[1 - side];
+    lane->n_granules = (size / 2 - offsetof(struct chan_dir, pool))
+                       / CHAN_POOL_GRANULE;
+    lane->tx = (void *) (lane->shm + side * size / 2);
+    lane->rx = flags & MEMCPY_SELF ? lane->tx
+                                   : (void *) (lane->shm + !side * size / 2);
     lane->tx_slot = lane->tx_limit = lane->tx->ring;
     lane->tx_phase = RING_PHASE;
     lane->doorbell = doorbell_fd;

@@ -51,7 +51,8 @@ struct ring_end {
     uint32_t pool_published;    /* Granules that it was told of. */
 
     /* Immutable. */
-    struct chan_shm *shm;
+    uint8_t *shm;
+    uint32_t n_granules;        /* Of each pool; a power of two. */
     int doorbell;               /* A Unix stream, or, 'local', an eventfd. */
     bool owns_doorbell;
     bool local;

@@ -94,7 +94,7 @@ refusal_report_lease(struct device *device, uint32_t kind, int error)
     } else if (kind == PORT_LEASE_QP
                && device->quotas[kind].granted + LEASE_MAX_QPNS
                   > device->n_rows
-               && device->n_rows < device->attr.max_qp) {
+               && device->n_rows >= COUNTERS_MAX_ROWS) {
         refusal_report(device, REFUSAL_QPS,
                        "a context can have %u queue pairs; destroy some, or "
                        "open another context", (unsigned int) device->n_rows);

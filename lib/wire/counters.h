@@ -33,6 +33,7 @@
 #include <stdint.h>
 
 #define COUNTERS_HEAD_SIZE 4096
+#define COUNTERS_MAX_ROWS 16384 /* So a session has no more QPs. */
 
 /* What a program was refused.  New kinds go to the end. */
 enum counters_refusal {

@@ -152,6 +152,7 @@ struct port_ticket {
 #define PORT_HELLO_MARKS 128    /* Also in the reply: see marks.h. */
 #define PORT_HELLO_TRAFFIC 64   /* Also in the reply: see TRAFFIC. */
 #define PORT_HELLO_LOOKUP 256   /* Also in the reply: see CM_LOOKUP. */
+#define PORT_HELLO_SMALL 512    /* It takes CHAN_SMALL_SHM_SIZE. */
 #define PORT_HELLO_SETTINGS 2048        /* See VM_SETTINGS. */
 #define PORT_HELLO_LEAVE 4096   /* Also in the reply: see VM_LEAVE. */
 #define PORT_HELLO_DETAIL 8192  /* See VM_DETAIL. */

@@ -122,16 +122,20 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     int bell = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     bool ok = true;
 
-    FUZZ_CHECK(!memcpy_lane_open(-1, CHAN_SHM_SIZE, fuzz_u8(&in) & 1,
-                                 MEMCPY_LOCAL, bell, va, &t));
+    uint8_t kind = fuzz_u8(&in);
+    size_t shm_size = kind & 2 ? CHAN_SMALL_SHM_SIZE : CHAN_SHM_SIZE;
+
+    FUZZ_CHECK(!mprotect(va, CHAN_SHM_SIZE, PROT_NONE)
+               && !memcpy_lane_open(-1, shm_size, kind & 1, MEMCPY_LOCAL, bell,
+                                    va, &t));
     while (in.left && ok) {
         switch (fuzz_u8(&in) % 8) {
         case 0:
-            put(va + fuzz_u32(&in) % (CHAN_SHM_SIZE / 8) * 8, fuzz_u64(&in));
+            put(va + fuzz_u32(&in) % (shm_size / 8) * 8, fuzz_u64(&in));
             break;
         case 1: {
             struct chan_dir *dir
-                = &((struct chan_shm *) (void *) va)->dir[fuzz_u8(&in) & 1];
+                = (void *) (va + (fuzz_u8(&in) & 1) * shm_size / 2);
             atomic_store(&dir->consumed, fuzz_u64(&in));
             atomic_store(&dir->asleep, fuzz_u32(&in));
             break;

@@ -61,7 +61,7 @@
 #include "programs/verbs-peer.h"
 #include "support/qp-states.h"
 
-#define MAX_QPS 64
+#define MAX_QPS 128
 #define MAX_HELD 70000
 #define GRH_SIZE 40
 #define QKEY 0x1234567

@@ -186,6 +186,7 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
     s->direct = (hdr->flags & PORT_HELLO_DIRECT) != 0;
     s->marks = (hdr->flags & PORT_HELLO_MARKS) != 0;
     s->makes_sockets = (hdr->flags & PORT_HELLO_SOCKETS) != 0;
+    s->takes_small = (hdr->flags & PORT_HELLO_SMALL) != 0;
     s->paces = (hdr->flags & PORT_HELLO_RATE) != 0;
     reply.hdr.flags |= hdr->flags & (PORT_HELLO_MARKS | PORT_HELLO_LOOKUP
                                      | PORT_HELLO_RATE);

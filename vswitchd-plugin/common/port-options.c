@@ -318,6 +318,10 @@ find_option(const char *name)
     return NULL;
 }
 
+/* The default quotas are for many processes.  A VM that was shown more queues
+ * than this could not migrate to a host of release 0.4.0. */
+#define SHOWN_QUEUES 16384
+
 static void
 set_defaults(struct port_options *o)
 {
@@ -325,13 +329,13 @@ set_defaults(struct port_options *o)
         .hw_version = 18,
         .ids = PORT_IDS_AUTO,
         .max_sessions = 256,
-        .max_qp = 16384,
-        .max_cq = 16384,
+        .max_qp = 65536,
+        .max_cq = 65536,
         .max_mr = 262144,
-        .max_channels = 1024,
+        .max_channels = 12800,
         .calls_per_second = 20000,
         .max_pinned = UINT64_C(1) << 30,
-        .max_shm = UINT64_C(3) << 30,
+        .max_shm = UINT64_C(4) << 30,
     };
 }
 
@@ -483,6 +487,8 @@ port_options_parse(const char *port, const struct smap *args,
         error = parse_option(port, nodes[i]->key, nodes[i]->value, o);
     }
     free(nodes);
+    o->shown_max_qp = smap_get(args, "max-qp") ? o->max_qp : SHOWN_QUEUES;
+    o->shown_max_cq = smap_get(args, "max-cq") ? o->max_cq : SHOWN_QUEUES;
     return error ? error : check_together(port, o);
 }
 

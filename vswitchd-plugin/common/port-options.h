@@ -79,6 +79,8 @@ struct port_options {
     uint32_t max_sessions;
     uint32_t max_qp;
     uint32_t max_cq;
+    uint32_t shown_max_qp;      /* These two as a device reports them. */
+    uint32_t shown_max_cq;
     uint32_t max_mr;
     uint32_t max_channels;
     uint32_t calls_per_second;  /* Messages on the port socket. */

@@ -51,7 +51,7 @@ def test_mistakes():
             (marked(max_rate='2G'), 'above the limit of its namespace'),
             (marked(max_rate='0'), 'above'),
             (marked(max_rate='unlimited'), 'above'),
-            (marked(max_qp='16385'), 'above'),
+            (marked(max_qp='65537'), 'above'),
             (marked(max_rate='10MB/s'), 'the pod: max-rate must'),
             (marked(max_qp='1 options:trust=host'), 'must be a number'),
             (marked(max_qp='1\0\x1b[2J'), r"not '1\x00\x1b[2J'"),

@@ -34,9 +34,10 @@ test_port_options_defaults(void)
 
     CU_ASSERT_PTR_NULL(parse(NULL, NULL, &o));
     CU_ASSERT_EQUAL(o.max_sessions, 256);
-    CU_ASSERT_EQUAL(o.max_qp, 16384);
+    CU_ASSERT(o.max_qp == 65536 && o.max_cq == 65536);
+    CU_ASSERT(o.shown_max_qp == 16384 && o.shown_max_cq == 16384);
     CU_ASSERT_EQUAL(o.max_mr, 262144);
-    CU_ASSERT_EQUAL(o.max_shm, UINT64_C(3) << 30);
+    CU_ASSERT_EQUAL(o.max_shm, UINT64_C(4) << 30);
     CU_ASSERT_EQUAL(o.hw_version, 18);
     CU_ASSERT_FALSE(o.rocev1 || o.trust_host || o.hca_trusted || o.has_mac);
     CU_ASSERT_STRING_EQUAL(port_ids_name(&o), "namespace");

@@ -135,7 +135,7 @@ greet(struct attach *attach, int listener, uint16_t flags)
     CU_ASSERT_FATAL(recv(sock, &hello, sizeof hello, 0) == sizeof hello);
     CU_ASSERT_EQUAL(hello.hdr.flags,
                     PORT_HELLO_VM | PORT_HELLO_SETTINGS | PORT_HELLO_MARKS
-                    | PORT_HELLO_LOOKUP | PORT_HELLO_RATE
+                    | PORT_HELLO_LOOKUP | PORT_HELLO_RATE | PORT_HELLO_SMALL
                     | PORT_HELLO_LEAVE | PORT_HELLO_DETAIL | PORT_HELLO_DHCP);
     port_msg_init(&reply.hdr, PORT_MSG_HELLO, sizeof reply, hello.hdr.xid);
     reply.hdr.flags = flags;

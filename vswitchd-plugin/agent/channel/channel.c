@@ -139,6 +139,22 @@ channel_find(const struct session *a, const struct session *b,
 
 /* Limits. */
 
+static bool
+is_crowded(const struct port *port)
+{
+    return port->shm_bytes >= port->options.max_shm / 4;
+}
+
+/* Returns the memory of a new lane between 'a' and 'b'.  A large pool is
+ * faster for a stream of large messages, and a port's first lanes get one. */
+static uint64_t
+choose_shm_size(const struct session *a, const struct session *b)
+{
+    return a->takes_small && b->takes_small
+           && (is_crowded(a->port) || is_crowded(b->port))
+           ? CHAN_SMALL_SHM_SIZE : CHAN_SHM_SIZE;
+}
+
 static char *
 check_shm(const struct port *port, uint64_t shm_size)
 {
@@ -359,7 +375,8 @@ char *
 channel_get(struct session *const sessions[2], const uint8_t *const gids[2],
             enum port_path path, struct channel **cp)
 {
-    uint64_t shm_size = path == PORT_PATH_TCP ? 0 : CHAN_SHM_SIZE;
+    uint64_t shm_size = path == PORT_PATH_TCP
+                        ? 0 : choose_shm_size(sessions[0], sessions[1]);
     int memfd = -1, pair[2];    /* The pair is the doorbell, or the stream. */
     struct uuid uuid;
 
@@ -411,16 +428,16 @@ channel_get(struct session *const sessions[2], const uint8_t *const gids[2],
 static char *
 add_lane(struct channel *c)
 {
+    uint64_t size = choose_shm_size(c->ends[0].session, c->ends[1].session);
     int memfd;
 
     for (int side = 0; side < 2; side++) {
-        char *problem = check_shm(c->ends[side].session->port,
-                                  CHAN_SHM_SIZE);
+        char *problem = check_shm(c->ends[side].session->port, size);
         if (problem) {
             return problem;
         }
     }
-    int error = memfd_create_sealed("pvrdma-lane", CHAN_SHM_SIZE, &memfd);
+    int error = memfd_create_sealed("pvrdma-lane", size, &memfd);
     if (error) {
         return xasprintf("the host cannot make a lane: %s",
                          ovs_strerror(error));
@@ -428,11 +445,10 @@ add_lane(struct channel *c)
 
     channel_account(c, 0, false);
     channel_account(c, 1, false);
-    c->shm_size += CHAN_SHM_SIZE;
+    c->shm_size += size;
     channel_account(c, 0, true);
     channel_account(c, 1, true);
-    const struct port_msg_lane about = { .lane = c->n_lanes,
-                                         .size = CHAN_SHM_SIZE };
+    const struct port_msg_lane about = { .lane = c->n_lanes, .size = size };
     for (int side = 0; side < 2; side++) {
         channel_send_lane(c, side, &about, memfd);
     }

@@ -16,11 +16,12 @@
 #include "agent/port/counters-page.h"
 #include "agent/port/session.h"
 #include "util.h"
+#include "wire/counters.h"
 #include "wire/marks.h"
 
 /* An endpoint for which this many packets wait gets no marks, so that its peer
  * cannot fill its queue.  The marks of a whole session take half as many. */
-#define MAX_QUEUED (2 * SESSION_MAX_ROWS / PORT_MSG_MAX_MARKS)
+#define MAX_QUEUED (2 * COUNTERS_MAX_ROWS / PORT_MSG_MAX_MARKS)
 
 /* Converts the marks in 'msg' between host and network order. */
 static void

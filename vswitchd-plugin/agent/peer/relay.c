@@ -41,6 +41,9 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
  * the largest segments.  Unlike TCP's buffers it does not grow by itself. */
 #define GUEST_BUFFER_SIZE CHAN_STREAM_MAX_SEGMENT
 
+/* A port with more channels gets the kernel's smaller buffers. */
+#define MAX_WIDE_CHANNELS 256
+
 static int relay_fd = -1;       /* Connected to the relay. */
 
 /* The LIMITS message for the ports as they are, and whether a relay may have
@@ -266,8 +269,10 @@ relay_start(int stream_fd, const struct port *port, int *guest_fd)
     if (error) {
         return error;
     }
-    widen(pair[0]);
-    widen(pair[1]);
+    if (port->n_channels <= MAX_WIDE_CHANNELS) {
+        widen(pair[0]);
+        widen(pair[1]);
+    }
     error = relay_fd < 0 ? find_relay(true) : 0;
     if (!error) {
         error = send_pair(stream_fd, pair[1], port);

@@ -47,7 +47,7 @@ get_row(const struct session *s, uint32_t row)
 int
 counters_page_init(struct session *s, int *fdp)
 {
-    uint32_t n_rows = MIN(s->port->options.max_qp, SESSION_MAX_ROWS);
+    uint32_t n_rows = MIN(s->port->options.max_qp, COUNTERS_MAX_ROWS);
     size_t size = counters_size_with_marks(n_rows);
     int error = memfd_create_sealed("pvrdma-counters", size, fdp);
 

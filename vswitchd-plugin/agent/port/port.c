@@ -528,8 +528,8 @@ port_get_attrs(const struct port *port, struct port_msg_attrs_reply *reply)
     reply->max_sge = PORT_MAX_SGE;
     reply->max_qp_wr = PORT_MAX_QP_WR;
     reply->max_cqe = PORT_MAX_CQE;
-    reply->max_qp = o->max_qp;
-    reply->max_cq = o->max_cq;
+    reply->max_qp = o->shown_max_qp;
+    reply->max_cq = o->shown_max_cq;
     reply->max_mr = o->max_mr;
     reply->n_gids = port->id.n_gids;
     for (size_t i = 0; i < port->id.n_gids; i++) {

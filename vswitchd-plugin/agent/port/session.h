@@ -48,8 +48,6 @@
 #define SESSION_MAX_QUEUED_BYTES (64 << 20)
 #define SESSION_MAX_QUEUED_FDS 1024
 
-#define SESSION_MAX_ROWS 16384
-
 struct session {
     struct ovs_list node;       /* In port's 'sessions'. */
     struct hmap_node id_node;   /* In all sessions, by 'id'. */
@@ -71,6 +69,7 @@ struct session {
     bool marks;                 /* It knows execution marks. */
     bool direct;                /* It makes and takes direct copies. */
     bool makes_sockets;         /* It can have direct streams. */
+    bool takes_small;           /* It knows lanes with small pools. */
     bool paces;                 /* It keeps to the port's rate limit. */
     bool reader;                /* It only reads the port's values for sysfs,
                                  * and does not count toward max-sessions. */
