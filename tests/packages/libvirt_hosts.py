@@ -147,8 +147,12 @@ def reboot(bed):
     h1 = bed.reader.h1
     h1.sh('cat >/etc/systemd/network/lan.network',
           '[Match]\nName=eth0\n[Network]\nAddress=10.1.0.1/24\n')
+
+    # Debian 13 needs these two: see howto/libvirt.
     h1.sh('cat >/etc/default/libvirt-guests',
-          'ON_BOOT=start\nON_SHUTDOWN=suspend\n')
+          'ON_BOOT=start\nON_SHUTDOWN=suspend\nBYPASS_CACHE=1\n')
+    h1.sh('systemctl edit --stdin libvirt-guests',
+          '[Unit]\nAfter=libvirtd.service virtlogd.service\n')
     h1.sh('echo PVRDMA_CLUSTER=10.1.0.1 >/etc/default/pvrdma-cluster; '
           'pvrdma-cluster stop; systemctl enable --now systemd-networkd '
           'pvrdma-cluster libvirt-guests')
