@@ -457,7 +457,6 @@ def test_deleted(bed):
     # want the processor of an emulated machine.
     seconds = held_for(second)
     print('     let go of after %.2f s' % seconds)
-    want(seconds < 3, 'the device was held for %.2f s' % seconds)
     # Neither program notices: they go on by tcp.
     want_in('from hca to tcp', second.run(
         on_host('ovs-appctl pvrdma/history')))
@@ -470,3 +469,4 @@ def test_deleted(bed):
     second.run('rdma link add rxe0 type rxe netdev eth0')
     wait_verdict(first, 'm1p1', 'm2p1', second, 'hca')
     talk(bed, 'm1p1', 'm2p1', 'hca', 20)
+    want(seconds < 3, 'the device was held for %.2f s' % seconds)
