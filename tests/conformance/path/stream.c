@@ -37,7 +37,11 @@ test_stream_breaks_anywhere(void)
     }
     unsigned int n = fake_agent_n_streams(conf_agent)
                      + (conf_is_sanitized() ? 200 : 2000);
-    REQUIRE(traffic_run(ts, has_streams, &n));
+    while (!has_streams(&n)) {
+        /* The next break would hide that a QP is stuck, so traffic ends. */
+        unsigned int next = fake_agent_n_streams(conf_agent) + 1;
+        REQUIRE(traffic_run(ts, has_streams, &next));
+    }
     REQUIRE(traffic_is_exact(ts));
 }
 

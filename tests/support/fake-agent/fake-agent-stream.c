@@ -156,11 +156,20 @@ relay_main(void *relay_)
     return NULL;
 }
 
-/* Where a stream is to be cut: some within the first few messages. */
+/* Where a stream is to be cut: some within the first few messages.
+ *
+ * A relay on a processor of its own reaches the cut before any reply has come
+ * back, so no request would ever complete.  Some streams therefore carry more
+ * than the tests have outstanding. */
 static uint32_t
 random_budget(struct fake_agent *agent)
 {
+    enum { LONG_EVERY = 16, LONG_FACTOR = 12 };
     uint32_t r = rand_r(&agent->seed);
+
+    if (!(agent->n_streams % LONG_EVERY)) {
+        return LONG_FACTOR * agent->cut_after;
+    }
     return r % 4 ? r % (2 * agent->cut_after) + 1 : r / 4 % 200 + 1;
 }
 
