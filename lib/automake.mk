@@ -52,6 +52,9 @@ libpvrdma_base_la_SOURCES = \
 	lib/wire/rate.h \
 	lib/wire/cm-msg.h \
 	lib/wire/port-msg-cm.h \
+	lib/wire/chan-frames.c \
+	lib/wire/chan-frames.h \
+	lib/wire/port-msg-transport.h \
 	lib/wire/port-msg-hca.c \
 	lib/wire/port-msg-hca.h \
 	lib/wire/port-msg-roce.h \
@@ -126,7 +129,6 @@ libpvrdma_la_SOURCES = \
 	lib/hca/memory/shadow-atomic.c \
 	lib/hca/memory/shadow-bus.c \
 	lib/hca/memory/shadow-bus.h \
-	lib/hca/memory/shadow-fast-key.c \
 	lib/hca/memory/shadow-fast.c \
 	lib/hca/memory/shadow-fast.h \
 	lib/hca/memory/shadow-key.c \
@@ -152,6 +154,16 @@ libpvrdma_la_SOURCES = \
 	lib/hca/shadow-private.h \
 	lib/hca/shadow.c \
 	lib/hca/shadow.h \
+	lib/hca/transport/hca-lane-bulk.c \
+	lib/hca/transport/hca-lane-grant.c \
+	lib/hca/transport/hca-lane-rx.c \
+	lib/hca/transport/hca-lane-tx.c \
+	lib/hca/transport/hca-lane.c \
+	lib/hca/transport/hca-lane.h \
+	lib/hca/transport/hca-ram.c \
+	lib/hca/transport/hca-ram.h \
+	lib/hca/transport/hca-transport.c \
+	lib/hca/transport/hca-transport.h \
 	lib/hca/ud/shadow-ud.c \
 	lib/hca/ud/shadow-ud.h \
 	lib/path/channel.c \

@@ -293,7 +293,7 @@ attach_connect(struct attach *attach)
     struct port_msg_hello hello = {
         .magic = PORT_MSG_MAGIC,
         .version_min = PORT_MSG_VERSION,
-        .version_max = PORT_MSG_VERSION,
+        .version_max = PORT_MSG_VERSION_TRANSPORT,
     };
     prctl(PR_GET_NAME, hello.comm);
     attach->fd = fd;
@@ -447,6 +447,8 @@ handle_reply(struct attach *attach, const struct port_msg_hdr *hdr,
             return EPROTO;
         }
         attach->state = ATTACH_ATTRS;
+        attach->transport_agreed = ((const struct port_msg_hello_reply *) hdr)
+                                   ->version >= PORT_MSG_VERSION_TRANSPORT;
         attach->marks_agreed = hdr->flags & PORT_HELLO_MARKS;
         attach->roce_agreed = attach->can_roce && hdr->flags & PORT_HELLO_ROCE;
         attach->roce_extended = hdr->flags & PORT_HELLO_ROCE_EXT;
@@ -544,6 +546,9 @@ handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
         break;
     case PORT_MSG_HCA_AGAIN:
         attach->ops->hca_again(attach->aux, (const void *) hdr);
+        break;
+    case PORT_MSG_TRANSPORT:
+        attach->ops->transport(attach->aux, (const void *) hdr);
         break;
     case PORT_MSG_PEER_GIDS:
         attach->ops->peer_gids(attach->aux, (const void *) hdr);

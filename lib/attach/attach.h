@@ -35,6 +35,7 @@
 #include "wire/port-msg-cm.h"
 #include "wire/port-msg-hca.h"
 #include "wire/port-msg-roce.h"
+#include "wire/port-msg-transport.h"
 #include "wire/port-msg-vm.h"
 #include "wire/rate.h"
 
@@ -71,6 +72,7 @@ struct attach_ops {
     void (*hca_qp)(void *aux, const struct port_msg_hca_qp *);
     void (*hca_key)(void *aux, const struct port_msg_hca_key *);
     void (*hca_again)(void *aux, const struct port_msg_hca_again *);
+    void (*transport)(void *aux, const struct port_msg_transport *);
     void (*peer_gids)(void *aux, const struct port_msg_peer_gids *);
     void (*members)(void *aux, const struct port_msg_members *);
 
@@ -127,6 +129,7 @@ struct attach {
     bool roce_extended;         /* It has also set PORT_HELLO_ROCE_EXT. */
     bool was_up;                /* Said in HELLO, too: it has been UP. */
     bool marks_agreed;          /* This agent knows execution marks. */
+    bool transport_agreed;      /* It speaks PORT_MSG_VERSION_TRANSPORT. */
     bool lookup_agreed;         /* This agent knows CM_LOOKUP. */
     int refused;                /* Errno value with which the agent answered
                                  * the last HELLO; 0: it did not refuse;

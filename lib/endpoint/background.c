@@ -28,6 +28,7 @@
 #include "endpoint/cm.h"
 #include "endpoint/endpoint.h"
 #include "hca/shadow.h"
+#include "hca/transport/hca-transport.h"
 #include "path/qp-goal.h"
 #include "path/qp-move.h"
 #include "path/spread.h"
@@ -92,7 +93,8 @@ handle_events(struct device *device, const struct epoll_event *events, int n)
                 /* Who kicks may have been rung instead of us: await.c. */
                 device->lanes[j]->guarded = false;
             }
-        } else if (ptr != &device->attach && !shadow_is_link(device, ptr)) {
+        } else if (ptr != &device->attach && !shadow_is_link(device, ptr)
+                   && !hca_transport_handle_event(ptr)) {
             struct channel *channel = ptr;
             if (channel->is_hca) {
                 shadow_channel_event(channel);
@@ -191,6 +193,7 @@ prepare_sleep(struct device *device, struct background *bg)
     shorten(&timeout, ask_again(device, bg, now));
     shorten(&timeout, control_timeout_ms(device, now));
     shorten(&timeout, qp_goal_timeout_ms(device, now));
+    shorten(&timeout, hca_transport_timeout_ms(device));
     shorten(&timeout, cm_timeout_ms(device, now));
     shorten(&timeout, background_prepare_lanes(device, &bg->watched, now));
     if (ud_run_device(device) || attach_wants_write(&device->attach)) {

@@ -15,6 +15,7 @@
 #include "direct/direct.h"
 #include "endpoint/cm.h"
 #include "hca/shadow.h"
+#include "hca/transport/hca-transport.h"
 #include "memory/watch.h"
 #include "rc/rc.h"
 #include "ud/ud.h"
@@ -149,7 +150,8 @@ endpoint_init(struct endpoint *endpoint, const struct device_ops *ops,
               void *aux)
 {
     static const struct engine *const engines[] = {
-        &rc_engine, &ud_engine, &hca_engine, &direct_engine, NULL
+        &rc_engine, &ud_engine, &hca_engine, &hca_transport_engine,
+        &direct_engine, NULL
     };
     struct device *device = &endpoint->device;
     int error = device_init(device, engines, ops, aux);

@@ -18,6 +18,7 @@
 #include "endpoint/handover.h"
 #include "endpoint/roce-session.h"
 #include "hca/shadow.h"
+#include "hca/transport/hca-transport.h"
 #include "rc/marks.h"
 #include "ud/ud.h"
 #include "verbs/answer.h"
@@ -166,6 +167,7 @@ handle_removed(void *device_)
 static void
 wish_everything(struct device *device)
 {
+    hca_transport_tell_again(device);
     LIST_FOR_EACH (struct qp, qp, device_node, &device->qp_list) {
         move_row(device, qp);
         if (qp->wished) {
@@ -388,6 +390,7 @@ const struct attach_ops session_attach_ops = {
     .hca_qp = shadow_handle_qp,
     .hca_key = shadow_handle_key,
     .hca_again = shadow_handle_again,
+    .transport = hca_transport_handle,
     .peer_gids = ud_handle_peer_gids,
     .members = ud_handle_members,
     .answered = answer_handle,

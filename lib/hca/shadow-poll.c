@@ -94,7 +94,7 @@ sent(struct shadow_qp *s, const struct hca_wc *wc, struct cq_poller *poller)
     struct send_queue *r = &qp->sq;
     uint32_t end = (uint32_t) wc->wr_id + 1;
 
-    if (PV_UNLIKELY(s->fast.unbinding | s->fast.asked)) {
+    if (PV_UNLIKELY(s->fast.unbinding)) {
         shadow_fast_sent(s, wc);
     }
     if (PV_UNLIKELY(end - r->tail > r->sent - r->tail)) {
@@ -238,7 +238,7 @@ static void
 arm(struct shadow_lane *sl)
 {
     for (uint32_t i = 0; i < sl->n_cqs; i++) {
-        hca_cq_arm(sl->cqs[i].cq);
+        hca_cq_arm(sl->cqs[i].cq, false);
     }
     for (uint32_t i = 0; i < sl->n_slots; i++) {
         shadow_look_around(sl);

@@ -95,7 +95,6 @@ enum shadow_key_state {
     SHADOW_KEY_KNOWN,
     SHADOW_KEY_REFUSED,         /* Said once; then it is unknown again. */
     SHADOW_KEY_UNFIT,           /* The same: it cannot be on a device. */
-    SHADOW_KEY_FAST,            /* The same: it is a fast region's. */
 };
 
 /* A peer's key. */
@@ -162,19 +161,23 @@ struct shadow_lane {
     struct list reap_node;      /* In device's 'dead_shadow_lanes'. */
 };
 
-/* Returns the traffic class for packets on 'sl': 'own', the application's,
- * unless that is 0, else the uplink's default. */
+/* Returns the traffic class for packets on 'sl': the operator's, if the uplink
+ * has one, else 'own', the application's. */
 static inline uint8_t
 shadow_traffic_class(const struct shadow_lane *sl, uint8_t own)
 {
-    return own ? own : port_hca_qos_traffic_class(atomic_load(&sl->qos));
+    uint8_t operators = port_hca_qos_traffic_class(atomic_load(&sl->qos));
+
+    return operators ? operators : own;
 }
 
 /* Returns the service level for packets on 'sl', by the same rule. */
 static inline uint8_t
 shadow_service_level(const struct shadow_lane *sl, uint8_t own)
 {
-    return own ? own : port_hca_qos_service_level(atomic_load(&sl->qos));
+    uint8_t operators = port_hca_qos_service_level(atomic_load(&sl->qos));
+
+    return operators ? operators : own;
 }
 
 /* Can the devices at both ends of 'sl' execute atomic operations? */
@@ -187,6 +190,8 @@ shadow_has_atomics(const struct shadow_lane *sl)
 
 /* shadow.c */
 extern const struct offload_ops shadow_ops;
+void shadow_report_open(struct device *, const char name[PORT_MSG_NAME_SIZE],
+                        int error);
 void shadow_block(struct shadow_qp *);
 void shadow_tell_qp(struct device *, struct shadow_qp *, uint32_t state);
 void shadow_tell_again(struct device *, struct shadow_qp *);

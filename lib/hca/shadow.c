@@ -55,17 +55,6 @@ free_lane(struct shadow_lane *sl)
     free(sl);
 }
 
-static uint8_t
-mtu_of(uint32_t bytes)
-{
-    uint8_t mtu = 1;            /* As enum ibv_mtu: 256. */
-
-    while (mtu < 5 && 128u << (mtu + 1) <= bytes) {
-        mtu++;
-    }
-    return mtu;
-}
-
 static int
 open_lane(struct device *device, struct channel *channel,
           const struct port_msg_hca_channel *msg, struct shadow_lane **slp)
@@ -78,7 +67,7 @@ open_lane(struct device *device, struct channel *channel,
     }
     sl->device = device;
     sl->channel = channel;
-    sl->mtu = mtu_of(msg->mtu);
+    sl->mtu = hca_mtu_from_bytes(msg->mtu);
     sl->native = msg->native;
     sl->tell_keys = msg->tell_keys;
     atomic_init(&sl->qos, msg->hdr.flags);
@@ -112,21 +101,17 @@ open_lane(struct device *device, struct channel *channel,
     return 0;
 }
 
-/* Tells the front end whether the device of 'msg' could be opened. */
-static void
-report_open(struct device *device, const struct port_msg_hca_channel *msg,
-            int error)
+/* Tells the front end that opening the HCA 'name' has had 'error'. */
+void
+shadow_report_open(struct device *device, const char name[PORT_MSG_NAME_SIZE],
+                   int error)
 {
-    char text[256] = "";
+    char text[256];
 
-    if (error) {
-        snprintf(text, sizeof text, "cannot open %.*s (%s); install "
-                 "ibverbs-providers, load ib_uverbs, and let the user of the "
-                 "process open /dev/infiniband/uverbs*",
-                 (int) sizeof msg->device, msg->device, strerror(error));
-    } else if (!msg->native) {
-        return;                 /* What was reported may still hold. */
-    }
+    snprintf(text, sizeof text, "cannot open %.*s (%s); install "
+             "ibverbs-providers, load ib_uverbs, and let the user of the "
+             "process open /dev/infiniband/uverbs*", PORT_MSG_NAME_SIZE, name,
+             strerror(error));
     refusal_set_hca_problem(device, text);
 }
 
@@ -166,10 +151,11 @@ shadow_handle_channel(void *device_, const struct port_msg_hca_channel *msg)
         device_log(device, "channel %u: device %.*s: %s",
                    (unsigned) msg->channel, (int) sizeof msg->device,
                    msg->device, strerror(error));
-    }
-    report_open(device, msg, error);
-    if (error) {
+        shadow_report_open(device, msg->device, error);
         return;
+    }
+    if (msg->native) {
+        refusal_set_hca_problem(device, "");
     }
     spin_lock(&lane->lock);
     sl->lane = lane;
@@ -237,8 +223,6 @@ shadow_tell_again(struct device *device, struct shadow_qp *s)
         shadow_tell_qp(device, s, s->said);
         shadow_unfit_tell(s);
     }
-    shadow_inv_repeat(s);       /* It may stay. */
-    shadow_fast_key_repeat(s);
 }
 
 /* 'qp' could not be bound to 'channel', for 'error'. */
@@ -310,8 +294,7 @@ prepare_send(struct shadow_qp *s)
             sges[n_sges] = wqe->sge[n_sges];
         }
         if (wqe->length && (wqe->opcode <= WR_RDMA_WRITE_WITH_IMM
-                            || wqe_is_rd(wqe))
-            && !shadow_fast_key_is_tracked(s, wqe->rkey)) {
+                            || wqe_is_rd(wqe))) {
             rkey = wqe->rkey;
         }
     }
@@ -320,7 +303,6 @@ prepare_send(struct shadow_qp *s)
     bool pinning = shadow_register(s->sl->link, sges, n_sges, false)
                    == EINPROGRESS || shadow_fast_prepare(s);
     int error = rkey ? shadow_key_ask(s->sl, rkey) : 0;
-    shadow_inv_ask(s);
     return error ? error : pinning ? EINPROGRESS : 0;
 }
 
@@ -333,7 +315,6 @@ serve(struct shadow_qp *s)
     shadow_tell_ready(s);
 
     int error = prepare_send(s);
-    shadow_fast_key_run(s);
     if (error == EINPROGRESS) {
         shadow_pinner_park(s);
         return;

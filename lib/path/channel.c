@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "direct/direct.h"
 #include "hca/shadow.h"
+#include "hca/transport/hca-transport.h"
 #include "path/channel.h"
 #include "path/qp-goal.h"
 #include "path/qp-move.h"
@@ -274,6 +275,7 @@ channel_close(struct device *device, struct channel *channel)
     for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
         struct lane *lane = channel->lanes[i];
         if (lane) {
+            hca_transport_end(channel, i);
             ud_remove_lane(device, lane);
             spin_lock(&lane->lock);
             lane->channel = 0;
@@ -849,6 +851,9 @@ channel_handle_stream(void *device_, const struct port_msg_stream *msg,
         }
         device_kick(device);
         return;
+    }
+    if (lane && msg->generation > lane->stream.generation) {
+        hca_transport_end(channel, msg->lane);
     }
     if (lane) {
         spin_lock(&lane->lock);

@@ -113,6 +113,7 @@ int
 await_get_fd(struct lane *lane)
 {
     return !lane->transport || lane_stream_is_over(lane) || is_shared(lane)
+           || lane->pace->no_sleepers
            ? -1 : lane->stream.fd >= 0 ? lane->stream.fd : lane->bell;
 }
 

@@ -467,6 +467,7 @@ send_memory(const struct qp *qp, struct transport_lane *t,
         if (size >= CHAN_MAX_SEGMENT) {
             t->rest = reply->left - size + next_length(qp);
         }
+        t->may_borrow = !holds.n;
         IGNORE_IF_DUPLICATE(qp, reply, Begin);
         error = t->ops->send(t, hdr, NULL, 0, iov, n, size);
         IGNORE_IF_DUPLICATE(qp, reply, End);

@@ -116,6 +116,7 @@ send_pieces(struct qp *qp, struct lane *lane, const struct swqe *wqe,
             t->rest = wqe->length - qp->sq.sent_ofs - size + next_length(qp);
         }
         t->flow = qp_flow(qp);
+        t->may_borrow = !holds.n && qp->type == QP_RC;
         error = t->ops->send(t, hdr, ext,
                              put_ext(wqe, wqe->opcode, flags, ext), iov, n_iov,
                              size);
@@ -478,7 +479,7 @@ requester_ack_to(struct qp *qp, uint32_t psn, struct cq_poller *poller)
         || chan_psn_diff(psn, r->psn_high) >= 0) {
         return;                 /* Old, or never sent. */
     }
-    if (PV_UNLIKELY(t && t->unsent)) {
+    if (PV_UNLIKELY(t && (t->unsent || t->n_borrowed))) {
         t->ops->acked(t, qp->peer_qpn, psn);
     }
     if (PV_UNLIKELY(chan_psn_diff(psn, r->psn) >= 0)) {

@@ -115,6 +115,7 @@ struct tcp_lane {
     uint32_t packet;            /* Bytes that the kernel sends as one. */
     int error;                  /* Why nothing more comes; 0: it may. */
     int tx_error;               /* Why nothing more goes out. */
+    bool is_paused;             /* See tcp_lane_pause(). */
     struct tcp_rx rx;
     struct tcp_tx tx;
     struct tcp_flow flow;

@@ -401,7 +401,7 @@ tcp_send(struct transport_lane *lane_, struct chan_hdr hdr, const void *ext,
 
     lane->up.rest = 0;
     lane->up.quiet = false;
-    if (PV_UNLIKELY(lane->error || lane->tx_error)) {
+    if (PV_UNLIKELY(lane->error || lane->tx_error || lane->is_paused)) {
         return EAGAIN;          /* Until there is another stream. */
     }
     if (PV_UNLIKELY(!has_room(tx, n_iov, length))) {

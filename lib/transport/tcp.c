@@ -98,6 +98,7 @@ start(struct tcp_lane *lane, int fd)
     lane->is_tcp = set_options(fd);
     lane->one_way = 0;
     lane->error = lane->tx_error = 0;
+    lane->is_paused = false;
     lane->packet = packet_size(fd);
     lane->up.heard = false;
     tcp_silence_start(&lane->silence, fd);
@@ -235,4 +236,37 @@ tcp_lane_open(int fd, struct transport_lane **lanep)
     start(lane, fd);
     *lanep = &lane->up;
     return 0;
+}
+
+/* Makes send() refuse all messages until resume(), since another transport is
+ * to take over.  Returns the bytes accepted so far, modulo 2^32. */
+uint32_t
+tcp_lane_pause(struct transport_lane *t)
+{
+    struct tcp_lane *lane = tcp_lane_cast(t);
+
+    tcp_tx_stop_splicing(lane);
+    lane->is_paused = true;
+    return lane->tx.offset;
+}
+
+/* Returns true if all is sent, and all is consumed up to 'peer_offset', which
+ * the peer's tcp_lane_pause() has returned. */
+bool
+tcp_lane_is_drained(struct transport_lane *t, uint32_t peer_offset)
+{
+    const struct tcp_lane *lane = tcp_lane_cast(t);
+
+    return !lane->tx.bytes && !lane->tx_error && !lane->rx.partial
+           && lane->rx.start == lane->rx.end
+           && (uint32_t) lane->rx.total == peer_offset;
+}
+
+/* Ends the stream: the next visit gets 'error'. */
+void
+tcp_lane_break(struct transport_lane *t, int error)
+{
+    tcp_lane_cast(t)->error = error;
+    t->quiet = false;
+    t->heard = true;
 }

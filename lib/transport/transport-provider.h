@@ -44,6 +44,7 @@
 
 struct packet_flow;
 struct packet_lane;
+struct qp;
 struct ring_end;
 struct transport_lane;
 
@@ -122,10 +123,15 @@ struct transport_ops {
     void (*settle)(struct transport_lane *);
 
     /* The peer says that its QP 'qpn' has executed all up to 'psn', so that
-     * memory may change.  To be called if 'unsent' is set: who says so of what
-     * was not sent is not to get what the memory will hold.  NULL: 'unsent' is
-     * never set. */
+     * memory may change.  To be called if 'unsent' or 'n_borrowed' is set: a
+     * peer that acknowledges too early must not get what the memory will hold.
+     * NULL: neither is ever set. */
     void (*acked)(struct transport_lane *, uint32_t qpn, uint32_t psn);
+
+    /* From now on no adapter accesses memory for 'qp'.  If that is NULL, none
+     * reads what send() was given, or writes to regions that are gone.  NULL:
+     * the transport has no adapter. */
+    void (*reclaim)(struct transport_lane *, const struct qp *qp);
 
     /* Looks at the next incoming message.  Returns 0 and fills '*rx', EAGAIN
      * if there is none, EPROTO if the peer broke the protocol, EFAULT if
@@ -187,6 +193,10 @@ struct transport_lane {
     const struct transport_ops *ops;
     bool may_lose;              /* Messages may get lost on the way. */
     uint32_t unsent;            /* The transport's, bytes: see push(). */
+    uint32_t n_borrowed;        /* Messages that an adapter has yet to read. */
+    bool may_borrow;            /* Set by the core before the send() of a large
+                                 * payload: the memory stays until acked() or
+                                 * reclaim(). */
     bool fresh;                 /* Set by the core at each visit: there may be
                                  * more than the transport saw last. */
     bool got;                   /* Cleared by the core at each visit.  Set by a
@@ -235,5 +245,8 @@ int memcpy_lane_open(int shm_fd, uint64_t size, unsigned int side,
 /* tcp.c */
 int tcp_lane_open(int fd, struct transport_lane **);
 bool tcp_is_socket(int fd);
+uint32_t tcp_lane_pause(struct transport_lane *);
+bool tcp_lane_is_drained(struct transport_lane *, uint32_t peer_offset);
+void tcp_lane_break(struct transport_lane *, int error);
 
 #endif /* lib/transport/transport-provider.h */

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "verbs/device-private.h"
+#include "verbs/mr.h"
 #include "verbs/qp.h"
 
 /* Returns the channel that the agent calls 'id', or NULL.  0 is none: many may
@@ -85,7 +86,9 @@ wish(struct device *device, struct qp *qp, uint32_t channel)
         return;                 /* See wish_everything() in session.c. */
     }
     attach_notify_flags(&device->attach, &msg.hdr, PORT_MSG_CONNECT,
-                        sizeof msg, qp->travels ? PORT_CONNECT_TRAVELS : 0);
+                        sizeof msg,
+                        (qp->travels ? PORT_CONNECT_TRAVELS : 0)
+                        | (qp->pd->is_kernels ? PORT_CONNECT_KERNEL : 0));
     session_sent(device);
 }
 

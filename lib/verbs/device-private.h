@@ -70,6 +70,7 @@ struct channel {
     _Atomic bool hung_up;       /* The peer closed its end of that. */
     struct port_ticket ticket;
     bool direct_streams[PORT_CHANNEL_MAX_LANES];    /* PORT_STREAM_DIRECT. */
+    struct hca_transport *transports[PORT_CHANNEL_MAX_LANES];   /* Or NULL. */
     bool is_tap;                /* With 'stream': see tap.h. */
     bool has_vnet_hdr;          /* That tap has virtio-net headers. */
     bool is_hca;                /* By a device, see shadow.h... */
@@ -117,6 +118,7 @@ struct device {
     struct paths *paths;        /* path/ */
     struct ud_device *ud;       /* ud/ */
     struct shadow_device *hca;  /* hca/ */
+    struct hca_transports *transports;  /* hca/transport/ */
     struct direct_device *direct;       /* direct/ */
     const struct qp_observer *observer; /* Registered by path/. */
 
@@ -161,6 +163,7 @@ struct device {
     struct spinlock keys_lock;
     struct id_table keys;
     _Atomic uint64_t last_pd_serial;
+    const struct bus *_Atomic bus;      /* Of a guest's regions; or NULL. */
 
     /* Guarded by 'mutex'. */
     struct list answers;        /* That calls wait for: see answer.h. */

@@ -144,7 +144,7 @@ device_pass_lanes(struct device *device)
 {
     for (size_t i = 0; i < device->n_lanes; i++) {
         spin_lock(&device->lanes[i]->lock);
-        lane_settle(device->lanes[i]);
+        lane_reclaim(device->lanes[i], NULL);
         lane_forget_mrs(device->lanes[i]);
         ENGINES_CALL(device, device.lane_quiesce, device->lanes[i]);
         spin_unlock(&device->lanes[i]->lock);

@@ -70,6 +70,20 @@ lane_set_transport(struct lane *lane, struct transport_lane *transport)
                           memory_order_relaxed);
 }
 
+/* Lets 'transport', to the same peer, stand in for that of 'lane', which stays
+ * open.  The caller holds the lane and the device's mutex. */
+void
+lane_swap_transport(struct lane *lane, struct transport_lane *transport)
+{
+    lane_loop_unlist(lane);
+    atomic_store(&lane->sleep.n_armings, 0);
+    pacer_detach(lane);
+    lane->transport = transport;
+    lane->pace = transport->ops->pace;
+    atomic_store(&lane->next, transport->next);
+    pacer_attach(lane);
+}
+
 /* Lets the background thread know, or no longer, when the peer of 'lane',
  * which is held, rings; in any case, when it hangs up. */
 void
@@ -239,7 +253,7 @@ lane_remove_qp(struct lane *lane, struct qp *qp)
     struct lane_map *map = &lane->map;
     uint32_t i = lane_map_hash(qp->qpn) & map->mask;
 
-    lane_settle(lane);          /* Its buffers may be used again. */
+    lane_reclaim(lane, qp);     /* Its buffers may be used again. */
     turn_leave(&qp->sq.turn);
     lane_note_gone(lane, qp->qpn);
     qp->engine->leave_lane(qp, lane);

@@ -420,6 +420,18 @@ lane_settle(struct lane *lane)
     }
 }
 
+/* As lane_settle(), and stops an adapter: see reclaim(). */
+static inline void
+lane_reclaim(struct lane *lane, const struct qp *qp)
+{
+    struct transport_lane *t = lane->transport;
+
+    lane_settle(lane);
+    if (t && t->ops->reclaim) {
+        t->ops->reclaim(t, qp);
+    }
+}
+
 /* Returns the packet transport of 'lane', which is held, or NULL. */
 static inline struct packet_lane *
 lane_packets(const struct lane *lane)
@@ -477,6 +489,7 @@ lane_leave(struct lane *lane)
 
 void lane_end_post(struct lane *lane, bool left) PV_RELEASES(lane->lock);
 void lane_set_transport(struct lane *, struct transport_lane *);
+void lane_swap_transport(struct lane *, struct transport_lane *);
 int lane_init(struct lane *, struct device *);
 void lane_close(struct lane *);
 void lane_uninit(struct lane *);

@@ -276,6 +276,12 @@ alloc_mr(const struct mr_args *args, size_t n, size_t size)
                             .aux = args->aux, .replaces = args->replaces,
                             .kind = args->kind, .bus = args->bus };
     }
+    if (args->bus) {
+        args->pd->device->bus = args->bus;
+    }
+    if (args->kind == MR_DMA || args->kind == MR_FAST) {
+        args->pd->is_kernels = true;
+    }
     return mr;
 }
 

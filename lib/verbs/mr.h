@@ -68,6 +68,8 @@ struct pd {
     uint64_t serial;            /* Immutable; unique on the device. */
     _Atomic uint32_t n_users;   /* QPs, MRs, MWs, AHs, SRQs in it. */
     void *aux;                  /* The front end's. */
+    _Atomic bool is_kernels;    /* It has had a DMA or a fast region, which
+                                 * only a guest's kernel makes. */
     struct shadow_pd *shadows;  /* On devices; the device's mutex's. */
 };
 

@@ -260,16 +260,6 @@ find_bound_to(const struct qp *qp, uint32_t key)
            ? mw : NULL;
 }
 
-/* Would mw_invalidate() take 'key' back?  The lane is held. */
-bool
-mw_is_bound_to(const struct qp *qp, uint32_t key)
-{
-    spin_lock(&qp->device->keys_lock);
-    bool found = find_bound_to(qp, key) != NULL;
-    spin_unlock(&qp->device->keys_lock);
-    return found;
-}
-
 /* Takes 'key' back, as 'qp' asks for with a WR_LOCAL_INV or its peer with a
  * SEND with invalidate: it must be that of a type 2 window which is bound to
  * 'qp'.  The lane is held.  Returns 0, or EKEYREJECTED if it is not. */

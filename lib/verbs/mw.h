@@ -83,7 +83,6 @@ bool mw_is_key(struct device *, uint32_t key);
 /* For the core, with a lane held. */
 int mw_bind(struct qp *, const struct swqe *);
 int mw_invalidate(struct qp *, uint32_t key);
-bool mw_is_bound_to(const struct qp *, uint32_t key);
 void mw_forget_qp(struct qp *);
 struct mw *mw_enter(const struct qp *, uint32_t key, uint64_t *addrp,
                     uint64_t length, uint32_t access);

@@ -174,6 +174,16 @@ pacer_attach(struct lane *lane)
     }
 }
 
+/* Undoes pacer_attach(). */
+void
+pacer_detach(struct lane *lane)
+{
+    if (lane->pacer.inner) {
+        lane->transport->ops = lane->pacer.inner;
+        lane->pacer.inner = NULL;
+    }
+}
+
 /* The limit of a device. */
 
 /* Makes 'lane', which is held, follow the limit of its device. */
@@ -186,10 +196,7 @@ update_lane(struct lane *lane)
     if (pacer->inner && pacer->limit.rate == limit->rate) {
         pacer->limit = *limit;  /* Its reservation holds. */
     } else if (lane->transport) {
-        if (pacer->inner) {
-            lane->transport->ops = pacer->inner;
-            pacer->inner = NULL;
-        }
+        pacer_detach(lane);
         pacer_attach(lane);
     }
 }

@@ -49,5 +49,6 @@ struct pacer {
 void pacer_handle_rate(void *device, const struct port_msg_rate *, int fd);
 void pacer_lift(struct device *);
 void pacer_attach(struct lane *);
+void pacer_detach(struct lane *);
 
 #endif /* lib/verbs/pacer.h */

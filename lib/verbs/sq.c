@@ -47,7 +47,7 @@ void
 sq_fail(struct qp *qp, unsigned int status, unsigned int vendor_err,
                struct cq_poller *poller)
 {
-    lane_settle(qp_lane(qp));   /* Its buffers may be used again. */
+    lane_reclaim(qp_lane(qp), qp);      /* Its buffers may be used again. */
     if (qp->sq.tail != qp->sq.head) {
         sq_complete(qp, status, vendor_err, poller);
     }
@@ -64,7 +64,7 @@ forget_sends(struct qp *qp)
 {
     struct send_queue *r = &qp->sq;
 
-    lane_settle(qp_lane(qp));
+    lane_reclaim(qp_lane(qp), qp);
     qp->engine->forget_sends(qp);
     turn_leave(&r->turn);
     r->sent_ofs = 0;

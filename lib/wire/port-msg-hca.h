@@ -63,16 +63,10 @@
  * be posted any more; before that the owner gives 'rkey' to nothing new.  A
  * channel's end ends all that was answered on it.
  *
- * A SEND with invalidate is one with immediate on the device, the key in
- * network order, and the key's owner executes it.  So that it takes no other
- * for that, the sender says EXPECT when all before it has been executed, and
- * sends it when EXPECTED says that the key can be taken back.
- *
- * A fast region has a window for each physical QP.  Its owner gives the error
- * PORT_HCA_KEY_IS_FAST in ANSWER and EXPECTED, so older endpoints take tcp.
- * If the agent has set PORT_HCA_KEY_WINDOWS in that message, the requester
- * says ASK_WINDOW, and WINDOW follows when the window is bound.  That answer
- * holds for every tag, until INVALIDATE or the end of the physical QP.
+ * Endpoints up to release 0.4.0 announce a SEND with invalidate by EXPECT and
+ * EXPECTED, and learn the window of a fast region by ASK_WINDOW and WINDOW if
+ * the agent sets PORT_HCA_KEY_WINDOWS.  Agents still pass these on.  Today's
+ * endpoints refuse such keys, so that the pair leaves the offload.
  *
  * On a channel with 'tell_keys' (the port is in mode "translated") the owner
  * does not wait for the question.  While a region is being registered it says
@@ -91,7 +85,7 @@
 #include "wire/port-msg.h"
 
 /* With PORT_HCA_QOS, 'hdr.flags' of HCA_CHANNEL and HCA_AGAIN holds the
- * uplink's defaults for QPs and address handles that name none:
+ * uplink's class and level.  Unless 0, each replaces the application's:
  *
  *     15   14  12 11            8 7             0
  *     | 1 |  0   | service level | traffic class |
@@ -194,9 +188,6 @@ enum port_hca_key_op {
 
 /* In 'hdr.flags' from the agent: it passes on ASK_WINDOW and WINDOW. */
 #define PORT_HCA_KEY_WINDOWS 1
-
-/* In 'error': the key is a fast region's. */
-#define PORT_HCA_KEY_IS_FAST ENOKEY
 
 struct port_msg_hca_key {
     struct port_msg_hdr hdr;

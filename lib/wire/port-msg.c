@@ -12,6 +12,7 @@
 #include "wire/port-msg-hca.h"
 #include "wire/port-msg-roce.h"
 #include "wire/port-msg-socket.h"
+#include "wire/port-msg-transport.h"
 #include "wire/port-msg-vm.h"
 #include "wire/rate.h"
 
@@ -75,6 +76,9 @@ static const struct port_msg_rule rules[] = {
     { PORT_MSG_HCA_KEY, "hca-key",
       { sizeof(struct port_msg_hca_key), 0, false },
       { sizeof(struct port_msg_hca_key), 0, false } },
+    { PORT_MSG_TRANSPORT, "transport",
+      { sizeof(struct port_msg_transport), 0, false },
+      { sizeof(struct port_msg_transport), 0, false } },
     { PORT_MSG_CM, "cm",
       { sizeof(struct port_msg_cm), 0, false },
       { sizeof(struct port_msg_cm), 0, false } },

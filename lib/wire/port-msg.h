@@ -49,7 +49,8 @@
 #include <stdint.h>
 
 #define PORT_MSG_MAGIC 0x50565244u      /* "PVRD" */
-#define PORT_MSG_VERSION 1
+#define PORT_MSG_VERSION 1              /* Every release speaks it. */
+#define PORT_MSG_VERSION_TRANSPORT 2    /* Adds port-msg-transport.h. */
 
 #define PORT_MSG_MAX_FDS 4
 #define PORT_MSG_MAX_GIDS 32
@@ -85,6 +86,9 @@ enum port_msg_type {
 
     /* Direct streams: port-msg-socket.h. */
     PORT_MSG_SOCKET = 45,
+
+    /* An adapter as a transport: port-msg-transport.h. */
+    PORT_MSG_TRANSPORT = 46,
 
     /* Path roce: port-msg-roce.h. */
     PORT_MSG_ROCE_LINK = 64,
@@ -288,8 +292,12 @@ struct port_msg_release {
  * which both say so, or neither does, are bound.
  *
  * 'binding' numbers the wish; a repeated wish repeats it.  An agent that knows
- * no binding numbers ignores it. */
+ * no binding numbers ignores it.
+ *
+ * With PORT_CONNECT_KERNEL the QP is of a guest's kernel, and is not to be
+ * offloaded if its peer is a port. */
 #define PORT_CONNECT_TRAVELS 1
+#define PORT_CONNECT_KERNEL 2
 #define PORT_DISCONNECT_TRAVELS 1
 
 enum port_qp_type {             /* As enum ibv_qp_type counts. */

@@ -25,6 +25,7 @@ tests_libstandin_la_SOURCES = \
 	tests/support/fake-agent/fake-agent-rate.c \
 	tests/support/fake-agent/fake-agent-roce.c \
 	tests/support/fake-agent/fake-agent-stream.c \
+	tests/support/fake-agent/fake-agent-transport.c \
 	tests/support/fake-agent/fake-agent-ud.c \
 	tests/support/fake-agent/fake-agent.c \
 	tests/support/fake-agent/fake-agent.h \
@@ -60,6 +61,8 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/verbs/errors.c \
 	tests/conformance/path/export.c \
 	tests/conformance/verbs/events.c \
+	tests/conformance/hca/fast-bed.c \
+	tests/conformance/hca/fast-bed.h \
 	tests/conformance/hca/hca-drivers.c \
 	tests/conformance/hca/hca-errors.c \
 	tests/conformance/hca/hca-fast.c \
@@ -67,6 +70,8 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/hca/hca-limits.c \
 	tests/conformance/hca/hca-pins.c \
 	tests/conformance/hca/hca-scatter.c \
+	tests/conformance/hca/transport-frames.c \
+	tests/conformance/hca/transport-grants.c \
 	tests/conformance/hca/hca.c \
 	tests/conformance/hostile/hostile-end.c \
 	tests/conformance/hostile/hostile-witness.c \
@@ -204,8 +209,10 @@ tests_bench_vm_path_SOURCES = tests/bench/vm-path.c \
 noinst_PROGRAMS += tests/bench/nvme-load
 EXTRA_DIST += tests/bench/device-counts
 tests_bench_nvme_load_CPPFLAGS = $(AM_CPPFLAGS)
-tests_bench_nvme_load_LDADD = tests/libvmdriver.la libpvrdma-vm.la libpvrdma.la
+tests_bench_nvme_load_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=mmap
+tests_bench_nvme_load_LDADD = tests/libstandin.la libpvrdma.la
 tests_bench_nvme_load_SOURCES = \
+	tests/bench/nvme/adapter.c \
 	tests/bench/nvme/floor.c \
 	tests/bench/nvme/guests.c \
 	tests/bench/nvme/load.h \

@@ -11,6 +11,7 @@ FUZZERS = \
 	tests/fuzz/fuzz-direct \
 	tests/fuzz/fuzz-domain \
 	tests/fuzz/fuzz-far \
+	tests/fuzz/fuzz-frames \
 	tests/fuzz/fuzz-memcpy \
 	tests/fuzz/fuzz-nic \
 	tests/fuzz/fuzz-peer \
@@ -70,6 +71,11 @@ tests_fuzz_fuzz_direct_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
 tests_fuzz_fuzz_direct_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_direct_LDADD = libpvrdma.la
 tests_fuzz_fuzz_direct_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-direct.c
+
+tests_fuzz_fuzz_frames_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
+tests_fuzz_fuzz_frames_LDFLAGS = $(FUZZER_LINK)
+tests_fuzz_fuzz_frames_LDADD = libpvrdma.la
+tests_fuzz_fuzz_frames_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-frames.c
 
 tests_fuzz_fuzz_domain_CPPFLAGS = $(FUZZ_CORE_INCLUDES) -I$(srcdir)/utilities \
 	$(XML_CFLAGS)

@@ -15,6 +15,7 @@
 #include "attach/attach.h"
 #include "base/fd-msg.h"
 #include "fuzz/forms.h"
+#include "wire/port-msg-transport.h"
 
 static char dir[64];
 static int listener;
@@ -140,6 +141,12 @@ handle_hca_again(void *aux, const struct port_msg_hca_again *msg)
 }
 
 static void
+handle_transport(void *aux, const struct port_msg_transport *msg)
+{
+    see(msg, sizeof *msg);
+}
+
+static void
 handle_answered(void *aux, uintptr_t cookie, int error)
 {
 }
@@ -219,7 +226,7 @@ static const struct attach_ops ops = {
     .no_room = handle_word, .direct = handle_direct,
     .vm_settings = handle_vm_settings, .vm_leave = handle_vm_leave,
     .roce_link = handle_roce_link, .rate = handle_rate,
-    .vm_dhcp = handle_vm_dhcp,
+    .vm_dhcp = handle_vm_dhcp, .transport = handle_transport,
 };
 
 /* A callback that 'ops' lacks would crash only the rare run that reaches it,

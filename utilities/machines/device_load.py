@@ -12,7 +12,7 @@ from typing import Iterator, NamedTuple, Sequence
 from . import Failure, output, spawn, wait_for
 from .switch import Port
 
-PATHS = ('memcpy', 'direct', 'tcp', 'relay', 'roce')
+PATHS = ('memcpy', 'direct', 'tcp', 'relay', 'roce', 'hca')
 ON_ONE_HOST = ('memcpy', 'direct')
 PORT_OPTIONS = {'direct': ['direct-group=bench'], 'relay': ['trust=none']}
 MAX_BYTES = 64 << 20            # Under way; the guests map each page.
@@ -77,16 +77,26 @@ class Load:
     def __init__(self, process: 'subprocess.Popen[str]') -> None:
         self.process = process
         self.pids = [process.pid]
+        self.totals: dict[str, int] = {}        # Of the fake adapter.
 
-    def run(self, n: int) -> tuple[int, int]:
+    def run(self, n: int, options: str = '') -> tuple[int, int]:
         """Does 'n' I/Os.  Returns their nanoseconds and their interrupts."""
         assert self.process.stdin and self.process.stdout
         with contextlib.suppress(BrokenPipeError):
-            os.write(self.process.stdin.fileno(), b'%d\n' % n)
+            os.write(self.process.stdin.fileno(), f'{n} {options}\n'.encode())
         words = self.process.stdout.readline().split()
         if not words:
             raise Failure(f'nvme-load ended with status {self.process.wait()}')
+        self.totals = {key: int(value) for key, value
+                       in (word.split('=') for word in words[2:])}
         return int(words[0]), int(words[1])
+
+    def count(self, n: int, options: str = '') -> dict[str, float]:
+        """Does 'n' I/Os.  Returns what each adds to 'totals'."""
+        self.run(0)
+        before = self.totals
+        self.run(n, options)
+        return {key: (self.totals[key] - before[key]) / n for key in before}
 
 
 @contextlib.contextmanager
@@ -108,16 +118,21 @@ def device(port: Port, *options: str) -> Iterator[int]:
         process.wait()
 
 
+def find_place(port: Port, how: str) -> str:
+    if how == 'free':
+        return f'{sandbox()}/{port.name}.sock'
+    if how in ('stepped', 'adapter'):
+        return f'{sandbox()}/{port.host}/pvrdma/{port.name}'
+    pid = (sandbox() / port.host / 'netns').read_text().strip()
+    return f'/proc/{pid}/ns/net'
+
+
 @contextlib.contextmanager
 def start(command: Sequence[str], work: Work, how: str, ports: list[Port],
           *device_options: str) -> Iterator[Load]:
     """Yields a load that has compared its first data.  'command' runs
     nvme-load, and 'how' is as for that program."""
-    places = [{'free': f'{sandbox()}/{port.name}.sock',
-               'stepped': f'{sandbox()}/{port.host}/pvrdma/{port.name}'}.get(
-                   how) or '/proc/{}/ns/net'.format(
-                       (sandbox() / port.host / 'netns').read_text().strip())
-              for port in ports]
+    places = [find_place(port, how) for port in ports]
     wait_for('the last devices to leave',
              lambda: not any(port.state()['sessions'] for port in ports))
     with contextlib.ExitStack() as stack:
@@ -127,5 +142,5 @@ def start(command: Sequence[str], work: Work, how: str, ports: list[Port],
             [*command, *map(str, work), how, *places], text=True,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE)))
         load.pids = pids or load.pids
-        load.run(4 * work.queues * work.depth)
+        load.run(4 * work.queues * work.depth, 'compare')
         yield load

@@ -321,7 +321,10 @@ hca_mr_reg(struct hca_pd *pd, void *base, size_t size, uint64_t iova,
     if (!mr->ibv) {
         int error = hca_errno();
         free(mr);
-        return error;
+        return access & HCA_ACCESS_RELAXED
+               && (error == EINVAL || error == EOPNOTSUPP)
+               ? hca_mr_reg(pd, base, size, iova, access & ~HCA_ACCESS_RELAXED,
+                            mrp) : error;
     }
     *mrp = mr;
     return 0;

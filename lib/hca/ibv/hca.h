@@ -104,6 +104,17 @@ struct hca_sge {
     uint32_t lkey;
 };
 
+/* The library registers memory at its own addresses: see shadow-sge.h. */
+static inline uint8_t *
+hca_sge_base(const struct hca_sge *sge)
+{
+    return (uint8_t *) (uintptr_t) sge->addr;
+}
+
+/* IBV_ACCESS_RELAXED_ORDERING, for memory whose reader waits for a completion.
+ * It is dropped where the provider refuses it. */
+#define HCA_ACCESS_RELAXED (1U << 20)
+
 /* A SEND of a QP of type UD. */
 struct hca_datagram {
     uint64_t wr_id;
@@ -222,10 +233,11 @@ int hca_channel_create(struct hca *, struct hca_channel **);
 void hca_channel_destroy(struct hca_channel *);
 int hca_channel_fd(const struct hca_channel *);
 void hca_channel_drain(struct hca_channel *);
+int hca_channel_take(struct hca_channel *);
 int hca_cq_create(struct hca *, uint32_t depth, struct hca_channel *,
                   struct hca_cq **);
 int hca_cq_destroy(struct hca_cq *);
-int hca_cq_arm(struct hca_cq *);
+int hca_cq_arm(struct hca_cq *, bool solicited_only);
 int hca_poll(struct hca_cq *, int n, struct hca_wc *);
 struct hca_direct_cq hca_cq_direct(const struct hca_cq *);
 
@@ -238,6 +250,7 @@ int hca_qp_create(struct hca_pd *, struct hca_cq *,
                   const struct hca_qp_init *, struct hca_qp **);
 int hca_qp_destroy(struct hca_qp *);
 uint32_t hca_qp_number(const struct hca_qp *);
+uint8_t hca_mtu_from_bytes(uint32_t);
 int hca_qp_to_rtr(struct hca_qp *, const struct hca_address *peer,
                   const struct hca_qp_attr *);
 int hca_qp_to_rts(struct hca_qp *, uint32_t psn, const struct hca_qp_attr *);

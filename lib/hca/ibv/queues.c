@@ -9,6 +9,7 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "hca/ibv/real.h"
 
@@ -104,6 +105,31 @@ hca_channel_drain(struct hca_channel *channel)
     }
 }
 
+/* Takes one notification, if there is one.  Returns 0, or ENODEV if the device
+ * is gone. */
+int
+hca_channel_take(struct hca_channel *channel)
+{
+    struct ibv_cq *ibv = NULL;
+    void *cq = NULL;
+
+    if (channel->hca->real->ibv_get_cq_event(channel->ibv, &ibv, &cq)) {
+        return errno == EAGAIN || errno == EINTR ? 0 : ENODEV;
+    }
+    ((struct hca_cq *) cq)->n_events++;
+    return 0;
+}
+
+/* Spreads the CQs of all processes over the device's interrupt vectors. */
+static int
+next_vector(const struct hca *hca)
+{
+    static _Atomic unsigned int n_made;
+    int n = hca->context->num_comp_vectors;
+
+    return n > 1 ? (getpid() + n_made++) % n : 0;
+}
+
 /* Makes a CQ for at least 'depth' completions; 'channel', unless that is NULL,
  * tells of them once it is armed.  Returns 0 or a positive errno. */
 int
@@ -119,7 +145,8 @@ hca_cq_create(struct hca *hca, uint32_t depth, struct hca_channel *channel,
     cq->hca = hca;
     errno = 0;
     cq->ibv = hca->real->ibv_create_cq(hca->context, depth, cq,
-                                       channel ? channel->ibv : NULL, 0);
+                                       channel ? channel->ibv : NULL,
+                                       next_vector(hca));
     if (!cq->ibv) {
         int error = hca_errno();
         free(cq);
@@ -147,9 +174,9 @@ hca_cq_destroy(struct hca_cq *cq)
 
 /* Asks for one notification of the next completion. */
 int
-hca_cq_arm(struct hca_cq *cq)
+hca_cq_arm(struct hca_cq *cq, bool solicited_only)
 {
-    return cq->ibv->context->ops.req_notify_cq(cq->ibv, 0);
+    return cq->ibv->context->ops.req_notify_cq(cq->ibv, solicited_only);
 }
 
 /* Takes up to 'n' completions.  Returns how many, or a negative value if the
@@ -277,6 +304,18 @@ uint32_t
 hca_qp_number(const struct hca_qp *qp)
 {
     return qp->ibv->qp_num;
+}
+
+/* Returns the largest enum ibv_mtu that has at most 'bytes', or 256 bytes. */
+uint8_t
+hca_mtu_from_bytes(uint32_t bytes)
+{
+    uint8_t mtu = IBV_MTU_256;
+
+    while (mtu < IBV_MTU_4096 && 128u << (mtu + 1) <= bytes) {
+        mtu++;
+    }
+    return mtu;
 }
 
 /* Lets 'qp' take requests of 'peer'. */

@@ -440,7 +440,8 @@ pin_view(struct shadow_pin_job *job)
 {
     struct shadow_view *view = LIST_ELEMENT(job, struct shadow_view, job);
     uint32_t access = (view->writable ? ACCESS_LOCAL_WRITE : 0)
-                      | (view->use == SHADOW_USE_WINDOW ? ACCESS_MW_BIND : 0);
+                      | (view->use == SHADOW_USE_WINDOW ? ACCESS_MW_BIND : 0)
+                      | HCA_ACCESS_RELAXED;     /* Only kernels use views. */
 
     return hca_mr_reg(view->map->pd->pd, view->map->base, view->size,
                       view->iova, access, &view->mr);

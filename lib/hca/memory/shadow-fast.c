@@ -49,14 +49,13 @@ struct window {
     /* Immutable. */
     struct mr *mr;              /* The fast region. */
     struct shadow_lane *sl;
-    uint32_t index;             /* Of the physical key. */
 
     /* Changed with the mutex held, and the first with the region's lock. */
     struct list fast_node;      /* In the region's 'windows'. */
     struct list lane_node;      /* In 'sl->windows'. */
 
     /* Guarded by the region's lock. */
-    struct shadow_qp *qp;       /* Its QP; native: NULL unless it is bound. */
+    struct shadow_qp *qp;       /* NULL unless it is bound. */
     enum window_state state;
     struct hca_mw *mw;          /* NULL if lost. */
     struct pages pages;
@@ -170,7 +169,7 @@ static void
 window_set_free(struct window *w)
 {
     w->state = WINDOW_FREE;
-    w->qp = w->sl->native ? NULL : w->qp;
+    w->qp = NULL;
     pages_release(&w->pages);
 }
 
@@ -210,7 +209,7 @@ window_find(const struct mr_fast *fast, const struct shadow_qp *s)
 {
     if (fast->shadow) {
         LIST_FOR_EACH (struct window, w, fast_node, &fast->shadow->windows) {
-            if (w->sl == s->sl && (w->qp == s || s->sl->native)) {
+            if (w->sl == s->sl) {
                 return w;
             }
         }
@@ -239,11 +238,10 @@ make_shadow(struct mr_fast *fast)
     return true;
 }
 
-/* Creates a window for 'mr' on 'sl', for 's' unless that is NULL.  The mutex
- * is held and no lane.  Returns 0 or a positive errno. */
+/* Creates a window for 'mr' on 'sl'.  The mutex is held and no lane.  Returns
+ * 0 or a positive errno. */
 static int
-window_create(struct mr *mr, struct shadow_lane *sl, struct shadow_qp *s,
-              struct window **wp)
+window_create(struct mr *mr, struct shadow_lane *sl, struct window **wp)
 {
     struct window *w = make_shadow(mr->fast) ? calloc(1, sizeof *w) : NULL;
     struct hca_pd *pd = NULL;
@@ -259,8 +257,6 @@ window_create(struct mr *mr, struct shadow_lane *sl, struct shadow_qp *s,
     }
     w->mr = mr;
     w->sl = sl;
-    w->index = hca_mw_rkey(w->mw) >> 8;
-    w->qp = s;
     w->pages.fast = mr->fast;
     w->pages.hold.revoke = revoke_window;
     list_push_back(&sl->windows, &w->lane_node);
@@ -279,37 +275,8 @@ window_destroy(struct window *w)
     list_remove(&w->fast_node);
     spin_unlock(&w->mr->fast->lock);
     list_remove(&w->lane_node);
-
-    /* Another window may have the index of a lost one by now. */
-    if (!w->sl->native && w->mw) {
-        spin_lock(&w->sl->lane->lock);
-        shadow_index_drop(&w->qp->fast.own, w->index << 8);
-        spin_unlock(&w->sl->lane->lock);
-    }
     window_lose(w);             /* No other thread can find it. */
     free(w);
-}
-
-/* Creates the window of 'mr' for 's', whose peer is a port.  The mutex is held
- * and no lane.  Returns 0 or a positive errno. */
-static int
-window_create_for_port(struct mr *mr, struct shadow_qp *s, struct window **wp)
-{
-    struct window *w = NULL;
-    int error = window_create(mr, s->sl, s, &w);
-
-    if (error) {
-        return error;
-    }
-    spin_lock(&s->sl->lane->lock);
-    error = shadow_index_put(&s->fast.own, w->index << 8, mr->key);
-    spin_unlock(&s->sl->lane->lock);
-    if (error) {
-        window_destroy(w);
-        return error;
-    }
-    *wp = w;
-    return 0;
 }
 
 /* Tells the operator that registrations on 'sl' get no window, and 'why'.
@@ -319,8 +286,8 @@ report(const struct shadow_lane *sl, const char *why, bool refused)
 {
     char text[256];
 
-    snprintf(text, sizeof text, "fast registration %s: %s",
-             sl->native ? "fails for native endpoints" : "takes tcp", why);
+    snprintf(text, sizeof text,
+             "fast registration fails for native endpoints: %s", why);
     if (refused) {
         refusal_report(sl->device, REFUSAL_PATHS, "%s", text);
     }
@@ -339,7 +306,7 @@ shadow_fast_make_native(struct mr *mr, struct shadow_lane *sl)
     int n = 0;
 
     while (!mr->key && !error) {
-        error = n < MAX_KEYS_TRIED ? window_create(mr, sl, NULL, &tried[n])
+        error = n < MAX_KEYS_TRIED ? window_create(mr, sl, &tried[n])
                                    : ENOMEM;
         if (!error) {
             uint32_t key = hca_mw_rkey(tried[n]->mw);
@@ -364,32 +331,21 @@ shadow_fast_make_native(struct mr *mr, struct shadow_lane *sl)
     return error;
 }
 
-/* Creates the window and takes the hold that a bind of 'key' by 's' lacks.
- * Returns true if the pages are being pinned. */
-bool
-shadow_fast_prepare_bind(struct shadow_qp *s, uint32_t key)
+/* Takes the hold that a bind of 'key' by 's' lacks.  Returns true if the pages
+ * are being pinned. */
+static bool
+prepare_bind(struct shadow_qp *s, uint32_t key)
 {
     struct mr *mr = mr_fast_find(s->qp->pd, key);
-    int error = 0;
 
     if (!mr) {
         return false;
     }
     spin_lock(&mr->fast->lock);
     struct window *w = window_find(mr->fast, s);
-    bool is_free = !w || w->state == WINDOW_FREE;
+    bool is_free = w && w->state == WINDOW_FREE;
     spin_unlock(&mr->fast->lock);
-    if (!w && !s->sl->native) {
-        error = window_create_for_port(mr, s, &w);
-    }
-    if (error) {
-        spin_lock(&s->sl->lane->lock);
-        s->fast.error = error;
-        spin_unlock(&s->sl->lane->lock);
-        return false;
-    }
-    return w && is_free
-           && pages_take(&w->pages, s->sl->link, SHADOW_USE_WINDOW);
+    return is_free && pages_take(&w->pages, s->sl->link, SHADOW_USE_WINDOW);
 }
 
 /* Takes the hold that a request of 's' with the local key 'key' lacks.
@@ -432,7 +388,7 @@ shadow_fast_prepare(struct shadow_qp *s)
             return true;
         }
     }
-    return shadow_fast_prepare_bind(s, registered);
+    return prepare_bind(s, registered);
 }
 
 /* Returns why 's' has no window for a region, as translation reports it. */
@@ -445,18 +401,15 @@ why_no_window(struct shadow_qp *s)
         report(s->sl, why, true);
         return unfit(EOPNOTSUPP);
     }
-    return s->sl->native ? unfit(ESTALE)
-           : s->fast.error ? unfit(s->fast.error) : EAGAIN;
+    return unfit(ESTALE);
 }
 
-/* Posts the bind of the window of 's' for 'fast', which is valid and locked,
- * and stores the physical key in '*rkeyp'.  Returns 0; EEXIST if it is bound
- * already; EINPROGRESS if another request must complete first; EAGAIN if
- * shadow_fast_prepare() must run; ENOMEM if the queue is full; or as
- * unfit(). */
+/* Posts the bind of the window of 's' for 'fast', which is valid and locked.
+ * Returns 0; EEXIST if it is bound already; EINPROGRESS if another request
+ * must complete first; EAGAIN if shadow_fast_prepare() must run; ENOMEM if the
+ * queue is full; or as unfit(). */
 static int
-bind_window(struct shadow_qp *s, struct mr_fast *fast, uint64_t wr_id,
-            uint32_t *rkeyp)
+bind_window(struct shadow_qp *s, struct mr_fast *fast, uint64_t wr_id)
 {
     const struct mr *binding = fast->binding;
     struct window *w = window_find(fast, s);
@@ -468,7 +421,6 @@ bind_window(struct shadow_qp *s, struct mr_fast *fast, uint64_t wr_id,
     } else if (w->state == WINDOW_LOST || (w->qp && w->qp != s)) {
         return unfit(ESTALE);
     }
-    *rkeyp = w->index << 8 | (binding->key & 0xff);
     if (w->state != WINDOW_FREE) {
         return w->state == WINDOW_BOUND ? EEXIST : EINPROGRESS;
     } else if (s->qp->sq.sent != s->qp->sq.tail
@@ -499,9 +451,10 @@ post_register(struct shadow_qp *s, struct swqe *wqe)
 {
     struct qp *qp = s->qp;
     int error = ENOENT;
-    uint32_t rkey;
 
-    if (wqe->flags & WR_FENCE && qp->sq.sent != qp->sq.tail) {
+    if (!s->sl->native) {
+        return unfit(EOPNOTSUPP);
+    } else if (wqe->flags & WR_FENCE && qp->sq.sent != qp->sq.tail) {
         return EINPROGRESS;
     } else if (!(wqe->flags & WR_DONE) && mr_fast_register(qp, wqe)) {
         return EKEYREJECTED;
@@ -512,13 +465,13 @@ post_register(struct shadow_qp *s, struct swqe *wqe)
     if (mr) {
         spin_lock(&mr->fast->lock);
         if (mr_fast_is_bound(mr->fast, wqe->rkey)) {
-            error = bind_window(s, mr->fast, s->wr_id | qp->sq.sent, &rkey);
+            error = bind_window(s, mr->fast, s->wr_id | qp->sq.sent);
         }
         spin_unlock(&mr->fast->lock);
     }
     if (error == unfit(ENOMEM) && qp->sq.sent != qp->sq.tail) {
         return EINPROGRESS;     /* Completed requests make room to pin. */
-    } else if (error & SHADOW_UNFIT && s->sl->native) {
+    } else if (error & SHADOW_UNFIT) {
         if (error == unfit(ESTALE)) {
             report(s->sl, "the region has lost its window on the HCA, or is "
                    "older than the uplink; the guest must allocate it again",
@@ -568,32 +521,6 @@ shadow_fast_post(struct shadow_qp *s, struct swqe *wqe)
 {
     return wqe->opcode == WR_REG_MR ? post_register(s, wqe)
            : wqe->opcode == WR_LOCAL_INV ? post_invalidate(s, wqe) : ENOENT;
-}
-
-/* Binds the window for 'key' outside the order of the virtual send queue, for
- * a registration that 's' executed before it came to the HCA.  The completion
- * names the request before 'sent', which has completed by then.  Returns
- * EINVAL if 'key' is not valid, otherwise as bind_window(). */
-int
-shadow_fast_bind_late(struct shadow_qp *s, uint32_t key, uint32_t *rkeyp)
-{
-    const struct qp *qp = s->qp;
-    struct mr *mr = mr_fast_find(qp->pd, key);
-    int error = EINVAL;
-
-    if (mr) {
-        spin_lock(&mr->fast->lock);
-        if (!mr_fast_is_bound(mr->fast, key)) {
-            error = EINVAL;
-        } else if (mr->fast->qpn != qp->qpn || !s->in_rts) {
-            error = unfit(EOPNOTSUPP);
-        } else {
-            error = bind_window(s, mr->fast, s->wr_id | (qp->sq.sent - 1),
-                                rkeyp);
-        }
-        spin_unlock(&mr->fast->lock);
-    }
-    return error;
 }
 
 /* Translates 'sge', of a request of 's', whose key is a fast region's.
@@ -653,22 +580,15 @@ shadow_fast_sent(struct shadow_qp *s, const struct hca_wc *wc)
         note_invalidation(s, s->fast.unbinding, WINDOW_UNBINDING);
         s->fast.unbinding = 0;
     }
-    if (s->fast.asked) {
-        shadow_fast_key_sent(s, wc);
-    }
 }
 
-/* Invalidates the region whose window, with the physical key 'rkey', the peer
- * of 's' has invalidated.  Returns the guest's key, or 0 if the region has
- * been destroyed since. */
-uint32_t
-shadow_fast_received(struct shadow_qp *s, uint32_t rkey)
+/* Invalidates the region with 'key', whose window the peer of 's' has
+ * invalidated. */
+void
+shadow_fast_received(struct shadow_qp *s, uint32_t key)
 {
-    uint32_t key = s->sl->native ? rkey : shadow_index_map(&s->fast.own, rkey);
-
     note_invalidation(s, key, WINDOW_BOUND);
     mr_fast_invalidate(s->qp, key, true);
-    return key;
 }
 
 /* As 'mr_invalidated' in engine.h.  A window is still bound only if the
@@ -716,8 +636,6 @@ void
 shadow_fast_end_qp(struct shadow_qp *s)
 {
     destroy_windows(s->sl, s);
-    free(s->fast.own.entries);
-    free(s->fast.peers.entries);
     memset(&s->fast, 0, sizeof s->fast);
 }
 

@@ -10,9 +10,8 @@
  * User-space verbs have no fast registration, so a type 2 window stands in for
  * the key.  The software state of the region (verbs/mr-fast.h) is always up to
  * date, and the window mirrors it for the peer of the QP that registered it.
- * A QP can therefore leave the HCA at any time: its windows are only dropped.
  *
- *                 WR_REG_MR, or the peer asks
+ *                          WR_REG_MR
  *          FREE -------------------------------> BOUND
  *           ^ ^       the peer's SEND with        | |
  *           | +-----------invalidate--------------+ | WR_LOCAL_INV
@@ -23,11 +22,10 @@
  * invalidated elsewhere, or its pages are unplugged, the window is deallocated
  * instead.  It is then lost, since a new one would have another index.
  *
- * Between ports a region has one window for each physical QP that registered
- * it.  For native peers it has one window, whose key is the region's.
+ * This serves native peers, and the window's key is the region's.  A QP whose
+ * peer is a port leaves the offload at its first registration.
  *
- * Place: shadow-fast.c keeps the windows; shadow-fast-key.c exchanges their
- * keys with ports; shadow-bus.h provides the regions that they are bound to.
+ * Place: shadow-bus.h provides the regions that windows are bound to.
  *
  * Thread-safety: as each function says.  The fast region's lock guards its
  * windows, and is taken after a lane.
@@ -41,20 +39,18 @@
 struct hca_sge;
 struct hca_wc;
 struct mr;
-struct port_msg_hca_key;
 struct sge;
 struct shadow_lane;
 struct shadow_link;
 struct shadow_qp;
 struct swqe;
 
-/* shadow-fast.c, with the QP's lane held. */
+/* With the QP's lane held. */
 int shadow_fast_post(struct shadow_qp *, struct swqe *);
-int shadow_fast_bind_late(struct shadow_qp *, uint32_t key, uint32_t *rkeyp);
 int shadow_fast_translate_sge(const struct shadow_qp *, const struct sge *,
                               uint32_t access, struct hca_sge *);
 void shadow_fast_sent(struct shadow_qp *, const struct hca_wc *);
-uint32_t shadow_fast_received(struct shadow_qp *, uint32_t rkey);
+void shadow_fast_received(struct shadow_qp *, uint32_t key);
 
 /* With the region's lock held. */
 void shadow_fast_invalidated(struct mr *);
@@ -62,27 +58,10 @@ void shadow_fast_invalidated(struct mr *);
 /* With the mutex held and no lane. */
 int shadow_fast_make_native(struct mr *, struct shadow_lane *);
 bool shadow_fast_prepare(struct shadow_qp *);
-bool shadow_fast_prepare_bind(struct shadow_qp *, uint32_t key);
 void shadow_fast_end_qp(struct shadow_qp *);
 void shadow_fast_end_lane(struct shadow_lane *);
 
 /* With no lock held. */
 void shadow_fast_forget(struct mr *);
-
-/* shadow-fast-key.c, with the lane held. */
-int shadow_fast_key_translate(struct shadow_qp *, uint32_t key,
-                              uint32_t *rkeyp);
-bool shadow_fast_key_is_tracked(const struct shadow_qp *, uint32_t key);
-void shadow_fast_key_want(struct shadow_qp *, uint32_t key);
-void shadow_fast_key_drop(struct shadow_lane *, uint32_t key);
-void shadow_fast_key_sent(struct shadow_qp *, const struct hca_wc *);
-
-/* With the mutex held and no lane. */
-void shadow_fast_key_run(struct shadow_qp *);
-void shadow_fast_key_repeat(struct shadow_qp *);
-void shadow_fast_key_handle_ask(struct shadow_lane *,
-                                const struct port_msg_hca_key *);
-void shadow_fast_key_handle_answer(struct shadow_lane *,
-                                   const struct port_msg_hca_key *);
 
 #endif /* lib/hca/memory/shadow-fast.h */

@@ -16,13 +16,11 @@
 #include "hca/memory/shadow-memory.h"
 #include "hca/qp/shadow-qp.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
-#include "hca/memory/shadow-fast.h"
 #include "verbs/mr-private.h"
 #include "verbs/mw.h"
 #include "verbs/qp-private.h"
@@ -125,64 +123,10 @@ shadow_key_add(struct shadow_keys *keys, uint32_t key)
     return e;
 }
 
-/* Tables that translate the index of a key and keep its tag.  They start as
- * zeros, and the lane is held. */
-
-#define TAG_MASK 0xffu
-
-/* Maps the index of 'from' to that of 'to'.  Returns 0 or ENOMEM. */
-int
-shadow_index_put(struct shadow_keys *keys, uint32_t from, uint32_t to)
-{
-    struct shadow_key *e = keys->entries || !shadow_keys_init(keys)
-                           ? shadow_key_add(keys, from | TAG_MASK) : NULL;
-
-    if (!e) {
-        return ENOMEM;
-    }
-    e->state = SHADOW_KEY_KNOWN;
-    e->rkey = to & ~TAG_MASK;
-    return 0;
-}
-
-static struct shadow_key *
-find_index(const struct shadow_keys *keys, uint32_t key)
-{
-    return keys->entries ? shadow_key_find(keys, key | TAG_MASK) : NULL;
-}
-
-/* Returns 'key' with its index translated, or 0 if that is unknown. */
-uint32_t
-shadow_index_map(const struct shadow_keys *keys, uint32_t key)
-{
-    const struct shadow_key *e = find_index(keys, key);
-
-    return e && e->state == SHADOW_KEY_KNOWN ? e->rkey | (key & TAG_MASK) : 0;
-}
-
-void
-shadow_index_drop(struct shadow_keys *keys, uint32_t key)
-{
-    struct shadow_key *e = find_index(keys, key);
-
-    if (e) {
-        e->state = SHADOW_KEY_UNKNOWN;
-    }
-}
-
-/* Returns whether 'msg', an answer, calls its key a fast region's, and our
- * agent passes on the question for its window. */
-static bool
-is_fast_key(const struct port_msg_hca_key *msg)
-{
-    return msg->error == PORT_HCA_KEY_IS_FAST
-           && msg->hdr.flags & PORT_HCA_KEY_WINDOWS;
-}
-
 /* Says '*from', in which the channel is still to be named, to the peer of
  * 'sl'.  The mutex is held. */
-void
-shadow_key_say(struct shadow_lane *sl, const struct port_msg_hca_key *from)
+static void
+say(struct shadow_lane *sl, const struct port_msg_hca_key *from)
 {
     struct port_msg_hca_key msg = *from;
 
@@ -198,7 +142,7 @@ static void
 notify(struct shadow_lane *sl, enum port_hca_key_op op, uint32_t key,
        uint32_t hca_rkey, int error)
 {
-    shadow_key_say(sl, &(struct port_msg_hca_key) {
+    say(sl, &(struct port_msg_hca_key) {
         .op = op, .rkey = key, .hca_rkey = error ? 0 : hca_rkey,
         .error = error });
 }
@@ -340,10 +284,8 @@ answer(struct shadow_lane *sl, uint32_t key, bool may_pin)
     uint32_t hca_rkey = 0;
     int error = EINVAL;
 
-    if (mw_is_key(sl->device, key)) {
+    if (mw_is_key(sl->device, key) || mr_fast_is_key(sl->device, key)) {
         error = EOPNOTSUPP;
-    } else if (mr_fast_is_key(sl->device, key)) {
-        error = PORT_HCA_KEY_IS_FAST;
     } else if (mr && mr->access & REMOTE_ACCESS) {
         error = !may_pin && mr->bus && !shadow_mr_find(mr, sl->link)
                 ? EINPROGRESS : translate(sl, mr, false, &hca_rkey);
@@ -555,7 +497,7 @@ handle_answer(struct shadow_lane *sl, const struct port_msg_hca_key *msg)
     if (e && e->state == SHADOW_KEY_ASKED) {
         e->state = !msg->error ? SHADOW_KEY_KNOWN
                    : msg->error == EINVAL ? SHADOW_KEY_REFUSED
-                   : is_fast_key(msg) ? SHADOW_KEY_FAST : SHADOW_KEY_UNFIT;
+                   : SHADOW_KEY_UNFIT;
         e->rkey = msg->error ? msg->error : msg->hca_rkey;
     }
     go_on(sl);
@@ -590,7 +532,6 @@ handle_invalidate(struct shadow_lane *sl, uint32_t key)
     if (e && e->state != SHADOW_KEY_ASKED) {
         e->state = SHADOW_KEY_UNKNOWN;
     }
-    shadow_fast_key_drop(sl, key);
     express_forget(lane_express(sl->lane));
     spin_unlock(&sl->lane->lock);
     notify(sl, PORT_HCA_KEY_INVALIDATED, key, 0, 0);
@@ -628,208 +569,11 @@ shadow_handle_key(void *device_, const struct port_msg_hca_key *msg)
         shadow_untold(device, channel->serial, msg->rkey);
         break;
     case PORT_HCA_KEY_EXPECT:
-        shadow_inv_heard(sl, msg);
-        break;
-    case PORT_HCA_KEY_EXPECTED:
-        shadow_inv_answered(sl, msg);
-        break;
-    case PORT_HCA_KEY_ASK_WINDOW:
-        shadow_fast_key_handle_ask(sl, msg);
-        break;
-    case PORT_HCA_KEY_WINDOW:
-        shadow_fast_key_handle_answer(sl, msg);
+        /* From release 0.4.0, whose QP then leaves the device. */
+        say(sl, &(struct port_msg_hca_key) {
+            .op = PORT_HCA_KEY_EXPECTED, .rkey = msg->rkey, .error = EINVAL,
+            .qpn = msg->peer_qpn, .peer_qpn = msg->qpn, .number = msg->number,
+        });
         break;
     }
-}
-
-/* SENDs with invalidate.
- *
- * What they take back are memory windows, and ports have none on a device.  So
- * the window's owner does it when the message arrives, which goes as a SEND
- * with immediate: the key.  A program may send that number, too.  Therefore
- * the owner is told before:
- *
- *     who sends                              the owner
- *        | all before it completes
- *        | EXPECT, key ------- agents ------> is it one that its peer
- *        | <------------------ agents ------- EXPECTED     may take back?
- *        | key as immediate -- device ------> completes as with invalidate
- *
- * What was sent before has arrived then, and nothing else is sent meanwhile.
- * A key that is refused takes tcp, to fail there as it does everywhere.
- *
- * A fast region does have a window on the device (shadow-fast.h), and needs
- * none of this once its index is known.
- *
- * The messages are HCA_KEYs, see wire/port-msg-hca.h. */
-
-/* Does 's' send them so? */
-static bool
-is_announced(const struct shadow_qp *s)
-{
-    return !s->sl->native && s->qp->type == QP_RC;
-}
-
-/* Makes 'wr' of 'wqe', a SEND with invalidate, the one at 'sent' of 's'.
- * Returns 0; EAGAIN if the owner is to be told first; EINPROGRESS if it was,
- * or if something else is to complete first: then shadow_run() follows; with
- * SHADOW_UNFIT that it cannot go by a device. */
-int
-shadow_inv_translate(struct shadow_qp *s, const struct swqe *wqe,
-                     struct hca_send_wr *wr)
-{
-    const struct send_queue *r = &s->qp->sq;
-
-    if (!is_announced(s)) {
-        /* A native peer's key is the device's.  Of UC's messages nobody knows
-         * which have arrived. */
-        return s->sl->native ? 0 : SHADOW_UNFIT | EOPNOTSUPP;
-    } else if (shadow_fast_key_is_tracked(s, wqe->imm)) {
-        int error = shadow_fast_key_translate(s, wqe->imm, &wr->imm);
-
-        return error || wr->imm != SHADOW_BAD_KEY ? error
-                                                  : SHADOW_UNFIT | EOPNOTSUPP;
-    } else if (s->inv.state != SHADOW_INV_MAY) {
-        return s->inv.state == SHADOW_INV_ASKED || r->sent != r->tail
-               ? EINPROGRESS : EAGAIN;
-    }
-    s->inv.state = SHADOW_INV_NONE;     /* The next one is another. */
-    wr->opcode = WR_SEND_WITH_IMM;
-    wr->imm = htonl(wqe->imm);
-    return 0;
-}
-
-static void
-ask(const struct shadow_qp *s)
-{
-    shadow_key_say(s->sl, &(struct port_msg_hca_key) {
-        .op = PORT_HCA_KEY_EXPECT, .rkey = s->inv.key,
-        .qpn = s->qp->peer_qpn, .peer_qpn = s->qp->qpn,
-        .number = s->inv.number });
-}
-
-/* Tells the owner of the key that 's' is to take back next, if it is time.
- * The mutex is held, and no lane. */
-void
-shadow_inv_ask(struct shadow_qp *s)
-{
-    const struct send_queue *r = &s->qp->sq;
-    struct lane *lane = s->sl->lane;
-    bool due = false;
-
-    spin_lock(&lane->lock);
-    if (is_announced(s) && s->rts && !s->sealed
-        && s->inv.state == SHADOW_INV_NONE && r->sent == r->tail
-        && r->sent != r->head
-        && sq_entry(s->qp, r->sent)->opcode == WR_SEND_WITH_INV
-        && !shadow_fast_key_is_tracked(s, sq_entry(s->qp, r->sent)->imm)) {
-        s->inv.state = SHADOW_INV_ASKED;
-        s->inv.key = sq_entry(s->qp, r->sent)->imm;
-        s->inv.number++;
-        due = true;
-    }
-    spin_unlock(&lane->lock);
-    if (due) {
-        ask(s);
-    }
-}
-
-/* What 's' said may be lost.  The mutex is held. */
-void
-shadow_inv_repeat(struct shadow_qp *s)
-{
-    struct lane *lane = s->sl->lane;
-
-    spin_lock(&lane->lock);
-    bool asked = s->inv.state == SHADOW_INV_ASKED;
-    spin_unlock(&lane->lock);
-    if (asked) {
-        ask(s);
-    }
-}
-
-/* Returns the QP that 'msg', from the peer of 'sl', is for, or NULL. */
-struct shadow_qp *
-shadow_key_find_qp(const struct shadow_lane *sl,
-                   const struct port_msg_hca_key *msg)
-{
-    const struct qp *qp = id_table_lookup(&sl->device->qps, msg->qpn);
-
-    return qp && qp->shadow && qp->shadow->sl == sl
-           && qp->peer_qpn == msg->peer_qpn ? qp->shadow : NULL;
-}
-
-/* The peer of 's', whose lane is held, is about to take 'key' back.  Returns
- * 0; PORT_HCA_KEY_IS_FAST; or EINVAL if it may not. */
-static int
-expect(struct shadow_qp *s, uint32_t key)
-{
-    uint32_t n = hca_get_attr(s->sl->link->hca)->max_cqe;
-
-    /* What has arrived before is none of it. */
-    while (n && shadow_progress(s->sl->lane, NULL)) {
-        n--;
-    }
-    s->inv.expected = mw_is_bound_to(s->qp, key) ? key : 0;
-    return s->inv.expected ? 0
-           : mr_fast_is_key(s->sl->device, key) ? PORT_HCA_KEY_IS_FAST
-           : EINVAL;
-}
-
-/* EXPECT.  The mutex is held. */
-void
-shadow_inv_heard(struct shadow_lane *sl, const struct port_msg_hca_key *msg)
-{
-    struct shadow_qp *s = shadow_key_find_qp(sl, msg);
-    int error = 0;              /* Who is gone fails it as any request. */
-
-    spin_lock(&sl->lane->lock);
-    if (s && !s->sealed) {
-        if (msg->number != s->inv.heard) {      /* Else it was repeated. */
-            s->inv.heard = msg->number;
-            s->inv.error = expect(s, msg->rkey);
-        }
-        error = s->inv.error;
-    }
-    spin_unlock(&sl->lane->lock);
-    shadow_key_say(sl, &(struct port_msg_hca_key) {
-        .op = PORT_HCA_KEY_EXPECTED, .rkey = msg->rkey, .error = error,
-        .qpn = msg->peer_qpn, .peer_qpn = msg->qpn, .number = msg->number });
-}
-
-/* EXPECTED.  The mutex is held. */
-void
-shadow_inv_answered(struct shadow_lane *sl, const struct port_msg_hca_key *msg)
-{
-    struct shadow_qp *s = shadow_key_find_qp(sl, msg);
-
-    spin_lock(&sl->lane->lock);
-    if (s && !s->sealed && s->inv.state == SHADOW_INV_ASKED
-        && s->inv.number == msg->number) {
-        s->inv.state = msg->error ? SHADOW_INV_NONE : SHADOW_INV_MAY;
-        if (is_fast_key(msg)) {
-            shadow_fast_key_want(s, s->inv.key);
-            shadow_block(s);
-        } else if (msg->error) {
-            shadow_unfit(s, EOPNOTSUPP);
-        } else {
-            shadow_run(s->qp, NULL);
-        }
-    }
-    spin_unlock(&sl->lane->lock);
-}
-
-/* Takes the key back that the peer of 's' has announced, if '*wc', of a
- * receive, says so.  The lane is held.  Returns whether it does. */
-bool
-shadow_inv_received(struct shadow_qp *s, const struct hca_wc *wc)
-{
-    if (wc->status || wc->opcode != WC_RECV || !(wc->wc_flags & WC_WITH_IMM)
-        || ntohl(wc->imm) != s->inv.expected) {
-        return false;
-    }
-    /* If its own program has done so meanwhile that is as well. */
-    mw_invalidate(s->qp, s->inv.expected);
-    s->inv.expected = 0;
-    return true;
 }

@@ -125,26 +125,12 @@ shadow_key_find(const struct shadow_keys *keys, uint32_t key)
 /* shadow-key.c */
 int shadow_keys_init(struct shadow_keys *);
 struct shadow_key *shadow_key_add(struct shadow_keys *, uint32_t key);
-int shadow_index_put(struct shadow_keys *, uint32_t from, uint32_t to);
-uint32_t shadow_index_map(const struct shadow_keys *, uint32_t key);
-void shadow_index_drop(struct shadow_keys *, uint32_t key);
-struct shadow_qp *shadow_key_find_qp(const struct shadow_lane *,
-                                     const struct port_msg_hca_key *);
-void shadow_key_say(struct shadow_lane *, const struct port_msg_hca_key *);
 int shadow_key_ask(struct shadow_lane *, uint32_t key);
 void shadow_key_await(struct shadow_qp *);
 bool shadow_key_probe(struct shadow_qp *, uint64_t now_ns);
 void shadow_key_repeat(struct shadow_lane *);
 void shadow_key_answer_waiting(struct device *);
 void shadow_key_end_lane(struct shadow_lane *);
-int shadow_inv_translate(struct shadow_qp *, const struct swqe *,
-                         struct hca_send_wr *);
-void shadow_inv_ask(struct shadow_qp *);
-void shadow_inv_repeat(struct shadow_qp *);
-void shadow_inv_heard(struct shadow_lane *, const struct port_msg_hca_key *);
-void shadow_inv_answered(struct shadow_lane *,
-                         const struct port_msg_hca_key *);
-bool shadow_inv_received(struct shadow_qp *, const struct hca_wc *);
 
 /* shadow-mr.c */
 int shadow_link_get(struct device *, const char *name, unsigned int port,

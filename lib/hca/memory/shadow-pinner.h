@@ -16,10 +16,10 @@
  * Its caller calls it again when any job has ended: after
  * shadow_pinner_wait(), or as a QP that shadow_pinner_park() has put aside.
  *
- * Place: shadow-bus.c and shadow-mr.c start jobs.
+ * Place: shadow-bus.c and shadow-mr.c start jobs.  hca/transport/ does too,
+ * also for connecting its QPs.
  *
- * Life cycle: a thread starts with its first job and ends with the device.  A
- * process without a guest has none.
+ * Life cycle: a thread starts with its first job and ends with the device.
  *
  * Thread-safety: the caller holds the device's mutex and no lane. */
 

@@ -15,49 +15,11 @@ enum shadow_leave {
     SHADOW_LEFT,
 };
 
-enum shadow_inv_state {
-    SHADOW_INV_NONE,
-    SHADOW_INV_ASKED,           /* The peer was told, and... */
-    SHADOW_INV_MAY,             /* ...has agreed. */
-};
-
-/* SENDs with invalidate, see shadow-key.c. */
-struct shadow_inv {
-    /* Ours, the next request to be sent. */
-    uint8_t state;              /* enum shadow_inv_state. */
-    uint32_t key;               /* What the peer was told... */
-    uint32_t number;            /* ...with this question, the last one. */
-
-    /* The peer's. */
-    uint32_t heard;             /* Its last question... */
-    int error;                  /* ...and what was answered. */
-    uint32_t expected;          /* The next immediate value that is this takes
-                                 * the key back; 0: none. */
-};
-
-enum shadow_want {
-    SHADOW_WANT_NONE,
-    SHADOW_WANT_DUE,            /* The peer is to be asked. */
-    SHADOW_WANT_ASKED,
-    SHADOW_WANT_REFUSED,
-};
-
 /* A QP's state for fast regions, see shadow-fast.h.  The lane guards it. */
 struct shadow_qp_fast {
-    /* This end's regions. */
     bool used;                  /* The QP has posted a bind. */
-    int error;                  /* Why it got no window for a region, or 0. */
-    struct shadow_keys own;     /* The guest's indexes, by physical index. */
     uint32_t unbinding;         /* Key of the posted invalidation, or 0. */
     uint32_t unbinding_index;   /* That request's place in the send queue. */
-    uint32_t asked;             /* Key that the peer waits for, or 0. */
-    bool binds_late;            /* The bind for 'asked' has not completed. */
-
-    /* The peer's regions. */
-    struct shadow_keys peers;   /* Physical indexes, by the peer's index. */
-    enum shadow_want want;      /* State of the question about 'wanted'. */
-    uint32_t wanted;            /* Key that the next request needs. */
-    int refusal;                /* SHADOW_WANT_REFUSED: the peer's errno. */
 };
 
 struct shadow_qp {
@@ -144,7 +106,6 @@ struct shadow_qp {
     bool piece_out;             /* Pieces of it, not the last, are under
                                  * way. */
 
-    struct shadow_inv inv;
     struct shadow_qp_fast fast;
 
     uint32_t n_lent;            /* Completions of receives to come. */

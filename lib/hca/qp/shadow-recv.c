@@ -15,7 +15,6 @@
 #include "hca/memory/shadow-memory.h"
 #include "hca/qp/shadow-qp.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 
 #include "hca/ibv/windows.h"
@@ -268,14 +267,11 @@ shadow_complete_recv(struct shadow_qp *s, const struct hca_wc *from,
     if (PV_UNLIKELY(s->silent)) {
         return;
     }
-    if (PV_UNLIKELY(s->inv.expected && shadow_inv_received(s, from))) {
+    if (PV_UNLIKELY(from->wc_flags & HCA_WC_MAY_INVALIDATE) && !from->status
+        && hca_wc_invalidates(s->sl->link->hca, from->wc_flags)) {
+        shadow_fast_received(s, from->imm);
+        imm = from->imm;
         flags = WC_WITH_INV;
-        imm = ntohl(imm);
-    } else if (PV_UNLIKELY(from->wc_flags & HCA_WC_MAY_INVALIDATE)
-               && !from->status
-               && hca_wc_invalidates(s->sl->link->hca, from->wc_flags)) {
-        imm = shadow_fast_received(s, from->imm);
-        flags = imm ? WC_WITH_INV : 0;
     }
     if (PV_UNLIKELY(atomic_load_explicit(&qp->state, memory_order_relaxed)
                     == QPS_RTR)) {

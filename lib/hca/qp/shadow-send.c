@@ -19,6 +19,7 @@
 #include "verbs/mr-private.h"
 #include "verbs/pull.h"
 #include "verbs/qp-private.h"
+#include "verbs/refusal.h"
 #include "verbs/sq.h"
 #include "wire/counters.h"
 
@@ -78,13 +79,6 @@ translate_rkey(struct shadow_qp *s, uint32_t key, uint32_t *rkeyp)
     } else if (sl->native) {
         *rkeyp = key;           /* It is the device's. */
         return 0;
-    }
-    int error = shadow_fast_key_translate(s, key, rkeyp);
-    if (error != ENOENT) {
-        return error;
-    } else if (e && e->state == SHADOW_KEY_FAST) {
-        e->state = SHADOW_KEY_UNKNOWN;
-        shadow_fast_key_want(s, key);
     } else if (e && e->state == SHADOW_KEY_REFUSED) {
         *rkeyp = SHADOW_BAD_KEY;
         e->state = SHADOW_KEY_UNKNOWN;  /* It may be one by then. */
@@ -120,7 +114,8 @@ translate_rare(struct qp *qp, const struct swqe *wqe, struct hca_send_wr *wr)
         return wqe->length ? translate_rkey(shadow_of(qp), wqe->rkey,
                                             &wr->rkey) : 0;
     } else if (wqe->opcode == WR_SEND_WITH_INV) {
-        return shadow_inv_translate(shadow_of(qp), wqe, wr);
+        /* Only a native peer's key is one that a device can invalidate. */
+        return shadow_of(qp)->sl->native ? 0 : SHADOW_UNFIT | EOPNOTSUPP;
     }
     return EINVAL;
 }
@@ -203,6 +198,12 @@ post(struct qp *qp, struct shadow_qp *s, struct batch *batch)
     struct hca_send_wr *bad = NULL;
     int error = hca_post_send(s->hca, batch->wrs, &bad);
 
+    if (PV_UNLIKELY(error == EINVAL) && bad
+        && bad->opcode == WR_SEND_WITH_INV) {
+        refusal_report(qp->device, REFUSAL_PATHS, "the HCA's provider refuses "
+                       "SEND with invalidate, as Broadcom's does; reach this "
+                       "native endpoint by an uplink of type=roce");
+    }
     if (PV_UNLIKELY(error)) {
         for (unsigned int i = 0; i < batch->n_wrs; i++) {
             if (&batch->wrs[i] == bad) {

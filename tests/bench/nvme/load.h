@@ -9,6 +9,7 @@
  *
  *     guests.c   two simulated guests, which post what NVMe over RDMA posts
  *     stepped.c  their devices, with this thread in place of the pollers
+ *     adapter.c  a fake RDMA adapter for those devices
  *     floor.c    the same messages by plain TCP, or by memcpy()
  *     main.c     the command line, and the dialogue with device_load.py
  *
@@ -53,6 +54,10 @@ uint64_t guests_count_interrupts(void);
 int stepped_open(enum side, const char *port_dir);
 void stepped_take_over(void);
 uint64_t stepped_run(void);
+
+/* adapter.c */
+void adapter_open(void);
+void adapter_print_counts(void);
 
 /* floor.c */
 void floor_open(const struct work *, char *const namespaces[N_SIDES]);

@@ -7,11 +7,17 @@
  *     HOW       INITIATOR and TARGET
  *     free      sockets of pvrdma-vm
  *     stepped   directories of ports
+ *     adapter   the same; the devices run freely, and have a fake adapter
  *     tcp       network namespaces
  *     memcpy    not used
  *
- * Each line of the input has a number of I/Os to do.  The answer has their
- * nanoseconds and their interrupts.  The first line's data are compared. */
+ * Each line of the input has a number of I/Os to do, and may go on with:
+ *
+ *     compare   The data are compared.
+ *     mtu=N     From now on the fake adapter's wire loses larger packets.
+ *
+ * The answer has the I/Os' nanoseconds and interrupts, and the fake adapter's
+ * counts. */
 
 #include <errno.h>
 #include <inttypes.h>
@@ -22,6 +28,7 @@
 
 #include "base/clock.h"
 #include "bench/nvme/load.h"
+#include "support/fake-ibverbs/fake.h"
 #include "support/vm-client.h"
 
 _Noreturn void
@@ -32,12 +39,12 @@ fail(int error, const char *what)
 }
 
 static void
-open_guests(const struct work *work, bool stepped, char *const places[])
+open_guests(const struct work *work, bool is_inside, char *const places[])
 {
     int fds[N_SIDES] = { -1, -1 };
 
     for (enum side side = 0; side < N_SIDES; side++) {
-        if (stepped) {
+        if (is_inside) {
             fds[side] = stepped_open(side, places[side]);
         } else {
             must(vm_client_connect(places[side], &fds[side]), places[side]);
@@ -48,9 +55,22 @@ open_guests(const struct work *work, bool stepped, char *const places[])
     /* Each QP gets its path while the devices' own threads run. */
     guests_submit(work->n_queues, true);
     guests_take_interrupts();
-    if (stepped) {
-        stepped_take_over();
+}
+
+/* Acts on the words of 'line'.  Returns whether data are to be compared. */
+static bool
+take_options(const char *line, const struct work *work)
+{
+    bool compare = strstr(line, "compare");
+    const char *mtu = strstr(line, "mtu=");
+
+    if (mtu) {
+        fake_set_wire_mtu(strtoul(mtu + strlen("mtu="), NULL, 10));
     }
+
+    /* The write of a page is one payload with its command. */
+    fake_costs_nothing = !compare && !(work->writes && work->size == PAGE);
+    return compare;
 }
 
 int
@@ -65,31 +85,41 @@ main(int argc, char *argv[])
         .depth = strtoul(argv[4], NULL, 10),
     };
     bool stepped = !strcmp(argv[5], "stepped");
-    bool has_guests = stepped || !strcmp(argv[5], "free");
+    bool has_adapter = !strcmp(argv[5], "adapter");
+    bool has_guests = stepped || has_adapter || !strcmp(argv[5], "free");
     uint64_t n_counted = 0;
-    char line[32];
+    char line[64];
 
+    adapter_open();
     if (has_guests) {
-        open_guests(&work, stepped, argv + 6);
+        open_guests(&work, stepped || has_adapter, argv + 6);
     } else {
         floor_open(&work, !strcmp(argv[5], "tcp") ? argv + 6 : NULL);
     }
-    for (bool first = true; fgets(line, sizeof line, stdin); first = false) {
+    if (stepped) {
+        stepped_take_over();
+    }
+    while (fgets(line, sizeof line, stdin)) {
+        bool compare = take_options(line, &work);
         uint64_t n = strtoull(line, NULL, 10);
         uint64_t start_ns = clock_now_ns(), ns = 0;
 
         if (!has_guests) {
             floor_run(n);
         } else if (stepped) {
-            guests_submit(n, first);
+            guests_submit(n, compare);
             ns = stepped_run();
         } else {
-            guests_submit(n, first);
+            guests_submit(n, compare);
             guests_take_interrupts();
         }
         ns = stepped ? ns : clock_now_ns() - start_ns;
         uint64_t n_interrupts = has_guests ? guests_count_interrupts() : 0;
-        printf("%"PRIu64" %"PRIu64"\n", ns, n_interrupts - n_counted);
+        printf("%"PRIu64" %"PRIu64, ns, n_interrupts - n_counted);
+        if (has_adapter) {
+            adapter_print_counts();
+        }
+        putchar('\n');
         fflush(stdout);
         n_counted = n_interrupts;
     }

@@ -520,6 +520,17 @@ await_direct_links(const struct conf_pair *p)
     }
 }
 
+/* Returns the number of lanes that the adapter carries, when no attempt is
+ * under way. */
+int
+conf_await_transports(void)
+{
+    CONF_WHILE (conf_ms(5000), fake_agent_n_transports(conf_agent) < 0) {
+        usleep(100);
+    }
+    return fake_agent_n_transports(conf_agent);
+}
+
 /* Opens endpoints of ports 0 and 1, with buffers of 4 MiB, and connects a QP
  * of each. */
 bool
@@ -532,6 +543,10 @@ conf_pair_open(struct conf_pair *p, const struct conf_opts *opts)
     }
     if (conf_mode->direct_ports) {
         await_direct_links(p);
+    }
+    if (conf_mode->streams == FAKE_TRANSPORT) {
+        fake_agent_catch_up(conf_agent);
+        conf_await_transports();
     }
     return true;
 }

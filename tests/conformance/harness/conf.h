@@ -85,6 +85,8 @@ enum conf_where {
                                  * NAK may be, too. */
     ON_MEMCPY,                  /* Does not depend on the transport. */
     ON_STREAM,                  /* Streams. */
+    ON_SOCKETS,                 /* Those that no adapter takes over. */
+    ON_TRANSPORT,               /* Those that an adapter takes over. */
     ON_TCP,                     /* TCP streams. */
     ON_DUMMY,                   /* The dummy without faults of its own. */
     IN_PROCESSES,               /* As NOT_LOSSY; forks. */
@@ -163,6 +165,7 @@ extern const struct conf_case hca_pin_cases[], hca_key_cases[],
 extern const struct conf_case hca_scatter_cases[], vm_hca_cases[];
 extern const struct conf_case vm_native_cases[], vm_pinning_cases[];
 extern const struct conf_case vm_adapter_cases[];
+extern const struct conf_case grant_cases[], frame_cases[];
 extern const struct conf_case turn_cases[], rate_cases[];
 
 #define CONF_MAX_EPS 16
@@ -285,6 +288,7 @@ int conf_post_srq(struct conf_ep *, struct srq *, uint64_t wr_id,
 struct cq *conf_cq(struct conf_ep *, uint32_t depth);
 int conf_poll(struct conf_ep *, struct cq *, int n, struct wc *);
 int conf_arm(struct conf_ep *, struct cq *, bool solicited_only);
+int conf_await_transports(void);
 bool conf_pair_open(struct conf_pair *, const struct conf_opts *);
 bool conf_pair_more(const struct conf_pair *, struct conf_pair *,
                     const struct conf_opts *);

@@ -56,6 +56,9 @@ static const struct conf_mode modes[] = {
     { .name = "vm-hca", .vm = true, .streams = FAKE_HCA },
     { .name = "vm-hca-auto", .vm = true, .streams = FAKE_HCA,
       .doorbells = DOORBELLS_AUTO },
+    { .name = "transport", .streams = FAKE_TRANSPORT },
+    { .name = "vm-transport", .vm = true, .streams = FAKE_TRANSPORT,
+      .doorbells = DOORBELLS_AUTO },
     { .name = "direct", .direct_ports = ~0u },
     { .name = "direct-mixed", .direct_ports = ~0u, .ring_owners = 1 << 0 },
     { .name = "vm-direct", .vm = true, .direct_ports = ~0u },
@@ -69,6 +72,8 @@ static const struct conf_mode modes[] = {
       .streams = FAKE_TCP, .doorbells = DOORBELLS_POLLED },
     { .name = "vm-reload-hca", .vm = true, .reloads = true,
       .streams = FAKE_HCA },
+    { .name = "vm-reload-transport", .vm = true, .reloads = true,
+      .streams = FAKE_TRANSPORT },
     { .name = "vm-reload-roce", .vm = true, .reloads = true,
       .streams = FAKE_ROCE, .path_mtu = 3 },
     { .name = "vm-reload-direct", .vm = true, .reloads = true,
@@ -154,6 +159,8 @@ static const struct {
     { "pinning", vm_pinning_cases },
     { "adapters", vm_adapter_cases },
     { "windows", hca_fast_cases, .not_vm = VM_CALLS_CORE },
+    { "grants", grant_cases, .not_vm = VM_CALLS_CORE },
+    { "frames", frame_cases, .not_vm = VM_CALLS_CORE },
     { "binding", binding_cases, .not_by_hca = true, .not_by_roce = true,
       .not_vm = VM_CALLS_CORE },
     { "turns", turn_cases, .not_by_hca = true, .not_vm = VM_NO_LANES },
@@ -222,6 +229,7 @@ set_up(void)
     fake_agent_set_bindings(conf_agent, true);
     fake_agent_lose_keys(conf_agent, 0);
     fake_set_wire(FAKE_WIRE_UP);
+    fake_set_wire_mtu(UINT32_MAX);
     fake_forget_progress(false);
     fake_tell_ends(false);
     fake_break(FAKE_BREAK_NONE);
@@ -300,6 +308,9 @@ is_for(const struct conf_mode *mode, enum conf_where where)
         return is_for_hca(where);
     }
     where &= ~NOT_HCA;
+    if (where == IN_PROCESSES && mode->streams == FAKE_TRANSPORT) {
+        return false;           /* The fake adapter is within one process. */
+    }
 #if defined(ONE_MAPPING) || defined(__SANITIZE_THREAD__)
     if (where == IN_PROCESSES || where == IN_PROCESSES_ONCE) {
         return false;           /* ThreadSanitizer cannot follow a fork. */
@@ -309,6 +320,8 @@ is_for(const struct conf_mode *mode, enum conf_where where)
                      && !mode->trickle;
     return where == ON_ALL || (where == ON_DUMMY && mode->dummy && faultless)
            || (where == ON_STREAM && mode->streams)
+           || (mode->streams && where == (mode->streams == FAKE_TRANSPORT
+                                          ? ON_TRANSPORT : ON_SOCKETS))
            || (where == ON_TCP && mode->streams == FAKE_TCP)
            || ((where == ON_MEMCPY || where == IN_PROCESSES_ONCE)
                && !mode->dummy && !mode->streams)

@@ -393,7 +393,7 @@ change_qos(const struct qp *qp, uint16_t flags)
     pthread_mutex_unlock(&qp->device->mutex);
 }
 
-/* RC and UC QPs get the uplink's defaults for what they leave 0. */
+/* RC and UC QPs get the uplink's values, and keep theirs where it has 0. */
 static void
 test_driver_default_qos(void)
 {
@@ -407,19 +407,20 @@ test_driver_default_qos(void)
 
     opts.traffic_class = 32;
     REQUIRE(conf_pair_more(&p, &own, &opts) && conf_roundtrip(&own));
-    REQUIRE(has_qos(own.qa, 32, 3));
+    REQUIRE(has_qos(own.qa, 106, 3));
 
     opts = conf_default_opts();
     opts.type = QP_UC;
     opts.sl = 5;
     REQUIRE(conf_pair_more(&p, &uc, &opts) && is_connected(uc.qa));
-    REQUIRE(has_qos(uc.qa, 106, 5));
+    REQUIRE(has_qos(uc.qa, 106, 3));
 
     change_qos(p.qa, port_hca_qos(0, 4));
     change_qos(p.qb, 0);        /* As a released agent says it. */
     opts = conf_default_opts();
+    opts.traffic_class = 32;
     REQUIRE(conf_pair_more(&p, &later, &opts) && conf_roundtrip(&later));
-    REQUIRE(has_qos(later.qa, 0, 4) && has_qos(later.qb, 106, 3));
+    REQUIRE(has_qos(later.qa, 32, 4) && has_qos(later.qb, 106, 3));
     REQUIRE(is_unharmed(&p));
 }
 

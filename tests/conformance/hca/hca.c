@@ -419,10 +419,9 @@ is_on_device(const struct conf_pair *p)
            && conf_path(p->qb) == PORT_PATH_HCA;
 }
 
-/* A SEND with invalidate goes by the device, and no other is taken for one:
- * not even one whose immediate value is the key. */
+/* A SEND with invalidate takes its pair off the offload, in order. */
 static void
-test_send_with_invalidate_by_the_device(void)
+test_send_with_invalidate_leaves(void)
 {
     struct windowed w;
     uint32_t key = 0;
@@ -438,54 +437,11 @@ test_send_with_invalidate_by_the_device(void)
         REQUIRE(got_key(&w, 2, WC_WITH_INV, key));
         REQUIRE(got_key(&w, 3, WC_WITH_IMM, htonl(key)));
     }
-    REQUIRE(is_on_device(&w.p));
+    REQUIRE(conf_path(w.p.qa) == PORT_PATH_TCP);
     REQUIRE(!conf_post_rdma(w.p.a, w.p.qa, WR_RDMA_WRITE, 8,
                             (uintptr_t) w.p.b->buf + AT, key, 4));
     REQUIRE(conf_expect(w.p.a, 4, WC_REM_ACCESS_ERR));
     REQUIRE(conf_mr_dereg(w.p.b, w.mr) == 0);
-}
-
-/* What the ends have to say to each other first is said again when the agent
- * is back. */
-static void
-test_send_with_invalidate_without_agent(void)
-{
-    struct windowed w;
-
-    REQUIRE(conf_windowed_open(&w, QP_RC, MW_TYPE_2));
-    REQUIRE(conf_bind_usual(&w, RIGHTS) && conf_roundtrip(&w.p));
-    fake_agent_stop(conf_agent);
-    REQUIRE(post_key(&w, 1, WR_SEND_WITH_INV, mw_key(w.mw)));
-    REQUIRE(conf_quiet(w.p.b, 20));
-    REQUIRE(mr_dereg(w.mr) == EBUSY);
-    fake_agent_start(conf_agent);
-    REQUIRE(got_key(&w, 1, WC_WITH_INV, mw_key(w.mw)));
-    REQUIRE(is_on_device(&w.p));
-    REQUIRE(conf_mr_dereg(w.p.b, w.mr) == 0);
-}
-
-/* The window's owner takes it back, and binds it anew, while a SEND that does
- * so, too, is under way. */
-static void
-test_send_with_invalidate_after_local_one(void)
-{
-    struct windowed w;
-
-    SKIP_ON_REAL_HCA();
-    REQUIRE(conf_windowed_open(&w, QP_RC, MW_TYPE_2));
-    REQUIRE(conf_bind_usual(&w, RIGHTS) && conf_roundtrip(&w.p));
-    uint32_t key = mw_key(w.mw);
-    fake_set_wire(FAKE_WIRE_CUT);
-    REQUIRE(post_key(&w, 1, WR_SEND_WITH_INV, key));
-    REQUIRE(conf_quiet(w.p.b, 20));
-    REQUIRE(!conf_post(w.p.qb, &(struct conf_wr) {
-        .wr_id = 2, .opcode = WR_LOCAL_INV, .flags = WR_SIGNALED,
-        .imm = key }));
-    REQUIRE(conf_expect(w.p.b, 2, WC_SUCCESS));
-    REQUIRE(conf_bind_usual(&w, RIGHTS));
-    fake_set_wire(FAKE_WIRE_UP);
-    REQUIRE(got_key(&w, 1, WC_WITH_INV, key));
-    REQUIRE(mr_dereg(w.mr) == EBUSY);
 }
 
 /* Do all QPs of the device send as 'opts' say? */
@@ -531,9 +487,7 @@ test_traffic_class_reaches_the_device(void)
 
 const struct conf_case hca_cases[] = {
     CASE(test_traffic_class_reaches_the_device, ON_HCA),
-    CASE(test_send_with_invalidate_by_the_device, ON_HCA),
-    CASE(test_send_with_invalidate_without_agent, ON_HCA),
-    CASE(test_send_with_invalidate_after_local_one, ON_HCA),
+    CASE(test_send_with_invalidate_leaves, ON_HCA),
     CASE(test_atomics_by_all_paths_add_up, ON_HCA),
     CASE(test_atomics_outlive_the_device, ON_HCA),
     CASE(test_atomics_on_a_native_region, ON_HCA),

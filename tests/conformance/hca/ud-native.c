@@ -455,14 +455,14 @@ test_native_without_reuse(void)
     with_peer(ping_pong);
 }
 
-/* A datagram has its handle's service level and traffic class, or else the
- * uplink's. */
+/* A datagram has the uplink's service level and traffic class, whatever its
+ * handle asks for. */
 static void
 classify(struct ud_pair *p)
 {
     static const struct {
         uint8_t sl, traffic_class, sent_sl, sent_class;
-    } cases[] = { { 0, 0, 3, 106 }, { 5, 0, 5, 106 }, { 0, 32, 3, 32 } };
+    } cases[] = { { 0, 0, 3, 106 }, { 5, 0, 3, 106 }, { 0, 32, 3, 106 } };
     struct fake_counts counts;
     struct ibv_wc wc;
 

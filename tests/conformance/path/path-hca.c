@@ -5,7 +5,7 @@
 /* QP pairs leave a device with requests under way: what was executed counts
  * once, what was not is repeated. */
 
-#include "conformance/harness/conf-mw.h"
+#include "conformance/harness/conf.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -261,38 +261,6 @@ open_shared(struct conf_pair *p, struct srq *srq)
     p->qb = conf_qp_create(p->b, &opts);
     return p->qa && p->qb && conf_connect(p->qa, 1, p->qb->qpn, &opts)
            && conf_connect(p->qb, 0, p->qa->qpn, &opts);
-}
-
-/* A window is taken back once, by whichever path. */
-static void
-test_hca_leave_with_invalidate(void)
-{
-    static const enum fake_wire wires[] = { FAKE_WIRE_CUT,
-                                            FAKE_WIRE_ONE_WAY };
-
-    SKIP_ON_REAL_HCA();
-    for (int i = 0; i < 2; i++) {
-        struct windowed w;
-        struct wc wc;
-        fake_set_wire(FAKE_WIRE_UP);
-        fake_agent_set_streams(conf_agent, FAKE_HCA);
-        REQUIRE(conf_windowed_open(&w, QP_RC, MW_TYPE_2));
-        REQUIRE(conf_bind_usual(&w, RIGHTS) && conf_roundtrip(&w.p));
-        fake_set_wire(wires[i]);
-        REQUIRE(!conf_recv(w.p.qb, 1, NULL, 0));
-        REQUIRE(!conf_post(w.p.qa, &(struct conf_wr) {
-            .wr_id = 2, .opcode = WR_SEND_WITH_INV, .flags = WR_SIGNALED,
-            .imm = mw_key(w.mw) }));
-        REQUIRE(conf_quiet(w.p.a, 20));
-        REQUIRE(go(&w.p, FAKE_UNIX));
-        REQUIRE(conf_expect(w.p.a, 2, WC_SUCCESS));
-        REQUIRE(conf_wait(w.p.b, &wc, conf_ms(2000)) && wc.wr_id == 1);
-        REQUIRE(!wc.status && wc.wc_flags == WC_WITH_INV
-                && wc.imm == mw_key(w.mw));
-        REQUIRE(conf_mr_dereg(w.p.b, w.mr) == 0);
-        REQUIRE(conf_roundtrip(&w.p));
-        conf_cleanup();
-    }
 }
 
 /* QPs that share receives leave with them: they are used in their order. */
@@ -565,7 +533,6 @@ const struct conf_case path_hca_cases[] = {
     CASE(test_hca_leave_loses_no_atomic, ON_HCA),
     CASE(test_hca_leave_slow_device, ON_HCA),
     CASE(test_hca_leave_waiting_for_receive, ON_HCA),
-    CASE_NOT_VM(test_hca_leave_with_invalidate, ON_HCA, VM_NO_WINDOWS),
     CASE(test_hca_leave_with_srq, ON_HCA),
     CASE(test_hca_leave_for_silent_stream, ON_HCA),
     CASE(test_hca_lost_goes_on, ON_HCA),

@@ -545,16 +545,16 @@ test_stream_older_clock(void)
 }
 
 const struct conf_case stream_cases[] = {
-    CASE(test_stream_breaks_anywhere, ON_STREAM | NOT_RELOADED),
-    CASE(test_stream_breaks_in_large_messages, ON_STREAM | NOT_RELOADED),
-    CASE_NOT_VM(test_stream_long_responses, ON_STREAM, VM_HOLDS_LANE),
-    CASE(test_stream_odd_responses, ON_STREAM | NOT_RELOADED | NOT_MAPPED),
+    CASE(test_stream_breaks_anywhere, ON_SOCKETS | NOT_RELOADED),
+    CASE(test_stream_breaks_in_large_messages, ON_SOCKETS | NOT_RELOADED),
+    CASE_NOT_VM(test_stream_long_responses, ON_SOCKETS, VM_HOLDS_LANE),
+    CASE(test_stream_odd_responses, ON_SOCKETS | NOT_RELOADED | NOT_MAPPED),
     CASE(test_stream_comes_back, ON_STREAM | NOT_RELOADED),
     CASE(test_stream_does_not_come_back, ON_STREAM | NOT_RELOADED),
     CASE(test_stream_slow_peer, ON_STREAM | NOT_RELOADED),
-    CASE_NOT_VM(test_stream_acked_before_sent, ON_STREAM, VM_HOLDS_LANE),
-    CASE_NOT_VM(test_stream_memory_taken_back, ON_STREAM, VM_HOLDS_LANE),
-    CASE(test_stream_garbage, ON_STREAM | NOT_RELOADED),
+    CASE_NOT_VM(test_stream_acked_before_sent, ON_SOCKETS, VM_HOLDS_LANE),
+    CASE_NOT_VM(test_stream_memory_taken_back, ON_SOCKETS, VM_HOLDS_LANE),
+    CASE(test_stream_garbage, ON_SOCKETS | NOT_RELOADED),
     CASE(test_stream_silent_network, ON_TCP | NOT_RELOADED),
     CASE(test_stream_older_clock, ON_STREAM | NOT_RELOADED | NOT_MAPPED),
     { 0 },

@@ -157,7 +157,8 @@ test_dma_region_over_all_ram(void)
 
         if (mr && mr->ibv.length == k.r.driver->ram.bank_size) {
             pd = mr->ibv.pd;
-            CU_ASSERT_EQUAL(mr->access, IBV_ACCESS_LOCAL_WRITE);
+            CU_ASSERT_EQUAL(mr->access, IBV_ACCESS_LOCAL_WRITE
+                                        | IBV_ACCESS_RELAXED_ORDERING);
         }
     }
     pthread_mutex_unlock(&fake_mutex);

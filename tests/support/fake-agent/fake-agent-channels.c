@@ -109,6 +109,7 @@ fake_channel_make(struct fake_agent *agent, struct fake_session *a,
         send_channel(c, (const int[2][2]) { { s->fds[0] }, { s->fds[1] } },
                      1);
         fake_send_peer_gids(c);
+        fake_transport_start(agent, c, 0);
         return c;
     }
 
@@ -161,7 +162,9 @@ add_lane(struct fake_agent *agent, struct fake_channel *c)
         fake_session_send(c->ends[side], &msg, sizeof msg,
                           c->stream ? &stream->fds[side] : &shm, 1);
     }
-    if (shm >= 0) {
+    if (c->stream) {
+        fake_transport_start(agent, c, msg.lane);
+    } else {
         close(shm);
     }
 }

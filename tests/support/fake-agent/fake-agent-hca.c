@@ -62,8 +62,8 @@ fake_pins_join(struct fake_agent *agent, struct fake_session *s)
 
 /* Fills in the device: that of fake-ibverbs, or the real one that the
  * environment names. */
-static void
-choose_device(struct port_msg_hca_channel *msg)
+void
+fake_hca_choose_device(struct port_msg_hca_channel *msg)
 {
     static const uint8_t fake_gid[16] = { [10] = 0xff, 0xff, 192, 0, 2, 1 };
     const char *real = getenv("PVRDMA_TEST_HCA");
@@ -104,7 +104,7 @@ fake_hca_channel_send(struct fake_agent *agent, struct fake_channel *c)
             .gid_index = GID_INDEX, .tell_keys = agent->translated,
             .max_pinned = agent->max_pinned,
         };
-        choose_device(&msg);
+        fake_hca_choose_device(&msg);
         fake_make_ticket(&msg.ticket, &body);
         port_msg_init(&msg.hdr, PORT_MSG_HCA_CHANNEL, sizeof msg, 0);
         msg.hdr.flags = agent->qos;
@@ -126,7 +126,7 @@ fake_native_offer(struct fake_agent *agent, struct fake_session *s)
         return;
     }
     msg.channel = s->native = ++agent->next_channel;
-    choose_device(&msg);
+    fake_hca_choose_device(&msg);
     port_msg_init(&msg.hdr, PORT_MSG_HCA_CHANNEL, sizeof msg, 0);
     msg.hdr.flags = agent->qos;
     fake_session_send(s, &msg, sizeof msg, NULL, 0);
@@ -219,16 +219,6 @@ fake_agent_lose_keys(struct fake_agent *agent, unsigned int ops)
     pthread_mutex_unlock(&agent->mutex);
 }
 
-/* Makes 'agent' one that does not offer PORT_HCA_KEY_WINDOWS, or one that
- * does. */
-void
-fake_agent_hide_windows(struct fake_agent *agent, bool hide)
-{
-    pthread_mutex_lock(&agent->mutex);
-    agent->no_windows = hide;
-    pthread_mutex_unlock(&agent->mutex);
-}
-
 /* Has everything said again that is about devices. */
 void
 fake_agent_say_again(struct fake_agent *agent)
@@ -264,7 +254,7 @@ fake_hca_handle_key(struct fake_agent *agent, struct fake_session *s,
     struct port_msg_hca_key msg = *from;
 
     if (peer && !peer->dead && port_msg_hca_key_is_valid(from)) {
-        msg.hdr.flags = agent->no_windows ? 0 : PORT_HCA_KEY_WINDOWS;
+        msg.hdr.flags = PORT_HCA_KEY_WINDOWS;
         agent->n_keys[from->op]++;
         if (!(agent->lost_keys >> from->op & 1)) {
             fake_session_send(peer, &msg, sizeof msg, NULL, 0);

@@ -39,7 +39,7 @@ handle_hello(struct fake_agent *agent, struct fake_session *s,
     size_t size = counters_size(FAKE_MAX_ROWS);
     const int fds[] = { fake_memory(size), agent->pins_fds[s->port] };
     struct port_msg_hello_reply reply = {
-        .magic = PORT_MSG_MAGIC, .version = PORT_MSG_VERSION,
+        .magic = PORT_MSG_MAGIC, .version = PORT_MSG_VERSION_TRANSPORT,
         .pins_slot = fake_pins_join(agent, s),
         .session = s->id, .counters_rows = FAKE_MAX_ROWS,
         .namespace_id = s->port + 1,
@@ -623,6 +623,9 @@ fake_handle(struct fake_agent *agent, struct fake_session *s,
         break;
     case PORT_MSG_HCA_QP:
         fake_hca_handle_qp(agent, s, (const void *) hdr);
+        break;
+    case PORT_MSG_TRANSPORT:
+        fake_transport_handle(agent, s, (const void *) hdr);
         break;
     case PORT_MSG_HCA_KEY:
         fake_hca_handle_key(agent, s, (const void *) hdr);

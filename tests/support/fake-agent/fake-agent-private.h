@@ -25,6 +25,7 @@
 #include "wire/counters.h"
 #include "wire/pins.h"
 #include "wire/port-msg-hca.h"
+#include "wire/port-msg-transport.h"
 
 #define FAKE_MAX_ROWS 8192
 
@@ -59,6 +60,8 @@ struct fake_stream {
     bool broken;                /* It waits for another. */
     uint32_t generation;
     int fds[2];                 /* Copies of the ends; -1: none. */
+    uint32_t attempt;           /* At a transport by the adapter; or 0. */
+    unsigned int n_carrying;    /* Ends that have said CARRIES. */
 };
 
 struct fake_channel {
@@ -131,7 +134,6 @@ struct fake_agent {
     bool translated;            /* Ports are in mode "translated". */
     unsigned int lost_keys;     /* HCA_KEYs that do not arrive: a bit for each
                                  * operation. */
-    bool no_windows;            /* It predates PORT_HCA_KEY_WINDOWS. */
     unsigned int n_keys[PORT_HCA_KEY_WINDOW + 1];       /* HCA_KEYs by op. */
     struct pins *pins[FAKE_AGENT_PORTS];
     int pins_fds[FAKE_AGENT_PORTS];
@@ -207,12 +209,19 @@ void fake_pins_init(struct fake_agent *);
 void fake_pins_uninit(struct fake_agent *);
 uint16_t fake_pins_join(struct fake_agent *, struct fake_session *);
 void fake_hca_channel_send(struct fake_agent *, struct fake_channel *);
+void fake_hca_choose_device(struct port_msg_hca_channel *);
 void fake_hca_again(struct fake_channel *);
 void fake_native_offer(struct fake_agent *, struct fake_session *);
 void fake_hca_handle_qp(struct fake_agent *, struct fake_session *,
                         const struct port_msg_hca_qp *);
 void fake_hca_handle_key(struct fake_agent *, struct fake_session *,
                          const struct port_msg_hca_key *);
+
+/* fake-agent-transport.c */
+void fake_transport_start(struct fake_agent *, struct fake_channel *,
+                          unsigned int lane);
+void fake_transport_handle(struct fake_agent *, struct fake_session *,
+                           const struct port_msg_transport *);
 
 /* fake-agent-roce.c */
 uint32_t fake_tap_get(struct fake_agent *, struct fake_session *);

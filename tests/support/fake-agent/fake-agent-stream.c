@@ -272,6 +272,7 @@ replace(struct fake_agent *agent, struct fake_channel *c, unsigned int lane)
                               1);
         }
     }
+    fake_transport_start(agent, c, lane);
 }
 
 /* BROKEN. */

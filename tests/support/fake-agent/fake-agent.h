@@ -45,6 +45,8 @@ enum fake_streams {
     FAKE_UNIX,                  /* Unix streams. */
     FAKE_HCA,                   /* The device that fake-ibverbs has. */
     FAKE_ROCE,                  /* Taps: see fake-router.h. */
+    FAKE_TRANSPORT,             /* As FAKE_TCP, until fake-ibverbs takes over
+                                 * as the transport. */
 };
 
 struct fake_agent *fake_agent_create(void);
@@ -73,7 +75,6 @@ void fake_agent_set_rate(struct fake_agent *, uint64_t rate);
 uint64_t fake_agent_get_waited_ns(struct fake_agent *);
 void fake_agent_set_qos(struct fake_agent *, uint16_t qos);
 void fake_agent_set_translated(struct fake_agent *, bool);
-void fake_agent_hide_windows(struct fake_agent *, bool hide);
 void fake_agent_lose_keys(struct fake_agent *, unsigned int ops);
 void fake_agent_say_again(struct fake_agent *);
 void fake_agent_stall(struct fake_agent *, bool);
@@ -88,6 +89,7 @@ void fake_agent_cut_streams(struct fake_agent *);
 bool fake_agent_inject(struct fake_agent *, const void *, size_t);
 void fake_agent_hold_streams(struct fake_agent *, bool);
 unsigned int fake_agent_n_streams(struct fake_agent *);
+int fake_agent_n_transports(struct fake_agent *);
 void fake_agent_catch_up(struct fake_agent *);
 unsigned int fake_agent_n_sessions(struct fake_agent *);
 unsigned int fake_agent_n_resumed(struct fake_agent *);

@@ -7,6 +7,8 @@
 #include <sched.h>
 #include <stdatomic.h>
 #include <string.h>
+#include <sys/param.h>
+#include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -34,8 +36,8 @@ fake_push(struct fake_cq *cq, const struct ibv_wc *wc, bool solicited)
         return;
     }
     cq->ring[cq->head++ % cq->size] = *wc;
-    (void) solicited;
-    if (cq->armed && cq->ibv.channel) {
+    if (cq->armed && cq->ibv.channel
+        && (solicited || wc->status || !cq->solicited_only)) {
         struct ibv_cq *ibv = &cq->ibv;
         cq->armed = false;
         ssize_t n = write(((struct fake_channel *) cq->ibv.channel)->write_fd,
@@ -61,9 +63,11 @@ fake_poll_cq(struct ibv_cq *ibv, int n, struct ibv_wc *wc)
 int
 fake_req_notify_cq(struct ibv_cq *ibv, int solicited_only)
 {
-    (void) solicited_only;
+    struct fake_cq *cq = (struct fake_cq *) ibv;
+
     pthread_mutex_lock(&fake_mutex);
-    ((struct fake_cq *) ibv)->armed = true;
+    cq->solicited_only = solicited_only && (!cq->armed || cq->solicited_only);
+    cq->armed = true;
     pthread_mutex_unlock(&fake_mutex);
     return 0;
 }
@@ -218,10 +222,7 @@ scatter(const struct ibv_pd *pd, const struct ibv_sge *sge, int n,
     return !length;
 }
 
-static uint8_t scratch[FAKE_MAX_MSG_SIZE];
-
-/* Moves 'w''s payload through a scratch buffer, piece by piece, to or from
- * 'remote'.  Returns a status. */
+/* Moves 'w''s payload to or from 'remote'.  Returns a status. */
 static int
 move_payload(struct fake_qp *qp, const struct fake_wr *w, uint8_t *remote,
              bool store)
@@ -314,6 +315,56 @@ complete_recv(struct fake_qp *peer, const struct fake_qp *qp,
               w->wr.send_flags & IBV_SEND_SOLICITED);
 }
 
+/* Finds the first 'length' bytes of 'sges', for a SEND that reads or 'store's
+ * them.  Returns false if they may not be used. */
+static bool
+find_pieces(const struct ibv_pd *pd, const struct ibv_sge *sges,
+            uint32_t length, bool store, struct iovec *pieces)
+{
+    for (uint32_t left = length; left; sges++) {
+        uint32_t size = MIN(sges->length, left);
+
+        if (size) {
+            const struct fake_mr *mr = fake_mrs[(sges->lkey >> 8)
+                                                % FAKE_MAX_MRS];
+            uint8_t *base = find_sge(pd, sges, length, store);
+
+            if (!base) {
+                return false;
+            }
+            if (mr && mr->ibv.length < FAKE_MIN_RAM) {
+                fake_counts.n_buffered += size;
+            }
+            *pieces++ = (struct iovec) { base, size };
+            left -= size;
+        }
+    }
+    return true;
+}
+
+static struct iovec *
+advance(struct iovec *piece, size_t size)
+{
+    piece->iov_base = (char *) piece->iov_base + size;
+    piece->iov_len -= size;
+    return piece + !piece->iov_len;
+}
+
+static void
+move_pieces(struct iovec *to, struct iovec *from, uint32_t length)
+{
+    while (length) {
+        size_t size = MIN(to->iov_len, from->iov_len);
+
+        if (size < 4096 || !fake_costs_nothing) {
+            memmove(to->iov_base, from->iov_base, size);
+        }
+        to = advance(to, size);
+        from = advance(from, size);
+        length -= size;
+    }
+}
+
 static int
 do_send(struct fake_qp *qp, struct fake_qp *peer, struct fake_wr *w)
 {
@@ -331,9 +382,11 @@ do_send(struct fake_qp *qp, struct fake_qp *peer, struct fake_wr *w)
         && !fake_mw_invalidate(peer, w->wr.invalidate_rkey)) {
         return remote_fault(peer, IBV_WC_REM_ACCESS_ERR);
     }
-    int status = move_payload(qp, w, scratch, false);
-    if (status) {
-        return status;
+    struct iovec from[FAKE_MAX_SGE], to[FAKE_MAX_SGE];
+    if (w->wr.send_flags & IBV_SEND_INLINE) {
+        from[0] = (struct iovec) { w->inlined, w->length };
+    } else if (!find_pieces(qp->ibv.pd, w->sge, w->length, false, from)) {
+        return IBV_WC_LOC_PROT_ERR;
     }
     if (room < w->length) {
         if (peer->ibv.qp_type == IBV_QPT_UC) {
@@ -343,12 +396,12 @@ do_send(struct fake_qp *qp, struct fake_qp *peer, struct fake_wr *w)
         set_error(peer, 0);
         return IBV_WC_REM_INV_REQ_ERR;
     }
-    if (!scatter(peer->ibv.pd, recv->sge, recv->n_sge, scratch, w->length,
-                 true)) {
+    if (!find_pieces(peer->ibv.pd, recv->sge, w->length, true, to)) {
         complete_recv(peer, qp, w, IBV_WC_LOC_PROT_ERR);
         set_error(peer, 0);
         return peer->ibv.qp_type == IBV_QPT_UC ? 0 : IBV_WC_REM_OP_ERR;
     }
+    move_pieces(to, from, w->length);
     complete_recv(peer, qp, w, IBV_WC_SUCCESS);
     return 0;
 }
@@ -453,6 +506,7 @@ execute(struct fake_qp *qp)
         return IBV_WC_LOC_LEN_ERR;
     }
     if (fake_wire == FAKE_WIRE_CUT || qp->sq_next == qp->sq_head
+        || MIN(w->length, 128u << qp->attr.path_mtu) > fake_wire_mtu
         || !peer || peer->attr.dest_qp_num != qp->ibv.qp_num
         || peer->ibv.state < IBV_QPS_RTR || peer->ibv.state == IBV_QPS_ERR) {
         return qp->ibv.qp_type == IBV_QPT_UC ? 0 : NOT_READY;

@@ -137,7 +137,16 @@ struct fake_limits {
     bool no_windows;            /* It has no type 2 windows. */
     int alloc_mw_error;         /* It advertises them, but allocating one
                                  * fails with this, as on bnxt_re; or 0. */
+    bool no_send_inv;           /* Posting a SEND with invalidate fails. */
+    bool no_relaxed;            /* Relaxed ordering is an unknown right. */
 };
+
+enum fake_vendor { FAKE_MLX5, FAKE_IRDMA, FAKE_BNXT_RE, FAKE_N_VENDORS };
+
+#define FAKE_N_VECTORS 8
+
+/* A smaller region is a buffer, and not a block of a guest's RAM. */
+#define FAKE_MIN_RAM (8 << 20)
 
 #define FAKE_INTEL 0x8086       /* Its QPs say the PSN that they were told. */
 
@@ -164,6 +173,10 @@ struct fake_counts {
     uint64_t n_binds;           /* Of windows, so far. */
     uint64_t n_free_invs;       /* Invalidations of free windows, so far. */
     uint64_t n_sends, n_bytes;  /* Requests executed, and their payload. */
+    uint64_t n_buffered;        /* Bytes of SENDs from buffers, plus those to
+                                 * buffers. */
+    uint64_t n_relaxed;         /* Regions with relaxed ordering, so far. */
+    uint64_t n_cqs_on[FAKE_N_VECTORS];  /* So far. */
 };
 
 void *fake_lookup(const char *name);
@@ -179,11 +192,13 @@ void fake_resume(void);
 void fake_register_slowly(void);
 bool fake_may_pin(uint64_t size);
 void fake_set_wire(enum fake_wire);
+void fake_set_wire_mtu(uint32_t);
 void fake_answer_one(void);
 void fake_forget_progress(bool);
 bool fake_is_forgetful(void);
 void fake_tell_ends(bool);
 struct fake_limits fake_default_limits(void);
+struct fake_limits fake_vendor_limits(enum fake_vendor);
 void fake_set_limits(const struct fake_limits *);
 
 struct fake_context {
@@ -211,6 +226,7 @@ struct fake_cq {
     struct ibv_wc *ring;
     uint32_t size, head, tail;
     bool armed;
+    bool solicited_only;        /* With 'armed'. */
     int channel_write;
 };
 
@@ -276,7 +292,9 @@ extern struct fake_qp *fake_qps[FAKE_MAX_QPS];
 extern struct fake_mr *fake_mrs[FAKE_MAX_MRS];
 extern struct fake_counts fake_counts;
 extern enum fake_wire fake_wire;
+extern uint32_t fake_wire_mtu;
 extern struct fake_limits fake_limits;
+extern _Atomic bool fake_costs_nothing; /* SENDs do not move whole pages. */
 
 void fake_event(struct ibv_context *, enum ibv_event_type, struct ibv_qp *);
 void fake_forget_events(struct fake_qp *);

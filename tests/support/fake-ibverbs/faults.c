@@ -19,6 +19,8 @@
     .max_pinned = UINT64_MAX }
 
 enum fake_wire fake_wire;
+uint32_t fake_wire_mtu = UINT32_MAX;
+_Atomic bool fake_costs_nothing;
 struct fake_limits fake_limits = DEFAULT_LIMITS;
 static enum fake_break broken;
 static bool forgetful, talkative;
@@ -164,6 +166,16 @@ fake_set_wire(enum fake_wire wire)
     pthread_mutex_unlock(&fake_mutex);
 }
 
+/* From now on packets with more than 'mtu' bytes of payload are lost. */
+void
+fake_set_wire_mtu(uint32_t mtu)
+{
+    pthread_mutex_lock(&fake_mutex);
+    fake_wire_mtu = mtu;
+    fake_run_waiting(UINT64_MAX);
+    pthread_mutex_unlock(&fake_mutex);
+}
+
 /* Does the device not say any more how far a QP is? */
 void
 fake_forget_progress(bool forget)
@@ -204,6 +216,34 @@ struct fake_limits
 fake_default_limits(void)
 {
     return (struct fake_limits) DEFAULT_LIMITS;
+}
+
+/* Returns what an adapter of 'vendor' can do with its provider of rdma-core
+ * 44: a ConnectX-5, an E810, or a NetXtreme-E. */
+struct fake_limits
+fake_vendor_limits(enum fake_vendor vendor)
+{
+    struct fake_limits limits = DEFAULT_LIMITS;
+
+    if (vendor == FAKE_MLX5) {
+        limits.vendor_id = 0x02c9;
+        limits.max_sge = limits.max_sge_rd = 30;
+        limits.max_sq_blocks = 32768;
+        limits.copies_small = true;
+    } else if (vendor == FAKE_IRDMA) {
+        limits.vendor_id = FAKE_INTEL;
+        limits.max_sge = limits.max_sge_rd = 13;
+        limits.max_inline = 101;
+        limits.has_atomics = false;
+        limits.no_windows = true;
+    } else {
+        limits.vendor_id = 0x14e4;
+        limits.max_sge = limits.max_sge_rd = 6;
+        limits.max_inline = 96;
+        limits.alloc_mw_error = EOPNOTSUPP;
+        limits.no_send_inv = true;
+    }
+    return limits;
 }
 
 /* The device can do this much, as who opens it from now on finds. */

@@ -154,6 +154,7 @@ ibv_open_device(struct ibv_device *dev)
     }
     context->ibv.device = dev;
     context->ibv.async_fd = fds[0];
+    context->ibv.num_comp_vectors = FAKE_N_VECTORS;
     context->ibv.ops.poll_cq = fake_poll_cq;
     context->ibv.ops.req_notify_cq = fake_req_notify_cq;
     context->ibv.ops.post_send = fake_post_send;
@@ -303,13 +304,16 @@ ibv_reg_mr_iova(struct ibv_pd *pd, void *addr, size_t size, uint64_t iova,
     for (int i = 0; i < FAKE_MAX_MRS && fake_mrs[next_mr]; i++) {
         next_mr = (next_mr + 1) % FAKE_MAX_MRS;
     }
+    bool is_relaxed = access & IBV_ACCESS_RELAXED_ORDERING;
+    bool is_invalid = is_relaxed && fake_limits.no_relaxed;
     if (!mr || fake_is_broken(FAKE_BREAK_REG_MR) || fake_mrs[next_mr]
-        || !fake_may_pin(size)) {
+        || !fake_may_pin(size) || is_invalid) {
         pthread_mutex_unlock(&fake_mutex);
         free(mr);
-        errno = ENOMEM;
+        errno = is_invalid ? EINVAL : ENOMEM;
         return NULL;
     }
+    fake_counts.n_relaxed += is_relaxed;
     static uint8_t tag;
     uint32_t key = next_mr << 8 | ++tag;
     mr->ibv = (struct ibv_mr) {
@@ -378,7 +382,6 @@ ibv_create_cq(struct ibv_context *context, int cqe, void *cq_context,
 {
     struct fake_cq *cq = calloc(1, sizeof *cq);
 
-    (void) vector;
     if (!cq) {
         return NULL;
     }
@@ -390,6 +393,7 @@ ibv_create_cq(struct ibv_context *context, int cqe, void *cq_context,
     cq->ring = calloc(cqe, sizeof *cq->ring);
     pthread_mutex_lock(&fake_mutex);
     fake_counts.n_cqs++;
+    fake_counts.n_cqs_on[vector]++;
     pthread_mutex_unlock(&fake_mutex);
     return &cq->ibv;
 }

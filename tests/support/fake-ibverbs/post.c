@@ -14,7 +14,8 @@ enter(struct fake_qp *qp, const struct ibv_send_wr *wr)
 {
     struct fake_wr *w = &qp->sq[qp->sq_head % qp->cap.max_send_wr];
 
-    if (qp->ibv.state < IBV_QPS_RTS) {
+    if (qp->ibv.state < IBV_QPS_RTS
+        || (wr->opcode == IBV_WR_SEND_WITH_INV && fake_limits.no_send_inv)) {
         return EINVAL;
     }
     if (qp->sq_head - qp->sq_tail == qp->cap.max_send_wr) {
