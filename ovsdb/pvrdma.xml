@@ -308,7 +308,8 @@
     <column name="name">Name of the Interface.</column>
     <column name="options">
       The Interface's options: <code>device</code>, <code>port</code>,
-      <code>gid-index</code>, <code>priority</code>,
+      <code>address</code>, <code>gid-index</code>, <code>priority</code>,
+      <code>bypass-ipsec</code>,
       <code>traffic-class</code>, <code>service-level</code>.  With
       <code>type=roce</code> the Interface has that type and its options, and
       the state is in <ref table="Host" column="features"/>.
@@ -348,7 +349,8 @@
     <column name="ids">How the port's ids are made; see the design.</column>
     <column name="options">
       What the host tells others of its port: <code>trust</code>,
-      <code>hca</code>, <code>pin</code> and <code>pinned-by</code>,
+      <code>hca</code> (<code>trusted</code>, or <code>transport</code> with a
+      rate limit), <code>pin</code> and <code>pinned-by</code>,
       <code>allowed-peers</code>, <code>protected</code>;
       with <code>idle</code> it is down for a
       reason of its own, and lets others have its GIDs.  With
@@ -483,7 +485,10 @@
       Among a host's uplinks of one switch that are up, the one with the
       highest number is used; of equals, the first by name.
     </column>
-    <column name="options">See above.</column>
+    <column name="options">
+      <code>reason</code> says why the uplink is down.  <code>digest</code>
+      changes when other hosts have to probe the uplink again.
+    </column>
   </table>
 
   <table name="Translation" title="A view of translated ids">

@@ -151,6 +151,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/ranks.py \
 	tests/system/multihost/streams.py \
 	tests/system/multihost/hca-relay.py \
+	tests/system/multihost/hca-transport.py \
 	tests/system/multihost/hca_client.py \
 	tests/system/multihost/held_sockets.py \
 	tests/system/multihost/impostor.py \
@@ -186,6 +187,7 @@ GUESTS = \
 	tests/guests/native_cm.py \
 	tests/guests/natives.py \
 	tests/guests/nested.py \
+	tests/guests/nested_pair.py \
 	tests/guests/nested_vm.py \
 	tests/guests/nvmet.py \
 	tests/guests/played.py \
@@ -203,6 +205,7 @@ GUESTS = \
 	tests/hardware/peer.py \
 	tests/hardware/run \
 	tests/hardware/sandbox.py \
+	tests/hardware/speed.py \
 	tests/hardware/vms.py \
 	tests/vms/bed.py \
 	tests/vms/connections.py \

@@ -116,6 +116,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/doctor-code.c \
 	utilities/ctl/doctor-definitions.c \
 	utilities/ctl/doctor-expiry.c \
+	utilities/ctl/doctor-fabric.c \
 	utilities/ctl/doctor-kernel.c \
 	utilities/ctl/doctor-keys.c \
 	utilities/ctl/doctor-ports.c \
@@ -225,6 +226,7 @@ dist_machines_DATA = \
 	utilities/machines/cache.py \
 	utilities/machines/demo.py \
 	utilities/machines/device_bench.py \
+	utilities/machines/device_hca.py \
 	utilities/machines/device_load.py \
 	utilities/machines/guest.py \
 	utilities/machines/image.py \

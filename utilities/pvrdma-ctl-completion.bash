@@ -22,7 +22,7 @@ _pvrdma_ctl_argument() {
     GROUP) _pvrdma_ctl_names Port_Group name ;;
     UPLINK) _pvrdma_ctl_names Uplink_Definition name ;;
     OPTION) echo name= port= gid-index= priority= traffic-class= \
-                 service-level= ;;
+                 service-level= address= bypass-ipsec= ;;
     POLICY) echo path={auto,memcpy,hca,tcp} protect-traffic={true,false} ;;
     FILE) compgen -f -- "${COMP_WORDS[COMP_CWORD]}" ;;
     KEY)

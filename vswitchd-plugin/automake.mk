@@ -87,6 +87,10 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/channel/far-held.h \
 	vswitchd-plugin/agent/channel/far-stream.c \
 	vswitchd-plugin/agent/channel/far-stream.h \
+	vswitchd-plugin/agent/channel/far-transport.c \
+	vswitchd-plugin/agent/channel/far-transport.h \
+	vswitchd-plugin/agent/channel/uplink-proof.c \
+	vswitchd-plugin/agent/channel/uplink-proof.h \
 	vswitchd-plugin/agent/channel/native-channel.c \
 	vswitchd-plugin/agent/channel/native-channel.h \
 	vswitchd-plugin/agent/channel/roce-channel.c \

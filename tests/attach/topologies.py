@@ -142,3 +142,19 @@ def ram(bed):
             want_same(told(line, 'advise [never]', 1), words)
             want_same(told(line, '[advise] never', 0), [])
         h1.sh(f'virsh destroy vm; {DETACH} vm')
+
+
+@case('pinning', 'libvirt - the gain of max-pinned is named', after='join')
+def pinning(bed):
+    def is_told(words=''):
+        return 'max-pinned=3G saves' in h1.sh(f'{ATTACH} vm --dry-run {words}')
+
+    h1 = bed.h1
+    with h1.domain('vm'):
+        h1.sh('virsh setmaxmem vm 2560M --config')
+        want(not is_told(), 'told without an uplink')
+        h1.sh('ovs-vsctl add-port dvs0 up -- set Interface up type=hca')
+        try:
+            want_same([is_told(), is_told('max-pinned=2G')], [True, False])
+        finally:
+            h1.sh('ovs-vsctl del-port up')

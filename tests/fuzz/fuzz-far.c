@@ -47,6 +47,8 @@
 #include "wire/chan-stream.h"
 #include "wire/counters.h"
 #include "wire/port-msg-cm.h"
+#include "wire/port-msg-transport.h"
+#include "wire/rate.h"
 
 #define N_HOSTS 3
 #define N_GUESTS 3
@@ -63,6 +65,9 @@
 #define ENDS "switch from_port from_session from_gid to_session to_gid"
 #define UPLINK "?path hca_gid hca_lid hca_mtu"
 #define PAIR "channel qpn peer_qpn"
+#define TRANSPORT \
+    "channel #lane attempt ?carry gid #lid mtu qpn #bulk_qpn #psn"
+#define FIRST_METHOD 3          /* The one that an input's 0 stands for. */
 #define SENDER "switch port session gid"
 #define CM "switch port gid endpoint peer_gid peer #service #tries size data"
 static const struct method {
@@ -71,10 +76,13 @@ static const struct method {
     bool is_reply;              /* Its members name the ends as the request
                                  * did. */
 } methods[] = {
-    { "open", "channel #lane #generation #relay ?direct " ENDS " " UPLINK,
+    { "transport-open", TRANSPORT, false },
+    { "transport-opened", TRANSPORT, true },
+    { "transport-end", "channel lane attempt #error", false },
+    { "open", "channel #lane #generation relay " ENDS " " UPLINK " ?direct",
       false },
-    { "opened", "channel lane generation ticket #relay ?address tcp_port "
-                "greeting proof " UPLINK, false },
+    { "opened", "channel lane generation ticket relay " UPLINK " ?address "
+                "tcp_port greeting proof", false },
     { "later", "channel lane reason", false },
     { "refused", "channel reason ?peer_gone", false },
     { "close", "channel reason ?peer_gone", false },
@@ -82,7 +90,7 @@ static const struct method {
     { "want", ENDS, false },
     { "want-lane", "channel #lanes", false },
     { "wish", SENDER " qpn peer_qpn peer_gid qp_type #binding ?hca ?travels "
-              "?channel", false },
+              "?channel ?transport", false },
     { "unwish", "switch port qpn", false },
     { "answer", "port qpn #answer guest_reason reason ?gone", true },
     { "bind", PAIR " #binding", false },
@@ -146,6 +154,7 @@ static struct named_channel {
     uint8_t uuid[TICKET_ID_SIZE];
     uint32_t lane;              /* From the agent's last message about it. */
     uint32_t generation;        /* Likewise. */
+    uint32_t attempt;           /* Likewise. */
 } channels[N_CHANNELS];
 
 /* The streams that the agent waits for, the oldest first. */
@@ -361,9 +370,9 @@ guest_open(struct guest *g)
     g->channel = 0;
     GUEST_SEND(g, hello, PORT_MSG_HELLO, 1,
                .hdr.flags = PORT_HELLO_HCA | PORT_HELLO_MARKS
-                            | PORT_HELLO_SOCKETS,
+                            | PORT_HELLO_SOCKETS | PORT_HELLO_RATE,
                .magic = PORT_MSG_MAGIC, .version_min = PORT_MSG_VERSION,
-               .version_max = PORT_MSG_VERSION);
+               .version_max = PORT_MSG_VERSION_TRANSPORT);
     GUEST_SEND(g, lease, PORT_MSG_LEASE, 2, .kind = PORT_LEASE_QP,
                .first = FIRST_QPN, .count = N_QPS);
     GUEST_SEND(g, cm_listen, PORT_MSG_CM_LISTEN, 3, .own = { 1 },
@@ -406,7 +415,8 @@ guest_act(const struct step *s, struct fuzz_input *in)
     switch (op % 8) {
     case 0: case 1:
         u.connect = (struct port_msg_connect) {
-            .hdr.flags = n & 1 ? PORT_CONNECT_TRAVELS : 0,
+            .hdr.flags = n & 1 ? PORT_CONNECT_TRAVELS
+                         : n & 8 ? PORT_CONNECT_KERNEL : 0,
             .qpn = s->near.qpn, .peer_qpn = s->far.qpn, .qp_type = PORT_QP_RC,
             .binding = n / 4 % 2, .channel = n & 2 ? g->channel : 0,
         };
@@ -448,6 +458,26 @@ guest_act(const struct step *s, struct fuzz_input *in)
     }
 }
 
+/* The peer's PSN chooses how an attempt ends. */
+static void
+guest_answer_transport(struct guest *g, const struct port_msg_transport *told)
+{
+    struct port_msg_transport msg = *told;
+
+    FUZZ_CHECK(g->port->options.hca_trusted
+               || told->op == PORT_TRANSPORT_CLOSE);
+    if (told->op == PORT_TRANSPORT_OPEN) {
+        msg.op = PORT_TRANSPORT_MADE;
+        guest_send(g, &msg.hdr, PORT_MSG_TRANSPORT, sizeof msg, 0);
+    }
+    if (told->end.psn) {
+        msg.op = PORT_TRANSPORT_MADE + told->end.psn % 4;
+        msg.error = msg.op == PORT_TRANSPORT_ENDED
+                    ? PORT_TRANSPORT_UNREACHABLE : 0;
+        guest_send(g, &msg.hdr, PORT_MSG_TRANSPORT, sizeof msg, 0);
+    }
+}
+
 static void
 guest_receive(struct guest *g)
 {
@@ -468,6 +498,8 @@ guest_receive(struct guest *g)
                            && !memcmp(asked->addresses, hosts[1].gid, 16)));
             GUEST_SEND(g, socket, PORT_MSG_SOCKET, 0, .serial = asked->serial,
                        .error = ENETUNREACH);
+        } else if (type == PORT_MSG_TRANSPORT) {
+            guest_answer_transport(g, (const void *) &packet.hdr);
         } else if (type == PORT_MSG_CM && !cm->error) {
             FUZZ_CHECK(g != &guests[ISOLATED] && cm->size <= sizeof cm->data);
         }
@@ -499,6 +531,7 @@ make_members(const struct step *s, bool is_reply)
         "\"hca_lid\":1,\"hca_mtu\":1024,\"qp_type\":2,\"reason\":\"why\","
         "\"guest_reason\":\"why\",\"size\":1,\"data\":\"01\",\"count\":1,"
         "\"marks\":\"000001000000010000000001\",\"hca\":true,\"gone\":true,"
+        "\"transport\":true,\"carry\":true,\"mtu\":1024,\"relay\":0,"
         "\"peer_gone\":true,\"travels\":true,\"no_atomics\":true}");
     struct json *member = json_object_create();
 
@@ -509,6 +542,7 @@ make_members(const struct step *s, bool is_reply)
     far_put_bytes(json, "ticket", c->uuid, TUNNEL_TICKET_SIZE);
     far_put_number(json, "lane", c->lane);
     far_put_number(json, "generation", c->generation);
+    far_put_number(json, "attempt", c->attempt);
     far_put_gid(json, "mgid", mgid);
     far_put_number(json, "direct", CHAN_STREAM_VERSION);
     far_put_gid(json, "address", from->gid);
@@ -642,6 +676,7 @@ note_channel(const char *method, const struct json *params)
         if (!memcmp(c->uuid, uuid, sizeof uuid)) {
             far_get_number(params, "lane", UINT32_MAX, &c->lane);
             far_get_number(params, "generation", UINT32_MAX, &c->generation);
+            far_get_number(params, "attempt", UINT32_MAX, &c->attempt);
         }
     }
 }
@@ -725,7 +760,7 @@ step_init(struct step *s, struct fuzz_input *in)
 static void
 run_step(struct fuzz_input *in)
 {
-    size_t op = fuzz_u8(in) % (ARRAY_SIZE(methods) + 14);
+    size_t op = (fuzz_u8(in) + FIRST_METHOD) % (ARRAY_SIZE(methods) + 14);
     struct step s;
 
     step_init(&s, in);

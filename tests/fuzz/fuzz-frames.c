@@ -36,20 +36,20 @@ check_records(const struct chan_frame *frame, const uint8_t *bytes,
 }
 
 int
-LLVMFuzzerTestOneInput(const uint8_t *data, size_t n_data)
+LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct fuzz_input in = { data, n_data };
+    struct fuzz_input in = { data, size };
     struct chan_frame frame;
 
     fuzz_bytes(&in, &frame, sizeof frame);
 
-    uint32_t size = frame.reserved ? n_data
+    uint32_t sent = frame.reserved ? size
                     : MIN(chan_frame_size(&frame), 2 * CHAN_MAX_SEGMENT);
-    uint8_t *bytes = calloc(1, MAX(size, 1));
+    uint8_t *bytes = calloc(1, MAX(sent, 1));
 
-    memcpy(bytes, data, MIN(size, n_data));
-    if (chan_frame_check(bytes, size, &frame)) {
-        check_records(&frame, bytes, size);
+    memcpy(bytes, data, MIN(sent, size));
+    if (chan_frame_check(bytes, sent, &frame)) {
+        check_records(&frame, bytes, sent);
     }
     free(bytes);
     return 0;

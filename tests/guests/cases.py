@@ -272,11 +272,30 @@ def resources(machine):
                        'rdma resource show cq dev rxe0 | grep "pid "; true')
 
 
+def prove(server, client):
+    """Has the uplinks probed.  These machines are so slow that their first
+    pair starts on tcp."""
+    passed = on_host('ovs-appctl pvrdma/trace %sp1 %sp1 | grep "probe passed"'
+                     % (server.name, client.name))
+    if server.run(passed + ' || true'):
+        return
+    line = on_host('echo $$ >/run/prover && exec pvrdma-run --port %sp1 -- '
+                   'ibv_rc_pingpong -g 0 -e -s 1 -n 10000000 -p 18514 %s')
+    server.start(line % (server.name, ''))
+    server.until('ss -Hltn "sport = :18514" | grep .')
+    client.start(line % (client.name, server.address))
+    server.until(passed)
+    for machine in server, client:
+        machine.run('kill -9 $(cat /run/prover) || true')
+
+
 def talk(bed, server_port, client_port, path, n=100):
     """Two ports' programs talk and check what they get; packets flow on the
     devices if, and only if, the path is hca."""
     by_name = {machine.name: machine for machine in bed.machines}
     server, client = by_name[server_port[:2]], by_name[client_port[:2]]
+    if path == 'hca':
+        prove(server, client)
     before = [packets(machine) for machine in (server, client)]
     text = pingpong(server, client, server_port, client_port, '-n', str(n),
                     '-c', '-s', '6000')
@@ -362,6 +381,7 @@ PROGRAMS = ('ib_write_bw -s 65536 -n 20', 'ib_read_bw -s 65536 -n 20',
 def test_programs(bed):
     first, second = bed.machines[:2]
     wait_verdict(second, 'm2p1', 'm1p1', first, 'hca')
+    prove(first, second)
     for number, program in enumerate(PROGRAMS):
         port = 18600 + number
         words = '%s -F -x 0 -p %d' % (program, port)

@@ -9,8 +9,8 @@ import json
 import re
 import time
 
-from cases import (LINK_CUT, add_uplink, case, on_host, resources, start_hosts,
-                   trace, wait_verdict, want, want_in)
+from cases import (LINK_CUT, add_uplink, case, on_host, prove, resources,
+                   start_hosts, trace, wait_verdict, want, want_in)
 from commands import scaled
 from verbs_peer import Mix, connect, parse, talk, talk_alike
 
@@ -119,10 +119,12 @@ TESTS = {'hca': '$by_device -gt $((n * 3 / 4))', 'tcp': '$by_device = 0'}
 
 
 def wait_path(machine, peer, path, n_pairs, timeout=60):
-    """Until so many pairs with port 'peer' have this path, says the switch."""
+    """Until so many pairs with port 'peer' have this path, or this kind of
+    path hca, says the switch."""
+    words = path + ' since' if path in TESTS else 'hca since.*(%s)' % path
     machine.until(on_host(
-        'test $(ovs-appctl pvrdma/show | grep -c "(%s)  %s since") = %d'
-        % (peer, path, n_pairs)), timeout)
+        'test $(ovs-appctl pvrdma/show | grep -c "(%s)  %s") = %d'
+        % (peer, words, n_pairs)), timeout)
 
 
 def go_by(bed, path, n_pairs):
@@ -150,6 +152,7 @@ def test_back(bed):
     second.run(on_host('ovs-vsctl del-port uplink0'))
     go_by(bed, 'tcp', 2)
     add_uplink(second)
+    wait_path(second, 'm1p1', 'offload', 2)
     go_by(bed, 'hca', 2)
     second.run(on_host('ovs-vsctl set Interface m2p1 '
                        'other_config:pvrdma-path=tcp'))
@@ -258,6 +261,7 @@ def test_ids(bed):
     begin at random."""
     prepare(bed)
     first, second = bed.machines[:2]
+    prove(first, second)
     for machine in first, second:
         renew_ports(machine)
     for mode in 'translated', 'native', 'namespace':    # The last as it was.
@@ -306,21 +310,21 @@ def test_max_pinned(bed):
     talk(a, qa, b, qb, 20)
     wait_path(second, 'm1p1', 'hca', 1)
     want_pinned(second, QP_SIZE)
-    # Another program's does not fit, and takes tcp.
+    # Another program's does not fit, and takes the transport.
     c, d = Remote(bed, first, 'm1p1'), Remote(bed, second, 'm2p1')
     qc, qd = connect(c, d)
     talk(c, qc, d, qd, 20)
-    wait_path(second, 'm1p1', 'tcp', 1)
-    wait_path(second, 'm1p1', 'hca', 1)
+    wait_path(second, 'm1p1', 'transport', 1)
+    wait_path(second, 'm1p1', 'offload', 1)
     want_in('max-pinned', trace(second, 'm2p1', 'm1p1', first))
     want_pinned(second, QP_SIZE)
     # Who ends makes room.
     a.kill()
     b.kill()
-    second.until('! rdma resource show mr dev rxe0 | grep "pid "')
+    wait_path(second, 'm1p1', 'offload', 0)
     qc, qd = connect(c, d)
     talk(c, qc, d, qd, 20)
-    wait_path(second, 'm1p1', 'hca', 1)
+    wait_path(second, 'm1p1', 'offload', 1)
     want_pinned(second, QP_SIZE)
     c.kill()
     d.kill()

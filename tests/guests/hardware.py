@@ -20,8 +20,7 @@ def run_with_peer(bed, only):
             'modprobe rdma_ucm && %s --serve rxe0 %s %s'
             % (run, first.address, SECOND_ADDRESS), 900)
         second.until('ss -Hltn "sport = :18751" | grep .', 180)
-        text = first.run('PVRDMA_RXE_WINDOWS=yes %s --only %s --uplink '
-                         'traffic-class=106 rxe0 %s'
+        text = first.run('%s --only %s --uplink traffic-class=106 rxe0 %s'
                          % (run, only, second.address), 800)
         server.wait(60)
         after = first.run(STATE)
@@ -62,3 +61,12 @@ def test_hardware_all(bed):
     text = run_with_peer(bed, 'hca,vm,native,peer')
     print(text)
     want_in(' passed, 0 failed, 0 skipped', text)
+
+
+@case('hardware-speed', 'it has figures of both kinds', 2, after='uplinks',
+      memory_mb=1536)
+def test_hardware_speed(bed):
+    text = run_with_peer(bed, 'speed')
+    print(text)
+    for word in 'offload ', 'transport ', 'no copy', '2 passed, 0 failed':
+        want_in(word, text)

@@ -119,11 +119,11 @@ def test_nested(bed):
     what.kvm = False
     saved = bed.directory / 'guest.saved'
     if not saved.exists():
-        nested_vm.save_guest(what, ['nvme_rdma'], saved)
+        nested_vm.save_guest(what, 'modprobe nvme_rdma', saved)
     vm = nested_vm.NestedVm(host, PORT, what, saved)
     with native_port(bed):
         try:
-            vm.start()
+            vm.start('PVRDMA_RXE_WINDOWS=yes')
             use_disk(bed, vm)
         except Failure as failure:
             host.check_alive()

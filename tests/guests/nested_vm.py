@@ -9,7 +9,7 @@ Its clock counts instructions, so its timers do not expire while it computes.
 """
 import shlex
 
-from cases import on_host, want
+from cases import on_host, want, want_in
 from machines import wait_for
 from machines.shell import Shell
 
@@ -21,15 +21,15 @@ DIR = '/run/nested'             # Inside the booted machine.
 MACHINE = ['-icount', 'shift=1', '-m', MEMORY]
 
 
-def save_guest(image, modules, path):
-    """Boots the guest, loads 'modules', and saves it as 'path'."""
+def save_guest(image, command, path):
+    """Boots the guest, runs 'command', and saves it as 'path'."""
     guest = Shell(path.stem, path.parent)
     guest.boot(image.command('rdma_ip=none lan_ip=none') + MACHINE + [
         '-machine', 'memory-backend=pvrdma-ram', '-object',
         'memory-backend-memfd,id=pvrdma-ram,share=on,size=' + MEMORY])
     try:
         guest.wait_booted()
-        guest.run('modprobe -a ' + ' '.join(modules))
+        guest.run(command)
         answer = guest.qmp('migrate', uri='file:%s' % path)
         want('return' in answer, 'the guest is not saved: %s' % answer)
         wait_for('the guest to be saved', lambda: guest.qmp(
@@ -47,33 +47,51 @@ class NestedVm:
         self.image = image
         self.path = path
 
-    def start(self):
+    def start(self, environment='', options='', incoming=None):
+        """'options' are those of "pvrdma-vm --print"."""
         host = self.host
         device = 'pvrdma-vm --port %s --socket %s/vfio' % (self.port, DIR)
-        host.run('mkdir {0} && mkfifo {0}/shell.in {0}/shell.out'.format(DIR))
-        self.spawn('device', 'env PVRDMA_RXE_WINDOWS=yes ' + device)
+        host.run('mkdir %s && cd $_ && mkfifo {shell,monitor}.{in,out}' % DIR)
+        self.spawn('device', 'env %s %s' % (environment, device))
         host.until('grep "ready at" %s/device' % DIR, STEP_S)
 
         arguments = host.run(on_host(
-            '%s --memory %s --print qemu' % (device, MEMORY))).strip()
+            '%s --memory %s --print qemu %s' % (device, MEMORY, options)))
         self.spawn('qemu', shlex.join(
             self.image.command() + MACHINE
             + ['-serial', 'file:%s/console' % DIR,
                '-serial', 'pipe:%s/shell' % DIR,
-               '-incoming', 'file:%s' % self.path]) + ' ' + arguments)
+               '-monitor', 'pipe:%s/monitor' % DIR,
+               '-incoming', incoming or 'file:%s' % self.path])
+            + ' ' + arguments.strip())
+
+    def reload(self):
+        self.host.run('kill -USR2 $(cat %s/device.pid)' % DIR)
+        self.host.until('grep ": reloaded" %s/device' % DIR, STEP_S)
+
+    def move_to(self, twin):
+        """Migrates the guest to 'twin', a NestedVm that is not started."""
+        uri = 'tcp:%s:4444' % twin.host.address
+        twin.start(options='--migratable', incoming=uri)
+        twin.host.until('ss -Hltn "sport = :4444" | grep .', STEP_S)
+        self.host.run(
+            'printf "%%s\\n" "migrate_set_parameter downtime-limit 3000" '
+            '"migrate %s" "info migrate" >%s/monitor.in' % (uri, DIR))
+        want_in('completed', self.host.run(
+            'grep -aim1 status: %s/monitor.out' % DIR, STEP_S))
 
     def spawn(self, name, command):
         self.host.run(on_host('{{ {0} >{1}/{2} 2>&1 & echo $! >{1}/{2}.pid; }}'
                               .format(command, DIR, name)))
 
     def end(self, name):
-        self.host.run('pid=$(cat {0}/{1}.pid) && kill $pid 2>/dev/null; '
+        self.host.run('pid=$(cat {0}/{1}.pid) || exit 0; kill $pid; '
                       'tail --pid=$pid -f /dev/null'.format(DIR, name), STEP_S)
 
     def stop(self):
         self.end('qemu')
         self.end('device')
-        self.host.run('rm -r ' + DIR)
+        self.host.run('rm -rf ' + DIR)
 
     def run(self, command):
         """Returns what a line of shell prints in the guest; it must end

@@ -4,7 +4,7 @@
 pairs, its GID.  Traffic takes tcp, and operators see why."""
 import re
 
-from cases import case, on_host, packets, trace, want, want_in
+from cases import case, on_host, packets, prove, trace, want, want_in
 from changes import (Remote, connect, prepare, talk, wait_path,
                      want_none_left)
 from verbs_peer import Stream
@@ -18,6 +18,7 @@ FEW_BYTES = ('setpriv --bounding-set=-ipc_lock --inh-caps=-ipc_lock '
 def test_memlock(bed):
     prepare(bed)
     first, second = bed.machines[:2]
+    prove(first, second)
     a, b = Remote(bed, first, 'm1p1'), Remote(bed, second, 'm2p1',
                                               under=FEW_BYTES)
     qa, qb = connect(a, b)
@@ -66,7 +67,7 @@ def test_no_qps(bed):
     let_have(second, 'max')
     qc, qd = connect(a, b)
     talk(a, qc, b, qd, 20)
-    wait_path(second, 'm1p1', 'hca', 2)
+    wait_path(second, 'm1p1', 'offload', 2)
     a.kill()
     b.kill()
     want_none_left(bed)

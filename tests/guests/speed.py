@@ -9,7 +9,7 @@ share is larger they do say, since both kinds take turns.
 import re
 import statistics
 
-from cases import case, make_rxe, on_host, packets, want
+from cases import case, make_rxe, on_host, packets, prove, want
 from runner import BENCHMARK
 from changes import prepare
 
@@ -47,6 +47,7 @@ def run_once(bed, program, column, kind, port):
       when=BENCHMARK)
 def test_speed(bed):
     prepare(bed)
+    prove(*bed.machines[:2])
     port = 18800
     print('%-33s %-10s %9s %9s %9s' % ('%d rounds in turn' % ROUNDS, '',
                                        'min', 'median', 'max'))

@@ -14,7 +14,7 @@ import nvmet
 from cases import LINK_CUT, NO_WINDOWS, case, on_host, packets, want, want_in
 from commands import scaled, wait_for
 from runner import BENCHMARK
-from changes import TESTS, WATCH, prepare
+from changes import TESTS, WATCH, prepare, wait_path
 from played import DISK_SIZE, Played
 
 BIG = 128 << 10
@@ -71,7 +71,8 @@ def exercise(guest, other, remote=True):
 
 
 def hold_counts(guest, *others):
-    """No I/O needs an agent, and a contiguous one needs no registration."""
+    """No I/O needs an agent.  Only a scattered one to an array needs a
+    registration."""
     n = 24
     for pages in 'contiguous', 'scattered':
         line = 'io op=read n=%d size=8192 pages=%s' % (n, pages)
@@ -85,7 +86,7 @@ def hold_counts(guest, *others):
         want(max(calls) <= 4 + time.monotonic() - started,
              '%s: %s agent calls' % (line, calls))
         regions = registrations(guest.machine) - regions
-        want((regions == 0) == (pages == 'contiguous'),
+        want((regions == 0) == (pages == 'contiguous' or not guest.native),
              '%s: %d registrations' % (line, regions))
 
 
@@ -295,13 +296,13 @@ def test_vm_listens(bed):
 # --- Between VMs ------------------------------------------------------------
 
 @contextlib.contextmanager
-def two_guests(bed, windows=True):
+def two_guests(bed):
     """Yields an initiator on m1, a target on m2, and the line that connects
     them."""
     prepare(bed)
     first, second = bed.machines[:2]
-    guest = Played(bed, first, 'initiator', '10.8.0.1', windows=windows)
-    target = Played(bed, second, 'target', '10.8.0.2', windows=windows)
+    guest = Played(bed, first, 'initiator', '10.8.0.1', windows=False)
+    target = Played(bed, second, 'target', '10.8.0.2', windows=False)
     with guest, target:
         guest.boot()
         target.boot()
@@ -328,6 +329,7 @@ def test_vms(bed):
         for server in 'kernel', 'program':
             target('serve as=' + server)
             guest(connect)
+            wait_path(guest.machine, target.port, 'transport', 2)
             exercise(guest, target.machine, server == 'kernel')
             hold_counts(guest, target)
             want(guest.disk_hash() == target.disk_hash(), 'the disks differ')
@@ -374,7 +376,7 @@ def test_vms_reload(bed):
 def test_vms_move(bed):
     """Both hosts are on m1, since a played guest keeps its RAM."""
     bed.machines[0].run(
-        'cd $(mktemp -d) && ulimit -l unlimited && PVRDMA_RXE_WINDOWS=yes '
+        'cd $(mktemp -d) && ulimit -l unlimited && '
         'PVRDMA_PROGDIR={0}/tests PYTHONPATH={1}/tests/support '
         '{0}/utilities/pvrdma-sandbox --hosts 2 --ports p1 --network loopback '
         '-- python3 {1}/tests/system/lib/vm-migration.py hca'
@@ -389,7 +391,6 @@ def want_refused(guest, target, words):
 
 @case('vms-keys', 'a VM refuses invalidated keys and its DMA key', 2)
 def test_vms_keys(bed):
-    """A second invalidation is not tried: rdma_rxe panics."""
     with two_guests(bed) as (guest, target, connect):
         for op, words in (('write', 'pages=contiguous'),
                           ('read', 'pages=scattered invalidate=local')):
@@ -430,19 +431,6 @@ def test_vms_resets(bed):
         guest('stop')
         want(guest.disk_hash() == target.disk_hash(), 'the disks differ')
         start_io(guest)         # Both are killed under it.
-
-
-@case('vms-no-windows', 'without windows, NVMe between VMs takes tcp', 2,
-      warns=NO_WINDOWS)
-def test_vms_no_windows(bed):
-    with two_guests(bed, windows=False) as (guest, target, connect):
-        guest(connect)
-        fill(guest)
-        start_io(guest)
-        want_path(guest, target, 'tcp')
-        guest('stop')
-        want(guest.disk_hash() == target.disk_hash(), 'the disks differ')
-        want_in('PVRDMA_RXE_WINDOWS', guest.log())
 
 
 # --- Counts -----------------------------------------------------------------

@@ -6,6 +6,7 @@ import contextlib
 import datetime
 import re
 
+import cases
 from cases import LINK_CUT, case, on_host, want
 from commands import wait_for
 from changes import (QP_SIZE, Mix, Remote, connect, prepare, talk, wait_path,
@@ -83,7 +84,7 @@ def wait_carried(machine, device, other):
     time, and agents get little of a processor that is busy with traffic."""
     machine.until('rdma resource show qp link %s | grep verbs-peer' % device,
                   180)
-    wait_path(machine, 'm1p1', 'hca', 1, 180)
+    wait_path(machine, 'm1p1', 'offload', 1, 180)
     machine.until('! rdma resource show qp link %s | grep verbs-peer' % other)
 
 
@@ -126,4 +127,63 @@ def test_standby(bed):
     a.kill()
     b.kill()
     second.run(on_host('ovs-vsctl del-port uplink1') + ' && ip link del mv0')
+    want_none_left(bed)
+
+
+@case('bridged', 'the layout of the howto for a NIC in a bridge', 2,
+      warns=LINK_CUT)
+def test_bridged(bed):
+    prepare(bed)
+    first, second = bed.machines[:2]
+    move = 'ip addr del {0}/24 dev %s && ip addr add {0}/24 dev %s'.format(
+        second.address)
+    second.run(on_host('ovs-vsctl add-br br0 -- add-port br0 eth0 && '
+                       'ip link set br0 up && ' + move % ('eth0', 'br0')))
+    try:
+        second.until(on_host('ovs-appctl pvrdma/show | '
+                             'grep "eth0 is in an Open vSwitch bridge"'))
+        for machine in first, second:
+            machine.run(on_host(
+                'modprobe 8021q && ip link add link eth0 name eth0.40 up type '
+                'vlan id 40 && ip address add 192.0.2.%d/24 dev eth0.40 && '
+                'ovs-vsctl set Interface uplink0 options:address=192.0.2.0/24'
+                % machine.number))
+        prepare(bed)
+        cases.talk(bed, 'm1p1', 'm2p1', 'hca', 20)
+    finally:
+        second.run(on_host(move % ('br0', 'eth0') + '; ovs-vsctl del-br br0'))
+        for machine in first, second:
+            machine.run(on_host('ip link del eth0.40; '
+                                'ovs-vsctl del-port uplink0'))
+    prepare(bed)
+
+
+@case('dropped', 'offloaded QPs stay off a fabric that drops RoCE', 2)
+def test_dropped(bed):
+    def n_joins():
+        return sum('to hca' in text or ': hca,' in text
+                   for when, text in history(first) if when > since)
+
+    prepare(bed)
+    first, second = bed.machines[:2]
+    policy = 'ip xfrm policy %s dir in src 0.0.0.0/0 proto udp dport 4791'
+    a, b = Remote(bed, first, 'm1p1'), Remote(bed, second, 'm2p1')
+    qa, qb = connect(a, b)
+    wait_path(first, 'm2p1', 'offload', 1)
+    since = float(first.run('echo $EPOCHREALTIME'))
+    second.run('modprobe xfrm_user && %s action block' % (policy % 'add'))
+    try:
+        talk(a, qa, b, qb, 20)
+        first.until(on_host('pvrdma-ctl doctor | grep "probe did not arrive"'))
+        qc, qd = connect(a, b)
+        for _ in range(5):
+            talk(a, qc, b, qd, 20)
+            first.run('sleep 1')
+        want(not n_joins(), 'a pair has joined the uplinks')
+    finally:
+        second.run(policy % 'delete')
+    wait_path(first, 'm2p1', 'offload', 2, 120)
+    talk(a, qa, b, qb, 20)
+    a.kill()
+    b.kill()
     want_none_left(bed)

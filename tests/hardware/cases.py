@@ -8,6 +8,7 @@ import os
 import re
 import subprocess
 
+import speed
 import verbs_peer
 from commands import scaled
 from ends import OnPort, Plain, run_pair
@@ -55,6 +56,12 @@ class Bed:
         return [OnPort(self.sandbox, self.device, *port)
                 for port in ADDRESSES.items()]
 
+    def proved_ports(self):
+        """Without a probe, the first pair may begin on tcp."""
+        ports = self.ports()
+        self.prepare('probe', prove, self, ports)
+        return ports
+
     def native_port(self, other):
         """Returns the port in native mode, which may reach the end 'other'."""
         address = list(self.device.gids)[:2][-1]
@@ -66,6 +73,31 @@ class Bed:
         return OnPort(self.sandbox, self.device, NATIVE_PORT, address)
 
 
+@contextlib.contextmanager
+def peers_on(bed, ports):
+    """Yields a verbs-peer on each port."""
+    os.environ['PVRDMA_PEER'] = bed.options.build + '/tests/verbs-peer'
+    os.environ['PVRDMA_PEER_TIMEOUT'] = '18'
+    os.environ['PVRDMA_PEER_PAUSE_US'] = '1000'
+    peers = []
+    try:
+        for port in ports:
+            peers.append(verbs_peer.Peer(port.port, port.prefix))
+        yield peers
+    except AssertionError as error:
+        raise Failure('verbs-peer: %s' % error) from None
+    finally:
+        for peer in peers:
+            peer.kill()
+
+
+def prove(bed, ports):
+    with peers_on(bed, ports) as peers:
+        verbs_peer.connect(*peers)
+        wait_for('a probe of the device', lambda: 'a probe passed'
+                 in ''.join(bed.sandbox.history()))
+
+
 def for_devices(program, *ends):
     """Returns the form of 'program' that these ends can run."""
     if program == 'rping' and not os.path.exists('/dev/infiniband/rdma_cm'):
@@ -75,7 +107,7 @@ def for_devices(program, *ends):
     return program
 
 
-def verbs(word, bed):
+def verbs(mode, word, bed):
     """Conformance cases, with both endpoints on the device."""
     device = bed.device
     if 'atomic' in word and not device.has_atomics:
@@ -83,10 +115,11 @@ def verbs(word, bed):
     try:
         result = subprocess.run(
             [bed.options.build + '/tests/conformance/test-conformance',
-             'hca/' + word], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+             mode + '/' + word],
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
             text=True, errors='replace', check=False, timeout=VERBS_S,
             env=dict(os.environ, PVRDMA_TEST_HCA=device.name,
-                     PVRDMA_TEST_MODES='hca',
+                     PVRDMA_TEST_MODES=mode,
                      PVRDMA_TEST_GID_INDEX=str(device.gids[device.address])))
     except subprocess.TimeoutExpired:
         raise Failure('not ended after %d s' % VERBS_S) from None
@@ -97,16 +130,16 @@ def verbs(word, bed):
 
 def left_device(sandbox, before):
     """Returns the agent's events that are not in 'before', unless they show
-    that all QPs were on the device throughout."""
+    that the QPs came to the device and stayed."""
     events = '\n'.join(line for line in sandbox.history()
                        if line not in before)
-    if ': hca, channel' in events and not re.search(': tcp|to tcp', events):
+    if re.search(': hca, channel|to hca', events) and 'to tcp' not in events:
         return None
     return 'the data did not go by the device:\n' + events
 
 
 def between_ports(program, bed):
-    server, client = bed.ports()
+    server, client = bed.proved_ports()
     before = set(bed.sandbox.history())
     run_pair(for_devices(program, server), server, client,
              None if program == 'rping' else '127.0.0.1')
@@ -121,19 +154,14 @@ def moves(bed):
     """Checked traffic leaves the device and returns to it."""
     if not bed.device.has_atomics:
         raise Skip('the device has no atomic operations')
-    sandbox, ports, peers = bed.sandbox, bed.ports(), []
+    sandbox, ports = bed.sandbox, bed.proved_ports()
     before = set(sandbox.history())
 
     def wait_event(text):
         wait_for('"%s" in pvrdma/history' % text, lambda: any(
             text in line for line in set(sandbox.history()) - before))
 
-    os.environ['PVRDMA_PEER'] = bed.options.build + '/tests/verbs-peer'
-    os.environ['PVRDMA_PEER_TIMEOUT'] = '18'
-    os.environ['PVRDMA_PEER_PAUSE_US'] = '1000'
-    try:
-        for port in ports:
-            peers.append(verbs_peer.Peer(port.port, port.prefix))
+    with peers_on(bed, ports) as peers:
         first, second = verbs_peer.connect(*peers)
         wait_event(': hca, channel')
         mix = verbs_peer.Mix(peers[0], first, peers[1], second, seconds=600)
@@ -144,11 +172,6 @@ def moves(bed):
         mix.stop()
         with contextlib.redirect_stdout(io.StringIO()):
             mix.end_exact()
-    except AssertionError as error:
-        raise Failure('verbs-peer: %s' % error) from None
-    finally:
-        for peer in peers:
-            peer.kill()
 
 
 def between_vms(bed):
@@ -162,6 +185,8 @@ def between_vms(bed):
         guest.start()
         target.start()
         guest.run('connect to=' + target.address)
+        wait_for('the device', lambda: '(transport)' in bed.sandbox.appctl(
+            'h1', 'pvrdma/show'))
         for words in ('op=write n=4 size=131072',
                       'op=mix n=16 size=4096 skew=1024',
                       'op=mix n=16 size=8192 invalidate=local',
@@ -170,8 +195,6 @@ def between_vms(bed):
         if guest.disk() != target.disk():
             raise Failure('the target has other data than were written')
         problem = left_device(bed.sandbox, before)
-    if problem and 'window' in guest.log().lower():
-        raise Skip('no memory windows on the device; the data went by tcp')
     if problem:
         raise Failure(problem + '\n' + guest.log())
 
@@ -195,12 +218,16 @@ TITLES = {
 def make_list(with_peer):
     """Returns the name, title and function of each case."""
     cases = [('verbs/' + word.replace('test_', '').rstrip('/'), 'conformance',
-              functools.partial(verbs, word)) for word in VERBS]
+              functools.partial(verbs, 'hca', word)) for word in VERBS]
+    cases.append(('verbs/transport', 'conformance',
+                  functools.partial(verbs, 'transport', 'order/')))
     cases += [('hca/' + program, TITLES[program],
                functools.partial(between_ports, program))
               for program in ('data', 'rc', 'uc', 'srq', 'rping')]
     cases.append(('hca/moves', 'to tcp and back under traffic', moves))
     cases.append(('vm/nvme', "NVMe between two VMs' devices", between_vms))
+    cases.append(('speed/programs', 'a round trip', speed.programs))
+    cases.append(('speed/vms', 'an NVMe read', speed.vms))
     for group in ['native'] + ['peer'] * with_peer:
         cases += [('%s/%s' % (group, program), TITLES[program],
                    functools.partial(with_native, program, group == 'peer'))

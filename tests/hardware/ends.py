@@ -30,6 +30,8 @@ PROGRAMS = {
     'uc': (PINGPONG % ('uc', 16384), ' iters in '),
     'srq': (PINGPONG % ('srq', 16384) + ' -q 2', ' iters in '),
     'ud': (PINGPONG % ('ud', 512), ' iters in '),
+    'rc-64': (PINGPONG % ('rc', 64) + ' -n 1000', ' iters in '),
+    'rc-65536': (PINGPONG % ('rc', 65536) + ' -n 200', ' iters in '),
     'rping': ('rping -p {port} -C 10 -S 4096 -V -v', 'rdma-ping-9:'),
 }
 COMPLAINTS = 'invalid data|data mismatch'
@@ -95,6 +97,7 @@ class Plain:
             raise Failure('%s: %s\n%s' % (
                 ' '.join(self.process.args), status,
                 '\n'.join(line[:120] for line in text.splitlines()[-12:])))
+        return text
 
     def stop(self):
         if self.process:
@@ -123,12 +126,13 @@ class OnPort(Plain):
 
 def run_pair(program, server, client, meet_at=None):
     """Runs 'program' on both ends.  'meet_at' is where the client finds the
-    server, if not at its address."""
+    server, if not at its address.  Returns what the client prints."""
     try:
         server.start(program)
         client.start(program, meet_at or server.address)
-        client.finish()
+        text = client.finish()
         server.finish()
+        return text
     finally:
         client.stop()
         server.stop()

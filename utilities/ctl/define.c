@@ -621,8 +621,8 @@ cmd_uplink_add(struct ctl_context *ctx)
     if (settings_init(&s, ctx, sw->name, 4)
         && (!settings_are_options(&s)
             || !add_device(&s.options, ctx->argv[3]))) {
-        ctl_error(ctx, "uplink-add: the settings of an uplink are name, port, "
-                  "gid-index, priority, traffic-class and service-level");
+        ctl_error(ctx, "uplink-add: the settings of an uplink are name, "
+                  UPLINK_OPTION_NAMES);
     }
     char *name = ctx->error ? NULL : take_uplink_name(ctx, &s.options);
     if (name) {

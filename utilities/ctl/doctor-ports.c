@@ -273,6 +273,7 @@ check_uplinks(struct doctor *doctor, const char *bridge)
             doctor_report(doctor, DOCTOR_OK, "uplink", NULL,
                           "%s is up, on device %s", name,
                           probe_get_string(item, "device"));
+            doctor_check_fabric(doctor, name);
         } else {
             doctor_report(doctor, DOCTOR_FAIL, "uplink",
                           "correct that (\"rdma link\" lists the devices), or "
@@ -298,6 +299,7 @@ doctor_check_ports(struct doctor *doctor)
         item = find(doctor->show, "port", doctor->port);
         check_uplinks(doctor, probe_get_string(item, "bridge"));
         check_port(doctor, doctor->port);
+        doctor_check_copies(doctor, doctor->port);
         return;
     }
     check_uplinks(doctor, "");
@@ -307,6 +309,7 @@ doctor_check_ports(struct doctor *doctor)
 
         if (name[0]) {
             check_port(doctor, name);
+            doctor_check_copies(doctor, name);
             n++;
         }
     }

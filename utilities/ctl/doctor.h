@@ -99,6 +99,8 @@ void doctor_check_server(struct doctor *);
 void doctor_check_ports(struct doctor *);
 void doctor_check_code(struct doctor *, const char *port, long long int pid);
 void doctor_check_roce_uplink(struct doctor *, const struct json *uplink);
+void doctor_check_fabric(struct doctor *, const char *uplink);
+void doctor_check_copies(struct doctor *, const char *port);
 void doctor_check_tap(struct doctor *, const char *name,
                       const struct json *port);
 void doctor_check_limits(struct doctor *);

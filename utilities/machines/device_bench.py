@@ -7,11 +7,12 @@ import os
 import statistics
 import subprocess
 import sys
+import tempfile
 import time
 from pathlib import Path
 from typing import NamedTuple, Sequence
 
-from . import Failure, device_load, switch, usage
+from . import Failure, device_hca, device_load, switch, usage
 from .device_load import ON_ONE_HOST, PATHS, Load, Work
 
 DEFAULT_PATHS = ('memcpy', 'tcp')
@@ -34,16 +35,37 @@ def measure(load: Load, how: str) -> Figures:
     while (ns := load.run(n)[0]) < ROUND_S * 1e9 / 8:
         n *= 4
     n = int(n * ROUND_S * 1e9 / ns) + 1
+    before = load.totals
     with contextlib.ExitStack() as stack:
         uses = [stack.enter_context(usage.measure(pid)) for pid in load.pids]
         ns, n_interrupts = load.run(n)
     cpu_ns = sum(use.cpu_ns for use in uses) if how == 'free' else ns
+    if how == 'adapter':        # The guests' calls are in the same process.
+        cpu_ns = load.totals['cpu_ns'] - before['cpu_ns']
+        return Figures(n * 1e9 / ns, cpu_ns / n / 1e3, float('nan'),
+                       n_interrupts / n)
 
     # Counting slows each call, so it has a run of its own.
     n_counted = n // 3 + 1
     n_calls = usage.count_calls(load.pids, lambda: load.run(n_counted))
     return Figures(n * 1e9 / ns, cpu_ns / n / 1e3, n_calls / n_counted,
                    n_interrupts / n)
+
+
+def report(path: str, work: Work, rounds: dict[str, list[Figures]]) -> None:
+    """The ratios are to the last way of 'rounds'."""
+    for way, results in rounds.items():
+        is_plain = way in PATHS
+        median = Figures._make(map(statistics.median, zip(*results)))
+        ratio = statistics.median(ours.cpu_us / last.cpu_us for ours, last
+                                  in zip(results, [*rounds.values()][-1]))
+        print(ROW.format(
+            path, str(work), f'plain {way}' if is_plain else way,
+            '' if is_plain or way == 'stepped' else f'{median.rate:,.0f}',
+            f'{median.cpu_us:.2f}', f'{ratio:.2f}',
+            f'{median.calls:.2f}'.replace('nan', '?'),
+            '' if is_plain else f'{median.interrupts:.2f}').rstrip(),
+            flush=True)
 
 
 def compare(program: str, path: str, ports: list[switch.Port], work: Work,
@@ -55,17 +77,23 @@ def compare(program: str, path: str, ports: list[switch.Port], work: Work,
     for how in ways * n_rounds:
         with device_load.start([program], work, how, ports) as load:
             rounds[how].append(measure(load, how))
-    for how, results in rounds.items():
-        median = Figures._make(map(statistics.median, zip(*results)))
-        ratio = statistics.median(ours.cpu_us / plain.cpu_us for ours, plain
-                                  in zip(results, rounds[floor]))
-        print(ROW.format(
-            path, str(work), f'plain {how}' if how == floor else how,
-            f'{median.rate:,.0f}' if how == 'free' else '',
-            f'{median.cpu_us:.2f}', f'{ratio:.2f}',
-            f'{median.calls:.2f}'.replace('nan', '?'),
-            '' if how == floor else f'{median.interrupts:.2f}').rstrip(),
-            flush=True)
+    report(path, work, rounds)
+
+
+def compare_hca(program: str, device: str, works: list[Work],
+                n_rounds: int) -> None:
+    ports = device_hca.make_ports(device)
+    how = 'adapter' if device == device_hca.FAKE else 'free'
+    for work in works:
+        rounds: dict[str, list[Figures]] = {way: [] for way in device_hca.WAYS}
+        for way in [*rounds] * n_rounds:
+            device_hca.choose(ports, way)
+            with device_load.start([program], work, how, ports) as load:
+                if (way, how) == ('no copy', 'free'):
+                    device_hca.wait_pinned(load, work)
+                rounds[way].append(measure(load, how))
+                device_hca.check(ports, way)
+        report('hca', work, rounds)
 
 
 def measure_idle(program: str, path: str, ports: list[switch.Port],
@@ -103,10 +131,38 @@ def measure_busy(program: str, path: str, ports: list[switch.Port],
 SPECIAL_TESTS = {'idle': measure_idle, 'busy': measure_busy}
 
 
+def run_in_sandbox(bindir: Path, path: str) -> int:
+    """A real adapter's addresses are in this network namespace."""
+    network = 'loopback' if path.startswith('hca=') else 'namespaces'
+    with tempfile.TemporaryDirectory() as sysfs:
+        return subprocess.call(
+            [str(bindir / 'pvrdma-sandbox'), '--hosts=2',
+             f'--network={network}', *['--ethernet'] * (path == 'roce'), '--',
+             sys.executable, *sys.argv],
+            env={**os.environ, switch.INSIDE: path,
+                 **({'PVRDMA_SYSFS': sysfs} if path == 'hca' else {})})
+
+
+def check_hca(path: str, names: Sequence[str]) -> None:
+    device = path.partition('=')[2]
+    if set(names) & set(SPECIAL_TESTS):
+        raise Failure('path hca has no tests "idle" and "busy"; run those '
+                      'with another path')
+    if '=' in path and not Path('/sys/class/infiniband', device,
+                                'ports').exists():
+        raise Failure(f'there is no RDMA device "{device}"; "rdma link" lists '
+                      'the devices, and "hca" alone takes a simulated one')
+
+
 def run(bindir: Path, names: Sequence[str], n_rounds: int) -> int:
     program = str(bindir.parent / 'tests/bench/nvme-load')
+    paths = [one for one in PATHS if one in names] \
+        + [name for name in names if name.startswith('hca=')]
     tests = [SPECIAL_TESTS.get(name) or device_load.parse_work(name) for name
-             in [name for name in names if name not in PATHS] or DEFAULT_TESTS]
+             in [name for name in names if name not in paths] or DEFAULT_TESTS]
+    for path in paths:
+        if path.startswith('hca'):
+            check_hca(path, names)
     if not os.path.exists(program):
         raise Failure('the simulated guests are only in a build tree; run '
                       '"./quickstart build", and the pvrdma-bench of '
@@ -114,14 +170,14 @@ def run(bindir: Path, names: Sequence[str], n_rounds: int) -> int:
     if not switch.is_inside():
         print(ROW.format('path', 'work', 'devices', 'I/Os per s', 'CPU, us',
                          'ratio', 'calls', 'interrupts'), flush=True)
-        return max(bool(subprocess.call(
-            [str(bindir / 'pvrdma-sandbox'), '--hosts=2',
-             '--network=namespaces', *['--ethernet'] * (path == 'roce'), '--',
-             sys.executable, *sys.argv],
-            env={**os.environ, switch.INSIDE: path}))
-            for path in [one for one in PATHS if one in names]
-            or DEFAULT_PATHS)
+        return max(bool(run_in_sandbox(bindir, path))
+                   for path in paths or DEFAULT_PATHS)
     path = os.environ[switch.INSIDE]
+    if path.startswith('hca'):
+        compare_hca(program, path.partition('=')[2] or device_hca.FAKE,
+                    [test for test in tests if isinstance(test, Work)],
+                    n_rounds)
+        return 0
     ports = device_load.make_ports(path)
     for test in tests:
         if isinstance(test, Work):

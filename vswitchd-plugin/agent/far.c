@@ -10,6 +10,8 @@
 #include "agent/channel/channel.h"
 #include "agent/channel/far-channel.h"
 #include "agent/channel/far-direct.h"
+#include "agent/channel/far-transport.h"
+#include "agent/channel/uplink-proof.h"
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/dead-hosts.h"
 #include "agent/cluster/reported-hosts.h"
@@ -32,6 +34,7 @@
 #include "agent/stream/ipsec.h"
 #include "agent/ud/far-mcast.h"
 #include "agent/ud/far-resolve.h"
+#include "agent/uplink/uplinks.h"
 #include "agent/util/history.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
@@ -108,6 +111,9 @@ static const struct peer_message messages[] = {
     { "hca-qp", .channel = hca_relay_take_qp, .hca = true },
     { "hca-key", .channel = hca_relay_take_key, .hca = true },
     { "stale", .channel = hca_relay_take_stale, .hca = true },
+    { "transport-open", .channel = far_transport_handle_open },
+    { "transport-opened", .channel = far_transport_handle_opened },
+    { "transport-end", .channel = far_transport_handle_end },
     { "resolve", .host = far_resolve_handle_resolve },
     { "resolved", .host = far_resolve_handle_resolved },
     { "unwanted", .host = far_resolve_handle_unwanted },
@@ -237,7 +243,9 @@ reconnect(void)
 void
 far_run(void)
 {
-    ipsec_run();
+    if (ipsec_run() && uplinks_count()) {
+        registry_refresh_soon();
+    }
     if (own_address_run()) {
         reconnect();
     }
@@ -304,6 +312,7 @@ far_destroy(void)
     data_paths_clear();
     far_binding_clear();
     far_wish_clear();
+    uplink_proof_clear();
     far_mcast_clear();
     relay_close();
 }

@@ -14,6 +14,7 @@
 #include "agent/channel/channel.h"
 #include "agent/channel/direct.h"
 #include "agent/channel/far-hca.h"
+#include "agent/channel/far-transport.h"
 #include "agent/channel/native-channel.h"
 #include "agent/channel/roce-channel.h"
 #include "agent/cm/cm.h"
@@ -101,7 +102,7 @@ check_hello(const struct session *s, const struct port_msg_hello *msg,
     if (msg->magic != PORT_MSG_MAGIC) {
         return EPROTO;
     }
-    if (msg->version_min > PORT_MSG_VERSION
+    if (msg->version_min > PORT_MSG_VERSION_TRANSPORT
         || msg->version_max < PORT_MSG_VERSION) {
         return EPROTONOSUPPORT;
     }
@@ -155,12 +156,13 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
 
     s->greeted = true;
     s->hca = (hdr->flags & PORT_HELLO_HCA) != 0;
+    s->knows_transport = msg->version_max >= PORT_MSG_VERSION_TRANSPORT;
     s->resumes = (hdr->flags & PORT_HELLO_RESUMES) != 0;
     uuid_generate(&uuid);
     memcpy(s->ticket_id, &uuid, sizeof s->ticket_id);
     struct port_msg_hello_reply reply = {
         .magic = PORT_MSG_MAGIC,
-        .version = PORT_MSG_VERSION,
+        .version = MIN(msg->version_max, PORT_MSG_VERSION_TRANSPORT),
         .pins_slot = s->pins_slot,
         .session = s->id,
         .counters_rows = s->n_rows,
@@ -631,6 +633,7 @@ static const struct handler {
     { PORT_MSG_WANT_LANE, channel_handle_want_lane },
     { PORT_MSG_HCA_QP, hca_relay_handle_qp },
     { PORT_MSG_HCA_KEY, hca_relay_handle_key },
+    { PORT_MSG_TRANSPORT, far_transport_handle },
     { PORT_MSG_CM_LISTEN, cm_handle_listen },
     { PORT_MSG_CM_LOOKUP, cm_handle_lookup },
     { PORT_MSG_CM, cm_handle_message },

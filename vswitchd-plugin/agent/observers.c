@@ -17,6 +17,7 @@
 #include "agent/connect/marks.h"
 #include "agent/handlers.h"
 #include "agent/peer/relay.h"
+#include "agent/port/counters-page.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/report/live-paths.h"
@@ -93,6 +94,19 @@ channel_opened(const struct channel *c)
 }
 
 static void
+channel_transport_changed(const struct channel *c)
+{
+    const struct wish *w = NULL;
+
+    LIST_FOR_EACH (w, channel_node, &c->wishes) {
+        if (!w->from) {
+            counters_page_set_channel(w->session, w->qpn, c);
+        }
+    }
+    far_wish_channel_open(c);
+}
+
+static void
 channel_deserted(struct channel *c)
 {
     far_move_recheck(c);
@@ -154,6 +168,7 @@ observers_init(void)
     static const struct channel_observer channels = {
         .wants = channel_wanted,
         .opened = channel_opened,
+        .transport_changed = channel_transport_changed,
         .deserted = channel_deserted,
         .revoked = channel_revoked,
     };

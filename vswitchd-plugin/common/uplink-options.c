@@ -10,7 +10,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/host-features.h"
 #include "common/value.h"
+#include "packets.h"
 #include "smap.h"
 #include "util.h"
 
@@ -78,6 +80,49 @@ parse_dscp(const char *s, unsigned int *np)
     return true;
 }
 
+static bool
+parse_ip(const char *s, struct in6_addr *address)
+{
+    ovs_be32 ip = 0;
+
+    if (ip_parse(s, &ip)) {
+        in6_addr_set_mapped_ipv4(address, ip);
+        return true;
+    }
+    return ipv6_parse(s, address);
+}
+
+/* Is 's' an address, a subnet or "auto"?  Then stores it. */
+static bool
+parse_address(const char *s, struct uplink_options *o)
+{
+    char *address = xmemdup0(s, strcspn(s, "/"));
+    const char *slash = strchr(s, '/');
+    unsigned int most = strchr(address, ':') ? 128 : 32;
+    unsigned int n = most;
+
+    o->has_address = !value_is_word(s, "auto");
+
+    bool ok = !o->has_address
+              || (parse_ip(address, &o->address)
+                  && (!slash || parse_number(slash + 1, 0, most, &n)));
+    o->prefix = 128 - most + n;
+    free(address);
+    return ok;
+}
+
+/* Returns whether options:address, which 'o' has, names 'gid'. */
+bool
+uplink_options_match(const struct uplink_options *o, const uint8_t gid[16])
+{
+    for (unsigned int i = 0; i < o->prefix; i++) {
+        if ((gid[i / 8] ^ o->address.s6_addr[i / 8]) & 0x80 >> i % 8) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Stores option 'key' = 'value'.  Returns NULL, or a half sentence, constant,
  * that says what it must be; "" if there is no such option. */
 static const char *
@@ -102,6 +147,18 @@ parse_option(const char *key, const char *value, struct uplink_options *o)
             o->gid_index = n;
         } else {
             return "must be auto or a number from 0 to 255";
+        }
+    } else if (!strcmp(key, "address")) {
+        if (!parse_address(value, o)) {
+            return "must be auto, an IP address, or a subnet such as "
+                   "192.0.2.0/24";
+        }
+    } else if (!strcmp(key, "bypass-ipsec")) {
+        char *error = setting_parse_choice(value, &o->bypass_ipsec);
+
+        if (error) {
+            free(error);
+            return "must be auto, true or false";
         }
     } else if (!strcmp(key, "priority")) {
         if (!parse_number(value, 0, UINT16_MAX, &n)) {
@@ -150,11 +207,23 @@ uplink_options_parse(const char *uplink, const struct smap *args,
                               nodes[i]->key, must, nodes[i]->value);
         } else if (must) {
             error = xasprintf("%s: unknown option \"%s\"; an hca port takes "
-                              "device, port, gid-index, priority, "
-                              "traffic-class, service-level", uplink,
+                              "device, " UPLINK_OPTION_NAMES, uplink,
                               nodes[i]->key);
         }
     }
+    if (!error && o->has_address && o->gid_index != UPLINK_GID_AUTO) {
+        error = xasprintf("%s: options:address and options:gid-index both "
+                          "choose the GID; remove one of them", uplink);
+    }
     free(nodes);
     return error;
+}
+
+/* Returns the key of Host:features that an agent has if it knows 'key', or
+ * NULL if all know it. */
+const char *
+uplink_option_feature(const char *key)
+{
+    return !strcmp(key, "address") || !strcmp(key, "bypass-ipsec")
+           ? HOST_FEATURE_TRANSPORT : NULL;
 }

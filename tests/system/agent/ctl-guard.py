@@ -55,6 +55,8 @@ def older_agents():
         warned(words, too_old('h1', 'max-rate=1G'))
     warned('port-set s a max-qp=5 -- uplink-add s h2 roce offload=true')
     warned('uplink-add s h1 roce offload=true', too_old('h1', 'offload=true'))
+    warned('uplink-add s h2 mlx5_0 address=10.0.0.0/8 priority=1',
+           too_old('h2', 'address=10.0.0.0/8'))
     warned('switch-add-host s h3',
            too_old('h3', 'doorbells=polled, max-rate=1G'))
 

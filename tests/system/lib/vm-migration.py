@@ -258,7 +258,8 @@ def test_hca():
         with exact(guest, target):
             check_paths(guest, target, 'hca')
             assert guest.qemu.source.begin_log()
-            assert guest.paths() == {'tcp'}
+            guest.wait_for_io()
+            assert guest.paths() == {'hca'}
             guest.qemu.source.end_log()
             for _ in range(2):
                 check_paths(guest, target, 'hca')

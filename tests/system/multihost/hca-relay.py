@@ -434,6 +434,27 @@ def test_moved_gid():
     pair.close()
 
 
+def test_new_mtu_and_lid():
+    """Pairs leave a channel with old values, and new ones get the new."""
+    def put(path, text):
+        with open(path + ".new", "w", encoding="ascii") as out:
+            print(text, file=out)
+        os.rename(path + ".new", path)
+
+    have_uplinks()
+    for path, key, old, new in (
+            (device(1) + "/../../net/eth-hca1/mtu", "mtu", 1024, 512),
+            (device(1) + "/ports/1/lid", "peer_lid", 0, 9)):
+        pair = Pair()
+        channels = pair.join()
+        assert channels[1][key] == old, channels
+        put(path, 1000 if key == "mtu" else hex(new))
+        pair.expect_tcp()
+        channels = pair.another().join()
+        assert channels[1][key] == new, channels
+        pair.close()
+
+
 def wait_words(words):
     """Waits until both agents say so of their QP."""
     for host in ("h1", "h2"):

@@ -170,6 +170,12 @@ tunnel_dial(const char *ip OVS_UNUSED, uint16_t data_port OVS_UNUSED,
 }
 
 void
+far_transport_note_stream(struct channel *c OVS_UNUSED,
+                          unsigned int lane OVS_UNUSED)
+{
+}
+
+void
 far_channel_decide(const struct channel *c OVS_UNUSED,
                    struct path_decision *decision)
 {

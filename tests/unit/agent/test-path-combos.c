@@ -145,7 +145,7 @@ check_trace(const struct path_view *view, const struct path_port *src,
     struct path_decision traced;
     bool all_found = true;
 
-    size_t n = path_trace(view, src, gid_b[0], type, &traced, steps);
+    size_t n = path_trace(view, src, gid_b[0], type, NULL, &traced, steps);
     for (size_t i = 0; i < n; i++) {
         all_found = all_found && steps[i].found[0]
                     && steps[i].decided == (i == n - 1);

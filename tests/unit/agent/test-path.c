@@ -179,7 +179,7 @@ test_path_rate_limit(void)
         path_view_add(&view, &ports[1]);
 
         size_t n = path_trace(&view, &ports[0], ports[1].gids[0], PORT_QP_RC,
-                              &d, steps);
+                              NULL, &d, steps);
         for (size_t j = 0; j < n; j++) {
             is_explained = is_explained || strstr(steps[j].found, words);
         }

@@ -97,6 +97,7 @@ static const struct rule {
     { PORT_MSG_ROCE_DENIED, { 32, 0 }, { 0, 0 }, { false, false } },
     { PORT_MSG_RATE, { 0, 32 }, { 0, 0 }, { false, false } },
     { PORT_MSG_SOCKET, { 164, 164 }, { 1, 0 }, { false, false } },
+    { PORT_MSG_TRANSPORT, { 160, 160 }, { 0, 0 }, { false, false } },
     { PORT_MSG_ROCE_TAP, { 16, 0 }, { 1, 0 }, { false, false } },
     { PORT_MSG_HCA_AGAIN, { 0, sizeof(struct port_msg_hca_again) },
       { 0, 0 }, { false, false } },

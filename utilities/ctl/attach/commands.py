@@ -191,6 +191,8 @@ class Command:
                 f'{self.domain.name} down, and start it with virsh.  A reboot '
                 'within the guest is not enough.')
         self.lines += ram.losses(self.root)
+        if find_setting(self.options.settings, 'max-pinned') is None:
+            self.lines += ram.copies(self.root, self.port.name)
         if self.displacement:
             warn(f'{self.displacement}, so the device gets another address; '
                  "make the guest's network configuration name each NIC by its "

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""What a VM loses on this host when its RAM becomes shared."""
+"""What a VM loses on this host when its RAM is shared, or is not pinned."""
 import contextlib
 import re
 from pathlib import Path
@@ -8,9 +8,11 @@ from typing import Iterator
 from xml.dom.minidom import Element
 
 from . import xmltree
+from .port import ask_switch
 
 MM = Path('/sys/kernel/mm')
 SHMEM = 'transparent_hugepage/shmem_enabled'
+DEFAULT_PINNED_GIB = 1
 
 
 def setting(name: str) -> str:
@@ -35,3 +37,18 @@ def losses(domain: Element) -> Iterator[str]:
             and not xmltree.find(domain, 'memoryBacking/nosharepages')):
         yield ('KSM does not merge shared RAM, so the VM may take more of the '
                "host's memory than before.")
+
+
+def copies(domain: Element, port: str) -> Iterator[str]:
+    """Is for a port that vm-attach is given no max-pinned for."""
+    gib = -(-int(xmltree.get(domain, 'memory') or 0) >> 20)     # From KiB.
+    if gib <= DEFAULT_PINNED_GIB:
+        return
+    rows = ask_switch('--columns=name,type,options', 'list', 'Interface')
+    if (any(row['type'] == 'hca' for row in rows)
+            and not any(row['name'] == port and 'max-pinned' in row['options']
+                        for row in rows)):
+        yield ("The device copies the storage data that this host's adapter "
+               f'carries.  The setting max-pinned={gib}G saves that from '
+               '32 KiB on, and keeps all RAM of the VM allocated and out of '
+               'swap.')

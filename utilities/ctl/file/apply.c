@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/roce-options.h"
+#include "common/uplink-options.h"
 #include "common/value.h"
 #include "ctl/bare-names.h"
 #include "ctl/define.h"
@@ -110,8 +111,8 @@ write_uplink(struct ctl_context *ctx, const struct statement *s,
         ctl_error(ctx, "host %s has an uplink %s on switch %s too; choose "
                   "another name", s->host, s->name, row->switch_);
     } else if (!settings_are_options(&parts->settings)) {
-        ctl_error(ctx, "the settings of an uplink are device, port, "
-                  "gid-index, priority, traffic-class and service-level");
+        ctl_error(ctx, "the settings of an uplink are device, "
+                  UPLINK_OPTION_NAMES);
     }
     if (ctx->error || !settings_check_name(ctx, "an uplink", s->name)) {
         return NULL;

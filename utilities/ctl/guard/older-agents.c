@@ -13,8 +13,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/host-features.h"
 #include "common/port-options.h"
 #include "common/roce-options.h"
+#include "common/uplink-options.h"
 #include "ctl/guard/change.h"
 #include "ctl/pvctl.h"
 #include "db-ctl-base.h"
@@ -79,14 +81,17 @@ check_uplinks(const struct change *c, const struct pvrec_host *host,
     const struct smap_node *option;
 
     PVREC_UPLINK_DEFINITION_FOR_EACH (row, c->ctx->idl) {
+        bool is_roce = roce_options_are_defined(&row->options);
+
         if (!strcmp(row->host, host->name)
             && !strcmp(row->switch_, c->new->name)
-            && roce_options_are_defined(&row->options)
-            && (is_new || !smap_get(&c->old->roce_mtus, host->name)
+            && (is_new
+                || (is_roce && !smap_get(&c->old->roce_mtus, host->name))
                 || pvctl_column_is_written(
                     &row->header_, &pvrec_uplink_definition_col_options))) {
             SMAP_FOR_EACH (option, &row->options) {
-                if (lacks(host, roce_option_feature(option->key))) {
+                if (lacks(host, is_roce ? roce_option_feature(option->key)
+                                : uplink_option_feature(option->key))) {
                     add_setting(unknown, option);
                 }
             }
@@ -106,7 +111,7 @@ check_host(struct change *c, const struct pvrec_host *host)
         check_states(host, is_new ? NULL : &c->old->ports, &c->new->ports,
                      &unknown);
     }
-    if (smap_get(&c->new->roce_mtus, host->name)) {
+    if (lacks(host, HOST_FEATURE_TRANSPORT)) {
         check_uplinks(c, host, is_new, &unknown);
     }
 

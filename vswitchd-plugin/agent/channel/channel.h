@@ -55,6 +55,7 @@ struct channel {
     uint32_t id;                /* Unique in the agent's life. */
     uint8_t uuid[TICKET_ID_SIZE];       /* The same after a restart. */
     enum port_path path;
+    bool by_hca;                /* Path tcp: see far-transport.h. */
     bool loop;                  /* Both ends are one session. */
     bool native;                /* Its peers are no ports: native.h. */
     bool resumed;               /* Made by an earlier agent. */
@@ -80,6 +81,13 @@ struct channel {
     int loop_fd;                /* Loops: keeps the doorbell from looking
                                  * hung up.  -1: none. */
 };
+
+/* Returns the path that the bytes of 'c' take. */
+static inline enum port_path
+channel_get_path(const struct channel *c)
+{
+    return c->by_hca ? PORT_PATH_HCA : c->path;
+}
 
 char *channel_get(struct session *const sessions[2],
                   const uint8_t *const gids[2], enum port_path,
@@ -125,6 +133,9 @@ struct channel_observer {
 
     /* Our endpoint has received a channel to another host. */
     void (*opened)(const struct channel *);
+
+    /* An attempt of far-transport.h has succeeded, ended, or taken long. */
+    void (*transport_changed)(const struct channel *);
 
     /* The other host closed a channel of path hca that our QPs are still
      * leaving.  The callee may revoke it. */

@@ -10,6 +10,7 @@
 #include "agent/channel/channel-private.h"
 #include "agent/channel/far-channel.h"
 #include "agent/channel/far-stream.h"
+#include "agent/channel/far-transport.h"
 
 struct channel_far {
     char *host;
@@ -18,6 +19,7 @@ struct channel_far {
     uint8_t session[TICKET_ID_SIZE];
     bool driver;                /* Do we open its streams? */
     struct far_stream streams[PORT_CHANNEL_MAX_LANES];  /* By lane. */
+    struct far_transport transport;
     long long int since;        /* time_msec() when it was asked for. */
     long long int gone_at;      /* When its port's absence will count; 0: it
                                  * is there. */

@@ -12,6 +12,7 @@
 #include "agent/channel/far-channel-private.h"
 #include "agent/channel/far-hca.h"
 #include "agent/channel/far-held.h"
+#include "agent/channel/uplink-proof.h"
 #include "agent/cluster/refill.h"
 #include "agent/cluster/remote-ports.h"
 #include "agent/config/host-config.h"
@@ -373,6 +374,7 @@ far_channel_uninit(struct channel *c)
     struct channel_far *far = c->far;
 
     if (far) {
+        far_transport_uninit(c);
         for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
             far_stream_uninit(&far->streams[i]);
         }
@@ -393,6 +395,7 @@ far_channel_decide(const struct channel *c, struct path_decision *d)
                 c->ends[!far_own_side(c)].gid, PORT_QP_RC, d);
     if (d->path != PORT_PATH_NONE && !path_is_at(d->dst, c->far->host, NULL)) {
         d->path = PORT_PATH_NONE;
+        d->by_uplinks = false;
         ovs_strlcpy(d->reason, "the peer's port moved to another host",
                     sizeof d->reason);
         ovs_strlcpy(d->guest_reason, "the peer moved",
@@ -454,6 +457,7 @@ far_channel_run(void)
                            "the peer's port is gone from its host", false);
         } else {
             far_stream_run(c, now);
+            far_transport_run(c);
         }
     }
 }
@@ -479,6 +483,7 @@ far_channel_wait(void)
             poll_timer_wait_until(far->gone_at);
         }
         far_stream_wait(c);
+        far_transport_wait(c);
     }
 }
 
@@ -621,7 +626,9 @@ may_be_hca(const struct ends *e)
 
     path_decide_qp(registry_get_view(), &e->session->port->path, e->far.gid,
                    PORT_QP_RC, session_why_no_hca(e->session), &d);
-    return d.path == PORT_PATH_HCA;
+    return d.path == PORT_PATH_HCA
+           && !uplink_proof_check_ipsec(e->session->port->bridge, e->far.host,
+                                        true);
 }
 
 /* May 's' get a channel that only the other host wants? */
@@ -812,6 +819,7 @@ far_channel_handle_close(struct channel *c, const struct json *params)
     }
     char *reason = xasprintf("host %s: %s", c->far->host, get_reason(params));
 
+    far_transport_uninit(c);
     c->far->driver = false;     /* It knows: no need to tell it. */
     c->far->host[0] = '\0';
     channel_revoke(c, !strcmp(get_reason(params), PORT_REASON_PEER_FULL)

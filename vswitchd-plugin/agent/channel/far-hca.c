@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "agent/channel/far-channel-private.h"
+#include "agent/channel/uplink-proof.h"
 #include "agent/peer/far-json.h"
 #include "agent/peer/peers.h"
 #include "agent/port/registry.h"
@@ -34,8 +35,19 @@ set_uplink(struct channel_hca *hca, const struct uplink *u)
     hca->gid_index = u->state.gid_index;
     memcpy(hca->gid, u->state.gid, sizeof hca->gid);
     hca->lid = u->state.lid;
-    hca->mtu = u->state.mtu;
+    hca->mtu = hca->path_mtu = u->state.mtu;
     hca->qos = qos_of(u);
+}
+
+/* Returns the result of a probe that has passed for 'c', or NULL. */
+static const struct uplink_proof *
+proof_of(const struct channel *c)
+{
+    const struct uplink_proof *p
+        = c->far ? uplink_proof_get(far_own_session(c)->port->bridge,
+                                    c->far->host) : NULL;
+
+    return p && p->state == UPLINK_PROOF_PASSED ? p : NULL;
 }
 
 /* Makes 'c' one of path hca, by the uplink that is active now.  Returns NULL,
@@ -54,6 +66,11 @@ far_hca_init(struct channel *c)
         return xasprintf("this host has no uplink of %s that is up", bridge);
     }
     set_uplink(c->hca, u);
+
+    const struct uplink_proof *p = proof_of(c);
+    if (p) {
+        c->hca->path_mtu = p->mtu;
+    }
     return NULL;
 }
 
@@ -84,11 +101,11 @@ far_hca_put(const struct channel *c, struct json *json)
     json_object_put_string(json, "path", port_path_name(PORT_PATH_HCA));
     far_put_gid(json, "hca_gid", c->hca->gid);
     far_put_number(json, "hca_lid", c->hca->lid);
-    far_put_number(json, "hca_mtu", c->hca->mtu);
+    far_put_number(json, "hca_mtu", c->hca->path_mtu);
 }
 
-static bool
-is_path_mtu(uint32_t mtu)
+bool
+far_hca_is_path_mtu(uint32_t mtu)
 {
     return mtu >= 256 && mtu <= 4096 && !(mtu & (mtu - 1));
 }
@@ -103,7 +120,7 @@ far_hca_take(struct channel *c, const struct json *json)
     if (!far_get_gid(json, "hca_gid", c->hca->peer_gid)
         || !far_get_number(json, "hca_lid", UINT16_MAX, &lid)
         || !far_get_number(json, "hca_mtu", 4096, &mtu)
-        || !is_path_mtu(mtu)) {
+        || !far_hca_is_path_mtu(mtu)) {
         return false;
     }
     c->hca->peer_lid = lid;
@@ -121,7 +138,7 @@ far_hca_hand_over(struct channel *c)
     struct port_msg_hca_channel msg = {
         .channel = c->id,
         .side = side,
-        .mtu = MIN(hca->mtu, hca->peer_mtu),
+        .mtu = MIN(hca->path_mtu, hca->peer_mtu),
         .device_port = hca->port,
         .gid_index = hca->gid_index,
         .peer_lid = hca->peer_lid,
@@ -169,6 +186,16 @@ far_hca_get_problem(const struct channel *c)
             : NULL);
 }
 
+/* Returns true if 'u' carries 'c', which may be of any path. */
+bool
+far_hca_uses_uplink(const struct channel *c, const struct uplink *u)
+{
+    return c->by_hca
+           ? c->far->transport.lanes[0].uplink == uplink_get_digest(u)
+           : c->hca && u->configured && c->hca->port == u->options.port
+             && !strcmp(c->hca->device, u->options.device);
+}
+
 /* Another uplink. */
 
 /* Is an uplink in use now, but not as 'c' has it? */
@@ -178,11 +205,15 @@ is_replaced(const struct channel *c)
     const struct channel_hca *hca = c->hca;
     const struct uplink *u
         = uplinks_get_active(far_own_session(c)->port->bridge);
+    const struct uplink_proof *p = proof_of(c);
 
     return (u && hca->device[0]
             && (strcmp(u->options.device, hca->device)
                 || u->options.port != hca->port
                 || u->state.gid_index != hca->gid_index
+                || u->state.mtu != hca->mtu || u->state.lid != hca->lid
+                || (p && p->mtu < MIN(hca->path_mtu, hca->peer_mtu))
+                || uplink_proof_check_ipsec(u->bridge, c->far->host, true)
                 || memcmp(u->state.gid, hca->gid, sizeof hca->gid)));
 }
 
@@ -194,8 +225,8 @@ far_hca_follow_uplink(struct channel *c)
     if (!c->hca->stale && is_replaced(c)) {
         c->hca->stale = true;
         history_add("channel %"PRIu32" to host %s: %s is not the uplink in "
-                    "use any more, or has another GID", c->id, c->far->host,
-                    c->hca->device);
+                    "use any more, or has another GID, LID or MTU", c->id,
+                    c->far->host, c->hca->device);
         peers_send(c->far->host, "stale", far_channel_about(c));
     }
 }
@@ -247,5 +278,29 @@ far_hca_host_up(const char *host)
                 peers_send(host, "stale", far_channel_about(c));
             }
         }
+    }
+}
+
+/* Returns what an HCA for which a QP gave 'error' could not carry. */
+const char *
+far_hca_describe_error(int error)
+{
+    switch (error) {
+    case EMSGSIZE:
+        return "a message is larger than the HCA takes";
+    case EOPNOTSUPP:
+        return "the HCA has no memory windows, scattered regions or atomic "
+               "operations as this QP uses them";
+    case ENOMEM:
+        return "the HCA has no room: no queue pairs, or no more memory may be "
+               "pinned (options:max-pinned, ulimit -l)";
+    case EAGAIN:
+        return "the kernel gives this program no more queue pairs or regions "
+               "of the HCA (rdma.max of its cgroup)";
+    case EINVAL:
+        return "the HCA has no queue pairs with as many pieces a request, or "
+               "as many inline bytes, or refuses the QP's other attributes";
+    default:
+        return "the HCA could not carry this QP";
     }
 }

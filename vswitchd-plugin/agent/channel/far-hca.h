@@ -17,7 +17,7 @@
  *
  * A channel stays by the two uplinks that it began with, and by their GIDs.
  * When a host takes another one, since that one is down or a better one is up,
- * or an address came back with another GID index, its agent says so
+ * or has another GID index, MTU or LID, its agent says so
  * ("stale"): the QPs leave by tcp, and come to a channel by the new one.
  *
  * Place: far-channel.c for channels of this path. */
@@ -30,6 +30,7 @@
 #include "wire/port-msg-hca.h"
 
 struct channel;
+struct uplink;
 
 /* What a channel of path hca has besides. */
 struct channel_hca {
@@ -42,6 +43,7 @@ struct channel_hca {
     uint8_t gid[16];
     uint16_t lid;
     uint16_t mtu;
+    uint16_t path_mtu;          /* Less if the fabric loses such packets. */
     uint16_t qos;               /* PORT_HCA_QOS, as the endpoint was told. */
     /* Of the other's. */
     uint8_t peer_gid[16];
@@ -65,5 +67,8 @@ void far_hca_host_up(const char *host);
 const char *far_hca_get_problem(const struct channel *);
 void far_hca_follow_uplink(struct channel *);
 void far_hca_follow_qos(struct channel *);
+bool far_hca_uses_uplink(const struct channel *, const struct uplink *);
+bool far_hca_is_path_mtu(uint32_t);
+const char *far_hca_describe_error(int error);
 
 #endif /* agent/channel/far-hca.h */

@@ -75,7 +75,8 @@ has_wrong_stream(const struct channel *c, unsigned int lane)
     const struct far_stream *s = &c->far->streams[lane];
 
     return (!s->direct.in_use && s->relayed != is_to_be_relayed(c))
-           || far_direct_is_outdated(c, lane);
+           || far_direct_is_outdated(c, lane)
+           || c->far->transport.lanes[lane].is_outdated;
 }
 
 /* An earlier agent opened 'c'.  Our endpoint has a stream for each lane, or
@@ -248,6 +249,7 @@ hand_over(struct channel *c, unsigned int lane, int fd, uint32_t generation,
         port_msg_init(&msg.hdr, PORT_MSG_STREAM, sizeof msg, 0);
         msg.hdr.flags = far_stream_get_flags(c, lane);
         session_send(far_own_session(c), &msg, sizeof msg, &guest_fd, 1);
+        far_transport_note_stream(c, lane);
     }
     if (guest_fd != fd) {
         close(guest_fd);

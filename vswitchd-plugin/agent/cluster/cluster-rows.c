@@ -21,6 +21,7 @@
 #include "agent/port/port.h"
 #include "agent/uplink/roce-uplinks.h"
 #include "agent/uplink/uplinks.h"
+#include "common/host-features.h"
 #include "openvswitch/shash.h"
 #include "ovsdb-idl.h"
 #include "ovsdb/pvrdma-idl.h"
@@ -220,6 +221,7 @@ set_uplink(const struct pvrec_uplink *row, const struct uplink *u)
     if (u->reason) {
         smap_add(&options, "reason", u->reason);
     }
+    smap_add_format(&options, "digest", "%"PRIu32, uplink_get_digest(u));
     pvrec_uplink_set_name(row, u->name);
     pvrec_uplink_set_gid(row, gid);
     pvrec_uplink_set_link_layer(row, u->state.link_layer
@@ -313,6 +315,7 @@ sync_host(const struct rows *rows, const struct host_config *hc,
     smap_add(&features, "paths", "memcpy hca tcp");
     smap_add(&features, "ports-in-use", "true");
     smap_add(&features, "turns", "true");
+    smap_add(&features, HOST_FEATURE_TRANSPORT, "true");
     witness_add_features(&features);
     realise_add_features(&features);
     roce_uplinks_add_features(&features);
@@ -430,6 +433,8 @@ fill_options(const struct port *port, struct smap *options)
     }
     if (port_may_use_hca(port)) {
         smap_add(options, "hca", "trusted");
+    } else if (port_is_trusted_with_hca(port)) {
+        smap_add(options, "hca", "transport");
     }
     if (port->limit.rate) {
         smap_add_format(options, "max-rate", "%"PRIu64, port->limit.rate);

@@ -431,6 +431,7 @@ add_port(const struct pvrec_port_binding *binding,
         .host = &host->path, .hw_version = binding->hw_version,
         .native_ids = !strcmp(binding->ids, "native"),
         .hca_trusted = !strcmp(smap_get_def(options, "hca", ""), "trusted"),
+        .hca_limited = !strcmp(smap_get_def(options, "hca", ""), "transport"),
         .is_limited = smap_get(options, "max-rate"),
         .pin = (pin ? pin->path
                 : policy_path_from_string(smap_get_def(options, "pin", ""))),

@@ -5,6 +5,7 @@
 
 #include "agent/cluster/remote-uplinks.h"
 
+#include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -43,11 +44,19 @@ add_uplink(struct remote_host *host, const struct pvrec_uplink *row)
 {
     bool up = !strcmp(row->state, "up");
     size_t n = host->path.n_uplinks++;
+    struct in6_addr gid = IN6ADDR_ANY_INIT;
 
+    inet_pton(AF_INET6, row->gid, &gid);
     host->uplinks = xrealloc(host->uplinks, (n + 1) * sizeof *host->uplinks);
     host->uplinks[n] = (struct path_uplink) {
         .name = xstrdup(row->name), .bridge = xstrdup(row->switch_),
         .up = up,
+        .fabric = hca_fabric_of(!strcmp(row->link_layer, "infiniband")
+                                ? HCA_LINK_INFINIBAND : HCA_LINK_ETHERNET,
+                                gid.s6_addr),
+        .mtu = row->mtu >= 256 && row->mtu <= 4096 && IS_POW2(row->mtu)
+               ? row->mtu : 256,
+        .digest = smap_get_uint(&row->options, "digest", 0),
         .reason = up ? NULL
                   : xstrdup(smap_get_def(&row->options, "reason",
                                          "its host does not say why")),

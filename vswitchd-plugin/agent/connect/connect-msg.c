@@ -107,6 +107,7 @@ connect_handle_connect(struct session *s, const struct port_msg_hdr *hdr,
     w->gid_index = msg->gid_index;
     w->qp_type = msg->qp_type;
     w->binding = msg->binding;
+    w->is_kernels = msg->hdr.flags & PORT_CONNECT_KERNEL;
     w->claimed = msg->channel;
     w->travels = msg->hdr.flags & PORT_CONNECT_TRAVELS && !w->claimed;
     wish_set_state(w, w->claimed ? WISH_CLAIMED : WISH_PENDING, "%s",

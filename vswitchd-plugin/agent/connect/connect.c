@@ -10,6 +10,8 @@
 
 #include "agent/channel/channel.h"
 #include "agent/channel/far-channel.h"
+#include "agent/channel/far-transport.h"
+#include "agent/channel/uplink-proof.h"
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/dead-hosts.h"
 #include "agent/connect/far-move.h"
@@ -297,8 +299,7 @@ connect_evaluate(struct wish *w, bool asked)
         return;
     }
     memcpy(w->gid, port->id.gids[w->gid_index], 16);
-    path_decide_qp(registry_get_view(), &port->path, w->peer_gid, w->qp_type,
-                   wish_why_no_hca(w), &d);
+    far_wish_decide(w, &d);
     w->rule = d.rule;
     if (w->claimed) {
         path_decision_keep(&d);
@@ -361,8 +362,7 @@ recheck_bound(struct wish *w)
     if (!peer && !cluster_is_complete()) {
         return;
     }
-    path_decide_qp(registry_get_view(), &port->path, w->peer_gid, w->qp_type,
-                   wish_why_no_hca(w), &d);
+    far_wish_decide(w, &d);
     bool same_gid = (w->gid_index < port->id.n_gids
                      && !memcmp(w->gid, port->id.gids[w->gid_index], 16));
     if (same_gid && d.answer == PORT_ANSWER_WAITING) {
@@ -438,6 +438,9 @@ recheck_channels(void)
         const struct session *b = c->ends[1].session;
         struct path_decision d;
 
+        if (c->far) {
+            far_transport_recheck(c);
+        }
         if (c->path == PORT_PATH_HCA && far_move_recheck(c)) {
             continue;
         } else if (c->far && cluster_is_complete()) {
@@ -491,6 +494,7 @@ connect_note_left(void)
 void
 connect_recheck(void)
 {
+    uplink_proof_recheck();
     recheck_channels();
     recheck_wishes(false);
     recheck_channels();         /* Some may have lost all wishes. */

@@ -69,6 +69,23 @@ get_channel(struct wish *w, enum port_path path)
     return c && (path != PORT_PATH_HCA || !far_hca_get_problem(c)) ? c : NULL;
 }
 
+/* Has the uplinks probed for 'w', which is bound, or carry its channel if it
+ * cannot be offloaded for now.  Returns true unless it must wait for a probe
+ * before it is offloaded. */
+static bool
+use_uplinks(const struct wish *w, const struct path_decision *d)
+{
+    struct channel *c = w->channel;
+
+    if (!c->far || c->path != PORT_PATH_TCP || !far_wish_can_transport(w)) {
+        return true;
+    }
+    if (d->by_uplinks && (d->path == PORT_PATH_TCP || w->back.n_left)) {
+        far_transport_want(c, FAR_TRANSPORT_CARRY);
+    }
+    return far_transport_want(c, FAR_TRANSPORT_PROBE);
+}
+
 /* Decides anew about 'w', which is bound to a QP of another host.  Returns
  * true if it, and its peer, are to be on another channel as they run: that is
  * seen to. */
@@ -76,13 +93,14 @@ bool
 far_move_pair(struct wish *w, const struct path_decision *d)
 {
     enum port_path path = wanted(w, d);
+    bool is_proved = use_uplinks(w, d);
 
     if (path == PORT_PATH_NONE
         || !path_is_at(d->dst, w->far_host, w->far_port)) {
         far_back_stop(w);
         return false;
     }
-    if (path == PORT_PATH_HCA && !far_back_is_due(w)) {
+    if (path == PORT_PATH_HCA && (!far_back_is_due(w) || !is_proved)) {
         return true;            /* Later. */
     }
     if (far_channel_drives(w->far_host)) {
@@ -156,20 +174,13 @@ is_between(const struct wish *w, const struct channel *c)
                       TICKET_ID_SIZE);
 }
 
-static void
-decide(const struct wish *w, struct path_decision *d)
-{
-    path_decide_qp(registry_get_view(), &w->session->port->path, w->peer_gid,
-                   w->qp_type, wish_why_no_hca(w), d);
-}
-
 /* Decides anew about 'w', which is bound to a QP of another host. */
 void
 far_move_again(struct wish *w)
 {
     struct path_decision d;
 
-    decide(w, &d);
+    far_wish_decide(w, &d);
     far_move_pair(w, &d);
 }
 
@@ -187,7 +198,7 @@ far_move_channel_open(const struct channel *c)
         struct path_decision d;
 
         if (is_between(w, c) && w->channel != c) {
-            decide(w, &d);
+            far_wish_decide(w, &d);
             if (wanted(w, &d) == c->path) {
                 far_move_pair(w, &d);
             }
@@ -202,7 +213,7 @@ go(struct wish *w, struct channel *c)
     const char *old = port_path_name(w->channel->path);
     struct path_decision d;
 
-    decide(w, &d);
+    far_wish_decide(w, &d);
     if (w->channel->path == PORT_PATH_HCA) {
         far_back_note_left(w);
     } else {

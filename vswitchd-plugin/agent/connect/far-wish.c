@@ -11,6 +11,7 @@
 
 #include "agent/channel/far-channel-private.h"
 #include "agent/channel/far-held.h"
+#include "agent/channel/uplink-proof.h"
 #include "agent/cluster/logical-ports.h"
 #include "agent/connect/connect.h"
 #include "agent/connect/far-binding.h"
@@ -47,6 +48,7 @@ struct far_wish {
     uint32_t qp_type;
     uint32_t binding;           /* As struct wish's. */
     bool hca;                   /* Can it take an HCA? */
+    bool transport;             /* Can its endpoint use one as a transport? */
     bool travels;               /* As struct wish's. */
     bool claims;                /* It is bound to 'channel' since before. */
     uint8_t channel[TICKET_ID_SIZE];
@@ -109,12 +111,24 @@ held_channel(const struct wish *w)
             : w->state == WISH_BOUND ? w->channel : NULL);
 }
 
+/* Returns why 'w' is not to be offloaded to a port of another host, for this
+ * host's part; or NULL. */
+static const char *
+why_no_offload(const struct wish *w)
+{
+    return w->is_kernels ? "the QP is of a guest's kernel"
+           : !w->far_host ? NULL
+           : uplink_proof_check_ipsec(w->session->port->bridge, w->far_host,
+                                      true);
+}
+
 static void
 send_wish(const struct wish *w)
 {
     const struct channel *c = held_channel(w);
     struct json *json = far_end_encode(w->session, w->gid);
-    bool hca = !w->no_hca && !w->travels && !session_why_no_hca(w->session);
+    bool hca = !w->no_hca && !w->travels && !session_why_no_hca(w->session)
+               && !why_no_offload(w);
 
     json_object_put_string(json, "switch", w->session->port->bridge);
     far_put_number(json, "qpn", w->qpn);
@@ -124,6 +138,8 @@ send_wish(const struct wish *w)
     far_put_number(json, "binding", w->binding);
     json_object_put(json, "travels", json_boolean_create(w->travels));
     json_object_put(json, "hca", json_boolean_create(hca));
+    json_object_put(json, "transport", json_boolean_create(
+        w->session->knows_transport && !session_why_no_hca(w->session)));
     if (c && c->far) {
         far_put_bytes(json, "channel", c->uuid, sizeof c->uuid);
     }
@@ -157,14 +173,74 @@ far_wish_unbound(const struct wish *w, const char *reason, bool travels)
     }
 }
 
+/* Deciding. */
+
+/* Returns what the other host has said of the peer of 'w', or NULL. */
+static const struct far_wish *
+find_peer(const struct wish *w)
+{
+    return w->far_host ? far_wish_lookup(w->far_host, w->session->port->bridge,
+                                         w->far_port, w->peer_qpn) : NULL;
+}
+
 /* Can an HCA carry the far end of 'w', as far as the other host said? */
 bool
 far_wish_peer_can_hca(const struct wish *w)
 {
-    const struct far_wish *fw
-        = w->far_host ? far_wish_lookup(w->far_host, w->session->port->bridge,
-                                        w->far_port, w->peer_qpn) : NULL;
+    const struct far_wish *fw = find_peer(w);
+
     return fw && fw->hca;
+}
+
+/* Can the endpoints of 'w' and its peer probe the uplinks, and use them as a
+ * transport?  Those of release 0.4.0 cannot. */
+bool
+far_wish_can_transport(const struct wish *w)
+{
+    const struct far_wish *fw = find_peer(w);
+
+    return fw && fw->transport && session_may_use_transport(w->session);
+}
+
+/* Returns what keeps HCAs from serving 'w'.  A failed probe counts only for a
+ * bound pair: a new one has the fabric probed again. */
+struct path_obstacles
+far_wish_get_obstacles(const struct wish *w)
+{
+    const struct channel *c = w->state == WISH_BOUND && w->channel->far
+                              ? w->channel : NULL;
+    const char *bridge = w->session->port->bridge;
+    const struct far_wish *fw = find_peer(w);
+    struct path_obstacles qp = { .no_hca = wish_why_no_hca(w),
+                                 .no_offload = why_no_offload(w) };
+
+    if (!qp.no_offload && fw && !fw->hca && !(c && c->hca)) {
+        qp.no_offload = "an HCA cannot carry the peer's QP";
+    }
+    if (!session_may_use_transport(w->session) || (fw && !fw->transport)) {
+        qp.no_transport = "an end is of an older release, or may not use an "
+                          "HCA";
+    } else if (w->far_host) {
+        qp.no_transport = uplink_proof_check_ipsec(bridge, w->far_host, false);
+        if (c && uplink_proof_get_state(bridge, w->far_host)
+                 == UPLINK_PROOF_FAILED) {
+            qp.no_offload = UPLINK_PROOF_FAILURE;
+        }
+        if (c && !qp.no_transport) {
+            qp.no_transport = far_transport_get_problem(c);
+        }
+    }
+    return qp;
+}
+
+/* Decides the path of 'w', wherever its peer is. */
+void
+far_wish_decide(const struct wish *w, struct path_decision *d)
+{
+    const struct path_obstacles qp = far_wish_get_obstacles(w);
+
+    path_decide_pair(registry_get_view(), &w->session->port->path, w->peer_gid,
+                     w->qp_type, &qp, d);
 }
 
 /* Matching. */
@@ -181,9 +257,7 @@ name_each_other(const struct wish *w, const struct far_wish *fw)
 bool
 far_wish_is_being_bound(const struct wish *w)
 {
-    const struct far_wish *fw
-        = w->far_host ? far_wish_lookup(w->far_host, w->session->port->bridge,
-                                        w->far_port, w->peer_qpn) : NULL;
+    const struct far_wish *fw = find_peer(w);
 
     return fw && !fw->claims && name_each_other(w, fw)
            && w->answer == PORT_ANSWER_WAITING
@@ -230,7 +304,7 @@ match_claims(struct wish *w, const struct far_wish *fw)
         join(w, fw, c);
         send_wish(w);           /* The other end may wait for it. */
         far_move_again(w);      /* The uplink may have gone meanwhile. */
-    } else if (same && w->state == WISH_BOUND && fw->hca) {
+    } else if (same && w->state == WISH_BOUND && (fw->hca || fw->transport)) {
         far_move_again(w);      /* See offer_hca(). */
     } else if (!same && w->state == WISH_CLAIMED && !fw->claims) {
         static const char reason[] = "the peer's QP is not bound any more";
@@ -246,19 +320,30 @@ match_claims(struct wish *w, const struct far_wish *fw)
     }
 }
 
-/* Decides the path of 'w' and 'fw', which both ends have to be able to
- * take. */
-static void
-decide_pair(const struct wish *w, const struct far_wish *fw,
-            struct path_decision *d)
-{
-    const char *no_hca = wish_why_no_hca(w);
+static void send_answer(const struct far_wish *, enum port_answer,
+                        const char *guest_reason, const char *reason);
 
-    if (!no_hca && !fw->hca) {
-        no_hca = "an HCA cannot carry the peer's QP";
+/* Returns true if 'w' and 'fw', for which 'd' wants the uplinks, are not to be
+ * bound to the tcp channel 'c' yet. */
+static bool
+awaits_uplinks(struct wish *w, const struct far_wish *fw, struct channel *c,
+               const struct path_decision *d, bool asked)
+{
+    static const char refusal[] = "policy demands a path that there is not";
+
+    if (far_transport_want(c, d->path == PORT_PATH_HCA
+                              ? FAR_TRANSPORT_PROBE : FAR_TRANSPORT_CARRY)) {
+        return false;
     }
-    path_decide_qp(registry_get_view(), &w->session->port->path, w->peer_gid,
-                   w->qp_type, no_hca, d);
+
+    const char *problem = d->pinned ? far_transport_get_problem(c) : NULL;
+    if (problem && (asked || w->answer != PORT_ANSWER_REFUSED)) {
+        wish_answer(w, PORT_ANSWER_REFUSED, asked, refusal, problem);
+    }
+    if (problem) {
+        send_answer(fw, PORT_ANSWER_REFUSED, refusal, problem);
+    }
+    return d->pinned || (!w->travels && far_transport_holds_pairs(c));
 }
 
 /* 'w', pending, and 'fw' name each other. */
@@ -273,7 +358,7 @@ match(struct wish *w, const struct far_wish *fw, bool asked)
         return;                 /* It will open and bind. */
     }
     struct path_decision d;
-    decide_pair(w, fw, &d);
+    far_wish_decide(w, &d);
     if (d.path != PORT_PATH_TCP && d.path != PORT_PATH_HCA) {
         wish_answer(w, PORT_ANSWER_REFUSED, asked,
                     d.guest_reason[0] ? d.guest_reason
@@ -281,9 +366,15 @@ match(struct wish *w, const struct far_wish *fw, bool asked)
         return;
     }
     w->rule = d.rule;
+
+    bool by_endpoints = d.by_uplinks && far_wish_can_transport(w)
+                        && (d.path == PORT_PATH_TCP
+                            || uplink_proof_get_state(fw->bridge, fw->end.host)
+                               != UPLINK_PROOF_PASSED);
     struct channel *c;
-    char *problem = far_channel_get(w->session, w->gid, &fw->end, d.path, &c);
-    if (c) {
+    char *problem = far_channel_get(w->session, w->gid, &fw->end,
+                                    by_endpoints ? PORT_PATH_TCP : d.path, &c);
+    if (c && !(by_endpoints && awaits_uplinks(w, fw, c, &d, asked))) {
         far_binding_ask(fw->end.host, c, w->qpn, w->peer_qpn, fw->binding);
     } else if (problem) {
         wish_answer(w, PORT_ANSWER_REFUSED, asked,
@@ -402,6 +493,7 @@ parse_wish(const char *host, const struct json *params, struct far_wish *fw)
     fw->claims = far_get_bytes(params, "channel", fw->channel,
                                sizeof fw->channel);
     fw->hca = far_get_bool(params, "hca");
+    fw->transport = far_get_bool(params, "transport");
     far_get_number(params, "binding", CHAN_MAX_BINDING, &fw->binding);
     return fw->bridge && far_end_decode(&fw->end, host, params)
            && far_get_number(params, "qpn", 0xffffff, &fw->qpn)
@@ -630,7 +722,9 @@ far_wish_handle_bound(struct wish *w, struct channel *c,
 {
     bool travelled = w->travels;
 
-    accept_binding(w, c);
+    if (accept_binding(w, c) && far_wish_can_transport(w)) {
+        far_move_again(w);      /* A probe may have passed meanwhile. */
+    }
     offer_hca(w, travelled);
 }
 

@@ -9,6 +9,7 @@
 
 #include "agent/channel/far-channel-private.h"
 #include "agent/channel/far-hca.h"
+#include "agent/channel/uplink-proof.h"
 #include "agent/connect/connect.h"
 #include "agent/connect/far-move.h"
 #include "agent/connect/native.h"
@@ -88,6 +89,7 @@ note_left(struct wish *w, const struct channel *c, uint32_t state,
 {
     if (state == PORT_HCA_QP_LEFT && w->channel == c
         && (!goal || goal == c->id)) {
+        uplink_proof_doubt(w->session->port->bridge, c->far->host);
         far_back_note_lost(w);
         far_move_again(w);
     }

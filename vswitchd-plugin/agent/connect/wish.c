@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "agent/channel/channel.h"
+#include "agent/channel/far-hca.h"
 #include "agent/connect/far-wish.h"
 #include "agent/port/counters-page.h"
 #include "agent/port/denials.h"
@@ -61,35 +62,11 @@ wish_peer_port(const struct wish *w)
             : w->channel && w->channel->native ? "native endpoint" : "?");
 }
 
-/* Returns what an HCA for which a QP gave 'error' could not carry. */
-static const char *
-describe_hca_error(int error)
-{
-    switch (error) {
-    case EMSGSIZE:
-        return "a message is larger than the HCA takes";
-    case EOPNOTSUPP:
-        return "the HCA has no memory windows, scattered regions or atomic "
-               "operations as this QP uses them";
-    case ENOMEM:
-        return "the HCA has no room: no queue pairs, or no more memory may be "
-               "pinned (options:max-pinned, ulimit -l)";
-    case EAGAIN:
-        return "the kernel gives this program no more queue pairs or regions "
-               "of the HCA (rdma.max of its cgroup)";
-    case EINVAL:
-        return "the HCA has no queue pairs with as many pieces a request, or "
-               "as many inline bytes, or refuses the QP's other attributes";
-    default:
-        return "the HCA could not carry this QP";
-    }
-}
-
 /* Returns why an HCA cannot carry 'w', a constant, or NULL if it can. */
 const char *
 wish_why_no_hca(const struct wish *w)
 {
-    return (w->no_hca ? describe_hca_error(w->hca_error)
+    return (w->no_hca ? far_hca_describe_error(w->hca_error)
             : w->back.lost ? "this QP lost the HCA a short while ago"
             : w->travels ? "an HCA would execute twice what this QP repeats"
             : session_why_no_hca(w->session));

@@ -54,6 +54,7 @@ struct wish {
     uint32_t gid_index;
     uint8_t gid[16];            /* The session's, by 'gid_index'. */
     uint8_t qp_type;            /* enum port_qp_type. */
+    bool is_kernels;            /* PORT_CONNECT_KERNEL. */
     uint8_t binding;            /* The endpoint's number for it; 0: none. */
     uint32_t claimed;           /* Channel's id, WISH_CLAIMED only. */
     uint64_t order;             /* Grows with each new wish. */

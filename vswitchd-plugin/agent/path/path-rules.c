@@ -448,10 +448,10 @@ decide_native_hca(struct path_query *q, struct path_decision *d)
                       "address: remove options:companion, start the VM "
                       "without --tap, and give it another NIC for ordinary "
                       "traffic", src->name);
-    } else if (q->no_hca || src->vm_no_hca) {
+    } else if (q->qp.no_hca || src->vm_no_hca) {
         return refuse_native(q, d, ENODEV,
                       "native endpoints are reached by an HCA: %s",
-                      q->no_hca ? q->no_hca : src->vm_no_hca);
+                      q->qp.no_hca ? q->qp.no_hca : src->vm_no_hca);
     }
     return choose(q, d, PORT_PATH_HCA, "native endpoint, by uplink %s",
                   uplink->name);
@@ -534,35 +534,43 @@ is_limited(const struct path_query *q, char *why, size_t size)
     return port->is_limited;
 }
 
-/* Can an HCA carry this?  If not, says why in 'why'. */
-static bool
+/* Returns the kind of channel by which the uplinks can carry this:
+ * PORT_PATH_HCA to offload it, PORT_PATH_TCP as its transport, or
+ * PORT_PATH_NONE.  Unless it is the first, says why in 'why'. */
+static enum port_path
 hca_can(const struct path_query *q, char *why, size_t size)
 {
     const struct path_port *ports[] = { q->src, q->dst };
+    enum hca_fabric fabrics[2];
+    const char *reason;
 
     for (size_t i = 0; i < ARRAY_SIZE(ports); i++) {
-        const char *reason;
+        const struct path_uplink *uplink = usable_uplink(ports[i], &reason);
 
-        if (!usable_uplink(ports[i], &reason)) {
+        if (!uplink) {
             snprintf(why, size, "the host of %s (%s) %s", ports[i]->name,
                      host_name(ports[i]), reason);
-            return false;
-        } else if (is_limited(q, why, size)) {
-            return false;
-        } else if (!ports[i]->hca_trusted) {
+            return PORT_PATH_NONE;
+        } else if (!ports[i]->hca_trusted && !ports[i]->hca_limited) {
             snprintf(why, size, "%s may not use the HCA "
                      "(options:hca=trusted lets it)", ports[i]->name);
-            return false;
+            return PORT_PATH_NONE;
         }
+        fabrics[i] = uplink->fabric;
     }
-    if (q->qp_type == PORT_QP_UD) {
-        snprintf(why, size, "UD between ports does not use an HCA");
-        return false;
-    } else if (q->no_hca) {
-        snprintf(why, size, "%s", q->no_hca);
-        return false;
+    reason = q->qp_type == PORT_QP_UD ? "UD between ports does not use an HCA"
+             : path_compare_fabrics(fabrics[0], fabrics[1]);
+    if (reason) {
+        snprintf(why, size, "%s", reason);
+        return PORT_PATH_NONE;
     }
-    return true;
+    reason = q->qp.no_hca ? q->qp.no_hca : q->qp.no_offload;
+    if (reason) {
+        snprintf(why, size, "%s", reason);
+    } else if (!is_limited(q, why, size)) {
+        return PORT_PATH_HCA;
+    }
+    return q->qp.no_transport ? PORT_PATH_NONE : PORT_PATH_TCP;
 }
 
 /* Returns the host at the other end of a tunnel; NULL: there is none. */
@@ -608,7 +616,8 @@ rule_pinned(struct path_query *q, struct path_decision *d)
 {
     const struct path_port *src = q->src, *dst = q->dst;
     const struct path_port *by = src->pin ? src : dst;
-    char why[160];
+    enum port_path path = by->pin;
+    char why[256];
     const char *why_tcp;
 
     if (!by->pin) {
@@ -630,8 +639,12 @@ rule_pinned(struct path_query *q, struct path_decision *d)
     } else if (by->pin == PORT_PATH_HCA && is_limited(q, why, sizeof why)) {
         found(q, "pvrdma-path=hca of %s gives way: %s", by->pinned_by, why);
         return false;
-    } else if (by->pin == PORT_PATH_HCA && !hca_can(q, why, sizeof why)) {
-        return refuse_pin(q, d, by, why);
+    } else if (by->pin == PORT_PATH_HCA) {
+        path = hca_can(q, why, sizeof why);
+        if (!path) {
+            return refuse_pin(q, d, by, why);
+        }
+        d->by_uplinks = true;
     } else if (by->pin == PORT_PATH_TCP && !tcp_can(q, &why_tcp)) {
         /* For the moment: that is to cut nobody off. */
         return refuse(q, d, PORT_ANSWER_WAITING,
@@ -640,7 +653,7 @@ rule_pinned(struct path_query *q, struct path_decision *d)
                       by->pinned_by, why_tcp);
     }
     d->pinned = true;
-    return choose(q, d, by->pin, "pinned by pvrdma-path of %s",
+    return choose(q, d, path, "pinned by pvrdma-path of %s",
                   by->pinned_by);
 }
 
@@ -659,13 +672,19 @@ rule_same_host(struct path_query *q, struct path_decision *d)
 static bool
 rule_both_uplinks(struct path_query *q, struct path_decision *d)
 {
-    char why[160];
+    char why[256];
+    const char *why_tcp;
+    enum port_path path = hca_can(q, why, sizeof why);
 
-    if (!hca_can(q, why, sizeof why)) {
+    if (!path || (path == PORT_PATH_TCP && !tcp_can(q, &why_tcp))) {
         found(q, "%s", why);
         return false;
     }
-    return choose(q, d, PORT_PATH_HCA, "both hosts have an uplink");
+    d->by_uplinks = true;
+    return path == PORT_PATH_HCA
+           ? choose(q, d, path, "both hosts have an uplink")
+           : choose(q, d, path, "both hosts have an uplink, which is only a "
+                    "transport: %s", why);
 }
 
 static bool

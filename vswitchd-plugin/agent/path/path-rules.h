@@ -28,7 +28,7 @@ struct path_query {
     const struct path_native *native;   /* ...this. */
     const uint8_t *gid;                 /* Destination, or NULL. */
     enum port_qp_type qp_type;
-    const char *no_hca;         /* Why this QP cannot take one, or NULL. */
+    struct path_obstacles qp;
     char gid_string[INET6_ADDRSTRLEN];
     struct path_step *step;             /* Traced: to be filled.  Or NULL. */
 };

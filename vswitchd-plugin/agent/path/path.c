@@ -287,8 +287,20 @@ path_decide_qp(const struct path_view *view, const struct path_port *src,
                const uint8_t dst_gid[16], enum port_qp_type qp_type,
                const char *no_hca, struct path_decision *d)
 {
+    const struct path_obstacles qp = { .no_hca = no_hca,
+                                       .no_transport = no_hca };
+
+    path_decide_pair(view, src, dst_gid, qp_type, &qp, d);
+}
+
+/* The same for a QP that an HCA may serve in one way and not in the other. */
+void
+path_decide_pair(const struct path_view *view, const struct path_port *src,
+                 const uint8_t dst_gid[16], enum port_qp_type qp_type,
+                 const struct path_obstacles *qp, struct path_decision *d)
+{
     struct path_query q = { .view = view, .src = src, .gid = dst_gid,
-                            .qp_type = qp_type, .no_hca = no_hca };
+                            .qp_type = qp_type, .qp = *qp };
 
     ask_rules(&q, d, NULL);
 }
@@ -327,16 +339,42 @@ path_decide_ports(const struct path_port *src, const struct path_port *dst,
 }
 
 /* As path_decide(), and tells what each rule that was asked found.  Returns
- * the number of 'steps' filled; the last one decided. */
+ * the number of 'steps' filled; the last one decided.  'no_uplinks' says why
+ * the uplinks are of no use between ports, or is NULL. */
 size_t
 path_trace(const struct path_view *view, const struct path_port *src,
            const uint8_t dst_gid[16], enum port_qp_type qp_type,
-           struct path_decision *d, struct path_step steps[PATH_MAX_STEPS])
+           const char *no_uplinks, struct path_decision *d,
+           struct path_step steps[PATH_MAX_STEPS])
 {
-    struct path_query q = { .view = view, .src = src, .gid = dst_gid,
-                            .qp_type = qp_type };
+    struct path_query q = {
+        .view = view, .src = src, .gid = dst_gid, .qp_type = qp_type,
+        .qp = { .no_offload = no_uplinks, .no_transport = no_uplinks },
+    };
 
     return ask_rules(&q, d, steps);
+}
+
+/* Returns the uplink that 'host' uses for 'bridge', or NULL if none is up. */
+const struct path_uplink *
+path_host_get_uplink(const struct path_host *host, const char *bridge)
+{
+    for (size_t i = 0; i < host->n_uplinks; i++) {
+        if (host->uplinks[i].up && !strcmp(host->uplinks[i].bridge, bridge)) {
+            return &host->uplinks[i];
+        }
+    }
+    return NULL;
+}
+
+/* Returns why uplinks on 'a' and 'b' cannot reach each other, or NULL. */
+const char *
+path_compare_fabrics(enum hca_fabric a, enum hca_fabric b)
+{
+    return a == b ? NULL
+           : a == HCA_FABRIC_INFINIBAND || b == HCA_FABRIC_INFINIBAND
+           ? "one uplink is on InfiniBand and the other on Ethernet"
+           : "one uplink has an IPv4 address and the other an IPv6 address";
 }
 
 /* Is 'p', which may be NULL, on another host? */

@@ -39,6 +39,11 @@ struct path_uplink {
     const char *bridge;         /* The switch. */
     bool up;
     const char *reason;         /* Why it is down, or NULL. */
+    enum hca_fabric fabric;
+
+    /* Of another host's alone. */
+    uint16_t mtu;               /* Path MTU, bytes. */
+    uint32_t digest;            /* uplink_get_digest() at its host. */
 
     /* Of this host's alone. */
     const char *device;
@@ -76,6 +81,7 @@ struct path_port {
                                  * native endpoint. */
     bool roce_v1;               /* Its GIDs are for RoCE v1. */
     bool hca_trusted;           /* Its guests may open the uplink's device. */
+    bool hca_limited;           /* The same, but only as a transport. */
     bool is_limited;            /* It has a rate limit in force. */
     unsigned int vm_version;    /* PVRDMA version that its VM uses; 0: there is
                                  * no VM, or it has not said. */
@@ -120,10 +126,20 @@ struct path_decision {
     int error;                  /* With REFUSED: errno for it, or 0. */
     enum port_path held_path;   /* With WAITING: the path of connections that
                                  * exist, if only new ones are held back. */
+    bool by_uplinks;            /* Between ports: with PORT_PATH_HCA, and with
+                                 * a PORT_PATH_TCP channel that the HCAs are to
+                                 * carry as its transport. */
     bool pinned;                /* Policy demands it. */
     const char *rule;           /* Name of the rule that decided. */
     char reason[256];           /* A sentence for the operator, with remedy. */
     char guest_reason[PORT_MSG_REASON_SIZE];    /* Names no other port. */
+};
+
+/* Why an HCA cannot serve one QP.  NULL stands for no obstacle. */
+struct path_obstacles {
+    const char *no_hca;         /* It cannot execute the QP's requests. */
+    const char *no_offload;     /* The same, if the peer is a port. */
+    const char *no_transport;   /* It cannot carry the QP's channel. */
 };
 
 /* What one rule found, for the trace. */
@@ -145,6 +161,9 @@ void path_view_visit_gids(const struct path_view *, bool with_ports,
                           void (*visit)(void *aux, const uint8_t gid[16]),
                           void *aux);
 
+const struct path_uplink *path_host_get_uplink(const struct path_host *,
+                                               const char *bridge);
+const char *path_compare_fabrics(enum hca_fabric, enum hca_fabric);
 const struct hca_gid *path_uplink_find_gid(const struct path_uplink *,
                                            const struct path_port *,
                                            const uint8_t gid[16]);
@@ -155,6 +174,9 @@ void path_decide(const struct path_view *, const struct path_port *src,
 void path_decide_qp(const struct path_view *, const struct path_port *src,
                     const uint8_t dst_gid[16], enum port_qp_type,
                     const char *no_hca, struct path_decision *);
+void path_decide_pair(const struct path_view *, const struct path_port *src,
+                      const uint8_t dst_gid[16], enum port_qp_type,
+                      const struct path_obstacles *, struct path_decision *);
 void path_decide_ports(const struct path_port *src,
                        const struct path_port *dst, enum port_qp_type,
                        struct path_decision *);
@@ -165,7 +187,7 @@ bool path_is_at(const struct path_port *, const char *host, const char *port);
 void path_decision_keep(struct path_decision *);
 size_t path_trace(const struct path_view *, const struct path_port *src,
                   const uint8_t dst_gid[16], enum port_qp_type,
-                  struct path_decision *,
+                  const char *no_uplinks, struct path_decision *,
                   struct path_step steps[PATH_MAX_STEPS]);
 
 #endif /* agent/path/path.h */

@@ -239,7 +239,7 @@ counters_page_set_channel(struct session *s, uint32_t qpn,
         uint32_t row = lease->row + (qpn - lease->first);
 
         count_row(s, row);
-        s->seen[row].path = c->path;
+        s->seen[row].path = channel_get_path(c);
         s->seen[row].channel = c->id;
     }
 }

@@ -455,6 +455,7 @@ port_update_state(struct port *port, const struct path_host *host)
         .native_any = port->policy.native_any,
         .roce_v1 = port->id.gid_type == PORT_GID_ROCE_V1,
         .hca_trusted = port_may_use_hca(port),
+        .hca_limited = port->limit.rate && port_is_trusted_with_hca(port),
         .is_limited = port->limit.rate != 0,
         .pin = pin ? pin->path : port->policy.pin,
         .pinned_by = pin ? pin->by : port->policy.pinned_by,

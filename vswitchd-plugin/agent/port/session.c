@@ -257,13 +257,26 @@ session_is_trusted_vm(const struct session *s)
     return s->vm && has_vm_user(s);
 }
 
-/* Returns whether the operator lets 's' open an HCA. */
+static bool
+is_trusted_with_hca(const struct session *s)
+{
+    return s->port->options.hca_trusted
+           || (session_is_trusted_vm(s) && port_lends_hca_to_vm(s->port));
+}
+
+/* Returns whether the operator lets 's' offload QPs to an HCA. */
 bool
 session_may_use_hca(const struct session *s)
 {
-    return !s->port->limit.rate
-           && (s->port->options.hca_trusted
-               || (session_is_trusted_vm(s) && port_lends_hca_to_vm(s->port)));
+    return !s->port->limit.rate && is_trusted_with_hca(s);
+}
+
+/* Returns whether 's' can and may use an HCA as a transport, where it keeps to
+ * a rate limit. */
+bool
+session_may_use_transport(const struct session *s)
+{
+    return s->hca && s->knows_transport && s->paces && is_trusted_with_hca(s);
 }
 
 /* Returns why 's' cannot use an HCA even if its port may, a constant, or NULL

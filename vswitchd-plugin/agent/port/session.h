@@ -65,6 +65,8 @@ struct session {
     /* State. */
     bool greeted;               /* HELLO done. */
     bool hca;                   /* Can it open RDMA devices? */
+    bool knows_transport;       /* It speaks PORT_MSG_VERSION_TRANSPORT. */
+    uint64_t ram_size;          /* Bytes of its VM by its own word, or 0. */
     bool resumes;               /* It has tickets of an earlier agent. */
     bool marks;                 /* It knows execution marks. */
     bool direct;                /* It makes and takes direct copies. */
@@ -132,6 +134,7 @@ void session_wait(void);
 bool session_may_hold_tcp(const struct session *);
 bool session_is_trusted_vm(const struct session *);
 bool session_may_use_hca(const struct session *);
+bool session_may_use_transport(const struct session *);
 const char *session_why_no_hca(const struct session *);
 size_t session_count(void);
 struct session *session_lookup(uint32_t id);

@@ -9,10 +9,12 @@
 #include <stdlib.h>
 #include <sys/resource.h>
 
+#include "agent/channel/uplink-proof.h"
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/remote-hosts.h"
 #include "agent/port/port.h"
 #include "agent/port/registry.h"
+#include "agent/port/session.h"
 #include "agent/report/report-private.h"
 #include "agent/uplink/uplinks.h"
 #include "common/appctl.h"
@@ -64,6 +66,20 @@ put_native(struct json *native, const struct port *port)
                            path_check_native(&port->path, &d) ? "" : d.reason);
 }
 
+/* Adds the RAM of the VM of 'port', if the uplink carries the VM's traffic and
+ * max-pinned does not cover that. */
+static void
+put_copying(struct json *copying, const struct port *port)
+{
+    const struct session *s = NULL;
+
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        if (s->ram_size > port->options.max_pinned) {
+            put_int(copying, port->name, s->ram_size);
+        }
+    }
+}
+
 static void
 run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
            const char *argv[] OVS_UNUSED, void *aux OVS_UNUSED)
@@ -71,6 +87,7 @@ run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
     struct json *json = json_object_create();
     struct json *native = json_object_create();
     struct json *pinning = json_object_create();
+    struct json *copying = json_object_create();
     struct json *admitted = json_object_create();
     struct json *defined = json_object_create();
     const struct port *port;
@@ -87,7 +104,9 @@ run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
             && port->path.up) {
             put_native(native, port);
         }
-        if (port->path.hca_trusted && uplinks_get_active(port->bridge)) {
+        if (port_is_trusted_with_hca(port)
+            && uplinks_get_active(port->bridge)) {
+            put_copying(copying, port);
             json_object_put(pinning, port->name, json_boolean_create(true));
         }
     }
@@ -105,6 +124,8 @@ run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
     json_object_put(json, "native", native);
     json_object_put(json, "natives_admitted", admitted);
     json_object_put(json, "pinning", pinning);
+    json_object_put(json, "copying", copying);
+    json_object_put(json, "uplink_peers", uplink_proof_report());
     put_descriptors(json);
 
     char *text = json_to_string(json, JSSF_SORT);

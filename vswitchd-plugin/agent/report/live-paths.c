@@ -52,8 +52,8 @@ key_of(const struct channel *c)
         peer = far_channel_get_port(c);
         /* Others may have names with what separates ours. */
         return peer && strcmp(port, peer) < 0 && !strchr(peer, '\t')
-               ? make_key(s->port->bridge, port, peer, port_path_name(c->path))
-               : NULL;
+               ? make_key(s->port->bridge, port, peer,
+                          port_path_name(channel_get_path(c))) : NULL;
     } else if (!s || !c->ends[1].session) {
         return NULL;
     }

@@ -12,6 +12,7 @@
 
 #include "agent/channel/channel.h"
 #include "agent/channel/far-hca.h"
+#include "agent/channel/uplink-proof.h"
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/definitions.h"
 #include "agent/cluster/realise.h"
@@ -106,7 +107,11 @@
     METRIC(UPLINK_QPS, "uplink_connected_qps",                              \
            "Queue pairs on the uplink.")                                    \
     METRIC(UPLINK_PINNED, "uplink_pinned_bytes",                            \
-           "Memory pinned on the uplink's device.")
+           "Memory pinned on the uplink's device.")                         \
+    METRIC(PROBE_FAILED, "uplink_peer_unreachable",                         \
+           "1 if the last probe of the uplink to the host has failed.")     \
+    METRIC(PROBE_MTU, "uplink_peer_mtu_bytes",                              \
+           "The path MTU of the last probe to the host, if that passed.")
 
 enum metric {
 #define METRIC(ID, NAME, HELP) M_##ID,
@@ -230,7 +235,7 @@ put_sessions(struct page *page, const struct port *port)
         pinned += pins_get_bytes(s);
         HMAP_FOR_EACH (w, node, &s->wishes) {
             if (w->state == WISH_BOUND) {
-                n_connected[w->channel->path]++;
+                n_connected[channel_get_path(w->channel)]++;
             }
         }
     }
@@ -308,15 +313,33 @@ put_port(struct page *page, struct port *port)
 }
 
 static void
+put_proofs(struct page *page, const struct uplink *uplink)
+{
+    const struct remote_host *host = NULL;
+    size_t length = page->labels.length;
+
+    REMOTE_HOST_FOR_EACH (host) {
+        const struct uplink_proof *p = uplink_proof_get(uplink->bridge,
+                                                        host->name);
+
+        if (p) {
+            ds_truncate(&page->labels, length);
+            add_label(page, "host", host->name);
+            put(page, M_PROBE_FAILED, p->state == UPLINK_PROOF_FAILED);
+            put(page, M_PROBE_MTU,
+                p->state == UPLINK_PROOF_PASSED ? p->mtu : 0);
+        }
+    }
+}
+
+static void
 put_uplink(struct page *page, const struct uplink *uplink)
 {
     uint64_t n_channels = 0, n_qps = 0;
     const struct channel *c;
 
     HMAP_FOR_EACH (c, id_node, channel_get_all()) {
-        if (uplink->configured && c->hca
-            && c->hca->port == uplink->options.port
-            && !strcmp(c->hca->device, uplink->options.device)) {
+        if (far_hca_uses_uplink(c, uplink)) {
             n_channels++;
             n_qps += ovs_list_size(&c->wishes);
         }
@@ -331,6 +354,9 @@ put_uplink(struct page *page, const struct uplink *uplink)
     put(page, M_UPLINK_CHANNELS, n_channels);
     put(page, M_UPLINK_QPS, n_qps);
     put(page, M_UPLINK_PINNED, report_get_pinned(uplink));
+    if (uplinks_get_active(uplink->bridge) == uplink) {
+        put_proofs(page, uplink);
+    }
 }
 
 static void

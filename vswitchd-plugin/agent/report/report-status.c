@@ -144,7 +144,7 @@ port_status(const struct port *port)
         n_mrs += mrs;
         HMAP_FOR_EACH (w, node, &s->wishes) {
             if (w->state == WISH_BOUND) {
-                n_bound[w->channel->path]++;
+                n_bound[channel_get_path(w->channel)]++;
             }
         }
     }
@@ -172,10 +172,7 @@ uses_uplink(const struct session *s, const struct uplink *u)
     const struct channel_end *end;
 
     LIST_FOR_EACH (end, node, &s->ends) {
-        const struct channel_hca *hca = end->channel->hca;
-
-        if (hca && hca->port == u->options.port
-            && !strcmp(hca->device, u->options.device)) {
+        if (far_hca_uses_uplink(end->channel, u)) {
             return true;
         }
     }

@@ -64,6 +64,9 @@ format_path(const struct json *qp, struct ds *ds)
     if (get_string(qp, "reason")[0]) {
         ds_put_format(ds, ": %s", get_string(qp, "reason"));
     }
+    if (get(qp, "hca_kind")) {
+        ds_put_format(ds, " (%s)", get_string(qp, "hca_kind"));
+    }
 }
 
 /* The destinations of a UD QP, as further lines. */

@@ -84,8 +84,8 @@ type_name(unsigned int type)
 const char *
 report_path_name(const struct channel *c)
 {
-    return (far_channel_is_relayed(c) ? "tcp (relayed)"
-            : port_path_name(c->path));
+    return (far_channel_is_relayed(c) && !c->by_hca ? "tcp (relayed)"
+            : port_path_name(channel_get_path(c)));
 }
 
 static const char *
@@ -121,6 +121,12 @@ put_wish(struct json *json, const struct wish *w)
             json_object_put_string(json, "peer_host", w->far_host);
         }
         put_int(json, "channel", w->channel->id);
+        if (channel_get_path(w->channel) == PORT_PATH_HCA && w->channel->far
+            && !w->from) {
+            json_object_put_string(json, "hca_kind",
+                                   w->channel->by_hca
+                                   ? "transport" : "offload");
+        }
     } else {
         path_decide(registry_get_view(), &w->session->port->path,
                     w->peer_gid, w->qp_type, &d);
@@ -591,7 +597,8 @@ report_channels(const struct port *only)
         c = sorted[i];
         count_carried(c);
         put_int(json, "channel", c->id);
-        json_object_put_string(json, "path", port_path_name(c->path));
+        json_object_put_string(json, "path",
+                               port_path_name(channel_get_path(c)));
         json_object_put(json, "ends",
                         json_array_create_2(end_to_json(c, 0),
                                             end_to_json(c, 1)));

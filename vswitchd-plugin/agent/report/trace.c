@@ -12,7 +12,9 @@
 #include "agent/channel/channel.h"
 #include "agent/channel/direct.h"
 #include "agent/channel/far-channel.h"
+#include "agent/channel/uplink-proof.h"
 #include "agent/cluster/remote-ports.h"
+#include "agent/connect/far-wish.h"
 #include "agent/connect/wish.h"
 #include "agent/path/path.h"
 #include "agent/port/registry.h"
@@ -148,6 +150,41 @@ parse_arguments(int argc, const char *argv[], struct trace *t)
     return error ? error : parse_destination(words[1], t);
 }
 
+/* Deciding. */
+
+/* Returns what is known of the uplinks toward the destination, or NULL. */
+static const struct uplink_proof *
+get_proof(const struct trace *t)
+{
+    return path_is_far(t->decision.dst)
+           ? uplink_proof_get(t->src->bridge, t->decision.dst->host->name)
+           : NULL;
+}
+
+static void
+decide(struct trace *t)
+{
+    const struct path_view *view = registry_get_view();
+    struct path_decision *d = &t->decision;
+
+    path_decide(view, &t->src->path, t->gid, t->qp_type, d);
+
+    const struct uplink_proof *p = get_proof(t);
+    const char *no_uplinks
+        = !p ? NULL : p->state == UPLINK_PROOF_FAILED ? UPLINK_PROOF_FAILURE
+          : uplink_proof_check_ipsec(p->bridge, p->host,
+                                     d->path == PORT_PATH_HCA);
+    t->n_steps = path_trace(view, &t->src->path, t->gid, t->qp_type,
+                            no_uplinks, d, t->steps);
+}
+
+static enum port_path
+get_verdict(const struct trace *t)
+{
+    return t->decision.path && t->decision.by_uplinks ? PORT_PATH_HCA
+                                                      : t->decision.path;
+}
+
 /* Output. */
 
 static bool
@@ -190,7 +227,7 @@ is_relayed(const struct trace *t)
 {
     const struct path_decision *d = &t->decision;
 
-    return d->path == PORT_PATH_TCP && path_is_far(d->dst)
+    return get_verdict(t) == PORT_PATH_TCP && path_is_far(d->dst)
            && gets_relays(t->src, d->dst);
 }
 
@@ -232,10 +269,14 @@ put_direct(const struct trace *t, struct ds *ds)
 static const char *
 why_elsewhere(const struct trace *t, const struct wish *w)
 {
-    return (t->decision.path == PORT_PATH_HCA && w->no_hca
-            && w->state == WISH_BOUND
-            && path_is_at(t->decision.dst, w->far_host, w->far_port)
-            ? wish_why_no_hca(w) : NULL);
+    if (get_verdict(t) != PORT_PATH_HCA || w->state != WISH_BOUND
+        || !path_is_at(t->decision.dst, w->far_host, w->far_port)) {
+        return NULL;
+    }
+    return w->no_hca ? wish_why_no_hca(w)
+           : channel_get_path(w->channel) == PORT_PATH_HCA ? NULL
+           : session_why_no_hca(w->session) ? session_why_no_hca(w->session)
+           : far_wish_get_obstacles(w).no_transport;
 }
 
 /* Adds the queue pairs that take another path to 'ds' or, if that is NULL, to
@@ -249,7 +290,9 @@ put_others(const struct trace *t, struct ds *ds, struct json *array)
     LIST_FOR_EACH (s, node, &t->src->sessions) {
         HMAP_FOR_EACH (w, node, &s->wishes) {
             const char *why = why_elsewhere(t, w);
-            const char *path = why ? port_path_name(w->channel->path) : NULL;
+            const char *path = !why ? NULL
+                               : w->channel->by_hca ? "hca (transport)"
+                               : port_path_name(w->channel->path);
 
             if (why && ds) {
                 ds_put_format(ds, "but qp 0x%x by %s: %s\n", w->qpn, path,
@@ -294,10 +337,16 @@ format_text(const struct trace *t)
         escape_format(&ds, "    %s%s\n", s->found,
                       s->decided ? "  <- decides" : "");
     }
+    if (get_proof(t)) {
+        char *text = uplink_proof_describe(get_proof(t));
+
+        ds_put_format(&ds, "\nuplinks: %s", text);
+        free(text);
+    }
     ds_put_format(&ds, "\nverdict: %s (%s)\n",
                   d->path == PORT_PATH_NONE ? "no path"
                   : is_relayed(t) ? "tcp (relayed)"
-                  : port_path_name(d->path), d->rule);
+                  : port_path_name(get_verdict(t)), d->rule);
     put_direct(t, &ds);
     put_others(t, &ds, NULL);
     if (vm_problem(t)) {
@@ -332,7 +381,11 @@ format_json(const struct trace *t)
     json_object_put_string(top, "gid", t->gid_string);
     json_object_put_string(top, "qp_type", qp_type_name(t->qp_type));
     json_object_put(top, "steps", steps);
-    json_object_put_string(top, "path", port_path_name(d->path));
+    json_object_put_string(top, "path", port_path_name(get_verdict(t)));
+    if (get_proof(t)) {
+        json_object_put(top, "uplinks", json_string_create_nocopy(
+            uplink_proof_describe(get_proof(t))));
+    }
     json_object_put(top, "relayed", json_boolean_create(is_relayed(t)));
     if (find_direct_peer(t)) {
         json_object_put(top, "direct", json_boolean_create(
@@ -370,8 +423,7 @@ run_trace(struct unixctl_conn *conn, int argc, const char *argv[],
         free(error);
         return;
     }
-    t.n_steps = path_trace(registry_get_view(), &t.src->path, t.gid,
-                           t.qp_type, &t.decision, t.steps);
+    decide(&t);
     char *text = t.as_json ? format_json(&t) : format_text(&t);
     appctl_reply(conn, text);
     free(text);

@@ -165,10 +165,12 @@ ipsec_init(void)
     }
 }
 
-void
+/* Returns true if the number of policies has changed. */
+bool
 ipsec_run(void)
 {
     int error = fd < 0 ? EAGAIN : 0;
+    size_t n = hmap_count(&policies);
 
     while (!error) {
         error = receive();
@@ -176,6 +178,7 @@ ipsec_run(void)
     if (error != EAGAIN) {
         give_up(error);
     }
+    return hmap_count(&policies) != n;
 }
 
 void

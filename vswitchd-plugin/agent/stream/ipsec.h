@@ -23,7 +23,7 @@
 #include <stdint.h>
 
 void ipsec_init(void);
-void ipsec_run(void);
+bool ipsec_run(void);
 void ipsec_wait(void);
 
 bool ipsec_is_known(void);

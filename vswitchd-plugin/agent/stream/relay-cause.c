@@ -89,20 +89,27 @@ relay_cause_configure(const struct host_config *hc)
     relay_cause_forget();
 }
 
-static enum relay_cause
-of_host(const char *name)
+/* Returns RELAY_IPSEC if IPsec covers the tunnel to the host 'name',
+ * RELAY_IPSEC_UNKNOWN, or RELAY_NO_CAUSE. */
+enum relay_cause
+relay_cause_of_ipsec(const char *name)
 {
-    if (!config || config->direct_streams == SETTING_FALSE) {
-        return RELAY_SETTING;
-    }
-    if (config->direct_streams == SETTING_TRUE || ipsec_is_unused()) {
+    if (ipsec_is_unused()) {
         return RELAY_NO_CAUSE;
     }
 
     const struct remote_host *host = remote_host_lookup(name);
-    return !host || !ipsec_is_known() ? RELAY_IPSEC_UNKNOWN
+    return !config || !host || !ipsec_is_known() ? RELAY_IPSEC_UNKNOWN
            : ipsec_covers(host->encap_ip, config->encap_port, host->data_port)
            ? RELAY_IPSEC : RELAY_NO_CAUSE;
+}
+
+static enum relay_cause
+of_host(const char *name)
+{
+    return !config || config->direct_streams == SETTING_FALSE ? RELAY_SETTING
+           : config->direct_streams == SETTING_TRUE ? RELAY_NO_CAUSE
+           : relay_cause_of_ipsec(name);
 }
 
 /* Returns what keeps any program on 'port' from direct streams to 'host'. */

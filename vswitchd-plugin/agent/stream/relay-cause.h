@@ -50,6 +50,7 @@ const struct relay_explanation *relay_cause_explain(enum relay_cause);
 enum relay_cause relay_cause_from_errno(int error);
 
 void relay_cause_configure(const struct host_config *);
+enum relay_cause relay_cause_of_ipsec(const char *name);
 enum relay_cause relay_cause_of_port(const struct port *, const char *host);
 enum relay_cause relay_cause_of_session(const struct session *,
                                         const char *host);

@@ -5,6 +5,7 @@
 
 #include "agent/uplink/hca-state.h"
 
+#include <arpa/inet.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -118,19 +119,53 @@ use_gid(const struct gid_entry *entry, uint8_t index, struct hca_state *state)
     state->has_gid = true;
 }
 
-/* How good 'entry' is for reaching other hosts: those that routers carry
- * before those that they do not. */
-static int
-rank_gid(const struct gid_entry *entry, enum hca_link_layer link_layer)
+enum hca_fabric
+hca_fabric_of(enum hca_link_layer link_layer, const uint8_t gid[16])
 {
     static const uint8_t ipv4[12] = { [10] = 0xff, [11] = 0xff };
-    bool v2 = !strcmp(entry->type, "RoCE v2");
-    bool link_local = entry->raw[0] == 0xfe && (entry->raw[1] & 0xc0) == 0x80;
 
-    if (link_layer == HCA_LINK_INFINIBAND) {
+    return link_layer == HCA_LINK_INFINIBAND ? HCA_FABRIC_INFINIBAND
+           : memcmp(gid, ipv4, sizeof ipv4) ? HCA_FABRIC_IPV6
+           : HCA_FABRIC_IPV4;
+}
+
+static bool
+is_link_local(const uint8_t gid[16])
+{
+    return gid[0] == 0xfe && (gid[1] & 0xc0) == 0x80;
+}
+
+static bool
+has_home(const struct hca_state *state)
+{
+    return !is_all_zeros(state->home.gid, sizeof state->home.gid);
+}
+
+/* Returns how good 'entry' is for reaching other hosts, or -1 if the uplink
+ * must not use it.  GIDs that routers carry come before the others. */
+static int
+rank_gid(const struct gid_entry *entry, const struct uplink_options *options,
+         const struct hca_state *state)
+{
+    enum hca_fabric fabric = hca_fabric_of(state->link_layer, entry->raw);
+    bool is_home = !memcmp(entry->raw, state->home.gid, sizeof entry->raw);
+    bool v2 = !strcmp(entry->type, "RoCE v2");
+
+    if (options->has_address) {
+        if (!uplink_options_match(options, entry->raw)) {
+            return -1;
+        }
+    } else if (fabric == HCA_FABRIC_INFINIBAND) {
         return 1;
+    } else if (has_home(state) && !is_home
+               && (strcmp(entry->netdev, state->home.netdev)
+                   || is_link_local(entry->raw)
+                   || fabric != hca_fabric_of(state->link_layer,
+                                              state->home.gid))) {
+        return -1;
     }
-    return v2 * 4 + !link_local * 2 + !memcmp(entry->raw, ipv4, sizeof ipv4);
+    return is_home * 8 + v2 * 4 + !is_link_local(entry->raw) * 2
+           + (fabric == HCA_FABRIC_IPV4);
 }
 
 /* Returns the VLAN that a test's 'sysfs' gives 'netdev', which the kernel does
@@ -185,16 +220,18 @@ read_vlan(const char *sysfs, const char *netdev, const struct hca_state *last,
 }
 
 /* Reads the GID table of the port whose directory is 'dir', and uses its entry
- * 'wanted', or the best one.  'last' and 'turn' are as for
+ * that 'options' name, or the best one.  'last' and 'turn' are as for
  * hca_state_read(). */
 static void
-read_gid_table(const char *sysfs, const char *dir, int wanted,
+read_gid_table(const char *sysfs, const char *dir,
+               const struct uplink_options *options,
                const struct hca_state *last, unsigned int turn,
                struct hca_state *state)
 {
     unsigned int slice = turn % (HCA_MAX_GIDS / GID_SLICE), n_empty = 0;
     bool was_used[HCA_MAX_GIDS] = { false };
     bool whole = !last || !last->n_gids;
+    int wanted = options->gid_index;
     int best_rank = -1;
 
     for (size_t i = 0; !whole && i < last->n_gids; i++) {
@@ -216,11 +253,15 @@ read_gid_table(const char *sysfs, const char *dir, int wanted,
         gid->v2 = !strcmp(entry.type, "RoCE v2");
         read_vlan(sysfs, entry.netdev, last, gid);
 
-        int rank = rank_gid(&entry, state->link_layer);
+        int rank = rank_gid(&entry, options, state);
         if (wanted == UPLINK_GID_AUTO ? rank > best_rank : wanted == i) {
             best_rank = rank;
             use_gid(&entry, i, state);
         }
+    }
+    if (state->has_gid && !is_link_local(state->gid)) {
+        memcpy(state->home.gid, state->gid, sizeof state->gid);
+        memcpy(state->home.netdev, state->netdev, sizeof state->netdev);
     }
 }
 
@@ -271,7 +312,7 @@ read_attributes(const char *sysfs, const char *device, const char *port,
     if (read_line(line, sizeof line, "%s/lid", port)) {
         state->lid = strtoul(line, NULL, 0);
     }
-    read_gid_table(sysfs, port, options->gid_index, last, turn, state);
+    read_gid_table(sysfs, port, options, last, turn, state);
     if (!state->netdev[0]) {    /* Only software devices say it here. */
         read_line(state->netdev, sizeof state->netdev, "%s/parent", device);
     }
@@ -361,6 +402,54 @@ describe_down(const struct uplink_options *options, const char *link,
                      word);
 }
 
+/* Returns true if 'netdev' is a port of the kernel's Open vSwitch datapath. */
+static bool
+is_in_bridge(const char *sysfs, const char *netdev)
+{
+    char *path = xasprintf("%s/class/net/%s/upper_ovs-system", sysfs, netdev);
+    bool found = netdev[0] && !access(path, F_OK);
+
+    free(path);
+    return found;
+}
+
+/* Returns NULL if the uplink has a GID that it can use, else a malloc()ed
+ * sentence. */
+static char *
+check_gid(const char *sysfs, const struct uplink_options *options,
+          const struct hca_state *state)
+{
+    const char *netdev = state->netdev[0] ? state->netdev : state->home.netdev;
+    char home[INET6_ADDRSTRLEN];
+
+    if ((!state->has_gid || is_link_local(state->gid))
+        && options->gid_index == UPLINK_GID_AUTO
+        && is_in_bridge(sysfs, netdev)) {
+        return xasprintf("%s is in an Open vSwitch bridge, and a bridge's "
+                         "address gives %s no GID: put an address on a VLAN "
+                         "or VF of it, or on another NIC (howto/uplinks)",
+                         netdev, options->device);
+    } else if (state->has_gid) {
+        return NULL;
+    } else if (options->gid_index != UPLINK_GID_AUTO) {
+        return xasprintf("port %u of %s has no GID %d: set options:gid-index "
+                         "to one that it has, or to auto", options->port,
+                         options->device, options->gid_index);
+    } else if (options->has_address) {
+        return xasprintf("port %u of %s has no GID that options:address "
+                         "names: give its Ethernet device such an address",
+                         options->port, options->device);
+    } else if (has_home(state)) {
+        inet_ntop(AF_INET6, state->home.gid, home, sizeof home);
+        return xasprintf("port %u of %s has no GID %s any more: give %s an "
+                         "address, or choose another network with "
+                         "options:address", options->port, options->device,
+                         home, state->home.netdev);
+    }
+    return xasprintf("port %u of %s has no GID: give its Ethernet device an "
+                     "address", options->port, options->device);
+}
+
 /* Reads what 'sysfs', the directory where sysfs is, says of the device port
  * that 'options' name, into '*state'.  Returns NULL if it can be used now,
  * else a malloc()ed sentence that says why it cannot, with the remedy.
@@ -380,6 +469,9 @@ hca_state_read(const char *sysfs, const struct uplink_options *options,
     char link[32];
 
     memset(state, 0, sizeof *state);
+    if (last) {
+        state->home = last->home;
+    }
     state->present = read_line(link, sizeof link, "%s/state", port);
     if (!state->present) {
         problem = describe_absence(sysfs, options);
@@ -397,15 +489,8 @@ hca_state_read(const char *sysfs, const struct uplink_options *options,
                             "ib_uverbs)", options->device);
     } else if (strncmp(link, "4:", 2)) {
         problem = describe_down(options, link, state);
-    } else if (!state->has_gid && options->gid_index == UPLINK_GID_AUTO) {
-        problem = xasprintf("port %u of %s has no GID: give its Ethernet "
-                            "device an address", options->port,
-                            options->device);
-    } else if (!state->has_gid) {
-        problem = xasprintf("port %u of %s has no GID %d: set "
-                            "options:gid-index to one that it has, or to "
-                            "auto", options->port, options->device,
-                            options->gid_index);
+    } else {
+        problem = check_gid(sysfs, options, state);
     }
 
 exit:

@@ -26,6 +26,13 @@ enum hca_link_layer {
     HCA_LINK_INFINIBAND,
 };
 
+/* Only uplinks of one kind reach each other. */
+enum hca_fabric {
+    HCA_FABRIC_IPV6,
+    HCA_FABRIC_IPV4,
+    HCA_FABRIC_INFINIBAND,
+};
+
 /* The VLAN of a GID whose Ethernet device cannot be asked.  No port has it. */
 #define HCA_VLAN_UNKNOWN UINT16_MAX
 
@@ -56,6 +63,14 @@ struct hca_state {
     uint8_t gid[16];
     char gid_type[32];          /* "RoCE v2", "IB/RoCE v1". */
 
+    /* The last routable GID that was chosen, also while it is gone.  An
+     * automatic choice stays with it, or else with its Ethernet device and its
+     * address family.  Zeros if there is none. */
+    struct {
+        uint8_t gid[16];
+        char netdev[32];
+    } home;
+
     /* The table's entries that are in use. */
     struct hca_gid gids[HCA_MAX_GIDS];
     size_t n_gids;
@@ -64,6 +79,7 @@ struct hca_state {
 char *hca_state_read(const char *sysfs, const struct uplink_options *,
                      const struct hca_state *last, unsigned int turn,
                      struct hca_state *);
+enum hca_fabric hca_fabric_of(enum hca_link_layer, const uint8_t gid[16]);
 uint16_t hca_state_roce_mtu(unsigned int netdev_mtu);
 
 #endif /* agent/uplink/hca-state.h */

@@ -12,6 +12,7 @@
 #include "agent/uplink/hca-watch.h"
 #include "agent/util/history.h"
 #include "common/uplink-device.h"
+#include "hash.h"
 #include "openvswitch/json.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/shash.h"
@@ -107,6 +108,26 @@ uplinks_get_active(const char *bridge)
     return NULL;
 }
 
+/* Returns a number that changes with all that QPs on 'u' depend on. */
+uint32_t
+uplink_get_digest(const struct uplink *u)
+{
+    const struct uplink_options *o = &u->options;
+    const uint32_t words[] = {
+        o->port, o->traffic_class, o->service_level, o->bypass_ipsec,
+        u->state.gid_index, u->state.lid, u->state.mtu,
+        hash_bytes(u->state.gid, sizeof u->state.gid, 0),
+    };
+
+    return hash_bytes(words, sizeof words, hash_string(o->device, 0));
+}
+
+enum hca_fabric
+uplink_get_fabric(const struct uplink *u)
+{
+    return hca_fabric_of(u->state.link_layer, u->state.gid);
+}
+
 /* Following the device. */
 
 static int
@@ -135,6 +156,7 @@ make_paths(void)
         paths[i] = (struct path_uplink) { .name = u->name,
                                           .bridge = u->bridge, .up = u->up,
                                           .reason = u->reason,
+                                          .fabric = uplink_get_fabric(u),
                                           .device = u->options.device,
                                           .netdev = u->state.netdev,
                                           .gids = u->state.gids,
@@ -302,6 +324,12 @@ configure(const struct uplink_config *config)
 
         if (finds_device && u->finds_device) {
             memcpy(options.device, u->options.device, sizeof options.device);
+        }
+        if (strcmp(options.device, u->options.device)
+            || options.port != u->options.port
+            || options.gid_index != u->options.gid_index
+            || options.has_address != u->options.has_address) {
+            memset(&u->state.home, 0, sizeof u->state.home);
         }
         u->options = options;
         u->finds_device = finds_device;

@@ -72,6 +72,8 @@ const struct path_uplink *uplinks_get_paths(size_t *n);
 const struct uplink *uplinks_get_active(const char *bridge);
 const struct uplink *uplinks_get(size_t i);
 size_t uplinks_count(void);
+uint32_t uplink_get_digest(const struct uplink *);
+enum hca_fabric uplink_get_fabric(const struct uplink *);
 
 void uplinks_report(struct json *array);
 void uplinks_report_status(struct json *,

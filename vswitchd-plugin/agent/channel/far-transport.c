@@ -1,0 +1,551 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/channel/far-transport.h"
+
+#include <limits.h>
+#include <string.h>
+
+#include "agent/channel/far-channel-private.h"
+#include "agent/channel/far-hca.h"
+#include "agent/channel/uplink-proof.h"
+#include "agent/cluster/cluster.h"
+#include "agent/peer/far-json.h"
+#include "agent/peer/peers.h"
+#include "agent/port/registry.h"
+#include "agent/uplink/uplinks.h"
+#include "agent/util/history.h"
+#include "openvswitch/poll-loop.h"
+#include "random.h"
+#include "timeval.h"
+#include "util.h"
+#include "wire/port-msg-transport.h"
+
+/* An attempt takes a few milliseconds on a working fabric.  A new pair waits
+ * this long for it, so that it need not change its path at once. */
+#define HOLD_MS 200
+
+#define ATTEMPT_MS 10000
+
+/* A transport that has lasted so long is not one that flaps. */
+#define CALM_MS 60000
+
+#define MAX_24_BITS 0xffffff
+#define MAX_ERRNO 4095
+
+static struct far_transport_lane *
+lane_of(const struct channel *c, unsigned int lane)
+{
+    return &c->far->transport.lanes[lane];
+}
+
+static const char *
+bridge_of(const struct channel *c)
+{
+    return far_own_session(c)->port->bridge;
+}
+
+static struct uplink_proof *
+proof_of(const struct channel *c)
+{
+    return uplink_proof_get(bridge_of(c), c->far->host);
+}
+
+/* --- Rights --- */
+
+/* Returns true if this host's own settings allow 'goal' on 'c'. */
+static bool
+is_allowed_here(const struct channel *c, enum far_transport_goal goal)
+{
+    return uplinks_get_active(bridge_of(c)) && c->path == PORT_PATH_TCP
+           && session_may_use_transport(far_own_session(c))
+           && !uplink_proof_check_ipsec(bridge_of(c), c->far->host,
+                                        goal == FAR_TRANSPORT_PROBE);
+}
+
+static bool
+may_start(const struct channel *c, enum far_transport_goal goal)
+{
+    struct path_decision d;
+
+    if (!is_allowed_here(c, goal) || !proof_of(c)) {
+        return false;
+    }
+    far_channel_decide(c, &d);
+    return d.by_uplinks;
+}
+
+/* A database or a peer that is away ends nothing. */
+static bool
+may_go_on(const struct channel *c, const struct far_transport_lane *l)
+{
+    struct path_decision d;
+
+    if (!is_allowed_here(c, l->goal)
+        || l->uplink != uplink_get_digest(uplinks_get_active(bridge_of(c)))) {
+        return false;
+    }
+    far_channel_decide(c, &d);
+    return d.by_uplinks || d.path == PORT_PATH_NONE || !cluster_is_complete();
+}
+
+/* --- Messages --- */
+
+static void
+tell_endpoint(const struct channel *c, unsigned int lane,
+              struct port_msg_transport *msg)
+{
+    port_msg_init(&msg->hdr, PORT_MSG_TRANSPORT, sizeof *msg, 0);
+    msg->channel = c->id;
+    msg->lane = lane;
+    msg->attempt = lane_of(c, lane)->attempt;
+    msg->mtu = lane_of(c, lane)->mtu;
+    session_send(far_own_session(c), msg, sizeof *msg, NULL, 0);
+}
+
+static struct json *
+about(const struct channel *c, unsigned int lane, uint32_t attempt)
+{
+    struct json *json = far_channel_about(c);
+
+    far_put_number(json, "lane", lane);
+    far_put_number(json, "attempt", attempt);
+    return json;
+}
+
+static void
+send_end(const struct channel *c, unsigned int lane, uint32_t attempt,
+         int error)
+{
+    struct json *json = about(c, lane, attempt);
+
+    far_put_number(json, "error", error);
+    peers_send(c->far->host, "transport-end", json);
+}
+
+/* Tells the other host of the QPs that our endpoint has made. */
+static void
+send_made(const struct channel *c, unsigned int lane,
+          const struct port_transport_end *end)
+{
+    const struct uplink *u = uplinks_get_active(bridge_of(c));
+    const struct far_transport_lane *l = lane_of(c, lane);
+
+    if (u) {
+        struct json *json = about(c, lane, l->attempt);
+
+        json_object_put(json, "carry",
+                        json_boolean_create(l->goal == FAR_TRANSPORT_CARRY));
+        far_put_gid(json, "gid", u->state.gid);
+        far_put_number(json, "lid", u->state.lid);
+        far_put_number(json, "mtu", l->mtu);
+        far_put_number(json, "qpn", end->qpn);
+        far_put_number(json, "bulk_qpn", end->bulk_qpn);
+        far_put_number(json, "psn", end->psn);
+        peers_send(c->far->host,
+                   c->far->driver ? "transport-open" : "transport-opened",
+                   json);
+    }
+}
+
+static bool
+parse_about(const struct json *params, struct port_msg_transport *msg)
+{
+    uint32_t lane = 0;
+    bool ok = far_get_number(params, "lane", PORT_CHANNEL_MAX_LANES - 1, &lane)
+              && far_get_number(params, "attempt", UINT32_MAX, &msg->attempt);
+
+    msg->lane = lane;
+    return ok;
+}
+
+static bool
+parse_made(const struct json *params, struct port_msg_transport *msg)
+{
+    struct port_transport_end *end = &msg->end;
+
+    return parse_about(params, msg) && far_get_gid(params, "gid", end->gid)
+           && far_get_number(params, "lid", UINT16_MAX, &end->lid)
+           && far_get_number(params, "qpn", MAX_24_BITS, &end->qpn)
+           && far_get_number(params, "bulk_qpn", MAX_24_BITS, &end->bulk_qpn)
+           && far_get_number(params, "psn", MAX_24_BITS, &end->psn)
+           && far_get_number(params, "mtu", UINT16_MAX, &msg->mtu)
+           && far_hca_is_path_mtu(msg->mtu);
+}
+
+/* --- Attempts --- */
+
+/* Has our endpoint start the attempt that '*msg' begins to describe. */
+static void
+begin(struct channel *c, enum far_transport_goal goal,
+      struct port_msg_transport *msg)
+{
+    const struct uplink *u = uplinks_get_active(bridge_of(c));
+    struct far_transport_lane *l = lane_of(c, msg->lane);
+
+    l->goal = goal;
+    l->attempt = msg->attempt;
+    l->uplink = msg->uplink = uplink_get_digest(u);
+    l->mtu = MIN(msg->mtu, u->state.mtu);
+    l->since = time_msec();
+
+    msg->op = PORT_TRANSPORT_OPEN;
+    msg->flags |= goal == FAR_TRANSPORT_CARRY ? PORT_TRANSPORT_CARRY : 0;
+    ovs_strlcpy(msg->device, u->options.device, sizeof msg->device);
+    msg->device_port = u->options.port;
+    msg->gid_index = u->state.gid_index;
+    msg->qos = port_hca_qos(u->options.traffic_class,
+                            u->options.service_level);
+    msg->max_pinned = far_own_session(c)->port->options.max_pinned;
+    tell_endpoint(c, msg->lane, msg);
+}
+
+static void
+note_change(struct channel *c)
+{
+    if (c->by_hca != lane_of(c, 0)->carries) {
+        c->by_hca = !c->by_hca;
+        history_add("channel %"PRIu32" of %s to %s of host %s: from %s", c->id,
+                    far_own_session(c)->port->name, c->far->port, c->far->host,
+                    c->by_hca ? "tcp to hca (transport)" : "hca to tcp");
+    }
+    channel_observer->transport_changed(c);
+}
+
+/* Returns true if 'error' says nothing of the next attempt's chances. */
+static bool
+is_passing(int error)
+{
+    return error == ECONNRESET || error == ECANCELED || error == ETIME
+           || error == EALREADY;
+}
+
+/* Ends the attempt on 'lane' at this host.  'error' is 0 for a probe that has
+ * passed. */
+static void
+finish(struct channel *c, unsigned int lane, int error)
+{
+    struct far_transport_lane *l = lane_of(c, lane);
+    struct uplink_proof *p = proof_of(c);
+    long long int now = time_msec();
+
+    tell_endpoint(c, lane, &(struct port_msg_transport) {
+        .op = PORT_TRANSPORT_CLOSE,
+    });
+    if (l->carries && error == PORT_TRANSPORT_UNREACHABLE) {
+        uplink_proof_doubt(bridge_of(c), c->far->host);
+    } else if (!l->carries) {
+        if (p) {
+            uplink_proof_note(p, error, l->mtu);
+        }
+        if (!is_passing(error) && l->error != error) {
+            l->error = error;
+            registry_refresh_soon();    /* Policy may forbid tcp. */
+        }
+    }
+    if (!error || l->is_outdated || now - l->since > CALM_MS) {
+        l->n_ends = 0;
+    }
+    l->retry_at = error ? now + uplink_proof_backoff_ms(l->n_ends++) : now;
+    l->goal = FAR_TRANSPORT_NOTHING;
+    l->carries = l->is_outdated = false;
+    note_change(c);
+}
+
+/* The same at both hosts. */
+static void
+end_attempt(struct channel *c, unsigned int lane, int error)
+{
+    send_end(c, lane, lane_of(c, lane)->attempt, error);
+    finish(c, lane, error);
+}
+
+/* Takes CARRIES, also for an attempt of an earlier agent. */
+static void
+take_carries(struct channel *c, const struct port_msg_transport *msg)
+{
+    struct far_transport_lane *l = lane_of(c, msg->lane);
+    struct uplink_proof *p = proof_of(c);
+
+    if (!l->goal) {
+        l->goal = FAR_TRANSPORT_CARRY;
+        l->attempt = msg->attempt;
+        l->uplink = msg->uplink;
+    } else if (p) {
+        uplink_proof_note(p, 0, l->mtu);
+    }
+    far_own_session(c)->ram_size = msg->ram_size;
+    l->carries = true;
+    l->error = 0;
+    l->is_outdated = !may_go_on(c, l);
+    note_change(c);
+}
+
+/* Handles TRANSPORT from an endpoint. */
+void
+far_transport_handle(struct session *s, const struct port_msg_hdr *hdr,
+                     int fds[] OVS_UNUSED)
+{
+    const struct port_msg_transport *msg = (const void *) hdr;
+    struct channel *c = channel_lookup(msg->channel);
+
+    if (!s->knows_transport || msg->lane >= PORT_CHANNEL_MAX_LANES
+        || msg->op < PORT_TRANSPORT_MADE || msg->op > PORT_TRANSPORT_ENDED
+        || (msg->op == PORT_TRANSPORT_ENDED) != (msg->error != 0)
+        || msg->error > MAX_ERRNO
+        || (msg->end.qpn | msg->end.bulk_qpn | msg->end.psn) > MAX_24_BITS) {
+        session_violation(s, "a transport of an HCA with impossible values");
+        return;
+    }
+    if (!c || !c->far || c->path != PORT_PATH_TCP
+        || !channel_has_session(c, s)) {
+        return;
+    }
+
+    const struct far_transport_lane *l = lane_of(c, msg->lane);
+    if (l->goal ? l->attempt != msg->attempt
+        : !c->resumed || l->retry_at || msg->op != PORT_TRANSPORT_CARRIES) {
+        return;
+    }
+    if (msg->op == PORT_TRANSPORT_ENDED) {
+        end_attempt(c, msg->lane, (int) msg->error);
+    } else if (l->carries) {
+        return;
+    } else if (msg->op == PORT_TRANSPORT_MADE) {
+        send_made(c, msg->lane, &msg->end);
+    } else if (msg->op == PORT_TRANSPORT_CARRIES) {
+        take_carries(c, msg);
+    } else if (c->far->driver) {
+        end_attempt(c, msg->lane, 0);
+    }
+}
+
+void
+far_transport_handle_open(struct channel *c, const struct json *params)
+{
+    struct port_msg_transport msg = { .flags = PORT_TRANSPORT_PASSIVE };
+    enum far_transport_goal goal = far_get_bool(params, "carry")
+                                   ? FAR_TRANSPORT_CARRY : FAR_TRANSPORT_PROBE;
+
+    if (c->far->driver || !parse_made(params, &msg)) {
+        return;
+    }
+    if (lane_of(c, msg.lane)->goal) {
+        finish(c, msg.lane, ECANCELED);
+    }
+    if (c->far->streams[msg.lane].open && may_start(c, goal)
+        && far_own_session(c)->n_queued < SESSION_MAX_BEHIND) {
+        begin(c, goal, &msg);
+    } else {
+        send_end(c, msg.lane, msg.attempt,
+                 uplink_proof_check_ipsec(bridge_of(c), c->far->host, false)
+                 ? ENOKEY : EALREADY);
+    }
+}
+
+static bool
+is_current(const struct channel *c, const struct port_msg_transport *msg)
+{
+    const struct far_transport_lane *l = lane_of(c, msg->lane);
+
+    return l->goal && l->attempt == msg->attempt;
+}
+
+void
+far_transport_handle_opened(struct channel *c, const struct json *params)
+{
+    struct port_msg_transport msg = { .op = PORT_TRANSPORT_CONNECT };
+
+    if (c->far->driver && parse_made(params, &msg) && is_current(c, &msg)) {
+        struct far_transport_lane *l = lane_of(c, msg.lane);
+
+        l->mtu = MIN(l->mtu, msg.mtu);
+        tell_endpoint(c, msg.lane, &msg);
+    }
+}
+
+void
+far_transport_handle_end(struct channel *c, const struct json *params)
+{
+    struct port_msg_transport msg = { .error = 0 };
+
+    if (parse_about(params, &msg) && is_current(c, &msg)
+        && far_get_number(params, "error", MAX_ERRNO, &msg.error)) {
+        finish(c, msg.lane, (int) msg.error);
+    }
+}
+
+/* Our endpoint has been sent a new TCP stream for 'lane'. */
+void
+far_transport_note_stream(struct channel *c, unsigned int lane)
+{
+    if (lane_of(c, lane)->is_outdated) {
+        end_attempt(c, lane, ECONNRESET);
+    }
+}
+
+/* --- What QPs want --- */
+
+/* Has the uplinks probed for the tcp channel 'c', or carry it, if this host
+ * drives and the switch allows it.  Returns true if that is so already. */
+bool
+far_transport_want(struct channel *c, enum far_transport_goal goal)
+{
+    struct far_transport *t = &c->far->transport;
+    const struct uplink_proof *p = proof_of(c);
+
+    if (!p) {
+        return false;
+    }
+    if (goal == FAR_TRANSPORT_PROBE && p->state == UPLINK_PROOF_PASSED) {
+        return true;
+    }
+    if (c->far->driver && t->wanted < goal && may_start(c, goal)) {
+        t->wanted = goal;
+        t->digest = p->digest;
+        t->hold_until = time_msec() + HOLD_MS;
+    }
+    return c->by_hca;
+}
+
+/* Returns true if new pairs had better wait for an attempt on 'c'. */
+bool
+far_transport_holds_pairs(const struct channel *c)
+{
+    return c->far->transport.hold_until && !far_transport_get_problem(c);
+}
+
+/* Returns why the uplinks do not serve the tcp channel 'c', a constant; or
+ * NULL if they do, or may soon. */
+const char *
+far_transport_get_problem(const struct channel *c)
+{
+    int error = lane_of(c, 0)->error;
+
+    if (c->by_hca) {
+        return NULL;
+    }
+    if (uplink_proof_get_state(bridge_of(c), c->far->host)
+        == UPLINK_PROOF_FAILED) {
+        return UPLINK_PROOF_FAILURE;
+    }
+    return !error || error == PORT_TRANSPORT_UNREACHABLE
+           || error == PORT_TRANSPORT_SHORT_ONLY ? NULL
+           : error == ENOKEY ? "IPsec covers the tunnel at the peer's host "
+                               "(its uplink's options:bypass-ipsec)"
+           : error == ENOMEM || error == EAGAIN ? far_hca_describe_error(error)
+           : "an end cannot open the HCA, or connect a queue pair on it";
+}
+
+/* The switch has changed. */
+void
+far_transport_recheck(struct channel *c)
+{
+    struct far_transport *t = &c->far->transport;
+    bool starts_anew = t->wanted && (!may_start(c, t->wanted)
+                                     || proof_of(c)->digest != t->digest);
+
+    if (starts_anew) {
+        t->wanted = FAR_TRANSPORT_NOTHING;
+    }
+    for (unsigned int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
+        struct far_transport_lane *l = &t->lanes[i];
+
+        if (l->goal && !may_go_on(c, l)) {
+            l->is_outdated = true;
+            if (!l->carries) {
+                end_attempt(c, i, ECANCELED);
+            }
+        }
+        if (starts_anew) {
+            l->error = 0;
+            l->n_ends = 0;
+            l->retry_at = MIN(l->retry_at, time_msec());
+        }
+    }
+}
+
+/* --- Running --- */
+
+/* Returns when 'lane' of 'c' is to start or to give up an attempt.  Only one
+ * lane at a time probes a fabric that has not passed. */
+static long long int
+next_step(const struct channel *c, unsigned int lane)
+{
+    const struct far_transport *t = &c->far->transport;
+    const struct far_transport_lane *l = &t->lanes[lane];
+    const struct far_stream *s = &c->far->streams[lane];
+
+    if (l->goal) {
+        return l->carries ? LLONG_MAX : l->since + ATTEMPT_MS;
+    }
+    if (!t->wanted || !s->open || s->broken || s->under_way
+        || far_own_session(c)->n_queued >= SESSION_MAX_BEHIND
+        || !peers_is_up(c->far->host)) {
+        return LLONG_MAX;
+    }
+
+    const struct uplink_proof *p = proof_of(c);
+    return !p ? LLONG_MAX
+           : p->state != UPLINK_PROOF_PASSED ? MAX(l->retry_at, p->next_probe)
+           : t->wanted == FAR_TRANSPORT_CARRY ? l->retry_at : LLONG_MAX;
+}
+
+void
+far_transport_run(struct channel *c)
+{
+    struct far_transport *t = &c->far->transport;
+    long long int now = time_msec();
+
+    for (unsigned int i = 0; i < c->n_lanes; i++) {
+        if (now < next_step(c, i)) {
+            continue;
+        }
+        if (t->lanes[i].goal) {
+            end_attempt(c, i, ETIME);
+        } else {
+            struct uplink_proof *p = proof_of(c);
+
+            p->next_probe = now + ATTEMPT_MS;
+            begin(c, t->wanted, &(struct port_msg_transport) {
+                .lane = i, .attempt = random_uint32(), .mtu = p->mtu,
+            });
+        }
+    }
+    if (t->hold_until && now >= t->hold_until) {
+        t->hold_until = 0;
+        note_change(c);
+    }
+}
+
+void
+far_transport_wait(const struct channel *c)
+{
+    long long int hold_until = c->far->transport.hold_until;
+    long long int next = hold_until ? hold_until : LLONG_MAX;
+
+    for (unsigned int i = 0; i < c->n_lanes; i++) {
+        long long int step = next_step(c, i);
+
+        next = MIN(next, step);
+    }
+    if (next != LLONG_MAX) {
+        poll_timer_wait_until(next);
+    }
+}
+
+/* 'c' is about to end.  Another channel may send the probe in its place. */
+void
+far_transport_uninit(struct channel *c)
+{
+    for (unsigned int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
+        const struct far_transport_lane *l = lane_of(c, i);
+        struct uplink_proof *p = l->goal && !l->carries ? proof_of(c) : NULL;
+
+        if (p) {
+            uplink_proof_note(p, ECANCELED, l->mtu);
+        }
+    }
+}

@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_CHANNEL_FAR_TRANSPORT_H
+#define AGENT_CHANNEL_FAR_TRANSPORT_H 1
+
+/* The uplinks as the transport of a tcp channel to another host.
+ * ==============================================================
+ *
+ * The driver (far-channel.h) has both endpoints connect QPs for a lane, either
+ * to probe the fabric (uplink-proof.h) or to carry the lane too.
+ * wire/port-msg-transport.h has the endpoints' part.
+ *
+ *     driver                                       other agent
+ *        transport-open {lane, attempt, its end} --->
+ *        <--- transport-opened {lane, attempt, its end}
+ *        <--- transport-end {lane, attempt, error} --->
+ *
+ * A lane leaves the uplinks by getting a new TCP stream (far-stream.h).
+ *
+ * Place: agent/connect/ says what its QPs want.  far-channel.c runs it.
+ *
+ * Trust: an endpoint that may open the adapter can report a wrong result.  A
+ * false failure keeps the host's QPs on tcp until the next probe. */
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "agent/channel/far-channel.h"
+#include "agent/port/session.h"
+
+enum far_transport_goal {
+    FAR_TRANSPORT_NOTHING,
+    FAR_TRANSPORT_PROBE,
+    FAR_TRANSPORT_CARRY,
+};
+
+/* Of one lane. */
+struct far_transport_lane {
+    enum far_transport_goal goal;       /* Of the attempt, if there is one. */
+    uint32_t attempt;
+    uint32_t uplink;            /* uplink_get_digest() at its start. */
+    uint16_t mtu;               /* Bytes. */
+    bool carries;               /* The attempt has succeeded. */
+    bool is_outdated;           /* It carries, and is to stop. */
+    long long int since;        /* time_msec() of the attempt's start. */
+
+    int error;                  /* Why the last attempt did not succeed. */
+    unsigned int n_ends;        /* Attempts that ended soon, in a row. */
+    long long int retry_at;     /* time_msec(). */
+};
+
+/* Of a channel. */
+struct far_transport {
+    struct far_transport_lane lanes[PORT_CHANNEL_MAX_LANES];
+
+    /* The driver's. */
+    enum far_transport_goal wanted;
+    uint32_t digest;            /* Of the proof when that was wanted. */
+    long long int hold_until;   /* time_msec() for new pairs; or 0. */
+};
+
+bool far_transport_want(struct channel *, enum far_transport_goal);
+bool far_transport_holds_pairs(const struct channel *);
+const char *far_transport_get_problem(const struct channel *);
+void far_transport_recheck(struct channel *);
+void far_transport_note_stream(struct channel *, unsigned int lane);
+
+void far_transport_run(struct channel *);
+void far_transport_wait(const struct channel *);
+void far_transport_uninit(struct channel *);
+
+session_handler far_transport_handle;
+far_channel_handler far_transport_handle_open;
+far_channel_handler far_transport_handle_opened;
+far_channel_handler far_transport_handle_end;
+
+#endif /* agent/channel/far-transport.h */
