@@ -82,6 +82,7 @@ EXTRA_DIST += \
 	Documentation/topics/datagrams.rst \
 	Documentation/topics/direct-memory.rst \
 	Documentation/topics/front-ends.rst \
+	Documentation/topics/hca-transport.rst \
 	Documentation/topics/hca.rst \
 	Documentation/topics/kubernetes.rst \
 	Documentation/topics/lanes.rst \
