@@ -66,13 +66,17 @@ def test_device(bed):
     want(ports() == before, ports())
 
 
-@case('seccomp', 'pods - the profile adds userfaultfd, and no more')
+@case('seccomp', 'pods - the profile adds userfaultfd, and keeps chroot')
 def test_seccomp(bed):
     namespace = bed.namespace()
     ours, plain = (Pod(namespace, name, 'node1') for name in ('ours', 'plain'))
     plain.container['securityContext']['seccompProfile'] = {
         'type': 'RuntimeDefault'}
-    start(ours, plain)
+    root = Pod(bed.namespace('baseline'), 'root', 'node2')
+    root.container['securityContext'] = {
+        'seccompProfile': ours.container['securityContext']['seccompProfile']}
+    start(ours, plain, root)
+    want('inside' in root.run('chroot / echo inside'), 'no chroot')
     a, b = bed.peer(ours), bed.peer(plain)
     qa, qb = connect(a, b)
     talk(a, qa, b, qb)

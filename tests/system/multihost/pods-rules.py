@@ -37,7 +37,10 @@ def test_limits():
         assert not mistakes, mistakes
         return dict(limits.items() - DEFAULTS.items())
 
-    assert decide({}, {'labels': {'app': 'pvrdma', 'x/max-qp': '1'}}) == {}
+    for key in ('app', 'x/max-qp', 'pvrdma', 'ovs-pvrdma', 'pvrdma-group',
+                'pvrdma.example.org/role'):
+        own = {'labels': {key: 'pvrdma'}}
+        assert decide(own, own) == {}
     for text in '1G', '1Gbit/s', ' 1000Mbps\n':
         assert decide({}, marked(max_rate=text)) == {'max-rate': GIGA}
     assert decide({}, marked('labels', max_shm='64Mi')) == {'max-shm': 1 << 26}
@@ -145,12 +148,14 @@ def test_signer():
 def test_profile():
     """CRI-O's profile has a rule of its own against the call."""
     forbid = {'action': 'SCMP_ACT_ERRNO'}
-    profile = files.with_userfaultfd({'defaultAction': 'x', 'syscalls': [
+    profile = files.widen({'defaultAction': 'x', 'syscalls': [
         forbid | {'names': ['swapon', 'userfaultfd']},
-        forbid | {'names': ['userfaultfd']}]})
-    kept, added = profile['syscalls']
+        forbid | {'names': ['userfaultfd', 'chroot']}]})
+    kept, usual, added = profile['syscalls']
     assert profile['defaultAction'] == 'x'
     assert kept == forbid | {'names': ['swapon']}
+    assert {'chroot', 'mbind'} <= set(usual['names'])
+    assert usual['action'] == 'SCMP_ACT_ALLOW'
     assert added['names'] == ['userfaultfd'] and added['args']
 
 

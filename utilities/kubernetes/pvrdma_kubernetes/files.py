@@ -26,6 +26,10 @@ ENVIRONMENT = {
 
 UFFD_USER_MODE_ONLY = 1
 
+# A runtime allows these with SYS_CHROOT and SYS_NICE, which the plugin's own
+# container lacks.  sshd needs the first, and numactl the others.
+BY_CAPABILITY = ['chroot', 'get_mempolicy', 'mbind', 'set_mempolicy']
+
 
 def mounts(slot: str) -> list[tuple[str, Path]]:
     """Returns the path in the container and on the node of each mount."""
@@ -41,11 +45,14 @@ def install_libraries() -> None:
             replace_file(STATE / name, data, 0o755)
 
 
-def with_userfaultfd(profile: Json) -> Json:
-    """Returns 'profile' with userfaultfd() allowed for faults in user mode.
-    Runtimes forbid the call because it can stall the kernel's own faults."""
+def widen(profile: Json) -> Json:
+    """Returns 'profile' with BY_CAPABILITY, and with userfaultfd() for faults
+    in user mode.  Runtimes forbid that call because it can stall the kernel's
+    own faults."""
+    ours = ['userfaultfd', *BY_CAPABILITY]
     rules = [rule | {'names': names} for rule in profile['syscalls']
-             if (names := [n for n in rule['names'] if n != 'userfaultfd'])]
+             if (names := [n for n in rule['names'] if n not in ours])]
+    rules.append({'names': BY_CAPABILITY, 'action': 'SCMP_ACT_ALLOW'})
     return profile | {'syscalls': rules + [{
         'names': ['userfaultfd'], 'action': 'SCMP_ACT_ALLOW',
         'args': [{'index': 0, 'op': 'SCMP_CMP_MASKED_EQ',
@@ -54,5 +61,4 @@ def with_userfaultfd(profile: Json) -> Json:
 
 
 def install_profile(default: Json) -> None:
-    replace_file(PROFILE,
-                 json.dumps(with_userfaultfd(default), indent=1).encode())
+    replace_file(PROFILE, json.dumps(widen(default), indent=1).encode())

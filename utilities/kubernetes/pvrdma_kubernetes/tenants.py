@@ -12,7 +12,7 @@ from typing import Mapping, NamedTuple, Optional
 from . import PREFIX, Json, Problem, run
 
 GROUP = PREFIX + 'group'
-MEANT_FOR_US = re.compile(r'(ovs[-_.]?)?pvrdma([-_.][\w.-]*)?(/|$)', re.I)
+LIKE_PREFIX = re.compile(r'(ovs[-_.]?)?pvrdma([-_.][\w.-]*)?(/|$)', re.I)
 
 Limits = dict[str, int]         # By the name of the port's option.
 
@@ -46,11 +46,18 @@ def parse_limits(values: Mapping[str, str]) -> Limits:
     return {key: parse_limit(key, text) for key, text in values.items()}
 
 
+def is_for_us(key: str) -> bool:
+    """Outside our prefix only a setting with a mistyped prefix is ours."""
+    return key.startswith(PREFIX) or (
+        bool(LIKE_PREFIX.match(key)) and key.lower().replace('_', '-')
+        .endswith(('/group', *default_limits())))
+
+
 def relevant(metadata: Json) -> Json:
     """Returns the part of an object's 'metadata' that this module reads."""
     return {kind: {key: text
                    for key, text in (metadata.get(kind) or {}).items()
-                   if MEANT_FOR_US.match(key)}
+                   if is_for_us(key)}
             for kind in ('labels', 'annotations')}
 
 
