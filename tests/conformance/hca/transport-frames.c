@@ -280,19 +280,29 @@ test_frame_borrowed_pages(void)
 
 /* --- Failures --- */
 
-/* Fails the adapter's QPs whenever they carry the lane, until the agent has
- * made '*n_' streams. */
-static bool
-break_until(void *n_)
-{
-    static unsigned int n_calls;
-    const unsigned int *n = n_;
+struct round {
+    uint64_t deadline_ns;
+    unsigned int n_streams;     /* That the agent had made at the start. */
+    unsigned int n_calls;
+    bool is_whole;
+};
 
-    if (fake_agent_n_transports(conf_agent) > 0 && !(++n_calls % 5)) {
+/* Fails the adapter's QPs once, and returns true when new ones carry the lane.
+ * The fake agent repeats no attempt, so the failure must not hit the next. */
+static bool
+break_once(void *round_)
+{
+    struct round *r = round_;
+
+    if (++r->n_calls == 5) {
+        fake_agent_hold_streams(conf_agent, true);
         fake_break(FAKE_BREAK_PORT);
         fake_break(FAKE_BREAK_NONE);
+        fake_agent_hold_streams(conf_agent, false);
     }
-    return fake_agent_n_streams(conf_agent) >= *n;
+    r->is_whole = fake_agent_n_streams(conf_agent) > r->n_streams
+                  && fake_agent_n_transports(conf_agent) == 1;
+    return r->is_whole || clock_now_ns() > r->deadline_ns;
 }
 
 /* Traffic goes from TCP to the adapter and back, and nothing is lost or
@@ -309,10 +319,14 @@ test_frame_adapter_fails(void)
     for (int i = 0; i < TRAFFIC_QPS; i++) {
         REQUIRE(traffic_open(&ts[i], i, &on));
     }
-    for (int i = 0; i < 50; i++) {
-        unsigned int n = fake_agent_n_streams(conf_agent) + 1;
+    EVENTUALLY(fake_agent_n_transports(conf_agent) == 1);
+    for (int i = 0; i < 30; i++) {
+        struct round r = {
+            .deadline_ns = clock_now_ns() + conf_ms(2000) * CLOCK_NS_PER_MS,
+            .n_streams = fake_agent_n_streams(conf_agent),
+        };
 
-        REQUIRE(traffic_run(ts, break_until, &n));
+        REQUIRE(traffic_run(ts, break_once, &r) && r.is_whole);
     }
     REQUIRE(traffic_is_exact(ts));
 }
