@@ -21,7 +21,8 @@
 #define TRANSFER_SIZE ((size_t) 512 << 10)
 
 /* Starts long WRITEs and READs in both directions, and stops all accesses of
- * the test to the guest's memory. */
+ * the test to the guest's memory.  No source is also a target, since an
+ * adapter may access both at once. */
 static bool
 start_traffic(struct arena *r)
 {
@@ -36,12 +37,13 @@ start_traffic(struct arena *r)
         for (int side = 0; side < 2; side++) {
             const struct conf_ep *from = side ? p->b : p->a;
             const struct conf_ep *to = side ? p->a : p->b;
+            size_t at = i % 4 ? TRANSFER_SIZE : 0;
 
             if (conf_post(side ? p->qb : p->qa, &(struct conf_wr) {
                     .opcode = i % 4 ? WR_RDMA_WRITE : WR_RDMA_READ,
-                    .sge = { conf_sge(from, from->buf, TRANSFER_SIZE) },
-                    .n_sge = 1, .remote_addr = (uintptr_t) to->buf,
-                    .rkey = to->mr->key })) {
+                    .sge = { conf_sge(from, from->buf + at, TRANSFER_SIZE) },
+                    .remote_addr = (uintptr_t) to->buf + TRANSFER_SIZE - at,
+                    .n_sge = 1, .rkey = to->mr->key })) {
                 return false;
             }
         }
