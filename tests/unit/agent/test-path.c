@@ -189,6 +189,39 @@ test_path_rate_limit(void)
     }
 }
 
+/* A pin holds against a QP that an HCA cannot carry, unless the cause is an
+ * upgrade of only one end. */
+static void
+test_path_pinned_and_mixed(void)
+{
+    static const struct path_uplink uplink = { "up0", "dvs0", true, NULL };
+    static const struct path_host here = { "a", true, NULL, &uplink, 1 };
+    static const struct path_host there = { "b", false, NULL, &uplink, 1 };
+
+    for (int i = 0; i < 3; i++) {
+        const struct path_obstacles qp = {
+            .no_offload = "a kernel's QP",
+            .no_transport = "an older end",
+            .is_mixed = i > 0,
+        };
+        struct path_port src = path_ports[0], dst = path_ports[1];
+        struct path_decision d;
+        struct path_view view;
+
+        src.host = &here;
+        src.hca_trusted = true;
+        src.pin = PORT_PATH_HCA;
+        src.pinned_by = "Interface p1";
+        dst.host = &there;
+        dst.hca_trusted = i < 2;
+        path_view_init(&view);
+        path_view_add(&view, &dst);
+        path_decide_pair(&view, &src, dst.gids[0], PORT_QP_RC, &qp, &d);
+        CU_ASSERT_EQUAL(d.path, i == 1 ? PORT_PATH_TCP : PORT_PATH_NONE);
+        path_view_uninit(&view);
+    }
+}
+
 /* A policy of path tcp, while the peer's host is not reached: who is bound
  * stays, and others wait. */
 static void
@@ -237,6 +270,7 @@ test_path_tunnel(void)
 
 CU_TestInfo path_tests[] = {
     { "by a tunnel", test_path_tunnel },
+    { "pinned, with an older end", test_path_pinned_and_mixed },
     { "pinned, and not reached", test_path_pinned_and_not_reached },
     { "a QP that an HCA cannot carry", test_path_qp_without_hca },
     { "a rate limit", test_path_rate_limit },

@@ -436,7 +436,8 @@ far_transport_get_problem(const struct channel *c)
            : error == ENOKEY ? "IPsec covers the tunnel at the peer's host "
                                "(its uplink's options:bypass-ipsec)"
            : error == ENOMEM || error == EAGAIN ? far_hca_describe_error(error)
-           : "an end cannot open the HCA, or connect a queue pair on it";
+           : "an end cannot open the HCA, or connect a queue pair on it (run "
+             "pvrdma-ctl doctor on both hosts)";
 }
 
 /* The switch has changed. */

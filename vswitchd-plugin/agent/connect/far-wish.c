@@ -220,6 +220,8 @@ far_wish_get_obstacles(const struct wish *w)
     if (!session_may_use_transport(w->session) || (fw && !fw->transport)) {
         qp.no_transport = "an end is of an older release, or may not use an "
                           "HCA";
+        qp.is_mixed = fw && (fw->transport ? !w->session->knows_transport
+                             : session_may_use_transport(w->session));
     } else if (w->far_host) {
         qp.no_transport = uplink_proof_check_ipsec(bridge, w->far_host, false);
         if (c && uplink_proof_get_state(bridge, w->far_host)

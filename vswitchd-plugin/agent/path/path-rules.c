@@ -534,11 +534,9 @@ is_limited(const struct path_query *q, char *why, size_t size)
     return port->is_limited;
 }
 
-/* Returns the kind of channel by which the uplinks can carry this:
- * PORT_PATH_HCA to offload it, PORT_PATH_TCP as its transport, or
- * PORT_PATH_NONE.  Unless it is the first, says why in 'why'. */
-static enum port_path
-hca_can(const struct path_query *q, char *why, size_t size)
+/* May the two ports join by their uplinks?  If not, says why in 'why'. */
+static bool
+uplinks_can(const struct path_query *q, char *why, size_t size)
 {
     const struct path_port *ports[] = { q->src, q->dst };
     enum hca_fabric fabrics[2];
@@ -550,11 +548,11 @@ hca_can(const struct path_query *q, char *why, size_t size)
         if (!uplink) {
             snprintf(why, size, "the host of %s (%s) %s", ports[i]->name,
                      host_name(ports[i]), reason);
-            return PORT_PATH_NONE;
+            return false;
         } else if (!ports[i]->hca_trusted && !ports[i]->hca_limited) {
             snprintf(why, size, "%s may not use the HCA "
                      "(options:hca=trusted lets it)", ports[i]->name);
-            return PORT_PATH_NONE;
+            return false;
         }
         fabrics[i] = uplink->fabric;
     }
@@ -562,10 +560,21 @@ hca_can(const struct path_query *q, char *why, size_t size)
              : path_compare_fabrics(fabrics[0], fabrics[1]);
     if (reason) {
         snprintf(why, size, "%s", reason);
-        return PORT_PATH_NONE;
     }
-    reason = q->qp.no_hca ? q->qp.no_hca : q->qp.no_offload;
-    if (reason) {
+    return !reason;
+}
+
+/* Returns the kind of channel by which the uplinks can carry this:
+ * PORT_PATH_HCA to offload it, PORT_PATH_TCP as its transport, or
+ * PORT_PATH_NONE.  Unless it is the first, says why in 'why'. */
+static enum port_path
+hca_can(const struct path_query *q, char *why, size_t size)
+{
+    const char *reason = q->qp.no_hca ? q->qp.no_hca : q->qp.no_offload;
+
+    if (!uplinks_can(q, why, size)) {
+        return PORT_PATH_NONE;
+    } else if (reason) {
         snprintf(why, size, "%s", reason);
     } else if (!is_limited(q, why, size)) {
         return PORT_PATH_HCA;
@@ -641,7 +650,12 @@ rule_pinned(struct path_query *q, struct path_decision *d)
         return false;
     } else if (by->pin == PORT_PATH_HCA) {
         path = hca_can(q, why, sizeof why);
-        if (!path) {
+        if (!path && q->qp.is_mixed && uplinks_can(q, why, sizeof why)) {
+            /* Two ends of 0.4.0 would have taken the HCA. */
+            found(q, "pvrdma-path=hca of %s gives way: %s", by->pinned_by,
+                  q->qp.no_transport);
+            return false;
+        } else if (!path) {
             return refuse_pin(q, d, by, why);
         }
         d->by_uplinks = true;
