@@ -51,8 +51,9 @@ def find_suite():
 def run_suite(guest, device, names=()):
     """Returns the verdict and the reason of each test, by its name."""
     job = guest.start(
-        f'TEST_LIMIT_S={TIMEOUT_S} chroot /mnt /usr/bin/python3 -B '
-        f'{INSIDE}/run_suite.py {find_suite()} {device} ' + ' '.join(names))
+        f'TEST_LIMIT_S={TIMEOUT_S} TMPDIR=/dev chroot /mnt /usr/bin/python3 '
+        f'-B {INSIDE}/run_suite.py {find_suite()} {device} '
+        + ' '.join(names))
     text = guest.check(job.command, *job.result(5 * TIMEOUT_S))
     return {name: (verdict, reason) for name, verdict, reason in (
         json.loads(line) for line in text.splitlines() if line[:2] == '["')}
@@ -68,8 +69,7 @@ def boot(bed):
               f'rdma link add {REFERENCE} type rxe netdev eth1')
     guest.run('mount -t 9p -o ro,trans=virtio,msize=512000,cache=loose root '
               '/mnt; for dir in proc sys dev; do '
-              'mount --bind /$dir /mnt/$dir; done; '
-              'mount -t tmpfs scratch /mnt/var/tmp')
+              'mount --bind /$dir /mnt/$dir; done')
     return guest
 
 
