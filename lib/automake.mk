@@ -9,6 +9,7 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/clock.h \
 	lib/base/complain.c \
 	lib/base/complain.h \
+	lib/base/container.h \
 	lib/base/copy.h \
 	lib/base/cpu.h \
 	lib/base/environment.c \

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/container.h"
 #include "base/environment.h"
 #include "direct/direct.h"
 #include "endpoint/cm.h"
@@ -24,8 +25,10 @@
 /* How long device_open() waits for the agent. */
 #define OPEN_TIMEOUT_MS 5000
 
-/* How long one may be away while it is restarted. */
+/* How long one may be away while it is restarted.  A node's agent is in a pod
+ * that may have to pull its image. */
 #define RESTART_MS 2000
+#define POD_RESTART_MS 60000
 
 /* Devices of this process, for fork. */
 static pthread_mutex_t all_mutex = PTHREAD_MUTEX_INITIALIZER;
@@ -76,14 +79,16 @@ static _Atomic uint64_t refused_ns;
 /* Is the agent, which is away, perhaps being restarted?  Who waited for that
  * once does not do it again. */
 static bool
-may_be_restarting(uint64_t now_ns)
+may_be_restarting(const char *port_dir, uint64_t now_ns)
 {
+    uint64_t limit_ms = container_port_is_pods(port_dir) ? POD_RESTART_MS
+                                                         : RESTART_MS;
     uint64_t first_ns = 0;
 
     if (atomic_compare_exchange_strong(&refused_ns, &first_ns, now_ns)) {
         return true;
     }
-    return now_ns < first_ns + RESTART_MS * CLOCK_NS_PER_MS;
+    return now_ns < first_ns + limit_ms * CLOCK_NS_PER_MS;
 }
 
 /* An agent is there: the next one that is away may be waited for again. */
@@ -98,20 +103,22 @@ device_agent_is_there(void)
  * if the port has as many sessions as it may have, ENOBUFS if the agent lacks
  * descriptors or memory. */
 static int
-wait_for_session(struct device *device)
+wait_for_session(struct device *device, const char *port_dir)
 {
     uint64_t deadline = clock_now_ns() + OPEN_TIMEOUT_MS * CLOCK_NS_PER_MS;
     int error;
 
     while (((error = attach_connect(&device->attach)) == EAGAIN
             && clock_now_ns() < deadline)
-           || (error == ECONNREFUSED && may_be_restarting(clock_now_ns()))) {
+           || (error == ECONNREFUSED
+               && may_be_restarting(port_dir, clock_now_ns()))) {
         poll(NULL, 0, 10);
     }
     if (error) {
         return error == EAGAIN ? ETIMEDOUT : error;
     }
     device_agent_is_there();
+    deadline = clock_now_ns() + OPEN_TIMEOUT_MS * CLOCK_NS_PER_MS;
     while (device->attach.state != ATTACH_UP) {
         uint64_t now = clock_now_ns();
         if (device->attach.state == ATTACH_DOWN) {
@@ -192,7 +199,7 @@ device_open(const char *port_dir, const struct device_ops *ops, void *aux,
         device->attach.can_hca = shadow_is_possible();
     }
     if (!error) {
-        error = wait_for_session(device);
+        error = wait_for_session(device, port_dir);
     }
     pthread_mutex_unlock(&device->mutex);
     if (!error) {

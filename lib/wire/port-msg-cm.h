@@ -73,6 +73,7 @@ struct port_msg_cm_lookup {
 };
 
 #define PORT_CM_GONE 1
+#define PORT_CM_NO_PORT 2       /* With EHOSTUNREACH: no port has the GID. */
 
 struct port_msg_cm {
     struct port_msg_hdr hdr;

@@ -8,11 +8,13 @@
 
 #include "ucma.h"
 
+#include <arpa/inet.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/complain.h"
+#include "base/container.h"
 #include "base/high-fd.h"
 #include "endpoint/cm.h"
 #include "frontend/libibverbs/frontend.h"
@@ -121,6 +123,26 @@ ucma_unlock(void)
     unlock(NULL);
 }
 
+static void
+explain_no_port(const struct ucma_port *port, const uint8_t gid[16])
+{
+    char text[INET6_ADDRSTRLEN];
+    union ucma_addr addr;
+
+    ucma_addr_from_gid(&addr, gid, 0);
+    inet_ntop(addr.sa.sa_family,
+              addr.sa.sa_family == AF_INET ? (void *) &addr.in.sin_addr
+                                           : (void *) &addr.in6.sin6_addr,
+              text, sizeof text);
+    complain(text,
+             "rdma_cm cannot connect, since no port has this address; %s",
+             container_port_is_pods(port->fe->dir)
+             ? "give the address of a pod that has a port, or its name in a "
+               "headless Service (clusterIP: None), and not a Service's "
+               "cluster IP"
+             : "give an address that is in options:ip of the peer's port");
+}
+
 /* The core's calls.  The device's mutex is held: what is answered goes by the
  * same port. */
 
@@ -132,6 +154,9 @@ handle_message(void *port_, const struct port_msg_cm *msg)
     ucma_lock();
     if (port->device) {
         cm_get_attr_within(port->device, &port->attr);
+        if (msg->hdr.flags & PORT_CM_NO_PORT) {
+            explain_no_port(port, msg->peer_gid);
+        }
         cm_table_receive(&port->conns, msg);
     }
     unlock(port);

@@ -439,6 +439,10 @@ give_back(struct cm_end *end, const struct port_msg_cm *msg, int error)
     note_denial(end->session->port, NULL, msg, error);
     port_msg_init(&out.hdr, PORT_MSG_CM, sizeof out, 0);
     out.error = error;
+    if (error == EHOSTUNREACH && asks
+        && !path_view_has_port(registry_get_view(), msg->peer_gid)) {
+        out.hdr.flags = PORT_CM_NO_PORT;
+    }
     session_send(end->session, &out, sizeof out, NULL, 0);
 }
 
@@ -644,6 +648,20 @@ cm_handle_failed(const char *host, const struct json *params)
     }
 }
 
+/* Returns true if 'msg' of 'end' is from or for a pod.  An upgrade stops that
+ * node's agent for longer than WAIT_MS, so the sender is to repeat it. */
+static bool
+concerns_pod(const struct cm_end *end, const struct port_msg_cm *msg)
+{
+    const struct port *port = end->session->port;
+    struct path_decision d;
+
+    path_decide(registry_get_view(), &port->path, msg->peer_gid, PORT_QP_RC,
+                &d);
+    return port_is_of_pod(port)
+           || (d.dst && d.dst->pod_namespace && d.dst->pod_namespace[0]);
+}
+
 /* Sends again what waits for 'host', or, NULL, what it is time for. */
 static void
 retry(const char *host)
@@ -666,7 +684,8 @@ retry(const char *host)
         msg.tries += !w->host;
         stop_waiting(w);
         if (in_vain) {
-            give_back(end, &msg, EHOSTUNREACH);
+            give_back(end, &msg,
+                      concerns_pod(end, &msg) ? ENOBUFS : EHOSTUNREACH);
         } else {
             send_message(end, &msg);
         }
