@@ -137,6 +137,8 @@ done
 %{_bindir}/pvrdma-run
 %dir %{_libdir}/ovs-pvrdma
 %{_libdir}/ovs-pvrdma/libpvrdma-dlopen.so
+%{_libdir}/ovs-pvrdma/libpvrdma-old-glibc.so
+%{_libdir}/ovs-pvrdma/ld.so.preload
 %{_libdir}/ovs-pvrdma/libpvrdma-ibverbs.so
 %{_mandir}/man1/pvrdma-run.1*
 

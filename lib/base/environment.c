@@ -18,7 +18,7 @@ environment_flag(const char *name, bool fallback)
         { "false", "true" }, { "disable", "enable" },
         { "disabled", "enabled" },
     };
-    const char *value = getenv(name);
+    const char *value = secure_getenv(name);
 
     if (!value || !*value) {
         return fallback;

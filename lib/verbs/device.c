@@ -26,7 +26,7 @@ device_log(const struct device *device, const char *format, ...)
     static _Atomic int on = -1;
 
     if (atomic_load(&on) < 0) {
-        atomic_store(&on, getenv("PVRDMA_DEBUG") != NULL);
+        atomic_store(&on, secure_getenv("PVRDMA_DEBUG") != NULL);
     }
     if (atomic_load(&on) > 0) {
         char raw[640];

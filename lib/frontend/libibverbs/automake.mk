@@ -35,6 +35,9 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/libibverbs/fe-wait-loop.c \
 	lib/frontend/libibverbs/fe-wait.c \
 	lib/frontend/libibverbs/frontend.h \
+	lib/frontend/libibverbs/gid-table.c \
+	lib/frontend/libibverbs/gid-table.h \
+	lib/frontend/libibverbs/next.c \
 	lib/frontend/libibverbs/next.h \
 	lib/frontend/libibverbs/real.c \
 	lib/frontend/libibverbs/real.h \
@@ -67,6 +70,7 @@ libpvrdma_ibverbs_la_CPPFLAGS = $(FE_CPPFLAGS) \
 	-DLIBC_BASE_VERSION=\"$(LIBC_BASE_VERSION)\"
 libpvrdma_ibverbs_la_SOURCES = \
 	lib/frontend/libibverbs/fe-mapping.c \
+	lib/frontend/libibverbs/moved-symbols.c \
 	lib/frontend/libibverbs/old-glibc.c
 libpvrdma_ibverbs_la_LIBADD = libpvrdma-frontend.la libpvrdma.la
 libpvrdma_ibverbs_la_LDFLAGS = $(AM_LDFLAGS) \
@@ -88,6 +92,17 @@ libpvrdma_dlopen_la_LDFLAGS = $(AM_LDFLAGS) \
 	-module -avoid-version -shared -Wl,-z,nodelete \
 	-Wl,--no-as-needed,.libs/libpvrdma-ibverbs.so,-libverbs
 EXTRA_libpvrdma_dlopen_la_DEPENDENCIES = libpvrdma-ibverbs.la
+
+pkglib_LTLIBRARIES += libpvrdma-old-glibc.la
+libpvrdma_old_glibc_la_SOURCES = lib/frontend/libibverbs/old-libraries.c
+libpvrdma_old_glibc_la_LDFLAGS = $(AM_LDFLAGS) -module -avoid-version -shared \
+	-Wl,--auxiliary=libdl.so.2,--auxiliary=libpthread.so.0
+
+# A container's /etc/ld.so.preload.  It lies beside the libraries.
+preloaddir = $(pkglibdir)
+preload_DATA = .libs/ld.so.preload
+.libs/ld.so.preload: libpvrdma-old-glibc.la
+	$(AM_V_GEN)printf '/run/pvrdma/lib/libpvrdma-%s.so\n' ibverbs old-glibc >$@
 
 # What it exports, and what it needs of glibc.
 ALL_LOCAL += frontend-exports.stamp

@@ -7,7 +7,7 @@
 # Checks that MODULE exports exactly the functions that REAL_H lists, with the
 # versions that it gives them, and that these are all that LIBIBVERBS exports
 # but for those that cannot be given anything of ours; that it needs no symbol
-# that nobody defines, none of a glibc newer than 2.34, and none that a
+# that nobody defines, none of a glibc newer than 2.28, and none that a
 # library in other people's programs should not call.
 
 set -e
@@ -108,10 +108,11 @@ if grep -v @ "$tmp/needed" >"$tmp/unknown"; then
 fi
 # It lives in other people's programs: it does not end them, write to their
 # standard output, or touch their signals.  How they handle them it may ask.
+# Setuid programs load it too, so it has only secure_getenv().
 if sed 's/@.*//' "$tmp/needed" | grep -Ex -e '_?exit|_Exit|quick_exit|abort' \
     -e '__assert.*|longjmp|raise|kill|stdout|puts|putchar|perror' \
     -e '(__)?v?printf(_chk)?|system|popen' \
-    -e 'signal|bsd_signal|sigaltstack|alarm|setitimer' \
+    -e 'signal|bsd_signal|sigaltstack|alarm|setitimer|getenv|_*environ' \
     >"$tmp/rude" \
     || grep -h 'sigaction(' "${list%/*}"/*.c \
        | grep -v 'sigaction([a-z]*, NULL, ' >"$tmp/rude"; then
@@ -123,9 +124,9 @@ fi
 newest=$(sed -n 's/.*@GLIBC_\([0-9.]*\)$/\1/p' "$tmp/needed" \
          | sort -t. -k1,1n -k2,2n | tail -n 1)
 case $newest in
-    '' | 2.[0-9] | 2.[0-9].* | 2.[12][0-9] | 2.[12][0-9].* | 2.3[0-4]) ;;
+    '' | 2.[0-9] | 2.[0-9].* | 2.1[0-9] | 2.2[0-8]) ;;
     *)
-        echo "$module: needs glibc $newest, newer than 2.34:" >&2
+        echo "$module: needs glibc $newest, newer than 2.28:" >&2
         grep "@GLIBC_$newest" "$tmp/needed" >&2
         exit 1
         ;;

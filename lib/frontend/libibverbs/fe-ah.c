@@ -22,8 +22,9 @@ static int
 create_core(struct fe_ah *ah, struct ibv_pd *pd,
             const struct ibv_ah_attr *attr)
 {
+    struct device_attr port;
     struct ah_attr core_attr = {
-        .sgid_index = attr->grh.sgid_index,
+        .sgid_index = fe_resolve_gid(pd->context, attr->grh.sgid_index, &port),
         .sl = attr->sl,
         .traffic_class = attr->grh.traffic_class,
         .hop_limit = attr->grh.hop_limit,

@@ -166,6 +166,12 @@ ibv_modify_qp(struct ibv_qp *ibv, struct ibv_qp_attr *attr, int mask)
     }
 
     attr_to_core(attr, &core_attr);
+    if (mask & IBV_QP_AV) {
+        struct device_attr port;
+
+        core_attr.sgid_index = fe_resolve_gid(ibv->context,
+                                              core_attr.sgid_index, &port);
+    }
     pthread_mutex_lock(&qp->attr_lock);
     error = qp_modify(qp->core, &core_attr, mask);
     if (!error) {

@@ -14,6 +14,7 @@
 
 #include "base/clock.h"
 #include "pvrdma-config.h"
+#include "gid-table.h"
 #include "real.h"
 #include "wire/port-msg.h"
 
@@ -226,6 +227,19 @@ ibv_query_port_speed(struct ibv_context *context, uint32_t port_num,
     return 0;
 }
 
+/* Returns the core's index of the GID that a program means by 'index'.  Stores
+ * the attributes of the port of 'context' in '*attr'. */
+uint32_t
+fe_resolve_gid(struct ibv_context *context, uint32_t index,
+               struct device_attr *attr)
+{
+    const struct fe_device *device = FE_CONTAINER(context->device,
+                                                  struct fe_device, ibv);
+
+    device_get_attr(fe_context(context)->core, attr);
+    return gid_table_resolve(device->dir, attr, index);
+}
+
 /* Stores the GID with 'index' in '*gid', all zeros if there is none there
  * now, and returns 0; or returns an errno value. */
 static int
@@ -241,7 +255,7 @@ get_gid(struct ibv_context *context, uint32_t port_num, uint32_t index,
     if (port_num != FE_PORT_NUM || index >= DEVICE_MAX_GIDS) {
         return EINVAL;
     }
-    device_get_attr(fe_context(context)->core, &attr);
+    index = fe_resolve_gid(context, index, &attr);
     if (index < attr.n_gids) {
         *gid = attr.gids[index];
     } else {
@@ -302,7 +316,9 @@ static int
 get_gid_entry(struct ibv_context *context, uint32_t port_num, uint32_t index,
               void *entry, size_t size)
 {
+    char interface[IF_NAMESIZE];
     struct ibv_gid_entry all;
+    struct device_attr attr;
     struct device_gid gid;
     int error;
 
@@ -318,6 +334,8 @@ get_gid_entry(struct ibv_context *context, uint32_t port_num, uint32_t index,
     all.gid_index = index;
     all.port_num = FE_PORT_NUM;
     all.gid_type = gid.type ? IBV_GID_TYPE_ROCE_V2 : IBV_GID_TYPE_ROCE_V1;
+    all.ndev_ifindex = gid_table_find_interface(
+        &attr, fe_resolve_gid(context, index, &attr), interface);
     copy_sized(entry, size, &all, sizeof all);
     return 0;
 }

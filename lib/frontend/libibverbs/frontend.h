@@ -461,6 +461,10 @@ struct fe_signals {
 int fe_wait(struct fe_channel *, struct list **nodep, struct fe_signals *);
 void fe_signals_unblock(struct fe_signals *);
 
+/* fe-query.c */
+uint32_t fe_resolve_gid(struct ibv_context *, uint32_t index,
+                        struct device_attr *);
+
 /* fe-wait-loop.c */
 bool fe_fd_blocks(int fd);
 bool fe_loop_serve(struct fe_channel *, uint64_t now_ns, uint64_t gap_ns,

@@ -67,6 +67,8 @@ struct next_functions {
 
 extern struct next_functions next_functions;    /* ucma-fd.c */
 
+void *next_find_substitute(const char *name);   /* next.c */
+
 /* Returns the next definition of NAME; errno is kept. */
 #define NEXT(NAME) next_symbol(&next_functions.NAME, #NAME)
 
@@ -84,6 +86,7 @@ next_symbol(void *_Atomic *cachep, const char *name)
 
         symbol = version ? dlvsym(RTLD_NEXT, name, version) : NULL;
         symbol = symbol ? symbol : dlsym(RTLD_NEXT, name);
+        symbol = symbol ? symbol : next_find_substitute(name);
         atomic_store_explicit(cachep, symbol, memory_order_relaxed);
         errno = saved_errno;
     }

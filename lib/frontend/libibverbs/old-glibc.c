@@ -2,7 +2,8 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* Keeps the module loadable on glibc 2.34 when it is built on a later one.
+/* Keeps the module loadable on an old glibc when it is built on a later one;
+ * moved-symbols.c has the rest of that.
  *
  * With _GNU_SOURCE, the headers of glibc 2.38 and later redirect the strtol()
  * and scanf() families, and atoi() through them, to new symbols __isoc23_*.

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/container.h"
+
 static int
 is_visible(const struct dirent *entry)
 {
@@ -63,9 +65,9 @@ list_directory(const char *dir)
 char *
 port_list_get(void)
 {
-    const char *ports = getenv("PVRDMA_PORTS");
-    const char *dir = getenv("PVRDMA_PORTS_DIR");
+    const char *ports = secure_getenv("PVRDMA_PORTS");
+    const char *dir = secure_getenv("PVRDMA_PORTS_DIR");
 
     return (ports && ports[0] ? strdup(ports)
-            : dir && dir[0] ? list_directory(dir) : NULL);
+            : list_directory(dir && dir[0] ? dir : CONTAINER_PORTS_DIR));
 }

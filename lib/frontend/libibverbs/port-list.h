@@ -8,8 +8,9 @@
  * ==================================================
  *
  * PVRDMA_PORTS, which pvrdma-run sets, lists their directories.  Without it
- * the ports are the entries of the directory PVRDMA_PORTS_DIR, where a
- * container runtime mounts one for each CDI device.
+ * the ports are the entries of the directory PVRDMA_PORTS_DIR, by default the
+ * one where a container runtime mounts them.  A setuid program has only that
+ * default.
  *
  * Place: fe-device.c, once per process. */
 

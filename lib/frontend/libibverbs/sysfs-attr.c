@@ -8,7 +8,9 @@
 #include <string.h>
 
 #include "attach/snapshot.h"
+#include "gid-table.h"
 #include "pvrdma-config.h"
+#include "verbs/device.h"
 
 enum source {
     CONSTANT,                   /* 'text'. */
@@ -46,7 +48,7 @@ static const struct attr singles[] = {
     { .name = "node_desc", .source = PORT_NAME },
     { .name = "node_guid", .source = GUID },
     TEXT("node_type", "1: CA"),
-    { .name = "parent", .source = PORT_NAME },
+    { .name = "parent", .source = GID_NDEV },
     { .name = "sys_image_guid", .source = GUID },
     TEXT(PORT "cap_mask", "0x04010000"),
     TEXT(PORT "lid", "0x0"),
@@ -152,21 +154,39 @@ format_groups(const uint8_t *raw, size_t size, char text[SYSFS_ATTR_SIZE])
     }
 }
 
+/* Fills in the GIDs of '*port'. */
+static void
+copy_gids(const struct snapshot *s, struct device_attr *port)
+{
+    for (port->n_gids = 0; port->n_gids < s->attrs.n_gids
+                           && port->n_gids < DEVICE_MAX_GIDS; port->n_gids++) {
+        const struct port_msg_gid *from = &s->attrs.gids[port->n_gids];
+
+        memcpy(port->gids[port->n_gids].raw, from->raw, sizeof from->raw);
+        port->gids[port->n_gids].type = from->type;
+    }
+}
+
 /* Stores the text of file 'attr' for the port of 's' in 'text'.  Returns
  * false, with empty 'text', if the file has no value now: reading it must fail
  * with EINVAL. */
 bool
-sysfs_attr_format(size_t attr, const struct snapshot *s,
+sysfs_attr_format(size_t attr, const char *port_dir, const struct snapshot *s,
                   char text[SYSFS_ATTR_SIZE])
 {
     static const uint8_t no_gid[16];
     size_t index;
     const struct attr *a = get_attr(attr, &index);
-    const struct port_msg_gid *gid = (index < s->attrs.n_gids
-                                      ? &s->attrs.gids[index] : NULL);
+    char interface[IF_NAMESIZE];
+    struct device_attr port;
     const char *line = NULL;
     uint64_t count;
 
+    copy_gids(s, &port);
+    index = gid_table_resolve(port_dir, &port, index);
+
+    const struct device_gid *gid = index < port.n_gids ? &port.gids[index]
+                                                       : NULL;
     text[0] = '\0';
     switch (a->source) {
     case CONSTANT:
@@ -195,7 +215,8 @@ sysfs_attr_format(size_t attr, const struct snapshot *s,
         line = !gid ? NULL : gid->type ? "RoCE v2" : "IB/RoCE v1";
         break;
     case GID_NDEV:
-        line = gid ? s->attrs.port : NULL;
+        line = gid_table_find_interface(&port, index, interface) ? interface
+               : gid ? s->attrs.port : NULL;
         break;
     }
     if (line) {

@@ -10,7 +10,7 @@
  * Names and formats are those of the kernel's drivers/infiniband/core/sysfs.c.
  * The values agree with those that fe-query.c reports.
  *
- * Place: called by sysfs-tree.c.  Does no I/O.
+ * Place: called by sysfs-tree.c.
  *
  * Thread-safety: has no state. */
 
@@ -24,7 +24,7 @@ struct snapshot;
 bool sysfs_attr_name(size_t attr, char name[SYSFS_ATTR_SIZE]);
 bool sysfs_attr_find(const char *name, size_t *attrp);
 bool sysfs_attr_is_constant(size_t attr);
-bool sysfs_attr_format(size_t attr, const struct snapshot *,
-                       char text[SYSFS_ATTR_SIZE]);
+bool sysfs_attr_format(size_t attr, const char *port_dir,
+                       const struct snapshot *, char text[SYSFS_ATTR_SIZE]);
 
 #endif /* lib/frontend/libibverbs/sysfs-attr.h */

@@ -8,6 +8,7 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -221,6 +222,10 @@ redirect(int dir_fd, const char *path, enum sysfs_use use,
     const char *rest = "";
     bool left = false;
 
+    /* The user could change the tree under a privileged program. */
+    if (getauxval(AT_SECURE)) {
+        return path;
+    }
     if (path[0] != '/'
         && (!get_dir(dir_fd, buffer)
             || !append_path(normal, sysfs_tree_strip(buffer), &left))) {

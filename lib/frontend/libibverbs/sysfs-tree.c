@@ -49,7 +49,9 @@ sysfs_join(char out[SYSFS_PATH_SIZE], const char *format, ...)
 static bool
 find_home(char home[SYSFS_PATH_SIZE])
 {
-    const char *const bases[] = { getenv("TMPDIR"), "/tmp", "/dev/shm" };
+    const char *const bases[] = {
+        secure_getenv("TMPDIR"), "/tmp", "/dev/shm",
+    };
     uid_t uid = geteuid();
 
     for (size_t i = 0; i < sizeof bases / sizeof bases[0]; i++) {
@@ -225,7 +227,7 @@ put_device(const char *root, const struct fe_device *device)
         memset(&snapshot, 0, sizeof snapshot);
     }
     for (size_t i = 0; sysfs_attr_name(i, name); i++) {
-        sysfs_attr_format(i, &snapshot, text);
+        sysfs_attr_format(i, device->dir, &snapshot, text);
         if (!put_attr(root, device, name, text)) {
             return false;
         }
@@ -390,7 +392,7 @@ sysfs_tree_refresh(const char *root, const struct fe_device *device,
 
     int error = snapshot_take(device->dir, &snapshot);
     if (!error || error == ENOENT) {
-        bool has_value = sysfs_attr_format(attr, &snapshot, text);
+        bool has_value = sysfs_attr_format(attr, device->dir, &snapshot, text);
 
         put_attr(root, device, name, text);
         return has_value;

@@ -40,7 +40,7 @@ why_not_on_rxe(void)
 {
     static const char *const yes[] = { "yes", "true", "on", "1" };
     static const char *const no[] = { "no", "false", "off", "0" };
-    const char *value = getenv(RXE_VARIABLE);
+    const char *value = secure_getenv(RXE_VARIABLE);
 
     if (!value || !*value || is_one_of(value, no)) {
         return "a peer can crash the host's kernel through a memory window "

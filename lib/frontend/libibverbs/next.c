@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* Stands in for the stat() family, which glibc exports only since 2.33. */
+
+#include "next.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+static int
+raw_fstatat(int dir_fd, const char *path, struct stat *st, int flags)
+{
+    return (int) syscall(SYS_newfstatat, dir_fd, path, st, flags);
+}
+
+static int
+raw_stat(const char *path, struct stat *st)
+{
+    return raw_fstatat(AT_FDCWD, path, st, 0);
+}
+
+static int
+raw_lstat(const char *path, struct stat *st)
+{
+    return raw_fstatat(AT_FDCWD, path, st, AT_SYMLINK_NOFOLLOW);
+}
+
+static int
+raw_fstat(int fd, struct stat *st)
+{
+    return (int) syscall(SYS_fstat, fd, st);
+}
+
+/* Returns a function that does what 'name' does, or NULL. */
+void *
+next_find_substitute(const char *name)
+{
+    static const struct {
+        const char *name;
+        void *function;
+    } substitutes[] = {
+        { "fstat", raw_fstat }, { "fstat64", raw_fstat },
+        { "fstatat", raw_fstatat }, { "lstat", raw_lstat },
+        { "stat", raw_stat },
+    };
+
+    for (size_t i = 0; i < sizeof substitutes / sizeof *substitutes; i++) {
+        if (!strcmp(name, substitutes[i].name)) {
+            return substitutes[i].function;
+        }
+    }
+    return NULL;
+}
