@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/container.h"
 #include "ctl/pvctl-options.h"
 #include "dirs.h"
 #include "openvswitch/dynamic-string.h"
@@ -25,10 +26,6 @@
 /* The first version that allows a device's name to begin with a digit. */
 #define CDI_VERSION "0.5.0"
 #define CDI_KIND "ovs-pvrdma/port"
-
-/* Paths in the container. */
-#define LIB_DIR "/run/pvrdma/lib"
-#define PORTS_DIR "/run/pvrdma/ports"
 
 #define ALPHANUMERIC \
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
@@ -83,11 +80,10 @@ mount_to_json(const char *host_dir, const char *container_dir,
 }
 
 static struct json *
-common_edits_to_json(void)
+common_edits_to_json(bool by_environment)
 {
     static const char *const variables[] = {
-        ("LD_PRELOAD=" LIB_DIR "/" FRONT_END),
-        ("PVRDMA_PORTS_DIR=" PORTS_DIR),
+        ("PVRDMA_PORTS_DIR=" CONTAINER_PORTS_DIR),
         /* As pvrdma-run sets them. */
         "UCX_IB_ROCE_REACHABILITY_MODE=all",
         "UCX_WARN_UNUSED_ENV_VARS=n",
@@ -100,13 +96,23 @@ common_edits_to_json(void)
         out_of_memory();
     }
     char *dir = dir_name(front_end);
+    struct json *mounts = json_array_create_3(
+        mount_to_json(dir, CONTAINER_LIB_DIR, FRONT_END),
+        mount_to_json(dir, CONTAINER_LIB_DIR, FRONT_END_DLOPEN),
+        mount_to_json(dir, CONTAINER_LIB_DIR, FRONT_END_OLD_GLIBC));
+
+    if (by_environment) {
+        json_array_add(env, json_string_create(
+            "LD_PRELOAD=" CONTAINER_LIB_DIR "/" FRONT_END
+            ":" CONTAINER_LIB_DIR "/" FRONT_END_OLD_GLIBC));
+    } else {
+        json_array_add(mounts, mount_to_json(dir, "/etc", "ld.so.preload"));
+    }
     for (size_t i = 0; i < ARRAY_SIZE(variables); i++) {
         json_array_add(env, json_string_create(variables[i]));
     }
     json_object_put(json, "env", env);
-    json_object_put(json, "mounts", json_array_create_2(
-                        mount_to_json(dir, LIB_DIR, FRONT_END),
-                        mount_to_json(dir, LIB_DIR, FRONT_END_DLOPEN)));
+    json_object_put(json, "mounts", mounts);
     free(dir);
     free(front_end);
     return json;
@@ -134,7 +140,7 @@ devices_to_json(const char *base, const struct sset *ports)
                       "its device is " CDI_KIND "=%s", sorted[i], name);
         }
         json_object_put(edits, "mounts", json_array_create_1(
-                            mount_to_json(base, PORTS_DIR, sorted[i])));
+            mount_to_json(base, CONTAINER_PORTS_DIR, sorted[i])));
         json_object_put_string(device, "name", name);
         json_object_put(device, "containerEdits", edits);
         json_array_add(array, device);
@@ -217,11 +223,25 @@ write_file(const char *output, const char *text)
     free(file);
 }
 
+/* Returns true for the --preload that sets LD_PRELOAD. */
+static bool
+parse_preload(const char *how)
+{
+    if (!strcasecmp(how, "environment") || !strcasecmp(how, "env")) {
+        return true;
+    }
+    if (strcasecmp(how, "file") != 0) {
+        ctl_fatal("cdi: --preload is unknown; give \"file\" for "
+                  "/etc/ld.so.preload, or \"environment\" for LD_PRELOAD");
+    }
+    return false;
+}
+
 /* Adds the ports that 'argv' names to 'named', and stores --output in
  * '*outputp'.  Accepts the word "generate" of other vendors' tools. */
 static void
 parse_arguments(int argc, char *argv[], struct sset *named,
-                const char **outputp)
+                const char **outputp, bool *by_environmentp)
 {
     enum table_format format = pvctl_options.style.format;
 
@@ -232,13 +252,17 @@ parse_arguments(int argc, char *argv[], struct sset *named,
             *outputp = strchr(arg, '=') + 1;
         } else if (!strcmp(arg, "--output") || !strcmp(arg, "-o")) {
             *outputp = ++i < argc ? argv[i] : "";
+        } else if (!strncmp(arg, "--preload=", strlen("--preload="))) {
+            *by_environmentp = parse_preload(strchr(arg, '=') + 1);
+        } else if (!strcmp(arg, "--preload")) {
+            *by_environmentp = parse_preload(++i < argc ? argv[i] : "");
         } else if (arg[0] != '-') {
             if (i > 1 || strcmp(arg, "generate") != 0) {
                 sset_add(named, arg);
             }
         } else if (strcasecmp(arg, "--format=json") != 0) {
             ctl_fatal("cdi: unexpected option; usage: pvrdma-ctl cdi "
-                      "[--output=FILE] [PORT...]");
+                      "[--output=FILE] [--preload=HOW] [PORT...]");
         }
     }
     if (*outputp && !**outputp) {
@@ -261,9 +285,10 @@ cdi_main(int argc, char *argv[], const char *output)
     struct sset named = SSET_INITIALIZER(&named);
     struct sset ports = SSET_INITIALIZER(&ports);
     struct json *spec = json_object_create();
+    bool by_environment = false;
     const char *name;
 
-    parse_arguments(argc, argv, &named, &output);
+    parse_arguments(argc, argv, &named, &output, &by_environment);
     list_ports(base, &ports);
     SSET_FOR_EACH (name, &named) {
         if (!sset_contains(&ports, name)) {
@@ -273,7 +298,8 @@ cdi_main(int argc, char *argv[], const char *output)
     }
     json_object_put_string(spec, "cdiVersion", CDI_VERSION);
     json_object_put_string(spec, "kind", CDI_KIND);
-    json_object_put(spec, "containerEdits", common_edits_to_json());
+    json_object_put(spec, "containerEdits",
+                    common_edits_to_json(by_environment));
     json_object_put(spec, "devices", devices_to_json(
                         base, sset_is_empty(&named) ? &ports : &named));
 

@@ -37,7 +37,7 @@ At a glance:\n\
   graph                       print a graph in the language of Graphviz\n\
   doctor [--qemu=PROGRAM] [PORT]\n\
                               check what this host's ports need\n\
-  cdi [--output=FILE] [PORT]...\n\
+  cdi [--output=FILE] [--preload=file|environment] [PORT]...\n\
                               describe ports to container runtimes\n\
 \n\
 Domains of libvirt:\n\

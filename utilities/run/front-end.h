@@ -15,6 +15,9 @@
  * libibverbs with dlopen(). */
 #define FRONT_END_DLOPEN "libpvrdma-dlopen.so"
 
+/* Containers preload this too, for a glibc before 2.34. */
+#define FRONT_END_OLD_GLIBC "libpvrdma-old-glibc.so"
+
 char *front_end_find(void);
 
 #endif /* utilities/run/front-end.h */

@@ -40,7 +40,7 @@ def container(*names):
     command = ["bwrap", "--unshare-all", "--die-with-parent", "--clearenv",
                "--proc", "/proc", "--dev", "/dev", "--tmpfs", "/tmp",
                "--ro-bind", os.environ["PVRDMA_PEER"], "/peer"]
-    for image in "/usr", "/bin", "/lib", "/lib64", "/etc":
+    for image in "/usr", "/bin", "/lib", "/lib64", "/etc/alternatives":
         command += ["--ro-bind-try", image, image]
     for part in [spec] + [devices[name] for name in names]:
         for mount in part["containerEdits"]["mounts"]:
@@ -85,7 +85,8 @@ def test_file():
     cdi("--output", str(file), "p2")
     for wrong, words in (("p9", "no port"), ("..", "no port"),
                          ("--output=etc/x.txt", ".json"), ("--x", "usage"),
-                         ("--output=", "needs a file")):
+                         ("--output=", "needs a file"),
+                         ("--preload=yes", "LD_PRELOAD")):
         assert words in cdi("--output=%s" % file, wrong, status=1).stderr
     assert list(file.parent.iterdir()) == [file]
     assert [x["name"] for x in json.loads(file.read_text())["devices"]] \
@@ -96,7 +97,8 @@ def test_containers():
     add_port("a:b")
     for names in ["p1"], ["p2", "a:b"]:
         listed = subprocess.check_output(
-            container(*names) + ["ibv_devinfo"], text=True)
+            container(*names) + ["env", "-i", "/usr/bin/ibv_devinfo"],
+            text=True)
         assert listed.count("PORT_ACTIVE") == len(names), listed
         seen = subprocess.check_output(
             container(*names) + ["find", "/run", "/tmp", "-type", "s"],
