@@ -236,11 +236,14 @@ GUESTS = \
 	tests/support/new_libvirt.py \
 	tests/kvm/run \
 	tests/pods/bed.py \
+	tests/pods/containers.py \
 	tests/pods/many.py \
 	tests/pods/nodes.py \
+	tests/pods/reach.py \
 	tests/pods/restarts.py \
 	tests/pods/run \
 	tests/pods/tenants.py \
+	tests/pods/upgrades.py \
 	tests/vms/run \
 	tests/vms/setups.py \
 	tests/vms/storage.py \

@@ -18,7 +18,10 @@ from verbs_peer import Mix, Peer, connect, talk
 
 
 class Bed(runner.Bed):
-    def __init__(self, options, _chosen):
+    def __init__(self, options, chosen):
+        for one in chosen:      # The cluster reaches no archive.
+            one.needs.get('fetch', lambda: None)()
+        self.build = options.build
         self.cluster = Cluster(None if options.all or options.benchmarks
                                else options.build)
         self.nodes = self.cluster.nodes
@@ -78,18 +81,28 @@ class Bed(runner.Bed):
         kubectl('patch', SYSTEM, 'configmap/settings', '--patch', json.dumps({
             'data': {key.replace('_', '-'): text
                      for key, text in settings.items()}}))
-        kubectl('rollout', 'restart', SYSTEM, 'deploy/database', 'ds/node')
+        kubectl('rollout', 'restart', SYSTEM, 'ds/node',
+                *['deploy/database'] * ('database' in settings))
         self.cluster.wait_for_plugins()
+
+    @contextlib.contextmanager
+    def configured(self, **settings):
+        self.configure(**settings)
+        try:
+            yield
+        finally:
+            self.configure(**dict.fromkeys(settings))
 
     def leftovers(self):
         return [path for node in self.nodes for pattern in (
-            'run/*/pvrdma/*pod-*', 'var/lib/ovs-pvrdma/pods/slots/*')
+            'run/*/pvrdma/*pod-*', 'var/lib/ovs-pvrdma/pods/slots*/*')
             for path in node.path('/').glob(pattern)]
 
     def delete_pods(self):
         while self.namespaces:
-            kubectl('delete', '--raw',
-                    f'/api/v1/namespaces/{self.namespaces.pop()}/pods')
+            name = self.namespaces.pop()
+            kubectl('delete', f'--namespace={name}', 'deploy', '--all')
+            kubectl('delete', '--raw', f'/api/v1/namespaces/{name}/pods')
 
     def after_test(self):
         self.delete_pods()
@@ -119,6 +132,11 @@ def ports():
 def wait_described(pod, words):
     wait_for(f'"{words}" for {pod.name}', lambda: words in kubectl(
         'describe', *pod.words), pause_s=0.5)
+
+
+def fails(pod, script):
+    """Returns the output of 'script', which must fail."""
+    return pod.run(f'! {{ {script}; }}')
 
 
 def is_refused(pod, words):

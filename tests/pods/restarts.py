@@ -128,7 +128,7 @@ def test_crashes(bed):
 @case('upgrade', "pods - the manifest's pods are replaced")
 def test_upgrade(bed):
     with traffic(bed) as far:
-        bed.configure(max_rate='')
+        bed.configure(database='')
         newcomer_works(bed, far)
         kubectl('delete', SYSTEM, system_pod('relay', 'node1'))
         newcomer_works(bed, far)

@@ -19,6 +19,11 @@ from verbs_peer import SUCCESS, connect, talk
 RATE = 'rate_limit_bytes_per_second'
 
 
+def wait_listening(pod, number):
+    wait_for('the server', lambda: re.search(
+        f':{number:04X} 0+:0000 0A', pod.run('cat /proc/net/tcp*')))
+
+
 @case('demo', 'pods - rping, MPI, and a stranger refused')
 def test_demo(bed):
     bed.namespaces += ['blue', 'red']
@@ -52,7 +57,8 @@ def test_device(bed):
         kubectl('logs', *pod.words, '-c', 'init'),
         inside('main', 'ibv_devinfo -v'), inside('other', 'ibv_devinfo -v'))}
     want([gids[1:] for gids in seen]
-         == [('::ffff:' + addresses[0], addresses[1])], seen)
+         == [('::ffff:' + addresses[0], addresses[1],
+              '::ffff:' + addresses[0])], seen)
     inside('without', 'test ! -e /run/pvrdma')
     rping(far, pod, addresses[1])
 
@@ -64,6 +70,17 @@ def test_device(bed):
         for one in get(*pod.words)['status']['containerStatuses']))
     want(addresses[0] in inside('other', 'ibv_devinfo -v'), 'no device')
     want(ports() == before, ports())
+
+    # What manifests and programs for RoCE expect.
+    text = inside('main', 'cd /sys/class/infiniband/*/ports/1/gid_attrs; '
+                  'cat ndevs/[0-3] types/3')
+    want(text == 4 * 'eth0\n' + 'RoCE v2\n', text)
+    for program in 'ibv_rc_pingpong', 'ibv_ud_pingpong':
+        command = f'{program} -e -c -n 10 -g 3'
+        with far.running(command) as lines:
+            wait_listening(far, 18515)
+            text = inside('main', f'{command} {far.address}') + ''.join(lines)
+        want(text.count('10 iters') == 2 and 'invalid' not in text, text)
 
 
 @case('seccomp', 'pods - the profile adds userfaultfd, and keeps chroot')
@@ -100,10 +117,7 @@ def test_refusals(bed):
         greedy.object['metadata']['annotations'] = {f'ovs-pvrdma/{key}': text}
         is_refused(greedy, words)
 
-    host, two, init = (Pod(namespace, name, 'node2')
-                       for name in ('host', 'two', 'init'))
-    host.object['spec']['hostNetwork'] = True
-    is_refused(host, 'remove hostNetwork')
+    two, init = (Pod(namespace, name, 'node2') for name in ('two', 'init'))
     two.container['resources']['limits']['ovs-pvrdma/port'] = 2
     is_refused(two, 'ask for 1, not 2')
     init.object['spec']['initContainers'] = [init.container | {'name': 'init'}]
@@ -163,8 +177,7 @@ def megabits(client, server):
     """Returns what ib_write_bw measures for 25 MiB."""
     command = 'ib_write_bw -F -x 1 -s 65536 -n 400 --report_gbits'
     with server.running(command) as lines:
-        wait_for('the server', lambda: ':4853 00000000:0000 0A' in server.run(
-            'cat /proc/net/tcp'))
+        wait_listening(server, 18515)
         text = client.run(f'{command} {server.address}')
         list(lines)
     return 1000 * float(re.search(r'^ *65536 +400 +\S+ +(\S+)', text, re.M)[1])

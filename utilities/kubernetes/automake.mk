@@ -19,7 +19,10 @@ kubernetes_modules = \
 	utilities/kubernetes/pvrdma_kubernetes/keys.py \
 	utilities/kubernetes/pvrdma_kubernetes/kubelet.py \
 	utilities/kubernetes/pvrdma_kubernetes/metrics.py \
+	utilities/kubernetes/pvrdma_kubernetes/networks.py \
+	utilities/kubernetes/pvrdma_kubernetes/peers.py \
 	utilities/kubernetes/pvrdma_kubernetes/plugin.py \
+	utilities/kubernetes/pvrdma_kubernetes/policies.py \
 	utilities/kubernetes/pvrdma_kubernetes/ports.py \
 	utilities/kubernetes/pvrdma_kubernetes/rpc.py \
 	utilities/kubernetes/pvrdma_kubernetes/runtime.py \
@@ -36,6 +39,7 @@ EXTRA_DIST += \
 	utilities/kubernetes/Containerfile \
 	utilities/kubernetes/Containerfile.dockerignore \
 	utilities/kubernetes/example.yaml \
+	utilities/kubernetes/mpi-job.yaml \
 	utilities/kubernetes/ovs-pvrdma.yaml \
 	utilities/kubernetes/pvrdma-kubernetes
 
@@ -44,7 +48,8 @@ kubernetes_tools = utilities/pvrdma-ctl utilities/pvrdma-port-limits
 kubernetes_python = $(DESTDIR)$(pkgdatadir)/kubernetes
 install-kubernetes: $(BUILT_SOURCES)
 	$(MAKE) $(kubernetes_tools) vswitchd-plugin/ovs-pvrdma-relay \
-	    install-sbinPROGRAMS install-pkglibLTLIBRARIES install-pkgdataDATA
+	    install-sbinPROGRAMS install-pkglibLTLIBRARIES install-pkgdataDATA \
+	    install-preloadDATA
 	$(INSTALL) -Dt $(DESTDIR)$(bindir) $(kubernetes_tools) \
 	    $(OVSBUILDDIR)/utilities/ovs-vsctl \
 	    $(srcdir)/utilities/kubernetes/pvrdma-kubernetes

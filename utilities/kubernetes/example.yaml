@@ -9,7 +9,7 @@ metadata:
 spec:
   containers:
   - name: main
-    # Any image with libibverbs and glibc 2.34 or later.
+    # Any image with libibverbs and glibc 2.28 or later.
     image: localhost/rdma-programs:latest
     imagePullPolicy: IfNotPresent
     resources:

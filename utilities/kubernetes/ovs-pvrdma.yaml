@@ -3,29 +3,14 @@
 #
 # Gives pods RDMA ports: Documentation/howto/kubernetes.rst.  Replace each
 # localhost/ovs-pvrdma:latest with the image that you built from Containerfile.
+#
+# The settings are in the ConfigMap "settings".  This file does not have it, so
+# that an upgrade keeps them.  The database's pod makes an empty one.
 apiVersion: v1
 kind: Namespace
 metadata:
   name: ovs-pvrdma
   labels: {pod-security.kubernetes.io/enforce: privileged}
----
-# After a change: kubectl -n ovs-pvrdma rollout restart deploy/database ds/node
-apiVersion: v1
-kind: ConfigMap
-metadata: {name: settings, namespace: ovs-pvrdma}
-data:
-  # The servers of an existing cluster database, as in "ssl:10.0.0.1:6646".
-  # If this is empty, the Deployment below is the server.
-  database: ""
-  # Kubernetes clusters that share a database need a switch each.
-  switch: pods
-  # A TCP port on each node's address for /metrics, such as "7473".
-  metrics-port: ""
-  # Pods connect in their own network, unless IPsec covers the nodes' tunnel.
-  # "true" ignores IPsec, and "false" keeps all streams in the tunnel.
-  direct-streams: auto
-  # Each pod's limit, such as "10G".  Quotas such as max-qp may follow.
-  max-rate: ""
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -35,7 +20,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {name: database, namespace: ovs-pvrdma}
 rules:
-- {apiGroups: [""], resources: [secrets], verbs: [create]}
+- {apiGroups: [""], resources: [configmaps, secrets], verbs: [create]}
 - apiGroups: [""]
   resources: [secrets]
   resourceNames: [authority]
@@ -84,6 +69,9 @@ metadata: {name: ovs-pvrdma-node}
 rules:
 - {apiGroups: [""], resources: [namespaces, pods], verbs: [list, watch]}
 - {apiGroups: [""], resources: [events], verbs: [create]}
+- apiGroups: [networking.k8s.io]
+  resources: [networkpolicies]
+  verbs: [list, watch]
 - apiGroups: [certificates.k8s.io]
   resources: [certificatesigningrequests]
   verbs: [create, get]
@@ -153,7 +141,7 @@ spec:
         - {name: scratch, mountPath: /run/openvswitch}
         - {name: scratch, mountPath: /tmp}
       volumes:
-      - {name: settings, configMap: {name: settings}}
+      - {name: settings, configMap: {name: settings, optional: true}}
       - {name: keys, emptyDir: {medium: Memory}}
       - {name: scratch, emptyDir: {}}
 ---
@@ -198,6 +186,8 @@ apiVersion: apps/v1
 kind: DaemonSet
 metadata: {name: node, namespace: ovs-pvrdma}
 spec:
+  # A new pod takes over from the old one, so the kubelet always has a plugin.
+  updateStrategy: {rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}
   selector: {matchLabels: {app: node}}
   template:
     metadata:
@@ -225,6 +215,8 @@ spec:
           valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
         - name: NODE_IP
           valueFrom: {fieldRef: {fieldPath: status.hostIP}}
+        - name: NODE_IPS
+          valueFrom: {fieldRef: {fieldPath: status.hostIPs}}
         - name: POD_UID
           valueFrom: {fieldRef: {fieldPath: metadata.uid}}
         terminationMessagePolicy: FallbackToLogsOnError
@@ -295,8 +287,12 @@ spec:
           mountPath: /host/run
           readOnly: true
           mountPropagation: HostToContainer
+        - name: host-var
+          mountPath: /host/var
+          readOnly: true
+          mountPropagation: HostToContainer
       volumes:
-      - {name: settings, configMap: {name: settings}}
+      - {name: settings, configMap: {name: settings, optional: true}}
       - {name: keys, emptyDir: {medium: Memory}}
       - {name: tmp, emptyDir: {}}
       - name: token
@@ -306,6 +302,7 @@ spec:
           - configMap: {name: kube-root-ca.crt}
       - {name: host-run, hostPath: {path: /run}}
       - {name: host-usr, hostPath: {path: /usr}}
+      - {name: host-var, hostPath: {path: /var}}
       - name: run
         hostPath: {path: /run/ovs-pvrdma, type: DirectoryOrCreate}
       - name: db

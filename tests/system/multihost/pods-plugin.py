@@ -14,9 +14,9 @@ from unittest import TestCase, mock
 sys.dont_write_bytecode = True
 sys.path.append(os.environ['PVRDMA_TESTDIR'] + '/../utilities/kubernetes')
 from commands import appctl, on, scaled, vsctl, wait_for  # noqa: E402
-from far import restart, run_tests, rundir, stop  # noqa: E402
+from far import peer, restart, run_tests, rundir, stop  # noqa: E402
 from pvrdma_kubernetes import (  # noqa: E402
-    Problem, agent, files, ports, tenants)
+    Problem, agent, files, networks, peers, ports, tenants)
 from verbs_peer import SUCCESS, Peer, connect, talk  # noqa: E402
 
 namespaces = {'blue': {}, 'red': {}}
@@ -31,6 +31,7 @@ class Node:
     def __init__(self, host):
         self.host = host
         self.running = []
+        self.policies = {}
         self.address_lists = {}
         self.slots = Path(f'slots-{host}').absolute()
         self.rundir = Path(rundir(host))
@@ -40,13 +41,15 @@ class Node:
         """A new one for each call, since a restart must lose nothing."""
         return ports.Ports(agent.Agent(self.rundir, 'dvs0'), self,
                            tenants.default_limits(), namespaces.copy,
-                           pods.copy, self.slots, self.rundir)
+                           pods.copy, self.slots, self.rundir,
+                           peers.Rules(isolates=True), self.policies.copy)
 
     def sandboxes(self):
         return self.running
 
-    def addresses(self, sandbox):
-        return self.address_lists[sandbox.id]
+    def network(self, sandbox):
+        return networks.Network(list(self.address_lists[sandbox.id]),
+                                is_nodes=sandbox.name.startswith('host'))
 
     def start(self, slot, pod, *addresses, **metadata):
         sandbox = ports.Sandbox(secrets.token_hex(32), pod, *pod.split('/'),
@@ -128,7 +131,7 @@ def test_changes():
     pods['blue/a'] = {'annotations': {'ovs-pvrdma/trust': 'host'}}
     namespaces['blue'] = {'labels': {'ovs-pvrdma/max-rate': '5M'}}
     (_, (mistake,)), = one.plugin.reconcile()
-    assert "'trust' is not a limit" in mistake
+    assert "'trust' is not a limit" in mistake.message
     assert setting('options:max-rate') == '5000000'
     assert setting('other_config:pvrdma-allowed-peers') == 'namespace/blue'
     assert 'trust' not in setting('options')
@@ -137,8 +140,8 @@ def test_changes():
 
 
 def test_refusals():
-    with refused('remove hostNetwork'):
-        one.start('0', 'blue/host')
+    with refused('has no address'):
+        one.start('0', 'blue/none')
     with refused("has not heard of the pod's namespace"):
         one.start('0', 'green/a', '10.1.0.1')
     with refused('sandbox has ended'):
@@ -161,12 +164,64 @@ def test_refusals():
     two.end_all()
 
 
+def test_host_network():
+    port = one.start('0', 'blue/host1', '10.1.0.1')
+    assert one.start('1', 'blue/host2', '10.1.0.1') == port
+    with refused('hostNetwork pods of the namespace blue'):
+        one.start('2', 'red/host', '10.1.0.1')
+    two.start('0', 'blue/b', '10.2.0.1')
+
+    # The port outlasts its first pod, whose slot is free again.
+    del one.running[0]
+    one.start('0', 'red/a', '10.1.0.2')
+    a, b = one.peer('1'), two.peer('0')
+    qa, qb = connect(a, b)
+    talk(a, qa, b, qb)
+    a.kill()
+    b.kill()
+    del one.running[0]
+    assert one.plugin.prepare('2', 'red', 'host') != port
+    one.end_all()
+    two.end_all()
+
+
+def test_peers():
+    """h2p1 stands for a VM."""
+    def await_verdict(words, target='h2p1'):
+        one.plugin.reconcile()
+        wait_for(words, lambda: 'verdict: ' + words in appctl(
+            'pvrdma/trace', port, target))
+
+    port = one.start('0', 'blue/a', '10.1.0.1')
+    await_verdict('no path')
+    namespaces['blue'] = {'annotations': {'ovs-pvrdma/peers': 'port/h2p1'}}
+    await_verdict('tcp')
+    a, b = one.peer('0'), peer('h2p1')
+    qa, qb = connect(a, b)
+    talk(a, qa, b, qb)
+    a.kill()
+    b.kill()
+
+    one.policies['p'] = {'namespace': 'blue', 'name': 'p', 'selector': {}}
+    await_verdict('no path')
+    await_verdict('memcpy', port)
+    one.policies.clear()
+    await_verdict('tcp')
+    vsctl('set Interface h2p1 other_config:pvrdma-allowed-peers=namespace/red',
+          host='h2')
+    await_verdict('no path')
+    one.end_all()
+
+
 def test_environment():
     """Pods get what CDI gives to other containers."""
-    edits = json.loads(on('h1', 'pvrdma-ctl', 'cdi'))['containerEdits']
-    assert dict(text.split('=') for text in edits['env']) == files.ENVIRONMENT
-    assert {mount['containerPath'] for mount in edits['mounts']} < {
-        inside for inside, _ in files.mounts('0')}
+    for how, by_environment in ('file', False), ('environment', True):
+        edits = json.loads(on('h1', 'pvrdma-ctl', 'cdi',
+                              f'--preload={how}'))['containerEdits']
+        assert dict(text.split('=') for text in edits['env']) == (
+            files.environment(by_environment))
+        assert {mount['containerPath'] for mount in edits['mounts']} == {
+            inside for inside, _ in files.mounts('0', by_environment)[1:]}
 
 
 run_tests(globals(), sys.argv[1:])

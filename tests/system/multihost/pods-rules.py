@@ -16,7 +16,7 @@ sys.path.append(os.environ['PVRDMA_TESTDIR'] + '/../utilities/kubernetes')
 from commands import on  # noqa: E402
 from far import run_tests  # noqa: E402
 from pvrdma_kubernetes import (  # noqa: E402
-    Problem, files, keys, settings, tenants)
+    Problem, files, keys, networks, peers, policies, settings, tenants)
 
 DEFAULTS = tenants.default_limits()
 GIGA = 10 ** 9
@@ -61,10 +61,11 @@ def test_mistakes():
             (marked(max_qp='1' * 200000), 'must be a number'),
             (marked(max_qp='1') | marked('labels', max_qp='2'), 'differ'),
             (marked('labels', group='g'), 'only as a label of a namespace'),
+            (marked(peers='port/vm1'), 'only on a namespace'),
             ({'labels': {'pvrdma.io/max-qp': '1'}}, 'wrong prefix'),
             *((marked(**{option: 'host'}), 'is not a limit') for option in (
                 'trust', 'hca', 'socket_owner', 'companion', 'direct_group',
-                'ip', 'ids', 'peers'))):
+                'ip', 'ids'))):
         limits, (mistake,) = tenants.decide_limits(
             DEFAULTS, marked(max_rate='1G'), pod, earlier)
         assert words in mistake and len(mistake) < 300, mistake
@@ -97,22 +98,94 @@ def test_groups():
     namespaces = {name: marked('labels', group=group) for name, group in (
         ('a', 'g'), ('b', 'g'), ('c', 'a'), ('d', ''), ('e', ''))}
     namespaces |= {'f': marked(group='g'), 'g': {}, 'h': {}}
-    assert tenants.decide_peers('b', namespaces) == 'namespace/a,namespace/b'
+    decide = peers.Rules().decide
+    assert decide('b', namespaces, []) == ('namespace/a,namespace/b', [])
     for name in 'cdefgx':
-        assert tenants.decide_peers(name, namespaces) == f'namespace/{name}'
+        assert decide(name, namespaces, []) == (f'namespace/{name}', [])
+
+
+def test_peers():
+    def decide(text, grants=None, name='team-a'):
+        rules = peers.Rules(settings.parse({'grants': grants or ''}).grants)
+        listed, notices = rules.decide(name, {name: marked(peers=text)}, [])
+        return listed.split(',')[1:], [one.message for one in notices]
+
+    assert decide('vm1, port/vm2\ngroup/disks 10.1.2.3/24 fd00::1') == (
+        ['port/vm1', 'port/vm2', 'group/disks', '10.1.2.0/24', 'fd00::1/128'],
+        [])
+    for wrong in 'all', 'NONE', '*', 'namespace/b', 'port/', '\x1b', 'a"b':
+        listed, (message,) = decide(f'vm1,{wrong}')
+        assert listed == ['port/vm1'] and 'is not a peer' in message
+        assert message.isprintable()
+
+    grants = 'team-*: port/vm* 10.1.0.0/16  # theirs\r\nops, x: group/disks'
+    assert decide('vm1 10.1.2.0/24', grants) == (['port/vm1', '10.1.2.0/24'],
+                                                 [])
+    assert decide('group/disks', grants, 'ops') == (['group/disks'], [])
+    for wrong in 'group/disks', '10.0.0.0/8', '::/0', 'db1':
+        listed, (message,) = decide(wrong, grants)
+        assert not listed and 'is not granted' in message
+    assert not decide('vm1', 'none')[0]
+
+    namespaces = dict.fromkeys('abc', marked('labels', group='g'))
+    rules = peers.Rules(peers.parse_grants('a b: group=g'))
+    assert rules.decide('a', namespaces, []) == ('namespace/a,namespace/b', [])
+    listed, (notice,) = rules.decide('c', namespaces, [])
+    assert listed == 'namespace/c' and notice.is_mistake
+
+
+def test_policies():
+    def selects(selector, namespace='n'):
+        policy = policies.keep({'metadata': {'namespace': 'n', 'name': 'p'},
+                                'spec': {'podSelector': selector}})
+        return policies.selecting([policy], namespace, {'app': 'db'}) == ['p']
+
+    assert selects({}) and not selects({}, 'other')
+    assert selects({'matchLabels': {'app': 'db'}})
+    assert not selects({'matchLabels': {'app': 'db', 'tier': 'a'}})
+    for key, operator, expected in (
+            ('app', 'In', True), ('app', 'NotIn', False), ('x', 'In', False),
+            ('x', 'NotIn', True), ('app', 'Exists', True),
+            ('x', 'Exists', False), ('app', 'DoesNotExist', False)):
+        assert expected == selects({'matchExpressions': [
+            {'key': key, 'operator': operator, 'values': ['db']}]})
+
+
+def test_networks():
+    def choose(own, further, allowed=None, is_nodes=False):
+        return ' '.join(networks.choose(
+            networks.Network(own.split(), further.split(), is_nodes), allowed))
+
+    assert choose('10.0.0.1', '10.0.0.1 10.9.0.1 fd09::1') == (
+        '10.0.0.1 fd09::1 10.9.0.1')
+    assert choose('10.0.0.1 fd00::1', 'fd09::1 10.9.0.1') == (
+        '10.0.0.1 fd00::1 10.9.0.1 fd09::1')
+    assert choose('10.0.0.1', '10.8.0.1 10.9.0.1', ['10.9.0.0/16']) == (
+        '10.0.0.1 10.9.0.1')
+    assert choose('10.0.0.1', '172.17.0.1', is_nodes=True) == '10.0.0.1'
 
 
 def test_settings():
     assert settings.parse({'database': ' ', 'max-rate': ''}) == (
-        settings.Settings([], 'pods', 0, DEFAULTS))
+        settings.parse({}))
     assert settings.parse({
         'database': 'SSL:10.0.0.1,\r\n ssl:[fd00::1]:1\n', 'switch': 'k8s\n',
-        'metrics-port': '7473', 'max-rate': '1G'}) == settings.Settings(
-            ['ssl:10.0.0.1:6646', 'ssl:[fd00::1]:1'], 'k8s', 7473,
-            DEFAULTS | {'max-rate': GIGA})
+        'metrics-port': '7473', 'max-rate': '1G', 'vlan': '20',
+        'direct-streams': 'Off', 'network': '10.1.0.0/16, fd00::/64',
+        'pod-networks': 'None', 'runtime-socket': 'unix:///var/run/a.sock',
+        'preload': 'env', 'grants': 'a: vm1', 'network-policy': 'Isolate',
+    }) == settings.Settings(
+        ['ssl:10.0.0.1:6646', 'ssl:[fd00::1]:1'], 'k8s', 20, 7473,
+        DEFAULTS | {'max-rate': GIGA}, 'false', ['10.1.0.0/16', 'fd00::/64'],
+        [], '/run/a.sock', True, [(['a'], ['port/vm1'])], True)
     for key, text in (('databse', ''), ('database', '10.0.0.1'),
                       ('switch', 'a b'), ('metrics-port', '80'),
-                      ('metrics-port', 'yes'), ('max-qp', 'many')):
+                      ('metrics-port', 'yes'), ('max-qp', 'many'),
+                      ('vlan', '4095'), ('network', 'eth1'),
+                      ('pod-networks', '10/8'), ('preload', 'yes'),
+                      ('runtime-socket', '/run/../opt/a.sock'),
+                      ('grants', 'port/vm1'), ('grants', 'a: namespace/b'),
+                      ('network-policy', 'enforce')):
         with refused(key):
             settings.parse({key: text})
     names = {settings.host_name('n' * length) for length in (64, 65, 253)}

@@ -3,7 +3,7 @@
 """The programs of the image for Kubernetes: topics/kubernetes.rst.
 
     __main__    the command of each container of the manifest
-    settings    the manifest's ConfigMap
+    settings    the administrator's ConfigMap
 
     database    the Deployment: the cluster database, and the nodes' signer
     keys        keys and certificates
@@ -11,7 +11,10 @@
     setup       the node's init container: its agent, database and keys
     daemons     the node's ovsdb-server and agent
     plugin      the node's plugin, which joins the modules below
-    tenants     which peers and limits a pod gets
+    tenants     which limits a pod gets
+    peers       whom a pod reaches
+    policies    which NetworkPolicies select a pod
+    networks    the addresses of nodes and pods
     ports       the life cycle of the pods' ports
     files       the library and the seccomp profile on the node
     metrics     the agent's metrics by HTTP
@@ -25,13 +28,13 @@ import os
 import subprocess
 import threading
 from pathlib import Path
-from typing import Any, Callable, Union
+from typing import Any, Callable, NamedTuple, Union
 
 PREFIX = 'ovs-pvrdma/'          # Of the resource, labels and annotations.
 RESOURCE = PREFIX + 'port'
 TIMEOUT_S = 10                  # Of one call to another party.
 SCHEMAS = Path('/usr/share/ovs-pvrdma')
-HOST = Path('/host')            # Below it are the node's /run and /usr.
+HOST = Path('/host')            # Below it are the node's /run, /usr, /var.
 
 Json = dict[str, Any]
 log = logging.getLogger('pvrdma')
@@ -39,6 +42,14 @@ log = logging.getLogger('pvrdma')
 
 class Problem(Exception):
     """Cause and remedy, for an operator or for the owner of a pod."""
+
+
+class Notice(NamedTuple):
+    """What the owner of a pod should know.  It becomes an event."""
+
+    reason: str
+    message: str
+    is_mistake: bool = False    # A new pod does not start with it.
 
 
 def run(*command: Union[str, Path]) -> str:

@@ -38,7 +38,9 @@ def main() -> None:
     try:
         getattr(module, 'run_' + command)(**arguments)
     except Problem as problem:
-        sys.exit(f'{parser.prog} {command}: {problem}')
+        print(f'{parser.prog} {command}: {problem}', file=sys.stderr,
+              flush=True)
+        os._exit(1)             # gRPC's threads would keep the process.
 
 
 main()

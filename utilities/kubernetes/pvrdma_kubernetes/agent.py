@@ -17,6 +17,10 @@ VERSION = '1'
 WAIT_S = 15.0
 
 
+class Down(Problem):
+    """The agent keeps a port down."""
+
+
 class Port(NamedTuple):
     """What may change while the pod runs."""
 
@@ -36,9 +40,10 @@ def columns_of(port: Port) -> list[str]:
 
 
 class Agent:
-    def __init__(self, rundir: Path, switch: str) -> None:
+    def __init__(self, rundir: Path, switch: str, vlan: int = 0) -> None:
         self.rundir = rundir
         self.switch = switch
+        self.vlan = vlan        # Of new ports; 0 for none.
 
     def vsctl(self, *words: str) -> str:
         return run('ovs-vsctl', f'--db=unix:{self.rundir}/db.sock',
@@ -76,6 +81,7 @@ class Agent:
         self.vsctl(
             '--', '--may-exist', 'add-br', self.switch,
             '--', 'add-port', self.switch, name,
+            *[f'tag={self.vlan}'] * bool(self.vlan),
             '--', 'set', 'Interface', name, 'type=pvrdma', *columns_of(port),
             *assign('options', {'ip': ','.join(addresses)}),
             *assign('other_config', {'pvrdma-pod': pod}),
@@ -107,7 +113,7 @@ class Agent:
             time.sleep(pause_s)
             pause_s = min(2 * pause_s, 0.5)
         if 'reason' in port:
-            raise Problem(f'its port is down: {port["reason"]}')
+            raise Down(f'its port is down: {port["reason"]}')
         raise Problem('; '.join([
             'the cluster database has not stored its port',
             *(row['problem'] for row in self.show() if 'problem' in row)]))

@@ -21,10 +21,15 @@ ERRORS = (ApiException, kubernetes.client.rest.urllib3.exceptions.HTTPError,
 kubernetes.config.load_incluster_config()
 core = kubernetes.client.CoreV1Api()
 certificates = kubernetes.client.CertificatesV1Api()
+networking = kubernetes.client.NetworkingV1Api()
 
 
 class Missing(Problem):
     """The API server has no such object."""
+
+
+class Exists(Problem):
+    """The API server has such an object already."""
 
 
 def call(method: Any, *arguments: object, **options: object) -> Json:
@@ -33,7 +38,7 @@ def call(method: Any, *arguments: object, **options: object) -> Json:
             *arguments, **options, _preload_content=False,
             _request_timeout=TIMEOUT_S).data))
     except ApiException as error:
-        kind = Missing if error.status == 404 else Problem
+        kind = {404: Missing, 409: Exists}.get(error.status, Problem)
         raise kind(f'the API server: {error.body or error.reason}') from None
     except ERRORS as error:
         raise Problem(f'the API server: {error}') from None
@@ -45,7 +50,8 @@ class Mirror:
     server is away the last state stays."""
 
     def __init__(self, method: Any, key: str, keep: Callable[[Json], Json],
-                 changed: threading.Event, **selector: str) -> None:
+                 changed: threading.Event, waits: bool = True,
+                 **selector: str) -> None:
         self.method = method
         self.key = key
         self.keep = keep
@@ -54,7 +60,8 @@ class Mirror:
         self.objects: dict[str, Json] = {}      # Replaced, never modified.
         self.filled = threading.Event()
         start_thread(self.run)
-        self.filled.wait()
+        if waits:
+            self.filled.wait()
 
     def get(self) -> dict[str, Json]:
         return self.objects

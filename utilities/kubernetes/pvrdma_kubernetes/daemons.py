@@ -1,8 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Starts the daemons of a node that has no agent of its own.  Each replaces
-this program, and the kubelet restarts it.  No ovs-vswitchd is needed."""
+this program, and the kubelet restarts it.  No ovs-vswitchd is needed.
+
+In an upgrade the node's earlier pod still runs, and each waits for its end."""
+import contextlib
+import fcntl
 import os
+import time
 from pathlib import Path
 
 from . import SCHEMAS, log, run
@@ -12,6 +17,7 @@ from .settings import KEY_FILES, KEYS, Settings, host_name
 RUNDIR = Path('/run/openvswitch')
 FILE = Path('/var/lib/openvswitch/conf.db')
 SCHEMA = SCHEMAS / 'vswitch.ovsschema'
+OWNS_FILE = Path('/tmp/owns-database')  # In a volume of this pod.
 
 
 def load_or_sleep() -> Settings:
@@ -22,12 +28,21 @@ def load_or_sleep() -> Settings:
     return settings
 
 
+def await_end(daemon: str) -> None:
+    """A daemon of Open vSwitch holds a lock on its pidfile until it ends."""
+    with contextlib.suppress(FileNotFoundError), \
+            open(RUNDIR / f'{daemon}.pid', 'rb') as pidfile:
+        fcntl.lockf(pidfile, fcntl.LOCK_SH)
+
+
 def become(*command: str) -> None:
     os.execlp(command[0], *command, '--pidfile', '-vsyslog:off')
 
 
 def run_ovsdb() -> None:
     load_or_sleep()
+    await_end('ovsdb-server')
+    OWNS_FILE.touch()
     if not FILE.exists():
         run('ovsdb-tool', 'create', FILE, SCHEMA)
     elif run('ovsdb-tool', 'needs-conversion', FILE, SCHEMA).strip() == 'yes':
@@ -37,6 +52,9 @@ def run_ovsdb() -> None:
 
 def run_agent() -> None:
     settings = load_or_sleep()
+    await_end('ovs-pvrdmad')
+    while not OWNS_FILE.exists():
+        time.sleep(0.05)
     keys = [str(KEYS / name) for name in KEY_FILES if (KEYS / name).exists()]
     Agent(RUNDIR, settings.switch).vsctl(
         '--retry', 'init', '--', 'set-ssl' if keys else 'del-ssl', *keys,
@@ -44,6 +62,6 @@ def run_agent() -> None:
             'system-id': host_name(os.environ['NODE_NAME']),
             'kubernetes-node': os.environ['NODE_NAME'],     # For the doctor.
             'pvrdma-direct-streams': settings.direct_streams,
-            'pvrdma-encap-ip': os.environ['NODE_IP'],
+            'pvrdma-encap-ip': settings.address,
             'pvrdma-remote': ','.join(settings.database)}))
     become('ovs-pvrdmad')

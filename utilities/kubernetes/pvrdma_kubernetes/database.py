@@ -103,8 +103,21 @@ def forget_nodes() -> None:
                 log.warning('%s', problem)
 
 
+def make_config_map() -> None:
+    """The manifest lacks it, or "kubectl apply" would undo the settings."""
+    try:
+        api.call(api.core.create_namespaced_config_map,
+                 os.environ['POD_NAMESPACE'],
+                 {'metadata': {'name': 'settings'}})
+    except api.Exists:
+        pass
+    except Problem as problem:
+        log.warning('%s', problem)
+
+
 def run_database() -> None:
     READY.unlink(missing_ok=True)
+    make_config_map()
     if not settings.read_config_map().get('database', '').strip():
         start_server()
         start_thread(forget_nodes)

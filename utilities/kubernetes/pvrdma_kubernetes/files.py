@@ -13,16 +13,10 @@ PROFILE = KUBELET / 'seccomp/ovs-pvrdma.json'
 # the paths below it for as long as a pod lives, so they must not change.
 STATE = Path('/var/lib/ovs-pvrdma/pods')
 SLOTS = STATE / 'slots'
-LIBRARIES = ('libpvrdma-ibverbs.so', 'libpvrdma-dlopen.so')
+PRELOAD = 'ld.so.preload'
+LIBRARIES = ('libpvrdma-ibverbs.so', 'libpvrdma-old-glibc.so',
+             'libpvrdma-dlopen.so')
 IMAGE_LIBRARIES = Path('/usr/lib/ovs-pvrdma')
-
-# As "pvrdma-ctl cdi" gives them to other containers.
-ENVIRONMENT = {
-    'LD_PRELOAD': f'/run/pvrdma/lib/{LIBRARIES[0]}',
-    'PVRDMA_PORTS_DIR': '/run/pvrdma/ports',
-    'UCX_IB_ROCE_REACHABILITY_MODE': 'all',
-    'UCX_WARN_UNUSED_ENV_VARS': 'n',
-}
 
 UFFD_USER_MODE_ONLY = 1
 
@@ -31,15 +25,27 @@ UFFD_USER_MODE_ONLY = 1
 BY_CAPABILITY = ['chroot', 'get_mempolicy', 'mbind', 'set_mempolicy']
 
 
-def mounts(slot: str) -> list[tuple[str, Path]]:
+def environment(by_environment: bool) -> dict[str, str]:
+    """Pods get this and mounts() as "pvrdma-ctl cdi" gives them."""
+    variables = {'PVRDMA_PORTS_DIR': '/run/pvrdma/ports',
+                 'UCX_IB_ROCE_REACHABILITY_MODE': 'all',
+                 'UCX_WARN_UNUSED_ENV_VARS': 'n'}
+    if by_environment:
+        variables['LD_PRELOAD'] = ':'.join(f'/run/pvrdma/lib/{name}'
+                                           for name in LIBRARIES[:2])
+    return variables
+
+
+def mounts(slot: str, by_environment: bool) -> list[tuple[str, Path]]:
     """Returns the path in the container and on the node of each mount."""
     return [('/run/pvrdma/ports/pod', SLOTS / slot),
-            *((f'/run/pvrdma/lib/{name}', STATE / name) for name in LIBRARIES)]
+            *((f'/run/pvrdma/lib/{name}', STATE / name) for name in LIBRARIES),
+            *[(f'/etc/{PRELOAD}', STATE / PRELOAD)] * (not by_environment)]
 
 
 def install_libraries() -> None:
     """A container that runs keeps the files that it has mounted."""
-    for name in LIBRARIES:
+    for name in *LIBRARIES, PRELOAD:
         data = (IMAGE_LIBRARIES / name).read_bytes()
         if not (STATE / name).exists() or (STATE / name).read_bytes() != data:
             replace_file(STATE / name, data, 0o755)

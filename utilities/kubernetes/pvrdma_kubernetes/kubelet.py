@@ -1,25 +1,33 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """The device plugin, as the kubelet sees it.  Each device is a slot of
-ports.py."""
+ports.py.
+
+The kubelet fails a pod for good that arrives while no plugin is registered.
+So in an upgrade the new plugin registers before the old one ends."""
 import concurrent.futures
+import contextlib
+import secrets
+import socket
 import threading
 import time
 from pathlib import Path
-from typing import Any, Callable, Iterator
+from typing import Any, Callable, Iterator, Optional
 
 import grpc  # type: ignore[import]
 
 from . import RESOURCE, TIMEOUT_S, Problem, files, log, rpc
 
 PLUGINS = files.KUBELET / 'device-plugins'
-SOCKET = PLUGINS / 'ovs-pvrdma.sock'
 POD_RESOURCES = files.KUBELET / 'pod-resources/kubelet.sock'
 READY = Path('/tmp/ready')      # For the manifest's probe.
 SLOTS = [str(number) for number in range(512)]
 
 # The kubelet refuses more than 100 questions about pods' resources a second.
 QUESTION_S = 0.02
+
+LOOK_S = 0.1                    # Between two looks at the old plugin.
+SETTLE_S = 2                    # For the kubelet to notice that plugin's end.
 
 messages, services = rpc.load('deviceplugin')
 resources, resource_services = rpc.load('podresources')
@@ -32,8 +40,10 @@ Prepare = Callable[[str, str, str], str]
 class DevicePlugin:
     """One registration with one kubelet."""
 
-    def __init__(self, prepare: Prepare) -> None:
+    def __init__(self, prepare: Prepare, by_environment: bool) -> None:
         self.prepare = prepare
+        self.by_environment = by_environment
+        self.listed = threading.Event()
         self.ended = threading.Event()
         self.asking = threading.Lock()
         self.asked_at = 0.0     # Guarded by 'asking'.
@@ -63,17 +73,18 @@ class DevicePlugin:
             self.ended.set()
         yield messages.Devices(devices=[{'id': slot, 'health': 'Healthy'}
                                         for slot in SLOTS])
-        READY.touch()
+        self.listed.set()
         self.ended.wait()
 
     def Allocate(self, request: Any, _context: Any) -> Any:
         """Refuses nothing: the kubelet would fail the pod for good, and the
         pod's controller would make another at once."""
         return messages.Grants(containers=[
-            {'environment': files.ENVIRONMENT,
+            {'environment': files.environment(self.by_environment),
              'mounts': [{'container_path': inside, 'host_path': str(outside),
                          'read_only': True}
-                        for inside, outside in files.mounts(one.ids[0])]}
+                        for inside, outside
+                        in files.mounts(one.ids[0], self.by_environment)]}
             for one in request.containers])
 
     def PreStartContainer(self, request: Any, context: Any) -> Any:
@@ -95,25 +106,81 @@ class DevicePlugin:
         return messages.Empty()
 
 
-def serve(prepare: Prepare) -> None:
-    """Registers with the kubelet, and again after each restart of it."""
-    threads = concurrent.futures.ThreadPoolExecutor(len(SLOTS))
-    while True:
-        plugin = DevicePlugin(prepare)
-        server = grpc.server(threads)
-        services.add_DevicePluginServicer_to_server(plugin, server)
-        server.add_insecure_port(f'unix://{SOCKET}')
-        server.start()
+def is_served(path: Path) -> bool:
+    """Removes the socket of a plugin that has ended."""
+    with socket.socket(socket.AF_UNIX) as probe:
         try:
-            with rpc.connect('the kubelet', PLUGINS / 'kubelet.sock') as link:
-                services.RegistrationStub(link).Register(messages.Plugin(
-                    version='v1beta1', endpoint=SOCKET.name, options=OPTIONS,
-                    resource_name=RESOURCE), timeout=TIMEOUT_S)
-            log.info('registered with the kubelet')
-            # A kubelet that starts deletes the plugins' sockets.
-            while SOCKET.exists() and not plugin.ended.wait(TIMEOUT_S):
-                pass
-        except Problem as problem:
-            log.warning('%s', problem)
-            time.sleep(1)
-        server.stop(None).wait()
+            probe.connect(str(path))
+        except (ConnectionRefusedError, FileNotFoundError):
+            path.unlink(missing_ok=True)
+            return False
+    return True
+
+
+class Registrar:
+    """Keeps this process registered, also after a restart of the kubelet."""
+
+    def __init__(self, make_plugin: Callable[[], DevicePlugin],
+                 alone: threading.Event) -> None:
+        self.make_plugin = make_plugin
+        self.alone = alone      # Set when no earlier plugin runs.
+        self.threads = concurrent.futures.ThreadPoolExecutor(len(SLOTS))
+        self.servers = contextlib.ExitStack()
+
+    def offer(self, plugin: Optional[DevicePlugin]) -> Path:
+        """Serves 'plugin' at a new socket, and tells the kubelet of it."""
+        path = PLUGINS / f'ovs-pvrdma-{secrets.token_hex(4)}.sock'
+        server = grpc.server(self.threads)
+        if plugin:
+            services.add_DevicePluginServicer_to_server(plugin, server)
+        server.add_insecure_port(f'unix://{path}')
+        server.start()
+        self.servers.callback(lambda: server.stop(None).wait())
+        with rpc.connect('the kubelet', PLUGINS / 'kubelet.sock') as link:
+            services.RegistrationStub(link).Register(messages.Plugin(
+                version='v1beta1', endpoint=path.name, options=OPTIONS,
+                resource_name=RESOURCE), timeout=TIMEOUT_S)
+        return path
+
+    def register(self) -> tuple[DevicePlugin, Path]:
+        plugin = self.make_plugin()
+        path = self.offer(plugin)
+        if not plugin.listed.wait(TIMEOUT_S):
+            raise Problem('the kubelet does not ask for the devices')
+        log.info('registered with the kubelet')
+        return plugin, path
+
+    def outlast(self, earlier: list[Path]) -> None:
+        """Returns when the plugins at 'earlier' have ended.
+
+        When any plugin of a resource ends, a kubelet of Kubernetes 1.34
+        drops the one that has registered last.  After a registration that
+        fails it drops none, and keeps using the last one that worked."""
+        self.register()
+        with contextlib.suppress(Problem):
+            self.offer(None)
+        READY.touch()
+        while any(map(is_served, earlier)):
+            time.sleep(LOOK_S)
+        self.alone.set()
+        time.sleep(SETTLE_S)
+
+    def serve(self) -> None:
+        earlier = list(filter(is_served, PLUGINS.glob('ovs-pvrdma*.sock')))
+        if earlier and not self.alone.is_set():
+            self.outlast(earlier)
+        self.alone.set()
+        plugin, path = self.register()
+        READY.touch()
+        # A kubelet that starts deletes the plugins' sockets.
+        while path.exists() and not plugin.ended.wait(TIMEOUT_S):
+            pass
+
+    def run(self) -> None:
+        while True:
+            with self.servers:
+                try:
+                    self.serve()
+                except Problem as problem:
+                    log.warning('%s', problem)
+                    time.sleep(1)

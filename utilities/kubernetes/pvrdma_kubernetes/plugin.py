@@ -5,9 +5,11 @@ import os
 import threading
 import time
 from pathlib import Path
+from typing import Callable
 
-from . import (HOST, Json, Problem, api, files, kubelet, log, metrics, runtime,
-               start_thread, tenants)
+from . import (HOST, RESOURCE, TIMEOUT_S, Json, Notice, Problem, api, files,
+               kubelet, log, metrics, peers, policies, runtime, start_thread,
+               tenants)
 from .agent import Agent
 from .ports import Ports, Sandbox
 from .settings import Settings
@@ -19,10 +21,23 @@ ENDING_S = 1                    # While a pod with a port is ending.
 BATCH_S = 0.25                  # Changes that follow each other share a round.
 
 
+def find_preloading(pod: Json) -> dict[str, str]:
+    """Returns the ids, by name, of the running containers that ask for the
+    port and do not set LD_PRELOAD."""
+    asking = {one['name'] for one in pod['spec']['containers']
+              if RESOURCE in one.get('resources', {}).get('limits', {})
+              and all(variable['name'] != 'LD_PRELOAD'
+                      for variable in one.get('env', []))}
+    return {one['name']: one.get('containerID', '')
+            for one in pod['status'].get('containerStatuses', [])
+            if one['name'] in asking and 'running' in one.get('state', {})}
+
+
 def keep_of_pod(pod: Json) -> Json:
     ending = ('deletionTimestamp' in pod['metadata']
               or pod['status'].get('phase') in ('Succeeded', 'Failed'))
-    return tenants.relevant(pod['metadata']) | {'ending': ending}
+    return tenants.of_pod(pod['metadata']) | {
+        'ending': ending, 'preloading': find_preloading(pod)}
 
 
 def check_database(agent: Agent, settings: Settings) -> None:
@@ -37,8 +52,8 @@ def check_database(agent: Agent, settings: Settings) -> None:
             f'host-join {wanted}" there (howto/kubernetes.rst)')
 
 
-def warn_pod(sandbox: Sandbox, mistake: str) -> None:
-    log.warning('%s/%s: %s', sandbox.namespace, sandbox.name, mistake)
+def warn_pod(sandbox: Sandbox, notice: Notice) -> None:
+    log.warning('%s/%s: %s', sandbox.namespace, sandbox.name, notice.message)
     now = time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime())
     api.call(api.core.create_namespaced_event, sandbox.namespace, {
         'metadata': {'generateName': sandbox.port + '-'},
@@ -46,22 +61,34 @@ def warn_pod(sandbox: Sandbox, mistake: str) -> None:
                            'namespace': sandbox.namespace,
                            'name': sandbox.name, 'uid': sandbox.uid},
         'source': {'component': 'ovs-pvrdma'}, 'type': 'Warning',
-        'reason': 'LimitNotApplied', 'message': mistake,
+        'reason': notice.reason, 'message': notice.message,
         'firstTimestamp': now, 'lastTimestamp': now, 'count': 1})
 
 
-def follow(ports: Ports, changed: threading.Event) -> None:
-    reported: dict[str, list[str]] = {}         # Mistakes, by port.
+def check_preloads(cri: runtime.Cri, pod: Json) -> list[Notice]:
+    return [Notice('PreloadFileHidden',
+                   "the port's /etc/ld.so.preload hides that of the image of "
+                   f"{name}; name the image's libraries in LD_PRELOAD, or "
+                   'have the administrator set "preload: environment"')
+            for name, container_id in pod.get('preloading', {}).items()
+            if cri.has_preload_file(container_id)]
+
+
+def follow(ports: Ports, check_pod: Callable[[Json], list[Notice]],
+           changed: threading.Event) -> None:
+    reported: set[tuple[str, Notice]] = set()   # With the sandbox's id.
     while True:
         changed.clear()
         try:
             served = ports.reconcile()
-            earlier = reported
-            reported = {sandbox.port: mistakes for sandbox, mistakes in served}
-            for sandbox, mistakes in served:
-                if mistakes and mistakes != earlier.get(sandbox.port):
-                    warn_pod(sandbox, mistakes[0])
             pods = ports.pods()
+            current = {(sandbox.id, notice): sandbox
+                       for sandbox, notices in served for notice
+                       in notices + check_pod(pods.get(sandbox.uid, {}))}
+            reported &= current.keys()
+            for key in current.keys() - reported:
+                reported.add(key)
+                warn_pod(current[key], key[1])
             soon = any(pods.get(sandbox.uid, {'ending': True})['ending']
                        for sandbox, _ in served)
         except Problem as problem:
@@ -71,35 +98,62 @@ def follow(ports: Ports, changed: threading.Event) -> None:
         changed.wait(ENDING_S if soon else IDLE_S)
 
 
-def run_plugin() -> None:
-    kubelet.READY.unlink(missing_ok=True)
-    settings = Settings.load()
-    rundir = 'run/openvswitch' if settings.packaged else 'run/ovs-pvrdma'
-    agent = Agent(HOST / rundir, settings.switch)
-    cri = runtime.find(os.environ['POD_UID'])
-    files.install_libraries()
-    try:
-        files.install_profile(cri.seccomp_profile(os.environ['POD_UID'],
-                                                  'plugin'))
-    except Problem as problem:
-        log.warning('%s; write %s yourself', problem, files.PROFILE)
-    if settings.metrics_port:
-        metrics.serve(agent, os.environ['NODE_IP'], settings.metrics_port)
+def find_runtime(settings: Settings) -> runtime.Cri:
+    addresses = os.environ.get('NODE_IPS') or os.environ['NODE_IP']
+    return runtime.find(
+        os.environ['POD_UID'], settings.runtime_socket,
+        list(dict.fromkeys(filter(None, [*addresses.split(','),
+                                         settings.address]))))
 
-    changed = threading.Event()
+
+def make_ports(settings: Settings, cri: runtime.Cri,
+               changed: threading.Event) -> Ports:
+    rundir = 'run/openvswitch' if settings.packaged else 'run/ovs-pvrdma'
     namespaces = api.Mirror(api.core.list_namespace, 'name',
                             lambda one: tenants.relevant(one['metadata']),
                             changed)
     pods = api.Mirror(
         api.core.list_pod_for_all_namespaces, 'uid', keep_of_pod, changed,
         field_selector=f'spec.nodeName={os.environ["NODE_NAME"]}')
-    ports = Ports(agent, cri, settings.limits, namespaces.get, pods.get,
-                  files.SLOTS, Path('/', rundir))
+    network_policies = api.Mirror(
+        api.networking.list_network_policy_for_all_namespaces, 'uid',
+        policies.keep, changed, waits=settings.isolates)
+    return Ports(Agent(HOST / rundir, settings.switch, settings.vlan), cri,
+                 settings.limits, namespaces.get, pods.get, files.SLOTS,
+                 Path('/', rundir),
+                 peers.Rules(settings.grants, settings.isolates),
+                 network_policies.get, settings.pod_networks)
+
+
+def run_plugin() -> None:
+    kubelet.READY.unlink(missing_ok=True)
+    settings = Settings.load()
+    cri = find_runtime(settings)
+    files.install_libraries()
+    try:
+        files.install_profile(cri.seccomp_profile(os.environ['POD_UID'],
+                                                  'plugin'))
+    except Problem as problem:
+        log.warning('%s; write %s yourself', problem, files.PROFILE)
+    changed, alone = threading.Event(), threading.Event()
+    ports = make_ports(settings, cri, changed)
 
     def prepare(slot: str, namespace: str, name: str) -> str:
+        if not alone.wait(TIMEOUT_S):
+            raise Problem("the node's earlier plugin is about to end; the "
+                          'kubelet tries again')
         if settings.packaged:
-            check_database(agent, settings)
-        return ports.prepare(slot, namespace, name)
+            check_database(ports.agent, settings)
+        port = ports.prepare(slot, namespace, name)
+        changed.set()
+        return port
 
-    start_thread(lambda: follow(ports, changed))
-    kubelet.serve(prepare)
+    start_thread(kubelet.Registrar(
+        lambda: kubelet.DevicePlugin(prepare, settings.by_environment),
+        alone).run)
+    alone.wait()
+    if settings.metrics_port:
+        metrics.serve(ports.agent, os.environ['NODE_IP'],
+                      settings.metrics_port)
+    follow(ports, lambda pod: ([] if settings.by_environment
+                               else check_preloads(cri, pod)), changed)

@@ -6,14 +6,19 @@ A port belongs to one sandbox of the container runtime, and has its id in its
 name.  The kubelet fixes a container's mounts before that sandbox exists, so
 it mounts a slot: a symbolic link, which prepare() points at the port.
 
+Pods in the node's network have one address, and so share the first one's port.
+Their slots lead there through a second link, which has the sandbox's name.
+
 All state is in the runtime, the Open_vSwitch database and these links."""
 import dataclasses
 import threading
 from pathlib import Path
 from typing import Callable, Mapping, NamedTuple, Optional, Protocol
 
-from . import Json, Problem, log, tenants
-from .agent import Agent, Port
+from . import Json, Notice, Problem, log, networks, peers, policies, tenants
+from .agent import Agent, Down, Port
+
+Objects = Callable[[], Mapping[str, Json]]
 
 
 class Sandbox(NamedTuple):
@@ -32,8 +37,8 @@ class Runtime(Protocol):
     def sandboxes(self) -> list[Sandbox]:
         """Returns those that run, the oldest first."""
 
-    def addresses(self, sandbox: Sandbox) -> list[str]:
-        """Returns the pod's own IP addresses."""
+    def network(self, sandbox: Sandbox) -> networks.Network:
+        """Returns the pod's IP addresses."""
 
 
 @dataclasses.dataclass
@@ -41,27 +46,46 @@ class Ports:
     agent: Agent
     runtime: Runtime
     defaults: tenants.Limits
-    namespaces: Callable[[], Mapping[str, Json]]        # Metadata by name.
-    pods: Callable[[], Mapping[str, Json]]              # Metadata by uid.
+    namespaces: Objects         # Metadata by name.
+    pods: Objects               # Metadata by uid.
     slots: Path                 # The directory of the links.
     host_rundir: Path           # The agent's, as the runtime sees it.
+    rules: peers.Rules = peers.Rules()
+    network_policies: Objects = dict
+    pod_networks: Optional[list[str]] = None    # See networks.choose().
 
     def __post_init__(self) -> None:
         self.lock = threading.Lock()
-        self.slots.mkdir(parents=True, exist_ok=True)
+        self.shares = self.slots.with_name(self.slots.name + '-shared')
+        for directory in self.slots, self.shares:
+            directory.mkdir(parents=True, exist_ok=True)
+
+        # Sandboxes whose port did not come up with their further addresses.
+        self.narrowed: set[str] = set()
 
     def links(self) -> dict[str, str]:
-        """Returns the name of the port in each slot that has one."""
+        """Returns the sandbox's 'port' for each slot that has one."""
         return {path.name: path.readlink().parent.name
                 for path in self.slots.iterdir() if path.is_symlink()}
+
+    def shared(self) -> dict[str, str]:
+        """Returns the port in use for the 'port' of each sandbox that has the
+        node's network."""
+        return {path.name: path.readlink().name
+                for path in self.shares.iterdir()}
+
+    def port_of(self, sandbox: Sandbox) -> str:
+        return self.shared().get(sandbox.port, sandbox.port)
 
     def collect(self) -> tuple[list[Sandbox], dict[str, Port]]:
         """Deletes the ports and links of sandboxes that have ended.  Returns
         the sandboxes and ports that are left."""
+        ports = self.agent.ports()
         sandboxes = self.runtime.sandboxes()
         running = {sandbox.port for sandbox in sandboxes}
-        ports = self.agent.ports()
-        ended = ports.keys() - running
+        for name in self.shared().keys() - running:
+            (self.shares / name).unlink()
+        ended = ports.keys() - running - set(self.shared().values())
         self.agent.delete(*ended)
         for name in ended:
             log.info('%s: deleted with its pod', name)
@@ -69,32 +93,65 @@ class Ports:
         for slot, name in self.links().items():
             if name not in running:
                 (self.slots / slot).unlink()
+        self.narrowed &= running
         return sandboxes, ports
 
     def decide(self, sandbox: Sandbox,
-               earlier: Optional[Port]) -> tuple[Port, list[str]]:
+               earlier: Optional[Port]) -> tuple[Port, list[Notice]]:
         namespaces = self.namespaces()
-        peers = tenants.decide_peers(sandbox.namespace, namespaces)
-        if sandbox.namespace not in namespaces:
-            return (Port(peers, earlier.limits if earlier else {}),
-                    ["the node has not heard of the pod's namespace; check "
-                     'that it reaches the API server'])
-        limits, mistakes = tenants.decide_limits(
-            self.defaults, namespaces[sandbox.namespace],
-            self.pods().get(sandbox.uid, sandbox.metadata),
-            earlier.limits if earlier else None)
-        return Port(peers, limits), mistakes
+        pod = self.pods().get(sandbox.uid, sandbox.metadata)
+        allowed, notices = self.rules.decide(
+            sandbox.namespace, namespaces, policies.selecting(
+                self.network_policies().values(), sandbox.namespace,
+                pod.get('all_labels', {})))
+        if allowed == peers.NOBODY:     # The pod still reaches itself.
+            allowed = f'port/{self.port_of(sandbox)}'
+        if sandbox.namespace in namespaces:
+            limits, mistakes = tenants.decide_limits(
+                self.defaults, namespaces[sandbox.namespace], pod,
+                earlier.limits if earlier else None)
+        else:
+            limits = earlier.limits if earlier else {}
+            mistakes = ["the node has not heard of the pod's namespace; check "
+                        'that it reaches the API server']
+        return Port(allowed, limits), notices + [
+            Notice('LimitNotApplied', mistake, is_mistake=True)
+            for mistake in mistakes[:1]]
 
-    def create(self, sandbox: Sandbox) -> None:
-        port, mistakes = self.decide(sandbox, None)
-        if mistakes:
-            raise Problem(mistakes[0])
-        addresses = self.runtime.addresses(sandbox)
-        if not addresses:
-            raise Problem('the pod has no address of its own; remove '
-                          'hostNetwork')
+    def share(self, sandbox: Sandbox, sandboxes: list[Sandbox],
+              ports: dict[str, Port]) -> None:
+        """Links 'sandbox', which has the node's network, to its port."""
+        shared = self.shared()
+        first = next((one for one in sandboxes
+                      if shared.get(one.port) in ports), None)
+        if first and first.namespace != sandbox.namespace:
+            raise Problem("the node's address is the port of hostNetwork pods "
+                          f'of the namespace {first.namespace}; remove '
+                          'hostNetwork, or choose another node')
+        link = self.shares / sandbox.port
+        link.unlink(missing_ok=True)
+        link.symlink_to(self.host_rundir / 'pvrdma'
+                        / (shared[first.port] if first else sandbox.port))
+
+    def create(self, sandbox: Sandbox, sandboxes: list[Sandbox],
+               ports: dict[str, Port]) -> bool:
+        """Returns whether the new port has further addresses."""
+        port, notices = self.decide(sandbox, None)
+        for notice in notices:
+            if notice.is_mistake:
+                raise Problem(notice.message)
+        network = self.runtime.network(sandbox)
+        if not network.own:
+            raise Problem('the pod has no address; check the network plugin')
+        if network.is_nodes:
+            self.share(sandbox, sandboxes, ports)
+        if self.port_of(sandbox) in ports:
+            return False
+        addresses = (network.own if sandbox.port in self.narrowed
+                     else networks.choose(network, self.pod_networks))
         self.agent.add(sandbox.port, f'{sandbox.namespace}/{sandbox.name}',
                        addresses, port)
+        return addresses != network.own
 
     def link(self, slot: str, name: str) -> None:
         # The kubelet frees a slot at once if its pod is deleted by force.  A
@@ -106,7 +163,8 @@ class Ports:
         if not path.is_symlink():
             if path.exists():
                 path.rmdir()    # A runtime makes a mount's missing source.
-            path.symlink_to(self.host_rundir / 'pvrdma' / name / 'pod')
+            path.symlink_to((self.shares if name in self.shared()
+                             else self.host_rundir / 'pvrdma') / name / 'pod')
 
     def prepare(self, slot: str, namespace: str, name: str) -> str:
         """Puts the port of a pod into 'slot', and returns the port's name.
@@ -118,30 +176,39 @@ class Ports:
                    if (sandbox.namespace, sandbox.name) == (namespace, name)]
             if not own:
                 raise Problem("the pod's sandbox has ended")
-            port = own[-1].port
-            in_use = port in ports and port in self.links().values()
-            if port not in ports:
-                self.create(own[-1])
+            sandbox = own[-1]
+            has_further = (self.port_of(sandbox) not in ports
+                           and self.create(sandbox, sandboxes, ports))
+            port, shared = self.port_of(sandbox), self.shared()
+            in_use = port in ports and any(shared.get(one, one) == port
+                                           for one in self.links().values())
         if not in_use:
             try:
                 self.agent.wait_until_usable(port)
-            except Problem:
+            except Problem as problem:
                 self.agent.delete(port)
+                if has_further and isinstance(problem, Down):
+                    self.narrowed.add(sandbox.port)
+                    raise Problem(f'{problem}; the next try leaves out the '
+                                  "pod's further interfaces") from None
                 raise
         with self.lock:
-            self.link(slot, port)
+            self.link(slot, sandbox.port)
         return port
 
-    def reconcile(self) -> list[tuple[Sandbox, list[str]]]:
-        """Makes the ports follow their pods and namespaces.  Returns each
-        sandbox that has a port, with the mistakes in its settings."""
+    def reconcile(self) -> list[tuple[Sandbox, list[Notice]]]:
+        """Makes the ports follow their pods and namespaces; a shared one its
+        oldest pod.  Returns each sandbox that has a port, with its notices."""
         result = []
         with self.lock:
             sandboxes, ports = self.collect()
+            shared, settled = self.shared(), set()
             for sandbox in sandboxes:
-                if sandbox.port in ports:
-                    port, mistakes = self.decide(sandbox, ports[sandbox.port])
-                    if port != ports[sandbox.port]:
-                        self.agent.change(sandbox.port, port)
-                    result.append((sandbox, mistakes))
+                name = shared.get(sandbox.port, sandbox.port)
+                if name in ports:
+                    port, notices = self.decide(sandbox, ports[name])
+                    if port != ports[name] and name not in settled:
+                        self.agent.change(name, port)
+                    settled.add(name)
+                    result.append((sandbox, notices))
         return result

@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""The manifest's ConfigMap, and what the init container makes of it."""
+"""The ConfigMap "settings", and what the init container makes of it."""
 import dataclasses
 import hashlib
 import json
+import os
 import re
 from pathlib import Path
+from typing import Optional
 
-from . import Problem, replace_file, tenants
+from . import Problem, networks, peers, replace_file, tenants
 
 CONFIG_MAP = Path('/etc/ovs-pvrdma')
 KEYS = Path('/etc/pvrdma')      # In the pod's memory.
@@ -16,17 +18,33 @@ NODE_FILE = KEYS / 'node.json'
 DATABASE_PORT = 6646
 MAX_HOST_NAME = 64              # Of a certificate's common name.
 
+# The keys of the ConfigMap, besides the limits.
+DEFAULTS = {
+    'database': '', 'switch': 'pods', 'vlan': '0', 'metrics-port': '0',
+    'direct-streams': 'auto', 'network': '', 'pod-networks': '',
+    'runtime-socket': '', 'preload': 'file', 'grants': '',
+    'network-policy': 'warn',
+}
+
 
 @dataclasses.dataclass(frozen=True)
 class Settings:
     database: list[str]         # Its servers; none if the manifest runs it.
     switch: str
+    vlan: int                   # 0 for none.
     metrics_port: int           # 0 for none.
     limits: tenants.Limits      # Of a pod whose namespace sets no others.
-    direct_streams: str = 'auto'
+    direct_streams: str
+    network: list[str]          # Subnets for the nodes' data; or none.
+    pod_networks: Optional[list[str]]   # See networks.choose().
+    runtime_socket: str         # Empty for the usual ones.
+    by_environment: bool        # Pods get LD_PRELOAD in place of a file.
+    grants: Optional[list[peers.Grant]]         # As in peers.Rules...
+    isolates: bool                              # ...and so is this.
 
-    # Found by the init container: has the node an agent of its own?
-    packaged: bool = False
+    # Found by the init container.
+    packaged: bool = False      # The node has an agent of its own.
+    address: str = ''           # The node's, for the agent.
 
     def save(self) -> None:
         """The file lasts as long as the pod, so only this image reads it."""
@@ -49,30 +67,75 @@ def parse_servers(text: str) -> list[str]:
     return servers
 
 
+def parse_number(key: str, text: str, least: int, most: int) -> int:
+    """Returns 0 for no number."""
+    if not re.fullmatch(r'[0-9]{1,5}', text) or not (
+            text == '0' or least <= int(text) <= most):
+        raise Problem(f'{key}: {text!r} is not a number from {least} to '
+                      f'{most}; give one, or leave it empty')
+    return int(text)
+
+
+def parse_choice(key: str, text: str, *choices: str) -> str:
+    """Each of 'choices' is a word and its other spellings.  Returns the
+    word."""
+    words = [choice.split() for choice in choices]
+    for spellings in words:
+        if text.lower() in spellings:
+            return spellings[0]
+    raise Problem(f'{key}: {text!r} is unknown; give '
+                  + ' or '.join(spellings[0] for spellings in words))
+
+
+def parse_switch(text: str) -> str:
+    if not re.fullmatch(r'\w[\w.-]{0,14}', text, re.ASCII):
+        raise Problem(f'switch: {text!r} cannot name a bridge; use up to 15 '
+                      'letters, digits and "-"')
+    return text
+
+
+def parse_socket(text: str) -> str:
+    path = re.sub('^(unix:)?/+(var/(?=run/))?', '/', text)
+    if text and not os.path.normpath(path).startswith(('/run/', '/var/')):
+        raise Problem(f'runtime-socket: the plugin does not see {text!r}; '
+                      'give a path below /run or /var')
+    return path
+
+
+def parse_pod_networks(text: str) -> Optional[list[str]]:
+    if text.lower() in ('', 'none'):
+        return [] if text else None
+    return networks.parse_subnets('pod-networks', text)
+
+
 def parse(values: dict[str, str]) -> Settings:
-    known = ['database', 'switch', 'metrics-port', 'direct-streams',
-             *tenants.default_limits()]
+    known = [*DEFAULTS, *tenants.default_limits()]
     for key in values:
         if key not in known:
             raise Problem(f'{key!r} is not a setting; use {", ".join(known)}')
-    given = {key: text.strip() for key, text in values.items() if text.strip()}
-    database = parse_servers(given.pop('database', ''))
-    switch = given.pop('switch', 'pods')
-    if not re.fullmatch(r'\w[\w.-]{0,14}', switch, re.ASCII):
-        raise Problem(f'switch: {switch!r} cannot name a bridge; use up to 15 '
-                      'letters, digits and "-"')
-    port = given.pop('metrics-port', '0')
-    if not re.fullmatch(r'[0-9]{1,5}', port) or not (
-            port == '0' or 1024 <= int(port) <= 65535):
-        raise Problem(f'metrics-port: {port!r} is not a TCP port from 1024 '
-                      'up; give one such as 7473, or leave it empty')
-    direct = given.pop('direct-streams', 'auto').lower()
-    if direct not in 'auto true false yes no on off 1 0'.split():
-        raise Problem(f'direct-streams: {direct!r} is unknown; give auto, '
-                      'true or false')
-    return Settings(database, switch, int(port),
-                    tenants.default_limits() | tenants.parse_limits(given),
-                    direct)
+    given = DEFAULTS | {key: text.strip() for key, text in values.items()
+                        if text.strip()}
+
+    def choice(key: str, *choices: str) -> str:
+        return parse_choice(key, given[key], *choices)
+
+    return Settings(
+        database=parse_servers(given['database']),
+        switch=parse_switch(given['switch']),
+        vlan=parse_number('vlan', given['vlan'], 1, 4094),
+        metrics_port=parse_number('metrics-port', given['metrics-port'], 1024,
+                                  65535),
+        limits=tenants.default_limits() | tenants.parse_limits(
+            {key: given[key] for key in given if key not in DEFAULTS}),
+        direct_streams=choice('direct-streams', 'auto', 'true yes on 1',
+                              'false no off 0'),
+        network=networks.parse_subnets('network', given['network']),
+        pod_networks=parse_pod_networks(given['pod-networks']),
+        runtime_socket=parse_socket(given['runtime-socket']),
+        by_environment=choice('preload', 'file', 'environment env') != 'file',
+        grants=(peers.parse_grants(given['grants']) if given['grants']
+                else None),
+        isolates=choice('network-policy', 'warn', 'isolate') == 'isolate')
 
 
 def read_config_map() -> dict[str, str]:

@@ -7,7 +7,7 @@ import dataclasses
 import os
 import time
 
-from . import HOST, Problem, api, keys, log, settings
+from . import HOST, Problem, api, keys, log, networks, settings
 
 # The program tells, not a process: the node may still be starting its agent.
 OWN_AGENTS = ('usr/sbin/ovs-pvrdmad', 'usr/local/sbin/ovs-pvrdmad')
@@ -21,6 +21,19 @@ def find_service() -> str:
                       'manifest')
     address = f'[{address}]' if ':' in address else address
     return f'ssl:{address}:{settings.DATABASE_PORT}'
+
+
+def find_address(subnets: list[str]) -> str:
+    """Returns the node's address for data."""
+    if not subnets:
+        return os.environ['NODE_IP']
+    addresses = networks.read_addresses()
+    for subnet in subnets:
+        if found := networks.within(addresses, [subnet]):
+            return found[0]
+    raise Problem(f'the node has no address in {", ".join(subnets)}, only '
+                  f'{", ".join(addresses)}; add a subnet to the setting '
+                  '"network"')
 
 
 def get_keys(host: str) -> None:
@@ -57,10 +70,16 @@ def run_setup() -> None:
     node = dataclasses.replace(
         given, database=given.database or [find_service()],
         packaged=any((HOST / path).exists() for path in OWN_AGENTS))
+    if not node.packaged:
+        node = dataclasses.replace(node, address=find_address(node.network))
     if not node.packaged and any(server.startswith('ssl:')
                                  for server in node.database):
         get_keys(settings.host_name(os.environ['NODE_NAME']))
-    if node.packaged and node.direct_streams != 'auto':
-        log.warning('direct-streams does not apply to a node with its own '
-                    'agent; set external_ids:pvrdma-direct-streams there')
+    for key, own_key, is_set in (
+            ('direct-streams', 'direct-streams',
+             node.direct_streams != 'auto'),
+            ('network', 'encap-ip', bool(node.network))):
+        if node.packaged and is_set:
+            log.warning('%s does not apply to a node with its own agent; set '
+                        'external_ids:pvrdma-%s there', key, own_key)
     node.save()

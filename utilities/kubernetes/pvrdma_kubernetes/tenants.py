@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""Decides which peers and limits a pod's port gets.
+"""Decides which limits a pod's port gets.
 
 The inputs are the metadata of pods and namespaces.  They are untrusted: of a
 pod's only numbers reach the switch, and only as the values of limits."""
@@ -12,6 +12,7 @@ from typing import Mapping, NamedTuple, Optional
 from . import PREFIX, Json, Problem, run
 
 GROUP = PREFIX + 'group'
+PEERS = PREFIX + 'peers'
 LIKE_PREFIX = re.compile(r'(ovs[-_.]?)?pvrdma([-_.][\w.-]*)?(/|$)', re.I)
 
 Limits = dict[str, int]         # By the name of the port's option.
@@ -50,7 +51,7 @@ def is_for_us(key: str) -> bool:
     """Outside our prefix only a setting with a mistyped prefix is ours."""
     return key.startswith(PREFIX) or (
         bool(LIKE_PREFIX.match(key)) and key.lower().replace('_', '-')
-        .endswith(('/group', *default_limits())))
+        .endswith(('/group', '/peers', *default_limits())))
 
 
 def relevant(metadata: Json) -> Json:
@@ -59,6 +60,12 @@ def relevant(metadata: Json) -> Json:
                    for key, text in (metadata.get(kind) or {}).items()
                    if is_for_us(key)}
             for kind in ('labels', 'annotations')}
+
+
+def of_pod(metadata: Json) -> Json:
+    """The same for a pod, with all its labels for NetworkPolicies."""
+    return relevant(metadata) | {
+        'all_labels': dict(metadata.get('labels') or {})}
 
 
 def limits_in(metadata: Json, is_namespace: bool) -> Limits:
@@ -71,6 +78,11 @@ def limits_in(metadata: Json, is_namespace: bool) -> Limits:
                     continue
                 raise Problem(f'{GROUP} counts only as a label of a '
                               'namespace; remove it here')
+            if key == PEERS:
+                if is_namespace:
+                    continue
+                raise Problem(f'{PEERS} counts only on a namespace; remove it '
+                              'here')
             if not key.startswith(PREFIX):
                 raise Problem(f'{key[:64]!r} has a wrong prefix; use {PREFIX}')
             name = key.removeprefix(PREFIX)
@@ -109,14 +121,3 @@ def decide_limits(defaults: Limits, namespace: Json, pod: Json,
     return Verdict(limits | {key: value for key, value in wanted.items()
                              if not exceeds(key, value, limits[key])},
                    mistakes)
-
-
-def decide_peers(name: str, namespaces: Mapping[str, Json]) -> str:
-    """Returns the list of peers for the pods of the namespace 'name'."""
-    def group_of(metadata: Json) -> object:
-        return metadata.get('labels', {}).get(GROUP)
-
-    group = group_of(namespaces.get(name, {}))
-    names = [other for other, metadata in namespaces.items()
-             if group_of(metadata) == group] if group else [name]
-    return ','.join(f'namespace/{other}' for other in sorted(names))

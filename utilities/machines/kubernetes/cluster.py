@@ -165,9 +165,9 @@ class Cluster:
             wait_for('the nodes', lambda: kubectl('get', 'nodes').count(
                 ' Ready ') == len(self.nodes), pause_s=0.5)
 
-    def install(self) -> None:
+    def install(self, manifest: Path = SHIPPED / 'ovs-pvrdma.yaml') -> None:
         with step('kubectl apply -f utilities/kubernetes/ovs-pvrdma.yaml'):
-            kubectl('apply', '--filename', SHIPPED / 'ovs-pvrdma.yaml')
+            kubectl('apply', '--filename', manifest)
             self.wait_for_plugins()
 
     def wait_for_plugins(self) -> None:

@@ -10,13 +10,12 @@ from .cluster import Cluster
 from .workloads import Pod
 
 
-def show_path(pod: Pod, path: str, before: int = 0) -> int:
+def show_path(pod: Pod, path: str, least: int = 1) -> None:
     moved = pod.bytes_by(path)
-    if moved <= before:
-        raise Failure(f'{pod.name} has moved nothing by {path}')
-    print(f'The switch counted {moved - before} bytes of pod {pod.name} on '
-          f'path {path}.')
-    return moved
+    if moved < least:
+        raise Failure(f'{pod.name} has moved only {moved} bytes by {path}')
+    print(f'The switch counted {moved} bytes of pod {pod.name} on path '
+          f'{path}.')
 
 
 def demonstrate() -> None:
@@ -36,10 +35,13 @@ def demonstrate() -> None:
     show_path(one, 'memcpy')
     say('rping across the nodes')
     print(workloads.rping(one, two))
-    moved = show_path(one, 'tcp')
-    say(f'MPI with a rank on each node: {workloads.NETPIPE}')
-    print('...', *workloads.mpi(one, two)[-3:], sep='\n')
-    show_path(one, 'tcp', moved)
+    show_path(one, 'tcp')
+    say('mpi-job.yaml: a launcher without a port starts a rank on each node '
+        'by ssh')
+    workers = workloads.start_job('blue')
+    print(workloads.NETPIPE, '...', *workloads.mpi(workers)[-3:], sep='\n')
+    for pod in workers:
+        show_path(pod, 'tcp', least=1 << 20)
     say('rping from a pod of another namespace fails; the switch says why')
     print(workloads.refusal(other, one))
 

@@ -25,8 +25,8 @@ BASE = 'localhost/base:latest'
 PROGRAMS_IMAGE = 'localhost/rdma-programs:latest'
 PROGRAMS_RECIPE = f'''FROM {BASE}
 RUN apt-get update && apt-get install -y --no-install-recommends \\
-    ibverbs-utils netpipe-mpich2 perftest rdmacm-utils tini \\
-    && apt-get clean && rm -r /var/lib/apt/lists/*
+    ibverbs-utils netpipe-mpich2 openssh-server perftest rdmacm-utils tini \\
+    && apt-get clean && rm -r /var/lib/apt/lists/* && useradd -m -u 1000 user
 ENTRYPOINT ["tini", "--", "sleep", "infinity"]
 '''
 
@@ -123,19 +123,20 @@ class Builder:
         return archive
 
 
-def build_product(builder: Builder, tree: Optional[Path]) -> None:
+def build_product(builder: Builder, tree: Optional[Path],
+                  name: str = PRODUCT) -> None:
     how = SHIPPED / 'Containerfile', SOURCE, f'--build-arg=BASE={BASE}'
     if tree:
         with step(f'Building the Containerfile with the programs of {tree}'), \
                 tempfile.TemporaryDirectory() as stage:
             output('make', '-C', tree, 'install-kubernetes', 'prefix=/usr',
                    f'DESTDIR={stage}/image')
-            builder.build(PRODUCT, *how, f'--build-context=build={stage}')
+            builder.build(name, *how, f'--build-context=build={stage}')
     else:
         with step('Building the Containerfile (minutes, the first time)'):
             # A name saves the first stage's layers from being pruned.
             builder.build('localhost/build', *how, '--target=build')
-            builder.build(PRODUCT, *how)
+            builder.build(name, *how)
 
 
 def get(tree: Optional[Path]) -> Parts:
@@ -148,7 +149,7 @@ def get(tree: Optional[Path]) -> Parts:
     builder = Builder(cache.entry('images', cache.release(), make_base))
     with open(builder.directory / 'lock', 'wb') as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        with step("Building the pods' image, with rping and MPICH"):
+        with step("Building the pods' image, with rping, MPICH and sshd"):
             builder.build_text(BASE, 'FROM scratch\nADD base.tar /\n')
             builder.build_text(PROGRAMS_IMAGE, PROGRAMS_RECIPE)
             programs_image = builder.export(PROGRAMS_IMAGE)

@@ -7,9 +7,10 @@ import itertools
 import json
 import re
 import subprocess
+import tempfile
 from typing import Iterator
 
-from .. import TIMEOUT_S, Failure, wait_for
+from .. import TIMEOUT_S, Failure, output, wait_for
 from ..rping import succeeded
 from . import SHIPPED
 from .cluster import SYSTEM, Json, create, get, kubectl, succeeds
@@ -149,18 +150,32 @@ def refusal(client: Pod, server: Pod) -> str:
     raise Failure(f'{client.name} has reached {server.name}')
 
 
-def mpi(first: Pod, second: Pod) -> list[str]:
-    """Runs NetPIPE's integrity check with a rank in each pod, and returns its
-    line for each size.  kubectl starts the ranks, in the place of ssh."""
-    with contextlib.ExitStack() as stack:
-        lines = stack.enter_context(first.running(
-            f'mpiexec.mpich -launcher manual -localhost {first.address} '
-            f'-hosts {first.address},{second.address} -n 2 '
-            f'-genv UCX_TLS rc_verbs,ud_verbs {NETPIPE}'))
-        for pod in first, second:
-            launch = next(line for line in lines if 'HYDRA_LAUNCH:' in line)
-            stack.enter_context(pod.running(launch.partition(':')[2]))
-        text = ''.join(lines)
+def start_job(namespace: str) -> list[Pod]:
+    """Starts the pods of mpi-job.yaml, and returns the workers."""
+    where = f'--namespace={namespace}'
+    with tempfile.TemporaryDirectory() as keys:
+        output('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f',
+               f'{keys}/key')
+        kubectl('create', where, 'secret', 'generic', 'mpi-ssh',
+                f'--from-file={keys}')
+    kubectl('apply', where, '--filename', SHIPPED / 'mpi-job.yaml')
+    kubectl('rollout', 'status', where, 'deploy/workers',
+            f'--timeout={TIMEOUT_S}s')
+    workers = [Pod(namespace, one['metadata']['name'], one['spec']['nodeName'])
+               for one in get(where, 'pods', '-lrole=worker')['items']]
+    for pod in workers:
+        pod.wait()
+    return workers
+
+
+def mpi(workers: list[Pod]) -> list[str]:
+    """Has the launcher run NetPIPE's integrity check with a rank in each of
+    'workers', and returns its line for each size."""
+    launcher = Pod(workers[0].namespace, 'launcher', '')
+    launcher.wait()
+    text = launcher.run('mpiexec.mpich -iface eth0 -hosts '
+                        f'{",".join(pod.address for pod in workers)} '
+                        f'-n {len(workers)} {NETPIPE}')
     checks = [line for line in text.splitlines() if 'Integrity check' in line]
     if not checks or not all('passed' in line for line in checks):
         raise Failure(f'NetPIPE: {text[-500:]}')

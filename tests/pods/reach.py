@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Addresses other than the pod's own, and what restricts a pod's peers."""
+import contextlib
+
+from bed import fails, is_refused, ports, wait_described
+from machines import Failure, wait_for
+from machines.kubernetes.cluster import SYSTEM, create, get, kubectl
+from machines.kubernetes.workloads import (
+    Pod, ask_agent, ask_database, refusal, rping, start, system_pod)
+from runner import case, want
+
+
+def deny(pod):
+    """Adds a NetworkPolicy that selects only 'pod'."""
+    pod.object['metadata']['labels'] = {'role': 'denied'}
+    create({'apiVersion': 'networking.k8s.io/v1', 'kind': 'NetworkPolicy',
+            'metadata': {'name': 'deny', 'namespace': pod.namespace},
+            'spec': {'podSelector': {'matchLabels': {'role': 'denied'}},
+                     'policyTypes': ['Ingress', 'Egress']}})
+
+
+def vsctl(node, words):
+    return kubectl('exec', SYSTEM, system_pod('node', node), '--', 'ovs-vsctl',
+                   '--no-wait', *words.split())
+
+
+@case('reach', 'pods - hostNetwork, a NetworkPolicy and a Service')
+def test_reach(bed):
+    namespace = bed.namespace('privileged')
+    first, second = (Pod(namespace, name, 'node1') for name in ('a', 'b'))
+    far = Pod(namespace, 'far', 'node2')
+    for pod in first, second:
+        pod.object['spec']['hostNetwork'] = True
+    deny(far)
+    start(first, second, far)
+    rping(second, far)
+    rping(far, first)
+    wait_described(far, 'deny does not restrict RDMA, which still passes to '
+                   f'and from namespace/{namespace}')
+    want('NetworkPolicy' not in kubectl('describe', *first.words), 'an event')
+
+    service = get(SYSTEM, 'service/database')['spec']['clusterIP']
+    text = fails(far, f'rping -c -C 1 -a {service}')
+    want(f'pvrdma: {service}: ' in text and 'headless Service' in text, text)
+
+
+@case('interfaces', "pods - a further interface's address is a GID")
+def test_interfaces(bed):
+    """A mistake holds the pods while the test plays Multus."""
+    namespace = bed.namespace()
+    pods = [Pod(namespace, name, node) for name, node
+            in (('a', 'node1'), ('b', 'node2'), ('twin', 'node2'))]
+    for pod, node, number in zip(pods, (0, 1, 1), (1, 2, 1)):
+        before = set(bed.nodes[node].run('ls /run/netns').split())
+        pod.object['metadata']['annotations'] = {'ovs-pvrdma/wait': ''}
+        is_refused(pod, "'wait' is not a limit")
+        netns, = set(bed.nodes[node].run('ls /run/netns').split()) - before
+        bed.nodes[node].run(
+            f'nsenter --net=/run/netns/{netns} sh -ec "ip link add net1 up '
+            f'type veth; ip address add 192.168.9.{number}/24 dev net1"')
+        kubectl('annotate', *pod.words, 'ovs-pvrdma/wait-')
+        pod.wait()
+    a, b, twin = pods
+    rping(a, b, '192.168.9.2')
+    text = a.run('cd /sys/class/infiniband/*/ports/1; '
+                 'cat gids/3 gid_attrs/ndevs/3')
+    want(text.endswith('c0a8:0901\nnet1\n'), text)
+    want('192.168.9' not in twin.run('ibv_devinfo -v'), 'an address twice')
+    rping(twin, a)
+
+
+@contextlib.contextmanager
+def second_network(bed):
+    for node in bed.nodes:
+        node.run(f'ip address add 172.30.0.{node.number}/24 dev eth0')
+    yield '172.30.0.0/24'
+    for node in bed.nodes:
+        node.run(f'ip address del 172.30.0.{node.number}/24 dev eth0')
+
+
+@case('rules', "pods - the administrator's grants, networks and isolation")
+def test_rules(bed):
+    granted, other = bed.namespace(), bed.namespace()
+    with second_network(bed) as subnet, bed.configured(
+            grants=f'{granted}: group=ml port/vm1', network_policy='isolate',
+            network=subnet, vlan='20', direct_streams='false',
+            runtime_socket='unix:///var/run/containerd/containerd.sock'):
+        a, b = Pod(granted, 'a', 'node1'), Pod(granted, 'b', 'node2')
+        denied = Pod(granted, 'denied', 'node2')
+        deny(denied)
+        start(a, b, denied)
+        rping(a, b)
+        want('172.30.0.2' in ask_database('host-list'), 'another network')
+        refusal(a, denied)
+        wait_described(denied, 'PortIsolated')
+        kubectl('delete', '--namespace', granted, 'networkpolicy/deny')
+
+        def verdict(pod, target):
+            with contextlib.suppress(Failure):
+                return ask_agent(pod.node, 'pvrdma/trace',
+                                 ports()[pod.namespace, pod.name], target)
+            return ''
+
+        wait_for('the end of the isolation',
+                 lambda: 'verdict: tcp' in verdict(a, denied.address))
+        vsctl('node1', 'add-port pods vm1 tag=20 -- set Interface vm1 '
+              'type=pvrdma options:ip=10.7.0.1')
+        wait_for('the port', lambda: 'not admit' in verdict(b, '10.7.0.1'))
+        kubectl('annotate', 'namespace', granted, 'ovs-pvrdma/peers=port/vm1')
+        wait_for('the peer', lambda: 'verdict: tcp' in verdict(b, '10.7.0.1'))
+        vsctl('node1', 'del-port vm1')
+
+        kubectl('label', 'namespace', granted, other, 'ovs-pvrdma/group=ml')
+        is_refused(Pod(other, 'a', 'node1'), 'group=ml is not granted')
