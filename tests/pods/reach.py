@@ -106,7 +106,7 @@ def test_rules(bed):
                  lambda: 'verdict: tcp' in verdict(a, denied.address))
         vsctl('node1', 'add-port pods vm1 tag=20 -- set Interface vm1 '
               'type=pvrdma options:ip=10.7.0.1')
-        wait_for('the port', lambda: 'not admit' in verdict(b, '10.7.0.1'))
+        wait_for('the port', lambda: 'include vm1' in verdict(b, '10.7.0.1'))
         kubectl('annotate', 'namespace', granted, 'ovs-pvrdma/peers=port/vm1')
         wait_for('the peer', lambda: 'verdict: tcp' in verdict(b, '10.7.0.1'))
         vsctl('node1', 'del-port vm1')

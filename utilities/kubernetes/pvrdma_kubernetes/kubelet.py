@@ -117,6 +117,10 @@ def is_served(path: Path) -> bool:
     return True
 
 
+def stop(server: Any) -> None:
+    server.stop(None).wait()
+
+
 class Registrar:
     """Keeps this process registered, also after a restart of the kubelet."""
 
@@ -135,7 +139,7 @@ class Registrar:
             services.add_DevicePluginServicer_to_server(plugin, server)
         server.add_insecure_port(f'unix://{path}')
         server.start()
-        self.servers.callback(lambda: server.stop(None).wait())
+        self.servers.callback(stop, server)
         with rpc.connect('the kubelet', PLUGINS / 'kubelet.sock') as link:
             services.RegistrationStub(link).Register(messages.Plugin(
                 version='v1beta1', endpoint=path.name, options=OPTIONS,
