@@ -143,7 +143,8 @@ struct port_ticket {
     uint8_t mac[PORT_TICKET_MAC_SIZE];
 };
 
-/* HELLO.  Request fds: [0] a pidfd of the sender.  Reply fds: [0] the
+/* HELLO.  Request fds: [0] a pidfd of the sender, if it can make one; without
+ * one, only the socket's end ends the session.  Reply fds: [0] the
  * session's counters page, see counters.h; [1] the port's pins, see pins.h.
  *
  * With PORT_HELLO_HCA in the request's 'hdr.flags' the endpoint can open RDMA
@@ -438,8 +439,12 @@ struct port_msg_stream {
 
 /* ANSWER.  With PORT_ANSWER_AGAIN in 'hdr.flags' the QP has lost its peer, and
  * another one names it: the endpoint repeats CONNECT if since RTR it received
- * nothing, and nothing that it sent was acknowledged. */
+ * nothing, and nothing that it sent was acknowledged.
+ *
+ * With PORT_ANSWER_UNREADY, WAITING has no other cause than the peer's QP,
+ * which is in INIT or names another QP.  That runs the retry budget. */
 #define PORT_ANSWER_AGAIN 1
+#define PORT_ANSWER_UNREADY 2
 enum port_answer {
     PORT_ANSWER_WAITING = 1,    /* The target exists, names us not yet. */
     PORT_ANSWER_NO_TARGET = 2,  /* No such GID or QP, or it is in RESET or

@@ -228,8 +228,7 @@ match_claims(struct wish *w, struct wish *target,
     struct wish *loser = w->claimed ? w : target;
     connect_drop_claim(loser, reason, reason);
     if (loser == target) {
-        wish_answer(w, PORT_ANSWER_WAITING, true, "the peer is not ready yet",
-               "the peer does not name this QP yet");
+        wish_answer_unready(w, true, true);
     }
 }
 
@@ -266,8 +265,7 @@ match_target(struct wish *w, const struct path_decision *d, bool asked)
             && names_each_other(w, target)) {
             wish_call_back(target);
         }
-        wish_answer(w, PORT_ANSWER_WAITING, asked, "the peer is not ready yet",
-               "the peer does not name this QP yet");
+        wish_answer_unready(w, wish_target_is_awaited(port, target), asked);
     }
 }
 

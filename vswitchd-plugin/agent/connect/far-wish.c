@@ -542,6 +542,16 @@ send_no_qp(const struct far_wish *fw)
     peers_send(fw->end.host, "answer", json);
 }
 
+static void
+send_unready(const struct far_wish *fw, bool is_patient)
+{
+    struct json *json = make_answer(fw, PORT_ANSWER_WAITING,
+                                    WISH_UNREADY_FOR_GUEST, WISH_UNREADY);
+
+    json_object_put(json, "unready", json_boolean_create(!is_patient));
+    peers_send(fw->end.host, "answer", json);
+}
+
 /* Looks for the target of 'fw', which has just come. */
 static void
 evaluate_far(const struct far_wish *fw)
@@ -598,8 +608,7 @@ evaluate_far(const struct far_wish *fw)
         if (w && w->state == WISH_ORPHAN && name_each_other(w, fw)) {
             wish_call_back(w);
         }
-        send_answer(fw, PORT_ANSWER_WAITING, "the peer is not ready yet",
-                    "the peer does not name this QP yet");
+        send_unready(fw, wish_target_is_awaited(port, w));
     } else if (w ? !name_each_other(w, fw) : !alive) {
         far_binding_refute(fw->end.host, fw->channel, fw->peer_qpn, fw->qpn,
                            w && w->travels);
@@ -663,7 +672,11 @@ far_wish_handle_answer(const char *host, const struct json *params)
         if (far_get_bool(params, "gone")) {
             wish_note_peer_gone(w);
         }
-        wish_answer(w, code, true, guest_reason, reason);
+        if (far_get_bool(params, "unready")) {
+            wish_answer_unready(w, false, true);
+        } else {
+            wish_answer(w, code, true, guest_reason, reason);
+        }
     }
 }
 

@@ -16,7 +16,9 @@
 #include "agent/connect/far-wish.h"
 #include "agent/port/counters-page.h"
 #include "agent/port/denials.h"
+#include "agent/port/registry.h"
 #include "agent/port/session.h"
+#include "agent/port/vm-session.h"
 #include "agent/util/history.h"
 #include "base/text.h"
 #include "hash.h"
@@ -103,10 +105,8 @@ wish_note_denial(const struct wish *w, const char *reason)
 
 /* Messages to the endpoint. */
 
-/* Answers 'w', which is not bound, unless it was told so already and nobody
- * 'asked' now. */
-void
-wish_answer(struct wish *w, enum port_answer code, bool asked,
+static void
+answer(struct wish *w, enum port_answer code, uint16_t flags, bool asked,
        const char *guest_reason, const char *reason)
 {
     struct port_msg_answer msg = { .qpn = w->qpn };
@@ -133,8 +133,37 @@ wish_answer(struct wish *w, enum port_answer code, bool asked,
     w->answer = code;
     wish_set_state(w, WISH_PENDING, "%s", reason);
     port_msg_init(&msg.hdr, PORT_MSG_ANSWER, sizeof msg, 0);
+    msg.hdr.flags = flags;
     text_copy(msg.reason, guest_reason, sizeof msg.reason);
     session_send(w->session, &msg, sizeof msg, NULL, 0);
+}
+
+/* Answers 'w', which is not bound, unless it was told so already and nobody
+ * 'asked' now. */
+void
+wish_answer(struct wish *w, enum port_answer code, bool asked,
+            const char *guest_reason, const char *reason)
+{
+    answer(w, code, 0, asked, guest_reason, reason);
+}
+
+/* The same, if the peer's QP exists and does not name 'w'.  With 'is_patient'
+ * a move or a restart may be the cause. */
+void
+wish_answer_unready(struct wish *w, bool is_patient, bool asked)
+{
+    answer(w, PORT_ANSWER_WAITING,
+           is_patient || w->travels ? 0 : PORT_ANSWER_UNREADY, asked,
+           WISH_UNREADY_FOR_GUEST, WISH_UNREADY);
+}
+
+/* Returns true if a QP of 'port', whose wish is 'target' or NULL, may be
+ * unready only because of a move or a restart. */
+bool
+wish_target_is_awaited(const struct port *port, const struct wish *target)
+{
+    return (target && (target->travels || target->claimed))
+           || vm_session_is_awaited(port) || registry_is_resuming();
 }
 
 /* The port of the peer of 'w' is up, awaits no VM, and lacks the peer.  If 'w'

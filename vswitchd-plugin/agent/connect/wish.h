@@ -31,6 +31,7 @@
 #include "wire/port-msg.h"
 
 struct channel;
+struct port;
 struct session;
 
 /* How long a QP is waited for that goes on in another session. */
@@ -94,8 +95,14 @@ void wish_set_far(struct wish *, const char *host, const char *port);
 
 void wish_set_state(struct wish *, enum wish_state, const char *format, ...)
     OVS_PRINTF_FORMAT(3, 4);
+#define WISH_UNREADY "the peer does not name this QP yet"
+#define WISH_UNREADY_FOR_GUEST \
+    "the peer's QP is not in RTR, or is connected to another QP or GID"
+
 void wish_answer(struct wish *, enum port_answer, bool asked,
                  const char *guest_reason, const char *reason);
+void wish_answer_unready(struct wish *, bool is_patient, bool asked);
+bool wish_target_is_awaited(const struct port *, const struct wish *target);
 void wish_note_denial(const struct wish *, const char *reason);
 void wish_call_back(struct wish *);
 void wish_send_bound(const struct wish *);
