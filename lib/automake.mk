@@ -34,6 +34,8 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/text.h \
 	lib/base/thread-sched.c \
 	lib/base/thread-sched.h \
+	lib/base/tools.c \
+	lib/base/tools.h \
 	lib/base/wake.c \
 	lib/base/wake.h \
 	lib/cm/conn.c \
@@ -248,6 +250,8 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/device.h \
 	lib/verbs/door.h \
 	lib/verbs/engine.h \
+	lib/verbs/explain.c \
+	lib/verbs/explain.h \
 	lib/verbs/intake.c \
 	lib/verbs/intake.h \
 	lib/verbs/lane.c \

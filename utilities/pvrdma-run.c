@@ -237,8 +237,10 @@ set_preload(const struct elf_info *program)
         fatal(EXIT_OURS, "%s: LD_PRELOAD takes no path with a space or a "
               "colon in it", path);
     }
-    const char *sanitizer = program->sanitizer[0] ? program->sanitizer
-        : info.sanitizer;
+
+    /* ThreadSanitizer finds the front end's suppressions only from behind. */
+    const char *sanitizer = strstr(program->sanitizer, "asan")
+                            ? program->sanitizer : info.sanitizer;
     char *list = xasprintf("%s%s%s%s%s", sanitizer, sanitizer[0] ? ":" : "",
                            path, old && old[0] ? ":" : "", old ? old : "");
     if (setenv("LD_PRELOAD", list, 1)) {
@@ -338,6 +340,10 @@ inspect_program(const char *file, bool force, struct elf_info *info)
         elf_info_read(interpreter, info);
     } else if (info->is_elf && !force) {
         check_program(file, info);
+    }
+    if (info->embeds_verbs) {
+        tool_log("%s has libibverbs linked in statically, and will find no "
+                 "device; link it with the shared libibverbs", file);
     }
 }
 

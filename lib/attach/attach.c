@@ -18,6 +18,7 @@
 #include "base/fd-msg.h"
 #include "base/high-fd.h"
 #include "base/syscalls.h"
+#include "base/tools.h"
 #include "wire/port-msg-socket.h"
 
 struct attach_request {
@@ -253,6 +254,22 @@ attach_request(struct attach *attach, struct port_msg_hdr *hdr,
     attach_send(attach, hdr, size, fd);
 }
 
+/* Stores a pidfd of this process in '*fdp', or -1 where there are none, as in
+ * valgrind.  Returns 0 or a positive errno. */
+int
+attach_open_pidfd(int *fdp)
+{
+    *fdp = -1;
+    if (tools_in_valgrind()) {
+        return 0;
+    }
+    *fdp = (int) syscall(SYS_pidfd_open, getpid(), 0);
+    if (*fdp < 0 && errno == EMFILE) {
+        *fdp = high_fd_create(SYS_pidfd_open, getpid(), 0, 0);
+    }
+    return *fdp >= 0 || errno == ENOSYS || errno == EPERM ? 0 : errno;
+}
+
 /* Connects to the agent and says hello; the rest happens in attach_run().
  * Returns 0 or a positive errno: ENOENT or ECONNREFUSED if no agent serves
  * the port, EACCES if we may not use it, EAGAIN if too many others wait for
@@ -280,12 +297,9 @@ attach_connect(struct attach *attach)
         return error;
     }
     fd = high_fd_move(fd);
-    int pidfd = syscall(SYS_pidfd_open, getpid(), 0);
-    if (pidfd < 0 && errno == EMFILE) {
-        pidfd = high_fd_create(SYS_pidfd_open, getpid(), 0, 0);
-    }
-    if (pidfd < 0) {
-        int error = errno;
+    int pidfd = -1;
+    int error = attach_open_pidfd(&pidfd);
+    if (error) {
         close(fd);
         return error;
     }

@@ -152,6 +152,7 @@ int attach_init(struct attach *, const char *port_dir,
                 const struct attach_ops *, void *aux);
 void attach_uninit(struct attach *);
 
+int attach_open_pidfd(int *fdp);
 int attach_connect(struct attach *);
 void attach_run(struct attach *);
 bool attach_wants_write(const struct attach *);

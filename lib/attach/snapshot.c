@@ -9,10 +9,10 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "attach/attach.h"
 #include "base/clock.h"
 #include "base/fd-msg.h"
 
@@ -84,16 +84,19 @@ greet(const struct query *q, bool *has_trafficp)
         .version_max = PORT_MSG_VERSION,
     };
     struct port_msg_hello_reply reply = { 0 };
-    int pidfd = (int) syscall(SYS_pidfd_open, getpid(), 0);
+    int pidfd = -1;
+    int error = attach_open_pidfd(&pidfd);
 
-    if (pidfd < 0) {
-        return errno;
+    if (error) {
+        return error;
     }
     port_msg_init(&hello.hdr, PORT_MSG_HELLO, sizeof hello, PORT_MSG_HELLO);
     hello.hdr.flags = PORT_HELLO_TRAFFIC;
     prctl(PR_GET_NAME, hello.comm);
-    int error = send_request(q, &hello.hdr, pidfd);
-    close(pidfd);
+    error = send_request(q, &hello.hdr, pidfd);
+    if (pidfd >= 0) {
+        close(pidfd);
+    }
     if (!error) {
         error = receive_reply(q, PORT_MSG_HELLO, &reply, sizeof reply);
     }

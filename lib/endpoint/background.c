@@ -25,6 +25,7 @@
 
 #include "base/clock.h"
 #include "base/thread-sched.h"
+#include "base/tools.h"
 #include "endpoint/cm.h"
 #include "endpoint/endpoint.h"
 #include "hca/shadow.h"
@@ -226,6 +227,7 @@ background_main(void *device_)
     struct list ready;
     bool more = false;
 
+    tools_hide_thread(true);
     device->thread_id = gettid();
     thread_sched_reset_nice();
     list_init(&ready);
@@ -254,6 +256,7 @@ background_main(void *device_)
     }
     end_control(device);
     free(bg.watched.lanes);
+    tools_hide_thread(false);
     return NULL;
 }
 

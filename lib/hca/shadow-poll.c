@@ -13,6 +13,7 @@
 #include "hca/memory/shadow-fast.h"
 #include "hca/ud/shadow-ud.h"
 #include "verbs/cq.h"
+#include "verbs/explain.h"
 #include "verbs/pull.h"
 #include "verbs/qp-private.h"
 #include "verbs/sq.h"
@@ -293,12 +294,21 @@ find_qp(struct shadow_link *link, uint32_t hca_qpn)
     return NULL;
 }
 
-static enum device_event
-event_of(enum hca_event event)
+static void
+report_event(struct qp *qp, enum hca_event event)
 {
-    return event == HCA_EVENT_QP_REQ_ERR ? EVENT_QP_REQ_ERR
-           : event == HCA_EVENT_QP_ACCESS_ERR ? EVENT_QP_ACCESS_ERR
-           : event == HCA_EVENT_COMM_EST ? EVENT_COMM_EST : EVENT_QP_FATAL;
+    enum device_event ours = EVENT_QP_FATAL;
+
+    if (event == HCA_EVENT_QP_REQ_ERR) {
+        explain_refusal(qp, "the HCA finds it invalid");
+        ours = EVENT_QP_REQ_ERR;
+    } else if (event == HCA_EVENT_QP_ACCESS_ERR) {
+        explain_refusal(qp, "the HCA finds its rkey, address or rights wrong");
+        ours = EVENT_QP_ACCESS_ERR;
+    } else if (event == HCA_EVENT_COMM_EST) {
+        ours = EVENT_COMM_EST;
+    }
+    device_event(qp->device, ours, qp);
 }
 
 /* The device says that 'qp' failed.  Some also say so beside a completion that
@@ -317,7 +327,7 @@ qp_failed(struct qp *qp, enum hca_event event)
                && (s->unexplained
                    || (!s->blamed && event != HCA_EVENT_QP_FATAL))) {
         s->told = true;
-        device_event(qp->device, event_of(event), qp);
+        report_event(qp, event);
     }                           /* Else it is leaving, or a completion says
                                  * why. */
     spin_unlock(&lane->lock);
@@ -368,7 +378,7 @@ shadow_explain(struct shadow_qp *s)
     }
     if (!s->told) {
         s->told = true;
-        device_event(s->sl->device, event_of(event), s->qp);
+        report_event(s->qp, event);
     }
     return true;
 }

@@ -17,6 +17,7 @@
 #include "base/high-fd.h"
 #include "base/spinlock.h"
 #include "base/thread-sched.h"
+#include "base/tools.h"
 
 /* Without UFFD_FEATURE_EVENT_REMAP a mapping that moves is reported as
  * unmapped, and leaves its subscription behind. */
@@ -60,6 +61,7 @@ thread_main(void *unused)
 {
     struct pollfd fds[2] = { { fault_fd, POLLIN, 0 }, { stop_fd, POLLIN, 0 } };
 
+    tools_hide_thread(true);
     thread_id = gettid();
     thread_sched_reset_nice();
     while (!fds[1].revents && !(fds[0].revents & ~POLLIN)) {
@@ -73,6 +75,7 @@ thread_main(void *unused)
     if (!(fds[0].revents & POLLNVAL)) {
         syscall(SYS_close, fds[0].fd);
     }
+    tools_hide_thread(false);
     return unused;
 }
 
@@ -82,6 +85,10 @@ open_fault_fd(void)
 {
     const int flags = O_CLOEXEC | O_NONBLOCK;
     struct uffdio_api api = { .api = UFFD_API, .features = EVENTS };
+
+    if (tools_in_valgrind()) {
+        return ENOSYS;
+    }
 
     /* The flag makes a privilege unnecessary, but needs Linux 5.11. */
     int fd = (int) syscall(SYS_userfaultfd, flags | UFFD_USER_MODE_ONLY);

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/text.h"
 #include "direct/direct.h"
 #include "hca/shadow.h"
 #include "hca/transport/hca-transport.h"
@@ -550,16 +551,18 @@ channel_handle_answer(void *device_, const struct port_msg_answer *msg)
     }
     qp->answered = true;
     shadow_native_answered(qp);
-    if (qp->bound || msg->answer == PORT_ANSWER_WAITING) {
+    bool is_unready = msg->hdr.flags & PORT_ANSWER_UNREADY;
+    if (qp->bound || (msg->answer == PORT_ANSWER_WAITING && !is_unready)) {
         return;
     }
-    device_log(device, "qp %#x: %.*s", (unsigned) msg->qpn,
-               (int) sizeof msg->reason, msg->reason);
     qp->refused_error = msg->answer == PORT_ANSWER_REFUSED ? msg->error : 0;
 
     struct lane *limbo = device_limbo(device);
+    char reason[sizeof msg->reason];
+
+    text_copy(reason, msg->reason, sizeof reason);
     spin_lock(&limbo->lock);
-    requester_no_target(qp);
+    requester_no_target(qp, is_unready, reason);
     spin_unlock(&limbo->lock);
 }
 

@@ -23,6 +23,7 @@ struct rc_qp {
 
     /* The requester's retries and timers. */
     uint8_t retry_left, rnr_left;
+    uint8_t n_in_vain;          /* Answers of the agent to waiting requests. */
     bool rd_asked_again;        /* For the response that is due. */
     bool mourned;               /* The peer is gone: see requester_mourn(). */
     uint32_t seen_acked;        /* 'acked' when last asked for a replay. */

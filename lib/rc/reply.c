@@ -12,6 +12,7 @@
 #include "transport/transport-provider.h"
 #include "verbs/cursor.h"
 #include "verbs/device-private.h"
+#include "verbs/explain.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
 #include "verbs/wr.h"
@@ -104,9 +105,11 @@ accept_read(struct qp *qp, const struct transport_rx *rx, uint32_t *n_psnsp)
                           base, range.length)) {
         return CHAN_ACK;
     } else if (peer_reth.length > qp->device->attr.max_msg_size) {
+        explain_refusal(qp, "its READ exceeds max_msg_sz");
         return CHAN_NAK_INV_REQ;
     }
     if (!responder_may_access(qp, &peer_reth, ACCESS_REMOTE_READ)) {
+        explain_access(qp, &range, ACCESS_REMOTE_READ);
         return CHAN_NAK_ACCESS;
     }
     add_read(qp, &peer_reth, rx->hdr, false);
@@ -184,10 +187,20 @@ accept_atomic(struct qp *qp, const struct transport_rx *rx)
 
     memcpy(&peer_eth, rx->ext, sizeof peer_eth);
     if (peer_eth.va % sizeof(uint64_t)) {
+        explain_refusal(qp, "the address of an atomic operation must be a "
+                        "multiple of 8");
         return CHAN_NAK_INV_REQ;
     }
     unsigned int syndrome
         = atomic_on_memory(qp, chan_op(rx->hdr.w0), &peer_eth, &result);
+    if (syndrome == CHAN_NAK_ACCESS) {
+        explain_access(qp, &(struct sge) { peer_eth.va, sizeof result,
+                                           peer_eth.rkey },
+                       ACCESS_REMOTE_ATOMIC);
+    } else if (syndrome == CHAN_NAK_OPERATIONAL) {
+        explain_refusal(qp, "the memory behind an atomic operation's address "
+                        "is not aligned to 8 bytes, or the HCA has failed");
+    }
     if (syndrome) {
         return syndrome;
     }
@@ -222,6 +235,8 @@ reply_accept(struct qp *qp, const struct transport_rx *rx, uint32_t *n_psnsp)
 {
     *n_psnsp = 1;
     if (n_not_repeated(qp) >= qp->attr.max_dest_rd_atomic) {
+        explain_refusal(qp, "its READs and atomic operations exceed this QP's "
+                        "max_dest_rd_atomic");
         return CHAN_NAK_INV_REQ;
     } else if (qp->resp.n_replies >= REPLY_MAX) {
         return CHAN_NAK_SEQUENCE;       /* Repeats are in the way. */
@@ -389,6 +404,7 @@ reply_repeat(struct qp *qp, const struct transport_rx *rx,
 {
     uint32_t psn = chan_psn(rx->hdr.w1);
     struct reply *queued = find_queued(qp, psn);
+    unsigned int n_before = qp->resp.n_replies;
 
     if (!qp_has_packets(qp) && (qp->resp.n_replies >= REPLY_MAX || queued)) {
         return;                 /* It comes again, or is answered anyway. */
@@ -402,6 +418,9 @@ reply_repeat(struct qp *qp, const struct transport_rx *rx,
         repeat_atomic(qp, psn);
     }
     if (!qp_has_packets(qp)) {
+        if (qp->resp.n_replies == n_before) {
+            responder_owe(qp);  /* The requester's PSNs may be wrong. */
+        }
         reply_run(qp, poller);
     } else if (qp->resp.n_replies) {
         /* The turn comes after the batch, which may have newer duplicates. */

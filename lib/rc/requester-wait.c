@@ -6,11 +6,14 @@
  * buffers, targets that are not there, lost messages. */
 
 #include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
 
 #include "base/clock.h"
 #include "rc/requester.h"
 #include "verbs/cursor.h"
 #include "verbs/device-private.h"
+#include "verbs/explain.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
 #include "wire/counters.h"
@@ -19,6 +22,9 @@
  * time-out, at most. */
 #define NO_QP_RETRY_NS (1 * CLOCK_NS_PER_MS)
 #define NO_TIMEOUT_RETRY_NS (100 * CLOCK_NS_PER_MS)
+
+/* So many answers of the agent may be older than a request. */
+#define N_EARLY_ANSWERS 2
 
 /* How long at most the end of a peer is kept from what is outstanding. */
 #define MOURN_NS (100 * CLOCK_NS_PER_MS)
@@ -80,11 +86,11 @@ min_ns(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-/* The peer says that it has no such QP (any more, or yet).  Unlike slowness
- * this runs the retry budget: as long as on a wire, but since the QP may be
- * there in a moment, with more attempts, at growing intervals. */
-void
-requester_no_qp(struct qp *qp, struct cq_poller *poller)
+/* The peer does not take the requests, for 'cause'.  Unlike slowness this runs
+ * the retry budget: as long as on a wire, but since the cause may be gone in a
+ * moment, with more attempts, at growing intervals. */
+static void
+retry_later(struct qp *qp, const char *cause, struct cq_poller *poller)
 {
     struct send_queue *r = &qp->sq;
     struct rc_qp *rc = qp_rc(qp);
@@ -107,13 +113,20 @@ requester_no_qp(struct qp *qp, struct cq_poller *poller)
     } else {
         uint64_t budget_ns = timeout_ns * (qp->attr.retry_cnt + 1u);
         if (waited_ns >= budget_ns) {
-            sq_fail(qp, WC_RETRY_EXC_ERR, 0, poller);
+            sq_fail_because(qp, WC_RETRY_EXC_ERR, 0, cause, poller);
             return;
         }
         wait_ns = min_ns(wait_ns, min_ns(timeout_ns, budget_ns - waited_ns));
     }
     requester_rewind(qp);
     requester_set_wait(qp, REQUESTER_NO_QP, now_ns + wait_ns);
+}
+
+/* The peer says that it has no such QP (any more, or yet). */
+void
+requester_no_qp(struct qp *qp, struct cq_poller *poller)
+{
+    retry_later(qp, "the peer's QP is destroyed, or in RESET or ERR", poller);
 }
 
 /* The lane of 'qp' is dead, and so is the peer.  On a wire nobody would know:
@@ -144,24 +157,62 @@ requester_mourn(struct qp *qp, struct cq_poller *poller)
                                                               : MOURN_NS));
 }
 
-/* The agent says that 'qp', which has no path, has no target either. */
+/* The agent says for 'reason' that 'qp', which has no path, has no target
+ * either, or with 'is_unready' none that names it. */
 void
-requester_no_target(struct qp *qp)
+requester_no_target(struct qp *qp, bool is_unready, const char *reason)
 {
     struct send_queue *r = &qp->sq;
+    struct rc_qp *rc = qp_rc(qp);
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
 
     if (r->tail == r->head || state != QPS_RTS) {
         return;
-    } else if (qp->type == QP_UC) {
-        requester_drop(qp, NULL);
-        return;
-    } else if (!qp->attr.timeout) {
+    }
+    rc->n_in_vain += rc->n_in_vain < UINT8_MAX;
+    if (is_unready && rc->n_in_vain <= N_EARLY_ANSWERS) {
         return;
     }
-    if (!qp_rc(qp)->retry_left--) {
-        qp_rc(qp)->retry_left = 0;
-        sq_fail(qp, WC_RETRY_EXC_ERR, qp->refused_error, NULL);
+    if (qp->type == QP_UC) {
+        explain(qp->device, "QP %#"PRIx32": its requests are lost: %s",
+                qp->qpn, reason);
+        requester_drop(qp, NULL);
+    } else if (!qp->attr.timeout) {
+        if (rc->n_in_vain == N_EARLY_ANSWERS + 1) {
+            explain(qp->device, "QP %#"PRIx32": its requests wait, since its "
+                    "timeout is 0: %s", qp->qpn, reason);
+        }
+    } else if (!rc->retry_left--) {
+        rc->retry_left = 0;
+        sq_fail_because(qp, WC_RETRY_EXC_ERR, qp->refused_error, reason, NULL);
+    }
+}
+
+/* The answer 'w1' names another PSN than the last acknowledged one.  A peer
+ * whose rq_psn was not our sq_psn will never give a better one. */
+void
+requester_check_step(struct qp *qp, uint64_t w1, struct cq_poller *poller)
+{
+    struct send_queue *r = &qp->sq;
+    uint32_t expected = (chan_acked(w1) + 1) & CHAN_PSN_MASK;
+    char cause[EXPLAIN_SIZE];
+
+    /* Without binding numbers the answer may be an earlier connection's. */
+    if (!qp->binding.peer || !requester_may_send(qp)
+        || !sq_is_outstanding(r)) {
+        return;
+    }
+    snprintf(cause, sizeof cause, "the peer expects PSN %#"PRIx32", and not "
+             "%#"PRIx32"; its rq_psn must be this QP's sq_psn", expected,
+             (r->acked + 1) & CHAN_PSN_MASK);
+    if (chan_psn_diff(expected, r->psn_high) > 0) {
+        if (!turn_is_in_line(&r->turn)) {
+            retry_later(qp, cause, poller);
+        }
+    } else if (chan_syndrome(w1) == CHAN_NAK_SEQUENCE
+               && chan_psn_is_before(chan_acked(w1), r->acked)
+               && ((r->acked + 1) & CHAN_PSN_MASK) == qp->attr.sq_psn) {
+        sq_fail_because(qp, WC_RETRY_EXC_ERR, 0, cause, poller);
     }
 }
 

@@ -542,6 +542,8 @@ requester_handle_ack(struct qp *qp, uint64_t w1, struct cq_poller *poller)
                    && chan_psn_is_before(r->acked, acked)) {
             /* A peer that has failed will not repeat the missing response. */
             requester_no_qp(qp, poller);
+        } else if (acked != r->acked && !qp_has_packets(qp)) {
+            requester_check_step(qp, w1, poller);
         }
         return;
     }
@@ -575,6 +577,7 @@ requester_peer_died(struct qp *qp, struct cq_poller *poller)
         requester_drop(qp, poller);
     } else if ((state == QPS_RTS || state == QPS_SQD)
                && r->tail != sq_end(r)) {
-        sq_fail(qp, WC_RETRY_EXC_ERR, 0, poller);
+        sq_fail_because(qp, WC_RETRY_EXC_ERR, 0, "the peer has ended, or the "
+                        "switch has revoked the path", poller);
     }
 }

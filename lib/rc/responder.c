@@ -14,6 +14,7 @@
 #include "verbs/cq.h"
 #include "verbs/cursor.h"
 #include "verbs/device-private.h"
+#include "verbs/explain.h"
 #include "verbs/mr-fast.h"
 #include "verbs/mw.h"
 #include "verbs/pull.h"
@@ -203,6 +204,8 @@ responder_replies_failed(struct qp *qp, uint32_t psn,
 {
     qp->resp.psn = psn;
     qp_flow(qp)->ack_psn = PACKET_NO_ACK;
+    explain_refusal(qp, "the key or the memory of its READ went away before "
+                    "the response was sent");
     refuse(qp, CHAN_NAK_ACCESS, poller);
 }
 
@@ -237,7 +240,11 @@ invalidate(struct qp *qp, const struct transport_rx *rx)
 
     memcpy(&peer_rkey, rx->ext, sizeof peer_rkey);
     int error = mr_fast_invalidate(qp, peer_rkey, true);
-    return !(error == ENOENT ? mw_invalidate(qp, peer_rkey) : error);
+    if (error == ENOENT ? mw_invalidate(qp, peer_rkey, true) : error) {
+        explain_invalidation(qp, peer_rkey);
+        return false;
+    }
+    return true;
 }
 
 /* Places the segment 'rx' of a SEND in 'rwqe', and invalidates the key that it
@@ -268,10 +275,12 @@ responder_place_send(struct qp *qp, const struct transport_rx *rx,
     } else if (error == ESTALE) {
         nak(qp, CHAN_NAK_SEQUENCE);
     } else if (too_long && qp->type == QP_UC) {
+        explain_refusal(qp, "its SEND is longer than the receive");
         nak(qp, CHAN_NAK_INV_REQ);      /* The receive is for the next. */
     } else if (error != EAGAIN) {
         const struct visit v = visit_of(qp_lane(qp), NULL, poller, rx);
 
+        explain_receive(qp, rwqe, (uint64_t) qp->resp.offset + rx->length);
         execute_complete_recv(qp, &v, rwqe,
                               too_long ? WC_LOC_LEN_ERR : WC_LOC_PROT_ERR, 0);
         qp->resp.told = true;
@@ -297,6 +306,9 @@ responder_check_write(struct qp *qp, const struct transport_rx *rx,
         resp->length = reth.length;
         resp->offset = 0;
         if (!responder_may_access(qp, &reth, ACCESS_REMOTE_WRITE)) {
+            explain_access(qp, &(struct sge) { reth.va, reth.length,
+                                               reth.rkey },
+                           ACCESS_REMOTE_WRITE);
             refuse(qp, CHAN_NAK_ACCESS, poller);
             return false;
         }
@@ -304,6 +316,7 @@ responder_check_write(struct qp *qp, const struct transport_rx *rx,
     if (rx->length > resp->length - resp->offset
         || (flags & CHAN_LAST
             && rx->length != resp->length - resp->offset)) {
+        explain_refusal(qp, "its WRITE has another length than announced");
         refuse(qp, CHAN_NAK_INV_REQ, poller);
         return false;
     }
@@ -330,6 +343,8 @@ responder_place_write(struct qp *qp, const struct transport_rx *rx,
     if (!error) {
         resp->offset += rx->length;
     } else if (error != EAGAIN) {
+        explain_access(qp, &(struct sge) { resp->va, resp->length,
+                                           resp->rkey }, ACCESS_REMOTE_WRITE);
         refuse(qp, CHAN_NAK_ACCESS, poller);
     }
     return error;
@@ -457,6 +472,7 @@ responder_handle(struct qp *qp, const struct transport_rx *rx,
     }
     if (PV_UNLIKELY(qp->resp.op != (flags & CHAN_FIRST ? 0 : op) || !op
                     || op > CHAN_OP_FETCH_ADD)) {
+        explain_refusal(qp, "its opcode does not follow from the last one");
         refuse(qp, CHAN_NAK_INV_REQ, poller);
         return true;
     }

@@ -16,6 +16,7 @@
 #include "verbs/cq.h"
 #include "verbs/cursor.h"
 #include "verbs/device-private.h"
+#include "verbs/explain.h"
 #include "verbs/pull.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
@@ -100,6 +101,9 @@ complete_recv(struct qp *qp, const struct rwqe *rwqe,
 {
     if (poller && !cq_is_empty(qp->recv_cq)) {
         poller = NULL;          /* What is there may be of this QP. */
+    }
+    if (PV_UNLIKELY(error)) {
+        explain_receive(qp, rwqe, GRH_SIZE + d->length);
     }
     const struct wc wc = {
         .wr_id = rwqe->wr_id,

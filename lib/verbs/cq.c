@@ -4,10 +4,12 @@
 #include "verbs/cq.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/clock.h"
 #include "verbs/device-private.h"
+#include "verbs/explain.h"
 #include "verbs/lane.h"
 #include "verbs/refusal.h"
 #include "wire/counters.h"
@@ -412,6 +414,8 @@ cq_push(struct cq *cq, struct cq_poller *poller, const struct wc *wc,
 
     if (PV_UNLIKELY(!ok) && !cq->ignore_overrun
         && !atomic_exchange(&cq->overflowed, true)) {
+        explain(cq->device, "a CQ of %"PRIu32" entries has overflowed, and "
+                "its QPs fail; poll it sooner, or make it larger", cq->depth);
         device_event(cq->device, EVENT_CQ_ERR, cq);
         atomic_store(&cq->device->cq_failed, true);
         device_kick(cq->device);

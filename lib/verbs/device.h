@@ -96,6 +96,10 @@ struct device_ops {
      * the mutex held; may be NULL. */
     void (*settings)(void *aux, uint32_t doorbells, uint32_t max_pause_us);
 
+    /* Takes a line of explain.h in the place of stderr; may be NULL.  As
+     * 'event'. */
+    void (*explain)(void *aux, const char *line);
+
     /* Takes VM_DHCP, with the mutex held; may be NULL. */
     void (*dhcp)(void *aux, const struct port_msg_vm_dhcp *);
 

@@ -182,34 +182,55 @@ find(const struct device *device, uint32_t key)
     return entry && entry->is_window ? entry->aux : NULL;
 }
 
-/* May 'qp' bind 'mw' as 'wqe' says, to 'mr' (NULL: no bytes)?  The
- * specification's numbers say what each line is for. */
-static bool
-check_bind(const struct qp *qp, const struct mw *mw, const struct mr *mr,
-           const struct swqe *wqe)
+/* Returns why the region of 'wqe' cannot take its window, or NULL. */
+static const char *
+find_region_fault(const struct qp *qp, const struct swqe *wqe)
 {
+    const struct mr *mr = mr_lookup(qp->device, wqe->mw_lkey);
+
+    return !mr || mr->pd != qp->pd ? "the region is not in the QP's PD"
+           : !(mr->access & ACCESS_MW_BIND)                     /* C10-73. */
+           ? "the region lacks IBV_ACCESS_MW_BIND"
+           : mr->access & ACCESS_ZERO_BASED ? "the region is zero-based"
+           : wqe->mw_access & NEEDS_LOCAL_WRITE
+             && !(mr->access & ACCESS_LOCAL_WRITE)              /* C10-74. */
+           ? "the region lacks IBV_ACCESS_LOCAL_WRITE"
+           : !mr_covers(mr, qp->pd, wqe->remote_addr, wqe->mw_length, 0)
+           ? "the window's range leaves the region" : NULL;     /* C10-75. */
+}
+
+/* As mw_bind_fault(), with the keys' lock held.  The numbers are those of the
+ * specification. */
+static const char *
+find_bind_fault(const struct qp *qp, const struct swqe *wqe)
+{
+    const struct mw *mw = find(qp->device, wqe->rkey);
     uint32_t access = wqe->mw_access;
 
-    if (mw->pd != qp->pd                                        /* C10-72. */
-        || access & ~(uint32_t) (REMOTE_RIGHTS | ACCESS_ZERO_BASED)) {
-        return false;
+    if (!mw || mw->pd != qp->pd) {                              /* C10-72. */
+        return "the window is not in the QP's PD";
     }
-    if (mw->type == MW_TYPE_1) {
-        if (access & ACCESS_ZERO_BASED) {                       /* 36.2.2. */
-            return false;
-        }
-    } else if (mw->mr || !wqe->mw_length) {     /* o10-37.2.30, 37.2.40. */
-        return false;
+    if (access & ~(uint32_t) (REMOTE_RIGHTS | ACCESS_ZERO_BASED)
+        || (mw->type == MW_TYPE_1 && access & ACCESS_ZERO_BASED)) {
+        return "a window of this type has no such access flags";
     }
-    if (!wqe->mw_length) {
-        return true;
+    if (mw->type == MW_TYPE_2 && mw->mr) {              /* o10-37.2.30. */
+        return "the window is still bound; invalidate its key first";
     }
-    return mr && mr->access & ACCESS_MW_BIND                    /* C10-73. */
-           && !(mr->access & ACCESS_ZERO_BASED)
-           && !(access & NEEDS_LOCAL_WRITE
-                && !(mr->access & ACCESS_LOCAL_WRITE))          /* C10-74. */
-           && mr_covers(mr, qp->pd, wqe->remote_addr, wqe->mw_length,
-                        0);                                     /* C10-75. */
+    if (mw->type == MW_TYPE_2 && !wqe->mw_length) {     /* o10-37.2.40. */
+        return "a type 2 window cannot be empty";
+    }
+    return wqe->mw_length ? find_region_fault(qp, wqe) : NULL;
+}
+
+/* Returns in words why mw_bind() refuses 'wqe', or NULL if it does not. */
+const char *
+mw_bind_fault(const struct qp *qp, const struct swqe *wqe)
+{
+    spin_lock(&qp->device->keys_lock);
+    const char *fault = find_bind_fault(qp, wqe);
+    spin_unlock(&qp->device->keys_lock);
+    return fault;
 }
 
 /* Executes 'wqe', a WR_BIND_MW that 'qp' posted: binds the window whose index
@@ -228,7 +249,7 @@ mw_bind(struct qp *qp, const struct swqe *wqe)
     struct mw *mw = find(device, wqe->rkey);
     struct mr *mr = wqe->mw_length
                     ? (struct mr *) mr_lookup(device, wqe->mw_lkey) : NULL;
-    if (mw && check_bind(qp, mw, mr, wqe)) {
+    if (mw && !find_bind_fault(qp, wqe)) {
         unbind(mw);
         mw->key = wqe->rkey;
         mw->access = wqe->mw_access & REMOTE_RIGHTS;
@@ -250,28 +271,19 @@ mw_bind(struct qp *qp, const struct swqe *wqe)
     return error;
 }
 
-/* Returns the type 2 window that is bound to 'qp' under 'key', or NULL.  The
- * lane is held, and the keys' lock. */
-static struct mw *
-find_bound_to(const struct qp *qp, uint32_t key)
-{
-    struct mw *mw = find(qp->device, key);
-    return mw && mw->key == key && mw->type == MW_TYPE_2 && mw->qp == qp
-           ? mw : NULL;
-}
-
-/* Takes 'key' back, as 'qp' asks for with a WR_LOCAL_INV or its peer with a
- * SEND with invalidate: it must be that of a type 2 window which is bound to
- * 'qp'.  The lane is held.  Returns 0, or EKEYREJECTED if it is not. */
+/* Takes 'key' back, which must be that of a bound type 2 window in the
+ * domain of 'qp'.  With 'by_peer', for a SEND with invalidate, that window
+ * must be bound to 'qp'.  The lane is held.  Returns 0 or EKEYREJECTED. */
 int
-mw_invalidate(struct qp *qp, uint32_t key)
+mw_invalidate(struct qp *qp, uint32_t key, bool by_peer)
 {
     struct device *device = qp->device;
     int error = EKEYREJECTED;
 
     spin_lock(&device->keys_lock);
-    struct mw *mw = find_bound_to(qp, key);
-    if (mw) {
+    struct mw *mw = find(device, key);
+    if (mw && mw->key == key && mw->qp
+        && (by_peer ? mw->qp == qp : mw->pd == qp->pd)) {
         unbind(mw);
         error = 0;
     }

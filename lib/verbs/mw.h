@@ -16,8 +16,8 @@
  * Type 1 is for every QP of its protection domain, may be bound again at any
  * time, and only its owner takes it back.  Type 2 is "2B" in the
  * specification's words: bound to the QP that bound it, free again after an
- * invalidation by that QP or its peer.  (2A, bound to the domain and
- * restricted to one QP by the number alone, we do not offer.)
+ * invalidation by that QP's peer or by any QP of the domain.  (2A, bound to
+ * the domain and restricted to one QP by the number alone, we do not offer.)
  *
  *     type 1:  mw_alloc() --> unbound <--> bound, old key stale at each bind
  *     type 2:  mw_alloc() --> free --bind--> valid --invalidate--> free
@@ -82,7 +82,8 @@ bool mw_is_key(struct device *, uint32_t key);
 
 /* For the core, with a lane held. */
 int mw_bind(struct qp *, const struct swqe *);
-int mw_invalidate(struct qp *, uint32_t key);
+const char *mw_bind_fault(const struct qp *, const struct swqe *);
+int mw_invalidate(struct qp *, uint32_t key, bool by_peer);
 void mw_forget_qp(struct qp *);
 struct mw *mw_enter(const struct qp *, uint32_t key, uint64_t *addrp,
                     uint64_t length, uint32_t access);

@@ -156,15 +156,18 @@ sq_commit(struct qp *qp)
 }
 
 /* Would sq_commit() post the 'n' WQEs from sq_next()'s on, which are filled?
- * Returns 0, or its error for the first that it would not. */
+ * Returns 0, or its error for the first that it would not, '*badp'. */
 int
-sq_check(struct qp *qp, uint32_t n)
+sq_check(struct qp *qp, uint32_t n, const struct swqe **badp)
 {
     uint8_t state = atomic_load_explicit(&qp->state, memory_order_relaxed);
     int error = 0;
 
     for (uint32_t i = 0; i < n && !error; i++) {
-        error = check_post(qp, sq_entry(qp, qp->sq.head + i), state);
+        struct swqe *wqe = sq_entry(qp, qp->sq.head + i);
+
+        error = check_post(qp, wqe, state);
+        *badp = wqe;
     }
     return error;
 }

@@ -93,18 +93,23 @@ static const struct transition transitions[] = {
     { QPS_SQE, QPS_RTS, QP_UD, 0, QP_CUR_STATE | QP_QKEY },
 };
 
-/* Is this change of state legal, with these attributes? */
-static bool
-is_legal(enum qp_type type, uint8_t from, uint8_t to, uint32_t mask)
+/* Returns NULL if this change of state is legal with these attributes, else
+ * the fault. */
+static const char *
+transition_fault(enum qp_type type, uint8_t from, uint8_t to, uint32_t mask)
 {
     for (size_t i = 0; i < sizeof transitions / sizeof transitions[0]; i++) {
         const struct transition *t = &transitions[i];
         if (t->from == from && t->to == to && (!t->type || t->type == type)) {
-            return (mask & t->required) == t->required
-                   && !(mask & ~(t->required | t->optional | QP_STATE));
+            return t->required & ~mask
+                   ? "the mask lacks an attribute that this change of state "
+                     "requires"
+                   : mask & ~(t->required | t->optional | QP_STATE)
+                   ? "the mask has an attribute that this change of state "
+                     "does not take" : NULL;
         }
     }
-    return false;
+    return "there is no such change of state";
 }
 
 /* Returns in words which of the values that 'mask' selects of '*attr' is
@@ -170,9 +175,9 @@ find_fault(const struct qp *qp, const struct qp_attr *attr, uint32_t mask)
     if (mask & QP_CUR_STATE && attr->cur_state != from) {
         return "cur_qp_state is not the QP's state";
     }
-    if (!is_legal(qp->type, from, to, mask)) {
-        return "there is no such change of state, or it takes other "
-               "attributes";
+    const char *fault = transition_fault(qp->type, from, to, mask);
+    if (fault) {
+        return fault;
     }
     if (!address_is_valid(qp, attr, mask, from)) {
         return "the GIDs of a connected QP cannot change";

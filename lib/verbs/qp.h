@@ -418,7 +418,7 @@ int qp_unlock(struct qp *);
 int qp_release(struct qp *, uint32_t n_under_way);
 void qp_close(struct qp *);
 int sq_commit(struct qp *);
-int sq_check(struct qp *, uint32_t n);
+int sq_check(struct qp *, uint32_t n, const struct swqe **badp);
 
 /* Makes the caller the owner of 'qp' if nobody else is: takes the lock of the
  * lane that it is bound to.  Returns whether it did. */

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
+#include "verbs/explain.h"
 #include "verbs/mr-fast.h"
 #include "verbs/mw.h"
 #include "verbs/pull.h"
@@ -47,8 +48,17 @@ void
 sq_fail(struct qp *qp, unsigned int status, unsigned int vendor_err,
                struct cq_poller *poller)
 {
+    sq_fail_because(qp, status, vendor_err, NULL, poller);
+}
+
+/* The same, with a 'cause' for explain_send(). */
+void
+sq_fail_because(struct qp *qp, unsigned int status, unsigned int vendor_err,
+                const char *cause, struct cq_poller *poller)
+{
     lane_reclaim(qp_lane(qp), qp);      /* Its buffers may be used again. */
     if (qp->sq.tail != qp->sq.head) {
+        explain_send(qp, sq_entry(qp, qp->sq.tail), status, cause);
         sq_complete(qp, status, vendor_err, poller);
     }
     if (PV_LIKELY(qp->type == QP_RC)) {
@@ -234,7 +244,7 @@ execute(struct qp *qp, const struct swqe *wqe)
         return mr_fast_register(qp, wqe);
     }
     int error = mr_fast_invalidate(qp, wqe->imm, false);
-    return error == ENOENT ? mw_invalidate(qp, wqe->imm) : error;
+    return error == ENOENT ? mw_invalidate(qp, wqe->imm, false) : error;
 }
 
 /* Executes 'wqe', a local one, the one at 'sent'.  Returns 0, or EKEYREJECTED

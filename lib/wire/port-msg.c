@@ -233,6 +233,8 @@ port_msg_validate(const void *packet, size_t size, unsigned int n_fds,
     }
     if (hdr.type == PORT_MSG_CHANNEL) {
         want_fds = n_channel_fds(packet);
+    } else if (hdr.type == PORT_MSG_HELLO && !agent && !n_fds) {
+        want_fds = 0;
     } else if (hdr.type == PORT_MSG_RATE) {
         want_fds = n_rate_fds(packet);
     } else if (hdr.type == PORT_MSG_SOCKET) {

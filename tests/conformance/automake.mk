@@ -191,19 +191,15 @@ HCA_ENDS_LDADD = tests/libstandin.la libpvrdma-frontend.la libpvrdma.la
 # What small messages cost; counted by tests/bench/instructions.
 noinst_PROGRAMS += tests/bench/message-path
 EXTRA_DIST += tests/bench/hca-instructions tests/bench/instructions
-tests_bench_message_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
 tests_bench_message_path_LDADD = $(HCA_ENDS_LDADD)
-tests_bench_message_path_SOURCES = tests/bench/message-path.c \
-	tests/bench/no-pidfd.c
+tests_bench_message_path_SOURCES = tests/bench/message-path.c
 
 # What the PVRDMA device costs; run by tests/bench/vm.
 noinst_PROGRAMS += tests/bench/vm-path
 EXTRA_DIST += tests/bench/vm tests/bench/vm-moves
-tests_bench_vm_path_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=syscall
 tests_bench_vm_path_LDADD = tests/libvmdriver.la tests/libstandin.la \
 	libpvrdma-vm.la libpvrdma.la
-tests_bench_vm_path_SOURCES = tests/bench/vm-path.c \
-	tests/bench/no-pidfd.c
+tests_bench_vm_path_SOURCES = tests/bench/vm-path.c
 
 # The guests of pvrdma-bench --device.
 noinst_PROGRAMS += tests/bench/nvme-load

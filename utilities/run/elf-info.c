@@ -21,7 +21,7 @@ struct image {
     size_t size;
 };
 
-/* Runtimes that must stand first in the list of libraries. */
+/* Runtimes that may have to stand first in the list of libraries. */
 static const char *const sanitizers[] = {
     "libasan.so", "libtsan.so", "libclang_rt.asan", "libclang_rt.tsan",
 };
@@ -73,6 +73,7 @@ offset_of(const struct image *image, const ElfW(Ehdr) *ehdr, uint64_t addr)
 static void
 note_library(const char *name, struct elf_info *info)
 {
+    info->needs_verbs |= !strcmp(name, "libibverbs.so.1");
     for (size_t i = 0; i < sizeof sanitizers / sizeof sanitizers[0]; i++) {
         if (!strncmp(name, sanitizers[i], strlen(sanitizers[i]))) {
             snprintf(info->sanitizer, sizeof info->sanitizer, "%s", name);
@@ -113,6 +114,19 @@ read_dynamic(const struct image *image, const ElfW(Ehdr) *ehdr,
     }
 }
 
+/* Looks for a message of libibverbs, which a stripped program has too.  Its
+ * two parts are apart here, so that this program does not match. */
+static bool
+has_verbs_message(const struct image *image)
+{
+    static const char head[] = "libibverbs: Warning: ";
+    static const char tail[] = "no userspace device-specific driver";
+    const char *at = memmem(image->base, image->size, tail, strlen(tail));
+
+    return at && (size_t) (at - image->base) >= strlen(head)
+           && !memcmp(at - strlen(head), head, strlen(head));
+}
+
 static void
 read_elf(const struct image *image, struct elf_info *info)
 {
@@ -134,6 +148,7 @@ read_elf(const struct image *image, struct elf_info *info)
             read_dynamic(image, ehdr, phdr, info);
         }
     }
+    info->embeds_verbs = !info->needs_verbs && has_verbs_message(image);
 }
 
 /* Takes the interpreter's path from the first line of a "#!" script. */

@@ -21,6 +21,8 @@ struct elf_info {
     bool is_elf;                /* Else all others are unset. */
     bool is_foreign;            /* Not of this machine's word size. */
     bool is_dynamic;            /* Has a dynamic linker, or is one. */
+    bool needs_verbs;           /* It names the shared libibverbs... */
+    bool embeds_verbs;          /* ...or has a copy of libibverbs.a. */
     char sanitizer[64];         /* "libasan.so.8", or "". */
     char interpreter[256];      /* Of a "#!" script, or "". */
 };

@@ -106,7 +106,7 @@ check_hello(const struct session *s, const struct port_msg_hello *msg,
         || msg->version_max < PORT_MSG_VERSION) {
         return EPROTONOSUPPORT;
     }
-    int error = check_pidfd(pidfd, s->pid);
+    int error = pidfd < 0 ? 0 : check_pidfd(pidfd, s->pid);
     if (error) {
         return error;
     }
@@ -135,7 +135,7 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
     }
     session_set_comm(s, msg->comm);
     int error = check_hello(s, msg, fds[0]);
-    if (!error) {
+    if (!error && fds[0] >= 0) {
         error = events_add(&s->process, fds[0], EPOLLIN, process_ended);
     }
     if (!error) {

@@ -11,6 +11,7 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/libibverbs/evqueue.h \
 	lib/frontend/libibverbs/fe-ah.c \
 	lib/frontend/libibverbs/fe-async.c \
+	lib/frontend/libibverbs/fe-buf.c \
 	lib/frontend/libibverbs/fe-channel.c \
 	lib/frontend/libibverbs/fe-context.c \
 	lib/frontend/libibverbs/fe-cq-ex.c \
@@ -20,6 +21,7 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/libibverbs/port-list.h \
 	lib/frontend/libibverbs/fe-dlopen.c \
 	lib/frontend/libibverbs/fe-domain.c \
+	lib/frontend/libibverbs/fe-explain.c \
 	lib/frontend/libibverbs/fe-fork.c \
 	lib/frontend/libibverbs/fe-mr.c \
 	lib/frontend/libibverbs/fe-mw.c \
@@ -71,7 +73,8 @@ libpvrdma_ibverbs_la_CPPFLAGS = $(FE_CPPFLAGS) \
 libpvrdma_ibverbs_la_SOURCES = \
 	lib/frontend/libibverbs/fe-mapping.c \
 	lib/frontend/libibverbs/moved-symbols.c \
-	lib/frontend/libibverbs/old-glibc.c
+	lib/frontend/libibverbs/old-glibc.c \
+	lib/frontend/libibverbs/sanitizers.c
 libpvrdma_ibverbs_la_LIBADD = libpvrdma-frontend.la libpvrdma.la
 libpvrdma_ibverbs_la_LDFLAGS = $(AM_LDFLAGS) \
 	-module -avoid-version -shared -Wl,-z,nodelete \
@@ -110,11 +113,14 @@ CLEANFILES += frontend-exports.stamp
 frontend-exports.stamp: libpvrdma-ibverbs.la \
 		lib/frontend/libibverbs/check-exports.sh \
 		lib/frontend/libibverbs/real.h
-	$(AM_V_GEN)sh $(srcdir)/lib/frontend/libibverbs/check-exports.sh \
-		.libs/libpvrdma-ibverbs.so \
-		$(srcdir)/lib/frontend/libibverbs/real.h \
-		"`$(CC) -print-file-name=libibverbs.so`" \
-		$(LIBC_BASE_VERSION) && touch $@
+	$(AM_V_GEN)$(check_exports) && touch $@
+REAL_LIBIBVERBS = `$(CC) -print-file-name=libibverbs.so`
+check_exports = sh $(srcdir)/lib/frontend/libibverbs/check-exports.sh \
+	.libs/libpvrdma-ibverbs.so $(srcdir)/lib/frontend/libibverbs/real.h \
+	"$(REAL_LIBIBVERBS)" $(LIBC_BASE_VERSION)
+check-exports:
+	$(check_exports)
+.PHONY: check-exports
 
 if HAVE_CUNIT
 check_PROGRAMS += tests/unit/test-frontend

@@ -33,6 +33,9 @@ printf '%s\n' access canonicalize_file_name chdir close dlopen eaccess \
     __open_2 __open64_2 __openat_2 __openat64_2 __readlink_chk \
     __readlinkat_chk __realpath_chk __xstat __xstat64 \
     glob@@GLIBC_2.27 glob64@@GLIBC_2.27 >>"$tmp/expected"
+# What sanitizers.c has.
+printf '%s\n' __asan_default_options __tsan_default_suppressions \
+    >>"$tmp/expected"
 # What fe-mapping.c has, under hidden versions.
 printf "%s@$base\n" ioctl madvise mprotect mremap munmap shmdt \
     >>"$tmp/expected"
@@ -61,8 +64,6 @@ ibv_dm_export_dmabuf_fd
 ibv_dofork_range
 ibv_dontfork_range
 ibv_event_type_str
-ibv_export_buf_dmabuf_fd
-ibv_free_buf
 ibv_get_sysfs_path
 ibv_import_device
 ibv_inc_comp_cntr

@@ -32,8 +32,11 @@ create_core(struct fe_ah *ah, struct ibv_pd *pd,
     };
 
     /* There is no way by LIDs alone. */
-    if (!attr->is_global || attr->port_num != FE_PORT_NUM) {
-        return EINVAL;
+    if (!attr->is_global || attr->port_num != FE_PORT_NUM
+        || core_attr.sgid_index >= port.n_gids) {
+        return fe_explain(pd->context, EINVAL, "ibv_create_ah: RoCE needs "
+                          "is_global, port_num 1, and an sgid_index below %u",
+                          (unsigned int) port.n_gids);
     }
     memcpy(core_attr.dgid, attr->grh.dgid.raw, sizeof core_attr.dgid);
     return ah_create(fe_pd(pd)->core, &core_attr, ah, &ah->core);
@@ -49,6 +52,7 @@ ibv_create_ah(struct ibv_pd *pd, struct ibv_ah_attr *attr)
         return REAL_CALL(ibv_create_ah, fe_null(EOPNOTSUPP), pd, attr);
     }
     error = fe_pd_adopt(pd);
+    error = error ? error : fe_context_check_room(pd->context, FE_AH);
     if (error) {
         return fe_null(error);
     }
@@ -86,7 +90,7 @@ ibv_destroy_ah(struct ibv_ah *ibv)
     if (error) {
         return fe_error(error);
     }
-    fe_context_remove(ibv->context, &ah->context_node);
+    fe_context_remove(ibv->context, FE_AH, &ah->context_node);
     free(ah);
     return 0;
 }
@@ -132,7 +136,8 @@ init_from_wc(struct ibv_context *context, uint8_t port_num,
         return fe_minus_one(error);
     }
     if (port_num != FE_PORT_NUM || !(wc->wc_flags & IBV_WC_GRH)) {
-        return fe_minus_one(EINVAL);
+        return fe_minus_one(fe_explain(context, EINVAL, "ibv_init_ah_from_wc: "
+                                       "it needs port 1 and a GRH"));
     }
     if (!grh_decode((const uint8_t *) ibv_grh, &grh)) {
         return fe_minus_one(EPROTONOSUPPORT);
@@ -247,11 +252,21 @@ fe_ah_fill(const struct fe_qp *qp, const struct ibv_ah *ibv, uint32_t qpn,
 
 /* Multicast.  There are no LIDs. */
 
+static int
+finish_mcast(const struct ibv_qp *ibv, int error, const char *cause)
+{
+    return fe_error(error == EINVAL
+                    ? fe_explain(ibv->context, error, "QP %#x: %s",
+                                 ibv->qp_num, cause)
+                    : error);
+}
+
 FE_EXPORT int
 ibv_attach_mcast(struct ibv_qp *ibv, const union ibv_gid *gid, uint16_t lid)
 {
     return (fe_is_ours(ibv->context)
-            ? fe_error(mcast_attach(fe_qp(ibv)->core, gid->raw))
+            ? finish_mcast(ibv, mcast_attach(fe_qp(ibv)->core, gid->raw),
+                           "attaching needs a UD QP and a multicast GID")
             : REAL_CALL(ibv_attach_mcast, EOPNOTSUPP, ibv, gid, lid));
 }
 
@@ -259,6 +274,7 @@ FE_EXPORT int
 ibv_detach_mcast(struct ibv_qp *ibv, const union ibv_gid *gid, uint16_t lid)
 {
     return (fe_is_ours(ibv->context)
-            ? fe_error(mcast_detach(fe_qp(ibv)->core, gid->raw))
+            ? finish_mcast(ibv, mcast_detach(fe_qp(ibv)->core, gid->raw),
+                           "it is not attached to the group that it leaves")
             : REAL_CALL(ibv_detach_mcast, EOPNOTSUPP, ibv, gid, lid));
 }

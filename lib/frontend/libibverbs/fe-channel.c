@@ -101,7 +101,8 @@ ibv_destroy_comp_channel(struct ibv_comp_channel *ibv)
     in_use = ibv->refcnt != 0;
     pthread_mutex_unlock(&context->mutex);
     if (in_use) {
-        return fe_error(EBUSY);
+        return fe_error(fe_explain(context, EBUSY, "ibv_destroy_comp_channel: "
+                                   "a CQ still uses the channel"));
     }
     channel = fe_channel(ibv);
     close_set(channel);
@@ -117,7 +118,8 @@ fe_channel_ref(struct ibv_comp_channel *ibv, struct ibv_context *context)
 {
     if (ibv) {
         if (ibv->context != context) {
-            return EINVAL;
+            return fe_explain(context, EINVAL, "ibv_create_cq: the channel is "
+                              "another context's");
         } else if (!device_usable(fe_channel(ibv)->device)) {
             return fe_refuse_inherited(context, "completion channel");
         }

@@ -24,17 +24,40 @@ fe_context_add(struct ibv_context *context, enum fe_kind kind,
 
     pthread_mutex_lock(&fc->objects_lock);
     list_push_back(&fc->objects[kind], node);
+    fc->n_objects[kind]++;
     pthread_mutex_unlock(&fc->objects_lock);
 }
 
 void
-fe_context_remove(struct ibv_context *context, struct list *node)
+fe_context_remove(struct ibv_context *context, enum fe_kind kind,
+                  struct list *node)
 {
     struct fe_context *fc = fe_context(context);
 
     pthread_mutex_lock(&fc->objects_lock);
     list_remove(node);
+    fc->n_objects[kind]--;
     pthread_mutex_unlock(&fc->objects_lock);
+}
+
+/* Returns ENOMEM if 'context' has as many objects of 'kind' as the device
+ * reports, else 0.  The agent's quotas do that for the other kinds. */
+int
+fe_context_check_room(struct ibv_context *context, enum fe_kind kind)
+{
+    static const char *const names[FE_N_KINDS] = {
+        [FE_SRQ] = "srq", [FE_CQ] = "cq", [FE_AH] = "ah", [FE_PD] = "pd",
+    };
+    struct fe_context *fc = fe_context(context);
+    struct device_attr attr;
+
+    device_get_attr(fc->core, &attr);
+    pthread_mutex_lock(&fc->objects_lock);
+    uint32_t n = fc->n_objects[kind];
+    pthread_mutex_unlock(&fc->objects_lock);
+    return n < fe_max_objects(&attr, kind) ? 0
+           : fe_explain(context, ENOMEM, "the context has reached the "
+                        "device's max_%s, %u", names[kind], n);
 }
 
 /* Returns a number for an object's 'handle' member, which programs print. */

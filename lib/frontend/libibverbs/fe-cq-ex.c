@@ -149,12 +149,14 @@ check_attr(const struct ibv_context *context,
         || (attr->comp_mask & IBV_CQ_INIT_ATTR_MASK_FLAGS
             && attr->flags & ~(IBV_CREATE_CQ_ATTR_SINGLE_THREADED
                                | IBV_CREATE_CQ_ATTR_IGNORE_OVERRUN))) {
-        return EOPNOTSUPP;
+        return fe_explain_lack(context, "this comp_mask, wc_flags or flags "
+                               "for a CQ");
     }
     if (attr->comp_mask & IBV_CQ_INIT_ATTR_MASK_PD
         && (!attr->parent_domain || attr->parent_domain->context != context
             || !fe_pd(attr->parent_domain)->parent)) {
-        return EINVAL;
+        return fe_explain(context, EINVAL, "ibv_create_cq_ex: parent_domain "
+                          "is no parent domain of this context");
     }
     return 0;
 }

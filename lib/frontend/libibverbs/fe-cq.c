@@ -66,12 +66,15 @@ fe_cq_create(struct ibv_context *context, uint32_t cqe, void *cq_context,
     int error;
 
     error = fe_context_adopt(context);
+    error = error ? error : fe_context_check_room(context, FE_CQ);
     if (error) {
         return error;
     }
     if (!cqe || cqe > fc->limits.max_cqe
         || comp_vector >= context->num_comp_vectors) {
-        return EINVAL;
+        return fe_explain(context, EINVAL, "ibv_create_cq: cqe is from 1 to "
+                          "%u, and comp_vector below %d", fc->limits.max_cqe,
+                          context->num_comp_vectors);
     }
     cq = calloc(1, sizeof *cq);
     if (!cq) {
@@ -141,12 +144,13 @@ ibv_resize_cq(struct ibv_cq *ibv, int cqe)
     if (fe_cq_is_inherited(ibv)) {
         return fe_error(EIO);
     }
-    if (cqe < 1 || cqe > fc->limits.max_cqe) {
-        return fe_error(EINVAL);
-    }
-    error = cq_resize(fe_cq(ibv)->core, cqe);
+    error = cqe < 1 || cqe > fc->limits.max_cqe
+            ? EINVAL : cq_resize(fe_cq(ibv)->core, cqe);
     if (!error) {
         ibv->cqe = fe_cq(ibv)->core->depth;
+    } else if (error == EINVAL) {
+        fe_explain(ibv->context, error, "ibv_resize_cq: cqe is from 1 to %u, "
+                   "and not less than the CQ holds", fc->limits.max_cqe);
     }
     return fe_error(error);
 }
@@ -165,7 +169,8 @@ ibv_destroy_cq(struct ibv_cq *ibv)
     }
     cq = fe_cq(ibv);
     if (cq_is_used(cq->core)) {
-        return fe_error(EBUSY);
+        return fe_error(fe_explain(ibv->context, EBUSY,
+                                   "ibv_destroy_cq: a QP still uses the CQ"));
     }
     /* Nothing comes any more; but who has an event may poll the CQ, or arm it,
      * until he has acknowledged that. */
@@ -178,7 +183,7 @@ ibv_destroy_cq(struct ibv_cq *ibv)
         fe_channel_add(cq);
         return fe_error(error);
     }
-    fe_context_remove(ibv->context, &cq->context_node);
+    fe_context_remove(ibv->context, FE_CQ, &cq->context_node);
     fe_channel_unref(ibv->channel);
     fe_pd_unref(cq->domain);
     pthread_cond_destroy(&ibv->cond);

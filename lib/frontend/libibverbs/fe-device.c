@@ -10,13 +10,20 @@
 
 #include "frontend.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include "port-list.h"
 #include "real.h"
 #include "sysfs-path.h"
+
+#define DEVICE_DIR "/sys/class/infiniband/"
+#define UVERBS_DIR "/sys/class/infiniband_verbs/"
+#define UVERBS_PREFIX "uverbs_"         /* The kernel has uverbs<number>. */
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static size_t n_devices;
@@ -34,39 +41,44 @@ get_real_list(int *np)
     return list;
 }
 
-/* Returns true if 'list', or NULL, has a device called 'name'. */
 static bool
-name_is_taken(struct ibv_device *const *list, const char *name)
+exists(const char *prefix, const char *name)
 {
-    for (; list && *list; list++) {
-        if (!strcmp((*list)->name, name)) {
-            return true;
-        }
-    }
-    return false;
+    char path[IBV_SYSFS_PATH_MAX];
+
+    snprintf(path, sizeof path, "%s%s", prefix, name);
+    return !syscall(SYS_faccessat, AT_FDCWD, path, F_OK);
 }
 
-/* Makes 'device' the one with number '*numberp', or the next one whose name no
- * device of 'list' has, for the port at 'dir'; '*numberp' is then the first
- * one that it left free. */
+/* Returns true if the kernel has a device called 'name'.  A hook on a file
+ * function gets here, perhaps from within libibverbs, which must therefore not
+ * be asked.  "pvrdma-sandbox --exec" puts our own devices into sysfs. */
+static bool
+name_is_taken(const char *name)
+{
+    return exists(DEVICE_DIR, name) && !exists(UVERBS_DIR UVERBS_PREFIX, name);
+}
+
+/* Makes 'device' the one with number '*numberp', or the next one whose name is
+ * free, for the port at 'dir'; '*numberp' is then the first one that it left
+ * free. */
 static void
-init_device(struct fe_device *device, const char *dir, unsigned int *numberp,
-            struct ibv_device *const *list)
+init_device(struct fe_device *device, const char *dir, unsigned int *numberp)
 {
     struct ibv_device *ibv = &device->ibv;
 
     do {
         snprintf(ibv->name, sizeof ibv->name, "pvrdma%u", (*numberp)++);
-    } while (name_is_taken(list, ibv->name));
+    } while (name_is_taken(ibv->name));
 
     ibv->node_type = IBV_NODE_CA;
     ibv->transport_type = IBV_TRANSPORT_IB;
-    /* Unlike the kernel's names, uverbs<number>. */
-    snprintf(ibv->dev_name, sizeof ibv->dev_name, "uverbs_%.40s", ibv->name);
-    snprintf(ibv->dev_path, sizeof ibv->dev_path,
-             "/sys/class/infiniband_verbs/%s", ibv->dev_name);
-    snprintf(ibv->ibdev_path, sizeof ibv->ibdev_path,
-             "/sys/class/infiniband/%s", ibv->name);
+    snprintf(ibv->dev_name, sizeof ibv->dev_name, UVERBS_PREFIX "%.40s",
+             ibv->name);
+    snprintf(ibv->dev_path, sizeof ibv->dev_path, UVERBS_DIR "%s",
+             ibv->dev_name);
+    snprintf(ibv->ibdev_path, sizeof ibv->ibdev_path, DEVICE_DIR "%s",
+             ibv->name);
     device->dir = dir;
 }
 
@@ -98,7 +110,6 @@ static void
 init_devices(void)
 {
     char *copy = port_list_get();       /* Stays: devices point into it. */
-    struct ibv_device **list;
     struct fe_device *array;
     unsigned int number = 0;
     size_t n_max = 1;
@@ -116,14 +127,10 @@ init_devices(void)
         return;
     }
 
-    list = get_real_list(NULL);
     for (char *rest = copy, *dir; (dir = next_dir(&rest));) {
         if (dir[0] == '/') {
-            init_device(&array[n++], dir, &number, list);
+            init_device(&array[n++], dir, &number);
         }
-    }
-    if (list) {
-        REAL_CALL(ibv_free_device_list, (void) 0, list);
     }
     n_devices = n;
     /* Release: pairs with the acquire in fe_device_is_ours(). */

@@ -23,6 +23,7 @@ ibv_alloc_pd(struct ibv_context *context)
     }
     fc = fe_context(context);
     error = fe_context_adopt(context);
+    error = error ? error : fe_context_check_room(context, FE_PD);
     if (error) {
         return fe_null(error);
     }
@@ -75,16 +76,20 @@ ibv_dealloc_pd(struct ibv_pd *ibv)
         return 0;               /* It is the parent process's. */
     }
     if (atomic_load_explicit(&pd->n_users, memory_order_relaxed)) {
-        return fe_error(EBUSY);
-    }
-    if (pd->parent) {
+        error = EBUSY;
+    } else if (pd->parent) {
         return dealloc_parent_domain(pd);
+    } else {
+        error = pd_dealloc(pd->core);
     }
-    error = pd_dealloc(pd->core);
+    if (error == EBUSY) {
+        fe_explain(ibv->context, error, "ibv_dealloc_pd: the PD still has a "
+                   "QP, SRQ, region, window, address handle or parent domain");
+    }
     if (error) {
         return fe_error(error);
     }
-    fe_context_remove(ibv->context, &pd->context_node);
+    fe_context_remove(ibv->context, FE_PD, &pd->context_node);
     free(pd);
     return 0;
 }
@@ -97,7 +102,7 @@ fe_td_alloc(struct ibv_context *context, struct ibv_td_init_attr *attr)
     struct fe_td *td;
 
     if (attr->comp_mask) {
-        return fe_null(EOPNOTSUPP);
+        return fe_null(fe_explain_lack(context, "options of thread domains"));
     }
     td = calloc(1, sizeof *td);
     if (!td) {
@@ -115,7 +120,8 @@ fe_td_dealloc(struct ibv_td *ibv)
     struct fe_td *td = FE_CONTAINER(ibv, struct fe_td, ibv);
 
     if (atomic_load_explicit(&td->n_users, memory_order_relaxed)) {
-        return fe_error(EBUSY);
+        return fe_error(fe_explain(ibv->context, EBUSY, "ibv_dealloc_td: a "
+                                   "parent domain still uses it"));
     }
     free(td);
     return 0;
@@ -131,11 +137,12 @@ fe_parent_domain_alloc(struct ibv_context *context,
 
     if (attr->comp_mask
         & ~(unsigned int) IBV_PARENT_DOMAIN_INIT_ATTR_PD_CONTEXT) {
-        return fe_null(EOPNOTSUPP);
+        return fe_null(fe_explain_lack(context, "a program's allocators"));
     }
     if (!attr->pd || attr->pd->context != context || fe_pd(attr->pd)->parent
         || (attr->td && attr->td->context != context)) {
-        return fe_null(EINVAL);
+        return fe_null(fe_explain(context, EINVAL, "ibv_alloc_parent_domain: "
+                                  "it needs a plain PD of this context"));
     }
     int error = fe_pd_adopt(attr->pd);
     if (error) {

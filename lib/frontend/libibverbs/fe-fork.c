@@ -171,6 +171,7 @@ adopt_context(struct fe_context *fc)
     device_close(parents);
     for (int i = 0; i < FE_N_KINDS; i++) {
         list_init(&fc->objects[i]);
+        fc->n_objects[i] = 0;
     }
     /* Release: pairs with the acquire in fe_context_is_inherited(). */
     atomic_store_explicit(&fc->inherited, false, memory_order_release);

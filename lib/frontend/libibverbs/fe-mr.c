@@ -31,17 +31,19 @@ _Static_assert((int) ACCESS_LOCAL_WRITE == IBV_ACCESS_LOCAL_WRITE
 /* Returns 0 if a region may be registered with 'access', else an errno
  * value. */
 static int
-check_access(uint32_t access)
+check_access(const struct ibv_context *context, uint32_t access)
 {
     if (access & IBV_ACCESS_ON_DEMAND) {
-        return EOPNOTSUPP;
+        return fe_explain_lack(context, "IBV_ACCESS_ON_DEMAND");
     }
     if (access & ~(CORE_ACCESS | IGNORED_ACCESS)) {
-        return EINVAL;
+        return fe_explain(context, EINVAL, "ibv_reg_mr: access %#x has an "
+                          "unknown flag", access);
     }
     if (access & (IBV_ACCESS_REMOTE_WRITE | IBV_ACCESS_REMOTE_ATOMIC)
         && !(access & IBV_ACCESS_LOCAL_WRITE)) {
-        return EINVAL;
+        return fe_explain(context, EINVAL, "ibv_reg_mr: remote writes and "
+                          "atomic operations need IBV_ACCESS_LOCAL_WRITE");
     }
     return 0;
 }
@@ -51,7 +53,8 @@ check_access(uint32_t access)
 static int
 check_memory(void *addr, size_t length, uint32_t access)
 {
-    return populate(addr, length, access & IBV_ACCESS_LOCAL_WRITE);
+    return length ? populate(addr, length, access & IBV_ACCESS_LOCAL_WRITE)
+                  : 0;
 }
 
 /* Registers memory with the core, in the place of 'old' unless that is NULL:
@@ -63,15 +66,15 @@ register_memory(struct ibv_pd *pd, void *addr, size_t length, uint64_t iova,
 {
     struct mr_extent extent = { addr, length };
     struct mr_args args = { .pd = fe_pd(pd)->core, .extents = &extent,
-                            .n_extents = 1, .iova = iova,
+                            .n_extents = length != 0, .iova = iova,
                             .access = access & CORE_ACCESS, .aux = mr };
     int error;
 
-    if (!length || (uintptr_t) addr + length < (uintptr_t) addr
-        || iova + length < iova) {
-        return EINVAL;
+    if ((uintptr_t) addr + length < (uintptr_t) addr || iova + length < iova) {
+        return fe_explain(pd->context, EINVAL, "ibv_reg_mr: %zu bytes exceed "
+                          "the address space", length);
     }
-    error = check_access(access);
+    error = check_access(pd->context, access);
     if (!error) {
         error = check_memory(addr, length, access);
         if (error == ENOMEM) {
@@ -79,11 +82,17 @@ register_memory(struct ibv_pd *pd, void *addr, size_t length, uint64_t iova,
                            "cannot register a region whose pages do not fit "
                            "in memory; register less, or raise the cgroup's "
                            "memory.max");
+        } else if (error) {
+            fe_explain(pd->context, error, "ibv_reg_mr: not all of the %zu "
+                       "bytes at %p are mapped and %s", length, addr,
+                       access & IBV_ACCESS_LOCAL_WRITE ? "writable"
+                                                       : "readable");
         }
     }
     return error ? error
            : old ? mr_replace(old, &args, corep)
-           : mr_reg(args.pd, &extent, 1, iova, args.access, 0, mr, corep);
+           : mr_reg(args.pd, &extent, args.n_extents, iova, args.access, 0, mr,
+                    corep);
 }
 
 /* Makes 'mr' be 'core'. */
@@ -239,7 +248,8 @@ ibv_rereg_mr(struct ibv_mr *ibv, int flags, struct ibv_pd *pd, void *addr,
                          addr, length, access);
     }
     if (!rereg_is_valid(ibv, flags, pd, addr, length)) {
-        errno = EINVAL;
+        errno = fe_explain(ibv->context, EINVAL, "ibv_rereg_mr: the flags are "
+                           "0 or unknown, or their PD or memory is missing");
         return IBV_REREG_MR_ERR_INPUT;
     }
     error = rereg_mr(fe_mr(ibv), flags, pd, addr, length, access);
@@ -260,10 +270,14 @@ ibv_dereg_mr(struct ibv_mr *ibv)
     }
     mr = fe_mr(ibv);
     error = mr_dereg(mr->core);
+    if (error == EBUSY) {
+        fe_explain(ibv->context, error, "ibv_dereg_mr: a window is still "
+                   "bound to lkey %#x", ibv->lkey);
+    }
     if (error) {
         return fe_error(error);
     }
-    fe_context_remove(ibv->context, &mr->context_node);
+    fe_context_remove(ibv->context, FE_MR, &mr->context_node);
     fe_pd_unref(fe_pd(ibv->pd));
     free(mr);
     return 0;

@@ -39,6 +39,9 @@ fe_mw_alloc(struct ibv_pd *pd, enum ibv_mw_type type)
         return fe_null(ENOMEM);
     }
     error = mw_alloc(fe_pd(pd)->core, (enum mw_type) type, mw, &mw->core);
+    if (error == EINVAL) {
+        fe_explain(pd->context, error, "ibv_alloc_mw: the type is 1 or 2");
+    }
     if (error) {
         free(mw);
         return fe_null(error);
@@ -46,6 +49,7 @@ fe_mw_alloc(struct ibv_pd *pd, enum ibv_mw_type type)
     mw->ibv.context = pd->context;
     mw->ibv.pd = pd;
     mw->ibv.rkey = mw_key(mw->core);
+    mw->key_index = mw->ibv.rkey >> 8;
     mw->ibv.handle = fe_context_new_handle();
     mw->ibv.type = type;
     fe_pd_ref(fe_pd(pd));
@@ -67,21 +71,21 @@ fe_mw_dealloc(struct ibv_mw *ibv)
     if (error) {
         return fe_error(error);
     }
-    fe_context_remove(ibv->context, &mw->context_node);
+    fe_context_remove(ibv->context, FE_MW, &mw->context_node);
     fe_pd_unref(fe_pd(ibv->pd));
     free(mw);
     return 0;
 }
 
 /* Fills 'wqe', whose flags and wr_id are the caller's, with the binding of
- * 'ibv', a window of 'type', under 'rkey'.  Returns 0 or an errno value. */
+ * 'ibv', a window of 'type', under 'rkey'.  As in the kernel only that key's
+ * low byte counts.  Returns 0 or an errno value. */
 int
 fe_mw_fill_bind(const struct fe_qp *qp, struct swqe *wqe,
                 const struct ibv_mw *ibv, enum ibv_mw_type type,
                 uint32_t rkey, const struct ibv_mw_bind_info *info)
 {
     if (!ibv || ibv->context != qp->ibv.context || ibv->type != type
-        || (rkey ^ ibv->rkey) >> 8
         || info->mw_access_flags & ~(unsigned int) MW_ACCESS
         || (info->mw_access_flags & IBV_ACCESS_ZERO_BASED
             && type == IBV_MW_TYPE_1)
@@ -91,7 +95,7 @@ fe_mw_fill_bind(const struct fe_qp *qp, struct swqe *wqe,
     wqe->opcode = WR_BIND_MW;
     wqe->n_sge = 0;
     wqe->length = 0;
-    wqe->rkey = rkey;
+    wqe->rkey = fe_mw((struct ibv_mw *) ibv)->key_index << 8 | (uint8_t) rkey;
     wqe->remote_addr = info->addr;
     wqe->mw_length = info->length;
     wqe->mw_lkey = info->mr ? info->mr->lkey : 0;
@@ -142,7 +146,9 @@ fe_mw_bind(struct ibv_qp *ibv, struct ibv_mw *mw, struct ibv_mw_bind *bind)
     if (bind->send_flags & ~(unsigned int) (IBV_SEND_FENCE
                                             | IBV_SEND_SIGNALED)
         || !(qp->opcodes >> IBV_WR_BIND_MW & 1)) {
-        return fe_error(EINVAL);
+        return fe_error(fe_explain(ibv->context, EINVAL, "ibv_bind_mw: it "
+                                   "needs an RC or UC QP, and no send_flags "
+                                   "but FENCE and SIGNALED"));
     }
     fe_qp_build_lock(qp);
     qp_lock(qp->core);
@@ -151,6 +157,11 @@ fe_mw_bind(struct ibv_qp *ibv, struct ibv_mw *mw, struct ibv_mw_bind *bind)
     fe_qp_build_unlock(qp);
     if (!error) {
         mw->rkey = rkey;
+    } else {
+        fe_explain(ibv->context, error, "ibv_bind_mw: %s",
+                   error == ENOMEM ? "the send queue is full"
+                   : "it needs a QP in RTS, a window and a region of this "
+                     "context, and only remote access flags");
     }
     return fe_error(error);
 }

@@ -189,6 +189,7 @@ post_list(struct fe_qp *qp, struct ibv_send_wr *wr, struct ibv_send_wr **badp)
                     ? 0 : post_send(qp, wr);
         if (PV_UNLIKELY(error)) {
             *badp = wr;
+            fe_explain_post_send(qp, wr, error);
             qp_unlock(qp->core);
             return error;
         }
@@ -313,6 +314,9 @@ finish_post_recv(struct ibv_qp *ibv, struct ibv_recv_wr *wr,
     } else {
         error = post_receives(&core->own_rq, wr, badp);
     }
+    if (PV_UNLIKELY(error)) {
+        fe_explain_post_recv(core, *badp, error);
+    }
     rq_end_post(core, &core->own_rq);
     return error;
 }
@@ -354,6 +358,9 @@ fe_post_srq_recv(struct ibv_srq *ibv, struct ibv_recv_wr *wr,
 
     spin_lock(&core->rq.lock);
     int error = post_receives(&core->rq, wr, badp);
+    if (PV_UNLIKELY(error)) {
+        fe_explain_post_srq_recv(core, *badp, error);
+    }
     spin_unlock(&core->rq.lock);
     srq_posted(core);
     return error;

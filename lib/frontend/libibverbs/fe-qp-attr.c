@@ -121,28 +121,36 @@ keep_attr(struct fe_qp *qp, const struct ibv_qp_attr *attr, int mask)
  * not in it. */
 #define KNOWN_MASK ((IBV_QP_DEST_QPN << 1) - 1)
 
-/* Returns 0 if 'attr' is one that the core's attributes have room for, and
- * what only we know is valid, else an errno value. */
-static int
-check_attr(const struct ibv_qp_attr *attr, int mask)
+/* Returns NULL if 'attr' is one that the core's attributes have room for, and
+ * what only we know is valid, else the fault. */
+static const char *
+find_fault(const struct ibv_qp_attr *attr, int mask)
 {
-    if (mask & ~KNOWN_MASK) {
-        return EOPNOTSUPP;
-    }
     if ((mask & IBV_QP_STATE && (unsigned int) attr->qp_state > IBV_QPS_ERR)
         || (mask & IBV_QP_CUR_STATE
             && (unsigned int) attr->cur_qp_state > IBV_QPS_ERR)
         || (mask & IBV_QP_PATH_MTU
             && (unsigned int) attr->path_mtu > IBV_MTU_4096)
         || (mask & IBV_QP_PATH_MIG_STATE
-            && (unsigned int) attr->path_mig_state > IBV_MIG_ARMED)
-        || (mask & IBV_QP_AV
-            && (attr->ah_attr.port_num != FE_PORT_NUM
-                || (attr->ah_attr.is_global
-                    && attr->ah_attr.grh.sgid_index >= DEVICE_MAX_GIDS)))) {
-        return EINVAL;
+            && (unsigned int) attr->path_mig_state > IBV_MIG_ARMED)) {
+        return "a state or path_mtu is no value of its enum";
     }
-    return 0;
+    if (mask & IBV_QP_AV && attr->ah_attr.port_num != FE_PORT_NUM) {
+        return "ah_attr.port_num is not 1";
+    }
+    return mask & IBV_QP_AV && attr->ah_attr.is_global
+           && attr->ah_attr.grh.sgid_index >= DEVICE_MAX_GIDS
+           ? "sgid_index names no GID of the port" : NULL;
+}
+
+/* Returns 'error'. */
+static int
+explain_modify(const struct ibv_qp *ibv, int mask, int error,
+               const char *fault)
+{
+    return fe_explain(ibv->context, error, "QP %#x: ibv_modify_qp with mask "
+                      "%#x: %s", ibv->qp_num, mask,
+                      fault ? fault : strerror(error));
 }
 
 FE_EXPORT int
@@ -160,9 +168,13 @@ ibv_modify_qp(struct ibv_qp *ibv, struct ibv_qp_attr *attr, int mask)
     if (!device_usable(qp->device)) {
         return fe_error(EIO);
     }
-    error = check_attr(attr, mask);
-    if (error) {
-        return fe_error(error);
+    if (mask & ~KNOWN_MASK) {
+        return fe_error(explain_modify(ibv, mask, EOPNOTSUPP, "the device has "
+                                       "no attribute beyond dest_qp_num"));
+    }
+    const char *fault = find_fault(attr, mask);
+    if (fault) {
+        return fe_error(explain_modify(ibv, mask, EINVAL, fault));
     }
 
     attr_to_core(attr, &core_attr);
@@ -174,7 +186,10 @@ ibv_modify_qp(struct ibv_qp *ibv, struct ibv_qp_attr *attr, int mask)
     }
     pthread_mutex_lock(&qp->attr_lock);
     error = qp_modify(qp->core, &core_attr, mask);
-    if (!error) {
+    if (error) {
+        explain_modify(ibv, mask, error,
+                       qp_modify_fault(qp->core, &core_attr, mask));
+    } else {
         keep_attr(qp, attr, mask);
         if (mask & IBV_QP_STATE) {
             ibv->state = attr->qp_state;

@@ -21,12 +21,19 @@ fe_qp_from_ex(struct ibv_qp_ex *ex)
     return FE_CONTAINER(ex, struct fe_qp, ex);
 }
 
-/* Keeps the first 'error' that is not 0. */
-static void
-fail(struct fe_qp *qp, int error)
+static PV_NOINLINE int
+refuse(const struct fe_qp *qp, int error, const char *cause)
 {
-    if (!qp->build_error) {
-        qp->build_error = error;
+    return fe_explain(qp->ibv.context, error, "QP %#x: ibv_wr_complete: %s",
+                      qp->ibv.qp_num, cause);
+}
+
+/* Keeps the first 'error' that is not 0. */
+static inline void
+fail(struct fe_qp *qp, int error, const char *cause)
+{
+    if (PV_UNLIKELY(error) && !qp->build_error) {
+        qp->build_error = refuse(qp, error, cause);
     }
 }
 
@@ -62,15 +69,18 @@ commit(struct fe_qp *qp)
     uint8_t state = atomic_load_explicit(&core->state, memory_order_relaxed);
 
     if (PV_UNLIKELY(state < QPS_RTS || core->sq.head != qp->build_base)) {
-        /* Not ready yet, or reset meanwhile. */
-        return EINVAL;
+        return refuse(qp, EINVAL, "the QP has not reached RTS, or was reset");
     } else if (PV_LIKELY(qp->n_built == 1 && state == QPS_RTS
                          && qp->build_wqe->opcode <= WR_SEND_WITH_IMM
                          && core->type != QP_UD)) {
         core->sq.head++;        /* The setters have checked all of it. */
         return 0;
     }
-    int error = sq_check(core, qp->n_built);
+    const struct swqe *bad = NULL;
+    int error = sq_check(core, qp->n_built, &bad);
+    if (error) {
+        return refuse(qp, error, fe_explain_wqe(core, bad));
+    }
     for (uint32_t i = 0; i < qp->n_built && !error; i++) {
         error = sq_commit(core);
     }
@@ -121,7 +131,11 @@ begin(struct ibv_qp_ex *ex, enum ibv_wr_opcode opcode, uint32_t imm,
     if (qp->build_error || qp->n_built >= qp->build_room
         || ex->wr_flags & ~(IBV_SEND_FENCE | IBV_SEND_SIGNALED
                             | IBV_SEND_SOLICITED | IBV_SEND_INLINE)) {
-        fail(qp, qp->n_built >= qp->build_room ? ENOMEM : EINVAL);
+        bool is_full = qp->n_built >= qp->build_room;
+
+        fail(qp, is_full ? ENOMEM : EINVAL,
+             is_full ? "the send queue is full"
+                     : "wr_flags has an unknown flag");
         return NULL;
     }
     wqe = sq_entry(qp->core, qp->build_base + qp->n_built++);
@@ -217,7 +231,8 @@ wr_bind_mw(struct ibv_qp_ex *ex, struct ibv_mw *mw, uint32_t rkey,
     struct swqe *wqe = begin(ex, IBV_WR_BIND_MW, 0, 0, 0);
 
     if (wqe) {
-        fail(qp, fe_mw_fill_bind(qp, wqe, mw, IBV_MW_TYPE_2, rkey, info));
+        fail(qp, fe_mw_fill_bind(qp, wqe, mw, IBV_MW_TYPE_2, rkey, info),
+             "a bind has a wrong window, region or access flag");
     }
 }
 
@@ -226,7 +241,7 @@ static struct swqe *
 current(struct fe_qp *qp)
 {
     if (!qp->build_error && !qp->build_wqe) {
-        fail(qp, EINVAL);
+        fail(qp, EINVAL, "data or an address precedes its request");
     }
     return qp->build_error ? NULL : qp->build_wqe;
 }
@@ -242,7 +257,7 @@ wr_set_sge_list(struct ibv_qp_ex *ex, size_t n, const struct ibv_sge *sges)
         return;
     }
     if (n > qp->core->sq.wq.max_sge) {
-        fail(qp, EINVAL);
+        fail(qp, EINVAL, "the SGEs exceed max_send_sge");
         return;
     }
     for (size_t i = 0; i < n; i++) {
@@ -251,7 +266,7 @@ wr_set_sge_list(struct ibv_qp_ex *ex, size_t n, const struct ibv_sge *sges)
         length += sges[i].length;
     }
     if (length > qp->max_msg_size) {
-        fail(qp, EINVAL);
+        fail(qp, EINVAL, "a message exceeds max_msg_sz");
         return;
     }
     wqe->flags &= ~IBV_SEND_INLINE;
@@ -282,7 +297,7 @@ wr_set_inline_data_list(struct ibv_qp_ex *ex, size_t n,
     }
     for (size_t i = 0; i < n; i++) {
         if (bufs[i].length > max_inline - length) {
-            fail(qp, EINVAL);
+            fail(qp, EINVAL, "inline data exceeds max_inline_data");
             return;
         }
         copy_small(wqe->data + length, bufs[i].addr, bufs[i].length);
@@ -311,7 +326,8 @@ wr_set_ud_addr(struct ibv_qp_ex *ex, struct ibv_ah *ah, uint32_t remote_qpn,
     if (wqe) {
         fail(qp, qp->ibv.qp_type == IBV_QPT_UD
                  ? fe_ah_fill(qp, ah, remote_qpn, remote_qkey, &wqe->to)
-                 : EINVAL);
+                 : EINVAL,
+             "an address needs a UD QP, and a handle of that QP's PD");
     }
 }
 

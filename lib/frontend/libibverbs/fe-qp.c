@@ -25,12 +25,13 @@ check_init(const struct ibv_pd *pd, const struct ibv_qp_init_attr *init)
 
     if (init->qp_type != IBV_QPT_RC && init->qp_type != IBV_QPT_UC
         && init->qp_type != IBV_QPT_UD) {
-        return EOPNOTSUPP;
+        return fe_explain_lack(pd->context, "QPs other than RC, UC and UD");
     }
     if (!init->send_cq || init->send_cq->context != pd->context
         || !init->recv_cq || init->recv_cq->context != pd->context
         || (init->srq && init->srq->context != pd->context)) {
-        return EINVAL;
+        return fe_explain(pd->context, EINVAL, "ibv_create_qp: a CQ is "
+                          "missing, or a CQ or the SRQ is another context's");
     }
     if (fe_cq_is_inherited(init->send_cq)
         || fe_cq_is_inherited(init->recv_cq)) {
@@ -43,7 +44,10 @@ check_init(const struct ibv_pd *pd, const struct ibv_qp_init_attr *init)
         || cap->max_inline_data > limits->max_inline
         || (!init->srq && (cap->max_recv_wr > limits->max_qp_wr
                            || cap->max_recv_sge > limits->max_sge))) {
-        return EINVAL;
+        return fe_explain(pd->context, EINVAL, "ibv_create_qp: a queue has at "
+                          "most %u requests, with %u SGEs or %u inline bytes",
+                          limits->max_qp_wr, limits->max_sge,
+                          limits->max_inline);
     }
     return 0;
 }
@@ -187,10 +191,12 @@ fe_qp_ex_create(struct ibv_context *context,
         || (mask & IBV_QP_INIT_ATTR_CREATE_FLAGS && init_ex->create_flags)
         || (mask & IBV_QP_INIT_ATTR_SEND_OPS_FLAGS
             && init_ex->send_ops_flags & ~ops)) {
-        return fe_null(EOPNOTSUPP);
+        return fe_null(fe_explain_lack(context, "this comp_mask, create_flags "
+                                       "or send_ops_flags for a QP"));
     }
     if (!(mask & IBV_QP_INIT_ATTR_PD) || init_ex->pd->context != context) {
-        return fe_null(EINVAL);
+        return fe_null(fe_explain(context, EINVAL, "ibv_create_qp_ex: it "
+                                  "needs a PD of this context"));
     }
 
     init = (struct ibv_qp_init_attr) {
@@ -239,11 +245,13 @@ ibv_destroy_qp(struct ibv_qp *ibv)
     if (qp->core->ud) {
         ud_finish(qp->core);
     }
-    error = mcast_has(qp->core) ? EBUSY : qp_destroy(qp->core);
+    error = !mcast_has(qp->core) ? qp_destroy(qp->core)
+            : fe_explain(ibv->context, EBUSY, "ibv_destroy_qp: the QP is "
+                         "still attached to a multicast group");
     if (error) {
         return fe_error(error);
     }
-    fe_context_remove(ibv->context, &qp->context_node);
+    fe_context_remove(ibv->context, FE_QP, &qp->context_node);
     fe_pd_unref(fe_pd(ibv->pd));
     fe_async_source_done(ibv->context, &qp->async, &ibv->mutex, &ibv->cond,
                          &ibv->events_completed);

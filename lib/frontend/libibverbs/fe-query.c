@@ -47,6 +47,21 @@ clamp_int(uint32_t n)
     return n < INT_MAX ? n : INT_MAX;
 }
 
+/* Returns how many SRQs, CQs, address handles or PDs a context may have.  A
+ * small quota of QPs or regions does not restrict these. */
+uint32_t
+fe_max_objects(const struct device_attr *attr, enum fe_kind kind)
+{
+    enum { MIN_QUEUES = 1 << 14, MIN_PDS = 1 << 18, MAX_AHS = 1 << 20 };
+    uint32_t least = kind == FE_AH ? MAX_AHS
+                     : kind == FE_PD ? MIN_PDS : MIN_QUEUES;
+    uint32_t quota = kind == FE_SRQ ? attr->max_qp
+                     : kind == FE_CQ ? attr->max_cq
+                     : kind == FE_PD ? attr->max_mr : 0;
+
+    return quota > least ? quota : least;
+}
+
 /* What is not named here is not offered: 0, or "none". */
 static void
 fill_device(const struct device_attr *attr, struct ibv_device_attr *ibv)
@@ -74,12 +89,12 @@ fill_device(const struct device_attr *attr, struct ibv_device_attr *ibv)
     ibv->max_cqe = clamp_int(attr->max_cqe);
     ibv->max_mr = clamp_int(attr->max_mr);
     ibv->max_mw = clamp_int(attr->max_mr);      /* Windows count as MRs. */
-    ibv->max_pd = clamp_int(attr->max_mr);
+    ibv->max_pd = clamp_int(fe_max_objects(attr, FE_PD));
     ibv->max_mcast_grp = PORT_MAX_GROUPS;
     ibv->max_mcast_qp_attach = PORT_MAX_ATTACHED;
     ibv->max_total_mcast_qp_attach = PORT_MAX_ATTACHED;
-    ibv->max_ah = INT_MAX;      /* They are only memory of the program's. */
-    ibv->max_srq = clamp_int(attr->max_qp);
+    ibv->max_ah = clamp_int(fe_max_objects(attr, FE_AH));
+    ibv->max_srq = clamp_int(fe_max_objects(attr, FE_SRQ));
     ibv->max_srq_wr = clamp_int(attr->max_qp_wr);
     ibv->max_srq_sge = clamp_int(attr->max_sge);
     ibv->max_qp_rd_atom = REPLY_MAX;
@@ -253,7 +268,8 @@ get_gid(struct ibv_context *context, uint32_t port_num, uint32_t index,
         return error;
     }
     if (port_num != FE_PORT_NUM || index >= DEVICE_MAX_GIDS) {
-        return EINVAL;
+        return fe_explain(context, EINVAL, "the device has only port 1, with "
+                          "%d GIDs", DEVICE_MAX_GIDS);
     }
     index = fe_resolve_gid(context, index, &attr);
     if (index < attr.n_gids) {

@@ -21,6 +21,9 @@ create_core(struct fe_srq *srq, struct ibv_pd *pd, struct ibv_srq_attr *attr)
     if (!error) {
         attr->max_wr = srq->core->rq.wq.max_wr;
         attr->max_sge = srq->core->rq.wq.max_sge;
+    } else if (error == EINVAL) {
+        fe_explain(pd->context, error, "ibv_create_srq: max_wr is 0, or it or "
+                   "max_sge exceeds the device's limit");
     }
     return error;
 }
@@ -35,6 +38,7 @@ ibv_create_srq(struct ibv_pd *pd, struct ibv_srq_init_attr *init)
         return REAL_CALL(ibv_create_srq, fe_null(EOPNOTSUPP), pd, init);
     }
     error = fe_pd_adopt(pd);
+    error = error ? error : fe_context_check_room(pd->context, FE_SRQ);
     if (error) {
         return fe_null(error);
     }
@@ -72,10 +76,11 @@ fe_srq_ex_create(struct ibv_context *context,
     if (mask & ~(unsigned int) (IBV_SRQ_INIT_ATTR_TYPE | IBV_SRQ_INIT_ATTR_PD)
         || (mask & IBV_SRQ_INIT_ATTR_TYPE
             && init->srq_type != IBV_SRQT_BASIC)) {
-        return fe_null(EOPNOTSUPP);
+        return fe_null(fe_explain_lack(context, "SRQs other than basic"));
     }
     if (!(mask & IBV_SRQ_INIT_ATTR_PD) || init->pd->context != context) {
-        return fe_null(EINVAL);
+        return fe_null(fe_explain(context, EINVAL, "ibv_create_srq_ex: it "
+                                  "needs a PD of this context"));
     }
     /* It begins as the other. */
     return ibv_create_srq(init->pd, (struct ibv_srq_init_attr *) init);
@@ -91,13 +96,17 @@ ibv_modify_srq(struct ibv_srq *srq, struct ibv_srq_attr *attr, int mask)
         return REAL_CALL(ibv_modify_srq, EOPNOTSUPP, srq, attr, mask);
     }
     if (mask & ~(IBV_SRQ_MAX_WR | IBV_SRQ_LIMIT)) {
-        return fe_error(EINVAL);
-    }
-    if (mask & IBV_SRQ_MAX_WR) {
+        error = EINVAL;
+    } else if (mask & IBV_SRQ_MAX_WR) {
         error = srq_resize(fe_srq(srq)->core, attr->max_wr);
     }
     if (!error && mask & IBV_SRQ_LIMIT) {
         error = srq_arm_limit(fe_srq(srq)->core, attr->srq_limit);
+    }
+    if (error == EINVAL) {
+        fe_explain(srq->context, error, "ibv_modify_srq: the mask is unknown, "
+                   "or max_wr exceeds max_srq_wr, or is less than srq_limit "
+                   "or the posted receives");
     }
     return fe_error(error);
 }
@@ -137,10 +146,13 @@ ibv_destroy_srq(struct ibv_srq *ibv)
         return 0;               /* It is the parent process's. */
     }
     error = srq_destroy(srq->core);
+    if (error == EBUSY) {
+        fe_explain(ibv->context, error, "ibv_destroy_srq: a QP still uses it");
+    }
     if (error) {
         return fe_error(error);
     }
-    fe_context_remove(ibv->context, &srq->context_node);
+    fe_context_remove(ibv->context, FE_SRQ, &srq->context_node);
     fe_pd_unref(fe_pd(ibv->pd));
     fe_async_source_done(ibv->context, &srq->async, &ibv->mutex, &ibv->cond,
                          &ibv->events_completed);

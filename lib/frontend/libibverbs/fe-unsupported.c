@@ -22,7 +22,7 @@
     NAME PARAMS                                                         \
     {                                                                   \
         return (fe_is_ours(CONTEXT)                                     \
-                ? fe_null(EOPNOTSUPP)                                   \
+                ? fe_null(fe_explain_lack(CONTEXT, #NAME))              \
                 : REAL_CALL(NAME, fe_null(EOPNOTSUPP), __VA_ARGS__));   \
     }
 
@@ -32,7 +32,7 @@
     NAME PARAMS                                                 \
     {                                                           \
         return (fe_is_ours(CONTEXT)                             \
-                ? fe_error(EOPNOTSUPP)                          \
+                ? fe_error(fe_explain_lack(CONTEXT, #NAME))     \
                 : REAL_CALL(NAME, EOPNOTSUPP, __VA_ARGS__));    \
     }
 
@@ -42,19 +42,7 @@ UNSUPPORTED_POINTER(struct ibv_mr, ibv_reg_dmabuf_mr, pd->context,
                      uint64_t iova, int fd, int access),
                     pd, offset, length, iova, fd, access)
 
-/* Any kind of memory, with hints for the bus. */
-UNSUPPORTED_POINTER(struct ibv_mr, ibv_reg_mr_ex, pd->context,
-                    (struct ibv_pd *pd, struct ibv_mr_init_attr *attr),
-                    pd, attr)
-
-/* Memory of a kind that the device chooses, and hints for the bus. */
-UNSUPPORTED_POINTER(void, ibv_alloc_buf, pd->context,
-                    (struct ibv_pd *pd, size_t size, struct ibv_buf **bufp),
-                    pd, size, bufp)
-UNSUPPORTED_POINTER(struct ibv_mr, ibv_reg_buf_mr, pd->context,
-                    (struct ibv_pd *pd, struct ibv_buf *buf, void *addr,
-                     size_t length, int access),
-                    pd, buf, addr, length, access)
+/* Hints for the bus. */
 UNSUPPORTED_POINTER(struct ibv_dmah, ibv_alloc_dmah, context,
                     (struct ibv_context *context,
                      struct ibv_dmah_init_attr *attr),

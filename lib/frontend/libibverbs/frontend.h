@@ -131,6 +131,7 @@ struct fe_context {
 
     pthread_mutex_t objects_lock;
     struct list objects[FE_N_KINDS];    /* Guarded by 'objects_lock'. */
+    uint32_t n_objects[FE_N_KINDS];     /* Likewise. */
 
     /* In a child of fork().  Changed with 'adopt_lock' held. */
     pthread_mutex_t adopt_lock;
@@ -175,6 +176,7 @@ struct fe_ah {
 struct fe_mw {
     struct ibv_mw ibv;
     struct mw *core;
+    uint32_t key_index;         /* The upper 24 bits of all its keys. */
     struct list context_node;
 };
 
@@ -367,7 +369,8 @@ fe_is_ours(const struct ibv_context *context)
 
 /* fe-context.c */
 void fe_context_add(struct ibv_context *, enum fe_kind, struct list *node);
-void fe_context_remove(struct ibv_context *, struct list *node);
+void fe_context_remove(struct ibv_context *, enum fe_kind, struct list *node);
+int fe_context_check_room(struct ibv_context *, enum fe_kind);
 uint32_t fe_context_new_handle(void);
 
 /* fe-fork.c */
@@ -461,7 +464,22 @@ struct fe_signals {
 int fe_wait(struct fe_channel *, struct list **nodep, struct fe_signals *);
 void fe_signals_unblock(struct fe_signals *);
 
+/* fe-explain.c */
+int fe_explain(const struct ibv_context *, int error, const char *format, ...)
+    __attribute__((cold, format(printf, 3, 4)));
+int fe_explain_lack(const struct ibv_context *, const char *what)
+    __attribute__((cold));
+void fe_explain_post_send(const struct fe_qp *, const struct ibv_send_wr *,
+                          int error) __attribute__((cold));
+const char *fe_explain_wqe(const struct qp *, const struct swqe *)
+    __attribute__((cold));
+void fe_explain_post_recv(const struct qp *, const struct ibv_recv_wr *,
+                          int error) __attribute__((cold));
+void fe_explain_post_srq_recv(const struct srq *, const struct ibv_recv_wr *,
+                              int error) __attribute__((cold));
+
 /* fe-query.c */
+uint32_t fe_max_objects(const struct device_attr *, enum fe_kind);
 uint32_t fe_resolve_gid(struct ibv_context *, uint32_t index,
                         struct device_attr *);
 

@@ -36,6 +36,8 @@ struct ibv_mr *ibv_reg_mr_ex(struct ibv_pd *, struct ibv_mr_init_attr *);
 int ibv_query_port_speed(struct ibv_context *, uint32_t port_num,
                          uint64_t *speed);
 void *ibv_alloc_buf(struct ibv_pd *, size_t size, struct ibv_buf **);
+void ibv_free_buf(struct ibv_buf *);
+int ibv_export_buf_dmabuf_fd(struct ibv_buf *);
 struct ibv_mr *ibv_reg_buf_mr(struct ibv_pd *, struct ibv_buf *, void *,
                               size_t length, int access);
 int _ibv_query_comp_cntr_caps(struct ibv_context *,
@@ -108,9 +110,11 @@ int ibv_qp_attach_comp_cntr(struct ibv_qp *, struct ibv_comp_cntr *,
     REAL(ibv_reg_mr_ex, "IBVERBS_1.15") \
     REAL(ibv_query_port_speed, "IBVERBS_1.16") \
     REAL(ibv_alloc_buf, "IBVERBS_1.17") \
+    REAL(ibv_free_buf, "IBVERBS_1.17") \
     REAL(ibv_reg_buf_mr, "IBVERBS_1.17") \
     REAL(_ibv_query_comp_cntr_caps, "IBVERBS_1.18") \
     REAL(ibv_create_comp_cntr, "IBVERBS_1.18") \
+    REAL(ibv_export_buf_dmabuf_fd, "IBVERBS_1.18") \
     REAL(ibv_qp_attach_comp_cntr, "IBVERBS_1.18") \
     /* IBVERBS_PRIVATE_nn, another nn in each release: any will do. */ \
     REAL(ibv_query_gid_type, NULL)

@@ -25,6 +25,7 @@
 #include <unistd.h>
 
 #include "base/high-fd.h"
+#include "base/tools.h"
 
 /* The kernel's uid of a twin is the number of its id, or that of its group
  * with this bit. */
@@ -148,6 +149,7 @@ copy_events(void *unused)
 {
     int error = 0;
 
+    tools_hide_thread(true);
     (void) unused;
     while (error != EBADF && error != EACCES) {
         struct rdma_ucm_event_resp resp = { .uid = 0 };
@@ -165,6 +167,7 @@ copy_events(void *unused)
             poll(&pfd, 1, -1);
         }
     }
+    tools_hide_thread(false);
     return NULL;
 }
 

@@ -12,6 +12,7 @@
 #include "frontend/vm/vm-private.h"
 #include "progress/cq-poll.h"
 #include "verbs/cq.h"
+#include "verbs/explain.h"
 #include "verbs/qp.h"
 
 static uint32_t
@@ -77,8 +78,9 @@ push(struct cq *core, const struct wc *wc, bool solicited)
     encode(cq->up.dev, qp, wc, cqe);
     if (PV_LIKELY(qp)) {
         mark(qp, wc);
-        if (PV_UNLIKELY(wc->status)) {
-            vm_explain_completion(qp, wc);
+        if (PV_UNLIKELY(wc->status) && !qp->core) {
+            explain_completion(cq->up.dev->core, VM_GSI, wc->wr_id,
+                               wc->status);
         }
     }
     vm_ring_advance(&cq->ring, indices, false);

@@ -115,8 +115,15 @@ handle_miss(const struct bus *bus, uint64_t addr)
     }
 }
 
+static void
+log_guest_error(void *dev, const char *line)
+{
+    vm_log_guest_error(dev, "%s", line);
+}
+
 static const struct device_ops core_ops = {
     .event = handle_event,
+    .explain = log_guest_error,
     .cm = gsi_handle_message,
     .cm_again = gsi_handle_again,
     .neighbour = handle_neighbour,

@@ -70,38 +70,6 @@ vm_explain_refused_send(const struct vm_qp *qp, const struct swqe *wqe)
     }
 }
 
-/* Logs 'wc', a completion of 'qp' with an error, unless it only follows from
- * another. */
-void
-vm_explain_completion(const struct vm_qp *qp, const struct wc *wc)
-{
-    static const char *const causes[] = {
-        [WC_LOC_LEN_ERR] = "its SGEs are too short for the message",
-        [WC_LOC_QP_OP_ERR] = "it is malformed, or its path cannot execute it",
-        [WC_LOC_PROT_ERR] = "an SGE has a wrong lkey, or lies outside its "
-                            "region or the guest's RAM",
-        [WC_MW_BIND_ERR] = "its key, pages or rights do not fit a fast region "
-                           "of the QP's PD",
-        [WC_BAD_RESP_ERR] = "the peer's response is malformed",
-        [WC_LOC_ACCESS_ERR] = "the peer's rkey, address or rights are wrong",
-        [WC_REM_INV_REQ_ERR] = "the peer takes no such request, or its "
-                               "receive is too short",
-        [WC_REM_ACCESS_ERR] = "the peer refuses its rkey, address or rights",
-        [WC_REM_OP_ERR] = "the peer cannot use its own buffer",
-        [WC_RETRY_EXC_ERR] = "the peer's QP does not answer; \"ovs-appctl "
-                             "pvrdma/trace\" shows whether there is a path",
-        [WC_RNR_RETRY_EXC_ERR] = "the peer has posted no receive",
-    };
-    const char *cause = wc->status < N_OF(causes) ? causes[wc->status] : NULL;
-
-    if (wc->status != WC_WR_FLUSH_ERR) {
-        vm_log_guest_error(qp->up.dev, "QP %#"PRIx32": a %s has failed with "
-                           "status %"PRIu32": %s", vm_qp_number(qp),
-                           wc->opcode & WC_RECV ? "receive" : "send request",
-                           wc->status, cause ? cause : "its path has failed");
-    }
-}
-
 /* Logs 'event' of 'object' if it reports an error that no completion does. */
 void
 vm_explain_event(const struct vm_object *object, enum device_event event)
@@ -114,11 +82,5 @@ vm_explain_event(const struct vm_object *object, enum device_event event)
         vm_log_guest_error(object->dev, "SRQ %"PRIu32": its ring has an "
                            "impossible index or no memory; its QPs fail",
                            object->handle);
-    } else if (event == EVENT_QP_ACCESS_ERR || event == EVENT_QP_REQ_ERR) {
-        vm_log_guest_error(object->dev, "QP %#"PRIx32": refusing a request of "
-                           "its peer: %s; the QP is in the error state",
-                           vm_qp_number((const struct vm_qp *) object),
-                           event == EVENT_QP_REQ_ERR ? "it is invalid"
-                           : "its rkey, address or rights are wrong");
     }
 }

@@ -407,8 +407,6 @@ bool vm_explain_malformed(const struct vm_qp *, const char *format, ...)
 bool vm_explain_opcode(const struct vm_qp *, uint32_t opcode)
     __attribute__((cold));
 void vm_explain_refused_send(const struct vm_qp *, const struct swqe *);
-void vm_explain_completion(const struct vm_qp *, const struct wc *)
-    __attribute__((cold));
 void vm_explain_event(const struct vm_object *, enum device_event);
 
 /* gsi.c */

@@ -246,8 +246,9 @@ deregister_mr(struct shadow_mr *s)
 static int
 prepare_mr(struct shadow_mr *s, struct mr *mr, struct shadow_pd *pd)
 {
-    /* The device would pin what is at the region's addresses now. */
-    int error = !watch_is_intact(&mr->watch)
+    /* The device would pin what is at the region's addresses now, and takes no
+     * empty region. */
+    int error = !watch_is_intact(&mr->watch) || !mr->size
                 ? EOPNOTSUPP : shadow_pin_guest(pd->link, mr->bus, mr->size);
     if (error) {
         return error;

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/tools.h"
 #include "hca/memory/shadow-memory.h"
 #include "hca/qp/shadow-qp.h"
 
@@ -54,6 +55,7 @@ worker_main(void *worker_)
     struct worker *worker = worker_;
     struct shadow_pinner *pinner = worker->pinner;
 
+    tools_hide_thread(true);
     pthread_mutex_lock(&pinner->lock);
     while (!pinner->stop) {
         if (pinner->paused || list_is_empty(&worker->queue)) {
@@ -74,6 +76,7 @@ worker_main(void *worker_)
         note_end(pinner);
     }
     pthread_mutex_unlock(&pinner->lock);
+    tools_hide_thread(false);
     return NULL;
 }
 

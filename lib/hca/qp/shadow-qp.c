@@ -23,6 +23,7 @@
 #include "hca/memory/shadow-fast.h"
 #include "hca/ud/shadow-ud.h"
 #include "verbs/cq.h"
+#include "verbs/explain.h"
 #include "verbs/qp-private.h"
 #include "verbs/sq.h"
 #include "verbs/wr.h"
@@ -681,6 +682,7 @@ shadow_fail(struct shadow_qp *s, struct cq_poller *poller)
         while (r->tail != s->fail_index) {
             sq_complete(qp, WC_SUCCESS, 0, poller);
         }
+        explain_send(qp, sq_entry(qp, r->tail), s->fail_status, NULL);
         sq_complete(qp, s->fail_status, s->fail_vendor, poller);
         local = true;
     } else if (s->failed && s->n_probes && s->fail_index == r->tail - 1

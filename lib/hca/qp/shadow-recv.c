@@ -21,6 +21,7 @@
 #include "hca/memory/shadow-fast.h"
 #include "hca/memory/shadow-sge.h"
 #include "verbs/cq.h"
+#include "verbs/explain.h"
 #include "verbs/mr-private.h"
 #include "verbs/pull.h"
 #include "verbs/qp-private.h"
@@ -276,6 +277,9 @@ shadow_complete_recv(struct shadow_qp *s, const struct hca_wc *from,
     if (PV_UNLIKELY(atomic_load_explicit(&qp->state, memory_order_relaxed)
                     == QPS_RTR)) {
         shadow_established(s);
+    }
+    if (PV_UNLIKELY(from->status)) {
+        explain_completion(qp->device, qp->qpn, wr_id, from->status);
     }
     const struct wc wc = {
         .wr_id = wr_id,

@@ -347,13 +347,13 @@ test_mw_invalidate_behind_a_send(void)
     }
 }
 
-/* Neither a region's key, nor a type 1 window's, nor a stale one, nor that of
- * another QP's window can be invalidated. */
+/* Neither a region's key, nor a type 1 window's, nor a stale one can be
+ * invalidated; nor, by a peer, that of another QP's window. */
 static void
 test_mw_invalidate_errors(void)
 {
-    for (int i = 0; i < 8; i++) {
-        bool remote = i >= 4;
+    for (int i = 0; i < 7; i++) {
+        bool remote = i < 4;
         struct windowed w;
         struct conf_pair q;
         REQUIRE(conf_windowed_open(&w, QP_RC, i % 4 == 1 ? MW_TYPE_1

@@ -161,8 +161,9 @@ test_rule_check_before_posting(void)
             .wr_id = i, .opcode = i < 2 ? WR_SEND : WR_ATOMIC_FETCH_AND_ADD,
         };
     }
-    int good = sq_check(p.qa, 2);
-    int bad = sq_check(p.qa, 3);        /* An atomic without memory. */
+    const struct swqe *wrong = NULL;
+    int good = sq_check(p.qa, 2, &wrong);
+    int bad = sq_check(p.qa, 3, &wrong);        /* An atomic without memory. */
     uint32_t n = p.qa->sq.head - p.qa->sq.tail;
     qp_unlock(p.qa);
     REQUIRE(!good && bad == EINVAL && !n);

@@ -89,8 +89,8 @@ test_refused_commands_name_their_cause(void)
     CU_ASSERT(vm_driver_modify_qp(r.qp, &attr, IBV_QP_MIN_RNR_TIMER)
               && logs(r.qp->qpn, "refusing MODIFY_QP: min_rnr_timer exceeds"));
     CU_ASSERT(vm_driver_modify_qp(r.qp, &attr, IBV_QP_DEST_QPN)
-              && logs(r.qp->qpn, "refusing MODIFY_QP: there is no such "
-                      "change of state"));
+              && logs(r.qp->qpn, "refusing MODIFY_QP: the mask has an "
+                      "attribute that this change of state does not take"));
 }
 
 /* Posts '*send' unchecked, with 'sge' as its first SGE.  Returns true if it
@@ -111,6 +111,7 @@ send_fails(struct pvrdma_sq_wqe_hdr send, struct pvrdma_sge sge,
 }
 
 #define MALFORMED "refusing a work request: "
+#define BAD_WRITE "WRITE (wr_id 0, 8 bytes at 0 of rkey 0) fails with "
 
 static void
 test_failed_requests_name_their_cause(void)
@@ -134,16 +135,16 @@ test_failed_requests_name_their_cause(void)
           { good.addr, UINT32_MAX, good.lkey },
           MALFORMED "its 4294967295 bytes exceed the port's max_msg_sz" },
         { { .opcode = IBV_WR_RDMA_WRITE, .num_sge = 1 }, { good.addr, 8, 1 },
-          "a send request has failed with status 4: an SGE has a wrong lkey" },
+          BAD_WRITE "LOC_PROT_ERR: lkey 0x1 names no region" },
         { { .opcode = IBV_WR_RDMA_WRITE, .num_sge = 1 }, good,
-          "a send request has failed with status 10: the peer refuses" },
+          BAD_WRITE "REM_ACCESS_ERR: the peer refuses" },
     };
 
     for (size_t i = 0; i < N_OF(table); i++) {
         CU_ASSERT(send_fails(table[i].send, table[i].sge, table[i].text));
     }
     CU_ASSERT(vm_host_has_logged(r.p.b->vm->host, "refusing a request of its "
-                                 "peer: its rkey"));
+                                 "peer: rkey 0 names no region"));
 
     struct pvrdma_rq_wqe_hdr *entry = vm_driver_next_free(&r.qp->recv);
     *entry = (struct pvrdma_rq_wqe_hdr) { .num_sge = 40 };

@@ -34,7 +34,7 @@ send_error(struct fake_session *s, const struct port_msg_hdr *request,
 
 static void
 handle_hello(struct fake_agent *agent, struct fake_session *s,
-             const struct port_msg_hdr *hdr, int pidfd)
+             const struct port_msg_hdr *hdr)
 {
     size_t size = counters_size(FAKE_MAX_ROWS);
     const int fds[] = { fake_memory(size), agent->pins_fds[s->port] };
@@ -45,7 +45,7 @@ handle_hello(struct fake_agent *agent, struct fake_session *s,
         .namespace_id = s->port + 1,
     };
 
-    s->pidfd = pidfd;
+    s->greeted = true;
     s->resumes = hdr->flags & PORT_HELLO_RESUMES;
     s->takes_link = hdr->flags & PORT_HELLO_ROCE;
     s->paces = hdr->flags & PORT_HELLO_RATE;
@@ -581,8 +581,11 @@ fake_handle(struct fake_agent *agent, struct fake_session *s,
             const struct port_msg_hdr *hdr, const int *fds,
             unsigned int n_fds)
 {
-    if (hdr->type == PORT_MSG_HELLO && s->pidfd < 0) {
-        handle_hello(agent, s, hdr, fds[0]);
+    if (hdr->type == PORT_MSG_HELLO && !s->greeted) {
+        if (n_fds) {
+            close(fds[0]);
+        }
+        handle_hello(agent, s, hdr);
         return;
     }
     fake_direct_pass(agent, s, hdr, fds, n_fds);

@@ -86,7 +86,7 @@ struct fake_session {
     unsigned int port;
     uint32_t id;
     int fd;
-    int pidfd;                  /* -1 before its hello. */
+    bool greeted;
     struct counters_head *counters;
     struct pins_slot *pins;     /* NULL before its hello. */
     uint32_t next_row;

@@ -57,7 +57,6 @@ session_open(struct fake_agent *agent, unsigned int port)
     s->port = port;
     s->id = ++agent->next_session;
     s->fd = fd;
-    s->pidfd = -1;
     list_init(&s->leases);
     list_init(&s->wishes);
     list_init(&s->groups);
@@ -94,9 +93,6 @@ session_close(struct fake_agent *agent, struct fake_session *s, bool tell)
     }
     if (s->pins) {
         atomic_store(&s->pins->session, 0);
-    }
-    if (s->pidfd >= 0) {
-        close(s->pidfd);
     }
     close(s->fd);
     free(s);

@@ -173,7 +173,7 @@ test_port_msg_refuses_the_rest(void)
     CU_ASSERT_EQUAL(validate(PORT_MSG_ATTRS, attrs, 1, 1,
                              PORT_MSG_FROM_ENDPOINT), EBADF);
     CU_ASSERT_EQUAL(validate(PORT_MSG_HELLO, sizeof(struct port_msg_hello),
-                             1, 0, PORT_MSG_FROM_ENDPOINT), EBADF);
+                             1, 2, PORT_MSG_FROM_ENDPOINT), EBADF);
 }
 
 CU_TestInfo port_msg_tests[] = {

@@ -267,9 +267,6 @@ test_frontend_not_offered(void)
     REFUSED_POINTER(ibv_create_wq(context, &wq));
     REFUSED_POINTER(ibv_open_qp(context, &open));
     REFUSED_POINTER(ibv_reg_dmabuf_mr(pd, 0, 64, 0, 0, 0));
-    REFUSED_POINTER(ibv_reg_mr_ex(pd, NULL));
-    REFUSED_POINTER(ibv_alloc_buf(pd, 64, NULL));
-    REFUSED_POINTER(ibv_reg_buf_mr(pd, NULL, NULL, 64, 0));
     REFUSED_POINTER(ibv_alloc_dmah(context, NULL));
     REFUSED_POINTER(ibv_create_comp_cntr(context, NULL));
     CU_ASSERT_EQUAL(_ibv_query_comp_cntr_caps(context, NULL, 0), EOPNOTSUPP);

@@ -158,10 +158,11 @@ test_frontend_post_bind_mw(void)
     CU_ASSERT_PTR_EQUAL(bad, &wr);
     wr.bind_mw.mw = o.mw2;
     wr.bind_mw.rkey = o.mw2->rkey + 0x100;
-    CU_ASSERT_EQUAL(ibv_post_send(o.qp, &wr, &bad), EINVAL);
+    CU_ASSERT_EQUAL(ibv_post_send(o.qp, &wr, &bad), 0);
+    CU_ASSERT_EQUAL(posted(&o, 2)->rkey, o.mw2->rkey);
     wr.bind_mw.mw = NULL;
     CU_ASSERT_EQUAL(ibv_post_send(o.qp, &wr, &bad), EINVAL);
-    CU_ASSERT_EQUAL(test_n_posted(o.qp), 2);
+    CU_ASSERT_EQUAL(test_n_posted(o.qp), 3);
     destroy(&o);
 }
 

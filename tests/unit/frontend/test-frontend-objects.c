@@ -213,7 +213,7 @@ test_frontend_mr(void)
     CU_ASSERT_EQUAL(fe_mr(mr)->core->access, ACCESS_REMOTE_READ);
     CU_ASSERT_EQUAL(ibv_dereg_mr(mr), 0);
 
-    CU_ASSERT_PTR_NULL(ibv_reg_mr(pd, buffer, 0, 0));
+    CU_ASSERT_PTR_NULL(ibv_reg_mr(pd, buffer, SIZE_MAX, 0));
     CU_ASSERT_EQUAL(errno, EINVAL);
     CU_ASSERT_PTR_NULL(ibv_reg_mr(pd, buffer, 1, IBV_ACCESS_REMOTE_WRITE));
     CU_ASSERT_EQUAL(errno, EINVAL);

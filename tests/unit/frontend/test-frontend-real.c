@@ -88,6 +88,8 @@ test_frontend_real_memory(void)
     FORWARDS(ibv_reg_dmabuf_mr, &pd, 0, 0, 0, 0, 0);
     FORWARDS(ibv_reg_mr_ex, &pd, NULL);
     FORWARDS(ibv_alloc_buf, &pd, 0, NULL);
+    FORWARDS(ibv_free_buf, (struct ibv_buf *) &pd);
+    FORWARDS(ibv_export_buf_dmabuf_fd, (struct ibv_buf *) &pd);
     FORWARDS(ibv_reg_buf_mr, &pd, NULL, NULL, 0, 0);
     FORWARDS(ibv_alloc_dmah, &context, NULL);
     FORWARDS(ibv_rereg_mr, &mr, 0, NULL, NULL, 0, 0);

@@ -140,8 +140,11 @@ test_wire_every_rule(void)
             CU_ASSERT_EQUAL(validate(r->type, size, size, !xid, 0, n, from),
                             EBADMSG);
             for (unsigned int m = 0; m <= PORT_MSG_MAX_FDS; m++) {
-                CU_ASSERT_EQUAL(validate(r->type, size, size, xid, 0, m,
-                                         from), m == n ? 0 : EBADF);
+                bool lacks_pidfd = !m && r->type == PORT_MSG_HELLO
+                                   && from == PORT_MSG_FROM_ENDPOINT;
+
+                CU_ASSERT_EQUAL(validate(r->type, size, size, xid, 0, m, from),
+                                m == n || lacks_pidfd ? 0 : EBADF);
             }
         }
     }

@@ -578,7 +578,8 @@ receive(struct session *s)
         struct port_msg_hdr hdr;
         char bytes[PORT_MSG_MAX_SIZE];
         uint64_t align;
-    } packet;    int fds[PORT_MSG_MAX_FDS];
+    } packet;
+    int fds[PORT_MSG_MAX_FDS] = { -1 };         /* A HELLO may have none. */
     struct fd_msg m;
 
     fd_msg_in(&m, &packet, sizeof packet, PORT_MSG_MAX_FDS);
