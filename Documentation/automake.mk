@@ -56,6 +56,7 @@ EXTRA_DIST += \
 	Documentation/howto/rate-limits.rst \
 	Documentation/howto/roce.rst \
 	Documentation/howto/storage.rst \
+	Documentation/howto/testing-programs.rst \
 	Documentation/howto/troubleshooting.rst \
 	Documentation/howto/tuning.rst \
 	Documentation/howto/upgrading.rst \

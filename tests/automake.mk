@@ -24,6 +24,7 @@ TESTSUITE_AT = \
 	tests/system/lib/cm.at \
 	tests/system/lib/containers.at \
 	tests/system/lib/lanes.at \
+	tests/system/lib/develop.at \
 	tests/system/lib/direct.at \
 	tests/system/lib/last-send.at \
 	tests/system/lib/memory.at \
@@ -272,6 +273,8 @@ EXTRA_DIST += $(TESTSUITE_AT) $(TESTSUITE_HELPERS) $(GUESTS) \
 	tests/allowed-skips \
 	tests/atlocal.in \
 	tests/configure.m4 \
+	tests/distributions/archive \
+	tests/distributions/newest-rdma-core \
 	tests/distributions/run \
 	tests/stages.ini
 CLEANFILES += tests/package.m4 tests/testsuite tests/times
@@ -472,6 +475,16 @@ tests_verbs_tour_SOURCES = \
 	tests/programs/verbs-tour-ends.c \
 	tests/programs/verbs-tour-more.c
 tests_verbs_tour_LDADD = -libverbs
+
+# The programs of develop.at.
+tour_ends = tests/programs/verbs-tour.h tests/programs/verbs-tour-ends.c
+noinst_PROGRAMS += tests/verbs-edges tests/verbs-mistakes tests/verbs-tools
+tests_verbs_edges_SOURCES = tests/programs/verbs-edges.c $(tour_ends)
+tests_verbs_edges_LDADD = -libverbs
+tests_verbs_mistakes_SOURCES = tests/programs/verbs-mistakes.c $(tour_ends)
+tests_verbs_mistakes_LDADD = -libverbs
+tests_verbs_tools_SOURCES = tests/programs/verbs-tools.c $(tour_ends)
+tests_verbs_tools_LDADD = -libverbs -lpthread
 
 # And one that loads libibverbs itself.
 noinst_PROGRAMS += tests/verbs-dlopen

@@ -253,10 +253,25 @@ EXTRA_DIST += \
 sandboxdir = $(pkgdatadir)/sandbox
 dist_sandbox_DATA = \
 	utilities/sandbox/database.py \
+	utilities/sandbox/device.py \
 	utilities/sandbox/hosts.py \
 	utilities/sandbox/processes.py \
 	utilities/sandbox/switch.py
 dist_sandbox_SCRIPTS = utilities/sandbox/host-tool
+
+# The sandbox as a relocatable archive: howto/testing-programs.rst.
+ARCHIVE = $(PACKAGE)-$(VERSION)-$(host_cpu).tar.gz
+EXTRA_DIST += build-aux/make-archive
+CLEANFILES += $(ARCHIVE)
+archive: all
+	$(MAKE) archive-files
+archive-files:
+	$(PYTHON3) $(srcdir)/build-aux/make-archive $(ARCHIVE) \
+	    --name $(PACKAGE)-$(VERSION) --source $(srcdir) \
+	    --ovs-source $(OVSDIR) --ovs-build $(OVSBUILDDIR) --bindir $(bindir) \
+	    --sbindir $(sbindir) --libdir $(pkglibdir) \
+	    --libexecdir $(pkglibexecdir) --datadir $(pkgdatadir)
+.PHONY: archive archive-files
 
 # The parts of pvrdma-bench.
 benchdir = $(pkgdatadir)/bench

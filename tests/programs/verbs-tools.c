@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* A correct program for sanitizers and valgrind, which its test compiles.  Two
+ * threads take turns at polling, and at times only the library's thread moves
+ * the data.
+ *
+ * usage: verbs-tools [overflow | race]
+ *
+ * The argument adds a fault of the program's own. */
+
+#include <pthread.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "programs/verbs-tour.h"
+
+#define N_ROUNDS 16
+
+static pthread_barrier_t barrier;
+static const char *fault = "";
+static volatile int unguarded;
+
+static void
+meet(void)
+{
+    if (!strcmp(fault, "race")) {
+        unguarded++;
+    }
+    pthread_barrier_wait(&barrier);
+}
+
+static void *
+run_receiver(void *unused)
+{
+    for (int i = 1; i <= N_ROUNDS; i++) {
+        memset(b.buffer, 0, SIZE);
+        post_recv(&b, i);
+        meet();
+        usleep(i % 2 * 5000);
+        expect(&b, i, IBV_WC_SUCCESS);
+        CHECK(b.buffer[0] == i && b.buffer[(1 << i) - 1] == i);
+    }
+    return unused;
+}
+
+int
+main(int argc, char *argv[])
+{
+    struct ibv_device **devices = ibv_get_device_list(NULL);
+    pthread_t receiver = 0;
+
+    fault = argc > 1 ? argv[1] : "";
+    CHECK(devices && devices[0]);
+    open_end(&a, devices[0]);
+    open_end(&b, devices[0]);
+    connect_ends(IBV_QPT_RC);
+    pthread_barrier_init(&barrier, NULL, 2);
+    CHECK(!pthread_create(&receiver, NULL, run_receiver, NULL));
+    for (int i = 1; i <= N_ROUNDS; i++) {
+        memset(a.buffer, i, SIZE + !strcmp(fault, "overflow"));
+        meet();
+        post_send(&a, i, 1 << i);
+        expect(&a, i, IBV_WC_SUCCESS);
+    }
+    pthread_join(receiver, NULL);
+    disconnect_ends();
+    close_end(&a);
+    close_end(&b);
+    ibv_free_device_list(devices);
+    return 0;
+}
