@@ -12,6 +12,7 @@
 
 #include <pthread.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "programs/verbs-tour.h"
@@ -45,6 +46,19 @@ run_receiver(void *unused)
     return unused;
 }
 
+static void
+run_child(void)
+{
+    pid_t child = fork();
+    int status = 0;
+
+    if (!child) {
+        execl("/bin/true", "true", (char *) NULL);
+        _exit(1);
+    }
+    CHECK(waitpid(child, &status, 0) == child && !status);
+}
+
 int
 main(int argc, char *argv[])
 {
@@ -56,6 +70,7 @@ main(int argc, char *argv[])
     open_end(&a, devices[0]);
     open_end(&b, devices[0]);
     connect_ends(IBV_QPT_RC);
+    run_child();
     pthread_barrier_init(&barrier, NULL, 2);
     CHECK(!pthread_create(&receiver, NULL, run_receiver, NULL));
     for (int i = 1; i <= N_ROUNDS; i++) {

@@ -78,7 +78,8 @@ libpvrdma_ibverbs_la_SOURCES = \
 libpvrdma_ibverbs_la_LIBADD = libpvrdma-frontend.la libpvrdma.la
 libpvrdma_ibverbs_la_LDFLAGS = $(AM_LDFLAGS) \
 	-module -avoid-version -shared -Wl,-z,nodelete \
-	-Wl,--version-script=frontend.map
+	-Wl,--version-script=frontend.map \
+	-Wl,--wrap=pthread_mutex_lock,--wrap=pthread_mutex_unlock
 EXTRA_libpvrdma_ibverbs_la_DEPENDENCIES = frontend.map
 # References without a version bind to the first node too.
 CLEANFILES += frontend.map

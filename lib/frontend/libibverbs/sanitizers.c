@@ -29,3 +29,18 @@ __tsan_default_suppressions(void)
     return TOOLS_HAS_TSAN ? "" : "called_from_lib:libpvrdma-ibverbs.so\n";
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+
+/* That suppression goes by a call's return address.  After a tail call the
+ * runtime would see an unlock without its lock, so the linker leads all of our
+ * calls here. */
+#define WITHOUT_TAIL_CALL(NAME)                                         \
+    int real_##NAME(pthread_mutex_t *) __asm__("__real_" #NAME);        \
+    int wrap_##NAME(pthread_mutex_t *) __asm__("__wrap_" #NAME);        \
+    __attribute__((visibility("hidden"))) int                           \
+    wrap_##NAME(pthread_mutex_t *mutex)                                 \
+    {                                                                   \
+        volatile int error = real_##NAME(mutex);                        \
+        return error;                                                   \
+    }
+WITHOUT_TAIL_CALL(pthread_mutex_lock)
+WITHOUT_TAIL_CALL(pthread_mutex_unlock)
