@@ -195,23 +195,25 @@ requester_check_step(struct qp *qp, uint64_t w1, struct cq_poller *poller)
 {
     struct send_queue *r = &qp->sq;
     uint32_t expected = (chan_acked(w1) + 1) & CHAN_PSN_MASK;
+    uint32_t oldest = (r->acked + 1) & CHAN_PSN_MASK;
+    bool is_later = chan_psn_diff(expected, r->psn_high) > 0
+                    && !turn_is_in_line(&r->turn);
+    bool is_earlier = chan_syndrome(w1) == CHAN_NAK_SEQUENCE
+                      && chan_psn_is_before(expected, oldest)
+                      && oldest == qp->attr.sq_psn;
     char cause[EXPLAIN_SIZE];
 
     /* Without binding numbers the answer may be an earlier connection's. */
-    if (!qp->binding.peer || !requester_may_send(qp)
-        || !sq_is_outstanding(r)) {
+    if (!(is_later || is_earlier) || !qp->binding.peer
+        || !requester_may_send(qp) || !sq_is_outstanding(r)) {
         return;
     }
     snprintf(cause, sizeof cause, "the peer expects PSN %#"PRIx32", and not "
              "%#"PRIx32"; its rq_psn must be this QP's sq_psn", expected,
-             (r->acked + 1) & CHAN_PSN_MASK);
-    if (chan_psn_diff(expected, r->psn_high) > 0) {
-        if (!turn_is_in_line(&r->turn)) {
-            retry_later(qp, cause, poller);
-        }
-    } else if (chan_syndrome(w1) == CHAN_NAK_SEQUENCE
-               && chan_psn_is_before(chan_acked(w1), r->acked)
-               && ((r->acked + 1) & CHAN_PSN_MASK) == qp->attr.sq_psn) {
+             oldest);
+    if (is_later) {
+        retry_later(qp, cause, poller);
+    } else {
         sq_fail_because(qp, WC_RETRY_EXC_ERR, 0, cause, poller);
     }
 }
