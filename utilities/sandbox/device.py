@@ -12,7 +12,8 @@ import sys
 from pathlib import Path
 from typing import Callable
 
-from processes import LIBC, check, run_tool
+import processes
+from processes import LIBC, START_TIMEOUT_S
 
 PORT = 'rdma0'
 CLASSES = Path('/sys/class')
@@ -20,6 +21,8 @@ OURS = 'infiniband', 'infiniband_verbs'
 CLONE_NEWNS = 0x00020000
 CLONE_NEWUSER = 0x10000000
 MS_BIND, MS_REC, MS_SLAVE = 1 << 12, 1 << 14, 1 << 19
+
+check: Callable[[int], None] = processes.check
 
 
 def find_address() -> str:
@@ -68,9 +71,9 @@ def overlay_classes(tree: Path) -> None:
 
 def prepare_sysfs(env: dict[str, str]) -> Callable[[], None]:
     """Returns what the command has to run before it starts."""
-    tree = Path(run_tool(
+    tree = Path(subprocess.check_output(
         ['pvrdma-run', 'sh', '-c', f'cd {CLASSES / OURS[0]} && pwd -P'],
-        env)).parent
+        env=env, text=True, timeout=START_TIMEOUT_S).strip()).parent
     try:
         subprocess.run(['true'], check=True,
                        preexec_fn=lambda: overlay_classes(tree))
