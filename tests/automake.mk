@@ -273,6 +273,7 @@ EXTRA_DIST += $(TESTSUITE_AT) $(TESTSUITE_HELPERS) $(GUESTS) \
 	tests/allowed-skips \
 	tests/atlocal.in \
 	tests/configure.m4 \
+	tests/distributions/aarch64 \
 	tests/distributions/archive \
 	tests/distributions/newest-rdma-core \
 	tests/distributions/run \
