@@ -463,7 +463,9 @@ def test_halves():
         e.send(hello[:size], [fd])
         assert e.is_closed(), size
         n += 1
-    for fds in ((), (fd, fd), (fd,) * 4, (fd,) * 5, (fd,) * 100):
+    e = Endpoint(Place.port1, hello=False)
+    assert e.call(HELLO, e.hello_body(), [])[2] == 0    # As in valgrind.
+    for fds in ((fd, fd), (fd,) * 4, (fd,) * 5, (fd,) * 100):
         e = Endpoint(Place.port1, hello=False)
         e.send(hello, fds)
         assert e.is_closed(), fds
