@@ -257,6 +257,7 @@ try_verbs(void)
     TRY(!ibv_reg_mr(a.pd, a.buffer, 1, IBV_ACCESS_REMOTE_WRITE),
         "need IBV_ACCESS_LOCAL_WRITE");
     TRY(!ibv_reg_mr(a.pd, NULL, 1, 0), "are mapped and readable");
+    TRY(ibv_query_gid(a.context, 0, 0, &(union ibv_gid) { 0 }), "only port 1");
     TRY(!ibv_import_pd(a.context, 1), "does not offer ibv_import_pd");
 
     struct ibv_qp_ex *ex = ibv_qp_to_qp_ex(a.qp);

@@ -41,6 +41,14 @@ copy_sized(void *dst, size_t dst_size, const void *src, size_t src_size)
     memcpy(dst, src, dst_size < src_size ? dst_size : src_size);
 }
 
+/* Returns EINVAL. */
+static int
+explain_range(const struct ibv_context *context)
+{
+    return fe_explain(context, EINVAL, "the device has only port 1, with %d "
+                      "GIDs and one P_Key, 0xffff", DEVICE_MAX_GIDS);
+}
+
 static int
 clamp_int(uint32_t n)
 {
@@ -120,7 +128,8 @@ fe_query_device(struct ibv_context *context,
         return fe_error(error);
     }
     if (input && input->comp_mask) {
-        return fe_error(EINVAL);
+        return fe_error(fe_explain(context, EINVAL, "ibv_query_device_ex: "
+                                   "comp_mask is not 0"));
     }
     device_get_attr(fe_context(context)->core, &attr);
     memset(&all, 0, sizeof all);
@@ -204,7 +213,7 @@ fe_query_port(struct ibv_context *context, uint8_t port_num,
         return fe_error(error);
     }
     if (port_num != FE_PORT_NUM) {
-        return fe_error(EINVAL);
+        return fe_error(explain_range(context));
     }
     device_get_attr(fe_context(context)->core, &attr);
     fill_port(&attr, &all);
@@ -236,7 +245,7 @@ ibv_query_port_speed(struct ibv_context *context, uint32_t port_num,
                          speed);
     }
     if (port_num != FE_PORT_NUM) {
-        return fe_error(EINVAL);
+        return fe_error(explain_range(context));
     }
     *speed = SPEED_4X_EDR;
     return 0;
@@ -268,8 +277,7 @@ get_gid(struct ibv_context *context, uint32_t port_num, uint32_t index,
         return error;
     }
     if (port_num != FE_PORT_NUM || index >= DEVICE_MAX_GIDS) {
-        return fe_explain(context, EINVAL, "the device has only port 1, with "
-                          "%d GIDs", DEVICE_MAX_GIDS);
+        return explain_range(context);
     }
     index = fe_resolve_gid(context, index, &attr);
     if (index < attr.n_gids) {
@@ -299,7 +307,7 @@ ibv_query_gid(struct ibv_context *context, uint8_t port_num, int index,
         return REAL_CALL(ibv_query_gid, fe_minus_one(ENOSYS), context,
                          port_num, index, ibv);
     }
-    error = index < 0 ? EINVAL : get_gid(context, port_num, index, &gid);
+    error = get_gid(context, port_num, index, &gid);    /* Also below 0. */
     if (error) {
         return fe_minus_one(error);
     }
@@ -393,7 +401,8 @@ _ibv_query_gid_table(struct ibv_context *context,
                                   sizeof entry);
 
         if (!error && (size_t) n == max_entries) {
-            return -EINVAL;
+            return -fe_explain(context, EINVAL, "ibv_query_gid_table: the "
+                               "port has more GIDs than max_entries");
         } else if (!error) {
             copy_sized((char *) entries + n++ * entry_size, entry_size,
                        &entry, sizeof entry);
@@ -414,7 +423,7 @@ ibv_query_pkey(struct ibv_context *context, uint8_t port_num, int index,
                          port_num, index, pkey);
     }
     if (port_num != FE_PORT_NUM || index) {
-        return fe_minus_one(EINVAL);
+        return fe_minus_one(explain_range(context));
     }
     *pkey = htons(FE_PKEY);
     return 0;
@@ -431,5 +440,5 @@ ibv_get_pkey_index(struct ibv_context *context, uint8_t port_num,
     }
     return (port_num == FE_PORT_NUM && pkey == htons(FE_PKEY)
             ? 0
-            : fe_minus_one(EINVAL));
+            : fe_minus_one(explain_range(context)));
 }
