@@ -26,7 +26,7 @@
  * completions and its own rings (pull.h).  Memory windows do not move.
  *
  * Place: frontend/vm/state/live.c calls this, and the bytes are part of a
- * saved VM (frontend/vm/state/format.h).
+ * saved VM (frontend/vm/journal/format.h).
  *
  * Thread-safety: one thread exports or imports a QP.  No thread may post to
  * the QP from qp_export() on, nor before qp_import().

@@ -16,8 +16,8 @@
 #include <unistd.h>
 
 #include "base/fd-msg.h"
-#include "frontend/vm/migration/vhost-user.h"
-#include "frontend/vm/state/records.h"
+#include "frontend/vm/carrier/vhost-user.h"
+#include "frontend/vm/journal/records.h"
 #include "fuzz/vm-guest.h"
 
 enum action { START, STOP, SAVE, DAMAGE, LOAD, REQUEST, NOISE, N_ACTIONS };

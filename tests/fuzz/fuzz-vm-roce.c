@@ -7,9 +7,9 @@
 
 #include "fuzz/fuzz.h"
 
-#include "frontend/vm/net/admission.h"
 #include "frontend/vm/net/cm-mad.h"
 #include "frontend/vm/net/mld.h"
+#include "frontend/vm/port/admission.h"
 #include "wire/solicit.h"
 
 /* What is decoded must survive being written anew. */

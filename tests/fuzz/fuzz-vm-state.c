@@ -9,7 +9,7 @@
  *
  * An input is a struct plan, then as for fuzz-vm-driver.c. */
 
-#include "frontend/vm/state/records.h"
+#include "frontend/vm/journal/records.h"
 #include "fuzz/vm-guest.h"
 
 enum target { SAVED, CRASHED, RAW, N_TARGETS };

@@ -12,7 +12,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "frontend/vm/ring-order.h"
+#include "frontend/vm/rings/ring-order.h"
 
 #define PAGE ((size_t) DRV_PAGE_SIZE)
 #define UAR_ADDR 0xe0000000U    /* Where the firmware puts the BAR. */

@@ -19,8 +19,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "frontend/vm/journal/journal.h"
 #include "frontend/vm/poller/poller.h"
-#include "frontend/vm/reload/journal.h"
 #include "frontend/vm/vm-device.h"
 
 #define MAX_HOSTS 32

@@ -25,9 +25,9 @@ check_PROGRAMS += tests/unit/test-life-cycle
 TESTS += tests/unit/test-life-cycle
 tests_unit_test_life_cycle_LDADD = libpvrdma-base.la -lcunit
 tests_unit_test_life_cycle_SOURCES = \
-	lib/frontend/vm/life-cycle.c \
-	lib/frontend/vm/migration/brake.c \
-	lib/frontend/vm/refusal.c \
+	lib/frontend/vm/life/life-cycle.c \
+	lib/frontend/vm/migration/throttle.c \
+	lib/frontend/vm/migration/refusal.c \
 	tests/unit/vm/test-life-cycle.c
 endif
 

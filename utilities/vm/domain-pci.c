@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "frontend/vm/migration/carrier.h"
+#include "frontend/vm/carrier/carrier.h"
 #include "vm/xml-edit.h"
 
 #define FOR_EACH_DEVICE(DEVICE, ROOT) \

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "frontend/vm/migration/carrier.h"
+#include "frontend/vm/carrier/carrier.h"
 #include "tool.h"
 #include "vm/domain-pci.h"
 #include "vm/print.h"

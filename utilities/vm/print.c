@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "frontend/vm/migration/carrier.h"
+#include "frontend/vm/carrier/carrier.h"
 #include "tool.h"
 #include "vm/listener.h"
 

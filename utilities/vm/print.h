@@ -14,7 +14,7 @@
  *     2  ivshmem-plain  Makes QEMU refuse to migrate or save the VM, which
  *                       would silently leave the device behind.
  *
- * A VM that can migrate has the carrier (frontend/vm/migration/carrier.h) as
+ * A VM that can migrate has the carrier (frontend/vm/carrier/carrier.h) as
  * function 2 instead, and a qtest object, of which QEMU allows one.
  *
  * QEMU's ids of these contain the slot, unless that is the default, so that a

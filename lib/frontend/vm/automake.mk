@@ -8,32 +8,59 @@ libpvrdma_vm_la_CFLAGS = $(AM_CFLAGS)
 libpvrdma_vm_la_LIBADD = libpvrdma-roce.la -lurcu-qsbr
 libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/abi.h \
-	lib/frontend/vm/command.c \
+	lib/frontend/vm/base/request.c \
+	lib/frontend/vm/base/vm-log.c \
+	lib/frontend/vm/base/vm-log.h \
+	lib/frontend/vm/base/vm-rcu.c \
+	lib/frontend/vm/base/vm-rcu.h \
+	lib/frontend/vm/base/vm-table.c \
+	lib/frontend/vm/base/vm-table.h \
+	lib/frontend/vm/base/wake.c \
+	lib/frontend/vm/carrier/carrier.c \
+	lib/frontend/vm/carrier/carrier.h \
+	lib/frontend/vm/carrier/vhost-user.c \
+	lib/frontend/vm/carrier/vhost-user.h \
 	lib/frontend/vm/host/guest-memory.c \
 	lib/frontend/vm/host/guest-memory.h \
+	lib/frontend/vm/host/interrupt.c \
+	lib/frontend/vm/host/pci-config.c \
 	lib/frontend/vm/host/ram-sharing.c \
 	lib/frontend/vm/host/ram-sharing.h \
 	lib/frontend/vm/host/vfio-user-msg.h \
 	lib/frontend/vm/host/vfio-user.c \
 	lib/frontend/vm/host/vfio-user.h \
-	lib/frontend/vm/interrupt.c \
-	lib/frontend/vm/life-cycle.c \
-	lib/frontend/vm/life-cycle.h \
-	lib/frontend/vm/migration/brake.c \
-	lib/frontend/vm/migration/brake.h \
-	lib/frontend/vm/migration/carrier.c \
-	lib/frontend/vm/migration/carrier.h \
+	lib/frontend/vm/journal/describe.c \
+	lib/frontend/vm/journal/describe.h \
+	lib/frontend/vm/journal/format.h \
+	lib/frontend/vm/journal/journal.c \
+	lib/frontend/vm/journal/journal.h \
+	lib/frontend/vm/journal/records.c \
+	lib/frontend/vm/journal/records.h \
+	lib/frontend/vm/life/life-cycle.c \
+	lib/frontend/vm/life/life-cycle.h \
+	lib/frontend/vm/life/succession.c \
+	lib/frontend/vm/life/succession.h \
+	lib/frontend/vm/life/takeover.c \
+	lib/frontend/vm/life/vm-life.c \
+	lib/frontend/vm/life/vm-life.h \
 	lib/frontend/vm/migration/dirty.c \
 	lib/frontend/vm/migration/dirty.h \
 	lib/frontend/vm/migration/image.c \
+	lib/frontend/vm/migration/image.h \
 	lib/frontend/vm/migration/migration.c \
 	lib/frontend/vm/migration/migration.h \
+	lib/frontend/vm/migration/msix.c \
+	lib/frontend/vm/migration/msix.h \
 	lib/frontend/vm/migration/qtest.c \
 	lib/frontend/vm/migration/qtest.h \
-	lib/frontend/vm/migration/vhost-user.c \
-	lib/frontend/vm/migration/vhost-user.h \
-	lib/frontend/vm/net/admission.c \
-	lib/frontend/vm/net/admission.h \
+	lib/frontend/vm/migration/quiesce.c \
+	lib/frontend/vm/migration/quiesce.h \
+	lib/frontend/vm/migration/refusal.c \
+	lib/frontend/vm/migration/refusal.h \
+	lib/frontend/vm/migration/report.c \
+	lib/frontend/vm/migration/report.h \
+	lib/frontend/vm/migration/throttle.c \
+	lib/frontend/vm/migration/throttle.h \
 	lib/frontend/vm/net/cm-mad.c \
 	lib/frontend/vm/net/cm-mad.h \
 	lib/frontend/vm/net/cm-proxy-private.h \
@@ -41,6 +68,8 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/net/cm-proxy.h \
 	lib/frontend/vm/net/dhcp.c \
 	lib/frontend/vm/net/dhcp.h \
+	lib/frontend/vm/net/gsi-rings.c \
+	lib/frontend/vm/net/gsi-rings.h \
 	lib/frontend/vm/net/gsi.c \
 	lib/frontend/vm/net/mld.c \
 	lib/frontend/vm/net/mld.h \
@@ -52,6 +81,13 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/net/vm-dhcp.h \
 	lib/frontend/vm/net/vm-roce.c \
 	lib/frontend/vm/net/vm-roce.h \
+	lib/frontend/vm/objects/command.c \
+	lib/frontend/vm/objects/tables.c \
+	lib/frontend/vm/objects/vm-cq.c \
+	lib/frontend/vm/objects/vm-mr.c \
+	lib/frontend/vm/objects/vm-object.c \
+	lib/frontend/vm/objects/vm-qp.c \
+	lib/frontend/vm/objects/vm-srq.c \
 	lib/frontend/vm/pci.c \
 	lib/frontend/vm/poller/batch.h \
 	lib/frontend/vm/poller/pace.c \
@@ -60,41 +96,22 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/poller/poller-queues.c \
 	lib/frontend/vm/poller/poller.c \
 	lib/frontend/vm/poller/poller.h \
-	lib/frontend/vm/refusal.c \
-	lib/frontend/vm/refusal.h \
-	lib/frontend/vm/reload/consent.c \
-	lib/frontend/vm/reload/consent.h \
-	lib/frontend/vm/reload/journal.c \
-	lib/frontend/vm/reload/journal.h \
-	lib/frontend/vm/reload/recover.c \
-	lib/frontend/vm/reload/succession.c \
-	lib/frontend/vm/reload/succession.h \
-	lib/frontend/vm/ring-order.h \
+	lib/frontend/vm/port/admission.c \
+	lib/frontend/vm/port/admission.h \
+	lib/frontend/vm/port/roce-link.c \
+	lib/frontend/vm/port/vm-gid.c \
+	lib/frontend/vm/port/vm-port.c \
+	lib/frontend/vm/rings/ring-order.h \
+	lib/frontend/vm/rings/vm-explain.c \
+	lib/frontend/vm/rings/vm-ring.h \
+	lib/frontend/vm/rings/vm-wqe.c \
 	lib/frontend/vm/state/connections.c \
-	lib/frontend/vm/state/format.h \
 	lib/frontend/vm/state/live.c \
 	lib/frontend/vm/state/objects.c \
-	lib/frontend/vm/state/records.c \
-	lib/frontend/vm/state/records.h \
+	lib/frontend/vm/state/recover.c \
 	lib/frontend/vm/state/state.c \
 	lib/frontend/vm/state/state.h \
-	lib/frontend/vm/vm-cq.c \
 	lib/frontend/vm/vm-device.c \
 	lib/frontend/vm/vm-device.h \
-	lib/frontend/vm/vm-explain.c \
-	lib/frontend/vm/vm-gid.c \
-	lib/frontend/vm/vm-life.c \
-	lib/frontend/vm/vm-life.h \
-	lib/frontend/vm/vm-log.c \
-	lib/frontend/vm/vm-log.h \
 	lib/frontend/vm/vm-loop.c \
-	lib/frontend/vm/vm-mr.c \
-	lib/frontend/vm/vm-object.c \
-	lib/frontend/vm/vm-port.c \
-	lib/frontend/vm/vm-private.h \
-	lib/frontend/vm/vm-qp.c \
-	lib/frontend/vm/vm-ring.h \
-	lib/frontend/vm/vm-srq.c \
-	lib/frontend/vm/vm-table.c \
-	lib/frontend/vm/vm-table.h \
-	lib/frontend/vm/vm-wqe.c
+	lib/frontend/vm/vm-private.h

@@ -2,123 +2,31 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* The PCI function: configuration space, registers and doorbells.
+/* QEMU's accesses to the PCI function: configuration space, registers and
+ * doorbells.
  *
  * QEMU emulates the MSI-X table in BAR 0 itself and passes an eventfd for each
  * vector. */
 
 #include <errno.h>
 #include <inttypes.h>
-#include <linux/pci_regs.h>
 #include <string.h>
 
 #include "frontend/vm/vm-private.h"
 #include "verbs/srq.h"
 
 #define MSIX_BAR_SIZE 0x4000
-#define MSIX_PBA_OFFSET 0x2000
-#define MSIX_CAPABILITY 0x40    /* Offset in the configuration space. */
-#define CLASS_NETWORK_OTHER 0x0280
 
 /* Configuration space. */
-
-static void
-put16(uint8_t *p, uint16_t value)
-{
-    memcpy(p, &value, sizeof value);
-}
-
-/* Returns the bits of the byte at 'offset' that a write changes. */
-static uint8_t
-writable_bits(const struct vm_device *dev, unsigned int offset)
-{
-    unsigned int word = offset & ~3U;
-    unsigned int bar = (word - PCI_BASE_ADDRESS_0) / 4;
-    uint32_t bits = 0;
-
-    if (word == PCI_COMMAND) {
-        bits = PCI_COMMAND_MEMORY | PCI_COMMAND_MASTER | PCI_COMMAND_PARITY
-               | PCI_COMMAND_SERR | PCI_COMMAND_INTX_DISABLE;
-    } else if (word >= PCI_BASE_ADDRESS_0 && bar <= ABI_BAR_UAR) {
-        bits = -(uint32_t) dev->server.regions[bar].size;
-    } else if (word == MSIX_CAPABILITY) {
-        bits = (uint32_t) (PCI_MSIX_FLAGS_ENABLE | PCI_MSIX_FLAGS_MASKALL)
-               << 16;
-    }
-    return bits >> offset % 4 * 8;
-}
-
-static void
-init_config(uint8_t *config)
-{
-    put16(config + PCI_VENDOR_ID, ABI_VENDOR_ID);
-    put16(config + PCI_DEVICE_ID, ABI_DEVICE_ID);
-    put16(config + PCI_STATUS, PCI_STATUS_CAP_LIST);
-    config[PCI_REVISION_ID] = 1;
-    put16(config + PCI_CLASS_DEVICE, CLASS_NETWORK_OTHER);
-    put16(config + PCI_SUBSYSTEM_VENDOR_ID, ABI_VENDOR_ID);
-    put16(config + PCI_SUBSYSTEM_ID, ABI_DEVICE_ID);
-    config[PCI_CAPABILITY_LIST] = MSIX_CAPABILITY;
-    config[MSIX_CAPABILITY] = PCI_CAP_ID_MSIX;
-    put16(config + MSIX_CAPABILITY + PCI_MSIX_FLAGS, ABI_N_VECTORS - 1);
-    put16(config + MSIX_CAPABILITY + PCI_MSIX_PBA, MSIX_PBA_OFFSET);
-}
-
-static bool
-is_master(const struct vm_device *dev)
-{
-    return dev->pci_config[PCI_COMMAND] & PCI_COMMAND_MASTER;
-}
-
-bool
-pci_has_msix(const struct vm_device *dev)
-{
-    return dev->pci_config[MSIX_CAPABILITY + PCI_MSIX_FLAGS + 1]
-           & PCI_MSIX_FLAGS_ENABLE >> 8;
-}
-
-bool
-pci_masks_all(const struct vm_device *dev)
-{
-    return dev->pci_config[MSIX_CAPABILITY + PCI_MSIX_FLAGS + 1]
-           & PCI_MSIX_FLAGS_MASKALL >> 8;
-}
-
-static void
-store_config(struct vm_device *dev, uint32_t offset, const uint8_t *data,
-             uint32_t size)
-{
-    for (uint32_t i = 0; i < size; i++) {
-        uint8_t *byte = &dev->pci_config[offset + i];
-        uint8_t bits = writable_bits(dev, offset + i);
-
-        *byte = (*byte & ~bits) | (data[i] & bits);
-    }
-}
-
-/* Takes the writable bits of a saved 'config', without their effects. */
-void
-pci_load_config(struct vm_device *dev, const uint8_t config[256])
-{
-    store_config(dev, 0, config, sizeof dev->pci_config);
-}
-
-/* Switches the bus and the interrupts as Bus Master Enable says. */
-void
-pci_follow_master(struct vm_device *dev)
-{
-    interrupt_set_master(&dev->interrupts, is_master(dev));
-    guest_memory_set_master(&dev->memory, dev->core, is_master(dev));
-}
 
 static void
 write_config(struct vm_device *dev, const struct vfu_access *access,
              const uint8_t *data)
 {
-    bool was_master = is_master(dev);
+    bool was_master = pci_is_master(dev);
     bool had_msix = pci_has_msix(dev);
 
-    store_config(dev, access->offset, data, access->count);
+    pci_store_config(dev, access->offset, data, access->count);
 
     /* A kernel that starts by kexec disables MSI-X when it scans the bus.  Its
      * driver sets Bus Master Enable before it first writes a register, which
@@ -126,11 +34,11 @@ write_config(struct vm_device *dev, const struct vfu_access *access,
     if (dev->active && had_msix && !pci_has_msix(dev)) {
         vm_device_reset(dev);
     }
-    if (was_master != is_master(dev)) {
+    if (was_master != pci_is_master(dev)) {
         pci_follow_master(dev);
         vm_qp_resume_absent(dev);
     }
-    carrier_note_pci_change(dev);
+    msix_note_change(dev);
 }
 
 /* Registers. */
@@ -381,7 +289,7 @@ pci_set_vector(void *dev_, unsigned int vector, int fd)
 
     journal_keep(&dev->journal, VM_SLOT_VECTORS + vector, fd);
     interrupt_set_fd(&dev->interrupts, vector, fd);
-    carrier_note_pci_change(dev);
+    msix_note_change(dev);
 }
 
 /* The VM is reset, and has no more use for what its RAM holds. */
@@ -427,5 +335,5 @@ pci_init(struct vm_device *dev)
     server->regions[ABI_BAR_UAR].size = (uint64_t) VM_N_UARS * ABI_PAGE_SIZE;
     server->regions[VFIO_PCI_CONFIG_REGION_INDEX].size
         = sizeof dev->pci_config;
-    init_config(dev->pci_config);
+    pci_init_config(dev->pci_config);
 }

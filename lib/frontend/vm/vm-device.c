@@ -11,25 +11,17 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "endpoint/cm.h"
 #include "endpoint/handover.h"
 #include "frontend/vm/net/cm-proxy.h"
 #include "frontend/vm/net/nic.h"
+#include "frontend/vm/state/state.h"
 #include "frontend/vm/vm-private.h"
 #include "verbs/cq.h"
 #include "verbs/qp.h"
 #include "verbs/srq.h"
-#include "wire/port-msg-cm.h"
 
 _Static_assert(VM_SLOT_FILES - VM_SLOT_VECTORS == ABI_N_VECTORS, "slots");
 _Static_assert(VM_N_SLOTS - VM_SLOT_FILES == GUEST_MEMORY_MAX_FILES, "slots");
-
-/* Wakes the main loop.  Async-signal-safe. */
-void
-vm_device_wake(struct vm_device *dev)
-{
-    eventfd_write(dev->wake_fd, 1);
-}
 
 /* The core's callbacks. */
 
@@ -130,71 +122,13 @@ static const struct device_ops core_ops = {
     .hca_problem = handle_hca_problem,
     .settings = handle_settings,
     .dhcp = vm_dhcp_handle_lease,
-    .left = consent_handle_answer,
+    .left = quiesce_handle_answer,
     .vm = true,
     .tap = &vm_roce_tap_ops,
     .roce_link = vm_roce_handle_link,
 };
 
 /* Life cycle. */
-
-static void
-destroy_all(struct vm_table *table, int (*destroy)(struct vm_object *))
-{
-    for (uint32_t i = 0; i < table->size && table->n_used; i++) {
-        struct vm_object *object = vm_table_get(table, i);
-
-        if (object) {
-            destroy(object);
-        }
-    }
-}
-
-/* Destroys all objects of the guest.  On return the device does not access the
- * guest's memory until it is activated again. */
-void
-vm_device_reset(struct vm_device *dev)
-{
-    dev->active = false;
-    interrupt_reset(&dev->interrupts);
-    command_cancel(dev);
-    destroy_all(&dev->qps, vm_qp_destroy);
-    destroy_all(&dev->srqs, vm_srq_destroy);
-    destroy_all(&dev->mrs, vm_mr_destroy);
-    destroy_all(&dev->cqs, vm_cq_destroy);
-    destroy_all(&dev->pds, vm_pd_destroy);
-    memset(dev->contexts, 0, sizeof dev->contexts);
-    vm_gid_reset(dev);
-    dev->shared_addr = 0;
-    dev->error = 0;
-}
-
-/* Sizes the tables by the capabilities.  Returns 0 or ENOMEM. */
-int
-vm_device_make_tables(struct vm_device *dev)
-{
-    const struct abi_caps *caps = &dev->caps;
-
-    if (vm_table_init(&dev->pds, 1, caps->max_pd)
-        || vm_table_init(&dev->mrs, 1, caps->max_mr)
-        || vm_table_init(&dev->cqs, 1, caps->max_cq)
-        || vm_table_init(&dev->qps, VM_GSI + 1, caps->max_qp)
-        || vm_table_init(&dev->srqs, 1, caps->max_srq)) {
-        return ENOMEM;
-    }
-    return 0;
-}
-
-/* Takes the requests for all services, since the guest does not tell where it
- * listens.  Returns as cm_listen(). */
-int
-vm_device_listen(struct vm_device *dev)
-{
-    int error = cm_open(dev->core);
-
-    return error ? error
-                 : cm_listen(dev->core, CM_SERVICE_ANY, PORT_CM_LISTENING);
-}
 
 /* Makes a device that has only its session.  Stores it in '*devp', where it is
  * to be closed also on failure.  Returns as device_open(). */
@@ -209,12 +143,11 @@ create(const struct vm_config *config, struct vm_device **devp)
     }
     dev->config = *config;
     dev->memory.bus.missed = handle_miss;
-    dev->memory.poller = &dev->poller;
     dev->memory.changed = journal_note_range;
     dev->journal.fd = -1;
     dev->succession.client_fd = dev->succession.nic_fd = -1;
-    dev->carrier.fd = dev->carrier.qtest.fd = -1;
-    consent_init(&dev->consent);
+    dev->carrier.fd = dev->msix.qtest.fd = -1;
+    quiesce_init(&dev->quiesce);
     pthread_mutex_init(&dev->misc_lock, NULL);
     id_table_init(&dev->qps_by_qpn);
     interrupt_init(&dev->interrupts);
@@ -234,6 +167,8 @@ create(const struct vm_config *config, struct vm_device **devp)
     }
     if (!error) {
         vm_port_init(dev);
+        vm_gid_map(dev);
+        vm_port_report(dev);
     }
     return error;
 }
@@ -257,7 +192,7 @@ vm_device_open(const struct vm_config *config, struct vm_device **devp)
 
     error = error ? error : journal_create(&(*devp)->journal);
     error = error ? error : vm_device_make_tables(*devp);
-    error = error ? error : vm_device_listen(*devp);
+    error = error ? error : gsi_listen(*devp);
     if (!error) {
         handover_set_presence((*devp)->core, PORT_VM_ABSENT);
         vm_port_report(*devp);
@@ -293,21 +228,7 @@ vm_device_load(const struct vm_config *config, const int fds[VM_N_SLOTS],
 const char *
 vm_device_explain(int error)
 {
-    switch (error) {
-    case EBADMSG:
-    case EINVAL:
-        return "its state is damaged; report this as a bug";
-    case EPROTONOSUPPORT:
-        return "its state has another version; install a newer pvrdma-vm";
-    case ENOMEM:
-        return "there is no room for its objects; see the port's options "
-               "max-qp, max-cq and max-mr";
-    case EEXIST:
-        return "another session has its QP numbers; give the VM a port of "
-               "its own";
-    default:
-        return NULL;
-    }
+    return state_explain(error);
 }
 
 static void
@@ -346,7 +267,8 @@ vm_device_close(struct vm_device *dev)
     id_table_uninit(&dev->qps_by_qpn);
     journal_close(&dev->journal);
     carrier_uninit(&dev->carrier);
-    consent_uninit(&dev->consent);
+    close_if_open(dev->msix.qtest.fd);
+    quiesce_uninit(&dev->quiesce);
     close_if_open(dev->succession.client_fd);
     close_if_open(dev->succession.nic_fd);
     close_if_open(dev->wake_fd);

@@ -184,7 +184,7 @@ run_carrier(struct vm_device *dev, struct pollfd sources[N_SOURCES])
         return;
     }
     if (sources[QTEST].revents) {
-        carrier_run_qtest(dev);
+        msix_run_qtest(dev);
     }
     if (sources[CARRIER].revents) {
         carrier_run(dev, sources[STOP].fd);
@@ -198,13 +198,13 @@ run_carrier(struct vm_device *dev, struct pollfd sources[N_SOURCES])
         carrier_set_fd(dev, fd);
     }
     fd = take_own_connection(dev, &sources[QTEST_LISTENER], "qtest",
-                             c->qtest.fd);
+                             dev->msix.qtest.fd);
     if (fd >= 0) {
-        carrier_set_qtest_fd(dev, fd);
+        msix_set_qtest_fd(dev, fd);
     }
     carrier_run_log(dev);
     sources[CARRIER].fd = c->fd;
-    sources[QTEST].fd = c->qtest.fd;
+    sources[QTEST].fd = dev->msix.qtest.fd;
 }
 
 /* Does what other threads have left.  Returns 0, or EFAULT if the connection
@@ -278,14 +278,15 @@ resume_client(struct vm_device *dev, struct pollfd sources[N_SOURCES])
         nic_set_position(dev->nic, dev->journal.head->nic);
     }
     sources[CARRIER].fd = dev->carrier.fd;
-    sources[QTEST].fd = dev->carrier.qtest.fd;
+    sources[QTEST].fd = dev->msix.qtest.fd;
     return dev->life.error ? dev->life.error : vfu_handle_input(&dev->server);
 }
 
 static bool
 is_to_leave(const struct vm_device *dev)
 {
-    return consent_is_wanted(&dev->consent) || consent_is_given(&dev->consent);
+    return quiesce_is_wanted(&dev->quiesce)
+           || quiesce_is_granted(&dev->quiesce);
 }
 
 /* Ends the connection, and all that the guest has. */
@@ -363,7 +364,7 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
             timeout_ms = DEFERRED_MS;
         }
         timeout_ms = vm_roce_run_timer(dev, timeout_ms);
-        if (!error && sources[LEAVE].revents && consent_read_request(dev)) {
+        if (!error && sources[LEAVE].revents && quiesce_read_request(dev)) {
             vm_device_log(dev, "the main process of pvrdma-vm has died, so "
                           "the device cannot be reloaded or replaced; migrate "
                           "the VM or shut it down, and start pvrdma-vm again");
@@ -371,7 +372,7 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
         }
         if (!error && (is_to_leave(dev) || vm_device_is_frozen(dev))) {
             error = vm_life_run(dev);
-            timeout_ms = consent_is_wanted(&dev->consent) ? CONSENT_ASK_MS
+            timeout_ms = quiesce_is_wanted(&dev->quiesce) ? QUIESCE_ASK_MS
                                                           : timeout_ms;
         }
     }

@@ -7,27 +7,24 @@
 /* The inside of the PVRDMA device.
  * ================================
  *
- *     vm-device.c    opening, resetting and closing
- *     life-cycle.h   states and events, from a pause to a move; vm-life.h
- *                    takes the steps
- *     vm-loop.c      main loop
- *     pci.c          configuration space, registers, doorbells
- *     command.c      the command slot
- *     vm-port.c      capabilities, port attributes, the port's problems
- *     vm-gid.c       the guest's GID table
- *     vm-mr.c        user contexts, protection domains, regions
- *     vm-cq.c, vm-qp.c, vm-srq.c    those objects and their rings
- *     vm-wqe.c       work requests, from the guest's form to the core's
- *     vm-explain.c   why a work request has failed, in words
- *     vm-log.h       the log and its rate
- *     interrupt.c    event rings and interrupts
- *     host/          vfio-user, and the guest's memory
+ * A folder calls only those below it; "make check-layers" holds that.  All
+ * share 'struct vm_device'.
+ *
+ *     vm-device.c    opening and closing
+ *     vm-loop.c      the main loop
+ *     pci.c          QEMU's accesses to registers and doorbells
+ *     carrier/       the vhost-user device by which QEMU tells of a migration
+ *     life/          states and events, and a successor's start
+ *     migration/     the image, dirty pages, and quiesce requests to the agent
+ *     state/         freezing, saving, loading and thawing the objects
+ *     objects/       the command slot; contexts, PDs, regions, CQs, SRQs, QPs
+ *     journal/       records of the objects, and the file that keeps them
  *     poller/        doorbells in mapped pages
- *     net/           QP 1, rdma_cm, the vmxnet3 and its DHCP, and ARP and MADs
- *                    on path roce
- *     state/         saving and loading the objects
- *     reload/        the journal, and the way from one worker to the next
- *     migration/     the image, the dirty log, and QEMU's carrier
+ *     net/           QP 1, rdma_cm, the vmxnet3, DHCP and ARP
+ *     rings/         work requests, from the guest's form to the core's
+ *     port/          capabilities, GIDs, and the link on path roce
+ *     host/          vfio-user, the guest's memory, and interrupts
+ *     base/          the log, handles, refusals of commands, and wake-ups
  *
  * Thread-safety: only the device's thread creates, finds or destroys objects,
  * and all is its own that does not say otherwise.  The core's progress thread
@@ -47,22 +44,24 @@
 #include "base/id-table.h"
 #include "base/list.h"
 #include "frontend/vm/abi.h"
+#include "frontend/vm/base/vm-log.h"
+#include "frontend/vm/base/vm-table.h"
 #include "frontend/vm/host/guest-memory.h"
 #include "frontend/vm/host/vfio-user.h"
+#include "frontend/vm/journal/journal.h"
+#include "frontend/vm/life/succession.h"
+#include "frontend/vm/life/vm-life.h"
+#include "frontend/vm/migration/msix.h"
+#include "frontend/vm/migration/quiesce.h"
+#include "frontend/vm/migration/throttle.h"
 #include "frontend/vm/net/vm-dhcp.h"
 #include "frontend/vm/net/vm-roce.h"
-#include "frontend/vm/migration/brake.h"
 #include "frontend/vm/poller/poller.h"
-#include "frontend/vm/reload/consent.h"
-#include "frontend/vm/reload/journal.h"
-#include "frontend/vm/reload/succession.h"
+#include "frontend/vm/rings/vm-ring.h"
 #include "frontend/vm/vm-device.h"
-#include "frontend/vm/vm-life.h"
-#include "frontend/vm/vm-log.h"
-#include "frontend/vm/vm-ring.h"
-#include "frontend/vm/vm-table.h"
 #include "verbs/control.h"
 #include "verbs/device.h"
+#include "verbs/qp.h"
 
 #define VM_N_GIDS 32            /* Entries of the guest's GID table. */
 #define VM_NO_GID 0xff
@@ -264,10 +263,11 @@ struct vm_device {
     struct vm_poller poller;
     struct vm_life life;
     struct journal journal;
-    struct consent consent;
+    struct quiesce quiesce;
     struct succession succession;
     struct carrier carrier;
-    struct brake brake;
+    struct msix msix;
+    struct throttle throttle;
 
     /* These have a lock of their own, since any thread uses them. */
     pthread_mutex_t misc_lock;
@@ -287,11 +287,13 @@ struct vm_device {
  * device's 'request'.  It gives the cause of an error that it finds itself to
  * command_refuse(). */
 
-/* vm-device.c */
+/* base/wake.c */
 void vm_device_wake(struct vm_device *);
-void vm_device_reset(struct vm_device *);
+void poller_wake(struct vm_poller *);
+
+/* objects/tables.c */
 int vm_device_make_tables(struct vm_device *);
-int vm_device_listen(struct vm_device *);
+void vm_device_reset(struct vm_device *);
 
 /* Nothing may change in a frozen device: its VM may run elsewhere. */
 static inline bool
@@ -300,25 +302,27 @@ vm_device_is_frozen(const struct vm_device *dev)
     return life_cycle_is_frozen(dev->life.state);
 }
 
-/* vm-object.c */
+/* objects/vm-object.c */
 void *vm_object_create(struct vm_device *, struct vm_table *, size_t size,
                        uint32_t handle);
 void vm_object_destroy(struct vm_object *, struct vm_table *);
-void vm_object_reclaim(const struct vm_object *);
-void vm_object_reclaim_context(struct vm_device *, uint32_t context);
 int vm_object_charge(struct vm_object *, uint64_t n_bytes);
 int vm_object_read_pages(struct vm_object *, uint64_t directory,
                          uint32_t n_pages);
 
 /* pci.c */
 void pci_init(struct vm_device *);
-void pci_load_config(struct vm_device *, const uint8_t config[256]);
+
+/* host/pci-config.c */
+void pci_init_config(uint8_t *config);
+void pci_store_config(struct vm_device *, uint32_t offset, const uint8_t *data,
+                      uint32_t size);
+bool pci_is_master(const struct vm_device *);
 void pci_follow_master(struct vm_device *);
 bool pci_has_msix(const struct vm_device *);
 bool pci_masks_all(const struct vm_device *);
 
-/* command.c */
-int command_execute(struct vm_device *);
+/* base/request.c */
 int command_refuse(struct vm_device *, int error, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 int command_check_limit(struct vm_device *, const char *name, uint32_t value,
@@ -329,6 +333,9 @@ int command_check_context(struct vm_device *, uint32_t context);
 void *command_find(struct vm_device *, const struct vm_table *,
                    const char *kind, uint32_t handle);
 struct control_op *command_defer(struct vm_object *);
+
+/* objects/command.c */
+int command_execute(struct vm_device *);
 void command_run(struct vm_device *);
 void command_cancel(struct vm_device *);
 void command_postpone(struct vm_device *);
@@ -336,7 +343,7 @@ void command_resume(struct vm_device *);
 int command_replay(struct vm_device *, const struct abi_command *,
                    const struct vm_original *);
 
-/* vm-port.c */
+/* port/vm-port.c */
 void vm_port_init(struct vm_device *);
 bool vm_port_can_offer(const struct vm_device *, const struct abi_caps *);
 void vm_port_claim(struct vm_device *);
@@ -346,7 +353,7 @@ void vm_port_review_ram(struct vm_device *);
 int vm_port_query(struct vm_device *);
 int vm_port_query_pkey(struct vm_device *);
 
-/* vm-gid.c */
+/* port/vm-gid.c */
 int vm_gid_bind(struct vm_device *);
 int vm_gid_unbind(struct vm_device *);
 void vm_gid_map(struct vm_device *);
@@ -362,7 +369,7 @@ vm_port_gid(const struct vm_device *dev, uint32_t guest_index)
            : VM_NO_GID;
 }
 
-/* vm-mr.c */
+/* objects/vm-mr.c */
 int vm_context_create(struct vm_device *);
 int vm_context_destroy(struct vm_device *);
 int vm_pd_create(struct vm_device *);
@@ -371,19 +378,19 @@ int vm_mr_create(struct vm_device *);
 int vm_mr_finish(struct vm_object *, void *core, int error);
 int vm_mr_destroy(struct vm_object *);
 
-/* vm-cq.c */
+/* objects/vm-cq.c */
 int vm_cq_create(struct vm_device *);
 int vm_cq_finish(struct vm_object *, void *core, int error);
 int vm_cq_destroy(struct vm_object *);
 void vm_cq_doorbell(struct vm_cq *, uint32_t bits);
 
-/* vm-srq.c */
+/* objects/vm-srq.c */
 int vm_srq_create(struct vm_device *);
 int vm_srq_modify(struct vm_object *);
 int vm_srq_query(struct vm_object *);
 int vm_srq_destroy(struct vm_object *);
 
-/* vm-qp.c */
+/* objects/vm-qp.c */
 int vm_qp_create(struct vm_device *);
 int vm_qp_finish(struct vm_object *, void *core, int error);
 int vm_qp_modify(struct vm_object *);
@@ -391,17 +398,30 @@ int vm_qp_finish_modify(struct vm_object *, void *core, int error);
 int vm_qp_query(struct vm_object *);
 int vm_qp_destroy(struct vm_object *);
 void vm_qp_doorbell(struct vm_qp *, uint32_t bits);
-uint32_t vm_qp_number(const struct vm_qp *);
-uint32_t vm_qp_state(const struct vm_qp *);
+void vm_qp_reclaim(const struct vm_object *gone);
 void vm_qp_set_indices(struct vm_qp *, uint32_t send, uint32_t recv);
 void vm_qp_fail_broken(struct vm_device *);
 void vm_qp_resume_absent(struct vm_device *);
 
-/* vm-wqe.c */
+/* Returns the number by which the guest and its peers know 'qp'. */
+static inline uint32_t
+vm_qp_number(const struct vm_qp *qp)
+{
+    return qp->core ? qp->core->qpn : VM_GSI;
+}
+
+/* Returns an enum qp_state. */
+static inline uint32_t
+vm_qp_state(const struct vm_qp *qp)
+{
+    return qp->core ? atomic_load(&qp->core->state) : qp->attr.state;
+}
+
+/* rings/vm-wqe.c */
 int vm_wqe_pull_send(struct vm_qp *, struct swqe *);
 int vm_wqe_pull_recv(struct vm_ring *, uint32_t max_sge, struct rwqe *);
 
-/* vm-explain.c */
+/* rings/vm-explain.c */
 bool vm_explain_malformed(const struct vm_qp *, const char *format, ...)
     __attribute__((cold, format(printf, 2, 3)));
 bool vm_explain_opcode(const struct vm_qp *, uint32_t opcode)
@@ -409,20 +429,19 @@ bool vm_explain_opcode(const struct vm_qp *, uint32_t opcode)
 void vm_explain_refused_send(const struct vm_qp *, const struct swqe *);
 void vm_explain_event(const struct vm_object *, enum device_event);
 
-/* gsi.c */
+/* net/gsi.c */
 int gsi_init(struct vm_device *);
 void gsi_uninit(struct vm_device *);
+int gsi_listen(struct vm_device *);
 int gsi_modify(struct vm_qp *, const struct abi_qp_attr *, uint32_t mask);
 void gsi_doorbell(struct vm_qp *);
-void gsi_deliver(void *dev, const uint8_t *mad, const uint8_t own_gid[16],
-                 const uint8_t peer_gid[16]);
 void gsi_ring(struct vm_device *);
 void gsi_destroy(struct vm_qp *);
 void gsi_handle_message(void *dev, const struct port_msg_cm *);
 bool gsi_handle_again(void *dev, bool new_agent);
 void gsi_run(struct vm_device *);
 
-/* interrupt.c */
+/* host/interrupt.c */
 void interrupt_init(struct vm_interrupts *);
 void interrupt_uninit(struct vm_interrupts *);
 int interrupt_activate(struct vm_device *);

@@ -11,7 +11,7 @@
 
 #include "conformance/harness/traffic.h"
 #include "conformance/vm/vm-arena.h"
-#include "frontend/vm/state/records.h"
+#include "frontend/vm/journal/records.h"
 
 #define RIGHTS (ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE | ACCESS_REMOTE_READ)
 

@@ -133,7 +133,7 @@ def bytes_in(guest, size, seconds):
     return (n_done() - first) * size, time.monotonic() - start
 
 
-def check_brake(guest):
+def check_throttle(guest):
     size, depth = 128 << 10, 4
     guest.run(f'io op=write n={depth} size={size}')
     log = guest.qemu.source.begin_log()
@@ -155,7 +155,7 @@ def check_brake(guest):
         n_bytes, seconds = bytes_in(guest, size, 0.3)
         return n_bytes > (rate + (1 << 20)) * seconds + 2 * depth * size
 
-    wait_for('the brake', end_pass)
+    wait_for('the throttle', end_pass)
     guest.run(f'start op=read n=0 size={size} depth={depth}')
     rate = rates()[-1]
     assert not exceeds_rate()
@@ -169,7 +169,7 @@ def test_heavy_writes():
     for hosts in ('h1', 'h2'), ('h2', 'h1'):
         with migration.pair(target_hosts=hosts) as (guest, target):
             guest.connect(target)
-            check_brake(guest)
+            check_throttle(guest)
 
 
 if __name__ == '__main__':

@@ -2,15 +2,15 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* The life cycle of a VM's device, and the brake of a migration. */
+/* The life cycle of a VM's device, and the throttle of a migration. */
 
 #include <CUnit/Basic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "frontend/vm/life-cycle.h"
-#include "frontend/vm/migration/brake.h"
+#include "frontend/vm/life/life-cycle.h"
+#include "frontend/vm/migration/throttle.h"
 #include "support/cunit-run.h"
 
 #define MIB (UINT64_C(1) << 20)
@@ -138,30 +138,30 @@ test_each_refusal_has_words(void)
 }
 
 static void
-test_brake_halves_while_passes_do_not_shrink(void)
+test_throttle_halves_while_passes_do_not_shrink(void)
 {
-    struct brake b = { .rate = 0 };
+    struct throttle b = { .rate = 0 };
 
-    CU_ASSERT(!brake_end_pass(&b, 1024 * MIB, 20 * SECOND_NS));
-    CU_ASSERT(brake_end_pass(&b, 1024 * MIB, SECOND_NS));
+    CU_ASSERT(!throttle_end_pass(&b, 1024 * MIB, 20 * SECOND_NS));
+    CU_ASSERT(throttle_end_pass(&b, 1024 * MIB, SECOND_NS));
     CU_ASSERT_EQUAL(b.rate, 512 * MIB);
-    CU_ASSERT(!brake_end_pass(&b, 512 * MIB, SECOND_NS));
+    CU_ASSERT(!throttle_end_pass(&b, 512 * MIB, SECOND_NS));
     for (uint64_t rate = 256; rate >= 64; rate /= 2) {
-        CU_ASSERT(brake_end_pass(&b, 512 * MIB, SECOND_NS));
+        CU_ASSERT(throttle_end_pass(&b, 512 * MIB, SECOND_NS));
         CU_ASSERT_EQUAL(b.rate, rate * MIB);
     }
-    CU_ASSERT(!brake_end_pass(&b, 512 * MIB, SECOND_NS));
+    CU_ASSERT(!throttle_end_pass(&b, 512 * MIB, SECOND_NS));
 }
 
 static void
-test_brake_spares_light_traffic(void)
+test_throttle_spares_light_traffic(void)
 {
-    struct brake b = { .rate = 0 };
+    struct throttle b = { .rate = 0 };
 
     for (int i = 0; i < 10; i++) {
-        CU_ASSERT(!brake_end_pass(&b, MIB / 2, SECOND_NS));
+        CU_ASSERT(!throttle_end_pass(&b, MIB / 2, SECOND_NS));
     }
-    CU_ASSERT(brake_end_pass(&b, 2 * MIB, SECOND_NS));
+    CU_ASSERT(throttle_end_pass(&b, 2 * MIB, SECOND_NS));
     CU_ASSERT_EQUAL(b.rate, 4 * MIB);
 }
 
@@ -178,7 +178,7 @@ main(void)
     CU_ADD_TEST(suite, test_no_write_escapes_a_save);
     CU_ADD_TEST(suite, test_a_successor_finds_the_state);
     CU_ADD_TEST(suite, test_each_refusal_has_words);
-    CU_ADD_TEST(suite, test_brake_halves_while_passes_do_not_shrink);
-    CU_ADD_TEST(suite, test_brake_spares_light_traffic);
+    CU_ADD_TEST(suite, test_throttle_halves_while_passes_do_not_shrink);
+    CU_ADD_TEST(suite, test_throttle_spares_light_traffic);
     return cunit_run();
 }

@@ -15,8 +15,8 @@
 
 #include "base/list.h"
 #include "frontend/vm/abi.h"
+#include "frontend/vm/base/vm-rcu.h"
 #include "frontend/vm/host/vfio-user-msg.h"
-#include "frontend/vm/poller/poller.h"
 #include "verbs/device.h"
 
 static size_t
@@ -252,7 +252,7 @@ publish(struct guest_memory *memory, struct device *device, uint64_t gone_addr,
 
     /* Release: pairs with the load in bus_piece_at(). */
     atomic_store_explicit(&memory->bus.map, map, memory_order_release);
-    poller_synchronize(memory->poller);
+    vm_rcu_synchronize();
     device_quiesce(device);
     if (old != memory->empty) {
         free((void *) old);

@@ -36,7 +36,6 @@
 
 struct device;
 struct vfu_dma_map;
-struct vm_poller;
 
 /* The mapping of one file. */
 struct guest_file {
@@ -68,7 +67,6 @@ struct guest_memory {
     struct guest_file files[GUEST_MEMORY_MAX_FILES];
     dev_t proven_dev;           /* The file of guest_memory_prove()... */
     ino_t proven_ino;           /* ...which QEMU may unmap and map again. */
-    const struct vm_poller *poller;     /* It reads 'bus' too. */
     _Atomic bool shrunk;        /* An access went past the end of a file. */
 
     /* Is told that 'range' has begun or ceased to exist. */

@@ -5,7 +5,8 @@
 
 #include <string.h>
 
-#include "frontend/vm/state/records.h"
+#include "frontend/vm/base/vm-rcu.h"
+#include "frontend/vm/journal/records.h"
 
 /* Pages that one wait for the writers covers. */
 #define BATCH 4096
@@ -80,7 +81,7 @@ dirty_flush(struct vm_device *dev, struct dirty_log *log)
             }
         }
         if (n) {
-            poller_synchronize(&dev->poller);
+            vm_rcu_synchronize();
             device_quiesce(dev->core);
         }
         for (size_t i = 0; i < n; i++) {

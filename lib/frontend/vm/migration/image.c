@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-
-/* An image: a saved device, with what it expects of its next host. */
+#include "frontend/vm/migration/image.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -13,7 +12,7 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "frontend/vm/migration/dirty.h"
-#include "frontend/vm/state/state.h"
+#include "frontend/vm/migration/report.h"
 
 /* Returns how far the wall clock is ahead of clock_now_ns(). */
 static uint64_t
@@ -51,6 +50,7 @@ state_put_image(struct record_writer *w, struct vm_device *dev,
                 const struct state_pci *pci, uint32_t pending)
 {
     const struct journal_head *head = dev->journal.head;
+    struct record_writer saved = { .bytes = NULL };
     struct device_attr attr;
 
     device_get_attr(dev->core, &attr);
@@ -68,7 +68,8 @@ state_put_image(struct record_writer *w, struct vm_device *dev,
         image->pci = *pci;
     }
     repeat_interrupts(dev, pending);
-    state_put_saved(w, dev);
+    state_save(&saved, dev);
+    record_add_saved(w, &saved);
     dirty_put_pages(w, &dev->memory);
     records_end_saved(w, STATE_VERSION_FIRST);
 }
@@ -82,7 +83,7 @@ state_refuse_image(struct vm_device *dev, int error)
         = error == EBADMSG ? "its state is damaged, cut short, or not that of "
                              "this device; see the source's log, or restore "
                              "another copy"
-          : vm_device_explain(error);
+          : state_explain(error);
 
     return migration_refuse(dev, "%s", cause ? cause : strerror(error));
 }

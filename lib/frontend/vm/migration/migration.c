@@ -5,47 +5,18 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
 
 #include "endpoint/handover.h"
 #include "frontend/vm/migration/dirty.h"
-#include "frontend/vm/state/state.h"
+#include "frontend/vm/migration/image.h"
 #include "verbs/qp.h"
 
 static struct migration *
 migration_of(const struct vm_device *dev)
 {
     return &dev->journal.head->migration;
-}
-
-/* Logs why the VM cannot be saved or loaded.  Returns false. */
-bool
-migration_refuse(struct vm_device *dev, const char *format, ...)
-{
-    char cause[CONSENT_TEXT_SIZE];
-    va_list args;
-
-    va_start(args, format);
-    vsnprintf(cause, sizeof cause, format, args);
-    va_end(args);
-    vm_device_log(dev, "cannot migrate the VM: %s", cause);
-    return false;
-}
-
-/* The same for 'refusal'.  Returns true if there is none. */
-bool
-migration_report(struct vm_device *dev, enum refusal refusal)
-{
-    char cause[CONSENT_TEXT_SIZE];
-
-    if (refusal && refusal != REFUSAL_IMAGE) {
-        consent_explain(dev, refusal, cause);
-        migration_refuse(dev, "%s", cause);
-    }
-    return !refusal;
 }
 
 /* Tracking. */
@@ -59,7 +30,7 @@ begin_tracking(struct vm_device *dev, bool ask)
     int answer = handover_claim_writes(dev->core, true);
 
     if (answer == PORT_VM_QP_BUSY || (ask && !answer)) {
-        answer = consent_await(dev, PORT_VM_PREPARE, 0);
+        answer = quiesce_await(dev, PORT_VM_PREPARE, 0);
     }
     if (answer) {
         handover_claim_writes(dev->core, false);
@@ -75,7 +46,7 @@ begin_tracking(struct vm_device *dev, bool ask)
 enum refusal
 migration_prepare(struct vm_device *dev)
 {
-    enum refusal refusal = dev->carrier.qtest.fd < 0 ? REFUSAL_NO_QTEST
+    enum refusal refusal = dev->msix.qtest.fd < 0 ? REFUSAL_NO_QTEST
                            : !dirty_can_log(&dev->memory) ? REFUSAL_IOMMU
                            : !dev->journal.keeper ? REFUSAL_NO_JOURNAL
                            : begin_tracking(dev, true);
@@ -112,18 +83,18 @@ migration_catch_up(struct vm_device *dev)
 void
 migration_end_pass(struct vm_device *dev, uint64_t n_pages, uint64_t ns)
 {
-    if (brake_end_pass(&dev->brake, n_pages * BUS_PAGE_SIZE, ns)) {
+    if (throttle_end_pass(&dev->throttle, n_pages * BUS_PAGE_SIZE, ns)) {
         vm_device_log(dev, "peers write faster than the migration copies; "
                       "slowing them to %" PRIu64 " MiB/s until it ends",
-                      dev->brake.rate >> 20);
-        device_limit_intake(dev->core, dev->brake.rate);
+                      dev->throttle.rate >> 20);
+        device_limit_intake(dev->core, dev->throttle.rate);
     }
 }
 
 static void
-release_brake(struct vm_device *dev)
+release_throttle(struct vm_device *dev)
 {
-    dev->brake = (struct brake) { .rate = 0 };
+    dev->throttle = (struct throttle) { .rate = 0 };
     device_limit_intake(dev->core, 0);
 }
 
@@ -131,7 +102,7 @@ void
 migration_untrack(struct vm_device *dev)
 {
     if (dev->memory.tracked) {
-        release_brake(dev);
+        release_throttle(dev);
         guest_memory_track(&dev->memory, dev->core, false);
         handover_claim_writes(dev->core, false);
     }
@@ -159,8 +130,8 @@ migration_ask_to_save(struct vm_device *dev)
         return REFUSAL_NO_MEMORY;
     }
     m->image = (m->image & INT64_MAX) | 1;
-    release_brake(dev);         /* The lanes have to drain. */
-    return refusal_of_answer(consent_await(dev, PORT_VM_SAVE, m->image));
+    release_throttle(dev);         /* The lanes have to drain. */
+    return refusal_of_answer(quiesce_await(dev, PORT_VM_SAVE, m->image));
 }
 
 static enum refusal
@@ -200,7 +171,7 @@ take_records(struct vm_device *dev, const struct records *records,
     if (!dev->journal.keeper || !vfu_is_between_messages(&dev->server)) {
         return REFUSAL_OCCUPIED;
     }
-    int answer = consent_await(dev, PORT_VM_ARRIVE, image->number);
+    int answer = quiesce_await(dev, PORT_VM_ARRIVE, image->number);
     if (answer && answer != PORT_VM_STALE) {
         return refusal_of_answer(answer);
     }

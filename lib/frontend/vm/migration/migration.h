@@ -22,7 +22,7 @@
 #include <stdint.h>
 
 #include "frontend/vm/abi.h"
-#include "frontend/vm/refusal.h"
+#include "frontend/vm/migration/refusal.h"
 
 struct record_writer;
 struct vm_device;
@@ -57,9 +57,5 @@ enum refusal migration_put_image(struct vm_device *, const struct state_pci *,
 enum refusal migration_take_image(struct vm_device *, const void *bytes,
                                   size_t size, struct state_pci *);
 void migration_fail_stale(struct vm_device *);
-
-bool migration_refuse(struct vm_device *, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-bool migration_report(struct vm_device *, enum refusal);
 
 #endif /* lib/frontend/vm/migration/migration.h */

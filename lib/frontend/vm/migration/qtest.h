@@ -16,7 +16,7 @@
  * QEMU quotes that, so answers to earlier batches, also a predecessor's, are
  * passed over.
  *
- * Place: carrier.c.
+ * Place: msix.c, and the carrier after a load.
  *
  * Trust: the answers may be anything. */
 

@@ -5,9 +5,7 @@
 /* QP 1, on which the guest's connection manager talks.
  *
  * It is no QP of the core.  The device reads its MADs itself and gives them to
- * the proxy (cm-proxy.h), which reaches peers through the agents.  Linux names
- * the buffers of QP 1 by the DMA region of its domain; no other key is
- * taken. */
+ * the proxy (cm-proxy.h), which reaches peers through the agents. */
 
 #include <errno.h>
 #include <inttypes.h>
@@ -16,17 +14,14 @@
 
 #include "endpoint/cm.h"
 #include "frontend/vm/net/cm-proxy.h"
+#include "frontend/vm/net/gsi-rings.h"
 #include "frontend/vm/vm-private.h"
-#include "verbs/cq.h"
 #include "verbs/qp.h"
-#include "wire/grh.h"
 #include "wire/port-msg-cm.h"
 
 /* Peers' messages that may wait for the main loop.  Peers repeat those that
  * are dropped. */
 #define MAX_INBOX 1024
-
-#define HOP_LIMIT 64
 
 /* Offsets in a MAD's header (IBTA 13.4.3). */
 #define MAD_CLASS 1
@@ -40,42 +35,6 @@ struct gsi_message {
     struct list node;           /* In the inbox. */
     struct port_msg_cm msg;
 };
-
-/* A work request with room for its SGEs. */
-union gsi_wqe {
-    struct swqe send;
-    struct rwqe recv;
-    uint8_t room[sizeof(struct swqe) + WR_MAX_SGE * sizeof(struct sge)];
-};
-
-static void
-complete(struct vm_cq *cq, struct wc result)
-{
-    result.qp_num = VM_GSI;
-    cq_push(cq->core, NULL, &result, result.status != WC_SUCCESS);
-}
-
-/* Copies 'size' bytes between 'data' and the SGEs of a request on 'qp'.
- * Returns the status of the completion. */
-static enum wc_status
-copy_sges(const struct vm_qp *qp, const struct sge *sge, uint32_t n_sge,
-          uint8_t *data, size_t size, bool to_guest)
-{
-    const struct bus *bus = &qp->up.dev->memory.bus;
-
-    for (uint32_t i = 0; i < n_sge && size; i++) {
-        size_t n = sge[i].length < size ? sge[i].length : size;
-
-        if (!qp->pd->dma_key || sge[i].lkey != qp->pd->dma_key
-            || !(to_guest ? guest_memory_write(bus, sge[i].addr, data, n)
-                          : guest_memory_read(bus, sge[i].addr, data, n))) {
-            return WC_LOC_PROT_ERR;
-        }
-        data += n;
-        size -= n;
-    }
-    return size ? WC_LOC_LEN_ERR : WC_SUCCESS;
-}
 
 /* Returns the guest's GID that the port has at 'index', or NULL. */
 static const uint8_t *
@@ -96,13 +55,13 @@ send_mad(struct vm_qp *qp, const struct swqe *wqe)
     uint8_t mad[CM_PROXY_MAD_SIZE];
     enum wc_status status = qp->attr.state == QPS_ERR ? WC_WR_FLUSH_ERR
                             : wqe->opcode != WR_SEND ? WC_LOC_QP_OP_ERR
-                            : copy_sges(qp, wqe->sge, wqe->n_sge, mad,
-                                        sizeof mad, false);
+                            : gsi_copy(qp, wqe->sge, wqe->n_sge, mad,
+                                       sizeof mad, false);
 
     if (status || qp->sig_all || wqe->flags & WR_SIGNALED) {
-        complete(qp->send_cq, (struct wc) { .wr_id = wqe->wr_id,
-                                            .status = status,
-                                            .opcode = WC_SEND });
+        gsi_complete(qp->send_cq, (struct wc) { .wr_id = wqe->wr_id,
+                                                .status = status,
+                                                .opcode = WC_SEND });
     }
     const uint8_t *own_gid = status ? NULL
                                     : own_gid_of(dev, wqe->to.sgid_index);
@@ -130,9 +89,9 @@ gsi_doorbell(struct vm_qp *qp)
     }
     for (uint32_t i = 0; qp->attr.state == QPS_ERR && i < qp->rq.n_entries
                          && vm_wqe_pull_recv(&qp->rq, 0, &wqe.recv) > 0; i++) {
-        complete(qp->recv_cq, (struct wc) { .wr_id = wqe.recv.wr_id,
-                                            .status = WC_WR_FLUSH_ERR,
-                                            .opcode = WC_RECV });
+        gsi_complete(qp->recv_cq, (struct wc) { .wr_id = wqe.recv.wr_id,
+                                                .status = WC_WR_FLUSH_ERR,
+                                                .opcode = WC_RECV });
     }
 }
 
@@ -172,46 +131,6 @@ gsi_destroy(struct vm_qp *qp)
 {
     qp->attr.state = QPS_RESET;
     cm_proxy_reset(qp->up.dev->gsi.proxy);
-}
-
-/* Gives 'mad' to the guest.  It is lost if no receive is posted. */
-void
-gsi_deliver(void *dev_, const uint8_t *mad, const uint8_t own_gid[16],
-            const uint8_t peer_gid[16])
-{
-    static const uint8_t ipv4[12] = { [10] = 0xff, [11] = 0xff };
-    struct vm_device *dev = dev_;
-    struct vm_qp *qp = vm_table_get(&dev->qps, VM_GSI);
-    uint8_t data[GRH_SIZE + CM_PROXY_MAD_SIZE];
-    union gsi_wqe wqe;
-
-    if (!qp || qp->attr.state < QPS_RTR || qp->attr.state == QPS_ERR) {
-        return;
-    }
-    uint32_t max_sge = qp->attr.cap.max_recv_sge;
-    if (vm_wqe_pull_recv(&qp->rq, max_sge, &wqe.recv) <= 0) {
-        return;
-    }
-
-    struct grh grh = { .v2 = dev->caps.gid_types == ABI_GID_ROCE_V2,
-                       .hop_limit = HOP_LIMIT };
-    memcpy(grh.sgid, peer_gid, sizeof grh.sgid);
-    memcpy(grh.dgid, own_gid, sizeof grh.dgid);
-    grh_encode(data, &grh, CM_PROXY_MAD_SIZE, false);
-    memcpy(data + GRH_SIZE, mad, CM_PROXY_MAD_SIZE);
-    dev->gsi.network = !grh.v2 ? ABI_NETWORK_ROCE_V1
-                       : memcmp(peer_gid, ipv4, sizeof ipv4) != 0
-                       ? ABI_NETWORK_IPV6 : ABI_NETWORK_IPV4;
-
-    uint32_t n_sge = wqe.recv.n_sge <= max_sge ? wqe.recv.n_sge : 0;
-    complete(qp->recv_cq, (struct wc) {
-        .wr_id = wqe.recv.wr_id,
-        .status = copy_sges(qp, wqe.recv.sge, n_sge, data, sizeof data, true),
-        .opcode = WC_RECV,
-        .byte_len = sizeof data,
-        .src_qp = VM_GSI,
-        .wc_flags = WC_GRH,
-    });
 }
 
 static void
@@ -300,6 +219,17 @@ gsi_run(struct vm_device *dev)
         atomic_store(&gsi->wants_again,
                      cm_proxy_again(gsi->proxy, due & GSI_DUE_NEW_AGENT));
     }
+}
+
+/* Takes the requests for all services, since the guest does not tell where it
+ * listens.  Returns as cm_listen(). */
+int
+gsi_listen(struct vm_device *dev)
+{
+    int error = cm_open(dev->core);
+
+    return error ? error
+                 : cm_listen(dev->core, CM_SERVICE_ANY, PORT_CM_LISTENING);
 }
 
 /* Returns 0 or ENOMEM.  gsi_uninit() follows in either case. */

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "endpoint/roce-session.h"
 #include "frontend/vm/net/cm-mad.h"
+#include "frontend/vm/net/gsi-rings.h"
 #include "frontend/vm/net/mld.h"
 #include "frontend/vm/vm-private.h"
 #include "transport/roce/roce.h"
@@ -21,10 +22,6 @@
 #define INBOX_SIZE 512
 
 #define DENIAL_INTERVAL_NS (1000 * CLOCK_NS_PER_MS)
-
-/* IPv6, UDP, BTH, RETH, immediate data and ICRC. */
-#define MAX_OVERHEAD (40 + 8 + 12 + 16 + 4 + 4)
-#define MIN_PATH_MTU 256
 
 enum roce_event_kind {
     ROCE_QUESTION,              /* A host asks for the MAC of an address. */
@@ -60,32 +57,10 @@ vm_roce_uninit(struct vm_roce *roce)
     pthread_mutex_destroy(&roce->lock);
 }
 
-bool
-vm_roce_admits(struct vm_roce *roce, const uint8_t gid[16])
-{
-    pthread_mutex_lock(&roce->lock);
-    bool admitted = admission_has(&roce->admission, gid);
-    pthread_mutex_unlock(&roce->lock);
-    return admitted;
-}
-
 static bool
 is_link_local(const uint8_t gid[16])
 {
     return gid[0] == 0xfe && gid[1] == 0x80;
-}
-
-/* Has the guest bound 'gid', and does the port have it? */
-bool
-vm_roce_is_own(const struct vm_device *dev, const uint8_t gid[16])
-{
-    for (uint32_t i = 0; i < VM_N_GIDS; i++) {
-        if (vm_port_gid(dev, i) != VM_NO_GID
-            && !memcmp(dev->gids[i], gid, 16)) {
-            return true;
-        }
-    }
-    return false;
 }
 
 /* The core's callbacks. */
@@ -207,25 +182,6 @@ const struct tap_ops vm_roce_tap_ops = {
     .mad = handle_mad,
     .problem = handle_problem,
 };
-
-void
-vm_roce_handle_link(void *dev_, const struct port_msg_roce_link *msg)
-{
-    struct vm_device *dev = dev_;
-    struct vm_roce *roce = &dev->roce;
-
-    pthread_mutex_lock(&roce->lock);
-    bool was_empty = !roce->admission.n_ranges;
-    bool is_complete = admission_update(&roce->admission, msg);
-    atomic_store(&roce->mtu, roce->admission.n_ranges ? msg->mtu : 0);
-    atomic_store(&roce->traffic_class, msg->traffic_class);
-    atomic_store(&roce->service_level, msg->service_level);
-    atomic_store(&roce->ack_timeout, msg->ack_timeout);
-    pthread_mutex_unlock(&roce->lock);
-    if (is_complete && was_empty) {
-        vm_roce_announce(dev);
-    }
-}
 
 /* From the wire to the guest. */
 
@@ -351,41 +307,7 @@ vm_roce_send_mad(struct vm_device *dev, const struct swqe *wqe,
     return true;
 }
 
-/* Returns the traffic class of packets for 'peer_gid'. */
-uint8_t
-vm_roce_traffic_class(struct vm_roce *roce, const uint8_t peer_gid[16],
-                      uint8_t guest_class)
-{
-    uint8_t class = atomic_load(&roce->traffic_class);
-
-    return class && !guest_class && vm_roce_admits(roce, peer_gid)
-           ? class : guest_class;
-}
-
-/* Returns the largest path MTU up to 'path_mtu' that the link carries. */
-uint32_t
-vm_roce_limit_mtu(const struct vm_roce *roce, uint32_t path_mtu)
-{
-    uint32_t mtu = atomic_load(&roce->mtu);
-
-    while (mtu && path_mtu > MIN_PATH_MTU && path_mtu + MAX_OVERHEAD > mtu) {
-        path_mtu /= 2;
-    }
-    return path_mtu;
-}
-
 /* Announcements. */
-
-/* Has the guest's addresses announced, so that switches and peers learn where
- * they are now. */
-void
-vm_roce_announce(struct vm_device *dev)
-{
-    if (atomic_load(&dev->roce.mtu)) {
-        atomic_store(&dev->roce.must_announce, true);
-        vm_device_wake(dev);
-    }
-}
 
 /* As neighbours_run_timer(). */
 int

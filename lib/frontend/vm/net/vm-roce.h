@@ -24,8 +24,8 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "frontend/vm/net/admission.h"
 #include "frontend/vm/net/neighbours.h"
+#include "frontend/vm/port/admission.h"
 
 struct solicit;
 struct swqe;
@@ -52,23 +52,23 @@ struct vm_roce {
     struct neighbours neighbours;       /* ARP, ND and MLD. */
 };
 
+/* vm-roce.c */
 extern const struct tap_ops vm_roce_tap_ops;
-
 void vm_roce_init(struct vm_roce *);
 void vm_roce_uninit(struct vm_roce *);
-void vm_roce_handle_link(void *dev, const struct port_msg_roce_link *);
 void vm_roce_run(struct vm_device *);
-bool vm_roce_admits(struct vm_roce *, const uint8_t gid[16]);
-bool vm_roce_is_own(const struct vm_device *, const uint8_t gid[16]);
-
+int vm_roce_run_timer(struct vm_device *, int timeout_ms);
 bool vm_roce_solicit(void *dev, const struct solicit *);
 bool vm_roce_send_mad(struct vm_device *, const struct swqe *,
                       const uint8_t own_gid[16], uint8_t *mad);
+
+/* port/roce-link.c */
+void vm_roce_handle_link(void *dev, const struct port_msg_roce_link *);
+bool vm_roce_admits(struct vm_roce *, const uint8_t gid[16]);
+bool vm_roce_is_own(const struct vm_device *, const uint8_t gid[16]);
 uint8_t vm_roce_traffic_class(struct vm_roce *, const uint8_t peer_gid[16],
                               uint8_t guest_class);
 uint32_t vm_roce_limit_mtu(const struct vm_roce *, uint32_t path_mtu);
-
 void vm_roce_announce(struct vm_device *);
-int vm_roce_run_timer(struct vm_device *, int timeout_ms);
 
 #endif /* lib/frontend/vm/net/vm-roce.h */

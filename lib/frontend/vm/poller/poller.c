@@ -14,6 +14,7 @@
 #include <urcu/urcu-qsbr.h>
 
 #include "base/clock.h"
+#include "frontend/vm/base/vm-rcu.h"
 #include "frontend/vm/poller/pace.h"
 #include "frontend/vm/vm-private.h"
 #include "hca/memory/shadow-pinner.h"
@@ -30,26 +31,6 @@
 
 /* The default, 50 us, would double the shortest pause. */
 #define TIMER_SLACK_NS 1000
-
-/* Grace periods.  ThreadSanitizer does not see the order that liburcu gives,
- * so this word repeats it. */
-#ifdef __SANITIZE_THREAD__
-static _Atomic uint32_t rcu_order;
-#define SHOW_RCU_ORDER() atomic_fetch_add(&rcu_order, 1)
-#else
-#define SHOW_RCU_ORDER() ((void) 0)
-#endif
-
-/* Returns when the poller has nothing any more that was out of its reach
- * before the call. */
-void
-poller_synchronize(const struct vm_poller *poller)
-{
-    if (poller->started) {
-        urcu_qsbr_synchronize_rcu();
-        SHOW_RCU_ORDER();
-    }
-}
 
 /* Objects. */
 
@@ -122,7 +103,7 @@ poller_remove(struct vm_object *object)
     }
     id_table_remove(&poller->objects, node->key);
     count_user(poller, object->context, -1);
-    poller_synchronize(poller);
+    vm_rcu_synchronize();
     node->key = node->n_looks_left = 0;
 }
 
@@ -231,18 +212,6 @@ poller_run_round(struct vm_poller *poller, bool serve)
 
 /* The thread. */
 
-/* Ends the silence, and the pause if there is one.  Any thread may call. */
-void
-poller_wake(struct vm_poller *poller)
-{
-    /* Store, then load: pairs with the reverse order in take_pause(). */
-    atomic_store(&poller->woken, true);
-    if (atomic_load(&poller->asleep)
-        && atomic_exchange(&poller->asleep, false)) {
-        eventfd_write(poller->alarm_fd, 1);
-    }
-}
-
 /* Waits for poller_wake() or a page fault, but for at most 'ns' unless that is
  * 0. */
 static void
@@ -278,7 +247,7 @@ sleep_until_rung(struct vm_poller *poller, struct pace *pace)
     urcu_qsbr_thread_online();
 
     bool work = poller_sweep_all(poller);
-    SHOW_RCU_ORDER();
+    VM_RCU_SHOW_ORDER();
     if (dropped && !work) {
         take_pause(poller, 0);
     }
@@ -361,7 +330,7 @@ poller_main(void *poller_)
         }
         shift.spinning = !pause_ns;
 
-        SHOW_RCU_ORDER();
+        VM_RCU_SHOW_ORDER();
         if (shift.spinning || is_sweeping(poller)) {
             urcu_qsbr_quiescent_state();
         } else if (poller->n_busy_cqs) {

@@ -120,8 +120,6 @@ void poller_uninit(struct vm_device *);
 void poller_stop(struct vm_poller *);
 int poller_add(struct vm_object *, enum poller_kind);
 void poller_remove(struct vm_object *);
-void poller_synchronize(const struct vm_poller *);
-void poller_wake(struct vm_poller *);
 bool poller_run_round(struct vm_poller *, bool serve);
 
 /* poller-queues.c */

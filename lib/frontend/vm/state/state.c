@@ -3,8 +3,8 @@
  */
 #include "frontend/vm/state/state.h"
 
+#include <errno.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/clock.h"
 #include "endpoint/handover.h"
@@ -22,23 +22,14 @@ state_freeze(struct vm_device *dev)
     handover_freeze(dev->core);
 }
 
-/* Adds a STATE_SAVED with all of 'dev', which is frozen. */
+/* Writes all of 'dev', which is frozen, to 'saved', which is empty. */
 void
-state_put_saved(struct record_writer *w, struct vm_device *dev)
+state_save(struct record_writer *saved, struct vm_device *dev)
 {
-    struct record_writer saved = { .error = w->error };
-
-    records_begin_saved(&saved);
-    state_put_objects(&saved, dev);
-    state_put_live(&saved, dev);
-    records_end_saved(&saved, state_version_of(dev));
-    w->error = saved.error;
-
-    void *payload = record_add(w, STATE_SAVED, 0, saved.size);
-    if (payload) {
-        memcpy(payload, saved.bytes, saved.size);
-    }
-    free(saved.bytes);
+    records_begin_saved(saved);
+    state_put_objects(saved, dev);
+    state_put_live(saved, dev);
+    records_end_saved(saved, state_version_of(dev));
 }
 
 /* Makes 'dev', which has only its session and its doorbell pages, the device
@@ -67,7 +58,7 @@ state_thaw(struct vm_device *dev)
 {
     int error = handover_thaw(dev->core);
 
-    error = error ? error : vm_device_listen(dev);
+    error = error ? error : gsi_listen(dev);
     if (error) {
         return error;
     }
@@ -80,4 +71,26 @@ state_thaw(struct vm_device *dev)
     command_resume(dev);
     vm_device_wake(dev);
     return 0;
+}
+
+/* Returns the cause of an 'error' of a loader that will not pass, or NULL for
+ * one that may. */
+const char *
+state_explain(int error)
+{
+    switch (error) {
+    case EBADMSG:
+    case EINVAL:
+        return "its state is damaged; report this as a bug";
+    case EPROTONOSUPPORT:
+        return "its state has another version; install a newer pvrdma-vm";
+    case ENOMEM:
+        return "there is no room for its objects; see the port's options "
+               "max-qp, max-cq and max-mr";
+    case EEXIST:
+        return "another session has its QP numbers; give the VM a port of "
+               "its own";
+    default:
+        return NULL;
+    }
 }

@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "frontend/vm/journal/describe.h"
+
+#include <string.h>
+
+#include "verbs/mr-fast.h"
+#include "verbs/mr.h"
+
+static struct state_event_ring
+describe_event_ring(const struct vm_event_ring *ring)
+{
+    struct state_event_ring saved = { .n_entries = ring->ring.n_entries };
+
+    memcpy(saved.pages, ring->pages, sizeof saved.pages);
+    return saved;
+}
+
+void
+state_describe_device(const struct vm_device *dev, struct state_device *saved)
+{
+    *saved = (struct state_device) {
+        .caps = dev->caps,
+        .shared = dev->shared,
+        .async_ring = describe_event_ring(&dev->interrupts.async),
+        .cq_ring = describe_event_ring(&dev->interrupts.cq),
+        .shared_addr = dev->shared_addr,
+        .version = dev->version,
+        .common_version = dev->common_version,
+        .error = dev->error,
+        .interrupt_mask = dev->interrupts.mask,
+        .active = dev->active,
+        .command_waits = dev->request.object || dev->request.postponed,
+    };
+    memcpy(saved->pci_config, dev->pci_config, sizeof saved->pci_config);
+    memcpy(saved->contexts, dev->contexts, sizeof saved->contexts);
+    memcpy(saved->gids, dev->gids, sizeof saved->gids);
+}
+
+const struct vm_table *
+state_table_of(const struct vm_device *dev, enum state_kind kind)
+{
+    return kind == STATE_PD ? &dev->pds
+           : kind == STATE_CQ ? &dev->cqs
+           : kind == STATE_SRQ ? &dev->srqs
+           : kind == STATE_MR ? &dev->mrs : &dev->qps;
+}
+
+enum state_kind
+state_kind_of(const struct vm_object *object)
+{
+    enum state_kind kind = STATE_PD;
+
+    while (kind < STATE_QP
+           && vm_table_get(state_table_of(object->dev, kind),
+                           object->handle) != object) {
+        kind++;
+    }
+    return kind;
+}
+
+static void
+describe_cq(const struct vm_cq *cq, struct abi_create_cq *create)
+{
+    create->context = cq->up.context;
+    create->n_entries = cq->ring.n_entries;
+    create->n_pages = cq->up.n_pages;
+}
+
+static void
+describe_srq(const struct vm_srq *srq, struct abi_create_srq *create)
+{
+    create->pd = srq->pd->up.handle;
+    create->n_pages = srq->up.n_pages;
+    create->attr.max_wr = srq->ring.n_entries;
+    create->attr.max_sge = srq->max_sge;
+}
+
+static void
+describe_mr(const struct vm_mr *mr, struct state_object *saved)
+{
+    struct abi_create_mr *create = &saved->create.mr;
+    const struct mr *core = mr->core;
+
+    saved->id = mr->key;
+    saved->is_dma_key = mr->pd->dma_key == mr->key;
+    create->start = core->iova;
+    create->length = core->size;
+    create->pd = mr->pd->up.handle;
+    create->access = core->access;
+    create->flags = core->fast ? ABI_MR_FAST
+                    : core->kind == MR_DMA ? ABI_MR_DMA : 0;
+    create->n_pages = core->fast ? core->fast->max_pages : mr->up.n_pages;
+}
+
+static void
+describe_qp(const struct vm_qp *qp, struct state_object *saved)
+{
+    struct abi_create_qp *create = &saved->create.qp;
+
+    saved->id = vm_qp_number(qp);
+    saved->gsi_state = qp->attr.state;
+    create->pd = qp->pd->up.handle;
+    create->send_cq = qp->send_cq->up.handle;
+    create->recv_cq = qp->recv_cq->up.handle;
+    create->srq = qp->srq ? qp->srq->up.handle : 0;
+    create->has_srq = qp->srq != NULL;
+    create->cap = qp->attr.cap;
+    create->n_pages = qp->up.n_pages;
+    create->n_send_pages = qp->rq.pages - qp->sq.pages;
+    create->sig_all = qp->sig_all;
+    create->type = qp->type;
+}
+
+/* Adds the record of 'object', whose creation is complete. */
+void
+state_put_object(struct record_writer *w, const struct vm_object *object)
+{
+    enum state_kind kind = state_kind_of(object);
+    const uint64_t *pages = object->pages;
+    size_t size = object->n_pages * sizeof *pages;
+    struct state_object *saved = record_add(w, kind, object->handle,
+                                            sizeof *saved + size);
+
+    if (!saved) {
+        return;
+    }
+    if (kind == STATE_PD) {
+        saved->create.context = object->context;
+    } else if (kind == STATE_CQ) {
+        describe_cq((const struct vm_cq *) object, &saved->create.cq);
+    } else if (kind == STATE_SRQ) {
+        describe_srq((const struct vm_srq *) object, &saved->create.srq);
+    } else if (kind == STATE_MR) {
+        describe_mr((const struct vm_mr *) object, saved);
+        pages = ((const struct vm_mr *) object)->core->pages;
+    } else {
+        describe_qp((const struct vm_qp *) object, saved);
+    }
+    if (size) {
+        memcpy(saved + 1, pages, size);
+    }
+}
+
+/* Adds the records from STATE_DEVICE to STATE_QP. */
+void
+state_put_objects(struct record_writer *w, const struct vm_device *dev)
+{
+    struct state_device *saved = record_add(w, STATE_DEVICE, 0, sizeof *saved);
+
+    if (saved) {
+        state_describe_device(dev, saved);
+    }
+    for (enum state_kind kind = STATE_PD; kind <= STATE_QP; kind++) {
+        VM_TABLE_FOR_EACH (const struct vm_object, object,
+                           state_table_of(dev, kind)) {
+            if (object != dev->request.made) {
+                state_put_object(w, object);
+            }
+        }
+    }
+}
+
+static bool
+is_rounded(uint32_t n_sge)
+{
+    return !(n_sge & (n_sge - 1));
+}
+
+/* Returns the lowest version of the format that describes 'dev'. */
+enum state_version
+state_version_of(const struct vm_device *dev)
+{
+    bool rounded = true;
+
+    VM_TABLE_FOR_EACH (const struct vm_srq, srq, &dev->srqs) {
+        rounded &= is_rounded(srq->max_sge);
+    }
+    VM_TABLE_FOR_EACH (const struct vm_qp, qp, &dev->qps) {
+        rounded &= is_rounded(qp->attr.cap.max_send_sge)
+                   && is_rounded(qp->attr.cap.max_recv_sge);
+    }
+    return rounded ? STATE_VERSION_FIRST : STATE_VERSION_ANY_SGE;
+}

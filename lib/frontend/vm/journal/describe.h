@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef FRONTEND_VM_JOURNAL_DESCRIBE_H
+#define FRONTEND_VM_JOURNAL_DESCRIBE_H 1
+
+/* Records of what the guest's register writes and commands have made.
+ * ===================================================================
+ *
+ * Place: journal.c notes each change, and state/state.c saves all of them.
+ * state/objects.c loads the records.
+ *
+ * Thread-safety: the device's thread. */
+
+#include "frontend/vm/journal/records.h"
+
+void state_describe_device(const struct vm_device *, struct state_device *);
+const struct vm_table *state_table_of(const struct vm_device *,
+                                      enum state_kind);
+enum state_kind state_kind_of(const struct vm_object *);
+void state_put_object(struct record_writer *, const struct vm_object *);
+void state_put_objects(struct record_writer *, const struct vm_device *);
+enum state_version state_version_of(const struct vm_device *);
+
+#endif /* lib/frontend/vm/journal/describe.h */
