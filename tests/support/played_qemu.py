@@ -49,8 +49,14 @@ class Carrier:
 
     def call(self, request, payload=b'', *fds):
         """Returns whether the answer is zero."""
+        self.send(request, payload, *fds)
+        return self.receive(request)
+
+    def send(self, request, payload, *fds):
         socket.send_fds(self.vhost, [struct.pack(
             'III', request, NEED_REPLY, len(payload)) + payload], fds)
+
+    def receive(self, request):
         answer = self.vhost.recv(20)
         assert struct.unpack_from('I', answer) == (request,), answer
         return not any(answer[12:])

@@ -146,8 +146,7 @@ create(const struct vm_config *config, struct vm_device **devp)
     dev->memory.changed = journal_note_range;
     dev->journal.fd = -1;
     dev->succession.client_fd = dev->succession.nic_fd = -1;
-    dev->carrier.fd = dev->msix.qtest.fd = -1;
-    quiesce_init(&dev->quiesce);
+    dev->carrier.fd = dev->carrier.pipe.fd = dev->msix.qtest.fd = -1;
     pthread_mutex_init(&dev->misc_lock, NULL);
     id_table_init(&dev->qps_by_qpn);
     interrupt_init(&dev->interrupts);
@@ -268,7 +267,6 @@ vm_device_close(struct vm_device *dev)
     journal_close(&dev->journal);
     carrier_uninit(&dev->carrier);
     close_if_open(dev->msix.qtest.fd);
-    quiesce_uninit(&dev->quiesce);
     close_if_open(dev->succession.client_fd);
     close_if_open(dev->succession.nic_fd);
     close_if_open(dev->wake_fd);

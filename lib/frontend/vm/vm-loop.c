@@ -164,36 +164,46 @@ run_nic_listener(struct vm_device *dev, struct pollfd sources[N_SOURCES])
     }
 }
 
+/* Chooses the carrier's sources.  Its connection stays as it is while a
+ * message waits for the agent, and a leaving device's are the successor's. */
+static void
+watch_carrier(const struct vm_device *dev, struct pollfd sources[N_SOURCES])
+{
+    const int *listen_fds = dev->config.carrier_listen_fds;
+    bool leaves = dev->life.state == LIFE_LEAVING;
+    bool reads = !leaves && !quiesce_is_pending(&dev->quiesce);
+
+    sources[CARRIER_LISTENER].fd = reads && listen_fds ? listen_fds[0] : -1;
+    sources[QTEST_LISTENER].fd = reads && listen_fds ? listen_fds[1] : -1;
+    sources[CARRIER].fd = reads ? dev->carrier.fd : -1;
+    sources[QTEST].fd = leaves ? -1 : dev->msix.qtest.fd;
+}
+
 static bool
 carrier_has_work(const struct vm_device *dev,
                  const struct pollfd sources[N_SOURCES])
 {
     return (sources[CARRIER_LISTENER].revents | sources[QTEST_LISTENER].revents
             | sources[CARRIER].revents | sources[QTEST].revents
-            || dev->carrier.log.bits)
-           && !(sources[CLIENT].revents & POLLHUP);
+            || dev->carrier.log.bits || quiesce_is_answered(&dev->quiesce))
+           && !(sources[CLIENT].revents & POLLHUP)
+           && dev->life.state != LIFE_LEAVING;
 }
 
 static void
 run_carrier(struct vm_device *dev, struct pollfd sources[N_SOURCES])
 {
-    const struct carrier *c = &dev->carrier;
-
-    if (dev->life.state == LIFE_LEAVING) {
-        sources[CARRIER].fd = sources[QTEST].fd = -1;   /* The successor's. */
-        return;
-    }
     if (sources[QTEST].revents) {
         msix_run_qtest(dev);
     }
-    if (sources[CARRIER].revents) {
+    if (sources[CARRIER].revents || quiesce_is_answered(&dev->quiesce)) {
         carrier_run(dev, sources[STOP].fd);
     }
-    if (dev->life.state == LIFE_LOADING) {
+    if (dev->life.state == LIFE_LOADING || quiesce_is_pending(&dev->quiesce)) {
         return;
     }
     int fd = take_own_connection(dev, &sources[CARRIER_LISTENER], "vhost-user",
-                                 c->fd);
+                                 dev->carrier.fd);
     if (fd >= 0) {
         carrier_set_fd(dev, fd);
     }
@@ -203,8 +213,6 @@ run_carrier(struct vm_device *dev, struct pollfd sources[N_SOURCES])
         msix_set_qtest_fd(dev, fd);
     }
     carrier_run_log(dev);
-    sources[CARRIER].fd = c->fd;
-    sources[QTEST].fd = dev->msix.qtest.fd;
 }
 
 /* Does what other threads have left.  Returns 0, or EFAULT if the connection
@@ -277,8 +285,6 @@ resume_client(struct vm_device *dev, struct pollfd sources[N_SOURCES])
     if (dev->nic) {
         nic_set_position(dev->nic, dev->journal.head->nic);
     }
-    sources[CARRIER].fd = dev->carrier.fd;
-    sources[QTEST].fd = dev->msix.qtest.fd;
     return dev->life.error ? dev->life.error : vfu_handle_input(&dev->server);
 }
 
@@ -321,7 +327,6 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
                 int nic_listen_fd, int stop_fd)
 {
     const struct vm_keeper *keeper = dev->config.keeper;
-    const int *carrier_fds = dev->config.carrier_listen_fds;
     struct pollfd sources[N_SOURCES] = {
         [CLIENT] = { fd, POLLIN },
         [WAKE] = { dev->wake_fd, POLLIN },
@@ -331,8 +336,8 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
         [REFUSED] = { -1, POLLIN },
         [NIC_LISTENER] = { nic_listen_fd, POLLIN },
         [NIC] = { -1, POLLIN },
-        [CARRIER_LISTENER] = { carrier_fds ? carrier_fds[0] : -1, POLLIN },
-        [QTEST_LISTENER] = { carrier_fds ? carrier_fds[1] : -1, POLLIN },
+        [CARRIER_LISTENER] = { -1, POLLIN },
+        [QTEST_LISTENER] = { -1, POLLIN },
         [CARRIER] = { -1, POLLIN },
         [QTEST] = { -1, POLLIN },
     };
@@ -340,7 +345,9 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
     int error = fd >= 0 ? begin_client(dev, fd) : resume_client(dev, sources);
 
     while (!error) {
-        if (poll(sources, N_SOURCES, timeout_ms) < 0) {
+        watch_carrier(dev, sources);
+        if (poll(sources, N_SOURCES,
+                 quiesce_limit_timeout(&dev->quiesce, timeout_ms)) < 0) {
             continue;           /* Interrupted, or short of memory. */
         }
         run_nic(dev, &sources[NIC]);
@@ -356,6 +363,7 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
             error = vfu_run(&dev->server);
         }
         timeout_ms = -1;
+        quiesce_run(dev);
         if (!error && carrier_has_work(dev, sources)) {
             run_carrier(dev, sources);
             timeout_ms = dev->carrier.log.bits ? CARRIER_FLUSH_MS : -1;

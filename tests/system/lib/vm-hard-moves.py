@@ -14,7 +14,8 @@ import time
 sys.dont_write_bytecode = True
 from commands import wait_for  # noqa: E402
 from far import run_tests  # noqa: E402
-from played_qemu import GET_FEATURES, RESET_DEVICE  # noqa: E402
+from played_qemu import (GET_FEATURES, LOG_ALL, RESET_DEVICE,  # noqa: E402
+                         SET_FEATURES, connect)
 from played_vm import IO  # noqa: E402
 from sample_qemu import MSIX_TABLE, Qemu  # noqa: E402
 
@@ -170,6 +171,28 @@ def test_heavy_writes():
         with migration.pair(target_hosts=hosts) as (guest, target):
             guest.connect(target)
             check_throttle(guest)
+
+
+def serves_while_it_waits(guest):
+    """Begins a migration while the agent is stopped.  Returns whether the
+    device has refused a second QEMU before it gave up on the agent."""
+    carrier, start = guest.qemu.source, len(guest.log())
+    with migration.stopped('h1', 'ovs-pvrdmad'):
+        carrier.send(SET_FEATURES, struct.pack('Q', LOG_ALL))
+        time.sleep(0.1)                 # Else one round might see both.
+        with connect(guest.socket):
+            wait_for('the refusal', lambda: 'second QEMU'
+                     in guest.log()[start:])
+    has_begun = carrier.receive(SET_FEATURES)
+    carrier.end_log()
+    return has_begun
+
+
+def test_slow_agent():
+    with traffic() as (guest, _):
+        # On a loaded machine the device's 3 s may pass first.
+        assert any(serves_while_it_waits(guest) for _ in range(3))
+        guest.qemu.move()
 
 
 if __name__ == '__main__':

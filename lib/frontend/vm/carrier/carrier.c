@@ -87,7 +87,7 @@ set_logging(struct vm_device *dev, bool on)
     bool ok = migration_report(
         dev, vm_life_handle(dev, on ? LIFE_COPY_BEGINS : LIFE_COPY_ENDS));
 
-    if (!on || !ok) {
+    if ((!on || !ok) && !quiesce_is_pending(&dev->quiesce)) {
         close_log(&dev->carrier);
     }
     return ok;
@@ -136,11 +136,12 @@ make_image(struct vm_device *dev, struct record_writer *w)
 }
 
 static bool
-save(struct vm_device *dev, int fd, int stop_fd)
+save(struct vm_device *dev, int stop_fd)
 {
     struct record_writer w = { .bytes = NULL };
     bool ok = migration_report(dev, make_image(dev, &w));
-    int error = ok ? vhu_write_state(fd, stop_fd, w.bytes, w.size) : 0;
+    int error = ok ? vhu_write_state(dev->carrier.pipe.fd, stop_fd, w.bytes,
+                                     w.size) : 0;
 
     free(w.bytes);
     return error ? migration_refuse(dev, "QEMU does not take its state (%s); "
@@ -148,32 +149,45 @@ save(struct vm_device *dev, int fd, int stop_fd)
 }
 
 static bool
-load(struct vm_device *dev, int fd, int stop_fd)
+load(struct vm_device *dev, int stop_fd)
 {
-    uint8_t *bytes = NULL;
-    size_t size = 0;
-    int error = vhu_read_state(fd, stop_fd, STATE_MAX_SIZE, &bytes, &size);
-    bool ok = error ? state_refuse_image(dev, error) : migration_report(
-        dev, dev->msix.qtest.fd < 0 ? REFUSAL_NO_QTEST
-             : vm_life_load(dev, bytes, size, &status_of(dev)->pci));
+    struct carrier_pipe *p = &dev->carrier.pipe;
+    int error = p->bytes ? 0 : vhu_read_state(p->fd, stop_fd, STATE_MAX_SIZE,
+                                              &p->bytes, &p->size);
 
-    free(bytes);
-    return ok;
+    return error ? state_refuse_image(dev, error) : migration_report(
+        dev, dev->msix.qtest.fd < 0 ? REFUSAL_NO_QTEST
+             : vm_life_load(dev, p->bytes, p->size, &status_of(dev)->pci));
+}
+
+static void
+close_pipe(struct carrier_pipe *p)
+{
+    if (p->fd >= 0) {
+        close(p->fd);
+    }
+    free(p->bytes);
+    *p = (struct carrier_pipe) { .fd = -1 };
 }
 
 /* Follows the answer to SET_DEVICE_STATE_FD. */
 static void
-transfer(struct vm_device *dev, const struct vhu_request *r, int stop_fd)
+run_pipe(struct vm_device *dev, int stop_fd)
 {
     struct carrier_status *status = status_of(dev);
+    struct carrier_pipe *p = &dev->carrier.pipe;
+    bool ok = p->is_load ? load(dev, stop_fd) : save(dev, stop_fd);
 
-    if (!r->is_load && save(dev, r->fd, stop_fd)) {
-        status->transfer = CARRIER_SAVED;
-    } else if (r->is_load) {
-        status->transfer = load(dev, r->fd, stop_fd) ? CARRIER_LOADING
-                                                     : CARRIER_NOT_LOADED;
-        status->has_pci = status->transfer == CARRIER_LOADING;
+    if (quiesce_is_pending(&dev->quiesce)) {
+        return;
     }
+    if (p->is_load) {
+        status->transfer = ok ? CARRIER_LOADING : CARRIER_NOT_LOADED;
+        status->has_pci = ok;
+    } else if (ok) {
+        status->transfer = CARRIER_SAVED;
+    }
+    close_pipe(p);
 }
 
 /* Returns true if the last transfer has succeeded. */
@@ -250,17 +264,23 @@ handle_request(struct vm_device *dev, const struct vhu_request *r)
     }
 }
 
-/* Handles a request, if there is one. */
-void
-carrier_run(struct vm_device *dev, int stop_fd)
+/* Handles a request, if there is one.  A request that has to wait for the
+ * agent stays in the socket. */
+static void
+run_request(struct vm_device *dev)
 {
+    struct carrier *c = &dev->carrier;
     struct vhu_request r;
-    int broken = vhu_peek(dev->carrier.fd, &r);
+    int broken = vhu_peek(c->fd, &r);
+    uint64_t reply = broken ? 0 : handle_request(dev, &r);
 
-    broken = broken ? broken
-             : vhu_answer(dev->carrier.fd, &r, handle_request(dev, &r));
+    if (!broken && !quiesce_is_pending(&dev->quiesce)) {
+        broken = vhu_answer(c->fd, &r, reply);
+    }
     if (!broken && r.header.type == VHU_SET_DEVICE_STATE_FD) {
-        transfer(dev, &r, stop_fd);
+        c->pipe = (struct carrier_pipe) { .is_open = true, .fd = r.fd,
+                                          .is_load = r.is_load };
+        r.fd = -1;
     }
     if (r.fd >= 0) {
         close(r.fd);
@@ -279,22 +299,32 @@ carrier_run(struct vm_device *dev, int stop_fd)
     }
 }
 
-/* Connections. */
-
-static void
-replace_fd(int *fdp, int fd)
+/* To be called when the connection is readable, or a quiesce request has been
+ * answered; not while one is pending. */
+void
+carrier_run(struct vm_device *dev, int stop_fd)
 {
-    if (*fdp >= 0) {
-        close(*fdp);
+    if (!dev->carrier.pipe.is_open) {
+        run_request(dev);
     }
-    *fdp = fd;
+    if (dev->carrier.pipe.is_open) {
+        run_pipe(dev, stop_fd);
+    }
+    if (quiesce_is_answered(&dev->quiesce)) {
+        migration_end_request(dev);
+    }
 }
+
+/* The connection. */
 
 /* Takes 'fd', or -1, in the place of the present connection. */
 void
 carrier_set_fd(struct vm_device *dev, int fd)
 {
-    replace_fd(&dev->carrier.fd, fd);
+    if (dev->carrier.fd >= 0) {
+        close(dev->carrier.fd);
+    }
+    dev->carrier.fd = fd;
     journal_keep(&dev->journal, VM_SLOT_CARRIER, fd);
 }
 
@@ -302,5 +332,8 @@ void
 carrier_uninit(struct carrier *c)
 {
     close_log(c);
-    replace_fd(&c->fd, -1);
+    close_pipe(&c->pipe);
+    if (c->fd >= 0) {
+        close(c->fd);
+    }
 }

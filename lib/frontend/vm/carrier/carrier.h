@@ -54,8 +54,18 @@ struct carrier_status {
     uint8_t transfer;           /* The last one: enum carrier_transfer. */
 };
 
+/* The pipe of SET_DEVICE_STATE_FD, until the state has passed. */
+struct carrier_pipe {
+    bool is_open;
+    bool is_load;
+    int fd;                     /* -1 also if QEMU has sent none. */
+    uint8_t *bytes;             /* The image to be loaded, once it is read. */
+    size_t size;
+};
+
 struct carrier {
     int fd;                     /* The vhost-user connection, or -1. */
+    struct carrier_pipe pipe;
     struct dirty_log log;       /* While QEMU reads it. */
     uint64_t flush_ns;          /* When 'log' is due. */
     uint64_t pass_ns;           /* When QEMU began its present pass. */

@@ -69,17 +69,17 @@ enum life_event {
     N_LIFE_EVENTS
 };
 
-/* A step's actions are taken in this order.  Those up to LIFE_TAKE_IMAGE can
- * be refused, and the state then stays. */
+/* A step's actions are taken in this order.  Those up to LIFE_CATCH_UP can be
+ * refused or have to wait for the agent, and the state then stays. */
 enum life_action {
     LIFE_PREPARE = 1 << 0,      /* Checks for a migration; tracks writes. */
     LIFE_CHECK_WRITES = 1 << 1, /* Have all been tracked? */
     LIFE_ASK_TO_SAVE = 1 << 2,  /* Has the agent make the peers wait. */
     LIFE_ASK_TO_LEAVE = 1 << 3, /* The same, without waiting for its answer. */
     LIFE_TAKE_IMAGE = 1 << 4,   /* Checks it, and puts it into the journal. */
-
     LIFE_TRACK = 1 << 5,        /* Tracks writes, if that can be done. */
     LIFE_CATCH_UP = 1 << 6,     /* The same, with all RAM as written so far. */
+
     LIFE_UNTRACK = 1 << 7,
     LIFE_SAY_STAYS = 1 << 8,    /* Logs that the VM stays... */
     LIFE_SAY_RUNS = 1 << 9,     /* ...or that it runs here. */

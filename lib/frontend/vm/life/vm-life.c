@@ -63,6 +63,12 @@ try_actions(struct vm_device *dev, unsigned int actions,
         refusal = migration_take_image(dev, load->image, load->size,
                                        load->pci);
     }
+    if (!refusal && actions & LIFE_TRACK) {
+        refusal = migration_track(dev);
+    }
+    if (!refusal && actions & LIFE_CATCH_UP) {
+        refusal = migration_catch_up(dev);
+    }
     return refusal;
 }
 
@@ -70,12 +76,6 @@ try_actions(struct vm_device *dev, unsigned int actions,
 static void
 take_actions(struct vm_device *dev, unsigned int actions, enum life_state old)
 {
-    if (actions & LIFE_TRACK) {
-        migration_track(dev);
-    }
-    if (actions & LIFE_CATCH_UP) {
-        migration_catch_up(dev);
-    }
     if (actions & LIFE_UNTRACK) {
         migration_untrack(dev);
     }
@@ -160,6 +160,9 @@ vm_life_run(struct vm_device *dev)
 {
     bool may_leave = vfu_is_between_messages(&dev->server);
 
+    if (quiesce_is_pending(&dev->quiesce)) {
+        return 0;               /* QEMU's message comes first. */
+    }
     if (quiesce_is_granted(&dev->quiesce) && may_leave) {
         vm_life_handle(dev, LIFE_AGENT_LETS_GO);
     }

@@ -29,8 +29,12 @@ begin_tracking(struct vm_device *dev, bool ask)
 {
     int answer = handover_claim_writes(dev->core, true);
 
-    if (answer == PORT_VM_QP_BUSY || (ask && !answer)) {
-        answer = quiesce_await(dev, PORT_VM_PREPARE, 0);
+    if (answer == PORT_VM_QP_BUSY
+        || (!answer && (ask || quiesce_is_answered(&dev->quiesce)))) {
+        answer = quiesce_ask(dev, PORT_VM_PREPARE, 0);
+    }
+    if (answer == QUIESCE_PENDING) {
+        return REFUSAL_PENDING;
     }
     if (answer) {
         handover_claim_writes(dev->core, false);
@@ -39,6 +43,18 @@ begin_tracking(struct vm_device *dev, bool ask)
     }
     dev->life.untracked = refusal_of_answer(answer);
     return dev->life.untracked;
+}
+
+/* QEMU's message has been handled with the agent's answer.  If the state has
+ * changed meanwhile, that has not ended begin_tracking(). */
+void
+migration_end_request(struct vm_device *dev)
+{
+    quiesce_end(&dev->quiesce);
+    if (atomic_load(&dev->quiesce.step) == PORT_VM_PREPARE
+        && !dev->memory.tracked) {
+        handover_claim_writes(dev->core, false);
+    }
 }
 
 /* The hypervisor begins to copy the RAM of the running VM.  Gives now each
@@ -57,25 +73,32 @@ migration_prepare(struct vm_device *dev)
     return refusal;
 }
 
-/* The VM has stopped, perhaps to be saved. */
-void
+/* The VM has stopped, perhaps to be saved.  Refuses only with
+ * REFUSAL_PENDING. */
+enum refusal
 migration_track(struct vm_device *dev)
 {
-    begin_tracking(dev, false);
+    return begin_tracking(dev, false) == REFUSAL_PENDING ? REFUSAL_PENDING
+                                                         : REFUSAL_NONE;
 }
 
-/* The VM runs, and its RAM is being copied.  If the device has written there
- * unseen, as during a reboot, the hypervisor has to copy all of it again. */
-void
+/* The same for a VM that runs while its RAM is being copied.  If the device
+ * has written there unseen, as during a reboot, the hypervisor has to copy all
+ * of it again. */
+enum refusal
 migration_catch_up(struct vm_device *dev)
 {
-    if (dev->memory.tracked || begin_tracking(dev, false)) {
-        return;
+    if (dev->memory.tracked) {
+        return REFUSAL_NONE;
     }
-    if (dev->life.has_written && !dirty_mark_all(dev, &dev->carrier.log)) {
+
+    enum refusal refusal = migration_track(dev);
+    if (dev->memory.tracked && dev->life.has_written
+        && !dirty_mark_all(dev, &dev->carrier.log)) {
         migration_untrack(dev);
         dev->life.untracked = REFUSAL_NO_LOG;
     }
+    return refusal;
 }
 
 /* The hypervisor has copied the RAM once more, in 'ns'.  The device has
@@ -126,12 +149,17 @@ migration_ask_to_save(struct vm_device *dev)
     if (!dev->journal.keeper) {
         return REFUSAL_NO_JOURNAL;
     }
-    if (getrandom(&m->image, sizeof m->image, 0) < 0) {
-        return REFUSAL_NO_MEMORY;
+    if (!quiesce_is_answered(&dev->quiesce)) {
+        if (getrandom(&m->image, sizeof m->image, 0) < 0) {
+            return REFUSAL_NO_MEMORY;
+        }
+        m->image = (m->image & INT64_MAX) | 1;
+        release_throttle(dev);  /* The lanes have to drain. */
     }
-    m->image = (m->image & INT64_MAX) | 1;
-    release_throttle(dev);         /* The lanes have to drain. */
-    return refusal_of_answer(quiesce_await(dev, PORT_VM_SAVE, m->image));
+
+    int answer = quiesce_ask(dev, PORT_VM_SAVE, m->image);
+    return answer == QUIESCE_PENDING ? REFUSAL_PENDING
+                                     : refusal_of_answer(answer);
 }
 
 static enum refusal
@@ -171,7 +199,10 @@ take_records(struct vm_device *dev, const struct records *records,
     if (!dev->journal.keeper || !vfu_is_between_messages(&dev->server)) {
         return REFUSAL_OCCUPIED;
     }
-    int answer = quiesce_await(dev, PORT_VM_ARRIVE, image->number);
+    int answer = quiesce_ask(dev, PORT_VM_ARRIVE, image->number);
+    if (answer == QUIESCE_PENDING) {
+        return REFUSAL_PENDING;
+    }
     if (answer && answer != PORT_VM_STALE) {
         return refusal_of_answer(answer);
     }

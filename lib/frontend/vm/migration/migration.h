@@ -11,7 +11,10 @@
  * hypervisor may begin to copy it.  After an untracked write the VM cannot be
  * saved.
  *
- * Place: these are actions of vm-life.c.  carrier.c asks for the image.
+ * An action that returns REFUSAL_PENDING has changed nothing, and is to be
+ * taken again when the agent has answered.
+ *
+ * Place: these are actions of life/vm-life.c.  The carrier asks for the image.
  *
  * Thread-safety: the device's thread.
  *
@@ -45,8 +48,8 @@ struct migration {
 };
 
 enum refusal migration_prepare(struct vm_device *);
-void migration_track(struct vm_device *);
-void migration_catch_up(struct vm_device *);
+enum refusal migration_track(struct vm_device *);
+enum refusal migration_catch_up(struct vm_device *);
 void migration_end_pass(struct vm_device *, uint64_t n_pages, uint64_t ns);
 void migration_untrack(struct vm_device *);
 
@@ -56,6 +59,7 @@ enum refusal migration_put_image(struct vm_device *, const struct state_pci *,
                                  uint32_t pending, struct record_writer *);
 enum refusal migration_take_image(struct vm_device *, const void *bytes,
                                   size_t size, struct state_pci *);
+void migration_end_request(struct vm_device *);
 void migration_fail_stale(struct vm_device *);
 
 #endif /* lib/frontend/vm/migration/migration.h */

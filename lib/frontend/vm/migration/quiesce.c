@@ -15,23 +15,12 @@
  * restarts the agent just before, and a QP may take 5 s to leave an HCA. */
 #define RELOAD_PATIENCE_NS (10 * CLOCK_NS_PER_S)
 
-/* How long the VM stands at most for an answer.  An NVMe target gives a silent
- * host up after 5 s. */
-#define AWAIT_PATIENCE_NS (3 * CLOCK_NS_PER_S)
+/* How long QEMU waits at most for an answer, perhaps with its VM paused.  An
+ * NVMe target gives a silent host up after 5 s. */
+#define MIGRATION_PATIENCE_NS (3 * CLOCK_NS_PER_S)
 
-#define ASK_AGAIN_US 1000
-
-void
-quiesce_init(struct quiesce *q)
-{
-    sem_init(&q->answered, 0, 0);
-}
-
-void
-quiesce_uninit(struct quiesce *q)
-{
-    sem_destroy(&q->answered);
-}
+/* Between two requests for a migration, while an obstacle passes. */
+#define ASK_AGAIN_NS CLOCK_NS_PER_MS
 
 /* The core's 'left'. */
 void
@@ -52,7 +41,8 @@ quiesce_handle_answer(void *dev_, unsigned int step, int answer)
     }
     if (step != PORT_VM_RELOAD && step == atomic_load(&q->step)) {
         atomic_store(&q->answer, answer);
-        sem_post(&q->answered);
+        atomic_store(&q->answered, true);
+        vm_device_wake(dev);
     }
 }
 
@@ -132,21 +122,34 @@ quiesce_ask_to_leave(struct vm_device *dev)
 
 /* A migration. */
 
-/* Waits until 'end_ns', and beyond that while the agent is ending wishes. */
-static bool
-await_answer(struct quiesce *q, uint64_t end_ns)
+static void
+send_request(struct vm_device *dev)
 {
-    struct timespec end = { .tv_sec = (time_t) (end_ns / CLOCK_NS_PER_S),
-                            .tv_nsec = (long) (end_ns % CLOCK_NS_PER_S) };
+    struct quiesce *q = &dev->quiesce;
+    int error = handover_ask(dev->core, atomic_load(&q->step), q->image);
 
-    while (TEMP_FAILURE_RETRY(sem_clockwait(&q->answered, CLOCK_MONOTONIC,
-                                            &end))) {
-        if (!atomic_exchange(&q->progresses, false)) {
-            return false;
-        }
-        end.tv_sec++;
+    q->phase = error ? QUIESCE_ANSWERED : QUIESCE_SENT;
+    q->result = error ? error : q->result;
+    q->due_ns = q->end_ns;
+}
+
+/* Returns the agent's answer to 'step' for 'image', an enum port_vm_answer, or
+ * QUIESCE_PENDING.  The first call sends the request, and the others only
+ * look for its result, until quiesce_end(). */
+int
+quiesce_ask(struct vm_device *dev, enum port_vm_step step, uint64_t image)
+{
+    struct quiesce *q = &dev->quiesce;
+
+    if (q->phase == QUIESCE_IDLE) {
+        atomic_store(&q->step, step);
+        atomic_store(&q->answered, false);
+        q->image = image;
+        q->result = PORT_VM_NO_AGENT;
+        q->end_ns = clock_now_ns() + MIGRATION_PATIENCE_NS;
+        send_request(dev);
     }
-    return true;
+    return quiesce_is_pending(q) ? QUIESCE_PENDING : q->result;
 }
 
 static bool
@@ -156,31 +159,44 @@ may_pass(int answer)
            || answer == PORT_VM_PORT_IN_USE || answer == PORT_VM_PEER_AWAY;
 }
 
-/* Asks the agent for 'step', and waits a while for obstacles that pass.
- * Returns an enum port_vm_answer.  A consent that comes later leads to a
- * reload. */
-int
-quiesce_await(struct vm_device *dev, enum port_vm_step step, uint64_t image)
+/* Takes the agent's answer, and repeats the request while an obstacle may
+ * pass.  A request that is granted after its deadline leads to a reload. */
+void
+quiesce_run(struct vm_device *dev)
 {
     struct quiesce *q = &dev->quiesce;
-    uint64_t end_ns = clock_now_ns() + AWAIT_PATIENCE_NS;
-    int answer = PORT_VM_NO_AGENT;
 
-    atomic_store(&q->step, step);
-    while (!sem_trywait(&q->answered)) {
-        continue;
+    if (!quiesce_is_pending(q)) {
+        return;
     }
-    do {
-        int own = handover_ask(dev->core, step, image);
 
-        if (own) {
-            return own;
+    uint64_t now_ns = clock_now_ns();
+    if (q->phase == QUIESCE_SENT && atomic_exchange(&q->answered, false)) {
+        q->result = atomic_load(&q->answer);
+        q->phase = may_pass(q->result) && now_ns < q->end_ns
+                   ? QUIESCE_BACKOFF : QUIESCE_ANSWERED;
+        q->due_ns = now_ns + ASK_AGAIN_NS;
+    } else if (now_ns >= q->due_ns) {
+        if (q->phase == QUIESCE_BACKOFF) {
+            send_request(dev);
+        } else if (atomic_exchange(&q->progresses, false)) {
+            q->due_ns += CLOCK_NS_PER_S;        /* The agent is at work. */
+        } else {
+            q->phase = QUIESCE_ANSWERED;
         }
-        if (!await_answer(q, end_ns)) {
-            break;
-        }
-        answer = atomic_load(&q->answer);
-    } while (may_pass(answer) && clock_now_ns() < end_ns
-             && !usleep(ASK_AGAIN_US));
-    return answer;
+    }
+}
+
+/* Returns 'timeout_ms' of poll(), or less if quiesce_run() is due sooner. */
+int
+quiesce_limit_timeout(const struct quiesce *q, int timeout_ms)
+{
+    if (!quiesce_is_pending(q)) {
+        return timeout_ms;
+    }
+
+    uint64_t now_ns = clock_now_ns();
+    int ms = q->due_ns <= now_ns ? 0
+             : (int) ((q->due_ns - now_ns - 1) / CLOCK_NS_PER_MS) + 1;
+    return timeout_ms >= 0 && timeout_ms < ms ? timeout_ms : ms;
 }

@@ -4,18 +4,23 @@
 #ifndef FRONTEND_VM_MIGRATION_QUIESCE_H
 #define FRONTEND_VM_MIGRATION_QUIESCE_H 1
 
-/* The device's questions to the agent about leaving (VM_LEAVE).
- * =============================================================
+/* Quiesce requests: the device asks the agent to pause its peers (VM_LEAVE).
+ * ==========================================================================
  *
- * For a reload the device serves on while it asks, again and again.  For a
- * migration QEMU waits for the device, so the device waits for the agent.
+ * The main loop serves on while a request is open.  For a reload the device
+ * repeats the request until the agent grants it.  For a migration QEMU waits,
+ * and the carrier handles QEMU's message again when the answer has come:
  *
- * Place: vm-life.c and migration/migration.c call this; it calls
+ *     quiesce_ask()    QUIESCE_PENDING; the message stays unanswered
+ *     quiesce_run()    in each round of the main loop
+ *     quiesce_ask()    the answer
+ *     quiesce_end()
+ *
+ * Place: life/vm-life.c and migration.c call this; it calls
  * endpoint/handover.h.
  *
  * Thread-safety: the device's thread, but for quiesce_handle_answer(). */
 
-#include <semaphore.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -25,9 +30,18 @@
 
 struct vm_device;
 
-/* Between two questions for a reload. */
+/* Between two requests for a reload. */
 #define QUIESCE_ASK_MS 5
 
+/* Of a request for a migration. */
+enum quiesce_phase {
+    QUIESCE_IDLE,
+    QUIESCE_SENT,
+    QUIESCE_BACKOFF,            /* It was refused, and will be sent again. */
+    QUIESCE_ANSWERED,           /* Or it has timed out. */
+};
+
+/* All zeros is ready for use. */
 struct quiesce {
     _Atomic bool is_granted;      /* The peers wait for another session. */
 
@@ -36,15 +50,18 @@ struct quiesce {
     uint64_t ask_ns;            /* When to ask again. */
     _Atomic int refusal;        /* The last one: enum refusal. */
 
-    /* For quiesce_await(). */
+    /* For a migration. */
+    enum quiesce_phase phase;
+    uint64_t image;             /* The number of the image in question. */
+    uint64_t end_ns;            /* No request is repeated after this. */
+    uint64_t due_ns;            /* The end of 'phase', without an answer. */
+    int result;                 /* The last answer that was taken. */
     _Atomic uint32_t step;      /* That was asked for last. */
     _Atomic int answer;         /* The last one to 'step'. */
+    _Atomic bool answered;      /* 'answer' has yet to be taken. */
     _Atomic bool progresses;    /* PORT_VM_ASK_AGAIN has come lately. */
-    sem_t answered;
 };
 
-void quiesce_init(struct quiesce *);
-void quiesce_uninit(struct quiesce *);
 void quiesce_handle_answer(void *dev, unsigned int step, int answer);
 
 int quiesce_read_request(struct vm_device *);
@@ -52,7 +69,30 @@ bool quiesce_is_to_ask(struct vm_device *);
 enum refusal quiesce_ask_to_leave(struct vm_device *);
 void quiesce_note_refusal(struct vm_device *, enum refusal);
 
-int quiesce_await(struct vm_device *, enum port_vm_step, uint64_t image);
+#define QUIESCE_PENDING (-1)
+int quiesce_ask(struct vm_device *, enum port_vm_step, uint64_t image);
+void quiesce_run(struct vm_device *);
+int quiesce_limit_timeout(const struct quiesce *, int timeout_ms);
+
+/* Is a message of QEMU waiting for the agent's answer? */
+static inline bool
+quiesce_is_pending(const struct quiesce *q)
+{
+    return q->phase == QUIESCE_SENT || q->phase == QUIESCE_BACKOFF;
+}
+
+/* Has that answer come, so that the message is to be handled again? */
+static inline bool
+quiesce_is_answered(const struct quiesce *q)
+{
+    return q->phase == QUIESCE_ANSWERED;
+}
+
+static inline void
+quiesce_end(struct quiesce *q)
+{
+    q->phase = QUIESCE_IDLE;
+}
 
 static inline bool
 quiesce_is_granted(const struct quiesce *q)

@@ -82,6 +82,7 @@ static const char *const explanations[N_VM_REFUSALS] = {
     [REFUSAL_OLD_HOST] =
         "a host of the switch has an older agent, which the log of "
         "ovs-pvrdmad names; upgrade it",
+    [REFUSAL_PENDING] = "the agent has yet to answer; wait",
     [REFUSAL_MIGRATING] = "the VM is being migrated; reload after that",
     [REFUSAL_NO_DRIVER] =
         "the guest has no driver on the vhost-user-fs device; run \"modprobe "

@@ -16,6 +16,7 @@
 
 enum refusal {
     REFUSAL_NONE,
+    REFUSAL_PENDING,            /* The agent has yet to answer (quiesce.h). */
 
     /* The agent's answers. */
     REFUSAL_NATIVE,

@@ -43,7 +43,7 @@ migration_report(struct vm_device *dev, enum refusal refusal)
 {
     char cause[MIGRATION_TEXT_SIZE];
 
-    if (refusal && refusal != REFUSAL_IMAGE) {
+    if (refusal && refusal != REFUSAL_IMAGE && refusal != REFUSAL_PENDING) {
         migration_explain(dev, refusal, cause);
         migration_refuse(dev, "%s", cause);
     }
