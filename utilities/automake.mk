@@ -3,6 +3,7 @@
 
 bin_PROGRAMS += utilities/pvrdma-run
 utilities_pvrdma_run_CPPFLAGS = -D_GNU_SOURCE -I$(srcdir)/lib \
+	-I$(srcdir)/utilities \
 	-DPVRDMA_VERSION='"$(VERSION)"' \
 	-DPVRDMA_BINDIR='"$(bindir)"' \
 	-DPVRDMA_PKGLIBDIR='"$(pkglibdir)"' \
@@ -12,15 +13,15 @@ utilities_pvrdma_run_SOURCES = \
 	lib/base/text.c \
 	utilities/run/elf-info.c \
 	utilities/run/elf-info.h \
-	utilities/port-dir.c \
-	utilities/port-dir.h \
+	utilities/tool/port-dir.c \
+	utilities/tool/port-dir.h \
 	utilities/pvrdma-run.c \
 	utilities/run/front-end.c \
 	utilities/run/front-end.h \
 	utilities/run/port-wait.c \
 	utilities/run/port-wait.h \
-	utilities/tool.c \
-	utilities/tool.h
+	utilities/tool/tool.c \
+	utilities/tool/tool.h
 
 bin_PROGRAMS += utilities/pvrdma-vm
 utilities_pvrdma_vm_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/utilities \
@@ -29,11 +30,11 @@ utilities_pvrdma_vm_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/utilities \
 	-DPVRDMA_PKGLIBEXECDIR='"$(pkglibexecdir)"' \
 	-DPVRDMA_DEFAULT_RUNDIR='"$(OVS_RUNDIR_DEFAULT)"'
 utilities_pvrdma_vm_SOURCES = \
-	utilities/port-dir.c \
-	utilities/port-dir.h \
+	utilities/tool/port-dir.c \
+	utilities/tool/port-dir.h \
 	utilities/pvrdma-vm.c \
-	utilities/tool.c \
-	utilities/tool.h \
+	utilities/tool/tool.c \
+	utilities/tool/tool.h \
 	utilities/vm/confine.c \
 	utilities/vm/confine.h \
 	utilities/vm/domain-pci.c \
@@ -99,47 +100,81 @@ utilities_pvrdma_ctl_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/utilities \
 utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/attach/attach.c \
 	utilities/ctl/attach/attach.h \
-	utilities/ctl/bare-names.c \
-	utilities/ctl/bare-names.h \
-	utilities/ctl/cdi.c \
-	utilities/ctl/cdi.h \
-	utilities/ctl/clean.c \
-	utilities/ctl/clean.h \
-	utilities/ctl/deadline.c \
-	utilities/ctl/deadline.h \
-	utilities/ctl/define.c \
-	utilities/ctl/define.h \
-	utilities/ctl/dhcp-setting.c \
-	utilities/ctl/dhcp-setting.h \
-	utilities/ctl/doctor-clocks.c \
-	utilities/ctl/doctor-cluster.c \
-	utilities/ctl/doctor-code.c \
-	utilities/ctl/doctor-definitions.c \
-	utilities/ctl/doctor-expiry.c \
-	utilities/ctl/doctor-fabric.c \
-	utilities/ctl/doctor-kernel.c \
-	utilities/ctl/doctor-keys.c \
-	utilities/ctl/doctor-ports.c \
-	utilities/ctl/doctor-qemu.c \
-	utilities/ctl/doctor-roce.c \
-	utilities/ctl/doctor-server.c \
-	utilities/ctl/doctor.c \
-	utilities/ctl/doctor.h \
+	utilities/ctl/base/deadline.c \
+	utilities/ctl/base/deadline.h \
+	utilities/ctl/base/origin.c \
+	utilities/ctl/base/origin.h \
+	utilities/ctl/base/probe.c \
+	utilities/ctl/base/probe.h \
+	utilities/ctl/base/pvctl-local.c \
+	utilities/ctl/base/pvctl-options.c \
+	utilities/ctl/base/pvctl-options.h \
+	utilities/ctl/base/warnings.c \
+	utilities/ctl/base/warnings.h \
+	utilities/ctl/commands/cdi.c \
+	utilities/ctl/commands/cdi.h \
+	utilities/ctl/commands/define.c \
+	utilities/ctl/commands/define.h \
+	utilities/ctl/commands/generic.c \
+	utilities/ctl/commands/generic.h \
+	utilities/ctl/commands/json-output.c \
+	utilities/ctl/commands/json-output.h \
+	utilities/ctl/commands/leftovers.c \
+	utilities/ctl/commands/leftovers.h \
+	utilities/ctl/commands/pvctl-host.c \
+	utilities/ctl/commands/pvctl-server.c \
+	utilities/ctl/commands/pvctl-show.c \
+	utilities/ctl/commands/pvctl-switch.c \
+	utilities/ctl/db/liveness.c \
+	utilities/ctl/db/liveness.h \
+	utilities/ctl/db/pvctl-holder.c \
+	utilities/ctl/db/pvctl.c \
+	utilities/ctl/db/pvctl.h \
+	utilities/ctl/definitions/bare-names.c \
+	utilities/ctl/definitions/bare-names.h \
+	utilities/ctl/definitions/clean-values.c \
+	utilities/ctl/definitions/clean.c \
+	utilities/ctl/definitions/clean.h \
+	utilities/ctl/definitions/dhcp-setting.c \
+	utilities/ctl/definitions/dhcp-setting.h \
+	utilities/ctl/definitions/inherit-record.c \
+	utilities/ctl/definitions/inherit.c \
+	utilities/ctl/definitions/inherit.h \
+	utilities/ctl/definitions/outcome.c \
+	utilities/ctl/definitions/outcome.h \
+	utilities/ctl/definitions/port-hosts.c \
+	utilities/ctl/definitions/port-hosts.h \
+	utilities/ctl/definitions/settings.c \
+	utilities/ctl/definitions/settings.h \
+	utilities/ctl/doctor/doctor-clocks.c \
+	utilities/ctl/doctor/doctor-cluster.c \
+	utilities/ctl/doctor/doctor-code.c \
+	utilities/ctl/doctor/doctor-definitions.c \
+	utilities/ctl/doctor/doctor-expiry.c \
+	utilities/ctl/doctor/doctor-fabric.c \
+	utilities/ctl/doctor/doctor-kernel.c \
+	utilities/ctl/doctor/doctor-keys.c \
+	utilities/ctl/doctor/doctor-ports.c \
+	utilities/ctl/doctor/doctor-qemu.c \
+	utilities/ctl/doctor/doctor-report.c \
+	utilities/ctl/doctor/doctor-roce.c \
+	utilities/ctl/doctor/doctor-server.c \
+	utilities/ctl/doctor/doctor.c \
+	utilities/ctl/doctor/doctor.h \
+	utilities/ctl/doctor/qemu-probe.c \
+	utilities/ctl/doctor/qemu-probe.h \
 	utilities/ctl/file/apply.c \
 	utilities/ctl/file/apply.h \
+	utilities/ctl/file/export-command.c \
 	utilities/ctl/file/export.c \
 	utilities/ctl/file/export.h \
 	utilities/ctl/file/load.c \
 	utilities/ctl/file/load.h \
-	utilities/ctl/file/origin.c \
-	utilities/ctl/file/origin.h \
 	utilities/ctl/file/parse.c \
 	utilities/ctl/file/rehearse.c \
 	utilities/ctl/file/rehearse.h \
 	utilities/ctl/file/statement.c \
 	utilities/ctl/file/statement.h \
-	utilities/ctl/generic.c \
-	utilities/ctl/generic.h \
 	utilities/ctl/guard/access.c \
 	utilities/ctl/guard/change.c \
 	utilities/ctl/guard/change.h \
@@ -152,8 +187,6 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/guard/snapshot.c \
 	utilities/ctl/guard/snapshot.h \
 	utilities/ctl/guard/traffic.c \
-	utilities/ctl/inherit.c \
-	utilities/ctl/inherit.h \
 	utilities/ctl/join/address.c \
 	utilities/ctl/join/database.c \
 	utilities/ctl/join/host.c \
@@ -162,31 +195,6 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/join/join.h \
 	utilities/ctl/join/leave.c \
 	utilities/ctl/join/request.c \
-	utilities/ctl/json-output.c \
-	utilities/ctl/json-output.h \
-	utilities/ctl/leftovers.c \
-	utilities/ctl/leftovers.h \
-	utilities/ctl/liveness.c \
-	utilities/ctl/liveness.h \
-	utilities/ctl/outcome.c \
-	utilities/ctl/outcome.h \
-	utilities/ctl/port-hosts.c \
-	utilities/ctl/port-hosts.h \
-	utilities/ctl/probe.c \
-	utilities/ctl/probe.h \
-	utilities/ctl/qemu-probe.c \
-	utilities/ctl/qemu-probe.h \
-	utilities/ctl/settings.c \
-	utilities/ctl/settings.h \
-	utilities/ctl/pvctl.c \
-	utilities/ctl/pvctl.h \
-	utilities/ctl/pvctl-host.c \
-	utilities/ctl/pvctl-local.c \
-	utilities/ctl/pvctl-options.c \
-	utilities/ctl/pvctl-options.h \
-	utilities/ctl/pvctl-server.c \
-	utilities/ctl/pvctl-show.c \
-	utilities/ctl/pvctl-switch.c \
 	utilities/pvrdma-ctl.c \
 	utilities/run/front-end.c \
 	utilities/run/front-end.h \

@@ -15,23 +15,23 @@
 
 #include "common/escape.h"
 #include "ctl/attach/attach.h"
-#include "ctl/cdi.h"
-#include "ctl/clean.h"
-#include "ctl/deadline.h"
-#include "ctl/define.h"
-#include "ctl/doctor.h"
+#include "ctl/base/deadline.h"
+#include "ctl/base/pvctl-options.h"
+#include "ctl/commands/cdi.h"
+#include "ctl/commands/define.h"
+#include "ctl/commands/generic.h"
+#include "ctl/commands/json-output.h"
+#include "ctl/db/liveness.h"
+#include "ctl/db/pvctl.h"
+#include "ctl/definitions/clean.h"
+#include "ctl/definitions/inherit.h"
+#include "ctl/definitions/outcome.h"
+#include "ctl/doctor/doctor.h"
 #include "ctl/file/apply.h"
 #include "ctl/file/export.h"
 #include "ctl/file/rehearse.h"
-#include "ctl/generic.h"
 #include "ctl/guard/guard.h"
-#include "ctl/inherit.h"
 #include "ctl/join/join.h"
-#include "ctl/json-output.h"
-#include "ctl/liveness.h"
-#include "ctl/outcome.h"
-#include "ctl/pvctl.h"
-#include "ctl/pvctl-options.h"
 #include "db-ctl-base.h"
 #include "dirs.h"
 #include "fatal-signal.h"
@@ -237,13 +237,13 @@ run_commands(struct ctl_command *commands, size_t n, struct ovsdb_idl *idl,
     }
     if (done) {
         pvctl_take_over(idl);
-        clean_run(&ctx);
+        clean_run(&ctx, guard_is_active());
         if (!ctx.error) {
             inherit_run(&ctx);
         }
         if (!ctx.error) {
             apply_end(idl, commands, n);
-            guard_end(&ctx, commands, n);
+            guard_end(&ctx, commands, n, apply_get_switches());
         }
         if (ctx.error) {
             ctl_fatal("%s", ctx.error);
@@ -314,7 +314,7 @@ check_status(enum ovsdb_idl_txn_status status, const struct ovsdb_idl_txn *txn)
         }
         if (strstr(error, "unknown column") || strstr(error, "No table")) {
             ctl_fatal("%s: the database has an older schema (%s); "
-                      DEFINE_CONVERT_REMEDY, pvctl_options.db, error);
+                      PVCTL_CONVERT_REMEDY, pvctl_options.db, error);
         }
         ctl_fatal("transaction error: %s", error);
     case TXN_UNCOMMITTED:
@@ -406,7 +406,7 @@ print_line(const char *s)
 static void
 print_output(struct ctl_command *commands, size_t n)
 {
-    if (json_output_is_wanted()) {
+    if (pvctl_wants_json()) {
         json_output_print(commands, n);
     }
     for (struct ctl_command *c = commands; c < &commands[n]; c++) {
@@ -414,7 +414,7 @@ print_output(struct ctl_command *commands, size_t n)
 
         ds_clear(&c->output);
         ds_put_and_free_cstr(&c->output, text);
-        if (json_output_is_wanted()) {
+        if (pvctl_wants_json()) {
             /* Printed above. */
         } else if (c->table) {
             print_table(c);

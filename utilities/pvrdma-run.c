@@ -9,11 +9,11 @@
  * What would make that fail silently later (no agent, a program that the
  * dynamic linker does not preload into) is an error here. */
 
-#include "port-dir.h"
+#include "tool/port-dir.h"
 #include "run/elf-info.h"
 #include "run/front-end.h"
 #include "run/port-wait.h"
-#include "tool.h"
+#include "tool/tool.h"
 
 #include <errno.h>
 #include <getopt.h>
@@ -65,9 +65,6 @@ static const char usage_text[] =
     "\n"
     "Without -p and -s, the only port there is.  Ports are looked up in\n"
     "$PVRDMA_RUNDIR, else $OVS_RUNDIR, else " PVRDMA_DEFAULT_RUNDIR ".\n";
-
-const char tool_name[] = "pvrdma-run";
-const int tool_failure = EXIT_OURS;
 
 /* --- Ports --- */
 
@@ -425,6 +422,8 @@ main(int argc, char *argv[])
     struct elf_info info = { .is_elf = false };
     struct options options;
 
+    tool_name = "pvrdma-run";
+    tool_failure = EXIT_OURS;
     parse_options(argc, argv, &options);
     char **command = argv + optind;
     while (*command && is_assignment(*command)) {

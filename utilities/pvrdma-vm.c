@@ -26,8 +26,8 @@
 #include <unistd.h>
 
 #include "frontend/vm/vm-device.h"
-#include "port-dir.h"
-#include "tool.h"
+#include "tool/port-dir.h"
+#include "tool/tool.h"
 #include "verbs/device.h"
 #include "vm/confine.h"
 #include "vm/domain.h"
@@ -48,9 +48,6 @@
 #define DEFAULT_SOCKET_DIR "/run/pvrdma-vm"
 #define DEFAULT_MEMORY_MIB 1024
 #define EXIT_USAGE 2
-
-const char tool_name[] = "pvrdma-vm";
-const int tool_failure = EXIT_FAILURE;
 
 static const char usage_text[] =
     "usage: pvrdma-vm [--port NAME] [--socket PATH] [OPTION]...\n"
@@ -781,6 +778,7 @@ print_configuration(void)
 int
 main(int argc, char *argv[])
 {
+    tool_name = "pvrdma-vm";
     title_init(argv);
     parse_options(argc, argv);
     if (!options.print) {

@@ -83,7 +83,7 @@ tests_fuzz_fuzz_domain_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_domain_LDADD = libpvrdma-base.la $(XML_LIBS)
 tests_fuzz_fuzz_domain_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-domain.c \
 	utilities/vm/domain-pci.c \
-	utilities/tool.c utilities/vm/domain.c utilities/vm/print.c \
+	utilities/tool/tool.c utilities/vm/domain.c utilities/vm/print.c \
 	utilities/vm/qemu-option.c utilities/vm/xml-edit.c
 
 tests_fuzz_fuzz_proxmox_CPPFLAGS = $(FUZZ_CORE_INCLUDES) \
@@ -91,7 +91,7 @@ tests_fuzz_fuzz_proxmox_CPPFLAGS = $(FUZZ_CORE_INCLUDES) \
 tests_fuzz_fuzz_proxmox_LDFLAGS = $(FUZZER_LINK) -Wl,--wrap=tool_log
 tests_fuzz_fuzz_proxmox_LDADD = libpvrdma-base.la
 tests_fuzz_fuzz_proxmox_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-proxmox.c \
-	utilities/tool.c utilities/vm/print.c utilities/vm/proxmox/args.c \
+	utilities/tool/tool.c utilities/vm/print.c utilities/vm/proxmox/args.c \
 	utilities/vm/proxmox/conf.c utilities/vm/proxmox/proxmox.c \
 	utilities/vm/proxmox/slots.c utilities/vm/qemu-option.c
 

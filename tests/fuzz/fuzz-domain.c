@@ -7,12 +7,9 @@
 
 #include "fuzz/fuzz.h"
 
-#include "tool.h"
+#include "tool/tool.h"
 #include "vm/domain.h"
 #include "vm/print.h"
-
-const char tool_name[] = "fuzz-domain";
-const int tool_failure = EXIT_FAILURE;
 
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -8,13 +8,10 @@
 
 #include "fuzz/fuzz.h"
 
-#include "tool.h"
+#include "tool/tool.h"
 #include "vm/print.h"
 #include "vm/proxmox/args.h"
 #include "vm/proxmox/proxmox.h"
-
-const char tool_name[] = "fuzz-proxmox";
-const int tool_failure = EXIT_FAILURE;
 
 /* Most inputs are refused, and their messages would fill the disk. */
 void drop_log(const char *format, ...) __asm__("__wrap_tool_log");

@@ -97,7 +97,7 @@ tests_unit_test_vm_confine_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests \
 tests_unit_test_vm_confine_LDADD = libpvrdma.la -lseccomp -lcunit
 tests_unit_test_vm_confine_SOURCES = \
 	tests/unit/vm/test-vm-confine.c \
-	utilities/tool.c \
+	utilities/tool/tool.c \
 	utilities/vm/confine.c \
 	utilities/vm/providers.c
 endif

@@ -14,7 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "../tool.h"
+#include "tool/tool.h"
 
 #define PAUSE_S 0.05            /* Between two attempts to connect. */
 

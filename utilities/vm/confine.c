@@ -25,7 +25,7 @@
 #include <unistd.h>
 
 #include "base/syscalls.h"
-#include "tool.h"
+#include "tool/tool.h"
 
 #define N_ELEMENTS(ARRAY) (sizeof (ARRAY) / sizeof (ARRAY)[0])
 

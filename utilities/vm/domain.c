@@ -9,7 +9,7 @@
 #include <strings.h>
 
 #include "frontend/vm/carrier/carrier.h"
-#include "tool.h"
+#include "tool/tool.h"
 #include "vm/domain-pci.h"
 #include "vm/print.h"
 #include "vm/qemu-option.h"

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "base/fd-msg.h"
-#include "tool.h"
+#include "tool/tool.h"
 #include "vm/notify.h"
 
 /* The store has a socket, in which one message waits: this name, with the

@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "frontend/vm/poller/poller.h"
-#include "tool.h"
+#include "tool/tool.h"
 #include "vm/confine.h"
 #include "vm/title.h"
 

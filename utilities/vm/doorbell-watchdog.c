@@ -13,7 +13,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "tool.h"
+#include "tool/tool.h"
 #include "vm/doorbell-mount.h"
 #include "vm/doorbell-server.h"
 #include "vm/title.h"

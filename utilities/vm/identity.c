@@ -13,7 +13,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "tool.h"
+#include "tool/tool.h"
 
 static gid_t *
 alloc_groups(int n)

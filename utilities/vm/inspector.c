@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "base/fd-msg.h"
-#include "tool.h"
+#include "tool/tool.h"
 #include "vm/confine.h"
 #include "vm/title.h"
 

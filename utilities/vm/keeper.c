@@ -18,7 +18,7 @@
 
 #include "base/clock.h"
 #include "frontend/vm/vm-device.h"
-#include "tool.h"
+#include "tool/tool.h"
 #include "vm/keeper-msg.h"
 #include "vm/notify.h"
 #include "vm/waiting.h"

@@ -15,7 +15,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "tool.h"
+#include "tool/tool.h"
 #include "vm/identity.h"
 
 /* Follows a socket's name until the socket is ready. */

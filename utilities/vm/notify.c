@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "base/fd-msg.h"
-#include "tool.h"
+#include "tool/tool.h"
 
 /* Returns a socket connected to the service manager, or -1. */
 int

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "frontend/vm/carrier/carrier.h"
-#include "tool.h"
+#include "tool/tool.h"
 #include "vm/listener.h"
 
 /* QEMU gives the device up for good after one reply that takes longer.  Its

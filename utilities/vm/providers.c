@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #include "hca/ibv/hca.h"
-#include "tool.h"
+#include "tool/tool.h"
 
 /* Loads the providers in 'subdir' of 'dir'.  Each registers itself. */
 static void

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 
-#include "tool.h"
+#include "tool/tool.h"
 
 static char *area;              /* What /proc/PID/cmdline shows. */
 static size_t area_size;

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/signalfd.h>
 
-#include "tool.h"
+#include "tool/tool.h"
 
 /* Pause between attempts while the port or its agent is absent, and after any
  * other error, which the agent may log each time. */

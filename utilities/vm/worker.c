@@ -15,7 +15,7 @@
 
 #include "base/thread-sched.h"
 #include "frontend/vm/vm-device.h"
-#include "tool.h"
+#include "tool/tool.h"
 #include "vm/confine.h"
 #include "vm/inspector.h"
 #include "vm/keeper-link.h"

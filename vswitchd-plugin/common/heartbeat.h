@@ -18,7 +18,7 @@
  *     of alive_at, and is void once that has changed.
  *
  * Place: agent/cluster/witness.c and reported-hosts.c, and
- * utilities/ctl/liveness.c. */
+ * utilities/ctl/db/liveness.c. */
 
 /* Between two heartbeats, give or take a fifth. */
 #define HEARTBEAT_MS 60000

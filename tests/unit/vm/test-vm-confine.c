@@ -26,13 +26,10 @@
 #include "base/syscalls.h"
 #include "hca/ibv/hca.h"
 #include "support/cunit-run.h"
-#include "tool.h"
+#include "tool/tool.h"
 #include "transport/tcp-splice.h"
 #include "vm/confine.h"
 #include "vm/providers.h"
-
-const char tool_name[] = "test-vm-confine";
-const int tool_failure = 99;
 
 /* What run_confined() returns if the filter ended the child. */
 #define REFUSED (-SIGSYS)
@@ -285,6 +282,8 @@ main(void)
         return EXIT_FAILURE;
     }
     parent = getpid();
+    tool_name = "test-vm-confine";
+    tool_failure = 99;          /* No case expects this status. */
 
     CU_pSuite suite = CU_add_suite("confine", NULL, NULL);
     CU_ADD_TEST(suite, test_confine_splice);

@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "ctl/json-output.h"
+#include "ctl/base/pvctl-options.h"
 #include "svec.h"
 #include "util.h"
 
@@ -72,7 +72,7 @@ attach_exec_if_named(char *const argv[], int command)
     }
     svec_add_nocopy(&words, find_program());
     svec_add(&words, syntax->name);
-    if (json_output_is_wanted()) {
+    if (pvctl_wants_json()) {
         svec_add(&words, "--json");
     }
     for (int i = 1; argv[i]; i++) {

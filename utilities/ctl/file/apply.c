@@ -11,15 +11,16 @@
 #include "common/roce-options.h"
 #include "common/uplink-options.h"
 #include "common/value.h"
-#include "ctl/bare-names.h"
-#include "ctl/define.h"
+#include "ctl/base/origin.h"
+#include "ctl/commands/define.h"
+#include "ctl/db/pvctl.h"
+#include "ctl/definitions/bare-names.h"
+#include "ctl/definitions/clean.h"
+#include "ctl/definitions/outcome.h"
+#include "ctl/definitions/settings.h"
 #include "ctl/file/export.h"
 #include "ctl/file/load.h"
-#include "ctl/file/origin.h"
 #include "ctl/file/statement.h"
-#include "ctl/outcome.h"
-#include "ctl/pvctl.h"
-#include "ctl/settings.h"
 #include "svec.h"
 #include "util.h"
 
@@ -144,7 +145,7 @@ write_native(struct ctl_context *ctx, const struct statement *s,
         return NULL;
     }
 
-    char *gid = pvctl_parse_gid(ctx, s->name);
+    char *gid = clean_parse_gid(ctx, s->name);
     if (!gid) {
         return NULL;
     }
@@ -244,7 +245,7 @@ write_hosts(const struct pvrec_switch *sw, size_t first)
     for (size_t i = first;
          i < wanted.n && wanted.all[i]->kind == STATEMENT_HOST; i++) {
         svec_add(&hosts, wanted.all[i]->name);
-        has_all = has_all && outcome_has_host(sw, wanted.all[i]->name);
+        has_all = has_all && pvctl_is_member(sw, wanted.all[i]->name);
     }
     if (!has_all || hosts.n != sw->n_hosts) {
         pvrec_switch_set_hosts(sw, (const char **) hosts.names, hosts.n);
@@ -369,13 +370,6 @@ pre_apply(struct ctl_context *ctx)
     }
 }
 
-/* Does the file of "apply" have the switch 'name'? */
-bool
-apply_names_switch(const char *name)
-{
-    return sset_contains(&wanted.switches, name);
-}
-
 static void
 put_line(struct ds *out, char mark, const struct statement *s)
 {
@@ -425,6 +419,13 @@ apply_end(const struct ovsdb_idl *idl, struct ctl_command *commands, size_t n)
             statements_uninit(&after);
         }
     }
+}
+
+/* Returns the switches that the file of "apply" has. */
+const struct sset *
+apply_get_switches(void)
+{
+    return &wanted.switches;
 }
 
 const struct ctl_command_syntax apply_commands[] = {

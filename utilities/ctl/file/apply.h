@@ -19,14 +19,14 @@
  *
  * Thread-safety: one thread. */
 
-#include <stdbool.h>
-
 #include "db-ctl-base.h"
+
+struct sset;
 
 extern const struct ctl_command_syntax apply_commands[];
 
 void apply_text(struct ctl_context *, const char *name, const char *text);
-bool apply_names_switch(const char *);
+const struct sset *apply_get_switches(void);
 void apply_end(const struct ovsdb_idl *, struct ctl_command *, size_t n);
 
 #endif /* ctl/file/apply.h */

@@ -13,15 +13,13 @@
 #include "common/peer-list.h"
 #include "common/setting.h"
 #include "common/value.h"
-#include "ctl/bare-names.h"
-#include "ctl/clean.h"
-#include "ctl/file/rehearse.h"
+#include "ctl/db/pvctl.h"
+#include "ctl/definitions/bare-names.h"
+#include "ctl/definitions/clean.h"
+#include "ctl/definitions/inherit.h"
+#include "ctl/definitions/port-hosts.h"
+#include "ctl/definitions/settings.h"
 #include "ctl/file/statement.h"
-#include "ctl/guard/guard.h"
-#include "ctl/inherit.h"
-#include "ctl/port-hosts.h"
-#include "ctl/pvctl.h"
-#include "ctl/settings.h"
 #include "svec.h"
 #include "util.h"
 
@@ -272,42 +270,3 @@ export_read(const struct ovsdb_idl *idl, const struct sset *switches,
     add_switches(list, idl, switches);
     statements_sort(list);
 }
-
-static void
-pre_export(struct ctl_context *ctx)
-{
-    guard_add_tables(ctx->idl);
-}
-
-static void
-cmd_export(struct ctl_context *ctx)
-{
-    struct sset only = SSET_INITIALIZER(&only);
-    struct statements list;
-
-    if (ctx->argc > 1 && !pvctl_check_switch(ctx, ctx->argv[1])) {
-        return;
-    }
-    sset_add_array(&only, ctx->argv + 1, ctx->argc - 1);
-    export_read(ctx->idl, ctx->argc > 1 ? &only : NULL, &list);
-    statements_format(&list, &ctx->output);
-    if (list.n > STATEMENTS_MAX
-        || ctx->output.length > (size_t) STATEMENTS_MAX_MIB << 20) {
-        guard_warn("this is more than \"apply\" takes at once; export each "
-                   "switch by itself");
-    }
-    statements_uninit(&list);
-    sset_destroy(&only);
-}
-
-static void
-post_export(struct ctl_context *ctx)
-{
-    rehearse_add(ds_cstr(&ctx->output));
-}
-
-const struct ctl_command_syntax export_commands[] = {
-    { "export", 0, 1, "[SWITCH]", pre_export, cmd_export, post_export, "",
-      RO },
-    { NULL, 0, 0, NULL, NULL, NULL, NULL, NULL, RO },
-};

@@ -13,10 +13,10 @@
 #include <unistd.h>
 
 #include "common/value.h"
+#include "ctl/base/origin.h"
+#include "ctl/definitions/settings.h"
 #include "ctl/file/export.h"
-#include "ctl/file/origin.h"
 #include "ctl/file/statement.h"
-#include "ctl/settings.h"
 #include "openvswitch/dynamic-string.h"
 #include "util.h"
 

@@ -8,14 +8,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "ctl/clean.h"
+#include "ctl/base/origin.h"
+#include "ctl/db/pvctl.h"
+#include "ctl/definitions/clean.h"
+#include "ctl/definitions/inherit.h"
 #include "ctl/file/apply.h"
 #include "ctl/file/export.h"
-#include "ctl/file/origin.h"
 #include "ctl/file/statement.h"
 #include "ctl/guard/guard.h"
-#include "ctl/inherit.h"
-#include "ctl/pvctl.h"
 #include "openvswitch/dynamic-string.h"
 #include "svec.h"
 #include "util.h"
@@ -118,13 +118,13 @@ rehearse(struct ovsdb_idl *idl, const char *text, bool with_hosts)
     guard_begin_rehearsal(idl);
     apply_text(&ctx, FILE_NAME, text);
     if (!ctx.error) {
-        clean_run(&ctx);
+        clean_run(&ctx, true);
     }
     if (!ctx.error) {
         inherit_run(&ctx);
     }
     if (!ctx.error) {
-        guard_end(&ctx, NULL, 0);
+        guard_end(&ctx, NULL, 0, NULL);
     }
 
     char *problem = (ctx.error ? describe_refusal(ctx.error)

@@ -13,8 +13,8 @@
  * transaction is never sent.  A warning says if the text is refused, or comes
  * back changed.
  *
- * Place: export.c hands its text over, and pvrdma-ctl.c calls rehearse_run()
- * when the commands are over and the IDL has no transaction.
+ * Place: export-command.c hands its text over, and pvrdma-ctl.c calls
+ * rehearse_run() when the commands are over and the IDL has no transaction.
  *
  * Thread-safety: one thread. */
 

@@ -8,9 +8,9 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
-#include "ctl/file/origin.h"
+#include "ctl/base/origin.h"
+#include "ctl/base/pvctl-options.h"
 #include "ctl/guard/guard.h"
-#include "ctl/pvctl-options.h"
 #include "openvswitch/dynamic-string.h"
 #include "svec.h"
 #include "util.h"

@@ -5,18 +5,17 @@
 
 #include "ctl/guard/guard.h"
 
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/escape.h"
 #include "common/setting.h"
-#include "ctl/file/apply.h"
-#include "ctl/file/origin.h"
+#include "ctl/base/origin.h"
+#include "ctl/base/pvctl-options.h"
+#include "ctl/base/warnings.h"
+#include "ctl/db/pvctl.h"
+#include "ctl/definitions/inherit.h"
 #include "ctl/guard/change.h"
-#include "ctl/inherit.h"
-#include "ctl/pvctl-options.h"
-#include "ctl/pvctl.h"
 #include "svec.h"
 #include "util.h"
 
@@ -26,7 +25,6 @@
 static bool active;             /* May a command change a port? */
 static struct snapshot *before; /* From guard_begin() to guard_end(). */
 static size_t n_rows_before;    /* Of count_rows(). */
-static struct svec warnings = SVEC_EMPTY_INITIALIZER;   /* Not yet printed. */
 
 static bool
 may_change_ports(const struct ctl_command *command)
@@ -44,8 +42,8 @@ may_change_ports(const struct ctl_command *command)
     return command->syntax->mode == RW;
 }
 
-/* Asks for the tables that the guard reads, and ctl/clean.c and ctl/inherit.c
- * before it. */
+/* Asks for the tables that the guard reads, and ctl/definitions/ before
+ * it. */
 void
 guard_add_tables(struct ovsdb_idl *idl)
 {
@@ -72,18 +70,6 @@ bool
 guard_is_active(void)
 {
     return active;
-}
-
-/* Adds a warning, which is printed once, and only if this run of the commands
- * is not refused. */
-void
-guard_warn(const char *format, ...)
-{
-    va_list args;
-
-    va_start(args, format);
-    svec_add_nocopy(&warnings, xvasprintf(format, args));
-    va_end(args);
 }
 
 /* Counts the rows of operators; if 'unwritten', only those that the
@@ -151,7 +137,7 @@ void
 guard_begin(const struct ovsdb_idl *idl)
 {
     drop_before();
-    svec_clear(&warnings);
+    warnings_clear();
     if (active) {
         before = xmalloc(sizeof *before);
         snapshot_init(before, idl);
@@ -238,7 +224,7 @@ check_change(struct change *c, struct svec *ended)
     older_agents_check(c);
     access_check(c);
     traffic_check(c);
-    change_take_findings(c, FINDING_WIDENS, &warnings);
+    change_take_findings(c, FINDING_WIDENS, &warnings.sentences);
     change_take_findings(c, FINDING_ENDS, ended);
 }
 
@@ -248,8 +234,8 @@ protect_traffic(struct ctl_context *ctx, struct svec *ended)
 {
     svec_sort(ended);
     if (pvctl_options.dry_run) {
-        svec_append(&warnings, ended);
-        svec_add(&warnings, "without --end-traffic this change is refused");
+        svec_append(&warnings.sentences, ended);
+        warnings_add("without --end-traffic this change is refused");
         return;
     }
 
@@ -259,9 +245,11 @@ protect_traffic(struct ctl_context *ctx, struct svec *ended)
     free(text);
 }
 
-/* Judges what the 'n' 'commands' did.  Sets ctx->error to refuse it. */
+/* Judges what the 'n' 'commands' did.  Sets ctx->error to refuse it.  If one
+ * of them is "apply", 'applied' has the switches of its file. */
 void
-guard_end(struct ctl_context *ctx, struct ctl_command *commands, size_t n)
+guard_end(struct ctl_context *ctx, struct ctl_command *commands, size_t n,
+          const struct sset *applied)
 {
     struct ctl_command *apply = find_command(commands, n, "apply");
     struct svec ended = SVEC_EMPTY_INITIALIZER;
@@ -286,25 +274,26 @@ guard_end(struct ctl_context *ctx, struct ctl_command *commands, size_t n)
             .removes = find_command(commands, n, "remove") != NULL,
             .deletes_hosts = find_command(commands, n,
                                           "switch-del-host") != NULL,
-            .is_applied = apply && apply_names_switch(node->name),
-            .warnings = &warnings,
+            .is_applied = apply && sset_contains(applied, node->name),
+            .warnings = &warnings.sentences,
         };
         bool protects = ((apply || c.old->protects_traffic)
                          && !pvctl_options.end_traffic);
 
-        check_change(&c, protects ? &ended : &warnings);
+        check_change(&c, protects ? &ended : &warnings.sentences);
     }
     if (ended.n && !ctx->error) {
         protect_traffic(ctx, &ended);
     }
-    svec_sort_unique(&warnings);
+    svec_sort_unique(&warnings.sentences);
 
     /* They belong to the plan that a dry run of a file is made for. */
     if (apply && pvctl_options.dry_run) {
-        for (size_t i = 0; i < warnings.n; i++) {
-            escape_format(&apply->output, "warning: %s\n", warnings.names[i]);
+        for (size_t i = 0; i < warnings.sentences.n; i++) {
+            escape_format(&apply->output, "warning: %s\n",
+                          warnings.sentences.names[i]);
         }
-        svec_clear(&warnings);
+        svec_clear(&warnings.sentences);
     }
     serialize(ctx->idl);
     svec_destroy(&ended);
@@ -317,9 +306,6 @@ guard_end(struct ctl_context *ctx, struct ctl_command *commands, size_t n)
 void
 guard_report(void)
 {
-    for (size_t i = 0; i < warnings.n; i++) {
-        ovs_error(0, "warning: %s", warnings.names[i]);
-    }
-    svec_clear(&warnings);
+    warnings_print();
     active = false;
 }

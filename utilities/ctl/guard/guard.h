@@ -32,24 +32,23 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "compiler.h"
-
 struct ctl_command;
 struct ctl_context;
 struct ovsdb_idl;
+struct sset;
 
 /* What stands before the cause in a refusal of the resulting state. */
 #define GUARD_REFUSAL "nothing was changed, because afterwards "
 
 void guard_pre(const struct ctl_command *, struct ovsdb_idl *);
 void guard_begin(const struct ovsdb_idl *);
-void guard_end(struct ctl_context *, struct ctl_command *, size_t n);
+void guard_end(struct ctl_context *, struct ctl_command *, size_t n,
+               const struct sset *applied);
 void guard_report(void);
 
 void guard_add_tables(struct ovsdb_idl *);
 void guard_begin_rehearsal(const struct ovsdb_idl *);
 
 bool guard_is_active(void);
-void guard_warn(const char *format, ...) OVS_PRINTF_FORMAT(1, 2);
 
 #endif /* ctl/guard/guard.h */

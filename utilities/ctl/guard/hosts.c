@@ -10,8 +10,8 @@
 #include <string.h>
 
 #include "agent/cluster/claims.h"
+#include "ctl/db/pvctl.h"
 #include "ctl/guard/change.h"
-#include "ctl/pvctl.h"
 #include "util.h"
 
 #define MAX_NAMES 50            /* Of the ports that a warning names. */

@@ -17,8 +17,8 @@
 #include "common/port-options.h"
 #include "common/roce-options.h"
 #include "common/uplink-options.h"
+#include "ctl/db/pvctl.h"
 #include "ctl/guard/change.h"
-#include "ctl/pvctl.h"
 #include "db-ctl-base.h"
 #include "util.h"
 

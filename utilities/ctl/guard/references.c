@@ -10,8 +10,8 @@
 #include <string.h>
 
 #include "common/peer-list.h"
+#include "ctl/db/pvctl.h"
 #include "ctl/guard/change.h"
-#include "ctl/pvctl.h"
 #include "util.h"
 
 #define RENAME_REMEDY \

@@ -14,8 +14,8 @@
 
 #include "common/peer-list.h"
 #include "common/value.h"
+#include "ctl/db/pvctl.h"
 #include "ctl/guard/change.h"
-#include "ctl/pvctl.h"
 #include "util.h"
 
 /* Returns what 'old' is after the change, with no definition if its row is

@@ -14,9 +14,9 @@
 
 #include "common/host-digest.h"
 #include "common/ovs-compat.h"
-#include "ctl/define.h"
+#include "ctl/base/pvctl-options.h"
+#include "ctl/commands/define.h"
 #include "ctl/join/join-private.h"
-#include "ctl/pvctl-options.h"
 #include "openvswitch/dynamic-string.h"
 #include "timeval.h"
 #include "util.h"
@@ -68,7 +68,7 @@ check_server(const char *server, const struct probe probes[2])
 
     if (!error && strverscmp(version, MIN_SCHEMA) < 0) {
         return xasprintf("%s has schema %s, which cannot define a switch; "
-                         DEFINE_CONVERT_REMEDY, server, version);
+                         PVCTL_CONVERT_REMEDY, server, version);
     } else if (!error && !probes[1].error) {
         return (get_id(&probes[1])[0] ? NULL
                 : xasprintf("%s has a database that is not set up; run "

@@ -13,7 +13,7 @@
 #include <stddef.h>
 
 #include "compiler.h"
-#include "ctl/probe.h"
+#include "ctl/base/probe.h"
 #include "smap.h"
 #include "sset.h"
 #include "svec.h"

@@ -17,10 +17,9 @@
 
 #include "agent/config/host-config.h"
 #include "common/value.h"
-#include "ctl/doctor.h"
+#include "ctl/base/pvctl-options.h"
+#include "ctl/doctor/doctor.h"
 #include "ctl/join/join-private.h"
-#include "ctl/json-output.h"
-#include "ctl/pvctl-options.h"
 #include "dirs.h"
 #include "timeval.h"
 #include "util.h"
@@ -546,7 +545,7 @@ join_main(int argc, char *argv[], const struct shash *options, const char *db)
     warn_of_own_ports(j);
     if (pvctl_options.dry_run) {
         print_result(j, "would be in");
-        if (json_output_is_wanted()) {
+        if (pvctl_wants_json()) {
             puts("{}");
         }
         return EXIT_SUCCESS;

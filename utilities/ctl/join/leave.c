@@ -16,9 +16,8 @@
 
 #include "common/state-file.h"
 #include "common/value.h"
+#include "ctl/base/pvctl-options.h"
 #include "ctl/join/join-private.h"
-#include "ctl/json-output.h"
-#include "ctl/pvctl-options.h"
 #include "stream-ssl.h"
 #include "util.h"
 
@@ -277,7 +276,7 @@ leave_main(int argc, char *argv[], const struct shash *options, const char *db)
             status = change(l);
         }
     }
-    if (json_output_is_wanted()) {
+    if (pvctl_wants_json()) {
         puts("{}");
     }
     return status;

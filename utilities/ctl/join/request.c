@@ -17,10 +17,9 @@
 
 #include "common/escape.h"
 #include "common/value.h"
+#include "ctl/base/pvctl-options.h"
+#include "ctl/definitions/settings.h"
 #include "ctl/join/join-private.h"
-#include "ctl/json-output.h"
-#include "ctl/pvctl-options.h"
-#include "ctl/settings.h"
 #include "openvswitch/shash.h"
 #include "openvswitch/vlog.h"
 #include "timeval.h"
@@ -243,7 +242,7 @@ join_pause(long long int deadline)
 void
 join_say(const char *format, ...)
 {
-    FILE *stream = json_output_is_wanted() ? stderr : stdout;
+    FILE *stream = pvctl_wants_json() ? stderr : stdout;
     va_list args;
 
     va_start(args, format);

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "tool.h"
+#include "tool/tool.h"
 #include "vm/proxmox/conf.h"
 #include "vm/qemu-option.h"
 

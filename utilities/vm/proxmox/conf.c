@@ -10,7 +10,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "tool.h"
+#include "tool/tool.h"
 
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define REMEDY "give the VM's file in /etc/pve/qemu-server"

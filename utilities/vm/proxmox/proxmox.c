@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "tool.h"
+#include "tool/tool.h"
 #include "vm/domain.h"
 #include "vm/print.h"
 #include "vm/proxmox/args.h"

@@ -19,7 +19,7 @@
  *     native              by name, for each port with ids=native: why it
  *                         cannot reach native endpoints, or ""
  *
- * Place: registered by commands.c, read by utilities/ctl/doctor*.c.
+ * Place: registered by commands.c, read by utilities/ctl/doctor/.
  *
  * Thread-safety: main thread only. */
 

@@ -1,0 +1,677 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "ctl/commands/define.h"
+
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/port-options.h"
+#include "common/roce-options.h"
+#include "common/uplink-options.h"
+#include "common/value.h"
+#include "ctl/db/pvctl.h"
+#include "ctl/definitions/dhcp-setting.h"
+#include "ctl/definitions/inherit.h"
+#include "ctl/definitions/outcome.h"
+#include "ctl/definitions/port-hosts.h"
+#include "ctl/definitions/settings.h"
+#include "random.h"
+#include "util.h"
+
+static void
+pre_define(struct ctl_context *ctx)
+{
+    pvctl_pre(ctx, &pvrec_table_switch);
+    ovsdb_idl_add_column(ctx->idl, &pvrec_global_col_cfg);
+    inherit_pre(ctx);
+}
+
+static bool
+has_flag(const struct ctl_context *ctx, const char *name)
+{
+    return shash_find(&ctx->options, name) != NULL;
+}
+
+/* Returns false, with ctx->error set, if the database cannot hold
+ * definitions. */
+bool
+define_check_schema(struct ctl_context *ctx)
+{
+    if (!pvrec_server_has_port_group_table(ctx->idl)) {
+        ctl_error(ctx, "%s: the database has a schema before 1.2.0, without "
+                  "central definitions; "PVCTL_CONVERT_REMEDY, ctx->argv[0]);
+    }
+    return !ctx->error;
+}
+
+/* Returns the switch 'name' as an operator's row, or NULL with ctx->error
+ * set. */
+static const struct pvrec_switch *
+get_switch(struct ctl_context *ctx, const char *name)
+{
+    if (!define_check_schema(ctx) || !pvctl_check_switch(ctx, name)) {
+        return NULL;
+    }
+    const struct pvrec_switch *sw = pvctl_switch_find(ctx, name);
+
+    pvctl_global(ctx);          /* Agents know the database by its UUID. */
+    pvctl_take_over_switch(sw);
+    return sw;
+}
+
+/* Parses the command's first arguments, "SWITCH NAME" or "SWITCH/NAME".
+ * Returns the index of the next argument, or 0 with ctx->error set.  The
+ * strings are valid until the next call. */
+int
+define_parse_target(struct ctl_context *ctx, const char **switchp,
+                    const char **namep)
+{
+    static char *switch_;
+    const char *first = ctx->argv[1];
+    const char *slash = strchr(first, '/');
+
+    if (slash && !pvctl_switch_find(ctx, first)) {
+        free(switch_);
+        *switchp = switch_ = xmemdup0(first, slash - first);
+        *namep = slash + 1;
+        return 2;
+    }
+    if (ctx->argc < 3 || strchr(ctx->argv[2], '=')) {
+        ctl_error(ctx, "%s %s: a name is missing; give SWITCH NAME or "
+                  "SWITCH/NAME", ctx->argv[0], first);
+        return 0;
+    }
+    *switchp = first;
+    *namep = ctx->argv[2];
+    return 3;
+}
+
+/* Returns false, with ctx->error set, if the command has no argument
+ * 'next'. */
+static bool
+check_more(struct ctl_context *ctx, int next, const char *form)
+{
+    if (next >= ctx->argc) {
+        ctl_error(ctx, "%s: nothing is named; give at least one %s",
+                  ctx->argv[0], form);
+    }
+    return !ctx->error;
+}
+
+/* Initializes 'result' with 'old', overridden by 'new'. */
+static void
+merge_options(struct smap *result, const struct smap *old,
+              const struct smap *new)
+{
+    const struct smap_node *node;
+
+    smap_clone(result, old);
+    SMAP_FOR_EACH (node, new) {
+        smap_replace(result, node->key, node->value);
+    }
+}
+
+/* --- Hosts of a switch --- */
+
+static void
+change_hosts(struct ctl_context *ctx, bool add)
+{
+    const struct pvrec_switch *sw = get_switch(ctx, ctx->argv[1]);
+    struct sset hosts = SSET_INITIALIZER(&hosts);
+
+    if (!sw || (add && !settings_check_name(ctx, "a bridge", sw->name))) {
+        return;
+    }
+    sset_add_array(&hosts, sw->hosts, sw->n_hosts);
+    for (int i = 2; i < ctx->argc && !ctx->error; i++) {
+        const char *host = ctx->argv[i];
+
+        if (!add) {
+            if (!sset_find_and_delete(&hosts, host)
+                && !has_flag(ctx, "--if-exists")) {
+                ctl_error(ctx, "switch %s has no host %s; \"definition-list "
+                          "%s\" shows its hosts", sw->name, host, sw->name);
+            }
+        } else if (settings_check_name(ctx, "a host", host)
+                   && !sset_add(&hosts, host)
+                   && !has_flag(ctx, "--may-exist")) {
+            ctl_error(ctx, "switch %s has host %s already; --may-exist "
+                      "accepts that", sw->name, host);
+        } else {
+            outcome_expect(sw->name, "host", host, host);
+        }
+    }
+    const char **names = sset_array(&hosts);
+
+    pvrec_switch_verify_hosts(sw);
+    pvrec_switch_set_hosts(sw, names, sset_count(&hosts));
+    free((void *) names);
+    sset_destroy(&hosts);
+}
+
+static void
+cmd_switch_add_host(struct ctl_context *ctx)
+{
+    change_hosts(ctx, true);
+}
+
+static void
+cmd_switch_del_host(struct ctl_context *ctx)
+{
+    change_hosts(ctx, false);
+}
+
+/* Deletes the port groups and uplink definitions of the switch 'name'. */
+void
+define_delete_switch(struct ctl_context *ctx, const char *name)
+{
+    const struct pvrec_uplink_definition *uplink;
+    const struct pvrec_port_group *group;
+
+    PVREC_PORT_GROUP_FOR_EACH_SAFE (group, ctx->idl) {
+        if (!strcmp(group->switch_, name)) {
+            pvrec_port_group_delete(group);
+        }
+    }
+    PVREC_UPLINK_DEFINITION_FOR_EACH_SAFE (uplink, ctx->idl) {
+        if (!strcmp(uplink->switch_, name)) {
+            pvrec_uplink_definition_delete(uplink);
+        }
+    }
+}
+
+/* --- Port groups --- */
+
+/* Applies 's' to 'group'.  Sets ctx->error on a mistake. */
+void
+define_set_group(struct ctl_context *ctx, const struct pvrec_port_group *group,
+                 const struct settings *s)
+{
+    struct smap options;
+
+    if (s->host || s->group) {
+        ctl_error(ctx, "port group %s: %s is a setting of a port; give it to "
+                  "the group's ports", group->name,
+                  s->host ? "host" : "portgroup");
+    }
+    if (s->vlan >= 0) {
+        pvrec_port_group_set_vlan(group, s->vlan);
+    }
+    if (s->has_peers) {
+        const char **peers = sset_array(&s->peers);
+
+        pvrec_port_group_set_allowed_peers(group, peers,
+                                           sset_count(&s->peers));
+        free((void *) peers);
+    }
+    merge_options(&options, &group->options, &s->options);
+    pvrec_port_group_set_options(group, &options);
+    smap_destroy(&options);
+}
+
+/* Applies the settings from argument 'next' on to 'group'. */
+static void
+set_group(struct ctl_context *ctx, const struct pvrec_port_group *group,
+          int next)
+{
+    struct settings s;
+
+    if (settings_init(&s, ctx, group->switch_, next)) {
+        define_set_group(ctx, group, &s);
+    }
+    settings_uninit(&s);
+}
+
+/* Returns the group that the command's first arguments name, and stores the
+ * index of the next argument.  Returns NULL if there is none, with ctx->error
+ * set unless --if-exists is given. */
+static const struct pvrec_port_group *
+get_group(struct ctl_context *ctx, int *nextp)
+{
+    const char *switch_, *name;
+
+    *nextp = define_parse_target(ctx, &switch_, &name);
+    if (!*nextp || !define_check_schema(ctx)) {
+        return NULL;
+    }
+    const struct pvrec_port_group *group = pvctl_group_find(switch_, name);
+
+    if (!group && !has_flag(ctx, "--if-exists")
+        && pvctl_check_switch(ctx, switch_)) {
+        ctl_error(ctx, "switch %s has no port group %s; \"portgroup-list\" "
+                  "shows those that it has", switch_, name);
+    }
+    return group;
+}
+
+static void
+cmd_portgroup_add(struct ctl_context *ctx)
+{
+    const char *switch_, *name;
+    int next = define_parse_target(ctx, &switch_, &name);
+
+    if (!next || !get_switch(ctx, switch_)
+        || !settings_check_name(ctx, "a port group", name)) {
+        return;
+    }
+    const struct pvrec_port_group *group = pvctl_group_find(switch_, name);
+
+    if (!group) {
+        group = pvrec_port_group_insert(ctx->txn);
+        pvrec_port_group_set_switch_(group, switch_);
+        pvrec_port_group_set_name(group, name);
+    } else if (!has_flag(ctx, "--may-exist")) {
+        ctl_error(ctx, "switch %s has a port group %s already; "
+                  "\"portgroup-set\" changes it", switch_, name);
+        return;
+    }
+    set_group(ctx, group, next);
+}
+
+static void
+cmd_portgroup_set(struct ctl_context *ctx)
+{
+    int next;
+    const struct pvrec_port_group *group = get_group(ctx, &next);
+
+    if (group && check_more(ctx, next, "KEY=VALUE")) {
+        set_group(ctx, group, next);
+    }
+}
+
+/* Removes 'key' from 'options' of 'row', the object 'name'.  Sets ctx->error
+ * if it is not there. */
+static void
+unset_option(struct ctl_context *ctx, const struct ovsdb_idl_row *row,
+             const char *name, struct smap *options, const char *key)
+{
+    bool removed = !strcmp(key, "dhcp") && dhcp_setting_remove(row);
+
+    if (!removed && !smap_get(options, key) && !has_flag(ctx, "--if-exists")) {
+        ctl_error(ctx, "%s has no setting %s of its own; \"definition-list\" "
+                  "shows those that it has", name, key);
+    }
+    smap_remove(options, key);
+}
+
+static void
+cmd_portgroup_unset(struct ctl_context *ctx)
+{
+    int next;
+    const struct pvrec_port_group *group = get_group(ctx, &next);
+    struct smap options;
+
+    if (!group || !check_more(ctx, next, "KEY")) {
+        return;
+    }
+    smap_clone(&options, &group->options);
+    for (int i = next; i < ctx->argc && !ctx->error; i++) {
+        char *key = settings_normalize_key(ctx->argv[i]);
+
+        if (!strcmp(key, "vlan")) {
+            pvrec_port_group_set_vlan(group, 0);
+        } else if (!strcmp(key, "peers")) {
+            ctl_error(ctx, "port group %s: without peers its ports reach "
+                      "everybody; set peers=everybody or peers=nobody",
+                      group->name);
+        } else {
+            unset_option(ctx, &group->header_, group->name, &options, key);
+        }
+        free(key);
+    }
+    pvrec_port_group_set_options(group, &options);
+    smap_destroy(&options);
+}
+
+static void
+cmd_portgroup_del(struct ctl_context *ctx)
+{
+    int next;
+    const struct pvrec_port_group *group = get_group(ctx, &next);
+    const struct pvrec_port *port;
+
+    if (!group) {
+        return;
+    }
+    if (next < ctx->argc) {
+        ctl_error(ctx, "%s: portgroup-del takes one group", ctx->argv[next]);
+        return;
+    }
+    PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
+        if (outcome_port_is_in(port, group)) {
+            ctl_error(ctx, "port group %s has ports, such as %s; delete them, "
+                      "or give them another group (port-set %s %s "
+                      "portgroup=GROUP)", group->name, port->name,
+                      port->switch_, port->name);
+            return;
+        }
+    }
+    pvrec_port_group_verify_generation(group);
+    pvrec_port_group_delete(group);
+}
+
+/* --- Ports --- */
+
+/* Applies the options and peers of 's' to 'port'. */
+static void
+set_port_options(struct ctl_context *ctx, const struct pvrec_port *port,
+                 const struct settings *s)
+{
+    struct smap options;
+
+    merge_options(&options, &port->options, &s->options);
+    if (s->has_peers) {
+        const char **peers = sset_array(&s->peers);
+
+        pvrec_port_set_allowed_peers(port, peers, sset_count(&s->peers));
+        free((void *) peers);
+        inherit_forget(port, "peers");
+    }
+    if (!smap_equal(&options, &port->options) && define_check_schema(ctx)) {
+        pvrec_port_verify_options(port);
+        pvrec_port_set_options(port, &options);
+    }
+    smap_destroy(&options);
+}
+
+/* Applies 's' to 'port'.  Sets ctx->error on a mistake. */
+void
+define_set_port(struct ctl_context *ctx, const struct pvrec_port *port,
+                const struct settings *s)
+{
+    pvctl_take_over_port(port);
+    if (s->vlan >= 0) {
+        pvrec_port_set_vlan(port, &s->vlan, 1);
+        inherit_forget(port, "vlan");
+    }
+    if (s->host) {
+        port_hosts_set(ctx, port, s->host);
+        if (ctx->error) {
+            return;
+        }
+    }
+    set_port_options(ctx, port, s);
+    if (s->group && !ctx->error && define_check_schema(ctx)) {
+        pvrec_port_set_port_group(port, s->group);
+    }
+}
+
+/* Applies the settings from argument 'next' on to 'port'. */
+static void
+set_port(struct ctl_context *ctx, const struct pvrec_port *port, int next)
+{
+    struct settings s;
+
+    if (settings_init(&s, ctx, port->switch_, next)) {
+        define_set_port(ctx, port, &s);
+    }
+    settings_uninit(&s);
+}
+
+/* Returns a new port, or NULL with ctx->error set. */
+const struct pvrec_port *
+define_insert_port(struct ctl_context *ctx, const char *switch_,
+                   const char *name)
+{
+    ctx->error = port_name_check(name);
+    if (ctx->error) {
+        return NULL;
+    }
+    const struct pvrec_port *port = pvrec_port_insert(ctx->txn);
+
+    pvrec_port_set_switch_(port, switch_);
+    pvrec_port_set_name(port, name);
+
+    /* A number that no port has, and that nobody can guess. */
+    pvrec_port_set_namespace_(port, (int64_t) (random_uint64() | 1));
+    return port;
+}
+
+static void
+cmd_port_add(struct ctl_context *ctx)
+{
+    const char *switch_, *name;
+    int next = define_parse_target(ctx, &switch_, &name);
+
+    if (!next || !pvctl_check_switch(ctx, switch_)) {
+        return;
+    }
+    const struct pvrec_port *port = pvctl_port_find(switch_, name);
+
+    if (!port) {
+        port = define_insert_port(ctx, switch_, name);
+        if (!port) {
+            return;
+        }
+    } else if (!port->created_by[0] && !has_flag(ctx, "--may-exist")) {
+        ctl_error(ctx, "switch %s has a port %s already", switch_, name);
+        return;
+    }
+    set_port(ctx, port, next);
+}
+
+/* As get_group(), for a port. */
+static const struct pvrec_port *
+get_port(struct ctl_context *ctx, int *nextp)
+{
+    const char *switch_, *name;
+
+    *nextp = define_parse_target(ctx, &switch_, &name);
+    if (!*nextp) {
+        return NULL;
+    }
+    const struct pvrec_port *port = pvctl_port_find(switch_, name);
+
+    if (!port && !has_flag(ctx, "--if-exists")
+        && pvctl_check_switch(ctx, switch_)) {
+        ctl_error(ctx, "switch %s has no port %s; \"port-list %s\" shows what "
+                  "it has", switch_, name, switch_);
+    }
+    return port;
+}
+
+static void
+cmd_port_set(struct ctl_context *ctx)
+{
+    int next;
+    const struct pvrec_port *port = get_port(ctx, &next);
+
+    if (port && check_more(ctx, next, "KEY=VALUE")) {
+        set_port(ctx, port, next);
+    }
+}
+
+/* Removes the setting 'key' from 'port', whose options are in 'options'. */
+static void
+unset_port(struct ctl_context *ctx, const struct pvrec_port *port,
+           struct smap *options, const char *key)
+{
+    if (!strcmp(key, "vlan")) {
+        pvrec_port_set_vlan(port, NULL, 0);
+    } else if (!strcmp(key, "host")) {
+        port_hosts_clear(port);
+    } else if (!strcmp(key, "portgroup")) {
+        if (port->n_allowed_peers && !inherit_owns_peers(port)) {
+            ctl_error(ctx, "port %s would lose its group's peers and reach "
+                      "everybody; give it its own first (port-set %s %s "
+                      "peers=...)", port->name, port->switch_, port->name);
+        } else if (port->port_group) {
+            pvrec_port_set_port_group(port, NULL);
+        }
+    } else if (!strcmp(key, "peers")) {
+        if (!port->port_group) {
+            ctl_error(ctx, "port %s has no group to take peers from; set "
+                      "peers=everybody or peers=nobody", port->name);
+        }
+        pvrec_port_set_allowed_peers(port, NULL, 0);
+    } else {
+        unset_option(ctx, &port->header_, port->name, options, key);
+    }
+}
+
+static void
+cmd_port_unset(struct ctl_context *ctx)
+{
+    int next;
+    const struct pvrec_port *port = get_port(ctx, &next);
+    struct smap options;
+
+    if (!port || !check_more(ctx, next, "KEY")) {
+        return;
+    }
+    pvctl_take_over_port(port);
+    smap_clone(&options, &port->options);
+    for (int i = next; i < ctx->argc && !ctx->error; i++) {
+        char *key = settings_normalize_key(ctx->argv[i]);
+
+        unset_port(ctx, port, &options, key);
+        free(key);
+    }
+    if (!smap_equal(&options, &port->options)) {
+        pvrec_port_verify_options(port);
+        pvrec_port_set_options(port, &options);
+    }
+    smap_destroy(&options);
+}
+
+/* --- Uplinks --- */
+
+/* Returns the malloc()ed name of the uplink with 'options', and removes the
+ * key "name" from them.  Returns NULL, with ctx->error set, on a mistake. */
+static char *
+take_uplink_name(struct ctl_context *ctx, struct smap *options)
+{
+    char *name = nullable_xstrdup(smap_get(options, "name"));
+    struct uplink_options parsed;
+
+    smap_remove(options, "name");
+    ctx->error = roce_options_check_definition("uplink-add", options);
+    if (ctx->error || (name && !settings_check_name(ctx, "an uplink", name))) {
+        free(name);
+        return NULL;
+    }
+    if (roce_options_are_defined(options)) {
+        smap_replace(options, "type", ROCE_TYPE);
+        return name ? name : xasprintf("%s-" ROCE_TYPE, ctx->argv[1]);
+    }
+    smap_remove(options, "type");       /* Older agents refuse the key. */
+    if (name) {
+        return name;
+    }
+    free(uplink_options_parse("", options, &parsed));
+    return parsed.port == 1 ? xstrdup(parsed.device)
+                            : xasprintf("%s-%u", parsed.device, parsed.port);
+}
+
+static void
+add_uplink(struct ctl_context *ctx, const char *name,
+           const struct smap *options)
+{
+    const char *switch_ = ctx->argv[1];
+    const char *host = ctx->argv[2];
+    const struct pvrec_uplink_definition *row
+        = pvctl_uplink_definition_find(host, name);
+
+    if (!row) {
+        row = pvrec_uplink_definition_insert(ctx->txn);
+        pvrec_uplink_definition_set_switch_(row, switch_);
+        pvrec_uplink_definition_set_host(row, host);
+        pvrec_uplink_definition_set_name(row, name);
+    } else if (!has_flag(ctx, "--may-exist")
+               || strcmp(row->switch_, switch_) != 0) {
+        ctl_error(ctx, "host %s has an uplink %s already, on switch %s; "
+                  "\"uplink-del\" removes it", host, name, row->switch_);
+        return;
+    }
+    pvrec_uplink_definition_set_options(row, options);
+}
+
+/* Adds the argument DEVICE of uplink-add to 'options'.  Returns false if they
+ * have it already. */
+static bool
+add_device(struct smap *options, const char *device)
+{
+    bool is_roce = value_is_word(device, "type=" ROCE_TYPE)
+                   || (value_is_word(device, ROCE_TYPE)
+                       && !smap_get(options, "type"));
+
+    return is_roce ? smap_add_once(options, "type", ROCE_TYPE)
+                   : smap_add_once(options, "device", device);
+}
+
+static void
+cmd_uplink_add(struct ctl_context *ctx)
+{
+    const struct pvrec_switch *sw = get_switch(ctx, ctx->argv[1]);
+    const char *host = ctx->argv[2];
+    struct settings s;
+
+    if (!sw) {
+        return;
+    }
+    if (!pvctl_is_member(sw, host)) {
+        ctl_error(ctx, "switch %s has no host %s; \"switch-add-host %s %s\" "
+                  "adds it", sw->name, host, sw->name, host);
+        return;
+    }
+    if (settings_init(&s, ctx, sw->name, 4)
+        && (!settings_are_options(&s)
+            || !add_device(&s.options, ctx->argv[3]))) {
+        ctl_error(ctx, "uplink-add: the settings of an uplink are name, "
+                  UPLINK_OPTION_NAMES);
+    }
+    char *name = ctx->error ? NULL : take_uplink_name(ctx, &s.options);
+    if (name) {
+        add_uplink(ctx, name, &s.options);
+    }
+    free(name);
+    settings_uninit(&s);
+}
+
+static void
+cmd_uplink_del(struct ctl_context *ctx)
+{
+    const struct pvrec_uplink_definition *row
+        = pvctl_uplink_definition_find(ctx->argv[2], ctx->argv[3]);
+
+    if (!define_check_schema(ctx)) {
+        return;
+    }
+    if (row && !strcmp(row->switch_, ctx->argv[1])) {
+        pvrec_uplink_definition_delete(row);
+    } else if (!has_flag(ctx, "--if-exists")) {
+        ctl_error(ctx, "switch %s defines no uplink %s on host %s; "
+                  "\"definition-list\" shows those that it does",
+                  ctx->argv[1], ctx->argv[3], ctx->argv[2]);
+    }
+}
+
+const struct ctl_command_syntax define_commands[] = {
+    { "switch-add-host", 2, INT_MAX, "SWITCH HOST...", pre_define,
+      cmd_switch_add_host, NULL, "--may-exist", RW },
+    { "switch-del-host", 2, INT_MAX, "SWITCH HOST...", pre_define,
+      cmd_switch_del_host, NULL, "--if-exists", RW },
+    { "portgroup-add", 1, INT_MAX, "SWITCH GROUP [SETTING]...", pre_define,
+      cmd_portgroup_add, NULL, "--may-exist", RW },
+    { "portgroup-set", 2, INT_MAX, "SWITCH GROUP SETTING...", pre_define,
+      cmd_portgroup_set, NULL, "--if-exists", RW },
+    { "portgroup-unset", 2, INT_MAX, "SWITCH GROUP KEY...", pre_define,
+      cmd_portgroup_unset, NULL, "--if-exists", RW },
+    { "portgroup-del", 1, 2, "SWITCH GROUP", pre_define, cmd_portgroup_del,
+      NULL, "--if-exists", RW },
+    { "port-add", 1, INT_MAX, "SWITCH PORT [SETTING]...", pre_define,
+      cmd_port_add, NULL, "--may-exist", RW },
+    { "port-set", 2, INT_MAX, "SWITCH PORT SETTING...", pre_define,
+      cmd_port_set, NULL, "--if-exists", RW },
+    { "port-unset", 2, INT_MAX, "SWITCH PORT KEY...", pre_define,
+      cmd_port_unset, NULL, "--if-exists", RW },
+    { "uplink-add", 3, INT_MAX, "SWITCH HOST DEVICE [OPTION]...", pre_define,
+      cmd_uplink_add, NULL, "--may-exist", RW },
+    { "uplink-del", 3, 3, "SWITCH HOST UPLINK", pre_define, cmd_uplink_del,
+      NULL, "--if-exists", RW },
+    { NULL, 0, 0, NULL, NULL, NULL, NULL, NULL, RO },
+};

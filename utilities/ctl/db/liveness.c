@@ -1,0 +1,335 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "ctl/db/liveness.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/heartbeat.h"
+#include "ctl/base/probe.h"
+#include "ctl/db/pvctl.h"
+#include "openvswitch/poll-loop.h"
+#include "openvswitch/shash.h"
+#include "sset.h"
+#include "timeval.h"
+#include "util.h"
+
+/* What this process has found out by asking a host. */
+struct question {
+    int64_t alive_at;           /* The host's heartbeat before the question. */
+    long long int at;           /* time_msec() of the question. */
+    bool answered;              /* By the host's agent. */
+};
+
+static struct shash questions = SHASH_INITIALIZER(&questions);  /* By host. */
+
+/* From the reports that are not void. */
+static struct sset reported_dead = SSET_INITIALIZER(&reported_dead);
+static struct shash reported_late = SHASH_INITIALIZER(&reported_late);
+                                /* By host, an int64_t: the age in ms. */
+
+/* Returns the age of the heartbeat in 'row' by this machine's clock. */
+static int64_t
+get_apparent_age(const struct pvrec_host_private *row)
+{
+    return time_wall_msec() - MAX(row->alive_at, 0);
+}
+
+/* Rows that were written by hand have no agent that could answer. */
+static bool
+has_agent(const char *name)
+{
+    const struct pvrec_host *host = pvctl_host_find(name);
+
+    return host && host->instance[0];
+}
+
+/* Returns the last question to 'name' unless it is too old to tell. */
+static const struct question *
+find_question(const char *name)
+{
+    const struct question *q = shash_find_data(&questions, name);
+
+    return q && time_msec() - q->at < HEARTBEAT_DEAD_MS ? q : NULL;
+}
+
+static bool
+is_in_doubt(const struct pvrec_host_private *row)
+{
+    return (llabs(get_apparent_age(row)) >= HEARTBEAT_DEAD_MS
+            || sset_contains(&reported_dead, row->host)
+            || row->cfg == HEARTBEAT_UNANSWERED);
+}
+
+static bool
+must_ask(const struct pvrec_host_private *row)
+{
+    return (is_in_doubt(row) && has_agent(row->host)
+            && !find_question(row->host) && row->cfg != HEARTBEAT_UNANSWERED
+            && !(sset_contains(&reported_dead, row->host)
+                 && get_apparent_age(row) >= HEARTBEAT_DEAD_MS));
+}
+
+/* Returns the age of the last sign of life if the host is alive by the rules 1
+ * and 2, otherwise -1.  A host that has come into doubt since liveness_ask()
+ * stays alive until it is asked. */
+static int64_t
+get_own_age(const struct pvrec_host_private *row)
+{
+    const struct question *q = find_question(row->host);
+
+    if (q
+        && (q->answered || (row->alive_at != q->alive_at && row->cfg >= 0))) {
+        return time_msec() - q->at;
+    }
+    return (is_in_doubt(row) && !must_ask(row) ? -1
+            : MIN(MAX(get_apparent_age(row), 0), HEARTBEAT_DEAD_MS - 1));
+}
+
+/* If 'node' is a report of the kind 'prefix' that is not void, returns the row
+ * that it is about and stores the rest of its value in '*restp'. */
+static const struct pvrec_host_private *
+parse_report(const struct smap_node *node, const char *prefix, char **restp)
+{
+    const struct pvrec_host_private *row
+        = (strncmp(node->key, prefix, strlen(prefix)) ? NULL
+           : pvctl_host_private_find(node->key + strlen(prefix)));
+
+    return (row && strtoll(node->value, restp, 10) == row->alive_at ? row
+            : NULL);
+}
+
+static void
+read_late_reports(const struct pvrec_host *witness)
+{
+    const struct smap_node *node;
+
+    SMAP_FOR_EACH (node, &witness->features) {
+        char *rest;
+        const struct pvrec_host_private *row
+            = parse_report(node, HEARTBEAT_LATE, &rest);
+
+        if (row && !sset_contains(&reported_dead, row->host)) {
+            long long int seconds = strtoll(rest, NULL, 10);
+            int64_t age = MIN(MAX(seconds, 0), HEARTBEAT_DEAD_MS / 1000 - 1)
+                          * 1000;
+
+            free(shash_replace(&reported_late, row->host,
+                               xmemdup(&age, sizeof age)));
+        }
+    }
+}
+
+/* Takes in what witnesses report now. */
+static void
+read_reports(const struct ovsdb_idl *idl)
+{
+    const struct pvrec_host_private *row;
+    const struct pvrec_host *witness;
+    const struct smap_node *node;
+    char *rest;
+
+    sset_clear(&reported_dead);
+    shash_clear_free_data(&reported_late);
+    PVREC_HOST_FOR_EACH (witness, idl) {
+        SMAP_FOR_EACH (node, &witness->features) {
+            row = parse_report(node, HEARTBEAT_DEAD, &rest);
+            if (row) {
+                sset_add(&reported_dead, row->host);
+            }
+        }
+    }
+    PVREC_HOST_FOR_EACH (witness, idl) {
+        row = pvctl_host_private_find(witness->name);
+        if (row && get_own_age(row) >= 0) {
+            read_late_reports(witness);
+        }
+    }
+}
+
+/* Asking. */
+
+/* Waits for news from the database.  Returns false at 'deadline', or if the
+ * connection is gone. */
+static bool
+wait_for_news(struct ovsdb_idl *idl, long long int deadline)
+{
+    if (time_msec() >= deadline || !ovsdb_idl_is_alive(idl)) {
+        return false;
+    }
+    ovsdb_idl_wait(idl);
+    poll_timer_wait_until(deadline);
+    poll_block();
+    ovsdb_idl_run(idl);
+    return true;
+}
+
+/* Writes 'cfg' into the rows of 'hosts'.  Returns true if that was stored. */
+static bool
+write_cfg(struct ovsdb_idl *idl, const struct sset *hosts, int64_t cfg,
+          long long int deadline)
+{
+    struct ovsdb_idl_txn *txn = ovsdb_idl_txn_create(idl);
+    enum ovsdb_idl_txn_status status;
+    const char *name;
+
+    ovsdb_idl_txn_add_comment(txn, "pvrdma-ctl: are these hosts alive?");
+    SSET_FOR_EACH (name, hosts) {
+        const struct pvrec_host_private *row = pvctl_host_private_find(name);
+
+        if (row && cfg == HEARTBEAT_UNANSWERED) {
+            /* The answer may be under way. */
+            pvrec_host_private_verify_alive_at(row);
+            pvrec_host_private_verify_cfg(row);
+        }
+        if (row) {
+            pvrec_host_private_set_cfg(row, cfg);
+        }
+    }
+    do {
+        status = ovsdb_idl_txn_commit(txn);
+    } while (status == TXN_INCOMPLETE && wait_for_news(idl, deadline));
+    ovsdb_idl_txn_destroy(txn);
+    return status == TXN_SUCCESS || status == TXN_UNCHANGED;
+}
+
+static void
+note_answer(const char *name)
+{
+    struct question *q = shash_find_data(&questions, name);
+
+    q->answered = true;
+}
+
+/* Removes from 'silent' each host that answers its question by 'deadline'. */
+static void
+collect_answers(struct ovsdb_idl *idl, struct sset *silent,
+                long long int deadline)
+{
+    const char *name;
+
+    do {
+        SSET_FOR_EACH_SAFE (name, silent) {
+            const struct pvrec_host_private *row
+                = pvctl_host_private_find(name);
+
+            if (!row || row->cfg >= 0) {
+                note_answer(name);
+                sset_delete(silent, SSET_NODE_FROM_NAME(name));
+            }
+        }
+    } while (!sset_is_empty(silent) && wait_for_news(idl, deadline));
+}
+
+/* Asks 'hosts' at their agents' control ports. */
+static void
+ask_directly(const struct sset *hosts, int timeout_ms)
+{
+    const char **names = sset_array(hosts);
+    size_t n = sset_count(hosts);
+    struct probe *probes = xcalloc(n, sizeof *probes);
+
+    for (size_t i = 0; i < n; i++) {
+        const struct pvrec_host *host = pvctl_host_find(names[i]);
+
+        if (host) {
+            probe_start_agent(&probes[i], host->encap_ip, host->encap_port);
+        }
+    }
+    probe_run(probes, n, timeout_ms);
+    for (size_t i = 0; i < n; i++) {
+        if (!strcmp(probe_get_string(probes[i].result, "host"), names[i])) {
+            note_answer(names[i]);
+        }
+        probe_uninit(&probes[i]);
+    }
+    free(probes);
+    free((void *) names);
+}
+
+/* Asks the hosts that are in doubt, and waits for at most 'timeout_ms' for
+ * their answers.  Does nothing if no command has asked for Host_Private. */
+void
+liveness_ask(struct ovsdb_idl *idl, int timeout_ms)
+{
+    struct sset silent = SSET_INITIALIZER(&silent);
+    const struct pvrec_host_private *row;
+
+    if (!pvctl_indexes.host_private) {
+        return;
+    }
+    read_reports(idl);
+    PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
+        if (must_ask(row)) {
+            const struct question q = { row->alive_at, time_msec(), false };
+
+            free(shash_replace(&questions, row->host, xmemdup(&q, sizeof q)));
+            sset_add(&silent, row->host);
+        }
+    }
+    if (sset_is_empty(&silent)) {
+        /* The usual case. */
+    } else if (write_cfg(idl, &silent, HEARTBEAT_ASKED,
+                         time_msec() + timeout_ms)) {
+        collect_answers(idl, &silent, time_msec() + timeout_ms);
+        if (!sset_is_empty(&silent) && timeout_ms >= LIVENESS_ANSWER_MS
+            && ovsdb_idl_is_connected(idl)
+            && !write_cfg(idl, &silent, HEARTBEAT_UNANSWERED,
+                          time_msec() + timeout_ms)) {
+            collect_answers(idl, &silent, 0);
+        }
+    } else {
+        ask_directly(&silent, timeout_ms);
+    }
+    read_reports(idl);
+    sset_destroy(&silent);
+}
+
+/* Verdicts. */
+
+/* Returns the age of the last sign of life of 'host', or -1 if it never gave
+ * one.  It is HEARTBEAT_DEAD_MS or more if and only if the host is dead. */
+int64_t
+liveness_get_age_ms(const char *host)
+{
+    const struct pvrec_host_private *row = pvctl_host_private_find(host);
+
+    if (!row) {
+        return -1;
+    }
+    if (!has_agent(host)) {
+        return MAX(get_apparent_age(row), 0);
+    }
+
+    const int64_t *late = shash_find_data(&reported_late, host);
+    int64_t age = get_own_age(row);
+
+    return (age >= 0 ? age
+            : late ? *late : MAX(get_apparent_age(row), HEARTBEAT_DEAD_MS));
+}
+
+/* Returns how far at least the clock of 'host' is ahead of this machine's, or
+ * if negative behind, as far as its heartbeat shows. */
+int64_t
+liveness_get_skew_ms(const char *host)
+{
+    const struct pvrec_host_private *row = pvctl_host_private_find(host);
+    const struct question *q = find_question(host);
+    int64_t age = row ? get_apparent_age(row) : 0;
+
+    if (age <= 0) {
+        return -age;
+    }
+    if (!q || !q->answered) {
+        return 0;
+    }
+
+    /* Agents up to 0.3.0 answer without a new heartbeat. */
+    int64_t max_age = (time_msec() - q->at
+                       + (row->alive_at == q->alive_at ? HEARTBEAT_MS * 6 / 5
+                          : 0));
+    return MIN(max_age - age, 0);
+}

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef CTL_DB_LIVENESS_H
+#define CTL_DB_LIVENESS_H 1
+
+/* Whether hosts are alive.
+ * ========================
+ *
+ * The age of a heartbeat by this machine's clock may be wrong by any amount,
+ * so it only selects the hosts that are asked (common/heartbeat.h):
+ *
+ *   1. A host is in doubt if its heartbeat seems HEARTBEAT_DEAD_MS old or as
+ *      far in the future, or if a witness reports it dead, or if an earlier
+ *      question is unanswered.  Any other host is alive.
+ *   2. A host in doubt is asked, and is alive if its agent answers.  A caller
+ *      that may not write the question connects to the agent's control port.
+ *   3. A host that does not answer is alive if a living witness has seen its
+ *      last heartbeat and none reports it dead.  Its agent may be restarting.
+ *   4. Otherwise it is dead.
+ *
+ * A host is not asked again while a question is unanswered, nor if a witness
+ * and this machine's clock agree that it is dead.
+ *
+ * Place: pvrdma-ctl.c and the doctor call liveness_ask() outside transactions,
+ * before they use the verdicts.
+ *
+ * Trust: any host can write reports.  A false one causes a question, or keeps
+ * a silent host alive until an honest witness reports it. */
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* How long an agent may take to answer. */
+#define LIVENESS_ANSWER_MS 5000
+
+struct ovsdb_idl;
+
+void liveness_ask(struct ovsdb_idl *, int timeout_ms);
+
+int64_t liveness_get_age_ms(const char *host);
+int64_t liveness_get_skew_ms(const char *host);
+
+#endif /* ctl/db/liveness.h */

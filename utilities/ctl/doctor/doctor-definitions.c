@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* The doctor's check of the central definitions. */
+
+#include <config.h>
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "ctl/db/liveness.h"
+#include "ctl/db/pvctl.h"
+#include "ctl/definitions/bare-names.h"
+#include "ctl/definitions/outcome.h"
+#include "ctl/doctor/doctor.h"
+#include "openvswitch/poll-loop.h"
+#include "sset.h"
+#include "timeval.h"
+#include "util.h"
+
+struct review {
+    struct ctl_context ctx;     /* For outcome.c. */
+    struct doctor *doctor;
+    size_t n_seen;              /* Definitions that concern the check. */
+    size_t n_wrong;             /* Those of them that were reported. */
+};
+
+static bool
+is_asked_for(const struct doctor *doctor, const struct pvrec_switch *sw,
+             const char *kind, const char *name)
+{
+    return !doctor->port
+           || (!strcmp(kind, "port") && !strcmp(name, doctor->port)
+               && (!doctor->bridge || !strcmp(doctor->bridge, sw->name)));
+}
+
+static void
+check_outcome(struct ctl_context *ctx, const struct pvrec_switch *sw,
+              struct outcome *o)
+{
+    struct review *r = CONTAINER_OF(ctx, struct review, ctx);
+    bool failed = !strcmp(o->state, "failed");
+
+    /* check_hosts() has the ports whose host was not added. */
+    if (!is_asked_for(r->doctor, sw, o->kind, o->name)
+        || (!strcmp(o->kind, "port") && !pvctl_is_member(sw, o->host))) {
+        return;
+    }
+    r->n_seen++;
+    if (failed || o->note) {
+        doctor_report(r->doctor, DOCTOR_FAIL, "definition", NULL,
+                      "%s %s of switch %s %s: %s", o->kind, o->name, sw->name,
+                      failed ? "is not realised" : "lacks an option",
+                      failed ? ds_cstr(&o->detail) : o->note);
+        r->n_wrong++;
+    }
+}
+
+/* Does 'port' wait for an agent to create it, on a host that will not? */
+static bool
+is_stray(const struct pvrec_switch *sw, const struct pvrec_port *port)
+{
+    if (port->created_by[0] || !port->requested_host
+        || pvctl_is_member(sw, port->requested_host)) {
+        return false;
+    }
+
+    const struct pvrec_port_binding *holder = pvctl_port_holder(port);
+    if (holder) {
+        return smap_get(&holder->options, "defined");
+    }
+    return sw->n_hosts || port->port_group || !smap_is_empty(&port->options);
+}
+
+static void
+check_hosts(struct review *r, const struct pvrec_switch *sw)
+{
+    const struct pvrec_port *port;
+
+    PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
+        if (!strcmp(port->switch_, sw->name) && is_stray(sw, port)
+            && is_asked_for(r->doctor, sw, "port", port->name)) {
+            doctor_report(r->doctor, DOCTOR_FAIL, "definition",
+                          "correct its host with \"pvrdma-ctl port-set\", or "
+                          "add that one with \"switch-add-host\"",
+                          "port %s: host %s was not added to switch %s",
+                          port->name, port->requested_host, sw->name);
+            r->n_wrong++;
+        }
+    }
+}
+
+/* 'row' is that of the port or port group 'name'. */
+static void
+check_bare_names(struct review *r, const struct ovsdb_idl_row *row,
+                 const char *kind, const char *switch_, const char *name)
+{
+    struct sset names;
+    const char *peer;
+
+    bare_names_get(row, &names);
+    SSET_FOR_EACH (peer, &names) {
+        char *remedy = xasprintf("set the peers again, with %s%s or port/%s",
+                                 bare_names_group_prefix(switch_), peer, peer);
+
+        doctor_report(r->doctor, DOCTOR_WARN, "definition", remedy,
+                      "the peer %s of %s %s of switch %s stands for a whole "
+                      "port group%s", peer, kind, name, switch_,
+                      pvctl_port_find(switch_, peer)
+                      ? ", although a port has that name" : "");
+        free(remedy);
+    }
+    sset_destroy(&names);
+}
+
+static void
+check_peers(struct review *r, const struct pvrec_switch *sw)
+{
+    const struct pvrec_port_group *group;
+    const struct pvrec_port *port;
+
+    PVREC_PORT_GROUP_FOR_EACH_BYINDEX (group, pvctl_indexes.group) {
+        if (!strcmp(group->switch_, sw->name) && !r->doctor->port) {
+            check_bare_names(r, &group->header_, "port group", sw->name,
+                             group->name);
+        }
+    }
+    PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
+        if (!strcmp(port->switch_, sw->name)
+            && is_asked_for(r->doctor, sw, "port", port->name)) {
+            check_bare_names(r, &port->header_, "port", sw->name, port->name);
+        }
+    }
+}
+
+static void
+review(struct review *r)
+{
+    const char *host = r->doctor->host;
+    const struct pvrec_switch *sw;
+    bool is_added = false;
+
+    PVREC_SWITCH_FOR_EACH (sw, r->ctx.idl) {
+        outcome_visit(&r->ctx, sw, check_outcome);
+        check_hosts(r, sw);
+        check_peers(r, sw);
+        is_added = is_added || (host && pvctl_is_member(sw, host));
+    }
+    if (r->n_seen && !r->n_wrong) {
+        doctor_report(r->doctor, DOCTOR_OK, "definition", NULL,
+                      "none of %"PRIuSIZE" has failed", r->n_seen);
+    }
+    if (host && !is_added && outcome_hosts_define(r->ctx.idl)) {
+        doctor_report(r->doctor, DOCTOR_WARN, "definition",
+                      "pvrdma-ctl switch-add-host SWITCH HOST",
+                      "host %s was not added to any switch, so it creates no "
+                      "defined port", host);
+    }
+}
+
+/* Checks the definitions of all hosts, or that of the port that was named.
+ * 'server' has just answered. */
+void
+doctor_check_definitions(struct doctor *doctor, const char *server)
+{
+    struct ovsdb_idl *idl = ovsdb_idl_create(server, &pvrec_idl_class, false,
+                                             false);
+    struct review r = { .ctx = { .idl = idl }, .doctor = doctor };
+    long long int deadline = time_msec() + doctor->timeout_ms;
+
+    ovsdb_idl_set_leader_only(idl, false);
+    outcome_pre(&r.ctx);
+    pvctl_pre(&r.ctx, &pvrec_table_port_gid);
+    for (ovsdb_idl_run(idl);
+         !ovsdb_idl_has_ever_connected(idl) && ovsdb_idl_is_alive(idl)
+         && time_msec() < deadline; ovsdb_idl_run(idl)) {
+        ovsdb_idl_wait(idl);
+        poll_timer_wait_until(deadline);
+        poll_block();
+    }
+    if (ovsdb_idl_has_ever_connected(idl)) {
+        liveness_ask(idl, MIN(doctor->timeout_ms, LIVENESS_ANSWER_MS));
+        doctor_read_heartbeats(doctor, idl);
+        review(&r);
+    } else {
+        doctor_report(doctor, DOCTOR_SKIP, "definition",
+                      "give a longer --timeout", "%s did not send them",
+                      server);
+    }
+    ovsdb_idl_destroy(idl);
+}

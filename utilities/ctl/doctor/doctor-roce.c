@@ -1,0 +1,265 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* The doctor's checks of path roce. */
+
+#include <config.h>
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/ovs-compat.h"
+#include "ctl/base/probe.h"
+#include "ctl/doctor/doctor.h"
+#include "util.h"
+
+/* A counter is reported if it exceeds this share of the packets. */
+#define TOLERATED_PERCENT 1
+
+/* Checks an uplink of type roce, which the agent shows as 'uplink'. */
+void
+doctor_check_roce_uplink(struct doctor *doctor, const struct json *uplink)
+{
+    const char *name = probe_get_string(uplink, "uplink");
+    const char *reason = probe_get_string(uplink, "reason");
+    const char *error = probe_get_string(uplink, "config_error");
+
+    if (reason[0] || error[0]) {
+        doctor_report(doctor, DOCTOR_FAIL, "uplink", NULL, "%s %s: %s", name,
+                      reason[0] ? "is down"
+                                : "has a setting that is not in force",
+                      reason[0] ? reason : error);
+    } else {
+        doctor_report(doctor, DOCTOR_OK, "uplink", NULL,
+                      "%s is up, for path roce with MTU %lld", name,
+                      probe_get_integer(uplink, "mtu"));
+    }
+}
+
+static void
+check_counters(struct doctor *doctor, const char *name,
+               const struct json *counters)
+{
+    static const struct {
+        const char *counter, *total, *what, *remedy;
+    } faults[] = {
+        { "tap_drops", "rx_packets", "found the tap's queue full",
+          "give pvrdma-vm more processor time, keep less I/O outstanding, or "
+          "raise the uplink's options:queue-length if the kernel allows" },
+        { "retransmits", "tx_packets", "were sent again",
+          "look for drops and for a smaller MTU on the way to the peer" },
+        { "rx_out_of_sequence", "rx_packets", "came after a lost one",
+          "look for drops on the way from the peer" },
+        { "rx_bad_icrc", "rx_packets", "had a wrong ICRC",
+          "see that nothing on the way rewrites IP headers, as NAT does" },
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(faults); i++) {
+        long long int n = probe_get_integer(counters, faults[i].counter);
+        long long int total = probe_get_integer(counters, faults[i].total);
+
+        if (n > total / 100 * TOLERATED_PERCENT) {
+            doctor_report(doctor, DOCTOR_WARN, "roce", faults[i].remedy,
+                          "%s: %lld packets %s", name, n, faults[i].what);
+        }
+    }
+}
+
+/* Reports what the agent and the device have found. */
+static void
+check_findings(struct doctor *doctor, const char *name,
+               const struct json *roce)
+{
+    const struct json *warnings = probe_get(roce, "warnings", JSON_ARRAY);
+    long long int lost_mtu = probe_get_integer(roce, "lost_mtu");
+    const char *refused = probe_get_string(roce, "refused");
+    const struct json *text = NULL;
+
+    for (size_t i = 0; (text = probe_get_element(warnings, i)); i++) {
+        if (text->type == JSON_STRING) {
+            doctor_report(doctor, DOCTOR_WARN, "roce", NULL, "%s: %s", name,
+                          json_string(text));
+        }
+    }
+    if (lost_mtu) {
+        doctor_report(doctor, DOCTOR_WARN, "roce",
+                      "raise the MTU of each switch port and router on the "
+                      "way, or lower that of the guest and its peer",
+                      "%s: short packets pass and long ones do not, so a link "
+                      "seems to have an MTU below %lld", name, lost_mtu);
+    }
+    if (refused[0]) {
+        doctor_report(doctor, DOCTOR_WARN, "roce", NULL,
+                      "%s has refused packets from %s: %s", name, refused,
+                      probe_get_string(roce, "refused_reason"));
+    }
+}
+
+/* Returns the last address of 'port' in one family, or the unspecified one. */
+static const char *
+find_address(const struct json *port, bool v6)
+{
+    static const char mapped[] = "::ffff:";
+    const struct json *gids = probe_get(port, "gids", JSON_ARRAY);
+    const char *found = v6 ? "::" : "0.0.0.0";
+    const struct json *gid = NULL;
+
+    for (size_t i = 0; (gid = probe_get_element(gids, i)); i++) {
+        if (gid->type == JSON_STRING
+            && v6 == (strncmp(json_string(gid), mapped,
+                              strlen(mapped)) != 0)) {
+            found = json_string(gid) + (v6 ? 0 : strlen(mapped));
+        }
+    }
+    return found;
+}
+
+enum { RESOLUTION, PACKET, N_TRACES };
+
+/* Returns the malloc()ed flow of a frame of 'kind' from the tap of 'port' to
+ * its first admitted peer, or back by the OpenFlow port 'nic' unless that is
+ * 0. */
+static char *
+format_flow(const struct json *port, int kind, long int nic)
+{
+    static const char *const fields[2][N_TRACES][3] = {
+        { { "arp,arp_op=1", "arp_spa", "arp_tpa" },
+          { "udp,udp_dst=4791,nw_ttl=64", "nw_src", "nw_dst" } },
+        { { "icmp6,icmpv6_type=135,icmpv6_code=0,nw_ttl=255", "ipv6_src",
+            "nd_target" },
+          { "udp6,udp_dst=4791,nw_ttl=64", "ipv6_src", "ipv6_dst" } },
+    };
+    const struct json *roce = probe_get(port, "roce", JSON_OBJECT);
+    const char *peer = probe_get_string(roce, "first_peer");
+    const char *mac = probe_get_string(port, "mac");
+
+    /* A range from "::" on admits both families. */
+    if (!strcmp(peer, "::")
+        && strcmp(find_address(port, false), "0.0.0.0") != 0) {
+        peer = "0.0.0.0";
+    }
+
+    bool v6 = strchr(peer, ':') != NULL;
+    const char *own = find_address(port, v6);
+    const char *const *f = fields[v6][kind];
+    return nic ? xasprintf("in_port=%ld,dl_dst=%s,%s,%s=%s,%s=%s", nic, mac,
+                           f[0], f[1], peer, f[2], own)
+           : xasprintf("in_port=%s,dl_src=%s,%s%s,%s=%s,%s=%s",
+                       probe_get_string(roce, "tap"), mac,
+                       kind == PACKET ? "" : "dl_dst=ff:ff:ff:ff:ff:ff,", f[0],
+                       f[1], own, f[2], peer);
+}
+
+/* Returns the malloc()ed text of the switch's trace of 'flow', or NULL. */
+static char *
+trace_flow(const struct doctor *doctor, const char *bridge, const char *flow)
+{
+    struct json *args = json_array_create_2(json_string_create(bridge),
+                                            json_string_create(flow));
+    char *params = json_to_string(args, 0);
+    struct probe probe;
+
+    probe_start_appctl(&probe, "ovs-vswitchd", "ofproto/trace", params);
+    probe_run(&probe, 1, doctor->timeout_ms);
+
+    char *text = probe.result && probe.result->type == JSON_STRING
+                 ? xstrdup(json_string(probe.result)) : NULL;
+    probe_uninit(&probe);
+    json_destroy(args);
+    free(params);
+    return text;
+}
+
+/* Returns the OpenFlow port to which the rules in 'trace' send a frame, or 0.
+ * The way back can be traced only if they keep no state and change no tag. */
+static long int
+find_output(const char *trace)
+{
+    static const char action[] = "  output:";
+    const char *found = strstr(trace, action);
+
+    return found && !strstr(trace, "ct(") && !strstr(trace, "learn(")
+           && !strstr(trace, "push_vlan") && !strstr(trace, "tunnel")
+           ? strtol(found + strlen(action), NULL, 10) : 0;
+}
+
+/* Traces the frame that format_flow() makes of 'port', 'kind' and '*nicp', and
+ * stores its find_output() in '*nicp'.  Returns true if it is forwarded. */
+static bool
+check_flow(struct doctor *doctor, const struct json *port, int kind,
+           long int *nicp)
+{
+    const char *bridge = probe_get_string(port, "bridge");
+    const char *name = probe_get_string(port, "port");
+    char *flow = format_flow(port, kind, *nicp);
+    char *trace = trace_flow(doctor, bridge, flow);
+    bool passes = trace && (!strstr(trace, "Datapath actions: drop")
+                            || strstr(trace, "  NORMAL\n"));
+
+    if (passes) {
+        *nicp = find_output(trace);
+    } else if (trace) {
+        char *remedy = xasprintf("add flows for both directions; see "
+                                 "\"ovs-appctl ofproto/trace %s %s\"", bridge,
+                                 flow);
+
+        doctor_report(doctor, DOCTOR_WARN, "roce", remedy, "%s: the OpenFlow "
+                      "rules of bridge %s drop the %s %s its tap", name,
+                      bridge,
+                      kind == PACKET ? "RoCE packets" : "address resolution",
+                      *nicp ? "to" : "from");
+        free(remedy);
+    } else {
+        doctor->no_traces = true;
+        doctor_report(doctor, DOCTOR_SKIP, "roce", NULL,
+                      "%s: ovs-vswitchd does not trace the tap's frames",
+                      name);
+    }
+    free(trace);
+    free(flow);
+    return passes;
+}
+
+/* Asks the switch what its OpenFlow rules do with the frames of a tap. */
+static void
+check_rules(struct doctor *doctor, const struct json *port)
+{
+    bool passes = !doctor->no_traces;
+
+    for (int kind = 0; passes && kind < N_TRACES; kind++) {
+        long int nic = 0;
+
+        passes = check_flow(doctor, port, kind, &nic)
+                 && (!nic || check_flow(doctor, port, kind, &nic));
+    }
+}
+
+/* Checks the tap of the port 'name', which the agent shows as 'port'. */
+void
+doctor_check_tap(struct doctor *doctor, const char *name,
+                 const struct json *port)
+{
+    const struct json *roce = probe_get(port, "roce", JSON_OBJECT);
+    long long int bridge_mtu = probe_get_integer(roce, "bridge_mtu");
+    long long int mtu = probe_get_integer(roce, "mtu");
+    const char *problem = probe_get_string(roce, "problem");
+
+    if (problem[0]) {
+        doctor_report(doctor, DOCTOR_WARN, "roce", NULL, "%s has no tap: %s",
+                      name, problem);
+    } else if (bridge_mtu && bridge_mtu < mtu) {
+        doctor_report(doctor, DOCTOR_FAIL, "roce",
+                      "raise the NIC's MTU, or lower the uplink's options:mtu",
+                      "%s: the uplink has MTU %lld, the bridge's devices at "
+                      "most %lld", name, mtu, bridge_mtu);
+    } else if (roce) {
+        doctor_report(doctor, DOCTOR_OK, "roce", NULL, "%s has tap %s", name,
+                      probe_get_string(roce, "tap"));
+    }
+    if (probe_get_string(roce, "first_peer")[0]) {
+        check_rules(doctor, port);
+    }
+    check_findings(doctor, name, roce);
+    check_counters(doctor, name, probe_get(roce, "counters", JSON_OBJECT));
+}

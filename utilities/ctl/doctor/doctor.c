@@ -1,0 +1,339 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "ctl/doctor/doctor.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/escape.h"
+#include "common/ovs-compat.h"
+#include "ctl/base/probe.h"
+#include "ctl/base/pvctl-options.h"
+#include "dirs.h"
+#include "openvswitch/dynamic-string.h"
+#include "openvswitch/vlog.h"
+#include "timeval.h"
+
+#define N_ROUNDS 4
+#define DEFAULT_TIMEOUT_S 12
+#define GRACE_S 20
+
+#define SELECT(TABLE, WHERE, COLUMNS)                                   \
+    ",{\"op\":\"select\",\"table\":\"" TABLE "\",\"where\":[" WHERE     \
+    "],\"columns\":[" COLUMNS "]}"
+
+static const char config_query[] =
+    "[\"Open_vSwitch\""
+    SELECT("Open_vSwitch", "", "\"external_ids\"")
+    SELECT("SSL", "", "\"private_key\",\"certificate\",\"ca_cert\"")
+    SELECT("Interface", "[\"type\",\"==\",\"pvrdma\"]", "\"name\",\"error\"")
+    "]";
+
+/* The probes of the first round. */
+enum { CONFIG, SWITCH, SHOW, HEALTH, N_LOCAL_PROBES };
+
+/* Reports whether 'daemon' answered 'probe'; 'start' says how to start it. */
+static void
+check_daemon(struct doctor *doctor, const char *daemon,
+             const struct probe *probe, const char *start)
+{
+    int error = probe->error;
+
+    if (!error) {
+        doctor_report(doctor, DOCTOR_OK, daemon, NULL, "answers");
+    } else if (error == EACCES || error == EPERM) {
+        doctor_report(doctor, DOCTOR_SKIP, daemon, "run this command as root",
+                      "its socket in %s is closed to this user", ovs_rundir());
+    } else if (error == ENOENT || error == ECONNREFUSED || error == ESRCH) {
+        doctor_report(doctor, DOCTOR_FAIL, daemon, start,
+                      "does not run in %s", ovs_rundir());
+    } else {
+        doctor_report(doctor, DOCTOR_FAIL, daemon,
+                      "read its log, and restart it if it hangs", "%s",
+                      probe_strerror(probe));
+    }
+}
+
+static void
+check_versions(struct doctor *doctor, const struct probe probes[])
+{
+    const struct json *list = probes[SWITCH].result;
+    const char *version = probe_get_string(doctor->health, "version");
+
+    if (list && list->type == JSON_STRING) {
+        if (!strstr(json_string(list), "pvrdma/show")) {
+            doctor_report(doctor, DOCTOR_OK, "version", NULL,
+                          "this ovs-vswitchd has no port type pvrdma, which "
+                          "ports do not need; see ovs-vswitchd-pvrdma(8)");
+        } else if (!strstr(json_string(list), "pvrdma/metrics")) {
+            doctor_report(doctor, DOCTOR_WARN, "version",
+                          "restart ovs-vswitchd",
+                          "ovs-vswitchd is older than pvrdma-ctl");
+        }
+    }
+    if (version[0] || probes[HEALTH].refusal) {
+        doctor_report(doctor,
+                      strcmp(version, PVRDMA_VERSION) ? DOCTOR_WARN
+                                                      : DOCTOR_OK,
+                      "version", "systemctl restart ovs-pvrdmad",
+                      "ovs-pvrdmad %s, pvrdma-ctl " PVRDMA_VERSION,
+                      version[0] ? version : "of an earlier release");
+    }
+}
+
+/* Returns the value of 'key' in the OVSDB map 'column' of 'row', or "". */
+static const char *
+get_from_map(const struct json *row, const char *column, const char *key)
+{
+    const struct json *pairs
+        = probe_get_element(probe_get(row, column, JSON_ARRAY), 1);
+    const struct json *pair;
+
+    for (size_t i = 0; (pair = probe_get_element(pairs, i)); i++) {
+        const struct json *name = probe_get_element(pair, 0);
+        const struct json *value = probe_get_element(pair, 1);
+
+        if (value && value->type == JSON_STRING && name->type == JSON_STRING
+            && !strcmp(json_string(name), key)) {
+            return json_string(value);
+        }
+    }
+    return "";
+}
+
+static void
+read_config(struct doctor *doctor, const struct probe *probe)
+{
+    const struct json *row = probe_get_element(probe_get_rows(probe, 0), 0);
+    const char *name = get_from_map(row, "external_ids", "system-id");
+    char hostname[HOST_NAME_MAX + 1] = "";
+
+    if (!row) {
+        return;
+    }
+    if (!name[0]) {
+        name = get_from_map(row, "external_ids", "hostname");
+    }
+    if (!name[0] && !gethostname(hostname, sizeof hostname - 1)) {
+        name = hostname;
+    }
+    doctor->host = xstrdup(name);
+    doctor->remote = get_from_map(row, "external_ids", "pvrdma-remote");
+    doctor->encap_ip = get_from_map(row, "external_ids", "pvrdma-encap-ip");
+    doctor->in_pod = get_from_map(row, "external_ids", "kubernetes-node")[0];
+    doctor->ssl = probe_get_element(probe_get_rows(probe, 1), 0);
+    doctor->interfaces = probe_get_rows(probe, 2);
+}
+
+/* Repeats what the agent knows to be wrong with the host. */
+static void
+check_problems(struct doctor *doctor)
+{
+    const struct json *item;
+    bool any = false;
+
+    for (size_t i = 0; (item = probe_get_element(doctor->show, i)); i++) {
+        const char *problem = probe_get_string(item, "problem");
+
+        if (problem[0]) {
+            doctor_report(doctor, DOCTOR_FAIL, "host", NULL, "%s", problem);
+            any = true;
+        }
+    }
+    if (doctor->show && !any) {
+        doctor_report(doctor, DOCTOR_OK, "host", NULL,
+                      "the agent reports no problem");
+    }
+}
+
+/* Runs all checks.  'doctor' borrows from 'probes' afterward. */
+static void
+check_host(struct doctor *doctor, struct probe probes[N_LOCAL_PROBES])
+{
+    char *local = xasprintf("unix:%s/db.sock", ovs_rundir());
+
+    probe_start(&probes[CONFIG], local, "transact", config_query);
+    probe_start_appctl(&probes[SWITCH], "ovs-vswitchd", "list-commands", "[]");
+    probe_start_appctl(&probes[SHOW], "ovs-pvrdmad", "pvrdma/show",
+                       "[\"--format=json\"]");
+    probe_start_appctl(&probes[HEALTH], "ovs-pvrdmad", "pvrdma/health", "[]");
+    probe_run(probes, N_LOCAL_PROBES, doctor->timeout_ms);
+    free(local);
+
+    probe_parse_text(&probes[SHOW], JSON_ARRAY);
+    probe_parse_text(&probes[HEALTH], JSON_OBJECT);
+    doctor->show = probes[SHOW].result;
+    doctor->health = probes[HEALTH].result;
+    read_config(doctor, &probes[CONFIG]);
+    if (doctor->host) {
+        doctor_read_clock(doctor, doctor->host, &probes[HEALTH]);
+    }
+
+    check_daemon(doctor, "ovsdb-server", &probes[CONFIG],
+                 "systemctl start ovsdb-server, or set OVS_RUNDIR");
+    if (!doctor->in_pod) {
+        check_daemon(doctor, "ovs-vswitchd", &probes[SWITCH],
+                     "systemctl start ovs-vswitchd");
+    }
+    check_daemon(doctor, "ovs-pvrdmad", &probes[SHOW],
+                 "systemctl start ovs-pvrdmad");
+    check_versions(doctor, probes);
+    check_problems(doctor);
+    doctor_check_keys(doctor);
+    doctor_check_cluster(doctor);
+    doctor_check_ports(doctor);
+    doctor_check_limits(doctor);
+    if (doctor->has_vm) {
+        doctor_check_shared_ram(doctor);
+    }
+    doctor_check_qemu(doctor);
+}
+
+static bool
+exists_in(const char *dir, const char *name)
+{
+    char *path = xasprintf("%s/%s", dir, name);
+    bool exists = !access(path, F_OK) || errno != ENOENT;
+
+    free(path);
+    return exists;
+}
+
+/* Returns false on a machine without a switch, such as a database server. */
+static bool
+has_switch(void)
+{
+    return (exists_in(ovs_rundir(), "db.sock")
+            || exists_in(ovs_rundir(), "pvrdma")
+            || exists_in(ovs_dbdir(), "conf.db"));
+}
+
+static void
+print_findings(const struct json *findings, bool as_json)
+{
+    struct ds ds = DS_EMPTY_INITIALIZER;
+    const struct json *item;
+
+    if (as_json) {
+        char *text = json_to_string(findings, JSSF_SORT);
+
+        ds_put_format(&ds, "%s\n", text);
+        free(text);
+    }
+    for (size_t i = 0; !as_json && (item = json_array_at(findings, i)); i++) {
+        const char *status = probe_get_string(item, "status");
+        const char *remedy = probe_get_string(item, "remedy");
+
+        ds_put_format(&ds, "%-5s %-13s ",
+                      !strcmp(status, "fail") ? "FAIL" : status,
+                      probe_get_string(item, "check"));
+        escape_format(&ds, "%s%s%s\n", probe_get_string(item, "message"),
+                      remedy[0] ? "; remedy: " : "", remedy);
+    }
+    if (fputs(ds_cstr(&ds), stdout) == EOF || fflush(stdout)) {
+        ctl_fatal("standard output: %s", ovs_strerror(errno));
+    }
+    ds_destroy(&ds);
+}
+
+static void
+set_qemu(struct doctor *doctor, const char *program)
+{
+    if (!program[0] || program[0] == '-') {
+        ctl_fatal("doctor: --qemu names no program; write, for example, "
+                  "--qemu=/usr/bin/qemu-system-x86_64");
+    } else if (doctor->qemu) {
+        ctl_fatal("doctor: --qemu is given twice; run the command once for "
+                  "each QEMU");
+    }
+    doctor->qemu = program;
+}
+
+/* Stores the arguments in 'doctor'.  Returns true for output in JSON. */
+static bool
+parse_arguments(struct doctor *doctor, int argc, char *argv[])
+{
+    enum table_format format = pvctl_options.style.format;
+    unsigned int seconds = pvctl_options.timeout;
+
+    for (int i = 1; i < argc; i++) {
+        char *slash = strchr(argv[i], '/');
+
+        if (!strcasecmp(argv[i], "--format=json")) {
+            format = TF_JSON;
+        } else if (!strcasecmp(argv[i], "--format=text")) {
+            format = TF_TABLE;
+        } else if (!strncmp(argv[i], "--qemu=", strlen("--qemu="))) {
+            set_qemu(doctor, argv[i] + strlen("--qemu="));
+        } else if (!strcmp(argv[i], "--qemu")) {
+            set_qemu(doctor, i + 1 < argc ? argv[++i] : "");
+        } else if (argv[i][0] == '-' || !argv[i][0] || doctor->port) {
+            ctl_fatal("doctor: unexpected argument; usage: pvrdma-ctl "
+                      "[OPTIONS] doctor [--format=json] [--qemu=PROGRAM] "
+                      "[PORT]");
+        } else if (slash) {
+            *slash = '\0';
+            doctor->bridge = argv[i];
+            doctor->port = slash + 1;
+        } else {
+            doctor->port = argv[i];
+        }
+    }
+    if (format == TF_CSV || format == TF_HTML) {
+        ctl_fatal("doctor: the output is text or JSON; use --format=json");
+    }
+    seconds = seconds ? MIN(seconds, 3600) : DEFAULT_TIMEOUT_S;
+    doctor->timeout_ms = (int) seconds * 1000 / N_ROUNDS;
+    return format == TF_JSON;
+}
+
+/* Runs the command in 'argv' and returns the exit status.  'db' is the
+ * database that the user or a local cluster server names, or NULL. */
+int
+doctor_main(int argc, char *argv[], const char *db)
+{
+    struct doctor doctor = { .db = db, .findings = json_array_create_empty() };
+    struct probe probes[N_LOCAL_PROBES] = { { .error = 0 } };
+    bool as_json = parse_arguments(&doctor, argc, argv);
+
+    shash_init(&doctor.clocks);
+    doctor.private_key = pvctl_options.private_key;
+    doctor.certificate = pvctl_options.certificate;
+    doctor.ca_cert = pvctl_options.ca_cert;
+
+    /* The findings repeat what the libraries would log. */
+    vlog_set_levels(NULL, VLF_CONSOLE, VLL_EMER);
+    vlog_set_levels(NULL, VLF_SYSLOG, VLL_OFF);
+
+    /* Resolving a server's name blocks, outside the probes' deadlines. */
+    time_alarm((N_ROUNDS + 1) * doctor.timeout_ms / 1000 + GRACE_S);
+    if (db && !doctor.port && !has_switch()) {
+        doctor_report(&doctor, DOCTOR_SKIP, "host",
+                      "run this command on each host, too",
+                      "this machine has no switch");
+        doctor_check_cluster(&doctor);
+        if (doctor.qemu) {
+            doctor_check_qemu(&doctor);
+        }
+    } else {
+        check_host(&doctor, probes);
+    }
+    doctor_check_server(&doctor);
+    doctor_check_server_keys(&doctor);
+    print_findings(doctor.findings, as_json);
+
+    for (size_t i = 0; i < N_LOCAL_PROBES; i++) {
+        probe_uninit(&probes[i]);
+    }
+    shash_destroy_free_data(&doctor.clocks);
+    json_destroy(doctor.findings);
+    free(doctor.host);
+    return doctor.failed ? EXIT_FAILURE : EXIT_SUCCESS;
+}

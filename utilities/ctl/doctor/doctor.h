@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef CTL_DOCTOR_DOCTOR_H
+#define CTL_DOCTOR_DOCTOR_H 1
+
+/* The command "doctor".
+ * =====================
+ *
+ * Checks what a working port needs and prints a line for each check.  It runs
+ * outside pvrdma-ctl's transaction, because any server may be down.  There are
+ * four rounds of probes, each with a deadline: this host's daemons, the
+ * database servers, the definitions, the other hosts.  QEMU has a deadline of
+ * its own.  A check whose input is missing is skipped.
+ *
+ * Place: main() calls doctor_main().  doctor.c has the arguments, the output
+ * and the daemons; each doctor-SUBJECT.c the checks of one subject.
+ *
+ * Trust: names and messages come from any host, and are escaped on output. */
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "compiler.h"
+#include "openvswitch/shash.h"
+
+struct expiry_chain;
+struct json;
+struct ovsdb_idl;
+struct probe;
+
+enum doctor_status {
+    DOCTOR_OK,
+    DOCTOR_SKIP,                /* Could not be checked. */
+    DOCTOR_WARN,                /* Ports work, but may not for long. */
+    DOCTOR_FAIL,                /* The exit status is 1. */
+};
+
+#define DOCTOR_RENEW_SERVER \
+    "issue a new one and restart the server, or correct the clock"
+
+struct doctor {
+    /* From the command line. */
+    const char *port;           /* The only port to check, or NULL. */
+    const char *bridge;         /* The switch of "SWITCH/PORT", or NULL. */
+    const char *db;             /* For a host that names none, or NULL. */
+    const char *qemu;           /* The program that runs VMs, or NULL. */
+    int timeout_ms;             /* Of one round of probes. */
+
+    /* From the Open_vSwitch database; NULL where it did not answer. */
+    char *host;                 /* This host's name. */
+    const char *remote;         /* external_ids:pvrdma-remote, or "". */
+    const char *encap_ip;       /* external_ids:pvrdma-encap-ip, or "". */
+    const struct json *ssl;     /* The row of table SSL, if there is one. */
+    const struct json *interfaces;      /* Rows of type pvrdma. */
+    bool in_pod;                /* The manifest for Kubernetes runs the agent,
+                                 * and no ovs-vswitchd. */
+
+    /* From the agent; NULL where it did not answer. */
+    const struct json *show;    /* pvrdma/show. */
+    const struct json *health;  /* pvrdma/health. */
+
+    /* The files of the keys that probes use, or NULL. */
+    const char *private_key;
+    const char *certificate;
+    const char *ca_cert;
+
+    /* Results. */
+    int64_t ca_not_after;       /* Of the CA that was reported last, or 0. */
+    int handshakes_ms;          /* Spent on fetching certificates. */
+    bool keys_closed;           /* This user may not read the host's keys. */
+    bool has_vm;                /* A checked port has a VM's device. */
+    bool no_traces;             /* ofproto/trace has failed once. */
+    struct shash clocks;        /* Of doctor-clocks.c, by host. */
+    struct json *findings;      /* An array with an object for each line. */
+    bool failed;                /* A finding has DOCTOR_FAIL. */
+};
+
+int doctor_main(int argc, char *argv[], const char *db);
+
+void doctor_report(struct doctor *, enum doctor_status, const char *check,
+                   const char *remedy, const char *format, ...)
+    OVS_PRINTF_FORMAT(5, 6);
+
+void doctor_check_keys(struct doctor *);
+char *doctor_read_common_name(const char *certificate);
+bool doctor_check_expiry(struct doctor *, const struct expiry_chain *,
+                         const char *owner, const char *remedy);
+void doctor_fetch_expiry(struct doctor *, const char *target,
+                         const struct probe *, struct expiry_chain *);
+void doctor_check_server_keys(struct doctor *);
+void doctor_check_cluster(struct doctor *);
+void doctor_check_definitions(struct doctor *, const char *server);
+void doctor_read_heartbeats(struct doctor *, const struct ovsdb_idl *);
+void doctor_read_clock(struct doctor *, const char *host,
+                       const struct probe *);
+void doctor_check_clocks(struct doctor *);
+void doctor_check_server(struct doctor *);
+void doctor_check_ports(struct doctor *);
+void doctor_check_code(struct doctor *, const char *port, long long int pid);
+void doctor_check_roce_uplink(struct doctor *, const struct json *uplink);
+void doctor_check_fabric(struct doctor *, const char *uplink);
+void doctor_check_copies(struct doctor *, const char *port);
+void doctor_check_tap(struct doctor *, const char *name,
+                      const struct json *port);
+void doctor_check_limits(struct doctor *);
+void doctor_check_shared_ram(struct doctor *);
+void doctor_check_selinux(struct doctor *);
+void doctor_check_qemu(struct doctor *);
+
+#endif /* ctl/doctor/doctor.h */
