@@ -30,6 +30,8 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/expiry.c \
 	vswitchd-plugin/common/expiry.h \
 	vswitchd-plugin/common/heartbeat.h \
+	vswitchd-plugin/common/host-verdict.c \
+	vswitchd-plugin/common/host-verdict.h \
 	vswitchd-plugin/common/host-digest.c \
 	vswitchd-plugin/common/host-digest.h \
 	vswitchd-plugin/common/host-features.h \

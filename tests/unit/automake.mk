@@ -101,3 +101,15 @@ tests_unit_test_vm_confine_SOURCES = \
 	utilities/vm/confine.c \
 	utilities/vm/providers.c
 endif
+
+# Whether a host is dead.
+if HAVE_CUNIT
+check_PROGRAMS += tests/unit/test-host-verdict
+TESTS += tests/unit/test-host-verdict
+tests_unit_test_host_verdict_CPPFLAGS = -I$(srcdir)/tests \
+	-I$(srcdir)/vswitchd-plugin
+tests_unit_test_host_verdict_LDADD = -lcunit
+tests_unit_test_host_verdict_SOURCES = \
+	tests/unit/agent/test-host-verdict.c \
+	vswitchd-plugin/common/host-verdict.c
+endif

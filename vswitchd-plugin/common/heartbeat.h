@@ -17,8 +17,7 @@
  *     host's heartbeat on its own monotonic clock.  A report names the value
  *     of alive_at, and is void once that has changed.
  *
- * Place: agent/cluster/witness.c and reported-hosts.c, and
- * utilities/ctl/db/liveness.c. */
+ * Place: the observers of host-verdict.h. */
 
 /* Between two heartbeats, give or take a fifth. */
 #define HEARTBEAT_MS 60000

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/heartbeat.h"
+#include "common/host-verdict.h"
 #include "ctl/base/probe.h"
 #include "ctl/db/pvctl.h"
 #include "openvswitch/poll-loop.h"
@@ -56,37 +57,33 @@ find_question(const char *name)
     return q && time_msec() - q->at < HEARTBEAT_DEAD_MS ? q : NULL;
 }
 
-static bool
-is_in_doubt(const struct pvrec_host_private *row)
-{
-    return (llabs(get_apparent_age(row)) >= HEARTBEAT_DEAD_MS
-            || sset_contains(&reported_dead, row->host)
-            || row->cfg == HEARTBEAT_UNANSWERED);
-}
-
-static bool
-must_ask(const struct pvrec_host_private *row)
-{
-    return (is_in_doubt(row) && has_agent(row->host)
-            && !find_question(row->host) && row->cfg != HEARTBEAT_UNANSWERED
-            && !(sset_contains(&reported_dead, row->host)
-                 && get_apparent_age(row) >= HEARTBEAT_DEAD_MS));
-}
-
-/* Returns the age of the last sign of life if the host is alive by the rules 1
- * and 2, otherwise -1.  A host that has come into doubt since liveness_ask()
- * stays alive until it is asked. */
-static int64_t
-get_own_age(const struct pvrec_host_private *row)
+static enum host_contact
+get_contact(const struct pvrec_host_private *row)
 {
     const struct question *q = find_question(row->host);
 
-    if (q
-        && (q->answered || (row->alive_at != q->alive_at && row->cfg >= 0))) {
-        return time_msec() - q->at;
+    if (!q) {
+        return has_agent(row->host) ? HOST_UNTRIED : HOST_UNREACHABLE;
     }
-    return (is_in_doubt(row) && !must_ask(row) ? -1
-            : MIN(MAX(get_apparent_age(row), 0), HEARTBEAT_DEAD_MS - 1));
+    return (q->answered || (row->alive_at != q->alive_at && row->cfg >= 0)
+            ? HOST_ANSWERS : HOST_UNREACHABLE);
+}
+
+/* Returns the verdict on the host of 'row'; 'is_late' says whether to count a
+ * witness's report that its heartbeat is recent. */
+static enum host_verdict
+judge(const struct pvrec_host_private *row, bool is_late)
+{
+    const struct host_evidence evidence = {
+        .apparent_age_ms = get_apparent_age(row),
+        .report = (sset_contains(&reported_dead, row->host)
+                   ? HOST_REPORTED_DEAD
+                   : is_late ? HOST_REPORTED_LATE : HOST_UNREPORTED),
+        .contact = get_contact(row),
+        .has_open_question = row->cfg == HEARTBEAT_UNANSWERED,
+    };
+
+    return host_verdict(&evidence, HOST_SILENCE_MS);
 }
 
 /* If 'node' is a report of the kind 'prefix' that is not void, returns the row
@@ -144,7 +141,7 @@ read_reports(const struct ovsdb_idl *idl)
     }
     PVREC_HOST_FOR_EACH (witness, idl) {
         row = pvctl_host_private_find(witness->name);
-        if (row && get_own_age(row) >= 0) {
+        if (row && judge(row, false) != HOST_DEAD) {
             read_late_reports(witness);
         }
     }
@@ -263,7 +260,7 @@ liveness_ask(struct ovsdb_idl *idl, int timeout_ms)
     }
     read_reports(idl);
     PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
-        if (must_ask(row)) {
+        if (judge(row, false) == HOST_SUSPECT) {
             const struct question q = { row->alive_at, time_msec(), false };
 
             free(shash_replace(&questions, row->host, xmemdup(&q, sizeof q)));
@@ -305,10 +302,17 @@ liveness_get_age_ms(const char *host)
     }
 
     const int64_t *late = shash_find_data(&reported_late, host);
-    int64_t age = get_own_age(row);
+    const struct question *q = find_question(host);
+    int64_t age = get_apparent_age(row);
 
-    return (age >= 0 ? age
-            : late ? *late : MAX(get_apparent_age(row), HEARTBEAT_DEAD_MS));
+    if (judge(row, late != NULL) == HOST_DEAD) {
+        return MAX(age, HEARTBEAT_DEAD_MS);
+    }
+    if (q && get_contact(row) == HOST_ANSWERS) {
+        return time_msec() - q->at;
+    }
+    return (late && judge(row, false) == HOST_DEAD ? *late
+            : MIN(MAX(age, 0), HEARTBEAT_DEAD_MS - 1));
 }
 
 /* Returns how far at least the clock of 'host' is ahead of this machine's, or

@@ -8,19 +8,9 @@
  * ========================
  *
  * The age of a heartbeat by this machine's clock may be wrong by any amount,
- * so it only selects the hosts that are asked (common/heartbeat.h):
- *
- *   1. A host is in doubt if its heartbeat seems HEARTBEAT_DEAD_MS old or as
- *      far in the future, or if a witness reports it dead, or if an earlier
- *      question is unanswered.  Any other host is alive.
- *   2. A host in doubt is asked, and is alive if its agent answers.  A caller
- *      that may not write the question connects to the agent's control port.
- *   3. A host that does not answer is alive if a living witness has seen its
- *      last heartbeat and none reports it dead.  Its agent may be restarting.
- *   4. Otherwise it is dead.
- *
- * A host is not asked again while a question is unanswered, nor if a witness
- * and this machine's clock agree that it is dead.
+ * so it only makes a host suspect (common/host-verdict.h).  This module asks
+ * each suspect host through the database (common/heartbeat.h).  A caller that
+ * may not write the question connects to the agent's control port instead.
  *
  * Place: pvrdma-ctl.c and the doctor call liveness_ask() outside transactions,
  * before they use the verdicts.

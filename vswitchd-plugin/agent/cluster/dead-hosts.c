@@ -35,7 +35,7 @@ struct watched {
 static struct shash watched = SHASH_INITIALIZER(&watched);   /* By name. */
 static bool fresh = true;       /* Until the database was seen once. */
 static long long int last_run;
-static int dead_ms = DEAD_HOSTS_MS;
+static int dead_ms = HOST_SILENCE_MS;
 
 /* Is 'own', this host's binding of a port or NULL, up since before this agent?
  * The row alone does not say that: what is written may be older than what was
@@ -93,7 +93,14 @@ dead_hosts_get_sign_ms(void)
 long long int
 dead_hosts_scale(int ms)
 {
-    return MAX((long long int) ms * dead_ms / DEAD_HOSTS_MS, 10);
+    return MAX((long long int) ms * dead_ms / HOST_SILENCE_MS, 10);
+}
+
+/* Returns host_verdict() with the times of PVRDMA_DEAD_MS. */
+enum host_verdict
+dead_hosts_judge(const struct host_evidence *evidence)
+{
+    return host_verdict(evidence, dead_ms);
 }
 
 static void
@@ -216,8 +223,16 @@ dead_hosts_run(dead_hosts_probe *probe)
         look_after(node->name, w, probe);
         if (blind) {
             w->since = time_msec();
-        } else if (w->missed && !w->dead
-                   && time_msec() >= w->since + dead_ms) {
+        }
+
+        const struct host_evidence evidence = {
+            .unchanged_ms = time_msec() - w->since,
+            .is_contested = true,
+            .contact = w->answers ? HOST_ANSWERS
+                       : w->missed ? HOST_UNREACHABLE : HOST_UNTRIED,
+            .is_cut_off = blind,
+        };
+        if (!w->dead && dead_hosts_judge(&evidence) == HOST_DEAD) {
             w->dead = true;
             note(node->name, "dead");
         }

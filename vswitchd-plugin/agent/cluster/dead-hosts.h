@@ -31,10 +31,10 @@
 
 #include <stdbool.h>
 
+#include "common/host-verdict.h"
+
 struct ovsdb_idl;
 struct ovsdb_idl_condition;
-
-#define DEAD_HOSTS_MS 30000     /* Without a sign of life. */
 
 /* Returns whether the agent of 'host' is connected, after asking for that if
  * 'dial' is true.  Stores in '*silentp' whether it was dialed in vain. */
@@ -45,6 +45,7 @@ void dead_hosts_run(dead_hosts_probe *);
 void dead_hosts_wait(void);
 void dead_hosts_clear(void);
 
+enum host_verdict dead_hosts_judge(const struct host_evidence *);
 bool dead_hosts_contains(const char *name);
 int dead_hosts_get_sign_ms(void);
 long long int dead_hosts_scale(int ms);

@@ -139,12 +139,18 @@ judge(const char *name, struct reported *r, dead_hosts_probe *probe)
 
     r->answers = probe(name, r->stands && r->dial, &silent);
     if (r->answers || answered) {
-        r->alive_until = time_msec() + dead_hosts_scale(DEAD_HOSTS_MS);
+        r->alive_until = time_msec() + dead_hosts_scale(HOST_SILENCE_MS);
     }
 
-    bool dead = r->stands && !r->answers
-                && (r->dead || (silent && cluster_is_connected()
-                                && time_msec() >= r->alive_until));
+    const struct host_evidence evidence = {
+        .report = r->stands ? HOST_REPORTED_DEAD : HOST_UNREPORTED,
+        .contact = r->answers ? HOST_ANSWERS
+                   : silent ? HOST_UNREACHABLE : HOST_UNTRIED,
+        .answered_lately = time_msec() < r->alive_until,
+        .is_cut_off = !cluster_is_connected(),
+        .was_dead = r->dead,
+    };
+    bool dead = dead_hosts_judge(&evidence) == HOST_DEAD;
     if (dead && !r->dead) {
         VLOG_INFO("host %s is dead, as its witnesses report", name);
         history_add("host %s is dead, as its witnesses report", name);

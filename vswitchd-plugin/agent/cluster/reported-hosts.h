@@ -10,12 +10,8 @@
  * dead-hosts.h times a host's silence only while hosts contend for a port.  A
  * VM needs a verdict on hosts that this agent had no reason to watch: the one
  * that has its port, and those of its peers.  Witnesses (witness.h) have timed
- * those.  A host is dead here if
- *
- *   - a witness reports its present heartbeat as HEARTBEAT_DEAD_MS old,
- *   - this agent dials it in vain, and
- *   - it has not answered this agent for as long as dead-hosts.h requires.
- *     A host that is cut off from the database alone may restart its agent.
+ * those.  This module dials the hosts that they report, and gives the result
+ * to host_verdict().
  *
  * Place: cluster.c shows it the database, agent/far.c runs it, and
  * remote-ports.c and dead-hosts.c ask.

@@ -33,7 +33,7 @@ struct watched {
     int64_t alive_at;           /* As last read, or as last reported dead. */
     int64_t cfg;                /* As last read. */
     long long int heard_at;     /* When it was seen to write, or NEVER. */
-    long long int dead_at;      /* When it is dead, without a change. */
+    long long int since;        /* When the timing of 'alive_at' began. */
     long long int late_at;      /* When a question is overdue, or NEVER. */
 
     /* The report. */
@@ -42,12 +42,6 @@ struct watched {
 };
 
 static struct shash watched = SHASH_INITIALIZER(&watched);     /* By name. */
-
-static long long int
-get_dead_at(void)
-{
-    return time_msec() + dead_hosts_scale(HEARTBEAT_DEAD_MS);
-}
 
 /* Begins to watch 'name'.  'own' is this host's row or NULL; it has what the
  * agent's predecessor reported. */
@@ -61,7 +55,7 @@ watched_create(const char *name, const struct pvrec_host *own)
     *w = (struct watched) {
         .alive_at = report ? strtoll(report, NULL, 10) : 0,
         .heard_at = NEVER,
-        .dead_at = get_dead_at(),
+        .since = time_msec(),
         .late_at = NEVER,
         .dead = report != NULL,
         .late_s = -1,
@@ -77,7 +71,7 @@ read_heartbeat(struct watched *w, const struct pvrec_host_private *row)
         /* The first value that is read may be of any age. */
         w->heard_at = w->has_row ? time_msec() : NEVER;
         w->alive_at = row->alive_at;
-        w->dead_at = get_dead_at();
+        w->since = time_msec();
         w->dead = false;
         w->late_s = -1;
     } else if (w->has_row && row->cfg != w->cfg && row->cfg >= 0) {
@@ -175,14 +169,18 @@ witness_run(void)
 
     SHASH_FOR_EACH (node, &watched) {
         struct watched *w = node->data;
+        const struct host_evidence evidence = {
+            .unchanged_ms = now - w->since,
+            .is_cut_off = !cluster_is_connected(),
+        };
 
         if (w->dead) {
             continue;
         }
-        if (!cluster_is_connected()) {
-            w->dead_at = get_dead_at();     /* Heartbeats are not seen. */
+        if (evidence.is_cut_off) {
+            w->since = now;     /* Heartbeats are not seen. */
             w->late_at = NEVER;
-        } else if (now >= w->dead_at) {
+        } else if (dead_hosts_judge(&evidence) != HOST_ALIVE) {
             w->dead = true;
             cluster_read_again();
         } else if (now >= w->late_at) {
@@ -202,7 +200,9 @@ witness_wait(void)
         const struct watched *w = node->data;
 
         if (!w->dead) {
-            poll_timer_wait_until(MIN(w->dead_at, w->late_at));
+            poll_timer_wait_until(
+                MIN(w->since + dead_hosts_scale(HEARTBEAT_DEAD_MS),
+                    w->late_at));
         }
     }
 }
