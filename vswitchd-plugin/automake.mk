@@ -127,8 +127,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/cluster/policy-rules.h \
 	vswitchd-plugin/agent/cluster/realise.c \
 	vswitchd-plugin/agent/cluster/realise.h \
-	vswitchd-plugin/agent/cluster/refill.c \
-	vswitchd-plugin/agent/cluster/refill.h \
+	vswitchd-plugin/agent/cluster/grace-period.c \
+	vswitchd-plugin/agent/cluster/grace-period.h \
 	vswitchd-plugin/agent/cluster/remote-hosts.c \
 	vswitchd-plugin/agent/cluster/remote-hosts.h \
 	vswitchd-plugin/agent/cluster/remote-natives.c \

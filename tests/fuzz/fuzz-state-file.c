@@ -12,7 +12,7 @@
 #include "agent/cluster/last-policy.h"
 #include "agent/cluster/last-view.h"
 #include "agent/cluster/policy-rules.h"
-#include "agent/cluster/refill.h"
+#include "agent/cluster/grace-period.h"
 #include "agent/cluster/remote-hosts.h"
 #include "agent/cluster/remote-ports.h"
 #include "agent/config/host-rows.h"
@@ -43,8 +43,8 @@ fuzz_view(const struct json *json)
     last_view_configure("h1", "instance", "");
     FUZZ_CHECK(last_view_restore(json)
                || hmap_is_empty(remote_hosts_get_all()));
-    refill_restore(json);
-    json_destroy(refill_save());
+    grace_period_restore(json);
+    json_destroy(grace_period_save());
     remote_ports_clear();
     last_view_destroy();
 }

@@ -13,7 +13,7 @@
 #include "agent/channel/far-hca.h"
 #include "agent/channel/far-held.h"
 #include "agent/channel/uplink-proof.h"
-#include "agent/cluster/refill.h"
+#include "agent/cluster/grace-period.h"
 #include "agent/cluster/remote-ports.h"
 #include "agent/config/host-config.h"
 #include "agent/config/identity.h"
@@ -844,7 +844,7 @@ far_channel_awaits(struct channel *c)
 
     if ((port && !strcmp(port->path.host->name, far->host))
         || !far->port[0] || !peers_is_up(far->host)
-        || (!port && refill_is_under_way())) {
+        || (!port && grace_period_is_open())) {
         far->gone_at = 0;
         return false;
     }

@@ -17,7 +17,7 @@
 #include "agent/cluster/local-db.h"
 #include "agent/cluster/outage.h"
 #include "agent/cluster/realise.h"
-#include "agent/cluster/refill.h"
+#include "agent/cluster/grace-period.h"
 #include "agent/cluster/remote-ports.h"
 #include "agent/cluster/reported-hosts.h"
 #include "agent/cluster/server-certificates.h"
@@ -449,7 +449,7 @@ cluster_run(const struct host_config *hc)
     if (txn) {
         finish_txn();
     }
-    read_again = refill_run(cluster_is_connected()) || read_again;
+    read_again = grace_period_run(cluster_is_connected()) || read_again;
 
     if (seqno != ovsdb_idl_get_seqno(idl) && may_write() && !unproven) {
         outage_end();
@@ -478,7 +478,7 @@ cluster_run(const struct host_config *hc)
                     || last_policy_is_stale());
     if (changed) {
         if (seqno != ovsdb_idl_get_seqno(idl)) {
-            refill_read(idl, own_name);
+            grace_period_read(idl, own_name);
         }
         read_again = false;
         seqno = ovsdb_idl_get_seqno(idl);
@@ -540,7 +540,7 @@ cluster_wait(void)
     witness_wait();
     outage_wait();
     server_certificates_wait();
-    refill_wait();
+    grace_period_wait();
     last_view_wait();
     realise_wait();
     local_db_wait(idl_remote, cluster_is_connected());

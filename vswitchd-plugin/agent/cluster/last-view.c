@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/cluster/refill.h"
+#include "agent/cluster/grace-period.h"
 #include "agent/cluster/remote-ports.h"
 #include "common/ovs-compat.h"
 #include "common/state-file.h"
@@ -67,7 +67,8 @@ is_ours(const struct json *json)
            && by && !strcmp(json_string(by), owner);
 }
 
-/* Says whose view is saved and loaded from now on, and tells refill.c which
+/* Says whose view is saved and loaded from now on, and tells the grace
+ * period which
  * hosts the saved view had. */
 void
 last_view_configure(const char *host, const char *instance, const char *remote)
@@ -79,8 +80,8 @@ last_view_configure(const char *host, const char *instance, const char *remote)
 
     struct json *json;
     free(state_file_read(STATE_FILE_VIEW, &json));
-    refill_restore(is_ours(json)
-                   ? state_file_member(json, "refill", JSON_OBJECT) : NULL);
+    grace_period_restore(is_ours(json)
+                         ? state_file_member(json, "refill", JSON_OBJECT) : NULL);
     json_destroy(json);
 }
 
@@ -172,21 +173,21 @@ encode_table(const struct ovsdb_idl *idl,
 static void
 save(const struct ovsdb_idl *idl)
 {
-    struct json *refill = refill_save();
-    uint32_t hash = json_hash(refill, 0);
+    struct json *grace = grace_period_save();
+    uint32_t hash = json_hash(grace, 0);
 
     for (size_t i = 0; i < ARRAY_SIZE(tables); i++) {
         hash += hash_table(idl, tables[i]);
     }
     if (written && hash == written_hash) {
-        json_destroy(refill);
+        json_destroy(grace);
         return;
     }
 
     struct json *json = json_object_create();
     json_object_put(json, "version", json_integer_create(FORMAT_VERSION));
     json_object_put_string(json, "owner", owner);
-    json_object_put(json, "refill", refill);
+    json_object_put(json, "refill", grace);
     for (size_t i = 0; i < ARRAY_SIZE(tables); i++) {
         json_object_put(json, tables[i]->name, encode_table(idl, tables[i]));
     }

@@ -13,7 +13,7 @@
  *
  *     {"version": 1,
  *      "owner": the host's name, instance and pvrdma-remote,
- *      "refill": what refill_save() returns; optional,
+ *      "refill": what grace_period_save() returns; optional,
  *      TABLE: [{COLUMN: VALUE, ...}, ...], ...}
  *
  * The instance changes with each boot, so neither a host that was down nor a

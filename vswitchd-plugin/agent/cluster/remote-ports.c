@@ -14,7 +14,7 @@
 #include "agent/cluster/logical-ports.h"
 #include "agent/cluster/outage.h"
 #include "agent/cluster/ownership.h"
-#include "agent/cluster/refill.h"
+#include "agent/cluster/grace-period.h"
 #include "agent/cluster/remote-hosts.h"
 #include "agent/cluster/remote-natives.h"
 #include "agent/cluster/remote-uplinks.h"
@@ -689,5 +689,5 @@ remote_ports_add_to_view(struct path_view *view)
     }
     remote_natives_add_to_view(view);
     view->is_stale = outage_is_reported;
-    view->is_partial = refill_is_under_way;
+    view->is_partial = grace_period_is_open;
 }

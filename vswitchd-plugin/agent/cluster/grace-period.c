@@ -3,7 +3,7 @@
  */
 #include <config.h>
 
-#include "agent/cluster/refill.h"
+#include "agent/cluster/grace-period.h"
 
 #include <string.h>
 
@@ -24,11 +24,11 @@
 static struct uuid own_row;     /* At the last reading; zero if it had none. */
 static bool was_away;           /* The connection has broken since. */
 
-/* The hosts of the last reading, and during a refill those still missing. */
+/* The hosts of the last reading, and in the period those still missing. */
 static struct sset known = SSET_INITIALIZER(&known);
 
-static long long int start;     /* Of the refill. */
-static long long int end;       /* Of the refill; 0: none is under way. */
+static long long int start;     /* Of the period. */
+static long long int end;       /* Of the period; 0: none is open. */
 
 static void
 begin(void)
@@ -37,10 +37,10 @@ begin(void)
     end = start + MAX_MS;
 }
 
-/* Begins a refill if 'idl' has lost this host's row while it was not reached,
- * and shortens the refill once no host is missing. */
+/* Begins the period if 'idl' has lost this host's row while it was not
+ * reached, and shortens the period once no host is missing. */
 void
-refill_read(const struct ovsdb_idl *idl, const char *own_name)
+grace_period_read(const struct ovsdb_idl *idl, const char *own_name)
 {
     const struct pvrec_host *row;
     size_t n_present = 0;
@@ -67,9 +67,9 @@ refill_read(const struct ovsdb_idl *idl, const char *own_name)
     }
 }
 
-/* Returns what the next agent needs to recognize or continue a refill. */
+/* Returns what the next agent needs to recognize or continue the period. */
 struct json *
-refill_save(void)
+grace_period_save(void)
 {
     struct json *json = json_object_create();
     struct json *hosts = json_array_create_empty();
@@ -84,10 +84,10 @@ refill_save(void)
     return json;
 }
 
-/* Goes on from what refill_save() returned.  With NULL, as for another
- * cluster's database, no host is awaited. */
+/* Goes on from what grace_period_save() returned.  With NULL, as for
+ * another cluster's database, no host is awaited. */
 void
-refill_restore(const struct json *json)
+grace_period_restore(const struct json *json)
 {
     const struct json *hosts = state_file_member(json, "hosts", JSON_ARRAY);
     const struct json *row = state_file_member(json, "row", JSON_STRING);
@@ -109,9 +109,9 @@ refill_restore(const struct json *json)
     }
 }
 
-/* Returns true if a refill has just ended. */
+/* Returns true if the period has just ended. */
 bool
-refill_run(bool is_connected)
+grace_period_run(bool is_connected)
 {
     was_away = was_away || !is_connected;
     if (!end || time_msec() < end) {
@@ -122,7 +122,7 @@ refill_run(bool is_connected)
 }
 
 void
-refill_wait(void)
+grace_period_wait(void)
 {
     if (end) {
         poll_timer_wait_until(end);
@@ -130,7 +130,7 @@ refill_wait(void)
 }
 
 bool
-refill_is_under_way(void)
+grace_period_is_open(void)
 {
     return end != 0;
 }
