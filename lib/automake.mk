@@ -44,6 +44,7 @@ libpvrdma_base_la_SOURCES = \
 	lib/wire/chan-msg.h \
 	lib/wire/chan-shm.h \
 	lib/wire/chan-stream.h \
+	lib/wire/checksum.h \
 	lib/wire/counters.h \
 	lib/wire/direct.h \
 	lib/wire/doorbells.c \

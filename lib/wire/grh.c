@@ -6,6 +6,8 @@
 #include <arpa/inet.h>
 #include <string.h>
 
+#include "wire/checksum.h"
+
 /* Bytes that a wire has between the header and the payload, and behind it. */
 #define UDP_SIZE 8
 #define BTH_SIZE 12
@@ -27,19 +29,6 @@ put_be32(uint8_t *p, uint32_t value)
     memcpy(p, &value, sizeof value);
 }
 
-/* Returns the checksum of the IPv4 header in 'words' (RFC 791), in network
- * order; 0 for one that has the right one. */
-static uint16_t
-ipv4_checksum(const uint32_t words[IPV4_SIZE / 4])
-{
-    uint64_t sum = (uint64_t) words[0] + words[1] + words[2] + words[3]
-                   + words[4];
-
-    sum = (sum & 0xffff) + (sum >> 16);
-    sum = (sum & 0xffff) + (sum >> 16);
-    return ~(sum + (sum >> 16));
-}
-
 static void
 encode_ipv4(uint8_t *p, const struct grh *grh, uint32_t length)
 {
@@ -52,7 +41,7 @@ encode_ipv4(uint8_t *p, const struct grh *grh, uint32_t length)
 
     memcpy(&words[3], grh->sgid + 12, 4);
     memcpy(&words[4], grh->dgid + 12, 4);
-    uint16_t checksum = ipv4_checksum(words);
+    uint16_t checksum = htons(checksum_of(words, sizeof words));
 #pragma GCC unroll 5
     for (size_t i = 0; i < IPV4_SIZE / 4; i++) {
         memcpy(p + 4 * i, &words[i], 4);
@@ -99,13 +88,11 @@ void
 grh_set_checksum(uint8_t p[GRH_SIZE])
 {
     uint8_t *header = p + IPV4_OFS;
-    uint32_t words[IPV4_SIZE / 4];
 
     if (p[0] >> 4 != 6 && header[0] == 0x45) {
         memset(header + IPV4_CHECKSUM_OFS, 0, sizeof(uint16_t));
-        memcpy(words, header, sizeof words);
 
-        uint16_t checksum = ipv4_checksum(words);
+        uint16_t checksum = htons(checksum_of(header, IPV4_SIZE));
         memcpy(header + IPV4_CHECKSUM_OFS, &checksum, sizeof checksum);
     }
 }
@@ -127,11 +114,8 @@ decode_ipv4(const uint8_t *p, struct grh *grh)
 bool
 grh_decode(const uint8_t p[GRH_SIZE], struct grh *grh)
 {
-    uint32_t words[IPV4_SIZE / 4];
-
-    memcpy(words, p + IPV4_OFS, sizeof words);
     *grh = (struct grh) { .v2 = false };
-    if (p[IPV4_OFS] == 0x45 && !ipv4_checksum(words)) {
+    if (p[IPV4_OFS] == 0x45 && !checksum_of(p + IPV4_OFS, IPV4_SIZE)) {
         decode_ipv4(p + IPV4_OFS, grh);
         return true;
     }

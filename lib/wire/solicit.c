@@ -5,6 +5,8 @@
 
 #include <string.h>
 
+#include "wire/checksum.h"
+
 /* Offsets in a frame. */
 enum {
     AT_ETH_DST = 0,
@@ -93,20 +95,16 @@ is_unicast(const uint8_t gid[16])
            && (is_ip4(gid) ? gid[12] < 224 : gid[0] != 0xff);
 }
 
-/* Returns the ICMPv6 checksum of 'frame', whose message has an even number of
- * bytes and ends at offset 'end'.  It is 0 if the frame holds the right
- * one. */
+/* Returns the ICMPv6 checksum of 'frame', whose message ends at offset 'end'.
+ * It is 0 if the frame holds the right one. */
 static unsigned int
 nd_checksum(const uint8_t *frame, size_t end)
 {
-    uint32_t sum = PROTOCOL_ICMP6 + (uint32_t) (end - AT_ND_TYPE);
+    size_t size = end - AT_ND_TYPE;
 
-    for (size_t i = AT_IP6_SRC; i < end; i += 2) {
-        sum += get16(&frame[i]);
-    }
-    sum = (sum & 0xffff) + (sum >> 16);
-    sum = (sum & 0xffff) + (sum >> 16);
-    return ~sum & 0xffff;
+    return checksum_finish(checksum_add(
+        checksum_pseudo(&frame[AT_IP6_SRC], 16, PROTOCOL_ICMP6, size),
+        &frame[AT_ND_TYPE], size));
 }
 
 static bool

@@ -113,3 +113,11 @@ tests_unit_test_host_verdict_SOURCES = \
 	tests/unit/agent/test-host-verdict.c \
 	vswitchd-plugin/common/host-verdict.c
 endif
+
+# The Internet checksum.
+if HAVE_CUNIT
+check_PROGRAMS += tests/unit/test-checksum
+TESTS += tests/unit/test-checksum
+tests_unit_test_checksum_LDADD = -lcunit
+tests_unit_test_checksum_SOURCES = tests/unit/wire/test-checksum.c
+endif

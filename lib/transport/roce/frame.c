@@ -10,6 +10,7 @@
 
 #include "transport/roce/big-endian.h"
 #include "transport/roce/bth.h"
+#include "wire/checksum.h"
 
 /* Offsets in each header, and its size. */
 enum { ETH_SOURCE = 6, ETH_TYPE = 12 };
@@ -64,19 +65,6 @@ frame_can_address(const struct packet_flow *flow)
            && !(flow->peer_mac[0] & 1);
 }
 
-/* Returns the checksum of an IPv4 header, or 0 if it has the right one. */
-static uint16_t
-v4_checksum(const uint8_t *ip)
-{
-    uint32_t sum = 0;
-
-    for (size_t i = 0; i < V4_SIZE; i += 2) {
-        sum += be16_get(ip + i);
-    }
-    sum = (sum & UINT16_MAX) + (sum >> 16);
-    return ~(sum + (sum >> 16));
-}
-
 /* Returns the ICRC of the headers at 'ip' and of 'body', in the byte order of
  * the wire.  The fields that routers change count as ones. */
 static uint32_t
@@ -124,7 +112,7 @@ encode_ip(uint8_t *ip, const struct packet_flow *flow, size_t udp_size,
         be16_put(ip + V4_CHECKSUM, 0);
         memcpy(ip + V4_SOURCE, flow->own_gid + sizeof v4_prefix, 4);
         memcpy(ip + V4_TARGET, flow->peer_gid + sizeof v4_prefix, 4);
-        be16_put(ip + V4_CHECKSUM, v4_checksum(ip));
+        be16_put(ip + V4_CHECKSUM, checksum_of(ip, V4_SIZE));
     } else {
         be32_put(ip, 6U << 28 | (flow->class_flow & (DSCP_MASK | LABEL_MASK)));
         be16_put(ip + V6_LENGTH, udp_size);
@@ -204,14 +192,12 @@ frame_begin_checksum(uint8_t *frame)
 {
     size_t ip_size = ip_size_of(frame);
     uint8_t *ip = frame + FRAME_ETH_SIZE;
-    uint32_t sum = IPPROTO_UDP + be16_get(ip + ip_size + UDP_LENGTH);
+    uint16_t size = be16_get(ip + ip_size + UDP_LENGTH);
+    uint64_t sum = ip_size == V4_SIZE
+                   ? checksum_pseudo(ip + V4_SOURCE, 4, IPPROTO_UDP, size)
+                   : checksum_pseudo(ip + V6_SOURCE, 16, IPPROTO_UDP, size);
 
-    for (size_t i = ip_size == V4_SIZE ? V4_SOURCE : V6_SOURCE; i < ip_size;
-         i += 2) {
-        sum += be16_get(ip + i);
-    }
-    sum = (sum & UINT16_MAX) + (sum >> 16);
-    be16_put(ip + ip_size + UDP_CHECKSUM, sum + (sum >> 16));
+    be16_put(ip + ip_size + UDP_CHECKSUM, ~checksum_finish(sum));
 }
 
 /* Gives 'frame' an 802.1Q tag with 'priority' and no VLAN.  Returns its new
@@ -257,7 +243,7 @@ decode_v4(const uint8_t *ip, size_t udp_size, struct packet_flow *flow)
     flow->hop_limit = ip[V4_TTL];
     return be16_get(ip + V4_LENGTH) == V4_SIZE + udp_size
            && !(be16_get(ip + V4_FRAGMENT) & (IP_MF | IP_OFFMASK))
-           && !v4_checksum(ip);
+           && !checksum_of(ip, V4_SIZE);
 }
 
 /* A mapped address in an IPv6 header would pass for an IPv4 peer. */

@@ -7,6 +7,7 @@
 #include <netinet/in.h>
 #include <string.h>
 
+#include "wire/checksum.h"
 #include "wire/solicit.h"
 
 /* A guest that loses its address loses its storage, so the lease outlasts any
@@ -209,7 +210,6 @@ put_headers(uint8_t *frame, const struct dhcp_lease *lease,
 {
     uint8_t *ip = &frame[ETH_HLEN];
     uint8_t *udp = &ip[AT_IP_END];
-    uint32_t sum = 0;
 
     if (dst == INADDR_BROADCAST) {
         memset(frame, 0xff, ETH_ALEN);
@@ -225,11 +225,7 @@ put_headers(uint8_t *frame, const struct dhcp_lease *lease,
     ip[AT_IP_PROTOCOL] = IPPROTO_UDP;
     put(&ip[AT_IP_SRC], 4, get_server(lease));
     put(&ip[AT_IP_DST], 4, dst);
-    for (size_t i = 0; i < AT_IP_END; i += 2) {
-        sum += get(&ip[i], 2);
-    }
-    sum = (sum & 0xffff) + (sum >> 16);
-    put(&ip[AT_IP_CHECKSUM], 2, ~(sum + (sum >> 16)));
+    put(&ip[AT_IP_CHECKSUM], 2, checksum_of(ip, AT_IP_END));
 
     put(&udp[AT_UDP_SRC], 2, SERVER_PORT);
     put(&udp[AT_UDP_DST], 2, CLIENT_PORT);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "transport/roce/big-endian.h"
+#include "wire/checksum.h"
 
 /* Offsets in a frame. */
 enum {
@@ -34,16 +35,9 @@ static const uint8_t unspecified[16];
 static uint16_t
 checksum(const uint8_t *frame, const uint8_t *msg, size_t size)
 {
-    uint32_t sum = IPPROTO_ICMPV6 + size;
-
-    for (size_t i = AT_SOURCE; i < AT_OPTIONS; i += 2) {
-        sum += be16_get(frame + i);
-    }
-    for (size_t i = 0; i < size; i++) {
-        sum += i % 2 ? msg[i] : msg[i] << 8;
-    }
-    sum = (sum & UINT16_MAX) + (sum >> 16);
-    return ~(sum + (sum >> 16));
+    return checksum_finish(checksum_add(
+        checksum_pseudo(frame + AT_SOURCE, 16, IPPROTO_ICMPV6, size), msg,
+        size));
 }
 
 /* A switch that has no address queries from the unspecified one. */
