@@ -17,6 +17,7 @@
 #include "ctl/attach/attach.h"
 #include "ctl/base/deadline.h"
 #include "ctl/base/pvctl-options.h"
+#include "ctl/base/warnings.h"
 #include "ctl/commands/cdi.h"
 #include "ctl/commands/define.h"
 #include "ctl/commands/generic.h"
@@ -308,6 +309,7 @@ check_status(enum ovsdb_idl_txn_status status, const struct ovsdb_idl_txn *txn)
         return false;
     case TXN_ERROR:
         if (strstr(error, "permission")) {
+            json_output_refusal(WARNINGS_DENIED);
             ctl_fatal("%s: this connection may not do that (%s).  Use one "
                       "without a role, as the Unix socket on a server is",
                       pvctl_options.db, error);

@@ -17,10 +17,6 @@ OWNER_KEY = 'pvrdma-domain'
 TIMEOUT_S = 30
 HOST_KEYS = ('host', 'hosts', 'requested-host')
 
-# Words of pvrdma-ctl.
-DENIED = 'this connection may not do that'
-IN_USE = 'removed while in use'
-
 
 class Denied(Error):
     """This host's role in the database may not define."""
@@ -34,6 +30,12 @@ def rows(result: Result) -> list[dict[str, Any]]:
              for heading, cell in zip(table['headings'], row)
              if not isinstance(cell, list) or cell[0] == 'map'}
             for row in table['data']]
+
+
+def codes(result: Result) -> list[str]:
+    """Returns the codes of the refusal or the warnings of pvrdma-ctl."""
+    lines = result.stdout.splitlines()
+    return list(json.loads(lines[-1]).get('codes', [])) if lines else []
 
 
 def ask_switch(*words: str) -> list[dict[str, Any]]:
@@ -78,7 +80,7 @@ class Port:
     def ctl(self, *words: str) -> Result:
         result = self.attempt(*words)
         if result.returncode:
-            raise (Denied if DENIED in result.stderr else Error)(
+            raise (Denied if 'denied' in codes(result) else Error)(
                 reason(result))
         return result
 
@@ -186,8 +188,8 @@ class Port:
     def is_in_use(self) -> bool:
         """Raises Denied if this host may not delete the port."""
         self.attempt('sync')            # Agents then have reported all use.
-        return IN_USE in self.ctl('--dry-run', '--end-traffic', 'port-del',
-                                  self.switch, self.name).stderr
+        return 'port-in-use' in codes(self.ctl(
+            '--dry-run', '--end-traffic', 'port-del', self.switch, self.name))
 
     def delete(self) -> None:
         result = self.attempt('--wait=hosts', '--end-traffic', '--if-exists',

@@ -21,7 +21,6 @@
 
 /* The codes are released: pvrdma-ctl(8). */
 #define WARNINGS_DENIED "denied"
-#define WARNINGS_OLD_SCHEMA "old-schema"
 #define WARNINGS_PORT_IN_USE "port-in-use"
 
 struct warnings {

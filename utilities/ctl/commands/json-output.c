@@ -11,6 +11,7 @@
 
 #include "common/escape.h"
 #include "ctl/base/pvctl-options.h"
+#include "ctl/base/warnings.h"
 #include "ctl/db/pvctl.h"
 #include "ctl/definitions/outcome.h"
 #include "openvswitch/dynamic-string.h"
@@ -171,6 +172,25 @@ json_from_command(struct ctl_command *c)
     return json;
 }
 
+/* Returns what stands for no result: an object with the codes, if any. */
+static struct json *
+json_from_codes(void)
+{
+    const char **sorted = sset_sort(&warnings.codes);
+    struct json *json = json_object_create();
+
+    if (!sset_is_empty(&warnings.codes)) {
+        struct json *codes = json_array_create_empty();
+
+        for (size_t i = 0; sorted[i]; i++) {
+            json_array_add(codes, json_string_create(sorted[i]));
+        }
+        json_object_put(json, "codes", codes);
+    }
+    free((void *) sorted);
+    return json;
+}
+
 /* Prints and frees 'json'; NULL stands for no result. */
 static void
 print(struct json *json)
@@ -179,7 +199,7 @@ print(struct json *json)
                                       : pvctl_options.style.json_flags;
 
     if (!json) {
-        json = json_object_create();
+        json = json_from_codes();
     }
 
     char *raw = json_to_string(json, flags);
@@ -205,6 +225,17 @@ json_output_print(struct ctl_command *commands, size_t n)
         }
     }
     if (!printed) {
+        print(NULL);
+    }
+}
+
+/* Prints the 'code' of a refusal that ends the program, if JSON is wanted. */
+void
+json_output_refusal(const char *code)
+{
+    if (pvctl_wants_json()) {
+        warnings_clear();
+        sset_add(&warnings.codes, code);
         print(NULL);
     }
 }

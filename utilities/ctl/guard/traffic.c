@@ -14,6 +14,7 @@
 
 #include "common/peer-list.h"
 #include "common/value.h"
+#include "ctl/base/warnings.h"
 #include "ctl/db/pvctl.h"
 #include "ctl/guard/change.h"
 #include "util.h"
@@ -65,6 +66,7 @@ check_place(struct change *c, const struct port_state *old,
     if (old->realised && is_kept_on(old, old->holder)
         && !is_kept_on(new, old->holder)) {
         change_find(c, FINDING_ENDS, old->name, "removed while in use");
+        sset_add(&warnings.codes, WARNINGS_PORT_IN_USE);
         return true;
     }
     return false;
