@@ -75,6 +75,7 @@ TESTSUITE_HELPERS = \
 	tests/support/played_keeper.py \
 	tests/support/played_qemu.py \
 	tests/support/played_vm.py \
+	tests/support/vm_nvme.py \
 	tests/support/port_client.py \
 	tests/support/sealed.h \
 	tests/support/cunit-run.h \

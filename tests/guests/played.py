@@ -1,21 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """A played VM on a booted machine: a pvrdma-vm, and tests/vm-nvme as its QEMU
-and its guest.  tests/programs/vm-nvme*.c list the commands."""
+and its guest."""
 import itertools
 import re
 
 from cases import on_host, wait_none_held, want
 from commands import scaled
+from runner import Failure
+from vm_nvme import ANSWER_S, Driver, fields
 
-ANSWER_S = 150                  # Beyond the guest's own time limits.
 DISK_SIZE = 512 << 10           # What the initiator uses.
 NUMBERS = itertools.count(1)
 
 
-class Played:
+class Played(Driver):
     """A context manager.  It adds a port with 'address' and removes it again.
     With 'native', the address is also on the machine's Ethernet device."""
+
+    Failure = Failure
 
     def __init__(self, bed, machine, role, address, native=False,
                  windows=True, flags=''):
@@ -64,7 +67,7 @@ class Played:
         self.start('guest', '{1}/tests/vm-nvme {2} {0}.sock {3} <>{0}.in '
                    '1<>{0}.out'.format(self.path, self.bed.build, self.role,
                                        self.address))
-        self.exchange('true', ANSWER_S)
+        self.any_answer()
 
     def kill(self):
         """Kills the guest, as if it were QEMU.  The device lives on, and must
@@ -88,28 +91,19 @@ class Played:
         want(outcome in self.machine.run('cat %s.log' % self.path),
              '%s: no "%s" in its log' % (self.port, outcome))
 
-    def exchange(self, command, timeout):
-        line = self.machine.run(
-            '%s && read -t %d line <>%s.out && echo "$line"'
-            % (command, scaled(timeout), self.path), timeout + 10)
-        want('fatal' not in line, '%s: %s: %s' % (self.port, command, line))
-        return {key: int(value) if value.isdigit() else value
-                for key, value in re.findall(r'(\w+)=(\S+)', line)}
+    def send(self, line):
+        self.machine.run('echo "%s" >%s.in' % (line, self.path))
 
-    def attempt(self, line):
-        """Returns the answer to 'line' as a dictionary."""
-        return self.exchange('echo "%s" >%s.in' % (line, self.path), ANSWER_S)
+    def receive(self):
+        return self.machine.run('read -t %d line <>%s.out && echo "$line"'
+                                % (scaled(ANSWER_S), self.path), ANSWER_S + 10)
+
+    def context(self):
+        return 'on port ' + self.port
 
     def __call__(self, line, **wanted):
-        """As attempt().  The answer must have the 'wanted' values; unless
-        those say otherwise, no error and no bad block."""
-        answer = self.attempt(line)
-        want(all({'error': 'none', 'bad': 0, **answer}.get(key) == value
-                 for key, value in {'error': 'none', 'bad': 0,
-                                    **wanted}.items()),
-             '%s: %s: %s instead of %s' % (self.port, line, answer,
-                                           wanted or 'success'))
-        return answer
+        """Returns the fields of run()."""
+        return fields(self.run(line, **wanted))
 
     def disk_hash(self):
         """Returns the hash of the target's disk, or of what the initiator has

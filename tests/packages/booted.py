@@ -14,6 +14,7 @@ import time
 from pathlib import Path
 
 import commands
+import vm_nvme
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 H2 = ('ip netns exec h2 env OVS_RUNDIR=/run/h2 OVS_DBDIR=/run/h2 '
@@ -184,7 +185,7 @@ def vm_device():
              lambda: 'ovs-pvrdmad' in sh('ss --packet --processes'))
 
 
-class Guest:
+class Guest(vm_nvme.Child):
     """Adds 'port', starts its unit, and connects vm-nvme, which plays QEMU and
     the guest, as a user of the group kvm."""
 
@@ -195,33 +196,19 @@ class Guest:
            'type=pvrdma options:ip={1} {2}; systemctl start {3}'.format(
                port, address, options, self.unit))
         self.pid = self.device_pid()
-        self.process = subprocess.Popen(
-            ['setpriv', '--reuid=alice', '--regid=kvm', '--clear-groups',
-             HERE + '/vm-nvme', role, '/run/pvrdma-vm/%s.sock' % port,
-             address], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-            text=True, bufsize=1)
-        self.check_answer()
+        self.launch('setpriv', '--reuid=alice', '--regid=kvm',
+                    '--clear-groups', HERE + '/vm-nvme', role,
+                    '/run/pvrdma-vm/%s.sock' % port, address)
 
     def device_pid(self):
         return int(sh('systemctl show -P MainPID ' + self.unit))
 
-    def check_answer(self):
-        answer = self.process.stdout.readline()
-        assert answer and not re.search('fatal|error=(?!none)|bad=[1-9]',
-                                        answer), answer
-
-    def run(self, *lines):
+    def run_all(self, *lines):
         for line in lines:
-            print(line, file=self.process.stdin)
-            self.check_answer()
-
-    def disk(self):
-        self.run('dump path=' + self.dump)
-        with open(self.dump, 'rb') as file:
-            return file.read()
+            self.run(line)
 
     def end(self):
-        self.process.communicate()
+        self.guest.communicate()
         assert self.device_pid() == self.pid, self.unit + ' was restarted'
         sh('systemctl stop {0}; ! systemctl is-failed {0}'.format(self.unit))
 
@@ -235,10 +222,10 @@ def vm_traffic():
     guest = Guest('vm2', 'initiator', '10.8.0.2')
     target = Guest('vm3', 'target', '10.8.0.3')
     assert 'polled' in sh('cat /proc/%d/cmdline' % target.pid)
-    guest.run('connect to=10.8.0.3', *IO)
+    guest.run_all('connect to=10.8.0.3', *IO)
     assert show().count('wakes by page fault') == 2, show()
     sh('systemctl restart ovs-pvrdmad')
-    guest.run(*IO)
+    guest.run_all(*IO)
     assert guest.disk() == target.disk()
     guest.end()
     target.end()
@@ -252,7 +239,7 @@ def vm_upgrade():
 
     guest = Guest('vm5', 'initiator', '10.8.0.5')
     target = Guest('vm6', 'target', '10.8.0.6')
-    guest.run('connect to=10.8.0.6', *IO)
+    guest.run_all('connect to=10.8.0.6', *IO)
 
     # What an unattended update of a library and of Open vSwitch does.  The
     # agent of h2 is in the unit of these steps.
@@ -265,7 +252,7 @@ def vm_upgrade():
           systemctl restart openvswitch-switch''')
     assert agent_pid() != agent and guest.device_pid() == guest.pid
     wait_for('the devices to return', lambda: show().count(' memcpy ') >= 4)
-    guest.run(*IO)
+    guest.run_all(*IO)
     assert 'reload ' + guest.unit in sh('pvrdma-ctl -t 240 doctor vm5 || :')
 
     sh('systemctl reload ' + guest.unit)
@@ -278,9 +265,9 @@ def vm_upgrade():
     wait_for('a restart in vain', lambda: 'another process listens' in sh(
         'journalctl -u ' + guest.unit))
     sh('systemctl stop ' + guest.unit)
-    guest.run(*IO)
+    guest.run_all(*IO)
     assert guest.disk() == target.disk()
-    guest.process.communicate()
+    guest.guest.communicate()
     target.end()
 
 
@@ -304,7 +291,7 @@ def vm_hca():
     guest = Guest('vm4', 'initiator', '10.0.0.4', 'options:ids=native')
     wait_for('path hca', lambda: 'verdict: hca' in sh(
         'ovs-appctl -t ovs-pvrdmad pvrdma/trace vm4 10.0.0.1'))
-    guest.run('connect to=10.0.0.1 nqn=array', *IO)
+    guest.run_all('connect to=10.0.0.1 nqn=array', *IO)
     written = guest.disk()
     with open('/dev/ram0', 'rb') as disk:
         assert disk.read(len(written)) == written
@@ -327,10 +314,10 @@ def vm_roce():
     guest = Guest('vm7', 'initiator', '10.7.0.7')
     wait_for('the tap', lambda: 'roce vm7' in sh(
         'ovs-appctl -t ovs-pvrdmad pvrdma/channels'))
-    guest.run('connect to=10.7.0.50 nqn=array', *IO)
+    guest.run_all('connect to=10.7.0.50 nqn=array', *IO)
     sh('systemctl restart ovs-pvrdmad')
     wait_for('the new agent', lambda: 'roce since' in show())
-    guest.run(*IO)
+    guest.run_all(*IO)
     guest.end()
 
 

@@ -10,11 +10,12 @@ from pathlib import Path
 
 from commands import on, stopped, wait_for
 from ctl import libexec
+from vm_nvme import Child
 
 IO = 'op=mix size=16384 depth=8'
 
 
-class Vm:
+class Vm(Child):
     def __init__(self, program, port, address, role, *options, host=None):
         """Without 'host', the port's name begins with its host's."""
         self.name = f'{port}-{host}' if host else port
@@ -28,22 +29,12 @@ class Vm:
                  '--port', port, '--socket', self.socket, *options],
                 stderr=log)
         wait_for('the device', lambda: ': ready at' in self.log())
-        self.guest = None
         if role:
             self.boot(role)
 
     def boot(self, role):
-        self.guest = subprocess.Popen(
-            [os.environ['PVRDMA_PROGDIR'] + '/vm-nvme', role, self.socket,
-             self.address], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-            text=True, bufsize=1)
-        self.answer()
-
-    def kill_guest(self):
-        if self.guest:
-            self.guest.kill()
-            self.guest.communicate()
-            self.guest = None
+        self.launch(os.environ['PVRDMA_PROGDIR'] + '/vm-nvme', role,
+                    self.socket, self.address)
 
     def __enter__(self):
         return self
@@ -80,26 +71,12 @@ class Vm:
                 if name not in ('pvrdma-watchdog\n', 'pvrdma-wake\n')]
         return pids[-1] if len(pids) == 2 else None
 
-    def answer(self, fails=False):
-        line = self.guest.stdout.readline()
-        assert line and not re.search('fatal|bad=[1-9]', line), line
-        assert bool(re.search('error=(?!none)', line)) == fails, line
-        return line
-
-    def run(self, line, fails=False):
-        print(line, file=self.guest.stdin)
-        return self.answer(fails)
-
     def connect(self, target):
         self.run('connect to=' + target.address)
 
     def wait_for_io(self):
         first = self.run('status')
         wait_for('I/O', lambda: self.run('status') != first)
-
-    def disk(self):
-        self.run('dump path=disk')
-        return Path('disk').read_bytes()
 
     def ask_to_reload(self):
         return subprocess.run(

@@ -89,8 +89,7 @@ def check_silent(guest, target):
 def check_failed(guest):
     """The guest gets error completions without having sent anything."""
     def has_failed():
-        print('status', file=guest.guest.stdin)
-        return 'error=none' not in guest.guest.stdout.readline()
+        return guest.attempt('status')['error'] != 'none'
 
     wait_for('the error', has_failed)
 

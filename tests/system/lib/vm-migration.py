@@ -174,7 +174,7 @@ def test_connecting():
     with pair() as (guest, target):
         for _ in range(2):
             with target.qemu.moving():
-                print('connect to=' + target.address, file=guest.guest.stdin)
+                guest.send('connect to=' + target.address)
                 wait_for('a QP', guest.paths)
             guest.answer()
             guest.run(f'io n=16 {IO}')

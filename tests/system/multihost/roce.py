@@ -219,7 +219,7 @@ def test_forgery():
         assert {frame[6:12] for frame in nic.until(arp(REPLY, ARRAY, OWN))} \
             == {mac_of(ARRAY)}
 
-        print(f'connect to={ARRAY}', file=vm.guest.stdin)
+        vm.send(f'connect to={ARRAY}')
         packet = next(frame for _ in range(20)
                       if (frame := wire.receive()) != announcement)
         req = packet[62:-4]

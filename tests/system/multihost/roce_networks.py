@@ -56,7 +56,7 @@ def test_arp():
         # to the MAC of ARRAY, as if that were a router.
         wire.send(arp(REPLY, ARRAY, OWN))
         nic.until(arp(REQUEST, ARRAY, ARRAY))
-        print(f'connect to={ROUTED}', file=vm.guest.stdin)
+        vm.send(f'connect to={ROUTED}')
         wire.until(arp(REQUEST, OWN, ROUTED))
         wire.until(arp(REQUEST, OWN, ARRAY))
 
@@ -129,7 +129,7 @@ def test_priority():
             on('h1', 'ovs-appctl', 'revalidator/purge')
             wire = WholeWire()
             assert ('untagged frames' in doctor()) == (not vlan)
-            print(f'connect to={ARRAY}', file=vm.guest.stdin)
+            vm.send(f'connect to={ARRAY}')
             assert wire.packet()[62 + 24 + 94] >> 4 == 13
             assert wire.tci == tci
 

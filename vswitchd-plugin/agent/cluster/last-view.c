@@ -68,8 +68,7 @@ is_ours(const struct json *json)
 }
 
 /* Says whose view is saved and loaded from now on, and tells the grace
- * period which
- * hosts the saved view had. */
+ * period which hosts the saved view had. */
 void
 last_view_configure(const char *host, const char *instance, const char *remote)
 {
@@ -80,8 +79,8 @@ last_view_configure(const char *host, const char *instance, const char *remote)
 
     struct json *json;
     free(state_file_read(STATE_FILE_VIEW, &json));
-    grace_period_restore(is_ours(json)
-                         ? state_file_member(json, "refill", JSON_OBJECT) : NULL);
+    grace_period_restore(
+        is_ours(json) ? state_file_member(json, "refill", JSON_OBJECT) : NULL);
     json_destroy(json);
 }
 
