@@ -39,7 +39,6 @@ EXTRA_DIST += \
 	Documentation/howto/backup.rst \
 	Documentation/howto/cluster.rst \
 	Documentation/howto/containers.rst \
-	Documentation/howto/first-vm.rst \
 	Documentation/howto/libvirt.rst \
 	Documentation/howto/getting-started.rst \
 	Documentation/howto/guests.rst \
@@ -67,23 +66,16 @@ EXTRA_DIST += \
 	Documentation/internals/architecture.rst \
 	Documentation/internals/costs.rst \
 	Documentation/internals/extending.rst \
-	Documentation/internals/guests.rst \
-	Documentation/internals/message.rst \
-	Documentation/internals/path-decision.rst \
 	Documentation/internals/testing.rst \
 	Documentation/intro/what-is-ovs-pvrdma.rst \
 	Documentation/ref/agents.rst \
-	Documentation/ref/environment.rst \
-	Documentation/ref/glossary.rst \
 	Documentation/ref/limits.rst \
 	Documentation/ref/verbs.rst \
 	Documentation/ref/versions.rst \
 	Documentation/ref/wire-format.rst \
 	Documentation/topics/control-plane.rst \
-	Documentation/topics/datagrams.rst \
 	Documentation/topics/direct-memory.rst \
 	Documentation/topics/front-ends.rst \
-	Documentation/topics/hca-transport.rst \
 	Documentation/topics/hca.rst \
 	Documentation/topics/kubernetes.rst \
 	Documentation/topics/lanes.rst \

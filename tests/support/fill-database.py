@@ -8,7 +8,7 @@ usage: fill-database.py [options] SOCKET
 SOCKET is a Unix socket of its server, e.g. that of a sandbox.  Hosts are
 called g0, g1, ...; host gN has the ports gNp0, gNp1, ... with one GID each,
 all on one of the switches, in turn.  For measuring how servers, agents and
-pvrdma-ctl bear it; see Documentation/howto/cluster.rst.
+pvrdma-ctl bear it; see Documentation/topics/speed.rst.
 """
 import argparse
 import ipaddress

@@ -7,7 +7,7 @@
 /* A lane's transport over two QPs of an adapter.
  * ==============================================
  *
- * wire/chan-frames.h has the protocol, and topics/hca-transport the reasons.
+ * wire/chan-frames.h has the protocol, and topics/hca the reasons.
  *
  *     hca-lane.c        the adapter's objects, completions, sleeping
  *     hca-lane-tx.c     from messages to frames; offers
