@@ -30,11 +30,11 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/expiry.c \
 	vswitchd-plugin/common/expiry.h \
 	vswitchd-plugin/common/heartbeat.h \
-	vswitchd-plugin/common/host-verdict.c \
-	vswitchd-plugin/common/host-verdict.h \
 	vswitchd-plugin/common/host-digest.c \
 	vswitchd-plugin/common/host-digest.h \
 	vswitchd-plugin/common/host-features.h \
+	vswitchd-plugin/common/host-verdict.c \
+	vswitchd-plugin/common/host-verdict.h \
 	vswitchd-plugin/common/ovs-compat.h \
 	vswitchd-plugin/common/peer-list.c \
 	vswitchd-plugin/common/peer-list.h \

@@ -4,6 +4,7 @@
 
 usage: operations.py TEST...
 """
+import json
 import os
 import re
 import shutil
@@ -45,6 +46,10 @@ def has_metric(pattern, value=1, host='h1'):
                      agent(host, 'pvrdma/metrics'), re.M)
 
 
+def dry_json(words):
+    return json.loads(ctl(f'--format=json --dry-run --end-traffic {words}'))
+
+
 def test_in_use():
     text = ctl('export')
     without = re.sub('.*vm2.*\n', '', text)
@@ -54,6 +59,8 @@ def test_in_use():
         wait_for('the pair', lambda: ctl('list Live_Path'))
         refused('apply -', 'port vm2 of', '--end-traffic', data=without)
         assert 'traffic of port vm2' in ctl('--dry-run apply -', data=without)
+        assert dry_json('port-del dvs0 vm2') == {'codes': ['port-in-use']}
+        assert dry_json('port-add dvs0 vm3') == {}
         ctl('--wait=hosts apply -', data=text.replace('storage', 'disks')
             .replace('=20', '=30') + 'port vm3 host=h1\n')
         assert ports('h1') == ['vm1', 'vm3']
