@@ -71,10 +71,28 @@ hosts_up(const struct sset *hosts)
     }
 }
 
+/* Does a channel lead to 'host'?  What is said of one is said without asking
+ * for a connection first. */
+static bool
+has_business(const char *host)
+{
+    const struct channel *c;
+
+    HMAP_FOR_EACH (c, id_node, channel_get_all()) {
+        const char *other = far_channel_get_host(c);
+
+        if (other && !strcmp(other, host)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void
 host_down(const char *host)
 {
-    history_add("host %s is not reached", host);
+    history_add("host %s is not reached%s", host,
+                has_business(host) ? "" : ", and no traffic goes there");
     far_wish_host_down(host);
 }
 
@@ -157,23 +175,6 @@ message(const char *host, const char *method, const struct json *params)
         }
     }
     VLOG_INFO_RL(&rl, "host %s: does not understand \"%s\"", host, method);
-}
-
-/* Does a channel lead to 'host'?  What is said of one is said without asking
- * for a connection first. */
-static bool
-has_business(const char *host)
-{
-    const struct channel *c;
-
-    HMAP_FOR_EACH (c, id_node, channel_get_all()) {
-        const char *other = far_channel_get_host(c);
-
-        if (other && !strcmp(other, host)) {
-            return true;
-        }
-    }
-    return false;
 }
 
 /* The connections may have been closed for another configuration. */

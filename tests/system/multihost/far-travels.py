@@ -189,6 +189,8 @@ def test_agents_stay_connected():
         wait_for("the end of the connection",
                  lambda host=host, other=other:
                  "host " + other not in path_of(host))
+    assert "h2 is not reached, and no traffic goes there" in on(
+        "h1", "ovs-appctl", "-t", "ovs-pvrdmad", "pvrdma/history")
 
 
 def test_last_words():
