@@ -239,6 +239,7 @@ GUESTS = \
 	tests/kvm/run \
 	tests/pods/bed.py \
 	tests/pods/containers.py \
+	tests/pods/manual.py \
 	tests/pods/many.py \
 	tests/pods/nodes.py \
 	tests/pods/reach.py \

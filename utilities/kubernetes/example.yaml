@@ -7,11 +7,13 @@ kind: Pod
 metadata:
   name: rdma
 spec:
+  terminationGracePeriodSeconds: 1
   containers:
   - name: main
     # Any image with libibverbs and glibc 2.28 or later.
     image: localhost/rdma-programs:latest
     imagePullPolicy: IfNotPresent
+    command: [sleep, infinity]
     resources:
       limits: {ovs-pvrdma/port: 1}
     securityContext:

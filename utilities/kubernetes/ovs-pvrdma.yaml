@@ -124,7 +124,11 @@ spec:
         resources: {requests: {cpu: 10m, memory: 100Mi}}
         terminationMessagePolicy: FallbackToLogsOnError
         startupProbe:
-          exec: {command: [test, -e, /run/openvswitch/ready]}
+          exec:
+            command:
+            - sh
+            - -c
+            - test -e /run/openvswitch/ready || ! echo the database is starting
           periodSeconds: 1
           failureThreshold: 300
         securityContext:
@@ -266,7 +270,11 @@ spec:
         resources: {requests: {cpu: 50m, memory: 100Mi}}
         terminationMessagePolicy: FallbackToLogsOnError
         startupProbe:
-          exec: {command: [test, -e, /tmp/ready]}
+          exec:
+            command:
+            - sh
+            - -c
+            - test -e /tmp/ready || ! echo the plugin is starting
           periodSeconds: 1
           failureThreshold: 300
         securityContext:

@@ -60,6 +60,10 @@ class Pod:
         self.object['spec']['nodeSelector'] = {'kubernetes.io/hostname': node}
         self.container: Json = self.object['spec']['containers'][0]
 
+        # The image's own command reaps children, and ends on SIGTERM.
+        del self.container['command']
+        del self.object['spec']['terminationGracePeriodSeconds']
+
     def wait(self) -> None:
         kubectl('wait', *self.words, '--for=condition=Ready',
                 f'--timeout={TIMEOUT_S}s')
