@@ -26,6 +26,7 @@ struct rc_qp {
     uint8_t n_in_vain;          /* Answers of the agent to waiting requests. */
     bool rd_asked_again;        /* For the response that is due. */
     bool mourned;               /* The peer is gone: see requester_mourn(). */
+    bool logged_rnr;            /* That a request waits for a receive. */
     uint32_t seen_acked;        /* 'acked' when last asked for a replay. */
     uint32_t missed_acked;      /* 'acked' at 'missed_ns', which is void once
                                  * that has changed. */

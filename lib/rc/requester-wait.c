@@ -68,6 +68,12 @@ requester_handle_rnr(struct qp *qp, unsigned int code,
         sq_fail(qp, WC_RNR_RETRY_EXC_ERR, 0, poller);
         return;
     }
+    if (qp_rc(qp)->rnr_left == 7 && !qp_rc(qp)->logged_rnr) {
+        qp_rc(qp)->logged_rnr = true;
+        device_log(qp->device, "QP %#"PRIx32": the peer has posted no receive "
+                   "yet; with rnr_retry 7 the request waits without a limit",
+                   qp->qpn);
+    }
     requester_rewind(qp);
     requester_set_wait(qp, REQUESTER_RNR, clock_now_ns() + rnr_timer_ns(code));
 }

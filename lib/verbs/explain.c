@@ -170,8 +170,8 @@ blame_key(const struct qp *qp, const struct pd *pd, const char *name,
     if (fault) {
         SAY(cause, "%s %#"PRIx32" %s", name, range->lkey, fault);
     } else if (g.key != range->lkey) {
-        SAY(cause, "%s %#"PRIx32" is stale: its %s was deregistered or bound "
-            "anew", name, range->lkey, g.noun);
+        SAY(cause, "%s %#"PRIx32" is wrong, or is stale: its %s was "
+            "deregistered or bound anew", name, range->lkey, g.noun);
     } else if (g.pd != pd) {
         SAY(cause, "%s %#"PRIx32" is of another protection domain", name,
             g.key);

@@ -93,6 +93,38 @@ static const struct transition transitions[] = {
     { QPS_SQE, QPS_RTS, QP_UD, 0, QP_CUR_STATE | QP_QKEY },
 };
 
+/* Returns in words which attribute is wrong: one of 'missing', or else of
+ * 'extra'.  Returns NULL if there is none. */
+static const char *
+mask_fault(uint32_t missing, uint32_t extra)
+{
+#define ATTRIBUTE(NAME)                                                      \
+    { QP_##NAME,                                                             \
+      "the mask lacks IBV_QP_" #NAME ", which this change of state needs",   \
+      "the mask has IBV_QP_" #NAME ", which this change of state forbids" }
+    static const struct {
+        uint32_t bit;
+        const char *if_missing, *if_extra;
+    } attributes[] = {
+        ATTRIBUTE(CUR_STATE), ATTRIBUTE(EN_SQD_ASYNC_NOTIFY),
+        ATTRIBUTE(ACCESS_FLAGS), ATTRIBUTE(PKEY_INDEX), ATTRIBUTE(PORT),
+        ATTRIBUTE(QKEY), ATTRIBUTE(AV), ATTRIBUTE(PATH_MTU),
+        ATTRIBUTE(TIMEOUT), ATTRIBUTE(RETRY_CNT), ATTRIBUTE(RNR_RETRY),
+        ATTRIBUTE(RQ_PSN), ATTRIBUTE(MAX_QP_RD_ATOMIC), ATTRIBUTE(ALT_PATH),
+        ATTRIBUTE(MIN_RNR_TIMER), ATTRIBUTE(SQ_PSN),
+        ATTRIBUTE(MAX_DEST_RD_ATOMIC), ATTRIBUTE(PATH_MIG_STATE),
+        ATTRIBUTE(CAP), ATTRIBUTE(DEST_QPN), ATTRIBUTE(RATE_LIMIT),
+    };
+#undef ATTRIBUTE
+
+    for (size_t i = 0; i < sizeof attributes / sizeof attributes[0]; i++) {
+        if (attributes[i].bit & (missing ? missing : extra)) {
+            return missing ? attributes[i].if_missing : attributes[i].if_extra;
+        }
+    }
+    return extra ? "the mask has an unknown attribute" : NULL;
+}
+
 /* Returns NULL if this change of state is legal with these attributes, else
  * the fault. */
 static const char *
@@ -101,12 +133,8 @@ transition_fault(enum qp_type type, uint8_t from, uint8_t to, uint32_t mask)
     for (size_t i = 0; i < sizeof transitions / sizeof transitions[0]; i++) {
         const struct transition *t = &transitions[i];
         if (t->from == from && t->to == to && (!t->type || t->type == type)) {
-            return t->required & ~mask
-                   ? "the mask lacks an attribute that this change of state "
-                     "requires"
-                   : mask & ~(t->required | t->optional | QP_STATE)
-                   ? "the mask has an attribute that this change of state "
-                     "does not take" : NULL;
+            return mask_fault(t->required & ~mask,
+                              mask & ~(t->required | t->optional | QP_STATE));
         }
     }
     return "there is no such change of state";

@@ -239,6 +239,32 @@ try_late_peer(void)
     return was_said("late_peer", "");
 }
 
+/* A SEND that may retry without a limit waits for its receive, and says so. */
+static bool
+try_late_receive(void)
+{
+    struct ibv_recv_wr receive = { .sg_list = &p.receive, .num_sge = 1 };
+    struct ibv_recv_wr *bad_receive = NULL;
+    struct ibv_send_wr *bad = NULL;
+    bool was_told = false;
+
+    make_plan(IBV_QPT_RC);
+    use_send(SIZE, b.mr->lkey);
+    p.mine.rnr_retry = 7;
+    CHECK(!qp_raise(b.qp, p.peers, IBV_QPS_INIT, IBV_QPS_RTS));
+    CHECK(!qp_raise(a.qp, p.mine, IBV_QPS_INIT, IBV_QPS_RTS));
+    CHECK(!ibv_post_send(a.qp, &p.wr, &bad));
+    for (int i = 0; i < 3000 && !was_told; i++) {
+        usleep(10000);
+        was_told = strstr(read_log(), "no receive yet") != NULL;
+    }
+    CHECK(was_told && !ibv_post_recv(b.qp, &receive, &bad_receive));
+    expect(&a, 7, IBV_WC_SUCCESS);
+    expect(&b, 0, IBV_WC_SUCCESS);
+    disconnect_ends();
+    return was_said("late_receive", "");
+}
+
 static bool
 try_verbs(void)
 {
@@ -249,7 +275,10 @@ try_verbs(void)
 
 #define TRY(FAILS, WORDS) (CHECK(FAILS), ok = was_said(#FAILS, WORDS) && ok)
     make_qp(&a, IBV_QPT_RC, NULL);
-    TRY(ibv_modify_qp(a.qp, &attr, IBV_QP_STATE), "the mask lacks");
+    TRY(ibv_modify_qp(a.qp, &attr, IBV_QP_STATE), "lacks IBV_QP_ACCESS_FLAGS");
+    attr.qp_state = IBV_QPS_RESET;
+    TRY(ibv_modify_qp(a.qp, &attr, IBV_QP_STATE | IBV_QP_QKEY),
+        "has IBV_QP_QKEY");
     TRY(ibv_post_recv(a.qp, &receive, &bad), "is in RESET");
     TRY(ibv_destroy_cq(a.cq), "a QP still uses");
     TRY(ibv_dealloc_pd(a.pd), "the PD still has");
@@ -284,5 +313,6 @@ main(void)
     for (size_t i = 0; i < sizeof mistakes / sizeof *mistakes; i++) {
         ok = try(&mistakes[i]) && ok;
     }
+    ok = try_late_receive() && ok;
     return try_verbs() && ok ? 0 : 1;
 }

@@ -96,9 +96,16 @@ ibv_unimport_dm(struct ibv_dm *dm)
     }
 }
 
-/* Enhanced connection establishment: options between NICs of one vendor. */
-UNSUPPORTED_INT(ibv_set_ece, qp->context,
-                (struct ibv_qp *qp, struct ibv_ece *ece), qp, ece)
+/* Enhanced connection establishment: options between NICs of one vendor.
+ * librdmacm tries them for each connection, so a refusal gets no debug line.
+ */
+FE_EXPORT int
+ibv_set_ece(struct ibv_qp *qp, struct ibv_ece *ece)
+{
+    return (fe_is_ours(qp->context)
+            ? fe_error(EOPNOTSUPP)
+            : REAL_CALL(ibv_set_ece, EOPNOTSUPP, qp, ece));
+}
 
 FE_EXPORT int
 ibv_query_ece(struct ibv_qp *qp, struct ibv_ece *ece)

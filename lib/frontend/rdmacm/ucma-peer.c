@@ -10,6 +10,8 @@
 #include <errno.h>
 #include <string.h>
 
+#include "verbs/explain.h"
+
 /* The room for private data in each message: that of the kernel's
  * include/rdma/ib_cm.h, less rdma_cm's header.  A sender may not exceed it.  A
  * receiver is given all of it, padded with zeros. */
@@ -223,6 +225,11 @@ static void
 end(struct ucma_id *id, enum cm_state was, enum ucma_event_type event,
     int status, const struct cm_msg *rej)
 {
+    if (event == UCMA_REJECTED && status == CM_REJ_INVALID_SERVICE_ID
+        && id->port && id->port->device) {
+        explain(id->port->device, "rdma_cm: nobody listens on port %d of the "
+                "peer", ntohs(ucma_addr_port(&id->dst)));
+    }
     if (event == UCMA_REJECTED && ucma_is_datagram(id)) {
         event = UCMA_UNREACHABLE;
         status = cm_sidr_status_of(status);

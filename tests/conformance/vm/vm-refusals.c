@@ -89,8 +89,8 @@ test_refused_commands_name_their_cause(void)
     CU_ASSERT(vm_driver_modify_qp(r.qp, &attr, IBV_QP_MIN_RNR_TIMER)
               && logs(r.qp->qpn, "refusing MODIFY_QP: min_rnr_timer exceeds"));
     CU_ASSERT(vm_driver_modify_qp(r.qp, &attr, IBV_QP_DEST_QPN)
-              && logs(r.qp->qpn, "refusing MODIFY_QP: the mask has an "
-                      "attribute that this change of state does not take"));
+              && logs(r.qp->qpn, "refusing MODIFY_QP: the mask has "
+                      "IBV_QP_DEST_QPN, which this change of state forbids"));
 }
 
 /* Posts '*send' unchecked, with 'sge' as its first SGE.  Returns true if it
