@@ -451,8 +451,10 @@ run_idl(struct ovsdb_idl *idl)
                       pvctl_options.db, ovs_retval_to_string(error));
         }
         ctl_fatal("%s: the server has no database Pvrdma, or ended.  "
-                  "\"pvrdma-ctl init-local\" makes a host's own; a cluster's "
-                  "is named with --db or PVRDMA_DB", pvctl_options.db);
+                  "\"pvrdma-ctl init-local\" makes a host's own, and "
+                  "\"pvrdma-ctl host-join\" joins a cluster.  Another "
+                  "database is named with --db or PVRDMA_DB",
+                  pvctl_options.db);
     }
 }
 

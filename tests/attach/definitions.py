@@ -73,7 +73,8 @@ def refusals(bed):
                 (ATTACH + 'vm --port taken vlan=5', 'port-set dvs0 taken'),
                 (ATTACH + 'vm --colour', 'unrecognized option'),
                 (ATTACH + 'vm trust=none hca=native', 'hca'),
-                ('pvrdma-ctl vm-attach dvs9 vm', 'no switch', 'host-join'),
+                ('pvrdma-ctl vm-attach dvs9 vm', 'no switch', 'is in dvs0',
+                 'host-join'),
                 ('pvrdma-ctl show -- vm-attach dvs0 vm', 'run it alone'),
                 (f'PATH={refuser.parent}:$PATH {ATTACH} vm', 'no room'),
                 (DETACH + 'vm', 'has no device from vm-attach')):
@@ -144,6 +145,13 @@ def adopt(bed):
             h1.sh(ATTACH + 'vm companion=tap0')
             want("<mac address='52:54:00:00:00:09'/>" in h1.xml('vm'),
                  'the vmxnet3 is not on the tap')
+            h1.sh(DETACH + 'vm')
+
+            # Both remedies for a forgotten prefix length give the guest DHCP.
+            remedy = 'pvrdma-ctl port-set dvs0 vm ip=10.0.0.8/24 dhcp=true'
+            want(remedy in h1.sh(ATTACH + 'vm ip=10.0.0.8'), 'no warning')
+            h1.refuses(ATTACH + 'vm ip=10.0.0.8/24', remedy)
+            h1.sh(f'{remedy}; pvrdma-ctl sync; {ATTACH} vm ip=10.0.0.8/24')
             h1.sh(DETACH + 'vm')
         h1.sh('virsh dumpxml vm | pvrdma-vm --port own --print libvirt '
               '--socket /run/pvrdma-vm/own.sock --domain - '

@@ -63,8 +63,8 @@ def failure(bed):
             if 'waiting for port vm' in text:
                 break
         h1.set_in_hook('timeout', TIMEOUT_S)
-        want(status and f'has no port after {seconds} s' in text
-             and 'waiting for port vm' in text, text)
+        want(status and f'is not ready after {seconds} s' in text
+             and 'waiting for port vm' in text and 'vm-attach' in text, text)
         h1.sh(f'pvrdma-ctl --wait port-add dvs0 vm host=h1; {DETACH} vm')
         want(not h1.has_device('vm'), 'the device waits on')
         h1.sh('pvrdma-ctl port-del dvs0 vm')

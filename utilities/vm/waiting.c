@@ -80,8 +80,9 @@ waiting_explain(int error)
 {
     switch (error) {
     case ENOENT:
-        return "it does not exist; add an interface of type pvrdma with this "
-               "name, and start ovs-pvrdmad";
+        return "it does not exist; add it with \"pvrdma-ctl vm-attach\", "
+               "\"port-add\" or \"ovs-vsctl add-port\", and check that "
+               "ovs-pvrdmad runs";
     case ECONNREFUSED:
     case ETIMEDOUT:
         return "the agent does not answer; start ovs-pvrdmad";

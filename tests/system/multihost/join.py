@@ -109,6 +109,8 @@ def test_lab():
     for line in howto_blocks('cluster.rst')[0][1].splitlines():
         host, command = line.split('# ', 1)
         said = on(host, *PLAIN, *shlex.split(command))
+        is_first = host == 'h1' and 'host-join' in command
+        assert ('Switch dvs0 is new' in said) == is_first, said
     assert 'h1, control port 7472 at 10.1.0.1: reachable' in said, said
     assert said.endswith('The doctor has found no fault.\n'), said
     assert (seen_by('h1'), seen_by('h2')) == (['h2'], ['h1'])

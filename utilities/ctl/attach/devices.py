@@ -54,7 +54,7 @@ class Unit:
             problem = 'does not start'
             fallback = reason(result)
         except subprocess.TimeoutExpired:
-            problem = f'has no port after {timeout_s:g} s'
+            problem = f'is not ready after {timeout_s:g} s'
             fallback = f'see "journalctl -u {self.name}"'
         self.stop({})
         run('journalctl', '--sync')
@@ -118,7 +118,7 @@ class Process:
         self.stop(claim)
         device.wait()
         raise Error(('does not start' if events
-                     else f'has no port after {timeout_s:g} s') + ': '
+                     else f'is not ready after {timeout_s:g} s') + ': '
                     + (last_words(self.log.read_text(errors='replace'))
                        or f'exit status {device.returncode}'))
 

@@ -64,6 +64,15 @@ def find_setting(settings: Sequence[str], *keys: str) -> Optional[str]:
     return None
 
 
+def dhcp_address(settings: Sequence[str]) -> Optional[str]:
+    """Returns the IPv4 address, with its prefix length if it has one, unless
+    'settings' decide on DHCP themselves."""
+    address = re.search(r'(?<![:\d])(\d+\.){3}\d+(/\d+)?',
+                        find_setting(settings, 'ip') or '')
+    is_open = find_setting(settings, 'dhcp', 'companion') is None
+    return address[0] if address and is_open else None
+
+
 class Port:
     def __init__(self, bindir: Path, options: Sequence[str], switch: str,
                  name: str, domain: str) -> None:
@@ -118,6 +127,8 @@ class Port:
                 return
         except Denied:
             pass                        # So it would be a change.
+        if '/' in (dhcp_address(settings) or '') and not self.companion():
+            words.append('dhcp=true')   # Else port-set drops the prefix.
         raise Error(f'switch {self.switch} has a port {self.name} with other '
                     'settings.  To use that port, give no settings; to change '
                     f'it, give "pvrdma-ctl {shlex.join(words)}"; for another '
@@ -125,19 +136,27 @@ class Port:
 
     # --- A new port ---
 
+    def check_switch(self, host: str) -> None:
+        """Raises Error unless 'host' was added to the switch."""
+        own = [row['switch'] for row in rows(self.ctl('definition-list'))
+               if (row['kind'], row['name']) == ('host', host)]
+        if self.switch in own:
+            return
+        exists = any(row['name'] == self.switch
+                     for row in rows(self.ctl('list', 'Switch')))
+        words = ['--may-exist', 'switch-add', self.switch, '--',
+                 'switch-add-host', self.switch, host]
+        raise Error((f'host {host} was not added to switch {self.switch}'
+                     if exists else f'there is no switch {self.switch}')
+                    + f'; this host is in {", ".join(own) or "no switch"}.  '
+                    f'To add it to {self.switch}, run "pvrdma-ctl host-join" '
+                    'in a cluster, or on a single host "pvrdma-ctl '
+                    f'{shlex.join(words)}"')
+
     def complete(self, settings: Sequence[str]) -> list[str]:
         """Returns 'settings' with the defaults of vm-attach."""
         host = this_host()
-        exists = any(row['name'] == self.switch
-                     for row in rows(self.ctl('list', 'Switch')))
-        if not exists or host not in self.definitions('host'):
-            words = ['--may-exist', 'switch-add', self.switch, '--',
-                     'switch-add-host', self.switch, host]
-            raise Error((f'host {host} was not added to switch {self.switch}'
-                         if exists else f'there is no switch {self.switch}')
-                        + '; "switch-list" shows the switches.  In a cluster, '
-                        'run "pvrdma-ctl host-join"; on a single host, '
-                        f'"pvrdma-ctl {shlex.join(words)}"')
+        self.check_switch(host)
         result = list(settings)
         hosts = find_setting(settings, *HOST_KEYS)
         if hosts is None:
@@ -145,15 +164,15 @@ class Port:
         elif not {host, '*'} & set(re.split(r'[\s,;]+', hosts)):
             raise Error(f'host={hosts} lacks {host}, where the domain is '
                         'defined; add it to the list')
-        address = re.search(r'(?<![:\d])(\d+\.){3}\d+(/\d+)?',
-                            find_setting(settings, 'ip') or '')
-        if address and find_setting(settings, 'dhcp', 'companion') is None:
-            if address[2]:
-                result.append('dhcp=true')
-            else:
-                complain('pvrdma-ctl', f'warning: {address[0]} has no prefix '
-                         'length, so the guest gets no DHCP; give it as '
-                         f'ip={address[0]}/24, or set it in the guest')
+        address = dhcp_address(settings)
+        if address and '/' in address:
+            result.append('dhcp=true')
+        elif address:
+            words = ['port-set', self.switch, self.name, f'ip={address}/24',
+                     'dhcp=true']
+            complain('pvrdma-ctl', f'warning: {address} has no prefix length, '
+                     'so the guest gets no DHCP; set the address in the '
+                     f'guest, or give "pvrdma-ctl {shlex.join(words)}"')
         return result
 
     def addition(self, settings: Sequence[str]) -> list[str]:

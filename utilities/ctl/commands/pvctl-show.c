@@ -21,6 +21,7 @@
 #include "openvswitch/dynamic-string.h"
 #include "svec.h"
 #include "util.h"
+#include "uuid.h"
 
 static void
 pre_show(struct ctl_context *ctx)
@@ -89,6 +90,19 @@ show_gids(struct ctl_context *ctx, const struct pvrec_port *port,
     pvrec_port_gid_index_destroy_row(target);
 }
 
+/* The system-id that Open vSwitch's packages make is a UUID, which tells a
+ * person nothing. */
+static void
+show_hostname(struct ctl_context *ctx, const char *name)
+{
+    const struct pvrec_host *host = pvctl_host_find(name);
+    struct uuid uuid;
+
+    if (host && host->hostname[0] && uuid_from_string(&uuid, name)) {
+        escape_format(&ctx->output, "        hostname %s\n", host->hostname);
+    }
+}
+
 static void
 show_port(struct ctl_context *ctx, const struct pvrec_port *port)
 {
@@ -115,6 +129,7 @@ show_port(struct ctl_context *ctx, const struct pvrec_port *port)
     }
     ds_put_char(&ctx->output, '\n');
     if (holder) {
+        show_hostname(ctx, holder->host);
         show_gids(ctx, port, holder->host);
     }
     show_other_claims(ctx, port, holder);

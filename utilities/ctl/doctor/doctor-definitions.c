@@ -149,7 +149,7 @@ review(struct review *r)
     }
     if (r->n_seen && !r->n_wrong) {
         doctor_report(r->doctor, DOCTOR_OK, "definition", NULL,
-                      "none of %"PRIuSIZE" has failed", r->n_seen);
+                      "%"PRIuSIZE" defined, and none has failed", r->n_seen);
     }
     if (host && !is_added && outcome_hosts_define(r->ctx.idl)) {
         doctor_report(r->doctor, DOCTOR_WARN, "definition",

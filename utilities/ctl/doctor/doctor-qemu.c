@@ -143,8 +143,8 @@ check_blockers(const struct qemu *qemu)
     if (probe.error) {
         doctor_report(qemu->doctor, DOCTOR_WARN, "qemu",
                       "correct that, or give a slow host a larger --timeout",
-                      "%s does not start with a vfio-user device, so whether "
-                      "VMs can migrate is unknown: %s", qemu->name,
+                      "the trial of %s with a vfio-user device has no result, "
+                      "so whether VMs can migrate is unknown: %s", qemu->name,
                       probe.error);
     } else if (is_blocked) {
         doctor_report(qemu->doctor, DOCTOR_WARN, "qemu",

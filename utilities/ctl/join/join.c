@@ -500,6 +500,7 @@ static void
 print_result(const struct join *j, const char *verb)
 {
     char *list = join_list(&j->request.switches, ", ");
+    const char *name;
 
     join_say("Host %s at %s %s the cluster at %s.", j->name, j->ip, verb,
              j->db.remote);
@@ -509,6 +510,15 @@ print_result(const struct join *j, const char *verb)
     } else if (list[0]) {
         join_say("It %s a member of %s.",
                  pvctl_options.dry_run ? "would be" : "is", list);
+        SSET_FOR_EACH (name, &j->new_switches) {
+            if (pvctl_options.dry_run) {
+                join_say("Switch %s would be new.", name);
+            } else {
+                join_say("Switch %s is new.  If that name is a mistake, "
+                         "\"pvrdma-ctl switch-del %s\" deletes it.", name,
+                         name);
+            }
+        }
     }
     free(list);
 }

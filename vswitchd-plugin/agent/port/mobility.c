@@ -181,7 +181,7 @@ explain(const struct port *port)
                          "database and the host that had the port");
     }
     return is_elsewhere
-           ? xasprintf("host %s has it; it comes here with its VM", o->holder)
+           ? xasprintf("host %s has it; the port follows its VM", o->holder)
            : xstrdup("its VM is saved or moving; it comes up where that runs");
 }
 
