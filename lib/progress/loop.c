@@ -10,8 +10,10 @@
 #include "verbs/device-private.h"
 
 /* A listing costs about ten system calls, and lasts only while each tick has a
- * visit.  So it takes a run of close events, which is four times as long after
- * each listing that had few visits. */
+ * visit.  So it takes a number of close events, which is four times as large
+ * after each listing that had few visits.  They need not come in a row: beside
+ * computing work, a program whose lane is not listed is preempted after about
+ * a dozen events, and one whose lane is listed after a hundred. */
 #define MAX_GAP_NS (BACKGROUND_TICK_MS * CLOCK_NS_PER_MS / 2)
 #define MIN_VISITS 16
 #define MAX_FAILURES 6
@@ -29,8 +31,8 @@ bool
 loop_note_event(struct lane *lane, int epoll_fd, uint64_t gap_ns)
 {
     struct lane_loop *loop = &lane->event_loop;
-    uint32_t n = gap_ns < MAX_GAP_NS && loop->wanted_by == epoll_fd
-                 && !lane->sleep.n ? loop->n_events + 1 : 0;
+    uint32_t n = loop->wanted_by == epoll_fd && !lane->sleep.n
+                 ? loop->n_events + (gap_ns < MAX_GAP_NS) : 0;
     bool is_time = n >= 1U << 2 * loop->n_failures;
 
     atomic_store_explicit(&loop->wanted_by, epoll_fd, memory_order_relaxed);

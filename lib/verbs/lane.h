@@ -161,7 +161,7 @@ struct lane_sleep {
 /* A program's event loop that serves the lane: see progress/loop.h. */
 struct lane_loop {
     _Atomic int wanted_by;      /* The epoll set that had the last events... */
-    _Atomic uint32_t n_events;  /* ...and their number. */
+    _Atomic uint32_t n_events;  /* ...and how many of them were close. */
     _Atomic uint8_t n_failures; /* Listings in a row that ended early. */
 
     /* Guarded by the lane's lock. */
