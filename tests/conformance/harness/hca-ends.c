@@ -29,6 +29,15 @@ struct ibv_mr *ibv_reg_mr(struct ibv_pd *, void *, size_t, int);
 
 #include "support/qp-states.h"
 
+static struct fake_agent *agent;
+
+/* Returns the agent of the ends, which are open. */
+struct fake_agent *
+hca_ends_get_agent(void)
+{
+    return agent;
+}
+
 /* Returns how many requests the fake device has executed. */
 uint64_t
 hca_ends_n_sends(void)
@@ -114,9 +123,9 @@ hca_ends_connect(struct ibv_qp *a, struct ibv_qp *b)
 static void
 ends_open(struct hca_end ends[2], enum fake_streams streams, bool direct)
 {
-    struct fake_agent *agent = fake_agent_create();
     char ports[256];
 
+    agent = fake_agent_create();
     if (!getenv("PVRDMA_TEST_HCA")) {       /* See fake-agent-hca.c. */
         hca_set_lookup(fake_lookup);
     }

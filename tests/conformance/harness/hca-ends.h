@@ -24,6 +24,7 @@ struct hca_end {
     uint8_t buf[16384];
 };
 
+struct fake_agent *hca_ends_get_agent(void);
 uint64_t hca_ends_n_sends(void);
 void hca_check(int ok, const char *what);
 void hca_ends_open(struct hca_end[2]);

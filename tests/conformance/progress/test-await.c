@@ -26,6 +26,7 @@
 
 #include "conformance/harness/hca-ends.h"
 #include "support/cunit-run.h"
+#include "support/fake-agent/fake-agent.h"
 #include "support/fake-ibverbs/fake.h"
 
 #undef ibv_ack_cq_events
@@ -53,6 +54,7 @@ int ibv_modify_qp(struct ibv_qp *, struct ibv_qp_attr *, int);
 #define A_WHILE_US 20000        /* In which a thread has fallen asleep. */
 
 static struct hca_end ends[2];
+static bool is_tcp;
 static pthread_barrier_t left;
 
 /* Both ends of a QP pair, each with a channel. */
@@ -307,15 +309,41 @@ wait_main(void *w_)
     return NULL;
 }
 
+/* Waits until 'w' has returned or sleeps in read(), or, if 'early' is true, in
+ * ppoll(). */
+static void
+wait_until_asleep(struct waiter *w, bool early)
+{
+    for (int i = 0; atomic_load(&w->error) == -1; i++) {
+        char path[64], line[32] = "";
+
+        CU_ASSERT_FATAL(i < 1000000);
+        snprintf(path, sizeof path, "/proc/self/task/%d/syscall",
+                 atomic_load(&w->tid));
+        FILE *file = fopen(path, "re");
+        if (file) {
+            bool asleep = fgets(line, sizeof line, file) && line[0] != 'r';
+            long int call = strtol(line, NULL, 10);
+
+            fclose(file);
+            if (asleep && (call == SYS_read || (early && call == SYS_ppoll))) {
+                return;
+            }
+        }
+        usleep(50);
+    }
+}
+
 /* Starts a thread that falls asleep over the CQ, which is armed. */
 static void
 start_waiter(struct waiter *w, struct sleepers *s)
 {
     w->s = s;
     atomic_store(&w->error, -1);
+    atomic_store(&w->tid, 0);
     CU_ASSERT_EQUAL(ibv_req_notify_cq(s->cq[1], 0), 0);
     CU_ASSERT_EQUAL_FATAL(pthread_create(&w->thread, NULL, wait_main, w), 0);
-    usleep(A_WHILE_US);
+    wait_until_asleep(w, false);
     CU_ASSERT_EQUAL(atomic_load(&w->error), -1);
 }
 
@@ -368,9 +396,9 @@ test_await_signals(void)
         CU_ASSERT_EQUAL(sigaction(SIGUSR1, &action, &old), 0);
         start_waiter(&w, &s);
         pthread_kill(w.thread, SIGUSR1);
-        usleep(A_WHILE_US);
-        CU_ASSERT_EQUAL(atomic_load(&w.error), i ? EINTR : -1);
         if (!i) {
+            usleep(A_WHILE_US);
+            CU_ASSERT_EQUAL(atomic_load(&w.error), -1);
             CU_ASSERT_EQUAL(post_recv(&s, 1, SIZE), 0);
             CU_ASSERT_EQUAL(post_send(&s, 0, 8, 0), 0);
         }
@@ -397,31 +425,6 @@ set_handler(int number, int flags)
                                 .sa_flags = flags };
 
     CU_ASSERT_EQUAL(sigaction(number, &action, NULL), 0);
-}
-
-/* Waits until 'w' has returned or sleeps in read(), or, if 'early' is true, in
- * ppoll(). */
-static void
-wait_until_asleep(struct waiter *w, bool early)
-{
-    for (int i = 0; atomic_load(&w->error) == -1; i++) {
-        char path[64], line[32] = "";
-
-        CU_ASSERT_FATAL(i < 1000000);
-        snprintf(path, sizeof path, "/proc/self/task/%d/syscall",
-                 atomic_load(&w->tid));
-        FILE *file = fopen(path, "re");
-        if (file) {
-            bool asleep = fgets(line, sizeof line, file) && line[0] != 'r';
-            long int call = strtol(line, NULL, 10);
-
-            fclose(file);
-            if (asleep && (call == SYS_read || (early && call == SYS_ppoll))) {
-                return;
-            }
-        }
-        usleep(50);
-    }
 }
 
 /* The handler that ran decides, early and late in a wait: not the other
@@ -627,7 +630,8 @@ static void
 pass_message(struct sleepers *s, int from, unsigned int flags)
 {
     ends[from].buf[0]++;
-    CU_ASSERT(!post_recv(s, !from, SIZE) && !post_send(s, from, 8, flags));
+    CU_ASSERT_EQUAL_FATAL(post_recv(s, !from, SIZE), 0);
+    CU_ASSERT_EQUAL_FATAL(post_send(s, from, 8, flags), 0);
     loop_for_one(s, !from);
     CU_ASSERT_EQUAL(ends[!from].buf[SIZE], ends[from].buf[0]);
 }
@@ -705,6 +709,56 @@ test_await_loop_drains_events(void)
     close_sleepers(&s);
 }
 
+/* Returns how many mappings of the agent's memory this process has. */
+static int
+count_mappings(void)
+{
+    FILE *file = fopen("/proc/self/maps", "r");
+    char line[256];
+    int n = 0;
+
+    CU_ASSERT_PTR_NOT_NULL_FATAL(file);
+    while (fgets(line, sizeof line, file)) {
+        n += strstr(line, "memfd:pvrdma-test") != NULL;
+    }
+    fclose(file);
+    return n;
+}
+
+/* A doorbell does not say which lane it is for, so a loop gives it up when the
+ * channel gets a second lane.  A stream stays.  No message is lost. */
+static void
+test_await_loop_second_lane(void)
+{
+    time_t end = time(NULL) + 120;
+    int n_before = count_mappings();
+    struct sleepers s;
+
+    open_loops(&s);
+    fake_agent_add_lanes(hca_ends_get_agent());
+    while (!is_tcp && count_mappings() < n_before + 2) {
+        CU_ASSERT_FATAL(time(NULL) < end);
+        pass_message(&s, 0, 0);
+        pass_message(&s, 1, 0);
+    }
+    for (int n = 0; n < N_ROUNDS; n += is_listed(s.channel[1]) == is_tcp) {
+        CU_ASSERT_FATAL(time(NULL) < end);
+        CU_ASSERT_FATAL(is_tcp || !is_listed(s.channel[1]));
+        pass_message(&s, 0, 0);
+        pass_message(&s, 1, 0);
+    }
+    close_sleepers(&s);
+}
+
+/* The cases share a channel, and threads that meet there ask for a second
+ * lane, which would change all later cases. */
+static int
+run_on_one_lane(const char *suite, CU_TestInfo *tests)
+{
+    fake_agent_set_max_lanes(hca_ends_get_agent(), 1);
+    return cunit_run_and_exit(suite, tests);
+}
+
 int
 main(void)
 {
@@ -724,6 +778,8 @@ main(void)
         { "test_await_loop_without_completions",
           test_await_loop_without_completions },
         { "test_await_loop_drains_events", test_await_loop_drains_events },
+        /* Last, because the lane stays. */
+        { "test_await_loop_second_lane", test_await_loop_second_lane },
         CU_TEST_INFO_NULL,
     };
     int status;
@@ -731,11 +787,12 @@ main(void)
     fflush(stdout);
     pid_t pid = fork();
     if (!pid) {
+        is_tcp = true;
         tcp_ends_open(ends);
-        return cunit_run_and_exit("await-tcp", tests);
+        return run_on_one_lane("await-tcp", tests);
     }
     hca_check(pid > 0 && waitpid(pid, &status, 0) == pid && !status,
               "over TCP: a case");
     shm_ends_open(ends);
-    return cunit_run_and_exit("await", tests);
+    return run_on_one_lane("await", tests);
 }
