@@ -531,13 +531,15 @@ conf_await_transports(void)
     return fake_agent_n_transports(conf_agent);
 }
 
-/* Opens endpoints of ports 0 and 1, with buffers of 4 MiB, and connects a QP
- * of each. */
+/* Opens endpoints of ports 0 and 1, with buffers of 'size' bytes, and connects
+ * a QP of each.  Waits until the adapter has the lane, where it gets it: a
+ * case that held the lane earlier would stop the handover halfway. */
 bool
-conf_pair_open(struct conf_pair *p, const struct conf_opts *opts)
+conf_pair_open_sized(struct conf_pair *p, const struct conf_opts *opts,
+                     size_t size)
 {
-    *p = (struct conf_pair) { .a = conf_ep_open(0, 4 << 20) };
-    p->b = conf_ep_open(1, 4 << 20);
+    *p = (struct conf_pair) { .a = conf_ep_open(0, size) };
+    p->b = conf_ep_open(1, size);
     if (!p->a || !p->b || !conf_pair_more(p, p, opts)) {
         return false;
     }
@@ -549,6 +551,13 @@ conf_pair_open(struct conf_pair *p, const struct conf_opts *opts)
         conf_await_transports();
     }
     return true;
+}
+
+/* The same with buffers of 4 MiB. */
+bool
+conf_pair_open(struct conf_pair *p, const struct conf_opts *opts)
+{
+    return conf_pair_open_sized(p, opts, 4 << 20);
 }
 
 /* Makes a request of 'qp', in RTS, fail: it takes back a key that is none. */

@@ -290,6 +290,8 @@ int conf_poll(struct conf_ep *, struct cq *, int n, struct wc *);
 int conf_arm(struct conf_ep *, struct cq *, bool solicited_only);
 int conf_await_transports(void);
 bool conf_pair_open(struct conf_pair *, const struct conf_opts *);
+bool conf_pair_open_sized(struct conf_pair *, const struct conf_opts *,
+                          size_t);
 bool conf_pair_more(const struct conf_pair *, struct conf_pair *,
                     const struct conf_opts *);
 void conf_note_event(void *ep, enum device_event, void *object);

@@ -326,10 +326,7 @@ make_narrow(struct qp *qp)
 static bool
 open_ends(struct conf_pair *on, const struct conf_opts *opts)
 {
-    *on = (struct conf_pair) { .a = conf_ep_open(0, BUF_SIZE),
-                               .b = conf_ep_open(1, BUF_SIZE) };
-    return on->a && on->b && conf_pair_more(on, on, opts)
-           && conf_roundtrip(on);
+    return conf_pair_open_sized(on, opts, BUF_SIZE) && conf_roundtrip(on);
 }
 
 static struct conf_opts
