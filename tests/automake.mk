@@ -109,6 +109,7 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/released-state/0.2.0/pvrdma-policy.state \
 	tests/system/agent/released-state/0.3.0/pvrdma-options.state \
 	tests/system/agent/released-state/0.3.0/pvrdma-policy.state \
+	tests/system/agent/slow-database.py \
 	tests/system/agent/tls-versions.py \
 	tests/system/agent/vm-agent.py \
 	tests/system/lib/agent-cm.py \

@@ -400,9 +400,12 @@ vswitchd_plugin_ovs_vswitchd_SOURCES = \
 	vswitchd-plugin/switch/forward.c \
 	vswitchd-plugin/switch/forward.h \
 	vswitchd-plugin/switch/hook.c \
+	vswitchd-plugin/switch/interface-row.c \
 	vswitchd-plugin/switch/netdev-pvrdma.c \
 	vswitchd-plugin/switch/netdev-pvrdma.h
 vswitchd_plugin_ovs_vswitchd_LDFLAGS = $(AM_LDFLAGS) $(WRAP_SINKS) \
+	-Wl,--wrap=ovsrec_interface_set_error \
+	-Wl,--wrap=ovsrec_interface_set_statistics \
 	-Wl,--wrap=ovsrec_interface_set_status -Wl,--wrap=socket \
 	-Wl,--wrap=bridge_init -Wl,--wrap=netdev_vport_is_patch
 vswitchd_plugin_ovs_vswitchd_LDADD = \

@@ -4,7 +4,7 @@
 
 /* Where our code enters ovs-vswitchd.
  *
- * Open vSwitch's own objects are linked unmodified; 'ld --wrap' sends four
+ * Open vSwitch's own objects are linked unmodified; 'ld --wrap' sends some
  * of their calls here:
  *
  *   - main() calls bridge_init() once, after daemonizing and after the
@@ -17,14 +17,12 @@
  *     found for them: that question is asked and answered within
  *     netdev-vport.c, which is not wrapped.
  *
- *   - bridge.c writes an Interface's status.  "ovs-vsctl show" prints only the
- *     "error" column, so the reason why a port is down goes there too.
- *
  *   - The user-space datapath reads each device by a packet socket, whose
  *     default buffer holds less than one large RDMA message.  The sandbox
  *     cannot change that default, and sets PVRDMA_PACKET_BUFFER instead.
  *
- * common/sinks.h has the wrapped output functions. */
+ * interface-row.c has the wrapped writes to an Interface, and common/sinks.h
+ * the wrapped output functions. */
 
 #include <config.h>
 
@@ -36,14 +34,9 @@
 #include "switch/forward.h"
 #include "switch/netdev-pvrdma.h"
 #include "util.h"
-#include "vswitch-idl.h"
 
 struct netdev;
 
-void __real_ovsrec_interface_set_status(const struct ovsrec_interface *,
-                                        const struct smap *);
-void __wrap_ovsrec_interface_set_status(const struct ovsrec_interface *,
-                                        const struct smap *);
 void __real_bridge_init(const char *remote);
 void __wrap_bridge_init(const char *remote);
 bool __real_netdev_vport_is_patch(const struct netdev *);
@@ -78,17 +71,4 @@ bool
 __wrap_netdev_vport_is_patch(const struct netdev *netdev)
 {
     return netdev_is_pvrdma(netdev) || __real_netdev_vport_is_patch(netdev);
-}
-
-void
-__wrap_ovsrec_interface_set_status(const struct ovsrec_interface *row,
-                                   const struct smap *status)
-{
-    char *error;
-
-    __real_ovsrec_interface_set_status(row, status);
-    if (status && netdev_pvrdma_get_error(row->name, &error)) {
-        ovsrec_interface_set_error(row, error);
-        free(error);
-    }
 }
