@@ -321,12 +321,22 @@ measured_round(struct vm_poller *poller)
     poller_run_round(poller, true);
 }
 
+/* Until the devices' threads have ended, the number of rounds depends on when
+ * they get a processor. */
+static bool threads_have_ended;
+
 /* Does a round of the poller of 'end', and takes the completions. */
 static void
 step(struct end *end)
 {
+    struct vm_poller *poller = &end->guest->device->poller;
+
     check(clock_now_ns() > deadline_ns ? ETIMEDOUT : 0, "waiting");
-    measured_round(&end->guest->device->poller);
+    if (threads_have_ended) {
+        measured_round(poller);
+    } else {
+        poller_run_round(poller, true);
+    }
     while (take(end, false)) {
     }
 }
@@ -398,6 +408,7 @@ run_count(uint64_t n)
     add_idle_qps(ends[1].guest);
     background_stop(guests[0].device->core);
     background_stop(guests[1].device->core);
+    threads_have_ended = true;
     for (uint64_t burst = 1; burst <= DEPTH / 4; burst *= DEPTH / 4) {
         exchange(n / 2, burst);
         run_begins(burst == 1 ? "ping-pong" : "stream");
