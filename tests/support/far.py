@@ -19,7 +19,8 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-from commands import appctl, ctl, on, scaled, wait_for  # noqa: E402
+from commands import (  # noqa: E402
+    appctl, attempt, ctl, on, scaled, wait_for)
 from port_client import (   # noqa: E402
     BOUND, DISCONNECT, Endpoint, Place, packet)
 from verbs_peer import (    # noqa: E402
@@ -92,6 +93,10 @@ def restart(host, daemon, end=kill, options=""):
     wait_for("the new " + daemon, lambda: subprocess.run(
         ["on", host, "ovs-appctl", "-t", daemon, "version"],
         capture_output=True, check=False).returncode == 0)
+    if daemon == "ovs-pvrdmad":
+        wait_for("the agent to read its database", lambda: (
+            "has not yet seen" not in attempt(
+                "ovs-appctl", "-t", daemon, "pvrdma/show", host=host).stderr))
 
 
 def beat(host):
