@@ -118,7 +118,8 @@ test_rnr_before_local_error(void)
 }
 
 /* IBTA 9.7.5.2.8: as many retries as asked for, at least the time asked for
- * between them. */
+ * between them.  On a wire a slow responder also gets probes, and answers them;
+ * test_requester_counts_rnr_naks() has the exact count there. */
 static void
 test_rnr_retries_are_counted(void)
 {
@@ -135,7 +136,9 @@ test_rnr_retries_are_counted(void)
         REQUIRE(conf_expect(p.a, 1, WC_RNR_RETRY_EXC_ERR));
         uint64_t took = clock_now_ns() - start;
         REQUIRE(both_flushed(p.a, 2, 9));
-        REQUIRE(atomic_load(&p.qb->row->rnr_naks) == n + 1);
+        uint64_t n_naks = atomic_load(&p.qb->row->rnr_naks);
+        REQUIRE(conf_mode->streams == FAKE_ROCE ? n_naks > n
+                                                : n_naks == n + 1);
         REQUIRE(took >= n * 5120 * CLOCK_NS_PER_US);
         REQUIRE(conf_state(p.qa) == QPS_ERR);
         REQUIRE(conf_state(p.qb) == QPS_RTS);
