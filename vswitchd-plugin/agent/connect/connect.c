@@ -265,7 +265,11 @@ match_target(struct wish *w, const struct path_decision *d, bool asked)
             && names_each_other(w, target)) {
             wish_call_back(target);
         }
-        wish_answer_unready(w, wish_target_is_awaited(port, target), asked);
+        /* The messages of one session are read in order. */
+        const struct session *other = s != w->session ? s : NULL;
+
+        wish_answer_unready(w, wish_target_is_awaited(port, other, target),
+                            asked);
     }
 }
 

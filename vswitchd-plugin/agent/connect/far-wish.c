@@ -608,7 +608,7 @@ evaluate_far(const struct far_wish *fw)
         if (w && w->state == WISH_ORPHAN && name_each_other(w, fw)) {
             wish_call_back(w);
         }
-        send_unready(fw, wish_target_is_awaited(port, w));
+        send_unready(fw, wish_target_is_awaited(port, s, w));
     } else if (w ? !name_each_other(w, fw) : !alive) {
         far_binding_refute(fw->end.host, fw->channel, fw->peer_qpn, fw->qpn,
                            w && w->travels);

@@ -148,7 +148,7 @@ wish_answer(struct wish *w, enum port_answer code, bool asked,
 }
 
 /* The same, if the peer's QP exists and does not name 'w'.  With 'is_patient'
- * a move or a restart may be the cause. */
+ * that may pass: see wish_target_is_awaited(). */
 void
 wish_answer_unready(struct wish *w, bool is_patient, bool asked)
 {
@@ -158,12 +158,15 @@ wish_answer_unready(struct wish *w, bool is_patient, bool asked)
 }
 
 /* Returns true if a QP of 'port', whose wish is 'target' or NULL, may be
- * unready only because of a move or a restart. */
+ * unready only because of a move or a restart, or because its CONNECT waits in
+ * the socket of 's', which may be NULL. */
 bool
-wish_target_is_awaited(const struct port *port, const struct wish *target)
+wish_target_is_awaited(const struct port *port, const struct session *s,
+                       const struct wish *target)
 {
     return (target && (target->travels || target->claimed))
-           || vm_session_is_awaited(port) || registry_is_resuming();
+           || vm_session_is_awaited(port) || registry_is_resuming()
+           || (s && session_has_unread(s));
 }
 
 /* The port of the peer of 'w' is up, awaits no VM, and lacks the peer.  If 'w'

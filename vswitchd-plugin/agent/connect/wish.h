@@ -102,7 +102,8 @@ void wish_set_state(struct wish *, enum wish_state, const char *format, ...)
 void wish_answer(struct wish *, enum port_answer, bool asked,
                  const char *guest_reason, const char *reason);
 void wish_answer_unready(struct wish *, bool is_patient, bool asked);
-bool wish_target_is_awaited(const struct port *, const struct wish *target);
+bool wish_target_is_awaited(const struct port *, const struct session *,
+                            const struct wish *target);
 void wish_note_denial(const struct wish *, const char *reason);
 void wish_call_back(struct wish *);
 void wish_send_bound(const struct wish *);

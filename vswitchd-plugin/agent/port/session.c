@@ -8,6 +8,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -569,6 +570,15 @@ session_is_behind(struct session *s)
 }
 
 /* Receiving. */
+
+/* Has the endpoint of 's' sent a message that still waits for its turn? */
+bool
+session_has_unread(const struct session *s)
+{
+    struct pollfd pollfd = { .fd = s->socket.fd, .events = POLLIN };
+
+    return poll(&pollfd, 1, 0) > 0 && pollfd.revents & POLLIN;
+}
 
 /* Receives one packet, if there is one, and has it handled. */
 static void
