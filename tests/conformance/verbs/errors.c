@@ -118,8 +118,8 @@ test_rnr_before_local_error(void)
 }
 
 /* IBTA 9.7.5.2.8: as many retries as asked for, at least the time asked for
- * between them.  On a wire a slow responder also gets probes, and answers them;
- * test_requester_counts_rnr_naks() has the exact count there. */
+ * between them.  On a wire a slow responder also gets probes, and answers
+ * them; test_requester_counts_rnr_naks() has the exact count there. */
 static void
 test_rnr_retries_are_counted(void)
 {
