@@ -3,6 +3,7 @@
 
 EXTRA_DIST += \
 	.clang-tidy \
+	.gitattributes \
 	build-aux/build-openvswitch \
 	build-aux/build-tree \
 	build-aux/check-docs \
@@ -12,6 +13,7 @@ EXTRA_DIST += \
 	build-aux/check-schema \
 	build-aux/check-style \
 	build-aux/count-tests \
+	build-aux/find-commit \
 	build-aux/layers-allowed \
 	build-aux/lint \
 	build-aux/lint-exempt \
@@ -28,6 +30,19 @@ EXTRA_DIST += \
 	build-aux/unpack-ovn \
 	build-aux/unpack-promtool \
 	build-aux/unpack-rdma-core-tests
+
+# The line of --version that names the commit; empty if that is unknown.  The
+# header is written only if it changes, so "make install" compiles nothing.
+FIND_COMMIT = $(SHELL) $(srcdir)/build-aux/find-commit $(srcdir)
+BUILT_SOURCES += pvrdma-commit.h
+CLEANFILES += pvrdma-commit.h
+pvrdma-commit.h: commit-may-change
+	@commit=$$($(FIND_COMMIT)); \
+	line="#define PVRDMA_COMMIT_LINE \"$${commit:+Commit $$commit\\n}\""; \
+	grep -qsxF "$$line" $@ || printf '%s\n' "$$line" >$@
+dist-hook:
+	$(FIND_COMMIT) >$(distdir)/build-aux/commit
+.PHONY: commit-may-change
 
 # Includes are checked by every 'make', calls and format by 'make check'.
 ALL_LOCAL += check-includes

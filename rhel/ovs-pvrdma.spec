@@ -10,7 +10,7 @@
 %{!?ovs_version: %global ovs_version 3.1.0}
 
 Name:           ovs-pvrdma
-Version:        0.4.90
+Version:        0.6.0
 Release:        1%{?dist}
 Summary:        Para-virtual RDMA for Open vSwitch
 License:        Apache-2.0
@@ -143,8 +143,11 @@ done
 %{_mandir}/man1/pvrdma-run.1*
 
 %changelog
+* Thu Dec 31 2026 The ovs-pvrdma authors <ovs-pvrdma@example.org> - 0.6.0-1
+- Release 0.6.0; see NEWS.
+
 * Wed Dec 30 2026 The ovs-pvrdma authors <ovs-pvrdma@example.org> - 0.4.90-1
-- Development version after 0.4.0; see NEWS.
+- Release 0.5.0; see NEWS.
 
 * Mon Dec 28 2026 The ovs-pvrdma authors <ovs-pvrdma@example.org> - 0.3.90-1
 - Release 0.4.0; see NEWS.

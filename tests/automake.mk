@@ -19,6 +19,7 @@ TESTSUITE_AT = \
 	tests/system/agent/vm-agent.at \
 	tests/system/docs.at \
 	tests/system/install.at \
+	tests/system/version.at \
 	tests/system/layers.at \
 	tests/system/lib/cm-programs.at \
 	tests/system/lib/cm.at \

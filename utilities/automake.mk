@@ -332,10 +332,11 @@ utilities/pvrdma-cluster: utilities/pvrdma-cluster.in Makefile
 utilities/pvrdma-demo: utilities/pvrdma-demo.in Makefile
 utilities/pvrdma-sandbox: utilities/pvrdma-sandbox.in Makefile
 utilities/pvrdma-bench utilities/pvrdma-cluster utilities/pvrdma-demo \
-utilities/pvrdma-sandbox:
+utilities/pvrdma-sandbox: pvrdma-commit.h
 	$(AM_V_GEN)$(MKDIR_P) utilities && rm -f $@ $@.tmp && \
-	$(PV_SUBST) $(srcdir)/$@.in > $@.tmp && chmod a+x $@.tmp && \
-	mv $@.tmp $@
+	commit=$$(grep -o 'Commit [-0-9a-z]*' pvrdma-commit.h || :) && \
+	$(PV_SUBST) -e "s,@COMMIT_LINE[@],$$commit," $(srcdir)/$@.in > $@.tmp && \
+	chmod a+x $@.tmp && mv $@.tmp $@
 
 # vm-attach, vm-detach and the hooks.  The packages copy libvirt's hook and the
 # rule of AppArmor to /etc.

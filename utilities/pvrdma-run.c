@@ -10,6 +10,7 @@
  * dynamic linker does not preload into) is an error here. */
 
 #include "tool/port-dir.h"
+#include "pvrdma-commit.h"
 #include "run/elf-info.h"
 #include "run/front-end.h"
 #include "run/port-wait.h"
@@ -398,6 +399,7 @@ parse_options(int argc, char *argv[], struct options *o)
             exit(0);
         } else if (c == 'V') {
             puts("pvrdma-run (ovs-pvrdma) " PVRDMA_VERSION);
+            fputs(PVRDMA_COMMIT_LINE, stdout);
             exit(0);
         } else if (c == 'w') {
             o->wait_s = parse_seconds(optarg);

@@ -26,6 +26,7 @@
 #include <unistd.h>
 
 #include "frontend/vm/vm-device.h"
+#include "pvrdma-commit.h"
 #include "tool/port-dir.h"
 #include "tool/tool.h"
 #include "verbs/device.h"
@@ -363,6 +364,7 @@ parse_options(int argc, char *argv[])
             exit(EXIT_SUCCESS);
         case 'V':
             puts("pvrdma-vm (ovs-pvrdma) " PVRDMA_VERSION);
+            fputs(PVRDMA_COMMIT_LINE, stdout);
             exit(EXIT_SUCCESS);
         default:
             fputs("try pvrdma-vm --help\n", stderr);

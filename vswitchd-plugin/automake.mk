@@ -341,7 +341,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/common/stall-guard.h
 
 sbin_PROGRAMS += vswitchd-plugin/ovs-pvrdmad
-vswitchd_plugin_ovs_pvrdmad_CPPFLAGS = $(AGENT_CPPFLAGS)
+vswitchd_plugin_ovs_pvrdmad_CPPFLAGS = $(AGENT_CPPFLAGS) \
+	-DPVRDMA_AGENT_VERSION='"$(VERSION)"'
 vswitchd_plugin_ovs_pvrdmad_SOURCES = \
 	vswitchd-plugin/agent/ovs-pvrdmad.c \
 	vswitchd-plugin/agent/privileges.c \

@@ -117,7 +117,9 @@ def run(bindir: Path, n_hosts: int) -> None:
 
 def main(bindir: Path, version: str) -> int:
     """'bindir' has pvrdma-sandbox and pvrdma-vm."""
-    parser = argparse.ArgumentParser(prog='pvrdma-demo', description=__doc__)
+    parser = argparse.ArgumentParser(
+        prog='pvrdma-demo', description=__doc__,
+        formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('--hosts', type=int, metavar='N',
                         help='with 2 or more, the guests are on two hosts')
     parser.add_argument('--array', action='store_true',

@@ -55,6 +55,7 @@
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/shash.h"
 #include "openvswitch/vlog.h"
+#include "pvrdma-commit.h"
 #include "socket-util.h"
 #include "stream.h"
 #include "stream-ssl.h"
@@ -146,6 +147,8 @@ parse_options(int argc, char *argv[], char **unixctl_pathp)
 
         case 'V':
             ovs_print_version(0, 0);
+            puts("ovs-pvrdma " PVRDMA_AGENT_VERSION);
+            fputs(PVRDMA_COMMIT_LINE, stdout);
             exit(EXIT_SUCCESS);
 
         case OPT_UNIXCTL:

@@ -20,6 +20,7 @@
 
 #include "base/clock.h"
 #include "base/fd-msg.h"
+#include "pvrdma-commit.h"
 
 #define TICK_NS (2000 * CLOCK_NS_PER_MS)
 
@@ -381,6 +382,7 @@ main(int argc, char *argv[])
     }
     if (argc == 2 && is_option(argv[1], "-V", "--version")) {
         printf("ovs-pvrdma-cm (ovs-pvrdma) %s\n", PVRDMA_VERSION);
+        fputs(PVRDMA_COMMIT_LINE, stdout);
         return EXIT_SUCCESS;
     }
     if (argc != 2 || fstat(BRIDGE_FILE_FD, &st) || !S_ISSOCK(st.st_mode)) {

@@ -26,6 +26,7 @@
 #include "base/fd-msg.h"
 #include "base/text.h"
 #include "common/stall-guard.h"
+#include "pvrdma-commit.h"
 #include "relay/jail.h"
 #include "relay/relay-msg.h"
 #include "relay/relay-pair.h"
@@ -377,6 +378,7 @@ main(int argc, char *argv[])
     if (argc == 2 && (!strcmp(argv[1], "-V")
                       || !strcmp(argv[1], "--version"))) {
         printf("ovs-pvrdma-relay (ovs-pvrdma) %s\n", PVRDMA_VERSION);
+        fputs(PVRDMA_COMMIT_LINE, stdout);
         return EXIT_SUCCESS;
     }
 

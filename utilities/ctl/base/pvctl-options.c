@@ -16,6 +16,7 @@
 #include "common/value.h"
 #include "openvswitch/shash.h"
 #include "openvswitch/vlog.h"
+#include "pvrdma-commit.h"
 #include "stream-ssl.h"
 #include "stream.h"
 #include "util.h"
@@ -273,6 +274,7 @@ handle_option(int c, const char *name, struct shash *command_options)
     case 'V':
         ovs_print_version(0, 0);
         printf("DB Schema %s\n", pvrec_get_db_version());
+        fputs(PVRDMA_COMMIT_LINE, stdout);
         exit(EXIT_SUCCESS);
     case OPT_PEER_CA_CERT:
         stream_ssl_set_peer_ca_cert_file(optarg);
