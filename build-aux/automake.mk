@@ -29,7 +29,8 @@ EXTRA_DIST += \
 	build-aux/stages/table.py \
 	build-aux/unpack-ovn \
 	build-aux/unpack-promtool \
-	build-aux/unpack-rdma-core-tests
+	build-aux/unpack-rdma-core-tests \
+	build-aux/with-ccache
 
 # The line of --version that names the commit; empty if that is unknown.  The
 # header is written only if it changes, so "make install" compiles nothing.
