@@ -282,7 +282,8 @@ EXTRA_DIST += $(TESTSUITE_AT) $(TESTSUITE_HELPERS) $(GUESTS) \
 	tests/distributions/archive \
 	tests/distributions/newest-rdma-core \
 	tests/distributions/run \
-	tests/stages.ini
+	tests/stages.ini \
+	tests/support/stall
 CLEANFILES += tests/package.m4 tests/testsuite tests/times
 DISTCLEANFILES = tests/atconfig
 
@@ -342,7 +343,8 @@ check-locks:
 script_tests = \
 	tests/unit/test-count-tests \
 	tests/unit/test-show-failed \
-	tests/unit/test-stages
+	tests/unit/test-stages \
+	tests/unit/test-stall
 TESTS += $(script_tests)
 EXTRA_DIST += $(script_tests)
 

@@ -3,6 +3,7 @@
 """A stage that runs: its commands, its log and its results."""
 import contextlib
 import os
+import random
 import shutil
 import subprocess
 import sys
@@ -15,8 +16,9 @@ from . import (BUILD, COUNT_TESTS, SOURCE, count_processors, is_full,
 from .table import Stage, Table
 
 LIMIT_S = 1800                  # Of one command.
-LONG_LIMIT_S = 4 * 3600         # With --full, or on spare processor time.
+LONG_LIMIT_S = 4 * 3600         # With --full or stalls, or on spare time.
 N_TRIES = 5
+STALL = SOURCE / 'tests/support/stall'
 
 Word = Union[str, Path]
 
@@ -41,6 +43,14 @@ def yield_to_tests() -> None:
         time.sleep(0.1)
 
 
+def choose_seed(stage: Stage) -> str:
+    """The option --stall sets the variable, to a seed or to "any"."""
+    wanted = os.environ.get('PVRDMA_STALL', 'any' * (stage.stall == 'yes'))
+    if not stage.tier:
+        return ''
+    return str(random.randrange(1 << 32)) if wanted == 'any' else wanted
+
+
 class Job:
     def __init__(self, table: Table, stage: Stage, directory: Path) -> None:
         self.table = table
@@ -57,6 +67,7 @@ class Job:
         self.details = ''                       # Shown if the stage fails.
         self.children: list[subprocess.Popen[bytes]] = []
         self.is_cancelled = False
+        self.seed = choose_seed(stage)          # Of stalls; empty without.
 
     def run(self, *command: Word, log: Optional[Path] = None,
             cwd: Path = SOURCE) -> int:
@@ -64,8 +75,11 @@ class Job:
         Returns its exit status.  Several threads may call this."""
         if self.is_cancelled:
             raise KeyboardInterrupt
+        if self.seed:
+            command = STALL, '--seed', self.seed, '--', *command
         is_spare = self.stage.processors == 'spare'
-        limit_s = ((LONG_LIMIT_S if is_spare or is_full() else LIMIT_S)
+        limit_s = ((LONG_LIMIT_S if is_spare or is_full() or self.seed
+                    else LIMIT_S)
                    * float(os.environ.get('PVRDMA_TIME_FACTOR', 1)))
         with open(log or self.log, 'ab') as file:
             child = subprocess.Popen(

@@ -62,7 +62,9 @@ def main(directory: Path, name: str) -> int:
         os.environ.pop(variable, None)
     job = Job(stages, stage, directory)
     signal.signal(signal.SIGTERM, job.cancel)
-    return 0 if run(job, f'[{number}/{n_steps}] {stage.title}') else 1
+    os.environ.pop('PVRDMA_STALL', None)
+    stalls = f', --stall={job.seed}' if job.seed else ''
+    return 0 if run(job, f'[{number}/{n_steps}] {stage.title}{stalls}') else 1
 
 
 if __name__ == '__main__':

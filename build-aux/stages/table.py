@@ -30,6 +30,7 @@ class Stage:
     cases: Sequence[str] = (REST,)
     long: Sequence[str] = ()
     features: Sequence[tuple[str, str]] = ()    # Each with its case.
+    stall: str = 'no'
 
 
 def matches(name: str, patterns: Iterable[str]) -> bool:
@@ -48,11 +49,13 @@ def parse_stage(name: str, columns: dict[str, str]) -> Stage:
         cases.split('\n' if kind in ('sandbox', 'installed') else None),
         columns.pop('long', '').split(),
         [(feature, case.strip() or REST)
-         for names, _, case in features for feature in names.split()])
+         for names, _, case in features for feature in names.split()],
+        columns.pop('stall', 'no'))
     for is_wrong, problem in (
             (bool(columns), f'"{", ".join(columns)}" is no column'),
             (stage.tier not in ('', *TIERS), f'"{stage.tier}" is no tier'),
             (kind not in KINDS, f'"{kind}" is no kind'),
+            (stage.stall not in ('yes', 'no'), '"stall" is yes or no'),
             (bool(stage.run) != (kind in ('command', 'suite')),
              '"run" belongs to each command and suite, and to no other kind'),
             (not re.fullmatch(r'all|alone|spare|\d+', stage.processors),
@@ -103,7 +106,8 @@ class Table:
                             f'"{pattern}"')
         rivals = sorted((one for one in self.stages.values()
                          if (one.kind, one.build) == (stage.kind, stage.build)
-                         ), key=lambda one: REST in one.cases)
+                         and one.stall == stage.stall),
+                        key=lambda one: REST in one.cases)
         return [case for case in known if stage is next(
             (one for one in rivals if matches(case, one.cases)), None)]
 
