@@ -120,8 +120,9 @@ TESTS = {'hca': '$by_device -gt $((n * 3 / 4))', 'tcp': '$by_device = 0'}
 
 def wait_path(machine, peer, path, n_pairs, timeout=60):
     """Until so many pairs with port 'peer' have this path, or this kind of
-    path hca, says the switch."""
-    words = path + ' since' if path in TESTS else 'hca since.*(%s)' % path
+    path hca, says the switch.  On these slow machines a program can miss the
+    time limit for a direct stream, so path tcp may be relayed."""
+    words = path + '.* since' if path in TESTS else 'hca since.*(%s)' % path
     machine.until(on_host(
         'test $(ovs-appctl pvrdma/show | grep -c "(%s)  %s") = %d'
         % (peer, words, n_pairs)), timeout)
@@ -214,7 +215,7 @@ def renew_ports(machine):
     machine.until(on_host('! ovs-appctl pvrdma/show | grep -E "^port (%s)\\b"'
                           % '|'.join(ports)))
     machine.run(on_host('ovs-vsctl ' + ' -- '.join(
-        'add-port dvs0 %s -- set Interface %s type=pvrdma options:trust=host '
+        'add-port dvs0 %s -- set Interface %s type=pvrdma '
         'options:hca=trusted' % (port, port) for port in ports)))
 
 

@@ -91,8 +91,7 @@ class Host:
         command = ['ovs-vsctl', 'add-br', 'dvs0']
         for port in ports:
             command += ['--', 'add-port', 'dvs0', port, '--', 'set',
-                        'Interface', port, 'type=pvrdma',
-                        'options:trust=host']
+                        'Interface', port, 'type=pvrdma']
         self.host.tool(*command)
         for port in ports:
             path = self.host.port_socket(port)

@@ -17,7 +17,7 @@ def add_native_port(bed):
     first.run(on_host(
         'ovs-vsctl add-port dvs0 m1p3 -- set Interface m1p3 '
         'type=pvrdma options:ip=%s options:ids=native options:hca=trusted '
-        'options:trust=host && pvrdma-ctl native-add dvs0 %s "plain verbs"'
+        '&& pvrdma-ctl native-add dvs0 %s "plain verbs"'
         % (NATIVE_IP, third.address)))
     first.until(on_host('ovs-appctl pvrdma/trace m1p3 ::ffff:%s | grep -F '
                         '"verdict: hca"' % third.address))
@@ -176,7 +176,7 @@ def test_third(bed):
     """While a device of its own talks to a native port, see above."""
     first, third = bed.machines[0], bed.machines[-1]
     start_host(bed, third)
-    wait_verdict(first, 'm1p1', 'm3p1', third, 'tcp (tunnel)')
+    wait_verdict(first, 'm1p1', 'm3p1', third, 'tcp')
     talk(bed, 'm1p1', 'm3p1', 'tcp')
     add_uplink(third)
     wait_verdict(first, 'm1p1', 'm3p1', third, 'hca')

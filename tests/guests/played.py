@@ -38,7 +38,7 @@ class Played(Driver):
         self.machine.run(on_host(
             'mkfifo {0}.in {0}.out && ovs-vsctl --may-exist '
             'add-port dvs0 {1} -- set Interface {1} type=pvrdma '
-            'options:ip={2} options:ids={3} options:trust=host -- set '
+            'options:ip={2} options:ids={3} -- set '
             'Open_vSwitch . external_ids:pvrdma-vm-user=root'.format(
                 self.path, self.port, self.address,
                 'native' if self.native else 'auto')))

@@ -55,8 +55,9 @@ class Sandbox:
         """The sandbox lasts until its standard input, our pipe, is closed."""
         self.process = subprocess.Popen(
             [os.path.join(self.build, 'utilities/pvrdma-sandbox'), '--hosts=2',
-             '--network=loopback', '--ports=p1', '--dir', self.dir,
-             '--log-dir', self.logs, '--', 'sh', '-c', 'echo; exec cat'],
+             '--network=loopback', '--ports=p1', '--trust=default',
+             '--dir', self.dir, '--log-dir', self.logs,
+             '--', 'sh', '-c', 'echo; exec cat'],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE,
             start_new_session=True)
         if not self.process.stdout.readline():
@@ -77,8 +78,8 @@ class Sandbox:
         if not self.has_native:
             self.vsctl('h1', (
                 'add-port dvs0 {0} -- set Interface {0} type=pvrdma '
-                'options:ip={1} options:ids=native options:hca=trusted '
-                'options:trust=host'.format(NATIVE_PORT, address)))
+                'options:ip={1} options:ids=native options:hca=trusted'
+                .format(NATIVE_PORT, address)))
             self.has_native = True
         self.run('h1', 'pvrdma-ctl', 'native-add', 'dvs0', endpoint)
         self.wait_for_hca(NATIVE_PORT, endpoint)

@@ -29,6 +29,7 @@ from verbs_peer import (    # noqa: E402
 FULL = os.environ.get("PVRDMA_FULL") == "yes"
 FLUSHED = 5                     # IBV_WC_WR_FLUSH_ERR
 WITHIN_S = 5                    # Five times the promise, a second.
+TUNNEL_PORTS, DIRECT_PORTS = [7471], range(7500, 7756)
 
 
 def rundir(host):
@@ -181,6 +182,7 @@ def test_both_paths():
     qc, qd = connect(c, d)
     far, near = Stream(a, qa, b, qb, seconds=2), Stream(c, qc, d, qd,
                                                         seconds=2)
+    wait_for("a direct stream", lambda: programs_streams(DIRECT_PORTS))
     shown = path_of("h1")
     # The cluster's operator sees it, too; one row for each pair.
     wait_for("the graph", lambda: graph_edges() == {FAR_EDGE, NEAR_EDGE})
@@ -224,11 +226,30 @@ def test_switch_restarts():
     exact_over(lambda: restart("h1", "ovs-vswitchd"))
 
 
+def cut_link_for_a_second():
+    subprocess.run(["link-cut", "h2"], check=True)
+    time.sleep(1)
+    subprocess.run(["link-restore", "h2"], check=True)
+
+
 def test_link_cut_for_a_second():
+    exact_over(cut_link_for_a_second)
+
+
+def programs_streams(ports):
+    """Returns the lines of ss for the connections that programs on h1 hold to
+    a range of TCP ports."""
+    listed = on("h1", "ss", "-Htnp", "state", "established",
+                f"dport >= :{ports[0]} and dport <= :{ports[-1]}")
+    return [line for line in listed.splitlines() if "verbs-peer" in line]
+
+
+def test_trusted_ports():
     def event():
-        subprocess.run(["link-cut", "h2"], check=True)
-        time.sleep(1)
-        subprocess.run(["link-restore", "h2"], check=True)
+        assert programs_streams(TUNNEL_PORTS)
+        cut_link_for_a_second()
+        for host in "h1", "h2":
+            restart(host, "ovs-pvrdmad")
     exact_over(event)
 
 
@@ -299,7 +320,10 @@ def test_link_cut_for_good():
 
 
 def test_ipv6():
-    """By IPv6, and from IPv4 to it."""
+    """By IPv6, and from IPv4 to it: direct streams, and then the tunnel."""
+    def count_by_ipv6(ports):
+        return sum("fd00:1::2" in line for line in programs_streams(ports))
+
     a, b, qa, qb = pair()
     talk(a, qa, b, qb)
     for host in "h1", "h2":
@@ -309,9 +333,9 @@ def test_ipv6():
                                  "Host").count("fd00:1::") == 2)
     ctl("--wait=hosts", "sync")
     with exact_meanwhile():
-        streams = on("h1", "ss", "-Htin", "state", "established",
-                     "( sport = :7471 or dport = :7471 )")
-        assert streams.count("fd00:1::2") >= 2, streams
+        wait_for("direct streams", lambda: count_by_ipv6(DIRECT_PORTS) >= 2)
+        on("h1", "ovs-vsctl", "set", "Interface", "h1p1", "options:trust=host")
+        wait_for("the tunnel", lambda: count_by_ipv6(TUNNEL_PORTS) >= 2)
 
 
 def wait_until_free(port, host, sync=True):

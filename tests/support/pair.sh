@@ -48,7 +48,7 @@ pv_ended() {
 }
 
 pv_free_port() {
-    python3 -c 'import socket
+    "${PYTHON3-python3}" -c 'import socket
 s = socket.socket()
 s.bind(("127.0.0.1", 0))
 print(s.getsockname()[1])'
@@ -230,7 +230,11 @@ pv_cleanup() {
 }
 
 # pv_start [OPTION...]: a sandbox in the background, its environment here.
+# Its ports have no options, unless an OPTION is "--trust host".
 pv_start() {
+    case " $* " in
+    *" --hosts "*) set -- --trust default "$@" ;;
+    esac
     trap pv_cleanup 0
     mkdir -p logs
     rm -f sandbox.env

@@ -23,7 +23,7 @@ from machines.guest import Guest, Site
 from machines.switch import Port
 from runner import LONG, Skip, want
 
-SANDBOX = ('--hosts', '2', '--ports', 'p1,p2,p3')
+SANDBOX = ('--hosts', '2', '--ports', 'p1,p2,p3', '--trust', 'vm-user')
 GUEST_PORTS = {'a': Port('h1p1', 1, 'h1'), 'b': Port('h1p2', 2, 'h1'),
                'c': Port('h2p1', 3, 'h2')}
 PROCESS_PORTS = (Port('h1p3', 11, 'h1'), Port('h2p3', 12, 'h2'))
@@ -66,14 +66,13 @@ def path_between(one, other):
     return 'memcpy' if one.host == other.host else 'tcp'
 
 
-def expect_path(port, peer):
+def expect_path(port, peer, suffix=''):
     """Checks that pvrdma/show has RC QPs of 'port' to 'peer', all of them on
     the path that their hosts call for."""
-    paths = {qp.get('path', '').removesuffix(' (relayed)')
-             for qp in port.qps()
+    paths = {qp.get('path') for qp in port.qps()
              if qp['type'] == 'RC' and qp['state'] == 'RTS'
              and qp.get('peer_gid') == f'::ffff:{peer.ip}'}
-    want(paths == {path_between(port, peer)},
+    want(paths == {path_between(port, peer) + suffix},
          f'{port.name} reaches {peer.name} by {paths}:\n{port.show()}')
 
 
@@ -85,11 +84,11 @@ class Bed(runner.Bed):
         self.directory = site.directory
         self.running = {}               # Name -> (Guest, its settings).
         self.n_processes = 0
-        for port in PROCESS_PORTS:
-            port.configure()
 
-        # The default, with a relay, on one end of the streams.
-        GUEST_PORTS['c'].configure('trust=none')
+        # The processes have the devices' user here.  On a real host they have
+        # another, and so reach a VM by the relay.
+        for port in PROCESS_PORTS:
+            port.configure('trust=none')
 
     def guests(self, names, doorbells=None, hw_version=18):
         """Returns the running guests with the one-letter 'names'."""

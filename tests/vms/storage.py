@@ -33,6 +33,20 @@ def nvmes(bed):
         nvme(target, guest)
 
 
+@case('relay', 'a guest with trust=none keeps its disk by the relay')
+def relay(bed):
+    target, guest = bed.guests('ac')
+    with disk(target, guest):
+        guest.port.configure('trust=none')
+        try:
+            wait_for('the relay', lambda: '(relayed)' in guest.port.show())
+            workloads.write_and_compare(guest, target, 1)
+            expect_path(guest.port, target.port, ' (relayed)')
+        finally:
+            guest.port.tool('ovs-vsctl', 'remove', 'Interface',
+                            guest.port.name, 'options', 'trust')
+
+
 @contextlib.contextmanager
 def nfs_server(server):
     server.run('modprobe -a rpcrdma nfsd; mkdir -p /var/lib/nfs/v4recovery '

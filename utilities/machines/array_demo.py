@@ -94,7 +94,8 @@ def run(bindir: Path) -> None:
     what = image.for_guests()
     if not switch.is_inside():
         print('Starting two hosts on an Ethernet ...')
-        switch.enter(bindir, '--hosts', '2', '--ports', 'vm', '--ethernet')
+        switch.enter(bindir, '--hosts', '2', '--ports', 'vm', '--ethernet',
+                     '--trust', 'vm-user')
     site = Site(what, bindir, Path(os.environ['PVRDMA_SANDBOX']))
     vm, target = Guest(site, 'vm', Port('h1vm', 1, 'h1')), array.Array(site)
     try:

@@ -95,8 +95,8 @@ def run(bindir: Path, n_hosts: int) -> None:
     if not switch.is_inside():
         print('Starting a switch ...')
         switch.enter(bindir, *(
-            ('--hosts', str(n_hosts), '--ports', 'vm') if several
-            else ('--ports', 'vm1,vm2')))
+            ('--hosts', str(n_hosts), '--ports', 'vm', '--trust', 'default')
+            if several else ('--ports', 'vm1,vm2')))
     site = Site(what, bindir, Path(os.environ['PVRDMA_SANDBOX']))
     guests = [Guest(site, f'vm{n}', Port(f'h{n}vm', n, f'h{n}') if several
                     else Port(f'vm{n}', n)) for n in (1, 2)]

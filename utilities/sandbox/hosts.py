@@ -150,7 +150,8 @@ class Hosts:
                'external_ids:pvrdma-remote="%s"' % self.database.remote()]
         if self.options.ethernet:
             host.datapath = 'netdev'
-            ids.append('external_ids:pvrdma-vm-user=0')
+        if self.options.ethernet or self.options.trust == 'vm-user':
+            ids.append('external_ids:pvrdma-vm-user=%d' % os.geteuid())
         if self.options.bare:
             ids.append('external_ids:pvrdma-allow-options=trust')
         host.tool('ovs-vsctl', '--no-wait', 'set', 'Open_vSwitch', '.', *ids)
@@ -178,9 +179,10 @@ class Hosts:
             host.start_database()
             self.configure_host(host)
             host.start_switch()
+        settings = ['options:trust=host'] * (self.options.trust == 'host')
         for host in [] if self.options.bare else self.hosts:
             host.add_ports([host.name + port for port in self.options.ports],
-                           'options:trust=host')
+                           *settings)
         if self.options.ethernet:
             self.make_ethernet()
         self.wait_for_hosts()

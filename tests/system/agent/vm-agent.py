@@ -164,7 +164,7 @@ def test_neighbours():
 
 def test_trust():
     uid = int(on("h1", "id", "-u"))
-    vsctl("remove Interface h1p1 options trust")
+    vsctl(f"set Open_vSwitch . external_ids:pvrdma-vm-user={uid}", host="h2")
     settle()
 
     def relayed():

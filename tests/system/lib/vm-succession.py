@@ -203,8 +203,8 @@ def test_crash_loop():
 
 if __name__ == '__main__':
     install()
-    for name in ADDRESSES:
-        set_option(name, 'trust=host')
+    for name, address in ADDRESSES.items():
+        set_option(name, 'ip=' + address)
     for name, other in ('h1p1', 'h2p1'), ('h2p1', 'h1p1'):
         wait_for('the path', lambda: 'verdict: tcp' in on(
             name[:2], 'ovs-appctl', 'pvrdma/trace', name, ADDRESSES[other],

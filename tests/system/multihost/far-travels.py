@@ -112,7 +112,7 @@ def test_travels():
         for each in moving:
             each.freeze()
         if host != source:
-            move_port("h2p1", source, host, "options:trust=host")
+            move_port("h2p1", source, host)
         wait_for("h2p1 on " + host, lambda: on(
             host, "ovs-appctl", "pvrdma/show", "h2p1", check=False))
         if host == source:              # And its peer, on another occasion.
@@ -227,7 +227,7 @@ def while_deaf(event, encap_port):
         wait_for("silence", lambda: "host h1 not reached" in path_of("h2"))
         b.set_qp(row, qb, 0)            # RESET
         b.send(packet(DISCONNECT, struct.pack("=II", qb, 0), flags=event))
-        wait_for("its end", lambda: path_of("h2").count("tcp since") == 1)
+        wait_for("its end", lambda: path_of("h2").count(" since ") == 1)
     finally:
         os.kill(agent, signal.SIGCONT)
     return a, b, qa

@@ -60,12 +60,13 @@ class Host:
 
 
 def test_renumber():
-    """h1 dials the streams.  Ports p1 hold them, ports p2 use the relay."""
+    """h1 dials the streams.  Ports p1 have direct streams, ports p2 use the
+    relay, and ports p3 hold the tunnel."""
     os.environ['PVRDMA_PEER_TIMEOUT'] = '20'
     h1, h2 = Host('h1'), Host('h2')
     for i in 1, 2:
         vsctl(f'set Interface h{i}p2 options:trust=none -- set Interface '
-              f'h{i}p3 options:ip=10.9.0.{i}', host=f'h{i}')
+              f'h{i}p3 options:ip=10.9.0.{i} options:trust=host', host=f'h{i}')
     ctl('--wait=hosts sync')
     pairs = []
     for port in 'p1', 'p2':

@@ -330,7 +330,5 @@ def test_strangers():
 
 if __name__ == '__main__':
     os.environ['PVRDMA_PEER_TIMEOUT'] = '18'    # Eight seconds in all.
-    for each in HOSTS:
-        vsctl(f'clear Interface {each}p1 options', host=each)
     ctl('--wait=hosts sync')
     run_tests(globals(), sys.argv[1:])
