@@ -110,6 +110,7 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/released-state/0.2.0/pvrdma-policy.state \
 	tests/system/agent/released-state/0.3.0/pvrdma-options.state \
 	tests/system/agent/released-state/0.3.0/pvrdma-policy.state \
+	tests/system/agent/released-state/0.5.0/pvrdma-host.state \
 	tests/system/agent/slow-database.py \
 	tests/system/agent/tls-versions.py \
 	tests/system/agent/vm-agent.py \
@@ -127,6 +128,8 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/released-vm/0.3.0/states.tar.xz \
 	tests/system/lib/released-vm/0.4.0/keeper.txt \
 	tests/system/lib/released-vm/0.4.0/states.tar.xz \
+	tests/system/lib/released-vm/0.5.0/keeper.txt \
+	tests/system/lib/released-vm/0.5.0/states.tar.xz \
 	tests/system/lib/released-vm/README \
 	tests/system/lib/vm-formats.py \
 	tests/system/lib/vm-print.py \
@@ -232,6 +235,7 @@ GUESTS = \
 	tests/vms/inside/run_suite.py \
 	tests/attach/definitions.py \
 	tests/attach/domain-0.4.0.xml \
+	tests/attach/domain-0.5.0.xml \
 	tests/attach/run \
 	tests/attach/sessions.py \
 	tests/attach/starts.py \
@@ -264,8 +268,8 @@ EXTRA_DIST += \
 	tests/packages/booted.py \
 	tests/packages/console \
 	tests/packages/debian_guests.py \
-	tests/packages/guests_unit.py \
 	tests/packages/init \
+	tests/packages/guests_unit.py \
 	tests/packages/libvirt_hosts.py \
 	tests/packages/roots.py \
 	tests/packages/rpms.py \

@@ -121,6 +121,24 @@ def released(bed):
         h1.sh('pvrdma-ctl --wait --end-traffic port-del dvs0 vm')
 
 
+@case('released-q35', 'libvirt - a domain of 0.5.0 keeps its root port',
+      after='join')
+def released_q35(bed):
+    h1 = bed.h1
+    h1.sh('pvrdma-ctl --wait port-add dvs0 vm host=h1,h2')
+    try:
+        h1.define(Path(__file__).with_name('domain-0.5.0.xml').read_text())
+        h1.sh('virsh start --paused vm; virsh managedsave vm')
+        want('warning' not in h1.sh(ATTACH + 'vm'), 'a warning')
+        h1.sh('virsh start vm; virsh destroy vm')
+        want(addresses(h1)['pvrdma'] == (127, 0), 'the device is elsewhere')
+        h1.sh(DETACH + 'vm')
+        want('pvrdma' not in h1.xml('vm'), 'the device is left')
+    finally:
+        h1.attempt('virsh -q "destroy vm; undefine --managed-save vm"')
+        h1.sh('pvrdma-ctl --wait --end-traffic port-del dvs0 vm')
+
+
 @case('ram', 'libvirt - the cost of shared RAM is named', after='join')
 def ram(bed):
     def told(line, shmem, switch):

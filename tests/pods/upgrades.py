@@ -80,7 +80,7 @@ def test_absence(bed):
 
 
 def install_release(bed):
-    tree = released.find(str(SOURCE), str(bed.build), released.LAST)
+    tree = released.find(str(SOURCE), str(bed.build), released.FOURTH)
     builder = parts.Builder(bed.cluster.parts.product_image.parent)
     image = 'localhost/released:latest'
     parts.build_product(builder, Path(tree), image)

@@ -13,7 +13,8 @@ import vm_samples
 from commands import TIMEOUT, vsctl, wait_for
 from played_qemu import Mover
 from played_vm import Vm, exact
-from versions import agent, check_agent, from_environment, restart
+from versions import (
+    agent, check_agent, from_environment, restart, trust_devices)
 
 
 def versions():
@@ -79,6 +80,7 @@ def state_version(image):
 
 def there_and_back():
     old, new = versions()
+    trust_devices()
     vsctl('set Interface h1p1 options:ip=10.9.1.1', host='h1')
     restart('h2', 'ovs-pvrdmad', new)
     check_agent('h1', old)

@@ -13,8 +13,9 @@ from runner import Failure, Skip
 FIRST = '62e2614c3b0181646393fd3eeaaf47d2bb61a7a9'
 SECOND = 'c10a58200e663e0cfb4336ea7b3b3c1a37060a1c'
 THIRD = '98ac580ad2843e59fce5ca8a1718cdcd51f866d7'
-LAST = '4a5c48cc433cfac30eaf1f0fc5211c7875a27b4e'
-ALL = LAST, THIRD, SECOND, FIRST
+FOURTH = '4a5c48cc433cfac30eaf1f0fc5211c7875a27b4e'
+LAST = '5c767f92c2e5068974e6d8029e0c99f47a7e61f4'
+ALL = LAST, FOURTH, THIRD, SECOND, FIRST
 
 # What a host runs; no tests.
 TARGETS = ['libpvrdma-ibverbs.la', 'utilities/pvrdma-cluster',

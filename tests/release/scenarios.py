@@ -17,16 +17,18 @@ import stored
 from commands import TIMEOUT, on, vsctl, wait_for
 from exchange import (End, address_of, compare_all, compare_verbs, peers,
                       traffic, wait_for_path)
+from far import DIRECT_PORTS, programs_streams
 from played_vm import Vm, exact
 from versions import (
     Version, agent, check_agent, from_environment, host_of, in_rundir, read,
-    restart, start, stop)
+    restart, start, stop, trust_devices)
 
 OLD = from_environment('PVRDMA_RELEASED')
 NEW = from_environment('PVRDMA_TODAY')
 IS_FIRST = OLD.name == released.FIRST[:7]
 IS_BEFORE_0_4 = OLD.name in [commit[:7] for commit in (
     released.FIRST, released.SECOND, released.THIRD)]
+IS_BEFORE_0_5 = IS_BEFORE_0_4 or OLD.name == released.FOURTH[:7]
 
 COMPANION_MAC = '52:54:00:00:00:01'
 COMPANION_GID = 'fe80::5054:ff:fe00:1'
@@ -49,9 +51,11 @@ def sync():
 
 
 def prepare_hosts():
-    """The ports named p2 are untrusted: their streams go through the relay."""
+    """The ports named p1 have the default trust.  The ports p2 use the relay,
+    and the ports p3 hold the tunnel."""
     for host in 'h1', 'h2':
-        vsctl('set Interface %sp2 options:trust=none' % host, host=host)
+        vsctl(f'set Interface {host}p2 options:trust=none -- --if-exists '
+              f'set Interface {host}p3 options:trust=host', host=host)
     give_addresses('h1p1', 'h1p2', 'h2p1', 'h2p2')
     wait_for('the addresses in the database', lambda: OLD.run(
         '', 'pvrdma-ctl', 'list', 'Port_Gid').count('::ffff:10.9.') == 4)
@@ -59,7 +63,7 @@ def prepare_hosts():
 
 
 def compare_paths(one, other):
-    """Two libraries on memcpy, on tcp, and on tcp through the relay."""
+    """Two libraries on memcpy, and on each kind of stream."""
     compare_all(End('h1p1', one), End('h1p2', other))
     compare_across(one, other)
 
@@ -68,25 +72,24 @@ def compare_across(on_h1, on_h2):
     compare_all(End('h1p1', on_h1), End('h2p1', on_h2))
     wait_for_path('h1p2', 'h2p2', 'tcp (relayed)')
     compare_verbs(End('h1p2', on_h1), End('h2p2', on_h2), 'tcp')
+    compare_verbs(End('h1p3', on_h1), End('h2p3', on_h2), 'tcp')
 
 
 def compare_defaults(on_h1, on_h2, cause):
-    """Ports without options take the relay, and today's agent says why."""
-    def set_trust(words):
-        for host in 'h1', 'h2':
-            vsctl(words % f'Interface {host}p2 options', host=host)
-        sync()
-
-    set_trust('remove %s trust')
-    with traffic((End('h1p2', on_h1), End('h2p2', on_h2))):
-        assert cause in agent('h1', 'pvrdma/show', 'h1p2')
-    set_trust('set %s:trust=none')
+    """Ports without options take a direct stream.  Beside a release before
+    0.5.0 they take the relay, and today's agent gives that 'cause'."""
+    with traffic((End('h1p1', on_h1), End('h2p1', on_h2))):
+        if IS_BEFORE_0_5:
+            assert cause in agent('h1', 'pvrdma/show', 'h1p1')
+        else:
+            wait_for('a direct stream', lambda: programs_streams(DIRECT_PORTS))
 
 
 def released_traffic():
     return traffic((End('h1p1', OLD), End('h1p2', OLD)),
                    (End('h1p1', OLD), End('h2p1', NEW)),
-                   (End('h2p2', OLD), End('h1p2', OLD)))
+                   (End('h2p2', OLD), End('h1p2', OLD)),
+                   (End('h2p3', OLD), End('h1p3', OLD)))
 
 
 def save_rows():
@@ -138,22 +141,22 @@ def released_library_limited():
     """A library before 0.4.0 keeps no rate limit, so its trust gives way to
     the relay's cap."""
     def is_told():
-        shown = agent('h1', 'pvrdma/show', 'h1p1')
+        shown = agent('h1', 'pvrdma/show', 'h1p3')
         return 'tcp (relayed)' in shown and 'its library is older' in shown
 
     def is_throttled():
-        port, = json.loads(agent('h1', 'pvrdma/show', '--format=json', 'h1p1'))
+        port, = json.loads(agent('h1', 'pvrdma/show', '--format=json', 'h1p3'))
         return port.get('max_rate_waited_ms')
 
-    with traffic((End('h1p1', OLD), End('h2p1', NEW))):
-        assert 'relayed' not in agent('h1', 'pvrdma/show', 'h1p1')
-        vsctl('set Interface h1p1 options:max-rate=1G', host='h1')
+    with traffic((End('h1p3', OLD), End('h2p3', NEW))):
+        assert 'relayed' not in agent('h1', 'pvrdma/show', 'h1p3')
+        vsctl('set Interface h1p3 options:max-rate=1G', host='h1')
         if IS_BEFORE_0_4:
             wait_for('the relay and the warning', is_told)
         else:
-            vsctl('set Interface h1p1 options:max-rate=20M', host='h1')
+            vsctl('set Interface h1p3 options:max-rate=20M', host='h1')
             wait_for('the library to wait for its limit', is_throttled)
-            assert 'relayed' not in agent('h1', 'pvrdma/show', 'h1p1')
+            assert 'relayed' not in agent('h1', 'pvrdma/show', 'h1p3')
 
 
 # --- Two hosts and a standalone database; the agents are upgraded first ---
@@ -179,6 +182,13 @@ def agents_side_by_side():
     compare_across(NEW, OLD)
     compare_across(OLD, NEW)
     compare_defaults(NEW, NEW, 'agent is of another release')
+
+
+def released_agent_dials():
+    """h1 dials.  In the scenario "agents" h1 has today's agent."""
+    upgrade_agent('h2')
+    sync()
+    compare_defaults(OLD, NEW, '')
 
 
 def standalone_converted():
@@ -381,6 +391,7 @@ def released_device_upgraded():
     """Each keeper runs the workers of both versions.  The way back to 0.3.0
     works because the guest's kernel rounds its SGE counts, and while the
     doorbells are not in a file of FUSE."""
+    trust_devices()
     prepare_hosts()
     for keeper, other, doorbells in ((OLD, NEW, 'auto'), (NEW, OLD, 'auto'),
                                      (NEW, OLD, 'trapped')):
@@ -400,6 +411,7 @@ def released_device_upgraded():
 
 
 def reloads_beside_second():
+    trust_devices()
     prepare_hosts()
     for port in 'h1p2', 'h2p1':
         with start_vm(NEW, 'h1p1', 'initiator') as guest, \
@@ -414,6 +426,7 @@ def reloads_beside_second():
 
 
 def moves_beside_second():
+    trust_devices()
     on('h1', 'env', 'PYTHONPATH=%s/support' % os.environ['PVRDMA_TESTDIR'],
        'PVRDMA_OLD_VM=' + OLD.path('utilities', 'pvrdma-vm'), 'python3',
        os.environ['PVRDMA_TESTDIR'] + '/system/lib/vm-migration.py',
@@ -432,13 +445,13 @@ def sandbox(version, options):
 
 
 OF_ANY = [
-    Scenario('library', sandbox(NEW, '--hosts 2'), {
+    Scenario('library', sandbox(NEW, '--hosts 2 --ports p1,p2,p3'), {
         "its library with today's agent and peers":
             released_library_with_todays,
         "its library at both ends, with today's agent":
             released_library_with_itself,
         'its library on a port with a rate limit': released_library_limited}),
-    Scenario('agents', sandbox(OLD, '--hosts 2'), {
+    Scenario('agents', sandbox(OLD, '--hosts 2 --ports p1,p2,p3'), {
         "today's library under its agent":
             todays_library_under_released_agent,
         'an agent is upgraded under traffic': first_agent_upgraded,
@@ -480,5 +493,10 @@ OF_MIGRATING = [
         'a VM that began under its device is reloaded, and moves':
             moves.reloaded_and_moved}),
 ]
+OF_DIRECT_STREAMS = [] if IS_BEFORE_0_5 else [
+    Scenario('greeting', sandbox(OLD, '--hosts 2 --ports p1'), {
+        "its host opens a direct stream to today's": released_agent_dials}),
+]
 ALL = {released.FIRST[:7]: OF_ANY,
-       released.SECOND[:7]: OF_SECOND}.get(OLD.name, OF_ANY + OF_MIGRATING)
+       released.SECOND[:7]: OF_SECOND}.get(
+           OLD.name, OF_ANY + OF_MIGRATING + OF_DIRECT_STREAMS)

@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Runs the programs of either version in a sandbox, and upgrades daemons."""
+import glob
 import json
 import os
 import shlex
 import subprocess
 from typing import NamedTuple
 
-from commands import appctl, on, wait_for
+from commands import appctl, on, vsctl, wait_for
 from far import ended
 
 
@@ -63,6 +64,25 @@ def agent(host, *words):
 
 def in_rundir(host, *parts):
     return os.path.join(os.environ['PVRDMA_SANDBOX'], host, *parts)
+
+
+def hosts():
+    return map(os.path.basename, glob.glob(in_rundir('h[1-9]')))
+
+
+def clear_trust():
+    """The sandboxes of the releases give each port options:trust=host."""
+    for host in hosts():
+        for port in vsctl('--bare --columns=name find Interface type=pvrdma',
+                          host=host).split():
+            vsctl(f'remove Interface {port} options trust', host=host)
+
+
+def trust_devices():
+    """Gives the VMs' devices the rights that the packages' unit does."""
+    for host in hosts():
+        vsctl(f'set Open_vSwitch . external_ids:pvrdma-vm-user={os.geteuid()}',
+              host=host)
 
 
 def read(path):

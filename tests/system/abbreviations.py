@@ -23,7 +23,7 @@ RELEASES = {
     'pvrdma-vm': (
         '', 'port= socket= doorbells= user= socket-owner= print= memory= tap=',
         'max-pause= slot= migratable domain= keeper=',
-        'no-fuse mount-doorbells mac='),
+        'no-fuse mount-doorbells mac=', 'reserve-slot root-port'),
     'pvrdma-run': ('port= socket=', 'wait= force'),
     'pvrdma-ctl': (
         OVS + 'db= no-syslog dry-run oneline leader-only no-leader-only wait= '
@@ -35,12 +35,13 @@ RELEASES = {
         OVS + 'unixctl= detach no-self-confinement no-chdir pidfile? '
         'overwrite-pidfile monitor user=',),
     'pvrdma-bench': ('rounds= tcp? tests= svg= csv= strict',
-                     'direct goals messages=', 'vms', 'device'),
+                     'direct goals messages=', 'vms', 'device', 'versus-tcp'),
     'pvrdma-cluster': (
         'private-key= certificate= ca-cert= local= new port= raft-port= '
         'client= schema= timeout= foreground log-file=', 'defaults='),
     'pvrdma-sandbox': ('ports= hosts= raft= ssl network= dir= log-dir= keep '
-                       'keep-logs-on-failure', 'bare', 'ethernet'),
+                       'keep-logs-on-failure', 'bare', 'ethernet', '',
+                       'exec no-namespaces'),
     'pvrdma-demo': ('', '', 'hosts= array'),
 }
 

@@ -419,6 +419,23 @@ def test_deleted():
     wait_said('starting_ms', 'pvrdma/health')
 
 
+def test_released():
+    """The agent of 0.5.0 wrote the sample, on h2 of such a sandbox."""
+    sample = Path(__file__).parents[1] / 'agent/released-state/0.5.0'
+    stop('h2', 'ovs-pvrdmad')
+    BACKUP.write_bytes((sample / BACKUP.name).read_bytes())
+    delete_conf_db(reboot=False)
+    restart('h2', 'ovs-pvrdmad', lambda *_: None)
+    vsctl('wait-until Bridge dvs0 other_config:pvrdma-path=tcp -- '
+          'wait-until Port own tag=7 protected=true -- '
+          'wait-until Interface own type=pvrdma options:max-qp=9 '
+          'other_config:pvrdma-allowed-peers=p1 ingress_policing_rate=5000 -- '
+          'wait-until Interface up0 type=hca options:device=mlx9', host='h2')
+    assert setting('h2', 'pvrdma-allow-options') == 'companion'
+    wait_for('the port in the cluster', lambda: 'vlan' in on(
+        '', 'pvrdma-ctl', 'find', 'Port_Binding', 'port=own', 'host=h2'))
+
+
 def test_not_restored():
     def check_alone(words):
         wait_said(words, 'pvrdma/show')
