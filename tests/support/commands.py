@@ -26,6 +26,7 @@ def read_factor():
 
 
 FACTOR = read_factor()
+LONG_PAUSE_S = 0.25
 
 
 def scaled(seconds):
@@ -44,11 +45,14 @@ RPING_STATUS = ['sh', '-c', '. "$PVRDMA_TESTDIR/support/pair.sh"; '
 
 def wait_for(what, condition, seconds=60, scale=True, pause_s=0.02):
     """Returns the first true value of condition().  'scale' is False if
-    'seconds' is a limit that the product must keep."""
-    deadline = time.monotonic() + (scaled(seconds) if scale else seconds)
+    'seconds' is a limit that the product must keep.  Most conditions start
+    programs, so the pause grows with the wait."""
+    started = time.monotonic()
+    deadline = started + (scaled(seconds) if scale else seconds)
     while not (value := condition()):
         assert time.monotonic() < deadline, 'waited in vain for ' + what
-        time.sleep(pause_s)
+        time.sleep(max(pause_s, min((time.monotonic() - started) / 10,
+                                    LONG_PAUSE_S)))
     return value
 
 

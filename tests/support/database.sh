@@ -114,7 +114,7 @@ pv_key_options() {
 pv_as() {
     # shellcheck disable=SC2046
     ovsdb-client "$PV_TIMEOUT" $(pv_key_options "$1") transact \
-        "ssl:127.0.0.1:$pv_db_port" "$(python3 -c '
+        "ssl:127.0.0.1:$pv_db_port" "$("${PYTHON3-python3}" -c '
 import json, sys
 print(json.dumps(["Pvrdma"] + json.loads(sys.argv[1])))' "$2")" \
         >as.out || return 1
