@@ -10,7 +10,8 @@ import signal
 from pathlib import Path
 
 import moves
-from bed import MAY_MOUNT, end_daemon, need_namespaces, sandbox
+import storage
+from bed import MAY_MOUNT, end_daemon, expect_path, need_namespaces, sandbox
 from commands import process_state, stopped
 from machines import migration, output, spawn, wait_for, workloads
 from runner import case, want
@@ -39,6 +40,26 @@ def relay_pid(guest):
                       '--nslist', 'net', '^ovs-pvrdma-rela'))
 
 
+@case('relay', 'a guest with trust=none outlives its relay', before='nfs')
+def relay(bed):
+    need_namespaces()
+    target, guest = bed.guests('ac')
+    guest.port.configure('trust=none')
+    try:
+        with storage.disk(target, guest, 'keep_alive_tmo=60'):
+            guest.run('dmesg -c >/dev/null')
+            traffic = workloads.Traffic(target, guest)
+            expect_path(guest.port, target.port, ' (relayed)')
+            with stopped(relay_pid(guest)):     # The guest itself goes on.
+                guest.run('ibv_devinfo')
+            os.kill(relay_pid(guest), signal.SIGKILL)
+            traffic.finish()
+            moves.want_unnoticed(guest)
+    finally:
+        guest.port.tool('ovs-vsctl', 'remove', 'Interface', guest.port.name,
+                        'options', 'trust')
+
+
 def stop_each(guest, check):
     own = family(guest.device.pid)
     for name, pid in own.items():
@@ -51,9 +72,6 @@ def stop_each(guest, check):
     for pid in guest.device.pid, *(daemon_pid(guest, one) for one in DAEMONS):
         with stopped(pid):
             check()
-    with stopped(relay_pid(guest)):     # The traffic waits, but not the guest.
-        guest.run('ibv_devinfo')
-    check()
 
 
 def kill_each(bed, guest, check):
@@ -61,8 +79,6 @@ def kill_each(bed, guest, check):
         script = end_daemon(guest.port, name, signal.SIGKILL)
         check()
         spawn([str(script)], bed.directory / f'restarted-{name}.err')
-    os.kill(relay_pid(guest), signal.SIGKILL)
-    check()
     own = family(guest.device.pid)
     for name in ('pvrdma-wake', 'pvrdma-watchdog', 'pvrdma-inspect',
                  'pvrdma-vm'):

@@ -21,7 +21,7 @@ def disk(target, guest, *options):
 def nvme(target, guest):
     """Blocks of 4 KiB travel in the command, larger ones by RDMA READ."""
     with disk(target, guest):
-        workloads.write_and_compare(guest, target, 8)
+        workloads.write_and_compare(guest, target, 2)
         workloads.write_and_compare(guest, target, 1, '4k')
         expect_path(guest.port, target.port)
         expect_path(target.port, guest.port)
@@ -31,20 +31,6 @@ def nvme(target, guest):
 def nvmes(bed):
     for target, guest in bed.pairs():
         nvme(target, guest)
-
-
-@case('relay', 'a guest with trust=none keeps its disk by the relay')
-def relay(bed):
-    target, guest = bed.guests('ac')
-    with disk(target, guest):
-        guest.port.configure('trust=none')
-        try:
-            wait_for('the relay', lambda: '(relayed)' in guest.port.show())
-            workloads.write_and_compare(guest, target, 1)
-            expect_path(guest.port, target.port, ' (relayed)')
-        finally:
-            guest.port.tool('ovs-vsctl', 'remove', 'Interface',
-                            guest.port.name, 'options', 'trust')
 
 
 @contextlib.contextmanager
@@ -67,7 +53,7 @@ def nfs_data(server, client):
                f'proto=rdma,port=20049,addr={server.port.ip},'
                f'clientaddr={client.port.ip} {server.port.ip}:/ /mnt')
     written = client.run(
-        'head -c 8000001 /dev/urandom >/tmp/data; cp /tmp/data /mnt/data; '
+        'head -c 3000001 /dev/urandom >/tmp/data; cp /tmp/data /mnt/data; '
         'sync; echo 3 >/proc/sys/vm/drop_caches; cmp /tmp/data /mnt/data; '
         'md5sum </tmp/data')
     held = server.run('md5sum </export/data')

@@ -105,6 +105,9 @@ def give_addresses():
 
 
 def test_shown():
+    set_user(on("h1", "id", "-u").strip())
+    settle()
+
     # An endpoint that does not ask sees no flag, and may not use the messages.
     for kind, size in (VM_STATE, 264), (NEIGHBOUR, 24):
         process = Device("h1p2", flags=0)
