@@ -268,9 +268,11 @@ EXTRA_DIST += \
 	tests/packages/booted.py \
 	tests/packages/console \
 	tests/packages/debian_guests.py \
-	tests/packages/init \
+	tests/packages/debian_host.py \
 	tests/packages/guests_unit.py \
+	tests/packages/init \
 	tests/packages/libvirt_hosts.py \
+	tests/packages/one_host.py \
 	tests/packages/roots.py \
 	tests/packages/rpms.py \
 	tests/packages/run \

@@ -2,6 +2,8 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """The steps that run in the booted machine, as root, each after the former.
 
+usage: booted.py STEP
+
 The machine is the host h1, whose daemons are all systemd's.  The host h2 is a
 network namespace in it, with a database server and an agent started by hand.
 """
@@ -10,6 +12,7 @@ import os
 import pwd
 import re
 import subprocess
+import sys
 import time
 from pathlib import Path
 
@@ -246,7 +249,7 @@ def vm_upgrade():
     agent = agent_pid()
     sh('''file=$(realpath /usr/lib/*/libseccomp.so.2)
           cp $file $file.new; mv $file.new $file
-          echo '$nrconf{override_rc}{qr(^test)} = 0;' \\
+          echo '$nrconf{override_rc}{qr(^console)} = 0;' \\
               >/etc/needrestart/conf.d/test.conf
           needrestart -q -l -r a >&2
           systemctl restart openvswitch-switch''')
@@ -257,7 +260,7 @@ def vm_upgrade():
 
     sh('systemctl reload ' + guest.unit)
     wait_reloaded(guest, 1)
-    sh('dpkg -i %s/*.deb' % HERE)
+    sh('dpkg -i %s/*pvrdma*.deb' % HERE)
     wait_reloaded(guest, 2)
     wait_reloaded(target, 1)
     assert sh('cat /proc/%d/oom_score_adj' % guest.pid) == '-900\n'
@@ -273,7 +276,8 @@ def vm_upgrade():
 
 def vm_hca():
     """pvrdma-vm@ reaches the kernel's NVMe target by an HCA"""
-    sh('''rdma link add rxe0 type rxe netdev lan
+    sh('''modprobe -a rdma_rxe ib_uverbs rdma_ucm brd nvmet_rdma
+          rdma link add rxe0 type rxe netdev lan
           ip address add 10.0.0.4/24 dev lan
           cd /sys/kernel/config/nvmet
           mkdir subsystems/array subsystems/array/namespaces/1 ports/1
@@ -339,9 +343,8 @@ def wait_guests(words):
 def manager():
     """a VM runs under a manager's unit, with two servers"""
     sh('''systemctl start h2-server
-          pvrdma-ctl --may-exist switch-add dvs0 -- switch-add-host dvs0 h1 \\
-              -- port-add dvs0 vm8 'host=h1,*' ip=10.9.0.1 \\
-                  mac=52:54:00:00:00:01
+          pvrdma-ctl port-add dvs0 vm8 'host=h1,*' ip=10.9.0.1 \\
+              mac=52:54:00:00:00:01
           ovs-vsctl --no-wait wait-until Interface vm8 -- set Interface vm8 \\
               other_config:pvrdma-allowed-peers=vm8
           systemctl enable --now pvrdma-cluster pve-guests''')
@@ -375,18 +378,12 @@ def purge():
     assert states == ['inactive'] * 3, states
 
 
-BEFORE_REBOOT = (install, cluster, traffic, confinement, vm_device, vm_traffic,
-                 vm_upgrade, vm_hca, vm_roce, metrics, manager)
-AFTER_REBOOT = (reboot, restore, purge)
-
-
 def main():
     os.environ['PVRDMA_PEER'] = os.path.join(HERE, 'verbs-peer')
     os.environ['PVRDMA_PEER_TIMEOUT'] = '22'    # Emulation is slow.
+    os.environ['PVRDMA_PEER_PAUSE_US'] = '5000'
     try:
-        for step in AFTER_REBOOT if GUESTS_LOG.exists() else BEFORE_REBOOT:
-            step()
-            print('ok ' + step.__doc__)
+        globals()[sys.argv[1]]()
     except Exception:
         print(sh('journalctl -n 40; tail -n 25 /var/log/openvswitch/*pvrdma* '
                  f'/run/h2/*.log /tmp/*.err {GUESTS_LOG} || :'))

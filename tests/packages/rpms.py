@@ -7,10 +7,12 @@ import shutil
 from pathlib import Path
 
 import roots
-from machines import find_tool, output
+from machines import cache, find_tool, output
 from runner import SOURCE, case, want
 
 OVS = Path('/usr/src/openvswitch')
+PACKAGES = ('openvswitch-switch python3 ibverbs-utils libatomic1 libxml2 '
+            'librdmacm1 liburcu8 libdeflate0 fuse3')
 
 # Debian has neither systemd's macros nor those for the compiler's flags.
 MACROS = ('_unitdir /usr/lib/systemd/system',
@@ -46,8 +48,7 @@ def build(tree, top):
 def rpm(bed):
     files = build(bed.options.build, bed.directory / 'rpm')
     want(len(files) == 2, f'there are {files}')
-    root = roots.Root(bed.directory / 'rpm/root')
-    output('cp', '-aT', bed.root, root.path)
+    root = roots.make(bed.directory / 'rpm/root', (cache.release(),), PACKAGES)
     command = 'sh', '-c', 'rpm --nodeps --root "$@" 2>&1', 'sh', root.path
     text = output(*command, '--install', *files)
     root.sh('id pvrdma-vm; test -x /etc/libvirt/hooks/qemu.d/ovs-pvrdma; '

@@ -1,0 +1,120 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""A booted host: Debian 13 with systemd, the system's libvirtd, AppArmor, ssh
+and the QEMU of the backports.  Its guests run under KVM, which QEMU emulates
+as for tests/kvm."""
+import base64
+import contextlib
+import shutil
+from pathlib import Path
+
+import libvirt_lab
+import roots
+from machine import clock_options
+from machines import Failure, cache, image, output
+from machines.shell import Shell
+
+PACKAGES = ('linux-image-amd64 openvswitch-switch libvirt-daemon '
+            'libvirt-daemon-driver-qemu libvirt-clients apparmor '
+            'openssh-server python3 openssl libatomic1 librdmacm1t64 '
+            'liburcu8t64 libdeflate0 ibverbs-utils ibverbs-providers fuse3 '
+            'needrestart')
+IMAGES = 'var/lib/libvirt/images'
+DISK_MODULES = 'virtio_pci', 'virtio_blk', 'crc32c_generic', 'ext4'
+
+# Removes work that is slow under emulation, and unrelated to the product.
+TRIM = '''find /etc/apparmor.d -maxdepth 1 -type f ! -name '*libvirt*' -delete
+    rm /usr/lib/systemd/system-generators/*
+    systemctl mask getty.target ldconfig systemd-hwdb-update \\
+        systemd-journal-catalog-update systemd-random-seed'''
+
+# A guest's shell leaves the host by the virtio console of this number.
+GUESTS = ('vm1', 'target')
+
+
+class Host(libvirt_lab.Host):
+    def __init__(self, number, what, lan):
+        self.number = number
+        self.name = f'h{number}'
+        self.uri = f'qemu+ssh://{self.name}/system'
+        directory = lan.path.parent
+        self.machine = Shell(self.name, directory)
+        self.guests = {name: Shell(f'{self.name}-{name}', directory)
+                       for name in GUESTS}
+        command = what.command(f'{roots.KERNEL_OPTIONS} {clock_options(True)} '
+                               f'systemd.hostname={self.name}') + [
+            '-m', '2G', '-cpu', 'qemu64,+svm,+npt',
+            '-uuid', f'{number:08}-1111-4111-8111-111111111111',
+            '-netdev', f'stream,id=lan,addr.type=unix,addr.path={lan.path}',
+            '-device', 'virtio-net-pci,netdev=lan,romfile=,'
+            f'mac=52:54:00:00:02:{number:02}', '-device', 'virtio-serial-pci']
+        for name, guest in self.guests.items():
+            command += ['-chardev', f'socket,id={name},server=on,wait=off,'
+                        f'path={guest.path("shell")}',
+                        '-device', f'virtconsole,chardev={name}']
+        self.machine.boot(command)
+        for guest in self.guests.values():
+            guest.channel('shell')
+
+    def attempt(self, line, text_in=''):
+        if text_in:
+            code = base64.b64encode(text_in.encode()).decode()
+            line = f'echo {code} | base64 -d | {line}'
+        return self.machine.attempt(f'set -e; {line}')
+
+    def guest_parts(self, name):
+        return dict(
+            kind='kvm',
+            boot=libvirt_lab.boot(f'/{IMAGES}/vmlinux',
+                                  f'/{IMAGES}/initramfs'),
+            devices=f'''<serial type='file'>
+                <source path='/var/log/libvirt/qemu/{name}.console'/></serial>
+                <serial type='dev'>
+                <source path='/dev/hvc{GUESTS.index(name)}'/></serial>''')
+
+    def log_in(self, name):
+        return self.guests[name]
+
+    def reboot_without_conf_db(self):
+        """Proxmox VE deletes that file at each boot."""
+        self.machine.channel('shell').write(
+            'rm $(realpath /etc/openvswitch/conf.db); systemctl reboot')
+        self.machine.wait_booted()
+
+    def close(self):
+        with contextlib.suppress(Failure):
+            self.machine.attempt('journalctl -n 150; tail -n 30 '
+                                 '/var/log/libvirt/qemu/* '
+                                 '/var/log/openvswitch/*pvrdma*', 60)
+        self.machine.kill_qemu()
+
+
+def make_root(bed, folder):
+    """The packages are in /opt, and not installed."""
+    root = roots.make(bed.directory / folder, image.QEMU_SUITES,
+                      f'-t {image.QEMU_SUITES[-1]} qemu-system-x86', PACKAGES)
+    guests = libvirt_lab.guests_image()
+    for file in guests.kernel, guests.initramfs:
+        image.install(file, root.path / IMAGES / file.name)
+    for name in 'ovs-pvrdma', 'pvrdma-run':
+        shutil.copy(bed.debs[name], root.path / 'opt')
+    for name in GUESTS:         # At 2 ms idle devices take half of a host.
+        root.write(f'etc/default/pvrdma-vm-{name}',
+                   'OPTIONS=--max-pause=100ms\n')
+    if cache.release() == 'bookworm':   # Debian 13 has a later soname.
+        output('apt-get', 'download', 'libfuse3-3', cwd=root.path / 'opt')
+    root.sh('rm -f /etc/hostname /etc/openvswitch/system-id.conf')
+    root.sh(TRIM)
+    return root
+
+
+def make_image(root):
+    """The root's own kernel boots unpacked, with the file "init"."""
+    stock = root.make_image()
+    kernel = cache.entry(
+        'kernel', (stock.version, DISK_MODULES),
+        lambda target, _: image.install_kernel(root.path, stock.version,
+                                               DISK_MODULES, target))
+    quick = image.assemble(kernel, Path(__file__).with_name('init'), {})
+    quick.arguments = stock.arguments
+    return quick

@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""The life of one booted host, from the installation of the packages to their
+removal.  Most steps run inside the host, and are in booted.py."""
+import contextlib
+import shutil
+
+import booted
+from commands import FACTOR
+from debian_host import Host, make_image, make_root
+from machines.lan import Lan
+from runner import SOURCE, case, want
+
+SCRIPTS = ('''packages/booted.py packages/guests_unit.py support/commands.py
+    support/played_qemu.py support/sample_guest.py support/sample_qemu.py
+    support/verbs_peer.py support/vm_nvme.py system/agent/privileges.py
+    ''').split()
+PROGRAMS = 'vm-nvme', 'verbs-peer'
+
+
+def boot(bed):
+    """a host boots Debian 13"""
+    root = make_root(bed, 'single')
+    for name in SCRIPTS:
+        shutil.copy(SOURCE / 'tests' / name, root.path / 'opt')
+    for name in PROGRAMS:
+        shutil.copy(bed.options.build / 'tests' / name, root.path / 'opt')
+    root.write('etc/openvswitch/system-id.conf', 'h1\n')
+    root.sh('python3 -m compileall /opt; chmod -R a+rX /opt')
+
+    # libvirtd starts by its socket, in the one step that needs it.
+    root.sh('cd /etc/systemd/system/multi-user.target.wants; rm ssh.* *virt*')
+    bed.host = bed.stack.enter_context(contextlib.closing(
+        Host(1, make_image(root), Lan(bed.directory / 'lan'))))
+    bed.host.machine.wait_booted()
+    bed.host.sh('echo 127.0.0.1 localhost h1 >/etc/hosts; '
+                'grep ^13 /etc/debian_version')
+
+
+def libvirt(bed):
+    """the system's libvirt starts, saves and restores a VM"""
+    host = bed.host
+    host.sh('systemctl stop pvrdma-vm@vm1; pvrdma-ctl --may-exist '
+            'switch-add dvs0 -- switch-add-host dvs0 h1')
+    with host.domain('vm', machine='q35', kind='kvm'):
+        host.sh('pvrdma-ctl vm-attach dvs0 vm; '
+                'echo OPTIONS=--doorbells=loud >/etc/default/pvrdma-vm-vm')
+        host.refuses('virsh start vm', 'does not start', 'loud')
+
+        # A guest would take minutes to boot; libvirt_hosts.py boots some.
+        host.sh('rm /etc/default/pvrdma-vm-vm; virsh start --paused vm; '
+                'virsh managedsave --bypass-cache vm')
+        host.machine.wait_until('! systemctl is-active pvrdma-vm@vm')
+        info = host.sh('virsh start --bypass-cache vm; virsh dominfo vm; '
+                       'journalctl -o cat -u pvrdma-vm@vm')
+        for words in 'apparmor', '(enforcing)', 'paused', 'saved the device':
+            want(words in info, f'no "{words}" in:\n{info}')
+        want(host.has_device('vm'), 'the port has no device')
+        host.sh('grep /pvrdma-doorbells '
+                '/proc/$(pidof qemu-system-x86_64)/maps')
+
+        # The doorbells' server outlives the unit, and ends with QEMU.
+        is_left = 'pgrep --cgroup "$(cat /run/group)"'
+        host.sh('systemctl show -P ControlGroup pvrdma-vm@vm >/run/group; '
+                f'systemctl stop pvrdma-vm@vm; {is_left}; virsh destroy vm')
+        host.machine.wait_until('! ' + is_left)
+
+
+def run_inside(bed, step):
+    if step is booted.reboot:
+        bed.host.reboot_without_conf_db()
+    bed.host.sh(f'cd /tmp; PVRDMA_TIME_FACTOR={FACTOR} '
+                f'python3 -B -u /opt/booted.py {step.__name__}')
+
+
+STEPS = (boot, booted.install, booted.cluster, booted.traffic,
+         booted.confinement, booted.vm_device, booted.vm_traffic,
+         booted.vm_upgrade, booted.vm_hca, booted.vm_roce, booted.metrics,
+         libvirt, booted.manager, booted.reboot, booted.restore, booted.purge)
+
+
+def add_case(step, previous):
+    @case(step.__name__, 'packages - ' + step.__doc__,
+          after=previous.__name__ if previous else 'build')
+    def run(bed):
+        want(bed.last_step is previous, 'an earlier step has failed')
+        if step.__module__ == booted.__name__:
+            run_inside(bed, step)
+        else:
+            step(bed)
+        bed.last_step = step
+        if step is STEPS[-1]:
+            bed.stack.close()
+
+
+for pair in zip(STEPS, (None, *STEPS)):
+    add_case(*pair)
