@@ -8,7 +8,7 @@ from typing import Callable, Sequence
 
 from . import SOURCE, is_full, sandbox
 from .job import Job, Word, output
-from .table import CI_TIERS
+from .table import CI_TIERS, Stage
 
 SKIPPED = 77
 CONFORMANCE = 'tests/conformance/test-conformance'
@@ -100,12 +100,17 @@ def run_unit(job: Job) -> None:
                        if path.name in names})
 
 
+def choose_short_cases(stage: Stage) -> list[str]:
+    """Returns the variables with which conformance runs without --full."""
+    return [f'PVRDMA_TEST_OMIT={" ".join(stage.long)}',
+            f'PVRDMA_TEST_ONLY={" ".join(stage.only)}']
+
+
 def run_conformance(job: Job) -> None:
     program = job.build / (CONFORMANCE + '-tsan' * (job.stage.build == 'tsan'))
     modes = job.table.cases_of(job.stage, output(program, '--modes').split())
-    omitted = '' if is_full() else ' '.join(job.stage.long)
-    run_programs(job, {mode: [f'PVRDMA_TEST_MODES={mode}',
-                              f'PVRDMA_TEST_OMIT={omitted}', program]
+    choice = [] if is_full() else choose_short_cases(job.stage)
+    run_programs(job, {mode: [f'PVRDMA_TEST_MODES={mode}', *choice, program]
                        for mode in modes})
 
 
@@ -120,8 +125,7 @@ def run_coverage(job: Job) -> None:
             modes = ' '.join(job.table.cases_of(stage, known))
             left_out.append(set(output(
                 'env', f'PVRDMA_TEST_MODES={modes}',
-                f'PVRDMA_TEST_OMIT={" ".join(stage.long)}', program,
-                '--not-run').split()))
+                *choose_short_cases(stage), program, '--not-run').split()))
     for case in sorted(set.intersection(*left_out)):
         job.count('fail', f'CI runs {case} in no mode')
     if not job.names_of('fail'):

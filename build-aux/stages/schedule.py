@@ -18,8 +18,8 @@ PAUSE_S = 0.2
 
 def share(stage: Stage, n_processors: int) -> int:
     """Returns how many processors no other stage may count on."""
-    if stage.processors.isdecimal():
-        return min(int(stage.processors), n_processors)
+    if (number := stage.processors.rstrip('+')).isdecimal():
+        return min(int(number), n_processors)
     return 0 if stage.processors == 'spare' else n_processors
 
 
@@ -28,6 +28,7 @@ def fits(stage: Stage, running: Sequence[Stage], n_processors: int) -> bool:
     demands = [one.processors for one in together]
     return not running or (
         'alone' not in demands and demands.count('spare') <= N_SPARE
+        and demands.count('1+') <= max(n_processors // 2, 1)
         and sum(share(one, n_processors) for one in together) <= n_processors)
 
 

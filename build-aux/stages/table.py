@@ -30,6 +30,7 @@ class Stage:
     cases: Sequence[str] = (REST,)
     long: Sequence[str] = ()
     features: Sequence[tuple[str, str]] = ()    # Each with its case.
+    only: Sequence[str] = ()
     stall: str = 'no'
 
 
@@ -50,15 +51,17 @@ def parse_stage(name: str, columns: dict[str, str]) -> Stage:
         columns.pop('long', '').split(),
         [(feature, case.strip() or REST)
          for names, _, case in features for feature in names.split()],
-        columns.pop('stall', 'no'))
+        columns.pop('only', '').split(), columns.pop('stall', 'no'))
     for is_wrong, problem in (
             (bool(columns), f'"{", ".join(columns)}" is no column'),
             (stage.tier not in ('', *TIERS), f'"{stage.tier}" is no tier'),
             (kind not in KINDS, f'"{kind}" is no kind'),
+            (bool(stage.only) and kind != 'conformance',
+             '"only" belongs to the kind conformance'),
             (stage.stall not in ('yes', 'no'), '"stall" is yes or no'),
             (bool(stage.run) != (kind in ('command', 'suite')),
              '"run" belongs to each command and suite, and to no other kind'),
-            (not re.fullmatch(r'all|alone|spare|\d+', stage.processors),
+            (not re.fullmatch(r'all|alone|spare|1\+|\d+', stage.processors),
              f'"{stage.processors}" is no value for processors')):
         if is_wrong:
             raise Error(f'{PATH}: [{name}]: {problem}; see the head of that '

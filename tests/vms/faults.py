@@ -35,16 +35,24 @@ def restart_agent(bed, guest, traffic):
     wait_for('the device to return to the agent', is_back)
 
 
+def outlive_agent(bed, target, guest):
+    with storage.disk(target, guest):
+        guest.run('dmesg -c >/dev/null')
+        traffic = workloads.Traffic(target, guest)
+        restart_agent(bed, guest, traffic)
+        traffic.finish()
+        text = guest.run('dmesg')
+        want('nvme' not in text, f'NVMe noticed:\n{text}')
+
+
 @case('agent', 'kill -9 of the agent under NVMe traffic')
 def agent(bed):
-    for target, guest in bed.pairs():
-        with storage.disk(target, guest):
-            guest.run('dmesg -c >/dev/null')
-            traffic = workloads.Traffic(target, guest)
-            restart_agent(bed, guest, traffic)
-            traffic.finish()
-            text = guest.run('dmesg')
-            want('nvme' not in text, f'NVMe noticed:\n{text}')
+    outlive_agent(bed, *bed.guests('ac'))
+
+
+@case('agent-near', 'kill -9 of the agent that both guests have')
+def agent_near(bed):
+    outlive_agent(bed, *bed.guests('ab'))
 
 
 @case('link', 'a link cut for 1 s under NVMe traffic')

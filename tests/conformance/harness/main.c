@@ -13,6 +13,7 @@
  *        test-conformance --modes    lists the modes
  *
  * PVRDMA_TEST_OMIT has shell patterns for "MODE/SUITE/CASE" that do not run.
+ * If PVRDMA_TEST_ONLY has such patterns, no other case runs.
  *
  * Modes run in processes of their own, as many at once as there are
  * processors, unless one is all there is to run.
@@ -401,7 +402,10 @@ is_chosen(size_t mode, size_t suite, const struct conf_case *c,
     }
     snprintf(name, sizeof name, "%s/%s/%s", modes[mode].name,
              suites[suite].name, c->name);
+
+    const char *only = getenv("PVRDMA_TEST_ONLY");
     return (!word || strstr(name, word))
+           && (!only || !*only || is_listed(name, only))
            && !is_listed(name, getenv("PVRDMA_TEST_OMIT"));
 }
 
