@@ -111,7 +111,9 @@ def is_relayed(source, target):
 
 
 def test_vm_user():
-    """A pod may run as any user, so also as that of the VMs' devices."""
+    """A pod may run as any user, so also as that of the VMs' devices.  The
+    peer holds the tunnel, so a program without that right is relayed."""
+    vsctl('set Interface h2p3 options:trust=host', host='h2')
     vsctl('set Open_vSwitch . external_ids:pvrdma-vm-user='
           + on('h1', 'id', '-u').strip())
     vsctl('clear Interface h1p3 options other_config')

@@ -18,7 +18,7 @@ import time
 
 sys.dont_write_bytecode = True
 from commands import (  # noqa: E402
-    appctl, ctl, scaled, try_ctl, vsctl, wait_for)
+    appctl, ctl, on, scaled, try_ctl, vsctl, wait_for)
 from far import (  # noqa: E402
     FULL, exact_meanwhile, peer, restart, run_tests)
 from held_sockets import streams_of  # noqa: E402
@@ -186,7 +186,9 @@ def test_vms():
     """The target fetches the guest's writes by READs.  A reload keeps the
     limit."""
     for i in 1, 2:
-        vsctl(f'set Interface h{i}p3 options:ip=10.9.0.{i}', host=f'h{i}')
+        vsctl(f'set Interface h{i}p3 options:ip=10.9.0.{i} -- set '
+              'Open_vSwitch . external_ids:pvrdma-vm-user='
+              + on('h1', 'id', '-u').strip(), host=f'h{i}')
     limit('h1p3', 20 * MBIT)
     ctl('--wait=hosts sync')
     program = shutil.which('pvrdma-vm')
