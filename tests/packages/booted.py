@@ -332,6 +332,7 @@ def metrics():
     sh('systemctl start pvrdma-metrics.timer')
     wait_for('the metrics', lambda: os.path.exists(path))
     assert '"h1p1"' in sh('cat ' + path)
+    sh('systemctl stop pvrdma-metrics.timer')
 
 
 def wait_guests(words):
