@@ -21,6 +21,9 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 BOOT_S = 300
 COMMAND_S = 60
 
+# What Open vSwitch's utilities print when the machine is slow.
+SLOW = re.compile(r'^\S+Z\|\d+\|timeval\|WARN\|.*\n', re.M)
+
 
 def clock_options(fine_timers):
     """Returns kernel options that replace the calibration of timers, which
@@ -121,7 +124,7 @@ class Machine(qemu.Machine):
                 if running is None:     # An earlier run has started it.
                     continue
                 running.status = answer['status']
-                running.output = answer['output']
+                running.output = SLOW.sub('', answer['output'])
                 with open(self.path('commands'), 'a', encoding='utf-8') as log:
                     print('%s -> %d\n%s' % (running.command, running.status,
                                             running.output.rstrip()), file=log)
