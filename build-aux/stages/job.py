@@ -15,7 +15,7 @@ from . import (BUILD, COUNT_TESTS, SOURCE, count_processors, is_full,
                schedule)
 from .table import Stage, Table
 
-LIMIT_S = 1800                  # Of one command.
+LIMIT_S = 2700                  # Of one command.
 LONG_LIMIT_S = 4 * 3600         # With --full or stalls, or on spare time.
 N_TRIES = 5
 STALL = SOURCE / 'tests/support/stall'
