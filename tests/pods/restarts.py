@@ -110,10 +110,13 @@ def test_streams(bed):
             wait_for('the pod at the new agent', lambda: 'tcp since'
                      in ask_agent(node.name, 'pvrdma/show'), pause_s=0.5)
         want(before and streams() == before, before)
+
+        # Later the tunnel may replace the stream of a program that has ended.
+        for node in bed.nodes:
+            n = ask_agent(node.name, 'coverage/read-counter',
+                          'far_stream_relayed')
+            want(not int(n), f'{node.name} has relayed {n}')
     rping(a, b)
-    for node in bed.nodes:
-        n = ask_agent(node.name, 'coverage/read-counter', 'far_stream_relayed')
-        want(not int(n), f'{node.name} has relayed {n}')
 
 
 @case('crashes', 'pods - plugin, agent and its database are killed')
