@@ -106,6 +106,7 @@ test_both_ends_reload_under_traffic(void)
 static void
 test_commands_outlive_reloads(void)
 {
+    enum { N_LATER_QPS = 200 }; /* Their leases reuse one session's rows. */
     struct reloaders r = { .n_running = 1 };
     int error = 0;
 
@@ -116,13 +117,14 @@ test_commands_outlive_reloads(void)
     struct drv_cq *cq = conf_vm_cq(ep->vm, ep->cq);
     const struct drv_qp_init init = { DRV_QP_RC, cq, cq, NULL, 1, 1, 1, true };
     REQUIRE(!pthread_create(&r.threads[0], NULL, reload_often, ep->vm));
-    while (!have_ended(&r)) {
+    for (int i = 0; i < N_LATER_QPS; i += have_ended(&r)) {
         struct drv_qp qp;
 
         error = error ? error : vm_driver_create_qp(&ep->vm->pd, &init, &qp);
         error = error ? error : vm_driver_destroy_qp(&qp);
     }
-    REQUIRE(!error && !vm_host_device(ep->vm->host)->qps.n_used);
+    REQUIRE(!error);
+    REQUIRE(!vm_host_device(ep->vm->host)->qps.n_used);
 }
 
 /* Returns whether the peer's WRITE of two pages by 'mr' ends with 'status'. */

@@ -97,6 +97,24 @@ handle_attrs(const struct fake_agent *agent, struct fake_session *s,
     fake_session_send(s, &reply, sizeof reply, NULL, 0);
 }
 
+/* Returns the first of 'count' rows that no lease of 's' has.  The leases are
+ * sorted by row; the new one belongs before '*nextp'. */
+static uint32_t
+find_rows(struct fake_session *s, uint32_t count, struct list **nextp)
+{
+    uint32_t row = 0;
+
+    *nextp = &s->leases;
+    LIST_FOR_EACH (struct fake_lease, l, node, &s->leases) {
+        if (l->row - row >= count) {
+            *nextp = &l->node;
+            break;
+        }
+        row = l->row + l->count;
+    }
+    return row;
+}
+
 /* Leases 'count' QP numbers from 'first' on to 's', and answers. */
 static void
 grant_lease(struct fake_session *s, const struct port_msg_hdr *hdr,
@@ -107,16 +125,18 @@ grant_lease(struct fake_session *s, const struct port_msg_hdr *hdr,
                                 .first = first, .count = count };
 
     if (kind == PORT_LEASE_QP) {
-        if (s->next_row + count > FAKE_MAX_ROWS) {
+        struct list *next = NULL;
+        uint32_t row = find_rows(s, count, &next);
+
+        if (row + count > FAKE_MAX_ROWS) {
             send_error(s, hdr, ENOMEM);
             return;
         }
         struct fake_lease *l = calloc(1, sizeof *l);
         l->first = reply.first = first;
         l->count = count;
-        l->row = reply.row = s->next_row;
-        s->next_row += count;
-        list_push_back(&s->leases, &l->node);
+        l->row = reply.row = row;
+        list_push_back(next, &l->node);
     }
     fake_make_ticket(&reply.ticket, &body);
     port_msg_init(&reply.hdr, hdr->type, sizeof reply, hdr->xid);

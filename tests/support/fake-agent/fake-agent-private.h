@@ -89,7 +89,6 @@ struct fake_session {
     bool greeted;
     struct counters_head *counters;
     struct pins_slot *pins;     /* NULL before its hello. */
-    uint32_t next_row;
     struct list leases;         /* Of QP numbers. */
     struct list wishes;
     struct list groups;         /* struct fake_group. */
