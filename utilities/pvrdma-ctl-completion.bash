@@ -28,7 +28,7 @@ _pvrdma_ctl_argument() {
     KEY)
         echo host portgroup vlan path peers ip mac companion hw-version ids \
             protocol trust direct-group hca socket-owner calls-per-second \
-            native-listen doorbells max-pause max-rate dhcp \
+            native-listen doorbells max-pause max-rate dhcp fail-fast \
             max-{sessions,qp,cq,mr,pinned,shm,channels} ;;
     SETTING)
         _pvrdma_ctl_names Host name | sed 's/^/host=/'

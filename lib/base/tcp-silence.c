@@ -22,18 +22,22 @@ tcp_silence_start(struct tcp_silence *s, int fd)
     *s = (struct tcp_silence) { 0 };
 }
 
-/* Is the other kernel expected to say something?  Something that it did not
- * acknowledge is under way, or, its window being closed, it does not answer
- * probes. */
+/* Returns true if the other kernel owes an acknowledgement.  While its window
+ * is closed, it only owes an answer to probes and retransmissions. */
 static bool
 is_expected(const struct tcp_info *info)
 {
-    return info->tcpi_unacked
-           || (info->tcpi_notsent_bytes && info->tcpi_probes > 1);
+    if (!info->tcpi_unacked) {
+        return info->tcpi_notsent_bytes && info->tcpi_probes > 1;
+    }
+    return info->tcpi_snd_wnd
+           || info->tcpi_last_ack_recv > info->tcpi_last_data_sent;
 }
 
-/* Returns for how long, in nanoseconds, the other kernel has been silent
- * although it was to answer, as far as was seen: call this now and then. */
+/* Returns for how long, in nanoseconds, the other kernel has taken no byte
+ * although it was to, as far as was seen: call this now and then.  A packet
+ * that acknowledges nothing new does not count, since a network that drops
+ * large packets still passes those. */
 uint64_t
 tcp_silence_look(struct tcp_silence *s, int fd, uint64_t now_ns)
 {
@@ -41,23 +45,19 @@ tcp_silence_look(struct tcp_silence *s, int fd, uint64_t now_ns)
     socklen_t size = sizeof info;
 
     if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size)) {
+        *s = (struct tcp_silence) { 0 };
         return 0;
     }
+
+    bool has_moved = info.tcpi_bytes_acked != s->n_acked;
+    s->n_acked = info.tcpi_bytes_acked;
     s->busy = info.tcpi_unacked || info.tcpi_notsent_bytes;
-    /* The kernel counts in jiffies: two looks at the same acknowledgement
-     * differ by some milliseconds. */
-    uint64_t acked_ns = now_ns - info.tcpi_last_ack_recv * CLOCK_NS_PER_MS;
-    bool heard = acked_ns > s->acked_ns + 20 * CLOCK_NS_PER_MS;
-    if (heard) {
-        s->acked_ns = acked_ns;
-    }
-    if (heard || !is_expected(&info)) {
-        s->since_ns = 0;
-    }
+    s->drains = has_moved && info.tcpi_notsent_bytes;
     if (!is_expected(&info)) {
+        s->since_ns = 0;
         return 0;
     }
-    if (!s->since_ns) {
+    if (has_moved || !s->since_ns) {
         s->since_ns = now_ns;
     }
     return now_ns - s->since_ns;

@@ -21,9 +21,9 @@
 #include <stdint.h>
 
 struct tcp_silence {
-    uint64_t acked_ns;          /* When the other kernel was heard last. */
-    uint64_t since_ns;          /* Since when something waits for it; 0:
-                                 * nothing does. */
+    uint64_t n_acked;           /* Bytes that the other kernel has taken. */
+    uint64_t since_ns;          /* Since when that kernel is awaited, or 0. */
+    bool drains;                /* A backlog has shrunk since the last look. */
     bool busy;                  /* Is there anything to deliver?  Else nobody
                                  * needs to look. */
 };

@@ -191,6 +191,9 @@ handle_attrs(void *device_, const struct port_msg_attrs_reply *msg)
     memcpy(attr->mac, msg->mac, sizeof attr->mac);
     attr->hw_version = msg->hw_version;
     attr->up = msg->up;
+    atomic_store_explicit(&device->fails_fast,
+                          msg->hdr.flags & PORT_ATTRS_FAIL_FAST,
+                          memory_order_relaxed);
     if (!attr->n_gids) {        /* The first time: they are read unlocked. */
         set_constants(attr, msg);
     }

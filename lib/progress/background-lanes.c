@@ -385,6 +385,7 @@ pollers_suffice(struct lane *lane, uint64_t now)
 
     if (atomic_load_explicit(&lane->may_lose, memory_order_relaxed)
         || atomic_load_explicit(&lane->n_waiting, memory_order_relaxed)
+        || atomic_load_explicit(&s->is_silent, memory_order_relaxed)
         || lane_stream_is_over(lane)) {
         return false;
     }

@@ -4,9 +4,17 @@
 
 /* Lanes over a stream that is over, that goes on, or that is silent.
  *
- * The end of a stream says little of the peer, and silence of the network not
- * much more.  Neither fails a QP at once, but while they last its retry budget
- * runs. */
+ * A QP's time-out is meant for a fabric that answers in microseconds, whereas
+ * TCP waits at least 200 ms before it repeats a packet.  So a retry budget
+ * starts only when TCP and then the agents have had their time:
+ *
+ *     |<-- SILENT_NS -->|<--- until PORT_PATIENCE_MS --->|<-- budget -->|
+ *     silence           another stream is asked for              failure
+ *
+ *                            |<------- REPLACE_NS ------>|<-- budget -->|
+ *                            the stream is over
+ *
+ * A silent stream stays in use until its successor comes. */
 
 #include <errno.h>
 #include <inttypes.h>
@@ -26,9 +34,11 @@
 #define CHECK_NS (50 * CLOCK_NS_PER_MS)
 #define LINGER_NS (1000 * CLOCK_NS_PER_MS)
 
-/* After so long a silence another stream does better: this one's repetitions
- * have become rare, and it may never be heard again. */
-#define SILENT_MAX_NS (20 * 1000 * CLOCK_NS_PER_MS)
+/* TCP repeats a packet after 3 s, and then not before 6 s. */
+#define SILENT_NS (4000 * CLOCK_NS_PER_MS)
+
+/* A relay ends its stream after the rest of PORT_PATIENCE_MS. */
+#define REPLACE_NS (4000 * CLOCK_NS_PER_MS)
 
 /* The stream of 'lane', which is held, is over, for 'error'; no-op for a lane
  * without one. */
@@ -43,7 +53,10 @@ lane_stream_over(struct lane *lane, int error)
     device_log(lane->device,
                "channel %"PRIu32", lane %u: stream %"PRIu32": %s",
                lane->channel, lane->number, s->generation, strerror(error));
-    s->broken_ns = clock_now_ns();
+    if (!lane_stream_is_over(lane)) {
+        s->broken_ns = clock_now_ns();
+        s->lost_ns = s->lost_ns ? s->lost_ns : s->broken_ns;
+    }
     s->reported = false;
     s->watched = true;
     atomic_store_explicit(&s->check_ns, 0, memory_order_relaxed);
@@ -58,6 +71,8 @@ void
 lane_stream_resume(struct lane *lane)
 {
     atomic_store_explicit(&lane->stream.error, 0, memory_order_relaxed);
+    atomic_store_explicit(&lane->stream.is_silent, false,
+                          memory_order_relaxed);
     lane->stream.lost_ns = 0;
     lane->partial_qp = NULL;
     lane->unknown = false;
@@ -71,36 +86,64 @@ lane_stream_resume(struct lane *lane)
     }
 }
 
-/* Sees to it that QPs of 'lane', which is held, do not wait for longer than
- * their retry budgets for a stream, or for a network that is silent. */
+/* Asks the transport of 'lane', which is held, whether it delivers. */
+static void
+look_for_silence(struct lane *lane, uint64_t now_ns)
+{
+    struct lane_stream *s = &lane->stream;
+    struct transport_lane *t = lane->transport;
+    uint64_t silent_ns = t->ops->silent(t, now_ns);     /* See wants_looks. */
+
+    if (!lane_stream_is_over(lane)) {
+        bool is_silent = silent_ns >= SILENT_NS;
+
+        s->lost_ns = silent_ns ? now_ns - silent_ns : 0;
+        s->reported = s->reported && is_silent;
+        atomic_store_explicit(&s->is_silent, is_silent, memory_order_relaxed);
+    }
+}
+
+/* Returns what keeps the requests of 'lane', which is held, from the peer. */
+static struct stall
+find_stall(const struct lane *lane, uint64_t now_ns)
+{
+    const struct lane_stream *s = &lane->stream;
+    struct stall stall = {
+        .since_ns = s->lost_ns ? s->lost_ns : now_ns,
+        .grace_ns = PORT_PATIENCE_MS * CLOCK_NS_PER_MS,
+    };
+
+    if (atomic_load_explicit(&lane->device->fails_fast,
+                             memory_order_relaxed)) {
+        stall.grace_ns = 0;
+    } else if (lane_stream_is_over(lane)
+               && s->broken_ns + REPLACE_NS < s->lost_ns + stall.grace_ns) {
+        stall.grace_ns = s->broken_ns + REPLACE_NS - s->lost_ns;
+    }
+    return stall;
+}
+
+/* Fails the QPs of 'lane', which is held, that have waited too long for a
+ * stream, or for a network that is silent. */
 void
 lane_stream_run_timers(struct lane *lane, uint64_t now_ns)
 {
     struct lane_stream *s = &lane->stream;
-    struct transport_lane *t = lane->transport;
-    bool any;
 
     atomic_store_explicit(&s->check_asked, false, memory_order_relaxed);
     if (now_ns < atomic_load_explicit(&s->check_ns, memory_order_relaxed)) {
         return;
-    } else if (t->packets) {
+    } else if (lane->transport->packets) {
         lane_packets_run_timers(lane, now_ns);
         return;
     }
-    uint64_t silent_ns = t->ops->silent(t, now_ns);     /* See wants_looks. */
-    uint64_t since_ns = s->broken_ns;
-    if (!lane_stream_is_over(lane)) {
-        since_ns = now_ns - silent_ns;
-        if (now_ns - since_ns >= SILENT_MAX_NS) {
-            lane_stream_over(lane, ETIMEDOUT);
-            s->broken_ns = since_ns;    /* The budgets run since then. */
-        }
-    }
-    s->lost_ns = since_ns < now_ns ? since_ns : 0;
-    any = ud_lane_stalled(lane, now_ns);
+    look_for_silence(lane, now_ns);
+
+    const struct stall stall = find_stall(lane, now_ns);
+    bool any = ud_lane_stalled(lane, now_ns);
     for (uint32_t i = 0; i <= lane->map.mask; i++) {
         struct qp *qp = lane->map.slots[i];
-        any = (qp && requester_stalled(qp, since_ns, now_ns)) || any;
+        any = (qp && requester_stalled(qp, &stall, now_ns)) || any;
     }
     if (any || !s->busy_ns) {
         s->busy_ns = now_ns;
@@ -111,13 +154,16 @@ lane_stream_run_timers(struct lane *lane, uint64_t now_ns)
 }
 
 /* Tells the agent, if it listens, that the stream of 'lane', which is held, is
- * over, unless it knows, or it is too early. */
+ * over or silent, unless it knows, or it is too early. */
 void
 lane_stream_report(struct device *device, struct lane *lane)
 {
     struct lane_stream *s = &lane->stream;
     int error = atomic_load_explicit(&s->error, memory_order_relaxed);
 
+    if (!error && atomic_load_explicit(&s->is_silent, memory_order_relaxed)) {
+        error = ETIMEDOUT;
+    }
     if (!error || s->reported) {
         return;
     }

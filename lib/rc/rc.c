@@ -94,6 +94,7 @@ forget_sends(struct qp *qp)
         requester_set_wait(qp, REQUESTER_GO, 0);
     }
     rc->rd_asked_again = false;
+    rc->stalled_ns = 0;
     rc->n_in_vain = 0;
     rc->retry_left = qp->attr.retry_cnt;
     rc->rnr_left = qp->attr.rnr_retry;
@@ -102,8 +103,7 @@ forget_sends(struct qp *qp)
 static void
 enter_lane(struct qp *qp)
 {
-    qp_rc(qp)->stalled_ns = clock_now_ns();     /* Earlier silence does not
-                                                 * count for this QP. */
+    qp_rc(qp)->stalled_ns = 0;  /* Earlier silence does not count. */
     qp_rc(qp)->missed_ns = 0;
     qp_rc(qp)->n_in_vain = 0;
 }

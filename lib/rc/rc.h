@@ -33,7 +33,7 @@ struct rc_qp {
     uint64_t missed_ns;         /* Since when the peer lacks the target QP, or
                                  * 0. */
     uint64_t resume_ns;         /* With 'wait': when to go on. */
-    uint64_t stalled_ns;        /* See requester_stalled(). */
+    uint64_t stalled_ns;        /* Since when requests were seen, or 0. */
 
     struct reply_queue replies; /* The responder's. */
     struct rc_flow flow;        /* On a packet transport. */

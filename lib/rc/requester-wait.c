@@ -293,14 +293,11 @@ requester_restart(struct qp *qp)
     requester_go_back(qp, NULL);
 }
 
-/* Since 'since_ns' nothing gets through to the peer or, if that is 'now_ns',
- * everything does.  Fails 'qp', if it has something to send, when that has
- * lasted for its retry budget (time-out x (retry count + 1), IBTA 9.7.6.1.3;
- * for ever without a time-out).
- *
- * Returns whether it has. */
+/* Fails 'qp' if its requests have waited in 'stall' for the grace and then for
+ * the retry budget (time-out x (retry count + 1), IBTA 9.7.6.1.3; for ever
+ * without a time-out).  Returns true if it still has requests. */
 bool
-requester_stalled(struct qp *qp, uint64_t since_ns, uint64_t now_ns)
+requester_stalled(struct qp *qp, const struct stall *stall, uint64_t now_ns)
 {
     struct send_queue *r = &qp->sq;
     struct rc_qp *rc = qp_rc(qp);
@@ -309,17 +306,19 @@ requester_stalled(struct qp *qp, uint64_t since_ns, uint64_t now_ns)
 
     if (qp->type != QP_RC || r->tail == r->head
         || (state != QPS_RTS && state != QPS_SQD)) {
-        rc->stalled_ns = now_ns;         /* What it sends next begins here. */
+        rc->stalled_ns = 0;
         return false;
     }
-    if (rc->stalled_ns < since_ns) {
-        /* What was posted later waits since then. */
-        rc->stalled_ns = sq_is_outstanding(r) ? since_ns : now_ns;
+    if (!rc->stalled_ns) {
+        rc->stalled_ns = now_ns;
     }
-    /* Another thread may have looked at its clock after us: 'since_ns', or
-     * 'stalled_ns', may be later than 'now_ns'. */
-    if (timeout_ns != UINT64_MAX && now_ns > rc->stalled_ns
-        && now_ns - rc->stalled_ns >= timeout_ns * (qp->attr.retry_cnt + 1u)) {
+
+    /* Either may be later than 'now_ns', by another thread's clock. */
+    uint64_t since_ns = stall->since_ns > rc->stalled_ns ? stall->since_ns
+                                                         : rc->stalled_ns;
+    if (timeout_ns != UINT64_MAX
+        && now_ns >= since_ns + stall->grace_ns
+                     + timeout_ns * (qp->attr.retry_cnt + 1u)) {
         sq_fail(qp, WC_RETRY_EXC_ERR, 0, NULL);
         return false;
     }

@@ -52,7 +52,13 @@ void requester_timer(struct qp *, uint64_t now_ns);
 void requester_replay(struct qp *);
 void requester_drop(struct qp *, struct cq_poller *);
 void requester_restart(struct qp *);
-bool requester_stalled(struct qp *, uint64_t since_ns, uint64_t now_ns);
+
+/* A time in which nothing gets through to the peer. */
+struct stall {
+    uint64_t since_ns;          /* Its start; now if there is no stall. */
+    uint64_t grace_ns;          /* What passes before a retry budget runs. */
+};
+bool requester_stalled(struct qp *, const struct stall *, uint64_t now_ns);
 
 /* May 'qp' send now?  In SQD what it had begun: see sq_end(). */
 static inline bool

@@ -120,6 +120,7 @@ struct tcp_lane {
     struct tcp_tx tx;
     struct tcp_flow flow;
     struct tcp_silence silence;
+    uint64_t seen_total;        /* 'rx.total' at the last look for silence. */
 };
 
 static inline struct tcp_lane *

@@ -148,10 +148,20 @@ static uint64_t
 tcp_silent(struct transport_lane *lane_, uint64_t now_ns)
 {
     struct tcp_lane *lane = tcp_lane_cast(lane_);
+    struct tcp_silence *silence = &lane->silence;
+    bool has_received = lane->rx.total != lane->seen_total;
+    bool looks = lane->is_tcp && !lane->error;
+    uint64_t silent_ns = looks ? tcp_silence_look(silence, lane->fd, now_ns)
+                               : 0;
 
     tcp_tx_look(lane, now_ns);
-    return lane->is_tcp && !lane->error
-           ? tcp_silence_look(&lane->silence, lane->fd, now_ns) : 0;
+    lane->seen_total = lane->rx.total;
+    lane->up.stands_still = !has_received && !(looks && silence->drains);
+
+    /* Only the responder's TCP shows that responses are lost. */
+    lane->up.wants_looks = lane->flow.splice
+                           || (looks && (has_received || silence->busy));
+    return silent_ns;
 }
 
 /* What has been sent is the kernels' to deliver. */

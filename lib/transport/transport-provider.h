@@ -211,6 +211,8 @@ struct transport_lane {
                                  * largest segments in one go. */
     bool wants_looks;           /* Of a stream: silent() is to be called even
                                  * if nothing is outstanding. */
+    bool stands_still;          /* Set by silent(): since its last call nothing
+                                 * has come, and no backlog has shrunk. */
 
     uint32_t rest;              /* Set by the core before send(), which clears
                                  * it if it wants to know: bytes of payload

@@ -258,7 +258,7 @@ static bool
 is_lost(const struct lane *lane, uint64_t now_ns)
 {
     return lane->stream.lost_ns
-           && now_ns - lane->stream.lost_ns >= UD_LOST_NS;
+           && now_ns >= lane->stream.lost_ns + UD_LOST_NS;
 }
 
 /* Releases 'lane', which is not the QP's own: what did not go out is for

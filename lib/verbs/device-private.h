@@ -179,6 +179,7 @@ struct device {
     int kick_fd;                /* eventfd: wakes it. */
     _Atomic bool stop;
     _Atomic bool kicked;        /* 'kick_fd' was written since it woke. */
+    _Atomic bool fails_fast;    /* PORT_ATTRS_FAIL_FAST. */
     _Atomic bool cq_failed;     /* Some CQ overflowed. */
     _Atomic bool want_control;  /* Someone waits for the agent's messages. */
     _Atomic bool told;          /* Some lane has 'told'. */

@@ -119,7 +119,8 @@ struct lane_stream {
     bool listed;                /* In the background thread's epoll set. */
     uint32_t generation;        /* The agent's number of the stream. */
     _Atomic int error;          /* Why it is over; 0: it is not. */
-    bool reported;              /* To the agent, since then... */
+    _Atomic bool is_silent;     /* It goes on, but another one is wanted. */
+    bool reported;              /* Either was, to the agent... */
     uint64_t report_ns;         /* ...but not before that, if nothing came
                                  * over it. */
     bool watched;               /* The background thread looks now and then

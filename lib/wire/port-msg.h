@@ -180,7 +180,11 @@ struct port_msg_hello_reply {
     uint64_t namespace_id;      /* Of the port. */
 };
 
-/* ATTRS. */
+/* ATTRS.  A retry budget starts after PORT_PATIENCE_MS of silence between
+ * hosts, or at once with PORT_ATTRS_FAIL_FAST in the reply's 'hdr.flags'. */
+#define PORT_PATIENCE_MS 9000
+#define PORT_ATTRS_FAIL_FAST 1
+
 enum port_gid_type {            /* As enum ibv_gid_type_sysfs counts. */
     PORT_GID_ROCE_V1 = 0,
     PORT_GID_ROCE_V2 = 1,
@@ -414,6 +418,8 @@ struct port_msg_lane {
  * and the agents hand a new one to both ends, also to one that has not
  * noticed.  What of the old one was not delivered is repeated.  A peer that is
  * gone, or whose host is, is told by REVOKE with PORT_REVOKE_PEER_GONE.
+ *
+ * With ETIMEDOUT the stream may only be silent, and still in use.
  *
  * With EPROTO (the peer broke the protocol) or EFAULT (a program took memory
  * away that it had registered) the sender has closed the channel for good: the

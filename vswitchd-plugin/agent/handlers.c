@@ -212,6 +212,7 @@ handle_attrs(struct session *s, const struct port_msg_hdr *hdr,
     }
     memset(&reply, 0, sizeof reply);
     port_msg_init(&reply.hdr, PORT_MSG_ATTRS, sizeof reply, hdr->xid);
+    reply.hdr.flags = s->port->options.fail_fast ? PORT_ATTRS_FAIL_FAST : 0;
     port_get_attrs(s->port, &reply);
     native_offer(s);
     direct_tell_session(s);

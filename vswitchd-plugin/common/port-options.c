@@ -274,6 +274,13 @@ parse_dhcp(const struct port_option *option OVS_UNUSED, const char *value,
     return value_parse_bool(value, &o->dhcp);
 }
 
+static char *
+parse_fail_fast(const struct port_option *option OVS_UNUSED, const char *value,
+                struct port_options *o)
+{
+    return value_parse_bool(value, &o->fail_fast);
+}
+
 #define NUMBER(NAME, MEMBER, MIN, MAX)                                  \
     { NAME, parse_number, offsetof(struct port_options, MEMBER),        \
       sizeof(((struct port_options *) 0)->MEMBER) == 8, MIN, MAX }
@@ -305,6 +312,7 @@ static const struct port_option port_option_table[] = {
     { .name = "max-rate", .parse = parse_max_rate,
       .feature = HOST_FEATURE_SINCE_0_4 },
     { .name = "dhcp", .parse = parse_dhcp, .feature = HOST_FEATURE_SINCE_0_4 },
+    { .name = "fail-fast", .parse = parse_fail_fast, .feature = "fail-fast" },
 };
 
 static const struct port_option *

@@ -67,6 +67,8 @@ struct port_options {
     ovs_be32 dhcp_address;      /* The first IPv4 address in 'ips', or 0. */
     int dhcp_prefix;            /* Its prefix length; -1: not given. */
 
+    bool fail_fast;             /* Retry budgets run while TCP is silent. */
+
     /* Trust. */
     bool trust_host;            /* May hold a socket of the host's network. */
     bool trust_none;            /* Is trust=none given, not the default? */

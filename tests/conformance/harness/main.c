@@ -221,6 +221,7 @@ set_up(void)
         fake_agent_set_faults(conf_agent, conf_mode->faults);
     }
     fake_agent_set_native(conf_agent, false);
+    fake_agent_set_fail_fast(conf_agent, false);
     fake_agent_set_hw_version(conf_agent, FAKE_HW_VERSION);
     fake_agent_set_max_pinned(conf_agent, UINT64_MAX);
     fake_agent_set_translated(conf_agent, false);

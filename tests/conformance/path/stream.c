@@ -222,7 +222,7 @@ test_stream_comes_back(void)
 {
     struct conf_opts opts = conf_default_opts();
     struct conf_pair p;
-    opts.timeout = 18;          /* 1 s. */
+    opts.timeout = 12;          /* The budget is shorter than the wait. */
     for (int i = 0; i < 2; i++) {
         REQUIRE(open_and_use(&p, &opts));
         fake_agent_hold_streams(conf_agent, true);
@@ -255,6 +255,7 @@ test_stream_does_not_come_back(void)
     struct wc wc;
     opts.timeout = 14;          /* 67 ms. */
     opts.retry_cnt = 3;
+    fake_agent_set_fail_fast(conf_agent, true);
     REQUIRE(open_and_use(&p, &opts));
     REQUIRE(conf_pair_more(&p, &idle, &opts));
     opts.timeout = 0;
@@ -505,6 +506,7 @@ test_stream_silent_network(void)
     SKIP_IF(!conf_own_network, "no network namespaces");
     opts.timeout = 14;
     opts.retry_cnt = 3;
+    fake_agent_set_fail_fast(conf_agent, true);
     REQUIRE(open_and_use(&p, &opts));
     hasty = opts;
     opts.timeout = 19;          /* 2 s. */
@@ -535,7 +537,8 @@ test_stream_older_clock(void)
     struct lane *lane = atomic_load(&p.qa->lane);
     spin_lock(&lane->lock);
     uint64_t now_ns = clock_now_ns();
-    bool waits = requester_stalled(p.qa, now_ns + CLOCK_NS_PER_MS, now_ns);
+    const struct stall stall = { .since_ns = now_ns + CLOCK_NS_PER_MS };
+    bool waits = requester_stalled(p.qa, &stall, now_ns);
     spin_unlock(&lane->lock);
     REQUIRE(waits && conf_state(p.qa) == QPS_RTS);
 

@@ -94,6 +94,7 @@ handle_attrs(const struct fake_agent *agent, struct fake_session *s,
     }
     fake_rate_tell(agent, s);
     port_msg_init(&reply.hdr, PORT_MSG_ATTRS, sizeof reply, hdr->xid);
+    reply.hdr.flags = agent->fails_fast ? PORT_ATTRS_FAIL_FAST : 0;
     fake_session_send(s, &reply, sizeof reply, NULL, 0);
 }
 

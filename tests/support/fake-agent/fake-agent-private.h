@@ -119,6 +119,7 @@ struct fake_agent {
     unsigned int n_resumed, n_resolves;
     unsigned int max_lanes;     /* Per channel. */
     bool native;                /* Port 0 is in native mode. */
+    bool fails_fast;            /* All ports have options:fail-fast. */
     unsigned int hw_version;    /* Of all ports. */
     bool refuse_leases;         /* As a port at its limits would. */
     unsigned int direct_ports;  /* A bit for each in the direct group. */

@@ -315,6 +315,15 @@ fake_agent_gid(unsigned int port, uint8_t gid[16])
     gid[15] = port + 1;
 }
 
+/* Sets options:fail-fast for the sessions that begin from now on. */
+void
+fake_agent_set_fail_fast(struct fake_agent *agent, bool fails_fast)
+{
+    pthread_mutex_lock(&agent->mutex);
+    agent->fails_fast = fails_fast;
+    pthread_mutex_unlock(&agent->mutex);
+}
+
 /* Gives all ports the VM hardware version 'hw_version'. */
 void
 fake_agent_set_hw_version(struct fake_agent *agent, unsigned int hw_version)

@@ -67,6 +67,7 @@ void fake_agent_add_lanes(struct fake_agent *);
 void fake_agent_set_direct(struct fake_agent *, unsigned int ports,
                            unsigned int ring_owners);
 void fake_agent_set_native(struct fake_agent *, bool);
+void fake_agent_set_fail_fast(struct fake_agent *, bool);
 void fake_agent_set_hw_version(struct fake_agent *, unsigned int);
 void fake_agent_refuse_leases(struct fake_agent *, bool);
 void fake_agent_set_bindings(struct fake_agent *, bool);

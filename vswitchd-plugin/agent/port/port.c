@@ -312,6 +312,7 @@ port_configure(struct port *port, const struct port_config *config,
     bool moved = strcmp(port->bridge, config->bridge) != 0;
     enum doorbells old_doorbells = port->options.doorbells;
     uint32_t old_pause_us = port->options.max_pause_us;
+    bool old_fail_fast = port->options.fail_fast;
     char *old_group = nullable_xstrdup(port->options.direct_group);
     bool owner_changed = update_options(port, config);
     bool regrouped = !nullable_string_is_equal(old_group,
@@ -362,6 +363,7 @@ port_configure(struct port *port, const struct port_config *config,
     return (moved || regrouped || port->vlan != old_vlan
             || port->options.doorbells != old_doorbells
             || port->options.max_pause_us != old_pause_us
+            || port->options.fail_fast != old_fail_fast
             || memcmp(&old_id, &port->id, sizeof old_id));
 }
 
