@@ -299,6 +299,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/stream/listen.c \
 	vswitchd-plugin/agent/stream/relay-cause.c \
 	vswitchd-plugin/agent/stream/relay-cause.h \
+	vswitchd-plugin/agent/stream/stream-machine.c \
+	vswitchd-plugin/agent/stream/stream-machine.h \
 	vswitchd-plugin/agent/ud/companion.c \
 	vswitchd-plugin/agent/ud/companion.h \
 	vswitchd-plugin/agent/ud/far-mcast.c \

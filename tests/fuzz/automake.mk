@@ -12,6 +12,7 @@ FUZZERS = \
 	tests/fuzz/fuzz-domain \
 	tests/fuzz/fuzz-far \
 	tests/fuzz/fuzz-frames \
+	tests/fuzz/fuzz-greeting \
 	tests/fuzz/fuzz-memcpy \
 	tests/fuzz/fuzz-nic \
 	tests/fuzz/fuzz-peer \
@@ -156,6 +157,11 @@ tests_fuzz_fuzz_stream_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
 tests_fuzz_fuzz_stream_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_stream_LDADD = libpvrdma.la
 tests_fuzz_fuzz_stream_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-stream.c
+
+tests_fuzz_fuzz_greeting_CPPFLAGS = $(FUZZ_AGENT_INCLUDES)
+tests_fuzz_fuzz_greeting_LDFLAGS = $(FUZZER_LINK)
+tests_fuzz_fuzz_greeting_LDADD = $(FUZZ_AGENT_LIBS)
+tests_fuzz_fuzz_greeting_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-greeting.c
 
 tests_fuzz_fuzz_ticket_CPPFLAGS = $(FUZZ_AGENT_INCLUDES)
 tests_fuzz_fuzz_ticket_LDFLAGS = $(FUZZER_LINK)

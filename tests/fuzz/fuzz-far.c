@@ -79,11 +79,11 @@ static const struct method {
     { "transport-open", TRANSPORT, false },
     { "transport-opened", TRANSPORT, true },
     { "transport-end", "channel lane attempt #error", false },
-    { "open", "channel #lane #generation relay " ENDS " " UPLINK " ?direct",
-      false },
+    { "open", "channel #lane #generation relay " ENDS " " UPLINK " ?direct "
+              "?probes ?upgrade", false },
     { "opened", "channel lane generation ticket relay " UPLINK " ?address "
-                "tcp_port greeting proof", false },
-    { "later", "channel lane reason", false },
+                "tcp_port greeting proof ?probes", false },
+    { "later", "channel lane reason ?generation ?relay", false },
     { "refused", "channel reason ?peer_gone", false },
     { "close", "channel reason ?peer_gone", false },
     { "broken", "channel #lane generation", false },
@@ -532,6 +532,7 @@ make_members(const struct step *s, bool is_reply)
         "\"guest_reason\":\"why\",\"size\":1,\"data\":\"01\",\"count\":1,"
         "\"marks\":\"000001000000010000000001\",\"hca\":true,\"gone\":true,"
         "\"transport\":true,\"carry\":true,\"mtu\":1024,\"relay\":0,"
+        "\"probes\":1,\"upgrade\":true,"
         "\"peer_gone\":true,\"travels\":true,\"no_atomics\":true}");
     struct json *member = json_object_create();
 

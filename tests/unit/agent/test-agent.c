@@ -20,6 +20,7 @@ main(void)
         { "hca-watch", NULL, NULL, NULL, NULL, hca_watch_tests },
         { "host-config", NULL, NULL, NULL, NULL, host_config_tests },
         { "lease", NULL, NULL, NULL, NULL, lease_tests },
+        { "stream-machine", NULL, NULL, NULL, NULL, stream_machine_tests },
         { "ovn", NULL, NULL, NULL, NULL, ovn_tests },
         { "path", NULL, NULL, NULL, NULL, path_tests },
         { "path-combos", NULL, NULL, NULL, NULL, path_combo_tests },

@@ -46,6 +46,7 @@ static uint32_t broken_generation;      /* In the last "broken". */
 static bool said_current;
 
 static bool remote_is_known;
+static int tunnel_error;
 static int n_dialed;
 static struct tunnel_purpose dialed;
 static tunnel_func *dial_done;
@@ -125,6 +126,12 @@ data_paths_suspect(const char *host OVS_UNUSED)
 {
 }
 
+int
+data_paths_get_lasting_error(const char *host OVS_UNUSED)
+{
+    return tunnel_error;
+}
+
 void
 peers_want(const char *host OVS_UNUSED)
 {
@@ -175,6 +182,25 @@ far_transport_note_stream(struct channel *c OVS_UNUSED,
 {
 }
 
+long long int
+far_transport_get_next_attempt(const struct channel *c OVS_UNUSED,
+                               unsigned int lane OVS_UNUSED)
+{
+    return STREAM_NEVER;
+}
+
+void
+far_transport_start(struct channel *c OVS_UNUSED, unsigned int lane OVS_UNUSED)
+{
+    CU_FAIL("there is no uplink");
+}
+
+void
+far_transport_give_up(struct channel *c, unsigned int lane)
+{
+    far_transport_start(c, lane);
+}
+
 void
 far_channel_decide(const struct channel *c OVS_UNUSED,
                    struct path_decision *decision)
@@ -191,6 +217,7 @@ channel_get_all(void)
 void
 direct_listen(struct session *s OVS_UNUSED,
               const struct tunnel_purpose *purpose OVS_UNUSED,
+              bool has_probes OVS_UNUSED,
               direct_offer_func *offered OVS_UNUSED,
               direct_done_func *done OVS_UNUSED)
 {
@@ -202,7 +229,7 @@ direct_dial(struct session *s, const struct tunnel_purpose *purpose,
             const struct direct_offer *offer OVS_UNUSED,
             direct_done_func *done)
 {
-    direct_listen(s, purpose, NULL, done);
+    direct_listen(s, purpose, false, NULL, done);
 }
 
 /* The tests. */
@@ -216,12 +243,13 @@ begin(void)
                                  .far = &far };
     channel.ends[0].session = &session;
     for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
-        far_stream_init(&far.streams[i]);
+        far_stream_init(&far.streams[i], true);
     }
     port.options.trust_host = true;
     far_stream_resume(&channel, PORT_RESUME_TCP);
     remote_is_known = true;
-    n_said = n_dialed = 0;
+    n_said = n_dialed = tunnel_error = 0;
+    session.n_queued = 0;
 }
 
 /* The other agent expects the stream that it was asked for. */
@@ -269,9 +297,9 @@ test_far_stream_host_unknown(void)
     answer();
     CU_ASSERT_EQUAL_FATAL(n_dialed, 1);
     end_dial(0);
-    CU_ASSERT_FALSE(far.streams[0].broken);
+    CU_ASSERT_EQUAL(far.streams[0].machine.state, STREAM_UP);
     CU_ASSERT_TRUE(far.streams[0].fd >= 0);
-    far_stream_uninit(&far.streams[0]);
+    far_stream_uninit(&channel, 0);
 }
 
 /* Who does not answer is asked again. */
@@ -338,7 +366,7 @@ test_far_stream_unread(void)
     CU_ASSERT_EQUAL(n_said, 1);
     /* But it loses the one that it is not to have any more. */
     session.n_queued = SESSION_MAX_BEHIND;
-    far.streams[0].relayed = !far.streams[0].relayed;
+    port.options.trust_host = false;
     CU_ASSERT(far_stream_may_follow(&channel, 0));
 }
 
@@ -348,19 +376,39 @@ static void
 test_far_stream_clocks_differ(void)
 {
     begin();
-    far.driver = false;
+    far.driver = far.streams[0].machine.drives = false;
     channel.generations[0] = 2000;
     far_stream_expect(&channel, 0, 1000, NULL);
     CU_ASSERT_EQUAL(broken_generation, 2000);
     CU_ASSERT_STRING_EQUAL(said, "later");
 
     begin();
-    far.driver = false;
+    far.driver = far.streams[0].machine.drives = false;
     far_stream_replace(&channel);
     CU_ASSERT_FALSE(said_current);
     far_stream_run(&channel, time_msec() + 1000);
     CU_ASSERT_STRING_EQUAL(said, "broken");
     CU_ASSERT_TRUE(said_current);
+}
+
+/* New streams that hang at once would keep the requests from failing. */
+static void
+test_far_stream_black_hole(void)
+{
+    begin();
+    tunnel_error = EMSGSIZE;
+    far_stream_broken(&channel, 0, 5);
+    answer();
+    CU_ASSERT_EQUAL_FATAL(n_dialed, 1);
+    end_dial(0);
+    far_stream_broken(&channel, 0, said_generation);
+    far_stream_run(&channel, time_msec() + 1000);
+    CU_ASSERT_EQUAL(n_said, 1);
+
+    tunnel_error = 0;
+    far_stream_run(&channel, time_msec() + 2000);
+    CU_ASSERT_EQUAL(n_said, 2);
+    far_stream_uninit(&channel, 0);
 }
 
 int
@@ -373,6 +421,7 @@ main(void)
         { "host comes back", test_far_stream_host_comes_back },
         { "unread", test_far_stream_unread },
         { "clocks differ", test_far_stream_clocks_differ },
+        { "black hole", test_far_stream_black_hole },
         CU_TEST_INFO_NULL,
     };
     CU_SuiteInfo suites[] = {

@@ -70,14 +70,14 @@ far_own_session(const struct channel *c)
 bool
 far_channel_is_open(const struct channel *c)
 {
-    return c->far->streams[0].open;
+    return far_stream_is_open(&c->far->streams[0]);
 }
 
 /* Does the guest hold a relay's socket instead of the tunnel's? */
 bool
 far_channel_is_relayed(const struct channel *c)
 {
-    return c->far && c->far->streams[0].relayed;
+    return c->far && c->far->streams[0].machine.socket == STREAM_RELAYED;
 }
 
 const char *
@@ -106,7 +106,7 @@ far_channel_count_fds(const struct channel *c)
     unsigned int n = 0;
 
     for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
-        n += c->far->streams[i].open || c->far->streams[i].under_way;
+        n += c->far->streams[i].machine.state != STREAM_CLOSED;
     }
     return n;
 }
@@ -142,7 +142,7 @@ add_far(struct channel *c, const char *host, const char *port,
     c->far->driver = driver;
     c->far->since = time_msec();
     for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
-        far_stream_init(&c->far->streams[i]);
+        far_stream_init(&c->far->streams[i], driver);
     }
 }
 
@@ -221,7 +221,7 @@ far_channel_open(struct session *s, const uint8_t gid[16],
         channel_revoke(c, "the HCA is not ready", problem, true);
         return problem;
     }
-    far_stream_ask(c, 0);
+    far_stream_open(c, 0);
     return NULL;
 }
 
@@ -376,7 +376,7 @@ far_channel_uninit(struct channel *c)
     if (far) {
         far_transport_uninit(c);
         for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
-            far_stream_uninit(&far->streams[i]);
+            far_stream_uninit(c, i);
         }
         free(far->host);
         free(far->port);
@@ -732,8 +732,8 @@ may_grow(const struct channel *c)
 static bool
 may_have_stream(const struct channel *c, uint32_t lane)
 {
-    return (c->far->streams[lane].open ? far_stream_may_follow(c, lane)
-            : !lane || may_grow(c));
+    return (far_stream_is_open(&c->far->streams[lane])
+            ? far_stream_may_follow(c, lane) : !lane || may_grow(c));
 }
 
 void
@@ -751,7 +751,8 @@ far_channel_handle_open(const char *host, const struct json *params)
     }
     if (!c && !generation && !channel_lookup_uuid(uuid)) {
         c = accept_channel(host, params, uuid, &reason);
-    } else if (!c && registry_get_age_ms() < REGISTRY_RESUME_MS) {
+    } else if (!c && (registry_get_age_ms() < REGISTRY_RESUME_MS
+                      || far_get_bool(params, "upgrade"))) {
         put_off(host, uuid, lane, "endpoints are coming back");
         return;
     }
@@ -852,15 +853,14 @@ far_channel_awaits(struct channel *c)
     return time_msec() < far->gone_at;
 }
 
-/* The other host cannot take the stream that we asked for yet. */
+/* The other host ends the attempt at a stream. */
 void
 far_channel_handle_later(struct channel *c, const struct json *params)
 {
     uint32_t lane;
 
-    if (get_lane(params, &lane) && c->far->driver
-        && c->far->streams[lane].under_way) {
-        far_stream_retry_later(c, lane);
+    if (get_lane(params, &lane)) {
+        far_stream_put_off(c, lane, params);
     }
 }
 

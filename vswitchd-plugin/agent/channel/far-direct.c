@@ -10,17 +10,13 @@
 
 #include "agent/channel/far-channel-private.h"
 #include "agent/cluster/remote-hosts.h"
+#include "agent/peer/data-paths.h"
 #include "agent/stream/direct-stream.h"
 #include "common/appctl.h"
 #include "common/value.h"
 #include "openvswitch/poll-loop.h"
-#include "timeval.h"
 #include "util.h"
 #include "wire/chan-stream.h"
-
-/* A network may end each direct stream soon after its start. */
-#define MIN_BACKOFF_MS 100
-#define MAX_BACKOFF_MS 60000
 
 static enum relay_cause
 get_own_cause(const struct channel *c)
@@ -37,9 +33,58 @@ get_cause_now(const struct channel *c)
     enum relay_cause cause = get_own_cause(c);
 
     return cause ? cause
-           : s->n_queued >= SESSION_MAX_BEHIND ? RELAY_SLOW
-           : relay_cause_is_unreachable(s->port, c->far->host, c->far->port)
-           ? RELAY_UNREACHABLE : RELAY_NO_CAUSE;
+           : s->n_queued >= SESSION_MAX_BEHIND || s->owes_socket ? RELAY_SLOW
+           : RELAY_NO_CAUSE;
+}
+
+static struct relay_pair_name
+get_pair(const struct channel *c)
+{
+    return (struct relay_pair_name) { far_own_session(c)->port->name,
+                                      c->far->host, c->far->port };
+}
+
+/* Returns why the driver tries no direct stream for a lane that lacks a
+ * stream. */
+static enum relay_cause
+get_drivers_cause(const struct channel *c, const struct far_direct *d)
+{
+    enum relay_cause cause = d->failure ? d->failure : get_cause_now(c);
+
+    return cause || data_paths_get_lasting_error(c->far->host)
+           ? cause : relay_cause_of_pair(get_pair(c));
+}
+
+/* Fills in the members of '*f' that decide on a direct stream. */
+void
+far_direct_get_facts(const struct channel *c, unsigned int lane,
+                     struct stream_facts *f)
+{
+    const struct far_stream *s = &c->far->streams[lane];
+    const struct far_direct *d = &s->direct;
+
+    f->may_be_direct = !get_own_cause(c);
+    if (s->machine.state == STREAM_OPENING
+        || s->machine.state == STREAM_REPLACING) {
+        f->tunnel_fails = data_paths_get_lasting_error(c->far->host);
+        f->direct_may_work = !get_drivers_cause(c, d);
+    } else {
+        f->direct_may_work = d->own_cause || (c->far->driver
+                                              && relay_cause_passes(d->cause));
+    }
+}
+
+/* Returns true if the driver may try to upgrade 'lane' now. */
+bool
+far_direct_claim_upgrade(struct channel *c, unsigned int lane)
+{
+    struct far_direct *d = &c->far->streams[lane].direct;
+
+    if (d->own_cause || !d->cause) {
+        d->own_cause = RELAY_NO_CAUSE;
+        d->cause = get_drivers_cause(c, d);
+    }
+    return !get_cause_now(c) && relay_cause_claim_retry(get_pair(c));
 }
 
 /* Takes the other agent's cause, unless this one has its own. */
@@ -62,14 +107,25 @@ far_direct_put_open(struct channel *c, unsigned int lane, struct json *json)
     struct far_stream *s = &c->far->streams[lane];
     struct far_direct *d = &s->direct;
 
-    d->next_cause = d->failure ? d->failure : get_cause_now(c);
-    d->is_asked = !d->next_cause && !(s->open && s->broken);
-    d->was_forbidden = get_own_cause(c) != RELAY_NO_CAUSE;
-    d->upgrade_at = 0;
-    far_put_number(json, "relay", d->next_cause);
-    if (d->is_asked) {
+    d->own_cause = get_own_cause(c);
+    if (s->asked == STREAM_DIRECT) {
+        d->next_cause = RELAY_NO_CAUSE;
         far_put_number(json, "direct", CHAN_STREAM_VERSION);
+        far_put_number(json, "probes", DIRECT_STREAM_PROBES_VERSION);
+    } else {
+        d->next_cause = get_drivers_cause(c, d);
     }
+    far_put_number(json, "relay", d->next_cause);
+}
+
+/* 'params' are those of "open" or "opened". */
+bool
+far_direct_has_probes(const struct json *params)
+{
+    uint32_t version = 0;
+
+    return far_get_number(params, "probes", UINT32_MAX, &version)
+           && version >= DIRECT_STREAM_PROBES_VERSION;
 }
 
 /* Returns true if the endpoint is to listen. */
@@ -83,7 +139,7 @@ far_direct_get_open(struct channel *c, unsigned int lane,
 
     d->next_cause = is_asked && version != CHAN_STREAM_VERSION
                     ? RELAY_OLD_AGENT : get_cause_now(c);
-    d->was_forbidden = get_own_cause(c) != RELAY_NO_CAUSE;
+    d->own_cause = get_own_cause(c);
     take_cause(d, params);
     return is_asked && !d->next_cause;
 }
@@ -99,6 +155,9 @@ far_direct_put_opened(const struct far_direct *d,
         far_put_number(json, "tcp_port", offer->port);
         far_put_bytes(json, "greeting", offer->ticket, sizeof offer->ticket);
         far_put_bytes(json, "proof", offer->proof, sizeof offer->proof);
+        if (offer->has_probes) {
+            far_put_number(json, "probes", DIRECT_STREAM_PROBES_VERSION);
+        }
     }
 }
 
@@ -125,11 +184,12 @@ bool
 far_direct_get_opened(struct channel *c, unsigned int lane,
                       const struct json *params, struct direct_offer *offer)
 {
-    struct far_direct *d = &c->far->streams[lane].direct;
-    bool was_asked = d->is_asked;
+    struct far_stream *s = &c->far->streams[lane];
+    struct far_direct *d = &s->direct;
+    bool was_asked = s->asked == STREAM_DIRECT;
     uint32_t port = 0;
 
-    d->is_asked = false;
+    s->asked = STREAM_NONE;
     take_cause(d, params);
     if (!was_asked || !far_get_gid(params, "address", offer->ip.s6_addr)) {
         return false;
@@ -142,41 +202,44 @@ far_direct_get_opened(struct channel *c, unsigned int lane,
         d->failure = RELAY_NO_ADDRESS;
     }
     offer->port = port;
+    offer->has_probes = far_direct_has_probes(params);
     return true;
+}
+
+/* This agent ends an attempt, and the stream in use stays. */
+void
+far_direct_put_later(struct channel *c, unsigned int lane, struct json *json)
+{
+    far_direct_note_stream(c, lane, false);
+    far_put_number(json, "relay", c->far->streams[lane].direct.cause);
+}
+
+void
+far_direct_get_later(struct far_direct *d, const struct json *params)
+{
+    uint32_t cause = 0;
+
+    if (far_get_number(params, "relay", N_RELAY_CAUSES - 1, &cause)) {
+        d->cause = cause;
+    }
+    far_direct_forget_failure(d);
 }
 
 /* --- The stream in use --- */
 
-/* The endpoint gets a stream.  A failure counts against the pair only now:
- * before, the peer might have ended, or the network been down. */
+/* The endpoint gets or keeps a stream.  A failure counts against the pair only
+ * now: before, the peer might have ended, or the network been down. */
 void
 far_direct_note_stream(struct channel *c, unsigned int lane, bool is_direct)
 {
     struct far_direct *d = &c->far->streams[lane].direct;
 
-    if (d->failure == RELAY_UNREACHABLE) {
-        relay_cause_note_unreachable(far_own_session(c)->port, c->far->host,
-                                     c->far->port);
+    if (is_direct || d->failure) {
+        d->next_cause = is_direct ? RELAY_NO_CAUSE : d->failure;
+        relay_cause_note_attempt(get_pair(c), d->next_cause);
     }
     d->failure = RELAY_NO_CAUSE;
-    d->in_use = is_direct;
     d->cause = d->next_cause;
-    if (c->far->driver && !is_direct && !d->cause) {
-        d->upgrade_at = time_msec() + d->backoff_ms;
-        d->backoff_ms = MIN(2 * d->backoff_ms + MIN_BACKOFF_MS,
-                            MAX_BACKOFF_MS);
-    }
-}
-
-/* Returns true if a setting that decided on the stream of 'lane' has changed
- * since. */
-bool
-far_direct_is_outdated(const struct channel *c, unsigned int lane)
-{
-    const struct far_direct *d = &c->far->streams[lane].direct;
-
-    return d->in_use ? get_own_cause(c) != RELAY_NO_CAUSE
-                     : d->was_forbidden && !get_own_cause(c);
 }
 
 /* Returns why the endpoint of 'c' has a relay, or NULL if it has none. */
@@ -186,7 +249,7 @@ far_direct_explain(const struct channel *c)
     for (int lane = 0; c->far && lane < PORT_CHANNEL_MAX_LANES; lane++) {
         const struct far_stream *s = &c->far->streams[lane];
 
-        if (s->relayed) {
+        if (s->machine.socket == STREAM_RELAYED) {
             enum relay_cause own = get_own_cause(c);
 
             return relay_cause_explain(own ? own : s->direct.cause);
@@ -204,8 +267,10 @@ handle_retry(struct unixctl_conn *conn, int argc OVS_UNUSED,
     relay_cause_forget();
     HMAP_FOR_EACH (c, id_node, channel_get_all()) {
         for (int lane = 0; c->far && lane < PORT_CHANNEL_MAX_LANES; lane++) {
-            c->far->streams[lane].direct.was_forbidden = true;
-            c->far->streams[lane].direct.backoff_ms = 0;
+            struct far_stream *s = &c->far->streams[lane];
+
+            s->direct.own_cause = RELAY_RESUMED;
+            s->machine.direct = (struct stream_backoff) { .retry_at = 0 };
         }
     }
     poll_immediate_wake();

@@ -4,17 +4,18 @@
 #ifndef AGENT_CHANNEL_FAR_DIRECT_H
 #define AGENT_CHANNEL_FAR_DIRECT_H 1
 
-/* The choice between a direct stream and the tunnel.
- * ==================================================
+/* The agents' negotiation of a direct stream.
+ * ===========================================
  *
  * "open" and "opened" each have the sender's enum relay_cause as "relay"; an
  * agent without that member knows only the tunnel.  With "direct" the driver
  * asks for a direct stream, and "opened" may then have a listener's offer.  If
  * the attempt fails, the driver asks again, with the failure as its cause.
  *
- * The retry budgets of QPs run while a stream is broken, and an attempt can
- * take seconds.  So the tunnel replaces a broken stream, and the driver then
- * upgrades a relayed stream for which neither agent has a cause.
+ * With "probes" in both messages the greeting has packets of full size.  With
+ * "upgrade" in "open" the lane has a stream that works.  Either agent then
+ * ends a failed attempt by "later" with its "relay", and that stream stays.
+ * Release 0.5.0 knows neither member.
  *
  * Place: far-stream.c, which makes the streams and sends the messages.
  *
@@ -27,24 +28,32 @@
 struct channel;
 struct direct_offer;
 struct json;
+struct stream_facts;
 
 /* A lane's part.  It outlasts the lane's streams. */
 struct far_direct {
     /* The stream in use. */
-    bool in_use;                /* It is a direct one. */
-    enum relay_cause cause;     /* Otherwise why not. */
-    bool was_forbidden;         /* This agent had a cause when it was made. */
-    long long int upgrade_at;   /* When the driver replaces it, or 0. */
-    int backoff_ms;             /* Before the next such upgrade. */
+    enum relay_cause cause;     /* Why it is not a direct one. */
+    enum relay_cause own_cause; /* This host's settings at the last attempt. */
 
     /* The stream that is being made. */
-    bool is_asked;              /* The driver awaits an offer. */
     enum relay_cause failure;   /* Of the driver's attempt. */
     enum relay_cause next_cause;
 };
 
-void far_direct_init(void);
+/* The tunnel has failed too, so the direct stream may not be to blame. */
+static inline void
+far_direct_forget_failure(struct far_direct *d)
+{
+    d->failure = RELAY_NO_CAUSE;
+}
 
+void far_direct_init(void);
+void far_direct_get_facts(const struct channel *, unsigned int lane,
+                          struct stream_facts *);
+bool far_direct_claim_upgrade(struct channel *, unsigned int lane);
+
+bool far_direct_has_probes(const struct json *);
 void far_direct_put_open(struct channel *, unsigned int lane, struct json *);
 bool far_direct_get_open(struct channel *, unsigned int lane,
                          const struct json *);
@@ -52,10 +61,11 @@ void far_direct_put_opened(const struct far_direct *,
                            const struct direct_offer *, struct json *);
 bool far_direct_get_opened(struct channel *, unsigned int lane,
                            const struct json *, struct direct_offer *);
+void far_direct_put_later(struct channel *, unsigned int lane, struct json *);
+void far_direct_get_later(struct far_direct *, const struct json *);
 
 void far_direct_note_stream(struct channel *, unsigned int lane,
                             bool is_direct);
-bool far_direct_is_outdated(const struct channel *, unsigned int lane);
 const struct relay_explanation *far_direct_explain(const struct channel *);
 
 #endif /* agent/channel/far-direct.h */

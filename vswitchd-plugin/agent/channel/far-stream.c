@@ -34,24 +34,25 @@ COVERAGE_DEFINE(far_stream_relayed);
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
-/* Between two attempts at a new stream. */
-#define RETRY_MIN_MS 50
-#define RETRY_MAX_MS 1000
+/* A tunnel that drops large packets opens each stream, and then hangs.  A lane
+ * gets one such stream in this time, so that its requests can fail. */
+#define BLACK_HOLE_MS 60000
 
-/* From "open" until there is a stream, or it has failed: the other agent may
- * never answer.  Longer than the ticket and the dialing take. */
-#define OPEN_MS (TUNNEL_DIAL_MS + 5000)
+BUILD_ASSERT_DECL(STREAM_ATTEMPT_MS
+                  > DIRECT_STREAM_ENDPOINT_MS + TUNNEL_TICKET_MS);
 
 void
-far_stream_init(struct far_stream *s)
+far_stream_init(struct far_stream *s, bool drives)
 {
-    *s = (struct far_stream) { .fd = -1, .backoff_ms = RETRY_MIN_MS };
+    *s = (struct far_stream) { .machine.drives = drives, .fd = -1 };
 }
 
 /* Ends the stream. */
 void
-far_stream_uninit(struct far_stream *s)
+far_stream_uninit(struct channel *c, unsigned int lane)
 {
+    struct far_stream *s = &c->far->streams[lane];
+
     if (s->fd >= 0) {
         shutdown(s->fd, SHUT_RDWR);
         close(s->fd);
@@ -59,24 +60,26 @@ far_stream_uninit(struct far_stream *s)
     }
 }
 
-/* Does the switch want our endpoint of 'c' to have relays, on the tunnel? */
-static bool
-is_to_be_relayed(const struct channel *c)
+static struct stream_facts
+get_facts(const struct channel *c, unsigned int lane)
 {
-    return (c->path == PORT_PATH_TCP
-            && !session_may_hold_tcp(far_own_session(c)));
+    struct stream_facts f = { .adapter_at = STREAM_NEVER };
+
+    if (c->path == PORT_PATH_TCP) {
+        f.may_hold_tunnel = session_may_hold_tcp(far_own_session(c));
+        f.adapter = c->far->transport.lanes[lane].use;
+        f.adapter_at = far_transport_get_next_attempt(c, lane);
+        far_direct_get_facts(c, lane, &f);
+    }
+    return f;
 }
 
-/* Has our endpoint a stream for 'lane' that it must not have, or a relay that
- * it does not need? */
 static bool
-has_wrong_stream(const struct channel *c, unsigned int lane)
+is_outdated(const struct channel *c, unsigned int lane)
 {
-    const struct far_stream *s = &c->far->streams[lane];
+    const struct stream_facts f = get_facts(c, lane);
 
-    return (!s->direct.in_use && s->relayed != is_to_be_relayed(c))
-           || far_direct_is_outdated(c, lane)
-           || c->far->transport.lanes[lane].is_outdated;
+    return stream_is_outdated(&c->far->streams[lane].machine, &f);
 }
 
 /* An earlier agent opened 'c'.  Our endpoint has a stream for each lane, or
@@ -85,17 +88,18 @@ has_wrong_stream(const struct channel *c, unsigned int lane)
 void
 far_stream_resume(struct channel *c, uint16_t flags)
 {
-    const struct session *session = far_own_session(c);
+    enum stream_kind kind = c->path != PORT_PATH_TCP ? STREAM_ADAPTER
+                            : !(flags & PORT_RESUME_TCP) ? STREAM_RELAYED
+                            : flags & PORT_RESUME_DIRECT ? STREAM_DIRECT
+                            : STREAM_TUNNEL;
 
     for (int i = 0; i < c->n_lanes; i++) {
         struct far_stream *s = &c->far->streams[i];
 
-        s->open = true;
-        s->relayed = c->path == PORT_PATH_TCP && !(flags & PORT_RESUME_TCP);
-        s->direct.in_use = !s->relayed && flags & PORT_RESUME_DIRECT;
+        stream_machine_take(&s->machine, kind, time_msec());
         s->direct.cause = RELAY_RESUMED;
-        s->direct.was_forbidden = relay_cause_of_session(session, c->far->host)
-                                  != RELAY_NO_CAUSE;
+        s->direct.own_cause = relay_cause_of_session(far_own_session(c),
+                                                     c->far->host);
     }
 }
 
@@ -103,33 +107,11 @@ far_stream_resume(struct channel *c, uint16_t flags)
 uint16_t
 far_stream_get_flags(const struct channel *c, unsigned int lane)
 {
-    return c->far && c->far->streams[lane].direct.in_use ? PORT_STREAM_DIRECT
-                                                         : 0;
+    return c->far && c->far->streams[lane].machine.socket == STREAM_DIRECT
+           ? PORT_STREAM_DIRECT : 0;
 }
 
-/* Asking. */
-
-/* The attempt at a stream failed. */
-void
-far_stream_retry_later(struct channel *c, unsigned int lane)
-{
-    struct far_stream *s = &c->far->streams[lane];
-
-    s->under_way = false;
-    s->broken = s->open || c->far->driver;      /* Else it is asked again. */
-    s->retry_at = time_msec() + s->backoff_ms;
-    s->backoff_ms = MIN(s->backoff_ms * 2, RETRY_MAX_MS);
-}
-
-/* As above, for 'why', which the log is to tell. */
-static void
-stream_failed(struct channel *c, unsigned int lane, const char *why)
-{
-    VLOG_INFO_RL(&rl, "channel %"PRIu32" to host %s: no stream: %s", c->id,
-                 c->far->host, why);
-    data_paths_suspect(c->far->host);
-    far_stream_retry_later(c, lane);
-}
+/* The machine's actions. */
 
 /* Returns a generation that is larger than those before, also after a restart,
  * when nobody here knows the last one. */
@@ -146,39 +128,156 @@ bool
 far_stream_may_follow(const struct channel *c, unsigned int lane)
 {
     return far_own_session(c)->n_queued < SESSION_MAX_BEHIND
-           || has_wrong_stream(c, lane);
+           || is_outdated(c, lane);
+}
+
+static bool
+tunnel_would_hang(const struct channel *c, unsigned int lane)
+{
+    long long int since = c->far->streams[lane].since;
+
+    return since && time_msec() < since + BLACK_HOLE_MS
+           && data_paths_get_lasting_error(c->far->host) == EMSGSIZE
+           && !is_outdated(c, lane);
+}
+
+static struct json *
+about_lane(const struct channel *c, unsigned int lane, uint32_t generation)
+{
+    struct json *json = far_channel_about(c);
+
+    far_put_number(json, "lane", lane);
+    far_put_number(json, "generation", generation);
+    return json;
 }
 
 /* Asks the other agent for a stream; for lane 0 of a channel that it does not
  * know yet, for the channel.  One that is not open here may be open there: the
  * tunnel's last answer can be lost, or our endpoint's end.  So each has a
- * larger generation than the last that was asked for, be it just now. */
-void
-far_stream_ask(struct channel *c, unsigned int lane)
+ * larger generation than the last that was asked for, be it just now.
+ *
+ * Returns false if nothing was sent. */
+static bool
+ask(struct channel *c, unsigned int lane, long long int now)
 {
-    struct channel_far *far = c->far;
-    struct far_stream *s = &far->streams[lane];
+    struct far_stream *s = &c->far->streams[lane];
+    const struct stream_facts f = get_facts(c, lane);
+    bool is_upgrade = s->machine.state == STREAM_UPGRADING;
 
-    if (s->open && !far_stream_may_follow(c, lane)) {
-        far_stream_retry_later(c, lane);
-        return;
+    s->asked = stream_choose(&s->machine, &f, now);
+    if ((far_stream_is_open(s) && !far_stream_may_follow(c, lane))
+        || (s->asked != STREAM_DIRECT && tunnel_would_hang(c, lane))
+        || (is_upgrade && !far_direct_claim_upgrade(c, lane))) {
+        return false;
     }
-    struct json *json = far_channel_about(c);
-    if (s->open || s->answered || lane) {
+    if (far_stream_is_open(s) || s->answered || lane) {
         uint32_t last = MAX(c->generations[lane], s->wanted_generation);
         s->wanted_generation = MAX(last + 1, get_clock());
     }
-    s->under_way = true;
-    s->retry_at = time_msec() + OPEN_MS;
-    far_put_number(json, "lane", lane);
-    far_put_number(json, "generation", s->wanted_generation);
+
+    struct json *json = about_lane(c, lane, s->wanted_generation);
     far_channel_put(c, json);
     if (c->path == PORT_PATH_TCP) {
         far_direct_put_open(c, lane, json);
     }
-    peers_want(far->host);
-    if (!peers_send(far->host, "open", json)) {
-        far_stream_retry_later(c, lane);
+    if (is_upgrade) {
+        json_object_put(json, "upgrade", json_boolean_create(true));
+    }
+    peers_want(c->far->host);
+    return peers_send(c->far->host, "open", json);
+}
+
+/* Ends the attempt at the other agent too, and says why it made no direct
+ * stream. */
+static void
+send_later(struct channel *c, unsigned int lane)
+{
+    struct json *json = about_lane(c, lane,
+                                   c->far->streams[lane].wanted_generation);
+
+    far_direct_put_later(c, lane, json);
+    peers_send(c->far->host, "later", json);
+}
+
+/* With 'current' the report is about the stream that the driver knows.  After
+ * a restart this agent can only guess that one's generation. */
+static void
+send_broken(const struct channel *c, unsigned int lane, bool current)
+{
+    struct json *json = about_lane(c, lane, MAX(c->generations[lane],
+                                                current ? get_clock() : 0));
+
+    if (current) {
+        json_object_put(json, "current", json_boolean_create(true));
+    }
+    peers_want(c->far->host);
+    peers_send(c->far->host, "broken", json);
+}
+
+static void
+step(struct channel *c, unsigned int lane, enum stream_event event,
+     long long int now)
+{
+    struct stream_machine *m = &c->far->streams[lane].machine;
+    enum stream_action action = stream_machine_step(m, event, now);
+
+    switch (action) {
+    case STREAM_ASK:
+        if (!ask(c, lane, now)) {
+            far_direct_forget_failure(&c->far->streams[lane].direct);
+            stream_machine_step(m, STREAM_FAILED, now);
+        }
+        break;
+    case STREAM_CANCEL:
+        send_later(c, lane);
+        break;
+    case STREAM_REPORT:
+    case STREAM_REPORT_CURRENT:
+        send_broken(c, lane, action == STREAM_REPORT_CURRENT);
+        break;
+    case STREAM_START_PROBE:
+        far_transport_start(c, lane);
+        break;
+    case STREAM_END_PROBE:
+        far_transport_give_up(c, lane);
+        break;
+    case STREAM_NO_ACTION:
+        break;
+    }
+}
+
+/* Asking. */
+
+/* The tunnel has made no stream, for 'why'. */
+static void
+stream_failed(struct channel *c, unsigned int lane, const char *why)
+{
+    VLOG_INFO_RL(&rl, "channel %"PRIu32" to host %s: no stream: %s", c->id,
+                 c->far->host, why);
+    data_paths_suspect(c->far->host);
+    far_direct_forget_failure(&c->far->streams[lane].direct);
+    step(c, lane, STREAM_FAILED, time_msec());
+}
+
+/* The driver begins to open 'lane', unless it has begun. */
+void
+far_stream_open(struct channel *c, unsigned int lane)
+{
+    step(c, lane, STREAM_WANTS_LANE, time_msec());
+}
+
+/* The other agent ends the attempt by "later", with 'params'. */
+void
+far_stream_put_off(struct channel *c, unsigned int lane,
+                   const struct json *params)
+{
+    struct far_stream *s = &c->far->streams[lane];
+    uint32_t generation = 0;
+
+    if (!far_get_number(params, "generation", UINT32_MAX, &generation)
+        || generation == s->wanted_generation) {
+        far_direct_get_later(&s->direct, params);
+        step(c, lane, STREAM_FAILED, time_msec());
     }
 }
 
@@ -198,11 +297,7 @@ far_stream_want(struct channel *c, uint32_t n_lanes)
                 : xasprintf("host %s is not reached", far->host));
     }
     if (n_lanes >= c->n_lanes && c->n_lanes < PORT_CHANNEL_MAX_LANES) {
-        const struct far_stream *next = &far->streams[c->n_lanes];
-
-        if (!next->under_way && !next->broken) {
-            far_stream_ask(c, c->n_lanes);
-        }
+        far_stream_open(c, c->n_lanes);
     }
     return NULL;
 }
@@ -216,10 +311,13 @@ hand_over(struct channel *c, unsigned int lane, int fd, uint32_t generation,
           bool is_direct)
 {
     struct far_stream *s = &c->far->streams[lane];
-    bool relayed = !is_direct && is_to_be_relayed(c), first = !s->open;
+    enum stream_kind kind = is_direct ? STREAM_DIRECT
+                            : session_may_hold_tcp(far_own_session(c))
+                            ? STREAM_TUNNEL : STREAM_RELAYED;
+    bool first = !far_stream_is_open(s);
     int guest_fd = fd;
 
-    if (relayed) {
+    if (kind == STREAM_RELAYED) {
         int error = relay_start(fd, far_own_session(c)->port, &guest_fd);
         if (error) {
             return error;
@@ -228,13 +326,9 @@ hand_over(struct channel *c, unsigned int lane, int fd, uint32_t generation,
     }
     COVERAGE_INC(far_stream_all);
     far_direct_note_stream(c, lane, is_direct);
-
-    const struct far_direct direct = s->direct;
-    far_stream_uninit(s);
-    far_stream_init(s);
-    s->direct = direct;
-    s->open = true;
-    s->relayed = relayed;
+    far_stream_uninit(c, lane);
+    s->since = time_msec();
+    stream_machine_take(&s->machine, kind, s->since);
     s->fd = fcntl(guest_fd, F_DUPFD_CLOEXEC, 0);
     c->generations[lane] = first && !lane ? 0 : generation;     /* CHANNEL. */
     if (first && !lane) {
@@ -270,7 +364,7 @@ is_stale(const struct channel *c, const struct tunnel_purpose *purpose)
     }
     const struct far_stream *s = &c->far->streams[purpose->lane];
     return purpose->generation != s->wanted_generation
-           || (s->open && !s->under_way);
+           || !stream_machine_takes(&s->machine, STREAM_MADE);
 }
 
 /* A stream that was expected or dialed is there, or is not. */
@@ -308,29 +402,13 @@ direct_done(const struct tunnel_purpose *purpose, enum relay_cause cause,
         hand_over(c, purpose->lane, fd, purpose->generation, true);
     } else if (c->far->driver) {
         c->far->streams[purpose->lane].direct.failure = cause;
-        far_stream_ask(c, purpose->lane);
+        step(c, purpose->lane, STREAM_DIAL_FAILED, time_msec());
     } else {
-        far_stream_retry_later(c, purpose->lane);
+        step(c, purpose->lane, STREAM_FAILED, time_msec());
     }
     if (fd >= 0) {
         close(fd);
     }
-}
-
-/* Says 'method' about the stream with 'generation' to the other agent.  With
- * 'current', about the stream that 'lane' has now, if that is a later one. */
-static void
-send_about_lane(const struct channel *c, const char *method, unsigned int lane,
-                uint32_t generation, bool current)
-{
-    struct json *json = far_channel_about(c);
-
-    far_put_number(json, "lane", lane);
-    far_put_number(json, "generation", generation);
-    if (current) {
-        json_object_put(json, "current", json_boolean_create(true));
-    }
-    peers_send(c->far->host, method, json);
 }
 
 /* Answers "open" with 'offer' or, if that is NULL, for the tunnel. */
@@ -344,13 +422,17 @@ send_opened(const struct tunnel_purpose *purpose, enum relay_cause cause,
         return;
     }
 
-    struct far_direct *direct = &c->far->streams[purpose->lane].direct;
-    struct json *json = far_channel_about(c);
+    struct far_stream *s = &c->far->streams[purpose->lane];
+    s->direct.next_cause = cause;
+    if (!offer && (s->machine.state == STREAM_UPGRADING
+                   || tunnel_would_hang(c, purpose->lane))) {
+        send_later(c, purpose->lane);
+        step(c, purpose->lane, STREAM_FAILED, time_msec());
+        return;
+    }
 
-    far_put_number(json, "lane", purpose->lane);
-    far_put_number(json, "generation", purpose->generation);
-    direct->next_cause = cause;
-    far_direct_put_opened(direct, offer, json);
+    struct json *json = about_lane(c, purpose->lane, purpose->generation);
+    far_direct_put_opened(&s->direct, offer, json);
     if (!offer) {
         uint8_t ticket[TUNNEL_TICKET_SIZE];
 
@@ -371,17 +453,19 @@ far_stream_expect(struct channel *c, unsigned int lane, uint32_t generation,
     if (c->far->driver) {
         return;                 /* It does not keep to the rules. */
     }
-    if (s->open && generation <= c->generations[lane]) {
+    if (far_stream_is_open(s) && generation <= c->generations[lane]) {
         /* It was restarted, and its clock is behind the last generation. */
-        send_about_lane(c, "broken", lane, c->generations[lane], false);
-        send_about_lane(c, "later", lane, generation, false);
+        send_broken(c, lane, false);
+        peers_send(c->far->host, "later", about_lane(c, lane, generation));
         return;
     }
     memcpy(purpose.channel, c->uuid, sizeof purpose.channel);
     s->wanted_generation = generation;
-    s->under_way = true;
+    step(c, lane, far_get_bool(params, "upgrade") ? STREAM_ASKED_UPGRADE
+                                                  : STREAM_ASKED, time_msec());
     if (far_direct_get_open(c, lane, params)) {
-        direct_listen(far_own_session(c), &purpose, send_opened, direct_done);
+        direct_listen(far_own_session(c), &purpose,
+                      far_direct_has_probes(params), send_opened, direct_done);
     } else {
         send_opened(&purpose, s->direct.next_cause, NULL);
     }
@@ -398,7 +482,7 @@ far_stream_dial(struct channel *c, unsigned int lane,
     uint8_t ticket[TUNNEL_TICKET_SIZE];
     struct direct_offer offer;
 
-    if (!c->far->driver || !s->under_way
+    if (!c->far->driver || !stream_machine_takes(&s->machine, STREAM_FAILED)
         || !far_get_number(params, "generation", UINT32_MAX,
                            &purpose.generation)
         || purpose.generation != s->wanted_generation) {
@@ -408,7 +492,7 @@ far_stream_dial(struct channel *c, unsigned int lane,
     memcpy(purpose.channel, c->uuid, sizeof purpose.channel);
     if (far_direct_get_opened(c, lane, params, &offer)) {
         if (s->direct.failure) {
-            far_stream_ask(c, lane);
+            step(c, lane, STREAM_DIAL_FAILED, time_msec());
         } else {
             direct_dial(far_own_session(c), &purpose, &offer, direct_done);
         }
@@ -428,38 +512,16 @@ far_stream_dial(struct channel *c, unsigned int lane,
 
 /* Breaking. */
 
-/* As far_stream_broken().  'current': 'generation' is a guess at that of the
- * stream in use. */
-static void
-mend(struct channel *c, unsigned int lane, uint32_t generation, bool current)
-{
-    struct channel_far *far = c->far;
-    struct far_stream *s = &far->streams[lane];
-
-    if (c->path != PORT_PATH_TCP) {
-        return;
-    }
-    /* After a restart the generation is the endpoint's to know. */
-    c->generations[lane] = MAX(c->generations[lane], generation);
-    if (!s->open || s->under_way || generation < c->generations[lane]) {
-        return;
-    }
-    s->broken = true;
-    data_paths_suspect(far->host);
-    if (far->driver) {
-        far_stream_ask(c, lane);
-    } else {
-        s->retry_at = time_msec() + RETRY_MAX_MS;
-        peers_want(far->host);
-        send_about_lane(c, "broken", lane, generation, current);
-    }
-}
-
-/* The stream with 'generation' of 'lane' has ended. */
+/* The stream with 'generation' of 'lane' has ended, or is silent. */
 void
 far_stream_broken(struct channel *c, unsigned int lane, uint32_t generation)
 {
-    mend(c, lane, generation, false);
+    if (c->path == PORT_PATH_TCP && generation >= c->generations[lane]) {
+        /* After a restart the generation is the endpoint's to know. */
+        c->generations[lane] = generation;
+        data_paths_suspect(c->far->host);
+        step(c, lane, STREAM_BROKEN, time_msec());
+    }
 }
 
 /* The control connection to the other host of 'c' is up again: what broke
@@ -469,16 +531,8 @@ void
 far_stream_host_up(struct channel *c)
 {
     for (int lane = 0; lane < PORT_CHANNEL_MAX_LANES; lane++) {
-        struct far_stream *s = &c->far->streams[lane];
-
-        s->broken = s->broken || (s->under_way && c->far->driver);
-        s->under_way = false;
-        if (s->broken) {
-            s->retry_at = 0;
-            if (!c->far->driver) {
-                far_stream_broken(c, lane, c->generations[lane]);
-            }
-        }
+        far_direct_forget_failure(&c->far->streams[lane].direct);
+        step(c, lane, STREAM_HOST_UP, time_msec());
     }
 }
 
@@ -487,60 +541,25 @@ far_stream_host_up(struct channel *c)
 void
 far_stream_replace(struct channel *c)
 {
-    for (int lane = 0; lane < PORT_CHANNEL_MAX_LANES; lane++) {
-        struct far_stream *s = &c->far->streams[lane];
-
-        s->broken = s->broken || s->open;
-    }
     far_stream_host_up(c);
+    for (int lane = 0; lane < PORT_CHANNEL_MAX_LANES; lane++) {
+        step(c, lane, STREAM_BROKEN, time_msec());
+    }
 }
 
 /* Running. */
-
-/* Is the lane to be seen to at 's->retry_at'?  Who does not drive has tickets,
- * which expire. */
-static bool
-has_timer(const struct channel *c, const struct far_stream *s)
-{
-    return s->under_way ? c->far->driver : s->broken;
-}
-
-static void
-run_lane(struct channel *c, unsigned int lane, long long int now)
-{
-    struct far_stream *s = &c->far->streams[lane];
-
-    if (s->under_way && has_timer(c, s) && now >= s->retry_at) {
-        stream_failed(c, lane, "it was not made in time");
-    }
-    if (s->broken && !s->under_way && now >= s->retry_at) {
-        if (c->far->driver) {
-            far_stream_ask(c, lane);
-        } else {
-            /* What we said may have been too low for the other host, where
-             * the last one is known: streams can follow each other faster than
-             * get_clock() counts.  Here it stays, lest its answer is too low
-             * for us. */
-            uint32_t last = c->generations[lane];
-            mend(c, lane, MAX(last, get_clock()), true);
-            c->generations[lane] = last;
-        }
-    } else if (s->open && !s->broken && c->path == PORT_PATH_TCP
-               && !s->under_way && has_wrong_stream(c, lane)) {
-        /* A setting has changed.  After our restart nobody here knows the
-         * stream's generation. */
-        mend(c, lane, MAX(c->generations[lane], get_clock()), true);
-    } else if (s->direct.upgrade_at && now >= s->direct.upgrade_at) {
-        s->direct.upgrade_at = 0;
-        far_stream_ask(c, lane);
-    }
-}
 
 void
 far_stream_run(struct channel *c, long long int now)
 {
     for (int lane = 0; lane < PORT_CHANNEL_MAX_LANES; lane++) {
-        run_lane(c, lane, now);
+        const struct stream_machine *m = &c->far->streams[lane].machine;
+
+        if (m->state != STREAM_CLOSED) {
+            const struct stream_facts f = get_facts(c, lane);
+
+            step(c, lane, stream_machine_poll(m, &f, now), now);
+        }
     }
 }
 
@@ -548,12 +567,12 @@ void
 far_stream_wait(const struct channel *c)
 {
     for (int lane = 0; lane < PORT_CHANNEL_MAX_LANES; lane++) {
-        const struct far_stream *s = &c->far->streams[lane];
+        const struct stream_machine *m = &c->far->streams[lane].machine;
 
-        if (has_timer(c, s)) {
-            poll_timer_wait_until(s->retry_at);
-        } else if (s->direct.upgrade_at) {
-            poll_timer_wait_until(s->direct.upgrade_at);
+        if (m->state != STREAM_CLOSED) {
+            const struct stream_facts f = get_facts(c, lane);
+
+            poll_timer_wait_until(stream_machine_next_poll(m, &f));
         }
     }
 }

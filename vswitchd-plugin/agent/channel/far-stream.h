@@ -8,8 +8,10 @@
  * =======================================
  *
  * Each lane of such a channel has one.  They are asked for, made, handed over
- * and, when they break, replaced each on its own, by the rules in
- * far-channel.h.  A channel that goes by an HCA has none: what lane 0
+ * and, when they break, replaced each on its own.  far-channel.h has the
+ * messages, and agent/stream/stream-machine.h says when they are sent.
+ *
+ * A channel that goes by an HCA has none: what lane 0
  * has here then stands for the question for the channel itself.
  *
  * An endpoint that could do with a lane more says so; the agent that does not
@@ -24,6 +26,7 @@
 #include <stdint.h>
 
 #include "agent/channel/far-direct.h"
+#include "agent/stream/stream-machine.h"
 #include "openvswitch/json.h"
 #include "wire/port-msg.h"
 
@@ -31,26 +34,35 @@ struct channel;
 
 /* At our end. */
 struct far_stream {
-    bool open;                  /* Has our endpoint the lane? */
-    bool broken;                /* Has it no stream that works? */
-    bool under_way;             /* One is being made. */
-    bool answered;              /* Has the other agent expected one? */
-    bool relayed;               /* Does our endpoint hold a relay's? */
-    uint32_t wanted_generation; /* Of the one being made. */
-    int fd;                     /* Our duplicate, to revoke; -1: none. */
-    long long int retry_at;     /* time_msec(); under way: given up then. */
-    int backoff_ms;
+    struct stream_machine machine;
     struct far_direct direct;
+
+    /* The stream in use. */
+    int fd;                     /* Our duplicate, to revoke; -1: none. */
+    long long int since;        /* time_msec(); 0: before this agent. */
+
+    /* The stream that is being made. */
+    uint32_t wanted_generation;
+    enum stream_kind asked;     /* The driver's; NONE after the answer. */
+    bool answered;              /* Has the other agent ever expected one? */
 };
 
-void far_stream_init(struct far_stream *);
-void far_stream_uninit(struct far_stream *);
+/* Has our endpoint the lane? */
+static inline bool
+far_stream_is_open(const struct far_stream *s)
+{
+    return s->machine.socket != STREAM_NONE;
+}
+
+void far_stream_init(struct far_stream *, bool drives);
+void far_stream_uninit(struct channel *, unsigned int lane);
 void far_stream_resume(struct channel *, uint16_t flags);
 uint16_t far_stream_get_flags(const struct channel *, unsigned int lane);
 
 bool far_stream_may_follow(const struct channel *, unsigned int lane);
-void far_stream_ask(struct channel *, unsigned int lane);
-void far_stream_retry_later(struct channel *, unsigned int lane);
+void far_stream_open(struct channel *, unsigned int lane);
+void far_stream_put_off(struct channel *, unsigned int lane,
+                        const struct json *params);
 void far_stream_expect(struct channel *, unsigned int lane,
                        uint32_t generation, const struct json *params);
 void far_stream_dial(struct channel *, unsigned int lane,

@@ -5,7 +5,6 @@
 
 #include "agent/channel/far-transport.h"
 
-#include <limits.h>
 #include <string.h>
 
 #include "agent/channel/far-channel-private.h"
@@ -27,11 +26,6 @@
  * this long for it, so that it need not change its path at once. */
 #define HOLD_MS 200
 
-#define ATTEMPT_MS 10000
-
-/* A transport that has lasted so long is not one that flaps. */
-#define CALM_MS 60000
-
 #define MAX_24_BITS 0xffffff
 #define MAX_ERRNO 4095
 
@@ -39,6 +33,12 @@ static struct far_transport_lane *
 lane_of(const struct channel *c, unsigned int lane)
 {
     return &c->far->transport.lanes[lane];
+}
+
+static struct stream_machine *
+machine_of(const struct channel *c, unsigned int lane)
+{
+    return &c->far->streams[lane].machine;
 }
 
 static const char *
@@ -189,7 +189,6 @@ begin(struct channel *c, enum far_transport_goal goal,
     l->attempt = msg->attempt;
     l->uplink = msg->uplink = uplink_get_digest(u);
     l->mtu = MIN(msg->mtu, u->state.mtu);
-    l->since = time_msec();
 
     msg->op = PORT_TRANSPORT_OPEN;
     msg->flags |= goal == FAR_TRANSPORT_CARRY ? PORT_TRANSPORT_CARRY : 0;
@@ -205,7 +204,7 @@ begin(struct channel *c, enum far_transport_goal goal,
 static void
 note_change(struct channel *c)
 {
-    if (c->by_hca != lane_of(c, 0)->carries) {
+    if (c->by_hca != (lane_of(c, 0)->use != STREAM_ADAPTER_UNUSED)) {
         c->by_hca = !c->by_hca;
         history_add("channel %"PRIu32" of %s to %s of host %s: from %s", c->id,
                     far_own_session(c)->port->name, c->far->port, c->far->host,
@@ -229,14 +228,15 @@ finish(struct channel *c, unsigned int lane, int error)
 {
     struct far_transport_lane *l = lane_of(c, lane);
     struct uplink_proof *p = proof_of(c);
+    struct stream_machine *m = machine_of(c, lane);
     long long int now = time_msec();
 
     tell_endpoint(c, lane, &(struct port_msg_transport) {
         .op = PORT_TRANSPORT_CLOSE,
     });
-    if (l->carries && error == PORT_TRANSPORT_UNREACHABLE) {
+    if (l->use && error == PORT_TRANSPORT_UNREACHABLE) {
         uplink_proof_doubt(bridge_of(c), c->far->host);
-    } else if (!l->carries) {
+    } else if (!l->use) {
         if (p) {
             uplink_proof_note(p, error, l->mtu);
         }
@@ -245,12 +245,15 @@ finish(struct channel *c, unsigned int lane, int error)
             registry_refresh_soon();    /* Policy may forbid tcp. */
         }
     }
-    if (!error || l->is_outdated || now - l->since > CALM_MS) {
-        l->n_ends = 0;
+    if (!error || l->use == STREAM_ADAPTER_OUTDATED) {
+        m->adapter = (struct stream_backoff) { .retry_at = now };
     }
-    l->retry_at = error ? now + uplink_proof_backoff_ms(l->n_ends++) : now;
+    if (error) {
+        stream_backoff_fail(&m->adapter, now);
+    }
+    stream_machine_step(m, STREAM_PROBED, now);
     l->goal = FAR_TRANSPORT_NOTHING;
-    l->carries = l->is_outdated = false;
+    l->use = STREAM_ADAPTER_UNUSED;
     note_change(c);
 }
 
@@ -277,9 +280,10 @@ take_carries(struct channel *c, const struct port_msg_transport *msg)
         uplink_proof_note(p, 0, l->mtu);
     }
     far_own_session(c)->ram_size = msg->ram_size;
-    l->carries = true;
     l->error = 0;
-    l->is_outdated = !may_go_on(c, l);
+    l->use = may_go_on(c, l) ? STREAM_ADAPTER_CARRIES
+                             : STREAM_ADAPTER_OUTDATED;
+    stream_machine_step(machine_of(c, msg->lane), STREAM_PROBED, time_msec());
     note_change(c);
 }
 
@@ -306,12 +310,13 @@ far_transport_handle(struct session *s, const struct port_msg_hdr *hdr,
 
     const struct far_transport_lane *l = lane_of(c, msg->lane);
     if (l->goal ? l->attempt != msg->attempt
-        : !c->resumed || l->retry_at || msg->op != PORT_TRANSPORT_CARRIES) {
+        : !c->resumed || machine_of(c, msg->lane)->adapter.retry_at
+          || msg->op != PORT_TRANSPORT_CARRIES) {
         return;
     }
     if (msg->op == PORT_TRANSPORT_ENDED) {
         end_attempt(c, msg->lane, (int) msg->error);
-    } else if (l->carries) {
+    } else if (l->use) {
         return;
     } else if (msg->op == PORT_TRANSPORT_MADE) {
         send_made(c, msg->lane, &msg->end);
@@ -335,8 +340,11 @@ far_transport_handle_open(struct channel *c, const struct json *params)
     if (lane_of(c, msg.lane)->goal) {
         finish(c, msg.lane, ECANCELED);
     }
-    if (c->far->streams[msg.lane].open && may_start(c, goal)
+
+    struct stream_machine *m = machine_of(c, msg.lane);
+    if (stream_machine_takes(m, STREAM_WANTS_ADAPTER) && may_start(c, goal)
         && far_own_session(c)->n_queued < SESSION_MAX_BEHIND) {
+        stream_machine_step(m, STREAM_WANTS_ADAPTER, time_msec());
         begin(c, goal, &msg);
     } else {
         send_end(c, msg.lane, msg.attempt,
@@ -381,7 +389,7 @@ far_transport_handle_end(struct channel *c, const struct json *params)
 void
 far_transport_note_stream(struct channel *c, unsigned int lane)
 {
-    if (lane_of(c, lane)->is_outdated) {
+    if (lane_of(c, lane)->use == STREAM_ADAPTER_OUTDATED) {
         end_attempt(c, lane, ECONNRESET);
     }
 }
@@ -453,69 +461,69 @@ far_transport_recheck(struct channel *c)
     }
     for (unsigned int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
         struct far_transport_lane *l = &t->lanes[i];
+        struct stream_backoff *backoff = &machine_of(c, i)->adapter;
 
         if (l->goal && !may_go_on(c, l)) {
-            l->is_outdated = true;
-            if (!l->carries) {
+            if (l->use) {
+                l->use = STREAM_ADAPTER_OUTDATED;
+            } else {
+                backoff->n_failures = 0;
                 end_attempt(c, i, ECANCELED);
             }
         }
         if (starts_anew) {
             l->error = 0;
-            l->n_ends = 0;
-            l->retry_at = MIN(l->retry_at, time_msec());
+            backoff->n_failures = 0;
+            backoff->retry_at = MIN(backoff->retry_at, time_msec());
         }
     }
 }
 
 /* --- Running --- */
 
-/* Returns when 'lane' of 'c' is to start or to give up an attempt.  Only one
- * lane at a time probes a fabric that has not passed. */
-static long long int
-next_step(const struct channel *c, unsigned int lane)
+/* Returns from when an attempt on 'lane' of 'c' is wanted.  Only one lane at a
+ * time probes a fabric that has not passed. */
+long long int
+far_transport_get_next_attempt(const struct channel *c, unsigned int lane)
 {
     const struct far_transport *t = &c->far->transport;
-    const struct far_transport_lane *l = &t->lanes[lane];
-    const struct far_stream *s = &c->far->streams[lane];
 
-    if (l->goal) {
-        return l->carries ? LLONG_MAX : l->since + ATTEMPT_MS;
-    }
-    if (!t->wanted || !s->open || s->broken || s->under_way
+    if (!t->wanted || t->lanes[lane].goal
         || far_own_session(c)->n_queued >= SESSION_MAX_BEHIND
         || !peers_is_up(c->far->host)) {
-        return LLONG_MAX;
+        return STREAM_NEVER;
     }
 
     const struct uplink_proof *p = proof_of(c);
-    return !p ? LLONG_MAX
-           : p->state != UPLINK_PROOF_PASSED ? MAX(l->retry_at, p->next_probe)
-           : t->wanted == FAR_TRANSPORT_CARRY ? l->retry_at : LLONG_MAX;
+    return !p ? STREAM_NEVER
+           : p->state != UPLINK_PROOF_PASSED ? p->next_probe
+           : t->wanted == FAR_TRANSPORT_CARRY ? 0 : STREAM_NEVER;
+}
+
+/* Starts that attempt, whose time has come. */
+void
+far_transport_start(struct channel *c, unsigned int lane)
+{
+    struct uplink_proof *p = proof_of(c);
+
+    p->next_probe = time_msec() + STREAM_ATTEMPT_MS;
+    begin(c, c->far->transport.wanted, &(struct port_msg_transport) {
+        .lane = lane, .attempt = random_uint32(), .mtu = p->mtu,
+    });
+}
+
+void
+far_transport_give_up(struct channel *c, unsigned int lane)
+{
+    end_attempt(c, lane, ETIME);
 }
 
 void
 far_transport_run(struct channel *c)
 {
     struct far_transport *t = &c->far->transport;
-    long long int now = time_msec();
 
-    for (unsigned int i = 0; i < c->n_lanes; i++) {
-        if (now < next_step(c, i)) {
-            continue;
-        }
-        if (t->lanes[i].goal) {
-            end_attempt(c, i, ETIME);
-        } else {
-            struct uplink_proof *p = proof_of(c);
-
-            p->next_probe = now + ATTEMPT_MS;
-            begin(c, t->wanted, &(struct port_msg_transport) {
-                .lane = i, .attempt = random_uint32(), .mtu = p->mtu,
-            });
-        }
-    }
-    if (t->hold_until && now >= t->hold_until) {
+    if (t->hold_until && time_msec() >= t->hold_until) {
         t->hold_until = 0;
         note_change(c);
     }
@@ -524,16 +532,8 @@ far_transport_run(struct channel *c)
 void
 far_transport_wait(const struct channel *c)
 {
-    long long int hold_until = c->far->transport.hold_until;
-    long long int next = hold_until ? hold_until : LLONG_MAX;
-
-    for (unsigned int i = 0; i < c->n_lanes; i++) {
-        long long int step = next_step(c, i);
-
-        next = MIN(next, step);
-    }
-    if (next != LLONG_MAX) {
-        poll_timer_wait_until(next);
+    if (c->far->transport.hold_until) {
+        poll_timer_wait_until(c->far->transport.hold_until);
     }
 }
 
@@ -543,7 +543,7 @@ far_transport_uninit(struct channel *c)
 {
     for (unsigned int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
         const struct far_transport_lane *l = lane_of(c, i);
-        struct uplink_proof *p = l->goal && !l->carries ? proof_of(c) : NULL;
+        struct uplink_proof *p = l->goal && !l->use ? proof_of(c) : NULL;
 
         if (p) {
             uplink_proof_note(p, ECANCELED, l->mtu);

@@ -18,7 +18,8 @@
  *
  * A lane leaves the uplinks by getting a new TCP stream (far-stream.h).
  *
- * Place: agent/connect/ says what its QPs want.  far-channel.c runs it.
+ * Place: agent/connect/ says what its QPs want.  The lane's machine
+ * (agent/stream/stream-machine.h) starts and times the attempts.
  *
  * Trust: an endpoint that may open the adapter can report a wrong result.  A
  * false failure keeps the host's QPs on tcp until the next probe. */
@@ -28,6 +29,7 @@
 
 #include "agent/channel/far-channel.h"
 #include "agent/port/session.h"
+#include "agent/stream/stream-machine.h"
 
 enum far_transport_goal {
     FAR_TRANSPORT_NOTHING,
@@ -41,13 +43,8 @@ struct far_transport_lane {
     uint32_t attempt;
     uint32_t uplink;            /* uplink_get_digest() at its start. */
     uint16_t mtu;               /* Bytes. */
-    bool carries;               /* The attempt has succeeded. */
-    bool is_outdated;           /* It carries, and is to stop. */
-    long long int since;        /* time_msec() of the attempt's start. */
-
+    enum stream_adapter use;    /* UNUSED until the attempt has succeeded. */
     int error;                  /* Why the last attempt did not succeed. */
-    unsigned int n_ends;        /* Attempts that ended soon, in a row. */
-    long long int retry_at;     /* time_msec(). */
 };
 
 /* Of a channel. */
@@ -64,6 +61,11 @@ bool far_transport_want(struct channel *, enum far_transport_goal);
 bool far_transport_holds_pairs(const struct channel *);
 const char *far_transport_get_problem(const struct channel *);
 void far_transport_recheck(struct channel *);
+
+long long int far_transport_get_next_attempt(const struct channel *,
+                                             unsigned int lane);
+void far_transport_start(struct channel *, unsigned int lane);
+void far_transport_give_up(struct channel *, unsigned int lane);
 void far_transport_note_stream(struct channel *, unsigned int lane);
 
 void far_transport_run(struct channel *);

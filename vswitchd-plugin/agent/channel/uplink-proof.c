@@ -10,6 +10,7 @@
 #include "agent/cluster/remote-hosts.h"
 #include "agent/port/registry.h"
 #include "agent/stream/relay-cause.h"
+#include "agent/stream/stream-machine.h"
 #include "agent/uplink/uplinks.h"
 #include "agent/util/history.h"
 #include "hash.h"
@@ -24,9 +25,6 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_uplink_proof);
 
 /* What an Ethernet without jumbo frames carries. */
 #define ORDINARY_MTU 1024
-
-#define MIN_BACKOFF_MS 250LL
-#define MAX_DOUBLINGS 7
 
 static struct shash proofs = SHASH_INITIALIZER(&proofs);
 
@@ -80,12 +78,6 @@ uplink_proof_get_state(const char *bridge, const char *host)
     return p ? p->state : UPLINK_PROOF_UNKNOWN;
 }
 
-long long int
-uplink_proof_backoff_ms(unsigned int n_failures)
-{
-    return MIN_BACKOFF_MS << MIN(n_failures, MAX_DOUBLINGS);
-}
-
 static void
 set_state(struct uplink_proof *p, enum uplink_proof_state state)
 {
@@ -118,7 +110,7 @@ uplink_proof_note(struct uplink_proof *p, int error, uint16_t mtu)
     } else if (error == PORT_TRANSPORT_SHORT_ONLY
                || error == PORT_TRANSPORT_UNREACHABLE) {
         p->mtu = p->full_mtu;
-        p->next_probe += uplink_proof_backoff_ms(p->n_failures++);
+        p->next_probe += stream_backoff_ms(p->n_failures++);
         set_state(p, UPLINK_PROOF_FAILED);
     }
 }

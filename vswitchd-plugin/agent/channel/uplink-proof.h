@@ -53,7 +53,6 @@ void uplink_proof_note(struct uplink_proof *, int error, uint16_t mtu);
 void uplink_proof_doubt(const char *bridge, const char *host);
 void uplink_proof_recheck(void);
 void uplink_proof_clear(void);
-long long int uplink_proof_backoff_ms(unsigned int n_failures);
 
 const char *uplink_proof_check_ipsec(const char *bridge, const char *host,
                                      bool for_offload);

@@ -29,6 +29,7 @@ struct suspect {
     bool due;                   /* Is another probe to follow? */
     long long int rest_until;   /* In time_msec(). */
     int error;                  /* As in the last probe that ended. */
+    bool is_repeated;           /* The probe before had that error too. */
     char *problem;              /* A sentence about 'error', or NULL. */
 };
 
@@ -65,7 +66,8 @@ describe(const struct remote_host *host, const struct data_probe *probe)
 static void
 take_result(struct suspect *s, const struct remote_host *host)
 {
-    if (s->probe.error != s->error) {
+    s->is_repeated = s->probe.error == s->error;
+    if (!s->is_repeated) {
         s->error = s->probe.error;
         free(s->problem);
         s->problem = s->error ? describe(host, &s->probe) : NULL;
@@ -162,6 +164,15 @@ data_paths_get_error(const char *host)
     const struct suspect *s = shash_find_data(&suspects, host);
 
     return s ? s->error : 0;
+}
+
+/* The same, if two probes in a row have found it. */
+int
+data_paths_get_lasting_error(const char *host)
+{
+    const struct suspect *s = shash_find_data(&suspects, host);
+
+    return s && s->is_repeated ? s->error : 0;
 }
 
 /* Adds an object for each problem to 'array', for pvrdma/show. */

@@ -8,8 +8,8 @@
  * ==============================================================
  *
  * A stream that is new, fails or breaks has the host's data port probed
- * (common/data-probe.h), and again every few seconds until that succeeds.  The
- * result is only reported: it changes no decision.
+ * (common/data-probe.h), and again every few seconds until that succeeds.  One
+ * failure is only reported, since congestion can cause it.
  *
  * Place: agent/channel/far-stream.c raises suspicions; pvrdma/show and the
  * metrics have the results.
@@ -24,6 +24,7 @@ void data_paths_wait(void);
 void data_paths_clear(void);
 
 int data_paths_get_error(const char *host);
+int data_paths_get_lasting_error(const char *host);
 void data_paths_report(struct json *array);
 
 #endif /* agent/peer/data-paths.h */

@@ -71,6 +71,7 @@ struct session {
     bool marks;                 /* It knows execution marks. */
     bool direct;                /* It makes and takes direct copies. */
     bool makes_sockets;         /* It can have direct streams. */
+    bool owes_socket;           /* It has not answered SOCKET in time. */
     bool takes_small;           /* It knows lanes with small pools. */
     bool paces;                 /* It keeps to the port's rate limit. */
     bool reader;                /* It only reads the port's values for sysfs,

@@ -207,7 +207,8 @@ static bool
 gets_relays(const struct port *port, const struct path_port *dst)
 {
     const char *host = dst->host->name;
-    bool unreachable = relay_cause_is_unreachable(port, host, dst->name);
+    bool unreachable = relay_cause_of_pair(
+        (struct relay_pair_name) { port->name, host, dst->name });
     const struct session *s;
 
     LIST_FOR_EACH (s, node, &port->sessions) {

@@ -19,6 +19,9 @@
 /* TCP repeats a lost SYN after one second. */
 #define CONNECT_MS 1500
 
+/* TCP sends a lost probe four times in this time. */
+#define PROBES_MS 2000
+
 struct dial {
     struct ovs_list node;       /* In 'dials'. */
     struct guest_socket socket;
@@ -26,7 +29,8 @@ struct dial {
     struct direct_offer offer;
     direct_done_func *done;
     long long int deadline;     /* Of the present step. */
-    long long int end;          /* Of all steps. */
+    long long int end;          /* Of the steps up to the proof. */
+    enum relay_cause if_late;   /* What a missed deadline means. */
 };
 
 static struct ovs_list dials = OVS_LIST_INITIALIZER(&dials);
@@ -43,14 +47,45 @@ finish(struct dial *d, enum relay_cause cause)
 }
 
 static void
+handle_empty_probe(struct guest_socket *gs, int error)
+{
+    error = error ? error : guest_socket_receive_probe(gs);
+    if (error != EAGAIN) {
+        finish(CONTAINER_OF(gs, struct dial, socket),
+               error ? RELAY_UNREACHABLE : RELAY_NO_CAUSE);
+    }
+}
+
+static void
+handle_full_probe(struct guest_socket *gs, int error)
+{
+    error = error ? error : guest_socket_receive_probe(gs);
+    if (error == EAGAIN) {
+        return;
+    }
+    gs->ready = handle_empty_probe;
+    if (error || guest_socket_send_probe(gs, true)) {
+        finish(CONTAINER_OF(gs, struct dial, socket), RELAY_UNREACHABLE);
+    }
+}
+
+static void
 handle_proof(struct guest_socket *gs, int error)
 {
     struct dial *d = CONTAINER_OF(gs, struct dial, socket);
 
     error = error ? error : guest_socket_receive_secret(gs);
-    if (error != EAGAIN) {
-        finish(d, error || !guest_socket_has_secret(gs, d->offer.proof)
-                  ? RELAY_UNREACHABLE : RELAY_NO_CAUSE);
+    if (error == EAGAIN) {
+        return;
+    }
+    if (error || !guest_socket_has_secret(gs, d->offer.proof)) {
+        finish(d, RELAY_UNREACHABLE);
+    } else if (!d->offer.has_probes) {
+        finish(d, RELAY_NO_CAUSE);
+    } else {
+        gs->ready = handle_full_probe;
+        d->deadline = time_msec() + PROBES_MS;
+        d->if_late = RELAY_MTU;
     }
 }
 
@@ -61,7 +96,13 @@ handle_connected(struct guest_socket *gs, int error)
     struct in6_addr ip;
     uint16_t port = 0;
 
+    if (error && relay_cause_from_errno(guest_socket_get_error(gs))
+                 == RELAY_NO_ROUTE) {
+        finish(d, RELAY_NO_ROUTE);
+        return;
+    }
     d->deadline = d->end;
+    d->if_late = RELAY_SLOW;
     if (error || guest_socket_get_address(gs, true, &ip, &port)
         || !IN6_ARE_ADDR_EQUAL(&ip, &d->offer.ip) || port != d->offer.port
         || guest_socket_send_secret(gs, d->offer.ticket)
@@ -75,7 +116,10 @@ handle_made(struct guest_socket *gs, int error)
 {
     struct dial *d = CONTAINER_OF(gs, struct dial, socket);
 
-    d->deadline = MIN(d->end, time_msec() + CONNECT_MS);
+    if (time_msec() + CONNECT_MS < d->end) {
+        d->deadline = time_msec() + CONNECT_MS;
+        d->if_late = RELAY_UNREACHABLE;
+    }
     error = error ? error : guest_socket_watch(gs, EPOLLOUT, handle_connected);
     if (error) {
         finish(d, relay_cause_from_errno(error));
@@ -95,6 +139,7 @@ direct_dial(struct session *s, const struct tunnel_purpose *purpose,
 
     *d = (struct dial) { .purpose = *purpose, .offer = *offer, .done = done };
     d->deadline = d->end = time_msec() + DIRECT_STREAM_ENDPOINT_MS;
+    d->if_late = RELAY_SLOW;
     ovs_list_push_back(&dials, &d->node);
     guest_socket_ask(&d->socket, s, &request, -1, handle_made);
 }
@@ -109,11 +154,11 @@ direct_dial_run(void)
         if (now < d->deadline) {
             continue;
         }
-        if (d->deadline < d->end) {
+        if (d->if_late == RELAY_UNREACHABLE) {
             /* A busy agent may not have seen the connection yet. */
             handle_connected(&d->socket, 0);
         } else {
-            finish(d, RELAY_SLOW);
+            finish(d, d->if_late);
         }
     }
 }

@@ -12,7 +12,14 @@
  *        offer ---------(control connection)------> CONNECT to its endpoint
  *        ACCEPT to its endpoint
  *        check  <------------- ticket ------------
- *        done   -------------- proof ------------>  check, done
+ *               -------------- proof ------------>  check
+ *               ----------- full probe ---------->
+ *               <---------- full probe -----------
+ *        done   ---------- empty probe ---------->  done
+ *
+ * A probe is a big-endian 16-bit size and so many bytes.  A full one fills a
+ * TCP segment, which a network with too small an MTU drops.  With an agent of
+ * release 0.5.0 the greeting ends after the proof.
  *
  * The ticket is good once, and only at that endpoint's listener.  The proof is
  * needed since an address may name another machine in the dialer's network.  A
@@ -32,11 +39,14 @@
 /* The longest wait for an endpoint, which may be stopped. */
 #define DIRECT_STREAM_ENDPOINT_MS 3000
 
+#define DIRECT_STREAM_PROBES_VERSION 1
+
 struct direct_offer {
     struct in6_addr ip;         /* Of the listener. */
     uint16_t port;
     uint8_t ticket[GUEST_SOCKET_SECRET_SIZE];
     uint8_t proof[GUEST_SOCKET_SECRET_SIZE];
+    bool has_probes;            /* Both agents know them. */
 };
 
 /* These get either a cause, or an offer or a socket.  The socket becomes the
@@ -48,7 +58,7 @@ typedef void direct_done_func(const struct tunnel_purpose *, enum relay_cause,
 
 void direct_listen_configure(const struct host_config *);
 void direct_listen(struct session *, const struct tunnel_purpose *,
-                   direct_offer_func *, direct_done_func *);
+                   bool has_probes, direct_offer_func *, direct_done_func *);
 void direct_listen_run(void);
 void direct_listen_wait(void);
 

@@ -6,6 +6,7 @@
 #include "agent/stream/guest-socket.h"
 
 #include <errno.h>
+#include <netinet/tcp.h>
 #include <openssl/crypto.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
@@ -15,6 +16,9 @@
 #include "util.h"
 
 #define MAX_ERRNO 4095
+
+/* More than a jumbo frame, and less than a new socket's buffer. */
+#define MAX_PROBE_SIZE 10240
 
 static struct hmap asked = HMAP_INITIALIZER(&asked);
 
@@ -68,6 +72,7 @@ guest_socket_handle(struct session *s, const struct port_msg_hdr *hdr,
         session_violation(s, "it passes something else for a TCP socket");
         return;
     }
+    s->owes_socket = false;
     HMAP_FOR_EACH_WITH_HASH (gs, node, msg->serial, &asked) {
         if (gs->session == s->id) {
             guest_socket_func *made = gs->made;
@@ -110,6 +115,13 @@ guest_socket_unwatch(struct guest_socket *gs)
     events_remove(&gs->source);
 }
 
+/* Initializes 'gs' with 'fd', which it takes over, or with -1. */
+void
+guest_socket_adopt(struct guest_socket *gs, int fd)
+{
+    *gs = (struct guest_socket) { .fd = fd, .source.fd = -1 };
+}
+
 /* Returns the descriptor, which is the caller's now. */
 int
 guest_socket_steal(struct guest_socket *gs)
@@ -132,8 +144,20 @@ guest_socket_uninit(struct guest_socket *gs)
         close(fd);
     }
     if (gs->made) {
+        struct session *s = session_lookup(gs->session);
+
+        if (s) {
+            s->owes_socket = true;
+        }
         hmap_remove(&asked, &gs->node);
     }
+}
+
+/* Returns why a connection has failed. */
+int
+guest_socket_get_error(const struct guest_socket *gs)
+{
+    return get_option(gs->fd, SO_ERROR);
 }
 
 int
@@ -152,11 +176,20 @@ guest_socket_get_address(const struct guest_socket *gs, bool of_peer,
     return 0;
 }
 
+/* --- The greeting --- */
+
+/* MSG_EOR keeps TCP from joining the segment with the next one. */
+static int
+send_segment(const struct guest_socket *gs, const void *data, size_t size)
+{
+    return send(gs->fd, data, size, MSG_DONTWAIT | MSG_NOSIGNAL | MSG_EOR)
+           == (ssize_t) size ? 0 : ECONNRESET;
+}
+
 int
 guest_socket_send_secret(const struct guest_socket *gs, const uint8_t *secret)
 {
-    return send(gs->fd, secret, sizeof gs->secret, MSG_DONTWAIT | MSG_NOSIGNAL)
-           == sizeof gs->secret ? 0 : ECONNRESET;
+    return send_segment(gs, secret, sizeof gs->secret);
 }
 
 /* For a socket that is readable.  Returns EAGAIN if more is to come. */
@@ -169,12 +202,61 @@ guest_socket_receive_secret(struct guest_socket *gs)
     if (n <= 0) {
         return ECONNRESET;
     }
-    gs->n_received += n;
-    return gs->n_received < sizeof gs->secret ? EAGAIN : 0;
+    gs->n_received = (gs->n_received + n) % sizeof gs->secret;
+    return gs->n_received ? EAGAIN : 0;
 }
 
 bool
 guest_socket_has_secret(const struct guest_socket *gs, const uint8_t *secret)
 {
     return !CRYPTO_memcmp(gs->secret, secret, sizeof gs->secret);
+}
+
+/* Sends a probe that fills a segment, or an empty one.  It is never longer,
+ * since virtual links pass a batch of segments whatever their MTU is. */
+int
+guest_socket_send_probe(const struct guest_socket *gs, bool is_full)
+{
+    static ovs_be16 probe[MAX_PROBE_SIZE / sizeof(ovs_be16)];
+    socklen_t length = sizeof(int);
+    const int one = 1;
+    int mss = 0;
+
+    if (is_full
+        && (setsockopt(gs->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one)
+            || getsockopt(gs->fd, IPPROTO_TCP, TCP_MAXSEG, &mss, &length))) {
+        return errno;
+    }
+
+    size_t size = MAX(MIN((size_t) mss, sizeof probe), sizeof probe[0]);
+    probe[0] = htons(size - sizeof probe[0]);
+    return send_segment(gs, probe, size);
+}
+
+/* For a socket that is readable.  Returns EAGAIN if more is to come.  Reads
+ * nothing behind the probe, which is the endpoint's. */
+int
+guest_socket_receive_probe(struct guest_socket *gs)
+{
+    static uint8_t discarded[UINT16_MAX];
+    const size_t head = sizeof gs->probe_size;
+
+    for (int i = 0; i < 2; i++) {
+        ssize_t n = gs->n_received < head
+                    ? recv(gs->fd, (char *) &gs->probe_size + gs->n_received,
+                           head - gs->n_received, MSG_DONTWAIT)
+                    : recv(gs->fd, discarded,
+                           head + ntohs(gs->probe_size) - gs->n_received,
+                           MSG_DONTWAIT);
+
+        if (n <= 0) {
+            return i ? EAGAIN : ECONNRESET;
+        }
+        gs->n_received += n;
+        if (gs->n_received == head + ntohs(gs->probe_size)) {
+            gs->n_received = 0;
+            return 0;
+        }
+    }
+    return EAGAIN;
 }

@@ -39,7 +39,8 @@ struct guest_socket {
     int fd;                     /* Owned; -1 until the answer. */
 
     uint8_t secret[GUEST_SOCKET_SECRET_SIZE];   /* From the other end. */
-    size_t n_received;                          /* Its bytes so far. */
+    ovs_be16 probe_size;        /* From the other end: the bytes to discard. */
+    size_t n_received;          /* Of the secret or probe that is arriving. */
 };
 
 void guest_socket_ask(struct guest_socket *, struct session *,
@@ -49,13 +50,17 @@ session_handler guest_socket_handle;
 int guest_socket_watch(struct guest_socket *, uint32_t events,
                        guest_socket_func *ready);
 void guest_socket_unwatch(struct guest_socket *);
+void guest_socket_adopt(struct guest_socket *, int fd);
 int guest_socket_steal(struct guest_socket *);
 void guest_socket_uninit(struct guest_socket *);
 
+int guest_socket_get_error(const struct guest_socket *);
 int guest_socket_get_address(const struct guest_socket *, bool of_peer,
                              struct in6_addr *ip, uint16_t *portp);
 int guest_socket_send_secret(const struct guest_socket *, const uint8_t *);
 int guest_socket_receive_secret(struct guest_socket *);
 bool guest_socket_has_secret(const struct guest_socket *, const uint8_t *);
+int guest_socket_send_probe(const struct guest_socket *, bool is_full);
+int guest_socket_receive_probe(struct guest_socket *);
 
 #endif /* agent/stream/guest-socket.h */

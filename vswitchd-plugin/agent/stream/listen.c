@@ -41,6 +41,7 @@ struct expected {
     direct_offer_func *offered;
     direct_done_func *done;
     long long int deadline;     /* For the offer, and then for the stream. */
+    struct guest_socket socket; /* The connection that has shown the ticket. */
 };
 
 /* A connection that has not shown a ticket. */
@@ -58,6 +59,51 @@ void
 direct_listen_configure(const struct host_config *hc)
 {
     host = hc;
+}
+
+/* --- Expected streams --- */
+
+static void
+finish(struct expected *e, enum relay_cause cause)
+{
+    int fd = cause ? -1 : guest_socket_steal(&e->socket);
+
+    ovs_list_remove(&e->node);
+    guest_socket_uninit(&e->socket);
+    if (e->offer.port) {
+        e->done(&e->purpose, cause, fd);
+    } else {
+        e->offered(&e->purpose, cause, NULL);
+    }
+    free(e);
+}
+
+static void
+handle_probe(struct guest_socket *gs, int error)
+{
+    error = error ? error : guest_socket_receive_probe(gs);
+    if (error != EAGAIN) {
+        finish(CONTAINER_OF(gs, struct expected, socket),
+               error || guest_socket_send_probe(gs, false)
+               ? RELAY_UNREACHABLE : RELAY_NO_CAUSE);
+    }
+}
+
+/* Takes over 'fd', on which the ticket of 'e' has come. */
+static void
+greet(struct expected *e, int fd)
+{
+    struct guest_socket *gs = &e->socket;
+
+    guest_socket_adopt(gs, fd);
+    if (guest_socket_send_secret(gs, e->offer.proof)
+        || (e->offer.has_probes
+            && (guest_socket_send_probe(gs, true)
+                || guest_socket_watch(gs, EPOLLIN, handle_probe)))) {
+        finish(e, RELAY_UNREACHABLE);
+    } else if (!e->offer.has_probes) {
+        finish(e, RELAY_NO_CAUSE);
+    }
 }
 
 /* --- Callers --- */
@@ -82,10 +128,8 @@ handle_ticket(struct guest_socket *gs, int error)
     }
     LIST_FOR_EACH (e, node, &c->listener->expected) {
         if (!error && guest_socket_has_secret(gs, e->offer.ticket)
-            && !guest_socket_send_secret(gs, e->offer.proof)) {
-            ovs_list_remove(&e->node);
-            e->done(&e->purpose, RELAY_NO_CAUSE, guest_socket_steal(gs));
-            free(e);
+            && e->socket.fd < 0) {
+            greet(e, guest_socket_steal(gs));
             break;
         }
     }
@@ -221,11 +265,14 @@ listener_destroy(struct listener *l)
  * later 'done'. */
 void
 direct_listen(struct session *s, const struct tunnel_purpose *purpose,
-              direct_offer_func *offered, direct_done_func *done)
+              bool has_probes, direct_offer_func *offered,
+              direct_done_func *done)
 {
     struct expected *e = xzalloc(sizeof *e);
 
+    guest_socket_adopt(&e->socket, -1);
     e->purpose = *purpose;
+    e->offer.has_probes = has_probes;
     e->offered = offered;
     e->done = done;
     e->deadline = time_msec() + DIRECT_STREAM_ENDPOINT_MS;
@@ -245,15 +292,7 @@ run_expected(const struct listener *l, struct expected *e, long long int now)
         e->deadline = now + TUNNEL_TICKET_MS;
         e->offered(&e->purpose, RELAY_NO_CAUSE, &e->offer);
     } else if (l->failure || now >= e->deadline) {
-        enum relay_cause cause = l->failure ? l->failure : RELAY_SLOW;
-
-        ovs_list_remove(&e->node);
-        if (e->offer.port) {
-            e->done(&e->purpose, cause, -1);
-        } else {
-            e->offered(&e->purpose, cause, NULL);
-        }
-        free(e);
+        finish(e, l->failure ? l->failure : RELAY_SLOW);
     }
 }
 

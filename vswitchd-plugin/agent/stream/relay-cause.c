@@ -12,14 +12,16 @@
 #include "agent/config/host-config.h"
 #include "agent/port/session.h"
 #include "agent/stream/ipsec.h"
-#include "sset.h"
+#include "openvswitch/shash.h"
+#include "timeval.h"
 #include "util.h"
 
 /* Pairs of ports that are remembered as unreachable. */
 #define MAX_UNREACHABLE 65536
 
-#define RETRY \
-    "run \"ovs-appctl -t ovs-pvrdmad pvrdma/retry-streams\" on both hosts"
+/* Between two retries of such a pair, however many lanes it has. */
+#define RETRY_MS 4000
+
 #define CHOOSE "set external_ids:pvrdma-direct-streams on both hosts, to " \
     "true if direct streams are encrypted too or need not be, else to false"
 
@@ -49,21 +51,41 @@ static const struct relay_explanation explanations[N_RELAY_CAUSES] = {
         "give the port an options:ip that is an address in that network" },
     [RELAY_NO_PORT] = {
         "no TCP port was free for a listener",
-        "widen external_ids:pvrdma-stream-ports, then " RETRY },
+        "widen external_ids:pvrdma-stream-ports" },
     [RELAY_NO_SOCKET] = {
         "a program could not make a TCP socket",
         "allow it TCP, and raise its limit of descriptors" },
     [RELAY_SLOW] = {
-        "a program was stopped or slow when it connected", RETRY },
+        "a program was stopped or slow when it connected",
+        "let it run; the agents try again by themselves" },
     [RELAY_UNREACHABLE] = {
-        "the programs cannot reach each other by TCP",
+        "the programs cannot reach each other by TCP: a firewall drops or "
+        "refuses the connection",
         "allow the ports of external_ids:pvrdma-stream-ports (by default "
-        HOST_CONFIG_STREAM_PORTS ") between them, then " RETRY },
-    [RELAY_RESUMED] = { "it was relayed before the agent's restart", RETRY },
+        HOST_CONFIG_STREAM_PORTS ") between them; if they are allowed, check "
+        "the routes both ways" },
+    [RELAY_RESUMED] = { "it was relayed before the agent's restart",
+                        "run \"ovs-appctl -t ovs-pvrdmad "
+                        "pvrdma/retry-streams\"" },
+    [RELAY_MTU] = {
+        "the programs' network drops packets of the size of their MTU",
+        "lower the MTU of the programs' interfaces, or raise that of the "
+        "network between them" },
+    [RELAY_NO_ROUTE] = {
+        "the programs cannot reach each other by TCP: their network reports "
+        "that it has no route",
+        "add the route; a firewall that rejects the ports of "
+        "external_ids:pvrdma-stream-ports may report the same" },
+};
+
+/* A pair of ports whose network has defeated a direct stream. */
+struct unreachable {
+    enum relay_cause cause;
+    long long int retry_at;     /* time_msec(). */
 };
 
 static const struct host_config *config;
-static struct sset unreachable = SSET_INITIALIZER(&unreachable);
+static struct shash unreachable = SHASH_INITIALIZER(&unreachable);
 
 const struct relay_explanation *
 relay_cause_explain(enum relay_cause cause)
@@ -71,14 +93,31 @@ relay_cause_explain(enum relay_cause cause)
     return &explanations[cause];
 }
 
-/* 'error' is that of an endpoint's socket call. */
+static bool
+is_networks(enum relay_cause cause)
+{
+    return cause == RELAY_UNREACHABLE || cause == RELAY_MTU
+           || cause == RELAY_NO_ROUTE;
+}
+
+/* Returns true if 'cause' may end without either agent's knowledge. */
+bool
+relay_cause_passes(enum relay_cause cause)
+{
+    return !cause || is_networks(cause) || cause == RELAY_NO_ADDRESS
+           || cause == RELAY_NO_PORT || cause == RELAY_NO_SOCKET
+           || cause == RELAY_SLOW || cause == RELAY_RESUMED;
+}
+
+/* 'error' is that of an endpoint's socket call.  A route of type "blackhole"
+ * gives EINVAL. */
 enum relay_cause
 relay_cause_from_errno(int error)
 {
     return error == EADDRNOTAVAIL ? RELAY_NO_ADDRESS
            : error == EADDRINUSE ? RELAY_NO_PORT
-           : error == ENETUNREACH || error == EHOSTUNREACH ? RELAY_UNREACHABLE
-           : RELAY_NO_SOCKET;
+           : error == ENETUNREACH || error == EHOSTUNREACH || error == EINVAL
+           ? RELAY_NO_ROUTE : RELAY_NO_SOCKET;
 }
 
 /* 'hc' must stay valid. */
@@ -133,37 +172,72 @@ relay_cause_of_session(const struct session *s, const char *host)
     return s->vm ? RELAY_VM : RELAY_OLD_LIBRARY;
 }
 
-/* --- Pairs that a firewall parts, which are not to wait for it again --- */
+/* --- Pairs that the network parts, which are not to wait for it again --- */
 
 static char *
-make_key(const struct port *port, const char *host, const char *peer)
+make_key(struct relay_pair_name pair)
 {
-    return xasprintf("%s\n%s\n%s", port->name, host, peer);
+    return xasprintf("%s\n%s\n%s", pair.port, pair.host, pair.peer);
 }
 
-void
-relay_cause_note_unreachable(const struct port *port, const char *host,
-                             const char *peer)
+static struct unreachable *
+lookup(struct relay_pair_name pair)
 {
-    if (sset_count(&unreachable) >= MAX_UNREACHABLE) {
-        relay_cause_forget();
+    if (shash_is_empty(&unreachable)) {
+        return NULL;
     }
-    sset_add_and_free(&unreachable, make_key(port, host, peer));
-}
 
-bool
-relay_cause_is_unreachable(const struct port *port, const char *host,
-                           const char *peer)
-{
-    char *key = make_key(port, host, peer);
-    bool found = sset_contains(&unreachable, key);
+    char *key = make_key(pair);
+    struct unreachable *u = shash_find_data(&unreachable, key);
 
     free(key);
-    return found;
+    return u;
+}
+
+/* An attempt of 'pair' has ended with 'cause', or has succeeded. */
+void
+relay_cause_note_attempt(struct relay_pair_name pair, enum relay_cause cause)
+{
+    char *key = make_key(pair);
+
+    free(shash_find_and_delete(&unreachable, key));
+    if (is_networks(cause)) {
+        const struct unreachable u = { cause, time_msec() + RETRY_MS };
+
+        if (shash_count(&unreachable) >= MAX_UNREACHABLE) {
+            relay_cause_forget();
+        }
+        shash_add(&unreachable, key, xmemdup(&u, sizeof u));
+    }
+    free(key);
+}
+
+/* Returns how the network has defeated the last attempt of 'pair', if so. */
+enum relay_cause
+relay_cause_of_pair(struct relay_pair_name pair)
+{
+    const struct unreachable *u = lookup(pair);
+
+    return u ? u->cause : RELAY_NO_CAUSE;
+}
+
+/* Returns true if it is the caller's turn to try a direct stream. */
+bool
+relay_cause_claim_retry(struct relay_pair_name pair)
+{
+    struct unreachable *u = lookup(pair);
+
+    if (u && time_msec() < u->retry_at) {
+        return false;
+    }
+    if (u) {
+        u->retry_at = time_msec() + RETRY_MS;
+    }
+    return true;
 }
 
 void
 relay_cause_forget(void)
 {
-    sset_clear(&unreachable);
+    shash_clear_free_data(&unreachable);
 }

@@ -38,6 +38,8 @@ enum relay_cause {
     RELAY_SLOW = 13,
     RELAY_UNREACHABLE = 14,
     RELAY_RESUMED = 15,
+    RELAY_MTU = 16,
+    RELAY_NO_ROUTE = 17,
     N_RELAY_CAUSES
 };
 
@@ -47,6 +49,7 @@ struct relay_explanation {
 };
 
 const struct relay_explanation *relay_cause_explain(enum relay_cause);
+bool relay_cause_passes(enum relay_cause);
 enum relay_cause relay_cause_from_errno(int error);
 
 void relay_cause_configure(const struct host_config *);
@@ -55,10 +58,16 @@ enum relay_cause relay_cause_of_port(const struct port *, const char *host);
 enum relay_cause relay_cause_of_session(const struct session *,
                                         const char *host);
 
-void relay_cause_note_unreachable(const struct port *, const char *host,
-                                  const char *peer);
-bool relay_cause_is_unreachable(const struct port *, const char *host,
-                                const char *peer);
+/* A port of this host, and the port 'peer' of another 'host'. */
+struct relay_pair_name {
+    const char *port;
+    const char *host;
+    const char *peer;
+};
+
+void relay_cause_note_attempt(struct relay_pair_name, enum relay_cause);
+enum relay_cause relay_cause_of_pair(struct relay_pair_name);
+bool relay_cause_claim_retry(struct relay_pair_name);
 void relay_cause_forget(void);
 
 #endif /* agent/stream/relay-cause.h */
