@@ -17,7 +17,6 @@
 #include "agent/cluster/reported-hosts.h"
 #include "agent/cm/cm.h"
 #include "agent/config/host-config.h"
-#include "agent/connect/far-back.h"
 #include "agent/connect/far-binding.h"
 #include "agent/connect/far-move.h"
 #include "agent/connect/far-wish.h"
@@ -265,7 +264,7 @@ far_run(void)
     direct_listen_run();
     data_paths_run();
     far_channel_run();
-    far_back_run();
+    uplink_proof_run();
     far_resolve_run();
     far_mcast_run();
     cm_run();
@@ -284,7 +283,7 @@ far_wait(void)
     ipsec_wait();
     data_paths_wait();
     far_channel_wait();
-    far_back_wait();
+    uplink_proof_wait();
     far_resolve_wait();
     far_mcast_wait();
     cm_wait();

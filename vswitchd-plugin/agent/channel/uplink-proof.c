@@ -15,6 +15,7 @@
 #include "agent/util/history.h"
 #include "hash.h"
 #include "openvswitch/json.h"
+#include "openvswitch/poll-loop.h"
 #include "openvswitch/shash.h"
 #include "openvswitch/vlog.h"
 #include "timeval.h"
@@ -26,6 +27,12 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_uplink_proof);
 /* What an Ethernet without jumbo frames carries. */
 #define ORDINARY_MTU 1024
 
+#define MAX_DOUBLINGS 6
+#define CALM_MS (5 * 60 * 1000LL)
+
+/* Between two attempts of QPs whose delay is over. */
+#define RECHECK_MS 2000
+
 static struct shash proofs = SHASH_INITIALIZER(&proofs);
 
 static const struct path_uplink *
@@ -34,6 +41,22 @@ find_peer(const char *bridge, const char *name)
     const struct remote_host *host = remote_host_lookup(name);
 
     return host ? path_host_get_uplink(&host->path, bridge) : NULL;
+}
+
+static struct uplink_proof *
+lookup_or_create(const char *bridge, const char *host)
+{
+    char *key = xasprintf("%s\n%s", bridge, host);
+    struct uplink_proof *p = shash_find_data(&proofs, key);
+
+    if (!p) {
+        p = xzalloc(sizeof *p);
+        p->bridge = xstrdup(bridge);
+        p->host = xstrdup(host);
+        shash_add(&proofs, key, p);
+    }
+    free(key);
+    return p;
 }
 
 /* Returns NULL unless both hosts have an uplink that is up. */
@@ -47,26 +70,18 @@ uplink_proof_get(const char *bridge, const char *host)
         return NULL;
     }
 
-    char *key = xasprintf("%s\n%s", bridge, host);
-    struct uplink_proof *p = shash_find_data(&proofs, key);
+    struct uplink_proof *p = lookup_or_create(bridge, host);
     uint32_t digest = hash_2words(uplink_get_digest(own), peer->digest);
 
-    if (!p) {
-        p = xzalloc(sizeof *p);
-        p->bridge = xstrdup(bridge);
-        p->host = xstrdup(host);
-        p->digest = ~digest;
-        shash_add(&proofs, key, p);
-    }
-    if (p->digest != digest) {
+    if (p->digest != digest || !p->since) {
         uint16_t mtu = MIN(own->state.mtu, peer->mtu);
 
         *p = (struct uplink_proof) {
             .bridge = p->bridge, .host = p->host, .digest = digest,
             .full_mtu = mtu, .mtu = mtu, .since = time_msec(),
+            .departures = p->departures,
         };
     }
-    free(key);
     return p;
 }
 
@@ -145,10 +160,13 @@ uplink_proof_recheck(void)
     struct shash_node *node = NULL;
 
     SHASH_FOR_EACH_SAFE (node, &proofs) {
-        const struct uplink_proof *p = node->data;
+        struct uplink_proof *p = node->data;
 
         if (!uplinks_get_active(p->bridge) || !find_peer(p->bridge, p->host)) {
-            forget(node);
+            p->since = 0;
+            if (!uplink_proof_count_departures(p)) {
+                forget(node);
+            }
         }
     }
 }
@@ -175,6 +193,85 @@ uplink_proof_check_ipsec(const char *bridge, const char *host,
            || relay_cause_of_ipsec(host) != RELAY_IPSEC ? NULL
            : "IPsec covers the tunnel, and not the uplink (its "
              "options:bypass-ipsec=true allows that)";
+}
+
+/* --- The delay of offloaded QPs --- */
+
+unsigned int
+uplink_proof_count_departures(const struct uplink_proof *p)
+{
+    return p && time_msec() < p->departures.expires_at ? p->departures.n : 0;
+}
+
+/* A QP to 'host' 'leaves' the adapter, or goes there.  QPs that leave together
+ * count once. */
+void
+uplink_proof_note_move(const char *bridge, const char *host, bool leaves)
+{
+    struct uplink_proof *p = lookup_or_create(bridge, host);
+    unsigned int n = uplink_proof_count_departures(p);
+
+    if (!leaves) {
+        p->departures.has_returned = true;
+    } else if (!n || p->departures.has_returned) {
+        p->departures = (struct uplink_departures) {
+            .n = n + 1, .expires_at = time_msec() + CALM_MS,
+        };
+        p->return_at = 0;
+    }
+}
+
+/* Returns true if the delay is over, which the first call begins.  Either way
+ * all paths are decided on again in a while. */
+bool
+uplink_proof_may_return(struct uplink_proof *p)
+{
+    long long int now = time_msec();
+
+    if (!p->return_at) {
+        unsigned int n = uplink_proof_count_departures(p);
+        int delay_s = 1 << MIN(n, MAX_DOUBLINGS);
+
+        p->return_at = now + delay_s * 1000LL;
+        history_add("traffic to host %s goes to hca when that is possible for "
+                    "%d s (left it %u time%s in a row)", p->host, delay_s, n,
+                    n == 1 ? "" : "s");
+    }
+    if (now < p->return_at) {
+        p->recheck_at = p->return_at;
+    } else if (!p->recheck_at) {
+        p->recheck_at = now + RECHECK_MS;
+    }
+    return now >= p->return_at;
+}
+
+void
+uplink_proof_run(void)
+{
+    const struct shash_node *node = NULL;
+
+    SHASH_FOR_EACH (node, &proofs) {
+        struct uplink_proof *p = node->data;
+
+        if (p->recheck_at && time_msec() >= p->recheck_at) {
+            p->recheck_at = 0;
+            registry_refresh_soon();
+        }
+    }
+}
+
+void
+uplink_proof_wait(void)
+{
+    const struct shash_node *node = NULL;
+
+    SHASH_FOR_EACH (node, &proofs) {
+        const struct uplink_proof *p = node->data;
+
+        if (p->recheck_at) {
+            poll_timer_wait_until(p->recheck_at);
+        }
+    }
 }
 
 /* --- Reports --- */

@@ -15,6 +15,11 @@
  *        |  ^------ a QP fails ---------+ ^
  *        +--- a probe fails ---> FAILED --+ a later one passes
  *
+ * Offloaded QPs leave the adapters at once, and return after a delay of a
+ * second, doubled for each departure in a row, up to a minute.  So an uplink
+ * that comes and goes does not keep pausing them.  The delay needs no probe,
+ * which endpoints of release 0.4.0 cannot send.
+ *
  * Place: far-transport.c writes it; agent/connect/ and the reports read it.
  *
  * Life cycle: a pointer is good until uplink_proof_recheck(). */
@@ -33,6 +38,13 @@ enum uplink_proof_state {
     UPLINK_PROOF_FAILED,
 };
 
+/* These outlast a change of the uplinks. */
+struct uplink_departures {
+    unsigned int n;             /* In a row. */
+    long long int expires_at;   /* time_msec() when 'n' counts no more. */
+    bool has_returned;          /* A QP has, since the last one. */
+};
+
 struct uplink_proof {
     char *bridge;
     char *host;
@@ -41,9 +53,13 @@ struct uplink_proof {
     uint16_t mtu;               /* The one that passed, or is tried next. */
 
     enum uplink_proof_state state;
-    long long int since;        /* time_msec() of the last result. */
+    long long int since;        /* time_msec() of the last result; 0: void. */
     unsigned int n_failures;    /* In a row. */
     long long int next_probe;   /* time_msec(); unless it has PASSED. */
+
+    long long int return_at;    /* The end of the delay; 0: none has begun. */
+    long long int recheck_at;   /* When waiting QPs are decided on, or 0. */
+    struct uplink_departures departures;
 };
 
 struct uplink_proof *uplink_proof_get(const char *bridge, const char *host);
@@ -53,6 +69,12 @@ void uplink_proof_note(struct uplink_proof *, int error, uint16_t mtu);
 void uplink_proof_doubt(const char *bridge, const char *host);
 void uplink_proof_recheck(void);
 void uplink_proof_clear(void);
+
+void uplink_proof_note_move(const char *bridge, const char *host, bool leaves);
+unsigned int uplink_proof_count_departures(const struct uplink_proof *);
+bool uplink_proof_may_return(struct uplink_proof *);
+void uplink_proof_run(void);
+void uplink_proof_wait(void);
 
 const char *uplink_proof_check_ipsec(const char *bridge, const char *host,
                                      bool for_offload);

@@ -10,8 +10,8 @@
 
 #include "agent/channel/far-channel-private.h"
 #include "agent/channel/far-hca.h"
+#include "agent/channel/uplink-proof.h"
 #include "agent/cluster/cluster.h"
-#include "agent/connect/far-back.h"
 #include "agent/connect/far-binding.h"
 #include "agent/connect/far-wish.h"
 #include "agent/connect/wish.h"
@@ -28,6 +28,30 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
 /* How long a channel without a device is kept for QPs that are to leave it. */
 #define LEAVE_MS 10000
+
+#define DELAYED "goes to hca when that has been possible for a while"
+
+static struct uplink_proof *
+proof_of(const struct wish *w)
+{
+    return w->far_host
+           ? uplink_proof_get(w->session->port->bridge, w->far_host) : NULL;
+}
+
+static bool
+may_return(const struct wish *w)
+{
+    struct uplink_proof *p = proof_of(w);
+
+    return !p || uplink_proof_may_return(p);
+}
+
+/* 'w', whose peer is on another host, 'leaves' an HCA, or goes to one. */
+void
+far_move_note(const struct wish *w, bool leaves)
+{
+    uplink_proof_note_move(w->session->port->bridge, w->far_host, leaves);
+}
 
 /* Returns the path that 'w', which is bound to a channel to another host, is
  * to go to as it runs, where '*d' was decided for it; PORT_PATH_NONE if it
@@ -80,7 +104,8 @@ use_uplinks(const struct wish *w, const struct path_decision *d)
     if (!c->far || c->path != PORT_PATH_TCP || !far_wish_can_transport(w)) {
         return true;
     }
-    if (d->by_uplinks && (d->path == PORT_PATH_TCP || w->back.n_left)) {
+    if (d->by_uplinks && (d->path == PORT_PATH_TCP
+                          || uplink_proof_count_departures(proof_of(w)))) {
         far_transport_want(c, FAR_TRANSPORT_CARRY);
     }
     return far_transport_want(c, FAR_TRANSPORT_PROBE);
@@ -95,13 +120,20 @@ far_move_pair(struct wish *w, const struct path_decision *d)
     enum port_path path = wanted(w, d);
     bool is_proved = use_uplinks(w, d);
 
+    if (w->lost_hca && may_return(w) && w->channel->path == PORT_PATH_TCP) {
+        w->lost_hca = false;
+        registry_refresh_soon();
+    }
     if (path == PORT_PATH_NONE
         || !path_is_at(d->dst, w->far_host, w->far_port)) {
-        far_back_stop(w);
+        if (!strcmp(w->reason, DELAYED)) {
+            wish_set_state(w, WISH_BOUND, "%s", w->rule ? w->rule : "");
+        }
         return false;
     }
-    if (path == PORT_PATH_HCA && (!far_back_is_due(w) || !is_proved)) {
-        return true;            /* Later. */
+    if (path == PORT_PATH_HCA && (!may_return(w) || w->from || !is_proved)) {
+        wish_set_state(w, WISH_BOUND, DELAYED);
+        return true;
     }
     if (far_channel_drives(w->far_host)) {
         const struct channel *c = get_channel(w, path);
@@ -214,11 +246,7 @@ go(struct wish *w, struct channel *c)
     struct path_decision d;
 
     far_wish_decide(w, &d);
-    if (w->channel->path == PORT_PATH_HCA) {
-        far_back_note_left(w);
-    } else {
-        w->back.at = 0;
-    }
+    far_move_note(w, w->channel->path == PORT_PATH_HCA);
     wish_move(w, c, channel_side(c, w->session), d.rule);
     history_add("%s qp 0x%x - %s qp 0x%x of host %s: from %s to %s, channel "
                 "%"PRIu32" (%s)", w->session->port->name, w->qpn,
@@ -241,7 +269,7 @@ far_move_return(struct wish *w, const char *reason)
     if (!c || c->path != PORT_PATH_TCP || !is_between(w, c)) {
         return false;
     }
-    far_back_note_left(w);
+    far_move_note(w, true);
     wish_move(w, c, channel_side(c, w->session), w->rule);
     wish_set_state(w, WISH_BOUND, "%s", reason);
     history_add("%s qp 0x%x - %s qp 0x%x of host %s: stays by tcp, channel "

@@ -8,7 +8,7 @@
  * =========================================================
  *
  * An uplink goes, or policy changes: what is bound to a channel of path hca is
- * to go on by tcp; and by hca when an uplink has come, see far-back.h.
+ * to go on by tcp; and by hca when an uplink has come, see uplink-proof.h.
  * The driver (see agent/channel/far-channel.h) has the other channel
  * opened, if there is none yet, and then binds both ends to it:
  *
@@ -30,6 +30,7 @@
 #include "agent/path/path.h"
 
 bool far_move_pair(struct wish *, const struct path_decision *);
+void far_move_note(const struct wish *, bool leaves);
 void far_move_again(struct wish *);
 bool far_move_return(struct wish *, const char *reason);
 bool far_move_recheck(struct channel *);

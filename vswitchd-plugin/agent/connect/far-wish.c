@@ -291,6 +291,10 @@ join(struct wish *w, const struct far_wish *fw, struct channel *c)
     if (tell) {
         wish_send_bound(w);
     }
+    if (w->lost_hca) {
+        far_move_note(w, true);
+        registry_refresh_soon();        /* That begins the delay. */
+    }
 }
 
 /* Both were bound before an agent's restart, or one of them still is: to the

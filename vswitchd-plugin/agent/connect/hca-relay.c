@@ -28,7 +28,7 @@ static void
 shun_hca(struct wish *w, int error)
 {
     if (error == ESHUTDOWN) {
-        far_back_note_lost(w);
+        w->lost_hca = true;
     } else {
         w->no_hca = true;
         w->hca_error = error;
@@ -90,7 +90,7 @@ note_left(struct wish *w, const struct channel *c, uint32_t state,
     if (state == PORT_HCA_QP_LEFT && w->channel == c
         && (!goal || goal == c->id)) {
         uplink_proof_doubt(w->session->port->bridge, c->far->host);
-        far_back_note_lost(w);
+        w->lost_hca = true;
         far_move_again(w);
     }
 }

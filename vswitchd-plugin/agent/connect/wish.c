@@ -69,7 +69,7 @@ const char *
 wish_why_no_hca(const struct wish *w)
 {
     return (w->no_hca ? far_hca_describe_error(w->hca_error)
-            : w->back.lost ? "this QP lost the HCA a short while ago"
+            : w->lost_hca ? "this QP lost the HCA a short while ago"
             : w->travels ? "an HCA would execute twice what this QP repeats"
             : session_why_no_hca(w->session));
 }
@@ -348,7 +348,7 @@ wish_await_peer(struct wish *w)
     w->travels = true;
     w->no_hca = false;          /* The path is decided anew. */
     w->hca_error = 0;
-    w->back = (struct far_back) { .at = 0 };
+    w->lost_hca = false;
     w->since = time_msec();
     wish_set_state(w, WISH_PENDING, "the peer goes on elsewhere");
     wish_send_hold(w);

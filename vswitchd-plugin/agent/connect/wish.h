@@ -24,7 +24,6 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "agent/connect/far-back.h"
 #include "openvswitch/compiler.h"
 #include "openvswitch/hmap.h"
 #include "openvswitch/list.h"
@@ -79,7 +78,7 @@ struct wish {
     enum port_answer answer;    /* Last sent, 0 for none. */
     bool no_room;               /* Refused for want of room for a channel. */
     bool no_hca;                /* An HCA could not carry it. */
-    struct far_back back;       /* When it may go to one. */
+    bool lost_hca;              /* It left one, and awaits the delay. */
     int error;                  /* With 'answer' REFUSED: errno, or 0. */
     int hca_error;              /* With 'no_hca': what it said, or 0. */
     uint8_t hca_gid_index;      /* The device's, with a native peer. */
