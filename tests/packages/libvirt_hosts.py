@@ -31,7 +31,7 @@ def hosts(bed):
     for host in pair:
         host.machine.wait_booted()
         host.sh(r"printf '127.0.0.1 localhost\n10.1.0.1 h1\n10.1.0.2 h2\n' "
-                '>/etc/hosts; ip link set eth0 up; '
+                '>/etc/hosts; modprobe virtio_net; ip link set eth0 up; '
                 f'ip address add 10.1.0.{host.number}/24 dev eth0')
         bed.notes = [host.sh('virsh version')]
         host.sh('dpkg -i /opt/*.deb')
