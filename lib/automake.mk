@@ -56,6 +56,7 @@ libpvrdma_base_la_SOURCES = \
 	lib/wire/rate.h \
 	lib/wire/cm-msg.h \
 	lib/wire/port-msg-cm.h \
+	lib/wire/port-msg-faults.h \
 	lib/wire/chan-frames.c \
 	lib/wire/chan-frames.h \
 	lib/wire/port-msg-transport.h \

@@ -223,6 +223,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/peer/peer-link.h \
 	vswitchd-plugin/agent/peer/peer-listener.c \
 	vswitchd-plugin/agent/peer/peer-listener.h \
+	vswitchd-plugin/agent/peer/peer-silence.c \
+	vswitchd-plugin/agent/peer/peer-silence.h \
 	vswitchd-plugin/agent/peer/peers.c \
 	vswitchd-plugin/agent/peer/peers.h \
 	vswitchd-plugin/agent/peer/relay.c \

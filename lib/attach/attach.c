@@ -307,7 +307,7 @@ attach_connect(struct attach *attach)
     struct port_msg_hello hello = {
         .magic = PORT_MSG_MAGIC,
         .version_min = PORT_MSG_VERSION,
-        .version_max = PORT_MSG_VERSION_TRANSPORT,
+        .version_max = PORT_MSG_VERSION_FAULTS,
     };
     prctl(PR_GET_NAME, hello.comm);
     attach->fd = fd;
@@ -537,6 +537,9 @@ handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
         break;
     case PORT_MSG_SOCKET:
         return send_socket(attach, hdr, fds[0]) ? 0 : EPROTO;
+    case PORT_MSG_HOST_LOST:
+        attach->ops->host_lost(attach->aux, (const void *) hdr);
+        break;
     case PORT_MSG_BOUND:
         attach->ops->bound(attach->aux, (const void *) hdr);
         break;

@@ -33,6 +33,7 @@
 #include "wire/direct.h"
 #include "wire/marks.h"
 #include "wire/port-msg-cm.h"
+#include "wire/port-msg-faults.h"
 #include "wire/port-msg-hca.h"
 #include "wire/port-msg-roce.h"
 #include "wire/port-msg-transport.h"
@@ -63,6 +64,7 @@ struct attach_ops {
     void (*lane)(void *aux, const struct port_msg_lane *, int fd);
     /* 'fd' is the callee's; -1: this process has no room for it. */
     void (*stream)(void *aux, const struct port_msg_stream *, int fd);
+    void (*host_lost)(void *aux, const struct port_msg_host_lost *);
     void (*bound)(void *aux, const struct port_msg_bound *);
     void (*answer)(void *aux, const struct port_msg_answer *);
     void (*revoke)(void *aux, const struct port_msg_revoke *);

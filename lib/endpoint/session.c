@@ -384,6 +384,7 @@ const struct attach_ops session_attach_ops = {
     .no_room = handle_no_room,
     .lane = channel_lanes_handle_new,
     .stream = channel_handle_stream,
+    .host_lost = channel_handle_host_lost,
     .bound = channel_handle_bound,
     .answer = channel_handle_answer,
     .revoke = channel_handle_revoke,

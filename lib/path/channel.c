@@ -49,6 +49,7 @@ channel_set_id(struct channel *channel, uint32_t id)
             spin_lock(&lane->lock);
             lane->channel = id ? id : UINT32_MAX;
             lane->stream.reported = false;
+            lane->stream.patience_ns = 0;
             spin_unlock(&lane->lock);
         }
     }
@@ -892,6 +893,23 @@ channel_handle_stream(void *device_, const struct port_msg_stream *msg,
         }
     }
     device_kick(device);
+}
+
+/* HOST_LOST: the peer's host does not answer, or answers again. */
+void
+channel_handle_host_lost(void *device, const struct port_msg_host_lost *msg)
+{
+    const struct channel *channel = channel_find(device, msg->channel);
+
+    for (int i = 0; channel && i < PORT_CHANNEL_MAX_LANES; i++) {
+        struct lane *lane = channel->lanes[i];
+
+        if (lane) {
+            spin_lock(&lane->lock);
+            lane_stream_set_patience(lane, msg->patience_ms * CLOCK_NS_PER_MS);
+            spin_unlock(&lane->lock);
+        }
+    }
 }
 
 /* Some stream of 'channel' has something for us. */

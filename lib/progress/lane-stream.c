@@ -86,6 +86,20 @@ lane_stream_resume(struct lane *lane)
     }
 }
 
+/* Follows HOST_LOST on 'lane', which is held.  No budget starts before now,
+ * however long the peer has been stopped. */
+void
+lane_stream_set_patience(struct lane *lane, uint64_t patience_ns)
+{
+    struct lane_stream *s = &lane->stream;
+    uint64_t now_ns = clock_now_ns();
+
+    if (!s->patience_ns && s->moved_ns + patience_ns < now_ns) {
+        s->moved_ns = now_ns - patience_ns;
+    }
+    s->patience_ns = patience_ns;
+}
+
 /* Asks the transport of 'lane', which is held, whether it delivers. */
 static void
 look_for_silence(struct lane *lane, uint64_t now_ns)
@@ -94,6 +108,9 @@ look_for_silence(struct lane *lane, uint64_t now_ns)
     struct transport_lane *t = lane->transport;
     uint64_t silent_ns = t->ops->silent(t, now_ns);     /* See wants_looks. */
 
+    if (!t->stands_still || lane->held_up) {
+        s->moved_ns = now_ns;
+    }
     if (!lane_stream_is_over(lane)) {
         bool is_silent = silent_ns >= SILENT_NS;
 
@@ -119,6 +136,11 @@ find_stall(const struct lane *lane, uint64_t now_ns)
     } else if (lane_stream_is_over(lane)
                && s->broken_ns + REPLACE_NS < s->lost_ns + stall.grace_ns) {
         stall.grace_ns = s->broken_ns + REPLACE_NS - s->lost_ns;
+    }
+    if (s->patience_ns
+        && s->moved_ns + s->patience_ns < stall.since_ns + stall.grace_ns
+        && (!s->lost_ns || s->patience_ns <= stall.grace_ns)) {
+        stall = (struct stall) { s->moved_ns, s->patience_ns };
     }
     return stall;
 }

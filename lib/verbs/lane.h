@@ -128,6 +128,8 @@ struct lane_stream {
     uint64_t broken_ns;         /* When 'error' was set. */
     uint64_t lost_ns;           /* Since when nothing arrives at the other
                                  * end, as far as was seen; 0: it does. */
+    uint64_t patience_ns;       /* Of HOST_LOST. */
+    uint64_t moved_ns;          /* From when that patience counts. */
 
     uint64_t busy_ns;           /* When something was outstanding last; 0: it
                                  * is now. */

@@ -9,6 +9,7 @@
 #include "wire/direct.h"
 #include "wire/marks.h"
 #include "wire/port-msg-cm.h"
+#include "wire/port-msg-faults.h"
 #include "wire/port-msg-hca.h"
 #include "wire/port-msg-roce.h"
 #include "wire/port-msg-socket.h"
@@ -121,6 +122,8 @@ static const struct port_msg_rule rules[] = {
       NONE, { sizeof(struct port_msg_lane), 1, false } },
     { PORT_MSG_STREAM, "stream",
       NONE, { sizeof(struct port_msg_stream), 1, false } },
+    { PORT_MSG_HOST_LOST, "host-lost",
+      NONE, { sizeof(struct port_msg_host_lost), 0, false } },
     { PORT_MSG_RESOLVED, "resolved",
       NONE, { sizeof(struct port_msg_resolved), 0, false } },
     { PORT_MSG_PEER_GIDS, "peer-gids",

@@ -51,6 +51,7 @@
 #define PORT_MSG_MAGIC 0x50565244u      /* "PVRD" */
 #define PORT_MSG_VERSION 1              /* Every release speaks it. */
 #define PORT_MSG_VERSION_TRANSPORT 2    /* Adds port-msg-transport.h. */
+#define PORT_MSG_VERSION_FAULTS 3       /* Adds port-msg-faults.h. */
 
 #define PORT_MSG_MAX_FDS 4
 #define PORT_MSG_MAX_GIDS 32
@@ -89,6 +90,9 @@ enum port_msg_type {
 
     /* An adapter as a transport: port-msg-transport.h. */
     PORT_MSG_TRANSPORT = 46,
+
+    /* Faults: port-msg-faults.h. */
+    PORT_MSG_HOST_LOST = 52,
 
     /* Path roce: port-msg-roce.h. */
     PORT_MSG_ROCE_LINK = 64,

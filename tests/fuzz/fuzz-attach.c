@@ -208,6 +208,12 @@ handle_rate(void *aux, const struct port_msg_rate *msg, int fd)
 }
 
 static void
+handle_host_lost(void *aux, const struct port_msg_host_lost *msg)
+{
+    see(msg, sizeof *msg);
+}
+
+static void
 handle_word(void *aux)
 {
 }
@@ -227,6 +233,7 @@ static const struct attach_ops ops = {
     .vm_settings = handle_vm_settings, .vm_leave = handle_vm_leave,
     .roce_link = handle_roce_link, .rate = handle_rate,
     .vm_dhcp = handle_vm_dhcp, .transport = handle_transport,
+    .host_lost = handle_host_lost,
 };
 
 /* A callback that 'ops' lacks would crash only the rare run that reaches it,

@@ -372,7 +372,7 @@ guest_open(struct guest *g)
                .hdr.flags = PORT_HELLO_HCA | PORT_HELLO_MARKS
                             | PORT_HELLO_SOCKETS | PORT_HELLO_RATE,
                .magic = PORT_MSG_MAGIC, .version_min = PORT_MSG_VERSION,
-               .version_max = PORT_MSG_VERSION_TRANSPORT);
+               .version_max = PORT_MSG_VERSION_FAULTS);
     GUEST_SEND(g, lease, PORT_MSG_LEASE, 2, .kind = PORT_LEASE_QP,
                .first = FIRST_QPN, .count = N_QPS);
     GUEST_SEND(g, cm_listen, PORT_MSG_CM_LISTEN, 3, .own = { 1 },

@@ -135,7 +135,7 @@ make_plausible(struct guest *g, struct port_msg_hdr *msg,
         struct port_msg_hello *hello = (void *) msg;
         hello->magic = PORT_MSG_MAGIC;
         hello->version_min = PORT_MSG_VERSION;
-        hello->version_max = PORT_MSG_VERSION + i % 2;
+        hello->version_max = PORT_MSG_VERSION + i % 4;
         msg->flags = i % 2 ? PORT_HELLO_MARKS : 0;
         if (i >= 6) {
             msg->flags |= PORT_HELLO_VM | PORT_HELLO_LEAVE | PORT_HELLO_ROCE;

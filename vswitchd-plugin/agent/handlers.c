@@ -102,7 +102,7 @@ check_hello(const struct session *s, const struct port_msg_hello *msg,
     if (msg->magic != PORT_MSG_MAGIC) {
         return EPROTO;
     }
-    if (msg->version_min > PORT_MSG_VERSION_TRANSPORT
+    if (msg->version_min > PORT_MSG_VERSION_FAULTS
         || msg->version_max < PORT_MSG_VERSION) {
         return EPROTONOSUPPORT;
     }
@@ -157,12 +157,13 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
     s->greeted = true;
     s->hca = (hdr->flags & PORT_HELLO_HCA) != 0;
     s->knows_transport = msg->version_max >= PORT_MSG_VERSION_TRANSPORT;
+    s->knows_faults = msg->version_max >= PORT_MSG_VERSION_FAULTS;
     s->resumes = (hdr->flags & PORT_HELLO_RESUMES) != 0;
     uuid_generate(&uuid);
     memcpy(s->ticket_id, &uuid, sizeof s->ticket_id);
     struct port_msg_hello_reply reply = {
         .magic = PORT_MSG_MAGIC,
-        .version = MIN(msg->version_max, PORT_MSG_VERSION_TRANSPORT),
+        .version = MIN(msg->version_max, PORT_MSG_VERSION_FAULTS),
         .pins_slot = s->pins_slot,
         .session = s->id,
         .counters_rows = s->n_rows,
@@ -537,6 +538,7 @@ resume_channel(struct session *s, const struct port_msg_resume *msg,
         reply.ticket = msg->ticket;
         session_send(s, &reply, sizeof reply, NULL, 0);
         channel_send_peer_gids(c);
+        far_channel_tell_of_host(c);
         far_hca_send_again(c);
         if (c->path == PORT_PATH_HCA) {
             far_move_recheck(c);        /* The uplink may be gone, and 'c'. */

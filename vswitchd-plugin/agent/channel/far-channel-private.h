@@ -23,6 +23,7 @@ struct channel_far {
     long long int since;        /* time_msec() when it was asked for. */
     long long int gone_at;      /* When its port's absence will count; 0: it
                                  * is there. */
+    uint32_t patience_ms;       /* Of the last HOST_LOST. */
 
     /* By what the far end may send, as our endpoint was told last. */
     uint8_t gids[PORT_MSG_MAX_GIDS][16];

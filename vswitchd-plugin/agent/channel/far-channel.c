@@ -13,10 +13,12 @@
 #include "agent/channel/far-hca.h"
 #include "agent/channel/far-held.h"
 #include "agent/channel/uplink-proof.h"
+#include "agent/cluster/dead-hosts.h"
 #include "agent/cluster/grace-period.h"
 #include "agent/cluster/remote-ports.h"
 #include "agent/config/host-config.h"
 #include "agent/config/identity.h"
+#include "agent/peer/data-paths.h"
 #include "agent/peer/far-json.h"
 #include "agent/peer/peers.h"
 #include "agent/port/registry.h"
@@ -26,6 +28,7 @@
 #include "timeval.h"
 #include "util.h"
 #include "uuid.h"
+#include "wire/port-msg-faults.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_far_channel_msg);
 
@@ -38,6 +41,9 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 /* A channel that was asked for and not opened for so long is given up: the
  * endpoints ask again. */
 #define OPEN_MS 10000
+
+/* Programs may run on although the cluster takes their host for dead. */
+#define DEAD_PATIENCE_MS 1000
 
 static char *own_host;
 
@@ -308,6 +314,43 @@ far_channel_tell_gids(void)
             tell_gids(c);
         }
     }
+}
+
+/* Tells the endpoint of any 'c' whether the peer's host is lost, unless the
+ * endpoint knows. */
+void
+far_channel_tell_of_host(struct channel *c)
+{
+    if (!c->far || c->path != PORT_PATH_TCP || !far_channel_is_open(c)
+        || !far_own_session(c)->knows_faults) {
+        return;
+    }
+
+    const char *host = c->far->host;
+    bool is_lost = peers_is_lost(host);
+    bool is_dead = dead_hosts_contains(host) && !peers_is_up(host);
+    struct port_msg_host_lost msg = {
+        .channel = c->id,
+        .patience_ms = is_lost && is_dead ? DEAD_PATIENCE_MS
+                       : is_lost || is_dead ? PORT_PATIENCE_MS : 0,
+    };
+
+    if (c->far->patience_ms != msg.patience_ms) {
+        c->far->patience_ms = msg.patience_ms;
+        port_msg_init(&msg.hdr, PORT_MSG_HOST_LOST, sizeof msg, 0);
+        session_send(far_own_session(c), &msg, sizeof msg, NULL, 0);
+    }
+}
+
+/* Returns true if 'c', which may be NULL, does not open because it needs a
+ * tunnel that stays blocked. */
+bool
+far_channel_lacks_tunnel(const struct channel *c)
+{
+    int error = c ? data_paths_get_lasting_error(c->far->host) : 0;
+
+    return error && error != EMSGSIZE && !far_channel_is_open(c)
+           && c->far->streams[0].machine.n_pauses;
 }
 
 /* Our endpoint has 'c' now. */

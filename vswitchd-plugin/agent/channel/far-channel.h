@@ -50,6 +50,8 @@ char *far_channel_get(struct session *, const uint8_t gid[16],
                       struct channel **);
 struct session *far_find_session(const uint8_t id[TICKET_ID_SIZE]);
 void far_channel_tell_gids(void);
+void far_channel_tell_of_host(struct channel *);
+bool far_channel_lacks_tunnel(const struct channel *);
 bool far_channel_drives(const char *host);
 void far_channel_set_own_host(const char *name);
 bool far_channel_awaits(struct channel *);

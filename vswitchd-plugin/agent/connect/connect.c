@@ -273,17 +273,27 @@ match_target(struct wish *w, const struct path_decision *d, bool asked)
     }
 }
 
-/* The peer of 'w', a VM's, is on the dead 'host'.  The QP's requests spend
- * their retries instead of waiting for that host. */
-static void
-answer_dead_host(struct wish *w, const char *host, bool asked)
+/* If the peer of 'w' is on a 'host' that is dead or lost, lets the QP's
+ * requests spend their retries, and returns true. */
+static bool
+answer_absent_host(struct wish *w, const char *host, bool asked)
 {
-    char *reason = xasprintf("host %s is dead", host);
+    bool is_dead = dead_hosts_contains(host);
 
-    wish_note_peer_gone(w);
-    wish_answer(w, PORT_ANSWER_NO_TARGET, asked, "the peer's host is dead",
-                reason);
+    if (!is_dead && !peers_is_lost(host)) {
+        return false;
+    }
+    if (is_dead) {
+        wish_note_peer_gone(w);
+    }
+
+    char *reason = xasprintf("host %s %s", host,
+                             is_dead ? "is dead" : "does not answer");
+    wish_answer(w, PORT_ANSWER_NO_TARGET, asked,
+                is_dead ? "the peer's host is dead"
+                        : "the peer's host does not answer", reason);
     free(reason);
+    return true;
 }
 
 /* Looks for a path for 'w', which is not bound.  'asked': its endpoint just
@@ -321,11 +331,10 @@ connect_evaluate(struct wish *w, bool asked)
     w->error = w->no_hca && d.error ? w->hca_error : d.error;
     if (d.path == PORT_PATH_ROCE || (d.path == PORT_PATH_HCA && !far)) {
         native_evaluate(w, &d, asked);
-    } else if (far && w->session->vm && !w->claimed
-               && d.answer != PORT_ANSWER_REFUSED
-               && dead_hosts_contains(d.dst->host->name)) {
+    } else if (far && !w->claimed && d.answer != PORT_ANSWER_REFUSED
+               && (d.answer != PORT_ANSWER_NO_TARGET || w->travels)
+               && answer_absent_host(w, d.dst->host->name, asked)) {
         peers_want(d.dst->host->name);  /* It may be back. */
-        answer_dead_host(w, d.dst->host->name, asked);
     } else if (far && d.path != PORT_PATH_NONE) {
         far_wish_evaluate(w, &d, asked);
     } else if (d.path != PORT_PATH_NONE) {
@@ -337,6 +346,8 @@ connect_evaluate(struct wish *w, bool asked)
     } else {
         if (d.answer == PORT_ANSWER_NO_TARGET && !w->travels) {
             wish_note_denial(w, d.reason);
+        } else if (far && d.answer == PORT_ANSWER_WAITING) {
+            peers_want(d.dst->host->name);      /* Its silence is timed. */
         }
         wish_answer(w, d.answer, asked, d.guest_reason, d.reason);
     }
@@ -441,6 +452,7 @@ recheck_channels(void)
         struct path_decision d;
 
         if (c->far) {
+            far_channel_tell_of_host(c);
             far_transport_recheck(c);
         }
         if (c->path == PORT_PATH_HCA && far_move_recheck(c)) {

@@ -352,6 +352,23 @@ awaits_uplinks(struct wish *w, const struct far_wish *fw, struct channel *c,
     return d->pinned || (!w->travels && far_transport_holds_pairs(c));
 }
 
+/* Lets the QP that has asked spend a retry, if no stream can be made. */
+static void
+check_tunnel(struct wish *w, const struct far_wish *fw, bool asked)
+{
+    static const char reason[] = "no stream reaches the peer's host "
+                                 "(pvrdma-ctl doctor)";
+
+    if (!far_channel_lacks_tunnel(far_channel_find(
+            w->session, fw->end.host, fw->end.session, PORT_PATH_TCP))) {
+        return;
+    }
+    wish_answer(w, PORT_ANSWER_NO_TARGET, asked, reason, reason);
+    if (!asked) {
+        send_answer(fw, PORT_ANSWER_NO_TARGET, reason, reason);
+    }
+}
+
 /* 'w', pending, and 'fw' name each other. */
 static void
 match(struct wish *w, const struct far_wish *fw, bool asked)
@@ -387,6 +404,8 @@ match(struct wish *w, const struct far_wish *fw, bool asked)
                     channel_problem_for_guest(problem), problem);
         wish_set_no_room(w, true);
         free(problem);
+    } else if (!c) {
+        check_tunnel(w, fw, asked);
     }
 }
 

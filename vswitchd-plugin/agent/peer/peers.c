@@ -13,6 +13,7 @@
 #include "agent/config/host-config.h"
 #include "agent/peer/peer-link.h"
 #include "agent/peer/peer-listener.h"
+#include "agent/peer/peer-silence.h"
 #include "agent/util/history.h"
 #include "hash.h"
 #include "jsonrpc.h"
@@ -53,6 +54,8 @@ struct peer {
     long long int wanted_until;
     long long int dial_after;   /* It broke the protocol, or is another. */
     char *why;                  /* Why it is not up, or NULL. */
+    struct peer_silence silence;
+    unsigned int n_heard;       /* Bytes that 'link' had received last. */
 };
 
 static const struct peers_ops *ops;
@@ -117,6 +120,7 @@ peer_destroy(struct peer *peer)
     peer_link_destroy(peer->link);
     hmap_remove(&peers, &peer->node);   /* Who wants it now gets another. */
     peer_down(peer, "closed");
+    peer_silence_reset(&peer->silence);
     free(peer->target);
     free(peer->address);
     free(peer->why);
@@ -231,6 +235,15 @@ peers_is_up(const char *name)
 {
     const struct peer *peer = peer_lookup(name);
     return peer && peer->up;
+}
+
+/* See peer-silence.h. */
+bool
+peers_is_lost(const char *name)
+{
+    const struct peer *peer = peer_lookup(name);
+
+    return peer && peer->silence.is_lost;
 }
 
 /* Has the connection to 'name' come up within the last 'ms'? */
@@ -360,6 +373,7 @@ greeted_up(void)
             peer->greeted = false;
             peer->up = true;
             peer->up_at = time_msec();
+            peer_silence_hear(&peer->silence);
             peer_set_why(peer, NULL);
             VLOG_INFO("host %s: control connection is up%s", peer->name,
                       secure ? "" : ", unauthenticated");
@@ -456,6 +470,34 @@ peer_run(struct peer *peer)
     }
 }
 
+/* A host that this agent cannot dial has had no chance to answer. */
+static void
+peer_time_silence(struct peer *peer)
+{
+    const struct remote_host *host = remote_host_lookup(peer->name);
+    bool was_lost = peer->silence.is_lost;
+
+    if (peer->up) {
+        /* These bytes include the answers to the connection's own probes. */
+        if (jsonrpc_session_is_connected(peer->link->session)
+            && jsonrpc_get_received_bytes(peer->link->rpc) != peer->n_heard) {
+            peer->n_heard = jsonrpc_get_received_bytes(peer->link->rpc);
+            peer_silence_hear(&peer->silence);
+        }
+    } else if (host && host->encap_ip[0] && host_claim_holds(own_name)) {
+        peer_silence_run(&peer->silence, host);
+    } else {
+        peer_silence_reset(&peer->silence);
+    }
+    if (peer->silence.is_lost && !was_lost) {
+        VLOG_INFO_RL(&rl, "host %s: does not answer, so requests to it fail",
+                     peer->name);
+        history_add("host %s does not answer, so requests to it fail",
+                    peer->name);
+    }
+    reasons_changed |= peer->silence.is_lost != was_lost;
+}
+
 /* Returns false if 'link', a stranger's, has to go. */
 static bool
 stranger_run(struct peer_link *link)
@@ -525,6 +567,7 @@ peers_run(void)
         if (peer->link) {
             peer_run(peer);
         }
+        peer_time_silence(peer);
     }
     greeted_up();
     return reasons_changed;
@@ -541,6 +584,7 @@ peers_wait(void)
     }
     HMAP_FOR_EACH (peer, node, &peers) {
         poll_timer_wait_until(peer->moved ? 0 : peer->wanted_until);
+        peer_silence_wait(&peer->silence);
         if (peer->link) {
             jsonrpc_session_wait(peer->link->session);
             jsonrpc_session_recv_wait(peer->link->session);

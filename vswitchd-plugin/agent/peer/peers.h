@@ -68,6 +68,7 @@ void peers_destroy(void);
 void peers_want(const char *host);
 bool peers_send(const char *host, const char *method, struct json *params);
 bool peers_is_up(const char *host);
+bool peers_is_lost(const char *host);
 bool peers_came_up(const char *host, long long int ms);
 bool peers_probe(const char *host, bool dial, bool *silentp);
 void peers_refresh_reachability(void);

@@ -66,6 +66,7 @@ struct session {
     bool greeted;               /* HELLO done. */
     bool hca;                   /* Can it open RDMA devices? */
     bool knows_transport;       /* It speaks PORT_MSG_VERSION_TRANSPORT. */
+    bool knows_faults;          /* It speaks PORT_MSG_VERSION_FAULTS. */
     uint64_t ram_size;          /* Bytes of its VM by its own word, or 0. */
     bool resumes;               /* It has tickets of an earlier agent. */
     bool marks;                 /* It knows execution marks. */
