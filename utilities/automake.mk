@@ -200,7 +200,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/run/front-end.h \
 	vswitchd-plugin/agent/cluster/claims.c \
 	vswitchd-plugin/agent/cluster/claims.h
-utilities_pvrdma_ctl_LDFLAGS = $(AM_LDFLAGS) $(WRAP_SINKS)
+utilities_pvrdma_ctl_LDFLAGS = $(AM_LDFLAGS) $(WRAP_SINKS) $(WRAP_CONNECT)
 utilities_pvrdma_ctl_LDADD = libpvrdma-idl.la libpvrdma-settings.la \
 	libpvrdma-vfio-user.la \
 	$(OVS_LIBOPENVSWITCH) $(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA)

@@ -13,6 +13,9 @@ WRAP_SINKS = -Wl,--wrap=vlog,--wrap=vlog_rate_limit,--wrap=ovs_error \
 	-Wl,--wrap=ovs_fatal,--wrap=json_to_string \
 	-Wl,--wrap=unixctl_command_reply_error
 
+# Sends connect() through common/source-address.c.
+WRAP_CONNECT = -Wl,--wrap=connect
+
 # The parsers of settings, for the agent, the switch and pvrdma-ctl.
 noinst_LTLIBRARIES += libpvrdma-settings.la
 libpvrdma_settings_la_CPPFLAGS = $(AGENT_CPPFLAGS)
@@ -46,6 +49,8 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/roce-options.h \
 	vswitchd-plugin/common/setting.c \
 	vswitchd-plugin/common/setting.h \
+	vswitchd-plugin/common/source-address.c \
+	vswitchd-plugin/common/source-address.h \
 	vswitchd-plugin/common/sinks.c \
 	vswitchd-plugin/common/sinks.h \
 	vswitchd-plugin/common/state-file.c \
@@ -229,6 +234,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/peer/peers.h \
 	vswitchd-plugin/agent/peer/relay.c \
 	vswitchd-plugin/agent/peer/relay.h \
+	vswitchd-plugin/agent/peer/sources.c \
+	vswitchd-plugin/agent/peer/sources.h \
 	vswitchd-plugin/agent/peer/tunnel-socket.c \
 	vswitchd-plugin/agent/peer/tunnel-socket.h \
 	vswitchd-plugin/agent/peer/tunnel.c \
@@ -351,7 +358,8 @@ vswitchd_plugin_ovs_pvrdmad_SOURCES = \
 	vswitchd-plugin/agent/privileges.h \
 	vswitchd-plugin/agent/tap-maker.c \
 	vswitchd-plugin/agent/tap-maker.h
-vswitchd_plugin_ovs_pvrdmad_LDFLAGS = $(AM_LDFLAGS) $(WRAP_SINKS)
+vswitchd_plugin_ovs_pvrdmad_LDFLAGS = $(AM_LDFLAGS) $(WRAP_SINKS) \
+	$(WRAP_CONNECT)
 vswitchd_plugin_ovs_pvrdmad_LDADD = libpvrdma-agent.la -lcap-ng -lseccomp \
 	$(OVS_LIBOPENVSWITCH) $(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA)
 

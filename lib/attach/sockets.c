@@ -41,9 +41,9 @@ fail(int fd)
     return -error;
 }
 
-/* 'call' is SYS_bind or SYS_connect. */
+/* 'call' is SYS_bind or SYS_connect.  'fd' may be a negative errno already. */
 static int
-open_at(long int call, const struct in6_addr *ip, uint16_t port)
+call_at(int fd, long int call, const struct in6_addr *ip, uint16_t port)
 {
     const struct sockaddr_in in = {
         .sin_family = AF_INET, .sin_port = htons(port),
@@ -53,19 +53,38 @@ open_at(long int call, const struct in6_addr *ip, uint16_t port)
         .sin6_family = AF_INET6, .sin6_port = htons(port), .sin6_addr = *ip,
     };
     const int one = 1;
-    int fd = open_socket(ip);
 
     if (fd < 0) {
         return fd;
     }
-
-    /* The streams of a port's earlier listener may still exist. */
-    syscall(SYS_setsockopt, fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
+    if (port) {
+        /* The streams of a port's earlier listener may still exist. */
+        syscall(SYS_setsockopt, fd, SOL_SOCKET, SO_REUSEADDR, &one,
+                sizeof one);
+    } else {
+        /* Otherwise connections to different peers could share no port. */
+        syscall(SYS_setsockopt, fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &one,
+                sizeof one);
+    }
 
     long int result = IN6_IS_ADDR_V4MAPPED(ip)
                       ? syscall(call, fd, &in, sizeof in)
                       : syscall(call, fd, &in6, sizeof in6);
     return result && errno != EINPROGRESS ? fail(fd) : fd;
+}
+
+static int
+connect_to(const struct port_msg_socket *msg)
+{
+    const struct in6_addr *ip = &msg->addresses[0];
+    int fd = -EADDRNOTAVAIL;
+
+    if (msg->n_addresses > 1) {
+        fd = call_at(open_socket(ip), SYS_bind, &msg->addresses[1], 0);
+        fd = call_at(fd, SYS_connect, ip, msg->first_port);
+    }
+    return fd >= 0
+           ? fd : call_at(open_socket(ip), SYS_connect, ip, msg->first_port);
 }
 
 static int
@@ -75,7 +94,7 @@ listen_at(const struct in6_addr *ip, uint16_t first_port, uint16_t last_port)
 
     for (int port = first_port; port <= last_port && fd == -EADDRINUSE;
          port++) {
-        fd = open_at(SYS_bind, ip, port);
+        fd = call_at(open_socket(ip), SYS_bind, ip, port);
         if (fd >= 0 && syscall(SYS_listen, fd, SOMAXCONN)) {
             fd = fail(fd);
         }
@@ -112,7 +131,7 @@ sockets_make(const struct port_msg_socket *msg, int listener)
         return fd;
 
     case PORT_SOCKET_CONNECT:
-        return open_at(SYS_connect, &msg->addresses[0], msg->first_port);
+        return connect_to(msg);
 
     default:
         return -EOPNOTSUPP;

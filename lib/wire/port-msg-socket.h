@@ -36,7 +36,8 @@ enum port_socket_op {
     PORT_SOCKET_LISTEN = 1,     /* At the first address that the endpoint has,
                                  * on a free port of the range. */
     PORT_SOCKET_ACCEPT = 2,     /* From the listener in fds[0]. */
-    PORT_SOCKET_CONNECT = 3,    /* To the first address and port. */
+    PORT_SOCKET_CONNECT = 3,    /* To the first address and port; from the
+                                 * second one, if the endpoint has it. */
 };
 
 struct port_msg_socket {

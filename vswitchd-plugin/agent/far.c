@@ -27,6 +27,7 @@
 #include "agent/peer/peer-listener.h"
 #include "agent/peer/peers.h"
 #include "agent/peer/relay.h"
+#include "agent/peer/sources.h"
 #include "agent/peer/tunnel.h"
 #include "agent/port/registry.h"
 #include "agent/stream/direct-stream.h"
@@ -234,6 +235,7 @@ static void
 reconnect(void)
 {
     retry_at = 0;
+    sources_clear();
     cluster_reconnect();
     peers_disconnect();
     want_hosts_of_channels();
@@ -254,6 +256,7 @@ far_run(void)
         tunnel_configure(config);
         peers_configure(config);
     }
+    sources_run();
     if (peers_run()) {
         registry_refresh();
     }
@@ -274,6 +277,7 @@ void
 far_wait(void)
 {
     own_address_wait();
+    sources_wait();
     peers_wait();
     dead_hosts_wait();
     reported_hosts_wait();
@@ -308,6 +312,7 @@ far_destroy(void)
     peers_destroy();
     dead_hosts_clear();
     own_address_destroy();
+    sources_clear();
     tunnel_destroy();
     data_paths_clear();
     far_binding_clear();

@@ -15,6 +15,7 @@
 
 #include "common/expiry.h"
 #include "common/ovs-compat.h"
+#include "common/source-address.h"
 #include "common/value.h"
 #include "ctl/base/probe.h"
 #include "ctl/db/pvctl.h"
@@ -123,6 +124,36 @@ report_peer(struct doctor *doctor, const struct json *host,
     }
 }
 
+/* Probes the 'n' 'peers' as the agent reaches them: from this host's encap-ip,
+ * and from the route's address if only that connects. */
+static void
+probe_peers(const struct doctor *doctor, const struct json *peers[], size_t n,
+            struct probe probes[])
+{
+    struct in6_addr own = in6addr_any;
+
+    free(value_parse_ip(doctor->encap_ip ? doctor->encap_ip : "", &own));
+    source_address_set(&own);
+    for (size_t i = 0; i < n; i++) {
+        start_peer_probes(&probes[2 * i], peers[i], doctor->timeout_ms);
+    }
+    source_address_set(NULL);
+    probe_run(probes, 2 * n, doctor->timeout_ms);
+
+    for (size_t i = 0; i < n && !IN6_IS_ADDR_UNSPECIFIED(&own); i++) {
+        int error = probes[2 * i].error;
+
+        if ((error == ETIMEDOUT || error == ENETUNREACH)
+            && probes[2 * i + 1].error && !source_address_is_default(
+                &own, probe_get_string(peers[i], "encap_ip"))) {
+            probe_uninit(&probes[2 * i]);
+            probe_uninit(&probes[2 * i + 1]);
+            start_peer_probes(&probes[2 * i], peers[i], doctor->timeout_ms);
+        }
+    }
+    probe_run(probes, 2 * n, doctor->timeout_ms);
+}
+
 /* Checks each other host in the array 'hosts'. */
 static void
 check_peers(struct doctor *doctor, const struct json *hosts)
@@ -136,11 +167,10 @@ check_peers(struct doctor *doctor, const struct json *hosts)
 
         if (!nullable_string_is_equal(probe_get_string(host, "name"),
                                       doctor->host)) {
-            start_peer_probes(&probes[2 * n], host, doctor->timeout_ms);
             peers[n++] = host;
         }
     }
-    probe_run(probes, 2 * n, doctor->timeout_ms);
+    probe_peers(doctor, peers, n, probes);
     if (n && doctor->encap_ip && !doctor->encap_ip[0]) {
         doctor_report(doctor, DOCTOR_FAIL, "peer", "ovs-vsctl set "
                       "Open_vSwitch . external_ids:pvrdma-encap-ip=ADDRESS",

@@ -11,6 +11,7 @@
 #include "agent/channel/far-channel-private.h"
 #include "agent/cluster/remote-hosts.h"
 #include "agent/peer/data-paths.h"
+#include "agent/peer/sources.h"
 #include "agent/stream/direct-stream.h"
 #include "common/appctl.h"
 #include "common/value.h"
@@ -161,16 +162,22 @@ far_direct_put_opened(const struct far_direct *d,
     }
 }
 
+/* Returns true if the address in 'offer' is the peer's, and chooses the source
+ * for it.  The routes choose the source for the address of a port. */
 static bool
-is_peers_address(const struct channel *c, const struct in6_addr *ip)
+take_address(const struct channel *c, struct direct_offer *offer)
 {
+    const struct in6_addr *ip = &offer->ip;
     const struct remote_host *host = remote_host_lookup(c->far->host);
     struct in6_addr encap_ip = in6addr_any;
     char *error = value_parse_ip(host ? host->encap_ip : "", &encap_ip);
     bool found = !error && IN6_ARE_ADDR_EQUAL(ip, &encap_ip);
+    const struct in6_addr *from = host && found ? sources_get(host->encap_ip)
+                                                : NULL;
     struct path_decision d;
 
     free(error);
+    offer->from = from ? *from : in6addr_any;
     far_channel_decide(c, &d);
     for (size_t i = 0; d.path != PORT_PATH_NONE && i < d.dst->n_gids; i++) {
         found |= !memcmp(d.dst->gids[i], ip, sizeof *ip);
@@ -198,7 +205,7 @@ far_direct_get_opened(struct channel *c, unsigned int lane,
         || !far_get_bytes(params, "greeting", offer->ticket,
                           sizeof offer->ticket)
         || !far_get_bytes(params, "proof", offer->proof, sizeof offer->proof)
-        || port < IPPORT_RESERVED || !is_peers_address(c, &offer->ip)) {
+        || port < IPPORT_RESERVED || !take_address(c, offer)) {
         d->failure = RELAY_NO_ADDRESS;
     }
     offer->port = port;

@@ -10,8 +10,10 @@
 
 #include "agent/cluster/remote-hosts.h"
 #include "agent/peer/peers.h"
+#include "agent/peer/sources.h"
 #include "agent/util/history.h"
 #include "common/data-probe.h"
+#include "common/source-address.h"
 #include "openvswitch/json.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/shash.h"
@@ -95,7 +97,9 @@ run_suspect(struct suspect *s, const struct remote_host *host)
             return false;
         }
         s->due = false;
+        source_address_set(sources_get(host->encap_ip));
         data_probe_start(&s->probe, host->encap_ip, host->data_port, PROBE_MS);
+        source_address_set(NULL);
     }
     if (!data_probe_run(&s->probe)) {
         take_result(s, host);

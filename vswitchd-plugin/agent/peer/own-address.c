@@ -27,6 +27,7 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_own_address);
 
 static int netlink_fd = -1;     /* Notifies of all changes of addresses. */
 static char *address;           /* external_ids:pvrdma-encap-ip, or NULL. */
+static struct in6_addr parsed;  /* The same. */
 static char *problem;           /* Not NULL if the host lacks 'address'. */
 static bool changed;            /* Since own_address_run() returned true. */
 
@@ -124,6 +125,7 @@ own_address_configure(const struct host_config *hc)
         sset_add_and_free(&formers, address);
         changed = true;
     }
+    parsed = hc->encap_ip;
     address = nullable_xstrdup(hc->encap_ip_string);
     free(problem);
     problem = NULL;
@@ -179,6 +181,13 @@ own_address_destroy(void)
     free(address);
     free(problem);
     address = problem = NULL;
+}
+
+/* Returns the configured address if the host has it, otherwise NULL. */
+const struct in6_addr *
+own_address_get(void)
+{
+    return address && !problem ? &parsed : NULL;
 }
 
 /* Returns a sentence about an address that the host lacks, or NULL. */

@@ -29,12 +29,14 @@
 #include <stdbool.h>
 
 struct host_config;
+struct in6_addr;
 
 void own_address_configure(const struct host_config *);
 bool own_address_run(void);
 void own_address_wait(void);
 void own_address_destroy(void);
 
+const struct in6_addr *own_address_get(void);
 const char *own_address_get_problem(void);
 
 #endif /* agent/peer/own-address.h */

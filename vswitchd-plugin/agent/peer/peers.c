@@ -14,7 +14,9 @@
 #include "agent/peer/peer-link.h"
 #include "agent/peer/peer-listener.h"
 #include "agent/peer/peer-silence.h"
+#include "agent/peer/sources.h"
 #include "agent/util/history.h"
+#include "common/source-address.h"
 #include "hash.h"
 #include "jsonrpc.h"
 #include "openvswitch/hmap.h"
@@ -374,6 +376,9 @@ greeted_up(void)
             peer->up = true;
             peer->up_at = time_msec();
             peer_silence_hear(&peer->silence);
+            if (!peer->link->dialed) {
+                sources_check(remote_host_lookup(peer->name));
+            }
             peer_set_why(peer, NULL);
             VLOG_INFO("host %s: control connection is up%s", peer->name,
                       secure ? "" : ", unauthenticated");
@@ -437,7 +442,9 @@ peer_run(struct peer *peer)
 {
     struct peer_link *link = peer->link;
 
+    source_address_set(peer->address ? sources_get(peer->address) : NULL);
     jsonrpc_session_run(link->session);
+    source_address_set(NULL);
     if (peer->up && (!jsonrpc_session_is_connected(link->session)
                      || jsonrpc_session_get_seqno(link->session)
                         != link->seqno)) {
@@ -485,7 +492,12 @@ peer_time_silence(struct peer *peer)
             peer_silence_hear(&peer->silence);
         }
     } else if (host && host->encap_ip[0] && host_claim_holds(own_name)) {
+        if (peer->why) {
+            sources_check(host);
+        }
+        source_address_set(sources_get(host->encap_ip));
         peer_silence_run(&peer->silence, host);
+        source_address_set(NULL);
     } else {
         peer_silence_reset(&peer->silence);
     }

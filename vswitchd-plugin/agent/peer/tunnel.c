@@ -18,9 +18,11 @@
 
 #include "agent/config/host-config.h"
 #include "agent/peer/crowd.h"
+#include "agent/peer/sources.h"
 #include "agent/peer/tunnel-socket.h"
 #include "agent/util/events.h"
 #include "byte-order.h"
+#include "common/source-address.h"
 #include "coverage.h"
 #include "openvswitch/list.h"
 #include "openvswitch/poll-loop.h"
@@ -63,6 +65,7 @@ struct conn {
 
     /* Dialed only. */
     struct sockaddr_storage target;
+    struct in6_addr from;       /* Unspecified: the route chooses. */
     bool hello_sent;
     struct tunnel_purpose purpose;
     tunnel_func *done;
@@ -308,7 +311,9 @@ dial_next(const struct in6_addr *peer)
     if (!next || n >= CROWD_MAX_PER_SOURCE - 2) {
         return;
     }
+    source_address_set(&next->from);
     int fd = tunnel_socket_dial(&next->target);
+    source_address_set(NULL);
     if (fd < 0 || events_add(&next->source, fd, EPOLLOUT, dialed_ready)) {
         if (fd >= 0) {
             close(fd);
@@ -371,7 +376,9 @@ tunnel_dial(const char *ip, uint16_t port,
 {
     struct conn *conn = xzalloc(sizeof *conn);
     char *target = xasprintf(strchr(ip, ':') ? "[%s]:%u" : "%s:%u", ip, port);
+    const struct in6_addr *from = sources_get(ip);
 
+    conn->from = from ? *from : in6addr_any;
     conn->source.fd = -1;
     conn->purpose = *purpose;
     conn->done = done;

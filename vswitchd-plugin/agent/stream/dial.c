@@ -133,7 +133,8 @@ direct_dial(struct session *s, const struct tunnel_purpose *purpose,
 {
     const struct port_msg_socket request = {
         .op = PORT_SOCKET_CONNECT, .first_port = offer->port,
-        .n_addresses = 1, .addresses = { offer->ip },
+        .n_addresses = IN6_IS_ADDR_UNSPECIFIED(&offer->from) ? 1 : 2,
+        .addresses = { offer->ip, offer->from },
     };
     struct dial *d = xmalloc(sizeof *d);
 

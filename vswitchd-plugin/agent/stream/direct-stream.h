@@ -47,6 +47,7 @@ struct direct_offer {
     uint8_t ticket[GUEST_SOCKET_SECRET_SIZE];
     uint8_t proof[GUEST_SOCKET_SECRET_SIZE];
     bool has_probes;            /* Both agents know them. */
+    struct in6_addr from;       /* The dialer's own; may be unspecified. */
 };
 
 /* These get either a cause, or an offer or a socket.  The socket becomes the

@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef COMMON_SOURCE_ADDRESS_H
+#define COMMON_SOURCE_ADDRESS_H 1
+
+/* The source address of outgoing connections.
+ * ===========================================
+ *
+ * Open vSwitch's streams cannot be given a source, and its sessions reconnect
+ * by themselves.  So the programs are linked with --wrap=connect, and the
+ * wrapper binds each socket that connects while a source is set:
+ *
+ *     source_address_set(&ip);
+ *     jsonrpc_session_run(session);
+ *     source_address_set(NULL);
+ *
+ * A source that the host lacks, or that is of another family, is ignored.
+ *
+ * Place: agent/peer/, and the probes of "pvrdma-ctl doctor".
+ *
+ * Thread-safety: each thread has its own source. */
+
+#include <netinet/in.h>
+#include <stdbool.h>
+
+void source_address_set(const struct in6_addr *);
+bool source_address_is_default(const struct in6_addr *, const char *peer_ip);
+
+#endif /* common/source-address.h */
