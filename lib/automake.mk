@@ -47,6 +47,7 @@ libpvrdma_base_la_SOURCES = \
 	lib/wire/checksum.h \
 	lib/wire/counters.h \
 	lib/wire/direct.h \
+	lib/wire/failures.h \
 	lib/wire/doorbells.c \
 	lib/wire/doorbells.h \
 	lib/wire/grh.c \
@@ -254,6 +255,8 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/engine.h \
 	lib/verbs/explain.c \
 	lib/verbs/explain.h \
+	lib/verbs/failure.c \
+	lib/verbs/failure.h \
 	lib/verbs/intake.c \
 	lib/verbs/intake.h \
 	lib/verbs/lane.c \

@@ -92,6 +92,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/channel/far-hca.h \
 	vswitchd-plugin/agent/channel/far-held.c \
 	vswitchd-plugin/agent/channel/far-held.h \
+	vswitchd-plugin/agent/channel/far-statistics.c \
+	vswitchd-plugin/agent/channel/far-statistics.h \
 	vswitchd-plugin/agent/channel/far-stream.c \
 	vswitchd-plugin/agent/channel/far-stream.h \
 	vswitchd-plugin/agent/channel/far-transport.c \
@@ -284,6 +286,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/report/metrics.h \
 	vswitchd-plugin/agent/report/ports-in-use.c \
 	vswitchd-plugin/agent/report/ports-in-use.h \
+	vswitchd-plugin/agent/report/qp-failures.c \
+	vswitchd-plugin/agent/report/qp-failures.h \
 	vswitchd-plugin/agent/report/report-private.h \
 	vswitchd-plugin/agent/report/report-status.c \
 	vswitchd-plugin/agent/report/report-text.c \
@@ -308,6 +312,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/stream/relay-cause.h \
 	vswitchd-plugin/agent/stream/stream-machine.c \
 	vswitchd-plugin/agent/stream/stream-machine.h \
+	vswitchd-plugin/agent/stream/tcp-stats.c \
+	vswitchd-plugin/agent/stream/tcp-stats.h \
 	vswitchd-plugin/agent/ud/companion.c \
 	vswitchd-plugin/agent/ud/companion.h \
 	vswitchd-plugin/agent/ud/far-mcast.c \

@@ -461,8 +461,11 @@ handle_reply(struct attach *attach, const struct port_msg_hdr *hdr,
             return EPROTO;
         }
         attach->state = ATTACH_ATTRS;
-        attach->transport_agreed = ((const struct port_msg_hello_reply *) hdr)
-                                   ->version >= PORT_MSG_VERSION_TRANSPORT;
+
+        const struct port_msg_hello_reply *hello = (const void *) hdr;
+        attach->transport_agreed = hello->version
+                                   >= PORT_MSG_VERSION_TRANSPORT;
+        attach->faults_agreed = hello->version >= PORT_MSG_VERSION_FAULTS;
         attach->marks_agreed = hdr->flags & PORT_HELLO_MARKS;
         attach->roce_agreed = attach->can_roce && hdr->flags & PORT_HELLO_ROCE;
         attach->roce_extended = hdr->flags & PORT_HELLO_ROCE_EXT;

@@ -132,6 +132,7 @@ struct attach {
     bool was_up;                /* Said in HELLO, too: it has been UP. */
     bool marks_agreed;          /* This agent knows execution marks. */
     bool transport_agreed;      /* It speaks PORT_MSG_VERSION_TRANSPORT. */
+    bool faults_agreed;         /* It speaks PORT_MSG_VERSION_FAULTS. */
     bool lookup_agreed;         /* This agent knows CM_LOOKUP. */
     int refused;                /* Errno value with which the agent answered
                                  * the last HELLO; 0: it did not refuse;

@@ -36,6 +36,7 @@
 #include "progress/progress.h"
 #include "ud/ud.h"
 #include "verbs/cq.h"
+#include "verbs/failure.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
 
@@ -146,6 +147,7 @@ fail_qps_of_failed_cqs(struct device *device)
             && atomic_load(&qp->state) != QPS_RESET
             && atomic_load(&qp->state) != QPS_ERR) {
             device_event(device, EVENT_QP_FATAL, qp);
+            failure_record(qp, WC_FATAL_ERR, FAILURE_CQ_OVERFLOW);
             qp_set_error(qp, NULL);
         }
         qp_unlock(qp);
@@ -247,6 +249,7 @@ background_main(void *device_)
         ud_run_device(device);
         ENGINES_CALL(device, device.run, device);
         fail_qps_of_failed_cqs(device);
+        failure_tell_agent(device);
         control_collect(device, &ready);
         background_watch_lanes(device, &bg.watched);
         end_control(device);

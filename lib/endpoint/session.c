@@ -22,6 +22,7 @@
 #include "rc/marks.h"
 #include "ud/ud.h"
 #include "verbs/answer.h"
+#include "verbs/failure.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
 #include "verbs/refusal.h"
@@ -81,6 +82,7 @@ handle_hello(void *device_, const struct port_msg_hello_reply *reply,
     size_t old_size = device->counters_size;
     atomic_store(&device->counters, NULL);
     refusal_set_page(device, new);
+    failure_change_page(device, new);
     for (struct list *node = device->qp_list.next;
          node != &device->qp_list; node = node->next) {
         move_row(device, LIST_ELEMENT(node, struct qp, device_node));
@@ -314,6 +316,7 @@ handle_leased(void *device_, uintptr_t cookie, int error,
         roce_session_refused(device, channel);
     } else if (channel) {
         channel_set_id(channel, reply ? reply->first : 0);
+        channel_show_streams(device, channel);
     } else if (lease && error != ECONNRESET) {
         resumed_lease(device, lease, reply);
     }

@@ -593,6 +593,7 @@ channel_handle_revoke(void *device_, const struct port_msg_revoke *msg)
             && (!msg->qpn || msg->qpn == qp->qpn)) {
             marks_read(qp);
             requester_peer_died(qp, NULL);
+            failure_record(qp, WC_WR_FLUSH_ERR, FAILURE_REVOKED);
             qp_set_error(qp, NULL);
         }
         lane_unlock(lane);
@@ -805,6 +806,30 @@ channel_get_resume_flags(const struct channel *channel)
         }
     }
     return flags;
+}
+
+/* Sends HELD_STREAM for each TCP socket of 'channel', which is resumed. */
+void
+channel_show_streams(struct device *device, const struct channel *channel)
+{
+    if (!channel->id || !channel->stream || !device->attach.faults_agreed) {
+        return;
+    }
+    for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
+        struct port_msg_stream msg = { .channel = channel->id, .lane = i };
+        struct lane *lane = channel->lanes[i];
+
+        if (lane) {
+            spin_lock(&lane->lock);
+            if (lane->transport && tcp_is_socket(lane->stream.fd)) {
+                msg.generation = lane->stream.generation;
+                attach_notify_fd(&device->attach, &msg.hdr,
+                                 PORT_MSG_HELD_STREAM, sizeof msg,
+                                 lane->stream.fd);
+            }
+            spin_unlock(&lane->lock);
+        }
+    }
 }
 
 /* How long we wait until we ask for another stream, since this process had no

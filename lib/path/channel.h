@@ -43,6 +43,7 @@ void channel_lanes_want(struct device *, struct channel *, uint64_t now_ns);
 void channel_lanes_end_moves(struct device *, const struct channel *);
 int channel_stream_open(struct device *, struct channel *, int fd,
                         unsigned int number, uint32_t generation);
+void channel_show_streams(struct device *, const struct channel *);
 void channel_handle_host_lost(void *device, const struct port_msg_host_lost *);
 void channel_handle_stream(void *device, const struct port_msg_stream *,
                            int fd);

@@ -491,6 +491,7 @@ handle_answer(struct lane *lane, const struct lane_told *told)
         /* The peer is elsewhere already, and we cannot follow. */
         move->state = QP_MOVE_DRAIN;    /* It arrives no more. */
         release(qp);
+        failure_record(qp, WC_WR_FLUSH_ERR, FAILURE_MOVE);
         qp_set_error(qp, NULL);
     }
 }

@@ -128,6 +128,8 @@ find_stall(const struct lane *lane, uint64_t now_ns)
     struct stall stall = {
         .since_ns = s->lost_ns ? s->lost_ns : now_ns,
         .grace_ns = PORT_PATIENCE_MS * CLOCK_NS_PER_MS,
+        .cause = lane_stream_is_over(lane) ? FAILURE_NO_STREAM
+                                           : FAILURE_SILENCE,
     };
 
     if (atomic_load_explicit(&lane->device->fails_fast,
@@ -140,7 +142,8 @@ find_stall(const struct lane *lane, uint64_t now_ns)
     if (s->patience_ns
         && s->moved_ns + s->patience_ns < stall.since_ns + stall.grace_ns
         && (!s->lost_ns || s->patience_ns <= stall.grace_ns)) {
-        stall = (struct stall) { s->moved_ns, s->patience_ns };
+        stall = (struct stall) { s->moved_ns, s->patience_ns,
+                                 FAILURE_HOST_LOST };
     }
     return stall;
 }

@@ -119,7 +119,8 @@ retry_later(struct qp *qp, const char *cause, struct cq_poller *poller)
     } else {
         uint64_t budget_ns = timeout_ns * (qp->attr.retry_cnt + 1u);
         if (waited_ns >= budget_ns) {
-            sq_fail_because(qp, WC_RETRY_EXC_ERR, 0, cause, poller);
+            sq_fail_because(qp, WC_RETRY_EXC_ERR, 0, FAILURE_PEER_UNFIT, cause,
+                            poller);
             return;
         }
         wait_ns = min_ns(wait_ns, min_ns(timeout_ns, budget_ns - waited_ns));
@@ -190,7 +191,8 @@ requester_no_target(struct qp *qp, bool is_unready, const char *reason)
         }
     } else if (!rc->retry_left--) {
         rc->retry_left = 0;
-        sq_fail_because(qp, WC_RETRY_EXC_ERR, qp->refused_error, reason, NULL);
+        sq_fail_because(qp, WC_RETRY_EXC_ERR, qp->refused_error,
+                        FAILURE_NO_PATH, reason, NULL);
     }
 }
 
@@ -220,7 +222,8 @@ requester_check_step(struct qp *qp, uint64_t w1, struct cq_poller *poller)
     if (is_later) {
         retry_later(qp, cause, poller);
     } else {
-        sq_fail_because(qp, WC_RETRY_EXC_ERR, 0, cause, poller);
+        sq_fail_because(qp, WC_RETRY_EXC_ERR, 0, FAILURE_PEER_UNFIT, cause,
+                        poller);
     }
 }
 
@@ -319,7 +322,7 @@ requester_stalled(struct qp *qp, const struct stall *stall, uint64_t now_ns)
     if (timeout_ns != UINT64_MAX
         && now_ns >= since_ns + stall->grace_ns
                      + timeout_ns * (qp->attr.retry_cnt + 1u)) {
-        sq_fail(qp, WC_RETRY_EXC_ERR, 0, NULL);
+        sq_fail_because(qp, WC_RETRY_EXC_ERR, 0, stall->cause, NULL, NULL);
         return false;
     }
     return true;

@@ -577,7 +577,7 @@ requester_peer_died(struct qp *qp, struct cq_poller *poller)
         requester_drop(qp, poller);
     } else if ((state == QPS_RTS || state == QPS_SQD)
                && r->tail != sq_end(r)) {
-        sq_fail_because(qp, WC_RETRY_EXC_ERR, 0, "the peer has ended, or the "
-                        "switch has revoked the path", poller);
+        sq_fail_because(qp, WC_RETRY_EXC_ERR, 0, FAILURE_PEER_ENDED, NULL,
+                        poller);
     }
 }

@@ -57,6 +57,7 @@ void requester_restart(struct qp *);
 struct stall {
     uint64_t since_ns;          /* Its start; now if there is no stall. */
     uint64_t grace_ns;          /* What passes before a retry budget runs. */
+    enum failure_cause cause;
 };
 bool requester_stalled(struct qp *, const struct stall *, uint64_t now_ns);
 

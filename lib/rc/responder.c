@@ -160,6 +160,9 @@ refuse(struct qp *qp, enum chan_syndrome syndrome, struct cq_poller *poller)
         return;
     }
     qp->resp.refusal = syndrome;
+    failure_record(qp, syndrome == CHAN_NAK_ACCESS ? WC_REM_ACCESS_ERR
+                   : syndrome == CHAN_NAK_INV_REQ ? WC_REM_INV_REQ_ERR
+                   : WC_REM_OP_ERR, FAILURE_REFUSAL);
     if (!qp->resp.told) {
         device_event(qp->device,
                      syndrome == CHAN_NAK_ACCESS ? EVENT_QP_ACCESS_ERR

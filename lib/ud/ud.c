@@ -12,6 +12,7 @@
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
 #include "verbs/qp.h"
+#include "verbs/failure.h"
 #include "verbs/qp-private.h"
 #include "verbs/srq.h"
 #include "wire/counters.h"
@@ -250,6 +251,7 @@ run_one(struct ud *ud)
     spin_unlock(&ud->rx_lock);
     if (PV_UNLIKELY(failed)
         && atomic_load(&ud->qp->state) != QPS_RESET) {
+        failure_record(ud->qp, WC_GENERAL_ERR, FAILURE_REFUSAL);
         qp_set_error(ud->qp, NULL);
     }
     ud_run(ud->qp, NULL);

@@ -155,9 +155,11 @@ struct device {
     struct counters_row spare_row;      /* For QPs without one. */
     _Atomic uint64_t spare_mark;        /* For QPs without a mark's word. */
 
-    /* See refusal.h. */
+    /* See refusal.h and failure.h. */
     struct spinlock refusals_lock;      /* No lock is taken under it. */
     struct counters_head *refusals_page;        /* Guarded by it; or NULL. */
+    struct failures *failures;  /* Guarded by 'refusals_lock'; or NULL. */
+    _Atomic bool failure_due;   /* The agent is to hear of a new entry. */
 
     /* Memory keys: changes under 'keys_lock', lookups under any lane. */
     struct spinlock keys_lock;

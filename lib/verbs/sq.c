@@ -48,17 +48,21 @@ void
 sq_fail(struct qp *qp, unsigned int status, unsigned int vendor_err,
                struct cq_poller *poller)
 {
-    sq_fail_because(qp, status, vendor_err, NULL, poller);
+    sq_fail_because(qp, status, vendor_err, FAILURE_BY_STATUS, NULL, poller);
 }
 
-/* The same, with a 'cause' for explain_send(). */
+/* The same, with a 'cause'.  The program is told 'detail' instead, unless that
+ * is NULL. */
 void
 sq_fail_because(struct qp *qp, unsigned int status, unsigned int vendor_err,
-                const char *cause, struct cq_poller *poller)
+                enum failure_cause cause, const char *detail,
+                struct cq_poller *poller)
 {
+    failure_record(qp, status, cause);  /* Before the program can end. */
     lane_reclaim(qp_lane(qp), qp);      /* Its buffers may be used again. */
     if (qp->sq.tail != qp->sq.head) {
-        explain_send(qp, sq_entry(qp, qp->sq.tail), status, cause);
+        explain_send(qp, sq_entry(qp, qp->sq.tail), status,
+                     detail ? detail : failures_describe(cause));
         sq_complete(qp, status, vendor_err, poller);
     }
     if (PV_LIKELY(qp->type == QP_RC)) {

@@ -17,6 +17,7 @@
  * Thread-safety: the caller holds the QP's lane. */
 
 #include "verbs/cq.h"
+#include "verbs/failure.h"
 #include "verbs/qp.h"
 
 void sq_pull(struct qp *);
@@ -25,7 +26,8 @@ void sq_complete(struct qp *, unsigned int status, uint32_t vendor_err,
 void sq_fail(struct qp *, unsigned int status, unsigned int vendor_err,
              struct cq_poller *);
 void sq_fail_because(struct qp *, unsigned int status, unsigned int vendor_err,
-                     const char *cause, struct cq_poller *);
+                     enum failure_cause, const char *detail,
+                     struct cq_poller *);
 void sq_flush(struct qp *, struct cq_poller *);
 void sq_reset(struct qp *);
 void sq_start(struct qp *, uint32_t psn);

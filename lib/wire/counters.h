@@ -16,6 +16,7 @@
  *     1024   enum counters_roce, 8 bytes each
  *     2040   counters_lost_mtu()
  *     2048   struct counters_memory
+ *     3200   struct failures (failures.h)
  *     4096   struct counters_row    x n_rows, 64 bytes each
  *     then   execution marks        x n_rows, 8 bytes each (marks.h), if the
  *                                   agent's HELLO has PORT_HELLO_MARKS

@@ -7,7 +7,13 @@
 /* What an endpoint and its agent tell each other of faults.
  * =========================================================
  *
- * Both ends must have agreed on PORT_MSG_VERSION_FAULTS. */
+ * Both ends must have agreed on PORT_MSG_VERSION_FAULTS.
+ *
+ * FAILED, from the endpoint, is a bare header: failures.h has new entries.
+ *
+ * HELD_STREAM, from the endpoint, has the form of STREAM.  It gives a new
+ * agent the TCP socket of a resumed lane, whose statistics that agent shows.
+ * The socket is the endpoint's claim. */
 
 #include <stdint.h>
 

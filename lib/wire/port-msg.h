@@ -93,6 +93,8 @@ enum port_msg_type {
 
     /* Faults: port-msg-faults.h. */
     PORT_MSG_HOST_LOST = 52,
+    PORT_MSG_FAILED = 53,
+    PORT_MSG_HELD_STREAM = 54,
 
     /* Path roce: port-msg-roce.h. */
     PORT_MSG_ROCE_LINK = 64,

@@ -190,7 +190,7 @@ def test_both_paths():
         sent, got = stream.end()
         assert sent["status"] == SUCCESS and sent["done"] == got["done"]
         assert not got["bad"]
-    assert "tcp since" in shown and ": tunnel" in shown, shown
+    assert "tcp since" in shown and ": direct stream" in shown, shown
     assert "memcpy since" in shown and ": same host" in shown, shown
     for each in a, b, c, d:
         each.kill()

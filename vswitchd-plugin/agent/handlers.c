@@ -14,6 +14,7 @@
 #include "agent/channel/channel.h"
 #include "agent/channel/direct.h"
 #include "agent/channel/far-hca.h"
+#include "agent/channel/far-statistics.h"
 #include "agent/channel/far-transport.h"
 #include "agent/channel/native-channel.h"
 #include "agent/channel/roce-channel.h"
@@ -28,6 +29,7 @@
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/port/vm-session.h"
+#include "agent/report/qp-failures.h"
 #include "agent/stream/guest-socket.h"
 #include "agent/ud/mcast.h"
 #include "agent/ud/neighbour.h"
@@ -590,6 +592,7 @@ handle_disconnect(struct session *s, const struct port_msg_hdr *hdr,
 {
     const struct port_msg_disconnect *msg = (const void *) hdr;
 
+    qp_failures_collect(s);     /* While the wish still has its reason. */
     resolve_qp_gone(s, msg->qpn);
     connect_handle_disconnect(s, msg);
 }
@@ -631,6 +634,8 @@ static const struct handler {
     { PORT_MSG_CONNECT, connect_handle_connect },
     { PORT_MSG_DISCONNECT, handle_disconnect },
     { PORT_MSG_BROKEN, channel_handle_broken },
+    { PORT_MSG_FAILED, qp_failures_handle },
+    { PORT_MSG_HELD_STREAM, far_statistics_handle_held },
     { PORT_MSG_SOCKET, guest_socket_handle },
     { PORT_MSG_RESOLVE, resolve_handle },
     { PORT_MSG_WANT_LANE, channel_handle_want_lane },

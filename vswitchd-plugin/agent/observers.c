@@ -22,6 +22,7 @@
 #include "agent/port/session.h"
 #include "agent/report/live-paths.h"
 #include "agent/report/ports-in-use.h"
+#include "agent/report/qp-failures.h"
 #include "agent/report/translations.h"
 #include "agent/ud/far-mcast.h"
 #include "agent/ud/far-resolve.h"
@@ -50,6 +51,7 @@ session_withdrawn(struct session *s)
 static void
 session_gone(struct session *s)
 {
+    qp_failures_collect(s);
     if (!s->closing) {
         connect_hear_last_words(s);
     }

@@ -683,6 +683,7 @@ shadow_fail(struct shadow_qp *s, struct cq_poller *poller)
             sq_complete(qp, WC_SUCCESS, 0, poller);
         }
         explain_send(qp, sq_entry(qp, r->tail), s->fail_status, NULL);
+        failure_record(qp, s->fail_status, FAILURE_BY_STATUS);
         sq_complete(qp, s->fail_status, s->fail_vendor, poller);
         local = true;
     } else if (s->failed && s->n_probes && s->fail_index == r->tail - 1
@@ -690,6 +691,8 @@ shadow_fail(struct shadow_qp *s, struct cq_poller *poller)
         /* The peer refused a probe, as it would the request that waited. */
         sq_fail(qp, s->fail_status, s->fail_vendor, poller);
         return;
+    } else {
+        failure_record(qp, WC_GENERAL_ERR, FAILURE_REFUSAL);
     }
     if (!local && !s->blamed && !shadow_explain(s)) {
         /* A request of the peer was refused: the device may yet say why. */

@@ -17,6 +17,7 @@
 #include <CUnit/Basic.h>
 
 #include "agent/channel/far-channel-private.h"
+#include "agent/channel/far-statistics.h"
 #include "agent/cluster/remote-hosts.h"
 #include "agent/peer/data-paths.h"
 #include "agent/peer/far-json.h"
@@ -199,6 +200,12 @@ void
 far_transport_give_up(struct channel *c, unsigned int lane)
 {
     far_transport_start(c, lane);
+}
+
+void
+far_statistics_sample_lane(const struct channel *c OVS_UNUSED,
+                           unsigned int lane OVS_UNUSED)
+{
 }
 
 void

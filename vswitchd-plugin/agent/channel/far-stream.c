@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "agent/channel/far-channel-private.h"
+#include "agent/channel/far-statistics.h"
 #include "agent/cluster/remote-hosts.h"
 #include "agent/peer/data-paths.h"
 #include "agent/peer/far-json.h"
@@ -54,6 +55,7 @@ far_stream_uninit(struct channel *c, unsigned int lane)
     struct far_stream *s = &c->far->streams[lane];
 
     if (s->fd >= 0) {
+        far_statistics_sample_lane(c, lane);
         shutdown(s->fd, SHUT_RDWR);
         close(s->fd);
         s->fd = -1;
@@ -327,6 +329,8 @@ hand_over(struct channel *c, unsigned int lane, int fd, uint32_t generation,
     COVERAGE_INC(far_stream_all);
     far_direct_note_stream(c, lane, is_direct);
     far_stream_uninit(c, lane);
+    far_own_session(c)->port->n_replaced += !first;
+    tcp_stats_init(&s->stats, fd);
     s->since = time_msec();
     stream_machine_take(&s->machine, kind, s->since);
     s->fd = fcntl(guest_fd, F_DUPFD_CLOEXEC, 0);

@@ -27,6 +27,7 @@
 
 #include "agent/channel/far-direct.h"
 #include "agent/stream/stream-machine.h"
+#include "agent/stream/tcp-stats.h"
 #include "openvswitch/json.h"
 #include "wire/port-msg.h"
 
@@ -40,6 +41,7 @@ struct far_stream {
     /* The stream in use. */
     int fd;                     /* Our duplicate, to revoke; -1: none. */
     long long int since;        /* time_msec(); 0: before this agent. */
+    struct tcp_stats stats;     /* Of its connection to the other host. */
 
     /* The stream that is being made. */
     uint32_t wanted_generation;

@@ -57,6 +57,14 @@ struct traffic {
  * with clang its <stdatomic.h> conflicts with Open vSwitch's "coverage.h". */
 #define PORT_N_REFUSALS 11
 
+/* See agent/report/qp-failures.h. */
+#define PORT_N_STATUSES 22
+struct port_failures {
+    uint64_t counts[PORT_N_STATUSES];   /* By enum ibv_wc_status. */
+    struct token_bucket lines;          /* Of the log. */
+    uint64_t n_unlogged;                /* Since the last line. */
+};
+
 struct port {
     struct hmap_node node;      /* In the registry, by name. */
     char *name;                 /* Immutable. */
@@ -125,6 +133,9 @@ struct port {
     uint64_t past_refusals[PORT_N_REFUSALS]; /* Of sessions that ended. */
     uint64_t peak_refusals[PORT_N_REFUSALS]; /* refusals_update_peaks(). */
     struct traffic past[N_TRAFFIC];     /* Of sessions that ended. */
+    struct port_failures failures;
+    uint64_t n_retransmissions; /* Of TCP, on its streams to other hosts. */
+    uint64_t n_replaced;        /* Such streams that got a successor. */
     uint64_t reported_activity; /* See report_port_changes(). */
 };
 

@@ -12,6 +12,7 @@
 
 #include "agent/channel/channel.h"
 #include "agent/channel/far-hca.h"
+#include "agent/channel/far-statistics.h"
 #include "agent/channel/uplink-proof.h"
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/definitions.h"
@@ -29,6 +30,7 @@
 #include "agent/port/refusals.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
+#include "agent/report/qp-failures.h"
 #include "agent/report/report.h"
 #include "agent/uplink/roce-uplinks.h"
 #include "agent/uplink/uplinks.h"
@@ -98,6 +100,14 @@
            "Datagrams dropped by the receiver.")                            \
     METRIC(RETRIES, "port_retries_total", "Retransmissions.")               \
     METRIC(RNR_NAKS, "port_rnr_naks_total", "Receiver-not-ready NAKs.")     \
+    METRIC(FAILED_QPS, "port_failed_qps_total",                             \
+           "Queue pairs that have failed, by completion status.")           \
+    METRIC(RELAYED_QPS, "port_relayed_qps",                                 \
+           "Connected queue pairs whose stream takes the relay.")           \
+    METRIC(RETRANSMISSIONS, "port_tcp_retransmissions_total",               \
+           "TCP segments sent again on streams to other hosts.")            \
+    METRIC(REPLACED, "port_replaced_streams_total",                         \
+           "Streams to other hosts that got a successor.")                  \
     METRIC(ROCE, "port_roce_events_total",                                  \
            "Packets, faults and drops on path roce, by event.")             \
     METRIC(UPLINK_UP, "uplink_up", "1 if the uplink is up.")                \
@@ -213,11 +223,27 @@ put_path(struct page *page, enum port_path path, const struct traffic *t,
     ds_truncate(&page->labels, length);
 }
 
+/* A rule on a counter's increase misses its first sample, so the status that
+ * networks cause is there from the start. */
+static void
+put_failures(struct page *page, const struct port_failures *failures)
+{
+    size_t length = page->labels.length;
+
+    for (int i = 0; i < PORT_N_STATUSES; i++) {
+        if (failures->counts[i] || i == QP_FAILURES_RETRY_EXC) {
+            add_label(page, "status", qp_failures_get_status_name(i));
+            put(page, M_FAILED_QPS, failures->counts[i]);
+            ds_truncate(&page->labels, length);
+        }
+    }
+}
+
 static void
 put_sessions(struct page *page, const struct port *port)
 {
     uint64_t n_sessions = 0, n_qps = 0, n_cqs = 0, n_mrs = 0, pinned = 0;
-    size_t n_connected[N_TRAFFIC] = { 0 };
+    size_t n_connected[N_TRAFFIC] = { 0 }, n_relayed = 0;
     struct traffic traffic[N_TRAFFIC];
     struct session *s;
 
@@ -226,6 +252,8 @@ put_sessions(struct page *page, const struct port *port)
         uint32_t guest_qps, guest_cqs, guest_mrs;
         const struct wish *w;
 
+        qp_failures_collect(s);
+        far_statistics_sample(s);
         counters_page_sample(s, traffic);
         counters_page_get_objects(s, &guest_qps, &guest_cqs, &guest_mrs);
         n_sessions += s->greeted && !s->dead;
@@ -236,6 +264,8 @@ put_sessions(struct page *page, const struct port *port)
         HMAP_FOR_EACH (w, node, &s->wishes) {
             if (w->state == WISH_BOUND) {
                 n_connected[channel_get_path(w->channel)]++;
+                n_relayed += far_statistics_get_kind(w->channel, 0)
+                             == STREAM_RELAYED;
             }
         }
     }
@@ -244,6 +274,10 @@ put_sessions(struct page *page, const struct port *port)
     put(page, M_CQS, MIN(n_cqs, port->n_cqs));
     put(page, M_MRS, MIN(n_mrs, port->n_mrs));
     put(page, M_PINNED, pinned);
+    put(page, M_RELAYED_QPS, n_relayed);
+    put(page, M_RETRANSMISSIONS, port->n_retransmissions);
+    put(page, M_REPLACED, port->n_replaced);
+    put_failures(page, &port->failures);
     for (int i = 0; i < N_TRAFFIC; i++) {
         if (i != PORT_PATH_ROCE || port->path.roce_uplink) {
             put_path(page, i, &traffic[i], n_connected[i]);

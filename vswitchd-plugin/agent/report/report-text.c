@@ -61,7 +61,10 @@ format_path(const struct json *qp, struct ds *ds)
                   get_string(qp, "peer_gid"), get_int(qp, "peer_qpn"),
                   peer_port ? peer_port : "?", path,
                   get_int(qp, "since_s"));
-    if (get_string(qp, "reason")[0]) {
+    if (nullable_string_is_equal(get_string(qp, "stream"), "direct")
+        && !strcmp(get_string(qp, "reason"), "tunnel")) {
+        ds_put_cstr(ds, ": direct stream");     /* The rule's name misleads. */
+    } else if (get_string(qp, "reason")[0]) {
         ds_put_format(ds, ": %s", get_string(qp, "reason"));
     }
     if (get(qp, "hca_kind")) {
@@ -271,6 +274,29 @@ format_relays(const struct json *relays, struct ds *ds)
     }
 }
 
+static void
+format_streams(const struct json *streams, struct ds *ds)
+{
+    for (size_t i = 0; streams && i < json_array_size(streams); i++) {
+        const struct json *stream = json_array_at(streams, i);
+
+        ds_put_format(ds, "    stream %"PRId64".%"PRId64" to %s of %s: %s",
+                      get_int(stream, "channel"), get_int(stream, "lane"),
+                      get_string(stream, "peer_port"),
+                      get_string(stream, "peer_host"),
+                      get_string(stream, "kind"));
+        if (get(stream, "address")) {
+            ds_put_format(ds, ", %s to %s, rtt %.3f ms, %"PRId64
+                          " retransmissions", get_string(stream, "address"),
+                          get_string(stream, "peer_address"),
+                          get_int(stream, "rtt_us") / 1e3,
+                          get_int(stream, "retransmissions"));
+        }
+        ds_put_cstr(ds, json_boolean(get(stream, "being_replaced"))
+                        ? ", being replaced\n" : "\n");
+    }
+}
+
 void
 report_format_show(const struct json *json, struct ds *ds)
 {
@@ -301,6 +327,7 @@ report_format_show(const struct json *json, struct ds *ds)
             memory_report_format(ds, session);
             format_vm(get(session, "vm"), ds);
             format_relays(get(session, "relays"), ds);
+            format_streams(get(session, "streams"), ds);
             FOR_EACH_ELEMENT (qp, get(session, "qp")) {
                 ds_put_format(ds, "    qp 0x%"PRIx64" %s %s",
                               get_int(qp, "qpn"), get_string(qp, "type"),

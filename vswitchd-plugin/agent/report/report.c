@@ -13,6 +13,7 @@
 #include "agent/channel/channel.h"
 #include "agent/channel/far-channel.h"
 #include "agent/channel/far-direct.h"
+#include "agent/channel/far-statistics.h"
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/host-claim.h"
 #include "agent/cluster/last-policy.h"
@@ -109,6 +110,17 @@ wish_path_name(const struct wish *w)
 /* QPs. */
 
 static void
+put_channel(struct json *json, const struct channel *c)
+{
+    enum stream_kind kind = far_statistics_get_kind(c, 0);
+
+    put_int(json, "channel", c->id);
+    if (kind) {
+        json_object_put_string(json, "stream", stream_kind_name(kind));
+    }
+}
+
+static void
 put_wish(struct json *json, const struct wish *w)
 {
     struct path_decision d;
@@ -120,7 +132,7 @@ put_wish(struct json *json, const struct wish *w)
         if (!w->peer && w->far_host) {
             json_object_put_string(json, "peer_host", w->far_host);
         }
-        put_int(json, "channel", w->channel->id);
+        put_channel(json, w->channel);
         if (channel_get_path(w->channel) == PORT_PATH_HCA && w->channel->far
             && !w->from) {
             json_object_put_string(json, "hca_kind",
@@ -203,7 +215,7 @@ destinations_of(const struct session *s, uint32_t qpn)
                                        c->native ? "native endpoint"
                                        : r->far.port ? r->far.port
                                        : r->port ? r->port->name : "?");
-                put_int(json, "channel", c->id);
+                put_channel(json, c);
             }
             json_array_add(array, json);
         }
@@ -340,6 +352,7 @@ session_to_json(const struct session *s, bool with_qps)
         json_object_put(json, "vm", vm_to_json(s));
     }
     if (with_qps) {
+        far_statistics_put(json, s);
         json_object_put(json, "qp", qps_of_session(s));
         json_object_put(json, "listens", cm_services_to_json(s));
     }

@@ -172,7 +172,7 @@ relay_cause_of_session(const struct session *s, const char *host)
     return s->vm ? RELAY_VM : RELAY_OLD_LIBRARY;
 }
 
-/* --- Pairs that the network parts, which are not to wait for it again --- */
+/* --- Cache of the port pairs that cannot connect directly --- */
 
 static char *
 make_key(struct relay_pair_name pair)
