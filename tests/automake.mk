@@ -72,6 +72,7 @@ TESTSUITE_HELPERS = \
 	tests/support/ctl.py \
 	tests/support/far.py \
 	tests/support/fill-database.py \
+	tests/support/network_faults.py \
 	tests/support/pair.sh \
 	tests/support/played_keeper.py \
 	tests/support/played_qemu.py \
@@ -158,6 +159,9 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/far-withstand.py \
 	tests/system/multihost/ranks.py \
 	tests/system/multihost/streams.py \
+	tests/system/multihost/lost-hosts.py \
+	tests/system/multihost/networks.py \
+	tests/system/multihost/sources.py \
 	tests/system/multihost/hca-relay.py \
 	tests/system/multihost/hca-transport.py \
 	tests/system/multihost/hca_client.py \

@@ -110,6 +110,13 @@ def path_of(host):
     return appctl("pvrdma/show", host=host)
 
 
+def metric(port, name, label=""):
+    """Returns the sample of pvrdma_port_NAME that also has 'label'."""
+    return int(re.search(
+        rf'^pvrdma_port_{name}{{.*port="{port}".*{label}.*}} (\d+)$',
+        appctl("pvrdma/metrics", host=port[:2]), re.M)[1])
+
+
 def pair():
     a, b = peer("h1p1"), peer("h2p1")
     return (a, b) + connect(a, b)
@@ -151,7 +158,6 @@ def exact_meanwhile(source="h1p1", target="h2p1", seconds=60):
 def exact_over(event):
     """The same over what 'event' does, however long that takes, and for a
     second after it."""
-    os.environ["PVRDMA_PEER_TIMEOUT"] = "18"    # Eight seconds in all.
     try:
         with exact_meanwhile(seconds=150):
             event()
@@ -230,10 +236,6 @@ def cut_link_for_a_second():
     subprocess.run(["link-cut", "h2"], check=True)
     time.sleep(1)
     subprocess.run(["link-restore", "h2"], check=True)
-
-
-def test_link_cut_for_a_second():
-    exact_over(cut_link_for_a_second)
 
 
 def programs_streams(ports):

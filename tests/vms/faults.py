@@ -6,11 +6,12 @@ import signal
 import time
 from pathlib import Path
 
+import network_faults
 import programs
 import storage
 from bed import end_daemon, expect_path, need_namespaces
 from commands import stopped
-from machines import TIMEOUT_S, Failure, output, spawn, wait_for, workloads
+from machines import TIMEOUT_S, Failure, spawn, wait_for, workloads
 from machines.usage import find_worker
 from machines.workloads import NQN, NVMET
 from runner import case, want
@@ -55,16 +56,22 @@ def agent_near(bed):
     outlive_agent(bed, *bed.guests('ab'))
 
 
-@case('link', 'a link cut for 1 s under NVMe traffic')
+@case('link', 'an outage of 3 s and congestion under NVMe traffic')
 def link(bed):
+    """A controller that reconnects would hide the failure of its QPs."""
+    def n_resets():
+        return guest.run('dmesg | grep -c "error recovery\\|econnect" || :')
+
     need_namespaces()
     target, guest = bed.guests('ac')
     with storage.disk(target, guest):
+        before = n_resets()
         traffic = workloads.Traffic(target, guest)
-        output('link-cut', 'h2')
-        time.sleep(1)                   # The length of the cut.
-        output('link-restore', 'h2')
-        traffic.finish()
+        with network_faults.outage(3):
+            traffic.wait_rounds(1)
+        with network_faults.full_port('50mbit', '16k'):
+            traffic.finish()
+        want(n_resets() == before, guest.run('dmesg | tail'))
         expect_path(guest.port, target.port)
 
 

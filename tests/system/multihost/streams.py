@@ -8,16 +8,17 @@ import contextlib
 import json
 import os
 import socket
-import struct
-import subprocess
 import sys
+import time
 
 sys.dont_write_bytecode = True
 from commands import (  # noqa: E402
     appctl, attempt, ctl, on, scaled, stopped, vsctl, wait_for)
 from far import (  # noqa: E402
-    datagrams, peer, restart, run_tests, rundir, ud, until, wait_for_traffic)
+    datagrams, metric, peer, restart, run_tests, rundir, ud, until,
+    wait_for_traffic)
 from held_sockets import sockets_of  # noqa: E402
+from network_faults import rules, socket_of  # noqa: E402
 from port_client import CHANNEL, HELLO, Endpoint, Place, packet  # noqa: E402
 from verbs_peer import Mix, Peer, connect, talk  # noqa: E402
 
@@ -105,6 +106,19 @@ def pod(n):
     return end
 
 
+def beside(end):
+    """Another program in the pod of 'end'."""
+    return Peer(end.port, ['on', end.port[:2], 'nsenter', '--net',
+                           f'--target={end.pid}', 'pvrdma-run', '--port',
+                           end.port, '--'])
+
+
+def relay_finding(host):
+    return [one for one in json.loads(attempt(
+        'pvrdma-ctl', 'doctor', '--format=json', host=host).stdout)
+        if one['check'] == 'relay']
+
+
 def network_of(end):
     """The kernel's name for the network of a socket that 'end' would make."""
     return on(end.port[:2], 'nsenter', '--net', f'--target={end.pid}',
@@ -125,6 +139,7 @@ def test_pods():
         ctl('--wait=hosts sync')
         await_direct(*ends)
         assert all(map(is_established, held)) and not n_relayed()
+        assert 'direct, %s:%d to' % held[0].getsockname() in shown('h1')
 
         held[0].shutdown(socket.SHUT_RDWR)
         await_direct(*ends)
@@ -211,22 +226,36 @@ def test_firewall():
     qa, qb = connect(a, b)
     talk(a, qa, b, qb)
     await_relay('cannot reach each other', a, b)
-    finding, = (one for one in json.loads(attempt(
-        'pvrdma-ctl', 'doctor', '--format=json', host='h1').stdout)
-        if one['check'] == 'relay')
+    finding, = relay_finding('h1')
     assert finding['status'] == 'warn' and '7500-7755' in finding['remedy']
 
-    later = Peer('h2p1', ['on', 'h2', 'nsenter', '--net', f'--target={b.pid}',
-                          'pvrdma-run', '--port', 'h2p1', '--'])
-    qa, ql = connect(a, later)
-    talk(a, qa, later, ql)
-    assert n_connects(a) == 1
+    # Only retries dial, and the pair has one in four seconds.
+    before, start = n_connects(a), time.monotonic()
+    others = [beside(b) for _ in range(4)]
+    for later in others:
+        qa, ql = connect(a, later)
+        talk(a, qa, later, ql)
+    assert n_connects(a) - before <= 1 + (time.monotonic() - start) / 4
 
-    on('h2', *'ip route del blackhole 10.244.2.2'.split())
+    on('h2', *'ip route replace unreachable 10.244.2.2'.split())
+    wait_for('the route', lambda: 'no route' in str(relay_finding('h1')))
+    on('h2', *'ip route del 10.244.2.2'.split())
     for host in HOSTS:
         appctl('pvrdma/retry-streams', host=host)
     await_direct(a, b, later)
     talk(a, qa, later, ql)
+
+
+def test_large_packets():
+    """A direct stream that would hang is never used, whichever way loses."""
+    for way in 'dport', 'sport':
+        wait_for('no channel', lambda: 'stream' not in shown('h1'))
+        appctl('pvrdma/retry-streams')
+        before = metric('h1p1', 'replaced_streams_total')
+        with rules(f'tcp {way} 7500-7755 meta length > 1200 drop'), \
+                traffic(*processes()) as ends:
+            await_relay('MTU', *ends)
+            assert metric('h1p1', 'replaced_streams_total') == before
 
 
 # --- Endpoints that this file plays.  h1 dials, and h2 listens. ---
@@ -262,18 +291,6 @@ def played_pair():
     yield a, b
     a.close()
     b.close()
-
-
-def socket_of(host):
-    ours, theirs = socket.socketpair()
-    subprocess.run(['on', host, sys.executable, '-c', 'from socket import *; '
-                    's = socket(); send_fds(socket(fileno=0), [b"x"], '
-                    '[s.fileno()])'], stdin=theirs, check=True)
-    sock = socket.socket(fileno=socket.recv_fds(ours, 1, 1)[1][0])
-    sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER,
-                    struct.pack('ii', 1, 0))
-    sock.settimeout(scaled(20))
-    return sock
 
 
 def listener(address):
@@ -329,6 +346,5 @@ def test_strangers():
 
 
 if __name__ == '__main__':
-    os.environ['PVRDMA_PEER_TIMEOUT'] = '18'    # Eight seconds in all.
     ctl('--wait=hosts sync')
     run_tests(globals(), sys.argv[1:])
