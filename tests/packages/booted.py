@@ -149,8 +149,7 @@ def traffic():
     assert 'memcpy' in show() and 'trust=none' in show(), show()
 
     # On this machine a program can miss the time limit for a direct stream.
-    wait_for('a direct stream', lambda: 'tcp since' in show() or sh(
-        'ovs-appctl -t ovs-pvrdmad pvrdma/retry-streams'), pause_s=5)
+    wait_for('a direct stream', lambda: 'tcp since' in show(), pause_s=5)
     agent, relay = agent_pid(), relay_pid()
     mixes = [Mix(*pair, seconds=600) for pair in pairs]
     sh('systemctl restart ovs-pvrdmad')

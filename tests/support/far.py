@@ -305,6 +305,7 @@ def test_killed_peer():
 
 def test_link_cut_for_good():
     """Past the retry budget both ends fail, and the counts are exact."""
+    os.environ["PVRDMA_PEER_PAUSE_US"] = "1000"     # They wait for 10 s.
     a, b, qa, qb = pair()
     c, d = peer("h2p2"), peer("h1p2")
     qc, qd = connect(c, d)

@@ -133,6 +133,9 @@ def test_travels():
 
 def test_link_cut_for_good():
     """While both ends of a QP pair have requests under way."""
+    for host in "h1", "h2":
+        on(host, "ovs-vsctl", "set", "Interface", host + "p1",
+           "options:fail-fast=true")
     both = Both(Traveller("h1p1", "h1"), Traveller("h2p1", "h2"))
     wait_for_traffic(*both.ends)
     subprocess.run(["link-cut", "h2"], check=True)

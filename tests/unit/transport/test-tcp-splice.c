@@ -276,8 +276,13 @@ test_tcp_splice_idle(void)
     lane->ops->silent(lane, flow()->spliced_ns + PATIENCE_NS);
     poll(NULL, 0, 1);
     lane->ops->push(lane);
-    CU_ASSERT(!flow()->splice && !lane->wants_looks);
+    CU_ASSERT(!flow()->splice);
     deliver();
+    for (int i = 0; i < 10000 && lane->wants_looks; i++) {
+        poll(NULL, 0, 1);       /* For TCP's last acknowledgement. */
+        lane->ops->silent(lane, flow()->spliced_ns + PATIENCE_NS);
+    }
+    CU_ASSERT(!lane->wants_looks);
     CU_ASSERT(splices_within(8));
     send_burst();
     deliver();
