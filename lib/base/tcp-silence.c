@@ -9,6 +9,10 @@
 
 #include "base/clock.h"
 
+/* Behind a full, deep buffer a round trip takes seconds, and TCP needs several
+ * to repair a loss. */
+#define SLACK_ROUND_TRIPS 4
+
 /* Begins with the stream 'fd', which the kernel no longer ends by itself as
  * long as the other one answers. */
 void
@@ -51,6 +55,8 @@ tcp_silence_look(struct tcp_silence *s, int fd, uint64_t now_ns)
 
     bool has_moved = info.tcpi_bytes_acked != s->n_acked;
     s->n_acked = info.tcpi_bytes_acked;
+    s->slack_ns = CLOCK_NS_PER_US * SLACK_ROUND_TRIPS
+                  * ((uint64_t) info.tcpi_rtt + info.tcpi_rttvar);
     s->busy = info.tcpi_unacked || info.tcpi_notsent_bytes;
     s->drains = has_moved && info.tcpi_notsent_bytes;
     if (!is_expected(&info)) {
@@ -60,5 +66,6 @@ tcp_silence_look(struct tcp_silence *s, int fd, uint64_t now_ns)
     if (has_moved || !s->since_ns) {
         s->since_ns = now_ns;
     }
-    return now_ns - s->since_ns;
+    return now_ns > s->since_ns + s->slack_ns
+           ? now_ns - s->since_ns - s->slack_ns : 0;
 }

@@ -23,6 +23,7 @@
 struct tcp_silence {
     uint64_t n_acked;           /* Bytes that the other kernel has taken. */
     uint64_t since_ns;          /* Since when that kernel is awaited, or 0. */
+    uint64_t slack_ns;          /* Some round trips, which are no silence. */
     bool drains;                /* A backlog has shrunk since the last look. */
     bool busy;                  /* Is there anything to deliver?  Else nobody
                                  * needs to look. */

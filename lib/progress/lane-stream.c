@@ -139,11 +139,14 @@ find_stall(const struct lane *lane, uint64_t now_ns)
                && s->broken_ns + REPLACE_NS < s->lost_ns + stall.grace_ns) {
         stall.grace_ns = s->broken_ns + REPLACE_NS - s->lost_ns;
     }
+
+    /* A lost host counts where that ends the wait earlier. */
+    uint64_t still_ns = s->moved_ns
+                        + lane->transport->slack_ms * CLOCK_NS_PER_MS;
     if (s->patience_ns
-        && s->moved_ns + s->patience_ns < stall.since_ns + stall.grace_ns
+        && still_ns + s->patience_ns < stall.since_ns + stall.grace_ns
         && (!s->lost_ns || s->patience_ns <= stall.grace_ns)) {
-        stall = (struct stall) { s->moved_ns, s->patience_ns,
-                                 FAILURE_HOST_LOST };
+        stall = (struct stall) { still_ns, s->patience_ns, FAILURE_HOST_LOST };
     }
     return stall;
 }

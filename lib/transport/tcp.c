@@ -157,6 +157,7 @@ tcp_silent(struct transport_lane *lane_, uint64_t now_ns)
     tcp_tx_look(lane, now_ns);
     lane->seen_total = lane->rx.total;
     lane->up.stands_still = !has_received && !(looks && silence->drains);
+    lane->up.slack_ms = silence->slack_ns / CLOCK_NS_PER_MS;
 
     /* Only the responder's TCP shows that responses are lost. */
     lane->up.wants_looks = lane->flow.splice

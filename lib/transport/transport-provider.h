@@ -213,6 +213,8 @@ struct transport_lane {
                                  * if nothing is outstanding. */
     bool stands_still;          /* Set by silent(): since its last call nothing
                                  * has come, and no backlog has shrunk. */
+    uint32_t slack_ms;          /* Set by silent(): how long that may last
+                                 * merely because the network is slow. */
 
     uint32_t rest;              /* Set by the core before send(), which clears
                                  * it if it wants to know: bytes of payload
