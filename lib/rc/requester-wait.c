@@ -176,6 +176,9 @@ requester_no_target(struct qp *qp, bool is_unready, const char *reason)
     if (r->tail == r->head || state != QPS_RTS) {
         return;
     }
+    if (!rc->n_in_vain) {
+        rc->missed_ns = clock_now_ns();
+    }
     rc->n_in_vain += rc->n_in_vain < UINT8_MAX;
     if (is_unready && rc->n_in_vain <= N_EARLY_ANSWERS) {
         return;
@@ -189,8 +192,11 @@ requester_no_target(struct qp *qp, bool is_unready, const char *reason)
             explain(qp->device, "QP %#"PRIx32": its requests wait, since its "
                     "timeout is 0: %s", qp->qpn, reason);
         }
-    } else if (!rc->retry_left--) {
-        rc->retry_left = 0;
+    } else if (rc->retry_left) {
+        rc->retry_left--;
+    } else if (qp->refusal_reported
+               || clock_now_ns() >= rc->missed_ns + sq_ack_timeout_ns(qp)) {
+        /* The first answers may be about the time before the request. */
         sq_fail_because(qp, WC_RETRY_EXC_ERR, qp->refused_error,
                         FAILURE_NO_PATH, reason, NULL);
     }

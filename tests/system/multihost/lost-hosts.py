@@ -4,6 +4,7 @@
 
 usage: lost-hosts.py TEST...
 """
+import contextlib
 import os
 import re
 import sys
@@ -126,6 +127,27 @@ def test_no_stream():
         ends = peer('h1p1'), peer('h2p1')
         post(ends[1], connect(*ends)[1])
         expect_failure(ends[1], 'no stream reaches', 1, 40)
+
+
+def test_early_answer():
+    """The peer has left RESET when the request is posted.  The agent's older
+    answer must not fail a QP that has no retries."""
+    os.environ.update(PVRDMA_PEER_RETRIES='0', PVRDMA_PEER_TIMEOUT='22')
+    a, _, b, _ = talking()
+    del os.environ['PVRDMA_PEER_RETRIES']
+    qa, qb = a('qp'), b('qp')
+    with contextlib.ExitStack() as stack:
+        with stopped(pid_of('h2', 'ovs-pvrdmad')):
+            a('connect', qa['qp'], qb['qpn'], qb['gid'])
+            wait_for('the question', lambda: 'is asked for it'
+                     in appctl('pvrdma/show'))
+            stack.enter_context(stopped(pid_of('h1', 'ovs-pvrdmad')))
+        appctl('pvrdma/show', host='h2')        # It has answered by now.
+        b('connect', qb['qp'], qa['qpn'], qa['gid'])
+        b('recv', qb['qp'], 1, 4096)
+        post(a, qa['qp'])
+        time.sleep(0.2)                         # For the request.
+    assert a.answer()['status'] == SUCCESS
 
 
 def test_records():
