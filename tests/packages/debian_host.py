@@ -24,7 +24,7 @@ DISK_MODULES = 'virtio_pci', 'virtio_blk', 'crc32c_generic', 'ext4'
 
 # Removes work that is slow under emulation, and unrelated to the product.
 TRIM = '''find /etc/apparmor.d -maxdepth 1 -type f ! -name '*libvirt*' -delete
-    rm /usr/lib/systemd/system-generators/*
+    rm /usr/lib/systemd/system-generators/* /usr/bin/qemu-system-i386
     systemctl mask getty.target ldconfig systemd-hwdb-update \\
         systemd-journal-catalog-update systemd-random-seed'''
 

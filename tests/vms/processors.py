@@ -102,10 +102,9 @@ def mix_briefly(server, client):
                     for qp in client.port.qps()))
 
 
-@case('kvm', 'verbs, rdma_cm, NVMe, a reload and a move, by irqfd', kvm=True)
-def kvm(bed):
-    """One pair of guests does all of it, with little data: a guest in
-    tests/kvm/run is many times slower than an emulated one."""
+def use_kvm(bed, alone):
+    """There is little data, since a guest in tests/kvm/run is many times
+    slower than an emulated one.  A guest that is 'alone' is its own peer."""
     def check_disk():
         n, n_relayed = count_relayed(
             guest, lambda: workloads.write_and_compare(guest, target, 1))
@@ -114,16 +113,21 @@ def kvm(bed):
 
     want(bed.site.image.kvm, 'the guests are emulated: use tests/kvm/run')
     with moves.traveller(bed) as guest:
-        target = moves.boot(bed, guest)
+        if alone:
+            target = guest
+            guest.start_qemu(guest.device_arguments('--migratable'))
+            guest.wait_ready()
+        else:
+            target = moves.boot(bed, guest)
+            mix_briefly(target, guest)
         want(guest.ask('query-kvm')['enabled'], 'QEMU does not use KVM')
-        mix_briefly(target, guest)
         programs.rping(target, guest)
         workloads.serve_disk(target)
         workloads.connect_disk(guest, target, 'keep_alive_tmo=600')
         guest.run('dmesg -c >/dev/null; for file in /sys/block/nvme0*n1/queue/'
                   'io_timeout; do echo 600000 >$file || true; done')
         check_disk()
-        succession.reload(guest, target)
+        succession.reload(*{guest, target})
         check_disk()
 
         # Only the device writes to the buffer of these reads.
@@ -134,3 +138,13 @@ def kvm(bed):
         reads.wait()
         check_disk()
         moves.want_unnoticed(guest)
+
+
+@case('kvm-alone', 'rdma_cm, NVMe, a reload and a move of one guest', kvm=True)
+def kvm_alone(bed):
+    use_kvm(bed, True)
+
+
+@case('kvm', 'verbs, rdma_cm, NVMe, a reload and a move, by irqfd', kvm=True)
+def kvm(bed):
+    use_kvm(bed, False)
