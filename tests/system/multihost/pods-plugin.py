@@ -117,13 +117,16 @@ def test_changes():
         return vsctl('get', 'Interface', port, column).strip('"')
 
     port = one.start('0', 'blue/a', '10.1.0.1',
-                     annotations={'ovs-pvrdma/max-rate': '2G'})
+                     annotations={'ovs-pvrdma/max-rate': '2G',
+                                  'ovs-pvrdma/fail-fast': 'True'})
+    assert setting('options:fail-fast') == '1'
     assert setting('options:max-rate') == '2000000000'
     for name in namespaces:
         namespaces[name] = {'labels': {'ovs-pvrdma/group': 'g'}}
     pods['blue/a'] = {'annotations': {'ovs-pvrdma/max-rate': '1G'}}
     one.plugin.reconcile()
     assert setting('options:max-rate') == '1000000000'
+    assert 'fail-fast' not in setting('options')
     assert setting('other_config:pvrdma-allowed-peers') == (
         'namespace/blue,namespace/red')
 

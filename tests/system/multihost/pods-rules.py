@@ -88,7 +88,8 @@ def test_random_metadata():
         limits, mistakes = tenants.decide_limits(
             ceilings, {}, {'annotations': {'ovs-pvrdma/' + key: text}})
         assert limits.keys() == ceilings.keys() and limits['max-rate']
-        assert all(limits[name] <= ceilings[name] for name in limits)
+        assert all(limits[name] <= ceilings[name]
+                   for name in limits.keys() - {'fail-fast'})
         assert all(mistake.isprintable() for mistake in mistakes), mistakes
         n_lowered += limits != ceilings
     assert n_lowered

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Mapping, NamedTuple
 
 from . import Json, Problem, run
-from .tenants import Limits, default_limits
+from .tenants import FAIL_FAST, Limits, default_limits
 
 # In external_ids, with the format's version: the plugin has made this port.
 MARK = 'kubernetes-port'
@@ -35,7 +35,10 @@ def assign(column: str, values: Mapping[str, object]) -> list[str]:
 
 
 def columns_of(port: Port) -> list[str]:
-    return (assign('options', port.limits)
+    """A node's own agent may be too old for FAIL_FAST, so 0 is left out."""
+    options = {key: value for key, value in port.limits.items()
+               if value or key != FAIL_FAST}
+    return (assign('options', options)
             + assign('other_config', {'pvrdma-allowed-peers': port.peers}))
 
 
@@ -72,8 +75,9 @@ class Agent:
             '--format=json', '--columns=name,options,other_config', 'find',
             'Interface', f'external_ids:{MARK}={VERSION}'))['data']
         return {name: Port(dict(config).get('pvrdma-allowed-peers', ''),
-                           {key: int(text) for key, text in options
-                            if key in default_limits() and text.isdecimal()})
+                           {FAIL_FAST: 0}
+                           | {key: int(text) for key, text in options
+                              if key in default_limits() and text.isdecimal()})
                 for name, (_, options), (_, config) in rows}
 
     def add(self, name: str, pod: str, addresses: list[str],
@@ -88,7 +92,9 @@ class Agent:
             *assign('external_ids', {MARK: VERSION}))
 
     def change(self, name: str, port: Port) -> None:
-        self.vsctl('--if-exists', 'set', 'Interface', name, *columns_of(port))
+        self.vsctl(
+            '--if-exists', 'remove', 'Interface', name, 'options', FAIL_FAST,
+            '--', '--if-exists', 'set', 'Interface', name, *columns_of(port))
 
     def delete(self, *names: str) -> None:
         if names:

@@ -13,6 +13,7 @@ from . import PREFIX, Json, Problem, run
 
 GROUP = PREFIX + 'group'
 PEERS = PREFIX + 'peers'
+FAIL_FAST = 'fail-fast'         # 0 or 1.  It affects only the pod itself.
 LIKE_PREFIX = re.compile(r'(ovs[-_.]?)?pvrdma([-_.][\w.-]*)?(/|$)', re.I)
 
 Limits = dict[str, int]         # By the name of the port's option.
@@ -96,7 +97,7 @@ def limits_in(metadata: Json, is_namespace: bool) -> Limits:
 def exceeds(key: str, value: int, ceiling: int) -> bool:
     if key == 'max-rate':       # 0 is no limit.
         return ceiling != 0 and not 0 < value <= ceiling
-    return value > ceiling
+    return key != FAIL_FAST and value > ceiling
 
 
 def decide_limits(defaults: Limits, namespace: Json, pod: Json,
