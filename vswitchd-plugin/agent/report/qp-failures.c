@@ -91,7 +91,7 @@ format_peer(const struct port *port, const struct failure_entry *e,
                   d.dst ? d.dst->name
                         : inet_ntop(AF_INET6, e->peer_gid, gid, sizeof gid),
                   e->peer_qpn);
-    if (path_is_far(d.dst)) {
+    if (d.dst && path_is_far(d.dst)) {
         ds_put_format(ds, " of host %s", d.dst->host->name);
     }
 }
