@@ -11,8 +11,8 @@
  * and, when they break, replaced each on its own.  far-channel.h has the
  * messages, and agent/stream/stream-machine.h says when they are sent.
  *
- * A channel that goes by an HCA has none: what lane 0
- * has here then stands for the question for the channel itself.
+ * A channel that goes by an HCA has none: what lane 0 has here then stands for
+ * the question for the channel itself.
  *
  * An endpoint that could do with a lane more says so; the agent that does not
  * drive passes it on ("want-lane"), and the driver opens the next one.
