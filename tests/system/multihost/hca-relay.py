@@ -472,7 +472,7 @@ def test_back():
     tcp = pair.expect_tcp()
     pair.leave(channels, tcp)
     set_link(2, "4: ACTIVE")
-    wait_words("goes to hca when that is possible for 2 s (left it 1 time in")
+    wait_words("offloaded when that is possible for 2 s (left it 1 time in")
     channels = pair.join()
     pair.b.say_qp(channels[1]["channel"], pair.qb, pair.qa, FAILED, 0, 0,
                   errno.ENOMEM)

@@ -142,6 +142,12 @@ uplink_proof_doubt(const char *bridge, const char *host)
     }
 }
 
+static unsigned int
+count_departures(const struct uplink_proof *p)
+{
+    return time_msec() < p->departures.expires_at ? p->departures.n : 0;
+}
+
 static void
 forget(struct shash_node *node)
 {
@@ -164,7 +170,7 @@ uplink_proof_recheck(void)
 
         if (!uplinks_get_active(p->bridge) || !find_peer(p->bridge, p->host)) {
             p->since = 0;
-            if (!uplink_proof_count_departures(p)) {
+            if (!count_departures(p)) {
                 forget(node);
             }
         }
@@ -197,19 +203,13 @@ uplink_proof_check_ipsec(const char *bridge, const char *host,
 
 /* --- The delay of offloaded QPs --- */
 
-unsigned int
-uplink_proof_count_departures(const struct uplink_proof *p)
-{
-    return p && time_msec() < p->departures.expires_at ? p->departures.n : 0;
-}
-
 /* A QP to 'host' 'leaves' the adapter, or goes there.  QPs that leave together
  * count once. */
 void
 uplink_proof_note_move(const char *bridge, const char *host, bool leaves)
 {
     struct uplink_proof *p = lookup_or_create(bridge, host);
-    unsigned int n = uplink_proof_count_departures(p);
+    unsigned int n = count_departures(p);
 
     if (!leaves) {
         p->departures.has_returned = true;
@@ -229,11 +229,11 @@ uplink_proof_may_return(struct uplink_proof *p)
     long long int now = time_msec();
 
     if (!p->return_at) {
-        unsigned int n = uplink_proof_count_departures(p);
+        unsigned int n = count_departures(p);
         int delay_s = 1 << MIN(n, MAX_DOUBLINGS);
 
         p->return_at = now + delay_s * 1000LL;
-        history_add("traffic to host %s goes to hca when that is possible for "
+        history_add("QPs to host %s are offloaded when that is possible for "
                     "%d s (left it %u time%s in a row)", p->host, delay_s, n,
                     n == 1 ? "" : "s");
     }

@@ -71,7 +71,6 @@ void uplink_proof_recheck(void);
 void uplink_proof_clear(void);
 
 void uplink_proof_note_move(const char *bridge, const char *host, bool leaves);
-unsigned int uplink_proof_count_departures(const struct uplink_proof *);
 bool uplink_proof_may_return(struct uplink_proof *);
 void uplink_proof_run(void);
 void uplink_proof_wait(void);

@@ -98,7 +98,7 @@ connect_handle_connect(struct session *s, const struct port_msg_hdr *hdr,
         w->order = ++last_order;
         w->no_hca = false;
         w->hca_error = 0;
-        w->lost_hca = false;
+        w->has_left_hca = w->lost_hca = false;
         w->since = time_msec();
         w->answer = 0;
     }

@@ -31,25 +31,21 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
 #define DELAYED "goes to hca when that has been possible for a while"
 
-static struct uplink_proof *
-proof_of(const struct wish *w)
-{
-    return w->far_host
-           ? uplink_proof_get(w->session->port->bridge, w->far_host) : NULL;
-}
-
 static bool
 may_return(const struct wish *w)
 {
-    struct uplink_proof *p = proof_of(w);
+    struct uplink_proof *p
+        = w->far_host ? uplink_proof_get(w->session->port->bridge, w->far_host)
+                      : NULL;
 
     return !p || uplink_proof_may_return(p);
 }
 
 /* 'w', whose peer is on another host, 'leaves' an HCA, or goes to one. */
-void
-far_move_note(const struct wish *w, bool leaves)
+static void
+note_move(struct wish *w, bool leaves)
 {
+    w->has_left_hca = leaves;
     uplink_proof_note_move(w->session->port->bridge, w->far_host, leaves);
 }
 
@@ -104,8 +100,7 @@ use_uplinks(const struct wish *w, const struct path_decision *d)
     if (!c->far || c->path != PORT_PATH_TCP || !far_wish_can_transport(w)) {
         return true;
     }
-    if (d->by_uplinks && (d->path == PORT_PATH_TCP
-                          || uplink_proof_count_departures(proof_of(w)))) {
+    if (d->by_uplinks && (d->path == PORT_PATH_TCP || w->has_left_hca)) {
         far_transport_want(c, FAR_TRANSPORT_CARRY);
     }
     return far_transport_want(c, FAR_TRANSPORT_PROBE);
@@ -120,6 +115,9 @@ far_move_pair(struct wish *w, const struct path_decision *d)
     enum port_path path = wanted(w, d);
     bool is_proved = use_uplinks(w, d);
 
+    if (w->lost_hca && w->far_host && !w->has_left_hca) {
+        note_move(w, true);
+    }
     if (w->lost_hca && may_return(w) && w->channel->path == PORT_PATH_TCP) {
         w->lost_hca = false;
         registry_refresh_soon();
@@ -246,7 +244,7 @@ go(struct wish *w, struct channel *c)
     struct path_decision d;
 
     far_wish_decide(w, &d);
-    far_move_note(w, w->channel->path == PORT_PATH_HCA);
+    note_move(w, w->channel->path == PORT_PATH_HCA);
     wish_move(w, c, channel_side(c, w->session), d.rule);
     history_add("%s qp 0x%x - %s qp 0x%x of host %s: from %s to %s, channel "
                 "%"PRIu32" (%s)", w->session->port->name, w->qpn,
@@ -269,7 +267,7 @@ far_move_return(struct wish *w, const char *reason)
     if (!c || c->path != PORT_PATH_TCP || !is_between(w, c)) {
         return false;
     }
-    far_move_note(w, true);
+    note_move(w, true);
     wish_move(w, c, channel_side(c, w->session), w->rule);
     wish_set_state(w, WISH_BOUND, "%s", reason);
     history_add("%s qp 0x%x - %s qp 0x%x of host %s: stays by tcp, channel "

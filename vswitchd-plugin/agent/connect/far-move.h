@@ -30,7 +30,6 @@
 #include "agent/path/path.h"
 
 bool far_move_pair(struct wish *, const struct path_decision *);
-void far_move_note(const struct wish *, bool leaves);
 void far_move_again(struct wish *);
 bool far_move_return(struct wish *, const char *reason);
 bool far_move_recheck(struct channel *);

@@ -292,7 +292,6 @@ join(struct wish *w, const struct far_wish *fw, struct channel *c)
         wish_send_bound(w);
     }
     if (w->lost_hca) {
-        far_move_note(w, true);
         registry_refresh_soon();        /* That begins the delay. */
     }
 }

@@ -348,7 +348,7 @@ wish_await_peer(struct wish *w)
     w->travels = true;
     w->no_hca = false;          /* The path is decided anew. */
     w->hca_error = 0;
-    w->lost_hca = false;
+    w->has_left_hca = w->lost_hca = false;
     w->since = time_msec();
     wish_set_state(w, WISH_PENDING, "the peer goes on elsewhere");
     wish_send_hold(w);

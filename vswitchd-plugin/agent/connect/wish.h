@@ -78,7 +78,8 @@ struct wish {
     enum port_answer answer;    /* Last sent, 0 for none. */
     bool no_room;               /* Refused for want of room for a channel. */
     bool no_hca;                /* An HCA could not carry it. */
-    bool lost_hca;              /* It left one, and awaits the delay. */
+    bool has_left_hca;          /* It uses the transport until it is back. */
+    bool lost_hca;              /* It left by itself, and awaits the delay. */
     int error;                  /* With 'answer' REFUSED: errno, or 0. */
     int hca_error;              /* With 'no_hca': what it said, or 0. */
     uint8_t hca_gid_index;      /* The device's, with a native peer. */
