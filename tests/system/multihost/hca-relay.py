@@ -217,7 +217,7 @@ def test_unfit():
             assert "verdict: hca " in text, text
             assert "but qp 0x%x by tcp: " % qpn in text and why in text, text
             text = on(host, "ovs-appctl", "pvrdma/history")
-            assert "goes to hca" not in text, text      # Not ever.
+            assert "are offloaded when" not in text, text       # Not ever.
         pair.close()
 
     on("h1", "ovs-vsctl", "set", "Interface", "h1p1",
