@@ -27,8 +27,9 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_uplink_proof);
 /* What an Ethernet without jumbo frames carries. */
 #define ORDINARY_MTU 1024
 
-#define MAX_DOUBLINGS 6
-#define CALM_MS (5 * 60 * 1000LL)
+/* All pairs of two hosts share the delay, so it stays short. */
+#define MAX_DOUBLINGS 4
+#define CALM_MS 60000
 
 /* Between two attempts of QPs whose delay is over. */
 #define RECHECK_MS 2000
