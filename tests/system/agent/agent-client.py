@@ -246,7 +246,7 @@ def test_hello_refused():
                            (os.open("/dev/null", os.O_RDONLY), {}, 1),
                            (os.pidfd_open(os.getpid()), {"magic": 1}, 71),
                            (os.pidfd_open(os.getpid()),
-                            {"low": 3, "high": 9}, 93)):
+                            {"low": 90, "high": 99}, 93)):
         e = Endpoint(Place.port1, hello=False)
         m = e.call(HELLO, e.hello_body(**body), [fd])
         assert m[2] == want, (m, want)
