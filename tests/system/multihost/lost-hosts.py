@@ -66,12 +66,12 @@ def test_dead_host():
             expect_failure(sent[0], 'delivers nothing|does not answer')
             expect_failure(taken[0], "the peer's host does not answer")
             expect_failure(late, 'host h2 does not answer')
-    assert (metric('h1p1', *FAILED), metric('h1p2', *FAILED)) == (3, 1)
 
     # The same programs go on as soon as the link is back.
     a, _, b, _ = sent
     qa, qb = connect(a, b)
     talk(a, qa, b, qb, 10)
+    assert (metric('h1p1', *FAILED), metric('h1p2', *FAILED)) == (3, 1)
 
 
 def test_proxy():

@@ -99,7 +99,7 @@ connect_handle_connect(struct session *s, const struct port_msg_hdr *hdr,
         w->no_hca = false;
         w->hca_error = 0;
         w->has_left_hca = w->lost_hca = false;
-        w->since = time_msec();
+        w->made_at = w->since = time_msec();
         w->answer = 0;
     }
     w->peer_qpn = msg->peer_qpn;

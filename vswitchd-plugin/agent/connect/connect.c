@@ -27,6 +27,10 @@
 #include "timeval.h"
 #include "util.h"
 
+/* A lost host may have come back just before a QP asks for it.  The QP waits
+ * this long, in which the link to the host is dialed at least once more. */
+#define LOST_HOST_GRACE_MS 4000
+
 static bool some_left;          /* Did a QP leave a channel for another? */
 static bool room_made;          /* Has a channel gone since it was false? */
 
@@ -279,8 +283,10 @@ static bool
 answer_absent_host(struct wish *w, const char *host, bool asked)
 {
     bool is_dead = dead_hosts_contains(host);
+    bool is_lost = (peers_is_lost(host)
+                    && time_msec() >= w->made_at + LOST_HOST_GRACE_MS);
 
-    if (!is_dead && !peers_is_lost(host)) {
+    if (!is_dead && !is_lost) {
         return false;
     }
     if (is_dead) {

@@ -58,6 +58,7 @@ struct wish {
     uint8_t binding;            /* The endpoint's number for it; 0: none. */
     uint32_t claimed;           /* Channel's id, WISH_CLAIMED only. */
     uint64_t order;             /* Grows with each new wish. */
+    long long int made_at;      /* time_msec() at which 'order' was set. */
     bool travels;               /* It, or its peer, was bound before, and goes
                                  * on in another session. */
 
