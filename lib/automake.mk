@@ -191,8 +191,6 @@ libpvrdma_la_SOURCES = \
 	lib/progress/lane-progress.c \
 	lib/progress/lane-stream.c \
 	lib/progress/lane-unknown.c \
-	lib/progress/loop.c \
-	lib/progress/loop.h \
 	lib/progress/progress.h \
 	lib/progress/volley.c \
 	lib/rc/black-hole.c \

@@ -687,7 +687,6 @@ share_bell(struct device *device, struct channel *channel)
 
     spin_lock(&lane->lock);
     if (lane->bell >= 0) {
-        lane_loop_unlist(lane);
         lane_watch_bell(device, lane, true);
         lane->bell = -1;
     }
@@ -894,7 +893,6 @@ channel_handle_stream(void *device_, const struct port_msg_stream *msg,
                                     EMFILE);
         } else if (lane->transport && s->fd >= 0
                    && msg->generation > s->generation) {
-            lane_loop_unlist(lane);
             lane_stream_unlist(lane);
             ok = !lane->transport->ops->resume(lane->transport, fd);
             if (ok) {

@@ -44,7 +44,7 @@ await_init(struct await *await, uint64_t away_ns)
 
 /* Notes that the caller, who had an event 'away_ns' ago, sleeps over 'lane',
  * and whether he is expected to be back at once the next time. */
-void
+static void
 await_note_sleeper(struct lane *lane, uint64_t away_ns)
 {
     struct lane_sleep *sleep = &lane->sleep;
@@ -109,7 +109,7 @@ share(struct lane *lane)
 
 /* Returns what tells that there may be a message on 'lane', which is held; -1
  * if only the background thread can know, or is to know. */
-int
+static int
 await_get_fd(struct lane *lane)
 {
     return !lane->transport || lane_stream_is_over(lane) || is_shared(lane)
@@ -126,7 +126,7 @@ has_sleeper(const struct lane *lane)
 
 /* Takes what lies in the doorbell 'fd', so that it is heard again.  Returns
  * false if the peer has closed it, of which the background thread hears. */
-bool
+static bool
 await_empty_bell(int fd)
 {
     char buf[4096];
@@ -185,7 +185,7 @@ has_more(struct lane *lane, unsigned int n)
 
 /* As lane_progress(), and makes the caller the poller of a lane that had
  * something.  Sets '*kickp' if the background thread has to know. */
-unsigned int
+static unsigned int
 await_progress(struct lane *lane, struct cq_poller *poller, bool *kickp)
 {
     unsigned int n = lane_progress(lane, poller);
@@ -204,8 +204,8 @@ await_progress(struct lane *lane, struct cq_poller *poller, bool *kickp)
 }
 
 /* Releases 'lane' after await_progress(). */
-void
-await_unlock(struct lane *lane, bool kick)
+static void
+await_unlock(struct lane *lane, bool kick) PV_RELEASES(lane->lock)
 {
     bool unknown = lane->unknown;
 
@@ -220,7 +220,7 @@ await_unlock(struct lane *lane, bool kick)
 
 /* Returns true if 'lane', which is held and has a transport, has work that no
  * further message would announce, or is within a long message. */
-bool
+static bool
 await_is_busy(const struct lane *lane)
 {
     return lane->transport->unsent || lane->transport->due || lane->held_up

@@ -13,7 +13,6 @@
 
 #include "base/clock.h"
 #include "base/wake.h"
-#include "progress/loop.h"
 #include "progress/progress.h"
 #include "rc/requester.h"
 #include "transport/transport-provider.h"
@@ -449,9 +448,6 @@ prepare_lane(struct device *device, struct lane_watch *w, uint64_t now)
         spin_unlock(&lane->lock);
         end_visit(lane);
         return at_most;
-    }
-    if (!polled) {
-        loop_take_back(lane, now);
     }
     bool quiet = !polled && is_quiet(lane);
     if (polled) {

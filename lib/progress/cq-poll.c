@@ -72,15 +72,6 @@ serve_lane(struct lane *lane, struct cq *cq, struct cq_poller *poller)
     return true;
 }
 
-/* Notes that the caller polls 'cq', if that is armed. */
-static inline void
-note_armed_poll(struct cq *cq)
-{
-    if (cq_is_armed(cq)) {
-        atomic_store_explicit(&cq->polled_armed, true, memory_order_relaxed);
-    }
-}
-
 /* A visit of 'lane', the first of 'cq', found nothing.  Gives the processor up
  * now and then if nothing has come for long: where there are more pollers than
  * processors, the peer may be waiting for ours. */
@@ -95,7 +86,6 @@ let_others_run(struct cq *cq, const struct lane *lane)
         n = 0;                  /* Something came since. */
     }
     atomic_store_explicit(&cq->n_idle, n, memory_order_relaxed);
-    note_armed_poll(cq);
     if (n >= lane->pace->idle_visits && !(n % YIELD_EVERY)) {
         sched_yield();
     }
@@ -170,7 +160,6 @@ pop_ring(struct cq *cq, int n, struct wc *wc, uint64_t *ns)
     struct lane *near = atomic_load_explicit(&cq->near, memory_order_acquire);
     int got = 0;
 
-    note_armed_poll(cq);
     spin_lock(&cq->lock);
     uint32_t head = atomic_load_explicit(&cq->head, memory_order_relaxed);
     uint32_t tail = atomic_load_explicit(&cq->tail, memory_order_relaxed);

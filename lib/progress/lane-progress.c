@@ -212,7 +212,6 @@ take_from_transport(struct lane *lane, struct cq_poller *poller)
         return 0;
     }
     struct visit v = visit_of(lane, lane->ring, poller, &rx);
-    lane->event_loop.flags |= v.flags;
     expect_reply(&v, rx.slots);
     if (!dispatch(&v, false)) {
         return 0;

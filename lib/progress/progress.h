@@ -114,14 +114,6 @@ cq_get_lanes(const struct cq *cq, uint32_t *np)
     return lanes;
 }
 
-/* await.c, for loop.c */
-void await_note_sleeper(struct lane *, uint64_t away_ns);
-int await_get_fd(struct lane *);
-bool await_empty_bell(int fd);
-unsigned int await_progress(struct lane *, struct cq_poller *, bool *kickp);
-void await_unlock(struct lane *lane, bool kick) PV_RELEASES(lane->lock);
-bool await_is_busy(const struct lane *);
-
 /* cq-poll.c */
 int cq_poll_finish(struct cq *, int n, struct wc *, struct lane *, int got);
 

@@ -485,8 +485,6 @@ cq_arm(struct cq *cq, bool solicited_only)
 {
     /* The empty poll before a sleep is no reason to yield. */
     atomic_store_explicit(&cq->n_idle, 0, memory_order_relaxed);
-    atomic_store_explicit(&cq->wants_solicited, solicited_only,
-                          memory_order_relaxed);
 
     spin_lock(&cq->lock);
     bool fire = event_is_due(cq, solicited_only);
@@ -508,16 +506,6 @@ cq_arm(struct cq *cq, bool solicited_only)
         cq_hand_over(cq);
     }
     return 0;
-}
-
-/* Returns true if 'cq' was armed.  The caller then delivers an event. */
-bool
-cq_disarm(struct cq *cq)
-{
-    spin_lock(&cq->lock);
-    bool was_armed = take_armed(cq, true);
-    spin_unlock(&cq->lock);
-    return was_armed;
 }
 
 /* The lanes of 'cq' that pollers had are the background thread's from now

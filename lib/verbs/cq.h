@@ -116,8 +116,6 @@ struct cq {
     _Atomic uint8_t armed;      /* enum cq_armed. */
     _Atomic uint32_t detours;   /* enum cq_detour; changes with 'lock'. */
     _Atomic bool overflowed;
-    _Atomic bool polled_armed;  /* So the program expects empty events. */
-    _Atomic bool wants_solicited;       /* As it was armed last. */
 
     /* Set before the first use. */
     bool keeps_times;           /* There are 'stamps'. */
@@ -147,7 +145,6 @@ int cq_resize(struct cq *, uint32_t depth);
 void cq_forget_qp(struct cq *, uint32_t qpn);
 int cq_stamp(struct cq *);
 int cq_arm(struct cq *, bool solicited_only);
-bool cq_disarm(struct cq *);
 void cq_hand_over(struct cq *);
 
 /* Do QPs or SRQs name 'cq'?  Then it cannot be destroyed. */

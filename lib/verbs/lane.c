@@ -33,7 +33,6 @@ lane_init(struct lane *lane, struct device *device)
     *lane = (struct lane) { .device = device, .pace = &memcpy_pace };
     lane->stream = LANE_NO_STREAM;
     lane->bell = -1;
-    lane->event_loop.n_failures = 2;    /* A few events prove nothing. */
     volley_reset(&lane->volley);
     lane_forget_mrs(lane);
     spin_init(&lane->lock);
@@ -75,7 +74,6 @@ lane_set_transport(struct lane *lane, struct transport_lane *transport)
 void
 lane_swap_transport(struct lane *lane, struct transport_lane *transport)
 {
-    lane_loop_unlist(lane);
     atomic_store(&lane->sleep.n_armings, 0);
     pacer_detach(lane);
     lane->transport = transport;
@@ -109,22 +107,6 @@ lane_stream_unlist(struct lane *lane)
     }
 }
 
-/* Takes 'lane', which is held, out of a program's event loop. */
-void
-lane_loop_unlist(struct lane *lane)
-{
-    struct lane_loop *loop = &lane->event_loop;
-
-    if (loop->is_listed) {
-        epoll_ctl(loop->epoll_fd, EPOLL_CTL_DEL, loop->fd, NULL);
-        loop->is_listed = false;
-        atomic_store(&loop->n_events, 0);
-        atomic_fetch_sub(&lane->sleep.n, 1);
-        atomic_store(&lane->sleep.n_armings, 0);
-        atomic_store(&lane->next, lane->transport->next);
-    }
-}
-
 /* Closes the transport of 'lane', which is held, and marks the lane dead. */
 void
 lane_close(struct lane *lane)
@@ -132,7 +114,6 @@ lane_close(struct lane *lane)
     struct transport_lane *t = lane->transport;
 
     lane->dead = true;
-    lane_loop_unlist(lane);
     if (lane->stream.fd >= 0) {
         lane_stream_unlist(lane);
         lane->stream.fd = -1;

@@ -161,22 +161,6 @@ struct lane_sleep {
                                  * the background thread's; or 0. */
 };
 
-/* A program's event loop that serves the lane: see progress/loop.h. */
-struct lane_loop {
-    _Atomic int wanted_by;      /* The epoll set that had the last events... */
-    _Atomic uint32_t n_events;  /* ...and how many of them were close. */
-    _Atomic uint8_t n_failures; /* Listings in a row that ended early. */
-
-    /* Guarded by the lane's lock. */
-    bool is_listed;
-    uint8_t flags;              /* Of all messages since the last visit. */
-    uint8_t n_vain;             /* Visits in a row that gave no event. */
-    int epoll_fd;               /* The set that has the lane... */
-    int fd;                     /* ...by this stream or doorbell. */
-    uint32_t n_visits;
-    uint64_t eager_ns;          /* Until then no ACK waits for a reply. */
-};
-
 struct lane {
     struct spinlock lock;
 
@@ -291,7 +275,6 @@ struct lane {
     bool guarded;               /* 'asleep' was set. */
 
     struct pacer pacer;         /* Guarded by 'lock'. */
-    struct lane_loop event_loop;
 };
 
 /* Visits of a lane that seems to have nothing between two real ones. */
@@ -497,7 +480,6 @@ int lane_init(struct lane *, struct device *);
 void lane_close(struct lane *);
 void lane_uninit(struct lane *);
 void lane_stream_unlist(struct lane *);
-void lane_loop_unlist(struct lane *);
 void lane_watch_bell(struct device *, struct lane *, bool watch);
 
 int lane_reserve(struct lane *);

@@ -15,7 +15,6 @@ void test_add_attach(void);
 void test_add_base(void);
 void test_add_grh(void);
 void test_add_lane(void);
-void test_add_loop(void);
 void test_add_memcpy(void);
 void test_add_shadow_slot(void);
 void test_add_tcp(void);

@@ -34,7 +34,6 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/libibverbs/fe-srq.c \
 	lib/frontend/libibverbs/fe-sysfs.c \
 	lib/frontend/libibverbs/fe-unsupported.c \
-	lib/frontend/libibverbs/fe-wait-loop.c \
 	lib/frontend/libibverbs/fe-wait.c \
 	lib/frontend/libibverbs/frontend.h \
 	lib/frontend/libibverbs/gid-table.c \

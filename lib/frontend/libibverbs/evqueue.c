@@ -138,14 +138,6 @@ evqueue_wait(struct evqueue *q, struct list **nodep)
     }
 }
 
-/* Returns true if evqueue_try() works, as it does since Linux 5.8.  'q' is
- * empty. */
-bool
-evqueue_can_try(struct evqueue *q)
-{
-    return !clear_fd(q) && errno == EAGAIN;
-}
-
 /* As evqueue_wait(), but returns false instead of waiting for a new node. */
 bool
 evqueue_try(struct evqueue *q, struct list **nodep)

@@ -58,7 +58,6 @@ void evqueue_lock(struct evqueue *);
 void evqueue_unlock(struct evqueue *);
 void evqueue_add(struct evqueue *, struct list *node);
 int evqueue_wait(struct evqueue *, struct list **nodep);
-bool evqueue_can_try(struct evqueue *);
 bool evqueue_try(struct evqueue *, struct list **nodep);
 bool evqueue_attend(struct evqueue *);
 bool evqueue_look(struct evqueue *, struct list **nodep);

@@ -7,48 +7,10 @@
 #include "frontend.h"
 
 #include <stdlib.h>
-#include <sys/epoll.h>
 #include <unistd.h>
 
-#include "base/high-fd.h"
 #include "real.h"
 #include "verbs/refusal.h"
-
-/* An event through an epoll set costs more than through a bare eventfd.  A
- * program with many channels has its events in batches, and gains nothing. */
-#define MAX_SETS 4
-
-static _Atomic unsigned int n_sets;
-
-/* Returns the descriptor for the program: an epoll set (fe-wait-loop.c), or
- * the eventfd of 'queue'.  Only that one counts against its limit. */
-static int
-make_program_fd(struct evqueue *queue)
-{
-    struct epoll_event event = { .events = EPOLLIN };
-    int set = n_sets < MAX_SETS && evqueue_can_try(queue)
-              ? epoll_create1(EPOLL_CLOEXEC) : -1;
-
-    if (set < 0) {
-        return queue->fd;
-    }
-    if (epoll_ctl(set, EPOLL_CTL_ADD, queue->fd, &event)) {
-        close(set);
-        return queue->fd;
-    }
-    queue->fd = high_fd_move(queue->fd);
-    n_sets++;
-    return set;
-}
-
-static void
-close_set(struct fe_channel *channel)
-{
-    if (channel->ibv.fd != channel->queue.fd) {
-        close(channel->ibv.fd);
-        n_sets--;
-    }
-}
 
 FE_EXPORT struct ibv_comp_channel *
 ibv_create_comp_channel(struct ibv_context *context)
@@ -77,8 +39,7 @@ ibv_create_comp_channel(struct ibv_context *context)
     list_init(&channel->cqs);
     channel->device = fe_context(context)->core;
     channel->ibv.context = context;
-    channel->ibv.fd = make_program_fd(&channel->queue);
-    spin_init(&channel->loop_lock);
+    channel->ibv.fd = channel->queue.fd;
     return &channel->ibv;
 }
 
@@ -93,7 +54,6 @@ ibv_destroy_comp_channel(struct ibv_comp_channel *ibv)
         return REAL_CALL(ibv_destroy_comp_channel, ENOSYS, ibv);
     }
     if (!device_usable(fe_channel(ibv)->device)) {
-        close_set(fe_channel(ibv));
         close(fe_channel(ibv)->queue.fd);       /* The rest is the parent's. */
         return 0;
     }
@@ -105,7 +65,6 @@ ibv_destroy_comp_channel(struct ibv_comp_channel *ibv)
                                    "a CQ still uses the channel"));
     }
     channel = fe_channel(ibv);
-    close_set(channel);
     evqueue_uninit(&channel->queue);
     free(channel);
     return 0;
@@ -163,7 +122,6 @@ fe_channel_remove(struct fe_cq *cq)
         evqueue_lock(&channel->queue);
         list_remove(&cq->channel_node);
         evqueue_unlock(&channel->queue);
-        fe_loop_leave(channel);
     }
 }
 

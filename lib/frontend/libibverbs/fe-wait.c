@@ -15,6 +15,7 @@
 
 #include "frontend.h"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 
@@ -32,6 +33,14 @@
  * halves the share of the waits that spin. */
 #define SPIN_NS (50 * CLOCK_NS_PER_US)
 #define MAX_VAIN_SPINS 9
+
+static bool
+fd_blocks(int fd)
+{
+    int flags = fcntl(fd, F_GETFL);
+
+    return flags >= 0 && !(flags & O_NONBLOCK);
+}
 
 /* Can the caller, who is about to wait for an event of 'channel', and had one
  * 'away_ns' ago, see to it himself?  Fills '*await' if so. */
@@ -173,22 +182,11 @@ fe_wait(struct fe_channel *channel, struct list **nodep,
                                              memory_order_relaxed);
     uint64_t now_ns = clock_now_ns();
     uint64_t end_ns = now_ns + SERVE_NS;
-    bool is_set = channel->ibv.fd != queue->fd;
     struct await await;
 
     pthread_testcancel();
-    if (is_set) {
-        if (fe_loop_serve(channel, now_ns, now_ns - event_ns, nodep)
-            || evqueue_try(queue, nodep)) {
-            return 0;
-        }
-        if (!fe_fd_blocks(channel->ibv.fd)) {
-            channel->had_eagain = true;
-            return EAGAIN;
-        }
-    }
     if (!may_await(channel, now_ns - event_ns + 1, &await)
-        || !(is_set || fe_fd_blocks(queue->fd))) {
+        || !fd_blocks(queue->fd)) {
         return evqueue_wait(queue, nodep);
     }
     block_signals(signals);

@@ -191,10 +191,6 @@ struct fe_channel {
     /* Threads may lose each other's counts. */
     _Atomic uint8_t n_vain_spins;       /* Less those that found an event. */
     _Atomic uint32_t n_waits;
-
-    _Atomic bool had_eagain;    /* So the program expects that result. */
-    struct spinlock loop_lock;  /* Taken before a lane. */
-    struct lane *loop_lane;     /* May have made 'ibv.fd' readable. */
 };
 
 struct fe_cq {
@@ -482,12 +478,6 @@ void fe_explain_post_srq_recv(const struct srq *, const struct ibv_recv_wr *,
 uint32_t fe_max_objects(const struct device_attr *, enum fe_kind);
 uint32_t fe_resolve_gid(struct ibv_context *, uint32_t index,
                         struct device_attr *);
-
-/* fe-wait-loop.c */
-bool fe_fd_blocks(int fd);
-bool fe_loop_serve(struct fe_channel *, uint64_t now_ns, uint64_t gap_ns,
-                   struct list **nodep);
-void fe_loop_leave(struct fe_channel *);
 
 /* fe-cq.c; fe-cq-ex.c */
 int fe_cq_create(struct ibv_context *, uint32_t cqe, void *cq_context,

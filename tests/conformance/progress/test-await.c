@@ -575,23 +575,6 @@ test_await_others_post(void)
 
 /* --- Event loops --- */
 
-/* Returns true if the kernel shows a lane beside the channel's eventfd. */
-static bool
-is_listed(const struct ibv_comp_channel *channel)
-{
-    char line[256];
-    int n = 0;
-
-    snprintf(line, sizeof line, "/proc/self/fdinfo/%d", channel->fd);
-    FILE *file = fopen(line, "r");
-    CU_ASSERT_PTR_NOT_NULL_FATAL(file);
-    while (fgets(line, sizeof line, file)) {
-        n += !strncmp(line, "tfd:", 4);
-    }
-    fclose(file);
-    return n > 1;
-}
-
 /* One turn of the loop of end 'i'.  Returns its completions, or -1 if the
  * descriptor is not ready within 'ms'. */
 static int
@@ -636,25 +619,22 @@ pass_message(struct sleepers *s, int from, unsigned int flags)
     CU_ASSERT_EQUAL(ends[!from].buf[SIZE], ends[from].buf[0]);
 }
 
-/* Exchanges messages until the loop of end 1 has had its lane for a while. */
+/* Opens two event loops, which exchange messages for a while. */
 static void
 open_loops(struct sleepers *s)
 {
-    time_t end = time(NULL) + 120;
-
     open_sleepers(s);
     for (int i = 0; i < 2; i++) {
         CU_ASSERT(!fcntl(s->channel[i]->fd, F_SETFL, O_NONBLOCK)
                   && !ibv_req_notify_cq(s->cq[i], 0));
     }
-    for (int n = 0; n < 20; n = is_listed(s->channel[1]) ? n + 1 : 0) {
-        CU_ASSERT_FATAL(time(NULL) < end);
+    for (int i = 0; i < N_BEFORE; i++) {
         pass_message(s, 0, 0);
         pass_message(s, 1, 0);
     }
 }
 
-/* The ACK waits for a reply, but the program has none and stays away. */
+/* A reply could carry the ACK, but the program has none and stays away. */
 static void
 test_await_loop_does_not_reply(void)
 {
@@ -665,88 +645,45 @@ test_await_loop_does_not_reply(void)
         pass_message(&s, 0, IBV_SEND_SIGNALED);
         loop_for_one(&s, 0);
     }
-    for (int i = 0; i < 3000 && is_listed(s.channel[1]); i++) {
-        usleep(A_WHILE_US);
-    }
-    CU_ASSERT(!is_listed(s.channel[1]));
     close_sleepers(&s);
 }
 
-/* WRITEs complete nothing at their target, and soon wake it no more. */
+/* WRITEs complete nothing at their target, and so never wake it. */
 static void
 test_await_loop_without_completions(void)
 {
     struct ibv_send_wr *bad, wr = { .opcode = IBV_WR_RDMA_WRITE,
                                     .send_flags = IBV_SEND_SIGNALED };
     struct sleepers s;
-    int n_woken = 0;
 
     open_loops(&s);
     for (int i = 0; i < 100; i++) {
         CU_ASSERT(!ibv_post_send(s.qp[0], &wr, &bad));
-        n_woken += turn_loop(&s, 1, 0) >= 0;
+        CU_ASSERT_EQUAL(turn_loop(&s, 1, 0), -1);
         loop_for_one(&s, 0);
     }
-    CU_ASSERT(n_woken < 10);
     close_sleepers(&s);
 }
 
-/* Empty events end, for a program that takes events until there is none. */
+/* A program that leaves the arming to a worker thread waits on the descriptor
+ * while the CQ is not armed.  Messages do not make it readable then. */
 static void
-test_await_loop_drains_events(void)
+test_await_loop_is_not_armed(void)
 {
     struct ibv_cq *cq = NULL;
     void *aux = NULL;
     struct sleepers s;
-    int n = 0;
 
     open_loops(&s);
-    for (; n < 10 && !ibv_get_cq_event(s.channel[1], &cq, &aux); n++) {
-        ibv_ack_cq_events(cq, 1);
-        CU_ASSERT(!ibv_req_notify_cq(cq, 0));
-    }
-    CU_ASSERT(n < 10 && errno == EAGAIN);
-    close_sleepers(&s);
-}
+    struct pollfd fd = { .fd = s.channel[1]->fd, .events = POLLIN };
+    CU_ASSERT(!post_recv(&s, 1, SIZE) && !post_send(&s, 0, 8, 0));
+    CU_ASSERT_EQUAL(poll(&fd, 1, 60000), 1);
+    CU_ASSERT_FATAL(!ibv_get_cq_event(s.channel[1], &cq, &aux));
+    ibv_ack_cq_events(cq, 1);
 
-/* Returns how many mappings of the agent's memory this process has. */
-static int
-count_mappings(void)
-{
-    FILE *file = fopen("/proc/self/maps", "r");
-    char line[256];
-    int n = 0;
-
-    CU_ASSERT_PTR_NOT_NULL_FATAL(file);
-    while (fgets(line, sizeof line, file)) {
-        n += strstr(line, "memfd:pvrdma-test") != NULL;
-    }
-    fclose(file);
-    return n;
-}
-
-/* A doorbell does not say which lane it is for, so a loop gives it up when the
- * channel gets a second lane.  A stream stays.  No message is lost. */
-static void
-test_await_loop_second_lane(void)
-{
-    time_t end = time(NULL) + 120;
-    int n_before = count_mappings();
-    struct sleepers s;
-
-    open_loops(&s);
-    fake_agent_add_lanes(hca_ends_get_agent());
-    while (!is_tcp && count_mappings() < n_before + 2) {
-        CU_ASSERT_FATAL(time(NULL) < end);
-        pass_message(&s, 0, 0);
-        pass_message(&s, 1, 0);
-    }
-    for (int n = 0; n < N_ROUNDS; n += is_listed(s.channel[1]) == is_tcp) {
-        CU_ASSERT_FATAL(time(NULL) < end);
-        CU_ASSERT_FATAL(is_tcp || !is_listed(s.channel[1]));
-        pass_message(&s, 0, 0);
-        pass_message(&s, 1, 0);
-    }
+    CU_ASSERT(!post_recv(&s, 1, SIZE) && !post_send(&s, 0, 8, 0));
+    CU_ASSERT_EQUAL(poll(&fd, 1, A_WHILE_US / 1000), 0);
+    CU_ASSERT(ibv_get_cq_event(s.channel[1], &cq, &aux) && errno == EAGAIN);
     close_sleepers(&s);
 }
 
@@ -777,9 +714,7 @@ main(void)
         { "test_await_loop_does_not_reply", test_await_loop_does_not_reply },
         { "test_await_loop_without_completions",
           test_await_loop_without_completions },
-        { "test_await_loop_drains_events", test_await_loop_drains_events },
-        /* Last, because the lane stays. */
-        { "test_await_loop_second_lane", test_await_loop_second_lane },
+        { "test_await_loop_is_not_armed", test_await_loop_is_not_armed },
         CU_TEST_INFO_NULL,
     };
     int status;
