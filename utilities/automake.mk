@@ -294,8 +294,12 @@ versusdir = $(benchdir)/versus
 dist_versus_DATA = \
 	utilities/bench/versus/__init__.py \
 	utilities/bench/versus/allreduce.py \
+	utilities/bench/versus/apps.py \
 	utilities/bench/versus/beds.py \
+	utilities/bench/versus/catalog.py \
 	utilities/bench/versus/counters.py \
+	utilities/bench/versus/delay.py \
+	utilities/bench/versus/link.py \
 	utilities/bench/versus/programs.py \
 	utilities/bench/versus/table.py
 pkglibexec_PROGRAMS += utilities/pvrdma-echo

@@ -70,6 +70,8 @@ def measure(run: Run, command: list[str], begin: str,
 
 
 def per_message(n: float, seconds: float, counts: list[float]) -> Figures:
+    if not n:
+        raise Error('the program has moved too little to measure')
     return [value / n for value in (seconds * 1e6, *counts)]
 
 
@@ -102,8 +104,10 @@ def echo(run: Run, n_connections: int) -> Figures:
     return per_message(n, seconds, counts)
 
 
-def mpirun(run: Run, *program: str) -> list[str]:
-    """Both ranks use UCX, which polls on TCP too."""
+def mpirun(run: Run, *program: str, n_ranks: int = 2) -> list[str]:
+    """The ranks alternate between the ends, and use UCX, which polls on TCP
+    too.  Open MPI yields where it knows that ranks share a processor, but
+    cannot know that of these hosts."""
     client, server = run.bed
     shell = Path(os.environ['PVRDMA_SANDBOX'], 'remote-shell')
     shell.write_text(f'#!/bin/sh\nshift; exec {shlex.join(server.enter)} '
@@ -111,16 +115,20 @@ def mpirun(run: Run, *program: str) -> list[str]:
     shell.chmod(0o755)
     settings = {'plm_rsh_agent': str(shell), 'oob_tcp_if_include': 'eth0',
                 'pml': 'ucx', 'pml_ucx_tls': 'any', 'pml_ucx_devices': 'any',
-                'osc': '^ucx', 'btl': 'self'}
+                'osc': '^ucx', 'btl': 'self', 'rtc': '^hwloc',
+                'mpi_yield_when_idle': str(int(n_ranks > 2))}
     variables = (['UCX_TLS=rc_verbs,ud_verbs,self'] if run.rdma
                  else ['UCX_TLS=tcp,self', 'UCX_NET_DEVICES=eth0'])
     second = client if client.enter == server.enter else server
     first_rank, second_rank = (
         shlex.join([*end.launcher(run.rdma), *program]) for end in run.bed)
     return [*client.enter, 'mpirun', '--allow-run-as-root', '--bind-to',
-            'none', '-np', '2', '--host', f'{client.address},{second.address}',
+            'none', '--map-by', 'node', '-np', str(n_ranks), '--host',
+            f'{client.address}:{n_ranks},{second.address}:{n_ranks}',
+            '--wdir', str(shell.parent),
             *(word for pair in settings.items() for word in ('--mca', *pair)),
-            'env', *variables, 'sh', '-c', 'test $OMPI_COMM_WORLD_RANK = 0 && '
+            'env', *variables, 'OMP_NUM_THREADS=1', 'sh', '-c',
+            'test $((OMPI_COMM_WORLD_RANK % 2)) = 0 && '
             f'exec {first_rank}; exec {second_rank} >/dev/null']
 
 
@@ -140,24 +148,23 @@ def allreduce(run: Run) -> Figures:
     return per_message(n, seconds, counts)
 
 
-class Program(NamedTuple):
-    title: str
-    run: Callable[[Run], Figures]
-    needs: tuple[str, str] = ('ss', 'iproute2')     # A command, its package.
-
-
-QPERF = 'qperf', 'qperf'
-PROGRAMS = {
-    'block': Program('qperf 1 B, blocking wait',
-                     lambda run: qperf(run, 'lat', 1, False), QPERF),
-    'poll': Program('qperf 1 B, polling',
-                    lambda run: qperf(run, 'lat', 1, True), QPERF),
-    'stream': Program('qperf stream of 64 KiB',
-                      lambda run: qperf(run, 'bw', 65536, False), QPERF),
-    'epoll': Program('epoll, 1 connection', lambda run: echo(run, 1)),
-    'epoll50': Program('epoll, 50 connections', lambda run: echo(run, 50)),
-    'mpi': Program('MPI ping-pong 8 B', netpipe,
-                   ('NPopenmpi', 'netpipe-openmpi')),
-    'allreduce': Program('MPI allreduce 1 MiB', allreduce,
-                         ('mpirun', 'openmpi-bin')),
-}
+def writers(run: Run, n_connections: int) -> Figures:
+    """One thread writes 64 KiB at a time on each connection.  Both programs
+    leave out the first second, and the counts include it."""
+    client, server = run.bed
+    port = next(tcp_ports)
+    if run.rdma:
+        serve = ('stdbuf -oL ib_write_bw -F --report_gbits -D 4 -f 1 '
+                 f'-q {n_connections} -p {port}')
+        send, begin = serve, '#bytes'
+        end, seconds = r'^ *65536 +\d+ +\S+ +([\d.]+)', 4
+    else:
+        serve = f'iperf3 -s -p {port}'
+        send, begin = ('iperf3 --forceflush -f g -i 0 -l 64K -O 1 -t 2 '
+                       f'-P {n_connections} -p {port} -c'), 'Connecting'
+        end, seconds = r'SUM.* ([\d.]+) Gbits/sec +receiver', 3
+    with started(run.at(server, *serve.split())):
+        await_text(server.enter, 'ss -Hltn', f':{port} ')
+        (gbits,), counts = measure(
+            run, run.at(client, *send.split(), server.address), begin, end)
+    return per_message(gbits * 1e9 / 8 / 65536 * seconds, seconds, counts)
