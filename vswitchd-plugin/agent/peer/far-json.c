@@ -95,11 +95,13 @@ void
 far_put_bytes(struct json *object, const char *name, const uint8_t *bytes,
               size_t size)
 {
+    static const char digits[] = "0123456789abcdef";
     char *s = xmalloc(2 * size + 1);
 
-    s[0] = '\0';
+    s[2 * size] = '\0';
     for (size_t i = 0; i < size; i++) {
-        snprintf(s + 2 * i, 3, "%02x", bytes[i]);
+        s[2 * i] = digits[bytes[i] >> 4];
+        s[2 * i + 1] = digits[bytes[i] & 15];
     }
     json_object_put_string(object, name, s);
     free(s);
