@@ -14,7 +14,9 @@
  * time to spin therefore follows the gaps between work.  A thread that loses
  * its processor to a spinning vCPU waits for a whole time slice, whereas one
  * that wakes from a pause preempts it.  So frequent long losses end all
- * spinning for a while.  Rare ones occur on any host, and do not.
+ * spinning for a while.  Rare ones occur on any host, and do not.  That
+ * applies to polled doorbells only: a guest's kernel does not spin for a
+ * completion, and gains from a poller that goes on.
  *
  * A sleep begins when a pause would be several times the wake-up.  A program
  * that polls an empty CQ writes its page all the time, and ends each sleep at

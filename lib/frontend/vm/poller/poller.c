@@ -286,7 +286,8 @@ do_work(struct vm_poller *poller, struct shift *shift)
         work |= poller_run_round(poller, shift->spinning);
     }
     uint64_t now_ns = clock_now_ns();
-    if (shift->spinning && now_ns - shift->look_ns >= PACE_STALL_NS) {
+    if (poller->mode == DOORBELLS_POLLED && shift->spinning
+        && now_ns - shift->look_ns >= PACE_STALL_NS) {
         uint64_t away_ns = time_away(now_ns);
 
         if ((int64_t) (away_ns - shift->away_ns) > 0) {
