@@ -172,6 +172,8 @@ libpvrdma_la_SOURCES = \
 	lib/hca/transport/hca-transport.h \
 	lib/hca/ud/shadow-ud.c \
 	lib/hca/ud/shadow-ud.h \
+	lib/path/bulk.c \
+	lib/path/bulk.h \
 	lib/path/channel.c \
 	lib/path/channel.h \
 	lib/path/export.c \
@@ -187,12 +189,15 @@ libpvrdma_la_SOURCES = \
 	lib/progress/background-lanes.c \
 	lib/progress/cq-poll.c \
 	lib/progress/cq-poll.h \
+	lib/progress/doze.c \
 	lib/progress/lane-packets.c \
 	lib/progress/lane-progress.c \
 	lib/progress/lane-stream.c \
 	lib/progress/lane-unknown.c \
 	lib/progress/progress.h \
 	lib/progress/volley.c \
+	lib/progress/waiter.c \
+	lib/progress/waiter.h \
 	lib/rc/black-hole.c \
 	lib/rc/black-hole.h \
 	lib/rc/bypass.c \
@@ -283,6 +288,8 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/sq.h \
 	lib/verbs/srq.c \
 	lib/verbs/srq.h \
+	lib/verbs/stream-set.c \
+	lib/verbs/stream-set.h \
 	lib/verbs/tap.c \
 	lib/verbs/tap.h \
 	lib/verbs/turn.c \

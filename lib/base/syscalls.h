@@ -13,6 +13,7 @@
  * As the C library's, with errno. */
 
 #include <errno.h>
+#include <sys/epoll.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -43,6 +44,14 @@ sys_write(int fd, const void *p, size_t size)
 {
     return SYS_SANITIZED ? write(fd, p, size)
                          : syscall(SYS_write, fd, p, size);
+}
+
+static inline int
+sys_epoll_wait(int fd, struct epoll_event *events, int n, int timeout_ms)
+{
+    return SYS_SANITIZED ? epoll_wait(fd, events, n, timeout_ms)
+           : (int) syscall(SYS_epoll_pwait, fd, events, n, timeout_ms, NULL,
+                           0L);
 }
 
 /* recvfrom() or sendto(), as 'number' says, without an address.  Where the

@@ -10,16 +10,25 @@
  * A woken thread often preempts its waker.  If it then finds the waker's lock
  * taken it yields, and on a busy processor waits for a whole time slice.
  *
+ * After that preemption an event loop would see one event, sleep, and be woken
+ * for the next.  So the woken thread makes the remaining wake-ups itself.
+ *
  * Place: the progress thread defers while it holds a lane.
  *
- * Thread-safety: each thread has its own deferred wake-ups. */
+ * Thread-safety: a list has one owner.  Any thread may call wake_help(). */
 
 #include <stdatomic.h>
 
+#include "base/spinlock.h"
+
 #define WAKE_MAX_DEFERRED 64
 
+/* All zeros is an empty list. */
 struct wake_list {
-    unsigned int n;
+    unsigned int n;             /* Deferred so far; the owner's. */
+    struct spinlock lock;
+    _Atomic unsigned int n_due; /* The last of those 'n' that wake_flush() has
+                                 * yet to make.  Falls under 'lock'. */
     struct wake {
         int eventfd;
         _Atomic unsigned int *n_pending;    /* Falls after the write. */
@@ -29,5 +38,6 @@ struct wake_list {
 void wake_eventfd(struct wake);
 void wake_defer(struct wake_list *);
 unsigned int wake_flush(void);
+void wake_help(struct wake_list *);
 
 #endif /* lib/base/wake.h */

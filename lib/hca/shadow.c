@@ -23,7 +23,7 @@
 
 /* The device does most of what pollers leave undone. */
 static const struct transport_pace hca_pace = {
-    .idle_visits = 16, .polled_ms = 8, .turns = 4, .no_sleepers = true,
+    .polled_ms = 8, .turns = 4, .no_sleepers = true,
 };
 
 /* QPs looked after in one go. */

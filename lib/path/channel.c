@@ -141,6 +141,7 @@ add_watched_lane(struct device *device, struct channel *channel,
     lane->number = number;
     lane->owner = channel;
     lane->stream = stream;
+    stream_set_add(&device->streams, lane);
     spin_unlock(&lane->lock);
     channel->lanes[number] = lane;
     ENGINES_CALL(device, device.lane_added, device, lane, channel);
@@ -893,6 +894,7 @@ channel_handle_stream(void *device_, const struct port_msg_stream *msg,
                                     EMFILE);
         } else if (lane->transport && s->fd >= 0
                    && msg->generation > s->generation) {
+            stream_set_remove(&device->streams, lane);
             lane_stream_unlist(lane);
             ok = !lane->transport->ops->resume(lane->transport, fd);
             if (ok) {
@@ -900,8 +902,7 @@ channel_handle_stream(void *device_, const struct port_msg_stream *msg,
                 s->fd = fd;
                 s->generation = msg->generation;
                 s->report_ns = clock_now_ns() + FRUITLESS_NS;
-                atomic_store_explicit(&lane->next, lane->transport->next,
-                                      memory_order_relaxed);
+                stream_set_add(&device->streams, lane);
                 lane_stream_resume(lane);
             }
         }

@@ -163,6 +163,19 @@ is_settled(const struct qp *qp)
                                         : requester_is_settled(qp));
 }
 
+/* Returns true if 'qp', whose lane is held, has been held for too long.  A
+ * stream takes a round trip and its backlog to drain, and carries the QP's
+ * data meanwhile, unless the QP waits for a receive. */
+static bool
+is_overdue(const struct qp *qp, uint64_t now_ns)
+{
+    const struct lane *lane = qp_lane(qp);
+    bool drains = lane->stream.fd >= 0 && !qp->sq.wait
+                  && lane->owner == qp_move(qp)->target->owner;
+
+    return now_ns >= qp_move(qp)->deadline_ns + (drains ? DRAIN_GOAL_NS : 0);
+}
+
 /* Reserves room for 'qp' on 'target', which is held.  Returns 0 or errno. */
 static int
 reserve(struct qp *qp, struct lane *target)
@@ -260,7 +273,7 @@ run_drain(struct qp *qp, struct lane *lane, uint64_t now_ns)
     struct lane *target = move->target;
 
     if (lane->n_told || !is_settled(qp)) {
-        if (now_ns >= move->deadline_ns) {
+        if (is_overdue(qp, now_ns)) {
             move->declined = CHAN_MOVE_BUSY;
             stay(qp);
         }
@@ -314,7 +327,7 @@ run_yield(struct qp *qp, struct lane *lane, uint64_t now_ns)
         }
         lane_unlock(target);
     }
-    if (error && (error != EAGAIN || now_ns >= move->deadline_ns)) {
+    if (error && (error != EAGAIN || is_overdue(qp, now_ns))) {
         decline(qp, lane, CHAN_MOVE_BUSY);
         stay(qp);
     }

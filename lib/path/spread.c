@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/list.h"
+#include "path/bulk.h"
 #include "path/channel.h"
 #include "path/qp-move.h"
 #include "verbs/cq.h"
@@ -24,10 +25,6 @@
  * promised it. */
 #define PAUSE_NS (20 * CLOCK_NS_PER_MS)
 #define CLAIM_NS (200 * CLOCK_NS_PER_MS)
-
-/* How long a QP stays after its first move, and how often it is moved. */
-#define STAY_NS (100 * CLOCK_NS_PER_MS)
-#define MAX_MOVES 10
 
 /* Between two looks for thread domains without a lane, at last. */
 #define TDS_MAX_NS (2000 * CLOCK_NS_PER_MS)
@@ -120,14 +117,15 @@ send_off(struct qp *qp, spread_user user, uint64_t now_ns)
     struct spread_qp *s = &qp->spread;
     struct channel *channel = atomic_load(&qp->lane)->owner;
 
-    if (now_ns < s->not_before_ns || s->n_moves >= MAX_MOVES) {
+    if (!spread_may_move(s, now_ns)) {
         return false;
     }
     struct lane *target = lane_of(qp->device, channel, user, now_ns);
     if (!target || qp_move_start(qp, target->number, now_ns)) {
         return false;
     }
-    s->not_before_ns = now_ns + (STAY_NS << s->n_moves++);
+    s->not_before_ns = now_ns + (SPREAD_STAY_NS << s->n_moves++);
+    channel->has_threads = true;
     return true;
 }
 
@@ -229,6 +227,7 @@ spread_run(struct device *device, uint64_t now_ns)
     device->paths->spread_ns = now_ns + PERIOD_NS;
     for (size_t i = 1; i < device->n_lanes; i++) {
         look_at(device->lanes[i], now_ns);
+        bulk_run(device->lanes[i], now_ns);
     }
 }
 
@@ -294,8 +293,8 @@ spread_arrived(struct qp *qp, struct lane *lane, uint64_t now_ns)
     if (!lane->spread.user) {
         claim(lane, user_of(qp), now_ns);
     }
-    if (s->not_before_ns < now_ns + STAY_NS) {
-        s->not_before_ns = now_ns + STAY_NS;
+    if (s->not_before_ns < now_ns + SPREAD_STAY_NS) {
+        s->not_before_ns = now_ns + SPREAD_STAY_NS;
     }
     for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
         if (lane->owner->lanes[i]) {

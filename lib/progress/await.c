@@ -183,12 +183,12 @@ has_more(struct lane *lane, unsigned int n)
                && (n || (lane->ring && sleep->n_waits < WAIT_LOOKS)));
 }
 
-/* As lane_progress(), and makes the caller the poller of a lane that had
+/* As lane_visit(), and makes the caller the poller of a lane that had
  * something.  Sets '*kickp' if the background thread has to know. */
 static unsigned int
 await_progress(struct lane *lane, struct cq_poller *poller, bool *kickp)
 {
-    unsigned int n = lane_progress(lane, poller);
+    unsigned int n = lane_visit(lane, poller);
 
     if (n || (lane->transport && lane->transport->got)) {
         lane_count_polls(lane, LANE_POLLS_PER_TICK);    /* It is a poller's. */
@@ -257,6 +257,8 @@ take(struct lane *lane, bool slept, struct pollfd *fd, bool *kickp)
 void
 await_serve(struct await *await)
 {
+    bool has_asked = false;
+
     for (unsigned int i = 0; i < await->n; i++) {
         struct lane *lane = await->lanes[i];
         if (!await->timeout_ns) {       /* Not now, but as before. */
@@ -270,6 +272,7 @@ await_serve(struct await *await)
         int64_t timeout_ns = -1;
         bool kick = false;
 
+        lane_needs_visit(lane, &has_asked);
         spin_lock(&lane->lock);
         if (await_get_fd(lane) >= 0) {
             if (await->away_ns) {
@@ -290,14 +293,14 @@ bool
 await_look(struct await *await)
 {
     bool is_due = !(await->n_looks++ % LANE_LOOK_EVERY);
-    bool may_spin = true;
+    bool may_spin = true, has_asked = false;
 
     for (unsigned int i = 0; i < await->n && may_spin; i++) {
         struct lane *lane = await->lanes[i];
         struct cq_poller poller = { .n = INT_MAX };
         bool kick = false;
 
-        if (!(is_due || lane_has_message(lane))
+        if (!(lane_needs_visit(lane, &has_asked) || is_due)
             || !spin_trylock(&lane->lock)) {
             lane_pause(lane);
             continue;

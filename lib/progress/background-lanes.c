@@ -7,7 +7,6 @@
  * Documentation/topics/progress.rst. */
 
 #include <limits.h>
-#include <sched.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 
@@ -16,32 +15,20 @@
 #include "progress/progress.h"
 #include "rc/requester.h"
 #include "transport/transport-provider.h"
+#include "verbs/cork.h"
 #include "verbs/device-private.h"
 #include "verbs/qp.h"
-
-/* Visits in a tick that make it one that pollers come to now and then: see
- * may_gather(). */
-#define VISITS_PER_TICK 8
-
-/* Pollers may come seldom because of us: where we share their processor, and
- * are rung for each message, they get little of it.  So now and then a lane is
- * left to them for a tick all the same, which shows it. */
-#define TRUST_EVERY_NS (100 * CLOCK_NS_PER_MS)
 
 /* How long others may keep a lane from us before we insist: they do most of
  * what there is to do, and sleeping for its lock, time and again, costs them
  * more than all else of ours. */
 #define KEPT_NS (20 * CLOCK_NS_PER_MS)
 
-/* So many wake-ups keep the program busy, and its polls serve the lane. */
-#define MANY_WAKES 4
+/* Events whose replies are worth a nap, where a yield would be slow. */
+#define CROWDED_BATCH 8
 
-#define SPIN_NS (20 * CLOCK_NS_PER_US)
 #define TICK_NS (BACKGROUND_TICK_MS * CLOCK_NS_PER_MS)
 #define SERVE_NS (1 * CLOCK_NS_PER_MS)
-
-/* Who polled a lane in this time may be about to do it again. */
-#define SHARED_NS (20 * CLOCK_NS_PER_MS)
 
 /* How often we look whether a stream is silent, see lane-stream.c. */
 #define STREAM_CHECK_MS 50
@@ -57,11 +44,8 @@ struct lane_watch {
     uint32_t judged_polls;      /* 'polls' when it was judged last whose lane
                                  * this is... */
     uint64_t judged_ns;         /* ...which was then. */
-    uint64_t polled_ns;         /* When somebody was seen to poll it last. */
-    uint64_t woke_ns;           /* When a visit woke the program last. */
     uint64_t left_ns;           /* Since when pollers have it. */
     uint64_t kept_ns;           /* Since when others keep it from us, or 0. */
-    uint64_t trust_ns;          /* When who polls seldom may have it next. */
     uint64_t replayed_ns;       /* Last look for what to send again... */
     uint32_t replayed_heard;    /* ...and 'n_heard' then. */
 };
@@ -118,11 +102,11 @@ is_quiet(const struct lane *lane)
 
 /* From now on it may be this thread that holds 'lane': see spread.h. */
 static void
-begin_visit(struct lane *lane, struct wake_list *wakes)
+begin_visit(struct lane *lane)
 {
     atomic_store_explicit(&lane->spread.background, true,
                           memory_order_relaxed);
-    wake_defer(wakes);
+    wake_defer(&lane->device->wakes);
 }
 
 /* Returns how often the visit has woken the program. */
@@ -141,29 +125,47 @@ struct round {
     bool due;                   /* The rest of a message is due, for which we
                                  * had better sleep... */
     bool nap;                   /* ...for TRANSPORT_NAP_NS: see may_nap(). */
-    bool shared;                /* There was work on a lane that has pollers,
-                                 * or had just now. */
-    unsigned int n_wakes;       /* Of the program. */
+    bool has_woken;             /* The program has got an event. */
     bool more;                  /* A lane has work left. */
+    bool has_asked;             /* See lane_needs_visit(). */
+    bool is_crowded;            /* As waiter_is_crowded(). */
+    struct lane_set *corked;    /* Those that gave several events. */
 };
 
-/* Serves one lane if that is for us to do.  'start_ns' is a time not long
- * ago. */
+/* Corks 'lane', which is held, if its visit has given a batch of events. */
 static void
-serve_lane(struct lane_watch *w, uint64_t start_ns, struct round *round)
+gather_replies(struct lane *lane, struct round *round)
+{
+    unsigned int n = lane->device->wakes.n;
+    bool is_batch = n >= (round->is_crowded ? CROWDED_BATCH : 2);
+
+    if (is_batch) {
+        cork_lane(lane, round->corked);
+    }
+    if (is_batch || (n && round->is_crowded)) {
+        atomic_store_explicit(&lane->has_batches, is_batch,
+                              memory_order_relaxed);
+    }
+}
+
+/* Serves one lane if that is for us to do. */
+static void
+serve_lane(struct lane_watch *w, struct round *round)
 {
     struct lane *lane = w->lane;
     bool polled = atomic_load_explicit(&lane->polls, memory_order_relaxed)
-                  != w->seen_polls;
+                  != w->seen_polls
+                  && !atomic_load_explicit(&lane->armed, memory_order_relaxed);
     bool work = false;
 
     if (polled && !lane->rung) {
         return;
     }
-    struct wake_list wakes;
-    begin_visit(lane, &wakes);
+    bool is_needed = lane_needs_visit(lane, &round->has_asked);
+    begin_visit(lane);
     if (spin_trylock(&lane->lock)) {
-        unsigned int n = is_quiet(lane) ? 0 : lane_progress(lane, NULL);
+        unsigned int n = !is_needed && is_quiet(lane)
+                         ? 0 : lane_visit(lane, NULL);
 
         work = n;
         round->more |= n >= LANE_BATCH || !list_is_empty(&lane->turns);
@@ -178,69 +180,81 @@ serve_lane(struct lane_watch *w, uint64_t start_ns, struct round *round)
             round->due = true;
             round->nap = round->nap || (!work && t->ops->may_nap(t));
         }
-        if (PV_UNLIKELY(!lane->volley.answered) && !work) {
-            round->shared = true;       /* The program is about to answer. */
-        }
+        gather_replies(lane, round);
         spin_unlock(&lane->lock);
     }
-    unsigned int n_wakes = end_visit(lane);
-    if (n_wakes) {
-        w->woke_ns = start_ns;
-        round->n_wakes += n_wakes;
-    }
+    round->has_woken |= end_visit(lane) != 0;
     round->ours = round->ours || !polled || lane->rung;
     round->work = round->work || work;
-    round->shared = round->shared
-                    || (work && start_ns - w->polled_ns < SHARED_NS
-                        && start_ns - w->woke_ns >= SHARED_NS);
 }
 
-/* Serves the 'watched' lanes but the first, the limbo, until nothing came
- * for some time.  Returns true if there may be more to do: nobody else's
- * messages may wait for long meanwhile. */
+/* A poster that meets this thread on a lane needs no other lane: spread.h. */
+static void
+uncork(struct device *device, struct lane_set *corked)
+{
+    atomic_store_explicit(&device->controlling, true, memory_order_relaxed);
+    cork_release(corked);
+    atomic_store_explicit(&device->controlling, false, memory_order_relaxed);
+}
+
+/* Visits the 'watched' lanes but the first, the limbo.  If that wakes the
+ * program, lets the program run, and then sends its replies to each peer in
+ * one packet.  Returns false if the thread is to sleep. */
+static bool
+run_round(struct device *device, struct watched_lanes *watched,
+          uint64_t now_ns)
+{
+    struct waiter *waiter = &watched->waiter;
+    bool is_crowded = waiter_is_crowded(waiter, now_ns);
+    struct lane_set corked;
+    struct round round = { .corked = &corked, .is_crowded = is_crowded };
+
+    corked.n = 0;
+    for (size_t i = 1; i < watched->n; i++) {
+        serve_lane(&watched->lanes[i], &round);
+    }
+    if (!round.work && !round.has_woken) {
+        if (round.nap) {
+            nanosleep(&(struct timespec) { 0, TRANSPORT_NAP_NS }, NULL);
+            return true;
+        }
+        spin_pause();
+        return round.ours && !round.due && waiter_spin(waiter);
+    }
+    waiter_note_work(waiter);
+    stream_set_wake(&device->streams);
+    if (round.has_woken) {
+        if (!is_crowded) {
+            waiter_yield(waiter);
+        } else if (corked.n) {
+            spin_nap();
+        } else {
+            return round.more || round.due;
+        }
+        uncork(device, &corked);
+    }
+    return round.ours;
+}
+
+/* Serves the 'watched' lanes until nothing came for some time.  Returns true
+ * if there may be more to do: the agent's messages may not wait for long. */
 bool
 background_serve(struct device *device, struct watched_lanes *watched)
 {
-    const struct timespec nap = { .tv_nsec = TRANSPORT_NAP_NS };
-    uint64_t start_ns = clock_now_ns();
-    uint64_t busy_ns = start_ns;
+    uint64_t now_ns = clock_now_ns();
+    uint64_t end_ns = now_ns + SERVE_NS;
 
-    for (;;) {
-        struct round round = { 0 };
-        for (size_t i = 1; i < watched->n; i++) {
-            serve_lane(&watched->lanes[i], start_ns, &round);
-        }
-
-        /* A yield could cost a time slice, whereas a sleeper preempts. */
-        if (round.n_wakes >= MANY_WAKES && !round.due) {
-            spin_nap();
-        } else if (round.n_wakes && !round.more && !round.due) {
-            return false;
-        }
-
-        uint64_t now = clock_now_ns();
-        if (round.work) {
-            busy_ns = now;
-        } else if (round.nap) {
-            nanosleep(&nap, NULL);
-            busy_ns = now;
-        } else {
-            spin_pause();
-        }
-        /* A guest answers too late for a yield to help. */
-        if (round.shared && !device->attach.is_vm) {
-            sched_yield();      /* It may be our processor that they want. */
-        }
-        if (!round.ours || now - busy_ns >= SPIN_NS
-            || (round.due && !round.work && !round.nap)
-            || atomic_load_explicit(&device->stop, memory_order_relaxed)) {
-            return false;
-        } else if (now - start_ns >= SERVE_NS
-                   || atomic_load_explicit(&device->want_control,
-                                           memory_order_relaxed)) {
+    while (run_round(device, watched, now_ns)
+           && !atomic_load_explicit(&device->stop, memory_order_relaxed)) {
+        now_ns = clock_now_ns();
+        if (now_ns >= end_ns
+            || atomic_load_explicit(&device->want_control,
+                                    memory_order_relaxed)) {
             return true;
         }
     }
+    waiter_stop(&watched->waiter);
+    return false;
 }
 
 static void
@@ -325,23 +339,15 @@ judge_pollers(struct lane_watch *w, uint64_t now)
     struct lane *lane = w->lane;
     uint32_t polls = atomic_load_explicit(&lane->polls, memory_order_relaxed);
     uint32_t n = polls - w->judged_polls;
+    bool visited = n >= LANE_POLLS_PER_TICK;
     /* Who moves large messages comes seldom, and hardly ever leaves. */
-    bool left = n >= LANE_POLLS_PER_TICK || (n && spin_is_taken(&lane->lock));
-    bool visited = n >= VISITS_PER_TICK;
+    bool left = visited || (n && spin_is_taken(&lane->lock));
     bool judged = left || now - w->judged_ns >= TICK_NS;
 
-    if (polls != w->seen_polls) {
-        w->polled_ns = now;
-    }
     w->seen_polls = polls;
     if (!judged) {              /* What was found last holds. */
         left = atomic_load(&lane->left_to_pollers);
-        visited = visited || atomic_load(&lane->visited);
-    } else if (left) {
-        w->trust_ns = now;
-    } else if (n && now >= w->trust_ns) {
-        w->trust_ns = now + TRUST_EVERY_NS;
-        left = true;
+        visited = atomic_load(&lane->visited);
     }
     if (!left || !atomic_load(&lane->left_to_pollers)) {
         w->left_ns = now;
@@ -428,8 +434,7 @@ prepare_lane(struct device *device, struct lane_watch *w, uint64_t now)
         return polled_timeout_ms(w, now);    /* Without disturbing them. */
     }
 
-    struct wake_list wakes;
-    begin_visit(lane, &wakes);
+    begin_visit(lane);
     if (!take_lane(lane, w, now)) {
         end_visit(lane);
         if (armed) {
@@ -456,9 +461,9 @@ prepare_lane(struct device *device, struct lane_watch *w, uint64_t now)
         lane->volley.answered = true;
         lane_watch_bell(device, lane, true);
         tick = guard(lane) || tick;
-        if (lane_progress(lane, NULL)) {
-            lane_flush(lane);   /* Who waits for our word is not to wait for
-                                 * the end of a sleep. */
+        if (lane_visit(lane, NULL)) {
+            lane_flush_due(lane);
+            stream_set_wake(&device->streams);
             lane->guarded = false;
             tick = true;
         } else if (lane->transport && lane->stream.fd >= 0) {

@@ -6,7 +6,7 @@
 
 #include "progress/cq-poll.h"
 
-#include <sched.h>
+#include <limits.h>
 
 #include "base/clock.h"
 #include "hca/express-post.h"
@@ -14,8 +14,9 @@
 #include "verbs/device-private.h"
 #include "verbs/lane.h"
 
-/* Empty visits between two yields, once the lane's 'idle_visits' are made. */
-#define YIELD_EVERY 4
+/* How long the kernel's word that no stream has data holds.  MPI polls several
+ * CQs, and its own shared memory, in that time. */
+#define ASK_EVERY_NS 1000
 
 /* Visits of its lanes that a poll counts for if it leaves something in a CQ's
  * ring. */
@@ -27,6 +28,13 @@
 /* Full batches that a pass takes from a stream.  What is answered together
  * costs one system call. */
 #define PASS_BATCHES 4
+
+/* The calling thread as a poller. */
+static __thread struct {
+    struct waiter waiter;
+    const struct device *device;        /* Whose streams were silent last. */
+    uint64_t ask_ns;                    /* When to ask for those again. */
+} self = { .waiter.is_poller = true };
 
 /* Do both ends of 'lane' write in turn?  Needs no lock. */
 static inline bool
@@ -54,40 +62,51 @@ leave_lane(struct lane *lane, struct cq *cq, bool got) PV_NO_ANALYSIS
     }
 }
 
-/* Serves 'lane' of 'cq' and returns true, or false if somebody else does.
- * Without 'poller' all completions go to their CQs. */
-static PV_INLINE bool
+/* Serves 'lane' of 'cq', unless another thread does. */
+static PV_INLINE void
 serve_lane(struct lane *lane, struct cq *cq, struct cq_poller *poller)
     PV_NO_ANALYSIS
 {
     if (!spin_trylock(&lane->lock)) {
         spread_note_miss(lane, &cq->user);
-        return false;
+        return;
     }
-    if (poller) {
+    if (poller->cq) {
         poller->direct = cq_direct(cq);
     }
-    lane_progress(lane, poller);
-    leave_lane(lane, cq, poller && poller->got);
-    return true;
+    if (lane_visit(lane, poller)
+        || (lane->transport && lane->transport->got)) {
+        waiter_stop(&self.waiter);
+    }
+    leave_lane(lane, cq, poller->cq && poller->got);
 }
 
-/* A visit of 'lane', the first of 'cq', found nothing.  Gives the processor up
- * now and then if nothing has come for long: where there are more pollers than
- * processors, the peer may be waiting for ours. */
-static inline void
-let_others_run(struct cq *cq, const struct lane *lane)
+/* Follows LANE_LOOK_EVERY polls of 'cq' that found nothing.  A VM's poller must
+ * not sleep here, since its guest's doorbells would not wake it. */
+static PV_NOINLINE void
+give_way(struct cq *cq)
 {
-    uintptr_t next = atomic_load_explicit(&lane->next, memory_order_relaxed);
+    if (!waiter_spin(&self.waiter)) {
+        enum doze_result result = cq->ops->push ? DOZE_IMPOSSIBLE : doze(cq);
+
+        if (result == DOZE_IMPOSSIBLE) {
+            waiter_yield(&self.waiter);
+        } else {
+            waiter_note_doze(&self.waiter, result == DOZE_TIMED_OUT);
+        }
+    }
+}
+
+/* Counts a poll of 'cq' that found nothing. */
+static void
+note_empty_poll(struct cq *cq)
+{
     uint32_t n = atomic_load_explicit(&cq->n_idle, memory_order_relaxed) + 1;
 
-    if (next != atomic_load_explicit(&cq->idle_next, memory_order_relaxed)) {
-        atomic_store_explicit(&cq->idle_next, next, memory_order_relaxed);
-        n = 0;                  /* Something came since. */
-    }
     atomic_store_explicit(&cq->n_idle, n, memory_order_relaxed);
-    if (n >= lane->pace->idle_visits && !(n % YIELD_EVERY)) {
-        sched_yield();
+    if (!(n % LANE_LOOK_EVERY)) {
+        atomic_store_explicit(&cq->was_armed, false, memory_order_relaxed);
+        give_way(cq);
     }
 }
 
@@ -113,13 +132,17 @@ look_after_lanes(struct cq *cq)
 {
     uint32_t n_lanes;
     const struct cq_lanes *lanes = cq_get_lanes(cq, &n_lanes);
+    bool has_asked = false;
 
     for (uint32_t i = 0; i < n_lanes; i++) {
         struct lane *lane = atomic_load_explicit(&lanes->entries[i].lane,
                                                  memory_order_acquire);
         uint32_t polls = lane_count_polls(lane, VISITS);
         if (polls % LANE_LOOK_EVERY < VISITS) {
-            serve_lane(lane, cq, NULL);
+            struct cq_poller poller = { .n = INT_MAX, .is_behind = true };
+
+            lane_needs_visit(lane, &has_asked);
+            serve_lane(lane, cq, &poller);
         }
     }
 }
@@ -175,6 +198,7 @@ pop_ring(struct cq *cq, int n, struct wc *wc, uint64_t *ns)
     if (PV_UNLIKELY(tail != head)) {
         look_after_lanes(cq);
     } else if (got && !(near && !is_in_volley(near))) {
+        waiter_stop(&self.waiter);
         leave_lanes(cq);
     }
     return got;
@@ -189,23 +213,57 @@ after_visit(struct cq *cq, int n, struct wc *wc, int got)
            ? got : pop_ring(cq, n, wc, NULL);
 }
 
-/* Visits 'lane' of 'cq' as cq_poll() would.  With 'may_yield' an empty visit
- * counts toward giving up the processor. */
+/* Visits 'lane' of 'cq' as cq_poll() would. */
 static PV_NOINLINE int
-visit_lane(struct cq *cq, int n, struct wc *wc, struct lane *lane,
-           bool may_yield)
+visit_lane(struct cq *cq, int n, struct wc *wc, struct lane *lane)
 {
-    struct cq_poller poller = { .cq = cq, .wc = wc, .n = n };
+    struct cq_poller poller = {
+        .cq = cq, .wc = wc, .n = n,
+        .is_behind = atomic_load_explicit(&cq->was_full, memory_order_relaxed),
+    };
 
-    /* The holder of a stream has it for long, and may have lost the processor
-     * to us. */
-    if (!(serve_lane(lane, cq, &poller) || lane->pace->by_kernel)
-        || poller.got) {
-        atomic_store_explicit(&cq->n_idle, 0, memory_order_relaxed);
-    } else if (may_yield) {
-        let_others_run(cq, lane);
-    }
+    serve_lane(lane, cq, &poller);
     return poller.got;
+}
+
+/* The same for a lane of shared memory that seems to have nothing.  Taking a
+ * message from such a lane tells the waiter nothing, to save instructions, so
+ * the ring's position shows whether one has come. */
+static PV_NOINLINE int
+visit_idle_ring(struct cq *cq, int n, struct wc *wc, struct lane *lane)
+{
+    int got = visit_lane(cq, n, wc, lane);
+    uintptr_t next = atomic_load_explicit(&lane->next, memory_order_relaxed);
+
+    if (next != atomic_load_explicit(&cq->idle_next, memory_order_relaxed)) {
+        atomic_store_explicit(&cq->idle_next, next, memory_order_relaxed);
+        waiter_stop(&self.waiter);
+    } else if (!got) {
+        give_way(cq);
+    }
+    return got;
+}
+
+/* Returns true if a poll is to ask the kernel which streams have data. */
+static bool
+should_ask(const struct device *device)
+{
+    return atomic_load_explicit(&device->streams.n_streams,
+                                memory_order_relaxed)
+           && (self.device != device || clock_now_ns() >= self.ask_ns);
+}
+
+/* Returns true if a poll of 'cq' leaves 'lane' to the progress thread.  An
+ * event loop polls until the CQ is empty, and then sleeps.  A visit would cost
+ * a system call, and break up the batch of its replies. */
+static bool
+is_for_events(const struct cq *cq, const struct lane *lane)
+{
+    return lane_is_in_set(lane)
+           && atomic_load_explicit(&lane->has_batches, memory_order_relaxed)
+           && atomic_load_explicit(&cq->was_armed, memory_order_relaxed)
+           && !atomic_load_explicit(&lane->left_to_pollers,
+                                    memory_order_relaxed);
 }
 
 /* Serves the lanes of 'cq' until 'n' completions of it are in 'wc'.  Returns
@@ -216,6 +274,7 @@ serve_lanes(struct cq *cq, int n, struct wc *wc)
     uint32_t n_lanes;
     const struct cq_lanes *lanes = cq_get_lanes(cq, &n_lanes);
     uint32_t first = atomic_load_explicit(&cq->first, memory_order_relaxed);
+    bool asks = should_ask(cq->device), has_asked = !asks;
     uint32_t i = 0;
     int got = 0;
 
@@ -224,17 +283,21 @@ serve_lanes(struct cq *cq, int n, struct wc *wc)
         at = at < n_lanes ? at : at % n_lanes;
         struct lane *lane = atomic_load_explicit(&lanes->entries[at].lane,
                                                  memory_order_acquire);
+        if (is_for_events(cq, lane)) {
+            continue;
+        }
         uint32_t polls = lane_count_polls(lane, 1);
         lane_be_patient(lane);
-        bool has_message = lane_has_message(lane);
-        if (has_message && !spin_is_taken(&lane->lock)
+        bool has_message = lane_needs_visit(lane, &has_asked);
+        if (has_message && !lane_is_readable(lane) && !lane_is_in_set(lane)
+            && !spin_is_taken(&lane->lock)
             && !spin_is_awaited(&lane->lock) && take_ring(lane)) {
             got += lane_poll(cq, n - got, wc + got, lane);
-            if (got) {
-                atomic_store_explicit(&cq->n_idle, 0, memory_order_relaxed);
+            if (got || !lane_has_message(lane)) {
+                waiter_stop(&self.waiter);
             }
         } else if (has_message || !(polls % LANE_LOOK_EVERY)) {
-            got += visit_lane(cq, n - got, wc + got, lane, !i);
+            got += visit_lane(cq, n - got, wc + got, lane);
         } else if (!i) {
             lane_pause(lane);
         }
@@ -243,6 +306,14 @@ serve_lanes(struct cq *cq, int n, struct wc *wc)
         /* One with more than a poll takes is not to keep others waiting. */
         atomic_store_explicit(&cq->first, (first + i) % n_lanes,
                               memory_order_relaxed);
+    }
+    atomic_store_explicit(&cq->was_full, got == n, memory_order_relaxed);
+    if (asks && has_asked) {
+        self.device = cq->device;
+        self.ask_ns = clock_now_ns() + ASK_EVERY_NS;
+    }
+    if (!got && n_lanes && cq_is_empty(cq)) {
+        note_empty_poll(cq);
     }
     return after_visit(cq, n, wc, got);
 }
@@ -253,7 +324,7 @@ int
 cq_poll_finish(struct cq *cq, int n, struct wc *wc, struct lane *lane, int got)
 {
     leave_lane(lane, cq, got > 0);
-    return got < 0 ? visit_lane(cq, n, wc, lane, true)
+    return got < 0 ? visit_idle_ring(cq, n, wc, lane)
                    : after_visit(cq, n, wc, got);
 }
 
@@ -271,7 +342,7 @@ cq_poll_lanes(struct cq *cq, int n, struct wc *wc) PV_NO_ANALYSIS
         return serve_lanes(cq, n, wc);
     } else if (!lane_has_message(lane)) {
         if (PV_UNLIKELY(!(lane_count_polls(lane, 1) % LANE_LOOK_EVERY))) {
-            return visit_lane(cq, n, wc, lane, true);
+            return visit_idle_ring(cq, n, wc, lane);
         }
         lane_pause(lane);
         return 0;
@@ -323,37 +394,37 @@ cq_poll_sole(struct cq *cq, int n, struct wc *wc, struct lane *lane)
     return 1;
 }
 
-/* cq_serve() for one 'lane', which is 'first' in the pass or not. */
+/* cq_serve() for one 'lane'. */
 static void
-serve_in_pass(struct cq *cq, struct lane *lane, struct cq_pass *pass,
-              bool first) PV_NO_ANALYSIS
+serve_in_pass(struct cq *cq, struct lane *lane, struct cq_pass *pass)
+    PV_NO_ANALYSIS
 {
     struct wc unused;
     struct cq_poller poller = { .cq = cq, .wc = &unused, .n = 1 };
     uint32_t polls = lane_count_polls(lane, 1);
 
     lane_be_patient(lane);
-    bool has_message = lane_has_message(lane);
+    bool has_message = lane_needs_visit(lane, &pass->has_asked);
     if (!has_message && polls % LANE_LOOK_EVERY) {
         lane_pause(lane);
-        return;
-    }
-    if (!spin_trylock(&lane->lock)) {
+    } else if (!spin_trylock(&lane->lock)) {
         spread_note_miss(lane, &cq->user);
-    } else if (has_message && lane->ring) {
+    } else if (lane->ring && lane_has_message(lane)) {
         lane_poll(cq, 1, &unused, lane);
         pass->busy = true;
     } else {
         unsigned int n = LANE_BATCH;
 
         for (int i = 0; i < PASS_BATCHES && n >= LANE_BATCH; i++) {
-            n = lane_progress(lane, &poller);
+            n = lane_visit(lane, &poller);
             pass->busy = pass->busy || n;
         }
         leave_lane(lane, cq, false);
     }
-    if (first && !pass->busy) {
-        let_others_run(cq, lane);
+    if (pass->busy) {
+        waiter_stop(&self.waiter);
+    } else if (pass->visited.n == 1) {
+        note_empty_poll(cq);
     }
 }
 
@@ -373,7 +444,7 @@ cq_serve(struct cq *cq, struct cq_pass *pass)
             cq_poll(cq, 1, &unused);    /* For its express way. */
             return;
         } else if (lane_set_add(&pass->visited, lane)) {
-            serve_in_pass(cq, lane, pass, pass->visited.n == 1);
+            serve_in_pass(cq, lane, pass);
         }
     }
 }

@@ -11,6 +11,7 @@
 struct cq_pass {
     struct lane_set visited;
     bool busy;                  /* There was work, so no visit yields. */
+    bool has_asked;             /* See lane_needs_visit(). */
 };
 
 void cq_serve(struct cq *, struct cq_pass *);

@@ -21,9 +21,6 @@
 /* The kernel frees the slots of a tap's queue in groups of up to so many. */
 #define QUEUE_SLACK 32U
 
-/* Empty visits in a row that make a lane idle. */
-#define IDLE_VISITS 64
-
 /* How long the timers go on after the last request.  Starting them again costs
  * the poster a system call. */
 #define LINGER_NS (100 * CLOCK_NS_PER_MS)
@@ -82,19 +79,6 @@ take_frame(struct lane *lane, struct cq_poller *poller)
     return 0;
 }
 
-/* Only a system call tells whether a frame has come.  Pollers make one at each
- * poll of a busy lane, and at every LANE_LOOK_EVERY-th of an idle one. */
-static void
-pace_pollers(struct lane *lane, unsigned int n_frames)
-{
-    static const uint64_t always;
-
-    lane->idle_polls = n_frames ? 0 : lane->idle_polls + 1;
-    atomic_store_explicit(&lane->next, lane->idle_polls < IDLE_VISITS
-                                       ? (uintptr_t) &always : 0,
-                          memory_order_relaxed);
-}
-
 /* Counts the 'n_frames' of a visit, after which the queue 'is_empty' or not.
  * Returns true if the queue may have dropped frames: it cannot have been full
  * unless a whole queue of frames comes in a row. */
@@ -129,18 +113,19 @@ lane_packets_progress(struct lane *lane, struct cq_poller *poller)
 {
     struct packet_lane *packets = lane_packets(lane);
     unsigned int n = 0;
-    int error = 0;
+    int error = packets->up.fresh ? take_frame(lane, poller) : EAGAIN;
 
-    do {
+    while (!error && ++n < BATCH && !(poller && poller->got == poller->n)) {
         error = take_frame(lane, poller);
-    } while (!error && ++n < BATCH && !(poller && poller->got == poller->n));
+    }
     if (error && error != EAGAIN) {
         lane_stream_over(lane, error);
         lane_die(lane);
         return 0;
     }
     lane->n_heard += n;
-    pace_pollers(lane, n);
+    lane->idle_polls = n ? 0 : lane->idle_polls + 1;
+    packets->up.fresh = !error || lane->held_up;
     if (watch_queue(packets, n, error && !lane->held_up)) {
         start_timers(lane);
         lane_packets_run_timers(lane, clock_now_ns());  /* Pauses begin now. */

@@ -20,6 +20,9 @@
  * message. */
 #define FLUSH_AFTER 2
 
+/* How long an ACK that completes nothing waits for a request to carry it. */
+#define ACK_DELAY_NS (BACKGROUND_TICK_MS * CLOCK_NS_PER_MS)
+
 /* Empty visits between two looks at whether the peer sleeps. */
 #define STUCK_EVERY 16
 
@@ -142,6 +145,25 @@ lane_check_stuck(struct lane *lane, uint64_t now_ns)
     }
 }
 
+/* As lane_flush(), but a stream delays the ACKs of unsignaled requests: a
+ * packet costs both ends as much as the request did. */
+void
+lane_flush_due(struct lane *lane)
+{
+    if (lane_is_in_set(lane) && !list_is_empty(&lane->ack_list)
+        && !lane->ack_is_awaited && !lane->n_missing) {
+        uint64_t now_ns = clock_now_ns();
+
+        if (!lane->ack_due_ns) {
+            lane->ack_due_ns = now_ns + ACK_DELAY_NS;
+        }
+        if (now_ns < lane->ack_due_ns) {
+            return;
+        }
+    }
+    lane_flush(lane);
+}
+
 static void
 lane_idle(struct lane *lane, struct cq_poller *poller)
 {
@@ -152,7 +174,7 @@ lane_idle(struct lane *lane, struct cq_poller *poller)
     if (!poller || lane->idle_polls == FLUSH_AFTER
         || (lane->idle_polls > FLUSH_AFTER
             && (!list_is_empty(&lane->ack_list) || lane->n_missing))) {
-        lane_flush(lane);       /* Also what found no room before. */
+        lane_flush_due(lane);   /* Also what found no room before. */
     }
     if (!(lane->idle_polls % STUCK_EVERY)) {
         lane_check_stuck(lane, clock_now_ns());
@@ -216,6 +238,8 @@ take_from_transport(struct lane *lane, struct cq_poller *poller)
     if (!dispatch(&v, false)) {
         return 0;
     }
+    lane->ack_is_awaited |= (v.flags & (CHAN_LAST | CHAN_ACK_REQ))
+                            != CHAN_LAST;
     t->ops->consume(t, &rx);
     atomic_store_explicit(&lane->next, t->next, memory_order_relaxed);
     return chan_n_segments(rx.length);  /* A long one counts more. */
@@ -294,30 +318,12 @@ run_turns(struct lane *lane, struct cq_poller *poller)
     return turn_run(lane, poller);
 }
 
-/* Serves 'lane', which the caller holds: takes incoming messages, sends what
- * waited for room, acknowledges.  Completions go to 'poller', if not NULL and
- * where they fit, and else to their CQs.
- *
- * Returns the number of messages taken and of QPs that sent something, 0 if
- * there was nothing. */
-unsigned int
-lane_progress(struct lane *lane, struct cq_poller *poller)
+/* As lane_visit(), for a transport of messages. */
+static unsigned int
+serve_messages(struct lane *lane, struct cq_poller *poller)
 {
-    struct transport_lane *t = lane->transport;
     int n = 0, more = 0;
 
-    if (PV_UNLIKELY(!t)) {
-        return lane->offload ? lane->offload->progress(lane, poller) : 0;
-    } else if (PV_UNLIKELY(lane_stream_is_over(lane))) {
-        return 0;
-    }
-    t->fresh = true;
-    t->quiet = false;
-    t->got = false;
-    lane->held_up = false;
-    if (PV_UNLIKELY(t->packets != NULL)) {
-        return lane_packets_progress(lane, poller);
-    }
     while ((!lane->ring || lane_has_message(lane))
            && (more = take_from_transport(lane, poller)) > 0) {
         n += more;
@@ -346,6 +352,59 @@ lane_progress(struct lane *lane, struct cq_poller *poller)
     }
     lane_push(lane);
     return n + n_turns;
+}
+
+/* Returns true if 'lane', which is held and has a transport, has work that its
+ * stream will not announce. */
+static bool
+has_work(const struct lane *lane)
+{
+    return lane->transport->unsent || lane->held_up || lane->n_missing
+           || lane->ack_is_awaited || !list_is_empty(&lane->turns);
+}
+
+/* Serves 'lane', which the caller holds: takes incoming messages, sends what
+ * waited for room, acknowledges.  Completions go to 'poller', if not NULL and
+ * where they fit, and else to their CQs.  A stream is read only if it is
+ * marked as readable (verbs/stream-set.h).
+ *
+ * Returns the number of messages taken and of QPs that sent something, 0 if
+ * there was nothing. */
+unsigned int
+lane_visit(struct lane *lane, struct cq_poller *poller)
+{
+    struct transport_lane *t = lane->transport;
+    bool is_fresh = lane_is_readable(lane) || !lane_is_in_set(lane);
+
+    lane_set_readable(lane, false);
+    if (PV_UNLIKELY(!t)) {
+        return lane->offload ? lane->offload->progress(lane, poller) : 0;
+    }
+    t->got = false;
+    if (PV_UNLIKELY(lane_stream_is_over(lane))) {
+        return 0;
+    }
+    t->fresh = is_fresh || t->due;
+    t->quiet = false;
+    lane->held_up = false;
+
+    unsigned int n = PV_UNLIKELY(t->packets != NULL)
+                     ? lane_packets_progress(lane, poller)
+                     : serve_messages(lane, poller);
+    if (lane->stream.fd >= 0) {
+        /* After a message, the transport's buffer may hold further ones. */
+        lane_want_visits(lane, n || has_work(lane) || !lane_is_in_set(lane));
+        lane_set_readable(lane, t->fresh);
+    }
+    return n;
+}
+
+/* As lane_visit(), and reads a stream in any case. */
+unsigned int
+lane_progress(struct lane *lane, struct cq_poller *poller)
+{
+    lane_set_readable(lane, true);
+    return lane_visit(lane, poller);
 }
 
 /* As cq_poll(), for one of the lanes of 'cq'.  The caller holds 'lane', which

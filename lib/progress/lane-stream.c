@@ -57,6 +57,7 @@ lane_stream_over(struct lane *lane, int error)
         s->broken_ns = clock_now_ns();
         s->lost_ns = s->lost_ns ? s->lost_ns : s->broken_ns;
     }
+    stream_set_remove(&lane->device->streams, lane);
     s->reported = false;
     s->watched = true;
     atomic_store_explicit(&s->check_ns, 0, memory_order_relaxed);

@@ -9,8 +9,10 @@
  * Pollers, sleepers (await.h) and the progress thread take turns at a lane's
  * receive loop: see Documentation/topics/progress.rst. */
 
+#include "progress/waiter.h"
 #include "rc/responder.h"
 #include "verbs/cq.h"
+#include "verbs/device-private.h"
 #include "verbs/lane.h"
 
 /* Messages handled in one go, so that no one else waits long for the lane. */
@@ -50,6 +52,18 @@ lane_be_patient(struct lane *lane)
             spin_pause();
         } while (clock_now_ns() < until_ns);
     }
+}
+
+/* Returns true if 'lane' may have work.  In a round over several lanes only
+ * the first stream asks the kernel, and sets '*has_askedp'.  Needs no lock. */
+static inline bool
+lane_needs_visit(struct lane *lane, bool *has_askedp)
+{
+    if (lane_is_in_set(lane) && !*has_askedp) {
+        *has_askedp = true;
+        stream_set_check(&lane->device->streams, lane);
+    }
+    return lane_has_message(lane) || lane_is_readable(lane);
 }
 
 /* Counts 'n' visits of 'lane' and returns the total.  Pollers may lose each
@@ -96,7 +110,7 @@ static inline bool
 lane_is_unattended(const struct lane *lane)
 {
     return PV_UNLIKELY(lane->stream.fd >= 0)
-           && (!list_is_empty(&lane->ack_list)
+           && ((!list_is_empty(&lane->ack_list) && !lane->idle_polls)
                || (lane->transport && lane->transport->got))
            && !atomic_load_explicit(&lane->left_to_pollers,
                                     memory_order_relaxed);
@@ -117,7 +131,13 @@ cq_get_lanes(const struct cq *cq, uint32_t *np)
 /* cq-poll.c */
 int cq_poll_finish(struct cq *, int n, struct wc *, struct lane *, int got);
 
+/* doze.c */
+enum doze_result { DOZE_IMPOSSIBLE, DOZE_WOKEN, DOZE_TIMED_OUT };
+enum doze_result doze(const struct cq *);
+
 /* lane-progress.c */
+void lane_flush_due(struct lane *);
+unsigned int lane_visit(struct lane *, struct cq_poller *);
 unsigned int lane_progress(struct lane *, struct cq_poller *);
 int lane_poll(struct cq *, int n, struct wc *, struct lane *);
 void lane_check_stuck(struct lane *, uint64_t now_ns);
@@ -152,6 +172,7 @@ void volley_leave(struct lane *, bool left);
 struct watched_lanes {
     struct lane_watch *lanes;   /* The owner frees it. */
     size_t n;
+    struct waiter waiter;       /* How long the thread spins over them. */
 };
 
 bool background_watch_lanes(struct device *, struct watched_lanes *);

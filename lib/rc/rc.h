@@ -90,6 +90,7 @@ static inline void
 responder_owe(struct qp *qp)
 {
     qp->resp.again = true;
+    qp_lane(qp)->ack_is_awaited = true;
     responder_enlist(qp, qp_lane(qp));
 }
 

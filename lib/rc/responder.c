@@ -540,6 +540,9 @@ lane_flush(struct lane *lane)
             break;              /* No room. */
         }
     }
+    lane->ack_is_awaited = !list_is_empty(&lane->ack_list);
+    lane->ack_due_ns = 0;
+
     /* QPs that send in turn get one ACK for 8 messages at most. */
     lane->flush_at = lane->n_heard + (n < 16 ? 16 : n < 128 ? n : 128) * 8;
     while (lane->n_missing && list_is_empty(&lane->ack_list)

@@ -407,7 +407,7 @@ memcpy_close(struct transport_lane *lane_)
 }
 
 const struct transport_pace memcpy_pace = {
-    .idle_visits = 16, .polled_ms = 1, .turns = 4,
+    .polled_ms = 4, .turns = 4,
 };
 
 static const struct transport_ops memcpy_ops = {

@@ -31,13 +31,8 @@
 #define NAP_MIN (64u << 10)
 
 /* Looks in a row without a byte after which what the peer said would follow is
- * believed no more; and after which pollers are to look rarely. */
+ * believed no more. */
 #define DOUBT_LOOKS 64
-#define IDLE_LOOKS 512
-
-/* What pollers look at when they are to look each time: see 'next' in
- * transport-provider.h.  Its top bit is 0, as they are told it will be. */
-static const uint64_t always;
 
 /* Forgets what came. */
 void
@@ -53,7 +48,6 @@ tcp_rx_reset(struct tcp_lane *lane)
     in->total = in->sure = in->asleep_total = 0;
     in->receipt_at = UINT64_MAX;
     lane->up.due = 0;
-    lane->up.next = (uintptr_t) &always;
 }
 
 /* Notes what a receive call that was to get 'asked' bytes said.  Returns 0 if
@@ -68,9 +62,6 @@ received(struct tcp_lane *lane, ssize_t n, size_t asked)
         lane->up.due = in->sure > in->total ? in->sure - in->total : 0;
         lane->up.fresh = (size_t) n == asked;
         lane->up.got = lane->up.heard = true;
-        if (PV_UNLIKELY(in->idle > IDLE_LOOKS)) {
-            lane->up.next = (uintptr_t) &always;
-        }
         in->idle = 0;
         return 0;
     }
@@ -83,8 +74,6 @@ received(struct tcp_lane *lane, ssize_t n, size_t asked)
         if (PV_UNLIKELY(in->idle == DOUBT_LOOKS) && !in->partial) {
             in->sure = in->total;
             lane->up.due = 0;
-        } else if (in->idle > IDLE_LOOKS) {
-            lane->up.next = 0;
         }
         return EAGAIN;
     }
@@ -101,7 +90,7 @@ refill(struct tcp_lane *lane)
 
     if (PV_UNLIKELY(lane->error)) {
         return lane->error;
-    } else if (!lane->up.fresh) {
+    } else if (!lane->up.fresh && !lane->tx_error) {
         return EAGAIN;
     }
     uint32_t have = in->end - in->start;

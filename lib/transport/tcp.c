@@ -198,7 +198,7 @@ tcp_close(struct transport_lane *lane_)
 }
 
 static const struct transport_pace tcp_pace = {
-    .idle_visits = 64, .polled_ms = 1, .turns = 16, .by_kernel = true,
+    .polled_ms = 4, .turns = 16, .by_kernel = true,
 };
 
 static const struct transport_ops tcp_ops = {

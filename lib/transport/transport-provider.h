@@ -82,8 +82,6 @@ struct transport_rx {
 
 /* How the core paces its work on a kind of lane. */
 struct transport_pace {
-    uint8_t idle_visits;        /* Empty visits in a row, about 10 us, after
-                                 * which a poller yields the processor. */
     uint8_t polled_ms;          /* Longest time between two looks of the
                                  * progress thread at a lane that pollers have.
                                  * Each look may preempt them. */
@@ -197,8 +195,9 @@ struct transport_lane {
     bool may_borrow;            /* Set by the core before the send() of a large
                                  * payload: the memory stays until acked() or
                                  * reclaim(). */
-    bool fresh;                 /* Set by the core at each visit: there may be
-                                 * more than the transport saw last. */
+    bool fresh;                 /* Set by the core at a visit if there may be
+                                 * more than the transport saw last.  A stream
+                                 * clears it when the kernel has no more. */
     bool got;                   /* Cleared by the core at each visit.  Set by a
                                  * stream: bytes came... */
     bool heard;                 /* ...since resume(). */

@@ -7,17 +7,23 @@
 #include "verbs/pull.h"
 #include "verbs/qp.h"
 
-/* As qp_doorbell(), but adds the QP's lane to 'corked' if sending on that lane
- * takes a system call. */
+/* Corks 'lane', which is held, and adds it to 'corked', if sending on it takes
+ * a system call. */
 void
-cork_doorbell(struct qp *qp, struct lane_set *corked)
+cork_lane(struct lane *lane, struct lane_set *corked)
 {
-    qp_lock(qp);
-    struct lane *lane = qp_lane(qp);
     if (lane->stream.fd >= 0 && !lane->corked && corked->n < LANE_SET_MAX) {
         lane->corked = true;
         corked->lanes[corked->n++] = lane;
     }
+}
+
+/* As qp_doorbell(), after cork_lane() of the QP's lane. */
+void
+cork_doorbell(struct qp *qp, struct lane_set *corked)
+{
+    qp_lock(qp);
+    cork_lane(qp_lane(qp), corked);
     pull_rung(qp);
     qp_unlock(qp);
 }

@@ -11,7 +11,8 @@
  * keeps that, whichever thread posts, until the cork is released or the lane
  * is served.
  *
- * Place: a VM's poller corks the lanes on which a round finds doorbells.
+ * Place: a VM's poller corks the lanes on which a round finds doorbells.  The
+ * progress thread corks a lane while the program answers several events.
  *
  * Thread-safety: a set is one thread's, and a lane's 'corked' is guarded by
  * its lock.  Lanes live as long as their device. */
@@ -44,6 +45,7 @@ lane_set_add(struct lane_set *set, struct lane *lane)
     return true;
 }
 
+void cork_lane(struct lane *, struct lane_set *corked);
 void cork_doorbell(struct qp *, struct lane_set *corked);
 void cork_release(struct lane_set *corked);
 

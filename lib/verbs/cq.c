@@ -485,6 +485,7 @@ cq_arm(struct cq *cq, bool solicited_only)
 {
     /* The empty poll before a sleep is no reason to yield. */
     atomic_store_explicit(&cq->n_idle, 0, memory_order_relaxed);
+    atomic_store_explicit(&cq->was_armed, true, memory_order_relaxed);
 
     spin_lock(&cq->lock);
     bool fire = event_is_due(cq, solicited_only);

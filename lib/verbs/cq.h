@@ -64,6 +64,7 @@ struct cq_poller {
     int got;                    /* Filled. */
     const struct cq *direct;    /* 'cq' if its completions may go straight into
                                  * 'wc', otherwise NULL: see cq_direct(). */
+    bool is_behind;             /* The last poll has filled its array. */
 };
 
 /* Lanes that a CQ's pollers serve.  Pollers read it without a lock while it
@@ -122,9 +123,11 @@ struct cq {
     bool ignore_overrun;        /* A completion that finds no room is lost, and
                                  * that is all. */
 
-    /* See let_others_run().  Pollers may lose each other's. */
-    _Atomic uintptr_t idle_next;
-    _Atomic uint32_t n_idle;
+    /* Pollers may lose each other's changes. */
+    _Atomic uintptr_t idle_next;        /* See visit_idle_ring(). */
+    _Atomic uint32_t n_idle;    /* Empty polls since the last arming. */
+    _Atomic bool was_armed;     /* Those are fewer than LANE_LOOK_EVERY. */
+    _Atomic bool was_full;      /* For a poller's 'is_behind'. */
     _Atomic uint32_t first;     /* Which lane the next poll begins with. */
 
     /* For cq_arm(); guarded by 'lock'. */

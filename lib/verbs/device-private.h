@@ -23,12 +23,14 @@
 #include "base/id-table.h"
 #include "base/list.h"
 #include "base/spinlock.h"
+#include "base/wake.h"
 #include "transport/packet.h"
 #include "verbs/control.h"
 #include "verbs/device.h"
 #include "verbs/engine.h"
 #include "verbs/intake.h"
 #include "verbs/lane.h"
+#include "verbs/stream-set.h"
 #include "wire/counters.h"
 
 #define LEASE_MAX_QPNS 256
@@ -63,6 +65,7 @@ struct channel {
     uint64_t wanted_ns;         /* When we asked for another; 0: never. */
     uint64_t want_every_ns;     /* How long to wait before asking again. */
     uint64_t spread_after_ns;   /* No QP is sent off before: spread.h. */
+    bool has_threads;           /* A QP was sent to the lane of its thread. */
     uint32_t n_peer_gids;       /* 0: not told yet. */
     uint8_t peer_gids[PORT_MSG_MAX_GIDS][16];
     bool stream;                /* Its lanes are streams. */
@@ -172,6 +175,7 @@ struct device {
     uintptr_t answer_cookie;
 
     struct hazard_list retired; /* See device_free_late(). */
+    struct stream_set streams;
 
     /* Background thread. */
     pthread_t thread;
@@ -185,8 +189,9 @@ struct device {
     _Atomic bool cq_failed;     /* Some CQ overflowed. */
     _Atomic bool want_control;  /* Someone waits for the agent's messages. */
     _Atomic bool told;          /* Some lane has 'told'. */
-    _Atomic bool controlling;   /* It has the mutex. */
+    _Atomic bool controlling;   /* It may hold any lane. */
     _Atomic uint32_t control_epoch;     /* Times that all were read. */
+    struct wake_list wakes;     /* Of the program, by the present visit. */
 };
 
 /* The lane of QPs without a path. */

@@ -62,6 +62,14 @@ device_kick(struct device *device)
     }
 }
 
+/* The caller has just got a completion event.  Announces those that came with
+ * it, in case it has preempted the progress thread (base/wake.h). */
+void
+device_announce_events(struct device *device)
+{
+    wake_help(&device->wakes);
+}
+
 /* Lets the background thread know, with 'ptr', when 'fd' is readable. */
 void
 device_watch(struct device *device, int fd, void *ptr)
@@ -336,6 +344,7 @@ device_uninit(struct device *device)
     if (counters) {
         munmap(counters, device->counters_size);
     }
+    stream_set_uninit(&device->streams);
     if (device->epoll_fd >= 0) {
         close(device->epoll_fd);
     }
@@ -361,7 +370,7 @@ device_init(struct device *device, const struct engine *const engines[],
     device->ops = ops;
     device->aux = aux;
     device->engines = engines;
-    device->epoll_fd = -1;
+    device->epoll_fd = device->streams.epoll_fd = -1;
     device->attach.fd = -1;
     list_init(&device->attach.requests);
     list_init(&device->attach.output);
@@ -385,5 +394,8 @@ device_init(struct device *device, const struct engine *const engines[],
     if (device->kick_fd >= 0) {
         device->epoll_fd = high_fd_move(epoll_create1(EPOLL_CLOEXEC));
     }
-    return device->epoll_fd < 0 ? errno : device_new_lane(device, &limbo);
+
+    int error = device->epoll_fd < 0
+                ? errno : stream_set_init(&device->streams, device->kick_fd);
+    return error ? error : device_new_lane(device, &limbo);
 }

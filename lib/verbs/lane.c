@@ -70,10 +70,12 @@ lane_set_transport(struct lane *lane, struct transport_lane *transport)
 }
 
 /* Lets 'transport', to the same peer, stand in for that of 'lane', which stays
- * open.  The caller holds the lane and the device's mutex. */
+ * open.  The present stream carries no more messages.  The caller holds the
+ * lane and the device's mutex. */
 void
 lane_swap_transport(struct lane *lane, struct transport_lane *transport)
 {
+    stream_set_remove(&lane->device->streams, lane);
     atomic_store(&lane->sleep.n_armings, 0);
     pacer_detach(lane);
     lane->transport = transport;
@@ -115,6 +117,7 @@ lane_close(struct lane *lane)
 
     lane->dead = true;
     if (lane->stream.fd >= 0) {
+        stream_set_remove(&lane->device->streams, lane);
         lane_stream_unlist(lane);
         lane->stream.fd = -1;
     }

@@ -60,7 +60,25 @@ struct spread_qp {
     _Atomic spread_user user;   /* Who found its lane taken; SPREAD_MANY. */
     uint64_t not_before_ns;     /* It stays so long... */
     uint8_t n_moves;            /* ...which grows with these. */
+
+    /* For path/bulk.h. */
+    bool is_bulk;               /* The last sample had bulk data. */
+    bool was_bulk;              /* So had one since the QP was on lane 0.  The
+                                 * target of READs sees none, and must not
+                                 * bring the QP back. */
+    uint64_t seen_bytes;        /* The QP's counters when the present... */
+    uint64_t seen_messages;     /* ...sample began. */
 };
+
+/* How long a QP stays after its first move, and how often it is moved. */
+#define SPREAD_STAY_NS (100 * CLOCK_NS_PER_MS)
+#define SPREAD_MAX_MOVES 10
+
+static inline bool
+spread_may_move(const struct spread_qp *s, uint64_t now_ns)
+{
+    return now_ns >= s->not_before_ns && s->n_moves < SPREAD_MAX_MOVES;
+}
 
 /* A lane's part. */
 struct spread_lane {
@@ -71,6 +89,10 @@ struct spread_lane {
     uint32_t n_periods;         /* That this is too high. */
     spread_user user;           /* Whose lane it is. */
     uint64_t claimed_ns;        /* Since when. */
+
+    /* For path/bulk.h. */
+    uint32_t seen_heard;        /* The lane's 'n_heard' in the last period. */
+    uint32_t next_slot;         /* Of the lane's map; free-running. */
 };
 
 #define SPREAD_MANY ((spread_user) 1)
@@ -192,6 +214,8 @@ struct lane {
     struct turn *turn;          /* Whose turn it is just now; or NULL. */
     uint8_t n_put_off;          /* For turn_can_wait(). */
     struct list ack_list;       /* Responders that owe an answer. */
+    bool ack_is_awaited;        /* The peer waits for one of those answers. */
+    uint64_t ack_due_ns;        /* When the others are sent; 0: undecided. */
     _Atomic uint32_t n_waiting; /* Requesters with 'wait' set. */
     _Atomic bool may_lose;      /* As the transport's; the background thread
                                  * reads it without the lock. */
@@ -245,6 +269,9 @@ struct lane {
     /* Where the next message will appear (transport_lane's 'next'), for a
      * look without the lock; written with it. */
     _Atomic uintptr_t next;
+    _Atomic bool is_in_set;     /* The device's stream_set has its stream. */
+    _Atomic bool is_readable;   /* That stream may have data. */
+
     /* The other end, for datagrams: copies of the channel's; guarded by
      * 'lock'. */
     uint32_t n_peer_gids;
@@ -268,9 +295,11 @@ struct lane {
     _Atomic uint32_t polls;     /* Visits by pollers. */
     _Atomic bool patience;      /* A pause is to be made before the next. */
     _Atomic bool left_to_pollers;       /* Background does not serve it. */
-    _Atomic bool visited;       /* Pollers come now and then.  Background looks
-                                 * every tick. */
+    _Atomic bool visited;       /* Pollers come, even if they arm.  Background
+                                 * looks every tick. */
     _Atomic bool armed;         /* One of its CQs was: it is background's. */
+    _Atomic bool has_batches;   /* The progress thread corks it for an event
+                                 * loop. */
     bool rung;                  /* Someone asks us to serve it. */
     bool guarded;               /* 'asleep' was set. */
 
@@ -280,9 +309,9 @@ struct lane {
 /* Visits of a lane that seems to have nothing between two real ones. */
 #define LANE_LOOK_EVERY 16
 
-/* Visits in a tick that make a lane its pollers': who polls now and then
- * leaves answers lying about. */
-#define LANE_POLLS_PER_TICK (4 * LANE_LOOK_EVERY)
+/* Polls between two looks of the progress thread that make a lane its
+ * pollers'.  A program that polls more seldom would keep its peers waiting. */
+#define LANE_POLLS_PER_TICK 8
 
 /* Who reads messages right behind the peer that writes them takes cache lines
  * away that it is about to write, and both wait for lines more than they work.
@@ -382,6 +411,36 @@ lane_has_message(const struct lane *lane)
                  ^ (uint64_t) next << 63) >> 63);
 }
 
+static inline bool
+lane_is_in_set(const struct lane *lane)
+{
+    return atomic_load_explicit(&lane->is_in_set, memory_order_relaxed);
+}
+
+static inline bool
+lane_is_readable(const struct lane *lane)
+{
+    return atomic_load_explicit(&lane->is_readable, memory_order_relaxed);
+}
+
+static inline void
+lane_set_readable(struct lane *lane, bool is_readable)
+{
+    atomic_store_explicit(&lane->is_readable, is_readable,
+                          memory_order_relaxed);
+}
+
+/* Sets the result of lane_has_message() for 'lane', which is held and has a
+ * stream, and so no word that its peer writes. */
+static inline void
+lane_want_visits(struct lane *lane, bool wanted)
+{
+    static const uint64_t always;
+
+    atomic_store_explicit(&lane->next, wanted ? (uintptr_t) &always : 0,
+                          memory_order_relaxed);
+}
+
 /* Sends what the transport of 'lane', which is held, was given to be sent
  * together. */
 static inline void
@@ -462,6 +521,9 @@ lane_is_left(const struct lane *lane)
 static inline bool
 lane_leave(struct lane *lane)
 {
+    if (lane_is_in_set(lane)) {
+        lane_want_visits(lane, true);
+    }
     if (PV_LIKELY(atomic_load_explicit(&lane->left_to_pollers,
                                        memory_order_relaxed))) {
         if (PV_LIKELY(!atomic_load_explicit(&lane->sleep.n,

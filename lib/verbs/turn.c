@@ -78,7 +78,8 @@ grant(struct turn *turn, unsigned int n)
 bool
 turn_can_wait(struct lane *lane, const struct cq_poller *poller)
 {
-    bool can = lane->stream.fd >= 0 && poller && poller->got == poller->n
+    bool can = lane->stream.fd >= 0 && poller
+               && (poller->got == poller->n || poller->is_behind)
                && lane->n_put_off < PUT_OFF;
 
     lane->n_put_off = can ? lane->n_put_off + 1 : 0;

@@ -4,18 +4,23 @@
 
 /* What an empty poll costs a rank whose CQ has a lane to each other rank.
  *
- * usage: pvrdma-run --port PORT -- idle-lanes */
+ * usage: pvrdma-run --port PORT -- idle-lanes [N_PEERS COMMAND...]
+ *
+ * The peers are children on the same port.  With COMMAND, each peer runs that
+ * instead, and it is to end in "idle-lanes peer". */
 
+#include <err.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "bench/pair.h"
 
-#define N_PEERS 127
-#define N_POLLS 200000
+#define MAX_PEERS 127
+#define N_POLLS 20000
 #define BUFFER_SIZE 8192
 #define SIZE 8
 
@@ -29,7 +34,6 @@ open_rank(struct pair *p)
     }
     pair_open_device(p, list[0], BUFFER_SIZE);
     ibv_free_device_list(list);
-    p->peer_gid = p->gid;
     return pair_create_cq(p, 2);
 }
 
@@ -40,6 +44,7 @@ meet(struct pair *p, struct ibv_cq *cq)
     struct pair_qp q = { .at = 0 };
     struct ibv_wc wc = { .status = IBV_WC_SUCCESS };
 
+    pair_exchange(p, &p->gid, &p->peer_gid, sizeof p->gid);
     pair_create_qp(p, &q, cq, 1);
     pair_tell_qps(p, &q, 1);
     pair_connect_qp(p, &q);
@@ -54,9 +59,19 @@ meet(struct pair *p, struct ibv_cq *cq)
     }
 }
 
+/* Meets the first rank at 'sock', and is silent until that is closed. */
+static int
+run_peer(int sock)
+{
+    struct pair p = { .sock = sock, .client = true };
+
+    meet(&p, open_rank(&p));
+    return read(p.sock, p.buf, 1) != 0;
+}
+
 /* Returns the socket to a new rank, which ends when that is closed. */
 static int
-start_peer(void)
+start_peer(char *command[])
 {
     int fds[2];
     pid_t pid = socketpair(AF_UNIX, SOCK_STREAM, 0, fds) ? -1 : fork();
@@ -65,31 +80,43 @@ start_peer(void)
         pair_die("fork");
     }
     close(fds[pid != 0]);
+    if (!pid && command) {
+        dup2(fds[1], STDIN_FILENO);
+        execvp(command[0], command);
+        pair_die(command[0]);
+    }
     if (!pid) {
-        struct pair p = { .sock = fds[1], .client = true };
-
-        meet(&p, open_rank(&p));
-        exit(read(p.sock, p.buf, 1) != 0);
+        exit(run_peer(fds[1]));
     }
     return fds[0];
 }
 
 int
-main(void)
+main(int argc, char *argv[])
 {
+    long n_peers = argc > 2 ? strtol(argv[1], NULL, 10) : MAX_PEERS;
     struct pair p = { .client = false };
-    int socks[N_PEERS];
+    int socks[MAX_PEERS];
     struct ibv_wc wc;
 
-    for (int i = 0; i < N_PEERS; i++) {
-        socks[i] = start_peer();
+    if (argc == 2 && !strcmp(argv[1], "peer")) {
+        return run_peer(STDIN_FILENO);
+    }
+    if (argc == 2 || n_peers < 1 || n_peers > MAX_PEERS) {
+        errx(2, "usage: [N_PEERS COMMAND...], with 1 to %d peers", MAX_PEERS);
+    }
+    setvbuf(stdout, NULL, _IOLBF, 0);
+    for (int i = 0; i < n_peers; i++) {
+        socks[i] = start_peer(argc > 2 ? argv + 2 : NULL);
     }
 
     struct ibv_cq *cq = open_rank(&p);
-    for (int n = 1; n <= N_PEERS; n++) {
+    for (int n = 1; n <= n_peers; n++) {
         p.sock = socks[n - 1];
         meet(&p, cq);
-        if (!(n & (n + 1))) {
+        if (n == 1 || n == 16 || n == n_peers) {
+            printf("%d polls\n", N_POLLS);
+
             double start_s = pair_now();
 
             for (int i = 0; i < N_POLLS; i++) {
@@ -99,7 +126,7 @@ main(void)
                    (pair_now() - start_s) * 1e9 / N_POLLS);
         }
     }
-    for (int i = 0; i < N_PEERS; i++) {
+    for (int i = 0; i < n_peers; i++) {
         shutdown(socks[i], SHUT_RDWR);
         wait(NULL);
     }

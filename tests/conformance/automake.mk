@@ -59,6 +59,7 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/verbs/data.c \
 	tests/conformance/verbs/direct.c \
 	tests/conformance/verbs/errors.c \
+	tests/conformance/path/bulk.c \
 	tests/conformance/path/export.c \
 	tests/conformance/verbs/events.c \
 	tests/conformance/hca/fast-bed.c \

@@ -173,6 +173,7 @@ ibv_get_cq_event(struct ibv_comp_channel *ibv, struct ibv_cq **cqp,
     evqueue_release(&channel->queue, node, cq->n_pending != 0);
     atomic_store_explicit(&channel->event_ns, clock_now_ns(),
                           memory_order_relaxed);
+    device_announce_events(cq->core->device);
     fe_signals_unblock(&signals);
     return 0;
 }

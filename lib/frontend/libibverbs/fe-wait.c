@@ -20,6 +20,7 @@
 #include <signal.h>
 
 #include "progress/await.h"
+#include "progress/waiter.h"
 
 /* CQs of a channel that are looked at, for each wait: completions wait
  * meanwhile. */
@@ -28,11 +29,6 @@
 /* Length of the first phase, and so the longest delay of a signal.  It exceeds
  * the scheduler's tick, so that a sleep need not reprogram the timer. */
 #define SERVE_NS (5 * CLOCK_NS_PER_MS)
-
-/* A spin covers a round trip in which the peer has to wake.  Each spin in vain
- * halves the share of the waits that spin. */
-#define SPIN_NS (50 * CLOCK_NS_PER_US)
-#define MAX_VAIN_SPINS 9
 
 static bool
 fd_blocks(int fd)
@@ -140,33 +136,30 @@ serve(struct evqueue *queue, struct await *await, struct list **nodep)
     return found;
 }
 
-/* Returns true if an event has come by 'end_ns', as evqueue_look().  The
- * thread does not yield, which could cost it a time slice. */
+/* Spins as long as the thread's waiter allows.  Returns true if an event has
+ * come, as evqueue_look(). */
 static bool
-spin(struct fe_channel *channel, struct await *await, uint64_t end_ns,
-     struct list **nodep)
+spin(struct evqueue *queue, struct await *await, struct list **nodep)
 {
-    unsigned int n_vain = channel->n_vain_spins;
+    static __thread struct waiter waiter;
     bool found = false, may_spin = true;
     int old = 0;
 
-    if (n_vain && ++channel->n_waits % (1U << n_vain)) {
-        return false;
-    }
     pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &old);
-    while (!found && may_spin) {
-        if (!evqueue_attend(&channel->queue)) {
-            found = evqueue_try(&channel->queue, nodep);
+    while (!found && may_spin && waiter_spin(&waiter)) {
+        if (!evqueue_attend(queue)) {
+            found = evqueue_try(queue, nodep);
             break;
         }
-        may_spin = await_look(await) && clock_now_ns() < end_ns;
-        found = evqueue_look(&channel->queue, nodep);
+        may_spin = await_look(await);
+        found = evqueue_look(queue, nodep);
     }
     pthread_setcancelstate(old, NULL);
-    atomic_store_explicit(&channel->n_vain_spins,
-                          found ? n_vain / 2
-                                : n_vain + (n_vain < MAX_VAIN_SPINS),
-                          memory_order_relaxed);
+    if (found) {
+        waiter_note_work(&waiter);
+    } else {
+        waiter_stop(&waiter);
+    }
     return found;
 }
 
@@ -190,7 +183,7 @@ fe_wait(struct fe_channel *channel, struct list **nodep,
         return evqueue_wait(queue, nodep);
     }
     block_signals(signals);
-    if (spin(channel, &await, now_ns + SPIN_NS, nodep)) {
+    if (spin(queue, &await, nodep)) {
         return 0;
     }
     do {

@@ -187,10 +187,6 @@ struct fe_channel {
     struct list cqs;            /* All; guarded by 'queue'. */
     _Atomic uint64_t event_ns;  /* When the program had an event last; 0:
                                  * never. */
-
-    /* Threads may lose each other's counts. */
-    _Atomic uint8_t n_vain_spins;       /* Less those that found an event. */
-    _Atomic uint32_t n_waits;
 };
 
 struct fe_cq {

@@ -212,7 +212,7 @@ hca_lane_close(struct transport_lane *t)
 }
 
 static const struct transport_pace hca_lane_pace = {
-    .idle_visits = 64, .polled_ms = 1, .turns = 16, .by_kernel = true,
+    .polled_ms = 1, .turns = 16, .by_kernel = true,
     .no_sleepers = true,
 };
 

@@ -261,7 +261,7 @@ roce_close(struct transport_lane *t)
 }
 
 static const struct transport_pace roce_pace = {
-    .idle_visits = 16, .polled_ms = 1, .turns = 2, .by_kernel = true,
+    .polled_ms = 1, .turns = 2, .by_kernel = true,
 };
 
 static const struct transport_ops roce_ops = {

@@ -143,7 +143,7 @@ extern const struct conf_case data_cases[], order_cases[], rnr_cases[],
 extern const struct conf_case stream_cases[], sleep_cases[];
 extern const struct conf_case path_cases[], path_hca_cases[],
     path_back_cases[];
-extern const struct conf_case binding_cases[];
+extern const struct conf_case binding_cases[], bulk_cases[];
 extern const struct conf_case bus_cases[];
 extern const struct conf_case direct_cases[];
 extern const struct conf_case mw_cases[];

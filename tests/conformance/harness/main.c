@@ -138,6 +138,7 @@ static const struct {
       .not_vm = VM_NO_LANES },
     { "moves-trouble", move_trouble_cases, .not_by_hca = true,
       .not_by_roce = true, .not_vm = VM_NO_LANES },
+    { "bulk", bulk_cases },
     { "loop", loop_cases },
     { "manners", manners_cases,
       .not_vm = "it is about a library in a program's process" },

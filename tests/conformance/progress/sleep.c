@@ -115,31 +115,6 @@ test_sleep_armed_lane_is_served(void)
     REQUIRE(best_ns <= CLOCK_NS_PER_MS / 2);
 }
 
-/* Pollers that come seldom may do so because the thread takes the processor
- * that they share: so they have the lane to themselves now and then.  If
- * nobody comes nobody has. */
-static void
-test_sleep_rare_pollers_are_trusted(void)
-{
-    uint64_t deadline = clock_now_ns() + conf_ms(2000) * CLOCK_NS_PER_MS;
-    struct conf_pair p;
-    REQUIRE(conf_pair_open(&p, NULL));
-    REQUIRE(conf_roundtrip(&p));
-    struct lane *lane = atomic_load(&p.qb->lane);
-    usleep(10000);
-    REQUIRE(!is_left(lane));
-    while (!is_left(lane)) {
-        REQUIRE(clock_now_ns() < deadline);
-        conf_pump();
-        device_kick(p.b->device);
-        usleep(300);
-    }
-    while (is_left(lane)) {
-        REQUIRE(clock_now_ns() < deadline);
-        usleep(100);
-    }
-}
-
 /* Looks at 'lane', which is held, twice in 60 us from 'now' on.  Returns
  * after how many microseconds its peer would be rung then. */
 static unsigned int
@@ -229,12 +204,67 @@ test_sleep_last_completion_comes_after_writes(void)
     REQUIRE(n_whole > 0);
 }
 
+/* A poller's sleep ends by itself on a silent device, and does not last while
+ * a message waits, on the lane or in the CQ. */
+static void
+test_sleep_doze_ends_for_a_message(void)
+{
+    enum doze_result result = DOZE_WOKEN;
+    struct conf_pair p;
+
+    REQUIRE(conf_pair_open(&p, NULL));
+    REQUIRE(conf_roundtrip(&p));
+    REQUIRE(!conf_recv(p.qb, 1, p.b->buf, 8));
+    CONF_WHILE (conf_ms(2000), result == DOZE_WOKEN) {
+        result = doze(p.b->cq);
+    }
+    REQUIRE(result == DOZE_TIMED_OUT);
+
+    /* The progress thread's wake-up counts even before the sleep. */
+    atomic_fetch_add(&p.b->device->streams.n_sleepers, 1);
+    REQUIRE(!conf_send(p.qa, 2, p.a->buf, 8));
+    p.b->deaf = true;
+    REQUIRE(conf_expect(p.a, 2, WC_SUCCESS));
+    REQUIRE(stream_set_wait(&p.b->device->streams, (int) conf_ms(2000)));
+    REQUIRE(doze(p.b->cq) == DOZE_WOKEN);
+}
+
+/* No completion waits for the ACK of an unsignaled request, but it comes,
+ * whether the target polls or not. */
+static void
+test_sleep_unsignaled_is_acknowledged(void)
+{
+    struct conf_opts opts = conf_default_opts();
+    struct conf_pair p;
+
+    opts.sig_all = false;
+    REQUIRE(conf_pair_open(&p, &opts));
+    for (int i = 0; i < 2; i++) {
+        bool is_done = false;
+
+        REQUIRE(conf_roundtrip(&p));
+        REQUIRE(poll_until_left(atomic_load(&p.qb->lane)));
+        p.b->deaf = i;
+        REQUIRE(!conf_post(p.qa,
+                           &(struct conf_wr) { .opcode = WR_RDMA_WRITE }));
+        CONF_WHILE (conf_ms(2000), !is_done) {
+            conf_pump();
+            qp_lock(p.qa);
+            is_done = p.qa->sq.tail == p.qa->sq.head;
+            qp_unlock_idle(p.qa);
+        }
+        REQUIRE(is_done);
+    }
+}
+
 const struct conf_case sleep_cases[] = {
     CASE(test_sleep_last_poll_is_acknowledged, ON_ALL),
     CASE(test_sleep_armed_lane_is_served, ON_ALL),
-    CASE(test_sleep_rare_pollers_are_trusted, ON_ALL),
     CASE(test_sleep_rings_as_soon_again, ON_MEMCPY),
     CASE(test_sleep_last_completion_comes_after_writes,
          ON_MEMCPY | NOT_DIRECT),
+    CASE(test_sleep_doze_ends_for_a_message, ON_MEMCPY | NOT_DIRECT),
+    CASE(test_sleep_doze_ends_for_a_message, ON_TCP),
+    CASE(test_sleep_unsignaled_is_acknowledged, ON_SOCKETS),
     { 0 },
 };

@@ -54,7 +54,6 @@ int ibv_modify_qp(struct ibv_qp *, struct ibv_qp_attr *, int);
 #define A_WHILE_US 20000        /* In which a thread has fallen asleep. */
 
 static struct hca_end ends[2];
-static bool is_tcp;
 static pthread_barrier_t left;
 
 /* Both ends of a QP pair, each with a channel. */
@@ -722,7 +721,6 @@ main(void)
     fflush(stdout);
     pid_t pid = fork();
     if (!pid) {
-        is_tcp = true;
         tcp_ends_open(ends);
         return run_on_one_lane("await-tcp", tests);
     }

@@ -169,19 +169,6 @@ add_lane(struct fake_agent *agent, struct fake_channel *c)
     }
 }
 
-/* Gives each channel between two sessions one lane more, unasked. */
-void
-fake_agent_add_lanes(struct fake_agent *agent)
-{
-    pthread_mutex_lock(&agent->mutex);
-    LIST_FOR_EACH (struct fake_channel, c, node, &agent->channels) {
-        if (c->ends[0] && c->ends[1] && !c->loop) {
-            add_lane(agent, c);
-        }
-    }
-    pthread_mutex_unlock(&agent->mutex);
-}
-
 /* WANT_LANE. */
 void
 fake_channel_want_lane(struct fake_agent *agent, struct fake_session *s,

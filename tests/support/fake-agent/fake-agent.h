@@ -63,7 +63,6 @@ void fake_agent_set_port(struct fake_agent *, unsigned int port, bool up,
 void fake_agent_use_ipv4(struct fake_agent *);
 void fake_agent_revoke_all(struct fake_agent *);
 void fake_agent_set_max_lanes(struct fake_agent *, unsigned int);
-void fake_agent_add_lanes(struct fake_agent *);
 void fake_agent_set_direct(struct fake_agent *, unsigned int ports,
                            unsigned int ring_owners);
 void fake_agent_set_native(struct fake_agent *, bool);

@@ -142,6 +142,7 @@ poller_serve_cqs(struct vm_poller *poller, bool work)
 
     pass.visited.n = 0;
     pass.busy = work;
+    pass.has_asked = false;
     for (uint32_t i = 0; i < poller->n_busy_cqs; i++) {
         const struct vm_cq *cq = busy_cq(poller, i);
 

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "progress/waiter.h"
+
+#include <sched.h>
+
+#include "base/spinlock.h"
+
+/* A yield is slow if it takes about the scheduler's shortest time slice.  Any
+ * host has single ones.  Two within REPEAT_NS make the processor crowded, and
+ * one renews that. */
+#define SLOW_NS (1000 * CLOCK_NS_PER_US)
+#define CROWDED_NS (100 * CLOCK_NS_PER_MS)
+#define REPEAT_NS (CROWDED_NS / 10)
+
+/* A poller that takes longer between two decisions computes meanwhile. */
+#define GAP_NS (20 * CLOCK_NS_PER_US)
+
+#define MAX_MISTAKES 8
+
+static void
+judge(struct waiter *waiter, bool was_mistake)
+{
+    if (was_mistake) {
+        waiter->n_mistakes += waiter->n_mistakes < MAX_MISTAKES;
+    } else {
+        waiter->n_mistakes /= 2;
+    }
+}
+
+static bool
+should_poller_sleep(struct waiter *waiter, uint64_t now_ns)
+{
+    bool is_crowded = waiter_is_crowded(waiter, now_ns);
+
+    if (!waiter->silent_ns
+        || (is_crowded && now_ns - waiter->asked_ns > GAP_NS)) {
+        waiter->silent_ns = now_ns;
+    }
+    waiter->asked_ns = now_ns;
+    return is_crowded && now_ns - waiter->silent_ns
+                         >= WAITER_SPIN_NS << waiter->n_mistakes;
+}
+
+static bool
+should_block(struct waiter *waiter, uint64_t now_ns)
+{
+    if (!waiter->silent_ns) {
+        waiter->silent_ns = now_ns;
+        return ++waiter->n_silences % (1U << waiter->n_mistakes);
+    }
+    if (now_ns - waiter->silent_ns < WAITER_SPIN_NS) {
+        return false;
+    }
+    judge(waiter, true);
+    return true;
+}
+
+/* The thread has found no work at 'now_ns'.  WAITER_SLEEP ends the silence. */
+enum waiter_step
+waiter_decide(struct waiter *waiter, uint64_t now_ns)
+{
+    if (waiter->is_poller ? should_poller_sleep(waiter, now_ns)
+                          : should_block(waiter, now_ns)) {
+        waiter_stop(waiter);
+        return WAITER_SLEEP;
+    }
+    return waiter_is_crowded(waiter, now_ns)
+           || now_ns - waiter->silent_ns < WAITER_YIELD_NS
+           ? WAITER_SPIN : WAITER_YIELD;
+}
+
+void
+waiter_note_work(struct waiter *waiter)
+{
+    if (waiter->silent_ns && !waiter->is_poller) {
+        judge(waiter, false);
+    }
+    waiter_stop(waiter);
+}
+
+void
+waiter_note_yield(struct waiter *waiter, uint64_t start_ns, uint64_t end_ns)
+{
+    if (end_ns - start_ns >= SLOW_NS) {
+        if (start_ns < waiter->lost_ns + REPEAT_NS
+            || start_ns < waiter->crowded_ns + REPEAT_NS) {
+            waiter->crowded_ns = end_ns + CROWDED_NS;
+        }
+        waiter->lost_ns = end_ns;
+    }
+}
+
+/* A poller has slept. */
+void
+waiter_note_doze(struct waiter *waiter, bool timed_out)
+{
+    judge(waiter, timed_out);
+}
+
+void
+waiter_yield(struct waiter *waiter)
+{
+    uint64_t start_ns = clock_now_ns();
+
+    sched_yield();
+    waiter_note_yield(waiter, start_ns, clock_now_ns());
+}
+
+/* The thread has found no work.  Yields if that is due.  Returns true if the
+ * thread is to look again, and false if it is to sleep. */
+bool
+waiter_spin(struct waiter *waiter)
+{
+    enum waiter_step step = waiter_decide(waiter, clock_now_ns());
+
+    if (step == WAITER_YIELD) {
+        waiter_yield(waiter);
+    }
+    return step != WAITER_SLEEP;
+}

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef PROGRESS_WAITER_H
+#define PROGRESS_WAITER_H 1
+
+/* Whether a thread that has found no work spins, yields or sleeps.
+ * ================================================================
+ *
+ * Spinning saves a wake-up if the answer comes within a round trip.  Yielding
+ * helps if the answer needs this processor, but beside a computing thread it
+ * costs a time slice, whereas a thread that wakes preempts that neighbour.
+ * So a thread measures its yields, and while they are slow its processor
+ * counts as crowded:
+ *
+ *     silence     below WAITER_YIELD_NS    below WAITER_SPIN_NS    longer
+ *     free        spin                     yield                   sleep (*)
+ *     crowded     spin                     spin                    sleep
+ *
+ * (*) A poller goes on yielding, because its program may wait for something
+ * that would not wake it.
+ *
+ * Each kind of thread backs off from its own mistake.  After a spin that finds
+ * nothing, a thread that may block spins half as often.  After a sleep that
+ * times out, a poller spins twice as long.
+ *
+ * Place: ibv_poll_cq(), ibv_get_cq_event() and the progress thread.  Each
+ * sleeps in its own way.
+ *
+ * Thread-safety: a waiter belongs to one thread. */
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/clock.h"
+
+#define WAITER_YIELD_NS (2 * CLOCK_NS_PER_US)
+#define WAITER_SPIN_NS (50 * CLOCK_NS_PER_US)
+
+enum waiter_step { WAITER_SPIN, WAITER_YIELD, WAITER_SLEEP };
+
+/* All zeros is a new waiter of a thread that may block. */
+struct waiter {
+    bool is_poller;             /* Immutable. */
+    uint8_t n_mistakes;         /* The exponent of the back-off. */
+    uint32_t n_silences;        /* Free-running. */
+    uint64_t silent_ns;         /* When the silence began; 0: there is none. */
+    uint64_t asked_ns;          /* The last waiter_decide(). */
+    uint64_t lost_ns;           /* The end of the last slow yield. */
+    uint64_t crowded_ns;        /* The processor is crowded until then. */
+};
+
+/* The decision, which reads no clock. */
+enum waiter_step waiter_decide(struct waiter *, uint64_t now_ns);
+void waiter_note_work(struct waiter *);
+void waiter_note_yield(struct waiter *, uint64_t start_ns, uint64_t end_ns);
+void waiter_note_doze(struct waiter *, bool timed_out);
+
+static inline bool
+waiter_is_crowded(const struct waiter *waiter, uint64_t now_ns)
+{
+    return now_ns < waiter->crowded_ns;
+}
+
+/* Ends the silence without a verdict on the spin. */
+static inline void
+waiter_stop(struct waiter *waiter)
+{
+    waiter->silent_ns = 0;
+}
+
+/* The actions. */
+void waiter_yield(struct waiter *);
+bool waiter_spin(struct waiter *);
+
+#endif /* lib/progress/waiter.h */
