@@ -81,8 +81,8 @@ serve_lane(struct lane *lane, struct cq *cq, struct cq_poller *poller)
     leave_lane(lane, cq, poller->cq && poller->got);
 }
 
-/* Follows LANE_LOOK_EVERY polls of 'cq' that found nothing.  A VM's poller must
- * not sleep here, since its guest's doorbells would not wake it. */
+/* Follows LANE_LOOK_EVERY polls of 'cq' that found nothing.  A VM's poller
+ * must not sleep here, since its guest's doorbells would not wake it. */
 static PV_NOINLINE void
 give_way(struct cq *cq)
 {

@@ -100,6 +100,24 @@ test_waiter_spins_while_that_pays(void)
     CU_ASSERT(n_spins > 700);
 }
 
+/* Rare pairs of requests, beside a computing thread: the second request would
+ * wait for a time slice after each yield. */
+static void
+test_waiter_rare_losses_end_the_spinning(void)
+{
+    struct waiter waiter = { .is_poller = false };
+    unsigned int n_losses = 0;
+
+    for (int i = 0; i < 1000; i++, now_ns += CLOCK_NS_PER_S) {
+        if (waiter_decide(&waiter, now_ns) != WAITER_SLEEP) {
+            lose_slices(&waiter, 1);
+            n_losses++;
+        }
+        waiter_note_work(&waiter);
+    }
+    CU_ASSERT(n_losses < 20);
+}
+
 void
 test_add_waiter(void)
 {
@@ -108,4 +126,5 @@ test_add_waiter(void)
     CU_ADD_TEST(suite, test_waiter_poller_sleeps_only_while_crowded);
     CU_ADD_TEST(suite, test_waiter_computing_poller_keeps_its_processor);
     CU_ADD_TEST(suite, test_waiter_spins_while_that_pays);
+    CU_ADD_TEST(suite, test_waiter_rare_losses_end_the_spinning);
 }
