@@ -2,8 +2,9 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Figures of both kinds of path hca, beside path tcp."""
 import re
+import subprocess
 
-from commands import attempt
+from commands import scaled
 from ends import run_pair
 from machines import Failure
 
@@ -37,11 +38,13 @@ def programs(bed):
 
 
 def vms(bed):
-    """Returns the table of pvrdma-bench."""
-    result = attempt(
-        bed.options.build + '/utilities/pvrdma-bench', '--device',
-        '--rounds=1', f'--tests=hca={bed.device.name},read-4k-1x32,'
-        'read-128k-1x8')
+    """Returns the table of pvrdma-bench, which takes minutes if the host is
+    emulated."""
+    result = subprocess.run(
+        [bed.options.build + '/utilities/pvrdma-bench', '--device',
+         '--rounds=1', f'--tests=hca={bed.device.name},read-4k-1x32,'
+         'read-128k-1x8'], stdin=subprocess.DEVNULL, capture_output=True,
+        text=True, timeout=scaled(600), check=False)
     if result.returncode:
         raise Failure(result.stdout + result.stderr)
     return result.stdout
