@@ -9,10 +9,10 @@ from .programs import Figures, Run
 
 
 class Program(NamedTuple):
-    title: str                  # With {} for 'count'.
+    title: str                  # With {} for 'n'.
     run: Callable[[Run, int], Figures]
     needs: dict[str, str]       # Commands, and their packages.
-    count: int = 0              # Connections or ranks.
+    n: int = 0                  # Connections or ranks.
     counts: range = range(0)    # What may follow the name.
 
 
@@ -63,12 +63,12 @@ def is_known(word: str) -> bool:
 def look_up(word: str) -> Program:
     name = word.rstrip('0123456789')
     program = PROGRAMS[name]
-    count = int(word[len(name):] or program.count)
+    count = int(word[len(name):] or program.n)
     if word != name and count not in program.counts:
         raise Error(f'{word}: {name} takes ' + (
             f'a number from {program.counts[0]} to {program.counts[-1]}'
             if program.counts else 'no number'))
-    return program._replace(count=count, title=re.sub(
+    return program._replace(n=count, title=re.sub(
         r'(, 1 \w+)s$', r'\1', program.title.format(count)))
 
 

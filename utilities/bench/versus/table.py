@@ -79,7 +79,7 @@ def cell(value: float) -> str:
 
 def compare(program: Program, run: Run, n_rounds: int) -> str:
     tcp, ours = map(medians, zip(*(
-        [program.run(run._replace(rdma=rdma), program.count)
+        [program.run(run._replace(rdma=rdma), program.n)
          for rdma in (False, True)]
         for _ in range(n_rounds))))
     return f'{tcp[0] / ours[0]:6.2f}' + ''.join(
