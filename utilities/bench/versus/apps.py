@@ -103,15 +103,14 @@ def fio(run: Run) -> Figures:
     """The figures are for one write, by fio's engine "net" or "rdma"."""
     client, server = run.bed
     port = next(tcp_ports)
-    both = ('stdbuf -oL fio --name=job --thread --iodepth=16 '
-            f'--port={port} --bs={FIO_BLOCK} --size=1t --ioengine=')
-    serve = both + ('rdma' if run.rdma else 'net --listen')
-    send = both + ('rdma --verb=write' if run.rdma else 'net')
-    with started(run.at(server, *serve.split(), '--rw=read')) as (output, _):
-        if run.rdma:
-            read_until(output, 'waiting for connection')
-        else:
-            await_text(server.enter, 'ss -Hltn', f':{port} ')
+    both = (f'fio --name=job --ioengine={"rdma" if run.rdma else "net"} '
+            f'--thread --iodepth=16 --port={port} --bs={FIO_BLOCK} --size=80g')
+    serve = both + ' --listen' * (not run.rdma)
+    send = both + ' --verb=write' * run.rdma
+    sign = (('ovs-appctl -t ovs-pvrdmad pvrdma/show', f'listens tcp {port}')
+            if run.rdma else ('ss -Hltn', f':{port} '))
+    with started(run.at(server, *serve.split(), '--rw=read')):
+        await_text(server.enter, *sign)
         text, _seconds, counts = run_whole(run, run.at(
             client, *send.split(), '--rw=write', '--runtime=1',
             '--ramp_time=1', f'--hostname={server.address}'))

@@ -160,7 +160,7 @@ def writers(run: Run, n_connections: int) -> Figures:
         end, seconds = r'^ *65536 +\d+ +\S+ +([\d.]+)', 4
     else:
         serve = f'iperf3 -s -p {port}'
-        send, begin = ('iperf3 --forceflush -f g -i 0 -l 64K -O 1 -t 2 '
+        send, begin = ('stdbuf -oL iperf3 -f g -i 0 -l 64K -O 1 -t 2 '
                        f'-P {n_connections} -p {port} -c'), 'Connecting'
         end, seconds = r'SUM.* ([\d.]+) Gbits/sec +receiver', 3
     with started(run.at(server, *serve.split())):
