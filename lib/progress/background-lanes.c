@@ -27,7 +27,6 @@
 /* Events whose replies are worth a nap, where a yield would be slow. */
 #define CROWDED_BATCH 8
 
-#define TICK_NS (BACKGROUND_TICK_MS * CLOCK_NS_PER_MS)
 #define SERVE_NS (1 * CLOCK_NS_PER_MS)
 
 /* How often we look whether a stream is silent, see lane-stream.c. */
@@ -329,10 +328,22 @@ lane_timeout_ms(const struct lane *lane, bool tick)
            : INT_MAX;
 }
 
+/* Returns when we look again whether pollers still have the lane, in
+ * milliseconds: after half the time that they have had it. */
+static int
+polled_timeout_ms(const struct lane_watch *w, uint64_t now)
+{
+    uint64_t ms = (now - w->left_ns) / (2 * CLOCK_NS_PER_MS);
+    uint64_t most = w->lane->pace->polled_ms;
+
+    return ms < BACKGROUND_TICK_MS ? BACKGROUND_TICK_MS
+           : ms < most ? ms : most;
+}
+
 /* Finds out whether pollers have 'lane': see "The progress thread" in
- * Documentation/topics/progress.rst.  What they do in a tick says so; we may
- * have been woken just now, and again, and they had no time since.  Returns
- * whether a CQ of it was armed meanwhile: then they have it not. */
+ * Documentation/topics/progress.rst.  What they do in an interval says so; we
+ * may have been woken just now, and again, and they had no time since.
+ * Returns whether a CQ of it was armed meanwhile: then they have it not. */
 static bool
 judge_pollers(struct lane_watch *w, uint64_t now)
 {
@@ -342,7 +353,10 @@ judge_pollers(struct lane_watch *w, uint64_t now)
     bool visited = n >= LANE_POLLS_PER_TICK;
     /* Who moves large messages comes seldom, and hardly ever leaves. */
     bool left = visited || (n && spin_is_taken(&lane->lock));
-    bool judged = left || now - w->judged_ns >= TICK_NS;
+    int interval_ms = atomic_load(&lane->left_to_pollers)
+                      ? polled_timeout_ms(w, w->judged_ns)
+                      : BACKGROUND_TICK_MS;
+    bool judged = left || now - w->judged_ns >= interval_ms * CLOCK_NS_PER_MS;
 
     w->seen_polls = polls;
     if (!judged) {              /* What was found last holds. */
@@ -366,18 +380,6 @@ judge_pollers(struct lane_watch *w, uint64_t now)
         w->judged_ns = now;
     }
     return armed;
-}
-
-/* Returns when we look again whether pollers still have the lane, in
- * milliseconds: after half the time that they have had it. */
-static int
-polled_timeout_ms(const struct lane_watch *w, uint64_t now)
-{
-    uint64_t ms = (now - w->left_ns) / (2 * CLOCK_NS_PER_MS);
-    uint64_t most = w->lane->pace->polled_ms;
-
-    return ms < BACKGROUND_TICK_MS ? BACKGROUND_TICK_MS
-           : ms < most ? ms : most;
 }
 
 /* Can the pollers of 'lane' do without us until our next look?  If it is time

@@ -89,12 +89,13 @@ waiter_note_yield(struct waiter *waiter, uint64_t start_ns, uint64_t end_ns)
             waiter->crowded_ns = end_ns + CROWDED_NS;
         }
         waiter->lost_ns = end_ns;
+    }
 
-        /* A sleep would have been better, even if work has come by now. */
-        if (waiter->silent_ns && !waiter->is_poller) {
-            judge(waiter, true);
-            waiter_stop(waiter);
-        }
+    /* A sleep would have been better, even if work has come by now. */
+    if (end_ns - start_ns >= WAITER_SPIN_NS && waiter->silent_ns
+        && !waiter->is_poller) {
+        judge(waiter, true);
+        waiter_stop(waiter);
     }
 }
 
