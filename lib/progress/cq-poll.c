@@ -18,6 +18,9 @@
  * CQs, and its own shared memory, in that time. */
 #define ASK_EVERY_NS 1000
 
+/* Empty visits of a CQ's only ring between two readings of the clock. */
+#define RING_VISITS 8
+
 /* Visits of its lanes that a poll counts for if it leaves something in a CQ's
  * ring. */
 #define VISITS 4
@@ -81,8 +84,8 @@ serve_lane(struct lane *lane, struct cq *cq, struct cq_poller *poller)
     leave_lane(lane, cq, poller->cq && poller->got);
 }
 
-/* Follows LANE_LOOK_EVERY polls of 'cq' that found nothing.  A VM's poller
- * must not sleep here, since its guest's doorbells would not wake it. */
+/* Follows a series of polls of 'cq' that found nothing.  A VM's poller must
+ * not sleep here, since its guest's doorbells would not wake it. */
 static PV_NOINLINE void
 give_way(struct cq *cq)
 {
@@ -97,14 +100,20 @@ give_way(struct cq *cq)
     }
 }
 
-/* Counts a poll of 'cq' that found nothing. */
-static void
-note_empty_poll(struct cq *cq)
+static inline uint32_t
+count_empty_poll(struct cq *cq)
 {
     uint32_t n = atomic_load_explicit(&cq->n_idle, memory_order_relaxed) + 1;
 
     atomic_store_explicit(&cq->n_idle, n, memory_order_relaxed);
-    if (!(n % LANE_LOOK_EVERY)) {
+    return n;
+}
+
+/* Follows a poll of 'cq' that found nothing. */
+static void
+note_empty_poll(struct cq *cq)
+{
+    if (!(count_empty_poll(cq) % LANE_LOOK_EVERY)) {
         atomic_store_explicit(&cq->was_armed, false, memory_order_relaxed);
         give_way(cq);
     }
@@ -121,6 +130,14 @@ take_ring(struct lane *lane) PV_NO_ANALYSIS
         return false;
     }
     return true;
+}
+
+/* The same, unless another thread has 'lane' or sleeps for it. */
+static inline bool
+try_ring(struct lane *lane)
+{
+    return !spin_is_taken(&lane->lock) && !spin_is_awaited(&lane->lock)
+           && take_ring(lane);
 }
 
 /* Somebody polls 'cq' and finds more in its ring than he takes: he comes to
@@ -238,7 +255,7 @@ visit_idle_ring(struct cq *cq, int n, struct wc *wc, struct lane *lane)
     if (next != atomic_load_explicit(&cq->idle_next, memory_order_relaxed)) {
         atomic_store_explicit(&cq->idle_next, next, memory_order_relaxed);
         waiter_stop(&self.waiter);
-    } else if (!got) {
+    } else if (!got && !(count_empty_poll(cq) % RING_VISITS)) {
         give_way(cq);
     }
     return got;
@@ -259,7 +276,7 @@ should_ask(const struct device *device)
 static bool
 is_for_events(const struct cq *cq, const struct lane *lane)
 {
-    return lane_is_in_set(lane)
+    return PV_UNLIKELY(lane_is_in_set(lane))
            && atomic_load_explicit(&lane->has_batches, memory_order_relaxed)
            && atomic_load_explicit(&cq->was_armed, memory_order_relaxed)
            && !atomic_load_explicit(&lane->left_to_pollers,
@@ -289,9 +306,7 @@ serve_lanes(struct cq *cq, int n, struct wc *wc)
         uint32_t polls = lane_count_polls(lane, 1);
         lane_be_patient(lane);
         bool has_message = lane_needs_visit(lane, &has_asked);
-        if (has_message && !lane_is_readable(lane) && !lane_is_in_set(lane)
-            && !spin_is_taken(&lane->lock)
-            && !spin_is_awaited(&lane->lock) && take_ring(lane)) {
+        if (has_message && try_ring(lane)) {
             got += lane_poll(cq, n - got, wc + got, lane);
             if (got || !lane_has_message(lane)) {
                 waiter_stop(&self.waiter);
@@ -328,6 +343,19 @@ cq_poll_finish(struct cq *cq, int n, struct wc *wc, struct lane *lane, int got)
                    : after_visit(cq, n, wc, got);
 }
 
+/* As serve_lanes(), for the only 'lane', a ring that has a message.  The ring
+ * wants a pause, or another thread has it. */
+static PV_NOINLINE int
+poll_ring_politely(struct cq *cq, int n, struct wc *wc, struct lane *lane)
+{
+    lane_be_patient(lane);
+    if (n <= 0 || !try_ring(lane)) {
+        return serve_lanes(cq, n, wc);
+    }
+    count_loosely(&lane->polls);
+    return lane_poll(cq, n, wc, lane);
+}
+
 /* cq_poll() of a CQ with any lanes.  A single lane over shared memory needs
  * neither a loop nor, while it has no message, a lock. */
 int
@@ -353,7 +381,7 @@ cq_poll_lanes(struct cq *cq, int n, struct wc *wc) PV_NO_ANALYSIS
         count_loosely(&lane->polls);
         return lane_poll(cq, n, wc, lane);
     }
-    return serve_lanes(cq, n, wc);
+    return poll_ring_politely(cq, n, wc, lane);
 }
 
 static int __attribute__((noinline))

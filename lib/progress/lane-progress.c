@@ -363,15 +363,9 @@ has_work(const struct lane *lane)
            || lane->ack_is_awaited || !list_is_empty(&lane->turns);
 }
 
-/* Serves 'lane', which the caller holds: takes incoming messages, sends what
- * waited for room, acknowledges.  Completions go to 'poller', if not NULL and
- * where they fit, and else to their CQs.  A stream is read only if it is
- * marked as readable (verbs/stream-set.h).
- *
- * Returns the number of messages taken and of QPs that sent something, 0 if
- * there was nothing. */
-unsigned int
-lane_visit(struct lane *lane, struct cq_poller *poller)
+/* As lane_visit(), for a lane without a ring. */
+static PV_NOINLINE unsigned int
+visit_other(struct lane *lane, struct cq_poller *poller)
 {
     struct transport_lane *t = lane->transport;
     bool is_fresh = lane_is_readable(lane) || !lane_is_in_set(lane);
@@ -397,6 +391,24 @@ lane_visit(struct lane *lane, struct cq_poller *poller)
         lane_set_readable(lane, t->fresh);
     }
     return n;
+}
+
+/* Serves 'lane', which the caller holds: takes incoming messages, sends what
+ * waited for room, acknowledges.  Completions go to 'poller', if not NULL and
+ * where they fit, and else to their CQs.  A stream is read only if it is
+ * marked as readable (verbs/stream-set.h).
+ *
+ * Returns the number of messages taken and of QPs that sent something, 0 if
+ * there was nothing. */
+unsigned int
+lane_visit(struct lane *lane, struct cq_poller *poller)
+{
+    if (!lane->ring) {
+        return visit_other(lane, poller);
+    }
+    lane_set_readable(lane, false);
+    lane->held_up = false;
+    return serve_messages(lane, poller);
 }
 
 /* As lane_visit(), and reads a stream in any case. */
