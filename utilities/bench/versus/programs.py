@@ -46,12 +46,12 @@ def started(command: list[str]) -> Iterator[tuple[IO[str], Callable[[], int]]]:
 
 
 def read_until(output: IO[str], pattern: str) -> list[float]:
-    """Returns the numbers that 'pattern' finds in the first line with it."""
+    """Returns the numbers of the first match, which may span lines."""
     seen = ''
     for line in output:
-        if match := re.search(pattern, line):
-            return [float(group) for group in match.groups()]
         seen += line
+        if match := re.search(pattern, seen, re.MULTILINE):
+            return [float(group) for group in match.groups()]
     raise Error(seen[-1000:].strip() or f'no figure in {TIMEOUT_S} s')
 
 
