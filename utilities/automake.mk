@@ -39,6 +39,8 @@ utilities_pvrdma_vm_SOURCES = \
 	utilities/vm/confine.h \
 	utilities/vm/domain-pci.c \
 	utilities/vm/domain-pci.h \
+	utilities/vm/domain-rules.c \
+	utilities/vm/domain-rules.h \
 	utilities/vm/domain.c \
 	utilities/vm/domain.h \
 	utilities/vm/doorbell-mount.c \

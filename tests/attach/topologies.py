@@ -75,6 +75,43 @@ def bridges(bed):
             want_same(h1.xml('vm'), xml)
 
 
+NUMA = """<maxMemory slots='16' unit='GiB'>4</maxMemory><cpu><numa>
+    <cell cpus='0' memory='256' unit='MiB'/></numa></cpu>"""
+MEMORY = """<memory model='{}' {}>{}<target><size unit='MiB'>128</size>
+    <node>0</node>{}</target></memory>"""
+
+# The elements before <devices>, and those within.
+MACHINERY = (
+    ('', "<iommu model='intel'/>"),
+    ('', "<iommu model='virtio'/>"),
+    ("<memoryBacking><source type='file'/><discard/>"
+     "<allocation mode='immediate'/></memoryBacking>", ''),
+    (NUMA, MEMORY.format('dimm', '', '', '') * 9
+     + MEMORY.format('virtio-mem', '', '', "<block unit='MiB'>2</block>"
+                     "<requested unit='MiB'>64</requested>")
+     + MEMORY.format('nvdimm', "access='shared'",
+                     '<source><path>/run/nvdimm</path></source>', '')
+     + MEMORY.format('virtio-pmem', "access='shared'",
+                     '<source><path>/run/pmem</path></source>', '')
+     .replace('<node>0</node>', '')),
+)
+
+
+@case('machinery', 'libvirt - domains with IOMMUs and memory devices start',
+      after='join')
+def machinery(bed):
+    h1 = bed.h1
+    h1.sh('truncate -s 128M /run/nvdimm /run/pmem')
+    for top, devices in MACHINERY:
+        with h1.domain('vm', top, devices + FIRMWARE_LOG, 'q35') as xml:
+            said = h1.sh(ATTACH + 'vm')
+            want(('cannot be saved' in said) == ('iommu' in devices)
+                 and 'cannot suspend' in said, said)
+            want('pvrdma' in addresses(h1), 'no device')
+            h1.sh(DETACH + 'vm')
+            want_same(h1.xml('vm'), xml)
+
+
 def add_disks(host, when):
     """They fill the slots up to and beyond the device's."""
     names = [f'vd{letter}' for letter in 'abcdefghijklmnop']

@@ -194,7 +194,9 @@ class Reader:
     def run_lab(self):
         """Returns what the guest's kernel has said of NVMe."""
         h1, h2 = self.h1, self.h2
-        with h2.domain('target', **h2.guest_parts('target')), \
+        parts = h2.guest_parts('target')
+        parts['devices'] += "<iommu model='intel'/>"
+        with h2.domain('target', machine='q35', **parts), \
                 h1.domain('vm1', machine='q35',
                           **h1.guest_parts('vm1')) as before:
             port = Port('target', 50)

@@ -11,6 +11,7 @@
 #include "frontend/vm/carrier/carrier.h"
 #include "tool/tool.h"
 #include "vm/domain-pci.h"
+#include "vm/domain-rules.h"
 #include "vm/print.h"
 #include "vm/qemu-option.h"
 #include "vm/xml-edit.h"
@@ -443,42 +444,7 @@ write_nic(struct domain *d, bool as_placeholder)
 
 /* --- RAM --- */
 
-/* An NVDIMM is a file, which a guest changes only if it is shared. */
-static char *
-check_nvdimms(const struct domain *d)
-{
-    const xmlNode *access = xml_child(xml_child(d->root, "memoryBacking"),
-                                      "access");
-
-    XML_FOR_EACH (device, d->devices) {
-        if (xml_is(device, NULL, "memory")
-            && xml_has(device, "model", "nvdimm")
-            && !xml_has(device, "access", "shared")
-            && !(xml_has(device, "access", "")
-                 && xml_has(access, "mode", "shared"))) {
-            return ERROR_AT(device, "the NVDIMM is private, and sharing it "
-                            "lets the guest change its file; give it "
-                            "access='shared', or remove it");
-        }
-    }
-    return NULL;
-}
-
-/* Replaces the value 'from' of 'attribute' with 'to', and logs that. */
-static void
-override(xmlNode *node, const char *attribute, const char *from,
-         const char *to)
-{
-    if (xml_has(node, attribute, from)) {
-        tool_log("line %ld: <%s %s='%s'> becomes '%s', since the device maps "
-                 "all RAM", xmlGetLineNo(node), node->name, attribute, from,
-                 to);
-        xml_set(node, attribute, to);
-    }
-}
-
-/* NUMA cells and DIMMs inherit <memoryBacking> unless they say otherwise.  A
- * <source> of type file can be shared too, and stays. */
+/* A <source> of type file can be shared too, and stays. */
 static void
 share_ram(struct domain *d)
 {
@@ -490,23 +456,10 @@ share_ram(struct domain *d)
     }
 
     xmlNode *source = xml_ensure(backing, "source");
-    override(source, "type", "anonymous", "memfd");
     if (xml_has(source, "type", "")) {
         xml_set(source, "type", "memfd");
     }
-
-    xmlNode *access = xml_ensure(backing, "access");
-    override(access, "mode", "private", "shared");
-    xml_set(access, "mode", "shared");
-
-    XML_FOR_EACH (cell, xml_child(xml_child(d->root, "cpu"), "numa")) {
-        override(cell, "memAccess", "private", "shared");
-    }
-    XML_FOR_EACH (device, d->devices) {
-        if (xml_is(device, NULL, "memory")) {
-            override(device, "access", "private", "shared");
-        }
-    }
+    xml_set(xml_ensure(backing, "access"), "mode", "shared");
 }
 
 /* --- New arguments --- */
@@ -588,23 +541,29 @@ edit(struct domain *d)
 {
     char *error = check_root(d);
 
+    error = error ? error : domain_rules_check(d->root);
     error = error ? error : find_old_device(d);
-    d->vm.migratable |= !error && has_old_carrier(d);
+
+    bool was_migratable = !error && has_old_carrier(d);
+    d->vm.migratable |= was_migratable;
     error = error ? error : choose_bus(d);
     error = error ? error : find_nic(d);
     error = error ? error : choose_slot(d);
     error = error ? error : check_ids(d);
-    error = error ? error : check_nvdimms(d);
     error = error ? error : find_place(d);
     if (!error) {
         bool has_placeholder = !d->vm.tap
             && (d->nic ? is_placeholder(d, d->nic) : d->vm.reserves_slot);
 
+        domain_rules_apply(d->root);
         share_ram(d);
         if (has_placeholder || d->nic || d->vm.tap) {
             write_nic(d, has_placeholder);
         }
         write_options(d, has_placeholder);
+        if (!d->old_id || d->vm.migratable != was_migratable) {
+            domain_rules_log_losses(d->root);
+        }
     }
     return error;
 }

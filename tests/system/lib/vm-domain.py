@@ -149,6 +149,51 @@ def memory():
     add(SAMPLE.replace("model='dimm'", "model='nvdimm' access='shared'"))
 
 
+def rules():
+    def notes(data, *words):
+        result = run(*DOMAIN, *words, data=data)
+        assert not result.returncode, result
+        return re.findall('the VM [a-z ]+?(?= or | to )',
+                          result.stderr.decode())
+
+    def device(xml):
+        return before('</devices>', xml)
+
+    for data, words in (
+            (re.sub("machine='.*?'", "machine='microvm'", SAMPLE), '<type>'),
+            (before('</domain>', "<launchSecurity type='sev'/>"),
+             '<launchSecurity>'),
+            (with_arguments('-M', 'confidential-guest-support=a'), 'encrypts'),
+            (device("<iommu model='amd'/>"), "<iommu model='amd'>"),
+            (with_arguments('-device', 'amd-iommu'), 'amd-iommu'),
+            (with_arguments('-device', 'intel-iommu'), 'caching-mode=on')):
+        refuse(data, r'line \d+: .*' + words)
+    for driver in '', "<driver intremap='on' caching_mode='off'/>":
+        text = add(device(f"<iommu model='intel'>{driver}</iommu>"))
+        one, = ElementTree.fromstring(text).findall('devices/iommu/driver')
+        assert one.get('caching_mode') == 'on'
+
+    saving, sleep = 'the VM cannot be saved', 'the VM cannot suspend'
+    for data, losses in (
+            (SAMPLE, [sleep]),
+            (before('<devices>', "<pm><suspend-to-mem enabled='no'/>"
+                    "<suspend-to-disk enabled='no'/></pm>"), []),
+            (device("<iommu model='virtio'/>"), [saving, sleep]),
+            (with_arguments('-device', 'intel-iommu,caching-mode=on'),
+             [saving, sleep]),
+            (device("<iommu model='intel'><driver dma_translation='off'/>"
+                    '</iommu>'), [sleep])):
+        assert notes(data, '--migratable') == losses, data
+        assert not notes(data), data
+    balloon = ("<domain><memory unit='KiB'>900</memory><currentMemory "
+               "unit='KiB'>{}</currentMemory><devices><memballoon "
+               "model='virtio' {}/></devices></domain>")
+    assert not notes(balloon.format(900, ''))
+    for words in (500, ''), (900, "freePageReporting='on'"):
+        assert notes(balloon.format(*words)) \
+            == ['the VM no longer returns memory']
+
+
 def slots():
     first, second = wanted(), wanted('--slot', '0x11', port='p2')
     assert re.findall(r'addr\W+(\w\w\.\d)', ' '.join(second)) \

@@ -81,6 +81,7 @@ class Command:
         self.options = options
         self.lines: list[str] = []      # For the standard output.
         self.displacement = ''          # Why the best place is not free.
+        self.losses: list[str] = []     # What the device costs the VM.
         self.domain = Domain(options.connect, options.domain)
         self.root = self.domain.read()
         self.mark = mark.read(self.root)
@@ -121,6 +122,8 @@ class Command:
                          *place, *words, text_in=xmltree.to_text(before))
             if not result.returncode:
                 self.displacement = refusal.partition(';')[0]
+                self.losses = [f'The VM {loss}.' for loss in re.findall(
+                    '(?m)^the VM (.*)', reason(result))]
                 return xmltree.parse(result.stdout)
             refusal = re.sub(r'^(standard input: )?(line \d+: )?'
                              r'|, or leave --[\w-]+ out', '',
@@ -190,7 +193,7 @@ class Command:
                 f'Restart the domain to give it the device: shut '
                 f'{self.domain.name} down, and start it with virsh.  A reboot '
                 'within the guest is not enough.')
-        self.lines += ram.losses(self.root)
+        self.lines += [*self.losses, *ram.losses(self.root)]
         if find_setting(self.options.settings, 'max-pinned') is None:
             self.lines += ram.copies(self.root, self.port.name)
         if self.displacement:

@@ -25,6 +25,9 @@ OPTION_ID = re.compile(r'(?:,id=|"id":")(pvrdma[^,"]*)')
 # A new element of these kinds goes as a whole.
 WHOLE = ('devices/interface', 'devices/controller')
 
+# The changes below these paths make the RAM shared.
+RAM = ('memoryBacking', 'cpu', 'devices/memory')
+
 
 class Option(NamedTuple):
     """Two <qemu:arg>, of which the second has an id of pvrdma-vm's."""
@@ -147,7 +150,7 @@ def revert(mark: Mark, domain: Element) -> bool:
     def located(tag: str) -> list[tuple[Element, dict[str, str]]]:
         return [(element, change) for change in mark.records(tag)
                 if (element := lookup(domain, change.get('path', '')))
-                and (not stays_shared or change['path'].startswith(WHOLE))]
+                and not (stays_shared and change['path'].startswith(RAM))]
 
     # Reverting an attribute may change a path.
     sets, additions = located('set'), located('added')

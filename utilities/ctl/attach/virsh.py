@@ -96,10 +96,9 @@ def check_machine(domain: Element) -> None:
     """Raises Error unless the domain's machine and QEMU can have a device."""
     name = xmltree.get(domain, 'name')
     arch = xmltree.get(domain, 'os/type', 'arch')
-    machine = xmltree.get(domain, 'os/type', 'machine')
-    if arch != 'x86_64' or machine in ('isapc', 'microvm'):
-        raise Error(f'domain {name} is {arch}, with machine "{machine}"; the '
-                    'device needs x86_64 with machine pc or q35')
+    if arch != 'x86_64':
+        raise Error(f'the <type> of domain {name} is {arch}; the device needs '
+                    'x86_64')
     emulator = xmltree.get(domain, 'devices/emulator')
     missing: list[str] = []
     for option, types in QEMU_TYPES.items():
