@@ -152,6 +152,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/doctor/doctor-cluster.c \
 	utilities/ctl/doctor/doctor-code.c \
 	utilities/ctl/doctor/doctor-definitions.c \
+	utilities/ctl/doctor/doctor-domains.c \
 	utilities/ctl/doctor/doctor-expiry.c \
 	utilities/ctl/doctor/doctor-fabric.c \
 	utilities/ctl/doctor/doctor-kernel.c \
@@ -352,6 +353,7 @@ dist_attach_DATA = \
 	utilities/ctl/attach/apparmor \
 	utilities/ctl/attach/commands.py \
 	utilities/ctl/attach/devices.py \
+	utilities/ctl/attach/exposed.py \
 	utilities/ctl/attach/hook.py \
 	utilities/ctl/attach/mark.py \
 	utilities/ctl/attach/placement.py \

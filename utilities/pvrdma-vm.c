@@ -83,6 +83,8 @@ static const char usage_text[] =
     "  --reserve-slot       with --domain: keep libvirt from using that slot\n"
     "  --root-port          with --print, for q35: the guest's own NICs sort\n"
     "                       first, as cloud-init needs\n"
+    "  --fixed-bus          with --print qemu, for pc or with --root-port:\n"
+    "                       QEMU refuses device_del, which would end the VM\n"
     "  --mac MAC            with --print: the port's MAC, if it has none yet\n"
     "  --migratable         with --print: the VM can be migrated and saved\n"
     "  --domain FILE|-      with --print libvirt: print this domain with the\n"
@@ -113,6 +115,7 @@ static struct {
     unsigned int slot;          /* --slot, or 0. */
     bool reserve_slot;          /* --reserve-slot. */
     bool root_port;             /* --root-port. */
+    bool fixed_bus;             /* --fixed-bus. */
     const char *mac;            /* --mac, or NULL. */
     bool migratable;            /* --migratable. */
     const char *domain;         /* --domain, or NULL. */
@@ -259,6 +262,7 @@ parse_options(int argc, char *argv[])
         OPT_SLOT,
         OPT_RESERVE_SLOT,
         OPT_ROOT_PORT,
+        OPT_FIXED_BUS,
         OPT_MAC,
         OPT_MIGRATABLE,
         OPT_DOMAIN,
@@ -279,6 +283,7 @@ parse_options(int argc, char *argv[])
         { "slot", required_argument, NULL, OPT_SLOT },
         { "reserve-slot", no_argument, NULL, OPT_RESERVE_SLOT },
         { "root-port", no_argument, NULL, OPT_ROOT_PORT },
+        { "fixed-bus", no_argument, NULL, OPT_FIXED_BUS },
         { "mac", required_argument, NULL, OPT_MAC },
         { "migratable", no_argument, NULL, OPT_MIGRATABLE },
         { "domain", required_argument, NULL, OPT_DOMAIN },
@@ -347,6 +352,9 @@ parse_options(int argc, char *argv[])
         case OPT_ROOT_PORT:
             options.root_port = true;
             break;
+        case OPT_FIXED_BUS:
+            options.fixed_bus = true;
+            break;
         case OPT_MAC:
             options.mac = optarg;
             break;
@@ -396,6 +404,11 @@ parse_options(int argc, char *argv[])
     if (options.root_port && !edits_xml && options.print != FORMAT_QEMU) {
         fatal(EXIT_USAGE, "--root-port adds bridges to the VM; give it only "
               "with --print qemu, or with --print libvirt --domain");
+    }
+    if (options.fixed_bus && options.print != FORMAT_QEMU) {
+        fatal(EXIT_USAGE, "--fixed-bus is for QEMU's command line; give it "
+              "only with --print qemu, since libvirt and Proxmox VE do not "
+              "unplug the device");
     }
     if (!options.print && options.mac) {
         fatal(EXIT_USAGE, "--mac describes the VM; give it only with --print, "
@@ -748,6 +761,7 @@ print_configuration(void)
         .memory_mib = options.memory_mib,
         .slot = options.slot,
         .has_root_port = options.root_port,
+        .has_fixed_bus = options.fixed_bus,
         .reserves_slot = options.reserve_slot,
         .migratable = options.migratable,
     };

@@ -125,6 +125,7 @@ def disks(bed):
     with h1.domain('vm'):
         h1.sh(ATTACH + 'vm; virsh start --paused vm')
         add_disks(h1, '--live --config')
+        h1.refuses_unplugging('vm')
         h1.sh('virsh destroy vm; virsh start --paused vm; virsh destroy vm; '
               + DETACH + 'vm')
 
@@ -158,6 +159,11 @@ def released(bed):
         h1.sh('pvrdma-ctl --wait --end-traffic port-del dvs0 vm')
 
 
+def exposure(host):
+    return host.sh('pvrdma-ctl -t 240 doctor --qemu=false '
+                   '| grep "vm: .virsh detach-interface" || :')
+
+
 @case('released-q35', 'libvirt - a domain of 0.5.0 keeps its root port',
       after='join')
 def released_q35(bed):
@@ -166,8 +172,13 @@ def released_q35(bed):
     try:
         h1.define(Path(__file__).with_name('domain-0.5.0.xml').read_text())
         h1.sh('virsh start --paused vm; virsh managedsave vm')
+        want('vm-attach' in exposure(h1), 'the doctor is content')
         want('warning' not in h1.sh(ATTACH + 'vm'), 'a warning')
-        h1.sh('virsh start vm; virsh destroy vm')
+        h1.sh('virsh start vm')
+        want('shut down' in exposure(h1), 'the restored VM counts as safe')
+        h1.sh(f"virsh migrate --live vm '{bed.h2.uri}'")
+        bed.h2.sh('virsh destroy vm')
+        want_same(exposure(h1), '')
         want(addresses(h1)['pvrdma'] == (127, 0), 'the device is elsewhere')
         h1.sh(DETACH + 'vm')
         want('pvrdma' not in h1.xml('vm'), 'the device is left')

@@ -122,6 +122,12 @@ class Host:
             word = shlex.quote(name)
             self.attempt(f'virsh -q "destroy {word}; undefine {word}"')
 
+    def refuses_unplugging(self, name):
+        self.refuses(f'virsh detach-interface {name} user --live',
+                     'multifunction')
+        self.refuses(f'virsh detach-device-alias {name} ua-pvrdma-guard '
+                     '--live', 'cannot')
+
     def has_device(self, port):
         """Does a pvrdma-vm have 'port' open on this host?"""
         return 'session' in self.sh(
@@ -176,6 +182,7 @@ class Reader:
         want(h1.has_device('vm1') and not h2.has_device('vm1'),
              'the device does not run on h1 alone')
 
+        h1.refuses_unplugging('vm1')
         self.type_through('virsh migrate')
         guest = h2.log_in('vm1')
         want(workloads.checksum(guest, workloads.DISK, 1) == written,

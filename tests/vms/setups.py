@@ -77,6 +77,21 @@ def migrate(bed):
     want('Migration is disabled' in str(answer.get('error')), answer)
 
 
+@case('unplug', 'QEMU refuses to unplug the device')
+def unplug(bed):
+    for machine, *options in (('q35',), ('q35', '--root-port', '--fixed-bus'),
+                              ('pc', '--fixed-bus')):
+        guest = bed.unbooted('c')
+        words = guest.device_arguments('--migratable', *options)
+        guest.start_qemu(['-S', '-machine', machine, *words])
+        for option, value in zip(words, words[1:]):
+            if option == '-device':
+                name = re.search(r'\bid\W+([\w-]+)', value)[1]
+                answer = guest.qmp('device_del', id=name)
+                want(re.search('hot-?(un)?plug', str(answer.get('error')),
+                               re.I), f'{machine} {options} {name}: {answer}')
+
+
 def replaced(arguments, old, new):
     changed = [argument.replace(old, new) for argument in arguments]
     want(changed != arguments, f'no "{old}" in {arguments}')

@@ -70,6 +70,52 @@ domain_pci_set_address(xmlNode *device, unsigned int bus, unsigned int slot)
     xml_set(address, "function", "0x0");
 }
 
+/* --- The guard of print.h --- */
+
+static bool
+is_serial_controller(const xmlNode *device)
+{
+    return xml_is(device, NULL, "controller")
+           && xml_has(device, "type", "virtio-serial");
+}
+
+/* Returns the guard of the device with 'device_id', or NULL. */
+xmlNode *
+domain_pci_find_guard(xmlNode *root, const char *device_id)
+{
+    FOR_EACH_DEVICE (device, root) {
+        const char *alias = domain_pci_get_alias(device);
+
+        if (is_serial_controller(device) && !strncmp(alias, "ua-", 3)
+            && print_id_belongs(alias + 3, device_id)) {
+            return device;
+        }
+    }
+    return NULL;
+}
+
+/* Returns a new guard, which has no alias and no address yet.  libvirt gives
+ * each new channel to the controller with the lowest index. */
+xmlNode *
+domain_pci_add_guard(xmlNode *root)
+{
+    unsigned int index = PRINT_DEFAULT_SLOT;
+
+    FOR_EACH_DEVICE (device, root) {
+        if (is_serial_controller(device)
+            && get_number(device, "index") >= index) {
+            index = get_number(device, "index") + 1;
+        }
+    }
+
+    xmlNode *guard = xml_add(xml_ensure(root, "devices"), NULL, NULL,
+                             "controller");
+    xml_set(guard, "type", "virtio-serial");
+    set_number(guard, "index", false, index);
+    xml_set(guard, "ports", PRINT_GUARD_PORTS);
+    return guard;
+}
+
 /* --- <qemu:override> --- */
 
 /* Returns the child <qemu:NAME KEY='VALUE'> of 'parent', or NULL.  'key' may

@@ -30,6 +30,9 @@ xmlNode *domain_pci_find(xmlNode *root, const char *alias);
 void domain_pci_set_address(xmlNode *device, unsigned int bus,
                             unsigned int slot);
 
+xmlNode *domain_pci_find_guard(xmlNode *root, const char *device_id);
+xmlNode *domain_pci_add_guard(xmlNode *root);
+
 void domain_pci_override(xmlNode *root, const char *alias, const char *name,
                          const char *type, const char *value);
 void domain_pci_remove_override(xmlNode *root, const char *alias);

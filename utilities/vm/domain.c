@@ -30,6 +30,7 @@ struct domain {
     int old_slot;               /* The device's slot in the input, or -1. */
     xmlNode *expander;          /* The device's own in the input, or NULL. */
     xmlNode *nic;               /* The <interface> for function 0, or NULL. */
+    xmlNode *guard;             /* The element for function 3, or NULL. */
     xmlNode *commandline;       /* The parent of new arguments. */
     xmlNode *next_arg;          /* The sibling after them, or NULL. */
 };
@@ -239,7 +240,8 @@ find_slot_owners(const struct domain *d, xmlNode *owners[QEMU_N_SLOTS])
     XML_FOR_EACH (device, d->devices) {
         int slot = slot_of(device);
 
-        if (slot >= 0 && device != d->nic && device != d->expander) {
+        if (slot >= 0 && device != d->nic && device != d->guard
+            && device != d->expander) {
             owners[slot] = device;
         }
     }
@@ -366,6 +368,7 @@ is_companion(const struct domain *d, xmlNode *device)
 static char *
 find_nic(struct domain *d)
 {
+    d->guard = d->old_id ? domain_pci_find_guard(d->root, d->old_id) : NULL;
     XML_FOR_EACH (device, d->devices) {
         if (!is_companion(d, device)) {
             continue;
@@ -405,6 +408,20 @@ connect_placeholder(struct domain *d)
 }
 
 static void
+write_guard(struct domain *d, unsigned int bus, unsigned int slot)
+{
+    char *id = print_device_id(&d->vm);
+    char *alias = xasprintf("ua-%s-guard", id);
+
+    d->guard = d->guard ? d->guard : domain_pci_add_guard(d->root);
+    xml_set(xml_ensure(d->guard, "alias"), "name", alias);
+    domain_pci_set_address(d->guard, bus, slot);
+    xml_set(xml_child(d->guard, "address"), "function", PRINT_GUARD_FUNCTION);
+    free(alias);
+    free(id);
+}
+
+static void
 write_nic(struct domain *d, bool as_placeholder)
 {
     if (!as_placeholder && is_placeholder(d, d->nic)) {
@@ -415,7 +432,7 @@ write_nic(struct domain *d, bool as_placeholder)
 
     bool is_new = !d->nic;
     if (is_new) {
-        d->nic = xml_add(xml_ensure(d->root, "devices"), NULL, NULL,
+        d->nic = xml_add(xml_ensure(d->root, "devices"), d->guard, NULL,
                          "interface");
         xml_set(d->nic, "type", as_placeholder ? "user" : "ethernet");
     }
@@ -433,13 +450,13 @@ write_nic(struct domain *d, bool as_placeholder)
         xml_set(xml_ensure(d->nic, "rom"), "enabled", "no");
     }
 
-    if (d->vm.has_root_port) {
-        domain_pci_set_address(
-            d->nic, domain_pci_write_root_port(d->root, d->vm.slot), 0);
-    } else {
-        domain_pci_set_address(d->nic, 0, d->vm.slot);
-    }
+    unsigned int bus = d->vm.has_root_port
+                       ? domain_pci_write_root_port(d->root, d->vm.slot) : 0;
+    unsigned int slot = d->vm.has_root_port ? 0 : d->vm.slot;
+
+    domain_pci_set_address(d->nic, bus, slot);
     xml_set(xml_child(d->nic, "address"), "multifunction", "on");
+    write_guard(d, bus, slot);
 }
 
 /* --- RAM --- */
@@ -559,6 +576,8 @@ edit(struct domain *d)
         share_ram(d);
         if (has_placeholder || d->nic || d->vm.tap) {
             write_nic(d, has_placeholder);
+        } else if (d->guard) {
+            xml_remove(d->guard);
         }
         write_options(d, has_placeholder);
         if (!d->old_id || d->vm.migratable != was_migratable) {

@@ -125,7 +125,7 @@ print_id_belongs(const char *id, const char *device_id)
 {
     static const char *const suffixes[] = {
         "", "-net", "-nic", "-blocker", "-blocker-ram", "-carrier",
-        "-carrier-socket", "-qtest", "-qtest-socket",
+        "-carrier-socket", "-qtest", "-qtest-socket", "-guard",
     };
     size_t n = strlen(device_id);
 
@@ -141,7 +141,7 @@ print_id_belongs(const char *id, const char *device_id)
 static unsigned int
 get_function_slot(const struct print_vm *vm)
 {
-    return vm->has_root_port ? 0 : vm->slot;
+    return vm->has_root_port || vm->has_fixed_bus ? 0 : vm->slot;
 }
 
 /* Prints -device in JSON.  Frees 'members', the further properties. */
@@ -278,16 +278,22 @@ print_options(const struct print_vm *vm, bool with_nic,
  * expander comes after the VM's other devices.  The I/O space has room for
  * only about ten bridges' windows, and no function needs one. */
 static void
-print_root_port(const struct print_vm *vm, print_option_func *print, void *aux)
+print_expander(const struct print_vm *vm, print_option_func *print, void *aux)
 {
     print(aux, "-device",
-          xasprintf("{\"driver\":\"pxb-pcie\",\"id\":\"" PRINT_EXPANDER_ID
-                    "\",\"bus\":\"pcie.0\",\"addr\":\"%02x.0\",\"bus_nr\":%d}",
-                    vm->slot, CARRIER_EXPANDER_BUS));
-    print(aux, "-device",
-          xasprintf("{\"driver\":\"pcie-root-port\",\"id\":\""
-                    PRINT_ROOT_PORT_ID "\",\"bus\":\"" PRINT_EXPANDER_ID
-                    "\",\"slot\":" PRINT_PHYSICAL_SLOT ",\"io-reserve\":0}"));
+          xasprintf("{\"driver\":\"%s\",\"id\":\"" PRINT_EXPANDER_ID
+                    "\",\"bus\":\"%s\",\"addr\":\"%02x.0\",\"bus_nr\":%d}",
+                    vm->has_root_port ? "pxb-pcie" : "pxb",
+                    vm->has_root_port ? "pcie.0" : "pci.0", vm->slot,
+                    CARRIER_EXPANDER_BUS));
+    if (vm->has_root_port) {
+        print(aux, "-device",
+              xasprintf("{\"driver\":\"pcie-root-port\",\"id\":\""
+                        PRINT_ROOT_PORT_ID "\",\"bus\":\"" PRINT_EXPANDER_ID
+                        "\",\"slot\":" PRINT_PHYSICAL_SLOT
+                        ",\"io-reserve\":0%s}",
+                        vm->has_fixed_bus ? ",\"hotplug\":false" : ""));
+    }
 }
 
 /* '*separatorp_' is the text to print before the option. */
@@ -331,9 +337,10 @@ print_qemu(const struct print_vm *vm)
     }
 
     struct print_vm placed = *vm;
-    if (vm->has_root_port) {
-        print_root_port(vm, print_shell_option, &separator);
-        placed.bus = PRINT_ROOT_PORT_ID;
+    if (vm->has_root_port || vm->has_fixed_bus) {
+        print_expander(vm, print_shell_option, &separator);
+        placed.bus = vm->has_root_port ? PRINT_ROOT_PORT_ID
+                                       : PRINT_EXPANDER_ID;
     }
     print_options(&placed, true, print_shell_option, &separator);
     putchar('\n');
@@ -363,6 +370,20 @@ print_xml_option(void *aux, const char *option, char *value)
     free(value);
 }
 
+static void
+print_guard(const struct print_vm *vm)
+{
+    char *id = print_device_id(vm);
+
+    printf("    <controller type='virtio-serial' index='%u' ports='"
+           PRINT_GUARD_PORTS "'>\n"
+           "      <alias name='ua-%s-guard'/>\n"
+           "      <address type='pci' bus='0' slot='0x%02x' function='"
+           PRINT_GUARD_FUNCTION "'/>\n"
+           "    </controller>\n", vm->slot, id, vm->slot);
+    free(id);
+}
+
 /* Prints a domain that has only the elements to merge into the VM's. */
 void
 print_libvirt(const struct print_vm *vm)
@@ -390,8 +411,9 @@ print_libvirt(const struct print_vm *vm)
                "      <rom enabled='no'/>\n"
                "      <address type='pci' bus='0' slot='0x%02x' "
                "function='0' multifunction='on'/>\n"
-               "    </interface>\n"
-               "  </devices>\n", vm->slot);
+               "    </interface>\n", vm->slot);
+        print_guard(vm);
+        puts("  </devices>");
     }
     puts("  <qemu:commandline>");
     print_options(vm, !vm->tap, print_xml_option, NULL);

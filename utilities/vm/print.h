@@ -26,6 +26,13 @@
  * functions are behind that expander's root port.  An expander has fixed bus
  * numbers, so it renames no NIC, and no later bridge renames the vmxnet3.
  *
+ * Unplugging a function ejects the whole slot, and QEMU then aborts.  libvirt
+ * refuses to unplug an element that shares its slot with another.  So if the
+ * vmxnet3 is an element, function 3 is the guard, an empty virtio-serial
+ * controller.  QEMU itself refuses only on a bus without hot-plug, which
+ * 'has_fixed_bus' makes.  Such a bus is not the default: it renames the
+ * vmxnet3, and a VM that was started without it cannot migrate onto it.
+ *
  * Place: pvrdma-vm.c, for --print, domain.c and proxmox/.  The output goes to
  * stdout. */
 
@@ -39,6 +46,8 @@
 #define PRINT_EXPANDER_ID PRINT_ID "-expander"
 #define PRINT_ROOT_PORT_ID PRINT_ID "-root-port"
 #define PRINT_PHYSICAL_SLOT "127"       /* udev names the vmxnet3 after it. */
+#define PRINT_GUARD_FUNCTION "0x3"
+#define PRINT_GUARD_PORTS "2"           /* With one, Linux adds a console. */
 #define PRINT_MAC_SIZE sizeof "00:00:00:00:00:00"
 #define PRINT_QEMU_XMLNS "http://libvirt.org/schemas/domain/qemu/1.0"
 
@@ -49,6 +58,8 @@ struct print_vm {
     unsigned int slot;          /* 1 to 31; 0 lets domain.c choose. */
     const char *bus;            /* The functions' bus; NULL: QEMU's choice. */
     bool has_root_port;         /* 'bus' is the device's own root port. */
+    bool has_fixed_bus;         /* For print_qemu(): no hot-plug on that port,
+                                 * or else an expander of the machine pc. */
     bool reserves_slot;         /* For domain.c: the vmxnet3 is an element. */
     bool migratable;
     uint8_t mac[6];             /* The port's. */

@@ -254,6 +254,8 @@ def companion():
                 'type': 'pci', 'domain': '0x0000', 'bus': '0x00',
                 'slot': slot, 'function': '0x0', 'multifunction': 'on'})
         assert arguments(text) == wanted('--slot', slot)[4:]
+        assert [address.get('slot') for address in ElementTree.fromstring(
+            text).findall('devices/*/address[@function="0x3"]')] == [slot]
         return nic
 
     for data in SAMPLE, add(SAMPLE):
@@ -284,7 +286,7 @@ def reserves():
 
     text = add(add(text, '--root-port', '--migratable'), '--slot=9')
     devices = ElementTree.fromstring(text).find('devices')
-    expander, port = devices.findall('controller')[-2:]
+    expander, port = devices.findall('controller[@type="pci"]')[-2:]
     assert [(one.find('address').get('slot'),
              str(int(one.find('address').get('bus'), 0)))
             for one in (expander, port, devices.findall('interface')[-1])] \
@@ -325,6 +327,7 @@ def refusals():
             (('--domain=-',), 2, 'only with --print libvirt'),
             (('--print=qemu', '--reserve-slot'), 2, 'libvirt --domain'),
             (('--print=libvirt', '--root-port'), 2, 'libvirt --domain'),
+            ((*DOMAIN, '--fixed-bus'), 2, 'only with --print qemu'),
             (('--slot=5',), 2, 'only with --print'),
             (('--migratable',), 2, 'only with --print'),
             ((*DOMAIN, '--memory=1G'), 2, 'keeps its own size')):

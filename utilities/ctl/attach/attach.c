@@ -34,8 +34,8 @@ const struct ctl_command_syntax attach_commands[] = {
 
 /* Returns PROGRAM's path: beside this program in a build tree, otherwise where
  * it is installed, also if the installed tree was moved to another root. */
-static char *
-find_program(void)
+char *
+attach_find_program(void)
 {
     char *self = follow_symlinks("/proc/self/exe");
     char *dir = dir_name(self);
@@ -70,7 +70,7 @@ attach_exec_if_named(char *const argv[], int command)
     if (!syntax->name) {
         return;
     }
-    svec_add_nocopy(&words, find_program());
+    svec_add_nocopy(&words, attach_find_program());
     svec_add(&words, syntax->name);
     if (pvctl_wants_json()) {
         svec_add(&words, "--json");

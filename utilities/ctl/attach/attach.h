@@ -17,6 +17,7 @@
 
 extern const struct ctl_command_syntax attach_commands[];
 
+char *attach_find_program(void);
 void attach_exec_if_named(char *const argv[], int command);
 
 #endif /* ctl/attach/attach.h */

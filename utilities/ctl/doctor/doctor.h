@@ -106,6 +106,7 @@ void doctor_check_tap(struct doctor *, const char *name,
 void doctor_check_limits(struct doctor *);
 void doctor_check_shared_ram(struct doctor *);
 void doctor_check_selinux(struct doctor *);
+void doctor_check_domains(struct doctor *);
 void doctor_check_qemu(struct doctor *);
 
 #endif /* ctl/doctor/doctor.h */
