@@ -2,10 +2,11 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Tests of the ways to set a guest up, and of mistakes in doing so."""
 import re
+import shlex
 
 import programs
 import storage
-from machines import TIMEOUT_S, spawn, wait_for
+from machines import TIMEOUT_S, spawn, wait_for, workloads
 from runner import case, want
 
 
@@ -164,6 +165,47 @@ def twice(bed):
          guest.log('second'))
     guest.run('ip neigh flush dev eth0')
     programs.rping(peer, guest)
+
+
+@case('multipath', 'NVMe over two devices of a guest, of which one is cut')
+def multipath(bed):
+    """The second device is that of guest c, which is not booted."""
+    def count_requests():
+        return [int(n) for n in guest.run(
+            "awk '{print $1 + $5}' /sys/block/nvme0c*/stat").split()]
+
+    def wait_for_io(path):
+        goal = count_requests()[path] + 10
+        wait_for(f'I/O on path {path}', lambda: count_requests()[path] >= goal)
+
+    target, = bed.guests('a')
+    guest, second = bed.unbooted('b'), bed.unbooted('c')
+    guest.start_qemu(guest.device_arguments() + shlex.split(second.port.tool(
+        *second.device_command('--slot=0x11', '--print=qemu'))))
+    workloads.serve_disk(target)
+    guest.wait_booted()
+    guest.run('ip address flush dev eth1; '
+              f'ip address add {second.port.ip}/24 dev eth1')
+    guest.wait_until('grep -qs :ffff:0a '
+                     '/sys/class/infiniband/*1/ports/1/gids/?')
+    for port in guest.port, second.port:
+        workloads.connect_disk(guest, target, 'keep_alive_tmo=60',
+                               f'host_traddr={port.ip}')
+    guest.wait_until('test -e /sys/block/nvme0c1n1')
+    guest.run('echo round-robin '
+              '>/sys/class/nvme-subsystem/nvme-subsys0/iopolicy')
+    traffic = workloads.Traffic(target, guest)
+    wait_for_io(0)
+    wait_for_io(1)
+    second.port.tool('ovs-vsctl', 'set', 'Port', second.port.name, 'tag=9')
+    try:
+        guest.wait_until('! grep -q live /sys/class/nvme/nvme1/state')
+        wait_for_io(0)
+        traffic.finish()
+    finally:
+        second.port.tool('ovs-vsctl', 'clear', 'Port', second.port.name, 'tag')
+    log = guest.run('dmesg')
+    want(not re.search('nvme0: .*(recovery|Reconnecting)', log), log)
 
 
 @case('mac', 'a wrong MAC is reported')

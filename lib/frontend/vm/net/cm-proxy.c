@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 
 #include "frontend/vm/net/cm-proxy-private.h"
 
@@ -708,6 +709,11 @@ cm_proxy_create(const struct cm_proxy_ops *ops, void *aux)
         proxy->aux = aux;
         cm_table_init(&proxy->table, &cm_ops);
         list_init(&proxy->pending);
+
+        /* conn_guid() must differ from those that the guest knows by its other
+         * devices, and by a predecessor that has crashed. */
+        (void) !getrandom(&proxy->table.last_number,
+                          sizeof proxy->table.last_number, 0);
     }
     return proxy;
 }

@@ -10,9 +10,6 @@
  * predecessor had taken.  They are still in the rings, because a driver keeps
  * no more requests outstanding than a ring holds. */
 
-#include <sys/random.h>
-
-#include "frontend/vm/net/cm-proxy-private.h"
 #include "frontend/vm/state/state.h"
 #include "verbs/cq.h"
 #include "verbs/qp.h"
@@ -64,12 +61,7 @@ void
 state_recover(struct vm_device *dev)
 {
     struct vm_interrupts *irq = &dev->interrupts;
-    uint32_t number = 0;
 
-    /* The guest still knows the numbers of the lost connections. */
-    if (getrandom(&number, sizeof number, 0) > 0) {
-        dev->gsi.proxy->table.last_number = number;
-    }
     find_index(&irq->async.ring, false);
     find_index(&irq->cq.ring, false);
     if (dev->active) {
