@@ -346,7 +346,7 @@ send_vm_state(struct attach *attach)
     if (attach->vm_state_due && list_is_empty(&attach->output)) {
         attach->vm_state_due = false;
         attach_notify_flags(attach, &attach->vm_state.hdr, PORT_MSG_VM_STATE,
-                            sizeof attach->vm_state, attach->vm_waking);
+                            sizeof attach->vm_state, attach->vm_flags);
     }
 }
 

@@ -147,7 +147,7 @@ struct attach {
     bool leave_agreed;          /* VM_LEAVE too. */
     bool vm_state_due;          /* It has yet to be sent 'vm_state'. */
     struct port_msg_vm_state vm_state;  /* The latest report. */
-    uint8_t vm_waking;          /* enum port_vm_waking, for that report. */
+    uint8_t vm_flags;           /* Of that report's header. */
     char vm_detail[PORT_VM_DETAIL_SIZE];        /* The latest VM_DETAIL. */
 };
 

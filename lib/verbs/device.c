@@ -307,15 +307,15 @@ device_ask_neighbour(struct device *device, const uint8_t gid[16])
 
 /* Tells the agent, and each later one, the VM's 'device_version' and its
  * latest 'problem': a sentence for the operator, of which 255 bytes count, or
- * NULL for none.  'waking' is an enum port_vm_waking.  Takes the mutex, so not
+ * NULL for none.  'flags' are those of VM_STATE.  Takes the mutex, so not
  * for callbacks. */
 void
 device_report_vm(struct device *device, uint32_t device_version,
-                 uint8_t waking, const char *problem)
+                 uint8_t flags, const char *problem)
 {
     if (device_usable(device)) {
         pthread_mutex_lock(&device->mutex);
-        device->attach.vm_waking = waking;
+        device->attach.vm_flags = flags;
         attach_report_vm(&device->attach, device_version, problem);
         session_sent(device);
         pthread_mutex_unlock(&device->mutex);

@@ -169,6 +169,6 @@ void device_get_attr(struct device *, struct device_attr *);
 /* For the device of a VM. */
 void device_ask_neighbour(struct device *, const uint8_t gid[16]);
 void device_report_vm(struct device *, uint32_t device_version,
-                      uint8_t waking, const char *problem);
+                      uint8_t flags, const char *problem);
 
 #endif /* lib/verbs/device.h */

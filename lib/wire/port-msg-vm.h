@@ -44,8 +44,26 @@ enum port_vm_waking {
 };
 #define PORT_VM_WAKING_MASK 3
 
+/* The processes of pvrdma-vm that are not replaced when they die. */
+enum port_vm_process {
+    PORT_VM_KEEPER,
+    PORT_VM_WATCHDOG,
+    PORT_VM_INSPECTOR,
+    PORT_VM_N_PROCESSES
+};
+#define PORT_VM_LACKS(PROCESS) (4U << (PROCESS))
+
+static inline const char *
+port_vm_process_name(enum port_vm_process process)
+{
+    return process == PORT_VM_KEEPER ? "pvrdma-vm"
+           : process == PORT_VM_WATCHDOG ? "pvrdma-watchdog"
+           : "pvrdma-inspect";
+}
+
 /* VM_STATE.  Replaces what the session reported before.  The header's flags
- * have an enum port_vm_waking, which older agents do not read. */
+ * have an enum port_vm_waking and PORT_VM_LACKS() of each dead process.  Older
+ * agents do not read those. */
 struct port_msg_vm_state {
     struct port_msg_hdr hdr;
     uint32_t device_version;    /* PVRDMA device version; 0: not known. */
@@ -121,6 +139,7 @@ enum port_vm_answer {
     PORT_VM_PORT_DOWN = EPERM,          /* It would not follow the VM here. */
     PORT_VM_NO_ROCE = ENETUNREACH,      /* The VM would lose that path. */
     PORT_VM_OLD_HOST = ENOPROTOOPT,     /* One of the switch's agents. */
+    PORT_VM_HOST_UNFIT = ENONET,        /* It cannot serve connections. */
 
     /* The endpoint's own.  The last also answers an unknown step. */
     PORT_VM_NATIVE = EOPNOTSUPP,        /* An HCA owns its ids. */

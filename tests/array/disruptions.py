@@ -2,6 +2,7 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """NVMe to the array, while the wire, the array or the host is disturbed."""
 import contextlib
+import os
 import re
 import signal
 import socket
@@ -10,7 +11,7 @@ from pathlib import Path
 import programs
 import succession
 from array_bed import counters, disk, expect_roce
-from bed import PROCESS_PORTS, end_daemon
+from bed import PROCESS_PORTS, end_daemon, sandbox
 from cable import LostResponses
 from connections import serve
 from machines import (Failure, migration, output, spawn, switch, wait_for,
@@ -147,17 +148,29 @@ def stay(bed):
     expect_unnoticed(vm)
 
 
-@case('unfit', 'a host without the uplink refuses the VM')
+@case('unfit', 'a host without the uplink or the tap maker refuses the VM')
 def unfit(bed):
-    with traffic(bed) as running:
-        output('on', 'h2', 'ovs-vsctl', 'del-port', 'roce0')
+    def is_refused(cause):
         try:
             migration.move(running.guest, 'h2')
         except Failure as failure:
-            want('would lose path roce' in str(failure), failure)
+            want(cause in str(failure), failure)
+        want(running.guest.port.host == 'h1', 'the VM has moved')
+
+    with traffic(bed) as running:
+        output('on', 'h2', 'ovs-vsctl', 'del-port', 'roce0')
+        try:
+            is_refused('would lose path roce')
         finally:
             add_uplink('h2')
-        want(running.guest.port.host == 'h1', 'the VM has moved')
+        agent = (sandbox() / 'h2/ovs-pvrdmad.pid').read_text().strip()
+        os.kill(int(output('pgrep', '-P', agent, 'ovs-pvrdma-tap')),
+                signal.SIGTERM)
+        try:
+            is_refused('ovs-pvrdma-tap has died')
+        finally:
+            spawn([str(end_daemon(PROCESS_PORTS[1], 'ovs-pvrdmad',
+                                  signal.SIGKILL))], bed.directory / 'h2.err')
     expect_unnoticed(running.guest)
 
 

@@ -1,11 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """The hook, with QEMUs that start paused and have no guest."""
+import concurrent.futures
 import re
+import time
 
 from definitions import ATTACH, DETACH, want_same
-from machines import TIMEOUT_S
+from machines import TIMEOUT_S, wait_for
 from runner import case, want
+
+
+def restore_in_outage(host):
+    """Without its wait the hook would go on, and start the device."""
+    def ask():
+        return host.sh('ovs-appctl -t ovs-pvrdmad pvrdma/health')
+
+    host.sh('pvrdma-cluster stop')
+    wait_for('the outage', lambda: '"database_away":true' in ask())
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        restore = pool.submit(host.sh, 'virsh start vm')
+        time.sleep(3)
+        has_waited = not host.has_device('vm')
+        host.sh('pvrdma-cluster start 10.1.0.1')
+        restore.result()
+    want(has_waited, 'the restore has not waited for the database')
 
 
 @case('hook', 'libvirt - the device runs while its VM does', after='join')
@@ -22,7 +40,7 @@ def hook(bed):
         h1.sh('virsh managedsave vm')
         want(not h1.has_device('vm'), 'the device of a saved VM runs')
         want('saved VM needs it' in h1.sh(DETACH + 'vm --dry-run'), 'no word')
-        h1.sh('virsh start vm')
+        restore_in_outage(h1)
         want(h1.has_device('vm'), 'the restored VM has no device')
 
         # A clone neither shares the device, nor stops it, nor takes the port.

@@ -15,6 +15,7 @@ import signal
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 
 def read_factor():
@@ -128,3 +129,12 @@ def stopped(*pids):
             stack.callback(os.kill, pid, signal.SIGCONT)
             wait_for('the stop', lambda pid=pid: process_state(pid) == 'T')
         yield
+
+
+def terminate_through(keeper, worker):
+    """Has the stopped main process of pvrdma-vm order its worker to end, which
+    stays stopped."""
+    os.kill(keeper, signal.SIGTERM)
+    os.kill(keeper, signal.SIGCONT)
+    wait_for('the order', lambda: f'ShdPnd:\t{1 << signal.SIGTERM - 1:016x}'
+             in Path(f'/proc/{worker}/status').read_text())

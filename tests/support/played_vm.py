@@ -45,7 +45,7 @@ class Vm(Child):
         status = self.device.wait()
         print(self.log())
         assert exception or status == ('keeps crashing' in self.log())
-        assert not re.search('the device (exited|died of signal [^9])',
+        assert not re.search('the device (exited|died of signal (?!9|15))',
                              self.log())
 
     def log(self):
@@ -102,10 +102,10 @@ class Vm(Child):
         """A running keeper would continue the worker."""
         return stopped(self.device.pid, self.worker())
 
-    def crash(self):
+    def crash(self, signal_number=signal.SIGKILL):
         wait_for('a worker', self.worker)
         old = self.worker()
-        os.kill(old, signal.SIGKILL)
+        os.kill(old, signal_number)
         wait_for('its end', lambda: not Path(f'/proc/{old}').exists())
 
 

@@ -10,7 +10,7 @@ import network_faults
 import programs
 import storage
 from bed import end_daemon, expect_path, need_namespaces
-from commands import stopped
+from commands import stopped, terminate_through
 from machines import TIMEOUT_S, Failure, spawn, wait_for, workloads
 from machines.usage import find_worker
 from machines.workloads import NQN, NVMET
@@ -146,7 +146,7 @@ def term(bed):
     with stopped(guest.device.pid, worker):
         guest.channels['shell'].write('ibv_devinfo')
         time.sleep(2)                   # QEMU waits up to 5 s for the reply.
-        os.kill(worker, signal.SIGTERM)
+        terminate_through(guest.device.pid, worker)
     guest.device.wait(TIMEOUT_S)
     want('return' in guest.qmp('query-status'), 'QEMU does not answer')
     bed.stop('b')

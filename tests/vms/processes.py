@@ -74,6 +74,16 @@ def stop_each(guest, check):
             check()
 
 
+def wait_reported(port, name):
+    wait_for(f'the report of {name}',
+             lambda: f'{name} has died' in port.show())
+    for command, text in (
+            ('pvrdma-ctl -t 240 doctor --qemu=false', f'{name} has died'),
+            ('ovs-appctl -t ovs-pvrdmad pvrdma/metrics', f'"{name}"}} 1')):
+        said = port.tool('sh', '-c', command + ' || :')
+        want(text in said, said)
+
+
 def kill_each(bed, guest, check):
     for name in DAEMONS[1:]:
         script = end_daemon(guest.port, name, signal.SIGKILL)
@@ -85,6 +95,8 @@ def kill_each(bed, guest, check):
         if name in own:
             os.kill(own[name], signal.SIGKILL)
             check()
+            if name != 'pvrdma-wake':
+                wait_reported(guest.port, name)
 
 
 def leave_without_keeper(guest, check):

@@ -41,6 +41,8 @@ enum keeper_msg_type {
 
 /* The slots below these are the device's: enum vm_slot. */
 enum keeper_slot {
+    KEEPER_SLOT_WATCHDOG = 1016,        /* Hangs up when that process dies.
+                                         * 0.5.0 leaves the slot empty. */
     KEEPER_SLOT_DOORBELLS = 1017,       /* These two are of doorbell-server.h,
                                          * which 0.3.0 does not have. */
     KEEPER_SLOT_ALARM,

@@ -174,8 +174,8 @@ restart(struct keeper *k, int status)
     bool has_served = k->serving_ns
                       && clock_now_ns() - k->serving_ns >= CLOCK_NS_PER_S;
 
-    /* It was signalled to stop, or has said why it cannot start. */
-    if (WIFEXITED(status) && (!WEXITSTATUS(status) || !k->announced)) {
+    /* It has said why it cannot start. */
+    if (WIFEXITED(status) && !k->announced) {
         exit(WEXITSTATUS(status));
     }
     log_end(k, "the device", status);
@@ -392,6 +392,36 @@ open_signal(int signal_number)
     return signalfd(-1, &set, SFD_CLOEXEC);
 }
 
+/* QEMU aborts if its socket is closed over an unread message. */
+static void
+discard_input(int fd)
+{
+    char bytes[4096];
+
+    if (fd >= 0 && !shutdown(fd, SHUT_RD)) {
+        while (recv(fd, bytes, sizeof bytes, MSG_DONTWAIT) > 0) {
+            continue;
+        }
+    }
+}
+
+/* Passes 'signal_number' on, and returns an exit status.  A terminal or a
+ * service manager may have sent it to the worker too, which then has died. */
+static int
+stop(struct keeper *k, int signal_number)
+{
+    end_worker(k, &k->next, SIGKILL);
+
+    int status = end_worker(k, &k->current, signal_number);
+    discard_input(k->slots[VM_SLOT_CLIENT]);
+    if (status && !(WIFSIGNALED(status)
+                    && WTERMSIG(status) == signal_number)) {
+        log_end(k, "the device", status);
+        return tool_failure;
+    }
+    return EXIT_SUCCESS;
+}
+
 /* Keeps a worker running until a signal asks the program to stop.  Returns an
  * exit status. */
 int
@@ -410,6 +440,7 @@ keeper_run(const struct keeper_config *config)
     k.slots[KEEPER_SLOT_DOORBELLS] = config->doorbells.file_fd;
     k.slots[KEEPER_SLOT_ALARM] = config->doorbells.alarm_fd;
     k.report_fd = config->doorbells.report_fd;
+    k.slots[KEEPER_SLOT_WATCHDOG] = fcntl(k.report_fd, F_DUPFD_CLOEXEC, 0);
     k.reload_fd = open_signal(SIGUSR2);
     k.child_fd = open_signal(SIGCHLD);
     if (k.reload_fd < 0 || k.child_fd < 0
@@ -422,11 +453,5 @@ keeper_run(const struct keeper_config *config)
     while (run_once(&k)) {
         continue;
     }
-
-    end_worker(&k, &k.next, SIGKILL);
-    int status = end_worker(&k, &k.current, take_signal(waiting_stop_fd()));
-    if (status) {
-        log_end(&k, "the device", status);
-    }
-    return status ? tool_failure : EXIT_SUCCESS;
+    return stop(&k, take_signal(waiting_stop_fd()));
 }

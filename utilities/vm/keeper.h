@@ -19,7 +19,7 @@
  *
  * Place: pvrdma-vm.c, after it has made the sockets.
  *
- * Trust: it reads nothing of the guest's or QEMU's.  Of a worker it takes
+ * Trust: it parses nothing of the guest's or QEMU's.  Of a worker it takes
  * descriptors, which it only passes on, and two numbers. */
 
 #include "vm/doorbell-watchdog.h"

@@ -7,7 +7,9 @@
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/signalfd.h>
+#include <unistd.h>
 
 #include "tool/tool.h"
 
@@ -16,13 +18,18 @@
 #define RETRY_ABSENT_MS 100
 #define RETRY_REFUSED_MS 1000
 
+static const int stop_signals[] = { SIGHUP, SIGINT, SIGTERM };
+static sigset_t stop_set;       /* Those of them that are not ignored. */
 static int stop_fd = -1;
 static int other_fd = -1;
+
+/* In a worker. */
+static pid_t keeper_pid;
+static int keeper_fd;
 
 void
 waiting_init(void)
 {
-    static const int stop_signals[] = { SIGHUP, SIGINT, SIGTERM };
     sigset_t set;
 
     signal(SIGCHLD, SIG_DFL);
@@ -38,6 +45,7 @@ waiting_init(void)
             sigaddset(&set, stop_signals[i]);
         }
     }
+    stop_set = set;
     stop_fd = signalfd(-1, &set, SFD_CLOEXEC);
     if (stop_fd < 0) {
         fatal(tool_failure, "cannot make a signalfd: %s", strerror(errno));
@@ -48,7 +56,47 @@ waiting_init(void)
     sigprocmask(SIG_SETMASK, &set, NULL);
 }
 
-/* Returns a signalfd that is readable once the process is to stop. */
+static void
+handle_stop(int signal_number, siginfo_t *info, void *context)
+{
+    struct pollfd hangup = { keeper_fd, 0 };
+    int saved_errno = errno;
+
+    if (info->si_pid == keeper_pid || poll(&hangup, 1, 0) > 0) {
+        eventfd_write(stop_fd, 1);
+    } else {
+        signal(signal_number, SIG_DFL);
+        raise(signal_number);
+    }
+    errno = saved_errno;
+}
+
+/* Lets only the parent, at the other end of 'fd', stop this process in order,
+ * which ends the VM's device for good.  While the parent lives, the signal of
+ * any other sender is a crash, so the parent replaces this process. */
+void
+waiting_obey_keeper(int fd)
+{
+    const struct sigaction action = { .sa_sigaction = handle_stop,
+                                      .sa_flags = SA_SIGINFO | SA_RESTART };
+
+    keeper_pid = getppid();
+    keeper_fd = fd;
+    close(stop_fd);
+    stop_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (stop_fd < 0) {
+        fatal(tool_failure, "cannot make an eventfd: %s", strerror(errno));
+    }
+    for (size_t i = 0; i < sizeof stop_signals / sizeof *stop_signals; i++) {
+        if (sigismember(&stop_set, stop_signals[i])) {
+            sigaction(stop_signals[i], &action, NULL);
+        }
+    }
+    sigprocmask(SIG_UNBLOCK, &stop_set, NULL);
+}
+
+/* Returns a descriptor that is readable once the process is to stop.  In the
+ * keeper that is a signalfd. */
 int
 waiting_stop_fd(void)
 {
@@ -70,7 +118,7 @@ waiting_for(int fd, int timeout_ms)
     struct pollfd fds[] = { { stop_fd, POLLIN }, { other_fd, POLLIN },
                             { fd, POLLIN } };
 
-    poll(fds, 3, timeout_ms);
+    TEMP_FAILURE_RETRY(poll(fds, 3, timeout_ms));
     return !fds[0].revents && !fds[1].revents;
 }
 

@@ -15,6 +15,7 @@
 #include <stdbool.h>
 
 void waiting_init(void);
+void waiting_obey_keeper(int fd);
 int waiting_stop_fd(void);
 void waiting_end_also_by(int fd);
 

@@ -29,7 +29,7 @@
 
 #define RETRY_ACCEPT_MS 1000
 
-_Static_assert((int) VM_N_SLOTS <= (int) KEEPER_SLOT_DOORBELLS, "slots");
+_Static_assert((int) VM_N_SLOTS <= (int) KEEPER_SLOT_WATCHDOG, "slots");
 
 static struct vm_config config;
 static struct vm_keeper keeper;
@@ -299,10 +299,13 @@ worker_run(const struct vm_config *options, int keeper_fd)
     config.keeper = &keeper;
     config.carrier_listen_fds = &slots[KEEPER_SLOT_CARRIER];
     config.waking_fds = &slots[KEEPER_SLOT_DOORBELLS];
+    config.watchdog_fd = &slots[KEEPER_SLOT_WATCHDOG];
+    config.inspector_fd = &slots[KEEPER_SLOT_INSPECTOR];
     config.log = log_line;
     port = basename(config.port_dir);
     memset(slots, -1, sizeof slots);
     keeper_link_init(keeper_fd);
+    waiting_obey_keeper(keeper_fd);
     prepare_process();
 
     /* A predecessor must not end a session that nobody could begin again. */

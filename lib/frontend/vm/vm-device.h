@@ -82,6 +82,10 @@ struct vm_config {
      * poller can sleep.  NULL, or -1 for both: the poller only pauses. */
     const int *waking_fds;
 
+    /* Each of these hangs up when the process of that name dies, which the
+     * device then reports.  NULL, or -1: there is no such process. */
+    const int *watchdog_fd, *inspector_fd;
+
     /* Takes a line for the operator, without a newline.  Any thread may call
      * it; the device limits the rate. */
     void (*log)(void *aux, const char *line);

@@ -26,6 +26,8 @@ enum source {
     WAKE,
     STOP,
     LEAVE,
+    WATCHDOG,
+    INSPECTOR,
     LISTENER,
     REFUSED,                    /* A second client, until it has spoken. */
     NIC_LISTENER,
@@ -248,6 +250,24 @@ run_woken(struct vm_device *dev)
     return 0;
 }
 
+static struct pollfd
+hangup_of(const int *fdp)
+{
+    return (struct pollfd) { .fd = fdp ? *fdp : -1 };
+}
+
+/* Tells the agent that 'process' is dead, if its 'source' has an event. */
+static void
+note_death(struct vm_device *dev, struct pollfd *source,
+           enum port_vm_process process)
+{
+    if (source->revents) {
+        source->fd = -1;
+        dev->lacks |= PORT_VM_LACKS(process);
+        vm_port_report(dev);
+    }
+}
+
 /* Logs 'error' of the poller's start, if it is one, and returns it. */
 static int
 check_poller(struct vm_device *dev, int error)
@@ -332,6 +352,8 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
         [WAKE] = { dev->wake_fd, POLLIN },
         [STOP] = { stop_fd, POLLIN },
         [LEAVE] = { keeper ? keeper->leave_fd : -1, POLLIN },
+        [WATCHDOG] = hangup_of(dev->config.watchdog_fd),
+        [INSPECTOR] = hangup_of(dev->config.inspector_fd),
         [LISTENER] = { listen_fd, POLLIN },
         [REFUSED] = { -1, POLLIN },
         [NIC_LISTENER] = { nic_listen_fd, POLLIN },
@@ -376,8 +398,10 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
             vm_device_log(dev, "the main process of pvrdma-vm has died, so "
                           "the device cannot be reloaded or replaced; migrate "
                           "the VM or shut it down, and start pvrdma-vm again");
-            sources[LEAVE].fd = -1;
+            note_death(dev, &sources[LEAVE], PORT_VM_KEEPER);
         }
+        note_death(dev, &sources[WATCHDOG], PORT_VM_WATCHDOG);
+        note_death(dev, &sources[INSPECTOR], PORT_VM_INSPECTOR);
         if (!error && (is_to_leave(dev) || vm_device_is_frozen(dev))) {
             error = vm_life_run(dev);
             timeout_ms = quiesce_is_wanted(&dev->quiesce) ? QUIESCE_ASK_MS

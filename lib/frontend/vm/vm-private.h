@@ -247,6 +247,7 @@ struct vm_device {
     /* RAM that the guest has used and the device may not. */
     uint64_t withheld_addr;     /* A bus address in it... */
     char ram_problem[VM_PROBLEM_SIZE];  /* ...in words, or empty. */
+    uint8_t lacks;                      /* PORT_VM_LACKS() bits. */
 
     /* Work that other threads leave to the main loop. */
     _Atomic bool missed;        /* An access found nothing on the bus... */

@@ -11,6 +11,7 @@ import os
 import re
 import shutil
 import signal
+import socket
 import struct
 import sys
 from pathlib import Path
@@ -362,6 +363,25 @@ def check_refused(guest, text, during=contextlib.nullcontext):
     guest.wait_for_io()
 
 
+@contextlib.contextmanager
+def data_port_taken(host):
+    def get(key):
+        return json.loads(on(host, 'ovs-vsctl', 'get', 'Open_vSwitch', '.',
+                             f'external_ids:pvrdma-encap-{key}'))
+
+    def move_to(number, is_taken):
+        on(host, 'ovs-vsctl', 'set', 'Open_vSwitch', '.',
+           f'external_ids:pvrdma-encap-port={number}')
+        wait_for('the listener', lambda: is_taken == (
+            'cannot listen' in appctl('pvrdma/show', host=host)))
+
+    old = get('port')
+    with socket.create_server((get('ip'), 0)) as rival:
+        move_to(rival.getsockname()[1], True)
+        yield
+        move_to(old, False)
+
+
 def test_destinations():
     with traffic(by_hand=True) as (guest, target):
         for option in ('max-qp=8', 'max-cq=8', 'max-mr=8', 'hw-version=14',
@@ -382,6 +402,12 @@ def test_destinations():
         ctl('--wait=hosts sync')
         guest.qemu.move()
         check_paths(guest, target)
+
+
+def test_unfit():
+    with traffic(target_hosts=('h3', 'h1')) as (guest, _), \
+            data_port_taken('h2'):
+        check_refused(guest, 'cannot listen for other hosts')
 
 
 @contextlib.contextmanager

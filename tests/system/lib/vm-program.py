@@ -14,6 +14,8 @@ usage: vm-program.py version SOCKET   prints the device's version register
        vm-program.py stop SOCKET KEEPER WORKER
                                       sends SIGTERM while WORKER has not read a
                                       request; prints the reply
+       vm-program.py stop_all SOCKET KEEPER WORKER
+                                      the same with SIGTERM to both
        vm-program.py vlan SOCKET ID   sends a frame with the VLAN tag ID
        vm-program.py notify SOCKET    prints one message to a service manager
        vm-program.py libvirt          prints QEMU's arguments in stdin's XML
@@ -27,7 +29,7 @@ import subprocess
 import sys
 import xml.etree.ElementTree
 
-from commands import scaled, stopped
+from commands import scaled, stopped, terminate_through
 
 HEADER = struct.Struct('<HHIII')
 VFIO_USER_VERSION = 1
@@ -152,9 +154,18 @@ def stop(path, keeper, worker):
     client = Client(path)
     with stopped(int(keeper), int(worker)):
         client.ask_version()
-        os.kill(int(worker), signal.SIGTERM)
+        terminate_through(int(keeper), int(worker))
     client.print_version()
     assert not client.stream.read()     # QEMU aborts at ECONNRESET.
+
+
+def stop_all(path, *pids):
+    client = Client(path)
+    with stopped(*map(int, pids)):
+        client.ask_version()
+        for pid in pids:
+            os.kill(int(pid), signal.SIGTERM)
+    assert not client.stream.read()
 
 
 def notify(path):
@@ -172,5 +183,5 @@ def libvirt():
 
 if __name__ == '__main__':
     {'version': version, 'ram': ram, 'second': second, 'intrude': intrude,
-     'vlan': vlan, 'stop': stop, 'notify': notify,
+     'vlan': vlan, 'stop': stop, 'stop_all': stop_all, 'notify': notify,
      'libvirt': libvirt}[sys.argv[1]](*sys.argv[2:])

@@ -8,6 +8,7 @@ import contextlib
 import importlib
 import os
 import shutil
+import signal
 import sys
 import threading
 import time
@@ -147,7 +148,7 @@ def test_crash():
             guest.run(f'start n=0 {IO}')
             guest.wait_for_io()
             PROGRAM.unlink()
-            victim.crash()
+            victim.crash(signal.SIGTERM if victim is guest else signal.SIGKILL)
             guest.run('wait', fails=True)
             guest.run('disconnect')
             install()

@@ -130,7 +130,10 @@ def test_refusals():
         status = Path(f'/proc/{maker}/status').read_text()
         assert f'CapPrm:\t{1 << CAP_NET_ADMIN:016x}' in status
         assert 'Seccomp:\t2' in status
+        shows('metrics', '"ovs-pvrdma-tap"} 0')
         os.kill(int(maker), signal.SIGKILL)
+        shows('metrics', '"ovs-pvrdma-tap"} 1')
+        assert 'ovs-pvrdma-tap has died' in doctor()
         on('h1', 'ip', 'link', 'del', tap)
         shows('show h1p1', 'restart it with CAP_NET_ADMIN')
 

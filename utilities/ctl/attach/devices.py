@@ -146,19 +146,22 @@ def last_words(log: str) -> str:
     return '; '.join(list(dict.fromkeys(log.strip().splitlines()))[-5:])
 
 
-def await_database(timeout_s: float) -> None:
-    """After a boot, a saved VM is refused until the agent has reached the
-    cluster's database.  Any other VM can start without, so the end of the wait
-    is no error.  The limit holds for all VMs together."""
+def await_database(timeout_s: float, restores: bool = False) -> None:
+    """A saved VM is refused while the agent lacks the cluster's database.  Any
+    other VM can start without, so the end of the wait is no error.  After a
+    boot each VM waits, and the limit holds for all of them together."""
     deadline = time.monotonic() + timeout_s
     while time.monotonic() < deadline:
         try:
-            age_ms = json.loads(run(
+            health = json.loads(run(
                 'ovs-appctl', f'--timeout={TIMEOUT_S}', '--target=ovs-pvrdmad',
-                'pvrdma/health').stdout)['starting_ms']
-        except (OSError, ValueError, KeyError):
-            return              # It is ready, or this user may not ask.
-        if age_ms >= 1000 * timeout_s:
+                'pvrdma/health').stdout)
+        except (OSError, ValueError):
+            return              # This user may not ask.
+        if 'starting_ms' in health:
+            if health['starting_ms'] >= 1000 * timeout_s:
+                return
+        elif not (restores and health.get('database_away')):
             return
         time.sleep(0.5)
 
@@ -211,6 +214,8 @@ def main(bindir: Path, words: list[str]) -> int:
     parser.add_argument('--database-timeout', type=float, metavar='SECS',
                         default=DATABASE_TIMEOUT_S, help='how long after the '
                         "agent's start to wait for the cluster's database")
+    parser.add_argument('--restore', action='store_true', help='the VM is a '
+                        'saved one, so wait for that database at any time')
     parser.add_argument('action', choices=('start', 'stop'))
     parser.add_argument('ports', nargs='+', metavar='PORT')
     options = parser.parse_args(words)
@@ -228,7 +233,7 @@ def main(bindir: Path, words: list[str]) -> int:
                     device.start(options.timeout)
                 started.callback(device.stop)
             if options.action == 'start':
-                await_database(options.database_timeout)
+                await_database(options.database_timeout, options.restore)
                 started.pop_all()
     except (Error, OSError) as error:
         complain(parser.prog, str(error))

@@ -5,7 +5,10 @@
 libvirt calls "prepare" before each QEMU that it starts, also for an incoming
 migration or a restore, and "release" after that QEMU or its failed start.  The
 standard error of a failed "prepare" becomes the error of virsh.  libvirt waits
-for the hook, so the hook must not call libvirt."""
+for the hook, so the hook must not call libvirt.
+
+"restore" precedes the "prepare" of a saved VM.  Its output would replace the
+domain's XML, so it has none."""
 import sys
 from pathlib import Path
 
@@ -25,6 +28,8 @@ def main(bindir: Path, operation: str, timeout_s: float,
         device = Device(bindir, own.port, own.socket, uuid)
         if operation == 'release':
             device.stop()
+        elif operation == 'restore':
+            await_database(database_timeout_s, restores=True)
         elif own.domain == uuid:
             device.start(timeout_s)
             await_database(database_timeout_s)

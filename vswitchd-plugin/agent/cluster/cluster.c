@@ -110,6 +110,14 @@ cluster_is_connected(void)
     return idl && ovsdb_idl_is_connected(idl);
 }
 
+/* Returns true while the database that this host has does not answer. */
+bool
+cluster_is_away(void)
+{
+    return !cluster_is_connected()
+           && (has_remote || host_config_has_own_database());
+}
+
 /* Returns true until this agent has first stored its ports in the database, if
  * the host has one.  No saved VM gets its port back before that. */
 bool

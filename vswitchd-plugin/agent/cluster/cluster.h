@@ -52,6 +52,7 @@ void cluster_destroy(void);
 
 bool cluster_is_connected(void);
 bool cluster_is_starting(void);
+bool cluster_is_away(void);
 bool cluster_has_port(const char *bridge, const char *port);
 bool cluster_is_complete(void);
 bool cluster_is_awaited(void);

@@ -23,11 +23,14 @@
 #include "agent/connect/connect-private.h"
 #include "agent/connect/far-wish.h"
 #include "agent/path/path.h"
+#include "agent/peer/peer-listener.h"
 #include "agent/peer/peers.h"
+#include "agent/peer/tunnel.h"
 #include "agent/port/port.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/port/vm-session.h"
+#include "agent/uplink/tap-device.h"
 #include "agent/util/history.h"
 #include "base/text.h"
 #include "common/heartbeat.h"
@@ -268,11 +271,34 @@ leave(struct session *s, const struct port_msg_vm_leave *msg,
     return PORT_VM_AGREED;
 }
 
+/* Can this host serve the connections of the VM that another host has on
+ * 'port'?  If not, puts the cause into 'detail'. */
+static bool
+is_fit_for(const struct port *port, struct ds *detail)
+{
+    char *no_tap = roce_port_get_arriving_mtu(port) ? tap_device_check()
+                                                    : NULL;
+    const char *const problems[] = {
+        no_tap, peer_listener_get_problem(), tunnel_get_problem(),
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(problems) && !detail->length; i++) {
+        ds_put_cstr(detail, problems[i] ? problems[i] : "");
+    }
+    free(no_tap);
+    return !detail->length;
+}
+
 static enum port_vm_answer
 arrive(struct port *port, uint64_t image, struct ds *detail)
 {
     enum port_vm_answer answer = mobility_check_arrival(port, image, detail);
 
+    if (!answer && !port->path.up
+        && !ownership_lookup(port->bridge, port->name)->holder_is_own
+        && !is_fit_for(port, detail)) {
+        return PORT_VM_HOST_UNFIT;
+    }
     if (!answer) {
         port->vm_due = time_msec() + WISH_TRAVEL_MS;
     }

@@ -283,7 +283,7 @@ mobility_check_arrival(const struct port *port, uint64_t image,
             if (!all_hosts_know_turns(port, detail)) {
                 return PORT_VM_OLD_HOST;
             }
-            if (!roce_port_can_take_vm(port)) {
+            if (roce_port_get_arriving_mtu(port) > port->roce.mtu) {
                 return PORT_VM_NO_ROCE;
             }
             awaited = o->latest.image;

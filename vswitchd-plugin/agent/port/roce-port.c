@@ -136,15 +136,16 @@ roce_port_describe(struct port *port)
     return changed;
 }
 
-/* Would the VM that another host has on 'port' keep path roce here? */
-bool
-roce_port_can_take_vm(const struct port *port)
+/* Returns the MTU with which the VM that another host has on 'port' takes path
+ * roce, or 0 if it does not. */
+uint16_t
+roce_port_get_arriving_mtu(const struct port *port)
 {
     const struct remote_port *there = remote_port_lookup(port->bridge,
                                                          port->name);
 
-    return !there || there->roce_mtu <= port->roce.mtu
-           || !path_admits_natives(registry_get_view(), &port->path);
+    return there && path_admits_natives(registry_get_view(), &port->path)
+           ? there->roce_mtu : 0;
 }
 
 /* Counters. */

@@ -54,7 +54,7 @@ struct roce_session {
 bool roce_port_may_have_tap(const struct port *);
 bool roce_port_trusts(const struct session *);
 bool roce_port_describe(struct port *);
-bool roce_port_can_take_vm(const struct port *);
+uint16_t roce_port_get_arriving_mtu(const struct port *);
 
 void roce_port_sample(struct port *);
 const char *roce_port_counter_name(size_t i);

@@ -213,6 +213,7 @@ vm_session_handle_state(struct session *s, const struct port_msg_hdr *hdr,
     }
     s->vm->device_version = msg->device_version;
     s->vm->waking = hdr->flags & PORT_VM_WAKING_MASK;
+    s->vm->lacks = hdr->flags & ~PORT_VM_WAKING_MASK;
     memcpy(s->vm->problem, problem, sizeof problem);
     vm_session_check_port(s->port);
 }

@@ -33,6 +33,7 @@ struct vm_session {
     uint32_t presence;          /* enum port_vm_presence, as reported. */
     uint32_t device_version;    /* As reported; 0: not yet. */
     enum port_vm_waking waking; /* As reported. */
+    uint8_t lacks;              /* PORT_VM_LACKS() bits, as reported. */
     char problem[PORT_VM_PROBLEM_SIZE]; /* Printable ASCII; empty: none. */
 
     /* The last VM_DHCP; all zeros before the first ATTRS. */

@@ -114,6 +114,8 @@ run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
     put_int(json, "clock", time_wall_msec());
     json_object_put(json, "database_connected",
                     json_boolean_create(cluster_is_connected()));
+    json_object_put(json, "database_away",
+                    json_boolean_create(cluster_is_away()));
     if (cluster_is_starting()) {
         put_int(json, "starting_ms", time_msec() - time_boot_msec());
     }

@@ -30,9 +30,11 @@
 #include "agent/port/refusals.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
+#include "agent/port/vm-session.h"
 #include "agent/report/qp-failures.h"
 #include "agent/report/report.h"
 #include "agent/uplink/roce-uplinks.h"
+#include "agent/uplink/tap-device.h"
 #include "agent/uplink/uplinks.h"
 #include "common/appctl.h"
 #include "common/expiry.h"
@@ -51,6 +53,8 @@
            "1 if the agent is connected to the Pvrdma database.")           \
     METRIC(WRITES, "database_refuses_writes",                               \
            "1 if the Pvrdma database does not store this host's rows.")     \
+    METRIC(MISSING, "process_missing",                                      \
+           "1 if the process has died, and is not replaced.")               \
     METRIC(EXPIRY, "certificate_expiry_seconds",                            \
            "Time until the certificate expires; 0 or less afterwards.")     \
     METRIC(PEER, "peer_connected",                                          \
@@ -201,6 +205,30 @@ put_refusal(struct page *page, const char *resource, uint64_t n)
 }
 
 static void
+put_missing(struct page *page, const char *process, bool is_missing)
+{
+    size_t length = page->labels.length;
+
+    add_label(page, "process", process);
+    put(page, M_MISSING, is_missing);
+    ds_truncate(&page->labels, length);
+}
+
+static void
+put_vm_processes(struct page *page, const struct port *port)
+{
+    const struct session *s = NULL;
+    unsigned int lacks = 0;
+
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        lacks |= s->vm ? s->vm->lacks : 0;
+    }
+    for (int i = 0; port->n_vms && i < PORT_VM_N_PROCESSES; i++) {
+        put_missing(page, port_vm_process_name(i), lacks & PORT_VM_LACKS(i));
+    }
+}
+
+static void
 put_path(struct page *page, enum port_path path, const struct traffic *t,
          size_t n_qps)
 {
@@ -333,6 +361,7 @@ put_port(struct page *page, struct port *port)
     put(page, M_VIOLATIONS, port->n_violations);
     put_rate_limit(page, &port->limit);
     put_sessions(page, port);
+    put_vm_processes(page, port);
     if (port->path.roce_uplink && port->for_vm) {
         put_roce(page, port);
     }
@@ -402,6 +431,7 @@ put_host(struct page *page, const struct ovs_view *view)
     put(page, M_CONFIG, ovs_view_is_complete(view));
     put(page, M_DATABASE, cluster_is_connected());
     put(page, M_WRITES, cluster_get_problem() != NULL);
+    put_missing(page, "ovs-pvrdma-tap", tap_device_get_problem());
     add_label(page, "version", PVRDMA_AGENT_VERSION);
     put(page, M_BUILD, 1);
     REMOTE_HOST_FOR_EACH (host) {

@@ -41,6 +41,7 @@
 #include "agent/ud/mcast.h"
 #include "agent/ud/resolve.h"
 #include "agent/uplink/roce-uplinks.h"
+#include "agent/uplink/tap-device.h"
 #include "agent/uplink/uplinks.h"
 #include "common/escape.h"
 #include "common/ovs-compat.h"
@@ -460,6 +461,7 @@ report_problems(struct json *array)
         own_address_get_problem(), server_certificates_get_problem(),
         peer_listener_get_problem(), tunnel_get_problem(),
         vm_user_get_problem(), last_policy_get_problem(),
+        tap_device_get_problem(),
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(problems); i++) {

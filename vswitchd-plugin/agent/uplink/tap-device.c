@@ -29,13 +29,51 @@
 /* The maker may have to wait for the kernel's lock on all network devices. */
 #define MAKER_TIMEOUT_MS 30000
 
+#define NO_MAKER "ovs-pvrdmad cannot make taps; restart it with " \
+                 "CAP_NET_ADMIN, and allow seccomp()"
+
 static int maker_fd = -1;
+static bool had_maker;
 
 /* 'fd' is the socket to the maker, or -1. */
 void
 tap_device_set_maker(int fd)
 {
     maker_fd = fd;
+    had_maker = fd >= 0;
+}
+
+/* Returns cause and remedy if the maker has ended, otherwise NULL.  The agent
+ * has given up the capability that a new maker would need. */
+const char *
+tap_device_get_problem(void)
+{
+    struct pollfd hangup = { .fd = maker_fd };
+
+    return had_maker && (maker_fd < 0 || poll(&hangup, 1, 0) > 0)
+           ? "ovs-pvrdma-tap has died, so no further VM gets path roce; "
+             "restart ovs-pvrdmad, which keeps all connections" : NULL;
+}
+
+static char *
+explain_tun_error(void)
+{
+    return xasprintf(TUN_FILE ": %s; load the module tun, and restart "
+                     "ovs-pvrdmad with access to that file",
+                     ovs_strerror(errno));
+}
+
+/* Returns NULL if taps can be made, otherwise as tap_device_create(). */
+char *
+tap_device_check(void)
+{
+    int fd = open(TUN_FILE, O_RDWR | O_CLOEXEC);
+
+    if (fd < 0) {
+        return explain_tun_error();
+    }
+    close(fd);
+    return nullable_xstrdup(had_maker ? tap_device_get_problem() : NO_MAKER);
 }
 
 void
@@ -77,9 +115,7 @@ tap_device_create(const struct tap_request *request, int *fdp)
     int fd = open(TUN_FILE, O_RDWR | O_NONBLOCK | O_CLOEXEC);
 
     if (fd < 0) {
-        return xasprintf(TUN_FILE ": %s; load the module tun, and restart "
-                         "ovs-pvrdmad with access to that file",
-                         ovs_strerror(errno));
+        return explain_tun_error();
     }
 
     int error = ask_maker(request, fd);
@@ -88,9 +124,7 @@ tap_device_create(const struct tap_request *request, int *fdp)
         return NULL;
     }
     close(fd);
-    return error == ECHILD || error == EPERM
-           ? xstrdup("ovs-pvrdmad cannot make taps; restart it with "
-                     "CAP_NET_ADMIN, and allow seccomp()")
+    return error == ECHILD || error == EPERM ? xstrdup(NO_MAKER)
            : error == EBUSY
            ? xstrdup("another process holds the port's tap; end the earlier "
                      "pvrdma-vm")

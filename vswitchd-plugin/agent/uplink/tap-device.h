@@ -29,6 +29,8 @@ struct tap_request {
 };
 
 void tap_device_set_maker(int fd);
+const char *tap_device_get_problem(void);
+char *tap_device_check(void);
 void tap_device_format_name(const uint8_t id[TAP_ID_SIZE],
                             char name[IFNAMSIZ]);
 char *tap_device_create(const struct tap_request *, int *fdp);

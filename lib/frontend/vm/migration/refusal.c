@@ -35,17 +35,20 @@ refusal_of_answer(int answer)
         return REFUSAL_NO_ROCE;
     case PORT_VM_OLD_HOST:
         return REFUSAL_OLD_HOST;
+    case PORT_VM_HOST_UNFIT:
+        return REFUSAL_HOST_UNFIT;
     default:
         return REFUSAL_NEW_AGENT;
     }
 }
 
-/* Does the agent name a QP, peer or host with its answer? */
+/* Does the agent name a QP, peer, host or cause with its answer? */
 bool
 refusal_has_detail(enum refusal refusal)
 {
     return refusal == REFUSAL_QP_BUSY || refusal == REFUSAL_PEER_AWAY
-           || refusal == REFUSAL_PORT_IN_USE || refusal == REFUSAL_OLD_HOST;
+           || refusal == REFUSAL_PORT_IN_USE || refusal == REFUSAL_OLD_HOST
+           || refusal == REFUSAL_HOST_UNFIT;
 }
 
 static const char *const explanations[N_VM_REFUSALS] = {
@@ -82,6 +85,9 @@ static const char *const explanations[N_VM_REFUSALS] = {
     [REFUSAL_OLD_HOST] =
         "a host of the switch has an older agent, which the log of "
         "ovs-pvrdmad names; upgrade it",
+    [REFUSAL_HOST_UNFIT] =
+        "this host cannot serve its connections; mend that, or choose another "
+        "host",
     [REFUSAL_PENDING] = "the agent has yet to answer; wait",
     [REFUSAL_MIGRATING] = "the VM is being migrated; reload after that",
     [REFUSAL_NO_DRIVER] =

@@ -31,6 +31,7 @@ enum refusal {
     REFUSAL_PORT_DOWN,
     REFUSAL_NO_ROCE,
     REFUSAL_OLD_HOST,
+    REFUSAL_HOST_UNFIT,
 
     /* The state of the life cycle. */
     REFUSAL_MIGRATING,

@@ -123,15 +123,42 @@ vm_port_claim(struct vm_device *dev)
     vm_port_report(dev);
 }
 
+/* Writes what the dead processes in 'lacks' mean to 'text', or "". */
+static void
+describe_deaths(uint8_t lacks, char text[VM_PROBLEM_SIZE])
+{
+    static const char *const effects[PORT_VM_N_PROCESSES] = {
+        [PORT_VM_KEEPER] = "the device is not reloaded or replaced",
+        [PORT_VM_WATCHDOG] = "pvrdma-wake is not replaced",
+        [PORT_VM_INSPECTOR] = "new RAM is not checked",
+    };
+    int n = 0;
+
+    for (int i = 0; i < PORT_VM_N_PROCESSES; i++) {
+        if (lacks & PORT_VM_LACKS(i)) {
+            n += snprintf(text + n, VM_PROBLEM_SIZE - n,
+                          "%s has died, so %s; ", port_vm_process_name(i),
+                          effects[i]);
+        }
+    }
+    snprintf(text + n, VM_PROBLEM_SIZE - n, "%s",
+             n ? "migrate the VM or shut it down, and restart pvrdma-vm" : "");
+}
+
 /* Tells the agent the version in use and what the operator has to mend. */
 void
 vm_port_report(struct vm_device *dev)
 {
-    char hca[VM_PROBLEM_SIZE], roce[VM_PROBLEM_SIZE];
-    const char *const problems[] = { dev->ram_problem, hca, roce,
+    char hca[VM_PROBLEM_SIZE], roce[VM_PROBLEM_SIZE], deaths[VM_PROBLEM_SIZE];
+    const char *const problems[] = { deaths, dev->ram_problem, hca, roce,
                                      dev->gid_problem };
-    char all[4 * (VM_PROBLEM_SIZE + 2)] = "";
+    char all[5 * (VM_PROBLEM_SIZE + 2)] = "";
+    uint8_t waking = !dev->poller.mode ? PORT_VM_WAKING_UNKNOWN
+                     : !dev->poller.uar ? PORT_VM_BY_TRAP
+                     : dev->poller.may_sleep ? PORT_VM_BY_FAULT
+                     : PORT_VM_BY_POLLING;
 
+    describe_deaths(dev->lacks, deaths);
     pthread_mutex_lock(&dev->misc_lock);
     memcpy(hca, dev->hca_problem, sizeof hca);
     memcpy(roce, dev->roce_problem, sizeof roce);
@@ -143,11 +170,7 @@ vm_port_report(struct vm_device *dev)
         snprintf(all + n, sizeof all - n, "%s%s",
                  n && problems[i][0] ? ". " : "", problems[i]);
     }
-    device_report_vm(dev->core, dev->common_version,
-                     !dev->poller.mode ? PORT_VM_WAKING_UNKNOWN
-                     : !dev->poller.uar ? PORT_VM_BY_TRAP
-                     : dev->poller.may_sleep ? PORT_VM_BY_FAULT
-                     : PORT_VM_BY_POLLING, all);
+    device_report_vm(dev->core, dev->common_version, waking | dev->lacks, all);
 }
 
 /* An access to bus address 'addr' has failed.  If the guest has RAM there,
