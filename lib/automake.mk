@@ -11,6 +11,8 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/complain.h \
 	lib/base/container.h \
 	lib/base/copy.h \
+	lib/base/detached.c \
+	lib/base/detached.h \
 	lib/base/cpu.h \
 	lib/base/environment.c \
 	lib/base/environment.h \
@@ -130,6 +132,7 @@ libpvrdma_la_SOURCES = \
 	lib/hca/ibv/queues.c \
 	lib/hca/ibv/real.c \
 	lib/hca/ibv/real.h \
+	lib/hca/ibv/unpinner.c \
 	lib/hca/ibv/windows.c \
 	lib/hca/ibv/windows.h \
 	lib/hca/memory/shadow-atomic.c \

@@ -135,6 +135,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/vm-formats.py \
 	tests/system/lib/vm-print.py \
 	tests/system/lib/vm-program.py \
+	tests/system/lib/vm-provider.py \
 	tests/system/lib/vm-proxmox.py \
 	tests/system/lib/vm-sleep.py \
 	tests/system/lib/vm-dead-hosts.py \

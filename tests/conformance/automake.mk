@@ -40,6 +40,7 @@ tests_libstandin_la_SOURCES = \
 	tests/support/fake-ibverbs/windows.c \
 	tests/support/fake-ibverbs/faults.c \
 	tests/support/fake-ibverbs/fake.h \
+	tests/support/fake-ibverbs/late.c \
 	tests/support/fake-ibverbs/objects.c \
 	tests/support/vm-host.c \
 	tests/support/vm-host.h

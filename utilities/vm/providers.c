@@ -8,7 +8,7 @@
 #include <limits.h>
 #include <stdlib.h>
 
-#include "hca/ibv/hca.h"
+#include "hca/ibv/real.h"
 #include "tool/tool.h"
 
 /* Loads the providers in 'subdir' of 'dir'.  Each registers itself. */
@@ -30,6 +30,19 @@ load_directory(const char *dir, const char *subdir)
     free(pattern);
 }
 
+/* Has libibverbs load the providers of the present adapters from wherever it
+ * finds them.  Vendors install theirs on the library path. */
+static void
+list_devices(void)
+{
+    const struct hca_real *real = hca_real_get();
+    struct ibv_device **list = real->ibv_get_device_list(NULL);
+
+    if (list) {
+        real->ibv_free_device_list(list);
+    }
+}
+
 /* Loads libibverbs and its providers.  Returns false if there is none. */
 bool
 providers_load(void)
@@ -41,6 +54,7 @@ providers_load(void)
     if (!library || dlinfo(library, RTLD_DI_ORIGIN, dir)) {
         return false;
     }
+    list_devices();
     load_directory(dir, "libibverbs");
     load_directory(dir, ".");   /* A build tree of rdma-core. */
     return true;

@@ -170,7 +170,7 @@ hca_open(const char *name, unsigned int port, int gid_index,
 void
 hca_close(struct hca *hca)
 {
-    if (hca) {
+    if (hca && !hca->n_refs--) {
         hca->real->ibv_close_device(hca->context);
         free(hca);
     }
@@ -299,7 +299,29 @@ hca_pd_alloc(struct hca *hca, struct hca_pd **pdp)
 int
 hca_pd_dealloc(struct hca_pd *pd)
 {
-    return pd ? hca_ended(pd, pd->hca->real->ibv_dealloc_pd(pd->ibv)) : 0;
+    if (!pd || pd->n_refs--) {
+        return 0;
+    }
+    pd->n_refs = 0;
+    return hca_ended(pd, pd->hca->real->ibv_dealloc_pd(pd->ibv));
+}
+
+/* Defers hca_pd_dealloc() of 'pd', and hca_close() of its device, until
+ * hca_pd_unref(), which any thread may call. */
+void
+hca_pd_ref(struct hca_pd *pd)
+{
+    pd->n_refs++;
+    pd->hca->n_refs++;
+}
+
+void
+hca_pd_unref(struct hca_pd *pd)
+{
+    struct hca *hca = pd->hca;
+
+    hca_pd_dealloc(pd);
+    hca_close(hca);
 }
 
 /* Registers, and so pins, 'size' bytes at 'base', which requests name by
@@ -315,6 +337,7 @@ hca_mr_reg(struct hca_pd *pd, void *base, size_t size, uint64_t iova,
         return ENOMEM;
     }
     mr->hca = pd->hca;
+    mr->pd = pd;
     errno = 0;
     mr->ibv = pd->hca->real->ibv_reg_mr_iova(pd->ibv, base, size, iova,
                                              access);

@@ -220,10 +220,13 @@ int hca_async_fd(const struct hca *);
 bool hca_next_event(struct hca *, enum hca_event *, uint32_t *qpn);
 
 int hca_pd_alloc(struct hca *, struct hca_pd **);
+void hca_pd_ref(struct hca_pd *);
+void hca_pd_unref(struct hca_pd *);
 int hca_pd_dealloc(struct hca_pd *);
 int hca_mr_reg(struct hca_pd *, void *base, size_t size, uint64_t iova,
                uint32_t access, struct hca_mr **);
 int hca_mr_dereg(struct hca_mr *);
+void hca_mr_dereg_later(struct hca_mr *);
 uint32_t hca_mr_lkey(const struct hca_mr *);
 uint32_t hca_mr_rkey(const struct hca_mr *);
 

@@ -75,6 +75,7 @@ struct hca {
     struct hca_attr attr;       /* First: immutable. */
     const struct hca_real *real;
     struct ibv_context *context;
+    _Atomic unsigned int n_refs;        /* One for each hca_pd_ref(). */
     _Atomic bool has_windows;   /* Of type 2, as far as is known. */
     bool is_rxe;                /* The kernel's software device. */
 };
@@ -95,11 +96,14 @@ hca_ended(void *object, int error)
 struct hca_pd {
     struct hca *hca;
     struct ibv_pd *ibv;
+    _Atomic unsigned int n_refs;        /* One for each hca_pd_ref(). */
 };
 
 struct hca_mr {
     struct hca *hca;
     struct ibv_mr *ibv;
+    struct hca_pd *pd;
+    struct hca_mr *next;        /* For unpinner.c. */
 };
 
 struct hca_ah {

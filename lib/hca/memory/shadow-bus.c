@@ -50,6 +50,7 @@ struct shadow_view {
     struct list node;           /* In the bus's 'views' or 'ended'. */
     struct list holds;          /* Of struct shadow_hold. */
     uint64_t used;              /* The bus's 'clock' at the last use. */
+    bool ends_with_pd;          /* No QP is left that could use its key. */
 };
 
 /* The views on one link. */
@@ -228,7 +229,11 @@ destroy_view(struct shadow_view *view)
     if (view->error == EINPROGRESS) {
         shadow_pinner_cancel(view->bus->link->device, &view->job);
     }
-    shadow_deregister(view->bus->link, view->mr);
+    if (view->ends_with_pd) {
+        hca_mr_dereg_later(view->mr);
+    } else {
+        shadow_deregister(view->bus->link, view->mr);
+    }
     shadow_unpin(view->bus->link, view->size);
     shadow_map_destroy(view->map);
     free(view);
@@ -303,6 +308,7 @@ shadow_bus_revoke(struct shadow_link *link, const struct pd *pd, uint64_t addr,
         next = node->next;
         if ((!pd || view->pd == pd)
             && shadow_map_overlaps(view->map, addr, size)) {
+            view->ends_with_pd = pd != NULL;
             unlist(view, &views);
         }
     }

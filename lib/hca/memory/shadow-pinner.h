@@ -17,7 +17,7 @@
  * shadow_pinner_wait(), or as a QP that shadow_pinner_park() has put aside.
  *
  * Place: shadow-bus.c and shadow-mr.c start jobs.  hca/transport/ does too,
- * also for connecting its QPs.
+ * for connecting its QPs.
  *
  * Life cycle: a thread starts with its first job and ends with the device.
  *

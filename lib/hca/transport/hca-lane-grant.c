@@ -162,8 +162,8 @@ find_qp(const struct hca_lane *hl, const struct chan_hdr *hdr)
 
     return qp && qp->type == QP_RC && qp->state == QPS_RTS
            && binding_accepts(&qp->binding, chan_binding(*hdr))
-           && ((op == CHAN_OP_WRITE && qp->pd->is_kernels)
-               || op == CHAN_OP_READ_RESP)
+           && (op == CHAN_OP_WRITE || op == CHAN_OP_READ_RESP)
+           && qp->pd->is_kernels
            && hca_lane_may_place(hl) ? qp : NULL;
 }
 

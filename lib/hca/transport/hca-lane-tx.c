@@ -16,6 +16,10 @@
 #include "hca/transport/hca-lane.h"
 #include "verbs/qp.h"
 
+/* After a lost ACK a send completes by its retransmission, which an adapter
+ * may start as late as four times its timeout (IBTA 9.7.6.1.3). */
+#define GIVE_BACK_NS (5 * (UINT64_C(4096) << HCA_LANE_ACK_TIMEOUT))
+
 static struct hca_tx_frame *
 frame_at(struct hca_lane *hl, uint64_t number)
 {
@@ -311,7 +315,8 @@ give_back(struct hca_lane *hl, struct hca_tx_frame *frame,
                              frame->header.payload_size);
         end_borrowing(hl, frame);
     }
-    while (frame->is_borrowed && hca_lane_poll_until(hl, deadline_nsp)) {
+    while (frame->is_borrowed
+           && hca_lane_poll_until(hl, GIVE_BACK_NS, deadline_nsp)) {
     }
     if (frame->is_borrowed) {
         hca_bulk_abort(hl);

@@ -24,8 +24,8 @@
 
 #define POLL_BATCH 64
 
-/* The longest wait for the adapter with the lane held. */
-#define MAX_WAIT_NS (50 * CLOCK_NS_PER_MS)
+/* How long a lane that closes waits for its last frames to leave. */
+#define CLOSE_NS (50 * CLOCK_NS_PER_MS)
 
 /* Ends the transport for 'error', unless that is 0 or it has ended. */
 void
@@ -76,10 +76,11 @@ hca_lane_poll(struct hca_lane *hl)
     return n == POLL_BATCH;
 }
 
-/* One step of a wait for a completion.  '*deadline_nsp' starts as 0.  Returns
- * false if the caller must give up. */
+/* One step of a wait for a completion, of at most 'limit_ns'.  '*deadline_nsp'
+ * starts as 0.  Returns false if the caller must give up. */
 bool
-hca_lane_poll_until(struct hca_lane *hl, uint64_t *deadline_nsp)
+hca_lane_poll_until(struct hca_lane *hl, uint64_t limit_ns,
+                    uint64_t *deadline_nsp)
 {
     if (hl->error || (*deadline_nsp && clock_now_ns() > *deadline_nsp)) {
         return false;
@@ -87,7 +88,7 @@ hca_lane_poll_until(struct hca_lane *hl, uint64_t *deadline_nsp)
     if (*deadline_nsp) {
         spin_nap();             /* Soft-RoCE needs the processor. */
     } else {
-        *deadline_nsp = clock_now_ns() + MAX_WAIT_NS;
+        *deadline_nsp = clock_now_ns() + limit_ns;
     }
     hca_lane_poll(hl);
     return true;
@@ -204,7 +205,7 @@ hca_lane_close(struct transport_lane *t)
 
     hca_lane_push(t);
     while (hl->tx.n_done != hl->tx.n_posted && !hl->hung_up
-           && hca_lane_poll_until(hl, &deadline_ns)) {
+           && hca_lane_poll_until(hl, CLOSE_NS, &deadline_ns)) {
     }
     hca_bulk_abort(hl);
     hl->tcp->ops->close(hl->tcp);

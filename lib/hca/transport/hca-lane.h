@@ -42,6 +42,9 @@ struct qp;
 /* CONTROL frames whose completions may be outstanding. */
 #define HCA_LANE_CONTROLS 16
 
+/* 268 ms, the least that mlx5 keeps. */
+#define HCA_LANE_ACK_TIMEOUT 16
+
 #define HCA_LANE_KEY_BUCKETS 1024
 
 /* The upper half of a wr_id.  The lower half is an index. */
@@ -200,7 +203,8 @@ int hca_lane_init(struct hca_lane *, struct lane *, struct hca_lane_domain *,
 void hca_lane_uninit(struct hca_lane *);
 void hca_lane_fail(struct hca_lane *, int error);
 bool hca_lane_poll(struct hca_lane *);
-bool hca_lane_poll_until(struct hca_lane *, uint64_t *deadline_nsp);
+bool hca_lane_poll_until(struct hca_lane *, uint64_t limit_ns,
+                         uint64_t *deadline_nsp);
 void hca_lane_arm(struct hca_lane *, bool solicited_only);
 const struct hca_ram *hca_lane_want_ram(struct hca_lane *);
 bool hca_lane_may_place(const struct hca_lane *);

@@ -8,10 +8,11 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "base/detached.h"
 #include "hca/memory/shadow-memory.h"
 #include "verbs/bus.h"
 
-/* Unplugging waits for the registration of one block. */
+/* The kernel may hold the process's mmap lock while it pins one block. */
 #define BLOCK_SIZE (UINT64_C(128) << 20)
 
 /* Smaller ranges are firmware, or an IOMMU's short-lived mappings. */
@@ -46,9 +47,13 @@ struct hca_ram {
     uint64_t serial;            /* Of the last map that had 'layout'. */
     struct layout layout;
 
-    int status;                 /* As hca_ram_get_status() returns it. */
-    struct shadow_pin_job job;  /* Registers block 'n_done'. */
-    size_t n_done;
+    int status;                 /* As hca_ram_get_status() has returned it. */
+
+    /* The registering thread owns 'blocks' until it sets 'result'.  Of that
+     * thread and the owner, the later to finish frees the structure. */
+    pthread_mutex_t mutex;      /* Guards the changes of the next two. */
+    _Atomic int result;         /* EINPROGRESS, 0 or a positive errno. */
+    _Atomic bool is_destroyed;  /* 'link' and 'bus' may be gone. */
     struct block blocks[];
 };
 
@@ -71,47 +76,52 @@ read_layout(const struct bus_map *map, struct layout *layout)
 }
 
 static void
-unpin(struct hca_ram *ram)
+deregister_blocks(struct hca_ram *ram)
 {
     for (size_t i = 0; i < ram->layout.n_blocks; i++) {
-        shadow_deregister(ram->link, ram->blocks[i].mr);
+        hca_mr_dereg_later(ram->blocks[i].mr);
+        ram->blocks[i].mr = NULL;
     }
-    shadow_unpin(ram->link, ram->layout.size);
 }
 
-static int
-register_block(struct shadow_pin_job *job)
+static void
+free_ram(struct hca_ram *ram)
 {
-    struct hca_ram *ram = LIST_ELEMENT(job, struct hca_ram, job);
-    struct block *block = &ram->blocks[ram->n_done];
-    int error = hca_mr_reg(ram->pd, block->base, block->size,
+    deregister_blocks(ram);
+    hca_pd_unref(ram->pd);
+    pthread_mutex_destroy(&ram->mutex);
+    free(ram);
+}
+
+/* A block that is unmapped meanwhile fails, or is registered and never used:
+ * the owner has destroyed 'ram_' before the unmapping. */
+static void *
+register_blocks(void *ram_)
+{
+    struct hca_ram *ram = ram_;
+    int error = 0;
+
+    for (size_t i = 0;
+         i < ram->layout.n_blocks && !error && !ram->is_destroyed; i++) {
+        struct block *block = &ram->blocks[i];
+
+        error = hca_mr_reg(ram->pd, block->base, block->size,
                            (uintptr_t) block->base,
                            ACCESS_LOCAL_WRITE | HCA_ACCESS_RELAXED,
                            &block->mr);
-
-    block->lkey = error ? 0 : hca_mr_lkey(block->mr);
-    return error;
-}
-
-/* Starts the next registration, unless the last one has had 'error'. */
-static void
-go_on(struct hca_ram *ram, int error)
-{
-    ram->status = error || ram->n_done == ram->layout.n_blocks ? error
-                  : shadow_pinner_start(ram->link->device, &ram->job, false);
-    if (ram->status && ram->status != EINPROGRESS) {
-        shadow_report_guest_error(ram->link, ram->status);
-        unpin(ram);
+        block->lkey = error ? 0 : hca_mr_lkey(block->mr);
     }
-}
-
-static void
-block_done(struct shadow_pin_job *job, int error)
-{
-    struct hca_ram *ram = LIST_ELEMENT(job, struct hca_ram, job);
-
-    ram->n_done++;
-    go_on(ram, error);
+    pthread_mutex_lock(&ram->mutex);
+    bool is_last = ram->is_destroyed;
+    ram->result = error == EINPROGRESS ? EIO : error;
+    if (!is_last) {
+        device_kick(ram->link->device);
+    }
+    pthread_mutex_unlock(&ram->mutex);
+    if (is_last) {
+        free_ram(ram);
+    }
+    return NULL;
 }
 
 /* Starts to register the RAM of 'bus' in 'pd'.  Returns NULL without
@@ -132,7 +142,7 @@ hca_ram_create(struct shadow_link *link, struct hca_pd *pd,
     }
     *ram = (struct hca_ram) {
         .link = link, .pd = pd, .bus = bus, .serial = map->serial,
-        .layout = layout, .job = { .run = register_block, .done = block_done },
+        .layout = layout, .mutex = PTHREAD_MUTEX_INITIALIZER,
     };
     for (size_t i = 0; i < layout.n_ranges; i++) {
         const struct range *range = &layout.ranges[i];
@@ -145,28 +155,47 @@ hca_ram_create(struct shadow_link *link, struct hca_pd *pd,
     }
     ram->status = layout.size ? shadow_pin_guest(link, bus, layout.size)
                               : ENOENT;
+    hca_pd_ref(pd);
     if (!ram->status) {
-        go_on(ram, 0);
+        ram->status = ram->result = EINPROGRESS;
+        if (detached_start(register_blocks, ram)) {
+            ram->result = ENOMEM;
+        }
     }
     return ram;
 }
 
+/* Takes NULL.  Waits for no registration and no deregistration. */
 void
 hca_ram_destroy(struct hca_ram *ram)
 {
-    if (ram && ram->status == EINPROGRESS) {
-        shadow_pinner_cancel(ram->link->device, &ram->job);
+    if (!ram) {
+        return;
     }
-    if (ram && (!ram->status || ram->status == EINPROGRESS)) {
-        unpin(ram);
+    if (!ram->status || ram->status == EINPROGRESS) {
+        shadow_unpin(ram->link, ram->layout.size);
     }
-    free(ram);
+    pthread_mutex_lock(&ram->mutex);
+    bool is_last = ram->result != EINPROGRESS;
+    ram->is_destroyed = true;
+    pthread_mutex_unlock(&ram->mutex);
+    if (is_last) {
+        free_ram(ram);
+    }
 }
 
 /* Returns 0 if all blocks are registered, EINPROGRESS, or why none is. */
 int
-hca_ram_get_status(const struct hca_ram *ram)
+hca_ram_get_status(struct hca_ram *ram)
 {
+    if (ram->status == EINPROGRESS && ram->result != EINPROGRESS) {
+        ram->status = ram->result;
+        if (ram->status) {
+            shadow_report_guest_error(ram->link, ram->status);
+            shadow_unpin(ram->link, ram->layout.size);
+            deregister_blocks(ram);
+        }
+    }
     return ram->status;
 }
 

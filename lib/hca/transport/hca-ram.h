@@ -33,7 +33,7 @@ struct hca_ram *hca_ram_create(struct shadow_link *, struct hca_pd *,
                                const struct bus *);
 void hca_ram_destroy(struct hca_ram *);
 
-int hca_ram_get_status(const struct hca_ram *);
+int hca_ram_get_status(struct hca_ram *);
 bool hca_ram_is_outdated(struct hca_ram *);
 bool hca_ram_find(const struct hca_ram *, const uint8_t *base, uint32_t size,
                   struct hca_sge *);

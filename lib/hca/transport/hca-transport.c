@@ -15,9 +15,7 @@
 #include "verbs/bus.h"
 #include "wire/port-msg-transport.h"
 
-/* 268 ms, the least that mlx5 keeps, so a dead fabric stalls a lane for 2 s.
- * Credits rule out RNR NAKs. */
-#define ACK_TIMEOUT 16
+/* A dead fabric stalls a lane for 2 s.  Credits rule out RNR NAKs. */
 #define RETRY_COUNT 6
 
 /* For a peer that stops, or an agent that ends, during an attempt. */
@@ -268,7 +266,7 @@ connect_qp(const struct hca_transport *x, struct hca_qp *qp, uint32_t peer_qpn)
     const struct port_msg_transport *open = &x->open;
     const struct hca_qp_attr attr = {
         .path_mtu = hca_mtu_from_bytes(open->mtu),
-        .timeout = ACK_TIMEOUT, .retry_cnt = RETRY_COUNT,
+        .timeout = HCA_LANE_ACK_TIMEOUT, .retry_cnt = RETRY_COUNT,
         .sl = port_hca_qos_service_level(open->qos),
         .traffic_class = port_hca_qos_traffic_class(open->qos),
     };

@@ -23,6 +23,9 @@
 #define QUEUES_PER_CQ 7         /* As in Linux's pool, with one vector. */
 #define SILENCE_MS 120000
 
+/* Of each guest.  A page is a mapping, of which a process may have 65,530. */
+#define COLD_SIZE (64U << 20)
+
 /* What this program puts into a command.  A response has 'slot' alone. */
 struct command {
     uint32_t slot;
@@ -55,6 +58,10 @@ struct guest {
     struct drv_mr dma;
     struct queue *queues;
     struct slot *slots;         /* Slot i belongs to queue i % n_queues. */
+
+    /* A ring of the buffers that no slot has, for cold pages. */
+    struct vm_buffer *spares[COLD_SIZE / PAGE];
+    size_t n_spares, oldest_spare;
 };
 
 static struct guest guests[N_SIDES];
@@ -80,11 +87,20 @@ post_receive(struct slot *s)
          "a receive");
 }
 
+/* Gives 's' its buffer for the next I/O, and new data if they are compared. */
 static void
 fill(struct slot *s)
 {
     static uint64_t serial;
+    struct guest *g = s->queue->guest;
 
+    if (g->n_spares) {
+        struct vm_buffer *used = s->data;
+
+        s->data = g->spares[g->oldest_spare];
+        g->spares[g->oldest_spare] = used;
+        g->oldest_spare = (g->oldest_spare + 1) % g->n_spares;
+    }
     for (size_t i = 0; compares && i < work.size; i += sizeof serial) {
         serial++;
         memcpy(s->data->va + i, &serial, sizeof serial);
@@ -188,11 +204,11 @@ complete_at_target(struct slot *s, const struct pvrdma_cqe *cqe)
         struct slot *io = &guests[TARGET].slots[s->in->slot];
 
         io->command = *s->in;
-        io->placed = (in_capsule ? s : io)->data->va;
         post_receive(s);
         if (!in_capsule) {
             queue_transfer(io);
         }
+        io->placed = (in_capsule ? s : io)->data->va;
         if (work.writes && !in_capsule) {
             must(vm_driver_ring_send(&io->queue->qp), "the doorbell");
         } else {
@@ -357,6 +373,14 @@ open_guest(enum side side, int fd, uint32_t n_slots)
         open_queue(g, i);
     }
     open_slots(g, n_slots);
+    while (work.is_cold && !in_capsule
+           && (n_slots + g->n_spares) * work.size < COLD_SIZE) {
+        struct vm_buffer *spare = vm_ram_alloc(&g->driver->ram, work.size);
+
+        must(spare ? 0 : ENOMEM, "a buffer");
+        memset(spare->va, 0, work.size);
+        g->spares[g->n_spares++] = spare;
+    }
 }
 
 /* Boots the guests on the devices' sockets 'fds', and connects them. */

@@ -29,6 +29,7 @@ struct work {
     uint32_t size;              /* Bytes of an I/O: whole pages. */
     uint32_t n_queues;
     uint32_t depth;             /* I/Os under way on each queue. */
+    bool is_cold;               /* No cache has an I/O's pages. */
 };
 
 /* main.c */

@@ -8,12 +8,14 @@
  *     free      sockets of pvrdma-vm
  *     stepped   directories of ports
  *     adapter   the same; the devices run freely, and have a fake adapter
+ *               and cold pages
  *     tcp       network namespaces
  *     memcpy    not used
  *
  * Each line of the input has a number of I/Os to do, and may go on with:
  *
  *     compare   The data are compared.
+ *     lose-ack  The next large send completes after one retransmission.
  *     mtu=N     From now on the fake adapter's wire loses larger packets.
  *
  * The answer has the I/Os' nanoseconds and interrupts, and the fake adapter's
@@ -67,6 +69,9 @@ take_options(const char *line, const struct work *work)
     if (mtu) {
         fake_set_wire_mtu(strtoul(mtu + strlen("mtu="), NULL, 10));
     }
+    if (strstr(line, "lose-ack")) {
+        fake_lose_ack(270);
+    }
 
     /* The write of a page is one payload with its command. */
     fake_costs_nothing = !compare && !(work->writes && work->size == PAGE);
@@ -83,6 +88,7 @@ main(int argc, char *argv[])
         .size = strtoul(argv[2], NULL, 10),
         .n_queues = strtoul(argv[3], NULL, 10),
         .depth = strtoul(argv[4], NULL, 10),
+        .is_cold = !strcmp(argv[5], "adapter"),
     };
     bool stepped = !strcmp(argv[5], "stepped");
     bool has_adapter = !strcmp(argv[5], "adapter");

@@ -388,6 +388,8 @@ run(void (*test)(void), enum target target)
     munmap(g.file.base, RAM_SIZE);
     close(g.file.fd);
 
+    EVENTUALLY(fake_count().n_contexts <= before.n_contexts);
+
     const struct fake_counts after = fake_count();
     CU_ASSERT_EQUAL(after.n_mws, before.n_mws);
     CU_ASSERT_EQUAL(after.n_qps, before.n_qps);

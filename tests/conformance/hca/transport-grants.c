@@ -278,6 +278,68 @@ test_grant_dirty_pages(void)
     run(is_logged, PORT);
 }
 
+/* --- Slow adapters --- */
+
+/* The guest's device closes while its RAM is being registered... */
+static void
+closes_while_pinning(void)
+{
+    uint32_t key = fast_key();
+
+    fake_hold_ram(true);
+    EVENTUALLY(!read_is_placed(&key) && fake_count().n_stalled);
+    conf_cleanup();
+    CU_ASSERT(fake_count().n_stalled);
+    fake_hold_ram(false);
+}
+
+/* ...and its I/O goes on while that RAM is being deregistered. */
+static void
+works_while_unpinning(void)
+{
+    uint32_t key = warm_up();
+
+    fake_hold_ram(true);
+    fake_break(FAKE_BREAK_POST_SEND);
+    CU_ASSERT(read_and_write(&key, SCATTERED));
+    fake_break(FAKE_BREAK_NONE);
+    EVENTUALLY(fake_count().n_stalled);
+    CU_ASSERT(read_and_write(&key, SCATTERED) && fake_count().n_stalled);
+    fake_hold_ram(false);
+}
+
+static void
+test_grant_ram_in_background(void)
+{
+    run(closes_while_pinning, PORT);
+    run(works_while_unpinning, PORT);
+}
+
+/* The registered RAM has relaxed ordering, and a program may watch the last
+ * byte of a READ. */
+static void
+copies_for_programs(void)
+{
+    uint32_t key = warm_up();
+
+    REQUIRE(!reg(&key, SCATTERED));
+    for (int is_kernels = 0; is_kernels < 2; is_kernels++) {
+        uint64_t before = fake_count().n_buffered;
+
+        g.ep->pd->is_kernels = is_kernels;
+        post_rdma(WR_RDMA_READ, key);
+        REQUIRE(!status());
+        CU_ASSERT_EQUAL(fake_count().n_buffered - before < SIZE * 3 / 2,
+                        is_kernels);
+    }
+}
+
+static void
+test_grant_only_to_kernels(void)
+{
+    run(copies_for_programs, PORT);
+}
+
 const struct conf_case grant_cases[] = {
     CASE(test_grant_on_each_vendor, ON_TRANSPORT),
     CASE(test_grant_uses_the_driver, ON_TRANSPORT),
@@ -286,5 +348,7 @@ const struct conf_case grant_cases[] = {
     CASE(test_grant_taken_back, ON_TRANSPORT),
     CASE(test_grant_refusals, ON_TRANSPORT),
     CASE(test_grant_dirty_pages, ON_TRANSPORT),
+    CASE(test_grant_ram_in_background, ON_TRANSPORT),
+    CASE(test_grant_only_to_kernels, ON_TRANSPORT),
     { 0 },
 };

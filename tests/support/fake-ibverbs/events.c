@@ -20,6 +20,7 @@ fake_event(struct ibv_context *ibv, enum ibv_event_type type,
     uint32_t n = sizeof context->events / sizeof context->events[0];
     struct ibv_async_event event = { .event_type = type };
 
+    fake_release(UINT64_MAX);
     if (qp) {
         event.element.qp = qp;
     } else {

@@ -29,7 +29,7 @@ fake_now_ns(void)
 
 /* Completes something; a full CQ overflows and says so. */
 void
-fake_push(struct fake_cq *cq, const struct ibv_wc *wc, bool solicited)
+fake_push_now(struct fake_cq *cq, const struct ibv_wc *wc, bool solicited)
 {
     if (cq->head - cq->tail == cq->size) {
         fake_event(cq->ibv.context, IBV_EVENT_CQ_ERR, NULL);
@@ -53,6 +53,7 @@ fake_poll_cq(struct ibv_cq *ibv, int n, struct ibv_wc *wc)
     int got = 0;
 
     pthread_mutex_lock(&fake_mutex);
+    fake_release(fake_now_ns());
     while (got < n && cq->tail != cq->head) {
         wc[got++] = cq->ring[cq->tail++ % cq->size];
     }
@@ -614,6 +615,7 @@ fake_answer_one(void)
 void
 fake_run_waiting(uint64_t now)
 {
+    fake_release(now);
     for (size_t i = 0; i < FAKE_MAX_QPS; i++) {
         struct fake_qp *qp = fake_qps[i];
         if (qp && qp->waits_ns && now >= qp->retry_ns) {

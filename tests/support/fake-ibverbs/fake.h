@@ -22,6 +22,7 @@
  *     events.c     asynchronous events
  *     post.c       what is posted...
  *     execute.c    ...is executed
+ *     late.c       completions come late, and out of order between QPs
  *     datagrams.c  the same of UD QPs
  *     windows.c    memory windows of type 2B */
 
@@ -190,6 +191,9 @@ void fake_set_slow(bool);
 void fake_stall(void);
 void fake_resume(void);
 void fake_register_slowly(void);
+void fake_hold_ram(bool);
+void fake_wait_for_ram(void);
+void fake_lose_ack(unsigned int ms);
 bool fake_may_pin(uint64_t size);
 void fake_set_wire(enum fake_wire);
 void fake_set_wire_mtu(uint32_t);
@@ -272,6 +276,7 @@ struct fake_qp {
     uint32_t sq_psn, rq_psn;
     uint64_t waits_ns;          /* Since when its oldest request waits. */
     uint64_t retry_ns;          /* When it is tried again. */
+    uint64_t due_ns;            /* Of its last completion. */
     unsigned int n_rnr;         /* RNR NAKs that it drew. */
     bool running;
     unsigned int n_unacked;     /* Events that were fetched. */
@@ -301,6 +306,8 @@ void fake_forget_events(struct fake_qp *);
 void fake_tell_end(struct fake_qp *);
 int fake_modify_error(struct fake_qp *, const struct ibv_qp_attr *, int mask);
 void fake_push(struct fake_cq *, const struct ibv_wc *, bool solicited);
+void fake_push_now(struct fake_cq *, const struct ibv_wc *, bool solicited);
+void fake_release(uint64_t now_ns);
 void fake_flush(struct fake_qp *);
 bool fake_scatter(const struct fake_qp *, const struct fake_recv *,
                   uint8_t *data, uint32_t length);

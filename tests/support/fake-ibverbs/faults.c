@@ -144,6 +144,30 @@ fake_register_slowly(void)
     pthread_mutex_unlock(&fake_mutex);
 }
 
+static _Atomic bool holds_ram;
+
+/* With 'hold', no registration or deregistration of RAM ends. */
+void
+fake_hold_ram(bool hold)
+{
+    holds_ram = hold;
+}
+
+/* The mutex is not held. */
+void
+fake_wait_for_ram(void)
+{
+    pthread_mutex_lock(&fake_mutex);
+    fake_counts.n_stalled++;
+    for (int i = 0; i < MAX_STALL_MS && holds_ram; i++) {
+        pthread_mutex_unlock(&fake_mutex);
+        usleep(1000);
+        pthread_mutex_lock(&fake_mutex);
+    }
+    fake_counts.n_stalled--;
+    pthread_mutex_unlock(&fake_mutex);
+}
+
 /* May 'size' bytes more be pinned?  The mutex is held. */
 bool
 fake_may_pin(uint64_t size)

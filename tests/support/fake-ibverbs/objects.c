@@ -300,6 +300,9 @@ ibv_reg_mr_iova(struct ibv_pd *pd, void *addr, size_t size, uint64_t iova,
     struct fake_mr *mr = calloc(1, sizeof *mr);
 
     fake_register_slowly();
+    if (length >= FAKE_MIN_RAM) {
+        fake_wait_for_ram();
+    }
     pthread_mutex_lock(&fake_mutex);
     for (int i = 0; i < FAKE_MAX_MRS && fake_mrs[next_mr]; i++) {
         next_mr = (next_mr + 1) % FAKE_MAX_MRS;
@@ -336,6 +339,9 @@ ibv_dereg_mr(struct ibv_mr *ibv)
 {
     struct fake_mr *mr = (struct fake_mr *) ibv;
 
+    if (ibv->length >= FAKE_MIN_RAM) {
+        fake_wait_for_ram();
+    }
     pthread_mutex_lock(&fake_mutex);
     if (fake_mw_uses(mr)) {
         pthread_mutex_unlock(&fake_mutex);
@@ -583,6 +589,7 @@ ibv_modify_qp(struct ibv_qp *ibv, struct ibv_qp_attr *attr, int mask)
     }
     if (mask & IBV_QP_STATE) {
         ibv->state = attr->qp_state;
+        fake_release(UINT64_MAX);
         if (ibv->state == IBV_QPS_ERR) {
             fake_flush(qp);
             fake_tell_end(qp);
@@ -628,6 +635,7 @@ ibv_destroy_qp(struct ibv_qp *ibv)
         return EBUSY;
     }
     fake_forget_events(qp);
+    fake_release(UINT64_MAX);
     fake_qps[ibv->qp_num] = NULL;
     fake_counts.n_qps--;
     pthread_mutex_unlock(&fake_mutex);

@@ -99,6 +99,11 @@ def test_counts():
         assert counts['bytes'] > 128 << 10
         assert counts['copied'] <= 0.02 * (128 << 10)
         assert 'max-pinned=' not in doctor()
+
+        # The lane outlives a lost ACK of the adapter.
+        assert load.run(1, 'compare lose-ack')
+        counts = count(load)
+        assert counts['bytes'] > 128 << 10
     device_hca.choose(PORTS, 'copying')
     with start() as load:
         wait_path(load, 'hca')
