@@ -67,6 +67,69 @@ def test_takeover(bed):
         bed.configure()
 
 
+def millicores(text):
+    return int(text[:-1]) if text.endswith('m') else 1000 * int(text)
+
+
+def fill(namespace, node):
+    """Returns a pod that asks for all processor time that 'node' has left."""
+    taken = sum(
+        millicores(one['resources'].get('requests', {}).get('cpu', '0'))
+        for pod in get('pods', '--all-namespaces')['items']
+        if pod['spec'].get('nodeName') == node
+        for one in pod['spec']['containers'])
+    left = millicores(get('node', node)['status']['allocatable']['cpu'])
+    pod = Pod(namespace, f'fills-{node}', node)
+    pod.object['spec']['containers'][0]['resources']['requests'] = {
+        'cpu': f'{left - taken}m'}
+    return pod
+
+
+def node_pods():
+    return {pod['metadata']['name']: {
+        one['type']: one['status']
+        for one in pod['status'].get('conditions', [])}
+        for pod in get(SYSTEM, 'pods', '--selector=app=node')['items']}
+
+
+def wait_new_pod(old, condition, status):
+    wait_for(f'a new pod with {condition} {status}', lambda: any(
+        name not in old and conditions.get(condition) == status
+        for name, conditions in node_pods().items()), pause_s=0.3)
+
+
+def undo(bed, old):
+    kubectl('rollout', 'undo', SYSTEM, 'ds/node')
+    wait_for('the old pods alone', lambda: node_pods().keys() == old,
+             pause_s=0.3)
+    rping(*bed.pair())
+
+
+@case('full', 'pods - the upgrade of a full node evicts nothing')
+def test_full(bed):
+    namespace, old = bed.namespace(), set(node_pods())
+    fillers = [fill(namespace, node.name) for node in bed.nodes]
+    start(*fillers)
+    kubectl('rollout', 'restart', SYSTEM, 'ds/node')
+    wait_for("the scheduler's verdict", lambda: 'Insufficient cpu' in kubectl(
+        'get', SYSTEM, 'events'), pause_s=0.3)
+    want('preemptionPolicy=Never' in kubectl('get', SYSTEM, 'events'),
+         kubectl('get', f'--namespace={namespace}', 'events'))
+    rping(*fillers)
+    undo(bed, old)
+
+
+@case('undo', 'pods - an upgrade is undone while a node has two plugins')
+def test_undo(bed):
+    """A readiness gate that nobody opens keeps the old pod running."""
+    old = set(node_pods())
+    kubectl('patch', SYSTEM, 'ds/node', '--patch', json.dumps({'spec': {
+        'template': {'spec': {'readinessGates': [
+            {'conditionType': 'example.org/never'}]}}}}))
+    wait_new_pod(old, 'ContainersReady', 'True')
+    undo(bed, old)
+
+
 @case('absence', "pods - new connections wait for a node's agent")
 def test_absence(bed):
     a, b = bed.pair()

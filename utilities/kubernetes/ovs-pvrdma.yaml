@@ -186,6 +186,14 @@ spec:
       - name: run
         hostPath: {path: /run/ovs-pvrdma, type: DirectoryOrCreate}
 ---
+# With system-node-critical, an upgrade would evict a user's pod to make room
+# for a full node's second pod.  This is the highest value of any other class.
+apiVersion: scheduling.k8s.io/v1
+kind: PriorityClass
+metadata: {name: ovs-pvrdma-node}
+value: 1000000000
+preemptionPolicy: Never
+---
 apiVersion: apps/v1
 kind: DaemonSet
 metadata: {name: node, namespace: ovs-pvrdma}
@@ -201,7 +209,7 @@ spec:
       serviceAccountName: node
       # The agent reads what pods and other nodes send, and gets no token.
       automountServiceAccountToken: false
-      priorityClassName: system-node-critical
+      priorityClassName: ovs-pvrdma-node
       nodeSelector: {kubernetes.io/os: linux}
       tolerations: [{operator: Exists}]
       # The agent listens at the node's address, and watches pods' processes.

@@ -4,7 +4,8 @@
 ports.py.
 
 The kubelet fails a pod for good that arrives while no plugin is registered.
-So in an upgrade the new plugin registers before the old one ends."""
+So in an upgrade the new plugin registers before the old one ends.  If the
+upgrade is undone, the old one has to be registered again."""
 import concurrent.futures
 import contextlib
 import secrets
@@ -27,6 +28,7 @@ SLOTS = [str(number) for number in range(512)]
 QUESTION_S = 0.02
 
 LOOK_S = 0.1                    # Between two looks at the old plugin.
+WATCH_S = 2                     # Between two looks for a later one.
 SETTLE_S = 2                    # For the kubelet to notice that plugin's end.
 
 messages, services = rpc.load('deviceplugin')
@@ -117,6 +119,13 @@ def is_served(path: Path) -> bool:
     return True
 
 
+def announce(path: Path) -> None:
+    with rpc.connect('the kubelet', PLUGINS / 'kubelet.sock') as link:
+        services.RegistrationStub(link).Register(messages.Plugin(
+            version='v1beta1', endpoint=path.name, options=OPTIONS,
+            resource_name=RESOURCE), timeout=TIMEOUT_S)
+
+
 def stop(server: Any) -> None:
     server.stop(None).wait()
 
@@ -130,21 +139,34 @@ class Registrar:
         self.alone = alone      # Set when no earlier plugin runs.
         self.threads = concurrent.futures.ThreadPoolExecutor(len(SLOTS))
         self.servers = contextlib.ExitStack()
+        self.paths: set[Path] = set()   # Of this process's sockets.
 
     def offer(self, plugin: Optional[DevicePlugin]) -> Path:
         """Serves 'plugin' at a new socket, and tells the kubelet of it."""
         path = PLUGINS / f'ovs-pvrdma-{secrets.token_hex(4)}.sock'
+        self.paths.add(path)
         server = grpc.server(self.threads)
         if plugin:
             services.add_DevicePluginServicer_to_server(plugin, server)
         server.add_insecure_port(f'unix://{path}')
         server.start()
         self.servers.callback(stop, server)
-        with rpc.connect('the kubelet', PLUGINS / 'kubelet.sock') as link:
-            services.RegistrationStub(link).Register(messages.Plugin(
-                version='v1beta1', endpoint=path.name, options=OPTIONS,
-                resource_name=RESOURCE), timeout=TIMEOUT_S)
+        announce(path)
         return path
+
+    def find_others(self) -> list[Path]:
+        """Returns the sockets of other processes, also of dead ones."""
+        return [path for path in PLUGINS.glob('ovs-pvrdma*.sock')
+                if path not in self.paths]
+
+    def shield(self) -> None:
+        """Keeps the kubelet with the plugin that has registered last.
+
+        When any plugin of a resource ends, a kubelet of Kubernetes 1.34
+        drops the one that has registered last.  After a registration that
+        fails it drops none, and keeps using the last one that worked."""
+        with contextlib.suppress(Problem):
+            self.offer(None)
 
     def register(self) -> tuple[DevicePlugin, Path]:
         plugin = self.make_plugin()
@@ -155,30 +177,36 @@ class Registrar:
         return plugin, path
 
     def outlast(self, earlier: list[Path]) -> None:
-        """Returns when the plugins at 'earlier' have ended.
-
-        When any plugin of a resource ends, a kubelet of Kubernetes 1.34
-        drops the one that has registered last.  After a registration that
-        fails it drops none, and keeps using the last one that worked."""
+        """Returns when the plugins at 'earlier' have ended."""
         self.register()
-        with contextlib.suppress(Problem):
-            self.offer(None)
+        self.shield()
         READY.touch()
         while any(map(is_served, earlier)):
             time.sleep(LOOK_S)
         self.alone.set()
         time.sleep(SETTLE_S)
 
+    def hand_back(self) -> None:
+        """Registers the earlier plugin, since this process ends before it.
+        One of release 0.5.0 would not do that by itself."""
+        for path in filter(is_served, self.find_others()):
+            with contextlib.suppress(Problem):
+                announce(path)
+        self.shield()
+
     def serve(self) -> None:
-        earlier = list(filter(is_served, PLUGINS.glob('ovs-pvrdma*.sock')))
+        earlier = list(filter(is_served, self.find_others()))
         if earlier and not self.alone.is_set():
             self.outlast(earlier)
         self.alone.set()
         plugin, path = self.register()
         READY.touch()
         # A kubelet that starts deletes the plugins' sockets.
-        while path.exists() and not plugin.ended.wait(TIMEOUT_S):
-            pass
+        while path.exists() and not plugin.ended.wait(WATCH_S):
+            later = self.find_others()
+            if later and not any(map(is_served, later)):
+                time.sleep(SETTLE_S)
+                plugin, path = self.register()
 
     def run(self) -> None:
         while True:

@@ -2,6 +2,7 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """The node's plugin: its start, and the loop that keeps the ports right."""
 import os
+import signal
 import threading
 import time
 from pathlib import Path
@@ -125,6 +126,19 @@ def make_ports(settings: Settings, cri: runtime.Cri,
                  network_policies.get, settings.pod_networks)
 
 
+def take_over(registrar: kubelet.Registrar) -> None:
+    """Returns when no earlier plugin runs."""
+    def withdraw(number: int, _frame: object) -> None:
+        registrar.hand_back()
+        signal.signal(number, usual)
+        signal.raise_signal(number)
+
+    usual = signal.signal(signal.SIGTERM, withdraw)
+    start_thread(registrar.run)
+    registrar.alone.wait()
+    signal.signal(signal.SIGTERM, usual)
+
+
 def run_plugin() -> None:
     kubelet.READY.unlink(missing_ok=True)
     settings = Settings.load()
@@ -148,10 +162,8 @@ def run_plugin() -> None:
         changed.set()
         return port
 
-    start_thread(kubelet.Registrar(
-        lambda: kubelet.DevicePlugin(prepare, settings.by_environment),
-        alone).run)
-    alone.wait()
+    take_over(kubelet.Registrar(
+        lambda: kubelet.DevicePlugin(prepare, settings.by_environment), alone))
     if settings.metrics_port:
         metrics.serve(ports.agent, os.environ['NODE_IP'],
                       settings.metrics_port)
