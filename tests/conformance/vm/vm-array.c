@@ -93,6 +93,9 @@ array_run(struct array a, void (*test)(struct array *))
         vm_host_stop(a.host);
     }
     close_array(&a);
+    CONF_WHILE (conf_ms(4000), fake_count().n_contexts > before.n_contexts) {
+        usleep(100);
+    }
     after = fake_count();
     CU_ASSERT(after.pinned == before.pinned && after.n_pds == before.n_pds);
 }
