@@ -492,7 +492,8 @@
   </table>
 
   <table name="Translation" title="A view of translated ids">
-    What an operator may want to look at of ports in <code>translated</code>
+    A row for each connected queue pair that uses an adapter, and for each of a
+    port in <code>translated</code>
     mode.  Each host writes at most 256 rows; agents tell each other
     directly, and read none of this.  Memory keys are never here.
 
@@ -502,7 +503,23 @@
     <column name="kind">What has the number.</column>
     <column name="virtual_id">The number that the guest sees.</column>
     <column name="physical_id">
-      The number that the HCA gave; empty while no HCA is involved.
+      The number that the HCA gave; empty while no HCA is involved.  Where the
+      HCA is a transport, this is the first queue pair of
+      <ref column="shared_ids"/>.
+    </column>
+    <column name="shared_ids">
+      Where the HCA is a transport, its queue pairs that carry all connections
+      between the two devices or programs.  Empty for an offloaded queue pair.
+    </column>
+    <column name="namespace">The port's namespace of ids.</column>
+    <column name="device">The HCA, as <code>rdma link</code> names it.</column>
+    <column name="peer">
+      The name of the peer's port, or the address of a native endpoint.
+    </column>
+    <column name="peer_id">The number that the peer's guest sees.</column>
+    <column name="omitted">
+      In one row of a host that has reached its 256 rows: how many further queue
+      pairs the host has.  <code>pvrdma/ids</code> lists them.
     </column>
   </table>
 

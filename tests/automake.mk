@@ -71,6 +71,7 @@ TESTSUITE_HELPERS = \
 	tests/support/esp-count.py \
 	tests/support/ctl.py \
 	tests/support/far.py \
+	tests/support/id_tables.py \
 	tests/support/fill-database.py \
 	tests/support/network_faults.py \
 	tests/support/pair.sh \

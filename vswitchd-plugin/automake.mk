@@ -288,6 +288,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/report/ports-in-use.h \
 	vswitchd-plugin/agent/report/qp-failures.c \
 	vswitchd-plugin/agent/report/qp-failures.h \
+	vswitchd-plugin/agent/report/qp-ids.c \
+	vswitchd-plugin/agent/report/qp-ids.h \
 	vswitchd-plugin/agent/report/report-private.h \
 	vswitchd-plugin/agent/report/report-status.c \
 	vswitchd-plugin/agent/report/report-text.c \

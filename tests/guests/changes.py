@@ -229,17 +229,16 @@ def set_ids(machine, mode):
                               'grep %s' % (port, mode)))
 
 
-def want_shown(machine, port, translated):
-    """Operators see which number the port's QP has on the device, and, in mode
-    translated, those of the cluster."""
+def want_shown(machine, port):
+    """Operators see which number the port's QP has on the device, also in the
+    cluster's database."""
     text = machine.run(on_host('ovs-appctl pvrdma/ids ' + port))
     shown = re.findall(r'qp 0x(\w+) is 0x(\w+) on rxe0', text)
     want(len(shown) == 1, 'not one QP on the device:\n' + text)
     rows = ['%d,%d' % tuple(int(word, 16) for word in shown[0])]
     find = ('pvrdma-ctl -f csv --no-heading --columns=virtual_id,physical_id '
             'find Translation port=%s' % port)
-    machine.until(on_host('test "$(%s)" = "%s"' % (
-        find, rows[0] if translated else '')))
+    machine.until(on_host('test "$(%s)" = "%s"' % (find, rows[0])))
 
 
 def use_new_key(a, b):
@@ -273,7 +272,7 @@ def test_ids(bed):
         with contextlib.redirect_stdout(None):
             talk_alike(((a, x), (b, y)), mode != 'native')
         for port in 'm1p1', 'm1p2':
-            want_shown(first, port, mode == 'translated')
+            want_shown(first, port)
         if mode == 'translated':
             with contextlib.redirect_stdout(None):
                 use_new_key(a, x)

@@ -5,11 +5,13 @@ on a plain host, and to another VM."""
 import base64
 import contextlib
 import hashlib
+import json
 import os
 import re
 import struct
 import time
 
+import id_tables
 import nvmet
 from cases import LINK_CUT, NO_WINDOWS, case, on_host, packets, want, want_in
 from commands import scaled, wait_for
@@ -323,6 +325,28 @@ def want_path(guest, target, path):
     guest.machine.run(WATCH % TESTS[path], 300)
 
 
+def check_ids(guest, target):
+    """The switch's tables have the numbers that the host's kernel has."""
+    def sh(line):
+        return guest.machine.run(on_host(line))
+
+    def agree():
+        ids[:] = id_tables.read(sh, guest.port) or []
+        peers = {qp['lqpn']: qp['rqpn'] for qp in json.loads(sh(
+            f'rdma -j resource show qp pid {guest.worker()}'))}
+        return len(ids) == 2 and all(
+            set(qp['shared_hca_qpns']) == peers.keys()
+            and qp['peer_hca_qpn'] == peers[qp['hca_qpn']]
+            and (qp['device'], qp['peer']) == ('rxe0', target.port)
+            for qp in ids)
+
+    ids = []
+    wait_for("the kernel's numbers", agree)
+    found = sh(f'ovs-appctl pvrdma/find-qp {ids[0]["shared_hca_qpns"][-1]}')
+    for qp in ids:
+        want_in(f'port {guest.port} qp {qp["qpn"]:#x} ', found)
+
+
 @case('vms', 'NVMe between two VMs stays on the HCAs', 2)
 def test_vms(bed):
     with two_guests(bed) as (guest, target, connect):
@@ -333,6 +357,7 @@ def test_vms(bed):
             exercise(guest, target.machine, server == 'kernel')
             hold_counts(guest, target)
             want(guest.disk_hash() == target.disk_hash(), 'the disks differ')
+        check_ids(guest, target)
 
 
 @case('vms-back', 'VMs go from hca to tcp and back under I/O', 2)

@@ -47,6 +47,7 @@ forward_init(void)
         { "pvrdma/qps", "[port] [--format=json]" },
         { "pvrdma/channels", "[port] [--format=json]" },
         { "pvrdma/ids", "[port] [--format=json]" },
+        { "pvrdma/find-qp", "number [--format=json]" },
         { "pvrdma/forget-policy", "" },
         { "pvrdma/history", "[--format=json]" },
         { "pvrdma/metrics", "" },

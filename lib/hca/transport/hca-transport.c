@@ -45,7 +45,7 @@ struct hca_transport {
     struct channel *channel;
     struct domain *domain;
     uint32_t epoch;             /* The lane's, which has no new transport. */
-    uint32_t psn;               /* Of this end's first requests. */
+    struct port_transport_end own;      /* Without its GID and LID. */
     size_t pinned;              /* Bytes that count for max-pinned. */
     struct port_msg_transport open;     /* With the peer's end, once known. */
 
@@ -162,12 +162,9 @@ report(const struct hca_transport *x, enum port_transport_op op, int error)
     msg.op = op;
     msg.error = error;
     msg.ram_size = bus ? atomic_load(&bus->map)->size : 0;
-    if (op == PORT_TRANSPORT_MADE) {
-        msg.end = (struct port_transport_end) {
-            .qpn = hca_qp_number(x->hl.qp),
-            .bulk_qpn = x->hl.bulk_qp ? hca_qp_number(x->hl.bulk_qp) : 0,
-            .psn = x->psn,
-        };
+    msg.peer_qpn = op == PORT_TRANSPORT_CARRIES ? x->open.end.qpn : 0;
+    if (op == PORT_TRANSPORT_MADE || op == PORT_TRANSPORT_CARRIES) {
+        msg.end = x->own;
     }
     tell(x->device, &msg);
 }
@@ -280,7 +277,7 @@ connect_qp(const struct hca_transport *x, struct hca_qp *qp, uint32_t peer_qpn)
     int error = hca_qp_to_rtr(qp, &peer, &attr);
     return error == ETIMEDOUT || error == ENETUNREACH
            ? PORT_TRANSPORT_UNREACHABLE
-           : error ? error : hca_qp_to_rts(qp, x->psn, &attr);
+           : error ? error : hca_qp_to_rts(qp, x->own.psn, &attr);
 }
 
 /* Runs without a lock: the kernel may wait a second for the peer's MAC. */
@@ -339,6 +336,10 @@ make_objects(struct hca_transport *x, struct lane *lane)
         x->pinned = size;
         error = hca_lane_init(&x->hl, lane, &x->domain->up, carries);
     }
+    if (!error) {
+        x->own.qpn = hca_qp_number(x->hl.qp);
+        x->own.bulk_qpn = x->hl.bulk_qp ? hca_qp_number(x->hl.bulk_qp) : 0;
+    }
     return error;
 }
 
@@ -360,7 +361,7 @@ handle_open(struct device *device, struct channel *channel,
     x->device = device;
     x->channel = channel;
     x->epoch = lane->epoch;
-    x->psn = clock_now_ns() & CHAN_PSN_MASK;
+    x->own.psn = clock_now_ns() & CHAN_PSN_MASK;
     x->open = *msg;
     x->open.device[sizeof x->open.device - 1] = '\0';
     x->deadline_ns = clock_now_ns() + START_NS;

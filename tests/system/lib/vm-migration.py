@@ -17,6 +17,7 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
+import id_tables  # noqa: E402
 from commands import appctl, ctl, on, wait_for  # noqa: E402
 from ctl import refused, warned  # noqa: E402
 from far import kill, restart, run_tests  # noqa: E402
@@ -249,6 +250,13 @@ def test_pages():
                 check_pages(guest, target, is_live)
 
 
+def has_ids(guest, target):
+    """The rows of the VM's former host must be gone."""
+    ids = id_tables.read(lambda line: on(guest.host(), 'sh', '-c', line),
+                         guest.port)
+    return ids == [] if guest.host() == target.host() else ids
+
+
 def test_hca():
     """For a machine with rxe0, which becomes each host's uplink."""
     for host in HOSTS:
@@ -265,6 +273,7 @@ def test_hca():
             for _ in range(2):
                 check_paths(guest, target, 'hca')
                 guest.qemu.move()
+                wait_for('the ids', lambda: has_ids(guest, target))
             check_paths(guest, target, 'hca')
         guest.connect(target)
         for is_live in True, False:

@@ -248,8 +248,10 @@ def test_ids():
     assert "qp 0x%x is 0xabc on hca1, its peer 0x%x is 0xdef" % (
         pair.qa, pair.qb) in text, text
     # One port is in mode translated, the other has a namespace.
-    wait_for("rows", lambda: rows("port,host,kind,virtual_id,physical_id")
-             == "h1p1,h1,qp,%d,%d" % (pair.qa, 0xabc))
+    wait_for("rows", lambda: sorted(rows(
+        "port,host,kind,virtual_id,physical_id,peer").split()) == [
+            "h1p1,h1,qp,%d,%d,h2p1" % (pair.qa, 0xabc),
+            "h2p1,h2,qp,%d,%d,h1p1" % (pair.qb, 0xdef)])
     wait_for("status", lambda: '"0x%x=0xabc"' % pair.qa in on(
         "h1", "ovs-vsctl", "--if-exists", "get", "Interface", "h1p1",
         "status:hca_qps"))

@@ -17,6 +17,7 @@ import time
 
 sys.dont_write_bytecode = True
 sys.path.append(os.path.dirname(__file__) + '/../../../utilities')
+import id_tables                                        # noqa: E402
 from commands import attempt, on, wait_for              # noqa: E402
 from far import restart                                 # noqa: E402
 from machines import device_hca, device_load            # noqa: E402
@@ -145,12 +146,34 @@ def test_small_mtu():
         wait_metric('mtu_bytes', 1024)
 
 
+def read_ids(host):
+    return id_tables.read(lambda line: on(host, 'sh', '-c', line), host + 'p1')
+
+
+def test_full_table():
+    with start('read-4k-1x1'):
+        assert 'is full' not in appctl('h1', 'ids')
+        assert 'lqpn' in attempt('on', 'h1', 'ovs-appctl', 'pvrdma/find-qp',
+                                 'vm1').stderr
+    with device_load.start([sys.argv[1]],
+                           device_load.Work('read', 4096, 260, 1), 'adapter',
+                           PORTS):
+        wait_for('the mark', lambda: on(
+            'h1', *'pvrdma-ctl --bare --columns=port,omitted find Translation '
+            'host=h1 omitted>0'.split()).split() == ['h1p1', '4'])
+        assert 'is full, and omits 4 QPs' in appctl('h1', 'ids')
+
+
 def test_changes():
     with start('write-128k-1x8') as load:
         wait_path(load, 'hca')
         for host in HOSTS:
+            wait_for('the ids', lambda: read_ids(host))
+            numbers = re.search(r'shares \w+', appctl(host, 'ids'))[0]
             restart(host, 'ovs-pvrdmad')
             wait_path(load, 'hca')
+            wait_for('the ids', lambda: read_ids(host))
+            assert numbers in appctl(host, 'ids')
         for host, away, back in (
                 ('h2', 'set Interface {}p1 options:hca=off',
                  'set Interface {}p1 options:hca=trusted'),
@@ -160,6 +183,7 @@ def test_changes():
                  'set Interface up0 options:address=192.0.2.0/24')):
             vsctl(away, [host])
             wait_path(load, 'tcp')
+            wait_for('the end of the ids', lambda: read_ids(host) == [])
             vsctl(back, [host])
             wait_path(load, 'hca')
 

@@ -265,6 +265,13 @@ end_attempt(struct channel *c, unsigned int lane, int error)
     finish(c, lane, error);
 }
 
+static void
+note_own_end(struct channel *c, const struct port_msg_transport *msg)
+{
+    lane_of(c, msg->lane)->qpn = msg->end.qpn;
+    lane_of(c, msg->lane)->bulk_qpn = msg->end.bulk_qpn;
+}
+
 /* Takes CARRIES, also for an attempt of an earlier agent. */
 static void
 take_carries(struct channel *c, const struct port_msg_transport *msg)
@@ -279,6 +286,10 @@ take_carries(struct channel *c, const struct port_msg_transport *msg)
     } else if (p) {
         uplink_proof_note(p, 0, l->mtu);
     }
+    if (msg->peer_qpn) {
+        note_own_end(c, msg);
+    }
+    l->peer_qpn = msg->peer_qpn ? msg->peer_qpn : msg->end.qpn;
     far_own_session(c)->ram_size = msg->ram_size;
     l->error = 0;
     l->use = may_go_on(c, l) ? STREAM_ADAPTER_CARRIES
@@ -299,7 +310,8 @@ far_transport_handle(struct session *s, const struct port_msg_hdr *hdr,
         || msg->op < PORT_TRANSPORT_MADE || msg->op > PORT_TRANSPORT_ENDED
         || (msg->op == PORT_TRANSPORT_ENDED) != (msg->error != 0)
         || msg->error > MAX_ERRNO
-        || (msg->end.qpn | msg->end.bulk_qpn | msg->end.psn) > MAX_24_BITS) {
+        || (msg->end.qpn | msg->end.bulk_qpn | msg->end.psn | msg->peer_qpn)
+           > MAX_24_BITS) {
         session_violation(s, "a transport of an HCA with impossible values");
         return;
     }
@@ -319,6 +331,7 @@ far_transport_handle(struct session *s, const struct port_msg_hdr *hdr,
     } else if (l->use) {
         return;
     } else if (msg->op == PORT_TRANSPORT_MADE) {
+        note_own_end(c, msg);
         send_made(c, msg->lane, &msg->end);
     } else if (msg->op == PORT_TRANSPORT_CARRIES) {
         take_carries(c, msg);
@@ -446,6 +459,29 @@ far_transport_get_problem(const struct channel *c)
            : error == ENOMEM || error == EAGAIN ? far_hca_describe_error(error)
            : "an end cannot open the HCA, or connect a queue pair on it (run "
              "pvrdma-ctl doctor on both hosts)";
+}
+
+/* Stores the adapter's QPs that carry lanes of 'c' in 'qpns', and the peer of
+ * the first in '*peer_qpnp'.  Returns their number. */
+size_t
+far_transport_get_qpns(const struct channel *c,
+                       int64_t qpns[FAR_TRANSPORT_MAX_QPS],
+                       uint32_t *peer_qpnp)
+{
+    size_t n = 0;
+
+    for (unsigned int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
+        const struct far_transport_lane *l = lane_of(c, i);
+
+        if (l->use && l->qpn) {
+            qpns[n++] = l->qpn;
+        }
+        if (l->use && l->bulk_qpn) {
+            qpns[n++] = l->bulk_qpn;
+        }
+    }
+    *peer_qpnp = lane_of(c, 0)->peer_qpn;
+    return n;
 }
 
 /* The switch has changed. */

@@ -45,7 +45,12 @@ struct far_transport_lane {
     uint16_t mtu;               /* Bytes. */
     enum stream_adapter use;    /* UNUSED until the attempt has succeeded. */
     int error;                  /* Why the last attempt did not succeed. */
+
+    /* The adapters' QP numbers; 0 if there is no such QP, or it is unknown. */
+    uint32_t qpn, bulk_qpn, peer_qpn;
 };
+
+#define FAR_TRANSPORT_MAX_QPS (2 * PORT_CHANNEL_MAX_LANES)
 
 /* Of a channel. */
 struct far_transport {
@@ -60,6 +65,9 @@ struct far_transport {
 bool far_transport_want(struct channel *, enum far_transport_goal);
 bool far_transport_holds_pairs(const struct channel *);
 const char *far_transport_get_problem(const struct channel *);
+size_t far_transport_get_qpns(const struct channel *,
+                              int64_t qpns[FAR_TRANSPORT_MAX_QPS],
+                              uint32_t *peer_qpnp);
 void far_transport_recheck(struct channel *);
 
 long long int far_transport_get_next_attempt(const struct channel *,

@@ -13,6 +13,7 @@
 #include "agent/port/registry.h"
 #include "agent/report/health.h"
 #include "agent/report/metrics.h"
+#include "agent/report/qp-ids.h"
 #include "agent/report/report.h"
 #include "agent/report/top.h"
 #include "agent/report/trace.h"
@@ -170,6 +171,7 @@ commands_init(const struct ovs_view *view_)
                     NULL);
     health_init();
     metrics_init(view);
+    qp_ids_init();
     top_init();
     trace_init();
 }

@@ -3,6 +3,7 @@
  */
 #include <config.h>
 
+#include "agent/report/qp-ids.h"
 #include "agent/report/report.h"
 
 #include <inttypes.h>
@@ -444,14 +445,13 @@ report_format_ids(const struct json *json, struct ds *ds)
                           get_int(lease, "session"));
         }
         FOR_EACH_ELEMENT (qp, get(port, "hca")) {
-            const char *device = get_string(qp, "device");
-
-            ds_put_format(ds, "  qp 0x%"PRIx64" is 0x%"PRIx64" on %s, its "
-                          "peer 0x%"PRIx64" is 0x%"PRIx64"\n",
-                          get_int(qp, "qpn"), get_int(qp, "hca_qpn"),
-                          device ? device : "its device",
-                          get_int(qp, "peer_qpn"),
-                          get_int(qp, "peer_hca_qpn"));
+            ds_put_cstr(ds, "  ");
+            qp_ids_format(qp, ds);
+        }
+        if (get(port, "omitted_rows")) {
+            ds_put_format(ds, "  table Translation is full, and omits %"PRId64
+                          " QPs of this port\n",
+                          get_int(port, "omitted_rows"));
         }
     }
 }

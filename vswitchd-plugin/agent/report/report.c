@@ -673,7 +673,7 @@ report_ids(const struct port *only)
         put_int(json, "shm_bytes", port->shm_bytes);
         put_int(json, "max_shm", port->options.max_shm);
         json_object_put(json, "leases", leases);
-        json_object_put(json, "hca", translations_report(port));
+        translations_report(port, json);
         json_array_add(array, json);
     }
     free(sorted);

@@ -9,11 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/channel/channel.h"
-#include "agent/channel/far-hca.h"
-#include "agent/connect/connect.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
+#include "agent/report/qp-ids.h"
+#include "agent/uplink/uplinks.h"
 #include "hash.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
@@ -21,6 +20,7 @@
 #include "openvswitch/shash.h"
 #include "ovsdb-idl.h"
 #include "ovsdb/pvrdma-idl.h"
+#include "simap.h"
 #include "timeval.h"
 #include "util.h"
 
@@ -30,108 +30,99 @@
 /* In Interface:status. */
 #define MAX_SHOWN 16
 
-/* A QP's number as its guest, and as the device, has it. */
-struct translation {
-    const struct port *port;
-    const struct wish *wish;
+/* What the database is to show. */
+struct rows {
+    struct qp_ids all[TRANSLATIONS_MAX];
+    size_t n;
+    int64_t n_omitted;
 };
 
 static long long int next_run;
 static uint32_t last_hash;
+static bool is_put_off;         /* A write waits for 'next_run'. */
 
-static int
-compare_wishes(const void *a_, const void *b_)
+/* The QPs without a row at the last gather(), by the name of their port. */
+static struct simap omissions = SIMAP_INITIALIZER(&omissions);
+
+static bool
+may_have_rows(const struct port *port)
 {
-    const struct wish *a = *(const struct wish *const *) a_;
-    const struct wish *b = *(const struct wish *const *) b_;
-
-    return a->qpn < b->qpn ? -1 : a->qpn > b->qpn;
+    return !ovs_list_is_empty(&port->sessions)
+           && (port_ids_are_translated(&port->options)
+               || (port->n_channels && uplinks_count()));
 }
 
-/* Returns the '*n' wishes of 'port', by QP number, in an array that the caller
- * frees; 'only_hca': those that a device carries. */
-static const struct wish **
-get_wishes(const struct port *port, bool only_hca, size_t *n)
+static void
+gather(struct rows *rows)
 {
-    const struct wish **wishes = NULL;
-    const struct session *s;
-    size_t allocated = 0;
-
-    *n = 0;
-    LIST_FOR_EACH (s, node, &port->sessions) {
-        const struct wish *w;
-
-        HMAP_FOR_EACH (w, node, &s->wishes) {
-            if (only_hca && !w->hca_qpn) {
-                continue;
-            }
-            if (*n == allocated) {
-                wishes = x2nrealloc(wishes, &allocated, sizeof *wishes);
-            }
-            wishes[(*n)++] = w;
-        }
-    }
-    if (*n) {
-        qsort(wishes, *n, sizeof *wishes, compare_wishes);
-    }
-    return wishes;
-}
-
-/* Fills 'ts' with what the database is to show; returns the number. */
-static size_t
-gather(struct translation ts[TRANSLATIONS_MAX])
-{
-    size_t n_ports, n = 0;
+    size_t n_ports;
     const struct port **ports = registry_get_sorted(&n_ports);
 
+    rows->n = rows->n_omitted = 0;
+    simap_clear(&omissions);
     for (size_t i = 0; i < n_ports; i++) {
-        size_t n_wishes = 0;
-        const struct wish **wishes = NULL;
+        const struct port *port = ports[i];
+        size_t n = 0, j = 0;
+        struct qp_ids *list = !may_have_rows(port) ? NULL : qp_ids_list(
+            port, !port_ids_are_translated(&port->options), &n);
 
-        if (port_ids_are_translated(&ports[i]->options)) {
-            wishes = get_wishes(ports[i], false, &n_wishes);
+        while (j < n && rows->n < TRANSLATIONS_MAX) {
+            rows->all[rows->n++] = list[j++];
         }
-        for (size_t j = 0; j < n_wishes && n < TRANSLATIONS_MAX; j++) {
-            ts[n++] = (struct translation) { ports[i], wishes[j] };
+        if (j < n) {
+            simap_put(&omissions, port->name, n - j);
+            rows->n_omitted += n - j;
         }
-        free(wishes);
+        free(list);
     }
     free(ports);
-    return n;
+}
+
+static uint32_t
+hash_rows(const struct rows *rows)
+{
+    uint32_t hash = rows->n_omitted;
+
+    for (const struct qp_ids *q = rows->all; q < &rows->all[rows->n]; q++) {
+        hash = hash_3words(hash, q->qpn, q->peer_qpn);
+        hash = hash_bytes(q->hca_qpns, sizeof q->hca_qpns, hash);
+        hash = hash_string(q->port->name, hash);
+        hash = hash_string(q->device, hash);
+        hash = hash_string(qp_ids_get_peer(q), hash);
+    }
+    return hash;
 }
 
 /* Returns true if the rows are to be written anew. */
 bool
 translations_run(void)
 {
-    struct translation ts[TRANSLATIONS_MAX];
-    uint32_t hash = 0;
+    uint32_t old_hash = last_hash;
+    struct rows rows;
 
     if (time_msec() < next_run) {
         return false;
     }
     next_run = time_msec() + INTERVAL_MS;
-    size_t n = gather(ts);
-    for (size_t i = 0; i < n; i++) {
-        hash = hash_string(ts[i].port->name, hash);
-        hash = hash_2words(hash, ts[i].wish->qpn);
-        hash = hash_2words(hash, ts[i].wish->hca_qpn);
-    }
-    bool changed = hash != last_hash;
-    last_hash = hash;
-    return changed;
+    gather(&rows);
+    last_hash = hash_rows(&rows);
+
+    bool is_due = is_put_off || last_hash != old_hash;
+    is_put_off = false;
+    return is_due;
 }
 
 void
 translations_wait(void)
 {
+    bool may_change = last_hash || is_put_off;
     const struct port *port;
 
     REGISTRY_FOR_EACH_PORT (port) {
-        if (port_ids_are_translated(&port->options)) {
-            poll_timer_wait_until(next_run);
-            return;
-        }
+        may_change = may_change || may_have_rows(port);
+    }
+    if (may_change) {
+        poll_timer_wait_until(next_run);
     }
 }
 
@@ -143,12 +134,62 @@ make_key(const char *bridge, const char *port, int64_t virtual_id)
     return xasprintf("%s\t%s\t%"PRId64, bridge, port, virtual_id);
 }
 
-static void
-set_physical(const struct pvrec_translation *row, const struct wish *w)
-{
-    int64_t id = w->hca_qpn;
+/* The columns of schema 1.4.0.  A host's role may not update them, so a row in
+ * which they change is replaced. */
+struct details {
+    char namespace[sizeof "0x0123456789abcdef"];
+    size_t n_shared;
+    int64_t peer_id, n_omitted;
+};
 
-    pvrec_translation_set_physical_id(row, &id, id != 0);
+static struct details
+get_details(const struct rows *rows, const struct qp_ids *q)
+{
+    struct details d = {
+        .n_shared = q->is_carried ? q->n_hca_qpns : 0, .peer_id = q->peer_qpn,
+        .n_omitted = q == &rows->all[rows->n - 1] ? rows->n_omitted : 0,
+    };
+
+    snprintf(d.namespace, sizeof d.namespace, "0x%016"PRIx64,
+             q->port->namespace_id);
+    return d;
+}
+
+static bool
+has_details(const struct pvrec_translation *row, const struct qp_ids *q,
+            struct details d)
+{
+    size_t n_found = 0;
+
+    for (size_t i = 0; i < row->n_shared_ids; i++) {
+        for (size_t j = 0; j < d.n_shared; j++) {
+            n_found += row->shared_ids[i] == q->hca_qpns[j];
+        }
+    }
+    return n_found == d.n_shared && row->n_shared_ids <= d.n_shared
+           && !strcmp(row->namespace_, d.namespace)
+           && !strcmp(row->device, q->device)
+           && !strcmp(row->peer, qp_ids_get_peer(q))
+           && row->n_peer_id && *row->peer_id == d.peer_id
+           && (row->n_omitted ? *row->omitted : 0) == d.n_omitted;
+}
+
+static void
+set_details(const struct pvrec_translation *row, const struct qp_ids *q,
+            struct details d)
+{
+    pvrec_translation_set_shared_ids(row, q->hca_qpns, d.n_shared);
+    pvrec_translation_set_namespace_(row, d.namespace);
+    pvrec_translation_set_device(row, q->device);
+    pvrec_translation_set_peer(row, qp_ids_get_peer(q));
+    pvrec_translation_set_peer_id(row, &d.peer_id, 1);
+    pvrec_translation_set_omitted(row, &d.n_omitted, d.n_omitted != 0);
+}
+
+static void
+set_physical(const struct pvrec_translation *row, const struct qp_ids *q)
+{
+    pvrec_translation_set_physical_id(row, q->hca_qpns, q->n_hca_qpns != 0);
 }
 
 /* Makes the rows of 'host' in 'idl' what they should be, by 'txn'. */
@@ -156,16 +197,22 @@ void
 translations_sync(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn,
                   const char *host)
 {
-    struct translation ts[TRANSLATIONS_MAX];
+    bool is_old = !ovsdb_idl_server_has_column(idl,
+                                               &pvrec_translation_col_peer);
     struct shash wanted = SHASH_INITIALIZER(&wanted);
     const struct pvrec_translation *row;
     struct shash_node *node;
-    size_t n = gather(ts);
+    struct rows rows;
 
-    for (size_t i = 0; i < n; i++) {
-        char *key = make_key(ts[i].port->bridge, ts[i].port->name,
-                             ts[i].wish->qpn);
-        shash_add_once(&wanted, key, &ts[i]);
+    gather(&rows);
+    if (hash_rows(&rows) != last_hash) {
+        is_put_off = true;      /* Each write would lead to the next. */
+        return;
+    }
+    for (const struct qp_ids *q = rows.all; q < &rows.all[rows.n]; q++) {
+        char *key = make_key(q->port->bridge, q->port->name, q->qpn);
+
+        shash_add_once(&wanted, key, q);
         free(key);
     }
     PVREC_TRANSLATION_FOR_EACH_SAFE (row, idl) {
@@ -173,55 +220,54 @@ translations_sync(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn,
             continue;
         }
         char *key = make_key(row->switch_, row->port, row->virtual_id);
-        const struct translation *t = shash_find_and_delete(&wanted, key);
+        const struct qp_ids *q = shash_find_data(&wanted, key);
 
-        free(key);
-        if (t && !strcmp(row->kind, "qp")) {
-            set_physical(row, t->wish);
+        if (q && !strcmp(row->kind, "qp")
+            && (is_old || has_details(row, q, get_details(&rows, q)))) {
+            set_physical(row, q);
+            shash_find_and_delete(&wanted, key);
         } else {
             pvrec_translation_delete(row);
         }
+        free(key);
     }
     SHASH_FOR_EACH (node, &wanted) {
-        const struct translation *t = node->data;
+        const struct qp_ids *q = node->data;
 
         row = pvrec_translation_insert(txn);
-        pvrec_translation_set_switch_(row, t->port->bridge);
-        pvrec_translation_set_port(row, t->port->name);
+        pvrec_translation_set_switch_(row, q->port->bridge);
+        pvrec_translation_set_port(row, q->port->name);
         pvrec_translation_set_host(row, host);
         pvrec_translation_set_kind(row, "qp");
-        pvrec_translation_set_virtual_id(row, t->wish->qpn);
-        set_physical(row, t->wish);
+        pvrec_translation_set_virtual_id(row, q->qpn);
+        set_physical(row, q);
+        if (!is_old) {
+            set_details(row, q, get_details(&rows, q));
+        }
     }
     shash_destroy(&wanted);
 }
 
 /* Reports. */
 
-/* Returns an array of the QPs of 'port' that a device carries. */
-struct json *
-translations_report(const struct port *port)
+/* Adds the QPs of 'port' that use an adapter to 'object'. */
+void
+translations_report(const struct port *port, struct json *object)
 {
+    unsigned int n_omitted = simap_get(&omissions, port->name);
     struct json *array = json_array_create_empty();
     size_t n;
-    const struct wish **wishes = get_wishes(port, true, &n);
+    struct qp_ids *list = qp_ids_list(port, true, &n);
 
     for (size_t i = 0; i < n; i++) {
-        const struct wish *w = wishes[i];
-        struct json *json = json_object_create();
-
-        json_object_put(json, "qpn", json_integer_create(w->qpn));
-        json_object_put(json, "hca_qpn", json_integer_create(w->hca_qpn));
-        json_object_put(json, "peer_qpn", json_integer_create(w->peer_qpn));
-        json_object_put(json, "peer_hca_qpn",
-                        json_integer_create(w->peer_hca_qpn));
-        if (w->channel && w->channel->hca && w->channel->hca->device[0]) {
-            json_object_put_string(json, "device", w->channel->hca->device);
-        }
-        json_array_add(array, json);
+        json_array_add(array, qp_ids_to_json(&list[i]));
     }
-    free(wishes);
-    return array;
+    free(list);
+    json_object_put(object, "hca", array);
+    if (n_omitted) {
+        json_object_put(object, "omitted_rows",
+                        json_integer_create(n_omitted));
+    }
 }
 
 /* Adds the first few of 'port' to 'status': "0x11=0x123 0x12=0x124". */
@@ -230,11 +276,11 @@ translations_put_status(const struct port *port, struct json *status)
 {
     struct ds ds = DS_EMPTY_INITIALIZER;
     size_t n;
-    const struct wish **wishes = get_wishes(port, true, &n);
+    struct qp_ids *list = qp_ids_list(port, true, &n);
 
     for (size_t i = 0; i < MIN(n, MAX_SHOWN); i++) {
-        ds_put_format(&ds, "%s0x%"PRIx32"=0x%"PRIx32, i ? " " : "",
-                      wishes[i]->qpn, wishes[i]->hca_qpn);
+        ds_put_format(&ds, "%s0x%"PRIx32"=0x%"PRIx64, i ? " " : "",
+                      list[i].qpn, list[i].hca_qpns[0]);
     }
     if (n > MAX_SHOWN) {
         ds_put_format(&ds, " and %"PRIuSIZE" more", n - MAX_SHOWN);
@@ -243,5 +289,5 @@ translations_put_status(const struct port *port, struct json *status)
         json_object_put_string(status, "hca_qps", ds_cstr(&ds));
     }
     ds_destroy(&ds);
-    free(wishes);
+    free(list);
 }

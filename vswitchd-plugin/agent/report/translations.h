@@ -10,8 +10,8 @@
  * Guests see numbers of their port's namespace; on path hca the wire carries
  * the device's.  Who needs a translation is told of it by the channel that it
  * is for (agent/channel/far-hca.h); here is what operators see: pvrdma/ids and
- * Interface:status of every port, and of ports in mode "translated" the table
- * Translation, of which a host fills no more than TRANSLATIONS_MAX rows.
+ * Interface:status, and the table Translation, of which a host fills no more
+ * than TRANSLATIONS_MAX rows.  All have the entries of qp-ids.h.
  *
  * Place: report.c and agent/cluster/cluster-rows.c ask; the main loop runs it.
  *
@@ -32,7 +32,7 @@ bool translations_run(void);
 void translations_wait(void);
 void translations_sync(struct ovsdb_idl *, struct ovsdb_idl_txn *,
                        const char *host);
-struct json *translations_report(const struct port *);
+void translations_report(const struct port *, struct json *object);
 void translations_put_status(const struct port *, struct json *status);
 
 #endif /* agent/report/translations.h */
