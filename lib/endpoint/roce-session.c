@@ -52,6 +52,7 @@ roce_session_handle_link(void *device_, const struct port_msg_roce_link *msg)
         .service_level = msg->service_level,
         .has_vlan = msg->flags & PORT_ROCE_VLAN,
         .may_batch = msg->flags & PORT_ROCE_BATCH,
+        .no_ecn = msg->flags & PORT_ROCE_NO_ECN,
     });
     device->ops->roce_link(device->aux, msg);
 }

@@ -72,6 +72,9 @@ take_frame(struct lane *lane, struct cq_poller *poller)
         lane->held_up = true;
         return EAGAIN;
     }
+    if (t->packets->kind == PACKET_CNP) {
+        flow_receive_cnp(lane_lookup_qp(lane, t->packets->from.own_qpn));
+    }
     if (t->packets->kind == PACKET_FOREIGN && device->ops->tap->frame) {
         device->ops->tap->frame(device->aux, rx.payload, rx.length);
     }
@@ -95,17 +98,6 @@ watch_queue(struct packet_lane *packets, unsigned int n_frames, bool is_empty)
     return was_full;
 }
 
-static void
-start_timers(struct lane *lane)
-{
-    lane_packets(lane)->wants_timers = false;
-    lane->stream.busy_ns = 0;
-    if (!lane->stream.watched) {
-        lane->stream.watched = true;
-        device_kick(lane->device);
-    }
-}
-
 /* As lane_progress().  No request can carry an ACK, so none is delayed beyond
  * the batch. */
 unsigned int
@@ -127,10 +119,10 @@ lane_packets_progress(struct lane *lane, struct cq_poller *poller)
     lane->idle_polls = n ? 0 : lane->idle_polls + 1;
     packets->up.fresh = !error || lane->held_up;
     if (watch_queue(packets, n, error && !lane->held_up)) {
-        start_timers(lane);
+        tap_start_timers(lane);
         lane_packets_run_timers(lane, clock_now_ns());  /* Pauses begin now. */
     } else if (packets->wants_timers) {
-        start_timers(lane);
+        tap_start_timers(lane);
     }
     lane_flush(lane);
     if (!list_is_empty(&lane->turns)) {

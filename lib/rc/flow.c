@@ -12,7 +12,8 @@
 #include "verbs/device-private.h"
 #include "verbs/tap.h"
 
-/* The window halves at each loss and grows by one packet with each ACK. */
+/* The window halves at each loss or CNP, and grows by one packet with each
+ * ACK. */
 #define MIN_WINDOW 8U
 #define FIRST_WINDOW 128U
 #define MAX_WINDOW 256U
@@ -109,6 +110,7 @@ flow_bind(struct qp *qp)
     struct rc_flow *flow = flow_of(qp);
     bool resumes = qp_has_packets(qp);
 
+    flow->is_paced = flow->is_cut = false;
     if (!lane_packets(lane)) {
         flow_set_psn_shift(qp, CHAN_SEGMENT_SHIFT);
         return;
@@ -240,6 +242,21 @@ receive_request(struct qp *qp, struct transport_rx *rx,
     }
 }
 
+/* Checks the addresses of the packet at the head of the lane of 'qp'. */
+static bool
+is_from_peer(const struct qp *qp)
+{
+    const struct packet_flow *from = &lane_packets(qp_lane(qp))->from;
+    const struct packet_flow *own = &flow_of(qp)->header;
+
+    if (memcmp(from->peer_gid, own->peer_gid, sizeof own->peer_gid) != 0
+        || memcmp(from->own_gid, own->own_gid, sizeof own->own_gid) != 0) {
+        count(qp, ROCE_RX_BAD_ADDRESS);
+        return false;
+    }
+    return true;
+}
+
 /* Handles the packet 'rx' at the head of the lane of 'qp', and may change
  * '*rx'. */
 void
@@ -251,9 +268,7 @@ flow_receive(struct qp *qp, struct transport_rx *rx, struct cq_poller *poller)
     struct rc_flow *flow = flow_of(qp);
     const struct packet_flow *own = &flow->header;
 
-    if (memcmp(from->peer_gid, own->peer_gid, sizeof own->peer_gid) != 0
-        || memcmp(from->own_gid, own->own_gid, sizeof own->own_gid) != 0) {
-        count(qp, ROCE_RX_BAD_ADDRESS);
+    if (!is_from_peer(qp)) {
         return;
     }
     if (from->unreliable != own->unreliable || state < QPS_RTR
@@ -278,6 +293,64 @@ flow_receive(struct qp *qp, struct transport_rx *rx, struct cq_poller *poller)
         responder_repeat_refusal(qp, chan_psn(rx->hdr.w1));
     }
 }
+
+/* Congestion. */
+
+/* Handles the CNP at the head of the lane of 'qp', which may be NULL.  A peer
+ * sends a CNP every 50 us, so one counts only after the last cut has had time
+ * to work: a tick, and a round trip of the requests. */
+void
+flow_receive_cnp(struct qp *qp)
+{
+    if (!qp || qp->type != QP_RC || !is_from_peer(qp)) {
+        return;
+    }
+
+    struct rc_flow *flow = flow_of(qp);
+    if (flow->is_cut || (flow->is_paced && sq_is_outstanding(&qp->sq)
+                         && chan_psn_diff(flow->cut_psn, qp->sq.acked) > 1)) {
+        return;
+    }
+    set_window(flow, flow->window / 2);
+    flow->is_paced = flow->is_cut = true;
+    flow->cut_psn = qp->sq.psn;
+    lane_packets(qp_lane(qp))->wants_timers = true;
+    count(qp, ROCE_SLOWDOWNS);
+}
+
+/* Counts a response packet of 'qp', which is paced.  Returns false if the
+ * packet has to wait for the next tick. */
+bool
+flow_take_response(struct qp *qp)
+{
+    struct rc_flow *flow = flow_of(qp);
+
+    if (flow->n_responses >= flow->window) {
+        tap_start_timers(qp_lane(qp));
+        return false;
+    }
+    flow->n_responses++;
+    return true;
+}
+
+/* A tick in which a window of responses has drawn no CNP widens the window. */
+static void
+begin_tick(struct qp *qp)
+{
+    struct rc_flow *flow = flow_of(qp);
+
+    if (!flow->is_cut && flow->n_responses >= flow->window) {
+        set_window(flow, flow->window + MIN_WINDOW);
+    }
+    flow->is_paced = flow->window < MAX_WINDOW;
+    flow->is_cut = false;
+    flow->n_responses = 0;
+    if (qp->resp.n_replies) {
+        reply_run(qp, NULL);
+    }
+}
+
+/* The timer. */
 
 /* Adapts the time before a probe to an answer that took 'waited_ns'.  After a
  * probe it is unknown which transmission was answered. */
@@ -335,6 +408,9 @@ flow_run_timer(struct qp *qp, uint64_t now_ns)
     const struct send_queue *sq = &qp->sq;
     struct rc_flow *flow = flow_of(qp);
 
+    if (flow->is_paced) {
+        begin_tick(qp);
+    }
     leave_out_pacing(qp, now_ns);
     uint64_t waited_ns = now_ns - flow->started_ns;
     if (flow->started_ns && flow->acked != sq->acked) {
@@ -358,5 +434,5 @@ flow_run_timer(struct qp *qp, uint64_t now_ns)
         retransmit(qp);
     }
     return (qp->type == QP_RC && reminder_run(qp, now_ns))
-           || sq->tail != sq->head;
+           || sq->tail != sq->head || flow->n_responses;
 }

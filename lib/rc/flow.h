@@ -9,7 +9,8 @@
  *
  * The requester and the responder serve such a QP as any other.  This module
  * adds what a lossy network and an IBTA peer need: the QP's addresses, the
- * checks of each packet, a send window, and the ACK time-out.
+ * checks of each packet, a send window, congestion control, and the ACK
+ * time-out.
  *
  * Place: path/ calls flow_bind(), and progress/lane-packets.c hands in packets
  * and runs the timer.
@@ -42,6 +43,13 @@ struct rc_flow {
     struct reminder reminder;   /* The responder's timer. */
     struct black_hole black_hole;       /* Signs of too small an MTU. */
 
+    /* Congestion.  Responses have no ACKs, so from a CNP on until the window
+     * has recovered, the QP sends a window of them in each tick. */
+    bool is_paced;              /* Within that time. */
+    bool is_cut;                /* A CNP has cut the window in this tick. */
+    uint32_t cut_psn;           /* The first PSN that was sent after that. */
+    uint32_t n_responses;       /* Packets of this tick, while 'is_paced'. */
+
     /* The requester's timer. */
     uint64_t started_ns;        /* When it began to run; 0: it is stopped. */
     uint64_t ran_ns;            /* The last call of flow_run_timer(). */
@@ -54,6 +62,8 @@ void flow_bind(struct qp *);
 void flow_set_psn_shift(struct qp *, unsigned int shift);
 void flow_set_addresses(struct qp *);
 void flow_receive(struct qp *, struct transport_rx *, struct cq_poller *);
+void flow_receive_cnp(struct qp *);
+bool flow_take_response(struct qp *);
 bool flow_run_timer(struct qp *, uint64_t now_ns);
 
 #endif /* lib/rc/flow.h */

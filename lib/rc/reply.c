@@ -614,6 +614,10 @@ reply_run(struct qp *qp, struct cq_poller *poller)
         return;
     }
     while (qp->resp.n_replies && !turn_is_over(turn) && !error) {
+        if (PV_UNLIKELY(qp_rc(qp)->flow.is_paced) && !flow_take_response(qp)) {
+            turn_leave(turn);
+            return;
+        }
         error = send_response(qp, lane);
     }
     if (error == EAGAIN) {

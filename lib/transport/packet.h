@@ -45,6 +45,7 @@ struct packet_flow {
     uint32_t ack_psn;           /* For the next ACK, or PACKET_NO_ACK. */
     uint32_t ack_mask;          /* A request asks for an ACK if it ends a
                                  * message, or its PSN has all these bits. */
+    bool is_ect;                /* The transport's: switches may mark it. */
 };
 
 #define PACKET_NO_ACK UINT32_MAX
@@ -53,6 +54,8 @@ struct packet_flow {
 /* What peek() has found. */
 enum packet_kind {
     PACKET_MESSAGE,             /* A message for a QP. */
+    PACKET_CNP,                 /* A congestion notification for the QP of
+                                 * 'from'. */
     PACKET_FOREIGN,             /* A frame of another protocol, which is the
                                  * payload. */
     PACKET_DISCARDED,           /* A frame that is counted and of no use. */
@@ -74,6 +77,7 @@ struct packet_settings {
     uint8_t service_level;      /* For flows that have none. */
     bool has_vlan;              /* The switch keeps a frame's priority. */
     bool may_batch;             /* The switch takes unsegmented frames. */
+    bool no_ecn;                /* Packets have no ECT, and CNPs no effect. */
 };
 
 struct packet_lane {

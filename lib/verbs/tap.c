@@ -124,6 +124,18 @@ tap_check_mtu(struct lane *lane, const struct packet_flow *flow,
     }
 }
 
+/* Has the timers of the QPs on 'lane' run for some time. */
+void
+tap_start_timers(struct lane *lane)
+{
+    lane_packets(lane)->wants_timers = false;
+    lane->stream.busy_ns = 0;
+    if (!lane->stream.watched) {
+        lane->stream.watched = true;
+        device_kick(lane->device);
+    }
+}
+
 /* Sends a CNP to QP 'peer_qpn' of 'flow' if the packet at the head of 'lane'
  * has met congestion.  '*notified_nsp' is the time of the previous CNP. */
 void

@@ -63,6 +63,7 @@ int tap_send_mad(struct device *, const struct packet_flow *,
 /* For the engines, which hold the lane. */
 void tap_check_mtu(struct lane *, const struct packet_flow *,
                    uint32_t path_mtu);
+void tap_start_timers(struct lane *);
 void tap_answer_congestion(struct lane *, const struct packet_flow *,
                            uint32_t peer_qpn, uint64_t *notified_nsp);
 

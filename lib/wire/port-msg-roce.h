@@ -47,6 +47,7 @@ struct port_gid_range {
 
 #define PORT_ROCE_VLAN 1        /* Frames may have a tag with a priority. */
 #define PORT_ROCE_BATCH 2       /* Frames may ask for UDP segmentation. */
+#define PORT_ROCE_NO_ECN 4      /* No ECT, and no reaction to CNPs. */
 
 /* ROCE_LINK.  The settings of the link, and the native endpoints that the port
  * may exchange frames with, as ascending ranges.  A long list takes several
@@ -61,7 +62,7 @@ struct port_msg_roce_link {
     uint16_t queue_length;      /* The tap holds at least so many frames; 0:
                                  * unknown. */
     uint8_t service_level;      /* For packets whose sender sets none. */
-    uint8_t flags;              /* PORT_ROCE_VLAN and PORT_ROCE_BATCH. */
+    uint8_t flags;              /* PORT_ROCE_VLAN and the next two. */
     struct port_gid_range ranges[PORT_ROCE_RANGES];
 };
 

@@ -312,7 +312,8 @@ static const struct port_option port_option_table[] = {
     { .name = "max-rate", .parse = parse_max_rate,
       .feature = HOST_FEATURE_SINCE_0_4 },
     { .name = "dhcp", .parse = parse_dhcp, .feature = HOST_FEATURE_SINCE_0_4 },
-    { .name = "fail-fast", .parse = parse_fail_fast, .feature = "fail-fast" },
+    { .name = "fail-fast", .parse = parse_fail_fast,
+      .feature = HOST_FEATURE_SINCE_0_6 },
 };
 
 static const struct port_option *

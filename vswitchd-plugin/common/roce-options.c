@@ -56,13 +56,15 @@ parse_option(const char *uplink, const char *key, const char *value,
         o->queue_length = n;
     } else if (!strcmp(key, "offload")) {
         must = value_parse_bool(value, &o->offload);
+    } else if (!strcmp(key, "ecn")) {
+        must = value_parse_bool(value, &o->ecn);
     } else if (!strcmp(key, "traffic-class")
                || !strcmp(key, "service-level")) {
         return parse_shared(uplink, key, value, o);
     } else {
         return xasprintf("%s: unknown option \"%s\"; a roce uplink takes mtu, "
                          "traffic-class, service-level, ack-timeout, "
-                         "queue-length, offload", uplink, key);
+                         "queue-length, offload, ecn", uplink, key);
     }
 
     char *error = must ? xasprintf("%s: options:%s %s, not \"%s\"", uplink,
@@ -80,7 +82,7 @@ roce_options_parse(const char *uplink, const struct smap *args,
     const struct smap_node **nodes = smap_sort(args);
     char *error = NULL;
 
-    *o = (struct roce_options) { .mtu = 1500, .ack_timeout = 18,
+    *o = (struct roce_options) { .mtu = 1500, .ack_timeout = 18, .ecn = true,
                                  .queue_length = DEFAULT_QUEUE_LENGTH };
     for (size_t i = 0; i < smap_count(args) && !error; i++) {
         error = parse_option(uplink, nodes[i]->key, nodes[i]->value, o);
@@ -94,6 +96,9 @@ roce_options_parse(const char *uplink, const struct smap *args,
 const char *
 roce_option_feature(const char *key)
 {
+    if (!strcmp(key, "ecn")) {
+        return HOST_FEATURE_SINCE_0_6;
+    }
     if (!strcmp(key, "offload") || !strcmp(key, "service-level")) {
         return HOST_FEATURE_SINCE_0_4;
     }

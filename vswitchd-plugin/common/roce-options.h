@@ -30,6 +30,7 @@ struct roce_options {
     uint8_t service_level;      /* For QPs and datagrams that set none. */
     uint8_t ack_timeout;        /* The least in a REQ: 4.096 us << this. */
     uint32_t queue_length;      /* Frames that may wait in a tap. */
+    bool ecn;                   /* VMs take part in congestion control. */
     bool offload;               /* UDP segmentation offload is wanted. */
 };
 

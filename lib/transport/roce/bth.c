@@ -287,7 +287,8 @@ decode_w1(const uint8_t *body, struct format format, uint64_t *w1p)
 }
 
 /* Decodes the 'size' >= BTH_SIZE bytes at 'body'.  With BTH_MESSAGE it has
- * filled '*rx', whose payload stays in 'body', and the QP in '*flow'. */
+ * filled '*rx', whose payload stays in 'body'.  With that or BTH_CNP, '*flow'
+ * has the QP. */
 enum bth_verdict
 bth_decode(const uint8_t *body, size_t size, struct packet_flow *flow,
            struct transport_rx *rx)
@@ -298,6 +299,7 @@ bth_decode(const uint8_t *body, size_t size, struct packet_flow *flow,
     size_t max_length = format.parts & DATA ? BTH_MAX_PAYLOAD : 0;
     uint64_t w1 = 0;
 
+    flow->own_qpn = be32_get(body + BTH_QPN) & CHAN_QPN_MASK;
     if (body[0] == OPCODE_CNP) {
         return BTH_CNP;
     }
@@ -316,7 +318,6 @@ bth_decode(const uint8_t *body, size_t size, struct packet_flow *flow,
     if (be32_get(body + BTH_PSN) & PSN_ACK_REQ) {
         flags |= CHAN_ACK_REQ;
     }
-    flow->own_qpn = be32_get(body + BTH_QPN) & CHAN_QPN_MASK;
     flow->unreliable = (body[0] & ~OPERATION_MASK) == SERVICE_UC;
     *rx = (struct transport_rx) {
         .hdr = { chan_w0(format.op, length, flags, flow->own_qpn), w1 },

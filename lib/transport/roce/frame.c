@@ -35,6 +35,7 @@ enum { UDP_TARGET = 2, UDP_LENGTH = 4, UDP_CHECKSUM = 6, UDP_SIZE = 8 };
 #define CLASS_SHIFT 20
 #define DSCP_MASK 0xfc00000U
 #define ECN_MASK 0x300000U
+#define ECT 0x200000U           /* ECT(0), as adapters send it. */
 #define LABEL_MASK 0xfffffU
 
 /* The ICRC begins with ones in place of InfiniBand's local route header. */
@@ -94,16 +95,16 @@ icrc_of(const uint8_t *ip, size_t ip_size, const uint8_t *body,
                                     body_size - BTH_SIZE));
 }
 
-/* Packets go without ECT, because CNPs do not slow the sender down. */
 static void
 encode_ip(uint8_t *ip, const struct packet_flow *flow, size_t udp_size,
           uint16_t id)
 {
     uint8_t hop_limit = flow->hop_limit ? flow->hop_limit : DEFAULT_HOP_LIMIT;
+    uint32_t class = (flow->class_flow & DSCP_MASK) | (flow->is_ect ? ECT : 0);
 
     if (is_v4(flow->own_gid)) {
         ip[0] = V4_NO_OPTIONS;
-        ip[V4_TOS] = (flow->class_flow & DSCP_MASK) >> CLASS_SHIFT;
+        ip[V4_TOS] = class >> CLASS_SHIFT;
         be16_put(ip + V4_LENGTH, V4_SIZE + udp_size);
         be16_put(ip + V4_ID, id);
         be16_put(ip + V4_FRAGMENT, IP_DF);
@@ -114,7 +115,7 @@ encode_ip(uint8_t *ip, const struct packet_flow *flow, size_t udp_size,
         memcpy(ip + V4_TARGET, flow->peer_gid + sizeof v4_prefix, 4);
         be16_put(ip + V4_CHECKSUM, checksum_of(ip, V4_SIZE));
     } else {
-        be32_put(ip, 6U << 28 | (flow->class_flow & (DSCP_MASK | LABEL_MASK)));
+        be32_put(ip, 6U << 28 | class | (flow->class_flow & LABEL_MASK));
         be16_put(ip + V6_LENGTH, udp_size);
         ip[V6_PROTOCOL] = IPPROTO_UDP;
         ip[V6_HOP_LIMIT] = hop_limit;

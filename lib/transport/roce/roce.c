@@ -117,7 +117,12 @@ roce_send(struct transport_lane *t, struct chan_hdr hdr, const void *ext,
     while (size % 4) {
         body[size++] = 0;
     }
-    return send_body(lane, t->flow, size, !(chan_flags(hdr.w0) & CHAN_LAST));
+
+    /* Only RC has a window by which it can slow down. */
+    struct packet_flow flow = *t->flow;
+    flow.is_ect = !lane->up.settings.no_ecn && !flow.unreliable
+                  && !chan_is_datagram(op);
+    return send_body(lane, &flow, size, !(chan_flags(hdr.w0) & CHAN_LAST));
 }
 
 static void
@@ -177,9 +182,12 @@ decode(struct roce_lane *lane, size_t size)
 
     enum bth_verdict verdict = bth_decode(body.data, body.size, &up->from,
                                           &lane->head);
+    if (verdict == BTH_CNP) {
+        packet_count(up, ROCE_RX_CNPS);
+        return up->settings.no_ecn ? PACKET_DISCARDED : PACKET_CNP;
+    }
     if (verdict != BTH_MESSAGE) {
-        return discard(lane, verdict == BTH_CNP ? ROCE_RX_CNPS
-                                                : ROCE_RX_MALFORMED);
+        return discard(lane, ROCE_RX_MALFORMED);
     }
     up->congested = body.congested;
     return PACKET_MESSAGE;

@@ -6,6 +6,7 @@
 
 #include <arpa/inet.h>
 
+#include "conformance/roce/bridge.h"
 #include "conformance/roce/test-roce.h"
 #include "rc/flow.h"
 
@@ -28,7 +29,7 @@ test_requester_segments_at_each_mtu(void)
         REQUIRE(peer_connect(&peer));
         REQUIRE(post(WR_RDMA_WRITE_WITH_IMM, 2 * mtu + 1));
         REQUIRE(expect(OP_WRITE_FIRST, 0, 16 + mtu));
-        REQUIRE(has_reth(0, 2 * mtu + 1) && !got.ack_req && got.tos == 0x68);
+        REQUIRE(has_reth(0, 2 * mtu + 1) && !got.ack_req && got.tos == 0x6a);
         REQUIRE(expect(OP_WRITE_MIDDLE, 1, mtu));
         REQUIRE(!memcmp(got.data, peer.ep->buf + mtu, mtu));
         REQUIRE(expect(OP_WRITE_LAST_IMM, 2, 5) && got.ack_req);
@@ -87,6 +88,31 @@ test_requester_keeps_to_window(void)
     REQUIRE(expect_window(10, 10 + 64));
     REQUIRE(COUNTER(RETRANSMITS) == 64 && COUNTER(RX_NAKS) == 1);
     REQUIRE(send_answer(OP_ACK, 99, ACK, 0) && expect_window(100, 100 + 65));
+}
+
+/* The CNPs of one round trip halve the window once, and ACKs widen it. */
+static void
+test_requester_slows_down(void)
+{
+    REQUIRE(peer_open(&peer) && post(WR_SEND, 1000 * MTU));
+    REQUIRE(expect(OP_SEND_FIRST, 0, MTU) && expect_window(1, 128));
+    peer.gid[15]++;
+    REQUIRE(send_data(OP_CNP, 0, 16) && !COUNTER(SLOWDOWNS));
+    peer.gid[15]--;
+    REQUIRE(send_data(OP_CNP, 0, 16) && send_data(OP_CNP, 0, 16));
+    REQUIRE(send_answer(OP_ACK, 127, ACK, 0) && expect_window(128, 128 + 65));
+    REQUIRE(send_answer(OP_ACK, 192, ACK, 0) && expect_window(193, 193 + 66));
+    REQUIRE(COUNTER(SLOWDOWNS) == 1 && !COUNTER(RETRANSMITS));
+}
+
+static void
+test_requester_without_ecn(void)
+{
+    REQUIRE(peer_open(&peer));
+    bridge_configure(peer.ep, (struct packet_settings) { .no_ecn = true });
+    REQUIRE(send_data(OP_CNP, 0, 16) && post(WR_SEND, 1000 * MTU));
+    REQUIRE(expect(OP_SEND_FIRST, 0, MTU) && expect_window(1, 128));
+    REQUIRE(got.tos == 0x68 && COUNTER(RX_CNPS) && !COUNTER(SLOWDOWNS));
 }
 
 static void
@@ -177,6 +203,8 @@ CU_TestInfo requester_tests[] = {
     TEST(test_requester_segments_at_each_mtu),
     TEST(test_requester_invalidates),
     TEST(test_requester_swaps),
+    TEST(test_requester_slows_down),
+    TEST(test_requester_without_ecn),
     TEST(test_requester_keeps_to_window),
     TEST(test_requester_reads_in_parts),
     TEST(test_requester_refuses_long_response),

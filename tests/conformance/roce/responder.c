@@ -5,6 +5,7 @@
 /* A QP's answers to right and wrong requests from the wire. */
 
 #include "conformance/roce/test-roce.h"
+#include "rc/rc.h"
 
 static void
 test_responder_acks_when_asked(void)
@@ -212,7 +213,28 @@ test_responder_travels_within_messages(void)
     REQUIRE(conf_expect(peer.ep, 0, WC_SUCCESS));
 }
 
+/* From the least window on, 1000 packets take at least 14 ticks of 2 ms.  A
+ * slow machine can only lengthen that. */
+static void
+test_responder_slows_down(void)
+{
+    REQUIRE(peer_open(&peer));
+    uint32_t key = peer.ep->mr->key;
+
+    CONF_WHILE (conf_ms(4000), COUNTER(SLOWDOWNS) < 4) {
+        REQUIRE(send_data(OP_CNP, 0, 16));
+    }
+
+    uint64_t start_ns = clock_now_ns();
+    REQUIRE(send_rdma(OP_READ, 0, key, 0, 1000 * MTU));
+    REQUIRE(skip_to(OP_DATA_LAST, 999) && got.tos % 4 == 2);
+    REQUIRE(clock_now_ns() - start_ns > 24 * CLOCK_NS_PER_MS);
+    REQUIRE(send_rdma(OP_READ, 1000, key, 0, 4000 * MTU));
+    REQUIRE(skip_to(OP_DATA_LAST, 4999) && !qp_rc(peer.qp)->flow.is_paced);
+}
+
 CU_TestInfo responder_tests[] = {
+    TEST(test_responder_slows_down),
     TEST(test_responder_acks_when_asked),
     TEST(test_responder_naks_each_gap_once),
     TEST(test_responder_never_acks_a_read),

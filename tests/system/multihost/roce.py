@@ -15,10 +15,12 @@ from commands import ctl, on, try_ctl, vsctl, wait_for
 from ctl import refused
 from far import pid_of, restart, run_tests
 from played_vm import IO, Vm, exact
-from roce_wire import REPLY, REQUEST, Nic, Wire, arp, datagram, mac_of
+from roce_wire import (REPLY, REQUEST, Nic, WholeWire, Wire, arp, datagram,
+                       mac_of)
 
 OWN, NEIGHBOUR, ARRAY, STRANGER = (f'10.0.0.{n}' for n in (1, 2, 50, 51))
 CAP_NET_ADMIN = 12
+SEND_ONLY = 4
 
 
 def ask(words, host='h1'):
@@ -273,6 +275,14 @@ def test_flood():
         done.set()
 
 
+def next_ecn():
+    """Returns the ECN bits of the next SEND of the VM on h1."""
+    wire = WholeWire()
+    return next(frame[15] % 4 for _ in range(10000)
+                if (frame := wire.packet())[6:12] == mac_of(OWN)
+                and frame[42] == SEND_ONLY)
+
+
 def test_succession():
     """The array is a VM of h2, which has left the cluster."""
     vsctl('remove Open_vSwitch . external_ids pvrdma-remote '
@@ -284,6 +294,9 @@ def test_succession():
         with exact(vm, target):
             vm.reload()
             target.reload()
+            wait_for('ECT', lambda: next_ecn() == 2)
+            vsctl('set Interface up options:ecn=off')
+            wait_for('the end of ECT', lambda: next_ecn() == 0)
             for _ in range(2):
                 shows('qps h1p1', ' roce ')
                 restart('h1', 'ovs-pvrdmad')

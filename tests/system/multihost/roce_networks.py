@@ -119,6 +119,7 @@ def test_priority():
     ctl('--may-exist switch-add dvs0 -- switch-add-host dvs0 h1')
     refused('uplink-add dvs0 h1 roce service-level=16', 'from 0 to 15')
     refused('uplink-add dvs0 h1 roce offload=maybe', 'options:offload must')
+    refused('uplink-add dvs0 h1 roce ecn=maybe', 'options:ecn must')
     ctl(f'native-add dvs0 {ARRAY} 20')
     for vlan, tci in (20, 5 << 13 | 20), (0, 0):
         vsctl(f'set Port h1p1 tag={vlan}')

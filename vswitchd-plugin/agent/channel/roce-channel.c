@@ -111,6 +111,7 @@ update_link(struct session *s, const struct roce_options *options,
         link.queue_length = tap ? MIN(tap->queue_length, UINT16_MAX) : 0;
         link.service_level = options->service_level;
         link.flags = (s->port->vlan ? PORT_ROCE_VLAN : 0)
+                     | (options->ecn ? 0 : PORT_ROCE_NO_ECN)
                      | (options->offload && tap && tap->in_kernel
                         ? PORT_ROCE_BATCH : 0);
     }

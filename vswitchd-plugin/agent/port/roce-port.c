@@ -45,6 +45,7 @@ static const char *const counter_names[ROCE_PORT_N_COUNTERS] = {
     [ROCE_TX_REMINDERS] = "tx_reminders",
     [ROCE_TX_BATCHES] = "tx_batches",
     [ROCE_TX_BATCH_ERRORS] = "tx_batch_errors",
+    [ROCE_SLOWDOWNS] = "slowdowns",
     [TAP_DROPS] = "tap_drops",
 };
 

@@ -24,7 +24,7 @@ struct port;
 struct session;
 
 /* Those of enum counters_roce, and the drops of the tap's queue. */
-#define ROCE_PORT_N_COUNTERS 21
+#define ROCE_PORT_N_COUNTERS 22
 
 struct roce_port {
     char uplink[PORT_MSG_NAME_SIZE];    /* For 'path.roce_uplink'. */
