@@ -239,6 +239,7 @@ dist_machines_DATA = \
 	utilities/machines/device_bench.py \
 	utilities/machines/device_hca.py \
 	utilities/machines/device_load.py \
+	utilities/machines/device_roce.py \
 	utilities/machines/guest.py \
 	utilities/machines/image.py \
 	utilities/machines/lan.py \

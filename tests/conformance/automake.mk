@@ -181,12 +181,6 @@ tests_conformance_test_roce_SOURCES = \
 	tests/conformance/roce/test-roce.c \
 	tests/conformance/roce/test-roce.h
 
-# What path roce costs beside a bare tap.
-noinst_PROGRAMS += tests/bench/roce-path
-tests_bench_roce_path_LDADD = $(CONFORMANCE_LDADD)
-tests_bench_roce_path_SOURCES = tests/bench/roce-path.c \
-	tests/conformance/roce/bridge.c
-
 # Two ends by the front end, an agent and a device in one process.
 HCA_ENDS_LDADD = tests/libstandin.la libpvrdma-frontend.la libpvrdma.la
 
@@ -211,6 +205,7 @@ tests_bench_nvme_load_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=mmap
 tests_bench_nvme_load_LDADD = tests/libstandin.la libpvrdma.la
 tests_bench_nvme_load_SOURCES = \
 	tests/bench/nvme/adapter.c \
+	tests/bench/nvme/bare-tap.c \
 	tests/bench/nvme/floor.c \
 	tests/bench/nvme/guests.c \
 	tests/bench/nvme/load.h \

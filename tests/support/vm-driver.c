@@ -737,7 +737,8 @@ vm_driver_connect(struct drv_qp *qp, const uint8_t gid[16], uint32_t qpn)
                         | IBV_QP_RNR_RETRY | IBV_QP_MAX_QP_RD_ATOMIC,
     };
     struct drv_qp_attr attr = {
-        .path_mtu = IBV_MTU_4096, .dest_qpn = qpn, .port = 1,
+        .path_mtu = qp->path_mtu ? qp->path_mtu : IBV_MTU_4096,
+        .dest_qpn = qpn, .port = 1,
         .access = IBV_ACCESS_REMOTE_WRITE | IBV_ACCESS_REMOTE_READ
                   | IBV_ACCESS_REMOTE_ATOMIC,
         .max_rd_atomic = 16, .max_dest_rd_atomic = 16, .min_rnr_timer = 12,

@@ -112,6 +112,7 @@ struct drv_qp {
     /* The caller may set these for vm_driver_connect(). */
     uint8_t peer_mac[6];
     uint8_t ack_timeout;        /* 0 gives 14. */
+    uint8_t path_mtu;           /* enum ibv_mtu; 0 gives 4096 bytes. */
 };
 
 struct drv_config {

@@ -12,7 +12,7 @@ import time
 from pathlib import Path
 from typing import NamedTuple, Sequence
 
-from . import Failure, device_hca, device_load, switch, usage
+from . import Failure, device_hca, device_load, device_roce, switch, usage
 from .device_load import ON_ONE_HOST, PATHS, Load, Work
 
 DEFAULT_PATHS = ('memcpy', 'tcp')
@@ -55,12 +55,12 @@ def measure(load: Load, how: str) -> Figures:
 def report(path: str, work: Work, rounds: dict[str, list[Figures]]) -> None:
     """The ratios are to the last way of 'rounds'."""
     for way, results in rounds.items():
-        is_plain = way in PATHS
+        is_plain = way in PATHS or 'tap' in way
         median = Figures._make(map(statistics.median, zip(*results)))
         ratio = statistics.median(ours.cpu_us / last.cpu_us for ours, last
                                   in zip(results, [*rounds.values()][-1]))
         print(ROW.format(
-            path, str(work), f'plain {way}' if is_plain else way,
+            path, str(work), f'plain {way}' if way in PATHS else way,
             '' if is_plain or way == 'stepped' else f'{median.rate:,.0f}',
             f'{median.cpu_us:.2f}', f'{ratio:.2f}',
             f'{median.calls:.2f}'.replace('nan', '?'),
@@ -94,6 +94,16 @@ def compare_hca(program: str, device: str, works: list[Work],
                 rounds[way].append(measure(load, how))
                 device_hca.check(ports, way)
         report('hca', work, rounds)
+
+
+def compare_roce(program: str, works: list[Work], n_rounds: int) -> None:
+    ports = device_roce.make_ports()
+    for work in works:
+        rounds: dict[str, list[Figures]] = {}
+        for name, way in [*device_roce.WAYS.items()] * n_rounds:
+            with device_roce.start(program, work, way, ports) as load:
+                rounds.setdefault(name, []).append(measure(load, way.how))
+        report('roce', work, rounds)
 
 
 def measure_idle(program: str, path: str, ports: list[switch.Port],
@@ -137,17 +147,18 @@ def run_in_sandbox(bindir: Path, path: str) -> int:
     with tempfile.TemporaryDirectory() as sysfs:
         return subprocess.call(
             [str(bindir / 'pvrdma-sandbox'), '--hosts=2',
-             f'--network={network}', *['--ethernet'] * (path == 'roce'), '--',
+             f'--network={network}', *['--ethernet'] * (path == 'roce'),
+             *['--trust=vm-user'] * (path == device_roce.PATH), '--',
              sys.executable, *sys.argv],
             env={**os.environ, switch.INSIDE: path,
                  **({'PVRDMA_SYSFS': sysfs} if path == 'hca' else {})})
 
 
-def check_hca(path: str, names: Sequence[str]) -> None:
+def check_path(path: str, names: Sequence[str]) -> None:
     device = path.partition('=')[2]
     if set(names) & set(SPECIAL_TESTS):
-        raise Failure('path hca has no tests "idle" and "busy"; run those '
-                      'with another path')
+        raise Failure(f'path {path.partition("=")[0]} has no tests "idle" and '
+                      '"busy"; run those with another path')
     if '=' in path and not Path('/sys/class/infiniband', device,
                                 'ports').exists():
         raise Failure(f'there is no RDMA device "{device}"; "rdma link" lists '
@@ -161,8 +172,8 @@ def run(bindir: Path, names: Sequence[str], n_rounds: int) -> int:
     tests = [SPECIAL_TESTS.get(name) or device_load.parse_work(name) for name
              in [name for name in names if name not in paths] or DEFAULT_TESTS]
     for path in paths:
-        if path.startswith('hca'):
-            check_hca(path, names)
+        if path.startswith(('hca', device_roce.PATH)):
+            check_path(path, names)
     if not os.path.exists(program):
         raise Failure('the simulated guests are only in a build tree; run '
                       '"./quickstart build", and the pvrdma-bench of '
@@ -173,9 +184,12 @@ def run(bindir: Path, names: Sequence[str], n_rounds: int) -> int:
         return max(bool(run_in_sandbox(bindir, path))
                    for path in paths or DEFAULT_PATHS)
     path = os.environ[switch.INSIDE]
+    works = [test for test in tests if isinstance(test, Work)]
+    if path == device_roce.PATH:
+        compare_roce(program, works, n_rounds)
+        return 0
     if path.startswith('hca'):
-        compare_hca(program, path.partition('=')[2] or device_hca.FAKE,
-                    [test for test in tests if isinstance(test, Work)],
+        compare_hca(program, path.partition('=')[2] or device_hca.FAKE, works,
                     n_rounds)
         return 0
     ports = device_load.make_ports(path)

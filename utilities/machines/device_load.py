@@ -7,12 +7,12 @@ import os
 import re
 import subprocess
 from pathlib import Path
-from typing import Iterator, NamedTuple, Sequence
+from typing import Callable, Iterator, NamedTuple, Sequence
 
 from . import Failure, output, spawn, wait_for
 from .switch import Port
 
-PATHS = ('memcpy', 'direct', 'tcp', 'relay', 'roce', 'hca')
+PATHS = ('memcpy', 'direct', 'tcp', 'relay', 'roce', 'kernel-roce', 'hca')
 ON_ONE_HOST = ('memcpy', 'direct')
 PORT_OPTIONS = {'direct': ['direct-group=bench'], 'relay': ['trust=none']}
 MAX_BYTES = 64 << 20            # Under way; the guests map each page.
@@ -129,15 +129,19 @@ def find_place(port: Port, how: str) -> str:
 
 @contextlib.contextmanager
 def start(command: Sequence[str], work: Work, how: str, ports: list[Port],
-          *device_options: str) -> Iterator[Load]:
+          *device_options: str,
+          prepare: Callable[[Port], None] = lambda _: None) -> Iterator[Load]:
     """Yields a load that has compared its first data.  'command' runs
-    nvme-load, and 'how' is as for that program."""
+    nvme-load, and 'how' is as for that program.  Each pvrdma-vm's port is
+    given to 'prepare' first."""
     places = [find_place(port, how) for port in ports]
     wait_for('the last devices to leave',
              lambda: not any(port.state()['sessions'] for port in ports))
     with contextlib.ExitStack() as stack:
         pids = [stack.enter_context(device(port, *device_options))
                 for port in ports if how == 'free']
+        for port in ports if pids else []:
+            prepare(port)
         load = Load(stack.enter_context(subprocess.Popen(
             [*command, *map(str, work), how, *places], text=True,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE)))

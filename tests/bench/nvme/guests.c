@@ -21,7 +21,7 @@
 
 #define MAX_SGE 32U
 #define QUEUES_PER_CQ 7         /* As in Linux's pool, with one vector. */
-#define SILENCE_MS 120000
+#define SILENCE_MS (MAX_SILENCE_S * 1000)
 
 /* Of each guest.  A page is a mapping, of which a process may have 65,530. */
 #define COLD_SIZE (64U << 20)
@@ -401,6 +401,7 @@ guests_open(const struct work *work_, const int fds[N_SIDES])
             struct drv_qp *qp = &guests[side].queues[i].qp;
 
             memcpy(qp->peer_mac, mac, sizeof mac);
+            qp->path_mtu = IBV_MTU_256 + __builtin_ctz(work.path_mtu / 256);
             qp->ack_timeout = 19;       /* As Linux's rdma_cm. */
             must(vm_driver_connect(qp, peer->gid, peer->queues[i].qp.qpn),
                  "connecting");

@@ -11,6 +11,7 @@
  *     stepped.c  their devices, with this thread in place of the pollers
  *     adapter.c  a fake RDMA adapter for those devices
  *     floor.c    the same messages by plain TCP, or by memcpy()
+ *     bare-tap.c the packets of path roce, without a device
  *     main.c     the command line, and the dialogue with device_load.py
  *
  * Thread-safety: one thread. */
@@ -21,6 +22,7 @@
 #define PAGE 4096U
 #define COMMAND_SIZE 64U
 #define RESPONSE_SIZE 16U
+#define MAX_SILENCE_S 120
 
 enum side { INITIATOR, TARGET, N_SIDES };
 
@@ -29,6 +31,7 @@ struct work {
     uint32_t size;              /* Bytes of an I/O: whole pages. */
     uint32_t n_queues;
     uint32_t depth;             /* I/Os under way on each queue. */
+    uint32_t path_mtu;          /* Bytes. */
     bool is_cold;               /* No cache has an I/O's pages. */
 };
 
@@ -59,6 +62,10 @@ uint64_t stepped_run(void);
 /* adapter.c */
 void adapter_open(void);
 void adapter_print_counts(void);
+
+/* bare-tap.c */
+void bare_tap_open(const struct work *, char *const namespaces[N_SIDES]);
+void bare_tap_run(uint64_t n);
 
 /* floor.c */
 void floor_open(const struct work *, char *const namespaces[N_SIDES]);

@@ -2,7 +2,8 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* usage: nvme-load read|write SIZE QUEUES DEPTH HOW INITIATOR TARGET
+/* usage: nvme-load [--mtu=1024] read|write SIZE QUEUES DEPTH HOW INITIATOR
+ *                  TARGET
  *
  *     HOW       INITIATOR and TARGET
  *     free      sockets of pvrdma-vm
@@ -10,6 +11,7 @@
  *     adapter   the same; the devices run freely, and have a fake adapter
  *               and cold pages
  *     tcp       network namespaces
+ *     tap       the same, each with a tap named "bare"
  *     memcpy    not used
  *
  * Each line of the input has a number of I/Os to do, and may go on with:
@@ -81,6 +83,10 @@ take_options(const char *line, const struct work *work)
 int
 main(int argc, char *argv[])
 {
+    bool has_small_mtu = argc > 1 && !strcmp(argv[1], "--mtu=1024");
+
+    argv += has_small_mtu;
+    argc -= has_small_mtu;
     must(argc == 8 ? 0 : EINVAL, "run \"pvrdma-bench --device\" instead");
 
     const struct work work = {
@@ -88,10 +94,12 @@ main(int argc, char *argv[])
         .size = strtoul(argv[2], NULL, 10),
         .n_queues = strtoul(argv[3], NULL, 10),
         .depth = strtoul(argv[4], NULL, 10),
+        .path_mtu = has_small_mtu ? 1024 : PAGE,
         .is_cold = !strcmp(argv[5], "adapter"),
     };
     bool stepped = !strcmp(argv[5], "stepped");
     bool has_adapter = !strcmp(argv[5], "adapter");
+    bool is_tap = !strcmp(argv[5], "tap");
     bool has_guests = stepped || has_adapter || !strcmp(argv[5], "free");
     uint64_t n_counted = 0;
     char line[64];
@@ -99,6 +107,8 @@ main(int argc, char *argv[])
     adapter_open();
     if (has_guests) {
         open_guests(&work, stepped || has_adapter, argv + 6);
+    } else if (is_tap) {
+        bare_tap_open(&work, argv + 6);
     } else {
         floor_open(&work, !strcmp(argv[5], "tcp") ? argv + 6 : NULL);
     }
@@ -111,7 +121,7 @@ main(int argc, char *argv[])
         uint64_t start_ns = clock_now_ns(), ns = 0;
 
         if (!has_guests) {
-            floor_run(n);
+            (is_tap ? bare_tap_run : floor_run)(n);
         } else if (stepped) {
             guests_submit(n, compare);
             ns = stepped_run();

@@ -82,7 +82,9 @@ def test_refusals():
         traces('or an uplink of type=roce')
     with running():
         traces('not by hca: the port is not in native mode')
-        assert 'h1p1 has tap pvr' in doctor()
+        said = doctor()
+        for words in 'h1p1 has tap pvr', 'MTU of 1500', 'user-space datapath':
+            assert words in said
         shows(f'trace h1p2 {ARRAY}', 'that path is for VMs')
         on('h1', 'timeout', '60', 'pvrdma-run', '--port', 'h1p1', '--',
            'rping', '-c', '-a', ARRAY, check=False)
@@ -115,7 +117,7 @@ def test_refusals():
         wait_for('the finding', lambda: 'at most 4200' in doctor())
         vsctl('set Interface up options:mtu=jumbo')
         wait_for('the finding', lambda: 'must be a number' in doctor())
-        assert state()['mtu'] == 9000
+        assert state()['mtu'] == 9000 and 'multiplies' not in doctor()
 
         # The tap follows its port, and comes back.
         tap = state()['tap']

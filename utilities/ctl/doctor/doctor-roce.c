@@ -17,6 +17,9 @@
 /* A counter is reported if it exceeds this share of the packets. */
 #define TOLERATED_PERCENT 1
 
+/* The least link MTU at which a VM gets a path MTU of 4096. */
+#define FAST_MTU 4184
+
 /* Checks an uplink of type roce, which the agent shows as 'uplink'. */
 void
 doctor_check_roce_uplink(struct doctor *doctor, const struct json *uplink)
@@ -93,6 +96,26 @@ check_findings(struct doctor *doctor, const char *name,
         doctor_report(doctor, DOCTOR_WARN, "roce", NULL,
                       "%s has refused packets from %s: %s", name, refused,
                       probe_get_string(roce, "refused_reason"));
+    }
+}
+
+static void
+check_speed(struct doctor *doctor, const char *name, const struct json *roce)
+{
+    long long int mtu = probe_get_integer(roce, "mtu");
+
+    if (mtu && mtu < FAST_MTU) {
+        doctor_report(doctor, DOCTOR_WARN, "roce-speed",
+                      "set an MTU of 4200 for the network, the NIC, the "
+                      "uplink and the guest",
+                      "%s: the uplink's MTU of %lld multiplies the packets, "
+                      "and each costs a system call", name, mtu);
+    }
+    if (probe_get(roce, "kernel_datapath", JSON_FALSE)) {
+        doctor_report(doctor, DOCTOR_WARN, "roce-speed",
+                      "use a bridge with datapath_type=system",
+                      "%s: each packet passes ovs-vswitchd, because the "
+                      "bridge has the user-space datapath", name);
     }
 }
 
@@ -260,6 +283,7 @@ doctor_check_tap(struct doctor *doctor, const char *name,
     if (probe_get_string(roce, "first_peer")[0]) {
         check_rules(doctor, port);
     }
+    check_speed(doctor, name, roce);
     check_findings(doctor, name, roce);
     check_counters(doctor, name, probe_get(roce, "counters", JSON_OBJECT));
 }

@@ -131,6 +131,8 @@ roce_report_put(struct json *object, const struct port *port)
         put_int(json, "mtu", tap->config.mtu);
         put_int(json, "bridge_mtu", tap->widest_mtu);
         put_int(json, "queue_length", tap->queue_length);
+        json_object_put(json, "kernel_datapath",
+                        json_boolean_create(tap->in_kernel));
         put_device(json, port, tap);
         put_refused(json, port);
     } else {
