@@ -106,6 +106,7 @@ done
 %{_bindir}/pvrdma-sandbox
 %{_bindir}/pvrdma-vm
 %{_datadir}/bash-completion/completions/pvrdma-ctl
+%{_datadir}/openvswitch/bugtool-plugins/network-status/ovs-pvrdma.xml
 %{_datadir}/ovs-pvrdma
 %{_libexecdir}/ovs-pvrdma
 %{_mandir}/man1/pvrdma-bench.1*

@@ -127,6 +127,8 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/commands/pvctl-server.c \
 	utilities/ctl/commands/pvctl-show.c \
 	utilities/ctl/commands/pvctl-switch.c \
+	utilities/ctl/db/hostnames.c \
+	utilities/ctl/db/hostnames.h \
 	utilities/ctl/db/liveness.c \
 	utilities/ctl/db/liveness.h \
 	utilities/ctl/db/pvctl-holder.c \
@@ -348,6 +350,13 @@ utilities/pvrdma-sandbox: pvrdma-commit.h
 
 # vm-attach, vm-detach and the hooks.  The packages copy libvirt's hook and the
 # rule of AppArmor to /etc.
+monitoringdir = $(pkgdatadir)/monitoring
+dist_monitoring_DATA = \
+	utilities/monitoring/grafana-dashboard.json \
+	utilities/monitoring/prometheus-rules.yml
+bugtooldir = $(datadir)/openvswitch/bugtool-plugins/network-status
+dist_bugtool_DATA = utilities/monitoring/ovs-pvrdma.xml
+
 attachdir = $(pkgdatadir)/attach
 dist_attach_DATA = \
 	utilities/ctl/attach/__init__.py \

@@ -22,6 +22,7 @@
 #include "ctl/commands/define.h"
 #include "ctl/commands/generic.h"
 #include "ctl/commands/json-output.h"
+#include "ctl/db/hostnames.h"
 #include "ctl/db/liveness.h"
 #include "ctl/db/pvctl.h"
 #include "ctl/definitions/clean.h"
@@ -342,6 +343,7 @@ transact(const char *args, struct ctl_command *commands, size_t n,
     if (pvctl_options.dry_run) {
         ovsdb_idl_txn_set_dry_run(txn);
     }
+    hostnames_read(idl);
     ovsdb_idl_txn_add_comment(txn, "pvrdma-ctl: %s", args);
     for (struct ctl_command *c = commands; c < &commands[n]; c++) {
         ds_init(&c->output);
@@ -552,6 +554,7 @@ run_all(const char *args, struct ctl_command *commands, size_t n)
 
     ovsdb_idl_set_leader_only(idl, pvctl_options.leader_only);
     run_prerequisites(commands, n, idl);
+    hostnames_pre(idl);
     deadline_describe(xasprintf(
         "%s does not answer, and a change may or may not be stored; check "
         "that its servers run, most of them in a cluster", pvctl_options.db));

@@ -36,6 +36,8 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/host-digest.c \
 	vswitchd-plugin/common/host-digest.h \
 	vswitchd-plugin/common/host-features.h \
+	vswitchd-plugin/common/host-names.c \
+	vswitchd-plugin/common/host-names.h \
 	vswitchd-plugin/common/host-verdict.c \
 	vswitchd-plugin/common/host-verdict.h \
 	vswitchd-plugin/common/ovs-compat.h \

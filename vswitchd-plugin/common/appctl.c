@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/escape.h"
+#include "common/host-names.h"
 #include "common/ovs-compat.h"
 #include "openvswitch/json.h"
 #include "util.h"
@@ -78,7 +79,7 @@ appctl_reply(struct unixctl_conn *conn, const char *text)
         json_destroy(json);
     }
 
-    char *escaped = escape_string(text, TEXT_LINES);
+    char *escaped = host_names_apply(escape_string(text, TEXT_LINES));
     unixctl_command_reply(conn, escaped);
     free(escaped);
 }

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "common/escape.h"
+#include "common/host-names.h"
 #include "util.h"
 
 static _Atomic enum text_mode mode = TEXT_LINE;
@@ -35,7 +36,7 @@ escape_message(char *raw)
 
     char *message = escape_string(raw, mode);
     free(raw);
-    return message;
+    return host_names_apply(message);
 }
 
 static void OVS_PRINTF_FORMAT(3, 0)

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "ctl/db/hostnames.h"
 #include "ctl/db/liveness.h"
 #include "ctl/db/pvctl.h"
 #include "ctl/definitions/bare-names.h"
@@ -170,6 +171,7 @@ doctor_check_definitions(struct doctor *doctor, const char *server)
     long long int deadline = time_msec() + doctor->timeout_ms;
 
     ovsdb_idl_set_leader_only(idl, false);
+    hostnames_pre(idl);
     outcome_pre(&r.ctx);
     pvctl_pre(&r.ctx, &pvrec_table_port_gid);
     for (ovsdb_idl_run(idl);
@@ -181,6 +183,7 @@ doctor_check_definitions(struct doctor *doctor, const char *server)
     }
     if (ovsdb_idl_has_ever_connected(idl)) {
         liveness_ask(idl, MIN(doctor->timeout_ms, LIVENESS_ANSWER_MS));
+        hostnames_read(idl);
         doctor_read_heartbeats(doctor, idl);
         review(&r);
     } else {

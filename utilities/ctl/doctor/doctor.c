@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/escape.h"
+#include "common/host-names.h"
 #include "common/ovs-compat.h"
 #include "ctl/base/probe.h"
 #include "ctl/base/pvctl-options.h"
@@ -238,10 +239,12 @@ print_findings(const struct json *findings, bool as_json)
         escape_format(&ds, "%s%s%s\n", probe_get_string(item, "message"),
                       remedy[0] ? "; remedy: " : "", remedy);
     }
-    if (fputs(ds_cstr(&ds), stdout) == EOF || fflush(stdout)) {
+
+    char *output = host_names_apply(ds_steal_cstr(&ds));
+    if (fputs(output, stdout) == EOF || fflush(stdout)) {
         ctl_fatal("standard output: %s", ovs_strerror(errno));
     }
-    ds_destroy(&ds);
+    free(output);
 }
 
 static void

@@ -12,6 +12,7 @@
 #include "agent/cluster/remote-uplinks.h"
 #include "agent/config/host-config.h"
 #include "common/host-digest.h"
+#include "common/host-names.h"
 #include "hash.h"
 #include "ovsdb/pvrdma-idl.h"
 #include "smap.h"
@@ -97,7 +98,9 @@ remote_hosts_read(struct ovsdb_idl *idl, const char *own_name,
     const struct pvrec_host *own = cluster_rows_find_host(idl, own_name);
     const struct pvrec_host *row;
 
+    host_names_clear();
     PVREC_HOST_FOR_EACH (row, idl) {
+        host_names_add(row->name, row->hostname);
         digest += host_digest_term(row->name, row->encap_ip);
         if (!strcmp(row->name, own_name) || !strcmp(row->instance, instance)) {
             continue;           /* The second is what it was called. */

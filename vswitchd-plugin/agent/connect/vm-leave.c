@@ -34,6 +34,7 @@
 #include "agent/util/history.h"
 #include "base/text.h"
 #include "common/heartbeat.h"
+#include "common/host-names.h"
 #include "hash.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/vlog.h"
@@ -339,9 +340,11 @@ static void
 send_detail(struct session *s, const char *detail)
 {
     struct port_msg_vm_detail msg = { .text = "" };
+    char *text = host_names_apply(xstrdup(detail));
 
     port_msg_init(&msg.hdr, PORT_MSG_VM_DETAIL, sizeof msg, 0);
-    text_copy(msg.text, detail, sizeof msg.text);
+    text_copy(msg.text, text, sizeof msg.text);
+    free(text);
     session_send(s, &msg, sizeof msg, NULL, 0);
 }
 

@@ -1,0 +1,167 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""The files of utilities/monitoring, against a running agent.
+
+usage: monitoring.py TEST...
+"""
+import base64
+import json
+import os
+import re
+import subprocess
+import sys
+import tarfile
+from pathlib import Path
+
+from commands import on, vsctl, wait_for
+from far import peer, run_tests
+from verbs_peer import connect, talk
+
+FILES = Path(__file__).resolve().parents[3] / 'utilities/monitoring'
+RULES = FILES / 'prometheus-rules.yml'
+
+# The metric that makes each alert fire, and its values in promtool's notation.
+FAULTS = {
+    'AgentDown': ('up', '0x20'),
+    'ProcessMissing': ('process_missing', '1x20'),
+    'DatabaseUnreachable': ('database_connected', '0x20'),
+    'DatabaseRefusesWrites': ('database_refuses_writes', '1x20'),
+    'DatabaseFileDamaged': ('database_file_damaged', '1x20'),
+    'CertificateExpires': ('certificate_expiry_seconds', '1000000x20'),
+    'PeerUnreachable': ('peer_unreachable', '1x20'),
+    'DefinitionNotInForce': ('definition_failed', '1x20'),
+    'PortDown': ('port_up', '0x20'),
+    'PortOptionWrong': ('port_config_error', '1x20'),
+    'UplinkDown': ('uplink_up', '0x20'),
+    'FabricDropsRdma': ('uplink_peer_unreachable', '1x20'),
+    'QpsFail': ('port_failed_qps_total', '0+1x20'),
+    'TrafficRelayed': ('port_relayed_qps', '1x20'),
+    'Retransmissions': ('port_tcp_retransmissions_total', '0+9000x20'),
+    'RequestsRefused': ('port_refusals_total', '0+1x20'),
+    'ProtocolViolated': ('port_violations_total', '0+1x20'),
+}
+
+
+def scrape():
+    """Returns the value of each series, with the label that a server adds."""
+    return {f'{name}{{instance="h1",{labels}}}': value
+            for name, labels, value in re.findall(
+                r'(?m)^(\w+)(?:{(.*)})? (\S+)$',
+                on('h1', 'ovs-appctl', 'pvrdma/metrics'))}
+
+
+def expect(series, minute, results):
+    """Returns a test in which each query has samples of these labels."""
+    return {'interval': '1m',
+            'input_series': [{'series': name, 'values': values}
+                             for name, values in series.items()],
+            'promql_expr_test': [
+                {'expr': query, 'eval_time': f'{minute}m', 'exp_samples': [
+                    {'labels': one, 'value': 1} for one in labels]}
+                for query, labels in results.items()]}
+
+
+def promtool(*tests):
+    Path('test.yml').write_text(json.dumps({'rule_files': [str(RULES)],
+                                            'tests': tests}))
+    subprocess.run(['promtool', 'test', 'rules', 'test.yml'], check=True)
+
+
+def test_rules():
+    """A healthy host raises no alert, and each fault raises its own."""
+    def firing(faults, *alerts):
+        series = {name: f'{value}x20' for name, value in healthy.items()}
+        for metric, values in faults:
+            name = f'pvrdma_{metric}{{'
+            series |= dict.fromkeys([one for one in series if name in one]
+                                    or [name + '}'], values)
+        return expect(series, 20, {
+            'group by (alertname) (ALERTS{alertstate="firing"})':
+            [f'{{alertname="Pvrdma{alert}"}}' for alert in alerts]})
+
+    healthy = scrape()
+    assert re.findall(r'alert: Pvrdma(\w+)', RULES.read_text()) == [*FAULTS]
+    promtool(firing([]),
+             firing([FAULTS['PortDown'], ('port_standby', '1x20')]),
+             *(firing([fault], alert) for alert, fault in FAULTS.items()))
+
+
+def test_dashboard():
+    """Each query has samples with the labels of its legend."""
+    before = scrape()
+    talk(*PAIR)
+    series = {name: f'{before.get(name, 0)} {value}'
+              for name, value in scrape().items()}
+    queries = []
+    dashboard = json.loads((FILES / 'grafana-dashboard.json').read_text())
+    for panel in dashboard['panels']:
+        for target in panel['targets']:
+            query = (target['expr'].replace('$instance', '.*')
+                     .replace('$__rate_interval', '2m'))
+            least = '> 0' if 'Bytes' in panel['title'] else '>= 0'
+            label = re.search(r'{{(\w+)}}', target['legendFormat'])[1]
+            queries.append(f'group(({query}) {least} unless on ({label}) '
+                           'vector(0))')
+    promtool(expect(series, 1, dict.fromkeys(queries, ['{}'])))
+
+
+def install_bugtool():
+    """Returns Open vSwitch's program, with our plugin alone."""
+    makefile = Path(os.environ['PVRDMA_BINDIR'], '../Makefile').read_text()
+    source = Path(re.search('(?m)^OVSDIR = (.*)', makefile)[1],
+                  'utilities/bugtool/ovs-bugtool.in').read_text()
+    plugins = Path('bugtool-plugins/network-status')
+    plugins.mkdir(parents=True)
+    (plugins / 'ovs-pvrdma.xml').write_text(
+        (FILES / 'ovs-pvrdma.xml').read_text().replace(
+            '/var/log/openvswitch/', os.environ['OVS_LOGDIR'] + '/h1-'))
+    source = source.replace("os.environ['PATH'] =", '_ =')
+    Path('ovs-bugtool').write_text(re.sub(r'@\w+@', os.getcwd(), source))
+    return 'ovs-bugtool'
+
+
+def test_bugtool():
+    on('h1', sys.executable, install_bugtool(), '--yestoall', '--silent',
+       '--entries=network-status', '--output=tar', '--outfile=bundle.tar')
+    with tarfile.open('bundle.tar') as bundle:
+        files = {Path(one.name).name: bundle.extractfile(one).read()
+                 for one in bundle if one.isfile()}
+    for name in 'show', 'channels', 'ids', 'history', 'metrics', 'doctor', \
+            'cluster':
+        assert b'h1p1' in files[f'pvrdma-{name}.out'], name
+    assert b'h1p1' in files['h1-ovs-pvrdmad.log']
+
+    key = Path(os.environ['PVRDMA_SANDBOX'], 'h1/pvrdma/host.key').read_bytes()
+    for name, data in files.items():
+        for secret in (key, key.hex().encode(), base64.b64encode(key),
+                       b'PRIVATE KEY'):
+            assert secret not in data, name
+        assert not re.search(rb'(?i)ticket\W+[0-9a-f]{16}', data), name
+
+
+def test_names():
+    """Text has a host's name in place of its UUID, and JSON has the UUID."""
+    def trace(*words):
+        return on('h1', 'ovs-appctl', 'pvrdma/trace', 'h1p1', 'h2p1', *words,
+                  check=False)
+
+    uuid = '0b8e2f1c-5a55-4c1e-9d3a-7f6e5d4c3b2a'
+    vsctl(f'set Open_vSwitch . external_ids:system-id={uuid} '
+          'external_ids:hostname=second', host='h2')
+    wait_for('the new host', lambda: uuid in trace('--format=json'))
+    for text in trace(), on('h1', 'pvrdma-ctl', 'doctor', check=False):
+        assert 'second' in text and uuid not in text, text
+
+    # A name that two hosts have would mislead.
+    vsctl('set Open_vSwitch . external_ids:hostname=h1', host='h2')
+    wait_for('the UUID', lambda: uuid in trace())
+
+
+vsctl('add-port dvs0 up0 -- set Interface up0 type=hca options:device=hca0')
+wait_for('the uplink', lambda: any(
+    'uplink_up' in name and value == '1' for name, value in scrape().items()))
+near, far = peer('h1p1'), peer('h2p1')
+near_qp, far_qp = connect(near, far)
+PAIR = near, near_qp, far, far_qp
+talk(*PAIR)
+run_tests(globals(), sys.argv[1:])

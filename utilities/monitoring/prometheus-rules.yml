@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+#
+# Alerting rules for Prometheus.  Add this file to its "rule_files".
+groups:
+- name: ovs-pvrdma
+  rules:
+  - alert: PvrdmaAgentDown
+    expr: pvrdma_up == 0
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: The agent does not answer.
+      description: >-
+        Connections go on, and new ones wait.  Run "systemctl status
+        ovs-pvrdmad".
+  - alert: PvrdmaProcessMissing
+    expr: pvrdma_process_missing == 1
+    labels: {severity: warning}
+    annotations:
+      summary: A process has died, and is not replaced.
+      description: >-
+        "pvrdma-ctl doctor" has the remedy.
+  # A host that knows no other host may have no database.
+  - alert: PvrdmaDatabaseUnreachable
+    expr: >-
+      pvrdma_database_connected == 0 and on (instance) pvrdma_peer_connected
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: The cluster's database is out of reach.
+      description: VMs cannot migrate.  Run "pvrdma-ctl doctor".
+  - alert: PvrdmaDatabaseRefusesWrites
+    expr: pvrdma_database_refuses_writes == 1
+    for: 5m
+    labels: {severity: critical}
+    annotations:
+      summary: The database does not store this host's rows.
+      description: >-
+        Other hosts cannot reach new ports.  Run "pvrdma-ctl doctor".
+  - alert: PvrdmaDatabaseFileDamaged
+    expr: pvrdma_database_file_damaged == 1
+    labels: {severity: critical}
+    annotations:
+      summary: This machine's database server could not write.
+      description: See "A full disk" in Documentation/howto/backup.rst.
+  - alert: PvrdmaCertificateExpires
+    expr: pvrdma_certificate_expiry_seconds < 14 * 86400
+    labels: {severity: warning}
+    annotations:
+      summary: A certificate expires within 14 days.
+      description: See "Keys" in Documentation/howto/cluster.rst.
+  - alert: PvrdmaPeerUnreachable
+    expr: pvrdma_peer_unreachable == 1
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: Another host does not answer, or large packets are dropped.
+      description: >-
+        "pvrdma-ctl doctor" names the firewall, route or MTU.
+  - alert: PvrdmaDefinitionNotInForce
+    expr: >-
+      pvrdma_definition_failed == 1 or pvrdma_definition_option_lost == 1 or
+      pvrdma_definition_host_not_added == 1
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: A definition has failed, lost an option, or names a wrong host.
+      description: >-
+        "pvrdma-ctl doctor" has the cause.
+  - alert: PvrdmaPortDown
+    expr: pvrdma_port_up == 0 unless pvrdma_port_standby == 1
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: A port is down.
+      description: >-
+        "pvrdma-ctl doctor PORT" has the cause.
+  - alert: PvrdmaPortOptionWrong
+    expr: pvrdma_port_config_error == 1
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: An option of a port is not in force.
+      description: >-
+        "pvrdma-ctl doctor PORT" names it.
+  - alert: PvrdmaUplinkDown
+    expr: pvrdma_uplink_up == 0
+    for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: An uplink is down.
+      description: >-
+        Traffic takes another uplink or TCP.  Native endpoints may be out of
+        reach.
+  - alert: PvrdmaFabricDropsRdma
+    expr: pvrdma_uplink_peer_unreachable == 1
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: The fabric drops RDMA to a host.
+      description: >-
+        Traffic takes TCP.  Allow UDP port 4791 and the uplinks' MTU.
+  - alert: PvrdmaQpsFail
+    expr: increase(pvrdma_port_failed_qps_total[10m]) > 0
+    labels: {severity: warning}
+    annotations:
+      summary: A queue pair has failed.
+      description: The agent's log has the peer and the cause.
+  - alert: PvrdmaTrafficRelayed
+    expr: pvrdma_port_relayed_qps > 0
+    for: 15m
+    labels: {severity: info}
+    annotations:
+      summary: Traffic takes the slower relay.
+      description: >-
+        "pvrdma-ctl doctor PORT" says why.
+  - alert: PvrdmaRetransmissions
+    expr: rate(pvrdma_port_tcp_retransmissions_total[5m]) > 100
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: The network is congested, or loses packets.
+      description: pvrdma/show has the addresses of each stream.
+  - alert: PvrdmaRequestsRefused
+    expr: increase(pvrdma_port_refusals_total[10m]) > 0
+    labels: {severity: info}
+    annotations:
+      summary: A guest meets a quota or the policy.
+      description: The label "resource" says which.
+  - alert: PvrdmaProtocolViolated
+    expr: increase(pvrdma_port_violations_total[10m]) > 0
+    labels: {severity: warning}
+    annotations:
+      summary: A guest breaks the protocol with the agent.
+      description: The agent's log names the process.
