@@ -221,6 +221,17 @@ channel_handle_new(void *device_, const struct port_msg_channel *msg,
     device_kick(device);
 }
 
+/* Takes the messages that have arrived on 'lane', which is held. */
+void
+channel_catch_up(struct lane *lane)
+{
+    for (int i = 0; i < LANE_DRAIN_ROUNDS; i++) {
+        if (!lane_progress(lane, NULL)) {
+            break;
+        }
+    }
+}
+
 /* Ends the lanes of 'channel', after what came before the end: that counts.
  * What QPs have outstanding on them fails. */
 static void
@@ -230,11 +241,7 @@ end_lanes(const struct channel *channel)
         struct lane *lane = channel->lanes[i];
         if (lane) {
             spin_lock(&lane->lock);
-            for (int j = 0; j < LANE_DRAIN_ROUNDS; j++) {
-                if (!lane_progress(lane, NULL)) {
-                    break;
-                }
-            }
+            channel_catch_up(lane);
             lane_flush(lane);           /* Some may wait: see volley.h. */
             lane_push(lane);
             lane_die(lane);

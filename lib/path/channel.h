@@ -28,6 +28,7 @@ void channel_handle_bound(void *device, const struct port_msg_bound *);
 void channel_handle_answer(void *device, const struct port_msg_answer *);
 void channel_handle_revoke(void *device, const struct port_msg_revoke *);
 void channel_handle_marks(void *device, const struct port_msg_marks *);
+void channel_catch_up(struct lane *);
 void channel_close(struct device *, struct channel *);
 void channel_hang_up(struct device *, struct channel *);
 void channel_close_hung_up(struct device *);

@@ -670,6 +670,7 @@ paths_init(struct paths *paths, struct device *device)
     static const struct qp_observer observer = {
         .leaving = note_leaving, .ready = qp_goal_wake, .moved = note_moved,
         .restarted = note_restarted, .target = get_target,
+        .catch_up = channel_catch_up,
     };
 
     list_init(&paths->moves);

@@ -7,6 +7,7 @@
 #include "rc/responder.h"
 #include "verbs/device-private.h"
 #include "verbs/qp-private.h"
+#include "verbs/sq.h"
 
 /* The responder. */
 
@@ -109,6 +110,10 @@ marks_before_stop(struct qp *qp)
     }
     spin_lock(&lane->lock);
     marks_read(qp);
+    if (sq_is_outstanding(&qp->sq)) {
+        /* A peer that has left the lane has an ACK in place of its mark. */
+        qp->device->observer->catch_up(lane);
+    }
     responder_send_owed(qp);
     report(qp, lane);
     lane_unlock(lane);

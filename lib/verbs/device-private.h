@@ -107,6 +107,8 @@ struct qp_observer {
     void (*restarted)(struct qp *);
     /* Returns the lane that the QP is moving to, or NULL. */
     const struct lane *(*target)(const struct qp *);
+    /* A QP is about to stop, and its held lane may have answers for it. */
+    void (*catch_up)(struct lane *);
 };
 
 struct device {

@@ -224,7 +224,9 @@ marks_leave_lane(struct lane *lane, const struct qp *qp)
 
         if (mark_qpn(atomic_load_explicit(word, memory_order_relaxed))
             == qp->qpn) {
-            atomic_store_explicit(word, 0, memory_order_relaxed);
+            /* Release: pairs with the acquire in marks_read(), whose caller
+             * then finds the QP's last ACK in the ring. */
+            atomic_store_explicit(word, 0, memory_order_release);
         }
     }
 }

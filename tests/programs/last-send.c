@@ -42,6 +42,8 @@ enum ending {
     END_KILL,                   /* SIGKILL. */
     END_DESTROY,                /* Destroys its QP, then _exit(). */
     END_DISCONNECT,             /* Both ends call rdma_disconnect(). */
+    END_LEAVE,                  /* Destroys its QP and id, and lives on.  The
+                                 * sender calls rdma_disconnect(). */
     END_UNSEEN,                 /* _exit() without a receive for the request,
                                  * on QPs that use their PSNs a second time. */
 };
@@ -60,6 +62,7 @@ static const struct trial {
     { "write", END_KILL, IBV_WR_RDMA_WRITE_WITH_IMM, 5000, 1 },
     { "destroy", END_DESTROY, IBV_WR_SEND, 8, 1 },
     { "disconnect", END_DISCONNECT, IBV_WR_SEND, 8, 1 },
+    { "leave", END_LEAVE, IBV_WR_SEND, 8, 1 },
     { "QPs that share a mark", END_KILL, IBV_WR_SEND, 8, MAX_QPS },
     { "not executed", END_UNSEEN, IBV_WR_SEND, 8, 1 },
 };
@@ -260,6 +263,9 @@ stop_receiver(const struct trial *t)
     } else if (t->ending == END_DISCONNECT) {
         CHECK(!rdma_disconnect(ids[0]));
         meet();
+    } else if (t->ending == END_LEAVE) {
+        rdma_destroy_ep(ids[0]);
+        meet();
     }
     _exit(EXIT_SUCCESS);
 }
@@ -272,7 +278,7 @@ judge(const struct trial *t, int n)
                                   ? IBV_WC_RETRY_EXC_ERR : IBV_WC_SUCCESS;
     bool ok = true;
 
-    if (t->ending == END_DISCONNECT) {
+    if (t->ending == END_DISCONNECT || t->ending == END_LEAVE) {
         await_event(RDMA_CM_EVENT_DISCONNECTED);
         CHECK(!rdma_disconnect(ids[0]));
         meet();

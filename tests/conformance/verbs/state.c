@@ -353,7 +353,28 @@ test_reset_owes_no_answer(void)
     REQUIRE(conf_expect(p.a, 1, WC_SUCCESS));
 }
 
+/* The sender polls just before, so that its progress thread leaves the ACK to
+ * the next poll. */
+static void
+test_delivered_send_is_not_flushed(void)
+{
+    struct qp_attr attr = { .state = QPS_ERR };
+    struct conf_pair p;
+
+    REQUIRE(conf_pair_open(&p, NULL));
+    for (int i = 0; i < 20; i++) {
+        REQUIRE(!i || conf_expect(p.a, i - 1, WC_SUCCESS));
+        REQUIRE(!conf_recv(p.qb, i, p.b->buf, 8) && conf_quiet(p.a, 1));
+        REQUIRE(!conf_send(p.qa, i, p.a->buf, 8));
+        REQUIRE(conf_expect(p.b, i, WC_SUCCESS));
+    }
+    conf_qp_destroy(p.b, p.qb);
+    REQUIRE(!conf_modify(p.qa, &attr, QP_STATE));
+    REQUIRE(conf_expect(p.a, 19, WC_SUCCESS));
+}
+
 const struct conf_case state_cases[] = {
+    CASE(test_delivered_send_is_not_flushed, NOT_LOSSY),
     CASE_NOT_VM(test_reset_owes_no_answer, ON_MEMCPY | NOT_DIRECT,
                 VM_HOLDS_LANE),
     CASE(test_impossible_values, ON_MEMCPY),
