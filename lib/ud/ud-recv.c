@@ -124,6 +124,13 @@ complete_recv(struct qp *qp, const struct rwqe *rwqe,
     cq_complete(qp->recv_cq, poller, wc, d->solicited || error);
 }
 
+static PV_NOINLINE void
+drop(struct qp *qp, const char *cause)
+{
+    qp_count(&qp->row->rx_drops, 1);
+    explain_drop(qp->device, qp->qpn, cause);
+}
+
 /* Puts 'd' into a receive of 'qp', whose rx_lock is held.  Returns false if
  * there is none. */
 static PV_INLINE bool
@@ -139,7 +146,8 @@ place(struct qp *qp, const struct datagram *d, struct cq_poller *poller)
     if (PV_UNLIKELY(rwqe->length < GRH_SIZE + d->length)) {
         /* It is the sender's fault: the receive, but for an SRQ's, is for
          * the next (IBTA 9.9.3, class D and E). */
-        qp_count(&qp->row->rx_drops, 1);
+        drop(qp, "the receive is too short; it needs 40 bytes more than the "
+             "payload, for the GRH");
         if (qp->srq) {
             complete_recv(qp, rwqe, d, EMSGSIZE, poller);
         }
@@ -191,7 +199,7 @@ wait_for_recv(struct ud *ud, const struct datagram *d)
         w = malloc(sizeof *w + d->length);
     }
     if (!w) {
-        qp_count(&ud->qp->row->rx_drops, 1);
+        drop(ud->qp, "no receive is posted");
         return;
     }
     w->until_ns = clock_now_ns() + UD_WAIT_NS;
@@ -236,7 +244,7 @@ expire(struct ud *ud, uint64_t now_ns)
         if (w->until_ns > now_ns) {
             break;
         }
-        qp_count(&ud->qp->row->rx_drops, 1);
+        drop(ud->qp, "no receive is posted");
         free_waiting(ud, w);
     }
 }
@@ -268,6 +276,16 @@ ud_receives_posted(struct qp *qp)
 
 /* Datagrams. */
 
+static PV_NOINLINE void
+drop_unfit(struct qp *qp)
+{
+    uint8_t state = atomic_load(&qp->state);
+
+    drop(qp, state < QPS_RTR ? "the QP has not reached RTR"
+             : state == QPS_ERR || qp->ud->rx_failed ? "the QP has failed"
+             : "the sender's remote_qkey is not the QP's qkey");
+}
+
 /* The Q_Key, the state, and who it is for are in order: gives 'd' to 'qp'. */
 static PV_INLINE void
 deliver(struct qp *qp, uint32_t qkey, const struct datagram *d,
@@ -280,7 +298,7 @@ deliver(struct qp *qp, uint32_t qkey, const struct datagram *d,
     if (PV_UNLIKELY(state < QPS_RTR || state == QPS_ERR || ud->rx_failed
                     || qkey != atomic_load_explicit(&ud->qkey,
                                                     memory_order_relaxed))) {
-        qp_count(&qp->row->rx_drops, 1);
+        drop_unfit(qp);
     } else {
         if (PV_UNLIKELY(!list_is_empty(&ud->waiting))) {
             place_waiting(ud, poller);
@@ -311,9 +329,11 @@ find_gid(struct device *device, const uint8_t dgid[16], bool *v2p)
     return false;
 }
 
-static void
-stray(struct device *device)
+static PV_NOINLINE void
+stray(struct device *device, uint32_t qpn)
 {
+    explain_drop(device, qpn, "no UD QP has this number and the datagram's "
+                 "GID");
     atomic_fetch_add_explicit(&device->ud->n_strays, 1, memory_order_relaxed);
 }
 
@@ -369,7 +389,7 @@ deliver_to_group(struct lane *lane, const struct chan_deth *deth,
     }
     spin_unlock(&device->ud->mcast_lock);
     if (!any) {
-        stray(device);
+        stray(device, CHAN_QPN_MCAST);
     }
 }
 
@@ -393,16 +413,16 @@ ud_receive(struct lane *lane, const struct transport_rx *rx,
         if (qpn == CHAN_QPN_MCAST && parse(lane, rx, &deth, &d)) {
             deliver_to_group(lane, &deth, &d, poller);
         } else {
-            stray(device);
+            stray(device, qpn);
         }
         return true;
     }
     struct qp *qp = id_table_use(&device->qps, qpn);
     if (PV_UNLIKELY(!qp)) {
-        stray(device);
+        stray(device, qpn);
         lane_owe_no_qp(lane, qpn, 0);
     } else if (PV_UNLIKELY(!qp->ud || !parse(lane, rx, &deth, &d))) {
-        stray(device);
+        stray(device, qpn);
     } else {
         deliver(qp, deth.qkey, &d, poller);
     }
@@ -480,7 +500,7 @@ ud_receive_packet(struct lane *lane, const struct transport_rx *rx,
         deliver_packet(qp, lane, rx, &deth, poller);
     } else {
         packet_count(packets, ROCE_RX_NO_QP);
-        stray(device);
+        stray(device, from->own_qpn);
     }
 }
 
@@ -508,7 +528,7 @@ ud_receive_native(struct qp *qp, const uint8_t *data, const struct wc *wc,
         d.grh_type = grh_get_type(&grh);
         deliver(qp, atomic_load(&qp->ud->qkey), &d, poller);
     } else {
-        stray(qp->device);
+        stray(qp->device, qp->qpn);
     }
 }
 

@@ -16,6 +16,7 @@
 #include "verbs/ah.h"
 #include "verbs/cursor.h"
 #include "verbs/device-private.h"
+#include "verbs/explain.h"
 #include "verbs/pull.h"
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
@@ -421,6 +422,9 @@ ud_run(struct qp *qp, struct lane *held)
         qp_count(error ? &qp->row->tx_drops : &qp->row->tx_messages, 1);
         if (!error) {
             qp_count(&qp->row->tx_bytes, wqe->length);
+        } else {
+            explain_drop(qp->device, qp->qpn, "the switch knows no UD QP with "
+                         "the request's GID and remote_qpn");
         }
         r->psn = r->psn_high = (r->psn + 1) & CHAN_PSN_MASK;
         r->tail = ++r->sent;

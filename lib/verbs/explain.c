@@ -261,6 +261,14 @@ explain_completion(const struct device *device, uint32_t qpn, uint64_t wr_id,
     }
 }
 
+/* Drops are no errors, and any peer can cause them, so they stay out of the
+ * log of a VM's device. */
+void
+explain_drop(const struct device *device, uint32_t qpn, const char *cause)
+{
+    device_log(device, "QP %#"PRIx32": a datagram is dropped: %s", qpn, cause);
+}
+
 /* --- The responder --- */
 
 /* 'rwqe' of 'qp' cannot take a message that has at least 'length' bytes. */

@@ -48,6 +48,10 @@ void explain_access(const struct qp *, const struct sge *peer_range,
 void explain_invalidation(const struct qp *, uint32_t peer_rkey) EXPLAIN_COLD;
 void explain_refusal(const struct qp *, const char *cause) EXPLAIN_COLD;
 
+/* A datagram from or for the QP numbered 'qpn'.  Any lock may be held. */
+void explain_drop(const struct device *, uint32_t qpn, const char *cause)
+    EXPLAIN_COLD;
+
 /* Where only the status is known. */
 void explain_completion(const struct device *, uint32_t qpn, uint64_t wr_id,
                         unsigned int status) EXPLAIN_COLD;

@@ -120,7 +120,7 @@ class Switch:
             lambda: connects(db_socket, socket.SOCK_STREAM), db_socket)
         self.tool('ovs-vsctl', '--no-wait', 'init')
 
-    def start_switch(self):
+    def start_switch(self, *agent_options):
         remote = 'unix:' + os.path.join(self.dir, 'db.sock')
         dummy = ['--enable-dummy=override'] * (self.datapath == 'dummy')
         self.start('ovs-vswitchd',
@@ -129,7 +129,7 @@ class Switch:
         pidfile = os.path.join(self.dir, 'ovs-vswitchd.pid')
         self.daemons.wait_until(lambda: os.path.exists(pidfile), pidfile)
         self.start('ovs-pvrdmad', [self.places.daemon('ovs-pvrdmad'),
-                                   remote])
+                                   *agent_options, remote])
 
     def port_socket(self, port):
         return os.path.join(self.dir, 'pvrdma', port, 'sock')

@@ -93,6 +93,7 @@ usage(void)
     vlog_usage();
     printf("\nOther options:\n"
            "  --unixctl=SOCKET          override default control socket name\n"
+           "  --random-qpns             begin QP numbers at a random one\n"
            "  -h, --help                display this help message\n"
            "  -V, --version             display version information\n");
     exit(EXIT_SUCCESS);
@@ -106,6 +107,7 @@ parse_options(int argc, char *argv[], char **unixctl_pathp)
         OPT_PEER_CA_CERT = UCHAR_MAX + 1,
         OPT_BOOTSTRAP_CA_CERT,
         OPT_UNIXCTL,
+        OPT_RANDOM_QPNS,
         VLOG_OPTION_ENUMS,
         DAEMON_OPTION_ENUMS,
         SSL_OPTION_ENUMS,
@@ -114,6 +116,7 @@ parse_options(int argc, char *argv[], char **unixctl_pathp)
         {"help",        no_argument, NULL, 'h'},
         {"version",     no_argument, NULL, 'V'},
         {"unixctl",     required_argument, NULL, OPT_UNIXCTL},
+        {"random-qpns", no_argument, NULL, OPT_RANDOM_QPNS},
         DAEMON_LONG_OPTIONS,
         VLOG_LONG_OPTIONS,
         STREAM_SSL_LONG_OPTIONS,
@@ -153,6 +156,10 @@ parse_options(int argc, char *argv[], char **unixctl_pathp)
 
         case OPT_UNIXCTL:
             *unixctl_pathp = optarg;
+            break;
+
+        case OPT_RANDOM_QPNS:
+            registry_randomize_qpns();
             break;
 
         VLOG_OPTION_HANDLERS

@@ -238,6 +238,12 @@ fe_async_source_done(struct ibv_context *context, struct fe_source *source,
     evqueue_unlock(queue);
 
     pthread_mutex_lock(mutex);
+    if (*n_completed != n_reported) {
+        fe_explain(context, 0, "ibv_destroy_%s waits: the program has taken "
+                   "%u events, and ibv_ack_async_event has counted %u",
+                   source->cq ? "cq" : source->qp ? "qp" : "srq", n_reported,
+                   *n_completed);
+    }
     while (*n_completed != n_reported) {
         fe_cond_wait(cond, mutex);
     }

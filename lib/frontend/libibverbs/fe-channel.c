@@ -214,6 +214,11 @@ fe_channel_forget(struct fe_cq *cq)
     evqueue_unlock(queue);
 
     pthread_mutex_lock(&ibv->mutex);
+    if (ibv->comp_events_completed != n_reported) {
+        fe_explain(ibv->context, 0, "ibv_destroy_cq waits: the program has "
+                   "taken %u events, and ibv_ack_cq_events has counted %u",
+                   n_reported, ibv->comp_events_completed);
+    }
     while (ibv->comp_events_completed != n_reported) {
         fe_cond_wait(&ibv->cond, &ibv->mutex);
     }

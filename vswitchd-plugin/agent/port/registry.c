@@ -48,6 +48,7 @@ static struct host_key host_key;
 static uint64_t generation;
 static long long int started;   /* time_msec(). */
 static bool fresh;              /* No agent ran here before. */
+static bool random_qpns;
 static bool reconciled;         /* Were stale directories removed? */
 
 /* Prepares the run directory and the host's key.  Returns NULL or a
@@ -238,12 +239,19 @@ registry_destroy(bool remove_sockets)
     history_clear();
 }
 
+/* Makes the QP numbers of each later port begin at a random one. */
+void
+registry_randomize_qpns(void)
+{
+    random_qpns = true;
+}
+
 static struct port *
 add_port(const char *name)
 {
     /* Endpoints that survived an earlier agent hold QP numbers and come back
      * for them: begin where theirs hardly are. */
-    uint32_t first = (fresh ? LEASE_QPN_FIRST
+    uint32_t first = (fresh && !random_qpns ? LEASE_QPN_FIRST
                       : LEASE_QPN_FIRST + random_range(LEASE_QPN_MAX / 2));
     struct port *port = port_create(name, first);
 

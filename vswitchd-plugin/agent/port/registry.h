@@ -30,6 +30,7 @@
 struct shash;
 
 char *registry_init(const char *rundir);
+void registry_randomize_qpns(void);
 void registry_destroy(bool remove_sockets);
 void registry_update(const struct shash *configs);
 void registry_refresh(void);
