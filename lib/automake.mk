@@ -17,6 +17,7 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/environment.c \
 	lib/base/environment.h \
 	lib/base/fd-msg.h \
+	lib/base/fnv.h \
 	lib/base/hazard.c \
 	lib/base/hazard.h \
 	lib/base/high-fd.c \
@@ -293,6 +294,8 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/srq.h \
 	lib/verbs/stream-set.c \
 	lib/verbs/stream-set.h \
+	lib/verbs/strict.c \
+	lib/verbs/strict.h \
 	lib/verbs/tap.c \
 	lib/verbs/tap.h \
 	lib/verbs/turn.c \

@@ -26,6 +26,7 @@ TESTSUITE_AT = \
 	tests/system/lib/containers.at \
 	tests/system/lib/lanes.at \
 	tests/system/lib/develop.at \
+	tests/system/lib/strict.at \
 	tests/system/lib/direct.at \
 	tests/system/lib/last-send.at \
 	tests/system/lib/memory.at \
@@ -497,13 +498,16 @@ tests_verbs_tour_SOURCES = \
 	tests/programs/verbs-tour-more.c
 tests_verbs_tour_LDADD = -libverbs
 
-# The programs of develop.at.
+# The programs of develop.at and strict.at.
 tour_ends = tests/programs/verbs-tour.h tests/programs/verbs-tour-ends.c
 noinst_PROGRAMS += tests/verbs-edges tests/verbs-mistakes tests/verbs-tools
 tests_verbs_edges_SOURCES = tests/programs/verbs-edges.c $(tour_ends)
 tests_verbs_edges_LDADD = -libverbs
 tests_verbs_mistakes_SOURCES = tests/programs/verbs-mistakes.c $(tour_ends)
-tests_verbs_mistakes_LDADD = -libverbs
+tests_verbs_mistakes_LDADD = -libverbs -lpthread
+noinst_PROGRAMS += tests/verbs-strict
+tests_verbs_strict_SOURCES = tests/programs/verbs-strict.c $(tour_ends)
+tests_verbs_strict_LDADD = -libverbs
 tests_verbs_tools_SOURCES = tests/programs/verbs-tools.c $(tour_ends)
 tests_verbs_tools_LDADD = -libverbs -lpthread
 

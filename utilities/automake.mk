@@ -270,7 +270,8 @@ dist_sandbox_DATA = \
 	utilities/sandbox/device.py \
 	utilities/sandbox/hosts.py \
 	utilities/sandbox/processes.py \
-	utilities/sandbox/switch.py
+	utilities/sandbox/switch.py \
+	utilities/sandbox/testing.py
 dist_sandbox_SCRIPTS = utilities/sandbox/host-tool
 
 # The sandbox as a relocatable archive: howto/testing-programs.rst.

@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/resource.h>
 
+#include "base/fnv.h"
 #include "base/syscalls.h"
 #include "base/text.h"
 
@@ -22,12 +23,8 @@ static _Atomic uint64_t written[COMPLAIN_MAX];
 static bool
 is_new(const char *line)
 {
-    uint64_t hash = UINT64_C(14695981039346656037);     /* FNV-1a. */
+    uint64_t hash = fnv_hash(line, strlen(line)) | 1;
 
-    for (const char *p = line; *p; p++) {
-        hash = (hash ^ (unsigned char) *p) * UINT64_C(1099511628211);
-    }
-    hash |= 1;
     for (size_t i = 0; i < COMPLAIN_MAX; i++) {
         uint64_t found = 0;
 

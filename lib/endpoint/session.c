@@ -26,6 +26,7 @@
 #include "verbs/qp.h"
 #include "verbs/qp-private.h"
 #include "verbs/refusal.h"
+#include "verbs/strict.h"
 
 /* Lets 'qp', whose lane is held, count in 'row' from now on. */
 static void
@@ -110,7 +111,8 @@ set_constants(struct device_attr *attr,
     memcpy(attr->port, msg->port, sizeof attr->port);
     attr->port[sizeof attr->port - 1] = '\0';
     attr->link_layer = msg->link_layer;
-    attr->active_mtu = msg->active_mtu;
+    attr->active_mtu = strict_has(STRICT_PORT_MTU) ? STRICT_MTU
+                                                   : msg->active_mtu;
     attr->max_msg_size = msg->max_msg_size;
     attr->max_inline = msg->max_inline < WR_MAX_INLINE ? msg->max_inline
                                                        : WR_MAX_INLINE;

@@ -20,6 +20,7 @@
 #include "verbs/qp-private.h"
 #include "verbs/refusal.h"
 #include "verbs/sq.h"
+#include "verbs/strict.h"
 
 /* The device does most of what pollers leave undone. */
 static const struct transport_pace hca_pace = {
@@ -33,7 +34,7 @@ static const struct transport_pace hca_pace = {
 bool
 shadow_is_possible(void)
 {
-    return hca_is_possible();
+    return !strict_has(STRICT_NO_OFFLOAD) && hca_is_possible();
 }
 
 static void

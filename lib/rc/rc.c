@@ -10,6 +10,7 @@
 #include "rc/requester.h"
 #include "rc/responder.h"
 #include "verbs/qp-private.h"
+#include "verbs/strict.h"
 
 static void
 send_requests(struct lane *lane, struct turn *turn, struct cq_poller *poller)
@@ -124,7 +125,7 @@ leave_lane(struct qp *qp, struct lane *lane)
 static bool
 take_receives(struct qp *qp)
 {
-    if (!qp_has_packets(qp)) {
+    if (!qp_has_packets(qp) && !strict_has(STRICT_RNR)) {
         responder_owe(qp);
         lane_flush(qp_lane(qp));
     }

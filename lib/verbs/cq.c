@@ -12,6 +12,7 @@
 #include "verbs/explain.h"
 #include "verbs/lane.h"
 #include "verbs/refusal.h"
+#include "verbs/strict.h"
 #include "wire/counters.h"
 
 static uint32_t
@@ -416,9 +417,7 @@ cq_push(struct cq *cq, struct cq_poller *poller, const struct wc *wc,
         && !atomic_exchange(&cq->overflowed, true)) {
         explain(cq->device, "a CQ of %"PRIu32" entries has overflowed, and "
                 "its QPs fail; poll it sooner, or make it larger", cq->depth);
-        device_event(cq->device, EVENT_CQ_ERR, cq);
-        atomic_store(&cq->device->cq_failed, true);
-        device_kick(cq->device);
+        cq_fail(cq);
     }
     if (PV_UNLIKELY(fire)) {
         cq->ops->event(cq);
@@ -457,6 +456,16 @@ hand_over(struct lane *lane)
     return true;
 }
 
+/* Reports that 'cq' is in error.  The progress thread then fails its QPs. */
+void
+cq_fail(struct cq *cq)
+{
+    atomic_store(&cq->overflowed, true);
+    device_event(cq->device, EVENT_CQ_ERR, cq);
+    atomic_store(&cq->device->cq_failed, true);
+    device_kick(cq->device);
+}
+
 /* Returns whether arming 'cq', which is locked, gives an event at once.
  *
  * A ring that is unchanged since the last event gives none.  Applications arm
@@ -473,7 +482,8 @@ event_is_due(struct cq *cq, bool solicited_only)
     uint32_t n_ignored = solicited_only ? head - cq->solicited_head : 0;
 
     return head - tail > n_ignored
-           && (head != cq->event_head || tail != cq->event_tail);
+           && (head != cq->event_head || tail != cq->event_tail)
+           && !strict_has(STRICT_ARMING);
 }
 
 /* Asks for one call of the CQ's event operation at the next completion, or

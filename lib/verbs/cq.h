@@ -147,6 +147,7 @@ int cq_destroy(struct cq *);
 int cq_resize(struct cq *, uint32_t depth);
 void cq_forget_qp(struct cq *, uint32_t qpn);
 int cq_stamp(struct cq *);
+void cq_fail(struct cq *);
 int cq_arm(struct cq *, bool solicited_only);
 void cq_hand_over(struct cq *);
 

@@ -41,6 +41,17 @@ sq_complete(struct qp *qp, unsigned int status, uint32_t vendor_err,
     sq_report(qp, wqe, status, vendor_err, poller);
 }
 
+/* Makes 'wqe', which has not begun, fail with 'status' in its turn. */
+void
+sq_doom(struct swqe *wqe, unsigned int status)
+{
+    wqe->opcode = WR_MALFORMED;
+    wqe->flags = WR_SIGNALED | WR_DOOMED;
+    wqe->n_sge = 0;
+    wqe->length = 0;
+    wqe->imm = status;
+}
+
 /* Fails the oldest WQE of 'qp' with 'status', flushes the others, and moves
  * the QP to the error state: of the send queue alone, where nobody but us can
  * be to blame. */
@@ -48,7 +59,15 @@ void
 sq_fail(struct qp *qp, unsigned int status, unsigned int vendor_err,
                struct cq_poller *poller)
 {
-    sq_fail_because(qp, status, vendor_err, FAILURE_BY_STATUS, NULL, poller);
+    const struct swqe *wqe = sq_entry(qp, qp->sq.tail);
+    const char *detail = NULL;
+
+    if (qp->sq.tail != qp->sq.head && wqe->opcode == WR_MALFORMED
+        && wqe->flags & WR_DOOMED) {
+        status = wqe->imm;
+        detail = "a rule of --fail says so";
+    }
+    sq_fail_because(qp, status, vendor_err, FAILURE_BY_STATUS, detail, poller);
 }
 
 /* The same, with a 'cause'.  The program is told 'detail' instead, unless that

@@ -23,6 +23,7 @@
 void sq_pull(struct qp *);
 void sq_complete(struct qp *, unsigned int status, uint32_t vendor_err,
                  struct cq_poller *);
+void sq_doom(struct swqe *, unsigned int status);
 void sq_fail(struct qp *, unsigned int status, unsigned int vendor_err,
              struct cq_poller *);
 void sq_fail_because(struct qp *, unsigned int status, unsigned int vendor_err,

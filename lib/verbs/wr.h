@@ -50,6 +50,7 @@ enum wr_flags {                 /* As enum ibv_send_flags. */
     WR_SOLICITED = 1 << 2,
     WR_INLINE = 1 << 3,
 
+    WR_DOOMED = 1 << 5,         /* See sq_doom(). */
     WR_KEPT = 1 << 6,           /* UD's: it has a copy of the payload. */
     WR_DONE = 1 << 7,           /* Requester's: a local one was executed. */
 };

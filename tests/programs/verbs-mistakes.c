@@ -11,6 +11,7 @@
  * goes to the file mistakes.log. */
 
 #include <fcntl.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -164,6 +165,15 @@ was_said(const char *name, const char *words)
 }
 
 static void
+await_words(const char *words)
+{
+    for (int i = 0; !strstr(read_log(), words); i++) {
+        tour_check(i < 3000, words, __FILE__, __LINE__);
+        usleep(10000);
+    }
+}
+
+static void
 make_plan(enum ibv_qp_type type)
 {
     make_qp(&a, type, NULL);
@@ -246,7 +256,6 @@ try_late_receive(void)
     struct ibv_recv_wr receive = { .sg_list = &p.receive, .num_sge = 1 };
     struct ibv_recv_wr *bad_receive = NULL;
     struct ibv_send_wr *bad = NULL;
-    bool was_told = false;
 
     make_plan(IBV_QPT_RC);
     use_send(SIZE, b.mr->lkey);
@@ -254,15 +263,55 @@ try_late_receive(void)
     CHECK(!qp_raise(b.qp, p.peers, IBV_QPS_INIT, IBV_QPS_RTS));
     CHECK(!qp_raise(a.qp, p.mine, IBV_QPS_INIT, IBV_QPS_RTS));
     CHECK(!ibv_post_send(a.qp, &p.wr, &bad));
-    for (int i = 0; i < 3000 && !was_told; i++) {
-        usleep(10000);
-        was_told = strstr(read_log(), "no receive yet") != NULL;
-    }
-    CHECK(was_told && !ibv_post_recv(b.qp, &receive, &bad_receive));
+    await_words("no receive yet");
+    CHECK(!ibv_post_recv(b.qp, &receive, &bad_receive));
     expect(&a, 7, IBV_WC_SUCCESS);
     expect(&b, 0, IBV_WC_SUCCESS);
     disconnect_ends();
     return was_said("late_receive", "");
+}
+
+/* Sends a datagram that is dropped, as 'words' have to say. */
+static void
+try_datagram(uint32_t room, uint32_t qkey, uint32_t qpn_offset,
+             const char *words)
+{
+    make_plan(IBV_QPT_UD);
+    use_send(room, b.mr->lkey);
+    p.wr.wr.ud.ah = ibv_create_ah(a.pd, &p.mine.ah_attr);
+    p.wr.wr.ud.remote_qpn = b.qp->qp_num + qpn_offset;
+    p.wr.wr.ud.remote_qkey = qkey;
+    CHECK(run_plan() == IBV_WC_SUCCESS);
+    await_words(words);
+    disconnect_ends();
+}
+
+static void *
+acknowledge_late(void *cq)
+{
+    await_words("ibv_destroy_cq waits");
+    ibv_ack_cq_events(cq, 1);
+    return NULL;
+}
+
+static void
+try_unacknowledged_event(void)
+{
+    struct ibv_comp_channel *channel = ibv_create_comp_channel(a.context);
+    struct end end = a;
+    pthread_t thread = 0;
+    void *aux = NULL;
+
+    end.cq = ibv_create_cq(a.context, 1, NULL, channel, 0);
+    make_qp(&end, IBV_QPT_RC, NULL);
+    CHECK(!qp_raise(end.qp, p.mine, IBV_QPS_INIT, IBV_QPS_INIT));
+    CHECK(!ibv_req_notify_cq(end.cq, 0));
+    post_recv(&end, 0);
+    set_state(&end, IBV_QPS_ERR);
+    CHECK(!ibv_get_cq_event(channel, &end.cq, &aux));
+    CHECK(!pthread_create(&thread, NULL, acknowledge_late, end.cq));
+    CHECK(!ibv_destroy_qp(end.qp) && !ibv_destroy_cq(end.cq));
+    pthread_join(thread, NULL);
 }
 
 static bool
@@ -314,5 +363,10 @@ main(void)
         ok = try(&mistakes[i]) && ok;
     }
     ok = try_late_receive() && ok;
+    try_datagram(0, 0, 0, "dropped: no receive");
+    try_datagram(256, 0, 0, "dropped: the receive is too short");
+    try_datagram(SIZE, 1, 0, "dropped: the sender's remote_qkey");
+    try_datagram(SIZE, 0, 999, "no UD QP");
+    try_unacknowledged_event();
     return try_verbs() && ok ? 0 : 1;
 }

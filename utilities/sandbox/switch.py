@@ -44,7 +44,7 @@ def base_environment(directory, logs, bindir, places):
     path += env.get('PATH', '/usr/bin:/bin').split(':')
     path += [d for d in ('/usr/sbin', '/sbin') if d not in path]
     env['PATH'] = ':'.join(path)
-    for name in ('LD_PRELOAD', 'PVRDMA_PORTS', 'PVRDMA_DB'):
+    for name in ('LD_PRELOAD', 'PVRDMA_PORTS', 'PVRDMA_DB', 'PVRDMA_BOARD'):
         env.pop(name, None)
     return env
 

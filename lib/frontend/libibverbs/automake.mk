@@ -62,7 +62,17 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/rdmacm/ucma-peer.c \
 	lib/frontend/rdmacm/ucma-port.c \
 	lib/frontend/rdmacm/ucma-side.c \
-	lib/frontend/rdmacm/ucma.h
+	lib/frontend/rdmacm/ucma.h \
+	lib/frontend/testing/board.c \
+	lib/frontend/testing/board.h \
+	lib/frontend/testing/checks.c \
+	lib/frontend/testing/checks.h \
+	lib/frontend/testing/inject.c \
+	lib/frontend/testing/inject.h \
+	lib/frontend/testing/late.c \
+	lib/frontend/testing/late.h \
+	lib/frontend/testing/queues.c \
+	lib/frontend/testing/queues.h
 
 # The module, for LD_PRELOAD.  nodelete: a thread of ours runs.
 FE_MAP = lib/frontend/libibverbs/libibverbs.map

@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "frontend/testing/checks.h"
+#include "frontend/testing/inject.h"
 #include "real.h"
 #include "ud/mcast.h"
 #include "wire/grh.h"
@@ -39,7 +41,10 @@ create_core(struct fe_ah *ah, struct ibv_pd *pd,
                           (unsigned int) port.n_gids);
     }
     memcpy(core_attr.dgid, attr->grh.dgid.raw, sizeof core_attr.dgid);
-    return ah_create(fe_pd(pd)->core, &core_attr, ah, &ah->core);
+
+    int error = checks_gids(&port, core_attr.sgid_index, core_attr.dgid);
+    return error ? error
+                 : ah_create(fe_pd(pd)->core, &core_attr, ah, &ah->core);
 }
 
 FE_EXPORT struct ibv_ah *
@@ -52,6 +57,7 @@ ibv_create_ah(struct ibv_pd *pd, struct ibv_ah_attr *attr)
         return REAL_CALL(ibv_create_ah, fe_null(EOPNOTSUPP), pd, attr);
     }
     error = fe_pd_adopt(pd);
+    error = error ? error : inject_call("ibv_create_ah");
     error = error ? error : fe_context_check_room(pd->context, FE_AH);
     if (error) {
         return fe_null(error);

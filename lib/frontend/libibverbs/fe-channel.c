@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "frontend/testing/inject.h"
 #include "real.h"
 #include "verbs/refusal.h"
 
@@ -22,6 +23,7 @@ ibv_create_comp_channel(struct ibv_context *context)
         return REAL_CALL(ibv_create_comp_channel, fe_null(ENOSYS), context);
     }
     error = fe_context_adopt(context);
+    error = error ? error : inject_call("ibv_create_comp_channel");
     if (error) {
         return fe_null(error);
     }

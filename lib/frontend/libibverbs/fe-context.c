@@ -13,6 +13,9 @@
 #include <stdlib.h>
 
 #include "base/complain.h"
+#include "frontend/testing/board.h"
+#include "frontend/testing/checks.h"
+#include "frontend/testing/inject.h"
 #include "real.h"
 
 /* Puts the object whose 'node' it is on 'context''s list. */
@@ -68,18 +71,29 @@ fe_context_new_handle(void)
     return atomic_fetch_add_explicit(&last, 1, memory_order_relaxed) + 1;
 }
 
+/* Returns the operations by which this process posts, polls and arms. */
+const struct ibv_context_ops *
+fe_get_queue_ops(void)
+{
+    static const struct ibv_context_ops usual_ops = {
+        .poll_cq = fe_cq_poll,
+        .req_notify_cq = fe_cq_arm,
+        .post_send = fe_post_send,
+        .post_recv = fe_post_recv,
+        .post_srq_recv = fe_post_srq_recv,
+    };
+
+    return board_get() ? &tested_ops : &usual_ops;
+}
+
 static void
 set_ops(struct verbs_context *verbs)
 {
     struct ibv_context_ops *ops = &verbs->context.ops;
 
+    *ops = *fe_get_queue_ops();
     ops->_compat_query_device = ibv_query_device;
     ops->_compat_query_port = ibv_query_port;
-    ops->poll_cq = fe_cq_poll;
-    ops->req_notify_cq = fe_cq_arm;
-    ops->post_send = fe_post_send;
-    ops->post_recv = fe_post_recv;
-    ops->post_srq_recv = fe_post_srq_recv;
     ops->alloc_mw = fe_mw_alloc;
     ops->bind_mw = fe_mw_bind;
     ops->dealloc_mw = fe_mw_dealloc;
@@ -108,6 +122,10 @@ ibv_open_device(struct ibv_device *ibv)
 
     if (!fe_device_is_ours(ibv)) {
         return REAL_CALL(ibv_open_device, fe_null(ENOSYS), ibv);
+    }
+    error = inject_call("ibv_open_device");
+    if (error) {
+        return fe_null(error);
     }
     fc = calloc(1, sizeof *fc);
     if (!fc) {
@@ -168,6 +186,7 @@ abandon_one(struct fe_context *fc, enum fe_kind kind)
     list_remove(node);
     switch (kind) {
     case FE_QP:
+        tested_forget_qp(LIST_ELEMENT(node, struct fe_qp, context_node));
         qp_destroy(LIST_ELEMENT(node, struct fe_qp, context_node)->core);
         break;
     case FE_SRQ:
@@ -177,6 +196,8 @@ abandon_one(struct fe_context *fc, enum fe_kind kind)
         mw_dealloc(LIST_ELEMENT(node, struct fe_mw, context_node)->core);
         break;
     case FE_MR:
+        checks_count_pinned(
+            0, LIST_ELEMENT(node, struct fe_mr, context_node)->ibv.length);
         mr_dereg(LIST_ELEMENT(node, struct fe_mr, context_node)->core);
         break;
     case FE_CQ:

@@ -13,6 +13,7 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "frontend/testing/board.h"
 #include "progress/cq-poll.h"
 
 #define TIME_FLAGS (IBV_WC_EX_WITH_COMPLETION_TIMESTAMP \
@@ -83,6 +84,33 @@ start_poll_locked(struct ibv_cq_ex *ex, struct ibv_poll_cq_attr *attr)
     return error;
 }
 
+/* Polling under --strict and --fail. */
+
+static int
+finish_tested(struct ibv_cq_ex *ex, int error)
+{
+    struct fe_cq *cq = fe_cq_from_ex(ex);
+
+    if (!error) {
+        tested_take_completion(&cq->ibv, &cq->current);
+    }
+    return error;
+}
+
+static int
+start_poll_tested(struct ibv_cq_ex *ex, struct ibv_poll_cq_attr *attr)
+{
+    int error = tested_begin_poll();
+
+    return error ? error : finish_tested(ex, start_poll_locked(ex, attr));
+}
+
+static int
+next_poll_tested(struct ibv_cq_ex *ex)
+{
+    return finish_tested(ex, next_poll(ex));
+}
+
 #define READER(TYPE, NAME, MEMBER)                      \
     static TYPE                                         \
     read_##NAME(struct ibv_cq_ex *ex)                   \
@@ -124,6 +152,11 @@ set_ops(struct ibv_cq_ex *ex, bool single_threaded)
     ex->start_poll = single_threaded ? start_poll_unlocked : start_poll_locked;
     ex->next_poll = next_poll;
     ex->end_poll = single_threaded ? end_poll_unlocked : end_poll_locked;
+    if (board_get()) {
+        ex->start_poll = start_poll_tested;
+        ex->next_poll = next_poll_tested;
+        ex->end_poll = end_poll_locked;
+    }
     ex->read_opcode = read_opcode;
     ex->read_vendor_err = read_vendor_err;
     ex->read_byte_len = read_byte_len;

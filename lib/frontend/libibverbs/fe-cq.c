@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 
+#include "frontend/testing/inject.h"
 #include "progress/cq-poll.h"
 #include "real.h"
 
@@ -66,6 +67,7 @@ fe_cq_create(struct ibv_context *context, uint32_t cqe, void *cq_context,
     int error;
 
     error = fe_context_adopt(context);
+    error = error ? error : inject_call("ibv_create_cq");
     error = error ? error : fe_context_check_room(context, FE_CQ);
     if (error) {
         return error;
@@ -166,6 +168,10 @@ ibv_destroy_cq(struct ibv_cq *ibv)
     }
     if (fe_cq_is_inherited(ibv)) {
         return 0;               /* It is the parent process's. */
+    }
+    error = inject_named_call("ibv_destroy_cq");
+    if (error) {
+        return fe_error(error);
     }
     cq = fe_cq(ibv);
     if (cq_is_used(cq->core)) {

@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 
+#include "frontend/testing/inject.h"
 #include "real.h"
 
 FE_EXPORT struct ibv_pd *
@@ -23,6 +24,7 @@ ibv_alloc_pd(struct ibv_context *context)
     }
     fc = fe_context(context);
     error = fe_context_adopt(context);
+    error = error ? error : inject_call("ibv_alloc_pd");
     error = error ? error : fe_context_check_room(context, FE_PD);
     if (error) {
         return fe_null(error);
@@ -74,6 +76,10 @@ ibv_dealloc_pd(struct ibv_pd *ibv)
     if (fe_pd_is_inherited(pd)) {
         unref_td(pd->td);
         return 0;               /* It is the parent process's. */
+    }
+    error = inject_named_call("ibv_dealloc_pd");
+    if (error) {
+        return fe_error(error);
     }
     if (atomic_load_explicit(&pd->n_users, memory_order_relaxed)) {
         error = EBUSY;

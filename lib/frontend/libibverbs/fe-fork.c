@@ -31,16 +31,19 @@
 /* The operations of a context in a child.  Only these ask whose the object is,
  * so that a process that opened its own context does not pay for it. */
 
+static const struct ibv_context_ops *queue_ops;
+
 static int
 child_poll(struct ibv_cq *cq, int n, struct ibv_wc *wc)
 {
-    return fe_cq_is_inherited(cq) ? -EIO : fe_cq_poll(cq, n, wc);
+    return fe_cq_is_inherited(cq) ? -EIO : queue_ops->poll_cq(cq, n, wc);
 }
 
 static int
 child_arm(struct ibv_cq *cq, int solicited_only)
 {
-    return fe_cq_is_inherited(cq) ? EIO : fe_cq_arm(cq, solicited_only);
+    return fe_cq_is_inherited(cq) ? EIO
+           : queue_ops->req_notify_cq(cq, solicited_only);
 }
 
 static int
@@ -51,7 +54,7 @@ child_post_send(struct ibv_qp *qp, struct ibv_send_wr *wr,
         *badp = wr;
         return EIO;
     }
-    return fe_post_send(qp, wr, badp);
+    return queue_ops->post_send(qp, wr, badp);
 }
 
 static int
@@ -62,7 +65,7 @@ child_post_recv(struct ibv_qp *qp, struct ibv_recv_wr *wr,
         *badp = wr;
         return EIO;
     }
-    return fe_post_recv(qp, wr, badp);
+    return queue_ops->post_recv(qp, wr, badp);
 }
 
 static int
@@ -73,7 +76,7 @@ child_post_srq_recv(struct ibv_srq *srq, struct ibv_recv_wr *wr,
         *badp = wr;
         return EIO;
     }
-    return fe_post_srq_recv(srq, wr, badp);
+    return queue_ops->post_srq_recv(srq, wr, badp);
 }
 
 /* Is the number in the 'async_fd' of 'fc' still that descriptor? */
@@ -107,6 +110,7 @@ fe_context_forked(void *fc_)
     struct fe_context *fc = fc_;
     struct ibv_context_ops *ops = &fc->verbs.context.ops;
 
+    queue_ops = fe_get_queue_ops();
     ops->poll_cq = child_poll;
     ops->req_notify_cq = child_arm;
     ops->post_send = child_post_send;

@@ -8,6 +8,8 @@
 
 #include <stdlib.h>
 
+#include "frontend/testing/checks.h"
+#include "frontend/testing/inject.h"
 #include "memory/populate.h"
 #include "real.h"
 #include "verbs/refusal.h"
@@ -74,6 +76,10 @@ register_memory(struct ibv_pd *pd, void *addr, size_t length, uint64_t iova,
         return fe_explain(pd->context, EINVAL, "ibv_reg_mr: %zu bytes exceed "
                           "the address space", length);
     }
+    if (length > mr->ibv.length && checks_pin(length - mr->ibv.length)) {
+        return fe_explain(pd->context, ENOMEM, "ibv_reg_mr: the regions "
+                          "exceed RLIMIT_MEMLOCK");
+    }
     error = check_access(pd->context, access);
     if (!error) {
         error = check_memory(addr, length, access);
@@ -100,6 +106,7 @@ static void
 set_core(struct fe_mr *mr, struct mr *core, struct ibv_pd *pd, void *addr,
          size_t length, uint64_t iova, uint32_t access)
 {
+    checks_count_pinned(length, mr->ibv.length);
     mr->core = core;
     mr->iova = iova;
     mr->access = access;
@@ -118,6 +125,7 @@ reg_mr(struct ibv_pd *pd, void *addr, size_t length, uint64_t iova,
     int error;
 
     error = fe_pd_adopt(pd);
+    error = error ? error : inject_call("ibv_reg_mr");
     if (error) {
         return fe_null(error);
     }
@@ -268,6 +276,10 @@ ibv_dereg_mr(struct ibv_mr *ibv)
     if (!device_usable(fe_mr(ibv)->core->pd->device)) {
         return 0;               /* It is the parent process's. */
     }
+    error = inject_named_call("ibv_dereg_mr");
+    if (error) {
+        return fe_error(error);
+    }
     mr = fe_mr(ibv);
     error = mr_dereg(mr->core);
     if (error == EBUSY) {
@@ -277,6 +289,7 @@ ibv_dereg_mr(struct ibv_mr *ibv)
     if (error) {
         return fe_error(error);
     }
+    checks_count_pinned(0, ibv->length);
     fe_context_remove(ibv->context, FE_MR, &mr->context_node);
     fe_pd_unref(fe_pd(ibv->pd));
     free(mr);

@@ -11,6 +11,7 @@
  * then completes with IBV_WC_MW_BIND_ERR. */
 
 #include "frontend.h"
+#include "frontend/testing/inject.h"
 
 #include <stdlib.h>
 
@@ -31,6 +32,7 @@ fe_mw_alloc(struct ibv_pd *pd, enum ibv_mw_type type)
     int error;
 
     error = fe_pd_adopt(pd);
+    error = error ? error : inject_call("ibv_alloc_mw");
     if (error) {
         return fe_null(error);
     }
@@ -118,7 +120,7 @@ post_bind(struct fe_qp *qp, const struct ibv_mw *mw, uint32_t rkey,
         return EINVAL;
     }
     wqe = sq_next(qp->core);
-    if (!wqe) {
+    if (!wqe || !tested_get_room(qp)) {
         return ENOMEM;
     }
     wqe->wr_id = bind->wr_id;
@@ -151,9 +153,11 @@ fe_mw_bind(struct ibv_qp *ibv, struct ibv_mw *mw, struct ibv_mw_bind *bind)
                                    "but FENCE and SIGNALED"));
     }
     fe_qp_build_lock(qp);
-    qp_lock(qp->core);
-    error = post_bind(qp, mw, rkey, bind);
-    qp_unlock(qp->core);
+    error = tested_begin_post(qp);
+
+    uint32_t first = qp->core->sq.head;
+    error = error ? error : post_bind(qp, mw, rkey, bind);
+    tested_end_post(qp, first);
     fe_qp_build_unlock(qp);
     if (!error) {
         mw->rkey = rkey;

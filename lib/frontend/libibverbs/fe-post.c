@@ -156,6 +156,13 @@ post_send(const struct fe_qp *qp, const struct ibv_send_wr *wr)
     return error ? error : sq_commit(qp->core);
 }
 
+/* The same for other files. */
+int
+fe_post_one(const struct fe_qp *qp, const struct ibv_send_wr *wr)
+{
+    return post_send(qp, wr);
+}
+
 /* Posts 'wr', with 'n_sge' SGEs and 'flags', if it is a valid SEND or WRITE
  * that has room in a connected QP in RTS.  These need no checks by the engine.
  * Returns whether it did. */

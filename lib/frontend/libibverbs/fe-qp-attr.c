@@ -12,6 +12,9 @@
 
 #include <string.h>
 
+#include "frontend/testing/checks.h"
+#include "frontend/testing/inject.h"
+#include "frontend/testing/late.h"
 #include "real.h"
 
 _Static_assert((int) QP_STATE == IBV_QP_STATE
@@ -178,12 +181,18 @@ ibv_modify_qp(struct ibv_qp *ibv, struct ibv_qp_attr *attr, int mask)
     }
 
     attr_to_core(attr, &core_attr);
-    if (mask & IBV_QP_AV) {
+    error = inject_call("ibv_modify_qp");
+    if (!error && mask & IBV_QP_AV && core_attr.has_grh) {
         struct device_attr port;
 
         core_attr.sgid_index = fe_resolve_gid(ibv->context,
                                               core_attr.sgid_index, &port);
+        error = checks_gids(&port, core_attr.sgid_index, core_attr.dgid);
     }
+    if (error) {
+        return fe_error(error);
+    }
+    late_begin_all();
     pthread_mutex_lock(&qp->attr_lock);
     error = qp_modify(qp->core, &core_attr, mask);
     if (error) {
@@ -191,6 +200,7 @@ ibv_modify_qp(struct ibv_qp *ibv, struct ibv_qp_attr *attr, int mask)
                        qp_modify_fault(qp->core, &core_attr, mask));
     } else {
         keep_attr(qp, attr, mask);
+        tested_note_modified(qp);
         if (mask & IBV_QP_STATE) {
             ibv->state = attr->qp_state;
         }

@@ -12,6 +12,7 @@
  * built is passed over, and wr_complete posts nothing and returns it. */
 
 #include "frontend.h"
+#include "frontend/testing/board.h"
 
 #include <string.h>
 
@@ -62,7 +63,7 @@ wr_start(struct ibv_qp_ex *ex) PV_NO_ANALYSIS
 }
 
 /* Posts what was built, or none of it.  Returns 0 or an errno value. */
-static inline int
+static PV_INLINE int
 commit(struct fe_qp *qp)
 {
     struct qp *core = qp->core;
@@ -105,6 +106,39 @@ wr_complete(struct ibv_qp_ex *ex) PV_NO_ANALYSIS
         error = commit(qp);
         qp_unlock(qp->core);
     }
+    spin_unlock(&qp->build_lock);
+    return error;
+}
+
+/* The same two under --strict and --fail. */
+
+static void
+wr_start_tested(struct ibv_qp_ex *ex)
+{
+    struct fe_qp *qp = fe_qp_from_ex(ex);
+
+    wr_start(ex);
+    if (!qp->build_error) {
+        qp_lock(qp->core);
+        qp->build_room = tested_get_room(qp);
+        qp_unlock_idle(qp->core);
+    }
+}
+
+static int
+wr_complete_tested(struct ibv_qp_ex *ex) PV_NO_ANALYSIS
+{
+    struct fe_qp *qp = fe_qp_from_ex(ex);
+
+    hazard_announce(qp);
+    if (!device_usable(qp->device) || qp->build_error) {
+        return wr_complete(ex);
+    }
+
+    int error = tested_begin_post(qp);
+    uint32_t first = qp->core->sq.head;
+    error = error ? error : commit(qp);
+    tested_end_post(qp, first);
     spin_unlock(&qp->build_lock);
     return error;
 }
@@ -340,8 +374,8 @@ fe_qp_ex_init(struct fe_qp *qp)
 
     qp->has_builder = true;
     qp->core->no_express = true;
-    ex->wr_start = wr_start;
-    ex->wr_complete = wr_complete;
+    ex->wr_start = board_get() ? wr_start_tested : wr_start;
+    ex->wr_complete = board_get() ? wr_complete_tested : wr_complete;
     ex->wr_abort = wr_abort;
     ex->wr_send = wr_send;
     ex->wr_send_imm = wr_send_imm;

@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 
+#include "frontend/testing/inject.h"
 #include "real.h"
 #include "ud/mcast.h"
 #include "ud/ud.h"
@@ -125,6 +126,7 @@ create_qp(struct ibv_pd *pd, struct ibv_qp_init_attr *init,
     int error;
 
     error = check_init(pd, init);
+    error = error ? error : inject_call("ibv_create_qp");
     if (!error) {
         error = fe_pd_adopt(pd);
     }
@@ -144,6 +146,7 @@ create_qp(struct ibv_pd *pd, struct ibv_qp_init_attr *init,
     pthread_mutex_init(&qp->attr_lock, NULL);
     spin_init(&qp->build_lock);
     list_init(&qp->context_node);
+    list_init(&qp->tested.late_node);
     fe_async_source_init(&qp->async, NULL, &qp->ibv);
 
     error = create_core(qp, pd, init);
@@ -241,7 +244,12 @@ ibv_destroy_qp(struct ibv_qp *ibv)
     if (!device_usable(fe_qp(ibv)->device)) {
         return 0;               /* It is the parent process's. */
     }
+    error = inject_named_call("ibv_destroy_qp");
+    if (error) {
+        return fe_error(error);
+    }
     qp = fe_qp(ibv);
+    tested_forget_qp(qp);
     if (qp->core->ud) {
         ud_finish(qp->core);
     }

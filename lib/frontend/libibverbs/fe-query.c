@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "frontend/testing/inject.h"
 #include "pvrdma-config.h"
 #include "gid-table.h"
 #include "real.h"
@@ -124,6 +125,7 @@ fe_query_device(struct ibv_context *context,
     struct device_attr attr;
 
     int error = fe_context_adopt(context);
+    error = error ? error : inject_call("ibv_query_device");
     if (error) {
         return fe_error(error);
     }
@@ -209,6 +211,7 @@ fe_query_port(struct ibv_context *context, uint8_t port_num,
     struct ibv_port_attr all;
 
     int error = fe_context_adopt(context);
+    error = error ? error : inject_call("ibv_query_port");
     if (error) {
         return fe_error(error);
     }
@@ -308,6 +311,7 @@ ibv_query_gid(struct ibv_context *context, uint8_t port_num, int index,
                          port_num, index, ibv);
     }
     error = get_gid(context, port_num, index, &gid);    /* Also below 0. */
+    error = error ? error : inject_call("ibv_query_gid");
     if (error) {
         return fe_minus_one(error);
     }

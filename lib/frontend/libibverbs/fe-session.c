@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "base/complain.h"
+#include "frontend/testing/checks.h"
 
 struct fe_session {
     struct device *core;        /* Immutable once the session is open. */
@@ -224,6 +225,9 @@ fe_session_open(struct fe_device *device, struct fe_context *context)
     } else {
         error = create(device, context);
         context->core = error ? NULL : device->session->core;
+    }
+    if (!error) {
+        checks_open(context->core);
     }
     unlock(cancel_state);
     return error ? explain(device, error) : 0;

@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 
+#include "frontend/testing/inject.h"
 #include "real.h"
 
 /* Creates 'srq''s core object, and stores in '*attr' what it got.  Returns 0
@@ -38,6 +39,7 @@ ibv_create_srq(struct ibv_pd *pd, struct ibv_srq_init_attr *init)
         return REAL_CALL(ibv_create_srq, fe_null(EOPNOTSUPP), pd, init);
     }
     error = fe_pd_adopt(pd);
+    error = error ? error : inject_call("ibv_create_srq");
     error = error ? error : fe_context_check_room(pd->context, FE_SRQ);
     if (error) {
         return fe_null(error);

@@ -69,6 +69,7 @@
 #include "base/list.h"
 #include "base/spinlock.h"
 #include "evqueue.h"
+#include "frontend/testing/queues.h"
 #include "verbs/ah.h"
 #include "verbs/cq.h"
 #include "verbs/device.h"
@@ -241,6 +242,8 @@ struct fe_qp {
     pthread_mutex_t attr_lock;
     struct ibv_qp_attr attr;    /* What the program set last. */
     struct ibv_qp_init_attr init;
+
+    struct tested_qp tested;
 };
 
 struct fe_srq {
@@ -360,6 +363,7 @@ fe_is_ours(const struct ibv_context *context)
 }
 
 /* fe-context.c */
+const struct ibv_context_ops *fe_get_queue_ops(void);
 void fe_context_add(struct ibv_context *, enum fe_kind, struct list *node);
 void fe_context_remove(struct ibv_context *, enum fe_kind, struct list *node);
 int fe_context_check_room(struct ibv_context *, enum fe_kind);
@@ -558,6 +562,7 @@ int fe_ah_fill(const struct fe_qp *, const struct ibv_ah *, uint32_t qpn,
                uint32_t qkey, struct wr_address *);
 
 /* fe-post.c */
+int fe_post_one(const struct fe_qp *, const struct ibv_send_wr *);
 int fe_post_send(struct ibv_qp *, struct ibv_send_wr *,
                  struct ibv_send_wr **);
 int fe_post_recv(struct ibv_qp *, struct ibv_recv_wr *,

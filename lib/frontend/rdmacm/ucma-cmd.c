@@ -5,6 +5,7 @@
 /* Commands, as <rdma/rdma_user_cm.h> has them: a header, a structure, and in
  * most a pointer to where the answer is to be stored. */
 
+#include "frontend/testing/inject.h"
 #include "ucma.h"
 
 #include <errno.h>
@@ -635,6 +636,25 @@ needs_port(uint32_t command)
            || command == RDMA_USER_CM_CMD_LISTEN;
 }
 
+/* Returns the errno with which a rule of --fail fails 'command', or 0. */
+static int
+inject_command(uint32_t command)
+{
+    static const char *const names[sizeof commands / sizeof commands[0]] = {
+        [RDMA_USER_CM_CMD_CREATE_ID] = "rdma_create_id",
+        [RDMA_USER_CM_CMD_BIND_IP] = "rdma_bind_addr",
+        [RDMA_USER_CM_CMD_BIND] = "rdma_bind_addr",
+        [RDMA_USER_CM_CMD_RESOLVE_IP] = "rdma_resolve_addr",
+        [RDMA_USER_CM_CMD_RESOLVE_ADDR] = "rdma_resolve_addr",
+        [RDMA_USER_CM_CMD_RESOLVE_ROUTE] = "rdma_resolve_route",
+        [RDMA_USER_CM_CMD_LISTEN] = "rdma_listen",
+        [RDMA_USER_CM_CMD_CONNECT] = "rdma_connect",
+        [RDMA_USER_CM_CMD_ACCEPT] = "rdma_accept",
+    };
+
+    return names[command] ? inject_call(names[command]) : 0;
+}
+
 /* Runs the command that a program writes to 'channel': 'size' bytes at
  * 'data'.  Returns 'size', or -1 and errno. */
 ssize_t
@@ -669,10 +689,12 @@ ucma_write(struct ucma_channel *channel, const void *data, size_t size)
     disconnected = 0;
     /* write() is a cancellation point; the lock must not go with a thread. */
     pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &call.cancel_state);
+    int injected = inject_command(hdr.cmd);
     int refusal = (hdr.cmd == RDMA_USER_CM_CMD_GET_EVENT ? 0
                    : ucma_open_ports());
     ucma_lock();
     int error = channel->closed ? EBADF
+                : injected ? injected
                 : refusal && needs_port(hdr.cmd) ? refusal
                 : run_command(&commands[hdr.cmd], &call);
     ucma_unlock();
