@@ -121,6 +121,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/agent-cm.py \
 	tests/system/lib/agent-mounts.py \
 	tests/system/lib/agent-ud.py \
+	tests/system/lib/exec.py \
 	tests/system/lib/interrupt.py \
 	tests/system/lib/port-garbage.py \
 	tests/system/lib/mpi-buffers.c \

@@ -270,8 +270,10 @@ dist_sandbox_DATA = \
 	utilities/sandbox/device.py \
 	utilities/sandbox/hosts.py \
 	utilities/sandbox/processes.py \
+	utilities/sandbox/rdma_tool.py \
 	utilities/sandbox/switch.py \
-	utilities/sandbox/testing.py
+	utilities/sandbox/testing.py \
+	utilities/sandbox/wrapper.py
 dist_sandbox_SCRIPTS = utilities/sandbox/host-tool
 
 # The sandbox as a relocatable archive: howto/testing-programs.rst.

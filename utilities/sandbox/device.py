@@ -6,6 +6,8 @@ The command stays in this machine's network, and keeps its user.  Only its view
 of /sys/class is its own."""
 import ctypes
 import os
+import shlex
+import shutil
 import socket
 import subprocess
 import sys
@@ -35,13 +37,28 @@ def find_address() -> str:
         return str(probe.getsockname()[0])
 
 
+def add_command(env: dict[str, str], name: str, script: str) -> None:
+    path = Path(env['PVRDMA_SANDBOX'], 'bin', name)
+    path.write_text(f'#!/bin/sh\n{script}\n')
+    path.chmod(0o755)
+
+
+def add_rdma_command(env: dict[str, str]) -> None:
+    words = [sys.executable, '-IS',
+             str(Path(__file__).with_name('rdma_tool.py')),
+             env['PATH'].partition(':')[2]]
+    add_command(env, 'rdma', f'exec {shlex.join(words)} "$@"')
+
+
 def mount(source: str, target: Path, kind: str = '', flags: int = 0) -> None:
     check(LIBC.mount(os.fsencode(source), bytes(target), kind.encode(),
                      ctypes.c_ulong(flags), None))
 
 
 def unshare_mounts() -> None:
-    if LIBC.unshare(CLONE_NEWNS):
+    if not os.geteuid():    # In a user namespace root would lose its rights.
+        check(LIBC.unshare(CLONE_NEWNS))
+    elif LIBC.unshare(CLONE_NEWNS):
         uid, gid = os.geteuid(), os.getegid()
         check(LIBC.unshare(CLONE_NEWUSER | CLONE_NEWNS))
         for name, text in (('setgroups', 'deny'),
@@ -82,4 +99,7 @@ def prepare_sysfs(env: dict[str, str]) -> Callable[[], None]:
               'as in Go, will not find the device; allow user and mount '
               'namespaces for those, or give --no-namespaces', file=sys.stderr)
         return lambda: None
+    if os.geteuid() and shutil.which('sudo'):
+        add_command(env, 'sudo', 'echo "pvrdma-sandbox: sudo cannot work in a '
+                    'user namespace; give --no-namespaces" >&2; exit 1')
     return lambda: overlay_classes(tree)

@@ -206,16 +206,11 @@ class Daemons:
                             % (what, START_TIMEOUT_S))
             time.sleep(0.01)
 
-    def run_command(self, command, env, setup=None):
-        """Runs COMMAND to its end and returns its status.  The child calls
-        setup() first."""
-        def prepare():
-            default_signals()
-            if setup:
-                setup()
-
+    def run_command(self, command, env):
+        """Runs COMMAND to its end and returns its status."""
         try:
-            child = subprocess.Popen(command, env=env, preexec_fn=prepare)
+            child = subprocess.Popen(command, env=env,
+                                     preexec_fn=default_signals)
         except OSError as error:
             print('pvrdma-sandbox: %s: %s' % (command[0], error.strerror),
                   file=sys.stderr)

@@ -64,6 +64,7 @@ is_libibverbs(const char *file)
     const char *name = slash ? slash + 1 : file;
 
     return name && (!strcmp(name, REAL_SONAME)
+                    || !strncmp(name, REAL_SONAME ".", sizeof REAL_SONAME)
                     || !strcmp(name, "libibverbs.so"));
 }
 
