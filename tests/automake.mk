@@ -122,6 +122,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/agent-mounts.py \
 	tests/system/lib/agent-ud.py \
 	tests/system/lib/exec.py \
+	tests/system/lib/rdma-core.py \
 	tests/system/lib/interrupt.py \
 	tests/system/lib/port-garbage.py \
 	tests/system/lib/mpi-buffers.c \
@@ -295,6 +296,9 @@ EXTRA_DIST += $(TESTSUITE_AT) $(TESTSUITE_HELPERS) $(GUESTS) \
 	tests/configure.m4 \
 	tests/distributions/aarch64 \
 	tests/distributions/archive \
+	tests/distributions/engines \
+	tests/distributions/engines-inside \
+	tests/distributions/make-root \
 	tests/distributions/newest-rdma-core \
 	tests/distributions/run \
 	tests/stages.ini \

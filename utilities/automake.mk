@@ -278,7 +278,7 @@ dist_sandbox_SCRIPTS = utilities/sandbox/host-tool
 
 # The sandbox as a relocatable archive: howto/testing-programs.rst.
 ARCHIVE = $(PACKAGE)-$(VERSION)-$(host_cpu).tar.gz
-EXTRA_DIST += build-aux/make-archive
+EXTRA_DIST += build-aux/make-archive build-aux/no-resolver.c
 CLEANFILES += $(ARCHIVE)
 archive: all
 	$(MAKE) archive-files

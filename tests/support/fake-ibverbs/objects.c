@@ -300,7 +300,7 @@ ibv_reg_mr_iova(struct ibv_pd *pd, void *addr, size_t size, uint64_t iova,
     struct fake_mr *mr = calloc(1, sizeof *mr);
 
     fake_register_slowly();
-    if (length >= FAKE_MIN_RAM) {
+    if (size >= FAKE_MIN_RAM) {
         fake_wait_for_ram();
     }
     pthread_mutex_lock(&fake_mutex);
