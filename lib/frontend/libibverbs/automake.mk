@@ -33,6 +33,8 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/libibverbs/fe-session.c \
 	lib/frontend/libibverbs/fe-srq.c \
 	lib/frontend/libibverbs/fe-sysfs.c \
+	lib/frontend/libibverbs/fe-tested.c \
+	lib/frontend/libibverbs/fe-tested.h \
 	lib/frontend/libibverbs/fe-unsupported.c \
 	lib/frontend/libibverbs/fe-wait.c \
 	lib/frontend/libibverbs/frontend.h \
@@ -70,9 +72,7 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/testing/inject.c \
 	lib/frontend/testing/inject.h \
 	lib/frontend/testing/late.c \
-	lib/frontend/testing/late.h \
-	lib/frontend/testing/queues.c \
-	lib/frontend/testing/queues.h
+	lib/frontend/testing/late.h
 
 # The module, for LD_PRELOAD.  nodelete: a thread of ours runs.
 FE_MAP = lib/frontend/libibverbs/libibverbs.map

@@ -69,7 +69,7 @@
 #include "base/list.h"
 #include "base/spinlock.h"
 #include "evqueue.h"
-#include "frontend/testing/queues.h"
+#include "fe-tested.h"
 #include "verbs/ah.h"
 #include "verbs/cq.h"
 #include "verbs/device.h"

@@ -9,7 +9,7 @@
 
 #include "base/complain.h"
 #include "base/fnv.h"
-#include "frontend.h"
+#include "frontend/libibverbs/frontend.h"
 #include "frontend/testing/board.h"
 #include "verbs/device-private.h"
 #include "verbs/qp-private.h"

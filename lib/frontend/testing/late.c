@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "base/detached.h"
-#include "frontend.h"
+#include "frontend/libibverbs/frontend.h"
 #include "verbs/strict.h"
 
 #define DELAY_US 1000

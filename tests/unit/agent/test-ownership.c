@@ -214,8 +214,8 @@ remote_host_lookup(const char *name OVS_UNUSED)
     OVS_NOT_REACHED();
 }
 
-bool
-roce_port_can_take_vm(const struct port *port OVS_UNUSED)
+uint16_t
+roce_port_get_arriving_mtu(const struct port *port OVS_UNUSED)
 {
     OVS_NOT_REACHED();
 }

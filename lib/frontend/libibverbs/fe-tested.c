@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#include "frontend/testing/queues.h"
+#include "fe-tested.h"
 
 #include "frontend.h"
 #include "frontend/testing/board.h"

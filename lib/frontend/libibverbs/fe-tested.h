@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#ifndef FRONTEND_TESTING_QUEUES_H
-#define FRONTEND_TESTING_QUEUES_H 1
+#ifndef FRONTEND_LIBIBVERBS_FE_TESTED_H
+#define FRONTEND_LIBIBVERBS_FE_TESTED_H 1
 
 /* Posting and polling under --strict and --fail.
  * ==============================================
  *
- * A process with a board (board.h) gets other operations for its contexts,
- * extended QPs and extended CQs.  The usual ones therefore test nothing.
+ * A process with a board (testing/board.h) gets other operations for its
+ * contexts, extended QPs and extended CQs.  The usual ones test nothing.
  *
  * Thread-safety: as the verbs. */
 
@@ -18,12 +18,12 @@
 
 struct fe_qp;
 
-/* This folder's part of a struct fe_qp. */
+/* What a struct fe_qp keeps for these options. */
 struct tested_qp {
     uint32_t reaped;            /* Lane's.  Polled completions have freed the
                                  * send queue's entries before this one. */
-    struct list late_node;      /* See late.c. */
-    uint64_t name;              /* See checks.c; 0 while unconnected. */
+    struct list late_node;      /* See testing/late.c. */
+    uint64_t name;              /* See testing/checks.c; 0: unconnected. */
     _Atomic uint64_t peer_name;
 };
 
@@ -37,4 +37,4 @@ void tested_take_completion(struct ibv_cq *, struct ibv_wc *);
 void tested_note_modified(struct fe_qp *);
 void tested_forget_qp(struct fe_qp *);
 
-#endif /* lib/frontend/testing/queues.h */
+#endif /* lib/frontend/libibverbs/fe-tested.h */
