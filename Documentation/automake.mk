@@ -33,8 +33,11 @@ EXTRA_DIST += \
 	$(rst_pages:=.rst) \
 	.ci/as-user \
 	.ci/run \
+	.github/workflows/check.yml \
+	.readthedocs.yaml \
 	.clang-format \
 	CONTRIBUTING.rst \
+	SECURITY.rst \
 	Documentation/conf.py \
 	Documentation/howto/backup.rst \
 	Documentation/howto/cluster.rst \
@@ -66,6 +69,7 @@ EXTRA_DIST += \
 	Documentation/internals/architecture.rst \
 	Documentation/internals/costs.rst \
 	Documentation/internals/extending.rst \
+	Documentation/internals/releasing.rst \
 	Documentation/internals/testing.rst \
 	Documentation/intro/what-is-ovs-pvrdma.rst \
 	Documentation/ref/agents.rst \

@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+name: check
+
+on:
+  push:
+  pull_request:
+  workflow_dispatch:
+  schedule:
+    - cron: '17 2 * * 0'
+
+permissions:
+  contents: read
+
+env:
+  FULL: >-
+    ${{ (github.event_name == 'schedule'
+         || github.event_name == 'workflow_dispatch') && '--full' || '' }}
+
+jobs:
+  plan:
+    runs-on: ubuntu-latest
+    outputs:
+      stages: ${{ steps.list.outputs.stages }}
+    steps:
+      - uses: actions/checkout@v4
+      - id: list
+        shell: python
+        run: |
+          import configparser, json, os
+          table = configparser.RawConfigParser()
+          table.read('tests/stages.ini')
+          tiers = ['quick', 'check', 'deep', os.environ['FULL'].lstrip('-')]
+          stages = [name for name in table if table[name].get('tier') in tiers]
+          with open(os.environ['GITHUB_OUTPUT'], 'a') as output:
+              print('stages=' + json.dumps(stages), file=output)
+
+  stage:
+    needs: plan
+    runs-on: ubuntu-latest
+    timeout-minutes: 300
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: ${{ fromJSON(needs.plan.outputs.stages) }}
+    # The tests make namespaces, mounts and taps, and leave daemons to reap.
+    container:
+      image: debian:12
+      options: --privileged --init
+    env:
+      STAGE: ${{ matrix.stage }}
+    steps:
+      - run: |
+          apt-get update
+          apt-get install -y bzip2 ca-certificates git python3
+          git config --global safe.directory '*'
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0                # The releases are built from history.
+      - uses: mamba-org/setup-micromamba@v2
+      - run: ./quickstart check ${FULL:+"$FULL"} --stages "$STAGE"
+        env:
+          PVRDMA_CI: 'yes'
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: log-${{ matrix.stage }}
+          path: _build/log/*.log
+
+  artifacts:
+    runs-on: ubuntu-latest
+    container: debian:12
+    steps:
+      - uses: actions/checkout@v4
+      - run: |
+          ./quickstart build
+          apt-get install -y patchelf python3-sphinx
+          apt-get build-dep -y --no-install-recommends .
+          make -C _build/gcc html-docs archive
+          mkdir /out
+          cp -r _build/gcc/Documentation/html _build/gcc/*.tar.gz /out
+          dpkg-buildpackage -b -us -uc
+          cp ../*.deb /out
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ovs-pvrdma
+          path: /out
