@@ -213,15 +213,6 @@ tests_bench_nvme_load_SOURCES = \
 	tests/bench/nvme/stepped.c \
 	tests/support/vm-host.c
 
-# What QPs and regions cost with peers; run by tests/bench/resources.
-noinst_PROGRAMS += tests/bench/make-resources
-EXTRA_DIST += tests/bench/resources
-tests_bench_make_resources_LDADD = $(HCA_ENDS_LDADD)
-tests_bench_make_resources_SOURCES = \
-	tests/bench/make-resources.c \
-	tests/bench/pair.c \
-	tests/bench/pair.h
-
 # What goes express on path hca.
 check_PROGRAMS += tests/conformance/test-express
 TESTS += tests/conformance/test-express
