@@ -29,7 +29,8 @@ host_verdict(const struct host_evidence *e, int silence_ms)
         return HOST_ALIVE;
     }
 
-    /* Two clocks that agree stand for an attempt, as an earlier one does. */
+    /* The host also counts as unreachable if an earlier question is open,
+     * or if both a witness and its heartbeat's age indicate its death. */
     bool has_failed = e->contact == HOST_UNREACHABLE || e->has_open_question
                       || (is_reported && seems_old);
     if (!has_failed || e->answered_lately) {
