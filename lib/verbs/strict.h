@@ -8,7 +8,7 @@
  * ========================================
  *
  * Each takes away something that the device forgives and an adapter need not.
- * howto/testing-programs describes them, and utilities/sandbox/testing.py has
+ * howto/testing-programs describes them, and the sandbox's testing.py has
  * their names in this order.
  *
  * Place: frontend/testing/ implements most of them.  The core asks only off

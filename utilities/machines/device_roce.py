@@ -3,8 +3,8 @@
 """Path roce for the simulated guests of device_load.py, without user-space
 bridges.
 
-A sandbox cannot have Open vSwitch's kernel datapath.  Here its switches forward
-nothing, and the kernel redirects frames between each tap and a veth pair."""
+A sandbox cannot have Open vSwitch's kernel datapath.  Here its switches
+forward nothing, and the kernel redirects frames between each tap and a veth."""
 import contextlib
 from typing import Iterator, NamedTuple
 

@@ -7,7 +7,7 @@
 /* What the programs of one sandbox share under --strict and --fail.
  * =================================================================
  *
- * utilities/sandbox/testing.py makes the file that PVRDMA_BOARD names, and
+ * The sandbox's testing.py makes the file that PVRDMA_BOARD names, and
  * reads it when the command has ended.  A process without that variable has
  * neither checks nor rules.
  *

@@ -53,7 +53,7 @@ def test_signals():
 def test_finding_the_device():
     script = """rdma link show -j; rdma link; rdma -j dev show pvrdma0
         ! rdma link show none/1 2>/dev/null
-        /usr/bin/python3 -c "$0" $(ldd "$PVRDMA_TOUR" | grep -o '/.*libibv.* ')
+        /usr/bin/python3 -c "$0" $(ldd /usr/bin/rping | grep -o '/.*libibv.* ')
     """
     program = """if True:
         import ctypes, os, sys
