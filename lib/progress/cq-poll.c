@@ -109,11 +109,12 @@ count_empty_poll(struct cq *cq)
     return n;
 }
 
-/* Follows a poll of 'cq' that found nothing. */
+/* Follows a poll of 'cq' that found nothing.  The waiter decides after
+ * every 'period' of them, a power of 2. */
 static void
-note_empty_poll(struct cq *cq)
+note_empty_poll(struct cq *cq, uint32_t period)
 {
-    if (!(count_empty_poll(cq) % LANE_LOOK_EVERY)) {
+    if (!(count_empty_poll(cq) & (period - 1))) {
         atomic_store_explicit(&cq->was_armed, false, memory_order_relaxed);
         give_way(cq);
     }
@@ -265,9 +266,7 @@ visit_idle_ring(struct cq *cq, int n, struct wc *wc, struct lane *lane)
 static bool
 should_ask(const struct device *device)
 {
-    return atomic_load_explicit(&device->streams.n_streams,
-                                memory_order_relaxed)
-           && (self.device != device || clock_now_ns() >= self.ask_ns);
+    return self.device != device || clock_now_ns() >= self.ask_ns;
 }
 
 /* Returns true if a poll of 'cq' leaves 'lane' to the progress thread.  An
@@ -291,7 +290,9 @@ serve_lanes(struct cq *cq, int n, struct wc *wc)
     uint32_t n_lanes;
     const struct cq_lanes *lanes = cq_get_lanes(cq, &n_lanes);
     uint32_t first = atomic_load_explicit(&cq->first, memory_order_relaxed);
-    bool asks = should_ask(cq->device), has_asked = !asks;
+    bool has_streams = atomic_load_explicit(&cq->device->streams.n_streams,
+                                            memory_order_relaxed);
+    bool asks = has_streams && should_ask(cq->device), has_asked = !asks;
     uint32_t i = 0;
     int got = 0;
 
@@ -300,12 +301,13 @@ serve_lanes(struct cq *cq, int n, struct wc *wc)
         at = at < n_lanes ? at : at % n_lanes;
         struct lane *lane = atomic_load_explicit(&lanes->entries[at].lane,
                                                  memory_order_acquire);
-        if (is_for_events(cq, lane)) {
+        if (has_streams && is_for_events(cq, lane)) {
             continue;
         }
         uint32_t polls = lane_count_polls(lane, 1);
         lane_be_patient(lane);
-        bool has_message = lane_needs_visit(lane, &has_asked);
+        bool has_message = has_streams ? lane_needs_visit(lane, &has_asked)
+                                       : lane_has_message(lane);
         if (has_message && try_ring(lane)) {
             got += lane_poll(cq, n - got, wc + got, lane);
             if (got || !lane_has_message(lane)) {
@@ -328,7 +330,7 @@ serve_lanes(struct cq *cq, int n, struct wc *wc)
         self.ask_ns = clock_now_ns() + ASK_EVERY_NS;
     }
     if (!got && n_lanes && cq_is_empty(cq)) {
-        note_empty_poll(cq);
+        note_empty_poll(cq, LANE_LOOK_EVERY * (has_streams ? 1 : RING_VISITS));
     }
     return after_visit(cq, n, wc, got);
 }
@@ -452,7 +454,7 @@ serve_in_pass(struct cq *cq, struct lane *lane, struct cq_pass *pass)
     if (pass->busy) {
         waiter_stop(&self.waiter);
     } else if (pass->visited.n == 1) {
-        note_empty_poll(cq);
+        note_empty_poll(cq, LANE_LOOK_EVERY);
     }
 }
 
