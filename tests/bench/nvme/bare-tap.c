@@ -17,6 +17,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/param.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "bench/nvme/load.h"
@@ -29,6 +30,22 @@
 static struct work work;
 static uint8_t *memory[N_SIDES];
 static int taps[N_SIDES];
+
+/* A tap drops frames for up to a second after it is opened.  Setting its flags
+ * waits for the lock under which the kernel ends that. */
+static void
+await_carrier(struct ifreq ifr)
+{
+    int fd = socket(AF_INET, SOCK_DGRAM, 0);
+
+    for (int i = 0; ioctl(fd, SIOCGIFFLAGS, &ifr)
+                    || !(ifr.ifr_flags & IFF_RUNNING); i++) {
+        must(i < 1000 ? 0 : ENETDOWN, "the tap");
+        usleep(10000);
+    }
+    must(ioctl(fd, SIOCSIFFLAGS, &ifr) ? errno : 0, "the tap's flags");
+    close(fd);
+}
 
 /* Opens the tap "bare" in each of the network 'namespaces'. */
 void
@@ -44,6 +61,7 @@ bare_tap_open(const struct work *work_, char *const namespaces[N_SIDES])
              namespaces[side]);
         taps[side] = open("/dev/net/tun", O_RDWR);
         must(ioctl(taps[side], TUNSETIFF, &ifr) ? errno : 0, "the tap");
+        await_carrier(ifr);
         memory[side] = aligned_alloc(PAGE, size);
         must(memory[side] ? 0 : ENOMEM, "the buffers");
         memset(memory[side], 1, size);
