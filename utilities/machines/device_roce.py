@@ -4,7 +4,7 @@
 bridges.
 
 A sandbox cannot have Open vSwitch's kernel datapath.  Here its switches
-forward nothing, and the kernel redirects frames between each tap and a veth."""
+forward nothing, and the kernel redirects frames between taps and veths."""
 import contextlib
 from typing import Iterator, NamedTuple
 

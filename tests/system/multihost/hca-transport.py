@@ -9,11 +9,13 @@ Runs in a sandbox with the hosts h1 and h2.  Two VMs' devices run freely in
 nvme-load, on the fake adapter.
 """
 import contextlib
+import dataclasses
 import os
 import re
 import signal
 import sys
 import time
+from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.append(os.path.dirname(__file__) + '/../../../utilities')
@@ -162,6 +164,29 @@ def test_full_table():
             'h1', *'pvrdma-ctl --bare --columns=port,omitted find Translation '
             'host=h1 omitted>0'.split()).split() == ['h1p1', '4'])
         assert 'is full, and omits 4 QPs' in appctl('h1', 'ids')
+
+
+def test_readme():
+    """Types the README's commands.  Only the numbers may differ."""
+    def shape(text):
+        return re.sub(r'0x\w+|\d+|-+', '#', text).split()
+
+    readme = Path(__file__).parents[3].joinpath('README.rst').read_text()
+    steps = re.findall(r'^    # ((?:.*\\\n)*.*)\n((?:    [^#].*\n)*)', readme,
+                       re.M)
+    assert sum(bool(shown) for _, shown in steps) == 2
+    vsctl('del-port h1p1 -- del-port up0', ['h1'])
+    for command in (command for command, shown in steps if not shown):
+        assert not on('h1', 'sh', '-c', command).strip()
+    PORTS[0] = dataclasses.replace(PORTS[0], name='vm1')
+    wait_for('the port', lambda: not attempt(
+        'on', 'h2', 'ovs-appctl', 'pvrdma/trace', 'h2p1', 'vm1').returncode)
+    with start('read-4k-1x1') as load:
+        wait_path(load, 'hca')
+        for command, shown in steps:
+            wait_for(command, lambda: not shown or shape(shown)
+                     == shape(on('h1', 'sh', '-c', command)))
+    assert 'storage array' in on('h1', 'pvrdma-ctl', 'native-list')
 
 
 def test_changes():
