@@ -65,7 +65,7 @@ sq_fail(struct qp *qp, unsigned int status, unsigned int vendor_err,
     if (qp->sq.tail != qp->sq.head && wqe->opcode == WR_MALFORMED
         && wqe->flags & WR_DOOMED) {
         status = wqe->imm;
-        detail = "a rule of --fail says so";
+        detail = "--strict or --fail has failed it";
     }
     sq_fail_because(qp, status, vendor_err, FAILURE_BY_STATUS, detail, poller);
 }

@@ -180,7 +180,8 @@ mtus(void)
     mine.path_mtu = IBV_MTU_4096;
     warm_up();
     CHECK(!ibv_query_port(a.context, 1, &port));
-    printf("%d", 128 << port.active_mtu);
+    post_write(&a, 0, 2048, (uintptr_t) b.buffer, b.mr->rkey);
+    printf("%d, status %d", 128 << port.active_mtu, next_wc(&a, 0).status);
 }
 
 static void
@@ -188,7 +189,10 @@ depth(void)
 {
     mine.max_rd_atomic = 2;
     warm_up();
-    printf("read");
+    CHECK(!post(IBV_WR_RDMA_READ, IBV_SEND_SIGNALED) && !usleep(20000));
+    CHECK(!post(IBV_WR_RDMA_READ, IBV_SEND_SIGNALED));
+    expect(&a, 0, IBV_WC_SUCCESS);
+    printf("status %d", next_wc(&a, 0).status);
 }
 
 static void

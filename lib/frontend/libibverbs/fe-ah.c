@@ -42,7 +42,8 @@ create_core(struct fe_ah *ah, struct ibv_pd *pd,
     }
     memcpy(core_attr.dgid, attr->grh.dgid.raw, sizeof core_attr.dgid);
 
-    int error = checks_gids(&port, core_attr.sgid_index, core_attr.dgid);
+    int error = checks_gids(fe_context(pd->context)->core, &port,
+                            core_attr.sgid_index, core_attr.dgid);
     return error ? error
                  : ah_create(fe_pd(pd)->core, &core_attr, ah, &ah->core);
 }

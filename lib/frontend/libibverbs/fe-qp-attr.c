@@ -187,7 +187,8 @@ ibv_modify_qp(struct ibv_qp *ibv, struct ibv_qp_attr *attr, int mask)
 
         core_attr.sgid_index = fe_resolve_gid(ibv->context,
                                               core_attr.sgid_index, &port);
-        error = checks_gids(&port, core_attr.sgid_index, core_attr.dgid);
+        error = checks_gids(qp->device, &port, core_attr.sgid_index,
+                            core_attr.dgid);
     }
     if (error) {
         return fe_error(error);

@@ -46,7 +46,7 @@ tested_end_post(struct fe_qp *qp, uint32_t first)
         struct swqe *wqe = sq_entry(core, i);
 
         if (board_get()) {
-            checks_request(qp, wqe);
+            checks_request(qp, i);
             inject_request(wqe);
         }
         has_buffer = has_buffer || wqe->n_sge;

@@ -5,6 +5,7 @@
 
 #include <netinet/in.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 
 #include "base/complain.h"
@@ -12,7 +13,9 @@
 #include "frontend/libibverbs/frontend.h"
 #include "frontend/testing/board.h"
 #include "verbs/device-private.h"
+#include "verbs/explain.h"
 #include "verbs/qp-private.h"
+#include "verbs/sq.h"
 #include "verbs/strict.h"
 
 /* Writes the line about a mistake, which makes the sandbox fail. */
@@ -72,8 +75,8 @@ is_ipv4(const uint8_t gid[16])
 /* Returns EINVAL, as the kernel does, if no RoCE packet can go from GID
  * 'sgid_index' of 'port' to 'dgid'. */
 int
-checks_gids(const struct device_attr *port, uint32_t sgid_index,
-            const uint8_t dgid[16])
+checks_gids(const struct device *device, const struct device_attr *port,
+            uint32_t sgid_index, const uint8_t dgid[16])
 {
     bool is_multicast = dgid[0] == 0xff;
 
@@ -81,9 +84,9 @@ checks_gids(const struct device_attr *port, uint32_t sgid_index,
         || is_ipv4(port->gids[sgid_index].raw) == is_ipv4(dgid)) {
         return 0;
     }
-    REPORT(STRICT_GIDS, "check gids: dgid is an IPv%d address, and GID %u is "
-           "not; choose an sgid_index of the same family",
-           is_ipv4(dgid) ? 4 : 6, sgid_index);
+    explain(device, "check gids: dgid is an IPv%d address, and GID %u is not; "
+            "choose an sgid_index of the same family", is_ipv4(dgid) ? 4 : 6,
+            sgid_index);
     return EINVAL;
 }
 
@@ -92,6 +95,9 @@ checks_gids(const struct device_attr *port, uint32_t sgid_index,
  * An end's name is a hash of both ends' addresses.  Its low 16 bits select a
  * word of the board.  That word has the other bits, the path MTU and
  * max_dest_rd_atomic.  If two names share a word, one end goes unchecked. */
+
+#define MTUS_DIFFER "check peer-mtu: path_mtu is %u here, and %u at the " \
+                    "peer; give both ends the same"
 
 static uint64_t
 name_end(const uint8_t gid[16], uint32_t qpn, const uint8_t peer_gid[16],
@@ -148,10 +154,29 @@ checks_publish_qp(struct fe_qp *qp)
                                 | attr.max_dest_rd_atomic);
 }
 
-/* Reports what would keep 'wqe' of 'qp' from the peer on a real network. */
-void
-checks_request(const struct fe_qp *qp, const struct swqe *wqe)
+/* Returns how many READs and atomic operations of 'qp' an adapter could have
+ * under way with the one at 'index', for all that the program knows. */
+static unsigned int
+count_reads(const struct fe_qp *qp, uint32_t index)
 {
+    const struct qp *core = qp->core;
+    uint32_t i = strict_has(STRICT_SLOTS) ? qp->tested.reaped : core->sq.tail;
+    unsigned int n = 0;
+
+    for (; i != index + 1; i++) {
+        const struct swqe *wqe = sq_entry(core, i);
+
+        n = (wqe->flags & WR_FENCE ? 0 : n) + wqe_is_rd(wqe);
+    }
+    return n;
+}
+
+/* Checks the request at 'index' of 'qp'.  It fails if a peer's adapter would
+ * refuse it.  A mistake that it survives gets a line. */
+void
+checks_request(const struct fe_qp *qp, uint32_t index)
+{
+    struct swqe *wqe = sq_entry(qp->core, index);
     const struct qp_attr *attr = &qp->core->attr;
     unsigned int mtu = mtu_bytes(attr->path_mtu);
     uint64_t peer_name = atomic_load(&qp->tested.peer_name);
@@ -169,13 +194,19 @@ checks_request(const struct fe_qp *qp, const struct swqe *wqe)
     unsigned int peer_mtu = mtu_bytes((uint8_t) (peer >> 8));
     unsigned int peer_depth = (uint8_t) peer;
     if (strict_has(STRICT_PEER_MTU) && mtu != peer_mtu) {
-        REPORT(STRICT_PEER_MTU, "check peer-mtu: path_mtu is %u here, and %u "
-               "at the peer; give both ends the same", mtu, peer_mtu);
+        if (qp->core->type == QP_RC && wqe->length > MIN(mtu, peer_mtu)) {
+            explain(qp->device, MTUS_DIFFER, mtu, peer_mtu);
+            sq_doom(wqe, WC_REM_INV_REQ_ERR);
+        } else {
+            REPORT(STRICT_PEER_MTU, MTUS_DIFFER, mtu, peer_mtu);
+        }
     }
     if (strict_has(STRICT_READ_DEPTH) && wqe_is_rd(wqe)
-        && attr->max_rd_atomic > peer_depth) {
-        REPORT(STRICT_READ_DEPTH, "check read-depth: max_rd_atomic is %u; "
-               "lower it to the peer's max_dest_rd_atomic, which is %u",
-               attr->max_rd_atomic, peer_depth);
+        && attr->max_rd_atomic > peer_depth
+        && count_reads(qp, index) > peer_depth) {
+        explain(qp->device, "check read-depth: max_rd_atomic is %u; lower it "
+                "to the peer's max_dest_rd_atomic, which is %u",
+                attr->max_rd_atomic, peer_depth);
+        sq_doom(wqe, WC_REM_INV_REQ_ERR);
     }
 }

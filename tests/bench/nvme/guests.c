@@ -401,7 +401,7 @@ guests_open(const struct work *work_, const int fds[N_SIDES])
             struct drv_qp *qp = &guests[side].queues[i].qp;
 
             memcpy(qp->peer_mac, mac, sizeof mac);
-            qp->path_mtu = IBV_MTU_256 + __builtin_ctz(work.path_mtu / 256);
+            qp->path_mtu = work.path_mtu == 1024 ? IBV_MTU_1024 : IBV_MTU_4096;
             qp->ack_timeout = 19;       /* As Linux's rdma_cm. */
             must(vm_driver_connect(qp, peer->gid, peer->queues[i].qp.qpn),
                  "connecting");

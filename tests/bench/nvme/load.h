@@ -31,7 +31,7 @@ struct work {
     uint32_t size;              /* Bytes of an I/O: whole pages. */
     uint32_t n_queues;
     uint32_t depth;             /* I/Os under way on each queue. */
-    uint32_t path_mtu;          /* Bytes. */
+    uint32_t path_mtu;          /* 1024 or 4096 bytes. */
     bool is_cold;               /* No cache has an I/O's pages. */
 };
 
