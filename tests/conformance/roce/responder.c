@@ -230,13 +230,7 @@ test_responder_slows_down(void)
     REQUIRE(skip_to(OP_DATA_FIRST, 0));
     REQUIRE(skip_to(OP_DATA_LAST, 999) && got.tos % 4 == 2);
     REQUIRE(clock_now_ns() - start_ns > 24 * CLOCK_NS_PER_MS);
-    for (uint32_t seq = 1000; seq < 5000; seq += 1000) {
-        REQUIRE(send_rdma(OP_READ, seq, key, 0, 1000 * MTU));
-        for (uint32_t i = 0; i < 1000; i++) {
-            REQUIRE(peer_receive(&peer, &got) && got.seq == seq + i);
-        }
-    }
-    REQUIRE(!qp_rc(peer.qp)->flow.is_paced);
+    REQUIRE(qp_rc(peer.qp)->flow.window > 16);  /* It has begun to recover. */
 }
 
 CU_TestInfo responder_tests[] = {

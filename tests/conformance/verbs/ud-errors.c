@@ -289,13 +289,17 @@ forge(const struct ud_pair *p, const struct forged *f)
     struct chan_hdr hdr = { chan_w0(CHAN_OP_UD, f->length,
                                     CHAN_FIRST | CHAN_LAST, f->qpn), 0 };
     const struct transport_iov iov = { p->a->buf, f->length };
+    int error = EAGAIN;         /* An adapter's lane may lack room. */
 
     memcpy(deth.dgid, f->dgid, sizeof deth.dgid);
-    spin_lock(&lane->lock);
-    int error = lane->transport->ops->send(lane->transport, hdr, &deth,
+    CONF_WHILE (conf_ms(2000), error == EAGAIN) {
+        spin_lock(&lane->lock);
+        error = lane->transport->ops->send(lane->transport, hdr, &deth,
                                            sizeof deth, &iov, 1, f->length);
-    lane_settle(lane);
-    lane_unlock(lane);
+        lane_settle(lane);
+        lane_unlock(lane);
+        usleep(100);
+    }
     return !error;
 }
 
