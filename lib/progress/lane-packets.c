@@ -73,7 +73,8 @@ take_frame(struct lane *lane, struct cq_poller *poller)
         return EAGAIN;
     }
     if (t->packets->kind == PACKET_CNP) {
-        flow_receive_cnp(lane_lookup_qp(lane, t->packets->from.own_qpn));
+        flow_receive_cnp(lane_lookup_qp(lane, t->packets->from.own_qpn),
+                         &t->packets->from);
     }
     if (t->packets->kind == PACKET_FOREIGN && device->ops->tap->frame) {
         device->ops->tap->frame(device->aux, rx.payload, rx.length);

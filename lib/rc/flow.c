@@ -242,11 +242,10 @@ receive_request(struct qp *qp, struct transport_rx *rx,
     }
 }
 
-/* Checks the addresses of the packet at the head of the lane of 'qp'. */
+/* Checks the addresses 'from' of a packet for 'qp'. */
 static bool
-is_from_peer(const struct qp *qp)
+is_from_peer(const struct qp *qp, const struct packet_flow *from)
 {
-    const struct packet_flow *from = &lane_packets(qp_lane(qp))->from;
     const struct packet_flow *own = &flow_of(qp)->header;
 
     if (memcmp(from->peer_gid, own->peer_gid, sizeof own->peer_gid) != 0
@@ -268,7 +267,7 @@ flow_receive(struct qp *qp, struct transport_rx *rx, struct cq_poller *poller)
     struct rc_flow *flow = flow_of(qp);
     const struct packet_flow *own = &flow->header;
 
-    if (!is_from_peer(qp)) {
+    if (!is_from_peer(qp, from)) {
         return;
     }
     if (from->unreliable != own->unreliable || state < QPS_RTR
@@ -300,9 +299,9 @@ flow_receive(struct qp *qp, struct transport_rx *rx, struct cq_poller *poller)
  * sends a CNP every 50 us, so one counts only after the last cut has had time
  * to work: a tick, and a round trip of the requests. */
 void
-flow_receive_cnp(struct qp *qp)
+flow_receive_cnp(struct qp *qp, const struct packet_flow *from)
 {
-    if (!qp || qp->type != QP_RC || !is_from_peer(qp)) {
+    if (!qp || qp->type != QP_RC || !is_from_peer(qp, from)) {
         return;
     }
 

@@ -62,7 +62,7 @@ void flow_bind(struct qp *);
 void flow_set_psn_shift(struct qp *, unsigned int shift);
 void flow_set_addresses(struct qp *);
 void flow_receive(struct qp *, struct transport_rx *, struct cq_poller *);
-void flow_receive_cnp(struct qp *);
+void flow_receive_cnp(struct qp *, const struct packet_flow *from);
 bool flow_take_response(struct qp *);
 bool flow_run_timer(struct qp *, uint64_t now_ns);
 

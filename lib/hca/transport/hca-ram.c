@@ -157,7 +157,8 @@ hca_ram_create(struct shadow_link *link, struct hca_pd *pd,
                               : ENOENT;
     hca_pd_ref(pd);
     if (!ram->status) {
-        ram->status = ram->result = EINPROGRESS;
+        ram->status = EINPROGRESS;
+        ram->result = EINPROGRESS;
         if (detached_start(register_blocks, ram)) {
             ram->result = ENOMEM;
         }

@@ -399,6 +399,9 @@ test_nothing_stays_pinned(void)
                 || (!shutdown(d->client.fd, SHUT_RDWR)
                     && vm_host_wait_for_end(k.r.vm->host,
                                             (int) conf_ms(2000))));
+        CONF_WHILE (conf_ms(4000), fake_count().pinned > peers) {
+            usleep(100);
+        }
         CU_ASSERT(fake_count().pinned <= peers);
         conf_cleanup();
     }

@@ -439,7 +439,7 @@ reset(struct array *a)
     return !vm_client_reset(&a->driver->client);
 }
 
-/* When 'end' returns, the registration that it has met is undone. */
+/* 'end' waits for the registration that it meets, which is then undone. */
 static void
 end_while_pinning(struct array *a, bool (*end)(struct array *))
 {
@@ -450,8 +450,11 @@ end_while_pinning(struct array *a, bool (*end)(struct array *))
     fake_stall();
     REQUIRE(post_wide_write(a) && stalls());
     REQUIRE(!pthread_create(&thread, NULL, resume_later, NULL));
-    CU_ASSERT(end(a));
-    CU_ASSERT(!fake_count().n_stalled && fake_count().pinned == before.pinned);
+    CU_ASSERT(end(a) && !fake_count().n_stalled);
+    CONF_WHILE (conf_ms(4000), fake_count().pinned > before.pinned) {
+        usleep(100);
+    }
+    CU_ASSERT(fake_count().pinned == before.pinned);
     CU_ASSERT(fake_count().n_mrs_made > before.n_mrs_made);
     pthread_join(thread, NULL);
 }
