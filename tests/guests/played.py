@@ -49,8 +49,8 @@ class Played(Driver):
 
     def __exit__(self, *exception):
         self.machine.run(on_host(
-            'kill -9 $(cat {0}.guest {0}.device); cat {0}.log; ovs-appctl '
-            'pvrdma/show {1}; ovs-vsctl del-port {1} -- remove '
+            'kill -9 $(cat {0}.guest); kill $(cat {0}.device); cat {0}.log; '
+            'ovs-appctl pvrdma/show {1}; ovs-vsctl del-port {1} -- remove '
             'Open_vSwitch . external_ids pvrdma-vm-user'.format(
                 self.path, self.port)))
         if self.native:

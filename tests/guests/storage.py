@@ -333,7 +333,7 @@ def check_ids(guest, target):
     def agree():
         ids[:] = id_tables.read(sh, guest.port) or []
         peers = {qp['lqpn']: qp['rqpn'] for qp in json.loads(sh(
-            f'rdma -j resource show qp pid {guest.worker()}'))}
+            'rdma -j resource show qp')) if qp.get('comm') == 'pvrdma-worker'}
         return len(ids) == 2 and all(
             set(qp['shared_hca_qpns']) == peers.keys()
             and qp['peer_hca_qpn'] == peers[qp['hca_qpn']]

@@ -263,6 +263,16 @@ def move_iommu(bed):
             workloads.write_and_compare(guest, target, 1)
 
 
+@case('move-fixed', 'a guest whose device is on a fixed bus moves')
+def move_fixed(bed):
+    with traveller(bed) as guest:
+        target = boot(bed, guest, '--fixed-bus')
+        with unbroken_traffic(target, guest) as check:
+            move_and_compare(bed, guest)
+            guest.ask('cont')
+            check()
+
+
 @case('move-connecting', 'a guest moves while it connects and listens')
 def move_connecting(bed):
     with traveller(bed) as guest:
