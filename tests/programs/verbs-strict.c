@@ -95,7 +95,7 @@ slots(void)
     expect(&a, 0, IBV_WC_SUCCESS);
     for (int i = 0; i < 200 && n < DEPTH; i++) {
         n += !post(IBV_WR_RDMA_WRITE, 0);
-        CHECK(!ibv_poll_cq(a.cq, 1, &wc));
+        CHECK(!ibv_poll_cq(b.cq, 1, &wc) && !ibv_poll_cq(a.cq, 1, &wc));
         usleep(1000);
     }
     CHECK(n == DEPTH || build_send(0) == ENOMEM);

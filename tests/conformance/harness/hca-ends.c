@@ -128,6 +128,7 @@ ends_open(struct hca_end ends[2], enum fake_streams streams, bool direct)
     agent = fake_agent_create();
     if (!getenv("PVRDMA_TEST_HCA")) {       /* See fake-agent-hca.c. */
         hca_set_lookup(fake_lookup);
+        fake_be_prompt();
     }
     fake_agent_set_streams(agent, streams);
     fake_agent_set_direct(agent, direct ? ~0u : 0, 0);

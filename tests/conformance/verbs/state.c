@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "conformance/harness/conf.h"
 #include "progress/progress.h"
@@ -354,7 +355,8 @@ test_reset_owes_no_answer(void)
 }
 
 /* The sender polls just before, so that its progress thread leaves the ACK to
- * the next poll. */
+ * the next poll.  On a network a program would wait for the disconnect, which
+ * follows the ACK or the mark.  Without rdma_cm, a pause stands for it. */
 static void
 test_delivered_send_is_not_flushed(void)
 {
@@ -369,6 +371,9 @@ test_delivered_send_is_not_flushed(void)
         REQUIRE(conf_expect(p.b, i, WC_SUCCESS));
     }
     conf_qp_destroy(p.b, p.qb);
+    if (conf_mode->streams) {
+        usleep(conf_ms(200) * 1000);
+    }
     REQUIRE(!conf_modify(p.qa, &attr, QP_STATE));
     REQUIRE(conf_expect(p.a, 19, WC_SUCCESS));
 }

@@ -193,6 +193,7 @@ void fake_resume(void);
 void fake_register_slowly(void);
 void fake_hold_ram(bool);
 void fake_wait_for_ram(void);
+void fake_be_prompt(void);
 void fake_lose_ack(unsigned int ms);
 bool fake_may_pin(uint64_t size);
 void fake_set_wire(enum fake_wire);

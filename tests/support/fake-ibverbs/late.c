@@ -6,7 +6,7 @@
  *
  * An adapter keeps the order of one QP's completions, and no order between
  * QPs.  So each completion waits here for a random time, behind the earlier
- * ones of its QP.  All functions but fake_lose_ack() need the lock. */
+ * ones of its QP.  fake_push() and fake_release() need the lock. */
 
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -23,8 +23,16 @@ struct late {
     bool solicited;
 };
 
+static _Atomic bool is_prompt;
 static struct late *waiting;    /* By 'due_ns'. */
 static _Atomic unsigned int lost_ack_ms;
+
+/* Makes no completion late, for a caller that counts its polls. */
+void
+fake_be_prompt(void)
+{
+    is_prompt = true;
+}
 
 /* Makes the next SEND of at least a page complete 'ms' late. */
 void
@@ -62,7 +70,7 @@ choose_delay_ns(const struct ibv_wc *wc)
 void
 fake_push(struct fake_cq *cq, const struct ibv_wc *wc, bool solicited)
 {
-    struct late *late = wc->status || fake_costs_nothing
+    struct late *late = wc->status || fake_costs_nothing || is_prompt
                         ? NULL : malloc(sizeof *late);
 
     if (!late) {
