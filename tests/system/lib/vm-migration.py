@@ -11,8 +11,8 @@ import os
 import re
 import shutil
 import signal
-import socket
 import struct
+import subprocess
 import sys
 from pathlib import Path
 
@@ -375,8 +375,8 @@ def check_refused(guest, text, during=contextlib.nullcontext):
 @contextlib.contextmanager
 def data_port_taken(host):
     def get(key):
-        return json.loads(on(host, 'ovs-vsctl', 'get', 'Open_vSwitch', '.',
-                             f'external_ids:pvrdma-encap-{key}'))
+        return on(host, 'ovs-vsctl', '--if-exists', 'get', 'Open_vSwitch', '.',
+                  f'external_ids:pvrdma-encap-{key}').strip('"\n')
 
     def move_to(number, is_taken):
         on(host, 'ovs-vsctl', 'set', 'Open_vSwitch', '.',
@@ -384,9 +384,13 @@ def data_port_taken(host):
         wait_for('the listener', lambda: is_taken == (
             'cannot listen' in appctl('pvrdma/show', host=host)))
 
-    old = get('port')
-    with socket.create_server((get('ip'), 0)) as rival:
-        move_to(rival.getsockname()[1], True)
+    old = get('port') or 7471
+    script = ('import socket, sys; s = socket.create_server((sys.argv[1], 0));'
+              'print(s.getsockname()[1], flush=True); sys.stdin.read()')
+    with subprocess.Popen(
+            ['on', host, sys.executable, '-c', script, get('ip')],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE) as rival:
+        move_to(int(rival.stdout.readline()), True)
         yield
         move_to(old, False)
 
