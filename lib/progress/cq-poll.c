@@ -109,12 +109,11 @@ count_empty_poll(struct cq *cq)
     return n;
 }
 
-/* Follows a poll of 'cq' that found nothing.  The waiter decides after
- * every 'period' of them, a power of 2. */
+/* Follows a poll of 'cq' that found nothing. */
 static void
-note_empty_poll(struct cq *cq, uint32_t period)
+note_empty_poll(struct cq *cq)
 {
-    if (!(count_empty_poll(cq) & (period - 1))) {
+    if (!(count_empty_poll(cq) % LANE_LOOK_EVERY)) {
         atomic_store_explicit(&cq->was_armed, false, memory_order_relaxed);
         give_way(cq);
     }
@@ -330,7 +329,7 @@ serve_lanes(struct cq *cq, int n, struct wc *wc)
         self.ask_ns = clock_now_ns() + ASK_EVERY_NS;
     }
     if (!got && n_lanes && cq_is_empty(cq)) {
-        note_empty_poll(cq, LANE_LOOK_EVERY * (has_streams ? 1 : RING_VISITS));
+        note_empty_poll(cq);
     }
     return after_visit(cq, n, wc, got);
 }
@@ -454,7 +453,7 @@ serve_in_pass(struct cq *cq, struct lane *lane, struct cq_pass *pass)
     if (pass->busy) {
         waiter_stop(&self.waiter);
     } else if (pass->visited.n == 1) {
-        note_empty_poll(cq, LANE_LOOK_EVERY);
+        note_empty_poll(cq);
     }
 }
 
