@@ -54,7 +54,8 @@ open_board(void)
     int fd = open(path, O_RDWR | O_CLOEXEC);
     const char *problem = fd < 0 ? strerror(errno) : map_board(fd);
     if (problem) {
-        complain(path, "--strict and --fail are off in this program: %s",
+        complain(path, "--strict and --fail are off in this program: %s; run "
+                 "it as the sandbox's user, with the sandbox's library",
                  problem);
     }
     if (fd >= 0) {
