@@ -154,16 +154,18 @@ libpvrdma_la_SOURCES = \
 	lib/hca/qp/shadow-join.c \
 	lib/hca/qp/shadow-leave.c \
 	lib/hca/qp/shadow-native.c \
+	lib/hca/qp/shadow-poll.c \
 	lib/hca/qp/shadow-qp.c \
 	lib/hca/qp/shadow-qp.h \
 	lib/hca/qp/shadow-recv.c \
 	lib/hca/qp/shadow-send.c \
-	lib/hca/qp/shadow-slot.c \
 	lib/hca/qp/shadow-srq.c \
-	lib/hca/shadow-poll.c \
 	lib/hca/shadow-private.h \
 	lib/hca/shadow.c \
 	lib/hca/shadow.h \
+	lib/hca/state/shadow-marks.c \
+	lib/hca/state/shadow-slot.c \
+	lib/hca/state/shadow-state.h \
 	lib/hca/transport/hca-lane-bulk.c \
 	lib/hca/transport/hca-lane-grant.c \
 	lib/hca/transport/hca-lane-rx.c \

@@ -190,26 +190,5 @@ shadow_has_atomics(const struct shadow_lane *sl)
 
 /* shadow.c */
 extern const struct offload_ops shadow_ops;
-void shadow_report_open(struct device *, const char name[PORT_MSG_NAME_SIZE],
-                        int error);
-void shadow_block(struct shadow_qp *);
-void shadow_tell_qp(struct device *, struct shadow_qp *, uint32_t state);
-void shadow_tell_again(struct device *, struct shadow_qp *);
-
-/* shadow-poll.c */
-void shadow_run_events(struct device *);
-void shadow_forget_events(struct shadow_link *, uint32_t hca_qpn);
-bool shadow_explain(struct shadow_qp *);
-bool shadow_is_flushed(struct shadow_qp *);
-void shadow_established(struct shadow_qp *);
-void shadow_fail_request(struct shadow_qp *, uint32_t index, uint32_t status);
-void shadow_refuse(struct shadow_qp *);
-void shadow_dispatch(struct shadow_lane *, const struct hca_wc *,
-                     struct cq_poller *);
-void shadow_look_around(struct shadow_lane *);
-unsigned int shadow_progress(struct lane *, struct cq_poller *);
-unsigned int shadow_poll_all(struct shadow_lane *, struct cq_poller *);
-void shadow_poll_dry(struct shadow_lane *, struct cq_poller *);
-int shadow_prepare_sleep(struct lane *, bool polled);
 
 #endif /* lib/hca/shadow-private.h */

@@ -8,7 +8,6 @@
 #include "hca/qp/shadow-qp.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -102,20 +101,6 @@ open_lane(struct device *device, struct channel *channel,
     return 0;
 }
 
-/* Tells the front end that opening the HCA 'name' has had 'error'. */
-void
-shadow_report_open(struct device *device, const char name[PORT_MSG_NAME_SIZE],
-                   int error)
-{
-    char text[256];
-
-    snprintf(text, sizeof text, "cannot open %.*s (%s); install "
-             "ibverbs-providers, load ib_uverbs, and let the user of the "
-             "process open /dev/infiniband/uverbs*", PORT_MSG_NAME_SIZE, name,
-             strerror(error));
-    refusal_set_hca_problem(device, text);
-}
-
 /* HCA_CHANNEL: there is a way to another endpoint, by a device.  One that
  * cannot be opened leaves the channel without a lane: what is bound to it is
  * said to have failed. */
@@ -186,58 +171,13 @@ shadow_handle_channel(void *device_, const struct port_msg_hca_channel *msg)
     device_kick(device);
 }
 
-/* Tells the peer how 's' stands.  The mutex is held. */
+/* HCA_KEY. */
 void
-shadow_tell_qp(struct device *device, struct shadow_qp *s, uint32_t state)
+shadow_handle_key(void *device, const struct port_msg_hca_key *msg)
 {
-    bool failed = state == PORT_HCA_QP_FAILED;
-    uint32_t psn = s->psn;
-
-    if (state == PORT_HCA_QP_SEALED && hca_qp_rq_psn(s->hca, &psn)) {
-        psn = 0;
+    if (shadow_key_receive(device, msg)) {
+        shadow_run_device(device);
     }
-    struct port_msg_hca_qp msg = {
-        .channel = s->sl->channel ? s->sl->channel->id : 0,
-        .qpn = s->qp->qpn, .peer_qpn = s->qp->peer_qpn, .state = state,
-        .hca_qpn = failed ? 0 : s->hca_qpn, .psn = failed ? 0 : psn,
-        .error = failed ? s->error : 0,
-        .to = state == PORT_HCA_QP_READY ? s->peer_hca_qpn : 0,
-    };
-
-    s->said = state;
-    if (msg.channel && !s->sl->native) {
-        attach_notify_flags(&device->attach, &msg.hdr, PORT_MSG_HCA_QP,
-                            sizeof msg,
-                            hca_get_attr(s->sl->link->hca)->has_atomics
-                            ? 0 : PORT_HCA_QP_NO_ATOMICS);
-        session_sent(device);
-    }
-}
-
-/* The same, as it was told last. */
-void
-shadow_tell_again(struct device *device, struct shadow_qp *s)
-{
-    if (s->leave) {
-        shadow_leave_tell(s);
-    } else {
-        shadow_tell_qp(device, s, s->said);
-        shadow_unfit_tell(s);
-    }
-}
-
-/* 'qp' could not be bound to 'channel', for 'error'. */
-void
-shadow_tell_failed(struct device *device, const struct qp *qp,
-                   const struct channel *channel, int error)
-{
-    struct port_msg_hca_qp msg = {
-        .channel = channel->id, .qpn = qp->qpn,
-        .peer_qpn = qp->attr.dest_qpn, .state = PORT_HCA_QP_FAILED,
-        .error = error,
-    };
-    attach_notify(&device->attach, &msg.hdr, PORT_MSG_HCA_QP, sizeof msg);
-    session_sent(device);
 }
 
 /* HCA_AGAIN: says everything once more. */
@@ -262,18 +202,6 @@ shadow_handle_again(void *device_, const struct port_msg_hca_again *msg)
         }
     }
     shadow_key_repeat(channel->lanes[0]->shadow);
-}
-
-/* 's' cannot go on: the background thread is to see what it needs.  The lane
- * is held. */
-void
-shadow_block(struct shadow_qp *s)
-{
-    if (list_is_empty(&s->blocked_node) && !s->sealed) {
-        list_push_back(&s->sl->blocked, &s->blocked_node);
-        atomic_store(&s->sl->work, true);
-        device_kick(s->sl->device);
-    }
 }
 
 /* Registers the memory, and asks for the keys, that the next request of 's'
@@ -473,14 +401,6 @@ shadow_channel_closed(struct device *device, const struct channel *channel)
     }
 }
 
-/* Does 'qp' wait for its peer's shadow? */
-bool
-shadow_is_waiting(const struct qp *qp)
-{
-    return qp->bound == QP_OFFLOADED && !qp->shadow->peer_ready
-           && !qp->shadow->leave;
-}
-
 /* Repeats the wishes of QPs that have something to send and whose peers' QPs
  * do not turn up on the device: they may be gone, and the agent then says so.
  * Also looks after those that await keys.  The mutex is held.  Returns true if
@@ -631,6 +551,17 @@ shadow_uninit(struct device *device)
     }
 }
 
+/* The shadows of destroyed QPs may still be in 'pd'. */
+static int
+destroy_pd(struct pd *pd)
+{
+    pthread_mutex_lock(&pd->device->mutex);
+    shadow_reap(pd->device);
+    int error = shadow_forget_pd(pd);
+    pthread_mutex_unlock(&pd->device->mutex);
+    return error;
+}
+
 static void
 init_lane(struct lane *lane)
 {
@@ -645,7 +576,7 @@ forget_keys(struct lane *lane)
 
 const struct engine hca_engine = {
     .objects = {
-        .pd_destroy = shadow_forget_pd,
+        .pd_destroy = destroy_pd,
         .mr_create = shadow_native_register,
         .mr_listed = shadow_announce,
         .mr_await = shadow_await_heard,

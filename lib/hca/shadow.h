@@ -37,6 +37,9 @@
  *     with peers that are no ports -> shadow-native.c
  *     datagrams to and from these -> shadow-ud.h
  *
+ * Layers, from the top: shadow.c; qp/ and transport/; ud/; memory/, which also
+ * opens devices; state/; ibv/.
+ *
  * Place: an offload (engine.h).  The agent's messages HCA_CHANNEL, HCA_QP
  * and HCA_KEY come in here, see wire/port-msg-hca.h.
  *
@@ -102,7 +105,6 @@ int shadow_native_has_path(const struct qp *);
 /* Without it. */
 int shadow_bury(struct mr *, bool *usedp);
 void shadow_forget_mr(struct mr *);
-int shadow_forget_pd(struct pd *);
 void shadow_forget_srq(struct srq *);
 void shadow_srq_posted(struct srq *);
 int shadow_native_make(struct qp *, uint32_t *qpnp);

@@ -7,6 +7,7 @@ noinst_LTLIBRARIES += libpvrdma-frontend.la
 libpvrdma_frontend_la_CPPFLAGS = $(FE_CPPFLAGS)
 libpvrdma_frontend_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
 libpvrdma_frontend_la_SOURCES = \
+	lib/frontend/libc/fe-sysfs.c \
 	lib/frontend/libibverbs/evqueue.c \
 	lib/frontend/libibverbs/evqueue.h \
 	lib/frontend/libibverbs/fe-ah.c \
@@ -17,8 +18,6 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/libibverbs/fe-cq-ex.c \
 	lib/frontend/libibverbs/fe-cq.c \
 	lib/frontend/libibverbs/fe-device.c \
-	lib/frontend/libibverbs/port-list.c \
-	lib/frontend/libibverbs/port-list.h \
 	lib/frontend/libibverbs/fe-dlopen.c \
 	lib/frontend/libibverbs/fe-domain.c \
 	lib/frontend/libibverbs/fe-explain.c \
@@ -32,7 +31,6 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/libibverbs/fe-query.c \
 	lib/frontend/libibverbs/fe-session.c \
 	lib/frontend/libibverbs/fe-srq.c \
-	lib/frontend/libibverbs/fe-sysfs.c \
 	lib/frontend/libibverbs/fe-tested.c \
 	lib/frontend/libibverbs/fe-tested.h \
 	lib/frontend/libibverbs/fe-unsupported.c \
@@ -42,6 +40,8 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/libibverbs/gid-table.h \
 	lib/frontend/libibverbs/next.c \
 	lib/frontend/libibverbs/next.h \
+	lib/frontend/libibverbs/port-list.c \
+	lib/frontend/libibverbs/port-list.h \
 	lib/frontend/libibverbs/real.c \
 	lib/frontend/libibverbs/real.h \
 	lib/frontend/libibverbs/sysfs-attr.c \
@@ -80,7 +80,7 @@ pkglib_LTLIBRARIES += libpvrdma-ibverbs.la
 libpvrdma_ibverbs_la_CPPFLAGS = $(FE_CPPFLAGS) \
 	-DLIBC_BASE_VERSION=\"$(LIBC_BASE_VERSION)\"
 libpvrdma_ibverbs_la_SOURCES = \
-	lib/frontend/libibverbs/fe-mapping.c \
+	lib/frontend/libc/fe-mapping.c \
 	lib/frontend/libibverbs/moved-symbols.c \
 	lib/frontend/libibverbs/old-glibc.c \
 	lib/frontend/libibverbs/sanitizers.c

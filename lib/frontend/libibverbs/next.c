@@ -1,15 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-
-/* Stands in for the stat() family, which glibc exports only since 2.33. */
-
 #include "next.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+
+struct next_functions next_functions;
+
+__attribute__((constructor))
+static void
+find_all(void)
+{
+#define NEXT_FUNCTION(NAME) NEXT(NAME);
+    NEXT_FUNCTIONS
+#undef NEXT_FUNCTION
+}
+
+/* Substitutes for the stat() family, which glibc exports only since 2.33. */
 
 static int
 raw_fstatat(int dir_fd, const char *path, struct stat *st, int flags)

@@ -65,9 +65,9 @@ struct next_functions {
 #undef NEXT_FUNCTION
 };
 
-extern struct next_functions next_functions;    /* ucma-fd.c */
+extern struct next_functions next_functions;
 
-void *next_find_substitute(const char *name);   /* next.c */
+void *next_find_substitute(const char *name);
 
 /* Returns the next definition of NAME; errno is kept. */
 #define NEXT(NAME) next_symbol(&next_functions.NAME, #NAME)

@@ -38,8 +38,6 @@
 #define MAX_FD (1 << 20)        /* The default of fs.nr_open. */
 static struct ucma_channel *_Atomic channels[MAX_FD];
 
-struct next_functions next_functions;
-
 /* These have to do without dlsym() even before we are ready. */
 static ssize_t (*next_write)(int, const void *, size_t);
 static int (*next_close)(int);
@@ -58,9 +56,6 @@ __attribute__((constructor))
 static void
 find_next(void)
 {
-#define NEXT_FUNCTION(NAME) NEXT(NAME);
-    NEXT_FUNCTIONS
-#undef NEXT_FUNCTION
     next_write = NEXT(write);
     next_close = NEXT(close);
     note_owner();

@@ -8,7 +8,7 @@
 
 #include "hca/memory/shadow-map.h"
 #include "hca/memory/shadow-memory.h"
-#include "hca/qp/shadow-qp.h"
+#include "hca/state/shadow-state.h"
 #include "verbs/bus.h"
 #include "verbs/mr-private.h"
 
@@ -335,9 +335,8 @@ shadow_bus_close(struct shadow_link *link)
 
 /* Marks the views that the 'n' SGEs at 'sges' are in as used.  The caller
  * holds the mutex. */
-void
-shadow_bus_keep(struct shadow_link *link, const struct sge *sges,
-                unsigned int n)
+static void
+keep_sges(struct shadow_link *link, const struct sge *sges, unsigned int n)
 {
     for (unsigned int i = 0; i < n; i++) {
         const struct mr *mr = mr_lookup(link->device, sges[i].lkey);
@@ -351,7 +350,21 @@ shadow_bus_keep(struct shadow_link *link, const struct sge *sges,
     }
 }
 
-/* Does that for the posted requests of 's' and for the next of each queue. */
+/* Keeps the memory of the receives that 'ss' has taken from being evicted. */
+static void
+keep_loans(struct shadow_srq *ss)
+{
+    spin_lock(&ss->srq->consumer_lock);
+    LIST_FOR_EACH (const struct srq_loan, loan, node, &ss->lent) {
+        keep_sges(ss->link, loan->wqe.sge, loan->wqe.n_sge);
+    }
+    if (ss->stuck) {
+        keep_sges(ss->link, ss->stuck->wqe.sge, ss->stuck->wqe.n_sge);
+    }
+    spin_unlock(&ss->srq->consumer_lock);
+}
+
+/* The same for the posted requests of 's' and the next of each queue. */
 static void
 keep_requests(const struct shadow_qp *s)
 {
@@ -362,10 +375,10 @@ keep_requests(const struct shadow_qp *s)
     for (uint32_t i = sq->tail; i != sq->head && i != sq->sent + 1; i++) {
         const struct swqe *wqe = sq_entry(qp, i);
 
-        shadow_bus_keep(link, wqe->sge, wqe->n_sge);
+        keep_sges(link, wqe->sge, wqe->n_sge);
     }
     if (s->srq) {
-        shadow_srq_keep(s->srq);
+        keep_loans(s->srq);
         return;
     }
     uint32_t head = atomic_load(&qp->rq->head);
@@ -373,7 +386,7 @@ keep_requests(const struct shadow_qp *s)
          i != head && i != s->lent + 1; i++) {
         const struct rwqe *rwqe = rq_entry(qp->rq, i);
 
-        shadow_bus_keep(link, rwqe->sge, rwqe->n_sge);
+        keep_sges(link, rwqe->sge, rwqe->n_sge);
     }
 }
 

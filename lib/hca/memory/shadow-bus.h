@@ -98,7 +98,6 @@ int shadow_bus_translate(struct shadow_link *, const struct mr *dma,
                          struct hca_sge *);
 int shadow_bus_register(struct shadow_link *, const struct mr *dma,
                         const struct sge *, bool urgent);
-void shadow_bus_keep(struct shadow_link *, const struct sge *, unsigned int n);
 
 /* Ending views. */
 bool shadow_bus_evict(struct shadow_link *);

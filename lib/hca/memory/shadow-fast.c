@@ -11,7 +11,7 @@
 #include "hca/ibv/windows.h"
 #include "hca/memory/shadow-bus.h"
 #include "hca/memory/shadow-memory.h"
-#include "hca/qp/shadow-qp.h"
+#include "hca/state/shadow-state.h"
 #include "verbs/mr-private.h"
 #include "verbs/qp-private.h"
 #include "verbs/refusal.h"

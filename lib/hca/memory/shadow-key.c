@@ -14,7 +14,7 @@
  * the peer has heard. */
 
 #include "hca/memory/shadow-memory.h"
-#include "hca/qp/shadow-qp.h"
+#include "hca/state/shadow-state.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -502,7 +502,6 @@ handle_answer(struct shadow_lane *sl, const struct port_msg_hca_key *msg)
     }
     go_on(sl);
     spin_unlock(&sl->lane->lock);
-    shadow_run_device(sl->device);
 }
 
 /* The peer tells what its new key is on its device. */
@@ -521,7 +520,6 @@ handle_tell(struct shadow_lane *sl, const struct port_msg_hca_key *msg)
     go_on(sl);
     spin_unlock(&sl->lane->lock);
     notify(sl, PORT_HCA_KEY_TOLD, msg->rkey, 0, 0);
-    shadow_run_device(sl->device);
 }
 
 static void
@@ -537,17 +535,16 @@ handle_invalidate(struct shadow_lane *sl, uint32_t key)
     notify(sl, PORT_HCA_KEY_INVALIDATED, key, 0, 0);
 }
 
-/* HCA_KEY. */
-void
-shadow_handle_key(void *device_, const struct port_msg_hca_key *msg)
+/* Handles HCA_KEY.  Returns true if QPs that awaited a key may go on. */
+bool
+shadow_key_receive(struct device *device, const struct port_msg_hca_key *msg)
 {
-    struct device *device = device_;
     struct channel *channel = channel_find(device, msg->channel);
     struct shadow_lane *sl = channel && channel->lanes[0]
                              ? channel->lanes[0]->shadow : NULL;
 
     if (!sl || !msg->rkey || !port_msg_hca_key_is_valid(msg)) {
-        return;
+        return false;
     }
     switch (msg->op) {
     case PORT_HCA_KEY_ASK:
@@ -555,13 +552,13 @@ shadow_handle_key(void *device_, const struct port_msg_hca_key *msg)
         break;
     case PORT_HCA_KEY_ANSWER:
         handle_answer(sl, msg);
-        break;
+        return true;
     case PORT_HCA_KEY_INVALIDATE:
         handle_invalidate(sl, msg->rkey);
         break;
     case PORT_HCA_KEY_TELL:
         handle_tell(sl, msg);
-        break;
+        return true;
     case PORT_HCA_KEY_TOLD:
         handle_told(sl, msg->rkey);
         break;
@@ -576,4 +573,5 @@ shadow_handle_key(void *device_, const struct port_msg_hca_key *msg)
         });
         break;
     }
+    return false;
 }

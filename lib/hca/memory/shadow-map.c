@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "hca/memory/shadow-memory.h"
-#include "hca/qp/shadow-qp.h"
+#include "hca/state/shadow-state.h"
 #include "verbs/bus.h"
 
 #define DEFAULT_MAX_MAP_COUNT 65530

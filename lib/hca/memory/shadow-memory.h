@@ -130,14 +130,18 @@ void shadow_key_await(struct shadow_qp *);
 bool shadow_key_probe(struct shadow_qp *, uint64_t now_ns);
 void shadow_key_repeat(struct shadow_lane *);
 void shadow_key_answer_waiting(struct device *);
+bool shadow_key_receive(struct device *, const struct port_msg_hca_key *);
 void shadow_key_end_lane(struct shadow_lane *);
 
 /* shadow-mr.c */
 int shadow_link_get(struct device *, const char *name, unsigned int port,
                     int gid_index, struct shadow_link **);
+void shadow_report_open(struct device *, const char name[PORT_MSG_NAME_SIZE],
+                        int error);
 void shadow_link_put(struct shadow_link *);
 int shadow_pd_find(struct pd *, struct shadow_link *, struct shadow_pd **);
 int shadow_pd_get(struct pd *, struct shadow_link *, struct hca_pd **);
+int shadow_forget_pd(struct pd *);
 int shadow_mr_make(struct mr *, struct shadow_link *, bool urgent);
 void shadow_mr_end_new(const struct mr *);
 void shadow_mr_unmake(struct shadow_mr *);

@@ -8,6 +8,7 @@
 #include "hca/memory/shadow-memory.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -55,6 +56,20 @@ shadow_link_get(struct device *device, const char *name, unsigned int port,
     device_watch(device, hca_async_fd(link->hca), link);
     *linkp = link;
     return 0;
+}
+
+/* Tells the front end that opening the HCA 'name' has had 'error'. */
+void
+shadow_report_open(struct device *device, const char name[PORT_MSG_NAME_SIZE],
+                   int error)
+{
+    char text[256];
+
+    snprintf(text, sizeof text, "cannot open %.*s (%s); install "
+             "ibverbs-providers, load ib_uverbs, and let the user of the "
+             "process open /dev/infiniband/uverbs*", PORT_MSG_NAME_SIZE, name,
+             strerror(error));
+    refusal_set_hca_problem(device, text);
 }
 
 /* Takes 's' out of its region's list. */
@@ -203,18 +218,15 @@ shadow_pd_get(struct pd *pd, struct shadow_link *link, struct hca_pd **pdp)
 }
 
 /* Ends what 'pd', in which nothing is left, has on devices.  Returns 0 or
- * EBUSY.  The mutex is not held. */
+ * EBUSY. */
 int
 shadow_forget_pd(struct pd *pd)
 {
     int error = 0;
 
-    pthread_mutex_lock(&pd->device->mutex);
-    shadow_reap(pd->device);
     while (pd->shadows && !error) {
         error = end_pd(pd->shadows, false);
     }
-    pthread_mutex_unlock(&pd->device->mutex);
     return error;
 }
 

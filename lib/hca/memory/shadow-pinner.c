@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "base/tools.h"
 #include "hca/memory/shadow-memory.h"
-#include "hca/qp/shadow-qp.h"
+#include "hca/state/shadow-state.h"
 
 /* The longest wait of a register access: half of what QEMU allows. */
 #define MAX_WAIT_NS (2500 * CLOCK_NS_PER_MS)

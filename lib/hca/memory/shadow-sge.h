@@ -27,7 +27,7 @@
  * Trust: the SGE is the application's or the guest's, in our own copy. */
 
 #include "hca/memory/shadow-memory.h"
-#include "hca/qp/shadow-qp.h"
+#include "hca/state/shadow-state.h"
 #include "verbs/mr-private.h"
 
 /* The most that a provider copies from a completion. */

@@ -14,60 +14,6 @@
 /* Completions looked at in one go. */
 #define BATCH 16
 
-/* What slots without a QP name: a QP that no CQ has. */
-static union {
-    struct qp qp;
-    struct {
-        char before[offsetof(struct qp, express_room)];
-        struct express express;
-    };
-} nobody = { .express = { .expected = EXPRESS_NONE } };
-struct express *const express_nobody = &nobody.express;
-static struct express *only_nobody[] = { &nobody.express };
-
-static int
-poll_no_cq(struct ibv_cq *cq, int n, struct ibv_wc *wc)
-{
-    (void) cq;
-    (void) wc;
-    return n > 0 ? EXPRESS_NO_CQ : 0;
-}
-
-/* Something that QPs of the lane of 'xl', which is held, keep does not hold
- * any more. */
-void
-express_forget(struct express_lane *xl)
-{
-    static _Atomic uint64_t last;
-
-    atomic_store_explicit(&xl->warmth, atomic_fetch_add(&last, 1) + 1,
-                          memory_order_relaxed);
-}
-
-/* 'xl' is of a lane that has no device any more.  The lane is held. */
-void
-express_lane_reset(struct express_lane *xl)
-{
-    xl->direct = (struct hca_direct_cq) { NULL, poll_no_cq };
-    xl->by_slot = only_nobody;
-    xl->mask = 0;
-    express_forget(xl);
-}
-
-/* Slots or CQs of 'sl', whose lane is held, changed. */
-void
-express_lane_update(struct shadow_lane *sl)
-{
-    struct express_lane *xl = lane_express(sl->lane);
-
-    express_lane_reset(xl);
-    if (sl->n_cqs == 1 && sl->n_slots) {
-        xl->direct = hca_cq_direct(sl->cqs[0].cq);
-        xl->by_slot = sl->express;
-        xl->mask = sl->n_slots - 1;
-    }
-}
-
 /* 'qp' has got a shadow, and nothing is known yet. */
 void
 express_begin(struct qp *qp)

@@ -61,18 +61,6 @@ shadow_failed_itself(const struct shadow_qp *s)
                                    : !hca_port_is_down(link->hca));
 }
 
-/* 's', whose lane is held, can do nothing more on the device: it is to leave,
- * wherever to. */
-void
-shadow_lose(struct shadow_qp *s)
-{
-    s->lost = true;
-    s->rts = false;
-    express_chill(qp_express(s->qp));
-    atomic_store(&s->sl->device->hca->lost, true);
-    device_kick(s->sl->device);
-}
-
 /* Returns how the agent calls the channel with 'serial', or 0. */
 static uint32_t
 id_of(const struct device *device, uintptr_t serial)

@@ -735,3 +735,65 @@ shadow_leave(struct qp *qp)
     list_push_back(&qp->device->hca->dead_shadows, &s->reap_node);
     spin_unlock(&qp->device->hca->lock);
 }
+
+/* Tells the peer how 's' stands.  The mutex is held. */
+void
+shadow_tell_qp(struct device *device, struct shadow_qp *s, uint32_t state)
+{
+    bool failed = state == PORT_HCA_QP_FAILED;
+    uint32_t psn = s->psn;
+
+    if (state == PORT_HCA_QP_SEALED && hca_qp_rq_psn(s->hca, &psn)) {
+        psn = 0;
+    }
+    struct port_msg_hca_qp msg = {
+        .channel = s->sl->channel ? s->sl->channel->id : 0,
+        .qpn = s->qp->qpn, .peer_qpn = s->qp->peer_qpn, .state = state,
+        .hca_qpn = failed ? 0 : s->hca_qpn, .psn = failed ? 0 : psn,
+        .error = failed ? s->error : 0,
+        .to = state == PORT_HCA_QP_READY ? s->peer_hca_qpn : 0,
+    };
+
+    s->said = state;
+    if (msg.channel && !s->sl->native) {
+        attach_notify_flags(&device->attach, &msg.hdr, PORT_MSG_HCA_QP,
+                            sizeof msg,
+                            hca_get_attr(s->sl->link->hca)->has_atomics
+                            ? 0 : PORT_HCA_QP_NO_ATOMICS);
+        session_sent(device);
+    }
+}
+
+/* The same, as it was told last. */
+void
+shadow_tell_again(struct device *device, struct shadow_qp *s)
+{
+    if (s->leave) {
+        shadow_leave_tell(s);
+    } else {
+        shadow_tell_qp(device, s, s->said);
+        shadow_unfit_tell(s);
+    }
+}
+
+/* 'qp' could not be bound to 'channel', for 'error'. */
+void
+shadow_tell_failed(struct device *device, const struct qp *qp,
+                   const struct channel *channel, int error)
+{
+    struct port_msg_hca_qp msg = {
+        .channel = channel->id, .qpn = qp->qpn,
+        .peer_qpn = qp->attr.dest_qpn, .state = PORT_HCA_QP_FAILED,
+        .error = error,
+    };
+    attach_notify(&device->attach, &msg.hdr, PORT_MSG_HCA_QP, sizeof msg);
+    session_sent(device);
+}
+
+/* Does 'qp' wait for its peer's shadow? */
+bool
+shadow_is_waiting(const struct qp *qp)
+{
+    return qp->bound == QP_OFFLOADED && !qp->shadow->peer_ready
+           && !qp->shadow->leave;
+}

@@ -6,158 +6,39 @@
 
 /* Queue pairs on a device.  See hca/shadow.h. */
 
-#include "hca/shadow-private.h"
-
-/* See shadow-leave.c. */
-enum shadow_leave {
-    SHADOW_STAYS,
-    SHADOW_HOLDS,
-    SHADOW_LEFT,
-};
-
-/* A QP's state for fast regions, see shadow-fast.h.  The lane guards it. */
-struct shadow_qp_fast {
-    bool used;                  /* The QP has posted a bind. */
-    uint32_t unbinding;         /* Key of the posted invalidation, or 0. */
-    uint32_t unbinding_index;   /* That request's place in the send queue. */
-};
-
-struct shadow_qp {
-    /* Immutable. */
-    struct qp *qp;
-    struct shadow_lane *sl;
-    struct hca_qp *hca;
-    uint32_t hca_qpn;
-    uint32_t psn;               /* Of our first request. */
-    uint32_t max_send, max_recv;
-    uint32_t max_sge;           /* SGEs in a request to the device's QP. */
-    uint32_t max_read_sge;      /* The same for a READ; no more than that. */
-    uint32_t n_pieces;          /* Entries of the device's send queue for each
-                                 * of 'max_send' requests. */
-    uint32_t max_inline;        /* Inline bytes in such a request. */
-    uint32_t max_msg;           /* Bytes in one message of the device... */
-    uint32_t max_piece;         /* ...and in whole packets of it. */
-    uint32_t low;               /* Fewer receives lent: lend what there is. */
-    uint32_t cq;                /* Index in the lane's 'cqs'... */
-    uint32_t cq_share;          /* ...and what it takes of the room. */
-    uint64_t wr_id;             /* Slot and generation, for wr_ids. */
-    uint32_t slot;
-    struct shadow_srq *srq;     /* NULL: it has receives of its own. */
-    struct shadow_ud *ud;       /* Of a UD QP, see shadow-ud.h; else NULL. */
-
-    /* The mutex's. */
-    uint32_t peer_hca_qpn;      /* What it is connected to, if 'rtr'... */
-    uint32_t peer_first_psn;    /* ...and that one's first request. */
-    struct list native_node;    /* In the lane's 'natives'. */
-    uint8_t gid_index;          /* With a native peer. */
-    uint32_t said;              /* enum port_hca_qp_state, last. */
-    int error;                  /* With FAILED. */
-    bool told_unfit;            /* The agents were, of 'unfit'. */
-    bool ready_due;             /* READY waits for 'recv_waits' to end. */
-    struct list parked_node;    /* See shadow_pinner_park(). */
-
-    /* On its way from the device; the mutex's, but for 'leave', which is the
-     * lane's, and may be read without it. */
-    _Atomic uint8_t leave;      /* enum shadow_leave. */
-    uint8_t peer_leave;         /* enum port_hca_qp_state, LEAVING to LEFT, or
-                                 * 0; LEFT with... */
-    uint32_t peer_psn;          /* ...how far our requests came, unless... */
-    uint32_t peer_error;        /* ...this; and... */
-    uintptr_t peer_goal;        /* ...a channel's serial number, or 0. */
-    uintptr_t goal;             /* The same, ours. */
-    bool had_rts, told_drained;
-    uint64_t held_ns;           /* When it began to hold, and... */
-    uint32_t held_tail;         /* ...which request was next to complete, when
-                                 * that was last looked at. */
-    uint64_t leave_ns;          /* When this state has lasted too long. */
-    uint64_t again_ns;          /* When it is said again. */
-    struct lane *arriving;      /* Counts us in its n_arriving; or NULL. */
-    struct list leave_node;     /* In device's 'leaving'. */
-
-    /* Lane's. */
-    bool rtr, in_rts;           /* States of the physical QP... */
-    bool peer_ready;            /* ...and of the peer's, which... */
-    bool peer_gone;             /* ...takes requests no more. */
-    bool rts;                   /* It sends: in RTS, to a peer that is
-                                 * ready. */
-    _Atomic bool sealed;        /* It is in ERR, and polled dry; may be read
-                                 * without the lane. */
-    bool stuck;                 /* ...or not, in the time that it had. */
-    bool silent;                /* What completes is dropped: a reset. */
-    bool blamed;                /* A completion or an event tells why it
-                                 * failed. */
-    bool unexplained;           /* Not yet: see shadow-poll.c.  The mutex's,
-                                 * but for being set... */
-    bool told;                  /* ...as this. */
-    bool flushed;               /* With an SRQ: the device said so. */
-    bool lost;                  /* Its peer, or the device, answers no more. */
-    bool lends;                 /* It has just come, and is to say READY. */
-    _Atomic bool recv_waits;    /* The next receive needs a registration, so
-                                 * the QP is blocked or parked.  May be read
-                                 * without the lane. */
-    struct list blocked_node, awaiting_node, failing_node, reap_node;
-    uint64_t probe_ns;          /* When the device is to tell, next, whether
-                                 * the peer is there that we await. */
-    uint32_t n_probes;          /* How often it did. */
-
-    int unfit;                  /* Why it cannot go on there: errno, or 0. */
-    uint32_t piece_left;        /* Bytes of the last request sent that are
-                                 * still to be posted: shadow-send.c. */
-    bool piece_out;             /* Pieces of it, not the last, are under
-                                 * way. */
-
-    struct shadow_qp_fast fast;
-
-    uint32_t n_lent;            /* Completions of receives to come. */
-    bool over_set;              /* Some sends did not succeed: completions
-                                 * came... */
-    uint32_t over;              /* ...of all up to here. */
-    uint32_t lent;              /* Own receive queue: up to here. */
-
-    bool refused;               /* The next request cannot be sent, which is
-                                 * not the device's fault. */
-    bool failed;                /* The request with index... */
-    uint32_t fail_index;        /* ...this... */
-    uint32_t fail_status;       /* ...failed so. */
-    uint32_t fail_vendor;       /* Also with 'refused'. */
-};
-
-/* wr_id: slot 16 bits, generation 15, receive 1, index 32.  A receive of an
- * SRQ, which is no QP's, has a slot that there is not. */
-#define SHADOW_RECV (UINT64_C(1) << 32)
-#define SHADOW_SHARED (UINT64_C(0xffff) << 48)
-#define SHADOW_MAX_SLOTS 0x8000
-
-static inline struct shadow_qp *
-shadow_of(const struct qp *qp)
-{
-    return qp->shadow;
-}
-
-/* Returns how many completions of sends of 's' are still to come. */
-static inline uint32_t
-shadow_n_out(const struct shadow_qp *s)
-{
-    const struct send_queue *r = &s->qp->sq;
-    return r->sent - (s->over_set ? s->over : r->tail);
-}
+#include "hca/state/shadow-state.h"
 
 /* shadow-qp.c */
 int shadow_qp_make(struct qp *, struct shadow_lane *, struct shadow_qp **);
 void shadow_qp_destroy(struct shadow_qp *);
 struct hca_qp_attr shadow_qp_attr(const struct shadow_qp *);
 bool shadow_begin(struct shadow_qp *);
+void shadow_tell_qp(struct device *, struct shadow_qp *, uint32_t state);
+void shadow_tell_again(struct device *, struct shadow_qp *);
 void shadow_tell_ready(struct shadow_qp *);
 void shadow_seal(struct qp *, struct cq_poller *);
 void shadow_leave(struct qp *);
 void shadow_fail_all(struct shadow_lane *, struct cq_poller *);
 void shadow_fail(struct shadow_qp *, struct cq_poller *);
 
+/* shadow-poll.c */
+void shadow_run_events(struct device *);
+void shadow_forget_events(struct shadow_link *, uint32_t hca_qpn);
+bool shadow_explain(struct shadow_qp *);
+bool shadow_is_flushed(struct shadow_qp *);
+void shadow_established(struct shadow_qp *);
+void shadow_dispatch(struct shadow_lane *, const struct hca_wc *,
+                     struct cq_poller *);
+void shadow_look_around(struct shadow_lane *);
+unsigned int shadow_progress(struct lane *, struct cq_poller *);
+unsigned int shadow_poll_all(struct shadow_lane *, struct cq_poller *);
+void shadow_poll_dry(struct shadow_lane *, struct cq_poller *);
+int shadow_prepare_sleep(struct lane *, bool polled);
+
 /* shadow-leave.c */
 bool shadow_needs_device(const struct shadow_qp *);
 bool shadow_settle(struct shadow_qp *);
 bool shadow_failed_itself(const struct shadow_qp *);
-void shadow_lose(struct shadow_qp *);
 void shadow_leave_tell(struct shadow_qp *);
 void shadow_leave_heard(struct shadow_qp *, const struct port_msg_hca_qp *);
 void shadow_leave_repeat(struct qp *, const struct channel *);
@@ -177,11 +58,6 @@ int shadow_native_take(struct qp *, struct shadow_lane *, uint8_t gid_index,
                        struct shadow_qp **);
 int shadow_native_connect(struct qp *);
 void shadow_native_end(struct shadow_lane *);
-
-/* shadow-slot.c */
-struct shadow_qp *shadow_by_qpn(const struct shadow_lane *, uint32_t hca_qpn);
-int shadow_enter_slot(struct shadow_lane *, struct shadow_qp *);
-void shadow_leave_slot(struct shadow_qp *);
 
 /* shadow-send.c */
 int shadow_translate(struct qp *, const struct swqe *, struct hca_send_wr *,
@@ -210,15 +86,12 @@ void shadow_srq_put(struct shadow_srq *, bool sealed);
 struct hca_srq *shadow_srq_hca(const struct shadow_srq *);
 int shadow_srq_lend(struct shadow_srq *);
 unsigned int shadow_srq_needs(struct shadow_srq *, struct sge *);
-void shadow_srq_keep(struct shadow_srq *);
 void shadow_srq_received(struct shadow_qp *, const struct hca_wc *,
                          struct cq_poller *);
 
 /* shadow-express.c */
-extern struct express *const express_nobody;
 void express_begin(struct qp *);
 void express_warm(struct qp *);
 void express_expect(struct qp *);
-void express_lane_update(struct shadow_lane *);
 
 #endif /* lib/hca/qp/shadow-qp.h */

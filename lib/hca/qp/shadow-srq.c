@@ -25,33 +25,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "hca/memory/shadow-bus.h"
 #include "hca/memory/shadow-sge.h"
 #include "verbs/cq.h"
 #include "verbs/mr-private.h"
 #include "verbs/qp-private.h"
 #include "wire/counters.h"
-
-struct shadow_srq {
-    struct shadow_srq *next;
-    struct srq *srq;
-    struct shadow_link *link;
-    struct hca_srq *hca;
-    uint32_t n_users;           /* QPs' shadows; the mutex's. */
-    uint32_t n_live;            /* Of them, those that are not sealed. */
-    bool stuck_qp;              /* One was, but the device may not be done with
-                                 * what it has. */
-    bool retired;               /* It was given back what there was. */
-
-    uint32_t max, low;          /* Lent at most; fewer: lend more. */
-    uint32_t n_lent;
-    struct srq_loan **loans;    /* By the number in wr_ids; NULL: free. */
-    uint32_t *free_numbers;     /* A stack of 'max' - 'n_lent'. */
-    struct list pool;           /* struct srq_loan: unused. */
-    struct list lent;           /* The same: on the device, oldest first. */
-    struct srq_loan *stuck;     /* Taken, but its region is not registered;
-                                 * or NULL. */
-};
 
 static void
 free_list(struct list *list)
@@ -370,20 +348,6 @@ shadow_srq_needs(struct shadow_srq *ss, struct sge *sges)
     }
     spin_unlock(&ss->srq->consumer_lock);
     return n;
-}
-
-/* Keeps the memory of the receives that 'ss' has taken from being evicted. */
-void
-shadow_srq_keep(struct shadow_srq *ss)
-{
-    spin_lock(&ss->srq->consumer_lock);
-    LIST_FOR_EACH (const struct srq_loan, loan, node, &ss->lent) {
-        shadow_bus_keep(ss->link, loan->wqe.sge, loan->wqe.n_sge);
-    }
-    if (ss->stuck) {
-        shadow_bus_keep(ss->link, ss->stuck->wqe.sge, ss->stuck->wqe.n_sge);
-    }
-    spin_unlock(&ss->srq->consumer_lock);
 }
 
 /* Tells the QPs of 'ss' that a receive cannot be lent, for 'why': they wait

@@ -10,7 +10,7 @@
 #include "base/copy.h"
 #include "base/pages.h"
 #include "hca/memory/shadow-memory.h"
-#include "hca/qp/shadow-qp.h"
+#include "hca/state/shadow-state.h"
 #include "transport/transport-provider.h"
 #include "verbs/qp-private.h"
 #include "wire/grh.h"

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "hca/qp/shadow-qp.h"
 #include "hca/shadow-private.h"
 #include "support/fake-ibverbs/fake.h"
 

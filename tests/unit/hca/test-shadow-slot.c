@@ -8,7 +8,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "hca/qp/shadow-qp.h"
+#include "hca/state/shadow-state.h"
 #include "unit/test-core.h"
 
 #define N 4                     /* Slots, before there are more. */

@@ -25,10 +25,10 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "frontend.h"
+#include "frontend/libibverbs/frontend.h"
+#include "frontend/libibverbs/next.h"
 #include "memory/mappings.h"
 #include "memory/watch.h"
-#include "next.h"
 
 /* Declares interposed_NAME(), and exports it as NAME@VERSION.  Only the
  * attribute survives link-time optimization. */

@@ -38,55 +38,6 @@ find_of(const struct shadow_lane *sl, const struct hca_wc *wc)
            ? find(sl, wc->wr_id) : shadow_by_qpn(sl, wc->qp_num);
 }
 
-static void
-note_failure(struct shadow_qp *s, const struct hca_wc *wc)
-{
-    const struct send_queue *r = &s->qp->sq;
-
-    if (!(wc->wr_id & SHADOW_RECV)
-        && (uint32_t) wc->wr_id - r->tail < r->sent - r->tail) {
-        s->over_set = true;
-        s->over = (uint32_t) wc->wr_id + 1;
-    }
-    if (!(wc->wr_id & SHADOW_RECV) && !s->failed
-        && wc->status != WC_WR_FLUSH_ERR) {
-        s->failed = true;
-        s->fail_index = (uint32_t) wc->wr_id;
-        s->fail_status = wc->status;
-        s->fail_vendor = wc->vendor_err;
-    }
-    s->refused = false;
-    if (!s->sealed && list_is_empty(&s->failing_node)) {
-        list_push_back(&s->sl->failing, &s->failing_node);
-    }
-}
-
-/* The next request of 's' fails with the requester's 'fail_status': all before
- * it completed.  Not at once: who calls may be in the middle of what the
- * device completed, and to end the QP means to take all that follows. */
-void
-shadow_refuse(struct shadow_qp *s)
-{
-    if (!s->sealed && list_is_empty(&s->failing_node)) {
-        s->refused = true;
-        list_push_back(&s->sl->failing, &s->failing_node);
-        s->sl->armed = false;   /* Who serves the lane is to look. */
-        device_kick(s->sl->device);
-    }
-}
-
-/* The request of 's' with 'index', which was posted, fails with 'status': the
- * device is not to go on. */
-void
-shadow_fail_request(struct shadow_qp *s, uint32_t index, uint32_t status)
-{
-    const struct hca_wc wc = { .wr_id = s->wr_id | index, .status = status };
-
-    note_failure(s, &wc);
-    s->sl->armed = false;       /* Who serves the lane is to look. */
-    device_kick(s->sl->device);
-}
-
 /* The request that 'wc' names, and with it all before it, was executed. */
 static inline void
 sent(struct shadow_qp *s, const struct hca_wc *wc, struct cq_poller *poller)
@@ -148,7 +99,7 @@ shadow_dispatch(struct shadow_lane *sl, const struct hca_wc *wc,
         s->blamed = s->blamed || (!ok && wc->status != WC_WR_FLUSH_ERR);
         shadow_srq_received(s, wc, poller);
         if (!ok) {
-            note_failure(s, wc);
+            shadow_note_failure(s, wc);
         }
         return;
     }
@@ -170,7 +121,7 @@ shadow_dispatch(struct shadow_lane *sl, const struct hca_wc *wc,
             s->n_lent--;        /* It is taken back. */
         }
     }
-    note_failure(s, wc);
+    shadow_note_failure(s, wc);
 }
 
 /* Takes what completions there are now, whoever they belong to.  Returns how

@@ -28,10 +28,10 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "frontend.h"
+#include "frontend/libibverbs/frontend.h"
+#include "frontend/libibverbs/next.h"
+#include "frontend/libibverbs/sysfs-path.h"
 #include "frontend/rdmacm/ucma-open.h"
-#include "next.h"
-#include "sysfs-path.h"
 
 /* The next definition of NAME, with its type. */
 #define CALL(NAME) ((__typeof__(NAME) *) NEXT(NAME))
