@@ -17,6 +17,10 @@
 /* A poller that takes longer between two decisions computes meanwhile. */
 #define GAP_NS (20 * CLOCK_NS_PER_US)
 
+/* A yield within WAITER_YIELD_NS has found no other thread with work.  Such
+ * yields only delay a message, and may take a tenth of a poller's time. */
+#define ALONE_NS (10 * WAITER_YIELD_NS)
+
 #define MAX_MISTAKES 8
 
 static void
@@ -66,7 +70,7 @@ waiter_decide(struct waiter *waiter, uint64_t now_ns)
         waiter_stop(waiter);
         return WAITER_SLEEP;
     }
-    return waiter_is_crowded(waiter, now_ns)
+    return waiter_is_crowded(waiter, now_ns) || now_ns < waiter->alone_ns
            || now_ns - waiter->silent_ns < WAITER_YIELD_NS
            ? WAITER_SPIN : WAITER_YIELD;
 }
@@ -89,6 +93,8 @@ waiter_note_yield(struct waiter *waiter, uint64_t start_ns, uint64_t end_ns)
             waiter->crowded_ns = end_ns + CROWDED_NS;
         }
         waiter->lost_ns = end_ns;
+    } else if (end_ns - start_ns < WAITER_YIELD_NS && waiter->is_poller) {
+        waiter->alone_ns = end_ns + ALONE_NS;
     }
 
     /* A sleep would have been better, even if work has come by now. */

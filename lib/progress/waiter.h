@@ -18,7 +18,7 @@
  *     crowded     spin                     spin                    sleep
  *
  * (*) A poller goes on yielding, because its program may wait for something
- * that would not wake it.
+ * that would not wake it.  It yields rarely while its yields return at once.
  *
  * Each kind of thread backs off from its own mistake.  After a spin that finds
  * nothing, a thread that may block spins half as often.  After a sleep that
@@ -48,6 +48,7 @@ struct waiter {
     uint64_t asked_ns;          /* The last waiter_decide(). */
     uint64_t lost_ns;           /* The end of the last slow yield. */
     uint64_t crowded_ns;        /* The processor is crowded until then. */
+    uint64_t alone_ns;          /* A poller does not yield until then. */
 };
 
 /* The decision, which reads no clock. */

@@ -64,6 +64,21 @@ test_waiter_poller_sleeps_only_while_crowded(void)
     CU_ASSERT(wait_in_vain(&waiter, 1) == FOR_EVER_US && n_yields);
 }
 
+static void
+test_waiter_lone_poller_yields_rarely(void)
+{
+    struct waiter waiter = { .is_poller = true };
+
+    waiter_decide(&waiter, now_ns);
+    waiter_note_yield(&waiter, now_ns + 2 * US, now_ns + 3 * US);
+    CU_ASSERT_EQUAL(waiter_decide(&waiter, now_ns + 22 * US), WAITER_SPIN);
+    CU_ASSERT_EQUAL(waiter_decide(&waiter, now_ns + 23 * US), WAITER_YIELD);
+
+    /* Another thread has run. */
+    waiter_note_yield(&waiter, now_ns + 23 * US, now_ns + 28 * US);
+    CU_ASSERT_EQUAL(waiter_decide(&waiter, now_ns + 28 * US), WAITER_YIELD);
+}
+
 /* As between calls of MPI_Test(). */
 static void
 test_waiter_computing_poller_keeps_its_processor(void)
@@ -124,6 +139,7 @@ test_add_waiter(void)
     CU_pSuite suite = CU_add_suite("waiter", NULL, NULL);
 
     CU_ADD_TEST(suite, test_waiter_poller_sleeps_only_while_crowded);
+    CU_ADD_TEST(suite, test_waiter_lone_poller_yields_rarely);
     CU_ADD_TEST(suite, test_waiter_computing_poller_keeps_its_processor);
     CU_ADD_TEST(suite, test_waiter_spins_while_that_pays);
     CU_ADD_TEST(suite, test_waiter_rare_losses_end_the_spinning);
