@@ -137,14 +137,12 @@ spin_trylock(struct spinlock *lock) PV_TRY(lock) PV_NO_ANALYSIS
 }
 
 /* Waits for 'lock' as long as that takes no sleep: some ten microseconds.
- * Returns true if it is now the caller's.  With 'leave' it is left to those
- * who sleep for it. */
+ * Returns true if it is now the caller's. */
 static inline bool
-spin_wait(struct spinlock *lock, bool leave) PV_TRY(lock) PV_NO_ANALYSIS
+spin_wait(struct spinlock *lock) PV_TRY(lock) PV_NO_ANALYSIS
 {
     for (unsigned int i = 1;; i++) {
-        if (leave ? spin_trylock(lock)
-            : !spin_is_taken(lock) && spin_take(lock)) {
+        if (!spin_is_taken(lock) && spin_take(lock)) {
             return true;
         } else if (i % 128) {
             spin_pause();
@@ -154,13 +152,6 @@ spin_wait(struct spinlock *lock, bool leave) PV_TRY(lock) PV_NO_ANALYSIS
             return false;
         }
     }
-}
-
-/* As spin_trylock(), but waits for it as long as that takes no sleep. */
-static inline bool
-spin_try_longer(struct spinlock *lock) PV_TRY(lock) PV_NO_ANALYSIS
-{
-    return spin_wait(lock, true);
 }
 
 /* Sleeps for a moment.  Unlike sched_yield(), this lets a thread of a lower
@@ -189,14 +180,14 @@ spin_back_off(unsigned int round)
 static PV_NOINLINE __attribute__((cold, unused)) void
 spin_lock_slow(struct spinlock *lock) PV_ACQUIRES(lock) PV_NO_ANALYSIS
 {
-    if (PV_LIKELY(spin_wait(lock, false))) {
+    if (PV_LIKELY(spin_wait(lock))) {
         return;
     }
     /* From now on those who only try leave it to us. */
     atomic_fetch_add(&lock->n_asleep, 1);
     do {
         spin_nap();
-    } while (!spin_wait(lock, false));
+    } while (!spin_wait(lock));
     atomic_fetch_sub(&lock->n_asleep, 1);
 }
 

@@ -19,11 +19,6 @@
 #include "verbs/device-private.h"
 #include "verbs/qp.h"
 
-/* How long others may keep a lane from us before we insist: they do most of
- * what there is to do, and sleeping for its lock, time and again, costs them
- * more than all else of ours. */
-#define KEPT_NS (20 * CLOCK_NS_PER_MS)
-
 /* Events whose replies are worth a nap, where a yield would be slow. */
 #define CROWDED_BATCH 8
 
@@ -44,7 +39,6 @@ struct lane_watch {
                                  * this is... */
     uint64_t judged_ns;         /* ...which was then. */
     uint64_t left_ns;           /* Since when pollers have it. */
-    uint64_t kept_ns;           /* Since when others keep it from us, or 0. */
     uint64_t replayed_ns;       /* Last look for what to send again... */
     uint32_t replayed_heard;    /* ...and 'n_heard' then. */
 };
@@ -343,8 +337,8 @@ polled_timeout_ms(const struct lane_watch *w, uint64_t now)
 /* Finds out whether pollers have 'lane': see "The progress thread" in
  * Documentation/topics/progress.rst.  What they do in an interval says so; we
  * may have been woken just now, and again, and they had no time since.
- * Returns whether a CQ of it was armed meanwhile: then they have it not. */
-static bool
+ * Pollers also lose the lane if one of its CQs was armed meanwhile. */
+static void
 judge_pollers(struct lane_watch *w, uint64_t now)
 {
     struct lane *lane = w->lane;
@@ -369,8 +363,7 @@ judge_pollers(struct lane_watch *w, uint64_t now)
     atomic_store(&lane->visited, visited);
     atomic_store(&lane->left_to_pollers, left);
     /* One of us sees what the other wrote: pairs with cq_arm(). */
-    bool armed = atomic_load(&lane->armed);
-    if (armed) {
+    if (atomic_load(&lane->armed)) {
         atomic_store(&lane->armed, false);
         atomic_store(&lane->left_to_pollers, false);
         judged = true;
@@ -379,7 +372,6 @@ judge_pollers(struct lane_watch *w, uint64_t now)
         w->judged_polls = polls;
         w->judged_ns = now;
     }
-    return armed;
 }
 
 /* Can the pollers of 'lane' do without us until our next look?  If it is time
@@ -401,32 +393,14 @@ pollers_suffice(struct lane *lane, uint64_t now)
                                         memory_order_relaxed);
 }
 
-/* Takes 'lane'.  Returns false if others have it, who had it for less than
- * KEPT_NS each time that we wanted it. */
-static bool
-take_lane(struct lane *lane, struct lane_watch *w, uint64_t now)
-    PV_TRY(lane->lock)
-{
-    if (!spin_try_longer(&lane->lock)) {
-        if (!w->kept_ns) {
-            w->kept_ns = now;
-        }
-        if (now - w->kept_ns < KEPT_NS) {
-            return false;
-        }
-        spin_lock(&lane->lock);
-    }
-    w->kept_ns = 0;
-    return true;
-}
-
 /* Prepares one lane for our sleep.  Returns how long we may sleep at most, in
  * milliseconds; INT_MAX for as long as we like. */
 static int
 prepare_lane(struct device *device, struct lane_watch *w, uint64_t now)
 {
     struct lane *lane = w->lane;
-    bool armed = judge_pollers(w, now);
+
+    judge_pollers(w, now);
     bool polled = atomic_load(&lane->left_to_pollers);
     /* Nobody wakes us when pollers leave. */
     bool tick = polled || atomic_load(&lane->visited);
@@ -437,13 +411,7 @@ prepare_lane(struct device *device, struct lane_watch *w, uint64_t now)
     }
 
     begin_visit(lane);
-    if (!take_lane(lane, w, now)) {
-        end_visit(lane);
-        if (armed) {
-            atomic_store(&lane->armed, true);   /* It is ours next time. */
-        }
-        return BACKGROUND_TICK_MS;
-    }
+    spin_lock(&lane->lock);
     lane_stream_report(device, lane);
     if (!lane->transport) {
         int at_most = lane->offload

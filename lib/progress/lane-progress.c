@@ -15,11 +15,6 @@
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
 
-/* Empty visits (real ones, see LANE_LOOK_EVERY) after which what is owed to
- * the peer is sent: an application that answers at once saves us the
- * message. */
-#define FLUSH_AFTER 2
-
 /* How long an ACK that completes nothing waits for a request to carry it. */
 #define ACK_DELAY_NS (BACKGROUND_TICK_MS * CLOCK_NS_PER_MS)
 
@@ -171,9 +166,8 @@ lane_idle(struct lane *lane, struct cq_poller *poller)
     if (!poller && PV_UNLIKELY(volley_may_wait(&lane->volley))) {
         return;
     }
-    if (!poller || lane->idle_polls == FLUSH_AFTER
-        || (lane->idle_polls > FLUSH_AFTER
-            && (!list_is_empty(&lane->ack_list) || lane->n_missing))) {
+    if (!poller || lane->idle_polls == 1 || !list_is_empty(&lane->ack_list)
+        || lane->n_missing) {
         lane_flush_due(lane);   /* Also what found no room before. */
     }
     if (!(lane->idle_polls % STUCK_EVERY)) {

@@ -371,7 +371,7 @@ test_delivered_send_is_not_flushed(void)
         REQUIRE(conf_expect(p.b, i, WC_SUCCESS));
     }
     conf_qp_destroy(p.b, p.qb);
-    if (conf_mode->streams) {
+    if (conf_mode->streams || conf_mode->delay_polls) {
         usleep(conf_ms(200) * 1000);
     }
     REQUIRE(!conf_modify(p.qa, &attr, QP_STATE));
