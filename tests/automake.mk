@@ -370,8 +370,6 @@ EXTRA_DIST += $(script_tests)
 # What pvrdma-bench compares latencies with.
 noinst_PROGRAMS += tests/bench/floor
 tests_bench_floor_SOURCES = tests/bench/floor.c
-noinst_PROGRAMS += tests/bench/ring-floor
-tests_bench_ring_floor_SOURCES = tests/bench/ring-floor.c
 noinst_PROGRAMS += tests/bench/tcp-floor
 tests_bench_tcp_floor_SOURCES = tests/bench/tcp-floor.c
 
