@@ -6,7 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* ThreadSanitizer's.  They cover writes too. */
+/* ThreadSanitizer defines these.  Despite their names, they also make it
+ * ignore writes. */
 void AnnotateIgnoreReadsBegin(const char *, int) __attribute__((weak));
 void AnnotateIgnoreReadsEnd(const char *, int) __attribute__((weak));
 

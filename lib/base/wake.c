@@ -32,7 +32,8 @@ wake_defer(struct wake_list *list)
     deferred = list;
 }
 
-/* Makes the wake-ups that the owner of 'list' is about to make. */
+/* Makes the remaining wake-ups of a wake_flush() that another thread has begun
+ * on 'list'. */
 void
 wake_help(struct wake_list *list)
 {

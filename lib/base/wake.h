@@ -27,11 +27,12 @@
 struct wake_list {
     unsigned int n;             /* Deferred so far; the owner's. */
     struct spinlock lock;
-    _Atomic unsigned int n_due; /* The last of those 'n' that wake_flush() has
-                                 * yet to make.  Falls under 'lock'. */
+    _Atomic unsigned int n_due; /* Wake-ups that wake_flush() has yet to make,
+                                 * the last of 'n'.  Decremented under
+                                 * 'lock'. */
     struct wake {
         int eventfd;
-        _Atomic unsigned int *n_pending;    /* Falls after the write. */
+        _Atomic unsigned int *n_pending;    /* Decremented after the write. */
     } wakes[WAKE_MAX_DEFERRED];
 };
 

@@ -29,7 +29,8 @@ take_sample(struct qp *qp)
     uint64_t n_bytes = row->tx_bytes + row->rx_bytes - s->seen_bytes;
     uint64_t n = row->tx_messages + row->rx_messages - s->seen_messages;
 
-    /* Those that have left first take most of the link from the others. */
+    /* QPs on further lanes take most of the link, so the QPs that are still on
+     * lane 0 get a shorter sample. */
     bool is_urgent = qp_lane(qp)->owner->lanes[1] && !qp_lane(qp)->number;
 
     if (n_bytes >= SAMPLE_BYTES / (is_urgent ? 8 : 1)
@@ -100,7 +101,8 @@ choose_lane(const struct lane *lane, const uint32_t loads[], uint64_t now_ns)
         }
     }
     if (loads[here] < 2 && (!best || loads[best] < 2)) {
-        return here;            /* Alone, and no better off than others. */
+        return here;            /* The QP has its lane to itself, and a move
+                                 * would even out no load. */
     }
     if ((!best || loads[best]) && channel->n_lanes < PORT_CHANNEL_MAX_LANES) {
         channel_lanes_want(lane->device, channel, now_ns);

@@ -7,9 +7,9 @@
 
 #include "base/spinlock.h"
 
-/* A yield is slow if it takes about the scheduler's shortest time slice.  Any
- * host has single ones.  Two within REPEAT_NS make the processor crowded, and
- * one renews that. */
+/* A yield is slow if it takes about the scheduler's shortest time slice.
+ * Single slow yields happen on any host.  Two within REPEAT_NS make the
+ * processor crowded, and each further one keeps it so. */
 #define SLOW_NS (1000 * CLOCK_NS_PER_US)
 #define CROWDED_NS (100 * CLOCK_NS_PER_MS)
 #define REPEAT_NS (CROWDED_NS / 10)

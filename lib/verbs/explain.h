@@ -52,7 +52,7 @@ void explain_refusal(const struct qp *, const char *cause) EXPLAIN_COLD;
 void explain_drop(const struct device *, uint32_t qpn, const char *cause)
     EXPLAIN_COLD;
 
-/* Where only the status is known. */
+/* Explains a failed completion of which only the status is known. */
 void explain_completion(const struct device *, uint32_t qpn, uint64_t wr_id,
                         unsigned int status) EXPLAIN_COLD;
 

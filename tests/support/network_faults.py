@@ -146,7 +146,7 @@ def helper(host, *arguments):
 
 @contextlib.contextmanager
 def delay(seconds):
-    """Of what h1 receives from h2.  Not every kernel has netem."""
+    """Delays what h1 receives from h2.  Not every kernel has netem."""
     with helper('h2', 'delay', str(seconds)):
         sh('h2', """ip link set delay up mtu 1500
                     ip route add 10.1.0.1 dev delay src 10.1.0.2

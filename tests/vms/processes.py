@@ -100,7 +100,7 @@ def kill_each(bed, guest, check):
 
 
 def leave_without_keeper(guest, check):
-    """After a save that is in vain the worker has to take its own place."""
+    """When a saved VM goes on, the worker restarts without a keeper."""
     migration.begin(guest, f'file:{guest.path("saved")}')
     migration.finish(guest)
     guest.path('saved').unlink()

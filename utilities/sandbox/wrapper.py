@@ -9,7 +9,7 @@ from typing import Any, Callable
 
 PASSED_ON = {signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM,
              signal.SIGUSR1, signal.SIGUSR2, signal.SIGALRM, signal.SIGABRT}
-# By the caller: this module is imported before any handler is set.
+# The signals that the caller ignores.  No handler is set yet at this import.
 IGNORED = {number for number in PASSED_ON
            if signal.getsignal(number) == signal.SIG_IGN}
 SI_KERNEL = 0x80

@@ -20,7 +20,7 @@
 
 #define LOOK_MS 250             /* Between two looks at a busy server. */
 #define N_LOOKS 4               /* So many without progress end the server. */
-#define MAX_DOUBLINGS 6         /* Of that number, on a host that is slow. */
+#define MAX_DOUBLINGS 6         /* A slow host doubles N_LOOKS so often. */
 
 /* The watchdog's only descriptors.  It keeps no pipe of its starter open. */
 enum { FIRST_FD = DOORBELL_FUSE_FD, REPORT_FD = DOORBELL_BUSY_FD + 1, END_FD };
@@ -167,7 +167,8 @@ doorbell_watchdog_start(const struct doorbell_mount *mount)
     }
     close(busy_fd);
     close(reports[1]);
-    close(mount->fuse_fd);      /* Now the watchdog's end fails the open. */
+    close(mount->fuse_fd);      /* So that openat() fails, and does not block,
+                                 * if the watchdog has ended. */
 
     struct doorbell_watchdog watchdog = {
         openat(mount->root_fd, DOORBELL_FILE_NAME, O_RDWR | O_CLOEXEC),

@@ -24,8 +24,9 @@ struct doorbell_mount;
 
 /* All are -1 if there is no watchdog. */
 struct doorbell_watchdog {
-    int file_fd;                /* As 'waking_fds' of struct vm_config... */
-    int alarm_fd;               /* ...has them. */
+    int file_fd;                /* The doorbell file, for
+                                 * vm_config.waking_fds. */
+    int alarm_fd;               /* The server's alarm, for the same array. */
     int report_fd;              /* Readable for doorbell_watchdog_report(). */
 };
 

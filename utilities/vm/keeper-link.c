@@ -7,7 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PATIENCE_MS 1000        /* For room in the socket. */
+#define PATIENCE_MS 1000        /* The longest wait for room in the socket. */
 
 static int link_fd;
 static int kept[VM_N_SLOTS];

@@ -62,7 +62,8 @@ look_up(const char *text)
     return name && simap_get(&n_uses, name) == 1 ? name : NULL;
 }
 
-/* Ids stay in a line that is about them, in quotes, and in a command. */
+/* Appends 'line' with hostnames in place of ids.  An id stays in quotes, in a
+ * command, and in a line that mentions "system-id". */
 static void
 put_line(struct ds *ds, const char *line)
 {

@@ -38,7 +38,8 @@ enum host_contact {
 /* A witness's report on the host's present heartbeat (heartbeat.h). */
 enum host_report {
     HOST_UNREPORTED,
-    HOST_REPORTED_LATE,         /* It is recent, says a living witness. */
+    HOST_REPORTED_LATE,         /* A living witness calls the heartbeat
+                                 * late. */
     HOST_REPORTED_DEAD,         /* This counts over any other report. */
 };
 
@@ -57,7 +58,8 @@ struct host_evidence {
 
     /* The observer. */
     bool is_cut_off;            /* It would not have seen a heartbeat. */
-    bool was_dead;              /* Its verdict, with no heartbeat since. */
+    bool was_dead;              /* It has declared the host dead, and has seen
+                                 * no heartbeat since. */
 };
 
 enum host_verdict {

@@ -21,8 +21,9 @@ __asan_default_options(void)
     return "verify_asan_link_order=0";
 }
 
-/* The runtime sees our calls of memcpy() and the like, but not our locks.  It
- * sees neither of an adapter. */
+/* ThreadSanitizer sees our calls of memcpy() and the like, but not our locks,
+ * and would report false races.  An adapter's copies are invisible to it
+ * too. */
 FE_EXPORT __attribute__((no_sanitize("address", "thread"))) const char *
 __tsan_default_suppressions(void)
 {

@@ -11,7 +11,8 @@
 #include "verbs/strict.h"
 
 #define DELAY_US 1000
-#define IDLE_ROUNDS 100         /* Of half that time; then the thread ends. */
+#define IDLE_ROUNDS 100         /* The thread ends after so many idle rounds,
+                                 * each of half DELAY_US. */
 
 /* Guards all below.  Taken before a lane. */
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;

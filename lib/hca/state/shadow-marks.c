@@ -7,8 +7,8 @@
 
 #include "hca/state/shadow-state.h"
 
-/* 's' cannot go on: the background thread is to see what it needs.  The lane
- * is held. */
+/* Has the progress thread get the key or the registration that 's' waits for.
+ * The lane is held. */
 void
 shadow_block(struct shadow_qp *s)
 {
@@ -19,8 +19,8 @@ shadow_block(struct shadow_qp *s)
     }
 }
 
-/* 's', whose lane is held, can do nothing more on the device: it is to leave,
- * wherever to. */
+/* Has 's', which can do nothing more on the device, leave for any other path.
+ * The lane is held. */
 void
 shadow_lose(struct shadow_qp *s)
 {
@@ -55,16 +55,16 @@ shadow_note_failure(struct shadow_qp *s, const struct hca_wc *wc)
     }
 }
 
-/* The next request of 's' fails with the requester's 'fail_status': all before
- * it completed.  Not at once: who calls may be in the middle of what the
- * device completed, and to end the QP means to take all that follows. */
+/* Has the next request of 's' fail with the requester's 'fail_status'.  All
+ * earlier requests have completed.  The QP fails later, because that drains
+ * the device's CQ, and the caller may be amid a batch from that CQ. */
 void
 shadow_refuse(struct shadow_qp *s)
 {
     if (!s->sealed && list_is_empty(&s->failing_node)) {
         s->refused = true;
         list_push_back(&s->sl->failing, &s->failing_node);
-        s->sl->armed = false;   /* Who serves the lane is to look. */
+        s->sl->armed = false;   /* So that the lane is polled again. */
         device_kick(s->sl->device);
     }
 }
@@ -77,6 +77,6 @@ shadow_fail_request(struct shadow_qp *s, uint32_t index, uint32_t status)
     const struct hca_wc wc = { .wr_id = s->wr_id | index, .status = status };
 
     shadow_note_failure(s, &wc);
-    s->sl->armed = false;       /* Who serves the lane is to look. */
+    s->sl->armed = false;       /* So that the lane is polled again. */
     device_kick(s->sl->device);
 }

@@ -126,7 +126,7 @@ struct hca_lane {
     _Atomic int error;          /* Why the transport is over, or 0. */
 
     uint32_t max_sge;           /* Of the bulk QPs; 0: there are no offers. */
-    uint8_t peer_step;          /* Its last of HELLO, PROBE and SWITCH. */
+    uint8_t peer_step;          /* The peer's latest HELLO, PROBE or SWITCH. */
     uint32_t peer_offset;       /* From its SWITCH. */
     bool peer_wants_offers;
     struct transport_lane *tcp; /* Owned while this is the lane's transport. */

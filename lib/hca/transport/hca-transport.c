@@ -35,7 +35,7 @@ struct domain {
     struct list node;           /* In 'domains'. */
     struct shadow_link *link;
     unsigned int n_users;
-    struct hca_ram *ram;        /* Also while it is being registered. */
+    struct hca_ram *ram;        /* May not be registered yet. */
 };
 
 struct hca_transport {
@@ -44,7 +44,7 @@ struct hca_transport {
     struct device *device;
     struct channel *channel;
     struct domain *domain;
-    uint32_t epoch;             /* The lane's, which has no new transport. */
+    uint32_t epoch;             /* The lane's epoch when this was made. */
     struct port_transport_end own;      /* Without its GID and LID. */
     size_t pinned;              /* Bytes that count for max-pinned. */
     struct port_msg_transport open;     /* With the peer's end, once known. */

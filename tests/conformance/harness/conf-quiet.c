@@ -18,7 +18,7 @@
 #include "conformance/harness/conf.h"
 
 #define N_TURNS 5               /* A request and its answer change threads. */
-#define TURN_NS 100000          /* Of a thread that does not sleep. */
+#define TURN_NS 100000          /* Processor time that counts as one turn. */
 #define PAUSE_US 50
 
 static bool

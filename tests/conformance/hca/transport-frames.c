@@ -52,7 +52,7 @@ begin_lies(void)
     spin_lock(&liar.lane->lock);
 
     struct hca_lane *hl = hca_lane_cast(liar.lane->transport);
-    hl->tx.credits -= 2;        /* A case that goes on uses no more. */
+    hl->tx.credits -= 2;        /* For the frames that the test forges. */
     liar.qp = find_qp(hl->qp);
     liar.bulk_qp = find_qp(hl->bulk_qp);
     liar.psn = g.link.port_qp->sq.psn;
@@ -282,7 +282,8 @@ test_frame_borrowed_pages(void)
 
 struct round {
     uint64_t deadline_ns;
-    unsigned int n_streams;     /* That the agent had made at the start. */
+    unsigned int n_streams;     /* The agent's count of streams at the
+                                 * start. */
     unsigned int n_calls;
     bool is_whole;
 };

@@ -280,7 +280,7 @@ test_grant_dirty_pages(void)
 
 /* --- Slow adapters --- */
 
-/* The guest's device closes while its RAM is being registered... */
+/* The guest's device closes while its RAM is being registered. */
 static void
 closes_while_pinning(void)
 {
@@ -293,7 +293,7 @@ closes_while_pinning(void)
     fake_hold_ram(false);
 }
 
-/* ...and its I/O goes on while that RAM is being deregistered. */
+/* The guest's I/O goes on while its RAM is being deregistered. */
 static void
 works_while_unpinning(void)
 {

@@ -40,7 +40,7 @@ def losses(domain: Element) -> Iterator[str]:
 
 
 def copies(domain: Element, port: str) -> Iterator[str]:
-    """Is for a port that vm-attach is given no max-pinned for."""
+    """Yields a note if the RAM exceeds the default of max-pinned."""
     gib = -(-int(xmltree.get(domain, 'memory') or 0) >> 20)     # From KiB.
     if gib <= DEFAULT_PINNED_GIB:
         return

@@ -117,9 +117,8 @@ pvctl_port_claim_reasons(const struct pvrec_port *port)
     return ds_steal_cstr(&reasons);
 }
 
-/* Returns the binding that holds 'port', or NULL.  The agents compute the
- * same from the same rows; here, the last host of a port loses it with its
- * life. */
+/* Returns the binding that holds 'port', or NULL.  The agents compute the same
+ * from the same rows, but here a dead host holds no port. */
 const struct pvrec_port_binding *
 pvctl_port_holder(const struct pvrec_port *port)
 {

@@ -257,7 +257,7 @@ finish(struct channel *c, unsigned int lane, int error)
     note_change(c);
 }
 
-/* The same at both hosts. */
+/* Ends the attempt on 'lane' at both hosts. */
 static void
 end_attempt(struct channel *c, unsigned int lane, int error)
 {

@@ -58,8 +58,9 @@ struct far_transport {
 
     /* The driver's. */
     enum far_transport_goal wanted;
-    uint32_t digest;            /* Of the proof when that was wanted. */
-    long long int hold_until;   /* time_msec() for new pairs; or 0. */
+    uint32_t digest;            /* The proof's digest when 'wanted' was set. */
+    long long int hold_until;   /* New pairs wait until this time_msec(), or
+                                 * 0. */
 };
 
 bool far_transport_want(struct channel *, enum far_transport_goal);

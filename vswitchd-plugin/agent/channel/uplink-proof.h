@@ -42,7 +42,8 @@ enum uplink_proof_state {
 struct uplink_departures {
     unsigned int n;             /* In a row. */
     long long int expires_at;   /* time_msec() when 'n' counts no more. */
-    bool has_returned;          /* A QP has, since the last one. */
+    bool has_returned;          /* A QP has returned since the last
+                                 * departure. */
 };
 
 struct uplink_proof {

@@ -21,8 +21,8 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_host_backup);
 
 static struct ovsdb_idl *idl;
 static struct json *copy;       /* The file's object, or NULL. */
-static struct uuid source;      /* The root row that 'copy' is true of. */
-static bool unsaved;            /* The file is not 'copy'. */
+static struct uuid source;      /* The root row that 'copy' was taken from. */
+static bool unsaved;            /* 'copy' has yet to be written to the file. */
 static char *disuse;            /* Why the file was not restored, or NULL. */
 
 static char *hold;              /* Why the agent must wait, or NULL. */

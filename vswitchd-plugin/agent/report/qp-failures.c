@@ -21,7 +21,7 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_qp_failures);
 
 _Static_assert(PORT_N_STATUSES == FAILURES_N_STATUSES, "port.h counts all");
 
-/* A port gets so many lines at once, and then one in that time. */
+/* A port may log a burst of lines, and then one line in each interval. */
 #define BURST 32
 #define LINE_MS 5000
 

@@ -37,7 +37,7 @@ struct qp_ids {
     /* The adapters' numbers. */
     int64_t hca_qpns[FAR_TRANSPORT_MAX_QPS];
     size_t n_hca_qpns;
-    uint32_t peer_hca_qpn;      /* The peer of the first. */
+    uint32_t peer_hca_qpn;      /* The peer of hca_qpns[0]. */
 };
 
 void qp_ids_init(void);

@@ -29,7 +29,8 @@ struct dial {
     struct direct_offer offer;
     direct_done_func *done;
     long long int deadline;     /* Of the present step. */
-    long long int end;          /* Of the steps up to the proof. */
+    long long int end;          /* The deadline for all steps up to the
+                                 * proof. */
     enum relay_cause if_late;   /* What a missed deadline means. */
 };
 

@@ -45,7 +45,7 @@ stream_is_outdated(const struct stream_machine *m,
                                           : m->socket != get_tunnel(f));
 }
 
-/* These two return from when a working stream is to be left for that kind. */
+/* Returns the time from which a direct stream is to replace a working one. */
 static long long int
 get_direct_at(const struct stream_machine *m, const struct stream_facts *f)
 {

@@ -69,9 +69,11 @@ enum stream_event {
     STREAM_ASKED_UPGRADE,       /* The same, but the old one may stay. */
     STREAM_MADE,                /* For stream_machine_take() only. */
     STREAM_FAILED,              /* The attempt has come to nothing. */
-    STREAM_DIAL_FAILED,         /* The driver's direct stream has. */
+    STREAM_DIAL_FAILED,         /* The driver could not make a direct
+                                 * stream. */
     STREAM_PROBED,              /* The adapters carry the lane, or do not. */
-    STREAM_BROKEN,              /* Either endpoint has said so. */
+    STREAM_BROKEN,              /* An endpoint has reported the stream's
+                                 * end. */
     STREAM_HOST_UP,             /* Messages between the agents may be lost. */
     N_STREAM_EVENTS
 };
@@ -95,14 +97,15 @@ enum stream_adapter {
 /* What the rest of the agent knows at the moment. */
 struct stream_facts {
     bool may_hold_tunnel;       /* The endpoint needs no relay. */
-    bool may_be_direct;         /* This host's settings allow that. */
+    bool may_be_direct;         /* This host's settings allow a direct
+                                 * stream. */
     bool direct_may_work;       /* Nothing is known to defeat an attempt. */
-    bool tunnel_fails;          /* Its probes do. */
+    bool tunnel_fails;          /* The tunnel's probes fail. */
     enum stream_adapter adapter;
     long long int adapter_at;   /* From when an attempt is wanted. */
 };
 
-/* Of the attempts at one kind that a working stream is to be left for. */
+/* The back-off between attempts to replace a working stream by one kind. */
 struct stream_backoff {
     unsigned int n_failures;    /* In a row. */
     long long int tried_at;     /* The start of the last attempt. */

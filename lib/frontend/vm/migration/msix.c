@@ -16,9 +16,9 @@ status_of(const struct vm_device *dev)
     return &dev->journal.head->carrier;
 }
 
-/* QEMU does not save an interrupt that is raised while the VM stands, and
- * cannot route one before it has the table.  An image repeats those for the
- * event rings, so they need not wait in a pause, which may be none. */
+/* QEMU does not save an interrupt that is raised while the VM is stopped, and
+ * cannot route one before it has the table.  Interrupts for the event rings
+ * need not be held in a pause, since a loaded image raises them again. */
 void
 msix_update_interrupts(struct vm_device *dev)
 {
@@ -31,7 +31,7 @@ msix_update_interrupts(struct vm_device *dev)
                        ? 1U << ABI_VECTOR_RESPONSE : 0);
 }
 
-/* The guest may have changed the table.  A restore has such effects too. */
+/* The guest, or our own restore, may have changed the table. */
 void
 msix_note_change(struct vm_device *dev)
 {
@@ -72,7 +72,8 @@ end_restore(struct vm_device *dev, const struct state_pci *pci)
                       "guest");
     }
 
-    /* QEMU has migrated that port itself, which the source may not know. */
+    /* QEMU has migrated the PCI configuration address itself, and the image
+     * may lack that address. */
     if (!wanted->config_address && m->qtest.found_address
         && dev->life.state == LIFE_LOADED) {
         qtest_set_address(&m->qtest, m->qtest.found_address);

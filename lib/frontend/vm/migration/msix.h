@@ -24,9 +24,9 @@
 
 struct msix {
     struct qtest qtest;
-    bool restoring;             /* 'qtest' has yet to finish that. */
-    bool reads_stop;            /* It was asked at the present stop. */
-    bool has_recent_pci;        /* It was read after the last known change. */
+    bool restoring;             /* 'qtest' is still writing the table back. */
+    bool reads_stop;            /* A read was started at the present stop. */
+    bool has_recent_pci;        /* The table was read after its last change. */
 };
 
 void msix_set_qtest_fd(struct vm_device *, int fd);

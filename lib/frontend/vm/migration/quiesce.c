@@ -76,7 +76,7 @@ give_up(struct vm_device *dev, enum refusal refusal)
     keeper->stays(keeper->aux, text);
 }
 
-/* Takes in the device's own 'refusal', if any, to ask for a reload. */
+/* Notes why the device itself cannot ask for a reload now, if it cannot. */
 void
 quiesce_note_refusal(struct vm_device *dev, enum refusal refusal)
 {
@@ -88,8 +88,8 @@ quiesce_note_refusal(struct vm_device *dev, enum refusal refusal)
     }
 }
 
-/* Returns true if it is time to ask for a reload.  Tells the keeper when there
- * is no more hope. */
+/* Returns true if it is time to ask for a reload.  Tells the keeper when the
+ * device gives the reload up. */
 bool
 quiesce_is_to_ask(struct vm_device *dev)
 {

@@ -33,12 +33,12 @@ struct vm_device;
 /* Between two requests for a reload. */
 #define QUIESCE_ASK_MS 5
 
-/* Of a request for a migration. */
+/* The phases of a request for a migration. */
 enum quiesce_phase {
     QUIESCE_IDLE,
     QUIESCE_SENT,
     QUIESCE_BACKOFF,            /* It was refused, and will be sent again. */
-    QUIESCE_ANSWERED,           /* Or it has timed out. */
+    QUIESCE_ANSWERED,           /* It was answered, or has timed out. */
 };
 
 /* All zeros is ready for use. */
@@ -56,8 +56,8 @@ struct quiesce {
     uint64_t end_ns;            /* No request is repeated after this. */
     uint64_t due_ns;            /* The end of 'phase', without an answer. */
     int result;                 /* The last answer that was taken. */
-    _Atomic uint32_t step;      /* That was asked for last. */
-    _Atomic int answer;         /* The last one to 'step'. */
+    _Atomic uint32_t step;      /* The step of the latest request. */
+    _Atomic int answer;         /* The agent's latest answer to 'step'. */
     _Atomic bool answered;      /* 'answer' has yet to be taken. */
     _Atomic bool progresses;    /* PORT_VM_ASK_AGAIN has come lately. */
 };
