@@ -13,7 +13,7 @@ import subprocess
 from commands import appctl
 
 ARGUMENTS = {'pvrdma/trace': ['p1', 'p2'], 'pvrdma/top': ['--interval=100'],
-             'pvrdma/show': ['p1']}
+             'pvrdma/show': ['p1'], 'pvrdma/find-qp': ['17']}
 OPTION = '--format=json'
 
 
