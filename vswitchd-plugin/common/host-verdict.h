@@ -38,8 +38,8 @@ enum host_contact {
 /* A witness's report on the host's present heartbeat (heartbeat.h). */
 enum host_report {
     HOST_UNREPORTED,
-    HOST_REPORTED_LATE,         /* A living witness calls the heartbeat
-                                 * late. */
+    HOST_REPORTED_LATE,         /* A living witness says that the heartbeat
+                                 * is recent. */
     HOST_REPORTED_DEAD,         /* This counts over any other report. */
 };
 
