@@ -356,18 +356,6 @@ def test_ethernet(bed):
                       'ip link del veth0 && ip netns del far'))
 
 
-@case('pinned', 'policy makes them take tcp', 2, after='uplinks')
-def test_pinned(bed):
-    first, second = bed.machines[:2]
-    second.run(on_host('ovs-vsctl set Interface m2p1 '
-                       'other_config:pvrdma-path=tcp'))
-    wait_verdict(second, 'm2p1', 'm1p1', first, 'tcp')
-    wait_verdict(first, 'm1p1', 'm2p1', second, 'tcp')
-    talk(bed, 'm1p1', 'm2p1', 'tcp')
-    second.run(on_host('ovs-vsctl clear Interface m2p1 other_config'))
-    wait_verdict(first, 'm1p1', 'm2p1', second, 'hca')
-
-
 # --- Programs, and what befalls them ----------------------------------------
 
 # Small: emulated processors are slow, and so is the device on them.

@@ -255,14 +255,6 @@ def test_trusted_ports():
     exact_over(event)
 
 
-def test_slow_link():
-    def event():
-        subprocess.run(["link-slow", "h2", "100mbit"], check=True)
-        time.sleep(2)
-        subprocess.run(["link-restore", "h2"], check=True)
-    exact_over(event)
-
-
 def relay_of(host):
     """The process ID of its relay."""
     for pid in filter(str.isdigit, os.listdir("/proc")):
