@@ -59,10 +59,20 @@ def delay():
         assert max(one['rtt_us'] for one in streams()) > 50000
 
 
+def match_stream(stream):
+    """The source port is not enough, since other connections may have it."""
+    return 'ip saddr {} tcp sport {} ip daddr {} tcp dport {}'.format(
+        *stream['address'].split(':'), *stream['peer_address'].split(':'))
+
+
+@contextlib.contextmanager
 def forget_streams(verdict):
     """A firewall has lost its state, and admits only new connections."""
-    ports = ','.join(one['address'].split(':')[1] for one in streams())
-    return net.rules(f'tcp sport {{ {ports} }} {verdict}', hosts=['h2'])
+    before = metric('h1p1', 'replaced_streams_total')
+    with net.rules(*(f'{match_stream(one)} {verdict}' for one in streams()),
+                   hosts=['h2']):
+        yield
+    assert metric('h1p1', 'replaced_streams_total') > before
 
 
 @contextlib.contextmanager
