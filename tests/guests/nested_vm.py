@@ -76,9 +76,12 @@ class NestedVm:
         twin.host.until('ss -Hltn "sport = :4444" | grep .', STEP_S)
         self.host.run(
             'printf "%%s\\n" "migrate_set_parameter downtime-limit 3000" '
-            '"migrate %s" "info migrate" >%s/monitor.in' % (uri, DIR))
-        want_in('completed', self.host.run(
-            'grep -aim1 status: %s/monitor.out' % DIR, STEP_S))
+            '"migrate %s" >%s/monitor.in' % (uri, DIR))
+        # That command may return while QEMU still sends the devices' state.
+        want_in('completed', self.host.until(
+            f'echo info migrate >{DIR}/monitor.in; '
+            f'grep -aim1 status: {DIR}/monitor.out | '
+            'grep -aE "completed|failed|cancelled"', STEP_S))
 
     def spawn(self, name, command):
         self.host.run(on_host('{{ {0} >{1}/{2} 2>&1 & echo $! >{1}/{2}.pid; }}'
