@@ -19,7 +19,7 @@ NO_DATABASE = 'the cluster database .* is not reached'
 NO_POLICY = "has not yet had the switch's policy"
 NO_WINDOWS = 'VM of pid .*PVRDMA_RXE_WINDOWS'
 TERMINATED = 'terminating with signal 15'
-UNREACHABLE = (r'(jsonrpc|reconnect)\|WARN\|tcp:.*'
+UNREACHABLE = (r'((jsonrpc|reconnect)\|WARN|stream_tcp\|ERR)\|tcp:.*'
                '(timed out|unreachable|No route)')
 LINK_CUT = NO_DATABASE + '|' + UNREACHABLE
 
