@@ -66,10 +66,9 @@ def run_tests(job: Job, place: Path, *command: Word) -> None:
 
 
 def run_in_build(job: Job) -> None:
-    """A sanitizer or stalls slow each step, so that long repetitions would
-    exceed the tests' time limits."""
-    is_slowed = job.stage.build != 'gcc' or bool(job.seed)
-    run_tests(job, job.files, 'env', *['PVRDMA_FULL=no'] * is_slowed,
+    """Long repetitions belong to one build only."""
+    run_tests(job, job.files, 'env',
+              *['PVRDMA_FULL=no'] * (job.stage.build != 'gcc'),
               'bash', job.build / 'tests/testsuite')
 
 
