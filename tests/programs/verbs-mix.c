@@ -95,8 +95,7 @@ run_mix(struct peer *p, struct mix *mix, uint64_t ms)
     };
     int error = 0;
 
-    while (status == IBV_WC_SUCCESS && !error
-           && now_ms() - start < ms + DRAIN_MS) {
+    while (status == IBV_WC_SUCCESS && !error) {
         struct ibv_wc wc;
 
         if (now_ms() - start < ms && had_enough()) {
@@ -108,6 +107,9 @@ run_mix(struct peer *p, struct mix *mix, uint64_t ms)
             error = post_mixed(p, mix);
         } else if (!more && !mix_under_way(mix)) {
             break;
+        } else if (now_ms() - start > ms + DRAIN_MS) {
+            puts(DRAIN_ERROR);
+            return;
         }
         if (ibv_poll_cq(p->cq, 1, &wc) > 0) {
             status = wc.wr_id == mix->n_done ? wc.status : IBV_WC_GENERAL_ERR;

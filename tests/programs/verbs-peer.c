@@ -342,7 +342,8 @@ send_messages(struct peer *p, uint64_t n, uint32_t size, uint64_t ms)
         if (more && p->n_sent - p->n_acked < DEPTH) {
             error = post_send(p, size);
         } else if (now_ms() - start > ms + DRAIN_MS) {
-            break;
+            puts(DRAIN_ERROR);
+            return;
         }
         if (ibv_poll_cq(p->cq, 1, &wc) > 0) {
             status = wc.status;

@@ -12,7 +12,11 @@
 
 #include "programs/mix.h"
 
-#define DRAIN_MS 10000          /* For the last requests to complete. */
+/* The time for the last requests to complete.  After losses, TCP's BBR can
+ * pace a healthy stream at 100 kbit/s for more than ten seconds. */
+#define DRAIN_MS 50000
+#define DRAIN_ERROR "error the last requests did not complete"
+
 #define QUIET_MS 1000           /* After which nothing more is to come. */
 
 struct peer {

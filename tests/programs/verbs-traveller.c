@@ -314,20 +314,9 @@ take_completions(const struct wc *wc, int n)
     }
 }
 
-/* Says what 'mix', 'wait' and 'both' came to, when they are over. */
 static void
-end_traffic(uint64_t now)
+print_traffic(void)
 {
-    bool sent = !ram->mixes || ram->send_status
-                || (now >= ram->until_ms && !mix_under_way(&ram->mix))
-                || now >= ram->until_ms + DRAIN_MS;
-    bool received = !ram->waits || ram->recv_status
-                    || (now >= ram->until_ms
-                        && now >= ram->last_ms + 5 * QUIET_MS);
-
-    if (!sent || !received) {
-        return;
-    }
     printf("ok");
     if (ram->mixes) {
         mix_print(&ram->mix);
@@ -338,6 +327,25 @@ end_traffic(uint64_t now)
     }
     printf(" status=%u\n", ram->mixes && ram->send_status ? ram->send_status
                            : ram->recv_status);
+}
+
+/* Says what 'mix', 'wait' and 'both' came to, when they are over. */
+static void
+end_traffic(uint64_t now)
+{
+    bool sent = !ram->mixes || ram->send_status
+                || (now >= ram->until_ms && !mix_under_way(&ram->mix));
+    bool received = !ram->waits || ram->recv_status
+                    || (now >= ram->until_ms
+                        && now >= ram->last_ms + 5 * QUIET_MS);
+
+    if (sent && received) {
+        print_traffic();
+    } else if (!sent && now >= ram->until_ms + DRAIN_MS) {
+        puts(DRAIN_ERROR);
+    } else {
+        return;
+    }
     fflush(stdout);
     ram->mixes = ram->waits = false;
 }
