@@ -30,6 +30,7 @@ from impostor import (  # noqa: E402
     run_inside, want_h0p1)
 
 H0P1, H1P1, H2P1 = "10.9.0.50", "10.9.0.1", "10.9.0.2"      # By rdma_cm.
+TLS_HANDSHAKE = b"\x16\x03\x01"
 HELLO = struct.Struct("!8sHHI16s16sI12x")
 STREAM_VERSION = 4                      # CHAN_STREAM_VERSION.
 EXPIRED_S = 6                           # They are good for five.
@@ -280,6 +281,9 @@ def inside_strangers():
     hello = HELLO.pack(b"PVRDMAST", 1, STREAM_VERSION, 0, b"\1" * 16,
                        b"\2" * 16, 0)
     print("ready", flush=True)
+    with socket.create_connection((H1, CONTROL), scaled(20)) as s:
+        s.sendall(TLS_HANDSHAKE)
+        s.makefile("rb").read()         # Returns when the agent closes.
     crowd_in(DATA, hello, 10000)
     crowd_in(CONTROL, hello, 1000)
     assert any(is_heard_at_once() for _ in range(3))
@@ -304,6 +308,8 @@ def test_strangers():
         run_inside("strangers", seconds=140)
     counts = on("h1", "ovs-appctl", "-t", "ovs-pvrdmad", "coverage/show")
     assert re.search(r"tunnel_bad_hello .*total: [1-9]", counts), counts
+    with open("logs/h1-ovs-pvrdmad.log", encoding="utf-8") as log:
+        assert log.read().count("received SSL data") == 1
 
 
 def test_tickets():

@@ -3,6 +3,7 @@
 """For far-impostor.py: host h0, with the port h0p1, in the namespace of h2."""
 import json
 import os
+import random
 import socket
 import ssl
 import subprocess
@@ -132,13 +133,14 @@ def crowd_in(port, hello, total):
     agent slow to turn them away."""
     with open("/proc/%d/exe" % pid_of("h1", "ovs-pvrdmad"), "rb") as f:
         patient = b"__asan_init" not in f.read()
+    garbage = random.Random(1)
     crowd = []
     end = time.monotonic() + 45
     came = 0
     while came < total and (patient or time.monotonic() < end):
         try:
             crowd.append(socket.create_connection((H1, port), IMPATIENCE_S))
-            crowd[-1].sendall((os.urandom(64), hello, hello[:20],
+            crowd[-1].sendall((garbage.randbytes(64), hello, hello[:20],
                                b"")[came % 4])
         except TimeoutError:
             continue                    # It did not get in: another one.
