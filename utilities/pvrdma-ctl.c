@@ -572,8 +572,14 @@ run_all(const char *args, struct ctl_command *commands, size_t n)
             poll_block();
         }
     }
+    deadline_describe(xstrdup(
+        "the commands have run, but their output is incomplete; check the "
+        "program that reads it, or raise --timeout"));
     print_output(commands, n);
     if (pvctl_options.wait_hosts && !pvctl_options.dry_run) {
+        deadline_describe(xasprintf(
+            "the change is stored, but %s has not shown whether the hosts "
+            "have acted on it; check that its servers run", pvctl_options.db));
         wait_for_hosts(idl, cfg);
         if (outcome_hosts_define(idl)) {
             wait_for_realised_ports(commands, idl);
@@ -582,6 +588,9 @@ run_all(const char *args, struct ctl_command *commands, size_t n)
             pvrdma_ctl_exit(EXIT_FAILURE);
         }
     }
+    deadline_describe(xstrdup(
+        "the commands have run and their output is complete, but the last "
+        "checks need more time; raise --timeout"));
     rehearse_run(idl);
     ovsdb_idl_destroy(idl);
     the_idl = NULL;

@@ -3,6 +3,7 @@
 """Tests of pvrdma-ctl on an empty database; the argument names one."""
 import json
 import os
+import signal
 import subprocess
 import sys
 import time
@@ -177,6 +178,20 @@ def every_command():
     assert [json.loads(line) for line in lines] == [{}, ports]
     stores(r"""set Switch a 'external_ids={"k 1"="a\"b, c", n="5"}'""",
            'Switch a external_ids', {'k 1': 'a"b, c', 'n': '5'})
+
+
+def late_reader():
+    """The time ends after the commit, while the output fills a pipe."""
+    words = (f'pvrdma-ctl -t 1000 switch-add a -- set Switch a '
+             f'external_ids:text={"x" * 1000}'
+             + ' -- get Switch a external_ids' * 200).split()
+    with subprocess.Popen(words, text=True, stdout=subprocess.PIPE,
+                          stderr=subprocess.PIPE, pipesize=4096) as blocked:
+        assert blocked.stdout.read(1)
+        blocked.send_signal(signal.SIGALRM)
+        assert 'the commands have run' in blocked.stderr.read()
+    assert blocked.returncode == 1
+    ctl('get Switch a name')
 
 
 def late_hosts():
