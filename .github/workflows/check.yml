@@ -23,7 +23,7 @@ jobs:
     outputs:
       stages: ${{ steps.list.outputs.stages }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - id: list
         shell: python
         run: |
@@ -47,6 +47,9 @@ jobs:
     container:
       image: debian:12
       options: --privileged --init
+      # containerd cannot keep its layers on the container's overlay.
+      volumes:
+        - /var/tmp
     env:
       STAGE: ${{ matrix.stage }}
     steps:
@@ -54,7 +57,12 @@ jobs:
           apt-get update
           apt-get install -y bzip2 ca-certificates git python3
           git config --global safe.directory '*'
-      - uses: actions/checkout@v4
+          chmod 1777 /var/tmp
+      - name: Let ordinary users use their user namespaces
+        run: |
+          knob=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+          [ ! -e "$knob" ] || echo 0 >"$knob"
+      - uses: actions/checkout@v5
         with:
           fetch-depth: 0                # The releases are built from history.
       - uses: mamba-org/setup-micromamba@v2
@@ -62,7 +70,7 @@ jobs:
         env:
           PVRDMA_CI: 'yes'
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v6
         with:
           name: log-${{ matrix.stage }}
           path: _build/log/*.log
@@ -71,7 +79,7 @@ jobs:
     runs-on: ubuntu-latest
     container: debian:12
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
       - run: |
           ./quickstart build
           apt-get install -y patchelf python3-sphinx
@@ -81,7 +89,7 @@ jobs:
           cp -r _build/gcc/Documentation/html _build/gcc/*.tar.gz /out
           dpkg-buildpackage -b -us -uc
           cp ../*.deb /out
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: ovs-pvrdma
           path: /out

@@ -34,7 +34,7 @@ def count_processors() -> int:
 
 
 def is_ci() -> bool:
-    """Returns whether .ci/run has started this run."""
+    """Returns whether .ci/run or the workflow has started this run."""
     return os.environ.get('PVRDMA_CI') == 'yes'
 
 

@@ -104,13 +104,11 @@ def check(options: argparse.Namespace, directory: Path) -> int:
     print_times(plan, directory)
     print(f'All stages took {time.monotonic() - started:.0f} s.', flush=True)
 
-    # .ci/run collects the results of several runs, and sums them up itself.
-    with open(BUILD / 'results', 'a' if is_ci() else 'w',
-              encoding='utf-8') as file:
-        file.write(gather_results(plan, directory))
-    return 0 if is_ci() else subprocess.call(
+    (BUILD / 'results').write_text(gather_results(plan, directory),
+                                   encoding='utf-8')
+    return subprocess.call(
         [sys.executable, COUNT_TESTS, 'sum', BUILD / 'results',
-         SOURCE / 'tests/allowed-skips', options.strict])
+         SOURCE / 'tests/allowed-skips', 'ci' if is_ci() else options.strict])
 
 
 def prepare(options: argparse.Namespace, directory: Path) -> int:
