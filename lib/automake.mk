@@ -193,6 +193,8 @@ libpvrdma_la_SOURCES = \
 	lib/progress/await.c \
 	lib/progress/await.h \
 	lib/progress/background-lanes.c \
+	lib/progress/blockage.c \
+	lib/progress/blockage.h \
 	lib/progress/cq-poll.c \
 	lib/progress/cq-poll.h \
 	lib/progress/doze.c \
@@ -247,6 +249,8 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/ah.h \
 	lib/verbs/answer.c \
 	lib/verbs/answer.h \
+	lib/verbs/arrival.c \
+	lib/verbs/arrival.h \
 	lib/verbs/binding.h \
 	lib/verbs/bus.h \
 	lib/verbs/channel-table.c \

@@ -276,6 +276,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/port/session.h \
 	vswitchd-plugin/agent/port/vm-session.c \
 	vswitchd-plugin/agent/port/vm-session.h \
+	vswitchd-plugin/agent/report/blocked-lanes.c \
+	vswitchd-plugin/agent/report/blocked-lanes.h \
 	vswitchd-plugin/agent/report/commands.c \
 	vswitchd-plugin/agent/report/commands.h \
 	vswitchd-plugin/agent/report/health.c \

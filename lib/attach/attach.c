@@ -706,7 +706,9 @@ receive_packet(struct attach *attach)
     ssize_t n = high_fd_recvmsg(attach->fd, &m.hdr,
                                 MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
     if (n < 0) {
-        return errno == EINTR ? 0 : errno;
+        /* An agent that dies over unread packets causes one ECONNRESET.  Its
+         * own last packets follow, and its successor will not repeat them. */
+        return errno == EINTR || errno == ECONNRESET ? 0 : errno;
     }
 
     /* 0 is the end, or an empty packet: even that can bring descriptors. */

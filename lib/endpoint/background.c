@@ -33,6 +33,7 @@
 #include "path/qp-goal.h"
 #include "path/qp-move.h"
 #include "path/spread.h"
+#include "progress/blockage.h"
 #include "progress/progress.h"
 #include "ud/ud.h"
 #include "verbs/cq.h"
@@ -199,6 +200,7 @@ prepare_sleep(struct device *device, struct background *bg)
     shorten(&timeout, hca_transport_timeout_ms(device));
     shorten(&timeout, cm_timeout_ms(device, now));
     shorten(&timeout, background_prepare_lanes(device, &bg->watched, now));
+    shorten(&timeout, blockage_run(device, now));
     if (ud_run_device(device) || attach_wants_write(&device->attach)) {
         timeout = BACKGROUND_TICK_MS;   /* Nobody tells when there is room. */
     }

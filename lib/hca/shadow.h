@@ -90,7 +90,6 @@ void shadow_bound_again(struct qp *);
 bool shadow_is_leaving(const struct qp *);
 bool shadow_evict(struct qp *);
 bool shadow_go(struct qp *, uint64_t now_ns);
-void shadow_leave_end_channel(struct device *, const struct channel *);
 bool shadow_join(struct qp *, struct lane *target, uint64_t now_ns);
 int shadow_join_number(const struct qp *, bool peer);
 void shadow_join_end(struct qp *);

@@ -280,7 +280,6 @@ channel_close(struct device *device, struct channel *channel)
     direct_channel_closed(device, channel);
     channel_lanes_end_moves(device, channel);
     qp_goal_end_channel(device, channel);
-    shadow_leave_end_channel(device, channel);
     shadow_join_end_channel(device, channel);
     for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
         struct lane *lane = channel->lanes[i];
@@ -358,6 +357,7 @@ bind_qp(struct device *device, struct qp *qp, struct lane *lane)
         qp->bound = QP_BOUND;
         qp->travels = false;
         qp_rc(qp)->mourned = false;
+        qp_rc(qp)->missed_ns = 0;
         if (qp->srq) {
             qp->shares_here = true;
             atomic_fetch_add(&qp->srq->n_here, 1);
@@ -499,11 +499,16 @@ channel_handle_bound(void *device_, const struct port_msg_bound *msg)
         bool dropped = set_peer_binding(qp, msg->peer_binding);
 
         follow_bound(device, qp, channel, msg);
+        if (qp->bound && qp_move(qp)->state != QP_MOVE_ASKED) {
+            arrival_end(qp, NULL);
+        }
         if (dropped) {
             repeat_both_ways(qp);
         }
     } else if (!msg->channel && qp->bound) {
         lane_drain(atomic_load(&qp->lane));     /* A NAK is not repeated. */
+        qp_move_end(qp);
+        atomic_store(&qp->arrival.defers, true);
         qp->travels = true;
         qp_detach(qp);
     }
@@ -614,8 +619,8 @@ channel_handle_revoke(void *device_, const struct port_msg_revoke *msg)
 /* Wishes repeated in one go. */
 #define ASK_BATCH 64
 
-/* Repeats the wishes of QPs that have something to send and no path.  Returns
- * true if there are such QPs. */
+/* Repeats the wishes of QPs that have something to send and no path, and ends
+ * overdue deferrals.  Returns true if a QP needs another call. */
 bool
 channel_ask_again(struct device *device, uint64_t now_ns)
 {
@@ -627,6 +632,12 @@ channel_ask_again(struct device *device, uint64_t now_ns)
     spin_lock(&limbo->lock);
     for (uint32_t i = 0; i <= limbo->map.mask && n_ask < ASK_BATCH; i++) {
         struct qp *qp = limbo->map.slots[i];
+        if (qp && atomic_load(&qp->arrival.deferred_on)) {
+            any = true;
+            if (arrival_is_overdue(&qp->arrival, now_ns)) {
+                arrival_end(qp, limbo);
+            }
+        }
         if (qp && qp->wished && qp->sq.head != qp->sq.tail) {
             any = true;
             if (now_ns - qp->asked_ns >= sq_ask_interval_ns(qp)) {
@@ -910,6 +921,7 @@ channel_handle_stream(void *device_, const struct port_msg_stream *msg,
                 s->generation = msg->generation;
                 s->report_ns = clock_now_ns() + FRUITLESS_NS;
                 stream_set_add(&device->streams, lane);
+                qp_move_repeat_agreements(lane);
                 lane_stream_resume(lane);
             }
         }

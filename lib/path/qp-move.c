@@ -115,6 +115,26 @@ end(struct qp_move *move)
     list_remove(&move->node);
 }
 
+/* 'qp' has its answer, or wants none any more.  Its target is held. */
+static void
+stop_arriving(struct qp *qp)
+{
+    qp_move(qp)->target->n_arriving--;
+    atomic_store(&qp->arrival.waits_on, NULL);
+}
+
+/* The answer to 'qp' may be lost.  Its repetition may queue behind a request
+ * that waits for another move, so the target must not wait for it. */
+static void
+doubt_answer(struct qp *qp)
+{
+    if (atomic_load(&qp->arrival.waits_on)) {
+        atomic_store(&qp->arrival.defers, true);
+        atomic_store(&qp->arrival.waits_on, NULL);
+        device_kick(qp->device);
+    }
+}
+
 /* 'qp' stays on its lane, which is held.  The caller lets it go on. */
 static void
 release(struct qp *qp)
@@ -124,8 +144,9 @@ release(struct qp *qp)
 
     if (move->state == QP_MOVE_ASKED) {
         spin_lock(&target->lock);
-        target->n_arriving--;
+        stop_arriving(qp);
         spin_unlock(&target->lock);
+        arrival_end(qp, qp_lane(qp));
     }
     cq_remove_lane(qp->send_cq, target);
     cq_remove_lane(qp->recv_cq, target);
@@ -261,6 +282,7 @@ ask(struct qp *qp, struct lane *lane, uint64_t now_ns)
     }
     /* Without room, or if it gets lost, it is repeated. */
     int error = say(lane, CHAN_OP_MOVE_ASK, qp, msg);
+    move->n_heard = lane->n_heard;
     move->again_ns = error ? 0
                      : now_ns + (lane->may_lose ? AGAIN_LOSSY_NS : AGAIN_NS);
 }
@@ -282,6 +304,7 @@ run_drain(struct qp *qp, struct lane *lane, uint64_t now_ns)
     /* Before the peer can know. */
     spin_lock(&target->lock);
     target->n_arriving++;
+    atomic_store(&qp->arrival.waits_on, target);
     spin_unlock(&target->lock);
     qp->sq.hold_psn = qp->sq.psn;   /* Nothing more, also if it waits. */
     move->state = QP_MOVE_ASKED;
@@ -289,15 +312,25 @@ run_drain(struct qp *qp, struct lane *lane, uint64_t now_ns)
     ask(qp, lane, now_ns);
 }
 
-/* Asks again, but not a peer that reads nothing: it may only be slow. */
+/* Asks again, but not a peer that neither reads nor sends: it may only be
+ * stopped. */
 static void
 run_asked(struct qp *qp, struct lane *lane, uint64_t now_ns)
 {
+    const struct qp_move *move = qp_move(qp);
     struct transport_lane *t = lane->transport;
+    bool is_due = now_ns >= move->again_ns;
 
-    if (!qp_move(qp)->again_ns
-        || (now_ns >= qp_move(qp)->again_ns
-            && (lane->may_lose || !t->ops->pending(t)))) {
+    if (lane_stream_is_over(lane) || atomic_load(&lane->stream.is_silent)
+        || (lane->may_lose && is_due && qp->type == QP_RC)) {
+        doubt_answer(qp);
+    }
+    if (arrival_is_overdue(&qp->arrival, now_ns)) {
+        arrival_end(qp, lane);
+    }
+    if (!move->again_ns
+        || (is_due && (lane->may_lose || lane->n_heard != move->n_heard
+                       || !t->ops->pending(t)))) {
         ask(qp, lane, now_ns);
     }
 }
@@ -322,6 +355,8 @@ run_yield(struct qp *qp, struct lane *lane, uint64_t now_ns)
         }
         if (!error) {
             move->answer = CHAN_OP_MOVE_AGREE;
+            move->agreed_channel = lane->owner->serial;
+            move->agreed_lane = lane->number;
             change_lane(qp, lane, target);
             arrive(qp, lane);
         }
@@ -430,7 +465,8 @@ handle_ask(struct lane *lane, const struct lane_told *told, uint64_t now_ns)
         qp = NULL;              /* A question of a past connection. */
     }
     if (qp && !qp->bound && qp->wished) {
-        if (msg->from == qp->attr.dest_qpn) {
+        /* A traveller's may be from the channel's last use. */
+        if (msg->from == qp->attr.dest_qpn && !qp->travels) {
             qp_move(qp)->early_on = lane;   /* See qp_move_bound(). */
             qp_move(qp)->early_epoch = lane->epoch;
             qp_move(qp)->early = *msg;
@@ -493,13 +529,14 @@ handle_answer(struct lane *lane, const struct lane_told *told)
     /* On a dead lane over memory or a stream it fails as all there do. */
     int error = target->path == PORT_PATH_HCA && !lane_carries(target)
                 ? ENODEV : reserve(qp, target);
-    target->n_arriving--;
+    stop_arriving(qp);
     if (!error) {
         move->declined = 0;
         change_lane(qp, lane, target);
         arrive(qp, lane);
     }
     lane_unlock(target);
+    arrival_end(qp, lane);
     if (error) {
         /* The peer is elsewhere already, and we cannot follow. */
         move->state = QP_MOVE_DRAIN;    /* It arrives no more. */
@@ -525,6 +562,24 @@ qp_move_bound(struct qp *qp, uint64_t now_ns)
         lane_unlock(lane);
     }
     qp_move(qp)->early_on = NULL;
+}
+
+/* Begins the new stream of 'lane' with each AGREE that the last one may have
+ * lost.  A peer of release 0.6.0 blocks its target lanes until it has those,
+ * so no request may precede them.  The mutex and 'lane' are held. */
+void
+qp_move_repeat_agreements(struct lane *lane)
+{
+    LIST_FOR_EACH (struct qp, qp, device_node, &lane->device->qp_list) {
+        const struct qp_move *move = qp_move(qp);
+
+        if (move->answer == CHAN_OP_MOVE_AGREE
+            && move->agreed_channel == lane->owner->serial
+            && move->agreed_lane == lane->number) {
+            say(lane, CHAN_OP_MOVE_AGREE, qp,
+                (struct chan_move) { .seq = move->peer_seq });
+        }
+    }
 }
 
 /* Handles what the peer of 'lane' told. */
@@ -655,6 +710,7 @@ static void
 note_restarted(struct qp *qp)
 {
     qp_move(qp)->again_ns = 0;
+    doubt_answer(qp);
 }
 
 static const struct lane *

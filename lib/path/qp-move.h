@@ -29,8 +29,10 @@
  *   and the asker sends nothing between ASK and the answer but
  *   acknowledgements and responses to READs.
  * - The other's first message on the new lane may overtake AGREE.  It waits
- *   at the head of that lane: the asker has made an entry there
- *   (lane->n_arriving) before it asked.
+ *   at the head of that lane.  Such waits form no cycle, since each AGREE was
+ *   sent before the request that waits for it.
+ * - A repeated AGREE lacks that order.  So once the old lane may have lost the
+ *   answer, the new lane defers the QP's requests (verbs/arrival.h).
  * - The other declines if it has no such lane or does not get done in time.
  *   The asker gives up by itself only before it asked.  Unanswered it asks
  *   again, so a lane may lose these messages as any others.
@@ -95,6 +97,9 @@ struct qp_move {
     uint64_t deadline_ns;       /* DRAIN, YIELD: then it stays. */
     uint64_t again_ns;          /* ASKED: then it asks again; 0: it did not
                                  * yet, for want of room. */
+    uint32_t n_heard;           /* ASKED: the lane's at the last question. */
+    uint8_t agreed_lane;        /* The number of the last AGREE's lane. */
+    uintptr_t agreed_channel;   /* The serial number of its channel. */
 };
 
 ROOM_ACCESSOR(qp_move, struct qp_move, struct qp, move_room)
@@ -102,6 +107,7 @@ ROOM_ACCESSOR(qp_move, struct qp_move, struct qp, move_room)
 int qp_move_start(struct qp *, unsigned int lane_number, uint64_t now_ns);
 int qp_move_to(struct qp *, struct lane *target, uint64_t now_ns);
 void qp_move_bound(struct qp *, uint64_t now_ns);
+void qp_move_repeat_agreements(struct lane *);
 void qp_move_run(struct device *, uint64_t now_ns);
 void qp_move_end(struct qp *);
 

@@ -11,10 +11,9 @@
  *     |<-- SILENT_NS -->|<--- until PORT_PATIENCE_MS --->|<-- budget -->|
  *     silence           another stream is asked for              failure
  *
- *                            |<------- REPLACE_NS ------>|<-- budget -->|
- *                            the stream is over
- *
- * A silent stream stays in use until its successor comes. */
+ * A silent stream stays in use until its successor comes.  For a stream that
+ * is over, the silence counts from its last byte, and the agents have at least
+ * REPLACE_NS. */
 
 #include <errno.h>
 #include <inttypes.h>
@@ -136,9 +135,15 @@ find_stall(const struct lane *lane, uint64_t now_ns)
     if (atomic_load_explicit(&lane->device->fails_fast,
                              memory_order_relaxed)) {
         stall.grace_ns = 0;
-    } else if (lane_stream_is_over(lane)
-               && s->broken_ns + REPLACE_NS < s->lost_ns + stall.grace_ns) {
-        stall.grace_ns = s->broken_ns + REPLACE_NS - s->lost_ns;
+    } else if (lane_stream_is_over(lane)) {
+        uint64_t end_ns = s->moved_ns + stall.grace_ns;
+
+        if (end_ns < s->broken_ns + REPLACE_NS) {
+            end_ns = s->broken_ns + REPLACE_NS;
+        }
+        if (end_ns < stall.since_ns + stall.grace_ns) {
+            stall.since_ns = end_ns - stall.grace_ns;
+        }
     }
 
     /* A lost host counts where that ends the wait earlier. */

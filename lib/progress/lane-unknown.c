@@ -8,13 +8,15 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "progress/blockage.h"
 #include "progress/progress.h"
 #include "verbs/device-private.h"
 #include "verbs/lane.h"
 #include "verbs/qp.h"
 
 /* An agent that has not delivered a BOUND in this time, although the peer has
- * its own, is taken to be down.  The lane's other QPs then go on. */
+ * its own, is taken to be down.  Requests for unbound QPs are then deferred
+ * (verbs/arrival.h), and the lane's other QPs go on. */
 #define AGENT_DOWN_NS (1000 * CLOCK_NS_PER_MS)
 
 /* How long a message without a binding number may come before we hear of its
@@ -56,6 +58,19 @@ refuse(struct lane *lane, const struct transport_rx *rx)
     return lane_owe_no_qp(lane, chan_qpn(rx->hdr.w0), chan_binding(rx->hdr));
 }
 
+/* As refuse(), unless 'qp', which may be NULL, has its requests deferred.  A
+ * request without a binding number may be of a new QP's past connection. */
+static bool
+defer_or_refuse(struct lane *lane, struct qp *qp,
+                const struct transport_rx *rx)
+{
+    bool is_current = qp && (chan_binding(rx->hdr)
+                             || atomic_load(&qp->awaited_psn) == QP_NO_PSN);
+
+    lane->unknown = false;
+    return (is_current && arrival_defer(qp, lane)) || refuse(lane, rx);
+}
+
 /* Makes the head of 'lane' wait, and has the agent's messages read.  Returns
  * how long it has waited, in nanoseconds. */
 static uint64_t
@@ -76,15 +91,15 @@ wait_for_agent(struct lane *lane, uint64_t now_ns)
  * moment, unless a QP of that number was here before and none waits for the
  * message.  Returns as lane_unknown_qp(). */
 static bool
-wait_a_moment(struct lane *lane, const struct qp *qp,
-              const struct transport_rx *rx)
+wait_a_moment(struct lane *lane, struct qp *qp, const struct transport_rx *rx)
 {
     uint32_t qpn = chan_qpn(rx->hdr.w0);
     uint32_t psn = qp ? atomic_load_explicit(&qp->awaited_psn,
                                              memory_order_relaxed)
                       : QP_NO_PSN;
     if (psn <= CHAN_PSN_MASK && psn != chan_psn(rx->hdr.w1)) {
-        return refuse(lane, rx);        /* Of its last connection. */
+        /* Of its last connection, or behind a deferred request. */
+        return defer_or_refuse(lane, qp, rx);
     }
 
     uint64_t now_ns = clock_now_ns();
@@ -99,34 +114,63 @@ wait_a_moment(struct lane *lane, const struct qp *qp,
     }
 
     lane_note_gone(lane, qpn);  /* What follows need not wait. */
-    lane->unknown = !refuse(lane, rx);
+    lane->unknown = !defer_or_refuse(lane, qp, rx);
     return !lane->unknown;
 }
 
+/* Returns true if the head of 'lane' is to go on waiting for the BOUND of
+ * 'qp'.  After a wait in vain, the QPs behind it do not wait in turn. */
+static bool
+wait_for_bound(struct lane *lane, struct qp *qp)
+{
+    uint64_t now_ns = clock_now_ns();
+
+    if (now_ns >= lane->in_vain_ns
+        && wait_for_agent(lane, now_ns) < AGENT_DOWN_NS) {
+        return true;
+    }
+    lane->in_vain_ns = now_ns + IN_VAIN_NS;
+    atomic_store(&qp->binding.awaited, false);
+    return false;
+}
+
+/* A request of a past binding is refused at once.  One of the QP's present
+ * binding has overtaken the BOUND, or the QP's move. */
+static bool
+handle_request(struct lane *lane, const struct transport_rx *rx)
+{
+    unsigned int number = chan_binding(rx->hdr);
+    struct qp *qp = id_table_use(&lane->device->qps, chan_qpn(rx->hdr.w0));
+
+    if (!qp) {
+        return number ? refuse(lane, rx) : wait_a_moment(lane, NULL, rx);
+    }
+    if (!binding_accepts(&qp->binding, number)) {
+        return refuse(lane, rx);
+    }
+    if (arrival_blocks(&qp->arrival, lane)
+        || (number && atomic_load(&qp->binding.awaited)
+            && wait_for_bound(lane, qp))) {
+        return false;
+    }
+    return atomic_load(&qp->arrival.deferred_on) == lane
+           ? defer_or_refuse(lane, qp, rx) : wait_a_moment(lane, qp, rx);
+}
+
 /* Handles a message for a QP that is not bound to 'lane', or not with the
- * message's binding number.  A request of a past binding is refused at
- * once.  One of the QP's present binding has overtaken
- * the BOUND, or the QP's move, and waits for it.  Returns true if the message
- * is dealt with, false if it has to wait. */
+ * message's binding number.  Returns true if the message is dealt with, false
+ * if it has to wait. */
 bool
 lane_unknown_qp(struct lane *lane, const struct transport_rx *rx)
 {
     unsigned int op = chan_op(rx->hdr.w0);
+
     if (op >= CHAN_OP_ACK) {
         return op < CHAN_OP_MOVE_ASK || lane_note_told(lane, rx);
     }
-
-    unsigned int number = chan_binding(rx->hdr);
-    struct qp *qp = id_table_use(&lane->device->qps, chan_qpn(rx->hdr.w0));
-    if (number && (!qp || !binding_accepts(&qp->binding, number))) {
-        return refuse(lane, rx);
-    } else if (lane->n_arriving) {
-        return false;
-    } else if (number && atomic_load(&qp->binding.awaited)) {
-        if (wait_for_agent(lane, clock_now_ns()) < AGENT_DOWN_NS) {
-            return false;
-        }
-        atomic_store(&qp->binding.awaited, false);
+    if (handle_request(lane, rx)) {
+        return true;
     }
-    return wait_a_moment(lane, qp, rx);
+    blockage_note(lane, chan_qpn(rx->hdr.w0));
+    return false;
 }

@@ -55,6 +55,8 @@ channel_forget_lane(struct lane *lane)
 void
 channel_renumber(struct qp *qp)
 {
+    arrival_end(qp, NULL);
+    atomic_store(&qp->arrival.defers, true);
     atomic_store(&qp->binding.awaited, true);
     atomic_store(&qp->binding.own,
                  id_table_next_tag(&qp->device->qps, qp->qpn,
@@ -116,6 +118,7 @@ channel_unwish(struct device *device, struct qp *qp)
     if (qp->wished) {
         struct port_msg_disconnect msg = { .qpn = qp->qpn };
         qp->wished = qp->refusal_reported = false;
+        arrival_end(qp, NULL);
         atomic_store(&qp->binding.own, 0);
         if (!session_owns_qpn(device, qp->qpn)) {
             return;             /* The agent's successor never knew. */

@@ -194,6 +194,10 @@ struct device {
     _Atomic bool controlling;   /* It may hold any lane. */
     _Atomic uint32_t control_epoch;     /* Times that all were read. */
     struct wake_list wakes;     /* Of the program, by the present visit. */
+
+    /* For progress/blockage.h. */
+    _Atomic bool blockage_due;  /* A lane may be blocked. */
+    uint64_t blockage_look_ns;  /* The next look's time.  The mutex's. */
 };
 
 /* The lane of QPs without a path. */

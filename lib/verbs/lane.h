@@ -235,9 +235,7 @@ struct lane {
         uint32_t next;          /* Entry to be taken next. */
     } gone;
 
-    /* QPs on their way here whose peers may be here already: messages for
-     * QPs that are unknown wait for them. */
-    uint32_t n_arriving;
+    uint32_t n_arriving;        /* QPs that have asked to move here. */
     uint32_t n_told;            /* For qp_move_run(). */
     struct lane_told told[LANE_MAX_TOLD];
 
@@ -304,6 +302,11 @@ struct lane {
     bool guarded;               /* 'asleep' was set. */
 
     struct pacer pacer;         /* Guarded by 'lock'. */
+
+    /* For progress/blockage.h.  Guarded by 'lock'. */
+    uint64_t blocked_ns;        /* Since when the head waits for a QP, or 0. */
+    uint32_t blocked_heard;     /* 'n_heard' at that time. */
+    uint32_t blocked_qpn;       /* The QP that the head names. */
 };
 
 /* Visits of a lane that seems to have nothing between two real ones. */

@@ -36,6 +36,7 @@
 
 #include "base/list.h"
 #include "base/spinlock.h"
+#include "verbs/arrival.h"
 #include "verbs/binding.h"
 #include "verbs/engine.h"
 #include "verbs/lane.h"
@@ -322,7 +323,7 @@ struct qp {
     struct binding binding;
     struct send_queue sq;
     struct responder resp;
-    ROOM_OF(88) move_room;      /* See path/qp-move.h.  The mutex's, as... */
+    ROOM_OF(104) move_room;     /* See path/qp-move.h.  The mutex's, as... */
     struct channel *goal;       /* ...the channel that it is to be on, or
                                  * NULL, and... */
     ROOM_OF(8) goal_room;       /* ...the rest of path/qp-goal.h. */
@@ -343,6 +344,7 @@ struct qp {
                                  * counted.  Guarded by the device's mutex. */
 
     struct ud *ud;              /* UD's own; else NULL.  Immutable. */
+    struct arrival arrival;
 };
 
 /* READs and atomic operations outstanding per QP and direction, at most. */

@@ -14,6 +14,7 @@
  *
  *     0      struct counters_head
  *     1024   enum counters_roce, 8 bytes each
+ *     2016   struct counters_blockage
  *     2040   counters_lost_mtu()
  *     2048   struct counters_memory
  *     3200   struct failures (failures.h)
@@ -100,6 +101,23 @@ static inline _Atomic uint64_t *
 counters_roce(struct counters_head *head)
 {
     return (_Atomic uint64_t *) (void *) ((char *) head + COUNTERS_ROCE_OFS);
+}
+
+/* The lane whose first message has waited longest for its QP.  A library
+ * before 0.7.0 leaves zeros. */
+#define COUNTERS_BLOCKAGE_OFS 2016
+struct counters_blockage {
+    _Atomic uint32_t seconds;   /* Of the wait so far; 0: there is none. */
+    _Atomic uint32_t channel;   /* The agent's id. */
+    _Atomic uint32_t lane;      /* The lane's number in the channel. */
+    _Atomic uint32_t qpn;       /* The QP that the message names. */
+};
+
+static inline struct counters_blockage *
+counters_blockage(struct counters_head *head)
+{
+    return (struct counters_blockage *) (void *) ((char *) head
+                                                  + COUNTERS_BLOCKAGE_OFS);
 }
 
 /* Not a counter: the link MTU that the packets of a QP need while only its

@@ -65,6 +65,15 @@ tests_unit_test_core_SOURCES = \
 	tests/unit/wire/test-wire.c
 endif
 
+# Moves between lanes, step by step.
+if HAVE_CUNIT
+check_PROGRAMS += tests/unit/test-moves
+TESTS += tests/unit/test-moves
+tests_unit_test_moves_LDFLAGS = $(AM_LDFLAGS) -Wl,--wrap=clock_gettime
+tests_unit_test_moves_LDADD = tests/libstandin.la libpvrdma.la -lcunit
+tests_unit_test_moves_SOURCES = tests/unit/path/test-moves.c
+endif
+
 # The proxy for a guest's connection manager.
 if HAVE_CUNIT
 check_PROGRAMS += tests/unit/test-vm-cm

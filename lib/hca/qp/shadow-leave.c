@@ -140,40 +140,12 @@ destination(const struct shadow_qp *s)
     return goal ? channel_find_serial(s->sl->device, goal) : NULL;
 }
 
-/* Notes that 's' does not come to the lane that awaits it, if one does. */
-static void
-stop_arriving(struct shadow_qp *s)
-{
-    struct lane *lane = s->arriving;
-
-    s->arriving = NULL;
-    if (lane) {
-        spin_lock(&lane->lock);
-        lane->n_arriving--;
-        spin_unlock(&lane->lock);
-    }
-}
-
-/* What the peer sends on the new lane before we are there is to wait.  It may
- * be there before we hear what it says of that. */
+/* The peer of 's', which has left, may be on the new lane before the agents
+ * have said which that is. */
 static void
 expect_arrival(struct shadow_qp *s)
 {
-    const struct channel *c = destination(s);
-    c = c ? c : s->qp->goal;
-    struct lane *lane = c && c != s->sl->channel && !s->peer_gone
-                        ? c->lanes[0] : NULL;
-
-    if (lane == s->arriving) {
-        return;
-    }
-    stop_arriving(s);
-    if (lane && lane->transport) {
-        spin_lock(&lane->lock);
-        lane->n_arriving++;
-        spin_unlock(&lane->lock);
-        s->arriving = lane;
-    }
+    atomic_store(&s->qp->arrival.waits_anywhere, !s->peer_gone);
 }
 
 /* 's' is on its way no more.  Its lane may be held. */
@@ -181,18 +153,7 @@ void
 shadow_leave_end(struct shadow_qp *s)
 {
     list_remove(&s->leave_node);
-    stop_arriving(s);
-}
-
-/* The lanes of 'channel' are about to become others'. */
-void
-shadow_leave_end_channel(struct device *device, const struct channel *channel)
-{
-    LIST_FOR_EACH (struct shadow_qp, s, leave_node, &device->hca->leaving) {
-        if (s->arriving && s->arriving->owner == channel) {
-            stop_arriving(s);
-        }
-    }
+    atomic_store(&s->qp->arrival.waits_anywhere, false);
 }
 
 /* Where 's' is told to go, for LEFT to say: nowhere if that is here. */
@@ -300,7 +261,6 @@ arrive(struct shadow_qp *s, uint64_t now_ns)
     struct channel *c = destination(s);
     struct lane *target = c ? c->lanes[0] : NULL;
     struct lane *lane = s->sl->lane;
-    struct lane *arriving = s->arriving;
     struct qp *qp = s->qp;
 
     if (!target || !target->transport || cq_add_lane(qp->send_cq, target)) {
@@ -310,21 +270,14 @@ arrive(struct shadow_qp *s, uint64_t now_ns)
         cq_remove_lane(qp->send_cq, target);
         return;
     }
-    s->arriving = NULL;         /* Until it is there, or is not. */
     int error = go_on(s, target);
     if (error) {
-        s->arriving = arriving;
         cq_remove_lane(qp->send_cq, target);
         cq_remove_lane(qp->recv_cq, target);
         if (error == EIO) {
             shadow_leave_end(s);
         }
         return;
-    }
-    if (arriving) {
-        spin_lock(&arriving->lock);
-        arriving->n_arriving--;
-        spin_unlock(&arriving->lock);
     }
     cq_remove_lane(qp->send_cq, lane);
     cq_remove_lane(qp->recv_cq, lane);
@@ -425,7 +378,8 @@ run_left(struct shadow_qp *s, uint64_t now_ns)
         s->qp->left.goal = s->goal;
         shadow_leave_tell(s);
     }
-    if (s->peer_leave == PORT_HCA_QP_LEFT && !s->peer_gone) {
+    if (s->peer_leave == PORT_HCA_QP_LEFT && !s->peer_gone
+        && (destination(s) || now_ns < s->leave_ns)) {
         arrive(s, now_ns);
     } else if ((now_ns >= s->leave_ns
                 || (!s->peer_leave

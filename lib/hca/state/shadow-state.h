@@ -72,7 +72,6 @@ struct shadow_qp {
     uint32_t held_tail;         /* The send queue's tail at the last check. */
     uint64_t leave_ns;          /* When this state has lasted too long. */
     uint64_t again_ns;          /* When the state is sent to the peer again. */
-    struct lane *arriving;      /* Counts us in its n_arriving; or NULL. */
     struct list leave_node;     /* In device's 'leaving'. */
 
     /* Lane's. */

@@ -35,6 +35,7 @@
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/port/vm-session.h"
+#include "agent/report/blocked-lanes.h"
 #include "agent/report/roce-report.h"
 #include "agent/report/translations.h"
 #include "agent/ud/companion.h"
@@ -495,6 +496,9 @@ report_show(const struct port *only)
                             sessions_of_port(sorted[i], true));
             json_array_add(array, json);
         }
+    }
+    for (size_t i = 0; i < n && !only; i++) {
+        blocked_lanes_report(array, sorted[i]);
     }
     free(sorted);
     if (!only) {
