@@ -10,7 +10,7 @@
 %{!?ovs_version: %global ovs_version 3.1.0}
 
 Name:           ovs-pvrdma
-Version:        0.6.0
+Version:        0.7.0
 Release:        1%{?dist}
 Summary:        Para-virtual RDMA for Open vSwitch
 License:        Apache-2.0
@@ -144,6 +144,9 @@ done
 %{_mandir}/man1/pvrdma-run.1*
 
 %changelog
+* Fri Jan 01 2027 The ovs-pvrdma authors <ovs-pvrdma@example.org> - 0.7.0-1
+- Release 0.7.0; see NEWS.
+
 * Thu Dec 31 2026 The ovs-pvrdma authors <ovs-pvrdma@example.org> - 0.6.0-1
 - Release 0.6.0; see NEWS.
 

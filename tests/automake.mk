@@ -136,6 +136,8 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/released-vm/0.4.0/states.tar.xz \
 	tests/system/lib/released-vm/0.5.0/keeper.txt \
 	tests/system/lib/released-vm/0.5.0/states.tar.xz \
+	tests/system/lib/released-vm/0.6.0/keeper.txt \
+	tests/system/lib/released-vm/0.6.0/states.tar.xz \
 	tests/system/lib/released-vm/README \
 	tests/system/lib/vm-formats.py \
 	tests/system/lib/vm-print.py \
@@ -246,6 +248,7 @@ GUESTS = \
 	tests/attach/definitions.py \
 	tests/attach/domain-0.4.0.xml \
 	tests/attach/domain-0.5.0.xml \
+	tests/attach/domain-0.6.0.xml \
 	tests/attach/run \
 	tests/attach/sessions.py \
 	tests/attach/starts.py \

@@ -187,6 +187,24 @@ def released_q35(bed):
         h1.sh('pvrdma-ctl --wait --end-traffic port-del dvs0 vm')
 
 
+@case('released-guard', 'libvirt - a domain of 0.6.0 keeps its guard',
+      after='join')
+def released_guard(bed):
+    h1 = bed.h1
+    h1.sh('pvrdma-ctl --wait port-add dvs0 vm host=h1,h2')
+    try:
+        h1.define(Path(__file__).with_name('domain-0.6.0.xml').read_text())
+        before = addresses(h1)
+        want_same(before['ua-pvrdma-guard'], before['pvrdma'])
+        want('warning' not in h1.sh(ATTACH + 'vm'), 'a warning')
+        want_same(addresses(h1), before)
+        h1.sh(DETACH + 'vm')
+        want('pvrdma' not in h1.xml('vm'), 'the device is left')
+    finally:
+        h1.attempt('virsh -q "destroy vm; undefine vm"')
+        h1.sh('pvrdma-ctl --wait --end-traffic port-del dvs0 vm')
+
+
 @case('ram', 'libvirt - the cost of shared RAM is named', after='join')
 def ram(bed):
     def told(line, shmem, switch):
