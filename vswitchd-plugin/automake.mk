@@ -191,6 +191,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/connect/connect-private.h \
 	vswitchd-plugin/agent/connect/connect.c \
 	vswitchd-plugin/agent/connect/connect.h \
+	vswitchd-plugin/agent/connect/departure.c \
+	vswitchd-plugin/agent/connect/departure.h \
 	vswitchd-plugin/agent/connect/far-binding.c \
 	vswitchd-plugin/agent/connect/far-binding.h \
 	vswitchd-plugin/agent/connect/far-move.c \

@@ -515,25 +515,13 @@ channel_handle_bound(void *device_, const struct port_msg_bound *msg)
     atomic_store(&qp->binding.awaited, false);
 }
 
-/* Could 'qp' begin with another peer, since it has received nothing since it
- * went to RTR, and nothing that it sent was acknowledged?  The mutex is
- * held. */
 static bool
 qp_is_untouched(struct qp *qp)
 {
-    const struct responder *resp = &qp->resp;
-
     qp_lock(qp);
-    uint8_t state = atomic_load(&qp->state);
-    uint32_t n_acked = state == QPS_RTR
-                       ? 0 : qp->sq.acked + 1 - qp->attr.sq_psn;
-    bool untouched = !qp->ud && (state == QPS_RTR || state == QPS_RTS)
-                     && !(n_acked & CHAN_PSN_MASK)
-                     && !resp->op && !resp->n_replies && !resp->refused
-                     && resp->psn == qp->attr.rq_psn
-                     && (qp->bound != QP_OFFLOADED || shadow_is_waiting(qp));
+    bool has_used_hca = qp->bound == QP_OFFLOADED && !shadow_is_waiting(qp);
     qp_unlock(qp);
-    return untouched;
+    return !has_used_hca && channel_is_untouched(qp);
 }
 
 /* ANSWER: why a QP has no path, or that it is to ask for one again.  Unlike

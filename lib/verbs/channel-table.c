@@ -63,6 +63,26 @@ channel_renumber(struct qp *qp)
                                    CHAN_MAX_BINDING));
 }
 
+/* Could 'qp' begin with another peer, since it has received nothing since it
+ * went to RTR, and nothing that it sent was acknowledged?  An HCA's work does
+ * not count.  The mutex is held. */
+bool
+channel_is_untouched(struct qp *qp)
+{
+    const struct responder *resp = &qp->resp;
+
+    qp_lock(qp);
+    uint8_t state = atomic_load(&qp->state);
+    uint32_t n_acked = state == QPS_RTR
+                       ? 0 : qp->sq.acked + 1 - qp->attr.sq_psn;
+    bool untouched = !qp->ud && (state == QPS_RTR || state == QPS_RTS)
+                     && !(n_acked & CHAN_PSN_MASK)
+                     && !resp->op && !resp->n_replies && !resp->refused
+                     && resp->psn == qp->attr.rq_psn;
+    qp_unlock(qp);
+    return untouched;
+}
+
 /* Tells the agent which QP 'qp' wants as its peer; 'channel': that it is bound
  * to that (0: asks). */
 static void
@@ -90,6 +110,8 @@ wish(struct device *device, struct qp *qp, uint32_t channel)
     attach_notify_flags(&device->attach, &msg.hdr, PORT_MSG_CONNECT,
                         sizeof msg,
                         (qp->travels ? PORT_CONNECT_TRAVELS : 0)
+                        | (qp->travels && channel_is_untouched(qp)
+                           ? PORT_CONNECT_UNTOUCHED : 0)
                         | (qp->pd->is_kernels ? PORT_CONNECT_KERNEL : 0));
     session_sent(device);
 }

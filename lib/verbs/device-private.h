@@ -249,6 +249,7 @@ _Atomic uint64_t *session_mark(struct device *, const struct counters_row *);
 struct channel *channel_find(const struct device *, uint32_t id);
 struct channel *channel_find_serial(const struct device *, uintptr_t serial);
 void channel_forget_lane(struct lane *);
+bool channel_is_untouched(struct qp *);
 void channel_renumber(struct qp *);
 void channel_wish(struct device *, struct qp *);
 void channel_ask(struct device *, struct qp *);

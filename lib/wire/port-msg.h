@@ -300,7 +300,9 @@ struct port_msg_release {
  * says so in 'hdr.flags'; the peer is told by BOUND with channel 0 to get off
  * the channel and to wait.  The CONNECT from the other endpoint, and the
  * peer's if it repeats its own, has PORT_CONNECT_TRAVELS: only two QPs of
- * which both say so, or neither does, are bound.
+ * which both say so, or neither does, are bound.  The exception is a traveller
+ * with PORT_CONNECT_UNTOUCHED: it has neither executed nor completed a
+ * request, and its peer may never have heard of their first binding.
  *
  * 'binding' numbers the wish; a repeated wish repeats it.  An agent that knows
  * no binding numbers ignores it.
@@ -309,6 +311,7 @@ struct port_msg_release {
  * offloaded if its peer is a port. */
 #define PORT_CONNECT_TRAVELS 1
 #define PORT_CONNECT_KERNEL 2
+#define PORT_CONNECT_UNTOUCHED 4
 #define PORT_DISCONNECT_TRAVELS 1
 
 enum port_qp_type {             /* As enum ibv_qp_type counts. */

@@ -17,6 +17,7 @@
 #include "agent/cluster/reported-hosts.h"
 #include "agent/cm/cm.h"
 #include "agent/config/host-config.h"
+#include "agent/connect/departure.h"
 #include "agent/connect/far-binding.h"
 #include "agent/connect/far-move.h"
 #include "agent/connect/far-wish.h"
@@ -63,6 +64,7 @@ hosts_up(const struct sset *hosts)
     registry_refresh();
     SSET_FOR_EACH (host, hosts) {
         far_binding_host_up(host);
+        departure_host_up(host);
         far_wish_host_up(host);
         far_channel_host_up(host);
         far_resolve_host_up(host);
@@ -111,8 +113,8 @@ static const struct peer_message messages[] = {
     { "open", .host = far_channel_handle_open },
     { "opened", .channel = far_channel_handle_opened },
     { "later", .channel = far_channel_handle_later },
-    { "refused", .channel = far_channel_handle_close },
-    { "close", .channel = far_channel_handle_close },
+    { "refused", .channel = departure_handle_close },
+    { "close", .channel = departure_handle_close },
     { "broken", .host = far_channel_handle_broken },
     { "want", .host = far_channel_handle_want },
     { "want-lane", .channel = far_channel_handle_want_lane },
@@ -147,7 +149,9 @@ dispatch(const struct peer_message *m, const char *host,
          const struct json *params)
 {
     if (m->host) {
-        m->host(host, params);
+        if (!departure_answer(host, m->method, params)) {
+            m->host(host, params);
+        }
         return;
     }
 
@@ -245,8 +249,10 @@ reconnect(void)
 void
 far_run(void)
 {
-    if (ipsec_run() && uplinks_count()) {
-        registry_refresh_soon();
+    if (ipsec_run()) {
+        if (uplinks_count()) {
+            registry_refresh_soon();
+        }
     }
     if (own_address_run()) {
         reconnect();
@@ -316,6 +322,7 @@ far_destroy(void)
     tunnel_destroy();
     data_paths_clear();
     far_binding_clear();
+    departure_clear();
     far_wish_clear();
     uplink_proof_clear();
     far_mcast_clear();

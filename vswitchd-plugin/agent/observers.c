@@ -12,6 +12,7 @@
 #include "agent/cm/cm-native.h"
 #include "agent/cm/cm.h"
 #include "agent/connect/connect.h"
+#include "agent/connect/departure.h"
 #include "agent/connect/far-move.h"
 #include "agent/connect/far-wish.h"
 #include "agent/connect/marks.h"
@@ -121,7 +122,9 @@ channel_revoked(struct channel *c, const char *guest_reason,
 {
     if (c->far) {
         far_resolve_channel_gone(c);
-        far_binding_send_close(c, guest_reason, peer_gone);
+        if (!departure_close(c, guest_reason)) {
+            far_binding_send_close(c, guest_reason, peer_gone);
+        }
     }
     connect_channel_gone(c, reason);
     if (c->path == PORT_PATH_ROCE) {

@@ -13,6 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/channel/far-channel-private.h"
 #include "agent/channel/far-stream.h"
 #include "agent/port/session.h"
 #include "agent/util/guest-pair.h"
@@ -151,6 +152,7 @@ channel_handle_broken(struct session *s, const struct port_msg_hdr *hdr,
                        : "a program took memory away that it had registered",
                        false);
     } else if (c->far) {
+        c->far->awaits_claims = false;  /* Those come first. */
         far_stream_broken(c, msg->lane, msg->generation);
     } else {
         /* After an agent's restart the generation is the endpoint's to

@@ -24,6 +24,9 @@ struct channel_far {
     long long int gone_at;      /* When its port's absence will count; 0: it
                                  * is there. */
     uint32_t patience_ms;       /* Of the last HOST_LOST. */
+    bool peer_travels;          /* The far session goes on elsewhere. */
+    bool awaits_claims;         /* It was resumed, and the endpoint may not
+                                 * have named all QPs on it yet. */
 
     /* By what the far end may send, as our endpoint was told last. */
     uint8_t gids[PORT_MSG_MAX_GIDS][16];

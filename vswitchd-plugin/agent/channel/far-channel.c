@@ -15,6 +15,7 @@
 #include "agent/channel/uplink-proof.h"
 #include "agent/cluster/dead-hosts.h"
 #include "agent/cluster/grace-period.h"
+#include "agent/cluster/logical-ports.h"
 #include "agent/cluster/remote-ports.h"
 #include "agent/config/host-config.h"
 #include "agent/config/identity.h"
@@ -37,6 +38,10 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 /* How long a host may take to say what becomes of the QPs of a port that the
  * database does not know there any more. */
 #define GONE_MS 1000
+
+/* The same for a port that follows its VM.  Either of the VM's hosts may say
+ * it, after an outage or an agent's restart. */
+#define VM_GONE_MS 15000
 
 /* A channel that was asked for and not opened for so long is given up: the
  * endpoints ask again. */
@@ -468,6 +473,7 @@ far_channel_resume(struct channel *c, const struct ticket_body *body,
 
     ovs_strlcpy(host, body->peer_host, sizeof host);
     add_far(c, host, "", body->peer_session, body->side == 0);
+    c->far->awaits_claims = true;
     learn_port(c);
     far_stream_resume(c, flags);
     peers_want(host);
@@ -486,6 +492,10 @@ far_channel_run(void)
 
         if (!far) {
             continue;
+        }
+        if (c->hca && c->hca->again_due) {
+            c->hca->again_due = false;
+            far_hca_send_again(c);
         }
         if (c->hca && c->hca->revoke_at && now >= c->hca->revoke_at) {
             const char *problem = far_hca_get_problem(c);
@@ -883,16 +893,29 @@ bool
 far_channel_awaits(struct channel *c)
 {
     struct channel_far *far = c->far;
-    const struct remote_port *port
-        = remote_port_lookup(far_own_session(c)->port->bridge, far->port);
+    const char *bridge = far_own_session(c)->port->bridge;
+    const struct remote_port *port = remote_port_lookup(bridge, far->port);
+    const char *name = far->port;
+    struct path_decision d = { .dst = NULL };
+
+    if (!port) {                /* It is here now, or its name is unknown. */
+        far_channel_decide(c, &d);
+        name = d.dst && !name[0] ? d.dst->name : name;
+        port = remote_port_lookup(bridge, name);
+    }
+
+    bool is_vm = (port || d.dst) && !dead_hosts_contains(far->host)
+                 && logical_port_follows_vm(logical_port_lookup(bridge, name));
 
     if ((port && !strcmp(port->path.host->name, far->host))
-        || !far->port[0] || !peers_is_up(far->host)
-        || (!port && grace_period_is_open())) {
+        || (!is_vm && (!far->port[0] || !peers_is_up(far->host)
+                       || (!port && grace_period_is_open())))) {
         far->gone_at = 0;
         return false;
     }
-    far->gone_at = far->gone_at ? far->gone_at : time_msec() + GONE_MS;
+    if (!far->gone_at) {
+        far->gone_at = time_msec() + (is_vm ? VM_GONE_MS : GONE_MS);
+    }
     return time_msec() < far->gone_at;
 }
 

@@ -54,6 +54,7 @@ struct channel_hca {
     bool stale;                 /* Here or there another uplink is in use now:
                                  * its QPs are to leave, and no other comes. */
     bool closed;                /* The other end has left it, and ours not. */
+    bool again_due;             /* The endpoint is to get HCA_AGAIN. */
     long long int revoke_at;    /* time_msec(); 0: it is of use. */
 };
 

@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 
 #include "agent/channel/channel.h"
+#include "agent/connect/far-wish.h"
 #include "agent/port/lease.h"
 #include "agent/port/port.h"
 #include "agent/port/session.h"
@@ -90,7 +91,14 @@ connect_handle_connect(struct session *s, const struct port_msg_hdr *hdr,
             wish_send_bound(w);
         } else if (wish_has_moved(w)) {
             connect_note_left();
+            far_wish_send(w);
         }
+        return;
+    }
+    w->is_untouched = msg->hdr.flags & PORT_CONNECT_UNTOUCHED;
+    if (w->state == WISH_PENDING && w->travels && w->binding
+        && same_wish(w, msg)) {
+        connect_evaluate(w, true);      /* It may have crossed the hold. */
         return;
     }
     wish_unbind(w, "the peer connects anew");

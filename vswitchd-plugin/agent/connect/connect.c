@@ -152,11 +152,29 @@ move_pair(struct wish *w, const struct path_decision *d)
 /* Matching. */
 
 static bool
+is_pair(const struct wish *a, const struct wish *b)
+{
+    return wish_names(a, b->qpn, b->gid, b->qp_type)
+           && wish_names(b, a->qpn, a->gid, a->qp_type);
+}
+
+static bool
 names_each_other(const struct wish *a, const struct wish *b)
 {
-    return (wish_names(a, b->qpn, b->gid, b->qp_type)
-            && wish_names(b, a->qpn, a->gid, a->qp_type)
-            && a->travels == b->travels);
+    return is_pair(a, b) && wish_fits_past(a, b->travels, b->is_untouched);
+}
+
+/* Makes 'w' wait if it has missed that 'peer', which is here, travels. */
+static void
+follow_traveller(struct wish *w, const struct wish *peer)
+{
+    const struct channel *c = wish_get_channel(w);
+
+    if (peer->travels && c && !c->hca && !c->native && !w->peer
+        && is_pair(w, peer)) {
+        wish_await_peer(w);
+        wish_set_far(w, NULL, NULL);
+    }
 }
 
 /* Returns the session that has QP number 'qpn' on 'port', and stores in
@@ -245,19 +263,21 @@ match_target(struct wish *w, const struct path_decision *d, bool asked)
     struct session *s = connect_find_target(port, w->peer_qpn, &alive);
     struct wish *target = s ? connect_lookup(s, w->peer_qpn) : NULL;
 
+    if (target) {
+        follow_traveller(w, target);
+        follow_traveller(target, w);
+    }
     if (target && names_each_other(w, target)
         && (w->claimed || target->claimed)) {
         match_claims(w, target, d);
     } else if (w->claimed) {
         /* Works without us; its peer is not back yet. */
     } else if (!alive && !(target && target->travels)
-               && !vm_session_is_awaited(port)) {
+               && !vm_session_is_awaited(port) && !registry_is_resuming()) {
         char *reason = xasprintf("%s has no QP 0x%x that is ready%s",
                                  port->name, w->peer_qpn,
                                  s ? " (it is in RESET or ERR)" : "");
-        if (!registry_is_resuming()) {
-            wish_note_peer_gone(w);
-        }
+        wish_note_peer_gone(w, port->n_vms);
         wish_answer(w, PORT_ANSWER_NO_TARGET, asked,
                "the peer has no such QP, or it is in RESET or ERR", reason);
         free(reason);
@@ -290,7 +310,7 @@ answer_absent_host(struct wish *w, const char *host, bool asked)
         return false;
     }
     if (is_dead) {
-        wish_note_peer_gone(w);
+        wish_note_peer_gone(w, false);
     }
 
     char *reason = xasprintf("host %s %s", host,
@@ -318,6 +338,9 @@ connect_evaluate(struct wish *w, bool asked)
     }
     memcpy(w->gid, port->id.gids[w->gid_index], 16);
     far_wish_decide(w, &d);
+    if (far_wish_follow_peer(w, &d)) {
+        far_wish_decide(w, &d);
+    }
     w->rule = d.rule;
     if (w->claimed) {
         path_decision_keep(&d);
@@ -326,9 +349,10 @@ connect_evaluate(struct wish *w, bool asked)
     if (!far) {
         wish_set_far(w, NULL, NULL);
     }
-    const struct channel *claimed = channel_lookup(w->claimed);
+    struct channel *claimed = channel_lookup(w->claimed);
     if (w->claimed && claimed && claimed->far
-        && (!cluster_is_complete() || d.answer == PORT_ANSWER_WAITING)) {
+        && (!cluster_is_complete() || d.answer == PORT_ANSWER_WAITING
+            || (d.path == PORT_PATH_NONE && far_channel_awaits(claimed)))) {
         return;                 /* It works without us, and without them. */
     }
     if (w->claimed && claimed && claimed->native && cluster_is_awaited()) {
@@ -382,6 +406,10 @@ recheck_bound(struct wish *w)
         return;
     }
     far_wish_decide(w, &d);
+    if (far_wish_follow_peer(w, &d)) {
+        connect_evaluate(w, false);
+        return;
+    }
     bool same_gid = (w->gid_index < port->id.n_gids
                      && !memcmp(w->gid, port->id.gids[w->gid_index], 16));
     if (same_gid && d.answer == PORT_ANSWER_WAITING) {

@@ -68,8 +68,8 @@ forget_words(void)
  * 'params'.  'method' is a constant.
  *
  * Nobody knows whether what is said shortly before a connection is lost
- * arrives.  Of this there is no other sign, and without it a QP fails whose
- * peer only goes on elsewhere: see far_binding_host_up(). */
+ * arrives.  far_binding_host_up() repeats it.  Only agents before 0.7.0 depend
+ * on a repeated "await": see departure.h. */
 void
 far_binding_send_end(const char *host, const char *method,
                      const struct channel *c, struct json *params)
@@ -145,13 +145,14 @@ far_binding_clear(void)
 /* Bindings. */
 
 /* Returns what all messages about the binding of our QP 'qpn' to 'peer_qpn' on
- * 'c' say. */
+ * the channel with 'uuid' say. */
 static struct json *
-about(const struct channel *c, uint32_t qpn, uint32_t peer_qpn,
+about(const uint8_t uuid[TICKET_ID_SIZE], uint32_t qpn, uint32_t peer_qpn,
       const char *reason)
 {
-    struct json *json = far_channel_about(c);
+    struct json *json = json_object_create();
 
+    far_put_bytes(json, "channel", uuid, TICKET_ID_SIZE);
     far_put_number(json, "qpn", qpn);
     far_put_number(json, "peer_qpn", peer_qpn);
     json_object_put_string(json, "reason", reason);
@@ -165,7 +166,7 @@ far_binding_send(const char *host, const char *method,
                  const struct channel *c, uint32_t qpn, uint32_t peer_qpn,
                  const char *reason)
 {
-    struct json *json = about(c, qpn, peer_qpn, reason);
+    struct json *json = about(c->uuid, qpn, peer_qpn, reason);
 
     if (!strcmp(method, "await")) {
         far_binding_send_end(host, method, c, json);
@@ -180,27 +181,35 @@ void
 far_binding_ask(const char *host, const struct channel *c, uint32_t qpn,
                 uint32_t peer_qpn, uint32_t binding)
 {
-    struct json *json = about(c, qpn, peer_qpn, "");
+    struct json *json = about(c->uuid, qpn, peer_qpn, "");
 
     far_put_number(json, "binding", binding);
     peers_send(host, "bind", json);
 }
 
 /* 'host' says that its QP 'far_qpn' is bound to our 'qpn', which is not, on
- * the channel with 'uuid': that this is over was said, and lost.  'await':
- * 'qpn' came from elsewhere, and is to be waited for. */
+ * the channel with 'uuid': that this is over was said, and lost. */
 void
 far_binding_refute(const char *host, const uint8_t uuid[TICKET_ID_SIZE],
-                   uint32_t qpn, uint32_t far_qpn, bool await)
+                   uint32_t qpn, uint32_t far_qpn)
 {
     const struct channel *c = channel_lookup_uuid(uuid);
 
     /* Shortly after an agent's start the QP may not be back yet. */
     if (c && c->far && !strcmp(far_channel_get_host(c), host)
         && registry_get_age_ms() >= REGISTRY_RESUME_MS) {
-        peers_send(host, await ? "await" : "unbind",
-                   about(c, qpn, far_qpn, "the peer is not bound any more"));
+        peers_send(host, "unbind", about(uuid, qpn, far_qpn,
+                                         "the peer is not bound any more"));
     }
+}
+
+/* The same for a 'qpn' that travels.  The channel may be unknown here. */
+void
+far_binding_send_await(const char *host, const uint8_t uuid[TICKET_ID_SIZE],
+                       uint32_t qpn, uint32_t far_qpn)
+{
+    peers_send(host, "await",
+               about(uuid, qpn, far_qpn, "it goes on elsewhere"));
 }
 
 /* Returns our wish that 'params', a message about a binding to 'c', means, or
@@ -216,6 +225,8 @@ far_binding_find(const struct channel *c, const struct json *params)
         return NULL;
     }
     struct wish *w = connect_lookup(far_own_session(c), qpn);
-    return w && w->far_host && !strcmp(w->far_host, c->far->host)
-           && w->peer_qpn == far_qpn ? w : NULL;
+    return w && w->peer_qpn == far_qpn
+           && (w->claimed == c->id
+               || nullable_string_is_equal(w->far_host, c->far->host))
+           ? w : NULL;
 }

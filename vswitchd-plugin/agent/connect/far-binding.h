@@ -23,7 +23,10 @@ void far_binding_send(const char *host, const char *method,
 void far_binding_ask(const char *host, const struct channel *, uint32_t qpn,
                      uint32_t peer_qpn, uint32_t binding);
 void far_binding_refute(const char *host, const uint8_t uuid[TICKET_ID_SIZE],
-                        uint32_t qpn, uint32_t far_qpn, bool await);
+                        uint32_t qpn, uint32_t far_qpn);
+void far_binding_send_await(const char *host,
+                            const uint8_t uuid[TICKET_ID_SIZE], uint32_t qpn,
+                            uint32_t far_qpn);
 void far_binding_send_end(const char *host, const char *method,
                           const struct channel *, struct json *params);
 void far_binding_send_close(const struct channel *, const char *reason,

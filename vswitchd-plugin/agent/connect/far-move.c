@@ -18,6 +18,7 @@
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/util/history.h"
+#include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
 #include "timeval.h"
 #include "util.h"
@@ -144,13 +145,56 @@ far_move_pair(struct wish *w, const struct path_decision *d)
     return true;
 }
 
+/* Returns true if the peer of 'w' has yet to follow it off an HCA.  The peer
+ * may have lost the LEFT of 'w', which only this session can repeat, and only
+ * on the HCA's channel. */
+bool
+far_move_peer_is_leaving(const struct wish *w)
+{
+    return w->peer_on_hca && w->state == WISH_BOUND && !w->channel->hca
+           && time_msec() < w->since + LEAVE_MS;
+}
+
+/* An agent has resumed the pair of 'w', and has dropped what the endpoints
+ * said about their HCAs until then.  Has our endpoint repeat it. */
+void
+far_move_repeat(const struct wish *w)
+{
+    const struct channel_end *end = NULL;
+
+    LIST_FOR_EACH (end, node, &w->session->ends) {
+        const struct channel *c = end->channel;
+
+        if (c->hca && c->far && far_channel_is_open(c)
+            && !strcmp(c->far->host, w->far_host)) {
+            c->hca->again_due = true;
+            poll_immediate_wake();
+        }
+    }
+}
+
+static bool
+has_leaving_peer(const struct channel *c)
+{
+    const struct wish *w = NULL;
+
+    HMAP_FOR_EACH (w, node, &far_own_session(c)->wishes) {
+        if (far_move_peer_is_leaving(w)
+            && !strcmp(w->far_host, c->far->host)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Has 'c' QPs that are bound to it, or are still to leave it?  After a restart
  * of the agent endpoints first present the channel, and then those. */
 static bool
 is_in_use(const struct channel *c)
 {
     return (c->n_leaving || !ovs_list_is_empty(&c->wishes)
-            || (c->resumed && time_msec() < c->since + LEAVE_MS));
+            || (c->resumed && time_msec() < c->since + LEAVE_MS)
+            || has_leaving_peer(c));
 }
 
 /* Ends 'c', of path hca, if it is of no more use and its QPs have left, or had
@@ -252,6 +296,7 @@ go(struct wish *w, struct channel *c)
                 port_path_name(c->path), c->id, d.rule);
     wish_send_bound(w);
     if (c->path == PORT_PATH_TCP) {
+        far_wish_send(w);       /* See far_move_peer_is_leaving(). */
         far_move_again(w);      /* There may be another HCA already. */
     }
 }
@@ -280,8 +325,8 @@ far_move_return(struct wish *w, const char *reason)
 
 /* Binds 'w' to 'c', as the other host asks or confirms.  Returns false if it
  * cannot go there; it may have been unbound just now. */
-static bool
-follow(struct wish *w, struct channel *c)
+bool
+far_move_follow(struct wish *w, struct channel *c)
 {
     if (!is_between(w, c)
         || (c->path == PORT_PATH_HCA
@@ -298,7 +343,7 @@ void
 far_move_handle_move(struct wish *w, struct channel *c,
                      const struct json *params OVS_UNUSED)
 {
-    if (!far_channel_drives(w->far_host) && follow(w, c)) {
+    if (!far_channel_drives(c->far->host) && far_move_follow(w, c)) {
         far_binding_send(w->far_host, "moved", c, w->qpn, w->peer_qpn, "");
     }
 }
@@ -307,7 +352,7 @@ void
 far_move_handle_moved(struct wish *w, struct channel *c,
                       const struct json *params OVS_UNUSED)
 {
-    if (far_channel_drives(w->far_host)) {
-        follow(w, c);
+    if (far_channel_drives(c->far->host)) {
+        far_move_follow(w, c);
     }
 }

@@ -31,6 +31,9 @@
 
 bool far_move_pair(struct wish *, const struct path_decision *);
 void far_move_again(struct wish *);
+bool far_move_follow(struct wish *, struct channel *);
+bool far_move_peer_is_leaving(const struct wish *);
+void far_move_repeat(const struct wish *);
 bool far_move_return(struct wish *, const char *reason);
 bool far_move_recheck(struct channel *);
 void far_move_channel_open(const struct channel *);

@@ -13,6 +13,7 @@
 #include "agent/channel/far-held.h"
 #include "agent/channel/uplink-proof.h"
 #include "agent/cluster/logical-ports.h"
+#include "agent/connect/connect-private.h"
 #include "agent/connect/connect.h"
 #include "agent/connect/far-binding.h"
 #include "agent/connect/far-move.h"
@@ -37,6 +38,13 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 /* What other hosts may leave here at most. */
 #define MAX_FAR_WISHES 1000000
 
+/* How far a new agent has come with a QP that was bound before. */
+enum resumption {
+    RESUMPTION_NONE,
+    RESUMPTION_CLAIMED,         /* It has only the endpoint's word. */
+    RESUMPTION_JOINED,          /* It has just bound the wish. */
+};
+
 /* A wish of a QP of another host. */
 struct far_wish {
     struct hmap_node node;      /* In 'far_wishes', by port and QPN. */
@@ -51,6 +59,9 @@ struct far_wish {
     bool transport;             /* Can its endpoint use one as a transport? */
     bool travels;               /* As struct wish's. */
     bool claims;                /* It is bound to 'channel' since before. */
+    bool is_untouched;          /* As struct wish's. */
+    bool is_on_hca;             /* Its QP is, or may still be, offloaded. */
+    uint32_t resumption;        /* enum resumption. */
     uint8_t channel[TICKET_ID_SIZE];
 };
 
@@ -103,29 +114,29 @@ far_wish_clear(void)
 
 /* Saying. */
 
-/* Returns the channel that 'w' is bound to, or claims to be, or NULL. */
-static struct channel *
-held_channel(const struct wish *w)
-{
-    return (w->claimed ? channel_lookup(w->claimed)
-            : w->state == WISH_BOUND ? w->channel : NULL);
-}
-
 /* Returns why 'w' is not to be offloaded to a port of another host, for this
  * host's part; or NULL. */
 static const char *
 why_no_offload(const struct wish *w)
 {
-    return w->is_kernels ? "the QP is of a guest's kernel"
-           : !w->far_host ? NULL
-           : uplink_proof_check_ipsec(w->session->port->bridge, w->far_host,
-                                      true);
+    const struct port *port = w->session->port;
+    struct path_decision d;
+
+    if (w->is_kernels) {
+        return "the QP is of a guest's kernel";
+    }
+    if (!w->far_host
+        || !uplink_proof_check_ipsec(port->bridge, w->far_host, false)) {
+        return NULL;
+    }
+    path_decide(registry_get_view(), &port->path, w->peer_gid, w->qp_type, &d);
+    return uplink_proof_check_ipsec(port->bridge, w->far_host, d.pinned);
 }
 
 static void
-send_wish(const struct wish *w)
+send_wish_as(const struct wish *w, enum resumption resumption)
 {
-    const struct channel *c = held_channel(w);
+    const struct channel *c = wish_get_channel(w);
     struct json *json = far_end_encode(w->session, w->gid);
     bool hca = !w->no_hca && !w->travels && !session_why_no_hca(w->session)
                && !why_no_offload(w);
@@ -142,8 +153,31 @@ send_wish(const struct wish *w)
         w->session->knows_transport && !session_why_no_hca(w->session)));
     if (c && c->far) {
         far_put_bytes(json, "channel", c->uuid, sizeof c->uuid);
+        far_put_number(json, "resumption", resumption);
+        json_object_put(json, "on_hca",
+                        json_boolean_create(c->hca || w->from));
+    }
+    if (w->travels && w->is_untouched) {
+        json_object_put(json, "untouched", json_boolean_create(true));
     }
     peers_send(w->far_host, "wish", json);
+}
+
+/* Tells the host of the peer of 'w', if that is known, how 'w' stands. */
+void
+far_wish_send(const struct wish *w)
+{
+    if (w->far_host) {
+        send_wish_as(w, w->claimed ? RESUMPTION_CLAIMED : RESUMPTION_NONE);
+    }
+}
+
+/* Makes 'w', which is bound or claimed, wait for its peer's next session. */
+void
+far_wish_await(struct wish *w)
+{
+    wish_await_peer(w);
+    far_wish_send(w);
 }
 
 /* 'w' is no more, or is not for where it was. */
@@ -248,11 +282,49 @@ far_wish_decide(const struct wish *w, struct path_decision *d)
 /* Matching. */
 
 static bool
+is_pair(const struct wish *w, const struct far_wish *fw)
+{
+    return wish_names(w, fw->qpn, fw->end.gid, fw->qp_type)
+           && fw->peer_qpn == w->qpn && !memcmp(fw->peer_gid, w->gid, 16);
+}
+
+static bool
 name_each_other(const struct wish *w, const struct far_wish *fw)
 {
-    return (wish_names(w, fw->qpn, fw->end.gid, fw->qp_type)
-            && fw->peer_qpn == w->qpn && !memcmp(fw->peer_gid, w->gid, 16)
-            && (w->state == WISH_BOUND || w->travels == fw->travels));
+    return is_pair(w, fw) && !(w->travels && fw->claims)
+           && (w->state == WISH_BOUND
+               || wish_fits_past(w, fw->travels, fw->is_untouched));
+}
+
+/* Returns true if 'fw' shows that the peer of 'w' has left their channel.  For
+ * a bound 'w', a wish of the same session may be older than the binding. */
+static bool
+has_left(const struct wish *w, const struct far_wish *fw)
+{
+    const struct channel *c = wish_get_channel(w);
+
+    return fw && fw->travels && c && c->far && !c->hca && is_pair(w, fw)
+           && (w->claimed || strcmp(c->far->host, fw->end.host) != 0
+               || memcmp(c->far->session, fw->end.session, TICKET_ID_SIZE));
+}
+
+/* Makes 'w' wait and returns true, if 'w' is on a channel that its peer is
+ * known to have left.  'd' says where the peer's port is. */
+bool
+far_wish_follow_peer(struct wish *w, const struct path_decision *d)
+{
+    const struct channel *c = wish_get_channel(w);
+    bool follows = c && c->far && c->far->peer_travels;
+
+    if (c && !follows && path_is_far(d->dst)) {
+        follows = has_left(w, far_wish_lookup(
+            d->dst->host->name, w->session->port->bridge, d->dst->name,
+            w->peer_qpn));
+    }
+    if (follows) {
+        far_wish_await(w);
+    }
+    return follows;
 }
 
 /* May the other host have bound the peer of 'w', which is pending, already? */
@@ -296,24 +368,60 @@ join(struct wish *w, const struct far_wish *fw, struct channel *c)
     }
 }
 
-/* Both were bound before an agent's restart, or one of them still is: to the
- * same channel, or it is over. */
+/* Binds 'w' to 'c', which it claims.  If the peer is on another channel, the
+ * last agent ended while the pair changed its path.  Then 'w' follows the
+ * peer; of two claims, that of path tcp counts. */
+static void
+resume(struct wish *w, const struct far_wish *fw, struct channel *c)
+{
+    struct channel *theirs = channel_lookup_uuid(fw->channel);
+
+    if (!theirs || !theirs->far || !channel_has_session(theirs, w->session)
+        || strcmp(c->far->host, fw->end.host) != 0) {
+        return;
+    }
+    join(w, fw, c);
+    w->peer_on_hca = fw->is_on_hca;
+    if (theirs != c && far_channel_is_open(theirs)
+        && (c->hca || fw->resumption != RESUMPTION_CLAIMED)) {
+        far_move_follow(w, theirs);
+    }
+    send_wish_as(w, RESUMPTION_JOINED);
+    far_move_repeat(w);
+    far_move_again(w);          /* The uplink may have gone meanwhile. */
+}
+
+/* Both were bound before an agent's restart, or one of them still is. */
 static void
 match_claims(struct wish *w, const struct far_wish *fw)
 {
-    struct channel *c = held_channel(w);
-    bool same = c && c->far && fw->claims
-                && !memcmp(c->uuid, fw->channel, sizeof c->uuid);
+    static const char reason[] = "the peer's QP is not bound any more";
+    struct channel *c = wish_get_channel(w);
+    bool both = c && c->far && fw->claims;
 
-    if (same && w->state == WISH_CLAIMED) {
-        join(w, fw, c);
-        send_wish(w);           /* The other end may wait for it. */
-        far_move_again(w);      /* The uplink may have gone meanwhile. */
-    } else if (same && w->state == WISH_BOUND && (fw->hca || fw->transport)) {
-        far_move_again(w);      /* See offer_hca(). */
-    } else if (!same && w->state == WISH_CLAIMED && !fw->claims) {
-        static const char reason[] = "the peer's QP is not bound any more";
-
+    if (both && w->state == WISH_CLAIMED) {
+        resume(w, fw, c);
+    } else if (both) {
+        if (w->peer_on_hca && !fw->is_on_hca) {
+            connect_note_left();
+        }
+        w->peer_on_hca = fw->is_on_hca;
+        if (fw->resumption == RESUMPTION_JOINED) {
+            far_move_repeat(w);
+        }
+        if (!memcmp(c->uuid, fw->channel, sizeof c->uuid)
+            ? fw->hca || fw->transport : fw->resumption != RESUMPTION_NONE) {
+            far_move_again(w);  /* See offer_hca(). */
+        }
+    } else if (w->state == WISH_BOUND && fw->travels) {
+        far_wish_send(w);       /* Brings "await" if the peer is unbound. */
+    } else if (w->state == WISH_CLAIMED && !fw->claims
+               && !far_channel_drives(fw->end.host)) {
+        /* The last agent's "bound" may be lost. */
+        w->claimed = 0;
+        wish_lose_peer(w, reason);
+        wish_call_back(w);
+    } else if (w->state == WISH_CLAIMED && !fw->claims) {
         connect_drop_claim(w, reason, reason);
     } else if (w->state == WISH_PENDING && fw->claims
                && far_channel_drives(fw->end.host)) {
@@ -430,7 +538,7 @@ far_wish_evaluate(struct wish *w, const struct path_decision *d, bool asked)
         return;
     }
     if (again) {
-        send_wish(w);
+        far_wish_send(w);
     }
     struct far_wish *fw = far_wish_lookup(host, w->session->port->bridge,
                                           d->dst->name, w->peer_qpn);
@@ -516,6 +624,9 @@ parse_wish(const char *host, const struct json *params, struct far_wish *fw)
     fw->travels = far_get_bool(params, "travels");
     fw->claims = far_get_bytes(params, "channel", fw->channel,
                                sizeof fw->channel);
+    fw->is_untouched = far_get_bool(params, "untouched");
+    fw->is_on_hca = far_get_bool(params, "on_hca");
+    far_get_number(params, "resumption", RESUMPTION_JOINED, &fw->resumption);
     fw->hca = far_get_bool(params, "hca");
     fw->transport = far_get_bool(params, "transport");
     far_get_number(params, "binding", CHAN_MAX_BINDING, &fw->binding);
@@ -552,15 +663,15 @@ send_answer(const struct far_wish *fw, enum port_answer code,
 }
 
 static void
-send_no_qp(const struct far_wish *fw)
+send_no_qp(const struct far_wish *fw, const struct port *port)
 {
     struct json *json = make_answer(
         fw, PORT_ANSWER_NO_TARGET,
         "the peer has no such QP, or it is in RESET or ERR",
         "the target has no such QP that is ready");
 
-    json_object_put(json, "gone",
-                    json_boolean_create(!registry_is_resuming()));
+    json_object_put(json, "gone", json_boolean_create(true));
+    json_object_put(json, "vm", json_boolean_create(port->n_vms));
     peers_send(fw->end.host, "answer", json);
 }
 
@@ -574,6 +685,23 @@ send_unready(const struct far_wish *fw, bool is_patient)
     peers_send(fw->end.host, "answer", json);
 }
 
+/* Returns true if 'fw' is bound to a QP of 'port' that has left the channel to
+ * go on elsewhere. */
+static bool
+claims_traveller(const struct far_wish *fw, const struct port *port)
+{
+    bool alive = false;
+
+    if (!fw->claims || fw->is_on_hca) {
+        return false;
+    }
+
+    const struct session *s = connect_find_target(port, fw->peer_qpn, &alive);
+    const struct wish *w = s ? connect_lookup(s, fw->peer_qpn) : NULL;
+    return w ? w->travels && is_pair(w, fw)
+           : s ? vm_session_leaves(s) : port->path.moving;
+}
+
 /* Looks for the target of 'fw', which has just come. */
 static void
 evaluate_far(const struct far_wish *fw)
@@ -584,8 +712,14 @@ evaluate_far(const struct far_wish *fw)
     bool alive;
 
     if (!port) {
-        send_answer(fw, PORT_ANSWER_NO_TARGET, "no port has this GID",
-                    "the port is not on that host");
+        send_answer(fw, registry_is_resuming() ? PORT_ANSWER_WAITING
+                                               : PORT_ANSWER_NO_TARGET,
+                    "no port has this GID", "the port is not on that host");
+        return;
+    }
+    if (claims_traveller(fw, port)) {
+        far_binding_send_await(fw->end.host, fw->channel, fw->peer_qpn,
+                               fw->qpn);
         return;
     }
     path_decide(registry_get_view(), &port->path, fw->end.gid, fw->qp_type,
@@ -618,22 +752,26 @@ evaluate_far(const struct far_wish *fw)
     }
     const struct session *s = connect_find_target(port, fw->peer_qpn, &alive);
     struct wish *w = s ? connect_lookup(s, fw->peer_qpn) : NULL;
+    if (w && far_wish_follow_peer(w, &d)) {
+        connect_evaluate(w, false);
+        return;
+    }
     /* One that lost its peer has to connect again, too. */
     if (w && w->state != WISH_ORPHAN && name_each_other(w, fw)) {
         if (!w->far_host) {
             wish_set_far(w, fw->end.host, fw->end.port);
         }
         match(w, fw, false);
-    } else if (!alive && !fw->claims && !vm_session_is_awaited(port)) {
-        send_no_qp(fw);
+    } else if (!alive && !fw->claims && !vm_session_is_awaited(port)
+               && !registry_is_resuming()) {
+        send_no_qp(fw, port);
     } else if (!fw->claims) {
         if (w && w->state == WISH_ORPHAN && name_each_other(w, fw)) {
             wish_call_back(w);
         }
         send_unready(fw, wish_target_is_awaited(port, s, w));
     } else if (w ? !name_each_other(w, fw) : !alive) {
-        far_binding_refute(fw->end.host, fw->channel, fw->peer_qpn, fw->qpn,
-                           w && w->travels);
+        far_binding_refute(fw->end.host, fw->channel, fw->peer_qpn, fw->qpn);
     }
 }
 
@@ -692,7 +830,7 @@ far_wish_handle_answer(const char *host, const struct json *params)
     if (w && w->state == WISH_PENDING && w->far_host
         && !strcmp(w->far_host, host)) {
         if (far_get_bool(params, "gone")) {
-            wish_note_peer_gone(w);
+            wish_note_peer_gone(w, far_get_bool(params, "vm"));
         }
         if (far_get_bool(params, "unready")) {
             wish_answer_unready(w, false, true);
@@ -707,9 +845,7 @@ far_wish_handle_answer(const char *host, const struct json *params)
 static bool
 accept_binding(struct wish *w, struct channel *c)
 {
-    struct far_wish *fw = far_wish_lookup(w->far_host,
-                                          w->session->port->bridge,
-                                          w->far_port, w->peer_qpn);
+    const struct far_wish *fw = find_peer(w);
     bool ok = fw && name_each_other(w, fw)
               && (c->path != PORT_PATH_HCA || !wish_why_no_hca(w))
               && (w->state == WISH_PENDING
@@ -731,7 +867,7 @@ static void
 offer_hca(const struct wish *w, bool travelled)
 {
     if (travelled && !wish_why_no_hca(w)) {
-        send_wish(w);
+        far_wish_send(w);
     }
 }
 
@@ -747,8 +883,8 @@ far_wish_handle_bind(struct wish *w, struct channel *c,
         && binding != w->binding) {
         return;
     }
-    far_binding_send(w->far_host, accept_binding(w, c) ? "bound" : "unbind", c,
-                     w->qpn, w->peer_qpn,
+    far_binding_send(c->far->host, accept_binding(w, c) ? "bound" : "unbind",
+                     c, w->qpn, w->peer_qpn,
                      "the peer does not want it any more");
     offer_hca(w, travelled);
 }
@@ -782,8 +918,10 @@ far_wish_handle_await(struct wish *w, struct channel *c,
                       const struct json *params OVS_UNUSED)
 {
     if (release(w, c)) {
-        wish_await_peer(w);
-        send_wish(w);           /* It has a past now. */
+        far_wish_await(w);
+        if (c->far->gone_at || c->resumed) {
+            registry_refresh_soon();    /* The peer may have arrived. */
+        }
     }
 }
 
@@ -814,7 +952,7 @@ far_wish_host_up(const char *host)
             HMAP_FOR_EACH (w, node, &s->wishes) {
                 if (w->far_host && !strcmp(w->far_host, host)
                     && w->state != WISH_ORPHAN) {
-                    send_wish(w);
+                    far_wish_send(w);
                 }
             }
         }

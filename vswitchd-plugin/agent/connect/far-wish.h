@@ -19,7 +19,9 @@
  *        joins its wish, tells BOUND
  *
  * "unbind" takes a binding back; "await" says that the QP goes on in another
- * session, perhaps of another host, for which the other end is to wait.
+ * session, perhaps of another host, for which the other end is to wait.  A
+ * lost "await" shows in the wishes, which are repeated: one end travels while
+ * the other claims a channel.  Either agent then makes the claiming end wait.
  *
  * What crosses on the way may bind a QP that has just connected to one that
  * was reset meanwhile, and "unbind" then makes an orphan of it.  The "wish"
@@ -39,6 +41,9 @@
 
 void far_wish_evaluate(struct wish *, const struct path_decision *,
                        bool asked);
+void far_wish_send(const struct wish *);
+void far_wish_await(struct wish *);
+bool far_wish_follow_peer(struct wish *, const struct path_decision *);
 void far_wish_gone(const struct wish *);
 void far_wish_unbound(const struct wish *, const char *reason, bool travels);
 bool far_wish_is_being_bound(const struct wish *);

@@ -21,6 +21,7 @@
 #include "agent/channel/far-channel.h"
 #include "agent/cluster/dead-hosts.h"
 #include "agent/connect/connect-private.h"
+#include "agent/connect/far-move.h"
 #include "agent/connect/far-wish.h"
 #include "agent/path/path.h"
 #include "agent/peer/peer-listener.h"
@@ -52,19 +53,15 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_vm_leave);
  * question after a pause as long begins another attempt. */
 #define PASSING_MS 1000
 
+/* How long a VM waits for a peer on this host, which may be stopped, to read
+ * that the VM leaves. */
+#define READ_MS 250
+
 /* Only an HCA knows what it has executed. */
 static bool
 may_be_on_hca(const struct wish *w)
 {
     return w->channel->path == PORT_PATH_HCA || w->from;
-}
-
-/* Returns the channel that the QP of 'w' is on, or claims to be, or NULL. */
-static const struct channel *
-get_channel(const struct wish *w)
-{
-    return w->state == WISH_BOUND ? w->channel
-           : w->state == WISH_CLAIMED ? channel_lookup(w->claimed) : NULL;
 }
 
 static bool
@@ -77,7 +74,7 @@ leads_to_dead_host(const struct channel *c)
 static void
 put_peer(const struct wish *w, struct ds *detail)
 {
-    const struct channel *c = get_channel(w);
+    const struct channel *c = wish_get_channel(w);
     const char *host = c ? far_channel_get_host(c) : w->far_host;
     const char *port = c && c->far ? far_channel_get_port(c)
                        : wish_peer_port(w);
@@ -98,12 +95,31 @@ put_peer(const struct wish *w, struct ds *detail)
     }
 }
 
+/* Returns true if the last agent may have ended after it took the QP of 'w'
+ * off a channel within this host, and before the peer heard of that. */
+static bool
+may_have_left_alone(const struct wish *w)
+{
+    const struct channel_end *end = NULL;
+
+    if (w->travels && !w->far_host && registry_is_resuming()) {
+        LIST_FOR_EACH (end, node, &w->session->ends) {
+            const struct channel *c = end->channel;
+
+            if (c->resumed && !c->far && !c->native && !c->loop) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /* Returns PORT_VM_AGREED if the QP of 'w' would lose nothing, or has lost its
  * peer already.  For PORT_VM_PEER_AWAY, puts the cause into 'detail'. */
 static enum port_vm_answer
 check_wish(const struct wish *w, struct ds *detail)
 {
-    const struct channel *c = get_channel(w);
+    const struct channel *c = wish_get_channel(w);
     const char *host = c ? far_channel_get_host(c) : NULL;
     struct path_decision d;
 
@@ -118,7 +134,7 @@ check_wish(const struct wish *w, struct ds *detail)
         return PORT_VM_PEER_AWAY;
     }
     if (w->state != WISH_BOUND) {
-        return w->state == WISH_CLAIMED
+        return w->state == WISH_CLAIMED || may_have_left_alone(w)
                || (w->state == WISH_PENDING && far_wish_is_being_bound(w))
                ? PORT_VM_QP_BUSY : PORT_VM_AGREED;
     }
@@ -135,7 +151,8 @@ check_wish(const struct wish *w, struct ds *detail)
         ds_put_format(detail, ": %s", d.reason);
         return PORT_VM_PEER_AWAY;
     }
-    return may_be_on_hca(w) ? PORT_VM_QP_BUSY : PORT_VM_AGREED;
+    return may_be_on_hca(w) || far_move_peer_is_leaving(w) ? PORT_VM_QP_BUSY
+                                                           : PORT_VM_AGREED;
 }
 
 static enum port_vm_answer
@@ -217,12 +234,31 @@ end_wishes(struct session *s)
             if (n_bindings++ >= BATCH) {
                 continue;
             }
+            s->vm->held_at = time_msec();
             wish_send_hold(w);
             wish_let_travel(w);
         }
         wish_destroy(w, "the peer disconnected");
     }
     return hmap_is_empty(&s->wishes);
+}
+
+/* Returns true if the peers of 's' on this host know that their QPs wait.
+ * They would otherwise fail when 's' hangs up, or when this agent ends. */
+static bool
+peers_have_read(const struct session *s)
+{
+    const struct channel_end *end = NULL;
+
+    LIST_FOR_EACH (end, node, &s->ends) {
+        const struct channel *c = end->channel;
+        const struct session *peer = c->ends[!channel_side(c, s)].session;
+
+        if (peer && !vm_session_leaves(peer) && !session_has_read_all(peer)) {
+            return time_msec() >= s->vm->held_at + READ_MS;
+        }
+    }
+    return true;
 }
 
 static enum port_vm_answer
@@ -263,7 +299,7 @@ leave(struct session *s, const struct port_msg_vm_leave *msg,
                     msg->step == PORT_VM_SAVE ? " is saved, or moves"
                                               : "'s device is handed over");
     }
-    if (!fail_dead_peers(s, false) || !end_wishes(s)) {
+    if (!fail_dead_peers(s, false) || !end_wishes(s) || !peers_have_read(s)) {
         return PORT_VM_ASK_AGAIN;
     }
     if (msg->step == PORT_VM_SAVE) {

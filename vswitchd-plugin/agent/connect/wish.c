@@ -55,6 +55,14 @@ wish_set_far(struct wish *w, const char *host, const char *port)
     }
 }
 
+/* Returns the channel that 'w' is bound to, or claims to be, or NULL. */
+struct channel *
+wish_get_channel(const struct wish *w)
+{
+    return w->claimed ? channel_lookup(w->claimed)
+           : w->state == WISH_BOUND ? w->channel : NULL;
+}
+
 /* Returns the name of the port at the other end of 'w', which is bound. */
 const char *
 wish_peer_port(const struct wish *w)
@@ -164,18 +172,20 @@ bool
 wish_target_is_awaited(const struct port *port, const struct session *s,
                        const struct wish *target)
 {
-    return (target && (target->travels || target->claimed))
+    return (target && (target->claimed
+                       || (target->travels
+                           && time_msec() < target->since + WISH_TRAVEL_MS)))
            || vm_session_is_awaited(port) || registry_is_resuming()
            || (s && session_has_unread(s));
 }
 
-/* The port of the peer of 'w' is up, awaits no VM, and lacks the peer.  If 'w'
- * is a VM's, its peer was destroyed while the VM travelled, and is not waited
- * for.  A process's peer may be between two processes. */
+/* The port of the peer of 'w' is up, awaits no VM, and lacks the peer.  If one
+ * end is a VM's, the peer was destroyed while that travelled, and is not
+ * waited for.  A process's peer may be between two processes. */
 void
-wish_note_peer_gone(struct wish *w)
+wish_note_peer_gone(struct wish *w, bool peer_is_vm)
 {
-    if (w->travels && w->session->vm) {
+    if (w->travels && (w->session->vm || peer_is_vm)) {
         w->since = MIN(w->since, time_msec() - WISH_TRAVEL_MS);
     }
 }
@@ -290,6 +300,7 @@ leave_channel(struct wish *w)
     }
     w->peer = NULL;
     w->hca_qpn = w->peer_hca_qpn = 0;
+    w->peer_on_hca = false;
     w->answer = 0;
 }
 
@@ -336,8 +347,8 @@ wish_send_hold(const struct wish *w)
     session_send(w->session, &msg, sizeof msg, NULL, 0);
 }
 
-/* The peer of 'w', which is bound, goes on in another session: 'w' waits for
- * it, off the channel. */
+/* The peer of 'w', which is bound or claimed, goes on in another session: 'w'
+ * waits for it, off the channel. */
 void
 wish_await_peer(struct wish *w)
 {
@@ -345,7 +356,9 @@ wish_await_peer(struct wish *w)
                 w->session->port->name, w->qpn, wish_peer_port(w),
                 w->peer_qpn);
     leave_channel(w);
+    w->claimed = 0;
     w->travels = true;
+    w->is_untouched = false;
     w->no_hca = false;          /* The path is decided anew. */
     w->hca_error = 0;
     w->has_left_hca = w->lost_hca = false;
@@ -366,9 +379,9 @@ wish_let_travel(struct wish *w)
         far_wish_unbound(w, "it goes on elsewhere", true);
     } else {
         wish_await_peer(peer);
-        leave_channel(w);
-        wish_set_state(w, WISH_ORPHAN, "it goes on elsewhere");
     }
+    leave_channel(w);
+    wish_set_state(w, WISH_ORPHAN, "it goes on elsewhere");
 }
 
 /* Forgets 'w', because of 'reason'. */

@@ -61,6 +61,7 @@ struct wish {
     long long int made_at;      /* time_msec() at which 'order' was set. */
     bool travels;               /* It, or its peer, was bound before, and goes
                                  * on in another session. */
+    bool is_untouched;          /* PORT_CONNECT_UNTOUCHED. */
 
     /* Where that is, if on another host. */
     char *far_host;             /* NULL: it is not, or not known yet. */
@@ -81,6 +82,7 @@ struct wish {
     bool no_hca;                /* An HCA could not carry it. */
     bool has_left_hca;          /* It uses the transport until it is back. */
     bool lost_hca;              /* It left by itself, and awaits the delay. */
+    bool peer_on_hca;           /* As the peer's last "wish" has said. */
     int error;                  /* With 'answer' REFUSED: errno, or 0. */
     int hca_error;              /* With 'no_hca': what it said, or 0. */
     uint8_t hca_gid_index;      /* The device's, with a native peer. */
@@ -121,7 +123,8 @@ void wish_lose_peer(struct wish *, const char *reason);
 void wish_await_peer(struct wish *);
 void wish_send_hold(const struct wish *);
 void wish_let_travel(struct wish *);
-void wish_note_peer_gone(struct wish *);
+void wish_note_peer_gone(struct wish *, bool peer_is_vm);
+struct channel *wish_get_channel(const struct wish *);
 void wish_set_no_room(struct wish *, bool no_room);
 size_t wish_count_no_room(void);
 const char *wish_peer_port(const struct wish *);
@@ -134,6 +137,14 @@ wish_names(const struct wish *w, uint32_t qpn, const uint8_t gid[16],
 {
     return (w->peer_qpn == qpn && w->qp_type == type
             && !memcmp(w->peer_gid, gid, 16));
+}
+
+/* May 'w' be bound to a QP with these flags?  A QP with a past must not meet a
+ * new one that has its peer's number. */
+static inline bool
+wish_fits_past(const struct wish *w, bool travels, bool is_untouched)
+{
+    return w->travels == travels || (travels ? is_untouched : w->is_untouched);
 }
 
 #endif /* agent/connect/wish.h */

@@ -30,9 +30,6 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_mobility);
  * a device that has crashed and is starting again. */
 #define GRACE_MS 2000
 
-/* How long the QPs of a VM wait for its port. */
-#define ARRIVAL_MS 60000
-
 void
 mobility_uninit(struct mobility *m)
 {
@@ -96,8 +93,9 @@ derive_flags(struct port *port)
     m->turn.in_use = !is_over && (now < m->used_until || awaited
                                   || registry_is_resuming());
     m->turn.wanted = is_over && runs;
-    m->turn.moving = m->turn.wanted ? now < m->wanted_since + ARRIVAL_MS
-                                    : is_over && old.image && awaited;
+    m->turn.moving = m->turn.wanted
+                     ? now < m->wanted_since + MOBILITY_ARRIVAL_MS
+                     : is_over && old.image && awaited;
     return m->turn.in_use != old.in_use || m->turn.wanted != old.wanted
            || m->turn.moving != old.moving;
 }

@@ -27,6 +27,9 @@
 struct ds;
 struct port;
 
+/* How long the QPs of a VM wait for its port. */
+#define MOBILITY_ARRIVAL_MS 60000
+
 struct mobility {
     struct turn turn;
     char *reason;               /* Why the turn keeps it down, or NULL. */

@@ -63,6 +63,9 @@ port_create(const char *name, uint32_t first_qpn)
     port->for_vm = memory.for_vm;
     port->mobility.turn.number = memory.turn;
     port->mobility.turn.image = memory.image;
+    if (memory.image) {
+        port->vm_due = time_msec() + MOBILITY_ARRIVAL_MS;
+    }
     port->companion = memory.companion;
     port->has_companion_mac = memory.companion;
     port->companion_mac = memory.companion_mac;

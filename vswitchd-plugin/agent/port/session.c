@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/ioctl.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -578,6 +579,16 @@ session_has_unread(const struct session *s)
     struct pollfd pollfd = { .fd = s->socket.fd, .events = POLLIN };
 
     return poll(&pollfd, 1, 0) > 0 && pollfd.revents & POLLIN;
+}
+
+/* Returns true if the endpoint of 's' has taken each packet sent to it. */
+bool
+session_has_read_all(const struct session *s)
+{
+    int n_bytes = 0;
+
+    return !s->n_queued
+           && (ioctl(s->socket.fd, TIOCOUTQ, &n_bytes) || !n_bytes);
 }
 
 /* Receives one packet, if there is one, and has it handled. */

@@ -30,6 +30,7 @@ struct vm_session {
     bool takes_detail;          /* It knows VM_DETAIL. */
     bool takes_dhcp;            /* It knows VM_DHCP. */
     bool leaves;                /* Its VM_LEAVE was accepted. */
+    long long int held_at;      /* time_msec() when that last held a QP. */
     uint32_t presence;          /* enum port_vm_presence, as reported. */
     uint32_t device_version;    /* As reported; 0: not yet. */
     enum port_vm_waking waking; /* As reported. */
