@@ -94,6 +94,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/channel/far-hca.h \
 	vswitchd-plugin/agent/channel/far-held.c \
 	vswitchd-plugin/agent/channel/far-held.h \
+	vswitchd-plugin/agent/channel/far-ipsec.c \
+	vswitchd-plugin/agent/channel/far-ipsec.h \
 	vswitchd-plugin/agent/channel/far-statistics.c \
 	vswitchd-plugin/agent/channel/far-statistics.h \
 	vswitchd-plugin/agent/channel/far-stream.c \

@@ -10,6 +10,7 @@
 #include "agent/channel/channel.h"
 #include "agent/channel/far-channel.h"
 #include "agent/channel/far-direct.h"
+#include "agent/channel/far-ipsec.h"
 #include "agent/channel/far-transport.h"
 #include "agent/channel/uplink-proof.h"
 #include "agent/cluster/cluster.h"
@@ -250,6 +251,7 @@ void
 far_run(void)
 {
     if (ipsec_run()) {
+        sources_follow_ipsec();
         if (uplinks_count()) {
             registry_refresh_soon();
         }
@@ -273,6 +275,7 @@ far_run(void)
     direct_listen_run();
     data_paths_run();
     far_channel_run();
+    far_ipsec_run();
     uplink_proof_run();
     far_resolve_run();
     far_mcast_run();

@@ -49,10 +49,10 @@ source_address_connect(int fd, const struct sockaddr *peer, socklen_t size)
     return real_connect(fd, peer, size);
 }
 
-/* Returns false if the kernel would reach 'peer_ip' from another address than
- * 'ip'.  No source may be set.  No packet is sent. */
-bool
-source_address_is_default(const struct in6_addr *ip, const char *peer_ip)
+/* Returns the address from which the kernel would reach 'peer_ip', or '*ip' if
+ * it has no route.  No source may be set.  No packet is sent. */
+struct in6_addr
+source_address_get_default(const struct in6_addr *ip, const char *peer_ip)
 {
     char *target = xasprintf(strchr(peer_ip, ':') ? "[%s]" : "%s", peer_ip);
     struct in6_addr chosen = *ip;
@@ -69,5 +69,14 @@ source_address_is_default(const struct in6_addr *ip, const char *peer_ip)
         close(fd);
     }
     free(target);
+    return chosen;
+}
+
+/* Returns false if that address is not 'ip'. */
+bool
+source_address_is_default(const struct in6_addr *ip, const char *peer_ip)
+{
+    struct in6_addr chosen = source_address_get_default(ip, peer_ip);
+
     return IN6_ARE_ADDR_EQUAL(ip, &chosen);
 }

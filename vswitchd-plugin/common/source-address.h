@@ -25,6 +25,8 @@
 #include <stdbool.h>
 
 void source_address_set(const struct in6_addr *);
+struct in6_addr source_address_get_default(const struct in6_addr *,
+                                           const char *peer_ip);
 bool source_address_is_default(const struct in6_addr *, const char *peer_ip);
 
 #endif /* common/source-address.h */

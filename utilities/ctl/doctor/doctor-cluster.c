@@ -124,6 +124,22 @@ report_peer(struct doctor *doctor, const struct json *host,
     }
 }
 
+/* Returns false if IPsec keeps the agent from the route's address. */
+static bool
+may_fall_back(const struct doctor *doctor, const struct json *peer)
+{
+    const struct json *hosts = probe_get(doctor->health, "hosts", JSON_ARRAY);
+    const struct json *host = NULL;
+
+    for (size_t i = 0; (host = probe_get_element(hosts, i)); i++) {
+        if (!strcmp(probe_get_string(host, "name"),
+                    probe_get_string(peer, "name"))) {
+            return !probe_get(host, "fixed_source", JSON_TRUE);
+        }
+    }
+    return true;
+}
+
 /* Probes the 'n' 'peers' as the agent reaches them: from this host's encap-ip,
  * and from the route's address if only that connects. */
 static void
@@ -144,6 +160,7 @@ probe_peers(const struct doctor *doctor, const struct json *peers[], size_t n,
         int error = probes[2 * i].error;
 
         if ((error == ETIMEDOUT || error == ENETUNREACH)
+            && may_fall_back(doctor, peers[i])
             && probes[2 * i + 1].error && !source_address_is_default(
                 &own, probe_get_string(peers[i], "encap_ip"))) {
             probe_uninit(&probes[2 * i]);

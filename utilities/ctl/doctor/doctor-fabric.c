@@ -54,8 +54,8 @@ check_peer(struct doctor *doctor, const char *uplink, const struct json *peer)
         doctor_report(doctor, DOCTOR_WARN, "uplink",
                       "set options:bypass-ipsec of the uplinks on both hosts: "
                       "true to send all unencrypted, false to keep all on tcp",
-                      "%s to host %s: IPsec covers the tunnel, but programs' "
-                      "QPs take path hca unencrypted; other QPs stay on tcp",
+                      "%s to host %s: IPsec covers the tunnel, so QPs stay on "
+                      "tcp unless a policy pins them to path hca",
                       uplink, host);
     } else if (ipsec[0]) {
         doctor_report(doctor, DOCTOR_WARN, "uplink",

@@ -220,6 +220,57 @@ check_relays(struct doctor *doctor, const char *name, const struct json *port)
 }
 
 static void
+report_ipsec(struct doctor *doctor, const char *name,
+             const struct json *stream)
+{
+    const char *verdict = probe_get_string(stream, "ipsec");
+    const char *host = probe_get_string(stream, "peer_host");
+    const char *kind = probe_get_string(stream, "kind");
+
+    if (!strcmp(verdict, "selected")) {
+        doctor_report(doctor, DOCTOR_OK, "ipsec", NULL, "%s: a policy selects "
+                      "the %s stream to host %s", name, kind, host);
+    } else if (!strcmp(verdict, "unknown")) {
+        doctor_report(doctor, DOCTOR_WARN, "ipsec", "compare \"ss -tn\" with "
+                      "\"ip xfrm policy\"", "%s: the addresses of the %s "
+                      "stream to host %s are unknown", name, kind, host);
+    } else {
+        /* These kinds exist only if the operator has allowed them. */
+        bool is_allowed = !strcmp(kind, "direct") || !strcmp(kind, "adapter");
+
+        doctor_report(doctor, is_allowed ? DOCTOR_OK : DOCTOR_WARN, "ipsec",
+                      "add a policy for the stream's addresses and ports, "
+                      "which pvrdma/show has", "%s: no policy selects the %s "
+                      "stream to host %s, so IPsec does not encrypt it", name,
+                      kind, host);
+    }
+}
+
+/* Says what IPsec does to the streams in use, where it covers the peer. */
+static void
+check_ipsec(struct doctor *doctor, const char *name, const struct json *port)
+{
+    const struct json *sessions = probe_get(port, "sessions", JSON_ARRAY);
+    struct sset seen = SSET_INITIALIZER(&seen);
+    const struct json *session, *stream;
+
+    for (size_t i = 0; (session = probe_get_element(sessions, i)); i++) {
+        const struct json *streams = probe_get(session, "streams", JSON_ARRAY);
+
+        for (size_t j = 0; (stream = probe_get_element(streams, j)); j++) {
+            const char *verdict = probe_get_string(stream, "ipsec");
+
+            if (verdict[0] && sset_add_and_free(&seen, xasprintf(
+                    "%s %s %s", verdict, probe_get_string(stream, "kind"),
+                    probe_get_string(stream, "peer_host")))) {
+                report_ipsec(doctor, name, stream);
+            }
+        }
+    }
+    sset_destroy(&seen);
+}
+
+static void
 check_port(struct doctor *doctor, const char *name)
 {
     const struct json *row = find(doctor->interfaces, "name", name);
@@ -236,6 +287,7 @@ check_port(struct doctor *doctor, const char *name)
         check_native(doctor, name);
         check_vm(doctor, name, port);
         check_relays(doctor, name, port);
+        check_ipsec(doctor, name, port);
         doctor_check_tap(doctor, name, port);
     } else if (error[0]) {
         doctor_report(doctor, DOCTOR_FAIL, "port", NULL, "%s: %s", name,

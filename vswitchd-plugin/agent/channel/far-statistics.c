@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "agent/channel/far-channel-private.h"
+#include "agent/stream/ipsec.h"
 #include "common/value.h"
 #include "util.h"
 
@@ -45,6 +46,15 @@ far_statistics_sample(const struct session *s)
     }
 }
 
+static const char *
+judge_ipsec(const struct tcp_stats *s, enum stream_kind kind)
+{
+    return kind == STREAM_ADAPTER ? "bypassed"
+           : !s->cookie ? "unknown"
+           : ipsec_selects(&s->ips[0], &s->ips[1], s->ports) ? "selected"
+           : "bypassed";
+}
+
 static struct json *
 lane_to_json(const struct channel *c, unsigned int lane)
 {
@@ -60,6 +70,9 @@ lane_to_json(const struct channel *c, unsigned int lane)
     json_object_put(json, "being_replaced", json_boolean_create(
         s->machine.state == STREAM_DOWN
         || s->machine.state == STREAM_REPLACING));
+    if (relay_cause_of_ipsec(c->far->host) == RELAY_IPSEC) {
+        json_object_put_string(json, "ipsec", judge_ipsec(&s->stats, kind));
+    }
     if (s->stats.cookie && kind != STREAM_ADAPTER) {
         for (int i = 0; i < 2; i++) {
             char ip[INET6_ADDRSTRLEN];
@@ -111,6 +124,7 @@ far_statistics_handle_held(struct session *s, const struct port_msg_hdr *hdr,
         if (stream->fd < 0 && !stream->since
             && tcp_stats_init(&stream->stats, fds[0])) {
             stream->fd = fds[0];
+            stream->ipsec_seqno = 0;
             fds[0] = -1;
         }
     }

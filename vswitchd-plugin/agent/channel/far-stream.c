@@ -35,8 +35,9 @@ COVERAGE_DEFINE(far_stream_relayed);
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
-/* A tunnel that drops large packets opens each stream, and then hangs.  A lane
- * gets one such stream in this time, so that its requests can fail. */
+/* A tunnel that drops large packets gets streams with small segments.  If
+ * those hang too, a lane gets one in this time, so that its requests can
+ * fail. */
 #define BLACK_HOLE_MS 60000
 
 BUILD_ASSERT_DECL(STREAM_ATTEMPT_MS
@@ -60,6 +61,12 @@ far_stream_uninit(struct channel *c, unsigned int lane)
         close(s->fd);
         s->fd = -1;
     }
+}
+
+static bool
+has_black_hole(const struct channel *c)
+{
+    return data_paths_get_lasting_error(c->far->host) == EMSGSIZE;
 }
 
 static struct stream_facts
@@ -136,11 +143,24 @@ far_stream_may_follow(const struct channel *c, unsigned int lane)
 static bool
 tunnel_would_hang(const struct channel *c, unsigned int lane)
 {
-    long long int since = c->far->streams[lane].since;
+    const struct far_stream *s = &c->far->streams[lane];
 
-    return since && time_msec() < since + BLACK_HOLE_MS
-           && data_paths_get_lasting_error(c->far->host) == EMSGSIZE
-           && !is_outdated(c, lane);
+    return s->is_narrow && time_msec() < s->since + BLACK_HOLE_MS
+           && has_black_hole(c) && !is_outdated(c, lane);
+}
+
+/* Returns what the tunnel has to know of the next stream for 'lane'. */
+static struct tunnel_purpose
+get_purpose(const struct channel *c, unsigned int lane)
+{
+    const struct remote_host *host = remote_host_lookup(c->far->host);
+    struct tunnel_purpose purpose = { .lane = lane,
+                                      .is_narrow = has_black_hole(c) };
+
+    memcpy(purpose.channel, c->uuid, sizeof purpose.channel);
+    ovs_strlcpy(purpose.peer_ip, host ? host->encap_ip : "",
+                sizeof purpose.peer_ip);
+    return purpose;
 }
 
 static struct json *
@@ -332,6 +352,8 @@ hand_over(struct channel *c, unsigned int lane, int fd, uint32_t generation,
     far_own_session(c)->port->n_replaced += !first;
     tcp_stats_init(&s->stats, fd);
     s->since = time_msec();
+    s->is_narrow = false;
+    s->ipsec_seqno = 0;
     stream_machine_take(&s->machine, kind, s->since);
     s->fd = fcntl(guest_fd, F_DUPFD_CLOEXEC, 0);
     c->generations[lane] = first && !lane ? 0 : generation;     /* CHANNEL. */
@@ -381,6 +403,8 @@ stream_done(const struct tunnel_purpose *purpose, int fd, int error)
     if (!error && !stale) {
         data_paths_suspect(c->far->host);
         error = hand_over(c, purpose->lane, fd, purpose->generation, false);
+        c->far->streams[purpose->lane].is_narrow
+            = !error && purpose->is_narrow && has_black_hole(c);
     }
     if (fd >= 0) {
         close(fd);
@@ -442,6 +466,8 @@ send_opened(const struct tunnel_purpose *purpose, enum relay_cause cause,
 
         tunnel_expect(purpose, stream_done, ticket);
         far_put_bytes(json, "ticket", ticket, sizeof ticket);
+        json_object_put(json, "narrow",
+                        json_boolean_create(purpose->is_narrow));
     }
     peers_send(c->far->host, "opened", json);
 }
@@ -452,7 +478,7 @@ far_stream_expect(struct channel *c, unsigned int lane, uint32_t generation,
                   const struct json *params)
 {
     struct far_stream *s = &c->far->streams[lane];
-    struct tunnel_purpose purpose = { .lane = lane, .generation = generation };
+    struct tunnel_purpose purpose = get_purpose(c, lane);
 
     if (c->far->driver) {
         return;                 /* It does not keep to the rules. */
@@ -463,8 +489,7 @@ far_stream_expect(struct channel *c, unsigned int lane, uint32_t generation,
         peers_send(c->far->host, "later", about_lane(c, lane, generation));
         return;
     }
-    memcpy(purpose.channel, c->uuid, sizeof purpose.channel);
-    s->wanted_generation = generation;
+    s->wanted_generation = purpose.generation = generation;
     step(c, lane, far_get_bool(params, "upgrade") ? STREAM_ASKED_UPGRADE
                                                   : STREAM_ASKED, time_msec());
     if (far_direct_get_open(c, lane, params)) {
@@ -482,7 +507,7 @@ far_stream_dial(struct channel *c, unsigned int lane,
 {
     struct far_stream *s = &c->far->streams[lane];
     const struct remote_host *remote = remote_host_lookup(c->far->host);
-    struct tunnel_purpose purpose = { .lane = lane };
+    struct tunnel_purpose purpose = get_purpose(c, lane);
     uint8_t ticket[TUNNEL_TICKET_SIZE];
     struct direct_offer offer;
 
@@ -493,7 +518,7 @@ far_stream_dial(struct channel *c, unsigned int lane,
         return;
     }
     s->answered = true;
-    memcpy(purpose.channel, c->uuid, sizeof purpose.channel);
+    purpose.is_narrow |= far_get_bool(params, "narrow");
     if (far_direct_get_opened(c, lane, params, &offer)) {
         if (s->direct.failure) {
             step(c, lane, STREAM_DIAL_FAILED, time_msec());
@@ -551,7 +576,26 @@ far_stream_replace(struct channel *c)
     }
 }
 
+/* Asks for a successor of the working stream of 'lane'. */
+void
+far_stream_renew(struct channel *c, unsigned int lane)
+{
+    step(c, lane, STREAM_OUTDATED, time_msec());
+}
+
 /* Running. */
+
+/* Replaces a stream with small segments once large ones pass again. */
+static void
+widen(struct channel *c, unsigned int lane, long long int now)
+{
+    struct far_stream *s = &c->far->streams[lane];
+
+    if (s->is_narrow && !has_black_hole(c)) {
+        s->is_narrow = false;
+        step(c, lane, STREAM_OUTDATED, now);
+    }
+}
 
 void
 far_stream_run(struct channel *c, long long int now)
@@ -563,6 +607,7 @@ far_stream_run(struct channel *c, long long int now)
             const struct stream_facts f = get_facts(c, lane);
 
             step(c, lane, stream_machine_poll(m, &f, now), now);
+            widen(c, lane, now);
         }
     }
 }

@@ -42,6 +42,8 @@ struct far_stream {
     int fd;                     /* Our duplicate, to revoke; -1: none. */
     long long int since;        /* time_msec(); 0: before this agent. */
     struct tcp_stats stats;     /* Of its connection to the other host. */
+    bool is_narrow;             /* This agent has asked for small segments. */
+    unsigned int ipsec_seqno;   /* Of the policies that it has passed. */
 
     /* The stream that is being made. */
     uint32_t wanted_generation;
@@ -74,6 +76,7 @@ void far_stream_broken(struct channel *, unsigned int lane,
                        uint32_t generation);
 
 void far_stream_host_up(struct channel *);
+void far_stream_renew(struct channel *, unsigned int lane);
 void far_stream_replace(struct channel *);
 void far_stream_run(struct channel *, long long int now);
 void far_stream_wait(const struct channel *);

@@ -187,8 +187,8 @@ uplink_proof_clear(void)
 }
 
 /* Returns why IPsec keeps traffic to 'host' off the uplink of 'bridge', or
- * NULL.  Until the operator chooses, offloaded QPs take the uplink as they do
- * in release 0.4.0, and nothing else leaves the tunnel. */
+ * NULL.  Until the operator chooses, only what is 'for_offload' takes the
+ * uplink: probes, and the QPs that a policy pins to path hca. */
 const char *
 uplink_proof_check_ipsec(const char *bridge, const char *host,
                          bool for_offload)

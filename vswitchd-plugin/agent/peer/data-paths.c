@@ -11,6 +11,7 @@
 #include "agent/cluster/remote-hosts.h"
 #include "agent/peer/peers.h"
 #include "agent/peer/sources.h"
+#include "agent/stream/ipsec.h"
 #include "agent/util/history.h"
 #include "common/data-probe.h"
 #include "common/source-address.h"
@@ -56,13 +57,16 @@ describe(const struct remote_host *host, const struct data_probe *probe)
 {
     if (probe->error == EMSGSIZE) {
         return xasprintf("the way to host %s drops TCP segments of %d bytes, "
-                         "so large transfers hang: " DATA_PROBE_MTU_REMEDY,
+                         "so transfers stall and then use small ones: "
+                         DATA_PROBE_MTU_REMEDY,
                          host->name, probe->size);
     }
     return xasprintf("the data port %u of host %s at %s is not reached (%s), "
-                     "so path tcp carries nothing: open it in the firewalls",
+                     "so path tcp carries nothing: open it in the firewalls%s",
                      host->data_port, host->name, host->encap_ip,
-                     ovs_strerror(probe->error));
+                     ovs_strerror(probe->error),
+                     ipsec_covers(host->encap_ip, 0, host->data_port)
+                     ? ", and check that IPsec has keys (ip xfrm state)" : "");
 }
 
 static void
@@ -97,7 +101,8 @@ run_suspect(struct suspect *s, const struct remote_host *host)
             return false;
         }
         s->due = false;
-        source_address_set(sources_get(host->encap_ip));
+        source_address_set(sources_get_for_tunnel(host->encap_ip,
+                                                  host->data_port));
         data_probe_start(&s->probe, host->encap_ip, host->data_port, PROBE_MS);
         source_address_set(NULL);
     }

@@ -9,9 +9,12 @@
 
 #include "agent/cluster/remote-hosts.h"
 #include "agent/peer/own-address.h"
+#include "agent/stream/ipsec.h"
+#include "agent/stream/tcp-stats.h"
 #include "agent/util/history.h"
 #include "common/data-probe.h"
 #include "common/source-address.h"
+#include "common/value.h"
 #include "openvswitch/shash.h"
 #include "openvswitch/vlog.h"
 #include "timeval.h"
@@ -26,6 +29,7 @@ struct source {
     struct data_probe own;      /* From the encap-ip. */
     struct data_probe routed;   /* From the route's source. */
     long long int next_check;   /* time_msec(). */
+    uint16_t port;              /* The peer's data port. */
     bool uses_route;            /* The result. */
 };
 
@@ -39,6 +43,69 @@ sources_get(const char *peer_ip)
 
     return s && s->uses_route ? NULL : own_address_get();
 }
+
+/* --- IPsec --- */
+
+/* 'own' may be NULL. */
+static bool
+is_selected(const struct in6_addr *own, const char *peer_ip,
+            const uint16_t ports[2])
+{
+    struct in6_addr peer = in6addr_any;
+
+    if (!own || !ipsec_get_seqno()) {
+        return false;
+    }
+    free(value_parse_ip(peer_ip, &peer));
+    return ipsec_selects(own, &peer, ports);
+}
+
+static bool
+is_route_selected(const char *peer_ip, const uint16_t ports[2])
+{
+    struct in6_addr routed = source_address_get_default(&in6addr_any, peer_ip);
+
+    return is_selected(&routed, peer_ip, ports);
+}
+
+/* Returns true if IPsec protects connections to 'port' of 'peer_ip' from the
+ * encap-ip, and not from the route's source. */
+bool
+sources_is_fixed(const char *peer_ip, uint16_t port)
+{
+    const uint16_t ports[2] = { 0, port };
+
+    return is_selected(own_address_get(), peer_ip, ports)
+           && !is_route_selected(peer_ip, ports);
+}
+
+/* As sources_get(), for the tunnel's 'port'.  A policy may name the route's
+ * source, which releases before 0.6.0 used. */
+const struct in6_addr *
+sources_get_for_tunnel(const char *peer_ip, uint16_t port)
+{
+    const struct in6_addr *own = sources_get(peer_ip);
+    const uint16_t ports[2] = { 0, port };
+
+    return ipsec_get_seqno() && !is_selected(own, peer_ip, ports)
+           && is_route_selected(peer_ip, ports) ? NULL : own;
+}
+
+/* Returns true if the tunnel's 'connection' with the host at 'peer_ip' misses
+ * a policy only because of the address that it was dialed from. */
+bool
+sources_evades_ipsec(const struct tcp_stats *connection, const char *peer_ip,
+                     bool is_dialed)
+{
+    const uint16_t *ports = connection->ports;
+
+    return ipsec_get_seqno()
+           && !ipsec_selects(&connection->ips[0], &connection->ips[1], ports)
+           && (is_selected(own_address_get(), peer_ip, ports)
+               || (is_dialed && is_route_selected(peer_ip, ports)));
+}
+
+/* --- Probes --- */
 
 static void
 run_source(struct source *s, const char *peer_ip)
@@ -79,7 +146,9 @@ sources_check(const struct remote_host *host)
         return;
     }
     run_source(s, host->encap_ip);      /* The last probes' time is over. */
-    if (!source_address_is_default(own, host->encap_ip)) {
+    s->port = host->data_port;
+    if (!source_address_is_default(own, host->encap_ip)
+        && !sources_is_fixed(host->encap_ip, s->port)) {
         data_probe_start(&s->routed, host->encap_ip, host->data_port,
                          CHECK_MS);
         source_address_set(own);
@@ -98,6 +167,21 @@ delete_source(struct shash_node *node)
     data_probe_cancel(&s->routed);
     free(s);
     shash_delete(&sources, node);
+}
+
+/* The policies have changed.  Ends each fallback that would go round one. */
+void
+sources_follow_ipsec(void)
+{
+    struct shash_node *node = NULL;
+
+    SHASH_FOR_EACH_SAFE (node, &sources) {
+        const struct source *s = node->data;
+
+        if (sources_is_fixed(node->name, s->port)) {
+            delete_source(node);
+        }
+    }
 }
 
 void

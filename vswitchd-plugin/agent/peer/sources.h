@@ -13,16 +13,28 @@
  * another source, a peer is probed from both.  If only the route's source
  * connects, that one is used for the peer.
  *
+ * If IPsec selects only one of the two, the tunnel uses that one, whether or
+ * not it connects.
+ *
  * Place: peers.c starts the probes; all that dial another host ask.
  *
  * Thread-safety: main thread only. */
 
 #include <netinet/in.h>
+#include <stdbool.h>
 
 struct remote_host;
+struct tcp_stats;
 
 const struct in6_addr *sources_get(const char *peer_ip);
 void sources_check(const struct remote_host *);
+
+const struct in6_addr *sources_get_for_tunnel(const char *peer_ip,
+                                              uint16_t port);
+bool sources_is_fixed(const char *peer_ip, uint16_t port);
+bool sources_evades_ipsec(const struct tcp_stats *, const char *peer_ip,
+                          bool is_dialed);
+void sources_follow_ipsec(void);
 
 void sources_run(void);
 void sources_wait(void);

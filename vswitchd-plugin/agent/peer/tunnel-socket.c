@@ -25,6 +25,9 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 #define USER_TIMEOUT_MS 5000
 #define KEEPALIVE_S 2
 
+/* Every IP network passes segments of this size. */
+#define NARROW_MSS 536
+
 /* Bounds how long it takes until a dead stream is known to be dead. */
 void
 tunnel_socket_set_options(int fd)
@@ -48,10 +51,11 @@ tunnel_socket_set_options(int fd)
     }
 }
 
-/* Opens a socket that connects to 'target', without waiting for it.  Returns
- * it, or a negative errno. */
+/* Opens a socket that connects to 'target', without waiting for it.  With
+ * 'is_narrow' both ends send small segments.  Returns the socket, or a
+ * negative errno. */
 int
-tunnel_socket_dial(const struct sockaddr_storage *target)
+tunnel_socket_dial(const struct sockaddr_storage *target, bool is_narrow)
 {
     int fd = socket(target->ss_family,
                     SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -59,6 +63,10 @@ tunnel_socket_dial(const struct sockaddr_storage *target)
         return -errno;
     }
     tunnel_socket_set_options(fd);
+    if (is_narrow) {
+        setsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &(int) { NARROW_MSS },
+                   sizeof(int));
+    }
     if (connect(fd, (const struct sockaddr *) target, ss_length(target))
         && errno != EINPROGRESS) {
         int error = errno;

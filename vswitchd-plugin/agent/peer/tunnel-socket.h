@@ -8,9 +8,10 @@
  *
  * Place: agent/peer/tunnel.c makes streams of them. */
 
+#include <stdbool.h>
 #include <sys/socket.h>
 
 void tunnel_socket_set_options(int fd);
-int tunnel_socket_dial(const struct sockaddr_storage *target);
+int tunnel_socket_dial(const struct sockaddr_storage *target, bool is_narrow);
 
 #endif /* vswitchd-plugin/agent/peer/tunnel-socket.h */

@@ -20,9 +20,11 @@
 #include "agent/peer/crowd.h"
 #include "agent/peer/sources.h"
 #include "agent/peer/tunnel-socket.h"
+#include "agent/stream/tcp-stats.h"
 #include "agent/util/events.h"
 #include "byte-order.h"
 #include "common/source-address.h"
+#include "common/value.h"
 #include "coverage.h"
 #include "openvswitch/list.h"
 #include "openvswitch/poll-loop.h"
@@ -93,6 +95,42 @@ const char *
 tunnel_get_problem(void)
 {
     return problem;
+}
+
+/* The last stream that was refused for going round IPsec.  It is a problem for
+ * as long as its dialer keeps trying. */
+#define REFUSAL_MS 10000
+static char refusal[400];
+static long long int refusal_until;
+
+/* Returns a sentence about that stream, or NULL. */
+const char *
+tunnel_get_refusal(void)
+{
+    return time_msec() < refusal_until ? refusal : NULL;
+}
+
+/* Returns ENOKEY if 'conn', which is connected for 'purpose', goes round
+ * IPsec, or else 0. */
+static int
+check_ipsec(const struct conn *conn, const struct tunnel_purpose *purpose)
+{
+    bool is_dialed = conn->done != NULL;
+    char source[INET6_ADDRSTRLEN];
+    struct tcp_stats ends;
+
+    if (!purpose->peer_ip[0] || !tcp_stats_init(&ends, conn->source.fd)
+        || !sources_evades_ipsec(&ends, purpose->peer_ip, is_dialed)) {
+        return 0;
+    }
+    value_format_ip(&ends.ips[!is_dialed], source);
+    snprintf(refusal, sizeof refusal, "a stream with the host at %s is "
+             "refused: IPsec covers that host, but not the stream's source "
+             "%s; give both hosts the same policies and release, or add a "
+             "policy for that source", purpose->peer_ip, source);
+    refusal_until = time_msec() + REFUSAL_MS;
+    VLOG_INFO_RL(&rl, "%s", refusal);
+    return ENOKEY;
 }
 
 static void
@@ -196,10 +234,13 @@ handle_hello(struct conn *conn)
         conn_close(conn, false);
         return;
     }
+    int error = check_ipsec(conn, &e->purpose);
+
     /* The socket is fresh: its buffer has room. */
-    int error = send(conn->source.fd, &answer, sizeof answer,
-                     MSG_DONTWAIT | MSG_NOSIGNAL) == sizeof answer
-                ? 0 : ECONNRESET;
+    if (!error && send(conn->source.fd, &answer, sizeof answer,
+                       MSG_DONTWAIT | MSG_NOSIGNAL) != sizeof answer) {
+        error = ECONNRESET;
+    }
     if (!error) {
         COVERAGE_INC(tunnel_made);
     }
@@ -312,7 +353,7 @@ dial_next(const struct in6_addr *peer)
         return;
     }
     source_address_set(&next->from);
-    int fd = tunnel_socket_dial(&next->target);
+    int fd = tunnel_socket_dial(&next->target, next->purpose.is_narrow);
     source_address_set(NULL);
     if (fd < 0 || events_add(&next->source, fd, EPOLLOUT, dialed_ready)) {
         if (fd >= 0) {
@@ -344,6 +385,7 @@ dialed_ready(struct event_source *source, uint32_t events OVS_UNUSED)
 
     if (!conn->hello_sent) {
         error = check_connection_completion(source->fd);
+        error = error ? error : check_ipsec(conn, &conn->purpose);
         if (!error && send(source->fd, &conn->hello, sizeof conn->hello,
                            MSG_DONTWAIT | MSG_NOSIGNAL)
                       != sizeof conn->hello) {
@@ -376,7 +418,7 @@ tunnel_dial(const char *ip, uint16_t port,
 {
     struct conn *conn = xzalloc(sizeof *conn);
     char *target = xasprintf(strchr(ip, ':') ? "[%s]:%u" : "%s:%u", ip, port);
-    const struct in6_addr *from = sources_get(ip);
+    const struct in6_addr *from = sources_get_for_tunnel(ip, port);
 
     conn->from = from ? *from : in6addr_any;
     conn->source.fd = -1;

@@ -26,6 +26,7 @@
  * Trust: strangers may connect, for TUNNEL_HELLO_MS each, and as many as
  * agent/peer/crowd.h lets.  See wire/tunnel-hello.h. */
 
+#include <netinet/in.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -43,6 +44,8 @@ struct tunnel_purpose {
     uint8_t channel[TUNNEL_CHANNEL_SIZE];
     uint32_t lane;
     uint32_t generation;
+    char peer_ip[INET6_ADDRSTRLEN];     /* The other host's encap-ip. */
+    bool is_narrow;             /* To be dialed with small segments. */
 };
 
 /* The stream is there, 'fd', which is the callee's, or, -1, it came to
@@ -61,5 +64,6 @@ void tunnel_dial(const char *ip, uint16_t port,
                  const struct tunnel_purpose *, tunnel_func *);
 
 const char *tunnel_get_problem(void);
+const char *tunnel_get_refusal(void);
 
 #endif /* agent/peer/tunnel.h */

@@ -12,6 +12,7 @@
 #include "agent/channel/uplink-proof.h"
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/remote-hosts.h"
+#include "agent/peer/sources.h"
 #include "agent/port/port.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
@@ -51,6 +52,8 @@ hosts_to_json(void)
         json_object_put_string(json, "name", host->name);
         json_object_put_string(json, "encap_ip", host->encap_ip);
         put_int(json, "encap_port", host->data_port);
+        json_object_put(json, "fixed_source", json_boolean_create(
+            sources_is_fixed(host->encap_ip, host->data_port)));
         json_array_add(array, json);
     }
     return array;

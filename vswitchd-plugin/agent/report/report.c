@@ -462,7 +462,7 @@ report_problems(struct json *array)
         own_address_get_problem(), server_certificates_get_problem(),
         peer_listener_get_problem(), tunnel_get_problem(),
         vm_user_get_problem(), last_policy_get_problem(),
-        tap_device_get_problem(),
+        tap_device_get_problem(), tunnel_get_refusal(),
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(problems); i++) {

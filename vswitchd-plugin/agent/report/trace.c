@@ -173,7 +173,7 @@ decide(struct trace *t)
     const char *no_uplinks
         = !p ? NULL : p->state == UPLINK_PROOF_FAILED ? UPLINK_PROOF_FAILURE
           : uplink_proof_check_ipsec(p->bridge, p->host,
-                                     d->path == PORT_PATH_HCA);
+                                     d->path == PORT_PATH_HCA && d->pinned);
     t->n_steps = path_trace(view, &t->src->path, t->gid, t->qp_type,
                             no_uplinks, d, t->steps);
 }

@@ -36,6 +36,7 @@ struct policy {
 
 static int fd = -1;
 static bool known;              /* 'policies' has all. */
+static unsigned int seqno;      /* Grows with each change. */
 static struct hmap policies = HMAP_INITIALIZER(&policies);
 static struct simap answers = SIMAP_INITIALIZER(&answers);  /* A cache. */
 
@@ -88,6 +89,7 @@ handle_message(uint16_t type, struct ofpbuf *body)
     struct xfrm_userpolicy_info info;
 
     simap_clear(&answers);
+    seqno++;
     if (type == XFRM_MSG_NEWPOLICY || type == XFRM_MSG_UPDPOLICY) {
         add_policy(body);
     } else if (type == XFRM_MSG_DELPOLICY
@@ -165,12 +167,12 @@ ipsec_init(void)
     }
 }
 
-/* Returns true if the number of policies has changed. */
+/* Returns true if the policies may have changed. */
 bool
 ipsec_run(void)
 {
     int error = fd < 0 ? EAGAIN : 0;
-    size_t n = hmap_count(&policies);
+    unsigned int old_seqno = seqno;
 
     while (!error) {
         error = receive();
@@ -178,7 +180,7 @@ ipsec_run(void)
     if (error != EAGAIN) {
         give_up(error);
     }
-    return hmap_count(&policies) != n;
+    return seqno != old_seqno;
 }
 
 void
@@ -201,14 +203,23 @@ ipsec_is_unused(void)
     return known && hmap_is_empty(&policies);
 }
 
-static bool
-has_destination(const struct xfrm_selector *sel, const struct in6_addr *ip)
+/* Returns a number that changes with the policies, or 0 if none is known. */
+unsigned int
+ipsec_get_seqno(void)
 {
+    return hmap_is_empty(&policies) ? 0 : seqno;
+}
+
+static bool
+has_address(const struct xfrm_selector *sel, bool is_source,
+            const struct in6_addr *ip)
+{
+    const xfrm_address_t *address = is_source ? &sel->saddr : &sel->daddr;
+    int prefix = is_source ? sel->prefixlen_s : sel->prefixlen_d;
     bool is_v4 = sel->family == AF_INET;
-    struct in6_addr mask = ipv6_create_mask(MIN(sel->prefixlen_d + 96 * is_v4,
-                                                128));
-    struct in6_addr net = is_v4 ? in6_addr_mapped_ipv4(sel->daddr.a4)
-                                : sel->daddr.in6;
+    struct in6_addr mask = ipv6_create_mask(MIN(prefix + 96 * is_v4, 128));
+    struct in6_addr net = is_v4 ? in6_addr_mapped_ipv4(address->a4)
+                                : address->in6;
     struct in6_addr difference = ipv6_addr_bitxor(&net, ip);
 
     difference = ipv6_addr_bitand(&difference, &mask);
@@ -239,7 +250,7 @@ ipsec_covers(const char *peer_ip, uint16_t own_port, uint16_t peer_port)
         char *error = value_parse_ip(peer_ip, &ip);
 
         HMAP_FOR_EACH (policy, node, &policies) {
-            covers |= error || (has_destination(&policy->selector, &ip)
+            covers |= error || (has_address(&policy->selector, false, &ip)
                                 && has_ports(&policy->selector, own_port,
                                              peer_port));
         }
@@ -248,4 +259,24 @@ ipsec_covers(const char *peer_ip, uint16_t own_port, uint16_t peer_port)
     }
     free(key);
     return covers;
+}
+
+/* Returns true if a known policy selects TCP from 'own' to 'peer'.  'ports'
+ * are in that order; 0 stands for one that the kernel has yet to choose. */
+bool
+ipsec_selects(const struct in6_addr *own, const struct in6_addr *peer,
+              const uint16_t ports[2])
+{
+    const struct policy *policy = NULL;
+
+    HMAP_FOR_EACH (policy, node, &policies) {
+        const struct xfrm_selector *sel = &policy->selector;
+
+        if (has_address(sel, true, own) && has_address(sel, false, peer)
+            && !((sel->sport ^ htons(ports[0])) & sel->sport_mask)
+            && !((sel->dport ^ htons(ports[1])) & sel->dport_mask)) {
+            return true;
+        }
+    }
+    return false;
 }

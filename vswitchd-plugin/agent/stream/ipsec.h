@@ -11,14 +11,16 @@
  * subscribes to the changes and reads the policies once, at its start.  If it
  * cannot, or loses a change, the policies are unknown until its next start.
  *
- * Priorities, marks and source addresses are ignored, so a doubt counts as
- * covered.
+ * Priorities and marks are ignored.  ipsec_covers() judges a peer, and ignores
+ * source addresses too, so a doubt counts as covered.  ipsec_selects() judges
+ * one connection.
  *
- * Place: relay-cause.c.
+ * Place: relay-cause.c, peer/sources.c and channel/far-ipsec.c.
  *
  * Life cycle: ipsec_init() before privileges_drop(); ipsec_run() and
  * ipsec_wait() in each round. */
 
+#include <netinet/in.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -29,5 +31,8 @@ void ipsec_wait(void);
 bool ipsec_is_known(void);
 bool ipsec_is_unused(void);
 bool ipsec_covers(const char *peer_ip, uint16_t own_port, uint16_t peer_port);
+bool ipsec_selects(const struct in6_addr *own, const struct in6_addr *peer,
+                   const uint16_t ports[2]);
+unsigned int ipsec_get_seqno(void);
 
 #endif /* agent/stream/ipsec.h */
