@@ -486,6 +486,24 @@ noinst_PROGRAMS += tests/limits
 tests_limits_SOURCES = tests/programs/limits.c
 tests_limits_LDADD = -lrdmacm -libverbs
 
+# The same traffic on many QPs, in a process and in a played guest.
+noinst_PROGRAMS += tests/verbs-many tests/vm-many
+MANY_COMMON = \
+	tests/programs/many/many.h \
+	tests/programs/many/traffic.c \
+	tests/programs/mix.c
+tests_verbs_many_CPPFLAGS = $(AM_CPPFLAGS) -DDEPTH=8
+tests_verbs_many_SOURCES = $(MANY_COMMON) tests/programs/many/verbs.c
+tests_verbs_many_LDADD = -libverbs
+tests_vm_many_CPPFLAGS = $(tests_verbs_many_CPPFLAGS)
+tests_vm_many_SOURCES = $(MANY_COMMON) tests/programs/many/guest.c
+tests_vm_many_LDADD = tests/libvmdriver.la
+EXTRA_DIST += \
+	tests/overlap/ends.py \
+	tests/overlap/events.py \
+	tests/overlap/rounds.py \
+	tests/overlap/run
+
 # A guest that goes on in another process.
 noinst_PROGRAMS += tests/verbs-traveller
 tests_verbs_traveller_SOURCES = \

@@ -16,7 +16,9 @@
 
 #include <stdint.h>
 
+#ifndef DEPTH
 #define DEPTH 64                /* Of queues, and of targets. */
+#endif
 #define MAX_SIZE 65536          /* With the header of a datagram. */
 #define MIX_RD_ATOMIC 4         /* READs and fetch-adds under way. */
 

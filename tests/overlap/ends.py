@@ -1,0 +1,153 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""The programs and VMs of the rounds, and their connections."""
+import collections
+import itertools
+import os
+import re
+import shutil
+import threading
+from pathlib import Path
+
+from commands import ctl, wait_for
+from played_qemu import Mover
+from played_vm import Vm
+from vm_nvme import Child, fields
+
+PROGRAMS = Path(os.environ['PVRDMA_PROGDIR'])
+NUMBERS = itertools.count(1)
+RC, SRQ, UD = range(3)
+
+# As print_counts() in programs/many/traffic.c.
+Counts = collections.namedtuple(
+    'Counts', 'counter status posted done sends adds recvs got wrong')
+
+
+def add_port(name, *hosts):
+    """Returns the port's address."""
+    address = f'10.9.0.{next(NUMBERS)}'
+    ctl(f'--wait=hosts port-add dvs0 {name} ip={address} '
+        f'host={",".join(hosts)}')
+    ctl('--wait=hosts sync')
+    return address
+
+
+def resources(pid):
+    """Returns the descriptors, and the MiB of private memory."""
+    status = Path(f'/proc/{pid}/status').read_text()
+    return (len(os.listdir(f'/proc/{pid}/fd')),
+            int(re.search(r'RssAnon:\s*(\d+)', status)[1]) >> 10)
+
+
+class End(Child):
+    """A program on its own port.  Any thread may give it commands."""
+
+    def __init__(self, name, *hosts):
+        self.name, self.host = name, hosts[0]
+        self.address = add_port(name, *hosts)
+        self.lock = threading.RLock()
+
+    def context(self):
+        return f'in {self}'
+
+    def __str__(self):
+        return f'{self.name}@{self.host}'
+
+    def ask(self, *words):
+        with self.lock:
+            return fields(self.run(' '.join(map(str, words))))
+
+    def make_qp(self, kind, size):
+        """A QP needs the agent when its program has no number in stock."""
+        return wait_for('a QP', lambda: (qp := self.ask('qp', kind, size))
+                        ['qpn'] and qp)
+
+    def counts(self):
+        return {int(i): Counts(*map(int, text.split(',')))
+                for i, text in self.ask('counts').items()}
+
+
+class Process(End):
+    def __init__(self, name, host, version):
+        super().__init__(name, host)
+        self.prefix = version.command(host, 'pvrdma-run', '--port', name, '--')
+        self.launch(*self.prefix, PROGRAMS / 'verbs-many', self.address)
+
+    def pids(self):
+        return [self.guest.pid]
+
+
+class Guest(End):
+    """A played guest, with a pvrdma-vm on each of its hosts."""
+
+    def __init__(self, name, hosts, program='vm-many', *arguments):
+        super().__init__(name, *hosts)
+        self.devices = {host: Vm(shutil.which('pvrdma-vm'), name, self.address,
+                                 None, host=host) for host in hosts}
+        self.dump = name + '.disk'
+        self.launch(PROGRAMS / program, *arguments, self.device.socket,
+                    self.address)
+        self.qemu = Mover(self.ask, self.device.socket, None)
+
+    @property
+    def device(self):
+        return self.devices[self.host]
+
+    def pids(self):
+        return [wait_for('a worker', self.device.worker),
+                self.device.device.pid]
+
+
+class Pair:
+    """Two connected QPs."""
+
+    def __init__(self, a, b, kind, size, gap_ms):
+        self.ends = a, b
+        self.kind, self.size, self.gap_ms = kind, size, gap_ms
+        self.counts = ()
+        self.n_past = 0                 # Requests of its earlier QPs.
+        self.connect()
+
+    def __str__(self):
+        return '-'.join(map(str, self.ends)) + ' UD' * (self.kind == UD)
+
+    def connect(self):
+        self.qps = [end.make_qp(self.kind, self.size) for end in self.ends]
+        for i, end in enumerate(self.ends):
+            far = self.qps[not i]
+            end.ask('connect', self.qps[i]['i'], far['qpn'], far['addr'],
+                    far['rkey'], self.ends[not i].address)
+        self.tell('run', self.gap_ms)
+
+    def tell(self, word, *more):
+        for end, qp in zip(self.ends, self.qps):
+            end.ask(word, qp['i'], *more)
+
+    def n_requests(self):
+        return self.n_past + sum(one.done for one in self.counts)
+
+    def renew(self):
+        self.n_past, self.counts = self.n_requests(), ()
+        self.tell('destroy')
+        self.connect()
+
+    def judge(self, before):
+        """Returns None if both QPs have completed a request that is newer than
+        their counts 'before'.  Without those, the QPs must have ended all
+        their requests, and each must have been executed once."""
+        a, b = self.counts
+        if a.wrong or b.wrong:
+            return 'is inexact'
+        if a.status or b.status:
+            return ('fails' if all(
+                one.done == one.posted
+                and (not one.status or one.got >= one.recvs)
+                for one in self.counts) else 'hangs after an error')
+        if before:
+            is_right = all(now.done > old.posted and now.got > old.got
+                           for now, old in zip(self.counts, before))
+        else:
+            is_right = all(x.done == x.posted and x.adds == y.counter
+                           and (x.sends == y.got or self.kind == UD)
+                           for x, y in ((a, b), (b, a)))
+        return None if is_right else 'hangs'
