@@ -358,6 +358,7 @@ bind_qp(struct device *device, struct qp *qp, struct lane *lane)
         qp->travels = false;
         qp_rc(qp)->mourned = false;
         qp_rc(qp)->missed_ns = 0;
+        qp_rc(qp)->n_in_vain = 0;
         if (qp->srq) {
             qp->shares_here = true;
             atomic_fetch_add(&qp->srq->n_here, 1);
@@ -607,6 +608,22 @@ channel_handle_revoke(void *device_, const struct port_msg_revoke *msg)
 /* Wishes repeated in one go. */
 #define ASK_BATCH 64
 
+/* Between two repeated wishes of an endpoint's travellers, on average. */
+#define TRAVEL_ASK_NS (2 * CLOCK_NS_PER_MS)
+
+/* Returns how often 'qp', one of 'n_waiting', repeats its wish.  The agents
+ * bind travellers unasked, and a repetition at each time-out by a thousand of
+ * them would keep the agents from that. */
+static uint64_t
+get_ask_interval_ns(const struct qp *qp, uint32_t n_waiting)
+{
+    uint64_t shared_ns = qp->travels && !qp_rc(qp)->n_in_vain
+                         ? n_waiting * TRAVEL_ASK_NS : 0;
+    uint64_t own_ns = sq_ask_interval_ns(qp);
+
+    return own_ns > shared_ns ? own_ns : shared_ns;
+}
+
 /* Repeats the wishes of QPs that have something to send and no path, and ends
  * overdue deferrals.  Returns true if a QP needs another call. */
 bool
@@ -628,7 +645,8 @@ channel_ask_again(struct device *device, uint64_t now_ns)
         }
         if (qp && qp->wished && qp->sq.head != qp->sq.tail) {
             any = true;
-            if (now_ns - qp->asked_ns >= sq_ask_interval_ns(qp)) {
+            if (now_ns - qp->asked_ns
+                >= get_ask_interval_ns(qp, limbo->map.n)) {
                 ask[n_ask++] = qp;
             }
         }
