@@ -2,6 +2,7 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """The programs and VMs of the rounds, and their connections."""
 import collections
+import io
 import itertools
 import os
 import re
@@ -46,6 +47,11 @@ class End(Child):
         self.name, self.host = name, hosts[0]
         self.address = add_port(name, *hosts)
         self.lock = threading.RLock()
+
+    def launch(self, *argv):
+        """Answers are long, and only one is ever under way."""
+        super().launch(*argv)
+        self.guest.stdout = io.BufferedReader(self.guest.stdout)
 
     def context(self):
         return f'in {self}'

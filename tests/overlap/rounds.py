@@ -24,7 +24,7 @@ from ends import PROGRAMS, RC, SRQ, UD, Guest, Pair, Process, resources
 # po has the last release's library, on a host with that release's agent.
 LINKS = {'pa-pb': 8, 'va-vb': 8, 'va-pb': 16, 'vb-pa': 4, 'pa-po': 8,
          'va-po': 4}
-LINK_RATE = '60mbit'
+LINK_MBIT = 60                  # Less than the pairs want.
 GAP_MS = 150
 PATIENCE_S = 40
 
@@ -70,8 +70,6 @@ class Bed:
         for link, n in LINKS.items():
             self.connect(link, (RC, RC, RC, SRQ) * (n // 4), 65536, GAP_MS)
             self.connect(link, [UD], 256, GAP_MS)
-        for host in self.hosts:
-            on('', 'link-slow', host, LINK_RATE)
 
     def version_of(self, host):
         return (versions.from_environment('PVRDMA_RELEASED')
@@ -266,7 +264,9 @@ def choose_rounds(bed, options):
 
 def main(options):
     bed = Bed(options.seed)
-    bed.connect('va-pb', [RC] * options.qps, 256, 10 * GAP_MS)
+    bed.connect('va-pb', [RC] * options.qps, 256, 5 * GAP_MS)
+    for host in bed.hosts:
+        on('', 'link-slow', host, f'{LINK_MBIT + options.qps // 4}mbit')
     for name, host in (place.split('@') for place in options.places):
         if bed.ends[name].host != host:
             bed.play([(0, 'migrate', name, host, 0, 'move')])

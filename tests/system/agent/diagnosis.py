@@ -12,13 +12,15 @@ import json
 import os
 import re
 import signal
+import struct
 import subprocess
 import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
 from commands import appctl, ctl, on, scaled, vsctl, wait_for  # noqa: E402
-from far import path_of, peer, run_tests, rundir, stop, ud    # noqa: E402
+from far import (  # noqa: E402
+    endpoint, path_of, peer, run_tests, rundir, stop, ud)
 from verbs_peer import connect    # noqa: E402
 
 SANDBOX = Path(os.environ["PVRDMA_SANDBOX"])
@@ -249,6 +251,18 @@ def test_names():
         scan(log, log.read_bytes())
     assert "evil\\x1b" in log_of()
     assert b"\x1b" not in Path("logs/h1-ovs-vswitchd.log").read_bytes()
+
+
+def test_blocked_lane():
+    """Writes struct counters_blockage as a library would."""
+    end = endpoint("h1p1", "h1")
+    struct.pack_into("=4I", end.page, 2016, 7, 5, 2, 0x31)
+    words = "lane 2 of channel 5 has been blocked for 7 s .* QP 0x31"
+    problem("h1p1, .*" + words)
+    assert re.search(words, on("h1", "pvrdma-ctl", "doctor", check=False))
+    struct.pack_into("=I", end.page, 2016, 1)
+    assert not problems()
+    end.close()
 
 
 if __name__ == "__main__":

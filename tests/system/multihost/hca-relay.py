@@ -534,6 +534,45 @@ def test_agent_restarts():
     pair.close()
 
 
+def test_restart_while_leaving():
+    """A new agent finds its QP on the HCA, and the peer bound to tcp."""
+    have_uplinks()
+    for n in 0, 1:
+        pair = Pair()
+        olds = pair.join()
+        ends, qpns = (pair.a, pair.b), (pair.qa, pair.qb)
+        end, other = ends[n], ends[1 - n]
+        other.say_qp(olds[1 - n]["channel"], qpns[1 - n], qpns[n], UNFIT, 9, 0,
+                     errno.EMSGSIZE)
+        news = pair.expect_tcp()
+        restart(f"h{n + 1}", "ovs-pvrdmad")
+        end.connect()
+        end.hello()
+        end.set_qp(end.resume((pair.ticket_a, pair.ticket_b)[n])[3], qpns[n])
+        olds[n]["channel"] = end.resume(olds[n]["ticket"])[1]
+        news[n] = end.resume(end.tcp_ticket)[1]
+        end.wish(qpns[n], olds[n]["peer_gid"], qpns[1 - n], olds[n]["channel"])
+        assert end.bound_to()[2:] == (news[n], PATH_TCP)
+        end.next(HCA_AGAIN)
+        pair.leave(olds, news, ends_old=False)
+        pair.close()
+
+
+def test_ipsec():
+    """A policy takes offloaded QPs to tcp, unless the operator has chosen."""
+    have_uplinks()
+    pair = Pair()
+    channels = pair.join()
+    on("h2", *"ip xfrm policy add dir out dst 10.1.0.1 proto tcp sport 7471 "
+       "tmpl proto esp level use".split())
+    pair.leave(channels, pair.expect_tcp(), ends_old=False)
+    pair.close()
+    on("h1", *"ovs-vsctl set Interface h1p1 other_config:pvrdma-path=hca"
+       .split())
+    wait_verdict("hca")
+    Pair().join()
+
+
 if __name__ == "__main__":
     for name in sys.argv[1:]:
         globals()["test_" + name]()

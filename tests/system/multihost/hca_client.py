@@ -146,6 +146,7 @@ class Pair:
         channels = []
         for end in (self.a, self.b):
             m = end.next(CHANNEL)
+            end.tcp_ticket = m[3][-256:]
             assert m[3][4] == PATH_TCP and len(m[4]) == 1
             os.close(m[4][0])
             bound = end.bound_to()
@@ -165,14 +166,15 @@ class Pair:
                 assert heard == (state, news[1 - n]), heard
         self.a.wish(self.qa, self.b.gid(), self.qb, news[0])
         if ends_old:
-            assert self.a.next_end(olds[0])
-            assert not self.b.next_end(olds[1], 0.3)    # It has not arrived.
+            # The first may have to repeat LEFT until the second has arrived.
+            assert not self.a.next_end(olds[0], 0.3)
+            assert not self.b.next_end(olds[1], 0.1)
         # One that has not arrived is still told of, and then all is over.
         self.b.say_qp(olds[1]["channel"], self.qb, self.qa, LEFT, 9, 0,
                       goal=news[1])
         self.b.wish(self.qb, self.a.gid(), self.qa, news[1])
         if ends_old:
-            assert self.b.next_end(olds[1])
+            assert self.a.next_end(olds[0]) and self.b.next_end(olds[1])
 
     def arrive(self, channels):
         """Both QPs are on 'channels'."""

@@ -119,7 +119,7 @@ def test_verdict():
 def test_no_stream():
     """The agents reach each other, and nothing else passes."""
     a, qa, _, _ = talking()
-    with net.rules('tcp dport != { 7472, 6647 } meta length > 1200 drop',
+    with net.rules('tcp dport != { 7472, 6647 } meta length > 300 drop',
                    hosts=['h2']):
         post(a, qa)
         expect_failure(a, 'no other could be made', most_s=40)
@@ -127,6 +127,40 @@ def test_no_stream():
         ends = peer('h1p1'), peer('h2p1')
         post(ends[1], connect(*ends)[1])
         expect_failure(ends[1], 'no stream reaches', 1, 40)
+
+
+def test_black_hole():
+    """Only the agent that does not dial loses its large packets."""
+    def has_small_segments():
+        return re.search(r' mss:5\d\d ', net.sh(
+            'h2', 'ss -Htni state established sport = :7471'))
+
+    os.environ['PVRDMA_PEER_TIMEOUT'] = '19'
+    net.sh('h2', 'ip link set eth0 gso_max_segs 1; '
+                 'ovs-vsctl set Interface h2p1 options:trust=none')
+    with net.rules('ip saddr 10.1.0.2 meta length > 900 drop', hosts=['h1']):
+        a, b = peer('h1p1'), peer('h2p1')
+        qa, qb = connect(a, b)
+        talk(b, qb, a, qa, seconds=60)
+        assert has_small_segments()
+    wait_for('full segments', lambda: not has_small_segments())
+    talk(b, qb, a, qa)
+
+
+def test_late_target():
+    """A new agent does not yet know the QPs of a stopped program."""
+    a, b, c = peer('h1p1'), peer('h2p1'), peer('h2p2')
+    senders = [(one, one('qp'), b('qp')) for one in (a, c)]
+    for _, near, far in senders:
+        b('connect', far['qp'], near['qpn'], near['gid'])
+        b('recv', far['qp'], 1, 4096)
+    with stopped(b.pid):
+        restart('h2', 'ovs-pvrdmad')
+        for one, near, far in senders:
+            one('connect', near['qp'], far['qpn'], far['gid'])
+            post(one, near['qp'])
+        time.sleep(2.5)                         # Several retry budgets.
+    assert a.answer()['status'] == c.answer()['status'] == SUCCESS
 
 
 def test_early_answer():

@@ -4,12 +4,13 @@
 
 usage: sources.py TEST...
 """
+import os
 import sys
 
 sys.dont_write_bytecode = True
 import network_faults as net  # noqa: E402
 from commands import appctl, attempt, ctl, vsctl, wait_for  # noqa: E402
-from far import peer, run_tests  # noqa: E402
+from far import peer, restart, run_tests  # noqa: E402
 from streams import configure  # noqa: E402
 from verbs_peer import connect, talk  # noqa: E402
 
@@ -59,6 +60,56 @@ def test_nat():
                  in appctl('pvrdma/history'))
         expect_source('10.1.0.1')
     assert "from the route's address" in appctl('pvrdma/history')
+
+
+def test_ipsec():
+    """Follows test_nat(), so h1 has fallen back to 10.1.0.1.  The level "use"
+    stands for a policy with keys."""
+    def add_policy(host, selector, level='required'):
+        net.sh(host, f'ip xfrm policy update dir out {selector} '
+                     f'tmpl proto esp level {level}')
+
+    def in_clear():
+        return net.sh('h1', 'ss -Htn state established src 10.1.0.1 '
+                            'dport = :7471')
+
+    def doctor():
+        return attempt('pvrdma-ctl', 'doctor', host='h1').stdout
+
+    os.environ['PVRDMA_PEER_TIMEOUT'] = '22'
+    with net.rules('ip saddr 10.6.0.1 drop', hosts=['h2']):
+        a, b = peer('h1p2'), peer('h2p1')
+        qa, qb = connect(a, b)
+        talk(a, qa, b, qb)
+        assert in_clear()
+
+        # The listener ends the stream, and takes no other from that source.
+        add_policy('h2', 'src 10.5.0.2 dst 10.6.0.1 proto tcp sport 7471',
+                   'use')
+        wait_for('the refusal', lambda: "not the stream's source 10.1.0.1"
+                 in appctl('pvrdma/show', host='h2'))
+        net.sh('h2', 'ip xfrm policy flush')
+        talk(a, qa, b, qb)
+
+    # The dialer waits for keys, also after its next probes.
+    selector = 'src 10.6.0.1 dst 10.5.0.2 proto tcp dport 7471'
+    add_policy('h1', selector)
+    wait_for('the end of the stream', lambda: not in_clear())
+    restart('h2', 'ovs-pvrdmad')
+    wait_for('the cause', lambda: 'IPsec has keys' in appctl('pvrdma/show'))
+    assert not in_clear()
+    add_policy('h1', selector, 'use')
+    talk(a, qa, b, qb)
+    assert 'relayed, 10.6.0.1:' in appctl('pvrdma/show')
+    assert 'a policy selects the relayed stream to host h2' in doctor()
+
+    # A policy for another source is reported, and one for the route's is used.
+    net.sh('h1', 'ip xfrm policy flush')
+    add_policy('h1', selector.replace('10.6.0.1', '10.7.0.1'))
+    assert 'no policy selects the relayed stream' in doctor()
+    add_policy('h1', selector.replace('10.6.0.1', '10.1.0.1'), 'use')
+    wait_for('a stream', lambda: 'relayed, 10.1.0.1:' in appctl('pvrdma/show'))
+    talk(a, qa, b, qb)
 
 
 if __name__ == '__main__':

@@ -15,6 +15,7 @@
 #include "agent/connect/far-binding.h"
 #include "agent/connect/far-wish.h"
 #include "agent/connect/wish.h"
+#include "agent/peer/peers.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/util/history.h"
@@ -133,6 +134,12 @@ far_move_pair(struct wish *w, const struct path_decision *d)
     if (path == PORT_PATH_HCA && (!may_return(w) || w->from || !is_proved)) {
         wish_set_state(w, WISH_BOUND, DELAYED);
         return true;
+    }
+    if (path == PORT_PATH_TCP && !w->channel->hca->stale
+        && far_wish_check_ipsec(w)) {
+        /* The other host may drive, and may not know of the policy. */
+        w->channel->hca->stale = true;
+        peers_send(w->far_host, "stale", far_channel_about(w->channel));
     }
     if (far_channel_drives(w->far_host)) {
         const struct channel *c = get_channel(w, path);
@@ -330,7 +337,8 @@ far_move_follow(struct wish *w, struct channel *c)
 {
     if (!is_between(w, c)
         || (c->path == PORT_PATH_HCA
-            && (wish_why_no_hca(w) || (w->from && w->channel != c)))) {
+            && (wish_why_no_hca(w) || far_wish_check_ipsec(w)
+                || (w->from && w->channel != c)))) {
         return false;
     }
     if (w->channel != c) {

@@ -114,23 +114,28 @@ far_wish_clear(void)
 
 /* Saying. */
 
-/* Returns why 'w' is not to be offloaded to a port of another host, for this
- * host's part; or NULL. */
-static const char *
-why_no_offload(const struct wish *w)
+/* Returns why IPsec keeps 'w' from being offloaded, or NULL. */
+const char *
+far_wish_check_ipsec(const struct wish *w)
 {
     const struct port *port = w->session->port;
     struct path_decision d;
 
-    if (w->is_kernels) {
-        return "the QP is of a guest's kernel";
-    }
     if (!w->far_host
         || !uplink_proof_check_ipsec(port->bridge, w->far_host, false)) {
         return NULL;
     }
     path_decide(registry_get_view(), &port->path, w->peer_gid, w->qp_type, &d);
     return uplink_proof_check_ipsec(port->bridge, w->far_host, d.pinned);
+}
+
+/* Returns why 'w' is not to be offloaded to a port of another host, for this
+ * host's part; or NULL. */
+static const char *
+why_no_offload(const struct wish *w)
+{
+    return w->is_kernels ? "the QP is of a guest's kernel"
+                         : far_wish_check_ipsec(w);
 }
 
 static void
@@ -847,7 +852,8 @@ accept_binding(struct wish *w, struct channel *c)
 {
     const struct far_wish *fw = find_peer(w);
     bool ok = fw && name_each_other(w, fw)
-              && (c->path != PORT_PATH_HCA || !wish_why_no_hca(w))
+              && (c->path != PORT_PATH_HCA
+                  || (!wish_why_no_hca(w) && !far_wish_check_ipsec(w)))
               && (w->state == WISH_PENDING
                   || (w->state == WISH_BOUND && w->channel == c));
 

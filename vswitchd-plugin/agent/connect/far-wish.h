@@ -49,6 +49,7 @@ void far_wish_unbound(const struct wish *, const char *reason, bool travels);
 bool far_wish_is_being_bound(const struct wish *);
 bool far_wish_peer_is_resuming(const struct wish *);
 bool far_wish_peer_can_hca(const struct wish *);
+const char *far_wish_check_ipsec(const struct wish *);
 bool far_wish_can_transport(const struct wish *);
 struct path_obstacles far_wish_get_obstacles(const struct wish *);
 void far_wish_decide(const struct wish *, struct path_decision *);
