@@ -163,6 +163,20 @@ def test_late_target():
     assert a.answer()['status'] == c.answer()['status'] == SUCCESS
 
 
+def test_late_database():
+    """A new agent does not yet know the other hosts' ports."""
+    a, b = peer('h1p1'), peer('h2p1')
+    qa, qb = a('qp'), b('qp')
+    with net.rules('tcp sport { 6646, 6647 } drop', hosts=['h2']):
+        restart('h2', 'ovs-pvrdmad')
+        for one, near, far in (a, qa, qb), (b, qb, qa):
+            one('connect', near['qp'], far['qpn'], far['gid'])
+            one('recv', near['qp'], 1, 4096)
+        post(b, qb['qp'])
+        time.sleep(1.5)
+    assert b.answer()['status'] == SUCCESS
+
+
 def test_early_answer():
     """The peer has left RESET when the request is posted.  The agent's older
     answer must not fail a QP that has no retries."""

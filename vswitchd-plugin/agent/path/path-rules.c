@@ -192,6 +192,12 @@ rule_destination_known(struct path_query *q, struct path_decision *d)
                       "cluster database is not reached: see the problem in "
                       "pvrdma/show", q->gid_string);
     }
+    if (q->view && q->view->is_unread && q->view->is_unread()) {
+        return refuse(q, d, PORT_ANSWER_WAITING, "no port has this GID yet",
+                      "no port has gid %s yet: the agent has just started, "
+                      "and is waiting for the cluster database",
+                      q->gid_string);
+    }
     return refuse(q, d, PORT_ANSWER_NO_TARGET, "no port has this GID",
                   "no port has gid %s: check the address that the program "
                   "uses, or add it to options:ip of the port that should "

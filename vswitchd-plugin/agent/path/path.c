@@ -32,6 +32,7 @@ path_view_init(struct path_view *view)
     hmap_init(&view->natives);
     view->is_stale = NULL;
     view->is_partial = NULL;
+    view->is_unread = NULL;
 }
 
 void

@@ -116,6 +116,7 @@ struct path_view {
     struct hmap natives;        /* Contains "struct path_native_node"s. */
     bool (*is_stale)(void);     /* Is the database away?  May be NULL. */
     bool (*is_partial)(void);   /* Are hosts still to fill it?  Likewise. */
+    bool (*is_unread)(void);    /* Is a new agent reading it?  Likewise. */
 };
 
 struct path_decision {

@@ -111,6 +111,12 @@ registry_is_resuming(void)
     return !fresh && registry_get_age_ms() < REGISTRY_RESUME_MS;
 }
 
+static bool
+is_database_unread(void)
+{
+    return registry_is_resuming() && cluster_is_awaited();
+}
+
 const struct path_view *
 registry_get_view(void)
 {
@@ -464,6 +470,7 @@ update_states(struct sset *changed)
     }
     peers_refresh_reachability();
     remote_ports_add_to_view(&view);
+    view.is_unread = is_database_unread;
     free(sorted);
 }
 
