@@ -42,7 +42,7 @@ class Bed:
     links = tuple(LINKS)
     cm_peer = PROGRAMS / 'cm-peer'
 
-    def __init__(self, seed):
+    def __init__(self, seed, n_more):
         """Of two agents, that with the lower name opens the streams.  So the
         seed gives the last release either role."""
         self.today = versions.from_environment('PVRDMA_TODAY')
@@ -67,9 +67,18 @@ class Bed:
         self.listener = self.start_cm('pb', 'listening', 'accept', '100000')
         self.holder = self.start_cm('pa', 'echo ok', 'hold')
         self.pairs = {link: [] for link in LINKS}
+        self.tell_ends('pause')
         for link, n in LINKS.items():
             self.connect(link, (RC, RC, RC, SRQ) * (n // 4), 65536, GAP_MS)
             self.connect(link, [UD], 256, GAP_MS)
+        self.connect('va-pb', [RC] * n_more, 256, 10 * GAP_MS)
+        for host in self.hosts:
+            on('', 'link-slow', host, f'{LINK_MBIT + n_more // 10}mbit')
+        self.tell_ends('cont')
+
+    def tell_ends(self, word):
+        for name in {name for link in LINKS for name in link.split('-')}:
+            self.ends[name].ask(word)
 
     def version_of(self, host):
         return (versions.from_environment('PVRDMA_RELEASED')
@@ -263,10 +272,7 @@ def choose_rounds(bed, options):
 
 
 def main(options):
-    bed = Bed(options.seed)
-    bed.connect('va-pb', [RC] * options.qps, 256, 5 * GAP_MS)
-    for host in bed.hosts:
-        on('', 'link-slow', host, f'{LINK_MBIT + options.qps // 4}mbit')
+    bed = Bed(options.seed, options.qps)
     for name, host in (place.split('@') for place in options.places):
         if bed.ends[name].host != host:
             bed.play([(0, 'migrate', name, host, 0, 'move')])
