@@ -230,6 +230,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/peer/far-json.h \
 	vswitchd-plugin/agent/peer/far-share.c \
 	vswitchd-plugin/agent/peer/far-share.h \
+	vswitchd-plugin/agent/peer/ipsec.c \
+	vswitchd-plugin/agent/peer/ipsec.h \
 	vswitchd-plugin/agent/peer/own-address.c \
 	vswitchd-plugin/agent/peer/own-address.h \
 	vswitchd-plugin/agent/peer/peer-link.c \
@@ -244,6 +246,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/peer/relay.h \
 	vswitchd-plugin/agent/peer/sources.c \
 	vswitchd-plugin/agent/peer/sources.h \
+	vswitchd-plugin/agent/peer/tcp-stats.c \
+	vswitchd-plugin/agent/peer/tcp-stats.h \
 	vswitchd-plugin/agent/peer/tunnel-socket.c \
 	vswitchd-plugin/agent/peer/tunnel-socket.h \
 	vswitchd-plugin/agent/peer/tunnel.c \
@@ -315,15 +319,11 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/stream/direct-stream.h \
 	vswitchd-plugin/agent/stream/guest-socket.c \
 	vswitchd-plugin/agent/stream/guest-socket.h \
-	vswitchd-plugin/agent/stream/ipsec.c \
-	vswitchd-plugin/agent/stream/ipsec.h \
 	vswitchd-plugin/agent/stream/listen.c \
 	vswitchd-plugin/agent/stream/relay-cause.c \
 	vswitchd-plugin/agent/stream/relay-cause.h \
 	vswitchd-plugin/agent/stream/stream-machine.c \
 	vswitchd-plugin/agent/stream/stream-machine.h \
-	vswitchd-plugin/agent/stream/tcp-stats.c \
-	vswitchd-plugin/agent/stream/tcp-stats.h \
 	vswitchd-plugin/agent/ud/companion.c \
 	vswitchd-plugin/agent/ud/companion.h \
 	vswitchd-plugin/agent/ud/far-mcast.c \

@@ -508,7 +508,7 @@ channel_handle_bound(void *device_, const struct port_msg_bound *msg)
         }
     } else if (!msg->channel && qp->bound) {
         lane_drain(atomic_load(&qp->lane));     /* A NAK is not repeated. */
-        qp_move_end(qp);
+        qp_move_end(qp);        /* Later it would end the deferring. */
         atomic_store(&qp->arrival.defers, true);
         qp->travels = true;
         qp_detach(qp);

@@ -70,8 +70,9 @@ bool
 channel_is_untouched(struct qp *qp)
 {
     const struct responder *resp = &qp->resp;
+    struct lane *lane = qp_lane(qp);
 
-    qp_lock(qp);
+    spin_lock(&lane->lock);
     uint8_t state = atomic_load(&qp->state);
     uint32_t n_acked = state == QPS_RTR
                        ? 0 : qp->sq.acked + 1 - qp->attr.sq_psn;
@@ -79,7 +80,7 @@ channel_is_untouched(struct qp *qp)
                      && !(n_acked & CHAN_PSN_MASK)
                      && !resp->op && !resp->n_replies && !resp->refused
                      && resp->psn == qp->attr.rq_psn;
-    qp_unlock(qp);
+    spin_unlock(&lane->lock);
     return untouched;
 }
 

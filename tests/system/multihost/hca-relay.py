@@ -566,7 +566,13 @@ def test_ipsec():
     on("h2", *"ip xfrm policy add dir out dst 10.1.0.1 proto tcp sport 7471 "
        "tmpl proto esp level use".split())
     pair.leave(channels, pair.expect_tcp(), ends_old=False)
+    name = on("h2", *"ovs-vsctl --bare --columns=name find Interface type=hca"
+              .split()).strip()
+    on("h2", "ovs-vsctl", "set", "Interface", name, "options:bypass-ipsec=yes")
+    wait_words("from tcp to hca")
     pair.close()
+    on("h2", "ovs-vsctl", "remove", "Interface", name, "options",
+       "bypass-ipsec")
     on("h1", *"ovs-vsctl set Interface h1p1 other_config:pvrdma-path=hca"
        .split())
     wait_verdict("hca")

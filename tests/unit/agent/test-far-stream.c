@@ -37,7 +37,8 @@ static struct port port;
 static struct session session = { .port = &port };
 static struct channel_far far;
 static struct channel channel;
-static struct remote_host remote;
+static char remote_ip[] = "192.0.2.2";
+static struct remote_host remote = { .encap_ip = remote_ip };
 
 /* What the other agent was told last, and how often. */
 static char said[16];

@@ -9,8 +9,8 @@
 
 #include "agent/channel/far-channel-private.h"
 #include "agent/cluster/remote-hosts.h"
+#include "agent/peer/ipsec.h"
 #include "agent/peer/sources.h"
-#include "agent/stream/ipsec.h"
 #include "agent/util/history.h"
 
 static bool

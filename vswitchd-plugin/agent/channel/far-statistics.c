@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "agent/channel/far-channel-private.h"
-#include "agent/stream/ipsec.h"
+#include "agent/peer/ipsec.h"
 #include "common/value.h"
 #include "util.h"
 

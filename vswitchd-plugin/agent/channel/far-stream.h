@@ -26,8 +26,8 @@
 #include <stdint.h>
 
 #include "agent/channel/far-direct.h"
+#include "agent/peer/tcp-stats.h"
 #include "agent/stream/stream-machine.h"
-#include "agent/stream/tcp-stats.h"
 #include "openvswitch/json.h"
 #include "wire/port-msg.h"
 

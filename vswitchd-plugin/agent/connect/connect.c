@@ -410,6 +410,7 @@ recheck_bound(struct wish *w)
         connect_evaluate(w, false);
         return;
     }
+    far_wish_renew_offer(w);
     bool same_gid = (w->gid_index < port->id.n_gids
                      && !memcmp(w->gid, port->id.gids[w->gid_index], 16));
     if (same_gid && d.answer == PORT_ANSWER_WAITING) {

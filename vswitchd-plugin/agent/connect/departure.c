@@ -102,7 +102,8 @@ lookup(const char *host, const struct json *params)
 }
 
 /* Answers a message of 'host' and returns true, if the message is about a
- * channel whose VM has left.  A claim gets "await", which all releases know. */
+ * channel whose VM has left.  A claim gets "await", which older agents know
+ * too. */
 bool
 departure_answer(const char *host, const char *method,
                  const struct json *params)
@@ -125,9 +126,8 @@ departure_host_up(const char *host)
 {
     const struct departure *d = NULL;
 
-    forget(MAX_DEPARTURES);
     LIST_FOR_EACH (d, age_node, &by_age) {
-        if (!strcmp(d->host, host)) {
+        if (time_msec() < d->until && !strcmp(d->host, host)) {
             peers_send(host, "close", json_clone(d->close));
         }
     }

@@ -138,14 +138,20 @@ why_no_offload(const struct wish *w)
                          : far_wish_check_ipsec(w);
 }
 
+static bool
+may_offload(const struct wish *w)
+{
+    return !w->no_hca && !w->travels && !session_why_no_hca(w->session)
+           && !why_no_offload(w);
+}
+
 static void
-send_wish_as(const struct wish *w, enum resumption resumption)
+send_wish_as(struct wish *w, enum resumption resumption)
 {
     const struct channel *c = wish_get_channel(w);
     struct json *json = far_end_encode(w->session, w->gid);
-    bool hca = !w->no_hca && !w->travels && !session_why_no_hca(w->session)
-               && !why_no_offload(w);
 
+    w->offers_hca = may_offload(w);
     json_object_put_string(json, "switch", w->session->port->bridge);
     far_put_number(json, "qpn", w->qpn);
     far_put_number(json, "peer_qpn", w->peer_qpn);
@@ -153,7 +159,7 @@ send_wish_as(const struct wish *w, enum resumption resumption)
     far_put_number(json, "qp_type", w->qp_type);
     far_put_number(json, "binding", w->binding);
     json_object_put(json, "travels", json_boolean_create(w->travels));
-    json_object_put(json, "hca", json_boolean_create(hca));
+    json_object_put(json, "hca", json_boolean_create(w->offers_hca));
     json_object_put(json, "transport", json_boolean_create(
         w->session->knows_transport && !session_why_no_hca(w->session)));
     if (c && c->far) {
@@ -170,10 +176,19 @@ send_wish_as(const struct wish *w, enum resumption resumption)
 
 /* Tells the host of the peer of 'w', if that is known, how 'w' stands. */
 void
-far_wish_send(const struct wish *w)
+far_wish_send(struct wish *w)
 {
     if (w->far_host) {
         send_wish_as(w, w->claimed ? RESUMPTION_CLAIMED : RESUMPTION_NONE);
+    }
+}
+
+/* Tells the peer's host if 'w' may be offloaded again. */
+void
+far_wish_renew_offer(struct wish *w)
+{
+    if (w->far_host && !w->offers_hca && may_offload(w)) {
+        far_wish_send(w);
     }
 }
 
@@ -870,7 +885,7 @@ accept_binding(struct wish *w, struct channel *c)
 /* A pair that 'travelled' is bound by tcp, where it can repeat requests.  If
  * 'w' is that now, tells the other host that it may move on. */
 static void
-offer_hca(const struct wish *w, bool travelled)
+offer_hca(struct wish *w, bool travelled)
 {
     if (travelled && !wish_why_no_hca(w)) {
         far_wish_send(w);

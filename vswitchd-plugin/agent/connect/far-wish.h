@@ -41,7 +41,8 @@
 
 void far_wish_evaluate(struct wish *, const struct path_decision *,
                        bool asked);
-void far_wish_send(const struct wish *);
+void far_wish_send(struct wish *);
+void far_wish_renew_offer(struct wish *);
 void far_wish_await(struct wish *);
 bool far_wish_follow_peer(struct wish *, const struct path_decision *);
 void far_wish_gone(const struct wish *);

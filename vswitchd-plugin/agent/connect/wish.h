@@ -82,6 +82,7 @@ struct wish {
     bool no_hca;                /* An HCA could not carry it. */
     bool has_left_hca;          /* It uses the transport until it is back. */
     bool lost_hca;              /* It left by itself, and awaits the delay. */
+    bool offers_hca;            /* As its last "wish" has said. */
     bool peer_on_hca;           /* As the peer's last "wish" has said. */
     int error;                  /* With 'answer' REFUSED: errno, or 0. */
     int hca_error;              /* With 'no_hca': what it said, or 0. */

@@ -9,9 +9,9 @@
 #include <stdlib.h>
 
 #include "agent/cluster/remote-hosts.h"
+#include "agent/peer/ipsec.h"
 #include "agent/peer/peers.h"
 #include "agent/peer/sources.h"
-#include "agent/stream/ipsec.h"
 #include "agent/util/history.h"
 #include "common/data-probe.h"
 #include "common/source-address.h"

@@ -8,9 +8,9 @@
 #include <stdlib.h>
 
 #include "agent/cluster/remote-hosts.h"
+#include "agent/peer/ipsec.h"
 #include "agent/peer/own-address.h"
-#include "agent/stream/ipsec.h"
-#include "agent/stream/tcp-stats.h"
+#include "agent/peer/tcp-stats.h"
 #include "agent/util/history.h"
 #include "common/data-probe.h"
 #include "common/source-address.h"

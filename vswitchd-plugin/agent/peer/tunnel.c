@@ -18,9 +18,10 @@
 
 #include "agent/config/host-config.h"
 #include "agent/peer/crowd.h"
+#include "agent/peer/ipsec.h"
 #include "agent/peer/sources.h"
+#include "agent/peer/tcp-stats.h"
 #include "agent/peer/tunnel-socket.h"
-#include "agent/stream/tcp-stats.h"
 #include "agent/util/events.h"
 #include "byte-order.h"
 #include "common/source-address.h"
@@ -119,7 +120,13 @@ check_ipsec(const struct conn *conn, const struct tunnel_purpose *purpose)
     char source[INET6_ADDRSTRLEN];
     struct tcp_stats ends;
 
-    if (!purpose->peer_ip[0] || !tcp_stats_init(&ends, conn->source.fd)
+    if (!ipsec_get_seqno()) {
+        return 0;
+    }
+    if (!purpose->peer_ip[0]) {
+        return ENOKEY;          /* A new agent has yet to read the database. */
+    }
+    if (!tcp_stats_init(&ends, conn->source.fd)
         || !sources_evades_ipsec(&ends, purpose->peer_ip, is_dialed)) {
         return 0;
     }

@@ -10,8 +10,8 @@
 
 #include "agent/cluster/remote-hosts.h"
 #include "agent/config/host-config.h"
+#include "agent/peer/ipsec.h"
 #include "agent/port/session.h"
-#include "agent/stream/ipsec.h"
 #include "openvswitch/shash.h"
 #include "timeval.h"
 #include "util.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#ifndef AGENT_STREAM_IPSEC_H
-#define AGENT_STREAM_IPSEC_H 1
+#ifndef AGENT_PEER_IPSEC_H
+#define AGENT_PEER_IPSEC_H 1
 
 /* The kernel's IPsec policies, as far as they may cover the tunnel.
  * =================================================================
@@ -15,7 +15,7 @@
  * source addresses too, so a doubt counts as covered.  ipsec_selects() judges
  * one connection.
  *
- * Place: relay-cause.c, peer/sources.c and channel/far-ipsec.c.
+ * Place: sources.c, stream/relay-cause.c and channel/far-ipsec.c.
  *
  * Life cycle: ipsec_init() before privileges_drop(); ipsec_run() and
  * ipsec_wait() in each round. */
@@ -35,4 +35,4 @@ bool ipsec_selects(const struct in6_addr *own, const struct in6_addr *peer,
                    const uint16_t ports[2]);
 unsigned int ipsec_get_seqno(void);
 
-#endif /* agent/stream/ipsec.h */
+#endif /* agent/peer/ipsec.h */

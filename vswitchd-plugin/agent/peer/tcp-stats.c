@@ -3,7 +3,7 @@
  */
 #include <config.h>
 
-#include "agent/stream/tcp-stats.h"
+#include "agent/peer/tcp-stats.h"
 
 #include <linux/inet_diag.h>
 #include <linux/sock_diag.h>

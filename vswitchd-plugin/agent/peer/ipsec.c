@@ -3,7 +3,7 @@
  */
 #include <config.h>
 
-#include "agent/stream/ipsec.h"
+#include "agent/peer/ipsec.h"
 
 #include <errno.h>
 #include <netinet/in.h>

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
-#ifndef AGENT_STREAM_TCP_STATS_H
-#define AGENT_STREAM_TCP_STATS_H 1
+#ifndef AGENT_PEER_TCP_STATS_H
+#define AGENT_PEER_TCP_STATS_H 1
 
 /* The kernel's statistics of a TCP connection.
  * ============================================
@@ -33,4 +33,4 @@ struct tcp_stats {
 bool tcp_stats_init(struct tcp_stats *, int fd);
 uint32_t tcp_stats_update(struct tcp_stats *, int fd);
 
-#endif /* agent/stream/tcp-stats.h */
+#endif /* agent/peer/tcp-stats.h */
