@@ -10,13 +10,14 @@ import shutil
 import threading
 from pathlib import Path
 
-from commands import ctl, wait_for
+from commands import ctl, on, wait_for
 from played_qemu import Mover
 from played_vm import Vm
 from vm_nvme import Child, fields
 
 PROGRAMS = Path(os.environ['PVRDMA_PROGDIR'])
 NUMBERS = itertools.count(1)
+MAX_PORTS = 4                   # Of one host, with a rate limit.
 RC, SRQ, UD = range(3)
 
 # As print_counts() in programs/many/traffic.c.
@@ -34,9 +35,11 @@ def add_port(name, *hosts):
 
 
 def resources(pid):
-    """Returns the descriptors, and the MiB of private memory."""
+    """Returns the descriptors, and the MiB of private memory.  A port keeps
+    the bucket of its first rate limit, so those do not count."""
     status = Path(f'/proc/{pid}/status').read_text()
-    return (len(os.listdir(f'/proc/{pid}/fd')),
+    listed = on('', 'ls', '-l', f'/proc/{pid}/fd', check=False)
+    return (listed.count('->') - min(listed.count('pvrdma-rate'), MAX_PORTS),
             int(re.search(r'RssAnon:\s*(\d+)', status)[1]) >> 10)
 
 

@@ -71,7 +71,7 @@ class Bed:
         for link, n in LINKS.items():
             self.connect(link, (RC, RC, RC, SRQ) * (n // 4), 65536, GAP_MS)
             self.connect(link, [UD], 256, GAP_MS)
-        self.connect('va-pb', [RC] * n_more, 256, 10 * GAP_MS)
+        self.connect('va-pb', [RC] * n_more, 256, 20 * GAP_MS)
         for host in self.hosts:
             on('', 'link-slow', host, f'{LINK_MBIT + n_more // 10}mbit')
         self.tell_ends('cont')
@@ -150,7 +150,8 @@ class Bed:
         verdicts = self.judge(is_last)
         findings = collections.Counter()
         for pair, verdict in verdicts.items():
-            excuse = max(self.excuses.get(end.name, '') for end in pair.ends)
+            excuse = next((self.excuses[end.name] for end in pair.ends
+                           if end.name in self.excuses), None)
             if verdict == 'fails' and excuse:
                 self.totals[f'pairs failed as {excuse}'] += 1
             else:
@@ -197,6 +198,7 @@ class Bed:
                     or now[1] > before[name][1] + MORE_MIB]
 
         def leftovers():
+            """An agent stays connected to the other hosts, and a relay."""
             return leaks(self.idle_agents, self.agents_resources(),
                          len(self.hosts)) + [
                 f'{host} has a channel' for host in self.hosts

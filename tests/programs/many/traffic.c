@@ -184,7 +184,10 @@ post_batch(int i)
                                 .first_send = c->n_sends };
         c->run_length = MIX_KINDS * (DEPTH + roll(is_bulk ? 4 : 40));
     }
-    while (c->n_posted - c->n_done < (c->kind == KIND_UD ? 1 : DEPTH)
+
+    uint64_t depth = c->kind == KIND_UD ? 1
+                     : c->size < MAX_SIZE ? MIX_KINDS : DEPTH;
+    while (c->n_posted - c->n_done < depth
            && c->mix.n_posted < c->run_length) {
         post_send(i);
     }
@@ -203,7 +206,7 @@ post_due(void)
 
         if (c->qpn && c->gap_ms && !c->status && now_ms >= c->next_ms) {
             post_batch(i);
-            c->next_ms = now_ms + roll(2 * c->gap_ms);
+            c->next_ms = now_ms + c->gap_ms / 2 + roll(c->gap_ms);
         }
     }
 }
