@@ -11,6 +11,7 @@ import contextlib
 import os
 import signal
 import subprocess
+import threading
 import time
 
 import far
@@ -24,6 +25,9 @@ LONGEST_OUTAGE_S = 4
 
 Event = collections.namedtuple('Event', 'function weight uses choices')
 EVENTS = {}
+
+# A crash fails a QP that is being connected, and its guest would then exit.
+CONNECTING = threading.Lock()
 
 
 def event(weight, uses, *choices):
@@ -133,7 +137,8 @@ def reload(bed, name):
 @event(1, '{}', ('va', 'vb'))
 def crash(bed, name):
     bed.excuse('its device has crashed', name)
-    bed.ends[name].device.crash()
+    with CONNECTING:
+        bed.ends[name].device.crash()
 
 
 @event(7, '{}', MOVERS, 'new_hosts', 0.4, ('move',) * 4 + ('cancel', 'spoil'))
@@ -176,7 +181,8 @@ def migrate(bed, name, host, seconds, outcome):
 def renew(bed, link, n):
     """Destroys busy connections, and makes as many."""
     for pair in bed.pairs[link][:n]:
-        pair.renew()
+        with CONNECTING:
+            pair.renew()
 
 
 @event(2, 'spin', ('pa', 'pb', 'po', 'va', 'vb'), 3)

@@ -226,10 +226,10 @@ def test_policy():
 
 
 def test_ipsec():
+    device_hca.choose(PORTS, 'no copy')
     on('h2', *'ip xfrm policy add dir out dst 10.1.0.0/24 proto tcp sport 7471'
        ' tmpl proto esp level use'.split())
     restart('h2', 'ovs-pvrdmad')
-    device_hca.choose(PORTS, 'no copy')
     wait_for('the warning', lambda: 'IPsec covers the tunnel' in doctor('h2'))
     with start() as load:
         wait_path(load, 'tcp')
