@@ -104,6 +104,7 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/doctor.py \
 	tests/system/agent/played-qemu.py \
 	tests/system/agent/founding.py \
+	tests/system/agent/lost-conditions.py \
 	tests/system/agent/metrics.py \
 	tests/system/agent/monitoring.py \
 	tests/system/agent/ovn.py \

@@ -114,6 +114,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/cluster/cluster-rows.h \
 	vswitchd-plugin/agent/cluster/cluster.c \
 	vswitchd-plugin/agent/cluster/cluster.h \
+	vswitchd-plugin/agent/cluster/conditions.c \
+	vswitchd-plugin/agent/cluster/conditions.h \
 	vswitchd-plugin/agent/cluster/dead-hosts.c \
 	vswitchd-plugin/agent/cluster/dead-hosts.h \
 	vswitchd-plugin/agent/cluster/definitions.c \

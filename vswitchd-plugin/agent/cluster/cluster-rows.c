@@ -10,11 +10,9 @@
 #include <string.h>
 
 #include "agent/cluster/cluster.h"
-#include "agent/cluster/dead-hosts.h"
 #include "agent/cluster/definitions.h"
 #include "agent/cluster/realise.h"
 #include "agent/cluster/remote-ports.h"
-#include "agent/cluster/reported-hosts.h"
 #include "agent/cluster/unused-rows.h"
 #include "agent/cluster/witness.h"
 #include "agent/config/host-config.h"
@@ -65,8 +63,8 @@ cluster_rows_add_columns(struct ovsdb_idl *idl)
 }
 
 /* The names of the switches that this host has ports or uplinks on. */
-static void
-own_switches(struct sset *names)
+void
+cluster_rows_add_own_switches(struct sset *names)
 {
     const struct port *port;
 
@@ -78,85 +76,6 @@ own_switches(struct sset *names)
     }
 }
 
-/* Limits what the server sends to what concerns this host: its own rows, and
- * those of its switches; or, with 'all', to nothing.  Returns the condition
- * sequence number (see ovsdb_idl_get_condition_seqno()) from which on it is
- * so.  The tables that schema 1.1.0 lacks have no condition: such a server
- * would refuse the whole request. */
-unsigned int
-cluster_rows_set_conditions(struct ovsdb_idl *idl, const char *host,
-                            bool all)
-{
-    struct ovsdb_idl_condition bindings, gids, ports, natives, uplinks, alive,
-        own_ids, own_paths;
-    struct sset switches = SSET_INITIALIZER(&switches);
-    const char *name;
-
-    ovsdb_idl_condition_init(&bindings);
-    ovsdb_idl_condition_init(&gids);
-    ovsdb_idl_condition_init(&ports);
-    ovsdb_idl_condition_init(&natives);
-    ovsdb_idl_condition_init(&uplinks);
-    ovsdb_idl_condition_init(&alive);
-    ovsdb_idl_condition_init(&own_ids);
-    ovsdb_idl_condition_init(&own_paths);
-    if (all) {
-        ovsdb_idl_condition_add_clause_true(&bindings);
-        ovsdb_idl_condition_add_clause_true(&gids);
-        ovsdb_idl_condition_add_clause_true(&ports);
-        ovsdb_idl_condition_add_clause_true(&natives);
-        ovsdb_idl_condition_add_clause_true(&uplinks);
-    } else {
-        own_switches(&switches);
-        definitions_add_switches(idl, host, &switches);
-        unused_rows_add_switches(idl, host, &switches);
-        SSET_FOR_EACH (name, &switches) {
-            pvrec_port_binding_add_clause_switch_(&bindings, OVSDB_F_EQ,
-                                                  name);
-            pvrec_port_gid_add_clause_switch_(&gids, OVSDB_F_EQ, name);
-            pvrec_port_add_clause_switch_(&ports, OVSDB_F_EQ, name);
-            pvrec_native_endpoint_add_clause_switch_(&natives, OVSDB_F_EQ,
-                                                     name);
-            pvrec_uplink_add_clause_switch_(&uplinks, OVSDB_F_EQ, name);
-        }
-        pvrec_port_add_clause_created_by(&ports, OVSDB_F_EQ, host);
-        pvrec_uplink_add_clause_host(&uplinks, OVSDB_F_EQ, host);
-        pvrec_port_binding_add_clause_host(&bindings, OVSDB_F_EQ, host);
-        pvrec_port_gid_add_clause_host(&gids, OVSDB_F_EQ, host);
-    }
-    pvrec_host_private_add_clause_host(&alive, OVSDB_F_EQ, host);
-    dead_hosts_add_conditions(&alive);
-    witness_add_conditions(&alive);
-    reported_hosts_add_conditions(&alive);
-    pvrec_translation_add_clause_host(&own_ids, OVSDB_F_EQ, host);
-    pvrec_live_path_add_clause_host(&own_paths, OVSDB_F_EQ, host);
-    unsigned int seqnos[] = {
-        pvrec_port_binding_set_condition(idl, &bindings),
-        pvrec_port_gid_set_condition(idl, &gids),
-        pvrec_port_set_condition(idl, &ports),
-        pvrec_native_endpoint_set_condition(idl, &natives),
-        pvrec_uplink_set_condition(idl, &uplinks),
-        pvrec_host_private_set_condition(idl, &alive),
-        pvrec_translation_set_condition(idl, &own_ids),
-        pvrec_live_path_set_condition(idl, &own_paths),
-    };
-    ovsdb_idl_condition_destroy(&bindings);
-    ovsdb_idl_condition_destroy(&gids);
-    ovsdb_idl_condition_destroy(&ports);
-    ovsdb_idl_condition_destroy(&natives);
-    ovsdb_idl_condition_destroy(&uplinks);
-    ovsdb_idl_condition_destroy(&alive);
-    ovsdb_idl_condition_destroy(&own_ids);
-    ovsdb_idl_condition_destroy(&own_paths);
-    sset_destroy(&switches);
-
-    unsigned int last = 0;
-    for (size_t i = 0; i < ARRAY_SIZE(seqnos); i++) {
-        last = MAX(last, seqnos[i]);
-    }
-    return last;
-}
-
 /* Switches and ports: made by whoever needs them first, then the cluster's. */
 
 static void
@@ -166,7 +85,7 @@ sync_switches(const struct rows *rows)
     const struct pvrec_switch *row;
     const char *name;
 
-    own_switches(&missing);
+    cluster_rows_add_own_switches(&missing);
     PVREC_SWITCH_FOR_EACH (row, rows->idl) {
         sset_find_and_delete(&missing, row->name);
     }

@@ -18,12 +18,12 @@
 struct host_config;
 struct ovsdb_idl;
 struct ovsdb_idl_txn;
+struct sset;
 
 const struct pvrec_host *cluster_rows_find_host(struct ovsdb_idl *,
                                                 const char *name);
 void cluster_rows_add_columns(struct ovsdb_idl *);
-unsigned int cluster_rows_set_conditions(struct ovsdb_idl *,
-                                         const char *host, bool all);
+void cluster_rows_add_own_switches(struct sset *names);
 void cluster_rows_sync(struct ovsdb_idl *, struct ovsdb_idl_txn *,
                        const struct host_config *, const char *instance);
 void cluster_rows_sync_alive(struct ovsdb_idl *, struct ovsdb_idl_txn *,

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "agent/cluster/cluster-rows.h"
+#include "agent/cluster/conditions.h"
 #include "agent/cluster/dead-hosts.h"
 #include "agent/cluster/definitions.h"
 #include "agent/cluster/host-claim.h"
@@ -181,6 +182,7 @@ drop_idl(void)
     own_name = NULL;
     host_claim_reset();
     unproven = false;
+    conditions_clear();
     unused_rows_clear();
     witness_clear();
     reported_hosts_clear();
@@ -211,8 +213,7 @@ connect_to(const struct host_config *hc)
     idl = ovsdb_idl_create_unconnected(&pvrec_idl_class, false);
     cluster_rows_add_columns(idl);
     ovsdb_idl_set_leader_only(idl, false);
-    wanted_condition = cluster_rows_set_conditions(idl, own_name,
-                                                   monitor_all);
+    wanted_condition = conditions_update(idl, own_name, monitor_all);
     ovsdb_idl_set_remote(idl, idl_remote, true);
     seqno = ovsdb_idl_get_seqno(idl);
     dirty = true;
@@ -386,8 +387,22 @@ follow_ports(void)
     if (ports_changed) {
         ports_changed = false;
         dirty = true;
-        wanted_condition = cluster_rows_set_conditions(idl, own_name,
-                                                       monitor_all);
+        wanted_condition = conditions_update(idl, own_name, monitor_all);
+    }
+}
+
+/* Takes the server's messages.  Conditions that had to wait may follow. */
+static void
+run_idl(void)
+{
+    unsigned int rows = ovsdb_idl_get_seqno(idl);
+    unsigned int condition = ovsdb_idl_get_condition_seqno(idl);
+
+    ovsdb_idl_run(idl);
+    if (!cluster_is_complete()
+        && (rows != ovsdb_idl_get_seqno(idl)
+            || condition != ovsdb_idl_get_condition_seqno(idl))) {
+        wanted_condition = conditions_update(idl, own_name, monitor_all);
     }
 }
 
@@ -449,7 +464,7 @@ cluster_run(const struct host_config *hc)
         acted_cfg = seen_cfg;   /* One round of the main loop ago. */
         dirty = true;
     }
-    ovsdb_idl_run(idl);
+    run_idl();
     if (local_db_run(idl_remote, cluster_is_connected())) {
         drop_idl();             /* It may be asleep for long. */
         connect_to(hc);
