@@ -23,8 +23,9 @@ host_names_clear(void)
     simap_clear(&n_uses);
 }
 
-static bool
-is_hostname(const char *name)
+/* Can 'name' stand for a host? */
+bool
+host_names_is_hostname(const char *name)
 {
     const char *p = name;
 
@@ -41,7 +42,7 @@ host_names_add(const char *id, const char *hostname)
 
     simap_increase(&n_uses, id, 1);
     simap_increase(&n_uses, hostname, 1);
-    if (uuid_from_string(&unused, id) && is_hostname(hostname)) {
+    if (uuid_from_string(&unused, id) && host_names_is_hostname(hostname)) {
         smap_replace(&hostnames, id, hostname);
     }
 }

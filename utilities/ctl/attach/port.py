@@ -153,6 +153,13 @@ class Port:
                     'in a cluster, or on a single host "pvrdma-ctl '
                     f'{shlex.join(words)}"')
 
+    def is_among(self, host: str, hosts: str) -> bool:
+        """Does the value 'hosts' of host= admit the host with that id?"""
+        names = set(re.split(r'[\s,;]+', hosts))
+        return bool({host, '*'} & names) or any(
+            row['name'] == host and row['hostname'] in names
+            for row in rows(self.ctl('list', 'Host')))
+
     def complete(self, settings: Sequence[str]) -> list[str]:
         """Returns 'settings' with the defaults of vm-attach."""
         host = this_host()
@@ -161,7 +168,7 @@ class Port:
         hosts = find_setting(settings, *HOST_KEYS)
         if hosts is None:
             result.append(f'host={host},*')
-        elif not {host, '*'} & set(re.split(r'[\s,;]+', hosts)):
+        elif not self.is_among(host, hosts):
             raise Error(f'host={hosts} lacks {host}, where the domain is '
                         'defined; add it to the list')
         address = dhcp_address(settings)

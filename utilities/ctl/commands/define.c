@@ -13,6 +13,7 @@
 #include "common/roce-options.h"
 #include "common/uplink-options.h"
 #include "common/value.h"
+#include "ctl/db/hostnames.h"
 #include "ctl/db/pvctl.h"
 #include "ctl/definitions/dhcp-setting.h"
 #include "ctl/definitions/inherit.h"
@@ -128,8 +129,11 @@ change_hosts(struct ctl_context *ctx, bool add)
     }
     sset_add_array(&hosts, sw->hosts, sw->n_hosts);
     for (int i = 2; i < ctx->argc && !ctx->error; i++) {
-        const char *host = ctx->argv[i];
+        const char *host = hostnames_resolve(ctx, ctx->argv[i]);
 
+        if (ctx->error) {
+            break;
+        }
         if (!add) {
             if (!sset_find_and_delete(&hosts, host)
                 && !has_flag(ctx, "--if-exists")) {
@@ -568,11 +572,10 @@ take_uplink_name(struct ctl_context *ctx, struct smap *options)
 }
 
 static void
-add_uplink(struct ctl_context *ctx, const char *name,
+add_uplink(struct ctl_context *ctx, const char *host, const char *name,
            const struct smap *options)
 {
     const char *switch_ = ctx->argv[1];
-    const char *host = ctx->argv[2];
     const struct pvrec_uplink_definition *row
         = pvctl_uplink_definition_find(host, name);
 
@@ -607,10 +610,10 @@ static void
 cmd_uplink_add(struct ctl_context *ctx)
 {
     const struct pvrec_switch *sw = get_switch(ctx, ctx->argv[1]);
-    const char *host = ctx->argv[2];
+    const char *host = hostnames_resolve(ctx, ctx->argv[2]);
     struct settings s;
 
-    if (!sw) {
+    if (!sw || ctx->error) {
         return;
     }
     if (!pvctl_is_member(sw, host)) {
@@ -626,7 +629,7 @@ cmd_uplink_add(struct ctl_context *ctx)
     }
     char *name = ctx->error ? NULL : take_uplink_name(ctx, &s.options);
     if (name) {
-        add_uplink(ctx, name, &s.options);
+        add_uplink(ctx, host, name, &s.options);
     }
     free(name);
     settings_uninit(&s);
@@ -635,10 +638,10 @@ cmd_uplink_add(struct ctl_context *ctx)
 static void
 cmd_uplink_del(struct ctl_context *ctx)
 {
-    const struct pvrec_uplink_definition *row
-        = pvctl_uplink_definition_find(ctx->argv[2], ctx->argv[3]);
+    const struct pvrec_uplink_definition *row = pvctl_uplink_definition_find(
+        hostnames_resolve(ctx, ctx->argv[2]), ctx->argv[3]);
 
-    if (!define_check_schema(ctx)) {
+    if (ctx->error || !define_check_schema(ctx)) {
         return;
     }
     if (row && !strcmp(row->switch_, ctx->argv[1])) {

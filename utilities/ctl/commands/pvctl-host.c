@@ -13,6 +13,7 @@
 
 #include "common/roce-options.h"
 #include "ctl/commands/leftovers.h"
+#include "ctl/db/hostnames.h"
 #include "ctl/db/liveness.h"
 #include "ctl/definitions/port-hosts.h"
 #include "table.h"
@@ -52,9 +53,10 @@ pre_uplink(struct ctl_context *ctx)
 static const struct pvrec_host *
 get_host(struct ctl_context *ctx, const char *name)
 {
-    const struct pvrec_host *host = pvctl_host_find(name);
+    const struct pvrec_host *host = pvctl_host_find(
+        hostnames_resolve(ctx, name));
 
-    if (!host) {
+    if (!host && !ctx->error) {
         ctl_error(ctx, "no host %s; \"host-list\" shows what there is (a "
                   "host's name is its external_ids:system-id)", name);
     }
@@ -180,7 +182,7 @@ delete_host_rows(struct ctl_context *ctx, const char *name)
 static void
 cmd_host_del(struct ctl_context *ctx)
 {
-    const char *name = ctx->argv[1];
+    const char *name = hostnames_resolve(ctx, ctx->argv[1]);
     const struct pvrec_host *host = pvctl_host_find(name);
 
     if (!host && shash_find(&ctx->options, "--if-exists")) {
@@ -238,13 +240,15 @@ cmd_uplink_list(struct ctl_context *ctx)
         "priority", NULL
     };
     const struct pvrec_uplink *u;
+    const struct pvrec_host *only
+        = ctx->argc > 1 ? get_host(ctx, ctx->argv[1]) : NULL;
 
-    if (ctx->argc > 1 && !get_host(ctx, ctx->argv[1])) {
+    if (ctx->error) {
         return;
     }
     ctx->table = pvctl_table_create(headings);
     PVREC_UPLINK_FOR_EACH_BYINDEX (u, pvctl_indexes.uplink) {
-        if (ctx->argc > 1 && strcmp(u->host, ctx->argv[1])) {
+        if (only && strcmp(u->host, only->name)) {
             continue;
         }
         table_add_row(ctx->table);
@@ -261,7 +265,7 @@ cmd_uplink_list(struct ctl_context *ctx)
 
     const struct pvrec_host *host;
     PVREC_HOST_FOR_EACH_BYINDEX (host, pvctl_indexes.host) {
-        if (ctx->argc == 1 || !strcmp(host->name, ctx->argv[1])) {
+        if (!only || host == only) {
             list_roce_uplinks(ctx->table, host);
         }
     }

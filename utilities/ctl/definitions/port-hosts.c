@@ -10,6 +10,7 @@
 
 #include "agent/cluster/claims.h"
 #include "common/value.h"
+#include "ctl/db/hostnames.h"
 #include "ctl/db/pvctl.h"
 #include "db-ctl-base.h"
 #include "openvswitch/dynamic-string.h"
@@ -42,7 +43,7 @@ choose_first(struct ctl_context *ctx, const struct pvrec_port *port)
 /* Adds the names in 'value' to 'hosts'.  Returns the first that is a host's,
  * malloc()ed, or NULL. */
 static char *
-parse_list(const char *value, struct sset *hosts)
+parse_list(struct ctl_context *ctx, const char *value, struct sset *hosts)
 {
     char *copy = xstrdup(value);
     char *first = NULL;
@@ -50,9 +51,11 @@ parse_list(const char *value, struct sset *hosts)
 
     for (char *word = strtok_r(copy, VALUE_SEPARATORS, &save); word;
          word = strtok_r(NULL, VALUE_SEPARATORS, &save)) {
-        sset_add(hosts, word);
+        const char *id = hostnames_resolve(ctx, word);
+
+        sset_add(hosts, id);
         if (!first && strcmp(word, CLAIMS_ALL_HOSTS) != 0) {
-            first = xstrdup(word);
+            first = xstrdup(id);
         }
     }
     free(copy);
@@ -66,7 +69,7 @@ port_hosts_set(struct ctl_context *ctx, const struct pvrec_port *port,
 {
     struct sset hosts = SSET_INITIALIZER(&hosts);
     char *first = pvctl_host_find(value) ? xstrdup(value)
-                                         : parse_list(value, &hosts);
+                                         : parse_list(ctx, value, &hosts);
 
     if (!first && !sset_is_empty(&hosts)) {
         first = nullable_xstrdup(choose_first(ctx, port));
@@ -80,7 +83,7 @@ port_hosts_set(struct ctl_context *ctx, const struct pvrec_port *port,
     port_hosts_clear(port);
     pvrec_port_set_requested_host(port, first);
     sset_add_and_free(&hosts, first);
-    if (sset_count(&hosts) > 1) {
+    if (sset_count(&hosts) > 1 && !ctx->error) {
         const char **names = sset_array(&hosts);
 
         if (ovsdb_idl_server_has_column(ctx->idl, &pvrec_port_col_hosts)) {

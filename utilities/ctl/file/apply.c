@@ -13,6 +13,7 @@
 #include "common/value.h"
 #include "ctl/base/origin.h"
 #include "ctl/commands/define.h"
+#include "ctl/db/hostnames.h"
 #include "ctl/db/pvctl.h"
 #include "ctl/definitions/bare-names.h"
 #include "ctl/definitions/clean.h"
@@ -311,10 +312,36 @@ apply_statement(struct ctl_context *ctx, size_t index)
     }
 }
 
+/* Replaces the hostnames that identify statements by ids, as an export has
+ * them.  Returns false, with ctx->error set, on a mistake. */
+static bool
+resolve_hosts(struct ctl_context *ctx)
+{
+    unsigned int line = 0;
+
+    for (size_t i = 0; i < wanted.n && !ctx->error; i++) {
+        struct statement *s = wanted.all[i];
+        char **hostp = s->kind == STATEMENT_HOST ? &s->name : &s->host;
+
+        if (*hostp) {
+            char *id = xstrdup(hostnames_resolve(ctx, *hostp));
+
+            free(*hostp);
+            *hostp = id;
+            line = s->line;
+        }
+    }
+
+    char *cause = ctx->error ? ctx->error : load_sort(&wanted, &line);
+    ctx->error = cause ? xasprintf(ORIGIN_FMT "%s", file, line, cause) : NULL;
+    free(cause);
+    return !ctx->error;
+}
+
 static void
 cmd_apply(struct ctl_context *ctx)
 {
-    if (!define_check_schema(ctx)) {
+    if (!define_check_schema(ctx) || !resolve_hosts(ctx)) {
         return;
     }
     pvctl_global(ctx);          /* Agents know the database by its UUID. */

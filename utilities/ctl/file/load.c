@@ -119,6 +119,24 @@ normalize_native(struct statement *s)
     return error;
 }
 
+/* Sorts 'list', and refuses duplicates.  Returns as statements_parse(). */
+char *
+load_sort(struct statements *list, unsigned int *linep)
+{
+    statements_sort(list);
+    for (size_t i = 1; i < list->n; i++) {
+        const struct statement *a = list->all[i - 1], *b = list->all[i];
+
+        if (!statement_compare(a, b)) {
+            *linep = MAX(a->line, b->line);
+            return xasprintf("%s %s is defined twice, first in line %u; keep "
+                             "one", statement_words[a->kind], a->name,
+                             MIN(a->line, b->line));
+        }
+    }
+    return NULL;
+}
+
 /* Normalizes and sorts 'list'.  Returns as statements_parse(). */
 static char *
 normalize(struct statements *list, unsigned int *linep)
@@ -135,18 +153,7 @@ normalize(struct statements *list, unsigned int *linep)
             return error;
         }
     }
-    statements_sort(list);
-    for (size_t i = 1; i < list->n; i++) {
-        const struct statement *a = list->all[i - 1], *b = list->all[i];
-
-        if (!statement_compare(a, b)) {
-            *linep = MAX(a->line, b->line);
-            return xasprintf("%s %s is defined twice, first in line %u; keep "
-                             "one", statement_words[a->kind], a->name,
-                             MIN(a->line, b->line));
-        }
-    }
-    return NULL;
+    return load_sort(list, linep);
 }
 
 /* Initializes 'list' with the statements in the 'size' bytes of 'text', with

@@ -20,5 +20,6 @@ struct statements;
 char *load_text(const char *file, const char *text, size_t size,
                 struct statements *);
 char *load_file(const char *file, struct statements *);
+char *load_sort(struct statements *, unsigned int *linep);
 
 #endif /* ctl/file/load.h */
