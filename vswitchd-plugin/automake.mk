@@ -154,6 +154,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/cluster/reported-hosts.h \
 	vswitchd-plugin/agent/cluster/server-certificates.c \
 	vswitchd-plugin/agent/cluster/server-certificates.h \
+	vswitchd-plugin/agent/cluster/undone.c \
+	vswitchd-plugin/agent/cluster/undone.h \
 	vswitchd-plugin/agent/cluster/unused-rows.c \
 	vswitchd-plugin/agent/cluster/unused-rows.h \
 	vswitchd-plugin/agent/cluster/witness.c \

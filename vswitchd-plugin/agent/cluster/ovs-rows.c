@@ -10,6 +10,7 @@
 
 #include "agent/cluster/definitions.h"
 #include "agent/cluster/logical-ports.h"
+#include "agent/cluster/undone.h"
 #include "common/definition.h"
 #include "common/setting.h"
 #include "hash.h"
@@ -110,6 +111,14 @@ report(struct pass *p, const char *prefix, const char *bridge,
     free(sentence);
 }
 
+static bool
+is_in_place(const struct pass *p, const char *name, uint32_t hash)
+{
+    const struct simap_node *old = simap_find(p->in_place, name);
+
+    return old && old->data == hash;
+}
+
 /* Records that the 'kind' of row 'name' was compared with the definition that
  * has 'hash'.  'what' says what differed, or is empty.  A difference from a
  * definition that was in place before is drift. */
@@ -117,8 +126,7 @@ static void
 record(struct pass *p, const char *kind, const char *name, uint32_t hash,
        const char *what)
 {
-    const struct simap_node *old = simap_find(p->in_place, name);
-    bool was_in_place = old && old->data == hash;
+    bool was_in_place = is_in_place(p, name, hash);
 
     if (!what[0] || was_in_place) {
         simap_put(&p->result->in_place, name, hash);
@@ -403,10 +411,15 @@ sync_definition(struct pass *p, const struct definition *d,
         add_difference(&what, "adopted");
     }
     choose_options(p, d, &options);
+
+    uint32_t hash = hash_definition(p, d, &options);
+    if (old && is_in_place(p, d->name, hash)) {
+        undone_note(d, hash, &options, port);
+    }
     sync_port_row(port, d, &what);
     sync_interface_row(iface, d, &options, &what);
-    record(p, strcmp(d->type, "pvrdma") ? "uplink" : "port", d->name,
-           hash_definition(p, d, &options), old ? ds_cstr(&what) : "created");
+    record(p, strcmp(d->type, "pvrdma") ? "uplink" : "port", d->name, hash,
+           old ? ds_cstr(&what) : "created");
     smap_destroy(&options);
     ds_destroy(&what);
 }

@@ -11,6 +11,7 @@
 
 #include "agent/cluster/definitions.h"
 #include "agent/cluster/ovs-rows.h"
+#include "agent/cluster/undone.h"
 #include "agent/config/host-backup.h"
 #include "common/port-options.h"
 #include "coverage.h"
@@ -215,6 +216,7 @@ compare(void)
                   result ? &result->in_place : &none, new);
     log_news(&new->reports, result ? &result->reports : NULL);
     log_news(&new->notes, result ? &result->notes : NULL);
+    undone_expire(&new->in_place);
     set_result(new);
 
     unwritten = !svec_is_empty(&new->changes) || !svec_is_empty(&new->repairs);

@@ -13,6 +13,7 @@
 
 #include "agent/cluster/last-policy.h"
 #include "agent/cluster/logical-ports.h"
+#include "agent/cluster/undone.h"
 #include "agent/config/complaints.h"
 #include "agent/config/ovs-view.h"
 #include "agent/config/vm-user.h"
@@ -480,8 +481,8 @@ port_update_state(struct port *port, const struct path_host *host)
 }
 
 /* Adds "warning" to 'object' if there are complaints about 'port' or its
- * separation, if its new connections are held, or if its rate limit does not
- * hold. */
+ * separation, if its new connections are held, if its rate limit does not
+ * hold, or if a setting was undone. */
 void
 port_put_warning(const struct port *port, struct json *object)
 {
@@ -496,6 +497,7 @@ port_put_warning(const struct port *port, struct json *object)
         }
     }
     rate_limit_put_warning(port, &ds);
+    undone_put_warning(port->bridge, port->name, &ds);
     if (ds.length) {
         json_object_put_string(object, "warning", ds_cstr(&ds));
     }
