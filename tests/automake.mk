@@ -177,6 +177,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/held_sockets.py \
 	tests/system/multihost/impostor.py \
 	tests/system/multihost/native-vm.py \
+	tests/system/multihost/packaged.py \
 	tests/system/multihost/pods-plugin.py \
 	tests/system/multihost/pods-rules.py \
 	tests/system/multihost/pods.py \

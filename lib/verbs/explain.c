@@ -34,8 +34,8 @@ static const struct status {
     [WC_REM_OP_ERR] = { "REM_OP_ERR",
                         "the peer cannot use its own buffer" SEE_PEER },
     [WC_RETRY_EXC_ERR] = { "RETRY_EXC_ERR", "the peer's QP does not answer; "
-                           "\"ovs-appctl pvrdma/trace\" shows whether there "
-                           "is a path" },
+                           "\"ovs-appctl -t ovs-pvrdmad pvrdma/trace\" shows "
+                           "whether there is a path" },
     [WC_RNR_RETRY_EXC_ERR] = { "RNR_RETRY_EXC_ERR", "the peer has posted no "
                                "receive, and rnr_retry is spent" },
 };

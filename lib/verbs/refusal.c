@@ -123,7 +123,8 @@ refusal_report_path(struct device *device, const char *reason)
         refusal_report(device, REFUSAL_PATHS, REFUSAL_PORT_DOWN);
     } else {
         refusal_report(device, REFUSAL_PATHS,
-                       "cannot reach a peer: %.*s; \"ovs-appctl pvrdma/trace"
-                       "\" names the rule", size, reason);
+                       "cannot reach a peer: %.*s; \"ovs-appctl -t "
+                       "ovs-pvrdmad pvrdma/trace\" names the rule", size,
+                       reason);
     }
 }

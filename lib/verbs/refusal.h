@@ -18,8 +18,8 @@
 struct device;
 
 #define REFUSAL_PORT_DOWN \
-    "cannot reach a peer: the port is down; \"ovs-appctl pvrdma/show\" " \
-    "gives the reason"
+    "cannot reach a peer: the port is down; \"ovs-appctl -t ovs-pvrdmad " \
+    "pvrdma/show\" gives the reason"
 
 void refusal_report(struct device *, enum counters_refusal,
                     const char *format, ...)

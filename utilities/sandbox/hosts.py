@@ -11,6 +11,7 @@ import os
 import random
 import shlex
 import socket
+import uuid
 
 import database
 from processes import Error, in_new_host, run_tool
@@ -144,7 +145,8 @@ class Hosts:
         self.hosts.append(host)
 
     def configure_host(self, host):
-        ids = ['external_ids:system-id=' + host.name,
+        system_id = uuid.uuid4() if self.options.as_packaged else host.name
+        ids = ['external_ids:system-id=%s' % system_id,
                'external_ids:hostname=' + host.name,
                'external_ids:pvrdma-encap-ip=' + host.env['PVRDMA_ADDRESS'],
                'external_ids:pvrdma-remote="%s"' % self.database.remote()]
@@ -152,7 +154,7 @@ class Hosts:
             host.datapath = 'netdev'
         if self.options.ethernet or self.options.trust == 'vm-user':
             ids.append('external_ids:pvrdma-vm-user=%d' % os.geteuid())
-        if self.options.bare:
+        if self.options.bare and not self.options.as_packaged:
             ids.append('external_ids:pvrdma-allow-options=trust')
         host.tool('ovs-vsctl', '--no-wait', 'set', 'Open_vSwitch', '.', *ids)
         if self.options.ssl:
@@ -178,7 +180,7 @@ class Hosts:
         for host in self.hosts:
             host.start_database()
             self.configure_host(host)
-            host.start_switch()
+            host.start_switch(is_stock=self.options.as_packaged)
         settings = ['options:trust=host'] * (self.options.trust == 'host')
         for host in [] if self.options.bare else self.hosts:
             host.add_ports([host.name + port for port in self.options.ports],

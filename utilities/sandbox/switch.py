@@ -18,11 +18,20 @@ PROGRAMS = ('pvrdma-run', 'pvrdma-ctl', 'pvrdma-bench', 'pvrdma-sandbox',
 class Places:
     """Where the programs are: in a build tree, or installed."""
 
-    def __init__(self, utilities, daemons, schema, pkgdata):
+    def __init__(self, utilities, daemons, schema, pkgdata,
+                 stock_switch='/usr/lib/openvswitch-switch/ovs-vswitchd'):
         self.utilities = utilities      # Files, by their plain names.
         self.daemons = daemons          # Directories.
         self.schema = schema            # Open vSwitch's own.
         self.pkgdata = pkgdata          # Has our schema.
+        self.stock_switch = stock_switch    # Where to look for it first.
+
+    def find_stock_switch(self) -> str:
+        for path in self.stock_switch, '/usr/sbin/ovs-vswitchd':
+            if os.access(path, os.X_OK):
+                return path
+        raise Error('the stock ovs-vswitchd is missing: install the package '
+                    'openvswitch-switch')
 
     def daemon(self, name):
         paths = [os.path.join(folder, name) for folder in self.daemons]
@@ -120,11 +129,12 @@ class Switch:
             lambda: connects(db_socket, socket.SOCK_STREAM), db_socket)
         self.tool('ovs-vsctl', '--no-wait', 'init')
 
-    def start_switch(self, *agent_options):
+    def start_switch(self, *agent_options, is_stock=False):
         remote = 'unix:' + os.path.join(self.dir, 'db.sock')
         dummy = ['--enable-dummy=override'] * (self.datapath == 'dummy')
         self.start('ovs-vswitchd',
-                   [self.places.daemon('ovs-vswitchd'),
+                   [self.places.find_stock_switch() if is_stock
+                    else self.places.daemon('ovs-vswitchd'),
                     *dummy, '--disable-system', remote])
         pidfile = os.path.join(self.dir, 'ovs-vswitchd.pid')
         self.daemons.wait_until(lambda: os.path.exists(pidfile), pidfile)

@@ -332,7 +332,7 @@ inherit_rules(const char *database)
         complaints_add(NULL, NULL, xasprintf(
             "the Pvrdma database is empty or another one than before, and "
             "lacks %"PRIuSIZE" of the old one's restrictions, which stay in "
-            "force: set them again, or drop them (ovs-appctl "
+            "force: set them again, or drop them (ovs-appctl -t ovs-pvrdmad "
             "pvrdma/forget-policy)", n));
     }
     return inherited;

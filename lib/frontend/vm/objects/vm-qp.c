@@ -498,8 +498,8 @@ explain_refusal(struct vm_qp *qp, const struct abi_qp_attr *guest,
                        mask);
     } else {
         command_refuse(qp->up.dev, error, "it gets no path to its peer: %s; "
-                       "\"ovs-appctl pvrdma/trace\" gives the reason",
-                       strerror(error));
+                       "\"ovs-appctl -t ovs-pvrdmad pvrdma/trace\" gives the "
+                       "reason", strerror(error));
     }
 }
 
