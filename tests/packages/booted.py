@@ -371,6 +371,34 @@ def restore():
             'systemctl show -P MainPID pvrdma-cluster'))
 
 
+def other_user():
+    """the units work beside an Open vSwitch of another user"""
+    def owner(name):
+        return Path('/run/openvswitch', name).owner()
+
+    # The arrangement of the RPM systems.
+    sh('''useradd ovs; cd /etc/systemd/system
+          echo OVS_CTL_OPTS=--ovs-user=ovs:ovs >/etc/default/openvswitch-switch
+          for unit in ovsdb-server ovs-vswitchd; do
+              mkdir -p $unit.service.d
+              printf '[Service]\\nRuntimeDirectory=\\n' >$unit.service.d/u.conf
+          done
+          echo ExecStartPre=chown -R ovs:ovs /run/openvswitch \\
+              /etc/openvswitch /var/lib/openvswitch /var/log/openvswitch \\
+              >>ovsdb-server.service.d/u.conf
+          ovs-vsctl --no-wait add-port dvs0 own -- set Interface own \\
+              type=pvrdma options:socket-owner=alice
+          systemctl daemon-reload; systemctl restart openvswitch-switch''')
+    assert owner('pvrdma/host.key') == 'ovs'
+    wait_for("the sockets' owners", lambda: owner('pvrdma/own/sock') == 'alice'
+             and owner('pvrdma/vm8/sock') == 'root')
+
+    sh('systemctl restart ovs-pvrdmad pvrdma-cluster; ovs-vsctl add-br later')
+    assert owner('.') == owner('db.sock') == owner('later.mgmt') == 'ovs'
+    wait_for('the port', lambda: 'port own' in show())
+    sh('pvrdma-ctl -t 240 --file=/var/lib/openvswitch/own.db init-local')
+
+
 def purge():
     """purging the packages stops the units"""
     sh('dpkg --purge ovs-pvrdma pvrdma-run >&2')

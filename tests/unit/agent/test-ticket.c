@@ -57,9 +57,9 @@ test_ticket_key_file(void)
 
     CU_ASSERT_PTR_NOT_NULL_FATAL(mkdtemp(dir));
     snprintf(path, sizeof path, "%s/host.key", dir);
-    CU_ASSERT_EQUAL(host_key_load(path, &a, &created), 0);
+    CU_ASSERT_EQUAL(host_key_load(path, 0, &a, &created), 0);
     CU_ASSERT_TRUE(created);
-    CU_ASSERT_EQUAL(host_key_load(path, &b, &created), 0);
+    CU_ASSERT_EQUAL(host_key_load(path, 0, &b, &created), 0);
     CU_ASSERT_FALSE(created);
     CU_ASSERT_EQUAL(memcmp(&a, &b, sizeof a), 0);
     CU_ASSERT_EQUAL(host_key_namespace(&a, "dvs0", "p1"),
@@ -71,10 +71,10 @@ test_ticket_key_file(void)
     CU_ASSERT_NOT_EQUAL(host_key_uplink(&a, "mlx5_0", 1),
                         host_key_uplink(&a, "mlx5_0", 2));
     CU_ASSERT_EQUAL(chmod(path, 0644), 0);
-    CU_ASSERT_EQUAL(host_key_load(path, &b, &created), EPERM);
+    CU_ASSERT_EQUAL(host_key_load(path, 0, &b, &created), EPERM);
     CU_ASSERT_EQUAL(chmod(path, 0600), 0);
     CU_ASSERT_EQUAL(truncate(path, 5), 0);
-    CU_ASSERT_EQUAL(host_key_load(path, &b, &created), EINVAL);
+    CU_ASSERT_EQUAL(host_key_load(path, 0, &b, &created), EINVAL);
     unlink(path);
     rmdir(dir);
 }

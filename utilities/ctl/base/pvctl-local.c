@@ -16,6 +16,7 @@
 #include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -191,15 +192,26 @@ check_served(const char *socket, bool *servedp)
 
 /* --- The database --- */
 
-/* Does somebody serve 'file'?  ovsdb-server locks a file beside it. */
+/* Returns the malloc()ed name of what ovsdb-server locks for 'file'. */
+static char *
+get_lock_name(const char *file)
+{
+    char *dir = dir_name(file);
+    char *base = base_name(file);
+    char *name = xasprintf("%s/.%s.~lock~", dir, base);
+
+    free(base);
+    free(dir);
+    return name;
+}
+
+/* Does somebody serve 'file'? */
 static bool
 is_in_use(const char *file)
 {
     struct flock lock = { .l_type = F_WRLCK, .l_whence = SEEK_SET };
     char *target = follow_symlinks(file);
-    char *dir = dir_name(target);
-    char *base = base_name(target);
-    char *name = xasprintf("%s/.%s.~lock~", dir, base);
+    char *name = get_lock_name(target);
     int fd = open(name, O_RDWR | O_CLOEXEC);
     bool in_use = fd >= 0 && !fcntl(fd, F_GETLK, &lock)
                   && lock.l_type != F_UNLCK;
@@ -208,10 +220,48 @@ is_in_use(const char *file)
         close(fd);
     }
     free(name);
-    free(base);
-    free(dir);
     free(target);
     return in_use;
+}
+
+/* Gives root's file 'name' to the user of 'server', in a directory of that
+ * user's.  That user could have renamed another file, so only an empty file or
+ * a database changes hands. */
+static void
+give_file(const char *name, const struct stat *server)
+{
+    static const char magic[] = "OVSDB JSON ";
+    int fd = open(name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    char head[sizeof magic] = "";
+    struct stat s;
+
+    if (fd < 0) {
+        return;
+    }
+    if (!fstat(fd, &s) && S_ISREG(s.st_mode) && !s.st_uid && s.st_nlink == 1
+        && (!read(fd, head, strlen(magic)) || !strcmp(head, magic))
+        && fchown(fd, server->st_uid, server->st_gid)) {
+        VLOG_WARN("%s: %s; give it to the user of ovsdb-server", name,
+                  ovs_strerror(errno));
+    }
+    close(fd);
+}
+
+/* Lets the server at 'socket' open 'file', if that server is not root's. */
+static void
+give_database(const char *socket, const char *file)
+{
+    char *dir = dir_name(file);
+    char *lock = get_lock_name(file);
+    struct stat server, s;
+
+    if (!geteuid() && !stat(socket, &server) && server.st_uid
+        && !stat(dir, &s) && s.st_uid == server.st_uid) {
+        give_file(file, &server);
+        give_file(lock, &server);
+    }
+    free(lock);
+    free(dir);
 }
 
 /* Has the server serve 'file'.  The agent may have asked for that first. */
@@ -251,7 +301,11 @@ serve_file(const char *socket, char *file, const char *schema)
                             "another with --file", file);
     }
     ds_destroy(&output);
-    return problem ? problem : add_database(socket, file);
+    if (problem) {
+        return problem;
+    }
+    give_database(socket, file);
+    return add_database(socket, file);
 }
 
 /* Appends the version of the schema that the server at 'remote' describes to

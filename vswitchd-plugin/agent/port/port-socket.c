@@ -70,6 +70,31 @@ port_socket_init(const char *rundir, char **dirp)
     return make_dir(base_dir, 0755);
 }
 
+/* Returns the owner of the run directory, as whom Open vSwitch runs. */
+uid_t
+port_socket_get_switch_user(void)
+{
+    char *rundir = dir_name(base_dir);
+    struct stat s;
+    uid_t uid = stat(rundir, &s) ? geteuid() : s.st_uid;
+
+    free(rundir);
+    return uid;
+}
+
+/* On RPM systems each start of ovsdb-server gives all of the run directory to
+ * the switch's user.  If that has happened, takes '<rundir>/pvrdma' back and
+ * returns true: the caller must then restore the owner of each socket. */
+bool
+port_socket_reclaim(void)
+{
+    struct stat s;
+
+    return !lstat(base_dir, &s) && S_ISDIR(s.st_mode) && s.st_uid != geteuid()
+           && s.st_uid == port_socket_get_switch_user()
+           && !lchown(base_dir, geteuid(), getegid());
+}
+
 /* Is 's' a numeric user or group?  Then stores it. */
 static bool
 parse_id(const char *s, id_t *idp)

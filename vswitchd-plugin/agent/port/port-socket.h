@@ -26,10 +26,13 @@
  * same name.  port_socket_remove() when the port is gone. */
 
 #include <stdbool.h>
+#include <sys/types.h>
 
 struct sset;
 
 int port_socket_init(const char *rundir, char **dirp);
+uid_t port_socket_get_switch_user(void);
+bool port_socket_reclaim(void);
 char *port_socket_open(const char *port, const char *owner, bool for_pod,
                        int *fdp);
 char *port_socket_set_owner(const char *port, const char *owner);

@@ -626,6 +626,15 @@ port_mend_socket(struct port *port)
     return update_socket(port, true);
 }
 
+/* Gives the socket to the owner that the options name. */
+void
+port_restore_socket(struct port *port)
+{
+    if (port->listen_fd >= 0) {
+        update_socket(port, true);
+    }
+}
+
 void
 port_wait(struct port *port)
 {

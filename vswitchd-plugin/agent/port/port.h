@@ -225,6 +225,7 @@ void port_get_attrs(const struct port *, struct port_msg_attrs_reply *);
 void port_count_call(struct port *);
 void port_charge(struct port *, size_t n_calls);
 void port_run(struct port *);
+void port_restore_socket(struct port *);
 bool port_mend_socket(struct port *);
 void port_wait(struct port *);
 

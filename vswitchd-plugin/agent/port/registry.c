@@ -70,7 +70,8 @@ registry_init(const char *rundir)
 
     char *key_path = xasprintf("%s/host.key", dir);
     char *problem = NULL;
-    error = host_key_load(key_path, &host_key, &fresh);
+    error = host_key_load(key_path, port_socket_get_switch_user(), &host_key,
+                          &fresh);
     if (error) {
         problem = xasprintf(
             "%s: %s%s", key_path, ovs_strerror(error),
@@ -543,6 +544,13 @@ registry_update(const struct shash *configs)
     /* Who loses a session tells its partners, by some path. */
     own_host.uplinks = uplinks_get_paths(&own_host.n_uplinks);
     configure_ports(configs, &changed);
+    if (port_socket_reclaim()) {
+        struct port *port;
+
+        HMAP_FOR_EACH (port, node, &ports) {
+            port_restore_socket(port);
+        }
+    }
     refresh(&changed);
     sset_destroy(&changed);
 }

@@ -53,10 +53,11 @@ create_key(const char *path, struct host_key *key)
 }
 
 /* Reads the host's key from 'path', or makes one there; '*createdp' says
- * which.  Returns 0 or a positive errno: EPERM if others could have read the
- * key, EINVAL if the file is no key. */
+ * which.  Returns 0 or a positive errno: EPERM if others than this user and
+ * 'trusted' could have read the key, EINVAL if the file is no key. */
 int
-host_key_load(const char *path, struct host_key *key, bool *createdp)
+host_key_load(const char *path, uid_t trusted, struct host_key *key,
+              bool *createdp)
 {
     *createdp = false;
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
@@ -72,7 +73,7 @@ host_key_load(const char *path, struct host_key *key, bool *createdp)
     if (fstat(fd, &s)) {
         error = errno;
     } else if (!S_ISREG(s.st_mode) || s.st_mode & 077
-               || s.st_uid != geteuid()) {
+               || (s.st_uid != geteuid() && s.st_uid != trusted)) {
         error = EPERM;
     } else if (s.st_size != sizeof key->bytes
                || read(fd, key->bytes, sizeof key->bytes)

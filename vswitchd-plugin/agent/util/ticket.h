@@ -25,6 +25,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "wire/port-msg.h"
 
@@ -73,7 +74,8 @@ struct ticket_body {
 
 _Static_assert(sizeof(struct ticket_body) == PORT_TICKET_BODY_SIZE, "body");
 
-int host_key_load(const char *path, struct host_key *, bool *createdp);
+int host_key_load(const char *path, uid_t trusted, struct host_key *,
+                  bool *createdp);
 uint64_t host_key_namespace(const struct host_key *, const char *bridge,
                             const char *port);
 uint64_t host_key_uplink(const struct host_key *, const char *device,
