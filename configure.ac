@@ -38,6 +38,19 @@ AS_IF([test -f "$OVSBUILDDIR/vswitchd/bridge.o"], [],
 AC_SUBST([OVSDIR])
 AC_SUBST([OVSBUILDDIR])
 
+# The libraries are preloaded in containers that have only glibc 2.28.  Some
+# distributions' flags would make them need libgcc_s or a newer loader.  These
+# flags undo that, so they follow the user's.
+AC_COMPILE_IFELSE([AC_LANG_PROGRAM([], [return __EXCEPTIONS;])],
+  [CFLAGS="$CFLAGS -fno-exceptions"])
+AS_IF([echo '__thread int i; int f(void) { return i; }' \
+       | $CC $CFLAGS -fPIC -fno-lto -S -o - -x c - | grep -qi @TLSDESC],
+  [CFLAGS="$CFLAGS -mtls-dialect=gnu"])
+pv_ldflags=$LDFLAGS
+LDFLAGS="$LDFLAGS -Wl,--fatal-warnings,-z,nopack-relative-relocs"
+AC_LINK_IFELSE([AC_LANG_PROGRAM()],
+  [LDFLAGS="$pv_ldflags -Wl,-z,nopack-relative-relocs"], [LDFLAGS=$pv_ldflags])
+
 AC_ARG_ENABLE([Werror],
   [AS_HELP_STRING([--enable-Werror], [treat compiler warnings as errors])],
   [], [enable_Werror=no])

@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 
-EXTRA_DIST += rhel/ovs-pvrdma.spec
+EXTRA_DIST += \
+	rhel/ovs-pvrdma-database.xml \
+	rhel/ovs-pvrdma.spec \
+	rhel/ovs-pvrdma.xml

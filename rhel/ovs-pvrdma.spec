@@ -5,9 +5,10 @@
 # those that "make install" makes; it was not built on such a system yet.
 #
 # Source1 is the release of Open vSwitch that the host runs:
-#   rpmbuild -ba ovs-pvrdma.spec --define 'ovs_version 3.1.0'
+#   rpmbuild -ba ovs-pvrdma.spec --define 'ovs_version 3.6.2'
+# Releases before 3.1.4 do not compile with gcc 14.
 
-%{!?ovs_version: %global ovs_version 3.1.0}
+%{!?ovs_version: %global ovs_version 3.1.4}
 
 Name:           ovs-pvrdma
 Version:        0.7.0
@@ -72,6 +73,7 @@ install -D %{buildroot}%{_datadir}/ovs-pvrdma/attach/qemu-hook \
     %{buildroot}%{_sysconfdir}/libvirt/hooks/qemu.d/ovs-pvrdma
 install -D -m 644 debian/needrestart.conf \
     %{buildroot}%{_sysconfdir}/needrestart/conf.d/ovs-pvrdma.conf
+install -D -m 644 -t %{buildroot}/usr/lib/firewalld/services rhel/*.xml
 
 %post
 systemd-sysusers %{_sysusersdir}/ovs-pvrdma.conf || :
@@ -99,6 +101,7 @@ done
 %doc NEWS README.rst
 %config(noreplace) %{_sysconfdir}/libvirt/hooks/qemu.d/ovs-pvrdma
 %config(noreplace) %{_sysconfdir}/needrestart/conf.d/ovs-pvrdma.conf
+/usr/lib/firewalld/services/ovs-pvrdma*.xml
 %{_bindir}/pvrdma-bench
 %{_bindir}/pvrdma-cluster
 %{_bindir}/pvrdma-ctl

@@ -14,10 +14,13 @@ OVS = Path('/usr/src/openvswitch')
 PACKAGES = ('openvswitch-switch python3 ibverbs-utils libatomic1 libxml2 '
             'librdmacm1 liburcu8 libdeflate0 fuse3')
 
-# Debian has neither systemd's macros nor those for the compiler's flags.
+# Debian has neither systemd's macros nor those for the compiler's flags.  With
+# these flags of Fedora's, the libraries must still need only glibc 2.28.
 MACROS = ('_unitdir /usr/lib/systemd/system',
-          '_sysusersdir /usr/lib/sysusers.d', 'build_cflags -O1',
-          'build_ldflags %{nil}', 'systemd_post() :', 'systemd_preun() :',
+          '_sysusersdir /usr/lib/sysusers.d',
+          'build_cflags -O1 -fexceptions -mtls-dialect=gnu2',
+          'build_ldflags -Wl,-z,pack-relative-relocs',
+          'systemd_post() :', 'systemd_preun() :',
           'systemd_postun() :', 'systemd_postun_with_restart() :')
 PINGPONG = '''pvrdma-sandbox --ports p1,p2 -- sh -ec '
     pvrdma-run --port p1 -- ibv_rc_pingpong -g 0 -c &
@@ -52,6 +55,7 @@ def rpm(bed):
     command = 'sh', '-c', 'rpm --nodeps --root "$@" 2>&1', 'sh', root.path
     text = output(*command, '--install', *files)
     root.sh('id pvrdma-vm; test -x /etc/libvirt/hooks/qemu.d/ovs-pvrdma; '
+            'test -s /usr/lib/firewalld/services/ovs-pvrdma.xml; '
             'pvrdma-ctl vm-attach --help')
     root.write('pingpong', f'#!/bin/sh\nip link set lo up; {PINGPONG}\n')
     result = root.sh('unshare --net /pingpong')

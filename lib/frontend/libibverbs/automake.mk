@@ -120,7 +120,8 @@ preload_DATA = .libs/ld.so.preload
 # What it exports, and what it needs of glibc.
 ALL_LOCAL += frontend-exports.stamp
 CLEANFILES += frontend-exports.stamp
-frontend-exports.stamp: libpvrdma-ibverbs.la \
+frontend-exports.stamp: libpvrdma-ibverbs.la libpvrdma-dlopen.la \
+		libpvrdma-old-glibc.la \
 		lib/frontend/libibverbs/check-exports.sh \
 		lib/frontend/libibverbs/real.h
 	$(AM_V_GEN)$(check_exports) && touch $@

@@ -122,6 +122,15 @@ if sed 's/@.*//' "$tmp/needed" | grep -Ex -e '_?exit|_Exit|quick_exit|abort' \
     exit 1
 fi
 
+# The linker's own requirements show in no symbol.
+for library in "${module%/*}"/libpvrdma-*.so; do
+    if readelf -dV "$library" | grep -E 'GLIBC_ABI_|libgcc_s' >&2; then
+        echo "$library: needs more than glibc 2.28; give the compiler's" \
+            "flags to configure, not to make" >&2
+        exit 1
+    fi
+done
+
 newest=$(sed -n 's/.*@GLIBC_\([0-9.]*\)$/\1/p' "$tmp/needed" \
          | sort -t. -k1,1n -k2,2n | tail -n 1)
 case $newest in
