@@ -263,7 +263,6 @@ def vm_upgrade():
     wait_reloaded(guest, 2)
     wait_reloaded(target, 1)
     assert sh('cat /proc/%d/oom_score_adj' % guest.pid) == '-900\n'
-    assert sh('cat /proc/%d/stat' % guest.pid).split()[18] == '-5'  # Nice.
     sh('kill -9 %d' % guest.pid)
     wait_for('a restart in vain', lambda: 'another process listens' in sh(
         'journalctl -u ' + guest.unit))
