@@ -101,8 +101,12 @@ groups:
       summary: The fabric drops RDMA to a host.
       description: >-
         Traffic takes TCP.  Allow UDP port 4791 and the uplinks' MTU.
+  # increase() misses what a new port has counted before its first scrape.
   - alert: PvrdmaQpsFail
-    expr: increase(pvrdma_port_failed_qps_total[10m]) > 0
+    expr: >-
+      increase(pvrdma_port_failed_qps_total[10m]) > 0 or
+      pvrdma_port_failed_qps_total > 0 unless
+      last_over_time(pvrdma_port_failed_qps_total[1h] offset 10m)
     labels: {severity: warning}
     annotations:
       summary: A queue pair has failed.
@@ -123,13 +127,19 @@ groups:
       summary: The network is congested, or loses packets.
       description: pvrdma/show has the addresses of each stream.
   - alert: PvrdmaRequestsRefused
-    expr: increase(pvrdma_port_refusals_total[10m]) > 0
+    expr: >-
+      increase(pvrdma_port_refusals_total[10m]) > 0 or
+      pvrdma_port_refusals_total > 0 unless
+      last_over_time(pvrdma_port_refusals_total[1h] offset 10m)
     labels: {severity: info}
     annotations:
       summary: A guest meets a quota or the policy.
       description: The label "resource" says which.
   - alert: PvrdmaProtocolViolated
-    expr: increase(pvrdma_port_violations_total[10m]) > 0
+    expr: >-
+      increase(pvrdma_port_violations_total[10m]) > 0 or
+      pvrdma_port_violations_total > 0 unless
+      last_over_time(pvrdma_port_violations_total[1h] offset 10m)
     labels: {severity: warning}
     annotations:
       summary: A guest breaks the protocol with the agent.

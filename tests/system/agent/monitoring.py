@@ -81,7 +81,12 @@ def test_rules():
 
     healthy = scrape()
     assert re.findall(r'alert: Pvrdma(\w+)', RULES.read_text()) == [*FAULTS]
+    assert any('REM_ACCESS_ERR' in name for name in healthy)
+    counted = 'QpsFail', 'RequestsRefused', 'ProtocolViolated'
     promtool(firing([]),
+             firing([(FAULTS[one][0], '1x20') for one in counted]),
+             firing([(FAULTS[one][0], '_x15 1x5') for one in counted],
+                    *counted),
              firing([FAULTS['PortDown'], ('port_standby', '1x20')]),
              *(firing([fault], alert) for alert, fault in FAULTS.items()))
 

@@ -251,15 +251,15 @@ put_path(struct page *page, enum port_path path, const struct traffic *t,
     ds_truncate(&page->labels, length);
 }
 
-/* A rule on a counter's increase misses its first sample, so the status that
- * networks cause is there from the start. */
+/* A counter's rate misses its first sample, so the usual statuses
+ * are there from the start. */
 static void
 put_failures(struct page *page, const struct port_failures *failures)
 {
     size_t length = page->labels.length;
 
     for (int i = 0; i < PORT_N_STATUSES; i++) {
-        if (failures->counts[i] || i == QP_FAILURES_RETRY_EXC) {
+        if (failures->counts[i] || qp_failures_is_usual(i)) {
             add_label(page, "status", qp_failures_get_status_name(i));
             put(page, M_FAILED_QPS, failures->counts[i]);
             ds_truncate(&page->labels, length);

@@ -29,6 +29,8 @@ _Static_assert(PORT_N_STATUSES == FAILURES_N_STATUSES, "port.h counts all");
     "(PVRDMA_DEBUG)"
 #define PEER_REFUSES "the peer has refused a request"
 
+#define WR_FLUSH_ERR 5          /* Of an idle QP that the switch revokes. */
+
 /* In the order of enum ibv_wc_status. */
 static const struct {
     const char *name;
@@ -62,6 +64,13 @@ const char *
 qp_failures_get_status_name(unsigned int status)
 {
     return statuses[MIN(status, FAILURES_N_STATUSES - 1)].name;
+}
+
+/* Do the library's own transports fail a QP with 'status'? */
+bool
+qp_failures_is_usual(unsigned int status)
+{
+    return status == WR_FLUSH_ERR || statuses[status].cause;
 }
 
 static const char *

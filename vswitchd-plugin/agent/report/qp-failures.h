@@ -19,10 +19,9 @@
 
 #include "agent/port/session.h"
 
-#define QP_FAILURES_RETRY_EXC 12        /* IBV_WC_RETRY_EXC_ERR. */
-
 void qp_failures_collect(struct session *);
 session_handler qp_failures_handle;
 const char *qp_failures_get_status_name(unsigned int status);
+bool qp_failures_is_usual(unsigned int status);
 
 #endif /* agent/report/qp-failures.h */
