@@ -2,8 +2,8 @@
 <!-- SPDX-License-Identifier: Apache-2.0
      Copyright (c) 2026 The ovs-pvrdma authors.
 
-     What ovs-bugtool collects of ovs-pvrdma.  Add no file of the run directory,
-     which has the key for tickets. -->
+     What pvrdma-bundle and ovs-bugtool collect.  Add no file of the run
+     directory, which has the key for tickets. -->
 <collect>
   <command label="pvrdma-show" filters="ovs">
     ovs-appctl -T 5 -t ovs-pvrdmad pvrdma/show</command>

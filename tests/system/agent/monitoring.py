@@ -13,7 +13,7 @@ import sys
 import tarfile
 from pathlib import Path
 
-from commands import on, vsctl, wait_for
+from commands import attempt, on, vsctl, wait_for
 from far import peer, run_tests
 from verbs_peer import connect, talk
 
@@ -128,13 +128,25 @@ def install_bugtool():
 def test_bugtool():
     on('h1', sys.executable, install_bugtool(), '--yestoall', '--silent',
        '--entries=network-status', '--output=tar', '--outfile=bundle.tar')
-    with tarfile.open('bundle.tar') as bundle:
+    check_bundle('bundle.tar', 'h1-ovs-pvrdmad.log')
+
+    os.link(os.environ['OVS_LOGDIR'] + '/h1-ovs-pvrdmad.log',
+            'ovs-pvrdmad.log')
+    for status in 0, 1:                 # The file is not overwritten.
+        done = attempt('env', 'OVS_LOGDIR=.', os.environ['PVRDMA_BINDIR']
+                       + '/pvrdma-bundle', 'own.tar.gz', host='h1')
+        assert done.returncode == status, done
+        check_bundle('own.tar.gz', 'ovs-pvrdmad.log')
+
+
+def check_bundle(path, log):
+    with tarfile.open(path) as bundle:
         files = {Path(one.name).name: bundle.extractfile(one).read()
                  for one in bundle if one.isfile()}
     for name in 'show', 'channels', 'ids', 'history', 'metrics', 'doctor', \
             'cluster':
         assert b'h1p1' in files[f'pvrdma-{name}.out'], name
-    assert b'h1p1' in files['h1-ovs-pvrdmad.log']
+    assert b'h1p1' in files[log]
 
     key = Path(os.environ['PVRDMA_SANDBOX'], 'h1/pvrdma/host.key').read_bytes()
     for name, data in files.items():
