@@ -205,6 +205,27 @@ def released_guard(bed):
         h1.sh('pvrdma-ctl --wait --end-traffic port-del dvs0 vm')
 
 
+@case('lost-nic', 'libvirt - a domain without its vmxnet3 is named',
+      after='join')
+def lost_nic(bed):
+    def n_warnings():
+        return h1.sh('''pvrdma-ctl -t 240 doctor --qemu=false || :
+            for step in prepare release; do virsh dumpxml vm \\
+                | /etc/libvirt/hooks/qemu.d/ovs-pvrdma vm $step - -
+            done''').count('vm has lost')
+
+    h1 = bed.h1
+    with h1.domain('vm', machine='q35'):
+        h1.sh(ATTACH + 'vm; virsh start --paused vm')
+        h1.refuses('virsh detach-interface vm user --persistent',
+                   'multifunction')
+        h1.sh('virsh destroy vm')
+        want(n_warnings() == 2, 'the doctor or the hook is content')
+        h1.sh(ATTACH + 'vm')
+        want(not n_warnings(), 'vm-attach has not repaired it')
+        h1.sh(DETACH + 'vm')
+
+
 @case('ram', 'libvirt - the cost of shared RAM is named', after='join')
 def ram(bed):
     def told(line, shmem, switch):

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""Lists the domains whose vmxnet3 libvirt would unplug, for the doctor.
+"""Lists the domains whose vmxnet3 is gone or unguarded, for the doctor.
 
 Releases up to 0.5.0 gave the device's slot no guard (utilities/vm/print.h).
-Each line of the output has "defined" or "running", a space, and a name."""
+The guard does not keep "virsh detach-interface" from changing the definition.
+Each line of the output has "lost", "defined" or "running", and a name."""
 import os
 import re
 import subprocess
@@ -31,7 +32,15 @@ def is_exposed(domain: Element) -> bool:
         for nic in xmltree.find_all(domain, 'devices/interface'))
 
 
-def find_exposed(which: str, command: str, timeout_s: float) -> set[str]:
+def has_lost_nic(domain: Element) -> bool:
+    options = [one.value.getAttribute('value') for one in undo.options(domain)]
+    return bool(options) and 'vmxnet3' not in ' '.join(options) and not any(
+        xmltree.get(nic, 'model', 'type') == 'vmxnet3'
+        and xmltree.get(nic, 'address', 'multifunction') == 'on'
+        for nic in xmltree.find_all(domain, 'devices/interface'))
+
+
+def read_domains(which: str, command: str, timeout_s: float) -> list[Element]:
     """'which' has options of "virsh list", and 'command' prints a domain."""
     def virsh(line: str) -> str:
         return run('virsh', '--quiet', '--readonly', line,
@@ -39,21 +48,24 @@ def find_exposed(which: str, command: str, timeout_s: float) -> set[str]:
 
     script = ';'.join(f'{command} {uuid}'
                       for uuid in virsh(f'list --uuid {which}').split())
-    domains = map(xmltree.parse, re.findall(r'(?ms)^<domain .*?^</domain>',
-                                            script and virsh(script)))
-    return {xmltree.get(one, 'name') for one in domains if is_exposed(one)}
+    return [xmltree.parse(text) for text in re.findall(
+        r'(?ms)^<domain .*?^</domain>', script and virsh(script))]
 
 
 def main(_bindir: Path, timeout_s: float) -> int:
     os.environ['LIBVIRT_AUTOSTART'] = '0'
     try:
-        defined = find_exposed('--all --persistent', 'dumpxml --inactive',
+        defined = read_domains('--all --persistent', 'dumpxml --inactive',
                                timeout_s)
-        running = find_exposed('', 'dumpxml', timeout_s)
+        running = read_domains('', 'dumpxml', timeout_s)
     except FileNotFoundError:
         return 0                        # The host has no libvirt.
     except (Error, OSError, subprocess.TimeoutExpired):
         return 1
-    for name in sorted(defined | running):
-        print('defined' if name in defined else 'running', printable(name))
+    findings = {xmltree.get(one, 'name'): word for word, domains in (
+        ('running', filter(is_exposed, running)),
+        ('defined', filter(is_exposed, defined)),
+        ('lost', filter(has_lost_nic, defined))) for one in domains}
+    for name, word in sorted(findings.items()):
+        print(word, printable(name))
     return 0

@@ -10,10 +10,19 @@ for the hook, so the hook must not call libvirt.
 "restore" precedes the "prepare" of a saved VM.  Its output would replace the
 domain's XML, so it has none."""
 import sys
+import syslog
 from pathlib import Path
 
-from . import Error, complain, mark, xmltree
+from . import Error, complain, mark, printable, xmltree
 from .devices import DATABASE_TIMEOUT_S, Device, await_database
+from .exposed import has_lost_nic
+
+
+def warn(text: str) -> None:
+    """libvirt drops the output of a hook that succeeds."""
+    complain('ovs-pvrdma', text)
+    syslog.openlog('ovs-pvrdma', facility=syslog.LOG_DAEMON)
+    syslog.syslog(syslog.LOG_WARNING, printable(text))
 
 
 def main(bindir: Path, operation: str, timeout_s: float,
@@ -25,16 +34,20 @@ def main(bindir: Path, operation: str, timeout_s: float,
         if not own:
             return 0
         uuid = xmltree.get(domain, 'uuid')
+        name = xmltree.get(domain, 'name')
         device = Device(bindir, own.port, own.socket, uuid)
         if operation == 'release':
             device.stop()
         elif operation == 'restore':
             await_database(database_timeout_s, restores=True)
         elif own.domain == uuid:
+            if has_lost_nic(domain):
+                warn(f'domain {name} has lost its vmxnet3, so the guest gets '
+                     f'no RDMA; repeat "pvrdma-ctl vm-attach {own.switch} '
+                     f'{name}", and start the domain again')
             device.start(timeout_s)
             await_database(database_timeout_s)
         else:
-            name = xmltree.get(domain, 'name')
             raise Error(f'domain {name} is a copy of the domain that has port '
                         f'{own.port}; give it a port of its own with '
                         f'"pvrdma-ctl vm-attach {own.switch} {name} ip=...", '

@@ -46,6 +46,13 @@ report_line(struct doctor *doctor, const char *line)
 {
     const char *space = strchr(line, ' ');
 
+    if (space && !strncmp(line, "lost ", strlen("lost "))) {
+        doctor_report(doctor, DOCTOR_WARN, "domain", NULL,
+                      "%s has lost the device's vmxnet3, so its guest starts "
+                      "without RDMA; repeat \"pvrdma-ctl vm-attach\" or "
+                      "\"pvrdma-vm --print libvirt --domain\"", space + 1);
+        return;
+    }
     doctor_report(doctor, DOCTOR_WARN, "domain",
                   strncmp(line, "defined ", strlen("defined ")) != 0
                   ? "leave that NIC alone until the VM has been shut down"
