@@ -305,6 +305,7 @@ EXTRA_DIST += $(TESTSUITE_AT) $(TESTSUITE_HELPERS) $(GUESTS) \
 	tests/distributions/engines-inside \
 	tests/distributions/make-root \
 	tests/distributions/newest-rdma-core \
+	tests/distributions/oldest-python \
 	tests/distributions/run \
 	tests/stages.ini \
 	tests/support/stall
